@@ -153,6 +153,8 @@ func (n *Node) request(ctx context.Context, c chain.ChainID, id chain.ReplicaID,
 	select {
 	case err := <-reply:
 		return err
+	case <-r.disk.failedCh: // the replica may wait for a disk that hangs
+		return r.refusal(chain.RefusedUnknown, "store failed")
 	case <-ctx.Done():
 		return ctx.Err()
 	}

@@ -1,11 +1,13 @@
 package objectd
 
 import (
+	"context"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"catena/chain"
+	"catena/chain/data"
 	"catena/objectd/bubbletest"
 	"catena/objectd/vfs"
 
@@ -199,5 +201,31 @@ func TestStartWaitsForDisksThatAllHang(t *testing.T) {
 		n.SetMap(chainsOn(1, 1, on(0), on(1), on(2)))
 		order(t, n, on(0), 1)
 		h.stop()
+	})
+}
+
+// Regression: a replica that hung in a write never replied. Its clients waited for their deadlines, long after the other
+// disks had taken over.
+func TestRequestsEndWhenTheirDiskIsGivenUp(t *testing.T) {
+	bubbletest.Run(t, func(t *testing.T) {
+		h := newHost(t, 3)
+		freeze, thaw := h.hangIn(0, vfs.OpMutating)
+		n := h.start()
+		defer h.stop()
+		defer thaw()
+		n.SetMap(chainsOn(1, 1, on(0), on(1), on(2)))
+		putChunk(t, n, on(0), 1, 1, []byte("first"))
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		header := data.Header{ID: chain.ChunkID{Blob: chain.BlobID{2}}, Size: 2}
+		require.NoError(t, n.OpenChunk(ctx, dataChain, on(0), chain.Epoch{N: 1}, header))
+		freeze()
+		err := n.WriteChunk(ctx, dataChain, on(0), header.ID, 0, []byte("a"))
+		if err == nil { // the head replies before it writes
+			err = n.WriteChunk(ctx, dataChain, on(0), header.ID, 1, []byte("b"))
+		}
+		var refusal *chain.Refusal
+		require.ErrorAs(t, err, &refusal)
+		require.Equal(t, chain.RefusedUnknown, refusal.Kind)
 	})
 }

@@ -218,6 +218,8 @@ func (n *Node) Propose(ctx context.Context, c chain.ChainID, id chain.ReplicaID,
 	select {
 	case a := <-reply:
 		return a.answer, a.err
+	case <-r.disk.failedCh: // the replica may wait for a disk that hangs
+		return tablet.Answer{}, r.refusal(chain.RefusedUnknown, "store failed")
 	case <-ctx.Done():
 		return tablet.Answer{}, ctx.Err()
 	}
