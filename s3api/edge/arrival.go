@@ -3,6 +3,7 @@ package edge
 import (
 	"bytes"
 	"net/netip"
+	"strconv"
 	"time"
 
 	"catena/s3api/s3err"
@@ -62,9 +63,26 @@ func (c *conn) hasStartOfBody() bool {
 	}
 	have := (*c.buf)[c.r:c.w]
 	if c.head.Chunked {
-		return len(have) == len(*c.buf) || bytes.HasSuffix(have, []byte("\r\n\r\n"))
+		return len(have) == len(*c.buf) || hasLastChunk(have)
 	}
 	return int64(len(have)) >= min(c.head.ContentLength, int64(len(*c.buf)))
+}
+
+// hasLastChunk reports whether b is a whole chunked body, or one that is malformed and will be refused at once.
+func hasLastChunk(b []byte) bool {
+	if !bytes.HasSuffix(b, []byte("\r\n\r\n")) {
+		return false
+	}
+	for len(b) > 0 {
+		line, rest, _ := bytes.Cut(b, []byte("\r\n"))
+		digits, _, _ := bytes.Cut(line, []byte(";"))
+		size, err := strconv.ParseUint(string(bytes.TrimSpace(digits)), 16, 63)
+		if err != nil || size == 0 {
+			return true
+		}
+		b = rest[min(size+2, uint64(len(rest))):]
+	}
+	return false
 }
 
 // sendContinue asks the client for the body if it waits for that.

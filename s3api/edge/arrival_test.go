@@ -119,3 +119,13 @@ func TestAnUploadWhoseBodyArrivesIsNotEvicted(t *testing.T) {
 		require.Equal(t, 200, resp.StatusCode)
 	})
 }
+
+// Regression: a chunk that ended with an empty line counted as the end of the body.
+func TestOnlyTheLastChunkEndsABody(t *testing.T) {
+	for body, want := range map[string]bool{
+		"0\r\n\r\n": true, "1;a=b\r\nx\r\n0\r\nname: value\r\n\r\n": true, "no size\r\n\r\n": true,
+		"1\r\nx\r\n0\r\n": false, "ffff\r\nx\r\n\r\n": false, "ffff\r\nx\r\n0\r\n\r\n": false, "2\r\n\r\n\r\n": false,
+	} {
+		require.Equal(t, want, hasLastChunk([]byte(body)), "%q", body)
+	}
+}

@@ -284,6 +284,7 @@ func (c *conn) interrupt(cancel context.CancelCauseFunc, cause *s3err.Error) boo
 	}
 	switch past := time.Unix(1, 0); w {
 	case waitRead:
+		c.raw.SetWriteDeadline(time.Now().Add(c.srv.cfg.LingerTimeout)) // TLS may write during a read, to update its keys
 		c.raw.SetReadDeadline(past)
 	case waitWrite:
 		c.raw.SetWriteDeadline(past)

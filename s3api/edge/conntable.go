@@ -185,6 +185,15 @@ func (t *connTable) protect(c *conn) bool {
 	return true
 }
 
+// unprotect makes c evictable because its request has lost its slot. Unlike allowEviction, any goroutine may call it.
+func (t *connTable) unprotect(c *conn) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if c.entry.gone == nil && c.entry.evictable == nil {
+		t.addEvictable(c)
+	}
+}
+
 // allowEviction makes c evictable again, as the most recently used connection of its peer. cancelWait
 // is not nil if its request is waiting for a slot. It is called when c is evicted, or at once if
 // that has already happened.

@@ -111,13 +111,15 @@ func (s *slots) end(ex *exchange) bool {
 }
 
 // interrupt is end for callers that hold mu, so that the connection's next request cannot be ended
-// instead. cause is as in conn.interrupt.
+// instead. cause is as in conn.interrupt. The request may take a while to end, so its connection can be evicted from now
+// on. Otherwise such requests could hold all connections.
 func (s *slots) interrupt(ex *exchange, cause *s3err.Error, release func(*claim)) bool {
 	c, ok := s.holders[ex]
 	if !ok || !ex.c.interrupt(ex.cancel, cause) {
 		return false
 	}
 	delete(s.holders, ex)
+	ex.srv.conns.unprotect(ex.c)
 	release(c)
 	return true
 }

@@ -369,3 +369,20 @@ func TestARequestWhoseClientLeftTheQueueIsNotStarted(t *testing.T) {
 	require.ElementsMatch(t, []string{"", "RequestTimeout"}, codes)
 	require.Empty(t, begun)
 }
+
+// Regression: a request that had lost its slot kept its connection until it had sent its error. Clients that did not read
+// the error could hold all connections.
+func TestARequestWithoutASlotCanBeEvicted(t *testing.T) {
+	inBubble(t, Config{MaxRequests: 2, MaxConns: 6, LingerTimeout: time.Hour}, func(t *testing.T, p *pipes, srv *Server) {
+		makeBucket(t, p)
+		for range 10 {
+			upload(t, p, "192.0.2.1") // it never reads
+			time.Sleep(slowAfter)
+			other := p.dialFrom(t, "192.0.2.9")
+			upload(t, p, "192.0.2.2")
+			time.Sleep(slowAfter)
+			serves(t, other)
+		}
+		srv.conns.each(func(c *conn) { c.closeHard() })
+	})
+}
