@@ -45,3 +45,19 @@ func TestOverwritingOneObjectFillsNoDisk(t *testing.T) {
 	require.NoError(t, err, "a reader from before keeps its object")
 	require.True(t, bytes.Equal(body, append(got, rest...)))
 }
+
+// Regression: with URLs to write and to read one key, a client began to read each version that it had written. The disk
+// stayed full for a minute at a time, and all PUTs got 507.
+func TestReadersOfReplacedObjectsFillNoDisk(t *testing.T) {
+	_, c, log := serveOnDisk(t, 1<<30)
+	body := workload.Version{Seed: 1, Size: 24 * mib}.Bytes()
+	for i := range 20 {
+		_, err := c.PutObject(t.Context(), "bucket", "key", bytes.NewReader(body), int64(len(body)), minio.PutObjectOptions{DisableMultipart: true})
+		require.NoError(t, err, "PUT %d\n%s", i, log)
+		stalled, err := c.GetObject(t.Context(), "bucket", "key", minio.GetObjectOptions{})
+		require.NoError(t, err)
+		defer stalled.Close()
+		_, err = io.ReadFull(stalled, make([]byte, 1))
+		require.NoError(t, err)
+	}
+}

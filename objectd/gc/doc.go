@@ -3,7 +3,8 @@
 // When an object is deleted or replaced, the index entry leaves a release row. It lists the
 // chunks to remove, together with their part and manifest rows. The worker waits for a grace
 // period, since readers may still use the old row. On a nearly full disk it waits only for the
-// reads in progress that use this row, and at most a minute. Then it removes the chunks from their chains. When that is
+// reads in progress that use this row, and at most a minute. That is shorter still while writes are refused (MakeRoom).
+// Then it removes the chunks from their chains. When that is
 // durable, it tells the tablet to delete the rows. Both steps can be repeated safely, so a worker
 // that dies between them starts again.
 //

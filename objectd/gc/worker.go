@@ -14,13 +14,14 @@ import (
 	"catena/chain/tablet"
 )
 
-// Worker handles release rows and removes orphans. Except for PendingRelease, its methods are not
-// safe for concurrent use.
+// Worker handles release rows and removes orphans. Except for PendingRelease and MakeRoom, its methods are
+// not safe for concurrent use.
 type Worker struct {
 	cfg Config
 	m   *metrics
 	// scannedEarlier reports whether the orphans of earlier processes have been removed.
 	scannedEarlier bool
+	room           room
 }
 
 // New returns a Worker. Use Run to start it.
@@ -29,7 +30,7 @@ func New(cfg Config) (*Worker, error) {
 		return nil, err
 	}
 	cfg = cfg.withDefaults()
-	return &Worker{cfg: cfg, m: newMetrics(cfg.Registry)}, nil
+	return &Worker{cfg: cfg, m: newMetrics(cfg.Registry), room: room{wanted: make(chan struct{}, 1), passed: make(chan struct{})}}, nil
 }
 
 // Run works until ctx ends. It logs errors and retries the work in the next pass.
@@ -43,14 +44,16 @@ func (w *Worker) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-passes.C:
-			w.runPass(ctx)
+			w.logPass(ctx, w.Pass)
 			if w.nearlyFull() && !w.scannedEarlier && len(w.cfg.DataChains()) > 0 {
 				w.scannedEarlier = w.runScan(ctx, w.RemoveEarlierOrphans)
 			}
 		case <-fullChecks.C:
 			if w.nearlyFull() {
-				w.runPass(ctx)
+				w.logPass(ctx, w.Pass)
 			}
+		case <-w.room.wanted:
+			w.makeRoom(ctx)
 		case <-orphans.C:
 			w.runScan(ctx, w.RemoveOrphans)
 		}
@@ -74,9 +77,9 @@ func (w *Worker) grace() time.Duration {
 
 func (w *Worker) nearlyFull() bool { return w.cfg.NearlyFull != nil && w.cfg.NearlyFull() }
 
-// runPass runs a Pass and logs its error.
-func (w *Worker) runPass(ctx context.Context) {
-	if s, err := w.Pass(ctx); err != nil && ctx.Err() == nil {
+// logPass runs a pass and logs its error.
+func (w *Worker) logPass(ctx context.Context, pass func(context.Context) (Stats, error)) {
+	if s, err := pass(ctx); err != nil && ctx.Err() == nil {
 		w.cfg.Logger.WarnContext(ctx, "some release rows failed; retrying in the next pass", "done", s.Releases, "chunks", s.Chunks, "err", err)
 	}
 }
@@ -89,10 +92,14 @@ type Stats struct {
 // Pass handles the release rows that are due, in all tablets. It skips those that fail and
 // returns their errors at the end.
 func (w *Worker) Pass(ctx context.Context) (Stats, error) {
-	var s Stats
+	return (&pass{w: w, early: w.nearlyFull()}).run(ctx, w.grace())
+}
+
+// run handles the release rows that are older than grace, and newer ones if p is early.
+func (p *pass) run(ctx context.Context, grace time.Duration) (Stats, error) {
 	var errs []error
-	now := w.cfg.Now()
-	p := &pass{w: w, before: now.Add(-w.grace()).UnixMilli(), early: w.nearlyFull()}
+	w, now := p.w, p.w.cfg.Now()
+	p.before = now.Add(-grace).UnixMilli()
 	for _, t := range w.cfg.Tablets() {
 		errs = append(errs, p.handleTablet(ctx, t))
 	}
@@ -100,8 +107,7 @@ func (w *Worker) Pass(ctx context.Context) (Stats, error) {
 	if p.oldest != 0 {
 		w.m.oldest.Set(now.Sub(time.UnixMilli(p.oldest)).Seconds())
 	}
-	s.Releases, s.Chunks = p.releases, p.chunks
-	return s, errors.Join(errs...)
+	return Stats{Releases: p.releases, Chunks: p.chunks}, errors.Join(errs...)
 }
 
 // pass is the state of a pass.
@@ -111,6 +117,8 @@ type pass struct {
 	early            bool  // also handle newer ones if nobody reads their chunks
 	releases, chunks int
 	oldest           int64 // time of the oldest row that failed
+	// kept counts the chunks that stay because they may be read, unless it is nil.
+	kept *PendingRelease
 }
 
 // pageSize is the number of release rows that are handled together, with one removal per chain.
@@ -131,7 +139,14 @@ func (p *pass) handleTablet(ctx context.Context, t chain.Tablet) error {
 		ask.Before = math.MaxInt64
 	}
 	err := p.w.forEachReleasePage(ctx, t, ask, func(items []tablet.ReleaseItem, time int64) bool {
-		errs = append(errs, p.handlePage(ctx, slices.DeleteFunc(items, p.mayBeRead), time))
+		items = slices.DeleteFunc(items, func(item tablet.ReleaseItem) bool {
+			stays := p.mayBeRead(item)
+			if stays && p.kept != nil {
+				errs = append(errs, p.w.addExtents(ctx, &item, p.kept))
+			}
+			return stays
+		})
+		errs = append(errs, p.handlePage(ctx, items, time))
 		return true
 	})
 	return errors.Join(append(errs, err)...)
@@ -275,6 +290,7 @@ func (p *pass) remove(ctx context.Context, jobs []*job) {
 				break
 			}
 			p.chunks += n
+			p.w.room.noteFreeing(p.w.cfg.Now())
 			p.w.m.chunks.Add(float64(n))
 			ids = ids[n:]
 		}

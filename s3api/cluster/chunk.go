@@ -44,7 +44,7 @@ func (w *writer) start(k *chunk, size int) error {
 
 // open opens a chunk.
 func (w *writer) open(ctx context.Context, k *chunk) error {
-	return retry(ctx, func() error {
+	return w.r.c.retry(ctx, func() error {
 		h := w.headers.next(k.size)
 		cw, err := w.r.c.create(ctx, h, k.avoid)
 		if err != nil {
@@ -59,10 +59,9 @@ func (w *writer) open(ctx context.Context, k *chunk) error {
 // retry calls create, which creates a chunk, until it succeeds or ctx ends. Each call must use a
 // new id, because the outcome of the last one may be unknown. There is no backoff, because Chunks
 // itself retries with backoff if a chain refuses the chunk.
-func retry(ctx context.Context, create func() error) error {
+func (c *Cluster) retry(ctx context.Context, create func() error) error {
 	for {
-		err := create()
-		// Space seldom becomes free during a request, so the client gets RefusedFull at once.
+		err := c.withRoom(ctx, create)
 		final := isRefusal(err, chain.RefusedFull) || isRefusal(err, chain.RefusedGone) || isRefusal(err, chain.RefusedDown)
 		if err == nil || final || !pause(ctx) {
 			return err

@@ -189,7 +189,7 @@ func (r *request) cloneFragments(ctx context.Context, h *headers, frags []fragme
 func (r *request) cloneFragment(ctx context.Context, h *headers, f *fragment) (e tablet.Extent, err error) {
 	ctx, cancel := context.WithTimeout(ctx, r.c.cfg.WriteTimeout)
 	defer cancel()
-	err = retry(ctx, func() (err error) {
+	err = r.c.retry(ctx, func() (err error) {
 		e, err = r.tryClone(ctx, h.next(int(f.size())), f)
 		return err
 	})

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"cmp"
+	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -21,6 +22,9 @@ type Config struct {
 	// the one that refuses requests when the chain is full. The default returns none. Then uploads end to make room
 	// only if all data chains are full.
 	StoresOf func(chain.ChainID) []chain.StoreID
+	// MakeRoom is called after a full disk has refused a write. It reports whether space is about to be freed. The write
+	// then waits for it. The default returns false.
+	MakeRoom func(context.Context) bool
 	// InUse tracks what requests may still use, so that the removal of chunks can wait for them.
 	InUse  *InUse
 	Logger *slog.Logger
@@ -69,6 +73,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.StoresOf == nil {
 		c.StoresOf = func(chain.ChainID) []chain.StoreID { return nil }
+	}
+	if c.MakeRoom == nil {
+		c.MakeRoom = func(context.Context) bool { return false }
 	}
 	if c.InUse == nil {
 		c.InUse = &InUse{}

@@ -7,6 +7,7 @@ import (
 	"math"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -189,6 +190,39 @@ func TestFullStore(t *testing.T) {
 	_, err := f.Put(ctx, objects.Put{Bucket: "b", Key: "k"}, newBody(noise(1, 5000)))
 	f.kind(objects.KindFull, err)
 	require.Zero(t, f.mem.Open())
+}
+
+// Regression: a client that overwrote one object again and again caused 507 for others, although the space was about to be
+// freed.
+func TestPutWaitsForSpaceThatIsBeingFreed(t *testing.T) {
+	for name, c := range map[string]struct {
+		refusals int
+		wait     time.Duration
+	}{"in time": {3, 3 * 20 * time.Millisecond}, "too late": {1000, 10 * time.Second}} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f := newFixture(t, func(c *cluster.Config) {
+					c.WriteTimeout, c.MakeRoom = time.Minute, func(context.Context) bool { return true }
+				})
+				left := c.refusals
+				f.mem.SetFault(func(s clustertest.Step, _ chain.ChainID, _ data.Header) (error, bool) {
+					if s != clustertest.StepCreate || left == 0 {
+						return nil, false
+					}
+					left--
+					return &chain.Refusal{Kind: chain.RefusedFull}, false
+				})
+				began := time.Now()
+				_, err := f.Put(ctx, objects.Put{Bucket: "b", Key: "k"}, newBody(noise(1, 5000)))
+				require.Equal(t, c.wait, time.Since(began))
+				if left == 0 {
+					require.NoError(t, err)
+				} else {
+					f.kind(objects.KindFull, err)
+				}
+			})
+		})
+	}
 }
 
 // The client has already retried a chain that is down, so another retry would only keep the caller

@@ -3,11 +3,30 @@ package cluster
 import (
 	"context"
 	"errors"
+	"time"
 
 	"catena/chain"
 	"catena/chain/data"
 	"catena/s3api/space"
 )
+
+// maxRoomWait is how long a write waits for space that is being freed.
+const maxRoomWait = 10 * time.Second
+
+// withRoom calls write, and returns its error. If a full disk refuses it, it has had no effect, so withRoom repeats it
+// while the space of deleted objects is being freed. Clients do not repeat a request that got 507.
+func (c *Cluster) withRoom(ctx context.Context, write func() error) error {
+	err := write()
+	if !isRefusal(err, chain.RefusedFull) {
+		return err
+	}
+	wait, cancel := context.WithTimeout(ctx, maxRoomWait)
+	defer cancel()
+	for isRefusal(err, chain.RefusedFull) && c.cfg.MakeRoom(wait) && pause(wait) {
+		err = write()
+	}
+	return err
+}
 
 // create opens a chunk, and records that the request holds space on the stores of its chain.
 func (c *Cluster) create(ctx context.Context, h data.Header, avoid []chain.ChainID) (ChunkWriter, error) {

@@ -98,16 +98,17 @@ func (s *System) StartStores() (err error) {
 		return err
 	}
 	inUse := &cluster.InUse{}
-	if s.Backend, err = s.newBackend(inUse); err != nil {
+	if s.Removal, err = s.newRemoval(inUse); err != nil {
 		return err
 	}
-	s.Removal, err = s.newRemoval(inUse)
+	s.Backend, err = s.newBackend(inUse)
 	return err
 }
 
 func (s *System) newBackend(inUse *cluster.InUse) (*cluster.Cluster, error) {
 	c := s.cfg.Backend
 	c.Index, c.Chunks, c.InUse, c.StoresOf = s.Client, chunks{s.Client}, inUse, s.Node.StoresOf
+	c.MakeRoom = s.Removal.MakeRoom
 	return cluster.New(c)
 }
 

@@ -1,0 +1,108 @@
+package gc
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"catena/chain"
+)
+
+// A client that overwrites one object again and again can fill a small disk between two passes. If it also begins to read
+// each version, it can keep the disk full for FullGrace. So a write that is refused asks for a pass at once, and waits if
+// that frees space.
+
+const (
+	// freeingFor is how long a store usually needs to free the space of removed chunks.
+	freeingFor = 5 * time.Second
+	// roomPause is the minimum time between two passes for refused writes, and roomWait how long they wait for one.
+	roomPause = 100 * time.Millisecond
+	roomWait  = time.Second
+	// maxKeptForReads is the size of the deleted objects that reads may keep while writes are refused. Above it, their
+	// grace is refusedGrace, which is enough for reads that do not stall.
+	maxKeptForReads = 64 << 20
+	refusedGrace    = 2 * time.Second
+)
+
+// room connects the callers of MakeRoom to Run.
+type room struct {
+	// wanted holds a token while a pass is requested.
+	wanted chan struct{}
+
+	mu sync.Mutex
+	// passed is closed at the end of the next requested pass.
+	passed chan struct{}
+	// freeingUntil is when the space of the last removal should be free.
+	freeingUntil time.Time
+}
+
+// request requests a pass, and returns a channel that is closed at its end.
+func (r *room) request() <-chan struct{} {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	select {
+	case r.wanted <- struct{}{}:
+	default:
+	}
+	return r.passed
+}
+
+// begin returns the channel to close after a pass that begins now.
+func (r *room) begin() chan struct{} {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	passed := r.passed
+	r.passed = make(chan struct{})
+	return passed
+}
+
+func (r *room) noteFreeing(now time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.freeingUntil = now.Add(freeingFor)
+}
+
+func (r *room) isFreeing(now time.Time) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return now.Before(r.freeingUntil)
+}
+
+// MakeRoom asks Run to remove the chunks of deleted objects now, because a full disk has refused a write. It reports whether
+// space is about to be freed, so that the write should be tried again. It is safe for concurrent use.
+func (w *Worker) MakeRoom(ctx context.Context) bool {
+	select {
+	case <-w.room.request():
+	case <-time.After(roomWait):
+	case <-ctx.Done():
+		return false
+	}
+	return w.room.isFreeing(w.cfg.Now())
+}
+
+// makeRoom runs a requested pass, and pauses.
+func (w *Worker) makeRoom(ctx context.Context) {
+	passed := w.room.begin()
+	w.logPass(ctx, w.passForRoom)
+	close(passed)
+	select {
+	case <-time.After(roomPause):
+	case <-ctx.Done():
+	}
+}
+
+// passForRoom is Pass for a full disk. It also ends the grace of objects that are being read, if they are large.
+func (w *Worker) passForRoom(ctx context.Context) (Stats, error) {
+	p := &pass{w: w, early: true, kept: &PendingRelease{Bytes: map[chain.ChainID]int64{}}}
+	first, err := p.run(ctx, min(w.cfg.Grace, FullGrace))
+	kept := int64(0)
+	for _, n := range p.kept.Bytes {
+		kept += n
+	}
+	if kept <= maxKeptForReads {
+		return first, err
+	}
+	w.room.noteFreeing(w.cfg.Now()) // at the latest after refusedGrace
+	p.kept = nil
+	return p.run(ctx, min(w.cfg.Grace, refusedGrace))
+}
