@@ -419,6 +419,7 @@ func (r *run) round(mem *vfs.Mem, percent, round int) *vfs.Mem {
 		return again
 	}
 	r.m.verify(t, s)
+	require.Zero(t, s.Stats().DamagedReads, "a power cut is no reason to replace a disk")
 	mu.Lock()
 	verifying = false
 	mu.Unlock()

@@ -126,6 +126,10 @@ func (s *Store) claim() error {
 			return errors.Join(err, &Error{Kind: ErrIdentity, Op: "open", Detail: s.cfg.Dir + " has data but no identity"})
 		}
 	}
-	id = &identity{store: s.cfg.StoreID, segmentSize: s.cfg.SegmentSize, refilled: s.cfg.Refilled}
+	return s.writeIdentity()
+}
+
+func (s *Store) writeIdentity() error {
+	id := &identity{store: s.cfg.StoreID, segmentSize: s.cfg.SegmentSize, refilled: s.cfg.Refilled}
 	return vfs.WriteFile(s.cfg.FS, s.cfg.Dir, identityFile, id.encode())
 }

@@ -107,6 +107,9 @@ func (s *Store) openOrRebuild() error {
 		// A crash can cause this while Pebble creates or replaces its manifest, or while
 		// a rebuild removes the old rows.
 		s.cfg.Logger.Warn("cannot open the rows; rebuilding them from the log", slog.Any("err", err))
+		if pebble.IsCorruptionError(err) {
+			s.countDamagedRead()
+		}
 		return s.rebuild(dir)
 	}
 	if err != nil {
@@ -138,6 +141,7 @@ func (s *Store) openOrRebuild() error {
 // reads need the damaged part. It reports whether it has replaced them.
 func (s *Store) replaceDamaged(dir string) (replaced bool, err error) {
 	s.cfg.Logger.Warn("rows were damaged; rebuilding them from the log")
+	s.countDamagedRead()
 	err = s.rebuild(dir)
 	if err == nil {
 		return true, s.cfg.FS.RemoveAll(vfs.Join(s.cfg.Dir, damagedRowsFile))
@@ -218,7 +222,7 @@ func (s *Store) countChunks() error {
 				return false, err
 			}
 			if !sp.Adopt(c.extent) {
-				s.damaged.note(r.key, c.header.ID, "segment is missing")
+				s.damaged.note(r.key, c.header.ID, "segment is missing or too short")
 			}
 			return true, nil
 		})
@@ -228,7 +232,7 @@ func (s *Store) countChunks() error {
 	}
 	if n := s.damaged.count(); n > 0 {
 		s.countDamagedRead()
-		s.cfg.Logger.Error("chunks damaged: their segments are missing", slog.Int("chunks", n))
+		s.cfg.Logger.Error("chunks damaged: their segments are missing or too short", slog.Int("chunks", n))
 	}
 	if err := s.eachQuarantineRow(func(q QuarantinedChunk) bool {
 		sp.Adopt(q.quarantined.chunk.extent)

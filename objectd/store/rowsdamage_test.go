@@ -231,6 +231,7 @@ func testRebuildAfter(t *testing.T, damage func(vfs.File) error) {
 		found, err := exists(mem, vfs.Join("d", damagedRowsFile))
 		require.NoError(t, err)
 		require.False(t, found)
+		require.EqualValues(t, 1, s.Stats().DamagedReads, "the disk may have more damage")
 		require.NoError(t, s.Close())
 	}
 }
@@ -311,6 +312,7 @@ func TestRowsWithADamagedManifestAreRebuilt(t *testing.T) {
 	require.Len(t, all, 1)
 	// The log does not record which entries were committed, so some may be pending.
 	require.EqualValues(t, 50, int(all[0].Applied.Seq)+len(all[0].Entries))
+	require.EqualValues(t, 1, s.Stats().DamagedReads, "the disk may have more damage")
 	require.NoError(t, s.Close())
 }
 
@@ -357,7 +359,7 @@ func TestDamagedChunksFoundAtTheStartAreLogged(t *testing.T) {
 	require.NoError(t, mem.Remove(vfs.Join("d", segDir, lost)))
 	n, words := openLoggedAndClose(t, mem)
 	require.Equal(t, 2, n)
-	require.Contains(t, words, `msg="chunks damaged: their segments are missing" chunks=2`)
+	require.Contains(t, words, `msg="chunks damaged: their segments are missing or too short" chunks=2`)
 }
 
 // openLoggedAndClose returns the number of damaged chunks and the log output of Open.

@@ -42,6 +42,7 @@ type Store struct {
 	pins        pins
 	maintenance *maintenance
 	free        freeReading
+	fileChecks  fileChecks
 	computed    computedSums
 	damaged     damaged
 	// damagedReads is not reset by repairs.

@@ -236,7 +236,8 @@ func (s *Space) Unquarantine(n int, size int64) {
 	}
 }
 
-// Adopt counts a sealed chunk that Open found. It returns false if the chunk's segment is missing.
+// Adopt counts a sealed chunk that Open found. It returns false if the chunk's segment is missing, or ends
+// before the chunk does.
 func (s *Space) Adopt(e Extent) bool {
 	s.stats.Chunks++
 	c := s.segs[e.Slot]
@@ -249,7 +250,7 @@ func (s *Space) Adopt(e Extent) bool {
 		c.next = max(c.next, e.Off+format.Align(int64(e.N)))
 		s.stats.Bytes += int64(e.N)
 	}
-	return true
+	return e.Off+int64(e.N) <= c.Length()
 }
 
 // SkipHoles makes sure that no chunk is written to a hole, for which a full disk may have no space.

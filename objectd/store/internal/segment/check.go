@@ -1,0 +1,59 @@
+package segment
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"slices"
+)
+
+// Loss describes a segment whose file was removed or truncated from outside.
+type Loss struct {
+	Path string
+	Kind Kind
+	// Truncated is set if the file still exists.
+	Truncated bool
+}
+
+// Error implements error.
+func (l *Loss) Error() string {
+	if l.Truncated {
+		return fmt.Sprintf("%s was truncated while it was in use", l.Path)
+	}
+	return fmt.Sprintf("%s was removed while it was in use", l.Path)
+}
+
+// Check returns the loss of the segment in a slot, or nil if there is none or the disk does not tell.
+func (d *Dir) Check(slot uint32) *Loss {
+	g, kind := d.settled(slot)
+	if g == nil {
+		return nil
+	}
+	info, err := d.fs.Stat(d.path(slot))
+	truncated := err == nil && info.Size < g.Length()
+	if !truncated && !errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if again, _ := d.settled(slot); again != g {
+		return nil
+	}
+	return &Loss{Path: d.path(slot), Kind: kind, Truncated: truncated}
+}
+
+// settled returns the segment in a slot, or nil unless its file must exist.
+func (d *Dir) settled(slot uint32) (*File, Kind) {
+	d.mu.RLock()
+	defer d.mu.RUnlock()
+	if g := d.bySlot[slot]; g != nil && g.Kind != 0 && !g.taken && !g.removing {
+		return g, g.Kind
+	}
+	return nil, 0
+}
+
+// Slots returns the slots of all segments, in no order.
+func (d *Dir) Slots() []uint32 {
+	d.mu.RLock()
+	defer d.mu.RUnlock()
+	return slices.Collect(maps.Keys(d.bySlot))
+}

@@ -1,0 +1,99 @@
+package store
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"catena/chain"
+	"catena/objectd/store/internal/segment"
+	"catena/objectd/vfs"
+)
+
+// storeWithChunk returns a store with a chunk, and a function that makes it check its files.
+func storeWithChunk(t *testing.T, mem *vfs.Mem) (s *Store, check func()) {
+	s = open(t, mem)
+	require.NoError(t, appendAll(s, CreateReplica(dt, chain.KindData)))
+	require.NoError(t, writeChunk(s, dt, 1, 1000))
+	now := s.cfg.Now()
+	return s, func() {
+		s.free.querying <- struct{}{}
+		defer func() { <-s.free.querying }()
+		now = now.Add(time.Hour)
+		s.queryFree(now)
+	}
+}
+
+func segmentPath(s *Store, kind segment.Kind) string {
+	return vfs.Join("d", segDir, segment.Name(s.segs.ByKind(kind)[0].Slot))
+}
+
+func truncateToHeader(mem *vfs.Mem, name string) error {
+	f, err := mem.OpenRW(name)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Truncate(segment.HeaderBytes), f.Close())
+}
+
+// Regression: a store went on with a segment that was removed, and acknowledged writes that the next start did not find.
+func TestAStoreThatLosesASegmentFails(t *testing.T) {
+	for name, c := range map[string]struct {
+		kind            segment.Kind
+		harm            func(*vfs.Mem, string) error
+		damage, removed bool
+	}{
+		"log removed":      {segment.Record, (*vfs.Mem).Remove, true, true},
+		"log truncated":    {segment.Record, truncateToHeader, true, false},
+		"chunks removed":   {segment.Chunk, (*vfs.Mem).Remove, false, true},
+		"chunks truncated": {segment.Chunk, truncateToHeader, false, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			mem := vfs.NewMem()
+			s, check := storeWithChunk(t, mem)
+			check()
+			check()
+			require.NoError(t, s.Failed())
+			path := segmentPath(s, c.kind)
+			require.NoError(t, c.harm(mem, path))
+			check()
+			require.NoError(t, s.Failed(), "the whole directory may be about to go")
+			check()
+			require.ErrorContains(t, s.Failed(), path)
+			require.Equal(t, c.damage, IsDamage(s.Failed()), "a store opens without chunks, but not without its log")
+			require.Equal(t, c.removed, IsRemoved(s.Failed()))
+			require.ErrorIs(t, s.Close(), ErrFailed)
+		})
+	}
+}
+
+func TestAStoreRestoresItsIdentity(t *testing.T) {
+	mem := vfs.NewMem()
+	s, check := storeWithChunk(t, mem)
+	require.NoError(t, mem.Remove(vfs.Join("d", identityFile)))
+	check()
+	check()
+	require.NoError(t, s.Close())
+	require.NoError(t, open(t, mem).Close())
+}
+
+// Regression: after an interrupted copy of a directory, nothing showed that a segment was too short.
+func TestChunksOfATruncatedSegmentAreDamaged(t *testing.T) {
+	mem := vfs.NewMem()
+	s, _ := storeWithChunk(t, mem)
+	path := segmentPath(s, segment.Chunk)
+	require.NoError(t, s.Close())
+	require.NoError(t, truncateToHeader(mem, path))
+	s = open(t, mem)
+	require.Len(t, s.Damaged(), 1)
+	require.NoError(t, writeChunk(s, dt, 1, 1000))
+	got, err := readChunk(s, dt, chunkID(1), 0, 1000)
+	require.NoError(t, err)
+	require.Equal(t, chunkBytes(1, 1000), got)
+	require.NoError(t, s.Close())
+	s = open(t, mem)
+	require.Empty(t, s.Damaged())
+	require.NoError(t, s.Close())
+}
