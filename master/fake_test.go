@@ -1,6 +1,7 @@
 package master
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,8 +34,12 @@ type disk struct {
 	unlisted atomic.Int64
 	// denied is set while the directory is inaccessible. Open files work.
 	denied atomic.Bool
+	// full is set while no file can be created.
+	full atomic.Bool
 	// slow is how long each sync takes.
 	slow atomic.Int64
+	// device is the name of its disk if it shares one with other directories.
+	device string
 }
 
 var errDisk = errors.New("input/output error")
@@ -51,6 +56,9 @@ func (d *disk) fs(t *testing.T) raftlog.FS {
 		}
 		if d.failed.Load() || op.Kind == vfs.OpList && d.unlisted.Add(-1) >= 0 {
 			return errDisk
+		}
+		if d.full.Load() && op.Kind == vfs.OpCreate {
+			return vfs.ErrNoSpace
 		}
 		if d.denied.Load() && op.Kind&(vfs.OpCreate|vfs.OpOpen|vfs.OpRemove|vfs.OpRename|vfs.OpList|vfs.OpSyncDir) != 0 {
 			return fs.ErrPermission
@@ -124,6 +132,12 @@ func newStore(id chain.StoreID) state.NewStore {
 	return state.NewStore{ID: id, Domain: [4]string{"", "", "host", fmt.Sprint(id[0])}, Incarnation: 1}
 }
 
+func (w *world) newStore(d *disk) state.NewStore {
+	s := newStore(d.id)
+	s.Domain[3] = cmp.Or(d.device, s.Domain[3])
+	return s
+}
+
 func (w *world) config() Config {
 	w.reg = prometheus.NewRegistry()
 	cfg := Config{
@@ -145,7 +159,7 @@ func (w *world) config() Config {
 	}
 	for _, d := range w.disks {
 		cfg.Dirs = append(cfg.Dirs, Dir{Store: d.id, FS: d.fs(w.t)})
-		cfg.Stores = append(cfg.Stores, newStore(d.id))
+		cfg.Stores = append(cfg.Stores, w.newStore(d))
 	}
 	return cfg
 }

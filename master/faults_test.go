@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -412,9 +413,12 @@ func TestADamagedStoreKeepsItsVoter(t *testing.T) {
 // After a store was damaged, an operator moved its files away while the server was running. The master beside it
 // went on without files, and counted for the majority that the next start needs.
 func TestAVoterWhoseFilesAreGoneDies(t *testing.T) {
-	for name, take := range map[string]func(*vfs.Mem) error{
-		"no directory": func(m *vfs.Mem) error { return m.RemoveAll("raft") },
-		"emptied":      func(m *vfs.Mem) error { return errors.Join(m.RemoveAll("raft"), m.MkdirAll("raft")) },
+	for name, take := range map[string]func(*disk) error{
+		"no directory": func(d *disk) error { return d.mem.RemoveAll("raft") },
+		"emptied, and full": func(d *disk) error {
+			d.full.Store(true)
+			return errors.Join(d.mem.RemoveAll("raft"), d.mem.MkdirAll("raft"))
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -423,7 +427,7 @@ func TestAVoterWhoseFilesAreGoneDies(t *testing.T) {
 				defer w.stop()
 				leader := w.srv.Status().Leader
 				w.srv.StoreDamaged(leader, errDisk)
-				require.NoError(t, take(w.disk(leader).mem))
+				require.NoError(t, take(w.disk(leader)))
 				w.waitForOtherLeader(leader, 5*time.Second)
 				i := slices.IndexFunc(w.srv.Status().Voters, func(v VoterStatus) bool { return v.Store == leader })
 				require.Equal(t, "dead", w.srv.Status().Voters[i].Role)
@@ -432,6 +436,56 @@ func TestAVoterWhoseFilesAreGoneDies(t *testing.T) {
 				require.EqualValues(t, 2, w.metric("catena_master_voters"))
 			})
 		})
+	}
+}
+
+// Regression: an operator who removed or truncated "old logs" lost the cluster at the next start.
+func TestVotersRestoreTheirFiles(t *testing.T) {
+	truncate := func(m *vfs.Mem, name string) error {
+		f, err := m.OpenRW(name)
+		if err != nil {
+			return err
+		}
+		return errors.Join(f.Truncate(0), f.Close())
+	}
+	for name, c := range map[string]struct {
+		prefix string
+		harm   func(m *vfs.Mem, name string) error
+	}{
+		"log removed": {"log-", (*vfs.Mem).Remove}, "log truncated": {"log-", truncate},
+		"snapshot removed": {"snap-", (*vfs.Mem).Remove}, "snapshot truncated": {"snap-", truncate},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t, 3)
+				w.start()
+				w.snapshotWholeLogs()
+				for _, d := range w.disks {
+					names, err := d.mem.List("raft")
+					require.NoError(t, err)
+					i := slices.IndexFunc(names, func(n string) bool { return strings.HasPrefix(n, c.prefix) })
+					require.NoError(t, c.harm(d.mem, "raft/"+names[i]))
+				}
+				time.Sleep(5 * time.Second)
+				require.NoError(t, w.srv.SetFactor(t.Context(), 2))
+				w.stop()
+				w.start()
+				defer w.stop()
+				require.EqualValues(t, 2, w.srv.Status().Factor)
+				require.EqualValues(t, 3, w.metric("catena_master_voters"))
+			})
+		})
+	}
+}
+
+// snapshotWholeLogs makes each voter depend on a snapshot.
+func (w *world) snapshotWholeLogs() {
+	time.Sleep(time.Second) // followers apply later
+	for _, v := range w.srv.liveVoters() {
+		conf := v.raft.ReloadableConfig()
+		conf.TrailingLogs = 1
+		require.NoError(w.t, v.raft.ReloadConfig(conf))
+		require.NoError(w.t, v.raft.Snapshot().Error())
 	}
 }
 

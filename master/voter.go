@@ -3,7 +3,6 @@ package master
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -179,7 +178,7 @@ func (s *Server) run(v *voter) error {
 		return fmt.Errorf("master: voter %s: %w", v.store, err)
 	}
 	v.raft = r
-	go v.watchFiles()
+	go s.watchFiles(v)
 	go func() {
 		for {
 			select {
@@ -191,49 +190,6 @@ func (s *Server) run(v *voter) error {
 		}
 	}()
 	return nil
-}
-
-const (
-	// checkFilesEvery is the time between two checks of a voter's files.
-	checkFilesEvery = time.Second
-	// checkErrors is the number of failed checks in a row that kill a voter.
-	checkErrors = 15
-)
-
-var errFilesGone = errors.New("its files are gone: the directory was emptied or replaced while it was in use")
-
-// watchFiles kills the voter when its directory no longer has its files. Those that are open would still work, but
-// the next start does not find them, so the voter must not count for a majority. An error may be temporary, so only
-// one that lasts for checkErrors checks kills the voter. While the files are only inaccessible, guard decides.
-func (v *voter) watchFiles() {
-	t := time.NewTicker(checkFilesEvery)
-	defer t.Stop()
-	for failed := 0; ; {
-		select {
-		case <-v.dead:
-			return
-		case <-t.C:
-		}
-		has, err := raftlog.Exists(v.dir) // not through v.log: its calls show whether an election makes progress
-		if raftlog.IsInaccessible(err) {
-			v.inaccessible.Store(&err)
-			continue
-		}
-		v.inaccessible.Store(nil)
-		switch {
-		case err == nil && has:
-			failed = 0
-			continue
-		case err == nil || errors.Is(err, fs.ErrNotExist):
-			err = errFilesGone
-		default:
-			if failed++; failed < checkErrors {
-				continue
-			}
-		}
-		v.log.Kill(err)
-		return
-	}
 }
 
 // call starts a command of the library and waits until the library completes it.

@@ -15,7 +15,7 @@ import (
 // maintainVoters keeps a voter in each of up to three directories. It makes one change to
 // Raft's configuration at a time. The voter of a lost directory is removed only when
 // another directory can replace it. The new voter is added without a vote, and gets one
-// when it has caught up.
+// when it has caught up. Voters are on different disks if there are enough.
 func (s *Server) maintainVoters(v *voter) {
 	f := v.raft.GetConfiguration()
 	if f.Error() != nil {
@@ -26,6 +26,7 @@ func (s *Server) maintainVoters(v *voter) {
 	case s.removeLost(v, servers):
 	case s.promoteVoter(v, servers):
 	case s.addVoter(v, servers):
+	case s.spreadVoters(v, servers):
 	default:
 		s.stopRemoved(servers)
 	}
@@ -52,39 +53,6 @@ func (s *Server) runningVoter(id raft.ServerID) *voter {
 	return v
 }
 
-// spare returns a directory that can take a new voter. It prefers one whose store replaces
-// a lost store.
-func (s *Server) spare(servers []raft.Server) (Dir, bool) {
-	st := s.newest()
-	if st == nil {
-		return Dir{}, false
-	}
-	var found *Dir
-	for i, d := range s.cfg.Dirs {
-		is := func(sv raft.Server) bool { return sv.ID == serverID(d.Store) }
-		if slices.ContainsFunc(servers, is) || s.obs.down(d.Store) {
-			continue
-		}
-		s.mu.Lock()
-		v, bad := s.voters[d.Store], s.unusable[d.Store]
-		s.mu.Unlock()
-		if bad != nil || v != nil && v.isDead() {
-			continue
-		}
-		rec := st.Store(d.Store)
-		if rec == nil || rec.State != chain.StoreLive {
-			continue
-		}
-		if found == nil || !rec.Replaces.IsZero() && st.Store(found.Store).Replaces.IsZero() {
-			found = &s.cfg.Dirs[i]
-		}
-	}
-	if found == nil {
-		return Dir{}, false
-	}
-	return *found, true
-}
-
 // removeLost removes a server that can no longer run in this process.
 func (s *Server) removeLost(v *voter, servers []raft.Server) bool {
 	alive, lost := 0, -1
@@ -99,7 +67,7 @@ func (s *Server) removeLost(v *voter, servers []raft.Server) bool {
 	if lost < 0 {
 		return false
 	}
-	if _, ok := s.spare(servers); !ok && servers[lost].Suffrage == raft.Voter {
+	if len(s.spares(servers)) == 0 && servers[lost].Suffrage == raft.Voter {
 		return false
 	}
 	// The change itself needs a majority of the new configuration.
@@ -157,10 +125,11 @@ func (s *Server) addVoter(v *voter, servers []raft.Server) bool {
 	if len(servers) >= MaxVoters {
 		return false
 	}
-	d, ok := s.spare(servers)
-	if !ok {
+	spares := s.spares(servers)
+	if len(spares) == 0 {
 		return false
 	}
+	d := spares[0].Dir
 	if s.runningVoter(serverID(d.Store)) == nil {
 		if err := s.startSpare(d); err != nil {
 			s.cfg.Logger.Error("failed to create a voter", "store", d.Store.String(), "err", err)

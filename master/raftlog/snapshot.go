@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 )
@@ -28,6 +29,8 @@ const (
 // so that they stay available after the voter is dead.
 type Snapshots struct {
 	store *Store
+	// newest is the file of the newest snapshot, or nil if there is none.
+	newest atomic.Pointer[fileSize]
 
 	mu sync.Mutex
 	// all is sorted, the newest first.
@@ -64,6 +67,7 @@ func openSnapshots(s *Store) (*Snapshots, error) {
 		sn.all = append(sn.all, snap)
 	}
 	sn.sort()
+	sn.noteNewest()
 	first := uint64(0)
 	if len(s.logs) > 0 {
 		first = s.logs[0].Index
@@ -213,9 +217,10 @@ func (sn *Snapshots) save(snap *snapshot, drop []snapshot) error {
 	if err := f.Close(); err != nil {
 		return err
 	}
+	sn.noteNewest()
 	for _, o := range drop {
 		if o.meta.ID != snap.meta.ID {
-			if err := dir.Remove(o.meta.ID); err != nil {
+			if err := remove(dir, o.meta.ID); err != nil {
 				return err
 			}
 		}

@@ -38,6 +38,10 @@ type Store struct {
 	dead atomic.Pointer[error]
 	// disk tracks the running disk calls.
 	disk *watch
+	// unwatched is the directory without that tracking.
+	unwatched FS
+	// current is the log file, for callers that do not hold writing.
+	current atomic.Pointer[fileSize]
 
 	// writing is a semaphore for changes. It is held during the disk call as well. Readers
 	// need only mu and do not wait for the disk.
@@ -102,8 +106,8 @@ func Open(cfg Config) (*Store, error) {
 		cfg.CompactAbove = 1 << 20
 	}
 	disk := &watch{running: map[int]struct{}{}}
-	cfg.FS = watchedFS{cfg.FS, disk}
-	s := &Store{cfg: cfg, disk: disk, stable: map[string][]byte{}, writing: make(chan struct{}, 1)}
+	s := &Store{cfg: cfg, disk: disk, unwatched: cfg.FS, stable: map[string][]byte{}, writing: make(chan struct{}, 1)}
+	s.cfg.FS = watchedFS{cfg.FS, disk}
 	newest, err := s.removeLeftovers()
 	if err != nil {
 		return nil, fmt.Errorf("raftlog: %w", err)
@@ -122,6 +126,7 @@ func Open(cfg Config) (*Store, error) {
 		}
 		return nil, err
 	}
+	s.noteFile()
 	disk.patient.Store(true)
 	return s, nil
 }
@@ -291,6 +296,7 @@ func (s *Store) write(rs []record) {
 	if err != nil {
 		s.kill(err)
 	}
+	s.noteFile()
 }
 
 // spaceAhead is the disk space that is allocated after the last record. If the disk becomes full, the
@@ -357,18 +363,23 @@ func (s *Store) compact() error {
 	if s.size < s.cfg.CompactAbove || s.size < 4*s.liveBytes() {
 		return nil
 	}
-	old, name := s.file, fileName(s.number)
-	err := s.rewrite(s.number + 1)
-	if errors.Is(err, errNoRoom) {
-		return nil
-	}
-	if err != nil {
+	if err := s.replaceFile(); !errors.Is(err, errNoRoom) {
 		return err
 	}
+	return nil
+}
+
+// replaceFile continues in a new file, and removes the old one if it still exists.
+func (s *Store) replaceFile() error {
+	old, name := s.file, fileName(s.number)
+	if err := s.rewrite(s.number + 1); err != nil {
+		return err
+	}
+	s.noteFile()
 	if err := old.Close(); err != nil {
 		return err
 	}
-	return s.cfg.FS.Remove(name)
+	return remove(s.cfg.FS, name)
 }
 
 // liveBytes estimates the size of a rewritten file.

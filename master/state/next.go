@@ -453,8 +453,8 @@ func (p *planner) shrink(c *Chain) *ChangeChain {
 }
 
 // spread returns how badly the members of a chain are spread over failure domains, without the
-// store without and with the stores with. 0 means that all are in different zones, 4 that two of
-// them are on the same disk.
+// store without and with the stores with. Lower is better. The smallest domain that two members share counts first,
+// and then the number of members that share their disk with an earlier one.
 func (p *planner) spread(c *Chain, without chain.StoreID, with ...*Store) int {
 	members := slices.Clone(with)
 	for _, r := range c.Config.Serving {
@@ -462,9 +462,13 @@ func (p *planner) spread(c *Chain, without chain.StoreID, with ...*Store) int {
 			members = append(members, s)
 		}
 	}
-	worst := 0
+	worst, onSharedDisk := 0, 0
 	for i, s := range members {
-		worst = max(worst, conflict(s, members[:i]))
+		level := conflict(s, members[:i])
+		worst = max(worst, level)
+		if level == len(s.Domain) {
+			onSharedDisk++
+		}
 	}
-	return worst
+	return worst + onSharedDisk // the second is 0 unless the first is at its maximum
 }

@@ -162,6 +162,9 @@ func TestAnAbsentStoreIsAwaitedAfterEarlierFailures(t *testing.T) {
 		},
 	} {
 		s := scene(t, 4, 3)
+		for _, store := range s.st.Stores {
+			store.Domain[2] = "h" // otherwise replicas move to the host of the store that is back
+		}
 		back := fail(s)
 		s.settleDown()
 		for _, c := range s.st.Chains {

@@ -8,8 +8,8 @@ import (
 	"catena/chain"
 )
 
-// rebalance moves replicas to stores that have at least two fewer, and away from stores that are
-// nearly full. It adds a joiner first, and shrink removes the surplus member later. It runs only when
+// rebalance moves replicas to stores that have at least two fewer, to failure domains that their chain lacks, and away from
+// stores that are nearly full. It adds a joiner first, and shrink removes the surplus member later. It runs only when
 // there is nothing else to do, and when the stores have reported their space since the last move.
 func (p *planner) rebalance() {
 	var chains []*Chain
@@ -65,7 +65,7 @@ func (p *planner) isChanging(c *Chain) bool {
 
 // move adds a joiner on the store with the fewest replicas that has room for the chain, if it should
 // replace a member. If makeRoom is set, only a member on a nearly full store is replaced, and otherwise
-// only one on a store with more replicas.
+// only one on a store with more replicas, or one that shares a failure domain with another member.
 func (p *planner) move(c *Chain, makeRoom bool) {
 	var from, to *Store
 	for _, s := range p.st.Stores {
@@ -88,6 +88,8 @@ func (p *planner) move(c *Chain, makeRoom bool) {
 	why := "has more replicas"
 	if makeRoom {
 		why = "is nearly full"
+	} else if p.spread(c, from.ID, to) < p.spread(c, chain.StoreID{}) {
+		why = "shares a failure domain with another member"
 	}
 	p.planJoin(c, to, fmt.Sprintf("store %s %s", from.ID, why))
 	p.load.replicas[from.ID]--
@@ -106,11 +108,12 @@ func (p *planner) leaver(c *Chain, to *Store, makeRoom bool) *Store {
 			out, cost = s, cs
 		}
 	}
-	gains := p.load.replicas[out.ID]-p.load.replicas[to.ID] >= 2
+	now := p.spread(c, chain.StoreID{})
+	gains := cost[0] < now || p.load.replicas[out.ID]-p.load.replicas[to.ID] >= 2
 	if makeRoom {
 		gains = p.room.shortage(out.ID) == 1
 	}
-	if !gains || cost[0] > p.spread(c, chain.StoreID{}) {
+	if !gains || cost[0] > now {
 		return nil
 	}
 	return out

@@ -1,0 +1,80 @@
+package master
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"time"
+
+	"catena/master/raftlog"
+)
+
+const (
+	// checkFilesEvery is the time between two checks of a voter's files.
+	checkFilesEvery = time.Second
+	// checkErrors is the number of failed checks in a row that kill a voter.
+	checkErrors = 15
+	// restoreAfter is the number of checks in a row that must miss a file before it is written again. So a directory that
+	// is being emptied gets no new files.
+	restoreAfter = 2
+)
+
+var errFilesGone = errors.New("its files are gone")
+
+// fileChecks counts the checks in a row that have failed, and those that have missed a file.
+type fileChecks struct{ failed, missed int }
+
+// watchFiles makes sure that the next start finds the files of a voter. Otherwise the voter must not count for a
+// majority, so watchFiles kills it.
+func (s *Server) watchFiles(v *voter) {
+	t := time.NewTicker(checkFilesEvery)
+	defer t.Stop()
+	var checks fileChecks
+	for {
+		select {
+		case <-v.dead:
+			return
+		case <-t.C:
+		}
+		if err := s.checkFiles(v, &checks); err != nil {
+			v.log.Kill(err)
+			return
+		}
+	}
+}
+
+// checkFiles restores files that were removed or truncated. It returns an error if the voter must die. Errors of the disk
+// may be temporary, so they count only if they last. While the files are inaccessible, guard decides.
+func (s *Server) checkFiles(v *voter, checks *fileChecks) error {
+	lacks, err := v.log.LacksFiles()
+	if raftlog.IsInaccessible(err) {
+		v.inaccessible.Store(&err)
+		return nil
+	}
+	v.inaccessible.Store(nil)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return fmt.Errorf("%w: the directory was removed or replaced while it was in use", errFilesGone)
+	case err != nil:
+		if checks.failed++; checks.failed >= checkErrors {
+			return err
+		}
+	case !lacks:
+		*checks = fileChecks{}
+	default:
+		if checks.missed++; checks.missed >= restoreAfter {
+			*checks = fileChecks{}
+			return s.restoreFiles(v)
+		}
+	}
+	return nil
+}
+
+func (s *Server) restoreFiles(v *voter) error {
+	if err := v.log.Restore(); err != nil {
+		return fmt.Errorf("%w, and cannot be written again: %v", errFilesGone, err)
+	}
+	s.cfg.Logger.Warn("files of a master were removed or truncated, and have been written again; "+
+		"a start needs them, so find out what changes the directory", "store", v.store.String())
+	return nil
+}

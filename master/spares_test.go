@@ -1,0 +1,76 @@
+package master
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"catena/chain"
+
+	"github.com/stretchr/testify/require"
+)
+
+// devices returns the number of different disks of these stores.
+func (w *world) devices(ids []chain.StoreID) int {
+	seen := map[string]bool{}
+	for _, id := range ids {
+		seen[w.disk(id).device] = true
+	}
+	return len(seen)
+}
+
+// Regression: the first three directories got the voters, even if they shared a disk. Without that disk, the server did
+// not start.
+func TestVotersMoveToDifferentDisks(t *testing.T) {
+	for devices, want := range map[string]struct{ disks, changes int }{
+		"aabc": {3, 1}, "aaabc": {3, 2}, "aaaab": {2, 1}, "aabb": {2, 0}, "aaaa": {1, 0}, "abca": {3, 0},
+	} {
+		t.Run(devices, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t, len(devices))
+				for i, d := range w.disks {
+					d.device = devices[i : i+1]
+				}
+				w.start()
+				defer w.stop()
+				time.Sleep(time.Minute)
+				require.Len(t, w.voted(), 3)
+				require.Equal(t, want.disks, w.devices(w.voted()))
+				require.Zero(t, w.metric("catena_master_voters_missing"))
+				require.EqualValues(t, 3, w.metric("catena_master_voters"), "removed voters have stopped")
+				w.mu.Lock()
+				defer w.mu.Unlock()
+				require.LessOrEqual(t, len(w.voters), 1+2*want.changes, "a move is a removal and an addition")
+			})
+		})
+	}
+}
+
+// The replicas of a cluster that began on one disk must spread over the disks that are added, even if the other stores
+// then have more replicas.
+func TestReplicasMoveToDifferentDisks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 3)
+		for _, d := range w.disks {
+			d.device = "a"
+		}
+		w.start()
+		w.stop()
+		w.addDisk(4).device, w.addDisk(5).device = "b", "c"
+		w.start()
+		defer w.stop()
+		for _, d := range w.disks[3:] {
+			w.srv.Offer(w.newStore(d), chain.StoreID{})
+		}
+		time.Sleep(5 * time.Minute)
+		for _, c := range w.srv.Map().Chains {
+			var stores []chain.StoreID
+			for _, r := range c.Serving {
+				stores = append(stores, r.Store)
+			}
+			require.Len(t, stores, 3)
+			require.Equal(t, 3, w.devices(stores), "chain %d", c.Chain)
+		}
+		require.Equal(t, 3, w.devices(w.voted()))
+	})
+}
