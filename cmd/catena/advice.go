@@ -42,6 +42,8 @@ type absence struct {
 	found chain.StoreID
 	// hung is set if this process stopped using the store because its disk hung.
 	hung bool
+	// removed is set if this process stopped using the store because one of its files was removed.
+	removed bool
 	// hidden is set if the store is below the mount point of another disk, which has found or no store.
 	hidden bool
 	// otherFiles is the advice about other files on its disk, if they take much of it.
@@ -124,6 +126,9 @@ func (c *absence) restoreAdvice(path string, broken bool) string {
 			"if it is read-only, the kernel may have found errors: check dmesg and the disk before you remount it read-write", path)
 	case c.denied:
 		return fmt.Sprintf("to bring it back, give %s and all files in it to the server's user with chown -R, and restart", path)
+	case c.removed:
+		return "one of its files was removed, and the server may still have it open; to bring the store back with all its data, do not stop the server yet: " +
+			"find its removed .seg files with `ls -l /proc/PID/fd | grep deleted`, copy each /proc/PID/fd/NUMBER to its old name, and then restart"
 	case c.rebuilt && c.full:
 		return "its index is damaged; to bring it back, free enough space on its disk for a second copy of the index, and restart the server: it rebuilds the index from the store's log"
 	case c.rebuilt:
@@ -181,14 +186,20 @@ func (c *absence) replacement(path string, broken bool) string {
 		return fmt.Sprintf("if its data is lost for good, stop the server, and start once with --new-store %s: the mounted disk is filled from the other stores", path)
 	case c.rebuilt:
 		return ""
+	case c.removed:
+		return "otherwise, " + emptyAdvice(path)
 	case c.damaged:
-		return fmt.Sprintf("stop the server, move everything in %s to another disk, so that it is empty, and start: it is filled from the other stores", path)
+		return emptyAdvice(path)
 	case c.unmounted:
 		return fmt.Sprintf("if it is lost for good, stop the server, mount an empty disk in its place, so that %s is an empty directory, and start", path)
 	case c.used && !broken, c.denied:
 		return ""
 	}
 	return "if it is lost for good, stop the server, and start with an empty directory in its place"
+}
+
+func emptyAdvice(path string) string {
+	return fmt.Sprintf("stop the server, move everything in %s to another disk, so that it is empty, and start: it is filled from the other stores", path)
 }
 
 // masterAdvice returns the advice about a live store whose master is dead, or "" if there is none.

@@ -143,7 +143,7 @@ func (f *fullness) deleteAdvice() []string {
 	}
 	more += "; large unfinished uploads are ended automatically"
 	if f.releasing == 0 {
-		return []string{more, "the space of deleted objects is freed within seconds, or after a minute if they are still being read",
+		return []string{more, "the space of deleted objects is freed within seconds, or within a minute if they are still being read",
 			"objects of up to 64KiB free space once about an eighth of them is deleted"}
 	}
 	back, until := formatSize(f.releasing), f.until.Format(time.RFC3339)

@@ -68,7 +68,7 @@ func (f *factorFlags) change(ctx context.Context, cl admin.Client, to int) error
 	if err != nil {
 		return err
 	}
-	in := admin.FactorRequest{From: st.Factor, To: to, DryRun: true}
+	in := admin.FactorRequest{From: st.Factor, To: to, DryRun: true, AcceptDataLoss: f.accept}
 	preview, err := cl.Factor(ctx, in)
 	if err != nil {
 		return err
@@ -80,7 +80,7 @@ func (f *factorFlags) change(ctx context.Context, cl admin.Client, to int) error
 	if f.dryRun || preview.From == preview.To {
 		return nil
 	}
-	in.DryRun, in.AcceptDataLoss = false, f.accept
+	in.DryRun = false
 	if _, err := cl.Factor(ctx, in); err != nil {
 		return err
 	}

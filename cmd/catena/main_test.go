@@ -337,7 +337,7 @@ func TestTLSAndAdminAreParts(t *testing.T) {
 	c.Admin, c.TLSSelfSigned = ln.Addr().String(), true
 	require.NoError(t, ln.Close())
 	group := lifecycle.NewGroup(quiet())
-	conf, err := addTLS(group, quiet(), c, set)
+	conf, err := addTLS(serverConfig{Group: group, Log: quiet(), Config: c, Identity: set, Metrics: prometheus.NewRegistry()})
 	require.NoError(t, err)
 	ready := newReadiness()
 	require.NoError(t, addAdmin(group, admin.Config{
@@ -354,17 +354,17 @@ func TestTLSAndAdminAreParts(t *testing.T) {
 
 	require.NoError(t, os.RemoveAll(c.Dirs[0])) // as if its disk were unmounted
 	require.NoError(t, os.Mkdir(c.Dirs[0], 0o700))
-	_, err = addTLS(group, quiet(), c, set)
+	_, err = addTLS(serverConfig{Group: group, Log: quiet(), Config: c, Identity: set, Metrics: prometheus.NewRegistry()})
 	require.ErrorContains(t, err, "removed or replaced")
 	left, err := os.ReadDir(c.Dirs[0])
 	require.NoError(t, err)
 	require.Empty(t, left, "no key is written to the unmounted directory")
 
 	c.TLSSelfSigned = false
-	conf, err = addTLS(group, quiet(), c, set)
+	conf, err = addTLS(serverConfig{Group: group, Log: quiet(), Config: c, Identity: set, Metrics: prometheus.NewRegistry()})
 	require.NoError(t, err)
 	require.Nil(t, conf)
 	c.TLSCert, c.TLSKey = "/nowhere/c", "/nowhere/k"
-	_, err = addTLS(group, quiet(), c, set)
+	_, err = addTLS(serverConfig{Group: group, Log: quiet(), Config: c, Identity: set, Metrics: prometheus.NewRegistry()})
 	require.ErrorContains(t, err, "/nowhere/c")
 }

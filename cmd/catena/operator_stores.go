@@ -220,6 +220,7 @@ func (srv *server) absenceOf(s *master.StoreStatus, st *master.Status, now time.
 		used:      slices.ContainsFunc(plan.Use, func(u identity.Use) bool { return u.Store == s.ID }),
 		starved:   vfs.IsNoSpace(err),
 		hung:      errors.Is(err, objectd.ErrHung),
+		removed:   store.IsRemoved(err),
 		damaged:   store.IsDamage(err) || lost.State == identity.Damaged,
 		rebuilt:   store.IsRebuilt(err),
 		full:      s.Full,

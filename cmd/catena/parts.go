@@ -50,6 +50,7 @@ func addServer(cfg serverConfig) {
 		Start: func(context.Context) error { srv.StartRemoval(); return nil },
 		Stop:  func(context.Context) error { srv.StopRemoval(); return nil },
 	})
+	srv.addSmallFiles()
 	srv.addGateway()
 }
 
@@ -68,6 +69,10 @@ type server struct {
 // startMasters opens the voters in the data directories and reports missing stores to the
 // masters.
 func (srv *server) startMasters(context.Context) error {
+	srv.devices = map[chain.StoreID]string{}
+	for _, u := range srv.Identity.Plan().Use {
+		srv.devices[u.Store] = deviceOf(u.Path)
+	}
 	cfg, err := srv.wiring()
 	if err != nil {
 		return err
@@ -172,7 +177,7 @@ func (srv *server) wiring() (wiring.Config, error) {
 			return cfg, err
 		}
 		cfg.Masters.Dirs = append(cfg.Masters.Dirs, d)
-		cfg.Masters.Stores = append(cfg.Masters.Stores, newStore(s))
+		cfg.Masters.Stores = append(cfg.Masters.Stores, srv.newStore(s))
 		cfg.Stores.Disks = append(cfg.Stores.Disks, objectd.DiskConfig{
 			ID: u.Store, Incarnation: s.Incarnation, FS: srv.heldFS(u.Store), Dir: filepath.Join(u.Path, storeFolder), Refilled: lost[u.Store],
 		})
@@ -194,10 +199,6 @@ func (srv *server) startStores(context.Context) error {
 		}
 		return 0
 	}))
-	srv.devices = map[chain.StoreID]string{}
-	for _, u := range srv.Identity.Plan().Use {
-		srv.devices[u.Store] = deviceOf(u.Path)
-	}
 	srv.Operator.setServer(srv)
 	// This must come last: the admin listener already serves, and SetReady publishes the
 	// fields above to it.
@@ -219,11 +220,14 @@ func (srv *server) markMissing() {
 // recordFailure records a new incarnation for the return of a failed store, unless it was the last one
 // that worked. It excludes the store's data directory from updates, unless only data is damaged: the
 // master beside it goes on, and its directory counts for the majority that has the record.
-func (srv *server) recordFailure(id chain.StoreID, err error) {
-	if !store.IsDamage(err) {
+func (srv *server) recordFailure(id chain.StoreID, cause error) {
+	if !store.IsDamage(cause) {
 		srv.Identity.MarkDead(id)
 	}
 	switch _, err := srv.Identity.Renew(id); {
+	case errors.Is(err, identity.ErrNoDirectory) && (store.IsDamage(cause) || store.IsRemoved(cause)):
+		srv.Log.Error("last working store is damaged, so nothing is served: read `catena status` before you stop the server, and empty no directory",
+			"store", id.String())
 	case errors.Is(err, identity.ErrNoDirectory):
 		srv.Log.Error("last working directory failed, so nothing is served: check its disk, then restart with the directory as it is; the restart uses its data",
 			"store", id.String())
@@ -238,14 +242,20 @@ func (srv *server) heldFS(id chain.StoreID) vfs.FS {
 	return vfs.Held{FS: srv.fs, Intact: func() error { return srv.Identity.Intact(id) }}
 }
 
-// newStore describes a store to the masters. Its failure domain is this host and, in it, the
-// data directory, which stands for a disk.
-func newStore(s *identity.Store) state.NewStore {
+// newStore describes a store to the masters. Its failure domain is this host and, in it, the disk. The numbers of devices
+// change between boots, so a disk is named after the first of its data directories in alphabetical order.
+func (srv *server) newStore(s *identity.Store) state.NewStore {
 	host, err := os.Hostname()
 	if err != nil {
 		host = "localhost"
 	}
-	return state.NewStore{ID: s.ID, Incarnation: s.Incarnation, Domain: [4]string{"", "", host, s.Path}}
+	disk, device := s.Path, srv.devices[s.ID]
+	for _, u := range srv.Identity.Plan().Use {
+		if device != "" && srv.devices[u.Store] == device {
+			disk = min(disk, u.Path)
+		}
+	}
+	return state.NewStore{ID: s.ID, Incarnation: s.Incarnation, Domain: [4]string{"", "", host, disk}}
 }
 
 // missingReason returns why a store is missing, as `catena status` shows it until the next start.

@@ -162,7 +162,7 @@ func addParts(cfg serverConfig, ready func(context.Context) error) error {
 	addMemoryLimit(cfg.Group, cfg.Config)
 	addFileWatch(cfg.Group, cfg.Log, reg)
 	var err error
-	if cfg.TLS, err = addTLS(cfg.Group, cfg.Log, cfg.Config, cfg.Identity); err != nil {
+	if cfg.TLS, err = addTLS(cfg); err != nil {
 		return err
 	}
 	api, err := admin.NewAPI(admin.APIConfig{Cluster: cfg.Operator, Credentials: rootCredential{cfg.Keys}, Now: time.Now, Log: cfg.Log})
@@ -220,7 +220,8 @@ func openDirs(log *slog.Logger, c config.Config, overrides identity.Overrides, p
 
 // addTLS returns the TLS configuration of the listeners, or nil for plain HTTP. A self-signed
 // certificate is kept in every data directory.
-func addTLS(group *lifecycle.Group, log *slog.Logger, c config.Config, set *identity.Set) (*tls.Config, error) {
+func addTLS(cfg serverConfig) (*tls.Config, error) {
+	c, log, set := cfg.Config, cfg.Log, cfg.Identity
 	cert, key := c.TLSCert, c.TLSKey
 	var renew func() (tlsconf.Made, error)
 	if c.TLSSelfSigned {
@@ -240,9 +241,18 @@ func addTLS(group *lifecycle.Group, log *slog.Logger, c config.Config, set *iden
 	if err != nil {
 		return nil, err
 	}
+	watchCertificate(cfg, files)
+	return files.TLS(), nil
+}
+
+// watchCertificate adds a part that reloads the certificate, and a metric for its expiry.
+func watchCertificate(cfg serverConfig, files *tlsconf.Files) {
+	cfg.Metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "catena_tls_certificate_expiry_timestamp_seconds", Help: "When the certificate in use expires, in seconds since 1970.",
+	}, func() float64 { return float64(files.Expiry().Unix()) }))
 	ctx, cancel := context.WithCancel(context.Background())
 	hup := make(chan os.Signal, 1)
-	group.Add(lifecycle.Part{
+	cfg.Group.Add(lifecycle.Part{
 		Name: "certificate",
 		Start: func(context.Context) error {
 			signal.Notify(hup, syscall.SIGHUP)
@@ -251,7 +261,6 @@ func addTLS(group *lifecycle.Group, log *slog.Logger, c config.Config, set *iden
 		},
 		Stop: func(context.Context) error { signal.Stop(hup); cancel(); return nil },
 	})
-	return files.TLS(), nil
 }
 
 // certHosts returns the names in a self-signed certificate: the host name, the listen

@@ -493,7 +493,7 @@ func TestAdviceForFullStores(t *testing.T) {
 	const goOn = refuses + ", reads and deletes still work; "
 	const toDo = "to free space, delete objects, abort unfinished multipart uploads, add a directory, or lower the factor; " +
 		"large unfinished uploads are ended automatically; "
-	const later = "the space of deleted objects is freed within seconds, or after a minute if they are still being read; " +
+	const later = "the space of deleted objects is freed within seconds, or within a minute if they are still being read; " +
 		"objects of up to 64KiB free space once about an eighth of them is deleted"
 	require.Equal(t, goOn+toDo+later, advice(0, nil))
 	sp.Releasing = 300 << 20
@@ -710,6 +710,36 @@ func TestStatusBeginsWithAnOutage(t *testing.T) {
 	require.NoError(t, printStatus(&b, admin.Status{Cluster: "c1", VotersWanted: 3}, false)) // there never was a leader
 	require.Contains(t, b.String(), "cluster c1, no map yet\nmasters: 0 of 3 voters ready, NO LEADER: nothing can be read or written until ")
 	require.Equal(t, "nothing can be read or written until the masters have a leader", stuckChains(&master.Status{}))
+}
+
+// Regression: two masters had lost their logs. Everything could still be read, and status advised a restart for another disk.
+func TestStatusWarnsOfAStartThatWouldFail(t *testing.T) {
+	for roles, want := range map[[3]string]bool{{"dead", "dead", "candidate"}: true, {"dead", "follower", "candidate"}: false} {
+		st := admin.Status{VotersWanted: 3, Chains: 45}
+		for i, role := range roles {
+			st.Masters = append(st.Masters, admin.Master{Store: chain.StoreID{byte(i)}.String(), Role: role})
+		}
+		var b bytes.Buffer
+		require.NoError(t, printStatus(&b, st, false))
+		require.Equal(t, want, strings.Contains(b.String(), "THE SERVER CANNOT START AGAIN"), "%s", &b)
+	}
+}
+
+// With two devices, one of them has most masters.
+func TestStatusNamesTheDeviceWithMostMasters(t *testing.T) {
+	for devices, want := range map[string]bool{"aab": true, "aaa": false, "abca": false} {
+		st := admin.Status{VotersWanted: 3}
+		for i, device := range devices {
+			id := chain.StoreID{byte(i)}.String()
+			st.Stores = append(st.Stores, admin.Store{ID: id, Space: &admin.Space{Device: string(device)}})
+			if i < 3 {
+				st.Masters = append(st.Masters, admin.Master{Store: id, Role: "follower"})
+			}
+		}
+		var b strings.Builder
+		printSharedDevices(&b, st)
+		require.Equal(t, want, strings.Contains(b.String(), "most masters are on it"), devices)
+	}
 }
 
 // After a restart without a majority of the masters, status ended with "unwritable 0" although nothing could

@@ -204,13 +204,18 @@ func (a *API) factor(ctx context.Context, access string, body []byte) (any, erro
 		return nil, &Refusal{fmt.Sprintf("the factor is now %d, not %d: check the effects again", c.From, in.From)}
 	}
 	c.Effects = effects(c)
+	var refused error
+	if !in.AcceptDataLoss {
+		refused = a.checkLowerFactor(ctx, c)
+	}
+	if r := (*Refusal)(nil); in.DryRun && errors.As(refused, &r) {
+		c.Effects = append(c.Effects, "the change needs a confirmation: "+r.Reason)
+	}
 	if in.DryRun || c.From == c.To {
 		return c, nil
 	}
-	if !in.AcceptDataLoss {
-		if err := a.checkLowerFactor(ctx, c); err != nil {
-			return nil, err
-		}
+	if refused != nil {
+		return nil, refused
 	}
 	a.cfg.Log.Warn("changing replication factor", "from", c.From, "to", c.To, "access_key", access)
 	if err := a.cfg.Cluster.SetFactor(ctx, in.To); err != nil {

@@ -242,6 +242,17 @@ func TestBadRequests(t *testing.T) {
 	}
 }
 
+// Regression: a dry run described a change as harmless that the server then refused.
+func TestDryRunShowsTheRefusal(t *testing.T) {
+	for body, want := range map[string]bool{
+		`{"from":3,"to":1,"dry_run":true}`: true, `{"from":3,"to":1,"dry_run":true,"accept_data_loss":true}`: false, `{"from":3,"to":2,"dry_run":true}`: false,
+	} {
+		code, _, text := ask(newTestAPI(t, &fakeCluster{factor: 3}, io.Discard), signed(operatorKey(), "POST", PathFactor, sum(body), body))
+		require.Equal(t, 200, code, text)
+		require.Equal(t, want, strings.Contains(text, "the change needs a confirmation"), body)
+	}
+}
+
 // A forced start is logged before and after. The recorded reason contains who gave it and when.
 func TestForcedStartIsLoggedAndRecorded(t *testing.T) {
 	var log bytes.Buffer

@@ -39,6 +39,12 @@ func Read(fsys FS, dir, name string, k Kind) (version int, body []byte, err erro
 	return version, body, nil
 }
 
+// IsLost reports whether dir/name is known to be missing or damaged.
+func IsLost(fsys FS, dir, name string, k Kind) bool {
+	_, _, err := Read(fsys, dir, name, k)
+	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, ErrDamaged)
+}
+
 // Write atomically replaces dir/name with a file of this kind.
 func Write(fsys FS, dir, name string, k Kind, body []byte, perm fs.FileMode) error {
 	data, err := Encode(k, body)

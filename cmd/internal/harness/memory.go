@@ -10,7 +10,7 @@ import (
 // ResetPeakMemory. It works only on Linux, and only if the command in Options.Wrap has replaced
 // itself with the server (exec).
 func (s *Server) PeakMemory() (int64, error) {
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", s.cmd.Process.Pid))
+	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", s.Pid()))
 	if err != nil {
 		return 0, fmt.Errorf("harness: memory of the server: %w", err)
 	}
@@ -29,5 +29,5 @@ func peakMemory(status string) (int64, error) {
 
 // ResetPeakMemory resets the peak to the current resident memory.
 func (s *Server) ResetPeakMemory() error {
-	return os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", s.cmd.Process.Pid), []byte("5"), 0)
+	return os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", s.Pid()), []byte("5"), 0)
 }

@@ -199,6 +199,9 @@ func (s *Server) Scheme() string {
 // Endpoint returns the S3 URL.
 func (s *Server) Endpoint() string { return s.Scheme() + "://" + s.S3 }
 
+// Pid returns the id of the process.
+func (s *Server) Pid() int { return s.cmd.Process.Pid }
+
 // Done returns a channel that is closed when the process has ended.
 func (s *Server) Done() <-chan struct{} { return s.done }
 

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"catena/chain"
+	"catena/cmd/internal/dirfile"
 	"catena/objectd/vfs"
 )
 
@@ -186,6 +187,16 @@ func (s *Set) write(next Record) error {
 	}
 	s.bases = [][]chain.StoreID{next.Voters()}
 	return nil
+}
+
+// IsLost reports whether the identity file of a DIR in use is missing or damaged.
+func (s *Set) IsLost(u Use) bool { return dirfile.IsLost(s.FS(), u.Path, FileName, fileKind()) }
+
+// Restore writes the current record to a DIR again.
+func (s *Set) Restore(u Use) error {
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	return s.writeLive(u, File{Store: u.Store, Record: s.Record()})
 }
 
 // hangLimit is how long a write to the DIR of a failed store may take. Nobody else notices that its disk

@@ -120,13 +120,9 @@ func Load(fsys dirfile.FS, dirs []string, given Pair, fresh bool) (Decision, err
 	if err != nil {
 		return Decision{}, err
 	}
-	body, err := d.Keys.marshal()
-	if err != nil {
-		return Decision{}, err
-	}
 	failed := 0
 	for _, dir := range d.Write {
-		if err := dirfile.Write(fsys, dir, FileName, fileKind(), body, 0o600); err != nil {
+		if err := Write(fsys, dir, d.Keys); err != nil {
 			if fresh {
 				return Decision{}, fmt.Errorf("cannot store keys in directory %s: %w", dir, err)
 			}
@@ -138,4 +134,16 @@ func Load(fsys dirfile.FS, dirs []string, given Pair, fresh bool) (Decision, err
 		return Decision{}, errors.New("cannot store keys in any directory")
 	}
 	return d, nil
+}
+
+// IsLost reports whether the keys file of a DIR is missing or damaged.
+func IsLost(fsys dirfile.FS, dir string) bool { return dirfile.IsLost(fsys, dir, FileName, fileKind()) }
+
+// Write writes the keys file of a DIR. fsys must be as for Load.
+func Write(fsys dirfile.FS, dir string, k Keys) error {
+	body, err := k.marshal()
+	if err != nil {
+		return err
+	}
+	return dirfile.Write(fsys, dir, FileName, fileKind(), body, 0o600)
 }

@@ -33,6 +33,8 @@ type Files struct {
 	current atomic.Pointer[tls.Certificate]
 	// renewed is when Watch last called Renew.
 	renewed time.Time
+	// warned is when Watch last logged that the certificate expires.
+	warned time.Time
 	// unreadable is set if the files could not be read the last time.
 	unreadable bool
 	// cert and key are the last contents of the files, valid or not, so that an invalid pair is
@@ -88,7 +90,7 @@ func (f *Files) reloadOrLog() {
 const renewEvery = time.Hour
 
 func (f *Files) renewIfDue() {
-	end := f.current.Load().Leaf.NotAfter
+	end := f.Expiry()
 	due := f.unreadable || time.Until(end) <= renewBefore
 	if f.cfg.Renew == nil || !due || time.Since(f.renewed) < renewEvery {
 		return
@@ -102,11 +104,37 @@ func (f *Files) renewIfDue() {
 	f.cfg.CertFile, f.cfg.KeyFile = made.CertFile, made.KeyFile // in another directory if the disk has failed
 }
 
-// Watch reloads the files every PollEvery, and whenever it receives from hup, until ctx ends.
+// Expiry returns when the current certificate expires.
+func (f *Files) Expiry() time.Time { return f.current.Load().Leaf.NotAfter }
+
+const (
+	// warnBefore is how long before its end a certificate is reported, but at most a tenth of its life. Automatic
+	// renewals come earlier than that.
+	warnBefore = 7 * 24 * time.Hour
+	warnEvery  = time.Hour
+)
+
+func (f *Files) warnIfExpiring() {
+	leaf := f.current.Load().Leaf
+	left := time.Until(leaf.NotAfter)
+	if left > min(warnBefore, leaf.NotAfter.Sub(leaf.NotBefore)/10) || time.Since(f.warned) < warnEvery {
+		return
+	}
+	f.warned = time.Now()
+	if left <= 0 {
+		f.cfg.Log.Error("certificate has expired, so clients refuse it; replace its files, no restart is needed", "file", f.cfg.CertFile, "until", leaf.NotAfter)
+		return
+	}
+	f.cfg.Log.Warn("certificate expires soon; replace its files, no restart is needed", "file", f.cfg.CertFile, "until", leaf.NotAfter)
+}
+
+// Watch reloads the files every PollEvery, and whenever it receives from hup, until ctx ends. It logs a certificate that
+// expires.
 func (f *Files) Watch(ctx context.Context, hup <-chan os.Signal) {
 	t := time.NewTicker(PollEvery)
 	defer t.Stop()
 	for {
+		f.warnIfExpiring()
 		select {
 		case <-t.C:
 		case <-hup:

@@ -211,6 +211,28 @@ func TestRunningServerRenewsItsCertificate(t *testing.T) {
 	}
 }
 
+// Regression: clients refused an expired certificate, and the log had no line about it.
+func TestExpiryIsLogged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		made, err := SelfSigned{Dirs: []string{t.TempDir()}, Now: time.Now()}.LoadOrMake()
+		require.NoError(t, err)
+		var log bytes.Buffer
+		f, err := Load(Config{CertFile: made.CertFile, KeyFile: made.KeyFile, Log: slog.New(slog.NewTextHandler(&log, nil))})
+		require.NoError(t, err)
+		logAt := func(left time.Duration) string {
+			log.Reset()
+			time.Sleep(time.Until(f.Expiry()) - left)
+			ctx, cancel := context.WithTimeout(t.Context(), warnEvery/2)
+			defer cancel()
+			f.Watch(ctx, nil)
+			return log.String()
+		}
+		require.Empty(t, logAt(warnBefore+warnEvery))
+		require.Equal(t, 1, strings.Count(logAt(warnBefore), `level=WARN msg="certificate expires soon`))
+		require.Equal(t, 1, strings.Count(logAt(0), `level=ERROR msg="certificate has expired`))
+	})
+}
+
 // TestSelfSignedChainIsStrict checks what rustls and OpenSSL require.
 func TestSelfSignedChainIsStrict(t *testing.T) {
 	made, err := SelfSigned{Dirs: []string{t.TempDir()}, Hosts: []string{"*.s3.example.com"}, Now: noon}.LoadOrMake()

@@ -1,0 +1,190 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"catena/cmd/internal/admin"
+	"catena/cmd/internal/config"
+)
+
+// This file prints the part of `catena status` about the stores.
+
+func printStores(b *strings.Builder, st admin.Status) {
+	fmt.Fprintf(b, "\nnode %s\n", st.Host)
+	t := tabwriter.NewWriter(b, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(t, "  store\tstate\tchains\tused\tfree\tsize\tdevice\tdirectory\t")
+	hidden, replaced, mayHelp := 0, false, replacedMayHelp(st)
+	for _, s := range st.Stores {
+		replaced = replaced || s.State == "replaced"
+		if s.State == "replaced" && s.OnlyCopy == 0 && !beingReplaced(s, st) && !mayHelp {
+			hidden++
+			continue
+		}
+		used, free, size, device := "?", "?", "?", "?"
+		if sp := s.Space; sp != nil {
+			used, free, size, device = formatSize(sp.Used), formatSize(sp.Free), formatSize(sp.Total), cmp.Or(sp.Device, "?")
+		}
+		chains := "?"
+		if knowsChains(st) {
+			chains = fmt.Sprint(s.Replicas)
+		}
+		fmt.Fprintf(t, "  %s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", s.ID[:8], stateText(s), chains, used, free, size, device, s.Path)
+	}
+	_ = t.Flush() // into memory
+	if hidden > 0 {
+		fmt.Fprintf(b, "  %d replaced earlier, not shown here (see --json)\n", hidden)
+	}
+	if replaced && mayHelp {
+		b.WriteString("  chains are down, and a replaced store may still have their data: to use it again, start once with its directory and --replaced-store DIR\n")
+	}
+	for _, d := range st.Ignored {
+		below := ""
+		if d.Covered {
+			below = "below the mount point of "
+		}
+		fmt.Fprintf(b, "  directory %s%s is not used: %s\n", below, d.Path, d.Reason)
+	}
+	printSpace(b, st)
+	printAdvice(b, st.Stores)
+	for _, s := range st.Stores {
+		printReclaimable(b, s)
+	}
+}
+
+// replacedMayHelp reports whether chains are down that a replaced store may bring back. Chains that accept no writes while
+// they are being filled need none. If stores in use are away, their advice comes first: often, a restart is enough.
+func replacedMayHelp(st admin.Status) bool {
+	away := func(s admin.Store) bool { return s.State == "absent" || s.State == "failed" }
+	return slices.ContainsFunc(st.Trouble, func(c admin.Chain) bool { return c.Down }) && !slices.ContainsFunc(st.Stores, away)
+}
+
+// beingReplaced reports whether the store in the place of a replaced one is still syncing.
+func beingReplaced(old admin.Store, st admin.Status) bool {
+	i := slices.IndexFunc(st.Stores, func(s admin.Store) bool { return s.Replaces == old.ID })
+	if i < 0 {
+		return false
+	}
+	return slices.ContainsFunc(st.Trouble, func(c admin.Chain) bool {
+		return slices.ContainsFunc(c.Syncing, func(r admin.Replica) bool { return r.Store.String() == st.Stores[i].ID })
+	})
+}
+
+// formatSize formats a number of bytes for people: in MiB below 10 GiB, in GiB below 10 TiB, and in
+// TiB above. It rounds down.
+func formatSize(n int64) string {
+	for _, unit := range []int64{1 << 40, 1 << 30} {
+		if n >= 10*unit {
+			return config.Size(n / unit * unit).String()
+		}
+	}
+	return config.Size(n >> 20 << 20).String()
+}
+
+// printSpace prints the space of all stores. Free space that several stores share counts once;
+// a note names these stores.
+func printSpace(b *strings.Builder, st admin.Status) {
+	if st.Space.Devices == 0 {
+		return // the space is unknown
+	}
+	devices := fmt.Sprintf("%d devices", st.Space.Devices)
+	if st.Space.Devices == 1 {
+		devices = "1 device"
+	}
+	note := "each replica of an object takes its full size"
+	lacksRoom := func(s admin.Store) bool { return s.Full && s.Alive && !hasRoomAgain(s) }
+	if st.Full > 0 && slices.ContainsFunc(st.Stores, lacksRoom) {
+		note = fmt.Sprintf("%d of %d chains cannot use it while a store is full", st.Full, st.Chains)
+	}
+	fmt.Fprintf(b, "  total: %s used, %s free on %s; %s\n", formatSize(st.Space.Used), formatSize(st.Space.Free), devices, note)
+	printSharedDevices(b, st)
+}
+
+// printSharedDevices names the stores that share a device, and what its failure would mean.
+func printSharedDevices(b *strings.Builder, st admin.Status) {
+	var order []string
+	on, masters, running := map[string][]string{}, map[string]int{}, runningMasters(st)
+	for _, s := range st.Stores {
+		if s.Space == nil || s.Space.Device == "" {
+			continue
+		}
+		if on[s.Space.Device] == nil {
+			order = append(order, s.Space.Device)
+		}
+		on[s.Space.Device] = append(on[s.Space.Device], s.Path)
+		if slices.Contains(running, s.ID) {
+			masters[s.Space.Device]++
+		}
+	}
+	for _, device := range order {
+		if len(on[device]) == 1 {
+			continue
+		}
+		fmt.Fprintf(b, "  %s share device %s: its free space counts once, and if it fails, all of them fail\n", strings.Join(on[device], ", "), device)
+		if len(order) > 1 && 2*masters[device] > st.VotersWanted {
+			b.WriteString("    most masters are on it, so the server cannot start without it: add a directory on a third device\n")
+		}
+	}
+}
+
+// printAdvice prints the advice for each store that has one. Stores with the same advice,
+// like those on one full disk, share a paragraph.
+func printAdvice(b *strings.Builder, stores []admin.Store) {
+	var order []string
+	of := map[string][]string{}
+	for _, s := range stores {
+		if s.Next == "" {
+			continue
+		}
+		text := adviceText(s)
+		if of[text] == nil {
+			order = append(order, text)
+		}
+		of[text] = append(of[text], s.ID[:8])
+	}
+	for _, text := range order {
+		fmt.Fprintf(b, "  store %s: %s", strings.Join(of[text], ", "), text)
+	}
+}
+
+func adviceText(s admin.Store) string {
+	text := stateText(s)
+	if !s.AwaySince.IsZero() {
+		text += " since " + s.AwaySince.Format(time.RFC3339) // the format of times in Next
+	}
+	if s.AwayOrLonger {
+		text += " or longer (it was already absent when this server started)"
+	}
+	parts := []string{text}
+	if s.Reason != "" {
+		parts = append(parts, s.Reason)
+	}
+	parts = append(parts, strings.Split(s.Next, "; ")...)
+	return strings.Join(parts, "\n    ") + "\n"
+}
+
+func stateText(s admin.Store) string {
+	switch {
+	case s.State != "live":
+		return s.State
+	case !s.Alive:
+		return "silent"
+	case s.Inaccessible:
+		return "inaccessible"
+	case !s.HangingSince.IsZero():
+		return "not responding"
+	case s.Full:
+		return "full"
+	case !s.SlowSince.IsZero():
+		return "slow"
+	case s.Space != nil && s.Space.Damaged > 0:
+		return fmt.Sprintf("live, %d damaged", s.Space.Damaged)
+	case s.Space != nil && s.Space.DamagedReads > 0:
+		return "live, had damage"
+	}
+	return "live"
+}

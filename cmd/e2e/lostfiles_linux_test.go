@@ -1,0 +1,126 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"catena/cmd/internal/harness"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/stretchr/testify/require"
+)
+
+// filledServer is a server with three directories and some objects.
+type filledServer struct {
+	*harness.Server
+	*goneObjects
+	opts harness.Options
+	log  *tail
+}
+
+func serveObjects(t *testing.T) *filledServer {
+	bin, err := binary()
+	require.NoError(t, err)
+	f := &filledServer{goneObjects: &goneObjects{t: t}, log: &tail{}}
+	f.opts = harness.Options{Binary: bin, Log: f.log, Dirs: threeDirs(t)}
+	f.start()
+	require.NoError(t, f.c.MakeBucket(t.Context(), "bucket", minio.MakeBucketOptions{}))
+	for range 10 {
+		require.NoError(t, f.put())
+	}
+	return f
+}
+
+func (f *filledServer) start() {
+	srv, err := harness.Start(f.t.Context(), f.opts)
+	require.NoError(f.t, err, "%s", f.log)
+	f.t.Cleanup(srv.Kill)
+	f.Server, f.c = srv, clientOf(f.t, srv)
+}
+
+// removeEverywhere removes the files that match a pattern from all directories, and returns their number.
+func (f *filledServer) removeEverywhere(pattern string) (n int) {
+	for _, dir := range f.opts.Dirs {
+		names, err := filepath.Glob(filepath.Join(dir, pattern))
+		require.NoError(f.t, err)
+		require.NotEmpty(f.t, names, pattern)
+		for _, name := range names {
+			require.NoError(f.t, os.Remove(name))
+		}
+		n += len(names)
+	}
+	return n
+}
+
+// Regression: nothing showed that these files were gone, until the next start failed for good.
+func TestSmallFilesAreWrittenAgain(t *testing.T) {
+	f := serveObjects(t)
+	removed := 0
+	for _, pattern := range []string{"identity", "keys", "raft/log-*", "store/STORE"} {
+		removed += f.removeEverywhere(pattern)
+	}
+	require.Eventually(t, func() bool { return strings.Count(f.log.String(), "been written again") == removed }, 30*time.Second, 100*time.Millisecond, "%s", f.log)
+	require.NoError(t, f.put())
+	f.Kill()
+	f.start()
+	f.readAll()
+}
+
+// Regression: the server went on with removed segments, and a restart lost them. The test follows the advice of status.
+func TestRemovedSegmentsCanBeCopiedBack(t *testing.T) {
+	f := serveObjects(t)
+	removed := f.removeEverywhere("store/seg/00000001.seg")
+	require.Eventually(t, func() bool {
+		failed, err := f.MetricSum(t.Context(), "catena_store_failed")
+		return err == nil && int(failed) == removed
+	}, 30*time.Second, 100*time.Millisecond, "%s", f.log)
+	var out string
+	require.Eventually(t, func() bool {
+		out, _ = operate(t, f.Server, "status")
+		return strings.Count(out, "do not stop the server yet") == removed
+	}, 30*time.Second, 100*time.Millisecond)
+	require.NotContains(t, f.log.String(), "the restart uses its data")
+
+	open, err := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", f.Pid()))
+	require.NoError(t, err)
+	for _, fd := range open {
+		target, _ := os.Readlink(fd) // some are closed meanwhile
+		if name, ok := strings.CutSuffix(target, ".seg (deleted)"); ok {
+			content, err := os.ReadFile(fd)
+			require.NoError(t, err)
+			require.NoError(t, os.WriteFile(name+".seg", content, 0o600))
+		}
+	}
+	f.Kill()
+	f.start()
+	require.NoError(t, f.WaitMetric(t.Context(), "catena_master_chains_below_factor", 0), "%s\n%s", out, f.log)
+	f.readAll()
+}
+
+// Regression: two of the three masters and two replicas of some chains were on one disk, although there were three disks.
+func TestDirectoriesThatShareADisk(t *testing.T) {
+	if why := harness.MountProblem(); why != "" {
+		t.Skip(why)
+	}
+	bin, err := binary()
+	require.NoError(t, err)
+	f, disks := &filledServer{goneObjects: &goneObjects{t: t}, log: &tail{}}, threeLoops(t)
+	f.opts = harness.Options{Binary: bin, Log: f.log, Dirs: append([]string{filepath.Join(disks[0].Mount, "a"), filepath.Join(disks[0].Mount, "b")}, mounts(disks[1:])...)}
+	f.start()
+	require.NoError(t, f.c.MakeBucket(t.Context(), "bucket", minio.MakeBucketOptions{}))
+	require.NoError(t, f.put())
+	require.Eventually(t, func() bool {
+		st := status(t, f.Server)
+		return st.VotersReady == 3 && st.Masters[3].Role != "spare"
+	}, 30*time.Second, 100*time.Millisecond, "%s", f.log)
+	st := status(t, f.Server)
+	require.Equal(t, []int{45, 45}, []int{st.Stores[2].Replicas, st.Stores[3].Replicas})
+	require.NoError(t, f.Stop(20*time.Second))
+	require.NoError(t, disks[0].Unmount(t.Context()))
+	f.start()
+	f.readAll()
+}
