@@ -3,6 +3,7 @@ package gc
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"catena/chain"
@@ -17,9 +18,9 @@ const (
 	freeingFor = 5 * time.Second
 	// roomPause is the minimum time between two passes for refused writes, and roomWait how long they wait for one.
 	roomPause = 100 * time.Millisecond
-	roomWait  = time.Second
-	// maxKeptForReads is the size of the deleted objects that reads may keep while writes are refused. Above it, their
-	// grace is refusedGrace, which is enough for reads that do not stall.
+	roomWait  = 3 * time.Second
+	// maxKeptForReads is the size of the deleted objects that reads may keep while writes wait for other space. Above it, or if
+	// there is no other space, their grace is refusedGrace. That is enough for most reads that do not stall.
 	maxKeptForReads = 64 << 20
 	refusedGrace    = 2 * time.Second
 )
@@ -28,6 +29,8 @@ const (
 type room struct {
 	// wanted holds a token while a pass is requested.
 	wanted chan struct{}
+	// keptForReads is set if the last requested pass found deleted objects that are being read. Their space can be freed.
+	keptForReads atomic.Bool
 
 	mu sync.Mutex
 	// passed is closed at the end of the next requested pass.
@@ -56,10 +59,12 @@ func (r *room) begin() chan struct{} {
 	return passed
 }
 
-func (r *room) noteFreeing(now time.Time) {
+// noteFreeing records that n bytes are being freed. Less than a chunk seldom makes room, so it counts for less time.
+func (r *room) noteFreeing(now time.Time, n int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.freeingUntil = now.Add(freeingFor)
+	left := max(r.freeingUntil.Sub(now), 0) + freeingFor*time.Duration(min(n, chain.MaxChunk))/chain.MaxChunk
+	r.freeingUntil = now.Add(min(left, freeingFor))
 }
 
 func (r *room) isFreeing(now time.Time) bool {
@@ -77,7 +82,7 @@ func (w *Worker) MakeRoom(ctx context.Context) bool {
 	case <-ctx.Done():
 		return false
 	}
-	return w.room.isFreeing(w.cfg.Now())
+	return w.room.keptForReads.Load() || w.room.isFreeing(w.cfg.Now())
 }
 
 // makeRoom runs a requested pass, and pauses.
@@ -91,18 +96,18 @@ func (w *Worker) makeRoom(ctx context.Context) {
 	}
 }
 
-// passForRoom is Pass for a full disk. It also ends the grace of objects that are being read, if they are large.
-func (w *Worker) passForRoom(ctx context.Context) (Stats, error) {
-	p := &pass{w: w, early: true, kept: &PendingRelease{Bytes: map[chain.ChainID]int64{}}}
-	first, err := p.run(ctx, min(w.cfg.Grace, FullGrace))
+// passForRoom is Pass for a full disk. It also ends the grace of objects that are being read, if their space is needed.
+func (w *Worker) passForRoom(ctx context.Context) (s Stats, err error) {
+	p := &pass{w: w, early: w.cfg.InUse != nil, kept: &PendingRelease{Bytes: map[chain.ChainID]int64{}}}
+	s, err = p.run(ctx, min(w.cfg.Grace, FullGrace))
 	kept := int64(0)
 	for _, n := range p.kept.Bytes {
 		kept += n
 	}
-	if kept <= maxKeptForReads {
-		return first, err
+	w.room.keptForReads.Store(kept > 0)
+	if kept == 0 || kept <= maxKeptForReads && w.room.isFreeing(w.cfg.Now()) {
+		return s, err
 	}
-	w.room.noteFreeing(w.cfg.Now()) // at the latest after refusedGrace
 	p.kept = nil
 	return p.run(ctx, min(w.cfg.Grace, refusedGrace))
 }

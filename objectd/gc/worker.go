@@ -290,7 +290,6 @@ func (p *pass) remove(ctx context.Context, jobs []*job) {
 				break
 			}
 			p.chunks += n
-			p.w.room.noteFreeing(p.w.cfg.Now())
 			p.w.m.chunks.Add(float64(n))
 			ids = ids[n:]
 		}
@@ -302,6 +301,8 @@ func (p *pass) remove(ctx context.Context, jobs []*job) {
 		for _, e := range j.work.Extents {
 			if err := failed[e.Chain]; err != nil {
 				j.err = err
+			} else {
+				p.w.room.noteFreeing(p.w.cfg.Now(), int64(e.Length))
 			}
 		}
 	}
