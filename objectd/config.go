@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"runtime"
 	"time"
 
 	"catena/chain"
@@ -109,6 +110,9 @@ type Config struct {
 	Logger          *slog.Logger
 	// Registerer may be nil.
 	Registerer prometheus.Registerer
+
+	// yield is runtime.Gosched, except in tests.
+	yield func()
 }
 
 func (c *Config) setDefaults() {
@@ -120,6 +124,9 @@ func (c *Config) setDefaults() {
 	c.StallAfter = cmp.Or(c.StallAfter, 15*time.Second)
 	c.QuarantineGrace = cmp.Or(c.QuarantineGrace, 24*time.Hour)
 	c.TickEvery = cmp.Or(c.TickEvery, 100*time.Millisecond)
+	if c.yield == nil {
+		c.yield = runtime.Gosched
+	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}

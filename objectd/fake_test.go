@@ -114,6 +114,8 @@ func (c *fakeClock) Now() chain.Now {
 
 // host is a node and its disks. The node can be restarted on them.
 type host struct {
+	// yield is that of Config.
+	yield func()
 	t     *testing.T
 	disks []*vfs.Fault
 	mems  []*vfs.Mem // the file systems below disks
@@ -191,7 +193,7 @@ func (h *host) hangIn(i int, kinds vfs.OpKind) (begin, end func()) {
 }
 
 func (h *host) config() Config {
-	c := Config{Master: h.master, Clock: &h.clock, SegmentSize: h.segmentSize, CacheBytes: h.cacheBytes, Logger: h.log, Registerer: h.metrics}
+	c := Config{Master: h.master, Clock: &h.clock, SegmentSize: h.segmentSize, CacheBytes: h.cacheBytes, Logger: h.log, Registerer: h.metrics, yield: h.yield}
 	for i, d := range h.disks {
 		c.Disks = append(c.Disks, DiskConfig{ID: disk1(i), Incarnation: diskIncarnation, FS: d, Dir: "/d/store"})
 	}

@@ -2,6 +2,7 @@ package objectd
 
 import (
 	"context"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -227,5 +228,30 @@ func TestRequestsEndWhenTheirDiskIsGivenUp(t *testing.T) {
 		var refusal *chain.Refusal
 		require.ErrorAs(t, err, &refusal)
 		require.Equal(t, chain.RefusedUnknown, refusal.Kind)
+	})
+}
+
+// Regression: clients that kept the processors busy made the log blame a healthy disk.
+func TestNoDiskHangsWhileTheProcessorsAreOverloaded(t *testing.T) {
+	bubbletest.Run(t, func(t *testing.T) {
+		var wait atomic.Int64
+		h := newHost(t, 3)
+		h.yield = func() { time.Sleep(time.Duration(wait.Load())) }
+		starve, resume := h.hangIn(1, vfs.OpSyncs)
+		n := h.start()
+		defer h.stop()
+		n.SetMap(chainsOn(1, 1, on(0), on(1), on(2)))
+		order(t, n, on(0), 1)
+		wait.Store(int64(2 * maxProcessorWait))
+		starve()
+		stop := repeat(write(n))
+		time.Sleep(time.Minute)
+		require.Empty(t, n.Hanging())
+		h.requireNoFailure()
+		wait.Store(0)
+		waitFor(t, 20*time.Second, func() bool { return h.master.failure(disk1(1)) != nil })
+		n.SetMap(chainsOn(2, 2, on(0), on(2)))
+		resume()
+		stop()
 	})
 }

@@ -77,8 +77,21 @@ func (n *Node) watch() {
 		}
 		n.watchSpeed()
 		n.copies.check()
-		n.watchStalls(&h)
+		if !n.isOverloaded() {
+			n.watchStalls(&h)
+		}
 	}
+}
+
+// maxProcessorWait is how long a goroutine may wait for a processor while hangs are counted. A call to a disk passes through
+// several goroutines. If each waits longer, the call takes seconds although the disk works.
+const maxProcessorWait = 250 * time.Millisecond
+
+// isOverloaded reports whether goroutines wait too long for a processor.
+func (n *Node) isOverloaded() bool {
+	began := time.Now()
+	n.cfg.yield()
+	return time.Since(began) > maxProcessorWait
 }
 
 // probeEvery is how long a disk may be idle before it is probed.
