@@ -32,6 +32,9 @@ const (
 	largestKey = 4 << 10
 	// largestPart is the memory for one part or bucket of a listing.
 	largestPart = 512
+	// minPage is the number of keys for which even a short listing counts. It may have to step over many deleted rows, so
+	// only a few may run at once.
+	minPage = 500
 	// buildTime is much longer than building a listing takes, even if the processors are busy.
 	// After that time the listing is probably waiting for a chain, and must not block others.
 	buildTime = time.Second
@@ -49,9 +52,9 @@ func newBuildBudget() *budget {
 func listingMemory(r *route.Request) int64 {
 	switch r.Op {
 	case route.ListObjects, route.ListObjectsV2, route.ListObjectVersions, route.ListMultipartUploads:
-		return int64(r.MaxKeys) * largestKey
+		return int64(max(r.MaxKeys, minPage)) * largestKey
 	case route.ListParts, route.ListBuckets:
-		return int64(r.MaxKeys) * largestPart
+		return max(int64(r.MaxKeys)*largestPart, minPage*largestKey)
 	case route.GetObjectAttributes:
 		return 10_000 * largestPart // the row contains all parts, even if the response does not
 	}

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/netip"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -158,6 +159,31 @@ func TestNetworksTakeTurnsForListings(t *testing.T) {
 			began := time.Now()
 			requireListing(t, ask(t, p, "192.0.2.9", "0"), 0)
 			require.LessOrEqual(t, time.Since(began), 2*work, "it waits for one listing at most")
+		}
+	})
+}
+
+// Regression: 1,300 listings of one key ran at once. Each stepped over thousands of deleted rows, and all other requests
+// waited for them.
+func TestOnlyAFewShortListingsRunAtOnce(t *testing.T) {
+	var running atomic.Int32
+	cfg := Config{Handler: func(context.Context, *Request) (*Response, error) {
+		running.Add(1)
+		time.Sleep(100 * time.Millisecond)
+		return XML(200, nil), nil
+	}}
+	inBubble(t, cfg, func(t *testing.T, p *pipes, _ *Server) {
+		var clients []*wireClient
+		for range 100 {
+			c := p.dial(t)
+			io.WriteString(c, signed("GET", host, "/bkt?list-type=2&max-keys=1", ""))
+			clients = append(clients, c)
+		}
+		synctest.Wait()
+		require.EqualValues(t, 12, running.Load())
+		for _, c := range clients {
+			resp, _ := c.read(t, "GET")
+			require.Equal(t, 200, resp.StatusCode)
 		}
 	})
 }

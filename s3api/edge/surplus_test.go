@@ -50,3 +50,20 @@ func TestRefusedUploadsAreReadAtARate(t *testing.T) {
 		})
 	}
 }
+
+// Regression: 600 uploads in chunks of one byte kept the processors busy with their framing, and a GET took seconds.
+func TestTinyChunksShareARate(t *testing.T) {
+	const chunks = 100 * tinyBatch
+	for size, paced := range map[int]bool{1: true, tinyChunk: false} {
+		inBubble(t, Config{}, func(t *testing.T, p *pipes, _ *Server) {
+			makeBucket(t, p)
+			head, _, _ := strings.Cut(signed("PUT", host, "/bkt/k", strings.Repeat("x", size*chunks)), "\r\n\r\n")
+			head = strings.Replace(head, fmt.Sprint("Content-Length: ", size*chunks), "Transfer-Encoding: chunked", 1)
+			body := strings.Repeat(fmt.Sprintf("%x\r\n%s\r\n", size, strings.Repeat("x", size)), chunks)
+			began := time.Now()
+			resp, _ := p.dial(t).do(t, "PUT", head+"\r\n\r\n"+body+"0\r\n\r\n")
+			require.Equal(t, 200, resp.StatusCode)
+			require.Equal(t, paced, time.Since(began) >= chunks*tinyChunk*time.Second/surplusRate*9/10, "%s", time.Since(began))
+		})
+	}
+}

@@ -11,6 +11,7 @@ import (
 
 	"catena/s3api/edge/head"
 	"catena/s3api/s3err"
+	"catena/s3api/stage"
 )
 
 // Limits of the chunked transfer coding.
@@ -21,6 +22,10 @@ const (
 	// the same limits. Chunks of a single byte are within them.
 	freeFraming = 16       // bytes that the framing of a chunk may have in addition to twice its data
 	maxExcess   = 16 << 10 // framing beyond that, in all chunks
+	// A chunk of less than tinyChunk bytes costs more to parse than its data, and counts as that many surplus bytes. A
+	// body pays for tinyBatch of them at once.
+	tinyChunk = 256
+	tinyBatch = 256
 )
 
 // wire reads the body of one request from its connection and removes the transfer coding. It
@@ -32,6 +37,7 @@ type wire struct {
 	left     int64 // of the body, or of the current chunk
 	inChunk  bool  // the CRLF after the current chunk has not been read yet
 	excess   int64 // bytes of framing beyond what the chunks may have
+	tiny     int   // number of tiny chunks
 	ended    bool
 	err      error
 	received atomic.Int64 // atomic because makeRoom reads it
@@ -183,8 +189,32 @@ func (w *wire) nextChunk() error {
 	}
 	w.left, w.inChunk = size, size > 0
 	if size > 0 {
+		return w.paceTiny(size)
+	}
+	return w.skipTrailer()
+}
+
+// paceTiny limits the rate of tiny chunks of all clients together. Its wait counts as one for a slow client.
+func (w *wire) paceTiny(size int64) error {
+	if size >= tinyChunk {
 		return nil
 	}
+	if w.tiny++; w.tiny%tinyBatch != 0 {
+		return nil
+	}
+	c := w.c
+	began := c.srv.clock()
+	c.pace.begin(waitRead, began)
+	c.readSurplus(tinyBatch * tinyChunk)
+	c.endWait(stage.Body, began)
+	if c.interruptedIn(waitRead) {
+		return wireError(errInterrupted)
+	}
+	return nil
+}
+
+// skipTrailer reads the trailer fields and the empty line.
+func (w *wire) skipTrailer() error {
 	for total := 0; ; {
 		line, err := w.line(maxWireTrailer - total)
 		if err != nil {
