@@ -17,6 +17,9 @@ func (s *Store) Close() error {
 	s.BeginClose()
 	s.log.Stop()
 	s.maintenance.stop()
+	if s.Failed() == nil && s.lacksIdentity() && s.lock.Intact() == nil {
+		s.restoreIdentity()
+	}
 	var err error
 	if s.Failed() == nil && !s.log.Abandoned() {
 		s.maintenance.mu.Lock()

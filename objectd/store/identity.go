@@ -129,7 +129,10 @@ func (s *Store) claim() error {
 	return s.writeIdentity()
 }
 
+func (s *Store) identity() *identity {
+	return &identity{store: s.cfg.StoreID, segmentSize: s.cfg.SegmentSize, refilled: s.cfg.Refilled}
+}
+
 func (s *Store) writeIdentity() error {
-	id := &identity{store: s.cfg.StoreID, segmentSize: s.cfg.SegmentSize, refilled: s.cfg.Refilled}
-	return vfs.WriteFile(s.cfg.FS, s.cfg.Dir, identityFile, id.encode())
+	return vfs.WriteFile(s.cfg.FS, s.cfg.Dir, identityFile, s.identity().encode())
 }

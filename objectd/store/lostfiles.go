@@ -3,7 +3,9 @@ package store
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
+	"strconv"
 	"time"
 
 	"catena/objectd/store/internal/segment"
@@ -30,26 +32,56 @@ type fileChecks struct {
 	suspect bool
 }
 
-// checkFiles fails the store if a segment was removed or truncated. It writes the identity again if that is gone.
+// checkFiles fails the store if a segment was removed, replaced or truncated. It writes the identity again if that is lost.
 func (s *Store) checkFiles(now time.Time) {
 	c := &s.fileChecks
 	if now.Sub(c.last) < checkFilesEvery {
 		return
 	}
 	c.last = now
-	loss := s.findLoss()
-	found, err := exists(s.cfg.FS, vfs.Join(s.cfg.Dir, identityFile))
-	lacksIdentity := !found && err == nil
+	loss, lacksIdentity := s.findLoss(), s.lacksIdentity()
 	confirmed := c.suspect && s.lock.Intact() == nil
 	c.suspect = loss != nil || lacksIdentity
-	switch {
-	case confirmed && loss != nil && loss.Kind == segment.Record:
-		s.failure.Fail("check files", fmt.Errorf("%w: %w", ErrDamaged, loss))
-	case confirmed && loss != nil: // the next start finds the damaged chunks
-		s.failure.Fail("check files", loss)
-	case confirmed && lacksIdentity:
+	if confirmed && lacksIdentity {
 		s.restoreIdentity()
 	}
+	if confirmed && loss != nil {
+		s.failFor(loss)
+	}
+}
+
+// failFor fails the store because it has lost a segment.
+func (s *Store) failFor(loss *segment.Loss) {
+	var err error = loss
+	if loss.Kind == segment.Record { // without chunks, the store still opens
+		err = fmt.Errorf("%w: %w", ErrDamaged, loss)
+	}
+	s.failure.Fail("check files", err)
+	// Others may be lost too, so the end of the log is recorded in either case.
+	end := strconv.AppendUint(nil, s.completed.Load(), 10)
+	if err := vfs.WriteFile(s.cfg.FS, s.cfg.Dir, logEndFile, end); err != nil {
+		s.cfg.Logger.Error("failed to record the end of the log", slog.Any("err", err))
+	}
+}
+
+// logEndFile has the number of the last durable record as decimal text, after the store has lost a segment. A log without
+// its newest segment can look complete. If this store were the last one to fail, the others would be filled from it.
+const logEndFile = "log.end"
+
+// checkLogEnd returns an error if the log lacks records that it had when a segment was lost. Otherwise it removes the note.
+func (s *Store) checkLogEnd(last uint64) error {
+	name := vfs.Join(s.cfg.Dir, logEndFile)
+	b, err := vfs.ReadFile(s.cfg.FS, name, 64)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if want, err := strconv.ParseUint(string(b), 10, 64); err != nil || last < want {
+		return &Error{Kind: ErrDamaged, Op: "open", Detail: fmt.Sprintf("log ends at record %d, but had record %q when a segment was lost", last, b)}
+	}
+	return s.cfg.FS.Remove(name)
 }
 
 // findLoss checks the next segments. It stays at the first one that is lost.
@@ -67,16 +99,23 @@ func (s *Store) findLoss() *segment.Loss {
 	return nil
 }
 
+// lacksIdentity reports whether the identity was removed or truncated. It reads nothing: a read from the cache would hide
+// that other reads hang.
+func (s *Store) lacksIdentity() bool {
+	info, err := s.cfg.FS.Stat(vfs.Join(s.cfg.Dir, identityFile))
+	return errors.Is(err, fs.ErrNotExist) || err == nil && info.Size < int64(len(s.identity().encode()))
+}
+
 func (s *Store) restoreIdentity() {
 	if err := s.writeIdentity(); err != nil {
 		s.failure.Fail("restore "+identityFile, err)
 		return
 	}
-	s.cfg.Logger.Warn("a file of the store was removed, and has been written again; a start needs it, so find out what changes the directory",
+	s.cfg.Logger.Warn("a file of the store was removed or truncated, and has been written again; a start needs it, so find out what changes the directory",
 		slog.String("file", vfs.Join(s.cfg.Dir, identityFile)))
 }
 
-// IsRemoved reports whether a store failed because a segment was removed. The process may still have the file open.
+// IsRemoved reports whether a store failed because a segment was removed or replaced. The process may still have the file open.
 func IsRemoved(err error) bool {
 	var loss *segment.Loss
 	return errors.As(err, &loss) && !loss.Truncated

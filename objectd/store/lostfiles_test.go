@@ -2,6 +2,7 @@ package store
 
 import (
 	"errors"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -38,6 +39,15 @@ func truncateToHeader(mem *vfs.Mem, name string) error {
 	return errors.Join(f.Truncate(segment.HeaderBytes), f.Close())
 }
 
+// replaceByCopy does what rsync does.
+func replaceByCopy(mem *vfs.Mem, name string) error {
+	b, err := vfs.ReadFile(mem, name, 1<<30)
+	if err != nil {
+		return err
+	}
+	return vfs.WriteFile(mem, filepath.Dir(name), filepath.Base(name), b)
+}
+
 // Regression: a store went on with a segment that was removed, and acknowledged writes that the next start did not find.
 func TestAStoreThatLosesASegmentFails(t *testing.T) {
 	for name, c := range map[string]struct {
@@ -47,6 +57,7 @@ func TestAStoreThatLosesASegmentFails(t *testing.T) {
 	}{
 		"log removed":      {segment.Record, (*vfs.Mem).Remove, true, true},
 		"log truncated":    {segment.Record, truncateToHeader, true, false},
+		"log replaced":     {segment.Record, replaceByCopy, true, true},
 		"chunks removed":   {segment.Chunk, (*vfs.Mem).Remove, false, true},
 		"chunks truncated": {segment.Chunk, truncateToHeader, false, false},
 	} {
@@ -69,13 +80,42 @@ func TestAStoreThatLosesASegmentFails(t *testing.T) {
 	}
 }
 
+// Regression: the store opened without its newest records, and the other stores were filled from it.
+func TestAStoreOpensOnlyWithItsWholeLog(t *testing.T) {
+	mem := vfs.NewMem()
+	s, _ := storeWithChunk(t, mem)
+	require.NoError(t, s.Close())
+	s = open(t, mem) // it begins a second segment
+	require.NoError(t, writeChunk(s, dt, 2, 1000))
+	all := s.segs.ByKind(segment.Record)
+	newest := segment.Name(all[len(all)-1].Slot)
+	content, err := vfs.ReadFile(mem, vfs.Join("d", segDir, newest), 1<<30)
+	require.NoError(t, err)
+	require.NoError(t, mem.Remove(vfs.Join("d", segDir, newest)))
+	s.failFor(s.findLoss())
+	require.ErrorIs(t, s.Close(), ErrFailed)
+
+	mem = mem.CrashClone(100, 0) // the failed store keeps its lock until the process ends
+	_, err = Open(testConfig(mem))
+	require.ErrorIs(t, err, ErrDamaged)
+	require.NoError(t, vfs.WriteFile(mem, vfs.Join("d", segDir), newest, content))
+	s = open(t, mem)
+	_, err = readChunk(s, dt, chunkID(2), 0, 1000)
+	require.NoError(t, err)
+	require.NoError(t, s.Close())
+}
+
 func TestAStoreRestoresItsIdentity(t *testing.T) {
 	mem := vfs.NewMem()
 	s, check := storeWithChunk(t, mem)
+	require.NoError(t, vfs.WriteFile(mem, "d", identityFile, nil))
+	check()
+	check()
+	_, ok, err := Identity(mem, "d")
+	require.NoError(t, err)
+	require.True(t, ok)
 	require.NoError(t, mem.Remove(vfs.Join("d", identityFile)))
-	check()
-	check()
-	require.NoError(t, s.Close())
+	require.NoError(t, s.Close()) // before the next check
 	require.NoError(t, open(t, mem).Close())
 }
 

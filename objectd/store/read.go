@@ -12,6 +12,7 @@ import (
 	"catena/chain"
 	"catena/chain/index"
 	"catena/chain/tablet"
+	"catena/objectd/store/internal/rows"
 	"catena/objectd/store/internal/segment"
 	"catena/objectd/store/internal/wal"
 )
@@ -272,6 +273,13 @@ func (r *Reader) scan(from, to []byte, fn func(key []byte, h rowHead, v []byte) 
 				break
 			}
 		}
+	}
+	if rows.IsCluttered(it) && r.s.LastFree() > 0 { // a compaction needs space
+		end := opts.UpperBound
+		if it.Valid() {
+			end = slices.Clone(it.Key())
+		}
+		r.s.rows.Purge(opts.LowerBound, end)
 	}
 	if err = errors.Join(err, it.Error(), it.Close()); err != nil {
 		return r.s.readError("scan", r.key, err)

@@ -34,6 +34,9 @@ func (s *Store) recover() error {
 	if err != nil {
 		return err
 	}
+	if err := s.checkLogEnd(last); err != nil {
+		return err
+	}
 	if err := s.log.Finish(last); err != nil {
 		return err
 	}

@@ -12,8 +12,8 @@ import (
 // Lock is a lock on a file. Close releases it.
 type Lock interface {
 	io.Closer
-	// Intact checks that the path still refers to the locked file. It returns ErrMoved if the
-	// directory was removed or replaced, and other errors if the check itself fails.
+	// Intact checks that the path still refers to the locked directory. It returns ErrMoved if the
+	// directory was removed, emptied or replaced, and other errors if the check itself fails.
 	Intact() error
 }
 

@@ -186,6 +186,7 @@ func (f *hookFile) WriteAt(p []byte, off int64) (n int, err error) {
 }
 
 func (f *hookFile) Size() (int64, error) { return f.f.Size() }
+func (f *hookFile) ID() uint64           { return f.f.ID() }
 
 // Fd returns the file descriptor. The Pebble adapter uses it.
 func (f *hookFile) Fd() uintptr { return descriptorOf(f.f) }

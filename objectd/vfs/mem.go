@@ -280,7 +280,7 @@ func (m *Mem) Stat(name string) (Info, error) {
 	if err != nil {
 		return Info{}, err
 	}
-	return Info{Name: path.Base(name), Size: int64(len(n.data)), Allocated: int64(len(n.data)), Dir: n.dir, Device: 1}, nil
+	return Info{Name: path.Base(name), Size: int64(len(n.data)), Allocated: int64(len(n.data)), Dir: n.dir, Device: 1, ID: n.id()}, nil
 }
 
 // SyncDir implements FS.

@@ -3,6 +3,7 @@ package vfs
 import (
 	"io"
 	"io/fs"
+	"reflect"
 	"syscall"
 )
 
@@ -147,6 +148,10 @@ func (f *memFile) PunchHole(off, n int64) error {
 	clear(f.n.data[from:to])
 	return nil
 }
+
+func (f *memFile) ID() uint64 { return f.n.id() }
+
+func (n *memNode) id() uint64 { return uint64(reflect.ValueOf(n).Pointer()) }
 
 func (f *memFile) Size() (int64, error) {
 	f.m.mu.Lock()

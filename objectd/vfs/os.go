@@ -2,7 +2,6 @@ package vfs
 
 import (
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -100,7 +99,7 @@ func (o *OS) Stat(name string) (Info, error) {
 	if err != nil {
 		return Info{}, err
 	}
-	info := Info{Name: fi.Name(), Size: fi.Size(), Allocated: fi.Size(), Dir: fi.IsDir()}
+	info := Info{Name: fi.Name(), Size: fi.Size(), Allocated: fi.Size(), Dir: fi.IsDir(), ID: inodeOf(fi)}
 	if st, ok := fi.Sys().(*syscall.Stat_t); ok {
 		info.Allocated, info.Device = st.Blocks*statBlock, uint64(st.Dev)
 	}
@@ -114,62 +113,6 @@ func (o *OS) SyncDir(dir string) error {
 		return err
 	}
 	return errors.Join(f.Sync(), f.Close())
-}
-
-// Lock implements FS. It uses flock, whose locks end with the process.
-func (o *OS) Lock(name string) (Lock, error) {
-	abs, err := filepath.Abs(name)
-	if err != nil {
-		return nil, err
-	}
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if o.held[abs] {
-		return nil, fmt.Errorf("%w: %s (this process)", ErrLocked, name)
-	}
-	f, err := os.OpenFile(abs, os.O_RDWR|os.O_CREATE|syscall.O_CLOEXEC, 0o600)
-	if err != nil {
-		return nil, err
-	}
-	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
-		f.Close()
-		if errors.Is(err, syscall.EWOULDBLOCK) {
-			return nil, fmt.Errorf("%w: %s", ErrLocked, name)
-		}
-		return nil, err
-	}
-	o.held[abs] = true
-	return &osLock{fs: o, name: abs, f: f}, nil
-}
-
-type osLock struct {
-	fs   *OS
-	name string
-	f    *os.File
-}
-
-// Intact implements Lock. The inode cannot be reused while the file is open.
-func (l *osLock) Intact() error {
-	held, err := l.f.Stat()
-	if err != nil {
-		return intactError(l.name, err)
-	}
-	now, err := os.Lstat(l.name)
-	if err != nil {
-		return intactError(l.name, err)
-	}
-	if !os.SameFile(held, now) {
-		return ErrMoved
-	}
-	return nil
-}
-
-// Close releases the lock.
-func (l *osLock) Close() error {
-	l.fs.mu.Lock()
-	delete(l.fs.held, l.name)
-	l.fs.mu.Unlock()
-	return l.f.Close()
 }
 
 // readOnlyFlag is ST_RDONLY on Linux and MNT_RDONLY on macOS.
@@ -203,6 +146,21 @@ func (f *osFile) Sync() error                              { return f.f.Sync() }
 
 // Fd returns the file descriptor. The Pebble adapter uses it.
 func (f *osFile) Fd() uintptr { return f.f.Fd() }
+
+func (f *osFile) ID() uint64 {
+	fi, err := f.f.Stat()
+	if err != nil {
+		return 0
+	}
+	return inodeOf(fi)
+}
+
+func inodeOf(fi os.FileInfo) uint64 {
+	if st, ok := fi.Sys().(*syscall.Stat_t); ok {
+		return st.Ino
+	}
+	return 0
+}
 
 func (f *osFile) Size() (int64, error) {
 	fi, err := f.f.Stat()

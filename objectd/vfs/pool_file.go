@@ -178,6 +178,16 @@ func (pf *pooledFile) Size() (int64, error) {
 	return f.Size()
 }
 
+// ID implements File. It returns 0 if the file is closed.
+func (pf *pooledFile) ID() uint64 {
+	f, err := pf.use(false)
+	if f == nil || err != nil {
+		return 0
+	}
+	defer pf.release(false)
+	return f.ID()
+}
+
 // Truncate implements File.
 func (pf *pooledFile) Truncate(size int64) error {
 	return pf.change(true, func(f File) error { return f.Truncate(size) })

@@ -59,6 +59,8 @@ type File interface {
 	io.Closer
 	// Size returns the current length in bytes.
 	Size() (int64, error)
+	// ID returns Info.ID of the open file, whatever its name is now.
+	ID() uint64
 	// Truncate sets the length.
 	Truncate(size int64) error
 	// Preallocate allocates blocks for [0, size) and sets the length to size, so that later
@@ -90,6 +92,8 @@ type Info struct {
 	Dir       bool
 	// Device identifies the file system. It is 0 if unknown.
 	Device uint64
+	// ID identifies the file within its file system, at least while it is open. It is 0 if unknown.
+	ID uint64
 }
 
 // Usage is the space of a file system.

@@ -126,6 +126,7 @@ func (d *DB) makeRoom() error {
 func (d *DB) Close() error {
 	done := make(chan error, 1)
 	end := func() error {
+		d.stopPurger()
 		if err := d.DB.Close(); !vfs.IsNoSpace(err) {
 			return err
 		}

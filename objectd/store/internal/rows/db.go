@@ -59,6 +59,7 @@ type DB struct {
 	refused chan struct{}
 	// manifest is the newest manifest.
 	manifest atomic.Pointer[manifest]
+	purger   purger
 }
 
 // Open opens or creates the database in dir.
@@ -68,6 +69,7 @@ func Open(dir string, cfg Config) (*DB, error) {
 	if d.DB, err = d.open(dir); err != nil {
 		return nil, err
 	}
+	d.startPurger()
 	return d, nil
 }
 

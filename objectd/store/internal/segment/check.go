@@ -8,11 +8,11 @@ import (
 	"slices"
 )
 
-// Loss describes a segment whose file was removed or truncated from outside.
+// Loss describes a segment whose file was removed, replaced or truncated from outside.
 type Loss struct {
 	Path string
 	Kind Kind
-	// Truncated is set if the file still exists.
+	// Truncated is set if the name still leads to the open file.
 	Truncated bool
 }
 
@@ -21,7 +21,7 @@ func (l *Loss) Error() string {
 	if l.Truncated {
 		return fmt.Sprintf("%s was truncated while it was in use", l.Path)
 	}
-	return fmt.Sprintf("%s was removed while it was in use", l.Path)
+	return fmt.Sprintf("%s was removed or replaced while it was in use", l.Path)
 }
 
 // Check returns the loss of the segment in a slot, or nil if there is none or the disk does not tell.
@@ -31,8 +31,10 @@ func (d *Dir) Check(slot uint32) *Loss {
 		return nil
 	}
 	info, err := d.fs.Stat(d.path(slot))
-	truncated := err == nil && info.Size < g.Length()
-	if !truncated && !errors.Is(err, fs.ErrNotExist) {
+	open := g.ID()
+	removed := errors.Is(err, fs.ErrNotExist) || err == nil && open != 0 && open != info.ID
+	truncated := !removed && err == nil && info.Size < g.Length()
+	if !removed && !truncated {
 		return nil
 	}
 	if again, _ := d.settled(slot); again != g {
