@@ -448,12 +448,25 @@ func TestVotersRestoreTheirFiles(t *testing.T) {
 		}
 		return errors.Join(f.Truncate(0), f.Close())
 	}
+	replace := func(m *vfs.Mem, name string) error {
+		b, err := vfs.ReadFile(m, name, 1<<30)
+		return errors.Join(err, vfs.WriteFile(m, "raft", strings.TrimPrefix(name, "raft/"), b))
+	}
+	checks := func(*world) { time.Sleep(5 * time.Second) }
+	extend := func(w *world) {
+		for _, v := range w.srv.liveVoters() {
+			require.NoError(t, v.log.Set([]byte("large"), make([]byte, 200<<10)))
+		}
+	}
 	for name, c := range map[string]struct {
 		prefix string
 		harm   func(m *vfs.Mem, name string) error
+		then   func(*world)
 	}{
-		"log removed": {"log-", (*vfs.Mem).Remove}, "log truncated": {"log-", truncate},
-		"snapshot removed": {"snap-", (*vfs.Mem).Remove}, "snapshot truncated": {"snap-", truncate},
+		"log removed": {"log-", (*vfs.Mem).Remove, checks}, "log truncated": {"log-", truncate, checks}, "log replaced": {"log-", replace, checks},
+		"snapshot removed": {"snap-", (*vfs.Mem).Remove, checks}, "snapshot truncated": {"snap-", truncate, checks},
+		"removed just before the stop": {"log-", (*vfs.Mem).Remove, func(*world) {}},
+		"truncated and extended":       {"log-", truncate, extend},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -466,7 +479,7 @@ func TestVotersRestoreTheirFiles(t *testing.T) {
 					i := slices.IndexFunc(names, func(n string) bool { return strings.HasPrefix(n, c.prefix) })
 					require.NoError(t, c.harm(d.mem, "raft/"+names[i]))
 				}
-				time.Sleep(5 * time.Second)
+				c.then(w)
 				require.NoError(t, w.srv.SetFactor(t.Context(), 2))
 				w.stop()
 				w.start()

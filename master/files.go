@@ -74,7 +74,32 @@ func (s *Server) restoreFiles(v *voter) error {
 	if err := v.log.Restore(); err != nil {
 		return fmt.Errorf("%w, and cannot be written again: %v", errFilesGone, err)
 	}
-	s.cfg.Logger.Warn("files of a master were removed or truncated, and have been written again; "+
+	s.cfg.Logger.Warn("files of a master were removed, replaced or truncated, and have been written again; "+
 		"a start needs them, so find out what changes the directory", "store", v.store.String())
 	return nil
+}
+
+// lastCheckWait is how long Close waits for the last check of the files.
+const lastCheckWait = 2 * time.Second
+
+// checkFilesAtClose restores files that were lost since the last checks. After Close, their contents are gone.
+func (s *Server) checkFilesAtClose() {
+	live := s.liveVoters()
+	done := make(chan struct{}, len(live))
+	for _, v := range live {
+		go func() {
+			if err := s.checkFiles(v, &fileChecks{missed: restoreAfter}); err != nil {
+				s.cfg.Logger.Error("voter files are unusable", "store", v.store.String(), "err", err)
+			}
+			done <- struct{}{}
+		}()
+	}
+	late := time.After(lastCheckWait)
+	for range live {
+		select {
+		case <-done:
+		case <-late:
+			return
+		}
+	}
 }

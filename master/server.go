@@ -46,7 +46,9 @@ type Server struct {
 	fatal     chan struct{}
 	fatalOnce sync.Once
 
-	mu sync.Mutex // guards voters and unusable
+	mu sync.Mutex // guards voters, starting and unusable
+	// starting holds the spare directories whose voters are being opened.
+	starting map[chain.StoreID]bool
 	// voters holds the running and the dead voters by store.
 	voters map[chain.StoreID]*voter
 	// unusable holds the directories that cannot hold a voter, with the reason.
@@ -86,7 +88,7 @@ func Start(cfg Config) (*Server, error) {
 	}
 	s := &Server{
 		cfg: cfg.withDefaults(), voters: map[chain.StoreID]*voter{}, unusable: map[chain.StoreID]error{},
-		wakeup: make(chan struct{}, 1), guardWake: make(chan struct{}, 1), stopping: make(chan struct{}),
+		starting: map[chain.StoreID]bool{}, wakeup: make(chan struct{}, 1), guardWake: make(chan struct{}, 1), stopping: make(chan struct{}),
 		ready: make(chan struct{}), fatal: make(chan struct{}),
 		toRecord: make(chan []chain.StoreID, 1), recorderDone: make(chan struct{}),
 	}
@@ -256,6 +258,7 @@ const closeWait = 5 * time.Second
 // Close stops the server. Committed entries are already on disk.
 func (s *Server) Close() error {
 	s.closing.Do(func() {
+		s.checkFilesAtClose()
 		close(s.stopping)
 		s.mu.Lock()
 		toStop := slices.Collect(maps.Values(s.voters))

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"catena/chain"
+	"catena/master/raftlog"
 	"catena/master/state"
 
 	"github.com/hashicorp/raft"
@@ -59,6 +60,60 @@ func (s *Server) isUnusable(id chain.StoreID) bool {
 	return s.unusable[id] != nil || v != nil && v.isDead()
 }
 
+// startSpare reports whether the server of a directory runs. If not, it starts it in the background, because the disk may
+// hang.
+func (s *Server) startSpare(d Dir) (runs bool) {
+	if s.runningVoter(serverID(d.Store)) != nil {
+		return true
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.starting[d.Store] && s.voters[d.Store] == nil {
+		s.starting[d.Store] = true
+		go func() {
+			v, err := s.openSpare(d)
+			s.adoptSpare(d.Store, v, err)
+		}()
+	}
+	return false
+}
+
+// openSpare opens and runs the server of a directory. It keeps the files of an earlier membership, because they hold the
+// votes that the server has cast.
+func (s *Server) openSpare(d Dir) (*voter, error) {
+	if _, err := raftlog.Exists(d.FS); err != nil {
+		return nil, err
+	}
+	v, err := s.openVoter(d)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.run(v); err != nil {
+		v.stop()
+		return nil, err
+	}
+	return v, nil
+}
+
+// adoptSpare records the result of openSpare.
+func (s *Server) adoptSpare(id chain.StoreID, v *voter, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	defer s.wake()
+	delete(s.starting, id)
+	if err != nil {
+		s.cfg.Logger.Error("failed to create a voter", "store", id.String(), "err", err)
+		s.unusable[id] = err
+		return
+	}
+	s.voters[id] = v
+	select {
+	case <-s.stopping: // Close may have stopped the others already
+		v.stop()
+	default:
+	}
+}
+
 // sharesDisk reports whether another one of the servers is in the failure domain of a store.
 func sharesDisk(st *state.State, id chain.StoreID, servers []raft.Server) bool {
 	own := st.Store(id)
@@ -86,6 +141,9 @@ func (s *Server) spreadVoters(leader *voter, servers []raft.Server) bool {
 	spares := s.spares(servers)
 	if ready, _ := s.votersReady(); ready < MaxVoters || len(spares) == 0 || spares[0].sharesDisk {
 		return false
+	}
+	if !s.startSpare(spares[0].Dir) {
+		return true // its disk has to work before a voter is given up for it
 	}
 	err := s.wait(context.Background(), leader, func() future {
 		return leader.raft.RemoveServer(servers[i].ID, 0, s.cfg.Timing.Apply)

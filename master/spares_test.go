@@ -74,3 +74,33 @@ func TestReplicasMoveToDifferentDisks(t *testing.T) {
 		require.Equal(t, 3, w.devices(w.voted()))
 	})
 }
+
+// Regression: a voter was removed in favor of a directory whose disk hung. The driver then waited for that disk, and no
+// chain could change.
+func TestASpareThatHangsBlocksNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 4)
+		for i, d := range w.disks {
+			d.device = "aabc"[i : i+1]
+		}
+		cfg, hanging := w.config(), w.disks[3]
+		hanging.hang = make(chan struct{})
+		var err error
+		w.srv, err = Start(cfg)
+		require.NoError(t, err)
+		defer close(hanging.hang)
+		defer w.stop()
+		w.srv.Subscribe(w.onMap)
+		for _, d := range w.disks {
+			w.srv.StoreAlive(d.id, StoreInfo{Incarnation: 1, Free: 1 << 40})
+		}
+		time.Sleep(15 * time.Second)
+		w.mu.Lock()
+		w.lost[hanging.id] = true
+		w.mu.Unlock()
+		w.srv.StoreFailed(hanging.id, errDisk)
+		time.Sleep(time.Minute)
+		require.Zero(t, w.metric("catena_master_chains_below_factor"))
+		require.Zero(t, w.metric("catena_master_voters_missing"))
+	})
+}

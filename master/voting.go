@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"catena/chain"
-	"catena/master/raftlog"
 
 	"github.com/hashicorp/raft"
 )
@@ -130,43 +129,14 @@ func (s *Server) addVoter(v *voter, servers []raft.Server) bool {
 		return false
 	}
 	d := spares[0].Dir
-	if s.runningVoter(serverID(d.Store)) == nil {
-		if err := s.startSpare(d); err != nil {
-			s.cfg.Logger.Error("failed to create a voter", "store", d.Store.String(), "err", err)
-			return false
-		}
+	if !s.startSpare(d) {
+		return true // it is added when it runs
 	}
 	err := s.wait(context.Background(), v, func() future {
 		return v.raft.AddNonvoter(serverID(d.Store), serverAddr(d.Store), 0, s.cfg.Timing.Apply)
 	})
 	s.logChange(err, "added a voter; it gets a vote when it has caught up", "failed to add a voter; will retry", serverID(d.Store))
 	return true
-}
-
-// startSpare opens and runs the server of a directory. It keeps the files of an earlier
-// membership, because they hold the votes that the server has cast.
-func (s *Server) startSpare(d Dir) error {
-	fail := func(err error) error {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.unusable[d.Store] = err
-		return err
-	}
-	if _, err := raftlog.Exists(d.FS); err != nil {
-		return fail(err)
-	}
-	v, err := s.openVoter(d)
-	if err != nil {
-		return fail(err)
-	}
-	if err := s.run(v); err != nil {
-		v.stop()
-		return fail(err)
-	}
-	s.mu.Lock()
-	s.voters[d.Store] = v
-	s.mu.Unlock()
-	return nil
 }
 
 // stopRemoved stops the servers that are no longer members. Such a server was removed while

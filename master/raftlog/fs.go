@@ -29,6 +29,8 @@ type File interface {
 	io.WriterAt
 	io.Closer
 	Size() (int64, error)
+	// ID identifies the file within its file system while it is open. It is 0 if unknown.
+	ID() uint64
 	Truncate(size int64) error
 	// Preallocate allocates disk space for [0, size), and extends the file to size with zeros.
 	Preallocate(size int64) error

@@ -8,43 +8,56 @@ import (
 // A file that was removed still works while it is open, and a truncated one is never read again. Only the next start would
 // miss them. But a Store has their contents in memory, so it can write them again.
 
-// fileSize is the name of a file and its minimum size.
-type fileSize struct {
-	name string
-	size int64
+// wantedFile describes a file that the next start needs.
+type wantedFile struct {
+	name    string
+	minSize int64
+	// id is that of the open file, or 0 if any file with this name will do.
+	id uint64
+}
+
+// isLost reports whether the file was removed, replaced or truncated.
+func (w *wantedFile) isLost(dir FS) (bool, error) {
+	f, err := dir.OpenRW(w.name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return true, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	defer f.Close()
+	size, err := f.Size()
+	return err == nil && (size < w.minSize || w.id != 0 && f.ID() != w.id), err
 }
 
 // noteFile publishes the current log file for LacksFiles. The caller holds writing.
-func (s *Store) noteFile() { s.current.Store(&fileSize{fileName(s.number), s.allocated}) }
+func (s *Store) noteFile() {
+	s.current.Store(&wantedFile{fileName(s.number), s.allocated, s.file.ID()})
+}
 
-// LacksFiles reports whether the log or the newest snapshot was removed or truncated. It may also return true once while
-// one of them is being replaced. Calls does not count its disk calls.
+// noteTruncation remembers that the log file is too short, because the next write may extend it again. The caller holds
+// writing.
+func (s *Store) noteTruncation() {
+	if size, err := s.file.Size(); err == nil && size < s.allocated {
+		s.truncated.Store(true)
+	}
+}
+
+// LacksFiles reports whether the log or the newest snapshot was removed, replaced or truncated. It may also return true once
+// while the Store itself replaces one of them. Calls does not count its disk calls.
 func (s *Store) LacksFiles() (bool, error) {
 	if _, err := s.unwatched.List(); err != nil { // the directory may be another one now
 		return false, err
 	}
-	for _, want := range []*fileSize{s.current.Load(), s.snaps.newest.Load()} {
+	for _, want := range []*wantedFile{s.current.Load(), s.snaps.newest.Load()} {
 		if want == nil {
 			continue
 		}
-		size, err := sizeOf(s.unwatched, want.name)
-		if errors.Is(err, fs.ErrNotExist) || err == nil && size < want.size {
-			return true, nil
-		}
-		if err != nil {
-			return false, err
+		if lost, err := want.isLost(s.unwatched); lost || err != nil {
+			return lost, err
 		}
 	}
-	return false, nil
-}
-
-func sizeOf(dir FS, name string) (int64, error) {
-	f, err := dir.OpenRW(name)
-	if err != nil {
-		return 0, err
-	}
-	defer f.Close()
-	return f.Size()
+	return s.truncated.Load(), nil
 }
 
 // Restore writes the newest snapshot and the log again, from memory. After an error, the caller must kill the voter.
@@ -73,6 +86,6 @@ func (sn *Snapshots) restore() error {
 // noteNewest publishes the newest snapshot for LacksFiles. Its file is larger than its data. The caller holds mu.
 func (sn *Snapshots) noteNewest() {
 	if len(sn.all) > 0 {
-		sn.newest.Store(&fileSize{sn.all[0].meta.ID, sn.all[0].meta.Size})
+		sn.newest.Store(&wantedFile{name: sn.all[0].meta.ID, minSize: sn.all[0].meta.Size})
 	}
 }

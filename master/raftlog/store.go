@@ -41,7 +41,9 @@ type Store struct {
 	// unwatched is the directory without that tracking.
 	unwatched FS
 	// current is the log file, for callers that do not hold writing.
-	current atomic.Pointer[fileSize]
+	current atomic.Pointer[wantedFile]
+	// truncated is set if a write found the current file too short.
+	truncated atomic.Bool
 
 	// writing is a semaphore for changes. It is held during the disk call as well. Readers
 	// need only mu and do not wait for the disk.
@@ -282,6 +284,7 @@ func (s *Store) write(rs []record) {
 		r.synced = uint64(s.size)
 		b = appendRecord(b, s.number, r)
 	}
+	s.noteTruncation()
 	_, err := s.file.WriteAt(b, s.size)
 	if err == nil {
 		err = s.file.Sync()
@@ -376,6 +379,7 @@ func (s *Store) replaceFile() error {
 		return err
 	}
 	s.noteFile()
+	s.truncated.Store(false)
 	if err := old.Close(); err != nil {
 		return err
 	}
