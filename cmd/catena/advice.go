@@ -44,6 +44,8 @@ type absence struct {
 	hung bool
 	// removed is set if this process stopped using the store because one of its files was removed.
 	removed bool
+	// gone is set if it stopped because the path no longer leads to the directory.
+	gone bool
 	// hidden is set if the store is below the mount point of another disk, which has found or no store.
 	hidden bool
 	// otherFiles is the advice about other files on its disk, if they take much of it.
@@ -127,8 +129,9 @@ func (c *absence) restoreAdvice(path string, broken bool) string {
 	case c.denied:
 		return fmt.Sprintf("to bring it back, give %s and all files in it to the server's user with chown -R, and restart", path)
 	case c.removed:
-		return "one of its files was removed, and the server may still have it open; to bring the store back with all its data, do not stop the server yet: " +
-			"find its removed .seg files with `ls -l /proc/PID/fd | grep deleted`, copy each /proc/PID/fd/NUMBER to its old name, and then restart"
+		return "one of its files was removed or replaced, and the server may still have it open; to bring the store back, do not stop the server yet: " +
+			"find its removed .seg files with `ls -l /proc/PID/fd | grep deleted`, copy each /proc/PID/fd/NUMBER to its old name, and then restart; " +
+			"a large store has only some of its files open"
 	case c.rebuilt && c.full:
 		return "its index is damaged; to bring it back, free enough space on its disk for a second copy of the index, and restart the server: it rebuilds the index from the store's log"
 	case c.rebuilt:
@@ -137,6 +140,9 @@ func (c *absence) restoreAdvice(path string, broken bool) string {
 		return "its data is damaged, so a restart does not bring it back"
 	case c.hung:
 		return fmt.Sprintf("to bring it back, restart the server with %s as it is when its disk responds again; if it does not, repair or replace the disk", path)
+	case c.gone:
+		return fmt.Sprintf("to bring it back, mount its disk again or move the directory back to %s, and restart; "+
+			"if it was deleted, a restart does not bring it back, and frees the files that the server still has open in /proc/PID/fd", path)
 	case broken && !c.starved:
 		return fmt.Sprintf("to bring it back, repair or remount its disk and restart with %s as it is", path)
 	case c.starved:

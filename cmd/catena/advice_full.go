@@ -138,7 +138,7 @@ func fullEffect(chains int, lacksInodes, noReserve bool) string {
 func (f *fullness) deleteAdvice() []string {
 	more := "to free space, delete objects, abort unfinished multipart uploads, add a directory, or lower the factor"
 	if f.stuck {
-		more = "no more of its replicas can move to the stores with room: they do not fit there, or their chains already have a copy there; " +
+		more = "no more of its replicas can move to the stores with room: they do not fit there, or their chains already have a copy on the same disk; " +
 			"to free space, delete objects, abort unfinished multipart uploads, or stop the server and copy its directory to a larger disk"
 	}
 	more += "; large unfinished uploads are ended automatically"

@@ -70,7 +70,7 @@ func (r *replacements) hasDamagedLog(id chain.StoreID) bool {
 func (r *replacements) sharesDisk(i int) bool {
 	s := &r.stores[i]
 	return slices.ContainsFunc(r.stores, func(o admin.Store) bool {
-		return o.ID != s.ID && s.Space != nil && o.Space != nil && s.Space.Device != "" && o.Space.Device == s.Space.Device
+		return o.ID != s.ID && s.Space != nil && o.Space != nil && wholeDisk(s.Space) != "" && wholeDisk(o.Space) == wholeDisk(s.Space)
 	})
 }
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"slices"
 	"time"
@@ -17,8 +16,6 @@ import (
 	"catena/objectd/gc"
 	"catena/objectd/store"
 	"catena/objectd/vfs"
-
-	"golang.org/x/sys/unix"
 )
 
 // This file collects what `catena status` shows about the stores.
@@ -64,18 +61,6 @@ func (srv *server) pendingRelease(ctx context.Context) *gc.PendingRelease {
 		srv.Log.Debug("cannot count all space of deleted objects", "err", err) // Partial is set
 	}
 	return &out
-}
-
-// deviceOf returns the number of the device that has a directory, or "" if it is unknown.
-// Some directories share space but have different numbers, like two subvolumes of one btrfs.
-// They count as separate devices here, and at the start.
-func deviceOf(dir string) string {
-	var st unix.Stat_t
-	if unix.Stat(dir, &st) != nil {
-		return ""
-	}
-	dev := uint64(st.Dev) //nolint:unconvert // the widths differ by platform
-	return fmt.Sprintf("%d:%d", unix.Major(dev), unix.Minor(dev))
 }
 
 // storesFor merges the masters' state, the identity record and the space on the disks.
@@ -221,6 +206,7 @@ func (srv *server) absenceOf(s *master.StoreStatus, st *master.Status, now time.
 		starved:   vfs.IsNoSpace(err),
 		hung:      errors.Is(err, objectd.ErrHung),
 		removed:   store.IsRemoved(err),
+		gone:      errors.Is(err, vfs.ErrMoved),
 		damaged:   store.IsDamage(err) || lost.State == identity.Damaged,
 		rebuilt:   store.IsRebuilt(err),
 		full:      s.Full,
@@ -258,9 +244,9 @@ func releaseOf(w *gc.PendingRelease) *admin.Releasing {
 	return &admin.Releasing{From: w.From.UTC().Truncate(time.Second), Until: w.Until.UTC().Truncate(time.Second), Partial: w.Partial}
 }
 
-func spaceFor(sp store.Stats, device string, grace time.Duration) *admin.Space {
+func spaceFor(sp store.Stats, on device, grace time.Duration) *admin.Space {
 	out := &admin.Space{
-		Used: sp.Used, Free: max(sp.Free, 0), Kept: sp.Kept, Total: sp.Total, LogWaits: sp.LogWaits, Device: device,
+		Used: sp.Used, Free: max(sp.Free, 0), Kept: sp.Kept, Total: sp.Total, LogWaits: sp.LogWaits, Device: on.number, Disk: on.disk,
 		Chunks: sp.Chunks, ChunkBytes: sp.ChunkBytes, Damaged: sp.Damaged, DamagedReads: sp.DamagedReads, Quarantined: sp.Quarantined,
 		QuarantinedBytes: sp.QuarantinedBytes, Reserved: sp.ReservedBytes,
 	}

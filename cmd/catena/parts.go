@@ -62,14 +62,14 @@ type server struct {
 	serverConfig
 	*wiring.System
 	fs vfs.FS
-	// devices has the number of each store's device.
-	devices map[chain.StoreID]string
+	// devices has the device of each store.
+	devices map[chain.StoreID]device
 }
 
 // startMasters opens the voters in the data directories and reports missing stores to the
 // masters.
 func (srv *server) startMasters(context.Context) error {
-	srv.devices = map[chain.StoreID]string{}
+	srv.devices = map[chain.StoreID]device{}
 	for _, u := range srv.Identity.Plan().Use {
 		srv.devices[u.Store] = deviceOf(u.Path)
 	}
@@ -225,8 +225,8 @@ func (srv *server) recordFailure(id chain.StoreID, cause error) {
 		srv.Identity.MarkDead(id)
 	}
 	switch _, err := srv.Identity.Renew(id); {
-	case errors.Is(err, identity.ErrNoDirectory) && (store.IsDamage(cause) || store.IsRemoved(cause)):
-		srv.Log.Error("last working store is damaged, so nothing is served: read `catena status` before you stop the server, and empty no directory",
+	case errors.Is(err, identity.ErrNoDirectory) && (store.IsDamage(cause) || store.IsRemoved(cause) || errors.Is(cause, vfs.ErrMoved)):
+		srv.Log.Error("last working store has damaged or missing files, so nothing is served: read `catena status` before you stop the server, and empty no directory",
 			"store", id.String())
 	case errors.Is(err, identity.ErrNoDirectory):
 		srv.Log.Error("last working directory failed, so nothing is served: check its disk, then restart with the directory as it is; the restart uses its data",
@@ -249,13 +249,13 @@ func (srv *server) newStore(s *identity.Store) state.NewStore {
 	if err != nil {
 		host = "localhost"
 	}
-	disk, device := s.Path, srv.devices[s.ID]
+	name, disk := s.Path, srv.devices[s.ID].disk
 	for _, u := range srv.Identity.Plan().Use {
-		if device != "" && srv.devices[u.Store] == device {
-			disk = min(disk, u.Path)
+		if disk != "" && srv.devices[u.Store].disk == disk {
+			name = min(name, u.Path)
 		}
 	}
-	return state.NewStore{ID: s.ID, Incarnation: s.Incarnation, Domain: [4]string{"", "", host, disk}}
+	return state.NewStore{ID: s.ID, Incarnation: s.Incarnation, Domain: [4]string{"", "", host, name}}
 }
 
 // missingReason returns why a store is missing, as `catena status` shows it until the next start.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"path/filepath"
 	"slices"
+	"sync"
 	"time"
 
 	"catena/cmd/internal/identity"
@@ -14,8 +15,11 @@ import (
 // A running server does not read the identity and the keys in its directories, so only the next start would miss them. It
 // has both in memory, and writes them again if they are removed or damaged.
 
-// checkSmallFilesEvery is the time between two checks of a file.
-const checkSmallFilesEvery = time.Second
+// checkSmallFilesEvery is the time between two checks of a file. A server that stops waits lastCheckWait for one more.
+const (
+	checkSmallFilesEvery = time.Second
+	lastCheckWait        = 2 * time.Second
+)
 
 // smallFile is a file of a data directory whose content the server has in memory.
 type smallFile struct {
@@ -26,18 +30,28 @@ type smallFile struct {
 
 // addSmallFiles adds a part that restores the small files. Each has its own goroutine, because a disk may hang.
 func (srv *server) addSmallFiles() {
-	ctx, cancel := context.WithCancel(context.Background())
+	stop := make(chan struct{})
+	var watchers sync.WaitGroup
 	srv.Group.Add(lifecycle.Part{
 		Name: "small files",
 		Start: func(context.Context) error {
 			for _, u := range srv.Identity.Plan().Use {
 				for _, f := range srv.smallFiles(u) {
-					go srv.watchSmallFile(ctx, f)
+					watchers.Go(func() { srv.watchSmallFile(f, stop) })
 				}
 			}
 			return nil
 		},
-		Stop: func(context.Context) error { cancel(); return nil },
+		Stop: func(context.Context) error {
+			close(stop)
+			done := make(chan struct{})
+			go func() { watchers.Wait(); close(done) }()
+			select {
+			case <-done:
+			case <-time.After(lastCheckWait):
+			}
+			return nil
+		},
 	})
 }
 
@@ -49,27 +63,34 @@ func (srv *server) smallFiles(u identity.Use) []smallFile {
 	}
 }
 
-// watchSmallFile restores a file until ctx ends or its directory fails. It waits for a second check, so that a directory
-// that is being emptied gets no new files. Only the first failure in a row is logged.
-func (srv *server) watchSmallFile(ctx context.Context, f smallFile) {
+// watchSmallFile restores a file until its directory fails, and for the last time when stop is closed. Before that, it
+// waits for a second check, so that a directory that is being emptied gets no new files.
+func (srv *server) watchSmallFile(f smallFile, stop <-chan struct{}) {
 	t := time.NewTicker(checkSmallFilesEvery)
 	defer t.Stop()
-	path := filepath.Join(f.dir, f.name)
-	for missed := 0; slices.Contains(srv.Identity.Dirs(), f.dir); {
-		if missed++; !f.isLost() {
-			missed = 0
-		}
-		if missed >= 2 {
-			if err := f.restore(); err == nil {
-				srv.Log.Warn("a file was removed or damaged, and has been written again; a start needs it, so find out what changes the directory", "file", path)
-			} else if missed == 2 {
-				srv.Log.Error("a file was removed or damaged, and cannot be written again; a start needs it; will retry", "file", path, "err", err)
-			}
-		}
+	for missed, last := 0, false; !last; {
 		select {
-		case <-ctx.Done():
-			return
+		case <-stop:
+			last = true
 		case <-t.C:
 		}
+		if !slices.Contains(srv.Identity.Dirs(), f.dir) {
+			return
+		}
+		if !f.isLost() {
+			missed = 0
+		} else if missed++; missed >= 2 || last {
+			srv.restoreSmallFile(f, missed > 2)
+		}
+	}
+}
+
+// restoreSmallFile restores a file and logs that. It logs a failure only at the first attempt.
+func (srv *server) restoreSmallFile(f smallFile, isRetry bool) {
+	path := filepath.Join(f.dir, f.name)
+	if err := f.restore(); err == nil {
+		srv.Log.Warn("a file was removed or damaged, and has been written again; a start needs it, so find out what changes the directory", "file", path)
+	} else if !isRetry {
+		srv.Log.Error("a file was removed or damaged, and cannot be written again; a start needs it", "file", path, "err", err)
 	}
 }

@@ -152,7 +152,7 @@ func printMasters(b *strings.Builder, st admin.Status) {
 	}
 	b.WriteByte('\n')
 	if knowsChains(st) && 2*len(runningMasters(st)) <= st.VotersWanted {
-		b.WriteString("  THE SERVER CANNOT START AGAIN without the files of most masters: if those may be lost for good, " +
+		b.WriteString("  THE SERVER CANNOT START AGAIN unless the files of most masters are in place; if those may be lost for good, " +
 			"copy the objects that can still be read to another cluster before you stop it, whatever the advice below says\n")
 	}
 	for _, m := range st.Masters {

@@ -104,31 +104,46 @@ func printSpace(b *strings.Builder, st admin.Status) {
 	printSharedDevices(b, st)
 }
 
-// printSharedDevices names the stores that share a device, and what its failure would mean.
+// wholeDisk returns the number of a store's disk, or "" if it is unknown.
+func wholeDisk(sp *admin.Space) string { return cmp.Or(sp.Disk, sp.Device) }
+
+// printSharedDevices names the stores that share a disk, and what its failure would mean.
 func printSharedDevices(b *strings.Builder, st admin.Status) {
 	var order []string
-	on, masters, running := map[string][]string{}, map[string]int{}, runningMasters(st)
+	on := map[string][]admin.Store{}
 	for _, s := range st.Stores {
 		if s.Space == nil || s.Space.Device == "" {
 			continue
 		}
-		if on[s.Space.Device] == nil {
-			order = append(order, s.Space.Device)
+		disk := wholeDisk(s.Space)
+		if on[disk] == nil {
+			order = append(order, disk)
 		}
-		on[s.Space.Device] = append(on[s.Space.Device], s.Path)
-		if slices.Contains(running, s.ID) {
-			masters[s.Space.Device]++
+		on[disk] = append(on[disk], s)
+	}
+	for _, disk := range order {
+		if len(on[disk]) > 1 && printSharedDevice(b, st, on[disk]) && len(order) > 1 {
+			b.WriteString("    most masters are on it, so the server cannot start without it: add directories on other disks until there are three\n")
 		}
 	}
-	for _, device := range order {
-		if len(on[device]) == 1 {
-			continue
+}
+
+// printSharedDevice names the stores of one disk. It reports whether they have most masters.
+func printSharedDevice(b *strings.Builder, st admin.Status, stores []admin.Store) (mostMasters bool) {
+	var paths []string
+	masters, first := 0, stores[0].Space
+	shared := fmt.Sprintf("device %s: its free space counts once, and", first.Device)
+	for _, s := range stores {
+		paths = append(paths, s.Path)
+		if slices.Contains(runningMasters(st), s.ID) {
+			masters++
 		}
-		fmt.Fprintf(b, "  %s share device %s: its free space counts once, and if it fails, all of them fail\n", strings.Join(on[device], ", "), device)
-		if len(order) > 1 && 2*masters[device] > st.VotersWanted {
-			b.WriteString("    most masters are on it, so the server cannot start without it: add a directory on a third device\n")
+		if s.Space.Device != first.Device {
+			shared = fmt.Sprintf("disk %s:", wholeDisk(first))
 		}
 	}
+	fmt.Fprintf(b, "  %s share %s if it fails, all of them fail\n", strings.Join(paths, ", "), shared)
+	return 2*masters > st.VotersWanted
 }
 
 // printAdvice prints the advice for each store that has one. Stores with the same advice,

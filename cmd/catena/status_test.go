@@ -552,7 +552,7 @@ func TestStatusOfSlowStores(t *testing.T) {
 
 	st.BelowFactor = 4
 	require.Equal(t, effect+check+"do not replace it yet: wait until all chains have all their copies, which 4 of them lack", srv.storesFor(&st, m)[1].Next)
-	srv.devices[slow.ID], srv.devices[st.Stores[2].ID] = "8:1", "8:1"
+	srv.devices[slow.ID], srv.devices[st.Stores[2].ID] = device{number: "8:1"}, device{number: "8:1"}
 	require.Equal(t, effect+check+"if it is failing, stop the server and clone it to a new disk: other stores are on it too", srv.storesFor(&st, m)[1].Next)
 	st.Stores[1].Alive = false
 	told = srv.storesFor(&st, m)
@@ -731,7 +731,7 @@ func TestStatusNamesTheDeviceWithMostMasters(t *testing.T) {
 		st := admin.Status{VotersWanted: 3}
 		for i, device := range devices {
 			id := chain.StoreID{byte(i)}.String()
-			st.Stores = append(st.Stores, admin.Store{ID: id, Space: &admin.Space{Device: string(device)}})
+			st.Stores = append(st.Stores, admin.Store{ID: id, Space: &admin.Space{Device: fmt.Sprint(i), Disk: string(device)}})
 			if i < 3 {
 				st.Masters = append(st.Masters, admin.Master{Store: id, Role: "follower"})
 			}

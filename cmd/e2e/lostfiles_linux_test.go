@@ -59,13 +59,27 @@ func (f *filledServer) removeEverywhere(pattern string) (n int) {
 // Regression: nothing showed that these files were gone, until the next start failed for good.
 func TestSmallFilesAreWrittenAgain(t *testing.T) {
 	f := serveObjects(t)
-	removed := 0
-	for _, pattern := range []string{"identity", "keys", "raft/log-*", "store/STORE"} {
-		removed += f.removeEverywhere(pattern)
+	remove := func() (n int) {
+		for _, pattern := range []string{"identity", "keys", "raft/log-*", "store/STORE"} {
+			n += f.removeEverywhere(pattern)
+		}
+		return n
 	}
+	f.removeEverywhere("LOCK")
+	f.removeEverywhere("store/LOCK")
+	removed := remove()
 	require.Eventually(t, func() bool { return strings.Count(f.log.String(), "been written again") == removed }, 30*time.Second, 100*time.Millisecond, "%s", f.log)
+	second, err := harness.Launch(f.opts)
+	require.NoError(t, err)
+	defer second.Kill()
+	require.Error(t, second.WaitReady(t.Context()), "the directories are still locked")
 	require.NoError(t, f.put())
 	f.Kill()
+	f.start()
+	require.NoError(t, f.put())
+
+	remove()
+	require.NoError(t, f.Stop(20*time.Second)) // before the next checks
 	f.start()
 	f.readAll()
 }

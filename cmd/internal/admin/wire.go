@@ -146,7 +146,9 @@ type Space struct {
 	Reserved int64 `json:"reserved_bytes"`
 	// Device is the number of the device on the store's host, MAJOR:MINOR, or empty if it is
 	// unknown. Stores of a host with the same device share its free space.
-	Device     string `json:"device"`
+	Device string `json:"device"`
+	// Disk is the number of the whole disk if Device is only a part of one, and otherwise the same.
+	Disk       string `json:"disk,omitempty"`
 	Chunks     int    `json:"chunks"`
 	ChunkBytes int64  `json:"chunk_bytes"`
 	Damaged    int    `json:"damaged_chunks"`

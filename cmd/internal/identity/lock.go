@@ -13,13 +13,15 @@ import (
 	"catena/objectd/vfs"
 )
 
-// lock is a flock on the LOCK file of a DIR.
+// lock is a flock on the LOCK file of a DIR, and on the DIR itself where the file system allows that.
 type lock struct {
 	// path is the path of the DIR, dir the open directory, and f its LOCK file.
 	path   string
 	dir, f *os.File
 	// created is set if acquire created the LOCK file.
 	created bool
+	// holdsDir is set if the directory is locked too. The lock then outlasts a job that removes old files.
+	holdsDir bool
 }
 
 type busyError struct{ pid string }
@@ -56,6 +58,12 @@ func acquire(dir string) (*lock, error) {
 		f.Close()
 		return nil, err
 	}
+	err = unix.Flock(int(l.dir.Fd()), unix.LOCK_EX|unix.LOCK_NB)
+	if errors.Is(err, unix.EWOULDBLOCK) {
+		l.release(true)
+		return nil, &busyError{}
+	}
+	l.holdsDir = err == nil
 	if err := l.intact(); err != nil {
 		l.release(false)
 		return nil, err
@@ -85,7 +93,7 @@ var errMoved = errors.New("the directory was removed or replaced while it was in
 
 // intact returns an error unless the path still leads to the open directory and the locked LOCK
 // file. If the DIR was deleted and created again, the new one may belong to another store, and
-// this process must not write to it.
+// this process must not write to it. A locked directory needs no LOCK file as long as it has its store.
 func (l *lock) intact() error {
 	if l == nil {
 		return errors.New("the directory is not locked")
@@ -94,7 +102,13 @@ func (l *lock) intact() error {
 	if err := leadsTo(l.path, os.Stat, l.dir); err != nil {
 		return err
 	}
-	return leadsTo(filepath.Join(l.path, LockName), os.Lstat, l.f)
+	err := leadsTo(filepath.Join(l.path, LockName), os.Lstat, l.f)
+	if errors.Is(err, errMoved) && l.holdsDir {
+		if _, noStore := os.Lstat(filepath.Join(l.path, "store")); noStore == nil {
+			return nil
+		}
+	}
+	return err
 }
 
 // leadsTo returns errMoved if the path leads to another file than f.

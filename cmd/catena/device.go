@@ -1,0 +1,56 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+// device is where a directory is. Both fields are numbers of the form MAJOR:MINOR, or empty if they are unknown.
+type device struct {
+	// number is that of the file system. Directories with the same one share their free space. Two subvolumes of one btrfs
+	// have different numbers, so they count as separate devices here, and at the start.
+	number string
+	// disk is that of the whole disk. Directories with the same one fail together.
+	disk string
+}
+
+// deviceOf returns the device that has a directory.
+func deviceOf(dir string) device {
+	var st unix.Stat_t
+	if unix.Stat(dir, &st) != nil {
+		return device{}
+	}
+	dev := uint64(st.Dev) //nolint:unconvert // the widths differ by platform
+	number := fmt.Sprintf("%d:%d", unix.Major(dev), unix.Minor(dev))
+	return device{number: number, disk: diskOf("/sys/dev/block", number)}
+}
+
+// diskOf returns the disk below a partition, or below a volume of the device mapper that uses only one. For any other device
+// it returns its own number. sys is the directory in which Linux describes block devices.
+func diskOf(sys, number string) string {
+	dir, err := filepath.EvalSymlinks(filepath.Join(sys, number))
+	if err != nil {
+		return number
+	}
+	below, _ := filepath.Glob(filepath.Join(dir, "slaves", "*")) // the pattern is valid
+	if _, err := os.Stat(filepath.Join(dir, "partition")); err == nil {
+		below = []string{filepath.Dir(dir)}
+	}
+	disk := number
+	for i, d := range below {
+		text, err := os.ReadFile(filepath.Join(d, "dev"))
+		if err != nil {
+			return number
+		}
+		found := diskOf(sys, strings.TrimSpace(string(text)))
+		if i > 0 && found != disk {
+			return number
+		}
+		disk = found
+	}
+	return disk
+}
