@@ -20,7 +20,7 @@ type budget struct {
 	share int64
 	// inOrder grants the claims of a network in the order in which they arrive.
 	inOrder bool
-	// shortFirst grants the claims of a network in the order of the announced lengths of the bodies.
+	// shortFirst alternates between the oldest claim of a network and the one with the shortest announced body.
 	shortFirst bool
 
 	mu       sync.Mutex
@@ -202,7 +202,7 @@ func (b *budget) grant() {
 // smaller one. Claims in order do, so that large ones get their turn too.
 func (b *budget) next(n *network) *claim {
 	oldest := n.waiting[0]
-	if b.inOrder || n.oldestNext && time.Since(oldest.since) > maxPassed && !b.overShare(oldest) {
+	if b.inOrder || n.oldestNext && (b.shortFirst || time.Since(oldest.since) > maxPassed) && !b.overShare(oldest) {
 		return oldest
 	}
 	if b.shortFirst {

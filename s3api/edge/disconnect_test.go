@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"catena/s3api/s3err"
+
 	"github.com/stretchr/testify/require"
 )
 
@@ -23,7 +25,7 @@ func TestWorkEndsAfterItsClientDisconnected(t *testing.T) {
 			srv, err := New(Config{Credentials: credentials{}, Observer: events, Handler: func(ctx context.Context, _ *Request) (*Response, error) {
 				close(entered)
 				<-ctx.Done()
-				return nil, ctx.Err()
+				return nil, s3err.New(s3err.InternalError).WithCause(ctx.Err()) // like a write whose outcome is unknown
 			}})
 			require.NoError(t, err)
 			ln, err := net.Listen("tcp", "127.0.0.1:0")

@@ -35,7 +35,8 @@
 //   - TLS handshakes and messages need much processor time, so networks take turns (handshakeConn).
 //   - Only a few requests are authenticated at once, and networks take turns, so that a client with a thousand
 //     connections does not keep as many goroutines runnable (arrivals.go).
-//   - At most one upload per processor is hashed at once, and networks take turns (hashing.go).
+//   - At most one upload per processor is hashed at once, and networks take turns (hashing.go). They also take turns for
+//     the frames of downloads (downloads.go).
 //   - Bytes that nobody needs, and chunks of a few bytes, are read at a rate that all clients share (surplus).
 //   - Requests wait for a slot in a queue, in which client networks take turns. One network cannot
 //     use all slots (slots).

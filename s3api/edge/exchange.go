@@ -78,7 +78,7 @@ func (s *Server) serve(ctx *fasthttp.RequestCtx) {
 		ex.req.Body.Close()
 	}
 	if err != nil {
-		resp = ex.errorResponse(err)
+		resp = ex.errorResponse(ex.blameDisconnect(err))
 	}
 	if ex.code == string(s3err.InsufficientStorage) && s.slots.makeRoom(ex) {
 		resp = ex.errorResponse(slowDown().WithCause(err)) // SDKs retry this, but not InsufficientStorage

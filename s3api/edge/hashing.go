@@ -11,8 +11,9 @@ import (
 // Uploads can keep all processors busy with hashing. A short request passes through dozens of
 // goroutines, and each of them then waits behind every upload that has received data. So only some
 // uploads are hashed at the same time, and client networks take turns. The others wait without being
-// runnable. In one network, as behind a proxy, short bodies come first: a PUT of 2 MiB takes 64 turns, and
-// would otherwise wait for each of a hundred large uploads every time.
+// runnable. In one network, as behind a proxy, every other turn goes to the shortest body: a PUT of 2 MiB
+// takes 64 turns, and would otherwise wait for each of a hundred large uploads every time. The remaining turns go to the
+// upload that has waited longest, so that short ones cannot starve long ones.
 
 // newHashBudget returns the budget for uploads that use a processor. A single client can use all
 // of them, because its PUT of 16 MiB was a fifth slower with half of them.

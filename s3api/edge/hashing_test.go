@@ -104,10 +104,9 @@ func TestShortBodiesAreHashedFirst(t *testing.T) {
 		unknown, large, short := upload(body.UnknownLength), upload(5<<30), upload(2<<20)
 		hashed[0].release()
 		require.True(t, short.isReady())
-		time.Sleep(2 * maxPassed)
 		short, other := upload(2<<20), short
 		other.release()
-		require.True(t, unknown.isReady(), "it has waited for long")
+		require.True(t, unknown.isReady(), "short bodies do not starve long ones")
 		unknown.release()
 		require.True(t, short.isReady())
 		short.release()

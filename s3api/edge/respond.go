@@ -158,7 +158,7 @@ func (ex *exchange) openStream(resp *Response) (_ *frames, err error) {
 			f.Close()
 		}
 	}()
-	f.first, err = f.s.Next()
+	f.first, err = f.next()
 	if err == io.EOF {
 		err = nil
 		if f.length != 0 {
@@ -175,6 +175,8 @@ type frames struct {
 	first  []byte
 	length int64
 	closed bool
+	// leftInTurn is the number of bytes until the download needs another turn.
+	leftInTurn int
 }
 
 // SupportsBodyWriteTo makes fasthttp write whole frames without copying them.
@@ -203,7 +205,7 @@ func (f *frames) WriteTo(w io.Writer) (n int64, err error) {
 		if n == f.length {
 			return n, nil
 		}
-		if frame, err = f.s.Next(); err != nil {
+		if frame, err = f.next(); err != nil {
 			return n, fmt.Errorf("edge: stream failed after %d of %d bytes: %w", n, f.length, err)
 		}
 	}
@@ -213,7 +215,7 @@ func (f *frames) WriteTo(w io.Writer) (n int64, err error) {
 func (f *frames) Read(p []byte) (int, error) {
 	for len(f.first) == 0 {
 		var err error
-		if f.first, err = f.s.Next(); err != nil {
+		if f.first, err = f.next(); err != nil {
 			return 0, err
 		}
 	}

@@ -30,6 +30,7 @@ type Server struct {
 	building   *budget // listings being built
 	handshakes *budget // TLS handshakes that use a processor
 	hashing    *budget // uploads that use a processor
+	downloads  *budget // downloads that begin a frame
 	arrivals   *budget // requests that are being authenticated
 	surplus    surplus
 	md5        body.Parallel
@@ -69,6 +70,7 @@ func New(cfg Config) (*Server, error) {
 		building:   newBuildBudget(),
 		handshakes: newHandshakeBudget(),
 		hashing:    newHashBudget(),
+		downloads:  newDownloadBudget(),
 		arrivals:   newArrivalBudget(),
 		overload:   &overloadLog{logger: cfg.Logger, observer: cfg.Observer},
 		began:      time.Now(),

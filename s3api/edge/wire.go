@@ -22,8 +22,8 @@ const (
 	// the same limits. Chunks of a single byte are within them.
 	freeFraming = 16       // bytes that the framing of a chunk may have in addition to twice its data
 	maxExcess   = 16 << 10 // framing beyond that, in all chunks
-	// A chunk of less than tinyChunk bytes costs more to parse than its data, and counts as that many surplus bytes. A
-	// body pays for tinyBatch of them at once.
+	// A chunk of less than tinyChunk bytes costs more to parse than its data, and counts as that many surplus bytes. They
+	// are charged once per tinyBatch chunks.
 	tinyChunk = 256
 	tinyBatch = 256
 )

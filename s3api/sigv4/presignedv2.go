@@ -77,8 +77,8 @@ func (v *Verifier) verifyPresignedV2(r *Request) (*Result, error) {
 	if !p.match(header, resources, cred.SecretKey) {
 		return nil, s3err.New(s3err.SignatureDoesNotMatch).
 			With("AWSAccessKeyId", p.accessKey).
-			With("StringToSign", string(header)+string(resources[0])).
-			With("SignatureProvided", p.signature)
+			With("StringToSign", shown(string(header)+string(resources[0]))).
+			With("SignatureProvided", shown(p.signature))
 	}
 	return &Result{Principal: cred.Principal, Kind: AuthPresignedV2, Payload: payload, FromQuery: p.fromQuery}, nil
 }

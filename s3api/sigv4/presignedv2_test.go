@@ -4,6 +4,7 @@ import (
 	"crypto/hmac"
 	"crypto/sha1"
 	"encoding/base64"
+	"fmt"
 	"net/http"
 	"net/url"
 	"strings"
@@ -12,6 +13,7 @@ import (
 
 	"catena/s3api/edge/head"
 	"catena/s3api/route"
+	"catena/s3api/s3err"
 
 	"github.com/minio/minio-go/v7/pkg/signer"
 	"github.com/stretchr/testify/require"
@@ -304,4 +306,12 @@ func TestV4HeadersInQuery(t *testing.T) {
 	}
 	_, err = verify("/bkt/k?x-amz-acl=private", head.Field{Name: "x-amz-acl", Value: "public-read"})
 	require.Equal(t, "AccessDenied", code(err), "an unsigned header")
+}
+
+// Regression: the error repeated a long parameter, and was six times as long as the request.
+func TestV2ErrorIsShort(t *testing.T) {
+	target := v2URL(t, "GET", "/bucket/key", "another string", "response-expires="+strings.Repeat("x", 3*maxShown))
+	_, err := verifierAt(t, v2Expires).Verify(v2Request(t, "GET", target, "host"))
+	require.Equal(t, "SignatureDoesNotMatch", code(err))
+	require.Less(t, len(fmt.Sprint(*s3err.From(err))), 2*maxShown)
 }

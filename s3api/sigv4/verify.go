@@ -280,12 +280,17 @@ const maxShown = 4 << 10
 // mismatch returns an error with the string that was signed, as Amazon does. It contains only data
 // of the client.
 func (p *signedParts) mismatch(canonical []byte, toSign string) error {
-	if len(canonical) > maxShown {
-		canonical = append(canonical[:maxShown:maxShown], "... (too long)"...)
-	}
 	return s3err.New(s3err.SignatureDoesNotMatch).
 		With("AWSAccessKeyId", p.accessKey).
 		With("StringToSign", toSign).
 		With("SignatureProvided", p.signature[:min(len(p.signature), 128)]).
-		With("CanonicalRequest", string(canonical))
+		With("CanonicalRequest", shown(string(canonical)))
+}
+
+// shown returns the part of a client's input that an error repeats.
+func shown(input string) string {
+	if len(input) > maxShown {
+		return input[:maxShown] + "... (too long)"
+	}
+	return input
 }
