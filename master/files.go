@@ -46,7 +46,7 @@ func (s *Server) watchFiles(v *voter) {
 // checkFiles restores files that were removed or truncated. It returns an error if the voter must die. Errors of the disk
 // may be temporary, so they count only if they last. While the files are inaccessible, guard decides.
 func (s *Server) checkFiles(v *voter, checks *fileChecks) error {
-	lacks, err := v.log.LacksFiles()
+	missing, err := v.log.FilesMissing()
 	if raftlog.IsInaccessible(err) {
 		v.inaccessible.Store(&err)
 		return nil
@@ -59,7 +59,7 @@ func (s *Server) checkFiles(v *voter, checks *fileChecks) error {
 		if checks.failed++; checks.failed >= checkErrors {
 			return err
 		}
-	case !lacks:
+	case !missing:
 		*checks = fileChecks{}
 	default:
 		if checks.missed++; checks.missed >= restoreAfter {
@@ -74,8 +74,7 @@ func (s *Server) restoreFiles(v *voter) error {
 	if err := v.log.Restore(); err != nil {
 		return fmt.Errorf("%w, and cannot be written again: %v", errFilesGone, err)
 	}
-	s.cfg.Logger.Warn("files of a master were removed, replaced or truncated, and have been written again; "+
-		"a start needs them, so find out what changes the directory", "store", v.store.String())
+	s.cfg.Logger.Warn("restored missing files of a master; check what changes its directory", "store", v.store.String())
 	return nil
 }
 
@@ -88,7 +87,11 @@ func (s *Server) checkFilesAtClose() {
 	done := make(chan struct{}, len(live))
 	for _, v := range live {
 		go func() {
-			if err := s.checkFiles(v, &fileChecks{missed: restoreAfter}); err != nil {
+			missing, err := v.log.FilesMissing()
+			if missing {
+				err = s.restoreFiles(v)
+			}
+			if err != nil {
 				s.cfg.Logger.Error("voter files are unusable", "store", v.store.String(), "err", err)
 			}
 			done <- struct{}{}

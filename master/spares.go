@@ -60,9 +60,9 @@ func (s *Server) isUnusable(id chain.StoreID) bool {
 	return s.unusable[id] != nil || v != nil && v.isDead()
 }
 
-// startSpare reports whether the server of a directory runs. If not, it starts it in the background, because the disk may
+// ensureRunning reports whether the server of a directory runs. If not, it starts it in the background, because the disk may
 // hang.
-func (s *Server) startSpare(d Dir) (runs bool) {
+func (s *Server) ensureRunning(d Dir) (runs bool) {
 	if s.runningVoter(serverID(d.Store)) != nil {
 		return true
 	}
@@ -124,30 +124,41 @@ func sharesDisk(st *state.State, id chain.StoreID, servers []raft.Server) bool {
 	})
 }
 
-// spreadVoters removes a follower that shares its disk with another voter, if a disk without one has a spare directory.
-// addVoter then chooses that directory. Meanwhile the masters need both other voters, so all must be ready.
+// spreadVoters adds a server on a disk without one if two voters share a disk. Once it has a vote, removeSurplus removes one
+// of the two. In this order, the masters survive the loss of any other disk during the move.
 func (s *Server) spreadVoters(leader *voter, servers []raft.Server) bool {
-	st := s.newest()
-	if st == nil {
-		return false
-	}
-	i := slices.IndexFunc(servers, func(sv raft.Server) bool {
-		id, _ := storeOf(sv.ID)
-		return id != leader.store && sharesDisk(st, id, servers)
-	})
-	if i < 0 {
+	if s.sharingFollower(leader, servers) < 0 {
 		return false
 	}
 	spares := s.spares(servers)
 	if ready, _ := s.votersReady(); ready < MaxVoters || len(spares) == 0 || spares[0].sharesDisk {
 		return false
 	}
-	if !s.startSpare(spares[0].Dir) {
-		return true // its disk has to work before a voter is given up for it
+	s.addSpare(leader, spares[0].Dir)
+	return true
+}
+
+// removeSurplus removes a follower if there are more than MaxVoters servers.
+func (s *Server) removeSurplus(leader *voter, servers []raft.Server) bool {
+	if len(servers) <= MaxVoters {
+		return false
+	}
+	i := s.sharingFollower(leader, servers)
+	if i < 0 { // a directory was moved to another disk meanwhile
+		i = slices.IndexFunc(servers, func(sv raft.Server) bool { return sv.ID != serverID(leader.store) })
 	}
 	err := s.wait(context.Background(), leader, func() future {
 		return leader.raft.RemoveServer(servers[i].ID, 0, s.cfg.Timing.Apply)
 	})
-	s.logChange(err, "removed a voter that shares its disk with another one", "failed to remove a voter from a shared disk; will retry", servers[i].ID)
+	s.logChange(err, "removed a voter that was replaced by one on another disk", "failed to remove a surplus voter; will retry", servers[i].ID)
 	return true
+}
+
+// sharingFollower returns the index of a follower that shares its disk with another server, or -1.
+func (s *Server) sharingFollower(leader *voter, servers []raft.Server) int {
+	st := s.newest()
+	return slices.IndexFunc(servers, func(sv raft.Server) bool {
+		id, _ := storeOf(sv.ID)
+		return st != nil && id != leader.store && sharesDisk(st, id, servers)
+	})
 }

@@ -40,7 +40,7 @@ func TestVotersMoveToDifferentDisks(t *testing.T) {
 				require.EqualValues(t, 3, w.metric("catena_master_voters"), "removed voters have stopped")
 				w.mu.Lock()
 				defer w.mu.Unlock()
-				require.LessOrEqual(t, len(w.voters), 1+2*want.changes, "a move is a removal and an addition")
+				require.LessOrEqual(t, len(w.voters), 1+want.changes, "the list of four is not recorded")
 			})
 		})
 	}
@@ -103,4 +103,27 @@ func TestASpareThatHangsBlocksNothing(t *testing.T) {
 		require.Zero(t, w.metric("catena_master_chains_below_factor"))
 		require.Zero(t, w.metric("catena_master_voters_missing"))
 	})
+}
+
+// Regression: a voter was removed before its successor had a vote. If the third voter failed in between, no majority was left.
+func TestADiskMayFailWhileAVoterMoves(t *testing.T) {
+	for _, lost := range []int{3, 4} {
+		for at := time.Duration(0); at < time.Second; at += 50 * time.Millisecond {
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t, 4)
+				for i, d := range w.disks {
+					d.device = "aabc"[i : i+1]
+				}
+				w.disks[3].slow.Store(int64(10 * time.Millisecond))
+				w.start()
+				time.Sleep(at)
+				w.fail(storeID(lost))
+				time.Sleep(5 * time.Second)
+				require.NotZero(t, w.srv.Status().Leader, "disk %d after %s", lost, at)
+				require.Len(t, w.voted(), 3)
+				require.NotContains(t, w.voted(), storeID(lost))
+				w.stop()
+			})
+		}
+	}
 }

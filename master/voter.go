@@ -17,7 +17,6 @@ import (
 // voter is one Raft server of this process.
 type voter struct {
 	store chain.StoreID
-	dir   raftlog.FS
 	log   *raftlog.Store
 	trans *raftlog.Transport
 	fsm   *fsm
@@ -85,7 +84,7 @@ func (v *voter) lastEntry() (term, index uint64) {
 
 // openVoter opens the voter's files without running the voter.
 func (s *Server) openVoter(d Dir) (*voter, error) {
-	v := &voter{store: d.Store, dir: d.FS, dead: make(chan struct{}), stopped: make(chan struct{})}
+	v := &voter{store: d.Store, dead: make(chan struct{}), stopped: make(chan struct{})}
 	v.trans = s.hub.Attach(serverAddr(d.Store))
 	log, err := raftlog.Open(raftlog.Config{
 		FS: d.FS, Voter: d.Store.String(),

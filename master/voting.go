@@ -25,6 +25,7 @@ func (s *Server) maintainVoters(v *voter) {
 	case s.removeLost(v, servers):
 	case s.promoteVoter(v, servers):
 	case s.addVoter(v, servers):
+	case s.removeSurplus(v, servers):
 	case s.spreadVoters(v, servers):
 	default:
 		s.stopRemoved(servers)
@@ -66,7 +67,7 @@ func (s *Server) removeLost(v *voter, servers []raft.Server) bool {
 	if lost < 0 {
 		return false
 	}
-	if len(s.spares(servers)) == 0 && servers[lost].Suffrage == raft.Voter {
+	if len(servers) <= MaxVoters && len(s.spares(servers)) == 0 && servers[lost].Suffrage == raft.Voter {
 		return false
 	}
 	// The change itself needs a majority of the new configuration.
@@ -128,15 +129,19 @@ func (s *Server) addVoter(v *voter, servers []raft.Server) bool {
 	if len(spares) == 0 {
 		return false
 	}
-	d := spares[0].Dir
-	if !s.startSpare(d) {
-		return true // it is added when it runs
+	s.addSpare(v, spares[0].Dir)
+	return true
+}
+
+// addSpare adds the server of a directory without a vote. If it does not run yet, a later call adds it.
+func (s *Server) addSpare(v *voter, d Dir) {
+	if !s.ensureRunning(d) {
+		return
 	}
 	err := s.wait(context.Background(), v, func() future {
 		return v.raft.AddNonvoter(serverID(d.Store), serverAddr(d.Store), 0, s.cfg.Timing.Apply)
 	})
 	s.logChange(err, "added a voter; it gets a vote when it has caught up", "failed to add a voter; will retry", serverID(d.Store))
-	return true
 }
 
 // stopRemoved stops the servers that are no longer members. Such a server was removed while
@@ -156,7 +161,8 @@ func (s *Server) stopRemoved(servers []raft.Server) {
 	}
 }
 
-// announceVoters sends the list of voters to recordVoters if it has changed.
+// announceVoters sends the list of voters to recordVoters if it has changed. While a voter moves, there is one more than
+// MaxVoters. That list is not recorded: any majority of it contains a majority of the list before.
 func (s *Server) announceVoters(servers []raft.Server) {
 	var ids []chain.StoreID
 	for _, sv := range servers {
@@ -165,7 +171,7 @@ func (s *Server) announceVoters(servers []raft.Server) {
 		}
 	}
 	slices.SortFunc(ids, func(a, b chain.StoreID) int { return strings.Compare(a.String(), b.String()) })
-	if slices.Equal(ids, s.announced) && (s.recorded.Load() != nil || !s.recordFailed.Swap(false)) {
+	if len(ids) > MaxVoters || slices.Equal(ids, s.announced) && (s.recorded.Load() != nil || !s.recordFailed.Swap(false)) {
 		return
 	}
 	s.announced = ids

@@ -8,8 +8,8 @@ import (
 // A file that was removed still works while it is open, and a truncated one is never read again. Only the next start would
 // miss them. But a Store has their contents in memory, so it can write them again.
 
-// wantedFile describes a file that the next start needs.
-type wantedFile struct {
+// requiredFile describes a file that the next start needs.
+type requiredFile struct {
 	name    string
 	minSize int64
 	// id is that of the open file, or 0 if any file with this name will do.
@@ -17,7 +17,7 @@ type wantedFile struct {
 }
 
 // isLost reports whether the file was removed, replaced or truncated.
-func (w *wantedFile) isLost(dir FS) (bool, error) {
+func (w *requiredFile) isLost(dir FS) (bool, error) {
 	f, err := dir.OpenRW(w.name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return true, nil
@@ -30,9 +30,9 @@ func (w *wantedFile) isLost(dir FS) (bool, error) {
 	return err == nil && (size < w.minSize || w.id != 0 && f.ID() != w.id), err
 }
 
-// noteFile publishes the current log file for LacksFiles. The caller holds writing.
+// noteFile publishes the current log file for FilesMissing. The caller holds writing.
 func (s *Store) noteFile() {
-	s.current.Store(&wantedFile{fileName(s.number), s.allocated, s.file.ID()})
+	s.current.Store(&requiredFile{fileName(s.number), s.allocated, s.file.ID()})
 }
 
 // noteTruncation remembers that the log file is too short, because the next write may extend it again. The caller holds
@@ -43,13 +43,13 @@ func (s *Store) noteTruncation() {
 	}
 }
 
-// LacksFiles reports whether the log or the newest snapshot was removed, replaced or truncated. It may also return true once
+// FilesMissing reports whether the log or the newest snapshot was removed, replaced or truncated. It may also return true once
 // while the Store itself replaces one of them. Calls does not count its disk calls.
-func (s *Store) LacksFiles() (bool, error) {
+func (s *Store) FilesMissing() (bool, error) {
 	if _, err := s.unwatched.List(); err != nil { // the directory may be another one now
 		return false, err
 	}
-	for _, want := range []*wantedFile{s.current.Load(), s.snaps.newest.Load()} {
+	for _, want := range []*requiredFile{s.current.Load(), s.snaps.newest.Load()} {
 		if want == nil {
 			continue
 		}
@@ -83,9 +83,9 @@ func (sn *Snapshots) restore() error {
 	return sn.save(&sn.all[0], nil)
 }
 
-// noteNewest publishes the newest snapshot for LacksFiles. Its file is larger than its data. The caller holds mu.
+// noteNewest publishes the newest snapshot for FilesMissing. Its file is larger than its data. The caller holds mu.
 func (sn *Snapshots) noteNewest() {
 	if len(sn.all) > 0 {
-		sn.newest.Store(&wantedFile{name: sn.all[0].meta.ID, minSize: sn.all[0].meta.Size})
+		sn.newest.Store(&requiredFile{name: sn.all[0].meta.ID, minSize: sn.all[0].meta.Size})
 	}
 }

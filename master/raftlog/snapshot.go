@@ -30,7 +30,7 @@ const (
 type Snapshots struct {
 	store *Store
 	// newest is the file of the newest snapshot, or nil if there is none.
-	newest atomic.Pointer[wantedFile]
+	newest atomic.Pointer[requiredFile]
 
 	mu sync.Mutex
 	// all is sorted, the newest first.

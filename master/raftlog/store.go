@@ -41,7 +41,7 @@ type Store struct {
 	// unwatched is the directory without that tracking.
 	unwatched FS
 	// current is the log file, for callers that do not hold writing.
-	current atomic.Pointer[wantedFile]
+	current atomic.Pointer[requiredFile]
 	// truncated is set if a write found the current file too short.
 	truncated atomic.Bool
 

@@ -470,5 +470,5 @@ func (p *planner) spread(c *Chain, without chain.StoreID, with ...*Store) int {
 			onSharedDisk++
 		}
 	}
-	return worst + onSharedDisk // the second is 0 unless the first is at its maximum
+	return worst + onSharedDisk // onSharedDisk is 0 unless worst is at its maximum
 }
