@@ -69,7 +69,7 @@ func (w *Worker) scanChain(ctx context.Context, c chain.ChainID, candidate func(
 	var errs []error
 	for more := true; more && ctx.Err() == nil; {
 		if w.nearlyFull() {
-			w.logPass(ctx, w.Pass) // deleted objects must not wait for the end of a long scan
+			w.runPass(ctx, w.Pass) // deleted objects must not wait for the end of a long scan
 		}
 		var page []data.Header
 		if page, more, err = w.cfg.Lister.ListChunks(ctx, c, after, listPage); err != nil {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/tablet"
 )
 
 // A client that overwrites one object again and again can fill a small disk between two passes. If it also begins to read
@@ -27,14 +28,14 @@ const (
 
 // room connects the callers of MakeRoom to Run.
 type room struct {
-	// wanted holds a token while a pass is requested.
-	wanted chan struct{}
+	// requested holds a token while a pass is requested.
+	requested chan struct{}
 	// keptForReads is set if the last requested pass found deleted objects that are being read. Their space can be freed.
 	keptForReads atomic.Bool
 
 	mu sync.Mutex
-	// passed is closed at the end of the next requested pass.
-	passed chan struct{}
+	// passDone is closed at the end of the next requested pass.
+	passDone chan struct{}
 	// freeingUntil is when the space of the last removal should be free.
 	freeingUntil time.Time
 }
@@ -44,19 +45,19 @@ func (r *room) request() <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	select {
-	case r.wanted <- struct{}{}:
+	case r.requested <- struct{}{}:
 	default:
 	}
-	return r.passed
+	return r.passDone
 }
 
 // begin returns the channel to close after a pass that begins now.
 func (r *room) begin() chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	passed := r.passed
-	r.passed = make(chan struct{})
-	return passed
+	passDone := r.passDone
+	r.passDone = make(chan struct{})
+	return passDone
 }
 
 // noteFreeing records that n bytes are being freed. Less than a chunk seldom makes room, so it counts for less time.
@@ -87,9 +88,9 @@ func (w *Worker) MakeRoom(ctx context.Context) bool {
 
 // makeRoom runs a requested pass, and pauses.
 func (w *Worker) makeRoom(ctx context.Context) {
-	passed := w.room.begin()
-	w.logPass(ctx, w.passForRoom)
-	close(passed)
+	passDone := w.room.begin()
+	w.runPass(ctx, w.passForRoom)
+	close(passDone)
 	select {
 	case <-time.After(roomPause):
 	case <-ctx.Done():
@@ -98,16 +99,23 @@ func (w *Worker) makeRoom(ctx context.Context) {
 
 // passForRoom is Pass for a full disk. It also ends the grace of objects that are being read, if their space is needed.
 func (w *Worker) passForRoom(ctx context.Context) (s Stats, err error) {
-	p := &pass{w: w, early: w.cfg.InUse != nil, kept: &PendingRelease{Bytes: map[chain.ChainID]int64{}}}
+	p := &pass{w: w, early: w.cfg.InUse != nil, countsKept: true}
 	s, err = p.run(ctx, min(w.cfg.Grace, FullGrace))
-	kept := int64(0)
-	for _, n := range p.kept.Bytes {
-		kept += n
-	}
-	w.room.keptForReads.Store(kept > 0)
-	if kept == 0 || kept <= maxKeptForReads && w.room.isFreeing(w.cfg.Now()) {
+	helps := p.kept >= chain.MaxChunk // less seldom makes room
+	w.room.keptForReads.Store(helps)
+	if !helps || p.kept <= maxKeptForReads && w.room.isFreeing(w.cfg.Now()) {
 		return s, err
 	}
-	p.kept = nil
+	p.countsKept = false
 	return p.run(ctx, min(w.cfg.Grace, refusedGrace))
+}
+
+// countKept adds the chunks of a release row to p.kept.
+func (p *pass) countKept(ctx context.Context, item *tablet.ReleaseItem) error {
+	found := PendingRelease{Bytes: map[chain.ChainID]int64{}}
+	err := p.w.addExtents(ctx, item, &found)
+	for _, n := range found.Bytes {
+		p.kept += n
+	}
+	return err
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/tablet"
 
 	"github.com/stretchr/testify/require"
 )
@@ -28,7 +29,11 @@ func TestWritesWaitOnlyForEnoughSpace(t *testing.T) {
 // A reader keeps a small object while other space is being freed, but not if writes would be refused for it.
 func TestRefusedWritesEndTheGraceOfReaders(t *testing.T) {
 	c := newChains(t)
-	c.put(1, "a", 5)
+	large := c.blob(1, "a", 1)
+	large[0].Length = chain.MaxChunk
+	c.do("a", &tablet.PutObject{Object: tablet.Object{
+		Size: chain.MaxChunk, VersionID: tablet.NullVersion, Layout: tablet.Layout{Kind: tablet.LayoutExtents, Extents: large},
+	}})
 	c.delete("a")
 	w := c.worker(func(cfg *Config) {
 		cfg.InUse, cfg.NearlyFull = inUse{reading: chain.BlobID{1}}, func() bool { return true }
@@ -44,5 +49,10 @@ func TestRefusedWritesEndTheGraceOfReaders(t *testing.T) {
 	c.now = c.now.Add(refusedGrace)
 	pass(Stats{})
 	c.now = c.now.Add(freeingFor)
-	pass(Stats{Releases: 1, Chunks: 5})
+	pass(Stats{Releases: 1, Chunks: 1})
+
+	c.put(1, "tiny", 5)
+	c.delete("tiny")
+	c.now = c.now.Add(2 * freeingFor)
+	pass(Stats{}) // its space would not help
 }

@@ -30,7 +30,7 @@ func New(cfg Config) (*Worker, error) {
 		return nil, err
 	}
 	cfg = cfg.withDefaults()
-	return &Worker{cfg: cfg, m: newMetrics(cfg.Registry), room: room{wanted: make(chan struct{}, 1), passed: make(chan struct{})}}, nil
+	return &Worker{cfg: cfg, m: newMetrics(cfg.Registry), room: room{requested: make(chan struct{}, 1), passDone: make(chan struct{})}}, nil
 }
 
 // Run works until ctx ends. It logs errors and retries the work in the next pass.
@@ -44,15 +44,15 @@ func (w *Worker) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-passes.C:
-			w.logPass(ctx, w.Pass)
+			w.runPass(ctx, w.Pass)
 			if w.nearlyFull() && !w.scannedEarlier && len(w.cfg.DataChains()) > 0 {
 				w.scannedEarlier = w.runScan(ctx, w.RemoveEarlierOrphans)
 			}
 		case <-fullChecks.C:
 			if w.nearlyFull() {
-				w.logPass(ctx, w.Pass)
+				w.runPass(ctx, w.Pass)
 			}
-		case <-w.room.wanted:
+		case <-w.room.requested:
 			w.makeRoom(ctx)
 		case <-orphans.C:
 			w.runScan(ctx, w.RemoveOrphans)
@@ -77,8 +77,8 @@ func (w *Worker) grace() time.Duration {
 
 func (w *Worker) nearlyFull() bool { return w.cfg.NearlyFull != nil && w.cfg.NearlyFull() }
 
-// logPass runs a pass and logs its error.
-func (w *Worker) logPass(ctx context.Context, pass func(context.Context) (Stats, error)) {
+// runPass runs a pass and logs its error.
+func (w *Worker) runPass(ctx context.Context, pass func(context.Context) (Stats, error)) {
 	if s, err := pass(ctx); err != nil && ctx.Err() == nil {
 		w.cfg.Logger.WarnContext(ctx, "some release rows failed; retrying in the next pass", "done", s.Releases, "chunks", s.Chunks, "err", err)
 	}
@@ -117,8 +117,9 @@ type pass struct {
 	early            bool  // also handle newer ones if nobody reads their chunks
 	releases, chunks int
 	oldest           int64 // time of the oldest row that failed
-	// kept counts the chunks that stay because they may be read, unless it is nil.
-	kept *PendingRelease
+	// kept is the size of the chunks that stay because they may be read, if countsKept is set.
+	kept       int64
+	countsKept bool
 }
 
 // pageSize is the number of release rows that are handled together, with one removal per chain.
@@ -141,8 +142,8 @@ func (p *pass) handleTablet(ctx context.Context, t chain.Tablet) error {
 	err := p.w.forEachReleasePage(ctx, t, ask, func(items []tablet.ReleaseItem, time int64) bool {
 		items = slices.DeleteFunc(items, func(item tablet.ReleaseItem) bool {
 			stays := p.mayBeRead(item)
-			if stays && p.kept != nil {
-				errs = append(errs, p.w.addExtents(ctx, &item, p.kept))
+			if stays && p.countsKept {
+				errs = append(errs, p.countKept(ctx, &item))
 			}
 			return stays
 		})
