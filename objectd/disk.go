@@ -124,6 +124,12 @@ func (n *Node) Failure(id chain.StoreID) error {
 	return nil
 }
 
+// Refilled reports whether the store of a working disk was created empty in place of one whose files were missing.
+func (n *Node) Refilled(id chain.StoreID) bool {
+	d := n.disks[id]
+	return d != nil && !d.hasFailed() && d.st.Refilled()
+}
+
 // NearlyFull reports whether a working disk is nearly full. It never waits for a disk.
 func (n *Node) NearlyFull() bool {
 	for _, d := range n.disks {

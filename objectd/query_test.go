@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"catena/chain"
@@ -98,6 +99,7 @@ func TestSearchForACopyEndsAlthoughADiskHangs(t *testing.T) {
 		require.Equal(t, "content", string(b))
 		hang()
 		require.False(t, r.readCopyOn(n.disks[disk1(1)], info.Chunk, b, 0))
+		synctest.Wait() // the master is told after the read has ended
 		require.Error(t, h.master.failure(disk1(1)))
 		release()
 		h.stop()

@@ -17,13 +17,14 @@ func (s *Store) Close() error {
 	s.BeginClose()
 	s.log.Stop()
 	s.maintenance.stop()
-	if s.Failed() == nil && s.lacksIdentity() && s.lock.Intact() == nil {
-		s.restoreIdentity()
+	if s.Failed() == nil {
+		s.checkFiles(true)
 	}
 	var err error
 	if s.Failed() == nil && !s.log.Abandoned() {
 		s.maintenance.mu.Lock()
 		s.maintenance.saveDamagedReads()
+		s.maintenance.saveDamagedList()
 		err = s.maintenance.flush()
 		s.maintenance.mu.Unlock()
 	}

@@ -96,6 +96,21 @@ func TestReplicaWithADamagedPendingEntryIsLost(t *testing.T) {
 			require.NoError(t, r.Err)
 		}
 	}
+	require.Positive(t, s.Stats().DamagedReads, "the disk may have more damage")
+	require.NoError(t, s.Close())
+}
+
+// Regression: damage in the last write before a clean stop looked like an interrupted write, and the store did not open.
+func TestDamageInTheLastWriteCostsOnlyItsRow(t *testing.T) {
+	mem, s := begin(t)
+	require.NoError(t, s.maintenance.round(duty{})) // no images follow the entry
+	payload := chunkBytes(7, 1000)
+	commit(t, s, ix, entryOf(1, bodyRow("k"), payload))
+	require.NoError(t, s.Close())
+	damagePayload(t, mem, payload)
+	s = open(t, mem)
+	require.NoError(t, s.Replicas()[0].Err)
+	require.True(t, s.isRowDamaged(ix, []byte("k")))
 	require.NoError(t, s.Close())
 }
 

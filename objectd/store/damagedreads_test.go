@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"log/slog"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -41,6 +42,31 @@ func TestDamagedReadsAreCountedAfterTheRepairAndTheRestart(t *testing.T) {
 	require.NoError(t, vfs.WriteFile(mem, "d", damagedReadsFile, []byte("\x00")))
 	s = open(t, mem)
 	require.EqualValues(t, 1, s.Stats().DamagedReads, "a damaged file is damage too")
+	require.NoError(t, s.Close())
+}
+
+// Regression: a restart ended the alert about a chunk without an intact copy.
+func TestDamagedChunksAreFoundAgainAfterARestart(t *testing.T) {
+	mem := vfs.NewMem()
+	s := open(t, mem)
+	restart := func() {
+		require.Eventually(t, s.damagedList.reread.Load, time.Minute, time.Millisecond)
+		require.NoError(t, s.Close())
+		s = open(t, mem)
+		require.Eventually(t, s.damagedList.reread.Load, time.Minute, time.Millisecond)
+	}
+	require.NoError(t, appendAll(s, CreateReplica(dt, chain.KindData)))
+	require.NoError(t, writeChunk(s, dt, 1, 1000))
+	damageChunk(t, s, mem)
+	_, err := readChunk(s, dt, chunkID(1), 0, 1000)
+	require.ErrorIs(t, err, ErrDamaged)
+	for range 2 {
+		restart()
+		require.Len(t, s.Damaged(), 1)
+	}
+	require.NoError(t, writeChunk(s, dt, 1, 1000))
+	restart()
+	require.Empty(t, s.Damaged())
 	require.NoError(t, s.Close())
 }
 

@@ -115,7 +115,6 @@ func (s *Store) queryFree(now time.Time) {
 		f := s.splitFree(u)
 		f.at, f.newest = now, newest
 		s.free.last.Store(&f)
-		s.checkFiles(now)
 	case vfs.IsInaccessible(err):
 		s.loseAccess(err)
 	case vfs.IsGone(err):

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"strconv"
+	"sync"
 	"time"
 
 	"catena/objectd/store/internal/segment"
@@ -13,18 +14,18 @@ import (
 )
 
 // A file that was removed still works while it is open, and a write extends one that was truncated. The store would
-// acknowledge writes that the next start does not find. So it looks for its files, a few at a time.
+// acknowledge writes that the next start does not find. So it checks that its files exist, a few at a time.
 
 const (
-	// checkFilesEvery is the time between two checks, and checkedAtOnce the number of segments in each. A round
+	// checkFilesEvery is the time between two checks, and checkBatch the number of segments in each. A round
 	// takes about a minute for each terabyte.
 	checkFilesEvery = time.Second
-	checkedAtOnce   = 256
+	checkBatch      = 256
 )
 
-// fileChecks is the state of checkFiles. The token of freeReading.querying guards it.
+// fileChecks is the state of checkFiles.
 type fileChecks struct {
-	last time.Time
+	mu sync.Mutex // held during a check
 	// slots are the segments that are left in this round.
 	slots []uint32
 	// suspect is set if the last check missed a file. Only the next one acts on that: if the whole directory is being
@@ -32,26 +33,43 @@ type fileChecks struct {
 	suspect bool
 }
 
-// checkFiles fails the store if a segment was removed, replaced or truncated. It writes the identity again if that is lost.
-func (s *Store) checkFiles(now time.Time) {
-	c := &s.fileChecks
-	if now.Sub(c.last) < checkFilesEvery {
-		return
-	}
-	c.last = now
-	loss, lacksIdentity := s.findLoss(), s.lacksIdentity()
-	confirmed := c.suspect && s.lock.Intact() == nil
-	c.suspect = loss != nil || lacksIdentity
-	if confirmed && lacksIdentity {
-		s.restoreIdentity()
-	}
-	if confirmed && loss != nil {
-		s.failFor(loss)
+// watchFiles checks the files until the store fails or quit is closed. Nothing else waits for it, because a check can take
+// seconds on a slow disk.
+func (s *Store) watchFiles(quit <-chan struct{}) {
+	for {
+		select {
+		case <-time.After(checkFilesEvery):
+			s.checkFiles(false)
+		case <-s.failure.Done():
+			return
+		case <-quit:
+			return
+		}
 	}
 }
 
-// failFor fails the store because it has lost a segment.
-func (s *Store) failFor(loss *segment.Loss) {
+// checkFiles fails the store if a segment was removed, replaced or truncated. It writes the identity again if that is lost.
+// last is set if no other check follows.
+func (s *Store) checkFiles(last bool) {
+	c := &s.fileChecks
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if s.lock.Intact() != nil { // queryFree handles that
+		return
+	}
+	loss, noIdentity := s.findLoss(), s.identityMissing()
+	confirmed := (c.suspect || last) && s.lock.Intact() == nil
+	c.suspect = loss != nil || noIdentity
+	if confirmed && noIdentity {
+		s.restoreIdentity()
+	}
+	if confirmed && loss != nil {
+		s.failLostSegment(loss)
+	}
+}
+
+// failLostSegment fails the store because it has lost a segment.
+func (s *Store) failLostSegment(loss *segment.LostError) {
 	var err error = loss
 	if loss.Kind == segment.Record { // without chunks, the store still opens
 		err = fmt.Errorf("%w: %w", ErrDamaged, loss)
@@ -85,12 +103,12 @@ func (s *Store) checkLogEnd(last uint64) error {
 }
 
 // findLoss checks the next segments. It stays at the first one that is lost.
-func (s *Store) findLoss() *segment.Loss {
+func (s *Store) findLoss() *segment.LostError {
 	c := &s.fileChecks
 	if len(c.slots) == 0 {
 		c.slots = s.segs.Slots()
 	}
-	for range min(len(c.slots), checkedAtOnce) {
+	for range min(len(c.slots), checkBatch) {
 		if loss := s.segs.Check(c.slots[0]); loss != nil {
 			return loss
 		}
@@ -99,9 +117,9 @@ func (s *Store) findLoss() *segment.Loss {
 	return nil
 }
 
-// lacksIdentity reports whether the identity was removed or truncated. It reads nothing: a read from the cache would hide
+// identityMissing reports whether the identity was removed or truncated. It reads nothing: a read from the cache would hide
 // that other reads hang.
-func (s *Store) lacksIdentity() bool {
+func (s *Store) identityMissing() bool {
 	info, err := s.cfg.FS.Stat(vfs.Join(s.cfg.Dir, identityFile))
 	return errors.Is(err, fs.ErrNotExist) || err == nil && info.Size < int64(len(s.identity().encode()))
 }
@@ -111,12 +129,11 @@ func (s *Store) restoreIdentity() {
 		s.failure.Fail("restore "+identityFile, err)
 		return
 	}
-	s.cfg.Logger.Warn("a file of the store was removed or truncated, and has been written again; a start needs it, so find out what changes the directory",
-		slog.String("file", vfs.Join(s.cfg.Dir, identityFile)))
+	s.cfg.Logger.Warn("restored missing file; check what changes its directory", slog.String("file", vfs.Join(s.cfg.Dir, identityFile)))
 }
 
 // IsRemoved reports whether a store failed because a segment was removed or replaced. The process may still have the file open.
 func IsRemoved(err error) bool {
-	var loss *segment.Loss
+	var loss *segment.LostError
 	return errors.As(err, &loss) && !loss.Truncated
 }

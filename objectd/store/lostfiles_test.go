@@ -3,8 +3,8 @@ package store
 import (
 	"errors"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -18,13 +18,7 @@ func storeWithChunk(t *testing.T, mem *vfs.Mem) (s *Store, check func()) {
 	s = open(t, mem)
 	require.NoError(t, appendAll(s, CreateReplica(dt, chain.KindData)))
 	require.NoError(t, writeChunk(s, dt, 1, 1000))
-	now := s.cfg.Now()
-	return s, func() {
-		s.free.querying <- struct{}{}
-		defer func() { <-s.free.querying }()
-		now = now.Add(time.Hour)
-		s.queryFree(now)
-	}
+	return s, func() { s.checkFiles(false) }
 }
 
 func segmentPath(s *Store, kind segment.Kind) string {
@@ -70,7 +64,6 @@ func TestAStoreThatLosesASegmentFails(t *testing.T) {
 			path := segmentPath(s, c.kind)
 			require.NoError(t, c.harm(mem, path))
 			check()
-			require.NoError(t, s.Failed(), "the whole directory may be about to go")
 			check()
 			require.ErrorContains(t, s.Failed(), path)
 			require.Equal(t, c.damage, IsDamage(s.Failed()), "a store opens without chunks, but not without its log")
@@ -92,8 +85,7 @@ func TestAStoreOpensOnlyWithItsWholeLog(t *testing.T) {
 	content, err := vfs.ReadFile(mem, vfs.Join("d", segDir, newest), 1<<30)
 	require.NoError(t, err)
 	require.NoError(t, mem.Remove(vfs.Join("d", segDir, newest)))
-	s.failFor(s.findLoss())
-	require.ErrorIs(t, s.Close(), ErrFailed)
+	require.ErrorIs(t, s.Close(), ErrFailed, "it checks once more")
 
 	mem = mem.CrashClone(100, 0) // the failed store keeps its lock until the process ends
 	_, err = Open(testConfig(mem))
@@ -102,6 +94,40 @@ func TestAStoreOpensOnlyWithItsWholeLog(t *testing.T) {
 	s = open(t, mem)
 	_, err = readChunk(s, dt, chunkID(2), 0, 1000)
 	require.NoError(t, err)
+	require.NoError(t, s.Close())
+}
+
+// Regression: status advised to repair the disk, and the master beside the store was stopped, although a restart was enough.
+func TestRemovedRowsAreRebuilt(t *testing.T) {
+	mem := vfs.NewMem()
+	s, _ := storeWithChunk(t, mem)
+	require.NoError(t, mem.RemoveAll(vfs.Join("d", rowsDir)))
+	require.ErrorIs(t, s.rows.Flush(), ErrFailed)
+	require.True(t, IsRebuilt(s.Failed()), "%v", s.Failed())
+	require.ErrorIs(t, s.Close(), ErrFailed)
+	s = open(t, mem.CrashClone(100, 0))
+	_, err := readChunk(s, dt, chunkID(1), 0, 1000)
+	require.NoError(t, err)
+	require.Zero(t, s.Stats().DamagedReads)
+	require.NoError(t, s.Close())
+}
+
+// Regression: writes waited for the check of the files, which takes seconds on a network mount.
+func TestWritesDoNotWaitForTheCheckOfTheFiles(t *testing.T) {
+	var slow atomic.Bool
+	waiting, release := make(chan struct{}), make(chan struct{})
+	s := open(t, &vfs.Hook{FS: vfs.NewMem(), Before: func(op vfs.Op) error {
+		if op.Kind == vfs.OpStat && filepath.Base(op.Name) == identityFile && slow.Swap(false) {
+			close(waiting)
+			<-release
+		}
+		return nil
+	}})
+	require.NoError(t, appendAll(s, CreateReplica(dt, chain.KindData)))
+	slow.Store(true)
+	<-waiting
+	require.NoError(t, writeChunk(s, dt, 1, 1000))
+	close(release)
 	require.NoError(t, s.Close())
 }
 

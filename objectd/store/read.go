@@ -274,7 +274,7 @@ func (r *Reader) scan(from, to []byte, fn func(key []byte, h rowHead, v []byte) 
 			}
 		}
 	}
-	if rows.IsCluttered(it) && r.s.LastFree() > 0 { // a compaction needs space
+	if rows.HasManyTombstones(it) && r.s.LastFree() > 0 { // a compaction needs space
 		end := opts.UpperBound
 		if it.Valid() {
 			end = slices.Clone(it.Key())

@@ -53,7 +53,7 @@ const damagedRowsFile = "rows.damaged"
 // markDamagedRows creates damagedRowsFile if err is damage that Pebble found. Open may not notice it: it
 // reads few of the rows.
 func (s *Store) markDamagedRows(err error) {
-	if !IsRebuilt(err) {
+	if !areRowsDamaged(err) {
 		return
 	}
 	if err := vfs.WriteFile(s.cfg.FS, s.cfg.Dir, damagedRowsFile, nil); err != nil {

@@ -263,6 +263,7 @@ func (s *Store) collectRecovered() error {
 		for _, p := range r.pending {
 			f.Entries = append(f.Entries, p.entry)
 			if p.damaged {
+				s.countDamagedRead()
 				f.Err = &Error{Kind: ErrDamaged, Op: "replay", Key: r.key, Detail: fmt.Sprintf("bad checksum of the payload of entry %d", p.entry.Seq)}
 			}
 		}

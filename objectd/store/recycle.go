@@ -54,6 +54,8 @@ func (m *maintenance) kick() {
 }
 
 func (m *maintenance) start() {
+	m.running.Go(func() { m.s.rereadDamaged(m.quit) })
+	m.running.Go(func() { m.s.watchFiles(m.quit) })
 	m.running.Go(m.run)
 	m.kick()
 }
@@ -165,6 +167,7 @@ func (m *maintenance) round(due duty) error {
 		return err
 	}
 	m.saveDamagedReads()
+	m.saveDamagedList()
 	low := m.s.Free() <= 0 && m.s.space.CanReclaim()
 	if due.flush || low || m.s.log.Written()-m.flushedAt >= m.s.cfg.ReplayBytes {
 		if err := m.flush(); err != nil {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -45,6 +46,7 @@ type Store struct {
 	fileChecks  fileChecks
 	computed    computedSums
 	damaged     damaged
+	damagedList damagedList
 	// damagedReads is not reset by repairs.
 	damagedReads damagedReads
 	// sizes is the result of the last scan of the rows, and nil before the first. drops counts the
@@ -120,10 +122,19 @@ func openError(dir string, err error) error {
 // Pebble found in the rows of a running store, which then fails with ErrFailed.
 func IsDamage(err error) bool { return errors.Is(err, ErrDamaged) || IsRebuilt(err) }
 
-// IsRebuilt reports whether the next start repairs what caused the error: it rebuilds damaged rows. Pebble
-// returns io.EOF for a table that was cut short.
-func IsRebuilt(err error) bool {
+// IsRebuilt reports whether the next start repairs what caused the error: it rebuilds damaged or missing rows.
+func IsRebuilt(err error) bool { return areRowsDamaged(err) || areRowsMissing(err) }
+
+// areRowsDamaged reports whether Pebble found damage. It returns io.EOF for a table that was cut short.
+func areRowsDamaged(err error) bool {
 	return pebble.IsCorruptionError(err) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
+}
+
+// areRowsMissing reports whether a file of the rows does not exist, although the store's directory does.
+func areRowsMissing(err error) bool {
+	var e *fs.PathError
+	return errors.As(err, &e) && errors.Is(e, fs.ErrNotExist) && !errors.Is(err, vfs.ErrMoved) &&
+		(filepath.Base(e.Path) == rowsDir || filepath.Base(filepath.Dir(e.Path)) == rowsDir)
 }
 
 func (s *Store) open() error {

@@ -42,7 +42,7 @@ func TestAScanOverDeletedRowsRemovesThem(t *testing.T) {
 			require.NoError(t, err)
 			defer it.Close()
 			require.False(t, it.First())
-			return rows.IsCluttered(it)
+			return rows.HasManyTombstones(it)
 		}
 		require.True(t, cluttered())
 		require.Eventually(t, func() bool { return len(readRows(t, s, ix)) == 0 && !cluttered() }, time.Minute, 10*time.Millisecond)

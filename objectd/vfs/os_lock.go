@@ -9,7 +9,7 @@ import (
 )
 
 // Lock implements FS. It uses flock, whose locks end with the process. Where the file system allows that, it locks the
-// file's directory too. The lock then outlasts a job that removes old or empty files.
+// file's directory too. The lock then survives the removal of its file.
 func (o *OS) Lock(name string) (Lock, error) {
 	abs, err := filepath.Abs(name)
 	if err != nil {

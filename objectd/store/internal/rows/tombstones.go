@@ -15,7 +15,7 @@ import (
 const (
 	// maxSkipped is the number of dead rows that a scan may step over without a compaction. They take about 3 ms.
 	maxSkipped = 4096
-	// purgePause is the minimum time between two such compactions. They take at most one of purgeShare parts of the time.
+	// purgePause is the minimum time between two such compactions. They run at most 1/purgeShare of the time.
 	purgePause = time.Second
 	purgeShare = 10
 )
@@ -28,8 +28,8 @@ type purger struct {
 	done chan struct{}
 }
 
-// IsCluttered reports whether an iterator has stepped over so many dead rows that its range should be purged.
-func IsCluttered(it *pebble.Iterator) bool {
+// HasManyTombstones reports whether an iterator has stepped over so many dead rows that its range should be purged.
+func HasManyTombstones(it *pebble.Iterator) bool {
 	steps := it.Stats().ForwardStepCount
 	return steps[pebble.InternalIterCall]-steps[pebble.InterfaceCall] > maxSkipped
 }

@@ -8,8 +8,8 @@ import (
 	"slices"
 )
 
-// Loss describes a segment whose file was removed, replaced or truncated from outside.
-type Loss struct {
+// LostError describes a segment whose file was removed, replaced or truncated from outside.
+type LostError struct {
 	Path string
 	Kind Kind
 	// Truncated is set if the name still leads to the open file.
@@ -17,16 +17,16 @@ type Loss struct {
 }
 
 // Error implements error.
-func (l *Loss) Error() string {
+func (l *LostError) Error() string {
 	if l.Truncated {
 		return fmt.Sprintf("%s was truncated while it was in use", l.Path)
 	}
 	return fmt.Sprintf("%s was removed or replaced while it was in use", l.Path)
 }
 
-// Check returns the loss of the segment in a slot, or nil if there is none or the disk does not tell.
-func (d *Dir) Check(slot uint32) *Loss {
-	g, kind := d.settled(slot)
+// Check returns the loss of the segment in a slot, or nil if there is none or stat fails.
+func (d *Dir) Check(slot uint32) *LostError {
+	g, kind := d.stable(slot)
 	if g == nil {
 		return nil
 	}
@@ -37,14 +37,14 @@ func (d *Dir) Check(slot uint32) *Loss {
 	if !removed && !truncated {
 		return nil
 	}
-	if again, _ := d.settled(slot); again != g {
+	if again, _ := d.stable(slot); again != g {
 		return nil
 	}
-	return &Loss{Path: d.path(slot), Kind: kind, Truncated: truncated}
+	return &LostError{Path: d.path(slot), Kind: kind, Truncated: truncated}
 }
 
-// settled returns the segment in a slot, or nil unless its file must exist.
-func (d *Dir) settled(slot uint32) (*File, Kind) {
+// stable returns the segment in a slot, or nil while it is being created, reused or removed.
+func (d *Dir) stable(slot uint32) (*File, Kind) {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
 	if g := d.bySlot[slot]; g != nil && g.Kind != 0 && !g.taken && !g.removing {

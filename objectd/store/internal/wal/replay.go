@@ -56,6 +56,7 @@ func (l *Log) Replay(from uint64, visit func(Record) error) (last uint64, err er
 // segment replays one segment and reports whether it has its end mark.
 func (rp *replay) segment(g *logSegment) (marked bool, err error) {
 	sc := newScanner(g, segment.HeaderBytes)
+	sc.synced = rp.from - 1
 	g.index, g.end, g.marked = nil, segment.HeaderBytes, false
 	for {
 		b, err := sc.next()

@@ -16,6 +16,8 @@ type scanner struct {
 	off int64
 	buf []byte
 	at  int64 // offset of buf in the file
+	// synced is the number of a record that is known to have been synced, or 0.
+	synced uint64
 }
 
 func newScanner(g *logSegment, off int64) *scanner { return &scanner{g: g, off: off} }
@@ -38,8 +40,8 @@ func (sc *scanner) window(off, n int64) ([]byte, error) {
 	return sc.buf[off-sc.at : off-sc.at+n], nil
 }
 
-// next returns the next batch, or nil if there is no valid one. A batch with a damaged payload is valid if a
-// later one shows that it had been synced. Otherwise its write was interrupted.
+// next returns the next batch, or nil if there is no valid one. A batch with a damaged payload is valid if it
+// is known to have been synced, or a later one shows that. Otherwise its write was interrupted.
 func (sc *scanner) next() (*batch, error) {
 	b, err := sc.window(sc.off, BatchHeaderSize)
 	if err != nil {
@@ -75,7 +77,7 @@ func (sc *scanner) next() (*batch, error) {
 		return nil, nil
 	}
 	end := sc.off + format.Align(int64(len(b)))
-	if damaged {
+	if damaged && sc.synced < h.First { // a sync covers whole batches
 		if synced, _, err := findSynced(sc.g, end); err != nil || synced < h.First+uint64(h.Count)-1 {
 			return nil, err
 		}

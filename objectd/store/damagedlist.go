@@ -1,0 +1,78 @@
+package store
+
+import (
+	"bytes"
+	"encoding/json"
+	"log/slog"
+	"sync/atomic"
+
+	"catena/chain"
+	"catena/objectd/vfs"
+)
+
+// A chunk without an intact copy stays damaged. If a restart forgot that, status would look as after a repair. So the store
+// saves which chunks are damaged, and reads them again after Open. The reads decide, so an outdated list does no harm.
+
+const (
+	// damagedListFile has the damaged chunks as a JSON array of listedChunk.
+	damagedListFile = "chunks.damaged"
+	// maxListed is the number of chunks in the file. If there are more, these are enough to keep the warning.
+	maxListed = 1000
+)
+
+type listedChunk struct {
+	Chain       chain.ChainID `json:"chain"`
+	Incarnation uint64        `json:"incarnation"`
+	Blob        chain.BlobID  `json:"blob"`
+	Ordinal     uint32        `json:"ordinal"`
+}
+
+// damagedList is the state of damagedListFile.
+type damagedList struct {
+	// reread is set when all chunks of the file have been read again. Only then may it be replaced.
+	reread atomic.Bool
+	// saved is the content of the file, or nil if it does not exist. Once reread is set, maintenance.mu guards it.
+	saved []byte
+}
+
+// rereadDamaged reads the chunks that were damaged before Open, until quit is closed.
+func (s *Store) rereadDamaged(quit <-chan struct{}) {
+	var listed []listedChunk
+	// If the list is unreadable, clients find the damage again.
+	if b, err := vfs.ReadFile(s.cfg.FS, vfs.Join(s.cfg.Dir, damagedListFile), 1<<20); err == nil {
+		s.damagedList.saved = b
+		_ = json.Unmarshal(b, &listed)
+	}
+	for _, c := range listed {
+		select {
+		case <-quit:
+			return
+		default:
+		}
+		k, id := Key{Chain: c.Chain, Incarnation: c.Incarnation}, chain.ChunkID{Blob: c.Blob, Ordinal: c.Ordinal}
+		if info, _ := s.Chunk(k, id); info.Header.ID == id { // it may have been removed
+			_ = s.ReadChunk(k, id, make([]byte, info.Header.Size), 0) // it records the damage
+		}
+	}
+	s.damagedList.reread.Store(true)
+}
+
+// saveDamagedList writes the list if it has changed. An error does not fail the store. The caller holds mu.
+func (m *maintenance) saveDamagedList() {
+	s, d := m.s, &m.s.damagedList
+	if !d.reread.Load() {
+		return
+	}
+	damaged, listed := s.Damaged(), []listedChunk{}
+	for _, c := range damaged[:min(len(damaged), maxListed)] {
+		listed = append(listed, listedChunk{c.Key.Chain, c.Key.Incarnation, c.ID.Blob, c.ID.Ordinal})
+	}
+	b, _ := json.Marshal(listed) // cannot fail for these types
+	if d.saved == nil && len(listed) == 0 || bytes.Equal(b, d.saved) {
+		return
+	}
+	d.saved = b
+	if err := vfs.WriteFile(s.cfg.FS, s.cfg.Dir, damagedListFile, b); err != nil {
+		s.cfg.Logger.Error("failed to record the damaged chunks", slog.Any("err", err))
+	}
+}
