@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -286,6 +287,12 @@ func replacedAdvice(chains int, othersAway bool, hiddenAt string) string {
 	}
 	return advice + "to use it again, stop the server, " + find + ", and start once with --replaced-store DIR, " +
 		"where DIR is its directory there, and DIR added to the other directories; if that disk is lost for good, " + seeChains
+}
+
+// refilledAdvice returns the advice about a store that was created empty, for the time in which chains are down.
+func refilledAdvice(path string) string {
+	return fmt.Sprintf("%s was missing at a start, so it was created empty; the old one may have the data of the chains that are down; "+
+		"if it still exists, do not use `catena force`: stop the server, move the new one elsewhere, put the old one back, and restart", filepath.Join(path, storeFolder))
 }
 
 // lastCopyAdvice returns the advice about a live store that has the only working copy of some chains, or one of the last

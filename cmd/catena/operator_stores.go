@@ -138,6 +138,7 @@ func (srv *server) addAdvice(out []admin.Store, st *master.Status, m diskSpace) 
 	lost := slices.ContainsFunc(st.Stores, func(s master.StoreStatus) bool { return s.Away != nil })
 	damaged := slices.ContainsFunc(out, func(a admin.Store) bool { return a.Space != nil && a.Space.Damaged > 0 }) || mostDamaged(out) >= 0
 	restarts := slices.ContainsFunc(st.Stores, func(s master.StoreStatus) bool { return s.Away != nil && store.IsRebuilt(srv.Node.Failure(s.ID)) })
+	down := slices.ContainsFunc(st.Below, func(c master.ChainStatus) bool { return c.Down })
 	plan := planReplacements(out, st, rec.Voters())
 	for i := range out {
 		s, a := &st.Stores[i], &out[i]
@@ -164,6 +165,9 @@ func (srv *server) addAdvice(out []admin.Store, st *master.Status, m diskSpace) 
 			addDiskAdvice(plan, i, m.awaited)
 			a.Next = joinAdvice(masterAdvice(plan, i), a.Next)
 			a.Next = joinAdvice(lastCopyAdvice(s, st.Factor), a.Next)
+		}
+		if down && srv.Node.Refilled(s.ID) {
+			a.Next = joinAdvice(refilledAdvice(a.Path), a.Next)
 		}
 	}
 }

@@ -168,7 +168,7 @@ func (srv *server) wiring() (wiring.Config, error) {
 		return cfg, err
 	}
 	for id := range lost {
-		srv.Log.Error("store files missing from data directory: copying them from the other stores", "store", id.String())
+		srv.Log.Error("store files missing from data directory: creating an empty store, which gets what the other stores have", "store", id.String())
 	}
 	for _, u := range srv.Identity.Plan().Use {
 		s, _ := rec.Find(u.Store)

@@ -89,8 +89,8 @@ func (srv *server) watchSmallFile(f smallFile, stop <-chan struct{}) {
 func (srv *server) restoreSmallFile(f smallFile, isRetry bool) {
 	path := filepath.Join(f.dir, f.name)
 	if err := f.restore(); err == nil {
-		srv.Log.Warn("a file was removed or damaged, and has been written again; a start needs it, so find out what changes the directory", "file", path)
+		srv.Log.Warn("restored missing file; check what changes its directory", "file", path)
 	} else if !isRetry {
-		srv.Log.Error("a file was removed or damaged, and cannot be written again; a start needs it", "file", path, "err", err)
+		srv.Log.Error("cannot restore missing file; the next start needs it", "file", path, "err", err)
 	}
 }

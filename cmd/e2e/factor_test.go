@@ -149,6 +149,9 @@ func TestForceDeadCluster(t *testing.T) {
 		return err == nil && json.Unmarshal([]byte(out), &st) == nil && len(st.Trouble) == 45 && st.Stores[2].Alive &&
 			!slices.ContainsFunc(st.Trouble, func(c admin.Chain) bool { return !strings.Contains(c.Next, "no member serves") })
 	}, 20*time.Second, 100*time.Millisecond, "%s", log)
+	for _, s := range st.Stores[:2] {
+		require.Contains(t, s.Next, "put the old one back", "nothing named the missing directories")
+	}
 	for _, c := range st.Trouble {
 		var old *admin.Replica
 		for _, r := range c.Known() {

@@ -68,7 +68,7 @@ func TestSmallFilesAreWrittenAgain(t *testing.T) {
 	f.removeEverywhere("LOCK")
 	f.removeEverywhere("store/LOCK")
 	removed := remove()
-	require.Eventually(t, func() bool { return strings.Count(f.log.String(), "been written again") == removed }, 30*time.Second, 100*time.Millisecond, "%s", f.log)
+	require.Eventually(t, func() bool { return strings.Count(f.log.String(), "restored missing file") == removed }, 30*time.Second, 100*time.Millisecond, "%s", f.log)
 	second, err := harness.Launch(f.opts)
 	require.NoError(t, err)
 	defer second.Kill()

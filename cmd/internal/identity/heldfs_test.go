@@ -60,3 +60,21 @@ func TestReleaseLeavesTheLockOfAnotherDirectory(t *testing.T) {
 	require.FileExists(t, other)
 	require.NoFileExists(t, filepath.Join(d[0]+".hidden", LockName))
 }
+
+// Regression: `rm -r DIR/*` takes long for a large store. Meanwhile the server wrote identity and keys again, and the next
+// start did not find an empty directory.
+func TestADirectoryThatIsBeingEmptiedIsNotIntact(t *testing.T) {
+	dir := t.TempDir()
+	l, err := acquire(dir)
+	require.NoError(t, err)
+	defer l.release(false)
+	for _, name := range []string{"raft", "store"} {
+		require.NoError(t, os.Mkdir(filepath.Join(dir, name), 0o700))
+	}
+	require.NoError(t, os.Remove(filepath.Join(dir, LockName)))
+	require.NoError(t, l.intact())
+	_, err = acquire(dir)
+	require.ErrorAs(t, err, new(*busyError))
+	require.NoError(t, os.Remove(filepath.Join(dir, "raft")))
+	require.ErrorIs(t, l.intact(), errMoved)
+}

@@ -20,7 +20,7 @@ type lock struct {
 	dir, f *os.File
 	// created is set if acquire created the LOCK file.
 	created bool
-	// holdsDir is set if the directory is locked too. The lock then outlasts a job that removes old files.
+	// holdsDir is set if the directory is locked too. The lock then survives the removal of LOCK.
 	holdsDir bool
 }
 
@@ -93,7 +93,7 @@ var errMoved = errors.New("the directory was removed or replaced while it was in
 
 // intact returns an error unless the path still leads to the open directory and the locked LOCK
 // file. If the DIR was deleted and created again, the new one may belong to another store, and
-// this process must not write to it. A locked directory needs no LOCK file as long as it has its store.
+// this process must not write to it. A locked directory needs no LOCK file unless it is being emptied.
 func (l *lock) intact() error {
 	if l == nil {
 		return errors.New("the directory is not locked")
@@ -103,12 +103,15 @@ func (l *lock) intact() error {
 		return err
 	}
 	err := leadsTo(filepath.Join(l.path, LockName), os.Lstat, l.f)
-	if errors.Is(err, errMoved) && l.holdsDir {
-		if _, noStore := os.Lstat(filepath.Join(l.path, "store")); noStore == nil {
-			return nil
-		}
+	if errors.Is(err, errMoved) && l.holdsDir && l.has("raft") && l.has("store") {
+		return nil
 	}
 	return err
+}
+
+func (l *lock) has(name string) bool {
+	_, err := os.Lstat(filepath.Join(l.path, name))
+	return err == nil
 }
 
 // leadsTo returns errMoved if the path leads to another file than f.
