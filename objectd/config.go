@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/data"
 	"catena/chain/tablet"
 	"catena/objectd/store"
 	"catena/objectd/vfs"
@@ -111,6 +112,9 @@ type Config struct {
 	// Registerer may be nil.
 	Registerer prometheus.Registerer
 
+	// IsReferenced reports whether a row refers to a chunk. The default returns false.
+	IsReferenced func(data.Header) (bool, error)
+
 	// yield is runtime.Gosched, except in tests.
 	yield func()
 }
@@ -124,6 +128,9 @@ func (c *Config) setDefaults() {
 	c.StallAfter = cmp.Or(c.StallAfter, 15*time.Second)
 	c.QuarantineGrace = cmp.Or(c.QuarantineGrace, 24*time.Hour)
 	c.TickEvery = cmp.Or(c.TickEvery, 100*time.Millisecond)
+	if c.IsReferenced == nil {
+		c.IsReferenced = func(data.Header) (bool, error) { return false, nil }
+	}
 	if c.yield == nil {
 		c.yield = runtime.Gosched
 	}

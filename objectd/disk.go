@@ -140,6 +140,16 @@ func (n *Node) NearlyFull() bool {
 	return false
 }
 
+// IsMakingRoom reports whether a nearly full disk is freeing the space of deleted and overwritten small objects.
+func (n *Node) IsMakingRoom() bool {
+	for _, d := range n.disks {
+		if d.failure() == nil && d.st.NearlyFull() && d.st.IsCompacting() {
+			return true
+		}
+	}
+	return false
+}
+
 // Stats returns statistics about the working disks, for display. It leaves out those that do not respond
 // before ctx ends.
 func (n *Node) Stats(ctx context.Context) map[chain.StoreID]store.Stats {

@@ -15,6 +15,9 @@ import (
 
 // Node runs the replicas on its disks. All methods are safe for concurrent use.
 type Node struct {
+	// lastCopies has the quarantined chunks that were logged as the only copies.
+	lastCopies sync.Map // of chain.ChunkID to bool
+
 	cfg   Config
 	cache *store.Cache
 	disks map[chain.StoreID]*disk

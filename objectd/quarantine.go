@@ -80,6 +80,7 @@ func (n *Node) findDue(d *disk) (due []store.QuarantinedChunk, err error) {
 		before = now
 	}
 	replicated := map[chain.ChainID]bool{}
+	var unknown error
 	err = d.st.EachQuarantined(func(q store.QuarantinedChunk) bool {
 		if q.Since.After(before) {
 			return true
@@ -87,12 +88,34 @@ func (n *Node) findDue(d *disk) (due []store.QuarantinedChunk, err error) {
 		if _, asked := replicated[q.Key.Chain]; !asked {
 			replicated[q.Key.Chain] = n.cfg.FullyReplicated(q.Key.Chain)
 		}
-		if replicated[q.Key.Chain] {
+		if !replicated[q.Key.Chain] {
+			return true
+		}
+		var last bool
+		if last, unknown = n.isLastCopy(&q); !last {
 			due = append(due, q)
 		}
-		return len(due) < maxDue
+		return unknown == nil && len(due) < maxDue
 	})
-	return due, err
+	return due, errors.Join(err, unknown)
+}
+
+// isLastCopy reports whether an object needs a quarantined chunk that no replica has. That happens if the chain has lost it,
+// and a disk with it returns. It also returns true with an error.
+func (n *Node) isLastCopy(q *store.QuarantinedChunk) (bool, error) {
+	for _, d := range n.disks {
+		if d.failure() == nil && n.tryOn(d, func() bool { _, ok := d.st.FindChunk(q.Key.Chain, q.Header.ID); return ok }) {
+			return false, nil
+		}
+	}
+	if needed, err := n.cfg.IsReferenced(q.Header); err != nil || !needed {
+		return err != nil, err
+	}
+	if _, logged := n.lastCopies.LoadOrStore(q.Header.ID, true); !logged {
+		n.cfg.Logger.Error("the only copy of a chunk is in quarantine; keeping it", "object", q.Header.Key,
+			"bucket_id", q.Header.Bucket.String(), "chunk", q.Header.ID.String())
+	}
+	return true, nil
 }
 
 func sizeOf(copies []store.QuarantinedChunk) (n int64) {

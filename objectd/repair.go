@@ -69,14 +69,14 @@ func (r *dataReplica) readCopy(c data.Chunk, p []byte, off uint32) bool {
 // readCopyOn is readCopy for one disk.
 func (r *dataReplica) readCopyOn(d *disk, c data.Chunk, p []byte, off uint32) bool {
 	b := make([]byte, len(p)) // a read that is left behind still writes to it
-	return r.tryOn(d, func() bool { return d.st.ReadCopy(r.addr.chain, c, b, off) == nil }) && copy(p, b) == len(p)
+	return r.node.tryOn(d, func() bool { return d.st.ReadCopy(r.addr.chain, c, b, off) == nil }) && copy(p, b) == len(p)
 }
 
 // tryOn runs a read of another disk. It returns false if the disk fails meanwhile, because a read from a disk
 // that hangs may never end.
-func (r *actor) tryOn(d *disk, read func() bool) bool {
+func (n *Node) tryOn(d *disk, read func() bool) bool {
 	done := make(chan bool, 1)
-	r.node.workers.Run(func() {
+	n.workers.Run(func() {
 		// The caller may hold another disk's lock. Waiting for this one could deadlock with close.
 		if !d.tryEnter() {
 			done <- false
@@ -98,7 +98,7 @@ func (r *actor) tryOn(d *disk, read func() bool) bool {
 func (r *dataReplica) findCopy(id chain.ChunkID) (data.Chunk, []byte, bool) {
 	for _, d := range r.node.disks {
 		found := make(chan data.Chunk, 1)
-		if d.failure() != nil || !r.tryOn(d, func() bool {
+		if d.failure() != nil || !r.node.tryOn(d, func() bool {
 			c, ok := d.st.FindChunk(r.addr.chain, id)
 			found <- c
 			return ok

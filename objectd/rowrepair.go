@@ -188,7 +188,7 @@ func (r *indexReplica) replaceDamaged(page *index.Page) {
 func (r *indexReplica) findPayload(row []byte) ([]byte, bool) {
 	for _, d := range r.node.disks {
 		found := make(chan []byte, 1)
-		if d.failure() == nil && r.tryOn(d, func() bool {
+		if d.failure() == nil && r.node.tryOn(d, func() bool {
 			b, ok := d.st.FindPayload(r.addr.chain, row)
 			found <- b
 			return ok

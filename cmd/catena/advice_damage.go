@@ -34,10 +34,10 @@ func damageAdvice(r *replacements, i int) string {
 	}
 	return fmt.Sprintf("%d of its chunks are damaged; they are replaced within seconds if another store has an intact copy; "+
 		"if this does not change, no store in use has one, and objects with these chunks may be unreadable: "+
-		"bring back every absent store; if disks were replaced, use them again: start once with the directory of each and --replaced-store DIR; "+
+		"if the log names a missing segment, put that file back; bring back every absent store; if disks were replaced, use them again: start once with the directory of each and --replaced-store DIR; "+
 		"or download the objects that the log names with \"chunk damaged\", and server-side copies of them, "+
 		"and upload them again, which saves those that can still be read; "+
-		"only when no store or replaced disk is left that may have them, delete or overwrite those that cannot be read: that ends this state; "+
+		"only when no store or replaced disk is left that may have them, delete or overwrite those that cannot be read: that ends this state after --release-grace; "+
 		"do not empty or replace any directory", chunks)
 }
 
@@ -63,5 +63,6 @@ func missingDataAdvice(reads uint64) string {
 	return fmt.Sprintf("missing data: since this server started, %d reads failed because no store in use has the data of the object\n"+
 		"  the log names the objects with \"object data missing\"; there may be more, because this is noticed only when an object is read\n"+
 		"  bring back every store that is absent; to use a replaced one again, start once with its directory and --replaced-store DIR\n"+
+		"  if reads still fail, the data may be in quarantine, see `catena quarantine list`: do not drop it, although no command restores it yet\n"+
 		"  if none has the data, upload these objects again from a backup, or delete them\n", reads)
 }

@@ -150,5 +150,6 @@ func (f *fullness) deleteAdvice() []string {
 	if f.releasing > f.short+enoughRoom {
 		return []string{fmt.Sprintf("enough objects are deleted: about %s will be free by %s", back, until)}
 	}
-	return []string{more, fmt.Sprintf("deleted objects free about %s by %s", back, until)}
+	return []string{more, fmt.Sprintf("deleted objects free about %s by %s", back, until),
+		"that does not include deleted and overwritten objects of up to 64KiB, so read the status again after a minute"}
 }

@@ -357,7 +357,8 @@ func TestAdviceForDamagedChunks(t *testing.T) {
 			continue
 		}
 		require.Contains(t, s.Next, "2 of its chunks are damaged")
-		require.Contains(t, s.Next, "objects with these chunks may be unreadable: bring back every absent store; if disks were replaced, use them again: start once "+
+		require.Contains(t, s.Next, "objects with these chunks may be unreadable: if the log names a missing segment, put that file back; "+
+			"bring back every absent store; if disks were replaced, use them again: start once "+
 			"with the directory of each and --replaced-store DIR; or download the objects that the log names", "reads combine intact blocks of several copies")
 	}
 }
@@ -497,7 +498,8 @@ func TestAdviceForFullStores(t *testing.T) {
 		"objects of up to 64KiB free space once about an eighth of them is deleted"
 	require.Equal(t, goOn+toDo+later, advice(0, nil))
 	sp.Releasing = 300 << 20
-	require.Equal(t, goOn+toDo+"deleted objects free about 300MiB by 2026-11-25T12:00:00Z", advice(-290<<20, &admin.Releasing{Until: until}))
+	require.Equal(t, goOn+toDo+"deleted objects free about 300MiB by 2026-11-25T12:00:00Z; "+
+		"that does not include deleted and overwritten objects of up to 64KiB, so read the status again after a minute", advice(-290<<20, &admin.Releasing{Until: until}))
 	require.Equal(t, goOn+"enough objects are deleted: about 300MiB will be free by 2026-11-25T12:00:00Z", advice(-200<<20, &admin.Releasing{Until: until}))
 	sp.Used, sp.Releasing = 300<<20, 0
 	require.Equal(t, goOn+"other files take 572MiB of its disk: move them elsewhere, except for directories of Catena; "+toDo+later, advice(0, nil))

@@ -94,6 +94,7 @@ func (m *maintenance) copyForward() error {
 		m.copying = nil
 		return err
 	}
+	m.noteCompaction()
 	rest := 3 * time.Since(start)
 	if m.s.NearlyFull() || c.isBehind(m.s.log.Written()) {
 		rest = 0

@@ -235,14 +235,18 @@ func TestFullStoreIsCompactedSoon(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		require.LessOrEqual(t, s.Free(), int64(0), "nothing is dead")
+		require.False(t, s.IsCompacting())
 		written := s.log.Written()
 		for i := 0; i < objects; i += 4 {
 			seq++
 			commit(t, s, ix, entryOf(seq, tablet.Rows{Deletes: [][]byte{fmt.Append(nil, i)}}, nil))
 		}
-		time.Sleep(2 * flushEvery)
+		time.Sleep(flushEvery)
+		require.True(t, s.IsCompacting(), "writes that were refused must wait for that")
+		time.Sleep(flushEvery)
 		require.Greater(t, s.Free(), int64(objects/4*size/2))
 		time.Sleep(time.Hour)
+		require.False(t, s.IsCompacting())
 		require.Less(t, s.log.Written()-written, int64(objects)*size)
 		require.Len(t, readRows(t, s, ix), objects-(objects+3)/4)
 		require.NoError(t, s.Close())

@@ -163,3 +163,23 @@ func TestChunksOfATruncatedSegmentAreDamaged(t *testing.T) {
 	require.Empty(t, s.Damaged())
 	require.NoError(t, s.Close())
 }
+
+// Regression: a new segment took the name of a missing one. An operator who put that back overwrote the log.
+func TestAMissingSegmentCanBePutBack(t *testing.T) {
+	mem := vfs.NewMem()
+	s, _ := storeWithChunk(t, mem)
+	path := segmentPath(s, segment.Chunk)
+	require.NoError(t, s.Close())
+	require.NoError(t, mem.Rename(path, "away"))
+	s = open(t, mem)
+	require.NoError(t, writeChunk(s, dt, 2, 1000))
+	require.NoError(t, s.Close())
+	require.NoError(t, mem.Rename("away", path))
+	s = open(t, mem)
+	for n := 1; n <= 2; n++ {
+		got, err := readChunk(s, dt, chunkID(n), 0, 1000)
+		require.NoError(t, err)
+		require.Equal(t, chunkBytes(n, 1000), got)
+	}
+	require.NoError(t, s.Close())
+}

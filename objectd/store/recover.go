@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"maps"
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
 
 	"catena/chain"
+	"catena/objectd/store/internal/segment"
 	"catena/objectd/store/internal/space"
 	"catena/objectd/store/internal/wal"
 	"catena/objectd/vfs"
@@ -215,6 +217,7 @@ func (s *Store) loadMeta(k Key, what byte, v []byte) (err error) {
 // countChunks creates s.space from the sealed and the quarantined chunks.
 func (s *Store) countChunks() error {
 	sp := space.New(space.Config{Segments: s.segs, IsClear: s.pins.isClear, Wake: s.maintenance.kick, Failure: s.failure})
+	lost := map[uint32]int{} // the number of chunks by slot
 	for _, r := range s.replicaList() {
 		if r.kind != chain.KindData {
 			continue
@@ -226,6 +229,7 @@ func (s *Store) countChunks() error {
 			}
 			if !sp.Adopt(c.extent) {
 				s.damaged.note(r.key, c.header.ID, "segment is missing or too short")
+				lost[c.extent.Slot]++
 			}
 			return true, nil
 		})
@@ -233,10 +237,7 @@ func (s *Store) countChunks() error {
 			return err
 		}
 	}
-	if n := s.damaged.count(); n > 0 {
-		s.countDamagedRead()
-		s.cfg.Logger.Error("chunks damaged: their segments are missing or too short", slog.Int("chunks", n))
-	}
+	s.reportLostSegments(lost)
 	if err := s.eachQuarantineRow(func(q QuarantinedChunk) bool {
 		sp.Adopt(q.quarantined.chunk.extent)
 		sp.Quarantine(int64(q.Header.Size), q.Since)
@@ -249,6 +250,16 @@ func (s *Store) countChunks() error {
 	}
 	s.space = sp
 	return nil
+}
+
+// reportLostSegments logs the segments that lack chunks, and keeps their names free.
+func (s *Store) reportLostSegments(chunks map[uint32]int) {
+	for _, slot := range slices.Sorted(maps.Keys(chunks)) {
+		s.segs.Avoid(slot)
+		s.countDamagedRead()
+		s.cfg.Logger.Error("segment is missing or too short; if you still have the file, stop the server and put it back",
+			slog.Int("chunks", chunks[slot]), slog.String("file", vfs.Join(s.cfg.Dir, segDir, segment.Name(slot))))
+	}
 }
 
 // collectRecovered prepares the result of Replicas.

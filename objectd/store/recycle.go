@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"catena/objectd/store/internal/segment"
@@ -35,6 +36,8 @@ type maintenance struct {
 	// seen is the number of changes at the last periodic scan, and seenAt its time. Only run uses them.
 	seen   uint64
 	seenAt time.Time
+	// compactedAt is when records were last copied forward or segments of the log were freed, or nil.
+	compactedAt atomic.Pointer[time.Time]
 	// kicked holds a token if there may be work.
 	kicked  chan struct{}
 	quit    chan struct{}
@@ -258,12 +261,25 @@ func (m *maintenance) freeOldest(dead []*segment.File) error {
 	if err := m.flush(); err != nil {
 		return err
 	}
+	m.noteCompaction()
 	for range dead {
 		if err := m.s.log.FreeOldest(); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (m *maintenance) noteCompaction() {
+	now := m.s.cfg.Now()
+	m.compactedAt.Store(&now)
+}
+
+// IsCompacting reports whether the store is freeing the space of dead records in its log. Its steps are up to flushEvery
+// apart. It never waits for the disk.
+func (s *Store) IsCompacting() bool {
+	at := s.maintenance.compactedAt.Load()
+	return at != nil && s.cfg.Now().Sub(*at) < flushEvery+time.Second
 }
 
 // scanFirst is the number of ended segments at which the rows are scanned for the first time.

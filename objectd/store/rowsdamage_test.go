@@ -360,7 +360,7 @@ func TestDamagedChunksFoundAtTheStartAreLogged(t *testing.T) {
 	require.NoError(t, mem.Remove(vfs.Join("d", segDir, lost)))
 	n, words := openLoggedAndClose(t, mem)
 	require.Equal(t, 2, n)
-	require.Contains(t, words, `msg="chunks damaged: their segments are missing or too short" chunks=2`)
+	require.Contains(t, words, `put it back" chunks=2 file=`+vfs.Join("d", segDir, lost))
 }
 
 // openLoggedAndClose returns the number of damaged chunks and the log output of Open.

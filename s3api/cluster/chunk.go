@@ -63,7 +63,7 @@ func (c *Cluster) retry(ctx context.Context, create func() error) error {
 	for {
 		err := c.withRoom(ctx, create)
 		final := isRefusal(err, chain.RefusedFull) || isRefusal(err, chain.RefusedGone) || isRefusal(err, chain.RefusedDown)
-		if err == nil || final || !pause(ctx) {
+		if err == nil || final || err == errNoRoomYet || !pause(ctx) {
 			return err
 		}
 	}

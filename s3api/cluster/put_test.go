@@ -218,7 +218,7 @@ func TestPutWaitsForSpaceThatIsBeingFreed(t *testing.T) {
 				if left == 0 {
 					require.NoError(t, err)
 				} else {
-					f.kind(objects.KindFull, err)
+					f.kind(objects.KindSlowDown, err)
 				}
 			})
 		})

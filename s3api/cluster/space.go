@@ -14,7 +14,8 @@ import (
 const maxRoomWait = 10 * time.Second
 
 // withRoom calls write, and returns its error. If a full disk refuses it, it has had no effect, so withRoom repeats it
-// while the space of deleted objects is being freed. Clients do not repeat a request that got 507.
+// while the space of deleted objects is being freed. If that takes too long, the error is errNoRoomYet, because clients do not
+// repeat a request that got 507.
 func (c *Cluster) withRoom(ctx context.Context, write func() error) error {
 	err := write()
 	if !isRefusal(err, chain.RefusedFull) {
@@ -25,8 +26,13 @@ func (c *Cluster) withRoom(ctx context.Context, write func() error) error {
 	for isRefusal(err, chain.RefusedFull) && c.cfg.MakeRoom(wait) && pause(wait) {
 		err = write()
 	}
+	if isRefusal(err, chain.RefusedFull) && wait.Err() != nil {
+		return errNoRoomYet
+	}
 	return err
 }
+
+var errNoRoomYet = &chain.Refusal{Kind: chain.RefusedBusy, Detail: "a full disk is still freeing space"}
 
 // create opens a chunk, and records that the request holds space on the stores of its chain.
 func (c *Cluster) create(ctx context.Context, h data.Header, avoid []chain.ChainID) (ChunkWriter, error) {

@@ -2,11 +2,14 @@ package wiring
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"catena/chain"
 	"catena/chain/data"
+	"catena/chain/tablet"
 	"catena/objectd"
 	"catena/objectd/gc"
 	"catena/s3api/cluster"
@@ -18,6 +21,25 @@ func (s *System) newRemoval(inUse *cluster.InUse) (*gc.Worker, error) {
 	c.InUse, c.NearlyFull = inUse, s.Node.NearlyFull
 	c.Logger, c.Registry = s.cfg.Logger, s.cfg.Registerer
 	return gc.New(c)
+}
+
+// askOwnerFor limits the time for a question of a store, which cannot stop meanwhile.
+const askOwnerFor = 2 * time.Second
+
+// isReferenced asks the tablet of a chunk whether a row refers to it.
+func (s *System) isReferenced(h data.Header) (bool, error) {
+	c := s.index.Load()
+	if c == nil {
+		return false, errNoMap
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), askOwnerFor)
+	defer cancel()
+	q := tablet.Query{Bucket: h.Bucket, Key: h.Key, Ask: tablet.AskUnreferenced{Chunks: []chain.ChunkID{h.ID}}}
+	res, err := c.Query(ctx, q.Owner(), q)
+	if err == nil && res.Status != tablet.StatusOK {
+		err = fmt.Errorf("owner of chunk %s: tablet returned %s", h.ID, res.Status)
+	}
+	return len(res.Unreferenced) == 0, err
 }
 
 // StartRemoval starts the removal worker.

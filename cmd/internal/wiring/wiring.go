@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"catena/chain"
@@ -56,6 +57,9 @@ type System struct {
 	// Removal removes chunks which no row references any more.
 	Removal *gc.Worker
 
+	// index is Client for the stores, which start before it.
+	index atomic.Pointer[client.Client]
+
 	cfg         Config
 	unsubscribe func()
 	stopRemoval func()
@@ -90,6 +94,7 @@ func (s *System) StartStores() (err error) {
 	c.Master, c.Clock = s, s.cfg.Clock
 	c.FirstMap, c.CanReplace, c.FullyReplicated = s.Masters.Map, s.Masters.CanCommitWithout, s.Masters.FullyReplicated
 	c.QuarantineGrace, c.Logger, c.Registerer = s.cfg.QuarantineGrace, s.cfg.Logger, s.cfg.Registerer
+	c.IsReferenced = s.isReferenced
 	if s.Node, err = objectd.Start(c); err != nil {
 		return err
 	}
@@ -97,6 +102,7 @@ func (s *System) StartStores() (err error) {
 	if s.Client, err = client.New(client.Config{Node: s.Node, Admit: s.cfg.Admit}); err != nil {
 		return err
 	}
+	s.index.Store(s.Client)
 	inUse := &cluster.InUse{}
 	if s.Removal, err = s.newRemoval(inUse); err != nil {
 		return err
@@ -108,7 +114,7 @@ func (s *System) StartStores() (err error) {
 func (s *System) newBackend(inUse *cluster.InUse) (*cluster.Cluster, error) {
 	c := s.cfg.Backend
 	c.Index, c.Chunks, c.InUse, c.StoresOf = s.Client, chunks{s.Client}, inUse, s.Node.StoresOf
-	c.MakeRoom = s.Removal.MakeRoom
+	c.MakeRoom = func(ctx context.Context) bool { return s.Removal.MakeRoom(ctx) || s.Node.IsMakingRoom() }
 	return cluster.New(c)
 }
 

@@ -39,6 +39,8 @@ type Dir struct {
 	// bySlot holds all segments. Invariant: a segment's kind and incarnation change only after
 	// the new header is durable, and only while nobody reads the segment.
 	bySlot map[uint32]*File
+	// avoided holds the slots that new files must not use.
+	avoided map[uint32]bool
 	// incarnation is the highest incarnation ever seen. Each use of a segment gets a higher
 	// one.
 	incarnation uint64
@@ -47,7 +49,7 @@ type Dir struct {
 // Open opens all segment files and reads their headers.
 func Open(cfg Config) (*Dir, error) {
 	files := vfs.NewPool(cfg.FS, cfg.MaxOpen, func(err error) { cfg.Failure.Fail("open and close segments", err) })
-	d := &Dir{cfg: cfg, fs: files, bySlot: map[uint32]*File{}}
+	d := &Dir{cfg: cfg, fs: files, bySlot: map[uint32]*File{}, avoided: map[uint32]bool{}}
 	if err := d.load(); err != nil {
 		return nil, errors.Join(err, d.Close())
 	}
@@ -177,11 +179,18 @@ func (d *Dir) takeFree(keep int) *File {
 	return best
 }
 
+// Avoid keeps new files from using the name of a missing one, so that an operator can put it back.
+func (d *Dir) Avoid(slot uint32) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.avoided[slot] = true
+}
+
 // create creates and preallocates a segment file.
 func (d *Dir) create() (*File, error) {
 	d.mu.Lock()
 	slot := uint32(1)
-	for d.bySlot[slot] != nil {
+	for d.bySlot[slot] != nil || d.avoided[slot] {
 		slot++
 	}
 	g := &File{Slot: slot}

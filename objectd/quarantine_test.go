@@ -1,0 +1,55 @@
+package objectd
+
+import (
+	"errors"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"catena/chain"
+	"catena/chain/data"
+	"catena/objectd/bubbletest"
+	"catena/objectd/store"
+
+	"github.com/stretchr/testify/require"
+)
+
+// Regression: a disk returned with chunks that its chain had lost. They were quarantined, and dropped a day later.
+func TestTheLastCopyOfAChunkStaysInQuarantine(t *testing.T) {
+	bubbletest.Run(t, func(t *testing.T) {
+		const referenced, unknown, deleted = 0, 1, 2
+		var owner atomic.Int32
+		h := newHost(t, 2)
+		h.master = newFakeMaster()
+		cfg := h.config()
+		cfg.QuarantineGrace, cfg.FullyReplicated = time.Second, func(chain.ChainID) bool { return true }
+		cfg.IsReferenced = func(data.Header) (bool, error) {
+			if owner.Load() == unknown {
+				return false, errors.New("the tablet is down")
+			}
+			return owner.Load() == referenced, nil
+		}
+		n, err := Start(cfg)
+		require.NoError(t, err)
+		defer func() { require.NoError(t, n.Stop()) }()
+		n.SetMap(chainsOn(1, 1, on(0), on(1)))
+		id := putChunk(t, n, on(0), 1, 1, []byte("content"))
+		quarantine := func(i int) {
+			d, key := n.disks[disk1(i)], store.Key{Chain: dataChain, Incarnation: 1}
+			require.NoError(t, d.change(func(done func(error)) { d.st.Quarantine(key, []chain.ChunkID{id}, "test", done) }))
+		}
+		left := func() (copies int) {
+			time.Sleep(10 * time.Second)
+			require.NoError(t, n.EachQuarantined(func(chain.StoreID, store.QuarantinedChunk) bool { copies++; return true }))
+			return copies
+		}
+		quarantine(0)
+		require.Zero(t, left(), "the other replica has it")
+		quarantine(1)
+		require.Equal(t, 1, left())
+		owner.Store(unknown)
+		require.Equal(t, 1, left())
+		owner.Store(deleted)
+		require.Zero(t, left())
+	})
+}
