@@ -129,7 +129,7 @@ func TestDirectoriesThatShareADisk(t *testing.T) {
 	require.NoError(t, f.put())
 	require.Eventually(t, func() bool {
 		st := status(t, f.Server)
-		return st.VotersReady == 3 && st.Masters[3].Role != "spare"
+		return st.VotersReady == 3 && (st.Masters[0].Role == "spare" || st.Masters[1].Role == "spare") && st.Masters[3].Role != "spare"
 	}, 30*time.Second, 100*time.Millisecond, "%s", f.log)
 	st := status(t, f.Server)
 	require.Equal(t, []int{45, 45}, []int{st.Stores[2].Replicas, st.Stores[3].Replicas})

@@ -35,14 +35,15 @@ type damagedList struct {
 	saved []byte
 }
 
+// load reads the file. If it is unreadable, clients find the damage again.
+func (d *damagedList) load(f vfs.FS, dir string) {
+	d.saved, _ = vfs.ReadFile(f, vfs.Join(dir, damagedListFile), 1<<20)
+}
+
 // rereadDamaged reads the chunks that were damaged before Open, until quit is closed.
 func (s *Store) rereadDamaged(quit <-chan struct{}) {
 	var listed []listedChunk
-	// If the list is unreadable, clients find the damage again.
-	if b, err := vfs.ReadFile(s.cfg.FS, vfs.Join(s.cfg.Dir, damagedListFile), 1<<20); err == nil {
-		s.damagedList.saved = b
-		_ = json.Unmarshal(b, &listed)
-	}
+	_ = json.Unmarshal(s.damagedList.saved, &listed) // see load
 	for _, c := range listed {
 		select {
 		case <-quit:

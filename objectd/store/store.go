@@ -159,6 +159,7 @@ func (s *Store) open() error {
 		return err
 	}
 	s.damagedReads.load(f, dir)
+	s.damagedList.load(f, dir)
 	if err := f.MkdirAll(vfs.Join(dir, segDir)); err != nil {
 		return err
 	}

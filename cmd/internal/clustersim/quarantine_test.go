@@ -9,6 +9,7 @@ import (
 
 	"catena/chain"
 	"catena/objectd"
+	"catena/s3api/objects"
 
 	"github.com/stretchr/testify/require"
 )
@@ -30,8 +31,22 @@ func chunkOf(t *testing.T, ctx context.Context, p *Process) (on chain.ChainID, i
 	return on, id
 }
 
-// removedWhileAway removes the object's chunk while the last disk is away, and puts that disk back.
+// deleteAndRelease deletes the object, and removes its chunk without the grace period.
+func deleteAndRelease(t *testing.T, ctx context.Context, p *Process) {
+	t.Helper()
+	_, err := p.Backend.Delete(ctx, objects.Delete{Bucket: "ledger", Key: "k"})
+	require.NoError(t, err)
+	p.Removal.MakeRoom(ctx)
+}
+
+// removedWhileAway deletes the object while the last disk is away, and puts that disk back.
 func removedWhileAway(t *testing.T, ctx context.Context, c *Cluster) (away *Disk) {
+	t.Helper()
+	return whileAway(t, ctx, c, func(chain.ChainID, chain.ChunkID) { deleteAndRelease(t, ctx, c.Process()) })
+}
+
+// whileAway calls change with the object's chunk while the last disk is away, and puts that disk back.
+func whileAway(t *testing.T, ctx context.Context, c *Cluster, change func(chain.ChainID, chain.ChunkID)) (away *Disk) {
 	t.Helper()
 	on, id := chunkOf(t, ctx, c.Process())
 	away = c.Disks()[2]
@@ -44,7 +59,7 @@ func removedWhileAway(t *testing.T, ctx context.Context, c *Cluster) (away *Disk
 		}
 		return nil
 	}))
-	require.NoError(t, c.Process().Client.Remove(ctx, on, []chain.ChunkID{id}))
+	change(on, id)
 	require.NoError(t, c.Stop())
 	require.NoError(t, c.PutBack(away))
 	require.NoError(t, c.Start(ctx))
@@ -94,6 +109,20 @@ func TestChunkRemovedWhileAwayIsDroppedLater(t *testing.T) {
 		require.NoError(t, c.Start(ctx))
 		_, _, aside = sumStats(c.Process())
 		require.Zero(t, aside, "the drop is durable")
+	})
+}
+
+// Regression: the chain had lost a chunk of an object. The copy on a disk that returned was dropped after the grace period.
+func TestQuarantineKeepsAChunkThatAnObjectNeeds(t *testing.T) {
+	damageTest(t, 100<<10, func(t *testing.T, ctx context.Context, c *Cluster, _ []byte) {
+		whileAway(t, ctx, c, func(on chain.ChainID, id chain.ChunkID) {
+			require.NoError(t, c.Process().Client.Remove(ctx, on, []chain.ChunkID{id}))
+		})
+		time.Sleep(grace + 2*time.Minute)
+		_, _, aside := sumStats(c.Process())
+		require.Equal(t, 1, aside)
+		deleteAndRelease(t, ctx, c.Process())
+		require.Less(t, waitQuarantineEmpty(t, ctx, c.Process()), 2*time.Minute)
 	})
 }
 
