@@ -17,7 +17,7 @@ import (
 // then that the copy was damaged. The chain counted as fully replicated, or continued without the intact row.
 func TestCopiedDamageIsKnownAfterAPowerCut(t *testing.T) {
 	if testing.Short() {
-		t.Skip("many simulated starts; the race detector of Go 1.26 can crash in them")
+		t.Skip("many simulated starts")
 	}
 	for writes := 60; writes < 100; writes += 4 { // about a third of them show the defect
 		t.Run(fmt.Sprint(writes), func(t *testing.T) {
