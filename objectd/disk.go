@@ -349,7 +349,8 @@ func (n *Node) info(d *disk, all []replica) DiskInfo {
 	for _, r := range all {
 		a := r.base()
 		if e := a.persisted.Load(); e != nil && !a.reviewing.Load() && !a.ended.Load() {
-			out.Replicas = append(out.Replicas, ReplicaInfo{a.key.Chain, a.key.Incarnation, *e, a.mayLackChunks.Load()})
+			lacksChunks := a.mayLackChunks.Load() || n.missing.lackedBy(r)
+			out.Replicas = append(out.Replicas, ReplicaInfo{a.key.Chain, a.key.Incarnation, *e, lacksChunks})
 		}
 	}
 	return out

@@ -15,9 +15,6 @@ import (
 
 // Node runs the replicas on its disks. All methods are safe for concurrent use.
 type Node struct {
-	// lastCopies has the quarantined chunks that were logged as the only copies.
-	lastCopies sync.Map // of chain.ChunkID to bool
-
 	cfg   Config
 	cache *store.Cache
 	disks map[chain.StoreID]*disk
@@ -40,6 +37,9 @@ type Node struct {
 	// stop is closed when Stop begins, stopped when it ends.
 	stop, stopped chan struct{}
 	copies        copies
+	missing       missingChunks
+	// restoring waits for restore.
+	restoring sync.WaitGroup
 	// opening waits for the calls of store.Open. One that hangs may outlive Stop.
 	opening sync.WaitGroup
 	// workers runs queries.
@@ -59,6 +59,7 @@ func Start(cfg Config) (*Node, error) {
 		cfg: cfg, cache: store.NewCache(cfg.CacheBytes), disks: map[chain.StoreID]*disk{},
 		replicas: map[address]replica{}, lost: map[address]error{},
 		stop: make(chan struct{}), stopped: make(chan struct{}),
+		missing: missingChunks{byID: map[chain.ChunkID]missingChunk{}},
 	}
 	n.workers = workers.New(n.stop)
 	if err := n.openDisks(); err != nil {
@@ -89,6 +90,7 @@ func Start(cfg Config) (*Node, error) {
 		return nil, fmt.Errorf("objectd: cannot open any disk: %w", last)
 	}
 	go n.watch()
+	n.restoring.Go(n.restore)
 	return n, nil
 }
 
@@ -276,6 +278,7 @@ func (n *Node) doStop() error {
 		wg.Go(func() { errs <- d.close() })
 	}
 	wg.Wait()
+	n.restoring.Wait()
 	close(n.stopped)
 	go func() {
 		n.opening.Wait()

@@ -21,10 +21,12 @@ const (
 )
 
 // sweep drops the quarantined copies of a disk whose chains are complete. It looks for them
-// once a minute and keeps them for QuarantineGrace, unless the store is full.
+// once a minute and keeps them for QuarantineGrace, unless the store is full. A copy that an
+// object needs is restored instead (restore.go).
 func (n *Node) sweep(d *disk) {
+	var checked uint64
 	for n.waitForSweep(d) && !d.hasFailed() {
-		copies, bytes, err := n.dropDue(d)
+		copies, bytes, err := n.dropDue(d, &checked)
 		if copies > 0 {
 			n.cfg.Logger.Info("dropped quarantined copies", "store", d.id.String(), "copies", copies, "bytes", bytes)
 		}
@@ -49,9 +51,9 @@ func (n *Node) waitForSweep(d *disk) bool {
 }
 
 // dropDue drops the copies that are due. It returns early when the node stops.
-func (n *Node) dropDue(d *disk) (copies int, bytes int64, err error) {
+func (n *Node) dropDue(d *disk, checked *uint64) (copies int, bytes int64, err error) {
 	for {
-		due, err := n.findDue(d)
+		due, err := n.findDue(d, checked)
 		if err != nil {
 			return copies, bytes, err
 		}
@@ -72,50 +74,70 @@ func (n *Node) dropDue(d *disk) (copies int, bytes int64, err error) {
 	}
 }
 
-// findDue returns copies that may be dropped now, at most maxDue.
-func (n *Node) findDue(d *disk) (due []store.QuarantinedChunk, err error) {
-	now := time.UnixMilli(n.cfg.Clock.Now().WallMs)
-	before := now.Add(-n.cfg.QuarantineGrace)
-	if d.st.Free() <= 0 {
-		before = now
+// findDue returns copies that may be dropped now, at most maxDue. It asks whether a copy is needed when it is new, and
+// when it is due. checked is the number up to which all copies have been checked once.
+func (n *Node) findDue(d *disk, checked *uint64) (due []store.QuarantinedChunk, err error) {
+	s := n.newSurvey()
+	before := time.UnixMilli(n.cfg.Clock.Now().WallMs)
+	if d.st.Free() > 0 {
+		before = before.Add(-n.cfg.QuarantineGrace)
 	}
-	replicated := map[chain.ChainID]bool{}
-	var unknown error
+	newest := *checked
 	err = d.st.EachQuarantined(func(q store.QuarantinedChunk) bool {
-		if q.Since.After(before) {
+		newest = max(newest, q.No)
+		isDue := !q.Since.After(before) && s.isReplicated(q.Key.Chain)
+		if !isDue && q.No <= *checked {
 			return true
 		}
-		if _, asked := replicated[q.Key.Chain]; !asked {
-			replicated[q.Key.Chain] = n.cfg.FullyReplicated(q.Key.Chain)
-		}
-		if !replicated[q.Key.Chain] {
-			return true
-		}
-		var last bool
-		if last, unknown = n.isLastCopy(&q); !last {
+		if needed, known := s.isNeeded(&q); isDue && known && !needed {
 			due = append(due, q)
 		}
-		return unknown == nil && len(due) < maxDue
+		return len(due) < maxDue
 	})
-	return due, errors.Join(err, unknown)
+	if err == nil && len(due) < maxDue && !s.postponed {
+		*checked = newest
+	}
+	return due, err
 }
 
-// isLastCopy reports whether an object needs a quarantined chunk that no replica has. That happens if the chain has lost it,
-// and a disk with it returns. It also returns true with an error.
-func (n *Node) isLastCopy(q *store.QuarantinedChunk) (bool, error) {
-	for _, d := range n.disks {
-		if d.failure() == nil && n.tryOn(d, func() bool { _, ok := d.st.FindChunk(q.Key.Chain, q.Header.ID); return ok }) {
-			return false, nil
-		}
+// survey remembers answers during one pass over the quarantine.
+type survey struct {
+	node       *Node
+	replicated map[chain.ChainID]bool
+	// unknown has the copies that could not be checked. Each attempt can take seconds, so the pass skips similar ones.
+	unknown map[chainAndBucket]bool
+	// postponed is set if a copy has to be checked again.
+	postponed bool
+}
+
+type chainAndBucket struct {
+	chain  chain.ChainID
+	bucket chain.BucketID
+}
+
+func (n *Node) newSurvey() *survey {
+	return &survey{node: n, replicated: map[chain.ChainID]bool{}, unknown: map[chainAndBucket]bool{}}
+}
+
+func (s *survey) isReplicated(c chain.ChainID) bool {
+	if _, asked := s.replicated[c]; !asked {
+		s.replicated[c] = s.node.cfg.FullyReplicated(c)
 	}
-	if needed, err := n.cfg.IsReferenced(q.Header); err != nil || !needed {
-		return err != nil, err
+	return s.replicated[c]
+}
+
+// isNeeded reports whether an object needs a copy, and whether that is known.
+func (s *survey) isNeeded(q *store.QuarantinedChunk) (needed, known bool) {
+	group := chainAndBucket{q.Key.Chain, q.Header.Bucket}
+	if s.unknown[group] {
+		return false, false
 	}
-	if _, logged := n.lastCopies.LoadOrStore(q.Header.ID, true); !logged {
-		n.cfg.Logger.Error("the only copy of a chunk is in quarantine; keeping it", "object", q.Header.Key,
-			"bucket_id", q.Header.Bucket.String(), "chunk", q.Header.ID.String())
+	needed, err := s.node.checkMissing(q.Key.Chain, q.Header)
+	s.postponed = s.postponed || err != nil
+	if err != nil && !needed {
+		s.unknown[group] = true
 	}
-	return true, nil
+	return needed, !s.unknown[group]
 }
 
 func sizeOf(copies []store.QuarantinedChunk) (n int64) {
@@ -179,14 +201,23 @@ func (d *disk) eachQuarantined(visit func(chain.StoreID, store.QuarantinedChunk)
 	}
 }
 
-// DropQuarantined deletes quarantined copies on one disk and returns when that is durable.
-// It does not check whether they may still be needed.
-func (n *Node) DropQuarantined(id chain.StoreID, copies []store.QuarantinedChunk) error {
+// DropQuarantined deletes quarantined copies on one disk and returns when that is durable. It keeps and returns those
+// that an object is known to need. If their chain or their tablet is down, that is not known.
+func (n *Node) DropQuarantined(id chain.StoreID, copies []store.QuarantinedChunk) (kept []store.QuarantinedChunk, err error) {
 	d := n.disks[id]
 	if d == nil {
-		return nil
+		return nil, nil
 	}
-	return d.use(func() error { return n.dropCopies(d, copies) })
+	var drop []store.QuarantinedChunk
+	s := n.newSurvey()
+	for _, q := range copies {
+		if needed, _ := s.isNeeded(&q); needed {
+			kept = append(kept, q)
+		} else {
+			drop = append(drop, q)
+		}
+	}
+	return kept, d.use(func() error { return n.dropCopies(d, drop) })
 }
 
 // sortedDisks returns the disks sorted by id.

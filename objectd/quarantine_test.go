@@ -15,7 +15,7 @@ import (
 )
 
 // Regression: a disk returned with chunks that its chain had lost. They were quarantined, and dropped a day later.
-func TestTheLastCopyOfAChunkStaysInQuarantine(t *testing.T) {
+func TestQuarantinedChunkIsRestoredBeforeItIsDropped(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		const referenced, unknown, deleted = 0, 1, 2
 		var owner atomic.Int32
@@ -43,13 +43,20 @@ func TestTheLastCopyOfAChunkStaysInQuarantine(t *testing.T) {
 			require.NoError(t, n.EachQuarantined(func(chain.StoreID, store.QuarantinedChunk) bool { copies++; return true }))
 			return copies
 		}
-		quarantine(0)
-		require.Zero(t, left(), "the other replica has it")
-		quarantine(1)
-		require.Equal(t, 1, left())
 		owner.Store(unknown)
-		require.Equal(t, 1, left())
-		owner.Store(deleted)
+		quarantine(0)
+		quarantine(1)
+		require.Equal(t, 2, left())
+		owner.Store(referenced)
 		require.Zero(t, left())
+		for i := range 2 {
+			b := make([]byte, len("content"))
+			require.NoError(t, n.ReadChunk(dataChain, on(i), id, b, 0))
+			require.Equal(t, "content", string(b))
+		}
+		owner.Store(deleted)
+		quarantine(0)
+		require.Zero(t, left())
+		require.Error(t, n.ReadChunk(dataChain, on(0), id, make([]byte, 1), 0), "it is not restored")
 	})
 }

@@ -154,6 +154,9 @@ func (n *Node) lacked(id chain.ChainID) (chunks map[chain.ChunkID]bool, known bo
 			}
 		}
 	}
+	for _, missing := range n.missing.all() {
+		chunks[missing.header.ID] = true
+	}
 	return chunks, len(c.Serving) > 0
 }
 

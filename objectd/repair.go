@@ -54,7 +54,7 @@ func (r *dataReplica) readBlocks(c data.Chunk, p []byte, off uint32) bool {
 	return true
 }
 
-// readCopy reads part of a chunk from any replica of this chain on the node's disks. Members repair
+// readCopy reads part of a chunk from any copy on the node's disks, also one in quarantine. Members repair
 // each other without it. But the last intact copy may belong to a replica that has left the chain,
 // for example because its store had an I/O error. A chunk never changes, so every copy is as good.
 func (r *dataReplica) readCopy(c data.Chunk, p []byte, off uint32) bool {
@@ -93,7 +93,7 @@ func (n *Node) tryOn(d *disk, read func() bool) bool {
 	}
 }
 
-// findCopy returns a chunk that this replica lacks, from any replica of this chain on the node's disks. The
+// findCopy returns a chunk that this replica lacks, from any copy on the node's disks. The
 // chunk must be known to exist: a replica that has left the chain also has chunks that were removed.
 func (r *dataReplica) findCopy(id chain.ChunkID) (data.Chunk, []byte, bool) {
 	for _, d := range r.node.disks {

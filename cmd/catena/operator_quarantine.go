@@ -2,11 +2,13 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
 	"catena/chain"
 	"catena/cmd/internal/admin"
+	"catena/objectd"
 	"catena/objectd/store"
 )
 
@@ -62,26 +64,54 @@ func (o *operator) DropQuarantined(ctx context.Context, s admin.Selection) error
 	if srv == nil {
 		return admin.ErrUnavailable
 	}
+	kept := map[copyID]bool{}
 	for {
-		batch := map[chain.StoreID][]store.QuarantinedChunk{}
-		n := 0
-		err := srv.Node.EachQuarantined(func(id chain.StoreID, q store.QuarantinedChunk) bool {
-			if matches(s, id, &q) {
-				batch[id] = append(batch[id], q)
-				n++
-			}
-			return n < dropBatch
-		})
-		if err != nil || n == 0 {
+		batch, err := nextToDrop(srv.Node, s, kept)
+		if err != nil {
 			return err
+		}
+		if len(batch) == 0 {
+			return refuseKept(len(kept))
 		}
 		for id, copies := range batch {
 			if ctx.Err() != nil {
 				return nil // the response contains the number of copies left
 			}
-			if err := srv.Node.DropQuarantined(id, copies); err != nil {
+			needed, err := srv.Node.DropQuarantined(id, copies)
+			if err != nil {
 				return err
+			}
+			for _, q := range needed {
+				kept[copyID{id, q.No}] = true
 			}
 		}
 	}
+}
+
+// copyID identifies a copy in quarantine.
+type copyID struct {
+	store chain.StoreID
+	no    uint64
+}
+
+// nextToDrop returns up to dropBatch of the selected copies that were not kept.
+func nextToDrop(node *objectd.Node, s admin.Selection, kept map[copyID]bool) (map[chain.StoreID][]store.QuarantinedChunk, error) {
+	batch, n := map[chain.StoreID][]store.QuarantinedChunk{}, 0
+	err := node.EachQuarantined(func(id chain.StoreID, q store.QuarantinedChunk) bool {
+		if matches(s, id, &q) && !kept[copyID{id, q.No}] {
+			batch[id] = append(batch[id], q)
+			n++
+		}
+		return n < dropBatch
+	})
+	return batch, err
+}
+
+// refuseKept returns an error if copies were kept.
+func refuseKept(n int) error {
+	if n == 0 {
+		return nil
+	}
+	return &admin.Refusal{Reason: fmt.Sprintf("objects need %d of the copies, so only the others were dropped: "+
+		"repeat this when `catena status` shows no chain below its factor", n)}
 }

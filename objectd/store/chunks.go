@@ -371,7 +371,16 @@ func (s *Store) isReplaced(k Key, c *sealedChunk) bool {
 	return err == nil && (now == nil || now.extent != c.extent)
 }
 
-// FindChunk returns a chunk of any replica of a chain on this store.
+// HasChunk reports whether a replica has a sealed chunk. It reads none of its content.
+func (s *Store) HasChunk(k Key, id chain.ChunkID) (bool, error) {
+	_, err := s.sealedChunk("has chunk", k, id)
+	if errors.Is(err, ErrGone) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// FindChunk returns a chunk of any replica of a chain on this store, or an intact copy in quarantine.
 func (s *Store) FindChunk(on chain.ChainID, id chain.ChunkID) (data.Chunk, bool) {
 	for _, r := range s.replicaList() {
 		if r.key.Chain == on && r.kind == chain.KindData {
@@ -380,11 +389,12 @@ func (s *Store) FindChunk(on chain.ChainID, id chain.ChunkID) (data.Chunk, bool)
 			}
 		}
 	}
-	return data.Chunk{}, false
+	c, _, ok := s.findQuarantined(on, id)
+	return c, ok
 }
 
-// ReadCopy is like ReadChunk, for a chunk of any replica of its chain on this store that has an
-// intact copy. A copy has the same header, and the same checksums if they are known. ReadCopy returns
+// ReadCopy is like ReadChunk, for any intact copy on this store, in a replica of its chain or in
+// quarantine. A copy has the same header, and the same checksums if they are known. ReadCopy returns
 // ErrGone if there is none.
 func (s *Store) ReadCopy(on chain.ChainID, c data.Chunk, p []byte, off uint32) error {
 	for _, r := range s.replicaList() {
@@ -395,14 +405,23 @@ func (s *Store) ReadCopy(on chain.ChainID, c data.Chunk, p []byte, off uint32) e
 			continue // it may be damaged in this range; the caller then tries single blocks
 		}
 		info, err := s.Chunk(r.key, c.Header.ID)
-		if err != nil || info.Header != c.Header || len(c.Sums) > 0 && !slices.Equal(info.Sums, c.Sums) {
+		if err != nil || !isCopyOf(info.Chunk, c) {
 			continue
 		}
 		if s.ReadChunk(r.key, c.Header.ID, p, off) == nil {
 			return nil
 		}
 	}
+	if q, b, ok := s.findQuarantined(on, c.Header.ID); ok && isCopyOf(q, c) && int(off)+len(p) <= len(b) {
+		copy(p, b[off:])
+		return nil
+	}
 	return &Error{Kind: ErrGone, Op: "read copy", Chunk: c.Header.ID}
+}
+
+// isCopyOf reports whether found has the header of want, and its checksums if they are known.
+func isCopyOf(found, want data.Chunk) bool {
+	return found.Header == want.Header && (len(want.Sums) == 0 || slices.Equal(found.Sums, want.Sums))
 }
 
 // readChunk reads and verifies the blocks that contain a range, and copies the range to p. It reads

@@ -72,6 +72,12 @@ func (d *damaged) count() int {
 	return len(d.why)
 }
 
+// IsDamaged reports whether Damaged would return a chunk.
+func (s *Store) IsDamaged(k Key, id chain.ChunkID) bool {
+	_, damaged := s.damaged.get(k, id)
+	return damaged
+}
+
 // Damaged returns the chunks that reads since Open found damaged and that are not replaced yet,
 // ordered by replica and id.
 func (s *Store) Damaged() []DamagedChunk {

@@ -146,6 +146,19 @@ func (s *Store) ReadQuarantined(q QuarantinedChunk) ([]byte, error) {
 	return own, nil
 }
 
+// findQuarantined returns an intact quarantined copy of a chunk, and its content.
+func (s *Store) findQuarantined(on chain.ChainID, id chain.ChunkID) (c data.Chunk, content []byte, ok bool) {
+	if s.usable() != nil {
+		return c, nil, false
+	}
+	for _, q := range s.quarantinedCopies(on, id) {
+		if b, err := s.ReadQuarantined(q); err == nil {
+			return data.Chunk{Header: q.Header, Sums: Sums(b)}, b, true
+		}
+	}
+	return c, nil, false
+}
+
 // checkQuarantineCopy finalizes a quarantine record that is copied forward. If the copy has been
 // dropped meanwhile, it replaces the record by one without effect.
 func (s *Store) checkQuarantineCopy(r *Record) {

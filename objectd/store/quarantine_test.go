@@ -322,3 +322,29 @@ func TestQuarantineKeepsItsTime(t *testing.T) {
 	require.Zero(t, s.Stats().QuarantinedLast)
 	require.NoError(t, s.Close())
 }
+
+// A quarantined copy is found among other chunks and incarnations, and only in its own chain.
+func TestCopiesAreFoundInQuarantine(t *testing.T) {
+	s, err := Open(testConfig(vfs.NewMem()))
+	require.NoError(t, err)
+	defer s.Close()
+	for incarnation, ordinals := range [][]int{{1, 5}, {9}, {2, 3, 4}} {
+		k := Key{Chain: dt.Chain, Incarnation: uint64(incarnation + 1)}
+		require.NoError(t, appendAll(s, CreateReplica(k, chain.KindData)))
+		for _, n := range ordinals {
+			require.NoError(t, writeChunk(s, k, n, 1000*n))
+			require.NoError(t, wait(func(done func(error)) { s.Quarantine(k, []chain.ChunkID{chunkID(n)}, "test", done) }))
+		}
+	}
+	for n := range 11 {
+		c, found := s.FindChunk(dt.Chain, chunkID(n))
+		require.Equal(t, slices.Contains([]int{1, 2, 3, 4, 5, 9}, n), found, n)
+		if found {
+			b := make([]byte, 1000*n)
+			require.NoError(t, s.ReadCopy(dt.Chain, c, b, 0))
+			require.Equal(t, c.Sums, Sums(b))
+		}
+		_, found = s.FindChunk(dt.Chain-1, chunkID(n))
+		require.False(t, found)
+	}
+}

@@ -245,6 +245,30 @@ func (s *Store) eachQuarantineRow(visit func(QuarantinedChunk) bool) error {
 	return errors.Join(err, it.Error(), it.Close())
 }
 
+// quarantinedCopies returns the readable rows of a chunk's copies in quarantine. The rows are ordered by incarnation
+// before id, so it seeks once or twice for each incarnation.
+func (s *Store) quarantinedCopies(on chain.ChainID, id chain.ChunkID) (copies []QuarantinedChunk) {
+	it, err := s.rows.NewIter(&pebble.IterOptions{UpperBound: quarantineKey(Key{Chain: on + 1}, chain.ChunkID{}, 0)})
+	if err != nil {
+		return nil
+	}
+	defer it.Close()
+	for ok := it.SeekGE(quarantineKey(Key{Chain: on}, id, 0)); ok; {
+		q, err := parseQuarantineRow(it.Key(), it.Value())
+		switch order := q.Header.ID.Compare(id); {
+		case err != nil:
+			ok = it.Next()
+		case order == 0:
+			copies, ok = append(copies, q), it.Next()
+		case order < 0:
+			ok = it.SeekGE(quarantineKey(q.Key, id, 0))
+		default:
+			ok = it.SeekGE(quarantineKey(Key{Chain: on, Incarnation: q.Key.Incarnation + 1}, id, 0))
+		}
+	}
+	return copies
+}
+
 // eachPointer calls fn for every row and chunk, including quarantined ones, starting at the key from, until fn
 // returns false. inc is the incarnation of the segment that holds its record, and size the approximate length of the
 // record. eachPointer returns an error if the store closes, because it may take long.

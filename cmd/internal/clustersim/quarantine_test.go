@@ -9,6 +9,7 @@ import (
 
 	"catena/chain"
 	"catena/objectd"
+	"catena/objectd/store"
 	"catena/s3api/objects"
 
 	"github.com/stretchr/testify/require"
@@ -112,17 +113,47 @@ func TestChunkRemovedWhileAwayIsDroppedLater(t *testing.T) {
 	})
 }
 
-// Regression: the chain had lost a chunk of an object. The copy on a disk that returned was dropped after the grace period.
-func TestQuarantineKeepsAChunkThatAnObjectNeeds(t *testing.T) {
-	damageTest(t, 100<<10, func(t *testing.T, ctx context.Context, c *Cluster, _ []byte) {
-		whileAway(t, ctx, c, func(on chain.ChainID, id chain.ChunkID) {
-			require.NoError(t, c.Process().Client.Remove(ctx, on, []chain.ChunkID{id}))
-		})
+// loseWhileAway makes the chain lose the object's chunk while the last disk is away, and puts that disk back.
+func loseWhileAway(t *testing.T, ctx context.Context, c *Cluster, before func(away *Disk)) {
+	t.Helper()
+	before(c.Disks()[2])
+	whileAway(t, ctx, c, func(on chain.ChainID, id chain.ChunkID) {
+		require.NoError(t, c.Process().Client.Remove(ctx, on, []chain.ChunkID{id}))
+	})
+}
+
+// Regression: the chain had lost a chunk of an object. The copy on a disk that returned was quarantined, so the object
+// stayed unreadable.
+func TestChunkThatAnObjectNeedsIsRestoredFromQuarantine(t *testing.T) {
+	damageTest(t, 100<<10, func(t *testing.T, ctx context.Context, c *Cluster, content []byte) {
+		loseWhileAway(t, ctx, c, func(*Disk) {})
+		time.Sleep(time.Minute + 5*time.Second)
+		p := c.Process()
+		require.NoError(t, get(t, ctx, c, content))
+		require.NoError(t, p.Same(ctx, "ledger"))
+		chunks, _, aside := sumStats(p)
+		require.Equal(t, []int{3, 1}, []int{chunks, aside})
+		require.Zero(t, p.Masters.Status().BelowFactor)
+	})
+}
+
+// The only copy of a chunk is in quarantine, and damaged. It is kept, and status is not green, until the object is deleted.
+func TestQuarantineKeepsADamagedChunkThatAnObjectNeeds(t *testing.T) {
+	damageTest(t, 100<<10, func(t *testing.T, ctx context.Context, c *Cluster, content []byte) {
+		loseWhileAway(t, ctx, c, func(away *Disk) { require.Equal(t, 1, flipByte(t, away, content)) })
 		time.Sleep(grace + 2*time.Minute)
-		_, _, aside := sumStats(c.Process())
+		p := c.Process()
+		_, _, aside := sumStats(p)
 		require.Equal(t, 1, aside)
-		deleteAndRelease(t, ctx, c.Process())
-		require.Less(t, waitQuarantineEmpty(t, ctx, c.Process()), 2*time.Minute)
+		require.Equal(t, 1, p.Masters.Status().BelowFactor)
+		require.NoError(t, p.Node.EachQuarantined(func(id chain.StoreID, q store.QuarantinedChunk) bool {
+			kept, err := p.Node.DropQuarantined(id, []store.QuarantinedChunk{q})
+			require.NoError(t, err)
+			require.Len(t, kept, 1, "an operator cannot drop it either")
+			return true
+		}))
+		deleteAndRelease(t, ctx, p)
+		require.Less(t, waitQuarantineEmpty(t, ctx, p), 2*time.Minute)
 	})
 }
 
