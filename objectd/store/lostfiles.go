@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -14,11 +15,12 @@ import (
 )
 
 // A file that was removed still works while it is open, and a write extends one that was truncated. The store would
-// acknowledge writes that the next start does not find. So it checks that its files exist, a few at a time.
+// acknowledge writes that the next start does not find. So it checks that its files exist: those that it writes in every
+// check, and the others a few at a time.
 
 const (
-	// checkFilesEvery is the time between two checks, and checkBatch the number of segments in each. A round
-	// takes about a minute for each terabyte.
+	// checkFilesEvery is the time between two checks, and checkBatch the number of segments that each takes from
+	// the round. A round takes about a minute for each terabyte.
 	checkFilesEvery = time.Second
 	checkBatch      = 256
 )
@@ -102,13 +104,19 @@ func (s *Store) checkLogEnd(last uint64) error {
 	return s.cfg.FS.Remove(name)
 }
 
-// findLoss checks the next segments. It stays at the first one that is lost.
+// findLoss checks the active segment of the log, those written since the last check, and the next ones of the round. It stays
+// at the first one that is lost, so that the next check can confirm the loss.
 func (s *Store) findLoss() *segment.LostError {
 	c := &s.fileChecks
 	if len(c.slots) == 0 {
 		c.slots = s.segs.Slots()
 	}
-	for range min(len(c.slots), checkBatch) {
+	written := s.segs.TakeWritten()
+	if slot, ok := s.log.ActiveSlot(); ok && !slices.Contains(written, slot) {
+		written = append(written, slot)
+	}
+	c.slots = slices.Concat(written, c.slots)
+	for range min(len(c.slots), len(written)+checkBatch) {
 		if loss := s.segs.Check(c.slots[0]); loss != nil {
 			return loss
 		}

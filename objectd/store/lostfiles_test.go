@@ -5,7 +5,9 @@ import (
 	"path/filepath"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
@@ -69,6 +71,48 @@ func TestAStoreThatLosesASegmentFails(t *testing.T) {
 			require.Equal(t, c.damage, IsDamage(s.Failed()), "a store opens without chunks, but not without its log")
 			require.Equal(t, c.removed, IsRemoved(s.Failed()))
 			require.ErrorIs(t, s.Close(), ErrFailed)
+		})
+	}
+}
+
+// largeStore returns a store with a chunk. Its round of checks has more segments left than any test checks.
+func largeStore(t *testing.T, mem *vfs.Mem) *Store {
+	s, check := storeWithChunk(t, mem)
+	synctest.Wait()
+	check()
+	s.fileChecks.slots = make([]uint32, 10*checkBatch) // no segment has slot 0
+	return s
+}
+
+// Regression: a store of a terabyte acknowledged writes to a lost segment for a minute, and Close did not notice the loss.
+func TestSegmentsThatAreWrittenAreCheckedEachTime(t *testing.T) {
+	for name, c := range map[string]struct {
+		kind         segment.Kind
+		write, close bool
+	}{
+		"idle log":         {segment.Record, false, false},
+		"log":              {segment.Record, true, false},
+		"log, at Close":    {segment.Record, true, true},
+		"chunks":           {segment.Chunk, true, false},
+		"chunks, at Close": {segment.Chunk, true, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				mem := vfs.NewMem()
+				s := largeStore(t, mem)
+				db := s.rows
+				require.NoError(t, mem.Remove(segmentPath(s, c.kind)))
+				if c.write {
+					require.NoError(t, writeChunk(s, dt, 2, 1000))
+				}
+				if !c.close {
+					s.checkFiles(false)
+					s.checkFiles(false)
+					assert.True(t, IsRemoved(s.Failed()), "before Close")
+				}
+				require.True(t, IsRemoved(s.Close()))
+				_ = db.Close() // a failed store leaves Pebble's goroutines behind
+			})
 		})
 	}
 }

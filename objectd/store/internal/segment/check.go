@@ -59,3 +59,15 @@ func (d *Dir) Slots() []uint32 {
 	defer d.mu.RUnlock()
 	return slices.Collect(maps.Keys(d.bySlot))
 }
+
+// TakeWritten returns the slots of the segments that were written since its last call, in no order.
+func (d *Dir) TakeWritten() (slots []uint32) {
+	d.mu.RLock()
+	defer d.mu.RUnlock()
+	for slot, g := range d.bySlot {
+		if g.written.Swap(false) {
+			slots = append(slots, slot)
+		}
+	}
+	return slots
+}

@@ -28,6 +28,20 @@ type File struct {
 	// removing is set if the file is about to be removed.
 	removing bool
 	length   atomic.Int64
+	// written is set after each write and sync, and cleared by Dir.TakeWritten.
+	written atomic.Bool
+}
+
+// WriteAt implements vfs.File.
+func (f *File) WriteAt(b []byte, off int64) (int, error) {
+	defer f.written.Store(true)
+	return f.File.WriteAt(b, off)
+}
+
+// SyncData implements vfs.File. It counts as a write, because a chunk may be sealed long after its content was written.
+func (f *File) SyncData() error {
+	defer f.written.Store(true)
+	return f.File.SyncData()
 }
 
 // Length returns the length of the file. It is less than the segment size after Truncate.

@@ -312,6 +312,14 @@ func (l *Log) KeepFree() int {
 	return 1
 }
 
+// ActiveSlot returns the slot of the segment that is being written. ok is false if there is none yet.
+func (l *Log) ActiveSlot() (slot uint32, ok bool) {
+	if g := l.supply.active.Load(); g != nil {
+		return g.Slot, true
+	}
+	return 0, false
+}
+
 // Ended returns the segments that contain only records with numbers below the given one, oldest
 // first. The log no longer writes to them.
 func (l *Log) Ended(before uint64) []*segment.File {
