@@ -451,7 +451,7 @@ func (s *Store) readBlocks(k Key, c *sealedChunk, b []byte, from uint32) error {
 		}
 		err = &Error{Kind: ErrDamaged, Op: "read chunk", Key: k, Chunk: c.header.ID, Detail: segment.Name(c.extent.Slot) + ": " + why, Err: err}
 		if !s.damaged.note(k, c.header.ID, why) {
-			s.countDamagedRead()
+			s.countDamagedChunk(k, c.header.ID)
 			s.cfg.Logger.Error("chunk damaged", slog.String("object", c.header.Key),
 				slog.String("bucket_id", c.header.Bucket.String()), slog.Any("err", err))
 		}

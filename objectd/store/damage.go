@@ -22,6 +22,8 @@ type DamagedChunk struct {
 type damaged struct {
 	mu  sync.Mutex
 	why map[damagedKey]string
+	// unchanged is set by takeChanged, and cleared when a chunk is added or removed.
+	unchanged bool
 }
 
 type damagedKey struct {
@@ -37,6 +39,7 @@ func (d *damaged) note(k Key, id chain.ChunkID, why string) (known bool) {
 	}
 	_, known = d.why[damagedKey{k, id}]
 	d.why[damagedKey{k, id}] = why
+	d.unchanged = d.unchanged && known
 	return known
 }
 
@@ -44,9 +47,11 @@ func (d *damaged) note(k Key, id chain.ChunkID, why string) (known bool) {
 func (d *damaged) forget(k Key, ids ...chain.ChunkID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	before := len(d.why)
 	for _, id := range ids {
 		delete(d.why, damagedKey{k, id})
 	}
+	d.unchanged = d.unchanged && len(d.why) == before
 }
 
 func (d *damaged) forgetReplica(k Key) {
@@ -55,8 +60,18 @@ func (d *damaged) forgetReplica(k Key) {
 	for dk := range d.why {
 		if dk.key == k {
 			delete(d.why, dk)
+			d.unchanged = false
 		}
 	}
+}
+
+// takeChanged reports whether chunks were added or removed since its last call. The first call returns true.
+func (d *damaged) takeChanged() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	changed := !d.unchanged
+	d.unchanged = true
+	return changed
 }
 
 func (d *damaged) get(k Key, id chain.ChunkID) (why string, ok bool) {

@@ -29,6 +29,8 @@ type listedChunk struct {
 
 // damagedList is the state of damagedListFile.
 type damagedList struct {
+	// listed holds the chunks that the file had at Open. It is immutable.
+	listed map[damagedKey]bool
 	// reread is set when all chunks of the file have been read again. Only then may it be replaced.
 	reread atomic.Bool
 	// saved is the content of the file, or nil if it does not exist. Once reread is set, maintenance.mu guards it.
@@ -38,21 +40,30 @@ type damagedList struct {
 // load reads the file. If it is unreadable, clients find the damage again.
 func (d *damagedList) load(f vfs.FS, dir string) {
 	d.saved, _ = vfs.ReadFile(f, vfs.Join(dir, damagedListFile), 1<<20)
+	var chunks []listedChunk
+	_ = json.Unmarshal(d.saved, &chunks)
+	d.listed = map[damagedKey]bool{}
+	for _, c := range chunks {
+		d.listed[damagedKey{Key{Chain: c.Chain, Incarnation: c.Incarnation}, chain.ChunkID{Blob: c.Blob, Ordinal: c.Ordinal}}] = true
+	}
+}
+
+// wasCounted reports whether the damage of a chunk was counted before Open. Once the list has been read again, the store
+// knows all old damage, so any that it finds is new.
+func (d *damagedList) wasCounted(k Key, id chain.ChunkID) bool {
+	return !d.reread.Load() && d.listed[damagedKey{k, id}]
 }
 
 // rereadDamaged reads the chunks that were damaged before Open, until quit is closed.
 func (s *Store) rereadDamaged(quit <-chan struct{}) {
-	var listed []listedChunk
-	_ = json.Unmarshal(s.damagedList.saved, &listed) // see load
-	for _, c := range listed {
+	for c := range s.damagedList.listed {
 		select {
 		case <-quit:
 			return
 		default:
 		}
-		k, id := Key{Chain: c.Chain, Incarnation: c.Incarnation}, chain.ChunkID{Blob: c.Blob, Ordinal: c.Ordinal}
-		if info, _ := s.Chunk(k, id); info.Header.ID == id { // it may have been removed
-			_ = s.ReadChunk(k, id, make([]byte, info.Header.Size), 0) // it records the damage
+		if info, _ := s.Chunk(c.key, c.id); info.Header.ID == c.id { // it may have been removed
+			_ = s.ReadChunk(c.key, c.id, make([]byte, info.Header.Size), 0) // it records the damage
 		}
 	}
 	s.damagedList.reread.Store(true)
@@ -61,7 +72,7 @@ func (s *Store) rereadDamaged(quit <-chan struct{}) {
 // saveDamagedList writes the list if it has changed. An error does not fail the store. The caller holds mu.
 func (m *maintenance) saveDamagedList() {
 	s, d := m.s, &m.s.damagedList
-	if !d.reread.Load() {
+	if !d.reread.Load() || !s.damaged.takeChanged() {
 		return
 	}
 	damaged, listed := s.Damaged(), []listedChunk{}

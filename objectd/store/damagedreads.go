@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"catena/chain"
 	"catena/objectd/store/internal/wal"
 	"catena/objectd/vfs"
 )
@@ -51,6 +52,13 @@ func (d *damagedReads) isNew(p wal.Place) bool {
 func (s *Store) countDamagedRead() {
 	if s.damagedReads.n.Add(1) == 1 {
 		s.maintenance.kick()
+	}
+}
+
+// countDamagedChunk counts a chunk that was found damaged, unless an earlier process has counted it.
+func (s *Store) countDamagedChunk(k Key, id chain.ChunkID) {
+	if !s.damagedList.wasCounted(k, id) {
+		s.countDamagedRead()
 	}
 }
 

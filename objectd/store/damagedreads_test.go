@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"log/slog"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -68,6 +69,55 @@ func TestDamagedChunksAreFoundAgainAfterARestart(t *testing.T) {
 	restart()
 	require.Empty(t, s.Damaged())
 	require.NoError(t, s.Close())
+}
+
+// storeWithDamagedChunk returns an idle store that has found the damage in its chunk.
+func storeWithDamagedChunk(t *testing.T, mem *vfs.Mem) *Store {
+	s, _ := storeWithChunk(t, mem)
+	damageChunk(t, s, mem)
+	_, err := readChunk(s, dt, chunkID(1), 0, 1000)
+	require.ErrorIs(t, err, ErrDamaged)
+	synctest.Wait()
+	return s
+}
+
+// Regression: each restart counted the known damage again, so a disk seemed to get worse.
+func TestARestartDoesNotCountDamagedChunksAgain(t *testing.T) {
+	for _, harm := range []string{"bad checksum", "truncated segment"} {
+		t.Run(harm, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				mem := vfs.NewMem()
+				s := storeWithDamagedChunk(t, mem)
+				path := segmentPath(s, segment.Chunk)
+				require.NoError(t, s.Close())
+				if harm == "truncated segment" {
+					require.NoError(t, truncateToHeader(mem, path))
+				}
+				s = open(t, mem)
+				defer s.Close()
+				synctest.Wait()
+				require.Len(t, s.Damaged(), 1)
+				require.EqualValues(t, 1, s.Stats().DamagedReads)
+
+				require.NoError(t, writeChunk(s, dt, 1, 1000))
+				damageChunk(t, s, mem)
+				_, err := readChunk(s, dt, chunkID(1), 0, 1000)
+				require.ErrorIs(t, err, ErrDamaged)
+				require.EqualValues(t, 2, s.Stats().DamagedReads, "damage after a repair is new")
+			})
+		})
+	}
+}
+
+// Regression: each round of maintenance sorted and encoded all damaged chunks.
+func TestAnUnchangedListOfDamagedChunksIsNotEncoded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := storeWithDamagedChunk(t, vfs.NewMem())
+		defer s.Close()
+		s.maintenance.mu.Lock()
+		defer s.maintenance.mu.Unlock()
+		require.Zero(t, testing.AllocsPerRun(100, s.maintenance.saveDamagedList))
+	})
 }
 
 // damageChunk changes a byte of chunk 1, which has 1000 bytes.

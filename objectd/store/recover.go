@@ -217,7 +217,7 @@ func (s *Store) loadMeta(k Key, what byte, v []byte) (err error) {
 // countChunks creates s.space from the sealed and the quarantined chunks.
 func (s *Store) countChunks() error {
 	sp := space.New(space.Config{Segments: s.segs, IsClear: s.pins.isClear, Wake: s.maintenance.kick, Failure: s.failure})
-	lost := map[uint32]int{} // the number of chunks by slot
+	lost := map[uint32][]damagedKey{} // by slot
 	for _, r := range s.replicaList() {
 		if r.kind != chain.KindData {
 			continue
@@ -229,7 +229,7 @@ func (s *Store) countChunks() error {
 			}
 			if !sp.Adopt(c.extent) {
 				s.damaged.note(r.key, c.header.ID, "segment is missing or too short")
-				lost[c.extent.Slot]++
+				lost[c.extent.Slot] = append(lost[c.extent.Slot], damagedKey{r.key, c.header.ID})
 			}
 			return true, nil
 		})
@@ -253,12 +253,15 @@ func (s *Store) countChunks() error {
 }
 
 // reportLostSegments logs the segments that lack chunks, and keeps their names free.
-func (s *Store) reportLostSegments(chunks map[uint32]int) {
+func (s *Store) reportLostSegments(chunks map[uint32][]damagedKey) {
+	isNew := func(c damagedKey) bool { return !s.damagedList.wasCounted(c.key, c.id) }
 	for _, slot := range slices.Sorted(maps.Keys(chunks)) {
 		s.segs.Avoid(slot)
-		s.countDamagedRead()
+		if slices.ContainsFunc(chunks[slot], isNew) {
+			s.countDamagedRead()
+		}
 		s.cfg.Logger.Error("segment is missing or too short; if you still have the file, stop the server and put it back",
-			slog.Int("chunks", chunks[slot]), slog.String("file", vfs.Join(s.cfg.Dir, segDir, segment.Name(slot))))
+			slog.Int("chunks", len(chunks[slot])), slog.String("file", vfs.Join(s.cfg.Dir, segDir, segment.Name(slot))))
 	}
 }
 
