@@ -88,7 +88,8 @@ func logFull(log *slog.Logger, sp store.Stats) {
 	}
 	// others includes other stores on the same disk.
 	others := max(sp.Total-sp.Used-sp.Kept-max(sp.Free, 0), 0)
-	log.Warn("store full: its chains refuse new objects with 507; if other_bytes is large, move other files than those of Catena off its disk; "+
+	log.Warn("store full: its chains refuse new objects with 507; other_bytes include other stores on its disk; "+
+		"if `catena status` reports other files, move them off the disk; "+
 		"else delete objects, abort multipart uploads, add a directory or lower the factor; "+
 		"quarantined_bytes are freed once their chains have all members; "+
 		"store_bytes include unfinished uploads, and large ones are ended automatically",

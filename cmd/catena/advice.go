@@ -43,8 +43,9 @@ type absence struct {
 	found chain.StoreID
 	// hung is set if this process stopped using the store because its disk hung.
 	hung bool
-	// removed is set if this process stopped using the store because one of its files was removed.
-	removed bool
+	// removed is set if this process stopped using the store because one of its files was removed, and truncated if
+	// one was truncated.
+	removed, truncated bool
 	// gone is set if it stopped because the path no longer leads to the directory.
 	gone bool
 	// hidden is set if the store is below the mount point of another disk, which has found or no store.
@@ -139,6 +140,9 @@ func (c *absence) restoreAdvice(path string, broken bool) string {
 		return "its index is damaged; to bring it back, restart the server: it rebuilds the index from the store's log"
 	case c.damaged:
 		return "its data is damaged, so a restart does not bring it back"
+	case c.truncated:
+		return fmt.Sprintf("one of its files was truncated, and the chunks in it are lost unless other stores have them; "+
+			"to bring it back, find out what changes its directory, and restart with %s as it is", path)
 	case c.hung:
 		return fmt.Sprintf("to bring it back, restart the server with %s as it is when its disk responds again; if it does not, repair or replace the disk", path)
 	case c.gone:

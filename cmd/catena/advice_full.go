@@ -50,7 +50,8 @@ func fullnessOf(stores []admin.Store, sp *admin.Space, free int64, r *admin.Rele
 	all := onDevice(stores, sp)
 	f.reserved = all.Reserved
 	if sp.Total > 0 {
-		f.others = sp.Total - all.Used - sp.Free - sp.Kept
+		// Free and Kept include only the store's own free segments.
+		f.others = sp.Total - all.Used - sp.Free - sp.Kept - (all.FreeSegments - sp.FreeSegments)
 	}
 	if r != nil {
 		f.releasing, f.until = all.Releasing, r.Until
@@ -58,7 +59,7 @@ func fullnessOf(stores []admin.Store, sp *admin.Space, free int64, r *admin.Rele
 	return f
 }
 
-// onDevice adds up Used, Releasing and Reserved of the stores on the same device.
+// onDevice adds up Used, FreeSegments, Releasing and Reserved of the stores on the same device.
 func onDevice(stores []admin.Store, sp *admin.Space) (sum admin.Space) {
 	if sp.Device == "" {
 		return *sp
@@ -66,6 +67,7 @@ func onDevice(stores []admin.Store, sp *admin.Space) (sum admin.Space) {
 	for _, s := range stores {
 		if s.Space != nil && s.Space.Device == sp.Device {
 			sum.Used += s.Space.Used
+			sum.FreeSegments += s.Space.FreeSegments
 			sum.Releasing += s.Space.Releasing
 			sum.Reserved += s.Space.Reserved
 		}

@@ -47,7 +47,7 @@ func (o *operator) Status(ctx context.Context) (admin.Status, error) {
 	}
 	m := srv.measure(ctx)
 	out.Stores, out.Ignored = srv.storesFor(&st, m), ignoredDirs(srv.Identity.Plan())
-	out.Space = admin.Total(out.Stores)
+	out.Space, out.StateDirError = admin.Total(out.Stores), firstLine(srv.Identity.StateDirError())
 	if out.Releasing = releaseOf(m.pendingRelease); out.Releasing != nil {
 		for _, s := range out.Stores {
 			if s.Space != nil {

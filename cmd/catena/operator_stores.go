@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io/fs"
 	"slices"
+	"strings"
 	"time"
 
 	"catena/chain"
@@ -109,6 +110,15 @@ func ignoredDirs(p identity.Plan) (out []admin.IgnoredDir) {
 	return out
 }
 
+// firstLine returns the first line of an error, or "" for nil. Joined errors have a line for each directory.
+func firstLine(err error) string {
+	if err == nil {
+		return ""
+	}
+	line, _, _ := strings.Cut(err.Error(), "\n")
+	return line
+}
+
 // storeFor returns a store without its space, leftovers and advice.
 func (srv *server) storeFor(s *master.StoreStatus) admin.Store {
 	a := admin.Store{
@@ -210,6 +220,7 @@ func (srv *server) absenceOf(s *master.StoreStatus, st *master.Status, now time.
 		starved:   vfs.IsNoSpace(err),
 		hung:      errors.Is(err, objectd.ErrHung),
 		removed:   store.IsRemoved(err),
+		truncated: store.IsTruncated(err),
 		gone:      errors.Is(err, vfs.ErrMoved),
 		damaged:   store.IsDamage(err) || lost.State == identity.Damaged,
 		rebuilt:   store.IsRebuilt(err),
@@ -252,7 +263,7 @@ func spaceFor(sp store.Stats, on device, grace time.Duration) *admin.Space {
 	out := &admin.Space{
 		Used: sp.Used, Free: max(sp.Free, 0), Kept: sp.Kept, Total: sp.Total, LogWaits: sp.LogWaits, Device: on.number, Disk: on.disk,
 		Chunks: sp.Chunks, ChunkBytes: sp.ChunkBytes, Damaged: sp.Damaged, DamagedReads: sp.DamagedReads, Quarantined: sp.Quarantined,
-		QuarantinedBytes: sp.QuarantinedBytes, Reserved: sp.ReservedBytes,
+		QuarantinedBytes: sp.QuarantinedBytes, Reserved: sp.ReservedBytes, FreeSegments: sp.FreeSegmentBytes,
 	}
 	if sp.Quarantined > 0 {
 		out.QuarantinedUntil = toSecond(sp.QuarantinedLast.Add(grace))
@@ -261,8 +272,8 @@ func spaceFor(sp store.Stats, on device, grace time.Duration) *admin.Space {
 }
 
 // storeState returns the state of a store in one word. The masters' log marks any absent store
-// as failed, but "failed" here means an I/O error. Without a leader the log is not updated, so
-// observed health takes precedence.
+// as failed, but "failed" here means an I/O error, or damaged or lost files. Without a leader the log is
+// not updated, so observed health takes precedence.
 func storeState(s *master.StoreStatus) string {
 	switch {
 	case s.State == chain.StoreReplaced:

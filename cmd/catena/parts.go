@@ -225,7 +225,7 @@ func (srv *server) recordFailure(id chain.StoreID, cause error) {
 		srv.Identity.MarkDead(id)
 	}
 	switch _, err := srv.Identity.Renew(id); {
-	case errors.Is(err, identity.ErrNoDirectory) && (store.IsDamage(cause) || store.IsRemoved(cause) || errors.Is(cause, vfs.ErrMoved)):
+	case errors.Is(err, identity.ErrNoDirectory) && (store.IsDamage(cause) || store.IsRemoved(cause) || store.IsTruncated(cause) || errors.Is(cause, vfs.ErrMoved)):
 		srv.Log.Error("last working store has damaged or missing files, so nothing is served: read `catena status` before you stop the server, and empty no directory",
 			"store", id.String())
 	case errors.Is(err, identity.ErrNoDirectory):

@@ -42,6 +42,16 @@ func printStores(b *strings.Builder, st admin.Status) {
 	if replaced && mayHelp {
 		b.WriteString("  chains are down, and a replaced store may still have their data: to use it again, start once with its directory and --replaced-store DIR\n")
 	}
+	printDirs(b, st)
+	printSpace(b, st)
+	printAdvice(b, st.Stores)
+	for _, s := range st.Stores {
+		printReclaimable(b, s)
+	}
+}
+
+// printDirs prints the directories that the server cannot use.
+func printDirs(b *strings.Builder, st admin.Status) {
 	for _, d := range st.Ignored {
 		below := ""
 		if d.Covered {
@@ -49,10 +59,10 @@ func printStores(b *strings.Builder, st admin.Status) {
 		}
 		fmt.Fprintf(b, "  directory %s%s is not used: %s\n", below, d.Path, d.Reason)
 	}
-	printSpace(b, st)
-	printAdvice(b, st.Stores)
-	for _, s := range st.Stores {
-		printReclaimable(b, s)
+	if st.StateDirError != "" {
+		fmt.Fprintf(b, "  the state directory cannot be written: %s\n"+
+			"    a later start may create a new cluster if no disk is mounted, or use older copies of the directories\n"+
+			"    make it writable or set another one with --state-dir, and restart\n", st.StateDirError)
 	}
 }
 

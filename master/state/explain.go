@@ -98,7 +98,7 @@ func (p *planner) waitReason(c *Chain) string {
 	case len(cfg.Serving) < int(cfg.Factor):
 		return p.noCandidate(c)
 	case slices.ContainsFunc(cfg.Serving, c.isSuspect):
-		return "a member's store had an I/O error, and there is no other copy to replace it with; a higher factor creates one"
+		return "a member's store has failed before, and there is no other copy to replace it with; a higher factor creates one"
 	case p.obs.LackChunks[cfg.Chain]:
 		return "no member can read some of its chunks" + p.remedy(c, ". If a disk was removed, put it back; if it was replaced, "+
 			"start once with its directory and --replaced-store DIR. The log names damaged objects; upload them again or delete them")
@@ -138,7 +138,7 @@ func (p *planner) whyUnfit(c *Chain, r chain.ReplicaID) string {
 	case p.isDiverged(c, r):
 		return "its rows are void: " + p.whyDiverged(c, r)
 	case p.isVoid(c, r):
-		return "its store had an I/O error after it was placed there"
+		return "its store failed after it was placed there"
 	case !p.obs.up(p.st, r.Store):
 		return p.whyDown(r.Store)
 	}

@@ -34,7 +34,7 @@ func TestWhatTheChainsWaitFor(t *testing.T) {
 		s.round(nil, 100)
 		s.set(1, Health{Alive: true, Incarnation: 2})
 		s.round(nil, 100)
-		require.Equal(t, []string{"a member's store had an I/O error, and there is no other copy to replace it with; a higher factor creates one"}, s.waitReason())
+		require.Equal(t, []string{"a member's store has failed before, and there is no other copy to replace it with; a higher factor creates one"}, s.waitReason())
 	})
 	t.Run("an absent store", func(t *testing.T) {
 		s := scene(t, 4, 3)

@@ -287,7 +287,7 @@ func (p *planner) removeFailed(c *Chain) *ChangeChain {
 	// A suspect is removed when the others can commit, or when its store can join again at once
 	// with a new incarnation.
 	if len(bad) == 0 && len(suspect) > 0 && p.canSpare(c, suspect[:1]) && (len(cfg.Serving)-1 >= int(cfg.MinAck) || p.obs.canJoin(p.st, suspect[0].Store)) {
-		return &ChangeChain{Kind: ChangeRemove, Replicas: suspect[:1], Void: true, Reason: "its store had an I/O error"}
+		return &ChangeChain{Kind: ChangeRemove, Replicas: suspect[:1], Void: true, Reason: "its store failed"}
 	}
 	if len(bad) == 0 || !p.canSpare(c, bad) {
 		return nil

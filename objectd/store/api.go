@@ -123,6 +123,8 @@ type Stats struct {
 	// quarantined, or zero if there is none.
 	QuarantinedBytes int64
 	QuarantinedLast  time.Time
+	// FreeSegmentBytes is the size of the free segments. It is part of Free and Kept, but other stores cannot use it.
+	FreeSegmentBytes int64
 	// RowBytes is the disk usage of Pebble.
 	RowBytes int64
 	// Used is the space that the store occupies on its file system: the segments in use,

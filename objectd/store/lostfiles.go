@@ -145,3 +145,9 @@ func IsRemoved(err error) bool {
 	var loss *segment.LostError
 	return errors.As(err, &loss) && !loss.Truncated
 }
+
+// IsTruncated reports whether a store failed because a segment was truncated.
+func IsTruncated(err error) bool {
+	var loss *segment.LostError
+	return errors.As(err, &loss) && loss.Truncated
+}

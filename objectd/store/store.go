@@ -201,6 +201,7 @@ func (s *Store) Stats() Stats {
 	if st.Failed == nil {
 		st.RowBytes = int64(s.rows.Metrics().DiskSpaceUsage())
 	}
+	st.FreeSegmentBytes = int64(st.FreeSegments) * s.cfg.SegmentSize
 	st.Used = s.segs.Allocated() + st.RowBytes
 	f := s.free.last.Load()
 	st.Free, st.Kept, st.Total, st.LacksInodes = f.bytes, f.kept, f.total, f.lacksInodes

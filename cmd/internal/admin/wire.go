@@ -35,6 +35,8 @@ type Status struct {
 	// Ignored has the directories that the server was started with but does not use, except for
 	// those of absent stores.
 	Ignored []IgnoredDir `json:"ignored_dirs,omitempty"`
+	// StateDirError is why the server could not write its state directory, or empty if it could.
+	StateDirError string `json:"state_dir_error,omitempty"`
 	// Space is the total space of all stores.
 	Space      TotalSpace `json:"space"`
 	Tablets    int        `json:"tablets"`
@@ -87,7 +89,7 @@ type Store struct {
 	// Path is the store's directory on this node, or empty for a store on another node.
 	Path string `json:"path"`
 	// State is live, absent (away without an I/O error, so it may return with its data),
-	// failed (stopped by an I/O error) or replaced (permanently, by another store).
+	// failed (stopped by an I/O error, or by damaged or lost files) or replaced (permanently, by another store).
 	State string `json:"state"`
 	// Alive is set if the store responds, and Full if it accepts no new copies.
 	Alive bool `json:"alive"`
@@ -138,6 +140,8 @@ type Space struct {
 	// work. Total is the size of the file system, or 0 if it is unknown.
 	Kept  int64 `json:"kept_bytes"`
 	Total int64 `json:"total_bytes"`
+	// FreeSegments is the part of Free and Kept that is in files of the store, so that other stores cannot use it.
+	FreeSegments int64 `json:"free_segment_bytes,omitempty"`
 	// LogWaits is set while the store accepts no writes, not even deletes, because its log waits for disk space.
 	LogWaits bool `json:"log_waits,omitempty"`
 	// Releasing is the part of Used that belongs to deleted objects.

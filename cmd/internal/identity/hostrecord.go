@@ -87,7 +87,24 @@ func (c Config) writeHostFile(folder, name string, kind dirfile.Kind, v any) err
 // formed. After an error the node can still serve, but a later start without any mounted disk
 // would create a new cluster.
 func (s *Set) WriteHostRecords() error {
-	return s.cfg.writeHostRecords(s.plan.Use, s.Record())
+	return s.keepStateDirError(s.cfg.writeHostRecords(s.plan.Use, s.Record()))
+}
+
+// StateDirError returns the first error from writing the state directory, or nil.
+func (s *Set) StateDirError() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.stateDirErr
+}
+
+// keepStateDirError keeps the result of a write for StateDirError, and returns it.
+func (s *Set) keepStateDirError(err error) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.stateDirErr == nil {
+		s.stateDirErr = err
+	}
+	return err
 }
 
 func (c Config) writeHostRecords(use []Use, r Record) error {

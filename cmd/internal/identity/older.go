@@ -59,7 +59,7 @@ func (s *Set) RecordStart() error {
 		return nil
 	}
 	r, now := s.Record(), time.Now().UTC().Truncate(time.Second)
-	return s.cfg.writeHostFile(clusterFolder, r.Cluster.String(), clusterKind(), hostGeneration{r.Generation, s.Dirs(), now})
+	return s.keepStateDirError(s.cfg.writeHostFile(clusterFolder, r.Cluster.String(), clusterKind(), hostGeneration{r.Generation, s.Dirs(), now}))
 }
 
 // othersServe reports whether another process uses DIRs of the last start. It does not touch a disk that
