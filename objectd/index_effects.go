@@ -44,7 +44,9 @@ func (r *indexReplica) do(effect index.Effect) {
 		r.node.cfg.Switch.send(e.Env, chain.KindIndex)
 	case index.Apply:
 		r.disk.begin()
-		r.apply(e)
+		if err := r.apply(e); err != nil {
+			r.fail(err)
+		}
 		r.disk.end()
 	case index.Reply:
 		if ch, ok := r.waiting[e.ID]; ok {
@@ -99,14 +101,12 @@ func (a *actor) notify(item func() any) func(error) {
 	}
 }
 
-func (r *indexReplica) apply(e index.Apply) {
+func (r *indexReplica) apply(e index.Apply) error {
 	rows, err := tablet.DecodeRows(e.Entry.Body)
-	if err == nil {
-		err = r.disk.st.Apply(r.key, e.Entry, e.After, rows)
-	}
 	if err != nil {
-		r.fail(err)
+		return err
 	}
+	return r.disk.st.Apply(r.key, e.Entry, e.After, rows)
 }
 
 // publish makes the lease visible to readers. A zero Until revokes it.

@@ -16,6 +16,8 @@ type indexReplica struct {
 	actor
 	// found is what was on the disk at the start, until core has it.
 	found index.Recovered
+	// salvaged has the position after each of the first entries of found that load applies itself.
+	salvaged []index.Applied
 	// core is the state machine that the actor steps. machine evaluates the commands for it.
 	core    *index.Replica
 	machine *tablet.Machine
@@ -68,6 +70,9 @@ func newIndexReplica(n *Node, d *disk, rec store.Recovered) (*indexReplica, erro
 		r.updateConfig(st.Config)
 		r.persisted.Store(&st.Config.Epoch)
 	}
+	if err := r.planSalvage(rec); err != nil {
+		return nil, err
+	}
 	// The masters must know of the damage before they can promote the replica, or remove another one for it.
 	if r.damagedRows = rec.DamagedRows; len(r.damagedRows) > 0 {
 		r.sendDamage(fmt.Errorf("%d rows were damaged when they were copied", len(r.damagedRows)))
@@ -86,6 +91,9 @@ func (r *indexReplica) run() {
 
 // load creates machine and core from what was found on the disk.
 func (r *indexReplica) load() (err error) {
+	if err := r.salvage(); err != nil {
+		return err
+	}
 	if r.machine, err = r.loadMachine(r.found.Applied); err != nil {
 		return err
 	}

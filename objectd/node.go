@@ -112,7 +112,7 @@ func (n *Node) startFound() {
 }
 
 func (n *Node) newReplica(d *disk, rec store.Recovered) (replica, error) {
-	if rec.Err != nil {
+	if rec.Err != nil && len(rec.DamagedEntries) == 0 { // planSalvage decides about damaged entries
 		return nil, rec.Err
 	}
 	if rec.Kind == chain.KindIndex {

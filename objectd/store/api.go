@@ -29,8 +29,10 @@ type Recovered struct {
 	Retained []*index.Entry
 	// DamagedRows has the keys of the rows that were written with a damaged payload and still have one.
 	DamagedRows [][]byte
-	// Err is set if the replica cannot continue, because the payload of one of Entries is damaged.
-	Err error
+	// DamagedEntries has the seqs of those Entries whose payloads are damaged, and Err is set if there are any. They
+	// must not be sent to other replicas. They can be applied: reads of their payloads then fail.
+	DamagedEntries []uint64
+	Err            error
 }
 
 // Record is a record to append to the log. The functions below create records. Their

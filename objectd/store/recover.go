@@ -278,6 +278,7 @@ func (s *Store) collectRecovered() error {
 			f.Entries = append(f.Entries, p.entry)
 			if p.damaged {
 				s.countDamagedRead()
+				f.DamagedEntries = append(f.DamagedEntries, p.entry.Seq)
 				f.Err = &Error{Kind: ErrDamaged, Op: "replay", Key: r.key, Detail: fmt.Sprintf("bad checksum of the payload of entry %d", p.entry.Seq)}
 			}
 		}
