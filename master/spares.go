@@ -1,7 +1,6 @@
 package master
 
 import (
-	"context"
 	"slices"
 
 	"catena/chain"
@@ -147,9 +146,7 @@ func (s *Server) removeSurplus(leader *voter, servers []raft.Server) bool {
 	if i < 0 { // a directory was moved to another disk meanwhile
 		i = slices.IndexFunc(servers, func(sv raft.Server) bool { return sv.ID != serverID(leader.store) })
 	}
-	err := s.wait(context.Background(), leader, func() future {
-		return leader.raft.RemoveServer(servers[i].ID, 0, s.cfg.Timing.Apply)
-	})
+	err := s.removeServer(leader, servers[i].ID)
 	s.logChange(err, "removed a voter that was replaced by one on another disk", "failed to remove a surplus voter; will retry", servers[i].ID)
 	return true
 }

@@ -74,11 +74,14 @@ func (s *Server) removeLost(v *voter, servers []raft.Server) bool {
 	if left := voters(servers) - 1; servers[lost].Suffrage == raft.Voter && 2*alive <= left {
 		return false
 	}
-	err := s.wait(context.Background(), v, func() future {
-		return v.raft.RemoveServer(servers[lost].ID, 0, s.cfg.Timing.Apply)
-	})
+	err := s.removeServer(v, servers[lost].ID)
 	s.logChange(err, "removed the voter of a lost directory", "failed to remove a lost voter; will retry", servers[lost].ID)
 	return true
+}
+
+// removeServer removes a server from the configuration, and waits for the result.
+func (s *Server) removeServer(leader *voter, id raft.ServerID) error {
+	return s.wait(context.Background(), leader, func() future { return leader.raft.RemoveServer(id, 0, s.cfg.Timing.Apply) })
 }
 
 // logChange logs the result of a change of the voters with one of two constant messages.
