@@ -158,6 +158,12 @@ func (c *Client) configOf(id chain.ChainID) (chain.Config, error) {
 	return cfg, nil
 }
 
+// isNewest reports whether no newer configuration of a chain is known.
+func (c *Client) isNewest(cfg *chain.Config) bool {
+	newest, err := c.configOf(cfg.Chain)
+	return err == nil && newest.Epoch == cfg.Epoch
+}
+
 // tabletOf returns the tablet that owns a key, and the configuration of its chain.
 func (c *Client) tabletOf(owner []byte) (*chain.Tablet, chain.Config, error) {
 	m := c.node.Map()

@@ -72,7 +72,7 @@ func (c *Client) propose(ctx context.Context, cfg chain.Config, cmd *tablet.Comm
 }
 
 // Query sends a query to the tail of the tablet that owns the key. It retries until the context
-// ends. The error is a *chain.Refusal.
+// ends, unless the only member cannot read the rows. The error is a *chain.Refusal.
 func (c *Client) Query(ctx context.Context, owner []byte, q tablet.Query) (tablet.Result, error) {
 	ctx, cancel := c.withDeadline(ctx)
 	defer cancel()
@@ -95,6 +95,9 @@ func (c *Client) Query(ctx context.Context, owner []byte, q tablet.Query) (table
 			if err == nil && res.Status != tablet.RefusedTablet {
 				retry.served(at)
 				return res, nil
+			}
+			if isKind(err, chain.RefusedFailed) && cfg.Factor == 1 && len(cfg.Serving) == 1 && c.isNewest(&cfg) {
+				return tablet.Result{}, err
 			}
 			if err == nil {
 				err = errRangeChanged(cfg)

@@ -35,7 +35,8 @@ func (l *lateReads) of(id chain.StoreID) *atomic.Int64 {
 // Read reads len(p) bytes of an extent, starting at off, from any replica that can read them, and
 // verifies them. The result is p, or other memory if a replica did not respond in time. Then, and after
 // an error, that replica may still write to p, so p must not be used again. Read returns RefusedGone
-// only if the whole chain confirms that the chunk does not exist.
+// only if the whole chain confirms that the chunk does not exist. It does not retry if no member can read
+// the chunk, because no failover can change that.
 func (c *Client) Read(ctx context.Context, e tablet.Extent, p []byte, off uint32) ([]byte, error) {
 	ctx, cancel := c.withDeadline(ctx)
 	defer cancel()
@@ -46,6 +47,9 @@ func (c *Client) Read(ctx context.Context, e tablet.Extent, p []byte, off uint32
 		if err == nil || isFinal(err) {
 			retry.served(e.Chain)
 			return b, err
+		}
+		if r.unreadable {
+			return nil, err
 		}
 		if !retry.next(ctx, e.Chain) {
 			return nil, retry.notDone(e.Chain, err)
@@ -70,6 +74,8 @@ type reading struct {
 	asked int
 	// news has room for everything that the reads send, because they may end after run.
 	news chan readNews
+	// unreadable is set if every member of the newest configuration has failed to read the chunk.
+	unreadable bool
 }
 
 // readNews is the result of a read, or the news that it is late.
@@ -91,7 +97,7 @@ func (r *reading) run(ctx context.Context) ([]byte, error) {
 	r.order = r.c.readOrder(&cfg, r.e.Chunk)
 	r.news = make(chan readNews, 2*len(r.order))
 	var last error
-	gone := 0
+	gone, failed := 0, 0
 	var again <-chan time.Time
 	for r.ask(); r.asked > 0; {
 		select {
@@ -109,12 +115,15 @@ func (r *reading) run(ctx context.Context) ([]byte, error) {
 			r.free, last = n.bytes, n.err
 			if isKind(n.err, chain.RefusedGone) {
 				gone++
+			} else if isKind(n.err, chain.RefusedFailed) {
+				failed++
 			}
 			r.ask()
 		case <-ctx.Done():
 			return nil, errNotDone(r.e.Chain, ctx.Err())
 		}
 	}
+	r.unreadable = failed == len(cfg.Serving) && r.c.isNewest(&cfg)
 	return nil, r.c.confirmGone(ctx, cfg, gone, last)
 }
 

@@ -184,3 +184,25 @@ func TestReadFromAChainWithoutServingReplicas(t *testing.T) {
 		require.Equal(t, chain.RefusedNotReady, kindOf(t, err))
 	})
 }
+
+// Regression: a read of data without an intact copy held its request for 15 seconds, and repeated ones made the chain
+// count as down.
+func TestUnreadableDataIsNotRetried(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := &fakeNode{m: cmap()}
+		single := config(1, chain.KindIndex, 1)
+		single.Factor, single.MinAck = 1, 1
+		n.m.Chains[1] = single
+		n.read = func(chain.ReplicaID, []byte) error { return refusal(chain.RefusedFailed) }
+		n.query = func(chain.ReplicaID, *tablet.Query) (tablet.Result, error) {
+			return tablet.Result{}, refusal(chain.RefusedFailed)
+		}
+		c, began := newClient(t, n), time.Now()
+		_, err := readOne(c, chain.ChunkID{})
+		require.True(t, isKind(err, chain.RefusedFailed), err)
+		_, err = c.Query(t.Context(), []byte("k"), tablet.Query{})
+		require.True(t, isKind(err, chain.RefusedFailed), err)
+		require.Zero(t, time.Since(began))
+		require.Zero(t, c.outages.failing.Load())
+	})
+}
