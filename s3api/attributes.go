@@ -65,7 +65,7 @@ func (a *API) getAttributes(ctx context.Context, req *edge.Request) (*edge.Respo
 	if at.parts && info.Parts > 0 {
 		doc.Parts = objectParts(&info, parts, after, limit)
 	}
-	r, err := a.largeXML(ctx, req, doc)
+	r, err := a.listingXML(ctx, req, doc, min(info.Parts, limit)*entrySize)
 	if err != nil {
 		return nil, err
 	}

@@ -40,7 +40,7 @@ func (a *API) listBuckets(ctx context.Context, req *edge.Request) (*edge.Respons
 	if after != "" && req.MaxKeys > 0 {
 		doc.ContinuationToken = a.sealToken(tokenBuckets, "", after)
 	}
-	return a.largeXML(ctx, req, doc)
+	return a.listingXML(ctx, req, doc, len(doc.Buckets)*entrySize)
 }
 
 func (a *API) regionOf(b objects.Bucket) string {

@@ -73,16 +73,39 @@ func decodeInTurns[T any](r *documentReader, decode func(io.Reader) (T, error)) 
 	return decode(bufio.NewReaderSize(r, int(size)))
 }
 
-// largeXML returns a response with a document that can be large. Building in a reused buffer and
-// copying the result is cheaper than growing a new one.
-func (a *API) largeXML(ctx context.Context, req *edge.Request, doc interface{ AppendXML([]byte) []byte }) (*edge.Response, error) {
+// encodable is a document of a response.
+type encodable interface{ AppendXML([]byte) []byte }
+
+// entrySize is about the size of an entry of a listing, without its key.
+const entrySize = 320
+
+// listingXML returns a response with a listing of about size bytes. A short one is encoded at once, because that takes
+// much less time than the turn of a long one. A long one is only encoded if there is memory to keep it.
+func (a *API) listingXML(ctx context.Context, req *edge.Request, doc encodable, size int) (*edge.Response, error) {
+	if size <= maxPiece {
+		return a.encode(doc), nil
+	}
+	if err := req.ReserveListing(int64(size)); err != nil {
+		return nil, err
+	}
+	return a.largeXML(ctx, req, doc)
+}
+
+// largeXML returns a response with a document that can be large. It waits for a turn.
+func (a *API) largeXML(ctx context.Context, req *edge.Request, doc encodable) (*edge.Response, error) {
 	end, err := a.turns.Acquire(ctx, req)
 	if err != nil {
 		return nil, err
 	}
 	defer end()
+	return a.encode(doc), nil
+}
+
+// encode returns a response with a document. Building in a reused buffer and copying the result is cheaper than
+// growing a new one.
+func (a *API) encode(doc encodable) *edge.Response {
 	buf := a.documents.Get().(*[]byte)
 	defer a.documents.Put(buf)
 	*buf = doc.AppendXML((*buf)[:0])
-	return edge.XML(200, bytes.Clone(*buf)), nil
+	return edge.XML(200, bytes.Clone(*buf))
 }

@@ -2,8 +2,10 @@ package s3api
 
 import (
 	"bufio"
+	"context"
 	"io"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -12,6 +14,9 @@ import (
 
 	"catena/s3api/body"
 	"catena/s3api/edge"
+	"catena/s3api/objects"
+	"catena/s3api/route"
+	"catena/s3api/s3xml"
 
 	"github.com/stretchr/testify/require"
 )
@@ -91,6 +96,24 @@ func TestDocumentsAreDecodedInLargePieces(t *testing.T) {
 	})
 	require.NoError(t, err)
 	require.LessOrEqual(t, in.reads, 512<<10/maxPiece+1)
+}
+
+// Regression: a short listing waited for the turns of all long ones of its network.
+func TestAShortListingNeedsNoTurn(t *testing.T) {
+	a := &API{turns: newDocumentTurns(2), documents: sync.Pool{New: func() any { return new([]byte) }}}
+	req := &edge.Request{Request: &route.Request{}}
+	end, err := a.turns.Acquire(t.Context(), req)
+	require.NoError(t, err)
+	defer end()
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel() // so a wait for the turn fails
+	list := func(key string) error {
+		page := objects.Page{Objects: slices.Repeat([]objects.Info{{Key: key}}, 20)}
+		_, err := a.listingXML(ctx, req, &s3xml.ListObjectsV2{Objects: a.contents(req, page, false)}, pageSize(req, page))
+		return err
+	}
+	require.NoError(t, list(strings.Repeat("x", 1000)))
+	require.ErrorIs(t, list(strings.Repeat(`"`, 1000)), context.Canceled, "escaping makes it long")
 }
 
 type countedReader struct {

@@ -53,6 +53,23 @@ func (a *API) scan(ctx context.Context, req *edge.Request, after string) (object
 	return all, nil
 }
 
+// pageSize returns about how many bytes of XML a page takes.
+func pageSize(req *edge.Request, page objects.Page) int {
+	size := prefixesSize(req, page.Prefixes)
+	for i := range page.Objects {
+		size += entrySize + s3xml.KeySize(page.Objects[i].Key, req.EncodingURL)
+	}
+	return size
+}
+
+// prefixesSize returns about how many bytes of XML the common prefixes of a page take.
+func prefixesSize(req *edge.Request, prefixes []string) (size int) {
+	for _, p := range prefixes {
+		size += len("<CommonPrefixes><Prefix></Prefix></CommonPrefixes>") + s3xml.KeySize(p, req.EncodingURL)
+	}
+	return size
+}
+
 func (a *API) contents(req *edge.Request, page objects.Page, owners bool) []s3xml.Object {
 	out := make([]s3xml.Object, len(page.Objects))
 	for i := range page.Objects {
@@ -91,7 +108,7 @@ func (a *API) listObjects(ctx context.Context, req *edge.Request) (*edge.Respons
 	if doc.Delimiter != "" || page.Next != last {
 		doc.NextMarker = page.Next
 	}
-	return a.largeXML(ctx, req, doc)
+	return a.listingXML(ctx, req, doc, pageSize(req, page))
 }
 
 func (a *API) listObjectsV2(ctx context.Context, req *edge.Request) (*edge.Response, error) {
@@ -119,7 +136,7 @@ func (a *API) listObjectsV2(ctx context.Context, req *edge.Request) (*edge.Respo
 	if page.Next != "" {
 		doc.NextContinuationToken = a.sealToken(tokenObjects, req.Bucket, page.Next)
 	}
-	return a.largeXML(ctx, req, doc)
+	return a.listingXML(ctx, req, doc, pageSize(req, page))
 }
 
 func boolParam(req *edge.Request, name string) (bool, error) {
@@ -161,5 +178,5 @@ func (a *API) listVersions(ctx context.Context, req *edge.Request) (*edge.Respon
 		doc.Versions = append(doc.Versions, s3xml.ObjectVersion{
 			Object: a.entry(req, &page.Objects[i], true), VersionID: "null", IsLatest: true})
 	}
-	return a.largeXML(ctx, req, doc)
+	return a.listingXML(ctx, req, doc, pageSize(req, page))
 }

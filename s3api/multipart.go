@@ -131,7 +131,7 @@ func (a *API) listParts(ctx context.Context, req *edge.Request) (*edge.Response,
 	if n := len(doc.Parts); n > 0 && page.Next == 0 {
 		doc.NextPartNumberMarker = doc.Parts[n-1].PartNumber
 	}
-	return a.largeXML(ctx, req, doc)
+	return a.listingXML(ctx, req, doc, len(doc.Parts)*entrySize)
 }
 
 // intParam parses an optional number.
@@ -173,5 +173,14 @@ func (a *API) listUploads(ctx context.Context, req *edge.Request) (*edge.Respons
 			StorageClass: u.Meta.StorageClass, Initiated: u.Initiated,
 			ChecksumAlgorithm: u.Algorithm, ChecksumType: u.ChecksumType})
 	}
-	return a.largeXML(ctx, req, doc)
+	return a.listingXML(ctx, req, doc, uploadsSize(req, page))
+}
+
+// uploadsSize returns about how many bytes of XML a page of uploads takes. Each entry names its owner twice.
+func uploadsSize(req *edge.Request, page objects.UploadPage) int {
+	size := prefixesSize(req, page.Prefixes)
+	for i := range page.Uploads {
+		size += 2*entrySize + s3xml.KeySize(page.Uploads[i].Key, req.EncodingURL)
+	}
+	return size
 }

@@ -22,6 +22,8 @@ type budget struct {
 	inOrder bool
 	// shortFirst alternates between the oldest claim of a network and the one with the shortest announced body.
 	shortFirst bool
+	// keepsQueued ends no request that waits for other requests.
+	keepsQueued bool
 
 	mu       sync.Mutex
 	free     int64
@@ -278,7 +280,10 @@ func (b *budget) endWaiting(srv *Server) {
 // have used the memory for long: a few that send large documents just fast enough could hold all of it.
 func (b *budget) endable(now time.Duration) (claims []*claim) {
 	for c := range b.granted {
-		if c.size > 0 && (c.ex.c.pace.isSlow(now) || c.ex.c.pace.isLong(now)) {
+		if c.size == 0 || b.keepsQueued && c.ex.c.pace.queued() {
+			continue
+		}
+		if c.ex.c.pace.isSlow(now) || c.ex.c.pace.isLong(now) {
 			claims = append(claims, c)
 		}
 	}

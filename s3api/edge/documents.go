@@ -1,6 +1,7 @@
 package edge
 
 import (
+	"errors"
 	"io"
 	"time"
 
@@ -11,10 +12,11 @@ import (
 // responses until the client has read them. A listing can take almost 2 MB, because escaping turns
 // a byte of a key into up to 6.
 //
-// The size of a listing is only known once it has been built. Claiming the maximum until the
-// client has read it would make small listings wait for slow clients. So a listing is built on a
-// separate budget, where no client can delay others. Then its real size is charged to the budget
-// of unread documents. If it does not fit, it is discarded, and built again when there is room.
+// The size of a listing is only known once its rows have been read. Claiming the maximum until the
+// client has read it would make small listings wait for slow clients. So the rows are read on a
+// separate budget, where no client can delay others. Then the size is charged to the budget of unread
+// documents. If it does not fit, the rows are discarded, and read again when there is room. Encoding
+// takes much longer than reading, so it comes after that (Request.ReserveListing).
 //
 // Request bodies have a budget of their own. Otherwise a few clients that send large ones slowly would
 // delay all listings. A request that holds memory for its body can wait for memory for its response, but
@@ -45,6 +47,13 @@ const (
 func newBuildBudget() *budget {
 	const page = 1000 * largestKey
 	return newBudget(8*page, 6*page)
+}
+
+// newDocumentBudget returns the budget for responses that their clients have not read yet.
+func newDocumentBudget(total int64) *budget {
+	b := newBudget(total, total/2)
+	b.keepsQueued = true // a listing that waits to be encoded does not depend on its client
+	return b
 }
 
 // listingMemory returns the maximum memory for building the response to a listing. It returns 0
@@ -108,33 +117,60 @@ func (b deleteBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
+// noRoomError is the error of a handler whose listing does not fit into the budget of unread documents.
+type noRoomError struct{ size int64 }
+
+func (noRoomError) Error() string { return "edge: no memory for the listing" }
+
+// ReserveListing claims memory for a listing of about size bytes. A handler calls it after it has read the rows, and
+// before it encodes them. The handler must return its error unchanged, and is then called again when there is room.
+func (r *Request) ReserveListing(size int64) error {
+	if r.ex == nil || r.ex.building == nil {
+		return nil
+	}
+	if !r.ex.reserve(size) {
+		return noRoomError{size}
+	}
+	r.ex.building.release() // others can read their rows while this listing waits to be encoded
+	return nil
+}
+
+// reserve charges size to the budget of unread documents. It reports whether the request had memory there, or got it
+// without waiting.
+func (ex *exchange) reserve(size int64) bool {
+	if ex.memory == nil {
+		c := ex.srv.documents.claim(ex, ex.client(), size)
+		if !c.isReady() {
+			c.release()
+			return false
+		}
+		ex.memory = c
+	}
+	ex.memory.resize(size)
+	return true
+}
+
 // list calls the handler for a listing that needs up to n bytes to build.
 func (ex *exchange) list(n int64) (*Response, error) {
 	for {
 		resp, err := ex.build(n)
-		size := documentSize(resp)
-		if ex.memory == nil {
-			ex.memory = ex.srv.documents.claim(ex, ex.client(), size)
-		}
-		if ex.memory.isReady() {
-			ex.memory.resize(size)
+		need := noRoomError{documentSize(resp)}
+		if !errors.As(err, &need) && ex.reserve(need.size) {
 			return resp, err
 		}
-		ex.memory.release()
-		if ex.memory, err = ex.hold(ex.srv.documents, size); err != nil {
+		if ex.memory, err = ex.hold(ex.srv.documents, need.size); err != nil {
 			return nil, err
 		}
 	}
 }
 
 // build calls the handler within the budget for building listings.
-func (ex *exchange) build(n int64) (*Response, error) {
-	building, err := ex.hold(ex.srv.building, n)
-	if err != nil {
+func (ex *exchange) build(n int64) (_ *Response, err error) {
+	if ex.building, err = ex.hold(ex.srv.building, n); err != nil {
 		return nil, err
 	}
-	defer building.release()
-	defer time.AfterFunc(buildTime, building.release).Stop()
+	defer ex.building.release()
+	defer time.AfterFunc(buildTime, ex.building.release).Stop()
 	return ex.srv.cfg.Handler(ex.ctx, ex.req)
 }
 

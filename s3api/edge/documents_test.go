@@ -337,3 +337,43 @@ func TestDeletionDoesNotWaitForABodyThatItHasRead(t *testing.T) {
 		requireListing(t, second, 100)
 	})
 }
+
+// reserving is like listings, but reserves memory first. It counts the listings that it encodes, which takes it a second.
+func reserving(encoded *atomic.Int32) Handler {
+	return func(ctx context.Context, req *Request) (*Response, error) {
+		resp, err := listings(ctx, req)
+		if len(resp.Body) <= smallDocument {
+			return resp, err
+		}
+		if err := req.ReserveListing(int64(len(resp.Body))); err != nil {
+			return nil, err
+		}
+		encoded.Add(1)
+		req.beginQueue()
+		defer req.endQueue()
+		time.Sleep(time.Second)
+		return resp, ctx.Err()
+	}
+}
+
+// Regression: unread listings were encoded only to learn that they did not fit, and kept their places in the build
+// budget meanwhile. Short listings of the same network waited for seconds.
+func TestListingsAreEncodedOnlyIfTheyFit(t *testing.T) {
+	var encoded atomic.Int32
+	inBubble(t, Config{Handler: reserving(&encoded), DocumentMemory: testMemory}, func(t *testing.T, p *pipes, srv *Server) {
+		var long []*wireClient
+		for range 14 {
+			long = append(long, ask(t, p, "192.0.2.1", "70"))
+			synctest.Wait()
+		}
+		require.EqualValues(t, 7, encoded.Load())
+		require.Equal(t, newBuildBudget().free, freeOf(srv.building))
+		requireListing(t, ask(t, p, "192.0.2.1", "10"), 10)
+		for _, c := range long { // none is ended for the others while it waits to be encoded
+			requireListing(t, c, 70)
+			c.Close()
+		}
+		require.EqualValues(t, len(long), encoded.Load())
+		requireFree(t, srv)
+	})
+}

@@ -37,6 +37,7 @@ type exchange struct {
 	peer   peer
 
 	memory     *claim // for the document in the response, until it has been written
+	building   *claim // for the rows of a listing; nil for other requests
 	expectSent bool
 	status     int
 	code       string

@@ -65,7 +65,7 @@ func New(cfg Config) (*Server, error) {
 		ids:        newIDSource(),
 		conns:      newConnTable(cfg.MaxConns),
 		bodies:     newBudget(cfg.DocumentMemory, cfg.DocumentMemory/2),
-		documents:  newBudget(cfg.DocumentMemory, cfg.DocumentMemory/2),
+		documents:  newDocumentBudget(cfg.DocumentMemory),
 		deletions:  newBudget(cfg.DocumentMemory/2, cfg.DocumentMemory/2),
 		building:   newBuildBudget(),
 		handshakes: newHandshakeBudget(),

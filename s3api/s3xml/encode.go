@@ -247,3 +247,17 @@ func AppendError(dst []byte, e *s3err.Error, resource, requestID string) []byte 
 	d.text("HostId", requestID)
 	return d.end("Error")
 }
+
+// KeySize returns about how many bytes a key takes in a document. url reports whether it is percent-encoded.
+func KeySize(key string, url bool) int {
+	if url {
+		return len("%XX") * len(key)
+	}
+	size := len(key)
+	for i := range len(key) {
+		if c := key[i]; !isPlain[c] && c < utf8.RuneSelf {
+			size += len("&quot;") - 1
+		}
+	}
+	return size
+}
