@@ -14,7 +14,8 @@ import (
 // Semaphore. Client networks take turns, so none waits for all claims of another. By default, the newest
 // claim of a network is granted first. When hundreds of requests arrive at once, later ones need not wait
 // for them. But every other grant goes to the oldest claim if that has waited for longer than maxPassed,
-// so that none is passed by others until it gives up.
+// so that none is passed by others until it gives up. Listings of the same keys as the last one come after
+// other listings, so a flood of one URL does not bury those.
 type budget struct {
 	// share is the most that the clients of one network can use.
 	share int64
@@ -46,6 +47,8 @@ type network struct {
 	waiting []*claim // in the order in which they arrived
 	// oldestNext reports whether the last grant went to another claim than the oldest.
 	oldestNext bool
+	// listed is that of the claim that was last granted after a wait.
+	listed keyRange
 }
 
 // claim is the amount that a request uses or waits for.
@@ -58,6 +61,8 @@ type claim struct {
 	ready chan struct{} // closed when the claim is granted or dropped
 	// gone reports whether nobody needs the claim any more. It is dropped instead of granted. May be nil.
 	gone func() bool
+	// listed is zero unless the claim is for a listing.
+	listed keyRange
 }
 
 // noWait is the ready of claims that need not wait.
@@ -190,7 +195,7 @@ func (b *budget) grant() {
 		if c.size > b.free {
 			return
 		}
-		n.oldestNext = c != n.waiting[0]
+		n.oldestNext, n.listed = c != n.waiting[0], c.listed
 		b.stopWaiting(c)
 		if len(n.waiting) > 0 { // its next turn is after those of the others
 			b.turns = append(slices.Delete(b.turns, i, i+1), n)
@@ -210,12 +215,17 @@ func (b *budget) next(n *network) *claim {
 	if b.shortFirst {
 		return slices.MinFunc(n.waiting, func(a, b *claim) int { return cmp.Compare(a.ex.bodyLength(), b.ex.bodyLength()) })
 	}
+	var repeated *claim
 	for _, c := range slices.Backward(n.waiting) {
-		if !b.overShare(c) {
+		if b.overShare(c) {
+			continue
+		}
+		if c.listed != n.listed || c.listed == (keyRange{}) {
 			return c
 		}
+		repeated = cmp.Or(repeated, c)
 	}
-	return oldest
+	return cmp.Or(repeated, oldest)
 }
 
 // stopWaiting removes a waiting claim.

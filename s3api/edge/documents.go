@@ -150,8 +150,12 @@ func (ex *exchange) reserve(size int64) bool {
 	return true
 }
 
+// keyRange is what a listing covers.
+type keyRange struct{ bucket, prefix string }
+
 // list calls the handler for a listing that needs up to n bytes to build.
 func (ex *exchange) list(n int64) (*Response, error) {
+	ex.listed = keyRange{ex.route.Bucket, ex.route.Query.Get("prefix")}
 	for {
 		resp, err := ex.build(n)
 		need := noRoomError{documentSize(resp)}
@@ -185,7 +189,7 @@ func documentSize(r *Response) int64 {
 // hold claims memory and waits until it is granted. It does not keep the request's slot while it
 // waits. Otherwise many expensive requests could block all others.
 func (ex *exchange) hold(b *budget, n int64) (*claim, error) {
-	c := b.claim(ex, ex.client(), n)
+	c := b.add(&claim{ex: ex, size: min(n, b.share), listed: ex.listed}, ex.client())
 	if c.isReady() {
 		return c, nil
 	}

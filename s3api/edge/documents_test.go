@@ -377,3 +377,34 @@ func TestListingsAreEncodedOnlyIfTheyFit(t *testing.T) {
 		requireFree(t, srv)
 	})
 }
+
+// Regression: while one URL was requested faster than it could be listed, a listing of the same network was passed by all
+// newer requests, and then waited for all older ones.
+func TestAFloodOfOneListingDoesNotBuryOthers(t *testing.T) {
+	var floodBuilt atomic.Int32
+	var next chan struct{}
+	cfg := Config{Handler: func(_ context.Context, req *Request) (*Response, error) {
+		if req.Query.Get("prefix") == "flood" {
+			floodBuilt.Add(1)
+			<-next
+		}
+		return XML(200, nil), nil
+	}}
+	inBubble(t, cfg, func(t *testing.T, p *pipes, _ *Server) {
+		next = make(chan struct{})
+		defer close(next)
+		var other *wireClient
+		for i := range 40 {
+			if i == 20 {
+				other = ask(t, p, "192.0.2.1", "other")
+			}
+			ask(t, p, "192.0.2.1", "flood")
+			synctest.Wait()
+		}
+		next <- struct{}{}
+		next <- struct{}{}
+		requireListing(t, other, 0)
+		synctest.Wait()
+		require.EqualValues(t, 6+2, floodBuilt.Load())
+	})
+}

@@ -38,6 +38,7 @@ type exchange struct {
 
 	memory     *claim // for the document in the response, until it has been written
 	building   *claim // for the rows of a listing; nil for other requests
+	listed     keyRange
 	expectSent bool
 	status     int
 	code       string
