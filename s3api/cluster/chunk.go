@@ -24,7 +24,7 @@ func (w *writer) slot() (*chunk, error) {
 
 // start opens a chunk and writes the frames that it already has. After an error it drops the chunk.
 func (w *writer) start(k *chunk, size int) error {
-	defer stage.Record(w.ctx, stage.DataWrite, time.Now())
+	defer beginWrite(w.ctx, stage.DataWrite)()
 	k.size, k.used = size, size
 	w.chunks = append(w.chunks, k)
 	ctx, cancel := context.WithTimeout(w.ctx, w.r.c.cfg.WriteTimeout)
@@ -118,7 +118,7 @@ func (w *writer) seal(k *chunk) {
 	w.wg.Add(1)
 	go func() {
 		defer w.wg.Done()
-		ctx, cancel := context.WithTimeout(w.ctx, w.r.c.cfg.WriteTimeout)
+		ctx, cancel := context.WithTimeout(stage.Detach(w.ctx), w.r.c.cfg.WriteTimeout)
 		defer cancel()
 		for !w.trySeal(ctx, k) {
 			if !k.held || !pause(ctx) || !w.rewrite(ctx, k) {

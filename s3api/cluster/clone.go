@@ -174,7 +174,7 @@ func (r *request) cloneFragments(ctx context.Context, h *headers, frags []fragme
 		wg.Go(func() {
 			defer func() { <-slots }()
 			var err error
-			if clones[i], err = r.cloneFragment(ctx, h, &frags[i]); err != nil {
+			if clones[i], err = r.cloneFragment(stage.Detach(ctx), h, &frags[i]); err != nil {
 				cancel(err)
 			}
 		})

@@ -129,13 +129,13 @@ func (r *request) send(ctx context.Context, cmd tablet.Command) (tablet.Answer, 
 	}
 	for range maxSends {
 		var a tablet.Answer
-		began, queued := time.Now(), stage.Queued(ctx)
+		end := beginWrite(ctx, stage.IndexWrite)
 		err := r.c.withRoom(ctx, func() (err error) {
 			cmd.ObservedTime = r.c.times.lookup(owner)
 			a, err = r.c.index.Do(ctx, owner, cmd)
 			return err
 		})
-		stage.Record(ctx, stage.IndexWrite, began.Add(stage.Queued(ctx)-queued)) // the turn is not the disks' fault
+		end()
 		if err != nil {
 			r.c.noteRefusal(ctx, err)
 			return a, r.chainError(err, true)

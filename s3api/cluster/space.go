@@ -8,6 +8,7 @@ import (
 	"catena/chain"
 	"catena/chain/data"
 	"catena/s3api/space"
+	"catena/s3api/stage"
 )
 
 // maxRoomWait is how long a write waits for space that is being freed.
@@ -23,13 +24,27 @@ func (c *Cluster) withRoom(ctx context.Context, write func() error) error {
 	}
 	wait, cancel := context.WithTimeout(ctx, maxRoomWait)
 	defer cancel()
-	for isRefusal(err, chain.RefusedFull) && c.cfg.MakeRoom(wait) && pause(wait) {
+	for isRefusal(err, chain.RefusedFull) && c.awaitRoom(wait) {
 		err = write()
 	}
 	if isRefusal(err, chain.RefusedFull) && wait.Err() != nil {
+		c.noteRefusal(ctx, err) // errNoRoomYet names no store
 		return errNoRoomYet
 	}
 	return err
+}
+
+// awaitRoom waits a moment for space that is being freed. It returns false if there is none, or if ctx ends.
+func (c *Cluster) awaitRoom(ctx context.Context) bool {
+	defer stage.Record(ctx, stage.Queue, time.Now())
+	return c.cfg.MakeRoom(ctx) && pause(ctx)
+}
+
+// beginWrite begins a stage that can include waits for a turn or for space. end records it without them, because they
+// are not the disks' time.
+func beginWrite(ctx context.Context, s stage.Stage) (end func()) {
+	began, queued := time.Now(), stage.Queued(ctx)
+	return func() { stage.Record(ctx, s, began.Add(stage.Queued(ctx)-queued)) }
 }
 
 var errNoRoomYet = &chain.Refusal{Kind: chain.RefusedBusy, Detail: "a full disk is still freeing space"}

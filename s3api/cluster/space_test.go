@@ -1,7 +1,10 @@
 package cluster_test
 
 import (
+	"context"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -11,6 +14,7 @@ import (
 	"catena/s3api/cluster/clustertest"
 	"catena/s3api/objects"
 	"catena/s3api/space"
+	"catena/s3api/stage"
 )
 
 // twoStores returns the stores of a chain N: the fullest is N, the other one 100+N.
@@ -65,4 +69,34 @@ func TestTheStoreThatRefusedIsRecorded(t *testing.T) {
 	full, err := cluster.New(*cfg)
 	require.NoError(t, err)
 	require.Equal(t, nameOf(fullChain), put(full, 1), "the index is full")
+}
+
+// Regression: a write that waited for space in vain named no store, so the uploads that held the space went on. Its
+// wait was reported as the disks' time.
+func TestAWaitForSpaceIsRecorded(t *testing.T) {
+	for size, want := range map[int]space.Store{5000: space.Any, 1: nameOf(fullChain)} {
+		synctest.Test(t, func(t *testing.T) {
+			var cfg *cluster.Config
+			f := newFixture(t, twoStores, func(c *cluster.Config) {
+				cfg, c.WriteTimeout, c.CommandTimeout = c, time.Minute, time.Minute
+				c.MakeRoom = func(context.Context) bool { return true }
+			})
+			c := f.Cluster
+			f.mem.SetFault(func(clustertest.Step, chain.ChainID, data.Header) (error, bool) {
+				return &chain.Refusal{Kind: chain.RefusedFull}, false
+			})
+			if want != space.Any {
+				var err error
+				cfg.Index = fullIndex{cfg.Index}
+				c, err = cluster.New(*cfg)
+				require.NoError(t, err)
+			}
+			var usage space.Usage
+			var times stage.Times
+			_, err := c.Put(stage.With(space.With(ctx, &usage), &times), objects.Put{Bucket: "b", Key: "k"}, newBody(noise(1, size)))
+			f.kind(objects.KindSlowDown, err)
+			require.Equal(t, want, usage.RefusedBy())
+			require.Equal(t, stage.Times{stage.Queue: 10 * time.Second}, times)
+		})
+	}
 }

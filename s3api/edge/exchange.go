@@ -82,7 +82,7 @@ func (s *Server) serve(ctx *fasthttp.RequestCtx) {
 	if err != nil {
 		resp = ex.errorResponse(ex.blameDisconnect(err))
 	}
-	if ex.code == string(s3err.InsufficientStorage) && s.slots.makeRoom(ex) {
+	if ex.lacksSpace() && s.slots.makeRoom(ex) {
 		resp = ex.errorResponse(slowDown().WithCause(err)) // SDKs retry this, but not InsufficientStorage
 	}
 	ex.write(ctx, resp)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"catena/s3api/route"
+	"catena/s3api/s3err"
 	"catena/s3api/space"
 )
 
@@ -50,13 +51,15 @@ type largeUpload struct {
 // held returns what the client of the upload holds.
 func (u *largeUpload) held() int64 { return max(*u.network, *u.object) }
 
+// lacksSpace reports whether the request has failed because a store is full. It gets SlowDown if it has waited for space.
+func (ex *exchange) lacksSpace() bool {
+	return (ex.code == string(s3err.InsufficientStorage) || ex.code == string(s3err.SlowDown)) && ex.space.RefusedBy() != ""
+}
+
 // makeRoom ends uploads after a request was refused because a store is full. It reports whether it did, or has
 // within contestedFor. Then the client of the refused request should try again soon.
 func (s *slots) makeRoom(refused *exchange) bool {
 	on := refused.space.RefusedBy()
-	if on == "" {
-		return false
-	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now, store := refused.srv.clock(), s.full[on]

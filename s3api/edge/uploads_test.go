@@ -31,6 +31,9 @@ func onFullDisks(t *testing.T, run func(t *testing.T, f fullDisks)) {
 		}
 		if strings.HasPrefix(req.Key, "refused") {
 			space.Refused(ctx, store)
+			if req.Key == "refused-after-a-wait" {
+				return nil, s3err.New(s3err.SlowDown)
+			}
 			return nil, s3err.New(s3err.InsufficientStorage)
 		}
 		return &Response{}, nil
@@ -144,5 +147,16 @@ func TestEachFullStoreIsSearchedForUploads(t *testing.T) {
 		time.Sleep(uploadsInterval)
 		require.Equal(t, 503, f.refuseOn(string(space.Any), "192.0.2.9", 1), "the space of any upload helps")
 		require.False(t, f.finish(second))
+	})
+}
+
+// Regression: only InsufficientStorage ended uploads. A write that has waited for space in vain gets SlowDown.
+func TestAWriteThatWaitedForSpaceEndsUploads(t *testing.T) {
+	onFullDisks(t, func(t *testing.T, f fullDisks) {
+		large := f.hold("192.0.2.1", "PUT", "/bkt/a", 700<<10)
+		resp, _ := f.p.dialFrom(t, "192.0.2.9").do(t, "PUT", signed("PUT", host, "/bkt/refused-after-a-wait", "x"))
+		require.Equal(t, 503, resp.StatusCode)
+		synctest.Wait()
+		require.False(t, f.finish(large))
 	})
 }

@@ -13,7 +13,8 @@ type Stage uint8
 const (
 	// Auth is checking the target and the signature.
 	Auth Stage = iota
-	// Queue is waiting for other requests: for a slot, for memory, or for the turn of a copy, an upload or a command.
+	// Queue is waiting for other requests: for a slot, for memory, for disk space that is being freed, or for the turn of
+	// a copy, an upload or a command.
 	Queue
 	// Body is waiting for the client to send its body.
 	Body
