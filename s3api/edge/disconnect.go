@@ -1,7 +1,6 @@
 package edge
 
 import (
-	"context"
 	"errors"
 	"sync/atomic"
 	"time"
@@ -43,14 +42,4 @@ func (ex *exchange) cancelIfDisconnected() bool {
 
 func disconnected() *s3err.Error {
 	return s3err.New(s3err.RequestTimeout).Closing().WithCause(errDisconnected)
-}
-
-// blameDisconnect returns err, unless it is the unknown outcome of a request whose client has disconnected. That is no failure
-// of the server. But any other response would deny an effect, so the connection is closed without one.
-func (ex *exchange) blameDisconnect(err error) error {
-	if s3err.From(err).Code != s3err.InternalError || !errors.Is(context.Cause(ex.ctx), errDisconnected) {
-		return err
-	}
-	ex.c.reset()
-	return disconnected()
 }

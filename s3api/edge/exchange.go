@@ -80,7 +80,7 @@ func (s *Server) serve(ctx *fasthttp.RequestCtx) {
 		ex.req.Body.Close()
 	}
 	if err != nil {
-		resp = ex.errorResponse(ex.blameDisconnect(err))
+		resp = ex.errorResponse(err)
 	}
 	if ex.lacksSpace() && s.slots.makeRoom(ex) {
 		resp = ex.errorResponse(slowDown().WithCause(err)) // SDKs retry this, but not InsufficientStorage
@@ -130,16 +130,22 @@ func (ex *exchange) run() (resp *Response, err error) {
 	return ex.handle()
 }
 
-// causeOf returns the reason for which the server cancelled the request, or err if it did not. InternalError remains:
-// the request may have had an effect, which a refusal denies.
+// causeOf returns the reason for which the server cancelled the request, or err if it did not.
+//
+// InternalError means that a write may have had an effect. After a cancellation that is no failure of the server. But any
+// other response would deny the effect, so causeOf closes the connection without one.
 func (ex *exchange) causeOf(err error) error {
-	if e := (*s3err.Error)(nil); errors.As(err, &e) && e.Code == s3err.InternalError {
+	cause, ok := context.Cause(ex.ctx).(*s3err.Error)
+	if !ok {
 		return err
 	}
-	if cause, ok := context.Cause(ex.ctx).(*s3err.Error); ok {
+	if !s3err.Is(err, s3err.InternalError) {
 		return cause
 	}
-	return err
+	if ex.h.Method != "GET" && ex.h.Method != "HEAD" {
+		ex.c.reset()
+	}
+	return fmt.Errorf("%w: %v", cause, err)
 }
 
 // arrive takes the first slot of the request. While slots are scarce, it first waits for the start of the body.

@@ -12,7 +12,7 @@ import (
 )
 
 // A request leaves its queue between the check in conn.interrupt and the cancellation, and has sent its command.
-// The handler reports an unknown outcome (500). The client must not be told that the write was refused.
+// The handler reports an unknown outcome. The client must not be told that the write was refused.
 func TestALateInterruptDoesNotHideAnUnknownOutcome(t *testing.T) {
 	var checked, sent chan struct{}
 	cfg := Config{MaxRequests: 2, Handler: func(ctx context.Context, req *Request) (*Response, error) {
@@ -40,11 +40,39 @@ func TestALateInterruptDoesNotHideAnUnknownOutcome(t *testing.T) {
 	inBubble(t, cfg, func(t *testing.T, p *pipes, _ *Server) {
 		checked, sent = make(chan struct{}), make(chan struct{})
 		queued, busy := p.dial(t), p.dial(t)
-		io.WriteString(queued, signed("GET", host, "/bkt/queued", ""))
+		io.WriteString(queued, signed("DELETE", host, "/bkt/queued", ""))
 		io.WriteString(busy, signed("GET", host, "/bkt/busy", ""))
 		time.Sleep(crowdedAfter)
 		serves(t, p.dial(t))
-		resp, body := queued.read(t, "GET")
-		require.Equal(t, 500, resp.StatusCode, body)
+		response, _ := io.ReadAll(queued)
+		require.Empty(t, string(response))
 	})
+}
+
+// Regression: a handler that failed with InternalError because its request was cancelled was logged and counted as a
+// failure of the server.
+func TestACancelledRequestIsNoInternalError(t *testing.T) {
+	for method, response := range map[string]string{"GET": "^HTTP/1.1 503 ", "DELETE": "^$"} {
+		events := &observer{}
+		cfg := Config{MaxRequests: 1, Observer: events, Handler: func(ctx context.Context, req *Request) (*Response, error) {
+			if req.Key != "queued" {
+				return NoContent(404), nil
+			}
+			req.beginQueue()
+			defer req.endQueue()
+			<-ctx.Done()
+			return nil, s3err.New(s3err.InternalError).WithCause(ctx.Err())
+		}}
+		inBubble(t, cfg, func(t *testing.T, p *pipes, _ *Server) {
+			events.done = make(chan Event, 2)
+			queued := p.dial(t)
+			io.WriteString(queued, signed(method, host, "/bkt/queued", "", "Connection: close"))
+			time.Sleep(crowdedAfter)
+			serves(t, p.dial(t))
+			got, _ := io.ReadAll(queued)
+			require.Regexp(t, response, string(got))
+			first, second := <-events.done, <-events.done
+			require.Contains(t, []string{first.Code, second.Code}, "SlowDown")
+		})
+	}
 }
