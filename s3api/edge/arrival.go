@@ -3,7 +3,6 @@ package edge
 import (
 	"bytes"
 	"net/netip"
-	"strconv"
 	"time"
 
 	"catena/s3api/s3err"
@@ -75,12 +74,11 @@ func hasLastChunk(b []byte) bool {
 	}
 	for len(b) > 0 {
 		line, rest, _ := bytes.Cut(b, []byte("\r\n"))
-		digits, _, _ := bytes.Cut(line, []byte(";"))
-		size, err := strconv.ParseUint(string(bytes.TrimSpace(digits)), 16, 63)
-		if err != nil || size == 0 {
+		size, ok := chunkSize(line)
+		if !ok || size == 0 {
 			return true
 		}
-		b = rest[min(size+2, uint64(len(rest))):]
+		b = rest[min(size+2, int64(len(rest))):]
 	}
 	return false
 }

@@ -124,6 +124,7 @@ func TestAnUploadWhoseBodyArrivesIsNotEvicted(t *testing.T) {
 func TestOnlyTheLastChunkEndsABody(t *testing.T) {
 	for body, want := range map[string]bool{
 		"0\r\n\r\n": true, "1;a=b\r\nx\r\n0\r\nname: value\r\n\r\n": true, "no size\r\n\r\n": true,
+		"ff \r\nx\r\n\r\n": true, "00000000000000ff\r\nx\r\n\r\n": true, // sizes that wire refuses
 		"1\r\nx\r\n0\r\n": false, "ffff\r\nx\r\n\r\n": false, "ffff\r\nx\r\n0\r\n\r\n": false, "2\r\n\r\n\r\n": false,
 	} {
 		require.Equal(t, want, hasLastChunk([]byte(body)), "%q", body)
