@@ -36,17 +36,34 @@ func (a *API) checkHost(ctx context.Context, req *edge.Request) error {
 	if len(page.Buckets) == 0 {
 		return nil
 	}
+	return a.checkHostBuckets(ctx, req)
+}
+
+// maxHostBuckets is the number of bucket names in a host name that are looked up. Real endpoints have fewer labels.
+const maxHostBuckets = 8
+
+// checkHostBuckets refuses a request if its host name starts with a bucket, or has too many labels to find out.
+func (a *API) checkHostBuckets(ctx context.Context, req *edge.Request) error {
+	lookups := 0
 	for bucket, domain := range req.HostBuckets() {
+		if lookups++; lookups > maxHostBuckets {
+			return ambiguousHost(req.ForeignHost, bucket, domain)
+		}
 		_, err := a.backend.Bucket(ctx, bucket)
 		switch {
 		case err == nil:
-			return s3err.NewMessage(s3err.InvalidRequest, "The request was refused because the host name "+req.ForeignHost+
-				" may contain the bucket "+bucket+" or be an endpoint."+domainHint(req.ForeignHost, domain))
+			return ambiguousHost(req.ForeignHost, bucket, domain)
 		case objects.KindOf(err) != objects.KindNoSuchBucket:
 			return backendError(req, err)
 		}
 	}
 	return nil
+}
+
+// ambiguousHost returns the error for a host name that may consist of a bucket and a domain.
+func ambiguousHost(host, bucket, domain string) error {
+	return s3err.NewMessage(s3err.InvalidRequest, "The request was refused because the host name "+host+
+		" may contain the bucket "+bucket+" or be an endpoint."+domainHint(host, domain))
 }
 
 // checkNewBucket refuses to create a bucket if a known endpoint starts with its name. checkHost would

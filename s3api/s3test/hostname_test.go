@@ -1,13 +1,17 @@
 package s3test
 
 import (
+	"context"
 	"fmt"
 	"regexp"
+	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"catena/s3api/edge"
+	"catena/s3api/objects"
 	"catena/s3api/s3test/model"
 )
 
@@ -100,4 +104,30 @@ func TestBucketInHostName(t *testing.T) {
 		require.Equal(t, answer("none.example.com"), answer("jsc.example.com"), "the response does not reveal whether a bucket exists")
 	})
 	require.Equal(t, "of duck", s.get(t, "duck", "x").text())
+}
+
+// countedLookups counts the lookups of buckets.
+type countedLookups struct {
+	*model.Model
+	n atomic.Int32
+}
+
+func (c *countedLookups) Bucket(ctx context.Context, name string) (objects.Bucket, error) {
+	c.n.Add(1)
+	return c.Model.Bucket(ctx, name)
+}
+
+// Regression: a host name with 31 labels cost as many lookups.
+func TestAHostNameCostsFewLookups(t *testing.T) {
+	backend := &countedLookups{Model: model.New(model.Config{})}
+	s := newSuite(t, Serve(t, Options{Backend: backend}))
+	s.ok(t, call{method: "PUT", bucket: "duck"})
+	s.put(t, "duck", "x", "of duck")
+	get := func(host string) call { return call{method: "GET", host: host, bucket: "duck", key: "x"} }
+	backend.n.Store(0)
+	a := s.fails(t, get(strings.Repeat("d.", 40)+"com"), 400, "InvalidRequest")
+	require.Contains(t, a.text(), "--domain")
+	require.LessOrEqual(t, backend.n.Load(), int32(8))
+	s.ok(t, get("duc.pods.namespace.svc.cluster.example.com"))
+	s.ok(t, get(strings.Repeat("e.", 40)+"com")) // no bucket starts like it
 }
