@@ -160,9 +160,12 @@ func Handler(cfg Config, loopback bool) http.Handler {
 }
 
 // oneAtATime makes requests wait for each other. Those whose connection is closed meanwhile cause no work.
+// The wait is not the client's fault, so it extends the connection's grace period.
 func oneAtATime(h http.Handler) http.Handler {
 	turn := make(chan struct{}, 1)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		setGrace(r, scrapeGrace)
+		defer setGrace(r, clientGrace)
 		select {
 		case turn <- struct{}{}:
 			defer func() { <-turn }()

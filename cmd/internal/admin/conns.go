@@ -17,9 +17,18 @@ import (
 // MaxConnections is the maximum number of open connections.
 const MaxConnections = 32
 
+const (
+	// clientGrace is how long a connection is safe from eviction while its client sends a request or
+	// reads a scrape. It is short because idle connections delay new ones by that time.
+	clientGrace = 25 * time.Millisecond
+	// scrapeGrace is the same for a scrape that waits for the collections of all other connections.
+	scrapeGrace = time.Second
+)
+
 // listener limits the number of open connections. At the limit, a new connection replaces the
-// oldest one that is not protected, or the oldest one if all are. Thus strangers, who can open
-// any number of connections, cannot keep the operator out.
+// oldest one that is not protected and whose grace period is over, or the oldest one if all are
+// protected. Until there is one, new connections wait in the kernel's queue, in order. Thus
+// strangers, who can open any number of connections, cannot keep the operator out.
 type listener struct {
 	net.Listener
 	max     int
@@ -54,20 +63,38 @@ func (l *listener) Accept() (net.Conn, error) {
 	}
 }
 
+// admit waits until there is room for a new connection. Only Accept calls it, so no other one takes that room.
 func (l *listener) admit(raw net.Conn) net.Conn {
-	c := &conn{Conn: raw, l: l}
-	l.mu.Lock()
-	var victim *conn
-	if len(l.conns) >= l.max {
-		victim = l.conns[max(0, slices.IndexFunc(l.conns, func(c *conn) bool { return !c.protected }))]
+	victim, ok := l.findRoom()
+	for ; !ok; victim, ok = l.findRoom() {
+		time.Sleep(time.Millisecond)
 	}
-	l.conns = append(l.conns, c)
-	l.mu.Unlock()
 	if victim != nil {
 		_ = victim.Close() // only its client would care about an error
 		l.noteEviction()
 	}
+	c := &conn{Conn: raw, l: l, safeUntil: time.Now().Add(clientGrace)}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.conns = append(l.conns, c)
 	return c
+}
+
+// findRoom reports whether a new connection can be admitted now. It returns the one to evict for it, if any.
+func (l *listener) findRoom() (victim *conn, ok bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.conns) < l.max {
+		return nil, true
+	}
+	now, allProtected := time.Now(), true
+	for _, c := range l.conns {
+		if !c.protected && !now.Before(c.safeUntil) {
+			return c, true
+		}
+		allProtected = allProtected && c.protected
+	}
+	return l.conns[0], allProtected
 }
 
 // noteEviction counts an eviction. It logs at most one per minute, so that a client cannot fill
@@ -92,6 +119,8 @@ type conn struct {
 	l *listener
 	// protected connections are not evicted. Guarded by l.mu.
 	protected bool
+	// safeUntil is the end of its grace period. Guarded by l.mu.
+	safeUntil time.Time
 }
 
 // Close implements net.Conn.
@@ -131,6 +160,15 @@ func withConn(ctx context.Context, c net.Conn) context.Context {
 func protectConn(r *http.Request, signed bool) {
 	if c, ok := r.Context().Value(connKey{}).(*conn); ok {
 		c.protect(signed)
+	}
+}
+
+// setGrace ends the grace period of a request's connection after d, if the listener accepted it.
+func setGrace(r *http.Request, d time.Duration) {
+	if c, ok := r.Context().Value(connKey{}).(*conn); ok {
+		c.l.mu.Lock()
+		defer c.l.mu.Unlock()
+		c.safeUntil = time.Now().Add(d)
 	}
 }
 

@@ -80,6 +80,10 @@ func TestIdleConnectionsDoNotKeepTheOperatorOut(t *testing.T) {
 // The listener evicted the operator's connection before its request arrived, because all others
 // were busy with profiles that took 100 seconds.
 func TestAnonymousRequestsDoNotKeepTheOperatorOut(t *testing.T) {
+	synctest.Test(t, testAnonymousRequests)
+}
+
+func testAnonymousRequests(t *testing.T) {
 	l := &listener{max: 8, log: config(nil).Log, evicted: prometheus.NewCounter(prometheus.CounterOpts{})}
 	open := func() *conn {
 		client, server := net.Pipe()
@@ -100,6 +104,77 @@ func TestAnonymousRequestsDoNotKeepTheOperatorOut(t *testing.T) {
 	}
 	require.Contains(t, l.conns, operator, "a signed request is not interrupted")
 	require.Len(t, l.conns, l.max)
+}
+
+// pipes is a listener whose connections are pipes in memory. Like the kernel, it hands them over in order.
+type pipes struct {
+	net.Listener
+	conns chan net.Conn
+	done  <-chan struct{}
+}
+
+func (p pipes) Accept() (net.Conn, error) {
+	select {
+	case c := <-p.conns:
+		return c, nil
+	case <-p.done:
+		return nil, net.ErrClosed
+	}
+}
+
+func (pipes) Close() error { return nil }
+
+// exchange sends text on a new connection after a millisecond. It returns what arrives until the server closes it.
+func (p pipes) exchange(text string, read bool) string {
+	client, server := net.Pipe()
+	defer client.Close()
+	select {
+	case p.conns <- server:
+	case <-p.done:
+		return ""
+	}
+	time.Sleep(time.Millisecond)
+	io.WriteString(client, text)
+	for !read {
+		if _, err := client.Write([]byte("x")); err != nil {
+			return ""
+		}
+	}
+	response, _ := io.ReadAll(client)
+	return string(response)
+}
+
+// Regression: beside 48 clients that connected again at once, half of all scrapes were evicted.
+func TestScrapesSucceedBesideAnonymousClients(t *testing.T) {
+	const scrape = "GET /metrics HTTP/1.1\r\nHost: localhost\r\n\r\n"
+	for name, c := range map[string]struct {
+		text string
+		read bool
+	}{"idle": {"", true}, "slow": {scrape[:10], true}, "busy": {scrape, true}, "unread": {scrape, false}} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				cfg := config(nil)
+				cfg.Metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "slow", Help: "x"}, func() float64 {
+					time.Sleep(10 * time.Millisecond)
+					return 1
+				}))
+				p, srv := pipes{conns: make(chan net.Conn), done: t.Context().Done()}, newHTTPServer(cfg, false)
+				t.Cleanup(func() { srv.Close(); time.Sleep(time.Minute) })
+				go srv.Serve(&listener{Listener: p, max: MaxConnections, log: cfg.Log, evicted: prometheus.NewCounter(prometheus.CounterOpts{})})
+				for range 3 * MaxConnections / 2 {
+					go func() {
+						for t.Context().Err() == nil {
+							p.exchange(c.text, c.read)
+						}
+					}()
+				}
+				for range 10 {
+					time.Sleep(7 * time.Millisecond)
+					require.Contains(t, p.exchange(scrape, true), "slow 1")
+				}
+			})
+		})
+	}
 }
 
 // The fifth concurrent scrape was refused.

@@ -21,6 +21,7 @@
 //
 // There are at most MaxConnections connections, each for one request. At the limit, a new
 // connection replaces the oldest one, but not one with a signed request, /readyz or /metrics.
+// Each connection first gets a short time to send its request, and new ones wait meanwhile.
 // Thus idle clients and long profiles cannot keep others out.
 //
 // The listener uses net/http with short timeouts and shares nothing with the S3 listener, so
