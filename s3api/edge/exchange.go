@@ -135,8 +135,8 @@ func (ex *exchange) run() (resp *Response, err error) {
 // InternalError means that a write may have had an effect. After a cancellation that is no failure of the server. But any
 // other response would deny the effect, so causeOf closes the connection without one.
 func (ex *exchange) causeOf(err error) error {
-	cause, ok := context.Cause(ex.ctx).(*s3err.Error)
-	if !ok {
+	cause, _ := context.Cause(ex.ctx).(*s3err.Error)
+	if cause == nil {
 		return err
 	}
 	if !s3err.Is(err, s3err.InternalError) {
