@@ -111,7 +111,7 @@ func (r *dataReplica) read(e data.ReadChunk) {
 		if r.readCopy(info.Chunk, b, 0) {
 			info.Sums, err = store.Sums(b), nil
 		}
-	case errors.Is(err, store.ErrGone) && (e.Lost || r.node.missing.has(e.Chunk)):
+	case errors.Is(err, store.ErrGone) && (e.Lost || r.node.isRestoring(r.addr.chain, e.Chunk)):
 		if c, found, ok := r.findCopy(e.Chunk); ok {
 			info.Chunk, b, err = c, found, nil
 		}

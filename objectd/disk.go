@@ -347,11 +347,27 @@ func (n *Node) info(d *disk, all []replica) DiskInfo {
 	}
 	out.Replicas = []ReplicaInfo{}
 	for _, r := range all {
-		a := r.base()
-		if e := a.persisted.Load(); e != nil && !a.reviewing.Load() && !a.ended.Load() {
-			lacksChunks := a.mayLackChunks.Load() || n.missing.lackedBy(r)
-			out.Replicas = append(out.Replicas, ReplicaInfo{a.key.Chain, a.key.Incarnation, *e, lacksChunks})
+		if info, ok := n.replicaInfo(r.base()); ok {
+			out.Replicas = append(out.Replicas, info)
 		}
 	}
 	return out
+}
+
+// replicaInfo returns the status of a replica. ok is false while it is unknown whether it has everything.
+func (n *Node) replicaInfo(a *actor) (info ReplicaInfo, ok bool) {
+	e := a.persisted.Load()
+	if e == nil || a.reviewing.Load() || a.ended.Load() {
+		return info, false
+	}
+	info = ReplicaInfo{a.key.Chain, a.key.Incarnation, *e, a.mayLackChunks.Load()}
+	if a.self.kind() != chain.KindData {
+		return info, true
+	}
+	audit := n.auditorOf(a.key.Chain)
+	if audit == nil || audit.isAuditing(*e) {
+		return info, false
+	}
+	info.LacksChunks = info.LacksChunks || audit.lacksChunks.Load()
+	return info, true
 }

@@ -37,9 +37,8 @@ type Node struct {
 	// stop is closed when Stop begins, stopped when it ends.
 	stop, stopped chan struct{}
 	copies        copies
-	missing       missingChunks
-	// restoring waits for restore.
-	restoring sync.WaitGroup
+	auditors      sync.Map // of chain.ChainID to *auditor
+	auditing      sync.WaitGroup
 	// opening waits for the calls of store.Open. One that hangs may outlive Stop.
 	opening sync.WaitGroup
 	// workers runs queries.
@@ -59,7 +58,6 @@ func Start(cfg Config) (*Node, error) {
 		cfg: cfg, cache: store.NewCache(cfg.CacheBytes), disks: map[chain.StoreID]*disk{},
 		replicas: map[address]replica{}, lost: map[address]error{},
 		stop: make(chan struct{}), stopped: make(chan struct{}),
-		missing: missingChunks{byID: map[chain.ChunkID]missingChunk{}},
 	}
 	n.workers = workers.New(n.stop)
 	if err := n.openDisks(); err != nil {
@@ -90,7 +88,6 @@ func Start(cfg Config) (*Node, error) {
 		return nil, fmt.Errorf("objectd: cannot open any disk: %w", last)
 	}
 	go n.watch()
-	n.restoring.Go(n.restore)
 	return n, nil
 }
 
@@ -176,6 +173,11 @@ func (n *Node) SetMap(m *chain.Map) {
 			r.base().box.post(remove{})
 		default:
 			r.configure(c)
+		}
+	}
+	for id, c := range m.Chains {
+		if c.Kind == chain.KindData && (old == nil || old.Chains[id].Epoch != c.Epoch) {
+			n.startAudit(id)
 		}
 	}
 }
@@ -278,7 +280,7 @@ func (n *Node) doStop() error {
 		wg.Go(func() { errs <- d.close() })
 	}
 	wg.Wait()
-	n.restoring.Wait()
+	n.auditing.Wait()
 	close(n.stopped)
 	go func() {
 		n.opening.Wait()

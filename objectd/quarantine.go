@@ -21,12 +21,11 @@ const (
 )
 
 // sweep drops the quarantined copies of a disk whose chains are complete. It looks for them
-// once a minute and keeps them for QuarantineGrace, unless the store is full. A copy that an
-// object needs is restored instead (restore.go).
+// once a minute and keeps them for QuarantineGrace, unless the store is full. It keeps the
+// copies that objects need.
 func (n *Node) sweep(d *disk) {
-	var checked uint64
 	for n.waitForSweep(d) && !d.hasFailed() {
-		copies, bytes, err := n.dropDue(d, &checked)
+		copies, bytes, err := n.dropDue(d)
 		if copies > 0 {
 			n.cfg.Logger.Info("dropped quarantined copies", "store", d.id.String(), "copies", copies, "bytes", bytes)
 		}
@@ -51,15 +50,15 @@ func (n *Node) waitForSweep(d *disk) bool {
 }
 
 // dropDue drops the copies that are due. It returns early when the node stops.
-func (n *Node) dropDue(d *disk, checked *uint64) (copies int, bytes int64, err error) {
+func (n *Node) dropDue(d *disk) (copies int, bytes int64, err error) {
 	for {
-		due, err := n.findDue(d, checked)
+		due, err := n.findDue(d)
 		if err != nil {
 			return copies, bytes, err
 		}
 		for batch := range slices.Chunk(due, dropBatch) {
 			// A chain may have lost a member since findDue checked it.
-			batch = slices.DeleteFunc(batch, func(q store.QuarantinedChunk) bool { return !n.cfg.FullyReplicated(q.Key.Chain) })
+			batch = slices.DeleteFunc(batch, func(q store.QuarantinedChunk) bool { return !n.hasAllMembers(q.Key.Chain) })
 			if err := n.dropCopies(d, batch); err != nil {
 				return copies, bytes, err
 			}
@@ -74,70 +73,36 @@ func (n *Node) dropDue(d *disk, checked *uint64) (copies int, bytes int64, err e
 	}
 }
 
-// findDue returns copies that may be dropped now, at most maxDue. It asks whether a copy is needed when it is new, and
-// when it is due. checked is the number up to which all copies have been checked once.
-func (n *Node) findDue(d *disk, checked *uint64) (due []store.QuarantinedChunk, err error) {
-	s := n.newSurvey()
+// findDue returns copies that may be dropped now, at most maxDue.
+func (n *Node) findDue(d *disk) (due []store.QuarantinedChunk, err error) {
 	before := time.UnixMilli(n.cfg.Clock.Now().WallMs)
 	if d.st.Free() > 0 {
 		before = before.Add(-n.cfg.QuarantineGrace)
 	}
-	newest := *checked
+	s, complete := n.newSurvey(), map[chain.ChainID]bool{}
 	err = d.st.EachQuarantined(func(q store.QuarantinedChunk) bool {
-		newest = max(newest, q.No)
-		isDue := !q.Since.After(before) && s.isReplicated(q.Key.Chain)
-		if !isDue && q.No <= *checked {
+		if q.Since.After(before) {
 			return true
 		}
-		if needed, known := s.isNeeded(&q); isDue && known && !needed {
+		if _, asked := complete[q.Key.Chain]; !asked {
+			complete[q.Key.Chain] = n.hasAllMembers(q.Key.Chain)
+		}
+		if complete[q.Key.Chain] && s.need(q.Key.Chain, q.Header) == needNone {
 			due = append(due, q)
 		}
 		return len(due) < maxDue
 	})
-	if err == nil && len(due) < maxDue && !s.postponed {
-		*checked = newest
-	}
 	return due, err
 }
 
-// survey remembers answers during one pass over the quarantine.
-type survey struct {
-	node       *Node
-	replicated map[chain.ChainID]bool
-	// unknown has the copies that could not be checked. Each attempt can take seconds, so the pass skips similar ones.
-	unknown map[chainAndBucket]bool
-	// postponed is set if a copy has to be checked again.
-	postponed bool
-}
-
-type chainAndBucket struct {
-	chain  chain.ChainID
-	bucket chain.BucketID
-}
-
-func (n *Node) newSurvey() *survey {
-	return &survey{node: n, replicated: map[chain.ChainID]bool{}, unknown: map[chainAndBucket]bool{}}
-}
-
-func (s *survey) isReplicated(c chain.ChainID) bool {
-	if _, asked := s.replicated[c]; !asked {
-		s.replicated[c] = s.node.cfg.FullyReplicated(c)
+// hasAllMembers reports whether a chain is complete, apart from missing chunks. Restoring those may need the space of the
+// quarantine.
+func (n *Node) hasAllMembers(id chain.ChainID) bool {
+	if a := n.auditorOf(id); a != nil && a.lacksChunks.Load() {
+		c := n.Map().Chains[id]
+		return len(c.Serving) >= int(c.Factor)
 	}
-	return s.replicated[c]
-}
-
-// isNeeded reports whether an object needs a copy, and whether that is known.
-func (s *survey) isNeeded(q *store.QuarantinedChunk) (needed, known bool) {
-	group := chainAndBucket{q.Key.Chain, q.Header.Bucket}
-	if s.unknown[group] {
-		return false, false
-	}
-	needed, err := s.node.checkMissing(q.Key.Chain, q.Header)
-	s.postponed = s.postponed || err != nil
-	if err != nil && !needed {
-		s.unknown[group] = true
-	}
-	return needed, !s.unknown[group]
+	return n.cfg.FullyReplicated(id)
 }
 
 func sizeOf(copies []store.QuarantinedChunk) (n int64) {
@@ -161,7 +126,7 @@ func (n *Node) EachQuarantined(visit func(chain.StoreID, store.QuarantinedChunk)
 		if d.failure() != nil {
 			continue
 		}
-		more, err := d.eachQuarantined(visit)
+		more, err := d.eachQuarantined(d.st.EachQuarantined, visit)
 		errs = append(errs, err)
 		if !more {
 			break
@@ -170,14 +135,14 @@ func (n *Node) EachQuarantined(visit func(chain.StoreID, store.QuarantinedChunk)
 	return errors.Join(errs...)
 }
 
-// eachQuarantined is EachQuarantined for one disk. It reports whether visit wants more. It returns early if
-// the disk fails, because a read from a disk that hangs may never end.
-func (d *disk) eachQuarantined(visit func(chain.StoreID, store.QuarantinedChunk) bool) (more bool, err error) {
+// eachQuarantined is EachQuarantined for the copies of one disk that list returns. It reports whether visit wants more.
+// It returns early if the disk fails, because a read from a disk that hangs may never end.
+func (d *disk) eachQuarantined(list func(func(store.QuarantinedChunk) bool) error, visit func(chain.StoreID, store.QuarantinedChunk) bool) (more bool, err error) {
 	copies, enough, done := make(chan store.QuarantinedChunk), make(chan struct{}), make(chan error, 1)
 	defer close(enough)
 	go func() {
 		done <- d.use(func() error {
-			return d.st.EachQuarantined(func(q store.QuarantinedChunk) bool {
+			return list(func(q store.QuarantinedChunk) bool {
 				select {
 				case copies <- q:
 					return true
@@ -202,8 +167,8 @@ func (d *disk) eachQuarantined(visit func(chain.StoreID, store.QuarantinedChunk)
 }
 
 // DropQuarantined deletes quarantined copies on one disk and returns when that is durable. It keeps and returns those
-// that an object is known to need. If their chain or their tablet is down, that is not known.
-func (n *Node) DropQuarantined(id chain.StoreID, copies []store.QuarantinedChunk) (kept []store.QuarantinedChunk, err error) {
+// that an object needs. If their chain or their tablet does not answer, it drops them only if acceptLoss is set.
+func (n *Node) DropQuarantined(id chain.StoreID, copies []store.QuarantinedChunk, acceptLoss bool) (kept []store.QuarantinedChunk, err error) {
 	d := n.disks[id]
 	if d == nil {
 		return nil, nil
@@ -211,10 +176,10 @@ func (n *Node) DropQuarantined(id chain.StoreID, copies []store.QuarantinedChunk
 	var drop []store.QuarantinedChunk
 	s := n.newSurvey()
 	for _, q := range copies {
-		if needed, _ := s.isNeeded(&q); needed {
-			kept = append(kept, q)
-		} else {
+		if need := s.need(q.Key.Chain, q.Header); need == needNone || need == needUnknown && acceptLoss {
 			drop = append(drop, q)
+		} else {
+			kept = append(kept, q)
 		}
 	}
 	return kept, d.use(func() error { return n.dropCopies(d, drop) })

@@ -47,7 +47,15 @@ func TestQuarantinedChunkIsRestoredBeforeItIsDropped(t *testing.T) {
 		quarantine(0)
 		quarantine(1)
 		require.Equal(t, 2, left())
+		var copies []store.QuarantinedChunk
+		require.NoError(t, n.EachQuarantined(func(_ chain.StoreID, q store.QuarantinedChunk) bool { copies = append(copies, q); return false }))
+		kept, err := n.DropQuarantined(disk1(0), copies, false)
+		require.NoError(t, err)
+		require.Len(t, kept, 1, "an operator has to accept the loss")
+		n.SetMap(chainsOn(2, 2, on(0), on(1)))
+		require.Equal(t, 2, left())
 		owner.Store(referenced)
+		time.Sleep(auditRetry)
 		require.Zero(t, left())
 		for i := range 2 {
 			b := make([]byte, len("content"))

@@ -99,8 +99,10 @@ func (n *Node) removeChunks(d *disk, key store.Key) (wait time.Duration, err err
 	case <-n.stop:
 		return 0, store.ErrClosed
 	}
+	s := n.newSurvey()
 	for after, more := (chain.ChunkID{}), true; more; {
-		lacked, known := n.lacked(key.Chain)
+		c := n.Map().Chains[key.Chain]
+		lacked, known := n.lacked(&c)
 		if !known {
 			return comparePause, nil
 		}
@@ -110,7 +112,7 @@ func (n *Node) removeChunks(d *disk, key store.Key) (wait time.Duration, err err
 		}
 		var ids []chain.ChunkID
 		for i := range chunks {
-			if after = chunks[i].Header.ID; !lacked[after] {
+			if after = chunks[i].Header.ID; !lacked[after] && s.need(key.Chain, chunks[i].Header) == needNone {
 				ids = append(ids, after)
 			}
 		}
@@ -130,14 +132,13 @@ func (n *Node) removeChunks(d *disk, key store.Key) (wait time.Duration, err err
 	return wait, nil
 }
 
-// lacked returns the chunks that a member of a data chain lacks or cannot read. A replica that is not
-// needed otherwise may have the last copies. known is false while the members still compare their chunks
-// in the newest epoch.
-func (n *Node) lacked(id chain.ChainID) (chunks map[chain.ChunkID]bool, known bool) {
-	c := n.Map().Chains[id]
+// lacked returns the chunks that a member of a data chain knows it lacks or cannot read. A replica that is
+// not needed otherwise may have the last copies. known is false while the members still compare their chunks
+// in this epoch.
+func (n *Node) lacked(c *chain.Config) (chunks map[chain.ChunkID]bool, known bool) {
 	chunks = map[chain.ChunkID]bool{}
 	for _, member := range c.Serving {
-		r, ok := n.lookup(address{id, member}).(*dataReplica)
+		r, ok := n.lookup(address{c.Chain, member}).(*dataReplica)
 		if !ok {
 			return nil, false
 		}
@@ -153,9 +154,6 @@ func (n *Node) lacked(id chain.ChainID) (chunks map[chain.ChunkID]bool, known bo
 				chunks[damaged.ID] = true
 			}
 		}
-	}
-	for _, missing := range n.missing.all() {
-		chunks[missing.header.ID] = true
 	}
 	return chunks, len(c.Serving) > 0
 }

@@ -59,7 +59,7 @@ func toSecond(t time.Time) time.Time { return t.UTC().Truncate(time.Second) }
 const dropBatch = 256
 
 // DropQuarantined implements admin.Cluster.
-func (o *operator) DropQuarantined(ctx context.Context, s admin.Selection) error {
+func (o *operator) DropQuarantined(ctx context.Context, s admin.Selection, acceptLoss bool) error {
 	srv := o.server.Load()
 	if srv == nil {
 		return admin.ErrUnavailable
@@ -77,7 +77,7 @@ func (o *operator) DropQuarantined(ctx context.Context, s admin.Selection) error
 			if ctx.Err() != nil {
 				return nil // the response contains the number of copies left
 			}
-			needed, err := srv.Node.DropQuarantined(id, copies)
+			needed, err := srv.Node.DropQuarantined(id, copies, acceptLoss)
 			if err != nil {
 				return err
 			}
@@ -112,6 +112,6 @@ func refuseKept(n int) error {
 	if n == 0 {
 		return nil
 	}
-	return &admin.Refusal{Reason: fmt.Sprintf("objects need %d of the copies, so only the others were dropped: "+
+	return &admin.Refusal{Reason: fmt.Sprintf("objects may need %d of the copies, so only the others were dropped: "+
 		"repeat this when `catena status` shows no chain below its factor", n)}
 }

@@ -33,7 +33,7 @@ func (f *fakeCluster) Quarantine(_ context.Context, s admin.Selection, max int) 
 	return out, nil
 }
 
-func (f *fakeCluster) DropQuarantined(context.Context, admin.Selection) error {
+func (f *fakeCluster) DropQuarantined(context.Context, admin.Selection, bool) error {
 	f.dropped = !f.slow
 	return nil
 }

@@ -108,6 +108,8 @@ type retries struct {
 	wait    backoff
 	// down is set if there was no retry because the chain is down.
 	down bool
+	// unreadable is the number of attempts in which no member could read the data.
+	unreadable int
 }
 
 func (c *Client) retries(writes bool) retries { return retries{outages: &c.outages, writes: writes} }
@@ -116,6 +118,15 @@ func (c *Client) retries(writes bool) retries { return retries{outages: &c.outag
 func (r *retries) next(ctx context.Context, c chain.ChainID) bool {
 	r.down = r.outages.failed(service{c, r.writes}, time.Now())
 	return !r.down && r.wait.wait(ctx)
+}
+
+// maxUnreadable is the number of attempts to read data that no member can read. They take about 100 ms.
+const maxUnreadable = 8
+
+// nextRead is next after no member could read the data. No failover can change that, but an I/O error may be transient.
+func (r *retries) nextRead(ctx context.Context) bool {
+	r.unreadable++
+	return r.unreadable < maxUnreadable && r.wait.wait(ctx)
 }
 
 // served records that a chain has served the call.

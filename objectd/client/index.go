@@ -72,7 +72,7 @@ func (c *Client) propose(ctx context.Context, cfg chain.Config, cmd *tablet.Comm
 }
 
 // Query sends a query to the tail of the tablet that owns the key. It retries until the context
-// ends, unless the only member cannot read the rows. The error is a *chain.Refusal.
+// ends, but only briefly if the only member cannot read the rows. The error is a *chain.Refusal.
 func (c *Client) Query(ctx context.Context, owner []byte, q tablet.Query) (tablet.Result, error) {
 	ctx, cancel := c.withDeadline(ctx)
 	defer cancel()
@@ -97,6 +97,9 @@ func (c *Client) Query(ctx context.Context, owner []byte, q tablet.Query) (table
 				return res, nil
 			}
 			if isKind(err, chain.RefusedFailed) && cfg.Factor == 1 && len(cfg.Serving) == 1 && c.isNewest(&cfg) {
+				if retry.nextRead(ctx) {
+					continue
+				}
 				return tablet.Result{}, err
 			}
 			if err == nil {

@@ -35,8 +35,8 @@ func (l *lateReads) of(id chain.StoreID) *atomic.Int64 {
 // Read reads len(p) bytes of an extent, starting at off, from any replica that can read them, and
 // verifies them. The result is p, or other memory if a replica did not respond in time. Then, and after
 // an error, that replica may still write to p, so p must not be used again. Read returns RefusedGone
-// only if the whole chain confirms that the chunk does not exist. It does not retry if no member can read
-// the chunk, because no failover can change that.
+// only if the whole chain confirms that the chunk does not exist. It gives up early if no member can read
+// the chunk.
 func (c *Client) Read(ctx context.Context, e tablet.Extent, p []byte, off uint32) ([]byte, error) {
 	ctx, cancel := c.withDeadline(ctx)
 	defer cancel()
@@ -48,10 +48,7 @@ func (c *Client) Read(ctx context.Context, e tablet.Extent, p []byte, off uint32
 			retry.served(e.Chain)
 			return b, err
 		}
-		if r.unreadable {
-			return nil, err
-		}
-		if !retry.next(ctx, e.Chain) {
+		if r.unreadable && !retry.nextRead(ctx) || !r.unreadable && !retry.next(ctx, e.Chain) {
 			return nil, retry.notDone(e.Chain, err)
 		}
 		p = r.free

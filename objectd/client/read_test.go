@@ -187,7 +187,7 @@ func TestReadFromAChainWithoutServingReplicas(t *testing.T) {
 
 // Regression: a read of data without an intact copy held its request for 15 seconds, and repeated ones made the chain
 // count as down.
-func TestUnreadableDataIsNotRetried(t *testing.T) {
+func TestUnreadableDataIsRetriedOnlyBriefly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &fakeNode{m: cmap()}
 		single := config(1, chain.KindIndex, 1)
@@ -202,7 +202,7 @@ func TestUnreadableDataIsNotRetried(t *testing.T) {
 		require.True(t, isKind(err, chain.RefusedFailed), err)
 		_, err = c.Query(t.Context(), []byte("k"), tablet.Query{})
 		require.True(t, isKind(err, chain.RefusedFailed), err)
-		require.Zero(t, time.Since(began))
+		require.Less(t, time.Since(began), time.Second)
 		require.Zero(t, c.outages.failing.Load())
 	})
 }

@@ -114,10 +114,19 @@ func (s *Store) DropQuarantined(copies ...QuarantinedChunk) error {
 // EachQuarantined calls visit for each quarantined copy until visit returns false. The copies are
 // ordered by replica, id and time. They include those of dropped replicas.
 func (s *Store) EachQuarantined(visit func(QuarantinedChunk) bool) error {
+	return s.eachQuarantinedIn([]byte{keyQuarantine}, []byte{keyQuarantine + 1}, visit)
+}
+
+// EachQuarantinedOf is like EachQuarantined, for the copies of one chain.
+func (s *Store) EachQuarantinedOf(on chain.ChainID, visit func(QuarantinedChunk) bool) error {
+	return s.eachQuarantinedIn(firstQuarantineKey(on), firstQuarantineKey(on+1), visit)
+}
+
+func (s *Store) eachQuarantinedIn(from, to []byte, visit func(QuarantinedChunk) bool) error {
 	if err := s.usable(); err != nil {
 		return err
 	}
-	if err := s.eachQuarantineRow(visit); err != nil {
+	if err := s.eachQuarantineRow(from, to, visit); err != nil {
 		return s.readError("list quarantine", Key{}, err)
 	}
 	return nil

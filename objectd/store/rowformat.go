@@ -68,6 +68,11 @@ func quarantineKey(k Key, id chain.ChunkID, no uint64) []byte {
 	return binary.BigEndian.AppendUint64(append(b, chunkKey(id)...), no)
 }
 
+// firstQuarantineKey returns the lower bound of a chain's copies in quarantine.
+func firstQuarantineKey(on chain.ChainID) []byte {
+	return quarantineKey(Key{Chain: on}, chain.ChunkID{}, 0)
+}
+
 func parseQuarantineKey(b []byte) (k Key, id chain.ChunkID, no uint64, err error) {
 	if len(b) != quarantineKeyLen || b[0] != keyQuarantine {
 		return k, id, 0, errRow

@@ -228,8 +228,8 @@ func (s *Store) eachChunk(k Key, from chain.ChunkID, fn func(key, v []byte) (boo
 	return errors.Join(err, it.Error(), it.Close())
 }
 
-func (s *Store) eachQuarantineRow(visit func(QuarantinedChunk) bool) error {
-	it, err := s.rows.NewIter(&pebble.IterOptions{LowerBound: []byte{keyQuarantine}, UpperBound: []byte{keyQuarantine + 1}})
+func (s *Store) eachQuarantineRow(from, to []byte, visit func(QuarantinedChunk) bool) error {
+	it, err := s.rows.NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: to})
 	if err != nil {
 		return err
 	}
@@ -248,7 +248,7 @@ func (s *Store) eachQuarantineRow(visit func(QuarantinedChunk) bool) error {
 // quarantinedCopies returns the readable rows of a chunk's copies in quarantine. The rows are ordered by incarnation
 // before id, so it seeks once or twice for each incarnation.
 func (s *Store) quarantinedCopies(on chain.ChainID, id chain.ChunkID) (copies []QuarantinedChunk) {
-	it, err := s.rows.NewIter(&pebble.IterOptions{UpperBound: quarantineKey(Key{Chain: on + 1}, chain.ChunkID{}, 0)})
+	it, err := s.rows.NewIter(&pebble.IterOptions{UpperBound: firstQuarantineKey(on + 1)})
 	if err != nil {
 		return nil
 	}

@@ -26,8 +26,9 @@ type Quarantined interface {
 	// Quarantine counts the selected copies and lists the first max.
 	Quarantine(ctx context.Context, s Selection, max int) (Quarantine, error)
 	// DropQuarantined deletes the selected copies. It returns nil even if ctx ends first;
-	// Quarantine then still counts the rest.
-	DropQuarantined(ctx context.Context, s Selection) error
+	// Quarantine then still counts the rest. It keeps copies that objects need, and unless
+	// acceptLoss is set, those for which that is unknown.
+	DropQuarantined(ctx context.Context, s Selection, acceptLoss bool) error
 }
 
 // Selection selects copies in quarantine. A zero field selects all.
@@ -163,7 +164,7 @@ func (a *API) drop(ctx context.Context, access string, body []byte) (any, error)
 	}
 	a.cfg.Log.Warn("dropping quarantined copies", "copies", before.Copies, "bytes", before.Bytes,
 		"chains_not_full", len(before.BelowFactor), "access_key", access)
-	if err := a.cfg.Cluster.DropQuarantined(ctx, s); err != nil {
+	if err := a.cfg.Cluster.DropQuarantined(ctx, s, in.AcceptDataLoss); err != nil {
 		return nil, err
 	}
 	after, err := a.cfg.Cluster.Quarantine(ctx, s, 0)

@@ -32,7 +32,7 @@ func (f *fakeCluster) Quarantine(_ context.Context, s Selection, max int) (Quara
 	return out, f.err
 }
 
-func (f *fakeCluster) DropQuarantined(context.Context, Selection) error {
+func (f *fakeCluster) DropQuarantined(context.Context, Selection, bool) error {
 	f.dropped = true
 	return f.err
 }
@@ -77,9 +77,9 @@ type hangingCluster struct {
 	release chan struct{}
 }
 
-func (h *hangingCluster) DropQuarantined(ctx context.Context, s Selection) error {
+func (h *hangingCluster) DropQuarantined(ctx context.Context, s Selection, acceptLoss bool) error {
 	<-h.release
-	return h.fakeCluster.DropQuarantined(ctx, s)
+	return h.fakeCluster.DropQuarantined(ctx, s, acceptLoss)
 }
 
 // Regression: while a disk hung, four requests to drop copies took all places of the API, also after their clients

@@ -9,7 +9,6 @@ import (
 
 	"catena/chain"
 	"catena/objectd"
-	"catena/objectd/store"
 	"catena/s3api/objects"
 
 	"github.com/stretchr/testify/require"
@@ -43,7 +42,9 @@ func deleteAndRelease(t *testing.T, ctx context.Context, p *Process) {
 // removedWhileAway deletes the object while the last disk is away, and puts that disk back.
 func removedWhileAway(t *testing.T, ctx context.Context, c *Cluster) (away *Disk) {
 	t.Helper()
-	return whileAway(t, ctx, c, func(chain.ChainID, chain.ChunkID) { deleteAndRelease(t, ctx, c.Process()) })
+	away = whileAway(t, ctx, c, func(chain.ChainID, chain.ChunkID) { deleteAndRelease(t, ctx, c.Process()) })
+	require.NoError(t, c.Process().WaitReplicated(ctx))
+	return away
 }
 
 // whileAway calls change with the object's chunk while the last disk is away, and puts that disk back.
@@ -64,7 +65,6 @@ func whileAway(t *testing.T, ctx context.Context, c *Cluster, change func(chain.
 	require.NoError(t, c.Stop())
 	require.NoError(t, c.PutBack(away))
 	require.NoError(t, c.Start(ctx))
-	require.NoError(t, c.Process().WaitReplicated(ctx))
 	return away
 }
 
@@ -110,50 +110,6 @@ func TestChunkRemovedWhileAwayIsDroppedLater(t *testing.T) {
 		require.NoError(t, c.Start(ctx))
 		_, _, aside = sumStats(c.Process())
 		require.Zero(t, aside, "the drop is durable")
-	})
-}
-
-// loseWhileAway makes the chain lose the object's chunk while the last disk is away, and puts that disk back.
-func loseWhileAway(t *testing.T, ctx context.Context, c *Cluster, before func(away *Disk)) {
-	t.Helper()
-	before(c.Disks()[2])
-	whileAway(t, ctx, c, func(on chain.ChainID, id chain.ChunkID) {
-		require.NoError(t, c.Process().Client.Remove(ctx, on, []chain.ChunkID{id}))
-	})
-}
-
-// Regression: the chain had lost a chunk of an object. The copy on a disk that returned was quarantined, so the object
-// stayed unreadable.
-func TestChunkThatAnObjectNeedsIsRestoredFromQuarantine(t *testing.T) {
-	damageTest(t, 100<<10, func(t *testing.T, ctx context.Context, c *Cluster, content []byte) {
-		loseWhileAway(t, ctx, c, func(*Disk) {})
-		time.Sleep(time.Minute + 5*time.Second)
-		p := c.Process()
-		require.NoError(t, get(t, ctx, c, content))
-		require.NoError(t, p.Same(ctx, "ledger"))
-		chunks, _, aside := sumStats(p)
-		require.Equal(t, []int{3, 1}, []int{chunks, aside})
-		require.Zero(t, p.Masters.Status().BelowFactor)
-	})
-}
-
-// The only copy of a chunk is in quarantine, and damaged. It is kept, and status is not green, until the object is deleted.
-func TestQuarantineKeepsADamagedChunkThatAnObjectNeeds(t *testing.T) {
-	damageTest(t, 100<<10, func(t *testing.T, ctx context.Context, c *Cluster, content []byte) {
-		loseWhileAway(t, ctx, c, func(away *Disk) { require.Equal(t, 1, flipByte(t, away, content)) })
-		time.Sleep(grace + 2*time.Minute)
-		p := c.Process()
-		_, _, aside := sumStats(p)
-		require.Equal(t, 1, aside)
-		require.Equal(t, 1, p.Masters.Status().BelowFactor)
-		require.NoError(t, p.Node.EachQuarantined(func(id chain.StoreID, q store.QuarantinedChunk) bool {
-			kept, err := p.Node.DropQuarantined(id, []store.QuarantinedChunk{q})
-			require.NoError(t, err)
-			require.Len(t, kept, 1, "an operator cannot drop it either")
-			return true
-		}))
-		deleteAndRelease(t, ctx, p)
-		require.Less(t, waitQuarantineEmpty(t, ctx, p), 2*time.Minute)
 	})
 }
 

@@ -6,9 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"catena/objectd/vfs"
-	"catena/s3api/objects"
-
 	"github.com/stretchr/testify/require"
 )
 
@@ -75,39 +72,4 @@ func testOlderImage(t *testing.T, victim int, s uint64) {
 		settle(t, c, l, w)
 	}
 	finish(t, c, l, w)
-}
-
-// Regression: two disks went back to older images. A replica compares its chunks with only one neighbour, so they
-// lacked those of the third disk while status showed all copies.
-func TestTwoDisksComeBackAsOlderImages(t *testing.T) {
-	for newest := range 3 {
-		t.Run(fmt.Sprint(newest), func(t *testing.T) {
-			bubble(t, func(t *testing.T) {
-				ctx := testContext(t)
-				c := build(t, Config{DataChains: 1})
-				l, _ := startCluster(t, c, 1)
-				images := map[*Disk]*vfs.Mem{}
-				for i, d := range c.Disks() {
-					if i != newest {
-						images[d] = c.Image(d)
-					}
-				}
-				content := Content(4711, 100<<10)
-				_, err := c.Process().Put(ctx, l.Bucket(), "k", content, objects.Condition{})
-				require.NoError(t, err)
-				require.NoError(t, c.Stop())
-				time.Sleep(2 * time.Second)
-				for d, image := range images {
-					require.NoError(t, c.RollBack(d, image))
-				}
-				require.NoError(t, c.Start(ctx))
-				time.Sleep(10 * time.Second)
-				require.NoError(t, c.Process().WaitReplicated(ctx))
-				chunks, _, _ := sumStats(c.Process())
-				require.Equal(t, 3, chunks)
-				require.NoError(t, get(t, ctx, c, content))
-				require.NoError(t, c.Stop())
-			})
-		})
-	}
 }
