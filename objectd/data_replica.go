@@ -4,11 +4,16 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"catena/chain"
 	"catena/chain/data"
 	"catena/objectd/store"
 )
+
+// abandonAfter is how long an open chunk waits for its next frame. It exceeds the time for which the gateway fills a frame,
+// plus the minute for which a client may stall.
+const abandonAfter = 2 * time.Minute
 
 // dataReplica is the actor of one replica of a data chain.
 type dataReplica struct {
@@ -49,6 +54,7 @@ func newDataReplica(n *Node, d *disk, rec store.Recovered) (*dataReplica, error)
 	}
 	core, err := data.New(data.Config{
 		Self: r.addr.replica, Chain: r.addr.chain, Recovered: recovered, TickEvery: int64(n.cfg.TickEvery),
+		AbandonAfter: int64(abandonAfter),
 	})
 	if err != nil {
 		return nil, err

@@ -147,7 +147,9 @@ func (w *writer) trySeal(ctx context.Context, k *chunk) bool {
 // rewrite writes a failed chunk again under a new id. It returns false if no chunk can be opened.
 // If a write fails, trySeal fails too.
 func (w *writer) rewrite(ctx context.Context, k *chunk) bool {
-	w.r.c.cfg.Logger.WarnContext(ctx, "chunk write failed; retrying", "op", w.r.op, "blob", w.headers.blob, "size", k.size, "err", k.err)
+	if now, logged := time.Now().Unix(), &w.r.c.rewriteLogged; logged.Swap(now) != now {
+		w.r.c.cfg.Logger.WarnContext(ctx, "chunk write failed; retrying", "op", w.r.op, "bucket", w.r.bucket, "key", w.r.key, "size", k.size, "err", k.err)
+	}
 	if w.open(ctx, k) != nil {
 		return false
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"sync/atomic"
 	"time"
 
 	"catena/chain"
@@ -25,6 +26,8 @@ type Cluster struct {
 	reads   budget
 	pieces  buffers
 	missing missing
+	// rewriteLogged is the second in which a repeated chunk was last logged. One failed disk causes hundreds.
+	rewriteLogged atomic.Int64
 }
 
 var _ objects.Backend = (*Cluster)(nil)

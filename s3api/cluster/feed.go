@@ -3,6 +3,7 @@ package cluster
 import (
 	"errors"
 	"io"
+	"slices"
 	"time"
 
 	"catena/chain"
@@ -166,9 +167,32 @@ func (w *writer) readFrame(body io.Reader, left int) ([]byte, error) {
 		defer w.r.c.hold.give(more)
 	}
 	frame, began := make([]byte, size), time.Now()
-	n, err := io.ReadFull(body, frame)
+	n, err := fillUntil(body, frame, began.Add(maxFrameTime))
 	w.fast = float64(n) >= fastRate*time.Since(began).Seconds()
+	if n < size && err == nil {
+		return slices.Clone(frame[:n]), nil // only n bytes are charged
+	}
 	return frame[:n], err
+}
+
+// maxFrameTime is how long a frame is filled. A chain abandons a chunk that gets no frames for minutes, and a slow client
+// can need that long for a full one.
+const maxFrameTime = 15 * time.Second
+
+// fillUntil is like io.ReadFull, but returns fewer bytes without an error after a read that ends past the deadline.
+func fillUntil(r io.Reader, p []byte, deadline time.Time) (n int, err error) {
+	for n < len(p) && err == nil && (n == 0 || time.Now().Before(deadline)) {
+		var m int
+		m, err = r.Read(p[n:])
+		n += m
+	}
+	switch {
+	case n == len(p):
+		return n, nil
+	case n > 0 && err == io.EOF:
+		return n, io.ErrUnexpectedEOF
+	}
+	return n, err
 }
 
 // paddedReader returns a body followed by zeros.

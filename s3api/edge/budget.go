@@ -25,6 +25,9 @@ type budget struct {
 	shortFirst bool
 	// keepsQueued ends no request that waits for other requests.
 	keepsQueued bool
+	// mixed gives every other turn to the network with the smallest claim. Only a few large claims fit at once, so
+	// hundreds of networks with large ones would otherwise delay a small one for many seconds.
+	mixed bool
 
 	mu       sync.Mutex
 	free     int64
@@ -32,6 +35,8 @@ type budget struct {
 	networks map[netip.Prefix]*network // those with claims
 	granted  map[*claim]struct{}
 	turns    []*network // those with waiting claims, in the order of their turns
+	// smallestNext is set if the smallest claim has the next turn.
+	smallestNext bool
 	// searchAt is the time of the next search for slow clients.
 	searchAt time.Duration
 }
@@ -165,10 +170,10 @@ func (b *budget) accept(c *claim) {
 func (b *budget) overShare(c *claim) bool { return c.from.held+c.size > b.share }
 
 // mayEnd reports whether the request of a granted claim may be ended for c if its client is slow. Another
-// network must hold at least as much as the network of c would with c. Otherwise a few networks could use
+// network must hold more than the network of c. Otherwise a few networks could use
 // everything with requests that they replace before they are slow, and end the slow ones of all others.
 func (b *budget) mayEnd(c, granted *claim) bool {
-	return granted.from == c.from || !b.overShare(c) && granted.from.held >= c.from.held+c.size
+	return granted.from == c.from || !b.overShare(c) && granted.from.held > c.from.held
 }
 
 // mayHave reports whether the network of c may have more of what is free.
@@ -180,7 +185,7 @@ func (b *budget) mayHave(c *claim) bool {
 // block the others. The caller holds mu.
 func (b *budget) grant() {
 	for b.free > 0 {
-		i := slices.IndexFunc(b.turns, func(n *network) bool { return b.mayHave(b.next(n)) })
+		i := b.nextTurn()
 		if i < 0 {
 			return
 		}
@@ -195,6 +200,7 @@ func (b *budget) grant() {
 		if c.size > b.free {
 			return
 		}
+		b.smallestNext = b.mixed && !b.smallestNext
 		n.oldestNext, n.listed = c != n.waiting[0], c.listed
 		b.stopWaiting(c)
 		if len(n.waiting) > 0 { // its next turn is after those of the others
@@ -203,6 +209,20 @@ func (b *budget) grant() {
 		b.accept(c)
 		close(c.ready)
 	}
+}
+
+// nextTurn returns the index of the network whose claim is granted next, or -1.
+func (b *budget) nextTurn() int {
+	turn, size := -1, int64(0)
+	for i, n := range b.turns {
+		if c := b.next(n); b.mayHave(c) && (turn < 0 || c.size < size) {
+			turn, size = i, c.size
+		}
+		if turn >= 0 && !b.smallestNext {
+			break
+		}
+	}
+	return turn
 }
 
 // next returns the claim of a network that is granted next. One that exceeds the network's share blocks no
@@ -255,48 +275,4 @@ func (c *claim) wait(limit time.Duration) bool {
 		case <-time.After(2 * searchInterval):
 		}
 	}
-}
-
-// endWaiting ends requests that wait for their clients and use memory which others wait for. It
-// chooses those that use the most, so that ordinary listings over slow links are ended last. All
-// waiting claims share one search per interval: hundreds of them used to keep the processors busy.
-func (b *budget) endWaiting(srv *Server) {
-	const most = 16 // per search
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	now := srv.clock()
-	if now < b.searchAt {
-		return
-	}
-	b.searchAt = now + searchInterval
-	ending := b.endable(now)
-	var waiting []*claim
-	for _, n := range b.turns {
-		waiting = append(waiting, n.waiting...)
-	}
-	for _, w := range waiting[:min(len(waiting), most)] {
-		i := slices.IndexFunc(ending, func(c *claim) bool { return b.mayEnd(w, c) })
-		if i < 0 {
-			continue
-		}
-		if srv.slots.end(ending[i].ex) {
-			srv.overload.note(SlowRequestEnded, nil)
-		}
-		ending = slices.Delete(ending, i, i+1)
-	}
-}
-
-// endable returns the claims of requests that may be ended, the largest first. Their clients are slow, or
-// have used the memory for long: a few that send large documents just fast enough could hold all of it.
-func (b *budget) endable(now time.Duration) (claims []*claim) {
-	for c := range b.granted {
-		if c.size == 0 || b.keepsQueued && c.ex.c.pace.queued() {
-			continue
-		}
-		if c.ex.c.pace.isSlow(now) || c.ex.c.pace.isLong(now) {
-			claims = append(claims, c)
-		}
-	}
-	slices.SortFunc(claims, func(a, b *claim) int { return cmp.Compare(b.size, a.size) })
-	return claims
 }

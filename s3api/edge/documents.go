@@ -49,9 +49,17 @@ func newBuildBudget() *budget {
 	return newBudget(8*page, 6*page)
 }
 
+// newBodyBudget returns the budget for the documents in requests.
+func newBodyBudget(total int64) *budget {
+	b := newBudget(total, total/2)
+	b.mixed = true
+	return b
+}
+
 // newDocumentBudget returns the budget for responses that their clients have not read yet.
 func newDocumentBudget(total int64) *budget {
 	b := newBudget(total, total/2)
+	b.mixed = true
 	b.keepsQueued = true // a listing that waits to be encoded does not depend on its client
 	return b
 }
@@ -196,6 +204,7 @@ func (ex *exchange) hold(b *budget, n int64) (*claim, error) {
 	ex.releaseSlot(func() { ex.cancel(nil) })
 	if !c.wait(ex.srv.cfg.DocumentWait) {
 		c.release()
+		ex.srv.overload.noteHolders("most_document_bytes", b.largest)
 		return c, slowDown()
 	}
 	if err := ex.takeSlot(); err != nil {

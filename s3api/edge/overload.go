@@ -2,6 +2,7 @@ package edge
 
 import (
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 )
@@ -60,9 +61,9 @@ type overloadLog struct {
 
 	mu      sync.Mutex
 	counts  [overloadKinds]int
-	err     error // from the last failed accept
-	holders []any // the networks with the most slots when a request found none
-	pending bool  // a flush is scheduled
+	err     error       // from the last failed accept
+	holders []slog.Attr // the networks that had the most of what requests waited for in vain
+	pending bool        // a flush is scheduled
 }
 
 // note records an event. err is optional.
@@ -80,12 +81,12 @@ func (l *overloadLog) note(o Overload, err error) {
 	}
 }
 
-// noteHolders records which networks have the most slots. It calls find once per log line.
-func (l *overloadLog) noteHolders(find func() []any) {
+// noteHolders records which networks have the most of a budget. It calls find once per name and log line.
+func (l *overloadLog) noteHolders(name string, find func() []any) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.holders == nil {
-		l.holders = find()
+	if !slices.ContainsFunc(l.holders, func(a slog.Attr) bool { return a.Key == name }) {
+		l.holders = append(l.holders, slog.Group(name, find()...))
 	}
 }
 
@@ -107,8 +108,8 @@ func (l *overloadLog) flush() {
 	if err != nil {
 		attrs = append(attrs, slog.Any("err", err))
 	}
-	if holders != nil {
-		attrs = append(attrs, slog.Group("most_slots", holders...))
+	for _, h := range holders {
+		attrs = append(attrs, h)
 	}
 	l.logger.Warn("S3 overload: clients were refused or disconnected", attrs...)
 }

@@ -64,7 +64,7 @@ func New(cfg Config) (*Server, error) {
 		verifier:   verifier,
 		ids:        newIDSource(),
 		conns:      newConnTable(cfg.MaxConns),
-		bodies:     newBudget(cfg.DocumentMemory, cfg.DocumentMemory/2),
+		bodies:     newBodyBudget(cfg.DocumentMemory),
 		documents:  newDocumentBudget(cfg.DocumentMemory),
 		deletions:  newBudget(cfg.DocumentMemory/2, cfg.DocumentMemory/2),
 		building:   newBuildBudget(),

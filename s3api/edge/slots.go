@@ -86,7 +86,7 @@ func (s *slots) wait(c *claim, limit time.Duration) bool {
 		case <-ex.ctx.Done():
 			return false
 		case <-giveUp:
-			ex.srv.overload.noteHolders(s.queue.largest)
+			ex.srv.overload.noteHolders("most_slots", s.queue.largest)
 			return false
 		case <-time.After(searchInterval):
 		}

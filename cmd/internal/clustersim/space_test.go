@@ -176,3 +176,37 @@ func TestFullDiskIsAwayAndReturns(t *testing.T) {
 		require.NoError(t, c.Stop())
 	})
 }
+
+// stallingBody returns 4 KiB after each pause, once its start has been read.
+type stallingBody struct {
+	*body
+	fast  int
+	pause time.Duration
+}
+
+func (b *stallingBody) Read(p []byte) (int, error) {
+	if b.fast <= 0 {
+		time.Sleep(b.pause)
+	}
+	n, err := b.body.Read(p[:min(len(p), 4<<10)])
+	b.fast -= n
+	return n, err
+}
+
+// Regression: a slow client needed minutes for a frame, so the chain abandoned its chunk. That failed the upload if others
+// had taken the memory for a retry.
+func TestSlowUploadKeepsItsChunk(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		ctx := testContext(t)
+		c := build(t, Config{DataChains: 1, Tablets: 1})
+		l, _ := startCluster(t, c, 1)
+		content := Content(4711, 100<<10)
+		slow := &stallingBody{body: newBody(content), fast: 80 << 10, pause: 59 * time.Second}
+		_, err := c.Process().Backend.Put(ctx, objects.Put{Bucket: l.Bucket(), Key: "k"}, slow)
+		require.NoError(t, err)
+		_, id := chunkOf(t, ctx, c.Process())
+		require.Zero(t, id.Ordinal, "the first chunk was not written again")
+		require.NoError(t, get(t, ctx, c, content))
+		require.NoError(t, c.Stop())
+	})
+}
