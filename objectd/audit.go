@@ -124,7 +124,7 @@ func (a *auditor) audit(c *chain.Config, known map[chain.ChunkID]bool) (complete
 		a.lacksChunks.Store(p.failed > 0)
 	}
 	p.log()
-	return listed && p.failed == 0 && !p.survey.hasUnknown()
+	return listed && p.failed == 0 && !p.survey.hasUnknown
 }
 
 // auditPass is the state of one audit.

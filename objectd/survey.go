@@ -28,33 +28,26 @@ var errMemberDown = errors.New("a member of the chain is not running")
 // survey finds out which copies are needed, during one pass over many of them.
 type survey struct {
 	node *Node
-	// unknown has the groups in which a question failed. Each can take seconds, so the pass asks no more about them.
-	unknown map[chainAndBucket]bool
+	// unanswered has the buckets whose tablets did not answer. Each question can take seconds, so the pass asks no more.
+	unanswered map[chain.BucketID]bool
+	// hasUnknown is set once need has returned needUnknown.
+	hasUnknown bool
 }
 
-type chainAndBucket struct {
-	chain  chain.ChainID
-	bucket chain.BucketID
-}
-
-func (n *Node) newSurvey() *survey { return &survey{node: n, unknown: map[chainAndBucket]bool{}} }
-
-func (s *survey) hasUnknown() bool { return len(s.unknown) > 0 }
+func (n *Node) newSurvey() *survey { return &survey{node: n, unanswered: map[chain.BucketID]bool{}} }
 
 // need returns whether a copy of a chunk is needed.
-func (s *survey) need(on chain.ChainID, h data.Header) need {
-	group := chainAndBucket{on, h.Bucket}
-	found := s.node.needOfMembers(on, h.ID)
-	if found == needNone {
-		return needNone
+func (s *survey) need(on chain.ChainID, h data.Header) (found need) {
+	defer func() { s.hasUnknown = s.hasUnknown || found == needUnknown }()
+	if found := s.node.needOfMembers(on, h.ID); found == needNone || found == needUnknown {
+		return found
 	}
-	if found == needUnknown || s.unknown[group] {
-		s.unknown[group] = true
+	if s.unanswered[h.Bucket] {
 		return needUnknown
 	}
 	referenced, err := s.node.cfg.IsReferenced(h)
 	if err != nil {
-		s.unknown[group] = true
+		s.unanswered[h.Bucket] = true
 		return needUnknown
 	}
 	if !referenced {

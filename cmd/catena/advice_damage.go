@@ -63,6 +63,6 @@ func missingDataAdvice(reads uint64) string {
 	return fmt.Sprintf("missing data: since this server started, %d reads failed because no store in use has the data of the object\n"+
 		"  the log names the objects with \"object data missing\"; there may be more, because this is noticed only when an object is read\n"+
 		"  bring back every store that is absent; to use a replaced one again, start once with its directory and --replaced-store DIR\n"+
-		"  if reads still fail, the data may be in quarantine, see `catena quarantine list`: do not drop it, although no command restores it yet\n"+
+		"  data that is in quarantine, or on a replica that has left its chain, is restored automatically\n"+
 		"  if none has the data, upload these objects again from a backup, or delete them\n", reads)
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -52,8 +53,9 @@ func findStore(ctx context.Context, cl admin.Client, name string) (string, error
 	if err != nil {
 		return "", err
 	}
+	path, _ := filepath.Abs(name) // without a working directory, only the name as given can match
 	for _, s := range st.Stores {
-		if s.Path == name || len(name) >= 8 && strings.HasPrefix(s.ID, name) {
+		if s.Path == name || path != "" && s.Path == path || len(name) >= 8 && strings.HasPrefix(s.ID, name) {
 			return s.ID, nil
 		}
 	}
@@ -84,7 +86,7 @@ func quarantineListCommand(env environment) *cobra.Command {
 					e.SetIndent("", "  ")
 					return e.Encode(q)
 				}
-				if err := printQuarantine(env.stdout, q); err != nil {
+				if err := printQuarantine(env.stdout, q, in.Selector); err != nil {
 					return err
 				}
 				return printLeftovers(ctx, env.stdout, cl)
@@ -110,9 +112,17 @@ func printLeftovers(ctx context.Context, w io.Writer, cl admin.Client) error {
 	return nil
 }
 
-func printQuarantine(w io.Writer, q admin.Quarantine) error {
+// noCopies returns the message for a selection without copies.
+func noCopies(s admin.Selector) string {
+	if s == (admin.Selector{}) {
+		return "quarantine is empty"
+	}
+	return "no copy in quarantine matches the selection"
+}
+
+func printQuarantine(w io.Writer, q admin.Quarantine, s admin.Selector) error {
 	if q.Copies == 0 {
-		_, err := fmt.Fprintln(w, "quarantine is empty")
+		_, err := fmt.Fprintln(w, noCopies(s))
 		return err
 	}
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
@@ -145,7 +155,7 @@ func printReclaimable(b *strings.Builder, s admin.Store) {
 	if s.Space == nil || s.Space.Quarantined == 0 {
 		return
 	}
-	fmt.Fprintf(b, "  store %.8s has %s in quarantine: no longer used, and dropped by %s if their chains have all members (`catena quarantine list`)\n",
+	fmt.Fprintf(b, "  store %.8s has %s in quarantine: dropped by %s if no object needs them and their chains have all members (`catena quarantine list`)\n",
 		s.ID, copiesOf(s.Space.Quarantined, s.Space.QuarantinedBytes), s.Space.QuarantinedUntil.Format(time.RFC3339))
 }
 
@@ -179,8 +189,8 @@ func quarantineDropCommand(env environment) *cobra.Command {
 	var in admin.DropRequest
 	c := &cobra.Command{
 		Use: "drop (--all | --store STORE | --chain N | --chunk CHUNK)", Short: "Drop copies in quarantine now, to free their space",
-		Long: quarantineHelp + "\n\nWhile a chain lacks a member, a copy in quarantine may be the last copy of a chunk. Dropping it then requires\n" +
-			"--i-accept-data-loss." + adminHelp,
+		Long: quarantineHelp + "\n\nA copy that an object needs is never dropped. While a chain lacks a member or a tablet is down, any copy may be\n" +
+			"the last one of a chunk. Dropping it then requires --i-accept-data-loss." + adminHelp,
 		Args: noArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if in.All != (in.Selector == admin.Selector{}) {
@@ -198,7 +208,7 @@ func quarantineDropCommand(env environment) *cobra.Command {
 	addSelector(c, &in.Selector)
 	c.Flags().BoolVar(&in.All, "all", false, "drop all copies in quarantine")
 	c.Flags().BoolVar(&in.DryRun, "dry-run", false, "only print what would be dropped")
-	c.Flags().BoolVar(&in.AcceptDataLoss, "i-accept-data-loss", false, "also drop copies of chains that lack a member")
+	c.Flags().BoolVar(&in.AcceptDataLoss, "i-accept-data-loss", false, "also drop copies that may be needed, because their chain lacks a member or their tablet is down")
 	return c
 }
 
@@ -216,7 +226,7 @@ func dropCopies(ctx context.Context, w io.Writer, cl admin.Client, in admin.Drop
 		case out.Copies == 0 && out.Left > 0:
 			return fmt.Errorf("dropped %s, then no more within the time of a request: try again (copies left: %d)", copiesOf(copies, bytes), out.Left)
 		case copies == 0:
-			fmt.Fprintln(w, "quarantine is empty")
+			fmt.Fprintln(w, noCopies(in.Selector))
 			return nil
 		case in.DryRun:
 			fmt.Fprintf(w, "would drop %s, which frees at most that much\n", copiesOf(copies, bytes))

@@ -59,7 +59,8 @@ func TestQuarantineCommand(t *testing.T) {
 		{"list --limit 1", exitOK, "2 copies (3MiB in total); not listed: 1 (--limit)", "", false},
 		{"list --limit 0", exitUsage, "", "--limit is 0, want 1 to 10000", false},
 		{"list --json --store 01ab0000", exitOK, `"drop_after": "2026-11-26T12:00:00Z"`, "", false},
-		{"list --store /d2", exitOK, "quarantine is empty", "", false},
+		{"list --store /d2", exitOK, "no copy in quarantine matches the selection", "", false},
+		{"list --store /d2/", exitOK, "no copy in quarantine matches the selection", "", false},
 		{"list --store nowhere", exitUsage, "", `no store "nowhere"`, false},
 		{"drop", exitUsage, "", "give either --all, or a --store", false},
 		{"drop --all --store /d1", exitUsage, "", "give either --all, or a --store", false},
@@ -90,7 +91,7 @@ func TestQuarantinedCopiesAreNotDamage(t *testing.T) {
 	env := operatorEnv(listen(t, c, operatorKeys(), ""))
 	_, out, _ := command(t, env, "status")
 	require.NotContains(t, out, "damaged")
-	require.Contains(t, out, "store 01ab0000 has 3 copies (5MiB in total) in quarantine: no longer used, and dropped by 2026-11-26T12:00:00Z")
+	require.Contains(t, out, "store 01ab0000 has 3 copies (5MiB in total) in quarantine: dropped by 2026-11-26T12:00:00Z")
 	c.st.Stores[0].Leftover, c.st.Stores[0].LeftoverUntil = 9, sp.QuarantinedUntil
 	c.st.Stores[1].Leftover = 4
 	sp.Damaged = 1

@@ -47,6 +47,8 @@ func serverCommand(env environment) *cobra.Command {
 			defer signal.Stop(signals)
 			// Otherwise, a log line would end the server once the reader of standard error has ended.
 			signal.Ignore(syscall.SIGPIPE)
+			// SIGHUP reloads the certificate if there is one. It must not end a server without.
+			signal.Ignore(syscall.SIGHUP)
 			return serve(c.Context(), env, l, overrides, signals)
 		},
 	}

@@ -28,7 +28,8 @@ type smallFile struct {
 	restore   func() error
 }
 
-// addSmallFiles adds a part that restores the small files. Each has its own goroutine, because a disk may hang.
+// addSmallFiles adds a part that restores the small files, and keeps the identities current. Each file has its own
+// goroutine, because a disk may hang.
 func (srv *server) addSmallFiles() {
 	stop := make(chan struct{})
 	var watchers sync.WaitGroup
@@ -40,6 +41,7 @@ func (srv *server) addSmallFiles() {
 					watchers.Go(func() { srv.watchSmallFile(f, stop) })
 				}
 			}
+			watchers.Go(func() { srv.recordProgress(stop) })
 			return nil
 		},
 		Stop: func(context.Context) error {
@@ -53,6 +55,26 @@ func (srv *server) addSmallFiles() {
 			return nil
 		},
 	})
+}
+
+// recordProgressEvery bounds the age of a copy of a directory that a start after a crash takes for the current one.
+const recordProgressEvery = time.Minute
+
+// recordProgress raises the generation of the identities, for the last time when stop is closed. It logs only the first
+// failure of a series.
+func (srv *server) recordProgress(stop <-chan struct{}) {
+	for failing, last := false, false; !last; {
+		select {
+		case <-stop:
+			last = true
+		case <-time.After(recordProgressEvery):
+		}
+		err := srv.Identity.RecordProgress()
+		if err != nil && !failing {
+			srv.Log.Warn("cannot record progress: a later start may not notice that directories were restored from older copies", "err", err)
+		}
+		failing = err != nil
+	}
 }
 
 func (srv *server) smallFiles(u identity.Use) []smallFile {

@@ -105,3 +105,29 @@ func TestMissingFoldersAreNoNewCluster(t *testing.T) {
 		})
 	}
 }
+
+// TestSnapshotsOfARunningServerAreOlder restores the identities of two directories from before the server stopped. The
+// server took such snapshots for current, and its new writes replaced those that only the third directory had.
+func TestSnapshotsOfARunningServerAreOlder(t *testing.T) {
+	bin, err := binary()
+	require.NoError(t, err)
+	root, log := t.TempDir(), &tail{}
+	dirs := []string{filepath.Join(root, "d1"), filepath.Join(root, "d2"), filepath.Join(root, "d3")}
+	options := harness.Options{Binary: bin, Log: log, Dirs: dirs}
+	srv, err := harness.Start(t.Context(), options)
+	require.NoError(t, err, "%s", log)
+	require.Eventually(t, func() bool { return strings.Contains(log.String(), "serving S3") }, 30*time.Second, 10*time.Millisecond)
+	snapshots := map[string][]byte{}
+	for _, d := range dirs[:2] {
+		file := filepath.Join(d, "identity")
+		snapshots[file], err = os.ReadFile(file)
+		require.NoError(t, err)
+	}
+	require.NoError(t, srv.Stop(30*time.Second), "%s", log)
+	for file, content := range snapshots {
+		require.NoError(t, os.WriteFile(file, content, 0o600))
+	}
+	_, err = harness.Start(t.Context(), options)
+	require.ErrorIs(t, err, harness.ErrEnded)
+	require.Contains(t, log.String(), "has only an older copy")
+}

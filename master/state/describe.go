@@ -30,7 +30,7 @@ func (c Command) String() string {
 		why := map[bool]string{true: "a new copy needs its space"}[c.Discard.MakeRoom]
 		return because(fmt.Sprintf("chain %d: discard %s", c.Discard.Chain, c.Discard.Replica), why)
 	case c.Domain != nil:
-		return fmt.Sprintf("store %s has moved to %s", c.Domain.ID, strings.TrimSpace(strings.Join(c.Domain.Domain[:], " ")))
+		return fmt.Sprintf("store %s is now in the failure domain %q", c.Domain.ID, strings.TrimSpace(strings.Join(c.Domain.Domain[:], " ")))
 	}
 	return "nothing"
 }

@@ -25,7 +25,7 @@ type budget struct {
 	shortFirst bool
 	// keepsQueued ends no request that waits for other requests.
 	keepsQueued bool
-	// mixed gives every other turn to the network with the smallest claim. Only a few large claims fit at once, so
+	// mixed alternates between the next network and the one with the smallest claim. Only a few large claims fit at once, so
 	// hundreds of networks with large ones would otherwise delay a small one for many seconds.
 	mixed bool
 

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"golang.org/x/sys/unix"
 
@@ -42,6 +43,28 @@ func (c Config) readHostRecord(path string) (HostRecord, error) {
 	if c.StateDir == "" {
 		return HostRecord{}, nil
 	}
+	for _, name := range spellings(path) {
+		if h, err := c.readHostRecordOf(name); err != nil || h != (HostRecord{}) {
+			return h, err
+		}
+	}
+	return HostRecord{}, nil
+}
+
+// spellings returns a path, followed by the same one without symbolic links if that differs. Both have a host record, so
+// that a start finds it whichever it is given.
+func spellings(path string) []string {
+	rest := ""
+	for dir := path; dir != filepath.Dir(dir); dir = filepath.Dir(dir) { // a DIR on a disk that is not mounted may be missing
+		if resolved, err := filepath.EvalSymlinks(dir); err == nil {
+			return slices.Compact([]string{path, filepath.Join(resolved, rest)})
+		}
+		rest = filepath.Join(filepath.Base(dir), rest)
+	}
+	return []string{path}
+}
+
+func (c Config) readHostRecordOf(path string) (HostRecord, error) {
 	var s HostRecord
 	found, err := c.readHostFile(hostFolder, hostFile(path), hostKind(), &s)
 	if err != nil || !found {
@@ -114,10 +137,11 @@ func (c Config) writeHostRecords(use []Use, r Record) error {
 	var errs []error
 	for _, u := range use {
 		now := r.hostRecord(u)
-		if old, err := c.readHostRecord(u.Path); err == nil && old == now {
-			continue
+		for _, now.Path = range spellings(u.Path) {
+			if old, err := c.readHostRecordOf(now.Path); err != nil || old != now {
+				errs = append(errs, c.writeHostFile(hostFolder, hostFile(now.Path), hostKind(), now))
+			}
 		}
-		errs = append(errs, c.writeHostFile(hostFolder, hostFile(u.Path), hostKind(), now))
 	}
 	return errors.Join(errs...)
 }

@@ -116,3 +116,24 @@ func TestUnwritableStateDirectory(t *testing.T) {
 	require.NoError(t, s.Form())
 	require.ErrorContains(t, s.WriteHostRecords(), file)
 }
+
+// Regression: a start through a symbolic link found no host record, and created a new cluster below the mount points.
+func TestHostRecordsAreFoundThroughSymbolicLinks(t *testing.T) {
+	root := t.TempDir()
+	cfg := Config{StateDir: filepath.Join(root, "state")}.withDefaults()
+	require.NoError(t, os.Mkdir(filepath.Join(root, "mnt"), 0o700))
+	for _, link := range []string{"a", "b"} {
+		require.NoError(t, os.Symlink("mnt", filepath.Join(root, link)))
+	}
+	s, err := Open(Config{Dirs: []string{filepath.Join(root, "a", "d")}, StateDir: cfg.StateDir})
+	require.NoError(t, err)
+	require.NoError(t, s.Form())
+	require.NoError(t, s.WriteHostRecords())
+	s.Close()
+	require.NoError(t, os.RemoveAll(filepath.Join(root, "mnt", "d")))
+	for _, parent := range []string{"a", "b", "mnt"} {
+		h, err := cfg.readHostRecord(filepath.Join(root, parent, "d"))
+		require.NoError(t, err)
+		require.Equal(t, s.Record().Cluster, h.Cluster, parent)
+	}
+}

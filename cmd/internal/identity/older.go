@@ -13,8 +13,8 @@ import (
 // A DIR that was restored from an image, or that was moved with cp and started from its old path again, has an
 // older state than the one that its store has acknowledged. Members of a chain notice that if one of them is
 // current. If all of them are old, they would serve as if everything since then had never been written. So
-// every start raises the generation of the record, and then records which DIRs have it (Store.Written). A DIR
-// with an older generation is not used.
+// a server raises the generation of the record when it starts, while it runs, and when it stops. It then records
+// which DIRs have it (Store.Written). A DIR with an older generation is not used.
 //
 // If all DIRs are copies, their records are old too. So the host also remembers the newest generation.
 
@@ -50,16 +50,32 @@ func (s *Set) RecordStart() error {
 	isTest := s.othersServe()
 	s.writing.Lock()
 	defer s.writing.Unlock()
+	s.started, s.isTest = time.Now().UTC().Truncate(time.Second), isTest
+	return s.raiseGeneration()
+}
+
+// RecordProgress is like RecordStart, for DIRs that were copied since the start. It does nothing before RecordStart.
+func (s *Set) RecordProgress() error {
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	if s.started.IsZero() {
+		return nil
+	}
+	return s.raiseGeneration()
+}
+
+// raiseGeneration makes all copies of the DIRs older ones. The caller holds writing.
+func (s *Set) raiseGeneration() error {
 	for range 2 { // the second record says who has the first one
 		if err := s.write(s.Record()); err != nil {
 			return err
 		}
 	}
-	if s.cfg.StateDir == "" || isTest {
+	if s.cfg.StateDir == "" || s.isTest {
 		return nil
 	}
-	r, now := s.Record(), time.Now().UTC().Truncate(time.Second)
-	return s.keepStateDirError(s.cfg.writeHostFile(clusterFolder, r.Cluster.String(), clusterKind(), hostGeneration{r.Generation, s.Dirs(), now}))
+	r := s.Record()
+	return s.keepStateDirError(s.cfg.writeHostFile(clusterFolder, r.Cluster.String(), clusterKind(), hostGeneration{r.Generation, s.Dirs(), s.started}))
 }
 
 // othersServe reports whether another process uses DIRs of the last start. It does not touch a disk that

@@ -193,3 +193,22 @@ func TestRecordStartDoesNotTouchADiskThatHangs(t *testing.T) {
 	defer s.Close()
 	require.NoError(t, s.RecordStart())
 }
+
+// Regression: copies of a running server's DIRs counted as current. A start from them lacked later writes, and the
+// originals were then refused as older.
+func TestCopiesFromSinceTheLastStart(t *testing.T) {
+	root := t.TempDir()
+	dir, copied := filepath.Join(root, "d"), filepath.Join(root, "copy")
+	cfg := Config{Dirs: []string{dir}, StateDir: filepath.Join(root, "state")}
+	s, err := Open(cfg)
+	require.NoError(t, err)
+	require.NoError(t, errors.Join(s.Form(), s.RecordStart()))
+	require.NoError(t, os.CopyFS(copied, os.DirFS(dir)))
+	require.NoError(t, s.RecordProgress())
+	s.Close()
+	_, err = Open(Config{Dirs: []string{copied}, StateDir: cfg.StateDir})
+	require.ErrorContains(t, err, "used "+dir+", which has newer data")
+	s, err = Open(cfg)
+	require.NoError(t, err)
+	s.Close()
+}

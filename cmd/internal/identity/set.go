@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"sync"
+	"time"
 
 	"catena/chain"
 	"catena/cmd/internal/dirfile"
@@ -59,6 +60,9 @@ type Set struct {
 	// bases has the voters of the last record that reached a majority, and of all records
 	// written since. A later start may use any of them. Guarded by writing.
 	bases [][]chain.StoreID
+	// started is the time of RecordStart, and isTest whether that found a test of copies. Guarded by writing.
+	started time.Time
+	isTest  bool
 	// written has the last generation that each DIR has, for the next record. Guarded by writing.
 	written map[chain.StoreID]uint64
 
