@@ -34,6 +34,8 @@ type absence struct {
 	// could not be written then, and dead if its device returned an I/O error. denied is set if
 	// the server's user may not open its files.
 	used, starved, damaged, unmounted, readOnly, dead, denied bool
+	// noIdentity is set if only its identity file is known to be damaged, and olderCopy if its directory has an older copy.
+	noIdentity, olderCopy bool
 	// givenUp is set if the others went on from an older state without the store.
 	givenUp bool
 	// rebuilt is set if the next start repairs the damage. full is set if the disk was full when the store
@@ -138,6 +140,10 @@ func (c *absence) restoreAdvice(path string, broken bool) string {
 		return "its index is damaged; to bring it back, free enough space on its disk for a second copy of the index, and restart the server: it rebuilds the index from the store's log"
 	case c.rebuilt:
 		return "its index is damaged; to bring it back, restart the server: it rebuilds the index from the store's log"
+	case c.noIdentity:
+		return fmt.Sprintf("to bring it back, start once with --rebuild-identity %s", path)
+	case c.olderCopy:
+		return fmt.Sprintf("to bring it back, mount the disk with its newest state at %s, and restart", path)
 	case c.damaged:
 		return "its data is damaged, so a restart does not bring it back"
 	case c.truncated:
@@ -179,7 +185,9 @@ func (c *absence) replaceAdvice(path string, broken bool) string {
 			keep += "; if its own directory is lost for good, add an empty one to the others"
 		}
 		return keep
-	case c.damagedElsewhere && (c.rebuilt || !c.damaged):
+	case c.damagedElsewhere && c.damaged && !c.rebuilt && !c.noIdentity:
+		return "it may have the only intact copies of data that is damaged on other stores, so delete none of its files; " + c.replacement(path, broken)
+	case c.damagedElsewhere:
 		const keep = "keep its directory unless its disk is lost for good: it may have the only intact copies of data that is damaged on other stores"
 		return joinAdvice(keep, c.replacement(path, broken))
 	}
@@ -197,8 +205,10 @@ func (c *absence) replacement(path string, broken bool) string {
 		return fmt.Sprintf("if its data is lost for good, stop the server, and start once with --new-store %s: the mounted disk is filled from the other stores", path)
 	case c.rebuilt:
 		return ""
-	case c.removed:
+	case c.removed, c.olderCopy:
 		return "otherwise, " + emptyAdvice(path)
+	case c.noIdentity:
+		return "if that fails, " + emptyAdvice(path)
 	case c.damaged:
 		return emptyAdvice(path)
 	case c.unmounted:

@@ -125,3 +125,16 @@ func TestStatusCountsReadsOfMissingData(t *testing.T) {
 	}
 	require.EqualValues(t, 1, counted)
 }
+
+// Regression: status advised to empty a directory that had the only intact copies of chunks, without a warning. Only its
+// identity file was damaged.
+func TestAdviceKeepsADamagedStoreWhileOthersHaveDamage(t *testing.T) {
+	next := func(c absence) string {
+		a := admin.Store{Path: "/d3"}
+		c.damaged, c.damagedElsewhere = true, true
+		describeAbsence(&a, master.Away{}, c)
+		return a.Next
+	}
+	require.Contains(t, next(absence{}), "so delete none of its files")
+	require.Contains(t, next(absence{noIdentity: true}), "start once with --rebuild-identity /d3; keep its directory")
+}

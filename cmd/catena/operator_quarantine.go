@@ -112,6 +112,6 @@ func refuseKept(n int) error {
 	if n == 0 {
 		return nil
 	}
-	return &admin.Refusal{Reason: fmt.Sprintf("objects may need %d of the copies, so only the others were dropped: "+
-		"repeat this when `catena status` shows no chain below its factor", n)}
+	return &admin.Refusal{Reason: fmt.Sprintf("kept %d copies that objects may need, and dropped any others: "+
+		"repeat this when `catena status` shows no chain that is down or below its factor", n)}
 }

@@ -103,6 +103,15 @@ func checkPlan(p identity.Plan, intact func(dir string) error) error {
 	return nil
 }
 
+// storeOf returns the id that the store in a data directory has recorded.
+func storeOf(dir string) (chain.StoreID, error) {
+	id, ok, err := store.Identity(newFS(), filepath.Join(dir, storeFolder))
+	if err == nil && !ok {
+		err = errors.New("it has no store")
+	}
+	return id, err
+}
+
 var errNotReplaced = errors.New("this start has replaced no store: to bring one back, start with its old directory")
 
 // masterDir returns the directory of the master in a data directory.

@@ -189,8 +189,8 @@ func quarantineDropCommand(env environment) *cobra.Command {
 	var in admin.DropRequest
 	c := &cobra.Command{
 		Use: "drop (--all | --store STORE | --chain N | --chunk CHUNK)", Short: "Drop copies in quarantine now, to free their space",
-		Long: quarantineHelp + "\n\nA copy that an object needs is never dropped. While a chain lacks a member or a tablet is down, any copy may be\n" +
-			"the last one of a chunk. Dropping it then requires --i-accept-data-loss." + adminHelp,
+		Long: quarantineHelp + "\n\nThe server keeps every copy that it knows an object needs. While a member of its chain or its tablet is down,\n" +
+			"it cannot tell, and dropping the copy requires --i-accept-data-loss." + adminHelp,
 		Args: noArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if in.All != (in.Selector == admin.Selector{}) {

@@ -47,7 +47,7 @@ func serverCommand(env environment) *cobra.Command {
 			defer signal.Stop(signals)
 			// Otherwise, a log line would end the server once the reader of standard error has ended.
 			signal.Ignore(syscall.SIGPIPE)
-			// SIGHUP reloads the certificate if there is one. It must not end a server without.
+			// SIGHUP reloads the certificate. It must not kill a server that has none.
 			signal.Ignore(syscall.SIGHUP)
 			return serve(c.Context(), env, l, overrides, signals)
 		},
@@ -59,6 +59,7 @@ func serverCommand(env environment) *cobra.Command {
 	c.Flags().StringArrayVar(&overrides.Replace, "replace", nil, "for one start: the store that was in `DIR` is lost for good, and an empty directory at a new path replaces it; several allowed")
 	c.Flags().StringArrayVar(&overrides.ReplacedStores, "replaced-store", nil, "for one start: use the store in `DIR` again although another one has replaced it, which stays in use; several allowed")
 	c.Flags().BoolVar(&overrides.OlderState, "older-state", false, "for one start: use directories that are older copies; what was written since is lost, and if most are copies, directories that are missing now cannot return with their data")
+	c.Flags().StringArrayVar(&overrides.RebuildIdentity, "rebuild-identity", nil, "for one start: write the damaged or missing identity file of `DIR` again, so that its data can be used; not for an older copy; several allowed")
 	return c
 }
 
@@ -182,7 +183,7 @@ func addParts(cfg serverConfig, ready func(context.Context) error) error {
 // openDirs opens the data directories and creates or reads the keys. On a first start, it
 // writes the keys to every directory before it records the cluster as formed.
 func openDirs(log *slog.Logger, c config.Config, overrides identity.Overrides, probe func(dir string) error) (*identity.Set, keys.Decision, error) {
-	set, err := identity.Open(identity.Config{Dirs: c.Dirs, StateDir: c.StateDir, Overrides: overrides, Probe: probe, CheckPlan: checkPlan})
+	set, err := identity.Open(identity.Config{Dirs: c.Dirs, StateDir: c.StateDir, Overrides: overrides, Probe: probe, CheckPlan: checkPlan, StoreOf: storeOf})
 	if err != nil {
 		return nil, keys.Decision{}, err
 	}
@@ -208,8 +209,8 @@ func openDirs(log *slog.Logger, c config.Config, overrides identity.Overrides, p
 	if overrides.NewCluster || len(overrides.NewStores) > 0 {
 		log.Warn("--new-cluster and --new-store are for one start only: remove them now, or a later start may mistake an unmounted disk for a new one")
 	}
-	if len(overrides.Replace) > 0 || len(overrides.ReplacedStores) > 0 || overrides.OlderState {
-		log.Warn("--replace, --replaced-store and --older-state are for one start only: remove them now")
+	if len(overrides.Replace) > 0 || len(overrides.ReplacedStores) > 0 || len(overrides.RebuildIdentity) > 0 || overrides.OlderState {
+		log.Warn("--replace, --replaced-store, --rebuild-identity and --older-state are for one start only: remove them now")
 	}
 	if err := set.WriteHostRecords(); err != nil {
 		log.Warn("cannot write state directory: a start with no disk mounted would create a new cluster; set another one with --state-dir", "dir", c.StateDir, "err", err)

@@ -57,7 +57,7 @@ func (srv *server) addSmallFiles() {
 	})
 }
 
-// recordProgressEvery bounds the age of a copy of a directory that a start after a crash takes for the current one.
+// recordProgressEvery is the time between two new generations. After a crash, a copy from the last such interval looks current.
 const recordProgressEvery = time.Minute
 
 // recordProgress raises the generation of the identities, for the last time when stop is closed. It logs only the first

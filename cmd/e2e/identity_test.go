@@ -15,7 +15,7 @@ import (
 
 // TestServerWithoutAnIdentityFile removes or damages the identity of a directory. The server
 // reports the directory, does not change it, and serves with the others. The start fails only
-// without a majority.
+// without a majority, and --rebuild-identity brings the directories back.
 func TestServerWithoutAnIdentityFile(t *testing.T) {
 	bin, err := binary()
 	require.NoError(t, err)
@@ -58,6 +58,13 @@ func TestServerWithoutAnIdentityFile(t *testing.T) {
 			_, err = harness.Start(t.Context(), opts)
 			require.ErrorIs(t, err, harness.ErrEnded)
 			require.Contains(t, log.String(), "only 1 of the 3 recorded voters are present")
+			require.Contains(t, log.String(), "start once with --rebuild-identity "+opts.Dirs[0])
+
+			opts.Args = []string{"--rebuild-identity", opts.Dirs[0], "--rebuild-identity", opts.Dirs[1]}
+			srv, err = harness.Start(t.Context(), opts)
+			require.NoError(t, err, "%s", log)
+			_, err = clientOf(t, srv).StatObject(t.Context(), "bucket", "key", minio.StatObjectOptions{})
+			require.NoError(t, err)
 		})
 	}
 }

@@ -43,7 +43,7 @@ func (c Config) readHostRecord(path string) (HostRecord, error) {
 	if c.StateDir == "" {
 		return HostRecord{}, nil
 	}
-	for _, name := range spellings(path) {
+	for _, name := range pathAliases(path) {
 		if h, err := c.readHostRecordOf(name); err != nil || h != (HostRecord{}) {
 			return h, err
 		}
@@ -51,9 +51,9 @@ func (c Config) readHostRecord(path string) (HostRecord, error) {
 	return HostRecord{}, nil
 }
 
-// spellings returns a path, followed by the same one without symbolic links if that differs. Both have a host record, so
+// pathAliases returns a path, followed by the same one without symbolic links if that differs. Both have a host record, so
 // that a start finds it whichever it is given.
-func spellings(path string) []string {
+func pathAliases(path string) []string {
 	rest := ""
 	for dir := path; dir != filepath.Dir(dir); dir = filepath.Dir(dir) { // a DIR on a disk that is not mounted may be missing
 		if resolved, err := filepath.EvalSymlinks(dir); err == nil {
@@ -110,7 +110,7 @@ func (c Config) writeHostFile(folder, name string, kind dirfile.Kind, v any) err
 // formed. After an error the node can still serve, but a later start without any mounted disk
 // would create a new cluster.
 func (s *Set) WriteHostRecords() error {
-	return s.keepStateDirError(s.cfg.writeHostRecords(s.plan.Use, s.Record()))
+	return s.recordStateDirError(s.cfg.writeHostRecords(s.plan.Use, s.Record()))
 }
 
 // StateDirError returns the first error from writing the state directory, or nil.
@@ -120,8 +120,8 @@ func (s *Set) StateDirError() error {
 	return s.stateDirErr
 }
 
-// keepStateDirError keeps the result of a write for StateDirError, and returns it.
-func (s *Set) keepStateDirError(err error) error {
+// recordStateDirError keeps the result of a write for StateDirError, and returns it.
+func (s *Set) recordStateDirError(err error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.stateDirErr == nil {
@@ -137,7 +137,8 @@ func (c Config) writeHostRecords(use []Use, r Record) error {
 	var errs []error
 	for _, u := range use {
 		now := r.hostRecord(u)
-		for _, now.Path = range spellings(u.Path) {
+		for _, path := range pathAliases(u.Path) {
+			now.Path = path
 			if old, err := c.readHostRecordOf(now.Path); err != nil || old != now {
 				errs = append(errs, c.writeHostFile(hostFolder, hostFile(now.Path), hostKind(), now))
 			}

@@ -24,6 +24,8 @@ const clusterFolder = "clusters"
 // hostGeneration describes the newest start with a cluster on this host.
 type hostGeneration struct {
 	Generation uint64 `json:"generation"`
+	// Start is the id of the start, or 0 in files of older releases.
+	Start uint64 `json:"start,omitempty"`
 	// Paths has the DIRs that it used.
 	Paths []string `json:"paths,omitempty"`
 	// Started is the time of the start, or zero in files of older releases.
@@ -47,11 +49,13 @@ func (c Config) readGeneration(cluster chain.ClusterID) (g hostGeneration, err e
 // If another process still uses the DIRs of the last start, this process tests copies of them. Then the host
 // does not remember its start.
 func (s *Set) RecordStart() error {
-	isTest := s.othersServe()
+	isBackupTrial := s.othersServe()
 	s.writing.Lock()
 	defer s.writing.Unlock()
-	s.started, s.isTest = time.Now().UTC().Truncate(time.Second), isTest
-	return s.raiseGeneration()
+	s.started, s.isBackupTrial = time.Now().UTC().Truncate(time.Second), isBackupTrial
+	next := s.Record()
+	next.addStart()
+	return s.raiseGeneration(next)
 }
 
 // RecordProgress is like RecordStart, for DIRs that were copied since the start. It does nothing before RecordStart.
@@ -61,21 +65,24 @@ func (s *Set) RecordProgress() error {
 	if s.started.IsZero() {
 		return nil
 	}
-	return s.raiseGeneration()
+	return s.raiseGeneration(s.Record())
 }
 
-// raiseGeneration makes all copies of the DIRs older ones. The caller holds writing.
-func (s *Set) raiseGeneration() error {
-	for range 2 { // the second record says who has the first one
-		if err := s.write(s.Record()); err != nil {
+// raiseGeneration writes the record, which makes every existing copy stale. Nothing depends on this write, so an error
+// excludes a DIR from later ones only if its store has failed. The caller holds writing.
+func (s *Set) raiseGeneration(next Record) error {
+	// The second record says who has the first one.
+	for range 2 {
+		if err := s.writeExcluding(next, s.hasFailed); err != nil {
 			return err
 		}
+		next = s.Record()
 	}
-	if s.cfg.StateDir == "" || s.isTest {
+	if s.cfg.StateDir == "" || s.isBackupTrial {
 		return nil
 	}
-	r := s.Record()
-	return s.keepStateDirError(s.cfg.writeHostFile(clusterFolder, r.Cluster.String(), clusterKind(), hostGeneration{r.Generation, s.Dirs(), s.started}))
+	seen := hostGeneration{Generation: next.Generation, Start: next.Starts[len(next.Starts)-1].ID, Paths: s.Dirs(), Started: s.started}
+	return s.recordStateDirError(s.cfg.writeHostFile(clusterFolder, next.Cluster.String(), clusterKind(), seen))
 }
 
 // othersServe reports whether another process uses DIRs of the last start. It does not touch a disk that
@@ -127,14 +134,14 @@ func (p *Plan) checkCopies(found []DirState) error {
 	case len(newer) == 0 || voters > 0 && outvoted <= most:
 		return nil
 	case voters > 0:
-		return refuse(fmt.Sprintf("start it with the newest state in %s, and only %d of the older copies in %s", strings.Join(newer, ", "), most, strings.Join(copies, ", ")))
+		return refuse(fmt.Sprintf("start it with the newest state in %s, and only %d of the older copies in %s, and with --older-state", strings.Join(newer, ", "), most, strings.Join(copies, ", ")))
 	}
 	return refuse(fmt.Sprintf("start it without %s: no master knows the newer state there", strings.Join(newer, ", ")))
 }
 
 // generationGap exceeds the number of changes that a missing DIR can have seen since the host's record of
 // the last start.
-const generationGap = 1 << 20
+const generationGap = 1 << 40
 
 // checkAge returns an error if most voters are older than the newest start that the host knows.
 func (p *Plan) checkAge(found []DirState, o Options) error {
@@ -165,7 +172,12 @@ func (p *Plan) goOnFromCopies(o Options) {
 		s.GivenUp, p.Lost[i].Store.GivenUp = true, true
 	}
 	p.Record.Generation = max(p.Record.Generation, o.Seen[p.Record.Cluster].Generation) + generationGap
-	for i := range p.Record.Stores {
-		p.Record.Stores[i].Written = 0
+	p.Record.forgetWritten()
+}
+
+// forgetWritten makes no DIR count as an older copy by this record.
+func (r *Record) forgetWritten() {
+	for i := range r.Stores {
+		r.Stores[i].Written = 0
 	}
 }

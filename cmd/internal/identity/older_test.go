@@ -2,6 +2,7 @@ package identity
 
 import (
 	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"catena/chain"
+	"catena/cmd/internal/dirfile"
 )
 
 // started returns a record of n stores, whose newest start is generation 5. The stores that are not away have it.
@@ -211,4 +213,63 @@ func TestCopiesFromSinceTheLastStart(t *testing.T) {
 	s, err = Open(cfg)
 	require.NoError(t, err)
 	s.Close()
+}
+
+// Regression: a backup was tested with another state directory, so its generation passed that of the originals. A start
+// from it lacked their writes without a warning.
+func TestATestedBackupIsAnOlderCopy(t *testing.T) {
+	root := t.TempDir()
+	dir, backup, state := filepath.Join(root, "d"), filepath.Join(root, "backup"), filepath.Join(root, "state")
+	serve := func(dir, state string, meanwhile func()) error {
+		s, err := Open(Config{Dirs: []string{dir}, StateDir: state})
+		if err != nil {
+			return err
+		}
+		defer s.Close()
+		require.NoError(t, errors.Join(s.Form(), s.RecordStart()))
+		meanwhile()
+		return errors.Join(s.RecordProgress(), s.RecordProgress())
+	}
+	require.NoError(t, serve(dir, state, func() { require.NoError(t, os.CopyFS(backup, os.DirFS(dir))) }))
+	for range 3 {
+		require.NoError(t, serve(backup, filepath.Join(root, "test"), func() {}))
+	}
+	require.ErrorContains(t, serve(backup, state, func() {}), "used "+dir+", which has newer data")
+	require.NoError(t, serve(dir, state, func() {}))
+	require.ErrorContains(t, serve(backup, state, func() {}), "used "+dir+", which has newer data")
+
+	// The originals may serve on another host for any number of starts.
+	for _, starts := range []int{1, maxStarts + 1} {
+		for range starts {
+			require.NoError(t, serve(dir, filepath.Join(root, "other host"), func() {}))
+		}
+		require.NoError(t, serve(dir, state, func() {}))
+	}
+}
+
+// failOnce fails the next write to a directory.
+type failOnce struct {
+	dirfile.OS
+	dir *string
+}
+
+func (f failOnce) WriteSync(path string, b []byte, perm fs.FileMode) error {
+	if filepath.Dir(path) == *f.dir {
+		*f.dir = ""
+		return unix.EIO
+	}
+	return f.OS.WriteSync(path, b, perm)
+}
+
+// One failed write of a new generation must not exclude a DIR whose store works. It is needed to record the failure of another.
+func TestAnErrorInRecordProgressKeepsTheDirectory(t *testing.T) {
+	d, failing := dirs(t, 3), ""
+	s, err := Open(Config{Dirs: d, StateDir: t.TempDir(), FS: failOnce{dir: &failing}})
+	require.NoError(t, err)
+	defer s.Close()
+	require.NoError(t, errors.Join(s.Form(), s.RecordStart()))
+	failing = d[2]
+	require.NoError(t, s.RecordProgress())
+	require.Empty(t, failing)
+	require.Equal(t, d, s.Dirs())
 }

@@ -38,6 +38,8 @@ type Overrides struct {
 	// OlderState allows a start to use older copies. If there is no start without them, the missing stores
 	// are given up.
 	OlderState bool
+	// RebuildIdentity are DIRs whose identity is damaged or missing, and is written again.
+	RebuildIdentity []string
 }
 
 // Plan is what a start does with the DIRs.
@@ -83,6 +85,8 @@ type Lost struct {
 	Found chain.StoreID
 	// Hidden is set if another disk is mounted over its directory.
 	Hidden bool
+	// OlderCopy is set if its directory has an older copy of it.
+	OlderCopy bool
 }
 
 // Ignored is a DIR that is not used.
@@ -109,7 +113,7 @@ func Decide(found []DirState, o Options) (Plan, error) {
 	if problems := checkDistinct(found); len(problems) > 0 {
 		return Plan{}, refuse(problems...) // the same directory is InUse the second time, which would mislead
 	}
-	found = findUnmounted(found, o)
+	found = demoteDiverged(findUnmounted(found, o), o)
 	known := byState(found, Identified)
 	record, note := newest(known)
 	problems := slices.Concat(checkGiven("--new-store", o.NewStores, found), checkGiven("--replaced-store", o.ReplacedStores, found), checkSameCluster(known))

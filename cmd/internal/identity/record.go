@@ -53,6 +53,8 @@ type Record struct {
 	SegmentSize int64 `json:"segment_size"`
 	// Stores has all stores, including replaced ones, oldest first. Ids are unique.
 	Stores []Store `json:"stores"`
+	// Starts has the latest starts, oldest first.
+	Starts []Start `json:"starts,omitempty"`
 }
 
 // Store is the record of a store.
@@ -115,18 +117,18 @@ func (r *Record) HasServed() bool {
 
 // Clone returns a deep copy.
 func (r Record) Clone() Record {
-	r.Stores = slices.Clone(r.Stores)
+	r.Stores, r.Starts = slices.Clone(r.Stores), slices.Clone(r.Starts)
 	return r
 }
 
 // Equal reports whether both records have the same content.
 func (r Record) Equal(o Record) bool { return reflect.DeepEqual(r, o) }
 
-// Agrees reports whether both records are equal except for generations and mounts. If so, a start
+// Agrees reports whether both records are equal except for generations, starts and mounts. If so, a start
 // can use either.
 func (r Record) Agrees(o Record) bool {
 	r, o = r.Clone(), o.Clone()
-	r.Generation, o.Generation = 0, 0
+	r.Generation, o.Generation, r.Starts, o.Starts = 0, 0, nil, nil
 	for _, stores := range [][]Store{r.Stores, o.Stores} {
 		for i := range stores {
 			stores[i].Mount, stores[i].Written = Mount{}, 0

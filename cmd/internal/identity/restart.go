@@ -57,7 +57,7 @@ func useCopies(found []DirState, record Record, o Options, refused error) (Plan,
 	}
 	err = p.checkCopies(found)
 	if !o.OlderState {
-		return Plan{}, errors.Join(refused, refuse("if they are lost for good, start once with --older-state: what only they had is lost, "+
+		return Plan{}, errors.Join(refused, refuse("if they are lost for good, start once with --older-state: what none of the given directories has is lost, "+
 			"and directories that are missing at that start can never return with their data"), err)
 	}
 	if err == nil && refused != nil {
@@ -178,11 +178,11 @@ func (p *Plan) findLost(found []DirState) {
 			if p.Record.isCopy(d) && d.File.Store == s.ID {
 				l = Lost{Store: s, Reason: d.Path + " has only an older copy", State: Missing}
 				if s.Path == d.Path {
-					l.State = Damaged // it can only be replaced
+					l.State, l.OlderCopy = Damaged, true // it can only be replaced
 				}
 			}
 			if s.GivenUp {
-				l.Reason, l.Found = "the others went on from an older state without it (--older-state)", chain.StoreID{}
+				l.Reason, l.Found, l.Hidden = "the others went on from an older state without it (--older-state)", chain.StoreID{}, false
 			}
 			if l.Hidden && d.State == Identified {
 				l.Reason = fmt.Sprintf("it is below the mount point, and a disk with another store, %s, is mounted there", l.Found)

@@ -31,6 +31,8 @@ type Config struct {
 	// plan. intact must succeed before each change of a DIR by name. Open calls CheckPlan only if the plan replaces a
 	// store, or may give one up, because it reads the masters' logs. Optional.
 	CheckPlan func(p Plan, intact func(dir string) error) error
+	// StoreOf returns the id that the store in a DIR has recorded itself. RebuildIdentity requires it.
+	StoreOf func(dir string) (chain.StoreID, error)
 	Overrides
 }
 
@@ -60,9 +62,9 @@ type Set struct {
 	// bases has the voters of the last record that reached a majority, and of all records
 	// written since. A later start may use any of them. Guarded by writing.
 	bases [][]chain.StoreID
-	// started is the time of RecordStart, and isTest whether that found a test of copies. Guarded by writing.
-	started time.Time
-	isTest  bool
+	// started is the time of RecordStart, and isBackupTrial whether that found a test of copies. Guarded by writing.
+	started       time.Time
+	isBackupTrial bool
 	// written has the last generation that each DIR has, for the next record. Guarded by writing.
 	written map[chain.StoreID]uint64
 
@@ -94,16 +96,15 @@ func Open(cfg Config) (*Set, error) {
 	if err != nil {
 		return nil, err
 	}
-	if cfg.NewStores, err = absolute(cfg.NewStores); err != nil {
-		return nil, err
-	}
-	if cfg.Replace, err = absolute(cfg.Replace); err != nil {
-		return nil, err
-	}
-	if cfg.ReplacedStores, err = absolute(cfg.ReplacedStores); err != nil {
-		return nil, err
+	for _, dirs := range []*[]string{&cfg.NewStores, &cfg.Replace, &cfg.ReplacedStores, &cfg.RebuildIdentity} {
+		if *dirs, err = absolute(*dirs); err != nil {
+			return nil, err
+		}
 	}
 	hanging := cfg.findHanging(abs)
+	if err := cfg.rebuildIdentities(abs, hanging); err != nil {
+		return nil, err
+	}
 	for range maxLooks {
 		var s *Set
 		if s, err = openOnce(cfg, abs, hanging); !errors.Is(err, errMoved) {

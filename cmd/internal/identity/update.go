@@ -155,6 +155,11 @@ func (s *Set) update(change func(*Record) error) error {
 // must not write two different records with the same generation. A later start may then use either
 // record, so the next one needs a majority of the voters of both.
 func (s *Set) write(next Record) error {
+	return s.writeExcluding(next, func(chain.StoreID) bool { return true })
+}
+
+// writeExcluding is like write, but later writes leave out a DIR that failed only if mayExclude reports true.
+func (s *Set) writeExcluding(next Record, mayExclude func(chain.StoreID) bool) error {
 	next.Generation++
 	next = next.Clone() // readers may have the old stores
 	for id, g := range s.written {
@@ -170,7 +175,7 @@ func (s *Set) write(next Record) error {
 			continue
 		}
 		errs = append(errs, fmt.Errorf("directory %s: %w", u.Path, err))
-		if !isFull(err) && !vfs.IsNoDescriptor(err) && !vfs.IsInaccessible(err) {
+		if !isFull(err) && !vfs.IsNoDescriptor(err) && !vfs.IsInaccessible(err) && mayExclude(u.Store) {
 			s.MarkDead(u.Store)
 		}
 	}
