@@ -36,7 +36,7 @@ type ReplicaInfo struct {
 	Chain       chain.ChainID
 	Incarnation uint64
 	Epoch       chain.Epoch
-	// LacksChunks is set if the replica does without chunks that no member could read.
+	// LacksChunks is set if the replica does without chunks that no member could read, or if its chain may have missing ones.
 	LacksChunks bool
 }
 

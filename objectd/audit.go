@@ -2,6 +2,7 @@ package objectd
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -17,13 +18,14 @@ import (
 // lacks. If an object needs one, the chunk is missing, and it is restored (restore.go).
 //
 // The members report an epoch to the masters only after its audit. So the chain does not count as complete, and
-// loses no replica, while chunks may be missing.
+// loses no replica, while chunks may be missing. An audit that cannot restore or check every chunk is repeated, and
+// until then the members report that they lack chunks.
 
 const (
 	// auditPage is the number of chunks that are compared together.
 	auditPage = 1000
-	// auditRetry is the shortest time until an incomplete audit is repeated.
-	auditRetry = 20 * time.Second
+	// maxAuditBackoff is the longest pause between two attempts, as a multiple of an attempt's duration.
+	maxAuditBackoff = 10
 )
 
 // auditor audits one data chain.
@@ -33,9 +35,9 @@ type auditor struct {
 	// wake has an element if the chain may need an audit.
 	wake chan struct{}
 
-	// audited is the epoch of the last audit, or nil.
+	// audited is the epoch of the last attempt, or nil.
 	audited atomic.Pointer[chain.Epoch]
-	// lacksChunks is set from the first missing chunk until an audit leaves none.
+	// lacksChunks is set once a chunk is or may be missing, until an audit is complete.
 	lacksChunks atomic.Bool
 	// restoring has the chunks that the members are asked to copy, or nil.
 	restoring atomic.Pointer[[]data.Header]
@@ -66,8 +68,8 @@ func (a *auditor) request() {
 	}
 }
 
-// isAuditing reports whether it is not yet known if the members of an epoch lack chunks.
-func (a *auditor) isAuditing(e chain.Epoch) bool {
+// isPending reports whether the result for an epoch is still unknown.
+func (a *auditor) isPending(e chain.Epoch) bool {
 	audited := a.audited.Load()
 	return (audited == nil || *audited != e) && !a.lacksChunks.Load()
 }
@@ -75,21 +77,33 @@ func (a *auditor) isAuditing(e chain.Epoch) bool {
 // run audits the chain until the node stops.
 func (a *auditor) run() {
 	var retry <-chan time.Time
-	for {
+	for failures := 0; ; {
 		select {
 		case <-a.wake:
+			failures = 0
 		case <-retry:
 		case <-a.node.stop:
 			return
 		}
-		c, known, ok := a.awaitReviews()
-		began := time.Now()
-		if retry = nil; !ok || !a.audit(&c, known) {
-			retry = time.After(max(auditRetry, 10*time.Since(began)))
+		retry = nil
+		if took, complete := a.attempt(); !complete {
+			failures++
+			retry = time.After(max(took, time.Second) * time.Duration(min(failures, maxAuditBackoff)))
 		}
-		a.audited.Store(&c.Epoch)
-		a.report(&c)
 	}
+}
+
+// attempt audits the newest epoch. If a member is down, it changes no result: the masters know that the chain is incomplete.
+func (a *auditor) attempt() (took time.Duration, complete bool) {
+	c, knownMissing, ok := a.awaitReviews()
+	began := time.Now()
+	if ok {
+		complete = a.audit(&c, knownMissing)
+		a.lacksChunks.Store(!complete)
+	}
+	a.audited.Store(&c.Epoch)
+	a.report(&c)
+	return time.Since(began), complete
 }
 
 // report makes the members' disks report to the masters soon.
@@ -101,28 +115,26 @@ func (a *auditor) report(c *chain.Config) {
 	}
 }
 
-// awaitReviews returns the newest configuration once its members have compared their chunks with their neighbours'. known has
-// the chunks that they know they lack. ok is false if a member does not run on this node, or the node stops.
-func (a *auditor) awaitReviews() (c chain.Config, known map[chain.ChunkID]bool, ok bool) {
+// awaitReviews returns the newest configuration once its members have compared their chunks with their neighbours', and the
+// chunks that they know they lack. ok is false if a member does not run on this node, or the node stops.
+func (a *auditor) awaitReviews() (c chain.Config, knownMissing map[chain.ChunkID]bool, ok bool) {
 	for backoff := 10 * time.Millisecond; ; backoff = min(2*backoff, comparePause) {
 		c = a.node.Map().Chains[a.chain]
 		if _, err := a.node.membersOf(&c); err != nil {
 			return c, nil, false
 		}
-		if known, ok = a.node.lacked(&c); ok || !a.node.pause(backoff) {
-			return c, known, ok
+		if knownMissing, ok = a.node.lacked(&c); ok || !a.node.pause(backoff) {
+			return c, knownMissing, ok
 		}
 	}
 }
 
-// audit restores the missing chunks, apart from the known ones. It reports whether no other can be missing afterwards.
-func (a *auditor) audit(c *chain.Config, known map[chain.ChunkID]bool) (complete bool) {
-	p := &auditPass{auditor: a, config: c, known: known, survey: a.node.newSurvey()}
+// audit restores the missing chunks, apart from the known ones. It reports whether every chunk was checked and every
+// restore succeeded.
+func (a *auditor) audit(c *chain.Config, knownMissing map[chain.ChunkID]bool) (complete bool) {
+	p := &auditPass{auditor: a, config: c, knownMissing: knownMissing, survey: a.node.newSurvey()}
 	listed := p.checkReplicas() == nil && p.checkQuarantine() == nil
 	p.restore()
-	if listed {
-		a.lacksChunks.Store(p.failed > 0)
-	}
 	p.log()
 	return listed && p.failed == 0 && !p.survey.hasUnknown
 }
@@ -130,9 +142,9 @@ func (a *auditor) audit(c *chain.Config, known map[chain.ChunkID]bool) (complete
 // auditPass is the state of one audit.
 type auditPass struct {
 	*auditor
-	config *chain.Config
-	known  map[chain.ChunkID]bool
-	survey *survey
+	config       *chain.Config
+	knownMissing map[chain.ChunkID]bool
+	survey       *survey
 	// missing has the chunks that restore has yet to handle. restored and failed count the others.
 	missing          []data.Header
 	restored, failed int
@@ -147,74 +159,92 @@ func (p *auditPass) checkReplicas() error {
 		}
 	}
 	for after := (chain.ChunkID{}); ; {
-		members, end, err := p.listPage(replicas, after)
+		copyCounts, end, err := p.listPage(replicas, after)
 		if err != nil {
 			return err
 		}
-		for h, count := range members {
+		for h, count := range copyCounts {
 			if count < len(p.config.Serving) {
 				p.check(h, count > 0)
 			}
 		}
-		if after = end; end == (chain.ChunkID{}) {
+		if end == (chain.ChunkID{}) {
 			return nil
 		}
+		after = end
 	}
 }
 
 // listPage returns the next chunks of some replicas, with the number of members that have each. end is the last id of the
 // page, or zero for the last page.
-func (p *auditPass) listPage(replicas []chain.ReplicaID, after chain.ChunkID) (members map[data.Header]int, end chain.ChunkID, err error) {
-	members = map[data.Header]int{}
+func (p *auditPass) listPage(replicas []chain.ReplicaID, after chain.ChunkID) (copyCounts map[data.Header]int, end chain.ChunkID, err error) {
+	copyCounts = map[data.Header]int{}
 	for _, r := range replicas {
 		page, more, err := p.node.ListChunks(context.Background(), p.chain, r, after, auditPage)
 		weight := 0
 		if p.config.Position(r) >= 0 {
 			weight = 1
 		}
-		if err != nil && weight > 0 { // a former member may have been removed
+		if err != nil { // also if a former member was removed meanwhile; the next attempt leaves it out
 			return nil, end, err
 		}
 		for _, h := range page {
-			members[h] += weight
+			copyCounts[h] += weight
 		}
 		if more && (end == chain.ChunkID{} || page[len(page)-1].ID.Compare(end) < 0) {
 			end = page[len(page)-1].ID
 		}
 	}
-	for h := range members {
+	for h := range copyCounts {
 		if (end != chain.ChunkID{}) && h.ID.Compare(end) > 0 {
-			delete(members, h)
+			delete(copyCounts, h)
 		}
 	}
-	return members, end, nil
+	return copyCounts, end, nil
 }
 
-// checkQuarantine checks the chain's copies in quarantine.
+// checkQuarantine checks the chain's copies in quarantine, page by page. It must not use a disk during a check: the
+// check uses the disk too, and the second use would deadlock with close.
 func (p *auditPass) checkQuarantine() error {
 	for _, d := range p.node.disks {
-		if d.hasFailed() {
-			continue
-		}
-		list := func(visit func(store.QuarantinedChunk) bool) error { return d.st.EachQuarantinedOf(p.chain, visit) }
-		_, err := d.eachQuarantined(list, func(_ chain.StoreID, q store.QuarantinedChunk) bool {
-			p.check(q.Header, false)
-			return true
-		})
-		if err != nil {
-			return err
+		for after := (*store.QuarantinedChunk)(nil); !d.hasFailed(); {
+			page, err := p.listQuarantine(d, after)
+			if err != nil {
+				return err
+			}
+			for i := range page {
+				p.check(page[i].Header, false)
+			}
+			if len(page) < auditPage {
+				break
+			}
+			after = &page[len(page)-1]
 		}
 	}
 	return nil
 }
 
-// check restores a chunk if it is missing. If a member has it, that is assumed while its tablet is down: the chunk is
-// probably not deleted, and at worst becomes an orphan.
+var errNotListed = errors.New("cannot list the quarantine")
+
+func (p *auditPass) listQuarantine(d *disk, after *store.QuarantinedChunk) ([]store.QuarantinedChunk, error) {
+	pages := make(chan []store.QuarantinedChunk, 1)
+	if !p.node.tryOn(d, func() bool {
+		page, err := d.st.ListQuarantined(p.chain, after, auditPage)
+		pages <- page
+		return err == nil
+	}) {
+		return nil, errNotListed
+	}
+	return <-pages, nil
+}
+
+// check restores a chunk if it is missing. If its tablet is down and any member has it, check assumes that an object
+// needs it. At worst, it becomes an orphan.
 func (p *auditPass) check(h data.Header, memberHasIt bool) {
-	if p.known[h.ID] {
+	if p.knownMissing[h.ID] {
 		return
 	}
-	need := p.survey.need(p.chain, h)
+	need := p.survey.classify(p.chain, h)
 	if need != needRestore && (need != needUnknown || !memberHasIt) {
 		return
 	}

@@ -56,7 +56,7 @@ type ReplicaInfo struct {
 	Chain       chain.ChainID
 	Incarnation uint64
 	Epoch       chain.Epoch
-	// LacksChunks is set if the replica does without chunks that no member could read, or if its chain has missing ones.
+	// LacksChunks is set if the replica does without chunks that no member could read, or if its chain may have missing ones.
 	LacksChunks bool
 }
 

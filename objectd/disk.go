@@ -365,7 +365,7 @@ func (n *Node) replicaInfo(a *actor) (info ReplicaInfo, ok bool) {
 		return info, true
 	}
 	audit := n.auditorOf(a.key.Chain)
-	if audit == nil || audit.isAuditing(*e) {
+	if audit == nil || audit.isPending(*e) {
 		return info, false
 	}
 	info.LacksChunks = info.LacksChunks || audit.lacksChunks.Load()

@@ -12,6 +12,10 @@
 // Read path: Node.Query reads the tail's committed rows in the caller's goroutine
 // and checks the read lease before and after the read.
 //
+// Repair: reads that find damage start a copy from another member (repair.go,
+// rowrepair.go). Each epoch of a data chain is audited for chunks that its members
+// have lost (audit.go). A sole member salvages a log with damaged payloads (salvage.go).
+//
 // Invariants:
 //   - Replicas communicate only through mailboxes, never by nested calls.
 //   - A store that fails or hangs affects only its own replicas.

@@ -16,8 +16,8 @@ type indexReplica struct {
 	actor
 	// found is what was on the disk at the start, until core has it.
 	found index.Recovered
-	// salvaged has the position after each of the first entries of found that load applies itself.
-	salvaged []index.Applied
+	// salvagePlan has the log position after each entry that salvage will apply.
+	salvagePlan []index.Applied
 	// core is the state machine that the actor steps. machine evaluates the commands for it.
 	core    *index.Replica
 	machine *tablet.Machine

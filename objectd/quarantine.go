@@ -58,7 +58,10 @@ func (n *Node) dropDue(d *disk) (copies int, bytes int64, err error) {
 		}
 		for batch := range slices.Chunk(due, dropBatch) {
 			// A chain may have lost a member since findDue checked it.
-			batch = slices.DeleteFunc(batch, func(q store.QuarantinedChunk) bool { return !n.hasAllMembers(q.Key.Chain) })
+			s := n.newSurvey()
+			batch = slices.DeleteFunc(batch, func(q store.QuarantinedChunk) bool {
+				return !n.mayDropQuarantined(q.Key.Chain) || s.classify(q.Key.Chain, q.Header) != needNone
+			})
 			if err := n.dropCopies(d, batch); err != nil {
 				return copies, bytes, err
 			}
@@ -85,9 +88,9 @@ func (n *Node) findDue(d *disk) (due []store.QuarantinedChunk, err error) {
 			return true
 		}
 		if _, asked := complete[q.Key.Chain]; !asked {
-			complete[q.Key.Chain] = n.hasAllMembers(q.Key.Chain)
+			complete[q.Key.Chain] = n.mayDropQuarantined(q.Key.Chain)
 		}
-		if complete[q.Key.Chain] && s.need(q.Key.Chain, q.Header) == needNone {
+		if complete[q.Key.Chain] && s.classify(q.Key.Chain, q.Header) == needNone {
 			due = append(due, q)
 		}
 		return len(due) < maxDue
@@ -95,9 +98,9 @@ func (n *Node) findDue(d *disk) (due []store.QuarantinedChunk, err error) {
 	return due, err
 }
 
-// hasAllMembers reports whether a chain is complete, apart from missing chunks. Restoring those may need the space of the
-// quarantine.
-func (n *Node) hasAllMembers(id chain.ChainID) bool {
+// mayDropQuarantined reports whether the sweep may drop copies of a chain. It must be complete, apart from missing chunks.
+// Restoring those may need the space of the quarantine.
+func (n *Node) mayDropQuarantined(id chain.ChainID) bool {
 	if a := n.auditorOf(id); a != nil && a.lacksChunks.Load() {
 		c := n.Map().Chains[id]
 		return len(c.Serving) >= int(c.Factor)
@@ -126,7 +129,7 @@ func (n *Node) EachQuarantined(visit func(chain.StoreID, store.QuarantinedChunk)
 		if d.failure() != nil {
 			continue
 		}
-		more, err := d.eachQuarantined(d.st.EachQuarantined, visit)
+		more, err := d.eachQuarantined(visit)
 		errs = append(errs, err)
 		if !more {
 			break
@@ -135,14 +138,14 @@ func (n *Node) EachQuarantined(visit func(chain.StoreID, store.QuarantinedChunk)
 	return errors.Join(errs...)
 }
 
-// eachQuarantined is EachQuarantined for the copies of one disk that list returns. It reports whether visit wants more.
+// eachQuarantined is EachQuarantined for one disk. It reports whether visit wants more.
 // It returns early if the disk fails, because a read from a disk that hangs may never end.
-func (d *disk) eachQuarantined(list func(func(store.QuarantinedChunk) bool) error, visit func(chain.StoreID, store.QuarantinedChunk) bool) (more bool, err error) {
+func (d *disk) eachQuarantined(visit func(chain.StoreID, store.QuarantinedChunk) bool) (more bool, err error) {
 	copies, enough, done := make(chan store.QuarantinedChunk), make(chan struct{}), make(chan error, 1)
 	defer close(enough)
 	go func() {
 		done <- d.use(func() error {
-			return list(func(q store.QuarantinedChunk) bool {
+			return d.st.EachQuarantined(func(q store.QuarantinedChunk) bool {
 				select {
 				case copies <- q:
 					return true
@@ -176,7 +179,7 @@ func (n *Node) DropQuarantined(id chain.StoreID, copies []store.QuarantinedChunk
 	var drop []store.QuarantinedChunk
 	s := n.newSurvey()
 	for _, q := range copies {
-		if need := s.need(q.Key.Chain, q.Header); need == needNone || need == needUnknown && acceptLoss {
+		if need := s.classify(q.Key.Chain, q.Header); need == needNone || need == needUnknown && acceptLoss {
 			drop = append(drop, q)
 		} else {
 			kept = append(kept, q)

@@ -55,7 +55,7 @@ func TestQuarantinedChunkIsRestoredBeforeItIsDropped(t *testing.T) {
 		n.SetMap(chainsOn(2, 2, on(0), on(1)))
 		require.Equal(t, 2, left())
 		owner.Store(referenced)
-		time.Sleep(auditRetry)
+		time.Sleep(maxAuditBackoff * time.Second)
 		require.Zero(t, left())
 		for i := range 2 {
 			b := make([]byte, len("content"))

@@ -112,7 +112,7 @@ func (n *Node) removeChunks(d *disk, key store.Key) (wait time.Duration, err err
 		}
 		var ids []chain.ChunkID
 		for i := range chunks {
-			if after = chunks[i].Header.ID; !lacked[after] && s.need(key.Chain, chunks[i].Header) == needNone {
+			if after = chunks[i].Header.ID; !lacked[after] && s.classify(key.Chain, chunks[i].Header) == needNone {
 				ids = append(ids, after)
 			}
 		}

@@ -15,8 +15,7 @@ import (
 const (
 	// restoreBatch is the number of chunks of a chain that are restored together.
 	restoreBatch = 256
-	// restorePoll is the time between two looks at a batch, and maxIdlePolls the number of looks without progress after which
-	// it is given up.
+	// restorePoll is the polling interval. restore abandons a batch after maxIdlePolls polls without progress.
 	restorePoll  = 100 * time.Millisecond
 	maxIdlePolls = 100
 	// maxLogged is the number of chunks that an audit names in the log.
@@ -51,8 +50,9 @@ func (p *auditPass) restore() {
 	}
 	p.restored += len(batch) - len(left)
 	for _, h := range left {
-		if p.failed++; p.failed <= maxLogged {
-			p.node.cfg.Logger.Error("chunk not restored yet; its last copy may be damaged, or a store full", "object", h.Key,
+		p.failed++
+		if p.failed <= maxLogged {
+			p.node.cfg.Logger.Error("chunk restore failed; will retry", "object", h.Key,
 				"bucket_id", h.Bucket.String(), "chunk", h.ID.String())
 		}
 	}

@@ -14,8 +14,9 @@ import (
 // entry that is on its disk. So the driver salvages its log: it applies the entries up to the last damaged one, and starts
 // the core after them. The row keeps the payload's original checksum, so reads of it fail.
 //
-// The next entry has the digest after a damaged one. If there is none, the log continues with a substitute. A former
-// member that has the intact entry cannot reproduce that digest, so it is filled again like any diverged replica.
+// Each entry records the digest of the log before it, so the successor supplies the missing digest. Without a successor,
+// the log continues with a substitute. A former member that has the intact entry cannot reproduce that digest, so
+// it is filled again like any diverged replica.
 
 // commitsAlone reports whether a replica commits all entries on its disk without any other. Both its own state and the newest
 // configuration must show that, because either may be ahead of the other.
@@ -81,7 +82,7 @@ func (r *indexReplica) planSalvage(rec store.Recovered) (err error) {
 	if !commitsAlone(r.addr.replica, &r.found, r.node.chainConfig(r.addr.chain)) {
 		return rec.Err
 	}
-	if r.salvaged, err = salvagePositions(&r.found, rec.DamagedEntries); err != nil {
+	if r.salvagePlan, err = salvagePositions(&r.found, rec.DamagedEntries); err != nil {
 		return err
 	}
 	r.reportDamage(rec.Err)
@@ -90,7 +91,7 @@ func (r *indexReplica) planSalvage(rec store.Recovered) (err error) {
 
 // salvage applies the entries that planSalvage chose, and removes them from found.
 func (r *indexReplica) salvage() error {
-	for _, after := range r.salvaged {
+	for _, after := range r.salvagePlan {
 		r.disk.begin()
 		err := r.apply(index.Apply{Entry: r.found.Entries[0], After: after})
 		r.disk.end()
@@ -99,6 +100,6 @@ func (r *indexReplica) salvage() error {
 		}
 		r.found.Applied, r.found.Entries, r.found.Retained = after, r.found.Entries[1:], nil
 	}
-	r.salvaged = nil
+	r.salvagePlan = nil
 	return nil
 }

@@ -8,7 +8,7 @@ import (
 	"catena/chain/data"
 )
 
-// need is whether a copy of a chunk is needed. Invariant: the node deletes a copy that belongs to no member only if it is
+// need classifies a copy of a chunk. Invariant: the node deletes a copy that belongs to no member only if it is
 // needNone, unless an operator accepts the loss.
 type need uint8
 
@@ -28,17 +28,22 @@ var errMemberDown = errors.New("a member of the chain is not running")
 // survey finds out which copies are needed, during one pass over many of them.
 type survey struct {
 	node *Node
-	// unanswered has the buckets whose tablets did not answer. Each question can take seconds, so the pass asks no more.
+	// unanswered has the buckets whose tablets did not answer. A lookup takes seconds to time out, so the pass skips them.
 	unanswered map[chain.BucketID]bool
-	// hasUnknown is set once need has returned needUnknown.
+	// hasUnknown is set once classify has returned needUnknown.
 	hasUnknown bool
 }
 
 func (n *Node) newSurvey() *survey { return &survey{node: n, unanswered: map[chain.BucketID]bool{}} }
 
-// need returns whether a copy of a chunk is needed.
-func (s *survey) need(on chain.ChainID, h data.Header) (found need) {
-	defer func() { s.hasUnknown = s.hasUnknown || found == needUnknown }()
+// classify returns whether a copy of a chunk is needed.
+func (s *survey) classify(on chain.ChainID, h data.Header) need {
+	found := s.lookUp(on, h)
+	s.hasUnknown = s.hasUnknown || found == needUnknown
+	return found
+}
+
+func (s *survey) lookUp(on chain.ChainID, h data.Header) need {
 	if found := s.node.needOfMembers(on, h.ID); found == needNone || found == needUnknown {
 		return found
 	}

@@ -100,7 +100,7 @@ func (p *planner) waitReason(c *Chain) string {
 	case slices.ContainsFunc(cfg.Serving, c.isSuspect):
 		return "a member's store has failed before, and there is no other copy to replace it with; a higher factor creates one"
 	case p.obs.LackChunks[cfg.Chain]:
-		return "no member can read some of its chunks" + p.remedy(c, ". If a disk was removed, put it back; if it was replaced, "+
+		return "members may lack chunks; the server restores those that have an intact copy, once their tablets answer and the stores have room" + p.remedy(c, ". If that lasts and a disk was removed, put it back; if it was replaced, "+
 			"start once with its directory and --replaced-store DIR. The log names damaged objects; upload them again or delete them")
 	}
 	return ""

@@ -277,13 +277,13 @@ func TestNothingIsDeletedWhileAStoreMayHaveIt(t *testing.T) {
 	for s.round(damaged, 100) > 0 { // the damage is recorded
 	}
 	waits := func() map[chain.ChainID]string { return Explain(s.st, s.observed(damaged)).Waits }
-	require.Equal(t, "no member can read some of its chunks. If a disk was removed, put it back; if it was replaced, start once with its directory "+
+	require.Equal(t, "members may lack chunks; the server restores those that have an intact copy, once their tablets answer and the stores have room. If that lasts and a disk was removed, put it back; if it was replaced, start once with its directory "+
 		"and --replaced-store DIR. The log names damaged objects; upload them again or delete them", waits()[1])
 	require.Contains(t, waits()[2], "delete the damaged objects")
 
 	s.offer = []Offer{{Store: newStores(1, 3)[0]}}
 	s.set(3, Health{Broken: true, Reason: "permission denied"})
 	const first = ", but store 03000000 may have an intact copy: see the advice about it"
-	require.Equal(t, "no member can read some of its chunks"+first, waits()[1])
+	require.Equal(t, "members may lack chunks; the server restores those that have an intact copy, once their tablets answer and the stores have room"+first, waits()[1])
 	require.Contains(t, waits()[2], "bit rot)"+first)
 }

@@ -22,7 +22,7 @@ type Observed struct {
 	// Sizes has the space that a replica of each chain takes. A chain is missing until it was measured
 	// and the stores of its members have reported on its newest epoch. So Health.Free includes them.
 	Sizes map[chain.ChainID]int64
-	// LackChunks has the chains with a member that does without chunks that no member could read.
+	// LackChunks has the chains with a member that lacks chunks, or may lack some.
 	LackChunks map[chain.ChainID]bool
 	// Estimates is like Sizes, but has every chain that was ever measured.
 	Estimates map[chain.ChainID]int64

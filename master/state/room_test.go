@@ -183,7 +183,7 @@ func TestAChainThatLacksChunksStopsNoOther(t *testing.T) {
 	s.lackChunks = map[chain.ChainID]bool{1: true, 2: true}
 	s.setFactor(2)
 	require.Len(t, s.cfg(1).Serving, 3, "only one of them may have the chunk")
-	require.Contains(t, Explain(s.st, s.observed(nil)).Waits[1], "no member can read some of its chunks")
+	require.Contains(t, Explain(s.st, s.observed(nil)).Waits[1], "members may lack chunks; the server restores those that have an intact copy, once their tablets answer and the stores have room")
 	s.offer = []Offer{{Store: newStores(1, 4)[0]}}
 	s.set(4, Health{Alive: true, Incarnation: 1})
 	s.settleDown()

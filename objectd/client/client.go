@@ -123,8 +123,9 @@ func (r *retries) next(ctx context.Context, c chain.ChainID) bool {
 // maxUnreadable is the number of attempts to read data that no member can read. They take about 100 ms.
 const maxUnreadable = 8
 
-// nextRead is next after no member could read the data. No failover can change that, but an I/O error may be transient.
-func (r *retries) nextRead(ctx context.Context) bool {
+// retryUnreadable backs off and reports whether to retry a read that failed on every member. No failover can help,
+// but an I/O error may be transient.
+func (r *retries) retryUnreadable(ctx context.Context) bool {
 	r.unreadable++
 	return r.unreadable < maxUnreadable && r.wait.wait(ctx)
 }

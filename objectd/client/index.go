@@ -97,7 +97,7 @@ func (c *Client) Query(ctx context.Context, owner []byte, q tablet.Query) (table
 				return res, nil
 			}
 			if isKind(err, chain.RefusedFailed) && cfg.Factor == 1 && len(cfg.Serving) == 1 && c.isNewest(&cfg) {
-				if retry.nextRead(ctx) {
+				if retry.retryUnreadable(ctx) {
 					continue
 				}
 				return tablet.Result{}, err

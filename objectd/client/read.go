@@ -48,7 +48,13 @@ func (c *Client) Read(ctx context.Context, e tablet.Extent, p []byte, off uint32
 			retry.served(e.Chain)
 			return b, err
 		}
-		if r.unreadable && !retry.nextRead(ctx) || !r.unreadable && !retry.next(ctx, e.Chain) {
+		var again bool
+		if r.unreadable {
+			again = retry.retryUnreadable(ctx)
+		} else {
+			again = retry.next(ctx, e.Chain)
+		}
+		if !again {
 			return nil, retry.notDone(e.Chain, err)
 		}
 		p = r.free

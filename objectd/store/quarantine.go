@@ -5,6 +5,8 @@ import (
 	"io"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2"
+
 	"catena/chain"
 	"catena/chain/data"
 	"catena/objectd/store/internal/segment"
@@ -114,19 +116,31 @@ func (s *Store) DropQuarantined(copies ...QuarantinedChunk) error {
 // EachQuarantined calls visit for each quarantined copy until visit returns false. The copies are
 // ordered by replica, id and time. They include those of dropped replicas.
 func (s *Store) EachQuarantined(visit func(QuarantinedChunk) bool) error {
-	return s.eachQuarantinedIn([]byte{keyQuarantine}, []byte{keyQuarantine + 1}, visit)
+	return s.eachQuarantinedIn(allQuarantineKeys(), visit)
 }
 
-// EachQuarantinedOf is like EachQuarantined, for the copies of one chain.
-func (s *Store) EachQuarantinedOf(on chain.ChainID, visit func(QuarantinedChunk) bool) error {
-	return s.eachQuarantinedIn(firstQuarantineKey(on), firstQuarantineKey(on+1), visit)
+// ListQuarantined returns up to max quarantined copies of a chain that follow after, which may be nil.
+func (s *Store) ListQuarantined(on chain.ChainID, after *QuarantinedChunk, max int) (page []QuarantinedChunk, err error) {
+	keys := &pebble.IterOptions{LowerBound: firstQuarantineKey(on), UpperBound: firstQuarantineKey(on + 1)}
+	if after != nil {
+		keys.LowerBound = quarantineKey(after.Key, after.Header.ID, after.No+1)
+	}
+	err = s.eachQuarantinedIn(keys, func(q QuarantinedChunk) bool {
+		page = append(page, q)
+		return len(page) < max
+	})
+	return page, err
 }
 
-func (s *Store) eachQuarantinedIn(from, to []byte, visit func(QuarantinedChunk) bool) error {
+func allQuarantineKeys() *pebble.IterOptions {
+	return &pebble.IterOptions{LowerBound: []byte{keyQuarantine}, UpperBound: []byte{keyQuarantine + 1}}
+}
+
+func (s *Store) eachQuarantinedIn(keys *pebble.IterOptions, visit func(QuarantinedChunk) bool) error {
 	if err := s.usable(); err != nil {
 		return err
 	}
-	if err := s.eachQuarantineRow(from, to, visit); err != nil {
+	if err := s.eachQuarantineRow(keys, visit); err != nil {
 		return s.readError("list quarantine", Key{}, err)
 	}
 	return nil

@@ -336,6 +336,13 @@ func TestCopiesAreFoundInQuarantine(t *testing.T) {
 			require.NoError(t, wait(func(done func(error)) { s.Quarantine(k, []chain.ChunkID{chunkID(n)}, "test", done) }))
 		}
 	}
+	first, err := s.ListQuarantined(dt.Chain, nil, 4)
+	require.NoError(t, err)
+	rest, err := s.ListQuarantined(dt.Chain, &first[3], 4)
+	require.NoError(t, err)
+	all, err := allQuarantined(s)
+	require.NoError(t, err)
+	require.Equal(t, all, append(first, rest...))
 	for n := range 11 {
 		c, found := s.FindChunk(dt.Chain, chunkID(n))
 		require.Equal(t, slices.Contains([]int{1, 2, 3, 4, 5, 9}, n), found, n)

@@ -238,7 +238,7 @@ func (s *Store) countChunks() error {
 		}
 	}
 	s.reportLostSegments(lost)
-	if err := s.eachQuarantineRow([]byte{keyQuarantine}, []byte{keyQuarantine + 1}, func(q QuarantinedChunk) bool {
+	if err := s.eachQuarantineRow(allQuarantineKeys(), func(q QuarantinedChunk) bool {
 		sp.Adopt(q.quarantined.chunk.extent)
 		sp.Quarantine(int64(q.Header.Size), q.Since)
 		return true

@@ -228,8 +228,8 @@ func (s *Store) eachChunk(k Key, from chain.ChunkID, fn func(key, v []byte) (boo
 	return errors.Join(err, it.Error(), it.Close())
 }
 
-func (s *Store) eachQuarantineRow(from, to []byte, visit func(QuarantinedChunk) bool) error {
-	it, err := s.rows.NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: to})
+func (s *Store) eachQuarantineRow(keys *pebble.IterOptions, visit func(QuarantinedChunk) bool) error {
+	it, err := s.rows.NewIter(keys)
 	if err != nil {
 		return err
 	}

@@ -26,7 +26,7 @@ type Cluster struct {
 	reads   budget
 	pieces  buffers
 	missing missing
-	// rewriteLogged is the second in which a repeated chunk was last logged. One failed disk causes hundreds.
+	// rewriteLogged is the Unix time of the last warning about a retried chunk. It limits them to one a second.
 	rewriteLogged atomic.Int64
 }
 

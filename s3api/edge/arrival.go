@@ -40,7 +40,7 @@ func (ex *exchange) awaitBody() error {
 		// again, would evict all slow uploads.
 		ex.srv.conns.allowEviction(c, func() { ex.cancel(nil) })
 		if ex.ctx.Err() != nil {
-			return ex.causeOf(disconnected())
+			return ex.handleCancellation(disconnected())
 		}
 		stall := time.Now().Add(ex.srv.cfg.BodyTimeout)
 		if stall.After(last) {

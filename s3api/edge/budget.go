@@ -23,11 +23,11 @@ type budget struct {
 	inOrder bool
 	// shortFirst alternates between the oldest claim of a network and the one with the shortest announced body.
 	shortFirst bool
-	// keepsQueued ends no request that waits for other requests.
-	keepsQueued bool
-	// mixed alternates between the next network and the one with the smallest claim. Only a few large claims fit at once, so
-	// hundreds of networks with large ones would otherwise delay a small one for many seconds.
-	mixed bool
+	// protectQueued exempts requests that wait for other requests from being ended.
+	protectQueued bool
+	// alternateSmallest alternates between the next network and the one with the smallest claim. Only a few large claims
+	// fit at once, so hundreds of networks with large ones would otherwise delay a small one for many seconds.
+	alternateSmallest bool
 
 	mu       sync.Mutex
 	free     int64
@@ -52,8 +52,8 @@ type network struct {
 	waiting []*claim // in the order in which they arrived
 	// oldestNext reports whether the last grant went to another claim than the oldest.
 	oldestNext bool
-	// listed is that of the claim that was last granted after a wait.
-	listed keyRange
+	// lastRange is the key range of the last claim that was granted after a wait.
+	lastRange keyRange
 }
 
 // claim is the amount that a request uses or waits for.
@@ -200,8 +200,8 @@ func (b *budget) grant() {
 		if c.size > b.free {
 			return
 		}
-		b.smallestNext = b.mixed && !b.smallestNext
-		n.oldestNext, n.listed = c != n.waiting[0], c.listed
+		b.smallestNext = b.alternateSmallest && !b.smallestNext
+		n.oldestNext, n.lastRange = c != n.waiting[0], c.listed
 		b.stopWaiting(c)
 		if len(n.waiting) > 0 { // its next turn is after those of the others
 			b.turns = append(slices.Delete(b.turns, i, i+1), n)
@@ -240,7 +240,7 @@ func (b *budget) next(n *network) *claim {
 		if b.overShare(c) {
 			continue
 		}
-		if c.listed != n.listed || c.listed == (keyRange{}) {
+		if c.listed != n.lastRange || c.listed == (keyRange{}) {
 			return c
 		}
 		repeated = cmp.Or(repeated, c)

@@ -52,15 +52,15 @@ func newBuildBudget() *budget {
 // newBodyBudget returns the budget for the documents in requests.
 func newBodyBudget(total int64) *budget {
 	b := newBudget(total, total/2)
-	b.mixed = true
+	b.alternateSmallest = true
 	return b
 }
 
 // newDocumentBudget returns the budget for responses that their clients have not read yet.
 func newDocumentBudget(total int64) *budget {
 	b := newBudget(total, total/2)
-	b.mixed = true
-	b.keepsQueued = true // a listing that waits to be encoded does not depend on its client
+	b.alternateSmallest = true
+	b.protectQueued = true // a listing that waits to be encoded does not depend on its client
 	return b
 }
 

@@ -130,11 +130,11 @@ func (ex *exchange) run() (resp *Response, err error) {
 	return ex.handle()
 }
 
-// causeOf returns the reason for which the server cancelled the request, or err if it did not.
+// handleCancellation returns the reason for which the server cancelled the request, or err if it did not.
 //
 // InternalError means that a write may have had an effect. After a cancellation that is no failure of the server. But any
-// other response would deny the effect, so causeOf closes the connection without one.
-func (ex *exchange) causeOf(err error) error {
+// other response would deny the effect, so the connection of a write is closed without one.
+func (ex *exchange) handleCancellation(err error) error {
 	cause, _ := context.Cause(ex.ctx).(*s3err.Error)
 	if cause == nil {
 		return err

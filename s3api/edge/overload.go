@@ -62,7 +62,7 @@ type overloadLog struct {
 	mu      sync.Mutex
 	counts  [overloadKinds]int
 	err     error       // from the last failed accept
-	holders []slog.Attr // the networks that had the most of what requests waited for in vain
+	holders []slog.Attr // the networks that had the most of a budget when a request timed out
 	pending bool        // a flush is scheduled
 }
 

@@ -21,14 +21,15 @@ func (b *budget) endWaiting(srv *Server) {
 	}
 	b.searchAt = now + searchInterval
 	ending, ended := b.endable(now), 0
-	for _, w := range b.waitingInTurns() {
+	for _, w := range b.nextWaiters() {
 		// A large claim may need the memory of several small ones.
 		for freed := int64(0); freed < w.size && ended < maxEnded; ended++ {
 			i := slices.IndexFunc(ending, func(c *claim) bool { return b.mayEnd(w, c) })
 			if i < 0 {
 				break
 			}
-			if freed += ending[i].size; srv.slots.end(ending[i].ex) {
+			freed += ending[i].size
+			if srv.slots.end(ending[i].ex) {
 				srv.overload.note(SlowRequestEnded, nil)
 			}
 			ending = slices.Delete(ending, i, i+1)
@@ -36,8 +37,8 @@ func (b *budget) endWaiting(srv *Server) {
 	}
 }
 
-// waitingInTurns returns the next claim of every network, and then a few of the others.
-func (b *budget) waitingInTurns() []*claim {
+// nextWaiters returns the next claim of every network, and then a few of the others.
+func (b *budget) nextWaiters() []*claim {
 	var first, others []*claim
 	for _, n := range b.turns {
 		next := b.next(n)
@@ -55,7 +56,7 @@ func (b *budget) waitingInTurns() []*claim {
 // have used the memory for long: a few that send large documents just fast enough could hold all of it.
 func (b *budget) endable(now time.Duration) (claims []*claim) {
 	for c := range b.granted {
-		if c.size == 0 || b.keepsQueued && c.ex.c.pace.queued() {
+		if c.size == 0 || b.protectQueued && c.ex.c.pace.queued() {
 			continue
 		}
 		if c.ex.c.pace.isSlow(now) || c.ex.c.pace.isLong(now) {

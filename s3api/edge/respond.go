@@ -20,7 +20,7 @@ import (
 
 // errorResponse returns the response for an error. An error that is not an *s3err.Error is a 500.
 func (ex *exchange) errorResponse(err error) *Response {
-	err = ex.causeOf(err)
+	err = ex.handleCancellation(err)
 	e := s3err.From(err)
 	ex.code, ex.err = string(e.Code), err
 	resp := &Response{Status: e.Status, Close: e.Close}

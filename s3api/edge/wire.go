@@ -129,7 +129,7 @@ func (w *wire) read(p []byte) (int, error) {
 func (w *wire) startRead() error {
 	if ex := w.c.exchange; ex != nil {
 		if ex.ctx.Err() != nil {
-			return ex.causeOf(s3err.New(s3err.IncompleteBody).Closing().WithCause(ex.ctx.Err()))
+			return ex.handleCancellation(s3err.New(s3err.IncompleteBody).Closing().WithCause(ex.ctx.Err()))
 		}
 		if err := ex.sendContinue(); err != nil {
 			return err

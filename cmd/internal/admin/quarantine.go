@@ -27,7 +27,7 @@ type Quarantined interface {
 	Quarantine(ctx context.Context, s Selection, max int) (Quarantine, error)
 	// DropQuarantined deletes the selected copies. It returns nil even if ctx ends first;
 	// Quarantine then still counts the rest. It keeps copies that objects need, and unless
-	// acceptLoss is set, those for which that is unknown.
+	// acceptLoss is set, those for which that is unknown. It then returns a *Refusal.
 	DropQuarantined(ctx context.Context, s Selection, acceptLoss bool) error
 }
 
