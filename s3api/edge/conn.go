@@ -29,7 +29,7 @@ const (
 // fasthttp only reads a constant head for each request that conn has parsed. The body is read
 // through wire.
 //
-// Everything except raw, active, entry, pace and interrupted belongs to the connection's goroutine.
+// Everything except raw, active, entry, evicted, pace and interrupted belongs to the connection's goroutine.
 type conn struct {
 	raw    net.Conn // TCP, or TLS over it
 	srv    *Server
@@ -65,7 +65,9 @@ type conn struct {
 	unchecked int // at most so many bytes that were sent are not received yet
 
 	entry connEntry
-	pace  pace
+	// evicted is closed when the connection is evicted.
+	evicted chan struct{}
+	pace    pace
 	// interrupted is the waitKind in which the current request lost its slot.
 	interrupted atomic.Int32
 }

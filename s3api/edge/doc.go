@@ -37,7 +37,7 @@
 //     connections does not keep as many goroutines runnable (arrivals.go).
 //   - At most one upload per processor is hashed at once, and networks take turns (hashing.go). They also take turns for
 //     the frames of downloads (downloads.go).
-//   - Bytes that nobody needs, and chunks of a few bytes, are read at a rate that all clients share (surplus).
+//   - Bytes that nobody needs, and chunks of a few bytes, are read at a rate of which networks get equal shares (surplus).
 //   - Requests wait for a slot in a queue, in which client networks take turns. One network cannot
 //     use all slots (slots).
 //   - While slots are scarce, an upload takes one only after the start of its body has arrived (awaitBody).

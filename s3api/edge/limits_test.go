@@ -229,5 +229,5 @@ func pipedWire(t *testing.T, h *head.Head) (*wire, net.Conn) {
 	require.NoError(t, err)
 	server, client := net.Pipe()
 	t.Cleanup(func() { server.Close(); client.Close() })
-	return newWire(&conn{raw: server, srv: s}, h), client
+	return newWire(&conn{raw: server, remote: server.RemoteAddr(), srv: s}, h), client
 }

@@ -56,7 +56,7 @@ func (l *listener) Accept() (net.Conn, error) {
 // admit returns the conn for an accepted connection, or refuses the connection and returns nil.
 func (s *Server) admit(raw net.Conn) net.Conn {
 	_, isTLS := raw.(*tls.Conn)
-	c := &conn{raw: raw, srv: s, isTLS: isTLS, remote: raw.RemoteAddr()}
+	c := &conn{raw: raw, srv: s, isTLS: isTLS, remote: raw.RemoteAddr(), evicted: make(chan struct{})}
 	if s.stopping.Load() {
 		s.refuse(raw, isTLS)
 		return nil
@@ -81,6 +81,7 @@ func (s *Server) admit(raw net.Conn) net.Conn {
 func (s *Server) closeEvicted(c *conn) {
 	s.overload.note(ConnEvicted, nil)
 	c.reset()
+	close(c.evicted)
 	if c.entry.cancelWait != nil {
 		c.entry.cancelWait()
 	}

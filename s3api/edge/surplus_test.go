@@ -3,8 +3,10 @@ package edge
 import (
 	"fmt"
 	"io"
+	"net/netip"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -14,12 +16,12 @@ func TestSurplusHasARate(t *testing.T) {
 	var s surplus
 	const piece = surplusRate / 10_000 // 100 µs
 	for range 9 {
-		require.Zero(t, s.read(piece, time.Second), "a few pieces are read without a pause")
+		require.Zero(t, s.read(netip.Prefix{}, piece, time.Second), "a few pieces are read without a pause")
 	}
 	for i := range 1000 {
-		require.InDelta(t, time.Duration(10+i)*100*time.Microsecond, s.read(piece, time.Second), float64(time.Millisecond))
+		require.InDelta(t, time.Duration(10+i)*100*time.Microsecond, s.read(netip.Prefix{}, piece, time.Second), float64(time.Millisecond))
 	}
-	require.Zero(t, s.read(piece, time.Minute), "later ones do not pay for them")
+	require.Zero(t, s.read(netip.Prefix{}, piece, time.Minute), "later ones do not pay for them")
 }
 
 // TestRefusedUploadsAreReadAtARate: 400 clients that kept sending after a 403 kept the processors busy, and an upload of
@@ -46,7 +48,7 @@ func TestRefusedUploadsAreReadAtARate(t *testing.T) {
 			<-seen.conns
 			srv.surplus.mu.Lock()
 			defer srv.surplus.mu.Unlock()
-			require.GreaterOrEqual(t, srv.surplus.paidAt, began+c.min)
+			require.GreaterOrEqual(t, srv.surplus.paidAt[clientNetwork(netip.MustParseAddr("127.0.0.1"))], began+c.min)
 		})
 	}
 }
@@ -66,4 +68,31 @@ func TestTinyChunksShareARate(t *testing.T) {
 			require.Equal(t, paced, time.Since(began) >= chunks*tinyChunk*time.Second/surplusRate*9/10, "%s", time.Since(began))
 		})
 	}
+}
+
+// Regression: all clients shared one debt. Uploads in tiny chunks from one address delayed the connections of all others
+// by seconds.
+func TestNetworksShareTheSurplusRate(t *testing.T) {
+	var s surplus
+	a, b := netip.MustParsePrefix("192.0.2.1/32"), netip.MustParsePrefix("192.0.2.2/32")
+	require.Equal(t, time.Second, s.read(a, surplusRate, 0))
+	require.Equal(t, time.Second/64, s.read(b, surplusRate/128, 0), "half of the rate")
+	require.Equal(t, maxSurplusWait, s.read(a, 10*surplusRate, 0))
+	require.Equal(t, time.Second/128, s.read(b, surplusRate/128, time.Minute), "all of the rate")
+}
+
+// Regression: evicted connections went on waiting for the surplus rate, and the listener waited for them.
+func TestEvictionEndsTheWaitForTheSurplusRate(t *testing.T) {
+	inBubble(t, Config{}, func(t *testing.T, p *pipes, srv *Server) {
+		srv.surplus.read(netip.MustParsePrefix("192.0.2.1/32"), surplusRate, srv.clock())
+		c := p.dialFrom(t, "192.0.2.1")
+		resp, _ := c.do(t, "PUT", "PUT /bkt/k HTTP/1.1\r\nHost: "+host+"\r\nContent-Length: 100\r\n\r\n"+strings.Repeat("x", 100))
+		require.Equal(t, 403, resp.StatusCode)
+		synctest.Wait()
+		evicted := srv.conns.evict(1)
+		require.Len(t, evicted, 1)
+		srv.closeEvicted(evicted[0])
+		synctest.Wait()
+		require.Zero(t, srv.conns.len())
+	})
 }

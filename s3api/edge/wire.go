@@ -194,7 +194,7 @@ func (w *wire) nextChunk() error {
 	return w.skipTrailer()
 }
 
-// paceTiny limits the rate of tiny chunks of all clients together. Its wait counts as one for a slow client.
+// paceTiny limits the rate of tiny chunks. Its wait counts as one for a slow client.
 func (w *wire) paceTiny(size int64) error {
 	if size >= tinyChunk {
 		return nil
@@ -280,17 +280,7 @@ func (w *wire) drain(limit int64) bool {
 		return false
 	}
 	w.deadline = time.Now().Add(w.c.srv.cfg.LingerTimeout)
-	var scratch [4 << 10]byte
-	for limit >= 0 {
-		n, err := w.Read(scratch[:])
-		if err == io.EOF {
-			return true
-		}
-		if err != nil {
-			return false
-		}
-		limit -= int64(n)
-		w.c.readSurplus(n)
-	}
-	return false
+	n, err := io.CopyN(io.Discard, w, limit+1)
+	w.c.readSurplus(int(n)) // only now, so that the wait does not count against the deadline
+	return err == io.EOF
 }
