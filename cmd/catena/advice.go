@@ -141,7 +141,7 @@ func (c *absence) restoreAdvice(path string, broken bool) string {
 	case c.rebuilt:
 		return "its index is damaged; to bring it back, restart the server: it rebuilds the index from the store's log"
 	case c.noIdentity:
-		return fmt.Sprintf("to bring it back, start once with --rebuild-identity %s", path)
+		return fmt.Sprintf("to bring it back, unless it is an older copy, start once with --rebuild-identity %s", path)
 	case c.olderCopy:
 		return fmt.Sprintf("to bring it back, mount the disk with its newest state at %s, and restart", path)
 	case c.damaged:

@@ -130,7 +130,7 @@ func (d DirState) absence() string {
 	case Empty:
 		return "the directory is empty"
 	case Damaged:
-		return "its identity file is unreadable: " + d.Detail + "; to use its data, start once with --rebuild-identity " + d.Path
+		return "its identity file is unreadable: " + d.Detail
 	case Dead:
 		return "the device fails: " + d.Detail
 	case NotUsable:

@@ -1,9 +1,6 @@
 package identity
 
-import (
-	"math/rand/v2"
-	"slices"
-)
+import "slices"
 
 // A backup that was started elsewhere, for example to test it, has its own history since it was copied. Its generation can
 // exceed that of the originals, although it lacks their writes. So each record names the starts that it has come through,
@@ -12,17 +9,17 @@ import (
 // maxStarts is the number of starts in a record.
 const maxStarts = 32
 
-// Start is a start of the node that was complete.
+// Start is a start of the node that was complete, or the decision to go on from older copies.
 type Start struct {
-	// ID is random and not 0.
+	// ID is 0 for such a decision, and otherwise random.
 	ID uint64 `json:"id"`
 	// After is the generation of the record that the start began with.
 	After uint64 `json:"after"`
 }
 
 // addStart appends a new start, and forgets the oldest one if there are too many.
-func (r *Record) addStart() {
-	r.Starts = append(r.Starts, Start{ID: rand.Uint64() | 1, After: r.Generation})
+func (r *Record) addStart(id uint64) {
+	r.Starts = append(r.Starts, Start{ID: id, After: r.Generation})
 	r.Starts = r.Starts[max(len(r.Starts)-maxStarts, 0):]
 }
 

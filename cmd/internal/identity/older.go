@@ -1,7 +1,9 @@
 package identity
 
 import (
+	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
@@ -54,7 +56,7 @@ func (s *Set) RecordStart() error {
 	defer s.writing.Unlock()
 	s.started, s.isBackupTrial = time.Now().UTC().Truncate(time.Second), isBackupTrial
 	next := s.Record()
-	next.addStart()
+	next.addStart(rand.Uint64() | 1)
 	return s.raiseGeneration(next)
 }
 
@@ -65,7 +67,23 @@ func (s *Set) RecordProgress() error {
 	if s.started.IsZero() {
 		return nil
 	}
+	if len(s.bases) > 1 && !s.rewriteToMajority() {
+		return errors.New("identity: most directories cannot be written")
+	}
 	return s.raiseGeneration(s.Record())
+}
+
+// rewriteToMajority writes the current record again, and reports whether most voters have it. Until then, the generation
+// must not rise. A DIR that ran ahead of the others would seem to have diverged. The caller holds writing.
+func (s *Set) rewriteToMajority() bool {
+	r := s.Record()
+	var have []chain.StoreID
+	for _, u := range s.publish(r) {
+		if !s.hasFailed(u.Store) && s.writeLive(u, File{Store: u.Store, Record: r}) == nil {
+			have = append(have, u.Store)
+		}
+	}
+	return 2*count(r.Voters(), have) > len(r.Voters())
 }
 
 // raiseGeneration writes the record, which makes every existing copy stale. Nothing depends on this write, so an error
@@ -171,6 +189,7 @@ func (p *Plan) goOnFromCopies(o Options) {
 		s, _ := p.Record.Find(p.Lost[i].Store.ID)
 		s.GivenUp, p.Lost[i].Store.GivenUp = true, true
 	}
+	p.Record.addStart(0) // the gap is not part of the last start, or it would hide that the copies have diverged
 	p.Record.Generation = max(p.Record.Generation, o.Seen[p.Record.Cluster].Generation) + generationGap
 	p.Record.forgetWritten()
 }

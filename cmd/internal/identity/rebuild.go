@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // rebuildIdentities writes the identities of the DIRs in RebuildIdentity. Such a DIR may have the only intact copies of some
@@ -45,6 +46,9 @@ func (c Config) rebuildIdentity(path string, found []DirState) error {
 	record, _ := newest(known)
 	if _, ok := record.Find(id); !ok {
 		return fmt.Errorf("no other directory knows its store %s", id)
+	}
+	if seen, _ := c.readGeneration(record.Cluster); !c.OlderState && (record.Generation < seen.Generation || record.hasDiverged(seen)) {
+		return fmt.Errorf("the other directories are older copies: add the current ones, which were last at %s", strings.Join(seen.Paths, ", "))
 	}
 	if j := slices.IndexFunc(known, func(d DirState) bool { return d.File.Store == id }); j >= 0 {
 		return fmt.Errorf("directory %s has the same store %s", known[j].Path, id)

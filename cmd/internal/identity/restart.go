@@ -172,6 +172,9 @@ func (p *Plan) findLost(found []DirState) {
 			d := found[i]
 			l.Store.Path, l.Reason, l.State = d.Path, d.absence(), d.State
 			l.Hidden = d.State == Covering
+			if d.State == Damaged {
+				l.Reason += "; unless it is an older copy, start once with --rebuild-identity " + d.Path
+			}
 			if d.State == Identified {
 				l.Found, l.Hidden = d.File.Store, isUnmounted(d.Mount, s.Mount)
 			}
