@@ -95,10 +95,10 @@ func (a *auditor) run() {
 
 // attempt audits the newest epoch. If a member is down, it changes no result: the masters know that the chain is incomplete.
 func (a *auditor) attempt() (took time.Duration, complete bool) {
-	c, knownMissing, ok := a.awaitReviews()
+	c, ok := a.awaitReviews()
 	began := time.Now()
 	if ok {
-		complete = a.audit(&c, knownMissing)
+		complete = a.audit(&c)
 		a.lacksChunks.Store(!complete)
 	}
 	a.audited.Store(&c.Epoch)
@@ -115,24 +115,23 @@ func (a *auditor) report(c *chain.Config) {
 	}
 }
 
-// awaitReviews returns the newest configuration once its members have compared their chunks with their neighbours', and the
-// chunks that they know they lack. ok is false if a member does not run on this node, or the node stops.
-func (a *auditor) awaitReviews() (c chain.Config, knownMissing map[chain.ChunkID]bool, ok bool) {
+// awaitReviews returns the newest configuration once its members have compared their chunks with their neighbours'. ok is
+// false if a member does not run on this node, or the node stops.
+func (a *auditor) awaitReviews() (c chain.Config, ok bool) {
 	for backoff := 10 * time.Millisecond; ; backoff = min(2*backoff, comparePause) {
 		c = a.node.Map().Chains[a.chain]
 		if _, err := a.node.membersOf(&c); err != nil {
-			return c, nil, false
+			return c, false
 		}
-		if knownMissing, ok = a.node.lacked(&c); ok || !a.node.pause(backoff) {
-			return c, knownMissing, ok
+		if _, ok = a.node.lacked(&c); ok || !a.node.pause(backoff) {
+			return c, ok
 		}
 	}
 }
 
-// audit restores the missing chunks, apart from the known ones. It reports whether every chunk was checked and every
-// restore succeeded.
-func (a *auditor) audit(c *chain.Config, knownMissing map[chain.ChunkID]bool) (complete bool) {
-	p := &auditPass{auditor: a, config: c, knownMissing: knownMissing, survey: a.node.newSurvey()}
+// audit restores the missing chunks. It reports whether every chunk was checked and every restore succeeded.
+func (a *auditor) audit(c *chain.Config) (complete bool) {
+	p := &auditPass{auditor: a, config: c, survey: a.node.newSurvey()}
 	listed := p.checkReplicas() == nil && p.checkQuarantine() == nil
 	p.restore()
 	p.log()
@@ -142,9 +141,8 @@ func (a *auditor) audit(c *chain.Config, knownMissing map[chain.ChunkID]bool) (c
 // auditPass is the state of one audit.
 type auditPass struct {
 	*auditor
-	config       *chain.Config
-	knownMissing map[chain.ChunkID]bool
-	survey       *survey
+	config *chain.Config
+	survey *survey
 	// missing has the chunks that restore has yet to handle. restored and failed count the others.
 	missing          []data.Header
 	restored, failed int
@@ -241,9 +239,6 @@ func (p *auditPass) listQuarantine(d *disk, after *store.QuarantinedChunk) ([]st
 // check restores a chunk if it is missing. If its tablet is down and any member has it, check assumes that an object
 // needs it. At worst, it becomes an orphan.
 func (p *auditPass) check(h data.Header, memberHasIt bool) {
-	if p.knownMissing[h.ID] {
-		return
-	}
 	need := p.survey.classify(p.chain, h)
 	if need != needRestore && (need != needUnknown || !memberHasIt) {
 		return

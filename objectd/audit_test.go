@@ -134,3 +134,21 @@ func TestSweepEndsWhenTheLastMemberFails(t *testing.T) {
 		require.Equal(t, 2*dropBatch, left())
 	})
 }
+
+// Regression: the audit skipped a chunk that one member knew to be damaged, although the others lacked it.
+func TestAuditRestoresAChunkThatIsDamagedOnAnotherMember(t *testing.T) {
+	bubbletest.Run(t, func(t *testing.T) {
+		h, n, members := startWith(t, 3, func(c *Config) { c.IsReferenced = func(data.Header) (bool, error) { return true, nil } })
+		defer func() { require.NoError(t, n.Stop()) }()
+		body := []byte("content of a chunk that an object needs")
+		id := putChunk(t, n, on(0), 1, 1, body)
+		time.Sleep(time.Second)
+		quarantineOn(t, n, 0, id)
+		quarantineOn(t, n, 1, id)
+		replaceContent(t, h.mems[2], body, damage(body))
+		require.Error(t, n.disks[disk1(2)].st.ReadChunk(store.Key{Chain: dataChain, Incarnation: 1}, id, make([]byte, len(body)), 0))
+		n.SetMap(chainsOn(2, 2, members...))
+		time.Sleep(time.Minute)
+		require.Equal(t, needNone, n.needOfMembers(dataChain, id))
+	})
+}

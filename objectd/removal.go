@@ -132,7 +132,7 @@ func (n *Node) removeChunks(d *disk, key store.Key) (wait time.Duration, err err
 	return wait, nil
 }
 
-// lacked returns the chunks that a member of a data chain knows it lacks or cannot read. A replica that is
+// lacked returns the chunks that a member of a data chain knows it lacks. A replica that is
 // not needed otherwise may have the last copies. known is false while the members still compare their chunks
 // in this epoch.
 func (n *Node) lacked(c *chain.Config) (chunks map[chain.ChunkID]bool, known bool) {
@@ -148,11 +148,6 @@ func (n *Node) lacked(c *chain.Config) (chunks map[chain.ChunkID]bool, known boo
 		}
 		for _, lost := range s.Lost {
 			chunks[lost.ID] = true
-		}
-		for _, damaged := range r.disk.st.Damaged() {
-			if damaged.Key == r.key {
-				chunks[damaged.ID] = true
-			}
 		}
 	}
 	return chunks, len(c.Serving) > 0

@@ -46,12 +46,7 @@ func TestTwoDisksComeBackAsOlderImages(t *testing.T) {
 				c := build(t, Config{DataChains: 1})
 				l, _ := startCluster(t, c, 1)
 				writeTinyChunks(t, ctx, c.Process(), tiny)
-				images := map[*Disk]*vfs.Mem{}
-				for i, d := range c.Disks() {
-					if i != newest {
-						images[d] = c.Image(d)
-					}
-				}
+				images := imagesExcept(c, newest)
 				content := Content(4711, 100<<10)
 				_, err := c.Process().Put(ctx, l.Bucket(), "k", content, objects.Condition{})
 				require.NoError(t, err)
@@ -158,4 +153,40 @@ func TestTransientReadErrorOfTheOnlyCopy(t *testing.T) {
 		require.Positive(t, c.Disks()[0].Hits())
 		require.NoError(t, c.Stop())
 	})
+}
+
+// Regression: two disks went back, and the only copy of a chunk was damaged. The audit skipped it, and status showed all copies.
+func TestOlderImagesAndADamagedChunk(t *testing.T) {
+	for newest := range 3 {
+		bubble(t, func(t *testing.T) {
+			ctx := testContext(t)
+			c := build(t, Config{DataChains: 1, Tablets: 1})
+			l, _ := startCluster(t, c, 1)
+			images := imagesExcept(c, newest)
+			content := Content(4711, 100<<10)
+			_, err := c.Process().Put(ctx, l.Bucket(), "k", content, objects.Condition{})
+			require.NoError(t, err)
+			require.NoError(t, c.Stop())
+			time.Sleep(2 * time.Second)
+			require.Equal(t, 1, flipByte(t, c.Disks()[newest], content))
+			for d, image := range images {
+				require.NoError(t, c.RollBack(d, image))
+			}
+			require.NoError(t, c.Start(ctx))
+			time.Sleep(time.Minute)
+			require.Equal(t, 1, c.Process().Masters.Status().BelowFactor, newest)
+			require.NoError(t, c.Stop())
+		})
+	}
+}
+
+// imagesExcept returns images of all disks but one.
+func imagesExcept(c *Cluster, except int) map[*Disk]*vfs.Mem {
+	images := map[*Disk]*vfs.Mem{}
+	for i, d := range c.Disks() {
+		if i != except {
+			images[d] = c.Image(d)
+		}
+	}
+	return images
 }
