@@ -15,6 +15,7 @@ import (
 
 	"github.com/lmittmann/tint"
 	"github.com/spf13/cobra"
+	"golang.org/x/sys/unix"
 
 	"catena/cmd/internal/config"
 )
@@ -101,7 +102,13 @@ func (s *settings) splitFlags(c *cobra.Command) (known []string, problems []erro
 
 // load merges flags, environment, file and defaults.
 func (s *settings) load(dirs []string) (config.Loaded, error) {
-	return config.Load(config.Input{Flags: s.flags, Dirs: dirs, File: s.file, Environ: s.env.environ, UserID: os.Geteuid()})
+	return config.Load(config.Input{Flags: s.flags, Dirs: dirs, File: s.file, Environ: s.env.environ, UserID: os.Geteuid(), OwnsDir: ownsDir})
+}
+
+// ownsDir reports whether a directory belongs to the user of this process.
+func ownsDir(dir string) bool {
+	var st unix.Stat_t
+	return unix.Stat(dir, &st) == nil && int(st.Uid) == os.Geteuid()
 }
 
 // newLogger returns a logger to standard error. By default it writes text to a terminal and

@@ -22,8 +22,8 @@ func statusCommand(env environment) *cobra.Command {
 		Long: "Show the masters, the stores with their space, the chains with a problem, and the changes that the server plans.\n" +
 			"For each problem, it says what to do.\n\n" +
 			"--json prints the complete response to GET /v1/status. Fields keep their names and meanings; new ones may be added.\n" +
-			"You can remove a disk when factor is at least 2, voters_ready equals voters_wanted, chains_below_factor is 0,\n" +
-			"and stores[].space.damaged_reads is 0 for all other disks.\n" +
+			"You can remove a disk when factor is at least 2, voters_ready is 3, no two of them are on that disk,\n" +
+			"chains_below_factor is 0, and stores[].space.damaged_reads is 0 for all other disks.\n" +
 			"stores[].state is live, absent, failed or replaced. space.free_bytes counts each device once.\n" +
 			"cmd/internal/admin/API.md in the source describes all fields. The exit code is 0 if the server responded, even if it reports problems, and 1 if not." + adminHelp,
 		Args: noArgs,
@@ -151,6 +151,9 @@ func printMasters(b *strings.Builder, st admin.Status) {
 			st.Stores[mostDamaged(st.Stores)].ID)
 	}
 	b.WriteByte('\n')
+	if st.VotersWanted == 2 {
+		b.WriteString("  the server cannot start without either of them: add a directory on a third disk before you remove or replace one\n")
+	}
 	if knowsChains(st) && 2*len(runningMasters(st)) <= st.VotersWanted {
 		b.WriteString("  THE SERVER CANNOT START AGAIN unless the files of most masters are in place; if those may be lost for good, " +
 			"copy the objects that can still be read to another cluster before you stop it, whatever the advice below says\n")

@@ -914,3 +914,12 @@ func TestStatusWarnsOfSingleCopies(t *testing.T) {
 		require.Contains(t, b.String(), c.want)
 	}
 }
+
+// Regression: two directories met every condition for the removal of a disk, but the server does not start with one.
+func TestStatusWarnsOfTwoVoters(t *testing.T) {
+	for voters, warns := range map[int]bool{2: true, 3: false} {
+		var b strings.Builder
+		printMasters(&b, admin.Status{Leader: "a", VotersReady: voters, VotersWanted: voters})
+		require.Equal(t, warns, strings.Contains(b.String(), "cannot start without either"), voters)
+	}
+}

@@ -75,7 +75,7 @@ func (c Client) call(ctx context.Context, method, path string, in, out any) erro
 		return err
 	}
 	c.sign(req, path, body)
-	res, err := send(req, c.TLS)
+	res, err := send(req, ignoreNameIfLocal(c.TLS, req.URL.Hostname()))
 	if err != nil {
 		return err
 	}

@@ -119,7 +119,7 @@ type setting struct {
 func settings() []setting {
 	return []setting{
 		{name: "dirs", noFlag: true, usage: "data directories, one store each (the arguments of `catena server`; separated by commas in the environment)", value: func(c *Config) value { return (*list)(&c.Dirs) }},
-		{name: stateDirName, usage: "`directory` where this host records its disks, to recognize one that is not mounted; below ~/.local/state for users other than root", value: func(c *Config) value { return (*text)(&c.StateDir) }},
+		{name: stateDirName, usage: "`directory` where this host records its disks, to recognize one that is not mounted; below ~/.local/state for users other than root and its owner", value: func(c *Config) value { return (*text)(&c.StateDir) }},
 		{name: "s3", usage: "`address` of the S3 listener; several allowed", value: func(c *Config) value { return (*list)(&c.S3) }},
 		{name: "admin", usage: "`address` of the admin listener: health, metrics, commands, and profiling if it is a loopback address", value: func(c *Config) value { return (*text)(&c.Admin) }},
 		{name: "domain", usage: "`host` name of the endpoint, for virtual-hosted buckets (BUCKET.HOST), besides localhost; several allowed", value: func(c *Config) value { return (*list)(&c.Domains) }},

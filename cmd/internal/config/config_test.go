@@ -294,6 +294,9 @@ func TestStateDir(t *testing.T) {
 		require.Equal(t, tt.want, l.StateDir, tt.name)
 		require.Equal(t, tt.source, l.Sources["state-dir"], tt.name)
 	}
-	_, err := Load(Input{Flags: parse(t, "--state-dir=")})
+	l, err := Load(Input{Environ: []string{"HOME=/home/u"}, UserID: 7, OwnsDir: func(dir string) bool { return dir == "/var/lib/catena" }})
+	require.NoError(t, err)
+	require.Equal(t, "/var/lib/catena", l.StateDir, "the service's user starts it by hand")
+	_, err = Load(Input{Flags: parse(t, "--state-dir=")})
 	require.ErrorContains(t, err, `state-dir: no directory`)
 }

@@ -92,6 +92,8 @@ type Input struct {
 	Environ []string
 	// UserID is os.Geteuid().
 	UserID int
+	// OwnsDir reports whether a directory belongs to that user. Optional.
+	OwnsDir func(string) bool
 	// ReadFile reads the config file and key files. The default is os.ReadFile.
 	ReadFile func(string) ([]byte, error)
 }

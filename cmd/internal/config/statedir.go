@@ -20,7 +20,7 @@ func findStateDir(in Input) (dir, source string) {
 	switch {
 	case first != "":
 		return first, "environment STATE_DIRECTORY"
-	case in.UserID == 0:
+	case in.UserID == 0, in.OwnsDir != nil && in.OwnsDir(Default().StateDir): // as the service's user, when it is started by hand
 		return Default().StateDir, "default"
 	case filepath.IsAbs(env["XDG_STATE_HOME"]):
 		return filepath.Join(env["XDG_STATE_HOME"], "catena"), "environment XDG_STATE_HOME"
