@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"time"
 
 	"catena/chain"
 	"catena/chain/tablet"
@@ -64,9 +65,15 @@ func (c *Client) Do(ctx context.Context, owner []byte, cmd tablet.Command) (tabl
 	return tablet.Answer{}, retry.notDone(at, last)
 }
 
-// propose makes one attempt, with a timeout.
+// propose makes one attempt, with a timeout. If the command refers to chunks, it waits for the answer even after a
+// cancellation. Without the answer, the chunks of a refused command would be kept for a day, so a client could fill the
+// disks by disconnecting.
 func (c *Client) propose(ctx context.Context, cfg chain.Config, cmd *tablet.Command) (tablet.Answer, error) {
-	ctx, cancel := context.WithTimeout(ctx, c.tryFor)
+	timeout := c.tryFor
+	if deadline, ok := ctx.Deadline(); ok && cmd.Stamp != 0 {
+		ctx, timeout = context.WithoutCancel(ctx), min(timeout, time.Until(deadline))
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	return c.node.Propose(ctx, cfg.Chain, cfg.Head(), cmd)
 }

@@ -202,3 +202,24 @@ func TestConfigNeedsANode(t *testing.T) {
 	require.Error(t, err)
 	require.False(t, errors.Is(err, context.Canceled))
 }
+
+// Regression: a client disconnected while its refused command was in flight. The outcome was unknown, so its chunks took
+// space for a day.
+func TestACommandWithChunksGetsItsAnswerAfterACancellation(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		n := &fakeNode{m: cmap()}
+		n.propose = func(ctx context.Context, _ chain.ReplicaID, _ *tablet.Command) (tablet.Answer, error) {
+			cancel()
+			select {
+			case <-ctx.Done():
+				return tablet.Answer{}, ctx.Err()
+			case <-time.After(time.Second):
+				return tablet.Answer{Status: tablet.PreconditionFailed}, nil
+			}
+		}
+		a, err := newClient(t, n).Do(ctx, []byte("k"), tablet.Command{Stamp: 1, Action: &tablet.PutObject{}})
+		require.NoError(t, err)
+		require.True(t, a.Unused)
+	})
+}
