@@ -101,7 +101,7 @@ func (p *planner) waitReason(c *Chain) string {
 		return "a member's store has failed before, and there is no other copy to replace it with; a higher factor creates one"
 	case p.obs.LackChunks[cfg.Chain]:
 		return "members may lack chunks; the server restores those that have an intact copy, once their tablets answer and the stores have room" + p.remedy(c, ". If that lasts and a disk was removed, put it back; if it was replaced, "+
-			"start once with its directory and --replaced-store DIR. The log names damaged objects; upload them again or delete them")
+			"start once with its directory and --replaced-store DIR. Only if no such disk is left, delete the objects that the log names, or upload them again")
 	}
 	return ""
 }
@@ -113,7 +113,8 @@ func (p *planner) whyNoneIntact(c *Chain) string {
 		return ""
 	}
 	return fmt.Sprintf("no member is intact (%s: %s)", damaged[0], p.whyDamaged(c, damaged[0])) +
-		p.remedy(c, "; delete the damaged objects, which the log names, or write them again")
+		p.remedy(c, ". If a disk was replaced, start once with its old directory and --replaced-store DIR: it may have intact copies. "+
+			"Only if no such disk is left, delete the damaged objects, which the log names, or write them again")
 }
 
 // remedy returns what to do about data that no member can read. Nothing should be deleted while a store is away that

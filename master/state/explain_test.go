@@ -278,8 +278,8 @@ func TestNothingIsDeletedWhileAStoreMayHaveIt(t *testing.T) {
 	}
 	waits := func() map[chain.ChainID]string { return Explain(s.st, s.observed(damaged)).Waits }
 	require.Equal(t, "members may lack chunks; the server restores those that have an intact copy, once their tablets answer and the stores have room. If that lasts and a disk was removed, put it back; if it was replaced, start once with its directory "+
-		"and --replaced-store DIR. The log names damaged objects; upload them again or delete them", waits()[1])
-	require.Contains(t, waits()[2], "delete the damaged objects")
+		"and --replaced-store DIR. Only if no such disk is left, delete the objects that the log names, or upload them again", waits()[1])
+	require.Contains(t, waits()[2], "it may have intact copies. Only if no such disk is left, delete the damaged objects")
 
 	s.offer = []Offer{{Store: newStores(1, 3)[0]}}
 	s.set(3, Health{Broken: true, Reason: "permission denied"})

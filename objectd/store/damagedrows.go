@@ -18,6 +18,13 @@ func markDamagedRow(b *pebble.Batch, k Key, p placedRow) error {
 	return b.Set(append(metaKey(k, metaDamaged), p.key...), nil, nil)
 }
 
+// wasCopiedDamaged reports whether a row is marked. Its damage then says nothing about the place that it is in now, which
+// may be on a new disk.
+func (s *Store) wasCopiedDamaged(k Key, row []byte) bool {
+	marked, _ := s.hasRow(append(metaKey(k, metaDamaged), row...)) // after an error, the damage counts
+	return marked
+}
+
 // findDamagedRows returns the marked rows of a replica that are still damaged. It removes the marks of the
 // others, which were repaired, replaced or deleted. Open calls it, so no row changes meanwhile.
 func (s *Store) findDamagedRows(k Key) (damaged [][]byte, err error) {

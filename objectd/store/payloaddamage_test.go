@@ -182,3 +182,15 @@ func churnUntilFreed(t *testing.T, brief bool) {
 	}
 	require.NoError(t, s.Close())
 }
+
+// Regression: a new disk was filled with damaged rows, and status named it as the one to replace first.
+func TestCopiedDamageDoesNotCountAgainstTheDisk(t *testing.T) {
+	s := open(t, vfs.NewMem())
+	defer s.Close()
+	require.NoError(t, appendAll(s, created(), BeginInstall(ix)))
+	row := index.Row{Key: []byte("bad"), Payload: bytes.Repeat([]byte("bad"), 30), Damage: ErrDamaged, Flaw: 1}
+	require.NoError(t, wait(func(done func(error)) { s.InstallPage(ix, index.Page{Rows: []index.Row{row}}, done) }))
+	require.NoError(t, s.EndInstall(ix, index.Applied{Seq: 1, Rev: 1}))
+	requireDamaged(t, s, "bad", nil)
+	require.Zero(t, s.Stats().DamagedReads)
+}

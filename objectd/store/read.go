@@ -213,7 +213,7 @@ func (s *Store) readPlace(k Key, row []byte, p wal.Place) (b []byte, flaw uint32
 		if failed := s.Failed(); failed != nil {
 			return nil, 0, failed // the data itself may be intact
 		}
-		if s.damagedReads.isNew(p) {
+		if s.damagedReads.isNew(p) && !s.wasCopiedDamaged(k, row) {
 			s.countDamagedRead()
 		}
 		return b, p.Flaw(b), &Error{Kind: ErrDamaged, Op: "read payload", Key: k, Detail: describeRow(row) + ": " + segment.Name(p.Slot), Err: err}
