@@ -85,6 +85,9 @@ func (s *Server) serve(ctx *fasthttp.RequestCtx) {
 	if ex.lacksSpace() && s.slots.makeRoom(ex) {
 		resp = ex.errorResponse(slowDown().WithCause(err)) // SDKs retry this, but not InsufficientStorage
 	}
+	if err != nil {
+		s.slots.noteFailed(ex)
+	}
 	ex.write(ctx, resp)
 }
 

@@ -42,7 +42,7 @@ type slots struct {
 	// next one.
 	slow, ranked []slowRequest
 	searchAt     time.Duration
-	// full has the stores that have refused requests because they were full, or on which makeRoom has freed space.
+	// full has the stores that have refused requests because they were full, or on which uploads have failed.
 	full map[space.Store]fullStore
 }
 

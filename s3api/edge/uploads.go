@@ -28,6 +28,8 @@ const (
 	// endedShare is the inverse of the share of all unfinished bytes that end at once. The refused request counts
 	// too. So if there are few large uploads, it ends alone, and they cannot end each other again and again.
 	endedShare = 4
+	// minUnfinished is the least size of other uploads for which a refused request gets SlowDown. Less seldom makes room.
+	minUnfinished = 8 << 20
 )
 
 var errSpaceNeeded = errors.New("upload held the most space on a full disk")
@@ -37,6 +39,20 @@ type fullStore struct {
 	// searchAt is the time of the next search for uploads to end. contestedUntil is contestedFor after the last end
 	// of one.
 	searchAt, contestedUntil time.Duration
+	// unfinished is the size of the other uploads at the last search, whether they could be ended or not.
+	unfinished int64
+	// failed is the size of the uploads that have failed recently. Their space is free by failedUntil.
+	failed      int64
+	failedUntil time.Duration
+}
+
+// mayHaveRoomSoon reports whether a request that has received n bytes should be tried again.
+func (f fullStore) mayHaveRoomSoon(n int64, now time.Duration) bool {
+	others := f.unfinished
+	if now < f.failedUntil {
+		others += f.failed
+	}
+	return now < f.contestedUntil || others >= minUnfinished && others > endedShare*n
 }
 
 // largeUpload is an unfinished upload with the number of bytes that it has received.
@@ -56,31 +72,67 @@ func (ex *exchange) lacksSpace() bool {
 	return (ex.code == string(s3err.InsufficientStorage) || ex.code == string(s3err.SlowDown)) && ex.space.RefusedBy() != ""
 }
 
-// makeRoom ends uploads after a request was refused because a store is full. It reports whether it did, or has
-// within contestedFor. Then the client of the refused request should try again soon.
+// makeRoom ends uploads after a request was refused because a store is full. It reports whether the client should try
+// again soon, because unfinished uploads hold the space or have just given it up.
 func (s *slots) makeRoom(refused *exchange) bool {
 	on := refused.space.RefusedBy()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	now, store := refused.srv.clock(), s.full[on]
+	now, store, received := refused.srv.clock(), s.full[on], refused.c.wire.received.Load()
 	if now < store.searchAt {
-		return now < store.contestedUntil
+		return store.mayHaveRoomSoon(received, now)
 	}
-	store.searchAt = now + uploadsInterval
+	store.searchAt, store.unfinished = now+uploadsInterval, s.unfinished(on, refused)
 	s.full[on] = store
 	uploads, total := s.uploads(on)
-	ended := refused.c.wire.received.Load()
+	ended := received
 	for total += ended; len(uploads) > 0 && endedShare*ended < total; {
 		u := takeLargest(&uploads)
 		if s.interrupt(u.ex, slowDown().WithCause(errSpaceNeeded), (*claim).release) {
 			refused.srv.overload.note(RequestPreempted, nil)
 			for _, freed := range u.ex.space.Held() {
-				s.full[freed] = fullStore{searchAt: now + uploadsInterval, contestedUntil: now + contestedFor}
+				f := s.full[freed]
+				f.searchAt, f.contestedUntil = now+uploadsInterval, now+contestedFor
+				s.full[freed] = f
 			}
 			ended += u.size
 		}
 	}
-	return now < s.full[on].contestedUntil
+	return s.full[on].mayHaveRoomSoon(received, now)
+}
+
+// unfinished returns the size of the other uploads that hold space on a store. Those that wait for space themselves cannot
+// be ended, but they fail soon.
+func (s *slots) unfinished(on space.Store, except *exchange) (size int64) {
+	for ex := range s.holders {
+		if ex != except && slices.Contains(ex.space.Held(), on) {
+			size += ex.c.wire.received.Load()
+		}
+	}
+	return size
+}
+
+// noteFailed records that the space of a failed request is about to be freed. One that got InsufficientStorage does not count,
+// or a client that repeats it would hide that the disk is full.
+func (s *slots) noteFailed(ex *exchange) {
+	held := ex.space.Held()
+	if len(held) == 0 || ex.code == string(s3err.InsufficientStorage) {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now := ex.srv.clock()
+	for _, on := range held {
+		f := s.full[on]
+		if now >= f.failedUntil {
+			f.failed = 0
+		}
+		f.failed += ex.c.wire.received.Load()
+		if ex.space.RefusedBy() == "" { // nor may retries after SlowDown prolong it
+			f.failedUntil = now + contestedFor
+		}
+		s.full[on] = f
+	}
 }
 
 // uploads returns the unfinished uploads that hold space on a store and wait for their clients, and their total size.

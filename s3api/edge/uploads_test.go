@@ -160,3 +160,17 @@ func TestAWriteThatWaitedForSpaceEndsUploads(t *testing.T) {
 		require.False(t, f.finish(large))
 	})
 }
+
+// Regression: uploads that were aborted again and again filled the disks for seconds. None could be ended, so others got 507.
+func TestAbortedUploadsCauseNoInsufficientStorage(t *testing.T) {
+	onFullDisks(t, func(t *testing.T, f fullDisks) {
+		f.hold("192.0.2.1", "PUT", "/bkt/a", minUnfinished+100).Close()
+		synctest.Wait()
+		require.Equal(t, 503, f.refuse("192.0.2.2", 10))
+		require.Equal(t, 507, f.refuseOn("other", "192.0.2.2", 10))
+		time.Sleep(contestedFor)
+		for range 10 {
+			require.Equal(t, 507, f.refuse("192.0.2.2", minUnfinished), "the disk is full")
+		}
+	})
+}
