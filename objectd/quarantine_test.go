@@ -19,33 +19,25 @@ func TestQuarantinedChunkIsRestoredBeforeItIsDropped(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		const referenced, unknown, deleted = 0, 1, 2
 		var owner atomic.Int32
-		h := newHost(t, 2)
-		h.master = newFakeMaster()
-		cfg := h.config()
-		cfg.QuarantineGrace, cfg.FullyReplicated = time.Second, func(chain.ChainID) bool { return true }
-		cfg.IsReferenced = func(data.Header) (bool, error) {
-			if owner.Load() == unknown {
-				return false, errors.New("the tablet is down")
+		_, n, _ := startWith(t, 2, func(cfg *Config) {
+			cfg.QuarantineGrace, cfg.FullyReplicated = time.Second, func(chain.ChainID) bool { return true }
+			cfg.IsReferenced = func(data.Header) (bool, error) {
+				if owner.Load() == unknown {
+					return false, errors.New("the tablet is down")
+				}
+				return owner.Load() == referenced, nil
 			}
-			return owner.Load() == referenced, nil
-		}
-		n, err := Start(cfg)
-		require.NoError(t, err)
+		})
 		defer func() { require.NoError(t, n.Stop()) }()
-		n.SetMap(chainsOn(1, 1, on(0), on(1)))
 		id := putChunk(t, n, on(0), 1, 1, []byte("content"))
-		quarantine := func(i int) {
-			d, key := n.disks[disk1(i)], store.Key{Chain: dataChain, Incarnation: 1}
-			require.NoError(t, d.change(func(done func(error)) { d.st.Quarantine(key, []chain.ChunkID{id}, "test", done) }))
-		}
 		left := func() (copies int) {
 			time.Sleep(10 * time.Second)
 			require.NoError(t, n.EachQuarantined(func(chain.StoreID, store.QuarantinedChunk) bool { copies++; return true }))
 			return copies
 		}
 		owner.Store(unknown)
-		quarantine(0)
-		quarantine(1)
+		quarantineOn(t, n, 0, id)
+		quarantineOn(t, n, 1, id)
 		require.Equal(t, 2, left())
 		var copies []store.QuarantinedChunk
 		require.NoError(t, n.EachQuarantined(func(_ chain.StoreID, q store.QuarantinedChunk) bool { copies = append(copies, q); return false }))
@@ -63,7 +55,7 @@ func TestQuarantinedChunkIsRestoredBeforeItIsDropped(t *testing.T) {
 			require.Equal(t, "content", string(b))
 		}
 		owner.Store(deleted)
-		quarantine(0)
+		quarantineOn(t, n, 0, id)
 		require.Zero(t, left())
 		require.Error(t, n.ReadChunk(dataChain, on(0), id, make([]byte, 1), 0), "it is not restored")
 	})

@@ -58,8 +58,7 @@ func newBodyBudget(total int64) *budget {
 
 // newDocumentBudget returns the budget for responses that their clients have not read yet.
 func newDocumentBudget(total int64) *budget {
-	b := newBudget(total, total/2)
-	b.alternateSmallest = true
+	b := newBodyBudget(total)
 	b.protectQueued = true // a listing that waits to be encoded does not depend on its client
 	return b
 }

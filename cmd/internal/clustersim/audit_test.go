@@ -46,15 +46,7 @@ func TestTwoDisksComeBackAsOlderImages(t *testing.T) {
 				c := build(t, Config{DataChains: 1})
 				l, _ := startCluster(t, c, 1)
 				writeTinyChunks(t, ctx, c.Process(), tiny)
-				images := imagesExcept(c, newest)
-				content := Content(4711, 100<<10)
-				_, err := c.Process().Put(ctx, l.Bucket(), "k", content, objects.Condition{})
-				require.NoError(t, err)
-				require.NoError(t, c.Stop())
-				time.Sleep(2 * time.Second)
-				for d, image := range images {
-					require.NoError(t, c.RollBack(d, image))
-				}
+				content := putAndRollBack(t, ctx, c, l.Bucket(), newest)
 				require.NoError(t, c.Start(ctx))
 				require.NoError(t, c.Process().WaitReplicated(ctx))
 				chunks, _, _ := sumStats(c.Process())
@@ -162,16 +154,8 @@ func TestOlderImagesAndADamagedChunk(t *testing.T) {
 			ctx := testContext(t)
 			c := build(t, Config{DataChains: 1, Tablets: 1})
 			l, _ := startCluster(t, c, 1)
-			images := imagesExcept(c, newest)
-			content := Content(4711, 100<<10)
-			_, err := c.Process().Put(ctx, l.Bucket(), "k", content, objects.Condition{})
-			require.NoError(t, err)
-			require.NoError(t, c.Stop())
-			time.Sleep(2 * time.Second)
+			content := putAndRollBack(t, ctx, c, l.Bucket(), newest)
 			require.Equal(t, 1, flipByte(t, c.Disks()[newest], content))
-			for d, image := range images {
-				require.NoError(t, c.RollBack(d, image))
-			}
 			require.NoError(t, c.Start(ctx))
 			time.Sleep(time.Minute)
 			require.Equal(t, 1, c.Process().Masters.Status().BelowFactor, newest)
@@ -180,13 +164,21 @@ func TestOlderImagesAndADamagedChunk(t *testing.T) {
 	}
 }
 
-// imagesExcept returns images of all disks but one.
-func imagesExcept(c *Cluster, except int) map[*Disk]*vfs.Mem {
+// putAndRollBack writes the object "k", stops the cluster, and returns all disks but one to their state before the write.
+func putAndRollBack(t *testing.T, ctx context.Context, c *Cluster, bucket string, except int) (content []byte) {
 	images := map[*Disk]*vfs.Mem{}
 	for i, d := range c.Disks() {
 		if i != except {
 			images[d] = c.Image(d)
 		}
 	}
-	return images
+	content = Content(4711, 100<<10)
+	_, err := c.Process().Put(ctx, bucket, "k", content, objects.Condition{})
+	require.NoError(t, err)
+	require.NoError(t, c.Stop())
+	time.Sleep(2 * time.Second)
+	for d, image := range images {
+		require.NoError(t, c.RollBack(d, image))
+	}
+	return content
 }
