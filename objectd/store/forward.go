@@ -86,7 +86,7 @@ func (m *maintenance) copyForward() error {
 		return nil
 	}
 	if !m.hasRoomToCopy(c.left) {
-		m.copying = nil
+		m.copying, m.postponed = nil, &c.left
 		return nil
 	}
 	start := time.Now()
@@ -130,8 +130,8 @@ func worthCopying(n int, cfg *Config, live liveness, free *freeSpace) bool {
 	if 2*live.bytes+rowWrites*live.rows <= int64(n)*cfg.SegmentSize {
 		return true
 	}
-	usable := int64(n) * (cfg.SegmentSize - cfg.copyBytes/2) // the last group may not fit
-	left := free.left() - 2*cfg.SegmentSize                  // the next segment and the last free one are taken
+	usable := int64(n) * (cfg.SegmentSize - cfg.copyBytes/2)                        // the last group may not fit
+	left := free.left() - 2*cfg.SegmentSize - min(live.rowsRoom(), cfg.SegmentSize) // see wal.Log.checkSpace
 	return free.isNearlyFull() && usable-sizeOfCopies(cfg, live) >= max(cfg.SegmentSize, min(usable/8, 2*left))
 }
 
@@ -176,17 +176,32 @@ const rowWrites = 8
 // recordOverhead is more than a record needs in the log beyond its liveness.bytes.
 const recordOverhead = 64
 
+// rowsRoom returns the disk space that Pebble may need to rewrite the rows of the records.
+func (l liveness) rowsRoom() int64 {
+	const row = 1 << 10 // more than most rows need
+	return min(l.bytes, int64(l.count)*row)
+}
+
 // hasRoomToCopy reports whether the disk has room for copies of live records. Their segments
 // are freed only after the log has written the copies and the rows that refer to them are flushed.
 func (m *maintenance) hasRoomToCopy(l liveness) bool {
-	const row = 1 << 10 // more than most rows need
-	need := min(l.bytes, int64(l.count)*row)
+	need := l.rowsRoom()
 	if beyond := sizeOfCopies(&m.s.cfg, l) - m.s.log.Room(); beyond > 0 {
 		need += (beyond + m.s.cfg.SegmentSize - 1) / m.s.cfg.SegmentSize * m.s.cfg.SegmentSize
 	}
 	m.s.Free() // queries the space again if the last result is old
 	f := m.s.free.last.Load()
 	return f.left() >= need && !f.lacksInodes
+}
+
+// canResumeCopying reports, once, that the disk has room again for copies that were postponed. Space can return without
+// any record or scan: the rows need some while Pebble compacts them, and so may other programs.
+func (m *maintenance) canResumeCopying() bool {
+	if m.postponed == nil || !m.hasRoomToCopy(*m.postponed) {
+		return false
+	}
+	m.postponed = nil
+	return true
 }
 
 // collect returns copies of the next group of live records, and advances p.

@@ -18,10 +18,15 @@ import (
 
 const smallObject = 3900
 
-// fillWithSmallObjects returns a store on a disk without space for creates. Almost nothing in its log is dead.
-func fillWithSmallObjects(t *testing.T) (s *Store, objects int) {
+// newDisk returns an empty disk of this size.
+func newDisk(size int64) *vfs.Mem {
 	mem := vfs.NewMem()
-	mem.SetCapacity(32 << 20)
+	mem.SetCapacity(size)
+	return mem
+}
+
+// fillWithSmallObjects creates a store and fills it until it refuses creates. Almost nothing in its log is dead.
+func fillWithSmallObjects(t *testing.T, mem *vfs.Mem) (s *Store, objects int) {
 	cfg := testConfig(mem)
 	cfg.SegmentSize *= 2
 	cfg.copyBytes = 16 * (smallObject + 100)
@@ -67,13 +72,27 @@ func deleteObject(s *Store, seq uint64, i int) (finish func(t *testing.T, limit 
 	}
 }
 
+// deleteUntilTheLogWaits deletes objects from all segments. It returns the result of the deleteObject that has to wait.
+func deleteUntilTheLogWaits(t *testing.T, s *Store, objects int) (finish func(*testing.T, time.Duration)) {
+	for n, i := range rand.New(rand.NewPCG(1, 2)).Perm(objects) {
+		finish = deleteObject(s, uint64(objects+n+1), i)
+		synctest.Wait()
+		if s.WaitingForSpace() {
+			return finish
+		}
+		finish(t, time.Second)
+	}
+	require.FailNow(t, "the log never waited")
+	return nil
+}
+
 // Regression: on a full disk of small objects, deletes used up the space that is reserved for them before compaction
 // freed any. After that, the store accepted no writes.
 func TestDeletesMakeRoomOnADiskFullOfSmallObjects(t *testing.T) {
 	for _, pause := range []time.Duration{time.Second / 2, time.Second / 100} {
 		synctest.Test(t, func(t *testing.T) {
-			s, objects := fillWithSmallObjects(t)
-			defer s.BeginClose() // even if the log waits for space
+			s, objects := fillWithSmallObjects(t, newDisk(32<<20))
+			defer s.Close() // even if the log waits for space
 			for n, i := range rand.New(rand.NewPCG(1, 2)).Perm(objects)[:objects/2] {
 				finish := deleteObject(s, uint64(objects+n+1), i)
 				synctest.Wait()
@@ -87,6 +106,47 @@ func TestDeletesMakeRoomOnADiskFullOfSmallObjects(t *testing.T) {
 			require.NoError(t, s.Close())
 		})
 	}
+}
+
+// Regression: the log left only a segment to compaction, and the rows got whatever was too small for another one. If
+// that was little, compaction could not begin, and the store never accepted a delete again.
+func TestDeletesMakeRoomWhateverTheSizeOfTheDisk(t *testing.T) {
+	for extra := int64(0); extra < 2*MinSegmentSize; extra += 64 << 10 {
+		synctest.Test(t, func(t *testing.T) {
+			s, objects := fillWithSmallObjects(t, newDisk(8<<20+extra))
+			defer s.Close() // even if the log waits for space
+			for n, i := range rand.New(rand.NewPCG(1, 2)).Perm(objects)[:objects/2] {
+				deleteObject(s, uint64(objects+n+1), i)(t, time.Minute)
+			}
+		})
+	}
+}
+
+// Regression: if compaction found no room for a moment, it was not tried again before the next write.
+func TestCompactionResumesWhenSpaceReturns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const size = 8 << 20
+		mem := newDisk(size)
+		s, objects := fillWithSmallObjects(t, mem)
+		defer s.Close()
+		var some tablet.Rows
+		for i := 0; i < objects; i += 5 {
+			some.Deletes = append(some.Deletes, fmt.Append(nil, i))
+		}
+		time.Sleep(time.Minute)
+		mem.SetCapacity(mem.Used() + 48<<10) // another program leaves room only for a flush
+		for s.log.Room() > MinSegmentSize {
+			require.NoError(t, appendAll(s, mark(1)))
+			synctest.Wait()
+		}
+		commit(t, s, ix, entryOf(uint64(objects+1), some, nil))
+		time.Sleep(time.Minute)
+		require.False(t, s.IsCompacting())
+		mem.SetCapacity(size)
+		require.Negative(t, s.readFree(0))
+		time.Sleep(time.Minute)
+		require.Positive(t, s.Free())
+	})
 }
 
 // Regression: compaction of a nearly full disk expected to free a segment, but the copies needed as many as before. So
@@ -117,22 +177,13 @@ func TestCompactionThatFreesNothingIsNotRepeated(t *testing.T) {
 // stayed full for good.
 func TestAFullDiskRecoversAfterAPendingEntry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, objects := fillWithSmallObjects(t)
+		s, objects := fillWithSmallObjects(t, newDisk(32<<20))
 		defer s.BeginClose()
 		pending := entryOf(1, putRow("k", "v"), nil)
 		require.NoError(t, appendAll(s, Entry(ix2, pending)))
-		seq := uint64(objects)
-		for {
-			seq++
-			finish := deleteObject(s, seq, int(seq)-objects-1)
-			synctest.Wait()
-			if s.WaitingForSpace() {
-				require.NoError(t, s.Apply(ix2, pending, after(pending), putRow("k", "v")))
-				finish(t, time.Minute)
-				break
-			}
-			finish(t, time.Second)
-		}
+		finish := deleteUntilTheLogWaits(t, s, objects)
+		require.NoError(t, s.Apply(ix2, pending, after(pending), putRow("k", "v")))
+		finish(t, time.Minute)
 		time.Sleep(time.Minute)
 		require.False(t, s.WaitingForSpace())
 		require.NoError(t, s.Close())

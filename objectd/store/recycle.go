@@ -30,6 +30,8 @@ type maintenance struct {
 	pass pass
 	// copying is nil if no live records are being copied forward.
 	copying *copying
+	// postponed is what remained to be copied when the disk had no room for it, or nil.
+	postponed *liveness
 	// copied is the incarnation of the newest segment whose live records were copied, and copiedAt the time.
 	copied   uint64
 	copiedAt time.Time
@@ -186,7 +188,7 @@ func (m *maintenance) round(due duty) error {
 	if freed {
 		m.s.log.SpaceFreed()
 	}
-	if err := m.recycleLog(due.scan); err != nil {
+	if err := m.recycleLog(m.canResumeCopying() || due.scan); err != nil {
 		return err
 	}
 	if err := m.copyForward(); err != nil {
@@ -299,20 +301,23 @@ func (l *liveness) add(o liveness) {
 
 // liveSegments counts the live records in each record segment, by incarnation. Readers of
 // generation gen or older may use rows that the scan did not see. The scan also measures the
-// replicas.
+// replicas and sets rowsRoom.
 func (s *Store) liveSegments() (gen uint64, live map[uint64]liveness, err error) {
 	snap := s.rows.NewSnapshot()
 	gen = s.pins.retire()
 	live = map[uint64]liveness{}
+	var all liveness
 	drops, sizes := s.drops.Load(), replicaSizes{}
 	err = s.eachPointer(snap, []byte{keyReplica}, func(key, v []byte, inc uint64, size int64) (bool, error) {
-		l := live[inc]
-		l.add(liveness{count: 1, bytes: size, rows: int64(len(key) + len(v))})
+		l, record := live[inc], liveness{count: 1, bytes: size, rows: int64(len(key) + len(v))}
+		l.add(record)
+		all.add(record)
 		live[inc] = l
 		return true, sizes.add(s.space, key, v, size)
 	})
 	if err = errors.Join(err, snap.Close()); err == nil {
 		s.sizes.Store(&measured{chains: sizes.byChain(), drops: drops})
+		s.rowsRoom.Store(min(all.rowsRoom(), s.cfg.SegmentSize))
 	}
 	return gen, live, err
 }

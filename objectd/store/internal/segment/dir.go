@@ -133,12 +133,12 @@ func (d *Dir) Take(kind Kind, keep int) (*File, error) {
 	return g, nil
 }
 
-// HasSpace reports whether there are n free segments or enough disk space for them. It also returns true if the disk
-// space is unknown.
-func (d *Dir) HasSpace(n int) bool {
+// HasSpace reports whether free segments and free disk space add up to n segments and extra bytes. It also returns true
+// if the disk space is unknown.
+func (d *Dir) HasSpace(n int, extra int64) bool {
 	count, _ := d.Count()
 	u, err := d.fs.Usage(d.cfg.Path)
-	return err != nil || u.Total == 0 || int64(count[Free])*d.cfg.Size+int64(u.Available) >= int64(n)*d.cfg.Size
+	return err != nil || u.Total == 0 || int64(count[Free])*d.cfg.Size+int64(u.Available) >= int64(n)*d.cfg.Size+extra
 }
 
 // DiskHolds reports whether the disk is known to be at least as large as n segments.

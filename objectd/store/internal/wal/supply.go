@@ -54,7 +54,7 @@ const (
 // Reserve reserves up to n free segments, or the disk space for them, for maintenance. It returns their number, which
 // is at least lastSegment, and replaces an earlier reservation.
 func (l *Log) Reserve(n int) int {
-	for n > lastSegment && !l.cfg.Segments.HasSpace(n) {
+	for n > lastSegment && !l.cfg.Segments.HasSpace(n, l.cfg.RowsRoom()) {
 		n /= 2
 	}
 	n = max(n, lastSegment)
@@ -72,10 +72,14 @@ func (l *Log) kept() int {
 	return int(l.supply.reserved.Load())
 }
 
-// checkSpace returns storeerr.Full if only the segments of maintenance are left. The caller must not hold supply.mu,
+// checkSpace returns storeerr.Full if only the space of maintenance is left. The caller must not hold supply.mu,
 // because the disk may hang.
 func (l *Log) checkSpace() error {
-	if l.cfg.Segments.HasSpace(1 + l.kept()) {
+	kept, rows := l.kept(), l.cfg.RowsRoom()
+	if kept == 0 {
+		rows = 0
+	}
+	if l.cfg.Segments.HasSpace(1+kept, rows) {
 		return nil
 	}
 	return &storeerr.Error{Kind: storeerr.Full, Op: "create segment", Err: vfs.ErrNoSpace}
