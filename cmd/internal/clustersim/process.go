@@ -135,9 +135,17 @@ func (p *Process) WaitWriting(ctx context.Context) error {
 	if err := p.WaitServing(ctx); err != nil {
 		return err
 	}
+	if err := p.poll(ctx, "every tablet accepts writes", pace, func() error { return p.probeTablets(ctx) }); err != nil {
+		return err
+	}
+	return p.poll(ctx, "every data chain accepts writes", pace, func() error { return p.probeDataChains(ctx) })
+}
+
+// probeTablets sends each tablet a command without an observed time. The head refuses it, but only after every replica
+// has confirmed the head, and Do returns no error. If a disk fails during the first attempt, Do cannot trust the refusal
+// of the second one and returns an error.
+func (p *Process) probeTablets(ctx context.Context) error {
 	for _, t := range p.Node.Map().Tablets {
-		// The command has no observed time, so the head refuses it, and Do returns no error. This
-		// refusal is sent only after every replica of the chain has confirmed the head.
 		cmd := tablet.Command{Action: &tablet.Empty{}}
 		_, _ = rand.Read(cmd.Op[:]) // never fails
 		if len(t.Start) >= len(cmd.Bucket) {
@@ -147,17 +155,19 @@ func (p *Process) WaitWriting(ctx context.Context) error {
 			return fmt.Errorf("tablet %d: %w", t.ID, err)
 		}
 	}
-	return p.poll(ctx, "every data chain accepts writes", pace, func() error {
-		for id, cfg := range p.Node.Map().Chains {
-			if cfg.Kind != chain.KindData {
-				continue
-			}
-			if err := p.Node.ProbeChain(ctx, id, cfg.Head(), cfg.Epoch); err != nil {
-				return err
-			}
+	return nil
+}
+
+func (p *Process) probeDataChains(ctx context.Context) error {
+	for id, cfg := range p.Node.Map().Chains {
+		if cfg.Kind != chain.KindData {
+			continue
 		}
-		return nil
-	})
+		if err := p.Node.ProbeChain(ctx, id, cfg.Head(), cfg.Epoch); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // WaitReplicated waits until every chain has all its replicas and the masters have all their
