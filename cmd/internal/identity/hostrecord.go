@@ -1,6 +1,7 @@
 package identity
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
@@ -110,23 +111,21 @@ func (c Config) writeHostFile(folder, name string, kind dirfile.Kind, v any) err
 // formed. After an error the node can still serve, but a later start without any mounted disk
 // would create a new cluster.
 func (s *Set) WriteHostRecords() error {
-	return s.recordStateDirError(s.cfg.writeHostRecords(s.plan.Use, s.Record()))
+	return s.recordError(&s.hostRecordsErr, s.cfg.writeHostRecords(s.plan.Use, s.Record()))
 }
 
-// StateDirError returns the first error from writing the state directory, or nil.
+// StateDirError returns why the state directory is not up to date, or nil.
 func (s *Set) StateDirError() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.stateDirErr
+	return cmp.Or(s.hostRecordsErr, s.generationErr)
 }
 
-// recordStateDirError keeps the result of a write for StateDirError, and returns it.
-func (s *Set) recordStateDirError(err error) error {
+// recordError stores the result of a write in a field that mu guards, and returns it.
+func (s *Set) recordError(field *error, err error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.stateDirErr == nil {
-		s.stateDirErr = err
-	}
+	*field = err
 	return err
 }
 

@@ -137,3 +137,18 @@ func TestHostRecordsAreFoundThroughSymbolicLinks(t *testing.T) {
 		require.Equal(t, s.Record().Cluster, h.Cluster, parent)
 	}
 }
+
+// Regression: one failed write made status warn about the state directory until the next restart.
+func TestStateDirErrorEndsWithTheNextWrite(t *testing.T) {
+	state := filepath.Join(t.TempDir(), "state")
+	require.NoError(t, os.WriteFile(state, nil, 0o600))
+	s, err := Open(Config{Dirs: dirs(t, 1), StateDir: state})
+	require.NoError(t, err)
+	defer s.Close()
+	require.NoError(t, s.Form())
+	require.Error(t, s.RecordStart())
+	require.Error(t, s.StateDirError())
+	require.NoError(t, os.Remove(state))
+	require.NoError(t, s.RecordProgress())
+	require.NoError(t, s.StateDirError())
+}

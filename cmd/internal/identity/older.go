@@ -100,7 +100,7 @@ func (s *Set) raiseGeneration(next Record) error {
 		return nil
 	}
 	seen := hostGeneration{Generation: next.Generation, Start: next.Starts[len(next.Starts)-1].ID, Paths: s.Dirs(), Started: s.started}
-	return s.recordStateDirError(s.cfg.writeHostFile(clusterFolder, next.Cluster.String(), clusterKind(), seen))
+	return s.recordError(&s.generationErr, s.cfg.writeHostFile(clusterFolder, next.Cluster.String(), clusterKind(), seen))
 }
 
 // othersServe reports whether another process uses DIRs of the last start. It does not touch a disk that

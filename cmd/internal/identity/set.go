@@ -80,8 +80,8 @@ type Set struct {
 	died map[chain.StoreID]chan struct{}
 	// locks has the locks of all DIRs until Close, even if a DIR has failed. Guarded by mu.
 	locks map[chain.StoreID]*lock
-	// stateDirErr is the result of StateDirError. Guarded by mu.
-	stateDirErr error
+	// hostRecordsErr and generationErr are the results of the last writes to the state directory. Guarded by mu.
+	hostRecordsErr, generationErr error
 }
 
 // maxLooks is the maximum number of attempts to open the DIRs while disks are being mounted.
