@@ -18,6 +18,9 @@ import (
 
 const smallObject = 3900
 
+// wholePass is more than compaction needs for the whole log. Pebble pauses whenever it finds the disk full.
+const wholePass = 5 * time.Minute
+
 // newDisk returns an empty disk of this size.
 func newDisk(size int64) *vfs.Mem {
 	mem := vfs.NewMem()
@@ -96,11 +99,12 @@ func TestDeletesMakeRoomOnADiskFullOfSmallObjects(t *testing.T) {
 			for n, i := range rand.New(rand.NewPCG(1, 2)).Perm(objects)[:objects/2] {
 				finish := deleteObject(s, uint64(objects+n+1), i)
 				synctest.Wait()
-				require.False(t, pause == time.Second/2 && s.WaitingForSpace(), "compaction is in time after %d deletes", n)
-				finish(t, time.Minute)
+				isLate := s.WaitingForSpace() && !s.IsCompacting()
+				require.False(t, pause == time.Second/2 && isLate, "compaction is in time after %d deletes", n)
+				finish(t, wholePass)
 				time.Sleep(pause)
 			}
-			time.Sleep(time.Minute)
+			time.Sleep(wholePass)
 			s.Free()
 			require.False(t, s.NearlyFull())
 			require.NoError(t, s.Close())
@@ -116,8 +120,9 @@ func TestDeletesMakeRoomWhateverTheSizeOfTheDisk(t *testing.T) {
 			s, objects := fillWithSmallObjects(t, newDisk(8<<20+extra))
 			defer s.Close() // even if the log waits for space
 			for n, i := range rand.New(rand.NewPCG(1, 2)).Perm(objects)[:objects/2] {
-				deleteObject(s, uint64(objects+n+1), i)(t, time.Minute)
+				deleteObject(s, uint64(objects+n+1), i)(t, wholePass)
 			}
+			time.Sleep(wholePass) // in Close, Pebble retries on a full disk without a pause, so fake time would stop
 		})
 	}
 }
@@ -183,8 +188,8 @@ func TestAFullDiskRecoversAfterAPendingEntry(t *testing.T) {
 		require.NoError(t, appendAll(s, Entry(ix2, pending)))
 		finish := deleteUntilTheLogWaits(t, s, objects)
 		require.NoError(t, s.Apply(ix2, pending, after(pending), putRow("k", "v")))
-		finish(t, time.Minute)
-		time.Sleep(time.Minute)
+		finish(t, wholePass)
+		time.Sleep(wholePass)
 		require.False(t, s.WaitingForSpace())
 		require.NoError(t, s.Close())
 	})

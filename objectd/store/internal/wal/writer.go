@@ -97,16 +97,17 @@ func (l *Log) Append(it Item) {
 func (l *Log) TryAppend(records []Encoder, prepare func()) error {
 	done := make(chan error, 1)
 	it := Item{Records: records, Prepare: prepare, Done: func(err error) { done <- err }, urgent: true, size: size(records)}
-	urgent, queued := l.supply.urgent, !l.WaitingForSpace()
-	if queued {
-		urgent = nil
-		if !l.ready.put(it) {
-			return &storeerr.Error{Kind: storeerr.Closed, Op: "append"}
-		}
-	}
+	urgent := l.supply.urgent // nil once the log has the item
+	queued := false
 	poll := time.NewTicker(50 * time.Millisecond)
 	defer poll.Stop()
 	for {
+		if urgent != nil && !l.WaitingForSpace() {
+			if !l.ready.put(it) {
+				return &storeerr.Error{Kind: storeerr.Closed, Op: "append"}
+			}
+			urgent, queued = nil, true
+		}
 		select {
 		case urgent <- it:
 			urgent = nil
@@ -115,8 +116,7 @@ func (l *Log) TryAppend(records []Encoder, prepare func()) error {
 		case <-l.cfg.Failure.Done():
 			return l.cfg.Failure.Err()
 		case <-poll.C:
-			waiting := l.WaitingForSpace()
-			if l.supply.blocked.Load() || queued && waiting || urgent != nil && !waiting {
+			if l.supply.blocked.Load() || queued && l.WaitingForSpace() {
 				return &storeerr.Error{Kind: storeerr.Full, Op: "append"}
 			}
 		}
