@@ -84,11 +84,11 @@ func (n *Node) findLacking(on chain.ChainID, id chain.ChunkID) (lacking []*dataR
 	c := m.Chains[on]
 	members, err := n.membersOf(&c)
 	for _, r := range members {
-		has, err := await(context.Background(), &r.actor, func() (bool, error) { return r.hasChunk(id) })
+		size, err := r.chunkSize(context.Background(), id)
 		if err != nil {
 			return nil, false, err
 		}
-		if !has {
+		if size == 0 {
 			lacking = append(lacking, r)
 		}
 		damaged = damaged || r.disk.st.IsDamaged(r.key, id)
@@ -109,12 +109,4 @@ func (n *Node) membersOf(c *chain.Config) (members []*dataReplica, err error) {
 		return nil, errMemberDown
 	}
 	return members, nil
-}
-
-func (r *dataReplica) hasChunk(id chain.ChunkID) (bool, error) {
-	if err := r.enterStore(); err != nil {
-		return false, err
-	}
-	defer r.disk.leave()
-	return r.disk.st.HasChunk(r.key, id)
 }

@@ -187,10 +187,13 @@ func (w *Writer) Abort() {
 	}
 }
 
-// Clone creates a chunk with header h that shares the content of e, on the same chain. It
-// returns when the chunk is durable on every replica. If the chain refuses, Clone retries with
-// backoff until the context ends. If the error is RefusedUnknown or RefusedDown, the chunk may
-// exist, so its id must not be reused.
+// Clone creates a chunk with header h that shares the whole chunk of e, on the same chain. It ignores
+// h.Size. It returns the range of e in the new chunk, once that is durable on every replica. If the chain
+// refuses, Clone retries with backoff until the context ends. If the error is RefusedUnknown or
+// RefusedDown, the chunk may exist, so its id must not be reused.
+//
+// A clone of only the range would keep as much space. But a joiner cannot share overlapping ranges, so a
+// replica could need many times the space of its source.
 func (c *Client) Clone(ctx context.Context, e tablet.Extent, h data.Header) (tablet.Extent, error) {
 	ctx, cancel := c.withDeadline(ctx)
 	defer cancel()
@@ -202,7 +205,8 @@ func (c *Client) Clone(ctx context.Context, e tablet.Extent, h data.Header) (tab
 		}
 		if err == nil {
 			retry.served(e.Chain)
-			return tablet.Extent{Chain: e.Chain, Chunk: h.ID, Length: h.Size}, nil
+			e.Chunk = h.ID
+			return e, nil
 		}
 		// If the outcome is unknown, the clone may exist, so its id must not be sent again.
 		if !chain.NoEffect(err) {
@@ -228,7 +232,12 @@ func (c *Client) clone(ctx context.Context, cfg chain.Config, e tablet.Extent, h
 		defer cancel()
 	}
 	return c.try(ctx, e.Chain, func() error {
-		return c.node.CloneChunk(ctx, e.Chain, cfg.Head(), cfg.Epoch, h, e.Chunk, e.Offset)
+		size, err := c.node.ChunkSize(ctx, e.Chain, cfg.Head(), e.Chunk)
+		if err != nil {
+			return err
+		}
+		h.Size = max(size, e.Offset+e.Length) // if the head lacks the chunk, CloneChunk says so reliably
+		return c.node.CloneChunk(ctx, e.Chain, cfg.Head(), cfg.Epoch, h, e.Chunk, 0)
 	})
 }
 

@@ -1,0 +1,63 @@
+package clustersim
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"catena/s3api/objects"
+)
+
+// Regression: a new disk got a full copy of each overlapping range of an object. It could need any multiple of the space
+// of the disk that it replaced, and was then filled and emptied forever.
+func TestOverlappingCopiesShareTheirSpaceOnANewDisk(t *testing.T) {
+	const size, copies = 1 << 20, 100
+	bubble(t, func(t *testing.T) {
+		ctx := testContext(t)
+		c := build(t, Config{ChunkSize: size, SegmentSize: 2 * size})
+		require.NoError(t, c.Start(ctx))
+		p := c.Process()
+		require.NoError(t, NewLedger().Prepare(ctx, p))
+		content := Content(1, size)
+		_, err := p.Put(ctx, "ledger", "source", content, objects.Condition{})
+		require.NoError(t, err)
+		for i := range int64(copies) {
+			copyRange(t, p, fmt.Sprint(i), i, size-copies)
+		}
+		_, err = p.Backend.Delete(ctx, objects.Delete{Bucket: "ledger", Key: "source"})
+		require.NoError(t, err)
+
+		require.NoError(t, c.Stop())
+		old := c.Disks()[0]
+		used := old.mem.Used()
+		replacement, err := c.Replace(old)
+		require.NoError(t, err)
+		require.NoError(t, c.Start(ctx))
+		p = c.Process()
+		require.NoError(t, p.WaitReplicated(ctx))
+		require.Less(t, replacement.mem.Used(), 2*used)
+		for i := range copies {
+			_, got, err := p.Get(ctx, "ledger", fmt.Sprint(i))
+			require.NoError(t, err)
+			require.Equal(t, ETag(content[i:i+size-copies]), ETag(got), "copy %d", i)
+		}
+		require.NoError(t, c.Stop())
+	})
+}
+
+// copyRange creates an object from a range of the object "source".
+func copyRange(t *testing.T, p *Process, key string, offset, length int64) {
+	t.Helper()
+	ctx := p.Context()
+	up, err := p.Backend.CreateUpload(ctx, objects.CreateUpload{Bucket: "ledger", Key: key})
+	require.NoError(t, err)
+	part, err := p.Backend.CopyPart(ctx, objects.CopyPart{
+		PutPart:      objects.PutPart{Bucket: "ledger", Key: key, UploadID: up.ID, Number: 1},
+		SourceBucket: "ledger", SourceKey: "source", Offset: offset, Length: length,
+	})
+	require.NoError(t, err)
+	parts := []objects.CompletePart{{Number: 1, ETag: part.ETag}}
+	_, err = p.Backend.Complete(ctx, objects.Complete{Bucket: "ledger", Key: key, UploadID: up.ID, Parts: parts, Size: -1})
+	require.NoError(t, err)
+}
