@@ -41,7 +41,7 @@ func Explain(st *State, obs Observed) Explanation {
 	}
 	if c := p.movesWaitFor; c != nil {
 		why := cmp.Or(out.Waits[c.Config.Chain], "its stores must report their space, and stay up for a while if they were lost recently")
-		out.Notes = append(out.Notes, fmt.Sprintf("no other replicas move until chain %d is complete: %s", c.Config.Chain, why))
+		out.Notes = append(out.Notes, fmt.Sprintf("no other replicas move until all chains are ready; the first that is not is chain %d: %s", c.Config.Chain, why))
 	}
 	for _, s := range st.Stores {
 		if p.noRoom[s.ID] && len(p.cmds) == 0 {
@@ -173,7 +173,8 @@ func (p *planner) noCandidate(c *Chain) string {
 	case len(held) > 0:
 		return "store " + strings.Join(held, ", ") + " was lost recently and must stay up for a while before it is filled"
 	case len(small) > 0:
-		return fmt.Sprintf("its copy of %d MiB would nearly fill store %s, so that writes would fail; add a disk, or delete objects", p.obs.Estimates[c.Config.Chain]>>20, strings.Join(small, ", "))
+		return fmt.Sprintf("its copy of %d MiB would nearly fill store %s, which keeps at least %d MiB free for writes; add a disk, or delete objects",
+			(p.obs.Estimates[c.Config.Chain]+1<<20-1)>>20, strings.Join(small, ", "), minSpare/2>>20)
 	case len(full) > 0:
 		return "store " + strings.Join(full, ", ") + " is full and accepts no copies"
 	}

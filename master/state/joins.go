@@ -1,13 +1,15 @@
 package state
 
 import (
+	"cmp"
 	"slices"
 
 	"catena/chain"
 )
 
 // planJoins adds joiners to the chains that lack members. Chains with the fewest members come
-// first, and tablets before data chains.
+// first, and tablets before data chains. Among equals, those that have had fewer joiners come first, so
+// that copies that keep failing do not take every turn.
 func (p *planner) planJoins() {
 	var need []*Chain
 	for _, c := range p.st.Chains {
@@ -17,10 +19,7 @@ func (p *planner) planJoins() {
 		}
 	}
 	slices.SortStableFunc(need, func(a, b *Chain) int {
-		if d := len(a.Config.Serving) - len(b.Config.Serving); d != 0 {
-			return d
-		}
-		return int(a.Config.Kind) - int(b.Config.Kind)
+		return cmp.Or(cmp.Compare(len(a.Config.Serving), len(b.Config.Serving)), cmp.Compare(a.Config.Kind, b.Config.Kind), cmp.Compare(a.Next, b.Next))
 	})
 	for _, c := range need {
 		why := ""

@@ -86,9 +86,33 @@ func TestMovesWaitForAStoreThatMayReturn(t *testing.T) {
 	require.Empty(t, plan.Commands)
 	require.False(t, plan.Balanced)
 	require.Len(t, plan.Notes, 1)
-	require.Contains(t, plan.Notes[0], "no other replicas move until chain 1 is complete: the store of a former member is absent")
+	require.Contains(t, plan.Notes[0], "no other replicas move until all chains are ready; the first that is not is chain 1: the store of a former member is absent")
 	s.now = s.now.Add(601 * chain.Second)
 	require.Contains(t, s.plan(), "the chain lacks a member")
 	s.settleDown()
 	require.Equal(t, 45, s.on(4))
+}
+
+// Regression: the copies of the first chains failed again and again, and the other chains never got a turn.
+func TestChainsWhoseCopiesFailedWaitForOthers(t *testing.T) {
+	s := manyChains(t)
+	for i := 1; i <= 4; i++ {
+		s.set(i, Health{Alive: true, Incarnation: 1})
+	}
+	s.set(3, Health{Reason: "not mounted"})
+	s.offer = []Offer{{Store: newStores(1, 4)[0]}}
+	for range 3 {
+		s.round(s.reports(), 1000)
+	}
+	s.now = s.now.Add(601 * chain.Second)
+	firstToJoin := func() chain.ChainID {
+		obs := s.observed(nil)
+		obs.Limits.JoinsPerTarget = 1
+		cmds := Explain(s.st, obs).Commands
+		require.Len(t, cmds, 1)
+		return cmds[0].Change.Chain
+	}
+	first := firstToJoin()
+	s.st.Chain(first).Next++
+	require.NotEqual(t, first, firstToJoin())
 }
