@@ -82,6 +82,8 @@ func TestRefusedDocuments(t *testing.T) {
 		{"bad quiet", "<Delete><Quiet>maybe</Quiet>" + one + "</Delete>", "MalformedXML"},
 		{"no key", "<Delete><Object></Object></Delete>", "MalformedXML"},
 		{"empty key", "<Delete><Object><Key></Key></Object></Delete>", "MalformedXML"},
+		{"empty ETag", "<Delete><Object><Key>k</Key><ETag></ETag></Object></Delete>", "MalformedXML"},
+		{"ETag of only quotes", `<Delete><Object><Key>k</Key><ETag>""</ETag></Object></Delete>`, "MalformedXML"},
 		{"unknown element", "<Delete><Object><Key>k</Key><Foo/></Object></Delete>", "MalformedXML"},
 		{"element in text", "<Delete><Object><Key>k<b/></Key></Object></Delete>", "MalformedXML"},
 		{"text between", "<Delete>x" + one + "</Delete>", "MalformedXML"},
