@@ -155,8 +155,12 @@ func printMasters(b *strings.Builder, st admin.Status) {
 		b.WriteString("  the server cannot start without either of them: add a directory on a third disk before you remove or replace one\n")
 	}
 	if knowsChains(st) && 2*len(runningMasters(st)) <= st.VotersWanted {
-		b.WriteString("  THE SERVER CANNOT START AGAIN unless the files of most masters are in place; if those may be lost for good, " +
-			"copy the objects that can still be read to another cluster before you stop it, whatever the advice below says\n")
+		b.WriteString("  THE SERVER CANNOT START AGAIN unless the files of most masters are in place")
+		if st.Unwritable < st.Chains {
+			b.WriteString("; if those may be lost for good, " +
+				"copy the objects that can still be read to another cluster before you stop it, whatever the advice below says")
+		}
+		b.WriteByte('\n')
 	}
 	for _, m := range st.Masters {
 		fmt.Fprintf(b, "  %-9s %s %s", m.Role, m.Store[:8], paths[m.Store])

@@ -724,6 +724,11 @@ func TestStatusWarnsOfAStartThatWouldFail(t *testing.T) {
 		var b bytes.Buffer
 		require.NoError(t, printStatus(&b, st, false))
 		require.Equal(t, want, strings.Contains(b.String(), "THE SERVER CANNOT START AGAIN"), "%s", &b)
+		require.Equal(t, want, strings.Contains(b.String(), "copy the objects that can still be read"))
+		b.Reset()
+		st.Unwritable = st.Chains
+		require.NoError(t, printStatus(&b, st, false))
+		require.NotContains(t, b.String(), "copy the objects", "none can be read")
 	}
 }
 
