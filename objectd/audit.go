@@ -26,6 +26,8 @@ const (
 	auditPage = 1000
 	// maxAuditBackoff is the longest pause between two attempts, as a multiple of an attempt's duration.
 	maxAuditBackoff = 10
+	// stuckAfter is the time after which a review on a full disk is assumed to wait for room.
+	stuckAfter = 10 * time.Second
 )
 
 // auditor audits one data chain.
@@ -118,15 +120,25 @@ func (a *auditor) report(c *chain.Config) {
 // awaitReviews returns the newest configuration once its members have compared their chunks with their neighbours'. ok is
 // false if a member does not run on this node, or the node stops.
 func (a *auditor) awaitReviews() (c chain.Config, ok bool) {
+	began := time.Now()
 	for backoff := 10 * time.Millisecond; ; backoff = min(2*backoff, comparePause) {
 		c = a.node.Map().Chains[a.chain]
-		if _, err := a.node.membersOf(&c); err != nil {
+		members, err := a.node.membersOf(&c)
+		if err != nil {
 			return c, false
 		}
 		if _, ok = a.node.lacked(&c); ok || !a.node.pause(backoff) {
 			return c, ok
 		}
+		if time.Since(began) >= stuckAfter && slices.ContainsFunc(members, (*dataReplica).reviewsOnFullDisk) && !a.lacksChunks.Swap(true) {
+			a.report(&c) // the masters can then replace that member
+		}
 	}
+}
+
+// reviewsOnFullDisk reports whether the replica's review may wait for room to copy a chunk.
+func (r *dataReplica) reviewsOnFullDisk() bool {
+	return r.reviewing.Load() && r.disk.st.LastFree() <= 0
 }
 
 // audit restores the missing chunks. It reports whether every chunk was checked and every restore succeeded.

@@ -357,7 +357,7 @@ func (n *Node) info(d *disk, all []replica) DiskInfo {
 // replicaInfo returns the status of a replica. ok is false while it is unknown whether it has everything.
 func (n *Node) replicaInfo(a *actor) (info ReplicaInfo, ok bool) {
 	e := a.persisted.Load()
-	if e == nil || a.reviewing.Load() || a.ended.Load() {
+	if e == nil || a.ended.Load() {
 		return info, false
 	}
 	info = ReplicaInfo{a.key.Chain, a.key.Incarnation, *e, a.mayLackChunks.Load()}
@@ -365,7 +365,7 @@ func (n *Node) replicaInfo(a *actor) (info ReplicaInfo, ok bool) {
 		return info, true
 	}
 	audit := n.auditorOf(a.key.Chain)
-	if audit == nil || audit.isPending(*e) {
+	if audit == nil || audit.isPending(*e) || a.reviewing.Load() && !audit.lacksChunks.Load() {
 		return info, false
 	}
 	info.LacksChunks = info.LacksChunks || audit.lacksChunks.Load()

@@ -50,11 +50,27 @@ func (p *auditPass) restore() {
 	}
 	p.restored += len(batch) - len(left)
 	for _, h := range left {
+		p.recordLoss(h)
 		p.failed++
 		if p.failed <= maxLogged {
 			p.node.cfg.Logger.Error("chunk restore failed; will retry", "object", h.Key,
 				"bucket_id", h.Bucket.String(), "chunk", h.ID.String())
 		}
+	}
+}
+
+// recordLoss makes the members remember a needed chunk of which none has an intact copy. A later audit may not see the
+// disk that has the last one.
+func (p *auditPass) recordLoss(h data.Header) {
+	if p.survey.classify(p.chain, h) != needRestore {
+		return
+	}
+	lacking, damaged, err := p.node.findLacking(p.chain, h.ID)
+	if err != nil || len(lacking)+damaged < len(p.config.Serving) {
+		return
+	}
+	for _, r := range lacking {
+		r.box.post(data.Missing{Header: h})
 	}
 }
 

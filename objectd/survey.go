@@ -40,6 +40,9 @@ func (n *Node) newSurvey() *survey { return &survey{node: n, unanswered: map[cha
 func (s *survey) classify(on chain.ChainID, h data.Header) need {
 	found := s.lookUp(on, h)
 	s.hasUnknown = s.hasUnknown || found == needUnknown
+	if a := s.node.auditorOf(on); found == needRestore && a != nil && !a.lacksChunks.Load() {
+		a.request() // the chunk can go missing within an epoch, for example if its tablet is forced to an older state
+	}
 	return found
 }
 
@@ -69,29 +72,30 @@ func (n *Node) needOfMembers(on chain.ChainID, id chain.ChunkID) need {
 		return needUnknown
 	case len(lacking) > 0:
 		return needRestore
-	case damaged:
+	case damaged > 0:
 		return needRepair
 	}
 	return needNone
 }
 
-// findLacking returns the members that do not have a chunk, and whether the copy of any other is known to be damaged.
-func (n *Node) findLacking(on chain.ChainID, id chain.ChunkID) (lacking []*dataReplica, damaged bool, err error) {
+// findLacking returns the members that do not have a chunk, and the number of others whose copy is known to be damaged.
+func (n *Node) findLacking(on chain.ChainID, id chain.ChunkID) (lacking []*dataReplica, damaged int, err error) {
 	m := n.Map()
 	if m == nil {
-		return nil, false, errMemberDown
+		return nil, 0, errMemberDown
 	}
 	c := m.Chains[on]
 	members, err := n.membersOf(&c)
 	for _, r := range members {
 		size, err := r.chunkSize(context.Background(), id)
 		if err != nil {
-			return nil, false, err
+			return nil, 0, err
 		}
 		if size == 0 {
 			lacking = append(lacking, r)
+		} else if r.disk.st.IsDamaged(r.key, id) {
+			damaged++
 		}
-		damaged = damaged || r.disk.st.IsDamaged(r.key, id)
 	}
 	return lacking, damaged, err
 }

@@ -29,6 +29,14 @@ func (r *Replica) addLost(h Header) {
 	}
 }
 
+// onMissing records a loss that the driver has found. The state is one record, so it takes only maxCopies of these.
+// One is enough to keep the chain from counting as complete.
+func (r *Replica) onMissing(h Header) {
+	if r.active && len(r.lost) < maxCopies && r.byChunk[h.ID] == nil && !r.beingRemoved(h.ID) {
+		r.addLost(h)
+	}
+}
+
 // endLoss records that a chunk is here again or was removed.
 func (r *Replica) endLoss(id chain.ChunkID) {
 	if r.doesWithout(id) {

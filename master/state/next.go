@@ -202,7 +202,7 @@ func (p *planner) planKnown(s *Store, offered NewStore) {
 func (p *planner) repair(c *Chain) *ChangeChain {
 	rules := []func(*Chain) *ChangeChain{p.restart, p.removeFailed, p.dropJoiner, p.promote, p.settle}
 	if p.hasWorkingMember(c) {
-		rules = append(rules, p.markIntact, p.replaceDamaged, p.markDamaged, p.resize, p.shrink)
+		rules = append(rules, p.markIntact, p.replaceDamaged, p.markDamaged, p.resize, p.shrink, p.removeFullSource)
 	}
 	for _, rule := range rules {
 		if ch := rule(c); ch != nil {
@@ -416,59 +416,4 @@ func (p *planner) resize(c *Chain) *ChangeChain {
 		return nil
 	}
 	return &ChangeChain{Kind: ChangeResize, Factor: p.st.Factor, MinAck: ack, Reason: fmt.Sprintf("the factor of the cluster is %d", p.st.Factor)}
-}
-
-// shrink removes a surplus member. It prefers the one whose removal leaves the best spread over
-// failure domains, then one on a nearly full store, because the chain refuses new objects while a
-// member is full. Then comes the one on the store with the most replicas, and then the one closest to
-// the tail. The tail itself comes last, because it is the newest member.
-func (p *planner) shrink(c *Chain) *ChangeChain {
-	cfg := &c.Config
-	if _, known := p.obs.Sizes[cfg.Chain]; !known || p.obs.LackChunks[cfg.Chain] {
-		return nil // a member may lack chunks that only another one has
-	}
-	if len(p.damagedMembers(c)) > 0 && p.hasIntact(c) {
-		return nil // replaceDamaged removes a damaged member once that has reported its damage again
-	}
-	if slices.ContainsFunc(cfg.Serving, func(r chain.ReplicaID) bool { return p.obs.down(p.st, r.Store) }) {
-		return nil // the surplus member could be the last one that works
-	}
-	if len(cfg.Serving) <= int(cfg.Factor) || len(cfg.Settled) < len(cfg.Serving) || len(cfg.Serving)-1 < int(cfg.MinAck) || len(cfg.Syncing) > 0 {
-		return nil
-	}
-	var out chain.ReplicaID
-	var cost []int
-	for i, r := range cfg.Serving {
-		newest := 0
-		if r == cfg.Tail() {
-			newest = 1
-		}
-		cs := []int{p.spread(c, r.Store), -p.room.shortage(r.Store), -p.load.replicas[r.Store], newest, -i}
-		if cost == nil || slices.Compare(cs, cost) < 0 {
-			out, cost = r, cs
-		}
-	}
-	p.load.replicas[out.Store]--
-	return &ChangeChain{Kind: ChangeRemove, Replicas: []chain.ReplicaID{out}, Choice: true, Reason: fmt.Sprintf("more than %d members", cfg.Factor)}
-}
-
-// spread returns how badly the members of a chain are spread over failure domains, without the
-// store without and with the stores with. Lower is better. The smallest domain that two members share counts first,
-// and then the number of members that share their disk with an earlier one.
-func (p *planner) spread(c *Chain, without chain.StoreID, with ...*Store) int {
-	members := slices.Clone(with)
-	for _, r := range c.Config.Serving {
-		if s := p.st.Store(r.Store); s != nil && r.Store != without {
-			members = append(members, s)
-		}
-	}
-	worst, onSharedDisk := 0, 0
-	for i, s := range members {
-		level := conflict(s, members[:i])
-		worst = max(worst, level)
-		if level == len(s.Domain) {
-			onSharedDisk++
-		}
-	}
-	return worst + onSharedDisk // onSharedDisk is 0 unless worst is at its maximum
 }

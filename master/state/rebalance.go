@@ -21,7 +21,7 @@ func (p *planner) rebalance() {
 		case p.isChanging(c):
 			p.movesWaitFor = c
 			return
-		case !p.obs.LackChunks[c.Config.Chain]:
+		case p.mayLoseMember(c):
 			chains = append(chains, c)
 		}
 	}
@@ -60,7 +60,7 @@ func (p *planner) isChanging(c *Chain) bool {
 	_, known := p.obs.Sizes[cfg.Chain]
 	surplus := len(cfg.Serving) - int(cfg.Factor)
 	unstable := slices.ContainsFunc(cfg.Serving, func(r chain.ReplicaID) bool { return !p.obs.isStable(p.st, r.Store) })
-	return !known || unstable || surplus < 0 || surplus > 0 && !p.obs.LackChunks[cfg.Chain] || len(cfg.Syncing) > 0 || len(cfg.Settled) < len(cfg.Serving)
+	return !known || unstable || surplus < 0 || surplus > 0 && p.mayLoseMember(c) || len(cfg.Syncing) > 0 || len(cfg.Settled) < len(cfg.Serving)
 }
 
 // move adds a joiner on the store with the fewest replicas that has room for the chain, if it should
@@ -97,11 +97,14 @@ func (p *planner) move(c *Chain, makeRoom bool) {
 }
 
 // leaver returns the store whose replica a joiner on another store would replace, or nil if that would
-// gain nothing. It chooses by the same measure as shrink, which removes the replica.
+// gain nothing. It chooses by the same measure as shrink, which removes the replica. Some member must be able to leave.
 func (p *planner) leaver(c *Chain, to *Store, makeRoom bool) *Store {
 	var out *Store
 	var cost []int
 	for _, r := range slices.Backward(c.Config.Serving) {
+		if !p.mayLeave(c, r) {
+			continue
+		}
 		s := p.st.Store(r.Store)
 		cs := []int{p.spread(c, s.ID, to), -p.room.shortage(s.ID), -p.load.replicas[s.ID]}
 		if out == nil || slices.Compare(cs, cost) < 0 {

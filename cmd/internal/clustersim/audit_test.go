@@ -182,3 +182,84 @@ func putAndRollBack(t *testing.T, ctx context.Context, c *Cluster, bucket string
 	}
 	return content
 }
+
+// Regression: the audit found that only a damaged copy of a chunk was left. When that disk was unplugged, the next audit saw
+// nothing missing, and status was green. The operator could then have emptied the disk.
+func TestAMissingChunkIsRememberedWithoutItsDisk(t *testing.T) {
+	for newest := range 3 {
+		t.Run(fmt.Sprint(newest), func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
+				ctx := testContext(t)
+				c := build(t, Config{DataChains: 1, Tablets: 1})
+				l, _ := startCluster(t, c, 1)
+				content := putAndRollBack(t, ctx, c, l.Bucket(), newest)
+				last := c.Disks()[newest]
+				require.Equal(t, 1, flipByte(t, last, content))
+				require.NoError(t, c.Start(ctx))
+				time.Sleep(time.Minute)
+				require.NoError(t, c.Stop())
+
+				require.NoError(t, c.PullOut(last))
+				_, err := c.AddDisk()
+				require.NoError(t, err)
+				require.NoError(t, c.Start(ctx))
+				time.Sleep(12 * time.Minute) // the new disk takes its place
+				require.Equal(t, 1, c.Process().Masters.Status().BelowFactor)
+				require.NoError(t, c.Stop())
+
+				require.Equal(t, 1, flipByte(t, last, content)) // it can be read again
+				require.NoError(t, c.PutBack(last))
+				require.NoError(t, c.Start(ctx))
+				require.NoError(t, c.Process().WaitReplicated(ctx))
+				require.NoError(t, get(t, ctx, c, content))
+				require.NoError(t, c.Stop())
+			})
+		})
+	}
+}
+
+// Regression: a member on a full disk had no room for a chunk that it lacked, and was not moved until it had the chunk. So the
+// chain refused new objects for good, although another disk was empty.
+func TestAFullMemberLeavesWhileChunksAreMissing(t *testing.T) {
+	for i := range 9 {
+		newest, full := i/3, i%3
+		t.Run(fmt.Sprint(newest, " ", full), func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
+				ctx := testContext(t)
+				c := build(t, Config{DataChains: 1, Tablets: 1})
+				l, _ := startCluster(t, c, 1)
+				content := putAndRollBack(t, ctx, c, l.Bucket(), newest)
+				c.Disks()[full].Fill(60 << 20) // less than the store reserves
+				_, err := c.AddDisk()
+				require.NoError(t, err)
+				require.NoError(t, c.Start(ctx))
+				time.Sleep(5 * time.Minute)
+				p := c.Process()
+				_, err = p.Put(ctx, l.Bucket(), "new", Content(5, 100<<10), objects.Condition{})
+				require.NoError(t, err)
+				require.NoError(t, p.WaitReplicated(ctx))
+				require.NoError(t, get(t, ctx, c, content))
+				require.NoError(t, c.Stop())
+			})
+		})
+	}
+}
+
+// Regression: only a new epoch started an audit. A chunk that went missing later stayed on a former member, unreadable.
+func TestAChunkThatGoesMissingWithinAnEpochIsRestored(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		ctx := testContext(t)
+		c := build(t, Config{DataChains: 1, QuarantineGrace: time.Minute})
+		l, _ := startCluster(t, c, 1)
+		p, content := c.Process(), Content(4711, 100<<10)
+		_, err := p.Put(ctx, l.Bucket(), "k", content, objects.Condition{})
+		require.NoError(t, err)
+		setFactor(t, ctx, p, 2)
+		time.Sleep(10 * time.Second) // the audit of this epoch ends
+		loseChunk(t, ctx, c)(chunkOf(t, ctx, p))
+		require.Error(t, get(t, ctx, c, content))
+		time.Sleep(3 * time.Minute)
+		require.NoError(t, get(t, ctx, c, content))
+		require.NoError(t, c.Stop())
+	})
+}

@@ -1,0 +1,92 @@
+package state
+
+import (
+	"fmt"
+	"slices"
+
+	"catena/chain"
+)
+
+// shrink removes a surplus member. It prefers the one whose removal leaves the best spread over
+// failure domains, then one on a nearly full store, because the chain refuses new objects while a
+// member is full. Then comes the one on the store with the most replicas, and then the one closest to
+// the tail. The tail itself comes last, because it is the newest member.
+func (p *planner) shrink(c *Chain) *ChangeChain {
+	cfg := &c.Config
+	if _, known := p.obs.Sizes[cfg.Chain]; !known || !p.mayLoseMember(c) {
+		return nil
+	}
+	if len(p.damagedMembers(c)) > 0 && p.hasIntact(c) {
+		return nil // replaceDamaged removes a damaged member once that has reported its damage again
+	}
+	if slices.ContainsFunc(cfg.Serving, func(r chain.ReplicaID) bool { return p.obs.down(p.st, r.Store) }) {
+		return nil // the surplus member could be the last one that works
+	}
+	if len(cfg.Serving) <= int(cfg.Factor) || len(cfg.Settled) < len(cfg.Serving) || len(cfg.Serving)-1 < int(cfg.MinAck) || len(cfg.Syncing) > 0 {
+		return nil
+	}
+	var out chain.ReplicaID
+	var cost []int
+	for i, r := range cfg.Serving {
+		if !p.mayLeave(c, r) {
+			continue
+		}
+		newest := 0
+		if r == cfg.Tail() {
+			newest = 1
+		}
+		cs := []int{p.spread(c, r.Store), -p.room.shortage(r.Store), -p.load.replicas[r.Store], newest, -i}
+		if cost == nil || slices.Compare(cs, cost) < 0 {
+			out, cost = r, cs
+		}
+	}
+	p.load.replicas[out.Store]--
+	return &ChangeChain{Kind: ChangeRemove, Replicas: []chain.ReplicaID{out}, Choice: true, Reason: fmt.Sprintf("more than %d members", cfg.Factor)}
+}
+
+// removeFullSource removes a full tail that a joiner is to replace, if the chain lacks chunks. A tail fills no joiner
+// until it has copied what it lacks, and this one may have no room for that.
+func (p *planner) removeFullSource(c *Chain) *ChangeChain {
+	cfg := &c.Config
+	if !p.obs.LackChunks[cfg.Chain] || len(cfg.Syncing) == 0 || !p.obs.Stores[cfg.Tail().Store].Full || p.obs.Stores[cfg.Syncing[0].Store].Full {
+		return nil
+	}
+	isSound := func(r chain.ReplicaID) bool { return p.works(c, r) && !p.isDamaged(c, r) }
+	others := slices.DeleteFunc(slices.Clone(cfg.Serving), func(r chain.ReplicaID) bool { return r == cfg.Tail() || !isSound(r) })
+	if len(cfg.Serving) < int(cfg.Factor) || len(cfg.Settled) < len(cfg.Serving) || len(others) < max(int(cfg.MinAck), 2) {
+		return nil
+	}
+	return &ChangeChain{Kind: ChangeRemove, Replicas: []chain.ReplicaID{cfg.Tail()}, Choice: true, Reason: "its store is full, and the chain lacks chunks"}
+}
+
+// mayLeave reports whether a surplus member may leave its chain. While members lack chunks, it could have the only copy of
+// one. A member on a full store leaves nevertheless: it stops all writes, and could never get what it lacks. Its store
+// keeps every chunk until the members have it.
+func (p *planner) mayLeave(c *Chain, r chain.ReplicaID) bool {
+	return !p.obs.LackChunks[c.Config.Chain] || p.obs.Stores[r.Store].Full
+}
+
+func (p *planner) mayLoseMember(c *Chain) bool {
+	return slices.ContainsFunc(c.Config.Serving, func(r chain.ReplicaID) bool { return p.mayLeave(c, r) })
+}
+
+// spread returns how badly the members of a chain are spread over failure domains, without the
+// store without and with the stores with. Lower is better. The smallest domain that two members share counts first,
+// and then the number of members that share their disk with an earlier one.
+func (p *planner) spread(c *Chain, without chain.StoreID, with ...*Store) int {
+	members := slices.Clone(with)
+	for _, r := range c.Config.Serving {
+		if s := p.st.Store(r.Store); s != nil && r.Store != without {
+			members = append(members, s)
+		}
+	}
+	worst, onSharedDisk := 0, 0
+	for i, s := range members {
+		level := conflict(s, members[:i])
+		worst = max(worst, level)
+		if level == len(s.Domain) {
+			onSharedDisk++
+		}
+	}
+	return worst + onSharedDisk // onSharedDisk is 0 unless worst is at its maximum
+}
