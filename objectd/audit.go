@@ -14,20 +14,21 @@ import (
 
 // If most disks of a chain go back to older copies, or a chain is forced to start from an old replica, its members
 // lack chunks without knowing it. The protocol cannot tell such a chunk from one that was removed, but the index
-// can. So each data chain is audited once in every epoch: the node looks for chunks that its disks have and a member
-// lacks. If an object needs one, the chunk is missing, and it is restored (restore.go).
+// can. So each data chain is audited in every epoch, and whenever a survey finds a missing chunk. The node looks for chunks
+// that its disks have and a member lacks. If an object needs one, the chunk is missing, and it is restored (restore.go).
 //
 // The members report an epoch to the masters only after its audit. So the chain does not count as complete, and
 // loses no replica, while chunks may be missing. An audit that cannot restore or check every chunk is repeated, and
-// until then the members report that they lack chunks.
+// until then the members report that they lack chunks. They also do if a review stalls on a full disk. The masters may then
+// replace the full member.
 
 const (
 	// auditPage is the number of chunks that are compared together.
 	auditPage = 1000
 	// maxAuditBackoff is the longest pause between two attempts, as a multiple of an attempt's duration.
 	maxAuditBackoff = 10
-	// stuckAfter is the time after which a review on a full disk is assumed to wait for room.
-	stuckAfter = 10 * time.Second
+	// reviewStallTimeout is the time after which a review on a full disk is assumed to wait for room.
+	reviewStallTimeout = 10 * time.Second
 )
 
 // auditor audits one data chain.
@@ -130,14 +131,21 @@ func (a *auditor) awaitReviews() (c chain.Config, ok bool) {
 		if _, ok = a.node.lacked(&c); ok || !a.node.pause(backoff) {
 			return c, ok
 		}
-		if time.Since(began) >= stuckAfter && slices.ContainsFunc(members, (*dataReplica).reviewsOnFullDisk) && !a.lacksChunks.Swap(true) {
-			a.report(&c) // the masters can then replace that member
+		if time.Since(began) >= reviewStallTimeout && slices.ContainsFunc(members, (*dataReplica).isReviewingOnFullDisk) {
+			a.reportStalledReview(&c)
 		}
 	}
 }
 
-// reviewsOnFullDisk reports whether the replica's review may wait for room to copy a chunk.
-func (r *dataReplica) reviewsOnFullDisk() bool {
+// reportStalledReview tells the masters that the chain lacks chunks, so that they can replace the full member.
+func (a *auditor) reportStalledReview(c *chain.Config) {
+	if !a.lacksChunks.Swap(true) {
+		a.report(c)
+	}
+}
+
+// isReviewingOnFullDisk reports whether the replica's review may wait for room to copy a chunk.
+func (r *dataReplica) isReviewingOnFullDisk() bool {
 	return r.reviewing.Load() && r.disk.st.LastFree() <= 0
 }
 

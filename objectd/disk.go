@@ -365,7 +365,10 @@ func (n *Node) replicaInfo(a *actor) (info ReplicaInfo, ok bool) {
 		return info, true
 	}
 	audit := n.auditorOf(a.key.Chain)
-	if audit == nil || audit.isPending(*e) || a.reviewing.Load() && !audit.lacksChunks.Load() {
+	if audit == nil || audit.isPending(*e) {
+		return info, false
+	}
+	if a.reviewing.Load() && !audit.lacksChunks.Load() { // a stalled review must be reported: see reportStalledReview
 		return info, false
 	}
 	info.LacksChunks = info.LacksChunks || audit.lacksChunks.Load()

@@ -59,8 +59,8 @@ func (p *auditPass) restore() {
 	}
 }
 
-// recordLoss makes the members remember a needed chunk of which none has an intact copy. A later audit may not see the
-// disk that has the last one.
+// recordLoss marks a needed chunk as lost if no member has an intact copy. A later audit may not see the disk with the
+// last copy.
 func (p *auditPass) recordLoss(h data.Header) {
 	if p.survey.classify(p.chain, h) != needRestore {
 		return
@@ -70,7 +70,7 @@ func (p *auditPass) recordLoss(h data.Header) {
 		return
 	}
 	for _, r := range lacking {
-		r.box.post(data.Missing{Header: h})
+		r.box.post(data.MarkLost{Header: h})
 	}
 }
 

@@ -36,7 +36,7 @@ type survey struct {
 
 func (n *Node) newSurvey() *survey { return &survey{node: n, unanswered: map[chain.BucketID]bool{}} }
 
-// classify returns whether a copy of a chunk is needed.
+// classify returns whether a copy of a chunk is needed. It requests an audit if the chunk is missing.
 func (s *survey) classify(on chain.ChainID, h data.Header) need {
 	found := s.lookUp(on, h)
 	s.hasUnknown = s.hasUnknown || found == needUnknown

@@ -139,9 +139,9 @@ type (
 	// later than it seals the intact one, preferably in the same record, so that one of them always
 	// exists. Repair may be repeated.
 	Repair struct{ Chunks []chain.ChunkID }
-	// Missing reports that an object needs a chunk that this replica lacks, and that no member has an
-	// intact copy. The replica records the chunk as lost.
-	Missing struct{ Header Header }
+	// MarkLost records a chunk as lost. An object needs it, this replica lacks it, and no member has
+	// an intact copy.
+	MarkLost struct{ Header Header }
 	// Durable reports that all writes with tokens up to Token are on disk.
 	Durable struct{ Token uint64 }
 	// Reserved is the response to Reserve. Err is a *chain.Refusal or nil. RefusedFull means that
@@ -197,7 +197,7 @@ func (Clone) isEvent()     {}
 func (Remove) isEvent()    {}
 func (Probe) isEvent()     {}
 func (Repair) isEvent()    {}
-func (Missing) isEvent()   {}
+func (MarkLost) isEvent()  {}
 func (Durable) isEvent()   {}
 func (Reserved) isEvent()  {}
 func (Computed) isEvent()  {}

@@ -7,7 +7,7 @@ import (
 	"catena/chain"
 )
 
-// A replica does without a chunk that no member could read (doWithout). Such a chunk is lost until the
+// A replica does without a chunk that no member could read (doWithout, MarkLost). Such a chunk is lost until the
 // replica has it again or the chain removes it. An intact copy may still turn up: on a member that returns, or
 // in a replica that has left the chain, which the drivers search too.
 
@@ -20,6 +20,9 @@ const (
 	maxSearches = 64
 	// searchAttempts is how often a search asks for a chunk. Each neighbour gets its turn.
 	searchAttempts = 2
+	// maxMarked limits the losses that MarkLost adds, because the state is persisted as one record. One loss is enough
+	// to keep the chain from counting as complete.
+	maxMarked = 1024
 )
 
 // addLost records that this replica does without a chunk.
@@ -29,10 +32,9 @@ func (r *Replica) addLost(h Header) {
 	}
 }
 
-// onMissing records a loss that the driver has found. The state is one record, so it takes only maxCopies of these.
-// One is enough to keep the chain from counting as complete.
-func (r *Replica) onMissing(h Header) {
-	if r.active && len(r.lost) < maxCopies && r.byChunk[h.ID] == nil && !r.beingRemoved(h.ID) {
+// onMarkLost records a loss that the driver has found.
+func (r *Replica) onMarkLost(h Header) {
+	if r.active && len(r.lost) < maxMarked && r.byChunk[h.ID] == nil && !r.beingRemoved(h.ID) {
 		r.addLost(h)
 	}
 }

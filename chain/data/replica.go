@@ -178,8 +178,8 @@ func (r *Replica) step(ev Event) {
 		r.onProbe(ev)
 	case Repair:
 		r.onRepair(ev.Chunks)
-	case Missing:
-		r.onMissing(ev.Header)
+	case MarkLost:
+		r.onMarkLost(ev.Header)
 	case Durable:
 		r.onDurable(ev.Token)
 	case Reserved:

@@ -41,7 +41,7 @@ func Explain(st *State, obs Observed) Explanation {
 	}
 	if c := p.movesWaitFor; c != nil {
 		why := cmp.Or(out.Waits[c.Config.Chain], "its stores must report their space, and stay up for a while if they were lost recently")
-		out.Notes = append(out.Notes, fmt.Sprintf("no other replicas move until all chains are ready; the first that is not is chain %d: %s", c.Config.Chain, why))
+		out.Notes = append(out.Notes, fmt.Sprintf("no other replicas move until all chains are ready; waiting for chain %d: %s", c.Config.Chain, why))
 	}
 	for _, s := range st.Stores {
 		if p.noRoom[s.ID] && len(p.cmds) == 0 {

@@ -8,8 +8,8 @@ import (
 )
 
 // planJoins adds joiners to the chains that lack members. Chains with the fewest members come
-// first, and tablets before data chains. Among equals, those that have had fewer joiners come first, so
-// that copies that keep failing do not take every turn.
+// first, and tablets before data chains. Among equals, those that have had fewer joiners (Chain.Next) come
+// first, so that failing copies do not starve other chains.
 func (p *planner) planJoins() {
 	var need []*Chain
 	for _, c := range p.st.Chains {

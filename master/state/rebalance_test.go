@@ -86,7 +86,7 @@ func TestMovesWaitForAStoreThatMayReturn(t *testing.T) {
 	require.Empty(t, plan.Commands)
 	require.False(t, plan.Balanced)
 	require.Len(t, plan.Notes, 1)
-	require.Contains(t, plan.Notes[0], "no other replicas move until all chains are ready; the first that is not is chain 1: the store of a former member is absent")
+	require.Contains(t, plan.Notes[0], "no other replicas move until all chains are ready; waiting for chain 1: the store of a former member is absent")
 	s.now = s.now.Add(601 * chain.Second)
 	require.Contains(t, s.plan(), "the chain lacks a member")
 	s.settleDown()

@@ -13,7 +13,7 @@ import (
 // the tail. The tail itself comes last, because it is the newest member.
 func (p *planner) shrink(c *Chain) *ChangeChain {
 	cfg := &c.Config
-	if _, known := p.obs.Sizes[cfg.Chain]; !known || !p.mayLoseMember(c) {
+	if _, known := p.obs.Sizes[cfg.Chain]; !known || !p.hasRemovableMember(c) {
 		return nil
 	}
 	if len(p.damagedMembers(c)) > 0 && p.hasIntact(c) {
@@ -44,16 +44,17 @@ func (p *planner) shrink(c *Chain) *ChangeChain {
 	return &ChangeChain{Kind: ChangeRemove, Replicas: []chain.ReplicaID{out}, Choice: true, Reason: fmt.Sprintf("more than %d members", cfg.Factor)}
 }
 
-// removeFullSource removes a full tail that a joiner is to replace, if the chain lacks chunks. A tail fills no joiner
+// removeFullTail removes a full tail that a joiner is to replace, if the chain lacks chunks. A tail fills no joiner
 // until it has copied what it lacks, and this one may have no room for that.
-func (p *planner) removeFullSource(c *Chain) *ChangeChain {
+func (p *planner) removeFullTail(c *Chain) *ChangeChain {
 	cfg := &c.Config
 	if !p.obs.LackChunks[cfg.Chain] || len(cfg.Syncing) == 0 || !p.obs.Stores[cfg.Tail().Store].Full || p.obs.Stores[cfg.Syncing[0].Store].Full {
 		return nil
 	}
-	isSound := func(r chain.ReplicaID) bool { return p.works(c, r) && !p.isDamaged(c, r) }
-	others := slices.DeleteFunc(slices.Clone(cfg.Serving), func(r chain.ReplicaID) bool { return r == cfg.Tail() || !isSound(r) })
-	if len(cfg.Serving) < int(cfg.Factor) || len(cfg.Settled) < len(cfg.Serving) || len(others) < max(int(cfg.MinAck), 2) {
+	isHealthy := func(r chain.ReplicaID) bool { return p.works(c, r) && !p.isDamaged(c, r) }
+	others := slices.DeleteFunc(slices.Clone(cfg.Serving), func(r chain.ReplicaID) bool { return r == cfg.Tail() || !isHealthy(r) })
+	const minCopies = 2 // so that another disk may fail
+	if len(cfg.Serving) < int(cfg.Factor) || len(cfg.Settled) < len(cfg.Serving) || len(others) < max(int(cfg.MinAck), minCopies) {
 		return nil
 	}
 	return &ChangeChain{Kind: ChangeRemove, Replicas: []chain.ReplicaID{cfg.Tail()}, Choice: true, Reason: "its store is full, and the chain lacks chunks"}
@@ -61,12 +62,12 @@ func (p *planner) removeFullSource(c *Chain) *ChangeChain {
 
 // mayLeave reports whether a surplus member may leave its chain. While members lack chunks, it could have the only copy of
 // one. A member on a full store leaves nevertheless: it stops all writes, and could never get what it lacks. Its store
-// keeps every chunk until the members have it.
+// keeps each chunk until all remaining members have a copy.
 func (p *planner) mayLeave(c *Chain, r chain.ReplicaID) bool {
 	return !p.obs.LackChunks[c.Config.Chain] || p.obs.Stores[r.Store].Full
 }
 
-func (p *planner) mayLoseMember(c *Chain) bool {
+func (p *planner) hasRemovableMember(c *Chain) bool {
 	return slices.ContainsFunc(c.Config.Serving, func(r chain.ReplicaID) bool { return p.mayLeave(c, r) })
 }
 

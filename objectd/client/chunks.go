@@ -192,8 +192,7 @@ func (w *Writer) Abort() {
 // refuses, Clone retries with backoff until the context ends. If the error is RefusedUnknown or
 // RefusedDown, the chunk may exist, so its id must not be reused.
 //
-// A clone of only the range would keep as much space. But a joiner cannot share overlapping ranges, so a
-// replica could need many times the space of its source.
+// Cloning only the range would save no space, and a joiner would have to copy each overlapping range in full.
 func (c *Client) Clone(ctx context.Context, e tablet.Extent, h data.Header) (tablet.Extent, error) {
 	ctx, cancel := c.withDeadline(ctx)
 	defer cancel()
@@ -236,7 +235,7 @@ func (c *Client) clone(ctx context.Context, cfg chain.Config, e tablet.Extent, h
 		if err != nil {
 			return err
 		}
-		h.Size = max(size, e.Offset+e.Length) // if the head lacks the chunk, CloneChunk says so reliably
+		h.Size = max(size, e.Offset+e.Length) // size is 0 if the head lacks the chunk; CloneChunk then refuses
 		return c.node.CloneChunk(ctx, e.Chain, cfg.Head(), cfg.Epoch, h, e.Chunk, 0)
 	})
 }

@@ -130,8 +130,9 @@ func worthCopying(n int, cfg *Config, live liveness, free *freeSpace) bool {
 	if 2*live.bytes+rowWrites*live.rows <= int64(n)*cfg.SegmentSize {
 		return true
 	}
-	usable := int64(n) * (cfg.SegmentSize - cfg.copyBytes/2)                        // the last group may not fit
-	left := free.left() - 2*cfg.SegmentSize - min(live.rowsRoom(), cfg.SegmentSize) // see wal.Log.checkSpace
+	usable := int64(n) * (cfg.SegmentSize - cfg.copyBytes/2) // the last group may not fit
+	// The next segment, the last free one and the reserve for the rows are taken.
+	left := free.left() - 2*cfg.SegmentSize - live.rowReserve(cfg)
 	return free.isNearlyFull() && usable-sizeOfCopies(cfg, live) >= max(cfg.SegmentSize, min(usable/8, 2*left))
 }
 
@@ -176,16 +177,19 @@ const rowWrites = 8
 // recordOverhead is more than a record needs in the log beyond its liveness.bytes.
 const recordOverhead = 64
 
-// rowsRoom returns the disk space that Pebble may need to rewrite the rows of the records.
-func (l liveness) rowsRoom() int64 {
+// rewriteBytes returns the disk space that Pebble may need to rewrite the rows of the records.
+func (l liveness) rewriteBytes() int64 {
 	const row = 1 << 10 // more than most rows need
 	return min(l.bytes, int64(l.count)*row)
 }
 
+// rowReserve returns the disk space to keep free for the rows of a log with these live records.
+func (l liveness) rowReserve(cfg *Config) int64 { return min(l.rewriteBytes(), cfg.SegmentSize) }
+
 // hasRoomToCopy reports whether the disk has room for copies of live records. Their segments
 // are freed only after the log has written the copies and the rows that refer to them are flushed.
 func (m *maintenance) hasRoomToCopy(l liveness) bool {
-	need := l.rowsRoom()
+	need := l.rewriteBytes()
 	if beyond := sizeOfCopies(&m.s.cfg, l) - m.s.log.Room(); beyond > 0 {
 		need += (beyond + m.s.cfg.SegmentSize - 1) / m.s.cfg.SegmentSize * m.s.cfg.SegmentSize
 	}
@@ -194,9 +198,9 @@ func (m *maintenance) hasRoomToCopy(l liveness) bool {
 	return f.left() >= need && !f.lacksInodes
 }
 
-// canResumeCopying reports, once, that the disk has room again for copies that were postponed. Space can return without
-// any record or scan: the rows need some while Pebble compacts them, and so may other programs.
-func (m *maintenance) canResumeCopying() bool {
+// takePostponed clears the postponed copies if they now fit, and reports whether it did. Space can return without any new
+// record, for example when Pebble ends a compaction.
+func (m *maintenance) takePostponed() bool {
 	if m.postponed == nil || !m.hasRoomToCopy(*m.postponed) {
 		return false
 	}

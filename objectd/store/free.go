@@ -171,7 +171,7 @@ func (s *Store) splitFree(u vfs.Usage) freeSpace {
 	n, _ := s.segs.Count()
 	reserve = max(reserve, int64(n[segment.Record]/reservedPart)*s.cfg.SegmentSize)
 	left := int64(u.Available) + int64(n[segment.Free])*s.cfg.SegmentSize
-	free := left - reserve - s.cfg.SegmentSize - s.rowsRoom.Load()
+	free := left - reserve - s.cfg.SegmentSize - s.rowReserve.Load()
 	if largest := s.largestChunk(); free < largest {
 		free -= largest
 	}

@@ -18,8 +18,8 @@ import (
 
 const smallObject = 3900
 
-// wholePass is more than compaction needs for the whole log. Pebble pauses whenever it finds the disk full.
-const wholePass = 5 * time.Minute
+// compactionTimeout is more than compaction needs for the whole log. Pebble pauses whenever it finds the disk full.
+const compactionTimeout = 5 * time.Minute
 
 // newDisk returns an empty disk of this size.
 func newDisk(size int64) *vfs.Mem {
@@ -100,11 +100,11 @@ func TestDeletesMakeRoomOnADiskFullOfSmallObjects(t *testing.T) {
 				finish := deleteObject(s, uint64(objects+n+1), i)
 				synctest.Wait()
 				isLate := s.WaitingForSpace() && !s.IsCompacting()
-				require.False(t, pause == time.Second/2 && isLate, "compaction is in time after %d deletes", n)
-				finish(t, wholePass)
+				require.False(t, pause == time.Second/2 && isLate, "compaction is late after %d deletes", n)
+				finish(t, compactionTimeout)
 				time.Sleep(pause)
 			}
-			time.Sleep(wholePass)
+			time.Sleep(compactionTimeout)
 			s.Free()
 			require.False(t, s.NearlyFull())
 			require.NoError(t, s.Close())
@@ -120,9 +120,9 @@ func TestDeletesMakeRoomWhateverTheSizeOfTheDisk(t *testing.T) {
 			s, objects := fillWithSmallObjects(t, newDisk(8<<20+extra))
 			defer s.Close() // even if the log waits for space
 			for n, i := range rand.New(rand.NewPCG(1, 2)).Perm(objects)[:objects/2] {
-				deleteObject(s, uint64(objects+n+1), i)(t, wholePass)
+				deleteObject(s, uint64(objects+n+1), i)(t, compactionTimeout)
 			}
-			time.Sleep(wholePass) // in Close, Pebble retries on a full disk without a pause, so fake time would stop
+			time.Sleep(compactionTimeout) // in Close, Pebble retries on a full disk without a pause, so fake time would stop
 		})
 	}
 }
@@ -188,8 +188,8 @@ func TestAFullDiskRecoversAfterAPendingEntry(t *testing.T) {
 		require.NoError(t, appendAll(s, Entry(ix2, pending)))
 		finish := deleteUntilTheLogWaits(t, s, objects)
 		require.NoError(t, s.Apply(ix2, pending, after(pending), putRow("k", "v")))
-		finish(t, wholePass)
-		time.Sleep(wholePass)
+		finish(t, compactionTimeout)
+		time.Sleep(compactionTimeout)
 		require.False(t, s.WaitingForSpace())
 		require.NoError(t, s.Close())
 	})

@@ -57,7 +57,7 @@ func (s *Store) recover() error {
 func (s *Store) logConfig() wal.Config {
 	m := s.metrics
 	return wal.Config{
-		Segments: s.segs, Publish: s.publish, RowsRoom: s.rowsRoom.Load, Wake: s.maintenance.kick, Abandoned: s.wakeAll,
+		Segments: s.segs, Publish: s.publish, RowReserve: s.rowReserve.Load, Wake: s.maintenance.kick, Abandoned: s.wakeAll,
 		Closing: s.closingSoon, Failure: s.failure, Logger: s.cfg.Logger, Now: s.cfg.Now,
 		Metrics: wal.Metrics{Records: m.records, Batches: m.batches, Bytes: m.logBytes, SyncSeconds: m.syncSeconds, CommitSeconds: m.commitSeconds},
 	}

@@ -188,7 +188,7 @@ func (m *maintenance) round(due duty) error {
 	if freed {
 		m.s.log.SpaceFreed()
 	}
-	if err := m.recycleLog(m.canResumeCopying() || due.scan); err != nil {
+	if err := m.recycleLog(m.takePostponed() || due.scan); err != nil {
 		return err
 	}
 	if err := m.copyForward(); err != nil {
@@ -301,7 +301,7 @@ func (l *liveness) add(o liveness) {
 
 // liveSegments counts the live records in each record segment, by incarnation. Readers of
 // generation gen or older may use rows that the scan did not see. The scan also measures the
-// replicas and sets rowsRoom.
+// replicas and sets rowReserve.
 func (s *Store) liveSegments() (gen uint64, live map[uint64]liveness, err error) {
 	snap := s.rows.NewSnapshot()
 	gen = s.pins.retire()
@@ -317,7 +317,7 @@ func (s *Store) liveSegments() (gen uint64, live map[uint64]liveness, err error)
 	})
 	if err = errors.Join(err, snap.Close()); err == nil {
 		s.sizes.Store(&measured{chains: sizes.byChain(), drops: drops})
-		s.rowsRoom.Store(min(all.rowsRoom(), s.cfg.SegmentSize))
+		s.rowReserve.Store(all.rowReserve(&s.cfg))
 	}
 	return gen, live, err
 }

@@ -53,8 +53,8 @@ type Store struct {
 	// dropped replicas.
 	sizes atomic.Pointer[measured]
 	drops atomic.Int64
-	// rowsRoom is the disk space that is kept free so that compaction can rewrite rows. It is at most a segment.
-	rowsRoom atomic.Int64
+	// rowReserve is the disk space that is kept free so that compaction can rewrite rows. It is at most a segment.
+	rowReserve atomic.Int64
 	// reads measures the reads of all files.
 	reads vfs.Calls
 	// opened is when Open began.

@@ -16,8 +16,8 @@ type Config struct {
 	// Publish makes durable items visible before their Done functions are called. It skips
 	// items with an Err. last is the number of their newest record.
 	Publish func(items []Item, last uint64) error
-	// RowsRoom returns the disk space that the rows need during compaction. Other items leave it free.
-	RowsRoom func() int64
+	// RowReserve returns the disk space that the rows need during compaction. Other items leave it free.
+	RowReserve func() int64
 	// Wake is called when the log may need another segment, or waits for disk space.
 	Wake func()
 	// Abandoned is called when the log ends because the disk is full while the store closes.

@@ -53,7 +53,7 @@ func tryOpen(t *testing.T, fs vfs.FS) (*testLog, error) {
 	count := func() prometheus.Counter { return prometheus.NewCounter(prometheus.CounterOpts{Name: "n"}) }
 	seconds := prometheus.NewHistogram(prometheus.HistogramOpts{Name: "s"})
 	l.dir = d
-	l.Log, err = Open(Config{Segments: d, Publish: func([]Item, uint64) error { return nil }, RowsRoom: func() int64 { return 0 }, Wake: func() {}, Abandoned: func() {},
+	l.Log, err = Open(Config{Segments: d, Publish: func([]Item, uint64) error { return nil }, RowReserve: func() int64 { return 0 }, Wake: func() {}, Abandoned: func() {},
 		Closing: make(chan struct{}), Failure: failure, Logger: slog.New(slog.DiscardHandler), Now: time.Now,
 		Metrics: Metrics{Records: count(), Batches: count(), Bytes: count(), SyncSeconds: seconds, CommitSeconds: seconds}})
 	require.NoError(t, err)

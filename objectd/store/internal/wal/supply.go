@@ -40,7 +40,8 @@ type supply struct {
 }
 
 // The last free segment belongs to maintenance, which needs some log before it can free any: for images of the
-// replicas and for copies of live records. So before the log would need that segment, all other items wait.
+// replicas and for copies of live records. So before the log would need that segment, or Config.RowReserve, all other
+// items wait.
 
 const (
 	// lastSegment is the number of free segments that only maintenance may use, unless it reserves more.
@@ -54,7 +55,7 @@ const (
 // Reserve reserves up to n free segments, or the disk space for them, for maintenance. It returns their number, which
 // is at least lastSegment, and replaces an earlier reservation.
 func (l *Log) Reserve(n int) int {
-	for n > lastSegment && !l.cfg.Segments.HasSpace(n, l.cfg.RowsRoom()) {
+	for n > lastSegment && !l.cfg.Segments.HasSpace(n, l.cfg.RowReserve()) {
 		n /= 2
 	}
 	n = max(n, lastSegment)
@@ -75,7 +76,7 @@ func (l *Log) kept() int {
 // checkSpace returns storeerr.Full if only the space of maintenance is left. The caller must not hold supply.mu,
 // because the disk may hang.
 func (l *Log) checkSpace() error {
-	kept, rows := l.kept(), l.cfg.RowsRoom()
+	kept, rows := l.kept(), l.cfg.RowReserve()
 	if kept == 0 {
 		rows = 0
 	}
