@@ -19,8 +19,7 @@ import (
 //
 // The members report an epoch to the masters only after its audit. So the chain does not count as complete, and
 // loses no replica, while chunks may be missing. An audit that cannot restore or check every chunk is repeated, and
-// until then the members report that they lack chunks. They also do if a review stalls on a full disk. The masters may then
-// replace the full member.
+// until then the members report that they lack chunks. The masters then replace only a member whose disk is full.
 
 const (
 	// auditPage is the number of chunks that are compared together.
@@ -118,8 +117,8 @@ func (a *auditor) report(c *chain.Config) {
 	}
 }
 
-// awaitReviews returns the newest configuration once its members have compared their chunks with their neighbours'. ok is
-// false if a member does not run on this node, or the node stops.
+// awaitReviews returns the newest configuration once its members have compared their chunks with their neighbours', or
+// one has no room to finish that. ok is false if a member does not run on this node, or the node stops.
 func (a *auditor) awaitReviews() (c chain.Config, ok bool) {
 	began := time.Now()
 	for backoff := 10 * time.Millisecond; ; backoff = min(2*backoff, comparePause) {
@@ -132,15 +131,8 @@ func (a *auditor) awaitReviews() (c chain.Config, ok bool) {
 			return c, ok
 		}
 		if time.Since(began) >= reviewStallTimeout && slices.ContainsFunc(members, (*dataReplica).isReviewingOnFullDisk) {
-			a.reportStalledReview(&c)
+			return c, true
 		}
-	}
-}
-
-// reportStalledReview tells the masters that the chain lacks chunks, so that they can replace the full member.
-func (a *auditor) reportStalledReview(c *chain.Config) {
-	if !a.lacksChunks.Swap(true) {
-		a.report(c)
 	}
 }
 

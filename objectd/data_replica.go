@@ -189,26 +189,6 @@ func (n *Node) AbortChunk(c chain.ChainID, id chain.ReplicaID, chunk chain.Chunk
 	}
 }
 
-// ChunkSize returns the size of a sealed chunk of a replica, or 0 if the replica lacks it. See await for its errors.
-func (n *Node) ChunkSize(ctx context.Context, c chain.ChainID, id chain.ReplicaID, chunk chain.ChunkID) (uint32, error) {
-	r, ok := n.lookup(address{c, id}).(*dataReplica)
-	if !ok {
-		return 0, n.noReplica(c)
-	}
-	return r.chunkSize(ctx, chunk)
-}
-
-func (r *dataReplica) chunkSize(ctx context.Context, id chain.ChunkID) (uint32, error) {
-	return await(ctx, &r.actor, func() (uint32, error) {
-		if err := r.enterStore(); err != nil {
-			return 0, err
-		}
-		defer r.disk.leave()
-		size, err := r.disk.st.ChunkSize(r.key, id)
-		return size, r.asRefusal(err)
-	})
-}
-
 // CloneChunk creates a chunk that shares part of the content of an existing one.
 func (n *Node) CloneChunk(ctx context.Context, c chain.ChainID, id chain.ReplicaID, epoch chain.Epoch, h data.Header, old chain.ChunkID, off uint32) error {
 	return n.request(ctx, c, id, func(id uint64) data.Event {

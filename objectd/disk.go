@@ -368,7 +368,7 @@ func (n *Node) replicaInfo(a *actor) (info ReplicaInfo, ok bool) {
 	if audit == nil || audit.isPending(*e) {
 		return info, false
 	}
-	if a.reviewing.Load() && !audit.lacksChunks.Load() { // a stalled review must be reported: see reportStalledReview
+	if a.reviewing.Load() && !audit.lacksChunks.Load() { // a stalled review must be reported: see awaitReviews
 		return info, false
 	}
 	info.LacksChunks = info.LacksChunks || audit.lacksChunks.Load()

@@ -59,16 +59,13 @@ func (p *auditPass) restore() {
 	}
 }
 
-// recordLoss marks a needed chunk as lost if no member has an intact copy. A later audit may not see the disk with the
-// last copy.
+// recordLoss makes the members that lack a needed chunk mark it as lost. A later audit may not see the disk with the last
+// copy.
 func (p *auditPass) recordLoss(h data.Header) {
 	if p.survey.classify(p.chain, h) != needRestore {
 		return
 	}
-	lacking, damaged, err := p.node.findLacking(p.chain, h.ID)
-	if err != nil || len(lacking)+damaged < len(p.config.Serving) {
-		return
-	}
+	lacking, _, _ := p.node.findLacking(p.chain, h.ID) // after an error, the next attempt marks it
 	for _, r := range lacking {
 		r.box.post(data.MarkLost{Header: h})
 	}

@@ -72,30 +72,29 @@ func (n *Node) needOfMembers(on chain.ChainID, id chain.ChunkID) need {
 		return needUnknown
 	case len(lacking) > 0:
 		return needRestore
-	case damaged > 0:
+	case damaged:
 		return needRepair
 	}
 	return needNone
 }
 
-// findLacking returns the members that do not have a chunk, and the number of others whose copy is known to be damaged.
-func (n *Node) findLacking(on chain.ChainID, id chain.ChunkID) (lacking []*dataReplica, damaged int, err error) {
+// findLacking returns the members that do not have a chunk, and whether the copy of any other is known to be damaged.
+func (n *Node) findLacking(on chain.ChainID, id chain.ChunkID) (lacking []*dataReplica, damaged bool, err error) {
 	m := n.Map()
 	if m == nil {
-		return nil, 0, errMemberDown
+		return nil, false, errMemberDown
 	}
 	c := m.Chains[on]
 	members, err := n.membersOf(&c)
 	for _, r := range members {
-		size, err := r.chunkSize(context.Background(), id)
+		has, err := await(context.Background(), &r.actor, func() (bool, error) { return r.hasChunk(id) })
 		if err != nil {
-			return nil, 0, err
+			return nil, false, err
 		}
-		if size == 0 {
+		if !has {
 			lacking = append(lacking, r)
-		} else if r.disk.st.IsDamaged(r.key, id) {
-			damaged++
 		}
+		damaged = damaged || r.disk.st.IsDamaged(r.key, id)
 	}
 	return lacking, damaged, err
 }
@@ -113,4 +112,12 @@ func (n *Node) membersOf(c *chain.Config) (members []*dataReplica, err error) {
 		return nil, errMemberDown
 	}
 	return members, nil
+}
+
+func (r *dataReplica) hasChunk(id chain.ChunkID) (bool, error) {
+	if err := r.enterStore(); err != nil {
+		return false, err
+	}
+	defer r.disk.leave()
+	return r.disk.st.HasChunk(r.key, id)
 }

@@ -139,8 +139,8 @@ type (
 	// later than it seals the intact one, preferably in the same record, so that one of them always
 	// exists. Repair may be repeated.
 	Repair struct{ Chunks []chain.ChunkID }
-	// MarkLost records a chunk as lost. An object needs it, this replica lacks it, and no member has
-	// an intact copy.
+	// MarkLost records a chunk as lost. An object needs it, this replica lacks it, and the driver could
+	// not restore it.
 	MarkLost struct{ Header Header }
 	// Durable reports that all writes with tokens up to Token are on disk.
 	Durable struct{ Token uint64 }

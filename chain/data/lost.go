@@ -7,7 +7,8 @@ import (
 	"catena/chain"
 )
 
-// A replica does without a chunk that no member could read (doWithout, MarkLost). Such a chunk is lost until the
+// A replica does without a chunk that no member could read (doWithout), or that its driver could not restore (MarkLost).
+// Such a chunk is lost until the
 // replica has it again or the chain removes it. An intact copy may still turn up: on a member that returns, or
 // in a replica that has left the chain, which the drivers search too.
 
@@ -32,10 +33,17 @@ func (r *Replica) addLost(h Header) {
 	}
 }
 
-// onMarkLost records a loss that the driver has found.
+// onMarkLost records a loss that the driver has found. The review no longer waits for the chunk, because it only has to
+// find out what is missing.
 func (r *Replica) onMarkLost(h Header) {
-	if r.active && len(r.lost) < maxMarked && r.byChunk[h.ID] == nil && !r.beingRemoved(h.ID) {
-		r.addLost(h)
+	if !r.active || len(r.lost) >= maxMarked || r.byChunk[h.ID] != nil || r.beingRemoved(h.ID) {
+		return
+	}
+	r.addLost(h)
+	if c := r.copies[h.ID]; c != nil && c.review {
+		c.review = false
+		r.review.left--
+		r.checkReview()
 	}
 }
 

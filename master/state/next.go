@@ -202,7 +202,7 @@ func (p *planner) planKnown(s *Store, offered NewStore) {
 func (p *planner) repair(c *Chain) *ChangeChain {
 	rules := []func(*Chain) *ChangeChain{p.restart, p.removeFailed, p.dropJoiner, p.promote, p.settle}
 	if p.hasWorkingMember(c) {
-		rules = append(rules, p.markIntact, p.replaceDamaged, p.markDamaged, p.resize, p.shrink, p.removeFullTail)
+		rules = append(rules, p.markIntact, p.replaceDamaged, p.markDamaged, p.resize, p.shrink)
 	}
 	for _, rule := range rules {
 		if ch := rule(c); ch != nil {

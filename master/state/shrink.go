@@ -44,22 +44,6 @@ func (p *planner) shrink(c *Chain) *ChangeChain {
 	return &ChangeChain{Kind: ChangeRemove, Replicas: []chain.ReplicaID{out}, Choice: true, Reason: fmt.Sprintf("more than %d members", cfg.Factor)}
 }
 
-// removeFullTail removes a full tail that a joiner is to replace, if the chain lacks chunks. A tail fills no joiner
-// until it has copied what it lacks, and this one may have no room for that.
-func (p *planner) removeFullTail(c *Chain) *ChangeChain {
-	cfg := &c.Config
-	if !p.obs.LackChunks[cfg.Chain] || len(cfg.Syncing) == 0 || !p.obs.Stores[cfg.Tail().Store].Full || p.obs.Stores[cfg.Syncing[0].Store].Full {
-		return nil
-	}
-	isHealthy := func(r chain.ReplicaID) bool { return p.works(c, r) && !p.isDamaged(c, r) }
-	others := slices.DeleteFunc(slices.Clone(cfg.Serving), func(r chain.ReplicaID) bool { return r == cfg.Tail() || !isHealthy(r) })
-	const minCopies = 2 // so that another disk may fail
-	if len(cfg.Serving) < int(cfg.Factor) || len(cfg.Settled) < len(cfg.Serving) || len(others) < max(int(cfg.MinAck), minCopies) {
-		return nil
-	}
-	return &ChangeChain{Kind: ChangeRemove, Replicas: []chain.ReplicaID{cfg.Tail()}, Choice: true, Reason: "its store is full, and the chain lacks chunks"}
-}
-
 // mayLeave reports whether a surplus member may leave its chain. While members lack chunks, it could have the only copy of
 // one. A member on a full store leaves nevertheless: it stops all writes, and could never get what it lacks. Its store
 // keeps each chunk until all remaining members have a copy.

@@ -187,12 +187,10 @@ func (w *Writer) Abort() {
 	}
 }
 
-// Clone creates a chunk with header h that shares the whole chunk of e, on the same chain. It ignores
-// h.Size. It returns the range of e in the new chunk, once that is durable on every replica. If the chain
-// refuses, Clone retries with backoff until the context ends. If the error is RefusedUnknown or
-// RefusedDown, the chunk may exist, so its id must not be reused.
-//
-// Cloning only the range would save no space, and a joiner would have to copy each overlapping range in full.
+// Clone creates a chunk with header h that shares the content of e, on the same chain. It
+// returns when the chunk is durable on every replica. If the chain refuses, Clone retries with
+// backoff until the context ends. If the error is RefusedUnknown or RefusedDown, the chunk may
+// exist, so its id must not be reused.
 func (c *Client) Clone(ctx context.Context, e tablet.Extent, h data.Header) (tablet.Extent, error) {
 	ctx, cancel := c.withDeadline(ctx)
 	defer cancel()
@@ -204,8 +202,7 @@ func (c *Client) Clone(ctx context.Context, e tablet.Extent, h data.Header) (tab
 		}
 		if err == nil {
 			retry.served(e.Chain)
-			e.Chunk = h.ID
-			return e, nil
+			return tablet.Extent{Chain: e.Chain, Chunk: h.ID, Length: h.Size}, nil
 		}
 		// If the outcome is unknown, the clone may exist, so its id must not be sent again.
 		if !chain.NoEffect(err) {
@@ -231,12 +228,7 @@ func (c *Client) clone(ctx context.Context, cfg chain.Config, e tablet.Extent, h
 		defer cancel()
 	}
 	return c.try(ctx, e.Chain, func() error {
-		size, err := c.node.ChunkSize(ctx, e.Chain, cfg.Head(), e.Chunk)
-		if err != nil {
-			return err
-		}
-		h.Size = max(size, e.Offset+e.Length) // size is 0 if the head lacks the chunk; CloneChunk then refuses
-		return c.node.CloneChunk(ctx, e.Chain, cfg.Head(), cfg.Epoch, h, e.Chunk, 0)
+		return c.node.CloneChunk(ctx, e.Chain, cfg.Head(), cfg.Epoch, h, e.Chunk, e.Offset)
 	})
 }
 

@@ -208,7 +208,7 @@ func TestCloneIsRetriedOnlyIfItHadNoEffect(t *testing.T) {
 				n := &fakeNode{m: cmap()}
 				calls := 0
 				n.clone = func() error { calls++; return c.tries[calls-1] }
-				e, err := newClient(t, n).Clone(context.Background(), tablet.Extent{Chain: 10, Length: 5}, header(5))
+				e, err := newClient(t, n).Clone(context.Background(), tablet.Extent{Chain: 10}, header(5))
 				require.Equal(t, c.calls, calls)
 				if c.kind != 0 {
 					require.Equal(t, c.kind, kindOf(t, err))

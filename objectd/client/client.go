@@ -24,7 +24,6 @@ type Node interface {
 	WriteChunk(ctx context.Context, c chain.ChainID, r chain.ReplicaID, id chain.ChunkID, off uint32, b []byte) error
 	SealChunk(ctx context.Context, c chain.ChainID, r chain.ReplicaID, id chain.ChunkID, sums data.Sums) error
 	AbortChunk(c chain.ChainID, r chain.ReplicaID, id chain.ChunkID)
-	ChunkSize(ctx context.Context, c chain.ChainID, r chain.ReplicaID, id chain.ChunkID) (uint32, error)
 	CloneChunk(ctx context.Context, c chain.ChainID, r chain.ReplicaID, e chain.Epoch, h data.Header, old chain.ChunkID, off uint32) error
 	RemoveChunks(ctx context.Context, c chain.ChainID, r chain.ReplicaID, ids []chain.ChunkID) error
 	ProbeChain(ctx context.Context, c chain.ChainID, r chain.ReplicaID, e chain.Epoch) error

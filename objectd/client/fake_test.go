@@ -89,10 +89,6 @@ func (f *fakeNode) AbortChunk(_ chain.ChainID, _ chain.ReplicaID, id chain.Chunk
 	f.aborted = append(f.aborted, id)
 }
 
-func (f *fakeNode) ChunkSize(context.Context, chain.ChainID, chain.ReplicaID, chain.ChunkID) (uint32, error) {
-	return chain.MaxChunk, nil
-}
-
 func (f *fakeNode) CloneChunk(context.Context, chain.ChainID, chain.ReplicaID, chain.Epoch, data.Header, chain.ChunkID, uint32) error {
 	return f.clone()
 }

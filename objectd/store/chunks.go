@@ -371,16 +371,13 @@ func (s *Store) isReplaced(k Key, c *sealedChunk) bool {
 	return err == nil && (now == nil || now.extent != c.extent)
 }
 
-// ChunkSize returns the size of a sealed chunk, or 0 if the replica lacks it. It reads none of its content.
-func (s *Store) ChunkSize(k Key, id chain.ChunkID) (uint32, error) {
-	c, err := s.sealedChunk("chunk size", k, id)
-	switch {
-	case errors.Is(err, ErrGone):
-		return 0, nil
-	case err != nil:
-		return 0, err
+// HasChunk reports whether a replica has a sealed chunk. It reads none of its content.
+func (s *Store) HasChunk(k Key, id chain.ChunkID) (bool, error) {
+	_, err := s.sealedChunk("has chunk", k, id)
+	if errors.Is(err, ErrGone) {
+		return false, nil
 	}
-	return c.header.Size, nil
+	return err == nil, err
 }
 
 // FindChunk returns a chunk of any replica of a chain on this store, or an intact copy in quarantine.

@@ -17,6 +17,8 @@ import (
 type fragment struct {
 	extent tablet.Extent
 	bytes  []byte
+	// isPartial is set if extent is only a part of the source's.
+	isPartial bool
 }
 
 func (f *fragment) size() int64 {
@@ -84,7 +86,7 @@ func cut(all []fragment, off, n int64) (out []fragment) {
 			f.bytes = f.bytes[off : off+take]
 		} else {
 			f.extent.Offset += uint32(off)
-			f.extent.Length = uint32(take)
+			f.extent.Length, f.isPartial = uint32(take), take < size
 		}
 		out = append(out, f)
 		off, n = 0, n-take
@@ -108,7 +110,10 @@ func (c *Cluster) maxPieces(n int64) int {
 }
 
 // copyRange creates a blob from a range of the source. It clones chunks, and writes bytes only if they
-// fit inline, or if there are too many pieces. The caller has called awaitClones.
+// fit inline, if there are too many pieces, or if the range cuts a chunk. The caller has called awaitClones.
+//
+// A joiner cannot share overlapping parts of a chunk. With clones of these, a new disk could need any multiple of the
+// space of the one that it replaces.
 func (r *request) copyRange(ctx context.Context, bucket chain.BucketID, s *source, off, n int64) (*blob, error) {
 	defer s.turn.end()
 	if n > int64(r.c.cfg.Inline) {
@@ -117,7 +122,7 @@ func (r *request) copyRange(ctx context.Context, bucket chain.BucketID, s *sourc
 		if err != nil {
 			return nil, err
 		}
-		if len(frags) <= most {
+		if len(frags) <= most && !slices.ContainsFunc(frags, func(f fragment) bool { return f.isPartial }) {
 			return r.clone(ctx, bucket, &s.turn, frags, n)
 		}
 	}

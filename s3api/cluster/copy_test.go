@@ -72,10 +72,12 @@ func TestLongCopiesTakeTurns(t *testing.T) {
 	w.took(objects.CloneChunks)
 	require.NoError(t, partOf(0, -1))
 	w.took(objects.CloneChunks)
-	require.NoError(t, partOf(1, 90_000))
+	require.NoError(t, partOf(0, 100_000))
 	w.took(objects.ReadSource)
-	require.NoError(t, partOf(1, 200_000))
+	require.NoError(t, partOf(0, 200_000))
 	w.took(objects.ReadSource, objects.CloneChunks)
+	require.NoError(t, partOf(1, 200_000)) // it cuts chunks, so it is written
+	w.took(objects.ReadSource, objects.CloneChunks, objects.ReadSource)
 	object.Algorithm = checksum.SHA256
 	require.NoError(t, copyOf("src"))
 	w.took(objects.ReadSource, objects.CloneChunks)

@@ -120,7 +120,8 @@ func newLongSource(t *testing.T) *longSource {
 	return l
 }
 
-// turns copies n bytes of the object and returns how many turns it took to read them. The copy calls wait in each.
+// turns copies n bytes of the object and returns how many turns it took to read them once. The copy calls wait in each.
+// Its range cuts a chunk, so it reads the bytes to hash them, and again to write them.
 func (l *longSource) turns(n int, wait func(context.Context)) (turns int) {
 	l.t.Helper()
 	part, err := l.CopyPart(stage.With(ctx, &stage.Times{}), objects.CopyPart{
@@ -136,7 +137,8 @@ func (l *longSource) turns(n int, wait func(context.Context)) (turns int) {
 	})
 	require.NoError(l.t, err)
 	require.Equal(l.t, etagOf(l.src[1:n+1]), part.ETag)
-	return turns
+	require.Zero(l.t, turns%2)
+	return turns / 2
 }
 
 // Long copies read 32 MiB in each turn. Beside 200 of them from 20 addresses, copies of 6 MB took 8 s.

@@ -329,8 +329,8 @@ func TestCopyPart(t *testing.T) {
 	f.put("src", src)
 	u, err := f.CreateUpload(ctx, objects.CreateUpload{Bucket: "b", Key: "k"})
 	require.NoError(t, err)
-	written := f.mem.Written()
-	ranges := [][2]int64{{123, fiveMiB}, {0, -1}, {99_990, 20}}
+	written := f.mem.Written() + fiveMiB // only the first range cuts chunks and is not inline
+	ranges := [][2]int64{{123, fiveMiB}, {100_000, 5_300_000}, {0, -1}, {99_990, 20}}
 	var parts []objects.CompletePart
 	var all []byte
 	for i, r := range ranges {
@@ -349,7 +349,7 @@ func TestCopyPart(t *testing.T) {
 		all = append(all, piece...)
 		parts = append(parts, objects.CompletePart{Number: i + 1, ETag: p.ETag})
 	}
-	require.Equal(t, written, f.mem.Written(), "ranges are read to hash them, and cloned")
+	require.Equal(t, written, f.mem.Written(), "whole chunks are cloned")
 	info, err := f.complete("k", u.ID, parts)
 	require.NoError(t, err)
 	require.Equal(t, sumOf(checksum.CRC64NVME, all), info.Checksum)

@@ -263,3 +263,30 @@ func TestAChunkThatGoesMissingWithinAnEpochIsRestored(t *testing.T) {
 		require.NoError(t, c.Stop())
 	})
 }
+
+// Regression: full disks had no room for a missing chunk. When the disk with its only copy was unplugged, status was green.
+func TestAChunkWithoutRoomIsRememberedWithoutItsDisk(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		ctx := testContext(t)
+		c := build(t, Config{DataChains: 1, Tablets: 1})
+		l, _ := startCluster(t, c, 1)
+		putAndRollBack(t, ctx, c, l.Bucket(), 1)
+		for _, d := range c.Disks() {
+			d.Fill(60 << 20) // less than the store reserves
+		}
+		require.NoError(t, c.Start(ctx))
+		time.Sleep(time.Minute)
+		require.NoError(t, c.Stop())
+
+		for _, d := range c.Disks() {
+			d.Fill(-1)
+		}
+		require.NoError(t, c.PullOut(c.Disks()[1]))
+		_, err := c.AddDisk()
+		require.NoError(t, err)
+		require.NoError(t, c.Start(ctx))
+		time.Sleep(12 * time.Minute) // the new disk takes its place
+		require.Equal(t, 1, c.Process().Masters.Status().BelowFactor)
+		require.NoError(t, c.Stop())
+	})
+}

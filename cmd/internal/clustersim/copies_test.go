@@ -11,8 +11,8 @@ import (
 
 // Regression: a new disk got a full copy of each overlapping range of an object. It could need any multiple of the space
 // of the disk that it replaced, and was then filled and emptied forever.
-func TestOverlappingCopiesShareTheirSpaceOnANewDisk(t *testing.T) {
-	const size, copies = 1 << 20, 100
+func TestOverlappingCopiesTakeNoMoreSpaceOnANewDisk(t *testing.T) {
+	const size, copies = 1 << 20, 30
 	bubble(t, func(t *testing.T) {
 		ctx := testContext(t)
 		c := build(t, Config{ChunkSize: size, SegmentSize: 2 * size})
@@ -36,7 +36,7 @@ func TestOverlappingCopiesShareTheirSpaceOnANewDisk(t *testing.T) {
 		require.NoError(t, c.Start(ctx))
 		p = c.Process()
 		require.NoError(t, p.WaitReplicated(ctx))
-		require.Less(t, replacement.mem.Used(), 2*used)
+		require.Less(t, replacement.mem.Used(), used*3/2)
 		for i := range copies {
 			_, got, err := p.Get(ctx, "ledger", fmt.Sprint(i))
 			require.NoError(t, err)

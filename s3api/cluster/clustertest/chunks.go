@@ -194,12 +194,11 @@ func (m *Memory) Clone(ctx context.Context, e tablet.Extent, h data.Header) (tab
 	if c == nil {
 		return tablet.Extent{}, gone(e.Chunk)
 	}
-	if c.chain != e.Chain || uint64(e.Offset)+uint64(e.Length) > uint64(len(c.bytes)) || h.Stamp == 0 {
+	if c.chain != e.Chain || h.Size != e.Length || uint64(e.Offset)+uint64(e.Length) > uint64(len(c.bytes)) || h.Stamp == 0 {
 		return tablet.Extent{}, &chain.Refusal{Kind: chain.RefusedInvalid, Detail: "clone"}
 	}
-	h.Size, e.Chunk = c.header.Size, h.ID
-	s.chunks[h.ID] = &storedChunk{chain: e.Chain, header: h, bytes: c.bytes}
-	return e, ctx.Err()
+	s.chunks[h.ID] = &storedChunk{chain: e.Chain, header: h, bytes: c.bytes[e.Offset : e.Offset+e.Length]}
+	return tablet.Extent{Chain: e.Chain, Chunk: h.ID, Length: h.Size}, ctx.Err()
 }
 
 // Discard implements cluster.Chunks.
