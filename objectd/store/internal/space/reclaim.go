@@ -10,10 +10,6 @@ import (
 	"catena/objectd/vfs"
 )
 
-// minHole is the minimum size of a removed chunk whose blocks are returned to the file system before
-// its whole segment is free.
-const minHole = 64 << 10
-
 // Reclaim frees the extents whose removal is durable in the rows (its record is before position)
 // and that no reader can use. It punches holes for them if the file system supports that, and
 // frees segments without live extents. completed is the number of the newest record. freed reports
@@ -44,7 +40,7 @@ func (s *Space) Reclaim(position, completed uint64, keep int) (freed bool, err e
 }
 
 // takeFreeable removes the extents from freeing that may be freed now. It returns those that need a
-// hole, which are the larger ones in segments with other live extents.
+// hole, which are those in segments with other live extents.
 func (s *Space) takeFreeable(position uint64) []Extent {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -57,9 +53,7 @@ func (s *Space) takeFreeable(position uint64) []Extent {
 		}
 		c := s.segs[f.Slot]
 		c.live--
-		if f.N >= minHole {
-			out = append(out, f.Extent)
-		}
+		out = append(out, f.Extent)
 	}
 	clear(s.freeing[len(keep):])
 	s.freeing = keep

@@ -128,3 +128,25 @@ func TestStatsDoNotWaitForANewSegment(t *testing.T) {
 	reserve(t, s, 100_000)
 	require.True(t, created)
 }
+
+// Regression: chunks below 64 KiB kept their space while their segment had a live one. A client that overwrote one key
+// filled the disks with them.
+func TestSmallChunksReturnTheirSpace(t *testing.T) {
+	reader := uint64(1)
+	var punched int64
+	s := beginOn(t, &vfs.Hook{FS: vfs.NewMem(), Before: func(op vfs.Op) error {
+		if op.Kind == vfs.OpPunch {
+			punched += op.N
+		}
+		return nil
+	}}, &reader)
+	s.Seal(reserve(t, s, 1))
+	for range 50 {
+		e := reserve(t, s, 8<<10)
+		s.Seal(e)
+		s.Unref(e, 1, 0)
+	}
+	_, err := s.Reclaim(2, 1, 1)
+	require.NoError(t, err)
+	require.EqualValues(t, 50*8<<10, punched)
+}
