@@ -70,8 +70,10 @@ func decodeDeleteObject(s *scanner) (o DeleteObject, err error) {
 		return o, malformed("object without key")
 	}
 	o.VersionID, o.ETag = f.trimmed("VersionId"), f.trimmed("ETag")
-	if _, sent := f["ETag"]; sent && unquote(o.ETag) == "" {
-		return o, malformed("ETag is empty") // the delete would be unconditional
+	for _, name := range []string{"ETag", "Size", "LastModifiedTime"} {
+		if _, sent := f[name]; sent && unquote(f.trimmed(name)) == "" {
+			return o, malformed(name + " is empty") // the delete would be unconditional
+		}
 	}
 	if text := f.trimmed("Size"); text != "" {
 		n, err := strconv.ParseInt(text, 10, 64)

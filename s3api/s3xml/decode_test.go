@@ -83,6 +83,8 @@ func TestRefusedDocuments(t *testing.T) {
 		{"no key", "<Delete><Object></Object></Delete>", "MalformedXML"},
 		{"empty key", "<Delete><Object><Key></Key></Object></Delete>", "MalformedXML"},
 		{"empty ETag", "<Delete><Object><Key>k</Key><ETag></ETag></Object></Delete>", "MalformedXML"},
+		{"empty size", "<Delete><Object><Key>k</Key><Size/></Object></Delete>", "MalformedXML"},
+		{"empty time", "<Delete><Object><Key>k</Key><LastModifiedTime/></Object></Delete>", "MalformedXML"},
 		{"ETag of only quotes", `<Delete><Object><Key>k</Key><ETag>""</ETag></Object></Delete>`, "MalformedXML"},
 		{"unknown element", "<Delete><Object><Key>k</Key><Foo/></Object></Delete>", "MalformedXML"},
 		{"element in text", "<Delete><Object><Key>k<b/></Key></Object></Delete>", "MalformedXML"},
