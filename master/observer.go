@@ -23,6 +23,8 @@ type StoreInfo struct {
 	// Free is the space that is left until then.
 	Full bool
 	Free int64
+	// HadDamage reports whether a read has ever found damaged data on the store.
+	HadDamage bool
 	// Replicas lists the running replicas with the newest epoch that each has persisted.
 	// A replica that is not in the list counts as unconfirmed. nil leaves the last list.
 	Replicas []ReplicaInfo
@@ -169,6 +171,7 @@ func (s *Server) StoreAlive(id chain.StoreID, info StoreInfo) {
 	}
 	st.health.Broken, st.health.Reason = false, ""
 	st.health.Full, st.health.Free, st.sizes = info.Full, info.Free, info.Sizes
+	st.health.HadDamage = info.HadDamage
 	st.health.Incarnation = max(info.Incarnation, 1)
 	if info.Replicas != nil {
 		o.install(id, info.Replicas)

@@ -44,6 +44,8 @@ type DiskInfo struct {
 	// until then.
 	Full bool
 	Free int64
+	// HadDamage reports whether a read has ever found damaged data on the store.
+	HadDamage bool
 	// Replicas lists the running replicas. It is nil until the first map arrives.
 	Replicas []ReplicaInfo
 	// Sizes has the space that the replica of each chain takes, also if it has left the chain. It is

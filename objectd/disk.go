@@ -341,7 +341,7 @@ func (d *disk) starvedReason() string {
 
 // info returns the status of a disk for StoreAlive.
 func (n *Node) info(d *disk, all []replica) DiskInfo {
-	out := DiskInfo{Incarnation: d.incarnation, Full: d.space.full, Free: d.st.Free(), Sizes: d.st.ChainSizes()}
+	out := DiskInfo{Incarnation: d.incarnation, Full: d.space.full, Free: d.st.Free(), HadDamage: d.st.HadDamage(), Sizes: d.st.ChainSizes()}
 	if n.cmap.Load() == nil {
 		return out
 	}

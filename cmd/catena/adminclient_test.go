@@ -179,11 +179,13 @@ func TestLowerFactorIsRefusedWhileADiskIsDamaged(t *testing.T) {
 	c := newFakeCluster()
 	c.st.Stores[0].Space.DamagedReads = 2
 	env := operatorEnv(listen(t, c, operatorKeys(), ""))
-	code, _, errOut := command(t, env, "factor", "2")
-	require.Equal(t, exitFailed, code)
-	require.Contains(t, errOut, "store "+c.st.Stores[0].ID+" has returned damaged data")
-	require.Equal(t, 3, c.st.Factor)
-	code, _, errOut = command(t, env, "factor", "2", "--i-accept-data-loss")
+	for _, factor := range []string{"1", "2"} {
+		code, _, errOut := command(t, env, "factor", factor)
+		require.Equal(t, exitFailed, code)
+		require.Contains(t, errOut, "store "+c.st.Stores[0].ID+" has returned damaged data")
+		require.Equal(t, 3, c.st.Factor)
+	}
+	code, _, errOut := command(t, env, "factor", "2", "--i-accept-data-loss")
 	require.Equal(t, exitOK, code, errOut)
 	require.Equal(t, 2, c.st.Factor)
 }

@@ -42,6 +42,8 @@ type Health struct {
 	// Free is the space that is left until then. Leaving is the space of replicas that have left
 	// their chains, which becomes free when the store removes them.
 	Free, Leaving int64
+	// HadDamage reports whether a read has ever found damaged data on the store.
+	HadDamage bool
 	// Incarnation is the store's incarnation.
 	Incarnation uint64
 	Reason      string

@@ -107,13 +107,14 @@ func (p *planner) leaver(c *Chain, to *Store, makeRoom bool) *Store {
 			continue
 		}
 		s := p.st.Store(r.Store)
-		cs := []int{p.spread(c, s.ID, to), -p.room.shortage(s.ID), -p.load.replicas[s.ID]}
+		cs := []int{p.spread(c, s.ID, to), -p.room.shortage(s.ID), -p.damage(s.ID), -p.load.replicas[s.ID]}
 		if out == nil || slices.Compare(cs, cost) < 0 {
 			out, cost = s, cs
 		}
 	}
 	now := p.spread(c, chain.StoreID{})
-	gains := cost[0] < now || p.load.replicas[out.ID]-p.load.replicas[to.ID] >= 2
+	balances := p.load.replicas[out.ID]-p.load.replicas[to.ID] >= 2 && p.damage(to.ID) == 0 // or shrink would undo the move
+	gains := cost[0] < now || balances
 	if makeRoom {
 		gains = p.room.shortage(out.ID) == 1
 	}

@@ -116,3 +116,15 @@ func TestChainsWhoseCopiesFailedWaitForOthers(t *testing.T) {
 	s.st.Chain(first).Next++
 	require.NotEqual(t, first, firstToJoin())
 }
+
+// Regression: a factor of 1 left chains on a store that had returned damaged data, and removed their intact copies.
+func TestALowerFactorEmptiesAStoreThatHadDamage(t *testing.T) {
+	s := manyChains(t)
+	for i := 1; i <= 3; i++ {
+		s.set(i, Health{Alive: true, Incarnation: 1, HadDamage: i == 2})
+	}
+	s.setFactor(1)
+	require.Zero(t, s.on(2))
+	require.InDelta(t, s.on(1), s.on(3), 2)
+	require.Empty(t, Explain(s.st, s.observed(nil)).Commands)
+}

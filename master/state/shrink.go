@@ -9,8 +9,8 @@ import (
 
 // shrink removes a surplus member. It prefers the one whose removal leaves the best spread over
 // failure domains, then one on a nearly full store, because the chain refuses new objects while a
-// member is full. Then comes the one on the store with the most replicas, and then the one closest to
-// the tail. The tail itself comes last, because it is the newest member.
+// member is full. Then comes one on a store that had damage, the one on the store with the most replicas,
+// and the one closest to the tail. The tail itself comes last, because it is the newest member.
 func (p *planner) shrink(c *Chain) *ChangeChain {
 	cfg := &c.Config
 	if _, known := p.obs.Sizes[cfg.Chain]; !known || !p.hasRemovableMember(c) {
@@ -35,13 +35,21 @@ func (p *planner) shrink(c *Chain) *ChangeChain {
 		if r == cfg.Tail() {
 			newest = 1
 		}
-		cs := []int{p.spread(c, r.Store), -p.room.shortage(r.Store), -p.load.replicas[r.Store], newest, -i}
+		cs := []int{p.spread(c, r.Store), -p.room.shortage(r.Store), -p.damage(r.Store), -p.load.replicas[r.Store], newest, -i}
 		if cost == nil || slices.Compare(cs, cost) < 0 {
 			out, cost = r, cs
 		}
 	}
 	p.load.replicas[out.Store]--
 	return &ChangeChain{Kind: ChangeRemove, Replicas: []chain.ReplicaID{out}, Choice: true, Reason: fmt.Sprintf("more than %d members", cfg.Factor)}
+}
+
+// damage returns 1 for a store that had damage and 0 for others.
+func (p *planner) damage(id chain.StoreID) int {
+	if p.obs.Stores[id].HadDamage {
+		return 1
+	}
+	return 0
 }
 
 // mayLeave reports whether a surplus member may leave its chain. While members lack chunks, it could have the only copy of

@@ -55,6 +55,9 @@ func (s *Store) countDamagedRead() {
 	}
 }
 
+// HadDamage reports whether Stats.DamagedReads is above 0. It never waits for the disk.
+func (s *Store) HadDamage() bool { return s.damagedReads.n.Load() > 0 }
+
 // countDamagedChunk counts a chunk that was found damaged, unless an earlier process has counted it.
 func (s *Store) countDamagedChunk(k Key, id chain.ChunkID) {
 	if !s.damagedList.wasCounted(k, id) {

@@ -10,6 +10,7 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -231,20 +232,24 @@ func (a *API) checkLowerFactor(ctx context.Context, c FactorChange) error {
 	if c.To >= c.From {
 		return nil
 	}
+	var risks []string
 	if c.To == 1 {
-		return &Refusal{"with a factor of 1, a lost disk loses its data permanently: confirm with --i-accept-data-loss"}
+		risks = append(risks, "with a factor of 1, a lost disk loses its data permanently")
 	}
 	st, err := a.cfg.Cluster.Status(ctx)
 	if err != nil {
 		return err
 	}
-	for _, s := range st.Stores {
-		if s.Space != nil && (s.Space.DamagedReads > 0 || s.Space.Damaged > 0) {
-			return &Refusal{fmt.Sprintf("store %s has returned damaged data, and the copies to remove may be the only intact ones: "+
-				"replace its disk first, as `catena status` says, or confirm with --i-accept-data-loss", s.ID)}
-		}
+	hadDamage := func(s Store) bool { return s.Space != nil && (s.Space.DamagedReads > 0 || s.Space.Damaged > 0) }
+	advice := ": confirm with --i-accept-data-loss"
+	if i := slices.IndexFunc(st.Stores, hadDamage); i >= 0 {
+		risks = append(risks, fmt.Sprintf("store %s has returned damaged data, and the copies to remove may be the only intact ones", st.Stores[i].ID))
+		advice = ": replace its disk first, as `catena status` says, or confirm with --i-accept-data-loss"
 	}
-	return nil
+	if len(risks) == 0 {
+		return nil
+	}
+	return &Refusal{strings.Join(risks, "; ") + advice}
 }
 
 // effects describes what a change of the factor will do.

@@ -21,7 +21,7 @@ func (s *System) Report(r chain.Report) { s.Masters.Report(r) }
 
 // StoreAlive implements objectd.Master.
 func (s *System) StoreAlive(id chain.StoreID, info objectd.DiskInfo) {
-	out := master.StoreInfo{Incarnation: info.Incarnation, Full: info.Full, Free: info.Free, Sizes: info.Sizes}
+	out := master.StoreInfo{Incarnation: info.Incarnation, Full: info.Full, Free: info.Free, HadDamage: info.HadDamage, Sizes: info.Sizes}
 	if info.Replicas != nil { // nil and empty differ, see master.StoreInfo
 		out.Replicas = make([]master.ReplicaInfo, 0, len(info.Replicas))
 	}
