@@ -2,6 +2,7 @@ package store
 
 import (
 	"errors"
+	"fmt"
 	"path/filepath"
 	"sync/atomic"
 	"testing"
@@ -226,4 +227,36 @@ func TestAMissingSegmentCanBePutBack(t *testing.T) {
 		require.Equal(t, chunkBytes(n, 1000), got)
 	}
 	require.NoError(t, s.Close())
+}
+
+// Regression: rows that were rebuilt from a log without its oldest segment counted as complete. They were then copied to
+// other disks, and objects were lost.
+func TestALogWithoutItsBeginningIsDamaged(t *testing.T) {
+	for _, freed := range []bool{false, true} {
+		mem := vfs.NewMem()
+		s := open(t, mem)
+		require.NoError(t, appendAll(s, created()))
+		for i := range 100 {
+			key := fmt.Sprint(i)
+			if freed && i < 60 {
+				key = "overwritten"
+			}
+			commit(t, s, ix, entryOf(uint64(i+1), bodyRow(key), chunkBytes(i, 20_000)))
+		}
+		require.NoError(t, s.Maintain())
+		require.NoError(t, s.Close())
+		s = open(t, mem)
+		require.Equal(t, freed, s.log.First() > 1)
+		require.Zero(t, s.Stats().DamagedReads, "freed segments are not lost")
+		require.NoError(t, s.Close())
+
+		require.NoError(t, mem.Remove(segmentPath(s, segment.Record)))
+		s = open(t, mem)
+		require.EqualValues(t, 1, s.Stats().DamagedReads)
+		require.NoError(t, s.Close())
+		require.NoError(t, mem.RemoveAll(vfs.Join("d", rowsDir)))
+		_, err := Open(testConfig(mem))
+		require.ErrorIs(t, err, ErrDamaged)
+		require.ErrorContains(t, err, "oldest segment files")
+	}
 }

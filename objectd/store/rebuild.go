@@ -64,6 +64,9 @@ func (s *Store) markDamagedRows(err error) {
 // rebuild replaces the rows in dir. If it fails, the old rows are still there. A crash during the rebuild
 // leaves the old rows or none. The next Open then rebuilds them again.
 func (s *Store) rebuild(dir string) error {
+	if s.segs.LacksBeginning() { // the replicas would lack rows without knowing it
+		return &Error{Kind: ErrDamaged, Op: "rebuild rows", Detail: "the oldest segment files of the log are missing"}
+	}
 	tmp := dir + ".tmp"
 	rb := &rebuilder{s: s, replicas: map[Key]*rebuiltReplica{}}
 	if err := s.build(rb, tmp); err != nil {

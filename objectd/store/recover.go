@@ -29,6 +29,7 @@ func (s *Store) recover() error {
 	if err := s.openOrRebuild(); err != nil {
 		return err
 	}
+	s.reportLostBeginning()
 	if err := s.loadReplicas(); err != nil {
 		return err
 	}
@@ -157,6 +158,18 @@ func (s *Store) replaceDamaged(dir string) (replaced bool, err error) {
 	s.cfg.Logger.Error("cannot rebuild the damaged rows, because the log is damaged too; using them as they are", slog.Any("err", err))
 	s.notRebuilt = err
 	return false, nil
+}
+
+// reportLostBeginning counts the loss of the log's oldest segments as damage. The store still works, but cannot read the
+// payloads that were in them.
+func (s *Store) reportLostBeginning() {
+	if !s.segs.LacksBeginning() {
+		return
+	}
+	s.cfg.Logger.Error("oldest segment files of the log are missing; small objects in them are damaged on this disk")
+	if !s.HadDamage() {
+		s.countDamagedRead()
+	}
 }
 
 // loadReplicas reads the metadata of each replica from the rows.

@@ -96,7 +96,7 @@ func (d *Dir) loadOne(slot uint32) (g *File, blank bool, err error) {
 		return nil, blank, errors.Join(err, f.Close())
 	}
 	d.incarnation = max(d.incarnation, h.Incarnation)
-	g = &File{File: f, Slot: slot, Kind: h.Kind, Inc: h.Incarnation, floor: h.Floor}
+	g = &File{File: f, Slot: slot, Kind: h.Kind, Inc: h.Incarnation, floor: h.Floor, follows: h.Follows}
 	g.length.Store(size)
 	return g, false, nil
 }
@@ -104,16 +104,17 @@ func (d *Dir) loadOne(slot uint32) (g *File, blank bool, err error) {
 // writeHeader starts a new use of the segment. When it returns, the header is durable and the
 // segment may be written.
 func (d *Dir) writeHeader(g *File, kind Kind) error {
+	follows := kind == Record && len(d.ByKind(Record)) > 0
 	d.mu.Lock()
 	d.incarnation++
-	h := Header{Kind: kind, Size: d.cfg.Size, Store: d.cfg.Store, Slot: g.Slot, Incarnation: d.incarnation, Floor: d.cfg.Floor()}
+	h := Header{Kind: kind, Size: d.cfg.Size, Store: d.cfg.Store, Slot: g.Slot, Incarnation: d.incarnation, Floor: d.cfg.Floor(), Follows: follows}
 	d.mu.Unlock()
 	if err := d.putHeader(g.File, h.Encode()); err != nil {
 		return err
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	g.Kind, g.Inc, g.floor, g.taken = kind, h.Incarnation, h.Floor, false
+	g.Kind, g.Inc, g.floor, g.follows, g.taken = kind, h.Incarnation, h.Floor, follows, false
 	return nil
 }
 

@@ -20,8 +20,9 @@ type File struct {
 	Kind Kind
 	Inc  uint64
 
-	// floor is the replay floor in the header.
-	floor uint64
+	// floor and follows are those of the header.
+	floor   uint64
+	follows bool
 	// taken is set if a free segment is reserved for a new use. Its kind changes only when
 	// the new header is durable, so that it is not mistaken for an older one of that kind.
 	taken bool

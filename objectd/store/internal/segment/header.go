@@ -37,6 +37,8 @@ type Header struct {
 	// Floor is the replay position that the rows had durably reached when the header was
 	// written. Rows with a lower position are out of date.
 	Floor uint64
+	// Follows is set in a record segment that is not the beginning of the log.
+	Follows bool
 }
 
 // Encode returns one copy of the header, which fills a block.
@@ -49,6 +51,7 @@ func (h *Header) Encode() []byte {
 	e.Uint(7, uint64(h.Slot))
 	e.Uint(8, h.Incarnation)
 	e.Uint(9, h.Floor)
+	e.Bool(10, h.Follows)
 	b := make([]byte, format.Block)
 	copy(b, magic)
 	binary.LittleEndian.PutUint32(b[8:], uint32(len(e.B)))
@@ -86,6 +89,8 @@ func decodeHeader(b []byte, store chain.StoreID) (*Header, error) {
 			h.Incarnation = f.Value
 		case 9:
 			h.Floor = f.Value
+		case 10:
+			h.Follows = f.Value != 0
 		}
 		return nil
 	})
@@ -98,7 +103,7 @@ func decodeHeader(b []byte, store chain.StoreID) (*Header, error) {
 	return h, nil
 }
 
-// readHeader returns the newer of the two copies. If they differ, the newer one may never
+// readHeader returns the newer of the two copies, or the first one within a use. If they differ, the newer one may never
 // have been synced, so readHeader first writes it again. blank is set, and h is nil, if both
 // copies are all zeros.
 func (d *Dir) readHeader(f vfs.File, slot uint32) (h *Header, size int64, blank bool, err error) {

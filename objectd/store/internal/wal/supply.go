@@ -341,7 +341,16 @@ func (l *Log) Ended(before uint64) []*segment.File {
 
 // FreeOldest frees the oldest segment, durably. It must be one that Ended returned.
 func (l *Log) FreeOldest() error {
-	if err := l.free(l.list()[0], l.KeepFree()); err != nil {
+	segs := l.list()
+	if len(segs) == 1 { // a segment that is created meanwhile would claim to follow this one
+		l.supply.mu.Lock()
+		defer l.supply.mu.Unlock()
+	}
+	err := l.cfg.Segments.AdvanceBeginning()
+	if err == nil {
+		err = l.free(segs[0], l.KeepFree())
+	}
+	if err != nil {
 		return l.cfg.Failure.Fail("free record segment", err)
 	}
 	l.SpaceFreed()
