@@ -260,3 +260,49 @@ func TestALogWithoutItsBeginningIsDamaged(t *testing.T) {
 		require.ErrorContains(t, err, "oldest segment files")
 	}
 }
+
+// Regression: a lost segment in the middle of the log went unnoticed. And a new segment got the name of a lost one, so that
+// putting the file back destroyed newer writes.
+func TestALostSegmentOfTheLogIsReportedAndCanBePutBack(t *testing.T) {
+	for lost := range 3 {
+		mem := vfs.NewMem()
+		s := open(t, mem)
+		require.NoError(t, appendAll(s, created()))
+		write := func(from, to int) {
+			for i := from; i < to; i++ {
+				commit(t, s, ix, entryOf(uint64(i+1), bodyRow(fmt.Sprint(i)), chunkBytes(i, 20_000)))
+			}
+			require.NoError(t, s.Close())
+		}
+		write(0, 60)
+		path := vfs.Join("d", segDir, segment.Name(s.segs.ByKind(segment.Record)[lost].Slot))
+		require.NoError(t, mem.Rename(path, "away"))
+		s = open(t, mem)
+		require.True(t, s.HadDamage())
+		write(60, 120)
+
+		require.NoError(t, mem.Rename("away", path))
+		require.NoError(t, mem.RemoveAll(vfs.Join("d", rowsDir))) // a rebuild needs every record
+		s = open(t, mem)
+		require.False(t, s.segs.HasGap())
+		require.EqualValues(t, 1, s.log.First())
+		require.NoError(t, s.Close())
+	}
+}
+
+// Regression: a start took a segment with a header of zeros for an unfinished one, and removed it with all its content.
+func TestASegmentWithAHeaderOfZerosIsKept(t *testing.T) {
+	mem := vfs.NewMem()
+	s, _ := storeWithChunk(t, mem)
+	path := segmentPath(s, segment.Chunk)
+	require.NoError(t, s.Close())
+	f, err := mem.OpenRW(path)
+	require.NoError(t, err)
+	_, err = f.WriteAt(make([]byte, segment.HeaderBytes), 0)
+	require.NoError(t, errors.Join(err, f.Close()))
+
+	_, err = Open(testConfig(mem))
+	require.ErrorIs(t, err, ErrDamaged)
+	_, err = mem.Stat(path)
+	require.NoError(t, err)
+}

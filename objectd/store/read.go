@@ -220,7 +220,7 @@ func (s *Store) readPlace(k Key, row []byte, p wal.Place) (b []byte, flaw uint32
 	}
 	g := s.segs.Get(p.Slot, p.Inc)
 	if g == nil {
-		return damaged(errors.New("segment was reused"))
+		return damaged(errors.New("segment is missing or was reused"))
 	}
 	if _, err := g.ReadAt(b, p.Off); err != nil && err != io.EOF {
 		return damaged(err)

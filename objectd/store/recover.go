@@ -29,7 +29,6 @@ func (s *Store) recover() error {
 	if err := s.openOrRebuild(); err != nil {
 		return err
 	}
-	s.reportLostBeginning()
 	if err := s.loadReplicas(); err != nil {
 		return err
 	}
@@ -43,6 +42,7 @@ func (s *Store) recover() error {
 	if err := s.log.Finish(last); err != nil {
 		return err
 	}
+	s.reportLogGap()
 	s.completed.Store(last)
 	durable, err := s.rows.ReadPosition(true)
 	if err != nil {
@@ -160,13 +160,14 @@ func (s *Store) replaceDamaged(dir string) (replaced bool, err error) {
 	return false, nil
 }
 
-// reportLostBeginning counts the loss of the log's oldest segments as damage. The store still works, but cannot read the
-// payloads that were in them.
-func (s *Store) reportLostBeginning() {
-	if !s.segs.LacksBeginning() {
+// reportLogGap counts lost segments of the log as damage, and keeps their names free. The store still works, but cannot read
+// the payloads that were in them.
+func (s *Store) reportLogGap() {
+	if !s.segs.HasGap() {
 		return
 	}
-	s.cfg.Logger.Error("oldest segment files of the log are missing; small objects in them are damaged on this disk")
+	s.segs.AvoidAllOld()
+	s.cfg.Logger.Error("segment files of the log are missing, so small objects are damaged on this disk; if you still have the files, stop the server and put them back")
 	if !s.HadDamage() {
 		s.countDamagedRead()
 	}

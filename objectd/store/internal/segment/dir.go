@@ -39,8 +39,9 @@ type Dir struct {
 	// bySlot holds all segments. Invariant: a segment's kind and incarnation change only after
 	// the new header is durable, and only while nobody reads the segment.
 	bySlot map[uint32]*File
-	// avoided holds the slots that new files must not use.
-	avoided map[uint32]bool
+	// avoided holds the slots that new files must not use. Nor may they use those up to lastAvoided.
+	avoided     map[uint32]bool
+	lastAvoided uint32
 	// incarnation is the highest incarnation ever seen. Each use of a segment gets a higher
 	// one.
 	incarnation uint64
@@ -56,8 +57,8 @@ func Open(cfg Config) (*Dir, error) {
 	return d, nil
 }
 
-// load opens all segment files and reads their headers. If a header is all zeros, a crash
-// interrupted the creation of the file, and load removes it. Any other unreadable header is
+// load opens all segment files and reads their headers. If a file is all zeros, a crash
+// interrupted its creation, and load removes it. Any other unreadable header is
 // damage.
 func (d *Dir) load() error {
 	names, err := d.fs.List(d.cfg.Path)
@@ -104,7 +105,10 @@ func (d *Dir) loadOne(slot uint32) (g *File, blank bool, err error) {
 // writeHeader starts a new use of the segment. When it returns, the header is durable and the
 // segment may be written.
 func (d *Dir) writeHeader(g *File, kind Kind) error {
-	follows := kind == Record && len(d.ByKind(Record)) > 0
+	var follows uint64
+	if log := d.ByKind(Record); kind == Record && len(log) > 0 {
+		follows = log[len(log)-1].Inc
+	}
 	d.mu.Lock()
 	d.incarnation++
 	h := Header{Kind: kind, Size: d.cfg.Size, Store: d.cfg.Store, Slot: g.Slot, Incarnation: d.incarnation, Floor: d.cfg.Floor(), Follows: follows}
@@ -190,7 +194,7 @@ func (d *Dir) Avoid(slot uint32) {
 // create creates and preallocates a segment file.
 func (d *Dir) create() (*File, error) {
 	d.mu.Lock()
-	slot := uint32(1)
+	slot := d.lastAvoided + 1
 	for d.bySlot[slot] != nil || d.avoided[slot] {
 		slot++
 	}

@@ -22,7 +22,7 @@ type File struct {
 
 	// floor and follows are those of the header.
 	floor   uint64
-	follows bool
+	follows uint64
 	// taken is set if a free segment is reserved for a new use. Its kind changes only when
 	// the new header is durable, so that it is not mistaken for an older one of that kind.
 	taken bool

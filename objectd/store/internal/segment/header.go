@@ -37,8 +37,8 @@ type Header struct {
 	// Floor is the replay position that the rows had durably reached when the header was
 	// written. Rows with a lower position are out of date.
 	Floor uint64
-	// Follows is set in a record segment that is not the beginning of the log.
-	Follows bool
+	// Follows is the incarnation of the previous record segment. It is 0 in the first one, and in other kinds.
+	Follows uint64
 }
 
 // Encode returns one copy of the header, which fills a block.
@@ -51,7 +51,7 @@ func (h *Header) Encode() []byte {
 	e.Uint(7, uint64(h.Slot))
 	e.Uint(8, h.Incarnation)
 	e.Uint(9, h.Floor)
-	e.Bool(10, h.Follows)
+	e.Uint(10, h.Follows)
 	b := make([]byte, format.Block)
 	copy(b, magic)
 	binary.LittleEndian.PutUint32(b[8:], uint32(len(e.B)))
@@ -90,7 +90,7 @@ func decodeHeader(b []byte, store chain.StoreID) (*Header, error) {
 		case 9:
 			h.Floor = f.Value
 		case 10:
-			h.Follows = f.Value != 0
+			h.Follows = f.Value
 		}
 		return nil
 	})
@@ -104,8 +104,8 @@ func decodeHeader(b []byte, store chain.StoreID) (*Header, error) {
 }
 
 // readHeader returns the newer of the two copies, or the first one within a use. If they differ, the newer one may never
-// have been synced, so readHeader first writes it again. blank is set, and h is nil, if both
-// copies are all zeros.
+// have been synced, so readHeader first writes it again. blank is set, and h is nil, if the
+// whole file is zeros.
 func (d *Dir) readHeader(f vfs.File, slot uint32) (h *Header, size int64, blank bool, err error) {
 	size, err = f.Size()
 	if err != nil {
@@ -128,8 +128,8 @@ func (d *Dir) readHeader(f vfs.File, slot uint32) (h *Header, size int64, blank 
 		}
 	}
 	if h == nil {
-		if blank = !slices.ContainsFunc(b, func(c byte) bool { return c != 0 }); blank {
-			return nil, size, true, nil
+		if blank, err = isBlank(f, size); blank || err != nil {
+			return nil, size, blank, err
 		}
 		return nil, 0, false, &storeerr.Error{Kind: storeerr.Damaged, Op: "open", Detail: d.path(slot) + ": no readable header"}
 	}
@@ -142,6 +142,21 @@ func (d *Dir) readHeader(f vfs.File, slot uint32) (h *Header, size int64, blank 
 		}
 	}
 	return h, size, false, nil
+}
+
+// isBlank reports whether a file has only zeros.
+func isBlank(f vfs.File, size int64) (bool, error) {
+	buf := make([]byte, min(size, 1<<20))
+	for off := int64(0); off < size; off += int64(len(buf)) {
+		b := buf[:min(int64(len(buf)), size-off)]
+		if _, err := f.ReadAt(b, off); err != nil {
+			return false, err
+		}
+		if slices.ContainsFunc(b, func(c byte) bool { return c != 0 }) {
+			return false, nil
+		}
+	}
+	return true, nil
 }
 
 // putHeader writes both copies of a segment's header. It syncs the first before it writes the

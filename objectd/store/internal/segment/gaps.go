@@ -1,0 +1,56 @@
+package segment
+
+// The oldest record segments are freed, so the log may begin at any record, and a start reads only its end. Header.Follows
+// tells a freed segment from a lost one. Invariant: it names an absent segment only if that was lost. The exception is the
+// unused end of the log, until a start has freed it.
+
+// LacksBeginning reports whether the oldest record segments were lost.
+func (d *Dir) LacksBeginning() bool {
+	log := d.ByKind(Record)
+	return len(log) > 0 && d.isAfterGap(log, 0)
+}
+
+// HasGap reports whether any record segment before the newest one was lost.
+func (d *Dir) HasGap() bool {
+	log := d.ByKind(Record)
+	for i := range log {
+		if d.isAfterGap(log, i) {
+			return true
+		}
+	}
+	return false
+}
+
+// isAfterGap reports whether the predecessor of log[i] is absent.
+func (d *Dir) isAfterGap(log []*File, i int) bool {
+	d.mu.RLock()
+	defer d.mu.RUnlock()
+	follows := log[i].follows
+	return follows != 0 && (i == 0 || log[i-1].Inc != follows)
+}
+
+// AvoidAllOld keeps new files from using any name that an earlier one may have had, so that an operator can put that
+// back. Each file has had an incarnation of its own, and got the lowest unused slot.
+func (d *Dir) AvoidAllOld() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.lastAvoided = uint32(d.incarnation)
+}
+
+// AdvanceBeginning makes the second record segment the beginning of the log, durably. It must be called before the oldest
+// one is freed. A gap stays visible, because rows may refer to the lost records.
+func (d *Dir) AdvanceBeginning() error {
+	log := d.ByKind(Record)
+	if len(log) < 2 || d.isAfterGap(log, 0) || d.isAfterGap(log, 1) {
+		return nil
+	}
+	g := log[1]
+	h := Header{Kind: Record, Size: d.cfg.Size, Store: d.cfg.Store, Slot: g.Slot, Incarnation: g.Inc, Floor: g.floor}
+	if err := d.putHeader(g.File, h.Encode()); err != nil {
+		return err
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	g.follows = 0
+	return nil
+}
