@@ -296,3 +296,20 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+// Regression: PutObjectAnnotation replaced the object, and DeleteObjectAnnotation deleted it.
+func TestUnknownSubresourcesAreNotPlainOperations(t *testing.T) {
+	for _, c := range []struct{ method, target, want string }{
+		{"PUT", "/bkt/k?annotation&annotationName=a", "NotImplemented"},
+		{"DELETE", "/bkt/k?annotation=&annotationName=a", "NotImplemented"},
+		{"GET", "/bkt/k?annotation", "NotImplemented"},
+		{"PUT", "/bkt/k?append&position=4", "NotImplemented"},
+		{"DELETE", "/bkt?future", "NotImplemented"},
+		{"GET", "/bkt/k?1234567", ""},
+		{"GET", "/bkt?prefix=&delimiter=", ""},
+		{"PUT", "/bkt/k?x-id=PutObject&x-amz-meta-a=&content-type=&trace=1&", ""},
+	} {
+		_, err := parse(c.method, c.target)
+		require.Equal(t, c.want, code(err), "%s %s", c.method, c.target)
+	}
+}

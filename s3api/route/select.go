@@ -1,6 +1,11 @@
 package route
 
-import "catena/s3api/s3err"
+import (
+	"slices"
+	"strings"
+
+	"catena/s3api/s3err"
+)
 
 // subresource is a query parameter that selects the operation. A method without an operation is
 // not allowed.
@@ -94,7 +99,34 @@ func (r *Request) selectOperation(in Input) error {
 	if err == nil && r.Op == None {
 		err = r.notAllowed()
 	}
+	if err == nil && name == "" {
+		err = r.refuseUnknownSubresource()
+	}
 	return err
+}
+
+// newerSubresources are subresources of Amazon's that have no Operation. It is read-only.
+var newerSubresources = []string{"annotation", "default-storage-class", "metadataAnnotationTable", "part"}
+
+// refuseUnknownSubresource returns an error if a request that looks like a plain operation may be meant as another one.
+// Amazon keeps adding subresources, and a PUT or DELETE of one must not replace or delete the object. A subresource has no
+// value. Reads may have any such parameter, for example to bypass a cache.
+func (r *Request) refuseUnknownSubresource() error {
+	isWrite := r.Method == "PUT" || r.Method == "DELETE"
+	for i := range r.Query {
+		p := &r.Query[i]
+		if p.Value == "" && (slices.Contains(newerSubresources, p.Name) || isWrite && !isOrdinaryParam(p.Name)) {
+			return s3err.NewMessage(s3err.NotImplemented, "The subresource "+printable(p.Name)+" is not implemented.")
+		}
+	}
+	return nil
+}
+
+// isOrdinaryParam reports whether a query parameter is known not to be a subresource. Presigned URLs can contain headers.
+func isOrdinaryParam(name string) bool {
+	name = strings.ToLower(name)
+	return strings.HasPrefix(name, "x-") || strings.HasPrefix(name, "content-") ||
+		slices.Contains([]string{"", "versionid", "partnumber", "awsaccesskeyid", "signature", "expires"}, name)
 }
 
 func (r *Request) notAllowed() error {

@@ -71,7 +71,7 @@ func decodeDeleteObject(s *scanner) (o DeleteObject, err error) {
 	}
 	o.VersionID, o.ETag = f.trimmed("VersionId"), f.trimmed("ETag")
 	for _, name := range []string{"ETag", "Size", "LastModifiedTime"} {
-		if _, sent := f[name]; sent && unquote(f.trimmed(name)) == "" {
+		if _, sent := f[name]; sent && unquote(strings.TrimSpace(f[name])) == "" {
 			return o, malformed(name + " is empty") // the delete would be unconditional
 		}
 	}

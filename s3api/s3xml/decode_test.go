@@ -83,6 +83,7 @@ func TestRefusedDocuments(t *testing.T) {
 		{"no key", "<Delete><Object></Object></Delete>", "MalformedXML"},
 		{"empty key", "<Delete><Object><Key></Key></Object></Delete>", "MalformedXML"},
 		{"empty ETag", "<Delete><Object><Key>k</Key><ETag></ETag></Object></Delete>", "MalformedXML"},
+		{"ETag of a no-break space", "<Delete><Object><Key>k</Key><ETag>&#160;</ETag></Object></Delete>", "MalformedXML"},
 		{"empty size", "<Delete><Object><Key>k</Key><Size/></Object></Delete>", "MalformedXML"},
 		{"empty time", "<Delete><Object><Key>k</Key><LastModifiedTime/></Object></Delete>", "MalformedXML"},
 		{"ETag of only quotes", `<Delete><Object><Key>k</Key><ETag>""</ETag></Object></Delete>`, "MalformedXML"},

@@ -154,7 +154,7 @@ func TestReplayElsewhere(t *testing.T) {
 	_, err := v.Verify(request(t, "PUT", "h", "/bkt/k?x=1", f))
 	require.NoError(t, err)
 	for _, c := range [][3]string{{"PUT", "h", "/bkt/k2?x=1"}, {"DELETE", "h", "/bkt/k?x=1"}, {"PUT", "h2", "/bkt/k?x=1"},
-		{"PUT", "h", "/bkt/k?x=2"}, {"PUT", "h", "/bkt/k"}, {"PUT", "h", "/bkt/k?x=1&y"}, {"PUT", "h", "/bkt/k?x=1&x=1"}, {"PUT", "h", "/bkt//k?x=1"}} {
+		{"PUT", "h", "/bkt/k?x=2"}, {"PUT", "h", "/bkt/k"}, {"PUT", "h", "/bkt/k?x=1&x-y"}, {"PUT", "h", "/bkt/k?x=1&x=1"}, {"PUT", "h", "/bkt//k?x=1"}} {
 		_, err := v.Verify(request(t, c[0], c[1], c[2], f))
 		require.Equal(t, "SignatureDoesNotMatch", code(err), "%v", c)
 	}
@@ -276,7 +276,7 @@ func TestMinioSigner(t *testing.T) {
 	v := verifierAt(t, now)
 	for _, key := range []string{"plain", "a b+c", "ä/ö%20", "(x)!*'~", "a//b/./c", "q?x&y=z#f", "\x01\t", "日本語"} {
 		u := &url.URL{Scheme: "http", Host: "localhost:9000", Path: "/bkt/" + key,
-			RawPath: "/bkt/" + string(appendEncoded(nil, key, true)), RawQuery: "prefix=a%20b%2B&x=&versionId=null&x-id=1"}
+			RawPath: "/bkt/" + string(appendEncoded(nil, key, true)), RawQuery: "prefix=a%20b%2B&x-empty=&versionId=null&x-id=1"}
 		r := &http.Request{Method: "GET", URL: u, Host: u.Host, Header: http.Header{
 			"X-Amz-Content-Sha256": {emptySHA256}, "X-Amz-Meta-A": {"  two   spaces\there "}, "Content-Type": {"text/plain"}}}
 		signed := signer.SignV4(*r, exampleKey, exampleSecret, "", "eu-west-3")
