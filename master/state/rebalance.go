@@ -21,7 +21,7 @@ func (p *planner) rebalance() {
 		case p.isChanging(c):
 			p.movesWaitFor = c
 			return
-		case p.hasRemovableMember(c):
+		case len(c.Config.Serving) <= int(c.Config.Factor):
 			chains = append(chains, c)
 		}
 	}
@@ -54,13 +54,13 @@ func (p *planner) isStuck(c *Chain) bool {
 }
 
 // isChanging reports whether the members of a chain are about to change, or were not measured since they did.
-// A chain that lacks chunks keeps its surplus members, unless one is on a full store. Other chains do not wait for it.
+// A chain that lacks chunks may keep its surplus members for good. Other chains do not wait for it.
 func (p *planner) isChanging(c *Chain) bool {
 	cfg := &c.Config
 	_, known := p.obs.Sizes[cfg.Chain]
 	surplus := len(cfg.Serving) - int(cfg.Factor)
 	unstable := slices.ContainsFunc(cfg.Serving, func(r chain.ReplicaID) bool { return !p.obs.isStable(p.st, r.Store) })
-	return !known || unstable || surplus < 0 || surplus > 0 && p.hasRemovableMember(c) || len(cfg.Syncing) > 0 || len(cfg.Settled) < len(cfg.Serving)
+	return !known || unstable || surplus < 0 || surplus > 0 && !p.obs.LackChunks[cfg.Chain] || len(cfg.Syncing) > 0 || len(cfg.Settled) < len(cfg.Serving)
 }
 
 // move adds a joiner on the store with the fewest replicas that has room for the chain, if it should
@@ -97,15 +97,11 @@ func (p *planner) move(c *Chain, makeRoom bool) {
 }
 
 // leaver returns the store whose replica a joiner on another store would replace, or nil if that would
-// gain nothing. It chooses by the same measure as shrink, which removes the replica. The caller has checked
-// hasRemovableMember.
+// gain nothing. It chooses by the same measure as shrink, which removes the replica.
 func (p *planner) leaver(c *Chain, to *Store, makeRoom bool) *Store {
 	var out *Store
 	var cost []int
 	for _, r := range slices.Backward(c.Config.Serving) {
-		if !p.mayLeave(c, r) {
-			continue
-		}
 		s := p.st.Store(r.Store)
 		cs := []int{p.spread(c, s.ID, to), -p.room.shortage(s.ID), -p.damage(s.ID), -p.load.replicas[s.ID]}
 		if out == nil || slices.Compare(cs, cost) < 0 {
@@ -118,7 +114,7 @@ func (p *planner) leaver(c *Chain, to *Store, makeRoom bool) *Store {
 	if makeRoom {
 		gains = p.room.shortage(out.ID) == 1
 	}
-	if !gains || cost[0] > now {
+	if !gains || cost[0] > now || !p.mayLeave(c, out.ID) {
 		return nil
 	}
 	return out

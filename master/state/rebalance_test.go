@@ -1,6 +1,7 @@
 package state
 
 import (
+	"slices"
 	"testing"
 
 	"catena/chain"
@@ -127,4 +128,37 @@ func TestALowerFactorEmptiesAStoreThatHadDamage(t *testing.T) {
 	require.Zero(t, s.on(2))
 	require.InDelta(t, s.on(1), s.on(3), 2)
 	require.Empty(t, Explain(s.st, s.observed(nil)).Commands)
+}
+
+// Regression: any member on a full store could leave a chain that lacked chunks. It could be the only one with a chunk for
+// which the others had no room, or the only one on a second disk.
+func TestWhichMemberLeavesAChainThatLacksChunks(t *testing.T) {
+	for name, c := range map[string]struct {
+		full        []int
+		sharedDisk  bool
+		wantMembers int
+	}{
+		"none is full":               {nil, false, 3},
+		"one is full":                {[]int{3}, false, 2},
+		"all are full":               {[]int{1, 2, 3}, false, 3},
+		"the others are on one disk": {[]int{3}, true, 3},
+	} {
+		t.Run(name, func(t *testing.T) {
+			const dataChain = 45
+			s := manyChains(t)
+			if c.sharedDisk {
+				s.st.Store(sid(2)).Domain = s.st.Store(sid(1)).Domain
+			}
+			s.lackChunks = map[chain.ChainID]bool{dataChain: true}
+			for i := 1; i <= 3; i++ {
+				h := Health{Alive: true, Incarnation: 1, Free: 1 << 40}
+				if slices.Contains(c.full, i) {
+					h.Full, h.Free = true, 0
+				}
+				s.set(i, h)
+			}
+			s.setFactor(2)
+			require.Len(t, s.cfg(dataChain).Serving, c.wantMembers)
+		})
+	}
 }

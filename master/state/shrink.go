@@ -13,7 +13,7 @@ import (
 // and the one closest to the tail. The tail itself comes last, because it is the newest member.
 func (p *planner) shrink(c *Chain) *ChangeChain {
 	cfg := &c.Config
-	if _, known := p.obs.Sizes[cfg.Chain]; !known || !p.hasRemovableMember(c) {
+	if _, known := p.obs.Sizes[cfg.Chain]; !known {
 		return nil
 	}
 	if len(p.damagedMembers(c)) > 0 && p.hasIntact(c) {
@@ -28,9 +28,6 @@ func (p *planner) shrink(c *Chain) *ChangeChain {
 	var out chain.ReplicaID
 	var cost []int
 	for i, r := range cfg.Serving {
-		if !p.mayLeave(c, r) {
-			continue
-		}
 		newest := 0
 		if r == cfg.Tail() {
 			newest = 1
@@ -39,6 +36,9 @@ func (p *planner) shrink(c *Chain) *ChangeChain {
 		if cost == nil || slices.Compare(cs, cost) < 0 {
 			out, cost = r, cs
 		}
+	}
+	if !p.mayLeave(c, out.Store) {
+		return nil
 	}
 	p.load.replicas[out.Store]--
 	return &ChangeChain{Kind: ChangeRemove, Replicas: []chain.ReplicaID{out}, Choice: true, Reason: fmt.Sprintf("more than %d members", cfg.Factor)}
@@ -52,15 +52,12 @@ func (p *planner) damage(id chain.StoreID) int {
 	return 0
 }
 
-// mayLeave reports whether a surplus member may leave its chain. While members lack chunks, it could have the only copy of
-// one. A member on a full store leaves nevertheless: it stops all writes, and could never get what it lacks. Its store
-// keeps each chunk until all remaining members have a copy.
-func (p *planner) mayLeave(c *Chain, r chain.ReplicaID) bool {
-	return !p.obs.LackChunks[c.Config.Chain] || p.obs.Stores[r.Store].Full
-}
-
-func (p *planner) hasRemovableMember(c *Chain) bool {
-	return slices.ContainsFunc(c.Config.Serving, func(r chain.ReplicaID) bool { return p.mayLeave(c, r) })
+// mayLeave reports whether the surplus member on a store may leave its chain. While members lack chunks, it could have the
+// only copy of one. The only member on a full store leaves nevertheless: it stops all writes, and the others have room for
+// what they lack. Its store keeps each chunk until all remaining members have a copy.
+func (p *planner) mayLeave(c *Chain, id chain.StoreID) bool {
+	blocks := func(r chain.ReplicaID) bool { return p.obs.Stores[r.Store].Full != (r.Store == id) }
+	return !p.obs.LackChunks[c.Config.Chain] || !slices.ContainsFunc(c.Config.Serving, blocks)
 }
 
 // spread returns how badly the members of a chain are spread over failure domains, without the
