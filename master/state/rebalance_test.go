@@ -71,9 +71,8 @@ func TestAChainWithoutRoomForAMemberStopsNoMoves(t *testing.T) {
 	require.False(t, Explain(s.st, s.observed(nil)).Balanced, "a larger store would help")
 }
 
-// A chain that lacks a member gets one before other chains move. While the lost store may return, that can take
-// minutes, and the status says so.
-func TestMovesWaitForAStoreThatMayReturn(t *testing.T) {
+// awaitedStore returns a cluster that waits for store 3 to return, and has an empty store 4.
+func awaitedStore(t *testing.T) *sim {
 	s := manyChains(t)
 	for i := 1; i <= 4; i++ {
 		s.set(i, Health{Alive: true, Incarnation: 1})
@@ -83,6 +82,13 @@ func TestMovesWaitForAStoreThatMayReturn(t *testing.T) {
 	for range 3 {
 		s.round(s.reports(), 1000)
 	}
+	return s
+}
+
+// A chain that lacks a member gets one before other chains move. While the lost store may return, that can take
+// minutes, and the status says so.
+func TestMovesWaitForAStoreThatMayReturn(t *testing.T) {
+	s := awaitedStore(t)
 	plan := Explain(s.st, s.observed(nil))
 	require.Empty(t, plan.Commands)
 	require.False(t, plan.Balanced)
@@ -96,15 +102,7 @@ func TestMovesWaitForAStoreThatMayReturn(t *testing.T) {
 
 // Regression: the copies of the first chains failed again and again, and the other chains never got a turn.
 func TestChainsWhoseCopiesFailedWaitForOthers(t *testing.T) {
-	s := manyChains(t)
-	for i := 1; i <= 4; i++ {
-		s.set(i, Health{Alive: true, Incarnation: 1})
-	}
-	s.set(3, Health{Reason: "not mounted"})
-	s.offer = []Offer{{Store: newStores(1, 4)[0]}}
-	for range 3 {
-		s.round(s.reports(), 1000)
-	}
+	s := awaitedStore(t)
 	s.now = s.now.Add(601 * chain.Second)
 	firstToJoin := func() chain.ChainID {
 		obs := s.observed(nil)
