@@ -248,6 +248,10 @@ func (w *writer) finish(total int64, err error) (*blob, error) {
 // commit discards the blob. Otherwise repeated refused writes would fill the disks for a day. If that is
 // unknown, a row may refer to the blob.
 func (r *request) commit(ctx context.Context, ref bucketRef, b *blob, act tablet.Action) (tablet.Answer, error) {
+	if err := r.awaitOverwrite(ctx, ref.id, len(b.bytes)); err != nil {
+		r.discard(ctx, b)
+		return tablet.Answer{}, err
+	}
 	a, err := r.command(ctx, ref, b.stamp, act)
 	if a.Unused || err != nil && objects.KindOf(err) != objects.KindUnknown {
 		r.discard(ctx, b)

@@ -26,6 +26,8 @@ type Cluster struct {
 	reads   budget
 	pieces  buffers
 	missing missing
+	// overwrites is only used while a disk is nearly full.
+	overwrites overwriteLimiter
 	// rewriteLogged is the Unix time of the last warning about a retried chunk. It limits them to one a second.
 	rewriteLogged atomic.Int64
 }

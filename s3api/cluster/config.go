@@ -25,6 +25,9 @@ type Config struct {
 	// MakeRoom is called after a full disk has refused a write. It reports whether space is about to be freed. The write
 	// then waits for it. The default returns false.
 	MakeRoom func(context.Context) bool
+	// NearlyFull reports whether a disk is nearly full. The rate of writes to each key is then limited. It must not block. The
+	// default returns false.
+	NearlyFull func() bool
 	// InUse tracks what requests may still use, so that the removal of chunks can wait for them.
 	InUse  *InUse
 	Logger *slog.Logger
@@ -76,6 +79,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.MakeRoom == nil {
 		c.MakeRoom = func(context.Context) bool { return false }
+	}
+	if c.NearlyFull == nil {
+		c.NearlyFull = func() bool { return false }
 	}
 	if c.InUse == nil {
 		c.InUse = &InUse{}

@@ -115,6 +115,7 @@ func (s *System) newBackend(inUse *cluster.InUse) (*cluster.Cluster, error) {
 	c := s.cfg.Backend
 	c.Index, c.Chunks, c.InUse, c.StoresOf = s.Client, chunks{s.Client}, inUse, s.Node.StoresOf
 	c.MakeRoom = func(ctx context.Context) bool { return s.Removal.MakeRoom(ctx) || s.Node.IsMakingRoom() }
+	c.NearlyFull = s.Node.NearlyFull
 	return cluster.New(c)
 }
 

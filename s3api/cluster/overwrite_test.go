@@ -1,0 +1,56 @@
+package cluster_test
+
+import (
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"catena/s3api/cluster"
+	"catena/s3api/objects"
+)
+
+// Regression: on a nearly full disk, one client overwrote a small object faster than compaction freed its space. Others
+// waited for seconds, or got 507.
+func TestOverwritesAreLimitedOnANearlyFullDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var nearlyFull atomic.Bool
+		f := newFixture(t, func(c *cluster.Config) {
+			c.Inline, c.NearlyFull = 64<<10, nearlyFull.Load
+		})
+		// putAll writes n objects at once.
+		putAll := func(n int, key func(int) string) (took time.Duration, refused int64) {
+			var slowDowns atomic.Int64
+			var wg sync.WaitGroup
+			began := time.Now()
+			for i := range n {
+				wg.Go(func() {
+					_, err := f.Put(ctx, objects.Put{Bucket: "b", Key: key(i)}, newBody(make([]byte, 64<<10)))
+					if err != nil {
+						f.kind(objects.KindSlowDown, err)
+						slowDowns.Add(1)
+					}
+				})
+			}
+			wg.Wait()
+			return time.Since(began), slowDowns.Load()
+		}
+		sameKey := func(int) string { return "hot" }
+		took, refused := putAll(100, sameKey)
+		require.Zero(t, took, "the disks have room")
+		require.Zero(t, refused)
+
+		nearlyFull.Store(true)
+		took, refused = putAll(1100, func(i int) string { return fmt.Sprint(i) }) // enough for a sweep
+		require.Zero(t, took, "different keys do not wait")
+		require.Zero(t, refused)
+
+		took, refused = putAll(100, sameKey)
+		require.Equal(t, 10*time.Second, took)
+		require.EqualValues(t, 100-81, refused, "one at once, and then eight a second")
+	})
+}
