@@ -60,12 +60,17 @@ func (p *planner) isBeingFilled(c *Chain) bool {
 		return false
 	case len(cfg.Syncing) > 0:
 		to := cfg.Syncing[0].Store
-		return p.obs.up(p.st, to) && !p.obs.Stores[to].Full
+		return p.obs.up(p.st, to) && !p.obs.Stores[to].Full && !p.sourceLacksRoom(c)
 	case len(cfg.Serving) >= p.wanted(c):
 		return false
 	}
 	s := p.candidate(c, nil)
 	return s != nil && !p.obs.Stores[s.ID].Full && !c.hasRows(s.ID)
+}
+
+// sourceLacksRoom reports whether the tail may have to copy chunks to a full store before it can fill a joiner.
+func (p *planner) sourceLacksRoom(c *Chain) bool {
+	return p.obs.LackChunks[c.Config.Chain] && p.obs.Stores[c.Config.Tail().Store].Full
 }
 
 // waitReason describes what a chain is waiting for; empty if it is complete.
@@ -86,6 +91,9 @@ func (p *planner) waitReason(c *Chain) string {
 		return fmt.Sprintf("%s is being filled, and will serve after %s has held a lease", cfg.Syncing[0], cfg.Tail())
 	case len(cfg.Syncing) > 0 && p.obs.Stores[cfg.Syncing[0].Store].Full:
 		return fmt.Sprintf("%s is being filled from %s, but its store counts as full; see the advice about the store", cfg.Syncing[0], cfg.Tail())
+	case len(cfg.Syncing) > 0 && p.sourceLacksRoom(c):
+		return fmt.Sprintf("%s waits for %s, which may lack chunks and has no room for them. If that lasts, make room on its disk, "+
+			"or copy its directory to a larger one; another directory does not help", cfg.Syncing[0], cfg.Tail())
 	case len(cfg.Syncing) > 0:
 		return fmt.Sprintf("%s is being filled from %s", cfg.Syncing[0], cfg.Tail())
 	case len(cfg.Settled) < len(cfg.Serving):

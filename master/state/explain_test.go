@@ -88,6 +88,29 @@ func TestWhatTheChainsWaitFor(t *testing.T) {
 		require.NotEmpty(t, s.waitReason())
 		require.Contains(t, s.waitReason()[0], "is being filled from")
 	})
+	// Regression: the joiner was reported as being filled, although its source could not finish its review.
+	t.Run("a joiner whose source lacks chunks and room", func(t *testing.T) {
+		s := scene(t, 4, 3)
+		s.set(1, Health{Broken: true})
+		s.round(nil, 100)
+		s.round(nil, 100)
+		s.lackChunks = map[chain.ChainID]bool{}
+		for _, c := range s.st.Chains {
+			s.lackChunks[c.Config.Chain] = true
+		}
+		for _, c := range s.st.Chains {
+			if len(c.Config.Syncing) == 0 {
+				continue
+			}
+			obs := s.observed(nil)
+			obs.Stores[c.Config.Tail().Store] = Health{Alive: true, Full: true}
+			look := Explain(s.st, obs)
+			require.Contains(t, look.Waits[c.Config.Chain], "make room on its disk")
+			require.NotContains(t, look.ToCopy, c.Config.Chain)
+			return
+		}
+		t.Fatal("no chain has a joiner")
+	})
 	t.Run("members that lost their rows", func(t *testing.T) {
 		s := scene(t, 4, 3)
 		var lost []chain.Report
