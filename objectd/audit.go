@@ -147,7 +147,7 @@ func (a *auditor) audit(c *chain.Config) (complete bool) {
 	listed := p.checkReplicas() == nil && p.checkQuarantine() == nil
 	p.restore()
 	p.log()
-	return listed && p.failed == 0 && !p.survey.hasUnknown
+	return listed && p.failed == 0 && !p.hasUnknown
 }
 
 // auditPass is the state of one audit.
@@ -158,6 +158,8 @@ type auditPass struct {
 	// missing has the chunks that restore has yet to handle. restored and failed count the others.
 	missing          []data.Header
 	restored, failed int
+	// hasUnknown is set once a member or tablet has not answered for a chunk.
+	hasUnknown bool
 }
 
 // checkReplicas checks the chunks of the chain's members and former members, page by page.
@@ -251,7 +253,8 @@ func (p *auditPass) listQuarantine(d *disk, after *store.QuarantinedChunk) ([]st
 // check restores a chunk if it is missing. If its tablet is down and any member has it, check assumes that an object
 // needs it. At worst, it becomes an orphan.
 func (p *auditPass) check(h data.Header, memberHasIt bool) {
-	need := p.survey.classify(p.chain, h)
+	need := p.survey.lookUp(p.chain, h)
+	p.hasUnknown = p.hasUnknown || need == needUnknown
 	if need != needRestore && (need != needUnknown || !memberHasIt) {
 		return
 	}

@@ -62,7 +62,7 @@ func (p *auditPass) restore() {
 // recordLoss makes the members that lack a needed chunk mark it as lost. A later audit may not see the disk with the last
 // copy.
 func (p *auditPass) recordLoss(h data.Header) {
-	if p.survey.classify(p.chain, h) != needRestore {
+	if p.survey.lookUp(p.chain, h) != needRestore {
 		return
 	}
 	lacking, _, _ := p.node.findLacking(p.chain, h.ID) // after an error, the next attempt marks it

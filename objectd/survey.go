@@ -30,8 +30,6 @@ type survey struct {
 	node *Node
 	// unanswered has the buckets whose tablets did not answer. A lookup takes seconds to time out, so the pass skips them.
 	unanswered map[chain.BucketID]bool
-	// hasUnknown is set once classify has returned needUnknown.
-	hasUnknown bool
 }
 
 func (n *Node) newSurvey() *survey { return &survey{node: n, unanswered: map[chain.BucketID]bool{}} }
@@ -39,13 +37,13 @@ func (n *Node) newSurvey() *survey { return &survey{node: n, unanswered: map[cha
 // classify returns whether a copy of a chunk is needed. It requests an audit if the chunk is missing.
 func (s *survey) classify(on chain.ChainID, h data.Header) need {
 	found := s.lookUp(on, h)
-	s.hasUnknown = s.hasUnknown || found == needUnknown
 	if a := s.node.auditorOf(on); found == needRestore && a != nil && !a.lacksChunks.Load() {
 		a.request() // the chunk can go missing within an epoch, for example if its tablet is forced to an older state
 	}
 	return found
 }
 
+// lookUp returns whether a copy of a chunk is needed.
 func (s *survey) lookUp(on chain.ChainID, h data.Header) need {
 	if found := s.node.needOfMembers(on, h.ID); found == needNone || found == needUnknown {
 		return found

@@ -8,9 +8,8 @@ import (
 )
 
 // A replica does without a chunk that no member could read (doWithout), or that its driver could not restore (MarkLost).
-// Such a chunk is lost until the
-// replica has it again or the chain removes it. An intact copy may still turn up: on a member that returns, or
-// in a replica that has left the chain, which the drivers search too.
+// Such a chunk is lost until the replica has it again or the chain removes it. An intact copy may still turn up: on a member
+// that returns, or in a replica that has left the chain, which the drivers search too.
 
 const (
 	// searchEvery is the time between searches for lost chunks. The next one follows at once if a chunk

@@ -106,8 +106,10 @@ func (d *Dir) loadOne(slot uint32) (g *File, blank bool, err error) {
 // segment may be written.
 func (d *Dir) writeHeader(g *File, kind Kind) error {
 	var follows uint64
-	if log := d.ByKind(Record); kind == Record && len(log) > 0 {
-		follows = log[len(log)-1].Inc
+	if kind == Record {
+		if log := d.ByKind(Record); len(log) > 0 {
+			follows = log[len(log)-1].Inc
+		}
 	}
 	d.mu.Lock()
 	d.incarnation++
