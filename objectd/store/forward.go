@@ -67,7 +67,7 @@ func (m *maintenance) forwardOldest(old []*segment.File, live map[uint64]livenes
 		}
 	}
 	dead := int64(len(old))*size - all.bytes
-	if worthCopying(len(old), &m.s.cfg, all, free) && m.pass.mayCopy(old, dead, m.s.log.Grown(), size) {
+	if worthCopying(len(old), &m.s.cfg, all, free, m.s.rowReserve.Load()) && m.pass.mayCopy(old, dead, m.s.log.Grown(), size) {
 		m.copying = &copying{until: old[n-1].Inc, next: []byte{keyReplica}, reread: m.unread, left: oldest,
 			live: oldest.bytes, writtenAt: m.s.log.Written(), mayGrow: int64(len(old)) * size / 2}
 	}
@@ -126,13 +126,13 @@ func (m *maintenance) copyGroup() error {
 // these are small, as those of chunks. On a nearly full disk it is enough if an eighth is dead. Then at most seven
 // bytes are copied for each byte that is freed. Even less is enough if it is twice the space that is left: the
 // log must not use that up before compaction frees some. But copying must free at least one segment.
-func worthCopying(n int, cfg *Config, live liveness, free *freeSpace) bool {
+func worthCopying(n int, cfg *Config, live liveness, free *freeSpace, rowReserve int64) bool {
 	if 2*live.bytes+rowWrites*live.rows <= int64(n)*cfg.SegmentSize {
 		return true
 	}
 	usable := int64(n) * (cfg.SegmentSize - cfg.copyBytes/2) // the last group may not fit
 	// The next segment, the last free one and the reserve for the rows are taken.
-	left := free.left() - 2*cfg.SegmentSize - live.rowReserve(cfg)
+	left := free.left() - 2*cfg.SegmentSize - rowReserve
 	return free.isNearlyFull() && usable-sizeOfCopies(cfg, live) >= max(cfg.SegmentSize, min(usable/8, 2*left))
 }
 
@@ -179,17 +179,25 @@ const recordOverhead = 64
 
 // rewriteBytes returns the disk space that Pebble may need to rewrite the rows of the records.
 func (l liveness) rewriteBytes() int64 {
-	const row = 1 << 10 // more than most rows need
-	return min(l.bytes, int64(l.count)*row)
+	const row = 1 << 10 // more than most rows need, with all that Pebble adds
+	return max(l.rows, min(l.bytes, int64(l.count)*row))
 }
 
-// rowReserve returns the disk space to keep free for the rows of a log with these live records.
-func (l liveness) rowReserve(cfg *Config) int64 { return min(l.rewriteBytes(), cfg.SegmentSize) }
+// rowReserve returns the disk space to keep free for the rows of a log with these live records. stored is the size of
+// Pebble's files.
+//
+// Pebble needs up to a segment for a compaction. It also keeps the old version of a copied row until the new one has reached
+// the last level, and the other levels can have almost half the size of that.
+func (l liveness) rowReserve(cfg *Config, stored int64) int64 {
+	oldVersions := max(min(stored/2, l.rows+l.rows/2-stored), 0) // those that may still come
+	return min(l.rewriteBytes(), cfg.SegmentSize) + oldVersions
+}
 
 // hasRoomToCopy reports whether the disk has room for copies of live records. Their segments
-// are freed only after the log has written the copies and the rows that refer to them are flushed.
+// are freed only after the log has written the copies and the rows that refer to them are flushed. Pebble must then still
+// have room to compact level 0, which it rewrites as a whole.
 func (m *maintenance) hasRoomToCopy(l liveness) bool {
-	need := l.rewriteBytes()
+	need := l.rewriteBytes() + m.s.rows.Metrics().Levels[0].TablesSize
 	if beyond := sizeOfCopies(&m.s.cfg, l) - m.s.log.Room(); beyond > 0 {
 		need += (beyond + m.s.cfg.SegmentSize - 1) / m.s.cfg.SegmentSize * m.s.cfg.SegmentSize
 	}
@@ -227,6 +235,7 @@ func (m *maintenance) collect(p *copying) ([]Record, error) {
 		c.rows++
 		c.room -= size + recordOverhead
 		p.left.bytes -= size
+		p.left.rows -= int64(len(key) + len(v))
 		p.left.count--
 		return true, c.add(key, v, inc)
 	})

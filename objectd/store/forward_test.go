@@ -292,13 +292,13 @@ func TestWorthCopying(t *testing.T) {
 	roomy, full, last := &freeSpace{bytes: 1 << 40, total: 1 << 40}, &freeSpace{kept: 100 * size, total: 1 << 40}, &freeSpace{kept: size, total: 1 << 40}
 	for percent, want := range map[int][3]bool{50: {true, true, true}, 51: {false, true, true}, 85: {false, true, true}, 90: {false, false, true}, 100: {false, false, false}} {
 		l := live(percent)
-		require.Equal(t, want, [3]bool{worthCopying(100, &cfg, l, roomy), worthCopying(100, &cfg, l, full), worthCopying(100, &cfg, l, last)}, "%d %%", percent)
+		require.Equal(t, want, [3]bool{worthCopying(100, &cfg, l, roomy, 0), worthCopying(100, &cfg, l, full, 0), worthCopying(100, &cfg, l, last, 0)}, "%d %%", percent)
 	}
-	require.True(t, worthCopying(10, &cfg, liveness{bytes: 8 * size}, full))
-	require.False(t, worthCopying(4, &cfg, liveness{bytes: 13 * size / 4}, last), "it would free no segment")
+	require.True(t, worthCopying(10, &cfg, liveness{bytes: 8 * size}, full, 0))
+	require.False(t, worthCopying(4, &cfg, liveness{bytes: 13 * size / 4}, last, 0), "it would free no segment")
 	chunks := liveness{bytes: size, rows: size}
-	require.False(t, worthCopying(9, &cfg, chunks, roomy), "Pebble would write more than is freed")
-	require.True(t, worthCopying(10, &cfg, chunks, roomy))
+	require.False(t, worthCopying(9, &cfg, chunks, roomy, 0), "Pebble would write more than is freed")
+	require.True(t, worthCopying(10, &cfg, chunks, roomy, 0))
 }
 
 // While half of the records are copied, the log may grow by half of what it may grow in total. The copies do not count.

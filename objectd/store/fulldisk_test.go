@@ -325,3 +325,31 @@ func TestAFullDiskAcceptsWritesAfterARestart(t *testing.T) {
 		require.NoError(t, s.Close())
 	})
 }
+
+// Regression: the space for the rows was estimated at 1 KiB each, and limited to a segment. If objects had large headers,
+// deletes on a full disk left Pebble no room for its compactions, and the store stopped accepting writes.
+func TestDeletesMakeRoomOnADiskFullOfLargeRows(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mem := newDisk(24 << 20)
+		cfg := testConfig(mem)
+		cfg.SegmentSize *= 2
+		cfg.ReserveBytes, cfg.ReplayBytes = cfg.SegmentSize, cfg.SegmentSize
+		s, err := Open(cfg)
+		require.NoError(t, err)
+		defer s.Close()
+		defer mem.SetCapacity(1 << 30) // in Close, Pebble retries on a full disk without a pause
+		require.NoError(t, appendAll(s, created()))
+		objects, random := 0, rand.NewChaCha8([32]byte{})
+		for value := make([]byte, 7600); s.Free() > 0; objects++ {
+			_, _ = random.Read(value)
+			commit(t, s, ix, entryOf(uint64(objects+1), putRow(fmt.Sprint(objects), string(value)), nil))
+			time.Sleep(time.Second / 20)
+		}
+		for n, i := range rand.New(rand.NewPCG(1, 2)).Perm(objects)[:objects/2] {
+			deleteObject(s, uint64(objects+n+1), i)(t, compactionTimeout)
+			time.Sleep(time.Second / 100)
+		}
+		time.Sleep(compactionTimeout)
+		require.Positive(t, s.Free())
+	})
+}

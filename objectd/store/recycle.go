@@ -317,7 +317,7 @@ func (s *Store) liveSegments() (gen uint64, live map[uint64]liveness, err error)
 	})
 	if err = errors.Join(err, snap.Close()); err == nil {
 		s.sizes.Store(&measured{chains: sizes.byChain(), drops: drops})
-		s.rowReserve.Store(all.rowReserve(&s.cfg))
+		s.rowReserve.Store(all.rowReserve(&s.cfg, int64(s.rows.Metrics().DiskSpaceUsage())))
 	}
 	return gen, live, err
 }

@@ -129,6 +129,7 @@ func keepRows(t *testing.T, s *Store, from, to uint64) error {
 // failure.
 func damagedStore(t *testing.T, mem *vfs.Mem, damage func(vfs.File) error) (s *Store, fails chan error) {
 	cfg := testConfig(mem)
+	cfg.MemTableBytes = 2 << 20 // so that a flush writes one table
 	fails = make(chan error, 10)
 	cfg.OnFail = func(err error) { fails <- err }
 	s, err := Open(cfg)

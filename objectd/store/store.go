@@ -53,7 +53,7 @@ type Store struct {
 	// dropped replicas.
 	sizes atomic.Pointer[measured]
 	drops atomic.Int64
-	// rowReserve is the disk space that is kept free so that compaction can rewrite rows. It is at most a segment.
+	// rowReserve is the disk space that is kept free so that compaction can rewrite rows.
 	rowReserve atomic.Int64
 	// reads measures the reads of all files.
 	reads vfs.Calls

@@ -85,7 +85,7 @@ func (d *DB) open(dir string) (*pebble.DB, error) {
 		MemTableStopWritesThreshold: 1 << 20,
 		L0StopWritesThreshold:       1 << 20,
 		L0CompactionThreshold:       2,
-		LBaseMaxBytes:               64 << 20,
+		LBaseMaxBytes:               4 * d.cfg.MemTableBytes,
 		MaxOpenFiles:                d.cfg.OpenFiles,
 		Cache:                       d.cfg.Cache,
 		EventListener: &pebble.EventListener{
@@ -105,6 +105,7 @@ func (d *DB) open(dir string) (*pebble.DB, error) {
 			},
 		},
 	}
+	opts.TargetFileSizes[0] = d.cfg.MemTableBytes / 8 // so the space that a compaction needs scales with the memtable
 	opts.Experimental.DisableIngestAsFlushable = func() bool { return true }
 	for i := range opts.Levels {
 		opts.Levels[i].FilterPolicy = bloom.FilterPolicy(10)
