@@ -73,7 +73,7 @@ func errorOf(req *edge.Request, e *objects.Error) *s3err.Error {
 	return uploadError(e)
 }
 
-// uploadError maps the errors that only a completion can have.
+// uploadError maps the errors that only multipart uploads can have.
 func uploadError(e *objects.Error) *s3err.Error {
 	var code s3err.Code
 	switch e.Kind {
@@ -87,6 +87,8 @@ func uploadError(e *objects.Error) *s3err.Error {
 		code = s3err.BadDigest
 	case objects.KindBadSize:
 		return s3err.NewMessage(s3err.InvalidRequest, "The provided 'x-amz-mp-object-size' header value does not match what was computed.")
+	case objects.KindTooManyUploads:
+		return s3err.NewMessage(s3err.InvalidRequest, "This key has too many unfinished multipart uploads. Complete or abort some of them first.")
 	default: // KindUnknown, KindInternal: the client gets no details
 		return s3err.New(s3err.InternalError)
 	}

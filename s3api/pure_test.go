@@ -208,6 +208,7 @@ func TestKindsAndCodes(t *testing.T) {
 		objects.KindPrecondition:     {s3err.PreconditionFailed, 412},
 		objects.KindNotModified:      {s3err.PreconditionFailed, 412},
 		objects.KindConflict:         {s3err.ConditionalRequestConflict, 409},
+		objects.KindTooManyUploads:   {s3err.InvalidRequest, 400},
 		objects.KindInvalidPart:      {s3err.InvalidPart, 400},
 		objects.KindInvalidPartOrder: {s3err.InvalidPartOrder, 400},
 		objects.KindEntityTooSmall:   {s3err.EntityTooSmall, 400},

@@ -49,13 +49,15 @@ const (
 	CompareFailed Status = 26
 	// SizeDiffers means that the sum of the parts' sizes is not the given size.
 	SizeDiffers Status = 27
+	// TooManyUploads means that the key has too many unfinished uploads for another one. See MaxUploads.
+	TooManyUploads Status = 28
 )
 
 var statusNames = map[Status]string{
 	StatusOK: "ok", RefusedTablet: "wrong tablet", RefusedObservedTime: "observed time out of range", RefusedStamp: "stamp too old",
 	RefusedBucket: "wrong bucket generation", RefusedInvalid: "invalid", RefusedTime: "tablet time too early", NotFound: "not found",
 	PreconditionFailed: "precondition failed", NoSuchUpload: "no such upload", PartChanged: "part changed", NotEmpty: "not empty",
-	NewerBucket: "newer bucket row", CompareFailed: "compare failed", SizeDiffers: "size differs",
+	NewerBucket: "newer bucket row", CompareFailed: "compare failed", SizeDiffers: "size differs", TooManyUploads: "too many uploads",
 }
 
 // String returns a description of the status.

@@ -55,6 +55,9 @@ func (x *eval) createUpload(a *CreateUpload) Answer {
 	if x.get(key) != nil {
 		return Answer{Status: PreconditionFailed, Detail: "the upload id is already in use"}
 	}
+	if x.read.tooManyUploads {
+		return Answer{Status: TooManyUploads}
+	}
 	u := a.Upload
 	if u.Initiated == 0 {
 		u.Initiated = x.wall

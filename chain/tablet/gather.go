@@ -17,6 +17,8 @@ type ReadSet struct {
 	// live reports whether the bucket has a committed row in this tablet that no pending entry
 	// deletes.
 	live bool
+	// tooManyUploads reports whether the committed uploads of the key have reached a limit.
+	tooManyUploads bool
 }
 
 type gatherer struct {
@@ -80,6 +82,7 @@ func (x *gatherer) readFor(c *Command) {
 		}
 	case *CreateUpload:
 		x.get(uploadKey(c.Bucket, c.Key, a.ID))
+		x.read.tooManyUploads = x.hasTooManyUploads(c)
 	case *PutPart:
 		x.get(uploadKey(c.Bucket, c.Key, a.Upload))
 		x.get(partKey(c.Bucket, c.Key, a.Upload, a.Part.Number))
@@ -182,6 +185,19 @@ func (x *gatherer) readRelease(c *Command, a *ReleaseDone) {
 		counts = func(n uint32) bool { return !m.lists(n) }
 	}
 	x.readParts(c, rel.Layout.Upload, slices.Sorted(slices.Values(a.Parts)), counts)
+}
+
+// hasTooManyUploads reports whether the key has reached MaxUploads or maxUploadBytes. It ignores pending entries, so
+// concurrent commands can exceed the limits by their number.
+func (x *gatherer) hasTooManyUploads(c *Command) (reached bool) {
+	prefix := ownerPrefix(kindUpload, c.Bucket, c.Key, 0)
+	count, size := 0, 0
+	x.fail(x.r.Scan(prefix, prefixEnd(prefix), func(key, value []byte) bool {
+		count, size = count+1, size+len(key)+len(value)
+		reached = count >= MaxUploads || size >= maxUploadBytes
+		return !reached
+	}))
+	return reached
 }
 
 // hasLiveRows reports whether the bucket has a committed object, version or upload that no pending

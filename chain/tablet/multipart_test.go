@@ -2,6 +2,7 @@ package tablet_test
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -57,6 +58,25 @@ func TestCompleteIsRefusedWhen(t *testing.T) {
 	require.Equal(t, 1, w.rows(kindUpload), "a refused Complete has no effect")
 	w.mustOK(w.cmd("k", complete(1, 6<<20, 1, 11)))
 	require.Equal(t, NoSuchUpload, w.do(w.cmd("k", part(1, 2, 12, 1))).Status, "a part after the completion")
+}
+
+// Regression: one presigned URL could create uploads of its key until the disks were full.
+func TestAKeyHasALimitedNumberOfUploads(t *testing.T) {
+	for header, want := range map[int]int{0: MaxUploads, 8 << 10: 127} {
+		w := newWorld(t)
+		create := func(key string, n int) Status {
+			meta := Meta{Headers: []Pair{{Name: "Cache-Control", Value: strings.Repeat("x", header)}}}
+			return w.do(w.cmd(key, &CreateUpload{ID: id(n), Upload: Upload{Meta: meta}})).Status
+		}
+		for n := 1; n <= want; n++ {
+			require.Equal(t, StatusOK, create("k", n), n)
+		}
+		require.Equal(t, TooManyUploads, create("k", want+1))
+		require.Equal(t, want, w.rows(kindUpload))
+		require.Equal(t, StatusOK, create("k\x00", want+1), "another key")
+		w.mustOK(w.cmd("k", &Abort{Upload: id(1)}))
+		require.Equal(t, StatusOK, create("k", want+1))
+	}
 }
 
 func TestCompleteSeesPendingParts(t *testing.T) {

@@ -20,6 +20,10 @@ const (
 	MaxRowParts = 16
 	// MaxDeleteKeys is the maximum number of keys in a DeleteMany.
 	MaxDeleteKeys = 1000
+	// MaxUploads is the maximum number of unfinished uploads of one key, and maxUploadBytes the size of their rows.
+	// Everything else that a client writes to a key replaces what it wrote before.
+	MaxUploads     = 1000
+	maxUploadBytes = 1 << 20
 	// MaxDoneParts is the maximum number of parts in a ReleaseDone. Each has a part row and at most
 	// one manifest or body row, so an entry deletes at most 1,000 rows.
 	MaxDoneParts = 499

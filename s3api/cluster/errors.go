@@ -60,6 +60,8 @@ func (r *request) statusError(s tablet.Status, cond objects.Condition) error {
 		return r.fail(objects.KindPrecondition, conditionHeader(cond), nil)
 	case tablet.NoSuchUpload:
 		return r.fail(objects.KindNoSuchUpload, "", nil)
+	case tablet.TooManyUploads:
+		return r.fail(objects.KindTooManyUploads, "", nil)
 	case tablet.SizeDiffers:
 		return r.fail(objects.KindConflict, "", errors.New("parts changed while they were completed"))
 	}

@@ -30,6 +30,7 @@ const (
 	KindFull                         // there is no space for new objects
 	KindNotModified                  // the source of a copy was not modified
 	KindBadSize                      // the size in a completion is not the sum of its parts
+	KindTooManyUploads               // the key has too many unfinished uploads
 )
 
 var kindNames = map[Kind]string{
@@ -38,7 +39,7 @@ var kindNames = map[Kind]string{
 	KindInvalidPart: "invalid part", KindInvalidPartOrder: "invalid part order", KindEntityTooSmall: "part too small", KindInvalidRange: "invalid range",
 	KindTooLarge: "too large", KindBadChecksum: "bad checksum", KindUnavailable: "unavailable", KindSlowDown: "slow down",
 	KindUnknown: "outcome unknown", KindFull: "full", KindNotModified: "not modified",
-	KindBadSize: "bad size",
+	KindBadSize: "bad size", KindTooManyUploads: "too many uploads",
 }
 
 // String returns the name of the kind.
