@@ -414,7 +414,12 @@ func TestAdviceForADamagedMaster(t *testing.T) {
 		"all is complete": {func(*master.Status, []admin.Store) {}, damaged + "stop the server, move everything in /d3 elsewhere, and start with the empty directory: " +
 			"store and master are filled from the others; keep the old files until catena_master_chains_below_factor is 0"},
 		"chains lack copies": {func(st *master.Status, _ []admin.Store) { st.BelowFactor = 4 }, wait + "wait until all chains have all their copies, which 4 of them lack"},
-		"the factor is 1":    {func(st *master.Status, _ []admin.Store) { st.Stores[2].OnlyCopy = 5 }, wait + "wait until 5 of its chains have complete copies on other stores"},
+		// Regression: the advice was to wait for copies that nothing created.
+		"the factor is 1": {
+			func(st *master.Status, _ []admin.Store) { st.Factor, st.Stores[2].OnlyCopy = 1, 5 },
+			wait + "it has the only copy of 5 chains; first run `catena factor 2`, and wait until they have another",
+		},
+		"it has the only copies": {func(st *master.Status, _ []admin.Store) { st.Stores[2].OnlyCopy = 5 }, wait + "wait until 5 of its chains have complete copies on other stores"},
 		"another master is lost": {func(st *master.Status, _ []admin.Store) { st.Voters[1].Role, st.VotersReady = "dead", 0 },
 			wait + "a start needs 2 of the 3 recorded masters, and 1 would be left; first bring back another lost directory"},
 		"another store has damage": {func(_ *master.Status, s []admin.Store) { s[0].Space.Damaged = 1 }, wait + "wait until the other stores are known to have no damaged chunks"},
