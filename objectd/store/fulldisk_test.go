@@ -353,3 +353,24 @@ func TestDeletesMakeRoomOnADiskFullOfLargeRows(t *testing.T) {
 		require.Positive(t, s.Free())
 	})
 }
+
+// Regression: only a scan raised the reserve for the rows. If that came when the disk was full, the rise took the space for
+// deletes.
+func TestNewRowsRaiseTheirReserveAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := open(t, newDisk(64<<20))
+		defer s.Close()
+		require.NoError(t, appendAll(s, created()))
+		synctest.Wait()
+		s.maintenance.mu.Lock() // no scan runs
+		value, random := make([]byte, 7600), rand.NewChaCha8([32]byte{})
+		for i := range 1000 {
+			_, _ = random.Read(value)
+			commit(t, s, ix, entryOf(uint64(i+1), putRow(fmt.Sprint(i), string(value)), nil))
+		}
+		before := s.rowReserve.Load()
+		s.maintenance.mu.Unlock()
+		require.NoError(t, s.Maintain())
+		require.LessOrEqual(t, s.rowReserve.Load()-before, s.cfg.SegmentSize+before/10)
+	})
+}

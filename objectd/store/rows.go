@@ -93,6 +93,7 @@ func (s *Store) putRows(b *pebble.Batch, k Key, e *index.Entry, no uint64, at wa
 		p := &rows.Puts[i]
 		key = append(key[:prefixLen], p.Key...)
 		val = s.appendPut(val[:0], head, p, e.Payload, at)
+		s.rowReserve.Add(int64(len(key)+len(val)) / 2)
 		if err := b.Set(key, val, nil); err != nil {
 			return err
 		}

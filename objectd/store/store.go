@@ -53,7 +53,8 @@ type Store struct {
 	// dropped replicas.
 	sizes atomic.Pointer[measured]
 	drops atomic.Int64
-	// rowReserve is the disk space that is kept free so that compaction can rewrite rows.
+	// rowReserve is the disk space that is kept free so that compaction can rewrite rows. A scan sets it. New rows raise
+	// it at once, because a late rise would take the space that creates have left for deletes.
 	rowReserve atomic.Int64
 	// reads measures the reads of all files.
 	reads vfs.Calls
