@@ -306,3 +306,77 @@ func TestASegmentWithAHeaderOfZerosIsKept(t *testing.T) {
 	_, err = mem.Stat(path)
 	require.NoError(t, err)
 }
+
+// Regression: after a crash, a start freed the prepared segment whose header showed that the active one was lost. The
+// store then opened without acknowledged records.
+func TestALostActiveSegmentIsNoticedAfterACrash(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mem := vfs.NewMem()
+		cfg := testConfig(mem)
+		cfg.MemTableBytes = 16 << 20 // so that the rows are not flushed
+		s, err := Open(cfg)
+		require.NoError(t, err)
+		require.NoError(t, appendAll(s, created()))
+		for i := 0; len(s.segs.ByKind(segment.Record)) < 3; i++ {
+			commit(t, s, ix, entryOf(uint64(i+1), bodyRow(fmt.Sprint(i)), chunkBytes(i, 20_000)))
+			synctest.Wait()
+		}
+		active, _ := s.log.ActiveSlot()
+		path, acknowledged, crashed := vfs.Join("d", segDir, segment.Name(active)), s.completed.Load(), mem.CrashClone(100, 0)
+		require.NoError(t, s.Close())
+
+		require.NoError(t, crashed.Rename(path, "away"))
+		if s, err = Open(testConfig(crashed)); err == nil {
+			defer s.Close()
+		}
+		require.ErrorIs(t, err, ErrDamaged)
+		require.NoError(t, crashed.Rename("away", path))
+		s = open(t, crashed)
+		require.Equal(t, acknowledged, s.completed.Load())
+		require.NoError(t, s.Close())
+	})
+}
+
+// Regression: a gap stayed after compaction had passed it. Each start reported damage, and the rows could never be rebuilt.
+func TestAGapEndsWhenNoRowRefersToIt(t *testing.T) {
+	for _, referenced := range []bool{false, true} {
+		mem := vfs.NewMem()
+		cfg := testConfig(mem)
+		cfg.forwardFrom = 1000 // no row is copied
+		seq := 0
+		overwrite := func(s *Store) {
+			for range 60 {
+				seq++
+				key := "k"
+				if referenced && seq == 1 {
+					key = "kept"
+				}
+				commit(t, s, ix, entryOf(uint64(seq), bodyRow(key), chunkBytes(seq, 20_000)))
+			}
+		}
+		s, err := Open(cfg)
+		require.NoError(t, err)
+		require.NoError(t, appendAll(s, created()))
+		overwrite(s)
+		lost := segmentPath(s, segment.Record)
+		require.NoError(t, s.Close())
+		require.NoError(t, mem.Remove(lost))
+
+		s, err = Open(cfg)
+		require.NoError(t, err)
+		require.True(t, s.segs.HasGap())
+		overwrite(s)
+		require.NoError(t, s.Maintain())
+		require.Equal(t, referenced, s.segs.HasGap())
+		require.NoError(t, s.Close())
+
+		require.NoError(t, mem.RemoveAll(vfs.Join("d", rowsDir)))
+		if s, err = Open(cfg); referenced {
+			require.ErrorIs(t, err, ErrDamaged)
+			continue
+		}
+		require.NoError(t, err)
+		require.Len(t, readRows(t, s, ix), 1)
+		require.NoError(t, s.Close())
+	}
+}

@@ -166,8 +166,8 @@ func (s *Store) reportLogGap() {
 	if !s.segs.HasGap() {
 		return
 	}
-	s.segs.AvoidAllOld()
-	s.cfg.Logger.Error("segment files of the log are missing, so small objects are damaged on this disk; if you still have the files, stop the server and put them back")
+	s.segs.AvoidUsedSlots()
+	s.cfg.Logger.Error("segment files of the log are missing, so small objects may be damaged on this disk; if you still have the files, stop the server and put them back")
 	if !s.HadDamage() {
 		s.countDamagedRead()
 	}

@@ -2,6 +2,7 @@ package store
 
 import (
 	"errors"
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -246,7 +247,7 @@ func (m *maintenance) recycleLog(now bool) error {
 			m.scanAt = 0 // an older reader is open: retry in the next round
 			return nil
 		}
-		if err := m.freeOldest(old[:n]); err != nil {
+		if err := m.freeOldest(old[:n], live); err != nil {
 			return err
 		}
 	}
@@ -256,7 +257,7 @@ func (m *maintenance) recycleLog(now bool) error {
 
 // freeOldest frees segments that a scan found dead. It flushes the rows first, so that no row
 // refers to a freed segment after a crash.
-func (m *maintenance) freeOldest(dead []*segment.File) error {
+func (m *maintenance) freeOldest(dead []*segment.File, live map[uint64]liveness) error {
 	if err := m.writeImages(dead[len(dead)-1].Inc + 1); err != nil {
 		return err
 	}
@@ -264,8 +265,12 @@ func (m *maintenance) freeOldest(dead []*segment.File) error {
 		return err
 	}
 	m.noteCompaction()
+	oldestLive := uint64(math.MaxUint64)
+	for inc := range live {
+		oldestLive = min(oldestLive, inc)
+	}
 	for range dead {
-		if err := m.s.log.FreeOldest(); err != nil {
+		if err := m.s.log.FreeOldest(oldestLive); err != nil {
 			return err
 		}
 	}

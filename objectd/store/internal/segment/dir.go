@@ -39,7 +39,7 @@ type Dir struct {
 	// bySlot holds all segments. Invariant: a segment's kind and incarnation change only after
 	// the new header is durable, and only while nobody reads the segment.
 	bySlot map[uint32]*File
-	// avoided holds the slots that new files must not use. Nor may they use those up to lastAvoided.
+	// avoided holds the slots that new files must not use, besides all slots up to lastAvoided.
 	avoided     map[uint32]bool
 	lastAvoided uint32
 	// incarnation is the highest incarnation ever seen. Each use of a segment gets a higher

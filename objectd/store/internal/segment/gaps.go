@@ -1,8 +1,9 @@
 package segment
 
+import "slices"
+
 // The oldest record segments are freed, so the log may begin at any record, and a start reads only its end. Header.Follows
-// tells a freed segment from a lost one. Invariant: it names an absent segment only if that was lost. The exception is the
-// unused end of the log, until a start has freed it.
+// tells a freed segment from a lost one. Invariant: it names an absent segment only if that was lost.
 
 // LacksBeginning reports whether the oldest record segments were lost.
 func (d *Dir) LacksBeginning() bool {
@@ -21,6 +22,12 @@ func (d *Dir) HasGap() bool {
 	return false
 }
 
+// FollowsGap reports whether the record segment before g was lost.
+func (d *Dir) FollowsGap(g *File) bool {
+	log := d.ByKind(Record)
+	return d.isAfterGap(log, slices.Index(log, g))
+}
+
 // isAfterGap reports whether the predecessor of log[i] is absent.
 func (d *Dir) isAfterGap(log []*File, i int) bool {
 	d.mu.RLock()
@@ -29,19 +36,20 @@ func (d *Dir) isAfterGap(log []*File, i int) bool {
 	return follows != 0 && (i == 0 || log[i-1].Inc != follows)
 }
 
-// AvoidAllOld keeps new files from using any name that an earlier one may have had, so that an operator can put that
-// back. Each file has had an incarnation of its own, and got the lowest unused slot.
-func (d *Dir) AvoidAllOld() {
+// AvoidUsedSlots keeps new files from using any name that an earlier one may have had, so that an operator can restore a
+// lost file. No slot exceeds the highest incarnation.
+func (d *Dir) AvoidUsedSlots() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.lastAvoided = uint32(d.incarnation)
 }
 
 // AdvanceBeginning makes the second record segment the beginning of the log, durably. It must be called before the oldest
-// one is freed. A gap stays visible, because rows may refer to the lost records.
-func (d *Dir) AdvanceBeginning() error {
+// one is freed. oldestLive is the oldest incarnation to which a row refers. A gap stays visible until it precedes the
+// oldest segment and no row refers to it.
+func (d *Dir) AdvanceBeginning(oldestLive uint64) error {
 	log := d.ByKind(Record)
-	if len(log) < 2 || d.isAfterGap(log, 0) || d.isAfterGap(log, 1) {
+	if len(log) < 2 || oldestLive < log[0].Inc || d.isAfterGap(log, 1) {
 		return nil
 	}
 	g := log[1]

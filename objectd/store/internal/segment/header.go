@@ -103,7 +103,7 @@ func decodeHeader(b []byte, store chain.StoreID) (*Header, error) {
 	return h, nil
 }
 
-// readHeader returns the newer of the two copies, or the first one within a use. If they differ, the newer one may never
+// readHeader returns the newer of the two copies, or the first if their incarnations are equal. If they differ, the newer one may never
 // have been synced, so readHeader first writes it again. blank is set, and h is nil, if the
 // whole file is zeros.
 func (d *Dir) readHeader(f vfs.File, slot uint32) (h *Header, size int64, blank bool, err error) {

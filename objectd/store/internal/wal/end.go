@@ -21,7 +21,12 @@ func (l *Log) Finish(last uint64) error {
 		return nil
 	}
 	i := slices.Index(l.segs, l.end)
-	for _, g := range slices.Clone(l.segs[i+1:]) {
+	for _, g := range l.segs[i:] {
+		if g.first == 0 && l.cfg.Segments.FollowsGap(g.File) { // freeing it would hide the loss
+			return damage(g, 0, "the segment before it, with the newest records, is missing")
+		}
+	}
+	for _, g := range slices.Backward(slices.Clone(l.segs[i+1:])) { // so that a crash leaves no gap
 		if err := l.free(g, 2); err != nil {
 			return err
 		}

@@ -119,7 +119,7 @@ func TestFreeOldest(t *testing.T) {
 		require.NoError(t, l.append(text(make([]byte, 60_000))))
 	}
 	ended := l.Ended(11)
-	require.NoError(t, l.FreeOldest())
+	require.NoError(t, l.FreeOldest(l.segs[1].Inc))
 	require.Equal(t, ended[1:], l.Ended(11))
 	first := l.First()
 	require.Greater(t, first, uint64(1))

@@ -339,14 +339,15 @@ func (l *Log) Ended(before uint64) []*segment.File {
 	return out
 }
 
-// FreeOldest frees the oldest segment, durably. It must be one that Ended returned.
-func (l *Log) FreeOldest() error {
+// FreeOldest frees the oldest segment, durably. It must be one that Ended returned. oldestLive is the oldest incarnation
+// to which a row refers.
+func (l *Log) FreeOldest(oldestLive uint64) error {
 	segs := l.list()
 	if len(segs) == 1 { // a segment that is created meanwhile would claim to follow this one
 		l.supply.mu.Lock()
 		defer l.supply.mu.Unlock()
 	}
-	err := l.cfg.Segments.AdvanceBeginning()
+	err := l.cfg.Segments.AdvanceBeginning(oldestLive)
 	if err == nil {
 		err = l.free(segs[0], l.KeepFree())
 	}
