@@ -32,8 +32,8 @@ func (r *Replica) addLost(h Header) {
 	}
 }
 
-// onMarkLost records a loss that the driver has found. The review no longer waits for the chunk, because it only has to
-// find out what is missing.
+// onMarkLost records a loss that the driver has found. A review only identifies missing chunks, so it stops waiting for
+// this one.
 func (r *Replica) onMarkLost(h Header) {
 	if !r.active || len(r.lost) >= maxMarked || r.byChunk[h.ID] != nil || r.beingRemoved(h.ID) {
 		return

@@ -21,7 +21,7 @@ const (
 	// MaxDeleteKeys is the maximum number of keys in a DeleteMany.
 	MaxDeleteKeys = 1000
 	// MaxUploads is the maximum number of unfinished uploads of one key, and maxUploadBytes the size of their rows.
-	// Everything else that a client writes to a key replaces what it wrote before.
+	// Uploads need a limit because they accumulate instead of replacing each other.
 	MaxUploads     = 1000
 	maxUploadBytes = 1 << 20
 	// MaxDoneParts is the maximum number of parts in a ReleaseDone. Each has a part row and at most

@@ -53,11 +53,13 @@ func (p *planner) damage(id chain.StoreID) int {
 }
 
 // mayLeave reports whether the surplus member on a store may leave its chain. While members lack chunks, it could have the
-// only copy of one. The only member on a full store leaves nevertheless: it stops all writes, and the others have room for
-// what they lack. Its store keeps each chunk until all remaining members have a copy.
+// only copy of one. The only member on a full store may still leave, because its disk blocks all writes and the others have
+// room for what they lack. Its store keeps each chunk until all remaining members have a copy.
 func (p *planner) mayLeave(c *Chain, id chain.StoreID) bool {
-	blocks := func(r chain.ReplicaID) bool { return p.obs.Stores[r.Store].Full != (r.Store == id) }
-	return !p.obs.LackChunks[c.Config.Chain] || !slices.ContainsFunc(c.Config.Serving, blocks)
+	isOnlyFullMember := !slices.ContainsFunc(c.Config.Serving, func(r chain.ReplicaID) bool {
+		return p.obs.Stores[r.Store].Full != (r.Store == id)
+	})
+	return !p.obs.LackChunks[c.Config.Chain] || isOnlyFullMember
 }
 
 // spread returns how badly the members of a chain are spread over failure domains, without the
