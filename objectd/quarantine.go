@@ -20,9 +20,8 @@ const (
 	fullSweepEvery = 5 * time.Second
 )
 
-// sweep drops the quarantined copies of a disk whose chains are complete. It looks for them
-// once a minute and keeps them for QuarantineGrace, unless the store is full. It keeps the
-// copies that objects need.
+// sweep drops the quarantined copies of a disk that sweepCheck allows. It looks for them once a minute and keeps them
+// for QuarantineGrace, unless the store is full.
 func (n *Node) sweep(d *disk) {
 	for n.waitForSweep(d) && !d.hasFailed() {
 		copies, bytes, err := n.dropDue(d)
@@ -52,16 +51,15 @@ func (n *Node) waitForSweep(d *disk) bool {
 // dropDue drops the copies that are due. It returns early when the node stops.
 func (n *Node) dropDue(d *disk) (copies int, bytes int64, err error) {
 	for {
-		due, err := n.findDue(d)
+		full := d.st.Free() <= 0
+		due, err := n.findDue(d, full)
 		if err != nil {
 			return copies, bytes, err
 		}
 		for batch := range slices.Chunk(due, dropBatch) {
 			// A chain may have lost a member since findDue checked it.
-			s := n.newSurvey()
-			batch = slices.DeleteFunc(batch, func(q store.QuarantinedChunk) bool {
-				return !n.mayDropQuarantined(q.Key.Chain) || s.classify(q.Key.Chain, q.Header) != needNone
-			})
+			check := n.newSweepCheck(full)
+			batch = slices.DeleteFunc(batch, func(q store.QuarantinedChunk) bool { return !check.mayDrop(&q) })
 			if err := n.dropCopies(d, batch); err != nil {
 				return copies, bytes, err
 			}
@@ -77,20 +75,14 @@ func (n *Node) dropDue(d *disk) (copies int, bytes int64, err error) {
 }
 
 // findDue returns copies that may be dropped now, at most maxDue.
-func (n *Node) findDue(d *disk) (due []store.QuarantinedChunk, err error) {
+func (n *Node) findDue(d *disk, full bool) (due []store.QuarantinedChunk, err error) {
 	before := time.UnixMilli(n.cfg.Clock.Now().WallMs)
-	if d.st.Free() > 0 {
+	if !full {
 		before = before.Add(-n.cfg.QuarantineGrace)
 	}
-	s, complete := n.newSurvey(), map[chain.ChainID]bool{}
+	check := n.newSweepCheck(full)
 	err = d.st.EachQuarantined(func(q store.QuarantinedChunk) bool {
-		if q.Since.After(before) {
-			return true
-		}
-		if _, asked := complete[q.Key.Chain]; !asked {
-			complete[q.Key.Chain] = n.mayDropQuarantined(q.Key.Chain)
-		}
-		if complete[q.Key.Chain] && s.classify(q.Key.Chain, q.Header) == needNone {
+		if !q.Since.After(before) && check.mayDrop(&q) {
 			due = append(due, q)
 		}
 		return len(due) < maxDue
@@ -98,9 +90,37 @@ func (n *Node) findDue(d *disk) (due []store.QuarantinedChunk, err error) {
 	return due, err
 }
 
-// mayDropQuarantined reports whether the sweep may drop copies of a chain. It must be complete, apart from missing chunks.
-// Restoring those may need the space of the quarantine.
-func (n *Node) mayDropQuarantined(id chain.ChainID) bool {
+// sweepCheck decides which copies of one store may be dropped. It asks about each chain once.
+type sweepCheck struct {
+	*survey
+	full     bool
+	complete map[chain.ChainID]bool
+}
+
+func (n *Node) newSweepCheck(full bool) *sweepCheck {
+	return &sweepCheck{survey: n.newSurvey(), full: full, complete: map[chain.ChainID]bool{}}
+}
+
+// mayDrop reports whether the chain of a copy is complete and does not need it. A full store also drops the copies of
+// deleted objects from incomplete chains, because it may need their space to join these.
+func (c *sweepCheck) mayDrop(q *store.QuarantinedChunk) bool {
+	id := q.Key.Chain
+	if _, asked := c.complete[id]; !asked {
+		c.complete[id] = c.node.isComplete(id)
+	}
+	if c.complete[id] {
+		return c.classify(id, q.Header) == needNone
+	}
+	if !c.full {
+		return false
+	}
+	referenced, ok := c.isReferenced(q.Header)
+	return ok && !referenced
+}
+
+// isComplete reports whether a chain is complete, apart from missing chunks. Restoring those may need the space of the
+// quarantine.
+func (n *Node) isComplete(id chain.ChainID) bool {
 	if a := n.auditorOf(id); a != nil && a.lacksChunks.Load() {
 		c := n.Map().Chains[id]
 		return len(c.Serving) >= int(c.Factor)

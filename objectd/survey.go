@@ -48,12 +48,8 @@ func (s *survey) lookUp(on chain.ChainID, h data.Header) need {
 	if found := s.node.needOfMembers(on, h.ID); found == needNone || found == needUnknown {
 		return found
 	}
-	if s.unanswered[h.Bucket] {
-		return needUnknown
-	}
-	referenced, err := s.node.cfg.IsReferenced(h)
-	if err != nil {
-		s.unanswered[h.Bucket] = true
+	referenced, ok := s.isReferenced(h)
+	if !ok {
 		return needUnknown
 	}
 	if !referenced {
@@ -61,6 +57,18 @@ func (s *survey) lookUp(on chain.ChainID, h data.Header) need {
 	}
 	// The chunk may have been on its way down the chain. It was on every member before a row referred to it.
 	return s.node.needOfMembers(on, h.ID)
+}
+
+// isReferenced reports whether a row refers to a chunk. ok is false if its tablet does not answer.
+func (s *survey) isReferenced(h data.Header) (referenced, ok bool) {
+	if s.unanswered[h.Bucket] {
+		return false, false
+	}
+	referenced, err := s.node.cfg.IsReferenced(h)
+	if err != nil {
+		s.unanswered[h.Bucket] = true
+	}
+	return referenced, err == nil
 }
 
 // needOfMembers returns the need of a chunk to which a row refers.

@@ -165,6 +165,64 @@ func TestFullDiskDropsItsQuarantineAtOnce(t *testing.T) {
 	})
 }
 
+// Regression: a disk returned after its objects had been replaced. It had no room for the new ones beside the old ones, which
+// stayed in quarantine until it had joined. All chains refused new objects meanwhile.
+func TestAReturningDiskMakesRoomToJoin(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		ctx := testContext(t)
+		c := build(t, Config{DataChains: 1, Tablets: 1})
+		require.NoError(t, c.Start(ctx))
+		require.NoError(t, NewLedger().Prepare(ctx, c.Process()))
+		putMany(t, ctx, c.Process(), "old", 100)
+		away := c.Disks()[2]
+		require.NoError(t, c.Stop())
+		require.NoError(t, c.PullOut(away))
+		require.NoError(t, c.Start(ctx))
+		p := c.Process()
+		require.NoError(t, p.WaitWriting(ctx))
+		for i := range 100 {
+			_, err := p.Backend.Delete(ctx, objects.Delete{Bucket: "ledger", Key: fmt.Sprint("old", i)})
+			require.NoError(t, err)
+		}
+		p.Removal.MakeRoom(ctx)
+		putMany(t, ctx, p, "new", 40)
+		require.NoError(t, c.Stop())
+
+		require.NoError(t, c.PutBack(away))
+		away.Fill(66 << 20) // little more than the store reserves
+		require.NoError(t, c.Start(ctx))
+		time.Sleep(5 * time.Minute)
+		p = c.Process()
+		require.Equal(t, 40, p.Node.Stats(ctx)[away.ID].Chunks)
+		putMany(t, ctx, p, "later", 1)
+		require.NoError(t, c.Stop())
+	})
+}
+
+// The last intact copy of a chunk may be in quarantine. A full disk keeps it while the chain lacks a member.
+func TestAFullDiskKeepsReferencedCopiesOfAnIncompleteChain(t *testing.T) {
+	damageTest(t, 100<<10, func(t *testing.T, ctx context.Context, c *Cluster, content []byte) {
+		full, p := c.Disks()[0], c.Process()
+		require.Equal(t, 1, flipByte(t, full, content))
+		require.NoError(t, waitUntil(ctx, "the copy is repaired", func() error {
+			require.NoError(t, get(t, ctx, c, content))
+			if _, damaged, aside := sumStats(p); damaged != 0 || aside != 1 {
+				return errNotYet
+			}
+			return nil
+		}))
+		require.NoError(t, c.Stop())
+		require.NoError(t, c.PullOut(c.Disks()[2]))
+		full.Fill(60 << 20) // less than the store reserves
+		require.NoError(t, c.Start(ctx))
+		time.Sleep(2 * time.Minute)
+		_, _, aside := sumStats(c.Process())
+		require.Equal(t, 1, aside)
+		deleteAndRelease(t, ctx, c.Process())
+		require.Less(t, waitQuarantineEmpty(t, ctx, c.Process()), time.Minute)
+	})
+}
+
 // listFormer returns the replicas that left their chains.
 func listFormer(p *Process) (out map[chain.ChainID][]chain.ReplicaID) {
 	out = map[chain.ChainID][]chain.ReplicaID{}
