@@ -172,6 +172,9 @@ func (s *Store) splitFree(u vfs.Usage) freeSpace {
 	reserve = max(reserve, int64(n[segment.Record]/reservedPart)*s.cfg.SegmentSize)
 	left := int64(u.Available) + int64(n[segment.Free])*s.cfg.SegmentSize
 	free := left - reserve - s.cfg.SegmentSize - s.rowReserve.Load()
+	if s.log.Room() < s.cfg.SegmentSize/2 {
+		free -= s.cfg.SegmentSize // chunks must not take the segment that the log is about to prepare
+	}
 	if largest := s.largestChunk(); free < largest {
 		free -= largest
 	}

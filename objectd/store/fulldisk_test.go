@@ -374,3 +374,31 @@ func TestNewRowsRaiseTheirReserveAtOnce(t *testing.T) {
 		require.LessOrEqual(t, s.rowReserve.Load()-before, s.cfg.SegmentSize+before/10)
 	})
 }
+
+// Regression: chunks took the space for the next segment of the log just before that was prepared. The log then had no room
+// for removals, so the store left its chains and stayed full until a restart.
+func TestChunksLeaveRoomForTheNextSegmentOfTheLog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const size = 3 * chain.MaxChunk // so that the last segment for chunks can exceed the free space
+		mem := newDisk(4*size - 4<<20)
+		cfg := testConfig(mem)
+		cfg.SegmentSize, cfg.ReserveBytes = size, size // as on a small disk
+		s, err := Open(cfg)
+		require.NoError(t, err)
+		defer s.Close()
+		defer mem.SetCapacity(1 << 30)
+		require.NoError(t, appendAll(s, created(), CreateReplica(dt, chain.KindData)))
+		synctest.Wait()
+		s.maintenance.mu.Lock() // maintenance is busy, and prepares no segment
+		for s.log.Room() >= size/2 {
+			require.NoError(t, appendAll(s, State(dt, chain.KindData, make([]byte, 50_000))))
+		}
+		for n := 0; err == nil; n++ {
+			err = writeChunk(s, dt, n, 1<<20)
+		}
+		s.maintenance.mu.Unlock()
+		require.ErrorIs(t, err, ErrFull)
+		require.NoError(t, s.Maintain())
+		require.Greater(t, s.log.Room(), cfg.SegmentSize)
+	})
+}
