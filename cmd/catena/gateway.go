@@ -29,6 +29,7 @@ type gateway struct {
 
 func (srv *server) addGateway() {
 	g := &gateway{srv: srv}
+	srv.gatewayStarting.Store(true)
 	srv.Group.Add(lifecycle.Part{Name: "gateway", Start: g.start, Stop: g.stop})
 }
 
@@ -59,7 +60,10 @@ func (g *gateway) start(ctx context.Context) error {
 	for _, ln := range g.lns {
 		g.serve(ln)
 	}
-	go g.makeBuckets(context.WithoutCancel(ctx))
+	go func() {
+		g.makeBuckets(context.WithoutCancel(ctx))
+		g.srv.gatewayStarting.Store(false)
+	}()
 	return nil
 }
 

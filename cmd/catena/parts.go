@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"catena/chain"
@@ -64,6 +65,8 @@ type server struct {
 	fs vfs.FS
 	// devices has the device of each store.
 	devices map[chain.StoreID]device
+	// gatewayStarting is set until the gateway listens and has tried to create the buckets of the settings.
+	gatewayStarting atomic.Bool
 }
 
 // startMasters opens the voters in the data directories and reports missing stores to the
@@ -211,7 +214,18 @@ func (srv *server) startStores(context.Context) error {
 	srv.Operator.setServer(srv)
 	// This must come last: the admin listener already serves, and SetReady publishes the
 	// fields above to it.
-	srv.SetReady(srv.Ready)
+	srv.SetReady(srv.ready)
+	return nil
+}
+
+// ready returns nil if a client can use the server and the buckets of its settings.
+func (srv *server) ready(ctx context.Context) error {
+	if err := srv.Ready(ctx); err != nil {
+		return err
+	}
+	if srv.gatewayStarting.Load() {
+		return errors.New("starting")
+	}
 	return nil
 }
 

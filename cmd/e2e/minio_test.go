@@ -169,3 +169,16 @@ func joined(t *testing.T, files ...string) string {
 	require.NoError(t, os.WriteFile(path, all, 0o600))
 	return path
 }
+
+// Regression: /readyz reported ready before the buckets of the settings existed.
+func TestAReadyServerHasTheBucketsOfItsSettings(t *testing.T) {
+	var names []string
+	for i := range 200 {
+		names = append(names, fmt.Sprint("bucket-", i))
+	}
+	srv := serve(t, false, "--buckets", strings.Join(names, ","))
+	c, _ := front{endpoint: srv.Endpoint(), srv: srv}.minioClient(t, "")
+	found, err := c.ListBuckets(t.Context())
+	require.NoError(t, err)
+	require.Len(t, found, len(names))
+}
