@@ -159,7 +159,7 @@ func (c *absence) restoreAdvice(path string, broken bool) string {
 	case c.starved:
 		return "to bring it back, free space on its disk and restart"
 	case c.used:
-		return joinAdvice(c.otherFiles, "it rejoins them as soon as its log has room")
+		return joinAdvice(c.otherFiles, "it rejoins them as soon as its log has room; if that takes minutes, restart the server")
 	}
 	return fmt.Sprintf("to bring it back, start with %s as it was", path)
 }

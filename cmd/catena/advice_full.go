@@ -95,11 +95,11 @@ func fullAdvice(s *admin.Store, f fullness) string {
 		parts = append(parts, fmt.Sprintf("unfinished uploads reserve %s of its disk, in addition to what they have received", formatSize(f.reserved)))
 	}
 	if s.Space != nil && s.Space.Quarantined > 0 {
-		how := "they are removed when all chains have all their copies"
+		how := "those of deleted objects are being removed, and the others when all chains have all their copies"
 		if f.complete {
 			how = fmt.Sprintf("`catena quarantine drop --store %s` frees it now", s.ID)
 		}
-		parts = append(parts, fmt.Sprintf("quarantined copies take %s: %s", formatSize(s.Space.QuarantinedBytes), how))
+		parts = append(parts, fmt.Sprintf("quarantined copies take up to %s: %s", formatSize(s.Space.QuarantinedBytes), how))
 	}
 	if !noReserve {
 		parts = append(parts, f.deleteAdvice()...)
@@ -150,8 +150,9 @@ func (f *fullness) deleteAdvice() []string {
 	}
 	back, until := formatSize(f.releasing), f.until.Format(time.RFC3339)
 	if f.releasing > f.short+enoughRoom {
-		return []string{fmt.Sprintf("enough objects are deleted: about %s will be free by %s", back, until)}
+		return []string{fmt.Sprintf("enough objects are deleted: up to %s will be free by %s", back, until),
+			"copies that share their data free less, so read the status again then"}
 	}
-	return []string{more, fmt.Sprintf("deleted objects free about %s by %s", back, until),
+	return []string{more, fmt.Sprintf("deleted objects free up to %s by %s", back, until),
 		"that does not include deleted and overwritten objects of up to 64KiB, so read the status again after a minute"}
 }

@@ -77,7 +77,7 @@ func (srv *server) storesFor(st *master.Status, m diskSpace) []admin.Store {
 		}
 		if sp, ok := m.space[s.ID]; ok {
 			out[i].Space = spaceFor(sp, srv.devices[s.ID], srv.Config.QuarantineGrace)
-			out[i].Space.Releasing = releasing[s.ID]
+			out[i].Space.Releasing = min(releasing[s.ID], sp.ChunkBytes) // copies share their chunks
 		}
 		if slow, ok := m.slow[s.ID]; ok && s.Alive {
 			out[i].SlowSince = toSecond(time.Now().Add(-slow))

@@ -123,7 +123,7 @@ func TestStatusOfARealServer(t *testing.T) {
 	starved.ID, starved.State = srv.Identity.Plan().Use[0].Store, chain.StoreFailed
 	told := srv.storesFor(&master.Status{BelowFactor: 1, Stores: []master.StoreStatus{starved}}, diskSpace{})
 	require.Equal(t, "absent", told[0].State)
-	require.Contains(t, told[0].Next, "it rejoins them as soon as its log has room", "its directory is in use, so no restart is needed")
+	require.Contains(t, told[0].Next, "it rejoins them as soon as its log has room", "its directory is in use")
 
 	var b bytes.Buffer
 	require.NoError(t, printStatus(&b, st, false))
@@ -309,8 +309,8 @@ func TestAdviceForAbsentStores(t *testing.T) {
 			"to bring it back, give /d2 and all files in it to the server's user with chown -R, and restart"},
 		"no longer":                 {hour, absence{}, noLonger + asItWas + replace},
 		"not missed":                {hour, absence{complete: true}, notMissed + asItWas + replace},
-		"no room":                   {hour, absence{complete: true, used: true}, notMissed + "it rejoins them as soon as its log has room"},
-		"no room because of others": {hour, absence{complete: true, used: true, otherFiles: "other files"}, notMissed + "other files; it rejoins them as soon as its log has room"},
+		"no room":                   {hour, absence{complete: true, used: true}, notMissed + "it rejoins them as soon as its log has room; if that takes minutes, restart the server"},
+		"no room because of others": {hour, absence{complete: true, used: true, otherFiles: "other files"}, notMissed + "other files; it rejoins them as soon as its log has room; if that takes minutes, restart the server"},
 		"ended for room":            {hour, absence{complete: true, used: true, starved: true}, notMissed + "to bring it back, free space on its disk and restart"},
 		"broken":                    {broken, absence{used: true}, noLonger + repair + replace},
 		"broken, nearly full":       {broken, absence{used: true, full: true}, noLonger + repair + replace},
@@ -503,9 +503,10 @@ func TestAdviceForFullStores(t *testing.T) {
 		"objects of up to 64KiB free space once about an eighth of them is deleted"
 	require.Equal(t, goOn+toDo+later, advice(0, nil))
 	sp.Releasing = 300 << 20
-	require.Equal(t, goOn+toDo+"deleted objects free about 300MiB by 2026-11-25T12:00:00Z; "+
+	require.Equal(t, goOn+toDo+"deleted objects free up to 300MiB by 2026-11-25T12:00:00Z; "+
 		"that does not include deleted and overwritten objects of up to 64KiB, so read the status again after a minute", advice(-290<<20, &admin.Releasing{Until: until}))
-	require.Equal(t, goOn+"enough objects are deleted: about 300MiB will be free by 2026-11-25T12:00:00Z", advice(-200<<20, &admin.Releasing{Until: until}))
+	require.Equal(t, goOn+"enough objects are deleted: up to 300MiB will be free by 2026-11-25T12:00:00Z; "+
+		"copies that share their data free less, so read the status again then", advice(-200<<20, &admin.Releasing{Until: until}))
 	sp.Used, sp.Releasing = 300<<20, 0
 	require.Equal(t, goOn+"other files take 572MiB of its disk: move them elsewhere, except for directories of Catena; "+toDo+later, advice(0, nil))
 	sp.Used, sp.Reserved = 800<<20, 700<<20
@@ -678,8 +679,8 @@ func TestAdviceForMissingInodes(t *testing.T) {
 // last one while a chain lacks a member.
 func TestAdviceToDropTheQuarantineOnlyIfAccepted(t *testing.T) {
 	s := admin.Store{ID: "0123456789", Space: &admin.Space{Kept: 128 << 20, Total: 1000 << 20, Quarantined: 2, QuarantinedBytes: 300 << 20}}
-	require.Contains(t, fullAdvice(&s, fullness{}), "quarantined copies take 300MiB: they are removed when all chains have all their copies")
-	require.Contains(t, fullAdvice(&s, fullness{complete: true}), "quarantined copies take 300MiB: `catena quarantine drop --store 0123456789` frees it now")
+	require.Contains(t, fullAdvice(&s, fullness{}), "quarantined copies take up to 300MiB: those of deleted objects are being removed, and the others when all chains have all their copies")
+	require.Contains(t, fullAdvice(&s, fullness{complete: true}), "quarantined copies take up to 300MiB: `catena quarantine drop --store 0123456789` frees it now")
 }
 
 // With two of three disks lost, status used to report only that writes are refused. Tablets

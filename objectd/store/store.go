@@ -200,7 +200,7 @@ func (s *Store) Stats() Stats {
 	}
 	sp := s.space.Stats()
 	st.Chunks, st.Quarantined, st.ChunkBytes, st.ReservedBytes = sp.Chunks, sp.Quarantined, sp.Bytes, sp.Reserved
-	st.QuarantinedBytes, st.QuarantinedLast = sp.QuarantinedBytes, sp.QuarantinedLast
+	st.QuarantinedBytes, st.QuarantinedLast = min(sp.QuarantinedBytes, sp.Bytes), sp.QuarantinedLast
 	if st.Failed == nil {
 		st.RowBytes = int64(s.rows.Metrics().DiskSpaceUsage())
 	}
