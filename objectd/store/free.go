@@ -170,11 +170,13 @@ func (s *Store) splitFree(u vfs.Usage) freeSpace {
 	}
 	n, _ := s.segs.Count()
 	reserve = max(reserve, int64(n[segment.Record]/reservedPart)*s.cfg.SegmentSize)
+	if s.log.Room() < s.cfg.SegmentSize {
+		// The next segment of the log is not prepared yet. One chunk can take a whole segment, and must leave
+		// that one and the one for maintenance.
+		reserve = max(reserve, 2*s.cfg.SegmentSize-s.largestChunk())
+	}
 	left := int64(u.Available) + int64(n[segment.Free])*s.cfg.SegmentSize
 	free := left - reserve - s.cfg.SegmentSize - s.rowReserve.Load()
-	if s.log.Room() < s.cfg.SegmentSize/2 {
-		free -= s.cfg.SegmentSize // chunks must not take the segment that the log is about to prepare
-	}
 	if largest := s.largestChunk(); free < largest {
 		free -= largest
 	}

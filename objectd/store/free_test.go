@@ -181,7 +181,7 @@ func TestStoreWithoutRoomForALargeChunkIsFull(t *testing.T) {
 	var clock secondsClock
 	reg := prometheus.NewRegistry()
 	cfg := freeConfig(mem, &clock)
-	cfg.SegmentSize, cfg.Registerer = 2*chain.MaxChunk, reg
+	cfg.SegmentSize, cfg.ReserveBytes, cfg.Registerer = 2*chain.MaxChunk, 4*chain.MaxChunk, reg
 	s, err := Open(cfg)
 	require.NoError(t, err)
 	require.NoError(t, appendAll(s, CreateReplica(dt, chain.KindData)))

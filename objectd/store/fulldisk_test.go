@@ -375,7 +375,7 @@ func TestNewRowsRaiseTheirReserveAtOnce(t *testing.T) {
 	})
 }
 
-// Regression: chunks took the space for the next segment of the log just before that was prepared. The log then had no room
+// Regression: chunks took the space for the next segment of the log before that was prepared. The log then had no room
 // for removals, so the store left its chains and stayed full until a restart.
 func TestChunksLeaveRoomForTheNextSegmentOfTheLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -388,16 +388,13 @@ func TestChunksLeaveRoomForTheNextSegmentOfTheLog(t *testing.T) {
 		defer s.Close()
 		defer mem.SetCapacity(1 << 30)
 		require.NoError(t, appendAll(s, created(), CreateReplica(dt, chain.KindData)))
-		synctest.Wait()
-		s.maintenance.mu.Lock() // maintenance is busy, and prepares no segment
-		for s.log.Room() >= size/2 {
-			require.NoError(t, appendAll(s, State(dt, chain.KindData, make([]byte, 50_000))))
-		}
 		for n := 0; err == nil; n++ {
 			err = writeChunk(s, dt, n, 1<<20)
 		}
-		s.maintenance.mu.Unlock()
 		require.ErrorIs(t, err, ErrFull)
+		for s.log.Written() <= size/2 {
+			require.NoError(t, appendAll(s, State(dt, chain.KindData, make([]byte, 50_000))))
+		}
 		require.NoError(t, s.Maintain())
 		require.Greater(t, s.log.Room(), cfg.SegmentSize)
 	})

@@ -93,7 +93,7 @@ func (s *Store) putRows(b *pebble.Batch, k Key, e *index.Entry, no uint64, at wa
 		p := &rows.Puts[i]
 		key = append(key[:prefixLen], p.Key...)
 		val = s.appendPut(val[:0], head, p, e.Payload, at)
-		s.rowReserve.Add(int64(len(key)+len(val)) / 2)
+		s.reserveForRow(key, val)
 		if err := b.Set(key, val, nil); err != nil {
 			return err
 		}
@@ -106,6 +106,9 @@ func (s *Store) putRows(b *pebble.Batch, k Key, e *index.Entry, no uint64, at wa
 	}
 	return nil
 }
+
+// reserveForRow adds a new row to rowReserve.
+func (s *Store) reserveForRow(key, value []byte) { s.rowReserve.Add(int64(len(key)+len(value)) / 2) }
 
 // appendPut encodes the value of a row that an entry sets. payload is the entry's, at its location.
 func (s *Store) appendPut(b []byte, h rowHead, p *tablet.Put, payload []byte, at wal.Place) []byte {

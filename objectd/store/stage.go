@@ -101,7 +101,11 @@ func (st *stager) page(r *Record, c *pageRecord) error {
 				continue
 			}
 		}
-		if err := errors.Join(b.Set(key, st.s.encodePageRow(p), nil), markDamagedRow(b, r.key, p)); err != nil {
+		value := st.s.encodePageRow(p)
+		if r.origin == 0 { // not a copy
+			st.s.reserveForRow(key, value)
+		}
+		if err := errors.Join(b.Set(key, value, nil), markDamagedRow(b, r.key, p)); err != nil {
 			return err
 		}
 	}
