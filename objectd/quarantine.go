@@ -101,8 +101,8 @@ func (n *Node) newSweepCheck(full bool) *sweepCheck {
 	return &sweepCheck{survey: n.newSurvey(), full: full, complete: map[chain.ChainID]bool{}}
 }
 
-// mayDrop reports whether the chain of a copy is complete and does not need it. A full store also drops the copies of
-// deleted objects from incomplete chains, because it may need their space to join these.
+// mayDrop reports whether the sweep may drop q. Its chain must be complete and must not need it. A full store also drops
+// the copies of deleted objects from incomplete chains, because it may need their space to join those chains.
 func (c *sweepCheck) mayDrop(q *store.QuarantinedChunk) bool {
 	id := q.Key.Chain
 	if _, asked := c.complete[id]; !asked {

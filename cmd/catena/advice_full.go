@@ -150,8 +150,8 @@ func (f *fullness) deleteAdvice() []string {
 	}
 	back, until := formatSize(f.releasing), f.until.Format(time.RFC3339)
 	if f.releasing > f.short+enoughRoom {
-		return []string{fmt.Sprintf("enough objects are deleted: up to %s will be free by %s", back, until),
-			"copies that share their data free less, so read the status again then"}
+		return []string{fmt.Sprintf("enough objects are probably deleted: up to %s will be free by %s", back, until),
+			"objects made with CopyObject share data and may free less, so read the status again then"}
 	}
 	return []string{more, fmt.Sprintf("deleted objects free up to %s by %s", back, until),
 		"that does not include deleted and overwritten objects of up to 64KiB, so read the status again after a minute"}

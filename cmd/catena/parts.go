@@ -218,7 +218,7 @@ func (srv *server) startStores(context.Context) error {
 	return nil
 }
 
-// ready returns nil if a client can use the server and the buckets of its settings.
+// ready returns nil if the server works and its gateway has started.
 func (srv *server) ready(ctx context.Context) error {
 	if err := srv.Ready(ctx); err != nil {
 		return err

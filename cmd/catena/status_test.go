@@ -505,8 +505,8 @@ func TestAdviceForFullStores(t *testing.T) {
 	sp.Releasing = 300 << 20
 	require.Equal(t, goOn+toDo+"deleted objects free up to 300MiB by 2026-11-25T12:00:00Z; "+
 		"that does not include deleted and overwritten objects of up to 64KiB, so read the status again after a minute", advice(-290<<20, &admin.Releasing{Until: until}))
-	require.Equal(t, goOn+"enough objects are deleted: up to 300MiB will be free by 2026-11-25T12:00:00Z; "+
-		"copies that share their data free less, so read the status again then", advice(-200<<20, &admin.Releasing{Until: until}))
+	require.Equal(t, goOn+"enough objects are probably deleted: up to 300MiB will be free by 2026-11-25T12:00:00Z; "+
+		"objects made with CopyObject share data and may free less, so read the status again then", advice(-200<<20, &admin.Releasing{Until: until}))
 	sp.Used, sp.Releasing = 300<<20, 0
 	require.Equal(t, goOn+"other files take 572MiB of its disk: move them elsewhere, except for directories of Catena; "+toDo+later, advice(0, nil))
 	sp.Used, sp.Reserved = 800<<20, 700<<20

@@ -189,7 +189,7 @@ func (l liveness) rewriteBytes() int64 {
 // Pebble needs up to a segment for a compaction. It also keeps the old version of a copied row until the new one has reached
 // the last level, and the other levels can have almost half the size of that.
 func (l liveness) rowReserve(cfg *Config, stored int64) int64 {
-	oldVersions := max(min(stored/2, l.rows+l.rows/2-stored), 0) // that compaction may still create
+	oldVersions := max(min(stored/2, l.rows+l.rows/2-stored), 0) // compaction may still create these
 	return min(l.rewriteBytes(), cfg.SegmentSize) + oldVersions
 }
 

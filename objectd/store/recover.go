@@ -167,7 +167,7 @@ func (s *Store) reportLogGap() {
 		return
 	}
 	s.segs.AvoidUsedSlots()
-	s.cfg.Logger.Error("segment files of the log are missing, so small objects may be damaged on this disk; if you still have the files, stop the server and put them back")
+	s.cfg.Logger.Error("segment files of the log are missing, so small objects may be damaged on this disk; if you still have the files, stop the server and put them back, but overwrite no file")
 	if !s.HadDamage() {
 		s.countDamagedRead()
 	}

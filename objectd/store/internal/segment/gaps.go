@@ -45,8 +45,8 @@ func (d *Dir) AvoidUsedSlots() {
 }
 
 // AdvanceBeginning makes the second record segment the beginning of the log, durably. It must be called before the oldest
-// one is freed. oldestLive is the oldest incarnation to which a row refers. A gap stays visible until it precedes the
-// oldest segment and no row refers to it.
+// one is freed. oldestLive is the oldest incarnation to which a row refers. A gap stays visible until all older segments
+// are freed and no row refers to the lost one.
 func (d *Dir) AdvanceBeginning(oldestLive uint64) error {
 	log := d.ByKind(Record)
 	if len(log) < 2 || oldestLive < log[0].Inc || d.isAfterGap(log, 1) {

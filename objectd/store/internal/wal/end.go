@@ -23,7 +23,7 @@ func (l *Log) Finish(last uint64) error {
 	i := slices.Index(l.segs, l.end)
 	for _, g := range l.segs[i:] {
 		if g.first == 0 && l.cfg.Segments.FollowsGap(g.File) { // freeing it would hide the loss
-			return damage(g, 0, "the segment before it, with the newest records, is missing")
+			return damage(g, 0, "the previous segment is missing")
 		}
 	}
 	for _, g := range slices.Backward(slices.Clone(l.segs[i+1:])) { // so that a crash leaves no gap
