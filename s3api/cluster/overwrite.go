@@ -19,6 +19,9 @@ const (
 	overwriteRate = 512 << 10
 	// minOverwriteSize is the least that a write counts for.
 	minOverwriteSize = 4 << 10
+	// maxOverwriteWait limits the wait for a turn, because a waiting request keeps its slot from other clients. A client
+	// that writes a key one request at a time never waits that long.
+	maxOverwriteWait = 250 * time.Millisecond
 	// minSweepSize is the number of keys below which none is forgotten.
 	minSweepSize = 1024
 )
@@ -39,7 +42,7 @@ type objectID struct {
 	key    string
 }
 
-// reserve returns how long a write of size bytes must wait. If that exceeds maxRoomWait, it reserves nothing and
+// reserve returns how long a write of size bytes must wait. If that exceeds maxOverwriteWait, it reserves nothing and
 // returns false.
 func (l *overwriteLimiter) reserve(id objectID, size int, now time.Time) (wait time.Duration, ok bool) {
 	l.mu.Lock()
@@ -51,7 +54,7 @@ func (l *overwriteLimiter) reserve(id objectID, size int, now time.Time) (wait t
 		maps.DeleteFunc(l.next, func(_ objectID, next time.Time) bool { return !next.After(now) })
 		l.sweepSize = max(2*len(l.next), minSweepSize)
 	}
-	if wait = max(l.next[id].Sub(now), 0); wait > maxRoomWait {
+	if wait = max(l.next[id].Sub(now), 0); wait > maxOverwriteWait {
 		return 0, false
 	}
 	l.next[id] = now.Add(wait + time.Duration(max(size, minOverwriteSize))*time.Second/overwriteRate)

@@ -50,7 +50,14 @@ func TestOverwritesAreLimitedOnANearlyFullDisk(t *testing.T) {
 		require.Zero(t, refused)
 
 		took, refused = putAll(100, sameKey)
-		require.Equal(t, 10*time.Second, took)
-		require.EqualValues(t, 100-81, refused, "one at once, and then eight a second")
+		require.Equal(t, time.Second/4, took, "waiting requests kept the slots of others for seconds")
+		require.EqualValues(t, 100-3, refused)
+
+		began := time.Now()
+		for range 80 {
+			_, refused = putAll(1, sameKey)
+			require.Zero(t, refused, "one request at a time")
+		}
+		require.Equal(t, 10*time.Second, time.Since(began), "eight a second")
 	})
 }
