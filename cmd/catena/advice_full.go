@@ -36,6 +36,8 @@ type fullness struct {
 	complete bool
 	// stuck is set if other stores have room, but no more of its replicas can move there.
 	stuck bool
+	// outage is set if chains accept no writes. Removals in them wait.
+	outage bool
 	// lacksInodes is set if the disk has space, but its file system has too few free inodes.
 	lacksInodes bool
 }
@@ -84,7 +86,7 @@ func fullAdvice(s *admin.Store, f fullness) string {
 		return "it has room again: it accepts new objects, and is shown as full until it has had room for 10 seconds"
 	}
 	noReserve := s.Space != nil && s.Space.Total > 0 && (s.Space.Kept < minReserve || s.Space.LogWaits)
-	parts := []string{fullEffect(s.Replicas, f.lacksInodes, noReserve)}
+	parts := []string{f.effect(s.Replicas, noReserve)}
 	if f.lacksInodes {
 		return parts[0]
 	}
@@ -116,21 +118,21 @@ func otherFilesAdvice(sp *admin.Space, size int64) string {
 	return fmt.Sprintf("other files take %s of its disk: move them elsewhere, except for directories of Catena", formatSize(size))
 }
 
-// fullEffect returns what a full store with this number of chains refuses. If that is urgent, it also
+// effect returns what a full store with this number of chains refuses. If that is urgent, it also
 // returns what to do first.
-func fullEffect(chains int, lacksInodes, noReserve bool) string {
+func (f *fullness) effect(chains int, noReserve bool) string {
 	refuses := fmt.Sprintf("its %d chains refuse new objects with 507", chains)
 	if chains == 0 {
 		refuses = "it has no chains, and gets none until it has room"
 	}
 	switch {
-	case lacksInodes:
+	case f.lacksInodes:
 		return refuses + ", because its file system has too few free inodes, and deletes may stop soon: " +
 			"delete other files on its disk, or move them elsewhere; `df -i` counts inodes"
 	case noReserve:
 		return refuses + ", and its disk has almost no space left, so deletes, the masters, and after a restart also reads may stop: free some at once"
 	}
-	if chains == 0 {
+	if chains == 0 || f.outage {
 		return refuses
 	}
 	return refuses + ", reads and deletes still work"
@@ -144,6 +146,9 @@ func (f *fullness) deleteAdvice() []string {
 			"to free space, delete objects, abort unfinished multipart uploads, or stop the server and copy its directory to a larger disk"
 	}
 	more += "; large unfinished uploads are ended automatically"
+	if f.outage {
+		return []string{"deletes fail or free no space in chains that accept no writes, so first follow the advice about the other stores", more}
+	}
 	if f.releasing == 0 {
 		return []string{more, "the space of deleted objects is freed within seconds, or within a minute if they are still being read",
 			"objects of up to 64KiB free space once about an eighth of them is deleted"}

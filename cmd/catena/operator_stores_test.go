@@ -70,6 +70,21 @@ func TestStatusWarnsOfAnUnwritableStateDirectory(t *testing.T) {
 	}
 }
 
+// Regression: status promised space, and deletes that work, although the chains of the deleted objects were down.
+func TestAFullStorePromisesNoSpaceDuringAnOutage(t *testing.T) {
+	srv, stop := startStores(t, quiet(), t.TempDir())
+	defer stop()
+	s := master.StoreStatus{Alive: true, Full: true, Replicas: 45}
+	s.ID, s.State = srv.Identity.Plan().Use[0].Store, chain.StoreLive
+	m := diskSpace{space: map[chain.StoreID]store.Stats{s.ID: {Total: 1200 << 20, Used: 1100 << 20, Kept: 100 << 20}}}
+	advice := func(unwritable int) string {
+		return srv.storesFor(&master.Status{Stores: []master.StoreStatus{s}, Unwritable: unwritable}, m)[0].Next
+	}
+	require.Contains(t, advice(0), "deletes still work")
+	require.Contains(t, advice(18), "with 507; deletes fail or free no space in chains that accept no writes")
+	require.NotContains(t, advice(18), "within seconds")
+}
+
 // Regression: the free segments of the other stores on a disk were reported as other files.
 func TestFreeSegmentsOfOtherStoresAreNoOtherFiles(t *testing.T) {
 	srv, stop := startStores(t, quiet(), t.TempDir(), t.TempDir(), t.TempDir())

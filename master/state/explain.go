@@ -176,7 +176,7 @@ func (p *planner) noCandidate(c *Chain) string {
 		}
 	}
 	switch {
-	case len(held)+len(full) > 0 && p.countAwaited(c, nil, p.wanted(c)-len(c.Config.Serving)) > 0:
+	case len(held) > 0 && len(c.Config.Serving) >= int(c.Config.MinAck) && p.countAwaited(c, nil, p.wanted(c)-len(c.Config.Serving)) > 0:
 		return fmt.Sprintf("the store of a former member is absent without an I/O error; after %d s its copy is created elsewhere", p.obs.Limits.ReplaceAfter/chain.Second)
 	case len(held) > 0:
 		return "store " + strings.Join(held, ", ") + " was lost recently and must stay up for a while before it is filled"

@@ -66,6 +66,13 @@ func TestWhatTheChainsWaitFor(t *testing.T) {
 		s.round(nil, 100)
 		require.Contains(t, s.waitReason()[0], "is full and accepts no copies")
 	})
+	// Regression: the chain was said to get a copy after a delay, although no store had room for it.
+	t.Run("room, while a store is absent", func(t *testing.T) {
+		s := awaitedStore(t)
+		require.Contains(t, s.waitReason()[0], "its copy is created elsewhere")
+		s.set(4, Health{Alive: true, Incarnation: 1, Full: true})
+		require.Contains(t, s.waitReason()[0], "is full and accepts no copies")
+	})
 	t.Run("a flapping store", func(t *testing.T) {
 		s := scene(t, 3, 3)
 		s.set(3, Health{Broken: true})
