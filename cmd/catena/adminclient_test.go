@@ -6,6 +6,7 @@ import (
 	"net/http/httptest"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -172,6 +173,29 @@ func TestFactorCommand(t *testing.T) {
 		require.Contains(t, errOut, tt.errOut, tt.args)
 		require.Equal(t, tt.becomes, c.st.Factor, tt.args)
 	}
+}
+
+// stallingCluster answers no request for its status after the first one that follows a change of the factor.
+type stallingCluster struct {
+	*fakeCluster
+	answered atomic.Bool
+}
+
+func (c *stallingCluster) Status(ctx context.Context) (admin.Status, error) {
+	st, err := c.fakeCluster.Status(ctx)
+	if st.Factor == 2 && c.answered.Swap(true) {
+		<-ctx.Done()
+	}
+	st.Below = 1
+	return st, err
+}
+
+// Regression: if the wait ended during a request, the error blamed the admin listener.
+func TestFactorCommandReportsAnUnfinishedChange(t *testing.T) {
+	env := operatorEnv(listen(t, &stallingCluster{fakeCluster: newFakeCluster()}, operatorKeys(), ""))
+	code, _, errOut := command(t, env, "factor", "2", "--wait", "700ms")
+	require.Equal(t, exitFailed, code)
+	require.Contains(t, errOut, "1 chains still have too few members")
 }
 
 // With a lower factor, the damaged disk stayed, and intact copies were removed.

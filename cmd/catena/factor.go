@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strconv"
@@ -94,22 +95,26 @@ func (f *factorFlags) follow(ctx context.Context, to int) error {
 	defer cancel()
 	t := time.NewTicker(500 * time.Millisecond)
 	defer t.Stop()
+	var unfinished error // why the change is not complete
 	for {
 		var st admin.Status
 		err := f.flags.call(ctx, func(ctx context.Context, cl admin.Client) (err error) { st, err = cl.Status(ctx); return err })
-		if err == nil && st.Factor != to {
+		switch {
+		case err != nil && ctx.Err() != nil: // the end of the wait has interrupted the call
+			return cmp.Or(unfinished, err)
+		case err != nil:
+			unfinished = err
+		case st.Factor != to:
 			return fmt.Errorf("the factor was changed again meanwhile, to %d", st.Factor)
-		}
-		if err == nil && st.Below+st.Above == 0 {
+		case st.Below+st.Above == 0:
 			fmt.Fprintf(f.env.stdout, "all %d chains have %d members\n", st.Chains, to)
 			return nil
+		default:
+			unfinished = fmt.Errorf("after %s, %d chains still have too few members and %d too many; the change continues", f.wait, st.Below, st.Above)
 		}
 		select {
 		case <-ctx.Done():
-			if err != nil {
-				return err
-			}
-			return fmt.Errorf("after %s, %d chains still have too few members and %d too many; the change continues", f.wait, st.Below, st.Above)
+			return unfinished
 		case <-t.C:
 		}
 	}

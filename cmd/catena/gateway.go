@@ -126,6 +126,9 @@ func (g *gateway) edgeConfig(api *s3api.API) edge.Config {
 // makeBuckets creates the buckets of the setting "buckets".
 func (g *gateway) makeBuckets(ctx context.Context) {
 	for _, name := range g.srv.Config.Buckets {
+		if _, err := g.srv.Backend.Bucket(ctx, name); err == nil {
+			continue // CreateBucket would wait if the system tablet accepts no writes
+		}
 		_, err := g.srv.Backend.CreateBucket(ctx, objects.Bucket{Name: name, Owner: ownerID(g.srv.Keys), Created: time.Now()})
 		switch {
 		case err == nil:
