@@ -15,7 +15,7 @@ import (
 // claim of a network is granted first. When hundreds of requests arrive at once, later ones need not wait
 // for them. But every other grant goes to the oldest claim if that has waited for longer than maxPassed,
 // so that none is passed by others until it gives up. Listings of the same keys as the last one come after
-// other listings, so a flood of one URL does not bury those.
+// other listings, also of other networks, so a flood of one URL does not bury those.
 type budget struct {
 	// share is the most that the clients of one network can use.
 	share int64
@@ -37,6 +37,8 @@ type budget struct {
 	turns    []*network // those with waiting claims, in the order of their turns
 	// smallestNext is set if the smallest claim has the next turn.
 	smallestNext bool
+	// lastRange is like network.lastRange, for all networks.
+	lastRange keyRange
 	// searchAt is the time of the next search for slow clients.
 	searchAt time.Duration
 }
@@ -201,7 +203,7 @@ func (b *budget) grant() {
 			return
 		}
 		b.smallestNext = b.alternateSmallest && !b.smallestNext
-		n.oldestNext, n.lastRange = c != n.waiting[0], c.listed
+		n.oldestNext, n.lastRange, b.lastRange = c != n.waiting[0], c.listed, c.listed
 		b.stopWaiting(c)
 		if len(n.waiting) > 0 { // its next turn is after those of the others
 			b.turns = append(slices.Delete(b.turns, i, i+1), n)
@@ -213,17 +215,35 @@ func (b *budget) grant() {
 
 // nextTurn returns the index of the network whose claim is granted next, or -1.
 func (b *budget) nextTurn() int {
+	if b.smallestNext {
+		return b.smallestTurn()
+	}
+	repeated := -1
+	for i, n := range b.turns {
+		switch c := b.next(n); {
+		case !b.mayHave(c):
+		case !c.repeats(b.lastRange):
+			return i
+		case repeated < 0:
+			repeated = i
+		}
+	}
+	return repeated
+}
+
+// smallestTurn returns the index of the network whose next claim is the smallest, or -1.
+func (b *budget) smallestTurn() int {
 	turn, size := -1, int64(0)
 	for i, n := range b.turns {
 		if c := b.next(n); b.mayHave(c) && (turn < 0 || c.size < size) {
 			turn, size = i, c.size
 		}
-		if turn >= 0 && !b.smallestNext {
-			break
-		}
 	}
 	return turn
 }
+
+// repeats reports whether the claim is for a listing of the range.
+func (c *claim) repeats(r keyRange) bool { return c.listed == r && r != keyRange{} }
 
 // next returns the claim of a network that is granted next. One that exceeds the network's share blocks no
 // smaller one. Claims in order do, so that large ones get their turn too.
@@ -240,7 +260,7 @@ func (b *budget) next(n *network) *claim {
 		if b.overShare(c) {
 			continue
 		}
-		if c.listed != n.lastRange || c.listed == (keyRange{}) {
+		if !c.repeats(n.lastRange) {
 			return c
 		}
 		repeated = cmp.Or(repeated, c)

@@ -408,3 +408,21 @@ func TestAFloodOfOneListingDoesNotBuryOthers(t *testing.T) {
 		require.EqualValues(t, 6+2, floodBuilt.Load())
 	})
 }
+
+// Regression: a listing waited for a turn of each address that a flood of one URL used, and timed out.
+func TestAFloodOfOneListingFromManyNetworksDoesNotBuryOthers(t *testing.T) {
+	b := newBudget(1, 1)
+	list := func(network int, prefix string) *claim {
+		from := netip.PrefixFrom(netip.AddrFrom4([4]byte{10, 0, 0, byte(network)}), 32)
+		return b.add(&claim{size: 1, listed: keyRange{"bucket", prefix}}, from)
+	}
+	var flood []*claim
+	for network := range 200 {
+		flood = append(flood, list(network, "leaked/"))
+	}
+	first, second := list(200, "other/"), list(201, "other/")
+	for i, c := range []*claim{flood[0], flood[1], first, flood[2], second, flood[3], flood[4]} {
+		require.True(t, c.isReady(), "turn %d", i)
+		c.release()
+	}
+}
