@@ -296,6 +296,7 @@ func TestClient(t *testing.T) {
 	require.False(t, look.Changed)
 	require.Equal(t, 3, c.factor, "a dry run changes nothing")
 	require.Contains(t, strings.Join(look.Effects, " "), "45 chains lose members, one at a time, until they have 2")
+	require.Contains(t, strings.Join(look.Effects, " "), "With fewer than three disks, the loss of one can stop the cluster")
 	require.Contains(t, strings.Join(look.Effects, " "), "after --quarantine-grace (by default a day), or at once if the store is full")
 	look, err = client.Factor(t.Context(), FactorRequest{From: 3, To: 2})
 	require.NoError(t, err)
