@@ -254,7 +254,9 @@ func TestFullStoreIsCompactedSoon(t *testing.T) {
 }
 
 // Copies must not take the last space of a disk: the log needs it for deletes.
-func TestNoCopiesWithoutRoom(t *testing.T) {
+func TestNoCopiesWithoutRoom(t *testing.T) { synctest.Test(t, testNoCopiesWithoutRoom) }
+
+func testNoCopiesWithoutRoom(t *testing.T) {
 	mem := vfs.NewMem()
 	var clock secondsClock
 	s, err := Open(freeConfig(mem, &clock))
@@ -269,7 +271,8 @@ func TestNoCopiesWithoutRoom(t *testing.T) {
 		clock.Add(1)
 		return s.maintenance.hasRoomToCopy(liveness{count: 2, bytes: bytes})
 	}
-	const rows = 2 << 10
+	synctest.Wait() // for compactions
+	rows := 2<<10 + s.rows.Metrics().Levels[0].TablesSize
 	require.True(t, hasRoom(rows, room), "the copies fit in the log")
 	require.False(t, hasRoom(rows-1, room), "the rows cannot be flushed")
 	require.False(t, hasRoom(rows+MinSegmentSize-1, room+1), "the log needs another segment")
