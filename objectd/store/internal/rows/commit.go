@@ -50,7 +50,7 @@ func (d *DB) readNumber(key []byte, durable bool) (uint64, error) {
 // Commit applies a batch, together with the replay position. If after is not nil, Commit calls it
 // once the batch is visible, and before any later batch computes its position.
 func (d *DB) Commit(b *pebble.Batch, after func()) error {
-	if err := d.gate.wait(d.cfg.Failure, d.noSpace); err != nil {
+	if err := d.gate.wait(d.cfg.Failure, d.noSpace, d.beginFlush); err != nil {
 		return err
 	}
 	d.mu.Lock()
@@ -73,6 +73,10 @@ func (d *DB) Commit(b *pebble.Batch, after func()) error {
 		after()
 	}
 	return nil
+}
+
+func (d *DB) beginFlush() error {
+	return d.guard("flush rows", func() error { _, err := d.AsyncFlush(); return err })
 }
 
 // Load applies a batch while the rows are rebuilt. It writes no replay position.

@@ -15,10 +15,13 @@ type gate struct {
 	limit   int64
 	open    chan struct{} // closed while the gate is open
 	stalled bool
+	// needsFlush holds a token if the gate has closed, or a flush has left it closed. waiting is only an upper
+	// bound. The last flush may have written everything, and then Pebble begins no other.
+	needsFlush chan struct{}
 }
 
 func newGate(limit int64) *gate {
-	g := &gate{limit: limit, open: make(chan struct{})}
+	g := &gate{limit: limit, open: make(chan struct{}), needsFlush: make(chan struct{}, 1)}
 	close(g.open)
 	return g
 }
@@ -30,6 +33,14 @@ func (g *gate) wrote(n int64) {
 	g.waiting += n
 	if g.waiting > g.limit && !g.stalled {
 		g.stalled, g.open = true, make(chan struct{})
+		g.requestFlush()
+	}
+}
+
+func (g *gate) requestFlush() {
+	select {
+	case g.needsFlush <- struct{}{}:
+	default:
 	}
 }
 
@@ -43,11 +54,14 @@ func (g *gate) flushed() {
 		g.stalled = false
 		close(g.open)
 	}
+	if g.stalled {
+		g.requestFlush()
+	}
 }
 
 // wait blocks until the gate is open. It returns an error if the store fails first, or if noSpace is
-// closed.
-func (g *gate) wait(store *storeerr.Failure, noSpace <-chan struct{}) error {
+// closed. It calls beginFlush if the gate needs another flush to open.
+func (g *gate) wait(store *storeerr.Failure, noSpace <-chan struct{}, beginFlush func() error) error {
 	g.mu.Lock()
 	open := g.open
 	g.mu.Unlock()
@@ -56,12 +70,18 @@ func (g *gate) wait(store *storeerr.Failure, noSpace <-chan struct{}) error {
 		return nil
 	default:
 	}
-	select {
-	case <-open:
-		return nil
-	case <-store.Done():
-		return store.Err()
-	case <-noSpace:
-		return storeerr.ClosedFull("apply rows")
+	for {
+		select {
+		case <-open:
+			return nil
+		case <-g.needsFlush:
+			if err := beginFlush(); err != nil {
+				return err
+			}
+		case <-store.Done():
+			return store.Err()
+		case <-noSpace:
+			return storeerr.ClosedFull("apply rows")
+		}
 	}
 }

@@ -2,10 +2,12 @@ package rows
 
 import (
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
 	"catena/objectd/store/internal/storeerr"
+	"catena/objectd/vfs"
 )
 
 // A writer that waits at the gate gets an error if the store closes on a full disk.
@@ -22,5 +24,22 @@ func TestGateOfAClosingStore(t *testing.T) {
 	close(closing)
 	d.outOfSpace()
 	d.outOfSpace()
-	require.ErrorIs(t, d.gate.wait(storeerr.NewFailure("d", nil), d.noSpace), storeerr.Closed)
+	require.ErrorIs(t, d.gate.wait(storeerr.NewFailure("d", nil), d.noSpace, func() error { return nil }), storeerr.Closed)
+}
+
+// Regression: a flush that began late wrote all that had closed the gate. The gate waited for another one, which never
+// began, so the store accepted no more writes.
+func TestGateOpensAfterAFlushThatWroteEverything(t *testing.T) {
+	for _, during := range []int64{0, 1} { // how far the writes before the end of the flush exceed the limit
+		synctest.Test(t, func(t *testing.T) {
+			position := uint64(0)
+			d := open(t, vfs.NewMem(), &position)
+			d.gate.wrote(d.gate.limit + during)
+			require.NoError(t, d.Flush())
+			synctest.Wait()
+			d.gate.wrote(1)
+			require.NoError(t, d.Commit(d.NewBatch(), nil))
+			require.NoError(t, d.Close())
+		})
+	}
 }
