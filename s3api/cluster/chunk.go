@@ -63,7 +63,7 @@ func (c *Cluster) retry(ctx context.Context, create func() error) error {
 	for {
 		err := c.withRoom(ctx, create)
 		final := isRefusal(err, chain.RefusedFull) || isRefusal(err, chain.RefusedGone) || isRefusal(err, chain.RefusedDown)
-		if err == nil || final || err == errNoRoomYet || !pause(ctx) {
+		if err == nil || final || err == errNoRoomYet || !pause(ctx, retryPause) {
 			return err
 		}
 	}
@@ -73,9 +73,9 @@ func (c *Cluster) retry(ctx context.Context, create func() error) error {
 // all fail immediately.
 const retryPause = 20 * time.Millisecond
 
-// pause waits for retryPause. It returns false if ctx ends first.
-func pause(ctx context.Context) bool {
-	t := time.NewTimer(retryPause)
+// pause waits for d. It returns false if ctx ends first.
+func pause(ctx context.Context, d time.Duration) bool {
+	t := time.NewTimer(d)
 	defer t.Stop()
 	select {
 	case <-t.C:
@@ -121,7 +121,7 @@ func (w *writer) seal(k *chunk) {
 		ctx, cancel := context.WithTimeout(stage.Detach(w.ctx), w.r.c.cfg.WriteTimeout)
 		defer cancel()
 		for !w.trySeal(ctx, k) {
-			if !k.held || !pause(ctx) || !w.rewrite(ctx, k) {
+			if !k.held || !pause(ctx, retryPause) || !w.rewrite(ctx, k) {
 				break
 			}
 		}

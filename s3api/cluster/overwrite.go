@@ -75,10 +75,8 @@ func (r *request) awaitOverwrite(ctx context.Context, bucket chain.BucketID, siz
 		return nil
 	}
 	defer stage.Record(ctx, stage.Queue, now)
-	select {
-	case <-time.After(wait):
-		return nil
-	case <-ctx.Done():
+	if !pause(ctx, wait) {
 		return r.chainError(ctx.Err(), false)
 	}
+	return nil
 }

@@ -37,7 +37,7 @@ func (c *Cluster) withRoom(ctx context.Context, write func() error) error {
 // awaitRoom waits a moment for space that is being freed. It returns false if there is none, or if ctx ends.
 func (c *Cluster) awaitRoom(ctx context.Context) bool {
 	defer stage.Record(ctx, stage.Queue, time.Now())
-	return c.cfg.MakeRoom(ctx) && pause(ctx)
+	return c.cfg.MakeRoom(ctx) && pause(ctx, retryPause)
 }
 
 // beginWrite begins a stage that can include waits for a turn or for space. end records it without them, because they

@@ -132,18 +132,24 @@ func TestQuarantineIsKeptWhileItsChainLacksAMember(t *testing.T) {
 	})
 }
 
+// readUntilRepaired reads the object until its damaged copy is replaced and in quarantine.
+func readUntilRepaired(t *testing.T, ctx context.Context, c *Cluster, content []byte) {
+	t.Helper()
+	require.NoError(t, waitUntil(ctx, "the copy is repaired", func() error {
+		require.NoError(t, get(t, ctx, c, content))
+		if _, damaged, aside := sumStats(c.Process()); damaged != 0 || aside != 1 {
+			return errNotYet
+		}
+		return nil
+	}))
+}
+
 // A damaged copy that was replaced by a good one no longer counts as damaged, and is dropped.
 func TestReplacedDamagedCopyIsDroppedLater(t *testing.T) {
 	damageTest(t, 100<<10, func(t *testing.T, ctx context.Context, c *Cluster, content []byte) {
 		p := c.Process()
 		require.Equal(t, 1, flipByte(t, c.Disks()[0], content))
-		require.NoError(t, waitUntil(ctx, "the copy is repaired", func() error {
-			require.NoError(t, get(t, ctx, c, content))
-			if _, damaged, aside := sumStats(p); damaged != 0 || aside != 1 {
-				return errNotYet
-			}
-			return nil
-		}))
+		readUntilRepaired(t, ctx, c, content)
 		time.Sleep(grace - time.Minute)
 		_, _, aside := sumStats(p)
 		require.Equal(t, 1, aside)
@@ -202,15 +208,9 @@ func TestAReturningDiskMakesRoomToJoin(t *testing.T) {
 // The last intact copy of a chunk may be in quarantine. A full disk keeps it while the chain lacks a member.
 func TestAFullDiskKeepsReferencedCopiesOfAnIncompleteChain(t *testing.T) {
 	damageTest(t, 100<<10, func(t *testing.T, ctx context.Context, c *Cluster, content []byte) {
-		full, p := c.Disks()[0], c.Process()
+		full := c.Disks()[0]
 		require.Equal(t, 1, flipByte(t, full, content))
-		require.NoError(t, waitUntil(ctx, "the copy is repaired", func() error {
-			require.NoError(t, get(t, ctx, c, content))
-			if _, damaged, aside := sumStats(p); damaged != 0 || aside != 1 {
-				return errNotYet
-			}
-			return nil
-		}))
+		readUntilRepaired(t, ctx, c, content)
 		require.NoError(t, c.Stop())
 		require.NoError(t, c.PullOut(c.Disks()[2]))
 		full.Fill(60 << 20) // less than the store reserves

@@ -75,8 +75,10 @@ func (d *DB) Commit(b *pebble.Batch, after func()) error {
 	return nil
 }
 
-func (d *DB) beginFlush() error {
-	return d.guard("flush rows", func() error { _, err := d.AsyncFlush(); return err })
+// beginFlush begins a flush, and returns a channel that is closed at its end.
+func (d *DB) beginFlush() (flushed <-chan struct{}, err error) {
+	err = d.guard("flush rows", func() (err error) { flushed, err = d.AsyncFlush(); return err })
+	return flushed, err
 }
 
 // Load applies a batch while the rows are rebuilt. It writes no replay position.
@@ -94,8 +96,7 @@ func (d *DB) Load(b *pebble.Batch) error {
 // Flush makes all applied changes durable. It returns an error if the store fails, or if the disk is full
 // and the store closes or MakeRoom gives up.
 func (d *DB) Flush() error {
-	var flushed <-chan struct{}
-	err := d.guard("flush rows", func() (err error) { flushed, err = d.AsyncFlush(); return err })
+	flushed, err := d.beginFlush()
 	if err != nil {
 		return err
 	}

@@ -61,7 +61,7 @@ func (g *gate) flushed() {
 
 // wait blocks until the gate is open. It returns an error if the store fails first, or if noSpace is
 // closed. It calls beginFlush if the gate needs another flush to open.
-func (g *gate) wait(store *storeerr.Failure, noSpace <-chan struct{}, beginFlush func() error) error {
+func (g *gate) wait(store *storeerr.Failure, noSpace <-chan struct{}, beginFlush func() (<-chan struct{}, error)) error {
 	g.mu.Lock()
 	open := g.open
 	g.mu.Unlock()
@@ -75,7 +75,7 @@ func (g *gate) wait(store *storeerr.Failure, noSpace <-chan struct{}, beginFlush
 		case <-open:
 			return nil
 		case <-g.needsFlush:
-			if err := beginFlush(); err != nil {
+			if _, err := beginFlush(); err != nil {
 				return err
 			}
 		case <-store.Done():

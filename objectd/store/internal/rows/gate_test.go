@@ -24,7 +24,7 @@ func TestGateOfAClosingStore(t *testing.T) {
 	close(closing)
 	d.outOfSpace()
 	d.outOfSpace()
-	require.ErrorIs(t, d.gate.wait(storeerr.NewFailure("d", nil), d.noSpace, func() error { return nil }), storeerr.Closed)
+	require.ErrorIs(t, d.gate.wait(storeerr.NewFailure("d", nil), d.noSpace, func() (<-chan struct{}, error) { return nil, nil }), storeerr.Closed)
 }
 
 // Regression: a flush that began late wrote all that had closed the gate. The gate waited for another one, which never
