@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
+	"catena/objectd/store/internal/segment"
 	"catena/objectd/vfs"
 )
 
@@ -35,6 +36,56 @@ func TestInterruptedWritesFreeTheirSpace(t *testing.T) {
 		b, err := readChunk(s, dt, chunkID(i), 0, 100_000)
 		require.NoError(t, err)
 		require.Equal(t, chunkBytes(i, 100_000), b)
+	}
+	require.NoError(t, s.Close())
+}
+
+// Regression: if a process ended before it had punched the holes of removed or unsealed chunks, their space stayed in use
+// until the whole segment was dead. After a hundred power cuts, 140 MB of objects took 1.1 GB.
+func TestARestartFreesTheSpaceBetweenChunks(t *testing.T) {
+	cfg := testConfig(vfs.NewOS())
+	cfg.Dir, cfg.SegmentSize = t.TempDir()+"/d", 4<<20
+	punching := false
+	cfg.FS = &vfs.Hook{FS: cfg.FS, Before: func(op vfs.Op) error {
+		if op.Kind == vfs.OpPunch && !punching {
+			return vfs.ErrUnsupported
+		}
+		return nil
+	}}
+	s, err := Open(cfg)
+	require.NoError(t, err)
+	require.NoError(t, appendAll(s, CreateReplica(dt, chain.KindData)))
+	const n = 6
+	for i := range n {
+		if i%2 == 0 {
+			require.NoError(t, s.Reserve(dt, headerOf(1000+i, 1<<20)))
+		} else {
+			require.NoError(t, writeChunk(s, dt, 1000+i, 1<<20))
+			require.NoError(t, appendAll(s, Remove(dt, []chain.ChunkID{chunkID(1000 + i)})))
+		}
+		require.NoError(t, writeChunk(s, dt, i, 100_000))
+	}
+	require.NoError(t, s.Close())
+
+	punching = true
+	for range 2 {
+		s, err = Open(cfg)
+		require.NoError(t, err)
+		require.NoError(t, s.Maintain())
+		for i := range n {
+			b, err := readChunk(s, dt, chunkID(i), 0, 100_000)
+			require.NoError(t, err)
+			require.Equal(t, chunkBytes(i, 100_000), b)
+		}
+		require.NoError(t, s.Close())
+	}
+	s, err = Open(cfg)
+	require.NoError(t, err)
+	require.False(t, s.space.CanReclaim(), "old holes are not punched again")
+	for _, g := range s.segs.ByKind(segment.Chunk) {
+		allocated, err := s.segs.AllocatedTo(g)
+		require.NoError(t, err)
+		require.Less(t, allocated, int64(1<<20))
 	}
 	require.NoError(t, s.Close())
 }

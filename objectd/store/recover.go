@@ -259,7 +259,7 @@ func (s *Store) countChunks() error {
 	}); err != nil {
 		return err
 	}
-	if err := sp.SkipHoles(); err != nil {
+	if err := sp.EndAdoption(s.completed.Load()); err != nil {
 		return err
 	}
 	s.space = sp

@@ -380,10 +380,10 @@ func (d *Dir) Allocated() (bytes int64) {
 	return bytes
 }
 
-// HasHoles reports whether parts of a segment have no disk space.
-func (d *Dir) HasHoles(f *File) (bool, error) {
+// AllocatedTo returns the disk space of a segment. It is less than its length if it has holes.
+func (d *Dir) AllocatedTo(f *File) (int64, error) {
 	info, err := d.fs.Stat(d.path(f.Slot))
-	return info.Allocated < f.Length(), err
+	return info.Allocated, err
 }
 
 // SegmentSize returns the size of the segments.

@@ -1,14 +1,12 @@
 package space
 
 import (
-	"errors"
 	"sync"
 	"time"
 
 	"catena/objectd/store/internal/format"
 	"catena/objectd/store/internal/segment"
 	"catena/objectd/store/internal/storeerr"
-	"catena/objectd/vfs"
 )
 
 // Extent is the location of a chunk's content, which is contiguous in a chunk segment.
@@ -83,10 +81,12 @@ type chunkSegment struct {
 	// emptySince is the number of the next record when the segment was first seen without live
 	// extents, or 0.
 	emptySince uint64
+	// adopted holds the extents that Adopt found, until EndAdoption.
+	adopted []Extent
 }
 
 // New returns the space in the existing chunk segments. The caller must Adopt all chunks, and then
-// call SkipHoles, before any other call.
+// call EndAdoption, before any other call.
 func New(cfg Config) *Space {
 	s := &Space{cfg: cfg, segs: map[uint32]*chunkSegment{}, refs: map[extentID]int{}}
 	for _, f := range cfg.Segments.ByKind(segment.Chunk) {
@@ -234,44 +234,4 @@ func (s *Space) Unquarantine(n int, size int64) {
 	if s.stats.Quarantined == 0 {
 		s.stats.QuarantinedLast = time.Time{}
 	}
-}
-
-// Adopt counts a sealed chunk that Open found. It returns false if the chunk's segment is missing, or ends
-// before the chunk does.
-func (s *Space) Adopt(e Extent) bool {
-	s.stats.Chunks++
-	c := s.segs[e.Slot]
-	if c == nil || c.Inc != e.Inc {
-		return false
-	}
-	id := extentID{e.Slot, e.Off}
-	if s.refs[id]++; s.refs[id] == 1 {
-		c.live++
-		c.next = max(c.next, e.Off+format.Align(int64(e.N)))
-		s.stats.Bytes += int64(e.N)
-	}
-	return e.Off+int64(e.N) <= c.Length()
-}
-
-// SkipHoles makes sure that no chunk is written to a hole, for which a full disk may have no space.
-// Removed chunks leave holes, also after the last chunk that is left. So a segment with holes gets no
-// more chunks, and its unused end is returned to the file system. SkipHoles must be called after
-// Adopt.
-func (s *Space) SkipHoles() error {
-	size := s.cfg.Segments.SegmentSize()
-	for _, c := range s.segs {
-		holes, err := s.cfg.Segments.HasHoles(c.File)
-		if err != nil {
-			return err
-		}
-		if !holes || c.next == size {
-			continue
-		}
-		err = c.PunchHole(c.next, size-c.next)
-		if err != nil && !errors.Is(err, vfs.ErrUnsupported) && !vfs.IsNoSpace(err) {
-			return err
-		}
-		c.next = size
-	}
-	return nil
 }
