@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"catena/chain"
@@ -27,6 +28,15 @@ func (w *Worker) RemoveOrphans(ctx context.Context) (removed int, err error) {
 // full that long.
 func (w *Worker) RemoveEarlierOrphans(ctx context.Context) (removed int, err error) {
 	return w.scan(ctx, func(h *data.Header) bool { return h.Stamp < w.cfg.InUse.OldestStamp() }, w.askEarlier)
+}
+
+// scanEarlier runs RemoveEarlierOrphans if a disk is nearly full, until it has succeeded once.
+func (w *Worker) scanEarlier(ctx context.Context) {
+	if w.scannedEarlier || !w.nearlyFull() || w.cfg.Lister == nil || len(w.cfg.DataChains()) == 0 || w.cfg.Now().Before(w.nextScan) {
+		return
+	}
+	w.scannedEarlier = w.runScan(ctx, w.RemoveEarlierOrphans)
+	w.nextScan = w.cfg.Now().Add(w.cfg.Every)
 }
 
 // runScan runs a scan, logs its error and reports whether it succeeded.
@@ -116,6 +126,11 @@ func (w *Worker) removeOrphans(ctx context.Context, c chain.ChainID, object obje
 	}
 	if err := w.cfg.Chunks.Remove(ctx, c, res.Unreferenced); err != nil {
 		return 0, err
+	}
+	for _, h := range group {
+		if slices.Contains(res.Unreferenced, h.ID) {
+			w.room.noteFreeing(w.cfg.Now(), int64(h.Size))
+		}
 	}
 	w.m.orphans.Add(float64(len(res.Unreferenced)))
 	w.cfg.Logger.InfoContext(ctx, "orphans removed", "chain", c, "bucket", object.bucket, "chunks", len(res.Unreferenced),

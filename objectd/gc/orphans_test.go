@@ -80,6 +80,26 @@ func TestOrphansWithoutAMapAtFirst(t *testing.T) {
 	})
 }
 
+// Regression: after a crash on a disk full of orphans, writes got 507 until the first periodic pass.
+func TestARefusedWriteRemovesEarlierOrphans(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newChains(t)
+		id := chain.ChunkID{Blob: chain.BlobID{7}}
+		c.blobAt(id, "a")
+		h := c.chunks[id]
+		h.Size = chain.MaxChunk
+		c.chunks[id] = h
+		w := c.worker(func(cfg *Config) {
+			cfg.InUse, cfg.NearlyFull = inUse{oldest: math.MaxInt64}, func() bool { return true }
+		})
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		go w.Run(ctx)
+		require.True(t, w.MakeRoom(ctx), "the write should wait for the space")
+		require.Zero(t, c.count())
+	})
+}
+
 // blobAt creates a chunk on chain 1.
 func (c *chains) blobAt(id chain.ChunkID, key string) {
 	c.chunks[id] = data.Header{ID: id, Bucket: bucket, Key: key, Stamp: c.find(chain.OwnerKey(bucket, key)).Applied.Time, Size: 1}
@@ -112,13 +132,13 @@ func TestScanDelaysReleases(t *testing.T) {
 		}
 		time.Sleep(time.Hour)
 		go func() {
-			time.Sleep(61 * time.Second) // the scan has begun
+			time.Sleep(2 * time.Second) // the scan has begun
 			c.mu.Lock()
 			c.now = time.Now()
 			c.mu.Unlock()
 			c.delete("k1")
 		}()
-		runFull(c, 66*time.Second, func(cfg *Config) { cfg.Index = slowIndex{c} })
+		runFull(c, 7*time.Second, func(cfg *Config) { cfg.Index = slowIndex{c} })
 		require.Equal(t, keys-1, c.count(), "the deleted object is released within 5 s")
 	})
 }

@@ -90,6 +90,9 @@ func (w *Worker) MakeRoom(ctx context.Context) bool {
 func (w *Worker) makeRoom(ctx context.Context) {
 	passDone := w.room.begin()
 	w.runPass(ctx, w.passForRoom)
+	if !w.room.isFreeing(w.cfg.Now()) {
+		w.scanEarlier(ctx)
+	}
 	close(passDone)
 	select {
 	case <-time.After(roomPause):

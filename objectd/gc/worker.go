@@ -21,7 +21,9 @@ type Worker struct {
 	m   *metrics
 	// scannedEarlier reports whether the orphans of earlier processes have been removed.
 	scannedEarlier bool
-	room           room
+	// nextScan is the earliest time of the next attempt.
+	nextScan time.Time
+	room     room
 }
 
 // New returns a Worker. Use Run to start it.
@@ -45,12 +47,10 @@ func (w *Worker) Run(ctx context.Context) {
 			return
 		case <-passes.C:
 			w.runPass(ctx, w.Pass)
-			if w.nearlyFull() && !w.scannedEarlier && len(w.cfg.DataChains()) > 0 {
-				w.scannedEarlier = w.runScan(ctx, w.RemoveEarlierOrphans)
-			}
 		case <-fullChecks.C:
 			if w.nearlyFull() {
 				w.runPass(ctx, w.Pass)
+				w.scanEarlier(ctx)
 			}
 		case <-w.room.requested:
 			w.makeRoom(ctx)
