@@ -91,7 +91,11 @@ func (ex *exchange) handle() (*Response, error) {
 	}
 	resp, err := ex.srv.cfg.Handler(ex.ctx, ex.req)
 	if ex.memory == nil {
-		ex.memory = ex.srv.documents.claim(ex, ex.client(), 0)
+		unread := ex.srv.documents
+		if ex.route.Op == route.DeleteObjects {
+			unread = ex.srv.deletions
+		}
+		ex.memory = unread.claim(ex, ex.client(), 0)
 	}
 	ex.memory.resize(documentSize(resp))
 	return resp, err
@@ -108,14 +112,14 @@ func (ex *exchange) bodyMemory() int64 {
 	return ex.h.ContentLength
 }
 
-// deleteBody is the body of a DeleteObjects. The response repeats its keys. So the end of a large body is
-// only returned once there is memory for the response.
+// deleteBody is the body of a DeleteObjects. The response repeats its keys, escaped. If it can be large, the end
+// of the body is only returned once there is memory for it.
 type deleteBody struct{ ex *exchange }
 
 func (b deleteBody) Read(p []byte) (int, error) {
 	ex := b.ex
 	n, err := ex.c.wire.Read(p)
-	if size := ex.c.wire.received.Load(); err == io.EOF && size > smallDocument && ex.memory == nil {
+	if size := ex.c.wire.received.Load(); err == io.EOF && size*escaped > smallDocument && ex.memory == nil {
 		var refused error
 		if ex.memory, refused = ex.hold(ex.srv.deletions, size*escaped); refused != nil {
 			return n, refused

@@ -251,6 +251,23 @@ func TestListingsDoNotWaitForDeletions(t *testing.T) {
 	})
 }
 
+// Regression: the response to a small DeleteObjects can be large, because its keys are escaped. It was charged to the
+// listings without any limit, so one address that read nothing made all large listings fail.
+func TestSmallDeletionsDoNotTakeTheMemoryOfListings(t *testing.T) {
+	inBubble(t, Config{Handler: listings, DocumentMemory: testMemory}, func(t *testing.T, p *pipes, srv *Server) {
+		send := func(size int) {
+			io.WriteString(p.dialFrom(t, "192.0.2.1"), signed("POST", host, "/bkt?delete=", strings.Repeat("x", size)))
+			time.Sleep(2 * time.Millisecond)
+		}
+		send(1 << 10)
+		for range 20 {
+			send(60 << 10)
+		}
+		require.EqualValues(t, testMemory, freeOf(srv.documents))
+		require.GreaterOrEqual(t, freeOf(srv.deletions), int64(0))
+	})
+}
+
 // TestLargeBodiesCannotHoldTheMemoryForLong: two clients that sent 4 MiB at 160 KiB/s each were never slow,
 // and held the memory of all listings and large requests.
 func TestLargeBodiesCannotHoldTheMemoryForLong(t *testing.T) {
