@@ -27,9 +27,9 @@ const (
 	// reservedFiles covers listeners, the log, certificates, connections that are about to
 	// be refused, and segments that stores open beyond their limit.
 	reservedFiles = 64
-	// dirFiles covers the locks of one directory, its voter's files, and Pebble's files other
-	// than tables.
-	dirFiles = 24
+	// dirFiles covers the locks of one directory, its voter's files, Pebble's files other
+	// than tables, and direct writes.
+	dirFiles = 24 + store.MaxDirectWrites
 	// minConnections is the smallest number of S3 connections that a server starts with.
 	minConnections = 16
 	// maxStoreFiles is the number of open files beyond which a store gains nothing.

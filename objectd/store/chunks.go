@@ -1,9 +1,6 @@
 package store
 
 import (
-	"errors"
-	"io"
-	"log/slog"
 	"slices"
 	"sync"
 
@@ -34,6 +31,8 @@ type openChunk struct {
 	// replaces is the reason for quarantining the sealed chunk that this one replaces, or
 	// empty.
 	replaces string
+	// direct is nil if the chunk is written through the page cache.
+	direct *directChunk
 }
 
 // writeBackSize is the number of bytes of an open chunk that are written to the page cache before
@@ -56,7 +55,9 @@ func (o *openChunk) abandon(sp *space.Space) {
 	defer o.mu.Unlock()
 	if !o.gone && !o.sealing {
 		o.gone = true
-		sp.Release(o.extent)
+		if o.direct == nil || !o.direct.writing { // otherwise its writer releases it
+			sp.Release(o.extent)
+		}
 	}
 }
 
@@ -99,11 +100,10 @@ func (s *Store) Reserve(k Key, h data.Header) error {
 	if s.FreeNow() <= 0 {
 		return bad(ErrFull, "")
 	}
-	g, ext, err := s.space.Reserve(h.Size)
+	oc, err := s.allocate(h)
 	if err != nil {
 		return s.ioError("reserve", err)
 	}
-	oc := &openChunk{header: h, seg: g, extent: ext}
 	if c != nil {
 		oc.replaces = replacedReason + why
 	}
@@ -112,11 +112,21 @@ func (s *Store) Reserve(k Key, h data.Header) error {
 	// A chunk stays open until its row exists. So one that was sealed since the first look is found now.
 	again, err := s.chunkAt(chunkRowKey(k, h.ID))
 	if err != nil || r.open[h.ID] != nil || r.cloning[h.ID] || r.dropped || again != nil && (c == nil || again.extent != c.extent) {
-		s.space.Release(ext)
+		s.space.Release(oc.extent)
 		return bad(ErrInvalid, "chunk is already open, or was just sealed")
 	}
 	r.open[h.ID] = oc
 	return nil
+}
+
+// allocate returns an open chunk with space in a segment.
+func (s *Store) allocate(h data.Header) (oc *openChunk, err error) {
+	oc = &openChunk{header: h}
+	if s.isWorthDirect(h.Size) {
+		oc.direct = &directChunk{written: make(chan struct{})}
+	}
+	oc.seg, oc.extent, err = s.space.Reserve(h.Size, oc.direct != nil)
+	return oc, err
 }
 
 // replacedReason begins the reason for quarantining a damaged chunk.
@@ -129,8 +139,8 @@ func (r *replica) openChunk(id chain.ChunkID) *openChunk {
 }
 
 // WriteFrame writes the next bytes of a reserved chunk. offset must be the end of the previous
-// frame. After the last frame, WriteFrame returns the chunk's checksums. It does not retain
-// bytes.
+// frame. After the last frame, WriteFrame returns the chunk's checksums. The caller must not
+// modify bytes afterwards.
 func (s *Store) WriteFrame(k Key, id chain.ChunkID, offset uint32, bytes []byte) (data.Sums, error) {
 	r, err := s.replica("write frame", k, chain.KindData)
 	if err != nil {
@@ -140,24 +150,44 @@ func (s *Store) WriteFrame(k Key, id chain.ChunkID, offset uint32, bytes []byte)
 	if oc == nil {
 		return nil, &Error{Kind: ErrGone, Op: "write frame", Key: k, Chunk: id}
 	}
+	if oc.direct != nil {
+		if err := s.direct.awaitRoom(s.failure); err != nil {
+			return nil, err
+		}
+	}
 	oc.mu.Lock()
 	defer oc.mu.Unlock()
 	switch {
 	case oc.gone:
-		return nil, &Error{Kind: ErrGone, Op: "write frame", Key: k, Chunk: id}
-	case oc.sealing || offset != oc.written || uint64(len(bytes)) > uint64(oc.header.Size-oc.written):
-		return nil, &Error{Kind: ErrInvalid, Op: "write frame", Key: k, Chunk: id, Detail: "frame is out of order or too long"}
+		err = &Error{Kind: ErrGone, Op: "write frame", Key: k, Chunk: id}
+	case oc.sealing || offset != oc.written || len(bytes) == 0 || uint64(len(bytes)) > uint64(oc.header.Size-oc.written):
+		err = &Error{Kind: ErrInvalid, Op: "write frame", Key: k, Chunk: id, Detail: "frame is empty, out of order or too long"}
+	case oc.direct != nil:
+		s.queueDirect(oc, bytes)
+	default:
+		err = s.writeBuffered(oc, bytes)
 	}
-	if _, err := oc.seg.WriteAt(bytes, oc.extent.Off+int64(offset)); err != nil {
-		return nil, s.failure.Fail("write chunk", err)
+	if err != nil {
+		if oc.direct != nil {
+			s.direct.giveRoom(1)
+		}
+		return nil, err
 	}
-	oc.add(bytes)
-	oc.writeBack()
 	s.metrics.chunkBytes.Add(float64(len(bytes)))
 	if oc.written == oc.header.Size {
 		return slices.Clone(oc.sums), nil
 	}
 	return nil, nil
+}
+
+// writeBuffered writes the next bytes of a chunk to the page cache. The caller holds oc.mu.
+func (s *Store) writeBuffered(oc *openChunk, bytes []byte) error {
+	if _, err := oc.seg.WriteAt(bytes, oc.extent.Off+int64(oc.written)); err != nil {
+		return s.failure.Fail("write chunk", err)
+	}
+	oc.add(bytes)
+	oc.writeBack()
+	return nil
 }
 
 // Seal makes a completely written chunk durable. It calls done as Append does. The chunk can
@@ -203,7 +233,11 @@ func (s *Store) sealRecord(k Key, h data.Header, sums data.Sums) ([]Record, *wal
 	if oc.replaces != "" {
 		c.replaced, rec.finalize = s.newQuarantine(oc.replaces), s.fillQuarantine
 	}
-	return []Record{rec}, &wal.Chunk{Segment: oc.seg, Off: oc.extent.Off, N: format.Align(int64(h.Size))}, nil
+	content := &wal.Chunk{Segment: oc.seg, Off: oc.extent.Off, N: format.Align(int64(h.Size))}
+	if oc.direct != nil {
+		content.Written = oc.direct.written
+	}
+	return []Record{rec}, content, nil
 }
 
 // Release frees the space of an open chunk. Unknown ids are ignored.
@@ -270,205 +304,5 @@ func (s *Store) Clone(k Key, h data.Header, old chain.ChunkID, offset uint32, do
 	s.space.Ref(c.extent)
 	r.cloning[h.ID] = true
 	s.put(wal.Item{Done: done, Bulk: true}, []Record{rec})
-	return nil
-}
-
-// List returns up to max sealed chunks of a data replica whose ids follow after, in order.
-// more reports whether there are others. The checksums of a chunk are missing if List had to
-// compute them and could not read the content, which can happen for clones.
-func (s *Store) List(k Key, after chain.ChunkID, max int) (chunks []data.Chunk, more bool, err error) {
-	if _, err := s.replica("list", k, chain.KindData); err != nil {
-		return nil, false, err
-	}
-	defer s.pins.unpin(s.pins.pin())
-	var recs []*sealedChunk
-	err = s.eachChunk(k, after, func(_, v []byte) (bool, error) {
-		c, _, _, err := parseChunkRow(v)
-		if err != nil {
-			return false, err
-		}
-		if c.header.ID == after {
-			return true, nil
-		}
-		if len(recs) == max {
-			more = true
-			return false, nil
-		}
-		recs = append(recs, c)
-		return true, nil
-	})
-	if err != nil {
-		return nil, false, s.readError("list", k, err)
-	}
-	for _, c := range recs {
-		sums, err := s.ownSums(k, c)
-		if err != nil && !errors.Is(err, ErrDamaged) {
-			return nil, false, err
-		}
-		chunks = append(chunks, s.describe(c, sums))
-	}
-	return chunks, more, nil
-}
-
-// Chunk returns a description of a sealed chunk.
-func (s *Store) Chunk(k Key, id chain.ChunkID) (ChunkInfo, error) {
-	defer s.pins.unpin(s.pins.pin())
-	c, err := s.sealedChunk("chunk", k, id)
-	if err != nil {
-		return ChunkInfo{}, err
-	}
-	sums, err := s.ownSums(k, c)
-	return ChunkInfo{Chunk: s.describe(c, sums), Clone: c.clone}, err
-}
-
-// describe returns a chunk as the protocol lists it. It names only content that several chunks share,
-// because joiners remember what is named.
-func (s *Store) describe(c *sealedChunk, sums data.Sums) data.Chunk {
-	out := data.Chunk{Header: c.header, Sums: sums}
-	if s.space.Refs(c.extent) > 1 {
-		out.Content, out.Offset = data.ContentID{Extent: [3]uint64{uint64(c.extent.Slot), c.extent.Inc, uint64(c.extent.Off)}}, c.offset
-	}
-	return out
-}
-
-func (s *Store) sealedChunk(op string, k Key, id chain.ChunkID) (*sealedChunk, error) {
-	if _, err := s.replica(op, k, chain.KindData); err != nil {
-		return nil, err
-	}
-	c, err := s.chunkAt(chunkRowKey(k, id))
-	if err != nil {
-		return nil, s.readError(op, k, err)
-	}
-	if c == nil {
-		return nil, &Error{Kind: ErrGone, Op: op, Key: k, Chunk: id}
-	}
-	return c, nil
-}
-
-// ReadChunk reads len(p) bytes of a sealed chunk at off. It reads and verifies whole blocks of
-// 64 KiB, so aligned reads are more efficient. It returns ErrGone, ErrDamaged, or ErrInvalid if
-// the range is outside the chunk. After an error, p may have been changed.
-func (s *Store) ReadChunk(k Key, id chain.ChunkID, p []byte, off uint32) error {
-	defer s.pins.unpin(s.pins.pin())
-	c, err := s.sealedChunk("read chunk", k, id)
-	if err != nil {
-		return err
-	}
-	if uint64(off)+uint64(len(p)) > uint64(c.header.Size) {
-		return &Error{Kind: ErrInvalid, Op: "read chunk", Key: k, Chunk: id, Detail: "range is outside the chunk"}
-	}
-	err = s.readChunk(k, c, p, off)
-	if errors.Is(err, ErrDamaged) && s.isReplaced(k, c) {
-		return s.ReadChunk(k, id, p, off)
-	}
-	return err
-}
-
-// isReplaced reports whether a chunk was removed or repaired since its row was read. A slow disk may
-// return an error long after that.
-func (s *Store) isReplaced(k Key, c *sealedChunk) bool {
-	now, err := s.chunkAt(chunkRowKey(k, c.header.ID))
-	return err == nil && (now == nil || now.extent != c.extent)
-}
-
-// HasChunk reports whether a replica has a sealed chunk. It reads none of its content.
-func (s *Store) HasChunk(k Key, id chain.ChunkID) (bool, error) {
-	_, err := s.sealedChunk("has chunk", k, id)
-	if errors.Is(err, ErrGone) {
-		return false, nil
-	}
-	return err == nil, err
-}
-
-// FindChunk returns a chunk of any replica of a chain on this store, or an intact copy in quarantine.
-func (s *Store) FindChunk(on chain.ChainID, id chain.ChunkID) (data.Chunk, bool) {
-	for _, r := range s.replicaList() {
-		if r.key.Chain == on && r.kind == chain.KindData {
-			if info, err := s.Chunk(r.key, id); err == nil {
-				return info.Chunk, true
-			}
-		}
-	}
-	c, _, ok := s.findQuarantined(on, id)
-	return c, ok
-}
-
-// ReadCopy is like ReadChunk, for any intact copy on this store, in a replica of its chain or in
-// quarantine. A copy has the same header, and the same checksums if they are known. ReadCopy returns
-// ErrGone if there is none.
-func (s *Store) ReadCopy(on chain.ChainID, c data.Chunk, p []byte, off uint32) error {
-	for _, r := range s.replicaList() {
-		if r.key.Chain != on || r.kind != chain.KindData {
-			continue
-		}
-		if _, damaged := s.damaged.get(r.key, c.Header.ID); damaged && len(p) > sumBlock {
-			continue // it may be damaged in this range; the caller then tries single blocks
-		}
-		info, err := s.Chunk(r.key, c.Header.ID)
-		if err != nil || !isCopyOf(info.Chunk, c) {
-			continue
-		}
-		if s.ReadChunk(r.key, c.Header.ID, p, off) == nil {
-			return nil
-		}
-	}
-	if q, b, ok := s.findQuarantined(on, c.Header.ID); ok && isCopyOf(q, c) && int(off)+len(p) <= len(b) {
-		copy(p, b[off:])
-		return nil
-	}
-	return &Error{Kind: ErrGone, Op: "read copy", Chunk: c.Header.ID}
-}
-
-// isCopyOf reports whether found has the header of want, and its checksums if they are known.
-func isCopyOf(found, want data.Chunk) bool {
-	return found.Header == want.Header && (len(want.Sums) == 0 || slices.Equal(found.Sums, want.Sums))
-}
-
-// readChunk reads and verifies the blocks that contain a range, and copies the range to p. It reads
-// whole blocks directly into p.
-func (s *Store) readChunk(k Key, c *sealedChunk, p []byte, off uint32) error {
-	if len(p) == 0 {
-		return nil
-	}
-	begin, end := c.offset+off, c.offset+off+uint32(len(p))
-	from, to := begin/sumBlock*sumBlock, min((end+sumBlock-1)/sumBlock*sumBlock, c.extent.N)
-	if from == begin && to == end {
-		return s.readBlocks(k, c, p, from)
-	}
-	b := make([]byte, to-from)
-	if err := s.readBlocks(k, c, b, from); err != nil {
-		return err
-	}
-	copy(p, b[begin-from:])
-	return nil
-}
-
-// readBlocks reads and verifies the blocks of an extent that begin at from.
-func (s *Store) readBlocks(k Key, c *sealedChunk, b []byte, from uint32) error {
-	damaged := func(why string, err error) error {
-		if failed := s.Failed(); failed != nil {
-			return failed // the data itself may be intact
-		}
-		err = &Error{Kind: ErrDamaged, Op: "read chunk", Key: k, Chunk: c.header.ID, Detail: segment.Name(c.extent.Slot) + ": " + why, Err: err}
-		if !s.damaged.note(k, c.header.ID, why) {
-			s.countDamagedChunk(k, c.header.ID)
-			s.cfg.Logger.Error("chunk damaged", slog.String("object", c.header.Key),
-				slog.String("bucket_id", c.header.Bucket.String()), slog.Any("err", err))
-		}
-		if s.isReplaced(k, c) {
-			s.damaged.forget(k, c.header.ID)
-		}
-		return err
-	}
-	g := s.segs.Get(c.extent.Slot, c.extent.Inc)
-	if g == nil {
-		return damaged("segment is missing", nil)
-	}
-	if _, err := g.ReadAt(b, c.extent.Off+int64(from)); err != nil && err != io.EOF {
-		return damaged("read failed", err)
-	}
-	if c.badBlock(b, from) >= 0 {
-		return damaged("bad checksum", nil)
-	}
 	return nil
 }

@@ -18,6 +18,7 @@ func (s *Store) Close() error {
 	s.log.Stop()
 	s.maintenance.stop()
 	if s.Failed() == nil {
+		s.direct.running.Wait()
 		s.checkFiles(true)
 	}
 	var err error

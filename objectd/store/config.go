@@ -12,12 +12,14 @@ import (
 
 	"catena/chain"
 	"catena/chain/tablet"
+	"catena/objectd/store/internal/segment"
 	"catena/objectd/vfs"
 )
 
 // Segment sizes.
 const (
-	DefaultSegmentSize = 64 << 20
+	// DefaultSegmentSize has room for the header and exactly eight chunks of the largest size.
+	DefaultSegmentSize = 8*chain.MaxChunk + segment.HeaderBytes
 	MinSegmentSize     = 256 << 10
 	MaxSegmentSize     = 1 << 30
 )
@@ -35,7 +37,7 @@ type Config struct {
 	// Identity returns the id of an existing directory.
 	StoreID chain.StoreID
 	// SegmentSize is used for an empty directory. Others keep their recorded size. Default:
-	// 64 MiB.
+	// DefaultSegmentSize.
 	SegmentSize int64
 	// Refilled is set if a store in this directory has lost its files. Open records it with the new store:
 	// see Store.Refilled. It has no effect on an existing store.
@@ -82,6 +84,9 @@ type Config struct {
 	// openSegments is the number of segment files that stay open. Tests lower it. Default:
 	// half of OpenFiles.
 	openSegments int
+	// minDirect is the size of the smallest chunk that is written past the page cache. Smaller ones were slower that
+	// way, because the cache joins their writes. Tests lower it. Default: 4 MiB.
+	minDirect uint32
 }
 
 // Cache is a block cache for the rows of all stores of a process.
@@ -103,6 +108,7 @@ func (c *Config) setDefaults() {
 	c.forwardFrom = cmp.Or(c.forwardFrom, 4)
 	c.copyBytes = cmp.Or(c.copyBytes, min(256<<10, c.SegmentSize/4))
 	c.openSegments = cmp.Or(c.openSegments, c.OpenFiles/2)
+	c.minDirect = cmp.Or(c.minDirect, 4<<20)
 	if c.OnDamage == nil {
 		c.OnDamage = func(Key, error) {}
 	}

@@ -404,7 +404,7 @@ func (r *run) round(mem *vfs.Mem, percent, round int) *vfs.Mem {
 		}
 	}
 	cfg := testConfig(hook)
-	cfg.openSegments = r.openSegments
+	cfg.openSegments, cfg.minDirect = r.openSegments, 45_000
 	s, err := Open(cfg)
 	require.NoError(t, err)
 	r.s = s

@@ -19,7 +19,7 @@ func TestLongChunksAreWrittenBackBeforeTheirSeal(t *testing.T) {
 		}
 		return nil
 	}})
-	cfg.SegmentSize = 16 << 20
+	cfg.SegmentSize, cfg.minDirect = 16<<20, chain.MaxChunk
 	s, err := Open(cfg)
 	require.NoError(t, err)
 	require.NoError(t, appendAll(s, CreateReplica(dt, chain.KindData)))

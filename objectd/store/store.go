@@ -40,6 +40,7 @@ type Store struct {
 	// Open.
 	floor       atomic.Uint64
 	space       *space.Space // nil while Open replays
+	direct      directWrites
 	pins        pins
 	maintenance *maintenance
 	free        freeReading
@@ -89,6 +90,7 @@ func Open(cfg Config) (*Store, error) {
 	s.failure = storeerr.NewFailure(cfg.Dir, s.failed)
 	s.maintenance = newMaintenance(s)
 	s.metrics = newMetrics(cfg.Registerer, cfg.StoreID.String()[:8], s)
+	s.direct.init()
 	s.free.init(cfg.SegmentSize)
 	err := s.open()
 	if err == nil {

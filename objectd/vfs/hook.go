@@ -60,6 +60,8 @@ type Op struct {
 	Kind   OpKind
 	Name   string
 	Off, N int64
+	// Direct is set for WriteDirect.
+	Direct bool
 }
 
 // String returns a description in one line.
@@ -183,6 +185,18 @@ func (f *hookFile) WriteAt(p []byte, off int64) (n int, err error) {
 		n, _ = f.f.WriteAt(p[:len(p)/2], off)
 	}
 	return n, err
+}
+
+func (f *hookFile) WriteDirect(bufs [][]byte, off int64) error {
+	called := false
+	err := f.h.do(Op{Kind: OpWrite, Name: f.name, Off: off, N: int64(totalLength(bufs)), Direct: true}, func() error {
+		called = true
+		return f.f.WriteDirect(bufs, off)
+	})
+	if !called {
+		_ = writeEach(f.f, bufs[:len(bufs)/2], off)
+	}
+	return err
 }
 
 func (f *hookFile) Size() (int64, error) { return f.f.Size() }

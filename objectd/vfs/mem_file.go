@@ -85,6 +85,13 @@ func (f *memFile) writable(op string) error {
 	return nil
 }
 
+func (f *memFile) WriteDirect(bufs [][]byte, off int64) error {
+	if off%BlockSize != 0 || totalLength(bufs)%BlockSize != 0 {
+		return f.fail("write", syscall.EINVAL)
+	}
+	return writeEach(f, bufs, off)
+}
+
 func (f *memFile) WriteAt(p []byte, off int64) (int, error) {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()

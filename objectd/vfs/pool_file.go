@@ -168,6 +168,11 @@ func (pf *pooledFile) WriteAt(b []byte, off int64) (n int, err error) {
 	return n, err
 }
 
+// WriteDirect implements File.
+func (pf *pooledFile) WriteDirect(bufs [][]byte, off int64) error {
+	return pf.change(true, func(f File) error { return f.WriteDirect(bufs, off) })
+}
+
 // Size implements File.
 func (pf *pooledFile) Size() (int64, error) {
 	f, err := pf.acquire(false)

@@ -57,6 +57,10 @@ type File interface {
 	io.ReaderAt
 	io.WriterAt
 	io.Closer
+	// WriteDirect writes bufs, one after the other, past the page cache if the system can. off and the total length
+	// must be multiples of BlockSize. The data still needs a sync. The file should have no unsynced data from
+	// WriteAt: if such data shares a cached page with the range, Linux fails the next sync.
+	WriteDirect(bufs [][]byte, off int64) error
 	// Size returns the current length in bytes.
 	Size() (int64, error)
 	// ID returns Info.ID of the open file, whatever its name is now.
@@ -154,4 +158,22 @@ func ReadFile(fs FS, name string, limit int64) ([]byte, error) {
 		err = nil
 	}
 	return b[:n], err
+}
+
+// writeEach writes bufs, one after the other.
+func writeEach(w io.WriterAt, bufs [][]byte, off int64) error {
+	for _, b := range bufs {
+		if _, err := w.WriteAt(b, off); err != nil {
+			return err
+		}
+		off += int64(len(b))
+	}
+	return nil
+}
+
+func totalLength(bufs [][]byte) (n int) {
+	for _, b := range bufs {
+		n += len(b)
+	}
+	return n
 }

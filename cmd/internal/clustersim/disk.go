@@ -147,6 +147,10 @@ func (f *poweredFile) WriteAt(b []byte, off int64) (n int, err error) {
 	return n, err
 }
 
+func (f *poweredFile) WriteDirect(bufs [][]byte, off int64) error {
+	return f.p.on(func() error { return f.File.WriteDirect(bufs, off) })
+}
+
 func (f *poweredFile) Truncate(size int64) error {
 	return f.p.on(func() error { return f.File.Truncate(size) })
 }

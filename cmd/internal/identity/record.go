@@ -17,8 +17,8 @@ const (
 	FileName = "identity"
 	// LockName is the file whose flock protects a DIR.
 	LockName = "LOCK"
-	// DefaultSegmentSize is the segment size of a new node, in bytes.
-	DefaultSegmentSize = 64 << 20
+	// DefaultSegmentSize is the segment size of a new node, in bytes. It equals that of package store.
+	DefaultSegmentSize = 64<<20 + 8<<10
 	// MaxVoters is the maximum number of DIRs with a voter of the masters.
 	MaxVoters = 3
 	// maxStores is the maximum number of stores in a record, including replaced ones.

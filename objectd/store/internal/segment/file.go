@@ -39,6 +39,12 @@ func (f *File) WriteAt(b []byte, off int64) (int, error) {
 	return f.File.WriteAt(b, off)
 }
 
+// WriteDirect implements vfs.File.
+func (f *File) WriteDirect(bufs [][]byte, off int64) error {
+	defer f.written.Store(true)
+	return f.File.WriteDirect(bufs, off)
+}
+
 // SyncData implements vfs.File. It counts as a write, because a chunk may be sealed long after its content was written.
 func (f *File) SyncData() error {
 	defer f.written.Store(true)

@@ -42,6 +42,7 @@ func (s *Space) EndAdoption(completed uint64) error {
 			}
 		}
 		c.adopted = nil
+		s.list(c)
 	}
 	return nil
 }

@@ -38,6 +38,8 @@ type Space struct {
 	segs  map[uint32]*chunkSegment
 	refs  map[extentID]int
 	stats Stats
+	// buffered and direct hold the segments with room, by how their chunks are written.
+	buffered, direct roomList
 	// freeing holds unreferenced extents that cannot be freed yet, because the rows do not
 	// durably reflect their removal or an older reader may still use them.
 	freeing []freedExtent
@@ -76,6 +78,9 @@ type freedExtent struct {
 type chunkSegment struct {
 	*segment.File
 	next int64
+	// direct is set if the chunks are written with WriteDirect. open counts the reservations.
+	direct bool
+	open   int
 	// live counts reservations, sealed extents and extents in freeing.
 	live int
 	// emptySince is the number of the next record when the segment was first seen without live
@@ -102,52 +107,6 @@ func (s *Space) Stats() Stats {
 	return s.stats
 }
 
-// Reserve allocates an extent in the fullest segment with enough space, or in a new one.
-func (s *Space) Reserve(n uint32) (*segment.File, Extent, error) {
-	s.reserving.Lock()
-	defer s.reserving.Unlock()
-	if f, e, ok := s.reserve(n); ok {
-		return f, e, nil
-	}
-	f, err := s.cfg.Segments.Take(segment.Chunk, 1)
-	if err != nil {
-		return nil, Extent{}, err
-	}
-	s.cfg.Wake()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	c := &chunkSegment{File: f, next: segment.HeaderBytes}
-	s.segs[f.Slot] = c
-	return f, s.reserveIn(c, n), nil
-}
-
-// reserve allocates an extent in an existing segment. ok is false if none has enough space.
-func (s *Space) reserve(n uint32) (f *segment.File, e Extent, ok bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	size := s.cfg.Segments.SegmentSize()
-	var best *chunkSegment
-	for _, c := range s.segs {
-		if c.next+format.Align(int64(n)) <= size && c.Length() == size &&
-			(best == nil || c.next > best.next || c.next == best.next && c.Slot < best.Slot) {
-			best = c
-		}
-	}
-	if best == nil {
-		return nil, Extent{}, false
-	}
-	return best.File, s.reserveIn(best, n), true
-}
-
-// reserveIn allocates the next extent of a segment. The caller holds mu.
-func (s *Space) reserveIn(c *chunkSegment, n uint32) Extent {
-	e := Extent{Slot: c.Slot, Inc: c.Inc, Off: c.next, N: n}
-	c.next += format.Align(int64(n))
-	c.live++
-	s.stats.Reserved += int64(n)
-	return e
-}
-
 // Release cancels a reservation. If it is the last one in its segment, the space can be reserved
 // again at once, because nothing in it was sealed. Otherwise its blocks are returned to the file
 // system, like those of a removed chunk.
@@ -156,8 +115,11 @@ func (s *Space) Release(e Extent) {
 	defer s.mu.Unlock()
 	s.stats.Reserved -= int64(e.N)
 	c := s.segs[e.Slot]
+	c.open--
 	if c.next == e.Off+format.Align(int64(e.N)) {
+		s.unlist(c)
 		c.next = e.Off
+		s.list(c)
 		c.live--
 	} else {
 		s.freeing = append(s.freeing, freedExtent{Extent: e})
@@ -176,6 +138,7 @@ func (s *Space) Seal(e Extent) {
 	s.stats.Chunks++
 	s.stats.Bytes += int64(e.N)
 	s.stats.Reserved -= int64(e.N)
+	s.segs[e.Slot].open--
 }
 
 // Ref adds a reference to an extent, for a clone.

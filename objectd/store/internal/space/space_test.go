@@ -28,7 +28,7 @@ func beginOn(t *testing.T, fs vfs.FS, reader *uint64) *Space {
 
 func reserve(t *testing.T, s *Space, n uint32) Extent {
 	t.Helper()
-	_, e, err := s.Reserve(n)
+	_, e, err := s.Reserve(n, false)
 	require.NoError(t, err)
 	return e
 }

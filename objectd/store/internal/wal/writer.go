@@ -343,6 +343,7 @@ func (l *Log) syncChunks() {
 		if !ok {
 			return
 		}
+		l.awaitWrites(items)
 		err := l.cfg.Failure.Err()
 		synced := map[*segment.File]bool{}
 		for i := range items {
@@ -364,5 +365,18 @@ func (l *Log) syncChunks() {
 		l.ready.put(items...)
 		clear(items)
 		spare = items
+	}
+}
+
+// awaitWrites waits until the chunks of the items are written, or the store fails. It waits for all of them before
+// the first sync, because that covers every chunk in its segment.
+func (l *Log) awaitWrites(items []Item) {
+	for i := range items {
+		if c := items[i].Chunk; c != nil && c.Written != nil {
+			select {
+			case <-c.Written:
+			case <-l.cfg.Failure.Done():
+			}
+		}
 	}
 }

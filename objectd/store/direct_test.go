@@ -1,0 +1,192 @@
+package store
+
+import (
+	"math/rand/v2"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+
+	"github.com/stretchr/testify/require"
+
+	"catena/chain"
+	"catena/chain/data"
+	"catena/objectd/store/internal/segment"
+	"catena/objectd/vfs"
+)
+
+// openDirect opens a store with a data replica, which writes chunks from 10,000 bytes on directly.
+func openDirect(t *testing.T, fs vfs.FS, dir string) *Store {
+	cfg := testConfig(fs)
+	cfg.Dir, cfg.SegmentSize, cfg.minDirect = dir, 8<<20, 10_000
+	s, err := Open(cfg)
+	require.NoError(t, err)
+	if len(s.Replicas()) == 0 {
+		require.NoError(t, appendAll(s, CreateReplica(dt, chain.KindData)))
+	}
+	return s
+}
+
+// writeFrames writes b to a reserved chunk, in frames of the sizes that next returns.
+func writeFrames(t *testing.T, s *Store, id chain.ChunkID, b []byte, next func() int) (sums data.Sums) {
+	for off := 0; off < len(b); {
+		n := min(next(), len(b)-off)
+		var err error
+		sums, err = s.WriteFrame(dt, id, uint32(off), b[off:off+n])
+		require.NoError(t, err)
+		off += n
+	}
+	return sums
+}
+
+func requireChunk(t *testing.T, s *Store, n, size int) {
+	t.Helper()
+	b, err := readChunk(s, dt, chunkID(n), 0, uint32(size))
+	require.NoError(t, err)
+	require.True(t, string(chunkBytes(n, size)) == string(b), "content of chunk %d", n)
+}
+
+// slowDirect is a disk whose direct writes wait for a token.
+type slowDirect struct {
+	vfs.Hook
+	tokens chan struct{}
+	writes atomic.Int32
+}
+
+func newSlowDirect(fs vfs.FS) *slowDirect {
+	d := &slowDirect{tokens: make(chan struct{})}
+	d.Hook = vfs.Hook{FS: fs, Before: func(op vfs.Op) error {
+		if op.Direct {
+			d.writes.Add(1)
+			<-d.tokens
+		}
+		return nil
+	}}
+	return d
+}
+
+func TestDirectWritesAcceptFramesOfAnySize(t *testing.T) {
+	for dir, fs := range map[string]vfs.FS{"d": vfs.NewMem(), t.TempDir() + "/d": vfs.NewOS()} {
+		disk := newSlowDirect(fs)
+		close(disk.tokens)
+		s, rnd := openDirect(t, disk, dir), rand.New(rand.NewPCG(1, 2))
+		sizes := []int{10_000, 3 * vfs.BlockSize, 3*vfs.BlockSize + 1, 700_001, 5 << 20}
+		for n, size := range sizes {
+			h := headerOf(n, size)
+			require.NoError(t, s.Reserve(dt, h))
+			sums := writeFrames(t, s, h.ID, chunkBytes(n, size), func() int { return 1 + rnd.IntN(1<<rnd.IntN(19)) })
+			require.NoError(t, wait(func(done func(error)) { s.Seal(dt, h, sums, done) }))
+		}
+		for n, size := range sizes {
+			requireChunk(t, s, n, size)
+		}
+		require.GreaterOrEqual(t, int(disk.writes.Load()), len(sizes))
+		require.NoError(t, s.Close())
+	}
+}
+
+func TestASealWaitsForTheDirectWrites(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mem := vfs.NewMem()
+		disk := newSlowDirect(mem)
+		s, h := openDirect(t, disk, "d"), headerOf(1, 200_000)
+		require.NoError(t, s.Reserve(dt, h))
+		sums := writeFrames(t, s, h.ID, chunkBytes(1, 200_000), func() int { synctest.Wait(); return 10_000 })
+		sealed := make(chan error, 1)
+		s.Seal(dt, h, sums, func(err error) { sealed <- err })
+		for range 2 {
+			synctest.Wait()
+			require.Empty(t, sealed)
+			disk.tokens <- struct{}{}
+		}
+		require.NoError(t, <-sealed)
+		require.EqualValues(t, 2, disk.writes.Load(), "the frames that arrive during a write form the next one")
+
+		after := openDirect(t, mem.CrashClone(0, 1), "d")
+		requireChunk(t, after, 1, 200_000)
+		require.NoError(t, after.Close())
+		require.NoError(t, s.Close())
+	})
+}
+
+// A late write of a released chunk must not overwrite the next one.
+func TestSpaceIsReleasedOnlyAfterItsDirectWrite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := newSlowDirect(vfs.NewMem())
+		s, h := openDirect(t, disk, "d"), headerOf(1, 200_000)
+		require.NoError(t, s.Reserve(dt, h))
+		writeFrames(t, s, h.ID, chunkBytes(1, 100_000), func() int { synctest.Wait(); return 50_000 })
+		s.Release(dt, h.ID)
+		require.EqualValues(t, 200_000, s.Stats().ReservedBytes)
+		require.NoError(t, writeChunk(s, dt, 2, 5000))
+		close(disk.tokens)
+		synctest.Wait()
+		require.Zero(t, s.Stats().ReservedBytes)
+		require.EqualValues(t, 1, disk.writes.Load(), "queued frames are dropped")
+		requireChunk(t, s, 2, 5000)
+		require.NoError(t, s.Close())
+	})
+}
+
+func TestASlowDiskLimitsTheQueuedFrames(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := newSlowDirect(vfs.NewMem())
+		s, h := openDirect(t, disk, "d"), headerOf(1, 200*vfs.BlockSize)
+		require.NoError(t, s.Reserve(dt, h))
+		var begun atomic.Int32
+		go writeFrames(t, s, h.ID, chunkBytes(1, int(h.Size)), func() int { begun.Add(1); return vfs.BlockSize })
+		synctest.Wait()
+		require.EqualValues(t, maxQueuedFrames+1, begun.Load())
+		close(disk.tokens)
+		synctest.Wait()
+		require.EqualValues(t, 200, begun.Load())
+		require.NoError(t, s.Close())
+	})
+}
+
+func TestAFailedDirectWriteFailsTheSeal(t *testing.T) {
+	disk := vfs.NewFault(vfs.NewMem())
+	s := openDirect(t, disk, "d")
+	disk.Fail(vfs.OpWrite, func(op vfs.Op) bool { return op.Direct }, 0, false, vfs.ErrIO)
+	require.ErrorIs(t, writeChunk(s, dt, 1, 50_000), ErrFailed)
+	require.ErrorIs(t, s.Close(), vfs.ErrIO)
+}
+
+func TestDirectAndBufferedWritesDoNotShareASegment(t *testing.T) {
+	s := openDirect(t, vfs.NewMem(), "d")
+	segmentOf := func(n, size int) *segment.File {
+		require.NoError(t, s.Reserve(dt, headerOf(n, size)))
+		r, err := s.replica("test", dt, chain.KindData)
+		require.NoError(t, err)
+		return r.openChunk(chunkID(n)).seg
+	}
+	direct, buffered := segmentOf(1, 50_000), segmentOf(2, 5000)
+	require.NotSame(t, direct, buffered)
+	require.Same(t, direct, segmentOf(3, 50_000))
+	require.Same(t, buffered, segmentOf(4, 5000))
+	require.NoError(t, s.Close())
+}
+
+// A disk with little space must not keep the rest of a direct segment unused.
+func TestBufferedWritesTakeOverAnIdleDirectSegment(t *testing.T) {
+	s := openDirect(t, vfs.NewMem(), "d")
+	require.NoError(t, writeChunk(s, dt, 1, 50_000))
+	require.NoError(t, writeChunk(s, dt, 2, 5000))
+	require.Equal(t, 1, s.Stats().ChunkSegments)
+	require.NoError(t, writeChunk(s, dt, 3, 50_000))
+	require.Equal(t, 2, s.Stats().ChunkSegments)
+	require.NoError(t, s.Close())
+}
+
+// Regression: a segment of 64 MiB had room for its header and only seven chunks of 8 MiB.
+func TestLargeChunksFillADefaultSegment(t *testing.T) {
+	cfg := testConfig(vfs.NewOS())
+	cfg.Dir, cfg.SegmentSize = t.TempDir()+"/d", 0
+	s, err := Open(cfg)
+	require.NoError(t, err)
+	require.NoError(t, appendAll(s, CreateReplica(dt, chain.KindData)))
+	for n := range 8 {
+		require.NoError(t, s.Reserve(dt, headerOf(n, chain.MaxChunk)))
+	}
+	require.Equal(t, 1, s.Stats().ChunkSegments)
+	require.NoError(t, s.Close())
+}
