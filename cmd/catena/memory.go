@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"math"
+	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
 	"time"
@@ -22,8 +23,13 @@ func memoryTarget(c config.Config) int64 {
 		int64(c.MaxRequests)*cluster.SmallFrame + int64(len(c.Dirs))*int64(c.IndexCache)
 }
 
+// minGarbage is how much the heap may grow between two collections, however small it is. With few objects,
+// the server has only some megabytes of live data, and would collect dozens of times a second.
+const minGarbage = 32 << 20
+
 // addMemoryLimit makes the garbage collector run more often near the target. Without it,
-// the heap may grow to twice the size of the live data. GOMEMLIMIT takes precedence.
+// the heap may grow to twice the size of the live data. It also makes it run less often while the
+// heap is small. GOMEMLIMIT takes precedence.
 func addMemoryLimit(group *lifecycle.Group, c config.Config) {
 	if debug.SetMemoryLimit(-1) != math.MaxInt64 {
 		return
@@ -40,6 +46,10 @@ func addMemoryLimit(group *lifecycle.Group, c config.Config) {
 
 // followHeap keeps the limit up to date.
 func followHeap(ctx context.Context, target int64) {
+	// The collector counts this as live data. It is never written, so it takes no memory. A higher GOGC would also
+	// multiply the hundreds of megabytes that uploads can hold a moment later.
+	ballast := make([]byte, minGarbage)
+	defer runtime.KeepAlive(ballast)
 	t := time.NewTicker(5 * time.Second)
 	defer t.Stop()
 	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
