@@ -32,14 +32,17 @@ func (s *Semaphore) acquire(ctx context.Context, req *Request, n int64) (release
 	if c.isReady() {
 		return c.release, nil
 	}
-	req.beginQueue()
-	defer req.endQueue()
 	defer stage.Record(ctx, stage.Queue, time.Now())
+	req.beginQueue()
 	select {
 	case <-c.ready:
-		return c.release, nil
 	case <-ctx.Done():
-		c.release()
-		return nil, ctx.Err()
 	}
+	req.endQueue()
+	// The request may have lost its slot after the grant. If its job began, its outcome would be unknown.
+	if err := ctx.Err(); err != nil {
+		c.release()
+		return nil, err
+	}
+	return c.release, nil
 }

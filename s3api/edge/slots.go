@@ -42,6 +42,8 @@ type slots struct {
 	// next one.
 	slow, ranked []slowRequest
 	searchAt     time.Duration
+	// futile has the kinds of writes that can end none of slow. Thousands of them can wait.
+	futile map[writeKind]bool
 	// full has the stores that have refused requests because they were full, or on which uploads have failed.
 	full map[space.Store]fullStore
 }
@@ -49,7 +51,8 @@ type slots struct {
 // newSlots returns n slots. The clients of one network can use 7 of 8, so that others do not depend
 // on how long its requests take.
 func newSlots(n int) *slots {
-	s := &slots{total: n, queue: newBudget(int64(n), int64(n-n/8)), holders: map[*exchange]*claim{}, full: map[space.Store]fullStore{}}
+	s := &slots{total: n, queue: newBudget(int64(n), int64(n-n/8)), holders: map[*exchange]*claim{}, full: map[space.Store]fullStore{},
+		futile: map[writeKind]bool{}}
 	s.queue.inOrder, s.queue.fair.total = true, int64(n)
 	return s
 }
@@ -133,6 +136,7 @@ func (s *slots) endSlowest(c *claim) bool {
 	if now >= s.searchAt {
 		s.slow, s.ranked, s.searchAt = s.search(now), s.rank(now), now+searchInterval
 		s.queue.shrinkReserve(now)
+		clear(s.futile)
 	}
 	for !c.isReady() {
 		i := s.slowestFor(c)
@@ -152,13 +156,19 @@ func (s *slots) endSlowest(c *claim) bool {
 // slowestFor returns the index of the slowest request that may be ended for c, or -1. It locks the queue only
 // once, because thousands of claims can wait.
 func (s *slots) slowestFor(c *claim) int {
+	kind := c.ex.writeKind()
+	if s.futile[kind] {
+		return -1
+	}
+	hasKind := kind != writeKind{}
 	s.queue.mu.Lock()
 	defer s.queue.mu.Unlock()
 	for i, slow := range slices.Backward(s.slow) {
-		if s.queue.mayEnd(c, slow.slot) {
+		if s.queue.mayEnd(c, slow.slot) && !(hasKind && slow.queuedAs == kind) {
 			return i
 		}
 	}
+	s.futile[kind] = hasKind
 	return -1
 }
 
@@ -167,6 +177,8 @@ type slowRequest struct {
 	slot   *claim
 	crowd  int // how many such requests its client network or access key has
 	behind time.Duration
+	// queuedAs is the kind of a write that waits in a queue, or zero.
+	queuedAs writeKind
 }
 
 // search returns the slow requests. The last one loses its slot first. It is the one that is
@@ -184,9 +196,13 @@ func (s *slots) search(now time.Duration) (slow []slowRequest) {
 	for slot, d := range behind {
 		ex := slot.ex
 		client, key := clients[ex.client()], keys[ex.accessKey()]
-		if d >= slowAfter || ex.c.pace.queued() || 2*max(client, key) > s.total {
-			slow = append(slow, slowRequest{slot: slot, crowd: client + key, behind: d})
+		r := slowRequest{slot: slot, crowd: client + key, behind: d}
+		if ex.c.pace.queued() {
+			r.queuedAs = ex.writeKind()
+		} else if d < slowAfter && 2*max(client, key) <= s.total {
+			continue
 		}
+		slow = append(slow, r)
 	}
 	slices.SortFunc(slow, compareSlowRequests)
 	return slow
