@@ -157,9 +157,17 @@ func WriteResults(w io.Writer, rs []Result) error {
 		}
 		l := r.LatencyMS
 		fmt.Fprintf(t, "%s\t%s\t%s\t%.1f\t%.2f\t%.2f\t%.2f\t%.2f\t%.2f\t%s\t%s\t%s\t%s\t\n", r.Target, r.Op, sizeCell(r.Op, r.Size), r.OpsPerSec, r.MiBPerSec,
-			l.P50, l.P90, l.P99, l.Max, cpu, gib, rss, errorCell(r.Errors))
+			l.P50, l.P90, l.P99, l.Max, cpu, gib, rss, errorCell(r.Errors)+refusalCell(r.RefusalMS))
 	}
 	return t.Flush()
+}
+
+// refusalCell formats the latency of refusals, which may be nil.
+func refusalCell(l *Latency) string {
+	if l == nil {
+		return ""
+	}
+	return fmt.Sprintf(" (refused after %.0f ms, p99 %.0f ms)", l.P50, l.P99)
 }
 
 // errorCell formats errors like "SlowDown:3 Timeout:1".

@@ -128,6 +128,8 @@ func TestErrorsAreCountedByCode(t *testing.T) {
 	require.Equal(t, int64(10), r.Errors["SlowDown"], "failed operations are not retried")
 	require.Equal(t, int64(20), count(r.Errors))
 	require.NotEmpty(t, r.ErrorSamples["SlowDown"])
+	require.Positive(t, r.RefusalMS.P50)
+	require.Contains(t, refusalCell(r.RefusalMS), "refused after")
 }
 
 func TestUnreachableEndpoint(t *testing.T) {

@@ -96,14 +96,14 @@ func TestPercentiles(t *testing.T) {
 	a.merge(b)
 	require.Equal(t, int64(1001), a.ops)
 	require.Equal(t, int64(10000), a.bytes)
-	l := a.summary()
+	l := summarize(a.latency)
 	require.InDelta(t, 500, l.P50, 2)
 	require.InDelta(t, 901, l.P90, 2)
 	require.InDelta(t, 991, l.P99, 2)
 	require.InDelta(t, 600_000, l.Max, 700)
 	require.Equal(t, map[string]int64{"Corrupt": 1}, a.errors)
 
-	empty := newTally().summary()
+	empty := summarize(newHistogram())
 	require.Zero(t, empty, "without operations, there must be no NaN in the JSON")
 }
 

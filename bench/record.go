@@ -17,10 +17,18 @@ type tally struct {
 	errors            map[string]int64
 	// sample has an error message for each code.
 	sample map[string]string
+	// refusals has the latencies of 503 SlowDown. It is nil if there were none.
+	refusals *hdrhistogram.Histogram
+}
+
+func newHistogram() *hdrhistogram.Histogram { return hdrhistogram.New(1, maxLatency.Microseconds(), 3) }
+
+func record(h *hdrhistogram.Histogram, took time.Duration) {
+	_ = h.RecordValue(min(max(took.Microseconds(), 1), maxLatency.Microseconds())) // within range
 }
 
 func newTally() *tally {
-	return &tally{latency: hdrhistogram.New(1, maxLatency.Microseconds(), 3), errors: map[string]int64{}, sample: map[string]string{}}
+	return &tally{latency: newHistogram(), errors: map[string]int64{}, sample: map[string]string{}}
 }
 
 // addSuccess records a successful operation.
@@ -28,8 +36,22 @@ func (t *tally) addSuccess(took time.Duration, bytes, items int64) {
 	t.ops++
 	t.bytes += bytes
 	t.items += items
-	us := min(max(took.Microseconds(), 1), maxLatency.Microseconds())
-	_ = t.latency.RecordValue(us) // within range
+	record(t.latency, took)
+}
+
+// addFailure is addError for an operation whose latency is known.
+func (t *tally) addFailure(err error, took time.Duration) {
+	t.addError(err)
+	if errorCode(err) == "SlowDown" {
+		record(t.refusalLatency(), took)
+	}
+}
+
+func (t *tally) refusalLatency() *hdrhistogram.Histogram {
+	if t.refusals == nil {
+		t.refusals = newHistogram()
+	}
+	return t.refusals
 }
 
 // addError records a failed operation.
@@ -46,6 +68,9 @@ func (t *tally) merge(o *tally) {
 	t.bytes += o.bytes
 	t.items += o.items
 	t.latency.Merge(o.latency)
+	if o.refusals != nil {
+		t.refusalLatency().Merge(o.refusals)
+	}
 	for code, n := range o.errors {
 		t.errors[code] += n
 		if _, ok := t.sample[code]; !ok {
@@ -89,9 +114,8 @@ type Latency struct {
 	Max  float64 `json:"max"`
 }
 
-func (t *tally) summary() Latency {
+func summarize(h *hdrhistogram.Histogram) Latency {
 	ms := func(us int64) float64 { return float64(us) / 1000 }
-	h := t.latency
 	return Latency{Mean: h.Mean() / 1000, P50: ms(h.ValueAtQuantile(50)), P90: ms(h.ValueAtQuantile(90)), P99: ms(h.ValueAtQuantile(99)), P999: ms(h.ValueAtQuantile(99.9)), Max: ms(h.Max())}
 }
 

@@ -67,6 +67,8 @@ type Result struct {
 	ErrorSamples map[string]string `json:"error_samples,omitempty"`
 	Server       *Cost             `json:"server,omitempty"`
 	ClientCPU    float64           `json:"client_cpu_seconds,omitempty"`
+	// RefusalMS is the latency of the operations that got 503 SlowDown, if there were any.
+	RefusalMS *Latency `json:"refusal_ms,omitempty"`
 }
 
 // Cost is the CPU time and memory that a local server has used in a phase.
@@ -115,10 +117,13 @@ func newResult(target, op string, size int64, concurrency int, t *tally, loaded 
 	res := Result{
 		Target: target, Op: op, Size: size, Concurrency: concurrency,
 		Ops: t.ops, Bytes: t.bytes, Seconds: sec, OpsPerSec: float64(t.ops) / sec,
-		MiBPerSec: float64(t.bytes) / sec / (1 << 20), LatencyMS: t.summary(),
+		MiBPerSec: float64(t.bytes) / sec / (1 << 20), LatencyMS: summarize(t.latency),
 	}
 	if op == OpList {
 		res.Items, res.ItemsPerSec = t.items, float64(t.items)/sec
+	}
+	if t.refusals != nil {
+		res.RefusalMS = new(summarize(t.refusals))
 	}
 	res.Errors, res.ErrorSamples = t.errorsOrNil()
 	return res

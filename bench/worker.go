@@ -89,7 +89,7 @@ func (w *worker) step(ctx context.Context, op string, size int64, into tallies) 
 	case ctx.Err() != nil:
 		return ctx.Err() // the run was canceled, so do not count the operation
 	default:
-		into.of(kind).addError(err)
+		into.of(kind).addFailure(err, took)
 		w.pause(ctx)
 	}
 	return nil
