@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"math"
+	"os"
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
@@ -23,18 +24,24 @@ func memoryTarget(c config.Config) int64 {
 		int64(c.MaxRequests)*cluster.SmallFrame + int64(len(c.Dirs))*int64(c.IndexCache)
 }
 
-// minGarbage is how much the heap may grow between two collections, however small it is. With few objects,
-// the server has only some megabytes of live data, and would collect dozens of times a second.
-const minGarbage = 32 << 20
+// Between two collections, the heap grows by half of its live data and 32 MiB. A large heap consists mostly of bodies,
+// which cost the collector little. A small one would be collected dozens of times a second without the constant part.
+// The ballast provides that: the collector counts it as live data, but it is never written, so it takes no memory.
+const (
+	gcPercent    = 50
+	ballastBytes = 64 << 20
+)
 
-// addMemoryLimit makes the garbage collector run more often near the target. Without it,
-// the heap may grow to twice the size of the live data. It also makes it run less often while the
-// heap is small. GOMEMLIMIT takes precedence.
+// addMemoryLimit sets the pace of the garbage collector, and makes it run more often near the target. GOMEMLIMIT and
+// GOGC take precedence.
 func addMemoryLimit(group *lifecycle.Group, c config.Config) {
 	if debug.SetMemoryLimit(-1) != math.MaxInt64 {
 		return
 	}
-	target := memoryTarget(c)
+	if os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(gcPercent)
+	}
+	target := memoryTarget(c) + ballastBytes
 	debug.SetMemoryLimit(target)
 	ctx, cancel := context.WithCancel(context.Background())
 	group.Add(lifecycle.Part{
@@ -46,9 +53,7 @@ func addMemoryLimit(group *lifecycle.Group, c config.Config) {
 
 // followHeap keeps the limit up to date.
 func followHeap(ctx context.Context, target int64) {
-	// The collector counts this as live data. It is never written, so it takes no memory. A higher GOGC would also
-	// multiply the hundreds of megabytes that uploads can hold a moment later.
-	ballast := make([]byte, minGarbage)
+	ballast := make([]byte, ballastBytes)
 	defer runtime.KeepAlive(ballast)
 	t := time.NewTicker(5 * time.Second)
 	defer t.Stop()

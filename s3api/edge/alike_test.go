@@ -28,20 +28,20 @@ func TestAWriteDoesNotReplaceAQueuedOneOfItsKind(t *testing.T) {
 	}}
 	body := strings.Repeat("x", 100)
 	for name, tt := range map[string]struct {
-		request  string
-		replaces bool
+		method, target, body string
+		replaces             bool
 	}{
-		"same kind":      {signed("PUT", host, "/bkt/new", body), false},
-		"shorter":        {signed("PUT", host, "/bkt/new", "x"), true},
-		"another bucket": {signed("PUT", host, "/other/new", body), true},
-		"a delete":       {signed("DELETE", host, "/bkt/new", ""), true},
+		"same kind":      {"PUT", "/bkt/new", body, false},
+		"shorter":        {"PUT", "/bkt/new", "x", true},
+		"another bucket": {"PUT", "/other/new", body, true},
+		"a delete":       {"DELETE", "/bkt/new", "", true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, cfg, func(t *testing.T, p *pipes, _ *Server) {
 				queued := p.dial(t)
 				io.WriteString(queued, signed("PUT", host, "/bkt/queued", body))
 				time.Sleep(crowdedAfter)
-				second, _ := p.dial(t).do(t, "PUT", tt.request)
+				second, _ := p.dial(t).do(t, tt.method, signed(tt.method, host, tt.target, tt.body))
 				first, _ := queued.read(t, "PUT")
 				want := []int{200, 503}
 				if tt.replaces {
