@@ -14,8 +14,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// calibrationFile is the size of the file that calibration overwrites. It is preallocated, so that no
-// operation allocates blocks.
+// calibrationFile is the size of the part of a file that calibration overwrites. It is written first, so that no
+// overwrite allocates blocks.
 const calibrationFile = 64 << 20
 
 // probe is one basic operation of a storage server. A request cannot cost less than the
@@ -29,8 +29,9 @@ type probe struct {
 
 // Calibrate measures basic operations of this machine for a time d each, one after the other and
 // without concurrency. Writes go to a temporary file in dir. "copy" sends data over a
-// loopback connection, and its CPU time includes both ends. "sync" writes 4 KiB durably, as a log does
-// for a group of requests.
+// loopback connection, and "round trip" answers a small request with 4 KiB. Their CPU time includes both ends.
+// "write" overwrites cached pages. "sync" writes 4 KiB durably, as a log does for a group of requests. "synced write" and
+// "direct write" append to the file, with and without the page cache.
 func Calibrate(ctx context.Context, dir string, d time.Duration) (out []Result, err error) {
 	near, far, err := loopback()
 	if err != nil {
@@ -48,12 +49,14 @@ func Calibrate(ctx context.Context, dir string, d time.Duration) (out []Result, 
 		{"md5", 1 << 20, func(b []byte, _ int64) error { _, _ = md.Write(b); return nil }},
 		{"crc32c", 1 << 20, func(b []byte, _ int64) error { crc32.Checksum(b, table); return nil }},
 		{"copy", 256 << 10, func(b []byte, _ int64) error { return transfer(near, far, b) }},
+		{"round trip", 4 << 10, func(b []byte, _ int64) error { return roundTrip(near, far, b) }},
 		{"write", 1 << 20, func(b []byte, n int64) error { return overwrite(file, b, n) }},
 		{"sync", 4 << 10, func(b []byte, n int64) error { return errors.Join(overwrite(file, b, n), syncData(file)) }},
+		{"synced write", 2 << 20, func(b []byte, _ int64) error { return appendSynced(file, b) }},
 	}
 	if direct != nil {
 		defer func() { err = errors.Join(err, direct.Close()) }()
-		probes = append(probes, probe{"direct write", 1 << 20, func(b []byte, n int64) error { return overwrite(direct, b, n) }})
+		probes = append(probes, probe{"direct write", 2 << 20, func(b []byte, _ int64) error { return appendSynced(direct, b) }})
 	}
 	for _, p := range probes {
 		r, err := p.measure(ctx, d)
@@ -72,6 +75,7 @@ func (p probe) measure(ctx context.Context, d time.Duration) (Result, error) {
 		return Result{}, err
 	}
 	defer func() { _ = unix.Munmap(buf) }()
+	preferHugePages(buf)
 	fill(buf, 1, 0)
 	if err := p.run(buf, 0); err != nil { // not measured: it warms up caches
 		return Result{}, err
@@ -110,6 +114,27 @@ func calibrationFiles(dir string) (file, direct *os.File, err error) {
 func overwrite(f *os.File, b []byte, n int64) error {
 	_, err := f.WriteAt(b, n*int64(len(b))%calibrationFile)
 	return err
+}
+
+// appendSynced appends b durably.
+func appendSynced(f *os.File, b []byte) error {
+	end, err := f.Seek(0, io.SeekEnd)
+	if err == nil {
+		_, err = f.WriteAt(b, end)
+	}
+	return errors.Join(err, syncData(f))
+}
+
+// roundTrip sends a part of b as a request, and b as its response. Both fit into the sockets' buffers.
+func roundTrip(client, server net.Conn, b []byte) error {
+	send := func(from, to net.Conn, b []byte) error {
+		_, err := from.Write(b)
+		if err == nil {
+			_, err = io.ReadFull(to, b)
+		}
+		return err
+	}
+	return errors.Join(send(client, server, b[:512]), send(server, client, b))
 }
 
 // loopback returns both ends of a TCP connection.

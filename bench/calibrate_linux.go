@@ -15,3 +15,6 @@ func openDirect(name string) *os.File {
 }
 
 func syncData(f *os.File) error { return unix.Fdatasync(int(f.Fd())) }
+
+// preferHugePages makes direct writes from b cheaper. Small pages work too, so errors are ignored.
+func preferHugePages(b []byte) { _ = unix.Madvise(b, unix.MADV_HUGEPAGE) }

@@ -5,7 +5,7 @@
 //
 //   - target: an endpoint under test. If it runs on this machine, pids are its processes.
 //   - phase: the measurement of one operation with one object size. Each worker performs one
-//     operation after the other (closed loop).
+//     operation after the other (closed loop). Settings.Rate spaces them, to offer a fixed load.
 //   - slice: a part of a phase against one target. With two targets, the slices alternate in the
 //     order A B B A A B B A, so that other load and drift of the machine affect both equally.
 //     Ratios compare adjacent slices.

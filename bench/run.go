@@ -242,41 +242,6 @@ func (r *runner) sliceCount() int {
 	return max(1, int(s.Duration/s.Slice))
 }
 
-// limit ends a slice at a time or after a number of operations.
-type limit struct {
-	until time.Time
-	left  *counter
-}
-
-// counter limits the number of operations of all workers.
-type counter struct {
-	mu sync.Mutex
-	n  int
-}
-
-func (c *counter) take() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.n--
-	return c.n >= 0
-}
-
-// giveBack returns an operation that was not performed.
-func (l limit) giveBack() {
-	if l.left != nil {
-		l.left.mu.Lock()
-		defer l.left.mu.Unlock()
-		l.left.n++
-	}
-}
-
-func (l limit) more() bool {
-	if l.left != nil {
-		return l.left.take()
-	}
-	return time.Now().Before(l.until)
-}
-
 // slice runs a slice against a target and adds the measurements to m.
 func (r *runner) slice(ctx context.Context, s *side, m *measured, op string, size int64) error {
 	set, n := r.cfg.Settings, r.sliceCount()
@@ -285,6 +250,7 @@ func (r *runner) slice(ctx context.Context, s *side, m *measured, op string, siz
 		done := len(m.rates)
 		l = limit{left: &counter{n: set.Objects*(done+1)/n - set.Objects*done/n}}
 	}
+	l.pace = newPace(set.Rate)
 	clientBefore := clientCPU()
 	begin := time.Now()
 	got, peak, err := r.load(ctx, s, op, size, "running", l)
@@ -307,7 +273,7 @@ func (r *runner) load(ctx context.Context, s *side, op string, size int64, stage
 	for i, w := range s.workers {
 		per[i] = tallies{}
 		wg.Go(func() {
-			for l.more() && ctx.Err() == nil {
+			for l.more(ctx) {
 				if errs[i] = w.step(ctx, op, size, per[i]); errs[i] != nil {
 					l.giveBack() // for a worker that still has objects
 					return

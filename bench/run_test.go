@@ -249,3 +249,11 @@ func TestSettingsReportEverything(t *testing.T) {
 	require.ErrorContains(t, checkTargets(nil), "0 endpoints")
 	require.ErrorContains(t, checkTargets([]Target{{Name: "a", Endpoint: "x"}, {Name: "a", Endpoint: "y"}}), `both endpoints have the name "a"`)
 }
+
+func TestARateSpacesTheOperations(t *testing.T) {
+	s := Defaults()
+	s.Ops, s.Sizes, s.Rate = []string{OpPut}, []int64{1}, 50
+	rep, _, _ := inBubble(t, Config{Settings: s, Run: "r"}, 100*time.Millisecond)
+	require.EqualValues(t, 500, rep.Results[0].Ops, "16 workers could do 1,600")
+	require.InDelta(t, 100, rep.Results[0].LatencyMS.Max, 1, "the wait for a turn is no latency")
+}

@@ -44,6 +44,9 @@ type Settings struct {
 	Ops         []string `json:"ops"`
 	Sizes       []int64  `json:"sizes"`
 	Concurrency int      `json:"concurrency"`
+	// Rate is the number of operations that begin each second, as far as workers are free. With 0, each worker
+	// begins one as soon as its last has ended.
+	Rate int `json:"rate,omitempty"`
 	// Duration is the duration of a phase per target, if Objects is 0.
 	Duration time.Duration `json:"duration_ns"`
 	// Objects is the number of operations of a phase per target.
@@ -109,6 +112,7 @@ func (s Settings) Validate() error {
 		add(slices.Contains(s.Sizes[:i], n), "size %d is given twice", n)
 	}
 	add(s.Concurrency < 1 || s.Concurrency > 4096, "concurrency %d is not between 1 and 4096", s.Concurrency)
+	add(s.Rate < 0, "rate %d is negative", s.Rate)
 	add(s.Objects < 0, "objects %d is negative", s.Objects)
 	add(s.Objects == 0 && s.Duration <= 0, "duration %s is not above 0", s.Duration)
 	add(s.Slice <= 0, "slice %s is not above 0", s.Slice)

@@ -1,0 +1,82 @@
+package bench
+
+import (
+	"context"
+	"sync"
+	"time"
+)
+
+// limit ends a slice at a time or after a number of operations.
+type limit struct {
+	until time.Time
+	left  *counter
+	// pace is nil if operations begin as soon as possible.
+	pace *pace
+}
+
+// pace spaces the operations of all workers. It does not catch up after a time in which none was free.
+type pace struct {
+	interval time.Duration
+	mu       sync.Mutex
+	next     time.Time
+}
+
+// newPace returns the pace for a rate, or nil for 0.
+func newPace(rate int) *pace {
+	if rate == 0 {
+		return nil
+	}
+	return &pace{interval: time.Second / time.Duration(rate)}
+}
+
+// turn returns when the caller's next operation begins.
+func (p *pace) turn() time.Time {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	at := p.next
+	if now := time.Now(); at.Before(now) {
+		at = now
+	}
+	p.next = at.Add(p.interval)
+	return at
+}
+
+// counter limits the number of operations of all workers.
+type counter struct {
+	mu sync.Mutex
+	n  int
+}
+
+func (c *counter) take() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.n--
+	return c.n >= 0
+}
+
+// giveBack returns an operation that was not performed.
+func (l limit) giveBack() {
+	if l.left != nil {
+		l.left.mu.Lock()
+		defer l.left.mu.Unlock()
+		l.left.n++
+	}
+}
+
+// more waits until the next operation may begin. It returns false if there is none.
+func (l limit) more(ctx context.Context) bool {
+	if l.left != nil && !l.left.take() {
+		return false
+	}
+	at := time.Now()
+	if l.pace != nil {
+		at = l.pace.turn()
+	}
+	if l.left == nil && !at.Before(l.until) {
+		return false
+	}
+	if l.pace != nil {
+		pause(ctx, time.Until(at))
+	}
+	return ctx.Err() == nil
+}
