@@ -15,10 +15,10 @@ func TestFileBudget(t *testing.T) {
 		want               fileBudget
 	}{
 		{1 << 20, 3, 4096, fileBudget{storeFiles: 1000, connections: 4096}},
-		{4096, 3, 4096, fileBudget{storeFiles: 327, connections: 2947}},
-		{1024, 3, 4096, fileBudget{storeFiles: 128, connections: 472}},
+		{4096, 3, 4096, fileBudget{storeFiles: 326, connections: 2938}},
+		{1024, 3, 4096, fileBudget{storeFiles: 128, connections: 460}},
 		{1024, 3, 100, fileBudget{storeFiles: 128, connections: 100}},
-		{1024, 1, 4096, fileBudget{storeFiles: 226, connections: 678}},
+		{1024, 1, 4096, fileBudget{storeFiles: 225, connections: 675}},
 	} {
 		got, err := newFileBudget(tt.limit, tt.dirs, tt.asked)
 		require.NoError(t, err)
@@ -27,9 +27,9 @@ func TestFileBudget(t *testing.T) {
 		require.LessOrEqual(t, sum, tt.limit)
 	}
 	_, err := newFileBudget(256, 3, 4096)
-	require.EqualError(t, err, "this process may open 256 files, but 3 directories need at least 568: "+
+	require.EqualError(t, err, "this process may open 256 files, but 3 directories need at least 580: "+
 		"raise the limit with `ulimit -n`, or with LimitNOFILE= in the systemd unit")
-	least := 568
+	least := 580
 	got, err := newFileBudget(least, 3, 4096)
 	require.NoError(t, err)
 	require.Equal(t, fileBudget{storeFiles: store.MinOpenFiles, connections: minConnections}, got)

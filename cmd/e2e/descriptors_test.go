@@ -129,7 +129,7 @@ func TestIdleConnectionsLeaveFilesForTheDisks(t *testing.T) {
 // TestMoreSegmentsThanFiles stores objects in more segment files than the process may open. It
 // reads all of them before and after a restart.
 func TestMoreSegmentsThanFiles(t *testing.T) {
-	const limit, objects = 568, 200
+	const limit, objects = 580, 200
 	dirs := threeDirs(t)
 	set, err := identity.Open(identity.Config{Dirs: dirs, SegmentSize: 256 << 10}) // each object fills a segment
 	require.NoError(t, err)
