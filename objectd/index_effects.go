@@ -32,6 +32,7 @@ func (r *indexReplica) do(effect index.Effect) {
 	st := r.disk.st
 	switch e := effect.(type) {
 	case index.PersistEntry:
+		r.waiting.persisting(e.Token)
 		st.Append(r.durable(e.Token), store.Entry(r.key, e.Entry))
 	case index.PersistState:
 		r.pending[e.Token] = e.State.Config.Epoch
@@ -49,11 +50,8 @@ func (r *indexReplica) do(effect index.Effect) {
 		}
 		r.disk.end()
 	case index.Reply:
-		if ch, ok := r.waiting[e.ID]; ok {
-			delete(r.waiting, e.ID)
-			answer, _ := e.Answer.(tablet.Answer) // nil with an error
-			ch <- indexReply{answer, e.Err}
-		}
+		answer, _ := e.Answer.(tablet.Answer) // nil with an error
+		r.waiting.answer(e.ID, answer, e.Err)
 	case index.Serve:
 		r.publish(e)
 	case index.ReadPage:

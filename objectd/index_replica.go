@@ -33,9 +33,8 @@ type indexReplica struct {
 	checked, checking bool
 	nextRow           []byte
 
-	// Only the actor's goroutine uses the fields below.
-	waiting map[uint64]chan<- indexReply
-	nextID  uint64
+	// Only the actor's goroutine uses waiting.
+	waiting commands
 }
 
 // proposal is a command that waits for the actor. If ctx ends first, it is dropped: the caller has given up, and may
@@ -52,7 +51,7 @@ type indexReply struct {
 }
 
 func newIndexReplica(n *Node, d *disk, rec store.Recovered) (*indexReplica, error) {
-	r := &indexReplica{actor: newActor(n, d, rec.Key), waiting: map[uint64]chan<- indexReply{}}
+	r := &indexReplica{actor: newActor(n, d, rec.Key)}
 	r.self = r
 	r.found = index.Recovered{Applied: rec.Applied, Entries: rec.Entries, Retained: rec.Retained}
 	m := n.cmap.Load()
@@ -135,6 +134,7 @@ func (r *indexReplica) serve(item any) {
 		r.step(it)
 	case index.Durable:
 		r.markDurable(it.Token)
+		r.waiting.durable(it.Token)
 		r.step(it)
 	case index.Event:
 		r.step(it)
@@ -169,17 +169,12 @@ func (r *indexReplica) propose(p proposal) {
 		p.reply <- indexReply{err: r.refusal(chain.RefusedFailed, err.Error())}
 		return
 	}
-	r.nextID++
-	r.waiting[r.nextID] = p.reply
-	r.step(index.Propose{ID: r.nextID, Command: p.cmd, ReadSet: given})
+	r.step(index.Propose{ID: r.waiting.add(p.reply), Command: p.cmd, ReadSet: given})
 }
 
 func (r *indexReplica) failPending(why error) {
 	r.lease.Store(nil)
-	for id, ch := range r.waiting {
-		ch <- indexReply{err: why}
-		delete(r.waiting, id)
-	}
+	r.waiting.failAll(why)
 }
 
 // loadMachine creates the tablet's machine from the current rows.

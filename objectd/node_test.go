@@ -441,11 +441,11 @@ func TestCommandsOfCallersThatLeftAreDropped(t *testing.T) {
 		ctx, leave := context.WithCancel(context.Background())
 		leave()
 		r := n.lookup(address{indexChain, on(0)}).(*indexReplica)
-		before := r.nextID
+		before := r.waiting.lastID
 		_, err := n.Propose(ctx, indexChain, on(0), &tablet.Command{Op: chain.OpID{2}, Tablet: 1, Generation: 1, Action: &tablet.Empty{}})
 		require.ErrorIs(t, err, context.Canceled)
 		synctest.Wait()
-		require.Equal(t, before, r.nextID)
+		require.Equal(t, before, r.waiting.lastID)
 		h.stop()
 	})
 }

@@ -97,7 +97,7 @@ func TestEffectsStopAfterAFailure(t *testing.T) {
 		ir, err := newIndexReplica(n, d, store.Recovered{Key: store.Key{Chain: indexChain, Incarnation: 1}, Kind: chain.KindIndex})
 		require.NoError(t, err)
 		answer := make(chan indexReply, 1)
-		ir.waiting[1] = answer
+		ir.waiting.add(answer)
 		ir.carryOut([]index.Effect{
 			index.Apply{Entry: &index.Entry{Body: []byte{0xff}}}, // cannot be decoded
 			index.Send{Env: mail},

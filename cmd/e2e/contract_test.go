@@ -44,6 +44,7 @@ func TestContractOnServer(t *testing.T) {
 		`catena_s3_first_byte_seconds_count\{operation="GetObject"\} [1-9]`,
 		`catena_s3_stage_seconds_count\{stage="auth"\} [1-9]`, `catena_s3_stage_seconds_count\{stage="body"\} [1-9]`,
 		`catena_s3_stage_seconds_count\{stage="index_read"\} [1-9]`, `catena_s3_stage_seconds_count\{stage="index_write"\} [1-9]`,
+		`catena_s3_stage_seconds_count\{stage="sync"\} [1-9]`, `catena_s3_stage_seconds_count\{stage="hops"\} [1-9]`,
 		`catena_s3_stage_seconds_count\{stage="data_read"\} [1-9]`, `catena_s3_stage_seconds_count\{stage="data_write"\} [1-9]`,
 		`catena_s3_received_bytes_total [1-9]`, `catena_s3_sent_bytes_total [1-9]`,
 		`catena_s3_active_requests 0`, `catena_s3_connections [0-9]`,

@@ -62,7 +62,7 @@ func testObjects(t *testing.T, s *suite) {
 		require.True(t, bytes.Equal(data, s.get(t, b, "chunked").body))
 	})
 	t.Run("Server-Timing", func(t *testing.T) {
-		const stages = `^((auth|queue|body|index_read|index_write|data_read|data_write|send);dur=[0-9.]+, )*total;dur=[0-9.]+$`
+		const stages = `^((auth|queue|body|index_read|index_write|sync|hops|data_read|data_write|send);dur=[0-9.]+, )*total;dur=[0-9.]+$`
 		put := s.ok(t, call{method: "PUT", bucket: b, key: "timing", body: pattern(100_000, 1)}).header.Get("Server-Timing")
 		get := s.get(t, b, "timing").header.Get("Server-Timing")
 		absent := s.fails(t, call{method: "GET", bucket: b, key: "absent"}, 404, "NoSuchKey").header.Get("Server-Timing")

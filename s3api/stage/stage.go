@@ -23,6 +23,9 @@ const (
 	// IndexWrite is waiting for commands to tablets, which are answered when they are durable on
 	// every replica.
 	IndexWrite
+	// Sync and Hops are parts of IndexWrite: waiting for the disk of the head, and then for the other replicas.
+	Sync
+	Hops
 	// DataRead is waiting for bytes from data chains.
 	DataRead
 	// DataWrite is waiting for data chains to accept bytes and to make them durable on every replica.
@@ -33,7 +36,7 @@ const (
 	count // must be last
 )
 
-var names = [count]string{"auth", "queue", "body", "index_read", "index_write", "data_read", "data_write", "send"}
+var names = [count]string{"auth", "queue", "body", "index_read", "index_write", "sync", "hops", "data_read", "data_write", "send"}
 
 // String returns the name used in headers, metrics and log lines.
 func (s Stage) String() string { return names[s] }
@@ -88,6 +91,13 @@ func Detach(ctx context.Context) context.Context { return With(ctx, nil) }
 func Record(ctx context.Context, s Stage, began time.Time) {
 	t, _ := ctx.Value(key{}).(*Times)
 	t.Record(s, began)
+}
+
+// Add adds d to a stage of the request that ctx belongs to, if any.
+func Add(ctx context.Context, s Stage, d time.Duration) {
+	if t, _ := ctx.Value(key{}).(*Times); t != nil {
+		t[s] += d
+	}
 }
 
 // Queued returns how long the request that ctx belongs to has waited for others until now.
