@@ -30,13 +30,33 @@ func (w *Worker) RemoveEarlierOrphans(ctx context.Context) (removed int, err err
 	return w.scan(ctx, func(h *data.Header) bool { return h.Stamp < w.cfg.InUse.OldestStamp() }, w.askEarlier)
 }
 
-// scanEarlier runs RemoveEarlierOrphans if a disk is nearly full, until it has succeeded once.
+// isEarlierScanDue reports whether to run RemoveEarlierOrphans now. It runs on a nearly full disk, until it has succeeded once.
+func (w *Worker) isEarlierScanDue() bool {
+	return !w.scannedEarlier && w.nearlyFull() && w.cfg.Lister != nil && len(w.cfg.DataChains()) > 0 && !w.cfg.Now().Before(w.nextEarlierScan)
+}
+
+// scanEarlier runs RemoveEarlierOrphans if it is due. The backoff starts short, because chains may not serve yet.
 func (w *Worker) scanEarlier(ctx context.Context) {
-	if w.scannedEarlier || !w.nearlyFull() || w.cfg.Lister == nil || len(w.cfg.DataChains()) == 0 || w.cfg.Now().Before(w.nextScan) {
+	if !w.isEarlierScanDue() {
 		return
 	}
 	w.scannedEarlier = w.runScan(ctx, w.RemoveEarlierOrphans)
-	w.nextScan = w.cfg.Now().Add(w.cfg.Every)
+	w.earlierBackoff = min(max(2*w.earlierBackoff, fullCheckEvery), w.cfg.Every)
+	w.nextEarlierScan = w.cfg.Now().Add(w.earlierBackoff)
+}
+
+// interruptScan does the work that must not wait for the end of a long scan.
+func (w *Worker) interruptScan(ctx context.Context) {
+	select {
+	case <-w.room.requested:
+		passDone := w.room.begin()
+		w.runPass(ctx, w.passForRoom)
+		close(passDone)
+	default:
+		if w.nearlyFull() {
+			w.runPass(ctx, w.Pass)
+		}
+	}
 }
 
 // runScan runs a scan, logs its error and reports whether it succeeded.
@@ -78,9 +98,7 @@ func (w *Worker) scanChain(ctx context.Context, c chain.ChainID, candidate func(
 	var after chain.ChunkID
 	var errs []error
 	for more := true; more && ctx.Err() == nil; {
-		if w.nearlyFull() {
-			w.runPass(ctx, w.Pass) // deleted objects must not wait for the end of a long scan
-		}
+		w.interruptScan(ctx)
 		var page []data.Header
 		if page, more, err = w.cfg.Lister.ListChunks(ctx, c, after, listPage); err != nil {
 			return removed, errors.Join(append(errs, err)...)

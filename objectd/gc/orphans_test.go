@@ -2,6 +2,7 @@ package gc
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"testing"
@@ -96,7 +97,55 @@ func TestARefusedWriteRemovesEarlierOrphans(t *testing.T) {
 		defer cancel()
 		go w.Run(ctx)
 		require.True(t, w.MakeRoom(ctx), "the write should wait for the space")
+		synctest.Wait()
 		require.Zero(t, c.count())
+	})
+}
+
+// listerFunc is a Lister.
+type listerFunc func(context.Context, chain.ChainID, chain.ChunkID, int) ([]data.Header, bool, error)
+
+func (f listerFunc) ListChunks(ctx context.Context, c chain.ChainID, after chain.ChunkID, max int) ([]data.Header, bool, error) {
+	return f(ctx, c, after, max)
+}
+
+// Regression: if the first scan failed because a chain did not serve yet, the next one came a minute later.
+func TestAFailedScanIsRepeatedSoon(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newChains(t)
+		c.blob(1, "a", 3)
+		start := time.Now()
+		runFull(c, 5*time.Second, func(cfg *Config) {
+			working := cfg.Lister
+			cfg.Lister = listerFunc(func(ctx context.Context, on chain.ChainID, after chain.ChunkID, max int) ([]data.Header, bool, error) {
+				if time.Since(start) < 1500*time.Millisecond {
+					return nil, false, errors.New("not ready")
+				}
+				return working.ListChunks(ctx, on, after, max)
+			})
+		})
+		require.Zero(t, c.count())
+	})
+}
+
+// Regression: during a long scan, every refused write waited for roomWait.
+func TestRefusedWritesDoNotWaitForALongScan(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newChains(t).worker(func(cfg *Config) {
+			cfg.InUse, cfg.NearlyFull, cfg.Now = inUse{}, func() bool { return true }, time.Now
+			cfg.Lister = listerFunc(func(context.Context, chain.ChainID, chain.ChunkID, int) ([]data.Header, bool, error) {
+				time.Sleep(100 * time.Millisecond)
+				return []data.Header{{}}, true, nil
+			})
+		})
+		ctx, cancel := context.WithCancel(ctx)
+		done := make(chan struct{})
+		go func() { w.Run(ctx); close(done) }()
+		defer func() { cancel(); <-done }()
+		time.Sleep(10 * time.Second)
+		began := time.Now()
+		require.False(t, w.MakeRoom(ctx))
+		require.Less(t, time.Since(began), time.Second)
 	})
 }
 

@@ -74,8 +74,9 @@ func (r *room) isFreeing(now time.Time) bool {
 	return now.Before(r.freeingUntil)
 }
 
-// MakeRoom asks Run to remove the chunks of deleted objects now, because a full disk has refused a write. It reports whether
-// space is about to be freed, so that the write should be tried again. It is safe for concurrent use.
+// MakeRoom asks Run to remove the chunks of deleted objects and earlier orphans now, because a full disk has refused a write.
+// It reports whether space is about to be freed, so that the write should be tried again.
+// It is safe for concurrent use.
 func (w *Worker) MakeRoom(ctx context.Context) bool {
 	select {
 	case <-w.room.request():
@@ -86,14 +87,16 @@ func (w *Worker) MakeRoom(ctx context.Context) bool {
 	return w.room.keptForReads.Load() || w.room.isFreeing(w.cfg.Now())
 }
 
-// makeRoom runs a requested pass, and pauses.
+// makeRoom runs a requested pass, and pauses. It also looks for the orphans of earlier processes if that is due.
 func (w *Worker) makeRoom(ctx context.Context) {
 	passDone := w.room.begin()
 	w.runPass(ctx, w.passForRoom)
-	if !w.room.isFreeing(w.cfg.Now()) {
-		w.scanEarlier(ctx)
+	if w.earlierBackoff == 0 && w.isEarlierScanDue() {
+		// Writes wait a moment for the first scan. They wait longer only if it finds orphans.
+		w.room.noteFreeing(w.cfg.Now(), chain.MaxChunk/4)
 	}
 	close(passDone)
+	w.scanEarlier(ctx)
 	select {
 	case <-time.After(roomPause):
 	case <-ctx.Done():

@@ -21,9 +21,10 @@ type Worker struct {
 	m   *metrics
 	// scannedEarlier reports whether the orphans of earlier processes have been removed.
 	scannedEarlier bool
-	// nextScan is the earliest time of the next attempt.
-	nextScan time.Time
-	room     room
+	// nextEarlierScan is the earliest time of the next attempt, and earlierBackoff the last pause before one.
+	nextEarlierScan time.Time
+	earlierBackoff  time.Duration
+	room            room
 }
 
 // New returns a Worker. Use Run to start it.
