@@ -12,22 +12,22 @@ import (
 
 func TestAnswersTellHowLongTheSyncAndTheHopsTook(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var cs commands
+		var cs pendingCommands
 		replies := make(chan indexReply, 3)
 		first := cs.add(replies)
-		cs.persisting(1)
+		cs.assignToken(1)
 		second := cs.add(replies)
-		cs.persisting(2)
+		cs.assignToken(2)
 		withoutEntry := cs.add(replies)
 		for token := range uint64(2) {
 			time.Sleep(3)
-			cs.durable(token + 1)
+			cs.markDurable(token + 1)
 		}
 		time.Sleep(4)
 		for _, id := range []uint64{first, second, withoutEntry, first} {
 			cs.answer(id, tablet.Answer{}, nil)
 		}
-		for _, want := range []tablet.Answer{{Sync: 3, Hops: 7}, {Sync: 6, Hops: 4}, {}} {
+		for _, want := range []tablet.Answer{{SyncNanos: 3, HopsNanos: 7}, {SyncNanos: 6, HopsNanos: 4}, {}} {
 			require.Equal(t, want, (<-replies).answer)
 		}
 	})

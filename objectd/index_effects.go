@@ -32,7 +32,7 @@ func (r *indexReplica) do(effect index.Effect) {
 	st := r.disk.st
 	switch e := effect.(type) {
 	case index.PersistEntry:
-		r.waiting.persisting(e.Token)
+		r.waiting.assignToken(e.Token)
 		st.Append(r.durable(e.Token), store.Entry(r.key, e.Entry))
 	case index.PersistState:
 		r.pending[e.Token] = e.State.Config.Epoch

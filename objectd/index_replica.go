@@ -34,7 +34,7 @@ type indexReplica struct {
 	nextRow           []byte
 
 	// Only the actor's goroutine uses waiting.
-	waiting commands
+	waiting pendingCommands
 }
 
 // proposal is a command that waits for the actor. If ctx ends first, it is dropped: the caller has given up, and may
@@ -134,7 +134,7 @@ func (r *indexReplica) serve(item any) {
 		r.step(it)
 	case index.Durable:
 		r.markDurable(it.Token)
-		r.waiting.durable(it.Token)
+		r.waiting.markDurable(it.Token)
 		r.step(it)
 	case index.Event:
 		r.step(it)

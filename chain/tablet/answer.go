@@ -106,9 +106,9 @@ type Answer struct {
 	// Unused reports that the command had no effect and never will, so that its chunks can be removed.
 	// The client that routes the command sets it (see Attempts). It is not encoded.
 	Unused bool
-	// Sync is how many nanoseconds the head needed to make the entry durable on its disk, and Hops how many more it
-	// waited for the other replicas. Its driver sets them. They are not encoded.
-	Sync, Hops int64
+	// SyncNanos is how long the head needed to make the entry durable on its disk, and HopsNanos how long it then
+	// waited for the other replicas. objectd sets them. They are not encoded.
+	SyncNanos, HopsNanos int64
 }
 
 // KeyAnswer is the response for one key of DeleteMany.

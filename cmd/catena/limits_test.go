@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/cmd/internal/admin"
+	"catena/cmd/internal/identity"
 	"catena/objectd/store"
 )
 
@@ -33,4 +34,8 @@ func TestFileBudget(t *testing.T) {
 	got, err := newFileBudget(least, 3, 4096)
 	require.NoError(t, err)
 	require.Equal(t, fileBudget{storeFiles: store.MinOpenFiles, connections: minConnections}, got)
+}
+
+func TestNewNodesUseTheDefaultSegmentSize(t *testing.T) {
+	require.EqualValues(t, store.DefaultSegmentSize, identity.DefaultSegmentSize)
 }

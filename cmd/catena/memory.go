@@ -24,7 +24,7 @@ func memoryTarget(c config.Config) int64 {
 		int64(c.MaxRequests)*cluster.SmallFrame + int64(len(c.Dirs))*int64(c.IndexCache)
 }
 
-// Between two collections, the heap grows by half of its live data and 32 MiB. A large heap consists mostly of bodies,
+// Between two collections, the heap grows by 50 % of its live data, plus 32 MiB. A large heap consists mostly of bodies,
 // which cost the collector little. A small one would be collected dozens of times a second without the constant part.
 // The ballast provides that: the collector counts it as live data, but it is never written, so it takes no memory.
 const (
@@ -32,8 +32,8 @@ const (
 	ballastBytes = 64 << 20
 )
 
-// addMemoryLimit sets the pace of the garbage collector, and makes it run more often near the target. GOMEMLIMIT and
-// GOGC take precedence.
+// addMemoryLimit sets the pace of the garbage collector, and makes it run more often near the target. With GOMEMLIMIT,
+// it changes nothing. GOGC replaces only gcPercent.
 func addMemoryLimit(group *lifecycle.Group, c config.Config) {
 	if debug.SetMemoryLimit(-1) != math.MaxInt64 {
 		return
@@ -51,7 +51,7 @@ func addMemoryLimit(group *lifecycle.Group, c config.Config) {
 	})
 }
 
-// followHeap keeps the limit up to date.
+// followHeap keeps the limit up to date, and the ballast alive.
 func followHeap(ctx context.Context, target int64) {
 	ballast := make([]byte, ballastBytes)
 	defer runtime.KeepAlive(ballast)

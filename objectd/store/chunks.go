@@ -18,9 +18,9 @@ type openChunk struct {
 	header data.Header
 	seg    *segment.File
 	extent space.Extent
-	// written is the number of bytes written so far. sums holds the checksums of the
+	// accepted is the number of bytes that WriteFrame has taken. sums holds the checksums of the
 	// complete blocks, cur the running checksum of the next one.
-	written uint32
+	accepted uint32
 	// writtenBack is the number of bytes whose write-back has started.
 	writtenBack uint32
 	sums        data.Sums
@@ -44,9 +44,9 @@ const writeBackSize = 2 << 20
 // writeBack starts to write the new bytes to the disk if there are many. The rest of a complete chunk
 // is left to the sync of its seal.
 func (o *openChunk) writeBack() {
-	if n := o.written - o.writtenBack; n >= writeBackSize && o.written < o.header.Size {
+	if n := o.accepted - o.writtenBack; n >= writeBackSize && o.accepted < o.header.Size {
 		o.seg.WriteBack(o.extent.Off+int64(o.writtenBack), int64(n))
-		o.writtenBack = o.written
+		o.writtenBack = o.accepted
 	}
 }
 
@@ -64,11 +64,11 @@ func (o *openChunk) abandon(sp *space.Space) {
 // add updates the checksums with the next bytes.
 func (o *openChunk) add(b []byte) {
 	for len(b) > 0 {
-		n := min(sumBlock-int(o.written%sumBlock), len(b))
+		n := min(sumBlock-int(o.accepted%sumBlock), len(b))
 		o.cur = format.Sum(o.cur, b[:n])
-		o.written += uint32(n)
+		o.accepted += uint32(n)
 		b = b[n:]
-		if o.written%sumBlock == 0 || o.written == o.header.Size {
+		if o.accepted%sumBlock == 0 || o.accepted == o.header.Size {
 			o.sums = append(o.sums, o.cur)
 			o.cur = 0
 		}
@@ -122,8 +122,8 @@ func (s *Store) Reserve(k Key, h data.Header) error {
 // allocate returns an open chunk with space in a segment.
 func (s *Store) allocate(h data.Header) (oc *openChunk, err error) {
 	oc = &openChunk{header: h}
-	if s.isWorthDirect(h.Size) {
-		oc.direct = &directChunk{written: make(chan struct{})}
+	if s.useDirect(h.Size) {
+		oc.direct = &directChunk{done: make(chan struct{})}
 	}
 	oc.seg, oc.extent, err = s.space.Reserve(h.Size, oc.direct != nil)
 	return oc, err
@@ -139,8 +139,10 @@ func (r *replica) openChunk(id chain.ChunkID) *openChunk {
 }
 
 // WriteFrame writes the next bytes of a reserved chunk. offset must be the end of the previous
-// frame. After the last frame, WriteFrame returns the chunk's checksums. The caller must not
-// modify bytes afterwards.
+// frame. After the last frame, WriteFrame returns the chunk's checksums.
+//
+// The write may end after WriteFrame has returned, so the caller must not modify bytes. If it fails, so does Seal.
+// WriteFrame blocks while too many frames wait for the disk.
 func (s *Store) WriteFrame(k Key, id chain.ChunkID, offset uint32, bytes []byte) (data.Sums, error) {
 	r, err := s.replica("write frame", k, chain.KindData)
 	if err != nil {
@@ -150,39 +152,46 @@ func (s *Store) WriteFrame(k Key, id chain.ChunkID, offset uint32, bytes []byte)
 	if oc == nil {
 		return nil, &Error{Kind: ErrGone, Op: "write frame", Key: k, Chunk: id}
 	}
+	write := s.writeBuffered
 	if oc.direct != nil {
-		if err := s.direct.awaitRoom(s.failure); err != nil {
-			return nil, err
-		}
+		write = s.queueDirect
 	}
-	oc.mu.Lock()
-	defer oc.mu.Unlock()
-	switch {
-	case oc.gone:
-		err = &Error{Kind: ErrGone, Op: "write frame", Key: k, Chunk: id}
-	case oc.sealing || offset != oc.written || len(bytes) == 0 || uint64(len(bytes)) > uint64(oc.header.Size-oc.written):
-		err = &Error{Kind: ErrInvalid, Op: "write frame", Key: k, Chunk: id, Detail: "frame is empty, out of order or too long"}
-	case oc.direct != nil:
-		s.queueDirect(oc, bytes)
-	default:
-		err = s.writeBuffered(oc, bytes)
-	}
-	if err != nil {
-		if oc.direct != nil {
-			s.direct.giveRoom(1)
-		}
+	if err := write(k, oc, offset, bytes); err != nil {
 		return nil, err
 	}
 	s.metrics.chunkBytes.Add(float64(len(bytes)))
-	if oc.written == oc.header.Size {
-		return slices.Clone(oc.sums), nil
-	}
-	return nil, nil
+	return oc.finalSums(), nil
 }
 
-// writeBuffered writes the next bytes of a chunk to the page cache. The caller holds oc.mu.
-func (s *Store) writeBuffered(oc *openChunk, bytes []byte) error {
-	if _, err := oc.seg.WriteAt(bytes, oc.extent.Off+int64(oc.written)); err != nil {
+// checkFrame returns an error unless a frame of n bytes at offset is the next one. The caller holds mu.
+func (o *openChunk) checkFrame(k Key, offset uint32, n int) error {
+	switch {
+	case o.gone:
+		return &Error{Kind: ErrGone, Op: "write frame", Key: k, Chunk: o.header.ID}
+	case o.sealing || offset != o.accepted || n == 0 || uint64(n) > uint64(o.header.Size-o.accepted):
+		return &Error{Kind: ErrInvalid, Op: "write frame", Key: k, Chunk: o.header.ID, Detail: "frame is empty, out of order or too long"}
+	}
+	return nil
+}
+
+// finalSums returns the checksums of a complete chunk, and nil for others.
+func (o *openChunk) finalSums() data.Sums {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.accepted < o.header.Size {
+		return nil
+	}
+	return slices.Clone(o.sums)
+}
+
+// writeBuffered writes a frame to the page cache.
+func (s *Store) writeBuffered(k Key, oc *openChunk, offset uint32, bytes []byte) error {
+	oc.mu.Lock()
+	defer oc.mu.Unlock()
+	if err := oc.checkFrame(k, offset, len(bytes)); err != nil {
+		return err
+	}
+	if _, err := oc.seg.WriteAt(bytes, oc.extent.Off+int64(offset)); err != nil {
 		return s.failure.Fail("write chunk", err)
 	}
 	oc.add(bytes)
@@ -197,7 +206,8 @@ func (s *Store) Seal(k Key, h data.Header, sums data.Sums, done func(error)) {
 }
 
 // SealCold is like Seal, for a chunk that is usually read from another replica. Its content
-// leaves the page cache, so that the cache has room for content that is read here.
+// leaves the page cache, so that the cache has room for content that is read here. Chunks that were
+// written directly are in the cache of no replica.
 func (s *Store) SealCold(k Key, h data.Header, sums data.Sums, done func(error)) {
 	s.seal(k, h, sums, true, done)
 }
@@ -224,7 +234,7 @@ func (s *Store) sealRecord(k Key, h data.Header, sums data.Sums) ([]Record, *wal
 	if oc.gone {
 		return nil, nil, &Error{Kind: ErrGone, Op: "seal", Key: k, Chunk: h.ID}
 	}
-	if oc.sealing || oc.written != oc.header.Size || h != oc.header || !slices.Equal(sums, oc.sums) {
+	if oc.sealing || oc.accepted != oc.header.Size || h != oc.header || !slices.Equal(sums, oc.sums) {
 		return nil, nil, &Error{Kind: ErrInvalid, Op: "seal", Key: k, Chunk: h.ID, Detail: "chunk is incomplete or does not match its header and checksums"}
 	}
 	oc.sealing = true
@@ -235,7 +245,7 @@ func (s *Store) sealRecord(k Key, h data.Header, sums data.Sums) ([]Record, *wal
 	}
 	content := &wal.Chunk{Segment: oc.seg, Off: oc.extent.Off, N: format.Align(int64(h.Size))}
 	if oc.direct != nil {
-		content.Written = oc.direct.written
+		content.Written = oc.direct.done
 	}
 	return []Record{rec}, content, nil
 }

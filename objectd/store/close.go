@@ -17,8 +17,8 @@ func (s *Store) Close() error {
 	s.BeginClose()
 	s.log.Stop()
 	s.maintenance.stop()
+	s.direct.wait(s.failure)
 	if s.Failed() == nil {
-		s.direct.running.Wait()
 		s.checkFiles(true)
 	}
 	var err error

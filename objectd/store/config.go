@@ -84,7 +84,7 @@ type Config struct {
 	// openSegments is the number of segment files that stay open. Tests lower it. Default:
 	// half of OpenFiles.
 	openSegments int
-	// minDirect is the size of the smallest chunk that is written past the page cache. Smaller ones were slower that
+	// minDirect is the size of the smallest chunk whose writes bypass the page cache. Smaller ones were slower that
 	// way, because the cache joins their writes. Tests lower it. Default: 4 MiB.
 	minDirect uint32
 }

@@ -8,23 +8,25 @@ import (
 	"catena/objectd/store/internal/storeerr"
 )
 
-// Large chunks are written past the page cache. That takes less CPU time, and a backup does not push the index and
-// the objects that are being read out of the cache. Such a write waits for the disk, so each chunk has a goroutine
-// for it. Frames that arrive during one write form the next one. So a slow disk gets few large writes, and a slow
-// client holds no memory.
+// Writes of large chunks bypass the page cache. That takes less CPU time, and a backup does not evict the index or the
+// objects that are being read. The price is that the first read of such a chunk goes to the disk.
+//
+// A direct write waits for the disk, so each chunk has a goroutine for it. Frames that arrive during one write form the
+// next one. So a slow disk gets few large writes, and a slow client holds no memory.
 
 const (
-	// directSegments is the free space that direct writes need, in segments. They keep one more segment partly filled.
-	directSegments = 8
+	// minFreeSegments is the free space that direct writes need. They use a separate segment, which a nearly full disk
+	// cannot spare.
+	minFreeSegments = 8
 	// maxQueuedFrames limits the frames of a store that wait for direct writes, to 16 MiB.
 	maxQueuedFrames = 64
 	// MaxDirectWrites is the number of concurrent direct writes of a store. Each needs a file descriptor.
 	MaxDirectWrites = 4
 )
 
-// isWorthDirect reports whether to write a chunk of this size directly.
-func (s *Store) isWorthDirect(size uint32) bool {
-	return size >= s.cfg.minDirect && s.LastFree() >= directSegments*s.cfg.SegmentSize
+// useDirect reports whether to write a chunk of this size directly.
+func (s *Store) useDirect(size uint32) bool {
+	return size >= s.cfg.minDirect && s.LastFree() >= minFreeSegments*s.cfg.SegmentSize
 }
 
 // directWrites limits the direct writes of a store.
@@ -38,8 +40,8 @@ func (d *directWrites) init() {
 	d.queued, d.inFlight = make(chan struct{}, maxQueuedFrames), make(chan struct{}, MaxDirectWrites)
 }
 
-// awaitRoom waits until one more frame may be queued. It waits only for the disk, never for a client.
-func (d *directWrites) awaitRoom(failure *storeerr.Failure) error {
+// acquireFrame waits until one more frame may be queued. It waits only for the disk, never for a client.
+func (d *directWrites) acquireFrame(failure *storeerr.Failure) error {
 	select {
 	case d.queued <- struct{}{}:
 		return nil
@@ -48,9 +50,22 @@ func (d *directWrites) awaitRoom(failure *storeerr.Failure) error {
 	}
 }
 
-func (d *directWrites) giveRoom(frames int) {
+func (d *directWrites) releaseFrames(frames int) {
 	for range frames {
 		<-d.queued
+	}
+}
+
+// wait waits until all writes have ended, or the store has failed: its disk may hang.
+func (d *directWrites) wait(failure *storeerr.Failure) {
+	ended := make(chan struct{})
+	go func() {
+		d.running.Wait()
+		close(ended)
+	}()
+	select {
+	case <-ended:
+	case <-failure.Done():
 	}
 }
 
@@ -59,60 +74,78 @@ type directChunk struct {
 	// frames are queued. writing is set while a goroutine writes them. openChunk.mu guards both.
 	frames  [][]byte
 	writing bool
-	// written is closed when the whole chunk is written.
-	written chan struct{}
+	// done is closed when the whole chunk is written.
+	done chan struct{}
 
-	// off is the number of bytes that are written, and rest holds the next ones, which fill no block. Only the
-	// writing goroutine uses them.
-	off  int64
-	rest []byte
+	// written is the number of bytes on the disk, and rest holds the partial block after them. Only the writing
+	// goroutine uses them.
+	written int64
+	rest    []byte
 }
 
-// queueDirect queues the next bytes of a chunk. The caller holds oc.mu, and has called awaitRoom.
-func (s *Store) queueDirect(oc *openChunk, bytes []byte) {
+// queueDirect queues a frame, and starts a goroutine to write it if there is none.
+func (s *Store) queueDirect(k Key, oc *openChunk, offset uint32, bytes []byte) error {
+	if err := s.direct.acquireFrame(s.failure); err != nil {
+		return err
+	}
+	oc.mu.Lock()
+	defer oc.mu.Unlock()
+	if err := oc.checkFrame(k, offset, len(bytes)); err != nil {
+		s.direct.releaseFrames(1)
+		return err
+	}
 	oc.add(bytes)
 	oc.direct.frames = append(oc.direct.frames, bytes)
 	if !oc.direct.writing {
 		oc.direct.writing = true
-		s.direct.running.Go(func() {
-			for s.writeQueued(oc) {
+		s.direct.running.Go(func() { s.writeLoop(oc) })
+	}
+	return nil
+}
+
+// writeLoop writes the frames of a chunk until none is queued.
+func (s *Store) writeLoop(oc *openChunk) {
+	for more := true; more; more = s.continueWriting(oc) {
+		s.direct.inFlight <- struct{}{}
+		frames, gone := oc.takeQueued()
+		if !gone && s.Failed() == nil {
+			if err := oc.writeDirect(frames); err != nil {
+				s.failure.Fail("write chunk", err)
 			}
-		})
-	}
-}
-
-// writeQueued writes the queued frames of a chunk. It returns false if there were none.
-func (s *Store) writeQueued(oc *openChunk) bool {
-	s.direct.inFlight <- struct{}{}
-	defer func() { <-s.direct.inFlight }()
-	frames, gone := s.takeQueued(oc)
-	defer s.direct.giveRoom(len(frames))
-	if len(frames) > 0 && !gone && s.Failed() == nil {
-		if err := oc.writeDirect(frames); err != nil {
-			s.failure.Fail("write chunk", err)
 		}
+		<-s.direct.inFlight
+		s.direct.releaseFrames(len(frames))
 	}
-	return len(frames) > 0
 }
 
-// takeQueued returns the queued frames of a chunk, and whether it was released. If there are none, the
-// writing ends. Only then may the space of a released chunk be used again.
-func (s *Store) takeQueued(oc *openChunk) (frames [][]byte, gone bool) {
+// takeQueued returns the queued frames, and whether the chunk was released.
+func (o *openChunk) takeQueued() (frames [][]byte, gone bool) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	frames, o.direct.frames = o.direct.frames, nil
+	return frames, o.gone
+}
+
+// continueWriting reports whether frames are queued. If not, it clears writing, and frees the extent of a released
+// chunk. Until then, a late write could damage the next chunk there.
+func (s *Store) continueWriting(oc *openChunk) bool {
 	oc.mu.Lock()
 	defer oc.mu.Unlock()
-	d := oc.direct
-	frames, d.frames = d.frames, nil
-	if d.writing = len(frames) > 0; !d.writing && oc.gone {
+	if len(oc.direct.frames) > 0 {
+		return true
+	}
+	oc.direct.writing = false
+	if oc.gone {
 		s.space.Release(oc.extent)
 	}
-	return frames, oc.gone
+	return false
 }
 
 // writeDirect writes the whole blocks of the next frames. It fills the last block of the chunk with zeros.
 func (o *openChunk) writeDirect(frames [][]byte) error {
 	d, size := o.direct, int64(o.header.Size)
 	bufs := append([][]byte{d.rest}, frames...)
-	end := d.off
+	end := d.written
 	for _, b := range bufs {
 		end += int64(len(b))
 	}
@@ -122,14 +155,15 @@ func (o *openChunk) writeDirect(frames [][]byte) error {
 	}
 	bufs, d.rest = cutTail(bufs, int(end%format.Block))
 	end -= int64(len(d.rest))
-	if end == d.off {
+	if end == d.written {
 		return nil
 	}
-	if err := o.seg.WriteDirect(bufs, o.extent.Off+d.off); err != nil {
+	if err := o.seg.WriteDirect(bufs, o.extent.Off+d.written); err != nil {
 		return err
 	}
-	if d.off = end; end >= size {
-		close(d.written)
+	d.written = end
+	if end >= size {
+		close(d.done)
 	}
 	return nil
 }
@@ -140,7 +174,8 @@ func cutTail(bufs [][]byte, n int) (head [][]byte, tail []byte) {
 		last := bufs[len(bufs)-1]
 		keep := max(len(last)-(n-len(tail)), 0)
 		tail = slices.Concat(last[keep:], tail)
-		if bufs[len(bufs)-1] = last[:keep]; keep == 0 {
+		bufs[len(bufs)-1] = last[:keep]
+		if keep == 0 {
 			bufs = bufs[:len(bufs)-1]
 		}
 	}

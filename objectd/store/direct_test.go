@@ -2,6 +2,7 @@ package store
 
 import (
 	"math/rand/v2"
+	"runtime"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -149,6 +150,21 @@ func TestAFailedDirectWriteFailsTheSeal(t *testing.T) {
 	disk.Fail(vfs.OpWrite, func(op vfs.Op) bool { return op.Direct }, 0, false, vfs.ErrIO)
 	require.ErrorIs(t, writeChunk(s, dt, 1, 50_000), ErrFailed)
 	require.ErrorIs(t, s.Close(), vfs.ErrIO)
+}
+
+// Regression: Close waited for a direct write that hung, even after the store had failed.
+func TestAFailureEndsTheWaitForADirectWrite(t *testing.T) {
+	disk := newSlowDirect(vfs.NewMem())
+	defer close(disk.tokens)
+	s, h := openDirect(t, disk, "d"), headerOf(1, 200_000)
+	require.NoError(t, s.Reserve(dt, h))
+	writeFrames(t, s, h.ID, chunkBytes(1, 100_000), func() int { return 100_000 })
+	for disk.writes.Load() == 0 {
+		runtime.Gosched()
+	}
+	go s.Fail(vfs.ErrIO)
+	s.direct.wait(s.failure)
+	require.ErrorIs(t, s.Close(), ErrFailed)
 }
 
 func TestDirectAndBufferedWritesDoNotShareASegment(t *testing.T) {

@@ -83,7 +83,7 @@ func TestARestartFreesTheSpaceBetweenChunks(t *testing.T) {
 	require.NoError(t, err)
 	require.False(t, s.space.CanReclaim(), "old holes are not punched again")
 	for _, g := range s.segs.ByKind(segment.Chunk) {
-		allocated, err := s.segs.AllocatedTo(g)
+		allocated, err := s.segs.AllocatedBytes(g)
 		require.NoError(t, err)
 		require.Less(t, allocated, int64(1<<20))
 	}

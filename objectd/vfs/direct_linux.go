@@ -28,7 +28,8 @@ func (f *osFile) WriteDirect(bufs [][]byte, off int64) error {
 		return writeEach(f, bufs, off)
 	}
 	defer unix.Close(fd)
-	for rest := net.Buffers(slices.Clone(bufs)); ; {
+	rest := net.Buffers(slices.Clone(bufs)) // a reader that consumes its slice
+	for {
 		n, _ := io.ReadFull(&rest, page.bytes) // fails only at the end of bufs
 		if n == 0 {
 			return nil
@@ -40,7 +41,7 @@ func (f *osFile) WriteDirect(bufs [][]byte, off int64) error {
 	}
 }
 
-// writeAligned writes b to the direct descriptor fd. What that does not take goes through the page cache.
+// writeAligned writes b to the direct descriptor fd. If that refuses the alignment, it falls back to a buffered write.
 func (f *osFile) writeAligned(fd int, b []byte, off int64) error {
 	for len(b) > 0 {
 		n, err := unix.Pwrite(fd, b, off)
@@ -70,7 +71,7 @@ var hugePages = sync.Pool{New: func() any {
 	if err != nil {
 		return nil
 	}
-	skip := -uintptr(unsafe.Pointer(&mapped[0])) % hugePageSize
+	skip := -uintptr(unsafe.Pointer(&mapped[0])) % hugePageSize // up to the next multiple of the size
 	page := &hugePage{mapped[skip:][:hugePageSize]}
 	_ = unix.Madvise(page.bytes, unix.MADV_HUGEPAGE) // small pages work too
 	runtime.AddCleanup(page, func(b []byte) { _ = unix.Munmap(b) }, mapped)

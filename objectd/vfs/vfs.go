@@ -57,8 +57,8 @@ type File interface {
 	io.ReaderAt
 	io.WriterAt
 	io.Closer
-	// WriteDirect writes bufs, one after the other, past the page cache if the system can. off and the total length
-	// must be multiples of BlockSize. The data still needs a sync. The file should have no unsynced data from
+	// WriteDirect writes bufs, one after the other, bypassing the page cache if the system can. off and the total length
+	// must be multiples of BlockSize. The data still needs a sync. The file must have no unsynced data from
 	// WriteAt: if such data shares a cached page with the range, Linux fails the next sync.
 	WriteDirect(bufs [][]byte, off int64) error
 	// Size returns the current length in bytes.

@@ -145,8 +145,8 @@ func (r *request) send(ctx context.Context, cmd tablet.Command) (tablet.Answer, 
 			r.c.noteRefusal(ctx, err)
 			return a, r.chainError(err, true)
 		}
-		stage.Add(ctx, stage.Sync, time.Duration(a.Sync))
-		stage.Add(ctx, stage.Hops, time.Duration(a.Hops))
+		stage.Add(ctx, stage.Sync, time.Duration(a.SyncNanos))
+		stage.Add(ctx, stage.Hops, time.Duration(a.HopsNanos))
 		r.c.times.learn(a.ResponseHeader)
 		switch a.Status {
 		case tablet.RefusedObservedTime:

@@ -17,7 +17,7 @@ const (
 	FileName = "identity"
 	// LockName is the file whose flock protects a DIR.
 	LockName = "LOCK"
-	// DefaultSegmentSize is the segment size of a new node, in bytes. It equals that of package store.
+	// DefaultSegmentSize is the segment size of a new node, in bytes.
 	DefaultSegmentSize = 64<<20 + 8<<10
 	// MaxVoters is the maximum number of DIRs with a voter of the masters.
 	MaxVoters = 3

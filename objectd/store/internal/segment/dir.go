@@ -380,8 +380,8 @@ func (d *Dir) Allocated() (bytes int64) {
 	return bytes
 }
 
-// AllocatedTo returns the disk space of a segment. It is less than its length if it has holes.
-func (d *Dir) AllocatedTo(f *File) (int64, error) {
+// AllocatedBytes returns the disk space of a segment. It is less than its length if it has holes.
+func (d *Dir) AllocatedBytes(f *File) (int64, error) {
 	info, err := d.fs.Stat(d.path(f.Slot))
 	return info.Allocated, err
 }

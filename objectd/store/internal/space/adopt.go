@@ -31,7 +31,7 @@ func (s *Space) Adopt(e Extent) bool {
 // EndAdoption handles the space that no adopted chunk uses. completed is the number of the newest record.
 func (s *Space) EndAdoption(completed uint64) error {
 	for _, c := range s.segs {
-		allocated, err := s.cfg.Segments.AllocatedTo(c.File)
+		allocated, err := s.cfg.Segments.AllocatedBytes(c.File)
 		if err != nil {
 			return err
 		}
@@ -42,7 +42,7 @@ func (s *Space) EndAdoption(completed uint64) error {
 			}
 		}
 		c.adopted = nil
-		s.list(c)
+		s.addToRoomList(c)
 	}
 	return nil
 }

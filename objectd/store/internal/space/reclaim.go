@@ -75,7 +75,7 @@ func (s *Space) takeEmpty(position, completed uint64) []*segment.File {
 		c.emptySince = cmp.Or(c.emptySince, completed+1)
 		if c.emptySince <= position {
 			delete(s.segs, slot)
-			s.unlist(c)
+			s.removeFromRoomList(c)
 			out = append(out, c.File)
 		}
 	}

@@ -9,10 +9,12 @@ import (
 )
 
 // Direct writes go to segments of their own, because they must not meet unsynced data in the page cache: see
-// vfs.File. A direct segment without reservations has no write in progress, so it may become a buffered one.
+// vfs.File. So a buffered segment never becomes direct. A direct segment without reservations has no write in
+// progress, and may become buffered.
 
-// Reserve allocates an extent in the fullest segment with enough space, or in a new one. direct tells whether the
-// caller will write it with WriteDirect.
+// Reserve allocates an extent in the fullest segment of its kind that has enough space. Set direct if the extent will be
+// written with WriteDirect. Without such a segment, a buffered extent takes an idle direct one. Otherwise Reserve takes
+// a new segment.
 func (s *Space) Reserve(n uint32, direct bool) (*segment.File, Extent, error) {
 	s.reserving.Lock()
 	defer s.reserving.Unlock()
@@ -43,7 +45,7 @@ func (s *Space) reserve(n uint32, direct bool) (f *segment.File, e Extent, ok bo
 		}
 	}
 	for _, c := range s.direct.upTo(lastOffset) {
-		if direct || c.open == 0 {
+		if direct || c.reservations == 0 {
 			return c.File, s.reserveIn(c, n, direct), true
 		}
 	}
@@ -53,12 +55,12 @@ func (s *Space) reserve(n uint32, direct bool) (f *segment.File, e Extent, ok bo
 // reserveIn allocates the next extent of a segment. The caller holds mu.
 func (s *Space) reserveIn(c *chunkSegment, n uint32, direct bool) Extent {
 	e := Extent{Slot: c.Slot, Inc: c.Inc, Off: c.next, N: n}
-	s.unlist(c)
+	s.removeFromRoomList(c)
 	c.next += format.Align(int64(n))
 	c.direct = direct
-	s.list(c)
+	s.addToRoomList(c)
 	c.live++
-	c.open++
+	c.reservations++
 	s.stats.Reserved += int64(n)
 	return e
 }
@@ -83,8 +85,8 @@ func (s *Space) listOf(c *chunkSegment) *roomList {
 	return &s.buffered
 }
 
-// list adds a segment to its list if it has room. The caller holds mu.
-func (s *Space) list(c *chunkSegment) {
+// addToRoomList adds a segment to its list if it has room. The caller holds mu.
+func (s *Space) addToRoomList(c *chunkSegment) {
 	if size := s.cfg.Segments.SegmentSize(); c.next < size && c.Length() == size {
 		l := s.listOf(c)
 		i, _ := slices.BinarySearchFunc(*l, c, fullestFirst)
@@ -92,8 +94,8 @@ func (s *Space) list(c *chunkSegment) {
 	}
 }
 
-// unlist removes a segment from its list. It must be called before next or direct changes. The caller holds mu.
-func (s *Space) unlist(c *chunkSegment) {
+// removeFromRoomList removes a segment from its list. It must be called before next or direct changes. The caller holds mu.
+func (s *Space) removeFromRoomList(c *chunkSegment) {
 	l := s.listOf(c)
 	if i, found := slices.BinarySearchFunc(*l, c, fullestFirst); found {
 		*l = slices.Delete(*l, i, i+1)

@@ -78,9 +78,10 @@ type freedExtent struct {
 type chunkSegment struct {
 	*segment.File
 	next int64
-	// direct is set if the chunks are written with WriteDirect. open counts the reservations.
+	// direct is set if the chunks are written with WriteDirect.
 	direct bool
-	open   int
+	// reservations counts the extents that are neither sealed nor released.
+	reservations int
 	// live counts reservations, sealed extents and extents in freeing.
 	live int
 	// emptySince is the number of the next record when the segment was first seen without live
@@ -115,11 +116,11 @@ func (s *Space) Release(e Extent) {
 	defer s.mu.Unlock()
 	s.stats.Reserved -= int64(e.N)
 	c := s.segs[e.Slot]
-	c.open--
+	c.reservations--
 	if c.next == e.Off+format.Align(int64(e.N)) {
-		s.unlist(c)
+		s.removeFromRoomList(c)
 		c.next = e.Off
-		s.list(c)
+		s.addToRoomList(c)
 		c.live--
 	} else {
 		s.freeing = append(s.freeing, freedExtent{Extent: e})
@@ -138,7 +139,7 @@ func (s *Space) Seal(e Extent) {
 	s.stats.Chunks++
 	s.stats.Bytes += int64(e.N)
 	s.stats.Reserved -= int64(e.N)
-	s.segs[e.Slot].open--
+	s.segs[e.Slot].reservations--
 }
 
 // Ref adds a reference to an extent, for a clone.
