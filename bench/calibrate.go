@@ -30,8 +30,8 @@ type probe struct {
 // Calibrate measures basic operations of this machine for a time d each, one after the other and
 // without concurrency. Writes go to a temporary file in dir. "copy" sends data over a
 // loopback connection, and "round trip" answers a small request with 4 KiB. Their CPU time includes both ends.
-// "write" overwrites cached pages. "sync" writes 4 KiB durably, as a log does for a group of requests. "synced write" and
-// "direct write" append to the file, with and without the page cache.
+// "write" overwrites cached pages. "sync" writes 4 KiB durably, as a log does for a group of requests. "buffered append" and
+// "direct append" write new blocks and sync them, with and without the page cache.
 func Calibrate(ctx context.Context, dir string, d time.Duration) (out []Result, err error) {
 	near, far, err := loopback()
 	if err != nil {
@@ -52,11 +52,11 @@ func Calibrate(ctx context.Context, dir string, d time.Duration) (out []Result, 
 		{"round trip", 4 << 10, func(b []byte, _ int64) error { return roundTrip(near, far, b) }},
 		{"write", 1 << 20, func(b []byte, n int64) error { return overwrite(file, b, n) }},
 		{"sync", 4 << 10, func(b []byte, n int64) error { return errors.Join(overwrite(file, b, n), syncData(file)) }},
-		{"synced write", 2 << 20, func(b []byte, _ int64) error { return appendSynced(file, b) }},
+		{"buffered append", 2 << 20, func(b []byte, _ int64) error { return appendSynced(file, b) }},
 	}
 	if direct != nil {
 		defer func() { err = errors.Join(err, direct.Close()) }()
-		probes = append(probes, probe{"direct write", 2 << 20, func(b []byte, _ int64) error { return appendSynced(direct, b) }})
+		probes = append(probes, probe{"direct append", 2 << 20, func(b []byte, _ int64) error { return appendSynced(direct, b) }})
 	}
 	for _, p := range probes {
 		r, err := p.measure(ctx, d)

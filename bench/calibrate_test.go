@@ -21,7 +21,7 @@ func TestCalibrate(t *testing.T) {
 		require.Positive(t, r.Bytes, r.Op)
 		require.NotNil(t, r.Server, r.Op)
 	}
-	for _, op := range []string{"md5", "crc32c", "copy", "round trip", "write", "sync", "synced write"} { // some file systems have no direct writes
+	for _, op := range []string{"md5", "crc32c", "copy", "round trip", "write", "sync", "buffered append"} { // some file systems have no direct writes
 		require.True(t, measured[op], op)
 	}
 	left, err := os.ReadDir(dir)

@@ -10,27 +10,27 @@ import (
 type limit struct {
 	until time.Time
 	left  *counter
-	// pace is nil if operations begin as soon as possible.
-	pace *pace
+	// pacer is nil if operations begin as soon as possible.
+	pacer *pacer
 }
 
-// pace spaces the operations of all workers. It does not catch up after a time in which none was free.
-type pace struct {
+// pacer spaces the operations of all workers. It does not make up for missed turns.
+type pacer struct {
 	interval time.Duration
 	mu       sync.Mutex
 	next     time.Time
 }
 
-// newPace returns the pace for a rate, or nil for 0.
-func newPace(rate int) *pace {
+// newPacer returns the pacer for a rate, or nil for 0.
+func newPacer(rate int) *pacer {
 	if rate == 0 {
 		return nil
 	}
-	return &pace{interval: time.Second / time.Duration(rate)}
+	return &pacer{interval: time.Second / time.Duration(rate)}
 }
 
 // turn returns when the caller's next operation begins.
-func (p *pace) turn() time.Time {
+func (p *pacer) turn() time.Time {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	at := p.next
@@ -63,19 +63,19 @@ func (l limit) giveBack() {
 	}
 }
 
-// more waits until the next operation may begin. It returns false if there is none.
-func (l limit) more(ctx context.Context) bool {
+// wait waits until the next operation may begin. It returns false if there is none.
+func (l limit) wait(ctx context.Context) bool {
 	if l.left != nil && !l.left.take() {
 		return false
 	}
 	at := time.Now()
-	if l.pace != nil {
-		at = l.pace.turn()
+	if l.pacer != nil {
+		at = l.pacer.turn()
 	}
 	if l.left == nil && !at.Before(l.until) {
 		return false
 	}
-	if l.pace != nil {
+	if l.pacer != nil {
 		pause(ctx, time.Until(at))
 	}
 	return ctx.Err() == nil

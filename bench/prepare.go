@@ -32,7 +32,7 @@ func (r *runner) prepareSide(ctx context.Context, s *side, op string, size int64
 	if set.Objects > 0 || set.Warmup == 0 {
 		return nil
 	}
-	_, _, err := r.load(ctx, s, op, size, "warming up", limit{until: time.Now().Add(set.Warmup), pace: newPace(set.Rate)})
+	_, _, err := r.load(ctx, s, op, size, "warming up", limit{until: time.Now().Add(set.Warmup), pacer: newPacer(set.Rate)})
 	return err
 }
 

@@ -39,13 +39,8 @@ func (t *tally) addSuccess(took time.Duration, bytes, items int64) {
 	record(t.latency, took)
 }
 
-// addFailure is addError for an operation whose latency is known.
-func (t *tally) addFailure(err error, took time.Duration) {
-	t.addError(err)
-	if errorCode(err) == "SlowDown" {
-		record(t.refusalLatency(), took)
-	}
-}
+// addRefusal records the latency of a 503 SlowDown.
+func (t *tally) addRefusal(took time.Duration) { record(t.refusalLatency(), took) }
 
 func (t *tally) refusalLatency() *hdrhistogram.Histogram {
 	if t.refusals == nil {

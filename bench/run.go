@@ -250,7 +250,7 @@ func (r *runner) slice(ctx context.Context, s *side, m *measured, op string, siz
 		done := len(m.rates)
 		l = limit{left: &counter{n: set.Objects*(done+1)/n - set.Objects*done/n}}
 	}
-	l.pace = newPace(set.Rate)
+	l.pacer = newPacer(set.Rate)
 	clientBefore := clientCPU()
 	begin := time.Now()
 	got, peak, err := r.load(ctx, s, op, size, "running", l)
@@ -273,7 +273,7 @@ func (r *runner) load(ctx context.Context, s *side, op string, size int64, stage
 	for i, w := range s.workers {
 		per[i] = tallies{}
 		wg.Go(func() {
-			for l.more(ctx) {
+			for l.wait(ctx) {
 				if errs[i] = w.step(ctx, op, size, per[i]); errs[i] != nil {
 					l.giveBack() // for a worker that still has objects
 					return

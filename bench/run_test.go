@@ -255,5 +255,5 @@ func TestARateSpacesTheOperations(t *testing.T) {
 	s.Ops, s.Sizes, s.Rate = []string{OpPut}, []int64{1}, 50
 	rep, _, _ := inBubble(t, Config{Settings: s, Run: "r"}, 100*time.Millisecond)
 	require.EqualValues(t, 500, rep.Results[0].Ops, "16 workers could do 1,600")
-	require.InDelta(t, 100, rep.Results[0].LatencyMS.Max, 1, "the wait for a turn is no latency")
+	require.InDelta(t, 100, rep.Results[0].LatencyMS.Max, 1, "the wait for a turn does not count as latency")
 }

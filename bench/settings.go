@@ -44,7 +44,7 @@ type Settings struct {
 	Ops         []string `json:"ops"`
 	Sizes       []int64  `json:"sizes"`
 	Concurrency int      `json:"concurrency"`
-	// Rate is the number of operations that begin each second, as far as workers are free. With 0, each worker
+	// Rate is the target number of operations per second, limited by Concurrency. With 0, each worker
 	// begins one as soon as its last has ended.
 	Rate int `json:"rate,omitempty"`
 	// Duration is the duration of a phase per target, if Objects is 0.

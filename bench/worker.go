@@ -89,7 +89,10 @@ func (w *worker) step(ctx context.Context, op string, size int64, into tallies) 
 	case ctx.Err() != nil:
 		return ctx.Err() // the run was canceled, so do not count the operation
 	default:
-		into.of(kind).addFailure(err, took)
+		into.of(kind).addError(err)
+		if errorCode(err) == "SlowDown" {
+			into.of(kind).addRefusal(took)
+		}
 		w.pause(ctx)
 	}
 	return nil

@@ -76,7 +76,7 @@ func (b *benchFlags) addFlags(c *cobra.Command) {
 	f.IntVar(&b.set.ListKeys, "list-keys", b.set.ListKeys, "number of keys to list")
 	f.StringVar(&b.multipartSize, "multipart-size", "64MiB", "size of a multipart upload")
 	f.StringVar(&b.partSize, "part-size", "8MiB", "size of the parts of a multipart upload")
-	f.IntVar(&b.set.Rate, "rate", 0, "begin this many operations per second, as far as --concurrency allows (0: as many as possible)")
+	f.IntVar(&b.set.Rate, "rate", 0, "target operations per second, limited by --concurrency (0: as many as possible)")
 	f.IntVar(&b.set.IdleConnections, "idle-connections", 0, "number of idle connections to hold during the run")
 	f.IntVar(&b.set.SlowConnections, "slow-connections", 0, "number of connections that upload 4 KiB/s during the run")
 	f.BoolVar(&b.set.UnsignedPayload, "unsigned-payload", false, "do not sign request bodies")
