@@ -51,7 +51,8 @@
 //   - A request of a slow client loses its slot when another request needs it (slots). An upload
 //     then gets RequestTimeout, and a download is aborted. Only a request of the same network, or
 //     of one that holds less, can take its slot or memory (budget.mayEnd).
-//   - A request that waits for other requests (Semaphore) loses its slot too. It gets SlowDown.
+//   - A request that waits for other requests (Semaphore) loses its slot too. It gets SlowDown. For the
+//     first two seconds, a write does not lose it to a similar one of the same client (writeKind).
 //   - A request is cancelled soon after its client has disconnected (cancelOnDisconnect).
 //   - Documents share memory, for which networks take turns. A request waits without a slot. A request that waits
 //     for a slow client, or for long, is ended when another one needs the memory (budget).

@@ -21,8 +21,8 @@ const (
 	// crowdedAfter is how far it must be behind crowdedRate, if its client or access key holds
 	// more than half of all slots with requests that are that far behind. Otherwise one client
 	// could occupy every slot with requests that are just fast enough, or that it replaces before
-	// slowAfter. A queued request can always lose its slot after this time, because it has not
-	// begun its work.
+	// slowAfter. A queued request can lose its slot after this time, except to a write of its own
+	// kind (writeKind).
 	crowdedAfter = 250 * time.Millisecond
 	// searchInterval is the time between two searches for slow requests.
 	searchInterval = 50 * time.Millisecond
@@ -42,8 +42,8 @@ type slots struct {
 	// next one.
 	slow, ranked []slowRequest
 	searchAt     time.Duration
-	// futile has the kinds of writes that can end none of slow. Thousands of them can wait.
-	futile map[writeKind]bool
+	// noVictim caches the kinds of writes that may end no request in slow, until the next search.
+	noVictim map[writeKind]bool
 	// full has the stores that have refused requests because they were full, or on which uploads have failed.
 	full map[space.Store]fullStore
 }
@@ -52,7 +52,7 @@ type slots struct {
 // on how long its requests take.
 func newSlots(n int) *slots {
 	s := &slots{total: n, queue: newBudget(int64(n), int64(n-n/8)), holders: map[*exchange]*claim{}, full: map[space.Store]fullStore{},
-		futile: map[writeKind]bool{}}
+		noVictim: map[writeKind]bool{}}
 	s.queue.inOrder, s.queue.fair.total = true, int64(n)
 	return s
 }
@@ -136,7 +136,7 @@ func (s *slots) endSlowest(c *claim) bool {
 	if now >= s.searchAt {
 		s.slow, s.ranked, s.searchAt = s.search(now), s.rank(now), now+searchInterval
 		s.queue.shrinkReserve(now)
-		clear(s.futile)
+		clear(s.noVictim)
 	}
 	for !c.isReady() {
 		i := s.slowestFor(c)
@@ -157,7 +157,7 @@ func (s *slots) endSlowest(c *claim) bool {
 // once, because thousands of claims can wait.
 func (s *slots) slowestFor(c *claim) int {
 	kind := c.ex.writeKind()
-	if s.futile[kind] {
+	if s.noVictim[kind] {
 		return -1
 	}
 	hasKind := kind != writeKind{}
@@ -168,7 +168,9 @@ func (s *slots) slowestFor(c *claim) int {
 			return i
 		}
 	}
-	s.futile[kind] = hasKind
+	if hasKind {
+		s.noVictim[kind] = true
+	}
 	return -1
 }
 
@@ -177,7 +179,7 @@ type slowRequest struct {
 	slot   *claim
 	crowd  int // how many such requests its client network or access key has
 	behind time.Duration
-	// queuedAs is the kind of a write that waits in a queue, or zero.
+	// queuedAs is the kind of a write that has waited in a queue for less than slowAfter, or zero.
 	queuedAs writeKind
 }
 
@@ -197,10 +199,12 @@ func (s *slots) search(now time.Duration) (slow []slowRequest) {
 		ex := slot.ex
 		client, key := clients[ex.client()], keys[ex.accessKey()]
 		r := slowRequest{slot: slot, crowd: client + key, behind: d}
-		if ex.c.pace.queued() {
-			r.queuedAs = ex.writeKind()
-		} else if d < slowAfter && 2*max(client, key) <= s.total {
+		queued := ex.c.pace.queued()
+		if d < slowAfter && !queued && 2*max(client, key) <= s.total {
 			continue
+		}
+		if d < slowAfter && queued {
+			r.queuedAs = ex.writeKind()
 		}
 		slow = append(slow, r)
 	}

@@ -29,18 +29,19 @@ func TestAWriteDoesNotReplaceAQueuedOneOfItsKind(t *testing.T) {
 	body := strings.Repeat("x", 100)
 	for name, tt := range map[string]struct {
 		method, target, body string
+		after                time.Duration
 		replaces             bool
 	}{
-		"same kind":      {"PUT", "/bkt/new", body, false},
-		"shorter":        {"PUT", "/bkt/new", "x", true},
-		"another bucket": {"PUT", "/other/new", body, true},
-		"a delete":       {"DELETE", "/bkt/new", "", true},
+		"same kind":     {"PUT", "/bkt/a/new", body, crowdedAfter, false},
+		"shorter":       {"PUT", "/bkt/new", "x", crowdedAfter, true},
+		"a delete":      {"DELETE", "/bkt/new", "", crowdedAfter, true},
+		"a stuck queue": {"PUT", "/bkt/new", body, slowAfter, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, cfg, func(t *testing.T, p *pipes, _ *Server) {
 				queued := p.dial(t)
 				io.WriteString(queued, signed("PUT", host, "/bkt/queued", body))
-				time.Sleep(crowdedAfter)
+				time.Sleep(tt.after)
 				second, _ := p.dial(t).do(t, tt.method, signed(tt.method, host, tt.target, tt.body))
 				first, _ := queued.read(t, "PUT")
 				want := []int{200, 503}
@@ -68,13 +69,13 @@ func TestAJobThatIsCancelledAtItsTurnDoesNotBegin(t *testing.T) {
 	})
 }
 
-// cancelAtTurn calls both when its user begins to wait.
+// cancelAtTurn calls onDone when its user begins to wait.
 type cancelAtTurn struct {
 	context.Context
-	both func()
+	onDone func()
 }
 
 func (c cancelAtTurn) Done() <-chan struct{} {
-	c.both()
+	c.onDone()
 	return c.Context.Done()
 }
