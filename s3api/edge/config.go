@@ -48,9 +48,9 @@ type Config struct {
 	MaxObjectSize int64
 	// MaxXMLBody is the maximum body size of all other operations. Default 4 MiB.
 	MaxXMLBody int64
-	// DocumentMemory is the memory for XML documents in requests. There is as much for those in
-	// responses that the client has not read yet, and half as much for the responses to DeleteObjects. The
-	// clients of one network can use half of the memory for requests, and of that for responses.
+	// DocumentMemory is the memory for XML documents in requests. There is as much again for the bodies of
+	// CompleteMultipartUpload, and for responses that the client has not read yet. The clients of one network
+	// can use half of each. The responses to DeleteObjects have half as much.
 	// When it is full, a request replaces one of a slow client, or one that has waited for its client
 	// for 2 s in total. Otherwise it waits up to DocumentWait and then gets 503 SlowDown. Listings
 	// that are being built use up to 32 MB in addition. Defaults 32 MiB and 10 s.

@@ -20,7 +20,8 @@ import (
 //
 // Request bodies have a budget of their own. Otherwise a few clients that send large ones slowly would
 // delay all listings. A request that holds memory for its body can wait for memory for its response, but
-// never the other way round, so there is no deadlock.
+// never the other way round, so there is no deadlock. Completions have a separate budget, because unread responses
+// to DeleteObjects can block that of the other bodies.
 //
 // The responses to DeleteObjects have a budget of their own too. Their size is only known afterwards, and the
 // maximum is so large that two such requests would delay all listings.
@@ -83,7 +84,11 @@ func (ex *exchange) handle() (*Response, error) {
 		return ex.list(n)
 	}
 	if n := ex.bodyMemory(); n > smallDocument { // others must not wait for slow clients with large bodies
-		body, err := ex.hold(ex.srv.bodies, n)
+		bodies := ex.srv.bodies
+		if ex.route.Op == route.CompleteMultipartUpload {
+			bodies = ex.srv.completions
+		}
+		body, err := ex.hold(bodies, n)
 		if err != nil {
 			return nil, err
 		}

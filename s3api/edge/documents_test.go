@@ -65,7 +65,7 @@ func freeOf(b *budget) int64 {
 func requireFree(t *testing.T, srv *Server) {
 	t.Helper()
 	synctest.Wait()
-	for b, total := range map[*budget]int64{srv.bodies: testMemory, srv.documents: testMemory, srv.deletions: testMemory / 2, srv.building: newBuildBudget().free} {
+	for b, total := range map[*budget]int64{srv.bodies: testMemory, srv.completions: testMemory, srv.documents: testMemory, srv.deletions: testMemory / 2, srv.building: newBuildBudget().free} {
 		require.Equal(t, total, freeOf(b))
 		require.Empty(t, b.networks)
 		require.Empty(t, b.granted)
@@ -205,7 +205,7 @@ func TestLargeBodiesWaitForMemory(t *testing.T) {
 			slow = append(slow, post("192.0.2.1", 200<<10, 200<<10))
 		}
 		synctest.Wait()
-		require.EqualValues(t, testMemory-2*200<<10, freeOf(srv.bodies))
+		require.EqualValues(t, testMemory-2*200<<10, freeOf(srv.completions))
 		requireListing(t, post("192.0.2.1", 100, 0), 100)
 		requireListing(t, post("192.0.2.2", 200<<10, 0), 100)
 		for _, c := range slow {
@@ -248,6 +248,21 @@ func TestListingsDoNotWaitForDeletions(t *testing.T) {
 		began := time.Now()
 		requireListing(t, ask(t, p, "192.0.2.9", "100"), 100)
 		require.Zero(t, time.Since(began))
+	})
+}
+
+// Regression: deletions that waited for memory for their responses held that of all bodies, and large uploads could not
+// be completed.
+func TestCompletionsDoNotWaitForDeletions(t *testing.T) {
+	inBubble(t, Config{Handler: listings, DocumentMemory: testMemory}, func(t *testing.T, p *pipes, _ *Server) {
+		for i := range 12 {
+			go io.WriteString(p.dialFrom(t, fmt.Sprint("192.0.2.", 10+i)), signed("POST", host, "/bkt?delete=", strings.Repeat("x", 128<<10)))
+		}
+		synctest.Wait()
+		began := time.Now()
+		resp, _ := p.dialFrom(t, "192.0.2.9").do(t, "POST", signed("POST", host, "/bkt/k?uploadId=u", strings.Repeat("x", 200<<10)))
+		require.Equal(t, 200, resp.StatusCode)
+		require.Less(t, time.Since(began), searchInterval)
 	})
 }
 

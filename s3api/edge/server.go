@@ -18,28 +18,29 @@ import (
 
 // Server serves the S3 API.
 type Server struct {
-	cfg        Config
-	verifier   *sigv4.Verifier
-	fast       *fasthttp.Server
-	ids        idSource
-	slots      *slots
-	conns      *connTable
-	bodies     *budget // documents in requests
-	documents  *budget // responses that the client has not read
-	deletions  *budget // those of DeleteObjects
-	building   *budget // listings being built
-	handshakes *budget // TLS handshakes that use a processor
-	hashing    *budget // uploads that use a processor
-	downloads  *budget // downloads that begin a frame
-	arrivals   *budget // requests that are being authenticated
-	surplus    surplus
-	md5        body.Parallel
-	overload   *overloadLog
-	buffers    sync.Pool // *[]byte, larger than the largest head
-	stopping   atomic.Bool
-	logLimit   logLimiter
-	ctx        context.Context // parent of all request contexts
-	cancel     context.CancelFunc
+	cfg         Config
+	verifier    *sigv4.Verifier
+	fast        *fasthttp.Server
+	ids         idSource
+	slots       *slots
+	conns       *connTable
+	bodies      *budget // documents in requests
+	documents   *budget // responses that the client has not read
+	deletions   *budget // those of DeleteObjects
+	completions *budget // the bodies of CompleteMultipartUpload
+	building    *budget // listings being built
+	handshakes  *budget // TLS handshakes that use a processor
+	hashing     *budget // uploads that use a processor
+	downloads   *budget // downloads that begin a frame
+	arrivals    *budget // requests that are being authenticated
+	surplus     surplus
+	md5         body.Parallel
+	overload    *overloadLog
+	buffers     sync.Pool // *[]byte, larger than the largest head
+	stopping    atomic.Bool
+	logLimit    logLimiter
+	ctx         context.Context // parent of all request contexts
+	cancel      context.CancelFunc
 
 	began time.Time
 
@@ -60,22 +61,23 @@ func New(cfg Config) (*Server, error) {
 		return nil, err
 	}
 	s := &Server{
-		cfg:        cfg,
-		verifier:   verifier,
-		ids:        newIDSource(),
-		conns:      newConnTable(cfg.MaxConns),
-		bodies:     newBodyBudget(cfg.DocumentMemory),
-		documents:  newDocumentBudget(cfg.DocumentMemory),
-		deletions:  newBudget(cfg.DocumentMemory/2, cfg.DocumentMemory/2),
-		building:   newBuildBudget(),
-		handshakes: newHandshakeBudget(),
-		hashing:    newHashBudget(),
-		downloads:  newDownloadBudget(),
-		arrivals:   newArrivalBudget(),
-		overload:   &overloadLog{logger: cfg.Logger, observer: cfg.Observer},
-		began:      time.Now(),
-		connClosed: make(chan struct{}, 1),
-		listeners:  map[net.Listener]struct{}{},
+		cfg:         cfg,
+		verifier:    verifier,
+		ids:         newIDSource(),
+		conns:       newConnTable(cfg.MaxConns),
+		bodies:      newBodyBudget(cfg.DocumentMemory),
+		documents:   newDocumentBudget(cfg.DocumentMemory),
+		deletions:   newBudget(cfg.DocumentMemory/2, cfg.DocumentMemory/2),
+		completions: newBodyBudget(cfg.DocumentMemory),
+		building:    newBuildBudget(),
+		handshakes:  newHandshakeBudget(),
+		hashing:     newHashBudget(),
+		downloads:   newDownloadBudget(),
+		arrivals:    newArrivalBudget(),
+		overload:    &overloadLog{logger: cfg.Logger, observer: cfg.Observer},
+		began:       time.Now(),
+		connClosed:  make(chan struct{}, 1),
+		listeners:   map[net.Listener]struct{}{},
 	}
 	// A connection whose request holds a slot cannot be evicted. There are at most half as many
 	// slots as connections, so there is always one that can be evicted.
