@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/s3api/route"
+	"catena/s3api/sigv4"
 )
 
 const testMemory = 1 << 20 // Config.DocumentMemory
@@ -102,8 +103,10 @@ func TestASlowLinkKeepsItsListing(t *testing.T) {
 	cfg := Config{Handler: listings, DocumentMemory: testMemory}
 	inBubble(t, cfg, func(t *testing.T, p *pipes, srv *Server) {
 		slow := ask(t, p, "192.0.2.1", "70")
+		signer := sigv4.Signer{AccessKey: testKey, SecretKey: testSecret, Time: time.Now()}
+		leaked := signer.Presign(sigv4.Unsigned{Method: "GET", Target: "/bkt?list-type=2&prefix=300", Host: host}, time.Hour)
 		for range 10 {
-			ask(t, p, "192.0.2.1", "300")
+			fmt.Fprintf(p.dialFrom(t, "192.0.2.1"), "GET %s HTTP/1.1\r\nHost: %s\r\n\r\n", leaked, host)
 			time.Sleep(crowdedAfter)
 		}
 		requireListing(t, slow, 70)
@@ -248,6 +251,21 @@ func TestListingsDoNotWaitForDeletions(t *testing.T) {
 		began := time.Now()
 		requireListing(t, ask(t, p, "192.0.2.9", "100"), 100)
 		require.Zero(t, time.Since(began))
+	})
+}
+
+// Regression: with 128 concurrent listings, a client that was busy decoding some of them lost others.
+func TestAClientDoesNotEndItsOwnListingsAtOnce(t *testing.T) {
+	inBubble(t, Config{Handler: listings, DocumentMemory: testMemory}, func(t *testing.T, p *pipes, _ *Server) {
+		var all []*wireClient
+		for range 3 {
+			all = append(all, ask(t, p, "192.0.2.1", "200"))
+			synctest.Wait()
+		}
+		time.Sleep(slowAfter / 2)
+		for _, c := range all {
+			requireListing(t, c, 200)
+		}
 	})
 }
 

@@ -25,7 +25,7 @@ func (b *budget) endWaiting(srv *Server) {
 		// A large claim may need the memory of several small ones.
 		for freed := int64(0); freed < w.size && ended < maxEnded; ended++ {
 			i := slices.IndexFunc(ending, func(c *claim) bool { return b.mayEnd(w, c) })
-			if i < 0 {
+			if i < 0 || isBusyReader(w.ex, ending[i].ex, now) {
 				break
 			}
 			freed += ending[i].size
@@ -35,6 +35,17 @@ func (b *budget) endWaiting(srv *Server) {
 			ending = slices.Delete(ending, i, i+1)
 		}
 	}
+}
+
+// isBusyReader reports whether a client needs the memory of its own listing for another listing, and has paused for less
+// than slowAfter. One that reads a hundred at once pauses for each of them, and gains nothing if they fail.
+func isBusyReader(waiter, holder *exchange, now time.Duration) bool {
+	if behind, _ := holder.c.pace.lag(now); behind >= slowAfter || waiter.listed == (keyRange{}) {
+		return false
+	}
+	a, ok := waiter.signer()
+	b, _ := holder.signer()
+	return ok && a == b
 }
 
 // nextWaiters returns the next claim of every network, and then a few of the others.

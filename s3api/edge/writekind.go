@@ -11,25 +11,35 @@ import (
 // a queued one of its own kind. It waits for a slot, or is refused before it has cost anything. After
 // slowAfter, the queue may be stuck, and the new write may need another one. So the rule then ends.
 
-// writeKind groups writes that probably wait for the same resources.
-type writeKind struct {
-	from   netip.Prefix
-	method string
+// signer is an access key in a client network.
+type signer struct {
+	from netip.Prefix
 	// credential is the start of the Authorization header, which ends with the access key.
 	credential string
+}
+
+// signer returns who has sent the request. It needs only the headers, because a request is authenticated after it has
+// got its slot. ok is false for presigned requests: others in their network must not wait for a flood with a leaked URL.
+func (ex *exchange) signer() (s signer, ok bool) {
+	credential, _, ok := strings.Cut(ex.h.Fields.Get("authorization"), "/")
+	return signer{ex.client(), credential}, ok
+}
+
+// writeKind groups writes that probably wait for the same resources.
+type writeKind struct {
+	signer
+	method string
 	// sizeClass is the number of bits in the length of the body.
 	sizeClass int
 }
 
-// writeKind returns the kind of an upload or a delete, and zero for other requests. It needs only the headers, because a
-// request is authenticated after it has got its slot. Presigned requests have no kind: others in their network must
-// not wait for a flood with a leaked URL.
+// writeKind returns the kind of an upload or a delete with a signer, and zero for other requests.
 func (ex *exchange) writeKind() writeKind {
 	h := ex.h
 	isWrite := h.Method == "PUT" && h.ContentLength > 0 || h.Method == "DELETE"
-	if !isWrite || !h.Fields.Has("authorization") {
+	signer, ok := ex.signer()
+	if !isWrite || !ok {
 		return writeKind{}
 	}
-	credential, _, _ := strings.Cut(h.Fields.Get("authorization"), "/")
-	return writeKind{from: ex.client(), method: h.Method, credential: credential, sizeClass: bits.Len64(uint64(h.ContentLength))}
+	return writeKind{signer: signer, method: h.Method, sizeClass: bits.Len64(uint64(h.ContentLength))}
 }
