@@ -11,6 +11,7 @@ import (
 
 	"catena/cmd/internal/config"
 	"catena/cmd/internal/lifecycle"
+	"catena/objectd/store"
 	"catena/s3api/cluster"
 )
 
@@ -18,10 +19,16 @@ import (
 // their way between replicas.
 const otherMemory = 192 << 20
 
+// cacheUsesMalloc is set if the stores' cache is not part of Go's heap.
+var cacheUsesMalloc bool
+
 // memoryTarget returns the memory that the process needs when all budgets are used up.
 func memoryTarget(c config.Config) int64 {
-	return otherMemory + int64(c.BodyMemory) + int64(c.ResponseMemory) +
-		int64(c.MaxRequests)*cluster.SmallFrame + int64(len(c.Dirs))*int64(c.IndexCache)
+	return otherMemory + int64(c.BodyMemory) + int64(c.ResponseMemory) + int64(c.MaxRequests)*cluster.SmallFrame + cacheMemory(c)
+}
+
+func cacheMemory(c config.Config) int64 {
+	return int64(len(c.Dirs)) * (int64(c.IndexCache) + store.WriteBufferBytes)
 }
 
 // Between two collections, the heap grows by 50 % of its live data, plus 32 MiB. A large heap consists mostly of bodies,
@@ -42,6 +49,9 @@ func addMemoryLimit(group *lifecycle.Group, c config.Config) {
 		debug.SetGCPercent(gcPercent)
 	}
 	target := memoryTarget(c) + ballastBytes
+	if cacheUsesMalloc {
+		target -= cacheMemory(c)
+	}
 	debug.SetMemoryLimit(target)
 	ctx, cancel := context.WithCancel(context.Background())
 	group.Add(lifecycle.Part{

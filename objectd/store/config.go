@@ -92,15 +92,23 @@ type Config struct {
 // Cache is a block cache for the rows of all stores of a process.
 type Cache struct{ c *pebble.Cache }
 
-// NewCache creates a cache of about this size. Close it after the stores.
-func NewCache(bytes int64) *Cache { return &Cache{c: pebble.NewCache(bytes)} }
+// WriteBufferBytes is the memory of a store for rows that are not flushed yet: the current memtable and the previous one.
+const WriteBufferBytes = 2 * defaultMemTableBytes
+
+const defaultMemTableBytes = 16 << 20
+
+// NewCache creates a cache with about bytes for each of the stores. Close it after them. Pebble counts the memtables as
+// part of the cache, so it gets room for them too. Otherwise they would leave none for blocks.
+func NewCache(stores int, bytes int64) *Cache {
+	return &Cache{c: pebble.NewCache(int64(stores) * (bytes + WriteBufferBytes))}
+}
 
 // Close releases the cache's memory.
 func (c *Cache) Close() { c.c.Unref() }
 
 func (c *Config) setDefaults() {
 	c.SegmentSize = cmp.Or(c.SegmentSize, DefaultSegmentSize)
-	c.MemTableBytes = cmp.Or(c.MemTableBytes, 16<<20)
+	c.MemTableBytes = cmp.Or(c.MemTableBytes, defaultMemTableBytes)
 	c.ReplayBytes = cmp.Or(c.ReplayBytes, 64<<20)
 	c.RetainBytes = cmp.Or(c.RetainBytes, 8<<20)
 	c.RowPayloadBytes = cmp.Or(c.RowPayloadBytes, 512)

@@ -96,7 +96,7 @@ func Default() Config {
 		MaxRequests:    1500,
 		BodyMemory:     256 << 20,
 		ResponseMemory: 128 << 20,
-		IndexCache:     64 << 20,
+		IndexCache:     32 << 20,
 
 		QuarantineGrace: 24 * time.Hour,
 	}
@@ -148,6 +148,6 @@ func settings() []setting {
 		{name: "max-requests", usage: "maximum number of concurrent S3 requests, at most half of max-connections", value: func(c *Config) value { return (*integer)(&c.MaxRequests) }},
 		{name: "body-memory", usage: "maximum `bytes` of request bodies in memory; further uploads stream in pieces of 256 KiB", value: func(c *Config) value { return &c.BodyMemory }},
 		{name: "response-memory", usage: "maximum `bytes` to read ahead for fast readers of large objects; further readers get pieces of 64 KiB", value: func(c *Config) value { return &c.ResponseMemory }},
-		{name: "index-cache", usage: "`bytes` of index cache per store", value: func(c *Config) value { return &c.IndexCache }},
+		{name: "index-cache", usage: "`bytes` of index cache per store, besides 32 MiB of write buffers", value: func(c *Config) value { return &c.IndexCache }},
 	}
 }

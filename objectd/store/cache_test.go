@@ -1,0 +1,36 @@
+package store
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"catena/chain/tablet"
+	"catena/objectd/vfs"
+)
+
+// Regression: Pebble reserves its memtables in the block cache. Those of three stores took all of it, so every query
+// read its blocks from the files again.
+func TestMemtablesLeaveRoomInTheCache(t *testing.T) {
+	cfg := testConfig(vfs.NewMem())
+	cfg.MemTableBytes, cfg.Cache = 0, NewCache(1, 100<<10)
+	defer cfg.Cache.Close()
+	s, err := Open(cfg)
+	require.NoError(t, err)
+	require.NoError(t, appendAll(s, created()))
+	key := []byte("key")
+	commit(t, s, ix, entryOf(1, tablet.Rows{Puts: []tablet.Put{{Key: key, Value: key}}}, nil))
+	require.NoError(t, s.rows.Flush())
+	hitsAfterRead := func() int64 {
+		r, err := s.Reader(ix)
+		require.NoError(t, err)
+		_, ok, err := r.Get(key)
+		require.NoError(t, err)
+		require.True(t, ok)
+		require.NoError(t, r.Close())
+		return s.rows.Metrics().BlockCache.Hits
+	}
+	first := hitsAfterRead()
+	require.Greater(t, hitsAfterRead(), first)
+	require.NoError(t, s.Close())
+}
