@@ -100,7 +100,7 @@ func TestBenchCompareFiles(t *testing.T) {
 }
 
 func TestBenchPlot(t *testing.T) {
-	run := []string{"../../bench/results/figures-1.json", "../../bench/results/figures-2.json"}
+	run := []string{"testdata/figures-1.json", "testdata/figures-2.json"}
 	code, stdout, stderr := command(t, nil, append([]string{"bench", "plot", "--name", "127.0.0.1:9500=Catena"}, run...)...)
 	require.Equal(t, exitOK, code, stderr)
 	require.Contains(t, stdout, "<title>Benchmark of Catena</title>")
