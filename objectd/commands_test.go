@@ -20,10 +20,10 @@ func TestAnswersTellHowLongTheSyncAndTheHopsTook(t *testing.T) {
 		cs.assignToken(2)
 		withoutEntry := cs.add(replies)
 		for token := range uint64(2) {
-			time.Sleep(3)
+			time.Sleep(3 * time.Nanosecond)
 			cs.markDurable(token + 1)
 		}
-		time.Sleep(4)
+		time.Sleep(4 * time.Nanosecond)
 		for _, id := range []uint64{first, second, withoutEntry, first} {
 			cs.answer(id, tablet.Answer{}, nil)
 		}

@@ -162,9 +162,15 @@ func TestAFailureEndsTheWaitForADirectWrite(t *testing.T) {
 	for disk.writes.Load() == 0 {
 		runtime.Gosched()
 	}
-	go s.Fail(vfs.ErrIO)
-	s.direct.wait(s.failure)
-	require.ErrorIs(t, s.Close(), ErrFailed)
+	closed := make(chan error)
+	go func() { closed <- s.Close() }()
+	<-s.maintenance.quit
+	s.maintenance.running.Wait() // Close waits for the write next
+	for range 100 {
+		runtime.Gosched()
+	}
+	require.Error(t, s.Fail(vfs.ErrIO))
+	require.ErrorIs(t, <-closed, ErrFailed)
 }
 
 func TestDirectAndBufferedWritesDoNotShareASegment(t *testing.T) {
