@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/objectd/store"
 	"catena/objectd/vfs"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -271,3 +272,6 @@ func waitFor(t *testing.T, limit time.Duration, condition func() bool) {
 		require.Less(t, time.Since(began), limit)
 	}
 }
+
+// noCache is a value of cacheBytes that also takes away the room for memtables, in which blocks would fit.
+const noCache = 1 - store.WriteBufferBytes

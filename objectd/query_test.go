@@ -23,7 +23,7 @@ func TestQueriesEndAlthoughTheDiskHangs(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		h := newHost(t, 3)
 		hang, release := h.hangIn(2, vfs.OpRead)
-		h.cacheBytes = 1 // rows are read from the disk
+		h.cacheBytes = noCache // rows are read from the disk
 		n := h.start()
 		n.SetMap(chainsOn(1, 1, on(0), on(1), on(2)))
 		order(t, n, on(0), 1)
@@ -62,7 +62,7 @@ func TestListOfChunksEndsAlthoughTheDiskHangs(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		h := newHost(t, 3)
 		hang, release := h.hangIn(1, vfs.OpRead)
-		h.cacheBytes = 1 // rows are read from the disk
+		h.cacheBytes = noCache // rows are read from the disk
 		n := h.start()
 		n.SetMap(chainsOn(1, 1, on(0), on(1), on(2)))
 		putChunk(t, n, on(0), 1, 1, []byte("content"))
@@ -111,7 +111,7 @@ func TestListOfTheQuarantineEndsAlthoughADiskHangs(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		h := newHost(t, 3)
 		hang, release := h.hangIn(1, vfs.OpRead)
-		h.cacheBytes = 1 // rows are read from the disk
+		h.cacheBytes = noCache // rows are read from the disk
 		n := h.start()
 		n.SetMap(chainsOn(1, 1, on(0), on(1), on(2)))
 		d, id := n.disks[disk1(1)], putChunk(t, n, on(0), 1, 1, []byte("content"))

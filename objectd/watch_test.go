@@ -227,7 +227,7 @@ func TestSetMapDoesNotWaitForAHangingDisk(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		h := newHost(t, 3)
 		hang, release := h.hangIn(1, vfs.OpRead)
-		h.cacheBytes = 1 // rows are read from the disk
+		h.cacheBytes = noCache // rows are read from the disk
 		n := h.start()
 		n.SetMap(chainsOn(1, 1, on(0), on(1), on(2)))
 		order(t, n, on(0), 1)
