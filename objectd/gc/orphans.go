@@ -49,9 +49,7 @@ func (w *Worker) scanEarlier(ctx context.Context) {
 func (w *Worker) interruptScan(ctx context.Context) {
 	select {
 	case <-w.room.requested:
-		passDone := w.room.begin()
-		w.runPass(ctx, w.passForRoom)
-		close(passDone)
+		w.runRequestedPass(ctx, 0)
 	default:
 		if w.nearlyFull() {
 			w.runPass(ctx, w.Pass)

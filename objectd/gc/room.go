@@ -17,6 +17,8 @@ import (
 const (
 	// freeingFor is how long a store usually needs to free the space of removed chunks.
 	freeingFor = 5 * time.Second
+	// firstScanWait is how long refused writes wait for the first scan for earlier orphans. They wait longer if it finds some.
+	firstScanWait = freeingFor / 4
 	// roomPause is the minimum time between two passes for refused writes, and roomWait how long they wait for one.
 	roomPause = 100 * time.Millisecond
 	roomWait  = 3 * time.Second
@@ -62,10 +64,14 @@ func (r *room) begin() chan struct{} {
 
 // noteFreeing records that n bytes are being freed. Less than a chunk seldom makes room, so it counts for less time.
 func (r *room) noteFreeing(now time.Time, n int64) {
+	r.extend(now, freeingFor*time.Duration(min(n, chain.MaxChunk))/chain.MaxChunk)
+}
+
+// extend makes refused writes retry for d longer, but for at most freeingFor from now.
+func (r *room) extend(now time.Time, d time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	left := max(r.freeingUntil.Sub(now), 0) + freeingFor*time.Duration(min(n, chain.MaxChunk))/chain.MaxChunk
-	r.freeingUntil = now.Add(min(left, freeingFor))
+	r.freeingUntil = now.Add(min(max(r.freeingUntil.Sub(now), 0)+d, freeingFor))
 }
 
 func (r *room) isFreeing(now time.Time) bool {
@@ -89,18 +95,23 @@ func (w *Worker) MakeRoom(ctx context.Context) bool {
 
 // makeRoom runs a requested pass, and pauses. It also looks for the orphans of earlier processes if that is due.
 func (w *Worker) makeRoom(ctx context.Context) {
-	passDone := w.room.begin()
-	w.runPass(ctx, w.passForRoom)
-	if w.earlierBackoff == 0 && w.isEarlierScanDue() {
-		// Writes wait a moment for the first scan. They wait longer only if it finds orphans.
-		w.room.noteFreeing(w.cfg.Now(), chain.MaxChunk/4)
+	var wait time.Duration
+	if w.nextEarlierScan.IsZero() && w.isEarlierScanDue() {
+		wait = firstScanWait
 	}
-	close(passDone)
+	w.runRequestedPass(ctx, wait)
 	w.scanEarlier(ctx)
 	select {
 	case <-time.After(roomPause):
 	case <-ctx.Done():
 	}
+}
+
+// runRequestedPass runs a pass and answers the callers of MakeRoom. They retry for at least wait, even if it frees nothing.
+func (w *Worker) runRequestedPass(ctx context.Context, wait time.Duration) {
+	defer close(w.room.begin())
+	w.runPass(ctx, w.passForRoom)
+	w.room.extend(w.cfg.Now(), wait)
 }
 
 // passForRoom is Pass for a full disk. It also ends the grace of objects that are being read, if their space is needed.
