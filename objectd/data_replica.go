@@ -171,8 +171,8 @@ func (n *Node) OpenChunk(ctx context.Context, c chain.ChainID, id chain.ReplicaI
 	return n.request(ctx, c, id, func(id uint64) data.Event { return data.Open{ID: id, Epoch: epoch, Header: h} })
 }
 
-// WriteChunk writes the next bytes of an open chunk. The caller must not modify b
-// afterwards.
+// WriteChunk writes the next bytes of an open chunk. The caller may modify b only after SealChunk has
+// succeeded.
 func (n *Node) WriteChunk(ctx context.Context, c chain.ChainID, id chain.ReplicaID, chunk chain.ChunkID, off uint32, b []byte) error {
 	return n.request(ctx, c, id, func(id uint64) data.Event { return data.Frame{ID: id, Chunk: chunk, Offset: off, Bytes: b} })
 }

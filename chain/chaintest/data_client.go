@@ -94,6 +94,8 @@ type dataPut struct {
 	bytes  []byte
 	sent   int
 	piece  int
+	// frames are overwritten after a successful seal, as by a gateway that reuses its memory.
+	frames [][]byte
 }
 
 func (c *dataClient) put() {
@@ -151,7 +153,8 @@ func (p *dataPut) frame() {
 		return
 	}
 	end := min(p.sent+p.piece, len(p.bytes), p.sent+chain.MaxFrame)
-	at, b := uint32(p.sent), p.bytes[p.sent:end]
+	at, b := uint32(p.sent), bytes.Clone(p.bytes[p.sent:end])
+	p.frames = append(p.frames, b)
 	p.sent = end
 	s.call(p.node, &dataCall{what: "frame", chunk: p.chunk, answer: func(err error) { p.step(err, p.frame) }},
 		func(id uint64) data.Event {
@@ -178,6 +181,11 @@ func (p *dataPut) seal() {
 		content = []byte("never")
 	}
 	s.call(p.node, &dataCall{what: "seal", chunk: p.chunk, content: content, answer: func(err error) {
+		if err == nil {
+			for _, f := range p.frames {
+				clear(f)
+			}
+		}
 		if p.client.attempt == p.at {
 			p.client.proceed(err)
 		}

@@ -94,8 +94,8 @@ type (
 		Header Header
 	}
 	// Frame writes the next bytes of an open chunk, at most chain.MaxFrame. Bytes is shared and
-	// must not be modified afterwards. Reply is sent once the frame is accepted, for flow control;
-	// the frame need not be durable. After RefusedBusy, the frame was not accepted but the chunk is
+	// may be modified only after Seal has succeeded. Reply is sent once the frame is accepted, for flow
+	// control; the frame need not be durable. After RefusedBusy, the frame was not accepted but the chunk is
 	// still open.
 	Frame struct {
 		ID     uint64

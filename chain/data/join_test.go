@@ -557,3 +557,28 @@ func TestUnresponsiveJoinerIsPausedAndCatchesUp(t *testing.T) {
 		require.Equal(t, []int{0, 1, 2}, g.has(100+i, 1000))
 	}
 }
+
+// The caller reuses its memory after the seal. A joiner that is not on the commit path may get the frames later.
+func TestJoinerGetsItsOwnCopyOfFrames(t *testing.T) {
+	g := joining(t, 6)
+	stopAfterPages(g, 1)
+	g.configure(config(2, []int{1, 2}, 3))
+	var late []byte
+	g.lose = func(e chain.Envelope) bool {
+		if p, ok := e.Msg.(Packet); ok && e.To == rid(3) {
+			if f, ok := p.Body.(MsgFrame); ok {
+				late = f.Bytes
+			}
+		}
+		return e.To == rid(3)
+	}
+	b := payload(1, 100)
+	g.open(0, 2, header(1, 100))
+	g.frames(0, cid(1), b)
+	s := g.seal(0, cid(1), crc(b))
+	g.pump()
+	require.Contains(t, g.replies, s)
+	require.NoError(t, g.replies[s])
+	clear(b)
+	require.Equal(t, payload(1, 100), late)
+}

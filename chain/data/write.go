@@ -1,6 +1,10 @@
 package data
 
-import "catena/chain"
+import (
+	"slices"
+
+	"catena/chain"
+)
 
 // onFrame handles a caller's bytes at the head. They go to the next replica and to this replica's
 // store in the same step.
@@ -62,7 +66,12 @@ func (r *Replica) handleFrame(m MsgFrame) {
 // takeFrame forwards bytes and writes them. It forwards first, because the write may block the
 // driver while the next replica could already work.
 func (r *Replica) takeFrame(o *op, offset uint32, bytes []byte) {
-	r.forward(o, MsgFrame{Op: o.n, Offset: offset, Bytes: bytes})
+	next := MsgFrame{Op: o.n, Offset: offset, Bytes: bytes}
+	if o.forwarded && r.isTail() {
+		// The caller reuses the bytes after the seal, which need not wait for a joiner.
+		next.Bytes = slices.Clone(bytes)
+	}
+	r.forward(o, next)
 	o.got += uint32(len(bytes))
 	o.progressAt = r.now
 	if o.reserved {

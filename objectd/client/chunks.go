@@ -130,7 +130,7 @@ func (c *Client) pick(tried, full []chain.ChainID) (chain.Config, error) {
 func (w *Writer) Chain() chain.ChainID { return w.chain }
 
 // Write writes the next bytes, at most chain.MaxFrame. It returns when the head has accepted
-// the frame. The caller must not modify p afterwards.
+// the frame. The caller may modify p only after Seal has succeeded.
 func (w *Writer) Write(ctx context.Context, p []byte) error {
 	ctx, cancel := w.c.withDeadline(ctx)
 	defer cancel()
