@@ -97,8 +97,8 @@ type Config struct {
 	// the others could not go on without it. StallAfter is rounded up to whole seconds;
 	// the default is 15 s.
 	StallAfter time.Duration
-	// CacheBytes is what each disk adds to the block cache that all of them share. The default is
-	// 32 MiB.
+	// CacheBytes is the size of the cache that all disks share: see store.CacheBytes. The default has 32 MiB of
+	// blocks for each disk.
 	CacheBytes int64
 	// OpenFiles limits the open files of each store; 0 means the store's default.
 	OpenFiles int
@@ -125,7 +125,7 @@ func (c *Config) setDefaults() {
 	if c.Switch == nil {
 		c.Switch = NewSwitch()
 	}
-	c.CacheBytes = cmp.Or(c.CacheBytes, 32<<20)
+	c.CacheBytes = cmp.Or(c.CacheBytes, store.CacheBytes(len(c.Disks), 32<<20))
 	c.ScanFor = cmp.Or(c.ScanFor, 200*time.Millisecond)
 	c.StallAfter = cmp.Or(c.StallAfter, 15*time.Second)
 	c.QuarantineGrace = cmp.Or(c.QuarantineGrace, 24*time.Hour)

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"catena/chain"
-	"catena/objectd/store"
 	"catena/objectd/vfs"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -273,5 +272,5 @@ func waitFor(t *testing.T, limit time.Duration, condition func() bool) {
 	}
 }
 
-// noCache is a value of cacheBytes that also takes away the room for memtables, in which blocks would fit.
-const noCache = 1 - store.WriteBufferBytes
+// noCache is a value of cacheBytes in which no block fits.
+const noCache = 1

@@ -55,7 +55,7 @@ func Start(cfg Config) (*Node, error) {
 		return nil, err
 	}
 	n := &Node{
-		cfg: cfg, cache: store.NewCache(len(cfg.Disks), cfg.CacheBytes), disks: map[chain.StoreID]*disk{},
+		cfg: cfg, cache: store.NewCache(cfg.CacheBytes), disks: map[chain.StoreID]*disk{},
 		replicas: map[address]replica{}, lost: map[address]error{},
 		stop: make(chan struct{}), stopped: make(chan struct{}),
 	}

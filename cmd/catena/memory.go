@@ -27,9 +27,7 @@ func memoryTarget(c config.Config) int64 {
 	return otherMemory + int64(c.BodyMemory) + int64(c.ResponseMemory) + int64(c.MaxRequests)*cluster.SmallFrame + cacheMemory(c)
 }
 
-func cacheMemory(c config.Config) int64 {
-	return int64(len(c.Dirs)) * (int64(c.IndexCache) + store.WriteBufferBytes)
-}
+func cacheMemory(c config.Config) int64 { return store.CacheBytes(len(c.Dirs), int64(c.IndexCache)) }
 
 // Between two collections, the heap grows by 50 % of its live data, plus 32 MiB. A large heap consists mostly of bodies,
 // which cost the collector little. A small one would be collected dozens of times a second without the constant part.

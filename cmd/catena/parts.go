@@ -157,7 +157,7 @@ func (srv *server) wiring() (wiring.Config, error) {
 			Cluster: rec.Cluster, Recorded: rec.Voters(), HasServed: rec.HasServed(), Tablets: c.Tablets, DataChains: c.DataChains, OnVoters: srv.Identity.SetVoters,
 			FilesShort: func() bool { _, waiting := vfs.DescriptorWaits(); return waiting > 0 },
 		},
-		Stores: objectd.Config{CacheBytes: int64(c.IndexCache), OpenFiles: srv.StoreFiles, SegmentSize: rec.SegmentSize},
+		Stores: objectd.Config{CacheBytes: cacheMemory(c), OpenFiles: srv.StoreFiles, SegmentSize: rec.SegmentSize},
 		Backend: cluster.Config{
 			HoldBudget: int64(c.BodyMemory), ReadBudget: int64(c.ResponseMemory), Logger: requestLog(srv.Log),
 		},

@@ -13,7 +13,7 @@ import (
 // read its blocks from the files again.
 func TestMemtablesLeaveRoomInTheCache(t *testing.T) {
 	cfg := testConfig(vfs.NewMem())
-	cfg.MemTableBytes, cfg.Cache = 0, NewCache(1, 100<<10)
+	cfg.MemTableBytes, cfg.Cache = 0, NewCache(CacheBytes(1, 100<<10))
 	defer cfg.Cache.Close()
 	s, err := Open(cfg)
 	require.NoError(t, err)

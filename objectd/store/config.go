@@ -84,24 +84,24 @@ type Config struct {
 	// openSegments is the number of segment files that stay open. Tests lower it. Default:
 	// half of OpenFiles.
 	openSegments int
-	// minDirect is the size of the smallest chunk whose writes bypass the page cache. Smaller ones were slower that
-	// way, because the cache joins their writes. Tests lower it. Default: 4 MiB.
+	// minDirect is the size of the smallest chunk whose writes bypass the page cache. Smaller ones would save little
+	// processor time, and their first read would cost a seek. Tests lower it. Default: 512 KiB.
 	minDirect uint32
 }
 
 // Cache is a block cache for the rows of all stores of a process.
 type Cache struct{ c *pebble.Cache }
 
-// WriteBufferBytes is the memory of a store for rows that are not flushed yet: the current memtable and the previous one.
-const WriteBufferBytes = 2 * defaultMemTableBytes
-
 const defaultMemTableBytes = 16 << 20
 
-// NewCache creates a cache with about bytes for each of the stores. Close it after them. Pebble counts the memtables as
-// part of the cache, so it gets room for them too. Otherwise they would leave none for blocks.
-func NewCache(stores int, bytes int64) *Cache {
-	return &Cache{c: pebble.NewCache(int64(stores) * (bytes + WriteBufferBytes))}
+// CacheBytes returns the size of a cache with about bytes of blocks for each of the stores. Pebble counts the current
+// memtable and the previous one as part of the cache, so it needs room for them too.
+func CacheBytes(stores int, bytes int64) int64 {
+	return int64(stores) * (bytes + 2*defaultMemTableBytes)
 }
+
+// NewCache creates a cache of the given size: see CacheBytes. Close it after the stores.
+func NewCache(bytes int64) *Cache { return &Cache{c: pebble.NewCache(bytes)} }
 
 // Close releases the cache's memory.
 func (c *Cache) Close() { c.c.Unref() }
@@ -116,7 +116,7 @@ func (c *Config) setDefaults() {
 	c.forwardFrom = cmp.Or(c.forwardFrom, 4)
 	c.copyBytes = cmp.Or(c.copyBytes, min(256<<10, c.SegmentSize/4))
 	c.openSegments = cmp.Or(c.openSegments, c.OpenFiles/2)
-	c.minDirect = cmp.Or(c.minDirect, 4<<20)
+	c.minDirect = cmp.Or(c.minDirect, 512<<10)
 	if c.OnDamage == nil {
 		c.OnDamage = func(Key, error) {}
 	}

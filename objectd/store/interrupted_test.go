@@ -52,6 +52,7 @@ func TestARestartFreesTheSpaceBetweenChunks(t *testing.T) {
 		}
 		return nil
 	}}
+	cfg.minDirect = chain.MaxChunk // all chunks share segments
 	s, err := Open(cfg)
 	require.NoError(t, err)
 	require.NoError(t, appendAll(s, CreateReplica(dt, chain.KindData)))

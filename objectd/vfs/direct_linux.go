@@ -5,7 +5,6 @@ import (
 	"net"
 	"os"
 	"runtime"
-	"slices"
 	"strconv"
 	"sync"
 	"syscall"
@@ -18,27 +17,62 @@ import (
 // write. The name in /proc refers to the open file, whatever has happened to its path. Without that descriptor, or
 // if the file system needs a larger alignment, the data goes through the page cache.
 func (f *osFile) WriteDirect(bufs [][]byte, off int64) error {
-	page, ok := hugePages.Get().(*hugePage)
-	if !ok {
-		return writeEach(f, bufs, off)
-	}
-	defer hugePages.Put(page)
 	fd, err := unix.Open("/proc/self/fd/"+strconv.Itoa(int(f.f.Fd())), unix.O_WRONLY|unix.O_DIRECT|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return writeEach(f, bufs, off)
 	}
 	defer unix.Close(fd)
-	rest := net.Buffers(slices.Clone(bufs)) // a reader that consumes its slice
-	for {
-		n, _ := io.ReadFull(&rest, page.bytes) // fails only at the end of bufs
-		if n == 0 {
-			return nil
+	for rest := joinAdjacent(bufs); len(rest) > 0; {
+		var n int
+		if b := rest[0]; isAligned(b) && (len(b) >= minUncopied || len(rest) == 1) {
+			n = len(b) / BlockSize * BlockSize
+			if rest[0] = b[n:]; n == len(b) {
+				rest = rest[1:]
+			}
+			err = f.writeAligned(fd, b[:n], off)
+		} else {
+			n, err = f.writeCopy(fd, &rest, off)
 		}
-		if err := f.writeAligned(fd, page.bytes[:n], off); err != nil {
+		if err != nil {
 			return err
 		}
 		off += int64(n)
 	}
+	return nil
+}
+
+// minUncopied is the length from which a buffer gets a write of its own. Shorter ones are copied to form a longer write.
+const minUncopied = 512 << 10
+
+// joinAdjacent returns bufs without empty ones, and with one buffer for each run of slices that follow each other in the
+// same array.
+func joinAdjacent(bufs [][]byte) (runs net.Buffers) {
+	for _, b := range bufs {
+		if len(b) == 0 {
+			continue
+		}
+		if n := len(runs); n > 0 {
+			if last := runs[n-1]; cap(last)-len(last) >= len(b) && &last[:len(last)+1][len(last)] == &b[0] {
+				runs[n-1] = last[:len(last)+len(b)]
+				continue
+			}
+		}
+		runs = append(runs, b)
+	}
+	return runs
+}
+
+// isAligned reports whether b begins with a whole block at an address that direct writes accept.
+func isAligned(b []byte) bool {
+	return len(b) >= BlockSize && uintptr(unsafe.Pointer(&b[0]))%BlockSize == 0
+}
+
+// writeCopy consumes up to a huge page of rest, and writes it. It returns the number of bytes.
+func (f *osFile) writeCopy(fd int, rest *net.Buffers, off int64) (int, error) {
+	page := hugePages.Get().(*hugePage)
+	defer hugePages.Put(page)
+	n, _ := io.ReadFull(rest, page.bytes) // fails only at the end of rest
+	return n, f.writeAligned(fd, page.bytes[:n], off)
 }
 
 // writeAligned writes b to the direct descriptor fd. If that refuses the alignment, it falls back to a buffered write.
@@ -59,17 +93,17 @@ func (f *osFile) writeAligned(fd int, b []byte, off int64) error {
 	return nil
 }
 
-// hugePage is the memory from which a direct write is made. The copy into it pays off: the disk gets one
-// contiguous range instead of 512 scattered pages. That doubled the rate of a virtual disk.
+// hugePage is the memory for direct writes of short or unaligned buffers. The disk gets one contiguous range instead of
+// 512 scattered pages.
 type hugePage struct{ bytes []byte }
 
 const hugePageSize = 2 << 20
 
-// hugePages returns a *hugePage, or nil if there is no memory.
+// hugePages has *hugePage values.
 var hugePages = sync.Pool{New: func() any {
 	mapped, err := unix.Mmap(-1, 0, 2*hugePageSize, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
 	if err != nil {
-		return nil
+		return &hugePage{make([]byte, hugePageSize)}
 	}
 	skip := -uintptr(unsafe.Pointer(&mapped[0])) % hugePageSize // up to the next multiple of the size
 	page := &hugePage{mapped[skip:][:hugePageSize]}

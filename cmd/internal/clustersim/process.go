@@ -78,7 +78,7 @@ func (p *Process) wiring() (wiring.Config, error) {
 			Cluster: p.c.id, Tablets: c.Tablets, DataChains: c.DataChains, Factor: c.Factor, Limits: c.Limits, Timing: c.Timing,
 			OnVoters: func(ids []chain.StoreID) error { p.withRecord(func() { p.c.voters = ids }); return nil },
 		},
-		Stores: objectd.Config{SegmentSize: c.SegmentSize, CacheBytes: 4 << 20},
+		Stores: objectd.Config{SegmentSize: c.SegmentSize},
 		Backend: cluster.Config{
 			ChunkSize: c.ChunkSize, Inline: c.Inline, CommandTimeout: c.CommandTimeout, WriteTimeout: c.WriteTimeout, Logger: c.Logger,
 		},
