@@ -38,6 +38,9 @@ func (u *upload) Read(p []byte) (int, error) {
 	return n, err
 }
 
+// Retain implements objects.Retainer.
+func (u *upload) Retain() (release func(end int64)) { return u.r.Retain() }
+
 // Size implements objects.Body.
 func (u *upload) Size() int64 { return u.r.Length() }
 

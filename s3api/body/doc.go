@@ -20,6 +20,5 @@
 // cores shared with the client. It had 0.99 to 1.01 times the throughput and needed 1.02 to 1.06
 // times the CPU.
 //
-// Large bodies that arrive together share vector instructions for their MD5 (Parallel). With 16 uploads
-// of 16 MiB at a time, the MD5 needed 0.7 to 0.9 s of CPU per GiB instead of 1.7 s.
+// Bodies that arrive together share vector instructions for their MD5, if the caller permits it (Reader.Retain).
 package body

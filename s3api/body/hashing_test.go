@@ -18,9 +18,9 @@ func TestHashingLimitIsNotHeldWhileReading(t *testing.T) {
 		body    []byte
 		want    int
 	}{
-		"short":  {"UNSIGNED-PAYLOAD", long[:yieldAfter], 0},
-		"long":   {"UNSIGNED-PAYLOAD", long, len(long) / chunk},
-		"signed": {signedChunks, long, 2 * len(long) / chunk}, // for the signature and for the other digests
+		"short":  {"UNSIGNED-PAYLOAD", long[:bytesWithoutTurn], 0},
+		"long":   {"UNSIGNED-PAYLOAD", long, len(long) / bytesPerTurn},
+		"signed": {signedChunks, long, 2 * len(long) / bytesPerTurn}, // for the signature and for the other digests
 	} {
 		p, wire := newPut(t, c.payload, len(c.body)), c.body
 		if c.payload == signedChunks {
@@ -53,10 +53,7 @@ func TestHashingLimitIsNotHeldWhileReading(t *testing.T) {
 		_, err = r.Finish()
 		require.NoError(t, err, name)
 		require.Zero(t, held, name)
-		require.GreaterOrEqual(t, acquired, c.want, name)
-		if c.want == 0 {
-			require.Zero(t, acquired, name)
-		}
+		require.Equal(t, c.want, acquired, "%s: short reads share a turn", name)
 	}
 }
 

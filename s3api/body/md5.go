@@ -2,189 +2,160 @@ package body
 
 import (
 	"crypto/md5"
-	"io"
+	"hash"
+	"math"
 	"slices"
 	"sync"
 
-	md5simd "github.com/minio/md5-simd"
-	"golang.org/x/sys/cpu"
+	"catena/s3api/body/md5x8"
 )
 
-// Parallel computes the MD5 of several bodies in the same vector instructions. With 8 bodies, it needs a
-// third of the processor time of crypto/md5, but half as much more with one. So a body uses it only if it
-// begins while others are in progress. A Parallel starts a goroutine when it is first used.
+// Parallel computes the MD5 of several bodies in the same vector instructions. Bodies rarely receive data at the same
+// moment, so each defers its hashing. When one cannot wait any longer, it hashes the pending bytes of others with its
+// own. The zero value is ready to use.
 type Parallel struct {
-	mu     sync.Mutex
-	server md5simd.Server
-	bodies int // long ones in progress
-	// free has the unused lanes. Lanes are never closed, because the server would remember them anyway.
-	free   []*lane
-	full   []*lane // those with a full buffer
-	lanes  int
-	closed bool
+	mu sync.Mutex
+	// idle signals that lanes are no longer busy.
+	idle sync.Cond
+	// ready has the lanes that have pending bytes and are not busy. The first has waited longest.
+	ready []*lane
+	// pending is the number of pending bytes in all lanes.
+	pending int64
 }
 
 const (
-	// parallelFrom is the number of concurrent bodies from which vectors are faster.
-	parallelFrom = 4
-	// parallelLength is the minimum length of a body that uses vectors.
-	parallelLength = 512 << 10
-	// maxLanes limits the memory for buffers to 16 MiB.
-	maxLanes = 32
-	// together is the number of lanes that AVX2 hashes at once.
-	together = 8
+	// maxLanePending and maxPending limit the memory that pending bytes keep alive.
+	maxLanePending = 2 << 20
+	maxPending     = 32 << 20
+	// maxRound limits how long a lane is busy, to about a millisecond.
+	maxRound = 256 << 10
 )
 
-// digest is what a Reader uses of a hash.Hash.
-type digest interface {
-	io.Writer
-	Sum(b []byte) []byte
-}
-
-// begin returns the MD5 for a body of the given length, and a function that must be called once after the
-// last use.
-func (p *Parallel) begin(length int64) (d digest, end func()) {
-	if p == nil || !cpu.X86.HasAVX2 || length < parallelLength {
-		return md5.New(), func() {}
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.bodies++
-	if p.bodies < parallelFrom || p.closed {
-		return md5.New(), func() { p.end(nil) }
-	}
-	l := p.take()
-	if l == nil {
-		return md5.New(), func() { p.end(nil) }
-	}
-	return l, func() { p.end(l) }
-}
-
-// take returns an unused lane, or nil if there are too many. The caller holds mu.
-func (p *Parallel) take() *lane {
-	if n := len(p.free); n > 0 {
-		l := p.free[n-1]
-		p.free = p.free[:n-1]
-		return l
-	}
-	if p.lanes == maxLanes {
-		return nil
-	}
-	if p.server == nil {
-		p.server = md5simd.NewServer()
-	}
-	p.lanes++
-	return &lane{of: p, hasher: p.server.NewHash(), full: make([]byte, 0, laneBuffer), next: make([]byte, 0, laneBuffer)}
-}
-
-func (p *Parallel) end(l *lane) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if l != nil {
-		l.reset()
-		p.free = append(p.free, l)
-	}
-	p.bodies--
-	p.stop()
-}
-
-// Close ends the goroutine once no body uses it.
-func (p *Parallel) Close() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.closed = true
-	p.stop()
-}
-
-// stop ends the goroutine if it is no longer needed. The caller holds mu.
-func (p *Parallel) stop() {
-	if p.closed && p.bodies == 0 && p.server != nil {
-		p.server.Close()
-		p.server, p.free = nil, nil
-	}
-}
-
-// lane is one MD5 of a Parallel. The library hashes whatever it has, so a lane waits with a full buffer until
-// others have one too.
+// lane is the MD5 of one body in a Parallel. Parallel.mu guards its fields.
 type lane struct {
-	of     *Parallel
-	hasher md5simd.Hasher
-	full   []byte // empty, or a buffer that waits in Parallel.full
-	next   []byte // the buffer being filled
-	// used is set once the hasher has data. Only then may it be reset: it queues three calls, and resets do not
-	// wake the goroutine that takes them out. After three resets in a row, a Write would never return.
-	used bool
+	of *Parallel
+	// busy is set while a goroutine hashes pending[0]. Only that goroutine uses hash then.
+	busy    bool
+	hash    hash.Hash
+	pending [][]byte
+	// written is the number of bytes passed to Write, and hashed the number that are no longer pending.
+	written, hashed int64
 }
 
-const (
-	laneBuffer = 256 << 10
-	laneBlock  = 32 << 10 // the most that the library takes at once
-)
-
-// Write implements io.Writer. It never fails.
-func (l *lane) Write(p []byte) (int, error) {
-	for rest := p; len(rest) > 0; {
-		n := min(len(rest), laneBuffer-len(l.next))
-		l.next = append(l.next, rest[:n]...)
-		rest = rest[n:]
-		if len(l.next) == laneBuffer {
-			l.of.enqueue(l)
-		}
-	}
-	return len(p), nil
-}
-
-// enqueue makes the next buffer of a lane the full one.
-func (p *Parallel) enqueue(l *lane) {
+func (p *Parallel) newLane() *lane {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if len(l.full) > 0 { // the others are slower
-		p.hashFull()
+	if p.idle.L == nil {
+		p.idle.L = &p.mu
 	}
-	l.full, l.next = l.next, l.full
-	if p.full = append(p.full, l); len(p.full) == together {
-		p.hashFull()
-	}
+	return &lane{of: p, hash: md5.New()}
 }
 
-// hashFull hashes all full buffers. The caller holds mu.
-func (p *Parallel) hashFull() {
-	for at := 0; at < laneBuffer; at += laneBlock {
-		for _, l := range p.full {
-			l.hash(l.full[at : at+laneBlock])
+// Write adds b to the pending bytes. Unlike other writers, it keeps b until hashUpTo covers it.
+func (l *lane) Write(b []byte) (int, error) {
+	if len(b) == 0 {
+		return 0, nil
+	}
+	p := l.of
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(l.pending) == 0 {
+		p.ready = append(p.ready, l)
+	}
+	l.add(b)
+	for len(l.pending) > 0 && (l.written-l.hashed > maxLanePending || p.pending > maxPending) {
+		p.round(l)
+	}
+	return len(b), nil
+}
+
+// add appends b to pending. It joins consecutive reads into one buffer, because rounds are as short as their shortest
+// piece.
+func (l *lane) add(b []byte) {
+	l.written += int64(len(b))
+	l.of.pending += int64(len(b))
+	if n := len(l.pending); n > 0 {
+		if last := l.pending[n-1]; cap(last)-len(last) >= len(b) && &last[:len(last)+1][len(last)] == &b[0] {
+			l.pending[n-1] = last[:len(last)+len(b)]
+			return
 		}
 	}
-	for _, l := range p.full {
-		l.full = l.full[:0]
-	}
-	p.full = p.full[:0]
+	l.pending = append(l.pending, b)
 }
 
-func (l *lane) hash(p []byte) {
-	l.used = true
-	_, _ = l.hasher.Write(p) // fails only after Close
-}
-
-// Sum implements hash.Hash.
-func (l *lane) Sum(b []byte) []byte {
+// hashUpTo returns when none of the first end bytes is pending.
+func (l *lane) hashUpTo(end int64) {
 	l.of.mu.Lock()
-	if len(l.full) > 0 {
-		l.of.hashFull()
+	defer l.of.mu.Unlock()
+	for l.hashed < min(end, l.written) {
+		l.of.round(l)
 	}
-	l.of.mu.Unlock()
-	l.hash(l.next)
-	l.next = l.next[:0]
-	return l.hasher.Sum(b)
 }
 
-// reset prepares the lane for another body. The caller holds mu of the Parallel.
-func (l *lane) reset() {
-	if len(l.full) > 0 {
-		l.of.full = slices.DeleteFunc(l.of.full, func(other *lane) bool { return other == l })
+// Sum appends the digest to b.
+func (l *lane) Sum(b []byte) []byte {
+	l.hashUpTo(math.MaxInt64)
+	return l.hash.Sum(b)
+}
+
+// close drops the pending bytes.
+func (l *lane) close() {
+	p := l.of
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for l.busy {
+		p.idle.Wait()
 	}
-	l.full, l.next = l.full[:0], l.next[:0]
-	if l.used {
-		l.hasher.Reset()
-		l.used = false
+	p.ready = slices.DeleteFunc(p.ready, func(other *lane) bool { return other == l })
+	p.pending -= l.written - l.hashed
+	l.pending, l.hashed = nil, l.written
+}
+
+// round hashes some pending bytes of l and as many of other lanes. If l is busy, it only waits for a round to end. The
+// caller holds mu, which round releases meanwhile.
+func (p *Parallel) round(l *lane) {
+	if l.busy {
+		p.idle.Wait()
+		return
+	}
+	group, n := p.takeGroup(l)
+	var hashes [md5x8.Lanes]hash.Hash
+	var data [md5x8.Lanes][]byte
+	for i, g := range group {
+		hashes[i], data[i] = g.hash, g.pending[0][:n]
+	}
+	p.mu.Unlock()
+	md5x8.Write(hashes[:len(group)], data[:len(group)])
+	p.mu.Lock()
+	for _, g := range group {
+		g.advance(n)
+	}
+	p.idle.Broadcast()
+}
+
+// takeGroup marks l and the lanes that have waited longest as busy. n is the number of bytes to hash in each.
+func (p *Parallel) takeGroup(l *lane) (group []*lane, n int) {
+	i := slices.Index(p.ready, l)
+	p.ready[0], p.ready[i] = l, p.ready[0]
+	group = slices.Clone(p.ready[:min(len(p.ready), md5x8.Lanes)])
+	p.ready = slices.Delete(p.ready, 0, len(group))
+	n = maxRound
+	for _, g := range group {
+		g.busy = true
+		n = min(n, len(g.pending[0]))
+	}
+	return group, n
+}
+
+// advance ends a round that has hashed n bytes.
+func (l *lane) advance(n int) {
+	l.busy = false
+	l.hashed += int64(n)
+	l.of.pending -= int64(n)
+	if l.pending[0] = l.pending[0][n:]; len(l.pending[0]) == 0 {
+		l.pending = slices.Delete(l.pending, 0, 1)
+	}
+	if len(l.pending) > 0 {
+		l.of.ready = append(l.of.ready, l)
 	}
 }

@@ -3,6 +3,7 @@ package body
 import (
 	"bytes"
 	"crypto/hmac"
+	"crypto/md5"
 	"crypto/sha256"
 	"hash"
 	"io"
@@ -21,8 +22,8 @@ type Reader struct {
 	err    error // returned by all later calls; io.EOF after a complete payload
 
 	md5     digest
-	endMD5  func() // nil if there is nothing to release
 	shared  *Parallel
+	lane    *lane     // the same as md5 after Retain; otherwise nil
 	sha256  hash.Hash // of the payload, or of the wire if the client hashed that
 	sum     *checksum.Hasher
 	want    checksum.Algorithm
@@ -34,10 +35,16 @@ type Reader struct {
 	digests Digests
 }
 
+// digest is what a Reader uses of a hash.Hash.
+type digest interface {
+	io.Writer
+	Sum(b []byte) []byte
+}
+
 // New returns a Reader. wire returns the body without its transfer coding, and io.EOF at its end.
 // Its errors must be *s3err.Error.
 func New(wire io.Reader, spec Spec) *Reader {
-	r := &Reader{spec: spec, src: wire, hashing: hashing{acquire: noLimit}}
+	r := &Reader{spec: spec, src: wire, hashing: hashing{acquire: noLimit, left: bytesWithoutTurn}}
 	if spec.Payload.Kind == sigv4.PayloadHash {
 		r.sha256 = sha256.New()
 	}
@@ -87,22 +94,36 @@ func (r *Reader) WithoutMD5() { r.skipMD5 = true }
 // afterwards. Call it before the first Read.
 func (r *Reader) LimitHashing(acquire func() (release func())) { r.hashing.acquire = acquire }
 
-// HashWith makes the Reader compute its MD5 together with those of other bodies. Call it before the first
-// Read, and Close after the last use.
+// HashWith makes the Reader compute its MD5 together with those of other bodies, if Retain permits it. Call it before
+// Retain, and Close after the last use.
 func (r *Reader) HashWith(p *Parallel) { r.shared = p }
+
+// Retain permits the Reader to keep the bytes that Read returns, and to hash them later. Call it before the first Read.
+// The caller may change the first end bytes of the payload after release(end) has returned. release is safe for
+// concurrent use.
+func (r *Reader) Retain() (release func(end int64)) {
+	if r.shared == nil || r.begun || !r.needsMD5() {
+		return func(int64) {}
+	}
+	r.lane = r.shared.newLane()
+	return r.lane.hashUpTo
+}
 
 // Close releases what the Reader shares with others.
 func (r *Reader) Close() {
-	if r.endMD5 != nil {
-		r.endMD5()
-		r.endMD5 = nil
+	if r.lane != nil {
+		r.lane.close()
 	}
 }
 
+func (r *Reader) needsMD5() bool { return !r.skipMD5 || r.spec.MD5 != nil }
+
 func (r *Reader) begin() {
 	r.begun = true
-	if !r.skipMD5 || r.spec.MD5 != nil {
-		r.md5, r.endMD5 = r.shared.begin(r.spec.Length)
+	if r.lane != nil {
+		r.md5 = r.lane
+	} else if r.needsMD5() {
+		r.md5 = md5.New()
 	}
 	algo := r.Announced()
 	if algo == checksum.None {
@@ -172,7 +193,9 @@ func (r *Reader) Finish() (Digests, error) {
 		}
 		buf := make([]byte, size)
 		for r.err == nil {
-			r.Read(buf) // sets r.err
+			if n, _ := r.Read(buf); n > 0 && r.lane != nil { // Read sets r.err
+				r.lane.hashUpTo(r.read)
+			}
 		}
 	}
 	if r.err != io.EOF {

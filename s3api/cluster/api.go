@@ -60,7 +60,7 @@ type ChunkWriter interface {
 	// Chain returns the chain on which the chunk is written.
 	Chain() chain.ChainID
 	// Write writes the next bytes, at most chain.MaxFrame, and returns when they have been
-	// accepted. p is shared from then on, and must not be changed.
+	// accepted. p is shared from then on. It may be changed only after Seal has succeeded.
 	Write(ctx context.Context, p []byte) error
 	// Seal completes the chunk and waits until it is durable on every replica. After an error the
 	// state of the chunk is unknown, and its id must not be used again.

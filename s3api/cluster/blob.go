@@ -64,10 +64,13 @@ type budget struct {
 	free int64
 }
 
-func (b *budget) take(n int64) bool {
+func (b *budget) take(n int64) bool { return b.takeAbove(n, 0) }
+
+// takeAbove takes n bytes if at least reserve bytes stay free.
+func (b *budget) takeAbove(n, reserve int64) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.free < n {
+	if b.free-n < reserve {
 		return false
 	}
 	b.free -= n
@@ -98,7 +101,11 @@ func (r *request) store(ctx context.Context, bucket chain.BucketID, body io.Read
 	if err != nil {
 		return nil, r.fail(objects.KindInternal, "", err)
 	}
-	switch inline := int64(r.c.cfg.Inline); {
+	inline, release := int64(r.c.cfg.Inline), func(int64) {}
+	if b, ok := body.(objects.Retainer); ok && (size < 0 || size > inline) {
+		release = b.Retain()
+	}
+	switch {
 	case size < 0:
 		// Read one byte more than fits inline. If the body ends before that, it is complete.
 		first := make([]byte, inline+1)
@@ -130,7 +137,7 @@ func (r *request) store(ctx context.Context, bucket chain.BucketID, body io.Read
 	}
 	w := &writer{
 		r: r, ctx: ctx, headers: &headers{blob: id, bucket: bucket, key: r.key, stamp: stamp},
-		slots: make(chan struct{}, r.c.cfg.Inflight),
+		slots: make(chan struct{}, r.c.cfg.Inflight), release: release,
 	}
 	return w.copy(body, size)
 }
@@ -173,16 +180,21 @@ type writer struct {
 	slots   chan struct{}
 	chunks  []*chunk
 	wg      sync.WaitGroup
+	// release must be called before bytes of the body are changed: see objects.Retainer.
+	release func(end int64)
 	// fast reports whether the client has sent the last frame at fastRate.
 	fast bool
 }
 
 // chunk is a chunk that is being written.
 type chunk struct {
-	size    int
-	used    int  // bytes of the body; the rest is zeros
-	held    bool // frames has all bytes, so that a failed chunk can be written again
-	frames  [][]byte
+	size   int
+	used   int  // bytes of the body; the rest is zeros
+	held   bool // frames has all bytes, so that a failed chunk can be written again
+	frames [][]byte
+	// memory has room for the whole chunk, and frames are parts of it. It is nil if the chunk is short or not held.
+	memory  []byte
+	buffer  buffer      // provides memory
 	charged int64       // bytes of frames charged to Config.HoldBudget
 	w       ChunkWriter // nil after a failure
 	avoid   []chain.ChainID

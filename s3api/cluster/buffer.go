@@ -6,7 +6,7 @@ import (
 	"catena/chain"
 )
 
-// buffers reuses the memory of pieces. New memory would be cleared first, and would not be in the
+// buffers reuses the memory of pieces that are read, and of chunks that are written. New memory would be cleared first, and would not be in the
 // CPU's cache.
 type buffers struct {
 	// free has a pool for each multiple of smallPiece, because a piece is charged only for its own bytes.
@@ -28,6 +28,9 @@ func (b *buffer) take(n int) []byte {
 	b.bytes, _ = b.from.free[size].Get().(*[]byte)
 	if b.bytes == nil {
 		p := make([]byte, size*smallPiece)
+		if len(p) >= minJoined {
+			adviseHugePages(p)
+		}
 		b.bytes = &p
 	}
 	return (*b.bytes)[:n]

@@ -27,6 +27,9 @@ func (w *writer) start(k *chunk, size int) error {
 	defer beginWrite(w.ctx, stage.DataWrite)()
 	k.size, k.used = size, size
 	w.chunks = append(w.chunks, k)
+	if k.held && k.memory == nil && size >= minJoined {
+		w.join(k)
+	}
 	ctx, cancel := context.WithTimeout(w.ctx, w.r.c.cfg.WriteTimeout)
 	defer cancel()
 	if err := w.open(ctx, k); err != nil {
@@ -40,6 +43,24 @@ func (w *writer) start(k *chunk, size int) error {
 		}
 	}
 	return nil
+}
+
+// minJoined is the size of the shortest chunk that gets contiguous memory. Stores write shorter ones through the page cache.
+const minJoined = 512 << 10
+
+// join moves the frames of a chunk to reused memory that has room for all its bytes. Stores can write that to their disks
+// without another copy.
+func (w *writer) join(k *chunk) {
+	k.buffer.from = &w.r.c.pieces
+	k.memory = k.buffer.take(k.size)
+	n := 0
+	for _, p := range k.frames {
+		n += copy(k.memory[n:], p)
+	}
+	k.frames = nil
+	for at := 0; at < n; at += chain.MaxFrame {
+		k.frames = append(k.frames, k.memory[at:min(at+chain.MaxFrame, n)])
+	}
 }
 
 // open opens a chunk.
@@ -113,8 +134,8 @@ func (k *chunk) fail(err error) {
 	k.avoid, k.err, k.w = append(k.avoid, k.w.Chain()), err, nil
 }
 
-// seal seals a chunk in the background.
-func (w *writer) seal(k *chunk) {
+// seal seals a chunk in the background. end is the offset of its end in the body.
+func (w *writer) seal(k *chunk, end int64) {
 	w.wg.Add(1)
 	go func() {
 		defer w.wg.Done()
@@ -124,6 +145,10 @@ func (w *writer) seal(k *chunk) {
 			if !k.held || !pause(ctx, retryPause) || !w.rewrite(ctx, k) {
 				break
 			}
+		}
+		if k.done && k.memory != nil && k.err == nil { // a replica may still read the frames of a failed try
+			w.release(end)
+			k.buffer.release()
 		}
 		w.drop(k)
 	}()
@@ -175,7 +200,8 @@ func (w *writer) drop(k *chunk) {
 // forget releases the bytes held for a chunk.
 func (w *writer) forget(k *chunk) {
 	w.r.c.hold.give(k.charged)
-	k.held, k.charged, k.frames = false, 0, nil
+	k.held, k.charged, k.frames, k.memory = false, 0, nil, nil
+	k.buffer.abandon()
 }
 
 // HoldMemory returns how much of Config.HoldBudget is in use.

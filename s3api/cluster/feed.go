@@ -22,6 +22,8 @@ import (
 // If the size of the body is unknown, a full chunk is collected to learn its size. If the budget
 // is exhausted, zeros fill the chunk after the end of the body.
 //
+// A long chunk that is held gets reused memory for all its bytes (join).
+//
 // A request that waits for its client holds a frame that is not charged. So slow clients get small frames,
 // and large ones are charged to the budget while they fill (readFrame). A body has at most six chunks more
 // than it needs, and never more zeros than bytes.
@@ -38,6 +40,7 @@ func (w *writer) writeSized(body io.Reader, before int64, size int) (n int, err 
 		return 0, err
 	}
 	half := (int64(size) - before + 1) / 2 // of all chunks together, this one included
+	k.size = size
 	n, err = w.gather(k, body, int(max(half, 1)), size)
 	switch {
 	case err == errBudgetSpent:
@@ -50,7 +53,7 @@ func (w *writer) writeSized(body io.Reader, before int64, size int) (n int, err 
 		return n, err
 	}
 	if n, err = w.stream(k, body, n, size); err == nil {
-		w.seal(k)
+		w.seal(k, before+int64(n))
 	}
 	return n, err
 }
@@ -80,7 +83,7 @@ func (w *writer) writeUnsized(body io.Reader, before int64) (n int, err error) {
 			return n, err
 		}
 	}
-	w.seal(k)
+	w.seal(k, before+int64(n))
 	return n, err
 }
 
@@ -95,7 +98,7 @@ var errBudgetSpent = errors.New("memory budget for held bytes is exhausted")
 func (w *writer) gather(k *chunk, body io.Reader, enough, size int) (n int, err error) {
 	k.held = true
 	for n < enough {
-		frame, err := w.readFrame(body, size-n)
+		frame, err := w.nextFrame(k, body, n, size)
 		m := len(frame)
 		if m > 0 {
 			k.frames = append(k.frames, frame)
@@ -106,12 +109,28 @@ func (w *writer) gather(k *chunk, body io.Reader, enough, size int) (n int, err 
 			return n, io.EOF
 		case err != nil:
 			return n, err
-		case !w.r.c.hold.take(int64(m)):
+		case !w.charge(k, n):
 			return n, errBudgetSpent
 		}
-		k.charged += int64(m)
 	}
 	return n, nil
+}
+
+// charge charges the first n bytes of a chunk to the budget, and reports whether they fit. While the budget is mostly
+// free, a fast client gets the memory for all of a chunk of known size at once. That saves a copy.
+func (w *writer) charge(k *chunk, n int) bool {
+	hold := &w.r.c.hold
+	switch {
+	case k.memory != nil:
+	case w.fast && k.size >= minJoined && hold.takeAbove(int64(k.size)-k.charged, w.r.c.cfg.HoldBudget/2):
+		k.charged = int64(k.size)
+		w.join(k)
+	case hold.take(int64(n) - k.charged):
+		k.charged = int64(n)
+	default:
+		return false
+	}
+	return true
 }
 
 // stream opens a chunk of the given size, of which n bytes have been collected, and writes
@@ -133,7 +152,7 @@ func (w *writer) stream(k *chunk, body io.Reader, n, size int) (int, error) {
 // feed fills an open chunk that has n bytes from a body. After an error it drops the chunk.
 func (w *writer) feed(k *chunk, body io.Reader, n int) (int, error) {
 	for n < k.size {
-		frame, err := w.readFrame(body, k.size-n)
+		frame, err := w.nextFrame(k, body, n, k.size)
 		n += len(frame)
 		if err == io.EOF || err == io.ErrUnexpectedEOF {
 			err = w.r.fail(objects.KindInternal, "", errBodySize)
@@ -153,11 +172,16 @@ func (w *writer) feed(k *chunk, body io.Reader, n int) (int, error) {
 // larger ones, because slow clients would fill the budget with them.
 const SmallFrame = 64 << 10
 
-// readFrame reads the next frame of a body that has at least left more bytes. The error is that of
+// nextFrame reads the next frame of a chunk that has n of at most size bytes. The error is that of io.ReadFull.
+func (w *writer) nextFrame(k *chunk, body io.Reader, n, size int) ([]byte, error) {
+	if k.memory == nil {
+		return w.readFrame(body, size-n)
+	}
+	return w.fill(body, k.memory[n:min(n+chain.MaxFrame, size)])
+}
+
+// readFrame reads the next frame of a body that has at least left more bytes, into new memory. The error is that of
 // io.ReadFull.
-//
-// Frames are newly allocated and never reused. Retries, the replicas of the chain and the mailboxes between
-// them share the bytes, and it is not known who uses them last.
 func (w *writer) readFrame(body io.Reader, left int) ([]byte, error) {
 	size := min(left, chain.MaxFrame)
 	more := int64(size - SmallFrame)
@@ -166,13 +190,19 @@ func (w *writer) readFrame(body io.Reader, left int) ([]byte, error) {
 	} else {
 		defer w.r.c.hold.give(more)
 	}
-	frame, began := make([]byte, size), time.Now()
-	n, err := fillUntil(body, frame, began.Add(maxFrameTime))
-	w.fast = float64(n) >= fastRate*time.Since(began).Seconds()
-	if n < size && err == nil {
-		return slices.Clone(frame[:n]), nil // only n bytes are charged
+	frame, err := w.fill(body, make([]byte, size))
+	if len(frame) < size && err == nil {
+		return slices.Clone(frame), nil // only these bytes are charged
 	}
-	return frame[:n], err
+	return frame, err
+}
+
+// fill reads a frame into p, and measures the speed of the client.
+func (w *writer) fill(body io.Reader, p []byte) ([]byte, error) {
+	began := time.Now()
+	n, err := fillUntil(body, p, began.Add(maxFrameTime))
+	w.fast = float64(n) >= fastRate*time.Since(began).Seconds()
+	return p[:n], err
 }
 
 // maxFrameTime is how long a frame is filled. A chain abandons a chunk that gets no frames for minutes, and a slow client

@@ -66,6 +66,13 @@ type Body interface {
 	Finish() (Digests, error)
 }
 
+// Retainer is a Body that needs less processor time if it may hash its bytes later.
+type Retainer interface {
+	// Retain permits the body to keep the bytes that Read returns. Call it before the first Read. The caller may
+	// change the first end bytes of the body after release(end) has returned. release is safe for concurrent use.
+	Retain() (release func(end int64))
+}
+
 // Digests are the digests of a complete body.
 type Digests struct {
 	Size int64

@@ -1,0 +1,132 @@
+package cluster_test
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"sync"
+	"testing"
+	"testing/synctest"
+
+	"github.com/stretchr/testify/require"
+
+	"catena/chain"
+	"catena/chain/data"
+	"catena/chain/tablet"
+	"catena/s3api/cluster"
+	"catena/s3api/objects"
+)
+
+// longChunk is long enough for reused memory.
+const longChunk = 1 << 20
+
+func longChunks(c *cluster.Config) { c.ChunkSize = longChunk }
+
+// lateReader is a body that reads its bytes again as late as objects.Retainer permits.
+type lateReader struct {
+	*body
+	mu      sync.Mutex
+	kept    [][]byte
+	checked int64
+	changed bool
+}
+
+func (b *lateReader) Read(p []byte) (int, error) {
+	n, err := b.body.Read(p)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.kept = append(b.kept, p[:n])
+	return n, err
+}
+
+func (b *lateReader) Retain() func(int64) { return b.check }
+
+func (b *lateReader) check(end int64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for ; b.checked < end && len(b.kept) > 0; b.kept = b.kept[1:] {
+		b.changed = b.changed || !bytes.HasPrefix(b.data[b.checked:], b.kept[0])
+		b.checked += int64(len(b.kept[0]))
+	}
+}
+
+func TestMemoryIsReusedOnlyAfterTheBodyHasReleasedIt(t *testing.T) {
+	f := newFixture(t, longChunks)
+	content := noise(1, 20*longChunk+77)
+	for _, size := range []int64{int64(len(content)), -1} {
+		b := &lateReader{body: newBody(content)}
+		b.size = size
+		_, err := f.Put(ctx, objects.Put{Bucket: "b", Key: "k"}, b)
+		require.NoError(t, err)
+		require.EqualValues(t, 20*longChunk, b.checked, "all long chunks were released")
+		b.check(int64(len(content)))
+		require.False(t, b.changed)
+		f.same("k", content)
+		require.Zero(t, f.HoldMemory())
+	}
+}
+
+// laggingChain fails the first seal, and keeps the frames of that chunk like a replica that has not written them yet.
+type laggingChain struct {
+	cluster.Chunks
+	cluster.ChunkWriter
+	frames [][]byte
+}
+
+func (l *laggingChain) Create(ctx context.Context, h data.Header, avoid []chain.ChainID) (cluster.ChunkWriter, error) {
+	w, err := l.Chunks.Create(ctx, h, avoid)
+	if l.ChunkWriter != nil {
+		return w, err
+	}
+	l.ChunkWriter = w
+	return l, err
+}
+
+func (l *laggingChain) Write(_ context.Context, p []byte) error {
+	l.frames = append(l.frames, p)
+	return nil
+}
+
+func (l *laggingChain) Seal(context.Context) (tablet.Extent, error) {
+	return tablet.Extent{}, errors.New("timeout")
+}
+
+func TestMemoryOfAFailedTryIsNotReused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lagging := &laggingChain{}
+		f := newFixture(t, longChunks, func(c *cluster.Config) { lagging.Chunks, c.Chunks = c.Chunks, lagging })
+		for i := range uint64(10) {
+			f.put("k", noise(i, longChunk))
+		}
+		require.True(t, bytes.Equal(noise(0, longChunk), bytes.Join(lagging.frames, nil)))
+	})
+}
+
+// A fast client gets the memory for a whole chunk early. Those that stall then must leave half of the budget to others.
+func TestEarlyMemoryTakesHalfOfTheBudgetAtMost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const budget, clients = 16 * longChunk, 20
+		f := newFixture(t, longChunks, func(c *cluster.Config) { c.HoldBudget = budget })
+		content, stall := noise(1, longChunk), make(gate)
+		var all sync.WaitGroup
+		for i := range clients {
+			b := newBody(content)
+			b.r = io.MultiReader(bytes.NewReader(content[:70_000]), stall, bytes.NewReader(content[70_000:]))
+			all.Go(func() {
+				if _, err := f.Put(ctx, objects.Put{Bucket: "b", Key: string(rune('A' + i))}, b); err != nil {
+					t.Error(err)
+				}
+			})
+			synctest.Wait()
+		}
+		held := f.HoldMemory()
+		close(stall)
+		all.Wait()
+		require.EqualValues(t, budget/2+(clients-8)*chain.MaxFrame, held)
+		for i := range clients {
+			f.same(string(rune('A'+i)), content)
+		}
+		require.Zero(t, f.HoldMemory())
+	})
+}
