@@ -37,6 +37,8 @@
 //     connections does not keep as many goroutines runnable (arrivals.go).
 //   - At most one upload per processor is hashed at once, and networks take turns (hashing.go). They also take turns for
 //     the frames of downloads (downloads.go).
+//   - Only some long uploads wait for the disks at once. Networks take turns, and the others get SlowDown before their
+//     bodies are read (backlog.go).
 //   - Bytes that nobody needs, and chunks of a few bytes, are read at a rate of which networks get equal shares (surplus).
 //   - Requests wait for a slot in a queue, in which client networks take turns. One network cannot
 //     use all slots (slots).

@@ -83,11 +83,8 @@ func (ex *exchange) handle() (*Response, error) {
 	if n := listingMemory(ex.route); n > smallDocument {
 		return ex.list(n)
 	}
+	bodies, unread := ex.srv.documentBudgets(ex.route.Op)
 	if n := ex.bodyMemory(); n > smallDocument { // others must not wait for slow clients with large bodies
-		bodies := ex.srv.bodies
-		if ex.route.Op == route.CompleteMultipartUpload {
-			bodies = ex.srv.completions
-		}
 		body, err := ex.hold(bodies, n)
 		if err != nil {
 			return nil, err
@@ -95,15 +92,24 @@ func (ex *exchange) handle() (*Response, error) {
 		defer body.release()
 	}
 	resp, err := ex.srv.cfg.Handler(ex.ctx, ex.req)
-	if ex.memory == nil {
-		unread := ex.srv.documents
-		if ex.route.Op == route.DeleteObjects {
-			unread = ex.srv.deletions
+	if n := documentSize(resp); n > 0 || ex.memory != nil {
+		if ex.memory == nil {
+			ex.memory = unread.claim(ex, ex.client(), 0)
 		}
-		ex.memory = unread.claim(ex, ex.client(), 0)
+		ex.memory.resize(n)
 	}
-	ex.memory.resize(documentSize(resp))
 	return resp, err
+}
+
+// documentBudgets returns the budgets for the body of an operation and for its response.
+func (s *Server) documentBudgets(op route.Operation) (bodies, unread *budget) {
+	switch op {
+	case route.CompleteMultipartUpload:
+		return s.completions, s.documents
+	case route.DeleteObjects:
+		return s.bodies, s.deletions
+	}
+	return s.bodies, s.documents
 }
 
 // bodyMemory returns the maximum size of the document in the request's body, or 0 if there is none.

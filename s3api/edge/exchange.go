@@ -130,6 +130,11 @@ func (ex *exchange) run() (resp *Response, err error) {
 			return nil, err
 		}
 	}
+	leave, err := ex.enterBacklog()
+	if err != nil {
+		return nil, err
+	}
+	defer leave()
 	return ex.handle()
 }
 

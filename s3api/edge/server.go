@@ -31,6 +31,7 @@ type Server struct {
 	building    *budget // listings being built
 	handshakes  *budget // TLS handshakes that use a processor
 	hashing     *budget // uploads that use a processor
+	backlog     *budget // uploads that wait for the disks
 	downloads   *budget // downloads that begin a frame
 	arrivals    *budget // requests that are being authenticated
 	surplus     surplus
@@ -72,6 +73,7 @@ func New(cfg Config) (*Server, error) {
 		building:    newBuildBudget(),
 		handshakes:  newHandshakeBudget(),
 		hashing:     newHashBudget(),
+		backlog:     newBacklogBudget(),
 		downloads:   newDownloadBudget(),
 		arrivals:    newArrivalBudget(),
 		overload:    &overloadLog{logger: cfg.Logger, observer: cfg.Observer},
@@ -155,7 +157,6 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	err := s.waitForConns(ctx)
 	s.cancel()
 	s.conns.each((*conn).reset)
-	s.md5.Close()
 	s.overload.flush()
 	return err
 }

@@ -155,10 +155,9 @@ func (p *signedParts) scope() string {
 	return p.date + "/" + p.region + "/" + p.service + "/" + terminal
 }
 
-// canonicalRequest returns the canonical request. fields are the request's headers, sorted. ok is
+// appendCanonical appends the canonical request to dst. fields are the request's headers, sorted. ok is
 // false if a signed header is missing.
-func (p *signedParts) canonicalRequest(r *Request, fields head.Fields, f form) (canonical []byte, ok bool) {
-	dst := make([]byte, 0, 1024)
+func (p *signedParts) appendCanonical(dst []byte, r *Request, fields head.Fields, f form) (canonical []byte, ok bool) {
 	dst = append(dst, r.Route.Method...)
 	dst = append(dst, '\n')
 	if f == rawForm {
@@ -180,5 +179,7 @@ func (p *signedParts) canonicalRequest(r *Request, fields head.Fields, f form) (
 
 func (p *signedParts) stringToSign(canonical []byte) string {
 	sum := sha256.Sum256(canonical)
-	return algorithm + "\n" + p.timestamp + "\n" + p.scope() + "\n" + hex.EncodeToString(sum[:])
+	var digits [2 * sha256.Size]byte
+	hex.Encode(digits[:], sum[:])
+	return algorithm + "\n" + p.timestamp + "\n" + p.scope() + "\n" + string(digits[:])
 }

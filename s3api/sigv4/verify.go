@@ -233,11 +233,12 @@ func (v *Verifier) match(r *Request, fields head.Fields, p *signedParts, secret 
 	if !cached {
 		key = deriveKey(secret, p.date, p.region, p.service)
 	}
-	canonical, complete := p.canonicalRequest(r, fields, encodedForm)
+	var buf [1024]byte // enough for most requests; on the stack
+	canonical, complete := p.appendCanonical(buf[:0], r, fields, encodedForm)
 	toSign := p.stringToSign(canonical)
 	matches := complete && p.matches(key, toSign)
 	if complete && !matches {
-		raw, _ := p.canonicalRequest(r, fields, rawForm)
+		raw, _ := p.appendCanonical(nil, r, fields, rawForm)
 		matches = !bytes.Equal(raw, canonical) && p.matches(key, p.stringToSign(raw))
 	}
 	if !matches {

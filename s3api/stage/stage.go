@@ -88,10 +88,7 @@ func With(ctx context.Context, t *Times) context.Context { return context.WithVa
 func Detach(ctx context.Context) context.Context { return With(ctx, nil) }
 
 // Record adds the time since began to a stage of the request that ctx belongs to, if any.
-func Record(ctx context.Context, s Stage, began time.Time) {
-	t, _ := ctx.Value(key{}).(*Times)
-	t.Record(s, began)
-}
+func Record(ctx context.Context, s Stage, began time.Time) { Add(ctx, s, time.Since(began)) }
 
 // Add adds d to a stage of the request that ctx belongs to, if any.
 func Add(ctx context.Context, s Stage, d time.Duration) {
