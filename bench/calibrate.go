@@ -5,13 +5,19 @@ import (
 	"crypto/md5"
 	"errors"
 	"fmt"
+	"hash"
 	"hash/crc32"
 	"io"
 	"net"
 	"os"
+	"slices"
+	"sync"
 	"time"
 
+	"github.com/minio/crc64nvme"
 	"golang.org/x/sys/unix"
+
+	"catena/s3api/body/md5x8"
 )
 
 // calibrationFile is the size of the part of a file that calibration overwrites. It is written first, so that no
@@ -25,13 +31,20 @@ type probe struct {
 	size int64
 	// run performs the operation on buf, which has size bytes. n counts the operations.
 	run func(buf []byte, n int64) error
+	// peer, if set, is the part of another process. It runs before each operation and is not measured. run must
+	// not block then, because its duration counts as its CPU time.
+	peer func(buf []byte) error
 }
 
-// Calibrate measures basic operations of this machine for a time d each, one after the other and
-// without concurrency. Writes go to a temporary file in dir. "copy" sends data over a
-// loopback connection, and "round trip" answers a small request with 4 KiB. Their CPU time includes both ends.
-// "write" overwrites cached pages. "sync" writes 4 KiB durably, as a log does for a group of requests. "buffered append" and
-// "direct append" write new blocks and sync them, with and without the page cache.
+const (
+	// socketPiece fits into the buffers of a socket.
+	socketPiece = 64 << 10
+	// directWriters is the number of concurrent writes that keep a disk busy.
+	directWriters = 8
+)
+
+// Calibrate measures basic operations of this machine for a time d each, one after the other. Files are temporary and in
+// dir. The data is in the processor's cache if it can be, so no server has less cost.
 func Calibrate(ctx context.Context, dir string, d time.Duration) (out []Result, err error) {
 	near, far, err := loopback()
 	if err != nil {
@@ -44,20 +57,10 @@ func Calibrate(ctx context.Context, dir string, d time.Duration) (out []Result, 
 	}
 	defer func() { err = errors.Join(err, file.Close(), os.Remove(file.Name())) }()
 
-	md, table := md5.New(), crc32.MakeTable(crc32.Castagnoli)
-	probes := []probe{
-		{"md5", 1 << 20, func(b []byte, _ int64) error { _, _ = md.Write(b); return nil }},
-		{"crc32c", 1 << 20, func(b []byte, _ int64) error { crc32.Checksum(b, table); return nil }},
-		{"copy", 256 << 10, func(b []byte, _ int64) error { return transfer(near, far, b) }},
-		{"round trip", 4 << 10, func(b []byte, _ int64) error { return roundTrip(near, far, b) }},
-		{"write", 1 << 20, func(b []byte, n int64) error { return overwrite(file, b, n) }},
-		{"sync", 4 << 10, func(b []byte, n int64) error { return errors.Join(overwrite(file, b, n), syncData(file)) }},
-		{"buffered append", 2 << 20, func(b []byte, _ int64) error { return appendSynced(file, b) }},
-	}
 	if direct != nil {
 		defer func() { err = errors.Join(err, direct.Close()) }()
-		probes = append(probes, probe{"direct append", 2 << 20, func(b []byte, _ int64) error { return appendSynced(direct, b) }})
 	}
+	probes := slices.Concat(hashProbes(), socketProbes(near, far), fileProbes(file, direct))
 	for _, p := range probes {
 		r, err := p.measure(ctx, d)
 		if err != nil {
@@ -66,6 +69,63 @@ func Calibrate(ctx context.Context, dir string, d time.Duration) (out []Result, 
 		out = append(out, r)
 	}
 	return out, nil
+}
+
+func hashProbes() []probe {
+	var md5s [md5x8.Lanes]hash.Hash
+	for i := range md5s {
+		md5s[i] = md5.New()
+	}
+	of := func(name string, h hash.Hash) probe {
+		return probe{name: name, size: 256 << 10, run: func(b []byte, _ int64) error { _, err := h.Write(b); return err }}
+	}
+	return []probe{
+		of("md5", md5.New()),
+		{name: "md5 of 8 streams", size: 256 << 10, run: func(b []byte, _ int64) error {
+			md5x8.Write(md5s[:], slices.Collect(slices.Chunk(b, len(b)/len(md5s))))
+			return nil
+		}},
+		of("crc32c", crc32.New(crc32.MakeTable(crc32.Castagnoli))),
+		of("crc64nvme", crc64nvme.New()),
+	}
+}
+
+// socketProbes returns the probes of a loopback connection. "send" and "receive" are the parts of the server.
+// "copy" and "round trip" include both ends. A round trip answers a small request with 4 KiB.
+func socketProbes(client, server net.Conn) []probe {
+	unread := 0
+	return []probe{
+		{name: "copy", size: 256 << 10, run: func(b []byte, _ int64) error { return transfer(client, server, b) }},
+		{name: "round trip", size: 4 << 10, run: func(b []byte, _ int64) error { return roundTrip(client, server, b) }},
+		{
+			name: "receive", size: socketPiece,
+			peer: func(b []byte) error { _, err := client.Write(b); return err },
+			run:  func(b []byte, _ int64) error { _, err := io.ReadFull(server, b); return err },
+		},
+		{ // the last one, because it leaves bytes in the connection
+			name: "send", size: socketPiece,
+			peer: func(b []byte) error { _, err := io.ReadFull(client, b[:unread]); return err },
+			run:  func(b []byte, _ int64) (err error) { unread, err = server.Write(b); return err },
+		},
+	}
+}
+
+// fileProbes returns the probes of a file. "read" and "write" copy cached pages. "sync" writes 4 KiB durably, as a log
+// does for a group of requests. The appends write new blocks and sync them. direct may be nil.
+func fileProbes(file, direct *os.File) []probe {
+	probes := []probe{
+		{name: "read", size: 1 << 20, run: func(b []byte, n int64) error { _, err := file.ReadAt(b, nthOffset(b, n)); return err }},
+		{name: "write", size: 1 << 20, run: func(b []byte, n int64) error { return overwrite(file, b, n) }},
+		{name: "sync", size: 4 << 10, run: func(b []byte, n int64) error { return errors.Join(overwrite(file, b, n), syncData(file)) }},
+		{name: "buffered append", size: 2 << 20, run: func(b []byte, _ int64) error { return appendSynced(file, b, 1) }},
+	}
+	if direct == nil {
+		return probes
+	}
+	return append(probes,
+		probe{name: "direct append", size: 2 << 20, run: func(b []byte, _ int64) error { return appendSynced(direct, b, 1) }},
+		probe{name: "8 direct appends", size: 32 << 20, run: func(b []byte, _ int64) error { return appendSynced(direct, b, directWriters) }},
+	)
 }
 
 // measure repeats the operation until d is over.
@@ -77,20 +137,37 @@ func (p probe) measure(ctx context.Context, d time.Duration) (Result, error) {
 	defer func() { _ = unix.Munmap(buf) }()
 	preferHugePages(buf)
 	fill(buf, 1, 0)
-	if err := p.run(buf, 0); err != nil { // not measured: it warms up caches
+	if _, err := p.once(buf, 0); err != nil { // not measured: it warms up caches
 		return Result{}, err
 	}
 	t, began, cpu := newTally(), time.Now(), clientCPU()
+	var busy time.Duration
 	for ctx.Err() == nil && (t.ops == 0 || time.Since(began) < d) {
-		start := time.Now()
-		if err := p.run(buf, t.ops); err != nil {
+		took, err := p.once(buf, t.ops)
+		if err != nil {
 			return Result{}, err
 		}
-		t.addSuccess(time.Since(start), p.size, 0)
+		t.addSuccess(took, p.size, 0)
+		busy += took
 	}
-	r := newResult("this machine", p.name, p.size, 1, t, time.Since(began))
-	r.Server = newCost(clientCPU()-cpu, 0, t.ops, t.bytes)
+	if cpu = clientCPU() - cpu; p.peer != nil {
+		cpu = busy
+	}
+	r := newResult("this machine", p.name, p.size, 1, t, busy)
+	r.Server = newCost(cpu, 0, t.ops, t.bytes)
 	return r, ctx.Err()
+}
+
+// once performs the n-th operation and returns its duration.
+func (p probe) once(buf []byte, n int64) (time.Duration, error) {
+	if p.peer != nil {
+		if err := p.peer(buf); err != nil {
+			return 0, err
+		}
+	}
+	start := time.Now()
+	err := p.run(buf, n)
+	return time.Since(start), err
 }
 
 // calibrationFiles creates and fills a temporary file. direct writes to it without the page cache; it is
@@ -110,19 +187,31 @@ func calibrationFiles(dir string) (file, direct *os.File, err error) {
 	return file, openDirect(file.Name()), nil
 }
 
-// overwrite writes b at the n-th multiple of its size, modulo the file size.
+// nthOffset returns the n-th multiple of the size of b, modulo the file size.
+func nthOffset(b []byte, n int64) int64 { return n * int64(len(b)) % calibrationFile }
+
 func overwrite(f *os.File, b []byte, n int64) error {
-	_, err := f.WriteAt(b, n*int64(len(b))%calibrationFile)
+	_, err := f.WriteAt(b, nthOffset(b, n))
 	return err
 }
 
-// appendSynced appends b durably.
-func appendSynced(f *os.File, b []byte) error {
+// appendSynced appends b durably, in so many concurrent writes. It sets the length first, because file systems
+// serialize writes that extend a file.
+func appendSynced(f *os.File, b []byte, writes int) error {
 	end, err := f.Seek(0, io.SeekEnd)
 	if err == nil {
-		_, err = f.WriteAt(b, end)
+		err = f.Truncate(end + int64(len(b)))
 	}
-	return errors.Join(err, syncData(f))
+	if err != nil {
+		return err
+	}
+	errs, size := make([]error, writes), len(b)/writes
+	var all sync.WaitGroup
+	for i := range writes {
+		all.Go(func() { _, errs[i] = f.WriteAt(b[i*size:][:size], end+int64(i*size)) })
+	}
+	all.Wait()
+	return errors.Join(append(errs, syncData(f))...)
 }
 
 // roundTrip sends a part of b as a request, and b as its response. Both fit into the sockets' buffers.

@@ -21,7 +21,8 @@ func TestCalibrate(t *testing.T) {
 		require.Positive(t, r.Bytes, r.Op)
 		require.NotNil(t, r.Server, r.Op)
 	}
-	for _, op := range []string{"md5", "crc32c", "copy", "round trip", "write", "sync", "buffered append"} { // some file systems have no direct writes
+	// Some file systems have no direct writes.
+	for _, op := range []string{"md5", "md5 of 8 streams", "crc32c", "crc64nvme", "copy", "round trip", "receive", "send", "read", "write", "sync", "buffered append"} {
 		require.True(t, measured[op], op)
 	}
 	left, err := os.ReadDir(dir)
