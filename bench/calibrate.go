@@ -31,7 +31,7 @@ type probe struct {
 	size int64
 	// run performs the operation on buf, which has size bytes. n counts the operations.
 	run func(buf []byte, n int64) error
-	// peer, if set, is the part of another process. It runs before each operation and is not measured. run must
+	// peer, if set, does the other end's work. It runs before each operation and is not measured. run must
 	// not block then, because its duration counts as its CPU time.
 	peer func(buf []byte) error
 }
@@ -44,7 +44,7 @@ const (
 )
 
 // Calibrate measures basic operations of this machine for a time d each, one after the other. Files are temporary and in
-// dir. The data is in the processor's cache if it can be, so no server has less cost.
+// dir. The data is in the processor's cache if it can be, so the results are lower bounds.
 func Calibrate(ctx context.Context, dir string, d time.Duration) (out []Result, err error) {
 	near, far, err := loopback()
 	if err != nil {
@@ -76,21 +76,21 @@ func hashProbes() []probe {
 	for i := range md5s {
 		md5s[i] = md5.New()
 	}
-	of := func(name string, h hash.Hash) probe {
+	hashProbe := func(name string, h hash.Hash) probe {
 		return probe{name: name, size: 256 << 10, run: func(b []byte, _ int64) error { _, err := h.Write(b); return err }}
 	}
 	return []probe{
-		of("md5", md5.New()),
+		hashProbe("md5", md5.New()),
 		{name: "md5 of 8 streams", size: 256 << 10, run: func(b []byte, _ int64) error {
 			md5x8.Write(md5s[:], slices.Collect(slices.Chunk(b, len(b)/len(md5s))))
 			return nil
 		}},
-		of("crc32c", crc32.New(crc32.MakeTable(crc32.Castagnoli))),
-		of("crc64nvme", crc64nvme.New()),
+		hashProbe("crc32c", crc32.New(crc32.MakeTable(crc32.Castagnoli))),
+		hashProbe("crc64nvme", crc64nvme.New()),
 	}
 }
 
-// socketProbes returns the probes of a loopback connection. "send" and "receive" are the parts of the server.
+// socketProbes returns the probes of a loopback connection. "send" and "receive" measure only the server's side.
 // "copy" and "round trip" include both ends. A round trip answers a small request with 4 KiB.
 func socketProbes(client, server net.Conn) []probe {
 	unread := 0
@@ -195,9 +195,9 @@ func overwrite(f *os.File, b []byte, n int64) error {
 	return err
 }
 
-// appendSynced appends b durably, in so many concurrent writes. It sets the length first, because file systems
+// appendSynced appends b durably, using n concurrent writes. It sets the length first, because file systems
 // serialize writes that extend a file.
-func appendSynced(f *os.File, b []byte, writes int) error {
+func appendSynced(f *os.File, b []byte, n int) error {
 	end, err := f.Seek(0, io.SeekEnd)
 	if err == nil {
 		err = f.Truncate(end + int64(len(b)))
@@ -205,9 +205,9 @@ func appendSynced(f *os.File, b []byte, writes int) error {
 	if err != nil {
 		return err
 	}
-	errs, size := make([]error, writes), len(b)/writes
+	errs, size := make([]error, n), len(b)/n
 	var all sync.WaitGroup
-	for i := range writes {
+	for i := range n {
 		all.Go(func() { _, errs[i] = f.WriteAt(b[i*size:][:size], end+int64(i*size)) })
 	}
 	all.Wait()

@@ -69,6 +69,8 @@ type Settings struct {
 	SlowConnections int `json:"slow_connections,omitempty"`
 	// UnsignedPayload excludes bodies from the signature.
 	UnsignedPayload bool `json:"unsigned_payload"`
+	// ExpectContinue makes uploads wait for 100 Continue, like those of the aws CLI.
+	ExpectContinue bool `json:"expect_continue,omitempty"`
 	// Bucket is created if it does not exist.
 	Bucket string `json:"bucket"`
 	// Keep keeps the objects after the run.

@@ -88,14 +88,29 @@ func newS3Store(t Target, s Settings, dial func(ctx context.Context, network, ad
 		DisableCompression: true, WriteBufferSize: 64 << 10, ReadBufferSize: 64 << 10,
 		TLSClientConfig: t.tlsConfig(),
 	}
+	var transport http.RoundTripper = tr
+	if s.ExpectContinue {
+		tr.ExpectContinueTimeout, transport = s.Timeout, expectContinue{tr}
+	}
 	core, err := minio.NewCore(t.Endpoint, &minio.Options{
-		Creds: credentials.NewStaticV4(t.AccessKey, t.SecretKey, ""), Secure: t.TLS, Transport: tr,
+		Creds: credentials.NewStaticV4(t.AccessKey, t.SecretKey, ""), Secure: t.TLS, Transport: transport,
 		Region: "us-east-1", BucketLookup: minio.BucketLookupPath, MaxRetries: 1,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("endpoint %s: %w", t.Endpoint, err)
 	}
 	return &s3Store{c: *core, bucket: s.Bucket, unsigned: s.UnsignedPayload}, nil
+}
+
+// expectContinue sends the body of a PUT only after the server has asked for it.
+type expectContinue struct{ next http.RoundTripper }
+
+func (e expectContinue) RoundTrip(req *http.Request) (*http.Response, error) {
+	if req.Method == http.MethodPut && req.ContentLength > 0 {
+		req = req.Clone(req.Context())
+		req.Header.Set("Expect", "100-continue")
+	}
+	return e.next.RoundTrip(req)
 }
 
 func (s *s3Store) EnsureBucket(ctx context.Context) (bool, error) {

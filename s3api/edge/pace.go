@@ -109,8 +109,9 @@ func (p *pace) isSlow(now time.Duration) bool {
 	return crowded >= crowdedAfter
 }
 
-// hasWaited reports whether the request is waiting and has waited for d in total, however fast its client is.
-func (p *pace) hasWaited(d, now time.Duration) bool { return p.isWaiting() && p.total.at(now) >= d }
+// isLong reports whether the request is waiting and has waited for slowAfter in total, however fast its
+// client is.
+func (p *pace) isLong(now time.Duration) bool { return p.isWaiting() && p.total.at(now) >= slowAfter }
 
 // queued reports whether the request waits for other requests.
 func (p *pace) queued() bool { return waitKind(p.wait.Load()) == waitQueue }

@@ -70,7 +70,7 @@ func (b *budget) endable(now time.Duration) (claims []*claim) {
 		if c.size == 0 || b.protectQueued && c.ex.c.pace.queued() {
 			continue
 		}
-		if c.ex.c.pace.isSlow(now) || c.ex.c.pace.hasWaited(slowAfter, now) {
+		if c.ex.c.pace.isSlow(now) || c.ex.c.pace.isLong(now) {
 			claims = append(claims, c)
 		}
 	}

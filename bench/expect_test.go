@@ -1,0 +1,26 @@
+package bench
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestUploadsCanWaitForContinue(t *testing.T) {
+	expected := make(chan string, 1)
+	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		expected <- r.Header.Get("Expect")
+		w.WriteHeader(http.StatusServiceUnavailable)
+	}))
+	defer srv.Close()
+	target := Target{Endpoint: strings.TrimPrefix(srv.URL, "http://"), AccessKey: "a", SecretKey: "s"}
+	for on, want := range map[bool]string{false: "", true: "100-continue"} {
+		s, err := newS3Store(target, Settings{Bucket: "bkt", Concurrency: 1, ExpectContinue: on}, dial)
+		require.NoError(t, err)
+		require.Error(t, s.Put(t.Context(), Object{Key: "k", Size: 10}))
+		require.Equal(t, want, <-expected)
+	}
+}
