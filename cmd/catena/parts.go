@@ -160,6 +160,7 @@ func (srv *server) wiring() (wiring.Config, error) {
 		Stores: objectd.Config{CacheBytes: cacheMemory(c), OpenFiles: srv.StoreFiles, SegmentSize: rec.SegmentSize},
 		Backend: cluster.Config{
 			HoldBudget: int64(c.BodyMemory), ReadBudget: int64(c.ResponseMemory), Logger: requestLog(srv.Log),
+			AdmitFrame: edge.NewFrameTurns(len(c.Dirs)).Acquire,
 		},
 		Admit:   edge.NewKeyedSemaphore(client.WriteWindow, client.WriteWindow/2).Acquire,
 		Removal: gc.Config{Grace: c.ReleaseGrace, Every: min(c.ReleaseGrace, gcEvery)},

@@ -64,11 +64,11 @@ func (r *room) begin() chan struct{} {
 
 // noteFreeing records that n bytes are being freed. Less than a chunk seldom makes room, so it counts for less time.
 func (r *room) noteFreeing(now time.Time, n int64) {
-	r.extend(now, freeingFor*time.Duration(min(n, chain.MaxChunk))/chain.MaxChunk)
+	r.extendRetries(now, freeingFor*time.Duration(min(n, chain.MaxChunk))/chain.MaxChunk)
 }
 
-// extend makes refused writes retry for d longer, but for at most freeingFor from now.
-func (r *room) extend(now time.Time, d time.Duration) {
+// extendRetries makes refused writes retry for d longer, but for at most freeingFor from now.
+func (r *room) extendRetries(now time.Time, d time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.freeingUntil = now.Add(min(max(r.freeingUntil.Sub(now), 0)+d, freeingFor))
@@ -111,7 +111,7 @@ func (w *Worker) makeRoom(ctx context.Context) {
 func (w *Worker) runRequestedPass(ctx context.Context, wait time.Duration) {
 	defer close(w.room.begin())
 	w.runPass(ctx, w.passForRoom)
-	w.room.extend(w.cfg.Now(), wait)
+	w.room.extendRetries(w.cfg.Now(), wait)
 }
 
 // passForRoom is Pass for a full disk. It also ends the grace of objects that are being read, if their space is needed.

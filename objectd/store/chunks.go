@@ -141,8 +141,8 @@ func (r *replica) openChunk(id chain.ChunkID) *openChunk {
 // WriteFrame writes the next bytes of a reserved chunk. offset must be the end of the previous
 // frame. After the last frame, WriteFrame returns the chunk's checksums.
 //
-// The write may end after WriteFrame has returned, so the caller must not modify bytes. If it fails, so does Seal.
-// WriteFrame blocks while too many frames wait for the disk.
+// The write may end after WriteFrame has returned, so the caller must not modify bytes until Seal has succeeded. If the
+// write fails, so does Seal. WriteFrame blocks while too many frames wait for the disk.
 func (s *Store) WriteFrame(k Key, id chain.ChunkID, offset uint32, bytes []byte) (data.Sums, error) {
 	r, err := s.replica("write frame", k, chain.KindData)
 	if err != nil {

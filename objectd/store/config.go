@@ -94,10 +94,10 @@ type Cache struct{ c *pebble.Cache }
 
 const defaultMemTableBytes = 16 << 20
 
-// CacheBytes returns the size of a cache with about bytes of blocks for each of the stores. Pebble counts the current
+// CacheBytes returns the size of a cache with blockBytes for each of the stores. Pebble counts the current
 // memtable and the previous one as part of the cache, so it needs room for them too.
-func CacheBytes(stores int, bytes int64) int64 {
-	return int64(stores) * (bytes + 2*defaultMemTableBytes)
+func CacheBytes(stores int, blockBytes int64) int64 {
+	return int64(stores) * (blockBytes + 2*defaultMemTableBytes)
 }
 
 // NewCache creates a cache of the given size: see CacheBytes. Close it after the stores.

@@ -24,7 +24,7 @@ func (f *osFile) WriteDirect(bufs [][]byte, off int64) error {
 	defer unix.Close(fd)
 	for rest := joinAdjacent(bufs); len(rest) > 0; {
 		var n int
-		if b := rest[0]; isAligned(b) && (len(b) >= minUncopied || len(rest) == 1) {
+		if b := rest[0]; isAligned(b) && (len(b) >= minZeroCopy || len(rest) == 1) {
 			n = len(b) / BlockSize * BlockSize
 			if rest[0] = b[n:]; n == len(b) {
 				rest = rest[1:]
@@ -41,8 +41,8 @@ func (f *osFile) WriteDirect(bufs [][]byte, off int64) error {
 	return nil
 }
 
-// minUncopied is the length from which a buffer gets a write of its own. Shorter ones are copied to form a longer write.
-const minUncopied = 512 << 10
+// minZeroCopy is the length from which a buffer gets a write of its own. Shorter ones are copied to form a longer write.
+const minZeroCopy = 512 << 10
 
 // joinAdjacent returns bufs without empty ones, and with one buffer for each run of slices that follow each other in the
 // same array.

@@ -15,7 +15,7 @@
 //     announced length is never allocated in advance.
 //   - Every error is an *s3err.Error, and repeated by all later calls.
 //
-// A Reader is not safe for concurrent use. It computes the hashes between the reads. Computing
+// A Reader is not safe for concurrent use. It has no goroutine of its own. Computing
 // the MD5 in another goroutine was measured, with one upload of 1 or 16 MiB at a time on two
 // cores shared with the client. It had 0.99 to 1.01 times the throughput and needed 1.02 to 1.06
 // times the CPU.

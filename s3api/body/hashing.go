@@ -6,7 +6,7 @@ const (
 	// bytesWithoutTurn is the number of bytes that a body hashes before its first turn. Most small objects are
 	// shorter, so they never wait for other bodies.
 	bytesWithoutTurn = 32 << 10
-	// bytesPerTurn is as much as a fast client delivers in one read. If slow clients needed a turn for each of their short
+	// bytesPerTurn is about what a fast client delivers in one read. If slow clients needed a turn for each of their short
 	// reads, a few hundred of them would use up the turns of a busy server.
 	bytesPerTurn = 256 << 10
 )

@@ -1,9 +1,7 @@
 package body
 
 import (
-	"crypto/md5"
 	"hash"
-	"math"
 	"slices"
 	"sync"
 
@@ -15,7 +13,7 @@ import (
 // own. The zero value is ready to use.
 type Parallel struct {
 	mu sync.Mutex
-	// idle signals that lanes are no longer busy.
+	// idle is broadcast after each round.
 	idle sync.Cond
 	// ready has the lanes that have pending bytes and are not busy. The first has waited longest.
 	ready []*lane
@@ -31,32 +29,33 @@ const (
 	maxRound = 256 << 10
 )
 
-// lane is the MD5 of one body in a Parallel. Parallel.mu guards its fields.
+// lane is the MD5 of one body in a Parallel. Parallel.mu guards its fields, except hash.
 type lane struct {
-	of *Parallel
+	parallel *Parallel
 	// busy is set while a goroutine hashes pending[0]. Only that goroutine uses hash then.
 	busy    bool
 	hash    hash.Hash
 	pending [][]byte
-	// written is the number of bytes passed to Write, and hashed the number that are no longer pending.
+	// written is the number of bytes passed to write, and hashed the number that are no longer pending.
 	written, hashed int64
 }
 
-func (p *Parallel) newLane() *lane {
+// newLane returns a lane that writes to h, which comes from md5.New. h is up to date only while no bytes are pending.
+func (p *Parallel) newLane(h hash.Hash) *lane {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.idle.L == nil {
 		p.idle.L = &p.mu
 	}
-	return &lane{of: p, hash: md5.New()}
+	return &lane{parallel: p, hash: h}
 }
 
-// Write adds b to the pending bytes. Unlike other writers, it keeps b until hashUpTo covers it.
-func (l *lane) Write(b []byte) (int, error) {
+// write adds b to the pending bytes. The lane keeps b until hashUpTo covers it.
+func (l *lane) write(b []byte) {
 	if len(b) == 0 {
-		return 0, nil
+		return
 	}
-	p := l.of
+	p := l.parallel
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(l.pending) == 0 {
@@ -66,14 +65,13 @@ func (l *lane) Write(b []byte) (int, error) {
 	for len(l.pending) > 0 && (l.written-l.hashed > maxLanePending || p.pending > maxPending) {
 		p.round(l)
 	}
-	return len(b), nil
 }
 
-// add appends b to pending. It joins consecutive reads into one buffer, because rounds are as short as their shortest
-// piece.
+// add appends b to pending. It merges adjacent slices, because a round is as short as its shortest slice. The caller
+// holds mu.
 func (l *lane) add(b []byte) {
 	l.written += int64(len(b))
-	l.of.pending += int64(len(b))
+	l.parallel.pending += int64(len(b))
 	if n := len(l.pending); n > 0 {
 		if last := l.pending[n-1]; cap(last)-len(last) >= len(b) && &last[:len(last)+1][len(last)] == &b[0] {
 			l.pending[n-1] = last[:len(last)+len(b)]
@@ -85,22 +83,16 @@ func (l *lane) add(b []byte) {
 
 // hashUpTo returns when none of the first end bytes is pending.
 func (l *lane) hashUpTo(end int64) {
-	l.of.mu.Lock()
-	defer l.of.mu.Unlock()
+	l.parallel.mu.Lock()
+	defer l.parallel.mu.Unlock()
 	for l.hashed < min(end, l.written) {
-		l.of.round(l)
+		l.parallel.round(l)
 	}
-}
-
-// Sum appends the digest to b.
-func (l *lane) Sum(b []byte) []byte {
-	l.hashUpTo(math.MaxInt64)
-	return l.hash.Sum(b)
 }
 
 // close drops the pending bytes.
 func (l *lane) close() {
-	p := l.of
+	p := l.parallel
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for l.busy {
@@ -111,7 +103,7 @@ func (l *lane) close() {
 	l.pending, l.hashed = nil, l.written
 }
 
-// round hashes some pending bytes of l and as many of other lanes. If l is busy, it only waits for a round to end. The
+// round hashes equally many bytes from l and up to seven other lanes. If l is busy, it only waits for a round to end. The
 // caller holds mu, which round releases meanwhile.
 func (p *Parallel) round(l *lane) {
 	if l.busy {
@@ -133,10 +125,12 @@ func (p *Parallel) round(l *lane) {
 	p.idle.Broadcast()
 }
 
-// takeGroup marks l and the lanes that have waited longest as busy. n is the number of bytes to hash in each.
+// takeGroup marks l and the lanes that have waited longest as busy. n is the number of bytes to hash in each. The
+// caller holds mu.
 func (p *Parallel) takeGroup(l *lane) (group []*lane, n int) {
 	i := slices.Index(p.ready, l)
-	p.ready[0], p.ready[i] = l, p.ready[0]
+	copy(p.ready[1:], p.ready[:i])
+	p.ready[0] = l
 	group = slices.Clone(p.ready[:min(len(p.ready), md5x8.Lanes)])
 	p.ready = slices.Delete(p.ready, 0, len(group))
 	n = maxRound
@@ -147,15 +141,15 @@ func (p *Parallel) takeGroup(l *lane) (group []*lane, n int) {
 	return group, n
 }
 
-// advance ends a round that has hashed n bytes.
+// advance ends a round that has hashed n bytes. The caller holds mu.
 func (l *lane) advance(n int) {
 	l.busy = false
 	l.hashed += int64(n)
-	l.of.pending -= int64(n)
+	l.parallel.pending -= int64(n)
 	if l.pending[0] = l.pending[0][n:]; len(l.pending[0]) == 0 {
 		l.pending = slices.Delete(l.pending, 0, 1)
 	}
 	if len(l.pending) > 0 {
-		l.of.ready = append(l.of.ready, l)
+		l.parallel.ready = append(l.parallel.ready, l)
 	}
 }

@@ -85,13 +85,13 @@ func TestOneBodyHashesThePendingBytesOfOthers(t *testing.T) {
 func TestPendingBytesAreLimited(t *testing.T) {
 	var p Parallel
 	b := make([]byte, 1<<20)
-	lone := p.newLane()
+	lone := p.newLane(md5.New())
 	for range 5 {
-		_, _ = lone.Write(b)
+		lone.write(b)
 		require.LessOrEqual(t, p.pending, int64(maxLanePending))
 	}
 	for range 40 {
-		_, _ = p.newLane().Write(b)
+		p.newLane(md5.New()).write(b)
 		require.LessOrEqual(t, p.pending, int64(maxPending))
 	}
 }

@@ -21,9 +21,9 @@ type Reader struct {
 	read   int64
 	err    error // returned by all later calls; io.EOF after a complete payload
 
-	md5     digest
+	md5     hash.Hash
 	shared  *Parallel
-	lane    *lane     // the same as md5 after Retain; otherwise nil
+	lane    *lane     // writes to md5 after Retain; otherwise nil
 	sha256  hash.Hash // of the payload, or of the wire if the client hashed that
 	sum     *checksum.Hasher
 	want    checksum.Algorithm
@@ -33,12 +33,6 @@ type Reader struct {
 
 	done    bool
 	digests Digests
-}
-
-// digest is what a Reader uses of a hash.Hash.
-type digest interface {
-	io.Writer
-	Sum(b []byte) []byte
 }
 
 // New returns a Reader. wire returns the body without its transfer coding, and io.EOF at its end.
@@ -98,18 +92,18 @@ func (r *Reader) LimitHashing(acquire func() (release func())) { r.hashing.acqui
 // Retain, and Close after the last use.
 func (r *Reader) HashWith(p *Parallel) { r.shared = p }
 
-// Retain permits the Reader to keep the bytes that Read returns, and to hash them later. Call it before the first Read.
-// The caller may change the first end bytes of the payload after release(end) has returned. release is safe for
-// concurrent use.
+// Retain implements objects.Retainer. It defers the MD5 of up to maxLanePending bytes. release and Finish hash those
+// without calling the acquire of LimitHashing.
 func (r *Reader) Retain() (release func(end int64)) {
 	if r.shared == nil || r.begun || !r.needsMD5() {
 		return func(int64) {}
 	}
-	r.lane = r.shared.newLane()
+	r.md5 = md5.New()
+	r.lane = r.shared.newLane(r.md5)
 	return r.lane.hashUpTo
 }
 
-// Close releases what the Reader shares with others.
+// Close discards the bytes that are not hashed yet.
 func (r *Reader) Close() {
 	if r.lane != nil {
 		r.lane.close()
@@ -120,9 +114,7 @@ func (r *Reader) needsMD5() bool { return !r.skipMD5 || r.spec.MD5 != nil }
 
 func (r *Reader) begin() {
 	r.begun = true
-	if r.lane != nil {
-		r.md5 = r.lane
-	} else if r.needsMD5() {
+	if r.lane == nil && r.needsMD5() {
 		r.md5 = md5.New()
 	}
 	algo := r.Announced()
@@ -163,7 +155,9 @@ func (r *Reader) Read(p []byte) (int, error) {
 
 func (r *Reader) hash(p []byte) {
 	defer r.hashing.begin(len(p))()
-	if r.md5 != nil {
+	if r.lane != nil {
+		r.lane.write(p)
+	} else if r.md5 != nil {
 		r.md5.Write(p)
 	}
 	if r.sum != nil {
@@ -171,6 +165,12 @@ func (r *Reader) hash(p []byte) {
 	}
 	if r.sha256 != nil && r.chunks == nil {
 		r.sha256.Write(p)
+	}
+}
+
+func (r *Reader) hashPending() {
+	if r.lane != nil {
+		r.lane.hashUpTo(r.read)
 	}
 }
 
@@ -193,9 +193,8 @@ func (r *Reader) Finish() (Digests, error) {
 		}
 		buf := make([]byte, size)
 		for r.err == nil {
-			if n, _ := r.Read(buf); n > 0 && r.lane != nil { // Read sets r.err
-				r.lane.hashUpTo(r.read)
-			}
+			r.Read(buf) // sets r.err
+			r.hashPending()
 		}
 	}
 	if r.err != io.EOF {
@@ -222,6 +221,7 @@ func (r *Reader) verify() error {
 		d.HasSHA256 = r.chunks == nil
 	}
 	if r.md5 != nil {
+		r.hashPending()
 		r.md5.Sum(d.MD5[:0])
 		if r.spec.MD5 != nil && !bytes.Equal(r.spec.MD5, d.MD5[:]) {
 			return s3err.NewMessage(s3err.BadDigest, "The Content-MD5 you specified did not match what we received.")

@@ -6,13 +6,11 @@ import (
 	"io"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"catena/chain"
 	"catena/chain/data"
 	"catena/chain/tablet"
 	"catena/s3api/objects"
-	"catena/s3api/stage"
 )
 
 // headers creates the headers of a blob's chunks. Each has a new id.
@@ -232,9 +230,9 @@ func (w *writer) copy(body io.Reader, size int64) (*blob, error) {
 // finish waits for all chunks. After an error of the caller or of a chunk, it discards all of
 // them, because no command refers to them.
 func (w *writer) finish(total int64, err error) (*blob, error) {
-	began := time.Now()
+	end := beginDataWrite(w.ctx)
 	w.wg.Wait()
-	stage.Record(w.ctx, stage.DataWrite, began)
+	end()
 	b := &blob{id: w.headers.blob, size: total, stamp: w.headers.stamp}
 	orphans := &blob{}
 	for _, k := range w.chunks {

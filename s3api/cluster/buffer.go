@@ -14,7 +14,7 @@ type buffers struct {
 	free [chain.MaxChunk/smallPiece + 1]sync.Pool // of *[]byte
 }
 
-// buffer is memory for one piece. The zero value cannot be used.
+// buffer is memory for one piece or chunk. The zero value cannot be used.
 type buffer struct {
 	from  *buffers
 	bytes *[]byte // to be reused
@@ -28,7 +28,7 @@ func (b *buffer) take(n int) []byte {
 	b.bytes, _ = b.from.free[size].Get().(*[]byte)
 	if b.bytes == nil {
 		p := make([]byte, size*smallPiece)
-		if len(p) >= minJoined {
+		if len(p) >= minContiguous {
 			adviseHugePages(p)
 		}
 		b.bytes = &p
@@ -36,7 +36,7 @@ func (b *buffer) take(n int) []byte {
 	return (*b.bytes)[:n]
 }
 
-// abandon leaves the memory to a read that may still write to it.
+// abandon drops memory that may still be in use, without reusing it.
 func (b *buffer) abandon() { b.bytes = nil }
 
 // release makes the memory available to others.

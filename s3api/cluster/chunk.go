@@ -13,7 +13,7 @@ import (
 // slot returns a new chunk when fewer than Config.Inflight chunks are in flight. The chunk is in
 // flight until drop is called.
 func (w *writer) slot() (*chunk, error) {
-	defer stage.Record(w.ctx, stage.DataWrite, time.Now())
+	defer beginDataWrite(w.ctx)()
 	select {
 	case w.slots <- struct{}{}:
 		return &chunk{}, nil
@@ -24,11 +24,11 @@ func (w *writer) slot() (*chunk, error) {
 
 // start opens a chunk and writes the frames that it already has. After an error it drops the chunk.
 func (w *writer) start(k *chunk, size int) error {
-	defer beginWrite(w.ctx, stage.DataWrite)()
+	defer beginDataWrite(w.ctx)()
 	k.size, k.used = size, size
 	w.chunks = append(w.chunks, k)
-	if k.held && k.memory == nil && size >= minJoined {
-		w.join(k)
+	if k.held && k.memory == nil && size >= minContiguous {
+		w.coalesce(k)
 	}
 	ctx, cancel := context.WithTimeout(w.ctx, w.r.c.cfg.WriteTimeout)
 	defer cancel()
@@ -45,13 +45,14 @@ func (w *writer) start(k *chunk, size int) error {
 	return nil
 }
 
-// minJoined is the size of the shortest chunk that gets contiguous memory. Stores write shorter ones through the page cache.
-const minJoined = 512 << 10
+// minContiguous is the size of the shortest chunk that gets contiguous memory. Only direct writes gain from it, and
+// stores write shorter chunks through the page cache.
+const minContiguous = 512 << 10
 
-// join moves the frames of a chunk to reused memory that has room for all its bytes. Stores can write that to their disks
+// coalesce moves the frames of a chunk to reused memory that has room for all its bytes. Stores can write that to their disks
 // without another copy.
-func (w *writer) join(k *chunk) {
-	k.buffer.from = &w.r.c.pieces
+func (w *writer) coalesce(k *chunk) {
+	k.buffer.from = &w.r.c.buffers
 	k.memory = k.buffer.take(k.size)
 	n := 0
 	for _, p := range k.frames {
@@ -108,18 +109,20 @@ func pause(ctx context.Context, d time.Duration) bool {
 
 // write writes the next bytes of a chunk. A held chunk keeps collecting frames after a failure.
 func (w *writer) write(k *chunk, p []byte) error {
-	defer stage.Record(w.ctx, stage.DataWrite, time.Now())
+	defer beginDataWrite(w.ctx)()
 	if k.held {
 		k.frames = append(k.frames, p)
 	}
 	return w.send(k, p)
 }
 
-// send sends bytes to the chain. A failure is returned only if the bytes are not held for a retry.
+// send waits for its turn, and sends bytes to the chain. A failure is returned only if the bytes are not held for a retry.
 func (w *writer) send(k *chunk, p []byte) error {
 	if k.w == nil {
 		return nil
 	}
+	release := w.r.c.cfg.AdmitFrame(w.ctx)
+	defer release()
 	if err := k.w.Write(w.ctx, p); err != nil {
 		k.fail(err)
 		if !k.held {
@@ -146,8 +149,10 @@ func (w *writer) seal(k *chunk, end int64) {
 				break
 			}
 		}
-		if k.done && k.memory != nil && k.err == nil { // a replica may still read the frames of a failed try
+		if k.memory != nil {
 			w.release(end)
+		}
+		if k.done && k.err == nil { // a replica may still read the frames of a failed attempt
 			k.buffer.release()
 		}
 		w.drop(k)

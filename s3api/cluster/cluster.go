@@ -24,7 +24,7 @@ type Cluster struct {
 	buckets bucketCache
 	hold    budget
 	reads   budget
-	pieces  buffers
+	buffers buffers
 	missing missing
 	// overwrites is only used while a disk is nearly full.
 	overwrites overwriteLimiter

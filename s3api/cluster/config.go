@@ -28,6 +28,9 @@ type Config struct {
 	// NearlyFull reports whether a disk is nearly full. The rate of writes to each key is then limited. It must not block. The
 	// default returns false.
 	NearlyFull func() bool
+	// AdmitFrame waits until an upload may send a frame, or until ctx ends. The upload calls release when the chain has
+	// accepted the frame. The default does not wait.
+	AdmitFrame func(ctx context.Context) (release func())
 	// InUse tracks what requests may still use, so that the removal of chunks can wait for them.
 	InUse  *InUse
 	Logger *slog.Logger
@@ -82,6 +85,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.NearlyFull == nil {
 		c.NearlyFull = func() bool { return false }
+	}
+	if c.AdmitFrame == nil {
+		c.AdmitFrame = func(context.Context) func() { return func() {} }
 	}
 	if c.InUse == nil {
 		c.InUse = &InUse{}

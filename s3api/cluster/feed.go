@@ -3,6 +3,7 @@ package cluster
 import (
 	"errors"
 	"io"
+	"math"
 	"slices"
 	"time"
 
@@ -22,7 +23,8 @@ import (
 // If the size of the body is unknown, a full chunk is collected to learn its size. If the budget
 // is exhausted, zeros fill the chunk after the end of the body.
 //
-// A long chunk that is held gets reused memory for all its bytes (join).
+// A long chunk that is held gets reused memory for all its bytes (coalesce). While half of the budget stays free, that
+// happens after the first frame of a fast client. So such clients can take that half with few bytes.
 //
 // A request that waits for its client holds a frame that is not charged. So slow clients get small frames,
 // and large ones are charged to the budget while they fill (readFrame). A body has at most six chunks more
@@ -109,22 +111,22 @@ func (w *writer) gather(k *chunk, body io.Reader, enough, size int) (n int, err 
 			return n, io.EOF
 		case err != nil:
 			return n, err
-		case !w.charge(k, n):
+		case !w.reserve(k, n):
 			return n, errBudgetSpent
 		}
 	}
 	return n, nil
 }
 
-// charge charges the first n bytes of a chunk to the budget, and reports whether they fit. While the budget is mostly
-// free, a fast client gets the memory for all of a chunk of known size at once. That saves a copy.
-func (w *writer) charge(k *chunk, n int) bool {
+// reserve charges the first n bytes of a chunk to the budget, and reports whether they fit. If it can, it charges the
+// whole chunk and coalesces it, so that later frames need no copy.
+func (w *writer) reserve(k *chunk, n int) bool {
 	hold := &w.r.c.hold
 	switch {
 	case k.memory != nil:
-	case w.fast && k.size >= minJoined && hold.takeAbove(int64(k.size)-k.charged, w.r.c.cfg.HoldBudget/2):
+	case w.fast && k.size >= minContiguous && hold.takeAbove(int64(k.size)-k.charged, w.r.c.cfg.HoldBudget/2):
 		k.charged = int64(k.size)
-		w.join(k)
+		w.coalesce(k)
 	case hold.take(int64(n) - k.charged):
 		k.charged = int64(n)
 	default:
@@ -192,7 +194,9 @@ func (w *writer) readFrame(body io.Reader, left int) ([]byte, error) {
 	}
 	frame, err := w.fill(body, make([]byte, size))
 	if len(frame) < size && err == nil {
-		return slices.Clone(frame), nil // only these bytes are charged
+		// Only these bytes are charged, so nothing may keep the whole frame alive.
+		w.release(math.MaxInt64)
+		return slices.Clone(frame), nil
 	}
 	return frame, err
 }

@@ -233,7 +233,7 @@ func (r *reader) advance() error {
 
 // fetch reads a piece of the charged size, or a small one if charged is 0.
 func (r *reader) fetch(ctx context.Context, charged int64) piece {
-	p := piece{charged: charged, mem: buffer{from: &r.o.req.c.pieces}}
+	p := piece{charged: charged, mem: buffer{from: &r.o.req.c.buffers}}
 	p.bytes, p.err = r.read(ctx, max(charged, min(r.left, smallPiece, int64(r.o.req.c.cfg.ReadPiece))), &p.mem)
 	if unused := charged - int64(len(p.bytes)); unused > 0 {
 		r.o.req.c.reads.give(unused)

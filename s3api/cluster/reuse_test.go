@@ -8,6 +8,7 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -16,6 +17,7 @@ import (
 	"catena/chain/tablet"
 	"catena/s3api/cluster"
 	"catena/s3api/objects"
+	"catena/s3api/space"
 )
 
 // longChunk is long enough for reused memory.
@@ -67,6 +69,43 @@ func TestMemoryIsReusedOnlyAfterTheBodyHasReleasedIt(t *testing.T) {
 	}
 }
 
+// drip returns one byte every 16 s.
+type drip struct{ io.Reader }
+
+func (d drip) Read(p []byte) (int, error) {
+	time.Sleep(16 * time.Second)
+	return d.Reader.Read(p[:1])
+}
+
+// Each byte of a slow upload kept a whole frame alive, because the body had not hashed it yet.
+func TestShortFramesAreReleasedAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t, longChunks)
+		b := &lateReader{body: newBody(noise(1, longChunk))}
+		b.r = drip{bytes.NewReader(b.data[:10])}
+		_, err := f.Put(ctx, objects.Put{Bucket: "b", Key: "k"}, b)
+		require.Error(t, err)
+		require.EqualValues(t, 10, b.checked)
+	})
+}
+
+func TestFramesTakeTurnsAndCountAsWaitingForDisks(t *testing.T) {
+	var usage space.Usage
+	turns, held := 0, 0
+	f := newFixture(t, longChunks, func(c *cluster.Config) {
+		c.AdmitFrame = func(context.Context) func() {
+			require.True(t, usage.IsWriting())
+			require.Zero(t, held)
+			turns, held = turns+1, held+1
+			return func() { held-- }
+		}
+	})
+	_, err := f.Put(space.With(ctx, &usage), objects.Put{Bucket: "b", Key: "k"}, newBody(noise(1, longChunk)))
+	require.NoError(t, err)
+	require.GreaterOrEqual(t, turns, longChunk/chain.MaxFrame)
+	require.False(t, usage.IsWriting())
+}
+
 // laggingChain fails the first seal, and keeps the frames of that chunk like a replica that has not written them yet.
 type laggingChain struct {
 	cluster.Chunks
@@ -92,7 +131,7 @@ func (l *laggingChain) Seal(context.Context) (tablet.Extent, error) {
 	return tablet.Extent{}, errors.New("timeout")
 }
 
-func TestMemoryOfAFailedTryIsNotReused(t *testing.T) {
+func TestMemoryOfAFailedAttemptIsNotReused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lagging := &laggingChain{}
 		f := newFixture(t, longChunks, func(c *cluster.Config) { lagging.Chunks, c.Chunks = c.Chunks, lagging })
@@ -104,7 +143,7 @@ func TestMemoryOfAFailedTryIsNotReused(t *testing.T) {
 }
 
 // A fast client gets the memory for a whole chunk early. Those that stall then must leave half of the budget to others.
-func TestEarlyMemoryTakesHalfOfTheBudgetAtMost(t *testing.T) {
+func TestPreallocationTakesHalfOfTheBudgetAtMost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const budget, clients = 16 * longChunk, 20
 		f := newFixture(t, longChunks, func(c *cluster.Config) { c.HoldBudget = budget })

@@ -47,6 +47,12 @@ func beginWrite(ctx context.Context, s stage.Stage) (end func()) {
 	return func() { stage.Record(ctx, s, began.Add(stage.Queued(ctx)-queued)) }
 }
 
+// beginDataWrite begins a wait of an upload for its data chains.
+func beginDataWrite(ctx context.Context) (end func()) {
+	endStage, endWait := beginWrite(ctx, stage.DataWrite), space.BeginWrite(ctx)
+	return func() { endWait(); endStage() }
+}
+
 var errNoRoomYet = &chain.Refusal{Kind: chain.RefusedBusy, Detail: "a full disk is still freeing space"}
 
 // create opens a chunk, and records that the request holds space on the stores of its chain.

@@ -1,89 +1,95 @@
 package edge
 
 import (
+	"errors"
+	"log/slog"
+	"net/netip"
 	"time"
-
-	"catena/s3api/stage"
 )
 
-// If uploads arrive faster than the disks take them, all request slots fill with them. Each then takes many seconds, and
-// their bodies no longer fit into memory, so they are written in small, slow pieces. So only some uploads may wait for
-// the disks. The others wait for their turn, and are refused before their bodies are read.
+// The backlog is the set of uploads that wait for data chains or for a processor. If they arrive faster than the server
+// takes them, it would grow until it has all slots. Each upload would then be so slow that its client gives up. So while the backlog is
+// too long, new uploads of the networks that cause it are refused before their bodies are read.
 //
-// An upload that waits for its client does not add to this backlog. It gives up its place when another one needs it, and
-// continues without one.
+// Uploads that wait for their clients or for a tablet are not in the backlog. Those in progress are never refused. They
+// share the disks, for which networks take turns (FrameTurns).
 
 const (
-	// maxBacklog is the number of places. That many uploads keep any disks busy.
-	maxBacklog = 320
-	// maxWithoutPlace is the length of the longest body that needs no place. Such bodies go to tablets, which have limits of
-	// their own.
-	maxWithoutPlace = 64 << 10
-	// pacedByClient is the total wait for its client after which an upload gives up its place.
-	pacedByClient = 50 * time.Millisecond
+	// The backlog is too long if it has maxBacklog uploads, and minBacklog of them are older than backlogAge. With more
+	// than about 300 uploads of 1 MiB, the bodies exceed the default memory, and the rate falls.
+	maxBacklog = 288
+	backlogAge = time.Second
+	// It is also too long if minBacklog uploads are slower than starvedRate after starvedAge, which is longer than a
+	// failover. That protects slow disks.
+	starvedRate = 256 << 10
+	starvedAge  = 8 * time.Second
+	// minBacklog is also the number of uploads that each network may always have in the backlog.
+	minBacklog = 32
+	// maxExemptBody is the length of the longest body that goes to a tablet instead of a data chain.
+	maxExemptBody = 64 << 10
 )
 
-// newBacklogBudget returns the budget for uploads that wait for the disks. One network can use 7 of 8 places.
-func newBacklogBudget() *budget {
-	b := newBudget(maxBacklog, maxBacklog-maxBacklog/8)
-	b.inOrder = true
-	return b
+var errBacklog = errors.New("too many uploads are waiting for the disks")
+
+// backlog is the result of a count.
+type backlog struct {
+	total, old, starved int
+	networks            map[netip.Prefix]int
+	// countAt is the time of the next count.
+	countAt time.Duration
 }
 
-// enterBacklog waits until a long upload may begin. It waits at most for what the wait for a slot has left of QueueWait.
-func (ex *exchange) enterBacklog() (leave func(), err error) {
-	if n := ex.req.Body.Length(); !ex.isUpload() || n >= 0 && n <= maxWithoutPlace {
-		return func() {}, nil
+// refuses reports whether the backlog is too long, and a network has at least an average part of it.
+func (b *backlog) refuses(from netip.Prefix) bool {
+	own := b.networks[from]
+	tooLong := b.total >= maxBacklog && b.old >= minBacklog || b.starved >= minBacklog
+	return tooLong && own >= minBacklog && own*len(b.networks) >= b.total
+}
+
+// checkBacklog returns SlowDown for a long upload that would only add to the backlog.
+func (ex *exchange) checkBacklog() error {
+	if !ex.isUpload() || ex.bodyLength() <= maxExemptBody {
+		return nil
 	}
-	c := ex.srv.backlog.claim(ex, ex.client(), 1)
-	if c.isReady() {
-		return c.release, nil
+	from := ex.client()
+	uploads, refused := ex.srv.slots.backlogOf(from, ex.srv.clock())
+	if !refused {
+		return nil
 	}
-	if c.longestWait() > ex.srv.cfg.QueueWait/4 {
-		c.release() // it would wait in vain, and its client would send the body meanwhile
-		return nil, slowDown()
+	ex.srv.overload.noteHolders("most_uploads", func() []any { return []any{slog.Int(from.String(), uploads)} })
+	return slowDown().WithCause(errBacklog)
+}
+
+// backlogOf returns the number of uploads that a network has in the backlog, and whether it may add no more.
+func (s *slots) backlogOf(from netip.Prefix, now time.Duration) (uploads int, refused bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if now >= s.backlog.countAt {
+		s.backlog = s.countBacklog()
+		s.backlog.countAt = now + searchInterval
 	}
-	defer ex.stages.Record(stage.Queue, time.Now())
-	ex.req.beginQueue()
-	defer ex.req.endQueue()
-	giveUp := time.After(ex.srv.cfg.QueueWait - ex.stages[stage.Queue])
-	for {
-		c.of.releasePacedByClient(ex.srv.clock())
-		select {
-		case <-c.ready:
-			return c.release, nil
-		case <-time.After(searchInterval):
+	return s.backlog.networks[from], s.backlog.refuses(from)
+}
+
+// isInBacklog reports whether the request waits for data chains, or for a turn to hash its body. Other goroutines may call it.
+func (ex *exchange) isInBacklog() bool { return ex.space.IsWriting() || ex.awaitsHashing.Load() }
+
+// countBacklog counts the uploads in the backlog. The caller holds mu.
+func (s *slots) countBacklog() backlog {
+	b, now := backlog{networks: map[netip.Prefix]int{}}, time.Now()
+	for ex := range s.holders {
+		if !ex.isInBacklog() {
 			continue
-		case <-ex.ctx.Done():
-		case <-giveUp:
 		}
-		c.release()
-		return nil, slowDown()
-	}
-}
-
-// longestWait returns how long the oldest claim of the same network has waited, or 0 if none waits.
-func (c *claim) longestWait() time.Duration {
-	c.of.mu.Lock()
-	defer c.of.mu.Unlock()
-	if len(c.from.waiting) == 0 {
-		return 0
-	}
-	return time.Since(c.from.waiting[0].since)
-}
-
-// releasePacedByClient releases the claims of requests that wait for their clients. All waiting claims share one search
-// per interval.
-func (b *budget) releasePacedByClient(now time.Duration) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if now < b.searchAt {
-		return
-	}
-	b.searchAt = now + searchInterval
-	for c := range b.granted {
-		if p := &c.ex.c.pace; !p.queued() && p.hasWaited(pacedByClient, now) {
-			b.end(c)
+		b.total++
+		b.networks[ex.client()]++
+		age := now.Sub(ex.start)
+		if age >= backlogAge {
+			b.old++
+		}
+		if age >= starvedAge && float64(ex.c.wire.received.Load()) < starvedRate*age.Seconds() {
+			b.starved++
 		}
 	}
+	return b
 }

@@ -1,95 +1,123 @@
 package edge
 
 import (
+	"bufio"
 	"context"
 	"io"
+	"net/http"
+	"net/netip"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"catena/s3api/space"
 )
 
-const networkPlaces = maxBacklog - maxBacklog/8
-
-func longUpload() string {
-	return signed("PUT", host, "/bkt/k", strings.Repeat("x", maxWithoutPlace+1))
+// uploader sends uploads to a server whose handler waits for the disks if the key is "disk", and for a tablet if it is
+// "tablet". Both waits end with the test.
+type uploader struct {
+	t    *testing.T
+	p    *pipes
+	srv  *Server
+	seen *turnedAway
 }
 
-// beginUpload sends a request in the background, and returns a channel for the status of its response.
-func beginUpload(t *testing.T, p *pipes, ip, request string) <-chan int {
-	c, status := p.dialFrom(t, ip), make(chan int, 1)
-	go io.WriteString(c, request)
-	go func() {
-		if resp, err := readResponseHead(c); err == nil {
-			status <- resp
-		}
-	}()
-	synctest.Wait()
-	return status
-}
-
-func readResponseHead(r io.Reader) (status int, err error) {
-	var line [len("HTTP/1.1 200")]byte
-	_, err = io.ReadFull(r, line[:])
-	for _, digit := range line[len(line)-3:] {
-		status = 10*status + int(digit-'0')
-	}
-	go io.Copy(io.Discard, r)
-	return status, err
-}
-
-// Uploads at four times the rate of the disks filled all slots. Each took 19 s, and the rate fell by half.
-func TestUploadsBeyondTheBacklogAreRefused(t *testing.T) {
-	var disk chan struct{}
+func withUploader(t *testing.T, test func(u uploader)) {
+	var end chan struct{}
 	receive := func(ctx context.Context, req *Request) (*Response, error) {
 		_, err := req.Body.Finish()
-		if req.Body.Length() > maxWithoutPlace {
-			<-disk
+		if req.Key == "disk" {
+			defer space.BeginWrite(ctx)()
+		}
+		if req.Key != "quick" {
+			<-end
 		}
 		return &Response{}, err
 	}
-	inBubble(t, Config{Handler: receive}, func(t *testing.T, p *pipes, srv *Server) {
-		disk = make(chan struct{})
-		resume := sync.OnceFunc(func() { close(disk) })
-		defer resume()
-		for range networkPlaces {
-			beginUpload(t, p, "192.0.2.1", longUpload())
-		}
-		waiting := beginUpload(t, p, "192.0.2.1", longUpload())
-		time.Sleep(srv.cfg.QueueWait / 2)
-		require.Empty(t, waiting)
-		require.Len(t, beginUpload(t, p, "192.0.2.1", longUpload()), 1, "refused at once behind one that waits")
-		require.Equal(t, 200, <-beginUpload(t, p, "192.0.2.1", signed("PUT", host, "/bkt/k", "short")))
-		other := beginUpload(t, p, "192.0.2.2", longUpload())
-		require.Equal(t, 503, <-waiting)
-
-		time.Sleep(time.Second)
-		waiting = beginUpload(t, p, "192.0.2.1", longUpload())
-		resume()
-		require.Equal(t, 200, <-waiting)
-		require.Equal(t, 200, <-other, "another network has places of its own")
-		synctest.Wait()
-		require.EqualValues(t, maxBacklog, freeOf(srv.backlog))
+	seen := &turnedAway{}
+	inBubble(t, Config{Handler: receive, Observer: seen}, func(t *testing.T, p *pipes, srv *Server) {
+		end = make(chan struct{})
+		defer close(end)
+		test(uploader{t, p, srv, seen})
 	})
 }
 
-func TestUploadsThatWaitForTheirClientsAreNoBacklog(t *testing.T) {
-	receive := func(_ context.Context, req *Request) (*Response, error) {
-		_, err := req.Body.Finish()
-		return &Response{}, err
+func putOf(key string, size int) string {
+	return signed("PUT", host, "/bkt/"+key, strings.Repeat("x", size))
+}
+
+// begin sends a request n times, and ignores the responses.
+func (u uploader) begin(n int, ip, request string) {
+	for range n {
+		c := u.p.dialFrom(u.t, ip)
+		go io.WriteString(c, request)
+		go io.Copy(io.Discard, c)
 	}
-	inBubble(t, Config{Handler: receive}, func(t *testing.T, p *pipes, srv *Server) {
-		var stalled []<-chan int
-		for range 2 * maxBacklog {
-			stalled = append(stalled, beginUpload(t, p, "192.0.2.1", strings.TrimSuffix(longUpload(), "x")))
+	synctest.Wait()
+}
+
+// status returns the status of an upload that waits for nothing.
+func (u uploader) status(ip string, size int) int {
+	time.Sleep(searchInterval)
+	c := u.p.dialFrom(u.t, ip)
+	go io.WriteString(c, putOf("quick", size))
+	resp, err := http.ReadResponse(bufio.NewReader(c), nil)
+	require.NoError(u.t, err)
+	_, _ = io.Copy(io.Discard, resp.Body)
+	synctest.Wait()
+	return resp.StatusCode
+}
+
+const (
+	longBody      = maxExemptBody + 1
+	heavy, modest = "192.0.2.1", "192.0.2.2"
+)
+
+// Uploads at four times the rate of the disks filled all slots. Each took 19 s, and the rate fell by half.
+func TestUploadsBeyondTheBacklogAreRefused(t *testing.T) {
+	withUploader(t, func(u uploader) {
+		u.begin(maxBacklog, heavy, putOf("disk", longBody))
+		u.begin(2*minBacklog, modest, putOf("disk", longBody))
+		require.Equal(u.t, 200, u.status(heavy, longBody), "a burst is no overload")
+		time.Sleep(backlogAge)
+		require.Equal(u.t, 503, u.status(heavy, longBody))
+		require.Equal(u.t, 200, u.status(heavy, maxExemptBody))
+		require.Equal(u.t, 200, u.status(modest, longBody), "it has less than the average")
+		require.Equal(u.t, 1, u.seen.get(UploadRefused))
+		require.Zero(u.t, u.seen.get(RequestRefused))
+	})
+}
+
+func TestSlowDisksHaveAShorterBacklog(t *testing.T) {
+	withUploader(t, func(u uploader) {
+		u.begin(minBacklog, heavy, putOf("disk", longBody))
+		time.Sleep(starvedAge / 2)
+		require.Equal(u.t, 200, u.status(heavy, longBody))
+		time.Sleep(starvedAge / 2)
+		require.Equal(u.t, 503, u.status(heavy, longBody))
+	})
+}
+
+func TestUploadsThatWaitForAProcessorAreInTheBacklog(t *testing.T) {
+	withUploader(t, func(u uploader) {
+		for u.srv.hashing.free > 0 {
+			defer u.srv.hashing.claim(nil, netip.Prefix{}, 1).release()
 		}
-		require.Equal(t, 200, <-beginUpload(t, p, "192.0.2.1", longUpload()))
-		time.Sleep(time.Second)
-		for _, status := range stalled {
-			require.Empty(t, status, "it continues without a place")
-		}
+		u.begin(minBacklog, heavy, putOf("quick", longBody))
+		time.Sleep(starvedAge)
+		_, refused := u.srv.slots.backlogOf(clientNetwork(netip.MustParseAddr(heavy)), u.srv.clock())
+		require.True(u.t, refused)
+	})
+}
+
+func TestOnlyUploadsThatWaitForDisksAreInTheBacklog(t *testing.T) {
+	withUploader(t, func(u uploader) {
+		u.begin(maxBacklog, heavy, putOf("tablet", longBody))
+		u.begin(maxBacklog, heavy, strings.TrimSuffix(putOf("disk", longBody), "x"))
+		time.Sleep(starvedAge)
+		require.Equal(u.t, 200, u.status(heavy, longBody))
 	})
 }

@@ -21,7 +21,8 @@ type budget struct {
 	share int64
 	// inOrder grants the claims of a network in the order in which they arrive.
 	inOrder bool
-	// shortFirst alternates between the oldest claim of a network and the one with the shortest announced body.
+	// shortFirst alternates between the oldest claim of a network and the one with the shortest announced body. Among
+	// equal bodies the oldest request wins, so that some finish and free their memory.
 	shortFirst bool
 	// protectQueued exempts requests that wait for other requests from being ended.
 	protectQueued bool
@@ -253,7 +254,9 @@ func (b *budget) next(n *network) *claim {
 		return oldest
 	}
 	if b.shortFirst {
-		return slices.MinFunc(n.waiting, func(a, b *claim) int { return cmp.Compare(a.ex.bodyLength(), b.ex.bodyLength()) })
+		return slices.MinFunc(n.waiting, func(a, b *claim) int {
+			return cmp.Or(cmp.Compare(a.ex.bodyLength(), b.ex.bodyLength()), a.ex.start.Compare(b.ex.start))
+		})
 	}
 	var repeated *claim
 	for _, c := range slices.Backward(n.waiting) {

@@ -35,10 +35,10 @@
 //   - TLS handshakes and messages need much processor time, so networks take turns (handshakeConn).
 //   - Only a few requests are authenticated at once, and networks take turns, so that a client with a thousand
 //     connections does not keep as many goroutines runnable (arrivals.go).
-//   - At most one upload per processor is hashed at once, and networks take turns (hashing.go). They also take turns for
+//   - Uploads take turns for the processors, one for each 256 KiB that they hash (hashing.go). Networks alternate, also for
 //     the frames of downloads (downloads.go).
-//   - Only some long uploads wait for the disks at once. Networks take turns, and the others get SlowDown before their
-//     bodies are read (backlog.go).
+//   - Networks take turns to send frames to data chains (FrameTurns). While too many uploads wait for the disks, the
+//     networks that cause it get SlowDown for new ones (backlog.go).
 //   - Bytes that nobody needs, and chunks of a few bytes, are read at a rate of which networks get equal shares (surplus).
 //   - Requests wait for a slot in a queue, in which client networks take turns. One network cannot
 //     use all slots (slots).

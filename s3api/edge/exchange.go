@@ -9,6 +9,7 @@ import (
 	"runtime/debug"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"catena/s3api/body"
@@ -48,6 +49,8 @@ type exchange struct {
 	writeErr   error
 	stages     stage.Times
 	space      space.Usage
+	// awaitsHashing is set while the body waits for a turn to be hashed.
+	awaitsHashing atomic.Bool
 }
 
 // serve is fasthttp's handler. fasthttp has read only the constant head. The real one is in the
@@ -130,11 +133,9 @@ func (ex *exchange) run() (resp *Response, err error) {
 			return nil, err
 		}
 	}
-	leave, err := ex.enterBacklog()
-	if err != nil {
+	if err := ex.checkBacklog(); err != nil {
 		return nil, err
 	}
-	defer leave()
 	return ex.handle()
 }
 
@@ -389,7 +390,18 @@ func (ex *exchange) end() {
 	}
 	ex.srv.cfg.Observer.RequestDone(ev)
 	if ev.Code == string(s3err.SlowDown) {
-		ex.srv.overload.note(RequestRefused, nil)
+		ex.srv.overload.note(ex.refusal(), nil)
 	}
 	ex.log(ev)
+}
+
+// refusal returns the reason for a SlowDown.
+func (ex *exchange) refusal() Overload {
+	switch {
+	case errors.Is(ex.err, errBacklog):
+		return UploadRefused
+	case ex.lacksSpace():
+		return SpaceAwaited
+	}
+	return RequestRefused
 }

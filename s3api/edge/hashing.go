@@ -12,7 +12,7 @@ import (
 // goroutines, and each of them then waits behind every upload that has received data. So only some
 // uploads are hashed at the same time, and client networks take turns. The others wait without being
 // runnable. In one network, as behind a proxy, every other turn goes to the shortest body: a PUT of 2 MiB
-// takes 64 turns, and would otherwise wait for each of a hundred large uploads every time. The remaining turns go to the
+// takes 8 turns, and would otherwise wait for each of a hundred large uploads every time. The remaining turns go to the
 // upload that has waited longest, so that short ones cannot starve long ones.
 
 // newHashBudget returns the budget for uploads that use a processor. A single client can use all
@@ -26,10 +26,14 @@ func newHashBudget() *budget {
 
 // acquireProcessor waits until the body of ex may be hashed. This takes milliseconds, unless hundreds of uploads
 // arrive faster than they can be hashed.
-func (ex *exchange) acquireProcessor() (release func()) { return ex.awaitProcessor(ex.srv.hashing) }
+func (ex *exchange) acquireProcessor() (release func()) {
+	ex.awaitsHashing.Store(true)
+	defer ex.awaitsHashing.Store(false)
+	return ex.awaitProcessor(ex.srv.hashing)
+}
 
 // awaitProcessor waits for a place in a budget of work that keeps processors busy. No one holds a place while waiting
-// for a client or a disk. Meanwhile another request can preempt ex. The handler then fails at its next use of the
+// for a client, and only FrameTurns while waiting for a disk. Meanwhile another request can preempt ex. The handler then fails at its next use of the
 // context.
 func (ex *exchange) awaitProcessor(b *budget) (release func()) {
 	c := b.claim(ex, ex.client(), 1)

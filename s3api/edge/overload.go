@@ -19,7 +19,8 @@ const (
 	// ConnEvicted counts connections without a running request that were closed because there were
 	// too many.
 	ConnEvicted
-	// RequestRefused counts requests that got 503 SlowDown. Usually no slot became free.
+	// RequestRefused counts requests that got 503 SlowDown for other reasons than the two at the end. Usually no slot
+	// became free.
 	RequestRefused
 	// SlowRequestEnded counts requests that were ended because their client was slow, or because
 	// they were queued, while others needed a slot or memory.
@@ -30,13 +31,17 @@ const (
 	// HandshakeAbandoned counts TLS connections whose handshake or later input waited for that of other clients, until it
 	// had waited too long or the client disconnected.
 	HandshakeAbandoned
+	// UploadRefused counts uploads that got 503 SlowDown because too many others were waiting for the disks.
+	UploadRefused
+	// SpaceAwaited counts writes that got 503 SlowDown because a disk was full, but was about to have space.
+	SpaceAwaited
 
 	overloadKinds // must be last
 )
 
 var overloadNames = [overloadKinds]string{
 	"accept_failed", "connection_refused", "connection_evicted", "request_refused", "slow_request_ended",
-	"request_preempted", "handshake_abandoned",
+	"request_preempted", "handshake_abandoned", "upload_refused", "space_awaited",
 }
 
 // String returns the name used in metrics and log lines.

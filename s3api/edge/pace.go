@@ -17,7 +17,7 @@ const (
 	waitRead           // for data from the client
 	waitWrite          // for the client to accept data
 	waitQueue          // for other requests (Request.beginQueue)
-	// waitProcessor is a short wait for a processor. It is no reason to end a request, but preempt may.
+	// waitProcessor is a short wait for a processor, or for the turn of a frame. It is no reason to end a request, but preempt may.
 	waitProcessor
 )
 

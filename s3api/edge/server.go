@@ -31,7 +31,6 @@ type Server struct {
 	building    *budget // listings being built
 	handshakes  *budget // TLS handshakes that use a processor
 	hashing     *budget // uploads that use a processor
-	backlog     *budget // uploads that wait for the disks
 	downloads   *budget // downloads that begin a frame
 	arrivals    *budget // requests that are being authenticated
 	surplus     surplus
@@ -73,7 +72,6 @@ func New(cfg Config) (*Server, error) {
 		building:    newBuildBudget(),
 		handshakes:  newHandshakeBudget(),
 		hashing:     newHashBudget(),
-		backlog:     newBacklogBudget(),
 		downloads:   newDownloadBudget(),
 		arrivals:    newArrivalBudget(),
 		overload:    &overloadLog{logger: cfg.Logger, observer: cfg.Observer},

@@ -46,6 +46,8 @@ type slots struct {
 	noVictim map[writeKind]bool
 	// full has the stores that have refused requests because they were full, or on which uploads have failed.
 	full map[space.Store]fullStore
+	// backlog has the uploads that waited for data chains at the last count.
+	backlog backlog
 }
 
 // newSlots returns n slots. The clients of one network can use 7 of 8, so that others do not depend

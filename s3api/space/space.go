@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 )
 
 // Store is the name of a store.
@@ -18,7 +19,11 @@ type Usage struct {
 	mu        sync.Mutex
 	held      []Store
 	refusedBy Store
+	writing   atomic.Bool
 }
+
+// IsWriting reports whether the request is waiting for data chains.
+func (u *Usage) IsWriting() bool { return u.writing.Load() }
 
 // Held returns the stores on which the request holds space. The caller must not change them. A chunk that failed counts
 // until the request ends.
@@ -53,6 +58,16 @@ func Hold(ctx context.Context, stores ...Store) {
 			u.held = append(u.held, s)
 		}
 	}
+}
+
+// BeginWrite records that the request of ctx, if any, waits for data chains until it calls end.
+func BeginWrite(ctx context.Context) (end func()) {
+	u, ok := ctx.Value(key{}).(*Usage)
+	if !ok {
+		return func() {}
+	}
+	u.writing.Store(true)
+	return func() { u.writing.Store(false) }
 }
 
 // Refused records that the request of ctx, if any, was refused because a store is full.

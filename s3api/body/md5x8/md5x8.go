@@ -7,11 +7,11 @@ import (
 	"hash"
 )
 
-// Lanes is the number of hashes that Write takes at most.
+// Lanes is the maximum number of hashes per Write.
 const Lanes = 8
 
-// Write writes data[i] to hashes[i], for each i. The hashes must come from md5.New. Only the length of the shortest data
-// is hashed with vectors.
+// Write writes data[i] to hashes[i], for each i. The hashes must come from md5.New. Bytes beyond the shortest slice
+// use scalar code.
 func Write(hashes []hash.Hash, data [][]byte) {
 	var rest [Lanes][]byte
 	copy(rest[:len(hashes)], data)
@@ -70,7 +70,7 @@ const (
 	lengthAt   = len(stateMagic) + md5.Size + md5.BlockSize
 )
 
-// load copies the state of h. It returns false if a later release of Go has changed the encoding.
+// load copies the state of h. It reports whether the encoding is the expected one.
 func (s *state) load(h hash.Hash) bool {
 	b, err := h.(encoding.BinaryAppender).AppendBinary(s[:0])
 	return err == nil && len(b) == len(s) && string(b[:len(stateMagic)]) == stateMagic
