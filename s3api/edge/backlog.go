@@ -83,11 +83,12 @@ func (s *slots) countBacklog() backlog {
 		}
 		b.total++
 		b.networks[ex.client()]++
-		age := now.Sub(ex.start)
+		// The age is without the waits for the client. A copy receives nothing, so its rate is unknown.
+		age, received := now.Sub(ex.start)-time.Duration(ex.clientWait.Load()), ex.c.wire.received.Load()
 		if age >= backlogAge {
 			b.old++
 		}
-		if age >= starvedAge && float64(ex.c.wire.received.Load()) < starvedRate*age.Seconds() {
+		if age >= starvedAge && received > 0 && float64(received) < starvedRate*age.Seconds() {
 			b.starved++
 		}
 	}

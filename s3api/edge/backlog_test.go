@@ -101,6 +101,26 @@ func TestSlowDisksHaveAShorterBacklog(t *testing.T) {
 	})
 }
 
+// Uploads of slow clients looked like the victims of a slow disk as soon as they reached it.
+func TestSlowClientsDoNotMakeTheDisksSlow(t *testing.T) {
+	withUploader(t, func(u uploader) {
+		request := strings.TrimSuffix(putOf("disk", longBody), "x")
+		for range minBacklog {
+			c := u.p.dialFrom(u.t, heavy)
+			go io.Copy(io.Discard, c)
+			go func() {
+				io.WriteString(c, request)
+				time.Sleep(starvedAge)
+				io.WriteString(c, "x")
+			}()
+		}
+		time.Sleep(starvedAge + time.Second)
+		require.Equal(u.t, 200, u.status(heavy, longBody))
+		time.Sleep(starvedAge)
+		require.Equal(u.t, 503, u.status(heavy, longBody))
+	})
+}
+
 func TestUploadsThatWaitForAProcessorAreInTheBacklog(t *testing.T) {
 	withUploader(t, func(u uploader) {
 		for u.srv.hashing.free > 0 {

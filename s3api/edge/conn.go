@@ -261,6 +261,7 @@ func (c *conn) endWait(s stage.Stage, began time.Duration) {
 	c.pace.end(now)
 	if c.exchange != nil { // nil while a head is read
 		c.exchange.stages[s] += now - began
+		c.exchange.clientWait.Add(int64(now - began))
 	}
 }
 

@@ -51,6 +51,8 @@ type exchange struct {
 	space      space.Usage
 	// awaitsHashing is set while the body waits for a turn to be hashed.
 	awaitsHashing atomic.Bool
+	// clientWait is the total of the finished waits for the client, for other goroutines.
+	clientWait atomic.Int64
 }
 
 // serve is fasthttp's handler. fasthttp has read only the constant head. The real one is in the

@@ -8,8 +8,9 @@ import (
 // Data chains and stores serve frames in order. If hundreds of uploads send at once, seconds of work queue up there, and
 // every other upload waits behind it several times. So only a few frames are sent at once, and client networks take turns.
 
-// maxFrameTurn ends the turn of a frame whose chain hangs, so that uploads to other chains continue.
-const maxFrameTurn = time.Second
+// maxFrameTurn ends the turn of a frame whose chain hangs. Each such frame costs the uploads to other chains one turn of this
+// length. A turn on a working hard disk is several times shorter.
+const maxFrameTurn = 200 * time.Millisecond
 
 // FrameTurns limits how many uploads send a frame to data chains at once.
 type FrameTurns struct{ budget *budget }
