@@ -51,7 +51,7 @@ func (ex *exchange) checkBacklog() error {
 	if !ex.isUpload() || ex.bodyLength() <= maxExemptBody {
 		return nil
 	}
-	from := ex.client()
+	from := ex.party()
 	uploads, refused := ex.srv.slots.backlogOf(from, ex.srv.clock())
 	if !refused {
 		return nil
@@ -82,7 +82,7 @@ func (s *slots) countBacklog() backlog {
 			continue
 		}
 		b.total++
-		b.networks[ex.client()]++
+		b.networks[ex.party()]++
 		// The age is without the waits for the client. A copy receives nothing, so its rate is unknown.
 		age, received := now.Sub(ex.start)-time.Duration(ex.clientWait.Load()), ex.c.wire.received.Load()
 		if age >= backlogAge {

@@ -94,7 +94,7 @@ func (ex *exchange) handle() (*Response, error) {
 	resp, err := ex.srv.cfg.Handler(ex.ctx, ex.req)
 	if n := documentSize(resp); n > 0 || ex.memory != nil {
 		if ex.memory == nil {
-			ex.memory = unread.claim(ex, ex.client(), 0)
+			ex.memory = unread.claim(ex, ex.party(), 0)
 		}
 		ex.memory.resize(n)
 	}
@@ -161,7 +161,7 @@ func (r *Request) ReserveListing(size int64) error {
 // without waiting.
 func (ex *exchange) reserve(size int64) bool {
 	if ex.memory == nil {
-		c := ex.srv.documents.claim(ex, ex.client(), size)
+		c := ex.srv.documents.claim(ex, ex.party(), size)
 		if !c.isReady() {
 			c.release()
 			return false
@@ -211,7 +211,7 @@ func documentSize(r *Response) int64 {
 // hold claims memory and waits until it is granted. It does not keep the request's slot while it
 // waits. Otherwise many expensive requests could block all others.
 func (ex *exchange) hold(b *budget, n int64) (*claim, error) {
-	c := b.add(&claim{ex: ex, size: min(n, b.share), listed: ex.listed}, ex.client())
+	c := b.add(&claim{ex: ex, size: min(n, b.share), listed: ex.listed}, ex.party())
 	if c.isReady() {
 		return c, nil
 	}

@@ -36,6 +36,9 @@ type exchange struct {
 	ctx    context.Context
 	cancel context.CancelCauseFunc // a cause that is an *s3err.Error becomes the response
 	peer   peer
+	// signature and urlParty are set by joinParty.
+	signature string
+	urlParty  netip.Prefix
 
 	memory     *claim // for the document in the response, until it has been written
 	building   *claim // for the rows of a listing; nil for other requests
@@ -122,6 +125,7 @@ func (ex *exchange) run() (resp *Response, err error) {
 	if !res.Principal.Anonymous {
 		ex.c.authenticated = true
 	}
+	ex.joinParty(res.URLSignature)
 	if err := ex.createRequest(res); err != nil {
 		return nil, err
 	}
@@ -380,6 +384,7 @@ func (ex *exchange) end() {
 		ex.memory.release()
 	}
 	ex.releaseSlot(nil)
+	ex.leaveParty()
 	ev := Event{
 		RequestID: ex.id, Status: ex.status, Code: ex.code, Sent: ex.sent,
 		FirstByte: ex.firstByte, Total: time.Since(ex.start), Stages: ex.stages,

@@ -36,7 +36,7 @@ func (ex *exchange) acquireProcessor() (release func()) {
 // for a client, and only FrameTurns while waiting for a disk. Meanwhile another request can preempt ex. The handler then fails at its next use of the
 // context.
 func (ex *exchange) awaitProcessor(b *budget) (release func()) {
-	c := b.claim(ex, ex.client(), 1)
+	c := b.claim(ex, ex.party(), 1)
 	if c.isReady() {
 		return c.release
 	}

@@ -28,7 +28,7 @@ func (s *Semaphore) Acquire(ctx context.Context, req *Request) (release func(), 
 
 // acquire is Acquire for a job that counts like n of them, but at most like the share of a network.
 func (s *Semaphore) acquire(ctx context.Context, req *Request, n int64) (release func(), err error) {
-	c := s.budget.claim(req.ex, clientNetwork(req.RemoteIP), n)
+	c := s.budget.claim(req.ex, req.party(), n)
 	if c.isReady() {
 		return c.release, nil
 	}

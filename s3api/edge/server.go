@@ -33,6 +33,7 @@ type Server struct {
 	hashing     *budget // uploads that use a processor
 	downloads   *budget // downloads that begin a frame
 	arrivals    *budget // requests that are being authenticated
+	parties     parties
 	surplus     surplus
 	md5         body.Parallel
 	overload    *overloadLog
@@ -74,6 +75,7 @@ func New(cfg Config) (*Server, error) {
 		hashing:     newHashBudget(),
 		downloads:   newDownloadBudget(),
 		arrivals:    newArrivalBudget(),
+		parties:     parties{urls: map[string]*urlUsers{}},
 		overload:    &overloadLog{logger: cfg.Logger, observer: cfg.Observer},
 		began:       time.Now(),
 		connClosed:  make(chan struct{}, 1),

@@ -80,7 +80,8 @@ func (v *Verifier) verifyPresignedV2(r *Request) (*Result, error) {
 			With("StringToSign", shown(string(header)+string(resources[0]))).
 			With("SignatureProvided", shown(p.signature))
 	}
-	return &Result{Principal: cred.Principal, Kind: AuthPresignedV2, Payload: payload, FromQuery: p.fromQuery}, nil
+	signature, _ := base64.StdEncoding.DecodeString(p.signature) // match has decoded it
+	return &Result{Principal: cred.Principal, Kind: AuthPresignedV2, Payload: payload, FromQuery: p.fromQuery, URLSignature: string(signature)}, nil
 }
 
 // parseV2 parses the parameters of the signature.

@@ -109,6 +109,9 @@ type Result struct {
 	// FromQuery has the signed headers that a presigned URL has in its query. They must be
 	// treated like the headers of the request.
 	FromQuery head.Fields
+	// URLSignature identifies a presigned URL, however a request spells it. It is empty for other requests, and
+	// secret.
+	URLSignature string
 }
 
 // Config configures a Verifier.

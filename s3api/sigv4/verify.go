@@ -219,6 +219,9 @@ func (v *Verifier) verifySignature(r *Request, p *signedParts, payload Payload, 
 		return nil, err
 	}
 	res := &Result{Principal: cred.Principal, Kind: kind, Payload: payload}
+	if kind == AuthPresigned {
+		res.URLSignature = strings.ToLower(p.signature)
+	}
 	if payload.Kind.SignedChunks() {
 		res.Chunks = &ChunkVerifier{key: key, timestamp: p.timestamp, scope: p.scope(), previous: strings.ToLower(p.signature)}
 	}

@@ -1,0 +1,81 @@
+package edge
+
+import (
+	"net/netip"
+	"sync"
+
+	"catena/s3api/route"
+)
+
+// Budgets give each client network its own turn. Somebody with one leaked URL and hundreds of addresses would get
+// hundreds of turns. So after authentication a request counts for a party, and a presigned URL has at most two: the
+// network that used it first, and the second one, which stands for all others. The first one may be the URL's owner.
+//
+// Downloads are exempt, because one URL often serves many people.
+
+// parties tracks the presigned URLs that are in use.
+type parties struct {
+	mu   sync.Mutex
+	urls map[string]*urlUsers // by signature
+}
+
+type urlUsers struct {
+	first, others netip.Prefix
+	requests      int
+}
+
+// enter returns the party for a request from a network. The request must call leave at its end.
+func (p *parties) enter(signature string, from netip.Prefix) netip.Prefix {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	u := p.urls[signature]
+	if u == nil {
+		u = &urlUsers{first: from}
+		p.urls[signature] = u
+	}
+	u.requests++
+	if from == u.first {
+		return from
+	}
+	if !u.others.IsValid() {
+		u.others = from
+	}
+	return u.others
+}
+
+func (p *parties) leave(signature string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.urls[signature].requests--; p.urls[signature].requests == 0 {
+		delete(p.urls, signature)
+	}
+}
+
+// joinParty sets the party of an authenticated request. signature is empty unless it is presigned.
+func (ex *exchange) joinParty(signature string) {
+	if signature != "" && ex.route.Op != route.GetObject {
+		ex.signature, ex.urlParty = signature, ex.srv.parties.enter(signature, ex.client())
+	}
+}
+
+func (ex *exchange) leaveParty() {
+	if ex.signature != "" {
+		ex.srv.parties.leave(ex.signature)
+	}
+}
+
+// party returns the network for which the request takes turns.
+func (ex *exchange) party() netip.Prefix {
+	if ex.signature != "" {
+		return ex.urlParty
+	}
+	return ex.client()
+}
+
+// party is like exchange.party, also for requests that no Server has created.
+func (r *Request) party() netip.Prefix {
+	if r.ex == nil {
+		return clientNetwork(r.RemoteIP)
+	}
+	return r.ex.party()
+}
