@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"math"
 	"time"
 
 	"catena/chain"
@@ -200,6 +201,13 @@ func (w *writer) drop(k *chunk) {
 	}
 	w.forget(k)
 	<-w.slots
+}
+
+// dropUnsent drops a chunk of which no chain has frames, so its memory can be reused.
+func (w *writer) dropUnsent(k *chunk) {
+	w.release(math.MaxInt64)
+	k.buffer.release()
+	w.drop(k)
 }
 
 // forget releases the bytes held for a chunk.

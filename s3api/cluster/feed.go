@@ -48,10 +48,10 @@ func (w *writer) writeSized(body io.Reader, before int64, size int) (n int, err 
 	case err == errBudgetSpent:
 		size = max(doubled(before, n, size), min(minReserve, size))
 	case err == io.EOF:
-		w.drop(k)
+		w.dropUnsent(k)
 		return n, w.r.fail(objects.KindInternal, "", errBodySize)
 	case err != nil:
-		w.drop(k)
+		w.dropUnsent(k)
 		return n, err
 	}
 	if n, err = w.stream(k, body, n, size); err == nil {

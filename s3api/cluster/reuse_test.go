@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"runtime"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -67,6 +68,26 @@ func TestMemoryIsReusedOnlyAfterTheBodyHasReleasedIt(t *testing.T) {
 		f.same("k", content)
 		require.Zero(t, f.HoldMemory())
 	}
+}
+
+func TestAbortedUploadsReuseTheirMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) { // in which every client is fast
+		f := newFixture(t, func(c *cluster.Config) { c.ChunkSize = chain.MaxChunk })
+		content := noise(1, 2*chain.MaxFrame)
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		const uploads = 60
+		for range uploads {
+			b := &lateReader{body: newBody(content)}
+			b.size = chain.MaxChunk
+			_, err := f.Put(ctx, objects.Put{Bucket: "b", Key: "k"}, b)
+			require.Error(t, err)
+			require.EqualValues(t, len(content), b.checked)
+		}
+		runtime.ReadMemStats(&after)
+		// With the race detector, a sync.Pool drops a quarter of its items.
+		require.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(uploads*chain.MaxChunk*3/4))
+	})
 }
 
 // drip returns one byte every 16 s.

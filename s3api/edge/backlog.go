@@ -56,7 +56,9 @@ func (ex *exchange) checkBacklog() error {
 	if !refused {
 		return nil
 	}
-	ex.srv.overload.noteHolders("most_uploads", func() []any { return []any{slog.Int(from.String(), uploads)} })
+	ex.srv.overload.noteHolders("most_uploads", func() []any {
+		return []any{slog.Int(partyName(from), uploads), slog.String("refused", ex.route.Path)}
+	})
 	return slowDown().WithCause(errBacklog)
 }
 

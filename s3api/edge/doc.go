@@ -39,7 +39,7 @@
 //     the frames of downloads (downloads.go).
 //   - Networks take turns to send frames to data chains (FrameTurns). While too many uploads wait for the disks, the
 //     networks that cause it get SlowDown for new ones (backlog.go).
-//   - After authentication, all networks with the same presigned URL count as two, except for downloads (party.go).
+//   - After authentication, networks that share presigned URLs with others count as one, except for downloads (party.go).
 //   - Bytes that nobody needs, and chunks of a few bytes, are read at a rate of which networks get equal shares (surplus).
 //   - Requests wait for a slot in a queue, in which client networks take turns. One network cannot
 //     use all slots (slots).

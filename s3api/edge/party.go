@@ -8,10 +8,22 @@ import (
 )
 
 // Budgets give each client network its own turn. Somebody with one leaked URL and hundreds of addresses would get
-// hundreds of turns. So after authentication a request counts for a party, and a presigned URL has at most two: the
-// network that used it first, and the second one, which stands for all others. The first one may be the URL's owner.
+// hundreds of turns. So after authentication a request counts for a party. That is its network, unless another network is
+// using the same presigned URL and was there first. All those requests form one party, sharedURLs. So a URL never adds
+// more than one party, and no network is charged for the requests of another.
 //
 // Downloads are exempt, because one URL often serves many people.
+
+// sharedURLs is no client's network.
+var sharedURLs = netip.PrefixFrom(netip.IPv4Unspecified(), 0)
+
+// partyName returns the name of a party for the log.
+func partyName(p netip.Prefix) string {
+	if p == sharedURLs {
+		return "shared_presigned_urls"
+	}
+	return p.String()
+}
 
 // parties tracks the presigned URLs that are in use.
 type parties struct {
@@ -20,8 +32,8 @@ type parties struct {
 }
 
 type urlUsers struct {
-	first, others netip.Prefix
-	requests      int
+	first    netip.Prefix
+	requests int
 }
 
 // enter returns the party for a request from a network. The request must call leave at its end.
@@ -34,13 +46,10 @@ func (p *parties) enter(signature string, from netip.Prefix) netip.Prefix {
 		p.urls[signature] = u
 	}
 	u.requests++
-	if from == u.first {
-		return from
+	if from != u.first {
+		return sharedURLs
 	}
-	if !u.others.IsValid() {
-		u.others = from
-	}
-	return u.others
+	return from
 }
 
 func (p *parties) leave(signature string) {

@@ -59,6 +59,9 @@ func TestTheBacklogRefusesALeakedURL(t *testing.T) {
 		leaked := presignedRequest("PUT", "/bkt/disk", strings.Repeat("x", longBody))
 		for i := range maxBacklog {
 			u.begin(1, floodAddress(i), leaked[0])
+			if i == 0 {
+				u.begin(1, modest, leaked[0]) // the owner of the URL must not be charged for its later users
+			}
 		}
 		u.begin(2*minBacklog, modest, putOf("disk", longBody))
 		time.Sleep(backlogAge)

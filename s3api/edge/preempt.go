@@ -75,7 +75,7 @@ func (b *budget) largest() []any {
 	all := slices.SortedFunc(maps.Values(b.networks), func(a, b *network) int { return cmp.Compare(b.held, a.held) })
 	var attrs []any
 	for _, n := range all[:min(len(all), 3)] {
-		attrs = append(attrs, slog.Int64(n.prefix.String(), n.held))
+		attrs = append(attrs, slog.Int64(partyName(n.prefix), n.held))
 	}
 	return attrs
 }
