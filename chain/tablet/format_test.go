@@ -319,7 +319,7 @@ func FuzzDecode(f *testing.F) {
 			c.check()
 			repeated, err := DecodeCommand(EncodeCommand(c))
 			if err != nil || !cmp.Equal(c, repeated, cmpopts.EquateEmpty()) {
-				t.Fatalf("command does not survive a round trip: %v", err)
+				t.Fatalf("command does not survive a round trip: %v\n%s", err, cmp.Diff(c, repeated, cmpopts.EquateEmpty()))
 			}
 		}
 		if a, err := DecodeAnswer(b); err == nil {

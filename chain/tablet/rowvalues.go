@@ -37,7 +37,7 @@ func (o *Object) field(f codec.Field) error {
 	case 6:
 		return f.Sint(&o.Modified)
 	case 7:
-		return codec.Add(&o.Checksums, maxSums, f, decChecksum)
+		return o.addChecksum(f)
 	case 8:
 		return f.Fields(func(f codec.Field) error { return decMeta(&o.Meta, f) })
 	case 9:
@@ -282,4 +282,15 @@ func encRecord(r *Record) []byte {
 func decRecord(b []byte) (*Record, error) {
 	r := &Record{}
 	return r, decodeValue("record row", b, MaxValue, r.field)
+}
+
+// addChecksum decodes a checksum of the object. The encoder writes none without an algorithm.
+func (o *Object) addChecksum(f codec.Field) error {
+	if err := codec.Add(&o.Checksums, maxSums, f, decChecksum); err != nil {
+		return err
+	}
+	if o.Checksums[len(o.Checksums)-1].Algorithm == 0 {
+		return codec.Errorf("object", "checksum has no algorithm")
+	}
+	return nil
 }
