@@ -73,7 +73,7 @@ func (f *fakeCluster) Force(_ context.Context, r admin.ForceRequest) error {
 // self-signed certificate in dir.
 func listen(t *testing.T, c admin.Cluster, k keys.Keys, dir string) string {
 	t.Helper()
-	api, err := admin.NewAPI(admin.APIConfig{Cluster: c, Credentials: rootCredential{k}, Now: time.Now, Log: quiet()})
+	api, err := admin.NewAPI(admin.APIConfig{Cluster: c, Credentials: newRootCredential(k), Now: time.Now, Log: quiet()})
 	require.NoError(t, err)
 	cfg := admin.Config{
 		Addr: "127.0.0.1:0", Log: quiet(), Metrics: prometheus.NewRegistry(), API: api,

@@ -117,7 +117,7 @@ func (g *gateway) stop(ctx context.Context) error { return g.http.Shutdown(ctx) 
 func (g *gateway) edgeConfig(api *s3api.API) edge.Config {
 	c := g.srv.Config
 	return edge.Config{
-		Handler: api.Handle, Credentials: rootCredential{g.srv.Keys}, Logger: g.srv.Log, Observer: api.Observer(), Region: c.Region,
+		Handler: api.Handle, Credentials: newRootCredential(g.srv.Keys), Logger: g.srv.Log, Observer: api.Observer(), Region: c.Region,
 		Domains: c.Domains, TrustedProxies: c.TrustedProxies, RequireSignedPayload: c.RequireSignedPayload, RefuseSigV2: c.RefuseSigV2,
 		MaxConns: c.MaxConnections, MaxRequests: c.MaxRequests, BodyTimeout: c.BodyTimeout,
 	}
@@ -140,16 +140,18 @@ func (g *gateway) makeBuckets(ctx context.Context) {
 }
 
 // rootCredential accepts the cluster's only pair of keys.
-type rootCredential struct{ keys keys.Keys }
+type rootCredential sigv4.Credential
+
+func newRootCredential(k keys.Keys) rootCredential {
+	return rootCredential{SecretKey: k.Secret, Principal: sigv4.Principal{AccessKey: k.Access, ID: ownerID(k), DisplayName: rootName}}
+}
 
 // Lookup implements sigv4.CredentialStore.
 func (c rootCredential) Lookup(access string) (sigv4.Credential, bool) {
-	if access != c.keys.Access {
+	if access != c.Principal.AccessKey {
 		return sigv4.Credential{}, false
 	}
-	return sigv4.Credential{SecretKey: c.keys.Secret, Principal: sigv4.Principal{
-		AccessKey: access, ID: ownerID(c.keys), DisplayName: rootName,
-	}}, true
+	return sigv4.Credential(c), true
 }
 
 // rootName is the display name of the only account.

@@ -168,7 +168,7 @@ func addParts(cfg serverConfig, ready func(context.Context) error) error {
 	if cfg.TLS, err = addTLS(cfg); err != nil {
 		return err
 	}
-	api, err := admin.NewAPI(admin.APIConfig{Cluster: cfg.Operator, Credentials: rootCredential{cfg.Keys}, Now: time.Now, Log: cfg.Log})
+	api, err := admin.NewAPI(admin.APIConfig{Cluster: cfg.Operator, Credentials: newRootCredential(cfg.Keys), Now: time.Now, Log: cfg.Log})
 	if err != nil {
 		return err
 	}

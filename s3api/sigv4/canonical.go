@@ -95,6 +95,9 @@ func appendQuery(dst []byte, q route.Query, f form, presigned bool) []byte {
 // appendValue appends a header value. It removes surrounding white space and replaces inner white
 // space by a single space.
 func appendValue(dst []byte, v string) []byte {
+	if strings.IndexByte(v, ' ') < 0 && strings.IndexByte(v, '\t') < 0 {
+		return append(dst, v...)
+	}
 	v = strings.Trim(v, " \t")
 	space := false
 	for i := 0; i < len(v); i++ {
@@ -141,18 +144,16 @@ func appendHeaders(dst []byte, signed []string, fields head.Fields, host string)
 // signedParts are the components of a signature as sent by the client.
 type signedParts struct {
 	accessKey   string
+	scope       string // DATE/REGION/SERVICE/aws4_request
 	date        string // of the scope, YYYYMMDD
 	region      string
 	service     string
 	timestamp   string // YYYYMMDDTHHMMSSZ, as in the string to sign
+	headerList  string // the names in headers, separated by semicolons
 	headers     []string
 	signature   string
 	payloadHash string
 	presigned   bool
-}
-
-func (p *signedParts) scope() string {
-	return p.date + "/" + p.region + "/" + p.service + "/" + terminal
 }
 
 // appendCanonical appends the canonical request to dst. fields are the request's headers, sorted. ok is
@@ -172,14 +173,16 @@ func (p *signedParts) appendCanonical(dst []byte, r *Request, fields head.Fields
 		return dst, false
 	}
 	dst = append(dst, '\n')
-	dst = append(dst, strings.Join(p.headers, ";")...)
+	dst = append(dst, p.headerList...)
 	dst = append(dst, '\n')
 	return append(dst, p.payloadHash...), true
 }
 
-func (p *signedParts) stringToSign(canonical []byte) string {
+// appendStringToSign appends the string whose HMAC is the signature.
+func (p *signedParts) appendStringToSign(dst, canonical []byte) []byte {
+	for _, line := range [...]string{algorithm, p.timestamp, p.scope} {
+		dst = append(append(dst, line...), '\n')
+	}
 	sum := sha256.Sum256(canonical)
-	var digits [2 * sha256.Size]byte
-	hex.Encode(digits[:], sum[:])
-	return algorithm + "\n" + p.timestamp + "\n" + p.scope() + "\n" + string(digits[:])
+	return hex.AppendEncode(dst, sum[:])
 }

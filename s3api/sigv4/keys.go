@@ -3,6 +3,7 @@ package sigv4
 import (
 	"crypto/hmac"
 	"crypto/sha256"
+	"hash"
 	"sync"
 )
 
@@ -22,6 +23,32 @@ func deriveKey(secret, date, region, service string) signingKey {
 	return hmacSHA256(k[:], terminal)
 }
 
+// derivedKey is a signing key with HMACs to reuse. Creating one costs more than computing a signature.
+type derivedKey struct {
+	key  signingKey
+	macs sync.Pool // of *keyedMAC
+}
+
+// keyedMAC is an HMAC with the memory for its input and output, which would otherwise be allocated for each call.
+type keyedMAC struct {
+	hash hash.Hash
+	buf  []byte
+}
+
+// sign returns the signature of a string to sign.
+func (k *derivedKey) sign(toSign []byte) (sum [sha256.Size]byte) {
+	m, _ := k.macs.Get().(*keyedMAC)
+	if m == nil {
+		m = &keyedMAC{hash: hmac.New(sha256.New, k.key[:])}
+	}
+	defer k.macs.Put(m)
+	m.hash.Reset()
+	m.buf = append(m.buf[:0], toSign...)
+	m.hash.Write(m.buf)
+	m.buf = m.hash.Sum(m.buf[:0])
+	return [sha256.Size]byte(m.buf)
+}
+
 // cacheKey includes the secret, so that keys derived from a replaced secret are never found.
 type cacheKey struct{ accessKey, secret, date, region string }
 
@@ -32,15 +59,15 @@ type cacheKey struct{ accessKey, secret, date, region string }
 type keyCache struct {
 	mu    sync.Mutex
 	half  int
-	young map[cacheKey]signingKey
-	old   map[cacheKey]signingKey
+	young map[cacheKey]*derivedKey
+	old   map[cacheKey]*derivedKey
 }
 
 func newKeyCache(size int) *keyCache {
-	return &keyCache{half: max(1, size/2), young: map[cacheKey]signingKey{}}
+	return &keyCache{half: max(1, size/2), young: map[cacheKey]*derivedKey{}}
 }
 
-func (c *keyCache) get(k cacheKey) (signingKey, bool) {
+func (c *keyCache) get(k cacheKey) (*derivedKey, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if v, ok := c.young[k]; ok {
@@ -53,15 +80,15 @@ func (c *keyCache) get(k cacheKey) (signingKey, bool) {
 	return v, ok
 }
 
-func (c *keyCache) put(k cacheKey, v signingKey) {
+func (c *keyCache) put(k cacheKey, v *derivedKey) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.add(k, v)
 }
 
-func (c *keyCache) add(k cacheKey, v signingKey) {
+func (c *keyCache) add(k cacheKey, v *derivedKey) {
 	if len(c.young) >= c.half {
-		c.old, c.young = c.young, make(map[cacheKey]signingKey, c.half)
+		c.old, c.young = c.young, make(map[cacheKey]*derivedKey, c.half)
 	}
 	c.young[k] = v
 }

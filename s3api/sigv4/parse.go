@@ -58,8 +58,8 @@ func parseAuthorization(value string) (*signedParts, error) {
 
 // parseCredential parses ACCESSKEY/DATE/REGION/SERVICE/aws4_request. An access key may contain
 // slashes, so the scope is taken from the right.
-func (p *signedParts) parseCredential(s string) error {
-	var end string
+func (p *signedParts) parseCredential(credential string) error {
+	s, end := credential, ""
 	for _, part := range [...]*string{&end, &p.service, &p.region, &p.date} {
 		i := strings.LastIndexByte(s, '/')
 		if i < 0 {
@@ -67,7 +67,7 @@ func (p *signedParts) parseCredential(s string) error {
 		}
 		*part, s = s[i+1:], s[:i]
 	}
-	p.accessKey = s
+	p.accessKey, p.scope = s, credential[len(s)+1:]
 	switch {
 	case p.accessKey == "" || len(p.accessKey) > 128:
 		return malformed(p.presigned, "the access key is malformed.")
@@ -81,22 +81,14 @@ func (p *signedParts) parseCredential(s string) error {
 	return nil
 }
 
-func validDate(s string) bool {
-	if len(s) != 8 {
-		return false
-	}
-	_, err := time.Parse("20060102", s)
-	return err == nil
-}
-
 // parseSignedHeaders parses the list of signed headers. All signers send lower-case names in
 // order and without repetitions. Any other list could not match.
 func (p *signedParts) parseSignedHeaders(s string) error {
 	if s == "" {
 		return malformed(p.presigned, "SignedHeaders is empty.")
 	}
-	p.headers = strings.Split(s, ";")
-	valid := p.headers[0] != "" && s == strings.ToLower(s) && !strings.ContainsAny(s, " \t\r\n:")
+	p.headerList, p.headers = s, strings.Split(s, ";")
+	valid := p.headers[0] != "" && !strings.ContainsFunc(s, isInvalidInNames)
 	for i := 1; i < len(p.headers) && valid; i++ {
 		valid = p.headers[i-1] < p.headers[i]
 	}
@@ -106,6 +98,9 @@ func (p *signedParts) parseSignedHeaders(s string) error {
 	}
 	return nil
 }
+
+// isInvalidInNames reports whether a list of signed headers cannot contain r. Header names are ASCII.
+func isInvalidInNames(r rune) bool { return r <= ' ' || r == ':' || 'A' <= r && r <= 'Z' || r > '~' }
 
 // presignParameters returns the required parameters. Each must occur exactly once.
 func presignParameters() []string {
@@ -172,22 +167,4 @@ func badPayload() error {
 	return s3err.NewMessage(s3err.InvalidArgument, "x-amz-content-sha256 must be UNSIGNED-PAYLOAD, "+
 		"STREAMING-UNSIGNED-PAYLOAD-TRAILER, STREAMING-AWS4-HMAC-SHA256-PAYLOAD, "+
 		"STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER or a valid sha256 value.").With("ArgumentName", "x-amz-content-sha256")
-}
-
-// requestTime returns the time in x-amz-date or, if there is none, in Date.
-func requestTime(r *Request) (time.Time, bool) {
-	if v, ok := r.Headers.Lookup("x-amz-date"); ok {
-		t, err := time.Parse(dateLayout, v)
-		return t, err == nil
-	}
-	v, ok := r.Headers.Lookup("date")
-	if !ok {
-		return time.Time{}, false
-	}
-	for _, layout := range []string{time.RFC1123, dateLayout, time.RFC1123Z, time.RFC850, time.ANSIC} {
-		if t, err := time.Parse(layout, v); err == nil {
-			return t.UTC(), true
-		}
-	}
-	return time.Time{}, false
 }

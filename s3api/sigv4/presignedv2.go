@@ -74,13 +74,13 @@ func (v *Verifier) verifyPresignedV2(r *Request) (*Result, error) {
 		return nil, s3err.New(s3err.InvalidToken)
 	}
 	header, resources := p.signedHeader(r.Route.Method), signedResources(r.Route)
-	if !p.match(header, resources, cred.SecretKey) {
+	signature, err := base64.StdEncoding.DecodeString(p.signature)
+	if !matchV2(signature, header, resources, cred.SecretKey) || err != nil {
 		return nil, s3err.New(s3err.SignatureDoesNotMatch).
 			With("AWSAccessKeyId", p.accessKey).
 			With("StringToSign", shown(string(header)+string(resources[0]))).
 			With("SignatureProvided", shown(p.signature))
 	}
-	signature, _ := base64.StdEncoding.DecodeString(p.signature) // match has decoded it
 	return &Result{Principal: cred.Principal, Kind: AuthPresignedV2, Payload: payload, FromQuery: p.fromQuery, URLSignature: string(signature)}, nil
 }
 
@@ -217,10 +217,9 @@ type v2Form struct {
 	bareName bool // "acl=" is signed as "acl" (minio-go)
 }
 
-// match compares the signature with those of the signed header followed by each resource. The time
+// matchV2 compares a signature with those of the signed header followed by each resource. The time
 // that it takes does not depend on secrets.
-func (p *v2Query) match(header []byte, resources [][]byte, secret string) bool {
-	given, err := base64.StdEncoding.DecodeString(p.signature)
+func matchV2(given, header []byte, resources [][]byte, secret string) bool {
 	found := false
 	for _, resource := range resources {
 		m := hmac.New(sha1.New, []byte(secret))
@@ -230,7 +229,7 @@ func (p *v2Query) match(header []byte, resources [][]byte, secret string) bool {
 			found = true
 		}
 	}
-	return found && err == nil
+	return found
 }
 
 // signedHeader returns the first part of the string to sign: the method, Content-MD5, Content-Type,

@@ -55,11 +55,13 @@ func TestV2DocumentedExamples(t *testing.T) {
 			{Name: "x-amz-meta-filechecksum", Value: "0x02661779"}, {Name: "x-amz-meta-checksumalgorithm", Value: "crc32"}}},
 		{"unicode", "GET", "/dictionary/fran%C3%A7ais/pr%c3%a9f%c3%a8re", "s3.amazonaws.com", "Wed, 28 Mar 2007 01:49:49 +0000", "DNEZGsoieTZ92F3bUfSPQcbGmlM=", nil},
 	} {
-		p := &v2Query{expires: c.date, signature: c.want}
+		p := &v2Query{expires: c.date}
 		r := v2Request(t, c.method, c.target, c.host, c.fields...)
 		p.addHeaders(r.Headers)
 		header, resources := p.signedHeader(c.method), signedResources(r.Route)
-		require.True(t, p.match(header, resources, exampleSecret), "%s:\n%s%s", c.name, header, resources[0])
+		want, err := base64.StdEncoding.DecodeString(c.want)
+		require.NoError(t, err)
+		require.True(t, matchV2(want, header, resources, exampleSecret), "%s:\n%s%s", c.name, header, resources[0])
 	}
 }
 

@@ -100,11 +100,11 @@ func (v *Verifier) verifyHeader(r *Request) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	t, ok := requestTime(r)
+	t, timestamp, ok := requestTime(r)
 	if !ok {
 		return nil, s3err.NewMessage(s3err.AccessDenied, "AWS authentication requires a valid Date or x-amz-date header")
 	}
-	p.timestamp = t.Format(dateLayout)
+	p.timestamp = timestamp
 	if p.date != p.timestamp[:8] {
 		return nil, malformed(false, "Invalid credential date. This date is not the same as X-Amz-Date.")
 	}
@@ -167,8 +167,8 @@ func (v *Verifier) verifyPresigned(r *Request) (*Result, error) {
 
 // checkPresignedTime checks that a presigned URL is valid now. expiresText is X-Amz-Expires as sent.
 func (v *Verifier) checkPresignedTime(p *signedParts, expires time.Duration, expiresText string) error {
-	t, err := time.Parse(dateLayout, p.timestamp)
-	if err != nil {
+	t, ok := parseTimestamp(p.timestamp)
+	if !ok {
 		return malformed(true, "X-Amz-Date must be in the ISO8601 Long Format \"yyyyMMdd'T'HHmmss'Z'\"")
 	}
 	if p.date != p.timestamp[:8] {
@@ -223,7 +223,7 @@ func (v *Verifier) verifySignature(r *Request, p *signedParts, payload Payload, 
 		res.URLSignature = strings.ToLower(p.signature)
 	}
 	if payload.Kind.SignedChunks() {
-		res.Chunks = &ChunkVerifier{key: key, timestamp: p.timestamp, scope: p.scope(), previous: strings.ToLower(p.signature)}
+		res.Chunks = &ChunkVerifier{key: key, timestamp: p.timestamp, scope: p.scope, previous: strings.ToLower(p.signature)}
 	}
 	return res, nil
 }
@@ -234,33 +234,33 @@ func (v *Verifier) match(r *Request, fields head.Fields, p *signedParts, secret 
 	ck := cacheKey{p.accessKey, secret, p.date, p.region}
 	key, cached := v.cache.get(ck)
 	if !cached {
-		key = deriveKey(secret, p.date, p.region, p.service)
+		key = &derivedKey{key: deriveKey(secret, p.date, p.region, p.service)}
 	}
 	var buf [1024]byte // enough for most requests; on the stack
 	canonical, complete := p.appendCanonical(buf[:0], r, fields, encodedForm)
-	toSign := p.stringToSign(canonical)
-	matches := complete && p.matches(key, toSign)
+	matches := complete && p.matches(key, canonical)
 	if complete && !matches {
 		raw, _ := p.appendCanonical(nil, r, fields, rawForm)
-		matches = !bytes.Equal(raw, canonical) && p.matches(key, p.stringToSign(raw))
+		matches = !bytes.Equal(raw, canonical) && p.matches(key, raw)
 	}
 	if !matches {
-		return key, p.mismatch(canonical, toSign)
+		return signingKey{}, p.mismatch(canonical)
 	}
 	if !cached {
 		v.cache.put(ck, key)
 	}
-	return key, nil
+	return key.key, nil
 }
 
-// matches reports whether the client's signature is that of a string.
-func (p *signedParts) matches(key signingKey, toSign string) bool {
+// matches reports whether the client's signature is that of a canonical request.
+func (p *signedParts) matches(key *derivedKey, canonical []byte) bool {
 	var given [32]byte
 	if len(p.signature) != hex.EncodedLen(len(given)) {
 		return false
 	}
 	_, err := hex.Decode(given[:], []byte(p.signature))
-	sum := hmacSHA256(key[:], toSign)
+	var buf [256]byte // on the stack
+	sum := key.sign(p.appendStringToSign(buf[:0], canonical))
 	return hmac.Equal(sum[:], given[:]) && err == nil
 }
 
@@ -283,10 +283,10 @@ const maxShown = 4 << 10
 
 // mismatch returns an error with the string that was signed, as Amazon does. It contains only data
 // of the client.
-func (p *signedParts) mismatch(canonical []byte, toSign string) error {
+func (p *signedParts) mismatch(canonical []byte) error {
 	return s3err.New(s3err.SignatureDoesNotMatch).
 		With("AWSAccessKeyId", p.accessKey).
-		With("StringToSign", toSign).
+		With("StringToSign", string(p.appendStringToSign(nil, canonical))).
 		With("SignatureProvided", p.signature[:min(len(p.signature), 128)]).
 		With("CanonicalRequest", shown(string(canonical)))
 }

@@ -232,9 +232,9 @@ func TestAnonymous(t *testing.T) {
 func TestKeyCacheIsBoundedAndKeepsWhatIsUsed(t *testing.T) {
 	c := newKeyCache(8)
 	hot := cacheKey{accessKey: "hot"}
-	c.put(hot, signingKey{1})
+	c.put(hot, &derivedKey{})
 	for i := range 1000 {
-		c.put(cacheKey{accessKey: "k", date: time.Unix(int64(i), 0).String()}, signingKey{})
+		c.put(cacheKey{accessKey: "k", date: time.Unix(int64(i), 0).String()}, &derivedKey{})
 		_, ok := c.get(hot)
 		require.True(t, ok)
 		require.LessOrEqual(t, len(c.young)+len(c.old), 8)
