@@ -1,6 +1,9 @@
 package tablet
 
 import (
+	"encoding/binary"
+	"slices"
+
 	"catena/chain/codec"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -19,14 +22,17 @@ type enc struct{ codec.Encoder }
 
 // newValue starts a value with its header.
 func newValue() *enc {
-	return &enc{codec.Encoder{B: append(make([]byte, 0, 192), formatVersion, 0, 0)}}
+	return &enc{codec.Encoder{B: append(make([]byte, 0, 256), formatVersion, 0, 0)}}
 }
 
 // msg appends a nested message, even if it is empty.
 func (e *enc) msg(n codec.Number, fn func(*enc)) {
-	var sub enc
-	fn(&sub)
-	e.Raw(n, sub.B)
+	e.B = protowire.AppendTag(e.B, n, protowire.BytesType)
+	at := len(e.B)
+	e.B = append(e.B, 0) // the length, which is not known yet and usually takes one byte
+	fn(e)
+	var buf [binary.MaxVarintLen64]byte
+	e.B = slices.Replace(e.B, at, at+1, protowire.AppendVarint(buf[:0], uint64(len(e.B)-at-1))...)
 }
 
 // checkHeader checks a value's header and returns its fields.

@@ -1,6 +1,10 @@
 package tablet
 
-import "catena/chain/codec"
+import (
+	"slices"
+
+	"catena/chain/codec"
+)
 
 // maxEntryRows limits the rows of an entry. DeleteMany creates at most three per key, ReleaseDone
 // two per part.
@@ -12,6 +16,7 @@ const maxBody = 8 << 20
 // encodeRows encodes an entry's body.
 func encodeRows(r *Rows) []byte {
 	e := newValue()
+	e.B = slices.Grow(e.B, r.encodedSize())
 	for i := range r.Puts {
 		p := &r.Puts[i]
 		e.msg(1, func(e *enc) {
@@ -28,6 +33,22 @@ func encodeRows(r *Rows) []byte {
 	e.Sint(5, r.Bytes)
 	return e.B
 }
+
+// encodedSize returns about how many bytes the fields of the rows take.
+func (r *Rows) encodedSize() int {
+	const framing = 12
+	size := framing
+	for i := range r.Puts {
+		size += framing + len(r.Puts[i].Key) + len(r.Puts[i].Value)
+	}
+	for _, d := range r.Deletes {
+		size += framing + len(d)
+	}
+	return size
+}
+
+// usualRows is the number of rows that the PUT of a small object writes: body, object and op.
+const usualRows = 3
 
 func decPut(p *Put, f codec.Field) error {
 	switch f.Num {
@@ -46,7 +67,7 @@ func decPut(p *Put, f codec.Field) error {
 // header of every value, so that the replica stops before it applies a row that it cannot read
 // later.
 func DecodeRows(body []byte) (Rows, error) {
-	var r Rows
+	r := Rows{Puts: make([]Put, 0, usualRows)}
 	payloads := 0
 	err := decodeValue("entry", body, maxBody, func(f codec.Field) error {
 		switch f.Num {

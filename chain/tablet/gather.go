@@ -37,6 +37,7 @@ func (m *Machine) Gather(cmd index.Command, r Reader) (index.ReadSet, error) {
 	if !ok {
 		return nil, fmt.Errorf("tablet: cannot gather rows for a %T", cmd)
 	}
+	m.updateOverlay()
 	x := &gatherer{m: m, r: r, read: &ReadSet{rows: make(map[string][]byte, 4)}}
 	if c.check() != "" || !m.owns(c) {
 		return x.read, nil // Evaluate refuses it without reading rows

@@ -3,6 +3,7 @@ package tablet
 import (
 	"bytes"
 	"encoding/binary"
+	"strings"
 
 	"catena/chain"
 	"catena/chain/codec"
@@ -75,13 +76,13 @@ func appendEscaped(b []byte, key string) []byte { return append(appendOpen(b, ke
 // appendOpen is like appendEscaped without the terminator. The result is the lowest key with that
 // prefix.
 func appendOpen(b []byte, key string) []byte {
-	for i := 0; i < len(key); i++ {
-		b = append(b, key[i])
-		if key[i] == 0 {
-			b = append(b, 0xFF)
+	for {
+		before, after, found := strings.Cut(key, "\x00")
+		if b = append(b, before...); !found {
+			return b
 		}
+		b, key = append(b, 0, 0xFF), after
 	}
-	return b
 }
 
 // unescape returns the user key and the bytes that follow it.
@@ -241,6 +242,10 @@ func (k *rowKey) tail(b []byte) bool {
 	copy(k.id[:], b)
 	return true
 }
+
+// IsBucketRow reports whether a key is that of a bucket row. Every command and query about an object reads one, and
+// they seldom change.
+func IsBucketRow(key []byte) bool { return len(key) > 0 && rowKind(key[0]) == kindBucket }
 
 // RowOwner returns the owner key (bucketID, user key) of a row. ok is false for op rows, which
 // have no owner and which both children of a split inherit. An unknown kind is an error.

@@ -26,10 +26,11 @@ type Machine struct {
 	rev  uint64
 	time int64
 	// overlay contains the latest pending image of each row. Invariant: it is the combined effect
-	// of the entries in pending.
-	overlay map[string]image
-	pending []pendingEntry
-	ops     window
+	// of pending[:overlaid]. Only a head reads it, so updateOverlay adds the other entries when they are needed.
+	overlay  map[string]image
+	overlaid int
+	pending  []pendingEntry
+	ops      window
 }
 
 // image is the pending state of a row.
@@ -82,7 +83,7 @@ func (m *Machine) Load(r Reader, applied index.Applied) error {
 // Reload implements index.Machine. The driver has already called Load.
 func (m *Machine) Reload(applied index.Applied) {
 	clear(m.overlay)
-	m.pending = nil
+	m.pending, m.overlaid = nil, 0
 	m.rev, m.time, m.committed = applied.Rev, applied.Time, applied.Time
 }
 
@@ -93,7 +94,6 @@ func (m *Machine) Append(e *index.Entry) error {
 		return err
 	}
 	p := pendingEntry{seq: e.Seq, rev: m.rev, time: m.time, rows: rows}
-	m.addToOverlay(&p)
 	for i := range rows.Puts {
 		if rowKind(rows.Puts[i].Key[0]) == kindOp {
 			k, _ := parseRowKey(rows.Puts[i].Key)
@@ -111,14 +111,17 @@ func (m *Machine) Append(e *index.Entry) error {
 	return nil
 }
 
-// addToOverlay adds an entry's rows to the overlay.
-func (m *Machine) addToOverlay(p *pendingEntry) {
-	for i := range p.rows.Puts {
-		put := &p.rows.Puts[i]
-		m.overlay[string(put.Key)] = image{seq: p.seq, value: put.Value}
-	}
-	for _, d := range p.rows.Deletes {
-		m.overlay[string(d)] = image{seq: p.seq, deleted: true}
+// updateOverlay adds the rows of all pending entries to the overlay.
+func (m *Machine) updateOverlay() {
+	for ; m.overlaid < len(m.pending); m.overlaid++ {
+		p := &m.pending[m.overlaid]
+		for i := range p.rows.Puts {
+			put := &p.rows.Puts[i]
+			m.overlay[string(put.Key)] = image{seq: p.seq, value: put.Value}
+		}
+		for _, d := range p.rows.Deletes {
+			m.overlay[string(d)] = image{seq: p.seq, deleted: true}
+		}
 	}
 }
 
@@ -127,11 +130,8 @@ func (m *Machine) Commit(seq uint64) {
 	n := 0
 	for ; n < len(m.pending) && m.pending[n].seq <= seq; n++ {
 		p := &m.pending[n]
-		for i := range p.rows.Puts {
-			m.removeFromOverlay(p.rows.Puts[i].Key, p.seq)
-		}
-		for _, d := range p.rows.Deletes {
-			m.removeFromOverlay(d, p.seq)
+		if n < m.overlaid {
+			m.removeFromOverlay(p)
 		}
 		m.ops.commit(&p.ops)
 		p.rows = Rows{}
@@ -140,16 +140,24 @@ func (m *Machine) Commit(seq uint64) {
 			m.committed = m.pending[n+1].time
 		}
 	}
-	m.pending = m.pending[n:]
+	m.pending, m.overlaid = m.pending[n:], max(m.overlaid-n, 0)
 	if len(m.pending) == 0 {
 		m.pending = nil
 	}
 }
 
-// removeFromOverlay removes a row's image from the overlay if no later entry wrote it.
-func (m *Machine) removeFromOverlay(key []byte, seq uint64) {
-	if im, ok := m.overlay[string(key)]; ok && im.seq <= seq {
-		delete(m.overlay, string(key))
+// removeFromOverlay removes the images of an entry's rows, unless a later entry wrote them.
+func (m *Machine) removeFromOverlay(p *pendingEntry) {
+	remove := func(key []byte) {
+		if im, ok := m.overlay[string(key)]; ok && im.seq <= p.seq {
+			delete(m.overlay, string(key))
+		}
+	}
+	for i := range p.rows.Puts {
+		remove(p.rows.Puts[i].Key)
+	}
+	for _, d := range p.rows.Deletes {
+		remove(d)
 	}
 }
 
@@ -162,9 +170,7 @@ func (m *Machine) Truncate(seq uint64) {
 		m.pending = m.pending[:n-1]
 	}
 	clear(m.overlay)
-	for i := range m.pending {
-		m.addToOverlay(&m.pending[i])
-	}
+	m.overlaid = 0
 }
 
 // lastPending returns the seq of the latest pending entry, or 0 if there is none.

@@ -64,13 +64,6 @@ func decMeta(m *Meta, f codec.Field) error {
 	return nil
 }
 
-func (m *Meta) listedField(f codec.Field) error {
-	if f.Num > 2 {
-		return nil
-	}
-	return decMeta(m, f)
-}
-
 func (e *enc) checksum(n codec.Number, c *Checksum) {
 	if c.Algorithm == 0 {
 		return
@@ -187,9 +180,12 @@ func decPartSize(p *PartSize, f codec.Field) error {
 // etag encodes hex MD5 and "hex MD5-N" as bytes, and anything else as text.
 func (e *enc) etag(n codec.Number, etag string) {
 	sum, parts, dash := strings.Cut(etag, "-")
-	raw, err := hex.DecodeString(sum)
-	count, cerr := strconv.ParseUint(parts, 10, 32)
-	if dash && (cerr != nil || strconv.FormatUint(count, 10) != parts || count == 0) || err != nil || len(raw) != 16 || strings.ToLower(sum) != sum {
+	var count uint64
+	if dash {
+		count, _ = strconv.ParseUint(parts, 10, 32) // checked below
+	}
+	raw, err := hex.AppendDecode(make([]byte, 0, 16), []byte(sum))
+	if dash && (count == 0 || strconv.FormatUint(count, 10) != parts) || err != nil || len(raw) != 16 || strings.ToLower(sum) != sum {
 		e.msg(n, func(e *enc) { e.String(3, etag) })
 		return
 	}

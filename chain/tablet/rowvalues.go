@@ -65,23 +65,6 @@ func decObject(b []byte) (*Object, error) {
 	return o, decodeValue("object row", b, MaxValue, o.field)
 }
 
-// decListed decodes an object row for a listing. It leaves out the layout, the parts, and the metadata except for
-// Owner and StorageClass, which take most of the time.
-func decListed(b []byte) (*Object, error) {
-	o := &Object{VersionID: NullVersion}
-	return o, decodeValue("object row", b, MaxValue, o.listedField)
-}
-
-func (o *Object) listedField(f codec.Field) error {
-	switch f.Num {
-	case 8:
-		return f.Fields(o.Meta.listedField)
-	case 9, 12, 13:
-		return nil
-	}
-	return o.field(f)
-}
-
 func (u *Upload) fields(e *enc) {
 	e.Sint(1, u.Initiated)
 	e.msg(2, func(e *enc) { e.meta(&u.Meta) })
