@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/index"
 	"catena/objectd/store"
 )
 
@@ -194,12 +195,22 @@ func (a *actor) loop(handle func(any)) {
 	for items := a.box.take(nil); items != nil; items = a.box.take(buf) {
 		for i, it := range items {
 			items[i] = nil // release the memory
-			handle(it)
+			if i+1 == len(items) || !covers(items[i+1], it) {
+				handle(it)
+			}
 		}
 		if buf = items; cap(buf) > keptItems {
 			buf = nil
 		}
 	}
+}
+
+// covers reports whether an item makes the one before it unnecessary. Durable covers all earlier tokens. So the entries
+// of one sync are committed in one step, with one batch of rows and one message to each neighbor.
+func covers(next, item any) bool {
+	a, ok := item.(index.Durable)
+	b, nextOK := next.(index.Durable)
+	return ok && nextOK && a.Token <= b.Token
 }
 
 // handle handles one item. A replica that has ended refuses requests, but can still be

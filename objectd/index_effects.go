@@ -20,14 +20,32 @@ const (
 
 // carryOut executes the machine's effects in order. It stops if the replica ends.
 func (r *indexReplica) carryOut(effects []index.Effect) {
-	for _, e := range effects {
-		if r.ended.Load() {
-			return
+	for len(effects) > 0 && !r.ended.Load() {
+		n := countApplies(effects)
+		if n == 0 {
+			r.do(effects[0])
+		} else if err := r.apply(effects[:n]...); err != nil {
+			r.fail(err)
 		}
-		r.do(e)
+		effects = effects[max(n, 1):]
 	}
 }
 
+// maxApplies is the number of entries that are applied in one batch at most.
+const maxApplies = 32
+
+// countApplies returns how many of the first effects to apply in one batch.
+func countApplies(effects []index.Effect) (n int) {
+	for n < min(len(effects), maxApplies) {
+		if _, ok := effects[n].(index.Apply); !ok {
+			break
+		}
+		n++
+	}
+	return n
+}
+
+// do executes any effect but Apply.
 func (r *indexReplica) do(effect index.Effect) {
 	st := r.disk.st
 	switch e := effect.(type) {
@@ -43,12 +61,6 @@ func (r *indexReplica) do(effect index.Effect) {
 		st.Append(r.durable(e.Token), store.BeginInstall(r.key))
 	case index.Send:
 		r.node.cfg.Switch.send(e.Env, chain.KindIndex)
-	case index.Apply:
-		r.disk.begin()
-		if err := r.apply(e); err != nil {
-			r.fail(err)
-		}
-		r.disk.end()
 	case index.Reply:
 		answer, _ := e.Answer.(tablet.Answer) // nil with an error
 		r.waiting.answer(e.ID, answer, e.Err)
@@ -99,12 +111,20 @@ func (a *actor) notify(item func() any) func(error) {
 	}
 }
 
-func (r *indexReplica) apply(e index.Apply) error {
-	rows, err := tablet.DecodeRows(e.Entry.Body)
-	if err != nil {
-		return err
+// apply executes effects of type Apply.
+func (r *indexReplica) apply(effects ...index.Effect) error {
+	r.disk.begin()
+	defer r.disk.end()
+	entries := make([]store.Committed, len(effects))
+	for i, effect := range effects {
+		e := effect.(index.Apply)
+		rows, err := tablet.DecodeRows(e.Entry.Body)
+		if err != nil {
+			return err
+		}
+		entries[i] = store.Committed{Entry: e.Entry, Rows: rows, After: e.After}
 	}
-	return r.disk.st.Apply(r.key, e.Entry, e.After, rows)
+	return r.disk.st.Apply(r.key, entries...)
 }
 
 // publish makes the lease visible to readers. A zero Until revokes it.

@@ -72,17 +72,7 @@ func (r *indexReplica) query(q tablet.Query) (tablet.Result, error) {
 		return tablet.Result{}, r.refusal(chain.RefusedFailed, err.Error())
 	}
 	defer rd.Close()
-	end := began.Add(int64(r.node.cfg.ScanFor))
-	yielded := began
-	stop := func() bool {
-		now := r.node.cfg.Clock.Now().Mono
-		if now >= yielded.Add(int64(yieldAfter)) {
-			runtime.Gosched()
-			yielded = now
-		}
-		return now >= end
-	}
-	view := tablet.View{Tablet: r.tablet, Applied: rd.Applied(), Stop: stop}
+	view := tablet.View{Tablet: r.tablet, Applied: rd.Applied(), Stop: r.limitScan(began)}
 	res, err := tablet.Run(&q, view, rowReader{rd, r})
 	if err != nil {
 		r.reportDamage(err)
@@ -95,6 +85,19 @@ func (r *indexReplica) query(q tablet.Query) (tablet.Result, error) {
 		return tablet.Result{}, r.refusal(chain.RefusedNoLease, "")
 	}
 	return res, nil
+}
+
+// limitScan returns the Stop function of a query that began at the given time.
+func (r *indexReplica) limitScan(began chain.Instant) func() bool {
+	end, yielded := began.Add(int64(r.node.cfg.ScanFor)), began
+	return func() bool {
+		now := r.node.cfg.Clock.Now().Mono
+		if now >= yielded.Add(int64(yieldAfter)) {
+			runtime.Gosched()
+			yielded = now
+		}
+		return now >= end
+	}
 }
 
 // currentLease returns the epoch of the read lease, the current time, and whether the lease is valid

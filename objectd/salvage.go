@@ -92,10 +92,7 @@ func (r *indexReplica) planSalvage(rec store.Recovered) (err error) {
 // salvage applies the entries that planSalvage chose, and removes them from found.
 func (r *indexReplica) salvage() error {
 	for _, after := range r.salvagePlan {
-		r.disk.begin()
-		err := r.apply(index.Apply{Entry: r.found.Entries[0], After: after})
-		r.disk.end()
-		if err != nil {
+		if err := r.apply(index.Apply{Entry: r.found.Entries[0], After: after}); err != nil {
 			return err
 		}
 		r.found.Applied, r.found.Entries, r.found.Retained = after, r.found.Entries[1:], nil

@@ -205,8 +205,8 @@ func errRangeChanged(cfg chain.Config) error {
 
 // isKind reports whether an error is a refusal of this kind.
 func isKind(err error, k chain.RefusalKind) bool {
-	var r *chain.Refusal
-	return errors.As(err, &r) && r.Kind == k
+	r, ok := errors.AsType[*chain.Refusal](err)
+	return ok && r.Kind == k
 }
 
 // isFinal reports whether an error is a refusal that a retry cannot change.

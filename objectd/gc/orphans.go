@@ -49,7 +49,8 @@ func (w *Worker) scanEarlier(ctx context.Context) {
 func (w *Worker) interruptScan(ctx context.Context) {
 	select {
 	case <-w.room.requested:
-		w.runRequestedPass(ctx, 0)
+		defer close(w.room.begin())
+		w.runPass(ctx, w.passForRoom)
 	default:
 		if w.nearlyFull() {
 			w.runPass(ctx, w.Pass)

@@ -95,23 +95,17 @@ func (w *Worker) MakeRoom(ctx context.Context) bool {
 
 // makeRoom runs a requested pass, and pauses. It also looks for the orphans of earlier processes if that is due.
 func (w *Worker) makeRoom(ctx context.Context) {
-	var wait time.Duration
-	if w.nextEarlierScan.IsZero() && w.isEarlierScanDue() {
-		wait = firstScanWait
+	passDone := w.room.begin()
+	w.runPass(ctx, w.passForRoom)
+	if w.nextEarlierScan.IsZero() && w.isEarlierScanDue() { // only now, because the disk may have filled during the pass
+		w.room.extendRetries(w.cfg.Now(), firstScanWait)
 	}
-	w.runRequestedPass(ctx, wait)
+	close(passDone)
 	w.scanEarlier(ctx)
 	select {
 	case <-time.After(roomPause):
 	case <-ctx.Done():
 	}
-}
-
-// runRequestedPass runs a pass and answers the callers of MakeRoom. They retry for at least wait, even if it frees nothing.
-func (w *Worker) runRequestedPass(ctx context.Context, wait time.Duration) {
-	defer close(w.room.begin())
-	w.runPass(ctx, w.passForRoom)
-	w.room.extendRetries(w.cfg.Now(), wait)
 }
 
 // passForRoom is Pass for a full disk. It also ends the grace of objects that are being read, if their space is needed.

@@ -34,7 +34,7 @@ func TestWritesThatNeedNewFilesOutlastALossOfPermissions(t *testing.T) {
 		var errs []error
 		for seq := uint64(2); seq < 50; seq++ { // four segments
 			e := entryOf(seq, bodyRow("k"), chunkBytes(int(seq), 20_000))
-			errs = append(errs, appendAll(s, Entry(ix, e)), s.Apply(ix, e, after(e), bodyRow("k")))
+			errs = append(errs, appendAll(s, Entry(ix, e)), applyOne(s, ix, e, after(e), bodyRow("k")))
 		}
 		written <- errors.Join(append(errs, s.Maintain())...)
 	}()

@@ -125,7 +125,7 @@ func commit(t testing.TB, s *Store, k Key, e *index.Entry) {
 	require.NoError(t, appendAll(s, Entry(k, e)))
 	rows, err := decodeRows(e.Body)
 	require.NoError(t, err)
-	require.NoError(t, s.Apply(k, e, after(e), rows))
+	require.NoError(t, applyOne(s, k, e, after(e), rows))
 }
 
 func readRows(t testing.TB, s *Store, k Key) map[string]string {
@@ -212,7 +212,7 @@ func TestEntriesRowsAndPayloadsSurviveReopen(t *testing.T) {
 			require.Len(t, got[0].Retained, 4)
 			require.Equal(t, entryOf(2, bodyRow("big"), big), got[0].Retained[1])
 			require.Equal(t, want, readRows(t, s, ix))
-			require.NoError(t, s.Apply(ix, pending, after(pending), putRow("q", "5")))
+			require.NoError(t, applyOne(s, ix, pending, after(pending), putRow("q", "5")))
 			want["q"] = "5"
 			require.Equal(t, want, readRows(t, s, ix))
 			require.NoError(t, s.Close())
@@ -273,4 +273,9 @@ func TestChunks(t *testing.T) {
 	s = open(t, fs)
 	check(s)
 	require.NoError(t, s.Close())
+}
+
+// applyOne applies a single entry.
+func applyOne(s *Store, k Key, e *index.Entry, after index.Applied, rows tablet.Rows) error {
+	return s.Apply(k, Committed{Entry: e, Rows: rows, After: after})
 }

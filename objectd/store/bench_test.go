@@ -56,7 +56,7 @@ func BenchmarkAppend(b *testing.B) {
 								b.Error(err)
 								return
 							}
-							if err := s.Apply(k, e, after(e), rows); err != nil {
+							if err := applyOne(s, k, e, after(e), rows); err != nil {
 								b.Error(err)
 								return
 							}

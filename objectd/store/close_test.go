@@ -78,7 +78,7 @@ func TestCloseDoesNotWaitForSpace(t *testing.T) {
 		applied := make(chan error, 1)
 		go func() {
 			e := entryOf(sent, bodyRow("big"), chunkBytes(3, 5000))
-			applied <- s.Apply(ix, e, index.Applied{Seq: sent}, bodyRow("big"))
+			applied <- applyOne(s, ix, e, index.Applied{Seq: sent}, bodyRow("big"))
 		}()
 		f.Fail(vfs.OpWrite|vfs.OpSyncData, func(op vfs.Op) bool { return strings.Contains(op.Name, segDir) }, -1, false, nil)
 		require.NoError(t, closeSoon(t, s))
@@ -145,7 +145,7 @@ func TestCloseOnAFullDiskSkipsTheFlush(t *testing.T) {
 	for i := uint64(1); i <= n; i++ {
 		e := entryOf(i, bodyRow("k"), chunkBytes(int(i), 300))
 		require.NoError(t, appendAll(s, Entry(ix, e)))
-		require.NoError(t, s.Apply(ix, e, index.Applied{Seq: i}, bodyRow("k")))
+		require.NoError(t, applyOne(s, ix, e, index.Applied{Seq: i}, bodyRow("k")))
 	}
 	mem.SetCapacity(1)
 	require.NoError(t, closeSoon(t, s))

@@ -84,8 +84,8 @@ type Config struct {
 	// openSegments is the number of segment files that stay open. Tests lower it. Default:
 	// half of OpenFiles.
 	openSegments int
-	// minDirect is the size of the smallest chunk whose writes bypass the page cache. Smaller ones would save little
-	// processor time, and their first read would cost a seek. Tests lower it. Default: 512 KiB.
+	// minDirect is the size of the smallest chunk whose writes bypass the page cache. Tests lower it. Default:
+	// chain.LargeChunk.
 	minDirect uint32
 }
 
@@ -116,7 +116,7 @@ func (c *Config) setDefaults() {
 	c.forwardFrom = cmp.Or(c.forwardFrom, 4)
 	c.copyBytes = cmp.Or(c.copyBytes, min(256<<10, c.SegmentSize/4))
 	c.openSegments = cmp.Or(c.openSegments, c.OpenFiles/2)
-	c.minDirect = cmp.Or(c.minDirect, 512<<10)
+	c.minDirect = cmp.Or(c.minDirect, chain.LargeChunk)
 	if c.OnDamage == nil {
 		c.OnDamage = func(Key, error) {}
 	}

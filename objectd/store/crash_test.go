@@ -129,7 +129,7 @@ func (r *run) applySome(p *mreplica) {
 		p.applied++
 		p.committed = max(p.committed, p.applied)
 		r.m.mu.Unlock()
-		require.NoError(r.t, r.s.Apply(p.key, o.entry, after(o.entry), o.rows))
+		require.NoError(r.t, applyOne(r.s, p.key, o.entry, after(o.entry), o.rows))
 	}
 }
 

@@ -54,7 +54,7 @@ func workload(t *testing.T, s *Store, m *model) error {
 		m.mu.Lock()
 		idx.applied = e.Seq
 		m.mu.Unlock()
-		if err := s.Apply(ix, e, after(e), rows); err != nil {
+		if err := applyOne(s, ix, e, after(e), rows); err != nil {
 			return err
 		}
 		n := int(i) + 1
@@ -173,7 +173,7 @@ func TestFailureUnblocksPendingCalls(t *testing.T) {
 			if err == nil {
 				t.Error("acknowledged without a sync")
 			}
-			if err := s.Apply(ix, e, after(e), putRow("a", "b")); err == nil {
+			if err := applyOne(s, ix, e, after(e), putRow("a", "b")); err == nil {
 				t.Error("applied without a sync")
 			}
 		}()

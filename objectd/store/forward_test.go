@@ -74,7 +74,7 @@ func TestLiveRecordsAreCopiedForward(t *testing.T) {
 			for _, e := range f.Entries {
 				rows, err := decodeRows(e.Body)
 				require.NoError(t, err)
-				require.NoError(t, s.Apply(f.Key, e, after(e), rows))
+				require.NoError(t, applyOne(s, f.Key, e, after(e), rows))
 			}
 		}
 		check(s)
@@ -100,7 +100,7 @@ func TestRowWithAPendingDeleteIsNotCopiedForward(t *testing.T) {
 	require.NoError(t, s.maintenance.recycleLog(true))
 	require.Nil(t, s.maintenance.copying, "it would scan the rows again and again while the entry is pending")
 	s.maintenance.mu.Unlock()
-	require.NoError(t, s.Apply(ix, del, after(del), tablet.Rows{Deletes: [][]byte{[]byte("k")}}))
+	require.NoError(t, applyOne(s, ix, del, after(del), tablet.Rows{Deletes: [][]byte{[]byte("k")}}))
 	require.NoError(t, writeChunk(s, dt, 1, 100)) // keeps segment 3
 	fill(t, s)
 	require.NoError(t, s.Maintain())

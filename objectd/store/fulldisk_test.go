@@ -48,7 +48,7 @@ func fillWithSmallObjects(t *testing.T, mem *vfs.Mem) (s *Store, objects int) {
 			e := puts[i].entry()
 			rows, err := decodeRows(e.Body)
 			require.NoError(t, err)
-			require.NoError(t, s.Apply(ix, e, after(e), rows))
+			require.NoError(t, applyOne(s, ix, e, after(e), rows))
 		}
 		time.Sleep(time.Second) // Free must notice
 	}
@@ -71,7 +71,7 @@ func deleteObject(s *Store, seq uint64, i int) (finish func(t *testing.T, limit 
 		case <-time.After(limit):
 			require.FailNow(t, "the store accepts no delete", "entry %d", seq)
 		}
-		require.NoError(t, s.Apply(ix, e, after(e), rows))
+		require.NoError(t, applyOne(s, ix, e, after(e), rows))
 	}
 }
 
@@ -187,7 +187,7 @@ func TestAFullDiskRecoversAfterAPendingEntry(t *testing.T) {
 		pending := entryOf(1, putRow("k", "v"), nil)
 		require.NoError(t, appendAll(s, Entry(ix2, pending)))
 		finish := deleteUntilTheLogWaits(t, s, objects)
-		require.NoError(t, s.Apply(ix2, pending, after(pending), putRow("k", "v")))
+		require.NoError(t, applyOne(s, ix2, pending, after(pending), putRow("k", "v")))
 		finish(t, compactionTimeout)
 		time.Sleep(compactionTimeout)
 		require.False(t, s.WaitingForSpace())
@@ -232,7 +232,7 @@ func deleteAllWhileTheLogWaits(t *testing.T, replayBytes int64, pause time.Durat
 		synctest.Wait()
 	}
 	time.Sleep(pause)
-	require.NoError(t, s.Apply(ix, del, after(del), all))
+	require.NoError(t, applyOne(s, ix, del, after(del), all))
 	time.Sleep(time.Minute)
 	require.False(t, s.WaitingForSpace())
 	require.NoError(t, s.Close())

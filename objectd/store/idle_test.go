@@ -73,7 +73,7 @@ func TestSmallStoreReopensFast(t *testing.T) {
 	}
 	for i := range uint64(500) {
 		e := entryOf(i+1, putRow(fmt.Sprint("k", i), "v"), nil)
-		require.NoError(t, s.Apply(ix, e, after(e), putRow(fmt.Sprint("k", i), "v")))
+		require.NoError(t, applyOne(s, ix, e, after(e), putRow(fmt.Sprint("k", i), "v")))
 	}
 	require.NoError(t, s.Close())
 	start := time.Now()
@@ -221,7 +221,7 @@ func TestInvalidCalls(t *testing.T) {
 	require.ErrorIs(t, appendAll(s, created()), ErrInvalid)
 	require.ErrorIs(t, appendAll(s, State(ix, chain.KindData, nil)), ErrGone)
 	require.ErrorIs(t, appendAll(s, State(ix, chain.KindIndex, make([]byte, MinSegmentSize))), ErrInvalid)
-	require.ErrorIs(t, s.Apply(ix, entryOf(1, putRow("a", "b"), nil), after(entryOf(1, putRow("a", "b"), nil)), putRow("a", "b")), ErrInvalid)
+	require.ErrorIs(t, applyOne(s, ix, entryOf(1, putRow("a", "b"), nil), after(entryOf(1, putRow("a", "b"), nil)), putRow("a", "b")), ErrInvalid)
 	_, err := readChunk(s, dt, chunkID(1), 0, 1)
 	require.ErrorIs(t, err, ErrGone)
 	require.NoError(t, appendAll(s, CreateReplica(dt, chain.KindData)))

@@ -104,6 +104,7 @@ func (s *Store) settleReplica(r *Record) {
 	case *endInstallRecord:
 		rep.applied = c.applied
 		rep.pop(c.applied.Seq)
+		rep.hot.Store(newHotRows())
 	case *chunkRecord:
 		if c.replaced != nil {
 			rep.version.Add(1)

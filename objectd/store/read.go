@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"sync"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -17,56 +16,14 @@ import (
 	"catena/objectd/store/internal/wal"
 )
 
-// pins prevents the reuse of segments while a reader may use them. A reader pins the
-// generation in which it starts. What is retired in a generation may be reused when no
-// reader of that or an older generation is left.
-type pins struct {
-	mu    sync.Mutex
-	gen   uint64
-	count map[uint64]int
-}
-
-func (p *pins) pin() uint64 {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.count[p.gen]++
-	return p.gen
-}
-
-func (p *pins) unpin(gen uint64) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.count[gen]--; p.count[gen] == 0 {
-		delete(p.count, gen)
-	}
-}
-
-// retire starts a new generation and returns the previous one.
-func (p *pins) retire() uint64 {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.gen++
-	return p.gen - 1
-}
-
-// isClear reports whether no reader of gen or an older generation is left.
-func (p *pins) isClear(gen uint64) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for g := range p.count {
-		if g <= gen {
-			return false
-		}
-	}
-	return true
-}
-
 // Reader implements tablet.Reader on a snapshot of the rows. It is not safe for concurrent
 // use.
 type Reader struct {
-	s       *Store
-	key     Key
-	snap    *pebble.Snapshot
+	s    *Store
+	key  Key
+	snap *rows.Snapshot
+	// hot is nil if the rows changed while the snapshot was taken.
+	hot     *hotRows
 	gen     uint64
 	applied index.Applied
 	buf     []byte
@@ -75,23 +32,40 @@ type Reader struct {
 // Reader returns a reader on a snapshot of an index replica's rows. The caller must close it,
 // and should do so soon: segments cannot be reused while it is open.
 func (s *Store) Reader(k Key) (*Reader, error) {
-	if _, err := s.replica("read", k, chain.KindIndex); err != nil {
+	rep, err := s.replica("read", k, chain.KindIndex)
+	if err != nil {
 		return nil, err
 	}
-	r := &Reader{s: s, key: k, gen: s.pins.pin(), buf: replicaKey(k, subRows)}
-	r.snap = s.rows.NewSnapshot()
-	v, closer, err := r.snap.Get(metaKey(k, metaApplied))
-	if errors.Is(err, pebble.ErrNotFound) {
-		return r, nil
+	r := &Reader{s: s, key: k, gen: s.pins.pin(), buf: replicaKey(k, subRows), hot: rep.hot.Load()}
+	if r.snap = s.rows.Snapshot(); rep.hot.Load() != r.hot {
+		r.hot = nil
 	}
-	if err == nil {
-		r.applied, err = decodeApplied(v)
-		err = errors.Join(err, closer.Close())
-	}
-	if err != nil {
+	if err := r.loadApplied(); err != nil {
 		return nil, errors.Join(s.readError("read", k, err), r.Close())
 	}
 	return r, nil
+}
+
+// loadApplied sets applied.
+func (r *Reader) loadApplied() error {
+	if r.hot != nil {
+		if applied := r.hot.applied.Load(); applied != nil {
+			r.applied = *applied
+			return nil
+		}
+	}
+	v, closer, err := r.snap.Get(metaKey(r.key, metaApplied))
+	if errors.Is(err, pebble.ErrNotFound) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	applied, err := decodeApplied(v)
+	if r.applied = applied; err == nil && r.hot != nil {
+		r.hot.applied.Store(&applied)
+	}
+	return errors.Join(err, closer.Close())
 }
 
 // readError adds the operation and the replica to an error from reading the rows.
@@ -129,6 +103,14 @@ func (r *Reader) get(key []byte) (h rowHead, value []byte, ok bool, err error) {
 
 // Get implements tablet.Reader. The value of a body row is empty.
 func (r *Reader) Get(key []byte) (value []byte, ok bool, err error) {
+	if r.hot != nil && tablet.IsBucketRow(key) {
+		return r.bucketRow(key)
+	}
+	return r.value(key)
+}
+
+// value is Get without the cache.
+func (r *Reader) value(key []byte) (value []byte, ok bool, err error) {
 	h, v, ok, err := r.get(key)
 	if h.tag != tagValue {
 		v = nil

@@ -100,7 +100,7 @@ func requireHistory(t *testing.T, mem *vfs.Mem, h history) (words string) {
 		}
 		require.Equal(t, h[f.Applied.Seq], readRows(t, s, ix), "rows as of entry %d", f.Applied.Seq)
 		for _, e := range f.Entries {
-			require.NoError(t, s.Apply(ix, e, after(e), mustRows(t, e)))
+			require.NoError(t, applyOne(s, ix, e, after(e), mustRows(t, e)))
 		}
 	}
 	require.Equal(t, h[len(h)-1], readRows(t, s, ix))

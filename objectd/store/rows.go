@@ -54,53 +54,71 @@ func (s *Store) closeRows() error {
 	return db.Close()
 }
 
-// Apply applies a committed entry to the rows of an index replica. The entry must have been
-// appended to this store. If it is not durable yet, Apply waits. Each entry must be applied
-// once, in order.
-func (s *Store) Apply(k Key, e *index.Entry, after index.Applied, rows tablet.Rows) error {
+// Committed is an entry to apply, with its decoded rows and the position after it.
+type Committed struct {
+	Entry *index.Entry
+	Rows  tablet.Rows
+	After index.Applied
+}
+
+// Apply applies one or more committed entries to the rows of an index replica, atomically. The entries must have been
+// appended to this store. If they are not durable yet, Apply waits. Each entry must be applied once, in order.
+func (s *Store) Apply(k Key, entries ...Committed) error {
 	r, err := s.replica("apply", k, chain.KindIndex)
-	if err != nil {
-		return err
-	}
-	p, err := s.waitDurable(r, e)
 	if err != nil {
 		return err
 	}
 	b := s.rows.NewBatch()
 	defer b.Close()
-	if err := s.putRows(b, k, e, p.no, p.at, rows); err != nil {
+	w := rowWriter{s: s, batch: b, key: replicaKey(k, subRows), value: make([]byte, 0, 256)}
+	for i := range entries {
+		p, err := s.waitDurable(r, entries[i].Entry)
+		if err != nil {
+			return err
+		}
+		if err := w.write(&entries[i], p); err != nil {
+			return s.failure.Fail("apply", err)
+		}
+	}
+	after := entries[len(entries)-1].After
+	if err := b.Set(metaKey(k, metaApplied), appendApplied(w.value[:0], after), nil); err != nil {
 		return s.failure.Fail("apply", err)
 	}
-	if err := b.Set(metaKey(k, metaApplied), appendApplied(nil, after), nil); err != nil {
-		return s.failure.Fail("apply", err)
-	}
+	hot := r.hot.Swap(nil).next(entries)
 	return s.rows.Commit(b, func() {
+		r.hot.Store(hot)
 		r.mu.Lock()
 		r.applied = after
 		r.version.Add(1)
 		r.pop(after.Seq)
 		r.mu.Unlock()
-		s.applied.Add(1)
+		s.applied.Add(uint64(len(entries)))
 	})
 }
 
-// putRows adds the changes of an entry to a batch.
-func (s *Store) putRows(b *pebble.Batch, k Key, e *index.Entry, no uint64, at wal.Place, rows tablet.Rows) error {
-	key := replicaKey(k, subRows)
-	head := rowHead{inc: at.Inc, rev: e.Rev, origin: no}
-	var val []byte
-	for i := range rows.Puts {
-		p := &rows.Puts[i]
-		key = append(key[:prefixLen], p.Key...)
-		val = s.appendPut(val[:0], head, p, e.Payload, at)
-		s.reserveForRow(key, val)
-		if err := b.Set(key, val, nil); err != nil {
+// rowWriter adds the changes of entries to a batch.
+type rowWriter struct {
+	s     *Store
+	batch *pebble.Batch
+	// key and value are reused for each row. key begins with the replica's prefix.
+	key, value []byte
+}
+
+// write adds the changes of an entry whose record is p.
+func (w *rowWriter) write(c *Committed, p pendingEntry) error {
+	head := rowHead{inc: p.at.Inc, rev: c.Entry.Rev, origin: p.no}
+	for i := range c.Rows.Puts {
+		put := &c.Rows.Puts[i]
+		w.key = append(w.key[:prefixLen], put.Key...)
+		w.value = w.s.appendPut(w.value[:0], head, put, c.Entry.Payload, p.at)
+		w.s.reserveForRow(w.key, w.value)
+		if err := w.batch.Set(w.key, w.value, nil); err != nil {
 			return err
 		}
 	}
-	for _, d := range rows.Deletes {
-		key = append(key[:prefixLen], d...)
-		if err := b.Delete(key, nil); err != nil {
+	for _, key := range c.Rows.Deletes {
+		w.key = append(w.key[:prefixLen], key...)
+		if err := w.batch.Delete(w.key, nil); err != nil {
 			return err
 		}
 	}

@@ -87,7 +87,7 @@ func requireEnded(t *testing.T, s *Store) {
 	h, e := headerOf(7, 10), entryOf(99, putRow("a", "b"), nil)
 	calls := map[string]func() error{
 		"Append":      func() error { return appendAll(s, State(ix, chain.KindIndex, []byte("x"))) },
-		"Apply":       func() error { return s.Apply(ix, e, after(e), putRow("a", "b")) },
+		"Apply":       func() error { return applyOne(s, ix, e, after(e), putRow("a", "b")) },
 		"Applied":     func() error { _, err := s.Applied(ix); return err },
 		"Reader":      func() error { _, err := s.Reader(ix); return err },
 		"ReadPage":    func() error { _, err := s.ReadPage(ix, nil, 10, 1000); return err },

@@ -52,6 +52,9 @@ func (st *stager) commit() error {
 
 func (st *stager) stage(r *Record) error {
 	k := r.key
+	if r.installs() {
+		r.rep.hot.Store(nil)
+	}
 	switch c := r.content.(type) {
 	case *createRecord:
 		return st.batch(r).Set(metaKey(k, metaKind), []byte{byte(c.of)}, nil)
@@ -80,6 +83,19 @@ func (st *stager) stage(r *Record) error {
 		return st.drop(r, c)
 	}
 	return nil // Apply writes the rows of an entry, and the rows already contain an image
+}
+
+// installs reports whether a record is part of the installation of a snapshot.
+func (r *Record) installs() bool {
+	switch c := r.content.(type) {
+	case *truncateRecord:
+		return c.rev == 0
+	case *pageRecord:
+		return r.origin == 0
+	case *endInstallRecord:
+		return true
+	}
+	return false
 }
 
 // isReplayedCopy reports whether a record was copied forward and is now replayed. It replaces only the row

@@ -41,7 +41,7 @@ var ErrFields = &storeerr.Error{Kind: storeerr.Damaged, Op: "decode fields"}
 // Fields calls fn for every field in b.
 func Fields(b []byte, fn func(codec.Field) error) error {
 	err := codec.Fields("record", b, fn)
-	if bad := (*codec.Error)(nil); errors.As(err, &bad) {
+	if bad, ok := errors.AsType[*codec.Error](err); ok {
 		return &storeerr.Error{Kind: storeerr.Damaged, Op: "decode fields", Err: bad}
 	}
 	return err

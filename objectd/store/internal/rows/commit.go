@@ -68,6 +68,7 @@ func (d *DB) Commit(b *pebble.Batch, after func()) error {
 	if err := d.guard("apply rows", func() error { return d.Apply(b, pebble.NoSync) }); err != nil {
 		return err
 	}
+	d.shared.drop()
 	d.gate.wrote(int64(b.Len()))
 	if after != nil {
 		after()
@@ -132,6 +133,7 @@ func (d *DB) Close() error {
 	done := make(chan error, 1)
 	end := func() error {
 		d.stopPurger()
+		d.shared.drop()
 		if err := d.DB.Close(); !vfs.IsNoSpace(err) {
 			return err
 		}
