@@ -2,10 +2,13 @@ package s3api
 
 import (
 	"strconv"
+	"sync"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"catena/s3api/edge"
+	"catena/s3api/route"
+	"catena/s3api/stage"
 )
 
 // metrics holds the gateway's Prometheus collectors. Labels are operations, statuses and error
@@ -20,6 +23,9 @@ type metrics struct {
 	active    prometheus.Gauge
 	conns     prometheus.Gauge
 	overload  *prometheus.CounterVec
+
+	series       sync.Map // of outcome to *series
+	stageSeconds [len(stage.Times{})]prometheus.Observer
 }
 
 func newMetrics(reg prometheus.Registerer) (*metrics, error) {
@@ -44,6 +50,9 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 	for _, o := range edge.Overloads() {
 		m.overload.WithLabelValues(o.String())
 	}
+	for s := range m.stageSeconds {
+		m.stageSeconds[s] = m.stages.WithLabelValues(stage.Stage(s).String())
+	}
 	if reg == nil {
 		return m, nil
 	}
@@ -65,15 +74,39 @@ func (m *metrics) RequestStarted() { m.active.Inc() }
 // RequestDone implements edge.Observer.
 func (m *metrics) RequestDone(ev edge.Event) {
 	m.active.Dec()
-	op := ev.Op.String()
-	m.requests.WithLabelValues(op, strconv.Itoa(ev.Status), ev.Code).Inc()
-	m.seconds.WithLabelValues(op).Observe(ev.Total.Seconds())
-	m.firstByte.WithLabelValues(op).Observe(ev.FirstByte.Seconds())
+	of := m.seriesOf(outcome{ev.Op, ev.Status, ev.Code})
+	of.requests.Inc()
+	of.seconds.Observe(ev.Total.Seconds())
+	of.firstByte.Observe(ev.FirstByte.Seconds())
 	for s, d := range ev.Stages.All() {
-		m.stages.WithLabelValues(s.String()).Observe(d.Seconds())
+		m.stageSeconds[s].Observe(d.Seconds())
 	}
 	m.received.Add(float64(ev.Received))
 	m.sent.Add(float64(ev.Sent))
+}
+
+// outcome has the labels of a request.
+type outcome struct {
+	op     route.Operation
+	status int
+	code   string
+}
+
+// series has the metrics of an outcome.
+type series struct {
+	requests           prometheus.Counter
+	seconds, firstByte prometheus.Observer
+}
+
+// seriesOf returns the metrics of an outcome. It caches them, because a vector validates and hashes the labels at each call.
+func (m *metrics) seriesOf(o outcome) *series {
+	if s, ok := m.series.Load(o); ok {
+		return s.(*series)
+	}
+	op := o.op.String()
+	s := &series{m.requests.WithLabelValues(op, strconv.Itoa(o.status), o.code), m.seconds.WithLabelValues(op), m.firstByte.WithLabelValues(op)}
+	m.series.Store(o, s)
+	return s
 }
 
 // ConnOpened implements edge.Observer.

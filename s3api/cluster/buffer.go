@@ -28,7 +28,7 @@ func (b *buffer) take(n int) []byte {
 	b.bytes, _ = b.from.free[size].Get().(*[]byte)
 	if b.bytes == nil {
 		p := make([]byte, size*smallPiece)
-		if len(p) >= minContiguous {
+		if len(p) >= chain.LargeChunk {
 			adviseHugePages(p)
 		}
 		b.bytes = &p

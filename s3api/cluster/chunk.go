@@ -28,7 +28,7 @@ func (w *writer) start(k *chunk, size int) error {
 	defer beginDataWrite(w.ctx)()
 	k.size, k.used = size, size
 	w.chunks = append(w.chunks, k)
-	if k.held && k.memory == nil && size >= minContiguous {
+	if k.held && k.memory == nil && size >= chain.LargeChunk {
 		w.coalesce(k)
 	}
 	ctx, cancel := context.WithTimeout(w.ctx, w.r.c.cfg.WriteTimeout)
@@ -45,10 +45,6 @@ func (w *writer) start(k *chunk, size int) error {
 	}
 	return nil
 }
-
-// minContiguous is the size of the shortest chunk that gets contiguous memory. Only direct writes gain from it, and
-// stores write shorter chunks through the page cache.
-const minContiguous = 512 << 10
 
 // coalesce moves the frames of a chunk to reused memory that has room for all its bytes. Stores can write that to their disks
 // without another copy.

@@ -44,8 +44,8 @@ func kindOfRefusal(k chain.RefusalKind) objects.Kind {
 }
 
 func isRefusal(err error, kind chain.RefusalKind) bool {
-	var refusal *chain.Refusal
-	return errors.As(err, &refusal) && refusal.Kind == kind
+	refusal, ok := errors.AsType[*chain.Refusal](err)
+	return ok && refusal.Kind == kind
 }
 
 // statusError returns the operation's error for the status of an answer, or nil if it is OK. cond is

@@ -124,7 +124,7 @@ func (w *writer) reserve(k *chunk, n int) bool {
 	hold := &w.r.c.hold
 	switch {
 	case k.memory != nil:
-	case w.fast && k.size >= minContiguous && hold.takeAbove(int64(k.size)-k.charged, w.r.c.cfg.HoldBudget/2):
+	case w.fast && k.size >= chain.LargeChunk && hold.takeAbove(int64(k.size)-k.charged, w.r.c.cfg.HoldBudget/2):
 		k.charged = int64(k.size)
 		w.coalesce(k)
 	case hold.take(int64(n) - k.charged):

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -109,6 +110,9 @@ func (o *object) Range(ctx context.Context, off, n int64) (io.ReadCloser, error)
 	if off < 0 || n < 0 || off > o.row.Object.Size-n {
 		return nil, o.req.fail(objects.KindInvalidRange, "", nil)
 	}
+	if b := o.row.Bytes; off+n <= int64(len(b)) {
+		return inlineReader{bytes.NewBuffer(b[off : off+n])}, nil
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	rd := &reader{o: o, ctx: ctx, cancel: cancel, pos: off, left: n, ahead: make(chan piece, 1)}
 	rd.content = contentOf(o.req, o.ref, o.row, off)
@@ -120,6 +124,15 @@ func (o *object) Range(ctx context.Context, off, n int64) (io.ReadCloser, error)
 	}
 	return rd, nil
 }
+
+// inlineReader reads bytes that came with the row. They stay valid after Close.
+type inlineReader struct{ buf *bytes.Buffer }
+
+func (r inlineReader) Read(p []byte) (int, error) { return r.buf.Read(p) }
+func (inlineReader) Close() error                 { return nil }
+
+// Bytes returns the unread bytes without copying them.
+func (r inlineReader) Bytes() []byte { return r.buf.Bytes() }
 
 // ReadMemory returns how much of Config.ReadBudget is in use.
 func (c *Cluster) ReadMemory() int64 { return c.cfg.ReadBudget - c.reads.left() }

@@ -1,8 +1,8 @@
 package cluster
 
 import (
-	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"catena/chain/tablet"
@@ -32,17 +32,17 @@ func metaToRow(m objects.Meta) tablet.Meta {
 			out.Headers = append(out.Headers, tablet.Pair{Name: f.name, Value: *f.value})
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(m.User)) {
-		out.User = append(out.User, tablet.Pair{Name: name, Value: m.User[name]})
+	for name, value := range m.User {
+		out.User = append(out.User, tablet.Pair{Name: name, Value: value})
 	}
+	slices.SortFunc(out.User, func(a, b tablet.Pair) int { return strings.Compare(a.Name, b.Name) })
 	return out
 }
 
 func metaOfRow(m *tablet.Meta) objects.Meta {
 	out := objects.Meta{Owner: m.Owner, StorageClass: m.StorageClass}
-	fields := headerFields(&out.Headers)
 	for _, p := range m.Headers {
-		for _, f := range fields {
+		for _, f := range headerFields(&out.Headers) {
 			if f.name == p.Name {
 				*f.value = p.Value
 			}

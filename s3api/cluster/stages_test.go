@@ -64,7 +64,7 @@ func TestStages(t *testing.T) {
 			require.NoError(t, err)
 			defer r.Close()
 			for err == nil {
-				if _, err = r.(interface{ Next() ([]byte, error) }).Next(); err == nil {
+				if _, err = next(r); err == nil {
 					began := time.Now()
 					time.Sleep(4 * ms)
 					times.Record(stage.Send, began)
@@ -181,4 +181,14 @@ func TestTheTurnOfACommandIsNoWrite(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, stage.Times{stage.Queue: 5 * ms, stage.IndexWrite: 20 * ms}, times)
 	})
+}
+
+// next returns the next frame of a reader, as the handler of a GET does.
+func next(r io.Reader) ([]byte, error) {
+	if f, ok := r.(interface{ Next() ([]byte, error) }); ok {
+		return f.Next()
+	}
+	b := make([]byte, tablet.MaxInline)
+	n, err := r.Read(b)
+	return b[:n], err
 }

@@ -66,8 +66,9 @@ type conn struct {
 
 	entry connEntry
 	// evicted is closed when the connection is evicted.
-	evicted chan struct{}
-	pace    pace
+	evicted    chan struct{}
+	pace       pace
+	disconnect disconnectWatch
 	// interrupted is the waitKind in which the current request lost its slot.
 	interrupted atomic.Int32
 }
@@ -126,10 +127,13 @@ func (c *conn) next() error {
 	return nil
 }
 
+// noHead stands for a head that could not be read. Nothing modifies it.
+var noHead = &head.Head{ContentLength: head.UnknownLength}
+
 // readHead sets head and headErr. It returns an error if there is no request to respond to,
 // because the client closed the connection or sent nothing in time.
 func (c *conn) readHead() (err error) {
-	c.head, c.headErr = &head.Head{ContentLength: head.UnknownLength}, nil
+	c.head, c.headErr = noHead, nil
 	defer func() {
 		if v := recover(); v != nil {
 			c.srv.cfg.Logger.Error("panic while reading a request head", "panic", fmt.Sprint(v), "stack", string(debug.Stack()))
@@ -143,7 +147,6 @@ func (c *conn) readHead() (err error) {
 			return err
 		}
 	}
-	c.raw.SetReadDeadline(time.Now().Add(c.srv.cfg.HeadTimeout))
 	for scanned := 0; ; {
 		unread := (*c.buf)[c.r:c.w]
 		n, err := head.FindEnd(unread, scanned, c.srv.cfg.Head)
@@ -155,6 +158,9 @@ func (c *conn) readHead() (err error) {
 			c.head, c.headErr = head.Parse(unread[:n], c.srv.cfg.Head)
 			c.r += n
 			return nil
+		}
+		if scanned == 0 { // only now, because most heads arrive in one piece
+			c.raw.SetReadDeadline(time.Now().Add(c.srv.cfg.HeadTimeout))
 		}
 		scanned = len(unread)
 		if err := c.fill(); err != nil {
@@ -368,6 +374,7 @@ func (c *conn) Close() error {
 		return nil
 	}
 	c.closed = true
+	c.disconnect.close()
 	c.awaitReader(maxUnread, c.writeTimeout(), readPause)
 	c.endExchange()
 	c.lingeringClose()
@@ -397,7 +404,7 @@ func (c *conn) mayHaveInput() bool {
 // could lose the response.
 func (c *conn) lingeringClose() {
 	input := c.mayHaveInput()
-	if c.broken || (!input && unreadBytes(c.raw) == 0) {
+	if c.broken || (!input && unreadBytes(c.raw, 0) == 0) {
 		return
 	}
 	half, ok := c.raw.(interface{ CloseWrite() error })

@@ -2,6 +2,7 @@ package edge
 
 import (
 	"errors"
+	"math"
 	"sync/atomic"
 	"time"
 
@@ -14,20 +15,51 @@ const disconnectInterval = time.Second
 
 var errDisconnected = errors.New("client disconnected before the response")
 
-// cancelOnDisconnect cancels the request soon after its client has disconnected, until stop is
-// called. A handler that neither reads nor writes would not notice.
+// disconnectWatch cancels the request of a connection soon after its client has disconnected. A handler that neither
+// reads nor writes would not notice. As in net/http and nginx, a client that closes only its own side counts as
+// disconnected.
 //
-// As in net/http and nginx, a client that closes only its own side counts as disconnected.
-func (ex *exchange) cancelOnDisconnect() (stop func()) {
-	var stopped atomic.Bool
-	first := time.AfterFunc(disconnectInterval, func() {
-		for !stopped.Load() && !ex.cancelIfDisconnected() {
-			time.Sleep(disconnectInterval)
-		}
-	})
-	return func() {
-		stopped.Store(true)
-		first.Stop()
+// A busy connection has thousands of requests a second. They share one timer, which they do not move.
+type disconnectWatch struct {
+	request atomic.Pointer[exchange] // nil between handlers
+	armed   atomic.Bool
+	timer   *time.Timer // nil before the first request
+}
+
+// begin watches ex until end is called.
+func (w *disconnectWatch) begin(ex *exchange) {
+	if w.timer == nil {
+		w.timer = time.AfterFunc(math.MaxInt64, w.check)
+	}
+	w.request.Store(ex)
+	w.arm(disconnectInterval)
+}
+
+func (w *disconnectWatch) end() { w.request.Store(nil) }
+
+// close frees the timer, which keeps the connection's memory alive.
+func (w *disconnectWatch) close() {
+	if w.timer != nil {
+		w.timer.Stop()
+	}
+}
+
+func (w *disconnectWatch) arm(d time.Duration) {
+	if !w.armed.Swap(true) {
+		w.timer.Reset(d)
+	}
+}
+
+func (w *disconnectWatch) check() {
+	w.armed.Store(false)
+	ex := w.request.Load()
+	if ex == nil {
+		return
+	}
+	if age := time.Since(ex.start); age < disconnectInterval {
+		w.arm(disconnectInterval - age)
+	} else if !ex.cancelIfDisconnected() {
+		w.arm(disconnectInterval)
 	}
 }
 

@@ -26,9 +26,9 @@ func newDownloadBudget() *budget {
 // next returns the next frame of the stream when it is the turn of its client.
 func (f *frames) next() ([]byte, error) {
 	if f.length > maxWithoutTurn && f.leftInTurn <= 0 {
-		release := f.ex.awaitProcessor(f.ex.srv.downloads)
+		turn := f.ex.awaitProcessor(f.ex.srv.downloads)
 		runtime.Gosched()
-		release()
+		turn.release()
 		f.leftInTurn = bytesPerTurn
 	}
 	frame, err := f.s.Next()

@@ -36,9 +36,9 @@ type exchange struct {
 	ctx    context.Context
 	cancel context.CancelCauseFunc // a cause that is an *s3err.Error becomes the response
 	peer   peer
-	// signature and urlParty are set by joinParty.
+	// signature is that of a presigned URL. sharesURL is set if another network used the URL first. joinParty sets both.
 	signature string
-	urlParty  netip.Prefix
+	sharesURL bool
 
 	memory     *claim // for the document in the response, until it has been written
 	building   *claim // for the rows of a listing; nil for other requests
@@ -73,7 +73,8 @@ func (s *Server) serve(ctx *fasthttp.RequestCtx) {
 	s.cfg.Observer.RequestStarted()
 	base := context.WithValue(s.ctx, exchangeKey{}, ex)
 	ex.ctx, ex.cancel = context.WithCancelCause(space.With(stage.With(base, &ex.stages), &ex.space))
-	defer ex.cancelOnDisconnect()()
+	c.disconnect.begin(ex)
+	defer c.disconnect.end()
 	defer func() {
 		if v := recover(); v != nil { // from write; run recovers itself
 			s.cfg.Logger.Error("panic while writing a response", "request_id", ex.id, "panic", fmt.Sprint(v), "stack", string(debug.Stack()))
@@ -212,9 +213,9 @@ func (ex *exchange) accessKey() string {
 // authenticate parses the route and verifies the signature of that same parse. If a trusted proxy
 // names another host, it tries both names.
 func (ex *exchange) authenticate() (res *sigv4.Result, err error) {
-	defer ex.awaitProcessor(ex.srv.arrivals)()
+	defer ex.awaitProcessor(ex.srv.arrivals).release()
 	defer ex.stages.Record(stage.Auth, time.Now())
-	for _, host := range ex.peer.hosts {
+	for host := range ex.hosts {
 		ex.route, err = route.Parse(route.Input{
 			Method: ex.h.Method, Target: ex.h.Target, Host: host, Domains: ex.srv.cfg.Domains,
 			CopySource: ex.h.Fields.Has("x-amz-copy-source"),
@@ -300,9 +301,10 @@ func (ex *exchange) openBody(res *sigv4.Result) error {
 		wire = deleteBody{ex}
 	}
 	ex.req.Body = body.New(wire, spec)
-	ex.req.Body.LimitHashing(ex.acquireProcessor)
-	ex.req.Body.HashWith(&ex.srv.md5)
-	if !takesBody(ex.route.Op) {
+	if takesBody(ex.route.Op) {
+		ex.req.Body.LimitHashing(ex.acquireProcessor)
+		ex.req.Body.HashWith(&ex.srv.md5)
+	} else {
 		ex.req.Body.WithoutMD5()
 	}
 	return nil

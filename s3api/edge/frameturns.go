@@ -29,7 +29,7 @@ func (f FrameTurns) Acquire(ctx context.Context) (release func()) {
 	if !ok {
 		return func() {}
 	}
-	end := ex.awaitProcessor(f.budget)
+	end := ex.awaitProcessor(f.budget).release
 	timer := time.AfterFunc(maxFrameTurn, end)
 	return func() {
 		timer.Stop()

@@ -29,16 +29,16 @@ func newHashBudget() *budget {
 func (ex *exchange) acquireProcessor() (release func()) {
 	ex.awaitsHashing.Store(true)
 	defer ex.awaitsHashing.Store(false)
-	return ex.awaitProcessor(ex.srv.hashing)
+	return ex.awaitProcessor(ex.srv.hashing).release
 }
 
 // awaitProcessor waits for a place in a budget of work that keeps processors busy. No one holds a place while waiting
 // for a client, and only FrameTurns while waiting for a disk. Meanwhile another request can preempt ex. The handler then fails at its next use of the
-// context.
-func (ex *exchange) awaitProcessor(b *budget) (release func()) {
+// context. The caller must release the claim.
+func (ex *exchange) awaitProcessor(b *budget) *claim {
 	c := b.claim(ex, ex.party(), 1)
 	if c.isReady() {
-		return c.release
+		return c
 	}
 	defer ex.stages.Record(stage.Queue, time.Now())
 	ex.c.pace.wait.Store(int32(waitProcessor))
@@ -47,7 +47,7 @@ func (ex *exchange) awaitProcessor(b *budget) (release func()) {
 	case <-c.ready:
 	case <-ex.ctx.Done():
 	}
-	return c.release
+	return c
 }
 
 // bodyLength returns the announced length of the body, or the largest number if the client has announced none.

@@ -36,8 +36,8 @@ type urlUsers struct {
 	requests int
 }
 
-// enter returns the party for a request from a network. The request must call leave at its end.
-func (p *parties) enter(signature string, from netip.Prefix) netip.Prefix {
+// enter reports whether another network is using the URL and was there first. The request must call leave at its end.
+func (p *parties) enter(signature string, from netip.Prefix) (shared bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	u := p.urls[signature]
@@ -46,10 +46,7 @@ func (p *parties) enter(signature string, from netip.Prefix) netip.Prefix {
 		p.urls[signature] = u
 	}
 	u.requests++
-	if from != u.first {
-		return sharedURLs
-	}
-	return from
+	return from != u.first
 }
 
 func (p *parties) leave(signature string) {
@@ -63,7 +60,7 @@ func (p *parties) leave(signature string) {
 // joinParty sets the party of an authenticated request. signature is empty unless it is presigned.
 func (ex *exchange) joinParty(signature string) {
 	if signature != "" && ex.route.Op != route.GetObject {
-		ex.signature, ex.urlParty = signature, ex.srv.parties.enter(signature, ex.client())
+		ex.signature, ex.sharesURL = signature, ex.srv.parties.enter(signature, ex.client())
 	}
 }
 
@@ -75,8 +72,8 @@ func (ex *exchange) leaveParty() {
 
 // party returns the network for which the request takes turns.
 func (ex *exchange) party() netip.Prefix {
-	if ex.signature != "" {
-		return ex.urlParty
+	if ex.sharesURL {
+		return sharedURLs
 	}
 	return ex.client()
 }

@@ -12,15 +12,21 @@ import (
 type peer struct {
 	ip  netip.Addr
 	tls bool
-	// hosts are the host names that the client may have signed, the most likely one first.
-	// Without a trusted proxy it is only the Host header.
-	hosts []string
+	// forwardedHost is another host name than the Host header, as reported by a trusted proxy, or empty.
+	forwardedHost string
+}
+
+// hosts yields the host names that the client may have signed, the most likely one first.
+func (ex *exchange) hosts(yield func(string) bool) {
+	if host := ex.peer.forwardedHost; host == "" || yield(host) {
+		yield(ex.h.Host)
+	}
 }
 
 // peerOf returns the client of a request. It uses X-Forwarded-* only if the connection comes from
 // a trusted proxy.
 func (s *Server) peerOf(c *conn, h *head.Head) peer {
-	p := peer{ip: addrOf(c.remote), tls: c.isTLS, hosts: []string{h.Host}}
+	p := peer{ip: addrOf(c.remote), tls: c.isTLS}
 	if !s.trusted(p.ip) {
 		return p
 	}
@@ -28,7 +34,7 @@ func (s *Server) peerOf(c *conn, h *head.Head) peer {
 		p.tls = strings.EqualFold(proto, "https")
 	}
 	if host := h.Fields.Get("x-forwarded-host"); host != "" && host != h.Host && head.ValidHost(host) {
-		p.hosts = []string{host, h.Host}
+		p.forwardedHost = host
 	}
 	// The client is the last address that is not a trusted proxy. The client itself can have
 	// added everything before it.

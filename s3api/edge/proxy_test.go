@@ -3,6 +3,7 @@ package edge
 import (
 	"net"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 
@@ -40,10 +41,11 @@ func TestPeerOfProxies(t *testing.T) {
 		{"[::ffff:10.0.0.1]:5", head.Fields{{Name: "x-forwarded-for", Value: "2001:db8::1"}}, "2001:db8::1", false, []string{"h"}},
 	} {
 		remote := net.TCPAddrFromAddrPort(netip.MustParseAddrPort(c.remote))
-		p := s.peerOf(&conn{remote: remote}, &head.Head{Host: "h", Fields: c.fields})
+		h := &head.Head{Host: "h", Fields: c.fields}
+		p := s.peerOf(&conn{remote: remote}, h)
 		require.Equal(t, c.ip, p.ip.String())
 		require.Equal(t, c.tls, p.tls)
-		require.Equal(t, c.hosts, p.hosts)
+		require.Equal(t, c.hosts, slices.Collect((&exchange{h: h, peer: p}).hosts))
 	}
 }
 

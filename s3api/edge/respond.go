@@ -136,7 +136,7 @@ func (ex *exchange) pipelines() bool {
 
 func badHeader(resp *Response) string {
 	for _, h := range resp.Header {
-		if h.Name == "" || head.HasControl(h.Value) || strings.ContainsAny(h.Name, " :\r\n\t") {
+		if h.Name == "" || head.HasControl(h.Value) || strings.ContainsFunc(h.Name, func(r rune) bool { return r <= ' ' || r == ':' }) {
 			return h.Name
 		}
 	}

@@ -2,7 +2,6 @@ package edge
 
 import (
 	"io"
-	"net/http"
 	"strconv"
 	"time"
 )
@@ -33,6 +32,9 @@ type Response struct {
 // Header is a response header. The name is sent as written.
 type Header struct{ Name, Value string }
 
+// usualHeaders is enough for the response to a GET with a checksum.
+const usualHeaders = 6
+
 // Set sets a header and returns the response. Do not set Content-Length, Connection and
 // x-amz-request-id, which the server sets itself. A value with control characters turns the
 // response into a 500, so check values that come from the client.
@@ -42,6 +44,9 @@ func (r *Response) Set(name, value string) *Response {
 			r.Header[i].Value = value
 			return r
 		}
+	}
+	if r.Header == nil {
+		r.Header = make([]Header, 0, usualHeaders)
 	}
 	r.Header = append(r.Header, Header{name, value})
 	return r
@@ -59,7 +64,10 @@ func (r *Response) Get(name string) string {
 
 // SetTime sets a header to t as an HTTP date (RFC 9110), in whole seconds.
 func (r *Response) SetTime(name string, t time.Time) *Response {
-	return r.Set(name, t.UTC().Format(http.TimeFormat))
+	t = t.UTC()
+	var buf [len(time.RFC3339)]byte
+	s := string(t.AppendFormat(buf[:0], time.RFC3339)) // several times faster than any other layout
+	return r.Set(name, t.Weekday().String()[:3]+", "+s[8:10]+" "+t.Month().String()[:3]+" "+s[:4]+" "+s[11:19]+" GMT")
 }
 
 // SetInt sets a header to a number.

@@ -38,10 +38,10 @@ func poll(c net.Conn, events int16) bool {
 }
 
 // unreadBytes returns the number of bytes that the kernel keeps because the client has not received
-// them. It returns 0 if the connection has ended.
-func unreadBytes(c net.Conn) (n int) {
+// them. If there are more than limit, it checks whether the connection has ended, and then returns 0.
+func unreadBytes(c net.Conn, limit int) (n int) {
 	_ = control(c, func(fd int) { // a closed connection keeps nothing
-		if n, _ = unix.IoctlGetInt(fd, unix.SIOCOUTQ); n == 0 {
+		if n, _ = unix.IoctlGetInt(fd, unix.SIOCOUTQ); n <= limit {
 			return
 		}
 		// After a reset, the kernel has discarded the bytes but still counts them.

@@ -11,4 +11,4 @@ func peerClosed(net.Conn) bool { return false }
 func peerReset(net.Conn) bool { return false }
 
 // unreadBytes always returns 0. The request then ends when its response has been written.
-func unreadBytes(net.Conn) int { return 0 }
+func unreadBytes(net.Conn, int) int { return 0 }

@@ -42,7 +42,7 @@ func (c *conn) awaitReader(limit int, timeout, first time.Duration) {
 	if c.broken || c.unchecked <= limit {
 		return
 	}
-	unread := unreadBytes(c.raw)
+	unread := unreadBytes(c.raw, limit)
 	defer func() { c.unchecked = unread }()
 	if unread <= limit {
 		return
@@ -61,7 +61,7 @@ func (c *conn) awaitReader(limit int, timeout, first time.Duration) {
 		c.pace.begin(waitWrite, c.srv.clock())
 		open = c.pause(pause, open)
 		before := unread
-		unread = unreadBytes(c.raw)
+		unread = unreadBytes(c.raw, limit)
 		c.pace.end(c.srv.clock())
 		c.pace.transferred(before - unread)
 	}
@@ -85,7 +85,7 @@ func (c *conn) pause(d time.Duration, open bool) bool {
 // reset closes the connection from any goroutine. The kernel discards what the client has not
 // received. After a normal close it would keep that for minutes.
 func (c *conn) reset() {
-	if tcp, ok := socketOf(c.raw).(*net.TCPConn); ok && unreadBytes(c.raw) > 0 {
+	if tcp, ok := socketOf(c.raw).(*net.TCPConn); ok && unreadBytes(c.raw, 0) > 0 {
 		_ = tcp.SetLinger(0) // fails only if the connection is already closed
 	}
 	c.closeHard()

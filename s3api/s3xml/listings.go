@@ -37,7 +37,7 @@ func (d *doc) objectFields(o *Object, url bool) {
 
 func (d *doc) objects(all []Object, url bool) {
 	for i := range all {
-		if i%32 == 31 {
+		if i%128 == 127 {
 			runtime.Gosched() // a long listing must not delay short requests
 		}
 		d.open("Contents")

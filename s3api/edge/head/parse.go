@@ -111,10 +111,10 @@ func lowerNames(b []byte) error {
 
 func isToken(c byte) bool {
 	switch {
-	case c >= 'a' && c <= 'z', c >= 'A' && c <= 'Z', c >= '0' && c <= '9':
+	case c >= 'a' && c <= 'z', c >= 'A' && c <= 'Z', c >= '0' && c <= '9', c == '-':
 		return true
 	}
-	return strings.IndexByte("!#$%&'*+-.^_`|~", c) >= 0
+	return strings.IndexByte("!#$%&'*+.^_`|~", c) >= 0
 }
 
 func (h *Head) parseRequestLine(line string) error {
