@@ -8,12 +8,10 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
-	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
 
 // ReadyTimeout bounds one readiness check.
@@ -134,20 +132,8 @@ func isLoopback(a net.Addr) bool {
 func Handler(cfg Config, loopback bool) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { respond(w, http.StatusOK, "ok") })
-	ready := &readiness{check: cfg.Ready}
-	mux.Handle("GET /readyz", protected(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if err := ready.get(r.Context()); err != nil {
-			respond(w, http.StatusServiceUnavailable, "not ready: "+err.Error())
-			return
-		}
-		respond(w, http.StatusOK, "ready")
-	})))
-	// Anonymous clients can cause an error with every request, for example by disconnecting. If a
-	// collection fails, the response is a 500 that contains the error.
-	// TimeoutHandler writes the response after the turn has ended, because a client may be slow to read it.
-	mux.Handle("GET /metrics", protected(http.TimeoutHandler(oneAtATime(promhttp.HandlerFor(cfg.Metrics, promhttp.HandlerOpts{
-		ErrorLog: slog.NewLogLogger(cfg.Log.Handler(), slog.LevelDebug),
-	})), 10*time.Second, "the collection of metrics timed out")))
+	mux.Handle("GET /readyz", protected(readyHandler(cfg.Ready)))
+	mux.Handle("GET /metrics", protected(metricsHandler(cfg.Metrics)))
 	if cfg.API != nil {
 		mux.Handle("/v1/", cfg.API)
 	}
@@ -159,75 +145,9 @@ func Handler(cfg Config, loopback bool) http.Handler {
 	return h
 }
 
-// oneAtATime makes requests wait for each other. Those whose connection is closed meanwhile cause no work.
-// The wait is not the client's fault, so it extends the connection's grace period.
-func oneAtATime(h http.Handler) http.Handler {
-	turn := make(chan struct{}, 1)
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		setGrace(r, scrapeGrace)
-		defer setGrace(r, clientGrace)
-		select {
-		case turn <- struct{}{}:
-			defer func() { <-turn }()
-			h.ServeHTTP(w, r)
-		case <-r.Context().Done():
-		}
-	})
-}
-
 func respond(w http.ResponseWriter, status int, text string) {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	w.Header().Set("Cache-Control", "no-store")
 	w.WriteHeader(status)
 	fmt.Fprintln(w, text)
-}
-
-// readiness runs one check at a time. Callers that arrive during a check share its result, so
-// that many probes cost the cluster as much as one.
-type readiness struct {
-	check func(context.Context) error
-
-	mu sync.Mutex
-	// pending is the check in progress, or nil. Guarded by mu.
-	pending *pendingCheck
-}
-
-type pendingCheck struct {
-	done chan struct{}
-	// err is set before done is closed.
-	err error
-}
-
-func (r *readiness) get(ctx context.Context) error {
-	r.mu.Lock()
-	p := r.pending
-	if p == nil {
-		p = &pendingCheck{done: make(chan struct{})}
-		r.pending = p
-		go r.run(p)
-	}
-	r.mu.Unlock()
-	ctx, cancel := context.WithTimeout(ctx, ReadyTimeout)
-	defer cancel()
-	select {
-	case <-p.done:
-		return p.err
-	case <-ctx.Done():
-		return errors.New("readiness check timed out")
-	}
-}
-
-func (r *readiness) run(pending *pendingCheck) {
-	ctx, cancel := context.WithTimeout(context.Background(), ReadyTimeout)
-	defer cancel()
-	defer func() {
-		if p := recover(); p != nil {
-			pending.err = fmt.Errorf("readiness check panicked: %v", p)
-		}
-		r.mu.Lock()
-		r.pending = nil
-		r.mu.Unlock()
-		close(pending.done)
-	}()
-	pending.err = r.check(ctx)
 }

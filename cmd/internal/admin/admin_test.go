@@ -141,21 +141,27 @@ func TestProfilesAreBounded(t *testing.T) {
 	})
 }
 
+// probe returns the body of the response to /readyz.
+func probe(h http.Handler) string {
+	_, body := get(h, "GET", "/readyz")
+	return body
+}
+
 func TestConcurrentProbesShareACheck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var asked atomic.Int32
-		r := &readiness{check: func(ctx context.Context) error {
+		r := readyHandler(func(ctx context.Context) error {
 			asked.Add(1)
 			time.Sleep(time.Second)
 			return nil
-		}}
+		})
 		var wg sync.WaitGroup
 		for range 20 {
-			wg.Go(func() { require.NoError(t, r.get(t.Context())) })
+			wg.Go(func() { require.Equal(t, "ready\n", probe(r)) })
 		}
 		wg.Wait()
 		require.Equal(t, int32(1), asked.Load())
-		require.NoError(t, r.get(t.Context()))
+		require.Equal(t, "ready\n", probe(r))
 		require.Equal(t, int32(2), asked.Load(), "the result is not cached")
 	})
 }
@@ -163,19 +169,19 @@ func TestConcurrentProbesShareACheck(t *testing.T) {
 func TestProbeDoesNotWaitForAStuckCheck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		release := make(chan struct{})
-		r := &readiness{check: func(context.Context) error { <-release; return nil }}
+		r := readyHandler(func(context.Context) error { <-release; return nil })
 		begin := time.Now()
-		require.ErrorContains(t, r.get(t.Context()), "readiness check timed out")
+		require.Contains(t, probe(r), "readiness check timed out")
 		require.Equal(t, ReadyTimeout, time.Since(begin))
 		close(release)
 		synctest.Wait()
-		require.NoError(t, r.get(t.Context()))
+		require.Equal(t, "ready\n", probe(r))
 	})
 }
 
 func TestPanickingCheckMeansNotReady(t *testing.T) {
-	r := &readiness{check: func(context.Context) error { panic("nil map") }}
-	require.ErrorContains(t, r.get(t.Context()), "nil map")
+	r := readyHandler(func(context.Context) error { panic("nil map") })
+	require.Contains(t, probe(r), "nil map")
 }
 
 func TestValidateReportsEverything(t *testing.T) {

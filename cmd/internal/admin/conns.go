@@ -21,7 +21,7 @@ const (
 	// clientGrace is how long a connection is safe from eviction while its client sends a request or
 	// reads a scrape. It is short because idle connections delay new ones by that time.
 	clientGrace = 25 * time.Millisecond
-	// scrapeGrace is the grace period of a scrape that is queued behind other scrapes.
+	// scrapeGrace is the grace period of a scrape that waits for the collection of metrics.
 	scrapeGrace = time.Second
 )
 

@@ -177,16 +177,14 @@ func TestScrapesSucceedBesideAnonymousClients(t *testing.T) {
 	}
 }
 
-// The fifth concurrent scrape was refused.
+// Each scrape had a collection of its own, so a backlog of 3,000 made health checks time out.
 func TestScrapesShareACollection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := config(nil)
-		var now, most atomic.Int32
+		var collections atomic.Int32
 		cfg.Metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "slow", Help: "x"}, func() float64 {
-			most.Store(max(most.Load(), now.Add(1)))
-			defer now.Add(-1)
 			time.Sleep(time.Second / 10)
-			return 1
+			return float64(collections.Add(1))
 		}))
 		h := Handler(cfg, false)
 		var wg sync.WaitGroup
@@ -194,11 +192,12 @@ func TestScrapesShareACollection(t *testing.T) {
 			wg.Go(func() {
 				code, body := get(h, "GET", "/metrics")
 				require.Equal(t, 200, code)
-				require.Contains(t, body, "slow 1")
+				require.Contains(t, body, "slow 1\n")
 			})
 		}
 		wg.Wait()
-		require.Equal(t, int32(1), most.Load(), "collections at once")
+		_, body := get(h, "GET", "/metrics")
+		require.Contains(t, body, "slow 2\n", "a later scrape gets new values")
 	})
 }
 
