@@ -26,6 +26,8 @@ const (
 	crowdedAfter = 250 * time.Millisecond
 	// searchInterval is the time between two searches for slow requests.
 	searchInterval = 50 * time.Millisecond
+	// longQueue is the number of waiting requests from which searches are frequent although each request sleeps longer.
+	longQueue = 64
 )
 
 // slots limits the number of requests in progress. When no slot is free, requests wait for one, and
@@ -78,24 +80,39 @@ func (s *slots) wait(c *claim, limit time.Duration) bool {
 	defer ex.stages.Record(stage.Queue, time.Now())
 	// While ex waits, its connection can be evicted.
 	ex.srv.conns.allowEviction(ex.c, func() { ex.cancel(nil) })
-	giveUp := time.After(limit)
-	for began := ex.srv.clock(); ; {
+	began := ex.srv.clock()
+	timer := time.NewTimer(limit)
+	defer timer.Stop()
+	for waited := time.Duration(0); waited < limit; waited = ex.srv.clock() - began {
 		if s.endSlowest(c) {
 			ex.srv.overload.note(SlowRequestEnded, nil)
-		} else if ex.srv.clock()-began >= preemptAfter && s.preempt(c) {
+		} else if waited >= preemptAfter && s.preempt(c) {
 			ex.srv.overload.note(RequestPreempted, nil)
 		}
+		timer.Reset(min(s.nextSearch(), limit-waited))
 		select {
 		case <-c.ready:
 			return !ex.cancelIfDisconnected()
 		case <-ex.ctx.Done():
 			return false
-		case <-giveUp:
-			ex.srv.overload.noteHolders("most_slots", s.queue.largest)
-			return false
-		case <-time.After(searchInterval):
+		case <-timer.C:
 		}
 	}
+	ex.srv.overload.noteHolders("most_slots", s.queue.largest)
+	return false
+}
+
+// nextSearch returns how long a waiting request sleeps before it looks for one to end. Hundreds of requests of one busy
+// network would mostly wake in vain, and that took a tenth of the processor time.
+func (s *slots) nextSearch() time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.queue.mu.Lock()
+	defer s.queue.mu.Unlock()
+	if q := s.queue; len(s.slow) == 0 && len(q.networks) == 1 && len(q.turns) == 1 && len(q.turns[0].waiting) >= longQueue {
+		return preemptAfter
+	}
+	return searchInterval
 }
 
 // release frees the slot of ex, if it still has one.
