@@ -29,8 +29,8 @@ type fullness struct {
 	// it is free. Both are zero if unknown.
 	releasing int64
 	until     time.Time
-	// reserved is the space on its file system that unfinished uploads reserve.
-	reserved int64
+	// unfinished is the size of all running uploads, counting one copy.
+	unfinished int64
 	// complete is set if every chain has all its copies. Otherwise the server refuses to drop
 	// quarantined copies.
 	complete bool
@@ -50,7 +50,6 @@ func fullnessOf(stores []admin.Store, sp *admin.Space, free int64, r *admin.Rele
 		return f
 	}
 	all := onDevice(stores, sp)
-	f.reserved = all.Reserved
 	if sp.Total > 0 {
 		// Free and Kept include only the store's own free segments.
 		f.others = sp.Total - all.Used - sp.Free - sp.Kept - (all.FreeSegments - sp.FreeSegments)
@@ -61,7 +60,7 @@ func fullnessOf(stores []admin.Store, sp *admin.Space, free int64, r *admin.Rele
 	return f
 }
 
-// onDevice adds up Used, FreeSegments, Releasing and Reserved of the stores on the same device.
+// onDevice adds up Used, FreeSegments and Releasing of the stores on the same device.
 func onDevice(stores []admin.Store, sp *admin.Space) (sum admin.Space) {
 	if sp.Device == "" {
 		return *sp
@@ -71,7 +70,6 @@ func onDevice(stores []admin.Store, sp *admin.Space) (sum admin.Space) {
 			sum.Used += s.Space.Used
 			sum.FreeSegments += s.Space.FreeSegments
 			sum.Releasing += s.Space.Releasing
-			sum.Reserved += s.Space.Reserved
 		}
 	}
 	return sum
@@ -93,8 +91,9 @@ func fullAdvice(s *admin.Store, f fullness) string {
 	if text := otherFilesAdvice(s.Space, f.others); text != "" {
 		parts = append(parts, text)
 	}
-	if f.reserved > enoughRoom {
-		parts = append(parts, fmt.Sprintf("unfinished uploads reserve %s of its disk, in addition to what they have received", formatSize(f.reserved)))
+	if f.unfinished > enoughRoom {
+		parts = append(parts, fmt.Sprintf("running uploads take %s for each copy, and the largest are ended while a disk is full: "+
+			"read the status again before you delete objects", formatSize(f.unfinished)))
 	}
 	if s.Space != nil && s.Space.Quarantined > 0 {
 		how := "those of deleted objects are being removed, and the others when all chains have all their copies"
@@ -145,7 +144,6 @@ func (f *fullness) deleteAdvice() []string {
 		more = "no more of its replicas can move to the stores with room: they do not fit there, or their chains already have a copy on the same disk; " +
 			"to free space, delete objects, abort unfinished multipart uploads, or stop the server and copy its directory to a larger disk"
 	}
-	more += "; large unfinished uploads are ended automatically"
 	if f.outage {
 		return []string{"deletes fail or free no space in chains that accept no writes, so first follow the advice about the other stores", more}
 	}

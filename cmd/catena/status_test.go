@@ -497,8 +497,7 @@ func TestAdviceForFullStores(t *testing.T) {
 	}
 	const refuses = "its 45 chains refuse new objects with 507"
 	const goOn = refuses + ", reads and deletes still work; "
-	const toDo = "to free space, delete objects, abort unfinished multipart uploads, add a directory, or lower the factor; " +
-		"large unfinished uploads are ended automatically; "
+	const toDo = "to free space, delete objects, abort unfinished multipart uploads, add a directory, or lower the factor; "
 	const later = "the space of deleted objects is freed within seconds, or within a minute if they are still being read; " +
 		"objects of up to 64KiB free space once about an eighth of them is deleted"
 	require.Equal(t, goOn+toDo+later, advice(0, nil))
@@ -509,9 +508,9 @@ func TestAdviceForFullStores(t *testing.T) {
 		"objects made with CopyObject share data and may free less, so read the status again then", advice(-200<<20, &admin.Releasing{Until: until}))
 	sp.Used, sp.Releasing = 300<<20, 0
 	require.Equal(t, goOn+"other files take 572MiB of its disk: move them elsewhere, except for directories of Catena; "+toDo+later, advice(0, nil))
-	sp.Used, sp.Reserved = 800<<20, 700<<20
-	require.Equal(t, goOn+"unfinished uploads reserve 700MiB of its disk, in addition to what they have received; "+toDo+later, advice(0, nil))
-	sp.Reserved = 0
+	sp.Used = 800 << 20
+	require.Equal(t, goOn+"running uploads take 700MiB for each copy, and the largest are ended while a disk is full: "+
+		"read the status again before you delete objects; "+toDo+later, fullAdvice(&s, fullness{unfinished: 700 << 20}))
 
 	s.Next = "its chains; to make room"
 	sp.Used, sp.Kept = 300<<20, 0

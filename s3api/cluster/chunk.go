@@ -28,6 +28,7 @@ func (w *writer) start(k *chunk, size int) error {
 	defer beginDataWrite(w.ctx)()
 	k.size, k.used = size, size
 	w.chunks = append(w.chunks, k)
+	w.r.c.unfinished.Add(int64(size))
 	if k.held && k.memory == nil && size >= chain.LargeChunk {
 		w.coalesce(k)
 	}
@@ -215,3 +216,6 @@ func (w *writer) forget(k *chunk) {
 
 // HoldMemory returns how much of Config.HoldBudget is in use.
 func (c *Cluster) HoldMemory() int64 { return c.cfg.HoldBudget - c.hold.left() }
+
+// UnfinishedBytes returns the size of the chunks that running uploads have written or reserved, counting one copy of each.
+func (c *Cluster) UnfinishedBytes() int64 { return c.unfinished.Load() }

@@ -153,6 +153,27 @@ func TestAnUploadReservesAtMostTwiceWhatArrived(t *testing.T) {
 	}
 }
 
+// The status of a disk that such uploads had filled advised deleting objects, and did not mention them.
+func TestRunningUploadsAreCounted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t)
+		content := noise(1, 500_000)
+		stalled, stall := newBody(content), make(gate)
+		stalled.r = io.MultiReader(bytes.NewReader(content[:210_000]), stall)
+		ended := make(chan error, 1)
+		go func() {
+			_, err := f.Put(ctx, objects.Put{Bucket: "b", Key: "stalled"}, stalled)
+			ended <- err
+		}()
+		f.put("finished", content)
+		synctest.Wait()
+		require.EqualValues(t, 200_000, f.UnfinishedBytes(), "two chunks")
+		close(stall)
+		require.Error(t, <-ended)
+		require.Zero(t, f.UnfinishedBytes())
+	})
+}
+
 // Slow clients must not fill the budget with the frames that they are sending, or fast ones would get small
 // frames and no retries.
 func TestSlowClientsHoldOnlySmallFrames(t *testing.T) {
