@@ -70,6 +70,8 @@ type DirState struct {
 	HostErr error
 	// Last is the newest start of the cluster in Host, or zero if unknown.
 	Last hostGeneration
+	// MissingDisk is the host record of a directory whose disk would contain this one, but is not mounted, or zero.
+	MissingDisk HostRecord
 	// Enclosing is the directory of a store that contains this one, or empty.
 	Enclosing string
 	// Covered is the cluster that used the path before a disk was mounted over it, or zero. It stays set

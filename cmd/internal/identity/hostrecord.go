@@ -78,6 +78,25 @@ func (c Config) readHostRecordOf(path string) (HostRecord, error) {
 	return s, nil
 }
 
+// findMissingDisk returns the host record of any directory on a disk that belongs at or above a path, and is not mounted.
+// now is the Mount of the path. The result is zero if there is none. Unreadable records of other paths are ignored.
+func (c Config) findMissingDisk(path string, now Mount) HostRecord {
+	if c.StateDir == "" {
+		return HostRecord{}
+	}
+	aliases := pathAliases(path)
+	resolved := aliases[len(aliases)-1]
+	files, _ := os.ReadDir(filepath.Join(c.StateDir, hostFolder))
+	for _, f := range files {
+		var h HostRecord
+		found, _ := c.readHostFile(hostFolder, f.Name(), hostKind(), &h)
+		if found && (resolved == h.Mount.Point || inside(h.Mount.Point, resolved)) && isUnmounted(h.Mount, now) {
+			return h
+		}
+	}
+	return HostRecord{}
+}
+
 // readHostFile reads a JSON file of the state directory into v. It returns false if there is none.
 func (c Config) readHostFile(folder, name string, kind dirfile.Kind, v any) (found bool, err error) {
 	dir := filepath.Join(c.StateDir, folder)

@@ -152,3 +152,25 @@ func TestStateDirErrorEndsWithTheNextWrite(t *testing.T) {
 	require.NoError(t, s.RecordProgress())
 	require.NoError(t, s.StateDirError())
 }
+
+// With the disks missing, a start with the mount points instead of the directories on them, or the reverse, created a new
+// cluster on the root disk.
+func TestAnotherPathOnAMissingDiskPreventsANewCluster(t *testing.T) {
+	root, err := filepath.EvalSymlinks(t.TempDir())
+	require.NoError(t, err)
+	point := filepath.Join(root, "d1")
+	cfg := Config{StateDir: filepath.Join(root, "state")}.withDefaults()
+	was := HostRecord{Path: filepath.Join(point, "catena"), Cluster: id(1000), Mount: onDisk(point, "/catena")}
+	require.NoError(t, cfg.writeHostFile(hostFolder, hostFile(was.Path), hostKind(), was))
+	for _, dir := range []string{point, filepath.Join(point, "other"), filepath.Join(was.Path, "below")} {
+		_, err := Open(Config{Dirs: []string{dir}, StateDir: cfg.StateDir})
+		require.ErrorContains(t, err, "the disk at "+point+" is not mounted", dir)
+	}
+	elsewhere, overridden := Config{Dirs: []string{point + "0"}, StateDir: cfg.StateDir}, Config{Dirs: []string{point}, StateDir: cfg.StateDir}
+	overridden.NewCluster = true
+	for _, c := range []Config{elsewhere, overridden} {
+		s, err := Open(c)
+		require.NoError(t, err)
+		s.Close()
+	}
+}

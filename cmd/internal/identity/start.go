@@ -65,7 +65,7 @@ func (t *start) look(path string) (DirState, error) {
 	d.HostErr = err
 	d.setHost(host, last)
 	if d.State == Missing || d.State == Empty {
-		d.Enclosing = t.cfg.enclosing(path)
+		d.Enclosing, d.MissingDisk = t.cfg.enclosing(path), t.cfg.findMissingDisk(path, d.Mount)
 	}
 	if l != nil {
 		t.locks[path] = l

@@ -155,6 +155,9 @@ func unmountedCluster(found []DirState, o Options) (problems []string) {
 			problems = append(problems, fmt.Sprintf("directory %s belongs to cluster %s, but that was on another file system, or in another directory of it", d.Path, d.Host.Cluster))
 		case !d.Host.Cluster.IsZero() && len(d.Last.Paths) > 0 && !slices.ContainsFunc(d.Last.Paths, func(p string) bool { return indexOf(found, p) >= 0 }):
 			problems = append(problems, fmt.Sprintf("directory %s belonged to cluster %s, whose last start used %s instead: start with these directories", d.Path, d.Host.Cluster, strings.Join(d.Last.Paths, ", ")))
+		case d.Host.Cluster.IsZero() && !d.MissingDisk.Cluster.IsZero():
+			h := d.MissingDisk
+			problems = append(problems, fmt.Sprintf("directory %s is new, but the disk at %s is not mounted, on which cluster %s has %s", d.Path, h.Mount.Point, h.Cluster, h.Path))
 		case d.HostErr != nil:
 			problems = append(problems, fmt.Sprintf("cannot read this host's record of directory %s (%v): it may belong to a cluster whose disk is not mounted; mount the disk, or make the record readable", d.Path, d.HostErr))
 		}
