@@ -158,3 +158,8 @@ func (c *Config) Validate() error {
 	}
 	return errors.Join(errs...)
 }
+
+// reserve returns ReserveBytes, or its default for a file system.
+func (c *Config) reserve(u vfs.Usage) int64 {
+	return cmp.Or(c.ReserveBytes, min(max(int64(u.Total)/50, 64<<20), 1<<30))
+}

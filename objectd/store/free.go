@@ -164,10 +164,7 @@ const reservedPart = 16
 // space is missing: the store is then full for all creates alike. Without inodes, no space is
 // available.
 func (s *Store) splitFree(u vfs.Usage) freeSpace {
-	reserve := s.cfg.ReserveBytes
-	if reserve == 0 {
-		reserve = min(max(int64(u.Total)/50, 64<<20), 1<<30)
-	}
+	reserve := s.cfg.reserve(u)
 	n, _ := s.segs.Count()
 	reserve = max(reserve, int64(n[segment.Record]/reservedPart)*s.cfg.SegmentSize)
 	if s.log.Room() < s.cfg.SegmentSize {

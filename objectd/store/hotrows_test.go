@@ -5,6 +5,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2"
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
@@ -59,6 +60,13 @@ func TestCachedRowsFollowEveryChange(t *testing.T) {
 	want(0, "c")
 	require.NoError(t, s.EndInstall(ix, index.Applied{Seq: 9}))
 	want(9, "c")
+
+	rep, err := s.replica("test", ix, chain.KindIndex) // as by a reader that is about to take its snapshot
+	require.NoError(t, err)
+	require.NoError(t, appendAll(s, DropReplica(ix, chain.KindIndex)))
+	snap, hot := rep.cache.snapshot(s.rows)
+	require.NoError(t, snap.Close())
+	require.Nil(t, hot)
 }
 
 func TestAnOldReaderDoesNotFillTheCacheOfNewOnes(t *testing.T) {
@@ -121,4 +129,17 @@ func TestEntriesOfOneBatchApplyInOrder(t *testing.T) {
 	seq, _ := readBucketRow(t, s)
 	require.EqualValues(t, 6, seq)
 	require.ErrorIs(t, s.Apply(ix, batch[5]), ErrInvalid, "it is no longer pending")
+}
+
+// Between Pebble's commit and the end of DB.Commit, readers still get the previous snapshot. A scan with a newer one freed
+// segments that they then read.
+func TestTheScanSeesNoNewerRowsThanReaders(t *testing.T) {
+	s := openWithIndex(t)
+	commit(t, s, ix, entryOf(1, bodyRow("a"), make([]byte, 2000)))
+	readBucketRow(t, s)
+	require.NoError(t, s.rows.Delete(append(replicaKey(ix, subRows), 'a'), pebble.NoSync))
+	_, live, err := s.liveSegments()
+	require.NoError(t, err)
+	_, visible := readRows(t, s, ix)["a"]
+	require.Equal(t, visible, len(live) > 0)
 }

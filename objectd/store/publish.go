@@ -95,7 +95,7 @@ func (s *Store) settleReplica(r *Record) {
 		rep.changed.Broadcast()
 	case *truncateRecord:
 		rep.cut(c.seq)
-		if c.rev == 0 { // BeginInstall
+		if c.beginsInstall() {
 			rep.version.Add(1)
 			rep.pending, rep.applied, rep.retained = nil, index.Applied{}, nil
 			rep.setFirst()
@@ -104,7 +104,7 @@ func (s *Store) settleReplica(r *Record) {
 	case *endInstallRecord:
 		rep.applied = c.applied
 		rep.pop(c.applied.Seq)
-		rep.hot.Store(newHotRows())
+		rep.cache.reset()
 	case *chunkRecord:
 		if c.replaced != nil {
 			rep.version.Add(1)

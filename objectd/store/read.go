@@ -22,7 +22,7 @@ type Reader struct {
 	s    *Store
 	key  Key
 	snap *rows.Snapshot
-	// hot is nil if the rows changed while the snapshot was taken.
+	// hot is nil if the reader must bypass the cache.
 	hot     *hotRows
 	gen     uint64
 	applied index.Applied
@@ -36,17 +36,15 @@ func (s *Store) Reader(k Key) (*Reader, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &Reader{s: s, key: k, gen: s.pins.pin(), buf: replicaKey(k, subRows), hot: rep.hot.Load()}
-	if r.snap = s.rows.Snapshot(); rep.hot.Load() != r.hot {
-		r.hot = nil
-	}
+	r := &Reader{s: s, key: k, gen: s.pins.pin(), buf: replicaKey(k, subRows)}
+	r.snap, r.hot = rep.cache.snapshot(s.rows)
 	if err := r.loadApplied(); err != nil {
 		return nil, errors.Join(s.readError("read", k, err), r.Close())
 	}
 	return r, nil
 }
 
-// loadApplied sets applied.
+// loadApplied reads the applied position from the cache or the snapshot.
 func (r *Reader) loadApplied() error {
 	if r.hot != nil {
 		if applied := r.hot.applied.Load(); applied != nil {
@@ -62,7 +60,8 @@ func (r *Reader) loadApplied() error {
 		return err
 	}
 	applied, err := decodeApplied(v)
-	if r.applied = applied; err == nil && r.hot != nil {
+	r.applied = applied
+	if err == nil && r.hot != nil {
 		r.hot.applied.Store(&applied)
 	}
 	return errors.Join(err, closer.Close())
@@ -80,8 +79,8 @@ func (s *Store) readError(op string, k Key, err error) error {
 // Applied returns the position of the rows in the snapshot.
 func (r *Reader) Applied() index.Applied { return r.applied }
 
-// get returns a row. value is a copy.
-func (r *Reader) get(key []byte) (h rowHead, value []byte, ok bool, err error) {
+// getRow returns a row. value is a copy.
+func (r *Reader) getRow(key []byte) (h rowHead, value []byte, ok bool, err error) {
 	if err := r.s.Failed(); err != nil {
 		return h, nil, false, err
 	}
@@ -104,14 +103,14 @@ func (r *Reader) get(key []byte) (h rowHead, value []byte, ok bool, err error) {
 // Get implements tablet.Reader. The value of a body row is empty.
 func (r *Reader) Get(key []byte) (value []byte, ok bool, err error) {
 	if r.hot != nil && tablet.IsBucketRow(key) {
-		return r.bucketRow(key)
+		return r.getCached(key)
 	}
-	return r.value(key)
+	return r.getUncached(key)
 }
 
-// value is Get without the cache.
-func (r *Reader) value(key []byte) (value []byte, ok bool, err error) {
-	h, v, ok, err := r.get(key)
+// getUncached is Get without the cache.
+func (r *Reader) getUncached(key []byte) (value []byte, ok bool, err error) {
+	h, v, ok, err := r.getRow(key)
 	if h.tag != tagValue {
 		v = nil
 	}
@@ -120,7 +119,7 @@ func (r *Reader) value(key []byte) (value []byte, ok bool, err error) {
 
 // Payload implements tablet.Reader.
 func (r *Reader) Payload(key []byte) (bytes []byte, ok bool, err error) {
-	h, v, ok, err := r.get(key)
+	h, v, ok, err := r.getRow(key)
 	if err != nil || !ok {
 		return nil, false, err
 	}

@@ -155,7 +155,7 @@ func (rb *rebuilder) readReplica(r *Record) error {
 		k.kind, k.state, k.applied = c.of, append([]byte{}, c.state...), c.applied
 	case *truncateRecord:
 		k.truncations = append(k.truncations, truncation{no: r.originNo(), rev: c.rev})
-		if c.rev == 0 {
+		if c.beginsInstall() {
 			k.applied = index.Applied{}
 		}
 	case *endInstallRecord:

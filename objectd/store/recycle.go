@@ -308,7 +308,7 @@ func (l *liveness) add(o liveness) {
 // generation gen or older may use rows that the scan did not see. The scan also measures the
 // replicas and sets rowReserve.
 func (s *Store) liveSegments() (gen uint64, live map[uint64]liveness, err error) {
-	snap := s.rows.NewSnapshot()
+	snap := s.rows.Snapshot() // the one that readers get, so that no later reader sees older rows
 	gen = s.pins.retire()
 	live = map[uint64]liveness{}
 	var all liveness

@@ -87,7 +87,7 @@ func (rp *replayer) skipReflected(r *Record) {
 		r.rep.image = r.at.Inc
 	case *truncateRecord:
 		r.rep.cut(c.seq)
-		if c.rev == 0 {
+		if c.beginsInstall() {
 			r.rep.pending, r.rep.retained = nil, nil
 			r.rep.setFirst()
 		}

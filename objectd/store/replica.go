@@ -24,8 +24,7 @@ type replica struct {
 	firstPending atomic.Uint64
 	// version changes whenever existing rows or chunks were replaced or deleted.
 	version atomic.Uint64
-	// hot is nil while an entry is applied or a snapshot is installed.
-	hot atomic.Pointer[hotRows]
+	cache   rowCache
 
 	mu sync.Mutex
 	// changed is signaled when an entry becomes pending, and when the store fails.
@@ -68,7 +67,7 @@ type pendingEntry struct {
 func newReplica(k Key, kind chain.Kind) *replica {
 	r := &replica{key: k, kind: kind, open: map[chain.ChunkID]*openChunk{}, cloning: map[chain.ChunkID]bool{}, removing: map[chain.ChunkID]int{}}
 	r.changed = sync.NewCond(&r.mu)
-	r.hot.Store(newHotRows())
+	r.cache.reset()
 	return r
 }
 

@@ -26,14 +26,16 @@ func (s *Store) openRows(dir string) (*rows.DB, error) {
 	if s.cfg.Cache != nil {
 		cache = s.cfg.Cache.c
 	}
-	if u, err := s.dirUsage(); err == nil && u.Total > 0 && u.Available < rowsSpace {
+	u, err := s.dirUsage()
+	if err == nil && u.Total > 0 && u.Available < rowsSpace {
 		if _, err := s.segs.RemoveFree(); err != nil {
 			return nil, err
 		}
 	}
 	return rows.Open(dir, rows.Config{
 		FS: s.cfg.FS, MemTableBytes: s.cfg.MemTableBytes, OpenFiles: s.cfg.OpenFiles / 2, Cache: cache,
-		Position: s.replayPosition, Flushed: s.maintenance.kick, MakeRoom: s.makeRoom, Closing: s.closingSoon, Failure: s.failure, Logger: s.cfg.Logger,
+		ReserveBytes: s.cfg.reserve(u),
+		Position:     s.replayPosition, Flushed: s.maintenance.kick, MakeRoom: s.makeRoom, Closing: s.closingSoon, Failure: s.failure, Logger: s.cfg.Logger,
 	})
 }
 
@@ -84,9 +86,9 @@ func (s *Store) Apply(k Key, entries ...Committed) error {
 	if err := b.Set(metaKey(k, metaApplied), appendApplied(w.value[:0], after), nil); err != nil {
 		return s.failure.Fail("apply", err)
 	}
-	hot := r.hot.Swap(nil).next(entries)
+	previous := r.cache.invalidate()
 	return s.rows.Commit(b, func() {
-		r.hot.Store(hot)
+		r.cache.advance(previous, entries)
 		r.mu.Lock()
 		r.applied = after
 		r.version.Add(1)

@@ -52,8 +52,8 @@ func (st *stager) commit() error {
 
 func (st *stager) stage(r *Record) error {
 	k := r.key
-	if r.installs() {
-		r.rep.hot.Store(nil)
+	if r.replacesRows() {
+		r.rep.cache.invalidate()
 	}
 	switch c := r.content.(type) {
 	case *createRecord:
@@ -61,7 +61,7 @@ func (st *stager) stage(r *Record) error {
 	case *stateRecord:
 		return st.batch(r).Set(metaKey(k, metaState), c.state, nil)
 	case *truncateRecord:
-		if c.rev != 0 {
+		if !c.beginsInstall() {
 			return nil
 		}
 		return errors.Join(
@@ -85,14 +85,17 @@ func (st *stager) stage(r *Record) error {
 	return nil // Apply writes the rows of an entry, and the rows already contain an image
 }
 
-// installs reports whether a record is part of the installation of a snapshot.
-func (r *Record) installs() bool {
+// beginsInstall reports whether BeginInstall created the record.
+func (c *truncateRecord) beginsInstall() bool { return c.rev == 0 }
+
+// replacesRows reports whether a record drops its replica, or is part of the installation of a snapshot.
+func (r *Record) replacesRows() bool {
 	switch c := r.content.(type) {
 	case *truncateRecord:
-		return c.rev == 0
+		return c.beginsInstall()
 	case *pageRecord:
 		return r.origin == 0
-	case *endInstallRecord:
+	case *endInstallRecord, *dropRecord:
 		return true
 	}
 	return false

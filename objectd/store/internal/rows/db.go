@@ -19,6 +19,8 @@ type Config struct {
 	// MemTableBytes is the size of a memtable. OpenFiles limits the number of open tables.
 	MemTableBytes int64
 	OpenFiles     int
+	// ReserveBytes is the disk space that stays free for deletes and compactions.
+	ReserveBytes int64
 	// Cache is the block cache. Default: a small private cache.
 	Cache *pebble.Cache
 	// Position returns the number of the first record that the batches applied so far do not
@@ -74,10 +76,17 @@ func Open(dir string, cfg Config) (*DB, error) {
 	return d, nil
 }
 
-// l0Threshold makes Pebble compact four overlapping flushes at once. With random keys, each such compaction rewrites the whole
-// next level. For a million objects, a row is rewritten about five times. With a threshold of 2 it was ten times, and a
-// lookup checked half as many Bloom filters.
-const l0Threshold = 8
+// l0Threshold returns Pebble's L0CompactionThreshold, for which each overlapping flush counts twice.
+//
+// With random keys, a compaction of level 0 rewrites the whole next level. For a million objects, a row is rewritten about
+// ten times if each flush is compacted, and five times if four are compacted together. A lookup then checks twice as many
+// Bloom filters. Four flushes, and their compaction, also need more space, so the reserve must be several times their size.
+func (c *Config) l0Threshold() int {
+	if c.ReserveBytes < 16*c.MemTableBytes {
+		return 2
+	}
+	return 8
+}
 
 // open opens Pebble in dir. It disables Pebble's write stalls, which never end if Pebble
 // has failed. gate replaces them.
@@ -90,7 +99,7 @@ func (d *DB) open(dir string) (*pebble.DB, error) {
 		MemTableSize:                uint64(d.cfg.MemTableBytes),
 		MemTableStopWritesThreshold: 1 << 20,
 		L0StopWritesThreshold:       1 << 20,
-		L0CompactionThreshold:       l0Threshold,
+		L0CompactionThreshold:       d.cfg.l0Threshold(),
 		LBaseMaxBytes:               4 * d.cfg.MemTableBytes,
 		MaxOpenFiles:                d.cfg.OpenFiles,
 		Cache:                       d.cfg.Cache,
