@@ -159,7 +159,7 @@ func (c *conn) readHead() (err error) {
 			c.r += n
 			return nil
 		}
-		if scanned == 0 { // only now, because most heads arrive in one piece
+		if scanned == 0 { // set lazily: most heads arrive in one read
 			c.raw.SetReadDeadline(time.Now().Add(c.srv.cfg.HeadTimeout))
 		}
 		scanned = len(unread)

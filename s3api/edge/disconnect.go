@@ -19,7 +19,7 @@ var errDisconnected = errors.New("client disconnected before the response")
 // reads nor writes would not notice. As in net/http and nginx, a client that closes only its own side counts as
 // disconnected.
 //
-// A busy connection has thousands of requests a second. They share one timer, which they do not move.
+// The requests of a connection share one timer, because resetting it for each request is expensive.
 type disconnectWatch struct {
 	request atomic.Pointer[exchange] // nil between handlers
 	armed   atomic.Bool

@@ -215,7 +215,7 @@ func (ex *exchange) accessKey() string {
 func (ex *exchange) authenticate() (res *sigv4.Result, err error) {
 	defer ex.awaitProcessor(ex.srv.arrivals).release()
 	defer ex.stages.Record(stage.Auth, time.Now())
-	for host := range ex.hosts {
+	for _, host := range ex.hosts() {
 		ex.route, err = route.Parse(route.Input{
 			Method: ex.h.Method, Target: ex.h.Target, Host: host, Domains: ex.srv.cfg.Domains,
 			CopySource: ex.h.Fields.Has("x-amz-copy-source"),

@@ -36,7 +36,7 @@ type urlUsers struct {
 	requests int
 }
 
-// enter reports whether another network is using the URL and was there first. The request must call leave at its end.
+// enter registers a request for a URL, and reports whether another network used it first. The request must call leave at its end.
 func (p *parties) enter(signature string, from netip.Prefix) (shared bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -12,15 +12,16 @@ import (
 type peer struct {
 	ip  netip.Addr
 	tls bool
-	// forwardedHost is another host name than the Host header, as reported by a trusted proxy, or empty.
+	// forwardedHost is X-Forwarded-Host from a trusted proxy, if it differs from Host.
 	forwardedHost string
 }
 
-// hosts yields the host names that the client may have signed, the most likely one first.
-func (ex *exchange) hosts(yield func(string) bool) {
-	if host := ex.peer.forwardedHost; host == "" || yield(host) {
-		yield(ex.h.Host)
+// hosts returns the host names that the client may have signed, the most likely one first.
+func (ex *exchange) hosts() []string {
+	if ex.peer.forwardedHost == "" {
+		return []string{ex.h.Host}
 	}
+	return []string{ex.peer.forwardedHost, ex.h.Host}
 }
 
 // peerOf returns the client of a request. It uses X-Forwarded-* only if the connection comes from

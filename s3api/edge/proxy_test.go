@@ -3,7 +3,6 @@ package edge
 import (
 	"net"
 	"net/netip"
-	"slices"
 	"strings"
 	"testing"
 
@@ -45,7 +44,7 @@ func TestPeerOfProxies(t *testing.T) {
 		p := s.peerOf(&conn{remote: remote}, h)
 		require.Equal(t, c.ip, p.ip.String())
 		require.Equal(t, c.tls, p.tls)
-		require.Equal(t, c.hosts, slices.Collect((&exchange{h: h, peer: p}).hosts))
+		require.Equal(t, c.hosts, (&exchange{h: h, peer: p}).hosts())
 	}
 }
 

@@ -32,8 +32,8 @@ type Response struct {
 // Header is a response header. The name is sent as written.
 type Header struct{ Name, Value string }
 
-// usualHeaders is enough for the response to a GET with a checksum.
-const usualHeaders = 6
+// typicalHeaders is enough for the response to a GET with a checksum.
+const typicalHeaders = 6
 
 // Set sets a header and returns the response. Do not set Content-Length, Connection and
 // x-amz-request-id, which the server sets itself. A value with control characters turns the
@@ -46,7 +46,7 @@ func (r *Response) Set(name, value string) *Response {
 		}
 	}
 	if r.Header == nil {
-		r.Header = make([]Header, 0, usualHeaders)
+		r.Header = make([]Header, 0, typicalHeaders)
 	}
 	r.Header = append(r.Header, Header{name, value})
 	return r
@@ -64,10 +64,16 @@ func (r *Response) Get(name string) string {
 
 // SetTime sets a header to t as an HTTP date (RFC 9110), in whole seconds.
 func (r *Response) SetTime(name string, t time.Time) *Response {
-	t = t.UTC()
+	return r.Set(name, formatHTTPDate(t.UTC()))
+}
+
+// formatHTTPDate is t.Format(http.TimeFormat). It rearranges "2006-01-02T15:04:05Z", which package time formats several
+// times faster, to "Mon, 02 Jan 2006 15:04:05 GMT".
+func formatHTTPDate(t time.Time) string {
 	var buf [len(time.RFC3339)]byte
-	s := string(t.AppendFormat(buf[:0], time.RFC3339)) // several times faster than any other layout
-	return r.Set(name, t.Weekday().String()[:3]+", "+s[8:10]+" "+t.Month().String()[:3]+" "+s[:4]+" "+s[11:19]+" GMT")
+	s := string(t.AppendFormat(buf[:0], time.RFC3339))
+	year, day, clock := s[:4], s[8:10], s[11:19]
+	return t.Weekday().String()[:3] + ", " + day + " " + t.Month().String()[:3] + " " + year + " " + clock + " GMT"
 }
 
 // SetInt sets a header to a number.

@@ -26,8 +26,9 @@ const (
 	crowdedAfter = 250 * time.Millisecond
 	// searchInterval is the time between two searches for slow requests.
 	searchInterval = 50 * time.Millisecond
-	// longQueue is the number of waiting requests from which searches are frequent although each request sleeps longer.
-	longQueue = 64
+	// A request that has longQueue others ahead of it may search only every longSearchInterval. Those ahead search often enough.
+	longQueue          = 64
+	longSearchInterval = 250 * time.Millisecond
 )
 
 // slots limits the number of requests in progress. When no slot is free, requests wait for one, and
@@ -89,7 +90,7 @@ func (s *slots) wait(c *claim, limit time.Duration) bool {
 		} else if waited >= preemptAfter && s.preempt(c) {
 			ex.srv.overload.note(RequestPreempted, nil)
 		}
-		timer.Reset(min(s.nextSearch(), limit-waited))
+		timer.Reset(min(s.searchDelay(c), limit-waited))
 		select {
 		case <-c.ready:
 			return !ex.cancelIfDisconnected()
@@ -102,17 +103,23 @@ func (s *slots) wait(c *claim, limit time.Duration) bool {
 	return false
 }
 
-// nextSearch returns how long a waiting request sleeps before it looks for one to end. Hundreds of requests of one busy
-// network would mostly wake in vain, and that took a tenth of the processor time.
-func (s *slots) nextSearch() time.Duration {
+// searchDelay returns how long a waiting request sleeps before it looks for one to end. With hundreds of waiters,
+// searchInterval costs a tenth of the processor time, even if there is nothing to end.
+func (s *slots) searchDelay(c *claim) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.queue.mu.Lock()
-	defer s.queue.mu.Unlock()
-	if q := s.queue; len(s.slow) == 0 && len(q.networks) == 1 && len(q.turns) == 1 && len(q.turns[0].waiting) >= longQueue {
-		return preemptAfter
+	if len(s.slow) == 0 && s.queue.isFarBack(c) {
+		return longSearchInterval
 	}
 	return searchInterval
+}
+
+// isFarBack reports whether a claim waits behind longQueue others, and no other network has claims.
+func (b *budget) isFarBack(c *claim) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	waiting := c.from.waiting
+	return len(b.networks) == 1 && len(waiting) > longQueue && !slices.Contains(waiting[:longQueue], c)
 }
 
 // release frees the slot of ex, if it still has one.

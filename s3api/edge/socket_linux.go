@@ -38,7 +38,7 @@ func poll(c net.Conn, events int16) bool {
 }
 
 // unreadBytes returns the number of bytes that the kernel keeps because the client has not received
-// them. If there are more than limit, it checks whether the connection has ended, and then returns 0.
+// them. A count above limit is reported as 0 if the connection has ended. Smaller counts skip that check.
 func unreadBytes(c net.Conn, limit int) (n int) {
 	_ = control(c, func(fd int) { // a closed connection keeps nothing
 		if n, _ = unix.IoctlGetInt(fd, unix.SIOCOUTQ); n <= limit {

@@ -111,7 +111,7 @@ func lowerNames(b []byte) error {
 
 func isToken(c byte) bool {
 	switch {
-	case c >= 'a' && c <= 'z', c >= 'A' && c <= 'Z', c >= '0' && c <= '9', c == '-':
+	case c >= 'a' && c <= 'z', c >= 'A' && c <= 'Z', c >= '0' && c <= '9', c == '-': // fast path
 		return true
 	}
 	return strings.IndexByte("!#$%&'*+.^_`|~", c) >= 0
