@@ -29,8 +29,10 @@ type fullness struct {
 	// it is free. Both are zero if unknown.
 	releasing int64
 	until     time.Time
-	// unfinished is the size of all running uploads, counting one copy.
-	unfinished int64
+	// inflight is cluster.Cluster.InflightBytes.
+	inflight int64
+	// freeing is set if chunks were removed in the last seconds. releasing does not include them.
+	freeing bool
 	// complete is set if every chain has all its copies. Otherwise the server refuses to drop
 	// quarantined copies.
 	complete bool
@@ -38,6 +40,8 @@ type fullness struct {
 	stuck bool
 	// outage is set if chains accept no writes. Removals in them wait.
 	outage bool
+	// othersAway is set if another store is absent or has failed.
+	othersAway bool
 	// lacksInodes is set if the disk has space, but its file system has too few free inodes.
 	lacksInodes bool
 }
@@ -91,9 +95,13 @@ func fullAdvice(s *admin.Store, f fullness) string {
 	if text := otherFilesAdvice(s.Space, f.others); text != "" {
 		parts = append(parts, text)
 	}
-	if f.unfinished > enoughRoom {
-		parts = append(parts, fmt.Sprintf("running uploads take %s for each copy, and the largest are ended while a disk is full: "+
-			"read the status again before you delete objects", formatSize(f.unfinished)))
+	if f.inflight > enoughRoom {
+		parts = append(parts, fmt.Sprintf("uploads in progress take %s for each copy, and the server ends the largest while a disk is full: "+
+			"read the status again before you delete objects", formatSize(f.inflight)))
+	}
+	if f.freeing {
+		parts = append(parts, "the space of deleted or overwritten objects is being freed right now, and writes wait for it: "+
+			"read the status again before you delete objects; if this repeats, a client overwrites objects faster than their space returns")
 	}
 	if s.Space != nil && s.Space.Quarantined > 0 {
 		how := "those of deleted objects are being removed, and the others when all chains have all their copies"
@@ -120,7 +128,7 @@ func otherFilesAdvice(sp *admin.Space, size int64) string {
 // effect returns what a full store with this number of chains refuses. If that is urgent, it also
 // returns what to do first.
 func (f *fullness) effect(chains int, noReserve bool) string {
-	refuses := fmt.Sprintf("its %d chains refuse new objects with 507", chains)
+	refuses := fmt.Sprintf("its %d chains refuse new objects with 507 (small ones may still fit)", chains)
 	if chains == 0 {
 		refuses = "it has no chains, and gets none until it has room"
 	}
@@ -144,8 +152,12 @@ func (f *fullness) deleteAdvice() []string {
 		more = "no more of its replicas can move to the stores with room: they do not fit there, or their chains already have a copy on the same disk; " +
 			"to free space, delete objects, abort unfinished multipart uploads, or stop the server and copy its directory to a larger disk"
 	}
-	if f.outage {
-		return []string{"deletes fail or free no space in chains that accept no writes, so first follow the advice about the other stores", more}
+	const deletesFail = "deletes fail or free no space in chains that accept no writes"
+	switch {
+	case f.outage && f.othersAway:
+		return []string{deletesFail + ", so first follow the advice about the other stores", more}
+	case f.outage:
+		return []string{deletesFail + ", but those in the other chains can make room for all", more}
 	}
 	if f.releasing == 0 {
 		return []string{more, "the space of deleted objects is freed within seconds, or within a minute if they are still being read",

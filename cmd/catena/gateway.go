@@ -81,9 +81,9 @@ func (g *gateway) addBackendMetrics() error {
 		gauge("catena_s3_body_memory_bytes",
 			"Bytes of request bodies buffered or reserved in memory, at most --body-memory. At the limit, further uploads stream in pieces of 256 KiB, and fail if a disk fails meanwhile.",
 			g.srv.Backend.HoldMemory),
-		gauge("catena_s3_unfinished_upload_bytes",
-			"Bytes that running PUTs and parts have written or reserved, counting one copy. An upload that fails frees them.",
-			g.srv.Backend.UnfinishedBytes),
+		gauge("catena_s3_inflight_upload_bytes",
+			"Bytes that PUTs and parts in progress have written or reserved, counting one copy. An upload that fails frees them.",
+			g.srv.Backend.InflightBytes),
 		g.srv.Metrics.Register(prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Name: "catena_s3_missing_data_reads_total",
 			Help: "Reads that failed because no store in use has the data of the object. The log names the objects.",

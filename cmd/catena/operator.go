@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math"
 	"os"
+	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -34,16 +35,13 @@ func (o *operator) Status(ctx context.Context) (admin.Status, error) {
 		Software: versionLine(), Cluster: st.Cluster.String(), VotersWanted: st.VotersWanted, VotersReady: st.VotersReady,
 		MapVersion: st.Version, Factor: int(st.Factor), Tablets: st.Tablets, DataChains: st.DataChains,
 		Chains: st.Chains, Below: st.BelowFactor, Above: st.AboveFactor, Unwritable: st.Unwritable, Full: st.Refusing,
-		Masters: []admin.Master{}, Trouble: []admin.Chain{}, Plan: planLines(st.Plan), PlanNotes: st.Notes, Forced: []admin.Forced{},
+		Masters: mastersOf(&st), Trouble: []admin.Chain{}, Plan: planLines(st.Plan), PlanNotes: st.Notes, Forced: []admin.Forced{},
 	}
 	if host, err := os.Hostname(); err == nil {
 		out.Host = host
 	}
 	if !st.Leader.IsZero() {
 		out.Leader = st.Leader.String()
-	}
-	for _, v := range st.Voters {
-		out.Masters = append(out.Masters, admin.Master{Store: v.Store.String(), Role: v.Role, Reason: v.Reason})
 	}
 	m := srv.measure(ctx)
 	out.Stores, out.Ignored = srv.storesFor(&st, m), ignoredDirs(srv.Identity.Plan())
@@ -65,6 +63,18 @@ func (o *operator) Status(ctx context.Context) (admin.Status, error) {
 		out.Forced = append(out.Forced, admin.Forced{Chain: f.Chain, Epoch: f.Epoch, Replica: admin.Replica(f.Replica), Reason: f.Reason})
 	}
 	return out, nil
+}
+
+// mastersOf returns the voters, and the stores that could become one.
+func mastersOf(st *master.Status) []admin.Master {
+	out := []admin.Master{}
+	for _, v := range st.Voters {
+		works := slices.ContainsFunc(st.Stores, func(s master.StoreStatus) bool { return s.ID == v.Store && storeState(&s) == "live" })
+		if v.Role != "spare" || works || st.Leader.IsZero() { // only a leader knows which stores work
+			out = append(out, admin.Master{Store: v.Store.String(), Role: v.Role, Reason: v.Reason})
+		}
+	}
+	return out
 }
 
 // copySeconds returns how long copies of these sizes take, or 0 if there is no rate. have is what was

@@ -168,7 +168,8 @@ func (srv *server) addAdvice(out []admin.Store, st *master.Status, m diskSpace) 
 		case s.Full && s.Alive:
 			f := fullnessOf(out, a.Space, m.space[s.ID].Free, releaseOf(m.pendingRelease))
 			f.complete, f.outage, f.lacksInodes = st.BelowFactor == 0, st.Unwritable > 0, m.space[s.ID].LacksInodes
-			f.unfinished = srv.Backend.UnfinishedBytes()
+			f.othersAway = slices.ContainsFunc(st.Stores, func(o master.StoreStatus) bool { return o.Away != nil && o.State != chain.StoreReplaced })
+			f.inflight, f.freeing = srv.Backend.InflightBytes(), srv.Removal.IsFreeing()
 			f.stuck = st.Balanced && a.Leftover == 0 && slices.ContainsFunc(out, func(o admin.Store) bool { return o.Alive && !o.Full })
 			a.Next = fullAdvice(a, f)
 		}

@@ -81,7 +81,7 @@ func TestAFullStorePromisesNoSpaceDuringAnOutage(t *testing.T) {
 		return srv.storesFor(&master.Status{Stores: []master.StoreStatus{s}, Unwritable: unwritable}, m)[0].Next
 	}
 	require.Contains(t, advice(0), "deletes still work")
-	require.Contains(t, advice(18), "with 507; deletes fail or free no space in chains that accept no writes")
+	require.Contains(t, advice(18), "still fit); deletes fail or free no space in chains that accept no writes")
 	require.NotContains(t, advice(18), "within seconds")
 }
 

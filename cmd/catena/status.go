@@ -253,7 +253,7 @@ func printPlan(b *strings.Builder, st admin.Status) {
 		b.WriteString("plan: nothing to change")
 		if st.Full > 0 {
 			b.WriteString("; see the advice about the full stores")
-		} else if slices.ContainsFunc(st.Trouble, func(c admin.Chain) bool { return len(c.Syncing) > 0 }) {
+		} else if slices.ContainsFunc(st.Trouble, func(c admin.Chain) bool { return len(c.Syncing) > 0 && !c.Down }) {
 			b.WriteString(" until the copies in progress are complete")
 		}
 		b.WriteByte('\n')

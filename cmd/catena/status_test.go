@@ -495,7 +495,7 @@ func TestAdviceForFullStores(t *testing.T) {
 	advice := func(free int64, r *admin.Releasing) string {
 		return fullAdvice(&s, fullnessOf([]admin.Store{s}, sp, free, r))
 	}
-	const refuses = "its 45 chains refuse new objects with 507"
+	const refuses = "its 45 chains refuse new objects with 507 (small ones may still fit)"
 	const goOn = refuses + ", reads and deletes still work; "
 	const toDo = "to free space, delete objects, abort unfinished multipart uploads, add a directory, or lower the factor; "
 	const later = "the space of deleted objects is freed within seconds, or within a minute if they are still being read; " +
@@ -509,8 +509,8 @@ func TestAdviceForFullStores(t *testing.T) {
 	sp.Used, sp.Releasing = 300<<20, 0
 	require.Equal(t, goOn+"other files take 572MiB of its disk: move them elsewhere, except for directories of Catena; "+toDo+later, advice(0, nil))
 	sp.Used = 800 << 20
-	require.Equal(t, goOn+"running uploads take 700MiB for each copy, and the largest are ended while a disk is full: "+
-		"read the status again before you delete objects; "+toDo+later, fullAdvice(&s, fullness{unfinished: 700 << 20}))
+	require.Equal(t, goOn+"uploads in progress take 700MiB for each copy, and the server ends the largest while a disk is full: "+
+		"read the status again before you delete objects; "+toDo+later, fullAdvice(&s, fullness{inflight: 700 << 20}))
 
 	s.Next = "its chains; to make room"
 	sp.Used, sp.Kept = 300<<20, 0
@@ -673,7 +673,7 @@ func TestAdviceForAFullStoreWithoutChains(t *testing.T) {
 // For a disk without free inodes, status used to advise nothing. More free space does not help.
 func TestAdviceForMissingInodes(t *testing.T) {
 	s := admin.Store{Replicas: 45, Space: &admin.Space{Kept: 3 << 30, Total: 4 << 30}}
-	require.Equal(t, "its 45 chains refuse new objects with 507, because its file system has too few free inodes, and deletes may stop soon: "+
+	require.Equal(t, "its 45 chains refuse new objects with 507 (small ones may still fit), because its file system has too few free inodes, and deletes may stop soon: "+
 		"delete other files on its disk, or move them elsewhere; `df -i` counts inodes", fullAdvice(&s, fullness{lacksInodes: true}))
 }
 

@@ -80,6 +80,10 @@ func (r *room) isFreeing(now time.Time) bool {
 	return now.Before(r.freeingUntil)
 }
 
+// IsFreeing reports whether the stores are probably still freeing the space of chunks that were removed. It is safe for
+// concurrent use.
+func (w *Worker) IsFreeing() bool { return w.room.isFreeing(w.cfg.Now()) }
+
 // MakeRoom asks Run to remove the chunks of deleted objects and earlier orphans now, because a full disk has refused a write.
 // It reports whether space is about to be freed, so that the write should be tried again.
 // It is safe for concurrent use.
@@ -90,14 +94,14 @@ func (w *Worker) MakeRoom(ctx context.Context) bool {
 	case <-ctx.Done():
 		return false
 	}
-	return w.room.keptForReads.Load() || w.room.isFreeing(w.cfg.Now())
+	return w.room.keptForReads.Load() || w.IsFreeing()
 }
 
 // makeRoom runs a requested pass, and pauses. It also looks for the orphans of earlier processes if that is due.
 func (w *Worker) makeRoom(ctx context.Context) {
 	passDone := w.room.begin()
 	w.runPass(ctx, w.passForRoom)
-	if w.nextEarlierScan.IsZero() && w.isEarlierScanDue() { // only now, because the disk may have filled during the pass
+	if w.nextEarlierScan.IsZero() && w.isEarlierScanDue() { // the disk may have filled during the pass
 		w.room.extendRetries(w.cfg.Now(), firstScanWait)
 	}
 	close(passDone)
@@ -114,7 +118,7 @@ func (w *Worker) passForRoom(ctx context.Context) (s Stats, err error) {
 	s, err = p.run(ctx, min(w.cfg.Grace, FullGrace))
 	helps := p.kept >= chain.MaxChunk // less seldom makes room
 	w.room.keptForReads.Store(helps)
-	if !helps || p.kept <= maxKeptForReads && w.room.isFreeing(w.cfg.Now()) {
+	if !helps || p.kept <= maxKeptForReads && w.IsFreeing() {
 		return s, err
 	}
 	p.countsKept = false

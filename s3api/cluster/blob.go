@@ -236,7 +236,7 @@ func (w *writer) finish(total int64, err error) (*blob, error) {
 	b := &blob{id: w.headers.blob, size: total, stamp: w.headers.stamp}
 	orphans := &blob{}
 	for _, k := range w.chunks {
-		w.r.c.unfinished.Add(-int64(k.size))
+		w.r.c.inflight.Add(-int64(k.size))
 		orphans.extents = append(orphans.extents, k.orphans...)
 		if err == nil && !k.done {
 			err = w.r.writeError(w.ctx, k.err)

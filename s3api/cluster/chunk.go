@@ -28,7 +28,7 @@ func (w *writer) start(k *chunk, size int) error {
 	defer beginDataWrite(w.ctx)()
 	k.size, k.used = size, size
 	w.chunks = append(w.chunks, k)
-	w.r.c.unfinished.Add(int64(size))
+	w.r.c.inflight.Add(int64(size))
 	if k.held && k.memory == nil && size >= chain.LargeChunk {
 		w.coalesce(k)
 	}
@@ -82,7 +82,7 @@ func (w *writer) open(ctx context.Context, k *chunk) error {
 func (c *Cluster) retry(ctx context.Context, create func() error) error {
 	for {
 		err := c.withRoom(ctx, create)
-		final := isRefusal(err, chain.RefusedFull) || isRefusal(err, chain.RefusedGone) || isRefusal(err, chain.RefusedDown)
+		final := chain.IsRefusal(err, chain.RefusedFull) || chain.IsRefusal(err, chain.RefusedGone) || chain.IsRefusal(err, chain.RefusedDown)
 		if err == nil || final || err == errNoRoomYet || !pause(ctx, retryPause) {
 			return err
 		}
@@ -217,5 +217,5 @@ func (w *writer) forget(k *chunk) {
 // HoldMemory returns how much of Config.HoldBudget is in use.
 func (c *Cluster) HoldMemory() int64 { return c.cfg.HoldBudget - c.hold.left() }
 
-// UnfinishedBytes returns the size of the chunks that running uploads have written or reserved, counting one copy of each.
-func (c *Cluster) UnfinishedBytes() int64 { return c.unfinished.Load() }
+// InflightBytes returns the size of the chunks that uploads in progress have written or reserved, counting one copy of each.
+func (c *Cluster) InflightBytes() int64 { return c.inflight.Load() }

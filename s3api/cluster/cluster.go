@@ -26,8 +26,8 @@ type Cluster struct {
 	reads   budget
 	buffers buffers
 	missing missing
-	// unfinished is the size of the chunks that running uploads have opened.
-	unfinished atomic.Int64
+	// inflight is the result of InflightBytes.
+	inflight atomic.Int64
 	// overwrites is only used while a disk is nearly full.
 	overwrites overwriteLimiter
 	// rewriteLogged is the Unix time of the last warning about a retried chunk. It limits them to one a second.

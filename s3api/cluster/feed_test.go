@@ -154,7 +154,7 @@ func TestAnUploadReservesAtMostTwiceWhatArrived(t *testing.T) {
 }
 
 // The status of a disk that such uploads had filled advised deleting objects, and did not mention them.
-func TestRunningUploadsAreCounted(t *testing.T) {
+func TestUploadsInProgressAreCounted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t)
 		content := noise(1, 500_000)
@@ -167,10 +167,10 @@ func TestRunningUploadsAreCounted(t *testing.T) {
 		}()
 		f.put("finished", content)
 		synctest.Wait()
-		require.EqualValues(t, 200_000, f.UnfinishedBytes(), "two chunks")
+		require.EqualValues(t, 200_000, f.InflightBytes(), "two chunks")
 		close(stall)
 		require.Error(t, <-ended)
-		require.Zero(t, f.UnfinishedBytes())
+		require.Zero(t, f.InflightBytes())
 	})
 }
 

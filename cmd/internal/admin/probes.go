@@ -18,7 +18,7 @@ func readyHandler(check func(context.Context) error) http.HandlerFunc {
 	ready := &sharedCall[struct{}]{name: "readiness check", timeout: ReadyTimeout,
 		call: func(ctx context.Context) (struct{}, error) { return struct{}{}, check(ctx) }}
 	return func(w http.ResponseWriter, r *http.Request) {
-		if _, err := ready.get(r.Context()); err != nil {
+		if _, err := ready.do(r.Context()); err != nil {
 			respond(w, http.StatusServiceUnavailable, "not ready: "+err.Error())
 			return
 		}
@@ -33,7 +33,7 @@ func metricsHandler(metrics prometheus.Gatherer) http.HandlerFunc {
 		call: func(context.Context) ([]byte, error) { return collect(metrics) }}
 	return func(w http.ResponseWriter, r *http.Request) {
 		setGrace(r, scrapeGrace) // the wait is not the client's fault
-		text, err := scrape.get(r.Context())
+		text, err := scrape.do(r.Context())
 		setGrace(r, clientGrace)
 		if err != nil {
 			respond(w, http.StatusInternalServerError, err.Error())

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// sharedCall runs one call at a time. Callers that arrive during a call share its result, so that many anonymous requests
+// sharedCall runs one call at a time, like singleflight. Callers that arrive during a call share its result, so that many anonymous requests
 // cost the server as much as one.
 type sharedCall[T any] struct {
 	// name describes the call in errors.
@@ -27,8 +27,8 @@ type pendingCall[T any] struct {
 	err   error
 }
 
-// get returns the result of the call in progress, or of a new one. The caller must not modify it.
-func (s *sharedCall[T]) get(ctx context.Context) (value T, err error) {
+// do returns the result of the call in progress, or of a new one. The caller must not modify it.
+func (s *sharedCall[T]) do(ctx context.Context) (value T, err error) {
 	s.mu.Lock()
 	p := s.pending
 	if p == nil {

@@ -1,0 +1,51 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"catena/chain"
+	"catena/cmd/internal/admin"
+	"catena/master"
+)
+
+// Three full stores each referred to the advice about the others, although deleting was the remedy.
+func TestFullStoresDoNotReferToEachOther(t *testing.T) {
+	s := admin.Store{State: "live", Alive: true, Full: true, Replicas: 45}
+	f := fullness{outage: true}
+	require.NotContains(t, fullAdvice(&s, f), "other stores")
+	require.Contains(t, fullAdvice(&s, f), "those in the other chains can make room")
+	f.othersAway = true
+	require.Contains(t, fullAdvice(&s, f), "first follow the advice about the other stores")
+}
+
+// A client that overwrote one part had filled the disks, and the only advice was to delete objects.
+func TestAFullStoreSaysThatSpaceIsBeingFreed(t *testing.T) {
+	s := admin.Store{State: "live", Alive: true, Full: true, Replicas: 45}
+	require.NotContains(t, fullAdvice(&s, fullness{}), "overwrites")
+	require.Regexp(t, "being freed right now.*overwrites.*to free space", fullAdvice(&s, fullness{freeing: true}))
+}
+
+func TestAJoinerOfAChainThatIsDownIsNoCopyInProgress(t *testing.T) {
+	plan := func(down bool) string {
+		var b strings.Builder
+		printPlan(&b, admin.Status{Leader: "a", Trouble: []admin.Chain{{Syncing: make([]admin.Replica, 1), Down: down}}})
+		return b.String()
+	}
+	require.Contains(t, plan(false), "copies in progress")
+	require.NotContains(t, plan(true), "copies in progress")
+}
+
+func TestAFailedStoreIsNoSpareMaster(t *testing.T) {
+	st := master.Status{Leader: chain.StoreID{1}, Stores: make([]master.StoreStatus, 3)}
+	for i, role := range []string{"leader", "spare", "spare"} {
+		id := chain.StoreID{byte(i + 1)}
+		st.Stores[i].ID, st.Stores[i].State = id, chain.StoreLive
+		st.Voters = append(st.Voters, master.VoterStatus{Store: id, Role: role})
+	}
+	require.Len(t, mastersOf(&st), 3)
+	st.Stores[2].Broken = true
+	require.Len(t, mastersOf(&st), 2)
+}
