@@ -97,8 +97,8 @@ func (c ChunkID) Compare(o ChunkID) int {
 // MaxChunk is the maximum size of a chunk, in bytes.
 const MaxChunk = 8 << 20
 
-// LargeChunk is the size from which stores write a chunk without the page cache. They need no copy for that if its frames are
-// adjacent in memory. Smaller chunks would save little processor time, and their first read would cost a seek.
+// LargeChunk is the minimum size of a chunk that stores write with direct I/O. Contiguous frames then avoid a copy. Smaller
+// chunks would save little processor time, and their first read would cost a seek.
 const LargeChunk = 512 << 10
 
 // MaxFrame is the maximum number of a chunk's bytes sent in one message.

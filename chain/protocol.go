@@ -1,6 +1,9 @@
 package chain
 
-import "fmt"
+import (
+	"errors"
+	"fmt"
+)
 
 // Instant is a reading, in nanoseconds, of a monotonic clock that counts suspend (CLOCK_BOOTTIME).
 // Readings of different replicas must not be compared.
@@ -122,6 +125,12 @@ func (k RefusalKind) String() string {
 func NoEffect(err error) bool {
 	r, ok := err.(*Refusal)
 	return ok && r.Kind != RefusedUnknown
+}
+
+// IsRefusal reports whether err is, or wraps, a refusal of this kind.
+func IsRefusal(err error, kind RefusalKind) bool {
+	r, ok := errors.AsType[*Refusal](err)
+	return ok && r.Kind == kind
 }
 
 // Refusal is the error for a request that a replica refused. It carries the newest configuration

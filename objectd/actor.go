@@ -195,7 +195,7 @@ func (a *actor) loop(handle func(any)) {
 	for items := a.box.take(nil); items != nil; items = a.box.take(buf) {
 		for i, it := range items {
 			items[i] = nil // release the memory
-			if i+1 == len(items) || !covers(items[i+1], it) {
+			if i+1 == len(items) || !supersedes(items[i+1], it) {
 				handle(it)
 			}
 		}
@@ -205,9 +205,9 @@ func (a *actor) loop(handle func(any)) {
 	}
 }
 
-// covers reports whether an item makes the one before it unnecessary. Durable covers all earlier tokens. So the entries
-// of one sync are committed in one step, with one batch of rows and one message to each neighbor.
-func covers(next, item any) bool {
+// supersedes reports whether next makes item redundant. A Durable acknowledges all earlier tokens. So the entries of one
+// sync commit in one step, with one batch of rows and one message to each neighbor.
+func supersedes(next, item any) bool {
 	a, ok := item.(index.Durable)
 	b, nextOK := next.(index.Durable)
 	return ok && nextOK && a.Token <= b.Token

@@ -21,28 +21,32 @@ const (
 // carryOut executes the machine's effects in order. It stops if the replica ends.
 func (r *indexReplica) carryOut(effects []index.Effect) {
 	for len(effects) > 0 && !r.ended.Load() {
-		n := countApplies(effects)
-		if n == 0 {
+		applies := leadingApplies(effects)
+		if len(applies) == 0 {
 			r.do(effects[0])
-		} else if err := r.apply(effects[:n]...); err != nil {
+			effects = effects[1:]
+			continue
+		}
+		if err := r.apply(applies...); err != nil {
 			r.fail(err)
 		}
-		effects = effects[max(n, 1):]
+		effects = effects[len(applies):]
 	}
 }
 
-// maxApplies is the number of entries that are applied in one batch at most.
-const maxApplies = 32
+// maxApplyBatch is the maximum number of entries in one batch of rows.
+const maxApplyBatch = 32
 
-// countApplies returns how many of the first effects to apply in one batch.
-func countApplies(effects []index.Effect) (n int) {
-	for n < min(len(effects), maxApplies) {
-		if _, ok := effects[n].(index.Apply); !ok {
+// leadingApplies returns the first effects if they can be applied in one batch.
+func leadingApplies(effects []index.Effect) (applies []index.Apply) {
+	for _, effect := range effects[:min(len(effects), maxApplyBatch)] {
+		e, ok := effect.(index.Apply)
+		if !ok {
 			break
 		}
-		n++
+		applies = append(applies, e)
 	}
-	return n
+	return applies
 }
 
 // do executes any effect but Apply.
@@ -111,13 +115,12 @@ func (a *actor) notify(item func() any) func(error) {
 	}
 }
 
-// apply executes effects of type Apply.
-func (r *indexReplica) apply(effects ...index.Effect) error {
+// apply applies entries to the rows in one batch.
+func (r *indexReplica) apply(effects ...index.Apply) error {
 	r.disk.begin()
 	defer r.disk.end()
 	entries := make([]store.Committed, len(effects))
-	for i, effect := range effects {
-		e := effect.(index.Apply)
+	for i, e := range effects {
 		rows, err := tablet.DecodeRows(e.Entry.Body)
 		if err != nil {
 			return err

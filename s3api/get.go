@@ -161,13 +161,10 @@ func checksumHeaders(r *edge.Response, s span, info *objects.Info) {
 	}
 }
 
-// inMemory is a reader whose bytes never change, and remain valid after it is closed.
-type inMemory interface{ Bytes() []byte }
-
 // readWhole returns the n bytes of r.
 func readWhole(r io.Reader, n int64) ([]byte, error) {
-	if b, ok := r.(inMemory); ok {
-		return b.Bytes(), nil
+	if m, ok := r.(objects.InMemory); ok && int64(len(m.ImmutableBytes())) == n {
+		return m.ImmutableBytes(), nil
 	}
 	b := make([]byte, n)
 	if _, err := io.ReadFull(r, b); err != nil {

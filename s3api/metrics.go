@@ -74,10 +74,10 @@ func (m *metrics) RequestStarted() { m.active.Inc() }
 // RequestDone implements edge.Observer.
 func (m *metrics) RequestDone(ev edge.Event) {
 	m.active.Dec()
-	of := m.seriesOf(outcome{ev.Op, ev.Status, ev.Code})
-	of.requests.Inc()
-	of.seconds.Observe(ev.Total.Seconds())
-	of.firstByte.Observe(ev.FirstByte.Seconds())
+	series := m.seriesOf(outcome{ev.Op, ev.Status, ev.Code})
+	series.requests.Inc()
+	series.seconds.Observe(ev.Total.Seconds())
+	series.firstByte.Observe(ev.FirstByte.Seconds())
 	for s, d := range ev.Stages.All() {
 		m.stageSeconds[s].Observe(d.Seconds())
 	}
@@ -85,14 +85,14 @@ func (m *metrics) RequestDone(ev edge.Event) {
 	m.sent.Add(float64(ev.Sent))
 }
 
-// outcome has the labels of a request.
+// outcome holds the labels of a request.
 type outcome struct {
 	op     route.Operation
 	status int
 	code   string
 }
 
-// series has the metrics of an outcome.
+// series holds the metrics of an outcome.
 type series struct {
 	requests           prometheus.Counter
 	seconds, firstByte prometheus.Observer

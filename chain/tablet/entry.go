@@ -16,7 +16,7 @@ const maxBody = 8 << 20
 // encodeRows encodes an entry's body.
 func encodeRows(r *Rows) []byte {
 	e := newValue()
-	e.B = slices.Grow(e.B, r.encodedSize())
+	e.B = slices.Grow(e.B, r.sizeHint())
 	for i := range r.Puts {
 		p := &r.Puts[i]
 		e.msg(1, func(e *enc) {
@@ -34,8 +34,8 @@ func encodeRows(r *Rows) []byte {
 	return e.B
 }
 
-// encodedSize returns about how many bytes the fields of the rows take.
-func (r *Rows) encodedSize() int {
+// sizeHint estimates the encoded size of r.
+func (r *Rows) sizeHint() int {
 	const framing = 12
 	size := framing
 	for i := range r.Puts {
@@ -47,8 +47,8 @@ func (r *Rows) encodedSize() int {
 	return size
 }
 
-// usualRows is the number of rows that the PUT of a small object writes: body, object and op.
-const usualRows = 3
+// typicalRows is the number of rows that the PUT of a small object writes: body, object and op.
+const typicalRows = 3
 
 func decPut(p *Put, f codec.Field) error {
 	switch f.Num {
@@ -67,7 +67,7 @@ func decPut(p *Put, f codec.Field) error {
 // header of every value, so that the replica stops before it applies a row that it cannot read
 // later.
 func DecodeRows(body []byte) (Rows, error) {
-	r := Rows{Puts: make([]Put, 0, usualRows)}
+	r := Rows{Puts: make([]Put, 0, typicalRows)}
 	payloads := 0
 	err := decodeValue("entry", body, maxBody, func(f codec.Field) error {
 		switch f.Num {

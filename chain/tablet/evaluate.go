@@ -78,7 +78,7 @@ func (m *Machine) repeatAnswer(c *Command, read *ReadSet, mark opMark) index.Eva
 // evaluateNew evaluates the action to an entry, or to an answer without one.
 func (m *Machine) evaluateNew(c *Command, read *ReadSet, at index.Position) index.Evaluation {
 	x := &eval{m: m, c: c, read: read, rev: m.rev + 1, wall: at.WallMs, time: max(at.WallMs, m.time)}
-	x.rows.Puts = make([]Put, 0, usualRows)
+	x.rows.Puts = make([]Put, 0, typicalRows)
 	if at.WallMs < m.time && len(m.ops.marks) >= m.cfg.MaxOps {
 		x.time = m.time + 1
 	}

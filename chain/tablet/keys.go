@@ -78,7 +78,8 @@ func appendEscaped(b []byte, key string) []byte { return append(appendOpen(b, ke
 func appendOpen(b []byte, key string) []byte {
 	for {
 		before, after, found := strings.Cut(key, "\x00")
-		if b = append(b, before...); !found {
+		b = append(b, before...)
+		if !found {
 			return b
 		}
 		b, key = append(b, 0, 0xFF), after

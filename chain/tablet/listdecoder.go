@@ -7,7 +7,7 @@ import "catena/chain/codec"
 type listDecoder struct {
 	// free has memory for the next objects.
 	free []listedObject
-	// owner is that of the previous object.
+	// owner is the previous object's owner, reused to avoid an allocation.
 	owner string
 }
 
@@ -29,9 +29,9 @@ func (d *listDecoder) decode(row []byte) (*Object, error) {
 	o.VersionID, o.Checksums = NullVersion, o.checksum[:0]
 	return &o.Object, decodeValue("object row", row, MaxValue, func(f codec.Field) error {
 		switch f.Num {
-		case 8:
+		case 8: // metadata
 			return f.Fields(func(f codec.Field) error { return d.metaField(&o.Meta, f) })
-		case 9, 12, 13:
+		case 9, 12, 13: // layout, part sizes, origin
 			return nil
 		}
 		return o.field(f)
@@ -40,12 +40,12 @@ func (d *listDecoder) decode(row []byte) (*Object, error) {
 
 func (d *listDecoder) metaField(m *Meta, f codec.Field) (err error) {
 	switch f.Num {
-	case 1:
+	case 1: // owner
 		if len(f.Data) == 0 || string(f.Data) != d.owner {
 			err = f.String(&d.owner, maxName)
 		}
 		m.Owner = d.owner
-	case 2:
+	case 2: // storage class
 		err = decMeta(m, f)
 	}
 	return err

@@ -176,7 +176,7 @@ func (x *queryRun) list(a AskList) {
 	if bytes.Compare(w.lo, w.hi) >= 0 {
 		return
 	}
-	var rows listDecoder
+	var dec listDecoder
 	add := func(it ListItem) bool {
 		if !left.take(it.Key) {
 			return false
@@ -186,7 +186,7 @@ func (x *queryRun) list(a AskList) {
 		return true
 	}
 	w.run(func(cp string) bool { return add(ListItem{Key: cp}) }, func(k *rowKey, value []byte) bool {
-		o, err := rows.decode(value)
+		o, err := dec.decode(value)
 		x.fail(err)
 		if err != nil {
 			return false

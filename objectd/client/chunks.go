@@ -146,7 +146,7 @@ func (w *Writer) send(ctx context.Context, p []byte) error {
 	for {
 		err := w.c.node.WriteChunk(ctx, w.chain, w.head, w.header.ID, w.off, p)
 		// RefusedBusy means that the frame was not accepted but the chunk is still open.
-		if !isKind(err, chain.RefusedBusy) || !wait.wait(ctx) {
+		if !chain.IsRefusal(err, chain.RefusedBusy) || !wait.wait(ctx) {
 			return err
 		}
 	}

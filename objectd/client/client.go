@@ -203,15 +203,9 @@ func errRangeChanged(cfg chain.Config) error {
 	return &chain.Refusal{Kind: chain.RefusedNotReady, Chain: cfg.Chain, Newest: cfg, Detail: "the tablet's range changed"}
 }
 
-// isKind reports whether an error is a refusal of this kind.
-func isKind(err error, k chain.RefusalKind) bool {
-	r, ok := errors.AsType[*chain.Refusal](err)
-	return ok && r.Kind == k
-}
-
 // isFinal reports whether an error is a refusal that a retry cannot change.
 func isFinal(err error) bool {
-	return isKind(err, chain.RefusedFull) || isKind(err, chain.RefusedInvalid) || isKind(err, chain.RefusedGone)
+	return chain.IsRefusal(err, chain.RefusedFull) || chain.IsRefusal(err, chain.RefusedInvalid) || chain.IsRefusal(err, chain.RefusedGone)
 }
 
 // errUnknown returns the error for a call that ended although an attempt may still take effect.

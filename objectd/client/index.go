@@ -50,7 +50,7 @@ func (c *Client) Do(ctx context.Context, owner []byte, cmd tablet.Command) (tabl
 				return answer, nil
 			}
 			// A full disk is no reason to wait, whatever became of the caller's earlier calls.
-			if !tries.Sent && (isKind(err, chain.RefusedFull) || isFinal(err) && !cmd.Repeat) {
+			if !tries.Sent && (chain.IsRefusal(err, chain.RefusedFull) || isFinal(err) && !cmd.Repeat) {
 				return tablet.Answer{Unused: true}, err
 			}
 		}
@@ -103,7 +103,7 @@ func (c *Client) Query(ctx context.Context, owner []byte, q tablet.Query) (table
 				retry.served(at)
 				return res, nil
 			}
-			if isKind(err, chain.RefusedFailed) && cfg.Factor == 1 && len(cfg.Serving) == 1 && c.isNewest(&cfg) {
+			if chain.IsRefusal(err, chain.RefusedFailed) && cfg.Factor == 1 && len(cfg.Serving) == 1 && c.isNewest(&cfg) {
 				if retry.retryUnreadable(ctx) {
 					continue
 				}

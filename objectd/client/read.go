@@ -116,9 +116,9 @@ func (r *reading) run(ctx context.Context) ([]byte, error) {
 			}
 			r.asked--
 			r.free, last = n.bytes, n.err
-			if isKind(n.err, chain.RefusedGone) {
+			if chain.IsRefusal(n.err, chain.RefusedGone) {
 				gone++
-			} else if isKind(n.err, chain.RefusedFailed) {
+			} else if chain.IsRefusal(n.err, chain.RefusedFailed) {
 				failed++
 			}
 			r.ask()
@@ -202,7 +202,7 @@ func (c *Client) confirmGone(ctx context.Context, cfg chain.Config, gone int, la
 
 // notGone converts an unconfirmed RefusedGone to an error that leads to a retry.
 func notGone(cfg chain.Config, err error) error {
-	if isKind(err, chain.RefusedGone) {
+	if chain.IsRefusal(err, chain.RefusedGone) {
 		return &chain.Refusal{Kind: chain.RefusedEpoch, Chain: cfg.Chain, Newest: cfg, Detail: "not all serving replicas confirm that the chunk is gone"}
 	}
 	return err

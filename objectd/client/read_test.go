@@ -199,9 +199,9 @@ func TestUnreadableDataIsRetriedOnlyBriefly(t *testing.T) {
 		}
 		c, began := newClient(t, n), time.Now()
 		_, err := readOne(c, chain.ChunkID{})
-		require.True(t, isKind(err, chain.RefusedFailed), err)
+		require.True(t, chain.IsRefusal(err, chain.RefusedFailed), err)
 		_, err = c.Query(t.Context(), []byte("k"), tablet.Query{})
-		require.True(t, isKind(err, chain.RefusedFailed), err)
+		require.True(t, chain.IsRefusal(err, chain.RefusedFailed), err)
 		require.Less(t, time.Since(began), time.Second)
 		require.Zero(t, c.outages.failing.Load())
 	})

@@ -95,7 +95,7 @@ func mustRestart(err error) bool {
 	if errors.Is(err, errDangling) {
 		return false
 	}
-	return isRefusal(err, chain.RefusedGone) || errors.Is(err, errRowGone) || errors.Is(err, errReplaced)
+	return chain.IsRefusal(err, chain.RefusedGone) || errors.Is(err, errRowGone) || errors.Is(err, errReplaced)
 }
 
 // Copy implements objects.Backend.

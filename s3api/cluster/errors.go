@@ -43,11 +43,6 @@ func kindOfRefusal(k chain.RefusalKind) objects.Kind {
 	return objects.KindUnavailable
 }
 
-func isRefusal(err error, kind chain.RefusalKind) bool {
-	refusal, ok := errors.AsType[*chain.Refusal](err)
-	return ok && refusal.Kind == kind
-}
-
 // statusError returns the operation's error for the status of an answer, or nil if it is OK. cond is
 // the condition that may have failed.
 func (r *request) statusError(s tablet.Status, cond objects.Condition) error {

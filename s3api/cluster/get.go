@@ -125,14 +125,14 @@ func (o *object) Range(ctx context.Context, off, n int64) (io.ReadCloser, error)
 	return rd, nil
 }
 
-// inlineReader reads bytes that came with the row. They stay valid after Close.
+// inlineReader reads bytes that came with the row.
 type inlineReader struct{ buf *bytes.Buffer }
 
 func (r inlineReader) Read(p []byte) (int, error) { return r.buf.Read(p) }
 func (inlineReader) Close() error                 { return nil }
 
-// Bytes returns the unread bytes without copying them.
-func (r inlineReader) Bytes() []byte { return r.buf.Bytes() }
+// ImmutableBytes implements objects.InMemory.
+func (r inlineReader) ImmutableBytes() []byte { return r.buf.Bytes() }
 
 // ReadMemory returns how much of Config.ReadBudget is in use.
 func (c *Cluster) ReadMemory() int64 { return c.cfg.ReadBudget - c.reads.left() }
@@ -264,7 +264,7 @@ func (r *reader) read(ctx context.Context, n int64, mem *buffer) ([]byte, error)
 			r.left -= int64(len(b))
 			return b, nil
 		}
-		if !isRefusal(err, chain.RefusedGone) && !errors.Is(err, errRowGone) {
+		if !chain.IsRefusal(err, chain.RefusedGone) && !errors.Is(err, errRowGone) {
 			return nil, r.o.req.readError(err)
 		}
 		if err := r.reread(ctx, err); err != nil {

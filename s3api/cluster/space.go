@@ -19,15 +19,15 @@ const maxRoomWait = 10 * time.Second
 // repeat a request that got 507.
 func (c *Cluster) withRoom(ctx context.Context, write func() error) error {
 	err := write()
-	if !isRefusal(err, chain.RefusedFull) {
+	if !chain.IsRefusal(err, chain.RefusedFull) {
 		return err
 	}
 	wait, cancel := context.WithTimeout(ctx, maxRoomWait)
 	defer cancel()
-	for isRefusal(err, chain.RefusedFull) && c.awaitRoom(wait) {
+	for chain.IsRefusal(err, chain.RefusedFull) && c.awaitRoom(wait) {
 		err = write()
 	}
-	if isRefusal(err, chain.RefusedFull) && wait.Err() != nil {
+	if chain.IsRefusal(err, chain.RefusedFull) && wait.Err() != nil {
 		c.noteRefusal(ctx, err) // errNoRoomYet names no store
 		return errNoRoomYet
 	}

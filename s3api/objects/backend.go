@@ -73,6 +73,12 @@ type Retainer interface {
 	Retain() (release func(end int64))
 }
 
+// InMemory is a reader of Object.Range that has all its bytes already.
+type InMemory interface {
+	// ImmutableBytes returns the unread bytes without copying them. They never change, and stay valid after Close.
+	ImmutableBytes() []byte
+}
+
 // Digests are the digests of a complete body.
 type Digests struct {
 	Size int64

@@ -95,7 +95,7 @@ func appendQuery(dst []byte, q route.Query, f form, presigned bool) []byte {
 // appendValue appends a header value. It removes surrounding white space and replaces inner white
 // space by a single space.
 func appendValue(dst []byte, v string) []byte {
-	if strings.IndexByte(v, ' ') < 0 && strings.IndexByte(v, '\t') < 0 {
+	if strings.IndexByte(v, ' ') < 0 && strings.IndexByte(v, '\t') < 0 { // fast path
 		return append(dst, v...)
 	}
 	v = strings.Trim(v, " \t")

@@ -88,7 +88,7 @@ func (p *signedParts) parseSignedHeaders(s string) error {
 		return malformed(p.presigned, "SignedHeaders is empty.")
 	}
 	p.headerList, p.headers = s, strings.Split(s, ";")
-	valid := p.headers[0] != "" && !strings.ContainsFunc(s, isInvalidInNames)
+	valid := p.headers[0] != "" && !strings.ContainsFunc(s, isInvalidHeaderListChar)
 	for i := 1; i < len(p.headers) && valid; i++ {
 		valid = p.headers[i-1] < p.headers[i]
 	}
@@ -99,8 +99,10 @@ func (p *signedParts) parseSignedHeaders(s string) error {
 	return nil
 }
 
-// isInvalidInNames reports whether a list of signed headers cannot contain r. Header names are ASCII.
-func isInvalidInNames(r rune) bool { return r <= ' ' || r == ':' || 'A' <= r && r <= 'Z' || r > '~' }
+// isInvalidHeaderListChar reports whether a list of signed headers cannot contain r. Header names are ASCII.
+func isInvalidHeaderListChar(r rune) bool {
+	return r <= ' ' || r == ':' || 'A' <= r && r <= 'Z' || r > '~'
+}
 
 // presignParameters returns the required parameters. Each must occur exactly once.
 func presignParameters() []string {

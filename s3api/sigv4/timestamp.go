@@ -17,7 +17,7 @@ func requestTime(r *Request) (t time.Time, timestamp string, ok bool) {
 	return time.Time{}, "", false
 }
 
-// parseTimestamp parses a time in dateLayout. It converts the text to RFC 3339, which package time parses several times
+// parseTimestamp parses a time in dateLayout, without fractions of a second. It converts the text to RFC 3339, which package time parses several times
 // faster than any other layout.
 func parseTimestamp(s string) (time.Time, bool) {
 	if len(s) != len(dateLayout) {

@@ -73,6 +73,7 @@ func (t *Times) AppendHeader(b []byte, total time.Duration) []byte {
 	return appendMetric(b, "total", total)
 }
 
+// appendMetric appends d in milliseconds, without trailing zeros. strconv.AppendFloat is several times slower.
 func appendMetric(b []byte, name string, d time.Duration) []byte {
 	b = append(b, name...)
 	b = append(b, ";dur="...)
