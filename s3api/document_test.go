@@ -108,7 +108,7 @@ func TestAShortListingNeedsNoTurn(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel() // so a wait for the turn fails
 	list := func(key string) error {
-		page := objects.Page{Objects: slices.Repeat([]objects.Info{{Key: key}}, 20)}
+		page := objects.Page{Objects: slices.Repeat([]objects.Listed{{Key: key}}, 20)}
 		_, err := a.listingXML(ctx, req, &s3xml.ListObjectsV2{Objects: a.contents(req, page, false)}, pageSize(req, page))
 		return err
 	}

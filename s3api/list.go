@@ -78,11 +78,11 @@ func (a *API) contents(req *edge.Request, page objects.Page, owners bool) []s3xm
 	return out
 }
 
-func (a *API) entry(req *edge.Request, info *objects.Info, owner bool) s3xml.Object {
+func (a *API) entry(req *edge.Request, info *objects.Listed, owner bool) s3xml.Object {
 	o := s3xml.Object{Key: info.Key, LastModified: info.Modified, ETag: info.ETag, Size: info.Size,
-		StorageClass: info.Meta.StorageClass, Checksum: info.Checksum.Algorithm, ChecksumType: info.Checksum.Type}
+		StorageClass: info.StorageClass, Checksum: info.Algorithm, ChecksumType: info.ChecksumType}
 	if owner {
-		e := a.ownerElement(req, info.Meta.Owner)
+		e := a.ownerElement(req, info.Owner)
 		o.Owner = &e
 	}
 	return o

@@ -1,52 +1,90 @@
 package tablet
 
-import "catena/chain/codec"
+import (
+	"strings"
 
-// listDecoder decodes the object rows of a listing. It leaves out the layout, the parts, and the metadata except for Owner
-// and StorageClass. The objects of a page share memory, because allocations would take most of the time.
+	"catena/chain/codec"
+)
+
+// ListedObject is the part of an Object that a listing shows.
+type ListedObject struct {
+	Size, Modified      int64
+	ETag                string
+	Owner, StorageClass string
+	// Algorithm and ChecksumType are those of its first checksum, or 0.
+	Algorithm, ChecksumType uint8
+	deleteMarker            bool
+}
+
+// listDecoder decodes the object rows of a listing. The objects of a page share memory, because allocations would take most
+// of the time.
 type listDecoder struct {
-	// free has memory for the next objects.
-	free []listedObject
+	// free has memory for the next objects, and etags for their ETags.
+	free  []ListedObject
+	etags strings.Builder
 	// owner is the previous object's owner, reused to avoid an allocation.
 	owner string
 }
 
-// listedObject is an object with room for its first checksum.
-type listedObject struct {
-	Object
-	checksum [1]Checksum
-}
-
 // listBlock is the number of objects that a listDecoder allocates at once.
-const listBlock = 16
+const listBlock = 32
 
-func (d *listDecoder) decode(row []byte) (*Object, error) {
+func (d *listDecoder) decode(row []byte) (*ListedObject, error) {
 	if len(d.free) == 0 {
-		d.free = make([]listedObject, listBlock)
+		d.free = make([]ListedObject, listBlock)
+		d.etags.Reset()
+		d.etags.Grow(listBlock * hexETagSize)
 	}
 	o := &d.free[0]
 	d.free = d.free[1:]
-	o.VersionID, o.Checksums = NullVersion, o.checksum[:0]
-	return &o.Object, decodeValue("object row", row, MaxValue, func(f codec.Field) error {
-		switch f.Num {
-		case 8: // metadata
-			return f.Fields(func(f codec.Field) error { return d.metaField(&o.Meta, f) })
-		case 9, 12, 13: // layout, part sizes, origin
-			return nil
-		}
-		return o.field(f)
-	})
+	return o, decodeValue("object row", row, MaxValue, func(f codec.Field) error { return d.field(o, &f) })
 }
 
-func (d *listDecoder) metaField(m *Meta, f codec.Field) (err error) {
+// field is like Object.field.
+func (d *listDecoder) field(o *ListedObject, f *codec.Field) error {
 	switch f.Num {
-	case 1: // owner
+	case 3:
+		return f.Bool(&o.deleteMarker)
+	case 4:
+		return f.Size(&o.Size)
+	case 5:
+		etag, err := appendETag(make([]byte, 0, maxBinaryETag), *f)
+		d.etags.Write(etag)
+		o.ETag = d.etags.String()[d.etags.Len()-len(etag):]
+		return err
+	case 6:
+		return f.Sint(&o.Modified)
+	case 7:
+		if o.Algorithm == 0 {
+			return f.Fields(o.checksumField)
+		}
+	case 8:
+		return f.Fields(func(f codec.Field) error { return d.metaField(o, &f) })
+	}
+	return nil
+}
+
+// checksumField is like decChecksum.
+func (o *ListedObject) checksumField(f codec.Field) error {
+	switch f.Num {
+	case 1:
+		return f.Uint8(&o.Algorithm)
+	case 2:
+		return f.Uint8(&o.ChecksumType)
+	}
+	return nil
+}
+
+// metaField is like decMeta.
+func (d *listDecoder) metaField(o *ListedObject, f *codec.Field) (err error) {
+	switch f.Num {
+	case 1:
 		if len(f.Data) == 0 || string(f.Data) != d.owner {
 			err = f.String(&d.owner, maxName)
 		}
-		m.Owner = d.owner
-	case 2: // storage class
-		err = decMeta(m, f)
+		o.Owner = d.owner
+	case 2:
+		err = f.String(&o.StorageClass, maxName)
 	}
 	return err
 }

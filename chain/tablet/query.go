@@ -181,11 +181,10 @@ type PartResult struct {
 	Extents []Extent
 }
 
-// ListItem is an object, or a common prefix if Object is nil. Object lacks its layout and parts, and has only the Owner
-// and StorageClass of its metadata.
+// ListItem is an object, or a common prefix if Object is nil.
 type ListItem struct {
 	Key    string
-	Object *Object
+	Object *ListedObject
 }
 
 // ListResult is a page of a scan. If More is set, the page ended within the tablet, and the next

@@ -192,10 +192,22 @@ func (e *enc) etag(n codec.Number, etag string) {
 	e.msg(n, func(e *enc) { e.Bytes(1, raw); e.Uint(2, count) })
 }
 
+// hexETagSize is the length of an ETag that is an MD5. maxBinaryETag includes the longest number of parts.
+const (
+	hexETagSize   = 32
+	maxBinaryETag = hexETagSize + len("-18446744073709551615")
+)
+
 func decETag(dst *string, f codec.Field) error {
-	var raw []byte
+	etag, err := appendETag(make([]byte, 0, maxBinaryETag), f) // on the stack
+	*dst = string(etag)
+	return err
+}
+
+// appendETag appends the text of an encoded ETag.
+func appendETag(b []byte, f codec.Field) ([]byte, error) {
+	var raw, text []byte
 	var count uint64
-	var text string
 	err := f.Fields(func(f codec.Field) error {
 		switch f.Num {
 		case 1:
@@ -203,18 +215,16 @@ func decETag(dst *string, f codec.Field) error {
 		case 2:
 			return f.Uint(&count)
 		case 3:
-			return f.String(&text, maxName)
+			return f.Raw(&text, maxName)
 		}
 		return nil
 	})
-	if err != nil || text != "" {
-		*dst = text
-		return err
+	if err != nil || len(text) > 0 {
+		return append(b, text...), err
 	}
-	b := hex.AppendEncode(make([]byte, 0, 48), raw) // on the stack
+	b = hex.AppendEncode(b, raw)
 	if count > 0 {
 		b = strconv.AppendUint(append(b, '-'), count, 10)
 	}
-	*dst = string(b)
-	return nil
+	return b, nil
 }

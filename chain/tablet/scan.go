@@ -191,7 +191,7 @@ func (x *queryRun) list(a AskList) {
 		if err != nil {
 			return false
 		}
-		if o.DeleteMarker {
+		if o.deleteMarker {
 			out.Next = k.key
 			return true
 		}

@@ -34,7 +34,7 @@ func (c *Cluster) List(ctx context.Context, l objects.List) (objects.Page, error
 			if it.Object == nil {
 				page.Prefixes = append(page.Prefixes, it.Key)
 			} else {
-				page.Objects = append(page.Objects, infoOfRow(l.Bucket, it.Key, it.Object))
+				page.Objects = append(page.Objects, listedOfRow(it.Key, it.Object))
 			}
 		}
 		if res.List.More { // the scan reached its limit of rows, so the page ends early

@@ -106,6 +106,15 @@ func infoOfRow(bucket, key string, o *tablet.Object) objects.Info {
 	}
 }
 
+// listedOfRow returns an object of a listing. As in checksumOfRow, an invalid checksum counts as none.
+func listedOfRow(key string, o *tablet.ListedObject) objects.Listed {
+	l := objects.Listed{Key: key, ETag: o.ETag, Size: o.Size, Modified: millis(o.Modified), Owner: o.Owner, StorageClass: o.StorageClass}
+	if a := checksum.Algorithm(o.Algorithm); a.Valid() {
+		l.Algorithm, l.ChecksumType = a, checksum.Type(o.ChecksumType)
+	}
+	return l
+}
+
 func conditionToRow(c objects.Condition) tablet.Condition {
 	out := tablet.Condition{IfMatch: c.IfMatch, IfSize: c.IfSize}
 	switch c.IfNoneMatch {

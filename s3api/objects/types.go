@@ -167,10 +167,19 @@ type List struct {
 	Max int
 }
 
+// Listed is the part of an Info that a listing shows.
+type Listed struct {
+	Key, ETag           string
+	Size                int64
+	Modified            time.Time
+	Owner, StorageClass string
+	Algorithm           checksum.Algorithm
+	ChecksumType        checksum.Type
+}
+
 // Page is a page of a listing. It may have fewer entries than requested and still be truncated.
 type Page struct {
-	// Objects have only the Owner and StorageClass of their metadata.
-	Objects  []Info
+	Objects  []Listed
 	Prefixes []string
 	// Next is the After of the next page; empty on the last page.
 	Next string

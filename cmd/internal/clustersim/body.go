@@ -81,7 +81,7 @@ func (p *Process) Get(ctx context.Context, bucket, key string) (objects.Info, []
 }
 
 // List returns all objects with a prefix.
-func (p *Process) List(ctx context.Context, bucket, prefix string) (all []objects.Info, err error) {
+func (p *Process) List(ctx context.Context, bucket, prefix string) (all []objects.Listed, err error) {
 	for after := ""; ; {
 		page, err := p.Backend.List(ctx, objects.List{Bucket: bucket, Prefix: prefix, After: after, Max: 1000})
 		if err != nil {

@@ -347,8 +347,10 @@ func (m *Model) List(_ context.Context, r objects.List) (objects.Page, error) {
 			place = cp
 		} else {
 			info := b.objects[key].info
-			info.Meta = objects.Meta{Owner: info.Meta.Owner, StorageClass: info.Meta.StorageClass}
-			page.Objects = append(page.Objects, info)
+			page.Objects = append(page.Objects, objects.Listed{
+				Key: key, ETag: info.ETag, Size: info.Size, Modified: info.Modified, Owner: info.Meta.Owner,
+				StorageClass: info.Meta.StorageClass, Algorithm: info.Checksum.Algorithm, ChecksumType: info.Checksum.Type,
+			})
 			place = key
 		}
 	}
