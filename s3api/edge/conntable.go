@@ -5,6 +5,7 @@ import (
 	"container/list"
 	"net/netip"
 	"sync"
+	"time"
 )
 
 // connTable tracks the open connections. Every connection can be evicted to make room for a new
@@ -59,6 +60,8 @@ type connEntry struct {
 	evictable *list.Element
 	// lingers is set when the connection only waits for its client to receive the last response.
 	lingers bool
+	// opened is when the connection was added.
+	opened time.Time
 	// seq orders connections by when they last became evictable.
 	seq uint64
 	// cancelWait ends the wait of a request for a slot; nil if none is waiting.
@@ -94,6 +97,7 @@ func (t *connTable) add(c *conn) (evicted *conn, ok bool) {
 		}
 	}
 	t.conns[c] = struct{}{}
+	c.entry.opened = time.Now()
 	t.join(c, peerKey{network: network})
 	t.addEvictable(c)
 	return evicted, true
@@ -150,10 +154,10 @@ func (t *connTable) linger(c *conn) (evicted *conn) {
 	return t.evictOldest(p)
 }
 
-// evictOne evicts an anonymous connection if more than a quarter of all connections are evictable and
-// anonymous, and otherwise an authenticated one. So strangers cannot evict clients with a key, however many
-// addresses they have, and clients with a key leave room for new connections, which are still anonymous.
-func (t *connTable) evictOne() *conn {
+// nextToEvict returns the peer that loses the next connection, or nil. It is an anonymous one if more than a quarter of all
+// connections are evictable and anonymous, and otherwise an authenticated one. So strangers cannot evict clients with a key,
+// however many addresses they have, and clients with a key leave room for new connections, which are still anonymous.
+func (t *connTable) nextToEvict() *peerConns {
 	order := &t.authenticated
 	if order.conns == 0 || 4*t.anonymous.conns > len(t.conns) {
 		order = &t.anonymous
@@ -161,7 +165,42 @@ func (t *connTable) evictOne() *conn {
 	if order.conns == 0 {
 		return nil
 	}
-	return t.evictOldest(order.peers[0])
+	return order.peers[0]
+}
+
+func (t *connTable) evictOne() *conn {
+	p := t.nextToEvict()
+	if p == nil {
+		return nil
+	}
+	return t.evictOldest(p)
+}
+
+// handshakeGrace is how long a new TLS connection is safe from eviction, unless its network has more than a fair share. Its
+// client needs one or two round trips before it can sign a request.
+const handshakeGrace = 500 * time.Millisecond
+
+// graceLeft returns how long to wait before add, so that it evicts no connection within its handshakeGrace. Otherwise a flood
+// could replace all connections faster than a distant client can finish its handshake.
+func (t *connTable) graceLeft() time.Duration {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	p := t.nextToEvict()
+	if len(t.conns) < t.evictFrom || p == nil || p.authenticated || p.crowd > 0 || !p.oldest().isTLS {
+		return 0
+	}
+	return handshakeGrace - time.Since(p.oldest().entry.opened)
+}
+
+// largest returns the networks with the most connections, with their numbers, for the log.
+func (t *connTable) largest() []any {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	conns := map[netip.Prefix]int64{}
+	for _, p := range t.peers {
+		conns[p.network] += int64(p.total)
+	}
+	return largestAttrs(conns)
 }
 
 // evictOldest evicts the connection of p that has been idle longest.
@@ -280,8 +319,7 @@ func (t *connTable) reorder(p *peerConns) {
 func (p *peerConns) oldest() *conn { return p.evictable.Front().Value.(*conn) }
 
 // fairShare is the inverse of a peer's fair share of all connections. Peers with more idle ones lose theirs
-// first. So silent connections of up to 64 addresses do not evict a client during its TLS handshake, and an
-// SDK can open dozens of connections at once while thousands of others have one each.
+// first. So an SDK can open dozens of connections at once while thousands of others have one each.
 const fairShare = 64
 
 // peerHeap orders peers by eviction. Peers with more than a fair share come first, those with the

@@ -31,7 +31,8 @@
 //   - A request in progress holds a slot. A connection without a slot can be evicted when another
 //     client needs its place. Such connections are idle, have an incomplete head or a stalled TLS
 //     handshake, or are being drained after a response. Those without a valid signature so far are evicted
-//     first, and among them those of the networks that have the most (connTable).
+//     first, and among them those of the networks that have the most (connTable). New connections wait
+//     rather than evict a TLS handshake that has just begun (handshakeGrace).
 //   - TLS handshakes and messages need much processor time, so networks take turns (handshakeConn).
 //   - Only a few requests are authenticated at once, and networks take turns, so that a client with a thousand
 //     connections does not keep as many goroutines runnable (arrivals.go).

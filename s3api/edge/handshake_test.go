@@ -251,6 +251,29 @@ func TestSilentConnectionsDoNotEvictAHandshake(t *testing.T) {
 	})
 }
 
+// Addresses that each stayed within their fair share replaced all connections faster than a handshake takes.
+func TestAFloodOfManyAddressesDoesNotEvictAYoungHandshake(t *testing.T) {
+	const most = 2 * fairShare
+	inTLSBubble(t, Config{MaxConns: most}, func(t *testing.T, p *pipes, _ *Server, config *tls.Config) {
+		raw := &distant{p.dialFrom(t, "192.0.2.9"), make(chan struct{})}
+		c := tls.Client(raw, config)
+		done, flooded := make(chan error, 1), make(chan struct{})
+		go func() { done <- c.Handshake() }()
+		synctest.Wait()
+		go func() {
+			defer close(flooded)
+			for i := range 2 * most {
+				p.dialFrom(t, fmt.Sprint("198.51.100.", i))
+			}
+		}()
+		time.Sleep(handshakeGrace - time.Millisecond)
+		close(raw.arrive)
+		require.NoError(t, <-done)
+		serves(t, &wireClient{c, bufio.NewReader(c)})
+		<-flooded
+	})
+}
+
 // TestAHandshakeWhoseClientLeftTheQueueIsNotStarted uses TCP, because a pipe does not show that its
 // other end is closed.
 func TestAHandshakeWhoseClientLeftTheQueueIsNotStarted(t *testing.T) {

@@ -57,6 +57,9 @@ func (l *listener) Accept() (net.Conn, error) {
 func (s *Server) admit(raw net.Conn) net.Conn {
 	_, isTLS := raw.(*tls.Conn)
 	c := &conn{raw: raw, srv: s, isTLS: isTLS, remote: raw.RemoteAddr(), evicted: make(chan struct{})}
+	for wait := s.conns.graceLeft(); wait > 0 && !s.stopping.Load(); wait = s.conns.graceLeft() {
+		time.Sleep(min(wait, minAcceptWait)) // another connection may end or sign a request meanwhile
+	}
 	if s.stopping.Load() {
 		s.refuse(raw, isTLS)
 		return nil
@@ -68,6 +71,7 @@ func (s *Server) admit(raw net.Conn) net.Conn {
 		return nil
 	}
 	if evicted != nil {
+		s.overload.noteHolders("most_connections", s.conns.largest)
 		s.closeEvicted(evicted) // its descriptor must be free before another connection is accepted
 		if s.conns.len() > s.cfg.MaxConns+s.cfg.MaxConns/maxEnding {
 			<-evicted.entry.gone

@@ -72,10 +72,18 @@ func (b *budget) shrinkReserve(now time.Duration) {
 func (b *budget) largest() []any {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	all := slices.SortedFunc(maps.Values(b.networks), func(a, b *network) int { return cmp.Compare(b.held, a.held) })
-	var attrs []any
+	held := map[netip.Prefix]int64{}
+	for _, n := range b.networks {
+		held[n.prefix] = n.held
+	}
+	return largestAttrs(held)
+}
+
+// largestAttrs returns log attributes for the three networks with the largest amounts.
+func largestAttrs(amounts map[netip.Prefix]int64) (attrs []any) {
+	all := slices.SortedFunc(maps.Keys(amounts), func(a, b netip.Prefix) int { return cmp.Compare(amounts[b], amounts[a]) })
 	for _, n := range all[:min(len(all), 3)] {
-		attrs = append(attrs, slog.Int64(partyName(n.prefix), n.held))
+		attrs = append(attrs, slog.Int64(partyName(n), amounts[n]))
 	}
 	return attrs
 }
