@@ -244,3 +244,16 @@ func TestDialable(t *testing.T) {
 	}
 	require.True(t, strings.HasPrefix(dialable("junk"), "junk"))
 }
+
+// pprof read the duration from a form in the body, which the limit did not check.
+func TestAFormCannotExtendAProfile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		form := "--x\r\nContent-Disposition: form-data; name=seconds\r\n\r\n86400\r\n--x--\r\n"
+		req := httptest.NewRequest("GET", "/debug/pprof/heap", strings.NewReader(form))
+		req.Header.Set("Content-Type", "multipart/form-data; boundary=x")
+		began := time.Now()
+		profiles().ServeHTTP(httptest.NewRecorder(), req)
+		require.Less(t, time.Since(began), maxProfileSeconds*time.Second)
+		time.Sleep(profileInterval)
+	})
+}

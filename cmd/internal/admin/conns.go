@@ -25,10 +25,10 @@ const (
 	scrapeGrace = time.Second
 )
 
-// listener limits the number of open connections. At the limit, a new connection replaces the
-// oldest one that is not protected and whose grace period is over, or the oldest one if all are
-// protected. Until there is one, new connections wait in the kernel's queue, in order. Thus
-// strangers, who can open any number of connections, cannot keep the operator out.
+// listener limits the number of open connections. At the limit, a new connection replaces an unprotected one of the
+// address that has the most of them: the oldest whose grace period is over. If all are protected, it replaces the oldest.
+// Until there is one, new connections wait in the kernel's queue, in order. Thus a few strangers, who can open any number
+// of connections, cannot keep the operator out.
 type listener struct {
 	net.Listener
 	max     int
@@ -73,7 +73,8 @@ func (l *listener) admit(raw net.Conn) net.Conn {
 		_ = victim.Close() // only its client would care about an error
 		l.noteEviction()
 	}
-	c := &conn{Conn: raw, l: l, safeUntil: time.Now().Add(clientGrace)}
+	host, _, _ := net.SplitHostPort(raw.RemoteAddr().String()) // empty for a pipe
+	c := &conn{Conn: raw, l: l, host: host, safeUntil: time.Now().Add(clientGrace)}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.conns = append(l.conns, c)
@@ -87,14 +88,20 @@ func (l *listener) findRoom() (victim *conn, ok bool) {
 	if len(l.conns) < l.max {
 		return nil, true
 	}
-	now, allProtected := time.Now(), true
+	unprotected, most := map[string]int{}, 0
 	for _, c := range l.conns {
-		if !c.protected && !now.Before(c.safeUntil) {
+		if !c.protected {
+			unprotected[c.host]++
+			most = max(most, unprotected[c.host])
+		}
+	}
+	now := time.Now()
+	for _, c := range l.conns {
+		if !c.protected && unprotected[c.host] == most && !now.Before(c.safeUntil) {
 			return c, true
 		}
-		allProtected = allProtected && c.protected
 	}
-	return l.conns[0], allProtected
+	return l.conns[0], most == 0
 }
 
 // noteEviction counts an eviction. It logs at most one per minute, so that a client cannot fill
@@ -117,6 +124,8 @@ func (l *listener) noteEviction() {
 type conn struct {
 	net.Conn
 	l *listener
+	// host is the address of the client.
+	host string
 	// protected connections are not evicted. Guarded by l.mu.
 	protected bool
 	// safeUntil is the end of its grace period. Guarded by l.mu.

@@ -288,3 +288,14 @@ func TestAcceptSurvivesErrors(t *testing.T) {
 		require.ErrorIs(t, err, net.ErrClosed)
 	})
 }
+
+// A TLS client needs a round trip before its request, so 40 silent connections of one address evicted it every time.
+func TestTheAddressWithTheMostConnectionsLosesThem(t *testing.T) {
+	l := &listener{max: 3, conns: []*conn{{host: "operator"}, {host: "stranger", safeUntil: time.Now().Add(time.Hour)}, {host: "stranger"}}}
+	victim, ok := l.findRoom()
+	require.True(t, ok)
+	require.Same(t, l.conns[2], victim)
+	victim.safeUntil = l.conns[1].safeUntil
+	_, ok = l.findRoom()
+	require.False(t, ok, "the next connection waits for the stranger's grace period")
+}

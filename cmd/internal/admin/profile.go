@@ -28,6 +28,7 @@ func profiles() http.Handler {
 	mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
 	busy := make(chan struct{}, maxProfiles)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		r.Body = http.NoBody // pprof would also accept the seconds from a form
 		if s := r.URL.Query().Get("seconds"); s != "" {
 			if n, err := strconv.ParseUint(s, 10, 64); err != nil || n > maxProfileSeconds {
 				respond(w, http.StatusBadRequest, fmt.Sprintf("seconds must be a whole number, at most %d", maxProfileSeconds))
