@@ -86,7 +86,7 @@ type serverConfig struct {
 }
 
 // serve runs a server until it stops.
-func serve(ctx context.Context, env environment, l config.Loaded, overrides identity.Overrides, signals <-chan os.Signal) error {
+func serve(ctx context.Context, env environment, l config.Loaded, overrides identity.Overrides, signals <-chan os.Signal) (err error) {
 	log, queue, err := newServerLogger(env, l.Config)
 	if err != nil {
 		return usage(err)
@@ -114,7 +114,7 @@ func serve(ctx context.Context, env environment, l config.Loaded, overrides iden
 	if err != nil {
 		return err
 	}
-	defer set.Close()
+	defer func() { releaseDirs(set, err) }()
 
 	group, ready := lifecycle.NewGroup(log), newReadiness()
 	err = addParts(serverConfig{
@@ -138,6 +138,14 @@ func serve(ctx context.Context, env environment, l config.Loaded, overrides iden
 		log.Info("stopped")
 	}
 	return err
+}
+
+// releaseDirs unlocks the directories after a run that ended with err, unless parts may still use them. A store would take
+// the lost lock for a failure of its disk, and the masters would record that. The end of the process unlocks them then.
+func releaseDirs(set *identity.Set, err error) {
+	if !lifecycle.LeftRunning(err) {
+		set.Close()
+	}
 }
 
 // errSignal is returned by untilSignal after a signal.

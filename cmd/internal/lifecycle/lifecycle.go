@@ -13,6 +13,9 @@ import (
 // ErrForced is returned if a second signal interrupted the stop.
 var ErrForced = errors.New("stopped at once by a second signal")
 
+// LeftRunning reports whether parts may still run after Run has returned err.
+func LeftRunning(err error) bool { return errors.Is(err, ErrForced) || errors.Is(err, errHangs) }
+
 // Part is a part of a process that can be started and stopped.
 type Part struct {
 	Name string
