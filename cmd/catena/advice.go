@@ -314,7 +314,7 @@ func refilledAdvice(path string) string {
 func lastCopyAdvice(s *master.StoreStatus, factor uint8) string {
 	var working, down string
 	if n := s.OnlyCopy - s.DownCopies; n > 0 && factor > 1 {
-		working = fmt.Sprintf("it has the only working copy of %d chains: do not touch its disk or its directory until other stores have them too", n)
+		working = fmt.Sprintf("it has the only working copy of %d chains: do not touch its disk or its directory until other stores have them too (copies that were on a failing store, or are damaged, do not count)", n)
 	}
 	if s.DownCopies > 0 {
 		down = fmt.Sprintf("%d chains are down, and it may have the newest copy that is left of them: do not touch its disk or its directory until they work again; "+

@@ -159,6 +159,9 @@ func (f *fullness) deleteAdvice() []string {
 	case f.outage:
 		return []string{deletesFail + ", but those in the other chains can make room for all", more}
 	}
+	if f.freeing { // releasing would be too low
+		return []string{"if it stays full: " + more}
+	}
 	if f.releasing == 0 {
 		return []string{more, "the space of deleted objects is freed within seconds, or within a minute if they are still being read",
 			"objects of up to 64KiB free space once about an eighth of them is deleted"}

@@ -124,7 +124,7 @@ func TestStatusNamesTheOnlyCopyWhileOthersAreFilled(t *testing.T) {
 	srv, st, m := healthyStatus(t, 3)
 	require.Empty(t, srv.storesFor(&st, m)[1].Next)
 	st.Stores[1].OnlyCopy = 30
-	require.Equal(t, "it has the only working copy of 30 chains: do not touch its disk or its directory until other stores have them too",
+	require.Equal(t, "it has the only working copy of 30 chains: do not touch its disk or its directory until other stores have them too (copies that were on a failing store, or are damaged, do not count)",
 		srv.storesFor(&st, m)[1].Next)
 	st.Factor = 1
 	require.Empty(t, srv.storesFor(&st, m)[1].Next, "no other store will have them")
@@ -139,5 +139,5 @@ func TestNoStoreHasAWorkingCopyOfAChainThatIsDown(t *testing.T) {
 		"the list of chains says what they need"
 	told := srv.storesFor(&st, m)
 	require.Equal(t, down, told[0].Next)
-	require.Equal(t, "it has the only working copy of 3 chains: do not touch its disk or its directory until other stores have them too; "+down, told[1].Next)
+	require.Equal(t, "it has the only working copy of 3 chains: do not touch its disk or its directory until other stores have them too (copies that were on a failing store, or are damaged, do not count); "+down, told[1].Next)
 }

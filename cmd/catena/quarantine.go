@@ -200,7 +200,10 @@ func quarantineDropCommand(env environment) *cobra.Command {
 				if in.Store, err = findStore(ctx, cl, in.Store); err != nil {
 					return err
 				}
-				return dropCopies(ctx, env.stdout, cl, in)
+				if err := dropCopies(ctx, env.stdout, cl, in); err != nil {
+					return err
+				}
+				return printLeftovers(ctx, env.stdout, cl)
 			})
 		},
 	}

@@ -700,7 +700,7 @@ func TestStatusOfChainsWithTooFewCopies(t *testing.T) {
 	st.Unwritable, st.Below = 45, append(st.Below, below(chain.KindIndex, true))
 	require.Equal(t, "reads and writes of the objects in 1 of 2 tablets are down: 45 chains have too few working copies "+
 		"until enough lost stores are back or other stores have copied them", stuckChains(&st))
-	const only = "it has the only working copy of 45 chains: do not touch its disk or its directory until other stores have them too"
+	const only = "it has the only working copy of 45 chains: do not touch its disk or its directory until other stores have them too (copies that were on a failing store, or are damaged, do not count)"
 	require.Equal(t, only, lastCopyAdvice(&master.StoreStatus{OnlyCopy: 45}, 3))
 }
 
