@@ -25,10 +25,10 @@ const (
 	scrapeGrace = time.Second
 )
 
-// listener limits the number of open connections. At the limit, a new connection replaces an unprotected one of the
-// address that has the most of them: the oldest whose grace period is over. If all are protected, it replaces the oldest.
-// Until there is one, new connections wait in the kernel's queue, in order. Thus a few strangers, who can open any number
-// of connections, cannot keep the operator out.
+// listener limits the number of open connections. At the limit, a new connection replaces the oldest one that is not
+// protected and whose grace period is over, or the oldest one if all are protected. If an address has a quarter of all
+// connections, only the address with the most loses any. Until there is one to replace, new connections wait in the
+// kernel's queue, in order. Thus a few strangers, who can open any number of connections, cannot keep the operator out.
 type listener struct {
 	net.Listener
 	max     int
@@ -95,9 +95,10 @@ func (l *listener) findRoom() (victim *conn, ok bool) {
 			most = max(most, unprotected[c.host])
 		}
 	}
-	now := time.Now()
+	// If an address with fewer connections had to lose all, the queue would move too slowly.
+	now, anyHost := time.Now(), 4*most < l.max
 	for _, c := range l.conns {
-		if !c.protected && unprotected[c.host] == most && !now.Before(c.safeUntil) {
+		if !c.protected && (anyHost || unprotected[c.host] == most) && !now.Before(c.safeUntil) {
 			return c, true
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -298,4 +299,11 @@ func TestTheAddressWithTheMostConnectionsLosesThem(t *testing.T) {
 	victim.safeUntil = l.conns[1].safeUntil
 	_, ok = l.findRoom()
 	require.False(t, ok, "the next connection waits for the stranger's grace period")
+	l.conns = append(l.conns, make([]*conn, 9)...)
+	for i := 3; i < len(l.conns); i++ {
+		l.conns[i] = &conn{host: strconv.Itoa(i)}
+	}
+	l.max = len(l.conns)
+	_, ok = l.findRoom()
+	require.True(t, ok, "two of twelve connections must not hold up the queue")
 }

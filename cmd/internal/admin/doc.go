@@ -20,7 +20,7 @@
 // address or the configured host. So a web page cannot read the other paths through DNS rebinding.
 //
 // There are at most MaxConnections connections, each for one request. At the limit, a new
-// connection replaces one of the address with the most, but not one with a signed request, /readyz or /metrics.
+// connection replaces an old one, first of an address with many, but not one with a signed request, /readyz or /metrics.
 // Each connection first gets a short time to send its request, and new ones wait meanwhile.
 // Thus idle clients and long profiles cannot keep others out.
 //
