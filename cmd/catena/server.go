@@ -86,7 +86,7 @@ type serverConfig struct {
 }
 
 // serve runs a server until it stops.
-func serve(ctx context.Context, env environment, l config.Loaded, overrides identity.Overrides, signals <-chan os.Signal) (err error) {
+func serve(ctx context.Context, env environment, l config.Loaded, overrides identity.Overrides, signals <-chan os.Signal) error {
 	log, queue, err := newServerLogger(env, l.Config)
 	if err != nil {
 		return usage(err)
@@ -114,9 +114,8 @@ func serve(ctx context.Context, env environment, l config.Loaded, overrides iden
 	if err != nil {
 		return err
 	}
-	defer func() { releaseDirs(set, err) }()
-
 	group, ready := lifecycle.NewGroup(log), newReadiness()
+	defer releaseDirs(set, group)
 	err = addParts(serverConfig{
 		Config: l.Config, StoreFiles: files.storeFiles, Identity: set, Keys: k.Keys, Log: log, LogQueue: queue, Group: group,
 		Operator: &operator{}, SetReady: ready.set,
@@ -140,10 +139,10 @@ func serve(ctx context.Context, env environment, l config.Loaded, overrides iden
 	return err
 }
 
-// releaseDirs unlocks the directories after a run that ended with err, unless parts may still use them. A store would take
-// the lost lock for a failure of its disk, and the masters would record that. The end of the process unlocks them then.
-func releaseDirs(set *identity.Set, err error) {
-	if !lifecycle.LeftRunning(err) {
+// releaseDirs unlocks the directories, unless parts may still use them. A store would take the lost lock for a failure of
+// its disk, and the masters would record that. The end of the process unlocks them then.
+func releaseDirs(set *identity.Set, group *lifecycle.Group) {
+	if !group.LeftRunning() {
 		set.Close()
 	}
 }

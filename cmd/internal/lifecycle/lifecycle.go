@@ -7,14 +7,12 @@ import (
 	"log/slog"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
 // ErrForced is returned if a second signal interrupted the stop.
 var ErrForced = errors.New("stopped at once by a second signal")
-
-// LeftRunning reports whether parts may still run after Run has returned err.
-func LeftRunning(err error) bool { return errors.Is(err, ErrForced) || errors.Is(err, errHangs) }
 
 // Part is a part of a process that can be started and stopped.
 type Part struct {
@@ -36,6 +34,8 @@ type Group struct {
 	parts []Part
 	// failed has the first error passed to Fail.
 	failed chan error
+	// abandoned is set once Run has stopped waiting for a part.
+	abandoned atomic.Bool
 }
 
 // NewGroup returns an empty group.
@@ -57,6 +57,9 @@ func (g *Group) Fail(err error) {
 	}
 }
 
+// LeftRunning reports whether parts may still run although Run has returned: one hangs, or a second signal has ended the stop.
+func (g *Group) LeftRunning() bool { return g.abandoned.Load() }
+
 func (g *Group) part(i int) (Part, bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -77,7 +80,7 @@ func (g *Group) start(ctx context.Context) (started int, err error) {
 			return started, context.Cause(ctx)
 		}
 		begin := time.Now()
-		if err := call(ctx, p.Start); err != nil {
+		if err := g.call(ctx, p.Start); err != nil {
 			return started, fmt.Errorf("start %s: %w", p.Name, err)
 		}
 		g.log.Debug("part started", "part", p.Name, "took", time.Since(begin))
@@ -94,7 +97,7 @@ func (g *Group) stop(ctx context.Context, started int) error {
 			continue
 		}
 		begin := time.Now()
-		if err := call(ctx, p.Stop); err != nil {
+		if err := g.call(ctx, p.Stop); err != nil {
 			g.log.Warn("part did not stop cleanly", "part", p.Name, "err", err)
 			errs = append(errs, fmt.Errorf("stop %s: %w", p.Name, err))
 		}
@@ -111,7 +114,7 @@ var errHangs = errors.New("it hangs, and the process does not wait for it")
 
 // call calls the Start or Stop of a part and waits for it until patience after the end of ctx. Calls to a
 // broken disk may never return, and the process must end nevertheless.
-func call(ctx context.Context, f func(context.Context) error) error {
+func (g *Group) call(ctx context.Context, f func(context.Context) error) error {
 	done := make(chan error, 1)
 	go func() { done <- f(ctx) }()
 	select {
@@ -123,6 +126,7 @@ func call(ctx context.Context, f func(context.Context) error) error {
 	case err := <-done:
 		return err
 	case <-time.After(patience):
+		g.abandoned.Store(true)
 		return errHangs
 	}
 }
@@ -158,6 +162,7 @@ func (g *Group) Run(ctx context.Context, o Options) error {
 	case err := <-done:
 		return err
 	case <-forced:
+		g.abandoned.Store(true)
 		return ErrForced
 	}
 }

@@ -107,6 +107,7 @@ func TestSecondSignalEndsAtOnce(t *testing.T) {
 			time.AfterFunc(time.Second+second, func() { signals <- syscall.SIGINT })
 			begin := time.Now()
 			require.ErrorIs(t, g.Run(t.Context(), j.options(signals)), ErrForced)
+			require.True(t, g.LeftRunning())
 			require.Equal(t, time.Second+second, time.Since(begin))
 		})
 	}
@@ -163,6 +164,7 @@ func TestSignalEndsAStartThatHangs(t *testing.T) {
 		signals := make(chan os.Signal, 2)
 		time.AfterFunc(time.Second, func() { signals <- syscall.SIGTERM })
 		require.NoError(t, g.Run(t.Context(), j.options(signals)))
+		require.True(t, g.LeftRunning())
 		require.Equal(t, []string{"0s start masters", "11s not ready", "11s stop masters"}, j.lines)
 		close(release)
 	})
