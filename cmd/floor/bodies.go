@@ -58,8 +58,8 @@ func withBody(rows []row, key []byte, sum uint32) func(int64) []row {
 func (s *server) writeChunks(r *body.Reader) (refs []byte, err error) {
 	r.HashWith(&s.md5)
 	release := r.Retain()
-	buf := s.buffers.Get().(*[]byte)
-	defer s.buffers.Put(buf)
+	buf := s.chunks.Get().(*[]byte)
+	defer s.chunks.Put(buf)
 	for done := int64(0); done < r.Length(); {
 		chunk := (*buf)[:min(r.Length()-done, chain.MaxChunk)]
 		at, err := s.reserve(chunk)
@@ -140,8 +140,8 @@ func (d *download) SupportsBodyWriteTo() bool { return true }
 
 // WriteTo implements io.WriterTo.
 func (d *download) WriteTo(w io.Writer) (sent int64, err error) {
-	buf := d.s.buffers.Get().(*[]byte)
-	defer d.s.buffers.Put(buf)
+	buf := d.s.pieces.Get().(*[]byte)
+	defer d.s.pieces.Put(buf)
 	for refs, at := d.o.chunks, int64(0); sent < d.o.size; refs = refs[4:] {
 		if sent%chain.MaxChunk == 0 {
 			at, refs = int64(binary.BigEndian.Uint64(refs)), refs[8:]

@@ -10,7 +10,7 @@ import (
 	"catena/chain"
 )
 
-// The benchmark compares every byte and every listing, so the server cannot save time by skipping work.
+// The benchmark compares every byte and every listing.
 func TestServesTheBenchmark(t *testing.T) {
 	s, err := newServer(t.TempDir())
 	require.NoError(t, err)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"runtime/debug"
 )
 
 func main() {
@@ -21,6 +22,7 @@ func main() {
 }
 
 func run(addr, dir string) error {
+	debug.SetGCPercent(400) // a small heap would be collected dozens of times a second
 	s, err := newServer(dir)
 	if err != nil {
 		return err

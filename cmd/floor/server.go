@@ -1,12 +1,12 @@
 package main
 
 import (
-	"bufio"
 	"bytes"
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
 	"errors"
+	"fmt"
 	"hash/crc32"
 	"net"
 	"path/filepath"
@@ -40,7 +40,8 @@ type server struct {
 	replicas [3]*replica
 	md5      body.Parallel
 	ops      atomic.Uint64
-	buffers  sync.Pool // of *[]byte with chain.MaxChunk bytes
+	// chunks and pieces have *[]byte values of chain.MaxChunk and readPiece bytes.
+	chunks, pieces sync.Pool
 
 	mu        sync.Mutex
 	chunksEnd int64
@@ -64,7 +65,7 @@ func decodeObject(b []byte) object {
 }
 
 func newServer(dir string) (s *server, err error) {
-	s = &server{buffers: sync.Pool{New: newBuffer}}
+	s = &server{chunks: sync.Pool{New: newChunk}, pieces: sync.Pool{New: func() any { return new(make([]byte, readPiece)) }}}
 	for i := range s.replicas {
 		if s.replicas[i], err = openReplica(filepath.Join(dir, strconv.Itoa(i))); err != nil {
 			return nil, err
@@ -169,18 +170,17 @@ func (s *server) list(c *fasthttp.RequestCtx) error {
 	if err != nil {
 		return err
 	}
-	w := bufio.NewWriter(c)
-	w.WriteString("<ListBucketResult>")
+	doc := append(c.Response.SwapBody(nil)[:0], "<ListBucketResult>"...) // reuses fasthttp's buffer
 	it.SeekGE(rowKey(objectRow, c.QueryArgs().Peek("continuation-token")))
 	for n := 0; it.Valid() && n < tablet.MaxPage; n++ {
-		w.Write(appendEntry(w.AvailableBuffer(), it.Key()[1:], decodeObject(it.Value())))
+		doc = appendEntry(doc, it.Key()[1:], decodeObject(it.Value()))
 		it.Next()
 	}
 	if it.Valid() {
-		w.WriteString("<IsTruncated>true</IsTruncated><NextContinuationToken>" + string(it.Key()[1:]) + "</NextContinuationToken>")
+		doc = fmt.Appendf(doc, "<IsTruncated>true</IsTruncated><NextContinuationToken>%s</NextContinuationToken>", it.Key()[1:])
 	}
-	w.WriteString("</ListBucketResult>")
-	return errors.Join(w.Flush(), it.Close())
+	c.Response.SwapBody(append(doc, "</ListBucketResult>"...))
+	return it.Close()
 }
 
 func appendEntry(b, key []byte, o object) []byte {
@@ -190,7 +190,7 @@ func appendEntry(b, key []byte, o object) []byte {
 	return append(strconv.AppendInt(b, o.size, 10), "</Size><StorageClass>STANDARD</StorageClass></Contents>"...)
 }
 
-func newBuffer() any {
+func newChunk() any {
 	b := make([]byte, chain.MaxChunk)
 	adviseHugePages(b)
 	return &b
