@@ -100,7 +100,7 @@ func fullAdvice(s *admin.Store, f fullness) string {
 			"read the status again before you delete objects", formatSize(f.inflight)))
 	}
 	if f.freeing {
-		parts = append(parts, "the space of deleted or overwritten objects is being freed right now, and writes wait for it: "+
+		parts = append(parts, "the space of deleted or overwritten objects is probably being freed right now, and writes wait for it: "+
 			"read the status again before you delete objects; if this repeats, a client overwrites objects faster than their space returns")
 	}
 	if s.Space != nil && s.Space.Quarantined > 0 {
@@ -159,14 +159,17 @@ func (f *fullness) deleteAdvice() []string {
 	case f.outage:
 		return []string{deletesFail + ", but those in the other chains can make room for all", more}
 	}
-	if f.freeing { // releasing would be too low
-		return []string{"if it stays full: " + more}
+	if f.freeing {
+		more = "if it stays full: " + more
 	}
 	if f.releasing == 0 {
 		return []string{more, "the space of deleted objects is freed within seconds, or within a minute if they are still being read",
 			"objects of up to 64KiB free space once about an eighth of them is deleted"}
 	}
 	back, until := formatSize(f.releasing), f.until.Format(time.RFC3339)
+	if f.freeing {
+		back += " more"
+	}
 	if f.releasing > f.short+enoughRoom {
 		return []string{fmt.Sprintf("enough objects are probably deleted: up to %s will be free by %s", back, until),
 			"objects made with CopyObject share data and may free less, so read the status again then"}
