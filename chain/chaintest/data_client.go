@@ -222,8 +222,7 @@ func (c *dataClient) clone() {
 	hdr := data.Header{ID: chunk.id, Bucket: chain.BucketID{2}, Key: "c", Size: uint32(size)}
 	epoch := c.cfg.Epoch
 	s.call(c.head(), &dataCall{what: "clone", chunk: chunk, content: b, answer: func(err error) {
-		var ref *chain.Refusal
-		if errors.As(err, &ref) && ref.Kind == chain.RefusedGone && !old.removing {
+		if chain.IsRefusal(err, chain.RefusedGone) && !old.removing {
 			s.w.Fail("a clone was refused because its source is gone, but %s exists", old.id)
 		}
 		if c.attempt == at {
