@@ -1,0 +1,105 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"catena/cmd/internal/admin"
+)
+
+// minIDPrefix is the length of the shortest abbreviated id. A shorter one could be meant as a directory, such as d1.
+const minIDPrefix = 4
+
+// storeNameHelp and nodeNameHelp are paragraphs in the help of the commands that take such an argument.
+const (
+	storeNameHelp = "\n\nSTORE is an id from `catena store list`, at least its first 4 digits, a directory, or HOST:DIRECTORY."
+	nodeNameHelp  = "\n\nNODE is an id from `catena node list`, at least its first 4 digits, or a host that has only one node."
+)
+
+func storeCommand(env environment) *cobra.Command {
+	c := &cobra.Command{
+		Use: "store", Short: "List, add, drain, replace or remove disks",
+		Long: "A store is a data directory, usually a whole disk. These commands change the stores of a running cluster." + storeNameHelp,
+		Args: noSubcommand,
+		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
+	}
+	return c
+}
+
+// resolveStore returns the store that an operator means by name; see storeNameHelp. A directory means a replaced store
+// only if no other store has it.
+func resolveStore(st admin.Status, name string) (admin.Store, error) {
+	var found []admin.Store
+	for _, s := range st.Stores {
+		if hasIDPrefix(s.ID, name) || hasDirectory(st, s, name) {
+			found = append(found, s)
+		}
+	}
+	isFormer := func(s admin.Store) bool { return s.State == "replaced" && !hasIDPrefix(s.ID, name) }
+	if current := slices.DeleteFunc(slices.Clone(found), isFormer); len(current) > 0 {
+		found = current
+	}
+	switch len(found) {
+	case 0:
+		hint := ""
+		if slices.ContainsFunc(st.Stores, func(s admin.Store) bool { return s.Path == "" && s.State != "replaced" }) {
+			hint = ". The stores of a node that does not respond can only be named by id"
+		}
+		return admin.Store{}, usage(fmt.Errorf("no store %q; see `catena store list`%s", name, hint))
+	case 1:
+		return found[0], nil
+	}
+	var names []string
+	for _, s := range found {
+		names = append(names, storeName(st, s))
+	}
+	return admin.Store{}, usage(fmt.Errorf("%q matches several stores: %s; name one by its id", name, strings.Join(names, ", ")))
+}
+
+// hasIDPrefix reports whether name is an id or its abbreviation.
+func hasIDPrefix(id, name string) bool {
+	return len(name) >= minIDPrefix && strings.HasPrefix(id, name)
+}
+
+// hasDirectory reports whether name is the directory of a store, with or without its host. A relative path starts at
+// the working directory of this process.
+func hasDirectory(st admin.Status, s admin.Store, name string) bool {
+	name = strings.TrimPrefix(name, cmp.Or(s.Host, st.Host)+":")
+	if s.Path == "" || name == "" {
+		return false
+	}
+	path, _ := filepath.Abs(name) // without a working directory, only the name as given can match
+	return s.Path == name || s.Path == path
+}
+
+// storeName returns the abbreviated id of a store and its directory, for messages.
+func storeName(st admin.Status, s admin.Store) string {
+	return fmt.Sprintf("%.8s (%s)", s.ID, location(st, s))
+}
+
+// resolveNode returns the node that an operator means by name; see nodeNameHelp.
+func resolveNode(st admin.Status, name string) (admin.Node, error) {
+	if len(st.Nodes) == 0 {
+		return admin.Node{}, usage(fmt.Errorf("no node %q: this server runs alone, without --listen; `catena store` changes its disks", name))
+	}
+	var found []admin.Node
+	var names []string
+	for _, n := range st.Nodes {
+		if hasIDPrefix(n.ID, name) || n.Host == name {
+			found = append(found, n)
+			names = append(names, fmt.Sprintf("%.8s (%s at %s, %s)", n.ID, strings.Join(n.Roles, ","), n.Address, nodeState(n)))
+		}
+	}
+	switch len(found) {
+	case 0:
+		return admin.Node{}, usage(fmt.Errorf("no node %q; see `catena node list`", name))
+	case 1:
+		return found[0], nil
+	}
+	return admin.Node{}, usage(fmt.Errorf("%q matches several nodes: %s; name one by its id", name, strings.Join(names, ", ")))
+}
