@@ -256,7 +256,8 @@ func TestSecretIsNotInFileErrors(t *testing.T) {
 }
 
 func TestUnknownEnvironmentVariableWarns(t *testing.T) {
-	l, err := Load(Input{Environ: []string{"CATENA_TABLET=3", "CATENA_SERVICE_HOST=1.2.3.4", "CATENA_PORT=tcp://1.2.3.4:80", "CATENA_PORT_80_TCP=x", "PATH=/bin", "CATENA_EMPTY="}})
+	l, err := Load(Input{Environ: []string{"CATENA_TABLET=3", "CATENA_SERVICE_HOST=1.2.3.4", "CATENA_PORT=tcp://1.2.3.4:80", "CATENA_PORT_80_TCP=x", "PATH=/bin", "CATENA_EMPTY=",
+		"CATENA_LOCAL_DIR=d", "CATENA_PID_host1=7", "CATENA_GATEWAYS=x"}})
 	require.NoError(t, err)
 	require.Equal(t, []string{"environment variable CATENA_TABLET is not a setting and is ignored"}, l.Warnings)
 }

@@ -237,7 +237,7 @@ func (l *Loaded) readKeyFiles(read func(string) ([]byte, error)) (errs []error) 
 
 // environment returns Catena's variables that are not empty, and a warning for each that is not
 // a setting, since it may be a typo. It ignores the variables that Kubernetes sets for a
-// service called catena.
+// service called catena, and those of deploy/local.
 func environment(environ []string) (env map[string]string, warnings []string) {
 	known := map[string]bool{ConfigEnv: true}
 	for _, s := range settings() {
@@ -251,6 +251,7 @@ func environment(environ []string) (env map[string]string, warnings []string) {
 		case known[name]:
 			env[name] = val
 		case strings.Contains(name, "_SERVICE_") || strings.Contains(name, "_PORT"):
+		case strings.HasPrefix(name, "CATENA_LOCAL_") || strings.HasPrefix(name, "CATENA_PID_") || name == "CATENA_GATEWAYS":
 		default:
 			warnings = append(warnings, fmt.Sprintf("environment variable %s is not a setting and is ignored", name))
 		}
