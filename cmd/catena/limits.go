@@ -90,10 +90,10 @@ func budgetFiles(log *slog.Logger, c config.Config) (fileBudget, error) {
 func addFileWatch(group *lifecycle.Group, log *slog.Logger, reg prometheus.Registerer) {
 	reg.MustRegister(
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
-			Name: "catena_file_descriptor_waits_total", Help: "Calls that waited because the process had no free file descriptor.",
+			Name: "catena_node_file_descriptor_waits_total", Help: "Calls that waited because the process had no free file descriptor.",
 		}, func() float64 { total, _ := vfs.DescriptorWaits(); return float64(total) }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "catena_file_descriptor_waiting", Help: "Calls that are waiting for a free file descriptor.",
+			Name: "catena_node_file_descriptor_waiting", Help: "Calls that are waiting for a free file descriptor.",
 		}, func() float64 { _, now := vfs.DescriptorWaits(); return float64(now) }),
 	)
 	ctx, cancel := context.WithCancel(context.Background())

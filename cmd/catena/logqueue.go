@@ -116,7 +116,7 @@ func (q *logQueue) close() {
 // register adds the number of lost lines to the metrics.
 func (q *logQueue) register(reg prometheus.Registerer) {
 	reg.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
-		Name: "catena_log_lines_dropped_total", Help: "Log lines that are missing because standard error was not read in time, or failed.",
+		Name: "catena_node_log_lines_dropped_total", Help: "Log lines that are missing because standard error was not read in time, or failed.",
 	}, func() float64 { return float64(q.lost.Load()) }))
 }
 

@@ -266,7 +266,7 @@ func (srv *server) startStores(context.Context) error {
 		return err
 	}
 	srv.Metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "catena_disks_awaited", Help: "1 while so many disks hang or are inaccessible that requests wait for them.",
+		Name: "catena_node_disks_awaited", Help: "1 while so many disks hang or are inaccessible that requests wait for them.",
 	}, func() float64 {
 		if srv.awaitsDisks() {
 			return 1

@@ -84,7 +84,7 @@ func serve(ctx context.Context, env environment, l config.Loaded, overrides iden
 	err = addParts(serverConfig{
 		Config: l.Config, StoreFiles: files.storeFiles, Identity: set, Keys: k.Keys, Log: log, LogQueue: queue, Group: group,
 		API: &operator{}, SetReady: ready.set,
-	}, ready.ask)
+	}, prometheus.NewRegistry(), ready.ask)
 	if err != nil {
 		return err
 	}
@@ -128,9 +128,8 @@ func untilSignal(signals <-chan os.Signal, f func() error) error {
 	}
 }
 
-// addParts adds all parts of a server process to cfg.Group. It sets cfg.TLS and cfg.Metrics itself.
-func addParts(cfg serverConfig, ready func(context.Context) error) error {
-	reg := prometheus.NewRegistry()
+// addParts adds all parts of a server process to cfg.Group, and their metrics to reg. It sets cfg.TLS and cfg.Metrics itself.
+func addParts(cfg serverConfig, reg *prometheus.Registry, ready func(context.Context) error) error {
 	reg.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	cfg.Metrics = reg
 	cfg.LogQueue.register(reg)
@@ -189,7 +188,7 @@ func addTLS(cfg serverConfig) (*tls.Config, error) {
 // watchCertificate adds a part that reloads the certificate, and a metric for its expiry.
 func watchCertificate(cfg serverConfig, files *tlsconf.Files) {
 	cfg.Metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "catena_tls_certificate_expiry_timestamp_seconds", Help: "When the certificate in use expires, in seconds since 1970.",
+		Name: "catena_node_tls_certificate_expiry_timestamp_seconds", Help: "When the certificate in use expires, in seconds since 1970.",
 	}, func() float64 { return float64(files.Expiry().Unix()) }))
 	ctx, cancel := context.WithCancel(context.Background())
 	hup := make(chan os.Signal, 1)

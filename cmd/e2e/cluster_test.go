@@ -150,7 +150,7 @@ func TestClusterOfThreeHosts(t *testing.T) {
 		require.NotContains(t, n.log.String(), strings.Split(join, "@")[0])
 	}
 	require.Equal(t, 3, st.Space.Devices, "devices of different hosts are different")
-	expiry, err := c.Metric(t.Context(), "catena_cluster_certificate_expiry_timestamp_seconds")
+	expiry, err := c.Metric(t.Context(), "catena_node_certificate_expiry_timestamp_seconds")
 	require.NoError(t, err)
 	require.Greater(t, expiry, float64(time.Now().Unix()))
 	out, err = operate(t, c.Server, "upgrade")

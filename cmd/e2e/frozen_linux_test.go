@@ -109,7 +109,7 @@ func TestPauseOfAllDisksEndsByItself(t *testing.T) {
 	require.Contains(t, text, "they continue by themselves when the disks respond")
 	_, metrics, err := srv.AdminGet(t.Context(), "/metrics")
 	require.NoError(t, err)
-	require.Contains(t, metrics, "\ncatena_disks_awaited 1\n", "no alert fired")
+	require.Contains(t, metrics, "\ncatena_node_disks_awaited 1\n", "no alert fired")
 	out, err := operate(t, srv, "status")
 	require.NoError(t, err)
 	require.Contains(t, out, "they continue by themselves when the disks respond")

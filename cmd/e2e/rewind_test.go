@@ -81,7 +81,7 @@ func TestBackInTime(t *testing.T) {
 	}, du.Buckets)
 	scrapes, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	require.NoError(t, srv.WaitMetric(scrapes, `catena_bucket_noncurrent_versions{bucket="photos"}`, 6))
+	require.NoError(t, srv.WaitMetric(scrapes, `catena_s3_bucket_noncurrent_versions{bucket="photos"}`, 6))
 
 	catena(strings.Fields(regexp.MustCompile("To undo this: catena (.*)").FindStringSubmatch(out)[1])...)
 	require.Equal(t, after, state("photos"))

@@ -47,7 +47,7 @@ func TestServerWithoutALogReader(t *testing.T) {
 
 	require.NoError(t, r.Close())
 	require.Eventually(t, func() bool {
-		lost, err := srv.Metric(t.Context(), "catena_log_lines_dropped_total")
+		lost, err := srv.Metric(t.Context(), "catena_node_log_lines_dropped_total")
 		return err == nil && lost > 0
 	}, 20*time.Second, 100*time.Millisecond)
 	require.NoError(t, put())

@@ -174,7 +174,7 @@ func BenchmarkManyVersions(b *testing.B) {
 		require.NoError(b, s3.EnableVersioning(b.Context(), bucket))
 	}
 	// Writes update a usage row only once their bucket has been counted.
-	require.NoError(b, srv.WaitMetric(b.Context(), "catena_bucket_usage_complete", 1))
+	require.NoError(b, srv.WaitMetric(b.Context(), "catena_s3_bucket_usage_complete", 1))
 	few, many := &versionedKey{s3: s3, bucket: "few", name: "000"}, &versionedKey{s3: s3, bucket: "many", name: "000"}
 	few.fill(b, 10, 1)
 	many.fill(b, 100_000, 32)

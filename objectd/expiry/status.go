@@ -106,7 +106,7 @@ func (r *reporter) setError(err error) {
 // register exports the status as metrics.
 func (w *Worker) register(r prometheus.Registerer) {
 	opts := func(name, help string) prometheus.Opts {
-		return prometheus.Opts{Namespace: "catena", Subsystem: "expiry", Name: name, Help: help}
+		return prometheus.Opts{Namespace: "catena", Subsystem: "store_expiry", Name: name, Help: help}
 	}
 	counter := func(name, help string, get func(Status) int64) {
 		r.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts(opts(name, help)), func() float64 { return float64(get(w.Status())) }))

@@ -133,7 +133,7 @@ func TestObjectsExpireAfterMidnightOnAnIdleTablet(t *testing.T) {
 		for _, m := range families {
 			got[m.GetName()] = m.Metric[0].GetCounter().GetValue()
 		}
-		require.EqualValues(t, 600, got["catena_expiry_objects_total"])
+		require.EqualValues(t, 600, got["catena_store_expiry_objects_total"])
 	})
 }
 

@@ -25,7 +25,7 @@ const (
 )
 
 func bucketDesc(name, help string) *prometheus.Desc {
-	return prometheus.NewDesc("catena_bucket_"+name, help, []string{"bucket"}, nil)
+	return prometheus.NewDesc("catena_s3_bucket_"+name, help, []string{"bucket"}, nil)
 }
 
 var (
@@ -35,9 +35,9 @@ var (
 	versionBytesDesc = bucketDesc("noncurrent_bytes", "Size of the noncurrent versions of a bucket, counting one copy.")
 	markersDesc      = bucketDesc("delete_markers", "Delete markers of a bucket.")
 	ageDesc          = bucketDesc("usage_age_seconds", "How long ago the other figures of a bucket were exact.")
-	completeDesc     = prometheus.NewDesc("catena_bucket_usage_complete",
+	completeDesc     = prometheus.NewDesc("catena_s3_bucket_usage_complete",
 		"1 if every bucket has its figures. 0 during a first count, while a tablet is down, and with more than 1,000 buckets.", nil, nil)
-	upgradeDesc = prometheus.NewDesc("catena_bucket_usage_needs_upgrade", "1 if buckets have no figures until `catena upgrade` has run.", nil, nil)
+	upgradeDesc = prometheus.NewDesc("catena_s3_bucket_usage_needs_upgrade", "1 if buckets have no figures until `catena upgrade` has run.", nil, nil)
 )
 
 // Collector is a prometheus.Collector for the usage of buckets. Only scrapes start rounds of measurements, so it does nothing

@@ -64,7 +64,7 @@ func simulate(t *testing.T, s *fakeStore, test func(t *testing.T, scrape func() 
 			series := map[string]float64{}
 			for _, f := range families {
 				for _, m := range f.Metric {
-					name := strings.TrimPrefix(f.GetName(), "catena_bucket_")
+					name := strings.TrimPrefix(f.GetName(), "catena_s3_bucket_")
 					for _, l := range m.Label {
 						name += "/" + l.GetValue()
 					}

@@ -74,7 +74,7 @@ func (s *Server) Start(fail func(error)) error {
 		return fmt.Errorf("admin: %w", err)
 	}
 	s.ln = &listener{Listener: ln, max: MaxConnections, log: s.cfg.Log, evicted: promauto.With(s.cfg.Metrics).NewCounter(prometheus.CounterOpts{
-		Name: "catena_admin_connections_evicted_total", Help: "Admin connections that were closed to make room for new ones.",
+		Name: "catena_node_admin_connections_evicted_total", Help: "Admin connections that were closed to make room for new ones.",
 	})}
 	loopback := isLoopback(ln.Addr())
 	s.srv = newHTTPServer(s.cfg, loopback)

@@ -117,7 +117,7 @@ func (l *listener) noteEviction() {
 	}
 	l.mu.Unlock()
 	if !quiet {
-		l.log.Warn("closed an admin connection to make room for a new one; see catena_admin_connections_evicted_total", "max", l.max)
+		l.log.Warn("closed an admin connection to make room for a new one; see catena_node_admin_connections_evicted_total", "max", l.max)
 	}
 }
 

@@ -72,7 +72,7 @@ func TestIdleConnectionsDoNotKeepTheOperatorOut(t *testing.T) {
 	defer res.Body.Close()
 	text, err := io.ReadAll(res.Body)
 	require.NoError(t, err)
-	require.Regexp(t, `catena_admin_connections_evicted_total [1-9]`, string(text))
+	require.Regexp(t, `catena_node_admin_connections_evicted_total [1-9]`, string(text))
 	close(answer)
 	require.Equal(t, 200, <-slow, "a request in progress is not interrupted")
 	require.NoError(t, s.Stop(t.Context()))

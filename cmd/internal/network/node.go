@@ -138,7 +138,7 @@ func (n *Node) registerMetrics() {
 		return
 	}
 	n.cfg.Metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "catena_cluster_certificate_expiry_timestamp_seconds",
+		Name: "catena_node_certificate_expiry_timestamp_seconds",
 		Help: "When this node's certificate for the other nodes expires, in seconds since 1970. It is renewed 60 days before that.",
 	}, func() float64 { return float64(n.creds.Expiry().Unix()) }))
 }

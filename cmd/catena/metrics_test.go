@@ -1,0 +1,158 @@
+package main
+
+import (
+	"context"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"catena/cmd/internal/config"
+	"catena/cmd/internal/harness"
+	"catena/cmd/internal/identity"
+	"catena/cmd/internal/lifecycle"
+)
+
+const metricsDocument = "../../deploy/METRICS.md"
+
+// metric is a row of the document. Its type is empty if the server has no sample that shows it.
+type metric struct{ typ, labels, help string }
+
+func TestMetricsDocumentIsComplete(t *testing.T) {
+	listed, exported := listedMetrics(t), exportedMetrics(t)
+	for name, m := range exported {
+		row, ok := listed[name]
+		if assert.True(t, ok, "%s lacks this row:\n| `%s` | %s | %s | %s |", metricsDocument, name, m.typ, m.labels, m.help) {
+			assert.Equal(t, m.labels, row.labels, "labels of %s", name)
+			assert.True(t, m.typ == "" || m.typ == row.typ, "%s is a %s", name, m.typ)
+		}
+	}
+	for name, row := range listed {
+		_, ok := exported[name]
+		assert.True(t, ok, "%s lists %s, which no server exports", metricsDocument, name)
+		assert.Empty(t, nameProblem(name, row.typ), name)
+	}
+}
+
+// An alert on a misspelt or renamed metric never fires.
+func TestDocumentsNameOnlyListedMetrics(t *testing.T) {
+	listed, names := listedMetrics(t), regexp.MustCompile(`\bcatena_\w*[a-z]\b`)
+	histogramPart := regexp.MustCompile(`_(sum|count|bucket)$`)
+	require.NoError(t, filepath.WalkDir("../..", func(path string, _ fs.DirEntry, err error) error {
+		if err != nil || filepath.Ext(path) != ".md" {
+			return nil // a server may run in the tree and delete files
+		}
+		text, err := os.ReadFile(path)
+		for _, name := range names.FindAllString(string(text), -1) {
+			isListed := listed[name].typ != "" || listed[histogramPart.ReplaceAllString(name, "")].typ == "histogram"
+			assert.True(t, isListed, "%s names %s, which is not a metric", path, name)
+		}
+		return err
+	}))
+}
+
+func TestNamingRuleOfMetrics(t *testing.T) {
+	for name, typ := range map[string]string{
+		"catena_gc_chunks_total": "counter", "catena_store_bytes": "gauge", "catena_store_reads": "counter", "catena_store_reads_total": "gauge",
+		"catena_master_bytes_missing": "gauge", "catena_s3_wait_ms": "gauge", "catena_s3_request_latency": "histogram",
+	} {
+		assert.NotEmpty(t, nameProblem(name, typ), name)
+	}
+}
+
+// nameProblem returns how a name breaks the rule catena_<role>_<thing>_<unit>, or "".
+func nameProblem(name, typ string) string {
+	parts := regexp.MustCompile(`^catena_(?:master|store|s3|node)_([a-z0-9_]+?)(_seconds|_bytes)?(_total)?$`).FindStringSubmatch(name)
+	if parts == nil {
+		return "the role must be master, store, s3 or node"
+	}
+	units := regexp.MustCompile(`(^|_)(seconds|bytes|total|[nmu]s|(nano|micro|milli)seconds|minutes|hours|days|[kmg]i?b|percent)(_|$)`)
+	switch thing, unit, total := parts[1], parts[2], parts[3]; {
+	case units.MatchString(thing):
+		return "the unit must be seconds or bytes, and follow the thing"
+	case (typ == "counter") != (total != ""):
+		return "the names of counters, and no others, end in _total"
+	case typ == "histogram" && unit == "":
+		return "a histogram needs a unit"
+	}
+	return ""
+}
+
+// listedMetrics returns the rows of the document by name.
+func listedMetrics(t *testing.T) map[string]metric {
+	text, err := os.ReadFile(metricsDocument)
+	require.NoError(t, err)
+	rows := map[string]metric{}
+	for _, m := range regexp.MustCompile("(?m)^\\| `(catena_\\w+)` \\| (counter|gauge|histogram) \\|([^|]*)\\| (.+) \\|$").FindAllStringSubmatch(string(text), -1) {
+		require.NotContains(t, rows, m[1], "listed twice")
+		rows[m[1]] = metric{typ: m[2], labels: strings.TrimSpace(m[3]), help: m[4]}
+	}
+	return rows
+}
+
+// exportedMetrics returns the metrics of a server with all roles, a network and TLS. It reads their descriptions, because a
+// scrape lacks those without samples.
+func exportedMetrics(t *testing.T) map[string]metric {
+	reg := startFullServer(t)
+	families, err := reg.Gather()
+	require.NoError(t, err)
+	types := map[string]string{}
+	for _, f := range families {
+		types[f.GetName()] = strings.ToLower(f.GetType().String())
+	}
+	descs := make(chan *prometheus.Desc)
+	go func() { reg.Describe(descs); close(descs) }()
+	// A Desc shows its fields only as text.
+	fields := regexp.MustCompile(`fqName: "(\w+)", help: (".*?"), .*constLabels: \{(.*)\}, variableLabels: \{(.*)\}\}$`)
+	value, word := regexp.MustCompile(`=".*?"`), regexp.MustCompile(`\w+`)
+	out := map[string]metric{}
+	for d := range descs {
+		m := fields.FindStringSubmatch(d.String())
+		if assert.NotNil(t, m, "%s", d) && !strings.HasPrefix(m[1], "go_") && !strings.HasPrefix(m[1], "process_") {
+			help, _ := strconv.Unquote(m[2]) // only for messages
+			labels := word.FindAllString(value.ReplaceAllString(m[3], "")+" "+m[4], -1)
+			out[m[1]] = metric{typ: types[m[1]], labels: strings.Join(labels, ", "), help: help}
+		}
+	}
+	return out
+}
+
+// startFullServer starts a server with every optional part, and returns its metrics.
+func startFullServer(t *testing.T) *prometheus.Registry {
+	c := config.Default()
+	c.Dirs, c.StateDir, c.Tablets, c.DataChains = []string{t.TempDir()}, t.TempDir(), 1, 1
+	c.S3, c.Admin, c.TLSSelfSigned = []string{"127.0.0.1:0"}, "127.0.0.1:0", true
+	var err error
+	c.Listen, err = harness.FreeAddr()
+	require.NoError(t, err)
+	log, queue, err := newServerLogger(environment{stderr: io.Discard}, c)
+	require.NoError(t, err)
+	t.Cleanup(queue.close)
+	set, k, err := openDirs(log, c, identity.Overrides{}, nil)
+	require.NoError(t, err)
+	t.Cleanup(set.Close)
+	reg, group, ready := prometheus.NewRegistry(), lifecycle.NewGroup(log), newReadiness()
+	cfg := serverConfig{Config: c, Identity: set, Keys: k.Keys, Log: log, LogQueue: queue, Group: group, API: &operator{}, SetReady: ready.set}
+	require.NoError(t, addParts(cfg, reg, ready.ask))
+
+	signals, started, ended := make(chan os.Signal, 1), make(chan struct{}), make(chan error, 1)
+	go func() {
+		ended <- group.Run(context.Background(), lifecycle.Options{Signals: signals, DrainTimeout: time.Minute, Started: func() { close(started) }})
+	}()
+	select {
+	case <-started:
+	case err := <-ended:
+		t.Fatal("the server did not start:", err)
+	}
+	t.Cleanup(func() { signals <- os.Interrupt; require.NoError(t, <-ended) })
+	return reg
+}
