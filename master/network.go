@@ -42,6 +42,7 @@ func (s *Server) listen(e *transport.Endpoint) {
 	})
 	transport.HandleJSON(e, HeartbeatService, chain.AllRoles, MaxHeartbeat, s.serveHeartbeat)
 	transport.HandleJSON(e, OrderService, chain.AllRoles, maxOrder, s.serveOrder)
+	transport.HandleJSON(e, StopService, chain.AllRoles, maxStopNotice, s.serveStop)
 	e.OnRefused(func(id chain.NodeID) { s.loseNode(id, "its process has ended") })
 }
 

@@ -79,7 +79,7 @@ func (s *Server) recordHeartbeat(h *Heartbeat) (wasLost bool) {
 	s.nodes.mu.Lock()
 	defer s.nodes.mu.Unlock()
 	o := s.nodes.getOrAdd(h.Node.ID)
-	if h.Start == o.start && h.Seq < o.seq {
+	if h.Start == o.start && (h.Seq < o.seq || o.lost == stoppedReason) {
 		return false
 	}
 	if h.Start != o.start {
@@ -149,10 +149,15 @@ func (s *Server) loseNodeLocked(id chain.NodeID, reason string) {
 			host = n.Host
 		}
 	}
-	if s.prepared.Load() != nil {
+	isPlanned := reason == stoppedReason
+	switch {
+	case s.prepared.Load() == nil:
+	case isPlanned:
+		s.cfg.Logger.Info("node stops", "node", id.String(), "host", host)
+	default:
 		s.cfg.Logger.Warn("node lost", "node", id.String(), "host", host, "reason", reason)
 	}
-	s.loseTogether(slices.Collect(maps.Keys(stores)), "its node is absent: "+reason, !s.nodes.mayBeCutOff)
+	s.loseTogether(slices.Collect(maps.Keys(stores)), "its node is absent: "+reason, !s.nodes.mayBeCutOff && !isPlanned)
 }
 
 // Suspect records a hint that a node has failed. The node then has only half of Timing.SilentAfter for its next

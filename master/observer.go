@@ -248,7 +248,7 @@ func (s *Server) lose(id chain.StoreID, broken bool, reason string) {
 }
 
 // loseTogether records the absence of several stores in one step. The planner must not fill one in place of another.
-// Unless isFlap is set, this process may be the one that is cut off. The loss then does not delay their next joiners.
+// Unless isFlap is set, the loss is planned or this process may be the one that is cut off. It then does not delay their next joiners.
 func (s *Server) loseTogether(ids []chain.StoreID, reason string, isFlap bool) {
 	s.obs.mu.Lock()
 	for _, id := range ids {

@@ -53,7 +53,10 @@ func addServer(cfg serverConfig) {
 	if cfg.Config.HasNetwork() {
 		srv.addMembership()
 	}
-	cfg.Group.Add(lifecycle.Part{Name: "stores", Start: srv.startStores, Stop: func(context.Context) error { return srv.StopStores() }})
+	cfg.Group.Add(lifecycle.Part{Name: "stores", Start: srv.startStores, Stop: func(ctx context.Context) error {
+		srv.HandOver(ctx)
+		return srv.StopStores()
+	}})
 	cfg.Group.Add(lifecycle.Part{
 		Name:  "removal",
 		Start: func(context.Context) error { srv.StartRemoval(); return nil },

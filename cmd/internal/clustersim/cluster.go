@@ -187,6 +187,7 @@ func (c *Cluster) Stop() error {
 		return errStopped
 	}
 	c.proc = nil
+	p.HandOver(p.ctx)
 	p.alive.Store(false)
 	err := p.stop()
 	for _, d := range c.Disks() {

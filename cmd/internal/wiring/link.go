@@ -46,7 +46,7 @@ func (s *System) StoreAlive(id chain.StoreID, info objectd.DiskInfo) {
 	for _, r := range info.Replicas {
 		out.Replicas = append(out.Replicas, master.ReplicaInfo(r))
 	}
-	if s.Masters != nil {
+	if s.Masters != nil && !s.stopping.Load() {
 		s.Masters.StoreAlive(id, out)
 	}
 	if s.link != nil {

@@ -76,6 +76,8 @@ type System struct {
 	replicas replicas
 	// index is Client for the stores, which start before it.
 	index atomic.Pointer[client.Client]
+	// stopping is set once the masters of this process count its stores as stopped.
+	stopping atomic.Bool
 
 	cfg         Config
 	unsubscribe func()

@@ -1,0 +1,47 @@
+package client
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"catena/chain"
+	"catena/chain/transport"
+	"catena/master"
+)
+
+// AnnounceStop tells the other nodes with a voter that this process is about to end. It reports whether one of them is the leader,
+// and returns as soon as it knows that. A leader of an older release refuses the notice.
+func (c *Client) AnnounceStop(ctx context.Context) (leaderKnows bool) {
+	c.mu.Lock()
+	voters := slices.Collect(maps.Keys(c.links))
+	c.mu.Unlock()
+	leads := make(chan bool, len(voters))
+	for _, id := range voters {
+		c.tasks.Go(func() {
+			// The followers should get the notice too, so these calls outlive ctx.
+			callCtx, cancel := context.WithTimeout(c.ctx, callTimeout)
+			defer cancel()
+			ack, err := transport.CallJSON[master.StopAck](callCtx, c.cfg.Endpoint, id, chain.RoleMaster, master.StopService, master.StopNotice{Start: c.start})
+			leads <- err == nil && ack.Leads
+		})
+	}
+	for range voters {
+		select {
+		case yes := <-leads:
+			if yes {
+				return true
+			}
+		case <-ctx.Done():
+			return false
+		}
+	}
+	return false
+}
+
+// WaitMap waits until done accepts the newest map, or until the context ends.
+func (c *Client) WaitMap(ctx context.Context, done func(*chain.Map) bool) {
+	for m := c.current.after(ctx, 0); m != nil && !done(m); {
+		m = c.current.after(ctx, m.Version)
+	}
+}
