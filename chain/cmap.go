@@ -16,6 +16,18 @@ const (
 	StoreReplaced StoreState = 3
 )
 
+// Intent is what an operator wants to happen to a store or a node. It is empty for one that stays in use.
+type Intent string
+
+// The intents. Both move all replicas and voters elsewhere. After IntentRemove, the masters then remove the store or node.
+const (
+	IntentDrain  Intent = "drain"
+	IntentRemove Intent = "remove"
+)
+
+// ClassSSD is the class of the stores that index chains prefer.
+const ClassSSD = "ssd"
+
 // Store is the master's record of one disk.
 type Store struct {
 	ID    StoreID    `json:"id"`
@@ -26,6 +38,11 @@ type Store struct {
 	Replaces StoreID `json:"replaces"`
 	// Node has the store. It is zero until the cluster has a network.
 	Node NodeID `json:"node,omitzero"`
+	// Class is ClassSSD or empty.
+	Class  string `json:"class,omitempty"`
+	Intent Intent `json:"intent,omitempty"`
+	// Removed is final, and State is then StoreReplaced. No chain and no voter needs the store, so its node deletes it.
+	Removed bool `json:"removed,omitempty"`
 }
 
 // Tablet is a range of (bucketID, user key) served by one index chain.
@@ -73,6 +90,13 @@ type Map struct {
 	// Damaged lists, for each chain, the members with damaged rows. They check their rows after each
 	// start, and report when none is damaged any more.
 	Damaged map[ChainID][]ReplicaID `json:"damaged,omitempty"`
+	// Pending has the chains that were added to a running cluster and have not started. They get no chunks, so any
+	// of their members may begin empty.
+	Pending map[ChainID]bool `json:"pending,omitempty"`
+	// HandBack has the index chains whose tail is about to be removed, with the epoch in which it must hand back its lease.
+	HandBack map[ChainID]Epoch `json:"hand_back,omitempty"`
+	// RemovedNodes have left the cluster permanently. They are not in Nodes, and all their stores are removed.
+	RemovedNodes []NodeID `json:"removed_nodes,omitempty"`
 }
 
 // Find returns the tablet that owns the key. It returns nil only if the map is empty.

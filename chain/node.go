@@ -46,6 +46,8 @@ type Node struct {
 	Masters int `json:"masters,omitempty"`
 	// Voter is set from before the node gets a voter until it has none.
 	Voter bool `json:"voter,omitempty"`
+	// Intent applies to all its stores as well. Only operators change it.
+	Intent Intent `json:"intent,omitempty"`
 }
 
 // Node returns the record of a node, or nil if the map has none.

@@ -72,6 +72,8 @@ const (
 	ReportRepaired ReportKind = 8
 	// ReportJoining names the current start of the joiner Replica, which sends it.
 	ReportJoining ReportKind = 9
+	// ReportHandedBack means that the tail Replica, which sends it, has handed back its lease: see Map.HandBack.
+	ReportHandedBack ReportKind = 10
 )
 
 // Report is a message from a replica to the master. A lost report is harmless: replicas repeat it

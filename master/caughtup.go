@@ -16,7 +16,7 @@ func (s *Server) maxVoters() int {
 	}
 	asked, hosts := 0, map[string]bool{}
 	for _, n := range st.Nodes {
-		if n.Roles.HasAny(chain.RoleMaster) {
+		if n.Roles.HasAny(chain.RoleMaster) && n.Intent == "" {
 			asked, hosts[n.Host] = max(asked, n.Masters), true
 		}
 	}
@@ -26,8 +26,8 @@ func (s *Server) maxVoters() int {
 	return MaxVoters
 }
 
-// votersWanted returns how many directories should hold a voter, up to maxVoters: one for each store in
-// use, including failed ones, on a node that may have a voter, and one for each such node without stores.
+// votersWanted returns how many directories should hold a voter, up to maxVoters: one for each store that
+// stays, including failed ones, on a node that may have a voter, and one for each such node without stores.
 // Before any state is known it returns the number of recorded voters.
 func (s *Server) votersWanted() int {
 	st := s.newest()
@@ -37,12 +37,12 @@ func (s *Server) votersWanted() int {
 	n, spread := 0, canSpread(st)
 	mayVote := func(node *chain.Node) bool { return node.Voter || spread && node.Roles.HasAny(chain.RoleMaster) }
 	for _, r := range st.Stores {
-		if node := st.Node(r.Node); r.State != chain.StoreReplaced && (node == nil || mayVote(node)) {
+		if node := st.Node(r.Node); r.Stays() && (node == nil || mayVote(node)) {
 			n++
 		}
 	}
 	for _, node := range st.Nodes {
-		if mayVote(&node) && !node.Roles.HasAny(chain.RoleStore) {
+		if mayVote(&node) && node.Intent == "" && !node.Roles.HasAny(chain.RoleStore) {
 			n++
 		}
 	}

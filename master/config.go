@@ -71,7 +71,8 @@ type Config struct {
 	Voters int
 	// Stores are the stores of this process, in the order in which a new cluster lists them.
 	Stores []state.NewStore
-	// Tablets and DataChains are the numbers of chains in a new cluster; defaults 12 and 32.
+	// Tablets and DataChains are the numbers of chains in a new cluster; defaults 12 and 32. With the default Limits,
+	// a cluster of more than four stores gets DataChains for every four.
 	Tablets, DataChains int
 	// Factor is the replication factor of a new cluster; default min(3, number of stores).
 	Factor uint8
@@ -145,6 +146,7 @@ func (c Config) withDefaults() Config {
 	c.DataChains = cmp.Or(c.DataChains, 32)
 	if c.Limits == nil {
 		l := state.DefaultLimits()
+		l.DataChains = c.DataChains
 		c.Limits = &l
 	}
 	if c.Now == nil {

@@ -41,7 +41,8 @@ func (s *Server) drive() {
 			s.watchNewcomer(v.servers())
 		}
 		s.maintainVoters(v)
-		s.discardFormer(v) // last, because it is never urgent
+		s.discardFormer(v) // last, because these are never urgent
+		s.removeDrained(v)
 	}
 }
 
@@ -183,7 +184,7 @@ func describeChanges(cmds []state.Command) (texts []string) {
 	const most = 3
 	var chains []string
 	for _, c := range cmds {
-		if c.Change != nil || c.Unneeded != nil || c.Discard != nil {
+		if c.Change != nil || c.Unneeded != nil || c.Discard != nil || c.HandBack != nil {
 			chains = append(chains, c.String())
 		} else {
 			texts = append(texts, c.String())

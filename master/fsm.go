@@ -18,6 +18,8 @@ type fsm struct {
 
 	mu sync.Mutex
 	st *state.State
+	// shared is the copy of st that state has returned since the last change, or nil.
+	shared *state.State
 }
 
 var _ raft.FSM = (*fsm)(nil)
@@ -49,16 +51,20 @@ func (f *fsm) Apply(l *raft.Log) any {
 	for i, c := range cmds {
 		results[i] = f.st.Apply(l.Index, c)
 	}
+	f.shared = nil
 	f.mu.Unlock()
 	f.onApply()
 	return outcome{results: results}
 }
 
-// state returns a copy that the caller may keep.
+// state returns a copy that the caller may keep, but must not change.
 func (f *fsm) state() *state.State {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.st.Clone()
+	if f.shared == nil {
+		f.shared = f.st.Clone()
+	}
+	return f.shared
 }
 
 // version returns the state's version without copying the state.
@@ -83,7 +89,7 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 		return err
 	}
 	f.mu.Lock()
-	f.st = st
+	f.st, f.shared = st, nil
 	f.mu.Unlock()
 	f.onApply()
 	return nil

@@ -125,13 +125,17 @@ func (m *metrics) change(c state.Command) {
 		kind = string(c.Change.Kind)
 	case c.Unneeded != nil || c.Discard != nil:
 		kind = "discard"
-	case c.Node != nil:
+	case c.Node != nil || c.RemoveNode != nil:
 		kind = "node"
+	case c.AddChains != nil:
+		kind = "add_chains"
+	case c.HandBack != nil:
+		kind = "hand_back"
 	}
 	m.changes.WithLabelValues(kind).Inc()
 }
 
-var reportNames = [...]string{"unknown", "in_sync", "settled", "diverged", "unreachable", "behind", "clock", "damaged", "repaired", "joining"}
+var reportNames = [...]string{"unknown", "in_sync", "settled", "diverged", "unreachable", "behind", "clock", "damaged", "repaired", "joining", "handed_back"}
 
 func (m *metrics) report(k chain.ReportKind) prometheus.Counter {
 	if int(k) >= len(reportNames) {

@@ -70,13 +70,16 @@ func (s *Server) remoteNode(addr raft.ServerAddress) chain.NodeID {
 
 // serveHeartbeat records a heartbeat. A node speaks only for itself and its own stores.
 func (s *Server) serveHeartbeat(_ context.Context, from transport.Peer, h Heartbeat) (Ack, error) {
-	h.Node.ID, h.Node.Roles, h.Node.Voter = from.Node, from.Roles, false
+	h.Node.ID, h.Node.Roles, h.Node.Voter, h.Node.Intent = from.Node, from.Roles, false, ""
 	if err := h.checkTexts(); err != nil {
 		return Ack{}, err
 	}
 	st := s.newest()
 	if st != nil && h.Node.Feature < st.Feature {
 		return Ack{}, fmt.Errorf("the cluster uses feature level %d, but this release supports only %d", st.Feature, h.Node.Feature)
+	}
+	if st != nil && slices.Contains(st.RemovedNodes, from.Node) {
+		return Ack{}, errors.New("this node was removed from the cluster")
 	}
 	h.Stores = slices.DeleteFunc(h.Stores, func(r StoreReport) bool { return !mayReport(st, from, &r) })
 	if !from.Roles.HasAny(chain.RoleMaster) {
@@ -126,7 +129,7 @@ func maySend(st *state.State, node transport.Peer, r *chain.Report) bool {
 		return false
 	}
 	switch r.Kind {
-	case chain.ReportSettled, chain.ReportDamaged, chain.ReportRepaired, chain.ReportJoining:
+	case chain.ReportSettled, chain.ReportDamaged, chain.ReportRepaired, chain.ReportJoining, chain.ReportHandedBack:
 		return r.From == r.Replica
 	}
 	return true
@@ -205,7 +208,7 @@ func (s *Server) leaderAck(v *voter, node chain.NodeID) *LeaderAck {
 // serveOrder carries out an order if this process has the leader. A node that only has stores lacks the
 // root keys, so it may only ask for the status.
 func (s *Server) serveOrder(ctx context.Context, from transport.Peer, o Order) (Outcome, error) {
-	if o != (Order{}) && !from.Roles.HasAny(chain.RoleMaster|chain.RoleGateway) {
+	if !o.isStatus() && !from.Roles.HasAny(chain.RoleMaster|chain.RoleGateway) {
 		return Outcome{Refused: "a node with only the role objectd cannot give orders"}, nil
 	}
 	if !s.Leads() {

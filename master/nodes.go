@@ -193,6 +193,9 @@ func (s *Server) countSilence() {
 			s.nodes.getOrAdd(n.ID) // a node that has never sent a heartbeat is silent too
 		}
 	}
+	for _, id := range st.RemovedNodes {
+		delete(s.nodes.byID, id)
+	}
 	for id, o := range s.nodes.byID {
 		if o.lost != "" && !isLed {
 			continue // only time with a leader counts towards the replacement of its voter
@@ -258,8 +261,9 @@ func (s *Server) nodeRecords(st *state.State, servers []raft.Server) []chain.Nod
 	}
 	for _, n := range newer {
 		if i := slices.IndexFunc(records, func(r chain.Node) bool { return r.ID == n.ID }); i >= 0 {
+			n.Intent = records[i].Intent
 			records[i] = n
-		} else {
+		} else if !slices.Contains(st.RemovedNodes, n.ID) {
 			records = append(records, n)
 		}
 	}

@@ -23,6 +23,8 @@ type StoreInfo struct {
 	// Free is the space that is left until then.
 	Full bool
 	Free int64
+	// Used is about the space that the store's data takes.
+	Used int64
 	// HadDamage reports whether a read has ever found damaged data on the store.
 	HadDamage bool
 	// Replicas lists the running replicas with the newest epoch that each has persisted.
@@ -53,7 +55,7 @@ const flapWindow = 10 * time.Minute
 // observedStore is what was observed of one store.
 type observedStore struct {
 	health state.Health
-	// sizes is StoreInfo.Sizes.
+	// sizes is the last StoreInfo.Sizes that was not nil.
 	sizes map[chain.ChainID]int64
 	// answered is set by the first StoreAlive in this process. Without it, the store was
 	// already away when the process started.
@@ -176,7 +178,10 @@ func (s *Server) StoreAlive(id chain.StoreID, info StoreInfo) {
 		o.firstAlive = max(o.cfg.Now(), 1)
 	}
 	st.health.Broken, st.health.Reason = false, ""
-	st.health.Full, st.health.Free, st.sizes = info.Full, info.Free, info.Sizes
+	st.health.Full, st.health.Free, st.health.Used, st.health.Measuring = info.Full, info.Free, info.Used, info.Sizes == nil
+	if info.Sizes != nil {
+		st.sizes = info.Sizes
+	}
 	st.health.HadDamage = info.HadDamage
 	st.health.Incarnation = max(info.Incarnation, 1)
 	if info.Replicas != nil {
@@ -364,6 +369,7 @@ func (o *observer) prune(st *state.State) {
 		// A replica that has reported itself as lost stays lost after it has left. `catena force` must not recommend it.
 		if c == nil || !c.Config.Member(k.of) && !(k.kind == chain.ReportDiverged && k.from == k.of && c.Knows(k.of)) ||
 			k.kind == chain.ReportJoining && (r.Epoch.Less(c.Config.Epoch) || o.isLost(k.of.Store)) || // it may return in another start
+			k.kind == chain.ReportHandedBack && r.Epoch.Less(c.Config.Epoch) ||
 			k.kind == chain.ReportSettled && c.Config.IsSettled(k.of) ||
 			(k.kind == chain.ReportInSync || k.kind == chain.ReportTooFarBehind || k.from != k.of) && r.Epoch.Less(c.Config.Epoch) {
 			delete(o.reports, k)
@@ -375,7 +381,7 @@ func (o *observer) prune(st *state.State) {
 		if isForeign(s, f.Store.Node) || isForeign(st.Store(f.Replaces), f.Store.Node) {
 			return true
 		}
-		return s != nil && s.IsAt(f.Store) && s.State != chain.StoreReplaced // it is used again once it is alive
+		return s != nil && (s.Removed || s.IsAt(f.Store) && s.State != chain.StoreReplaced) // a replaced one is used again once it is alive
 	})
 }
 

@@ -13,7 +13,7 @@ import (
 // command was refused, ErrNoMajority if no leader can be elected, and ErrNoLeader if the
 // command can be retried.
 
-// Execute carries out an order. Only the Status, Factor, From and To of the outcome are set.
+// Execute carries out an order. It sets only the results in the outcome, and returns errors itself.
 func (s *Server) Execute(ctx context.Context, o Order) (out Outcome, err error) {
 	switch {
 	case o.PreviewFactor != nil:
@@ -23,7 +23,11 @@ func (s *Server) Execute(ctx context.Context, o Order) (out Outcome, err error) 
 	case o.Force != nil:
 		err = s.Force(ctx, *o.Force)
 	case o.Upgrade:
-		out.From, out.To, err = s.upgrade(ctx)
+		out.From, out.To, err = s.upgrade(ctx, o.Without)
+	case o.Preview != nil:
+		out.Forecast, err = s.preview(*o.Preview)
+	case o.Apply != nil:
+		out.Forecast, err = s.applyProposal(ctx, *o.Apply)
 	default:
 		out.Status = new(s.Status())
 	}
@@ -32,7 +36,7 @@ func (s *Server) Execute(ctx context.Context, o Order) (out Outcome, err error) 
 
 // upgrade raises the feature level to the newest one of this release. The log refuses that while the record of
 // any node has an older release. If this release is the older one, it does not know the new level, and refuses itself.
-func (s *Server) upgrade(ctx context.Context) (from, to uint32, err error) {
+func (s *Server) upgrade(ctx context.Context, without []chain.NodeID) (from, to uint32, err error) {
 	if err := s.checkMajority(); err != nil {
 		return 0, 0, err
 	}
@@ -46,7 +50,54 @@ func (s *Server) upgrade(ctx context.Context) (from, to uint32, err error) {
 	case st.Feature >= state.NewestFeature:
 		return st.Feature, st.Feature, nil
 	}
-	return st.Feature, state.NewestFeature, s.do(ctx, state.Command{Feature: &state.SetFeature{Level: state.NewestFeature}})
+	for _, n := range s.nodeStatus(st) {
+		if n.Alive && slices.Contains(without, n.ID) {
+			return 0, 0, &state.RefusedError{Reason: fmt.Sprintf("node %s on %s is running, so it cannot be left out; upgrade it first", shortID(n.ID), n.Host)}
+		}
+	}
+	return st.Feature, state.NewestFeature, s.do(ctx, state.Command{Feature: &state.SetFeature{Level: state.NewestFeature, Without: without}})
+}
+
+// preview returns the forecast after a proposal. It changes nothing.
+func (s *Server) preview(p state.Proposal) (*state.Forecast, error) {
+	st, obs, err := s.plannerInput()
+	if err != nil {
+		return nil, err
+	}
+	f, err := state.Preview(st, obs, p)
+	if err != nil {
+		return nil, &state.RefusedError{Reason: err.Error()}
+	}
+	return &f, nil
+}
+
+// applyProposal commits a proposal, and returns the forecast after it.
+func (s *Server) applyProposal(ctx context.Context, p state.Proposal) (*state.Forecast, error) {
+	if p.Factor != 0 || len(p.Add) > 0 {
+		return nil, &state.RefusedError{Reason: "another factor and new stores can only be previewed here; use `catena factor` or `catena store add`"}
+	}
+	if err := s.checkMajority(); err != nil {
+		return nil, err
+	}
+	st, obs, err := s.plannerInput()
+	if err != nil {
+		return nil, err
+	}
+	cmds, err := p.Commands(st, obs)
+	if err != nil {
+		return nil, &state.RefusedError{Reason: err.Error()}
+	}
+	if len(cmds) > 0 && st.Feature < state.FeatureGrowth { // a voter of an older release would stop at the command
+		return nil, &state.RefusedError{Reason: state.ErrNeedsUpgrade.Error()}
+	}
+	for _, cmd := range cmds {
+		if err := s.do(ctx, cmd); err != nil {
+			return nil, err
+		}
+		s.cfg.Logger.Info("applied an operator's change", "change", cmd.String())
+	}
+	s.wake()
+	return s.preview(state.Proposal{})
 }
 
 // plannerInput returns the newest state and the current observations.

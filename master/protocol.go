@@ -1,6 +1,8 @@
 package master
 
 import (
+	"reflect"
+
 	"catena/chain"
 	"catena/master/state"
 )
@@ -85,7 +87,16 @@ type Order struct {
 	SetFactor     *uint8 `json:"set_factor,omitempty"`
 	Force         *Force `json:"force,omitempty"`
 	Upgrade       bool   `json:"upgrade,omitempty"`
+	// Preview only returns the forecast after a proposal. Apply also carries it out.
+	Preview *state.Proposal `json:"preview,omitempty"`
+	Apply   *state.Proposal `json:"apply,omitempty"`
+
+	// Without is state.SetFeature.Without, for Upgrade.
+	Without []chain.NodeID `json:"without,omitempty"`
 }
+
+// isStatus reports whether the order only asks for the status.
+func (o *Order) isStatus() bool { return reflect.ValueOf(*o).IsZero() }
 
 // Outcome is the result of an Order.
 type Outcome struct {
@@ -97,6 +108,8 @@ type Outcome struct {
 
 	Status *Status            `json:"status,omitempty"`
 	Factor state.FactorChange `json:"factor,omitzero"`
+	// Forecast is the result of Preview and Apply.
+	Forecast *state.Forecast `json:"forecast,omitempty"`
 	// From and To are the feature levels before and after an upgrade.
 	From uint32 `json:"from,omitempty"`
 	To   uint32 `json:"to,omitempty"`

@@ -15,13 +15,8 @@ import (
 // cannot work without it, however many copies of the objects are left.
 
 // sharing is what a seat has in common with the closest other server.
+// It is the number of levels of their failure domains: see state.SharedLevels.
 type sharing int
-
-const (
-	sharesNothing sharing = iota
-	sharesHost
-	sharesDisk
-)
 
 // spare is a directory that can take a new voter.
 type spare struct {
@@ -53,7 +48,7 @@ func (s *Server) spares(servers []raft.Server) (found []spare) {
 		hasStore := rec != nil && rec.State == chain.StoreLive && !s.obs.down(at.store)
 		needsNoStore := order >= 0 && !st.Nodes[order].Roles.HasAny(chain.RoleStore)
 		isMember := slices.ContainsFunc(servers, func(sv raft.Server) bool { return sv.ID == serverID(at.store) })
-		if isMember || !hasStore && !needsNoStore || order < 0 && !at.node.IsZero() {
+		if isMember || s.isDrained(st, at) || !hasStore && !needsNoStore || order < 0 && !at.node.IsZero() {
 			continue
 		}
 		found = append(found, spare{
@@ -86,7 +81,7 @@ func (s *Server) usableSeats(st *state.State) (seats []seat) {
 }
 
 // canSpread reports whether there are enough nodes to spread the voters. With voters on two nodes, the loss of
-// either could stop the masters. With all voters on the first, only its loss does.
+// either could stop the masters. With all voters on the first, only its loss does. The voters of a drained node must move anyway.
 func canSpread(st *state.State) bool {
 	n := 0
 	for _, node := range st.Nodes {
@@ -94,7 +89,7 @@ func canSpread(st *state.State) bool {
 			n++
 		}
 	}
-	return n >= MaxVoters
+	return n >= MaxVoters || slices.ContainsFunc(st.Nodes, func(n chain.Node) bool { return n.Voter && n.Intent != "" })
 }
 
 // isUnusable reports whether the directory of a store cannot hold a voter until the next start.
@@ -196,17 +191,12 @@ func (s *Server) domainOf(st *state.State, at seat) [4]string {
 	return domain
 }
 
-// sharingOf returns what a seat shares with the other servers.
+// sharingOf returns what a seat shares with the other servers that stay.
 func (s *Server) sharingOf(st *state.State, at seat, servers []raft.Server) (most sharing) {
 	own := s.domainOf(st, at)
 	for _, sv := range servers {
-		other := s.seatOf(sv)
-		switch domain := s.domainOf(st, other); {
-		case other.store == at.store:
-		case domain == own:
-			return sharesDisk
-		case [3]string(domain[:]) == [3]string(own[:]):
-			most = sharesHost
+		if other := s.seatOf(sv); other.store != at.store && !s.isDrained(st, other) {
+			most = max(most, sharing(state.SharedLevels(&own, new(s.domainOf(st, other)))))
 		}
 	}
 	return most
@@ -216,7 +206,7 @@ func (s *Server) sharingOf(st *state.State, at seat, servers []raft.Server) (mos
 // removeSurplus removes that follower. In this order, the masters survive the loss of any other disk during the move.
 func (s *Server) spreadVoters(leader *voter, servers []raft.Server) bool {
 	_, shares := s.mostSharing(leader, servers)
-	if shares == sharesNothing {
+	if shares == 0 {
 		return false
 	}
 	spares := slices.DeleteFunc(s.spares(servers), func(sp spare) bool { return sp.shares >= shares })

@@ -54,6 +54,8 @@ type Status struct {
 	Balanced bool
 	// ToCopy has the size of the copies in progress, by chain; see state.Explanation.
 	ToCopy map[chain.ChainID]int64
+	// Forecast has all copies that are left to make. It is empty without a leader.
+	Forecast state.Forecast
 	// Forced lists all restarts that operators have ever forced.
 	Forced []state.Forced
 	// Leftovers has the Leftover of each store in use that has one.
@@ -143,7 +145,7 @@ func (s *Server) Status() Status {
 	}
 	var plan state.Explanation
 	if led {
-		plan = state.Explain(st, obs)
+		plan, out.Forecast = state.Explain(st, obs), state.Predict(st, obs)
 	}
 	out.Cluster, out.Factor, out.Forced, out.Plan = st.Cluster, st.Factor, st.Forced, state.Describe(plan.Commands)
 	out.Notes, out.Balanced, out.ToCopy = plan.Notes, plan.Balanced, plan.ToCopy

@@ -23,6 +23,7 @@ func (s *Server) maintainVoters(v *voter) {
 	case s.removeStalled(v, servers):
 	case s.promoteVoter(v, servers):
 	case s.addVoter(v, servers):
+	case s.moveDrainedVoter(v, servers):
 	case s.removeSurplus(v, servers):
 	case s.spreadVoters(v, servers):
 	default:
@@ -160,11 +161,10 @@ func (s *Server) addSpare(v *voter, at seat) {
 // stopRemoved stops the servers that are no longer members. Such a server was removed while
 // its directory was away.
 func (s *Server) stopRemoved(servers []raft.Server) {
-	if len(servers) < s.maxVoters() {
-		return // it may still be added
-	}
+	st := s.newest()
 	for _, v := range s.liveVoters() {
-		if !slices.ContainsFunc(servers, func(sv raft.Server) bool { return sv.ID == serverID(v.store) }) {
+		mayBeAdded := len(servers) < s.maxVoters() && !s.isDrained(st, seat{store: v.store})
+		if !mayBeAdded && !slices.ContainsFunc(servers, func(sv raft.Server) bool { return sv.ID == serverID(v.store) }) {
 			s.release(v)
 		}
 	}

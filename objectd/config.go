@@ -44,6 +44,8 @@ type DiskInfo struct {
 	// until then.
 	Full bool
 	Free int64
+	// Used is about the space that the store's data takes.
+	Used int64
 	// HadDamage reports whether a read has ever found damaged data on the store.
 	HadDamage bool
 	// Replicas lists the running replicas. It is nil until the first map arrives.

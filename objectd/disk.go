@@ -82,17 +82,17 @@ const firstIncarnation = 1
 
 // mayStartEmpty reports whether a replica that is not on the disk may start empty.
 //
-// A joiner may. Until the map lists the chain as started, so may a member of its first
+// A joiner may, and so may any member of a pending chain. Until the map lists the chain as started, so may a member of its first
 // configuration that has never run, because nothing can have been committed without it.
 // It counts as one if that configuration is still in force, or if the disk held no replicas.
 //
 // Any other Serving replica was lost. An empty one in its place would count as up to
 // date. On a disk that has lost its files at any time, only joiners may start empty.
-func (d *disk) mayStartEmpty(c *chain.Config, id chain.ReplicaID, started bool) bool {
-	if c.IsSyncing(id) {
+func (d *disk) mayStartEmpty(c *chain.Config, id chain.ReplicaID, m *chain.Map) bool {
+	if c.IsSyncing(id) || m.Pending[c.Chain] {
 		return true
 	}
-	return !started && !d.refilled && (c.Prev.IsZero() || d.blank && id.Incarnation == firstIncarnation)
+	return !m.Started[c.Chain] && !d.refilled && (c.Prev.IsZero() || d.blank && id.Incarnation == firstIncarnation)
 }
 
 // diskFailed takes a disk's replicas out of service, as if the disk's host had crashed,
@@ -345,6 +345,7 @@ func (d *disk) starvedReason() string {
 // info returns the status of a disk for StoreAlive.
 func (n *Node) info(d *disk, all []replica) DiskInfo {
 	out := DiskInfo{Incarnation: d.incarnation, Full: d.space.full, Free: d.st.Free(), HadDamage: d.st.HadDamage(), Sizes: d.st.ChainSizes()}
+	out.Used = d.st.SegmentsInUse()
 	if n.cmap.Load() == nil {
 		return out
 	}

@@ -32,7 +32,7 @@ func TestOnlyJoinersStartEmptyOnADiskThatLostItsFiles(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			require.Equal(t, tt.want, tt.d.mayStartEmpty(&tt.c, id, false))
+			require.Equal(t, tt.want, tt.d.mayStartEmpty(&tt.c, id, &chain.Map{}))
 		})
 	}
 }
@@ -75,4 +75,11 @@ func TestAMissingMemberIsReportedAgain(t *testing.T) {
 		require.Greater(t, h.master.lost(on(0), indexChain), 3)
 		h.stop()
 	})
+}
+
+// A member may never see the first configuration of a chain that was added while another member was about to fail.
+func TestMembersOfAPendingChainStartEmptyInAnyEpoch(t *testing.T) {
+	d, c := &disk{refilled: true}, chainsOn(2, 2, on(0), on(1)).Chains[dataChain]
+	require.False(t, d.mayStartEmpty(&c, on(0), &chain.Map{}))
+	require.True(t, d.mayStartEmpty(&c, on(0), &chain.Map{Pending: map[chain.ChainID]bool{dataChain: true}}))
 }

@@ -134,6 +134,7 @@ func (r *indexReplica) serve(item any) {
 	case index.Tick:
 		r.ticking.Store(false)
 		r.step(it)
+		r.handBackIfAsked()
 	case index.Durable:
 		r.markDurable(it.Token)
 		r.waiting.markDurable(it.Token)

@@ -226,7 +226,7 @@ func (n *Node) ensure(d *disk, c *chain.Config, id chain.ReplicaID) {
 	if n.lookup(addr) != nil {
 		return
 	}
-	if !d.mayStartEmpty(c, id, n.Map().Started[c.Chain]) {
+	if !d.mayStartEmpty(c, id, n.Map()) {
 		n.markLost(addr, errMissing)
 	}
 	if why := n.lostReason(addr); why != nil {

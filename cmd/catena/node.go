@@ -73,7 +73,7 @@ func (o *operator) Upgrade(ctx context.Context) (admin.UpgradeResponse, error) {
 	if srv == nil {
 		return admin.UpgradeResponse{}, admin.ErrUnavailable
 	}
-	from, to, err := srv.Operator.Upgrade(ctx)
+	from, to, err := srv.Operator.Upgrade(ctx, nil)
 	if err == nil {
 		srv.awaitFeature(ctx, to)
 	}

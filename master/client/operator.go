@@ -53,10 +53,26 @@ func (o Operator) Force(ctx context.Context, f master.Force) error {
 }
 
 // Upgrade raises the feature level to the newest one of the leader's release. It is refused while any node runs an
-// older release.
-func (o Operator) Upgrade(ctx context.Context) (from, to uint32, err error) {
-	out, err := o.execute(ctx, master.Order{Upgrade: true})
+// older release. without are nodes that are gone for good.
+func (o Operator) Upgrade(ctx context.Context, without []chain.NodeID) (from, to uint32, err error) {
+	out, err := o.execute(ctx, master.Order{Upgrade: true, Without: without})
 	return out.From, out.To, err
+}
+
+// Propose returns the forecast after a proposal. Unless dryRun is set, it carries the proposal out.
+func (o Operator) Propose(ctx context.Context, p state.Proposal, dryRun bool) (state.Forecast, error) {
+	order := master.Order{Apply: &p}
+	if dryRun {
+		order = master.Order{Preview: &p}
+	}
+	out, err := o.execute(ctx, order)
+	switch {
+	case err != nil:
+		return state.Forecast{}, err
+	case out.Forecast == nil:
+		return state.Forecast{}, &state.RefusedError{Reason: "the leading master runs an older release; upgrade all nodes first"}
+	}
+	return *out.Forecast, nil
 }
 
 // execute sends an order to the leader. It repeats the order only if that has had no effect.

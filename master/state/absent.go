@@ -38,10 +38,11 @@ func (p *planner) patienceLeft(c *Chain, down []chain.ReplicaID) int64 {
 }
 
 // mayReturn reports whether a member that is down may return without an operator. It cannot after an
-// I/O error, or if its host runs another member: that host has started without the store.
+// I/O error, or if its host runs another member: that host has started without the store. Nor does a chain wait
+// for a store that an operator removes.
 func (p *planner) mayReturn(c *Chain, r chain.ReplicaID, down []chain.ReplicaID) bool {
 	s := p.st.Store(r.Store)
-	if s == nil || s.State == chain.StoreReplaced || s.Broken || p.obs.Stores[r.Store].Broken {
+	if s == nil || s.State == chain.StoreReplaced || s.Intent == chain.IntentRemove || s.Broken || p.obs.Stores[r.Store].Broken {
 		return false
 	}
 	return !slices.ContainsFunc(c.Config.Serving, func(m chain.ReplicaID) bool {

@@ -86,6 +86,28 @@ func (st *State) execute(cmd Command) error {
 	case cmd.Chains != nil:
 		return st.createFirstChains(cmd.Chains)
 	}
+	return st.executeGrowth(cmd)
+}
+
+// executeGrowth executes the commands that need FeatureGrowth.
+func (st *State) executeGrowth(cmd Command) error {
+	switch {
+	case st.Feature < FeatureGrowth:
+		return ErrNeedsUpgrade
+	case cmd.Intent != nil:
+		return st.setIntent(cmd.Intent)
+	case cmd.Pause != nil:
+		st.Paused = *cmd.Pause
+		return nil
+	case cmd.RemoveStore != nil:
+		return st.removeStore(*cmd.RemoveStore)
+	case cmd.RemoveNode != nil:
+		return st.removeNode(*cmd.RemoveNode)
+	case cmd.AddChains != nil:
+		return st.addChains(cmd.AddChains)
+	case cmd.HandBack != nil:
+		return st.askHandBack(cmd.HandBack)
+	}
 	return errors.New("empty command")
 }
 
@@ -100,8 +122,12 @@ func (st *State) addStore(n NewStore, replaces chain.StoreID) error {
 		return err
 	}
 	s := &Store{Incarnation: max(n.Incarnation, 1)}
-	s.Store = chain.Store{ID: n.ID, State: chain.StoreLive, Domain: n.Domain, Replaces: replaces, Node: n.Node}
+	s.Store = chain.Store{ID: n.ID, State: chain.StoreLive, Domain: n.Domain, Replaces: replaces, Node: n.Node, Class: n.Class}
+	if node := st.Node(n.Node); node != nil {
+		s.Intent = node.Intent
+	}
 	st.Stores = append(st.Stores, s)
+	st.rememberAddition(s)
 	return nil
 }
 
@@ -111,6 +137,9 @@ func (st *State) setStore(c *SetStoreState) error {
 		return fmt.Errorf("store %s is not known", c.ID)
 	}
 	old := st.Stores[i]
+	if old.Removed {
+		return fmt.Errorf("store %s was removed", c.ID)
+	}
 	if old.State != c.Expect {
 		return fmt.Errorf("store %s is in state %d, not %d", c.ID, old.State, c.Expect)
 	}
@@ -160,7 +189,7 @@ func (st *State) setDomain(c *SetDomain) error {
 		return err
 	}
 	next := *st.Stores[i]
-	next.Domain, next.Node = c.Domain, cmp.Or(c.Node, next.Node)
+	next.Domain, next.Node, next.Class = c.Domain, cmp.Or(c.Node, next.Node), c.Class
 	st.Stores[i] = &next
 	return nil
 }
@@ -216,6 +245,9 @@ func (st *State) setFactor(c *SetFactor) error {
 	if c.Factor < 1 || c.Factor > MaxFactor {
 		return fmt.Errorf("factor %d, want 1 to %d", c.Factor, MaxFactor)
 	}
+	if c.Factor != st.Factor {
+		st.remember(&Undo{Factor: st.Factor})
+	}
 	st.Factor = c.Factor
 	return nil
 }
@@ -224,7 +256,7 @@ func (st *State) setFeature(c *SetFeature) error {
 	if c.Level <= st.Feature {
 		return fmt.Errorf("the feature level is %d already", st.Feature)
 	}
-	if err := st.checkSupport(c.Level); err != nil {
+	if err := st.checkSupport(c.Level, c.Without); err != nil {
 		return err
 	}
 	st.Feature = c.Level

@@ -41,13 +41,14 @@ func (st *State) derive(old *Chain, c *ChangeChain) (*Chain, error) {
 		return nil, errors.New("names more than one replica")
 	}
 	n := old.clone()
-	n.Config.Prev, n.Config.Epoch = old.Config.Epoch, old.Config.Epoch.Next()
+	n.Config.Prev, n.Config.Epoch, n.HandBack = old.Config.Epoch, old.Config.Epoch.Next(), false
 	var err error
 	switch c.Kind {
 	case ChangeRemove:
 		err = n.remove(c)
 	case ChangeJoin:
 		err = n.join(st, c.Replicas[0])
+		n.Leaver = c.Leaver
 	case ChangeDrop:
 		err = n.drop(c)
 	case ChangePromote:
@@ -97,6 +98,7 @@ func (n *Chain) remove(c *ChangeChain) error {
 		}
 		cfg.Serving = slices.Delete(cfg.Serving, p, p+1)
 		n.retire(r, c.Void)
+		n.Former[len(n.Former)-1].Moved = c.Choice && r.Store == n.Leaver.Store
 	}
 	if len(cfg.Serving) == 0 {
 		return errors.New("no member would serve")
@@ -286,6 +288,9 @@ func (n *Chain) finish(st *State) {
 		f, was := n.former(r.Store)
 		return !cfg.IsSyncing(r) && !(was && f.Replica == r)
 	})
+	if len(cfg.Serving)+len(cfg.Syncing) <= int(cfg.Factor) || !n.HasMember(n.Leaver.Store) {
+		n.Leaver = Leaver{} // the move has ended, or has become a repair
+	}
 	n.Damaged = slices.DeleteFunc(n.Damaged, func(r chain.ReplicaID) bool { return cfg.Position(r) < 0 })
 	n.Suspect = slices.DeleteFunc(n.Suspect, func(r chain.ReplicaID) bool {
 		return !cfg.Member(r) && !slices.Contains(cfg.Recoverable, r)

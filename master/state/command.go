@@ -53,6 +53,14 @@ type Command struct {
 	// Node and Chains need FeatureNodes.
 	Node   *chain.Node   `json:"set_node,omitempty"`
 	Chains *CreateChains `json:"create_chains,omitempty"`
+
+	// These need FeatureGrowth.
+	Intent      *SetIntent     `json:"set_intent,omitempty"`
+	Pause       *bool          `json:"pause,omitempty"`
+	RemoveStore *chain.StoreID `json:"remove_store,omitempty"`
+	RemoveNode  *chain.NodeID  `json:"remove_node,omitempty"`
+	AddChains   *AddChains     `json:"add_chains,omitempty"`
+	HandBack    *AskHandBack   `json:"hand_back,omitempty"`
 }
 
 // NewStore describes a store that is added to the cluster.
@@ -62,6 +70,8 @@ type NewStore struct {
 	Incarnation uint64        `json:"incarnation"`
 	// Node is zero without a network. It needs FeatureNodes.
 	Node chain.NodeID `json:"node,omitzero"`
+	// Class is chain.ClassSSD or empty. The planner ignores it below FeatureGrowth.
+	Class string `json:"class,omitempty"`
 }
 
 // Init creates the cluster with its stores, tablets and chains. It is refused if the cluster
@@ -96,12 +106,14 @@ type SetStoreState struct {
 	Reason      string `json:"reason,omitempty"`
 }
 
-// SetDomain changes the failure domain of a store, because its disk or its host was moved or renamed.
+// SetDomain changes the failure domain and the class of a store, because its disk or its host was moved or renamed.
 type SetDomain struct {
 	ID     chain.StoreID `json:"id"`
 	Domain [4]string     `json:"domain"`
 	// Node, unless it is zero, is the store's node. It needs FeatureNodes.
 	Node chain.NodeID `json:"node,omitzero"`
+	// Class needs FeatureGrowth.
+	Class string `json:"class,omitempty"`
 }
 
 // ReplaceStore replaces a failed store permanently with a new one.
@@ -119,6 +131,8 @@ type SetFactor struct {
 // SetFeature raises the feature level. It cannot be lowered.
 type SetFeature struct {
 	Level uint32 `json:"level"`
+	// Without are nodes that are gone for good, so that their releases do not matter. It needs a Level of FeatureGrowth.
+	Without []chain.NodeID `json:"without,omitempty"`
 }
 
 // FormerMember identifies a former member that its chain does not need.
@@ -185,6 +199,8 @@ type ChangeChain struct {
 	Damaged bool `json:"damaged,omitempty"`
 	// Choice is set if the removal was not caused by a failure.
 	Choice bool `json:"choice,omitempty"`
+	// Leaver makes a ChangeJoin the start of a move. It needs FeatureGrowth.
+	Leaver Leaver `json:"leaver,omitzero"`
 	// Evicts is set if the replica leaves because of a dispute. It is only for the driver, and not in the log.
 	Evicts bool `json:"-"`
 	// Factor and MinAck are used by ChangeResize.
@@ -253,6 +269,7 @@ func (c *Command) validate() error {
 	for _, set := range []bool{
 		c.Init != nil, c.AddStore != nil, c.SetStore != nil, c.Replace != nil, c.Change != nil, c.Factor != nil, c.Feature != nil,
 		c.Unneeded != nil, c.Discard != nil, c.Domain != nil, c.Started != nil, c.Node != nil, c.Chains != nil,
+		c.Intent != nil, c.Pause != nil, c.RemoveStore != nil, c.RemoveNode != nil, c.AddChains != nil, c.HandBack != nil,
 	} {
 		if set {
 			n++

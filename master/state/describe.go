@@ -38,6 +38,18 @@ func (c Command) String() string {
 		return because(fmt.Sprintf("node %s runs %s on %s at %s", c.Node.ID, c.Node.Roles, c.Node.Host, c.Node.Address), voter)
 	case c.Chains != nil:
 		return fmt.Sprintf("create %d tablets and %d data chains", c.Chains.Tablets, c.Chains.DataChains)
+	case c.Intent != nil:
+		return c.Intent.String()
+	case c.Pause != nil:
+		return map[bool]string{true: "stop all moves", false: "resume moves"}[*c.Pause]
+	case c.RemoveStore != nil:
+		return fmt.Sprintf("remove store %s", c.RemoveStore)
+	case c.RemoveNode != nil:
+		return fmt.Sprintf("remove node %s", c.RemoveNode)
+	case c.AddChains != nil:
+		return fmt.Sprintf("add %d data chains", len(c.AddChains.Members))
+	case c.HandBack != nil:
+		return fmt.Sprintf("chain %d in epoch %s: ask the tail to hand back its lease", c.HandBack.Chain, c.HandBack.Expect)
 	}
 	return "nothing"
 }

@@ -16,8 +16,7 @@ type Explanation struct {
 	// Waits has an entry for each incomplete chain without a command. It describes what the
 	// chain is waiting for.
 	Waits map[chain.ChainID]string
-	// Notes explain why no replicas move, although some stores have fewer than others or are nearly
-	// full.
+	// Notes explain why no replicas move, although some stores are fuller than others.
 	Notes []string
 	// Balanced reports whether the planner has looked for replicas to move, and has found none. If a store is
 	// still nearly full, the others have no room for its replicas, or already have one of each chain.
@@ -40,8 +39,11 @@ func Explain(st *State, obs Observed) Explanation {
 		}
 	}
 	if c := p.movesWaitFor; c != nil {
-		why := cmp.Or(out.Waits[c.Config.Chain], "its stores must report their space, and stay up for a while if they were lost recently")
-		out.Notes = append(out.Notes, fmt.Sprintf("no other replicas move until all chains are ready; waiting for chain %d: %s", c.Config.Chain, why))
+		why := cmp.Or(out.Waits[c.Config.Chain], "its stores must report their space")
+		out.Notes = append(out.Notes, fmt.Sprintf("no other replicas move until the repairs have ended; waiting for chain %d: %s", c.Config.Chain, why))
+	}
+	if st.Feature < FeatureGrowth && len(st.LiveStores()) > int(st.Factor) {
+		out.Notes = append(out.Notes, "no replicas move for balance until `catena upgrade` has raised the feature level")
 	}
 	for _, s := range st.Stores {
 		if p.noRoom[s.ID] && len(p.cmds) == 0 {

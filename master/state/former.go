@@ -96,8 +96,7 @@ func (st *State) FullyReplicated(c *Chain, by Confirm) bool {
 
 // Unneeded returns the commands that are due for the former members of fully replicated
 // chains. Each member takes two: the first records the time, the second discards the
-// replica keepMs later, or at once if its store has no room for other replicas. After a forced start, it may have
-// the only copies of writes, so it is not discarded early. Replicas on stores that are away are skipped, because a
+// replica keepMs later, or at once if discardsEarly says so. Replicas on stores that are away are skipped, because a
 // store may need its rows when it returns. If there are former members and the feature level is too low, the only
 // command raises it. nowMs is the wall clock.
 func Unneeded(st *State, obs Observed, by Confirm, nowMs, keepMs int64) []Command {
@@ -115,7 +114,7 @@ func Unneeded(st *State, obs Observed, by Confirm, nowMs, keepMs int64) []Comman
 			switch {
 			case f.UnneededMs == 0 || f.UnneededMs > nowMs: // later than now: the clock was wrong
 				cmd.Unneeded = &MarkUnneeded{FormerMember: member, SinceMs: max(nowMs, 1)}
-			case nowMs-f.UnneededMs >= keepMs || !p.room.hasSpare(f.Replica.Store) && !st.wasForced(c):
+			case nowMs-f.UnneededMs >= keepMs || p.discardsEarly(c, f):
 				cmd.Discard = &member
 			default:
 				continue
@@ -124,6 +123,12 @@ func Unneeded(st *State, obs Observed, by Confirm, nowMs, keepMs int64) []Comman
 		}
 	}
 	return p.cmds
+}
+
+// discardsEarly reports whether a former member gets no grace period: it was moved, or its store is drained or has no room
+// for other replicas. After a forced start, it may have the only copies of writes.
+func (p *planner) discardsEarly(c *Chain, f Former) bool {
+	return (f.Moved || p.st.isDraining(f.Replica.Store) || !p.room.hasSpare(f.Replica.Store)) && !p.st.wasForced(c)
 }
 
 // discarded returns the replicas that the log has discarded.

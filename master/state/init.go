@@ -69,7 +69,7 @@ func (st *State) createChains(tablets, dataChains int) {
 	id := chain.ChainID(1)
 	l := newLoad(nil)
 	for i := 0; i <= tablets; i++ {
-		st.Chains = append(st.Chains, st.newChain(id, chain.KindIndex, l))
+		st.Chains = append(st.Chains, st.newChain(id, chain.KindIndex, l.place(st.Stores, int(st.Factor))))
 		st.Tablets = append(st.Tablets, chain.Tablet{
 			ID: chain.TabletID(i + 1), Chain: id, Generation: 1,
 			Start: tabletStart(i, tablets), End: tabletStart(i+1, tablets),
@@ -78,17 +78,16 @@ func (st *State) createChains(tablets, dataChains int) {
 	}
 	l.resetRoles()
 	for range dataChains {
-		st.Chains = append(st.Chains, st.newChain(id, chain.KindData, l))
+		st.Chains = append(st.Chains, st.newChain(id, chain.KindData, l.place(st.Stores, int(st.Factor))))
 		id++
 	}
 }
 
 // newChain returns a new chain. All its members are settled.
-func (st *State) newChain(id chain.ChainID, kind chain.Kind, l *load) *Chain {
-	members := l.place(st.Stores, int(st.Factor))
+func (st *State) newChain(id chain.ChainID, kind chain.Kind, members []chain.StoreID) *Chain {
 	c := chain.Config{Chain: id, Kind: kind, Epoch: chain.Epoch{N: 1}, Factor: st.Factor, MinAck: minAck(st.Factor)}
 	for _, s := range members {
-		c.Serving = append(c.Serving, chain.ReplicaID{Store: s.ID, Incarnation: 1})
+		c.Serving = append(c.Serving, chain.ReplicaID{Store: s, Incarnation: 1})
 	}
 	d := c.Clone()
 	c.Settled, c.Recoverable = d.Serving, append([]chain.ReplicaID(nil), d.Serving...)

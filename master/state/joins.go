@@ -44,7 +44,7 @@ func (p *planner) joinTo(c *Chain, why string) {
 	}
 	busy := p.sources[c.Config.Tail().Store] >= p.obs.Limits.JoinsPerSource || p.targets[s.ID] >= p.obs.Limits.JoinsPerTarget
 	if !busy || p.obs.Stores[s.ID].Full {
-		p.planJoin(c, s, why)
+		p.planJoin(c, s, Leaver{}, why)
 	}
 }
 
@@ -55,7 +55,8 @@ func (p *planner) countJoiner(c *Chain, id chain.StoreID) {
 	}
 }
 
-func (p *planner) planJoin(c *Chain, s *Store, why string) {
+// planJoin plans a joiner. leaver is zero unless it begins a move.
+func (p *planner) planJoin(c *Chain, s *Store, leaver Leaver, why string) {
 	r := c.joiner(s.ID)
 	_, was := c.former(s.ID)
 	switch {
@@ -75,8 +76,9 @@ func (p *planner) planJoin(c *Chain, s *Store, why string) {
 		others = append(others, m.Store)
 	}
 	p.load.add(s.ID, others)
+	p.usage.add(c, s.ID, 1)
 	p.room.joining[s.ID] += p.obs.Estimates[c.Config.Chain]
-	p.change(c, ChangeChain{Kind: ChangeJoin, Replicas: []chain.ReplicaID{r}, Reason: why})
+	p.change(c, ChangeChain{Kind: ChangeJoin, Replicas: []chain.ReplicaID{r}, Leaver: leaver, Reason: why})
 }
 
 // candidate returns the store that should join a chain after the members in gone have been
@@ -159,7 +161,7 @@ func (p *planner) isAwaited(c *Chain, r chain.ReplicaID) bool {
 	s := p.st.Store(r.Store)
 	h, known := p.obs.Stores[r.Store]
 	f, was := c.former(r.Store)
-	if s == nil || s.State == chain.StoreReplaced || s.Broken || known && h.Broken || was && f.Void {
+	if s == nil || !s.Stays() || s.Broken || known && h.Broken || was && f.Void {
 		return false
 	}
 	if !p.obs.down(p.st, r.Store) {
@@ -168,24 +170,19 @@ func (p *planner) isAwaited(c *Chain, r chain.ReplicaID) bool {
 	return !known || int64(p.obs.Now-h.Since) < p.obs.Limits.ReplaceAfter
 }
 
-// choose returns the best candidate. It prefers, in this order: a store that is not full; a
+// choose returns the best candidate. It prefers, in this order: a store that is not full; one that is not drained; a
 // different failure domain, as high up as possible; a former member with its rows; the replacement
-// of a lost store; a store below the limit of joiners; few new partners beyond the scatter width;
-// few replicas; few shared chains.
+// of a lost store; the class that the chain prefers; a store below the limit of joiners; few new partners beyond the
+// scatter width; a low level of usage; few shared chains.
 func (p *planner) choose(c *Chain, cands, members []*Store) *Store {
 	var best *Store
 	var cost []int
 	for _, s := range cands {
 		shared, beyond := p.load.shared(s.ID, members)
-		cs := []int{p.fullness(s.ID), conflict(s, members), 2, 0, beyond, p.load.replicas[s.ID], shared}
-		if !s.Replaces.IsZero() {
-			cs[2] = 1
-		}
-		if f, was := c.former(s.ID); was && !f.Void {
-			cs[2] = 0
-		}
-		if p.targets[s.ID] >= p.obs.Limits.JoinsPerTarget {
-			cs[3] = 1
+		f, was := c.former(s.ID)
+		cs := []int{
+			oneIf(p.obs.Stores[s.ID].Full), oneIf(!s.Stays()), conflict(s, members), oneIf(!was || f.Void), oneIf(s.Replaces.IsZero()),
+			wrongClass(c, s), oneIf(p.targets[s.ID] >= p.obs.Limits.JoinsPerTarget), beyond, p.usage.level(c, s.ID, 1), shared,
 		}
 		if best == nil || slices.Compare(cs, cost) < 0 {
 			best, cost = s, cs
@@ -194,10 +191,15 @@ func (p *planner) choose(c *Chain, cands, members []*Store) *Store {
 	return best
 }
 
-// fullness returns 1 for a full store and 0 for others.
-func (p *planner) fullness(id chain.StoreID) int {
-	if p.obs.Stores[id].Full {
+// oneIf turns a condition into a part of a cost.
+func oneIf(cond bool) int {
+	if cond {
 		return 1
 	}
 	return 0
+}
+
+// wrongClass returns 1 if a chain would prefer a store of another class, and otherwise 0.
+func wrongClass(c *Chain, s *Store) int {
+	return oneIf(c.Config.Kind == chain.KindIndex && s.Class != chain.ClassSSD)
 }

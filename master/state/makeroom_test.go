@@ -21,7 +21,6 @@ func repairedWhileFull(t *testing.T) *sim {
 		s.capacity[sid(i)] = 45*25*mib + int64(3-i)*200*mib
 		s.set(i, Health{Alive: true, Incarnation: 1})
 	}
-	s.apply(Command{Op: chain.OpID{66}, Feature: &SetFeature{Level: FeatureServed}})
 	s.settleDown()
 	s.set(3, Health{Broken: true})
 	s.settleDown()
@@ -103,7 +102,6 @@ func TestStoresOnAFullDiskAreNotFilledAgainAndAgain(t *testing.T) {
 			s.set(i, Health{Alive: true, Incarnation: 1})
 		}
 		s.set(3, Health{Broken: true})
-		s.apply(Command{Op: chain.OpID{66}, Feature: &SetFeature{Level: FeatureServed}})
 		for i, quiet := 0, 0; quiet < 3; i++ {
 			require.Less(t, i, 100, "%d MiB: %s", capacity, s.plan())
 			s.now = s.now.Add(chain.Second)

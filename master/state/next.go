@@ -22,11 +22,18 @@ func plan(st *State, obs Observed) *planner {
 	p.planStoreStates()
 	p.planOffers()
 	for _, c := range st.Chains {
-		if ch := p.repair(c); ch != nil {
+		switch ch := p.repair(c); {
+		case ch == nil:
+		case p.needsHandBack(c, ch):
+			p.askHandBack(c)
+		default:
 			p.change(c, *ch)
 		}
 	}
 	p.planJoins()
+	if len(p.cmds) == 0 {
+		p.addChains()
+	}
 	if len(p.cmds) == 0 && obs.Limits.Rebalance {
 		p.rebalance()
 	}
@@ -38,11 +45,13 @@ type planner struct {
 	st   *State
 	obs  Observed
 	load *load
+	// usage is how full the stores are when the moves in progress have ended.
+	usage usage
 	// targets and sources count the joiners by store, including planned ones. They do not count
 	// those on full stores, which copy nothing but wait for room.
 	targets, sources map[chain.StoreID]int
 	// Reports by the replica that they are about.
-	inSync, joining, settled, behind reports
+	inSync, joining, settled, behind, handedBack reports
 	// diverged has the replicas' reports about themselves, accused those about other replicas.
 	diverged, accused reports
 	// damaged has the reports of replicas with damaged rows, repaired those of replicas without.
@@ -61,7 +70,7 @@ type planner struct {
 	noRoom map[chain.StoreID]bool
 	// balanced is Explanation.Balanced.
 	balanced bool
-	// movesWaitFor is a chain whose members are about to change. No replicas move before that; nil if none.
+	// movesWaitFor is a chain that is being repaired. No replicas move before that has ended; nil if none.
 	movesWaitFor *Chain
 	cmds         []Command
 }
@@ -70,9 +79,9 @@ func newPlanner(st *State, obs Observed) *planner {
 	p := &planner{
 		st: st, obs: obs, load: newLoad(st.Chains), changed: map[chain.ChainID]bool{}, failing: map[chain.StoreID]bool{},
 		targets: map[chain.StoreID]int{}, sources: map[chain.StoreID]int{},
-		room: newRoom(st.Chains, &obs), noRoom: map[chain.StoreID]bool{},
+		room: newRoom(st.Chains, &obs), usage: newUsage(st, &obs), noRoom: map[chain.StoreID]bool{},
 		inSync: reports{}, settled: reports{}, behind: reports{}, diverged: reports{}, accused: reports{}, damaged: reports{}, repaired: reports{},
-		joining: reports{}, complaints: map[chain.ChainID][]Complaint{}, opponentsOf: map[chain.ReportKind]map[hostPath][]hostPath{},
+		joining: reports{}, handedBack: reports{}, complaints: map[chain.ChainID][]Complaint{}, opponentsOf: map[chain.ReportKind]map[hostPath][]hostPath{},
 	}
 	for _, k := range obs.Complaints {
 		p.complaints[k.Chain] = append(p.complaints[k.Chain], k)
@@ -112,6 +121,8 @@ func (p *planner) addReport(r chain.Report) {
 		p.inSync.put(r)
 	case chain.ReportJoining:
 		p.joining.put(r)
+	case chain.ReportHandedBack:
+		p.handedBack.put(r)
 	case chain.ReportSettled:
 		p.settled.put(r)
 	case chain.ReportTooFarBehind:
@@ -173,6 +184,12 @@ func (p *planner) planStoreStates() {
 // planOffers adds the new stores that were offered, and updates the others.
 func (p *planner) planOffers() {
 	for _, o := range p.obs.Offers {
+		if slices.Contains(p.st.RemovedNodes, o.Store.Node) {
+			continue
+		}
+		if p.st.Feature < FeatureGrowth {
+			o.Store.Class = ""
+		}
 		if s := p.st.Store(o.Store.ID); s != nil {
 			p.planKnown(s, o.Store)
 			continue
@@ -195,8 +212,11 @@ func (p *planner) planOffers() {
 // planKnown updates the failure domain of a store that was offered. If it was replaced, the operator
 // wants to use it again.
 func (p *planner) planKnown(s *Store, offered NewStore) {
+	if s.Removed {
+		return
+	}
 	if !s.IsAt(offered) {
-		p.emit(Command{Domain: &SetDomain{ID: s.ID, Domain: offered.Domain, Node: offered.Node}})
+		p.emit(Command{Domain: &SetDomain{ID: s.ID, Domain: offered.Domain, Node: offered.Node, Class: offered.Class}})
 	}
 	if h := p.obs.Stores[s.ID]; s.State == chain.StoreReplaced && h.Alive && !h.Broken {
 		p.emit(Command{SetStore: &SetStoreState{ID: s.ID, Expect: s.State, State: chain.StoreLive, Incarnation: h.Incarnation}})
@@ -211,7 +231,7 @@ func (p *planner) planKnown(s *Store, offered NewStore) {
 func (p *planner) repair(c *Chain) *ChangeChain {
 	rules := []func(*Chain) *ChangeChain{p.restart, p.removeFailed, p.dropJoiner, p.evictUnreachable, p.evictSkewed, p.evictDeferredHead, p.promote, p.settle}
 	if p.hasWorkingMember(c) {
-		rules = append(rules, p.markIntact, p.replaceDamaged, p.markDamaged, p.resize, p.shrink)
+		rules = append(rules, p.markIntact, p.replaceDamaged, p.markDamaged, p.resize, p.removeHandedBack, p.shrink)
 	}
 	for _, rule := range rules {
 		if ch := rule(c); ch != nil {
@@ -349,6 +369,8 @@ func (p *planner) dropJoiner(c *Chain) *ChangeChain {
 			return &ChangeChain{Kind: ChangeDrop, Replicas: []chain.ReplicaID{r}, Void: true, Reason: "its rows are void"}
 		case p.obs.down(p.st, r.Store):
 			return &ChangeChain{Kind: ChangeDrop, Replicas: []chain.ReplicaID{r}, Reason: p.whyDown(r.Store)}
+		case p.whyEndMove(c) != "":
+			return &ChangeChain{Kind: ChangeDrop, Replicas: []chain.ReplicaID{r}, Reason: p.whyEndMove(c)}
 		case p.obs.Stores[r.Store].Full:
 			if why := p.whyNotWaitForRoom(c, r); why != "" {
 				return &ChangeChain{Kind: ChangeDrop, Replicas: []chain.ReplicaID{r}, Void: slices.Contains(c.Unfilled, r), Reason: why}

@@ -11,8 +11,15 @@ import (
 // FeatureNodes is the feature level that allows records of nodes, and a cluster without chains.
 const FeatureNodes = 6
 
+// FeatureGrowth is the feature level that allows operators to drain and remove stores and nodes. It also allows recorded
+// moves, classes of stores, and more data chains.
+const FeatureGrowth = 9
+
+// ErrNeedsUpgrade is the reason for refusing a command that needs FeatureGrowth.
+var ErrNeedsUpgrade = errors.New("the cluster's feature level is too low; run `catena upgrade` first")
+
 // NewestFeature is the highest feature level that this release supports.
-const NewestFeature = chain.FeatureVersions
+const NewestFeature = FeatureGrowth
 
 // maxNodes keeps invalid commands from exhausting the memory of every voter.
 const maxNodes = 1 << 12
@@ -48,7 +55,9 @@ func (st *State) setNode(n *chain.Node) error {
 	case n.Feature < st.Feature:
 		return fmt.Errorf("node %s supports feature level %d, but the cluster uses %d", n.ID, n.Feature, st.Feature)
 	case i >= 0:
-		st.Nodes[i] = *n
+		next := *n
+		next.Intent = st.Nodes[i].Intent
+		st.Nodes[i] = next
 	case len(st.Nodes) >= maxNodes:
 		return fmt.Errorf("the cluster has %d nodes already", maxNodes)
 	default:
@@ -57,27 +66,30 @@ func (st *State) setNode(n *chain.Node) error {
 	return nil
 }
 
-// checkNode returns an error if a command names a node although the feature level does not allow that.
+// checkNode returns an error if a command names a node that was removed, or the feature level allows no nodes.
 func (st *State) checkNode(id chain.NodeID) error {
+	if slices.Contains(st.RemovedNodes, id) {
+		return fmt.Errorf("node %s was removed", id)
+	}
 	if !id.IsZero() && st.Feature < FeatureNodes {
 		return fmt.Errorf("the feature level is %d, not %d", st.Feature, FeatureNodes)
 	}
 	return nil
 }
 
-// checkSupport returns an error if the release of a node does not support a feature level.
-func (st *State) checkSupport(level uint32) error {
+// checkSupport returns an error if the release of a node does not support a feature level. It ignores the nodes in without.
+func (st *State) checkSupport(level uint32, without []chain.NodeID) error {
 	for _, n := range st.Nodes {
-		if n.Feature < level {
+		if n.Feature < level && !slices.Contains(without, n.ID) {
 			return fmt.Errorf("node %s on %s runs a release that supports only feature level %d; upgrade it first", n.ID, n.Host, n.Feature)
 		}
 	}
 	return nil
 }
 
-// IsAt reports whether the record has the failure domain and the node with which the store was offered.
+// IsAt reports whether the record has the failure domain, the class and the node with which the store was offered.
 func (s *Store) IsAt(offered NewStore) bool {
-	return s.Domain == offered.Domain && (offered.Node.IsZero() || s.Node == offered.Node)
+	return s.Domain == offered.Domain && s.Class == offered.Class && (offered.Node.IsZero() || s.Node == offered.Node)
 }
 
 // LiveStores returns the stores that the log has as live.
@@ -87,23 +99,26 @@ func (st *State) LiveStores() []*Store {
 
 // SharingHost returns the number of chains with two members on one host, although the stores in use are on enough hosts to
 // avoid that.
-func (st *State) SharingHost() (n int) {
+func (st *State) SharingHost() int {
 	hosts := map[hostPath]bool{}
 	for _, s := range st.Stores {
-		if s.State != chain.StoreReplaced {
+		if s.Stays() {
 			hosts[st.hostOf(s.ID)] = true
 		}
 	}
-	for _, c := range st.Chains {
-		used := map[hostPath]bool{}
-		for _, r := range c.Config.Serving {
-			used[st.hostOf(r.Store)] = true
-		}
-		if len(hosts) >= int(st.Factor) && len(used) < min(len(c.Config.Serving), int(st.Factor)) {
-			n++
-		}
+	if len(hosts) < int(st.Factor) {
+		return 0
 	}
-	return n
+	return len(st.chainsWhere(st.sharesHost))
+}
+
+// sharesHost reports whether a chain is on fewer hosts than it has members, apart from surplus ones.
+func (st *State) sharesHost(c *Chain) bool {
+	used := map[hostPath]bool{}
+	for _, r := range c.Config.Serving {
+		used[st.hostOf(r.Store)] = true
+	}
+	return len(used) < min(len(c.Config.Serving), int(st.Factor))
 }
 
 // createFirstChains places the chains on the stores that have joined.

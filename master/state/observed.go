@@ -24,7 +24,7 @@ type Observed struct {
 	// InUse has the stores that operators want to use, also if they are missing or fail to open.
 	InUse map[chain.StoreID]bool
 	// Sizes has the space that a replica of each chain takes. A chain is missing until it was measured
-	// and the stores of its members have reported on its newest epoch. So Health.Free includes them.
+	// and the stores of its members have reported on its newest epoch. So Health.Free includes its members.
 	Sizes map[chain.ChainID]int64
 	// LackChunks has the chains with a member that lacks chunks, or may lack some.
 	LackChunks map[chain.ChainID]bool
@@ -46,6 +46,10 @@ type Health struct {
 	// Free is the space that is left until then. Leaving is the space of replicas that have left
 	// their chains, which becomes free when the store removes them.
 	Free, Leaving int64
+	// Used is the space that the store's data takes.
+	Used int64
+	// Measuring is set from when the store removes a replica until its space is free and measured. Leaving is too high meanwhile.
+	Measuring bool
 	// HadDamage reports whether a read has ever found damaged data on the store.
 	HadDamage bool
 	// Incarnation is the store's incarnation.
@@ -77,8 +81,10 @@ type Limits struct {
 	// Hold is how long a store must be back after a loss before it gets joiners. It doubles with
 	// each further loss, up to 64 times Hold.
 	Hold int64
-	// Rebalance allows moving replicas to stores that have fewer.
+	// Rebalance allows moves.
 	Rebalance bool
+	// DataChains is the least number of data chains for every four stores. With 0, none are added.
+	DataChains int
 }
 
 // DefaultLimits returns the limits of a server.
@@ -102,7 +108,9 @@ func (o *Observed) down(st *State, id chain.StoreID) bool {
 
 // IsReplaced reports whether a store was replaced and is not in use again. The log has a store as replaced until it is
 // alive again. If it fails to open, it is away like any other store.
-func (o *Observed) IsReplaced(s *Store) bool { return s.State == chain.StoreReplaced && !o.InUse[s.ID] }
+func (o *Observed) IsReplaced(s *Store) bool {
+	return s.Removed || s.State == chain.StoreReplaced && !o.InUse[s.ID]
+}
 
 // up reports whether a store is known to be alive.
 func (o *Observed) up(st *State, id chain.StoreID) bool {

@@ -87,7 +87,7 @@ func (l *load) shared(id chain.StoreID, others []*Store) (chains, beyond int) {
 
 // place chooses the members of a new chain. The head is the store with the fewest heads. The other
 // members are those that fit best beside it. The one with the fewest tails becomes the tail.
-func (l *load) place(stores []*Store, n int) []*Store {
+func (l *load) place(stores []*Store, n int) []chain.StoreID {
 	members := []*Store{l.best(stores, nil, l.heads)}
 	for len(members) < n {
 		members = append(members, l.best(stores, members, nil))
@@ -106,7 +106,7 @@ func (l *load) place(stores []*Store, n int) []*Store {
 		ids[i] = m.ID
 	}
 	l.count(ids)
-	return members
+	return ids
 }
 
 // best returns the store that fits best beside the others. It prefers a different failure domain,
@@ -145,11 +145,15 @@ func (st *State) hostOf(id chain.StoreID) hostPath {
 func conflict(s *Store, others []*Store) int {
 	worst := 0
 	for _, o := range others {
-		level := 0
-		for level < len(s.Domain) && slices.Equal(s.Domain[:level+1], o.Domain[:level+1]) {
-			level++
-		}
-		worst = max(worst, level)
+		worst = max(worst, SharedLevels(&s.Domain, &o.Domain))
 	}
 	return worst
+}
+
+// SharedLevels returns how many levels two failure domains have in common: 0 in different zones, and 4 on the same disk.
+func SharedLevels(a, b *[4]string) (n int) {
+	for n < len(a) && a[n] == b[n] {
+		n++
+	}
+	return n
 }

@@ -8,115 +8,185 @@ import (
 	"catena/chain"
 )
 
-// rebalance moves replicas to stores that have at least two fewer, to failure domains that their chain lacks, and away from
-// stores that are nearly full. It adds a joiner first, and shrink removes the surplus member later. It runs only when
-// there is nothing else to do, and when the stores have reported their space since the last move.
+// A move adds a joiner and records the member that it replaces. shrink removes that one when the joiner serves.
+
+// move is a replacement of one member of a chain.
+type move struct {
+	from, to *Store
+	// others are the members that stay.
+	others []*Store
+}
+
+// spreadGain is positive if the move puts the chain into more failure domains, and negative for the opposite.
+func (m move) spreadGain() int { return conflict(m.from, m.others) - conflict(m.to, m.others) }
+
+// classGain is positive if the chain prefers the class of the target, and negative for the opposite.
+func (m move) classGain(c *Chain) int { return wrongClass(c, m.from) - wrongClass(c, m.to) }
+
+// A moveRule returns why the source of a move should give up its replica; empty if it should not.
+type moveRule func(*Chain, move) string
+
+// rebalance plans moves. It runs when there is nothing else to do. Large chains move first, so that few have to move.
+// A less urgent rule applies only when no move of a more urgent one waits for its turn.
 func (p *planner) rebalance() {
-	var chains []*Chain
-	stuck := false
-	for _, c := range p.st.Chains {
-		switch {
-		case p.isStuck(c):
-			stuck = true
-		case p.isChanging(c):
-			p.movesWaitFor = c
-			return
-		case len(c.Config.Serving) <= int(c.Config.Factor):
-			chains = append(chains, c)
-		}
-	}
-	// A nearly full store loses its largest replicas, so that few have to move. Otherwise the smallest
-	// ones move first, so that many fit on a small store.
-	slices.SortStableFunc(chains, func(a, b *Chain) int {
-		return cmp.Compare(p.room.sizes[a.Config.Chain], p.room.sizes[b.Config.Chain])
-	})
-	for _, c := range slices.Backward(chains) {
-		p.move(c, true)
-	}
-	for _, c := range chains {
-		if !p.changed[c.Config.Chain] {
-			p.move(c, false)
-		}
-	}
-	p.balanced = len(p.cmds) == 0 && !stuck
-}
-
-// isStuck reports whether a chain lacks a member until an operator helps: no other store can take the place, and
-// none that was lost is awaited. Other chains do not wait for it, because that may last for good.
-func (p *planner) isStuck(c *Chain) bool {
-	cfg := &c.Config
-	down := slices.DeleteFunc(slices.Clone(cfg.Serving), func(r chain.ReplicaID) bool { return p.works(c, r) })
-	missing := int(cfg.Factor) - len(cfg.Serving) + len(down)
-	if missing <= 0 || len(cfg.Syncing) > 0 || p.countAwaited(c, down, missing) > 0 {
-		return false
-	}
-	return !p.hasWorkingMember(c) || p.candidate(c, down) == nil
-}
-
-// isChanging reports whether the members of a chain are about to change, or were not measured since they did.
-// A chain that lacks chunks may keep its surplus members for good. Other chains do not wait for it.
-func (p *planner) isChanging(c *Chain) bool {
-	cfg := &c.Config
-	_, known := p.obs.Sizes[cfg.Chain]
-	surplus := len(cfg.Serving) - int(cfg.Factor)
-	unstable := slices.ContainsFunc(cfg.Serving, func(r chain.ReplicaID) bool { return !p.obs.isStable(p.st, r.Store) })
-	return !known || unstable || surplus < 0 || surplus > 0 && !p.obs.LackChunks[cfg.Chain] || len(cfg.Syncing) > 0 || len(cfg.Settled) < len(cfg.Serving)
-}
-
-// move adds a joiner on the store with the fewest replicas that has room for the chain, if it should
-// replace a member. If makeRoom is set, only a member on a nearly full store is replaced, and otherwise
-// only one on a store with more replicas, or one that shares a failure domain with another member.
-func (p *planner) move(c *Chain, makeRoom bool) {
-	var from, to *Store
-	for _, s := range p.st.Stores {
-		if c.HasMember(s.ID) || !p.obs.canJoin(p.st, s.ID) || p.isBanned(c, s.ID) || to != nil && p.load.replicas[s.ID] >= p.load.replicas[to.ID] {
-			continue
-		}
-		leaver := p.leaver(c, s, makeRoom)
-		if leaver == nil {
-			continue
-		}
-		if !p.room.fits(c.Config.Chain, s.ID) {
-			p.noRoom[s.ID] = true
-			continue
-		}
-		from, to = leaver, s
-	}
-	if to == nil || p.targets[to.ID] >= p.obs.Limits.JoinsPerTarget || p.sources[c.Config.Tail().Store] >= p.obs.Limits.JoinsPerSource {
+	if i := slices.IndexFunc(p.st.Chains, p.isBeingRepaired); i >= 0 {
+		p.movesWaitFor = p.st.Chains[i]
 		return
 	}
-	why := "has more replicas"
-	if makeRoom {
-		why = "is nearly full"
-	} else if p.spread(c, from.ID, to) < p.spread(c, chain.StoreID{}) {
-		why = "shares a failure domain with another member"
+	if p.st.Paused {
+		return
 	}
-	p.planJoin(c, to, fmt.Sprintf("store %s %s", from.ID, why))
-	p.load.replicas[from.ID]--
-	p.room.leaving[from.ID] += p.room.sizes[c.Config.Chain]
-}
-
-// leaver returns the store whose replica a joiner on another store would replace, or nil if that would
-// gain nothing. It chooses by the same measure as shrink, which removes the replica.
-func (p *planner) leaver(c *Chain, to *Store, makeRoom bool) *Store {
-	var out *Store
-	var cost []int
-	for _, r := range slices.Backward(c.Config.Serving) {
-		s := p.st.Store(r.Store)
-		cs := []int{p.spread(c, s.ID, to), -p.room.shortage(s.ID), -p.damage(s.ID), -p.load.replicas[s.ID]}
-		if out == nil || slices.Compare(cs, cost) < 0 {
-			out, cost = s, cs
+	chains := slices.DeleteFunc(slices.Clone(p.st.Chains), func(c *Chain) bool { return !p.canMove(c) })
+	slices.SortStableFunc(chains, func(a, b *Chain) int {
+		return cmp.Compare(p.room.sizes[b.Config.Chain], p.room.sizes[a.Config.Chain])
+	})
+	for _, rule := range []moveRule{p.whyDrain, p.whyMakeRoom, p.whyPlace, p.whyBalance} {
+		if queued := p.planMoves(chains, rule); queued {
+			return
 		}
 	}
-	now := p.spread(c, chain.StoreID{})
-	balances := p.load.replicas[out.ID]-p.load.replicas[to.ID] >= 2 && p.damage(to.ID) == 0 // or shrink would undo the move
-	// An only copy stays on its host. Otherwise the cluster would need every host that joins before it has more copies.
-	gains := cost[0] < now || balances && (c.Config.Factor > 1 || p.st.hostOf(out.ID) == p.st.hostOf(to.ID))
-	if makeRoom {
-		gains = p.room.shortage(out.ID) == 1
-	}
-	if !gains || cost[0] > now || !p.mayLeave(c, out.ID) {
-		return nil
-	}
-	return out
+	p.balanced = len(p.cmds) == 0 && !slices.ContainsFunc(p.st.Chains, func(c *Chain) bool { return !p.canMove(c) && !p.keepsSurplus(c) || p.isMeasuring(c) })
 }
+
+// isBeingRepaired reports whether a chain gets or loses a member now, other than by a move. Moves wait for that. They do not
+// wait for a chain that itself waits, for a store that is absent or full, or for an operator.
+func (p *planner) isBeingRepaired(c *Chain) bool {
+	cfg := &c.Config
+	switch {
+	case !c.Leaver.Store.IsZero() || p.hasMemberDown(c):
+		return false
+	case len(cfg.Serving) > int(cfg.Factor):
+		return !p.keepsSurplus(c)
+	}
+	return p.isBeingFilled(c)
+}
+
+// keepsSurplus reports whether a chain keeps its surplus members because it lacks chunks. That may last for good.
+func (p *planner) keepsSurplus(c *Chain) bool {
+	return len(c.Config.Serving) > int(c.Config.Factor) && p.obs.LackChunks[c.Config.Chain]
+}
+
+// canMove reports whether a chain has exactly its members, on stable stores that have reported on its newest epoch.
+func (p *planner) canMove(c *Chain) bool {
+	cfg := &c.Config
+	_, known := p.obs.Sizes[cfg.Chain]
+	unstable := slices.ContainsFunc(cfg.Serving, func(r chain.ReplicaID) bool { return !p.obs.isStable(p.st, r.Store) })
+	return known && !unstable && len(cfg.Serving) == int(cfg.Factor) && len(cfg.Syncing) == 0 && len(cfg.Settled) == len(cfg.Serving)
+}
+
+// planMoves plans the moves of one rule. It reports whether some have to wait for the limits on joiners.
+func (p *planner) planMoves(chains []*Chain, rule moveRule) (queued bool) {
+	targets := slices.DeleteFunc(slices.Clone(p.st.Stores), func(s *Store) bool { return !s.Stays() || !p.obs.canJoin(p.st, s.ID) })
+	for _, c := range chains {
+		if p.changed[c.Config.Chain] {
+			continue
+		}
+		switch m, why := p.bestMove(c, targets, rule); {
+		case why == "":
+		case p.targets[m.to.ID] >= p.obs.Limits.JoinsPerTarget || p.sources[c.Config.Tail().Store] >= p.obs.Limits.JoinsPerSource:
+			queued = true
+		default:
+			p.planMove(c, m, why)
+		}
+	}
+	return queued
+}
+
+// bestMove returns the best move of a chain that a rule asks for, and the reason; that is empty if there is none. It prefers
+// the best spread over failure domains, the right class, the emptiest target, the fullest source, and the fewest new partners.
+func (p *planner) bestMove(c *Chain, targets []*Store, rule moveRule) (best move, reason string) {
+	var cost []int
+	for _, r := range slices.Backward(c.Config.Serving) {
+		m := move{from: p.st.Store(r.Store), others: p.membersWithout(c, r.Store)}
+		if !p.mayLeave(c, r.Store) {
+			continue
+		}
+		for _, m.to = range targets {
+			why := rule(c, m)
+			if why == "" || !p.canTake(c, m.to) {
+				continue
+			}
+			_, beyond := p.load.shared(m.to.ID, m.others)
+			cs := []int{-m.spreadGain(), -m.classGain(c), p.usage.level(c, m.to.ID, 1), -p.usage.level(c, m.from.ID, 0), beyond}
+			if cost == nil || slices.Compare(cs, cost) < 0 {
+				best, reason, cost = m, why, cs
+			}
+		}
+	}
+	return best, reason
+}
+
+// canTake reports whether a store can be the target of a move. It records those that lack only the room.
+func (p *planner) canTake(c *Chain, s *Store) bool {
+	if c.HasMember(s.ID) || p.isBanned(c, s.ID) {
+		return false
+	}
+	fits := p.room.fits(c.Config.Chain, s.ID)
+	p.noRoom[s.ID] = p.noRoom[s.ID] || !fits
+	return fits
+}
+
+func (p *planner) planMove(c *Chain, m move, why string) {
+	var leaver Leaver
+	if p.st.Feature >= FeatureGrowth { // below it, shrink finds the leaver by the same measures
+		leaver = Leaver{Store: m.from.ID, Drains: !m.from.Stays()}
+	}
+	p.planJoin(c, m.to, leaver, fmt.Sprintf("store %s %s", shortID(m.from.ID), why))
+	p.usage.add(c, m.from.ID, -1)
+	p.room.leaving[m.from.ID] += p.room.sizes[c.Config.Chain]
+}
+
+// whyDrain is the only rule that may put a chain into fewer failure domains.
+func (p *planner) whyDrain(_ *Chain, m move) string {
+	if m.from.Stays() {
+		return ""
+	}
+	return "is drained"
+}
+
+func (p *planner) whyMakeRoom(_ *Chain, m move) string {
+	if p.room.shortage(m.from.ID) == 0 || p.obs.Stores[m.from.ID].Measuring || m.spreadGain() < 0 {
+		return ""
+	}
+	return "is nearly full"
+}
+
+func (p *planner) whyPlace(c *Chain, m move) string {
+	switch gain := m.spreadGain(); {
+	case gain > 0:
+		return "shares a failure domain with another member"
+	case gain == 0 && m.classGain(c) > 0 && p.mayAttract(c, m):
+		return "is not of class " + chain.ClassSSD
+	}
+	return ""
+}
+
+func (p *planner) whyBalance(c *Chain, m move) string {
+	if p.st.Feature < FeatureGrowth || m.classGain(c) < 0 || !p.usage.balances(c, m.from.ID, m.to.ID) || m.spreadGain() < 0 || !p.mayAttract(c, m) {
+		return ""
+	}
+	return "is fuller than others"
+}
+
+// mayAttract reports whether a target may get a replica that is safe where it is. A store that had damage gets none. An only copy
+// stays on its host, because the cluster would otherwise need every host that joins before it has more copies.
+func (p *planner) mayAttract(c *Chain, m move) bool {
+	return !p.obs.Stores[m.to.ID].HadDamage && (c.Config.Factor > 1 || hostPath(m.from.Domain[:3]) == hostPath(m.to.Domain[:3]))
+}
+
+// whyEndMove returns why the joiner of a move should leave before it is filled; empty if it should go on, or is no move's joiner.
+func (p *planner) whyEndMove(c *Chain) string {
+	switch {
+	case c.Leaver.Store.IsZero():
+		return ""
+	case p.st.Paused:
+		return "an operator has stopped all moves"
+	case c.Leaver.Drains && !p.st.isDraining(c.Leaver.Store):
+		return "the drain was cancelled"
+	case p.st.isDraining(c.Config.Syncing[0].Store):
+		return "its store is drained"
+	}
+	return ""
+}
+
+func shortID(id chain.ID128) string { return id.String()[:8] }

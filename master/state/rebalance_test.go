@@ -25,6 +25,7 @@ func TestALostStoreThatNoChainNeedsStopsNoMoves(t *testing.T) {
 	for name, lost := range map[string]Health{"failed": {Broken: true}, "absent": {Reason: "not mounted"}} {
 		t.Run(name, func(t *testing.T) {
 			s := scene(t, 4, 3)
+			s.st.Feature = NewestFeature
 			s.set(4, lost)
 			s.settleDown()
 			require.Zero(t, s.on(4))
@@ -86,17 +87,19 @@ func awaitedStore(t *testing.T) *sim {
 	return s
 }
 
-// A chain that lacks a member gets one before other chains move. While the lost store may return, that can take
-// minutes, and the status says so.
-func TestMovesWaitForAStoreThatMayReturn(t *testing.T) {
+// A chain that lacks a member gets one before any chain moves, and the status says so.
+func TestMovesWaitForRepairs(t *testing.T) {
 	s := awaitedStore(t)
 	plan := Explain(s.st, s.observed(nil))
 	require.Empty(t, plan.Commands)
 	require.False(t, plan.Balanced)
-	require.Len(t, plan.Notes, 1)
-	require.Contains(t, plan.Notes[0], "no other replicas move until all chains are ready; waiting for chain 1: the store of a former member is absent")
+	require.Contains(t, plan.Waits[1], "the store of a former member is absent")
 	s.now = s.now.Add(601 * chain.Second)
 	require.Contains(t, s.plan(), "the chain lacks a member")
+	s.round(nil, 1000)
+	plan = Explain(s.st, s.observed(nil))
+	require.Len(t, plan.Notes, 1)
+	require.Contains(t, plan.Notes[0], "no other replicas move until the repairs have ended; waiting for chain 1: 04000000/2 is being filled")
 	s.settleDown()
 	require.Equal(t, 45, s.on(4))
 }

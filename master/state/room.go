@@ -15,7 +15,7 @@ type room struct {
 	sizes map[chain.ChainID]int64 // Observed.Sizes
 	// free is the measured free space. joining is the space of joiners, including planned ones, which may
 	// have taken some of it already. leaving is the space of replicas that have left their chains, or will
-	// be replaced by planned joiners. It becomes free later. total is the sum of free, leaving and the other
+	// be replaced by joiners. It becomes free later. total is the sum of free, leaving and the other
 	// replicas.
 	free, joining, leaving, total map[chain.StoreID]int64
 }
@@ -34,6 +34,12 @@ func newRoom(chains []*Chain, obs *Observed) room {
 		}
 		for _, m := range c.Config.Syncing {
 			r.joining[m.Store] += obs.Estimates[c.Config.Chain]
+		}
+		if from := c.Leaver.Store; !from.IsZero() {
+			r.leaving[from] += obs.Estimates[c.Config.Chain]
+		}
+		if _, reported := obs.Sizes[c.Config.Chain]; !reported && len(c.Promoted) > 0 {
+			r.joining[c.Promoted[len(c.Promoted)-1].Replica.Store] += obs.Estimates[c.Config.Chain] // free may be from before its copy
 		}
 	}
 	return r

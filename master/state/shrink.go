@@ -7,49 +7,69 @@ import (
 	"catena/chain"
 )
 
-// shrink removes a surplus member. It prefers the one whose removal leaves the best spread over
-// failure domains, then one on a nearly full store, because the chain refuses new objects while a
-// member is full. Then comes one on a store that had damage, the one on the store with the most replicas,
-// and the one closest to the tail. The tail itself comes last, because it is the newest member.
+// shrink removes a surplus member.
 func (p *planner) shrink(c *Chain) *ChangeChain {
 	cfg := &c.Config
-	if _, known := p.obs.Sizes[cfg.Chain]; !known {
+	if len(cfg.Serving) <= int(cfg.Factor) || len(cfg.Settled) < len(cfg.Serving) || len(cfg.Serving)-1 < int(cfg.MinAck) || len(cfg.Syncing) > 0 {
+		return nil
+	}
+	if _, known := p.obs.Sizes[cfg.Chain]; !known || c.HandBack || c.Leaver.Store.IsZero() && p.isMeasuring(c) {
 		return nil
 	}
 	if len(p.damagedMembers(c)) > 0 && p.hasIntact(c) {
 		return nil // replaceDamaged removes a damaged member once that has reported its damage again
 	}
-	if slices.ContainsFunc(cfg.Serving, func(r chain.ReplicaID) bool { return p.obs.down(p.st, r.Store) }) {
+	if p.hasMemberDown(c) {
 		return nil // the surplus member could be the last one that works
 	}
-	if len(cfg.Serving) <= int(cfg.Factor) || len(cfg.Settled) < len(cfg.Serving) || len(cfg.Serving)-1 < int(cfg.MinAck) || len(cfg.Syncing) > 0 {
+	out := p.surplus(c)
+	if !p.mayLeave(c, out.Store) {
 		return nil
 	}
-	var out chain.ReplicaID
+	why := "its move is complete"
+	if out.Store != c.Leaver.Store {
+		why = fmt.Sprintf("more than %d members", cfg.Factor)
+		p.usage.add(c, out.Store, -1)
+	}
+	return &ChangeChain{Kind: ChangeRemove, Replicas: []chain.ReplicaID{out}, Choice: true, Reason: why}
+}
+
+// surplus returns the member that a chain needs least. It prefers, in this order: one on a drained store; the one whose removal
+// leaves the best spread over failure domains; the leaver of a move; one on a nearly full store, because the chain refuses new
+// objects while a member is full; one on a store that had damage; one of the wrong class; the one on the fullest store; the one
+// closest to the tail. The tail itself comes last, because it is the newest member.
+func (p *planner) surplus(c *Chain) (out chain.ReplicaID) {
 	var cost []int
-	for i, r := range cfg.Serving {
-		newest := 0
-		if r == cfg.Tail() {
-			newest = 1
+	for i, r := range c.Config.Serving {
+		s := p.st.Store(r.Store)
+		cs := []int{
+			oneIf(s.Stays()), -conflict(s, p.membersWithout(c, s.ID)), oneIf(s.ID != c.Leaver.Store), -p.room.shortage(s.ID),
+			oneIf(!p.obs.Stores[s.ID].HadDamage), -wrongClass(c, s), -p.usage.level(c, s.ID, 0), oneIf(r == c.Config.Tail()), -i,
 		}
-		cs := []int{p.spread(c, r.Store), -p.room.shortage(r.Store), -p.damage(r.Store), -p.load.replicas[r.Store], newest, -i}
 		if cost == nil || slices.Compare(cs, cost) < 0 {
 			out, cost = r, cs
 		}
 	}
-	if !p.mayLeave(c, out.Store) {
-		return nil
-	}
-	p.load.replicas[out.Store]--
-	return &ChangeChain{Kind: ChangeRemove, Replicas: []chain.ReplicaID{out}, Choice: true, Reason: fmt.Sprintf("more than %d members", cfg.Factor)}
+	return out
 }
 
-// damage returns 1 for a store that had damage and 0 for others.
-func (p *planner) damage(id chain.StoreID) int {
-	if p.obs.Stores[id].HadDamage {
-		return 1
+// membersWithout returns the stores of a chain's serving members, except for one.
+func (p *planner) membersWithout(c *Chain, id chain.StoreID) (out []*Store) {
+	for _, r := range c.Config.Serving {
+		if r.Store != id {
+			out = append(out, p.st.Store(r.Store))
+		}
 	}
-	return 0
+	return out
+}
+
+func (p *planner) hasMemberDown(c *Chain) bool {
+	return slices.ContainsFunc(c.Config.Serving, func(r chain.ReplicaID) bool { return p.obs.down(p.st, r.Store) })
+}
+
+// isMeasuring reports whether the store of a member is about to report more free space.
+func (p *planner) isMeasuring(c *Chain) bool {
+	return slices.ContainsFunc(c.Config.Serving, func(r chain.ReplicaID) bool { return p.obs.Stores[r.Store].Measuring })
 }
 
 // mayLeave reports whether the surplus member on a store may leave its chain. While members lack chunks, it could have the
@@ -60,21 +80,4 @@ func (p *planner) mayLeave(c *Chain, id chain.StoreID) bool {
 		return p.obs.Stores[r.Store].Full != (r.Store == id)
 	})
 	return !p.obs.LackChunks[c.Config.Chain] || isOnlyFullMember
-}
-
-// spread returns how badly the members of a chain are spread over failure domains, without the
-// store without and with the stores with. Lower is better. The number of members that share their disk with an
-// earlier one counts first, then the number that share their host, and so on. So each step towards a better spread is a gain.
-func (p *planner) spread(c *Chain, without chain.StoreID, with ...*Store) int {
-	members := slices.Clone(with)
-	for _, r := range c.Config.Serving {
-		if s := p.st.Store(r.Store); s != nil && r.Store != without {
-			members = append(members, s)
-		}
-	}
-	cost := 0
-	for i, s := range members {
-		cost += 1 << (4 * conflict(s, members[:i])) // a chain has fewer than 16 members
-	}
-	return cost
 }

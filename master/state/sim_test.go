@@ -45,6 +45,11 @@ type sim struct {
 	lackChunks map[chain.ChainID]bool
 	// complaints is Observed.Complaints.
 	complaints []Complaint
+	// seemsLike is the capacity that smaller stores seem to have, as if they held other data. They are then as attractive as
+	// large ones, and only their lack of room protects them.
+	seemsLike int64
+	// dataChains is Limits.DataChains.
+	dataChains int
 }
 
 type holding struct {
@@ -99,6 +104,9 @@ func (s *sim) apply(cmd Command) {
 		// A joiner that returns is truncated to where its log meets that of its source.
 		s.has[k] = max(0, s.has[k]-s.lose(s.has[k]))
 	}
+	if id := cmd.RemoveStore; id != nil { // its node deletes it
+		maps.DeleteFunc(s.has, func(h holding, _ int) bool { return h.replica.Store == *id })
+	}
 	if d := cmd.Discard; d != nil {
 		k := holding{d.Chain, d.Replica}
 		s.discarded[k], s.has[k] = true, 0
@@ -116,6 +124,22 @@ const keepMs = 3_600_000
 // unneeded returns the commands about former members.
 func (s *sim) unneeded() []Command {
 	return append(Unneeded(s.st, s.observed(nil), s.confirm(), int64(s.now)/1e6, keepMs), MakeRoom(s.st, s.observed(nil), s.confirm())...)
+}
+
+// removals returns the commands that remove stores and nodes, if no store has a voter.
+func (s *sim) removals() []Command {
+	return Removals(s.st, s.confirm(), func(chain.StoreID) bool { return false })
+}
+
+// propose applies a proposal, or returns why it was refused.
+func (s *sim) propose(p Proposal) error {
+	cmds, err := p.Commands(s.st, s.observed(nil))
+	for i := 0; err == nil && i < len(cmds); i++ {
+		s.index++
+		cmds[i].Op = chain.OpID{3, byte(s.index), byte(s.index >> 8)}
+		err = s.st.Apply(s.index, cmds[i]).Err()
+	}
+	return err
 }
 
 func noneStopped(chain.ChainID, chain.ReplicaID) bool { return false }
@@ -178,6 +202,9 @@ func (s *sim) reports() (out []chain.Report) {
 				out = append(out, chain.Report{Kind: chain.ReportSettled, Chain: cfg.Chain, Epoch: cfg.Epoch, From: r, Replica: r})
 			}
 		}
+		if tail := cfg.Tail(); c.HandBack && s.up(tail.Store) {
+			out = append(out, chain.Report{Kind: chain.ReportHandedBack, Chain: cfg.Chain, Epoch: cfg.Epoch, From: tail, Replica: tail})
+		}
 		for _, r := range cfg.Syncing {
 			if s.up(r.Store) && s.up(cfg.Tail().Store) {
 				s.has[holding{cfg.Chain, r}] = s.has[holding{cfg.Chain, cfg.Tail()}]
@@ -201,7 +228,7 @@ func (s *sim) repairs() (out []chain.Report) {
 
 func (s *sim) observed(reports []chain.Report) Observed {
 	o := Observed{Now: s.now, Stores: map[chain.StoreID]Health{}, Reports: reports, Offers: s.offer, Sizes: map[chain.ChainID]int64{}, LackChunks: s.lackChunks, InUse: map[chain.StoreID]bool{}, Limits: DefaultLimits()}
-	o.Complaints = s.complaints
+	o.Complaints, o.Limits.DataChains = s.complaints, s.dataChains
 	for _, f := range s.offer {
 		o.InUse[f.Store.ID] = true
 	}
@@ -213,6 +240,9 @@ func (s *sim) observed(reports []chain.Report) Observed {
 	for id, h := range s.obs {
 		free, leaving := s.space(id)
 		h.Free, h.Leaving = free, h.Leaving+leaving
+		if capacity, limited := s.capacity[id]; limited {
+			h.Used = max(capacity, s.seemsLike) - free
+		}
 		if h.Full {
 			h.Free = 0
 		}
@@ -331,6 +361,7 @@ func TestPlannerKeepsEveryInvariantAndConverges(t *testing.T) {
 		stores := rapid.IntRange(1, 6).Draw(t, "stores")
 		factor := rapid.IntRange(1, min(3, stores)).Draw(t, "factor")
 		s := newSim(t, stores, uint8(factor))
+		s.st.Feature, s.dataChains = rapid.SampledFrom([]uint32{FeatureServed, FeatureGrowth, FeatureGrowth}).Draw(t, "feature"), 2
 		s.lose = func(most int) int { return rapid.IntRange(0, most).Draw(t, "cut") }
 		pick := func() chain.StoreID {
 			return rapid.SampledFrom(s.st.Stores).Draw(t, "store").ID
@@ -426,6 +457,17 @@ func TestPlannerKeepsEveryInvariantAndConverges(t *testing.T) {
 				s.round(reports, 1<<20)
 				s.complaints = nil
 			},
+			"propose": func(t *rapid.T) {
+				intent := rapid.SampledFrom([]chain.Intent{"", chain.IntentDrain, chain.IntentRemove}).Draw(t, "intent")
+				proposals := []Proposal{{Intent: &SetIntent{Stores: []chain.StoreID{pick()}, Intent: intent}}, {Pause: new(!s.st.Paused)}, {Revert: true}}
+				_ = s.propose(rapid.SampledFrom(proposals).Draw(t, "proposal")) // many are refused
+			},
+			"predict": func(t *rapid.T) {
+				before := dump(s.st)
+				require.NotContains(t, Predict(s.st, s.observed(reports)).Notes, "the plan is too long to show completely")
+				require.Equal(t, before, dump(s.st))
+			},
+			"remove": func(t *rapid.T) { s.applyAll(s.removals()) },
 			"report": func(t *rapid.T) { reports = append(reports, s.reports()...) },
 			"work":   func(t *rapid.T) { s.work() },
 			"time": func(t *rapid.T) {

@@ -44,23 +44,8 @@ func (st *State) markStarted(c *MarkStarted) error {
 	}
 	for _, id := range c.Chains {
 		next := st.Chain(id).clone()
-		next.Started = true
+		next.Started, next.Pending = true, false
 		st.Chains[st.chainIndex(id)] = next
 	}
 	return nil
-}
-
-// started returns chain.Map.Started.
-func (st *State) started() map[chain.ChainID]bool {
-	var out map[chain.ChainID]bool
-	for _, c := range st.Chains {
-		if !c.Started {
-			continue
-		}
-		if out == nil {
-			out = map[chain.ChainID]bool{}
-		}
-		out[c.Config.Chain] = true
-	}
-	return out
 }

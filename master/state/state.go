@@ -37,6 +37,15 @@ type State struct {
 	Ops []Op `json:"ops"`
 	// Forced lists all forced restarts, which may have lost writes.
 	Forced []Forced `json:"forced,omitempty"`
+
+	// The remaining fields need FeatureGrowth.
+
+	// RemovedNodes have left permanently. Their ids are never accepted again.
+	RemovedNodes []chain.NodeID `json:"removed_nodes,omitempty"`
+	// Paused stops all moves. Repairs continue.
+	Paused bool `json:"paused,omitempty"`
+	// Undo reverts the last change that moves data; nil if there is none.
+	Undo *Undo `json:"undo,omitempty"`
 }
 
 // Store is a store and the master's own data about it.
@@ -72,6 +81,22 @@ type Chain struct {
 	Unfilled []chain.ReplicaID `json:"unfilled,omitempty"`
 	// Damaged has the members with damaged rows that could not be replaced at once.
 	Damaged []chain.ReplicaID `json:"damaged,omitempty"`
+
+	// The remaining fields need FeatureGrowth.
+
+	// Pending is set from when the chain is added to a running cluster until it has started.
+	Pending bool `json:"pending,omitempty"`
+	// Leaver is set from the start of a move until the chain has no member too many.
+	Leaver Leaver `json:"leaver,omitzero"`
+	// HandBack is set if the tail must hand back its lease in this epoch: see handback.go.
+	HandBack bool `json:"hand_back,omitempty"`
+}
+
+// Leaver is the member that a move replaces.
+type Leaver struct {
+	Store chain.StoreID `json:"store"`
+	// Drains is set if a drain has caused the move. Cancelling the drain then ends it.
+	Drains bool `json:"drains,omitempty"`
 }
 
 // Promotion records when a joiner became a serving member.
@@ -91,6 +116,8 @@ type Former struct {
 	UnneededMs int64 `json:"unneeded_ms,omitempty"`
 	// Discarded reports whether its store may remove its rows. It is then void as well.
 	Discarded bool `json:"discarded,omitempty"`
+	// Moved is set if a move has replaced it. It is discarded without a grace period.
+	Moved bool `json:"moved,omitempty"`
 }
 
 // Op is a command that was applied, and its result.
@@ -118,6 +145,7 @@ func (st *State) Clone() *State {
 	c.Tablets = slices.Clone(st.Tablets)
 	c.Ops = slices.Clone(st.Ops)
 	c.Forced = slices.Clone(st.Forced)
+	c.RemovedNodes = slices.Clone(st.RemovedNodes)
 	return &c
 }
 
@@ -155,32 +183,48 @@ func (st *State) chainIndex(id chain.ChainID) int {
 func (st *State) Map() *chain.Map {
 	m := &chain.Map{
 		Cluster: st.Cluster, Version: st.Version, Feature: st.Feature, Nodes: slices.Clone(st.Nodes),
-		Chains: make(map[chain.ChainID]chain.Config, len(st.Chains)),
+		RemovedNodes: slices.Clone(st.RemovedNodes), Chains: make(map[chain.ChainID]chain.Config, len(st.Chains)),
 	}
 	for _, s := range st.Stores {
 		m.Stores = append(m.Stores, s.Store)
 	}
 	for _, c := range st.Chains {
-		m.Chains[c.Config.Chain] = c.Config.Clone()
-		if len(c.Damaged) > 0 {
-			if m.Damaged == nil {
-				m.Damaged = map[chain.ChainID][]chain.ReplicaID{}
-			}
-			m.Damaged[c.Config.Chain] = slices.Clone(c.Damaged)
-		}
-		if gone := c.discarded(); gone != nil {
-			if m.Discarded == nil {
-				m.Discarded = map[chain.ChainID][]chain.ReplicaID{}
-			}
-			m.Discarded[c.Config.Chain] = gone
-		}
+		c.addTo(m)
 	}
-	m.Started = st.started()
 	for _, t := range st.Tablets {
 		t.Start, t.End = bytes.Clone(t.Start), bytes.Clone(t.End)
 		m.Tablets = append(m.Tablets, t)
 	}
 	return m
+}
+
+// addTo adds the chain to a map.
+func (c *Chain) addTo(m *chain.Map) {
+	id := c.Config.Chain
+	m.Chains[id] = c.Config.Clone()
+	if len(c.Damaged) > 0 {
+		put(&m.Damaged, id, slices.Clone(c.Damaged))
+	}
+	if gone := c.discarded(); gone != nil {
+		put(&m.Discarded, id, gone)
+	}
+	if c.Started {
+		put(&m.Started, id, true)
+	}
+	if c.Pending {
+		put(&m.Pending, id, true)
+	}
+	if c.HandBack {
+		put(&m.HandBack, id, c.Config.Epoch)
+	}
+}
+
+// put adds an entry to a map that may be nil.
+func put[V any](m *map[chain.ChainID]V, id chain.ChainID, v V) {
+	if *m == nil {
+		*m = map[chain.ChainID]V{}
+	}
+	(*m)[id] = v
 }
 
 // clone returns a copy that can be changed.
@@ -246,6 +290,9 @@ func (st *State) Check() error {
 		}
 		if s.State < chain.StoreLive || s.State > chain.StoreReplaced {
 			bad("store %s in state %d", s.ID, s.State)
+		}
+		if s.Removed && (s.State != chain.StoreReplaced || st.isNeeded(s.ID)) {
+			bad("removed store %s is in use", s.ID)
 		}
 		seen[s.ID] = true
 	}

@@ -103,7 +103,7 @@ func (c *Client) pick(tried, full []chain.ChainID) (chain.Config, error) {
 	var working, untried, writable []chain.Config
 	noSpace := false
 	for _, cfg := range m.Chains {
-		if cfg.Kind != chain.KindData || !cfg.Writable() {
+		if cfg.Kind != chain.KindData || !cfg.Writable() || m.Pending[cfg.Chain] {
 			continue
 		}
 		if slices.Contains(full, cfg.Chain) {

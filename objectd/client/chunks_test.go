@@ -89,6 +89,9 @@ func TestCreateChoosesChains(t *testing.T) {
 		n := &fakeNode{m: cmap()}
 		down := config(11, chain.KindData, 1)
 		n.m.Chains[11] = down // has fewer than MinAck replicas
+		pending := n.m.Chains[10]
+		pending.Chain = 13
+		n.m.Chains[13], n.m.Pending = pending, map[chain.ChainID]bool{13: true}
 		asked := map[chain.ChainID]int{}
 		n.open = func(_ context.Context, c chain.ChainID, r chain.ReplicaID, e chain.Epoch, _ data.Header) error {
 			require.Equal(t, replica(1), r)
@@ -103,6 +106,7 @@ func TestCreateChoosesChains(t *testing.T) {
 			require.Equal(t, n.m.Chains[w.Chain()].Kind, chain.KindData)
 		}
 		require.Zero(t, asked[11], "a chain that is not writable is not used")
+		require.Zero(t, asked[13], "nor is one that has not started")
 		require.Greater(t, asked[10], 50, "the others share the load")
 		require.Greater(t, asked[12], 50)
 		clear(asked)

@@ -1,0 +1,116 @@
+package clustersim
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"catena/chain"
+	"catena/master"
+	"catena/master/state"
+
+	"github.com/stretchr/testify/require"
+)
+
+// removeNode orders the removal of a machine through another process, and waits until it is complete.
+func (f *fleetTest) removeNode(via *Process, c *Cluster) {
+	f.t.Helper()
+	_, err := via.Operator.Propose(f.within(time.Minute), state.Proposal{Intent: &state.SetIntent{Node: c.Node().ID, Intent: chain.IntentRemove}}, false)
+	require.NoError(f.t, err)
+	require.NoError(f.t, waitUntil(f.within(2*time.Minute), "the node is removed", func() error {
+		if !slices.Contains(via.Map().RemovedNodes, c.Node().ID) {
+			s, _ := via.Operator.Status(f.within(time.Minute))
+			return fmt.Errorf("voters %+v; next: %s%v%v", s.Voters, s.Plan, s.Notes, s.Forecast.Notes)
+		}
+		return nil
+	}))
+}
+
+// The first host has the leader, and at first all voters and replicas.
+func TestTheFirstHostIsRemovedUnderLoad(t *testing.T) {
+	inFleet(t, Config{}, func(f *fleetTest) {
+		first := f.add(chain.AllRoles, 3)
+		f.prepare(first.Process())
+		for range 3 {
+			f.add(chain.AllRoles, 1)
+		}
+		last := f.Machines[3].Process()
+		stop := f.load(last)
+		f.removeNode(last, first)
+		require.NoError(f.t, first.Kill())
+		require.ElementsMatch(f.t, []string{"host2", "host3", "host4"}, f.voterHosts(3))
+		stop()
+		f.check(last)
+	})
+}
+
+// Without the order, the masters would wait ten minutes for the host.
+func TestALostHostIsRemovedAtOnce(t *testing.T) {
+	inFleet(t, Config{}, func(f *fleetTest) {
+		f.form(4)
+		f.voterHosts(3)
+		last := f.Machines[3].Process()
+		require.True(f.t, f.l.Write(f.within(time.Minute), last))
+		require.NoError(f.t, f.Machines[1].Kill())
+		time.Sleep(10 * time.Second)
+		f.removeNode(last, f.Machines[1])
+		require.ElementsMatch(f.t, []string{"host1", "host3", "host4"}, f.voterHosts(3))
+		f.check(last)
+	})
+}
+
+// With two hosts, the first one has all voters.
+func TestAClusterMovesToItsSecondHost(t *testing.T) {
+	inFleet(t, Config{}, func(f *fleetTest) {
+		first := f.add(chain.AllRoles, 3)
+		f.prepare(first.Process())
+		second := f.add(chain.AllRoles, 3).Process()
+		require.True(f.t, f.l.Write(f.within(time.Minute), second))
+		f.settle()
+		f.removeNode(second, first)
+		require.NoError(f.t, first.Kill())
+		require.Equal(f.t, 3, f.settle().VotersReady)
+		f.check(second)
+	})
+}
+
+func TestASingleProcessGivesUpTheStoreOfItsLeader(t *testing.T) {
+	inFleet(t, Config{}, func(f *fleetTest) {
+		p := f.add(chain.AllRoles, 4).Process()
+		f.prepare(p)
+		require.True(f.t, f.l.Write(f.within(time.Minute), p))
+		leader := f.settle().Leader
+		_, err := p.Operator.Propose(f.within(time.Minute), state.Proposal{Intent: &state.SetIntent{Stores: []chain.StoreID{leader}, Intent: chain.IntentRemove}}, false)
+		require.NoError(f.t, err)
+		s, err := f.WaitStatus(f.within(time.Minute), "the store is removed", func(s *master.Status) error {
+			if !slices.ContainsFunc(s.Stores, func(s master.StoreStatus) bool { return s.Removed }) {
+				return errors.New(s.Plan)
+			}
+			return nil
+		})
+		require.NoError(f.t, err)
+		require.Equal(f.t, 3, s.VotersReady)
+		p.withRecord(func() { require.NotContains(f.t, p.c.voters, leader, "the next start must not count on it") })
+		f.check(p)
+	})
+}
+
+func TestAddedDataChainsGetChunks(t *testing.T) {
+	inFleet(t, Config{}, func(f *fleetTest) {
+		p := f.add(chain.AllRoles, 4).Process()
+		f.prepare(p)
+		before := f.settle().DataChains
+		f.add(chain.AllRoles, 4)
+		require.Equal(f.t, 2*before, f.settle().DataChains)
+		require.Empty(f.t, p.Map().Pending)
+		for range 40 {
+			require.True(f.t, f.l.Write(f.within(time.Minute), p))
+		}
+		used := map[chain.ChainID][]string{}
+		require.NoError(f.t, p.referenced(f.within(time.Minute), f.l.Bucket(), used))
+		require.Greater(f.t, len(used), before)
+		f.check(p)
+	})
+}

@@ -1,0 +1,81 @@
+package master
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"catena/chain"
+	"catena/master/state"
+
+	"github.com/hashicorp/raft"
+)
+
+// This file moves voters off drained stores and nodes, and completes removals. The planner moves the replicas.
+
+// isDrained reports whether the store or the node of a seat is drained or was removed. st may be nil.
+func (s *Server) isDrained(st *state.State, at seat) bool {
+	if st == nil {
+		return false
+	}
+	store, node := st.Store(at.store), st.Node(cmp.Or(at.node, s.self()))
+	return store != nil && store.Intent != "" || node != nil && node.Intent != ""
+}
+
+// moveDrainedVoter takes one step to move a voter off a drained seat, and reports whether it has. A spare gets its vote
+// first, so the masters survive another loss during the move. A voter that does not run leaves at once.
+func (s *Server) moveDrainedVoter(leader *voter, servers []raft.Server) bool {
+	st := leader.fsm.state()
+	isDrained := func(sv raft.Server) bool { return s.isDrained(st, s.seatOf(sv)) }
+	if st.Paused || !slices.ContainsFunc(servers, isDrained) {
+		return false
+	}
+	i := slices.IndexFunc(servers, func(sv raft.Server) bool { return isDrained(sv) && !s.runs(s.seatOf(sv)) })
+	if i < 0 {
+		if spares := s.spares(servers); len(servers) <= s.maxVoters() && len(spares) > 0 {
+			s.addSpare(leader, spares[0].seat)
+			return true
+		}
+		i = slices.IndexFunc(servers, func(sv raft.Server) bool { return isDrained(sv) && sv.ID != serverID(leader.store) })
+	}
+	switch {
+	case len(servers) <= s.votersWanted() && len(s.spares(servers)) == 0:
+		return false // the seat that will replace it is down
+	case i < 0:
+		return s.handOverLeadership(leader, servers)
+	case !s.canRemove(servers, i):
+		return false
+	}
+	err := s.removeServer(leader, servers[i])
+	s.logChange(err, "removed the voter of a drained store or node", "failed to remove a drained voter; will retry", servers[i].ID)
+	return true
+}
+
+// handOverLeadership makes another voter the leader, which can then remove this one. It reports whether there is one.
+func (s *Server) handOverLeadership(leader *voter, servers []raft.Server) bool {
+	i := slices.IndexFunc(servers, func(sv raft.Server) bool {
+		return sv.ID != serverID(leader.store) && sv.Suffrage == raft.Voter && s.runs(s.seatOf(sv))
+	})
+	if i < 0 {
+		return false
+	}
+	err := s.wait(context.Background(), leader, func() future { return leader.raft.LeadershipTransferToServer(servers[i].ID, servers[i].Address) })
+	s.logChange(err, "handed over the leadership of a drained voter", "failed to hand over the leadership; will retry", servers[i].ID)
+	return true
+}
+
+// removeDrained commits the removal of stores and nodes that nothing needs any more.
+func (s *Server) removeDrained(leader *voter) {
+	cmds := state.Removals(leader.fsm.state(), s.obs.confirm(), func(id chain.StoreID) bool { return s.countsOnVoter(leader, id) })
+	s.noteChanges(cmds, s.applyAll(context.Background(), leader, cmds))
+}
+
+// countsOnVoter reports whether a directory has a voter in Raft's configuration, or in the record that the next start reads.
+func (s *Server) countsOnVoter(leader *voter, id chain.StoreID) bool {
+	isIt := func(sv raft.Server) bool { return sv.ID == serverID(id) }
+	if leaving := s.leaving.Load(); leaving != nil && isIt(*leaving) || slices.ContainsFunc(leader.servers(), isIt) {
+		return true
+	}
+	recorded := s.recorded.Load()
+	return s.recordsVoters() && (recorded == nil || slices.Contains(*recorded, id))
+}

@@ -1,0 +1,214 @@
+package state
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"catena/chain"
+)
+
+// An operator records an intent, and the masters do the rest. So the work survives the operator's command and any leader.
+//
+// Invariant: a node deletes a store only after the log has removed it. The log removes only a store that has no member
+// and no replica of a recoverable set, and never accepts it again.
+
+// SetIntent sets the intent of some stores, or of a node with all its stores. An empty intent cancels a drain or a removal.
+type SetIntent struct {
+	Stores []chain.StoreID `json:"stores,omitempty"`
+	Node   chain.NodeID    `json:"node,omitzero"`
+	Intent chain.Intent    `json:"intent,omitempty"`
+}
+
+// String describes the command.
+func (c *SetIntent) String() string {
+	what := "node " + shortID(c.Node)
+	if c.Node.IsZero() {
+		var ids []string
+		for _, id := range c.Stores {
+			ids = append(ids, shortID(id))
+		}
+		what = "store " + strings.Join(ids, ", ")
+	}
+	switch c.Intent {
+	case chain.IntentDrain:
+		return "drain " + what
+	case chain.IntentRemove:
+		return "drain and remove " + what
+	}
+	return "use " + what + " again"
+}
+
+// Stays reports whether the store is neither replaced nor drained.
+func (s *Store) Stays() bool { return s.State != chain.StoreReplaced && s.Intent == "" }
+
+func (st *State) isDraining(id chain.StoreID) bool {
+	s := st.Store(id)
+	return s != nil && s.Intent != ""
+}
+
+func (st *State) setIntent(c *SetIntent) error {
+	if err := st.checkIntent(c); err != nil {
+		return err
+	}
+	next := st.Clone()
+	if !c.Node.IsZero() {
+		next.Nodes[next.nodeIndex(c.Node)].Intent = c.Intent
+	}
+	for i, s := range next.Stores {
+		if !s.Removed && (slices.Contains(c.Stores, s.ID) || !c.Node.IsZero() && s.Node == c.Node) {
+			changed := *s
+			changed.Intent = c.Intent
+			next.Stores[i] = &changed
+		}
+	}
+	next.Undo = nil
+	if c.Intent != "" {
+		if err := next.checkRemaining(st); err != nil {
+			return err
+		}
+		next.Undo = &Undo{Intent: &SetIntent{Stores: c.Stores, Node: c.Node}}
+	}
+	*st = *next
+	return nil
+}
+
+// checkIntent returns an error if the command is malformed, or names a store or node that is not in the cluster.
+func (st *State) checkIntent(c *SetIntent) error {
+	switch {
+	case c.Intent != "" && c.Intent != chain.IntentDrain && c.Intent != chain.IntentRemove:
+		return fmt.Errorf("unknown intent %q", c.Intent)
+	case c.Node.IsZero() == (len(c.Stores) == 0):
+		return errors.New("name either stores or a node")
+	case !c.Node.IsZero() && st.Node(c.Node) == nil:
+		return fmt.Errorf("node %s is not in the cluster", shortID(c.Node))
+	}
+	for _, id := range c.Stores {
+		s := st.Store(id)
+		if s == nil || s.Removed {
+			return fmt.Errorf("store %s is not in the cluster", shortID(id))
+		}
+		if n := st.Node(s.Node); n != nil && n.Intent != "" && c.Intent != n.Intent && c.Intent != chain.IntentRemove {
+			return fmt.Errorf("store %s is drained with its node on %s; cancel that first", shortID(id), n.Host)
+		}
+	}
+	return nil
+}
+
+// checkRemaining returns an error if the stores and nodes that stay are too few for the chains or for the masters.
+// before is the state without the change.
+func (st *State) checkRemaining(before *State) error {
+	if n := st.countStaying(); n < int(st.Factor) && st.takesAway(before) {
+		return fmt.Errorf("%d working stores would remain, but each object needs %d; add a store first, or lower the factor", n, st.Factor)
+	}
+	if st.Seats() == 0 {
+		return errors.New("no directory for a master would remain; add a node with the role master first")
+	}
+	return nil
+}
+
+// countStaying returns the number of stores that stay and have had no I/O error.
+func (st *State) countStaying() (n int) {
+	for _, s := range st.Stores {
+		n += oneIf(s.Stays() && !s.Broken)
+	}
+	return n
+}
+
+// takesAway reports whether a store that stayed before no longer does.
+func (st *State) takesAway(before *State) bool {
+	return slices.ContainsFunc(st.Stores, func(s *Store) bool { return !s.Stays() && before.Store(s.ID).Stays() })
+}
+
+// Seats returns the number of directories that stay and can hold a voter.
+func (st *State) Seats() (n int) {
+	for _, s := range st.Stores {
+		node := st.Node(s.Node)
+		n += oneIf(s.Stays() && (node == nil || node.Roles.HasAny(chain.RoleMaster)))
+	}
+	for _, node := range st.Nodes {
+		n += oneIf(node.Intent == "" && node.Roles.HasAny(chain.RoleMaster) && !node.Roles.HasAny(chain.RoleStore))
+	}
+	return n
+}
+
+// needs reports whether a store has a member of the chain, or a replica of its recoverable set.
+func (c *Chain) needs(id chain.StoreID) bool {
+	return c.HasMember(id) || slices.ContainsFunc(c.Config.Recoverable, func(r chain.ReplicaID) bool { return r.Store == id })
+}
+
+func (st *State) isNeeded(id chain.StoreID) bool {
+	return slices.ContainsFunc(st.Chains, func(c *Chain) bool { return c.needs(id) })
+}
+
+func (st *State) removeStore(id chain.StoreID) error {
+	s := st.Store(id)
+	switch {
+	case s == nil || s.Removed || s.Intent != chain.IntentRemove:
+		return fmt.Errorf("store %s is not being removed", id)
+	case st.isNeeded(id):
+		return fmt.Errorf("a chain still needs store %s", id)
+	}
+	next := &Store{Store: s.Store, Incarnation: s.Incarnation}
+	next.State, next.Removed = chain.StoreReplaced, true
+	st.Stores[st.storeIndex(id)] = next
+	for i, c := range st.Chains {
+		if _, was := c.former(id); was {
+			st.Chains[i] = c.without(id)
+		}
+	}
+	return nil
+}
+
+// without returns a copy of the chain that has no record of former members on a store.
+func (c *Chain) without(id chain.StoreID) *Chain {
+	n := c.clone()
+	n.Former = slices.DeleteFunc(n.Former, func(f Former) bool { return f.Replica.Store == id })
+	n.Served = slices.DeleteFunc(n.Served, func(s Served) bool { return s.Replica.Store == id })
+	n.Unfilled = slices.DeleteFunc(n.Unfilled, func(r chain.ReplicaID) bool { return r.Store == id })
+	return n
+}
+
+func (st *State) removeNode(id chain.NodeID) error {
+	n := st.Node(id)
+	switch {
+	case n == nil || n.Intent != chain.IntentRemove:
+		return fmt.Errorf("node %s is not being removed", id)
+	case !st.isEmpty(n):
+		return fmt.Errorf("node %s still has a store or a voter", id)
+	}
+	st.Nodes = slices.DeleteFunc(st.Nodes, func(n chain.Node) bool { return n.ID == id })
+	st.RemovedNodes = append(st.RemovedNodes, id)
+	return nil
+}
+
+// isEmpty reports whether a node has no voter, and all its stores were removed.
+func (st *State) isEmpty(n *chain.Node) bool {
+	return !n.Voter && !slices.ContainsFunc(st.Stores, func(s *Store) bool { return s.Node == n.ID && !s.Removed })
+}
+
+// Removals returns the commands that remove stores and nodes which nothing needs any more. A store stays until each chain
+// that it has left is fully replicated, because it may have the only copy of a chunk. hasVoter reports whether the masters still
+// count on the voter in a store's directory.
+func Removals(st *State, by Confirm, hasVoter func(chain.StoreID) bool) []Command {
+	if st.Paused {
+		return nil
+	}
+	p := planner{st: st}
+	for _, s := range st.Stores {
+		mayNeed := func(c *Chain) bool {
+			_, was := c.former(s.ID)
+			return c.needs(s.ID) || was && !st.FullyReplicated(c, by)
+		}
+		if s.Intent == chain.IntentRemove && !s.Removed && !hasVoter(s.ID) && !slices.ContainsFunc(st.Chains, mayNeed) {
+			p.emit(Command{RemoveStore: &s.ID})
+		}
+	}
+	for _, n := range st.Nodes {
+		if n.Intent == chain.IntentRemove && st.isEmpty(&n) {
+			p.emit(Command{RemoveNode: &n.ID})
+		}
+	}
+	return p.cmds
+}

@@ -1,0 +1,233 @@
+package state
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"catena/chain"
+)
+
+// Forecast is what the planner will do if every copy succeeds, nothing is written, and no store comes or goes.
+// Copies end in another order than assumed here, so the real planner may choose other chains of similar sizes.
+type Forecast struct {
+	// Moves are the copies, in the order in which they begin. Bytes is their total size.
+	Moves []Move `json:"moves,omitempty"`
+	Bytes int64  `json:"bytes,omitempty"`
+	// NewChains is the number of data chains that will be added.
+	NewChains int `json:"new_chains,omitempty"`
+	// Stores has all stores that are not replaced.
+	Stores []StoreForecast `json:"stores,omitempty"`
+	// Notes describe for operators what cannot finish, and what gets worse.
+	Notes []string `json:"notes,omitempty"`
+	// Paused is set while moves are stopped. The forecast then assumes that they are resumed.
+	Paused bool `json:"paused,omitempty"`
+	// Reverts describes what a revert would do; empty if there is nothing to revert.
+	Reverts string `json:"reverts,omitempty"`
+}
+
+// Move is the copy of a chain to a store.
+type Move struct {
+	Chain chain.ChainID `json:"chain"`
+	Kind  chain.Kind    `json:"kind"`
+	// From is the store whose replica it replaces; zero for a repair.
+	From chain.StoreID `json:"from,omitzero"`
+	To   chain.StoreID `json:"to"`
+	// Bytes is the size of the chain. It is 0 if To was a member before and lacks only what has changed.
+	Bytes  int64  `json:"bytes"`
+	Reason string `json:"reason"`
+	// Running is set if the copy has begun.
+	Running bool `json:"running,omitempty"`
+}
+
+// StoreForecast compares the serving replicas of a store now and after all moves.
+type StoreForecast struct {
+	ID chain.StoreID `json:"id"`
+	// Capacity is the store's share of its disk; 0 while the store is down.
+	Capacity      int64 `json:"capacity"`
+	BytesNow      int64 `json:"bytes_now"`
+	BytesAfter    int64 `json:"bytes_after"`
+	ReplicasNow   int   `json:"replicas_now"`
+	ReplicasAfter int   `json:"replicas_after"`
+}
+
+// maxRehearsalRounds bounds the work of a forecast. Each set of concurrent copies takes about four rounds.
+const maxRehearsalRounds = 2000
+
+// Predict runs the planner on a copy of the state until it has nothing left to do.
+func Predict(st *State, obs Observed) Forecast {
+	r := newRehearsal(st, obs)
+	finished := false
+	for i := 0; i < maxRehearsalRounds && !finished; i++ {
+		finished = !r.step()
+	}
+	f := r.out
+	for _, m := range f.Moves {
+		f.Bytes += m.Bytes
+	}
+	f.NewChains, f.Paused = len(r.st.Chains)-len(st.Chains), st.Paused
+	f.Stores, f.Notes = r.compareStores(st, &obs), r.notes(st)
+	if !finished {
+		f.Notes = append(f.Notes, "the plan is too long to show completely")
+	}
+	if cmd, ok := st.undo(); ok {
+		f.Reverts = cmd.String()
+	}
+	return f
+}
+
+// rehearsal is a cluster in which every copy succeeds at once.
+type rehearsal struct {
+	st  *State
+	obs Observed
+	// faults are the real reports about diverged and damaged replicas.
+	faults []chain.Report
+	out    Forecast
+}
+
+func newRehearsal(st *State, obs Observed) *rehearsal {
+	r := &rehearsal{st: st.Clone(), obs: obs}
+	r.st.Paused = false
+	r.faults = slices.DeleteFunc(slices.Clone(obs.Reports), func(k chain.Report) bool {
+		return k.Kind != chain.ReportDiverged && k.Kind != chain.ReportDamaged
+	})
+	r.obs.Complaints, r.obs.Sizes, r.obs.Stores = nil, map[chain.ChainID]int64{}, maps.Clone(obs.Stores)
+	for id, h := range r.obs.Stores {
+		h.Flaps, h.Measuring = 0, false
+		r.obs.Stores[id] = h
+	}
+	for _, c := range st.Chains {
+		if len(c.Config.Syncing) > 0 {
+			r.record(c, "", true)
+		}
+	}
+	return r
+}
+
+// step plans once and applies the commands. It reports whether there were any.
+func (r *rehearsal) step() (changed bool) {
+	r.report()
+	for _, cmd := range Next(r.st, r.obs) {
+		if r.st.execute(cmd) != nil {
+			continue
+		}
+		changed = true
+		switch ch := cmd.Change; {
+		case ch == nil:
+		case ch.Kind == ChangeJoin:
+			r.record(r.st.Chain(ch.Chain), ch.Reason, false)
+		case ch.Kind == ChangeDrop:
+			r.out.Moves = slices.DeleteFunc(r.out.Moves, func(m Move) bool { return m.Chain == ch.Chain && m.To == ch.Replicas[0].Store })
+		case ch.Kind == ChangePromote:
+			r.fill(ch.Replicas[0].Store, r.obs.Estimates[ch.Chain])
+		case ch.Kind == ChangeRemove && ch.Choice:
+			r.fill(ch.Replicas[0].Store, -r.obs.Estimates[ch.Chain])
+		}
+	}
+	return changed
+}
+
+// report sets what the stores and replicas would report now.
+func (r *rehearsal) report() {
+	r.obs.Reports = slices.Clone(r.faults)
+	for _, c := range r.st.Chains {
+		cfg, tail := &c.Config, c.Config.Tail()
+		r.obs.Sizes[cfg.Chain] = r.obs.Estimates[cfg.Chain]
+		send := func(kind chain.ReportKind, about chain.ReplicaID) {
+			r.obs.Reports = append(r.obs.Reports, chain.Report{Kind: kind, Chain: cfg.Chain, Epoch: cfg.Epoch, From: tail, Replica: about})
+		}
+		switch {
+		case r.obs.down(r.st, tail.Store):
+		case !cfg.IsSettled(tail):
+			send(chain.ReportSettled, tail)
+		case c.HandBack:
+			send(chain.ReportHandedBack, tail)
+		case len(cfg.Syncing) > 0 && !r.obs.Stores[cfg.Syncing[0].Store].Full:
+			send(chain.ReportInSync, cfg.Syncing[0])
+		}
+	}
+}
+
+// record adds the copy to a chain's joiner.
+func (r *rehearsal) record(c *Chain, reason string, running bool) {
+	to := c.Config.Syncing[0]
+	m := Move{Chain: c.Config.Chain, Kind: c.Config.Kind, From: c.Leaver.Store, To: to.Store, Reason: reason, Running: running}
+	if slices.Contains(c.Unfilled, to) {
+		m.Bytes = r.obs.Estimates[m.Chain]
+	}
+	switch {
+	case reason != "":
+	case m.From.IsZero():
+		m.Reason = "the chain lacks a member"
+	default:
+		m.Reason = "replaces the replica on store " + shortID(m.From)
+	}
+	r.out.Moves = append(r.out.Moves, m)
+}
+
+// fill adds bytes to a store, and takes them from the free space of all stores on its disk.
+func (r *rehearsal) fill(id chain.StoreID, bytes int64) {
+	for _, s := range r.st.Stores {
+		if h, known := r.obs.Stores[s.ID]; known && s.Domain == r.st.Store(id).Domain {
+			h.Free -= bytes
+			h.Used += bytes * int64(oneIf(s.ID == id))
+			h.Full = h.Full && (bytes >= 0 || h.Free <= 0)
+			r.obs.Stores[s.ID] = h
+		}
+	}
+}
+
+func (r *rehearsal) compareStores(before *State, obs *Observed) (out []StoreForecast) {
+	bytes, replicas := map[chain.StoreID]int64{}, map[chain.StoreID]int{}
+	for _, c := range before.Chains {
+		for _, m := range c.Config.Serving {
+			bytes[m.Store] += obs.Estimates[c.Config.Chain]
+			replicas[m.Store]++
+		}
+	}
+	after := newUsage(r.st, &r.obs)
+	for _, s := range r.st.Stores {
+		if !obs.IsReplaced(s) {
+			out = append(out, StoreForecast{
+				ID: s.ID, Capacity: after.capacity[s.ID], BytesNow: bytes[s.ID], BytesAfter: after.bytes(s.ID),
+				ReplicasNow: replicas[s.ID], ReplicasAfter: after.replicas(s.ID),
+			})
+		}
+	}
+	return out
+}
+
+// notes describes what is left to do at the end, and what is worse than before.
+func (r *rehearsal) notes(before *State) (notes []string) {
+	p := newPlanner(r.st, r.obs)
+	isShort := func(c *Chain) bool { return len(c.Config.Serving) < int(r.st.Factor) || p.hasMemberDown(c) }
+	if short := r.st.chainsWhere(isShort); len(short) > 0 {
+		notes = append(notes, fmt.Sprintf("%d chains cannot get all their copies yet; chain %d: %s", len(short), short[0].Config.Chain, p.waitReason(short[0])))
+	}
+	for _, s := range r.st.Stores {
+		if left := r.st.chainsWhere(func(c *Chain) bool { return s.Intent != "" && c.needs(s.ID) }); len(left) > 0 {
+			notes = append(notes, fmt.Sprintf("store %s keeps %d replicas for now; chain %d: %s", shortID(s.ID), len(left), left[0].Config.Chain, p.whyNotMoved(left[0])))
+		}
+	}
+	if n := len(r.st.chainsWhere(r.st.sharesHost)); n > len(before.chainsWhere(before.sharesHost)) && len(r.st.Nodes) > 1 {
+		notes = append(notes, fmt.Sprintf("%d chains will have two copies on one host, and may stop when it does; another host prevents that", n))
+	}
+	drains := slices.ContainsFunc(r.st.Stores, func(s *Store) bool { return s.Intent != "" && !s.Removed }) ||
+		slices.ContainsFunc(r.st.Nodes, func(n chain.Node) bool { return n.Intent != "" })
+	if n := r.st.Seats(); drains && n < 3 {
+		notes = append(notes, fmt.Sprintf("only %d masters will vote, so the loss of one stops all repairs; three need another directory or master", n))
+	}
+	return notes
+}
+
+func (st *State) chainsWhere(match func(*Chain) bool) []*Chain {
+	return slices.DeleteFunc(slices.Clone(st.Chains), func(c *Chain) bool { return !match(c) })
+}
+
+// whyNotMoved returns why a chain keeps its replica on a drained store.
+func (p *planner) whyNotMoved(c *Chain) string {
+	if why := p.waitReason(c); why != "" {
+		return why
+	}
+	return "no other store is up and has room for it; add a store, or delete objects"
+}

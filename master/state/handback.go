@@ -1,0 +1,59 @@
+package state
+
+import (
+	"fmt"
+
+	"catena/chain"
+)
+
+// If a tail is removed while it holds a lease, its chain waits until the lease has expired. So a tail that leaves by
+// choice first hands its lease back.
+//
+// Invariant: the hand-back ends all reads of the epoch, so the planner then removes the tail even if its reason is gone.
+
+// AskHandBack asks the tail of an index chain to hand back its lease. It starts no new epoch.
+type AskHandBack struct {
+	Chain  chain.ChainID `json:"chain"`
+	Expect chain.Epoch   `json:"expect"`
+}
+
+func (st *State) askHandBack(c *AskHandBack) error {
+	old := st.Chain(c.Chain)
+	if old == nil {
+		return fmt.Errorf("chain %d is not known", c.Chain)
+	}
+	if c.Expect != old.Config.Epoch {
+		return fmt.Errorf("chain %d is at epoch %s, not %s", c.Chain, old.Config.Epoch, c.Expect)
+	}
+	if _, err := st.derive(old, removalOfTail(old)); err != nil {
+		return fmt.Errorf("chain %d could not remove its tail: %w", c.Chain, err)
+	}
+	next := old.clone()
+	next.HandBack = true
+	st.Chains[st.chainIndex(c.Chain)] = next
+	return nil
+}
+
+func removalOfTail(c *Chain) *ChangeChain {
+	return &ChangeChain{Kind: ChangeRemove, Replicas: []chain.ReplicaID{c.Config.Tail()}, Choice: true, Reason: "it has handed back its lease"}
+}
+
+// needsHandBack reports whether a change removes a tail by choice that has not been asked to hand back its lease.
+func (p *planner) needsHandBack(c *Chain, ch *ChangeChain) bool {
+	removesTail := ch.Kind == ChangeRemove && ch.Choice && ch.Replicas[0] == c.Config.Tail()
+	return removesTail && c.Config.Kind == chain.KindIndex && !c.HandBack && p.st.Feature >= FeatureGrowth
+}
+
+func (p *planner) askHandBack(c *Chain) {
+	p.changed[c.Config.Chain] = true
+	p.emit(Command{HandBack: &AskHandBack{Chain: c.Config.Chain, Expect: c.Config.Epoch}})
+}
+
+// removeHandedBack removes a tail that has handed back its lease.
+func (p *planner) removeHandedBack(c *Chain) *ChangeChain {
+	rep, ok := p.handedBack[reportKey{c.Config.Chain, c.Config.Tail()}]
+	if !c.HandBack || !ok || rep.Epoch != c.Config.Epoch || p.hasMemberDown(c) {
+		return nil
+	}
+	return removalOfTail(c)
+}

@@ -1,0 +1,132 @@
+package state
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"catena/chain"
+)
+
+// Proposal is a change that an operator considers or orders. At most one field is set.
+type Proposal struct {
+	Intent *SetIntent `json:"intent,omitempty"`
+	Pause  *bool      `json:"pause,omitempty"`
+	// Revert applies State.Undo, and resumes moves.
+	Revert bool `json:"revert,omitempty"`
+	// Factor and Add can only be previewed.
+	Factor uint8           `json:"factor,omitempty"`
+	Add    []ProposedStore `json:"add,omitempty"`
+}
+
+// ProposedStore is an empty store that does not exist yet.
+type ProposedStore struct {
+	Domain   [4]string `json:"domain"`
+	Class    string    `json:"class,omitempty"`
+	Capacity int64     `json:"capacity"`
+}
+
+// ProposedID returns the id of the i-th ProposedStore in a Forecast.
+func ProposedID(i int) chain.StoreID { return chain.StoreID{2: byte((i + 1) >> 8), 3: byte(i + 1)} }
+
+// maxProposedStores bounds the work of a preview.
+const maxProposedStores = 256
+
+// Undo is the change that reverts the last one. One field is set.
+type Undo struct {
+	Intent *SetIntent `json:"intent,omitempty"`
+	Factor uint8      `json:"factor,omitempty"`
+}
+
+func (st *State) remember(u *Undo) {
+	if st.Feature >= FeatureGrowth && len(st.Chains) > 0 {
+		st.Undo = u
+	}
+}
+
+// rememberAddition lets a revert drain a new store, together with those that its node has added just before.
+func (st *State) rememberAddition(s *Store) {
+	if !s.Replaces.IsZero() {
+		return
+	}
+	undo := &SetIntent{Intent: chain.IntentDrain}
+	if u := st.Undo; u != nil && u.Intent != nil && u.Intent.Intent == chain.IntentDrain {
+		isSameChange := func(id chain.StoreID) bool { return st.Store(id).Node == s.Node && !st.isNeeded(id) }
+		undo.Stores = slices.DeleteFunc(slices.Clone(u.Intent.Stores), func(id chain.StoreID) bool { return !isSameChange(id) })
+	}
+	undo.Stores = append(undo.Stores, s.ID)
+	st.remember(&Undo{Intent: undo})
+}
+
+// undo returns the command that reverts the last change. It returns false if there is none, or if a removal has made it final.
+func (st *State) undo() (Command, bool) {
+	u := st.Undo
+	if u == nil {
+		return Command{}, false
+	}
+	if u.Intent == nil {
+		return Command{Factor: &SetFactor{Expect: st.Factor, Factor: u.Factor}}, true
+	}
+	c := *u.Intent
+	c.Stores = slices.DeleteFunc(slices.Clone(c.Stores), func(id chain.StoreID) bool { return st.Store(id).Removed })
+	return Command{Intent: &c}, len(c.Stores) > 0 || st.Node(c.Node) != nil
+}
+
+// Commands returns the commands that carry out the proposal, without op ids.
+func (p *Proposal) Commands(st *State, obs Observed) ([]Command, error) {
+	switch {
+	case oneIf(p.Intent != nil)+oneIf(p.Pause != nil)+oneIf(p.Revert)+oneIf(p.Factor != 0)+oneIf(len(p.Add) > 0) > 1:
+		return nil, errors.New("a proposal has more than one change")
+	case p.Intent != nil:
+		return []Command{{Intent: p.Intent}}, nil
+	case p.Pause != nil:
+		return []Command{{Pause: p.Pause}}, nil
+	case p.Revert:
+		return revert(st, obs)
+	case p.Factor != 0:
+		_, err := PreviewFactor(st, obs, p.Factor)
+		return []Command{{Factor: &SetFactor{Expect: st.Factor, Factor: p.Factor}}}, err
+	case len(p.Add) > maxProposedStores:
+		return nil, fmt.Errorf("%d new stores, want at most %d", len(p.Add), maxProposedStores)
+	}
+	var cmds []Command
+	for i, s := range p.Add {
+		cmds = append(cmds, Command{AddStore: &AddStore{Store: NewStore{ID: ProposedID(i), Domain: s.Domain, Class: s.Class}}})
+	}
+	return cmds, nil
+}
+
+func revert(st *State, obs Observed) ([]Command, error) {
+	cmd, ok := st.undo()
+	if !ok {
+		return nil, errors.New("there is no change to revert")
+	}
+	if f := cmd.Factor; f != nil {
+		if f.Factor < st.Factor { // it deletes copies, so it needs the checks of that command
+			return nil, fmt.Errorf("a revert would lower the factor; run `catena factor %d` instead", f.Factor)
+		}
+		if _, err := PreviewFactor(st, obs, f.Factor); err != nil {
+			return nil, err
+		}
+	}
+	return []Command{cmd, {Pause: new(false)}}, nil
+}
+
+// Preview returns the forecast after a proposal, or the reason why the log would refuse it. It changes nothing.
+func Preview(st *State, obs Observed, p Proposal) (Forecast, error) {
+	cmds, err := p.Commands(st, obs)
+	if err != nil {
+		return Forecast{}, err
+	}
+	st, obs.Stores = st.Clone(), maps.Clone(obs.Stores)
+	for _, cmd := range cmds {
+		if err := st.execute(cmd); err != nil {
+			return Forecast{}, err
+		}
+	}
+	for i, s := range p.Add {
+		obs.Stores[ProposedID(i)] = Health{Alive: true, Incarnation: 1, Free: s.Capacity}
+	}
+	return Predict(st, obs), nil
+}

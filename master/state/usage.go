@@ -1,0 +1,128 @@
+package state
+
+import (
+	"slices"
+
+	"catena/chain"
+)
+
+// usage measures how full the stores are, relative to their capacities. Index chains and data chains are measured separately.
+// Otherwise many small tablets would move to make up for one large data chain, and one store would serve them all.
+//
+// Invariant: a move for balance lowers the sum of weight²/capacity of its kind, and data chains do not affect the sum of the index
+// chains. So these moves end unless the chains grow.
+type usage struct {
+	sizes map[chain.ChainID]int64
+	// capacity is the store's share of its disk.
+	capacity    map[chain.StoreID]int64
+	index, data kindUsage
+}
+
+// kindUsage is the usage by the chains of one kind.
+type kindUsage struct {
+	// base is added to the size of each chain, because it will grow. So empty chains are spread by their number.
+	base int64
+	// bytes and replicas count members and joiners, but not the leavers of moves.
+	bytes, replicas map[chain.StoreID]int64
+}
+
+const (
+	// minIndexBase is large, because a tablet gets the requests of its buckets however small it is.
+	minIndexBase = 256 << 20
+	minDataBase  = 1 << 20
+	// minGap is the least difference in bytes that causes a move. Random writes cause smaller ones.
+	minGap = 32 << 20
+)
+
+func newUsage(st *State, obs *Observed) usage {
+	u := usage{
+		sizes: obs.Estimates, capacity: capacities(st, obs),
+		index: newKindUsage(max(meanSize(st, obs, chain.KindIndex), minIndexBase)),
+		data:  newKindUsage(max(meanSize(st, obs, chain.KindData)/8, minDataBase)),
+	}
+	for _, c := range st.Chains {
+		for _, r := range slices.Concat(c.Config.Serving, c.Config.Syncing) {
+			if r.Store != c.Leaver.Store {
+				u.add(c, r.Store, 1)
+			}
+		}
+	}
+	return u
+}
+
+func newKindUsage(base int64) kindUsage {
+	return kindUsage{base: base, bytes: map[chain.StoreID]int64{}, replicas: map[chain.StoreID]int64{}}
+}
+
+func meanSize(st *State, obs *Observed, kind chain.Kind) int64 {
+	var sum, n int64
+	for _, c := range st.Chains {
+		if c.Config.Kind == kind {
+			sum, n = sum+obs.Estimates[c.Config.Chain], n+1
+		}
+	}
+	return sum / max(n, 1)
+}
+
+// capacities returns the space that each store that is up can fill. Stores on one disk report the same free space, and get equal shares.
+func capacities(st *State, obs *Observed) map[chain.StoreID]int64 {
+	type disk struct{ free, used, stores int64 }
+	disks := map[[4]string]disk{}
+	up := slices.DeleteFunc(slices.Clone(st.Stores), func(s *Store) bool { return !obs.up(st, s.ID) })
+	for _, s := range up {
+		h, d := obs.Stores[s.ID], disks[s.Domain]
+		disks[s.Domain] = disk{max(d.free, h.Free), d.used + h.Used, d.stores + int64(oneIf(s.Stays()))}
+	}
+	out := map[chain.StoreID]int64{}
+	for _, s := range up {
+		d := disks[s.Domain]
+		out[s.ID] = (d.free + d.used) / max(d.stores, 1)
+	}
+	return out
+}
+
+func (u *usage) kindOf(c *Chain) *kindUsage {
+	if c.Config.Kind == chain.KindIndex {
+		return &u.index
+	}
+	return &u.data
+}
+
+// add adds n replicas of a chain to a store; n is 1 or -1.
+func (u *usage) add(c *Chain, id chain.StoreID, n int64) {
+	k := u.kindOf(c)
+	k.bytes[id] += n * u.sizes[c.Config.Chain]
+	k.replicas[id] += n
+}
+
+// fraction returns the weight of a store's chains of c's kind, plus extra bytes, relative to its capacity for them.
+func (u *usage) fraction(c *Chain, id chain.StoreID, extra float64) float64 {
+	k, capacity := u.kindOf(c), u.capacity[id]
+	if k == &u.data {
+		capacity -= u.index.bytes[id]
+	}
+	return (float64(k.bytes[id]+k.replicas[id]*k.base) + extra) / float64(max(capacity, minDataBase))
+}
+
+func (u *usage) weight(c *Chain) float64 { return float64(u.sizes[c.Config.Chain] + u.kindOf(c).base) }
+
+// level returns how full a store would be with n more replicas of a chain, as a part of a cost.
+func (u *usage) level(c *Chain, id chain.StoreID, n float64) int {
+	return int(u.fraction(c, id, n*u.weight(c)) * (1 << 32))
+}
+
+// balances reports whether a move makes two stores more equal. They must differ by a tenth of the source's bytes, and by one and a
+// half times the chain's weight. So neither growth nor an error of measurement moves the replica back.
+func (u *usage) balances(c *Chain, from, to chain.StoreID) bool {
+	bytes := u.kindOf(c).bytes[from]
+	margin, tolerance := 0.75*u.weight(c), float64(max(bytes/10, min(bytes/2, minGap)))
+	return u.fraction(c, from, -margin) >= u.fraction(c, to, margin) && u.fraction(c, from, -tolerance) > u.fraction(c, to, 0)
+}
+
+// bytes returns the size of the replicas that a store keeps.
+func (u *usage) bytes(id chain.StoreID) int64 { return u.index.bytes[id] + u.data.bytes[id] }
+
+// replicas returns their number.
+func (u *usage) replicas(id chain.StoreID) int {
+	return int(u.index.replicas[id] + u.data.replicas[id])
+}
