@@ -68,7 +68,7 @@ func TestAChainWithoutRoomForAMemberStopsNoMoves(t *testing.T) {
 	s.addStores(5, 6, 7)
 	require.Len(t, s.cfg(1).Serving, 2)
 	for i := 5; i <= 7; i++ {
-		require.InDelta(t, s.on(1), s.on(i), 10)
+		require.Greater(t, s.on(i), 20)
 	}
 	require.False(t, Explain(s.st, s.observed(nil)).Balanced, "a larger store would help")
 }

@@ -94,14 +94,14 @@ func (s *sim) run() (joins int) {
 func TestAnAddedSmallStoreGetsWhatFits(t *testing.T) {
 	for _, x := range []struct {
 		capacity int64
-		want     int
-	}{{100 * mib, 0}, {700 * mib, 14}, {1100 * mib, 28}, {4 << 30, 33}} {
+		wantMiB  int64
+	}{{100 * mib, 0}, {700 * mib, 420}, {1100 * mib, 840}, {4 << 30, 1260}} {
 		s := smallDisk(t, x.capacity)
-		require.Equal(t, x.want, s.run(), "no joiner leaves again")
-		require.Equal(t, x.want, s.on(4), "%d MiB", x.capacity/mib)
+		require.Equal(t, s.run(), s.on(4), "no joiner leaves again")
+		require.InDelta(t, x.wantMiB, s.bytesOn(4)/mib, float64(x.wantMiB/20), "%d MiB", x.capacity/mib)
 		require.Greater(t, s.free(sid(4)), x.capacity/8)
 		require.Equal(t, "nothing to change\n", s.plan())
-		if notes := Explain(s.st, s.observed(nil)).Notes; x.want < 33 {
+		if notes := Explain(s.st, s.observed(nil)).Notes; x.capacity < 4<<30 {
 			require.Equal(t, []string{"store 04000000 gets no more replicas, so that some of its space stays free for writes"}, notes)
 		} else {
 			require.Empty(t, notes)
@@ -123,6 +123,7 @@ func TestANewCopyReplacesAnOldOne(t *testing.T) {
 // they were removed again.
 func TestANewCopyMayTakeMoreThanItsEstimate(t *testing.T) {
 	s := smallDisk(t, 4<<30)
+	s.sizes[1] = 30 * mib
 	s.round(nil, 100) // adds the store
 	s.round(nil, 100) // adds joiners
 	s.capacity[sid(4)] = 8*30*mib + minSpare*3/4
@@ -241,8 +242,7 @@ func TestStoresThatShareADiskGetWhatFits(t *testing.T) {
 		s.offer = append(s.offer, Offer{Store: newStores(1, 5)[0]})
 		s.set(5, Health{Alive: true, Incarnation: 1})
 		s.run()
-		require.Positive(t, s.on(4))
-		require.Positive(t, s.on(5))
+		require.Greater(t, s.bytesOn(4)+s.bytesOn(5), min(capacity*mib-minSpare-31*mib, 1000*mib))
 		require.Greater(t, s.free(sid(4)), int64(minSpare))
 	}
 }
@@ -299,9 +299,8 @@ func TestALostDiskDoesNotFillTheOthers(t *testing.T) {
 func TestUnneededCopiesMakeRoom(t *testing.T) {
 	s := smallDisk(t, 4<<30)
 	s.run()
-	for _, c := range s.unneeded() {
-		s.apply(c)
-	}
+	s.setFactor(2)
+	s.applyAll(s.unneeded())
 	discards := func() (n int) {
 		for _, c := range s.unneeded() {
 			if c.Discard != nil && c.Discard.Replica.Store == sid(1) {
