@@ -24,6 +24,8 @@ type adminFlags struct {
 	settings *settings
 	dir, ca  string
 	timeout  time.Duration
+	// cached is the client, once it has been built. A command may remove the very directory that has its keys.
+	cached *admin.Client
 }
 
 // adminHelp is the last paragraph in the help of each of these commands.
@@ -44,6 +46,17 @@ func addAdminFlags(c *cobra.Command, env environment) *adminFlags {
 
 // client returns a client for the admin listener, with its keys and TLS configuration.
 func (f *adminFlags) client() (admin.Client, error) {
+	if f.cached == nil {
+		c, err := f.newClient()
+		if err != nil {
+			return c, err
+		}
+		f.cached = &c
+	}
+	return *f.cached, nil
+}
+
+func (f *adminFlags) newClient() (admin.Client, error) {
 	l, err := f.settings.load(nil)
 	if err != nil {
 		return admin.Client{}, usage(err)

@@ -232,7 +232,7 @@ func (b *benchFlags) report(env environment, rep bench.Report) error {
 		return err
 	}
 	if len(rep.Targets) == 2 {
-		if err := writeComparison(env, rep); err != nil {
+		if err := writeComparison(&output{w: env.stdout}, rep); err != nil {
 			return err
 		}
 	}

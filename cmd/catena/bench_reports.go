@@ -11,7 +11,8 @@ import (
 )
 
 func benchCompareCommand(env environment) *cobra.Command {
-	return &cobra.Command{
+	var out *output
+	c := &cobra.Command{
 		Use: "compare A.json [B.json]", Short: "Print the ratios of two reports, or of the two endpoints in one",
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) < 1 || len(args) > 2 {
@@ -24,12 +25,14 @@ func benchCompareCommand(env environment) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return writeComparison(env, reports...)
+			return writeComparison(out, reports...)
 		},
 	}
+	out = addOutput(c, env)
+	return c
 }
 
-func writeComparison(env environment, reports ...bench.Report) error {
+func writeComparison(out *output, reports ...bench.Report) error {
 	nameA, nameB, x, y, paired, err := bench.Sides(reports...)
 	if err != nil {
 		return err
@@ -38,8 +41,11 @@ func writeComparison(env environment, reports ...bench.Report) error {
 	if len(ratios) == 0 {
 		return errors.New("the reports have no operation in common")
 	}
-	fmt.Fprintf(env.stdout, "\nratios B/A: A is %s, B is %s\n", nameA, nameB)
-	return bench.WriteRatios(env.stdout, "A", "B", ratios)
+	if out.asJSON {
+		return printJSON(out.w, map[string]any{"a": nameA, "b": nameB, "ratios": ratios})
+	}
+	fmt.Fprintf(out.w, "\nratios B/A: A is %s, B is %s\n", nameA, nameB)
+	return bench.WriteRatios(out.w, "A", "B", ratios)
 }
 
 func benchPlotCommand(env environment) *cobra.Command {

@@ -40,11 +40,11 @@ func bucketCommand(env environment) *cobra.Command {
 
 // rewindCommand adds flags and RunE to c, which takes one or two bucket names.
 func rewindCommand(env environment, buckets int, c *cobra.Command) *cobra.Command {
-	f := &rewindFlags{env: env}
+	f := &rewindFlags{env: env, progress: newProgress(env)}
 	c.Long += rewindHelp + adminHelp
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if len(args) != buckets || f.in.At == "" {
-			return usage(fmt.Errorf("want %s %s; see %s --help", c.Parent().CommandPath(), c.Use, c.CommandPath()))
+			return wrongArgs(c)
 		}
 		if f.in.Bucket = args[0]; buckets == 2 {
 			f.in.Into = args[1]
@@ -73,10 +73,11 @@ func rewindCommand(env environment, buckets int, c *cobra.Command) *cobra.Comman
 }
 
 type rewindFlags struct {
-	env    environment
-	flags  *adminFlags
-	in     admin.RewindRequest
-	asJSON bool
+	env      environment
+	flags    *adminFlags
+	in       admin.RewindRequest
+	asJSON   bool
+	progress *progress
 }
 
 func (f *rewindFlags) run(ctx context.Context) error {
@@ -85,6 +86,7 @@ func (f *rewindFlags) run(ctx context.Context) error {
 		run = f.preview
 	}
 	out, err := run(ctx)
+	f.progress.clear()
 	if err != nil {
 		return err
 	}
@@ -111,6 +113,7 @@ func (f *rewindFlags) send(ctx context.Context, in admin.RewindRequest) (out adm
 		if !errors.Is(err, admin.ErrUnavailable) || try == rewindAttempts {
 			return out, err
 		}
+		f.progress.clear()
 		fmt.Fprintf(f.env.stderr, "retrying: %s\n", printable(err.Error(), ""))
 		select {
 		case <-ctx.Done():
@@ -183,7 +186,7 @@ func (f *rewindFlags) counts(r *admin.Rewind) string {
 
 func (f *rewindFlags) printProgress(r *admin.Rewind) {
 	if !r.Done {
-		fmt.Fprintf(f.env.stderr, "keys up to %.80q: %s\n", r.After, f.counts(r))
+		f.progress.show(fmt.Sprintf("keys up to %.80q: %s", r.After, f.counts(r)))
 	}
 }
 

@@ -2,9 +2,7 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
-	"io"
 	"slices"
 	"text/tabwriter"
 	"time"
@@ -137,11 +135,4 @@ func formatObjectSize(n int64) string {
 		v /= 1024
 	}
 	return fmt.Sprintf("%.1f%ciB", v, "KMGTPE"[unit])
-}
-
-// printJSON prints a value as indented JSON.
-func printJSON(w io.Writer, v any) error {
-	e := json.NewEncoder(jsonEscaper{w})
-	e.SetIndent("", "  ")
-	return e.Encode(v)
 }

@@ -1,10 +1,10 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -13,7 +13,7 @@ import (
 )
 
 func factorCommand(env environment) *cobra.Command {
-	f := &factorFlags{env: env}
+	f := &factorFlags{}
 	c := &cobra.Command{
 		Use: "factor [N]", Short: "Show or change the number of copies",
 		Long: "Without N, print the replication factor. With N, describe the effects and change it. The chains then gain or lose\n" +
@@ -27,7 +27,7 @@ func factorCommand(env environment) *cobra.Command {
 		},
 		RunE: f.run,
 	}
-	f.flags = addAdminFlags(c, env)
+	f.flags, f.out = addAdminFlags(c, env), addOutput(c, env)
 	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "only print the effects")
 	c.Flags().BoolVar(&f.accept, "i-accept-data-loss", false, "required for a factor of 1, and for a lower one while a disk has returned damaged data")
 	c.Flags().DurationVar(&f.wait, "wait", 0, "wait up to this long until all chains have the new factor; the exit code is 1 if they do not")
@@ -35,7 +35,7 @@ func factorCommand(env environment) *cobra.Command {
 }
 
 type factorFlags struct {
-	env            environment
+	out            *output
 	flags          *adminFlags
 	dryRun, accept bool
 	wait           time.Duration
@@ -45,10 +45,10 @@ func (f *factorFlags) run(c *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return f.flags.call(c.Context(), func(ctx context.Context, cl admin.Client) error {
 			st, err := cl.Status(ctx)
-			if err == nil {
-				fmt.Fprintln(f.env.stdout, st.Factor)
+			if err != nil {
+				return err
 			}
-			return err
+			return f.out.print(map[string]int{"factor": st.Factor}, fmt.Sprintln(st.Factor))
 		})
 	}
 	to, err := strconv.Atoi(args[0])
@@ -59,7 +59,10 @@ func (f *factorFlags) run(c *cobra.Command, args []string) error {
 	if err != nil || f.dryRun || f.wait <= 0 {
 		return err
 	}
-	return f.follow(c.Context(), to)
+	ctx, cancel := context.WithTimeout(c.Context(), f.wait)
+	defer cancel()
+	_, err = f.flags.await(ctx, f.out, hasFactor(to))
+	return err
 }
 
 // change prints the effects of the new factor, then sets it. The server refuses the change if
@@ -74,48 +77,30 @@ func (f *factorFlags) change(ctx context.Context, cl admin.Client, to int) error
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(f.env.stdout, "factor %d to %d\n", preview.From, preview.To)
-	for _, line := range preview.Effects {
-		fmt.Fprintln(f.env.stdout, line)
-	}
+	effects := fmt.Sprintf("factor %d to %d\n%s\n", preview.From, preview.To, strings.Join(preview.Effects, "\n"))
 	if f.dryRun || preview.From == preview.To {
-		return nil
+		return f.out.print(preview, effects)
 	}
-	in.DryRun = false
-	if _, err := cl.Factor(ctx, in); err != nil {
+	if err := f.out.text(effects); err != nil {
 		return err
 	}
-	fmt.Fprintln(f.env.stdout, "factor changed; `catena status` shows when the chains have it")
-	return nil
+	in.DryRun = false
+	done, err := cl.Factor(ctx, in)
+	if err != nil {
+		return err
+	}
+	return f.out.print(done, "factor changed; `catena status` shows when the chains have it\n")
 }
 
-// follow waits until every chain has as many members as the factor.
-func (f *factorFlags) follow(ctx context.Context, to int) error {
-	ctx, cancel := context.WithTimeout(ctx, f.wait)
-	defer cancel()
-	t := time.NewTicker(500 * time.Millisecond)
-	defer t.Stop()
-	var unfinished error // why the change is not complete
-	for {
-		var st admin.Status
-		err := f.flags.call(ctx, func(ctx context.Context, cl admin.Client) (err error) { st, err = cl.Status(ctx); return err })
+// hasFactor returns the goal that every chain has as many members as the factor.
+func hasFactor(to int) goal {
+	return func(st admin.Status) (outcome, error) {
 		switch {
-		case err != nil && ctx.Err() != nil: // the end of the wait has interrupted the call
-			return cmp.Or(unfinished, err)
-		case err != nil:
-			unfinished = err
 		case st.Factor != to:
-			return fmt.Errorf("the factor was changed again meanwhile, to %d", st.Factor)
-		case st.Below+st.Above == 0:
-			fmt.Fprintf(f.env.stdout, "all %d chains have %d members\n", st.Chains, to)
-			return nil
-		default:
-			unfinished = fmt.Errorf("after %s, %d chains still have too few members and %d too many; the change continues", f.wait, st.Below, st.Above)
+			return outcome{}, fmt.Errorf("the factor was changed again meanwhile, to %d", st.Factor)
+		case st.Below+st.Above > 0:
+			return outcome{pending: fmt.Sprintf("%d chains still have too few members and %d too many", st.Below, st.Above)}, nil
 		}
-		select {
-		case <-ctx.Done():
-			return unfinished
-		case <-t.C:
-		}
+		return outcome{result: fmt.Sprintf("all %d chains have %d members\n", st.Chains, to)}, nil
 	}
 }

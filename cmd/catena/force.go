@@ -15,6 +15,7 @@ import (
 
 func forceCommand(env environment) *cobra.Command {
 	var flags *adminFlags
+	var out *output
 	var reason string
 	var accept, withoutNewer bool
 	c := &cobra.Command{
@@ -40,11 +41,11 @@ func forceCommand(env environment) *cobra.Command {
 			}
 			in.WithoutNewer = withoutNewer
 			return flags.call(c.Context(), func(ctx context.Context, cl admin.Client) error {
-				return force(ctx, env, cl, in, args[1])
+				return force(ctx, out, cl, in, args[1])
 			})
 		},
 	}
-	flags = addAdminFlags(c, env)
+	flags, out = addAdminFlags(c, env), addOutput(c, env)
 	c.Flags().StringVar(&reason, "reason", "", "why this is necessary; kept permanently")
 	c.Flags().BoolVar(&withoutNewer, "without-newer", false, "confirm that newer replicas on absent stores are lost for good")
 	c.Flags().BoolVar(&accept, "i-accept-data-loss", false, "confirm that acknowledged writes may be lost")
@@ -71,7 +72,7 @@ func forceRequest(id, reason string, accept bool) (admin.ForceRequest, error) {
 
 // force sends the request with the chain's current epoch. If the chain changes meanwhile, the
 // server refuses it.
-func force(ctx context.Context, env environment, cl admin.Client, in admin.ForceRequest, replica string) error {
+func force(ctx context.Context, out *output, cl admin.Client, in admin.ForceRequest, replica string) error {
 	st, err := cl.Status(ctx)
 	if err != nil {
 		return err
@@ -84,12 +85,11 @@ func force(ctx context.Context, env environment, cl admin.Client, in admin.Force
 		return err
 	}
 	in.Epoch = c.Epoch
-	out, err := cl.Force(ctx, in)
+	res, err := cl.Force(ctx, in)
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(env.stdout, "chain %d restarts from %s after epoch %s\nrecorded: %s\n", in.Chain, in.Replica, in.Epoch, out.Recorded)
-	return nil
+	return out.print(res, fmt.Sprintf("chain %d restarts from %s after epoch %s\nrecorded: %s\n", in.Chain, in.Replica, in.Epoch, res.Recorded))
 }
 
 // findChain returns the status of a chain. The server lists only chains with a problem.

@@ -12,8 +12,15 @@ import (
 	"catena/cmd/internal/admin"
 )
 
+// health is the result of `catena healthcheck --json`.
+type health struct {
+	Ready  bool   `json:"ready"`
+	Reason string `json:"reason,omitempty"`
+}
+
 func healthcheckCommand(env environment) *cobra.Command {
 	var s *settings
+	var out *output
 	var timeout time.Duration
 	c := &cobra.Command{
 		Use: "healthcheck", Short: "Check whether the server is ready, for container images",
@@ -29,16 +36,15 @@ func healthcheckCommand(env environment) *cobra.Command {
 			defer cancel()
 			err = admin.Check(ctx, l.Admin)
 			if errors.Is(err, syscall.ECONNREFUSED) {
-				return fmt.Errorf("not ready: %w: the server does not run, or has another --admin address", err)
+				err = fmt.Errorf("%w: the server does not run, or has another --admin address", err)
 			}
 			if err != nil {
-				return fmt.Errorf("not ready: %w", err)
+				return errors.Join(fmt.Errorf("not ready: %w", err), out.print(health{Reason: err.Error()}, ""))
 			}
-			fmt.Fprintln(env.stdout, "ready")
-			return nil
+			return out.print(health{Ready: true}, "ready\n")
 		},
 	}
-	s = addSettings(c, env, "admin")
+	s, out = addSettings(c, env, "admin"), addOutput(c, env)
 	c.Flags().DurationVar(&timeout, "timeout", 5*time.Second, "how long to wait for the response")
 	return c
 }

@@ -14,7 +14,8 @@ import (
 )
 
 func keysCommand(env environment) *cobra.Command {
-	return &cobra.Command{
+	var out *output
+	c := &cobra.Command{
 		Use: "keys DIR...", Short: "Print the access key and the secret key from a data directory",
 		Long: "Print the keys as two shell commands, for `eval $(catena keys DIR)`. Given several directories, print the newest keys.\n" +
 			"The server may be running.",
@@ -29,10 +30,15 @@ func keysCommand(env environment) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if out.asJSON {
+				return printJSON(env.stdout, map[string]string{"access_key": k.Access, "secret_key": k.Secret})
+			}
 			fmt.Fprintf(env.stdout, "export AWS_ACCESS_KEY_ID=%s\nexport AWS_SECRET_ACCESS_KEY=%s\n", shellQuote(k.Access), shellQuote(k.Secret))
 			return nil
 		},
 	}
+	out = addOutput(c, env)
+	return c
 }
 
 // readKeys returns the newest keys in the data directories.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 
 	"github.com/spf13/cobra"
@@ -95,7 +96,7 @@ func newRoot(env environment) *cobra.Command {
 	addGroup(root, "Run a server:", serverCommand(env), configCommand(env), keysCommand(env), healthcheckCommand(env))
 	addGroup(root, "Run a single role in a cluster:", masterCommand(env), objectdCommand(env), s3apiCommand(env))
 	addGroup(root, "Operate a running server:", statusCommand(env), tokenCommand(env), factorCommand(env), upgradeCommand(env), quarantineCommand(env), forceCommand(env))
-	addGroup(root, "Grow and shrink a cluster:", storeCommand(env))
+	addGroup(root, "Grow and shrink a cluster:", storeCommand(env), nodeCommand(env), planCommand(env))
 	addGroup(root, "Work with buckets:", duCommand(env), bucketCommand(env))
 	root.AddCommand(benchCommand(env), versionCommand(env), probeCommand())
 	return root
@@ -116,6 +117,24 @@ func noSubcommand(c *cobra.Command, args []string) error {
 		return usage(fmt.Errorf("unknown command %q; see %s --help", args[0], c.CommandPath()))
 	}
 	return nil
+}
+
+// anyNumber is the limit for wantArgs if there is none.
+const anyNumber = math.MaxInt
+
+// wantArgs rejects fewer than least and more than most arguments.
+func wantArgs(least, most int) cobra.PositionalArgs {
+	return func(c *cobra.Command, args []string) error {
+		if len(args) < least || len(args) > most {
+			return wrongArgs(c)
+		}
+		return nil
+	}
+}
+
+// wrongArgs returns an error that shows the syntax of a subcommand.
+func wrongArgs(c *cobra.Command) error {
+	return usage(fmt.Errorf("want %s %s; see %s --help", c.Parent().CommandPath(), c.Use, c.CommandPath()))
 }
 
 // noArgs rejects any argument.

@@ -68,12 +68,12 @@ func (o *operator) NewToken(ttl time.Duration, roles chain.Roles) (string, error
 }
 
 // Upgrade implements admin.Cluster.
-func (o *operator) Upgrade(ctx context.Context) (admin.UpgradeResponse, error) {
+func (o *operator) Upgrade(ctx context.Context, without []chain.NodeID) (admin.UpgradeResponse, error) {
 	srv := o.server.Load()
 	if srv == nil {
 		return admin.UpgradeResponse{}, admin.ErrUnavailable
 	}
-	from, to, err := srv.Operator.Upgrade(ctx, nil)
+	from, to, err := srv.Operator.Upgrade(ctx, without)
 	if err == nil {
 		srv.awaitFeature(ctx, to)
 	}

@@ -55,6 +55,7 @@ func (o *operator) Status(ctx context.Context) (admin.Status, error) {
 		}
 	}
 	out.MissingReads, out.CopySeconds = total.MissingReads, copySeconds(st.ToCopy, total.Copied, total.CopyRate)
+	addPlacement(&out, &st)
 	out.Expiry = expiryOf(total.Expiry)
 	for i := range st.Below {
 		out.Trouble = append(out.Trouble, chainFor(&st.Below[i]))

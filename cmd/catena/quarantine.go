@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -81,9 +80,7 @@ func quarantineListCommand(env environment) *cobra.Command {
 					return err
 				}
 				if asJSON {
-					e := json.NewEncoder(env.stdout)
-					e.SetIndent("", "  ")
-					return e.Encode(q)
+					return printJSON(env.stdout, q)
 				}
 				if err := printQuarantine(env.stdout, q, in.Selector); err != nil {
 					return err
@@ -185,6 +182,7 @@ func copiesOf(n int, bytes int64) string {
 
 func quarantineDropCommand(env environment) *cobra.Command {
 	var flags *adminFlags
+	var out *output
 	var in admin.DropRequest
 	c := &cobra.Command{
 		Use: "drop (--all | --store STORE | --chain N | --chunk CHUNK)", Short: "Drop copies in quarantine now, to free their space",
@@ -199,14 +197,18 @@ func quarantineDropCommand(env environment) *cobra.Command {
 				if in.Store, err = findStore(ctx, cl, in.Store); err != nil {
 					return err
 				}
-				if err := dropCopies(ctx, env.stdout, cl, in); err != nil {
+				res, err := dropCopies(ctx, cl, in)
+				if err != nil {
+					return err
+				}
+				if err := out.print(res, droppedText(in, res)); err != nil || out.asJSON {
 					return err
 				}
 				return printLeftovers(ctx, env.stdout, cl)
 			})
 		},
 	}
-	flags = addAdminFlags(c, env)
+	flags, out = addAdminFlags(c, env), addOutput(c, env)
 	addSelector(c, &in.Selector)
 	c.Flags().BoolVar(&in.All, "all", false, "drop all copies in quarantine")
 	c.Flags().BoolVar(&in.DryRun, "dry-run", false, "only print what would be dropped")
@@ -215,30 +217,36 @@ func quarantineDropCommand(env environment) *cobra.Command {
 }
 
 // dropCopies repeats the request until no copy is left, because one request drops only as many
-// copies as fit in its timeout.
-func dropCopies(ctx context.Context, w io.Writer, cl admin.Client, in admin.DropRequest) error {
+// copies as fit in its timeout. It returns the last response, with the sums of all.
+func dropCopies(ctx context.Context, cl admin.Client, in admin.DropRequest) (admin.DropResponse, error) {
 	copies, bytes := 0, int64(0)
 	for {
 		out, err := cl.Drop(ctx, in)
 		if err != nil {
-			return err
+			return out, err
 		}
 		copies, bytes = copies+out.Copies, bytes+out.Bytes
 		switch {
 		case out.Copies == 0 && out.Left > 0:
-			return fmt.Errorf("dropped %s, then no more within the time of a request: try again (copies left: %d)", copiesOf(copies, bytes), out.Left)
-		case copies == 0:
-			fmt.Fprintln(w, noCopies(in.Selector))
-			return nil
-		case in.DryRun:
-			fmt.Fprintf(w, "would drop %s, which frees at most that much\n", copiesOf(copies, bytes))
-			if n := len(out.BelowFactor); n > 0 {
-				fmt.Fprintf(w, "chains that lack a member: %d. Dropping their copies requires --i-accept-data-loss\n", n)
-			}
-			return nil
-		case out.Left == 0:
-			fmt.Fprintf(w, "dropped %s; their space is free in a moment, except where chunks in use share it\n", copiesOf(copies, bytes))
-			return nil
+			return out, fmt.Errorf("dropped %s, then no more within the time of a request: try again (copies left: %d)", copiesOf(copies, bytes), out.Left)
+		case in.DryRun || out.Left == 0:
+			out.Copies, out.Bytes = copies, bytes
+			return out, nil
 		}
 	}
+}
+
+// droppedText describes the result of dropCopies.
+func droppedText(in admin.DropRequest, res admin.DropResponse) string {
+	switch {
+	case res.Copies == 0:
+		return noCopies(in.Selector) + "\n"
+	case !in.DryRun:
+		return fmt.Sprintf("dropped %s; their space is free in a moment, except where chunks in use share it\n", copiesOf(res.Copies, res.Bytes))
+	}
+	text := fmt.Sprintf("would drop %s, which frees at most that much\n", copiesOf(res.Copies, res.Bytes))
+	if n := len(res.BelowFactor); n > 0 {
+		text += fmt.Sprintf("chains that lack a member: %d. Dropping their copies requires --i-accept-data-loss\n", n)
+	}
+	return text
 }

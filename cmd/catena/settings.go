@@ -186,6 +186,7 @@ func configCommand(env environment) *cobra.Command {
 		},
 	}
 	s = addSettings(c, env)
+	out := addOutput(c, env)
 	s.show = func(l config.Loaded) error {
 		for _, w := range l.Warnings {
 			fmt.Fprintln(env.stderr, "warning:", w)
@@ -194,6 +195,9 @@ func configCommand(env environment) *cobra.Command {
 			if abs, err := filepath.Abs(d); err == nil && d != "" {
 				l.Dirs[i] = abs
 			}
+		}
+		if out.asJSON {
+			return printJSON(env.stdout, l.Effective())
 		}
 		return l.Print(env.stdout)
 	}

@@ -85,6 +85,9 @@ func printStatus(w io.Writer, st admin.Status, all bool) error {
 	}
 	printExpiry(&b, st.Expiry)
 	printPlan(&b, st)
+	if st.Paused {
+		b.WriteString(pausedNote)
+	}
 	for _, f := range st.Forced {
 		fmt.Fprintf(&b, "forced: chain %d was restarted from %s in epoch %s: %s\n", f.Chain, f.Replica, f.Epoch, f.Reason)
 	}

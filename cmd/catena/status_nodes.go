@@ -28,11 +28,7 @@ func printNodes(b *strings.Builder, st admin.Status) {
 	t := tabwriter.NewWriter(b, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(t, "  node\thost\taddress\troles\tvoter\tstate")
 	for _, n := range st.Nodes {
-		voter := "no"
-		if n.Voter {
-			voter = "yes"
-		}
-		fmt.Fprintf(t, "  %.8s\t%s\t%s\t%s\t%s\t%s\n", n.ID, n.Host, n.Address, strings.Join(n.Roles, ","), voter, nodeState(n))
+		fmt.Fprintf(t, "  %.8s\t%s\t%s\t%s\t%s\t%s\n", n.ID, n.Host, n.Address, strings.Join(n.Roles, ","), yesNo(n.Voter), nodeState(n))
 	}
 	_ = t.Flush() // into memory
 	for _, n := range st.Nodes {
@@ -49,7 +45,9 @@ func printNodes(b *strings.Builder, st admin.Status) {
 	}
 }
 
-func nodeState(n admin.Node) string {
+func nodeState(n admin.Node) string { return withIntent(nodeHealth(n), n.Intent, n.Drained) }
+
+func nodeHealth(n admin.Node) string {
 	switch {
 	case !n.Alive:
 		return "absent: " + cmp.Or(n.Reason, "no response")

@@ -24,6 +24,9 @@ func printStores(b *strings.Builder, st admin.Status) {
 	fmt.Fprintln(t, "  store\tstate\tchains\tused\tfree\tsize\tdevice\tdirectory\t")
 	hidden, replaced, mayHelp := 0, false, replacedMayHelp(st)
 	for _, s := range st.Stores {
+		if s.Removed {
+			continue
+		}
 		replaced = replaced || s.State == "replaced"
 		if s.State == "replaced" && s.OnlyCopy == 0 && !beingReplaced(s, st) && !mayHelp {
 			hidden++
@@ -196,7 +199,32 @@ func adviceText(s admin.Store) string {
 	return strings.Join(parts, "\n    ") + "\n"
 }
 
+// stateText returns the health of a store, and what an operator wants of it.
 func stateText(s admin.Store) string {
+	if s.Removed {
+		return "removed"
+	}
+	return withIntent(healthText(s), s.Intent, s.Drained)
+}
+
+// withIntent puts the intent of a store or node before its health. Good health then needs no mention.
+func withIntent(health, intent string, drained bool) string {
+	word := "draining"
+	switch {
+	case intent == "":
+		return health
+	case intent == admin.ActionRemove:
+		word = "removing"
+	case drained:
+		word = "drained"
+	}
+	if health == "live" || health == "alive" {
+		return word
+	}
+	return word + ", " + health
+}
+
+func healthText(s admin.Store) string {
 	switch {
 	case s.State != "live":
 		return s.State

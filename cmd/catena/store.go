@@ -28,6 +28,7 @@ func storeCommand(env environment) *cobra.Command {
 		Args: noSubcommand,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
+	c.AddCommand(storeListCommand(env), storeDrainCommand(env), storeRemoveCommand(env))
 	return c
 }
 

@@ -23,6 +23,7 @@ func tokenCommand(env environment) *cobra.Command {
 
 func tokenCreateCommand(env environment) *cobra.Command {
 	var flags *adminFlags
+	var out *output
 	var ttl time.Duration
 	var roles string
 	c := &cobra.Command{
@@ -37,15 +38,15 @@ func tokenCreateCommand(env environment) *cobra.Command {
 				return usage(fmt.Errorf("token: %w", err))
 			}
 			return flags.call(c.Context(), func(ctx context.Context, cl admin.Client) error {
-				out, err := cl.Token(ctx, in)
-				if err == nil {
-					fmt.Fprintln(env.stdout, out.Token)
+				res, err := cl.Token(ctx, in)
+				if err != nil {
+					return err
 				}
-				return err
+				return out.print(res, res.Token+"\n")
 			})
 		},
 	}
-	flags = addAdminFlags(c, env)
+	flags, out = addAdminFlags(c, env), addOutput(c, env)
 	c.Flags().DurationVar(&ttl, "ttl", time.Hour, fmt.Sprintf("how long the token admits nodes, at most %.0fh", admin.MaxTokenTTL.Hours()))
 	c.Flags().StringVar(&roles, "roles", chain.AllRoles.String(), "the `roles` that a node may have, separated by commas")
 	return c

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"runtime"
 	"runtime/debug"
@@ -9,30 +10,51 @@ import (
 )
 
 func versionCommand(env environment) *cobra.Command {
-	return &cobra.Command{
+	var out *output
+	c := &cobra.Command{
 		Use: "version", Short: "Print the version of this binary", Args: noArgs,
 		RunE: func(*cobra.Command, []string) error {
-			_, err := fmt.Fprintln(env.stdout, versionLine())
-			return err
+			return out.print(thisBuild(), versionLine()+"\n")
 		},
 	}
+	out = addOutput(c, env)
+	return c
 }
 
-// versionLine returns the module version, the commit and the toolchain of this build.
-func versionLine() string {
-	version, commit := "unreleased", "unknown commit"
+// build describes a binary.
+type build struct {
+	Version string `json:"version"`
+	// Commit is empty if it is unknown. Modified is set if the source differed from it.
+	Commit   string `json:"commit"`
+	Modified bool   `json:"modified"`
+	Go       string `json:"go"`
+	Platform string `json:"platform"`
+}
+
+func thisBuild() build {
+	b := build{Version: "unreleased", Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
 	if info, ok := debug.ReadBuildInfo(); ok {
 		if v := info.Main.Version; v != "" && v != "(devel)" {
-			version = v
+			b.Version = v
 		}
 		for _, s := range info.Settings {
 			switch {
 			case s.Key == "vcs.revision":
-				commit = s.Value
+				b.Commit = s.Value
 			case s.Key == "vcs.modified" && s.Value == "true":
-				commit += " (modified)"
+				b.Modified = true
 			}
 		}
 	}
-	return fmt.Sprintf("catena %s, %s, %s %s/%s", version, commit, runtime.Version(), runtime.GOOS, runtime.GOARCH)
+	return b
+}
+
+// versionLine returns the module version, the commit and the toolchain of this build.
+func versionLine() string {
+	b := thisBuild()
+	commit := cmp.Or(b.Commit, "unknown commit")
+	if b.Modified {
+		commit += " (modified)"
+	}
+	return fmt.Sprintf("catena %s, %s, %s %s", b.Version, commit, b.Go, b.Platform)
 }

@@ -37,6 +37,7 @@ type Cluster interface {
 	Force(context.Context, ForceRequest) error
 	Quarantined
 	Membership
+	Planner
 	Buckets
 }
 

@@ -26,6 +26,7 @@ import (
 // fakeCluster has a factor of 3 and three stores.
 type fakeCluster struct {
 	Buckets
+	Planner
 	factor int
 	forced []ForceRequest
 	err    error

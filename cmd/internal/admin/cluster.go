@@ -24,8 +24,8 @@ const MaxTokenTTL = 30 * 24 * time.Hour
 type Membership interface {
 	// NewToken returns a token that admits nodes with some of the given roles for the time ttl.
 	NewToken(ttl time.Duration, roles chain.Roles) (string, error)
-	// Upgrade raises the feature level to the newest one.
-	Upgrade(context.Context) (UpgradeResponse, error)
+	// Upgrade raises the feature level to the newest one. It ignores the releases of the nodes in without.
+	Upgrade(ctx context.Context, without []chain.NodeID) (UpgradeResponse, error)
 }
 
 // Node is a daemon of the cluster.
@@ -37,6 +37,9 @@ type Node struct {
 	// Feature is the highest feature level that its release supports.
 	Feature uint32 `json:"feature"`
 	Voter   bool   `json:"voter"`
+	// Intent and Drained are as in Store, for the node with all its stores.
+	Intent  string `json:"intent,omitempty"`
+	Drained bool   `json:"drained,omitempty"`
 	// Alive is set if the masters get its heartbeats. Reason is why they do not.
 	Alive  bool   `json:"alive"`
 	Reason string `json:"reason,omitempty"`
@@ -60,6 +63,12 @@ type TokenResponse struct {
 	Expires time.Time `json:"expires"`
 }
 
+// UpgradeRequest is the optional body of POST /v1/upgrade.
+type UpgradeRequest struct {
+	// Without has the ids of nodes that are gone for good.
+	Without []string `json:"without"`
+}
+
 // UpgradeResponse is the response to POST /v1/upgrade. Both levels are equal if the cluster had the newest.
 type UpgradeResponse struct {
 	From uint32 `json:"from"`
@@ -73,8 +82,12 @@ func (c Client) Token(ctx context.Context, in TokenRequest) (out TokenResponse, 
 }
 
 // Upgrade raises the feature level.
-func (c Client) Upgrade(ctx context.Context) (out UpgradeResponse, err error) {
-	err = c.call(ctx, http.MethodPost, PathUpgrade, nil, &out)
+func (c Client) Upgrade(ctx context.Context, in UpgradeRequest) (out UpgradeResponse, err error) {
+	var body any // an older server accepts none
+	if len(in.Without) > 0 {
+		body = in
+	}
+	err = c.call(ctx, http.MethodPost, PathUpgrade, body, &out)
 	return out, err
 }
 
@@ -115,12 +128,19 @@ func (a *API) token(_ context.Context, access string, body []byte) (any, error) 
 }
 
 func (a *API) upgrade(ctx context.Context, access string, body []byte) (any, error) {
+	var in UpgradeRequest
 	if len(body) > 0 {
-		return nil, fail(http.StatusBadRequest, "bad_request", "%s accepts no body", PathUpgrade)
+		if err := decodeStrict(body, &in); err != nil {
+			return nil, err
+		}
 	}
-	out, err := a.cfg.Cluster.Upgrade(ctx)
+	without, err := parseIDs("node", in.Without...)
+	if err != nil {
+		return nil, err
+	}
+	out, err := a.cfg.Cluster.Upgrade(ctx, without)
 	if err == nil && out.From != out.To {
-		a.cfg.Log.Warn("feature level raised", "from", out.From, "to", out.To, "access_key", access)
+		a.cfg.Log.Warn("feature level raised", "from", out.From, "to", out.To, "without", in.Without, "access_key", access)
 	}
 	return out, err
 }

@@ -17,7 +17,7 @@ func (f *fakeCluster) NewToken(ttl time.Duration, roles chain.Roles) (string, er
 	return fmt.Sprintf("secret for %s and %s", ttl, roles), f.err
 }
 
-func (f *fakeCluster) Upgrade(context.Context) (UpgradeResponse, error) {
+func (f *fakeCluster) Upgrade(context.Context, []chain.NodeID) (UpgradeResponse, error) {
 	return UpgradeResponse{From: 1, To: 2}, f.err
 }
 
@@ -37,7 +37,7 @@ func TestTokenAndUpgrade(t *testing.T) {
 		_, err := c.Token(t.Context(), in)
 		require.ErrorContains(t, err, want)
 	}
-	levels, err := c.Upgrade(t.Context())
+	levels, err := c.Upgrade(t.Context(), UpgradeRequest{})
 	require.NoError(t, err)
 	require.Equal(t, UpgradeResponse{From: 1, To: 2}, levels)
 	srv.Close()

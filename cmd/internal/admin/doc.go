@@ -7,6 +7,7 @@
 //	GET /debug/pprof/   profiling with limits, only if the listener has a loopback address
 //	GET /v1/status      masters, stores, chains and planned changes, as JSON
 //	PUT /v1/factor      change the number of copies (also POST)
+//	POST /v1/plan       show what moves; drain, remove, stop, resume, revert
 //	POST /v1/force      start a dead chain from a replica that may lack writes
 //	POST /v1/quarantine/list, /v1/quarantine/drop   copies that are no longer used
 //	POST /v1/buckets/usage    objects and bytes of buckets

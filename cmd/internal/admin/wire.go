@@ -72,6 +72,11 @@ type Status struct {
 	// PlanNotes explain why no replicas move, although some stores have fewer than others or are
 	// nearly full.
 	PlanNotes []string `json:"plan_notes,omitempty"`
+	// Moves and MoveBytes are the number of moves in the Plan of POST /v1/plan, and what they still have to copy.
+	Moves     int   `json:"moves_left,omitempty"`
+	MoveBytes int64 `json:"move_bytes_left,omitempty"`
+	// Paused is set while an operator has stopped the moves.
+	Paused bool `json:"paused,omitempty"`
 	// Forced has all forced starts.
 	Forced []Forced `json:"forced"`
 }
@@ -105,6 +110,18 @@ type Store struct {
 	// State is live, absent (away without an I/O error, so it may return with its data),
 	// failed (stopped by an I/O error, or by damaged or lost files) or replaced (permanently, by another store).
 	State string `json:"state"`
+	// Zone and Rack are its failure domains above the host. Class is ssd or empty.
+	Zone  string `json:"zone,omitempty"`
+	Rack  string `json:"rack,omitempty"`
+	Class string `json:"class,omitempty"`
+	// Intent is ActionDrain or ActionRemove if an operator wants the store empty. Drained is set once the cluster no longer
+	// needs it. Removed is set once it has left the cluster; State is then replaced.
+	Intent  string `json:"intent,omitempty"`
+	Drained bool   `json:"drained,omitempty"`
+	Removed bool   `json:"removed,omitempty"`
+	// Capacity is the size that the masters assume for it, and ReplicaBytes the size of its replicas.
+	Capacity     int64 `json:"capacity_bytes,omitempty"`
+	ReplicaBytes int64 `json:"replica_bytes,omitempty"`
 	// Alive is set if the store responds, and Full if it accepts no new copies.
 	Alive bool `json:"alive"`
 	Full  bool `json:"full"`

@@ -21,6 +21,8 @@ func wireTypes() map[string]reflect.Type {
 		"Space": reflect.TypeFor[Space](), "TotalSpace": reflect.TypeFor[TotalSpace](), "Releasing": reflect.TypeFor[Releasing](), "Chain": reflect.TypeFor[Chain](),
 		"Node": reflect.TypeFor[Node](), "TokenRequest": reflect.TypeFor[TokenRequest](), "TokenResponse": reflect.TypeFor[TokenResponse](),
 		"UpgradeResponse": reflect.TypeFor[UpgradeResponse](), "Expiry": reflect.TypeFor[Expiry](),
+		"PlanRequest": reflect.TypeFor[PlanRequest](), "ProposedStore": reflect.TypeFor[ProposedStore](), "Plan": reflect.TypeFor[Plan](),
+		"Move": reflect.TypeFor[Move](), "PlannedStore": reflect.TypeFor[PlannedStore](), "UpgradeRequest": reflect.TypeFor[UpgradeRequest](),
 		"Epoch": reflect.TypeFor[chain.Epoch](), "Forced": reflect.TypeFor[Forced](), "Problem": reflect.TypeFor[Problem](),
 		"FactorRequest": reflect.TypeFor[FactorRequest](), "FactorChange": reflect.TypeFor[FactorChange](),
 		"ForceRequest": reflect.TypeFor[ForceRequest](), "ForceResponse": reflect.TypeFor[ForceResponse](),

@@ -149,10 +149,43 @@ func (l Loaded) Print(w io.Writer) error {
 	return nil
 }
 
+// Effective is a setting in effect.
+type Effective struct {
+	// Value is a list of strings, a bool, a number or a string in the syntax of the flag. A secret is masked.
+	Value  any    `json:"value"`
+	Source string `json:"source"`
+}
+
+// Effective returns the settings that have a value, by name.
+func (l Loaded) Effective() map[string]Effective {
+	out := map[string]Effective{}
+	for _, s := range settings() {
+		v := s.value(&l.Config)
+		if v.String() == "" {
+			continue
+		}
+		e := Effective{Value: v.String(), Source: l.Sources[s.name]}
+		switch v := v.(type) {
+		case multiValue:
+			e.Value = v.Items()
+		case *boolean, *integer:
+			e.Value = v
+		}
+		if s.secret {
+			e.Value = mask
+		}
+		out[s.name] = e
+	}
+	return out
+}
+
+// mask is shown instead of a secret.
+const mask = "********"
+
 func printed(s setting, v value, source string) string {
 	switch {
 	case s.secret && v.String() != "":
-		return fmt.Sprintf("# %s: ******** # %s", s.name, source)
+		return fmt.Sprintf("# %s: %s # %s", s.name, mask, source)
 	case v.String() == "":
 		return fmt.Sprintf("# %s: # not set", s.name)
 	}

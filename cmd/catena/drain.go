@@ -1,0 +1,223 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"catena/cmd/internal/admin"
+	"catena/master"
+)
+
+// This file has the commands that drain and remove stores and nodes.
+
+const (
+	drainHelp = "The masters copy each replica to another store before they delete it here, and move a voter away. Reads and writes\n" +
+		"continue. If the disk or host is lost, they stop waiting for it and repair its chains at once. They refuse if fewer\n" +
+		"stores than the factor would remain.\n\n" +
+		"The command returns at once, and the cluster does the work. --wait follows it, and says when the hardware may go."
+	removeHelp = "\n\nA removal is a drain, after which the masters take the stores out of the cluster for good, and their node deletes\n" +
+		"their files. Until then, `catena plan revert` or `drain --cancel` undoes it."
+)
+
+func storeDrainCommand(env environment) *cobra.Command {
+	return intentCommand(env, admin.ActionDrain, storesSubject, &cobra.Command{
+		Use: "drain STORE...", Short: "Move all data off stores, and keep them in the cluster", Args: wantArgs(1, anyNumber),
+		Long: drainHelp + storeNameHelp,
+	})
+}
+
+func storeRemoveCommand(env environment) *cobra.Command {
+	return intentCommand(env, admin.ActionRemove, storesSubject, &cobra.Command{
+		Use: "remove STORE...", Short: "Move all data off stores, then take them out of the cluster", Args: wantArgs(1, anyNumber),
+		Long: drainHelp + removeHelp + storeNameHelp,
+	})
+}
+
+func nodeDrainCommand(env environment) *cobra.Command {
+	return intentCommand(env, admin.ActionDrain, nodeSubject, &cobra.Command{
+		Use: "drain NODE", Short: "Move all data and the voter off a node, and keep it in the cluster", Args: wantArgs(1, 1),
+		Long: drainHelp + nodeNameHelp,
+	})
+}
+
+func nodeRemoveCommand(env environment) *cobra.Command {
+	return intentCommand(env, admin.ActionRemove, nodeSubject, &cobra.Command{
+		Use: "remove NODE", Short: "Move all data and the voter off a node, then take it out of the cluster", Args: wantArgs(1, 1),
+		Long: drainHelp + removeHelp + nodeNameHelp,
+	})
+}
+
+// intentCommand adds flags and RunE to c, which drains or removes what resolve returns for its arguments.
+func intentCommand(env environment, action string, resolve func(admin.Status, []string) (subject, error), c *cobra.Command) *cobra.Command {
+	f := addPlanFlags(c, env)
+	f.addChangeFlags(c)
+	var cancel bool
+	if action == admin.ActionDrain {
+		c.Flags().BoolVar(&cancel, "cancel", false, "end a drain or an unfinished removal, so that replicas return")
+	}
+	c.RunE = func(c *cobra.Command, args []string) error {
+		return f.run(c.Context(), func(_ context.Context, _ admin.Client, st admin.Status) (planChange, error) {
+			s, err := resolve(st, args)
+			if cancel {
+				return s.change(st, admin.ActionCancel), err
+			}
+			return s.change(st, action), err
+		})
+	}
+	return c
+}
+
+// subject is what a command drains or removes: some stores, or a node.
+type subject struct {
+	stores []admin.Store
+	node   *admin.Node
+}
+
+func storesSubject(st admin.Status, names []string) (s subject, err error) {
+	for _, name := range names {
+		store, err := resolveStore(st, name)
+		if err != nil {
+			return subject{}, err
+		}
+		if !s.has(store) {
+			s.stores = append(s.stores, store)
+		}
+	}
+	return s, nil
+}
+
+func nodeSubject(st admin.Status, names []string) (subject, error) {
+	n, err := resolveNode(st, names[0])
+	return subject{node: &n}, err
+}
+
+// has reports whether a store belongs to the subject.
+func (s subject) has(store admin.Store) bool {
+	return s.node != nil && store.Node == s.node.ID || slices.ContainsFunc(s.stores, func(o admin.Store) bool { return o.ID == store.ID })
+}
+
+// change returns the change that applies an action to the subject.
+func (s subject) change(st admin.Status, action string) planChange {
+	c := planChange{request: admin.PlanRequest{Action: action}, goal: planFinished}
+	var names []string
+	noun, args := "store", ""
+	for _, store := range s.stores {
+		c.request.Stores = append(c.request.Stores, store.ID)
+		names, args = append(names, storeName(st, store)), fmt.Sprintf("%s %.8s", args, store.ID)
+	}
+	if s.node != nil {
+		c.request.Node = s.node.ID
+		noun, names, args = "node", []string{nodeName(*s.node)}, fmt.Sprintf(" %.8s", s.node.ID)
+	}
+	name := noun + " " + strings.Join(names, ", ")
+	switch action {
+	case admin.ActionCancel:
+		c.title, c.command = "using "+name+" again", "catena "+noun+" drain --cancel"+args
+	case admin.ActionDrain:
+		c.title, c.command, c.goal = "draining "+name, "catena "+noun+" drain"+args, s.goal(st, false)
+	case admin.ActionRemove:
+		c.title, c.command, c.goal = "removing "+name, "catena "+noun+" remove"+args, s.goal(st, true)
+	}
+	return c
+}
+
+// errCancelled ends the wait for a drain or removal that the masters no longer have.
+var errCancelled = errors.New("somebody has cancelled or reverted the change; the hardware is still in use")
+
+// goal returns the goal that the subject is drained, or removed. before is the status from before the change.
+func (s subject) goal(before admin.Status, remove bool) goal {
+	return func(st admin.Status) (outcome, error) {
+		if s.node != nil {
+			return nodeOutcome(*s.node, st, remove)
+		}
+		return s.storesOutcome(before, st, remove)
+	}
+}
+
+func (s subject) storesOutcome(before, st admin.Status, remove bool) (out outcome, err error) {
+	for _, old := range s.stores {
+		i := slices.IndexFunc(st.Stores, func(o admin.Store) bool { return o.ID == old.ID })
+		name := "store " + storeName(before, old) // the node forgets the directory of a removed store
+		switch {
+		case i < 0:
+			out.pending = name + " is unknown to the masters"
+		case st.Stores[i].Removed:
+			out.result += name + " is removed: it is safe to unplug its disk\n"
+		case st.Stores[i].Intent == "":
+			return out, errCancelled
+		case st.Stores[i].Drained && !remove:
+			out.result += fmt.Sprintf("%s is drained: it is safe to unplug its disk\n  if the disk does not come back: catena store remove %.8s\n", name, old.ID)
+		case out.pending == "":
+			out.pending = fmt.Sprintf("store %.8s %s", old.ID, cmp.Or(storeNeededFor(st, st.Stores[i]), "is about to be removed"))
+		}
+	}
+	return out, nil
+}
+
+func nodeOutcome(old admin.Node, st admin.Status, remove bool) (out outcome, err error) {
+	i := slices.IndexFunc(st.Nodes, func(n admin.Node) bool { return n.ID == old.ID })
+	switch name := "node " + nodeName(old); {
+	case i < 0:
+		out.result = name + " is removed: it is safe to switch it off\n"
+	case st.Nodes[i].Intent == "":
+		return out, errCancelled
+	case st.Nodes[i].Drained && !remove:
+		out.result = fmt.Sprintf("%s is drained: it is safe to switch it off\n  if it does not come back: catena node remove %.8s\n", name, old.ID)
+	default:
+		out.pending = fmt.Sprintf("node %.8s %s", old.ID, cmp.Or(nodeNeededFor(st, st.Nodes[i]), "is about to be removed"))
+	}
+	if out.pending == "" && slices.Contains(old.Roles, "s3api") {
+		out.result += "  first send its S3 clients to other nodes\n"
+	}
+	return out, nil
+}
+
+// storeNeededFor returns why the cluster still needs a store, as the end of a sentence, or "" if it does not.
+func storeNeededFor(st admin.Status, s admin.Store) string {
+	switch {
+	case st.Leader == "" || !knowsChains(st):
+		return "waits for a leader of the masters"
+	case s.Replicas > 0:
+		return "still has " + countOf(s.Replicas, "replica")
+	case s.OnlyCopy > 0:
+		return "still has the only copy of " + countOf(s.OnlyCopy, "chain")
+	case hasVoter(st, s):
+		return "still has a voter"
+	case s.Leftover > 0 && st.Below > 0: // what is left on it may be the only copy of a chunk
+		return "is kept while " + missingCopies(st)
+	case s.Leftover > 0 && s.Serves():
+		return "still has to delete " + countOf(s.Leftover, "moved replica")
+	case st.VotersReady < st.VotersWanted:
+		return "waits until all voters are ready"
+	}
+	return ""
+}
+
+// nodeNeededFor is like storeNeededFor.
+func nodeNeededFor(st admin.Status, n admin.Node) string {
+	if replicas, _ := nodeLoad(st, n); replicas > 0 {
+		return "still has " + countOf(replicas, "replica")
+	}
+	if n.Voter {
+		return "still has a voter"
+	}
+	for _, s := range storesOfNode(st, n) {
+		if why := storeNeededFor(st, s); why != "" {
+			return why
+		}
+	}
+	return storeNeededFor(st, admin.Store{}) // the reasons that concern the whole cluster
+}
+
+// hasVoter reports whether a voter in the directory of a store votes, or may return.
+func hasVoter(st admin.Status, s admin.Store) bool {
+	return slices.ContainsFunc(st.Masters, func(m admin.Master) bool {
+		return m.Store == s.ID && m.Role != master.RoleSpare && m.Role != master.RoleDead
+	})
+}

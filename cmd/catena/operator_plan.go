@@ -1,0 +1,94 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"slices"
+
+	"catena/chain"
+	"catena/cmd/internal/admin"
+	"catena/master"
+	"catena/master/state"
+)
+
+// This file connects the plan of the admin API to the masters' forecast.
+
+// Plan implements admin.Cluster.
+func (o *operator) Plan(ctx context.Context, in admin.PlanRequest) (admin.Plan, error) {
+	srv := o.server.Load()
+	if srv == nil {
+		return admin.Plan{}, admin.ErrUnavailable
+	}
+	p, err := proposalOf(in)
+	if err != nil {
+		return admin.Plan{}, err
+	}
+	f, err := srv.Operator.Propose(ctx, p, in.DryRun || in.Action == "")
+	if err != nil {
+		return admin.Plan{}, operatorError(err)
+	}
+	return planOf(&f), nil
+}
+
+// proposalOf converts a valid request.
+func proposalOf(in admin.PlanRequest) (p state.Proposal, err error) {
+	switch in.Action {
+	case admin.ActionDrain, admin.ActionRemove, admin.ActionCancel:
+		p.Intent = &state.SetIntent{}
+		if in.Action != admin.ActionCancel {
+			p.Intent.Intent = chain.Intent(in.Action)
+		}
+		p.Intent.Stores, p.Intent.Node, err = in.Subjects()
+	case admin.ActionAdd:
+		for i, s := range in.Add {
+			domain := [4]string{s.Zone, s.Rack, s.Host, fmt.Sprint("proposed disk ", i+1)}
+			p.Add = append(p.Add, state.ProposedStore{Domain: domain, Class: s.Class, Capacity: s.Capacity})
+		}
+	case admin.ActionFactor:
+		p.Factor = uint8(min(in.Factor, math.MaxUint8)) // the masters refuse the largest one
+	case admin.ActionStop, admin.ActionResume:
+		p.Pause = new(in.Action == admin.ActionStop)
+	case admin.ActionRevert:
+		p.Revert = true
+	}
+	return p, err
+}
+
+// planOf converts a forecast. The caller sets the time.
+func planOf(f *state.Forecast) admin.Plan {
+	out := admin.Plan{
+		Moves: []admin.Move{}, Bytes: f.Bytes, NewChains: f.NewChains, Stores: []admin.PlannedStore{},
+		Notes: append([]string{}, f.Notes...), Paused: f.Paused, Reverts: f.Reverts,
+	}
+	for _, m := range f.Moves {
+		out.Moves = append(out.Moves, admin.Move{
+			Chain: m.Chain, Kind: m.Kind.String(), From: optionalID(m.From), To: m.To.String(), Bytes: m.Bytes, Reason: m.Reason, Running: m.Running,
+		})
+	}
+	for _, s := range f.Stores {
+		out.Stores = append(out.Stores, admin.PlannedStore{
+			ID: s.ID.String(), Capacity: s.Capacity, BytesNow: s.BytesNow, BytesAfter: s.BytesAfter, ReplicasNow: s.ReplicasNow, ReplicasAfter: s.ReplicasAfter,
+		})
+	}
+	return out
+}
+
+// addPlacement adds to a status what the forecast knows, and which stores and nodes are drained. The stores of both
+// are in the same order.
+func addPlacement(out *admin.Status, st *master.Status) {
+	f := &st.Forecast
+	out.Moves, out.MoveBytes, out.Paused = len(f.Moves), f.Bytes, f.Paused
+	for i := range out.Stores {
+		a, s := &out.Stores[i], &st.Stores[i]
+		a.Zone, a.Rack, a.Class, a.Intent, a.Removed = s.Domain[0], s.Domain[1], s.Class, string(s.Intent), s.Removed
+		if j := slices.IndexFunc(f.Stores, func(o state.StoreForecast) bool { return o.ID == s.ID }); j >= 0 {
+			a.Capacity, a.ReplicaBytes = f.Stores[j].Capacity, f.Stores[j].BytesNow
+		}
+		a.Drained = a.Intent != "" && !a.Removed && storeNeededFor(*out, *a) == ""
+	}
+	for i := range out.Nodes {
+		n := &out.Nodes[i]
+		n.Drained = n.Intent != "" && nodeNeededFor(*out, *n) == ""
+	}
+}

@@ -1,0 +1,290 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"catena/chain"
+	"catena/cmd/internal/admin"
+	"catena/cmd/internal/config"
+)
+
+func planCommand(env environment) *cobra.Command {
+	c := &cobra.Command{
+		Use: "plan", Short: "Show what moves, or what a change would move; stop, resume or revert it",
+		Long: "Show the replicas that the masters will copy, how many bytes that is, how long it takes, and what each store holds before\n" +
+			"and after. The plan assumes that every copy succeeds. drain, add and factor show the plan after such a change, and\n" +
+			"change nothing. --json prints the response to POST /v1/plan.",
+		Example: "  catena plan                  # what moves now\n" +
+			"  catena plan add 4TiB         # what a new disk would get\n" +
+			"  catena plan drain --node h3  # what it takes to empty a host\n" +
+			"  catena plan wait             # follow the work to its end",
+		Args: noSubcommand,
+	}
+	f := addPlanFlags(c, env)
+	c.RunE = func(c *cobra.Command, _ []string) error { return f.runFixed(c.Context(), planChange{}) }
+	c.AddCommand(planDrainCommand(env), planAddCommand(env), planFactorCommand(env),
+		planStopCommand(env), planResumeCommand(env), planRevertCommand(env), planWaitCommand(env))
+	return c
+}
+
+// planChange is a request to the planner, with the words for it.
+type planChange struct {
+	request admin.PlanRequest
+	// title says what the change does, such as "draining store 1a2b3c4d". It is empty for the present plan.
+	title string
+	// command makes the change, after a dry run.
+	command string
+	// goal is what --wait waits for.
+	goal goal
+}
+
+// planFlags holds the flags of a command that prints a plan.
+type planFlags struct {
+	flags               *adminFlags
+	out                 *output
+	moves, dryRun, wait bool
+}
+
+func addPlanFlags(c *cobra.Command, env environment) *planFlags {
+	f := &planFlags{flags: addAdminFlags(c, env), out: addOutput(c, env)}
+	c.Long += adminHelp
+	c.Flags().BoolVar(&f.moves, "moves", false, "list every move")
+	return f
+}
+
+// addChangeFlags adds the flags of a command that starts moves.
+func (f *planFlags) addChangeFlags(c *cobra.Command) {
+	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "only print the plan")
+	c.Flags().BoolVar(&f.wait, "wait", false, "show the progress until the work is done; the exit code is 1 if it is blocked")
+}
+
+// run sends the change that prepare returns for the present status, prints the plan, and waits if it is asked to.
+func (f *planFlags) run(ctx context.Context, prepare func(context.Context, admin.Client, admin.Status) (planChange, error)) error {
+	var v planView
+	err := f.flags.call(ctx, func(ctx context.Context, cl admin.Client) (err error) {
+		if v.status, err = cl.Status(ctx); err != nil {
+			return err
+		}
+		if v.change, err = prepare(ctx, cl, v.status); err != nil {
+			return err
+		}
+		v.change.request.DryRun = f.dryRun
+		v.plan, err = cl.Plan(ctx, v.change.request)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	v.listMoves, v.waits = f.moves, f.wait && !f.dryRun
+	if err := f.out.print(v.plan, v.String()); err != nil || !v.waits {
+		return err
+	}
+	_, err = f.flags.await(ctx, f.out, v.change.goal)
+	return err
+}
+
+// runFixed is run for a change that does not depend on the status.
+func (f *planFlags) runFixed(ctx context.Context, c planChange) error {
+	return f.run(ctx, func(context.Context, admin.Client, admin.Status) (planChange, error) { return c, nil })
+}
+
+func planDrainCommand(env environment) *cobra.Command {
+	c := &cobra.Command{
+		Use: "drain (STORE... | --node NODE)", Short: "Show what a drain or removal would move",
+		Long: "Show the plan after `catena store drain` or `catena node drain`. A removal moves the same." + storeNameHelp + nodeNameHelp,
+	}
+	f := addPlanFlags(c, env)
+	f.dryRun = true
+	node := c.Flags().String("node", "", "drain this `NODE` with all its stores")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if (len(args) == 0) == (*node == "") {
+			return wrongArgs(c)
+		}
+		resolve := storesSubject
+		if *node != "" {
+			resolve, args = nodeSubject, []string{*node}
+		}
+		return f.run(c.Context(), func(_ context.Context, _ admin.Client, st admin.Status) (planChange, error) {
+			s, err := resolve(st, args)
+			return s.change(st, admin.ActionDrain), err
+		})
+	}
+	return c
+}
+
+func planAddCommand(env environment) *cobra.Command {
+	c := &cobra.Command{
+		Use: "add SIZE...", Short: "Show what new disks would get", Args: wantArgs(1, anyNumber),
+		Long: "Show the plan after the addition of one disk for each SIZE, such as 500GiB or 4TiB. The disks are in one host: by default\n" +
+			"a new one, or this one if the server runs alone.",
+	}
+	f := addPlanFlags(c, env)
+	f.dryRun = true
+	var place admin.ProposedStore
+	c.Flags().StringVar(&place.Host, "host", "", "the `host` that gets the disks")
+	c.Flags().StringVar(&place.Zone, "zone", "", "the `zone` of a new host")
+	c.Flags().StringVar(&place.Rack, "rack", "", "the `rack` of a new host")
+	c.Flags().StringVar(&place.Class, "class", "", "the `class` of the disks: "+chain.ClassSSD+", or none")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		sizes := make([]config.Size, len(args))
+		for i, arg := range args {
+			if sizes[i].Set(arg) != nil || sizes[i] < 1<<20 {
+				return usage(fmt.Errorf("plan: %q is not the size of a disk, such as 500GiB or 4TiB", arg))
+			}
+		}
+		if place.Class != "" && place.Class != chain.ClassSSD {
+			return usage(fmt.Errorf("plan: unknown class %q: want %s, or none", place.Class, chain.ClassSSD))
+		}
+		return f.run(c.Context(), func(_ context.Context, _ admin.Client, st admin.Status) (planChange, error) {
+			return addition(st, place, sizes), nil
+		})
+	}
+	return c
+}
+
+// addition returns the change that adds disks at a place. On a known host, they get its zone and rack.
+func addition(st admin.Status, place admin.ProposedStore, sizes []config.Size) planChange {
+	if len(st.Nodes) == 0 {
+		place.Host = cmp.Or(place.Host, st.Host)
+	}
+	c := planChange{request: admin.PlanRequest{Action: admin.ActionAdd}, command: "catena store add DIR, on that host"}
+	where := "host " + place.Host
+	if i := slices.IndexFunc(st.Stores, func(s admin.Store) bool { return cmp.Or(s.Host, st.Host) == place.Host && s.State != "replaced" }); i >= 0 {
+		place.Zone, place.Rack = cmp.Or(place.Zone, st.Stores[i].Zone), cmp.Or(place.Rack, st.Stores[i].Rack)
+	} else {
+		place.Host, where = cmp.Or(place.Host, "new"), "a new host"
+		c.command = "catena token create, then catena server --join on the new host"
+	}
+	for _, size := range sizes {
+		place.Capacity = int64(size)
+		c.request.Add = append(c.request.Add, place)
+	}
+	c.title = fmt.Sprintf("adding %s on %s", countOf(len(sizes), "store"), where)
+	return c
+}
+
+func planFactorCommand(env environment) *cobra.Command {
+	c := &cobra.Command{
+		Use: "factor N", Short: "Show what another number of copies would move", Args: wantArgs(1, 1),
+		Long: "Show the plan after `catena factor N`.",
+	}
+	f := addPlanFlags(c, env)
+	f.dryRun = true
+	c.RunE = func(c *cobra.Command, args []string) error {
+		n, err := strconv.Atoi(args[0])
+		if err != nil || n < 1 {
+			return usage(fmt.Errorf("plan: %q is not a number of copies (1 or more)", args[0]))
+		}
+		return f.runFixed(c.Context(), planChange{
+			request: admin.PlanRequest{Action: admin.ActionFactor, Factor: n},
+			title:   fmt.Sprint("changing the factor to ", n), command: fmt.Sprint("catena factor ", n),
+		})
+	}
+	return c
+}
+
+func planStopCommand(env environment) *cobra.Command {
+	c := &cobra.Command{
+		Use: "stop", Short: "Stop all moves; repairs continue", Args: noArgs,
+		Long: "Stop the moves that drain and balance stores, and discard their unfinished copies. Chains that lack a copy are still\n" +
+			"repaired. The stop lasts until `catena plan resume`, also across restarts.",
+	}
+	f := addPlanFlags(c, env)
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		return f.runFixed(c.Context(), planChange{request: admin.PlanRequest{Action: admin.ActionStop}, title: "stopping all moves"})
+	}
+	return c
+}
+
+func planResumeCommand(env environment) *cobra.Command {
+	c := &cobra.Command{Use: "resume", Short: "Continue after a stop", Long: "Let the moves continue after `catena plan stop`.", Args: noArgs}
+	f := addPlanFlags(c, env)
+	f.addChangeFlags(c)
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		return f.runFixed(c.Context(), planChange{
+			request: admin.PlanRequest{Action: admin.ActionResume}, title: "resuming all moves", command: "catena plan resume", goal: planFinished,
+		})
+	}
+	return c
+}
+
+func planRevertCommand(env environment) *cobra.Command {
+	c := &cobra.Command{
+		Use: "revert", Short: "Undo the last drain, removal, addition of stores or change of the factor", Args: noArgs,
+		Long: "Undo the last drain, unfinished removal, addition of stores or change of the factor. `catena plan` shows what it would do.\n" +
+			"A revert also resumes moves that were stopped. It does not lower the factor: `catena factor` does that.",
+	}
+	f := addPlanFlags(c, env)
+	f.addChangeFlags(c)
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		return f.run(c.Context(), func(ctx context.Context, cl admin.Client, _ admin.Status) (planChange, error) {
+			now, err := cl.Plan(ctx, admin.PlanRequest{})
+			return planChange{
+				request: admin.PlanRequest{Action: admin.ActionRevert}, title: "reverting the last change: " + now.Reverts, command: "catena plan revert", goal: planFinished,
+			}, err
+		})
+	}
+	return c
+}
+
+func planWaitCommand(env environment) *cobra.Command {
+	c := &cobra.Command{
+		Use: "wait", Short: "Show the progress until all planned work is done", Args: noArgs,
+		Long: "Wait until no move is left, every chain has all its copies, all voters are ready, and all drains and removals are\n" +
+			"complete. The exit code is 1 if the work is stopped or blocked. Ctrl-C ends only the waiting. --json prints the\n" +
+			"status at the end." + adminHelp,
+	}
+	flags, out := addAdminFlags(c, env), addOutput(c, env)
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		st, err := flags.await(c.Context(), out, planFinished)
+		if err != nil {
+			return err
+		}
+		return out.print(st, "")
+	}
+	return c
+}
+
+// planFinished is the goal that the masters have nothing left to do.
+func planFinished(st admin.Status) (out outcome, err error) {
+	for _, s := range st.Stores {
+		switch {
+		case s.Intent == "" || s.State == "replaced":
+		case s.Intent == admin.ActionDrain && s.Drained:
+			out.result += fmt.Sprintf("store %s is drained: it is safe to unplug its disk\n", storeName(st, s))
+		default:
+			out.pending = fmt.Sprintf("store %.8s %s", s.ID, cmp.Or(storeNeededFor(st, s), "is about to be removed"))
+		}
+	}
+	for _, n := range st.Nodes {
+		switch {
+		case n.Intent == "":
+		case n.Intent == admin.ActionDrain && n.Drained:
+			out.result += fmt.Sprintf("node %s is drained: it is safe to switch it off\n", nodeName(n))
+		default:
+			out.pending = fmt.Sprintf("node %.8s %s", n.ID, cmp.Or(nodeNeededFor(st, n), "is about to be removed"))
+		}
+	}
+	switch {
+	case out.pending != "":
+	case st.Below > 0:
+		out.pending = missingCopies(st)
+	case st.Moves > 0 || st.Above > 0:
+		out.pending = "replicas are moving"
+	case st.VotersReady != st.VotersWanted:
+		out.pending = fmt.Sprintf("%d of %d voters are ready", st.VotersReady, st.VotersWanted)
+	}
+	out.result = fmt.Sprintf("nothing is left to move, and all %d chains have all their copies\n", st.Chains) + out.result
+	return out, nil
+}
+
+// missingCopies says how many chains are below the factor.
+func missingCopies(st admin.Status) string {
+	return fmt.Sprintf("%d of %d chains lack a copy", st.Below, st.Chains)
+}

@@ -1,0 +1,160 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"catena/cmd/internal/admin"
+)
+
+// pausedNote is shown wherever an operator may wonder why nothing moves.
+const pausedNote = "MOVES ARE STOPPED, except for repairs: `catena plan resume` continues them\n"
+
+// planView is a plan as text.
+type planView struct {
+	plan   admin.Plan
+	change planChange
+	// status is from before the change. It has the names of the stores.
+	status admin.Status
+	// waits is set if the command goes on to wait for the work.
+	listMoves, waits bool
+}
+
+// String returns paragraphs: what is done, the stores before and after, the moves, and what the operator can do next.
+func (v *planView) String() string {
+	head := v.summary() + "\n"
+	if v.change.request.DryRun {
+		head = "dry run of " + v.change.title + "\n" + head
+	} else if v.change.title != "" {
+		head = v.change.title + "\n" + head
+	}
+	parts := []string{head}
+	if v.changesStores() {
+		parts = append(parts, v.storeTable())
+	}
+	if v.listMoves && len(v.plan.Moves) > 0 {
+		parts = append(parts, v.moveTable())
+	}
+	if tail := v.notes() + v.nextSteps(); tail != "" {
+		parts = append(parts, tail)
+	}
+	return strings.Join(parts, "\n")
+}
+
+func (v *planView) changesStores() bool {
+	return len(v.plan.Moves) > 0 || len(v.change.request.Add) > 0 ||
+		slices.ContainsFunc(v.plan.Stores, func(s admin.PlannedStore) bool { return s.ReplicasNow != s.ReplicasAfter })
+}
+
+// summary says how many moves there are, how much they copy and how long that takes.
+func (v *planView) summary() string {
+	p, text := &v.plan, "nothing to move"
+	if len(p.Moves) > 0 {
+		text = countOf(len(p.Moves), "move")
+		if n := len(slices.DeleteFunc(slices.Clone(p.Moves), func(m admin.Move) bool { return !m.Running })); n > 0 {
+			text += fmt.Sprintf(" (%d running)", n)
+		}
+		text += fmt.Sprintf(", %s to copy", formatObjectSize(p.Bytes))
+		if p.Seconds > 0 {
+			text += ", about " + aboutTime(p.Seconds)
+		}
+	}
+	if p.NewChains > 0 {
+		text += "; " + countOf(p.NewChains, "new data chain")
+	}
+	return text
+}
+
+// storeTable lists what each store holds before and after. Proposed stores come last.
+func (v *planView) storeTable() string {
+	rows := [][]string{{"store", "directory", "capacity", "replicas", "data", "use", "state"}}
+	add := func(id, place, state string, s admin.PlannedStore) {
+		rows = append(rows, []string{
+			id, place, capacityText(s.Capacity), fromTo(fmt.Sprint(s.ReplicasNow), fmt.Sprint(s.ReplicasAfter)),
+			fromTo(formatObjectSize(s.BytesNow), formatObjectSize(s.BytesAfter)), fromTo(useText(s.BytesNow, s.Capacity), useText(s.BytesAfter, s.Capacity)), state,
+		})
+	}
+	rest := slices.Clone(v.plan.Stores)
+	for _, s := range byLocation(v.status, v.status.Stores) {
+		if i := slices.IndexFunc(rest, func(p admin.PlannedStore) bool { return p.ID == s.ID }); i >= 0 {
+			state := ""
+			if !s.Serves() {
+				state = healthText(s)
+			}
+			add(s.ID[:8], location(v.status, s), state, rest[i])
+			rest = slices.Delete(rest, i, i+1)
+		}
+	}
+	for _, s := range rest {
+		add(v.shortID(s.ID), "", "", s)
+	}
+	return formatTable("  ", rows)
+}
+
+func (v *planView) moveTable() string {
+	rows := [][]string{{"chain", "kind", "from", "to", "size", "state", "reason"}}
+	for _, m := range v.plan.Moves {
+		state := "planned"
+		if m.Running {
+			state = "running"
+		}
+		rows = append(rows, []string{fmt.Sprint(m.Chain), m.Kind, cmp.Or(v.shortID(m.From), "-"), v.shortID(m.To), formatObjectSize(m.Bytes), state, m.Reason})
+	}
+	return formatTable("  ", rows)
+}
+
+// shortID abbreviates the id of a store. The id of a proposed store means nothing, so it gets a number instead.
+func (v *planView) shortID(id string) string {
+	n := 0
+	for _, p := range v.plan.Stores {
+		if len(v.change.request.Add) == 0 || slices.ContainsFunc(v.status.Stores, func(s admin.Store) bool { return s.ID == p.ID }) {
+			continue
+		}
+		if n++; p.ID == id {
+			return fmt.Sprint("new ", n)
+		}
+	}
+	return fmt.Sprintf("%.8s", id)
+}
+
+// fromTo shows a figure before and after, or once if it stays.
+func fromTo(before, after string) string {
+	if before == after {
+		return before
+	}
+	return before + " -> " + after
+}
+
+func (v *planView) notes() (text string) {
+	for _, note := range v.plan.Notes {
+		text += "note: " + printable(note, "") + "\n"
+	}
+	if v.plan.Paused {
+		text += pausedNote
+	}
+	return text
+}
+
+// nextSteps names the commands that an operator may want now.
+func (v *planView) nextSteps() (text string) {
+	in := &v.change.request
+	if in.DryRun {
+		return "nothing was changed; to do it: " + v.change.command + "\n"
+	}
+	if v.waits {
+		return ""
+	}
+	switch {
+	case v.plan.Paused:
+	case in.Action == admin.ActionDrain || in.Action == admin.ActionRemove:
+		text = "keep the hardware running until `catena plan wait` says that it may go; `catena plan stop` stops the moves\n"
+	case len(v.plan.Moves) > 0:
+		text = "`catena plan wait` follows the moves, and `catena plan stop` stops them\n"
+	}
+	if v.plan.Reverts != "" {
+		text += "`catena plan revert` would undo the last change: " + v.plan.Reverts + "\n"
+	}
+	return text
+}

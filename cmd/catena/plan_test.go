@@ -1,0 +1,209 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"catena/chain"
+	"catena/cmd/internal/admin"
+)
+
+// fullID returns the id that begins with the given digits.
+func fullID(prefix string) string { return prefix + strings.Repeat("0", 32-len(prefix)) }
+
+// twoHosts returns a healthy cluster. Host h1 has two stores and a removed one, and h2 has one store.
+func twoHosts() admin.Status {
+	store := func(id, node, host, path string, replicas int) admin.Store {
+		return admin.Store{
+			ID: fullID(id), Node: fullID(node), Host: host, Zone: "z-" + host, Path: path, State: "live", Alive: true,
+			Replicas: replicas, Capacity: 100 << 30, ReplicaBytes: int64(replicas) << 30,
+		}
+	}
+	node := func(id, host string) admin.Node {
+		return admin.Node{ID: fullID(id), Host: host, Address: host + ":9002", Roles: []string{"objectd", "s3api"}, Alive: true, Voter: host == "h1"}
+	}
+	return admin.Status{
+		Host: "h1", Node: fullID("1111"), Leader: fullID("aaaa1"), Factor: 2, Chains: 30, VotersWanted: 1, VotersReady: 1,
+		Nodes:   []admin.Node{node("1111", "h1"), node("2222", "h2")},
+		Masters: []admin.Master{{Store: fullID("aaaa1"), Node: fullID("1111"), Role: "leader"}},
+		Stores: []admin.Store{
+			store("aaaa1", "1111", "h1", "/d1", 20), store("d1bb", "2222", "h2", "/d1", 30), store("aaaa2", "1111", "h1", "/d2", 10),
+			{ID: fullID("cccc"), Node: fullID("1111"), Host: "h1", Path: "/d2", State: "replaced", Removed: true},
+		},
+	}
+}
+
+// plannedCluster records the requests to its planner, and answers each with the same plan.
+type plannedCluster struct {
+	*fakeCluster
+	plan     admin.Plan
+	requests []admin.PlanRequest
+	without  []chain.NodeID
+	// after, if set, changes the status when a request is carried out.
+	after func(*admin.Status)
+}
+
+func (c *plannedCluster) Plan(_ context.Context, in admin.PlanRequest) (admin.Plan, error) {
+	c.requests = append(c.requests, in)
+	if c.after != nil && !in.DryRun {
+		c.after(&c.st)
+	}
+	return c.plan, nil
+}
+
+func (c *plannedCluster) Upgrade(_ context.Context, without []chain.NodeID) (admin.UpgradeResponse, error) {
+	c.without = without
+	return admin.UpgradeResponse{From: 8, To: 9}, nil
+}
+
+// listenPlanned serves twoHosts with a plan that empties h1:/d2. The function runs a command that must succeed.
+func listenPlanned(t *testing.T) (c *plannedCluster, env []string, succeed func(args string) string) {
+	c = &plannedCluster{fakeCluster: &fakeCluster{st: twoHosts()}, plan: admin.Plan{
+		Moves: []admin.Move{
+			{Chain: 7, Kind: "data", From: fullID("aaaa2"), To: fullID("aaaa1"), Bytes: 9 << 30, Reason: "drain", Running: true},
+			{Chain: 12, Kind: "index", To: fullID("aaaa1"), Bytes: 1 << 30, Reason: "repair"},
+		},
+		Bytes: 10 << 30, Seconds: 180, Notes: []string{"host h1 gets \x1b[31mfull"}, Reverts: "use store aaaa2000 again",
+		Stores: []admin.PlannedStore{
+			{ID: fullID("aaaa1"), Capacity: 100 << 30, BytesNow: 20 << 30, BytesAfter: 30 << 30, ReplicasNow: 20, ReplicasAfter: 30},
+			{ID: fullID("d1bb"), Capacity: 100 << 30, BytesNow: 30 << 30, BytesAfter: 30 << 30, ReplicasNow: 30, ReplicasAfter: 30},
+			{ID: fullID("aaaa2"), Capacity: 100 << 30, BytesNow: 10 << 30, ReplicasNow: 10},
+		},
+	}}
+	env = operatorEnv(listen(t, c, operatorKeys(), ""))
+	return c, env, func(args string) string {
+		t.Helper()
+		code, out, errOut := command(t, env, strings.Fields(args)...)
+		require.Equal(t, exitOK, code, "%s: %s", args, errOut)
+		return out
+	}
+}
+
+func TestResolveStore(t *testing.T) {
+	t.Chdir("/")
+	for name, want := range map[string]string{"aaaa1": "aaaa1", fullID("d1bb"): "d1bb", "h2:/d1": "d1bb", "/d2": "aaaa2", "d2/": "aaaa2", "cccc": "cccc"} {
+		s, err := resolveStore(twoHosts(), name)
+		require.NoError(t, err, name)
+		require.Equal(t, fullID(want), s.ID, name)
+	}
+	for name, want := range map[string]string{
+		"aaaa": "matches several", "/d1": "aaaa1000 (h1:/d1), d1bb0000 (h2:/d1)", "d1b": "no store", "h2:/d2": "no store", "": "no store", "h1:": "no store",
+	} {
+		_, err := resolveStore(twoHosts(), name)
+		require.ErrorContains(t, err, want, name)
+	}
+}
+
+// A host that was lost and has joined again has two nodes.
+func TestResolveNodeRefusesAHostWithTwoNodes(t *testing.T) {
+	st := twoHosts()
+	st.Nodes[0].Host, st.Nodes[0].Alive = "h2", false
+	_, err := resolveNode(st, "h2")
+	require.ErrorContains(t, err, "11110000 (objectd,s3api at h1:9002, absent: no response), 22220000")
+}
+
+func TestPlanCommandsSendTheirRequests(t *testing.T) {
+	c, _, succeed := listenPlanned(t)
+	d2, h2 := []string{fullID("aaaa2")}, fullID("2222")
+	for args, want := range map[string]admin.PlanRequest{
+		"plan":                              {},
+		"plan drain /d2":                    {Action: "drain", Stores: d2, DryRun: true},
+		"plan drain --node h2":              {Action: "drain", Node: h2, DryRun: true},
+		"plan factor 3":                     {Action: "factor", Factor: 3, DryRun: true},
+		"plan add 1TiB --host h2":           {Action: "add", Add: []admin.ProposedStore{{Capacity: 1 << 40, Host: "h2", Zone: "z-h2"}}, DryRun: true},
+		"plan add 1GiB --class ssd":         {Action: "add", Add: []admin.ProposedStore{{Capacity: 1 << 30, Host: "new", Class: "ssd"}}, DryRun: true},
+		"plan stop":                         {Action: "stop"},
+		"plan resume":                       {Action: "resume"},
+		"plan revert":                       {Action: "revert"},
+		"store drain /d2 aaaa2":             {Action: "drain", Stores: d2},
+		"store drain --cancel /d2":          {Action: "cancel", Stores: d2},
+		"store remove /d2 --dry-run --wait": {Action: "remove", Stores: d2, DryRun: true},
+		"node drain h2":                     {Action: "drain", Node: h2},
+		"node remove 2222":                  {Action: "remove", Node: h2},
+	} {
+		out := succeed(args)
+		require.Equal(t, want, c.requests[len(c.requests)-1], args)
+		require.Equal(t, want.DryRun, strings.Contains(out, "nothing was changed"), args)
+		require.True(t, json.Valid([]byte(succeed(args+" --json"))), args)
+	}
+}
+
+func TestPlanCommandsRejectWrongArguments(t *testing.T) {
+	c, env, _ := listenPlanned(t)
+	for args, want := range map[string]string{
+		"plan drain": "want catena plan drain (STORE... | --node NODE)", "plan drain /d2 --node h2": "want catena plan drain",
+		"plan add 4TB": "such as 500GiB or 4TiB", "plan add 4": "not the size of a disk", "plan add 1TiB --class tape": "unknown class",
+		"plan factor 0": "not a number of copies", "plan go": "unknown command", "store remove": "want catena store remove STORE...",
+		"store remove /d2 /d9": `no store "/d9"`, "node remove h1 h2": "want catena node remove NODE", "node drain h9": `no node "h9"`,
+	} {
+		code, _, errOut := command(t, env, strings.Fields(args)...)
+		require.Equal(t, exitUsage, code, args)
+		require.Contains(t, errOut, want, args)
+	}
+	require.Empty(t, c.requests)
+}
+
+func TestPlanText(t *testing.T) {
+	c, _, succeed := listenPlanned(t)
+	require.Equal(t, `dry run of draining store aaaa2000 (h1:/d2)
+2 moves (1 running), 10.0GiB to copy, about 3 minutes
+
+  store     directory  capacity  replicas  data                use
+  aaaa1000  h1:/d1     100.0GiB  20 -> 30  20.0GiB -> 30.0GiB  20% -> 30%
+  aaaa2000  h1:/d2     100.0GiB  10 -> 0   10.0GiB -> 0B       10% -> 0%
+  d1bb0000  h2:/d1     100.0GiB  30        30.0GiB             30%
+
+  chain  kind   from      to        size    state    reason
+  7      data   aaaa2000  aaaa1000  9.0GiB  running  drain
+  12     index  -         aaaa1000  1.0GiB  planned  repair
+
+note: host h1 gets ?[31mfull
+nothing was changed; to do it: catena store drain aaaa2000
+`, succeed("plan drain /d2 --moves"))
+
+	c.plan.Stores = append(c.plan.Stores, admin.PlannedStore{ID: fullID("ffff"), Capacity: 1 << 40, ReplicasAfter: 9})
+	require.Regexp(t, `\n  new 1 +1.0TiB +0 -> 9`, succeed("plan add 1TiB"))
+	c.plan = admin.Plan{Paused: true}
+	require.Equal(t, "nothing to move\n\n"+pausedNote, succeed("plan"))
+}
+
+func TestListsAndStatusShowIntents(t *testing.T) {
+	c, _, succeed := listenPlanned(t)
+	c.st.Paused, c.st.Nodes[1].Intent, c.st.Stores[1].Intent = true, "remove", "remove"
+	c.st.Stores[1].State = "absent"
+	s := &c.st.Stores[2]
+	s.Intent, s.Drained, s.Replicas, s.ReplicaBytes = "drain", true, 0, 0
+	require.Equal(t, `store     zone  directory  capacity  data     use  replicas  voter  state
+aaaa1000  z-h1  h1:/d1     100.0GiB  20.0GiB  20%  20        yes    live
+aaaa2000  z-h1  h1:/d2     100.0GiB  0B       0%   0         no     drained
+d1bb0000  z-h2  h2:/d1     100.0GiB  30.0GiB  30%  30        no     removing, absent
+store aaaa2000 is drained: it is safe to unplug its disk
+`+pausedNote, succeed("store list"))
+	require.Regexp(t, `cccc0000 .* removed\n`, succeed("store list --all"))
+	require.Regexp(t, `22220000 +h2 +h2:9002 +objectd,s3api +1 +30.0GiB +30 +no +removing\n`, succeed("node list"))
+
+	out := succeed("status")
+	require.Regexp(t, `22220000 .* removing\n(?s:.*)aaaa2000 +drained`, out)
+	require.Contains(t, out, pausedNote)
+	require.NotContains(t, out, "cccc0000")
+	require.NotContains(t, out, "replaced")
+}
+
+func TestRemoveWaitsAndSaysThatTheDiskMayGo(t *testing.T) {
+	c, _, succeed := listenPlanned(t)
+	c.after = func(st *admin.Status) {
+		st.Stores[2] = admin.Store{ID: st.Stores[2].ID, State: "replaced", Removed: true}
+	}
+	require.Contains(t, succeed("store remove /d2 --wait"), "store aaaa2000 (h1:/d2) is removed: it is safe to unplug its disk\n")
+	require.True(t, json.Valid([]byte(succeed("store remove aaaa2 --wait --json"))))
+}
+
+func TestUpgradeWithoutANode(t *testing.T) {
+	c, _, succeed := listenPlanned(t)
+	require.Contains(t, succeed("upgrade --without h2"), "catena node remove 22220000\n")
+	require.Equal(t, []chain.NodeID{{0x22, 0x22}}, c.without)
+}

@@ -1,0 +1,66 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"time"
+)
+
+const (
+	// progressEvery is the shortest time between two lines of progress that do not go to a terminal.
+	progressEvery = 10 * time.Second
+	// barWidth is the number of characters between the brackets of a progress bar.
+	barWidth = 20
+)
+
+// Control sequences of terminals. A line that has wrapped could not be erased.
+const (
+	eraseLine = "\r\x1b[K"
+	wrapOff   = "\x1b[?7l"
+	wrapOn    = "\x1b[?7h"
+)
+
+// progress shows the state of long work on standard error. A terminal gets one line that is redrawn. Anything else gets
+// a plain line every progressEvery.
+type progress struct {
+	w          io.Writer
+	isTerminal bool
+	// shownAt is when the last line was written, or zero if there is none to erase.
+	shownAt time.Time
+}
+
+func newProgress(env environment) *progress {
+	return &progress{w: env.stderr, isTerminal: env.stderrIsTerminal && lookup(env.environ, "TERM") != "dumb"}
+}
+
+// show shows the state of work whose size is unknown.
+func (p *progress) show(text string) {
+	switch text = printable(text, ""); {
+	case p.isTerminal:
+		fmt.Fprint(p.w, eraseLine+wrapOff+text+wrapOn)
+	case time.Since(p.shownAt) >= progressEvery:
+		fmt.Fprintln(p.w, text)
+	default:
+		return
+	}
+	p.shownAt = time.Now()
+}
+
+// showBar shows the state of work of which a fraction between 0 and 1 is done.
+func (p *progress) showBar(fraction float64, text string) {
+	text = fmt.Sprintf("%3d%%  %s", int(100*fraction), text)
+	if p.isTerminal {
+		n := int(barWidth * fraction)
+		text = "[" + strings.Repeat("#", n) + strings.Repeat(".", barWidth-n) + "] " + text
+	}
+	p.show(text)
+}
+
+// clear erases the line on a terminal. Call it before any other output.
+func (p *progress) clear() {
+	if p.isTerminal && !p.shownAt.IsZero() {
+		fmt.Fprint(p.w, eraseLine)
+		p.shownAt = time.Time{}
+	}
+}

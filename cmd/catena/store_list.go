@@ -1,0 +1,168 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"catena/cmd/internal/admin"
+)
+
+// This file has the command `catena node`, and the lists of stores and nodes.
+
+func nodeCommand(env environment) *cobra.Command {
+	c := &cobra.Command{
+		Use: "node", Short: "List, drain or remove hosts",
+		Long: "A node is a running daemon with its stores, usually one for each host. `catena token` lets new ones join." + nodeNameHelp,
+		Args: noSubcommand,
+		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
+	}
+	c.AddCommand(nodeListCommand(env), nodeDrainCommand(env), nodeRemoveCommand(env))
+	return c
+}
+
+func storeListCommand(env environment) *cobra.Command {
+	var all bool
+	c := listCommand(env, &cobra.Command{
+		Use: "list", Short: "List the stores with their place, size and state",
+		Long: "List the stores. \"data\" is the size of a store's replicas, and \"use\" is that as a part of its capacity. The masters keep\n" +
+			"the use of all stores about equal. --json prints an object with the field stores of GET /v1/status.",
+	}, func(st admin.Status) (any, string) {
+		stores := slices.Clone(st.Stores)
+		if !all {
+			stores = slices.DeleteFunc(stores, func(s admin.Store) bool { return s.State == "replaced" && s.OnlyCopy == 0 })
+		}
+		return map[string]any{"stores": stores}, storeList(st, stores)
+	})
+	c.Flags().BoolVar(&all, "all", false, "also list stores that were removed or replaced")
+	return c
+}
+
+func nodeListCommand(env environment) *cobra.Command {
+	return listCommand(env, &cobra.Command{
+		Use: "list", Short: "List the nodes with their roles, data and state",
+		Long: "List the nodes. --json prints an object with the field nodes of GET /v1/status.",
+	}, func(st admin.Status) (any, string) {
+		return map[string]any{"nodes": append([]admin.Node{}, st.Nodes...)}, nodeList(st)
+	})
+}
+
+// listCommand adds flags and RunE to c, which prints a part of the status.
+func listCommand(env environment, c *cobra.Command, list func(admin.Status) (v any, text string)) *cobra.Command {
+	flags, out := addAdminFlags(c, env), addOutput(c, env)
+	c.Long, c.Args = c.Long+adminHelp, noArgs
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		return flags.call(c.Context(), func(ctx context.Context, cl admin.Client) error {
+			st, err := cl.Status(ctx)
+			if err != nil {
+				return err
+			}
+			return out.print(list(st))
+		})
+	}
+	return c
+}
+
+// leaderlessNote ends a list whose figures are unknown.
+const leaderlessNote = "the masters have no leader, so this list is incomplete; `catena status` says what to do\n"
+
+func storeList(st admin.Status, stores []admin.Store) string {
+	rows := [][]string{{"store", "zone", "rack", "directory", "class", "capacity", "data", "use", "replicas", "voter", "state"}}
+	for _, s := range byLocation(st, stores) {
+		figures := []string{capacityText(s.Capacity), formatObjectSize(s.ReplicaBytes), useText(s.ReplicaBytes, s.Capacity), fmt.Sprint(s.Replicas)}
+		if st.Leader == "" {
+			figures = []string{"", "", "", ""}
+		}
+		rows = append(rows, slices.Concat([]string{s.ID[:8], s.Zone, s.Rack, location(st, s), s.Class}, figures, []string{yesNo(hasVoter(st, s)), stateText(s)}))
+	}
+	text := formatTable("", rows)
+	for _, s := range stores {
+		if s.Drained {
+			text += fmt.Sprintf("store %.8s is drained: it is safe to unplug its disk\n", s.ID)
+		}
+	}
+	return text + listFooter(st)
+}
+
+func nodeList(st admin.Status) string {
+	if len(st.Nodes) == 0 {
+		return "this server runs alone: other hosts can join once it runs with --listen. `catena store list` shows its disks\n"
+	}
+	rows := [][]string{{"node", "host", "address", "roles", "stores", "data", "replicas", "voter", "state"}}
+	notes := ""
+	for _, n := range slices.SortedStableFunc(slices.Values(st.Nodes), func(a, b admin.Node) int { return cmp.Compare(a.Host, b.Host) }) {
+		replicas, bytes := nodeLoad(st, n)
+		figures := []string{fmt.Sprint(len(storesOfNode(st, n))), formatObjectSize(bytes), fmt.Sprint(replicas)}
+		if st.Leader == "" {
+			figures = []string{"", "", ""}
+		}
+		rows = append(rows, slices.Concat([]string{n.ID[:8], n.Host, n.Address, strings.Join(n.Roles, ",")}, figures, []string{yesNo(n.Voter), nodeState(n)}))
+		if n.Drained {
+			notes += fmt.Sprintf("node %.8s is drained: it is safe to switch it off\n", n.ID)
+		}
+	}
+	return formatTable("", rows) + notes + listFooter(st)
+}
+
+// listFooter returns a line if the figures of a list are unknown or about to change.
+func listFooter(st admin.Status) string {
+	switch {
+	case st.Leader == "":
+		return leaderlessNote
+	case st.Paused:
+		return pausedNote
+	case st.Moves > 0:
+		return countOf(st.Moves, "move") + " planned; see `catena plan`\n"
+	}
+	return ""
+}
+
+// byLocation returns the stores sorted by zone, rack, host and directory.
+func byLocation(st admin.Status, stores []admin.Store) []admin.Store {
+	return slices.SortedStableFunc(slices.Values(stores), func(a, b admin.Store) int {
+		return cmp.Or(cmp.Compare(a.Zone, b.Zone), cmp.Compare(a.Rack, b.Rack), cmp.Compare(location(st, a), location(st, b)))
+	})
+}
+
+// storesOfNode returns the stores of a node that are neither replaced nor removed.
+func storesOfNode(st admin.Status, n admin.Node) []admin.Store {
+	return slices.DeleteFunc(slices.Clone(st.Stores), func(s admin.Store) bool { return s.Node != n.ID || s.State == "replaced" })
+}
+
+// nodeLoad returns the number and the size of the replicas on a node.
+func nodeLoad(st admin.Status, n admin.Node) (replicas int, bytes int64) {
+	for _, s := range storesOfNode(st, n) {
+		replicas, bytes = replicas+s.Replicas, bytes+s.ReplicaBytes
+	}
+	return replicas, bytes
+}
+
+// nodeName returns the abbreviated id of a node and its host, for messages.
+func nodeName(n admin.Node) string { return fmt.Sprintf("%.8s (%s)", n.ID, n.Host) }
+
+// capacityText formats the capacity of a store, which is 0 if it is unknown.
+func capacityText(capacity int64) string {
+	if capacity <= 0 {
+		return "?"
+	}
+	return formatObjectSize(capacity)
+}
+
+// useText formats bytes as a percentage of a capacity.
+func useText(bytes, capacity int64) string {
+	if capacity <= 0 {
+		return "?"
+	}
+	return fmt.Sprintf("%.0f%%", 100*float64(bytes)/float64(capacity))
+}
+
+func yesNo(b bool) string {
+	if b {
+		return "yes"
+	}
+	return "no"
+}

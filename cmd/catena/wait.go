@@ -1,0 +1,194 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"slices"
+	"syscall"
+	"time"
+
+	"catena/cmd/internal/admin"
+)
+
+// This file follows long work of the masters by polling the status.
+
+const (
+	pollEvery = 500 * time.Millisecond
+	// silentLimit is how long a wait lasts without a status from a leader. It covers elections and a restart of the server.
+	silentLimit = 2 * time.Minute
+	// Work is blocked if it makes no progress for idleLimit while nothing is to be copied, or for stuckLimit otherwise.
+	idleLimit  = time.Minute
+	stuckLimit = 10 * time.Minute
+)
+
+// goal judges a status. An error means that the goal cannot be reached any more.
+type goal func(admin.Status) (outcome, error)
+
+// outcome is the state of the work towards a goal.
+type outcome struct {
+	// pending says what is missing. It is empty once the goal is reached.
+	pending string
+	// result has the lines to print then.
+	result string
+}
+
+var (
+	errPaused      = errors.New("the moves are stopped, so the work cannot finish; `catena plan resume` continues them")
+	errInterrupted = errors.New("stopped waiting, but the cluster continues the work: `catena plan wait` follows it again, and `catena plan stop` stops it")
+)
+
+// await shows the progress until a goal is reached, prints the result, and returns the last status.
+func (f *adminFlags) await(ctx context.Context, out *output, g goal) (admin.Status, error) {
+	if _, err := f.client(); err != nil {
+		return admin.Status{}, err
+	}
+	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	w := waiter{goal: g, progress: newProgress(f.env), status: func(ctx context.Context) (st admin.Status, err error) {
+		err = f.call(ctx, func(ctx context.Context, cl admin.Client) (err error) { st, err = cl.Status(ctx); return err })
+		return st, err
+	}}
+	if err := w.run(ctx); err != nil {
+		return w.last, err
+	}
+	return w.last, out.text(w.outcome.result)
+}
+
+// waiter polls the status until a goal is reached.
+type waiter struct {
+	goal     goal
+	status   func(context.Context) (admin.Status, error)
+	progress *progress
+
+	// last is the newest status from a leader, and outcome its judgement. heardAt is when it arrived.
+	last    admin.Status
+	outcome outcome
+	heardAt time.Time
+	// advancedAt is when the work last made progress.
+	advancedAt time.Time
+	// mostBytes and mostMoves are the most work that was left at any time. The bar measures against them.
+	mostBytes int64
+	mostMoves int
+}
+
+// run returns nil once the goal is reached. If ctx has a deadline and that passes, the error says what is missing.
+func (w *waiter) run(ctx context.Context) error {
+	defer w.progress.clear()
+	w.heardAt, w.advancedAt = time.Now(), time.Now()
+	for {
+		st, err := w.status(ctx)
+		if err == nil && (st.Leader == "" || !knowsChains(st)) {
+			err = admin.ErrUnavailable
+		}
+		done := false
+		switch {
+		case ctx.Err() != nil:
+			return w.endedEarly(ctx)
+		case err != nil:
+			err = w.noteSilence(err)
+		default:
+			done, err = w.noteStatus(st)
+		}
+		if done || err != nil {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return w.endedEarly(ctx)
+		case <-time.After(pollEvery):
+		}
+	}
+}
+
+func (w *waiter) endedEarly(ctx context.Context) error {
+	switch {
+	case !errors.Is(ctx.Err(), context.DeadlineExceeded):
+		return errInterrupted
+	case w.outcome.pending == "":
+		return errors.New("the time to wait is over, and the server has not responded")
+	}
+	return fmt.Errorf("the time to wait is over, and %s; the work continues", w.outcome.pending)
+}
+
+// noteSilence returns an error if the wait should end because of a failed request.
+func (w *waiter) noteSilence(err error) error {
+	// A server that has never responded is most likely at another address, or has other keys.
+	if w.last.Leader == "" && !errors.Is(err, admin.ErrUnavailable) {
+		return err
+	}
+	if time.Since(w.heardAt) >= silentLimit {
+		return fmt.Errorf("no status for %.0f minutes: %w\nThe work may continue; run `catena plan wait` again, if necessary on another node", silentLimit.Minutes(), err)
+	}
+	w.advancedAt = time.Now()
+	w.progress.show("retrying: " + err.Error())
+	return nil
+}
+
+// noteStatus shows the progress in a status, and reports whether the goal is reached.
+func (w *waiter) noteStatus(st admin.Status) (done bool, err error) {
+	out, err := w.goal(st)
+	if out.pending != w.outcome.pending || st.Moves < w.last.Moves || st.MoveBytes < w.last.MoveBytes || awaitedStore(st) != nil {
+		w.advancedAt = time.Now()
+	}
+	w.last, w.outcome, w.heardAt = st, out, time.Now()
+	if err != nil || out.pending == "" {
+		return err == nil, err
+	}
+	if err := w.checkBlocked(); err != nil {
+		return false, err
+	}
+	w.show()
+	return false, nil
+}
+
+// checkBlocked returns an error if the work cannot finish without the operator.
+func (w *waiter) checkBlocked() error {
+	st, limit := &w.last, idleLimit
+	isLeaving := func(s admin.Store) bool { return s.Intent == admin.ActionRemove && !s.Removed }
+	if st.Paused && st.Below == 0 && (st.Moves > 0 || slices.ContainsFunc(st.Stores, isLeaving)) {
+		return errPaused
+	}
+	if st.Moves > 0 || slices.ContainsFunc(st.Trouble, func(c admin.Chain) bool { return len(c.Syncing) > 0 }) {
+		limit = stuckLimit
+	}
+	if time.Since(w.advancedAt) < limit {
+		return nil
+	}
+	text := fmt.Sprintf("the work is blocked: %s, and nothing has changed for %s", w.outcome.pending, aboutTime(int64(limit.Seconds())))
+	for _, note := range st.PlanNotes {
+		text += "\n  " + note
+	}
+	return errors.New(text + "\nThe masters keep trying. `catena plan` and `catena status` say what they lack")
+}
+
+// awaitedStore returns an absent store whose copies the masters will replace at a known time, or nil.
+func awaitedStore(st admin.Status) *admin.Store {
+	if i := slices.IndexFunc(st.Stores, func(s admin.Store) bool { return !s.WaitedUntil.IsZero() && s.Intent == "" }); i >= 0 {
+		return &st.Stores[i]
+	}
+	return nil
+}
+
+func (w *waiter) show() {
+	st, text := &w.last, w.outcome.pending
+	w.mostBytes, w.mostMoves = max(w.mostBytes, st.MoveBytes), max(w.mostMoves, st.Moves)
+	if s := awaitedStore(*st); s != nil {
+		text += fmt.Sprintf("; the masters wait for store %.8s until %s", s.ID, s.WaitedUntil.Format(time.RFC3339))
+	}
+	if st.Moves == 0 {
+		w.progress.show(text)
+		return
+	}
+	left := float64(st.Moves) / float64(w.mostMoves)
+	if w.mostBytes > 0 {
+		left = float64(st.MoveBytes) / float64(w.mostBytes)
+	}
+	work := fmt.Sprintf("%s in %s left", formatObjectSize(st.MoveBytes), countOf(st.Moves, "move"))
+	if st.CopySeconds > 0 {
+		work += ", about " + aboutTime(st.CopySeconds)
+	}
+	w.progress.showBar(min(1-left, 0.99), work+"; "+text)
+}
