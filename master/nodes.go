@@ -246,7 +246,7 @@ func (s *Server) recordNodes(v *voter) {
 			cmds = append(cmds, state.Command{Op: newOp(), Node: &n})
 		}
 	}
-	if len(st.Chains) == 0 && len(st.LiveStores()) >= int(st.Factor) {
+	if s.gathering.isComplete(st) {
 		cmds = append(cmds, state.Command{Op: newOp(), Chains: &state.CreateChains{Tablets: s.cfg.Tablets, DataChains: s.cfg.DataChains}})
 	}
 	s.noteChanges(cmds, s.applyAll(context.Background(), v, cmds))

@@ -76,6 +76,7 @@ type Server struct {
 	// none, the most recent one last. Only the driver uses them.
 	newcomer     newcomer
 	stalledNodes []chain.NodeID
+	gathering    gathering
 	// committedNow is the commit index at the driver's last run, committedBefore the
 	// one at the run before. A voter that has reached the latter has caught up.
 	committedNow, committedBefore atomic.Uint64
