@@ -74,7 +74,7 @@ func daemonCommand(env environment, roles chain.Roles, c *cobra.Command) *cobra.
 		defer signal.Stop(signals)
 		// Otherwise, a log line would end the server once the reader of standard error has ended.
 		signal.Ignore(syscall.SIGPIPE)
-		// SIGHUP reloads the certificate. It must not kill a server that has none.
+		// SIGHUP reloads or replaces certificates. It must not kill a server that has none.
 		signal.Ignore(syscall.SIGHUP)
 		return serve(c.Context(), env, l, overrides, signals)
 	}

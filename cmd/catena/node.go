@@ -3,6 +3,9 @@ package main
 import (
 	"context"
 	"errors"
+	"os"
+	"os/signal"
+	"syscall"
 	"time"
 
 	"catena/chain"
@@ -33,10 +36,15 @@ func (srv *server) addListener() {
 // addMembership adds the part that finds and admits other nodes. It needs the masters' map.
 func (srv *server) addMembership() {
 	var stop func() error
+	hup := make(chan os.Signal, 1)
 	srv.Group.Add(lifecycle.Part{
-		Name:  "membership",
-		Start: func(context.Context) (err error) { stop, err = srv.network.Run(srv.System); return err },
-		Stop:  func(context.Context) error { return stop() },
+		Name: "membership",
+		Start: func(context.Context) (err error) {
+			signal.Notify(hup, syscall.SIGHUP) // never stopped, or a SIGHUP would kill a server that is stopping
+			stop, err = srv.network.Run(srv.System, hup)
+			return err
+		},
+		Stop: func(context.Context) error { return stop() },
 	})
 }
 

@@ -150,11 +150,12 @@ func (n *Node) Close() error {
 }
 
 // Run starts to admit new nodes, renew the credentials, and look for the other nodes. It returns at once, and
-// the work goes on until stop is called.
-func (n *Node) Run(sys *wiring.System) (stop func() error, err error) {
+// the work goes on until stop is called. Each signal from rotate replaces the node's key and certificate.
+func (n *Node) Run(sys *wiring.System, rotate <-chan os.Signal) (stop func() error, err error) {
 	keeper, err := pki.NewKeeper(pki.Config{
 		Endpoint: n.Endpoint, Cluster: n.cfg.Identity.Record().Cluster, Credentials: n.creds, Insecure: n.creds == nil, Map: sys.Map, Logger: n.cfg.Log,
 		Welcome: func(_ context.Context, roles chain.Roles) ([]byte, error) { return n.welcome(sys.Map(), roles) },
+		Rotate:  rotate,
 	})
 	if err != nil {
 		return nil, err

@@ -23,8 +23,8 @@ type Credentials struct {
 	copies  atomic.Pointer[copies] // nil before Keep
 }
 
-// state is one version of the credentials. It is immutable. The identity, the node's key and the
-// CA's certificate are the same in all versions.
+// state is one version of the credentials. It is immutable. The identity and the CA's certificate
+// are the same in all versions.
 type state struct {
 	identity
 	counter uint64 // rises with each change
@@ -89,7 +89,10 @@ func (c *Credentials) HasCAKey() bool { return c.current.Load().ca.key != nil }
 func (c *Credentials) NeedsToken() bool { return !c.HasCAKey() && time.Now().After(c.Expiry()) }
 
 // setCertificate replaces the node's certificate, in memory. The new one must be valid now.
-func (c *Credentials) setCertificate(der []byte) error {
+func (c *Credentials) setCertificate(der []byte) error { return c.setPair(nil, der) }
+
+// setPair is like setCertificate, but also replaces the node's key, unless key is nil.
+func (c *Credentials) setPair(key ed25519.PrivateKey, der []byte) error {
 	cert, err := x509.ParseCertificate(der)
 	if err != nil {
 		return err
@@ -102,7 +105,10 @@ func (c *Credentials) setCertificate(der []byte) error {
 	} else if id != old.identity {
 		return fmt.Errorf("certificate is for node %s with roles %s", id.Node, id.Roles)
 	}
-	return c.replace(cert, old.ca)
+	if key == nil {
+		key = old.key
+	}
+	return c.replace(key, cert, old.ca)
 }
 
 // setCAKey adds the CA key or, if key is nil, deletes it, in memory.
@@ -110,13 +116,12 @@ func (c *Credentials) setCAKey(key ed25519.PrivateKey) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	old := c.current.Load()
-	return c.replace(old.cert, authority{old.ca.cert, key})
+	return c.replace(old.key, old.cert, authority{old.ca.cert, key})
 }
 
 // replace installs the next version. The caller holds mu.
-func (c *Credentials) replace(cert *x509.Certificate, ca authority) error {
-	old := c.current.Load()
-	s, err := newState(old.counter+1, old.key, cert, ca)
+func (c *Credentials) replace(key ed25519.PrivateKey, cert *x509.Certificate, ca authority) error {
+	s, err := newState(c.current.Load().counter+1, key, cert, ca)
 	if err == nil {
 		c.current.Store(s)
 	}

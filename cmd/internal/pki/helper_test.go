@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -119,6 +120,7 @@ type node struct {
 	fs      *memFS
 	address string
 	current atomic.Pointer[chain.Map]
+	hup     chan os.Signal
 	stop    func()
 }
 
@@ -130,7 +132,7 @@ func (c *cluster) start(creds *Credentials) *node { return c.startAs(creds.Self(
 
 // startAs starts a node. It is insecure if creds is nil.
 func (c *cluster) startAs(self transport.Peer, creds *Credentials) *node {
-	n := &node{creds: creds, address: fmt.Sprintf("n%x:9002", self.Node[:4])}
+	n := &node{creds: creds, address: fmt.Sprintf("n%x:9002", self.Node[:4]), hup: make(chan os.Signal)}
 	n.disks, n.fs = newDisks("a", "b")
 	cfg := transport.Config{Self: self, Cluster: testCluster(), Address: n.address, Insecure: creds == nil, Dial: c.net.Dialer(n.address)}
 	if creds != nil {
@@ -140,7 +142,7 @@ func (c *cluster) startAs(self transport.Peer, creds *Credentials) *node {
 	e, err := transport.New(cfg)
 	require.NoError(c.t, err)
 	n.Keeper, err = NewKeeper(Config{
-		Endpoint: e, Cluster: testCluster(), Credentials: creds, Insecure: creds == nil, Map: n.current.Load,
+		Endpoint: e, Cluster: testCluster(), Credentials: creds, Insecure: creds == nil, Map: n.current.Load, Rotate: n.hup,
 		Welcome: func(_ context.Context, roles chain.Roles) ([]byte, error) {
 			return []byte("secrets of " + roles.String()), nil
 		},

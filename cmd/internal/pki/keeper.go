@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"slices"
 	"sync"
 	"time"
@@ -17,6 +18,7 @@ import (
 const (
 	serviceJoin   = "pki.join"    // joinRequest; joinReply
 	serviceRenew  = "pki.renew"   // the caller's certificate; a new one
+	serviceRotate = "pki.rotate"  // the caller's new public key; a certificate for it
 	serviceKey    = "pki.key"     // nothing; the CA key
 	serviceHasKey = "pki.has-key" // the version of the caller's map and a nonce; a signature of possessionText
 )
@@ -48,6 +50,8 @@ type Config struct {
 	// Welcome returns what a new node with these roles needs to start, at most 4 MiB. It is called
 	// only on nodes with RoleMaster. After an error, the joiner retries.
 	Welcome func(context.Context, chain.Roles) ([]byte, error)
+	// Rotate makes the Keeper replace the node's key and certificate whenever it receives from it. Optional.
+	Rotate <-chan os.Signal
 	// Logger defaults to none.
 	Logger *slog.Logger
 }
@@ -94,6 +98,7 @@ func NewKeeper(cfg Config) (*Keeper, error) {
 			}
 		}
 		k.handle(serviceRenew, chain.AllRoles, k.answerRenew)
+		k.handle(serviceRotate, chain.AllRoles, k.answerRotate)
 		k.handle(serviceKey, chain.RoleMaster, k.answerKey)
 		k.handle(serviceHasKey, chain.RoleMaster, k.answerHasKey)
 	}
@@ -107,6 +112,7 @@ func (k *Keeper) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	if !k.cfg.Insecure {
 		wg.Go(func() { k.repeat(ctx, "renew certificate", renewInterval, k.renew) })
+		wg.Go(func() { k.rotateOnDemand(ctx) })
 		wg.Go(func() { k.repeat(ctx, "move CA key", keyInterval, k.followVoters) })
 		wg.Go(func() {
 			k.repeat(ctx, "repair files", repairInterval, func(context.Context) error { return k.cfg.Credentials.save() })
@@ -138,7 +144,10 @@ func (k *Keeper) repeat(ctx context.Context, name string, interval time.Duration
 	}
 }
 
-func (k *Keeper) handle(service string, from chain.Roles, f func(context.Context, transport.Peer, []byte) ([]byte, error)) {
+// handler returns the reply to a peer's request.
+type handler func(context.Context, transport.Peer, []byte) ([]byte, error)
+
+func (k *Keeper) handle(service string, from chain.Roles, f handler) {
 	k.cfg.Endpoint.Handle(service, from, func(ctx context.Context, peer transport.Peer, m transport.Message) (transport.Message, error) {
 		reply, err := f(ctx, peer, m.Payload)
 		return transport.Message{Payload: reply}, err
@@ -194,17 +203,23 @@ func (k *Keeper) renew(ctx context.Context) error {
 	if !needsRenewal(cert, time.Now()) {
 		return nil
 	}
-	renewed, err := k.answerRenew(ctx, k.self, cert.Raw)
-	if err == nil {
-		err = creds.setCertificate(renewed)
-	} else if errors.Is(err, ErrNoCAKey) {
-		err = k.askIssuers(ctx, serviceRenew, cert.Raw, creds.setCertificate)
-	}
-	if err != nil {
+	if err := k.obtain(ctx, serviceRenew, k.answerRenew, cert.Raw, creds.setCertificate); err != nil {
 		return err
 	}
 	k.cfg.Logger.Info("certificate renewed", "expiry", creds.Expiry())
 	return creds.save()
+}
+
+// obtain passes a certificate to accept. It comes from answer if this node has the CA key, and else from the same service of another node.
+func (k *Keeper) obtain(ctx context.Context, service string, answer handler, request []byte, accept func([]byte) error) error {
+	cert, err := answer(ctx, k.self, request)
+	if errors.Is(err, ErrNoCAKey) {
+		return k.askIssuers(ctx, service, request, accept)
+	}
+	if err != nil {
+		return err
+	}
+	return accept(cert)
 }
 
 // answerRenew issues a certificate with the same key, node id and roles as the caller's.
