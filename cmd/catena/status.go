@@ -8,6 +8,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -18,6 +19,7 @@ import (
 func statusCommand(env environment) *cobra.Command {
 	var flags *adminFlags
 	var asJSON, all bool
+	var wait time.Duration
 	c := &cobra.Command{
 		Use: "status", Short: "Show nodes, stores, masters and chains, and what to do about problems",
 		Long: "Show the masters, the nodes, the stores with their space, the chains with a problem, and the changes that the server plans.\n" +
@@ -29,6 +31,9 @@ func statusCommand(env environment) *cobra.Command {
 			"cmd/internal/admin/API.md in the source describes all fields. The exit code is 0 if the server responded, even if it reports problems, and 1 if not." + adminHelp,
 		Args: noArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
+			if err := flags.awaitHealth(c.Context(), wait); err != nil {
+				return err
+			}
 			return flags.call(c.Context(), func(ctx context.Context, cl admin.Client) error {
 				if asJSON {
 					return printStatusJSON(ctx, env.stdout, cl)
@@ -44,6 +49,7 @@ func statusCommand(env environment) *cobra.Command {
 	flags = addAdminFlags(c, env)
 	c.Flags().BoolVar(&asJSON, "json", false, "print the complete status as JSON")
 	c.Flags().BoolVar(&all, "chains", false, "list every chain with a problem, with its replicas")
+	c.Flags().DurationVar(&wait, "wait", 0, "first wait up to this long until all nodes and stores work, and all voters and copies are in place; the exit code is 1 if they do not")
 	return c
 }
 

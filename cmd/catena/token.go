@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 
 	"catena/chain"
 	"catena/cmd/internal/admin"
+	"catena/cmd/internal/dirfile"
 )
 
 func tokenCommand(env environment) *cobra.Command {
@@ -24,8 +26,8 @@ func tokenCommand(env environment) *cobra.Command {
 func tokenCreateCommand(env environment) *cobra.Command {
 	var flags *adminFlags
 	var out *output
-	var ttl time.Duration
-	var roles string
+	var ttl, wait time.Duration
+	var roles, file string
 	c := &cobra.Command{
 		Use: "create", Short: "Print a token for --join TOKEN@HOST",
 		Long: "Print a token for --join TOKEN@HOST. It admits any number of nodes until it expires, and cannot be revoked. Keep it secret:\n" +
@@ -37,10 +39,13 @@ func tokenCreateCommand(env environment) *cobra.Command {
 			if _, _, err := in.Parse(); err != nil {
 				return usage(fmt.Errorf("token: %w", err))
 			}
-			return flags.call(c.Context(), func(ctx context.Context, cl admin.Client) error {
+			return flags.retry(c.Context(), wait, func(ctx context.Context, cl admin.Client) error {
 				res, err := cl.Token(ctx, in)
-				if err != nil {
+				switch {
+				case err != nil:
 					return err
+				case file != "":
+					return writeToken(file, res.Token)
 				}
 				return out.print(res, res.Token+"\n")
 			})
@@ -49,5 +54,16 @@ func tokenCreateCommand(env environment) *cobra.Command {
 	flags, out = addAdminFlags(c, env), addOutput(c, env)
 	c.Flags().DurationVar(&ttl, "ttl", time.Hour, fmt.Sprintf("how long the token admits nodes, at most %.0fh", admin.MaxTokenTTL.Hours()))
 	c.Flags().StringVar(&roles, "roles", chain.AllRoles.String(), "the `roles` that a node may have, separated by commas")
+	c.Flags().StringVar(&file, "out", "", "write the token to a `file` for --join-token-file, which only this user can read, instead of printing it")
+	c.Flags().DurationVar(&wait, "wait", 0, "retry up to this long, for a server that is still starting")
+	c.MarkFlagsMutuallyExclusive("out", "json")
 	return c
+}
+
+// writeToken replaces a file with one that has the token. A failure is a mistake in the command line, so it is not retried.
+func writeToken(file, token string) error {
+	if err := dirfile.Replace(dirfile.OS{}, filepath.Dir(file), filepath.Base(file), []byte(token+"\n"), 0o600); err != nil {
+		return usage(fmt.Errorf("out: %w", err))
+	}
+	return nil
 }

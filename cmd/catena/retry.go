@@ -1,0 +1,89 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"catena/cmd/internal/admin"
+)
+
+// This file has the flag --wait of `catena status` and `catena token create`. Unlike a waiter, it also outlasts a server that does not run yet.
+
+// retry is like call, but repeats the request until it succeeds or the limit has passed. The server may still be
+// starting. With a limit of 0, it makes one attempt.
+func (f *adminFlags) retry(ctx context.Context, limit time.Duration, request func(context.Context, admin.Client) error) error {
+	end, progress := time.Now().Add(limit), newProgress(f.env)
+	defer progress.clear()
+	for {
+		err := f.call(ctx, request)
+		if _, isUsage := errors.AsType[*usageError](err); err == nil || isUsage || limit <= 0 || ctx.Err() != nil {
+			return err
+		}
+		if u, ok := errors.AsType[unhealthyError](err); ok {
+			err = u // the request has succeeded
+		}
+		if time.Now().After(end) {
+			return fmt.Errorf("gave up after %s: %w", limit, err)
+		}
+		progress.show("waiting: " + firstLine(err))
+		time.Sleep(pollEvery)
+	}
+}
+
+// unhealthyError says what keeps a cluster from being healthy.
+type unhealthyError string
+
+func (e unhealthyError) Error() string { return string(e) }
+
+// awaitHealth waits until checkHealth passes twice in a row with the same map. One response may be from before the masters
+// noticed a restart. With a limit of 0, it returns nil at once.
+func (f *adminFlags) awaitHealth(ctx context.Context, limit time.Duration) error {
+	if limit <= 0 {
+		return nil
+	}
+	var healthyAt uint64 // the map version of the previous response, if that was healthy
+	return f.retry(ctx, limit, func(ctx context.Context, cl admin.Client) error {
+		previous := healthyAt
+		healthyAt = 0
+		st, err := cl.Status(ctx)
+		if err := cmp.Or(err, checkHealth(st)); err != nil {
+			return err
+		}
+		if healthyAt = st.MapVersion; healthyAt != previous {
+			return unhealthyError("the chains are still changing")
+		}
+		return nil
+	})
+}
+
+// checkHealth returns an unhealthyError unless all nodes and stores work, and all voters and copies are in place.
+func checkHealth(st admin.Status) error {
+	problem := func(format string, args ...any) error { return unhealthyError(fmt.Sprintf(format, args...)) }
+	if st.Leader == "" {
+		return problem("the masters have no leader")
+	}
+	for _, n := range st.Nodes {
+		if !n.Alive || n.Error != "" {
+			return problem("node %.8s on host %s does not respond", n.ID, n.Host)
+		}
+	}
+	for _, s := range st.Stores {
+		if s.State != "live" && s.State != "replaced" {
+			return problem("store %.8s in %s is %s", s.ID, location(st, s), s.State)
+		}
+	}
+	switch {
+	case st.VotersReady != st.VotersWanted:
+		return problem("%d voters are ready instead of %d", st.VotersReady, st.VotersWanted)
+	case !knowsChains(st):
+		return problem("the cluster has no chains yet")
+	case st.Below > 0:
+		return problem("%d chains are below their factor", st.Below)
+	case st.SharingHost > 0:
+		return problem("%d chains have two copies on one host", st.SharingHost)
+	}
+	return nil
+}
