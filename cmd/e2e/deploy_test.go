@@ -62,6 +62,29 @@ func TestSystemdUnit(t *testing.T) {
 	}
 }
 
+// The template for clusters is valid, has the restrictions that TestSystemdUnit checks, and accepts the example of each role.
+func TestSystemdTemplate(t *testing.T) {
+	bin, err := binary()
+	require.NoError(t, err)
+	read := func(name string) string {
+		text, err := os.ReadFile(filepath.Join(deploy, "systemd", name))
+		require.NoError(t, err)
+		return string(text)
+	}
+	template := read("catena@.service")
+	_, want, _ := strings.Cut(read("catena.service"), "LimitNOFILE=")
+	require.Contains(t, want, "SystemCallFilter=")
+	require.True(t, strings.HasSuffix(template, want), "the units differ from LimitNOFILE on")
+	for _, role := range []string{"server", "master", "objectd", "s3api"} {
+		output(t, bin, "config", "--config", filepath.Join(deploy, "systemd", "roles", role+".yaml"))
+	}
+
+	requireProgram(t, "systemd-analyze")
+	dir := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "catena@.service"), []byte(strings.ReplaceAll(template, "/usr/local/bin/catena", bin)), 0o600))
+	require.Empty(t, output(t, "systemd-analyze", "verify", filepath.Join(dir, "catena@server.service")))
+}
+
 // expand adds the system calls of one of systemd's groups.
 func expand(t *testing.T, group string, calls map[string]bool) {
 	t.Helper()
@@ -179,4 +202,5 @@ func TestComposeFile(t *testing.T) {
 	for _, dir := range []string{"/data/1", "/data/2", "/data/3", "/state"} {
 		require.Contains(t, out, fmt.Sprintf(":%s:rw", dir))
 	}
+	require.Contains(t, output(t, "docker-compose", "-f", clusterCompose, "config"), "join:/join:rw")
 }
