@@ -29,12 +29,14 @@ type Now struct {
 	ResumedAt Instant
 }
 
-// Envelope carries one protocol message between two replicas of a chain. The driver reads only the
-// addresses. Messages may be lost, duplicated, delayed and reordered.
+// Envelope carries one protocol message between two replicas of a chain. The driver does not read
+// Msg. Messages may be lost, duplicated, delayed and reordered.
 type Envelope struct {
 	Chain ChainID
 	From  ReplicaID
 	To    ReplicaID
+	// Busy is set if the sender's node serves clients at present. Only drivers use it, to pace copies.
+	Busy bool
 	// Msg is a message type of chain/index or chain/data. Replicas in one process share it, so it
 	// is immutable once sent.
 	Msg any

@@ -135,6 +135,8 @@ func (n *dataNode) do(effect data.Effect) {
 		n.after(n.sim.w.Between(0, chain.Millisecond), s.list(e))
 	case data.ReadChunk:
 		n.after(n.sim.w.Between(0, 2*chain.Millisecond), s.read(e))
+	case data.AskTurn:
+		n.after(chain.Millisecond/2, data.Turn{ID: e.ID, Bytes: e.Bytes/2 + 64})
 	case data.Send:
 		n.sim.net.Send(e.Env)
 	case data.Reply:

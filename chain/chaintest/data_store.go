@@ -225,7 +225,11 @@ func (s *dataStore) read(e data.ReadChunk) data.ChunkRead {
 	if e.NoBytes {
 		return data.ChunkRead{ID: e.ID, Chunk: c.info}
 	}
-	return data.ChunkRead{ID: e.ID, Chunk: c.info, Bytes: c.bytes}
+	if e.ID%4 == 0 { // like an older release
+		return data.ChunkRead{ID: e.ID, Chunk: c.info, Bytes: c.bytes}
+	}
+	from, until := e.Span(c.info.Header.Size)
+	return data.ChunkRead{ID: e.ID, Chunk: c.info, Offset: from, Bytes: c.bytes[from:until]}
 }
 
 // crash keeps what is on disk and reads it again.

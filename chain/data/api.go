@@ -172,14 +172,20 @@ type (
 		Chunks []Chunk
 		More   bool
 	}
-	// ChunkRead is the response to ReadChunk, with the chunk as sealed and its verified bytes. If
-	// the chunk does not exist, Err is a *chain.Refusal with RefusedGone. Any other error means
-	// damage.
+	// ChunkRead is the response to ReadChunk, with the chunk as sealed and its verified bytes from Offset on. They
+	// may cover more than was requested. If the chunk does not exist, Err is a *chain.Refusal with RefusedGone. Any
+	// other error means damage.
 	ChunkRead struct {
+		ID     uint64
+		Chunk  Chunk
+		Offset uint32
+		Bytes  []byte
+		Err    error
+	}
+	// Turn is the response to AskTurn. It lets the copy request up to Bytes.
+	Turn struct {
 		ID    uint64
-		Chunk Chunk
-		Bytes []byte
-		Err   error
+		Bytes uint32
 	}
 	// Free reports the store's free space in bytes above its limit.
 	Free struct{ Bytes int64 }
@@ -204,6 +210,7 @@ func (Computed) isEvent()  {}
 func (Cloned) isEvent()    {}
 func (Listed) isEvent()    {}
 func (ChunkRead) isEvent() {}
+func (Turn) isEvent()      {}
 func (Free) isEvent()      {}
 func (Tick) isEvent()      {}
 
@@ -264,13 +271,22 @@ type (
 		After chain.ChunkID
 		Max   int
 	}
-	// ReadChunk requests a complete, verified sealed chunk, or only its description. If the chunk is
-	// Lost, a copy that belongs to no member is as good.
+	// ReadChunk requests the verified bytes of a sealed chunk that Span selects, or only its description. If the
+	// chunk is Lost, a copy that belongs to no member is as good.
 	ReadChunk struct {
 		ID            uint64
 		Chunk         chain.ChunkID
+		From, Until   uint32
 		NoBytes, Lost bool
 	}
+	// AskTurn asks when a copy may request its next bytes, of which Bytes are left; Turn is the response. It also
+	// ends the previous turn with this ID. It is emitted only if Config.Paced is set.
+	AskTurn struct {
+		ID    uint64
+		Bytes uint32
+	}
+	// EndTurn reports that a copy is durable or has stopped. It ends its turn, or its wait for one.
+	EndTurn struct{ ID uint64 }
 	// Send sends a message to another replica.
 	Send struct{ Env chain.Envelope }
 	// Reply answers a request. Err is a *chain.Refusal or nil.
@@ -284,6 +300,14 @@ type (
 	Stop struct{ Reason string }
 )
 
+// Span returns the requested range in a chunk of this size. An Until of 0 means the end.
+func (e ReadChunk) Span(size uint32) (from, until uint32) {
+	if until = size; e.Until != 0 {
+		until = min(e.Until, size)
+	}
+	return min(e.From, until), until
+}
+
 func (PersistState) isEffect()  {}
 func (Reserve) isEffect()       {}
 func (WriteFrame) isEffect()    {}
@@ -294,6 +318,8 @@ func (PersistRemove) isEffect() {}
 func (Quarantine) isEffect()    {}
 func (List) isEffect()          {}
 func (ReadChunk) isEffect()     {}
+func (AskTurn) isEffect()       {}
+func (EndTurn) isEffect()       {}
 func (Send) isEffect()          {}
 func (Reply) isEffect()         {}
 func (Report) isEffect()        {}

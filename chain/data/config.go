@@ -49,6 +49,8 @@ type Config struct {
 	PageSize int
 	// Copies is the number of chunks that a joiner copies concurrently. Default 4.
 	Copies int
+	// Paced makes the copies of a joiner's scan wait for turns: see AskTurn.
+	Paced bool
 	// MaxReads limits the chunks that a replica reads concurrently for its neighbours. Default 8.
 	MaxReads int
 	// MaxBacklog limits the changes that a source keeps for a joiner until it confirms them. Beyond

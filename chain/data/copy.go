@@ -16,17 +16,22 @@ type chunkCopy struct {
 	state   copyState
 	// reserved is set once the store has allocated space.
 	reserved bool
-	got      uint32
-	req      uint64
-	askedAt  chain.Instant
-	retryAt  chain.Instant
-	token    uint64
+	// got is the number of bytes that have arrived, and until the end of those that were requested.
+	got, until uint32
+	// turn is the ID of AskTurn until EndTurn, and otherwise 0.
+	turn    uint64
+	req     uint64
+	askedAt chain.Instant
+	retryAt chain.Instant
+	token   uint64
 	// page, backlog and review name what waits for the copy. clones are operations that need it.
 	page, backlog, review bool
 	clones                []*op
 	// failures counts the responses without bytes because the source's copy is damaged. Unless this is a
 	// repair, it counts only those of sources that cannot repair their copy.
 	failures int
+	// gone counts the responses that a chunk of the backlog does not exist.
+	gone int
 	// repair is set if this replica's own copy is damaged. The neighbours' copies may be damaged
 	// too, so they are tried in turn. useOther selects the one that is not copySource.
 	repair, useOther bool
@@ -147,6 +152,9 @@ func (r *Replica) ask(c *chunkCopy, state copyState) {
 func (r *Replica) sendFetch(c *chunkCopy) {
 	c.askedAt = r.now
 	m := MsgFetch{Req: c.req, Chunk: c.want.Header.ID, From: c.got, NoBytes: c.state == copyAsking}
+	if c.until < c.want.Header.Size {
+		m.Until = c.until
+	}
 	if l := r.sourceOf(c); l != nil {
 		r.datagram(l, m)
 	} else {
@@ -163,7 +171,7 @@ func (r *Replica) copyReserved(c *chunkCopy, ev Reserved) {
 	switch {
 	case ev.Err == nil:
 		c.reserved = true
-		r.ask(c, copyFetching)
+		r.fetch(c)
 	case ev.Existing != nil && sameChunk(ev.Existing, &c.want):
 		r.endCopy(c, true)
 	case ev.Existing != nil && (r.isJoiner() || c.cloned):
@@ -211,6 +219,9 @@ func (r *Replica) handlePiece(l *link, m MsgPiece) {
 		r.failClones(c, chain.RefusedGone, "the old chunk does not exist")
 		r.endCopy(c, false)
 		return
+	case m.Kind == chain.RefusedGone:
+		r.backlogChunkGone(c)
+		return
 	case m.Lost && c.mayDoWithout():
 		r.doWithout(c)
 		return
@@ -229,11 +240,19 @@ func (r *Replica) handlePiece(l *link, m MsgPiece) {
 	case len(m.Bytes) == 0 || m.Offset != c.got || uint64(m.Offset)+uint64(len(m.Bytes)) > uint64(c.want.Header.Size):
 		return
 	}
-	r.emit(WriteFrame{Chunk: c.want.Header.ID, Offset: m.Offset, Bytes: m.Bytes})
-	c.got += uint32(len(m.Bytes))
+	r.writePiece(c, m.Bytes)
+}
+
+// writePiece writes the next bytes of a copy.
+func (r *Replica) writePiece(c *chunkCopy, b []byte) {
+	hadTurn := !c.awaitsTurn()
+	r.emit(WriteFrame{Chunk: c.want.Header.ID, Offset: c.got, Bytes: b})
+	c.got += uint32(len(b))
 	c.askedAt = r.now
 	if c.got == c.want.Header.Size {
 		c.state = copyComputing
+	} else if hadTurn && c.awaitsTurn() {
+		r.askTurn(c)
 	}
 }
 
@@ -304,6 +323,7 @@ func (r *Replica) endCopy(c *chunkCopy, have bool) {
 }
 
 func (r *Replica) forgetCopy(c *chunkCopy) {
+	r.endTurn(c)
 	delete(r.copies, c.want.Header.ID)
 	r.copyOrder = slices.DeleteFunc(r.copyOrder, func(o *chunkCopy) bool { return o == c })
 }
@@ -319,6 +339,7 @@ func (r *Replica) retryCopy(c *chunkCopy) {
 
 // release frees the copy's space, unless a seal or clone is in progress.
 func (r *Replica) release(c *chunkCopy) {
+	r.endTurn(c)
 	id := c.want.Header.ID
 	switch {
 	case c.state == copySealing, c.state == copyCloning:
@@ -409,7 +430,7 @@ func (r *Replica) tickCopies() {
 	r.tickScan(&r.join.scan, r.up)
 	r.tickScan(&r.review.scan, r.copySource())
 	for _, c := range r.copyOrder {
-		if c.isAsking() && r.now >= c.askedAt.Add(5*r.cfg.ResendAfter) {
+		if c.isAsking() && !c.awaitsTurn() && r.now >= c.askedAt.Add(5*r.cfg.ResendAfter) {
 			r.sendFetch(c)
 		}
 	}

@@ -202,7 +202,8 @@ func (g *rig) store(n *node, e Effect) {
 				ev.Err = errors.New("damaged")
 				n.events = append(n.events, Repair{Chunks: []chain.ChunkID{e.Chunk}})
 			default:
-				ev.Bytes = c.bytes
+				from, until := e.Span(c.info.Header.Size)
+				ev.Offset, ev.Bytes = from, c.bytes[from:until]
 			}
 		} else {
 			ev.Err = &chain.Refusal{Kind: chain.RefusedGone}

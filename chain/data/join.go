@@ -49,6 +49,7 @@ func (r *Replica) handleFeed(m MsgFeed) {
 	r.join = join{feeding: true}
 	if !m.Resume {
 		r.review.scanStarted, r.review.scanComplete = true, false
+		r.mayHaveRemoved = r.mayHaveRemoved || r.state.Feed != FeedID{}
 		clear(r.shares) // the scan adds what it needs
 		r.state.Feed, r.state.SyncedTo, r.state.SyncDone = m.Feed, chain.ChunkID{}, false
 		r.persistState(waitOther)
@@ -164,6 +165,16 @@ func (r *Replica) handleBacklog(m MsgBacklog) {
 		r.addCopy(c).backlog = true
 	}
 	r.startCopies()
+}
+
+// backlogChunkGone handles the source's answer that it lacks a chunk of the backlog. That answer may be older than the
+// chunk, and a removal stops the copy. If it is repeated, the source has lost the chunk and would wait for it forever.
+// The joiner must not confirm what it lacks, so it asks for a new feed, which has a new backlog.
+func (r *Replica) backlogChunkGone(c *chunkCopy) {
+	if c.gone++; c.gone == maxFailures {
+		r.send(r.up, nil, MsgJoin{})
+	}
+	r.retryCopy(c)
 }
 
 // backlogRemovalSynced confirms removals from the backlog that are durable.

@@ -143,12 +143,13 @@ type (
 		Pending []chain.ChunkID
 		Lost    []Header
 	}
-	// MsgFetch requests a chunk's bytes, starting at From, or only its description.
+	// MsgFetch requests a chunk's bytes from From up to Until, or only its description. An Until of 0 means the
+	// end. A source may send more.
 	MsgFetch struct {
-		Req     uint64
-		Chunk   chain.ChunkID
-		From    uint32
-		NoBytes bool
+		Req         uint64
+		Chunk       chain.ChunkID
+		From, Until uint32
+		NoBytes     bool
 	}
 	// MsgPiece is the response to MsgFetch, in pieces of at most chain.MaxFrame. If the chunk
 	// cannot be read, Kind is RefusedGone or RefusedFailed. Lost is set if the sender has no source for an

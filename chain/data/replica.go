@@ -72,6 +72,9 @@ type Replica struct {
 	inSyncReportedAt      chain.Instant
 	unreachableReportedAt chain.Instant
 
+	// mayHaveRemoved is set if this replica may have missed removals, because it is older than its feed.
+	mayHaveRemoved bool
+
 	join   join
 	review review
 	// copies are the chunks being copied from neighbours, copyOrder the same, oldest first.
@@ -126,7 +129,7 @@ func New(cfg Config) (*Replica, error) {
 		source: source{lists: map[uint64]listing{}, reads: map[uint64]reading{}},
 	}
 	if s := cfg.Recovered.State; s != nil {
-		r.state = *s
+		r.state, r.mayHaveRemoved = *s, true
 		r.state.Config = s.Config.Clone()
 		for _, h := range s.Lost {
 			r.lost[h.ID] = h
@@ -190,6 +193,8 @@ func (r *Replica) step(ev Event) {
 		r.onListed(ev)
 	case ChunkRead:
 		r.onChunkRead(ev)
+	case Turn:
+		r.onTurn(ev)
 	case Free:
 		r.free = ev.Bytes
 	case Tick:
@@ -359,6 +364,11 @@ func (r *Replica) IsReviewing() bool { return !r.review.done }
 
 // MayLackChunks reports whether this replica is reviewing, or lacks chunks that no member could read.
 func (r *Replica) MayLackChunks() bool { return r.IsReviewing() || len(r.lost) > 0 }
+
+// MayHaveExtraChunks reports whether this joiner may have chunks that the chain has removed.
+func (r *Replica) MayHaveExtraChunks() bool {
+	return r.newest().IsSyncing(r.self) && r.mayHaveRemoved && !(r.join.feeding && r.state.SyncDone)
+}
 
 // mayLack reports whether a chunk may exist although this replica does not have it.
 func (r *Replica) mayLack(id chain.ChunkID) bool { return !r.review.done || r.doesWithout(id) }

@@ -24,12 +24,9 @@ type listing struct {
 }
 
 type reading struct {
-	to    *link // nil if this replica asked itself
-	req   uint64
-	chunk chain.ChunkID
-	from  uint32
-	// noBytes is set if only the description is requested.
-	noBytes bool
+	to   *link // nil if this replica asked itself
+	req  uint64
+	read ReadChunk
 }
 
 func (s *source) forget() {
@@ -136,8 +133,9 @@ func (r *Replica) readFor(l *link, m MsgFetch) {
 		}
 	}
 	r.reqs++
-	r.source.reads[r.reqs] = reading{to: l, req: m.Req, chunk: m.Chunk, from: m.From, noBytes: m.NoBytes}
-	r.emit(ReadChunk{ID: r.reqs, Chunk: m.Chunk, NoBytes: m.NoBytes, Lost: r.doesWithout(m.Chunk)})
+	read := ReadChunk{ID: r.reqs, Chunk: m.Chunk, From: m.From, Until: m.Until, NoBytes: m.NoBytes, Lost: r.doesWithout(m.Chunk)}
+	r.source.reads[r.reqs] = reading{to: l, req: m.Req, read: read}
+	r.emit(read)
 }
 
 func (r *Replica) onChunkRead(ev ChunkRead) {
@@ -146,24 +144,25 @@ func (r *Replica) onChunkRead(ev ChunkRead) {
 		return
 	}
 	delete(r.source.reads, ev.ID)
-	info := ev.Chunk
-	info.Header.ID = q.chunk
+	info, id := ev.Chunk, q.read.Chunk
+	info.Header.ID = id
 	r.name(&info)
-	if ev.Err == nil && q.noBytes {
+	if ev.Err == nil && q.read.NoBytes {
 		r.sendPiece(q.to, MsgPiece{Req: q.req, Info: info})
 		return
 	}
-	if ev.Err != nil || len(ev.Bytes) != int(info.Header.Size) {
+	from, until := q.read.Span(info.Header.Size)
+	if ev.Err != nil || ev.Offset > from || int(ev.Offset)+len(ev.Bytes) < int(until) {
 		kind := chain.RefusedFailed
-		if ev.Err != nil && refusalKind(ev.Err) == chain.RefusedGone && !r.mayLack(q.chunk) {
+		if ev.Err != nil && refusalKind(ev.Err) == chain.RefusedGone && !r.mayLack(id) {
 			kind = chain.RefusedGone
 		}
-		r.sendPiece(q.to, MsgPiece{Req: q.req, Info: info, Kind: kind, Lost: kind == chain.RefusedFailed && r.isLost(q.chunk)})
+		r.sendPiece(q.to, MsgPiece{Req: q.req, Info: info, Kind: kind, Lost: kind == chain.RefusedFailed && r.isLost(id)})
 		return
 	}
-	for at := int(q.from); at < len(ev.Bytes); at += chain.MaxFrame {
+	for at := int(from - ev.Offset); at < len(ev.Bytes); at += chain.MaxFrame {
 		end := min(at+chain.MaxFrame, len(ev.Bytes))
-		r.sendPiece(q.to, MsgPiece{Req: q.req, Info: info, Offset: uint32(at), Bytes: ev.Bytes[at:end]})
+		r.sendPiece(q.to, MsgPiece{Req: q.req, Info: info, Offset: ev.Offset + uint32(at), Bytes: ev.Bytes[at:end]})
 	}
 }
 

@@ -139,6 +139,7 @@ func msgFetch(v *codec.Visitor, m *data.MsgFetch) {
 	codec.Nested(v, 2, &m.Chunk, codec.ChunkID)
 	codec.Uint(v, 3, &m.From)
 	v.Bool(4, &m.NoBytes)
+	codec.Uint(v, 5, &m.Until)
 }
 
 func msgPiece(v *codec.Visitor, m *data.MsgPiece) {

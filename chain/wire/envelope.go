@@ -62,6 +62,7 @@ func envelope(v *codec.Visitor, env *chain.Envelope) {
 	codec.Uint(v, 1, &env.Chain)
 	codec.Nested(v, 2, &env.From, replicaID)
 	codec.Nested(v, 3, &env.To, replicaID)
+	v.Bool(4, &env.Busy)
 	indexMessage(v, &env.Msg)
 	dataMessage(v, &env.Msg)
 }
