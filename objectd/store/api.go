@@ -54,6 +54,8 @@ type Record struct {
 	finalize func(*Record)
 	// freed holds the extents that the record releases.
 	freed []space.Extent
+	// change is what the record adds to the tally of its replica.
+	change tally
 }
 
 // CreateReplica creates an empty replica. It must precede the replica's other records.

@@ -50,6 +50,7 @@ func published(items []wal.Item) iter.Seq[*Record] {
 func (s *Store) settle(r *Record) {
 	if r.rep != nil { // nil for a quarantined chunk whose replica was dropped
 		s.settleReplica(r)
+		r.rep.settleTally(r.change)
 	}
 	if s.space != nil {
 		s.settleSpace(r)

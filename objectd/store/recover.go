@@ -228,7 +228,7 @@ func (s *Store) loadMeta(k Key, what byte, v []byte) (err error) {
 	return err
 }
 
-// countChunks creates s.space from the sealed and the quarantined chunks.
+// countChunks creates s.space from the sealed and the quarantined chunks, and sets the tally of each replica.
 func (s *Store) countChunks() error {
 	sp := space.New(space.Config{Segments: s.segs, IsClear: s.pins.isClear, Wake: s.maintenance.kick, Failure: s.failure})
 	lost := map[uint32][]damagedKey{} // by slot
@@ -236,11 +236,13 @@ func (s *Store) countChunks() error {
 		if r.kind != chain.KindData {
 			continue
 		}
+		r.tally = tally{} // the replay has counted only some records
 		err := s.eachChunk(r.key, chain.ChunkID{}, func(_, v []byte) (bool, error) {
 			c, _, _, err := parseChunkRow(v)
 			if err != nil {
 				return false, err
 			}
+			r.tally.count(c, 1)
 			if !sp.Adopt(c.extent) {
 				s.damaged.note(r.key, c.header.ID, "segment is missing or too short")
 				lost[c.extent.Slot] = append(lost[c.extent.Slot], damagedKey{r.key, c.header.ID})

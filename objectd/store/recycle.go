@@ -312,7 +312,7 @@ func (s *Store) liveSegments() (gen uint64, live map[uint64]liveness, err error)
 	gen = s.pins.retire()
 	live = map[uint64]liveness{}
 	var all liveness
-	drops, sizes := s.drops.Load(), replicaSizes{}
+	drops, tallies, sizes := s.drops.Load(), s.tallies(), replicaSizes{}
 	err = s.eachPointer(snap, []byte{keyReplica}, func(key, v []byte, inc uint64, size int64) (bool, error) {
 		l, record := live[inc], liveness{count: 1, bytes: size, rows: int64(len(key) + len(v))}
 		l.add(record)
@@ -321,7 +321,7 @@ func (s *Store) liveSegments() (gen uint64, live map[uint64]liveness, err error)
 		return true, sizes.add(s.space, key, v, size)
 	})
 	if err = errors.Join(err, snap.Close()); err == nil {
-		s.sizes.Store(&measured{chains: sizes.byChain(), drops: drops})
+		s.sizes.Store(newMeasured(sizes, tallies, drops))
 		s.rowReserve.Store(all.rowReserve(&s.cfg, int64(s.rows.Metrics().DiskSpaceUsage())))
 	}
 	return gen, live, err

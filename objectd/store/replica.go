@@ -25,6 +25,9 @@ type replica struct {
 	// version changes whenever existing rows or chunks were replaced or deleted.
 	version atomic.Uint64
 	cache   rowCache
+	// tallyMu guards tally. It is separate from mu, which may be held during a read of the disk.
+	tallyMu sync.Mutex
+	tally   tally
 
 	mu sync.Mutex
 	// changed is signaled when an entry becomes pending, and when the store fails.

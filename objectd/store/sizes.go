@@ -1,8 +1,11 @@
 package store
 
 import (
+	"maps"
+
 	"catena/chain"
 	"catena/chain/codec"
+	"catena/chain/index"
 	"catena/objectd/store/internal/format"
 	"catena/objectd/store/internal/space"
 )
@@ -13,21 +16,45 @@ type replicaSizes map[Key]int64
 // measured is the result of a scan. It is outdated when a replica was dropped after the scan began.
 type measured struct {
 	chains map[chain.ChainID]int64
-	drops  int64
+	// rest is the size of each replica minus tally.written, which changes between scans.
+	rest  replicaSizes
+	drops int64
+}
+
+// newMeasured returns the result of a scan that began with these tallies.
+func newMeasured(sizes replicaSizes, tallies map[Key]tally, drops int64) *measured {
+	m := &measured{chains: sizes.byChain(), rest: replicaSizes{}, drops: drops}
+	for k, size := range sizes {
+		m.rest[k] = size - tallies[k].written
+	}
+	return m
 }
 
 // ChainSizes returns the space that the replica of each chain takes, without what it has deleted. It is
 // nil until the rows were scanned after the newest drop of a replica, and that replica's space is free.
-// Otherwise it is as old as the last scan, which is repeated when the log has grown by a quarter. The
-// caller must not change it.
+// Otherwise it is as old as the last scan, which is repeated when the log has grown by a quarter. Only a growth
+// by new chunks counts at once, because they hardly add to the log.
 //
 // A full disk may have no space for the flush that precedes the scan. The masters need the sizes to take chains off the
 // disk, so the result then is that of the last scan, with the dropped replicas.
 func (s *Store) ChainSizes() map[chain.ChainID]int64 {
-	if m := s.sizes.Load(); m != nil && (s.isMeasured() || s.LastFree() <= 0) {
-		return m.chains
+	m := s.sizes.Load()
+	if m == nil || !s.isMeasured() && s.LastFree() > 0 {
+		return nil
 	}
-	return nil
+	out := maps.Clone(m.chains)
+	for k, t := range s.tallies() {
+		if size := m.rest[k] + t.written; size > out[k.Chain] {
+			out[k.Chain] = size
+		}
+	}
+	return out
+}
+
+// RowSize returns about what a row of a snapshot adds to the size of its replica.
+func RowSize(r *index.Row) int {
+	const head = 8 // a typical rowHead
+	return 2*(prefixLen+len(r.Key)+head+len(r.Value)) + len(r.Payload)
 }
 
 // isMeasured reports whether the rows were scanned after the newest drop of a replica.

@@ -145,6 +145,9 @@ func (st *stager) chunk(r *Record, c *chunkRecord) error {
 			return err
 		}
 	}
+	if r.origin == 0 {
+		r.change.count(c.chunk, 1)
+	}
 	st.chunks[string(key)] = c.chunk
 	return b.Set(key, encodeChunkRow(r, c.chunk), nil)
 }
@@ -164,6 +167,7 @@ func (st *stager) remove(r *Record, c *removeRecord) error {
 			continue
 		}
 		r.freed = append(r.freed, old.extent)
+		r.change.count(old, -1)
 		st.chunks[string(key)] = nil
 		if err := b.Delete(key, nil); err != nil {
 			return err
@@ -191,6 +195,7 @@ func (st *stager) quarantine(r *Record, q *quarantinedCopy) error {
 	b := st.batch(r)
 	key := chunkRowKey(r.key, id)
 	st.chunks[string(key)] = nil
+	r.change.count(q.chunk, -1)
 	return errors.Join(b.Delete(key, nil), b.Set(row, encodeQuarantineRow(r, q), nil))
 }
 
