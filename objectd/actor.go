@@ -24,8 +24,9 @@ type replica interface {
 }
 
 // handler is the part of an actor that depends on the kind of chain: the state machine
-// and its pending requests. All methods run in the actor's goroutine.
+// and its pending requests. All methods but those of copier run in the actor's goroutine.
 type handler interface {
+	copier
 	kind() chain.Kind
 	// serve handles a request or an event.
 	serve(item any)
@@ -262,5 +263,6 @@ func (a *actor) end(why error) {
 	a.ended.Store(true)
 	a.disk.reportDue.Store(true)
 	a.node.cfg.Switch.detach(a.addr)
+	a.disk.pacer.endAll(a.self)
 	a.self.failPending(why)
 }

@@ -1,85 +1,167 @@
 package objectd
 
 import (
+	"slices"
 	"sync/atomic"
 
 	"catena/chain"
 )
 
-// A lost disk's replicas are copied to other disks, which can take hours. The node measures how fast that
-// is, so that operators can see when it ends.
+// A lost disk's replicas are copied to other disks, which can take hours. The node reports what its replicas
+// hold and how fast they are filled, so that operators can see what is missing and when that ends.
 const (
 	// minCopyChecks is how many checks, one a second, a rate needs.
-	minCopyChecks = 30
+	minCopyChecks = 2
+	// rateChecks is the number of checks in the average. The rate changes severalfold when clients come or go.
+	rateChecks = 20
 	// maxIdleChecks is how many checks in a row may find no new bytes. After that, copying has ended or
 	// is blocked, and the old rate no longer applies.
 	maxIdleChecks = 30
 )
 
-// copies measures how fast the joiners of a node are filled.
+// CopyRate is how many bytes per second the joiners of a disk copy together.
+type CopyRate struct {
+	// Bytes is 0 if the disk has not copied for long enough under a similar load since the start.
+	Bytes int64
+	// Current is set if Bytes is the rate of the copies in progress. Otherwise it is that of earlier ones.
+	Current bool
+	// Stalled is set if the disk has joiners, but they have copied nothing for maxIdleChecks.
+	Stalled bool
+	// Yields is set if copies yield to clients at present.
+	Yields bool
+}
+
+// copies measures how fast the joiners of a disk are filled.
 type copies struct {
-	// bytes counts what all joiners have copied since the start.
+	// bytes counts what they have copied since the start.
 	bytes atomic.Int64
-	rate  copyRate
-	// perSecond is the result of rate for other goroutines.
-	perSecond atomic.Int64
+	// Only the disk's ticker uses meter. rate is its result for other goroutines.
+	meter rateMeter
+	rate  atomic.Pointer[CopyRate]
 }
 
-// check is called once a second by one goroutine.
-func (c *copies) check() {
-	c.rate.add(c.bytes.Load())
-	c.perSecond.Store(c.rate.perSecond())
+// checkCopies updates the rate, once a second. all has the replicas of the disk.
+func (d *disk) checkCopies(all []replica) {
+	c := &d.copies
+	rate := c.meter.add(c.bytes.Load(), slices.ContainsFunc(all, isJoining), d.pacer.isYielding())
+	c.rate.Store(&rate)
 }
 
-// copyRate is the average rate of the last minutes.
-type copyRate struct {
+// rateMeter averages the rate over the last seconds in which a disk had joiners.
+type rateMeter struct {
 	// total is the number of bytes at the last check.
-	total   int64
-	average float64
-	// checks is the number of checks in the average, and idle how many of the last ones found no new
-	// bytes.
-	checks, idle int
+	total int64
+	// recent has the bytes of the last checks. It lacks the first and the last second of each burst, which are partial.
+	recent []int64
+	// last is the last known rate, by whether the copies yielded.
+	last map[bool]int64
+	// idle counts the checks in a row without new bytes, and stalled those of them with joiners.
+	idle, stalled int
+	// wasCopying and yielded are the state at the last check.
+	wasCopying, yielded bool
 }
 
-func (r *copyRate) add(total int64) {
-	bytes := total - r.total
-	r.total = total
-	if r.idle++; bytes > 0 {
-		r.idle = 0
+// add records a check and returns the rate.
+func (m *rateMeter) add(total int64, hasJoiners, yields bool) CopyRate {
+	bytes := total - m.total
+	m.total = total
+	m.countIdle(bytes, hasJoiners)
+	switch {
+	case m.idle >= maxIdleChecks || yields != m.yielded:
+		m.recent = nil
+	case m.wasCopying && hasJoiners:
+		m.recent = append(m.recent[max(len(m.recent)+1-rateChecks, 0):], bytes)
 	}
-	if r.idle >= maxIdleChecks || bytes == 0 && r.checks == 0 {
-		*r = copyRate{total: total}
-		return
+	m.wasCopying = hasJoiners && (bytes > 0 || m.wasCopying && m.idle < maxIdleChecks)
+	m.yielded = yields
+	var sum int64
+	for _, b := range m.recent {
+		sum += b
 	}
-	r.checks = min(r.checks+1, averagedChecks)
-	r.average += (float64(bytes) - r.average) / float64(r.checks)
+	isCurrent := len(m.recent) >= minCopyChecks && sum >= int64(len(m.recent))
+	if isCurrent {
+		m.last = map[bool]int64{yields: sum / int64(len(m.recent)), !yields: m.last[!yields]}
+	}
+	return CopyRate{Bytes: m.last[yields], Current: isCurrent, Stalled: m.stalled >= maxIdleChecks, Yields: yields}
 }
 
-// perSecond returns the rate in bytes, or 0 if there is none yet.
-func (r *copyRate) perSecond() int64 {
-	if r.checks < minCopyChecks {
-		return 0
+func (m *rateMeter) countIdle(bytes int64, hasJoiners bool) {
+	m.idle, m.stalled = m.idle+1, m.stalled+1
+	if bytes > 0 {
+		m.idle = 0
 	}
-	return int64(r.average)
+	if bytes > 0 || !hasJoiners {
+		m.stalled = 0
+	}
 }
 
 // countCopied counts bytes that were copied from another member. Repairs do not count.
 func (a *actor) countCopied(bytes int) {
 	if c := a.config(); c.IsSyncing(a.addr.replica) {
 		a.copied.Add(int64(bytes))
-		a.node.copies.bytes.Add(int64(bytes))
+		a.disk.copies.bytes.Add(int64(bytes))
 	}
 }
 
-// Copied returns how many bytes the joiner of each chain already has, and how many bytes per second all of
-// them copy together. The rate is 0 if it is unknown or if they are blocked.
-func (n *Node) Copied() (have map[chain.ChainID]int64, rate int64) {
-	have = map[chain.ChainID]int64{}
-	for _, r := range n.allReplicas() {
-		if a := r.base(); isJoining(r) && !a.disk.hasFailed() {
-			// A joiner may have had rows before this process started.
-			have[a.addr.chain] = max(a.copied.Load(), a.disk.st.ChainSizes()[a.addr.chain])
+// CopyReport is what a node knows about the contents of its replicas, and about their copies.
+type CopyReport struct {
+	// Replicas has the running replicas, also former members. Rates has an entry for each working disk.
+	Replicas []Contents
+	Rates    map[chain.StoreID]CopyRate
+}
+
+// CopyReport returns the node's report. It never waits for a disk.
+func (n *Node) CopyReport() CopyReport {
+	out := CopyReport{Rates: map[chain.StoreID]CopyRate{}}
+	for id, d := range n.disks {
+		if rate := d.copies.rate.Load(); rate != nil && !d.hasFailed() {
+			out.Rates[id] = *rate
+			out.Replicas = append(out.Replicas, n.contentsOf(d)...)
 		}
 	}
-	return have, n.copies.perSecond.Load()
+	return out
+}
+
+// Contents describes what a running replica holds.
+type Contents struct {
+	Chain   chain.ChainID
+	Replica chain.ReplicaID
+	// Chunks counts its sealed chunks, and Bytes is their total length. A clone counts in full.
+	Chunks, Bytes int64
+	// Size is about the space that it takes.
+	Size int64
+	// Uncertain is set if the counts may not show what it lacks. A member may then lack chunks or have damaged ones,
+	// and a joiner may have chunks that its chain has removed.
+	Uncertain bool `json:",omitempty"`
+}
+
+// contentsOf returns the contents of the running replicas on a disk.
+func (n *Node) contentsOf(d *disk) (out []Contents) {
+	stored := d.st.Contents()
+	for _, r := range n.replicasOn(d) {
+		a := r.base()
+		if a.ended.Load() {
+			continue
+		}
+		has := stored[a.key]
+		c := Contents{Chain: a.addr.chain, Replica: a.addr.replica, Chunks: has.Chunks, Bytes: has.Bytes, Size: has.Size}
+		if dr, isData := r.(*dataReplica); isData {
+			c.Uncertain = has.Damaged > 0 || dr.isUncertain(has.Chunks)
+		} else if isJoining(r) {
+			c.Size = max(c.Size, a.copied.Load()) // the last scan may be older than its pages
+		}
+		out = append(out, c)
+	}
+	return out
+}
+
+// isUncertain returns Contents.Uncertain for a replica with this many intact chunks. The review of a later epoch does
+// not count: it finds something only if a neighbour's disk was restored from an older image.
+func (r *dataReplica) isUncertain(chunks int64) bool {
+	if c := r.config(); c.Position(r.addr.replica) < 0 { // a former member may already be a joiner for the masters
+		return chunks > 0 && (r.hasExtra.Load() || !c.IsSyncing(r.addr.replica))
+	}
+	audit := r.node.auditorOf(r.key.Chain)
+	hasLost := r.mayLackChunks.Load() && !r.reviewing.Load()
+	return !r.wasComplete.Load() || hasLost || audit != nil && audit.lacksChunks.Load()
 }

@@ -2,6 +2,7 @@ package objectd
 
 import (
 	"bytes"
+	"slices"
 	"testing"
 	"time"
 
@@ -11,28 +12,36 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// There is no rate before copying was measured for a while, nor while it is blocked.
 func TestCopyRate(t *testing.T) {
-	var r copyRate
-	total := int64(0)
-	add := func(checks int, bytes int64) {
+	var m rateMeter
+	total, hasJoiners, yields := int64(0), false, false
+	add := func(checks int, bytes int64) (r CopyRate) {
 		for range checks {
 			total += bytes
-			r.add(total)
+			r = m.add(total, hasJoiners, yields)
 		}
+		return r
 	}
-	add(100, 0)
-	add(minCopyChecks-1, 1000)
-	require.Zero(t, r.perSecond())
-	add(1, 1000)
-	require.EqualValues(t, 1000, r.perSecond())
-	add(averagedChecks, 1000)
-	add(maxIdleChecks-1, 0)
-	require.InDelta(t, 900, r.perSecond(), 10, "a short pause")
-	add(1, 0)
-	require.Zero(t, r.perSecond(), "blocked")
-	add(minCopyChecks, 50)
-	require.EqualValues(t, 50, r.perSecond(), "the rate before the pause no longer counts")
+	require.Zero(t, add(100, 0))
+	hasJoiners = true
+	require.Zero(t, add(1, 7), "the first second is partial")
+	require.Equal(t, CopyRate{Bytes: 1000, Current: true}, add(minCopyChecks, 1000))
+	add(rateChecks, 1000)
+	require.EqualValues(t, 900, add(2, 0).Bytes, "a short pause counts")
+
+	yields = true
+	require.Equal(t, CopyRate{Yields: true}, add(1, 500), "the rate without clients no longer applies")
+	require.Equal(t, CopyRate{Bytes: 100, Current: true, Yields: true}, add(minCopyChecks, 100))
+	hasJoiners = false
+	require.Equal(t, CopyRate{Bytes: 100, Current: true, Yields: true}, add(5, 0), "the next joiners may follow soon")
+	require.Equal(t, CopyRate{Bytes: 100, Yields: true}, add(maxIdleChecks, 0))
+	yields = false
+	require.Equal(t, CopyRate{Bytes: 900}, add(1, 0))
+
+	hasJoiners = true
+	require.False(t, add(maxIdleChecks-1, 0).Stalled)
+	require.True(t, add(1, 0).Stalled)
+	require.Equal(t, CopyRate{Bytes: 50, Current: true}, add(1+minCopyChecks, 50))
 }
 
 // Only what a joiner copies from others counts, in index and data chains.
@@ -45,9 +54,13 @@ func TestCopiedBytesOfJoinersAreCounted(t *testing.T) {
 		n.SetMap(m)
 		content := bytes.Repeat([]byte("x"), 5000)
 		putChunk(t, n, on(0), 1, 7, content)
-		have, _ := n.Copied()
-		require.Empty(t, have)
-		require.Zero(t, n.copies.bytes.Load())
+		copied := func() (sum int64) {
+			for _, r := range n.allReplicas() {
+				sum += r.base().copied.Load()
+			}
+			return sum
+		}
+		require.Zero(t, copied())
 
 		m = chainsOn(2, 2, on(0), on(1))
 		for id, c := range m.Chains {
@@ -55,9 +68,10 @@ func TestCopiedBytesOfJoinersAreCounted(t *testing.T) {
 			m.Chains[id] = c
 		}
 		n.SetMap(m)
-		waitFor(t, time.Minute, func() bool { have, _ := n.Copied(); return have[dataChain] >= int64(len(content)) })
-		require.EqualValues(t, len(content), n.copies.bytes.Load())
+		want := Contents{Chain: dataChain, Replica: m.Chains[dataChain].Syncing[0], Chunks: 1, Bytes: 5000, Size: 5000}
+		waitFor(t, time.Minute, func() bool { return slices.Contains(n.CopyReport().Replicas, want) })
+		require.EqualValues(t, len(content), copied())
 		putChunk(t, n, on(0), 2, 8, content)
-		require.EqualValues(t, len(content), n.copies.bytes.Load(), "a new object is not copied")
+		require.EqualValues(t, len(content), copied(), "a new object is not copied")
 	})
 }

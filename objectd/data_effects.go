@@ -56,7 +56,11 @@ func (r *dataReplica) do(effect data.Effect) {
 	case data.ReadChunk:
 		r.runInBackground(func() { r.read(e) })
 	case data.Send:
-		r.node.cfg.Switch.send(e.Env, chain.KindData)
+		r.send(e.Env)
+	case data.AskTurn:
+		r.disk.pacer.ask(r, e.ID, int(e.Bytes))
+	case data.EndTurn:
+		r.disk.pacer.end(r, e.ID)
 	case data.Reply:
 		if ch, ok := r.waiting[e.ID]; ok {
 			delete(r.waiting, e.ID)
@@ -83,6 +87,8 @@ func (r *dataReplica) writeFrame(e data.WriteFrame) {
 	}
 	if r.core.IsCopying(e.Chunk) {
 		r.countCopied(len(e.Bytes))
+	} else {
+		r.node.load.requests.Add(1)
 	}
 	if sums != nil {
 		r.local = append(r.local, data.Computed{Chunk: e.Chunk, Sums: sums})
@@ -104,6 +110,7 @@ func (r *dataReplica) list(e data.List) {
 func (r *dataReplica) read(e data.ReadChunk) {
 	info, err := r.disk.st.Chunk(r.key, e.Chunk)
 	var b []byte
+	var offset uint32
 	switch {
 	case errors.Is(err, store.ErrDamaged) && info.Header.ID == e.Chunk: // a clone without checksums
 		r.handleReadError(e.Chunk, err)
@@ -122,15 +129,16 @@ func (r *dataReplica) read(e data.ReadChunk) {
 	case err != nil:
 		r.handleReadError(e.Chunk, err)
 	case !e.NoBytes:
-		b = make([]byte, info.Header.Size)
-		err = r.readChunk(e.Chunk, b, 0)
+		from, until := e.Span(info.Header.Size)
+		b, offset = make([]byte, until-from), from
+		err = r.readChunk(e.Chunk, b, offset)
 	}
 	if errors.Is(err, store.ErrDamaged) && info.Header.ID == e.Chunk {
 		if c, ok := r.node.fetchChunk(r.addr.chain, info.Chunk); ok {
-			info.Sums, b, err = c.Chunk.Sums, c.Bytes, nil
+			info.Sums, b, offset, err = c.Chunk.Sums, c.Bytes, 0, nil
 		}
 	}
-	r.box.post(data.ChunkRead{ID: e.ID, Chunk: info.Chunk, Bytes: b, Err: r.asRefusal(err)})
+	r.box.post(data.ChunkRead{ID: e.ID, Chunk: info.Chunk, Offset: offset, Bytes: b, Err: r.asRefusal(err)})
 }
 
 // reserve reserves space for a chunk. If a sealed chunk with this id exists, the event

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"catena/chain"
@@ -19,6 +20,9 @@ const abandonAfter = 2 * time.Minute
 type dataReplica struct {
 	actor
 	core *data.Replica
+	// hasExtra is data.Replica.MayHaveExtraChunks. wasComplete is set once the replica has had all chunks, or has
+	// been a joiner, since the node started.
+	hasExtra, wasComplete atomic.Bool
 
 	// Only the actor's goroutine uses the fields below.
 	waiting map[uint64]chan<- error
@@ -54,12 +58,13 @@ func newDataReplica(n *Node, d *disk, rec store.Recovered) (*dataReplica, error)
 	}
 	core, err := data.New(data.Config{
 		Self: r.addr.replica, Chain: r.addr.chain, Recovered: recovered, TickEvery: int64(n.cfg.TickEvery),
-		AbandonAfter: int64(abandonAfter),
+		AbandonAfter: int64(abandonAfter), Paced: true,
 	})
 	if err != nil {
 		return nil, err
 	}
 	r.core = core
+	r.hasExtra.Store(rec.State != nil)
 	return r, nil
 }
 
@@ -90,6 +95,9 @@ func (r *dataReplica) serve(item any) {
 		it <- r.core.Status()
 	case data.Tick:
 		r.ticking.Store(false)
+		r.step(it)
+	case data.Deliver:
+		r.heedSource(&it.Env)
 		r.step(it)
 	case data.Durable:
 		r.markDurable(it.Token)
@@ -132,6 +140,10 @@ func (r *dataReplica) step(ev data.Event) {
 		r.carryOut(r.core.Step(r.node.cfg.Clock.Now(), next))
 	}
 	lacks, reviewing := r.core.MayLackChunks(), r.core.IsReviewing()
+	r.hasExtra.Store(r.core.MayHaveExtraChunks())
+	if !r.wasComplete.Load() && (!lacks || isJoining(r)) {
+		r.wasComplete.Store(true)
+	}
 	if r.mayLackChunks.Swap(lacks) != lacks || r.reviewing.Load() != reviewing {
 		r.reviewing.Store(reviewing)
 		r.disk.reportDue.Store(true)
@@ -227,6 +239,7 @@ func (n *Node) ReadChunk(ctx context.Context, c chain.ChainID, id chain.ReplicaI
 		return err
 	}
 	defer r.disk.leave()
+	n.load.requests.Add(1)
 	err := r.readChunk(chunk, p, off)
 	switch {
 	case err == nil:

@@ -57,6 +57,9 @@ type disk struct {
 	space fullness
 	// speed tracks whether the disk is slow.
 	speed slowness
+	// pacer decides when the joiners on the disk copy, and copies measures how fast they are.
+	pacer  pacer
+	copies copies
 	// hungFor is the number of seconds for which calls were in flight and none finished. stalledFor is that, or the
 	// number of seconds for which the directory has been inaccessible if that is larger.
 	hungFor, stalledFor atomic.Int64
@@ -280,6 +283,7 @@ func (n *Node) ticker(d *disk) {
 // While the disk may be full, every round sends the free space. Otherwise small objects could use up the
 // reserve for deletes within a second, before the replicas refuse them.
 func (n *Node) round(d *disk, full bool) {
+	n.paceCopies(d)
 	all := n.replicasOn(d)
 	sendFree := full || d.st.MayBeFull()
 	var free int64
@@ -306,6 +310,7 @@ func (n *Node) round(d *disk, full bool) {
 	if full {
 		n.repeatLost(d)
 		d.countStarved()
+		d.checkCopies(all)
 		n.repair(d)
 	}
 	if d.failure() != nil || !d.reportDue.Swap(false) && !full {

@@ -16,6 +16,9 @@
 // rowrepair.go). Each epoch of a data chain is audited for chunks that its members
 // have lost (audit.go). A sole member salvages a log with damaged payloads (salvage.go).
 //
+// Joiners: each disk hands out turns to copy, and slows them down while clients use the cluster (pacer.go,
+// DESIGN.md). copies.go reports what the replicas hold, and how fast they are filled.
+//
 // Cluster: audits, removals and repairs reach other nodes through Peers (peers.go). They ask
 // members what they have (member.go), and fetch copies that no neighbour has (remotecopy.go).
 //

@@ -58,6 +58,7 @@ func (r *indexReplica) do(effect index.Effect) {
 	switch e := effect.(type) {
 	case index.PersistEntry:
 		r.waiting.assignToken(e.Token)
+		r.countEntry(e.Entry)
 		st.Append(r.durable(e.Token), store.Entry(r.key, e.Entry))
 	case index.PersistState:
 		r.pending[e.Token] = e.State.Config.Epoch
@@ -66,9 +67,10 @@ func (r *indexReplica) do(effect index.Effect) {
 	case index.PersistTruncate:
 		st.Append(r.durable(e.Token), store.Truncate(r.key, e.Seq, e.Rev))
 	case index.BeginInstall:
+		r.pace.noteAttempt()
 		st.Append(r.durable(e.Token), store.BeginInstall(r.key))
 	case index.Send:
-		r.node.cfg.Switch.send(e.Env, chain.KindIndex)
+		r.send(e.Env)
 	case index.Reply:
 		if w, ok := e.Answer.(withheld); ok {
 			e.Err = r.refusal(chain.RefusedNotReady, w.reason.Error())
@@ -82,13 +84,14 @@ func (r *indexReplica) do(effect index.Effect) {
 	case index.InstallPage:
 		for i := range e.Page.Rows {
 			row := &e.Page.Rows[i]
-			r.countCopied(len(row.Key) + len(row.Value) + len(row.Payload))
+			r.countCopied(store.RowSize(row))
 			if row.Damage != nil {
 				r.newDamage.Store(true) // this replica gets the same damage
 				r.sendDamage(row.Damage)
 			}
 		}
 		id := e.ID
+		r.pace.hasMore = e.Page.Next != nil
 		st.InstallPage(r.key, e.Page, r.notify(func() any { return index.PageInstalled{ID: id} }))
 	case index.EndInstall:
 		r.disk.begin()

@@ -33,6 +33,8 @@ type indexReplica struct {
 	checked, checking bool
 	nextRow           []byte
 
+	pace snapshotPace
+
 	// Only the actor's goroutine uses waiting.
 	waiting pendingCommands
 }
@@ -139,6 +141,13 @@ func (r *indexReplica) serve(item any) {
 		r.markDurable(it.Token)
 		r.waiting.markDurable(it.Token)
 		r.step(it)
+	case index.Deliver:
+		r.heedSource(&it.Env)
+		r.step(it)
+	case index.PageInstalled:
+		r.pageInstalled(it)
+	case pageTurn:
+		r.requestNextPage()
 	case index.Event:
 		r.step(it)
 	}

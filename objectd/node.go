@@ -48,7 +48,7 @@ type Node struct {
 	probeDue    atomic.Bool
 	remoteDisks atomic.Pointer[map[chain.StoreID]bool]
 	restoring   restoring
-	copies      copies
+	load        clientLoad
 	auditors    sync.Map // of chain.ChainID to *auditor
 	auditing    sync.WaitGroup
 	// opening waits for the calls of store.Open. One that hangs may outlive Stop.

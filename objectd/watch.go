@@ -76,7 +76,7 @@ func (n *Node) watch() {
 		case <-t.C:
 		}
 		n.watchSpeed()
-		n.copies.check()
+		n.load.check()
 		if !n.isOverloaded() {
 			n.watchStalls(&h)
 		}

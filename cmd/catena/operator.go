@@ -54,9 +54,9 @@ func (o *operator) Status(ctx context.Context) (admin.Status, error) {
 			}
 		}
 	}
-	out.MissingReads, out.CopySeconds = total.MissingReads, copySeconds(st.ToCopy, total.Copied, total.CopyRate)
 	addPlacement(&out, &st)
-	out.Expiry = expiryOf(total.Expiry)
+	out.MissingReads, out.Expiry = total.MissingReads, expiryOf(total.Expiry)
+	srv.addCopies(&out, &st, views)
 	for i := range st.Below {
 		out.Trouble = append(out.Trouble, chainFor(&st.Below[i]))
 	}
@@ -76,19 +76,6 @@ func mastersOf(st *master.Status) []admin.Master {
 		}
 	}
 	return out
-}
-
-// copySeconds returns how long copies of these sizes take, or 0 if there is no rate. have is what was
-// copied already, and rate is in bytes per second.
-func copySeconds(sizes, have map[chain.ChainID]int64, rate int64) int64 {
-	left := int64(0)
-	for id, size := range sizes {
-		left += max(size-have[id], 0)
-	}
-	if rate <= 0 {
-		return 0
-	}
-	return left / rate
 }
 
 // planLines splits the plan into lines. There are none if nothing is to change.

@@ -91,14 +91,11 @@ func (c *clusterView) store(id chain.StoreID) (storeView, *nodeView) {
 
 // total adds up the fields of all views that are not about single stores or directories.
 func (c *clusterView) total() nodeView {
-	sum := nodeView{Copied: map[chain.ChainID]int64{}}
+	var sum nodeView
 	for _, n := range c.nodes {
 		sum.Freeing = sum.Freeing || n.Freeing
 		sum.Expiry.Add(n.Expiry)
-		sum.CopyRate, sum.Inflight, sum.MissingReads = sum.CopyRate+n.CopyRate, sum.Inflight+n.Inflight, sum.MissingReads+n.MissingReads
-		for id, bytes := range n.Copied {
-			sum.Copied[id] += bytes
-		}
+		sum.Inflight, sum.MissingReads = sum.Inflight+n.Inflight, sum.MissingReads+n.MissingReads
 		if n.Release != nil {
 			sum.Release = addRelease(sum.Release, n.Release)
 			sum.Release.Partial = sum.Release.Partial || len(c.errs) > 0

@@ -36,9 +36,8 @@ type nodeView struct {
 	Freeing bool
 	// Expiry is the state of its worker for lifecycle rules.
 	Expiry expiry.Status
-	// Copied has the bytes that its joiners have copied, and CopyRate their bytes per second.
-	Copied   map[chain.ChainID]int64
-	CopyRate int64
+	// Copies has the contents of its replicas, and the rates of its joiners.
+	Copies objectd.CopyReport
 	// Inflight and MissingReads are those of its gateway.
 	Inflight     int64
 	MissingReads uint64
@@ -133,7 +132,7 @@ func (srv *server) viewOf(m diskSpace) *nodeView {
 		return v
 	}
 	v.Freeing, v.Expiry = srv.Removal.IsFreeing(), srv.Expiry.Status()
-	v.Copied, v.CopyRate = srv.Node.Copied()
+	v.Copies = srv.Node.CopyReport()
 	rec := srv.Identity.Record()
 	for _, s := range rec.Stores {
 		v.Stores[s.ID] = srv.storeViewOf(&rec, s, m)

@@ -76,6 +76,7 @@ func printStatus(w io.Writer, st admin.Status, all bool) error {
 	if n := liveStores(st); st.Factor == 1 && n > 1 {
 		fmt.Fprintf(&b, "EACH OBJECT HAS ONLY ONE COPY: the loss of a disk loses its objects. `catena factor %d` creates more copies\n", min(n, 3))
 	}
+	printSummary(&b, st, time.Now())
 	if hasSeveralNodes(st) {
 		printClusterMasters(&b, st)
 	} else {
@@ -86,9 +87,6 @@ func printStatus(w io.Writer, st admin.Status, all bool) error {
 	printChains(&b, st)
 	printTrouble(&b, st.Trouble, all)
 	b.WriteString(missingDataAdvice(st.MissingReads))
-	if st.CopySeconds > 0 {
-		fmt.Fprintf(&b, "copies: about %s left\n", aboutTime(st.CopySeconds))
-	}
 	printExpiry(&b, st.Expiry)
 	printPlan(&b, st)
 	if st.Paused {
@@ -251,15 +249,17 @@ func formerMembers(c *admin.Chain) string {
 	return strings.Join(names, ", ")
 }
 
-// aboutTime rounds seconds up to minutes, or to hours if there are many.
+// aboutTime rounds seconds to the unit that suits them.
 func aboutTime(seconds int64) string {
-	switch minutes := (seconds + 59) / 60; {
-	case minutes == 1:
-		return "a minute"
-	case minutes < 120:
+	switch minutes := (seconds + 30) / 60; {
+	case seconds <= 1:
+		return "a second"
+	case seconds < 180:
+		return fmt.Sprintf("%d seconds", seconds)
+	case minutes < 180:
 		return fmt.Sprintf("%d minutes", minutes)
 	default:
-		return fmt.Sprintf("%d hours", (minutes+59)/60)
+		return fmt.Sprintf("%d hours", (minutes+30)/60)
 	}
 }
 

@@ -650,20 +650,6 @@ func TestStatusDoesNotContradictTheAdviceForFullStores(t *testing.T) {
 	require.NotContains(t, b.String(), "cannot use it")
 }
 
-// Nothing showed how long the refill of a replaced disk takes.
-func TestStatusEstimatesWhenCopiesAreComplete(t *testing.T) {
-	sizes := map[chain.ChainID]int64{1: 500 << 20, 2: 300 << 20, 3: 10 << 20}
-	have := map[chain.ChainID]int64{1: 100 << 20, 3: 11 << 20, 4: 900 << 20}
-	require.EqualValues(t, 700, copySeconds(sizes, have, 1<<20))
-	require.Zero(t, copySeconds(sizes, have, 0), "no rate yet, or blocked")
-	for seconds, want := range map[int64]string{0: "", 1: "copies: about a minute left\n", 700: "copies: about 12 minutes left\n", 10000: "copies: about 3 hours left\n"} {
-		var b bytes.Buffer
-		require.NoError(t, printStatus(&b, admin.Status{CopySeconds: seconds}, false))
-		require.Equal(t, want != "", strings.Contains(b.String(), "copies:"))
-		require.Contains(t, b.String(), want)
-	}
-}
-
 func TestAdviceForAFullStoreWithoutChains(t *testing.T) {
 	s := admin.Store{Full: true, Space: &admin.Space{Kept: 128 << 20, Total: 1000 << 20}}
 	advice := fullAdvice(&s, fullnessOf([]admin.Store{s}, s.Space, 0, nil))

@@ -52,6 +52,14 @@ type Status struct {
 	Below      int `json:"chains_below_factor"`
 	Above      int `json:"chains_above_factor"`
 	Unwritable int `json:"chains_unwritable"`
+	// ChunksBelow counts the chunks with fewer copies than Factor, and BytesBelow is their length. Both are exact if
+	// Uncounted is 0. Otherwise that many data chains may have more.
+	ChunksBelow int64 `json:"chunks_below_factor"`
+	BytesBelow  int64 `json:"bytes_below_factor"`
+	Uncounted   int   `json:"chains_not_counted"`
+	// TabletsBelow counts the tablets with fewer working members than Factor. TabletBytesBelow is about their size.
+	TabletsBelow     int   `json:"tablets_below_factor"`
+	TabletBytesBelow int64 `json:"tablet_bytes_below_factor"`
 	// Full counts the chains that refuse new objects because a member's store is full.
 	Full int `json:"chains_full"`
 	// SharingHost counts the chains with two members on one host, although there are enough hosts.
@@ -62,9 +70,10 @@ type Status struct {
 	Releasing *Releasing `json:"releasing,omitempty"`
 	// Expiry is nil if no bucket has lifecycle rules and no node has a shortened day.
 	Expiry *Expiry `json:"expiry,omitempty"`
-	// CopySeconds is about how long the copies in progress will take. It is 0 if that is unknown, or if
-	// no copy is making progress.
+	// CopySeconds is about how long all planned copies will take. It is 0 if there are none, or if they are stalled.
 	CopySeconds int64 `json:"copy_seconds_left,omitempty"`
+	// Copies is nil if no copy is planned.
+	Copies *Copies `json:"copies,omitempty"`
 	// Trouble has the chains that Below counts.
 	Trouble []Chain `json:"trouble"`
 	// Plan has the changes that the masters plan, one per line.
@@ -79,6 +88,23 @@ type Status struct {
 	Paused bool `json:"paused,omitempty"`
 	// Forced has all forced starts.
 	Forced []Forced `json:"forced"`
+}
+
+// Copies describes the copies that are running or planned.
+type Copies struct {
+	// Repairs counts the copies that add a missing replica, and Moves those that replace one. Stopped counts
+	// the moves that wait for an operator to resume them. No other field includes those.
+	Repairs   int   `json:"repairs"`
+	Moves     int   `json:"moves"`
+	Stopped   int   `json:"stopped"`
+	BytesLeft int64 `json:"bytes_left"`
+	// Rate is the expected average in bytes per second. Basis is measured, earlier, assumed or stalled.
+	Rate  int64  `json:"bytes_per_second"`
+	Basis string `json:"basis"`
+	// Yields is set while copies are slowed down for clients.
+	Yields bool `json:"yields"`
+	// RepairSeconds is about how long the repairs alone will take.
+	RepairSeconds int64 `json:"repair_seconds_left,omitempty"`
 }
 
 // Master is the master in a data directory.

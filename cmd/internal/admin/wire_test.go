@@ -20,9 +20,9 @@ func wireTypes() map[string]reflect.Type {
 		"Status": reflect.TypeFor[Status](), "Master": reflect.TypeFor[Master](), "Store": reflect.TypeFor[Store](), "IgnoredDir": reflect.TypeFor[IgnoredDir](),
 		"Space": reflect.TypeFor[Space](), "TotalSpace": reflect.TypeFor[TotalSpace](), "Releasing": reflect.TypeFor[Releasing](), "Chain": reflect.TypeFor[Chain](),
 		"Node": reflect.TypeFor[Node](), "TokenRequest": reflect.TypeFor[TokenRequest](), "TokenResponse": reflect.TypeFor[TokenResponse](),
-		"UpgradeResponse": reflect.TypeFor[UpgradeResponse](), "Expiry": reflect.TypeFor[Expiry](),
 		"PlanRequest": reflect.TypeFor[PlanRequest](), "ProposedStore": reflect.TypeFor[ProposedStore](), "Plan": reflect.TypeFor[Plan](),
 		"Move": reflect.TypeFor[Move](), "PlannedStore": reflect.TypeFor[PlannedStore](), "UpgradeRequest": reflect.TypeFor[UpgradeRequest](),
+		"UpgradeResponse": reflect.TypeFor[UpgradeResponse](), "Expiry": reflect.TypeFor[Expiry](), "Copies": reflect.TypeFor[Copies](),
 		"Epoch": reflect.TypeFor[chain.Epoch](), "Forced": reflect.TypeFor[Forced](), "Problem": reflect.TypeFor[Problem](),
 		"FactorRequest": reflect.TypeFor[FactorRequest](), "FactorChange": reflect.TypeFor[FactorChange](),
 		"ForceRequest": reflect.TypeFor[ForceRequest](), "ForceResponse": reflect.TypeFor[ForceResponse](),
@@ -80,6 +80,8 @@ func fullStatus() Status {
 		Masters:      []Master{{Store: id(1).String(), Role: "leader"}, {Store: id(2).String(), Role: "dead", Reason: "input/output error"}},
 		VotersWanted: 2, VotersReady: 1, MapVersion: 7, Factor: 2, Tablets: 1, DataChains: 1, Chains: 2, Below: 1, Above: 1, Unwritable: 1, Full: 1, MissingReads: 3,
 		Releasing: &Releasing{Bytes: 1, From: at, Until: at.Add(time.Minute), Partial: true}, CopySeconds: 700,
+		ChunksBelow: 4, BytesBelow: 5, Uncounted: 1, TabletsBelow: 1, TabletBytesBelow: 6,
+		Copies: &Copies{Repairs: 1, Moves: 2, Stopped: 3, BytesLeft: 7000, Rate: 10, Basis: "measured", Yields: true, RepairSeconds: 70},
 		Stores: []Store{
 			{
 				ID: id(1).String(), Path: "/d1", State: "live", Alive: true, Full: true, SlowSince: at, HangingSince: at, Inaccessible: true, Replaces: id(3).String(), Replicas: 2, Leftover: 1, LeftoverUntil: at,

@@ -1,0 +1,148 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"catena/cmd/internal/admin"
+	"catena/cmd/internal/repair"
+)
+
+// This file prints the summary of `catena status`: what is degraded, why, what it waits for, and when that ends.
+
+// printSummary prints the state of the data in a few lines. The later parts have the details and the advice.
+func printSummary(b *strings.Builder, st admin.Status, now time.Time) {
+	if !knowsChains(st) {
+		return
+	}
+	if st.Below == 0 && st.Uncounted == 0 {
+		fmt.Fprintf(b, "data: all objects have %s\n", copiesText(st.Factor))
+	} else {
+		fmt.Fprintf(b, "data: %s\n", belowText(st))
+		printCauses(b, st, now)
+	}
+	printCopies(b, st)
+}
+
+func copiesText(n int) string { return countText(int64(n), "copy", "copies") }
+
+// countText returns a number with its noun.
+func countText(n int64, one, many string) string {
+	if n == 1 {
+		return "1 " + one
+	}
+	return fmt.Sprintf("%d %s", n, many)
+}
+
+// belowText describes what has fewer copies than the factor.
+func belowText(st admin.Status) string {
+	var parts []string
+	if st.ChunksBelow > 0 {
+		text := fmt.Sprintf("%s (%s)", countText(st.ChunksBelow, "chunk", "chunks"), copySize(st.BytesBelow))
+		if st.Uncounted > 0 {
+			text = "at least " + text
+		}
+		parts = append(parts, text)
+	}
+	if st.TabletsBelow > 0 {
+		parts = append(parts, fmt.Sprintf("%s (about %s of names and small objects)", countText(int64(st.TabletsBelow), "tablet", "tablets"), copySize(st.TabletBytesBelow)))
+	}
+	switch {
+	case len(parts) > 0:
+		return fmt.Sprintf("DEGRADED: fewer than %s of %s", copiesText(st.Factor), strings.Join(parts, " and "))
+	case st.Uncounted > 0:
+		return "some objects may have fewer than " + copiesText(st.Factor)
+	}
+	return fmt.Sprintf("no copy is known to be missing, but %s yet to confirm that; see chains below", countText(int64(st.Below), "chain has", "chains have"))
+}
+
+// printCauses prints the consequences and the causes of missing copies.
+func printCauses(b *strings.Builder, st admin.Status, now time.Time) {
+	if st.Unwritable > 0 {
+		fmt.Fprintf(b, "  %d of %d chains accept no writes, so some requests fail\n", st.Unwritable, st.Chains)
+	}
+	if st.Uncounted > 0 {
+		fmt.Fprintf(b, "  the chunks of %s cannot be counted now: replicas do not respond, are being compared, or are damaged\n",
+			countText(int64(st.Uncounted), "chain", "chains"))
+	}
+	for _, s := range st.Stores {
+		if s.State != "absent" && s.State != "failed" || !isMissed(st, s) {
+			continue
+		}
+		fmt.Fprintf(b, "  store %.8s (%s) ", s.ID, location(st, s))
+		switch wait := s.WaitedUntil.Sub(now); {
+		case s.State == "failed":
+			b.WriteString("has failed\n")
+		case wait > 0:
+			fmt.Fprintf(b, "is absent: its copies are created elsewhere unless it returns within %s\n", aboutTime(int64(wait/time.Second)+1))
+		default:
+			b.WriteString("is absent\n")
+		}
+	}
+}
+
+// isMissed reports whether a store has or had a replica of a chain with a problem.
+func isMissed(st admin.Status, s admin.Store) bool {
+	isHere := func(r admin.Replica) bool { return r.Store.String() == s.ID }
+	return slices.ContainsFunc(st.Trouble, func(c admin.Chain) bool { return slices.ContainsFunc(slices.Concat(c.Serving, c.Former), isHere) })
+}
+
+// printCopies prints the work that the masters have planned, and when it ends.
+func printCopies(b *strings.Builder, st admin.Status) {
+	c := st.Copies
+	if c == nil {
+		if st.ChunksBelow > 0 || st.TabletsBelow > 0 {
+			b.WriteString("copies: none can start now; the list of chains below says what they wait for\n")
+		}
+		return
+	}
+	if c.Repairs+c.Moves > 0 {
+		fmt.Fprintf(b, "copies: %s, %s left: %s\n", workText(c), copySize(c.BytesLeft), estimateText(st.CopySeconds, c))
+	}
+	if c.Repairs > 0 && c.Moves > 0 && c.RepairSeconds > 0 {
+		fmt.Fprintf(b, "  the repairs come first, and take about %s\n", aboutTime(c.RepairSeconds))
+	}
+	if c.Stopped > 0 {
+		fmt.Fprintf(b, "copies: %s stopped; `catena plan resume` continues\n", countText(int64(c.Stopped), "move is", "moves are"))
+	}
+}
+
+func workText(c *admin.Copies) string {
+	var parts []string
+	if c.Repairs > 0 {
+		parts = append(parts, countText(int64(c.Repairs), "repair", "repairs"))
+	}
+	if c.Moves > 0 {
+		parts = append(parts, countText(int64(c.Moves), "move", "moves"))
+	}
+	return strings.Join(parts, " and ")
+}
+
+// estimateText returns a time with the rate that it is based on.
+func estimateText(seconds int64, c *admin.Copies) string {
+	text := "about " + aboutTime(seconds)
+	switch repair.Basis(c.Basis) {
+	case repair.Stalled:
+		return "STALLED: a store has received nothing for half a minute; the list of chains below says what they wait for"
+	case repair.Earlier:
+		text += fmt.Sprintf(" at %s/s, the rate of earlier copies", copySize(c.Rate))
+	case repair.Assumed:
+		text += fmt.Sprintf(" at an assumed %s/s", copySize(c.Rate))
+	default:
+		text += fmt.Sprintf(" at %s/s", copySize(c.Rate))
+	}
+	if c.Yields {
+		text += ", slowed down for clients"
+	}
+	return text
+}
+
+// copySize is like formatSize, but does not round small sizes down to nothing.
+func copySize(n int64) string {
+	if n < 10<<20 {
+		return fmt.Sprintf("%dKiB", (n+1023)>>10)
+	}
+	return formatSize(n)
+}

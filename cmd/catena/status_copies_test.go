@@ -1,0 +1,55 @@
+package main
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"catena/chain"
+	"catena/cmd/internal/admin"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestSummarySaysWhatIsDegradedAndWhenThatEnds(t *testing.T) {
+	now := time.Date(2026, 11, 25, 12, 0, 0, 0, time.UTC)
+	lost := chain.StoreID{0xab}
+	degraded := func(change func(*admin.Status)) admin.Status {
+		st := admin.Status{
+			Chains: 45, Factor: 3, Below: 9, ChunksBelow: 120, BytesBelow: 900 << 20, TabletsBelow: 1, TabletBytesBelow: 5000,
+			Stores:  []admin.Store{{ID: lost.String(), Path: "/d1", State: "failed"}, {ID: chain.StoreID{1}.String(), State: "absent"}},
+			Trouble: []admin.Chain{{Former: []admin.Replica{{Store: lost}}}},
+		}
+		change(&st)
+		return st
+	}
+	const head = "data: DEGRADED: fewer than 3 copies of 120 chunks (900MiB) and 1 tablet (about 5KiB of names and small objects)\n"
+	for want, st := range map[string]admin.Status{
+		"data: all objects have 3 copies\n": {Chains: 45, Factor: 3},
+
+		"data: all objects have 3 copies\ncopies: 1 move, 800MiB left: about 10 seconds at an assumed 80MiB/s\n": {
+			Chains: 45, Factor: 3, CopySeconds: 10, Copies: &admin.Copies{Moves: 1, BytesLeft: 800 << 20, Rate: 80 << 20, Basis: "assumed"},
+		},
+		"data: all objects have 3 copies\ncopies: 2 moves are stopped; `catena plan resume` continues\n": {
+			Chains: 45, Factor: 3, Copies: &admin.Copies{Stopped: 2},
+		},
+		"data: some objects may have fewer than 3 copies\n" +
+			"  the chunks of 2 chains cannot be counted now: replicas do not respond, are being compared, or are damaged\n": {
+			Chains: 45, Factor: 3, Uncounted: 2,
+		},
+		head + "  store ab000000 (/d1) has failed\n" +
+			"copies: 9 repairs and 2 moves, 14GiB left: about 12 minutes at 20MiB/s, slowed down for clients\n" +
+			"  the repairs come first, and take about 45 seconds\n": degraded(func(st *admin.Status) {
+			st.CopySeconds = 700
+			st.Copies = &admin.Copies{Repairs: 9, Moves: 2, BytesLeft: 14 << 30, Rate: 20 << 20, Basis: "measured", Yields: true, RepairSeconds: 45}
+		}),
+		head + "  store ab000000 (/d1) is absent: its copies are created elsewhere unless it returns within 9 minutes\n" +
+			"copies: none can start now; the list of chains below says what they wait for\n": degraded(func(st *admin.Status) {
+			st.Stores[0].State, st.Stores[0].WaitedUntil = "absent", now.Add(9*time.Minute)
+		}),
+	} {
+		var b strings.Builder
+		printSummary(&b, st, now)
+		require.Equal(t, want, b.String())
+	}
+}

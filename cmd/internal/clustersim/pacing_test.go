@@ -1,0 +1,166 @@
+package clustersim
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"catena/chain"
+	"catena/chain/data"
+	"catena/cmd/internal/repair"
+	"catena/master"
+	"catena/master/state"
+	"catena/objectd"
+	"catena/s3api/objects"
+
+	"github.com/stretchr/testify/require"
+)
+
+// The tests in this file copy over links of linkRate. All times are simulated.
+const (
+	linkRate    = 2 << 20
+	pacedObject = 512 << 10
+)
+
+// replaceHost runs f after one of three hosts was replaced by an empty one, as soon as that host begins to copy. before
+// runs earlier, when the links are already slow.
+func replaceHost(t *testing.T, n int, before, f func(*fleetTest)) {
+	cfg, limits := slowConfig(), state.DefaultLimits()
+	limits.ReplaceAfter, cfg.Limits = chain.Second, &limits
+	inFleetOf(t, cfg, func(ft *fleetTest) {
+		ft.form(3)
+		ft.putAll(n, pacedObject)
+		ft.Net.SetRate(linkRate)
+		before(ft)
+		require.NoError(t, ft.Machines[2].Kill())
+		time.Sleep(5 * time.Second)
+		ft.add(chain.RoleStore, 1)
+		_, err := ft.WaitStatus(ft.within(time.Minute), "copies have begun", func(s *master.Status) error {
+			if !slices.ContainsFunc(s.Below, func(c master.ChainStatus) bool { return len(c.Config.Syncing) > 0 }) {
+				return fmt.Errorf("next: %s", s.Plan)
+			}
+			return nil
+		})
+		require.NoError(t, err)
+		f(ft)
+	})
+}
+
+// progress returns what `catena status` would show.
+func (f *fleetTest) progress() (repair.Below, repair.Estimate) {
+	st, err := f.WaitStatus(f.within(time.Minute), "there is a leader", func(*master.Status) error { return nil })
+	require.NoError(f.t, err)
+	var reports []objectd.CopyReport
+	for _, p := range f.Processes() {
+		if p.Node != nil {
+			reports = append(reports, p.Node.CopyReport())
+		}
+	}
+	c := repair.New(&st, f.Processes()[0].Map(), reports)
+	return c.BelowFactor(), c.Estimate(st.Forecast.Moves)
+}
+
+// chunksBelow lists the chunks on all running stores, and counts those with fewer than three copies.
+func (f *fleetTest) chunksBelow() (chunks, bytes int64) {
+	copies := map[data.Header]int{}
+	for _, c := range f.Processes()[0].Map().Chains {
+		for _, r := range slices.Concat(c.Serving, c.Syncing) {
+			if p := f.MachineOf(r.Store).proc; p != nil {
+				headers, _, _ := p.Node.ListChunks(context.Background(), c.Chain, r, chain.ChunkID{}, 1000) // a tablet has none
+				for _, h := range headers {
+					copies[h]++
+				}
+			}
+		}
+	}
+	for h, n := range copies {
+		if n < 3 {
+			chunks, bytes = chunks+1, bytes+int64(h.Size)
+		}
+	}
+	return chunks, bytes
+}
+
+// followRepair calls each once a second until no chunk is below the factor, and returns how long that took. It checks the
+// measured estimates of the first two thirds against that.
+func (f *fleetTest) followRepair(each func(repair.Below, repair.Estimate)) time.Duration {
+	began := time.Now()
+	var estimates []repair.Estimate
+	for below, e := f.progress(); below != (repair.Below{}); below, e = f.progress() {
+		require.Less(f.t, time.Since(began), 10*time.Minute)
+		each(below, e)
+		estimates = append(estimates, e)
+		time.Sleep(time.Second)
+	}
+	for i := 5; i < 2*len(estimates)/3; i++ {
+		require.Equal(f.t, repair.Measured, estimates[i].Basis, "after %d s", i)
+		require.InEpsilon(f.t, len(estimates)-i, estimates[i].Seconds, 0.2, "after %d s: %+v", i, estimates)
+	}
+	return time.Since(began)
+}
+
+func TestIdleRepairIsFastAndCountedExactly(t *testing.T) {
+	const objects = 60
+	replaceHost(t, objects, func(*fleetTest) {}, func(f *fleetTest) {
+		seen := map[int64]bool{}
+		took := f.followRepair(func(below repair.Below, e repair.Estimate) {
+			synctest.Wait()
+			below, _ = f.progress()
+			chunks, bytes := f.chunksBelow()
+			require.Equal(t, [3]int64{chunks, bytes, 0}, [3]int64{below.Chunks, below.Bytes, int64(below.Uncounted)})
+			require.False(t, e.Yields)
+			seen[chunks] = true
+		})
+		require.Greater(t, len(seen), 3)
+		require.Less(t, took, objects*pacedObject/linkRate*time.Second*5/4, "one source has all the chunks")
+	})
+}
+
+// reader reads small objects with one chunk in a loop.
+type reader struct {
+	// slowest is the longest time that a read has taken.
+	slowest atomic.Int64
+	stop    func()
+}
+
+func (f *fleetTest) startReader(p *Process) *reader {
+	const keys = 4
+	for i := range keys {
+		_, err := p.Put(f.within(time.Minute), f.w.Bucket(), fmt.Sprint("hot", i), Content(2, chain.MaxFrame*3/2), objects.Condition{})
+		require.NoError(f.t, err)
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	r := &reader{stop: func() { cancel(); running.Wait() }}
+	running.Go(func() {
+		for i := 0; ctx.Err() == nil; i++ {
+			began := time.Now()
+			_, _, _ = p.Get(ctx, f.w.Bucket(), fmt.Sprint("hot", i%keys)) // a failure takes long
+			r.slowest.Store(max(r.slowest.Load(), int64(time.Since(began))))
+			time.Sleep(50 * time.Millisecond)
+		}
+	})
+	return r
+}
+
+// The clients only read, so the new host learns of them from its sources.
+func TestRepairYieldsToClients(t *testing.T) {
+	var r *reader
+	var usual int64
+	replaceHost(t, 20, func(f *fleetTest) {
+		r = f.startReader(f.add(chain.RoleGateway, 0).Process())
+		f.t.Cleanup(r.stop)
+		time.Sleep(3 * time.Second)
+		usual = r.slowest.Load()
+	}, func(f *fleetTest) {
+		r.slowest.Store(0)
+		f.followRepair(func(repair.Below, repair.Estimate) {})
+		r.stop()
+		require.LessOrEqual(t, time.Duration(r.slowest.Load()), time.Duration(2*usual))
+	})
+}

@@ -1,0 +1,134 @@
+package repair
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"catena/chain"
+	"catena/master"
+	"catena/objectd"
+)
+
+// Cluster is what is known about the replicas at one time.
+type Cluster struct {
+	// factor is 0 if no master has responded.
+	factor int
+	chains map[chain.ChainID]chain.Config
+	// isDown has the stores that do not work, according to the masters.
+	isDown   map[chain.StoreID]bool
+	contents map[replicaKey]objectd.Contents
+	rates    map[chain.StoreID]objectd.CopyRate
+}
+
+type replicaKey struct {
+	chain   chain.ChainID
+	replica chain.ReplicaID
+}
+
+// New combines the masters' status with the reports of the nodes that have responded. m may be nil, or older than st.
+func New(st *master.Status, m *chain.Map, reports []objectd.CopyReport) *Cluster {
+	c := &Cluster{
+		factor: int(st.Factor), chains: map[chain.ChainID]chain.Config{}, isDown: map[chain.StoreID]bool{},
+		contents: map[replicaKey]objectd.Contents{}, rates: map[chain.StoreID]objectd.CopyRate{},
+	}
+	if m != nil {
+		maps.Copy(c.chains, m.Chains)
+	}
+	for i := range st.Below {
+		if cfg := st.Below[i].Config; c.chains[cfg.Chain].Epoch.Less(cfg.Epoch) {
+			c.chains[cfg.Chain] = cfg
+		}
+	}
+	for i := range st.Stores {
+		c.isDown[st.Stores[i].ID] = !st.Stores[i].Alive
+	}
+	for _, r := range reports {
+		maps.Copy(c.rates, r.Rates)
+		for _, has := range r.Replicas {
+			c.contents[replicaKey{has.Chain, has.Replica}] = has
+		}
+	}
+	return c
+}
+
+// Below is what has fewer copies than the factor.
+type Below struct {
+	// Chunks and Bytes are exact if Uncounted is 0, and lower bounds otherwise.
+	Chunks, Bytes int64
+	// Uncounted is the number of data chains that may have more such chunks.
+	Uncounted int
+	// Tablets counts the index chains with fewer working members than the factor. TabletBytes is about their size.
+	Tablets     int
+	TabletBytes int64
+}
+
+// BelowFactor counts what has fewer copies than the factor on working members and joiners.
+func (c *Cluster) BelowFactor() (out Below) {
+	for _, cfg := range c.chains {
+		missing := cmp.Or(c.factor, int(cfg.Factor)) - len(c.working(cfg.Serving))
+		switch {
+		case cfg.Kind == chain.KindData:
+			chunks, bytes, isExact := c.countChunks(&cfg, missing)
+			out.Chunks, out.Bytes = out.Chunks+chunks, out.Bytes+bytes
+			if !isExact {
+				out.Uncounted++
+			}
+		case missing > 0:
+			source, _ := c.source(&cfg)
+			out.Tablets, out.TabletBytes = out.Tablets+1, out.TabletBytes+source.Size
+		}
+	}
+	return out
+}
+
+// countChunks counts the chunks of a data chain that lacks this many members. All members have the same
+// acknowledged chunks, and a joiner has a subset of them, unless one of these replicas is uncertain.
+func (c *Cluster) countChunks(cfg *chain.Config, missing int) (chunks, bytes int64, isExact bool) {
+	members := c.working(cfg.Serving)
+	certain := 0
+	for _, r := range members {
+		if has, known := c.contents[replicaKey{cfg.Chain, r}]; known && !has.Uncertain {
+			certain++
+		}
+	}
+	if missing <= 0 {
+		return 0, 0, certain >= len(members)+missing
+	}
+	all, known := c.source(cfg)
+	isExact = known && certain == len(members)
+	joiners := c.working(cfg.Syncing)
+	if missing > len(joiners) {
+		return all.Chunks, all.Bytes, isExact
+	}
+	copied, known := c.contents[replicaKey{cfg.Chain, joiners[0]}]
+	if !known && c.responds(joiners[0].Store) { // its node has yet to start it, so it is empty
+		return all.Chunks, all.Bytes, isExact
+	}
+	if !known {
+		return 0, 0, false
+	}
+	return max(all.Chunks-copied.Chunks, 0), max(all.Bytes-copied.Bytes, 0), isExact && !copied.Uncertain
+}
+
+// working returns the replicas whose stores work.
+func (c *Cluster) working(replicas []chain.ReplicaID) []chain.ReplicaID {
+	return slices.DeleteFunc(slices.Clone(replicas), func(r chain.ReplicaID) bool { return c.isDown[r.Store] })
+}
+
+// responds reports whether the node of a store has reported on it.
+func (c *Cluster) responds(id chain.StoreID) bool {
+	_, ok := c.rates[id]
+	return ok
+}
+
+// source returns the contents of the last member that has reported. It has the fewest unacknowledged chunks, and fills
+// the joiner.
+func (c *Cluster) source(cfg *chain.Config) (has objectd.Contents, known bool) {
+	for _, r := range slices.Backward(cfg.Serving) {
+		if has, known = c.contents[replicaKey{cfg.Chain, r}]; known {
+			break
+		}
+	}
+	return has, known
+}

@@ -1,0 +1,148 @@
+package repair
+
+import (
+	"math"
+	"slices"
+
+	"catena/chain"
+	"catena/master/state"
+	"catena/objectd"
+)
+
+// Basis is where the rates of an estimate come from.
+type Basis string
+
+// The bases of an estimate.
+const (
+	// Measured means that copies are running at these rates.
+	Measured Basis = "measured"
+	// Earlier means that no copy has run for long enough. The rates are those of the last ones under a similar load.
+	Earlier Basis = "earlier"
+	// Assumed means that no store has measured a rate since its start.
+	Assumed Basis = "assumed"
+	// Stalled means that a store has copied nothing for half a minute. There is no time then.
+	Stalled Basis = "stalled"
+)
+
+// The assumed rates of one store, in bytes per second. They suit a hard disk or a gigabit link.
+const (
+	assumedRate         = 80 << 20
+	assumedYieldingRate = 16 << 20
+)
+
+// Estimate is how long some moves take. It is zero if there are none.
+type Estimate struct {
+	// Bytes is what remains to be copied.
+	Bytes int64
+	// Seconds is at least 1, unless Basis is Stalled. Rate is the average in bytes per second.
+	Seconds, Rate int64
+	Basis         Basis
+	// Yields is set if the copies are slowed down for clients.
+	Yields bool
+}
+
+// Estimate returns how long the moves take from now on.
+//
+// The stores that receive copies limit the speed. While they yield to clients, each has its own pace, and the last one
+// determines the time. Otherwise they may also share a limit, such as a link or a source, and the others speed up when one is
+// done. That is unknown, so the estimate is the geometric mean of both cases.
+func (c *Cluster) Estimate(moves []state.Move) (e Estimate) {
+	if len(moves) == 0 {
+		return e
+	}
+	left := map[chain.StoreID]int64{}
+	for _, m := range moves {
+		bytes := c.bytesLeft(m)
+		left[m.To] += bytes
+		e.Bytes += bytes
+	}
+	usual := c.usualRate(left)
+	e.Basis, e.Yields = usual.basis, usual.yields
+	var longest, together float64
+	for id, bytes := range left {
+		r := c.rates[id]
+		if r.Stalled && bytes > 0 {
+			return Estimate{Bytes: e.Bytes, Basis: Stalled}
+		}
+		rate := usual.bytes
+		if basisOf(r) == usual.basis && r.Bytes > 0 {
+			rate = float64(r.Bytes)
+		}
+		longest, together = max(longest, float64(bytes)/rate), together+rate
+	}
+	seconds := longest
+	if !e.Yields {
+		seconds = math.Sqrt(longest * float64(e.Bytes) / together)
+	}
+	e.Seconds = int64(seconds) + 1
+	if seconds > 0 {
+		e.Rate = int64(float64(e.Bytes) / seconds)
+	}
+	return e
+}
+
+// bytesLeft returns what a move has yet to copy. The sizes of the replicas are newer than that in the move.
+func (c *Cluster) bytesLeft(m state.Move) int64 {
+	cfg := c.chains[m.Chain]
+	size := m.Bytes
+	if source, known := c.source(&cfg); known {
+		size = source.Size
+	}
+	for _, r := range slices.Concat(cfg.Serving, cfg.Syncing) {
+		if has, known := c.contents[replicaKey{m.Chain, r}]; known && r.Store == m.To {
+			return max(size-has.Size, 0)
+		}
+	}
+	if m.Bytes == 0 { // the store has an older replica, and lacks only what has changed
+		return 0
+	}
+	return size
+}
+
+func basisOf(r objectd.CopyRate) Basis {
+	switch {
+	case r.Current:
+		return Measured
+	case r.Bytes > 0:
+		return Earlier
+	}
+	return Assumed
+}
+
+// storeRate is the rate of a store that has not measured its own.
+type storeRate struct {
+	bytes  float64
+	basis  Basis
+	yields bool
+}
+
+// usualRate returns the mean of the best rates that are known. Only those of targets count as measured.
+func (c *Cluster) usualRate(targets map[chain.StoreID]int64) (out storeRate) {
+	var current, earlier []int64
+	for id, r := range c.rates {
+		out.yields = out.yields || r.Yields
+		if _, isTarget := targets[id]; isTarget && r.Current {
+			current = append(current, r.Bytes)
+		} else if r.Bytes > 0 {
+			earlier = append(earlier, r.Bytes)
+		}
+	}
+	switch {
+	case len(current) > 0:
+		out.bytes, out.basis = mean(current), Measured
+	case len(earlier) > 0:
+		out.bytes, out.basis = mean(earlier), Earlier
+	case out.yields:
+		out.bytes, out.basis = assumedYieldingRate, Assumed
+	default:
+		out.bytes, out.basis = assumedRate, Assumed
+	}
+	return out
+}
+
+func mean(values []int64) (sum float64) {
+	for _, v := range values {
+		sum += float64(v)
+	}
+	return sum / float64(len(values))
+}

@@ -1,0 +1,171 @@
+package objectd
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"catena/chain"
+)
+
+// The joiners of a disk take turns to copy. A turn lasts from a request until its bytes have arrived, and the last turn of
+// a chunk until the chunk is durable. DESIGN.md gives the reasons for these limits.
+const (
+	// Without clients, turns overlap. The window is smaller than the queue of a connection, which drops what does not fit.
+	fastTurn   = 4 << 20
+	fastWindow = 16 << 20
+	// With clients, there is one short turn at a time. A rest follows that is restFactor times as long, up to maxRest.
+	slowTurn   = chain.MaxFrame
+	restFactor = 4
+	maxRest    = 250 * time.Millisecond
+	// turnTimeout ends a turn whose source does not respond, so that it does not block the others.
+	turnTimeout = 5 * time.Second
+)
+
+// urgency is why a joiner copies. Lower values get their turns first.
+type urgency int
+
+const (
+	// urgencyBlocked never yields to clients: the chain cannot commit, or the copy would not finish otherwise.
+	urgencyBlocked urgency = iota
+	// urgencyLastCopy takes short turns, but needs no rest.
+	urgencyLastCopy
+	urgencyRepair
+	urgencyMove
+)
+
+// urgencyOf returns the urgency of a chain's joiner.
+func urgencyOf(c *chain.Config) urgency {
+	switch {
+	case !c.Writable():
+		return urgencyBlocked
+	case len(c.Serving) >= int(c.Factor):
+		return urgencyMove
+	case len(c.Serving) == 1:
+		return urgencyLastCopy
+	}
+	return urgencyRepair
+}
+
+// copier is a joiner that takes turns. The pacer calls its methods from any goroutine, and they must not block.
+type copier interface {
+	urgency() urgency
+	// beginTurn lets the copy with this id request up to that many bytes.
+	beginTurn(id uint64, bytes int)
+}
+
+// pacedCopy is a chunk or a snapshot that waits for a turn or has one.
+type pacedCopy struct {
+	of copier
+	id uint64
+	// left is the number of bytes that it still needs.
+	left int
+	// granted is the size of its turn, or 0 while it waits. needsRest is set if a rest follows the turn.
+	granted   int
+	began     time.Time
+	needsRest bool
+}
+
+// pacer hands out the turns of one disk. The zero value is ready to use.
+type pacer struct {
+	mu sync.Mutex
+	// copies is in the order of the first requests. Older copies go first, so few are incomplete at any time.
+	copies []*pacedCopy
+	// busyUntil is how long the pacer yields to clients, and restUntil when the present rest ends.
+	busyUntil, restUntil time.Time
+}
+
+// yield makes the copies yield to clients for the next busyFor.
+func (p *pacer) yield() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.busyUntil = time.Now().Add(busyFor)
+}
+
+// isYielding reports whether the copies yield to clients.
+func (p *pacer) isYielding() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return time.Now().Before(p.busyUntil)
+}
+
+// ask ends the previous turn of a copy, if any, and requests the next one.
+func (p *pacer) ask(of copier, id uint64, left int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	i := slices.IndexFunc(p.copies, func(c *pacedCopy) bool { return c.of == of && c.id == id })
+	if i < 0 {
+		i, p.copies = len(p.copies), append(p.copies, &pacedCopy{of: of, id: id})
+	}
+	p.finishTurn(p.copies[i])
+	p.copies[i].left = left
+	p.grant()
+}
+
+// end forgets a copy.
+func (p *pacer) end(of copier, id uint64) {
+	p.remove(func(c *pacedCopy) bool { return c.of == of && c.id == id })
+}
+
+// endAll forgets all copies of a joiner.
+func (p *pacer) endAll(of copier) { p.remove(func(c *pacedCopy) bool { return c.of == of }) }
+
+// tick ends the turns that have timed out. It also grants those that have become possible.
+func (p *pacer) tick() {
+	p.remove(func(c *pacedCopy) bool { return c.granted > 0 && time.Since(c.began) >= turnTimeout })
+}
+
+func (p *pacer) remove(matches func(*pacedCopy) bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.copies = slices.DeleteFunc(p.copies, func(c *pacedCopy) bool {
+		if !matches(c) {
+			return false
+		}
+		p.finishTurn(c)
+		return true
+	})
+	p.grant()
+}
+
+// finishTurn starts the rest after a turn. The caller holds mu.
+func (p *pacer) finishTurn(c *pacedCopy) {
+	if c.needsRest {
+		rest := min(restFactor*time.Since(c.began), maxRest)
+		p.restUntil = time.Now().Add(rest)
+		time.AfterFunc(rest, p.tick)
+	}
+	c.granted, c.needsRest = 0, false
+}
+
+// grant begins turns for the most urgent copies, until one has to wait. The caller holds mu.
+func (p *pacer) grant() {
+	for {
+		c, inFlight := p.next()
+		if c == nil {
+			return
+		}
+		now, u := time.Now(), c.of.urgency()
+		switch yields := now.Before(p.busyUntil) && u != urgencyBlocked; {
+		case !yields && inFlight+min(c.left, fastTurn) <= fastWindow:
+			c.granted = min(c.left, fastTurn)
+		case yields && inFlight == 0 && (u == urgencyLastCopy || !now.Before(p.restUntil)):
+			c.granted, c.needsRest = min(c.left, slowTurn), u != urgencyLastCopy
+		default:
+			return
+		}
+		c.began = now
+		c.of.beginTurn(c.id, c.granted)
+	}
+}
+
+// next returns the waiting copy that goes first, or nil, and the bytes of the present turns. The caller holds mu.
+func (p *pacer) next() (first *pacedCopy, inFlight int) {
+	for _, c := range p.copies {
+		inFlight += c.granted
+		if c.granted == 0 && (first == nil || c.of.urgency() < first.of.urgency()) {
+			first = c
+		}
+	}
+	return first, inFlight
+}

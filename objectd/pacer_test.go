@@ -1,0 +1,125 @@
+package objectd
+
+import (
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"catena/chain"
+	"catena/chain/index"
+
+	"github.com/stretchr/testify/require"
+)
+
+// fakeJoiner records its turns.
+type fakeJoiner struct {
+	is    urgency
+	mu    sync.Mutex
+	turns []int
+}
+
+func (j *fakeJoiner) urgency() urgency { return j.is }
+
+func (j *fakeJoiner) beginTurn(_ uint64, bytes int) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.turns = append(j.turns, bytes)
+}
+
+// take returns the sizes of the turns since the last call.
+func (j *fakeJoiner) take() (turns []int) {
+	synctest.Wait()
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	turns, j.turns = j.turns, nil
+	return turns
+}
+
+func TestTurnsOverlapWithoutClients(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var p pacer
+		j := &fakeJoiner{is: urgencyMove}
+		for id := range uint64(6) {
+			p.ask(j, id, chain.MaxChunk)
+		}
+		require.Equal(t, []int{fastTurn, fastTurn, fastTurn, fastTurn}, j.take())
+		p.end(j, 0)
+		require.Len(t, j.take(), 1)
+		time.Sleep(turnTimeout)
+		p.tick()
+		require.Len(t, j.take(), 1, "a source that does not respond blocks nobody for long")
+	})
+}
+
+func TestTurnsYieldToClients(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var p pacer
+		move, repair := &fakeJoiner{is: urgencyMove}, &fakeJoiner{is: urgencyRepair}
+		p.yield()
+		p.ask(move, 1, chain.MaxChunk)
+		p.ask(repair, 1, chain.MaxChunk)
+		require.Equal(t, []int{slowTurn}, move.take())
+		time.Sleep(10 * time.Millisecond)
+		p.ask(move, 1, chain.MaxChunk)
+		time.Sleep(restFactor*10*time.Millisecond - 1)
+		require.Empty(t, repair.take())
+		time.Sleep(1)
+		require.Equal(t, []int{slowTurn}, repair.take(), "repairs go first")
+
+		time.Sleep(time.Second)
+		p.ask(repair, 1, chain.MaxChunk)
+		time.Sleep(maxRest)
+		require.Len(t, repair.take(), 1, "no load starves a repair")
+		require.Empty(t, move.take())
+
+		time.Sleep(busyFor)
+		p.tick()
+		require.Equal(t, []int{fastTurn}, move.take(), "the clients are gone")
+	})
+}
+
+func TestUrgentJoinersDoNotRest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var p pacer
+		repair, last, blocked := &fakeJoiner{is: urgencyRepair}, &fakeJoiner{is: urgencyLastCopy}, &fakeJoiner{is: urgencyBlocked}
+		p.yield()
+		p.ask(repair, 1, chain.MaxChunk)
+		p.ask(last, 1, chain.MaxChunk)
+		time.Sleep(10 * time.Millisecond)
+		p.ask(repair, 1, chain.MaxChunk)
+		time.Sleep(10 * time.Millisecond)
+		p.ask(last, 1, chain.MaxChunk)
+		require.Equal(t, []int{slowTurn, slowTurn}, last.take())
+		p.ask(blocked, 1, chain.MaxChunk)
+		p.ask(blocked, 2, chain.MaxChunk)
+		require.Equal(t, []int{fastTurn, fastTurn}, blocked.take())
+		require.Len(t, repair.take(), 1)
+	})
+}
+
+func TestUrgencyOfChains(t *testing.T) {
+	for _, c := range []struct {
+		serving, factor, minAck uint8
+		want                    urgency
+	}{{1, 3, 2, urgencyBlocked}, {1, 3, 1, urgencyLastCopy}, {2, 3, 2, urgencyRepair}, {3, 3, 2, urgencyMove}, {1, 1, 1, urgencyMove}} {
+		require.Equal(t, c.want, urgencyOf(&chain.Config{Serving: make([]chain.ReplicaID, c.serving), Factor: c.factor, MinAck: c.minAck}), "%+v", c)
+	}
+}
+
+// A snapshot that is too slow for the writes to its tablet starts over, and might never end.
+func TestSnapshotStopsYieldingBeforeItsLogIsFull(t *testing.T) {
+	r := &indexReplica{}
+	r.conf.Store(&chain.Config{Serving: make([]chain.ReplicaID, 2), Factor: 3, MinAck: 2})
+	r.pace.noteAttempt()
+	r.pace.hasMore = true
+	e := &index.Entry{Payload: make([]byte, 1<<20)}
+	for range joinLimits.JoinBytes >> 21 {
+		r.pace.noteEntry(e)
+	}
+	require.Equal(t, urgencyRepair, r.urgency())
+	r.pace.noteEntry(e)
+	require.Equal(t, urgencyBlocked, r.urgency())
+	r.pace.noteAttempt()
+	require.Equal(t, urgencyBlocked, r.urgency(), "the second attempt never yields")
+}
