@@ -56,7 +56,7 @@ type Timing struct {
 type Config struct {
 	// Cluster is the id of the cluster. A log of another cluster is refused. Required.
 	Cluster chain.ClusterID
-	// Dirs are the directories of this process. Required.
+	// Dirs are the directories of this process at the start. Required without a network.
 	Dirs []Dir
 	// Recorded are the stores that are recorded as holding a voter. They are
 	// bootstrapped if all of them are present and none has ever voted. Required
@@ -109,7 +109,7 @@ func (c *Config) Validate() error {
 		}
 	}
 	must(!c.Cluster.IsZero(), "no cluster id")
-	must(len(c.Dirs) > 0, "no directories")
+	must(len(c.Dirs) > 0 || c.Network != nil, "no directories")
 	must(c.Voters == 0 || c.Voters == MaxVoters || c.Voters == manyVoters, "%d voters, want %d or %d", c.Voters, MaxVoters, manyVoters)
 	must(c.Network == nil || c.Network.Endpoint != nil && !c.Network.Self.ID.IsZero(), "network without an endpoint or a node id")
 	must((len(c.Recorded) > 0 || c.Network != nil) && len(c.Recorded) <= MaxVoters, "%d recorded voters, want 1 to %d", len(c.Recorded), MaxVoters)

@@ -104,10 +104,6 @@ func (s *Server) updateAddress(leader *voter, servers []raft.Server) bool {
 	return false
 }
 
-func (s *Server) hasDir(id chain.StoreID) bool {
-	return slices.ContainsFunc(s.cfg.Dirs, func(d Dir) bool { return d.Store == id })
-}
-
 // HasVoter reports whether this process has a voter, even a dead one. Only then does it observe the whole cluster.
 func (s *Server) HasVoter() bool {
 	s.mu.Lock()
@@ -118,7 +114,7 @@ func (s *Server) HasVoter() bool {
 // Dirs describes the directories of this process for a Heartbeat.
 func (s *Server) Dirs() (out []DirReport) {
 	leader := s.leader()
-	for _, d := range s.cfg.Dirs {
+	for _, d := range s.dirs() {
 		r := DirReport{VoterStatus: s.voterStatus(d.Store, leader)}
 		r.Node = s.self()
 		if v := s.runningVoter(serverID(d.Store)); v != nil {
@@ -135,7 +131,7 @@ func (s *Server) Follow(ack *LeaderAck) {
 	if slices.ContainsFunc(s.liveVoters(), func(v *voter) bool { return v.raft.CurrentTerm() > ack.Term }) {
 		return
 	}
-	for _, d := range s.cfg.Dirs {
+	for _, d := range s.dirs() {
 		isMember := slices.Contains(ack.Members, d.Store)
 		if isMember || slices.Contains(ack.Wanted, d.Store) {
 			s.ensureRunning(d, isMember)

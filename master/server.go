@@ -33,6 +33,8 @@ type Server struct {
 	cfg Config
 	hub *raftlog.Hub
 	obs *observer
+	// changedDirs replaces Config.Dirs once a directory was added or removed. It changes only under mu.
+	changedDirs atomic.Pointer[[]Dir]
 	// nodes has the other nodes, and wanted the seat on one of them that the leader is about to add.
 	nodes  nodes
 	wanted atomic.Pointer[seat]
@@ -339,7 +341,7 @@ func (s *Server) liveVoters() []*voter {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var out []*voter
-	for _, d := range s.cfg.Dirs {
+	for _, d := range s.dirs() {
 		if v := s.voters[d.Store]; v != nil && v.raft != nil && !v.isDead() && !v.ended.Load() {
 			out = append(out, v)
 		}

@@ -62,7 +62,7 @@ func (s *Server) spares(servers []raft.Server) (found []spare) {
 
 // usableSeats returns the directories of all live nodes in which a voter can run.
 func (s *Server) usableSeats(st *state.State) (seats []seat) {
-	for _, d := range s.cfg.Dirs {
+	for _, d := range s.dirs() {
 		if !s.isUnusable(d.Store) {
 			seats = append(seats, seat{store: d.Store})
 		}
@@ -147,6 +147,12 @@ func (s *Server) adoptSpare(id chain.StoreID, v *voter, err error) {
 	defer s.mu.Unlock()
 	defer s.wake()
 	delete(s.starting, id)
+	if !s.hasDir(id) { // it was removed meanwhile
+		if v != nil {
+			v.stop()
+		}
+		return
+	}
 	if err != nil {
 		s.cfg.Logger.Error("failed to create a voter", "store", id.String(), "err", err)
 		s.unusable[id] = err

@@ -144,7 +144,9 @@ func (s *Server) addVoter(v *voter, servers []raft.Server) bool {
 // addSpare adds the server of a directory without a vote. If it does not run yet, a later call adds it.
 func (s *Server) addSpare(v *voter, at seat) {
 	if at.node.IsZero() {
-		s.ensureRunning(s.cfg.Dirs[slices.IndexFunc(s.cfg.Dirs, func(d Dir) bool { return d.Store == at.store })], false)
+		if d, ok := s.findDir(at.store); ok {
+			s.ensureRunning(d, false)
+		}
 	} else if old := s.wanted.Swap(&at); old == nil || *old != at {
 		s.wake() // the node's record must name the voter before it is added
 		return

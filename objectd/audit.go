@@ -131,7 +131,7 @@ func (a *auditor) formerMembers(c *chain.Config) (former []chain.ReplicaID) {
 
 // hasQuarantined reports whether this node has or may have copies of the chain's chunks in quarantine.
 func (a *auditor) hasQuarantined() bool {
-	for _, d := range a.node.disks {
+	for _, d := range a.node.disks() {
 		if d.hasFailed() {
 			continue
 		}
@@ -145,7 +145,7 @@ func (a *auditor) hasQuarantined() bool {
 // report makes the members' disks report to the masters soon.
 func (a *auditor) report(c *chain.Config) {
 	for _, member := range c.Serving {
-		if d := a.node.disks[member.Store]; d != nil {
+		if d := a.node.disks()[member.Store]; d != nil {
 			d.reportDue.Store(true)
 		}
 	}
@@ -249,7 +249,7 @@ func (p *auditPass) listPage(replicas []chain.ReplicaID, after chain.ChunkID) (c
 // checkQuarantine checks the chain's copies in quarantine, page by page. It must not use a disk during a check: the
 // check uses the disk too, and the second use would deadlock with close.
 func (p *auditPass) checkQuarantine() error {
-	for _, d := range p.node.disks {
+	for _, d := range p.node.disks() {
 		for after := (*store.QuarantinedChunk)(nil); !d.hasFailed(); {
 			page, err := p.listQuarantine(d, after, auditPage)
 			if err != nil {

@@ -31,7 +31,7 @@ func startWith(t *testing.T, disks int, change func(*Config)) (*host, *Node, []c
 }
 
 func quarantineOn(t *testing.T, n *Node, disk int, ids ...chain.ChunkID) {
-	d := n.disks[disk1(disk)]
+	d := n.disks()[disk1(disk)]
 	require.NoError(t, d.change(func(done func(error)) {
 		d.st.Quarantine(store.Key{Chain: dataChain, Incarnation: 1}, ids, "test", done)
 	}))
@@ -75,11 +75,11 @@ func TestAuditWithoutAListIsNotComplete(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		h, n, members := startWith(t, 2, func(*Config) {})
 		defer func() { require.NoError(t, n.Stop()) }()
-		n.disks[disk1(0)].queries.Add(maxQueries)
+		n.disks()[disk1(0)].queries.Add(maxQueries)
 		n.SetMap(chainsOn(2, 2, members...))
 		time.Sleep(time.Minute)
 		require.False(t, reportsComplete(h, 2))
-		n.disks[disk1(0)].queries.Add(-maxQueries)
+		n.disks()[disk1(0)].queries.Add(-maxQueries)
 		time.Sleep((maxAuditBackoff + 1) * time.Second)
 		require.True(t, reportsComplete(h, 2))
 	})
@@ -94,7 +94,7 @@ func TestAuditHoldsNoDiskWhileItChecksAChunk(t *testing.T) {
 			c.IsReferenced = func(data.Header) (bool, error) {
 				time.Sleep(time.Millisecond) // other calls leave the disk
 				asked.Add(1)
-				if d := n.disks[disk1(0)]; d.inUse.TryLock() {
+				if d := n.disks()[disk1(0)]; d.inUse.TryLock() {
 					d.inUse.Unlock()
 				} else {
 					held.Add(1)
@@ -127,9 +127,9 @@ func TestSweepEndsWhenTheLastMemberFails(t *testing.T) {
 		time.Sleep(time.Second)
 		quarantineOn(t, n, 1, ids...)
 		n.auditorOf(dataChain).lacksChunks.Store(true)
-		left := func() int { return n.disks[disk1(1)].st.Stats().Quarantined }
+		left := func() int { return n.disks()[disk1(1)].st.Stats().Quarantined }
 		waitFor(t, 5*time.Minute, func() bool { return left() < len(ids) })
-		n.diskFailed(n.disks[disk1(0)], errors.New("EIO"))
+		n.diskFailed(n.disks()[disk1(0)], errors.New("EIO"))
 		time.Sleep(20 * time.Second)
 		require.Equal(t, 2*dropBatch, left())
 	})
@@ -146,7 +146,7 @@ func TestAuditRestoresAChunkThatIsDamagedOnAnotherMember(t *testing.T) {
 		quarantineOn(t, n, 0, id)
 		quarantineOn(t, n, 1, id)
 		replaceContent(t, h.mems[2], body, damage(body))
-		require.Error(t, n.disks[disk1(2)].st.ReadChunk(store.Key{Chain: dataChain, Incarnation: 1}, id, make([]byte, len(body)), 0))
+		require.Error(t, n.disks()[disk1(2)].st.ReadChunk(store.Key{Chain: dataChain, Incarnation: 1}, id, make([]byte, len(body)), 0))
 		n.SetMap(chainsOn(2, 2, members...))
 		time.Sleep(time.Minute)
 		require.Equal(t, []need{needNone}, n.newSurvey().needsOfMembers(dataChain, id))

@@ -79,6 +79,7 @@ type DiskConfig struct {
 
 // Config configures a node.
 type Config struct {
+	// Disks is empty if all stores of the node were removed.
 	Disks []DiskConfig
 	// Missing is the number of disks that the node lacks since its start. They count as not working.
 	Missing int
@@ -103,7 +104,7 @@ type Config struct {
 	// the default is 15 s.
 	StallAfter time.Duration
 	// CacheBytes is the size of the cache that all disks share: see store.CacheBytes. The default has 32 MiB of
-	// blocks for each disk.
+	// blocks for each disk. A disk that is added later gets as much as each of the first ones.
 	CacheBytes int64
 	// OpenFiles limits the open files of each store; 0 means the store's default.
 	OpenFiles int
@@ -134,7 +135,7 @@ func (c *Config) setDefaults() {
 	if c.Switch == nil {
 		c.Switch = NewSwitch()
 	}
-	c.CacheBytes = cmp.Or(c.CacheBytes, store.CacheBytes(len(c.Disks), 32<<20))
+	c.CacheBytes = cmp.Or(c.CacheBytes, store.CacheBytes(max(len(c.Disks), 1), 32<<20))
 	c.ScanFor = cmp.Or(c.ScanFor, 200*time.Millisecond)
 	c.StallAfter = cmp.Or(c.StallAfter, 15*time.Second)
 	c.QuarantineGrace = cmp.Or(c.QuarantineGrace, 24*time.Hour)
@@ -156,9 +157,6 @@ func (c *Config) setDefaults() {
 // Validate returns all errors in the configuration, joined.
 func (c *Config) Validate() error {
 	var errs []error
-	if len(c.Disks) == 0 {
-		errs = append(errs, errors.New("objectd config: no disks"))
-	}
 	seen := map[chain.StoreID]bool{}
 	for i, d := range c.Disks {
 		if d.ID.IsZero() || d.Incarnation == 0 || d.FS == nil || d.Dir == "" {

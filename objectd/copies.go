@@ -113,7 +113,7 @@ type CopyReport struct {
 // CopyReport returns the node's report. It never waits for a disk.
 func (n *Node) CopyReport() CopyReport {
 	out := CopyReport{Rates: map[chain.StoreID]CopyRate{}}
-	for id, d := range n.disks {
+	for id, d := range n.disks() {
 		if rate := d.copies.rate.Load(); rate != nil && !d.hasFailed() {
 			out.Rates[id] = *rate
 			out.Replicas = append(out.Replicas, n.contentsOf(d)...)

@@ -41,6 +41,10 @@ type disk struct {
 	// close the store.
 	inUse  sync.RWMutex
 	closed bool // guarded by inUse
+	// closeDone is closed when the store is, with the result in closeErr. closing starts that.
+	closing   sync.Once
+	closeDone chan struct{}
+	closeErr  error
 	// begun and finished count the calls that change or probe the disk: see watch.
 	begun, finished atomic.Int64
 	// reserves measures reservations of space. They usually need no call to the disk, and would hide that
@@ -105,7 +109,7 @@ func (n *Node) diskFailed(d *disk, err error) {
 		return
 	}
 	close(d.failedCh)
-	if errors.Is(err, errLeftBehind) {
+	if errors.Is(err, errLeftBehind) || errors.Is(err, errDiskClosed) {
 		return
 	}
 	n.cfg.Logger.Error("store failed", "store", d.id.String(), "err", err)
@@ -123,7 +127,7 @@ func (n *Node) diskFailed(d *disk, err error) {
 // Failure returns why a disk failed. It returns nil if the disk works or does not belong
 // to this node.
 func (n *Node) Failure(id chain.StoreID) error {
-	if d := n.disks[id]; d != nil {
+	if d := n.disks()[id]; d != nil {
 		return d.failure()
 	}
 	return nil
@@ -131,13 +135,13 @@ func (n *Node) Failure(id chain.StoreID) error {
 
 // Refilled reports whether the store of a working disk was created empty in place of one whose files were missing.
 func (n *Node) Refilled(id chain.StoreID) bool {
-	d := n.disks[id]
+	d := n.disks()[id]
 	return d != nil && !d.hasFailed() && d.st.Refilled()
 }
 
 // NearlyFull reports whether a working disk is nearly full. It never waits for a disk.
 func (n *Node) NearlyFull() bool {
-	for _, d := range n.disks {
+	for _, d := range n.disks() {
 		if d.failure() == nil && d.st.NearlyFull() {
 			return true
 		}
@@ -147,7 +151,7 @@ func (n *Node) NearlyFull() bool {
 
 // IsMakingRoom reports whether a nearly full disk is freeing the space of deleted and overwritten small objects.
 func (n *Node) IsMakingRoom() bool {
-	for _, d := range n.disks {
+	for _, d := range n.disks() {
 		if d.failure() == nil && d.st.NearlyFull() && d.st.IsCompacting() {
 			return true
 		}
@@ -163,8 +167,9 @@ func (n *Node) Stats(ctx context.Context) map[chain.StoreID]store.Stats {
 		st  store.Stats
 		err error
 	}
-	results := make(chan result, len(n.disks))
-	for _, d := range n.disks {
+	disks := n.disks()
+	results := make(chan result, len(disks))
+	for _, d := range disks {
 		go func() {
 			r := result{id: d.id}
 			r.err = d.use(func() error { r.st = d.st.Stats(); return nil })
@@ -172,7 +177,7 @@ func (n *Node) Stats(ctx context.Context) map[chain.StoreID]store.Stats {
 		}()
 	}
 	out := map[chain.StoreID]store.Stats{}
-	for range n.disks {
+	for range disks {
 		select {
 		case r := <-results:
 			if r.err == nil {
@@ -230,26 +235,34 @@ func (d *disk) close() error {
 	if d.st == nil {
 		return nil
 	}
-	done := make(chan error, 1)
-	go func() {
-		d.st.BeginClose()
-		d.running.Wait()
-		d.inUse.Lock()
-		d.closed = true
-		d.inUse.Unlock()
-		d.begin()
-		defer d.end()
-		done <- d.st.Close()
-	}()
 	select {
-	case err := <-done:
-		if d.failure() != nil || errors.Is(err, errLeftBehind) { // OnFail may not have been called yet
+	case <-d.beginClose():
+		if d.failure() != nil || errors.Is(d.closeErr, errLeftBehind) { // OnFail may not have been called yet
 			return nil
 		}
-		return err
+		return d.closeErr
 	case <-d.failedCh:
 		return nil
 	}
+}
+
+// beginClose closes the store in the background, and returns closeDone.
+func (d *disk) beginClose() <-chan struct{} {
+	d.closing.Do(func() {
+		d.closeDone = make(chan struct{})
+		go func() {
+			defer close(d.closeDone)
+			d.st.BeginClose()
+			d.running.Wait()
+			d.inUse.Lock()
+			d.closed = true
+			d.inUse.Unlock()
+			d.begin()
+			defer d.end()
+			d.closeErr = d.st.Close()
+		}()
+	})
+	return d.closeDone
 }
 
 // ticker sends ticks and the free space to the disk's replicas, and reports the disk to

@@ -117,7 +117,7 @@ func TestSnapshotWithVersionsNeedsTheMark(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h, _ := twoAtLevel(t, chain.FeatureVersions)
 		install := func() index.Effect {
-			page, err := h.node.disks[disk1(0)].st.ReadPage(store.Key{Chain: indexChain, Incarnation: 1}, nil, pageRows, pageBytes)
+			page, err := h.node.disks()[disk1(0)].st.ReadPage(store.Key{Chain: indexChain, Incarnation: 1}, nil, pageRows, pageBytes)
 			require.NoError(t, err)
 			return index.InstallPage{Page: page}
 		}

@@ -60,7 +60,7 @@ func (n *Node) StoresOf(id chain.ChainID) (stores []chain.StoreID) {
 		if n.isRemote(m, r.Store) {
 			return nil
 		}
-		if d := n.disks[r.Store]; d != nil && d.failure() == nil {
+		if d := n.disks()[r.Store]; d != nil && d.failure() == nil {
 			free[r.Store] = d.st.LastFree()
 			stores = append(stores, r.Store)
 		}

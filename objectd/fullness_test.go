@@ -48,7 +48,7 @@ func TestAStoreThatRefusesEachUploadStaysFull(t *testing.T) {
 		for i, m := range h.mems {
 			m.SetCapacity(1 << 30)
 			time.Sleep(time.Second)
-			m.SetCapacity(1<<30 - n.disks[disk1(i)].st.Free() + h.segmentSize*3/2)
+			m.SetCapacity(1<<30 - n.disks()[disk1(i)].st.Free() + h.segmentSize*3/2)
 		}
 		time.Sleep(20 * time.Second)
 		isFull := func() bool { return h.master.info(disk1(1)).Full }
@@ -56,10 +56,10 @@ func TestAStoreThatRefusesEachUploadStaysFull(t *testing.T) {
 		id := chain.ChunkID{Blob: chain.BlobID{1}}
 		require.NoError(t, n.OpenChunk(t.Context(), dataChain, on(0), chain.Epoch{N: 1}, data.Header{ID: id, Size: 1000}))
 		time.Sleep(300 * time.Millisecond)
-		require.LessOrEqual(t, n.disks[disk1(1)].st.Free(), int64(0), "the chunk has taken a segment")
+		require.LessOrEqual(t, n.disks()[disk1(1)].st.Free(), int64(0), "the chunk has taken a segment")
 		n.AbortChunk(t.Context(), dataChain, on(0), id)
 		time.Sleep(time.Minute)
-		require.Positive(t, n.disks[disk1(1)].st.Free())
+		require.Positive(t, n.disks()[disk1(1)].st.Free())
 		require.True(t, isFull())
 		for _, m := range h.mems {
 			m.SetCapacity(1 << 30)

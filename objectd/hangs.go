@@ -55,7 +55,7 @@ type hangs struct {
 // watchStalls checks which disks hang, logs them, and gives up those that the others can spare.
 func (n *Node) watchStalls(h *hangs) {
 	suspicious, longest := n.probeDue.Swap(false), 0
-	for _, d := range n.disks {
+	for _, d := range n.disks() {
 		if d.failure() != nil {
 			continue
 		}
@@ -135,7 +135,7 @@ func hangError(checks int) error { return fmt.Errorf("%w for %d s", ErrHung, che
 // fewer checks than limit.
 func (n *Node) canSpare(d *disk, limit int64) bool {
 	working, hanging := map[chain.StoreID]bool{}, map[chain.StoreID]bool{}
-	for id, o := range n.disks {
+	for id, o := range n.disks() {
 		switch {
 		case o.failure() != nil:
 		case o == d || o.stalledFor.Load() >= limit:
@@ -149,7 +149,7 @@ func (n *Node) canSpare(d *disk, limit int64) bool {
 		m = n.cfg.FirstMap()
 	}
 	if m == nil { // it is not known whether the chains need the disks that failed or are missing
-		return 2*len(working) >= len(n.disks)+n.cfg.Missing
+		return 2*len(working) >= len(n.disks())+n.cfg.Missing
 	}
 	mostWorkHere := len(working) > len(hanging)
 	n.addRemoteDisks(m, working, hanging)
@@ -186,7 +186,7 @@ func canCommit(c *chain.Config, stores map[chain.StoreID]bool) bool {
 
 // AwaitsDisks reports whether so many disks hang that the node waits for them.
 func (n *Node) AwaitsDisks() bool {
-	for _, d := range n.disks {
+	for _, d := range n.disks() {
 		if d.hangs() && !n.canSpare(d, hangChecks) {
 			return true
 		}
@@ -198,7 +198,7 @@ func (n *Node) AwaitsDisks() bool {
 // failed.
 func (n *Node) Hanging() map[chain.StoreID]time.Duration {
 	out := map[chain.StoreID]time.Duration{}
-	for id, d := range n.disks {
+	for id, d := range n.disks() {
 		if d.hangs() {
 			out[id] = time.Duration(d.hungFor.Load()) * time.Second
 		}
@@ -212,7 +212,7 @@ func (d *disk) hangs() bool { return d.hungFor.Load() >= hangChecks && !d.hasFai
 // files.
 func (n *Node) Inaccessible() map[chain.StoreID]error {
 	out := map[chain.StoreID]error{}
-	for id, d := range n.disks {
+	for id, d := range n.disks() {
 		if d.hasFailed() {
 			continue
 		}

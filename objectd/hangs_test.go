@@ -149,18 +149,18 @@ func TestDiskIsSparedIfTheOthersCanGoOn(t *testing.T) {
 		"only half of the disks work":         {disks: 4, hanging: 1, chains: mixed},
 		"the replicas are on the other disks": {disks: 4, hanging: 1, chains: chainsOn(1, 1, on(1)), want: true},
 	} {
-		n := &Node{cfg: Config{Missing: tt.missing}, disks: map[chain.StoreID]*disk{}}
+		n := &Node{cfg: Config{Missing: tt.missing}}
 		for i := range tt.disks {
-			n.disks[disk1(i)] = &disk{id: disk1(i)}
+			n.putDisk(&disk{id: disk1(i)})
 		}
 		for i := range tt.hanging {
-			n.disks[disk1(i+1)].stalledFor.Store(hangChecks)
+			n.disks()[disk1(i+1)].stalledFor.Store(hangChecks)
 		}
 		n.cfg.FirstMap = func() *chain.Map { return tt.chains }
-		require.Equal(t, tt.want, n.canSpare(n.disks[disk1(0)], hangChecks), "%s, at the start", name)
+		require.Equal(t, tt.want, n.canSpare(n.disks()[disk1(0)], hangChecks), "%s, at the start", name)
 		n.cfg.FirstMap = nil
 		n.cmap.Store(tt.chains)
-		require.Equal(t, tt.want, n.canSpare(n.disks[disk1(0)], hangChecks), name)
+		require.Equal(t, tt.want, n.canSpare(n.disks()[disk1(0)], hangChecks), name)
 	}
 }
 

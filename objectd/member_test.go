@@ -127,7 +127,7 @@ func TestDamagedChunkIsRepairedFromOtherNodes(t *testing.T) {
 				replaceContent(t, s.mems[i], spreadContent, damage(spreadContent))
 			}
 			for _, i := range tt.damaged {
-				st, key := s.nodes[i].disks[disk1(i)].st, store.Key{Chain: dataChain, Incarnation: 1}
+				st, key := s.nodes[i].disks()[disk1(i)].st, store.Key{Chain: dataChain, Incarnation: 1}
 				require.ErrorIs(t, st.ReadChunk(key, id, make([]byte, len(spreadContent)), 0), store.ErrDamaged, name)
 			}
 			waitFor(t, time.Minute, func() bool { return s.has(id, 0, 1, 2) })
@@ -196,10 +196,11 @@ func TestOnlyDiskOfANodeIsGivenUpIfItsChainsCanGoOn(t *testing.T) {
 // A node cannot ask the others before it has started.
 func TestStartTrustsTheMapIfADiskOfTheNodeWorks(t *testing.T) {
 	m := withNodes(chainsOn(1, 1, on(0), on(1), on(2)), 3)
-	n := &Node{cfg: Config{FirstMap: func() *chain.Map { return m }}, disks: map[chain.StoreID]*disk{disk1(0): {id: disk1(0)}}}
-	require.False(t, n.canSpare(n.disks[disk1(0)], hangChecks))
-	n.disks[disk1(3)] = &disk{id: disk1(3)}
-	require.True(t, n.canSpare(n.disks[disk1(0)], hangChecks))
+	n := &Node{cfg: Config{FirstMap: func() *chain.Map { return m }}}
+	n.putDisk(&disk{id: disk1(0)})
+	require.False(t, n.canSpare(n.disks()[disk1(0)], hangChecks))
+	n.putDisk(&disk{id: disk1(3)})
+	require.True(t, n.canSpare(n.disks()[disk1(0)], hangChecks))
 }
 
 // The server would end the uploads on a local store because a store of another node is full.

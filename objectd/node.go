@@ -17,12 +17,14 @@ import (
 
 // Node runs the replicas on its disks. All methods are safe for concurrent use.
 type Node struct {
-	cfg   Config
-	cache *store.Cache
-	disks map[chain.StoreID]*disk
-	cmap  atomic.Pointer[chain.Map]
-	// mapMu serializes SetMap calls.
+	cfg Config
+	// diskSet is replaced as a whole, so requests read it without a lock: see disks.
+	diskSet atomic.Pointer[map[chain.StoreID]*disk]
+	cmap    atomic.Pointer[chain.Map]
+	// mapMu serializes SetMap calls and changes of diskSet.
 	mapMu sync.Mutex
+	// caches has the cache that the first disks share, and one for each later disk. mapMu guards it.
+	caches []*store.Cache
 	// isCurrent is set once replicas may be created: see Config.AwaitCurrent. mapMu guards it.
 	isCurrent bool
 
@@ -59,7 +61,7 @@ type Node struct {
 
 // Start opens the disks. Their replicas start with the first map (see SetMap). If a
 // disk does not open, or hangs, the node reports it as failed and runs without it. Start fails
-// only if no disk opens, or if a newer release has written to one. It may call
+// only if it has disks and none opens, or if a newer release has written to one. It may call
 // Config.Master before it returns.
 func Start(cfg Config) (*Node, error) {
 	cfg.setDefaults()
@@ -67,7 +69,7 @@ func Start(cfg Config) (*Node, error) {
 		return nil, err
 	}
 	n := &Node{
-		cfg: cfg, cache: store.NewCache(cfg.CacheBytes), disks: map[chain.StoreID]*disk{},
+		cfg: cfg, caches: []*store.Cache{store.NewCache(cfg.CacheBytes)},
 		replicas: map[address]replica{}, lost: map[address]error{},
 		stop: make(chan struct{}), stopped: make(chan struct{}), isCurrent: !cfg.AwaitCurrent,
 	}
@@ -79,25 +81,18 @@ func Start(cfg Config) (*Node, error) {
 	}
 	opened := 0
 	var last error
-	for _, d := range n.disks {
+	for _, d := range n.disks() {
 		if err := d.failure(); err != nil {
 			last = err
 			continue
 		}
 		opened++
-		d.found = d.st.Replicas()
-		d.blank, d.refilled = len(d.found) == 0, d.st.Refilled()
-		d.running.Go(func() { n.ticker(d) })
-		d.running.Go(func() { n.probe(d) })
-		d.running.Go(func() { n.repairRows(d) })
-		if cfg.FullyReplicated != nil {
-			d.running.Go(func() { n.sweep(d) })
-		}
+		n.runDisk(d)
 	}
 	if opened == 0 && vfs.IsNoSpace(last) {
 		return nil, fmt.Errorf("objectd: all disks are full; free some space on each and restart: %w", last)
 	}
-	if opened == 0 {
+	if opened == 0 && last != nil {
 		return nil, fmt.Errorf("objectd: cannot open any disk: %w", last)
 	}
 	go n.watch()
@@ -107,7 +102,7 @@ func Start(cfg Config) (*Node, error) {
 // startFound starts the replicas that were found on the disks. A replica that cannot be
 // restored is marked lost: it leaves its chain and rejoins as a new incarnation.
 func (n *Node) startFound() {
-	for _, d := range n.disks {
+	for _, d := range n.disks() {
 		for _, rec := range d.found {
 			r, err := n.newReplica(d, rec)
 			if err != nil {
@@ -195,7 +190,7 @@ func (n *Node) SetCurrentMap(m *chain.Map) {
 func (n *Node) applyMap(m *chain.Map) {
 	for _, c := range m.Chains {
 		for _, id := range slices.Concat(c.Serving, c.Syncing) {
-			if d := n.disks[id.Store]; d != nil && d.failure() == nil && n.isCurrent {
+			if d := n.disks()[id.Store]; d != nil && d.failure() == nil && n.isCurrent {
 				n.ensure(d, &c, id)
 			}
 		}
@@ -217,7 +212,7 @@ func (n *Node) applyMap(m *chain.Map) {
 func (n *Node) Map() *chain.Map { return n.cmap.Load() }
 
 // IsLocal reports whether a store is one of the node's disks.
-func (n *Node) IsLocal(id chain.StoreID) bool { return n.disks[id] != nil }
+func (n *Node) IsLocal(id chain.StoreID) bool { return n.disks()[id] != nil }
 
 // ensure creates a member of the chain that the disk does not hold. If the member must
 // not start empty, ensure reports it as lost instead.
@@ -320,10 +315,10 @@ func (n *Node) doStop() error {
 		n.retire(r.base())
 	}
 	var wg sync.WaitGroup
-	errs := make(chan error, len(n.disks))
+	errs := make(chan error, len(n.disks()))
 	close(n.stop)
 	n.endCalls()
-	for _, d := range n.disks {
+	for _, d := range n.disks() {
 		wg.Go(func() { errs <- d.close() })
 	}
 	wg.Wait()
@@ -331,7 +326,9 @@ func (n *Node) doStop() error {
 	close(n.stopped)
 	go func() {
 		n.opening.Wait()
-		n.cache.Close()
+		for _, c := range n.caches {
+			c.Close()
+		}
 	}()
 	close(errs)
 	var all []error

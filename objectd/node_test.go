@@ -132,7 +132,6 @@ func TestStartNeedsOneDisk(t *testing.T) {
 	_, err := Start(h.config())
 	require.ErrorIs(t, err, vfs.ErrIO)
 	_, err = Start(Config{TickEvery: time.Second})
-	require.ErrorContains(t, err, "no disks")
 	require.ErrorContains(t, err, "no Master")
 	require.ErrorContains(t, err, "no Clock")
 	require.ErrorContains(t, err, "TickEvery")
@@ -228,7 +227,7 @@ func TestStopWaitsForReads(t *testing.T) {
 	<-reading
 	stopped := make(chan error, 1)
 	go func() { stopped <- n.Stop() }()
-	for inUse := &n.disks[disk1(0)].inUse; inUse.TryRLock(); { // until Stop waits for the lock
+	for inUse := &n.disks()[disk1(0)].inUse; inUse.TryRLock(); { // until Stop waits for the lock
 		inUse.RUnlock()
 		runtime.Gosched()
 	}
@@ -277,7 +276,7 @@ func TestPendingRequestsGetAReply(t *testing.T) {
 				case "the node stops":
 					require.NoError(t, n.Stop())
 				case "the disk fails":
-					n.diskFailed(n.disks[disk1(0)], errors.New("gone"))
+					n.diskFailed(n.disks()[disk1(0)], errors.New("gone"))
 				default:
 					n.lookup(address{indexChain, on(0)}).base().box.post(storeError{errors.New("cannot")})
 					n.lookup(address{dataChain, on(0)}).base().box.post(storeError{errors.New("cannot")})
@@ -299,7 +298,7 @@ func TestReplicaCreatedWhileItsDiskFails(t *testing.T) {
 		h := newHost(t, 2)
 		n := h.start()
 		n.SetMap(chainsOn(1, 1, on(0), on(1)))
-		d := n.disks[disk1(0)]
+		d := n.disks()[disk1(0)]
 		r, err := newDataReplica(n, d, store.Recovered{Key: store.Key{Chain: 3, Incarnation: 1}, Kind: chain.KindData})
 		require.NoError(t, err)
 		n.diskFailed(d, errors.New("gone"))
@@ -479,10 +478,10 @@ func TestSupersededIncarnationsAreRemoved(t *testing.T) {
 		require.Zero(t, h.master.lost(on(1), indexChain))
 		h.stop()
 		n = h.start()
-		for _, rec := range n.disks[disk1(1)].found {
+		for _, rec := range n.disks()[disk1(1)].found {
 			require.EqualValues(t, 2, rec.Key.Incarnation, "the old one is no longer on the disk")
 		}
-		require.Len(t, n.disks[disk1(1)].found, 2)
+		require.Len(t, n.disks()[disk1(1)].found, 2)
 		h.stop()
 	})
 }
@@ -512,15 +511,15 @@ func TestDiskStatusIsReported(t *testing.T) {
 		before := h.master.aliveCount(disk1(0))
 		time.Sleep(10 * time.Second)
 		require.InDelta(t, before+10, h.master.aliveCount(disk1(0)), 2, "every second")
-		n.diskFailed(n.disks[disk1(0)], errors.New("gone"))
-		n.diskFailed(n.disks[disk1(0)], errors.New("second failure"))
+		n.diskFailed(n.disks()[disk1(0)], errors.New("gone"))
+		n.diskFailed(n.disks()[disk1(0)], errors.New("second failure"))
 		require.EqualError(t, h.master.failure(disk1(0)), "gone", "the first cause is kept")
 		before = h.master.aliveCount(disk1(0))
 		time.Sleep(3 * time.Second)
 		require.Equal(t, before, h.master.aliveCount(disk1(0)), "a failed disk is not reported alive")
 		_, err := n.Query(t.Context(), indexChain, on(0), &tablet.Query{Ask: tablet.AskTime{}})
 		require.ErrorContains(t, err, "store failed")
-		require.NoError(t, n.disks[disk1(0)].st.Close())
+		require.NoError(t, n.disks()[disk1(0)].st.Close())
 		h.stop()
 	})
 }

@@ -18,12 +18,12 @@ func (n *Node) openDisks() error {
 	var wg sync.WaitGroup
 	tooNew := make(chan error, len(n.cfg.Disks))
 	for _, dc := range n.cfg.Disks {
-		n.disks[dc.ID] = &disk{id: dc.ID, incarnation: dc.Incarnation, dir: dc.Dir, fs: dc.FS, failedCh: make(chan struct{}), removal: make(chan struct{}, 1)}
+		n.putDisk(newDisk(dc))
 	}
 	for _, dc := range n.cfg.Disks {
-		d := n.disks[dc.ID]
+		d := n.disks()[dc.ID]
 		wg.Go(func() {
-			st, err := n.openStore(d, dc)
+			st, err := n.openStore(d, dc, n.caches[0])
 			switch {
 			case errors.Is(err, store.ErrTooNew):
 				tooNew <- fmt.Errorf("objectd: a newer release has written to store %s; start with that release: %w", d.id, err)
@@ -45,7 +45,7 @@ func (n *Node) openDisks() error {
 
 // openStore opens the store of a disk. It returns an error if the disk hangs and the others can go on without
 // it, because they wait for this one. A slow disk does not hang: Open may take minutes to replay a long log.
-func (n *Node) openStore(d *disk, dc DiskConfig) (*store.Store, error) {
+func (n *Node) openStore(d *disk, dc DiskConfig, cache *store.Cache) (*store.Store, error) {
 	var calls vfs.Calls
 	dc.FS = &vfs.Hook{FS: dc.FS, Calls: &calls}
 	type result struct {
@@ -54,7 +54,7 @@ func (n *Node) openStore(d *disk, dc DiskConfig) (*store.Store, error) {
 	}
 	opened, abandoned := make(chan result), make(chan struct{})
 	n.opening.Go(func() {
-		sc := n.cfg.storeConfig(dc, n.cache, func(err error) { n.diskFailed(d, err) })
+		sc := n.cfg.storeConfig(dc, cache, func(err error) { n.diskFailed(d, err) })
 		sc.OnDamage = func(k store.Key, err error) { n.reportRowDamage(d, k, err) }
 		st, err := store.Open(sc)
 		select {

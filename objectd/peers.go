@@ -77,7 +77,7 @@ func broadcast[T any](n *Node, call func(context.Context, Peers, chain.StoreID) 
 // selfID returns the id of this node according to a map. It is zero without a network, and until the map has a store of the node.
 func (n *Node) selfID(m *chain.Map) chain.NodeID {
 	for i := range m.Stores {
-		if s := &m.Stores[i]; n.disks[s.ID] != nil {
+		if s := &m.Stores[i]; n.disks()[s.ID] != nil {
 			return s.Node
 		}
 	}
@@ -86,7 +86,7 @@ func (n *Node) selfID(m *chain.Map) chain.NodeID {
 
 // isRemote reports whether a store belongs to another node. A store of this node that is missing is not remote.
 func (n *Node) isRemote(m *chain.Map, id chain.StoreID) bool {
-	return n.disks[id] == nil && m.NodeOf(id) != n.selfID(m)
+	return n.disks()[id] == nil && m.NodeOf(id) != n.selfID(m)
 }
 
 // remoteStores returns the live stores of other nodes. m may be nil.
@@ -96,7 +96,7 @@ func (n *Node) remoteStores(m *chain.Map) (stores []chain.Store) {
 	}
 	self := n.selfID(m)
 	for _, s := range m.Stores {
-		if s.State == chain.StoreLive && s.Node != self && n.disks[s.ID] == nil {
+		if s.State == chain.StoreLive && s.Node != self && n.disks()[s.ID] == nil {
 			stores = append(stores, s)
 		}
 	}

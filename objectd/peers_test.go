@@ -125,7 +125,7 @@ func (s *spread) isComplete(epoch uint64, disks ...int) bool {
 // lose deletes a chunk from disks, behind the back of their replicas.
 func (s *spread) lose(id chain.ChunkID, disks ...int) {
 	for _, i := range disks {
-		d := s.nodes[i].disks[disk1(i)]
+		d := s.nodes[i].disks()[disk1(i)]
 		remove := store.Remove(store.Key{Chain: dataChain, Incarnation: 1}, []chain.ChunkID{id})
 		require.NoError(s.t, d.change(func(done func(error)) { d.st.Append(done, remove) }))
 	}

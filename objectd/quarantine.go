@@ -35,10 +35,10 @@ func (n *Node) sweep(d *disk) {
 }
 
 // waitForSweep waits for a minute, or until the store is full. It returns false if the node
-// stops first.
+// stops or the disk fails first.
 func (n *Node) waitForSweep(d *disk) bool {
 	for left := min(n.cfg.QuarantineGrace, time.Minute); left > 0; left -= fullSweepEvery {
-		if !n.pause(min(left, fullSweepEvery)) {
+		if !n.pauseOn(d, min(left, fullSweepEvery)) {
 			return false
 		}
 		if d.st.Free() <= 0 {
@@ -205,7 +205,7 @@ func (d *disk) eachQuarantined(visit func(chain.StoreID, store.QuarantinedChunk)
 // DropQuarantined deletes quarantined copies on one disk and returns when that is durable. It keeps and returns those
 // that an object needs. If their chain or their tablet does not answer, it drops them only if acceptLoss is set.
 func (n *Node) DropQuarantined(id chain.StoreID, copies []store.QuarantinedChunk, acceptLoss bool) (kept []store.QuarantinedChunk, err error) {
-	d := n.disks[id]
+	d := n.disks()[id]
 	if d == nil {
 		return nil, nil
 	}
@@ -223,8 +223,8 @@ func (n *Node) DropQuarantined(id chain.StoreID, copies []store.QuarantinedChunk
 
 // sortedDisks returns the disks sorted by id.
 func (n *Node) sortedDisks() []*disk {
-	out := make([]*disk, 0, len(n.disks))
-	for _, d := range n.disks {
+	out := make([]*disk, 0, len(n.disks()))
+	for _, d := range n.disks() {
 		out = append(out, d)
 	}
 	slices.SortFunc(out, func(a, b *disk) int { return slices.Compare(a.id[:], b.id[:]) })

@@ -27,7 +27,7 @@ func TestQueriesEndAlthoughTheDiskHangs(t *testing.T) {
 		n := h.start()
 		n.SetMap(chainsOn(1, 1, on(0), on(1), on(2)))
 		order(t, n, on(0), 1)
-		require.NoError(t, n.disks[disk1(2)].st.Maintain()) // writes the rows to the disk
+		require.NoError(t, n.disks()[disk1(2)].st.Maintain()) // writes the rows to the disk
 		c, err := client.New(client.Config{Node: n})
 		require.NoError(t, err)
 		defer c.Close()
@@ -66,7 +66,7 @@ func TestListOfChunksEndsAlthoughTheDiskHangs(t *testing.T) {
 		n := h.start()
 		n.SetMap(chainsOn(1, 1, on(0), on(1), on(2)))
 		putChunk(t, n, on(0), 1, 1, []byte("content"))
-		require.NoError(t, n.disks[disk1(1)].st.Maintain()) // writes the rows to the disk
+		require.NoError(t, n.disks()[disk1(1)].st.Maintain()) // writes the rows to the disk
 		list := func(ctx context.Context) error {
 			_, _, err := n.ListChunks(ctx, dataChain, on(1), chain.ChunkID{}, 10)
 			return err
@@ -95,10 +95,10 @@ func TestSearchForACopyEndsAlthoughADiskHangs(t *testing.T) {
 		info, err := r.disk.st.Chunk(r.key, id)
 		require.NoError(t, err)
 		b := make([]byte, 7)
-		require.True(t, n.readCopyOn(n.disks[disk1(1)], dataChain, info.Chunk, b, 0))
+		require.True(t, n.readCopyOn(n.disks()[disk1(1)], dataChain, info.Chunk, b, 0))
 		require.Equal(t, "content", string(b))
 		hang()
-		require.False(t, n.readCopyOn(n.disks[disk1(1)], dataChain, info.Chunk, b, 0))
+		require.False(t, n.readCopyOn(n.disks()[disk1(1)], dataChain, info.Chunk, b, 0))
 		synctest.Wait() // the master is told after the read has ended
 		require.Error(t, h.master.failure(disk1(1)))
 		release()
@@ -114,7 +114,7 @@ func TestListOfTheQuarantineEndsAlthoughADiskHangs(t *testing.T) {
 		h.cacheBytes = noCache // rows are read from the disk
 		n := h.start()
 		n.SetMap(chainsOn(1, 1, on(0), on(1), on(2)))
-		d, id := n.disks[disk1(1)], putChunk(t, n, on(0), 1, 1, []byte("content"))
+		d, id := n.disks()[disk1(1)], putChunk(t, n, on(0), 1, 1, []byte("content"))
 		key := store.Key{Chain: dataChain, Incarnation: 1}
 		require.NoError(t, d.change(func(done func(error)) { d.st.Quarantine(key, []chain.ChunkID{id}, "test", done) }))
 		require.NoError(t, d.st.Maintain()) // writes the rows to the disk

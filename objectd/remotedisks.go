@@ -14,7 +14,7 @@ import (
 // check write to the idle disks, so that a later call reports a frozen file system as hanging.
 func (n *Node) CheckDisks() (states []wire.DiskState) {
 	n.probeDue.Store(true)
-	for id, d := range n.disks {
+	for id, d := range n.disks() {
 		if !d.hasFailed() {
 			states = append(states, wire.DiskState{Store: id, Hangs: d.stalledFor.Load() >= hangChecks})
 		}

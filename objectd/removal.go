@@ -47,7 +47,7 @@ func (n *Node) removeLost(m *chain.Map) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for a := range n.lost {
-		c, d := m.Chains[a.chain], n.disks[a.replica.Store]
+		c, d := m.Chains[a.chain], n.disks()[a.replica.Store]
 		if d == nil || d.failure() != nil || !isSuperseded(&c, a.replica) && !isDiscarded(m, a) {
 			continue
 		}
@@ -68,7 +68,7 @@ func (n *Node) removeReplica(d *disk, key store.Key, kind chain.Kind) bool {
 		if wait == 0 {
 			break
 		}
-		if !n.pause(wait) || d.hasFailed() {
+		if !n.pauseOn(d, wait) || d.hasFailed() {
 			return false
 		}
 	}
@@ -166,4 +166,15 @@ func (n *Node) pause(d time.Duration) bool {
 	case <-n.stop:
 		return false
 	}
+}
+
+// pauseOn is like pause, but also returns false if a disk fails or is closed first.
+func (n *Node) pauseOn(d *disk, wait time.Duration) bool {
+	select {
+	case <-time.After(wait):
+		return true
+	case <-n.stop:
+	case <-d.failedCh:
+	}
+	return false
 }

@@ -43,17 +43,17 @@ func TestDiscardedReplicaIsRemoved(t *testing.T) {
 		// The loop sees how many chunks are left when the store drops the replica.
 		dropped := chunks
 		for began := time.Now(); time.Since(began) < time.Minute; time.Sleep(removePause / 4) {
-			if left := n.disks[disk1(0)].st.Stats().Chunks; left > 0 {
+			if left := n.disks()[disk1(0)].st.Stats().Chunks; left > 0 {
 				dropped = left
 			}
 		}
 		require.LessOrEqual(t, dropped, removeBatch)
-		require.Empty(t, n.replicasOn(n.disks[disk1(0)]))
+		require.Empty(t, n.replicasOn(n.disks()[disk1(0)]))
 		require.Zero(t, n.Stats(t.Context())[disk1(0)].Chunks)
 		require.Equal(t, chunks, n.Stats(t.Context())[disk1(1)].Chunks)
 		h.stop()
 		n = h.start()
-		require.Empty(t, n.disks[disk1(0)].found, "the removal is durable")
+		require.Empty(t, n.disks()[disk1(0)].found, "the removal is durable")
 		n.SetMap(mapDiscardingFirst(5))
 		order(t, n, on(1), 1)
 		h.stop()
@@ -83,7 +83,7 @@ func TestReplicaThatCannotBeRestoredIsRemoved(t *testing.T) {
 		h, n := onThree(t)
 		putChunk(t, n, on(0), 1, 1, []byte("content"))
 		key := store.Key{Chain: dataChain, Incarnation: 1}
-		d := n.disks[disk1(0)]
+		d := n.disks()[disk1(0)]
 		require.NoError(t, d.change(func(done func(error)) { d.st.Append(done, store.State(key, chain.KindData, []byte{0xff})) }))
 		h.stop()
 		n = h.start()
@@ -95,7 +95,7 @@ func TestReplicaThatCannotBeRestoredIsRemoved(t *testing.T) {
 		waitFor(t, time.Minute, func() bool { return n.Stats(t.Context())[disk1(0)].Chunks == 0 })
 		h.stop()
 		n = h.start()
-		require.Empty(t, n.disks[disk1(0)].found)
+		require.Empty(t, n.disks()[disk1(0)].found)
 		h.stop()
 	})
 }
@@ -113,7 +113,7 @@ func TestOldIncarnationKeepsChunksThatMembersLack(t *testing.T) {
 		cfg := chainsOn(2, 2, on(0)).Chains[dataChain]
 		key := store.Key{Chain: dataChain, Incarnation: 1}
 		lacks := data.MarshalState(&data.State{Config: cfg, Boot: 1, Lost: []data.Header{{ID: id, Size: uint32(len(content))}}})
-		d := n.disks[disk1(0)]
+		d := n.disks()[disk1(0)]
 		require.NoError(t, d.change(func(done func(error)) {
 			d.st.Append(done, store.Remove(key, []chain.ChunkID{id}), store.State(key, chain.KindData, lacks))
 		}))
@@ -130,7 +130,7 @@ func TestOldIncarnationKeepsChunksThatMembersLack(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		n.SetMap(chainsOn(4, 4, on(0), rejoined))
 		time.Sleep(5 * time.Minute)
-		left, _, err := n.disks[disk1(1)].st.List(key, chain.ChunkID{}, 10)
+		left, _, err := n.disks()[disk1(1)].st.List(key, chain.ChunkID{}, 10)
 		require.NoError(t, err)
 		require.Len(t, left, 1, "chunk %s is not needed", other)
 		require.Equal(t, id, left[0].Header.ID)
@@ -172,7 +172,7 @@ func TestListChunksEntersTheStore(t *testing.T) {
 		l, _, err := n.ListChunks(t.Context(), dataChain, on(0), chain.ChunkID{}, 10)
 		require.NoError(t, err)
 		require.Len(t, l, 1)
-		d := n.disks[disk1(0)]
+		d := n.disks()[disk1(0)]
 		d.inUse.Lock()
 		d.closed = true
 		d.inUse.Unlock()

@@ -58,7 +58,7 @@ func (r *dataReplica) readBlocks(c data.Chunk, p []byte, off uint32) bool {
 // each other without it. But the last intact copy may belong to a replica that has left the chain,
 // for example because its store had an I/O error. A chunk never changes, so every copy is as good.
 func (n *Node) readCopy(on chain.ChainID, c data.Chunk, p []byte, off uint32) bool {
-	for _, d := range n.disks {
+	for _, d := range n.disks() {
 		if d.failure() == nil && n.readCopyOn(d, on, c, p, off) {
 			return true
 		}
@@ -96,7 +96,7 @@ func (n *Node) tryOn(d *disk, read func() bool) bool {
 // findCopy returns a chunk from any copy on the node's disks, with its bytes unless noBytes is set. The
 // chunk must be known to exist: a replica that has left the chain also has chunks that were removed.
 func (n *Node) findCopy(on chain.ChainID, id chain.ChunkID, noBytes bool) (Copy, bool) {
-	for _, d := range n.disks {
+	for _, d := range n.disks() {
 		found := make(chan data.Chunk, 1)
 		if d.failure() != nil || !n.tryOn(d, func() bool {
 			c, ok := d.st.FindChunk(on, id)

@@ -91,7 +91,7 @@ func TestEffectsStopAfterAFailure(t *testing.T) {
 		n.retire(n.lookup(address{indexChain, on(0)}).base())
 		n.retire(n.lookup(address{dataChain, on(0)}).base())
 		synctest.Wait()
-		d := n.disks[disk1(0)]
+		d := n.disks()[disk1(0)]
 		to := newMailbox()
 		n.cfg.Switch.attach(address{77, on(5)}, to)
 		mail := chain.Envelope{Chain: 77, From: on(0), To: on(5)}

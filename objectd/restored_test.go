@@ -30,7 +30,7 @@ func TestReplicasUnderReviewAreNotReported(t *testing.T) {
 		n.SetMap(chainsOn(1, 1, on(0), on(1)))
 		waitForDataChain(t, n, on(0))
 		isReported := func() bool {
-			d := n.disks[disk1(1)]
+			d := n.disks()[disk1(1)]
 			for _, r := range n.info(d, n.replicasOn(d)).Replicas {
 				if r.Chain == dataChain {
 					return true

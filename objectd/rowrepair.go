@@ -22,7 +22,7 @@ const maxRepairs = 256
 
 // repairRows repairs the damaged rows on a disk until the node stops.
 func (n *Node) repairRows(d *disk) {
-	for n.pause(checkRowsEvery) && !d.hasFailed() {
+	for n.pauseOn(d, checkRowsEvery) && !d.hasFailed() {
 		for _, r := range n.replicasOn(d) {
 			if !r.base().ended.Load() && !isJoining(r) { // a joiner does not have all rows yet
 				r.repairRows()
@@ -189,7 +189,7 @@ func (r *indexReplica) replaceDamaged(page *index.Page) {
 
 // findPayload returns the payload of a row from any replica on this node that has it intact.
 func (n *Node) findPayload(on chain.ChainID, row []byte) ([]byte, bool) {
-	for _, d := range n.disks {
+	for _, d := range n.disks() {
 		found := make(chan []byte, 1)
 		if d.failure() == nil && n.tryOn(d, func() bool {
 			b, ok := d.st.FindPayload(on, row)

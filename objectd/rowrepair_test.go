@@ -17,7 +17,7 @@ const otherChain chain.ChainID = 9
 func TestDamageFromBeforeARestartIsReportedAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h, n := onThree(t)
-		_, err := newIndexReplica(n, n.disks[disk1(0)], store.Recovered{Key: store.Key{Chain: otherChain, Incarnation: 1}, DamagedRows: [][]byte{{1}}})
+		_, err := newIndexReplica(n, n.disks()[disk1(0)], store.Recovered{Key: store.Key{Chain: otherChain, Incarnation: 1}, DamagedRows: [][]byte{{1}}})
 		require.NoError(t, err)
 		require.Equal(t, 1, h.master.countReports(chain.ReportDamaged, on(0), otherChain))
 		h.stop()
@@ -28,7 +28,7 @@ func TestDamageFromBeforeARestartIsReportedAtOnce(t *testing.T) {
 func TestReplicaIsRepairedOnceItsRowsCanBeRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h, n := onThree(t)
-		d, key := n.disks[disk1(0)], store.Key{Chain: otherChain, Incarnation: 1}
+		d, key := n.disks()[disk1(0)], store.Key{Chain: otherChain, Incarnation: 1}
 		r, err := newIndexReplica(n, d, store.Recovered{Key: key})
 		require.NoError(t, err)
 		damage := &store.Error{Kind: store.ErrDamaged, Op: "test"}
@@ -51,7 +51,7 @@ func TestDamageThatCompactionFindsIsRepaired(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h, n := onThree(t)
 		key := store.Key{Chain: indexChain, Incarnation: on(0).Incarnation}
-		n.reportRowDamage(n.disks[disk1(0)], key, &store.Error{Kind: store.ErrDamaged, Op: "test"})
+		n.reportRowDamage(n.disks()[disk1(0)], key, &store.Error{Kind: store.ErrDamaged, Op: "test"})
 		require.Equal(t, 1, h.master.countReports(chain.ReportDamaged, on(0), indexChain))
 		waitFor(t, 2*checkRowsEvery, func() bool { return h.master.countReports(chain.ReportRepaired, on(0), indexChain) > 0 })
 		h.stop()

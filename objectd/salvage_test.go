@@ -131,7 +131,7 @@ func TestASalvagedEntryIsNotRetained(t *testing.T) {
 		_, n := onThree(t)
 		e := &index.Entry{Seq: 1, Payload: []byte("intact")}
 		for digest, want := range map[uint64]int{substituteDigest(e): 0, e.DigestAfter(): 1, e.DigestAfter() + 1: 1} {
-			r, err := newIndexReplica(n, n.disks[disk1(0)], store.Recovered{
+			r, err := newIndexReplica(n, n.disks()[disk1(0)], store.Recovered{
 				Key: store.Key{Chain: otherChain, Incarnation: 1}, Applied: index.Applied{Seq: 1, Digest: digest}, Retained: []*index.Entry{e},
 			})
 			require.NoError(t, err)

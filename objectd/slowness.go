@@ -83,7 +83,7 @@ func (n *Node) watchSpeed() {
 	}
 	var used []*disk
 	var averages []time.Duration
-	for _, d := range n.disks {
+	for _, d := range n.disks() {
 		if d.hasFailed() {
 			continue
 		}
@@ -143,7 +143,7 @@ func (n *Node) logSpeed(d *disk, since, now chain.Instant) {
 // Slow returns for how long each slow store has been slow. Failed stores are not slow.
 func (n *Node) Slow() map[chain.StoreID]time.Duration {
 	out := map[chain.StoreID]time.Duration{}
-	for id, d := range n.disks {
+	for id, d := range n.disks() {
 		if since := d.speed.since.Load(); since != 0 && !d.hasFailed() {
 			out[id] = time.Duration(n.cfg.Clock.Now().Mono - chain.Instant(since))
 		}

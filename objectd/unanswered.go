@@ -56,7 +56,7 @@ func (w *silenceWatch) startReports(c *chain.Config) {
 	ctx, cancel := context.WithCancel(context.Background())
 	w.stopReports = cancel
 	n := w.node
-	i := slices.IndexFunc(c.Serving, func(r chain.ReplicaID) bool { return n.disks[r.Store] != nil })
+	i := slices.IndexFunc(c.Serving, func(r chain.ReplicaID) bool { return n.disks()[r.Store] != nil })
 	if i < 0 || c.Pred(c.Serving[i]) == w.member || c.Pred(w.member) == c.Serving[i] {
 		return
 	}

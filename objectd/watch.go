@@ -102,7 +102,7 @@ const probeEvery = 10 * time.Second
 // that the writes hang.
 func (n *Node) probe(d *disk) {
 	finished := int64(-1)
-	for n.pause(probeEvery) && !d.hasFailed() {
+	for n.pauseOn(d, probeEvery) && !d.hasFailed() {
 		now := d.finished.Load()
 		if now != finished || d.begun.Load() != now {
 			finished = now

@@ -158,7 +158,7 @@ func TestIdleDiskFails(t *testing.T) {
 func TestIOErrorInTheQuarantineFailsTheDisk(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		h, n := onThree(t)
-		d := n.disks[disk1(1)]
+		d := n.disks()[disk1(1)]
 		require.False(t, d.failIfGone(&store.Error{Kind: store.ErrDamaged, Op: "list quarantine"}))
 		require.True(t, d.failIfGone(&store.Error{Kind: store.ErrDamaged, Op: "list quarantine", Err: vfs.ErrIO}))
 		synctest.Wait()
@@ -231,7 +231,7 @@ func TestSetMapDoesNotWaitForAHangingDisk(t *testing.T) {
 		n := h.start()
 		n.SetMap(chainsOn(1, 1, on(0), on(1), on(2)))
 		order(t, n, on(0), 1)
-		require.NoError(t, n.disks[disk1(1)].st.Maintain()) // writes the rows to the disk
+		require.NoError(t, n.disks()[disk1(1)].st.Maintain()) // writes the rows to the disk
 		h.stop()
 		n = h.start()
 		hang()
@@ -277,7 +277,7 @@ func TestHangingDiskFailsAfterAShortageOfDescriptors(t *testing.T) {
 func TestStallCountsChecksWithoutProgress(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		h := newHost(t, 1)
-		d := h.start().disks[disk1(0)]
+		d := h.start().disks()[disk1(0)]
 		time.Sleep(10 * time.Second)
 		synctest.Wait()
 		require.Equal(t, d.begun.Load(), d.finished.Load(), "every call that begins ends")
@@ -340,7 +340,7 @@ func fillLog(t *testing.T, n *Node, i int, fill func()) {
 			time.Sleep(time.Millisecond)
 		}
 	}()
-	for !n.disks[disk1(i)].st.WaitingForSpace() {
+	for !n.disks()[disk1(i)].st.WaitingForSpace() {
 		time.Sleep(10 * time.Millisecond)
 	}
 }
@@ -410,7 +410,7 @@ func TestStopDoesNotWaitForSpace(t *testing.T) {
 			// Once it has space, it opens again and serves its chains.
 			h.mems[1].SetCapacity(1 << 30)
 			n = h.start()
-			require.NoError(t, n.disks[disk1(1)].failure())
+			require.NoError(t, n.disks()[disk1(1)].failure())
 			n.SetMap(chainsOn(3, 3, members...))
 			order(t, n, on(0), 4)
 			h.stop()

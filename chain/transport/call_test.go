@@ -270,6 +270,18 @@ func TestWriterBatchesSmallFramesAndPassesPayloadsOn(t *testing.T) {
 	})
 }
 
+func TestExcludedNodeReachesOnlyOneService(t *testing.T) {
+	withTLS(t, func(f *fixture) {
+		a, b := f.pair()
+		b.Handle("map", chain.AllRoles, echo)
+		b.Exclude([]chain.NodeID{a.Self().Node}, "map")
+		require.ErrorContains(f, f.call(a, to("b", "echo")), errExcluded.Error())
+		require.NoError(f, f.call(a, to("b", "map")))
+		b.Exclude([]chain.NodeID{nodeID("c")}, "map")
+		require.NoError(f, f.call(a, to("b", "echo")))
+	})
+}
+
 func TestReplyFromChecksTheCertificate(t *testing.T) {
 	withTLS(t, func(f *fixture) {
 		a, _ := f.pair()

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"sync"
+	"sync/atomic"
 
 	"catena/chain"
 )
@@ -13,6 +15,7 @@ import (
 var (
 	errNoService = errors.New("no such service")
 	errRole      = errors.New("role not permitted")
+	errExcluded  = errors.New("the calling node was removed from the cluster")
 	errBusy      = errors.New("too many calls")
 )
 
@@ -33,6 +36,19 @@ type serviceKey struct {
 type services struct {
 	byKey   sync.Map // serviceKey to service
 	streams sync.Map // protocol to func(net.Conn)
+	// excluded is nil until the first call of Exclude.
+	excluded atomic.Pointer[exclusion]
+}
+
+// exclusion has the arguments of Exclude.
+type exclusion struct {
+	nodes  []chain.NodeID
+	except string
+}
+
+// Exclude refuses the messages and calls of these nodes, except for one service. It replaces the previous list, and keeps the slice.
+func (e *Endpoint) Exclude(nodes []chain.NodeID, except string) {
+	e.services.excluded.Store(&exclusion{nodes, except})
 }
 
 // Receive sets the function that gets a service's one-way messages from peers with one of the given
@@ -75,6 +91,9 @@ func (s *services) protocols() []string {
 
 // find returns the service of a request, if the peer may use it.
 func (s *services) find(f *frame, peer Peer) (service, error) {
+	if x := s.excluded.Load(); x != nil && slices.Contains(x.nodes, peer.Node) && f.service != x.except {
+		return service{}, errExcluded
+	}
 	v, ok := s.byKey.Load(serviceKey{f.service, f.kind})
 	if !ok {
 		return service{}, errNoService

@@ -24,6 +24,7 @@ import (
 type fakeCluster struct {
 	admin.Membership
 	admin.Planner
+	admin.Disks
 	admin.Buckets
 	st     admin.Status
 	forced []admin.ForceRequest

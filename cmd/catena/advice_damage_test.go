@@ -25,7 +25,7 @@ func TestStatusNamesAStoreThatReturnedDamagedData(t *testing.T) {
 	defer stop()
 	statusOnce(t, srv, func(st admin.Status) bool { return st.VotersReady == 3 && st.Chains > 0 && st.Below == 0 })
 	st := srv.Masters.Status()
-	clear(srv.devices) // as if each directory were on its own disk
+	srv.dirs.forgetDevices() // as if each directory were on its own disk
 	m := diskSpace{space: srv.Node.Stats(t.Context())}
 	setReads := func(i int, n uint64) { m.space[st.Stores[i].ID] = store.Stats{Free: 1, DamagedReads: n} }
 	setReads(1, 24)

@@ -29,7 +29,7 @@ func healthyStatus(t *testing.T, n int) (srv *server, st master.Status, m diskSp
 	srv, stop := startStores(t, quiet(), dirs...)
 	t.Cleanup(stop)
 	statusOnce(t, srv, func(st admin.Status) bool { return st.VotersReady == 3 && st.Chains > 0 && st.Below == 0 })
-	clear(srv.devices)
+	srv.dirs.forgetDevices()
 	return srv, srv.Masters.Status(), diskSpace{space: srv.Node.Stats(t.Context())}
 }
 

@@ -16,6 +16,8 @@ type device struct {
 	number string
 	// disk is that of the whole disk. Directories with the same one fail together.
 	disk string
+	// isSSD is set if the kernel says that it does not rotate.
+	isSSD bool
 }
 
 // deviceOf returns the device that has a directory.
@@ -26,11 +28,21 @@ func deviceOf(dir string) device {
 	}
 	dev := uint64(st.Dev) //nolint:unconvert // the widths differ by platform
 	number := fmt.Sprintf("%d:%d", unix.Major(dev), unix.Minor(dev))
-	return device{number: number, disk: diskOf("/sys/dev/block", number)}
+	disk := diskOf(blockDevices, number)
+	return device{number: number, disk: disk, isSSD: isSSD(blockDevices, disk)}
+}
+
+// blockDevices is the directory in which Linux describes block devices.
+const blockDevices = "/sys/dev/block"
+
+// isSSD reports whether a whole disk is known not to rotate. sys is as for diskOf.
+func isSSD(sys, disk string) bool {
+	text, err := os.ReadFile(filepath.Join(sys, disk, "queue", "rotational"))
+	return err == nil && strings.TrimSpace(string(text)) == "0"
 }
 
 // diskOf returns the disk below a partition, or below a volume of the device mapper that uses only one. For any other device
-// it returns its own number. sys is the directory in which Linux describes block devices.
+// it returns its own number. sys is blockDevices, except in tests.
 func diskOf(sys, number string) string {
 	dir, err := filepath.EvalSymlinks(filepath.Join(sys, number))
 	if err != nil {

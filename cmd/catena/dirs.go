@@ -3,12 +3,14 @@ package main
 import (
 	"log/slog"
 	"path/filepath"
+	"slices"
 
 	"catena/chain"
 	"catena/cmd/internal/config"
 	"catena/cmd/internal/identity"
 	"catena/cmd/internal/keys"
 	"catena/cmd/internal/network"
+	"catena/cmd/internal/tlsconf"
 )
 
 // gatewayFolder is the subdirectory of the state directory that a gateway has instead of data directories.
@@ -46,6 +48,7 @@ func openDirs(log *slog.Logger, c config.Config, overrides identity.Overrides, p
 func identityConfig(c config.Config, joiner *network.Joiner) identity.Config {
 	cfg := identity.Config{
 		Dirs: c.Dirs, StateDir: c.StateDir, Roles: c.Roles, CheckPlan: checkPlan, StoreOf: storeOf,
+		OtherFiles:    slices.Concat([]string{keys.FileName}, network.FileNames(), tlsconf.FileNames()),
 		CheckFounding: func() error { return network.CheckFounding(c) },
 	}
 	if c.Roles == chain.RoleGateway { // it has no disks that the host would have to remember
@@ -55,6 +58,12 @@ func identityConfig(c config.Config, joiner *network.Joiner) identity.Config {
 		cfg.Join = joiner.Join
 	}
 	return cfg
+}
+
+// withAdded returns the directories of the settings and those that the start has found by itself. Memory and file descriptors
+// depend on their number.
+func withAdded(dirs []string, set *identity.Set) []string {
+	return slices.Concat(dirs, slices.DeleteFunc(set.Dirs(), set.IsGiven))
 }
 
 // formNode returns the keys, which are zero on a node that only has stores. It completes a first start.

@@ -24,6 +24,8 @@ import (
 type fileBudget struct {
 	// storeFiles bounds the open files of each store, connections those of S3.
 	storeFiles, connections int
+	// limit is the number of files that the process may open.
+	limit int
 }
 
 const (
@@ -52,7 +54,7 @@ func newFileBudget(limit, dirs, asked, cluster int) (fileBudget, error) {
 	}
 	free := limit - fixed
 	files := min(max(free/4/max(dirs, 1), store.MinOpenFiles), maxStoreFiles)
-	return fileBudget{storeFiles: files, connections: min(asked, free-dirs*files)}, nil
+	return fileBudget{storeFiles: files, connections: min(asked, free-dirs*files), limit: limit}, nil
 }
 
 // clusterFiles returns the descriptors to reserve for other nodes. Their number changes while the process runs, so they get an
@@ -61,9 +63,8 @@ func clusterFiles(limit int) int {
 	return network.BaseFiles + network.PeerFiles*min(max(limit/8/network.PeerFiles, minPeers), maxPeers)
 }
 
-// budgetFiles divides the process's limit, and warns if it is too low for the requested
-// number of connections. Go has already raised the soft limit to the hard limit.
-func budgetFiles(log *slog.Logger, c config.Config) (fileBudget, error) {
+// divideFiles divides the process's limit for a number of directories. Go has already raised the soft limit to the hard limit.
+func divideFiles(c config.Config, dirs int) (fileBudget, error) {
 	var r syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &r); err != nil {
 		return fileBudget{}, fmt.Errorf("get limit of open files: %w", err)
@@ -76,11 +77,16 @@ func budgetFiles(log *slog.Logger, c config.Config) (fileBudget, error) {
 	if c.HasNetwork() {
 		cluster = clusterFiles(limit)
 	}
-	b, err := newFileBudget(limit, len(c.Dirs), asked, cluster)
-	if err == nil && b.connections < asked {
+	return newFileBudget(limit, dirs, asked, cluster)
+}
+
+// budgetFiles is like divideFiles, and warns if the limit is too low for the requested number of connections.
+func budgetFiles(log *slog.Logger, c config.Config) (fileBudget, error) {
+	b, err := divideFiles(c, len(c.Dirs))
+	if err == nil && c.Roles.HasAny(chain.RoleGateway) && b.connections < c.MaxConnections {
 		log.Warn("limit of open files too low for --max-connections: fewer S3 connections are allowed; "+
 			"raise it with `ulimit -n`, or with LimitNOFILE= in the systemd unit",
-			"limit", limit, "max_connections", asked, "served", b.connections)
+			"limit", b.limit, "max_connections", c.MaxConnections, "served", b.connections)
 	}
 	return b, err
 }

@@ -27,7 +27,7 @@ func main() {
 	env := environment{
 		stdout: os.Stdout, stderr: os.Stderr, environ: os.Environ(),
 		stdoutIsTerminal: term.IsTerminal(int(os.Stdout.Fd())), stderrIsTerminal: term.IsTerminal(int(os.Stderr.Fd())),
-		probe: probeDisk,
+		probe: new(prober).probeDisk,
 	}
 	os.Exit(run(context.Background(), env, os.Args[1:]))
 }

@@ -152,7 +152,7 @@ func (srv *server) storeViewOf(rec *identity.Record, s identity.Store, m diskSpa
 		v.Lost, v.Path = lost, lost.Store.Path // another store may be at the recorded path now
 	}
 	if sp, ok := m.space[s.ID]; ok {
-		v.Space, v.Free, v.LacksInodes = spaceFor(sp, srv.devices[s.ID], srv.Config.QuarantineGrace), sp.Free, sp.LacksInodes
+		v.Space, v.Free, v.LacksInodes = spaceFor(sp, srv.dirs.get(s.ID).device, srv.Config.QuarantineGrace), sp.Free, sp.LacksInodes
 	}
 	if d, ok := m.slow[s.ID]; ok {
 		v.Slow = &d
@@ -171,7 +171,7 @@ func (srv *server) storeViewOf(rec *identity.Record, s identity.Store, m diskSpa
 func ignoredDirs(p identity.Plan) (out []admin.IgnoredDir) {
 	absent := map[string]bool{}
 	for _, l := range p.Lost {
-		if s, _ := p.Record.Find(l.Store.ID); !s.Replaced() {
+		if s, _ := p.Record.Find(l.Store.ID); s.InUse() {
 			absent[l.Store.Path] = true
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -18,7 +19,6 @@ import (
 	"catena/cmd/internal/wiring"
 	"catena/master"
 	"catena/master/raftlog"
-	"catena/master/state"
 	"catena/objectd"
 	"catena/objectd/client"
 	"catena/objectd/expiry"
@@ -34,8 +34,8 @@ import (
 // Subdirectories of a data directory. The identity, the keys and the certificates are beside
 // them.
 const (
-	raftFolder  = "raft"
-	storeFolder = "store"
+	raftFolder  = identity.RaftFolder
+	storeFolder = identity.StoreFolder
 )
 
 // gcEvery is the maximum interval between two passes over the release rows.
@@ -44,13 +44,15 @@ const gcEvery = time.Minute
 // addServer adds network, masters, stores, removal worker and gateway to the group, which starts them
 // later, in this order. The caller has locked and formed the data directories and loaded the keys.
 func addServer(cfg serverConfig) {
-	srv := &server{serverConfig: cfg, fs: newFS()}
+	srv := &server{serverConfig: cfg}
+	srv.watchers.ctx, srv.watchers.stop = context.WithCancel(context.Background())
 	if cfg.Config.HasNetwork() {
 		srv.addListener()
 	}
 	cfg.Group.Add(lifecycle.Part{Name: "masters", Start: srv.startMasters, Stop: func(context.Context) error { return srv.StopMasters() }})
 	srv.addFeatureMark()
 	if cfg.Config.HasNetwork() {
+		srv.addRemovalWatch()
 		srv.addMembership()
 	}
 	cfg.Group.Add(lifecycle.Part{Name: "stores", Start: srv.startStores, Stop: func(ctx context.Context) error {
@@ -62,7 +64,7 @@ func addServer(cfg serverConfig) {
 		Start: func(context.Context) error { srv.StartRemoval(); return nil },
 		Stop:  func(context.Context) error { srv.StopRemoval(); return nil },
 	})
-	srv.addSmallFiles()
+	srv.addDirWatchers()
 	if srv.has(chain.RoleGateway) {
 		srv.addBucketAdmin()
 		srv.addGateway()
@@ -76,11 +78,13 @@ func newFS() vfs.FS { return vfs.Patient{FS: vfs.NewOS()} }
 type server struct {
 	serverConfig
 	*wiring.System
-	fs vfs.FS
 	// network is nil without --listen and --join.
 	network *network.Node
-	// devices has the device of each store.
-	devices map[chain.StoreID]device
+	dirs    dataDirs
+	// addingDir serializes addDir.
+	addingDir sync.Mutex
+	// watchers runs the goroutines that look after the directories.
+	watchers dirWatchers
 	// gatewayStarting is set until the gateway listens and has tried to create the buckets of the settings.
 	gatewayStarting atomic.Bool
 }
@@ -88,9 +92,8 @@ type server struct {
 // startMasters opens the voters in the data directories and reports missing stores to the
 // masters.
 func (srv *server) startMasters(context.Context) error {
-	srv.devices = map[chain.StoreID]device{}
-	for _, u := range srv.Identity.Plan().Use {
-		srv.devices[u.Store] = deviceOf(u.Path)
+	for _, u := range storeDirs(srv.Identity.Plan()) {
+		srv.dirs.open(u)
 	}
 	cfg, err := srv.wiring()
 	if err != nil {
@@ -218,7 +221,7 @@ func (srv *server) disksToFill() int {
 }
 
 func (srv *server) masterDirs() (dirs []master.Dir, err error) {
-	for _, u := range srv.Identity.Plan().Use {
+	for _, u := range storeDirs(srv.Identity.Plan()) {
 		d, err := masterDir(u, srv.heldFS(u.Store))
 		if err != nil {
 			return nil, err
@@ -242,20 +245,17 @@ func (srv *server) addStores(cfg *wiring.Config) error {
 			cfg.Stores.Missing++
 		}
 	}
-	lost, err := lostStores(srv.fs, srv.Identity.Plan())
+	lost, err := lostStores(newFS(), srv.Identity.Plan())
 	if err != nil {
 		return err
 	}
 	for id := range lost {
 		srv.Log.Error("store files missing from data directory: creating an empty store, which gets what the other stores have", "store", id.String())
 	}
-	for _, u := range srv.Identity.Plan().Use {
-		s, _ := rec.Find(u.Store)
-		s.Incarnation = rec.RunIncarnation(s) // rec is a copy
-		cfg.Masters.Stores = append(cfg.Masters.Stores, srv.newStore(s))
-		cfg.Stores.Disks = append(cfg.Stores.Disks, objectd.DiskConfig{
-			ID: u.Store, Incarnation: s.Incarnation, FS: srv.heldFS(u.Store), Dir: filepath.Join(u.Path, storeFolder), Refilled: lost[u.Store],
-		})
+	for _, u := range storeDirs(srv.Identity.Plan()) {
+		offer, disk := srv.describeStore(&rec, u)
+		disk.Refilled = lost[u.Store]
+		cfg.Masters.Stores, cfg.Stores.Disks = append(cfg.Masters.Stores, offer), append(cfg.Stores.Disks, disk)
 	}
 	return nil
 }
@@ -278,6 +278,7 @@ func (srv *server) startStores(context.Context) error {
 	}))
 	if srv.network != nil {
 		srv.serveView()
+		srv.serveAdd()
 	}
 	srv.API.setServer(srv)
 	// This must come last: the admin listener already serves, and SetReady publishes the
@@ -337,24 +338,6 @@ func (srv *server) recordFailure(id chain.StoreID, cause error) {
 	}
 }
 
-// heldFS returns a file system that fails operations by name once the path no longer leads to
-// the directory that was locked at the start. Its disk may have been unmounted since.
-func (srv *server) heldFS(id chain.StoreID) vfs.FS {
-	return vfs.Held{FS: srv.fs, Intact: func() error { return srv.Identity.Intact(id) }}
-}
-
-// newStore describes a store to the masters. Its failure domain is this host and, in it, the disk. The numbers of devices
-// change between boots, so a disk is named after the first of its data directories in alphabetical order.
-func (srv *server) newStore(s *identity.Store) state.NewStore {
-	name, disk := s.Path, srv.devices[s.ID].disk
-	for _, u := range srv.Identity.Plan().Use {
-		if disk != "" && srv.devices[u.Store].disk == disk {
-			name = min(name, u.Path)
-		}
-	}
-	return state.NewStore{ID: s.ID, Incarnation: s.Incarnation, Domain: [4]string{"", "", network.HostName(srv.Config), name}}
-}
-
 // missingReason returns why a store is missing, as `catena status` shows it until the next start.
 // The disk may have been mounted since.
 func missingReason(l identity.Lost) string {
@@ -386,7 +369,7 @@ func noDataError(folders []string, p identity.Plan) error {
 func lostStores(fs vfs.FS, p identity.Plan) (map[chain.StoreID]bool, error) {
 	lost, anyFiles := map[chain.StoreID]bool{}, false
 	var folders []string
-	for _, u := range p.Use {
+	for _, u := range storeDirs(p) {
 		_, ok, err := store.Identity(fs, filepath.Join(u.Path, storeFolder))
 		anyFiles = anyFiles || ok || err != nil
 		if !ok && err == nil && !u.Create {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -23,12 +24,26 @@ func probeCommand() *cobra.Command {
 	}
 }
 
+var errNoResponse = fmt.Errorf("no response within %s", probeLimit)
+
+// prober remembers the probes that hang. A server probes a failed disk every few seconds, and would otherwise collect
+// processes that cannot end. The zero value is ready for use.
+type prober struct{ hanging sync.Map }
+
+// probeKey has a directory and the table of mounts. If that changes, the path may lead to another disk.
+type probeKey struct{ dir, mounts string }
+
 // probeDisk returns an error if the disk of a directory does not respond within probeLimit. Any
 // other failure is left to the start, which can explain it.
 //
 // The disk is called by a child process, because a call that hangs cannot be interrupted, not
 // even by SIGKILL. The server itself could then not end, and would keep its locks and ports.
-func probeDisk(dir string) error {
+func (p *prober) probeDisk(dir string) error {
+	mounts, _ := os.ReadFile("/proc/self/mountinfo") // other systems lack it
+	key := probeKey{dir, string(mounts)}
+	if _, hangs := p.hanging.Load(key); hangs {
+		return errNoResponse
+	}
 	exe, err := os.Executable()
 	if err != nil {
 		return nil
@@ -47,6 +62,8 @@ func probeDisk(dir string) error {
 		return nil
 	case <-time.After(probeLimit):
 		_ = child.Process.Kill() // it ends when the disk responds
-		return fmt.Errorf("no response within %s", probeLimit)
+		p.hanging.Store(key, true)
+		go func() { <-ended; p.hanging.Delete(key) }()
+		return errNoResponse
 	}
 }

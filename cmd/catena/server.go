@@ -38,7 +38,9 @@ type serverConfig struct {
 	StoreFiles int
 	// TLS is for the S3 listeners; nil for plain HTTP.
 	TLS *tls.Config
-	Log *slog.Logger
+	// SelfSigned has the newest self-signed certificate, or nil without that setting.
+	SelfSigned *atomic.Pointer[tlsconf.Made]
+	Log        *slog.Logger
 	// LogQueue writes the lines of Log.
 	LogQueue *logQueue
 	Metrics  prometheus.Registerer
@@ -48,6 +50,8 @@ type serverConfig struct {
 	API *operator
 	// SetReady sets the function whose result /readyz reports.
 	SetReady func(func(context.Context) error)
+	// Shutdown stops the server like a signal, and records the reason.
+	Shutdown context.CancelCauseFunc
 }
 
 // serve runs a server until it stops.
@@ -64,11 +68,9 @@ func serve(ctx context.Context, env environment, l config.Loaded, overrides iden
 	if err := checkAddresses(l.Config); err != nil {
 		return err
 	}
-	files, err := budgetFiles(log, l.Config)
-	if err != nil {
+	if _, err := divideFiles(l.Config, len(l.Dirs)); err != nil { // before any directory is created
 		return err
 	}
-	l.MaxConnections = files.connections
 	var set *identity.Set
 	var k keys.Decision
 	err = untilSignal(signals, func() (err error) { set, k, err = openDirs(log, l.Config, overrides, env.probe); return err })
@@ -81,9 +83,17 @@ func serve(ctx context.Context, env environment, l config.Loaded, overrides iden
 	}
 	group, ready := lifecycle.NewGroup(log), newReadiness()
 	defer releaseDirs(set, group)
+	l.Dirs = withAdded(l.Dirs, set)
+	files, err := budgetFiles(log, l.Config)
+	if err != nil {
+		return err
+	}
+	l.MaxConnections = files.connections
+	ctx, shutdown := context.WithCancelCause(ctx)
+	defer shutdown(nil)
 	err = addParts(serverConfig{
 		Config: l.Config, StoreFiles: files.storeFiles, Identity: set, Keys: k.Keys, Log: log, LogQueue: queue, Group: group,
-		API: &operator{}, SetReady: ready.set,
+		API: &operator{}, SetReady: ready.set, Shutdown: shutdown,
 	}, prometheus.NewRegistry(), ready.ask)
 	if err != nil {
 		return err
@@ -98,6 +108,9 @@ func serve(ctx context.Context, env environment, l config.Loaded, overrides iden
 			announce(env, log, l.Config, set, k)
 		},
 	})
+	if errors.Is(context.Cause(ctx), errNodeRemoved) && !group.LeftRunning() {
+		return deleteNode(log, set, signals)
+	}
 	if err == nil {
 		log.Info("stopped")
 	}
@@ -128,10 +141,10 @@ func untilSignal(signals <-chan os.Signal, f func() error) error {
 	}
 }
 
-// addParts adds all parts of a server process to cfg.Group, and their metrics to reg. It sets cfg.TLS and cfg.Metrics itself.
+// addParts adds all parts of a server process to cfg.Group, and their metrics to reg. It sets cfg.TLS, cfg.SelfSigned and cfg.Metrics itself.
 func addParts(cfg serverConfig, reg *prometheus.Registry, ready func(context.Context) error) error {
 	reg.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	cfg.Metrics = reg
+	cfg.Metrics, cfg.SelfSigned = reg, &atomic.Pointer[tlsconf.Made]{}
 	cfg.LogQueue.register(reg)
 	addMemoryLimit(cfg.Group, cfg.Config)
 	addFileWatch(cfg.Group, cfg.Log, reg)
@@ -171,7 +184,15 @@ func addTLS(cfg serverConfig) (*tls.Config, error) {
 			return nil, err
 		}
 		cert, key = made.CertFile, made.KeyFile
-		renew = func() (tlsconf.Made, error) { s.Now = time.Now(); return s.Renew() }
+		cfg.SelfSigned.Store(&made)
+		renew = func() (tlsconf.Made, error) {
+			s.Dirs, s.Now = set.Dirs(), time.Now()
+			made, err := s.Renew()
+			if err == nil {
+				cfg.SelfSigned.Store(&made)
+			}
+			return made, err
+		}
 		log.Info("using self-signed certificate", "file", cert, "created", made.NewCert, "ca_file", made.CAFile, "ca_created", made.NewCA)
 	}
 	if cert == "" {

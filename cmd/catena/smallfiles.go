@@ -3,10 +3,10 @@ package main
 import (
 	"context"
 	"path/filepath"
-	"slices"
 	"sync"
 	"time"
 
+	"catena/chain"
 	"catena/cmd/internal/identity"
 	"catena/cmd/internal/keys"
 	"catena/cmd/internal/lifecycle"
@@ -29,26 +29,40 @@ type smallFile struct {
 	restore   func() error
 }
 
-// addSmallFiles adds a part that restores the small files, and keeps the identities current. Each file has its own
-// goroutine, because a disk may hang.
-func (srv *server) addSmallFiles() {
-	stop := make(chan struct{})
-	var watchers sync.WaitGroup
+// dirWatchers has the goroutines that look after the data directories.
+type dirWatchers struct {
+	// ctx ends with stop, when the server stops.
+	ctx  context.Context
+	stop context.CancelFunc
+	// mu keeps goroutines from being added to smallFiles during the wait for them.
+	mu         sync.Mutex
+	smallFiles sync.WaitGroup
+}
+
+// addDirWatchers adds a part that restores the small files, keeps the identities current, and watches the stores.
+func (srv *server) addDirWatchers() {
+	w := &srv.watchers
+	rec, plan := srv.Identity.Record(), srv.Identity.Plan() // addDir watches the later ones
 	srv.Group.Add(lifecycle.Part{
-		Name: "small files",
+		Name: "directories",
 		Start: func(context.Context) error {
-			for _, u := range srv.Identity.Plan().Use {
-				for _, f := range srv.smallFiles(u) {
-					watchers.Go(func() { srv.watchSmallFile(f, stop) })
+			for _, u := range plan.Use {
+				srv.watchSmallFiles(u)
+			}
+			for _, s := range rec.Stores {
+				if srv.has(chain.RoleStore) {
+					go srv.watchStore(w.ctx, s.ID)
 				}
 			}
-			watchers.Go(func() { srv.recordProgress(stop) })
+			w.smallFiles.Go(func() { srv.recordProgress(w.ctx.Done()) })
 			return nil
 		},
 		Stop: func(context.Context) error {
-			close(stop)
+			w.mu.Lock()
+			w.stop()
+			w.mu.Unlock()
 			done := make(chan struct{})
-			go func() { watchers.Wait(); close(done) }()
+			go func() { w.smallFiles.Wait(); close(done) }()
 			select {
 			case <-done:
 			case <-time.After(lastCheckWait):
@@ -56,6 +70,24 @@ func (srv *server) addSmallFiles() {
 			return nil
 		},
 	})
+}
+
+// watchDir starts the goroutines for a directory that was added.
+func (srv *server) watchDir(u identity.Use) {
+	srv.watchSmallFiles(u)
+	go srv.watchStore(srv.watchers.ctx, u.Store)
+}
+
+// watchSmallFiles starts a goroutine for each small file of a directory, because a disk may hang.
+func (srv *server) watchSmallFiles(u identity.Use) {
+	w := &srv.watchers
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, f := range srv.smallFiles(u) {
+		if w.ctx.Err() == nil {
+			w.smallFiles.Go(func() { srv.watchSmallFile(u.Store, f, w.ctx.Done()) })
+		}
+	}
 }
 
 // recordProgressEvery is the time between two new generations. After a crash, a copy from the last such interval looks current.
@@ -89,7 +121,7 @@ func (srv *server) smallFiles(u identity.Use) []smallFile {
 
 // watchSmallFile restores a file until its directory fails, and for the last time when stop is closed. Before that, it
 // waits for a second check, so that a directory that is being emptied gets no new files.
-func (srv *server) watchSmallFile(f smallFile, stop <-chan struct{}) {
+func (srv *server) watchSmallFile(id chain.StoreID, f smallFile, stop <-chan struct{}) {
 	t := time.NewTicker(checkSmallFilesEvery)
 	defer t.Stop()
 	for missed, last := 0, false; !last; {
@@ -98,7 +130,7 @@ func (srv *server) watchSmallFile(f smallFile, stop <-chan struct{}) {
 			last = true
 		case <-t.C:
 		}
-		if !slices.Contains(srv.Identity.Dirs(), f.dir) {
+		if !srv.Identity.IsLive(id) {
 			return
 		}
 		if !f.isLost() {

@@ -47,7 +47,7 @@ func startOn(t *testing.T, log *slog.Logger, cfg identity.Config, fs vfs.FS) (sr
 	set, err := identity.Open(cfg)
 	require.NoError(t, err)
 	require.NoError(t, set.Form())
-	srv = &server{fs: fs, serverConfig: serverConfig{
+	srv = &server{serverConfig: serverConfig{
 		API: &operator{}, Config: config.Default(), Identity: set, Log: log,
 		Metrics: prometheus.NewRegistry(), Group: lifecycle.NewGroup(log), SetReady: newReadiness().set,
 	}}
@@ -547,7 +547,7 @@ func TestStatusOfSlowStores(t *testing.T) {
 	statusOnce(t, srv, func(st admin.Status) bool { return st.VotersReady == 3 && st.Chains > 0 && st.Below == 0 })
 	st := srv.Masters.Status()
 	slow := st.Stores[1]
-	clear(srv.devices) // as if each directory were on its own disk
+	srv.dirs.forgetDevices() // as if each directory were on its own disk
 	m := diskSpace{space: srv.Node.Stats(t.Context()), slow: map[chain.StoreID]time.Duration{slow.ID: time.Hour}}
 	told := srv.storesWith(&st, m)
 	require.Empty(t, told[0].Next)
@@ -562,7 +562,8 @@ func TestStatusOfSlowStores(t *testing.T) {
 
 	st.BelowFactor = 4
 	require.Equal(t, effect+check+"do not replace it yet: wait until all chains have all their copies, which 4 of them lack", srv.storesWith(&st, m)[1].Next)
-	srv.devices[slow.ID], srv.devices[st.Stores[2].ID] = device{number: "8:1"}, device{number: "8:1"}
+	srv.dirs.setDevice(slow.ID, device{number: "8:1"})
+	srv.dirs.setDevice(st.Stores[2].ID, device{number: "8:1"})
 	require.Equal(t, effect+check+"if it is failing, stop the server and clone it to a new disk: other stores are on it too", srv.storesWith(&st, m)[1].Next)
 	st.Stores[1].Alive = false
 	told = srv.storesWith(&st, m)
@@ -766,7 +767,7 @@ func TestStatusNamesADiskThatHangs(t *testing.T) {
 		hanging: map[chain.StoreID]time.Duration{st.Stores[1].ID: 4 * time.Second},
 		slow:    map[chain.StoreID]time.Duration{st.Stores[2].ID: time.Hour},
 	}
-	clear(srv.devices) // as if each directory were on its own disk
+	srv.dirs.forgetDevices() // as if each directory were on its own disk
 	told := srv.storesWith(&st, m)
 	require.Equal(t, hangAdvice(false), told[1].Next)
 	require.Contains(t, told[2].Next, "do not replace it yet: wait until the disks of all other stores respond")

@@ -28,7 +28,7 @@ func storeCommand(env environment) *cobra.Command {
 		Args: noSubcommand,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
-	c.AddCommand(storeListCommand(env), storeDrainCommand(env), storeRemoveCommand(env))
+	c.AddCommand(storeListCommand(env), storeAddCommand(env), storeDrainCommand(env), storeReplaceCommand(env), storeRemoveCommand(env))
 	return c
 }
 

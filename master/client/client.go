@@ -104,7 +104,7 @@ func Start(cfg Config) (*Client, error) {
 	if cfg.Masters != nil {
 		context.AfterFunc(c.ctx, cfg.Masters.Subscribe(c.received.offer))
 	}
-	transport.HandleJSON(cfg.Endpoint, mapService, chain.AllRoles, maxMapRequest, c.serveMap)
+	transport.HandleJSON(cfg.Endpoint, MapService, chain.AllRoles, maxMapRequest, c.serveMap)
 	go c.received.each(c.ctx, c.save) // Close does not wait for a disk that hangs
 	c.tasks.Go(func() { c.received.each(c.ctx, c.useOnceSaved) })
 	c.tasks.Go(c.askOthers)

@@ -177,6 +177,13 @@ func (c *Client) StoreLost(id chain.StoreID, broken bool, reason string) {
 	c.updateStore(id, func(r *master.StoreReport) { r.Alive, r.Lost, r.Broken = nil, reason, r.Broken || broken })
 }
 
+// ForgetStore ends the reports about a store that was replaced or removed.
+func (c *Client) ForgetStore(id chain.StoreID) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.stores = slices.DeleteFunc(c.stores, func(s *versionedReport) bool { return s.ID == id })
+}
+
 func (c *Client) updateStore(id chain.StoreID, change func(*master.StoreReport)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

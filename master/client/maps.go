@@ -14,8 +14,8 @@ import (
 	"catena/chain/transport"
 )
 
-// mapService takes a mapRequest. It returns a newer map, or nil.
-const mapService = "map"
+// MapService takes a mapRequest. It returns a newer map, or nil.
+const MapService = "map"
 
 // maxMapRequest limits an encoded mapRequest, in bytes.
 const maxMapRequest = 1 << 10
@@ -175,7 +175,7 @@ func (c *Client) fetchMap(ctx context.Context, from chain.NodeID, wait bool) err
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	m, err := transport.CallJSON[*chain.Map](ctx, c.cfg.Endpoint, from, chain.RoleMaster, mapService, mapRequest{After: c.received.version(), Wait: wait})
+	m, err := transport.CallJSON[*chain.Map](ctx, c.cfg.Endpoint, from, chain.RoleMaster, MapService, mapRequest{After: c.received.version(), Wait: wait})
 	if err != nil || m == nil {
 		return err
 	}

@@ -146,6 +146,13 @@ func MarkMissing(reg prometheus.Registerer, id chain.StoreID) {
 	newMetrics(reg, id.String()[:8], nil).openFailed() // registers no metric that reads the store
 }
 
+// UnmarkFailed deletes the metric failed of a store that was replaced or removed. reg may be nil.
+func UnmarkFailed(reg prometheus.Registerer, id chain.StoreID) {
+	if reg != nil {
+		reg.Unregister(newMetrics(reg, id.String()[:8], nil).failed)
+	}
+}
+
 // close unregisters the metrics, so that the store can be opened again.
 func (m *metrics) close() {
 	if !m.registered {

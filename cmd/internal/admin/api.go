@@ -38,6 +38,7 @@ type Cluster interface {
 	Quarantined
 	Membership
 	Planner
+	Disks
 	Buckets
 }
 

@@ -25,6 +25,7 @@ import (
 
 // fakeCluster has a factor of 3 and three stores.
 type fakeCluster struct {
+	Disks
 	Buckets
 	Planner
 	factor int

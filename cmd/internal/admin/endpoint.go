@@ -38,6 +38,7 @@ func (a *API) endpoints() []endpoint {
 		{PathDrop, []string{"POST"}, a.drop, one()},
 		{PathToken, []string{"POST"}, a.token, one()},
 		{PathUpgrade, []string{"POST"}, a.upgrade, one()},
+		{PathAddStore, []string{"POST"}, a.addStore, one()},
 		{PathUsage, []string{"POST"}, a.usage, make(chan struct{}, 4)},
 		{PathRewind, []string{"POST"}, a.rewind, make(chan struct{}, 4)},
 	}

@@ -31,6 +31,10 @@ type Config struct {
 	Listen, Advertise string
 	// Host is the name of this machine's failure domain. Empty means the host name.
 	Host string
+	// Zone and Rack are the failure domains above it. Both may be empty.
+	Zone, Rack string
+	// Classes has items of the form DIR=CLASS: see ClassOf.
+	Classes []string
 	// Join has addresses of other nodes, with optional ports. After Load, it has no token.
 	Join []string
 	// JoinToken admits this node to the cluster. After Load, it also has the token of Join, or the content of JoinTokenFile.
@@ -150,6 +154,9 @@ func settings() []setting {
 		{name: "listen", usage: "`address` for the other nodes of the cluster, port 9002 by default; with --join, the default is all addresses", value: func(c *Config) value { return (*text)(&c.Listen) }},
 		{name: "advertise", usage: "`address` at which the other nodes reach this one; by default that of --listen, or of the interface that leads to them", value: func(c *Config) value { return (*text)(&c.Advertise) }},
 		{name: "host", usage: "`name` of this machine, by default its host name; nodes with the same name are expected to fail together", value: func(c *Config) value { return (*text)(&c.Host) }},
+		{name: "zone", usage: "`name` of this machine's zone or data center; copies are spread over zones first", value: func(c *Config) value { return (*text)(&c.Zone) }},
+		{name: "rack", usage: "`name` of this machine's rack within its zone; copies are spread over racks before hosts", value: func(c *Config) value { return (*text)(&c.Rack) }},
+		{name: "class", usage: "`DIR=ssd` or DIR=hdd, if the kernel is wrong about the disk of a data directory; the index prefers ssd; several allowed", value: func(c *Config) value { return (*list)(&c.Classes) }},
 		{name: "join", usage: "join the cluster of `TOKEN@HOST[:PORT]`; a node that has joined needs no token, and asks HOST for the others; several allowed", value: func(c *Config) value { return (*list)(&c.Join) }},
 		{name: "join-token", noFlag: true, secret: true, usage: "token for --join HOST", value: func(c *Config) value { return (*text)(&c.JoinToken) }},
 		{name: "join-token-file", usage: "`file` with the token for --join HOST; other users of the machine can read a token in the command line", value: func(c *Config) value { return (*text)(&c.JoinTokenFile) }},

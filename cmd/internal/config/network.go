@@ -6,14 +6,10 @@ import (
 	"net"
 	"net/netip"
 	"strings"
-	"unicode"
 )
 
 // ClusterPort is the port of a cluster address that names none.
 const ClusterPort = "9002"
-
-// maxHost is the maximum length of Config.Host, in bytes.
-const maxHost = 253
 
 // HasNetwork reports whether the process talks to other nodes.
 func (c Config) HasNetwork() bool { return c.Listen != "" || len(c.Join) > 0 }
@@ -88,8 +84,8 @@ func IsWildcard(host string) bool {
 	return host == "" || err == nil && ip.IsUnspecified()
 }
 
-// isLoopback reports whether only this machine can reach an address.
-func isLoopback(addr string) bool {
+// IsLoopback reports whether only this machine can reach an address.
+func IsLoopback(addr string) bool {
 	host, _, _ := net.SplitHostPort(WithPort(addr, ClusterPort))
 	ip, err := netip.ParseAddr(host)
 	return host == "localhost" || err == nil && ip.IsLoopback()
@@ -100,9 +96,6 @@ func (c Config) checkNetwork() (errs []error) {
 		if err := checkPeerAddress(WithPort(c.Advertise, ClusterPort)); err != nil {
 			errs = append(errs, fmt.Errorf("advertise: address %q: %w", c.Advertise, err))
 		}
-	}
-	if len(c.Host) > maxHost || strings.ContainsFunc(c.Host, func(r rune) bool { return !unicode.IsPrint(r) || r == ' ' }) {
-		errs = append(errs, fmt.Errorf("host: %q is not a name of at most %d printable characters without spaces", c.Host, maxHost))
 	}
 	if c.Masters != 3 && c.Masters != 5 {
 		errs = append(errs, fmt.Errorf("masters: %d is not 3 or 5", c.Masters))
@@ -115,7 +108,7 @@ func (c Config) checkInsecure() (errs []error) {
 		return nil
 	}
 	for _, addr := range append([]string{c.ListenAddress(), c.Advertise}, c.Join...) {
-		if addr != "" && !isLoopback(addr) {
+		if addr != "" && !IsLoopback(addr) {
 			errs = append(errs, fmt.Errorf("insecure-dev: %s is not a loopback address", addr))
 		}
 	}

@@ -20,6 +20,7 @@ func (c Config) Validate() error {
 	errs = append(errs, c.checkDirs()...)
 	errs = append(errs, c.checkAddresses()...)
 	errs = append(errs, c.checkNetwork()...)
+	errs = append(errs, c.checkPlacement()...)
 	errs = append(errs, c.checkTLS()...)
 	errs = append(errs, c.checkKeys()...)
 	errs = append(errs, c.checkNames()...)

@@ -48,6 +48,8 @@ const (
 	OtherCluster
 	// NotOpened is a directory that could not be inspected for lack of file descriptors.
 	NotOpened
+	// Removed is the directory of a store that was removed. Only Decide sets it.
+	Removed
 )
 
 // DirState describes a DIR at the start.
@@ -55,6 +57,8 @@ type DirState struct {
 	// Path is absolute and clean.
 	Path  string
 	State State
+	// Added is set if the start was not given the DIR: see Store.Added.
+	Added bool
 	// Detail completes a message. It is the error, the first foreign file, or the pid.
 	Detail string
 	// Denied is set if State is NotUsable because of permissions.
@@ -141,7 +145,7 @@ func (d DirState) absence() string {
 		return "it is not a directory"
 	case Foreign:
 		return "the directory has no Catena identity, but has " + d.Detail
-	case Unmounted, Covering, OtherCluster:
+	case Unmounted, Covering, OtherCluster, Removed:
 		return d.Detail
 	}
 	return fmt.Sprintf("the directory has another store, %s", d.File.Store)

@@ -3,6 +3,7 @@ package identity
 import (
 	"io/fs"
 	"path/filepath"
+	"slices"
 
 	"catena/cmd/internal/dirfile"
 )
@@ -23,7 +24,7 @@ type heldFS struct {
 // process. It fails for a DIR that is no longer the directory that Open locked.
 func (s *Set) FS() dirfile.FS {
 	return heldFS{s.cfg.FS, func(dir string) *lock {
-		for _, u := range s.plan.Use {
+		for _, u := range slices.Backward(s.Plan().Use) { // a new store may have the path of a failed one
 			if u.Path == dir {
 				return s.lockOf(u.Store)
 			}

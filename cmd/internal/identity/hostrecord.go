@@ -133,7 +133,7 @@ func (c Config) writeHostFile(folder, name string, kind dirfile.Kind, v any) err
 // formed. After an error the node can still serve, but a later start without any mounted disk
 // would create a new cluster.
 func (s *Set) WriteHostRecords() error {
-	return s.recordError(&s.hostRecordsErr, s.cfg.writeHostRecords(s.plan.Use, s.Record()))
+	return s.recordError(&s.hostRecordsErr, s.cfg.writeHostRecords(s.Plan().Use, s.Record()))
 }
 
 // StateDirError returns why the state directory is not up to date, or nil.

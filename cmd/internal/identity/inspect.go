@@ -122,6 +122,9 @@ func (d DirState) readIdentity(fsys dirfile.FS) DirState {
 	switch {
 	case err == nil:
 		d.State = Identified
+		if _, err := os.Lstat(filepath.Join(d.Path, StoreFolder)); err == nil {
+			d.File.Pending = false // the addition was complete, but the DIR has missed that write
+		}
 	case errors.Is(err, dirfile.ErrNewer):
 		d.State, d.Detail = Newer, err.Error()
 	case errors.Is(err, dirfile.ErrDamaged):
@@ -156,7 +159,9 @@ func (d DirState) readEntries() DirState {
 }
 
 // isStoreFile reports whether a DIR in use has a file or directory with this name.
-func isStoreFile(name string) bool { return name == "keys" || name == "store" || name == "raft" }
+func isStoreFile(name string) bool {
+	return name == "keys" || name == StoreFolder || name == RaftFolder
+}
 
 // isIgnorable reports whether an entry can be in an empty DIR. A new file system has lost+found,
 // and an interrupted first start leaves a lock and temporary files.

@@ -91,6 +91,9 @@ func openFile(path string, flag int) (f *os.File, err error) {
 // errMoved is returned if the path of a DIR leads to another directory than before.
 var errMoved = errors.New("the directory was removed or replaced while it was in use")
 
+// IsMoved reports whether an error means that the path of a DIR no longer leads to the locked directory.
+func IsMoved(err error) bool { return errors.Is(err, errMoved) }
+
 // intact returns an error unless the path still leads to the open directory and the locked LOCK
 // file. If the DIR was deleted and created again, the new one may belong to another store, and
 // this process must not write to it. A locked directory needs no LOCK file unless it is being emptied.
@@ -103,7 +106,7 @@ func (l *lock) intact() error {
 		return err
 	}
 	err := leadsTo(filepath.Join(l.path, LockName), os.Lstat, l.f)
-	if errors.Is(err, errMoved) && l.holdsDir && l.has("raft") && l.has("store") {
+	if errors.Is(err, errMoved) && l.holdsDir && l.has(RaftFolder) && l.has(StoreFolder) {
 		return nil
 	}
 	return err

@@ -30,6 +30,8 @@ type hostGeneration struct {
 	Start uint64 `json:"start,omitempty"`
 	// Paths has the DIRs that it used.
 	Paths []string `json:"paths,omitempty"`
+	// Added has the paths of the stores with Store.Added.
+	Added []string `json:"added,omitempty"`
 	// Started is the time of the start, or zero in files of older releases.
 	Started time.Time `json:"started,omitzero"`
 }
@@ -99,7 +101,7 @@ func (s *Set) raiseGeneration(next Record) error {
 	if s.cfg.StateDir == "" || s.isBackupTrial {
 		return nil
 	}
-	seen := hostGeneration{Generation: next.Generation, Start: next.Starts[len(next.Starts)-1].ID, Paths: s.Dirs(), Started: s.started}
+	seen := hostGeneration{Generation: next.Generation, Start: next.Starts[len(next.Starts)-1].ID, Paths: s.Dirs(), Added: next.addedDirs(), Started: s.started}
 	return s.recordError(&s.generationErr, s.cfg.writeHostFile(clusterFolder, next.hostKey().String(), clusterKind(), seen))
 }
 

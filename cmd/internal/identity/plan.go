@@ -23,6 +23,8 @@ type Options struct {
 	Roles chain.Roles
 	// Joins is set if a new node joins a cluster. The caller then replaces the ids of cluster and node in the plan.
 	Joins bool
+	// OnlyCopies is set if the start has not looked at added DIRs, because the given ones may be copies.
+	OnlyCopies bool
 	Overrides
 }
 
@@ -53,7 +55,8 @@ type Plan struct {
 	Fresh bool
 	// Record is the record that every DIR in use will have.
 	Record Record
-	// Use has the DIRs to serve from, in the order of the command line.
+	// Use has the DIRs to serve from, in the order of the command line, and then the added ones. The last DIR of a shared
+	// node stays in use when its store is removed.
 	Use []Use
 	// Lost has the recorded stores that cannot be used.
 	Lost []Lost
@@ -119,12 +122,14 @@ func Decide(found []DirState, o Options) (Plan, error) {
 	if problems := checkDistinct(found); len(problems) > 0 {
 		return Plan{}, refuse(problems...) // the same directory is InUse the second time, which would mislead
 	}
+	found = forgetUnfinishedAdds(found)
 	if o.Joins {
 		found = forgetUnfinishedJoin(found)
 	}
 	found = demoteDiverged(findUnmounted(found, o), o)
+	record, note := newest(byState(found, Identified))
+	setAsideRemoved(found, record, o)
 	known := byState(found, Identified)
-	record, note := newest(known)
 	problems := slices.Concat(checkGiven("--new-store", o.NewStores, found), checkGiven("--replaced-store", o.ReplacedStores, found), checkSameCluster(known), checkRoles(record, o))
 	for _, d := range found {
 		if s := d.refusal(); s != "" && !record.canSkip(d) {

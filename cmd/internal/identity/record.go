@@ -43,7 +43,9 @@ type File struct {
 	Store chain.StoreID `json:"store"`
 	// Incompatible has the bits of features that a release must support to use the DIR.
 	Incompatible uint64 `json:"incompatible"`
-	Record       Record `json:"record"`
+	// Pending is set while the DIR is being added to a running node. Its store exists only if the record of other DIRs has it.
+	Pending bool   `json:"pending,omitempty"`
+	Record  Record `json:"record"`
 }
 
 // Record describes all stores of a node. Every DIR has a copy.
@@ -58,6 +60,8 @@ type Record struct {
 	Joined bool `json:"joined,omitempty"`
 	// Versions is set once the cluster's feature level allows rows for versions. It is never cleared.
 	Versions bool `json:"versions,omitempty"`
+	// Removed is set once the masters have removed the node. It never starts again.
+	Removed bool `json:"removed,omitempty"`
 	// Generation rises by one with each change. It is never 0 on disk.
 	Generation uint64 `json:"generation"`
 	// Formed is set once every DIR of the first start has its identity. Before that, nothing
@@ -93,6 +97,12 @@ type Store struct {
 	// Written is a generation that the store's DIR has durably. A DIR with an older one is a copy from before
 	// that, and lacks what the store has acknowledged since.
 	Written uint64 `json:"written,omitempty"`
+	// Added is set if the DIR was added to the running node. Starts then look at Path although they are not given it.
+	Added bool `json:"added,omitempty"`
+	// Class is the class that the operator has named when adding the DIR, if any.
+	Class string `json:"class,omitempty"`
+	// Removed is set once the masters have removed the store. It is never cleared.
+	Removed bool `json:"removed,omitempty"`
 }
 
 // Replaced reports whether another store has replaced this one.

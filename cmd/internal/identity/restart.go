@@ -30,6 +30,8 @@ func restart(found []DirState, record Record, o Options) (Plan, error) {
 	}
 	p.ignoreRest(found)
 	changed = p.keepVersions(found) || changed
+	changed = p.followRemoved(found) || changed
+	changed = o.OnlyCopies && p.forgetAdded() || changed
 	if p.keepRecord() || changed || placed {
 		p.raiseGeneration(p.Record)
 	}
@@ -166,10 +168,10 @@ func (p *Plan) UseAgain(s Store) string {
 		"and start once with --replaced-store DIR, where DIR is its directory there, and DIR added to the other directories", s.Path)
 }
 
-// findLost lists the recorded stores that are neither used nor replaced.
+// findLost lists the recorded stores that are not used, replaced or removed.
 func (p *Plan) findLost(found []DirState) {
 	for _, s := range p.Record.Stores {
-		if s.Replaced() || p.uses(s.ID) {
+		if s.Replaced() || s.isDropped() || p.uses(s.ID) {
 			continue
 		}
 		l := Lost{Store: s, Reason: "the server was started without its directory", State: Missing}
@@ -312,7 +314,7 @@ func (p *Plan) placeEmpty(found []DirState, o Options) (placed bool, err error) 
 
 // add creates a new store in an empty DIR. It replaces another store unless replaces is zero.
 func (p *Plan) add(d DirState, replaces chain.StoreID, o Options) {
-	s := Store{ID: o.NewID(), Path: d.Path, Mount: d.Mount, Incarnation: 1}
+	s := Store{ID: o.NewID(), Path: d.Path, Mount: d.Mount, Incarnation: 1, Added: d.Added}
 	p.Record.Stores = append(p.Record.Stores, s)
 	p.Use = append(p.Use, Use{Path: d.Path, Store: s.ID, Create: true, Replaces: replaces})
 	if replaces.IsZero() {

@@ -17,6 +17,8 @@ import (
 type Config struct {
 	// Dirs are the data directories. Required.
 	Dirs []string
+	// OtherFiles has the names of the small files that other packages write to a DIR. They are deleted with its store.
+	OtherFiles []string
 	// SegmentSize is the segment size of a new node, in bytes. 0 means DefaultSegmentSize.
 	SegmentSize int64
 	// FS reads and writes the identity files. The default is dirfile.OS.
@@ -61,10 +63,14 @@ func randomID() (id chain.ID128) {
 
 // Set is the set of locked DIRs of this process. Its methods may be called from any goroutine.
 type Set struct {
-	cfg  Config
-	plan Plan
+	// cfg has absolute paths.
+	cfg Config
 	// isShared is set once Record.Shared is durable.
 	isShared atomic.Bool
+
+	// adding serializes Add. wiping lets RemoveNode wait for the calls of Wipe.
+	adding sync.Mutex
+	wiping sync.RWMutex
 
 	// writing serializes changes. It is held during writes, which may hang until the DIR is marked
 	// dead, so readers must not lock it.
@@ -80,6 +86,10 @@ type Set struct {
 
 	// mu is never held during I/O, because heartbeats of good disks read the record.
 	mu sync.Mutex
+	// plan is what Open has carried out, with the DIRs that were added and removed since. Guarded by mu.
+	plan Plan
+	// found has the state of each DIR when it was locked. Guarded by mu.
+	found map[chain.StoreID]DirState
 	// record is the newest record. It may not be on disk yet. Guarded by mu.
 	record Record
 	// live has the DIRs without a write error, by store. Guarded by mu.
@@ -88,9 +98,9 @@ type Set struct {
 	failed map[chain.StoreID]bool
 	// marked has the stores whose DIRs have Record.Versions durably. Guarded by mu.
 	marked map[chain.StoreID]bool
-	// died has a channel for each store, which is closed when its DIR is no longer live.
+	// died has a channel for each store, which is closed when its DIR is no longer live. Guarded by mu.
 	died map[chain.StoreID]chan struct{}
-	// locks has the locks of all DIRs until Close, even if a DIR has failed. Guarded by mu.
+	// locks has the locks of all DIRs until Close or Release, even if a DIR has failed. Guarded by mu.
 	locks map[chain.StoreID]*lock
 	// hostRecordsErr and generationErr are the results of the last writes to the state directory. Guarded by mu.
 	hostRecordsErr, generationErr error
@@ -104,22 +114,19 @@ const maxLooks = 10
 // create the keys and call Form. The error has one message for each problem.
 func Open(cfg Config) (*Set, error) {
 	cfg = cfg.withDefaults()
-	abs, err := absolute(cfg.Dirs)
-	if err != nil {
-		return nil, err
-	}
-	for _, dirs := range []*[]string{&cfg.NewStores, &cfg.Replace, &cfg.ReplacedStores, &cfg.RebuildIdentity} {
+	var err error
+	for _, dirs := range []*[]string{&cfg.Dirs, &cfg.NewStores, &cfg.Replace, &cfg.ReplacedStores, &cfg.RebuildIdentity} {
 		if *dirs, err = absolute(*dirs); err != nil {
 			return nil, err
 		}
 	}
-	hanging := cfg.findHanging(abs)
-	if err := cfg.rebuildIdentities(abs, hanging); err != nil {
+	hanging := cfg.findHanging(cfg.Dirs)
+	if err := cfg.rebuildIdentities(cfg.Dirs, hanging); err != nil {
 		return nil, err
 	}
 	for range maxLooks {
 		var s *Set
-		if s, err = openOnce(cfg, abs, hanging); !errors.Is(err, errMoved) {
+		if s, err = openOnce(cfg, cfg.Dirs, hanging); !errors.Is(err, errMoved) {
 			return s, err
 		}
 	}

@@ -23,6 +23,8 @@ type faultFS struct {
 	// only, if set, makes all writes to this DIR fail, and no others.
 	only string
 	err  error
+	// onFail, if set, is called before the first write fails.
+	onFail func()
 }
 
 func (f *faultFS) hit(path string) error {
@@ -32,7 +34,9 @@ func (f *faultFS) hit(path string) error {
 		}
 		return nil
 	}
-	f.calls++
+	if f.calls++; f.calls == f.failFrom && f.onFail != nil {
+		f.onFail()
+	}
 	if f.failFrom > 0 && f.calls >= f.failFrom {
 		return f.err
 	}

@@ -69,21 +69,29 @@ func (s *Set) StartsWithout(id chain.StoreID) bool {
 	return len(left) >= s.record.startQuorum()
 }
 
-// keepRecord makes up to MaxVoters of the DIRs in use the voters of a shared node, and reports whether that is a change. It
-// prefers the previous voters.
+// keepRecord makes up to MaxVoters of the DIRs in use the voters of a shared node, and reports whether that is a change.
 func (p *Plan) keepRecord() (changed bool) {
 	if !p.Record.Shared {
 		return false
 	}
 	p.formerVoters = p.Record.Voters()
-	voters := slices.DeleteFunc(p.Record.Voters(), func(id chain.StoreID) bool { return !p.uses(id) })
+	var used []chain.StoreID
 	for _, u := range p.Use {
-		if len(voters) < MaxVoters && !slices.Contains(voters, u.Store) {
-			voters = append(voters, u.Store)
+		used = append(used, u.Store)
+	}
+	p.Record.moveVoters(used)
+	return !slices.Equal(p.formerVoters, p.Record.Voters())
+}
+
+// moveVoters makes up to MaxVoters of the usable stores the voters. It prefers the previous ones.
+func (r *Record) moveVoters(usable []chain.StoreID) {
+	voters := slices.DeleteFunc(r.Voters(), func(id chain.StoreID) bool { return !slices.Contains(usable, id) })
+	for _, id := range usable {
+		if len(voters) < MaxVoters && !slices.Contains(voters, id) {
+			voters = append(voters, id)
 		}
 	}
-	p.Record.setVoters(voters)
-	return !slices.Equal(p.formerVoters, p.Record.Voters())
+	r.setVoters(voters)
 }
 
 func (r *Record) setVoters(ids []chain.StoreID) {

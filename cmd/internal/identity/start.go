@@ -21,6 +21,8 @@ type start struct {
 	hanging map[string]error
 	found   []DirState
 	locks   map[string]*lock
+	// onlyCopies is Options.OnlyCopies.
+	onlyCopies bool
 	// made has the directories that this attempt created, parents first. A failed attempt
 	// removes them. It is emptied before the first identity is written, because the next start
 	// needs all directories from then on.
@@ -46,6 +48,12 @@ func openOnce(cfg Config, paths []string, hanging map[string]error) (s *Set, err
 			return nil, err
 		}
 		t.found = append(t.found, d)
+	}
+	if err := t.lookAtAdded(); err != nil {
+		return nil, err
+	}
+	if err := t.refuseRemoved(); err != nil {
+		return nil, err
 	}
 	return t.run()
 }
@@ -80,6 +88,7 @@ func (t *start) run() (*Set, error) {
 	for {
 		plan, err := Decide(t.found, Options{
 			NewID: t.cfg.NewID, SegmentSize: t.cfg.SegmentSize, Seen: seen, Roles: t.cfg.Roles, Joins: t.cfg.Join != nil, Overrides: t.cfg.Overrides,
+			OnlyCopies: t.onlyCopies,
 		})
 		if err != nil {
 			return nil, err
@@ -354,9 +363,10 @@ func (t *start) finish(p Plan) *Set {
 	s := &Set{cfg: t.cfg, plan: p, record: p.Record, bases: [][]chain.StoreID{p.Record.Voters()}, locks: map[chain.StoreID]*lock{},
 		written: map[chain.StoreID]uint64{}, live: map[chain.StoreID]string{}, failed: map[chain.StoreID]bool{}, died: map[chain.StoreID]chan struct{}{}}
 	s.isShared.Store(p.Record.Shared)
-	s.marked = map[chain.StoreID]bool{}
+	s.marked, s.found = map[chain.StoreID]bool{}, map[chain.StoreID]DirState{}
 	for _, u := range p.Use {
-		s.noteWritten(t.found[indexOf(t.found, u.Path)].File)
+		s.found[u.Store] = t.found[indexOf(t.found, u.Path)]
+		s.noteWritten(s.found[u.Store].File)
 		s.live[u.Store], s.died[u.Store] = u.Path, make(chan struct{})
 		s.locks[u.Store] = t.locks[u.Path]
 		delete(t.locks, u.Path)

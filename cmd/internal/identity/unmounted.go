@@ -114,17 +114,18 @@ func (d *DirState) findCovered(was Mount) {
 // compareWithOthers sets the state Unmounted if a new DIR has no file system of its own, but all stores
 // have one. Its mount point would get copies of existing objects, and a disk that is mounted later would hide them.
 func (d *DirState) compareWithOthers(r Record) {
-	if d.State != Empty || len(r.Stores) == 0 || r.mountAt(d.Path) != (Mount{}) {
+	if d.State != Empty || !d.lacksOwnDisk(r) {
 		return
-	}
-	for _, s := range r.Stores {
-		if !s.Replaced() && !lacksDisk(s.Mount, d.Mount) {
-			return
-		}
 	}
 	d.State = Unmounted
 	d.Detail = fmt.Sprintf("it is new, and its disk is probably not mounted, because only the other directories have file systems of their own: "+
 		"mount it and restart; to use the directory without a disk, start once with --new-store %s", d.Path)
+}
+
+// lacksOwnDisk reports whether a DIR at a new path has no file system of its own, although all stores have one.
+func (d DirState) lacksOwnDisk(r Record) bool {
+	return len(r.Stores) > 0 && r.mountAt(d.Path) == (Mount{}) &&
+		!slices.ContainsFunc(r.Stores, func(s Store) bool { return !s.Replaced() && !s.isDropped() && !lacksDisk(s.Mount, d.Mount) })
 }
 
 // isReplaced reports whether another store has replaced this one.
@@ -134,13 +135,16 @@ func (r Record) isReplaced(id chain.StoreID) bool {
 }
 
 // mountAt returns the mount of the latest store recorded at a path.
-func (r Record) mountAt(path string) Mount {
+func (r Record) mountAt(path string) Mount { return r.lastAt(path).Mount }
+
+// lastAt returns the latest store recorded at a path, or zero.
+func (r Record) lastAt(path string) Store {
 	for _, s := range slices.Backward(r.Stores) {
 		if s.Path == path {
-			return s.Mount
+			return s
 		}
 	}
-	return Mount{}
+	return Store{}
 }
 
 // unmountedCluster returns problems if a new cluster would use directories of another one, unless they are where

@@ -13,8 +13,12 @@ import (
 	"catena/objectd/vfs"
 )
 
-// Plan returns the plan that Open has carried out.
-func (s *Set) Plan() Plan { return s.plan }
+// Plan returns the plan that Open has carried out, with the stores that were added, replaced and removed since.
+func (s *Set) Plan() Plan {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.plan
+}
 
 // Record returns a copy of the current record. It never waits for a disk.
 func (s *Set) Record() Record {
@@ -55,7 +59,7 @@ func (s *Set) Form() error {
 	if err := s.write(next); err != nil {
 		return err
 	}
-	if len(s.Dirs()) < len(s.plan.Use) {
+	if len(s.Dirs()) < len(s.Plan().Use) {
 		return errors.New("a directory failed during the first start: replace it, empty the others, and restart")
 	}
 	return nil
@@ -196,7 +200,9 @@ func (s *Set) writeExcluding(next Record, mayExclude func(chain.StoreID) bool) e
 }
 
 // IsLost reports whether the identity file of a DIR in use is missing or damaged.
-func (s *Set) IsLost(u Use) bool { return dirfile.IsLost(s.FS(), u.Path, FileName, fileKind()) }
+func (s *Set) IsLost(u Use) bool {
+	return dirfile.IsLost(s.fsOf(u.Store), u.Path, FileName, fileKind())
+}
 
 // Restore writes the current record to a DIR again.
 func (s *Set) Restore(u Use) error {
@@ -217,7 +223,10 @@ var errDied = errors.New("its store failed during the write")
 // to a disk that hangs may never end.
 func (s *Set) writeLive(u Use, f File) error {
 	done := make(chan error, 1)
-	go func() { done <- writeIdentity(s.FS(), u.Path, f) }()
+	go func() { done <- writeIdentity(s.fsOf(u.Store), u.Path, f) }()
+	s.mu.Lock()
+	died := s.died[u.Store]
+	s.mu.Unlock()
 	var hangs <-chan time.Time
 	if s.hasFailed(u.Store) {
 		hangs = time.After(hangLimit)
@@ -228,7 +237,7 @@ func (s *Set) writeLive(u Use, f File) error {
 			s.noteWritten(f)
 		}
 		return err
-	case <-s.died[u.Store]:
+	case <-died:
 		return errDied
 	case <-hangs:
 		return fmt.Errorf("no response within %s", hangLimit)

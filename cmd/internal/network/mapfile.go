@@ -9,6 +9,7 @@ import (
 	"io"
 	"io/fs"
 	"log/slog"
+	"slices"
 	"sync"
 
 	"catena/chain"
@@ -98,6 +99,31 @@ func newMapFiles(fsys dirfile.FS, dirs []string, log *slog.Logger) *mapFiles {
 		f.dirs = append(f.dirs, &mapDir{path: path})
 	}
 	return f
+}
+
+// setDirs changes the directories that get the maps.
+func (f *mapFiles) setDirs(paths []string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.dirs = slices.DeleteFunc(f.dirs, func(d *mapDir) bool { return !slices.Contains(paths, d.path) })
+	for _, path := range paths {
+		if !slices.ContainsFunc(f.dirs, func(d *mapDir) bool { return d.path == path }) {
+			f.dirs = append(f.dirs, &mapDir{path: path})
+		}
+	}
+	f.startWrites()
+	f.changed.Broadcast()
+}
+
+// copyTo writes the newest map, if there is one, to a directory that does not get the maps yet.
+func (f *mapFiles) copyTo(dir string) error {
+	f.mu.Lock()
+	body := f.body
+	f.mu.Unlock()
+	if body == nil {
+		return nil
+	}
+	return writeMapFile(f.fs, dir, body)
 }
 
 // load returns the newest readable map, or nil if there is none. It must be called before save.

@@ -61,6 +61,8 @@ type Node struct {
 	// packets is the socket for gossip.
 	packets   net.PacketConn
 	gossipKey [gossipKeySize]byte
+	// following serializes FollowDirs.
+	following sync.Mutex
 }
 
 // Open loads the credentials and the map, and serves the cluster's port.
@@ -79,6 +81,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	if err := n.newEndpoint(ln.Addr()); err != nil {
 		return nil, errors.Join(err, ln.Close(), n.packets.Close())
 	}
+	n.exclude(n.Map)
 	go func() {
 		if err := n.Endpoint.Serve(ln); err != nil {
 			cfg.Fail(fmt.Errorf("cluster listener %s: %w", ln.Addr(), err))
@@ -170,6 +173,7 @@ func (n *Node) Run(sys *wiring.System, rotate <-chan os.Signal) (stop func() err
 	ctx, cancel := context.WithCancel(context.Background())
 	var tasks sync.WaitGroup
 	tasks.Go(func() { keeper.Run(ctx) })
+	tasks.Go(func() { n.excludeRemoved(ctx, sys) })
 	for _, seed := range n.cfg.Settings.Seeds() {
 		tasks.Go(func() { n.greet(ctx, seed) })
 	}

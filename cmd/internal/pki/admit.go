@@ -104,6 +104,9 @@ func (k *Keeper) admit(ctx context.Context, request []byte) ([]byte, error) {
 	if err := ca.certify(&g, a); err != nil {
 		return nil, err
 	}
+	if err := k.checkNotRemoved(g.Node); err != nil {
+		return nil, err
+	}
 	plain, err := k.encodeGrant(ctx, g, a.Roles)
 	if err != nil {
 		return nil, err

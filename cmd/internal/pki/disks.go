@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,7 +22,10 @@ const diskTimeout = 5 * time.Second
 // ErrNoCredentials is returned by Load if no directory has a credentials file.
 var ErrNoCredentials = errors.New("no directory has a credentials file")
 
-var errDiskHangs = errors.New("disk does not respond")
+var (
+	errDiskHangs   = errors.New("disk does not respond")
+	errNoDirectory = errors.New("store credentials: no directory")
+)
 
 // Disks are the directories that have a node's credentials.
 type Disks struct {
@@ -99,16 +104,29 @@ func Load(d Disks) (*Credentials, error) {
 // directory has them afterwards. Later changes go to the same directories.
 func (c *Credentials) Keep(d Disks) error {
 	if len(d.Dirs) == 0 {
-		return errors.New("store credentials: no directory")
+		return errNoDirectory
 	}
-	c.copies.Store(&copies{Disks: d.withDefaults(), dirs: make([]dirState, len(d.Dirs)), turn: make(chan struct{}, 1)})
+	c.copies.Store(&copies{Disks: d.withDefaults(), dirs: map[string]*dirState{}, turn: make(chan struct{}, 1)})
 	return c.save()
+}
+
+// SetDirs changes the directories of Keep, from the next change or check of the files on.
+func (c *Credentials) SetDirs(dirs []string) { c.copies.Load().next.Store(&dirs) }
+
+// CopyTo writes the credentials to a directory that is not one of those of Keep yet.
+func (c *Credentials) CopyTo(fsys dirfile.FS, dir string) error {
+	if err := dirfile.Write(fsys, dir, FileName, fileKind(), c.current.Load().marshal(), 0o600); err != nil {
+		return fmt.Errorf("store credentials: %w", err)
+	}
+	return nil
 }
 
 // copies tracks the files of one node.
 type copies struct {
+	// Disks and dirs are guarded by turn. next has the directories of SetDirs until the next save.
 	Disks
-	dirs []dirState
+	dirs map[string]*dirState
+	next atomic.Pointer[[]string]
 	// turn serializes save. It is not a mutex, because a wait for one stops the clock of synctest.
 	turn chan struct{}
 	// stored is the newest version that a directory is known to have.
@@ -116,6 +134,7 @@ type copies struct {
 }
 
 type dirState struct {
+	path string
 	// busy admits one writer, so that a write that hangs cannot overwrite a later one.
 	busy atomic.Bool
 	// failed is set if the last save failed. It is guarded by copies.turn.
@@ -127,32 +146,45 @@ func (c *Credentials) save() error {
 	cp := c.copies.Load()
 	cp.turn <- struct{}{}
 	defer func() { <-cp.turn }()
-	s := c.current.Load()
+	s, dirs := c.current.Load(), cp.currentDirs()
 	var errs []error
-	for i, o := range cp.each(func(i int) (*state, error) { return nil, cp.write(i, s) }) {
+	for i, o := range cp.each(func(i int) (*state, error) { return nil, cp.write(dirs[i], s) }) {
 		if o.err != nil {
-			errs = append(errs, fmt.Errorf("store credentials in directory %s: %w", cp.Dirs[i], o.err))
-			if !cp.dirs[i].failed {
-				cp.Logger.Warn("cannot store credentials", "dir", cp.Dirs[i], "err", o.err)
+			errs = append(errs, fmt.Errorf("store credentials in directory %s: %w", dirs[i].path, o.err))
+			if !dirs[i].failed {
+				cp.Logger.Warn("cannot store credentials", "dir", dirs[i].path, "err", o.err)
 			}
 		}
-		cp.dirs[i].failed = o.err != nil
+		dirs[i].failed = o.err != nil
 	}
-	if len(errs) == len(cp.Dirs) {
+	if len(errs) == len(dirs) {
 		cp.stored.Store(nil)
-		return errors.Join(errs...)
+		return cmp.Or(errors.Join(errs...), errNoDirectory)
 	}
 	cp.stored.Store(s)
 	return nil
 }
 
-// write replaces the copy in directory i unless it is up to date.
-func (cp *copies) write(i int, s *state) error {
-	if !cp.dirs[i].busy.CompareAndSwap(false, true) {
+// currentDirs applies SetDirs, and returns the state of each directory. The caller holds turn.
+func (cp *copies) currentDirs() (dirs []*dirState) {
+	if next := cp.next.Swap(nil); next != nil {
+		cp.Dirs = *next
+	}
+	maps.DeleteFunc(cp.dirs, func(path string, _ *dirState) bool { return !slices.Contains(cp.Dirs, path) })
+	for _, path := range cp.Dirs {
+		cp.dirs[path] = cmp.Or(cp.dirs[path], &dirState{path: path})
+		dirs = append(dirs, cp.dirs[path])
+	}
+	return dirs
+}
+
+// write replaces the copy in a directory unless it is up to date.
+func (cp *copies) write(d *dirState, s *state) error {
+	if !d.busy.CompareAndSwap(false, true) {
 		return errDiskHangs
 	}
-	defer cp.dirs[i].busy.Store(false)
-	dir, want := cp.Dirs[i], s.marshal()
+	defer d.busy.Store(false)
+	dir, want := d.path, s.marshal()
 	if _, have, err := dirfile.Read(cp.FS, dir, FileName, fileKind()); err == nil && bytes.Equal(have, want) {
 		return cp.FS.SyncDir(dir) // the write that left this file may have failed before its sync
 	}

@@ -7,7 +7,8 @@
 // cluster, the node and its roles. It has no host name, because addresses change. It is valid from
 // a day before it was issued, so clocks may differ by that much. It lasts 90 days, and the [Keeper]
 // renews it after 30. On demand, it also replaces the node's key ([Config.Rotate]). There is no
-// revocation, so the old pair stays valid until it expires.
+// revocation, so the old pair stays valid until it expires. A node that the masters have removed
+// gets no new certificate.
 //
 // A node that was off until its certificate expired needs a new token: the operator starts it with
 // --join TOKEN@HOST again. It proves that it has the key of the expired certificate, and keeps its

@@ -228,6 +228,9 @@ func (k *Keeper) answerRenew(_ context.Context, peer transport.Peer, request []b
 	if ca.key == nil {
 		return nil, ErrNoCAKey
 	}
+	if err := k.checkNotRemoved(peer.Node); err != nil {
+		return nil, err
+	}
 	id, key, err := ca.parseIssued(request)
 	if err != nil {
 		return nil, err
@@ -240,4 +243,12 @@ func (k *Keeper) answerRenew(_ context.Context, peer transport.Peer, request []b
 		return nil, err
 	}
 	return cert.Raw, nil
+}
+
+// checkNotRemoved returns an error if the masters have removed a node.
+func (k *Keeper) checkNotRemoved(id chain.NodeID) error {
+	if m := k.cfg.Map(); m != nil && slices.Contains(m.RemovedNodes, id) {
+		return fmt.Errorf("%w: node %s was removed from the cluster; join as a new node, with empty directories", ErrRefused, id)
+	}
+	return nil
 }

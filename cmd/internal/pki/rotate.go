@@ -51,6 +51,9 @@ func (k *Keeper) answerRotate(_ context.Context, peer transport.Peer, request []
 	if len(request) != ed25519.PublicKeySize {
 		return nil, errors.New("malformed request")
 	}
+	if err := k.checkNotRemoved(peer.Node); err != nil {
+		return nil, err
+	}
 	cert, err := ca.issue(identity{k.cfg.Cluster, peer}, request, time.Now())
 	if err != nil {
 		return nil, err

@@ -57,7 +57,17 @@ type Made struct {
 	CertFile, KeyFile, CAFile string
 	// NewCert and NewCA are set if LoadOrMake created the certificate or the CA.
 	NewCert, NewCA bool
+
+	ca, server pair
 }
+
+// CopyTo writes the files to another DIR.
+func (m *Made) CopyTo(fsys dirfile.FS, dir string) error {
+	return SelfSigned{FS: fsys}.put(dir, m.ca, m.server)
+}
+
+// FileNames returns the names of the files in each DIR.
+func FileNames() []string { return []string{SelfSignedKey, SelfSignedCert, serverKey, serverCert} }
 
 // pair is a certificate with its key.
 type pair struct {
@@ -89,6 +99,7 @@ func (s SelfSigned) LoadOrMake() (m Made, err error) {
 			return m, err
 		}
 	}
+	m.ca, m.server = ca, server
 	home, err := s.store(ca, server)
 	m.CertFile, m.KeyFile, m.CAFile = filepath.Join(home, serverCert), filepath.Join(home, serverKey), filepath.Join(home, SelfSignedCert)
 	return m, err

@@ -28,7 +28,11 @@ func (s *System) Report(r chain.Report) {
 	}
 }
 
-func (s *System) offer(n state.NewStore, replaces chain.StoreID) {
+// Offer offers a store of this process to the masters: see master.Server.Offer.
+func (s *System) Offer(n state.NewStore, replaces chain.StoreID) {
+	if s.cfg.Network != nil {
+		n.Node = s.cfg.Network.Self.ID
+	}
 	if s.Masters != nil {
 		s.Masters.Offer(n, replaces)
 	}

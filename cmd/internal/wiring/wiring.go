@@ -164,7 +164,7 @@ func (s *System) StartStores() (err error) {
 
 func (s *System) startNode(exchange *objectd.Switch) (err error) {
 	for _, n := range s.offers() {
-		s.offer(n, s.cfg.Replaces[n.ID])
+		s.Offer(n, s.cfg.Replaces[n.ID])
 	}
 	c := s.cfg.Stores
 	c.Master, c.Clock, c.Switch = s, s.cfg.Clock, exchange

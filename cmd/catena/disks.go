@@ -1,0 +1,186 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"catena/chain"
+	"catena/cmd/internal/identity"
+	"catena/cmd/internal/keys"
+	"catena/cmd/internal/network"
+	"catena/cmd/internal/wiring"
+	"catena/master/state"
+	"catena/objectd"
+	"catena/objectd/vfs"
+)
+
+// This file opens and closes the data directories of a running server.
+
+// dataDir is a data directory that this process has opened.
+type dataDir struct {
+	device device
+	// fs has the open files of its store and its voter.
+	fs *vfs.Revocable
+}
+
+// dataDirs has the data directories by store, also those that were closed. The zero value is ready for use.
+type dataDirs struct{ byStore sync.Map }
+
+// open records the device of a directory, and creates its file system.
+func (d *dataDirs) open(u identity.Use) {
+	d.byStore.Store(u.Store, dataDir{device: deviceOf(u.Path), fs: vfs.NewRevocable(newFS())})
+}
+
+// get returns the directory of a store, or zero if this process has never opened it.
+func (d *dataDirs) get(id chain.StoreID) dataDir {
+	v, _ := d.byStore.Load(id)
+	dir, _ := v.(dataDir)
+	return dir
+}
+
+// storeDirs returns the directories of a plan that have a store.
+func storeDirs(p identity.Plan) []identity.Use {
+	return slices.DeleteFunc(slices.Clone(p.Use), func(u identity.Use) bool {
+		s, ok := p.Record.Find(u.Store)
+		return !ok || s.Removed
+	})
+}
+
+// heldFS returns a file system that fails operations by name once the path no longer leads to
+// the directory that was locked. Its disk may have been unmounted since.
+func (srv *server) heldFS(id chain.StoreID) vfs.FS {
+	return vfs.Held{FS: srv.dirs.get(id).fs, Intact: func() error { return srv.Identity.Intact(id) }}
+}
+
+// describeStore returns the configurations of a recorded store for the masters and for objectd.
+func (srv *server) describeStore(rec *identity.Record, u identity.Use) (state.NewStore, objectd.DiskConfig) {
+	s, _ := rec.Find(u.Store)
+	incarnation := rec.RunIncarnation(s)
+	return state.NewStore{ID: s.ID, Incarnation: incarnation, Domain: srv.domainOf(u), Class: srv.classOf(s)},
+		objectd.DiskConfig{ID: s.ID, Incarnation: incarnation, FS: srv.heldFS(s.ID), Dir: filepath.Join(u.Path, storeFolder)}
+}
+
+// domainOf returns the failure domain of a directory: zone, rack, host and disk. The numbers of devices change between
+// boots, so a disk is named after the first of its data directories in alphabetical order.
+func (srv *server) domainOf(u identity.Use) [4]string {
+	name, disk := u.Path, srv.dirs.get(u.Store).device.disk
+	for _, o := range storeDirs(srv.Identity.Plan()) {
+		if disk != "" && srv.dirs.get(o.Store).device.disk == disk && srv.Identity.IsLive(o.Store) {
+			name = min(name, o.Path)
+		}
+	}
+	return [4]string{srv.Config.Zone, srv.Config.Rack, network.HostName(srv.Config), name}
+}
+
+// classOf returns the class of a store. The settings take precedence over `catena store add --class`, and that over the kernel.
+func (srv *server) classOf(s *identity.Store) string {
+	named := cmp.Or(srv.Config.ClassOf(s.Path), s.Class)
+	if named == chain.ClassSSD || named == "" && srv.dirs.get(s.ID).device.isSSD {
+		return chain.ClassSSD
+	}
+	return ""
+}
+
+// isDown reports whether a store of this node cannot work again before a restart.
+func (srv *server) isDown(id chain.StoreID) bool {
+	return !srv.Node.IsLocal(id) || srv.Node.Failure(id) != nil
+}
+
+// addDir creates a store in an empty directory, and offers it to the masters. The store that it replaces must be down.
+func (srv *server) addDir(ctx context.Context, a identity.Addition) (chain.StoreID, error) {
+	srv.addingDir.Lock()
+	defer srv.addingDir.Unlock()
+	if err := ctx.Err(); err != nil {
+		return chain.StoreID{}, err
+	}
+	if _, err := divideFiles(srv.Config, len(srv.Identity.Dirs())+1); err != nil { // the next start would fail
+		return chain.StoreID{}, err
+	}
+	a.Fill = srv.fillDir
+	u, err := srv.Identity.Add(a)
+	if err != nil {
+		return chain.StoreID{}, err
+	}
+	if !u.Replaces.IsZero() {
+		srv.closeDir(u.Replaces)
+		srv.Identity.Release(u.Replaces)
+	}
+	srv.followDirs()
+	defer srv.watchDir(u)
+	if err := srv.openDir(u); err != nil {
+		return chain.StoreID{}, fmt.Errorf("directory %s was recorded as store %s, but that has failed: %w", u.Path, u.Store, err)
+	}
+	srv.Log.Info("store added", "store", u.Store.String(), "dir", u.Path, "replaces", optionalID(u.Replaces))
+	return u.Store, nil
+}
+
+// fillDir writes the small files to a new directory that a start writes to each one.
+func (srv *server) fillDir(dir string) error {
+	if network.HasKeys(srv.Config.Roles) {
+		if err := keys.Write(srv.Identity.FS(), dir, srv.Keys); err != nil {
+			return err
+		}
+	}
+	if made := srv.SelfSigned.Load(); made != nil {
+		if err := made.CopyTo(srv.Identity.FS(), dir); err != nil {
+			return err
+		}
+	}
+	if srv.network == nil {
+		return nil
+	}
+	return srv.network.FillDir(dir)
+}
+
+// openDir opens the store of a new directory. It offers the other stores again, because the new one may give its name to their disk.
+func (srv *server) openDir(u identity.Use) error {
+	srv.dirs.open(u)
+	rec := srv.Identity.Record()
+	disk := wiring.NewDisk{Replaces: u.Replaces}
+	disk.Store, disk.Disk = srv.describeStore(&rec, u)
+	if srv.has(chain.RoleMaster) {
+		var err error
+		if disk.Voter, err = masterDir(u, srv.heldFS(u.Store)); err != nil {
+			srv.Offer(disk.Store, u.Replaces)
+			srv.StoreFailed(u.Store, err)
+			return err
+		}
+	}
+	for _, o := range storeDirs(srv.Identity.Plan()) {
+		if !srv.isDown(o.Store) {
+			n, _ := srv.describeStore(&rec, o)
+			srv.Offer(n, rec.Predecessor(o.Store))
+		}
+	}
+	return srv.AddDisk(disk)
+}
+
+// closeWait is how long closeDir waits for a store. One whose disk hangs never closes.
+const closeWait = 5 * time.Second
+
+// closeDir stops the store and the voter of a directory for good, and closes their files.
+func (srv *server) closeDir(id chain.StoreID) {
+	ctx, cancel := context.WithTimeout(context.Background(), closeWait)
+	defer cancel()
+	srv.CloseDisk(ctx, id)
+	srv.closeFiles(id)
+}
+
+// closeFiles closes whatever a store and a voter have left open.
+func (srv *server) closeFiles(id chain.StoreID) {
+	if fs := srv.dirs.get(id).fs; fs != nil {
+		fs.Revoke()
+	}
+}
+
+// followDirs must be called when the node has got or lost a directory.
+func (srv *server) followDirs() {
+	if srv.network != nil {
+		srv.network.FollowDirs()
+	}
+}

@@ -1,0 +1,171 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"catena/chain"
+	"catena/cmd/internal/identity"
+	"catena/master"
+	"catena/objectd/store"
+	"catena/objectd/vfs"
+)
+
+// This file follows each store of the node to its end. It releases the directory of one that has failed, replaces it when an
+// empty directory appears there, and deletes it when the masters have removed it. Each store has its own goroutine, because a
+// disk may hang.
+
+const (
+	// checkStoreEvery is the time between two checks of a store's state.
+	checkStoreEvery = time.Second
+	// lookEvery is the time between two looks at the path of a lost store. Each one starts a process: see probeDisk.
+	lookEvery = 5 * time.Second
+	// retryEvery is the time between two attempts to delete the files of a removed store.
+	retryEvery = time.Minute
+)
+
+// storeWatch is the state of the goroutine of one store.
+type storeWatch struct {
+	srv *server
+	id  chain.StoreID
+	// released is set once the directory is unlocked, and closed once the store is closed for good.
+	released, closed bool
+	// keptEmpty is set if the store was deleted, but the node still needs its directory.
+	keptEmpty bool
+	// next is the earliest time of the next look or attempt.
+	next time.Time
+	// lastProblem is the last error that was logged.
+	lastProblem string
+}
+
+// watchStore runs until ctx ends, or until nothing is left of the store.
+func (srv *server) watchStore(ctx context.Context, id chain.StoreID) {
+	w := &storeWatch{srv: srv, id: id}
+	t := time.NewTicker(checkStoreEvery)
+	defer t.Stop()
+	for !w.check(ctx) {
+		select {
+		case <-ctx.Done():
+			return
+		case <-t.C:
+		}
+	}
+}
+
+// check does what the state of the store calls for. It reports whether the store has been deleted.
+func (w *storeWatch) check(ctx context.Context) (isDeleted bool) {
+	rec := w.srv.Identity.Record()
+	s, _ := rec.Find(w.id)
+	switch {
+	case s.Removed || isRemoved(w.srv.Map(), w.id):
+		return w.delete(s.Path)
+	case s.Replaced() || !w.srv.isDown(w.id):
+	default:
+		w.released = w.released || w.srv.releaseFailed(w.id)
+		if w.released && time.Now().After(w.next) {
+			w.report("empty directory cannot replace its store yet", s.Path, w.replace(ctx, *s))
+			w.next = time.Now().Add(lookEvery - checkStoreEvery)
+		}
+	}
+	return false
+}
+
+// isRemoved reports whether the masters have removed a store. m may be nil.
+func isRemoved(m *chain.Map, id chain.StoreID) bool {
+	return m != nil && slices.ContainsFunc(m.Stores, func(s chain.Store) bool { return s.ID == id && s.Removed })
+}
+
+// report logs an error unless it was the last one too.
+func (w *storeWatch) report(message, dir string, err error) {
+	text := firstLine(err)
+	if text != "" && text != w.lastProblem {
+		w.srv.Log.Warn(message, "store", w.id.String(), "dir", dir, "err", err)
+	}
+	w.lastProblem = text
+}
+
+// releaseFailed unlocks the directory of a store that is down, and closes its files, so that its disk can be unmounted. It returns
+// false while the directory is still needed, for its voter or its identity.
+func (srv *server) releaseFailed(id chain.StoreID) bool {
+	if srv.Masters != nil && srv.Masters.RunsVoter(id) || srv.Identity.IsLive(id) && !identity.IsMoved(srv.Identity.Intact(id)) {
+		return false
+	}
+	// Files that were deleted can be copied from /proc while they are open, and may be the only copy.
+	if err := srv.Node.Failure(id); !store.IsRemoved(err) && !errors.Is(err, vfs.ErrMoved) && !identity.IsMoved(err) {
+		srv.closeFiles(id)
+	}
+	srv.Identity.Release(id)
+	srv.followDirs()
+	return true
+}
+
+// replace creates a store in place of a lost one, if its path leads to an empty directory that the next start would use too.
+func (w *storeWatch) replace(ctx context.Context, s identity.Store) error {
+	srv := w.srv
+	if !srv.Identity.LooksAt(s.ID) || !srv.Identity.IsEmpty(s.Path) {
+		return nil
+	}
+	st, err := srv.checkReplaceable(ctx, s.ID)
+	if err != nil {
+		return err
+	}
+	if i := slices.IndexFunc(st.Stores, func(o master.StoreStatus) bool { return o.ID == s.ID }); i >= 0 && st.Stores[i].OnlyCopy > 0 {
+		return fmt.Errorf("the store may have the only copy of %d chains; if it is lost for good, run `catena store add %s`", st.Stores[i].OnlyCopy, s.Path)
+	}
+	_, err = srv.addDir(ctx, identity.Addition{Path: s.Path, Replaces: s.ID})
+	return err
+}
+
+// checkReplaceable returns the masters' status, and an error if they need the voter of a store that is down.
+func (srv *server) checkReplaceable(ctx context.Context, id chain.StoreID) (master.Status, error) {
+	ctx, cancel := context.WithTimeout(ctx, lookEvery)
+	defer cancel()
+	st, err := srv.Operator.Status(ctx)
+	if err != nil || st.Leader.IsZero() {
+		return st, errors.New("the masters have no leader, and may need the old directory; `catena status` says how to bring it back")
+	}
+	voters := clusterVoters(&st)
+	if rec := srv.Identity.Record(); !rec.Shared {
+		voters = rec.Voters()
+	}
+	if why := votersWithout(id, voters, st.Voters); why != "" {
+		return st, errors.New("the masters need the old directory: " + why)
+	}
+	return st, nil
+}
+
+// delete closes a removed store, records its removal, and deletes its files. It reports whether the node has given up the directory.
+func (w *storeWatch) delete(dir string) (done bool) {
+	srv := w.srv
+	if !w.closed {
+		srv.closeDir(w.id)
+		w.closed, w.next = true, time.Time{}
+	}
+	if time.Now().Before(w.next) {
+		return false
+	}
+	isKept, err := srv.Identity.Remove(w.id)
+	if errors.Is(err, identity.ErrVoter) || err == nil && isKept && w.keptEmpty {
+		return false
+	}
+	found := false
+	if err == nil {
+		srv.followDirs()
+		found, err = srv.Identity.Wipe(w.id)
+	}
+	w.report("cannot delete the files of a removed store; will retry", dir, err)
+	switch {
+	case err != nil:
+		w.next = time.Now().Add(retryEvery)
+		return false
+	case found && isKept:
+		srv.Log.Info("store removed and deleted; its directory is the node's last one, and keeps its identity and secrets", "store", w.id.String(), "dir", dir)
+	case found:
+		srv.Log.Info("store removed and deleted; its disk can be unmounted", "store", w.id.String(), "dir", dir)
+	}
+	w.keptEmpty = isKept
+	return !isKept
+}

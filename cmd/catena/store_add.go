@@ -1,0 +1,146 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"catena/chain"
+	"catena/cmd/internal/admin"
+	"catena/cmd/internal/config"
+)
+
+// newDirHelp is a paragraph in the help of the commands that take a new directory.
+const newDirHelp = "\n\n" +
+	"DIR must be empty; the server creates it if it is missing. A relative path needs a store on the host that runs this command.\n" +
+	"The node remembers DIR, and uses it at later starts even if their command line lacks it."
+
+// addOptions has the flags of `store add` and `store replace`.
+type addOptions struct {
+	flags *adminFlags
+	out   *output
+	in    admin.AddStoreRequest
+}
+
+func newAddOptions(c *cobra.Command, env environment) *addOptions {
+	o := &addOptions{flags: addAdminFlags(c, env), out: addOutput(c, env)}
+	c.Flags().StringVar(&o.in.Class, "class", "", "`ssd` or hdd; by default what the kernel says about the disk")
+	c.Flags().BoolVar(&o.in.IgnoreMounts, "ignore-mounts", false, "use DIR although its disk seems not to be mounted, or to hide a store")
+	return o
+}
+
+func storeAddCommand(env environment) *cobra.Command {
+	var node string
+	c := &cobra.Command{
+		Use: "add DIR", Short: "Add an empty directory to a running node",
+		Long: "Create a store in DIR, without a restart. The masters then move replicas to it. If DIR is the place of a store that has\n" +
+			"failed or is absent, the new store replaces that one." + newDirHelp + nodeNameHelp + adminHelp,
+		Args: wantArgs(1, 1),
+	}
+	o := newAddOptions(c, env)
+	c.Flags().StringVar(&node, "node", "", "the `NODE` that has DIR; by default the one whose admin listener is asked")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		return o.run(c.Context(), args[0], func(st admin.Status) (host string, err error) {
+			if node == "" {
+				return st.Host, nil
+			}
+			n, err := resolveNode(storeNodes(st), node)
+			if err == nil {
+				o.in.Node, err = chain.ParseID128(n.ID)
+			}
+			return n.Host, err
+		})
+	}
+	return c
+}
+
+// storeNodes returns a status without the nodes that cannot have stores. A host with other roles beside it then names one node.
+func storeNodes(st admin.Status) admin.Status {
+	all := st.Nodes
+	st.Nodes = nil
+	for _, n := range all {
+		if slices.Contains(n.Roles, chain.RoleStore.String()) {
+			st.Nodes = append(st.Nodes, n)
+		}
+	}
+	if len(st.Nodes) == 0 {
+		st.Nodes = all
+	}
+	return st
+}
+
+func storeReplaceCommand(env environment) *cobra.Command {
+	c := &cobra.Command{
+		Use: "replace STORE DIR", Short: "Replace a store by an empty directory on the same node",
+		Long: "Create a store in DIR that takes the place of STORE, without a restart. If STORE has failed or is absent, the new one is\n" +
+			"filled from the others at once. If it works, the masters first copy its replicas, so no chain has fewer copies meanwhile.\n" +
+			"Then they remove it, and its node deletes its files." + newDirHelp + storeNameHelp + adminHelp,
+		Args: wantArgs(2, 2),
+	}
+	o := newAddOptions(c, env)
+	c.RunE = func(c *cobra.Command, args []string) error {
+		return o.run(c.Context(), args[1], func(st admin.Status) (host string, err error) {
+			s, err := resolveStore(st, args[0])
+			if err == nil {
+				o.in.Replaces, err = chain.ParseID128(s.ID)
+			}
+			return cmp.Or(s.Host, st.Host), err
+		})
+	}
+	return c
+}
+
+// run adds a directory. resolve completes the request from the status, and returns the host of the directory.
+func (o *addOptions) run(ctx context.Context, dir string, resolve func(admin.Status) (host string, err error)) error {
+	return o.flags.call(ctx, func(ctx context.Context, cl admin.Client) error {
+		st, err := cl.Status(ctx)
+		if err != nil {
+			return err
+		}
+		host, err := resolve(st)
+		if err != nil {
+			return err
+		}
+		if o.in.Dir, err = absoluteDir(dir, host == st.Host && config.IsLoopback(cl.Addr)); err != nil {
+			return usage(err)
+		}
+		if err := o.in.Validate(); err != nil {
+			return usage(err)
+		}
+		out, err := cl.AddStore(ctx, o.in)
+		if err != nil {
+			return err
+		}
+		return o.out.print(out, describeAdded(out))
+	})
+}
+
+// absoluteDir returns the absolute path of a directory. isLocal is set if it is on this machine.
+func absoluteDir(dir string, isLocal bool) (string, error) {
+	switch {
+	case dir == "":
+		return "", errors.New("DIR is empty")
+	case !isLocal && !filepath.IsAbs(dir):
+		return "", fmt.Errorf("directory %s may be on another host: give its absolute path there", dir)
+	}
+	return filepath.Abs(dir)
+}
+
+func describeAdded(r admin.AddStoreResponse) string {
+	text := fmt.Sprintf("Added %s on host %s as store %.8s.\n", r.Dir, r.Host, r.Store)
+	switch {
+	case !r.Replaced.IsZero():
+		text += fmt.Sprintf("It replaces store %.8s, and is filled from the others. Keep the old disk until no chain is below its factor.\n", r.Replaced)
+	case !r.Removing.IsZero():
+		text += fmt.Sprintf("Store %.8s is drained, and then removed and deleted. Leave its disk in place until then.\n", r.Removing)
+	}
+	for _, note := range r.Notes {
+		text += note + "\n"
+	}
+	return text + "`catena plan wait` shows the progress.\n"
+}

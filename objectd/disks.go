@@ -1,0 +1,123 @@
+package objectd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+
+	"catena/chain"
+	"catena/objectd/store"
+)
+
+// This file adds disks to a running node, and closes them.
+
+// disks returns the node's disks, including those that have failed or were closed. The caller must not change the map.
+func (n *Node) disks() map[chain.StoreID]*disk {
+	if p := n.diskSet.Load(); p != nil {
+		return *p
+	}
+	return nil
+}
+
+// putDisk adds a disk to the result of disks. After Start, the caller holds mapMu.
+func (n *Node) putDisk(d *disk) {
+	next := map[chain.StoreID]*disk{d.id: d}
+	maps.Copy(next, n.disks())
+	n.diskSet.Store(&next)
+}
+
+func newDisk(dc DiskConfig) *disk {
+	return &disk{id: dc.ID, incarnation: dc.Incarnation, dir: dc.Dir, fs: dc.FS, failedCh: make(chan struct{}), removal: make(chan struct{}, 1)}
+}
+
+// runDisk starts the background work of a disk whose store is open.
+func (n *Node) runDisk(d *disk) {
+	d.found = d.st.Replicas()
+	d.blank, d.refilled = len(d.found) == 0, d.st.Refilled()
+	d.running.Go(func() { n.ticker(d) })
+	d.running.Go(func() { n.probe(d) })
+	d.running.Go(func() { n.repairRows(d) })
+	if n.cfg.FullyReplicated != nil {
+		d.running.Go(func() { n.sweep(d) })
+	}
+}
+
+// AddDisk creates the store of a new disk. The caller offers it to the masters afterwards, so no earlier map has a replica
+// for it. If the store does not open, the disk counts as failed, as in Start. Calls must not overlap.
+func (n *Node) AddDisk(dc DiskConfig) error {
+	cache, err := n.beginAdd(dc.ID)
+	if err != nil {
+		return fmt.Errorf("objectd: add store %s: %w", dc.ID, err)
+	}
+	defer n.opening.Done()
+	d := newDisk(dc)
+	if d.st, err = n.openStore(d, dc, cache); err != nil {
+		n.diskFailed(d, err)
+	}
+	if !n.adopt(d) {
+		err = errors.Join(store.ErrClosed, d.close())
+	}
+	if err != nil {
+		return fmt.Errorf("objectd: add store %s: %w", dc.ID, err)
+	}
+	return nil
+}
+
+// beginAdd adds one to opening, and returns the cache for a new disk. The shared cache has no room for its memtables.
+func (n *Node) beginAdd(id chain.StoreID) (*store.Cache, error) {
+	n.mapMu.Lock()
+	defer n.mapMu.Unlock()
+	switch {
+	case n.closed:
+		return nil, store.ErrClosed
+	case n.disks()[id] != nil:
+		return nil, errors.New("the node has it already")
+	}
+	n.opening.Add(1)
+	cache := store.NewCache(n.cfg.CacheBytes / int64(max(len(n.cfg.Disks), 1)))
+	n.caches = append(n.caches, cache)
+	return cache, nil
+}
+
+// adopt makes a new disk part of the node. It returns false if the node has stopped.
+func (n *Node) adopt(d *disk) bool {
+	n.mapMu.Lock()
+	defer n.mapMu.Unlock()
+	if n.closed {
+		return false
+	}
+	if d.failure() == nil {
+		n.runDisk(d)
+	}
+	n.putDisk(d)
+	return true
+}
+
+// errDiskClosed is the failure of a disk that CloseDisk has closed while it worked.
+var errDiskClosed = errors.New("the store is no longer in use")
+
+// CloseDisk stops the replicas of a store that was replaced or removed, closes it, and deletes its metrics. The masters get no
+// report. CloseDisk waits for a disk that hangs only until ctx ends. The node may lack the store.
+func (n *Node) CloseDisk(ctx context.Context, id chain.StoreID) {
+	defer store.UnmarkFailed(n.cfg.Registerer, id)
+	d := n.disks()[id]
+	if d == nil {
+		return
+	}
+	n.mapMu.Lock() // no map may start a replica on a store that closes
+	n.diskFailed(d, errDiskClosed)
+	d.found = nil
+	for _, r := range n.replicasOn(d) {
+		n.retire(r.base())
+		n.forget(r.base().addr)
+	}
+	n.mapMu.Unlock()
+	if d.st == nil {
+		return
+	}
+	select {
+	case <-d.beginClose():
+	case <-ctx.Done():
+	}
+}

@@ -1,0 +1,206 @@
+package vfs
+
+import (
+	"errors"
+	"io/fs"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+)
+
+// errRevoked is returned by a Revocable and its files after Revoke.
+var errRevoked = errors.New("vfs: the directory was given up")
+
+// Revocable is a file system whose files and locks can all be closed at once. A store that has failed cannot close
+// its own, because Pebble's Close may never return. They would keep its disk from being unmounted.
+//
+// Invariant: a file is closed only while no call uses it. Otherwise a system call could get the number of another file.
+type Revocable struct {
+	// FS refuses calls by name after Revoke.
+	FS
+	revoked atomic.Bool
+
+	mu   sync.Mutex
+	open map[*handle]bool
+}
+
+// NewRevocable returns a Revocable that wraps a file system.
+func NewRevocable(f FS) *Revocable {
+	r := &Revocable{open: map[*handle]bool{}}
+	r.FS = Held{FS: f, Intact: r.check}
+	return r
+}
+
+func (r *Revocable) check() error {
+	if r.revoked.Load() {
+		return errRevoked
+	}
+	return nil
+}
+
+// Revoke closes all files and locks, and makes later calls fail that open or change files. A file with a call in flight is
+// closed when that returns.
+func (r *Revocable) Revoke() {
+	r.mu.Lock()
+	r.revoked.Store(true)
+	open := slices.Collect(maps.Keys(r.open))
+	r.mu.Unlock()
+	for _, h := range open {
+		_ = h.Close() // nothing depends on the data any more
+	}
+}
+
+// handle closes a file or lock when its last user is done.
+type handle struct {
+	owner *Revocable
+	close func() error
+	// users counts the calls in flight, plus one until Close. It stays 0 once it is 0.
+	users  atomic.Int64
+	closed atomic.Bool
+}
+
+// track returns a handle that Revoke closes. If that has happened already, track calls close and returns an error.
+func (r *Revocable) track(close func() error) (*handle, error) {
+	h := &handle{owner: r, close: close}
+	h.users.Store(1)
+	r.mu.Lock()
+	r.open[h] = true
+	r.mu.Unlock()
+	if err := r.check(); err != nil {
+		return nil, errors.Join(err, h.Close())
+	}
+	return h, nil
+}
+
+// use makes a call unless the handle is closed.
+func (h *handle) use(call func() error) error {
+	for {
+		n := h.users.Load()
+		if n == 0 || h.closed.Load() {
+			return errors.Join(h.owner.check(), fs.ErrClosed)
+		}
+		if h.users.CompareAndSwap(n, n+1) {
+			break
+		}
+	}
+	defer h.leave() //nolint:errcheck // Close has already returned, so the error has no receiver
+	return call()
+}
+
+func (h *handle) leave() error {
+	if h.users.Add(-1) > 0 {
+		return nil
+	}
+	return h.close()
+}
+
+// Close implements io.Closer.
+func (h *handle) Close() error {
+	if h.closed.Swap(true) {
+		return fs.ErrClosed
+	}
+	h.owner.mu.Lock()
+	delete(h.owner.open, h)
+	h.owner.mu.Unlock()
+	return h.leave()
+}
+
+func (r *Revocable) openFile(open func(string) (File, error), name string) (File, error) {
+	if err := r.check(); err != nil {
+		return nil, err
+	}
+	f, err := open(name)
+	if err != nil {
+		return nil, err
+	}
+	h, err := r.track(f.Close)
+	if err != nil {
+		return nil, err
+	}
+	return revocableFile{h, f}, nil
+}
+
+// Create implements FS.
+func (r *Revocable) Create(name string) (File, error) { return r.openFile(r.FS.Create, name) }
+
+// Open implements FS.
+func (r *Revocable) Open(name string) (File, error) { return r.openFile(r.FS.Open, name) }
+
+// OpenRW implements FS.
+func (r *Revocable) OpenRW(name string) (File, error) { return r.openFile(r.FS.OpenRW, name) }
+
+// Lock implements FS.
+func (r *Revocable) Lock(name string) (Lock, error) {
+	l, err := r.FS.Lock(name)
+	if err != nil {
+		return nil, err
+	}
+	h, err := r.track(l.Close)
+	if err != nil {
+		return nil, err
+	}
+	return revocableLock{h, l}, nil
+}
+
+type revocableLock struct {
+	*handle
+	l Lock
+}
+
+func (l revocableLock) Intact() error { return l.use(l.l.Intact) }
+
+type revocableFile struct {
+	*handle
+	f File
+}
+
+func (f revocableFile) ReadAt(p []byte, off int64) (n int, err error) {
+	err = f.use(func() (err error) { n, err = f.f.ReadAt(p, off); return err })
+	return n, err
+}
+
+func (f revocableFile) WriteAt(p []byte, off int64) (n int, err error) {
+	err = f.use(func() (err error) { n, err = f.f.WriteAt(p, off); return err })
+	return n, err
+}
+
+func (f revocableFile) WriteDirect(bufs [][]byte, off int64) error {
+	return f.use(func() error { return f.f.WriteDirect(bufs, off) })
+}
+
+func (f revocableFile) Size() (n int64, err error) {
+	err = f.use(func() (err error) { n, err = f.f.Size(); return err })
+	return n, err
+}
+
+func (f revocableFile) ID() (id uint64) {
+	_ = f.use(func() error { id = f.f.ID(); return nil }) // 0 means unknown
+	return id
+}
+
+func (f revocableFile) Truncate(size int64) error {
+	return f.use(func() error { return f.f.Truncate(size) })
+}
+
+func (f revocableFile) Preallocate(size int64) error {
+	return f.use(func() error { return f.f.Preallocate(size) })
+}
+
+func (f revocableFile) PunchHole(off, n int64) error {
+	return f.use(func() error { return f.f.PunchHole(off, n) })
+}
+
+func (f revocableFile) Sync() error     { return f.use(f.f.Sync) }
+func (f revocableFile) SyncData() error { return f.use(f.f.SyncData) }
+
+func (f revocableFile) WriteBack(off, n int64) {
+	_ = f.use(func() error { f.f.WriteBack(off, n); return nil }) // only a hint
+}
+
+func (f revocableFile) Uncache(off, n int64) {
+	_ = f.use(func() error { f.f.Uncache(off, n); return nil }) // only a hint
+}
+
+// Fd returns the file descriptor. Pebble uses it only for hints about the page cache, so it may outlive the file.
+func (f revocableFile) Fd() uintptr { return descriptorOf(f.f) }
