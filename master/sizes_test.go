@@ -22,11 +22,13 @@ func TestSizesWaitForReportsOnTheNewestEpoch(t *testing.T) {
 		out, _ := s.obs.chainSizes(st)
 		return out
 	}
+	require.Empty(t, report(3, 2, nil))
 	require.Empty(t, report(1, 2, map[chain.ChainID]int64{7: 400}))
-	require.Empty(t, report(2, 2, map[chain.ChainID]int64{7: 500}))
+	require.Empty(t, report(2, 2, map[chain.ChainID]int64{7: 500}), "a store that has measured nothing")
 	require.Empty(t, report(3, 1, map[chain.ChainID]int64{7: 0}), "an older epoch")
 	require.Equal(t, map[chain.ChainID]int64{7: 500}, report(3, 2, map[chain.ChainID]int64{7: 0}), "the new member was not measured")
-	require.Empty(t, report(2, 2, nil), "a store that has measured nothing")
+	require.Equal(t, map[chain.ChainID]int64{7: 500}, report(2, 2, nil), "a store that has just removed another replica")
+	require.True(t, s.obs.stores[storeID(2)].health.Measuring)
 
 	s.StoreAlive(storeID(2), StoreInfo{Replicas: []ReplicaInfo{{Chain: 7, Incarnation: 1, Epoch: cfg.Epoch, LacksChunks: true}}, Sizes: map[chain.ChainID]int64{7: 500}})
 	sizes, lackChunks := s.obs.chainSizes(st)

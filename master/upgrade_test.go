@@ -18,7 +18,7 @@ func (w *world) pretendLevel(level uint32) {
 	defer f.mu.Unlock()
 	older := *f.st
 	older.Feature, older.Version = level, older.Version+1
-	f.st = &older
+	f.st, f.shared = &older, nil
 }
 
 func TestUpgradeRaisesTheLevelOnce(t *testing.T) {
