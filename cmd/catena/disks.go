@@ -32,8 +32,8 @@ type dataDir struct {
 type dataDirs struct{ byStore sync.Map }
 
 // open records the device of a directory, and creates its file system.
-func (d *dataDirs) open(u identity.Use) {
-	d.byStore.Store(u.Store, dataDir{device: deviceOf(u.Path), fs: vfs.NewRevocable(newFS())})
+func (d *dataDirs) open(u identity.Use, fs vfs.FS) {
+	d.byStore.Store(u.Store, dataDir{device: deviceOf(u.Path), fs: vfs.NewRevocable(fs)})
 }
 
 // get returns the directory of a store, or zero if this process has never opened it.
@@ -139,7 +139,7 @@ func (srv *server) fillDir(dir string) error {
 
 // openDir opens the store of a new directory. It offers the other stores again, because the new one may give its name to their disk.
 func (srv *server) openDir(u identity.Use) error {
-	srv.dirs.open(u)
+	srv.dirs.open(u, srv.fs)
 	rec := srv.Identity.Record()
 	disk := wiring.NewDisk{Replaces: u.Replaces}
 	disk.Store, disk.Disk = srv.describeStore(&rec, u)

@@ -44,7 +44,7 @@ const gcEvery = time.Minute
 // addServer adds network, masters, stores, removal worker and gateway to the group, which starts them
 // later, in this order. The caller has locked and formed the data directories and loaded the keys.
 func addServer(cfg serverConfig) {
-	srv := &server{serverConfig: cfg}
+	srv := &server{serverConfig: cfg, fs: newFS()}
 	srv.watchers.ctx, srv.watchers.stop = context.WithCancel(context.Background())
 	if cfg.Config.HasNetwork() {
 		srv.addListener()
@@ -78,6 +78,7 @@ func newFS() vfs.FS { return vfs.Patient{FS: vfs.NewOS()} }
 type server struct {
 	serverConfig
 	*wiring.System
+	fs vfs.FS
 	// network is nil without --listen and --join.
 	network *network.Node
 	dirs    dataDirs
@@ -93,7 +94,7 @@ type server struct {
 // masters.
 func (srv *server) startMasters(context.Context) error {
 	for _, u := range storeDirs(srv.Identity.Plan()) {
-		srv.dirs.open(u)
+		srv.dirs.open(u, srv.fs)
 	}
 	cfg, err := srv.wiring()
 	if err != nil {
@@ -245,7 +246,7 @@ func (srv *server) addStores(cfg *wiring.Config) error {
 			cfg.Stores.Missing++
 		}
 	}
-	lost, err := lostStores(newFS(), srv.Identity.Plan())
+	lost, err := lostStores(srv.fs, srv.Identity.Plan())
 	if err != nil {
 		return err
 	}

@@ -18,6 +18,7 @@ import (
 	"catena/cmd/internal/identity"
 	"catena/cmd/internal/lifecycle"
 	"catena/objectd"
+	"catena/objectd/vfs"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
@@ -35,7 +36,7 @@ func newServer(t *testing.T, n int, out io.Writer) (*server, *readiness) {
 	t.Cleanup(set.Close)
 	require.NoError(t, set.Form())
 	log, ready := slog.New(slog.NewTextHandler(out, nil)), newReadiness()
-	return &server{serverConfig: serverConfig{
+	return &server{fs: vfs.NewOS(), serverConfig: serverConfig{
 		API: &operator{}, Config: config.Default(), Identity: set, Log: log,
 		Metrics: prometheus.NewRegistry(), Group: lifecycle.NewGroup(log), SetReady: ready.set,
 	}}, ready
@@ -140,7 +141,7 @@ func TestStartWithoutMostMastersNamesTheirDirectories(t *testing.T) {
 	set, err := identity.Open(identity.Config{Dirs: dirs})
 	require.NoError(t, err)
 	defer set.Close()
-	srv := &server{serverConfig: serverConfig{Config: config.Default(), Identity: set, Log: quiet(), Metrics: prometheus.NewRegistry()}}
+	srv := &server{fs: vfs.NewOS(), serverConfig: serverConfig{Config: config.Default(), Identity: set, Log: quiet(), Metrics: prometheus.NewRegistry()}}
 	err = srv.startMasters(t.Context())
 	require.ErrorContains(t, err, "only 1 of the 3 recorded masters can run, but a start needs 2\nthe log of the master in "+dirs[1]+" cannot be used: ")
 	require.ErrorContains(t, err, "\ndirectory "+dirs[2]+" is missing: the directory does not exist\n")
@@ -206,7 +207,7 @@ func TestStartWithoutMostMastersNamesReplacedStores(t *testing.T) {
 		set, err := identity.Open(identity.Config{Dirs: dirs}) // without a check, as in older releases
 		require.NoError(t, err)
 		defer set.Close()
-		srv := &server{serverConfig: serverConfig{Config: config.Default(), Identity: set, Log: quiet(), Metrics: prometheus.NewRegistry()}}
+		srv := &server{fs: vfs.NewOS(), serverConfig: serverConfig{Config: config.Default(), Identity: set, Log: quiet(), Metrics: prometheus.NewRegistry()}}
 		return srv.startMasters(t.Context())
 	}
 	require.ErrorContains(t, start(dirs[:3]...), "only 1 of the 3 recorded masters can run")
@@ -232,7 +233,7 @@ func TestStartWithoutDataNamesMissingDirectories(t *testing.T) {
 		set, err := identity.Open(identity.Config{Dirs: dirs})
 		require.NoError(t, err)
 		defer set.Close()
-		srv := &server{serverConfig: serverConfig{Config: config.Default(), Identity: set, Log: quiet(), Metrics: prometheus.NewRegistry()}}
+		srv := &server{fs: vfs.NewOS(), serverConfig: serverConfig{Config: config.Default(), Identity: set, Log: quiet(), Metrics: prometheus.NewRegistry()}}
 		return srv.startMasters(t.Context())
 	}
 	require.NoError(t, os.Rename(dirs[2], dirs[2]+".away"))

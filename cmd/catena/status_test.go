@@ -47,7 +47,7 @@ func startOn(t *testing.T, log *slog.Logger, cfg identity.Config, fs vfs.FS) (sr
 	set, err := identity.Open(cfg)
 	require.NoError(t, err)
 	require.NoError(t, set.Form())
-	srv = &server{serverConfig: serverConfig{
+	srv = &server{fs: fs, serverConfig: serverConfig{
 		API: &operator{}, Config: config.Default(), Identity: set, Log: log,
 		Metrics: prometheus.NewRegistry(), Group: lifecycle.NewGroup(log), SetReady: newReadiness().set,
 	}}
