@@ -98,6 +98,18 @@ func TestUrgentJoinersDoNotRest(t *testing.T) {
 	})
 }
 
+func TestLightLoadKeepsANodeBusy(t *testing.T) {
+	var l clientLoad
+	for i, c := range []struct {
+		requests int64
+		isBusy   bool
+	}{{4, false}, {5, true}, {2, true}, {1, false}, {2, false}} {
+		l.requests.Add(c.requests)
+		l.check()
+		require.Equal(t, c.isBusy, l.isBusy(), "second %d", i)
+	}
+}
+
 func TestUrgencyOfChains(t *testing.T) {
 	for _, c := range []struct {
 		serving, factor, minAck uint8

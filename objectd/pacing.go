@@ -14,7 +14,9 @@ import (
 
 const (
 	// minBusyRequests is how many reads and writes in one second make a node busy. Health checks cause fewer.
-	minBusyRequests = 5
+	// stillBusyRequests keep it busy, so that a light load does not switch the pace back and forth.
+	minBusyRequests   = 5
+	stillBusyRequests = 2
 	// busyFor is how long copies yield after the last sign of clients, so that the rate stays steady in short pauses.
 	busyFor = 3 * time.Second
 )
@@ -27,7 +29,10 @@ type clientLoad struct {
 }
 
 // check is called once a second.
-func (l *clientLoad) check() { l.wasBusy.Store(l.requests.Swap(0) >= minBusyRequests) }
+func (l *clientLoad) check() {
+	n := l.requests.Swap(0)
+	l.wasBusy.Store(n >= minBusyRequests || n >= stillBusyRequests && l.wasBusy.Load())
+}
 
 func (l *clientLoad) isBusy() bool { return l.wasBusy.Load() || l.requests.Load() >= minBusyRequests }
 

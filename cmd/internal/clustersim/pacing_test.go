@@ -87,21 +87,24 @@ func (f *fleetTest) chunksBelow() (chunks, bytes int64) {
 }
 
 // followRepair calls each once a second until no chunk is below the factor, and returns how long that took. It checks the
-// measured estimates of the first two thirds against that.
+// estimates against that.
 func (f *fleetTest) followRepair(each func(repair.Below, repair.Estimate)) time.Duration {
 	began := time.Now()
-	var estimates []repair.Estimate
+	estimates := map[time.Duration]repair.Estimate{}
 	for below, e := f.progress(); below != (repair.Below{}); below, e = f.progress() {
 		require.Less(f.t, time.Since(began), 10*time.Minute)
+		estimates[time.Since(began)] = e
 		each(below, e)
-		estimates = append(estimates, e)
 		time.Sleep(time.Second)
 	}
-	for i := 5; i < 2*len(estimates)/3; i++ {
-		require.Equal(f.t, repair.Measured, estimates[i].Basis, "after %d s", i)
-		require.InEpsilon(f.t, len(estimates)-i, estimates[i].Seconds, 0.2, "after %d s: %+v", i, estimates)
+	took := time.Since(began)
+	for at, e := range estimates {
+		if left := (took - at).Seconds(); at >= 5*time.Second {
+			require.Equal(f.t, repair.Measured, e.Basis, "after %s", at)
+			require.InDelta(f.t, left, e.Seconds, 0.2*left+2, "after %s; both times are rounded to seconds: %+v", at, estimates)
+		}
 	}
-	return time.Since(began)
+	return took
 }
 
 func TestIdleRepairIsFastAndCountedExactly(t *testing.T) {
@@ -121,9 +124,9 @@ func TestIdleRepairIsFastAndCountedExactly(t *testing.T) {
 	})
 }
 
-// reader reads small objects with one chunk in a loop.
+// reader reads small objects in a loop, through a gateway and on the first two hosts.
 type reader struct {
-	// slowest is the longest time that a read has taken.
+	// slowest is the longest time that a read through the gateway has taken.
 	slowest atomic.Int64
 	stop    func()
 }
@@ -137,6 +140,13 @@ func (f *fleetTest) startReader(p *Process) *reader {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	r := &reader{stop: func() { cancel(); running.Wait() }}
+	for _, host := range f.Processes()[:2] { // these reads use no link
+		running.Go(func() {
+			for ; ctx.Err() == nil; time.Sleep(150 * time.Millisecond) {
+				_, _, _ = host.Get(ctx, f.w.Bucket(), "hot0")
+			}
+		})
+	}
 	running.Go(func() {
 		for i := 0; ctx.Err() == nil; i++ {
 			began := time.Now()
