@@ -17,7 +17,7 @@ const (
 	// With clients, there is one short turn at a time. A rest follows that is restFactor times as long, up to maxRest.
 	slowTurn   = chain.MaxFrame
 	restFactor = 4
-	maxRest    = 250 * time.Millisecond
+	maxRest    = time.Second
 	// turnTimeout ends a turn whose source does not respond, so that it does not block the others.
 	turnTimeout = 5 * time.Second
 )

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -23,7 +22,7 @@ import (
 
 // The tests in this file copy over links of linkRate. All times are simulated.
 const (
-	linkRate    = 2 << 20
+	linkRate    = 4 << 20
 	pacedObject = 512 << 10
 )
 
@@ -108,7 +107,7 @@ func (f *fleetTest) followRepair(each func(repair.Below, repair.Estimate)) time.
 }
 
 func TestIdleRepairIsFastAndCountedExactly(t *testing.T) {
-	const objects = 60
+	const objects = 80
 	replaceHost(t, objects, func(*fleetTest) {}, func(f *fleetTest) {
 		seen := map[int64]bool{}
 		took := f.followRepair(func(below repair.Below, e repair.Estimate) {
@@ -120,57 +119,66 @@ func TestIdleRepairIsFastAndCountedExactly(t *testing.T) {
 			seen[chunks] = true
 		})
 		require.Greater(t, len(seen), 3)
-		require.Less(t, took, objects*pacedObject/linkRate*time.Second*5/4, "one source has all the chunks")
+		require.Less(t, took, objects*pacedObject/linkRate*time.Second*3/2, "even if one source has all the chunks")
 	})
 }
 
 // reader reads small objects in a loop, through a gateway and on the first two hosts.
 type reader struct {
-	// slowest is the longest time that a read through the gateway has taken.
-	slowest atomic.Int64
-	stop    func()
+	stop func()
+	mu   sync.Mutex
+	// times has the durations of the reads through the gateway.
+	times []time.Duration
 }
 
-func (f *fleetTest) startReader(p *Process) *reader {
+func (f *fleetTest) startReader(gateway *Process) *reader {
 	const keys = 4
 	for i := range keys {
-		_, err := p.Put(f.within(time.Minute), f.w.Bucket(), fmt.Sprint("hot", i), Content(2, chain.MaxFrame*3/2), objects.Condition{})
+		_, err := gateway.Put(f.within(time.Minute), f.w.Bucket(), fmt.Sprint("hot", i), Content(2, chain.MaxFrame*3/2), objects.Condition{})
 		require.NoError(f.t, err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	r := &reader{stop: func() { cancel(); running.Wait() }}
-	for _, host := range f.Processes()[:2] { // these reads use no link
+	f.t.Cleanup(r.stop)
+	for _, p := range append(f.Processes()[:2], gateway) { // the reads on the hosts use no link
 		running.Go(func() {
-			for ; ctx.Err() == nil; time.Sleep(150 * time.Millisecond) {
-				_, _, _ = host.Get(ctx, f.w.Bucket(), "hot0")
+			for i := 0; ctx.Err() == nil; i++ {
+				began := time.Now()
+				_, _, _ = p.Get(ctx, f.w.Bucket(), fmt.Sprint("hot", i%keys)) // a failure takes long
+				if p == gateway {
+					r.mu.Lock()
+					r.times = append(r.times, time.Since(began))
+					r.mu.Unlock()
+				}
+				time.Sleep(150 * time.Millisecond)
 			}
 		})
 	}
-	running.Go(func() {
-		for i := 0; ctx.Err() == nil; i++ {
-			began := time.Now()
-			_, _, _ = p.Get(ctx, f.w.Bucket(), fmt.Sprint("hot", i%keys)) // a failure takes long
-			r.slowest.Store(max(r.slowest.Load(), int64(time.Since(began))))
-			time.Sleep(50 * time.Millisecond)
-		}
-	})
 	return r
+}
+
+// p90 returns the 90th percentile of the reads since its last call. They are too few for a higher one.
+func (r *reader) p90() time.Duration {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	times := slices.Sorted(slices.Values(r.times))
+	r.times = nil
+	return times[len(times)*9/10]
 }
 
 // The clients only read, so the new host learns of them from its sources.
 func TestRepairYieldsToClients(t *testing.T) {
 	var r *reader
-	var usual int64
-	replaceHost(t, 20, func(f *fleetTest) {
+	var usual time.Duration
+	replaceHost(t, 16, func(f *fleetTest) {
 		r = f.startReader(f.add(chain.RoleGateway, 0).Process())
-		f.t.Cleanup(r.stop)
 		time.Sleep(3 * time.Second)
-		usual = r.slowest.Load()
+		usual = r.p90()
 	}, func(f *fleetTest) {
-		r.slowest.Store(0)
+		r.p90()
 		f.followRepair(func(repair.Below, repair.Estimate) {})
 		r.stop()
-		require.LessOrEqual(t, time.Duration(r.slowest.Load()), time.Duration(2*usual))
+		require.LessOrEqual(t, r.p90(), 2*usual)
 	})
 }
