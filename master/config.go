@@ -65,6 +65,10 @@ type Config struct {
 	// HasServed is set if the masters of this cluster have run before. Then nothing is bootstrapped: voters
 	// without files have lost them.
 	HasServed bool
+	// Recovery is the highest recovery number that this node has accepted. Voters with a lower one do not run.
+	Recovery uint32
+	// Restoring is set if Seed may be called. The server then starts without a majority, and bootstraps nothing.
+	Restoring bool
 	// Network is nil if all voters and stores belong to this process.
 	Network *Network
 	// Voters is the number of voters that this node asks for: 3, the default, or 5.

@@ -128,7 +128,8 @@ func (s *Server) Dirs() (out []DirReport) {
 // Follow starts and stops the voters of this process as a leader on another node asks. It ignores a leader of an
 // older term, whose configuration may lack a current member.
 func (s *Server) Follow(ack *LeaderAck) {
-	if slices.ContainsFunc(s.liveVoters(), func(v *voter) bool { return v.raft.CurrentTerm() > ack.Term }) {
+	s.Fence(chain.RecoveryOf(ack.Term))
+	if s.admitTerm(ack.Term) != nil || slices.ContainsFunc(s.liveVoters(), func(v *voter) bool { return v.raft.CurrentTerm() > ack.Term }) {
 		return
 	}
 	for _, d := range s.dirs() {

@@ -55,7 +55,12 @@ type Server struct {
 	fatal     chan struct{}
 	fatalOnce sync.Once
 
-	mu sync.Mutex // guards voters, starting and unusable
+	// recovery is the highest recovery number that was accepted. It changes only under mu.
+	recovery atomic.Uint32
+
+	mu sync.Mutex // guards voters, starting, unusable and filesOf
+	// filesOf has the recovery number to which the files of a directory belong.
+	filesOf map[chain.StoreID]uint32
 	// starting holds the spare directories whose voters are being opened.
 	starting map[chain.StoreID]bool
 	// voters holds the running and the dead voters by store.
@@ -113,7 +118,7 @@ func Start(cfg Config) (*Server, error) {
 	s.nodes.byID = map[chain.NodeID]*observedNode{}
 	s.hub = &raftlog.Hub{Timeout: s.cfg.Timing.Election}
 	if cfg.Network != nil {
-		s.hub = &raftlog.Hub{Timeout: s.cfg.Timing.StallAfter, Forward: s.forwardRaft}
+		s.hub = &raftlog.Hub{Timeout: s.cfg.Timing.StallAfter, Forward: s.forwardRaft, Admit: s.admitTerm}
 	}
 	s.obs = newObserver(s.cfg, s.wake)
 	s.pub = newPublisher(s.newest)
@@ -150,7 +155,7 @@ func (s *Server) startVoters() error {
 	if err != nil {
 		return err
 	}
-	if err := s.checkQuorum(); err != nil && s.cfg.Network == nil {
+	if err := s.checkQuorum(); err != nil && s.cfg.Network == nil && !s.cfg.Restoring {
 		return err
 	}
 	if fresh {
@@ -178,10 +183,11 @@ func (s *Server) openVoters() (fresh bool, err error) {
 	if err != nil {
 		return false, err
 	}
+	s.dropOutdated()
 	here := func(id chain.StoreID) bool {
 		return s.unusable[id] == nil && s.hasDir(id)
 	}
-	fresh = fresh && !s.cfg.HasServed
+	fresh = fresh && !s.cfg.HasServed && !s.cfg.Restoring && s.Recovery() == 0
 	if n := s.cfg.Network; n != nil && (n.Shared || n.HasMap || !fresh) {
 		return false, s.dropBlank(slices.Collect(maps.Keys(s.voters))) // the leader knows which ones are members
 	}

@@ -107,16 +107,20 @@ func (s *Server) ensureRunning(d Dir, isMember bool) {
 	defer s.mu.Unlock()
 	if !s.starting[d.Store] && s.voters[d.Store] == nil && s.unusable[d.Store] == nil {
 		s.starting[d.Store] = true
+		recovery := s.Recovery()
 		go func() {
-			v, err := s.openSpare(d, isMember)
-			s.adoptSpare(d.Store, v, err)
+			v, err := s.openSpare(d, recovery, isMember)
+			s.adoptSpare(d.Store, recovery, v, err)
 		}()
 	}
 }
 
 // openSpare opens and runs the server of a directory. It keeps the files of an earlier membership, because they hold the
 // votes that the server has cast.
-func (s *Server) openSpare(d Dir, isMember bool) (*voter, error) {
+func (s *Server) openSpare(d Dir, recovery uint32, isMember bool) (*voter, error) {
+	if err := s.eraseOutdated(d, recovery); err != nil {
+		return nil, err
+	}
 	exists, err := raftlog.Exists(d.FS)
 	if err != nil {
 		return nil, err
@@ -142,14 +146,14 @@ func (s *Server) openSpare(d Dir, isMember bool) (*voter, error) {
 }
 
 // adoptSpare records the result of openSpare.
-func (s *Server) adoptSpare(id chain.StoreID, v *voter, err error) {
+func (s *Server) adoptSpare(id chain.StoreID, recovery uint32, v *voter, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	defer s.wake()
 	delete(s.starting, id)
-	if !s.hasDir(id) { // it was removed meanwhile
+	if !s.hasDir(id) || recovery < s.Recovery() { // it was removed or fenced meanwhile
 		if v != nil {
-			v.stop()
+			s.closeVoter(v)
 		}
 		return
 	}
@@ -176,6 +180,11 @@ func (s *Server) release(v *voter) {
 	}
 	s.cfg.Logger.Info("stopping a voter that is no longer a member", "store", v.store.String())
 	delete(s.voters, v.store)
+	s.closeVoter(v)
+}
+
+// closeVoter stops a voter in the background. Its directory counts as starting until then. The caller holds mu.
+func (s *Server) closeVoter(v *voter) {
 	s.starting[v.store] = true
 	go func() {
 		<-v.stop()

@@ -134,12 +134,8 @@ func (v *voter) pristine() (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	term, err := v.log.GetUint64([]byte("CurrentTerm"))
-	if err != nil && err.Error() != "not found" {
-		return false, err
-	}
 	snaps, err := v.log.Snapshots().List()
-	return last <= 1 && term <= 1 && len(snaps) == 0, err
+	return last <= 1 && v.log.Term() <= 1 && len(snaps) == 0, err
 }
 
 // blank reports whether the voter's log is empty and it has no snapshot. That cannot be

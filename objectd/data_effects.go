@@ -24,6 +24,7 @@ func (r *dataReplica) do(effect data.Effect) {
 	switch e := effect.(type) {
 	case data.PersistState:
 		r.pending[e.Token] = e.State.Config.Epoch
+		r.updateConfig(e.State.Config) // it may come from a neighbour, while no map arrives
 		st.Append(r.durable(e.Token), store.State(r.key, chain.KindData, data.MarshalState(&e.State)))
 	case data.Reserve:
 		end := r.disk.reserves.Begin()

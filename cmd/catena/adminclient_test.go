@@ -25,6 +25,7 @@ type fakeCluster struct {
 	admin.Membership
 	admin.Planner
 	admin.Disks
+	admin.Backups
 	admin.Buckets
 	st     admin.Status
 	forced []admin.ForceRequest

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/cmd/internal/backup"
 	"catena/cmd/internal/clock"
 	"catena/cmd/internal/identity"
 	"catena/cmd/internal/lifecycle"
@@ -167,7 +168,8 @@ func explainQuorum(err error, p identity.Plan) error {
 		}
 	}
 	return errors.New(text + "\nthe directories still have your objects: leave all of them as they are, and do not empty or replace any" +
-		"\nbring back missing directories; if a disk has returned damaged data, check it, and clone it to a new one")
+		"\nbring back missing directories; if a disk has returned damaged data, check it, and clone it to a new one" +
+		"\nif the logs are lost for good and you have a file from `catena backup`, see `catena restore --help`")
 }
 
 // wiring returns the configuration of all parts.
@@ -193,6 +195,8 @@ func (srv *server) wiring() (wiring.Config, error) {
 	if c.DebugLifecycleDay != expiry.RealDay {
 		srv.Log.Warn("lifecycle rules use a shortened day and delete objects early: remove --debug-lifecycle-day unless this is a test", "day", c.DebugLifecycleDay.String())
 	}
+	cfg.Recovery = backup.Load(srv.Identity, srv.Log)
+	cfg.Recovery.Seeds = c.Seeds()
 	if srv.network != nil {
 		cfg.Network = &srv.network.Network
 	}

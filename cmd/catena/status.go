@@ -77,7 +77,9 @@ func printStatus(w io.Writer, st admin.Status, all bool) error {
 		fmt.Fprintf(&b, "EACH OBJECT HAS ONLY ONE COPY: the loss of a disk loses its objects. `catena factor %d` creates more copies\n", min(n, 3))
 	}
 	printSummary(&b, st, time.Now())
-	if hasSeveralNodes(st) {
+	if st.Restore != nil {
+		printRestore(&b, st.Restore)
+	} else if hasSeveralNodes(st) {
 		printClusterMasters(&b, st)
 	} else {
 		printMasters(&b, st)

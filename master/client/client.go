@@ -27,6 +27,8 @@ type Config struct {
 	Map *chain.Map
 	// Save stores a map for the next start. It may block. Optional.
 	Save func(*chain.Map) error
+	// Recovery is the argument of the last Fence before this start, or 0.
+	Recovery uint32
 	// Every is the interval between heartbeats; default 250 ms.
 	Every time.Duration
 	// Logger is optional.
@@ -99,12 +101,17 @@ func Start(cfg Config) (*Client, error) {
 	if cfg.Map != nil {
 		c.saved.offer(cfg.Map)
 		c.received.offer(cfg.Map)
+	}
+	c.Fence(cfg.Recovery)
+	if cfg.Map != nil {
 		c.use(cfg.Map)
 	}
 	if cfg.Masters != nil {
 		context.AfterFunc(c.ctx, cfg.Masters.Subscribe(c.received.offer))
+		c.tasks.Go(c.announce)
 	}
 	transport.HandleJSON(cfg.Endpoint, MapService, chain.AllRoles, maxMapRequest, c.serveMap)
+	transport.HandleJSON(cfg.Endpoint, announceService, chain.RoleMaster, maxMapRequest, c.serveAnnounce)
 	go c.received.each(c.ctx, c.save) // Close does not wait for a disk that hangs
 	c.tasks.Go(func() { c.received.each(c.ctx, c.useOnceSaved) })
 	c.tasks.Go(c.askOthers)

@@ -46,6 +46,9 @@ type link struct {
 func (c *Client) updateLinks(m *chain.Map) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if c.isFenced(m.Version) {
+		m = &chain.Map{}
+	}
 	for id, l := range c.links {
 		if n := m.Node(id); n == nil || !n.Voter {
 			l.cancel()
@@ -94,7 +97,7 @@ func (c *Client) sendHeartbeat(ctx context.Context, l *link) error {
 		c.cfg.Logger.Error("a master refuses the heartbeats of this node", "node", l.to.String(), "err", err)
 	}
 	c.finishHeartbeat(l, &h, versions, err == nil && !ack.Resend)
-	if err == nil && ack.Leader != nil {
+	if err == nil && ack.Leader != nil && !c.isFenced(ack.Leader.Term) {
 		c.leader.Store(&leaderReply{LeaderAck: ack.Leader, node: l.to, at: time.Now()})
 		if c.cfg.Masters != nil {
 			c.cfg.Masters.Follow(ack.Leader)

@@ -41,7 +41,9 @@ const (
 // mapCell holds the newest of the maps that were offered to it. The zero value is ready for use.
 type mapCell struct {
 	newest atomic.Pointer[chain.Map]
-	mu     sync.Mutex
+	// floor is the lowest version that offer accepts. It changes only under mu.
+	floor atomic.Uint64
+	mu    sync.Mutex
 	// changed is closed when newest changes. It is nil while nobody waits.
 	changed chan struct{}
 }
@@ -49,7 +51,7 @@ type mapCell struct {
 func (c *mapCell) offer(m *chain.Map) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if m.Version <= c.version() {
+	if m.Version <= c.version() || m.Version < c.floor.Load() {
 		return
 	}
 	c.newest.Store(m)
@@ -152,6 +154,9 @@ func (c *Client) use(m *chain.Map) {
 		if was := old.Node(n.ID); n.ID != c.cfg.Self.ID && (was == nil || was.Address != n.Address) {
 			c.cfg.Endpoint.Learn(n.ID, n.Address)
 		}
+	}
+	if c.cfg.Masters != nil {
+		c.cfg.Masters.Fence(chain.RecoveryOf(m.Version))
 	}
 	c.current.offer(m)
 	c.updateLinks(m)

@@ -87,6 +87,21 @@ func (r *request) args() (any, error) {
 	return nil, errors.New("raftlog: unknown request")
 }
 
+// term returns the sender's term, if the request has one.
+func (r *request) term() (term uint64, ok bool) {
+	switch {
+	case r.Append != nil:
+		return r.Append.Term, true
+	case r.Vote != nil:
+		return r.Vote.Term, true
+	case r.PreVote != nil:
+		return r.PreVote.Term, true
+	case r.Snapshot != nil:
+		return r.Snapshot.Term, true
+	}
+	return 0, false
+}
+
 // forward sends a request to a voter of another process.
 func (t *Transport) forward(target raft.ServerAddress, args any, data io.Reader, timeout time.Duration) (_ any, err error) {
 	req := request{To: target}
@@ -120,6 +135,11 @@ func (h *Hub) Serve(ctx context.Context, b []byte) ([]byte, error) {
 	args, err := req.args()
 	if err != nil {
 		return nil, err
+	}
+	if term, ok := req.term(); ok && h.Admit != nil {
+		if err := h.Admit(term); err != nil {
+			return nil, err
+		}
 	}
 	t := h.find(req.To)
 	if t == nil {

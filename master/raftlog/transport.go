@@ -27,6 +27,8 @@ type Hub struct {
 	// Forward passes a request to Serve of the hub that has the target, and returns the response. It is
 	// called for targets that are not attached here. If it is nil, they are unreachable.
 	Forward func(ctx context.Context, target raft.ServerAddress, request []byte) ([]byte, error)
+	// Admit returns an error if Serve must refuse a request with this term. Optional.
+	Admit func(term uint64) error
 
 	mu sync.Mutex
 	// voters has the transports by the names of their voters: see Address.

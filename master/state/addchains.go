@@ -46,7 +46,7 @@ func (st *State) addChains(c *AddChains) error {
 	}
 	var added []*Chain
 	for i, members := range c.Members {
-		next := st.newChain(c.After+chain.ChainID(i+1), chain.KindData, members)
+		next := st.newChain(max(c.After+1, chain.ChainID(st.firstID()))+chain.ChainID(i), chain.KindData, members)
 		if len(members) != int(st.Factor) {
 			return fmt.Errorf("chain %d has %d members, want %d", next.Config.Chain, len(members), st.Factor)
 		}

@@ -39,6 +39,7 @@ type Cluster interface {
 	Membership
 	Planner
 	Disks
+	Backups
 	Buckets
 }
 

@@ -28,6 +28,7 @@ type fakeCluster struct {
 	Disks
 	Buckets
 	Planner
+	Backups
 	factor int
 	forced []ForceRequest
 	err    error

@@ -39,6 +39,8 @@ func (a *API) endpoints() []endpoint {
 		{PathToken, []string{"POST"}, a.token, one()},
 		{PathUpgrade, []string{"POST"}, a.upgrade, one()},
 		{PathAddStore, []string{"POST"}, a.addStore, one()},
+		{PathBackup, []string{"POST"}, a.backup, one()},
+		{PathGiveUp, []string{"POST"}, a.giveUp, one()},
 		{PathUsage, []string{"POST"}, a.usage, make(chan struct{}, 4)},
 		{PathRewind, []string{"POST"}, a.rewind, make(chan struct{}, 4)},
 	}

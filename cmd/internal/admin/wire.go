@@ -30,6 +30,8 @@ type Status struct {
 	// Leader is the store whose directory has the leading master, or empty if there is none.
 	Leader  string   `json:"leader"`
 	Masters []Master `json:"masters"`
+	// Restore is nil unless the node that responds is restoring the masters.
+	Restore *Restore `json:"restore,omitempty"`
 	// A disk may be removed only if VotersWanted and VotersReady are equal.
 	VotersWanted int    `json:"voters_wanted"`
 	VotersReady  int    `json:"voters_ready"`

@@ -26,6 +26,8 @@ func wireTypes() map[string]reflect.Type {
 		"Epoch": reflect.TypeFor[chain.Epoch](), "Forced": reflect.TypeFor[Forced](), "Problem": reflect.TypeFor[Problem](),
 		"FactorRequest": reflect.TypeFor[FactorRequest](), "FactorChange": reflect.TypeFor[FactorChange](),
 		"ForceRequest": reflect.TypeFor[ForceRequest](), "ForceResponse": reflect.TypeFor[ForceResponse](),
+		"BackupResponse": reflect.TypeFor[BackupResponse](), "Restore": reflect.TypeFor[Restore](), "AwaitedStore": reflect.TypeFor[AwaitedStore](),
+		"GiveUpRequest": reflect.TypeFor[GiveUpRequest](), "GiveUpResponse": reflect.TypeFor[GiveUpResponse](),
 		"QuarantineRequest": reflect.TypeFor[QuarantineRequest](), "Quarantine": reflect.TypeFor[Quarantine](),
 		"QuarantinedCopy": reflect.TypeFor[QuarantinedCopy](),
 		"DropRequest":     reflect.TypeFor[DropRequest](), "DropResponse": reflect.TypeFor[DropResponse](),

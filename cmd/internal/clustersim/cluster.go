@@ -103,6 +103,9 @@ type Cluster struct {
 	disks  []*Disk
 	// missing has the stores without a disk, with the reason.
 	missing map[chain.StoreID]string
+	// recovery and backup are wiring.Recovery.Number and wiring.Recovery.Backup.
+	recovery uint32
+	backup   *state.State
 }
 
 // New returns a machine with empty disks and no process.

@@ -35,8 +35,8 @@ type host struct {
 // NewFleet returns a fleet without machines. cfg applies to each of them, except for Disks.
 func NewFleet(cfg Config) *Fleet { return &Fleet{cfg: cfg, Net: transporttest.NewNetwork()} }
 
-// Add adds a machine and starts its process. The first one founds the cluster, and the others join it.
-func (f *Fleet) Add(ctx context.Context, roles chain.Roles, disks int) (*Cluster, error) {
+// newMachine adds a machine without a process.
+func (f *Fleet) newMachine(roles chain.Roles, disks int) (*Cluster, error) {
 	cfg, n := f.cfg, len(f.Machines)+1
 	name := fmt.Sprintf("host%d", n)
 	if cfg.Disks = disks; cfg.Logger != nil {
@@ -51,11 +51,20 @@ func (f *Fleet) Add(ctx context.Context, roles chain.Roles, disks int) (*Cluster
 		h.saved.Store(running[0].Map())
 	}
 	f.Machines = append(f.Machines, c)
+	return c, nil
+}
+
+// Add adds a machine and starts its process. The first one founds the cluster, and the others join it.
+func (f *Fleet) Add(ctx context.Context, roles chain.Roles, disks int) (*Cluster, error) {
+	c, err := f.newMachine(roles, disks)
+	if err != nil {
+		return nil, err
+	}
 	if err := c.Boot(); err != nil {
 		return nil, err
 	}
-	return c, c.proc.poll(ctx, "the masters have recorded "+name, pace, func() error {
-		if m := c.proc.Map(); m == nil || m.Node(h.self.ID) == nil {
+	return c, c.proc.poll(ctx, "the masters have recorded "+c.Node().Host, pace, func() error {
+		if m := c.proc.Map(); m == nil || m.Node(c.Node().ID) == nil {
 			return errors.New("it is not in the map")
 		}
 		return nil

@@ -103,6 +103,7 @@ func (p *Process) wiring() (wiring.Config, error) {
 		Expiry:  expiry.Config{Day: c.LifecycleDay, Every: c.LifecycleDay / 4, Now: p.c.wallClock},
 	}
 	p.withRecord(func() { cfg.Masters.Recorded, cfg.Missing = slices.Clone(p.c.voters), maps.Clone(p.c.missing) })
+	cfg.Recovery = p.recovery()
 	for _, d := range p.used {
 		fs, err := raftlog.InDir(d.fault, d.Name+"/raft")
 		if err != nil {
@@ -114,6 +115,14 @@ func (p *Process) wiring() (wiring.Config, error) {
 		cfg.Stores.Disks = append(cfg.Stores.Disks, objectd.DiskConfig{ID: d.ID, Incarnation: d.incarnation, FS: d.fault, Dir: d.Name + "/store"})
 	}
 	return cfg, nil
+}
+
+// recovery returns what the machine keeps about restores of the masters.
+func (p *Process) recovery() (r wiring.Recovery) {
+	p.withRecord(func() { r.Number, r.Backup = p.c.recovery, p.c.backup })
+	r.Save = func(n uint32) error { p.withRecord(func() { p.c.recovery = n }); return nil }
+	r.Done = func() error { p.withRecord(func() { p.c.backup = nil }); return nil }
+	return r
 }
 
 // recordFailure raises the incarnation with which a failed store returns.

@@ -46,6 +46,8 @@ type Overrides struct {
 	OlderState bool
 	// RebuildIdentity are DIRs whose identity is damaged or missing, and is written again.
 	RebuildIdentity []string
+	// Restoring allows a start without a majority of the voters, because the masters are restored from a backup.
+	Restoring bool
 }
 
 // Plan is what a start does with the DIRs.

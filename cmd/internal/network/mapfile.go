@@ -54,6 +54,15 @@ func ReadMap(fsys dirfile.FS, dir string, cluster chain.ClusterID) (*chain.Map, 
 	return m, err
 }
 
+// WriteMap stores a map in a directory of a node that does not run.
+func WriteMap(fsys dirfile.FS, dir string, m *chain.Map) error {
+	body, err := encodeMap(m)
+	if err != nil {
+		return err
+	}
+	return writeMapFile(fsys, dir, body)
+}
+
 // readMapFile returns the map in a directory, and the body of its file.
 func readMapFile(fsys dirfile.FS, dir string, cluster chain.ClusterID) (*chain.Map, []byte, error) {
 	_, body, err := dirfile.Read(fsys, dir, mapFile, mapKind())

@@ -219,3 +219,11 @@ func (n *Node) NewToken(ttl time.Duration, roles chain.Roles) (string, error) {
 	}
 	return n.creds.NewToken(ttl, roles)
 }
+
+// CA returns the cluster's CA for a backup. It returns nil with --insecure-dev, and an error if the node lacks the CA key.
+func (n *Node) CA() (*pki.CA, error) {
+	if n.creds == nil {
+		return nil, nil
+	}
+	return n.creds.CA()
+}

@@ -59,17 +59,12 @@ func Found(cluster chain.ClusterID, self transport.Peer) (*Credentials, error) {
 	if cluster.IsZero() || self.Node.IsZero() || !self.Roles.HasAny(chain.RoleMaster) {
 		return nil, errors.New("create CA: the first node needs a cluster id, a node id and the master role")
 	}
-	now, key := time.Now(), newKey()
+	now := time.Now()
 	ca, err := newAuthority(cluster, now)
 	if err != nil {
 		return nil, err
 	}
-	id := identity{cluster, self}
-	cert, err := ca.issue(id, publicKey(key), now)
-	if err != nil {
-		return nil, err
-	}
-	return newCredentials(&state{identity: id, counter: 1, key: key, cert: cert, ca: ca}), nil
+	return ca.newNode(identity{cluster, self}, now)
 }
 
 // Cluster returns the id of the node's cluster.

@@ -33,6 +33,7 @@ func (s *System) Offer(n state.NewStore, replaces chain.StoreID) {
 	if s.cfg.Network != nil {
 		n.Node = s.cfg.Network.Self.ID
 	}
+	s.offered.Store(n.ID, state.Offer{Store: n, Replaces: replaces})
 	if s.Masters != nil {
 		s.Masters.Offer(n, replaces)
 	}

@@ -61,6 +61,7 @@ func (s *System) startLink() (err error) {
 	}
 	s.link, err = masterclient.Start(masterclient.Config{
 		Endpoint: n.Endpoint, Cluster: s.cfg.Masters.Cluster, Self: s.self(), Masters: s.Masters, Map: n.Map, Save: n.SaveMap, Logger: s.cfg.Logger,
+		Recovery: s.recovery(),
 	})
 	return err
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"catena/chain/data"
 	"catena/master"
 	masterclient "catena/master/client"
+	"catena/master/restore"
 	"catena/objectd"
 	"catena/objectd/client"
 	"catena/objectd/expiry"
@@ -30,7 +32,8 @@ type Config struct {
 	Removal gc.Config
 	Expiry  expiry.Config
 	// Network is nil if this process is the whole cluster.
-	Network *Network
+	Network  *Network
+	Recovery Recovery
 
 	// Admit and ConfirmReads are those of client.Config.
 	Admit        func(ctx context.Context, tablet uint64, weight int64) (end func(), err error)
@@ -79,7 +82,13 @@ type System struct {
 	// stopping is set once the masters of this process count its stores as stopped.
 	stopping atomic.Bool
 
+	// restore is nil unless this process is restoring the masters.
+	restore atomic.Pointer[restore.Job]
+	// offered has the last state.Offer of each store, by id.
+	offered sync.Map
+
 	cfg         Config
+	stopRestore func()
 	unsubscribe func()
 	stopRemoval func()
 }
@@ -93,7 +102,7 @@ type replicas interface {
 
 // New returns a System. StartMasters, StartStores and StartRemoval must be called in this order, in every role.
 func New(cfg Config) *System {
-	return &System{cfg: cfg, unsubscribe: func() {}, stopRemoval: func() {}}
+	return &System{cfg: cfg, stopRestore: func() {}, unsubscribe: func() {}, stopRemoval: func() {}}
 }
 
 // StartMasters opens the voters, connects to the masters of other nodes, and reports the missing stores.
@@ -119,7 +128,7 @@ func (s *System) masterConfig() master.Config {
 	c := s.cfg.Masters
 	c.Now = func() chain.Instant { return s.cfg.Clock.Now().Mono }
 	c.FormerGrace, c.Logger, c.Registerer = s.cfg.QuarantineGrace, s.cfg.Logger, s.cfg.Registerer
-	c.Stores = s.offers()
+	c.Stores, c.Recovery, c.Restoring = s.offers(), s.recovery(), s.cfg.Recovery.Backup != nil
 	if n := s.cfg.Network; n != nil {
 		c.Network = &master.Network{Endpoint: n.Endpoint, Self: s.self(), Shared: n.Shared, HasMap: n.Map != nil}
 	}
@@ -147,6 +156,7 @@ func (s *System) StartStores() (err error) {
 		return err
 	}
 	s.index.Store(s.Client)
+	s.startRestore()
 	inUse := &cluster.InUse{}
 	if s.Node != nil {
 		if s.Removal, err = s.newRemoval(inUse); err != nil {
@@ -200,6 +210,7 @@ func (s *System) newBackend(inUse *cluster.InUse) (*cluster.Cluster, error) {
 
 // StopStores stops the client's background work, then the stores that it uses.
 func (s *System) StopStores() error {
+	s.stopRestore()
 	s.unsubscribe()
 	if s.Client != nil {
 		s.Client.Close()

@@ -1,0 +1,164 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"catena/chain"
+	"catena/cmd/internal/backup"
+	"catena/cmd/internal/config"
+	"catena/cmd/internal/identity"
+	"catena/master"
+)
+
+const restoreHelp = "Use this when the logs of most masters are lost for good. It prepares the directories of ONE stopped node, and changes no store.\n" +
+	"DIR... is one of these:\n" +
+	"  all directories of a `catena server` or `catena master` of the cluster, or those that are left of them\n" +
+	"  an empty directory, which becomes a new `catena master`, or with --server a new `catena server`\n\n" +
+	"Then start that node as usual, and leave the others running. It asks them what has changed since the backup, and waits for every\n" +
+	"store that may know more. `catena status` on that node names these stores; see `catena restore give-up` for lost ones.\n" +
+	"The masters then start with a higher recovery number, and all nodes ignore the earlier ones. Further voters are added as usual."
+
+// restoreRequest has the arguments of `catena restore`.
+type restoreRequest struct {
+	file      string
+	settings  config.Config
+	overrides identity.Overrides
+	// asServer gives a new node all roles.
+	asServer bool
+}
+
+func restoreCommand(env environment) *cobra.Command {
+	var r restoreRequest
+	var asJSON bool
+	c := &cobra.Command{
+		Use: "restore FILE DIR...", Short: "Bring the masters back from a backup, after most of them are lost", Long: restoreHelp,
+		Args: func(c *cobra.Command, args []string) error {
+			if len(args) < 2 {
+				return usage(fmt.Errorf("restore: want a backup and the directories of a node; see %s --help", c.CommandPath()))
+			}
+			return nil
+		},
+	}
+	s := addSettings(c, env, "state-dir")
+	c.Flags().BoolVar(&r.asServer, "server", false, "make empty directories a node for catena server, instead of catena master")
+	c.Flags().StringArrayVar(&r.overrides.NewStores, "new-store", nil, "use the empty `DIR` although the disk that it was on is not mounted; several allowed")
+	c.Flags().BoolVar(&asJSON, "json", false, "describe the result as JSON")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		l, err := s.load(args[1:])
+		if err != nil {
+			return usage(err)
+		}
+		r.file, r.settings = args[0], l.Config
+		out, err := r.run(c.Context(), env)
+		if err != nil {
+			return err
+		}
+		if asJSON {
+			return json.NewEncoder(env.stdout).Encode(out)
+		}
+		fmt.Fprintf(env.stdout, "prepared the restore of cluster %s from the backup of %s\n"+
+			"Now start this node, and `catena status` shows what it waits for:\n  %s\n", out.Cluster, out.Created.Format(time.RFC3339), out.Start)
+		return nil
+	}
+	c.AddCommand(giveUpCommand(env))
+	return c
+}
+
+// restoreResult is the result of `catena restore`.
+type restoreResult struct {
+	backupSummary
+	Node chain.NodeID `json:"node"`
+	// Start is the command that starts the node, without the operator's own flags.
+	Start string `json:"start"`
+}
+
+func (r *restoreRequest) run(ctx context.Context, env environment) (out restoreResult, err error) {
+	b, err := readBackup(r.file)
+	if err != nil {
+		return out, err
+	}
+	before, exists := identity.Peek(r.settings.Dirs)
+	cfg, err := r.identityConfig(b, before, exists)
+	if err != nil {
+		return out, err
+	}
+	if leader, err := b.FindLeader(ctx, r.settings.Dirs); err != nil {
+		return out, err
+	} else if leader != nil {
+		return out, fmt.Errorf("the masters of cluster %s work, with their leader on node %s, so nothing was changed: "+
+			"they replace lost voters by themselves, and `catena token create` admits new masters", b.State.Cluster, leader.Node)
+	}
+	cfg.Probe = env.probe
+	set, err := identity.Open(cfg)
+	if err != nil {
+		return out, err
+	}
+	defer set.Close()
+	if exists && !before.Shared && hasMasters(set, before) {
+		return out, errors.New("most masters in these directories still have their logs, so nothing was restored: start the server as usual")
+	}
+	if err := b.Install(set); err != nil {
+		return out, err
+	}
+	return restoreResult{summarize(r.file, b), set.Record().Node, startCommand(b, set.Record(), r.settings.Dirs)}, nil
+}
+
+// identityConfig returns how to open the directories, or why the backup does not fit them. rec is their record if they have one.
+func (r *restoreRequest) identityConfig(b *backup.Backup, rec identity.Record, exists bool) (identity.Config, error) {
+	cfg := identity.Config{Dirs: r.settings.Dirs, StateDir: r.settings.StateDir, Roles: rec.NodeRoles(), Overrides: r.overrides}
+	switch {
+	case !exists && !b.HasNetwork:
+		return cfg, errors.New("the directories have no store, and the backup is of a server without other nodes. " +
+			"A backup has no objects: give the directories of that server")
+	case !exists && r.asServer:
+		cfg.Join, cfg.Roles = b.NewNode, chain.AllRoles
+	case !exists && len(cfg.Dirs) > 1:
+		return cfg, usage(errors.New("restore: the directories are empty, and a master has only one: give one, or add --server"))
+	case !exists:
+		cfg.Join, cfg.Roles = b.NewNode, chain.RoleMaster
+	case rec.Cluster != b.State.Cluster:
+		return cfg, fmt.Errorf("the directories belong to cluster %s, but the backup to cluster %s: nothing was changed", rec.Cluster, b.State.Cluster)
+	case !cfg.Roles.HasAny(chain.RoleMaster):
+		return cfg, fmt.Errorf("the directories belong to a node with only the role %s, which cannot run a master: restore to an empty directory", cfg.Roles)
+	default:
+		cfg.Restoring = true
+	}
+	return cfg, nil
+}
+
+// hasMasters reports whether most of the voters in a record can run.
+func hasMasters(set *identity.Set, rec identity.Record) bool {
+	cfg := master.Config{Cluster: rec.Cluster, Recorded: rec.Voters(), HasServed: true}
+	for _, u := range set.Plan().Use {
+		if d, err := masterDir(u, newFS()); err == nil && slices.Contains(cfg.Recorded, u.Store) {
+			cfg.Dirs = append(cfg.Dirs, d)
+		}
+	}
+	return master.Check(cfg) == nil
+}
+
+// startCommand returns the command that starts a node.
+func startCommand(b *backup.Backup, rec identity.Record, dirs []string) string {
+	words := []string{"catena", "server"}
+	if rec.NodeRoles() == chain.RoleMaster {
+		words[1] = "master"
+	}
+	if rec.Shared {
+		words = append(words, "--listen", "ADDRESS")
+	}
+	if b.HasNetwork && b.CA == nil {
+		words = append(words, "--insecure-dev")
+	}
+	for _, d := range dirs {
+		words = append(words, shellQuote(d))
+	}
+	return strings.Join(words, " ")
+}

@@ -1,0 +1,108 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"catena/chain"
+	"catena/cmd/internal/admin"
+	"catena/cmd/internal/backup"
+	"catena/cmd/internal/identity"
+	"catena/cmd/internal/keys"
+	"catena/master"
+	"catena/master/state"
+)
+
+// backupFor returns the backup of a single process.
+func backupFor(t *testing.T, cluster chain.ClusterID) []byte {
+	b := backup.Backup{State: &state.State{Cluster: cluster, Version: 7}, Keys: keys.Keys{Pair: keys.NewPair(), Counter: 1, ClusterSecret: [32]byte{1}}}
+	data, err := b.Encode()
+	require.NoError(t, err)
+	return data
+}
+
+// formedDirs returns three locked directories whose masters have logs.
+func formedDirs(t *testing.T) *identity.Set {
+	set, err := identity.Open(identity.Config{Dirs: []string{t.TempDir(), t.TempDir(), t.TempDir()}})
+	require.NoError(t, err)
+	require.NoError(t, set.Form())
+	rec := set.Record()
+	cfg := master.Config{Cluster: rec.Cluster, Recorded: rec.Voters()}
+	for _, u := range set.Plan().Use {
+		d, err := masterDir(u, newFS())
+		require.NoError(t, err)
+		cfg.Dirs = append(cfg.Dirs, d)
+	}
+	s, err := master.Start(cfg)
+	require.NoError(t, err)
+	require.NoError(t, s.Close())
+	return set
+}
+
+func TestRestoreRefusesMistakes(t *testing.T) {
+	set := formedDirs(t)
+	dirs, file, good := set.Dirs(), filepath.Join(t.TempDir(), "backup"), backupFor(t, set.Record().Cluster)
+	restore := func(data []byte, dirs ...string) (code int, stderr string) {
+		require.NoError(t, os.WriteFile(file, data, 0o600))
+		code, _, stderr = command(t, nil, append([]string{"restore", file}, dirs...)...)
+		return code, stderr
+	}
+	refuses := func(want string, data []byte, dirs ...string) {
+		t.Helper()
+		code, stderr := restore(data, dirs...)
+		require.Equal(t, exitFailed, code, stderr)
+		require.Contains(t, stderr, want)
+		require.NoFileExists(t, filepath.Join(dirs[0], "restore"))
+	}
+	refuses("another process", good, dirs...)
+	set.Close()
+	refuses("not a usable backup: damaged", good[:len(good)-1], dirs...)
+	refuses("but the backup to cluster", backupFor(t, chain.ClusterID{1}), dirs...)
+	refuses("A backup has no objects", good, t.TempDir())
+	refuses("still have their logs", good, dirs...)
+
+	for _, dir := range dirs[1:] {
+		require.NoError(t, os.RemoveAll(dir))
+	}
+	code, stderr := restore(good, dirs[0])
+	require.Equal(t, exitOK, code, stderr)
+	set, err := identity.Open(identity.Config{Dirs: dirs[:1]})
+	require.NoError(t, err, "the directory that is left can start alone")
+	defer set.Close()
+	r := backup.Load(set, quiet())
+	require.EqualValues(t, 7, r.Backup.Version)
+	require.NoError(t, r.Save(3))
+	require.NoError(t, r.Done())
+	r = backup.Load(set, quiet())
+	require.Nil(t, r.Backup)
+	require.EqualValues(t, 3, r.Number)
+}
+
+func TestBackupReplacesOnlyABackupOfTheSameCluster(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "backup")
+	for range 2 {
+		_, err := saveBackup(file, backupFor(t, chain.ClusterID{1}))
+		require.NoError(t, err)
+	}
+	_, err := saveBackup(file, backupFor(t, chain.ClusterID{2}))
+	require.ErrorContains(t, err, "another cluster")
+	require.NoError(t, os.WriteFile(file, []byte("notes\n"), 0o600))
+	_, err = saveBackup(file, backupFor(t, chain.ClusterID{1}))
+	require.ErrorContains(t, err, "not replacing")
+}
+
+func TestGiveUpResolvesNames(t *testing.T) {
+	id := func(digits string) string { return digits + strings.Repeat("0", 32-len(digits)) }
+	r := &admin.Restore{Awaited: []admin.AwaitedStore{
+		{Store: id("aaaa1"), Node: id("bbbb"), Host: "h1"}, {Store: id("aaaa2"), Node: id("bbbb"), Host: "h1"}, {Store: id("cccc")},
+	}}
+	for name, want := range map[string]int{"h1": 2, "bbbb": 2, "aaaa2": 1, "aaaa": 0, "h2": 0, "": 0} {
+		stores, err := resolveAwaited(r, []string{name})
+		require.Len(t, stores, want, name)
+		require.Equal(t, want == 0, err != nil, name)
+	}
+}

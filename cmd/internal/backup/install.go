@@ -1,0 +1,114 @@
+package backup
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+
+	"catena/chain"
+	"catena/chain/transport"
+	"catena/cmd/internal/dirfile"
+	"catena/cmd/internal/identity"
+	"catena/cmd/internal/keys"
+	"catena/cmd/internal/network"
+	"catena/cmd/internal/pki"
+	"catena/master/restore"
+	"catena/master/state"
+)
+
+// NewNode returns the ids of a node that the backup admits to its cluster. It implements identity.Config.Join. The node
+// never takes the id of an earlier one, which may return.
+func (b *Backup) NewNode() (identity.Membership, error) {
+	m := identity.Membership{Cluster: b.State.Cluster}
+	_, _ = rand.Read(m.Node[:]) // never fails
+	return m, nil
+}
+
+// Install prepares the directories of a node, so that its next start restores the masters. It changes no store and no log.
+func (b *Backup) Install(set *identity.Set) error {
+	st := b.State.Clone()
+	if set.Record().Versions { // without a network, no stored map shows an upgrade after the backup
+		st.Feature = max(st.Feature, chain.FeatureVersions)
+	}
+	install := b.installCA
+	if set.Plan().Fresh {
+		install = b.installNode
+	}
+	if err := install(set); err != nil {
+		return err
+	}
+	if err := writePending(set.FS(), set.Dirs(), st); err != nil {
+		return err
+	}
+	return set.Form()
+}
+
+// installNode writes what a new node would get from a join.
+func (b *Backup) installNode(set *identity.Set) error {
+	for _, dir := range set.Dirs() {
+		if err := errors.Join(keys.Write(set.FS(), dir, b.Keys), network.WriteMap(set.FS(), dir, b.State.Map())); err != nil {
+			return fmt.Errorf("directory %s: %w", dir, err)
+		}
+	}
+	if b.CA == nil {
+		return nil
+	}
+	rec := set.Record()
+	creds, err := b.CA.Issue(rec.Cluster, transport.Peer{Node: rec.Node, Roles: rec.NodeRoles()})
+	if err != nil {
+		return err
+	}
+	return creds.Keep(pki.Disks{Dirs: set.Dirs(), FS: set.FS()})
+}
+
+// installCA gives the CA key to an existing node, because it becomes a voter.
+func (b *Backup) installCA(set *identity.Set) error {
+	if b.CA == nil {
+		return nil
+	}
+	disks := pki.Disks{Dirs: set.Dirs(), FS: set.FS()}
+	creds, err := pki.Load(disks)
+	if err == nil {
+		err = creds.SetCA(*b.CA)
+	}
+	if err != nil {
+		return fmt.Errorf("restore the CA key: %w", err)
+	}
+	return creds.Keep(disks)
+}
+
+// FindLeader returns masters that work, or nil if no node knows any. It asks the nodes of the backup and of the maps in dirs.
+func (b *Backup) FindLeader(ctx context.Context, dirs []string) (*state.Leader, error) {
+	if !b.HasNetwork {
+		return nil, nil
+	}
+	e, err := b.newEndpoint()
+	if err != nil {
+		return nil, err
+	}
+	defer e.Close()
+	poll := restore.Poll{Backup: b.State.Clone(), Endpoint: e}
+	for _, dir := range dirs {
+		if m, err := network.ReadMap(dirfile.OS{}, dir, b.State.Cluster); err == nil && m.Version > poll.Backup.Version {
+			poll.Backup.Version, poll.Backup.Nodes = m.Version, m.Nodes
+		}
+	}
+	f, err := poll.Ask(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return f.Leader(), nil
+}
+
+// newEndpoint returns an endpoint that does not listen, with an id that is used only once.
+func (b *Backup) newEndpoint() (_ *transport.Endpoint, err error) {
+	m, _ := b.NewNode() // never fails
+	cfg := transport.Config{Self: transport.Peer{Node: m.Node, Roles: chain.RoleMaster}, Cluster: m.Cluster, Insecure: b.CA == nil}
+	if b.CA != nil {
+		if cfg.Security, err = b.CA.Issue(m.Cluster, cfg.Self); err != nil {
+			return nil, err
+		}
+	}
+	return transport.New(cfg)
+}

@@ -1,0 +1,71 @@
+package client
+
+import (
+	"context"
+	"time"
+
+	"catena/chain"
+	"catena/chain/transport"
+	"catena/master/state"
+)
+
+// This file turns a node away from masters that were replaced, and leads it to the restored ones.
+
+const (
+	// announceService takes nothing. It makes the receiver ask the caller for its map.
+	announceService = "map.announce"
+	// announceEvery is well below master.Timing.SilentAfter, so that the nodes report before their stores count as absent.
+	announceEvery = 500 * time.Millisecond
+)
+
+// Fence makes the node ignore masters with a lower recovery number: it takes no maps from them, and sends them no heartbeats.
+func (c *Client) Fence(recovery uint32) {
+	c.received.raiseFloor(chain.FirstOfRecovery(recovery))
+	if m := c.Map(); m != nil {
+		c.updateLinks(m)
+	}
+}
+
+// isFenced reports whether a map version or a Raft term belongs to masters that this node ignores.
+func (c *Client) isFenced(versionOrTerm uint64) bool {
+	return chain.RecoveryOf(versionOrTerm) < chain.RecoveryOf(max(c.received.floor.Load(), c.received.version()))
+}
+
+func (c *mapCell) raiseFloor(version uint64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.floor.Store(max(c.floor.Load(), version))
+}
+
+// Received returns the newest map, even if it is not in use yet. It returns nil before the first one.
+func (c *Client) Received() *chain.Map { return c.received.newest.Load() }
+
+// Leader returns the leader on another node if it has just replied, or else nil.
+func (c *Client) Leader() *state.Leader {
+	if l := c.recentLeader(); l != nil {
+		return &state.Leader{Node: l.node, Recovery: chain.RecoveryOf(l.Term)}
+	}
+	return nil
+}
+
+// AskForMap asks a node with the master role for a newer map.
+func (c *Client) AskForMap(ctx context.Context, from chain.NodeID) error {
+	return c.fetchMap(ctx, from, false)
+}
+
+// announce tells the nodes that a restored leader does not hear about it. Their maps may name only masters that are gone.
+func (c *Client) announce() {
+	for pause(c.ctx, announceEvery) {
+		for _, id := range c.cfg.Masters.Unheard() {
+			c.tasks.Go(func() {
+				ctx, cancel := context.WithTimeout(c.ctx, callTimeout)
+				defer cancel()
+				_, _ = transport.CallJSON[struct{}](ctx, c.cfg.Endpoint, id, chain.AllRoles, announceService, struct{}{}) // the node may be down
+			})
+		}
+	}
+}
+
+func (c *Client) serveAnnounce(ctx context.Context, from transport.Peer, _ struct{}) (struct{}, error) {
+	return struct{}{}, c.AskForMap(ctx, from.Node)
+}

@@ -1,0 +1,196 @@
+package master
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"catena/chain"
+	"catena/master/raftlog"
+	"catena/master/state"
+
+	"github.com/hashicorp/raft"
+)
+
+// This file keeps the logs of different recovery numbers apart, and starts a new one.
+//
+// Invariant: all voters that run belong to Server.recovery. The files of an earlier one are erased before their directory
+// gets a voter again. Their votes no longer matter, because this process never talks to those masters again.
+
+// Recovery returns the highest recovery number that this server has accepted.
+func (s *Server) Recovery() uint32 { return s.recovery.Load() }
+
+// Fence stops the voters of lower recovery numbers for good. Their directories become spares.
+func (s *Server) Fence(recovery uint32) {
+	s.mu.Lock()
+	if recovery <= s.recovery.Load() {
+		s.mu.Unlock()
+		return
+	}
+	s.recovery.Store(recovery)
+	clear(s.unusable)
+	old := slices.Collect(maps.Values(s.voters))
+	s.mu.Unlock()
+	for _, v := range old {
+		s.release(v)
+	}
+}
+
+// admitTerm implements raftlog.Hub.Admit.
+func (s *Server) admitTerm(term uint64) error {
+	if theirs, own := chain.RecoveryOf(term), s.Recovery(); theirs != own {
+		return fmt.Errorf("master: request of a voter with recovery number %d, want %d", theirs, own)
+	}
+	return nil
+}
+
+// dropOutdated closes the voters whose files are from before a restore. It is called at the start, before any voter runs.
+func (s *Server) dropOutdated() {
+	recovery := s.cfg.Recovery
+	s.filesOf = map[chain.StoreID]uint32{}
+	for id, v := range s.voters {
+		s.filesOf[id] = chain.RecoveryOf(v.log.Term())
+		recovery = max(recovery, s.filesOf[id])
+	}
+	s.recovery.Store(recovery)
+	for id, v := range s.voters {
+		if s.filesOf[id] < recovery {
+			s.cfg.Logger.Info("not starting a voter from before the masters were restored", "store", id.String())
+			delete(s.voters, id)
+			<-v.stop()
+		}
+	}
+}
+
+// eraseOutdated erases the files of a directory if they belong to a lower recovery number. No voter may use them.
+func (s *Server) eraseOutdated(d Dir, recovery uint32) error {
+	s.mu.Lock()
+	isOutdated := s.filesOf[d.Store] < recovery
+	s.mu.Unlock()
+	if !isOutdated {
+		return nil
+	}
+	if err := raftlog.Erase(d.FS); err != nil {
+		return fmt.Errorf("master: voter %s: %w", d.Store, err)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.filesOf[d.Store] = recovery
+	return nil
+}
+
+// Works reports whether a voter of this process leads, or its voters can elect a leader by themselves.
+func (s *Server) Works() bool {
+	return s.leader() != nil || slices.ContainsFunc(s.liveVoters(), func(v *voter) bool { return s.isLocal(v) && s.hasQuorum(v) })
+}
+
+// Backup returns the newest state that this process knows, or nil if it has no voter with a state. It needs no leader.
+func (s *Server) Backup() *state.State {
+	st := s.newest()
+	if st == nil || len(s.liveVoters()) == 0 {
+		return nil
+	}
+	st = st.Clone()
+	st.Ops = nil
+	return st
+}
+
+// errOvertaken is returned by Seed if another restore has raised the recovery number meanwhile.
+var errOvertaken = errors.New("another restore has a higher recovery number")
+
+// Seed starts a new log with a restored state. Its voters are the recorded directories of this process. The caller must have
+// called Fence with the state's recovery number, which no other masters may have.
+func (s *Server) Seed(ctx context.Context, st *state.State) error {
+	snapshot, err := st.EncodeSnapshot()
+	if err != nil {
+		return err
+	}
+	dirs := slices.DeleteFunc(slices.Clone(s.dirs()), func(d Dir) bool { return !slices.Contains(s.cfg.Recorded, d.Store) })
+	if len(dirs) == 0 {
+		return errors.New("master: seed: no recorded voter is present")
+	}
+	recovery := chain.RecoveryOf(st.Version)
+	if err := s.claim(ctx, dirs, recovery); err != nil {
+		return fmt.Errorf("master: seed: %w", err)
+	}
+	var servers []raft.Server
+	for _, d := range dirs {
+		servers = append(servers, raft.Server{Suffrage: raft.Voter, ID: serverID(d.Store), Address: s.address(seat{store: d.Store})})
+	}
+	var errs []error
+	for _, d := range dirs {
+		v, err := s.seedVoter(d, recovery, func(log *raftlog.Store) error { return log.Seed(st.Version, servers, snapshot) })
+		s.adoptSpare(d.Store, recovery, v, err)
+		if err != nil {
+			errs = append(errs, err)
+		}
+	}
+	s.wakeGuard()
+	if 2*len(errs) >= len(dirs) {
+		return errors.Join(errs...)
+	}
+	return nil
+}
+
+// claim waits until the fenced voters have closed their files, and marks the directories as starting.
+func (s *Server) claim(ctx context.Context, dirs []Dir, recovery uint32) error {
+	const pause = 10 * time.Millisecond
+	for ; ctx.Err() == nil; s.pause(pause) {
+		if s.Recovery() != recovery {
+			return errOvertaken
+		}
+		if s.tryClaim(dirs) {
+			return nil
+		}
+	}
+	return ctx.Err()
+}
+
+func (s *Server) tryClaim(dirs []Dir) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if slices.ContainsFunc(dirs, func(d Dir) bool { return s.starting[d.Store] || s.voters[d.Store] != nil }) {
+		return false
+	}
+	for _, d := range dirs {
+		s.starting[d.Store] = true
+	}
+	return true
+}
+
+// seedVoter replaces the files of a directory with those that fill writes, and runs its voter.
+func (s *Server) seedVoter(d Dir, recovery uint32, fill func(*raftlog.Store) error) (*voter, error) {
+	if err := s.eraseOutdated(d, recovery); err != nil {
+		return nil, err
+	}
+	v, err := s.openVoter(d)
+	if err != nil {
+		return nil, err
+	}
+	if err = fill(v.log); err == nil {
+		err = s.run(v)
+	}
+	if err != nil {
+		v.stop()
+		return nil, fmt.Errorf("master: seed voter %s: %w", d.Store, err)
+	}
+	return v, nil
+}
+
+// Unheard returns the nodes that may not know the restored masters, because they send no heartbeats. It returns none unless
+// this process has the leader of masters that were ever restored.
+func (s *Server) Unheard() (out []chain.NodeID) {
+	m := s.Map()
+	if s.Recovery() == 0 || m == nil || !s.Leads() {
+		return nil
+	}
+	for _, n := range m.Nodes {
+		if o, _ := s.nodes.get(n.ID); n.ID != s.self() && !o.isAlive() {
+			out = append(out, n.ID)
+		}
+	}
+	return out
+}

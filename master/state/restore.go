@@ -1,0 +1,180 @@
+package state
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"catena/chain"
+)
+
+// This file builds the first state of restored masters. It is the beginning of a new log, so it needs no command.
+
+// idsPerRecovery is the number of incarnations of a chain, and of chain ids, that belong to one recovery number. Earlier
+// masters may have given out some that only a silent node knows.
+const idsPerRecovery = 1_000_000
+
+// firstID returns the lowest incarnation and chain id that the masters of this state may give out.
+func (st *State) firstID() uint64 { return uint64(chain.RecoveryOf(st.Version)) * idsPerRecovery }
+
+// Adopt returns the state with which restored masters begin on the node self, which is zero without a network. Each chain
+// keeps its newest configuration, in a new epoch. Adopt gives up the stores that are still awaited.
+func (f *Findings) Adopt(recovery uint32, self chain.Node) (*State, error) {
+	if recovery < f.Recovery() || recovery <= chain.RecoveryOf(f.newest.Version) || recovery > chain.MaxRecovery {
+		return nil, fmt.Errorf("state: adopt: recovery number %d after %d, want a higher one up to %d", recovery, f.Recovery(), chain.MaxRecovery)
+	}
+	st := &State{
+		Cluster: f.backup.Cluster, Version: chain.FirstOfRecovery(recovery), Feature: max(f.backup.Feature, f.newest.Feature),
+		Factor: f.factor(), Tablets: f.newest.Tablets, Forced: f.backup.Forced, RemovedNodes: f.newest.RemovedNodes, Paused: f.backup.Paused,
+	}
+	if slices.Contains(st.RemovedNodes, self.ID) {
+		return nil, errors.New("this node was removed from the cluster: restore the masters on another one")
+	}
+	f.adoptNodes(st, self)
+	f.adoptStores(st)
+	for _, id := range slices.Sorted(maps.Keys(f.configs)) {
+		st.Chains = append(st.Chains, f.adoptChain(st, id))
+	}
+	for _, a := range f.Awaited() {
+		st.giveUp(a.Store)
+	}
+	if err := st.Check(); err != nil {
+		return nil, fmt.Errorf("state: adopt: %w", err)
+	}
+	return st, nil
+}
+
+// factor returns the cluster's factor, which no map has. If the chains differ, a change was in progress. The highest factor
+// then removes no copies.
+func (f *Findings) factor() (factor uint8) {
+	for _, c := range f.configs {
+		factor = max(factor, c.Factor)
+	}
+	if factor == 0 {
+		return f.backup.Factor
+	}
+	return factor
+}
+
+// adoptNodes records the nodes, with self as the only voter.
+func (f *Findings) adoptNodes(st *State, self chain.Node) {
+	st.Nodes = slices.Clone(f.newest.Nodes)
+	if !self.ID.IsZero() && st.Node(self.ID) == nil {
+		st.Nodes = append(st.Nodes, self)
+	}
+	for i := range st.Nodes {
+		n := &st.Nodes[i]
+		if n.Voter = n.ID == self.ID; n.Voter {
+			n.Address = self.Address
+		}
+	}
+}
+
+// adoptStores records the stores of the newest map, those that have answered, and those that only a configuration names.
+func (f *Findings) adoptStores(st *State) {
+	for _, s := range f.newest.Stores {
+		rec := &Store{Store: s, Incarnation: 1}
+		if old := f.backup.Store(s.ID); old != nil {
+			rec.Incarnation = old.Incarnation
+		}
+		st.Stores = append(st.Stores, rec)
+	}
+	for _, id := range sortedIDs(f.answered) {
+		if o := f.answered[id]; st.Store(id) == nil {
+			s := chain.Store{ID: id, State: chain.StoreLive, Domain: o.Store.Domain, Replaces: o.Replaces, Node: o.Store.Node}
+			st.Stores = append(st.Stores, &Store{Store: s, Incarnation: 1})
+		}
+	}
+	named := map[chain.StoreID]bool{}
+	for _, c := range f.configs {
+		maps.Copy(named, storesOf(&c))
+	}
+	for _, id := range sortedIDs(named) {
+		if st.Store(id) == nil {
+			st.Stores = append(st.Stores, &Store{Store: chain.Store{ID: id, State: chain.StoreFailed}, Incarnation: 1})
+		}
+	}
+	for _, s := range st.Stores {
+		if o := f.answered[s.ID]; o != nil {
+			s.Incarnation = max(s.Incarnation, o.Store.Incarnation)
+		} else if f.replaced[s.ID] {
+			s.State = chain.StoreReplaced
+		}
+	}
+}
+
+// giveUp marks a store as broken. Its replicas may have gone on without the others, so they must not stay if it returns.
+func (st *State) giveUp(id chain.StoreID) {
+	s := st.Store(id) // not shared yet
+	s.State, s.Broken, s.Reason = chain.StoreFailed, true, "given up when the masters were restored"
+	st.markSuspect(id)
+}
+
+// adoptChain returns a chain with its newest configuration in the first epoch of the new recovery number.
+func (f *Findings) adoptChain(st *State, id chain.ChainID) *Chain {
+	old := f.backup.Chain(id)
+	if old == nil {
+		old = &Chain{}
+	}
+	newest, known := f.configs[id], f.incarnations(old, id)
+	c := (&Chain{
+		Config: newest, Started: f.newest.Started[id] || f.hasRun(id), Damaged: f.newest.Damaged[id],
+		Next: max(old.Next, st.firstID()), Served: old.Served, Suspect: old.Suspect, Unfilled: old.Unfilled,
+	}).clone()
+	c.Pending = f.newest.Pending[id] && !c.Started
+	cfg := &c.Config
+	cfg.Epoch = chain.Epoch{Recovery: chain.RecoveryOf(st.Version), N: newest.Epoch.N + 1}
+	if c.Started || !newest.Prev.IsZero() { // otherwise its members must still be able to begin empty
+		cfg.Prev = newest.Epoch
+	}
+	for _, store := range sortedIDs(known) {
+		r := chain.ReplicaID{Store: store, Incarnation: known[store]}
+		c.Next = max(c.Next, r.Incarnation+1)
+		if s := st.Store(store); s != nil && !s.Removed && !c.HasMember(store) {
+			c.Former = append(c.Former, f.adoptFormer(cfg, r))
+		}
+	}
+	for _, r := range cfg.Serving {
+		if !cfg.IsSettled(r) { // the epoch of its promotion is lost, so it must hold a lease again
+			c.Promoted = append(c.Promoted, Promotion{Replica: r, Epoch: cfg.Epoch})
+		}
+	}
+	c.Unfilled = append(slices.DeleteFunc(c.Unfilled, cfg.Member), cfg.Syncing...)
+	c.finish(st)
+	if st.Feature >= FeatureServed {
+		c.recordServed(&old.Config)
+	}
+	return c
+}
+
+// adoptFormer returns the record of a replica that is not a member. Nobody knows why it has left, so its rows are void
+// unless it is in the recoverable set.
+func (f *Findings) adoptFormer(cfg *chain.Config, r chain.ReplicaID) Former {
+	return Former{Replica: r, Void: !slices.Contains(cfg.Recoverable, r), Discarded: slices.Contains(f.newest.Discarded[cfg.Chain], r)}
+}
+
+// incarnations returns the highest known incarnation of a chain on each store. old is the chain in the backup.
+func (f *Findings) incarnations(old *Chain, id chain.ChainID) map[chain.StoreID]uint64 {
+	highest := map[chain.StoreID]uint64{}
+	newest := Chain{Config: f.configs[id]}
+	for _, r := range slices.Concat(old.knownReplicas(), newest.knownReplicas(), f.newest.Discarded[id]) {
+		highest[r.Store] = max(highest[r.Store], r.Incarnation)
+	}
+	for store, s := range f.answered {
+		if n := s.Replicas[id]; n > highest[store] {
+			highest[store] = n
+		}
+	}
+	return highest
+}
+
+// hasRun reports whether a store has a replica of a chain.
+func (f *Findings) hasRun(id chain.ChainID) bool {
+	for _, s := range f.answered {
+		if s.Replicas[id] > 0 {
+			return true
+		}
+	}
+	return false
+}

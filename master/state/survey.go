@@ -1,0 +1,173 @@
+package state
+
+import (
+	"maps"
+	"slices"
+
+	"catena/chain"
+)
+
+// This file decides whose answers restored masters need. restore.go builds their state from the answers.
+
+// Survey is a node's account of what earlier masters have decided.
+type Survey struct {
+	// Node is zero for a process without a network, which answers for the whole cluster.
+	Node chain.Node `json:"node"`
+	// Recovery is the highest recovery number that the node has accepted.
+	Recovery uint32 `json:"recovery"`
+	// Leader is nil unless the node knows masters that work.
+	Leader *Leader `json:"leader,omitempty"`
+	// Map is the node's newest map; nil if it has none.
+	Map *chain.Map `json:"map,omitempty"`
+	// Configs has the configurations of its replicas that are newer than those in Map.
+	Configs []chain.Config `json:"configs,omitempty"`
+	// Stores has the node's stores that work, and Replaced those that an operator has replaced.
+	Stores   []SurveyedStore `json:"stores,omitempty"`
+	Replaced []chain.StoreID `json:"replaced,omitempty"`
+}
+
+// Leader identifies masters that work.
+type Leader struct {
+	Node     chain.NodeID `json:"node"`
+	Recovery uint32       `json:"recovery"`
+}
+
+// SurveyedStore is a store with the highest incarnation of each chain that has run on it.
+type SurveyedStore struct {
+	Offer
+	Replicas map[chain.ChainID]uint64 `json:"replicas,omitempty"`
+}
+
+// Findings combines a backup with the surveys of the nodes that have answered.
+type Findings struct {
+	backup  *State
+	surveys []Survey
+	// newest is the newest map, and configs has the newest configuration of each chain from any source.
+	newest  *chain.Map
+	configs map[chain.ChainID]chain.Config
+	// answered has the stores that work, and replaced those that will not return.
+	answered map[chain.StoreID]*SurveyedStore
+	replaced map[chain.StoreID]bool
+}
+
+// Collect combines a backup with surveys.
+func Collect(backup *State, surveys []Survey) *Findings {
+	f := &Findings{
+		backup: backup, surveys: surveys, newest: backup.Map(),
+		answered: map[chain.StoreID]*SurveyedStore{}, replaced: map[chain.StoreID]bool{},
+	}
+	for _, s := range surveys {
+		if s.Map != nil && s.Map.Version > f.newest.Version {
+			f.newest = s.Map
+		}
+	}
+	f.configs = map[chain.ChainID]chain.Config{}
+	maps.Copy(f.configs, f.newest.Chains)
+	for _, s := range f.newest.Stores {
+		f.replaced[s.ID] = s.State == chain.StoreReplaced
+	}
+	for i := range surveys {
+		f.add(&surveys[i])
+	}
+	return f
+}
+
+func (f *Findings) add(s *Survey) {
+	for _, c := range s.Configs {
+		if f.configs[c.Chain].Epoch.Less(c.Epoch) {
+			f.configs[c.Chain] = c
+		}
+	}
+	for i := range s.Stores {
+		f.answered[s.Stores[i].Store.ID] = &s.Stores[i]
+	}
+	for _, id := range s.Replaced {
+		f.replaced[id] = true
+	}
+}
+
+// Nodes returns the nodes of the newest map.
+func (f *Findings) Nodes() []chain.Node { return f.newest.Nodes }
+
+// Recovery returns the highest recovery number that anybody knows.
+func (f *Findings) Recovery() uint32 {
+	n := chain.RecoveryOf(f.newest.Version)
+	for _, s := range f.surveys {
+		n = max(n, s.Recovery)
+	}
+	for _, c := range f.configs {
+		n = max(n, c.Epoch.Recovery)
+	}
+	return n
+}
+
+// Leader returns masters that work, or nil. Those below the highest recovery number do not count, because some nodes
+// ignore them.
+func (f *Findings) Leader() *Leader {
+	recovery := f.Recovery()
+	for _, s := range f.surveys {
+		if s.Leader != nil && s.Leader.Recovery >= recovery {
+			return s.Leader
+		}
+	}
+	return nil
+}
+
+// Awaited is a store whose answer is missing.
+type Awaited struct {
+	Store chain.StoreID
+	// Node, Host and Disk are zero if they are unknown.
+	Node       chain.NodeID
+	Host, Disk string
+	// NodeAnswers is set if the node has answered, but cannot read the store.
+	NodeAnswers bool
+	// Chains counts the chains that may have gone on with the store alone.
+	Chains int
+}
+
+// Awaited returns the stores that may know of writes or configurations which no answer shows, ordered by id.
+//
+// A chain needs the answers of all members, the joiner and the recoverable set of its newest known configuration. Any later
+// one begins with some of these replicas, and gets others only from a tail that has persisted it. So if none of them knows
+// a later configuration, none has committed a write or served a read. A majority is not enough, because a chain can go on
+// from one member.
+//
+// A new chain or a forced start can begin on any live store. So the nodes of all live stores must answer too.
+func (f *Findings) Awaited() (out []Awaited) {
+	needed := map[chain.StoreID]int{}
+	for _, c := range f.configs {
+		for id := range storesOf(&c) {
+			needed[id]++
+		}
+	}
+	records := map[chain.StoreID]chain.Store{}
+	for _, s := range f.newest.Stores {
+		records[s.ID] = s
+		if _, ok := needed[s.ID]; !ok && s.State == chain.StoreLive && !f.hasAnswered(s.Node) {
+			needed[s.ID] = 0
+		}
+	}
+	for _, id := range sortedIDs(needed) {
+		if s := records[id]; f.answered[id] == nil && !f.replaced[id] {
+			out = append(out, Awaited{Store: id, Node: s.Node, Host: s.Domain[2], Disk: s.Domain[3], NodeAnswers: f.hasAnswered(s.Node), Chains: needed[id]})
+		}
+	}
+	return out
+}
+
+func (f *Findings) hasAnswered(node chain.NodeID) bool {
+	return slices.ContainsFunc(f.surveys, func(s Survey) bool { return s.Node.ID == node || s.Node.ID.IsZero() })
+}
+
+// storesOf returns the stores of all replicas that a configuration names.
+func storesOf(c *chain.Config) map[chain.StoreID]bool {
+	stores := map[chain.StoreID]bool{}
+	for _, r := range slices.Concat(c.Serving, c.Syncing, c.Recoverable) {
+		stores[r.Store] = true
+	}
+	return stores
+}
+
+func sortedIDs[V any](m map[chain.ID128]V) []chain.ID128 {
+	return slices.SortedFunc(maps.Keys(m), func(a, b chain.ID128) int { return slices.Compare(a[:], b[:]) })
+}
