@@ -148,11 +148,11 @@ func (s subject) storesOutcome(before, st admin.Status, remove bool) (out outcom
 		case i < 0:
 			out.pending = name + " is unknown to the masters"
 		case st.Stores[i].Removed:
-			out.result += name + " is removed: it is safe to unplug its disk\n"
+			out.result += fmt.Sprintf("%s is removed: %s\n", name, unplugAdvice(st, old))
 		case st.Stores[i].Intent == "":
 			return out, errCancelled
 		case st.Stores[i].Drained && !remove:
-			out.result += fmt.Sprintf("%s is drained: it is safe to unplug its disk\n  if the disk does not come back: catena store remove %.8s\n", name, old.ID)
+			out.result += fmt.Sprintf("%s is drained: %s\n  to take it out of the cluster: catena store remove %.8s\n", name, unplugAdvice(st, old), old.ID)
 		case out.pending == "":
 			out.pending = fmt.Sprintf("store %.8s %s", old.ID, cmp.Or(storeNeededFor(st, st.Stores[i]), "is about to be removed"))
 		}
@@ -162,20 +162,49 @@ func (s subject) storesOutcome(before, st admin.Status, remove bool) (out outcom
 
 func nodeOutcome(old admin.Node, st admin.Status, remove bool) (out outcome, err error) {
 	i := slices.IndexFunc(st.Nodes, func(n admin.Node) bool { return n.ID == old.ID })
-	switch name := "node " + nodeName(old); {
+	switch {
 	case i < 0:
-		out.result = name + " is removed: it is safe to switch it off\n"
+		out.result = removedNodeText(st, old)
 	case st.Nodes[i].Intent == "":
 		return out, errCancelled
 	case st.Nodes[i].Drained && !remove:
-		out.result = fmt.Sprintf("%s is drained: it is safe to switch it off\n  if it does not come back: catena node remove %.8s\n", name, old.ID)
+		out.result = fmt.Sprintf("node %s is drained: %s\n  to take it out of the cluster: catena node remove %.8s\n", nodeName(old), switchOffAdvice(st, old), old.ID)
 	default:
 		out.pending = fmt.Sprintf("node %.8s %s", old.ID, cmp.Or(nodeNeededFor(st, st.Nodes[i]), "is about to be removed"))
 	}
-	if out.pending == "" && slices.Contains(old.Roles, "s3api") {
-		out.result += "  first send its S3 clients to other nodes\n"
-	}
 	return out, nil
+}
+
+func removedNodeText(st admin.Status, n admin.Node) string {
+	n.Alive = false // it stops by itself
+	return fmt.Sprintf("node %s is removed: %s\n  if it runs, it deletes its data and stops; disable its service\n", nodeName(n), switchOffAdvice(st, n))
+}
+
+// unplugAdvice says whether the disk of a drained or removed store may go. Other stores may share it.
+func unplugAdvice(st admin.Status, s admin.Store) string {
+	var others []string
+	for _, o := range st.Stores {
+		isNeeded := o.ID != s.ID && o.State != "replaced" && !o.Drained
+		if isNeeded && o.Host == s.Host && o.Space != nil && s.Space != nil && o.Space.Device != "" && wholeDisk(o.Space) == wholeDisk(s.Space) {
+			others = append(others, o.Path)
+		}
+	}
+	if len(others) > 0 {
+		return "its directory is no longer needed, but keep its disk, which also has " + strings.Join(others, ", ")
+	}
+	return "it is safe to unplug its disk"
+}
+
+// switchOffAdvice says whether the host of a drained or removed node may go. Other nodes may share it.
+func switchOffAdvice(st admin.Status, n admin.Node) string {
+	text := "it is safe to switch off its host"
+	if i := slices.IndexFunc(st.Nodes, func(o admin.Node) bool { return o.ID != n.ID && o.Host == n.Host && o.Alive && !o.Drained }); i >= 0 {
+		text = fmt.Sprintf("it is no longer needed, but keep its host, which also runs node %.8s", st.Nodes[i].ID)
+	}
+	if n.Alive && slices.Contains(n.Roles, "s3api") {
+		text += "; it still serves S3, so first send its clients elsewhere"
+	}
+	return text
 }
 
 // storeNeededFor returns why the cluster still needs a store, as the end of a sentence, or "" if it does not.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"os/signal"
+	"slices"
 	"syscall"
 	"time"
 
@@ -57,6 +58,12 @@ func (srv *server) checkRecorded() error {
 		return errors.New("the masters have not recorded this node yet")
 	}
 	return nil
+}
+
+// isRemoved reports whether the masters have removed this node from the cluster.
+func (srv *server) isRemoved() bool {
+	m := srv.Map()
+	return srv.network != nil && m != nil && slices.Contains(m.RemovedNodes, srv.network.Self.ID)
 }
 
 // NewToken implements admin.Cluster.

@@ -34,6 +34,9 @@ func (o *operator) Status(ctx context.Context) (admin.Status, error) {
 		return admin.Status{}, admin.ErrUnavailable
 	}
 	st, views, err := srv.masterStatus(ctx)
+	if srv.isRemoved() {
+		err = admin.ErrRemoved
+	}
 	if err != nil {
 		return admin.Status{}, err
 	}

@@ -28,7 +28,16 @@ func (o *operator) Plan(ctx context.Context, in admin.PlanRequest) (admin.Plan, 
 	if err != nil {
 		return admin.Plan{}, operatorError(err)
 	}
-	return planOf(&f), nil
+	out := planOf(&f)
+	if len(f.Moves) == 0 {
+		return out, nil
+	}
+	// The change has been made, so the request must not fail for lack of an estimate.
+	if st, views, err := srv.masterStatus(ctx); err == nil {
+		e := srv.copySeconds(&f, &st, views)
+		out.Bytes, out.Seconds, out.Rate, out.Basis = e.Bytes, e.Seconds, e.Rate, string(e.Basis)
+	}
+	return out, nil
 }
 
 // proposalOf converts a valid request.
@@ -78,7 +87,7 @@ func planOf(f *state.Forecast) admin.Plan {
 // are in the same order.
 func addPlacement(out *admin.Status, st *master.Status) {
 	f := &st.Forecast
-	out.Moves, out.MoveBytes, out.Paused = len(f.Moves), f.Bytes, f.Paused
+	out.Paused = f.Paused
 	for i := range out.Stores {
 		a, s := &out.Stores[i], &st.Stores[i]
 		a.Zone, a.Rack, a.Class, a.Intent, a.Removed = s.Domain[0], s.Domain[1], s.Class, string(s.Intent), s.Removed

@@ -73,9 +73,4 @@ func formatTable(indent string, rows [][]string) string {
 }
 
 // countOf returns a number with a noun whose plural ends in s.
-func countOf(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
-}
+func countOf(n int, noun string) string { return countText(int64(n), noun, noun+"s") }

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -86,7 +87,19 @@ func (f *planFlags) run(ctx context.Context, prepare func(context.Context, admin
 		return err
 	}
 	_, err = f.flags.await(ctx, f.out, v.change.goal)
+	if errors.Is(err, admin.ErrRemoved) && v.change.request.Node == v.status.Node {
+		return printRemovedSelf(f.out, v.status)
+	}
 	return err
+}
+
+// printRemovedSelf prints that the node which has sent st was removed since.
+func printRemovedSelf(out *output, st admin.Status) error {
+	self, err := resolveNode(st, st.Node)
+	if err != nil {
+		return err
+	}
+	return out.text(removedNodeText(st, self))
 }
 
 // runFixed is run for a change that does not depend on the status.
@@ -243,6 +256,9 @@ func planWaitCommand(env environment) *cobra.Command {
 	flags, out := addAdminFlags(c, env), addOutput(c, env)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		st, err := flags.await(c.Context(), out, planFinished)
+		if errors.Is(err, admin.ErrRemoved) && st.Node != "" && !othersHaveIntent(st) {
+			err = printRemovedSelf(out, st)
+		}
 		if err != nil {
 			return err
 		}
@@ -251,13 +267,19 @@ func planWaitCommand(env environment) *cobra.Command {
 	return c
 }
 
+// othersHaveIntent reports whether anything is drained or removed besides the node that has sent st.
+func othersHaveIntent(st admin.Status) bool {
+	return slices.ContainsFunc(st.Stores, func(s admin.Store) bool { return s.Node != st.Node && s.Intent != "" && !s.Removed && !s.Drained }) ||
+		slices.ContainsFunc(st.Nodes, func(n admin.Node) bool { return n.ID != st.Node && n.Intent != "" && !n.Drained })
+}
+
 // planFinished is the goal that the masters have nothing left to do.
 func planFinished(st admin.Status) (out outcome, err error) {
 	for _, s := range st.Stores {
 		switch {
 		case s.Intent == "" || s.State == "replaced":
 		case s.Intent == admin.ActionDrain && s.Drained:
-			out.result += fmt.Sprintf("store %s is drained: it is safe to unplug its disk\n", storeName(st, s))
+			out.result += fmt.Sprintf("store %s is drained: %s\n", storeName(st, s), unplugAdvice(st, s))
 		default:
 			out.pending = fmt.Sprintf("store %.8s %s", s.ID, cmp.Or(storeNeededFor(st, s), "is about to be removed"))
 		}
@@ -266,17 +288,17 @@ func planFinished(st admin.Status) (out outcome, err error) {
 		switch {
 		case n.Intent == "":
 		case n.Intent == admin.ActionDrain && n.Drained:
-			out.result += fmt.Sprintf("node %s is drained: it is safe to switch it off\n", nodeName(n))
+			out.result += fmt.Sprintf("node %s is drained: %s\n", nodeName(n), switchOffAdvice(st, n))
 		default:
 			out.pending = fmt.Sprintf("node %.8s %s", n.ID, cmp.Or(nodeNeededFor(st, n), "is about to be removed"))
 		}
 	}
 	switch {
 	case out.pending != "":
+	case movesLeft(st) > 0 || st.Above > 0: // a chain counts as below the factor for a moment while it changes
+		out.pending = "replicas are being copied"
 	case st.Below > 0:
 		out.pending = missingCopies(st)
-	case st.Moves > 0 || st.Above > 0:
-		out.pending = "replicas are moving"
 	case st.VotersReady != st.VotersWanted:
 		out.pending = fmt.Sprintf("%d of %d voters are ready", st.VotersReady, st.VotersWanted)
 	}

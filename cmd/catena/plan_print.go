@@ -40,6 +40,9 @@ func (v *planView) String() string {
 	if tail := v.notes() + v.nextSteps(); tail != "" {
 		parts = append(parts, tail)
 	}
+	if v.waits {
+		parts = append(parts, "") // sets off the progress and the result
+	}
 	return strings.Join(parts, "\n")
 }
 
@@ -57,8 +60,8 @@ func (v *planView) summary() string {
 			text += fmt.Sprintf(" (%d running)", n)
 		}
 		text += fmt.Sprintf(", %s to copy", formatObjectSize(p.Bytes))
-		if p.Seconds > 0 {
-			text += ", about " + aboutTime(p.Seconds)
+		if p.Basis != "" {
+			text += ": " + estimateText(p.Seconds, &admin.Copies{Rate: p.Rate, Basis: p.Basis})
 		}
 	}
 	if p.NewChains > 0 {

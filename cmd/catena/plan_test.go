@@ -45,6 +45,15 @@ type plannedCluster struct {
 	without  []chain.NodeID
 	// after, if set, changes the status when a request is carried out.
 	after func(*admin.Status)
+	// isRemoved makes the node answer like one that has left the cluster.
+	isRemoved bool
+}
+
+func (c *plannedCluster) Status(context.Context) (admin.Status, error) {
+	if c.isRemoved {
+		return admin.Status{}, admin.ErrRemoved
+	}
+	return c.st, nil
 }
 
 func (c *plannedCluster) Plan(_ context.Context, in admin.PlanRequest) (admin.Plan, error) {
@@ -67,7 +76,7 @@ func listenPlanned(t *testing.T) (c *plannedCluster, env []string, succeed func(
 			{Chain: 7, Kind: "data", From: fullID("aaaa2"), To: fullID("aaaa1"), Bytes: 9 << 30, Reason: "drain", Running: true},
 			{Chain: 12, Kind: "index", To: fullID("aaaa1"), Bytes: 1 << 30, Reason: "repair"},
 		},
-		Bytes: 10 << 30, Seconds: 180, Notes: []string{"host h1 gets \x1b[31mfull"}, Reverts: "use store aaaa2000 again",
+		Bytes: 10 << 30, Seconds: 180, Rate: 57 << 20, Basis: "assumed", Notes: []string{"host h1 gets \x1b[31mfull"}, Reverts: "use store aaaa2000 again",
 		Stores: []admin.PlannedStore{
 			{ID: fullID("aaaa1"), Capacity: 100 << 30, BytesNow: 20 << 30, BytesAfter: 30 << 30, ReplicasNow: 20, ReplicasAfter: 30},
 			{ID: fullID("d1bb"), Capacity: 100 << 30, BytesNow: 30 << 30, BytesAfter: 30 << 30, ReplicasNow: 30, ReplicasAfter: 30},
@@ -150,7 +159,7 @@ func TestPlanCommandsRejectWrongArguments(t *testing.T) {
 func TestPlanText(t *testing.T) {
 	c, _, succeed := listenPlanned(t)
 	require.Equal(t, `dry run of draining store aaaa2000 (h1:/d2)
-2 moves (1 running), 10.0GiB to copy, about 3 minutes
+2 moves (1 running), 10.0GiB to copy: about 3 minutes at an assumed 57MiB/s
 
   store     directory  capacity  replicas  data                use
   aaaa1000  h1:/d1     100.0GiB  20 -> 30  20.0GiB -> 30.0GiB  20% -> 30%
@@ -200,6 +209,31 @@ func TestRemoveWaitsAndSaysThatTheDiskMayGo(t *testing.T) {
 	}
 	require.Contains(t, succeed("store remove /d2 --wait"), "store aaaa2000 (h1:/d2) is removed: it is safe to unplug its disk\n")
 	require.True(t, json.Valid([]byte(succeed("store remove aaaa2 --wait --json"))))
+}
+
+func TestWaitSurvivesTheRemovalOfItsNode(t *testing.T) {
+	c, env, succeed := listenPlanned(t)
+	c.after = func(*admin.Status) { c.isRemoved = true }
+	require.Contains(t, succeed("node remove h1 --wait"), "node 11110000 (h1) is removed: it is safe to switch off its host\n")
+
+	c.isRemoved = false
+	code, out, errOut := command(t, env, "node", "remove", "h2", "--wait")
+	require.Equal(t, exitFailed, code)
+	require.NotContains(t, out, "safe", "another node was removed")
+	require.Contains(t, errOut, "ask another one")
+}
+
+// The advice used to be to unplug a disk that had other stores.
+func TestSharedHardwareMustStay(t *testing.T) {
+	st := twoHosts()
+	for i, device := range []string{"8:1", "8:1", "8:2"} {
+		st.Stores[i].Space = &admin.Space{Device: device, Disk: "8:0"}
+	}
+	require.Contains(t, unplugAdvice(st, st.Stores[2]), "keep its disk, which also has /d1")
+	require.Contains(t, unplugAdvice(st, st.Stores[1]), "safe to unplug", "the numbers of another host mean nothing")
+	require.Contains(t, switchOffAdvice(st, st.Nodes[1]), "safe to switch off its host; it still serves S3")
+	st.Nodes[0].Host = "h2"
+	require.Contains(t, switchOffAdvice(st, st.Nodes[1]), "keep its host, which also runs node 11110000")
 }
 
 func TestUpgradeWithoutANode(t *testing.T) {

@@ -91,7 +91,7 @@ func printStatus(w io.Writer, st admin.Status, all bool) error {
 	b.WriteString(missingDataAdvice(st.MissingReads))
 	printExpiry(&b, st.Expiry)
 	printPlan(&b, st)
-	if st.Paused {
+	if st.Paused && copiesIn(st).Stopped == 0 { // otherwise the summary says so
 		b.WriteString(pausedNote)
 	}
 	for _, f := range st.Forced {

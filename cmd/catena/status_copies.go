@@ -125,7 +125,7 @@ func estimateText(seconds int64, c *admin.Copies) string {
 	text := "about " + aboutTime(seconds)
 	switch repair.Basis(c.Basis) {
 	case repair.Stalled:
-		return "STALLED: a store has received nothing for half a minute; the list of chains below says what they wait for"
+		return "STALLED: a store has received nothing for half a minute; the chains in `catena status` say what they wait for"
 	case repair.Earlier:
 		text += fmt.Sprintf(" at %s/s, the rate of earlier copies", copySize(c.Rate))
 	case repair.Assumed:

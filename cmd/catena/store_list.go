@@ -82,7 +82,7 @@ func storeList(st admin.Status, stores []admin.Store) string {
 	text := formatTable("", rows)
 	for _, s := range stores {
 		if s.Drained {
-			text += fmt.Sprintf("store %.8s is drained: it is safe to unplug its disk\n", s.ID)
+			text += fmt.Sprintf("store %.8s is drained: %s\n", s.ID, unplugAdvice(st, s))
 		}
 	}
 	return text + listFooter(st)
@@ -102,7 +102,7 @@ func nodeList(st admin.Status) string {
 		}
 		rows = append(rows, slices.Concat([]string{n.ID[:8], n.Host, n.Address, strings.Join(n.Roles, ",")}, figures, []string{yesNo(n.Voter), nodeState(n)}))
 		if n.Drained {
-			notes += fmt.Sprintf("node %.8s is drained: it is safe to switch it off\n", n.ID)
+			notes += fmt.Sprintf("node %.8s is drained: %s\n", n.ID, switchOffAdvice(st, n))
 		}
 	}
 	return formatTable("", rows) + notes + listFooter(st)
@@ -115,8 +115,8 @@ func listFooter(st admin.Status) string {
 		return leaderlessNote
 	case st.Paused:
 		return pausedNote
-	case st.Moves > 0:
-		return countOf(st.Moves, "move") + " planned; see `catena plan`\n"
+	case movesLeft(st) > 0:
+		return countOf(movesLeft(st), "move") + " planned; see `catena plan`\n"
 	}
 	return ""
 }

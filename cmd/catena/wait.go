@@ -21,7 +21,7 @@ const (
 	silentLimit = 2 * time.Minute
 	// Work is blocked if it makes no progress for idleLimit while nothing is to be copied, or for stuckLimit otherwise.
 	idleLimit  = time.Minute
-	stuckLimit = 10 * time.Minute
+	stuckLimit = 5 * time.Minute
 )
 
 // goal judges a status. An error means that the goal cannot be reached any more.
@@ -69,9 +69,8 @@ type waiter struct {
 	heardAt time.Time
 	// advancedAt is when the work last made progress.
 	advancedAt time.Time
-	// mostBytes and mostMoves are the most work that was left at any time. The bar measures against them.
-	mostBytes int64
-	mostMoves int
+	// mostWork is the largest workLeft so far. The bar measures against it.
+	mostWork int64
 }
 
 // run returns nil once the goal is reached. If ctx has a deadline and that passes, the error says what is missing.
@@ -116,7 +115,7 @@ func (w *waiter) endedEarly(ctx context.Context) error {
 // noteSilence returns an error if the wait should end because of a failed request.
 func (w *waiter) noteSilence(err error) error {
 	// A server that has never responded is most likely at another address, or has other keys.
-	if w.last.Leader == "" && !errors.Is(err, admin.ErrUnavailable) {
+	if w.last.Leader == "" && !errors.Is(err, admin.ErrUnavailable) || errors.Is(err, admin.ErrRemoved) {
 		return err
 	}
 	if time.Since(w.heardAt) >= silentLimit {
@@ -130,7 +129,7 @@ func (w *waiter) noteSilence(err error) error {
 // noteStatus shows the progress in a status, and reports whether the goal is reached.
 func (w *waiter) noteStatus(st admin.Status) (done bool, err error) {
 	out, err := w.goal(st)
-	if out.pending != w.outcome.pending || st.Moves < w.last.Moves || st.MoveBytes < w.last.MoveBytes || awaitedStore(st) != nil {
+	if out.pending != w.outcome.pending || workLeft(st) < workLeft(w.last) || awaitedStore(st) != nil {
 		w.advancedAt = time.Now()
 	}
 	w.last, w.outcome, w.heardAt = st, out, time.Now()
@@ -146,18 +145,18 @@ func (w *waiter) noteStatus(st admin.Status) (done bool, err error) {
 
 // checkBlocked returns an error if the work cannot finish without the operator.
 func (w *waiter) checkBlocked() error {
-	st, limit := &w.last, idleLimit
+	st, limit := w.last, idleLimit
 	isLeaving := func(s admin.Store) bool { return s.Intent == admin.ActionRemove && !s.Removed }
-	if st.Paused && st.Below == 0 && (st.Moves > 0 || slices.ContainsFunc(st.Stores, isLeaving)) {
+	if st.Paused && st.Below == 0 && (movesLeft(st) > 0 || slices.ContainsFunc(st.Stores, isLeaving)) {
 		return errPaused
 	}
-	if st.Moves > 0 || slices.ContainsFunc(st.Trouble, func(c admin.Chain) bool { return len(c.Syncing) > 0 }) {
+	if movesLeft(st) > 0 || slices.ContainsFunc(st.Trouble, func(c admin.Chain) bool { return len(c.Syncing) > 0 }) {
 		limit = stuckLimit
 	}
 	if time.Since(w.advancedAt) < limit {
 		return nil
 	}
-	text := fmt.Sprintf("the work is blocked: %s, and nothing has changed for %s", w.outcome.pending, aboutTime(int64(limit.Seconds())))
+	text := fmt.Sprintf("the work is blocked: %s, and nothing has changed for %s", w.outcome.pending, countOf(int(limit.Minutes()), "minute"))
 	for _, note := range st.PlanNotes {
 		text += "\n  " + note
 	}
@@ -173,22 +172,40 @@ func awaitedStore(st admin.Status) *admin.Store {
 }
 
 func (w *waiter) show() {
-	st, text := &w.last, w.outcome.pending
-	w.mostBytes, w.mostMoves = max(w.mostBytes, st.MoveBytes), max(w.mostMoves, st.Moves)
-	if s := awaitedStore(*st); s != nil {
+	st, text := w.last, w.outcome.pending
+	if s := awaitedStore(st); s != nil {
 		text += fmt.Sprintf("; the masters wait for store %.8s until %s", s.ID, s.WaitedUntil.Format(time.RFC3339))
 	}
-	if st.Moves == 0 {
+	left := workLeft(st)
+	if left == 0 {
 		w.progress.show(text)
 		return
 	}
-	left := float64(st.Moves) / float64(w.mostMoves)
-	if w.mostBytes > 0 {
-		left = float64(st.MoveBytes) / float64(w.mostBytes)
-	}
-	work := fmt.Sprintf("%s in %s left", formatObjectSize(st.MoveBytes), countOf(st.Moves, "move"))
+	eta := "stalled"
 	if st.CopySeconds > 0 {
-		work += ", about " + aboutTime(st.CopySeconds)
+		eta = "about " + aboutTime(st.CopySeconds)
 	}
-	w.progress.showBar(min(1-left, 0.99), work+"; "+text)
+	w.mostWork = max(w.mostWork, left)
+	w.progress.showBar(1-float64(left)/float64(w.mostWork), fmt.Sprintf("%s left, %s; %s", formatObjectSize(st.Copies.BytesLeft), eta, text))
+}
+
+// copiesIn returns the copies that the masters will make, or the zero value if there are none.
+func copiesIn(st admin.Status) admin.Copies {
+	if st.Copies == nil {
+		return admin.Copies{}
+	}
+	return *st.Copies
+}
+
+// movesLeft returns the number of all copies in the plan.
+func movesLeft(st admin.Status) int {
+	c := copiesIn(st)
+	return c.Repairs + c.Moves + c.Stopped
+}
+
+// workLeft measures the copies that are not stopped, in bytes. Each counts a little more, so that empty chains move the bar too.
+func workLeft(st admin.Status) int64 {
+	const perCopy = 1 << 20
+	c := copiesIn(st)
+	return c.BytesLeft + perCopy*int64(c.Repairs+c.Moves)
 }

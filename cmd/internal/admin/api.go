@@ -26,7 +26,7 @@ const (
 )
 
 // Cluster is what the API shows and controls. Its methods may be called from any
-// goroutine. They return a *Refusal, ErrUnavailable, or an unexpected error.
+// goroutine. They return a *Refusal, ErrUnavailable, ErrRemoved, or an unexpected error.
 type Cluster interface {
 	Status(context.Context) (Status, error)
 	// PreviewFactor returns what a new factor would change. It leaves Effects empty.
@@ -45,6 +45,9 @@ type Cluster interface {
 
 // ErrUnavailable is returned if the masters have no leader. A retry may succeed.
 var ErrUnavailable = errors.New("the masters have no leader: try again in a moment")
+
+// ErrRemoved is returned instead of the status by a node that has left the cluster.
+var ErrRemoved = errors.New("this node was removed from the cluster: ask another one")
 
 // Refusal is the error for a valid request that the cluster refuses.
 type Refusal struct{ Reason string }
@@ -173,6 +176,8 @@ func (a *API) problemOf(err error) *problem {
 		return p
 	case errors.As(err, &refusal):
 		return &problem{http.StatusConflict, Problem{"refused", refusal.Reason}}
+	case errors.Is(err, ErrRemoved):
+		return &problem{http.StatusGone, Problem{"removed", err.Error()}}
 	case errors.Is(err, ErrUnavailable), errors.Is(err, context.DeadlineExceeded):
 		return &problem{http.StatusServiceUnavailable, Problem{"unavailable", err.Error()}}
 	}

@@ -104,6 +104,8 @@ func responseError(path string, status int, response []byte) error {
 	switch p.Code {
 	case "refused":
 		return &Refusal{p.Message}
+	case "removed":
+		return ErrRemoved
 	case "unavailable":
 		if path == PathUsage || path == PathRewind { // these need chains, not masters
 			return Temporary(errors.New(p.Message))

@@ -62,6 +62,9 @@ type Plan struct {
 	// Bytes is what the moves still have to copy, and Seconds about how long that takes. Seconds is 0 if it is unknown.
 	Bytes   int64 `json:"bytes"`
 	Seconds int64 `json:"seconds,omitempty"`
+	// Rate and Basis are as in Copies.
+	Rate  int64  `json:"bytes_per_second,omitempty"`
+	Basis string `json:"basis,omitempty"`
 	// NewChains is the number of data chains that will be added.
 	NewChains int            `json:"new_chains"`
 	Stores    []PlannedStore `json:"stores"`

@@ -83,9 +83,6 @@ type Status struct {
 	// PlanNotes explain why no replicas move, although some stores have fewer than others or are
 	// nearly full.
 	PlanNotes []string `json:"plan_notes,omitempty"`
-	// Moves and MoveBytes are the number of moves in the Plan of POST /v1/plan, and what they still have to copy.
-	Moves     int   `json:"moves_left,omitempty"`
-	MoveBytes int64 `json:"move_bytes_left,omitempty"`
 	// Paused is set while an operator has stopped the moves.
 	Paused bool `json:"paused,omitempty"`
 	// Forced has all forced starts.
@@ -417,7 +414,7 @@ type ForceResponse struct {
 // Problem is the response to a request that failed.
 type Problem struct {
 	// Code is for programs: unauthorized, bad_request, not_found,
-	// method_not_allowed, too_large, refused, unavailable, internal.
+	// method_not_allowed, too_large, refused, removed, unavailable, internal.
 	Code string `json:"code"`
 	// Message is for people.
 	Message string `json:"message"`

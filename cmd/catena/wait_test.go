@@ -1,0 +1,152 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"catena/cmd/internal/admin"
+)
+
+// waitScript changes the status of a cluster that drains h1:/d2, or fails the request. It gets the time since the start.
+type waitScript func(st *admin.Status, elapsed time.Duration) error
+
+// waitResult is how a wait has ended.
+type waitResult struct {
+	err           error
+	took          time.Duration
+	result, shown string
+}
+
+// waitForDrain waits for the drain of h1:/d2 with a simulated clock. Ctrl-C comes after 7 minutes.
+func waitForDrain(t *testing.T, isTerminal bool, script waitScript) (r waitResult) {
+	synctest.Test(t, func(t *testing.T) {
+		var shown strings.Builder
+		start, before := time.Now(), twoHosts()
+		w := waiter{
+			goal: subject{stores: before.Stores[2:3]}.goal(before, false), progress: newProgress(environment{stderr: &shown, stderrIsTerminal: isTerminal}),
+			status: func(context.Context) (admin.Status, error) {
+				st := twoHosts()
+				st.Stores[2].Intent = admin.ActionDrain
+				err := script(&st, time.Since(start))
+				return st, err
+			},
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		defer time.AfterFunc(7*time.Minute+time.Millisecond, cancel).Stop()
+		r.err = w.run(ctx)
+		r.took, r.result, r.shown = time.Since(start), w.outcome.result, shown.String()
+	})
+	return r
+}
+
+// copyFor returns a script in which a single copy of 10 GiB takes the given time.
+func copyFor(total time.Duration) waitScript {
+	return func(st *admin.Status, elapsed time.Duration) error {
+		if left := total - elapsed; left > 0 {
+			st.Copies, st.CopySeconds = &admin.Copies{Moves: 1, BytesLeft: int64(left.Seconds() / total.Seconds() * (10 << 30))}, int64(left.Seconds())
+		} else {
+			st.Stores[2].Replicas, st.Stores[2].Drained = 0, true
+		}
+		return nil
+	}
+}
+
+func TestWaitShowsProgress(t *testing.T) {
+	r := waitForDrain(t, false, copyFor(6*time.Minute))
+	require.NoError(t, r.err)
+	require.Contains(t, r.result, "store aaaa2000 (h1:/d2) is drained: it is safe to unplug its disk\n")
+	require.Equal(t, int(r.took/progressEvery), strings.Count(r.shown, "\n"))
+	require.Contains(t, r.shown, "\n 49%  5.0GiB left, about 3 minutes; store aaaa2000 still has 10 replicas\n")
+	require.NotContains(t, r.shown, "\x1b")
+
+	r = waitForDrain(t, true, copyFor(time.Minute))
+	require.Contains(t, r.shown, "[#########...........]  49%  5.0GiB left")
+	require.NotContains(t, r.shown, "\n")
+	require.True(t, strings.HasSuffix(r.shown, eraseLine))
+}
+
+func TestWaitSurvivesAnElectionAndARestart(t *testing.T) {
+	r := waitForDrain(t, false, func(st *admin.Status, elapsed time.Duration) error {
+		switch elapsed / time.Minute {
+		case 0: // a node without a leader knows no intent
+			st.Leader, st.Stores[2].Intent = "", ""
+		case 2:
+			return errors.New("connection refused")
+		}
+		return copyFor(5*time.Minute)(st, elapsed)
+	})
+	require.NoError(t, r.err)
+	require.Equal(t, 5*time.Minute, r.took)
+}
+
+func TestWaitEndsWithAnError(t *testing.T) {
+	for _, tt := range []struct {
+		want   string
+		after  time.Duration
+		script waitScript
+	}{
+		{"blocked: store aaaa2000 still has 10 replicas, and nothing has changed for 1 minute\n  no room", idleLimit,
+			func(st *admin.Status, _ time.Duration) error { st.PlanNotes = []string{"no room"}; return nil }},
+		{"blocked", stuckLimit, func(st *admin.Status, _ time.Duration) error { return copyFor(time.Hour)(st, 0) }},
+		{"plan resume", 0, func(st *admin.Status, _ time.Duration) error {
+			st.Paused, st.Copies = true, &admin.Copies{Stopped: 1}
+			return nil
+		}},
+		{"cancelled or reverted", 0, func(st *admin.Status, _ time.Duration) error { st.Stores[2].Intent = ""; return nil }},
+		{"no status for 2 minutes", silentLimit, func(*admin.Status, time.Duration) error { return admin.ErrUnavailable }},
+		{"wrong keys", 0, func(*admin.Status, time.Duration) error { return errors.New("wrong keys") }},
+		{"the cluster continues the work", 7 * time.Minute, copyFor(2 * time.Hour)},
+		{"the cluster continues the work", 7 * time.Minute, // not blocked: the masters will act
+			func(st *admin.Status, _ time.Duration) error {
+				st.Stores[1].WaitedUntil = time.Now().Add(time.Minute)
+				return nil
+			}},
+	} {
+		r := waitForDrain(t, false, tt.script)
+		require.ErrorContains(t, r.err, tt.want)
+		require.Equal(t, tt.after, r.took.Truncate(time.Second), tt.want)
+	}
+}
+
+func TestStoreIsNeededUntilNothingDependsOnIt(t *testing.T) {
+	for want, change := range map[string]func(*admin.Status, *admin.Store){
+		"":                                    func(*admin.Status, *admin.Store) {},
+		"waits for a leader of the masters":   func(st *admin.Status, _ *admin.Store) { st.Leader = "" },
+		"still has 1 replica":                 func(_ *admin.Status, s *admin.Store) { s.Replicas = 1 },
+		"still has the only copy of 2 chains": func(_ *admin.Status, s *admin.Store) { s.OnlyCopy = 2 },
+		"still has a voter":                   func(st *admin.Status, s *admin.Store) { st.Masters[0].Store = s.ID },
+		"still has to delete 1 moved replica": func(_ *admin.Status, s *admin.Store) { s.Leftover = 1 },
+		"waits until all voters are ready":    func(st *admin.Status, _ *admin.Store) { st.VotersWanted = 3 },
+
+		"is kept while 4 of 30 chains lack a copy": func(st *admin.Status, s *admin.Store) { s.State, s.Leftover, st.Below = "absent", 4, 4 },
+	} {
+		st := twoHosts()
+		st.Stores[1].Replicas = 0
+		change(&st, &st.Stores[1])
+		require.Equal(t, want, storeNeededFor(st, st.Stores[1]))
+		require.Equal(t, want, nodeNeededFor(st, st.Nodes[1]))
+	}
+}
+
+func TestPlanIsFinishedWhenNothingIsLeft(t *testing.T) {
+	for want, change := range map[string]func(*admin.Status){
+		"":                                      func(*admin.Status) {},
+		"replicas are being copied":             func(st *admin.Status) { st.Copies, st.Below = &admin.Copies{Moves: 1}, 1 },
+		"2 of 30 chains lack a copy":            func(st *admin.Status) { st.Below = 2 },
+		"1 of 3 voters are ready":               func(st *admin.Status) { st.VotersWanted = 3 },
+		"store aaaa2000 is about to be removed": func(st *admin.Status) { s := &st.Stores[2]; s.Intent, s.Drained, s.Replicas = "remove", true, 0 },
+		"node 22220000 still has 30 replicas":   func(st *admin.Status) { st.Nodes[1].Intent = "drain" },
+	} {
+		st := twoHosts()
+		change(&st)
+		out, err := planFinished(st)
+		require.NoError(t, err)
+		require.Equal(t, want, out.pending)
+	}
+}
