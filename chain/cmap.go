@@ -71,7 +71,7 @@ const FeatureVersions = 8
 type Map struct {
 	Cluster ClusterID `json:"cluster"`
 	// Version is the log index of the latest change. Of two maps, the one with the higher version
-	// is current.
+	// is current. It also has the masters' recovery number: see RecoveryOf.
 	Version uint64 `json:"version"`
 	// Feature is the active feature level. Nothing that needs a higher one may be sent or written.
 	Feature uint32 `json:"feature"`

@@ -87,10 +87,11 @@ func (s *Server) Works() bool {
 	return s.leader() != nil || slices.ContainsFunc(s.liveVoters(), func(v *voter) bool { return s.isLocal(v) && s.hasQuorum(v) })
 }
 
-// Backup returns the newest state that this process knows, or nil if it has no voter with a state. It needs no leader.
+// Backup returns the newest state that this process knows, or nil if there is none. It needs no leader, because any committed
+// state will do.
 func (s *Server) Backup() *state.State {
 	st := s.newest()
-	if st == nil || len(s.liveVoters()) == 0 {
+	if st == nil {
 		return nil
 	}
 	st = st.Clone()

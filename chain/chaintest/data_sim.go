@@ -28,6 +28,8 @@ type DataOptions struct {
 	TraceLines int
 	// Rollback allows disks to be restored from older images.
 	Rollback bool
+	// Restores is Master.Restores.
+	Restores bool
 }
 
 // DataResult is the result of a run.
@@ -156,6 +158,7 @@ func newDataSim(seed uint64, opt DataOptions) *dataSim {
 		first = append(first, n.id)
 	}
 	s.master = NewMaster(NewChain(chain.KindData, opt.Factor, opt.MinAck, first...))
+	s.master.Restores = opt.Restores
 	s.onNewConfig()
 	return s
 }

@@ -18,6 +18,8 @@ type IndexOptions struct {
 	FaultTime int64
 	// Rollback allows disks to be restored from older images.
 	Rollback bool
+	// Restores is Master.Restores.
+	Restores bool
 }
 
 // Result is the result of a run. Err is nil if every invariant held.
@@ -190,6 +192,7 @@ func (c *indexCluster) begin(o IndexOptions) {
 		c.planner.incarnation[i] = 1
 	}
 	c.master = NewMaster(NewChain(chain.KindIndex, c.opt.Factor, c.opt.MinAck, first...))
+	c.master.Restores = o.Restores
 	c.callsLeft = o.Ops
 	if o.Ops == 0 {
 		c.callsLeft = 80

@@ -13,6 +13,8 @@ type Master struct {
 	Config chain.Config
 	// History contains every configuration, oldest first.
 	History []chain.Config
+	// Restores gives each configuration a higher recovery number and a lower N than the one before.
+	Restores bool
 }
 
 // NewMaster returns a master with a first configuration.
@@ -39,6 +41,9 @@ func (m *Master) commit(c chain.Config) {
 func (m *Master) next() chain.Config {
 	c := m.Config.Clone()
 	c.Prev, c.Epoch = c.Epoch, c.Epoch.Next()
+	if m.Restores {
+		c.Epoch = chain.Epoch{Recovery: c.Prev.Recovery + 1, N: 1<<20 - uint64(c.Prev.Recovery)}
+	}
 	return c
 }
 

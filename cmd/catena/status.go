@@ -190,7 +190,7 @@ func printMasters(b *strings.Builder, st admin.Status) {
 		b.WriteString("  THE SERVER CANNOT START AGAIN unless the files of most masters are in place")
 		if st.Unwritable < st.Chains {
 			b.WriteString("; if those may be lost for good, " +
-				"copy the objects that can still be read to another cluster before you stop it, whatever the advice below says")
+				"run `catena backup` and copy the objects that can still be read to another cluster before you stop it, whatever the advice below says")
 		}
 		b.WriteByte('\n')
 	}
