@@ -22,6 +22,8 @@
 // Cluster: audits, removals and repairs reach other nodes through Peers (peers.go). They ask
 // members what they have (member.go), and fetch copies that no neighbour has (remotecopy.go).
 //
+// Disks: a running node takes new disks and closes old ones (disks.go).
+//
 // Invariants:
 //   - Replicas communicate only through mailboxes, never by nested calls.
 //   - A store that fails or hangs affects only its own replicas.

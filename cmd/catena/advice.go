@@ -15,12 +15,15 @@ import (
 
 // The advice of `catena status` about a store explains what its state means and what to do.
 // Invariant: no advice empties a directory that may hold the last copy of a chain, or a voter that the masters need to
-// start. That stays true if an operator follows the advice about all stores at once, see replacements. None empties a
-// directory while the server runs, because its master would die, and the advice about the next store would depend on it.
+// start. That stays true if an operator follows the advice about all stores at once, see replacements. None empties the
+// directory of a store that works while the server runs.
 
 // absence holds the facts for the advice about a store that is away.
 type absence struct {
 	now time.Time
+	// id is the store. unwatched is set if its node would not notice an empty directory in its place.
+	id        chain.StoreID
+	unwatched bool
 	// complete is set if every chain has all its copies without the store.
 	// leaderless is set if no master leads, so that no chain can get a new copy.
 	// tooFewStores is set if fewer stores than the factor are left, so that no chain can have
@@ -79,7 +82,7 @@ func describeAbsence(a *admin.Store, away master.Away, c absence) {
 	}
 	path := cmp.Or(a.Path, "its directory")
 	if c.givenUp {
-		a.Next = fmt.Sprintf("its data cannot be used any more; stop the server, move everything in %s to another disk, so that it is empty, and start", path)
+		a.Next = fmt.Sprintf("its data cannot be used any more; %s", emptyAdvice(path))
 		return
 	}
 	var parts []string
@@ -190,7 +193,7 @@ func (c *absence) replaceAdvice(path string, broken bool) string {
 	case !c.found.IsZero() && !c.complete:
 		keep := fmt.Sprintf("keep the contents of %s until catena_master_chains_below_factor is 0", path)
 		if c.tooFewStores {
-			keep += "; if its own directory is lost for good, add an empty one to the others"
+			keep += "; if its own directory is lost for good, " + replaceCommand(c.id.String())
 		}
 		return keep
 	case c.damagedElsewhere && c.damaged && !c.rebuilt && !c.noIdentity:
@@ -206,11 +209,11 @@ func (c *absence) replaceAdvice(path string, broken bool) string {
 func (c *absence) replacement(path string, broken bool) string {
 	switch {
 	case !c.found.IsZero():
-		return "if it is lost for good, add an empty directory to the others"
+		return "if it is lost for good, " + replaceCommand(c.id.String())
 	case c.otherCluster:
-		return fmt.Sprintf("if it is lost for good, name an empty directory on another disk instead, and start once with --replace %s", path)
+		return "if it is lost for good, " + replaceCommand(c.id.String())
 	case c.hidden:
-		return fmt.Sprintf("if its data is lost for good, stop the server, and start once with --new-store %s: the mounted disk is filled from the other stores", path)
+		return fmt.Sprintf("if its data is lost for good, run `catena store replace %.8s %s --ignore-mounts`: the mounted disk is filled from the other stores", c.id, path)
 	case c.rebuilt:
 		return ""
 	case c.removed, c.olderCopy:
@@ -220,15 +223,30 @@ func (c *absence) replacement(path string, broken bool) string {
 	case c.damaged:
 		return emptyAdvice(path)
 	case c.unmounted:
-		return fmt.Sprintf("if it is lost for good, stop the server, mount an empty disk in its place, so that %s is an empty directory, and start", path)
+		return fmt.Sprintf("if it is lost for good, mount an empty disk in its place, so that %s is an empty directory: %s", path, filledAtOnce)
 	case c.used && !broken, c.denied:
 		return ""
+	case c.unwatched:
+		return "if it is lost for good, " + replaceCommand(c.id.String())
 	}
-	return "if it is lost for good, stop the server, and start with an empty directory in its place"
+	return fmt.Sprintf("if it is lost for good, put an empty directory in its place: %s; or %s", filledAtOnce, replaceCommand(c.id.String()))
+}
+
+// filledAtOnce says what happens to an empty directory in the place of a store that is down.
+const filledAtOnce = "it is filled from the other stores, without a restart"
+
+// replaceCommand returns how to replace a store by a directory at another path.
+func replaceCommand(id string) string {
+	return fmt.Sprintf("run `catena store replace %.8s DIR` with an empty directory on another disk", id)
+}
+
+// swapAdvice returns how to replace the disk of a store that works.
+func swapAdvice(s *admin.Store) string {
+	return fmt.Sprintf("%s, or stop the server, mount an empty disk at %s, and start: it is filled from the others", replaceCommand(s.ID), s.Path)
 }
 
 func emptyAdvice(path string) string {
-	return fmt.Sprintf("stop the server, move everything in %s to another disk, so that it is empty, and start: it is filled from the other stores", path)
+	return fmt.Sprintf("move everything in %s to another disk, so that it is empty: %s", path, filledAtOnce)
 }
 
 // masterAdvice returns the advice about a live store whose master is dead, or "" if there is none.
@@ -256,8 +274,8 @@ func masterAdvice(r *replacements, i int) string {
 	if why := r.whyKeep(i); why != "" {
 		return damaged + "do not empty or replace its directory yet: " + why
 	}
-	return damaged + fmt.Sprintf("stop the server, move everything in %s elsewhere, and start with the empty directory: "+
-		"store and master are filled from the others; keep the old files until catena_master_chains_below_factor is 0", path)
+	return damaged + fmt.Sprintf("%s, or stop the server, move everything in %s elsewhere, and start with the empty directory: "+
+		"store and master are filled from the others; keep the old files until catena_master_chains_below_factor is 0", replaceCommand(s.ID.String()), path)
 }
 
 // hangAdvice returns the advice about a live store whose disk hangs. awaited is set if the server waits for it,
@@ -289,7 +307,7 @@ func slowAdvice(r *replacements, i int) string {
 	if why := r.whyKeep(i); why != "" {
 		return check + "do not replace it yet: " + why
 	}
-	return check + fmt.Sprintf("if it is failing, stop the server, mount an empty disk at %s, and start: it is filled from the others; keep the old disk for a while", s.Path)
+	return check + "if it is failing, " + swapAdvice(s) + "; keep the old disk for a while"
 }
 
 // joinAdvice puts the more urgent advice before the other one. Either can be empty.

@@ -53,5 +53,5 @@ func withHost(advice, host string, needsJoin bool) string {
 // mentionsEmptyDir reports whether advice is about starting with an empty directory. It depends on the wording of the
 // other advice functions, which must use one of these phrases.
 func mentionsEmptyDir(advice string) bool {
-	return strings.Contains(advice, "an empty") || strings.Contains(advice, "is empty") || strings.Contains(advice, "the empty")
+	return strings.Contains(advice, "and start: it is filled") || strings.Contains(advice, "and start with the empty")
 }

@@ -30,7 +30,7 @@ func damageAdvice(r *replacements, i int) string {
 		if why := r.whyKeep(i); why != "" {
 			return advice + "; do not empty or replace its directory yet: " + why
 		}
-		return advice + fmt.Sprintf(", or stop the server, mount an empty disk at %s, and start: it is filled from the others", r.stores[i].Path)
+		return advice + ", or " + swapAdvice(&r.stores[i])
 	}
 	return fmt.Sprintf("%d of its chunks are damaged; they are replaced within seconds if another store has an intact copy; "+
 		"if this does not change, no store in use has one, and objects with these chunks may be unreadable: "+
@@ -51,8 +51,7 @@ func damagedReadsAdvice(r *replacements, i int) string {
 	if why := r.whyKeep(i); why != "" {
 		return advice + "do not replace this one yet: " + why
 	}
-	return advice + fmt.Sprintf("stop the server, mount an empty disk at %s, and start: it is filled from the others; "+
-		"keep the old disk for a while: they may have damage too", s.Path)
+	return advice + swapAdvice(s) + "; keep the old disk for a while: they may have damage too"
 }
 
 // missingDataAdvice returns the advice about objects whose data no store in use has, or "" if no read has found one.

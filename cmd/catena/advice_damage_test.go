@@ -32,7 +32,7 @@ func TestStatusNamesAStoreThatReturnedDamagedData(t *testing.T) {
 	told := srv.storesWith(&st, m)
 	const found = " reads found damaged data on its disk, and more may be damaged, because data is verified only when it is read; "
 	const first = "before this one is replaced, do not remove, empty or replace any other disk unless the advice about it says so: the others may have the only intact copies; "
-	replace := "stop the server, mount an empty disk at " + told[1].Path + ", and start: it is filled from the others; keep the old disk for a while: they may have damage too"
+	replace := replaceCommand(told[1].ID) + ", or stop the server, mount an empty disk at " + told[1].Path + ", and start: it is filled from the others; keep the old disk for a while: they may have damage too"
 	require.Equal(t, "24"+found+first+replace, told[1].Next)
 	require.Empty(t, told[0].Next+told[2].Next)
 	var b bytes.Buffer
@@ -67,7 +67,7 @@ func TestAdviceAboutTwoDamagedStoresAgrees(t *testing.T) {
 	}
 	const keep = "keep its directory unless its disk is lost for good"
 	unusable := next(absence{damaged: true})
-	require.Contains(t, unusable, "stop the server, move everything in /d3 to another disk, so that it is empty, and start")
+	require.Contains(t, unusable, "move everything in /d3 to another disk, so that it is empty")
 	require.NotContains(t, unusable, keep)
 	require.Contains(t, next(absence{damaged: true, rebuilt: true}), keep, "a restart brings its data back")
 	require.Contains(t, next(absence{}), keep)

@@ -43,7 +43,7 @@ func damageLog(st *master.Status, id chain.StoreID) {
 func emptied(stores []admin.Store) (out []string) {
 	for _, s := range stores {
 		if strings.Contains(s.Next, "and start with the empty directory") || strings.Contains(s.Next, "mount an empty disk at") ||
-			strings.Contains(s.Next, "so that it is empty, and start") {
+			strings.Contains(s.Next, "so that it is empty") {
 			out = append(out, s.ID)
 		}
 	}
@@ -168,7 +168,7 @@ func TestDiskOfAnotherClusterIsKept(t *testing.T) {
 	})
 	stop()
 	require.Contains(t, st.Stores[2].Next, dirs[2]+" has a store of another cluster: keep its contents; to bring this store back, start with its own disk there")
-	require.Contains(t, st.Stores[2].Next, "if it is lost for good, name an empty directory on another disk instead, and start once with --replace "+dirs[2])
+	require.Contains(t, st.Stores[2].Next, "if it is lost for good, "+replaceCommand(st.Stores[2].ID))
 	require.NotContains(t, st.Stores[2].Next, "in its place")
 
 	// The advice is followed.

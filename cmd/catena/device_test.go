@@ -35,4 +35,11 @@ func TestPartitionsAndVolumesBelongToTheirDisk(t *testing.T) {
 	for number, want := range map[string]string{"8:0": "8:0", "8:1": "8:0", "8:16": "8:16", "253:0": "8:0", "253:1": "8:0", "9:0": "9:0", "0:45": "0:45"} {
 		require.Equal(t, want, diskOf(sys, number), number)
 	}
+	for disk, rotational := range map[string]string{"sda": "0\n", "sdb": "1\n"} {
+		require.NoError(t, os.Mkdir(filepath.Join(root, disk, "queue"), 0o700))
+		require.NoError(t, os.WriteFile(filepath.Join(root, disk, "queue", "rotational"), []byte(rotational), 0o600))
+	}
+	for number, want := range map[string]bool{"253:1": true, "8:16": false, "0:45": false} {
+		require.Equal(t, want, isSSD(sys, diskOf(sys, number)), number)
+	}
 }

@@ -126,8 +126,8 @@ func (srv *server) fillDir(dir string) error {
 			return err
 		}
 	}
-	if made := srv.SelfSigned.Load(); made != nil {
-		if err := made.CopyTo(srv.Identity.FS(), dir); err != nil {
+	if srv.Config.TLSSelfSigned {
+		if err := srv.SelfSigned.Load().CopyTo(srv.Identity.FS(), dir); err != nil {
 			return err
 		}
 	}

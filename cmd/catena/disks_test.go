@@ -1,6 +1,16 @@
 package main
 
-import "catena/chain"
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"catena/chain"
+	"catena/cmd/internal/admin"
+	"catena/cmd/internal/identity"
+)
 
 func (d *dataDirs) setDevice(id chain.StoreID, on device) {
 	d.byStore.Store(id, dataDir{device: on, fs: d.get(id).fs})
@@ -10,4 +20,36 @@ func (d *dataDirs) forgetDevices() {
 	for id := range d.byStore.Range {
 		d.setDevice(id.(chain.StoreID), device{})
 	}
+}
+
+func TestSettingsDescribeTheStores(t *testing.T) {
+	srv, _ := newServer(t, 3, os.Stderr)
+	rec, use := srv.Identity.Record(), srv.Identity.Plan().Use
+	srv.Config.Zone, srv.Config.Rack, srv.Config.Host, srv.Config.Classes = "z", "r", "h", []string{use[1].Path + "=hdd"}
+	rec.Stores[1].Class, rec.Stores[2].Class = chain.ClassSSD, chain.ClassSSD
+	for i, want := range []string{chain.ClassSSD, "", chain.ClassSSD} {
+		srv.dirs.setDevice(use[i].Store, device{isSSD: i < 2})
+		n, _ := srv.describeStore(&rec, use[i])
+		require.Equal(t, [4]string{"z", "r", "h", use[i].Path}, n.Domain)
+		require.Equal(t, want, n.Class, "store %d", i)
+	}
+}
+
+// The directory may have been moved by mistake, and an operator must decide to go on without it.
+func TestOnlyCopyIsNotReplacedAutomatically(t *testing.T) {
+	root := t.TempDir()
+	dirs := []string{filepath.Join(root, "d1"), filepath.Join(root, "d2"), filepath.Join(root, "d3")}
+	srv, stop := startStores(t, quiet(), dirs...)
+	statusOnce(t, srv, func(st admin.Status) bool { return st.VotersReady == 3 && st.Chains > 0 && st.Below == 0 })
+	require.NoError(t, srv.Operator.SetFactor(t.Context(), 1))
+	statusOnce(t, srv, func(st admin.Status) bool { return st.Above == 0 && st.Below == 0 && st.Stores[2].OnlyCopy > 0 })
+	stop()
+	require.NoError(t, os.Rename(dirs[2], dirs[2]+".away"))
+	srv, stop = startStores(t, quiet(), dirs...)
+	defer stop()
+	statusOnce(t, srv, func(st admin.Status) bool { return st.Leader != "" && st.Stores[2].OnlyCopy > 0 })
+	require.NoError(t, os.Mkdir(dirs[2], 0o700))
+	lost := srv.Identity.Record().Stores[2]
+	require.ErrorContains(t, (&storeWatch{srv: srv, id: lost.ID}).replace(t.Context(), lost), "only copy")
+	require.NoFileExists(t, filepath.Join(dirs[2], identity.FileName))
 }

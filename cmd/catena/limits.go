@@ -24,7 +24,7 @@ import (
 type fileBudget struct {
 	// storeFiles bounds the open files of each store, connections those of S3.
 	storeFiles, connections int
-	// limit is the number of files that the process may open.
+	// limit is the number of files that the process may open. Only divideFiles sets it.
 	limit int
 }
 
@@ -54,7 +54,7 @@ func newFileBudget(limit, dirs, asked, cluster int) (fileBudget, error) {
 	}
 	free := limit - fixed
 	files := min(max(free/4/max(dirs, 1), store.MinOpenFiles), maxStoreFiles)
-	return fileBudget{storeFiles: files, connections: min(asked, free-dirs*files), limit: limit}, nil
+	return fileBudget{storeFiles: files, connections: min(asked, free-dirs*files)}, nil
 }
 
 // clusterFiles returns the descriptors to reserve for other nodes. Their number changes while the process runs, so they get an
@@ -77,7 +77,9 @@ func divideFiles(c config.Config, dirs int) (fileBudget, error) {
 	if c.HasNetwork() {
 		cluster = clusterFiles(limit)
 	}
-	return newFileBudget(limit, dirs, asked, cluster)
+	b, err := newFileBudget(limit, dirs, asked, cluster)
+	b.limit = limit
+	return b, err
 }
 
 // budgetFiles is like divideFiles, and warns if the limit is too low for the requested number of connections.

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 	"unicode"
@@ -25,6 +26,7 @@ import (
 	"catena/cmd/internal/identity"
 	"catena/cmd/internal/keys"
 	"catena/cmd/internal/lifecycle"
+	"catena/cmd/internal/tlsconf"
 )
 
 // command runs a command line with the given environment and a temporary state directory.
@@ -338,7 +340,7 @@ func TestTLSAndAdminAreParts(t *testing.T) {
 	c.Admin, c.TLSSelfSigned = ln.Addr().String(), true
 	require.NoError(t, ln.Close())
 	group := lifecycle.NewGroup(quiet())
-	conf, err := addTLS(serverConfig{Group: group, Log: quiet(), Config: c, Identity: set, Metrics: prometheus.NewRegistry()})
+	conf, err := addTLS(serverConfig{SelfSigned: &atomic.Pointer[tlsconf.Made]{}, Group: group, Log: quiet(), Config: c, Identity: set, Metrics: prometheus.NewRegistry()})
 	require.NoError(t, err)
 	ready := newReadiness()
 	require.NoError(t, addAdmin(group, admin.Config{

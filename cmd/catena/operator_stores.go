@@ -193,7 +193,7 @@ func (d *adviser) absenceOf(i int, plan *replacements) absence {
 		whyKeep:    plan.whyKeep(i),
 		otherFiles: otherFilesAdvice(a.Space, fullnessOf(onHost(d.stores, a.Host), a.Space, 0, nil).others),
 
-		otherCluster: lost.State == identity.OtherCluster,
+		otherCluster: lost.State == identity.OtherCluster, id: s.ID, unwatched: v.Unwatched,
 	}
 	c.damagedElsewhere = mostDamaged(d.stores) >= 0 || slices.ContainsFunc(d.stores, func(o admin.Store) bool { return o.Space != nil && o.Space.Damaged > 0 })
 	if c.silentNode = d.silentNode(s); c.silentNode != nil {

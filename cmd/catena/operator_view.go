@@ -53,6 +53,8 @@ type storeView struct {
 	Hidden, Refilled bool
 	// NeedsJoin is set if the node could not start with an empty directory in its place.
 	NeedsJoin bool
+	// Unwatched is set if the node does not look for an empty directory in its place.
+	Unwatched bool
 	// Space is nil if the disk does not respond. Free is like Space.Free, but negative if the reserve is short.
 	Space       *admin.Space
 	Free        int64
@@ -146,7 +148,7 @@ func (srv *server) storeViewOf(rec *identity.Record, s identity.Store, m diskSpa
 	v := storeView{
 		Path: s.Path, Used: slices.ContainsFunc(plan.Use, func(u identity.Use) bool { return u.Store == s.ID }),
 		Hidden: rec.IsHidden(s.ID), Refilled: srv.Node.Refilled(s.ID), NeedsJoin: rec.Shared && !srv.Identity.StartsWithout(s.ID),
-		Failure: failureOf(srv.Node.Failure(s.ID)),
+		Failure: failureOf(srv.Node.Failure(s.ID)), Unwatched: !srv.Identity.LooksAt(s.ID),
 	}
 	if lost, ok := plan.FindLost(s.ID); ok {
 		v.Lost, v.Path = lost, lost.Store.Path // another store may be at the recorded path now

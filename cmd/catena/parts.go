@@ -94,9 +94,6 @@ type server struct {
 // startMasters opens the voters in the data directories and reports missing stores to the
 // masters.
 func (srv *server) startMasters(context.Context) error {
-	for _, u := range storeDirs(srv.Identity.Plan()) {
-		srv.dirs.open(u, srv.fs)
-	}
 	cfg, err := srv.wiring()
 	if err != nil {
 		return err
@@ -174,6 +171,9 @@ func explainQuorum(err error, p identity.Plan) error {
 
 // wiring returns the configuration of all parts.
 func (srv *server) wiring() (wiring.Config, error) {
+	for _, u := range storeDirs(srv.Identity.Plan()) {
+		srv.dirs.open(u, srv.fs)
+	}
 	rec, c := srv.Identity.Record(), srv.Config
 	cfg := wiring.Config{
 		Clock: clock.System{}, QuarantineGrace: c.QuarantineGrace, Logger: srv.Log, Registerer: srv.Metrics,

@@ -116,7 +116,7 @@ func TestStatusOfARealServer(t *testing.T) {
 	require.WithinDuration(t, time.Now(), gone.AwaySince, 30*time.Second)
 	require.WithinDuration(t, gone.AwaySince.Add(10*time.Minute), gone.WaitedUntil, 2*time.Second)
 	require.Contains(t, gone.Next, "its chains lack a copy until it is back or a new store is added", "the factor is 3, and no other store can take the chains")
-	require.Contains(t, gone.Next, "to bring it back, start with "+dirs[2]+" as it was; if it is lost for good, stop the server, and start with an empty directory in its place")
+	require.Contains(t, gone.Next, "to bring it back, start with "+dirs[2]+" as it was; if it is lost for good, "+replaceCommand(gone.ID))
 	require.Nil(t, gone.Space)
 
 	starved := master.StoreStatus{Seen: "no room for its log", Away: &master.Away{}}
@@ -253,7 +253,7 @@ func TestALostDiskIsReplacedWhileAnotherIsDamaged(t *testing.T) {
 	require.NotContains(t, st.Stores[0].Reason, "\n", "status has one line for it")
 	require.Contains(t, st.Stores[0].Next, "do not empty or replace its directory yet: a start needs 2 of the 3 recorded masters")
 	require.Contains(t, st.Stores[1].Next, "it has the only working copy")
-	require.Contains(t, st.Stores[2].Next, "if it is lost for good, stop the server, and start with an empty directory in its place")
+	require.Contains(t, st.Stores[2].Next, "if it is lost for good, "+replaceCommand(st.Stores[2].ID))
 	stop()
 
 	require.NoError(t, os.Mkdir(dirs[2], 0o700))
@@ -273,7 +273,8 @@ func TestAdviceForAbsentStores(t *testing.T) {
 		asItWas   = "to bring it back, start with /d2 as it was; "
 		repair    = "to bring it back, repair or remount its disk and restart with /d2 as it is; "
 		isFull    = "its chains lack a copy until it is back or a new store is added: there are too few other stores; "
-		replace   = "if it is lost for good, stop the server, and start with an empty directory in its place"
+		command   = "run `catena store replace 00000000 DIR` with an empty directory on another disk"
+		replace   = "if it is lost for good, put an empty directory in its place: it is filled from the other stores, without a restart; or " + command
 		never     = "do not empty or replace its directory"
 	)
 	minute, hour := master.Away{For: time.Minute, WaitLeft: 9 * time.Minute}, master.Away{For: time.Hour}
@@ -285,7 +286,7 @@ func TestAdviceForAbsentStores(t *testing.T) {
 	}{
 		"waited for": {minute, absence{}, "its chains run with one copy fewer and wait for it until 2026-11-25T12:09:00Z" + afterWait + "; " + asItWas + replace},
 		"not mounted": {hour, absence{unmounted: true}, noLonger + "to bring it back, mount its disk and restart with /d2; " +
-			"if it is lost for good, stop the server, mount an empty disk in its place, so that /d2 is an empty directory, and start"},
+			"if it is lost for good, mount an empty disk in its place, so that /d2 is an empty directory: " + filledAtOnce},
 		"failed at the start":                           {minute, absence{dead: true}, "its disk may still have all its data, so its chains wait until 2026-11-25T12:09:00Z for a restart that can use it" + afterWait + "; " + repair + replace},
 		"waited for, and no other could take its place": {minute, absence{tooFewStores: true}, isFull + asItWas + replace},
 		"read-only": {hour, absence{readOnly: true}, noLonger + "to bring it back, make /d2 writable and restart; if its files belong to another user, give them to the server's user with chown -R; " +
@@ -294,17 +295,17 @@ func TestAdviceForAbsentStores(t *testing.T) {
 			"to bring it back, start with its own directory: /d2 has store ab000000; keep the contents of /d2 until catena_master_chains_below_factor is 0"},
 		"its old store is there, and nobody could take its place": {hour, absence{found: chain.StoreID{0xab}, tooFewStores: true}, isFull +
 			"to bring it back, start with its own directory: /d2 has store ab000000; keep the contents of /d2 until catena_master_chains_below_factor is 0; " +
-			"if its own directory is lost for good, add an empty one to the others"},
+			"if its own directory is lost for good, " + command},
 		"its old disk is mounted over it": {hour, absence{found: chain.StoreID{0xab}, hidden: true, tooFewStores: true}, isFull +
 			"to bring it back, stop the server, unmount the disk at /d2, and restart; keep the contents of that disk until catena_master_chains_below_factor is 0; " +
 			"after that, you can empty it, copy the store to it, and mount it again"},
 		"an empty disk is mounted over it": {hour, absence{hidden: true}, noLonger +
 			"to bring it back, stop the server, unmount the disk at /d2, and restart; " +
-			"if its data is lost for good, stop the server, and start once with --new-store /d2: the mounted disk is filled from the other stores"},
+			"if its data is lost for good, run `catena store replace 00000000 /d2 --ignore-mounts`: the mounted disk is filled from the other stores"},
 		"an empty disk is mounted over the only copy": {hour, absence{hidden: true, onlyCopy: 3}, "it may have the only copy of 3 chains, which are down without it; " +
 			"to bring it back, stop the server, unmount the disk at /d2, and restart; " + never + "; if it is lost for good, the list of chains says whether `catena force` can start them from other replicas, or which data is lost"},
 		"its directory has another store, and it is not needed": {hour, absence{found: chain.StoreID{0xab}, complete: true}, notMissed +
-			"to bring it back, start with its own directory: /d2 has store ab000000; if it is lost for good, add an empty directory to the others"},
+			"to bring it back, start with its own directory: /d2 has store ab000000; if it is lost for good, " + command},
 		"of another user": {broken, absence{used: true, denied: true}, noLonger +
 			"to bring it back, give /d2 and all files in it to the server's user with chown -R, and restart"},
 		"no longer":                 {hour, absence{}, noLonger + asItWas + replace},
@@ -315,7 +316,7 @@ func TestAdviceForAbsentStores(t *testing.T) {
 		"broken":                    {broken, absence{used: true}, noLonger + repair + replace},
 		"broken, nearly full":       {broken, absence{used: true, full: true}, noLonger + repair + replace},
 		"damaged": {broken, absence{used: true, damaged: true}, noLonger + "its data is damaged, so a restart does not bring it back; " +
-			"stop the server, move everything in /d2 to another disk, so that it is empty, and start: it is filled from the other stores"},
+			"move everything in /d2 to another disk, so that it is empty: " + filledAtOnce},
 		"damaged index, full disk": {broken, absence{used: true, damaged: true, rebuilt: true, full: true}, noLonger + "its index is damaged; " +
 			"to bring it back, free enough space on its disk for a second copy of the index, and restart the server: it rebuilds the index from the store's log"},
 		"the only copy": {broken, absence{onlyCopy: 3, whyKeep: "x"}, "it may have the only copy of 3 chains, which are down without it; " + repair + never +
@@ -375,7 +376,7 @@ func TestAdviceForDamagedChunksOnAFullStore(t *testing.T) {
 	m.space[st.Stores[1].ID] = store.Stats{Damaged: 2}
 	told := srv.storesWith(&st, m)[1]
 	const full = "2 of its chunks are damaged, and cannot be repaired while it is full; other stores may have intact copies; make room on its disk"
-	require.Equal(t, full+", or stop the server, mount an empty disk at "+told.Path+", and start: it is filled from the others", told.Next)
+	require.Equal(t, full+", or "+replaceCommand(told.ID)+", or stop the server, mount an empty disk at "+told.Path+", and start: it is filled from the others", told.Next)
 	st.BelowFactor = 4
 	require.Equal(t, full+"; do not empty or replace its directory yet: wait until all chains have all their copies, which 4 of them lack", srv.storesWith(&st, m)[1].Next)
 }
@@ -411,7 +412,7 @@ func TestAdviceForADamagedMaster(t *testing.T) {
 		change func(*master.Status, []admin.Store)
 		want   string
 	}{
-		"all is complete": {func(*master.Status, []admin.Store) {}, damaged + "stop the server, move everything in /d3 elsewhere, and start with the empty directory: " +
+		"all is complete": {func(*master.Status, []admin.Store) {}, damaged + replaceCommand(recorded[2].String()) + ", or stop the server, move everything in /d3 elsewhere, and start with the empty directory: " +
 			"store and master are filled from the others; keep the old files until catena_master_chains_below_factor is 0"},
 		"chains lack copies": {func(st *master.Status, _ []admin.Store) { st.BelowFactor = 4 }, wait + "wait until all chains have all their copies, which 4 of them lack"},
 		// Regression: the advice was to wait for copies that nothing created.
@@ -430,7 +431,7 @@ func TestAdviceForADamagedMaster(t *testing.T) {
 		"only stopped, and another directory votes": {func(st *master.Status, _ []admin.Store) { st.Voters[2].Damaged, st.VotersReady = false, 3 }, ""},
 		// With four directories, status used to advise nothing.
 		"another directory votes": {func(st *master.Status, _ []admin.Store) { st.VotersReady = 3 }, damaged + "another directory has taken its place, so this is not urgent; " +
-			"stop the server, move everything in /d3 elsewhere, and start with the empty directory: " +
+			replaceCommand(recorded[2].String()) + ", or stop the server, move everything in /d3 elsewhere, and start with the empty directory: " +
 			"store and master are filled from the others; keep the old files until catena_master_chains_below_factor is 0"},
 	} {
 		st := master.Status{Leader: recorded[0], VotersWanted: 3, VotersReady: 2}
@@ -554,7 +555,7 @@ func TestStatusOfSlowStores(t *testing.T) {
 	require.WithinDuration(t, time.Now().Add(-time.Hour), told[1].SlowSince, 30*time.Second)
 	effect := fmt.Sprintf("its disk is slow, so all writes to its %d chains are slow; ", slow.Replicas)
 	const check = "look for errors with dmesg and smartctl, and for other programs that use the disk; "
-	replace := "if it is failing, stop the server, mount an empty disk at " + told[1].Path + ", and start: it is filled from the others; keep the old disk for a while"
+	replace := "if it is failing, " + replaceCommand(told[1].ID) + ", or stop the server, mount an empty disk at " + told[1].Path + ", and start: it is filled from the others; keep the old disk for a while"
 	require.Equal(t, effect+check+replace, told[1].Next)
 	var b bytes.Buffer
 	require.NoError(t, printStatus(&b, admin.Status{Stores: told}, false))

@@ -70,6 +70,18 @@ func TestDisksChangeWithoutARestart(t *testing.T) {
 	require.NoError(t, b.Stop(30*time.Second))
 	b.start()
 	a.awaitDirs("b", b2)
+
+	// The node is removed.
+	a.must("node", "remove", "b", "--wait")
+	select {
+	case <-b.Done():
+	case <-time.After(time.Minute):
+		t.Fatal("the removed node does not end")
+	}
+	require.NoError(t, b.Stop(0), "exit code")
+	require.NoDirExists(t, filepath.Join(b2, "store"))
+	require.NoFileExists(t, filepath.Join(b2, "credentials"))
+	b.refuses("was removed from cluster")
 	objects.writeSome(a)
 	objects.readThrough(a)
 }

@@ -19,8 +19,8 @@ import (
 )
 
 // TestDirectoryIsRemovedWhileRunning removes one of three directories while the server runs. The
-// status reports its store as failed within seconds, and reads and writes continue. The server
-// writes nothing to an empty directory that is created at the same path, until a restart fills it.
+// status reports its store as failed within seconds, and reads and writes continue. An empty
+// directory at the same path is filled without a restart.
 func TestDirectoryIsRemovedWhileRunning(t *testing.T) {
 	bin, err := binary()
 	require.NoError(t, err)
@@ -62,17 +62,6 @@ func TestDirectoryIsRemovedWhileRunning(t *testing.T) {
 		require.NoError(t, o.put(), "%s", log)
 	}
 	o.readAll()
-	left, err := os.ReadDir(lost)
-	require.NoError(t, err)
-	require.Empty(t, left, "the server wrote to the new directory")
-
-	require.NoError(t, srv.Stop(30*time.Second), "%s", log)
-	left, err = os.ReadDir(lost)
-	require.NoError(t, err)
-	require.Empty(t, left, "the server wrote to the new directory when it stopped")
-	srv, err = harness.Start(t.Context(), opts)
-	require.NoError(t, err, "%s", log)
-	o.c = clientOf(t, srv)
 	for began = time.Now(); ; time.Sleep(200 * time.Millisecond) {
 		st := status(t, srv)
 		if st.Chains > 0 && st.Below == 0 && st.VotersReady == st.VotersWanted {
@@ -81,6 +70,9 @@ func TestDirectoryIsRemovedWhileRunning(t *testing.T) {
 		require.Less(t, time.Since(began), 60*time.Second, "the new directory is not filled: %+v\n%s", st, log)
 	}
 	require.Greater(t, onDisk(t, []string{lost}), int64(mib))
+	failed, err = srv.MetricSum(t.Context(), "catena_store_failed")
+	require.NoError(t, err)
+	require.Zero(t, failed, "the alert ends")
 	require.NoError(t, o.put())
 	o.readAll()
 }
@@ -118,7 +110,7 @@ func (o *goneObjects) readAll() {
 }
 
 // TestAdviceForTwoLostDirectories removes two of three directories. For one lost directory, status
-// advises a start with an empty directory. For two it must not, because a start needs the records of
+// advises an empty directory. For two it must not, because a start needs the records of
 // two masters.
 func TestAdviceForTwoLostDirectories(t *testing.T) {
 	bin, err := binary()
@@ -143,7 +135,7 @@ func TestAdviceForTwoLostDirectories(t *testing.T) {
 		}
 		out, err := operate(t, srv, "status")
 		require.NoError(t, err)
-		require.Equal(t, i == 0, strings.Contains(out, "start with an empty directory in its place"), out)
+		require.Equal(t, i == 0, strings.Contains(out, "put an empty directory in its place"), out)
 		require.Equal(t, i == 1, strings.Contains(out, "it has the only working copy of 45 chains: do not touch"), out)
 		require.Equal(t, i == 1, strings.Contains(out, "reads and writes of the objects in 13 of 13 tablets are down"), out)
 		require.Equal(t, 2*i, strings.Count(out, "do not empty or replace its directory yet: a start needs 2 of the 3 recorded masters"), out)

@@ -25,6 +25,7 @@ func wireTypes() map[string]reflect.Type {
 		"UpgradeResponse": reflect.TypeFor[UpgradeResponse](), "Expiry": reflect.TypeFor[Expiry](), "Copies": reflect.TypeFor[Copies](),
 		"Epoch": reflect.TypeFor[chain.Epoch](), "Forced": reflect.TypeFor[Forced](), "Problem": reflect.TypeFor[Problem](),
 		"FactorRequest": reflect.TypeFor[FactorRequest](), "FactorChange": reflect.TypeFor[FactorChange](),
+		"AddStoreRequest": reflect.TypeFor[AddStoreRequest](), "AddStoreResponse": reflect.TypeFor[AddStoreResponse](),
 		"ForceRequest": reflect.TypeFor[ForceRequest](), "ForceResponse": reflect.TypeFor[ForceResponse](),
 		"BackupResponse": reflect.TypeFor[BackupResponse](), "Restore": reflect.TypeFor[Restore](), "AwaitedStore": reflect.TypeFor[AwaitedStore](),
 		"GiveUpRequest": reflect.TypeFor[GiveUpRequest](), "GiveUpResponse": reflect.TypeFor[GiveUpResponse](),

@@ -28,6 +28,8 @@ func TestNetworkProblems(t *testing.T) {
 	for flags, want := range map[string]string{
 		"--listen=:9000 --s3=:9000":                   "already used by s3",
 		"--listen=:1 --advertise=[::]":                "wildcard",
+		"--class=/d1":                                 "not DIR=ssd",
+		"--rack=a\x1bb":                               "printable",
 		"--masters=4":                                 "not 3 or 5",
 		"--join=a@h1 --join=b@h2":                     "different ones",
 		"--join=@h1":                                  "token is empty",

@@ -12,6 +12,9 @@
 //   - lost: a store in the record that is neither present nor replaced.
 //   - replaced: a lost store that a new, empty one has replaced. It is never used again. If its
 //     DIR comes back, it is reported in a note and not changed.
+//   - added: a DIR that Set.Add has given to the running node. Starts use it like one from the
+//     command line.
+//   - removed: a store or node that the masters have removed. Its files are deleted.
 //   - formed: a record becomes formed at the end of the first start. Before that, nothing is
 //     served, so the next start can continue an interrupted first start.
 //   - shared: the cluster has other nodes. The voters in the record then only keep the record. They
@@ -53,6 +56,8 @@
 //     a node keeps its incarnation, because nothing could refill it.
 //   - DIRs that belonged to a shared node never found a cluster, unless Overrides allow it. An
 //     interrupted join can be repeated.
+//   - After a crash during Set.Add, the node has the new store or an empty DIR.
+//   - Files are deleted only under the lock of a DIR whose identity names the removed store.
 //   - Only one process at a time uses a directory. It holds a flock on the LOCK file.
 //
 // FORMAT.md describes the files.

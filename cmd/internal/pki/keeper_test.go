@@ -37,6 +37,39 @@ func TestRenewal(t *testing.T) {
 	})
 }
 
+func TestRemovedNodeGetsNoCertificate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		founder := c.start(found(t))
+		store := c.start(issued(t, founder.creds, 2, chain.RoleStore, time.Now()))
+		m := c.newMap(1, founder)
+		m.RemovedNodes = []chain.NodeID{store.self.Node}
+		founder.current.Store(m)
+		store.current.Store(m)
+		for service, request := range map[string][]byte{serviceRenew: store.creds.current.Load().cert.Raw, serviceRotate: publicKey(newKey())} {
+			_, err := store.call(t.Context(), founder.self.Node, service, request)
+			require.ErrorContains(t, err, "was removed", service)
+		}
+		_, err := c.join(founder, JoinConfig{Token: newToken(t, founder.creds, chain.AllRoles), Roles: chain.RoleStore, Previous: store.creds})
+		require.ErrorIs(t, err, ErrRefused)
+		require.ErrorContains(t, err, "was removed")
+	})
+}
+
+func TestCredentialsFollowTheDirectories(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newCluster(t).start(found(t))
+		synctest.Wait()
+		n.creds.SetDirs([]string{"new"})
+		require.NoError(t, n.fs.Remove("a/"+FileName))
+		time.Sleep(repairInterval + time.Second)
+		_, err := readState(n.fs, "new")
+		require.NoError(t, err)
+		_, err = readState(n.fs, "a")
+		require.Error(t, err)
+	})
+}
+
 func TestLostCopyIsRewrittenWhileRunning(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newCluster(t).start(found(t))
