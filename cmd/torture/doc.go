@@ -17,4 +17,6 @@
 //	go run ./cmd/torture -mode cluster -limit 20m -record
 //	go run ./cmd/torture -mode cluster -pairs leader-flapping+kill -rounds 1
 //	go run ./cmd/torture -mode failover -record
+//	go run ./cmd/torture -mode rolling -old-binary /path/to/catena -record
+//	go run ./cmd/torture -mode changes -scenarios add-host,rebuild -data 4096
 package main

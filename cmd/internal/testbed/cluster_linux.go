@@ -6,9 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -19,7 +17,7 @@ import (
 	"catena/cmd/internal/traffic"
 )
 
-// Config configures a Cluster. All fields but Args are required.
+// Config configures a Cluster. All fields but Args and DiskSize are required.
 type Config struct {
 	// Binary is the path of the catena binary.
 	Binary string
@@ -27,8 +25,10 @@ type Config struct {
 	Work string
 	// Logs is a directory that receives the output of each daemon, and the faults in harness.log.
 	Logs string
-	// Commands has the subcommand of each node. The first one founds the cluster.
-	Commands []string
+	// Nodes describes the nodes. The first one founds the cluster.
+	Nodes []Spec
+	// DiskSize is the size of a store's file system, whose file is sparse. The default is 6 GiB.
+	DiskSize int64
 	// Args are further arguments of every daemon.
 	Args []string
 }
@@ -50,6 +50,9 @@ type Cluster struct {
 	network   *harness.Network
 	transport *http.Transport
 	log       *os.File
+	// created and disks also have those that were retired or have failed.
+	created []*Node
+	disks   []*Disk
 	// filtering has the nodes that drop packets.
 	filtering []*Node
 }
@@ -79,8 +82,8 @@ func (c *Cluster) create(ctx context.Context) (err error) {
 	if err := unix.Mount("tmpfs", c.memDir(), "tmpfs", unix.MS_STRICTATIME, ""); err != nil {
 		return fmt.Errorf("testbed: mount %s: %w", c.memDir(), err)
 	}
-	for _, command := range c.cfg.Commands {
-		if err := c.addNode(ctx, command); err != nil {
+	for _, spec := range c.cfg.Nodes {
+		if _, err := c.AddNode(ctx, spec); err != nil {
 			return err
 		}
 	}
@@ -102,10 +105,10 @@ func (c *Cluster) Close(ctx context.Context) error {
 	c.killAll()
 	c.transport.CloseIdleConnections()
 	var errs []error
-	for _, n := range c.Nodes {
-		if n.disk != nil {
-			errs = append(errs, n.disk.Unmount(ctx))
-		}
+	for _, d := range c.disks {
+		errs = append(errs, d.Unmount(ctx))
+	}
+	for _, n := range c.created {
 		errs = append(errs, n.log.Close())
 	}
 	if c.network != nil {
@@ -116,12 +119,12 @@ func (c *Cluster) Close(ctx context.Context) error {
 
 // killAll suspends all daemons before it kills them, so that none reacts to the end of another.
 func (c *Cluster) killAll() {
-	for _, n := range c.Nodes {
+	for _, n := range c.created {
 		if p, err := n.running(); err == nil {
 			_ = unix.Kill(p.Pid(), unix.SIGSTOP) // it may just have ended
 		}
 	}
-	for _, n := range c.Nodes {
+	for _, n := range c.created {
 		if p := n.swap(nil); p != nil {
 			p.Kill()
 		}
@@ -143,46 +146,13 @@ func (c *Cluster) Found(ctx context.Context) error {
 
 // Grow joins the other nodes, and waits until every chain has three members.
 func (c *Cluster) Grow(ctx context.Context) error {
-	var token string
-	err := c.poll(ctx, "a token is created", time.Minute, func(ctx context.Context) (err error) {
-		token, err = c.createToken(ctx)
-		return err
-	})
-	if err != nil {
+	if err := c.Join(ctx, c.Nodes[1:]...); err != nil {
 		return err
 	}
-	for _, n := range c.Nodes[1:] {
-		n.join = token + "@" + c.Nodes[0].IP
-		if err := n.Start(); err != nil {
-			return err
-		}
-	}
-	for _, n := range c.Nodes {
-		if err := n.WaitReady(ctx); err != nil {
-			return err
-		}
-		if err := n.readIdentity(); err != nil {
-			return err
-		}
-	}
-	if err := c.poll(ctx, "the factor is set", time.Minute, c.setFactor); err != nil {
+	if err := c.Poll(ctx, "the factor is set", time.Minute, c.setFactor); err != nil {
 		return err
 	}
 	return c.WaitSettled(ctx)
-}
-
-func (c *Cluster) createToken(ctx context.Context) (string, error) {
-	first := c.Nodes[0]
-	args := first.Wrap(c.cfg.Binary, "token", "create", "--dir", first.dataDir(), "--admin", first.address(adminPort))
-	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
-	cmd.Env = []string{"CATENA_ACCESS_KEY=" + accessKey, "CATENA_SECRET_KEY=" + secretKey}
-	var stderr strings.Builder
-	cmd.Stderr = &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		return "", fmt.Errorf("%w: %s", err, &stderr)
-	}
-	return strings.TrimSpace(string(out)), nil
 }
 
 // setFactor raises the factor, since a cluster that began with one store has a factor of 1.
@@ -198,7 +168,7 @@ func (c *Cluster) setFactor(ctx context.Context) error {
 func (c *Cluster) MakeBuckets(ctx context.Context) error {
 	for i := range bucketCount {
 		name := fmt.Sprintf("bucket%02d", i)
-		err := c.poll(ctx, "a bucket is created", time.Minute, func(ctx context.Context) error { return c.Gateways()[0].MakeBucket(ctx, name) })
+		err := c.Poll(ctx, "a bucket is created", time.Minute, func(ctx context.Context) error { return c.Gateways()[0].MakeBucket(ctx, name) })
 		if err != nil {
 			return err
 		}

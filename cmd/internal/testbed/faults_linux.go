@@ -40,27 +40,24 @@ func (n *Node) Stop() error {
 	return nil
 }
 
-// CutPower discards all that the store has not synced, and kills the daemon. The disk is then mounted
+// CutPower discards all that the only store has not synced, and kills the daemon. The disk is then mounted
 // again.
 func (n *Node) CutPower(ctx context.Context) error {
 	if _, err := n.running(); err != nil {
 		return fmt.Errorf("testbed: power cut: %w", err)
 	}
 	n.c.Logf("cut the power of %s", n.Name)
-	p := n.swap(nil)
+	p, d := n.swap(nil), n.Disks[0]
 	// A host without power cannot report the errors of its disk to the masters.
-	err := errors.Join(syscall.Kill(p.Pid(), syscall.SIGSTOP), n.disk.PowerCut())
+	err := errors.Join(syscall.Kill(p.Pid(), syscall.SIGSTOP), d.cutPower())
 	p.Kill()
 	if err != nil {
 		return err
 	}
-	if os.WriteFile(n.path("disk/probe"), nil, 0o600) == nil {
-		return fmt.Errorf("%w: the disk of %s still works", ErrNotFired, n.Name)
-	}
-	if err := n.disk.Unmount(ctx); err != nil {
+	if err := d.loop.Unmount(ctx); err != nil {
 		return err
 	}
-	return n.disk.Remount(ctx)
+	return d.loop.Remount(ctx)
 }
 
 // Pause suspends the daemon with SIGSTOP for the given time.

@@ -2,20 +2,16 @@ package testbed
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"sync"
 	"time"
 
-	"catena/chain"
 	"catena/cmd/internal/admin"
-	"catena/cmd/internal/dirfile"
 	"catena/cmd/internal/harness"
 	"catena/cmd/internal/traffic"
 )
@@ -33,20 +29,27 @@ const s3Port, adminPort, PeerPort = 9000, 9001, 9002
 
 const accessKey, secretKey = "catena-test", "catena-test-secret"
 
-// diskSize is the size of a store's file system. Its file is sparse.
-const diskSize = 6 << 30
+// Spec describes a node to create.
+type Spec struct {
+	// Command is the subcommand of the daemon.
+	Command string
+	// Disks is the number of data directories. The default is 1, and a gateway has none.
+	Disks int
+}
 
 // Node is a host with one daemon. Only one goroutine at a time may start it, stop it or inject a fault.
 type Node struct {
 	*harness.Host
 	// Command is the subcommand of the daemon.
 	Command string
-	// Store is the id of its directory. It is zero on a gateway.
-	Store chain.StoreID
+	// Disks has the data directories that work. A gateway has none.
+	Disks []*Disk
+	// Binary is the program of the next start. If Alone is set, that start has no --listen.
+	Binary string
+	Alone  bool
 
-	c    *Cluster
-	disk *harness.Loop
-	log  *os.File
+	c   *Cluster
+	log *os.File
 	// join is the value of --join, or empty.
 	join string
 
@@ -63,7 +66,6 @@ func (n *Node) HasGateway() bool { return n.Command == Server || n.Command == S3
 
 func (n *Node) address(port int) string { return n.IP + ":" + strconv.Itoa(port) }
 func (n *Node) path(name string) string { return filepath.Join(n.c.dir, n.Name, name) }
-func (n *Node) dataDir() string         { return n.path("disk/data") }
 func (n *Node) clockFile() string       { return filepath.Join(n.c.memDir(), n.Name+".clock") }
 
 // Gateway returns a client for the node's S3 listener.
@@ -77,40 +79,44 @@ func (n *Node) admin() admin.Client {
 	return admin.Client{Addr: n.address(adminPort), Access: accessKey, Secret: secretKey, Now: time.Now}
 }
 
-func (c *Cluster) addNode(ctx context.Context, command string) (err error) {
-	n := &Node{Command: command, c: c}
-	if n.Host, err = c.network.AddHost(ctx, command+strconv.Itoa(len(c.Nodes)+1)); err != nil {
-		return err
+// AddNode creates a host. It does not start the daemon.
+func (c *Cluster) AddNode(ctx context.Context, spec Spec) (n *Node, err error) {
+	n = &Node{Command: spec.Command, Binary: c.cfg.Binary, c: c}
+	if n.Host, err = c.network.AddHost(ctx, spec.Command+strconv.Itoa(len(c.created)+1)); err != nil {
+		return nil, err
 	}
-	c.Nodes = append(c.Nodes, n)
-	if err := os.MkdirAll(n.path("disk"), 0o755); err != nil {
-		return err
+	c.Nodes, c.created = append(c.Nodes, n), append(c.created, n)
+	if err := os.MkdirAll(n.path(""), 0o755); err != nil {
+		return nil, err
 	}
 	if n.log, err = c.openLog(n.Name); err != nil {
-		return err
+		return nil, err
 	}
-	if n.HasStore() {
-		if n.disk, err = harness.NewLoop(ctx, n.path(""), "disk", diskSize); err != nil {
-			return err
+	for n.Command != S3API && len(n.Disks) < max(spec.Disks, 1) {
+		if _, err := n.AddDisk(ctx, ""); err != nil {
+			return nil, err
 		}
 	}
-	return n.writeClockOffset(0)
+	return n, n.writeClockOffset(0)
 }
 
 // Start starts the daemon, without waiting until it is ready.
 func (n *Node) Start() error {
 	o := harness.Options{
-		Binary: n.c.cfg.Binary, Command: n.Command, StateDir: n.path("state"), S3: n.address(s3Port), Admin: n.address(adminPort),
+		Binary: n.Binary, Command: n.Command, StateDir: n.path("state"), S3: n.address(s3Port), Admin: n.address(adminPort),
 		AccessKey: accessKey, SecretKey: secretKey, Wrap: n.Wrap(), Log: n.log, ReadyWithin: time.Minute,
-		Args: []string{"--listen", n.address(PeerPort), "--host", n.Name, "--release-grace", "20s", "--log-format", "text"},
+		Args: []string{"--release-grace", "20s", "--log-format", "text"},
 		Env:  []string{"CATENA_CLOCK_OFFSET_FILE=" + n.clockFile()},
 	}
 	o.Args = append(o.Args, n.c.cfg.Args...)
+	if !n.Alone {
+		o.Args = append(o.Args, "--listen", n.address(PeerPort), "--host", n.Name)
+	}
 	if n.join != "" {
 		o.Args = append(o.Args, "--join", n.join)
 	}
-	if n.Command != S3API {
-		o.Dirs = []string{n.dataDir()}
+	for _, d := range n.Disks {
+		o.Dirs = append(o.Dirs, d.Dir())
 	}
 	n.c.Logf("start %s at %s", n.Name, n.IP)
 	p, err := harness.Launch(o)
@@ -164,29 +170,4 @@ func (n *Node) checkReady(ctx context.Context) error {
 		err = fmt.Errorf("%s is not ready: %s", n.Name, body)
 	}
 	return err
-}
-
-// readIdentity learns the ids of the node's directory and of the cluster.
-func (n *Node) readIdentity() error {
-	if n.Command == S3API {
-		return nil
-	}
-	var file struct {
-		Store  chain.StoreID
-		Record struct{ Cluster chain.ClusterID }
-	}
-	_, body, err := dirfile.Read(dirfile.OS{}, n.dataDir(), "identity", dirfile.Kind{Name: "identity", Version: 1})
-	if err == nil {
-		err = json.Unmarshal(body, &file)
-	}
-	if err != nil {
-		return fmt.Errorf("testbed: identity of %s: %w", n.Name, err)
-	}
-	n.Store, n.c.id = file.Store, file.Record.Cluster
-	return nil
-}
-
-// Holds reports whether the node has one of the replicas.
-func (n *Node) Holds(replicas ...chain.ReplicaID) bool {
-	return slices.ContainsFunc(replicas, func(r chain.ReplicaID) bool { return r.Store == n.Store })
 }

@@ -21,8 +21,8 @@ import (
 // healWithin exceeds the longest time for which the masters give no joiners to a store that flaps.
 const healWithin = 7 * time.Minute
 
-// poll repeats a check until it succeeds. It fails at once if a daemon has ended by itself.
-func (c *Cluster) poll(ctx context.Context, what string, within time.Duration, check func(context.Context) error) error {
+// Poll repeats a check until it succeeds. It fails at once if a daemon has ended by itself.
+func (c *Cluster) Poll(ctx context.Context, what string, within time.Duration, check func(context.Context) error) error {
 	for deadline := time.Now().Add(within); ; Sleep(ctx, 200*time.Millisecond) {
 		if err := errors.Join(ctx.Err(), c.checkAlive()); err != nil {
 			return fmt.Errorf("testbed: wait until %s: %w", what, err)
@@ -73,7 +73,7 @@ func (c *Cluster) Leader(ctx context.Context) (*Node, error) {
 		return nil, err
 	}
 	for _, n := range c.Nodes {
-		if n.Store.String() == st.Leader {
+		if n.Has(st.Leader) {
 			return n, nil
 		}
 	}
@@ -91,7 +91,7 @@ func (c *Cluster) LogStatus(ctx context.Context) {
 func (c *Cluster) Map() (*chain.Map, error) {
 	var newest *chain.Map
 	for _, n := range c.Select((*Node).HasStore) {
-		m, err := network.ReadMap(dirfile.OS{}, n.dataDir(), c.id)
+		m, err := network.ReadMap(dirfile.OS{}, n.Disks[0].Dir(), c.id)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue // it has not joined yet
 		}
@@ -111,7 +111,7 @@ func (c *Cluster) Map() (*chain.Map, error) {
 // WaitHealed waits until all nodes are ready, every chain has its members, and the masters have their
 // voters.
 func (c *Cluster) WaitHealed(ctx context.Context) error {
-	return c.poll(ctx, "the cluster has healed", healWithin, func(ctx context.Context) error {
+	return c.Poll(ctx, "the cluster has healed", healWithin, func(ctx context.Context) error {
 		_, err := c.checkHealed(ctx)
 		return err
 	})
@@ -121,7 +121,7 @@ func (c *Cluster) WaitHealed(ctx context.Context) error {
 func (c *Cluster) WaitSettled(ctx context.Context) error {
 	var version uint64
 	var since time.Time
-	return c.poll(ctx, "the cluster has settled", healWithin, func(ctx context.Context) error {
+	return c.Poll(ctx, "the cluster has settled", healWithin, func(ctx context.Context) error {
 		st, err := c.checkHealed(ctx)
 		if err != nil {
 			return err
@@ -141,13 +141,16 @@ func (c *Cluster) checkHealed(ctx context.Context) (admin.Status, error) {
 	if err != nil {
 		return st, err
 	}
-	alive := 0
+	alive, wanted := 0, 0
+	for _, n := range c.Select((*Node).HasStore) {
+		wanted += len(n.Disks)
+	}
 	for _, s := range st.Stores {
 		if s.Alive {
 			alive++
 		}
 	}
-	if st.Factor != factor || st.Below > 0 || st.VotersReady < 3 || alive < len(c.Select((*Node).HasStore)) {
+	if st.Factor != factor || st.Below > 0 || st.VotersReady < 3 || alive < wanted {
 		return st, fmt.Errorf("%d chains are below the factor of %d, %d voters are ready, %d stores are alive; plan: %q",
 			st.Below, st.Factor, st.VotersReady, alive, st.Plan)
 	}
@@ -161,7 +164,7 @@ func (c *Cluster) checkHealed(ctx context.Context) (admin.Status, error) {
 
 // WaitWithout waits until every chain can commit without the node.
 func (c *Cluster) WaitWithout(ctx context.Context, n *Node, within time.Duration) error {
-	return c.poll(ctx, "the chains go on without "+n.Name, within, func(context.Context) error {
+	return c.Poll(ctx, "the chains go on without "+n.Name, within, func(context.Context) error {
 		m, err := c.Map()
 		if err != nil {
 			return err
@@ -176,14 +179,14 @@ func (c *Cluster) WaitWithout(ctx context.Context, n *Node, within time.Duration
 }
 
 // openStores opens the stores of nodes that are down.
-func (c *Cluster) openStores(nodes ...*Node) (*replicas.Stores, error) {
-	m, err := c.Map()
-	if err != nil {
-		return nil, err
-	}
+func openStores(m *chain.Map, nodes ...*Node) (*replicas.Stores, error) {
 	var dirs []string
 	for _, n := range nodes {
-		dirs = append(dirs, filepath.Join(n.dataDir(), "store"))
+		for _, d := range n.Disks {
+			if n.HasStore() {
+				dirs = append(dirs, filepath.Join(d.Dir(), "store"))
+			}
+		}
 	}
 	return replicas.Open(m, dirs...)
 }
@@ -191,10 +194,14 @@ func (c *Cluster) openStores(nodes ...*Node) (*replicas.Stores, error) {
 // BucketIDs returns the id of each bucket, which selects its tablet. No API shows it, so BucketIDs stops
 // the first node, reads its store and starts it again. It must be called before Grow.
 func (c *Cluster) BucketIDs(ctx context.Context) (map[string]chain.BucketID, error) {
-	if err := errors.Join(c.Nodes[0].Stop(), c.Nodes[0].readIdentity()); err != nil {
+	if err := errors.Join(c.Nodes[0].Stop(), c.Nodes[0].ReadIdentities()); err != nil {
 		return nil, err
 	}
-	stores, err := c.openStores(c.Nodes[0])
+	m, err := c.Map()
+	if err != nil {
+		return nil, err
+	}
+	stores, err := openStores(m, c.Nodes[0])
 	if err != nil {
 		return nil, err
 	}
@@ -220,7 +227,11 @@ func (c *Cluster) Compare(ctx context.Context, moreBuckets ...string) (items int
 	}
 	c.Logf("kill all and compare the replicas")
 	c.killAll()
-	stores, err := c.openStores(c.Select((*Node).HasStore)...)
+	m, err := c.Map()
+	if err != nil {
+		return 0, err
+	}
+	stores, err := openStores(m, c.Nodes...)
 	if err != nil {
 		return 0, err
 	}

@@ -48,6 +48,9 @@ func Main(args []string, out, errOut io.Writer, modes []Mode) int {
 	mutant := fs.String("mutant", "", "build tag that disables a rule in the server; the run must detect this")
 	binary := fs.String("binary", "", "path of the catena binary (default: build it)")
 	pairs := fs.String("pairs", "", "pairs for -mode cluster, separated by commas, like leader-flapping+kill (default: all)")
+	scenarios := fs.String("scenarios", "", "scenarios for -mode rolling, grow and changes, separated by commas (default: all that are not recorded)")
+	data := fs.Int64("data", 1024, "`MiB` of objects that -mode grow and changes store first")
+	oldBinary := fs.String("old-binary", "", "catena binary of an earlier release, from which -mode rolling upgrades")
 	within := fs.Duration("restart-within", 3*time.Second, "maximum duration of a restart")
 	minutes := fs.Float64("minutes", 10, "duration of a siege, of full CPU load, or of an outage of the masters")
 	descriptors := fs.Int("descriptors", 4096, "the server's hard limit of open files in a siege")
@@ -64,6 +67,10 @@ func Main(args []string, out, errOut io.Writer, modes []Mode) int {
 		fmt.Fprintf(errOut, "torture: -rounds %d is negative\n", *rounds)
 		return 2
 	}
+	if *data < 1 {
+		fmt.Fprintf(errOut, "torture: -data %d is not above 0\n", *data)
+		return 2
+	}
 	if *record && *binary != "" && !harness.IsIsolated() {
 		fmt.Fprintln(errOut, "torture: -record names the code in this tree, so it excludes -binary")
 		return 2
@@ -74,7 +81,10 @@ func Main(args []string, out, errOut io.Writer, modes []Mode) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	cfg := Config{Seed: *seed, Writers: 8, Keys: 40, RestartWithin: *within, Out: out, ServerLog: io.Discard, Work: *work, Mutant: *mutant,
-		Length: time.Duration(*minutes * float64(time.Minute)), Descriptors: *descriptors, Binary: *binary}
+		Length: time.Duration(*minutes * float64(time.Minute)), Descriptors: *descriptors, Binary: *binary, Data: *data << 20, OldBinary: *oldBinary}
+	if *scenarios != "" {
+		cfg.Scenarios = strings.Split(*scenarios, ",")
+	}
 	if *pairs != "" {
 		cfg.Pairs = strings.Split(*pairs, ",")
 	}

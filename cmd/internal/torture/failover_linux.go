@@ -114,7 +114,7 @@ func (f *failover) targets(m *chain.Map, leader *testbed.Node) (all []target) {
 			for _, bucket := range f.cluster.Buckets {
 				cfg := m.Chains[m.Find(chain.OwnerKey(f.ids[bucket], "")).Chain]
 				hasTail = hasTail || n.Holds(cfg.Tail())
-				if name := scenarioOf(cfg, n.Store, n == leader, silent); name != "" && !seen[cfg.Chain] {
+				if name := scenarioOf(cfg, n.Disks[0].Store, n == leader, silent); name != "" && !seen[cfg.Chain] {
 					t.buckets[name], seen[cfg.Chain] = append(t.buckets[name], bucket), true
 				}
 			}

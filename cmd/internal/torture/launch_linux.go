@@ -24,6 +24,9 @@ func ClusterModes() []Mode {
 		{Name: "failover", Rounds: wantedEvents * len(scenarios), Run: runFailover},
 		{Name: "busy", Rounds: 1, Run: runBusy},
 		{Name: "masters-down", Rounds: 1, Run: runMastersDown},
+		{Name: "rolling", Rounds: len(rollingClusters), Run: runRolling},
+		{Name: "grow", Rounds: len(growVictims), Run: runGrow},
+		{Name: "changes", Rounds: len(changeScenarios), Run: runChanges},
 	}
 	for i := range modes {
 		modes[i].Campaign, modes[i].Launch = modes[i].Name, isolate

@@ -2,16 +2,14 @@ package torture
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"catena/cmd/internal/testbed"
 )
 
 // separateRoles is a cluster in which the masters can stop alone.
-var separateRoles = []string{
-	testbed.Master, testbed.Master, testbed.Master, testbed.Objectd, testbed.Objectd, testbed.Objectd, testbed.Objectd,
-	testbed.S3API, testbed.S3API,
-}
+var separateRoles = slices.Concat(hosts(3, testbed.Master, 1), hosts(4, testbed.Objectd, 1), hosts(2, testbed.S3API, 0))
 
 // healAfterMajority bounds the time from the start of a majority of the masters until the chains of a
 // dead node accept writes. New masters wait 10 s for a store that they have not heard from.

@@ -38,6 +38,12 @@ type Config struct {
 	Length time.Duration
 	// Pairs selects the pairs of a partition and a fault for a cluster. The default is all.
 	Pairs []string
+	// Scenarios selects those of a rolling restart, of growth or of changes. The default is all that Recorded lacks.
+	Scenarios []string
+	// Data is the size of the objects that these scenarios store before they begin.
+	Data int64
+	// OldBinary is a release from which a rolling restart upgrades. It may be empty.
+	OldBinary string
 	// Recorded has the earlier slices of the campaign that have tested the same code.
 	Recorded []campaign.Line
 	// Descriptors and Turns are for Siege only. They are the server's hard limit of open files, and

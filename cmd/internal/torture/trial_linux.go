@@ -1,12 +1,14 @@
 package torture
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"catena/cmd/internal/replicas"
@@ -17,7 +19,12 @@ import (
 )
 
 // fiveHosts is the usual cluster. Three of the four servers have a voter, and every node is a gateway.
-var fiveHosts = []string{testbed.Server, testbed.Server, testbed.Server, testbed.Server, testbed.S3API}
+var fiveHosts = slices.Concat(hosts(4, testbed.Server, 1), hosts(1, testbed.S3API, 0))
+
+// hosts describes n equal nodes.
+func hosts(n int, command string, disks int) []testbed.Spec {
+	return slices.Repeat([]testbed.Spec{{Command: command, Disks: disks}}, n)
+}
 
 // trial is a run on a series of clusters.
 type trial struct {
@@ -25,11 +32,18 @@ type trial struct {
 	rng *rand.Rand
 	// args are further arguments of the daemons.
 	args []string
+	// diskSize is that of testbed.Config. firstBinary replaces Binary until a node is upgraded. If beginsAlone is set, the first
+	// node starts without a network.
+	diskSize    int64
+	firstBinary string
+	beginsAlone bool
 	// cluster is the current one, and loads has all loads that ran on it.
 	cluster *testbed.Cluster
 	loads   []*traffic.Load
 	// versions runs beside all loads of a cluster that grow has prepared. The measurements of failover have none.
 	versions *versions.Load
+	// drained is a node of the current cluster that must have no replicas, or nil.
+	drained *testbed.Node
 
 	rounds, clusters, compared int
 	verdict                    traffic.Verdict
@@ -47,12 +61,12 @@ func (t *trial) logf(format string, args ...any) {
 
 // withCluster founds a cluster and calls use, which must let it grow. Then it reads everything back once
 // more and compares the replicas.
-func (t *trial) withCluster(ctx context.Context, commands []string, use func() error) (err error) {
+func (t *trial) withCluster(ctx context.Context, nodes []testbed.Spec, use func() error) (err error) {
 	t.clusters++
-	t.loads, t.versions = nil, nil
+	t.loads, t.versions, t.drained = nil, nil, nil
 	t.cluster, err = testbed.New(ctx, testbed.Config{
-		Binary: t.Binary, Work: t.Work, Logs: filepath.Join(t.Work, "logs", fmt.Sprint("cluster", t.clusters)), Commands: commands,
-		Args: t.args,
+		Binary: t.Binary, Work: t.Work, Logs: filepath.Join(t.Work, "logs", fmt.Sprint("cluster", t.clusters)), Nodes: nodes,
+		Args: t.args, DiskSize: t.diskSize,
 	})
 	if err != nil {
 		return err
@@ -70,6 +84,9 @@ func (t *trial) withCluster(ctx context.Context, commands []string, use func() e
 		}
 		err = errors.Join(err, t.cluster.Close(ctx))
 	}()
+	for i, n := range t.cluster.Nodes {
+		n.Binary, n.Alone = cmp.Or(t.firstBinary, n.Binary), i == 0 && t.beginsAlone
+	}
 	if err := t.cluster.Found(ctx); err != nil {
 		return err
 	}
@@ -84,6 +101,10 @@ func (t *trial) grow(ctx context.Context) error {
 	if err := t.cluster.Grow(ctx); err != nil {
 		return err
 	}
+	return t.makeBuckets(ctx)
+}
+
+func (t *trial) makeBuckets(ctx context.Context) error {
 	if err := t.cluster.MakeBuckets(ctx); err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 
 	"catena/chain"
 )
@@ -63,6 +64,25 @@ func (c *client) writeLedger(ctx context.Context, size int64) {
 	default:
 		c.fail(c.gateway, "put "+path, err)
 	}
+}
+
+// fillers is the number of clients of Fill.
+const fillers = 4
+
+// Fill adds large objects with the given total size to the ledger. The results are in Verdict.
+func (l *Load) Fill(ctx context.Context, g Gateway, bytes int64) {
+	var wg sync.WaitGroup
+	for range fillers {
+		c := l.newClient(g)
+		wg.Go(func() {
+			// The first object has two chunks.
+			for left, size := bytes/fillers, multiChunkSize(c.rng); left > 0 && ctx.Err() == nil; size = 1<<20 + c.rng.Int64N(chain.MaxChunk) {
+				c.writeLedger(ctx, size)
+				left -= size
+			}
+		})
+	}
+	wg.Wait()
 }
 
 // stored returns the sorted paths of the objects that must exist.

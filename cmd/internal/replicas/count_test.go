@@ -1,0 +1,18 @@
+package replicas
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"catena/chain"
+)
+
+func TestCensusCountsTheCopiesOfMembersAndJoiners(t *testing.T) {
+	a, b, orphan := chain.ChunkID{1}, chain.ChunkID{2}, chain.ChunkID{3}
+	var c Census
+	c.addChain(3, []chunkSizes{{a: 1}, {a: 1}, {a: 1}}, nil)
+	require.Equal(t, Census{}, c)
+	c.addChain(3, []chunkSizes{{a: 1, b: 10, orphan: 100}, {a: 1, b: 10}}, []chunkSizes{{a: 1}})
+	require.Equal(t, Census{Below: Amount{3, 111}, Uncopied: Amount{2, 110}, Partial: Amount{1, 100}}, c)
+}

@@ -1,0 +1,147 @@
+package torture
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"catena/chain"
+	"catena/cmd/internal/admin"
+	"catena/cmd/internal/testbed"
+)
+
+// This file follows a change to its end, and judges its speed.
+
+// observeEvery is the interval between two requests for the status.
+const observeEvery = 250 * time.Millisecond
+
+// observe pauses, and then returns a status that agrees with the map and with the disks that were lost.
+func (c *change) observe(ctx context.Context) (st admin.Status, m *chain.Map, err error) {
+	testbed.Sleep(ctx, observeEvery)
+	var asked time.Time
+	err = c.cluster.Poll(ctx, "a node reports the status", probePatience, func(ctx context.Context) (err error) {
+		asked = time.Now()
+		st, m, err = c.cluster.Observe(ctx)
+		return err
+	})
+	if err != nil || asked.Sub(c.faulted) < noticeWithin {
+		return st, m, err
+	}
+	c.statuses++
+	return st, m, checkStatus(&st, m, c.isIntact)
+}
+
+// isIntact reports whether a store was not lost. That includes new ones, whose ids may not have been read yet.
+func (c *change) isIntact(id string) bool { return !slices.Contains(c.lost, id) }
+
+// estimate is the time that a status has predicted for the remaining copies; zero if it had none.
+type estimate struct {
+	at   time.Time
+	left time.Duration
+}
+
+// course describes a finished change.
+type course struct {
+	// redundant is when the status last showed chains below the factor, and ended when replicas last moved.
+	redundant, ended time.Time
+	estimates        []estimate
+}
+
+// quietPeriod is how long no replica must move before a change counts as finished.
+const quietPeriod = 5 * time.Second
+
+// follow observes the cluster until it has reached the goal and full redundancy, and no replica moves.
+func (c *change) follow(ctx context.Context, reached goal) (course, error) {
+	out := course{redundant: c.began, ended: time.Now()}
+	for time.Since(c.began) < changeWithin {
+		st, m, err := c.observe(ctx)
+		if err != nil {
+			return out, err
+		}
+		now := time.Now()
+		out.estimates = append(out.estimates, estimate{now, time.Duration(st.CopySeconds) * time.Second})
+		if st.Below > 0 {
+			out.redundant = now
+		}
+		if st.Below > 0 || st.Above > 0 || hasJoiner(m) || !reached(&st) {
+			out.ended = now
+		} else if now.Sub(out.ended) > quietPeriod && st.CopySeconds == 0 {
+			return out, nil
+		}
+	}
+	return out, fmt.Errorf("torture: the change has not ended after %s", changeWithin)
+}
+
+func hasJoiner(m *chain.Map) bool {
+	for _, cfg := range m.Chains {
+		if len(cfg.Syncing) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// minJudged is the least remaining time for which an estimate is judged. Estimates are whole seconds.
+const minJudged = 5 * time.Second
+
+// estimateErrors returns the relative errors of the estimates, in ascending order, and the number of statuses without one.
+func (c *course) estimateErrors() (errs []float64, missing int) {
+	for _, e := range c.estimates {
+		switch left := c.ended.Sub(e.at); {
+		case left < minJudged:
+		case e.left == 0:
+			missing++
+		default:
+			errs = append(errs, math.Abs(float64(e.left-left))/float64(left))
+		}
+	}
+	slices.Sort(errs)
+	return errs, missing
+}
+
+// The goals: the p99 during a change over that before it, the median error of the estimates, and the speed of a rebuild over that of a
+// plain copy.
+const maxSlowdown, maxEstimateError, minRebuildRatio = 2, 0.2, 0.5
+
+func metOrMissed(met bool) string {
+	if met {
+		return "met"
+	}
+	return "MISSED"
+}
+
+// report prints and records the figures of a change under load.
+func (c *change) report(course course, before time.Duration, u *users) {
+	seconds := func(until time.Time) float64 { return until.Sub(c.began).Round(100 * time.Millisecond).Seconds() }
+	during := p99(u.between(c.began, course.ended))
+	slowdown := float64(during) / float64(before)
+	f, text := u.figures()
+	c.figures["users"], c.figures["redundant_after_s"], c.figures["ended_after_s"] = f, seconds(course.redundant), seconds(course.ended)
+	c.figures["p99_before_us"], c.figures["p99_during_us"] = before.Microseconds(), during.Microseconds()
+	c.logf("%s (%s): fully redundant after %.1f s, ended after %.1f s; %d statuses checked; %s",
+		c.name, c.victim.Name, seconds(course.redundant), seconds(course.ended), c.statuses, text)
+	c.logf("  p99 %s before, %s during: %.2f times; goal at most %d: %s",
+		before.Round(100*time.Microsecond), during.Round(100*time.Microsecond), slowdown, maxSlowdown, metOrMissed(slowdown <= maxSlowdown))
+	c.reportEstimates(course)
+}
+
+func (c *change) reportEstimates(course course) {
+	for _, e := range course.estimates {
+		c.cluster.Logf("estimate %s, real %s", e.left, course.ended.Sub(e.at).Round(100*time.Millisecond))
+	}
+	errs, missing := course.estimateErrors()
+	c.figures["estimates"], c.figures["estimates_missing"] = len(errs), missing
+	switch {
+	case len(errs) > 0:
+		median, worst := errs[len(errs)/2], errs[len(errs)-1]
+		c.figures["estimate_error_median"], c.figures["estimate_error_worst"] = median, worst
+		c.logf("  error of %d estimates: median %.0f %%, worst %.0f %%; %d statuses had none; goal at most %.0f %%: %s",
+			len(errs), 100*median, 100*worst, missing, 100*maxEstimateError, metOrMissed(median <= maxEstimateError && missing < len(errs)))
+	case missing > 0:
+		c.logf("  none of %d statuses had an estimate: %s", missing, metOrMissed(false))
+	default:
+		c.logf("  the change was too short to judge estimates: raise -data")
+	}
+}

@@ -1,0 +1,270 @@
+package torture
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"catena/cmd/internal/admin"
+	"catena/cmd/internal/testbed"
+	"catena/cmd/internal/traffic"
+)
+
+// changeScenario is a change of a cluster with data.
+type changeScenario struct {
+	name string
+	// disks is the number of disks of each host.
+	disks int
+	run   func(*change, context.Context) error
+}
+
+// changeScenarios has the changes. The last two have no load.
+var changeScenarios = []changeScenario{
+	{"add-host", 1, underLoad((*change).addHost)},
+	{"drain-host", 1, underLoad((*change).drainHost)},
+	{"replace-host", 1, underLoad((*change).replaceHost)},
+	{"replace-disk", 2, underLoad((*change).replaceDisk)},
+	{"empty-directory", 2, underLoad((*change).swapDisk)},
+	{"counts", 1, (*change).auditRepair},
+	{"rebuild", 1, (*change).measureRebuild},
+}
+
+// change is a run of a changeScenario.
+type change struct {
+	*trial
+	name    string
+	figures figures
+	// victim is the host that the change concerns, and gateway the node that gets requests and commands.
+	victim, gateway *testbed.Node
+	// began is when the measurement began, and faulted when stores were last lost.
+	began, faulted time.Time
+	// lost has the ids of the stores that were lost.
+	lost []string
+	// statuses counts those that were checked. hadLoad is set once clients have written, whose writes may have failed.
+	statuses int
+	hadLoad  bool
+}
+
+// runChanges changes the hosts and disks of clusters with data, and checks and measures the repairs.
+func runChanges(ctx context.Context, cfg Config, rounds int) (Result, error) {
+	t := newTrial(cfg)
+	// No chunk may be removed between a status and the count of the stores' contents.
+	t.args, t.diskSize = []string{"--release-grace", "1h"}, diskSizeFor(cfg.Data)
+	var names []string
+	for _, s := range changeScenarios {
+		names = append(names, s.name)
+	}
+	return t.runScenarios(ctx, rounds, names, func(name string) (figures, error) {
+		s, c := changeScenarios[slices.Index(names, name)], &change{trial: t, name: name, figures: figures{}}
+		return c.figures, t.withCluster(ctx, slices.Concat(hosts(4, testbed.Server, s.disks), hosts(1, testbed.S3API, 0)), func() error {
+			if err := c.prepare(ctx); err != nil {
+				return err
+			}
+			if err := s.run(c, ctx); err != nil {
+				return err
+			}
+			return t.check(ctx, t.loads[0])
+		})
+	})
+}
+
+func (c *change) prepare(ctx context.Context) error {
+	for _, step := range []func(context.Context) error{c.cluster.Grow, c.cluster.MakeBuckets, c.waitSpread, c.fill, c.cluster.WaitSettled} {
+		if err := step(ctx); err != nil {
+			return err
+		}
+	}
+	c.victim, c.gateway = c.cluster.Nodes[c.rng.IntN(4)], c.cluster.Nodes[4]
+	return nil
+}
+
+// goal reports whether a status shows the result of a change. The replicas may still move.
+type goal func(*admin.Status) bool
+
+// baselinePeriod is how long the users' latency is measured before a change.
+const baselinePeriod = 15 * time.Second
+
+// steadyBody is the size of the largest bodies of the users during a change.
+const steadyBody = 512 << 10
+
+// underLoad returns a scenario that begins a change while users send requests, follows it to its end, and audits the result.
+func underLoad(begin func(*change, context.Context) (goal, error)) func(*change, context.Context) error {
+	return func(c *change, ctx context.Context) error {
+		c.hadLoad = true
+		err := c.withUsers(ctx, []traffic.Gateway{c.gateway.Gateway()}, steadyBody, func(u *users) error {
+			before, err := c.baseline(ctx, u)
+			if err != nil {
+				return err
+			}
+			c.began = time.Now()
+			reached, err := begin(c, ctx)
+			if err != nil {
+				return err
+			}
+			course, err := c.follow(ctx, reached)
+			if err == nil {
+				c.report(course, before, u)
+			}
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		if err := c.waitSpread(ctx); err != nil {
+			return err
+		}
+		_, err = c.audit(ctx, true)
+		return err
+	}
+}
+
+// baseline returns the users' p99. It asks for the status as often as follow does, because that takes processor time too.
+func (c *change) baseline(ctx context.Context, u *users) (time.Duration, error) {
+	testbed.Sleep(ctx, restPeriod)
+	began := time.Now()
+	for time.Since(began) < baselinePeriod {
+		if _, _, err := c.observe(ctx); err != nil {
+			return 0, err
+		}
+	}
+	return p99(u.between(began, time.Now())), nil
+}
+
+// replicasOn returns the number of replicas that a status shows on some disks.
+func replicasOn(st *admin.Status, keep func(*admin.Store) bool) (n int) {
+	for i := range st.Stores {
+		if keep(&st.Stores[i]) {
+			n += st.Stores[i].Replicas
+		}
+	}
+	return n
+}
+
+func onHost(n *testbed.Node) func(*admin.Store) bool {
+	return func(s *admin.Store) bool { return n.Has(s.ID) }
+}
+
+// addHost needs no command.
+func (c *change) addHost(ctx context.Context) (goal, error) {
+	n, err := c.cluster.AddNode(ctx, testbed.Spec{Command: testbed.Server})
+	if err != nil {
+		return nil, err
+	}
+	c.began = time.Now()
+	return func(st *admin.Status) bool { return replicasOn(st, onHost(n)) > 0 }, c.cluster.Join(ctx, n)
+}
+
+func (c *change) drainHost(ctx context.Context) (goal, error) {
+	c.drained = c.victim
+	_, err := c.gateway.Run(ctx, "node", "drain", c.victim.Name)
+	return func(st *admin.Status) bool { return replicasOn(st, onHost(c.victim)) == 0 }, err
+}
+
+// replaceHost measures from the start of the new host, so the pause of the failover counts only for the slowest operation.
+func (c *change) replaceHost(ctx context.Context) (goal, error) {
+	if err := c.loseHost(ctx); err != nil {
+		return nil, err
+	}
+	reached, err := c.addHost(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return reached, c.removeVictim(ctx)
+}
+
+// loseHost kills the victim for good, and waits until its chains go on without it.
+func (c *change) loseHost(ctx context.Context) error {
+	if err := c.victim.Kill(); err != nil {
+		return err
+	}
+	c.cluster.Retire(c.victim)
+	c.noteLoss(c.victim.Disks...)
+	if err := c.cluster.WaitWithout(ctx, c.victim, probePatience); err != nil {
+		return err
+	}
+	for time.Since(c.faulted) < noticeWithin+restPeriod {
+		if _, _, err := c.observe(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *change) noteLoss(disks ...*testbed.Disk) {
+	c.faulted = time.Now()
+	for _, d := range disks {
+		c.lost = append(c.lost, d.Store.String())
+	}
+}
+
+// removeVictim ends the wait for a lost host.
+func (c *change) removeVictim(ctx context.Context) error {
+	_, err := c.gateway.Run(ctx, "node", "remove", c.victim.Name)
+	return err
+}
+
+// failDisk makes a disk of the victim fail, and waits until the status shows that.
+func (c *change) failDisk(ctx context.Context) (*testbed.Disk, error) {
+	d := c.victim.Disks[c.rng.IntN(len(c.victim.Disks))]
+	if err := c.victim.FailDisk(d); err != nil {
+		return nil, err
+	}
+	c.noteLoss(d)
+	for {
+		st, _, err := c.observe(ctx) // it fails after noticeWithin
+		if err != nil || !slices.ContainsFunc(st.Stores, func(s admin.Store) bool { return s.ID == d.Store.String() && s.Serves() }) {
+			return d, err
+		}
+	}
+}
+
+func (c *change) replaceDisk(ctx context.Context) (goal, error) {
+	old, err := c.failDisk(ctx)
+	if err != nil {
+		return nil, err
+	}
+	d, err := c.victim.AddDisk(ctx, "")
+	if err != nil {
+		return nil, err
+	}
+	if _, err := c.victim.Run(ctx, "store", "replace", old.Store.String(), d.Dir()); err != nil {
+		return nil, err
+	}
+	return c.waitReplaced(ctx, old)
+}
+
+// swapDisk mounts an empty disk in the place of the failed one, and gives no command.
+func (c *change) swapDisk(ctx context.Context) (goal, error) {
+	old, err := c.failDisk(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err := old.Unmount(ctx); err != nil {
+		return nil, err
+	}
+	if _, err := c.victim.AddDisk(ctx, old.Mount); err != nil {
+		return nil, err
+	}
+	return c.waitReplaced(ctx, old)
+}
+
+// useWithin is how soon a server must use a new disk.
+const useWithin = time.Minute
+
+// waitReplaced waits until the status shows a successor of a store.
+func (c *change) waitReplaced(ctx context.Context, old *testbed.Disk) (goal, error) {
+	isSuccessor := func(s *admin.Store) bool { return s.Replaces == old.Store.String() }
+	for began := time.Now(); time.Since(began) < useWithin; {
+		st, _, err := c.observe(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if slices.ContainsFunc(st.Stores, func(s admin.Store) bool { return isSuccessor(&s) }) {
+			c.figures["in_use_after_s"] = time.Since(began).Round(100 * time.Millisecond).Seconds()
+			c.logf("%s: the new disk is in use after %v s", c.name, c.figures["in_use_after_s"])
+			return func(st *admin.Status) bool { return replicasOn(st, isSuccessor) > 0 }, c.victim.ReadIdentities()
+		}
+	}
+	return nil, fmt.Errorf("torture: the new disk is not in use after %s", useWithin)
+}

@@ -1,0 +1,106 @@
+package torture
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"catena/chain"
+	"catena/cmd/internal/admin"
+	"catena/cmd/internal/campaign"
+	"catena/cmd/internal/harness"
+	"catena/cmd/internal/replicas"
+	"catena/cmd/internal/testbed"
+	"catena/cmd/internal/workload"
+)
+
+func TestScenariosResumeAfterThoseWithEnoughData(t *testing.T) {
+	line := recorded(t, "b: 1 lost", "scenarios", map[string]figures{"a": {}})
+	line.Detail["data_bytes"] = 100.0
+	all, cfg := []string{"a", "b"}, Config{Recorded: []campaign.Line{line}, Data: 100}
+	requirePending := func(want ...string) {
+		t.Helper()
+		got, err := pendingScenarios(cfg, all)
+		require.NoError(t, err)
+		require.Equal(t, want, got)
+	}
+	requirePending("b")
+	cfg.Data++
+	requirePending("a", "b")
+	cfg.Scenarios = []string{"a"}
+	requirePending("a")
+	_, err := pendingScenarios(Config{Scenarios: []string{"c"}}, all)
+	require.ErrorContains(t, err, "there are: a, b")
+}
+
+// mapWith returns a map with one chain of factor 3 on the given stores.
+func mapWith(stores ...byte) *chain.Map {
+	cfg := chain.Config{Factor: 3}
+	for _, s := range stores {
+		cfg.Serving = append(cfg.Serving, chain.ReplicaID{Store: chain.StoreID{s}})
+	}
+	return &chain.Map{Version: 7, Chains: map[chain.ChainID]chain.Config{1: cfg}}
+}
+
+func TestAStatusThatClaimsTooMuchHealthFails(t *testing.T) {
+	lost := chain.StoreID{9}.String()
+	isIntact := func(id string) bool { return id != lost }
+	st := &admin.Status{Factor: 3, MapVersion: 7}
+	require.NoError(t, checkStatus(st, mapWith(1, 2, 3), isIntact))
+	require.ErrorIs(t, checkStatus(st, mapWith(1, 2), isIntact), errStatus)
+	require.ErrorIs(t, checkStatus(st, mapWith(1, 2, 9), isIntact), errStatus)
+	st.Below = 1
+	require.NoError(t, checkStatus(st, mapWith(1, 2, 9), isIntact))
+	st.Stores = []admin.Store{{ID: lost, State: "live", Alive: true}}
+	require.ErrorIs(t, checkStatus(st, mapWith(1, 2, 9), isIntact), errStatus)
+}
+
+func TestCountsMustLieWithinThoseOfTheStores(t *testing.T) {
+	n := replicas.Census{Below: replicas.Amount{Chunks: 5, Bytes: 50}, Uncopied: replicas.Amount{Chunks: 3, Bytes: 30}}
+	for count, ok := range map[[2]int64]bool{{5, 50}: true, {3, 30}: true, {6, 50}: false, {2, 30}: false, {4, 29}: false, {4, 51}: false} {
+		require.Equal(t, ok, checkCounts(&admin.Status{ChunksBelow: count[0], BytesBelow: count[1]}, n) == nil, count)
+	}
+}
+
+func TestSpreadIsJudgedByTheDisksOfTheHosts(t *testing.T) {
+	host := func(stores ...byte) *testbed.Node {
+		n := &testbed.Node{Host: &harness.Host{}}
+		for _, s := range stores {
+			n.Disks = append(n.Disks, &testbed.Disk{Store: chain.StoreID{s}})
+		}
+		return n
+	}
+	nodes := []*testbed.Node{host(1, 2), host(3), host(4)}
+	require.NoError(t, checkSpread(mapWith(1, 3, 4), nodes))
+	require.ErrorContains(t, checkSpread(mapWith(1, 2, 3), nodes), "3 members on 2 hosts")
+	require.ErrorContains(t, checkSpread(mapWith(1, 3, 4, 9), nodes), "4 members on 3 hosts")
+	require.ErrorContains(t, checkSpread(mapWith(1, 3, 4), append(nodes, host(5))), "no replica")
+}
+
+func TestADirectoryWithASegmentIsNotEmpty(t *testing.T) {
+	dir := t.TempDir()
+	require.NoError(t, os.Mkdir(filepath.Join(dir, "store"), 0o700))
+	require.NoError(t, checkEmpty(dir))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "store", "1.seg"), []byte("x"), 0o600))
+	require.Error(t, checkEmpty(dir))
+}
+
+func TestEstimatesAreJudgedAgainstTheRealEnd(t *testing.T) {
+	at := func(s int64) time.Time { return time.Unix(s, 0) }
+	c := course{ended: at(100), estimates: []estimate{{at(0), 0}, {at(50), 75 * time.Second}, {at(80), 15 * time.Second}, {at(98), time.Minute}}}
+	errs, missing := c.estimateErrors()
+	require.Equal(t, []float64{0.25, 0.5}, errs)
+	require.Equal(t, 1, missing)
+}
+
+func TestAnErrorThatReachesAUserFailsTheRun(t *testing.T) {
+	u := &users{}
+	u.observe(workload.Operation{Name: "get"})
+	require.NoError(t, u.failure())
+	u.observe(workload.Operation{Name: "put", Err: errors.New("503")})
+	require.ErrorContains(t, u.failure(), "the first is a put")
+}

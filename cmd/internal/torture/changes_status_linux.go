@@ -1,0 +1,139 @@
+package torture
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"catena/chain"
+	"catena/cmd/internal/admin"
+	"catena/cmd/internal/replicas"
+	"catena/cmd/internal/testbed"
+)
+
+// This file checks the status against the truth.
+
+// noticeWithin is how long a status may overlook a lost store.
+const noticeWithin = 5 * time.Second
+
+// errStatus is wrapped by the errors for a status that the cluster contradicts.
+var errStatus = errors.New("torture: the status is wrong")
+
+// checkStatus returns an error if a status claims more health than the map and the lost stores allow. A map of another
+// version proves nothing about the chains.
+func checkStatus(st *admin.Status, m *chain.Map, isIntact func(store string) bool) error {
+	for _, s := range st.Stores {
+		if s.Serves() && !isIntact(s.ID) {
+			return fmt.Errorf("%w: it shows the lost store %s as working", errStatus, s.ID)
+		}
+	}
+	if st.Below == 0 && st.ChunksBelow > 0 {
+		return fmt.Errorf("%w: it counts %d chunks below the factor, but no chain", errStatus, st.ChunksBelow)
+	}
+	below := 0
+	for _, cfg := range m.Chains {
+		intact := 0
+		for _, r := range cfg.Serving {
+			if isIntact(r.Store.String()) {
+				intact++
+			}
+		}
+		if intact < st.Factor {
+			below++
+		}
+	}
+	if st.MapVersion == m.Version && st.Below < below {
+		return fmt.Errorf("%w: it counts %d chains below the factor, but map %d has %d", errStatus, st.Below, m.Version, below)
+	}
+	return nil
+}
+
+// reportsWithin is how long the masters may take to learn the size of a store that no longer changes.
+const reportsWithin = 3 * time.Second
+
+// audit restarts the cluster, and checks its last status against the contents of the stores. If atRest is set, no copy runs, so the
+// numbers must be equal.
+func (c *change) audit(ctx context.Context, atRest bool) (testbed.Audit, error) {
+	if atRest {
+		testbed.Sleep(ctx, reportsWithin)
+	}
+	a, err := c.cluster.Audit(ctx)
+	if err != nil {
+		return a, err
+	}
+	st, n := &a.Status, a.Census
+	c.logf("  audit: the status has %d chunks with %d bytes below the factor; the stores have %d with %d, of which joiners lack %d with %d",
+		st.ChunksBelow, st.BytesBelow, n.Below.Chunks, n.Below.Bytes, n.Uncopied.Chunks, n.Uncopied.Bytes)
+	if !c.hadLoad {
+		n.Partial = replicas.Amount{} // no write has failed, so a member that lacks a chunk is incomplete
+	}
+	if err := checkCounts(st, n); err != nil || !atRest {
+		return a, err
+	}
+	return a, checkStoreCounts(st, n)
+}
+
+// checkCounts returns an error unless the status counts between what joiners still lack and what the members lack. The joiners have
+// continued since the status. Chunks of failed writes need not count.
+func checkCounts(st *admin.Status, n replicas.Census) error {
+	if st.ChunksBelow < n.Uncopied.Chunks-n.Partial.Chunks || st.ChunksBelow > n.Below.Chunks ||
+		st.BytesBelow < n.Uncopied.Bytes-n.Partial.Bytes || st.BytesBelow > n.Below.Bytes {
+		return fmt.Errorf("%w: it counts %d chunks with %d bytes below the factor; the stores have %+v, and %+v with the joiners",
+			errStatus, st.ChunksBelow, st.BytesBelow, n.Below, n.Uncopied)
+	}
+	return nil
+}
+
+func checkStoreCounts(st *admin.Status, n replicas.Census) error {
+	for _, s := range st.Stores {
+		id, err := chain.ParseID128(s.ID)
+		if err != nil {
+			return err
+		}
+		if s.Serves() && s.Space != nil && int64(s.Space.Chunks) != n.Stores[id].Chunks {
+			return fmt.Errorf("%w: it counts %d chunks on store %s, which has %d", errStatus, s.Space.Chunks, s.ID, n.Stores[id].Chunks)
+		}
+	}
+	return nil
+}
+
+// auditRepair audits the status while a host is lost, during the repair, and as soon as the status claims full redundancy.
+func (c *change) auditRepair(ctx context.Context) error {
+	c.logf("%s (%s):", c.name, c.victim.Name)
+	if err := c.loseHost(ctx); err != nil {
+		return err
+	}
+	lost, err := c.audit(ctx, true)
+	if err != nil {
+		return err
+	}
+	if lost.Census.Below.Chunks == 0 {
+		return fmt.Errorf("%w: the lost host had no chunk", testbed.ErrNotFired)
+	}
+	c.figures["chunks_below"], c.figures["bytes_below"] = lost.Census.Below.Chunks, lost.Census.Below.Bytes
+	if err := c.cluster.Poll(ctx, "the lost host is to be removed", probePatience, c.removeVictim); err != nil {
+		return err
+	}
+	for _, isDue := range []goal{
+		func(st *admin.Status) bool { return st.ChunksBelow < lost.Status.ChunksBelow },
+		func(st *admin.Status) bool { return st.Below == 0 },
+	} {
+		if err := c.observeUntil(ctx, isDue); err != nil {
+			return err
+		}
+		if _, err := c.audit(ctx, false); err != nil {
+			return err
+		}
+	}
+	return c.waitSpread(ctx)
+}
+
+func (c *change) observeUntil(ctx context.Context, reached goal) error {
+	for began := time.Now(); time.Since(began) < changeWithin; {
+		if st, _, err := c.observe(ctx); err != nil || reached(&st) {
+			return err
+		}
+	}
+	return fmt.Errorf("torture: the repair has not ended after %s", changeWithin)
+}
