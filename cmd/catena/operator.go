@@ -60,7 +60,7 @@ func (o *operator) Status(ctx context.Context) (admin.Status, error) {
 	addPlacement(&out, &st)
 	out.MissingReads, out.Expiry = total.MissingReads, expiryOf(total.Expiry)
 	srv.addCopies(&out, &st, views)
-	out.Restore = restoreOf(srv.Restore())
+	addRestore(&out, srv.Restore())
 	for i := range st.Below {
 		out.Trouble = append(out.Trouble, chainFor(&st.Below[i]))
 	}

@@ -46,12 +46,19 @@ func (o *operator) GiveUp(stores []chain.StoreID) error {
 
 const noRestore = "this node is not restoring the masters: ask the one whose directories got `catena restore`"
 
-// restoreOf returns the status of a restore for the API. job may be nil.
-func restoreOf(job *restore.Job) *admin.Restore {
+// addRestore adds a restore to the status, if job is not nil. It drops the advice about stores, which assumes that the old
+// masters must come back.
+func addRestore(out *admin.Status, job *restore.Job) {
 	if job == nil {
-		return nil
+		return
 	}
-	st := job.Status()
+	out.Restore = restoreOf(job.Status())
+	for i := range out.Stores {
+		out.Stores[i].Next = ""
+	}
+}
+
+func restoreOf(st restore.Status) *admin.Restore {
 	out := &admin.Restore{Awaited: []admin.AwaitedStore{}, Error: firstLine(st.Err)}
 	for _, a := range st.Awaited {
 		reason := "no node that answers has it"
@@ -61,7 +68,7 @@ func restoreOf(job *restore.Job) *admin.Restore {
 			reason = "its node does not answer: " + firstLine(a.Err)
 		}
 		out.Awaited = append(out.Awaited, admin.AwaitedStore{
-			Store: a.Store.String(), Node: optionalID(a.Node), Host: a.Host, Disk: a.Disk, Chains: a.Chains, Reason: reason,
+			Store: a.Store.String(), Node: optionalID(a.Node), Host: a.Host, Chains: a.Chains, Reason: reason,
 		})
 	}
 	return out

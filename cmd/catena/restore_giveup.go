@@ -109,7 +109,7 @@ func printRestore(b *strings.Builder, r *admin.Restore) {
 	}
 	b.WriteString("masters: RESTORING from a backup; nothing changes until these stores have answered, because they may know of newer writes:\n")
 	for _, a := range r.Awaited {
-		fmt.Fprintf(b, "  %.8s %s:%s, in %d chains: %s\n", a.Store, cmp.Or(a.Host, "?"), cmp.Or(a.Disk, "?"), a.Chains, a.Reason)
+		fmt.Fprintf(b, "  %.8s on %s, in %d chains: %s\n", a.Store, cmp.Or(a.Host, "an unknown host"), a.Chains, a.Reason)
 	}
 	b.WriteString("  Start their nodes with these disks. If they are lost for good: catena restore give-up HOST|STORE... --i-accept-data-loss\n")
 }

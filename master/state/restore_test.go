@@ -75,7 +75,7 @@ func TestRestoreAwaitsEveryReplicaThatCouldGoOn(t *testing.T) {
 
 	answers := l.surveys(1, 2, 4)
 	answers[1].Stores = nil
-	require.Equal(t, []Awaited{{Store: sid(2), Node: sid(2), Host: "h1", Disk: "d2", NodeAnswers: true, Chains: 1}}, Collect(l.backup, answers).Awaited())
+	require.Equal(t, []Awaited{{Store: sid(2), Node: sid(2), Host: "h1", NodeAnswers: true, Chains: 1}}, Collect(l.backup, answers).Awaited())
 	answers[1].Replaced = []chain.StoreID{sid(2)}
 	require.Empty(t, l.awaited(answers))
 }

@@ -116,9 +116,9 @@ func (f *Findings) Leader() *Leader {
 // Awaited is a store whose answer is missing.
 type Awaited struct {
 	Store chain.StoreID
-	// Node, Host and Disk are zero if they are unknown.
-	Node       chain.NodeID
-	Host, Disk string
+	// Node and Host are zero if they are unknown.
+	Node chain.NodeID
+	Host string
 	// NodeAnswers is set if the node has answered, but cannot read the store.
 	NodeAnswers bool
 	// Chains counts the chains that may have gone on with the store alone.
@@ -149,7 +149,7 @@ func (f *Findings) Awaited() (out []Awaited) {
 	}
 	for _, id := range sortedIDs(needed) {
 		if s := records[id]; f.answered[id] == nil && !f.replaced[id] {
-			out = append(out, Awaited{Store: id, Node: s.Node, Host: s.Domain[2], Disk: s.Domain[3], NodeAnswers: f.hasAnswered(s.Node), Chains: needed[id]})
+			out = append(out, Awaited{Store: id, Node: s.Node, Host: s.Domain[2], NodeAnswers: f.hasAnswered(s.Node), Chains: needed[id]})
 		}
 	}
 	return out

@@ -39,10 +39,9 @@ type Restore struct {
 // AwaitedStore is a store whose answer a restore needs.
 type AwaitedStore struct {
 	Store string `json:"store"`
-	// Node, Host and Disk are empty if they are unknown.
+	// Node and Host are empty if they are unknown.
 	Node string `json:"node,omitempty"`
 	Host string `json:"host,omitempty"`
-	Disk string `json:"disk,omitempty"`
 	// Chains counts the chains that have a replica on it.
 	Chains int    `json:"chains"`
 	Reason string `json:"reason"`
