@@ -102,7 +102,11 @@ func TestCopiesLeaveTheAddedOriginalAlone(t *testing.T) {
 	before := tree(t, u.Path)
 	require.NoError(t, os.CopyFS(r.path("copy"), os.DirFS(r.cfg.Dirs[0])))
 	trial := run(t, Config{Dirs: []string{r.path("copy")}, StateDir: r.path("other-state")})
-	require.Len(t, trial.restart().Dirs(), 1)
+	trial = trial.restart()
+	require.Len(t, trial.Dirs(), 1)
+	trial.remove(1, false)
+	_, err := trial.Wipe(u.Store)
+	require.NoError(t, err)
 	require.Equal(t, before, tree(t, u.Path))
 }
 

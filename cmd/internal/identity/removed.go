@@ -75,11 +75,16 @@ func (s *Set) Wipe(id chain.StoreID) (found bool, err error) {
 		return l != nil && l.has(StoreFolder), l.delete(StoreFolder, RaftFolder)
 	}
 	s.Release(id)
-	return s.cfg.withStore(*st, s.cfg.deleteAll)
+	return s.withStore(*st, s.cfg.deleteAll)
 }
 
-// withStore locks the DIR of a store and calls f. It does nothing if the path leads to anything else.
-func (c Config) withStore(st Store, f func(*lock) error) (found bool, err error) {
+// withStore locks the DIR of a store and calls f. It does nothing if the path leads to anything else, or is not one of this
+// process. The process may run on copies, and the path may lead to the original.
+func (s *Set) withStore(st Store, f func(*lock) error) (found bool, err error) {
+	c := s.cfg
+	if !s.LooksAt(st.ID) {
+		return false, nil
+	}
 	if err := c.findHanging([]string{st.Path})[st.Path]; err != nil {
 		return false, fmt.Errorf("directory %s: %w", st.Path, err)
 	}
@@ -143,7 +148,7 @@ func (s *Set) RemoveNode() error {
 	var all sync.WaitGroup
 	for i, st := range r.Stores {
 		all.Go(func() {
-			_, errs[i] = s.cfg.withStore(st, func(l *lock) error { return s.cfg.bury(l, File{Store: st.ID, Record: r}) })
+			_, errs[i] = s.withStore(st, func(l *lock) error { return s.cfg.bury(l, File{Store: st.ID, Record: r}) })
 		})
 	}
 	all.Wait()
