@@ -157,7 +157,8 @@ func (x *eval) promote(key string) {
 	}
 }
 
-// newestRevs returns the revs of the newest version rows of a key, newest first. It returns at least two if there are that many.
+// newestRevs returns the revs of the newest version rows of a key, newest first. If there are enough, it returns at least two
+// before a delete, and at least one after it.
 func (x *eval) newestRevs(key string) []uint64 {
 	revs, ok := x.newest[key]
 	if !ok {

@@ -56,23 +56,24 @@ func (x *gatherer) readForDeletes(bucket chain.BucketID, deletes []DeleteKey) {
 	}
 }
 
-// readNewest reads the version rows that the deletes of one key can uncover: one for each delete, and two more.
+// readNewest reads the versions that the deletes of one key can uncover. Each delete removes at most one, so it needs one
+// more than there are deletes, including the current row. It reads no further, because many tombstones may follow.
 func (x *gatherer) readNewest(bucket chain.BucketID, key string, deletes []*DeleteKey) {
 	prefix := versionPrefix(bucket, key)
-	from := prefix
+	from, rows := prefix, len(deletes)+1
 	cur := load(x, currentKey(bucket, key), decObject)
 	removesCurrent := func(d *DeleteKey) bool { return d.Version == "" || d.Version == cur.VersionID }
 	if len(deletes) == 1 && deletes[0].Version == "" || cur != nil && !slices.ContainsFunc(deletes, removesCurrent) {
 		return // uncovers nothing
 	}
 	if cur != nil {
-		from = versionKey(bucket, key, cur.Rev) // skips the tombstones of newer versions
+		from, rows = belowVersion(bucket, key, cur.Rev), rows-1 // skips the tombstones of newer versions
 	}
 	var revs []uint64
 	x.scan(from, prefixEnd(prefix), func(row, value []byte) bool {
 		x.read.rows[string(row)] = bytes.Clone(value)
 		revs = append(revs, revOfRow(row))
-		return len(revs) < len(deletes)+2
+		return len(revs) < rows
 	})
 	if x.read.newest == nil {
 		x.read.newest = map[string][]uint64{}

@@ -104,7 +104,20 @@ func (h *history) skipTo(key string) {
 
 // startBelow makes the version rows of the first key start below a rev. It must be called before next.
 func (h *history) startBelow(key string, rev uint64) {
-	h.older.lo = laterKey(h.older.lo, append(versionKey(h.older.x.q.Bucket, key, rev), 0))
+	h.older.lo = laterKey(h.older.lo, belowVersion(h.older.x.q.Bucket, key, rev))
+}
+
+// startBelowCurrent makes the version rows of the first key start below its current row, if it has one. That drops no version,
+// but skips the tombstones of newer ones. It must be called before next.
+func (h *history) startBelowCurrent(key string) {
+	cur := h.current.peek()
+	if cur == nil || cur.key != key {
+		return
+	}
+	o, err := decObject(cur.value)
+	if h.current.x.fail(err); err == nil {
+		h.startBelow(key, o.Rev)
+	}
 }
 
 // skipNewer drops the versions of the first key that have at least the given rev, and reports whether there are any. It must be
@@ -140,6 +153,7 @@ func (x *queryRun) versions(a AskVersions) {
 	out := &VersionsResult{}
 	x.res.Versions = out
 	h, previous := x.resumeVersions(a, out)
+	h.startBelowCurrent(max(a.Prefix, a.AfterKey))
 	left, steps := newRoom(a.Max), x.budget(a.MaxSteps)
 	var dec listDecoder
 	for row := h.next(); row != nil; row = h.next() {

@@ -113,6 +113,11 @@ func versionKey(b chain.BucketID, key string, rev uint64) []byte {
 	return binary.BigEndian.AppendUint64(versionPrefix(b, key), ^rev)
 }
 
+// belowVersion returns the bound at which the version rows of a key that are older than rev begin.
+func belowVersion(b chain.BucketID, key string, rev uint64) []byte {
+	return append(versionKey(b, key, rev), 0)
+}
+
 // revOfRow returns the rev at the end of a version row's key.
 func revOfRow(row []byte) uint64 { return ^binary.BigEndian.Uint64(row[len(row)-8:]) }
 
