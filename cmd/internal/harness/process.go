@@ -102,6 +102,8 @@ type Server struct {
 	err  error
 	// Ready is the time from the start until /readyz succeeded.
 	Ready time.Duration
+	// NotReady has each change in the response of /readyz before that, with the time since the start.
+	NotReady []string
 }
 
 // FreeAddr returns a loopback address with a free port. It returns each port once, and only ports below
@@ -222,10 +224,17 @@ func (s *Server) WaitReady(ctx context.Context) error {
 	begin := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, s.ReadyWithin)
 	defer cancel()
-	for {
-		if code, _, err := s.AdminGet(ctx, "/readyz"); err == nil && code == http.StatusOK {
+	for last := ""; ; {
+		code, why, err := s.AdminGet(ctx, "/readyz")
+		if err != nil {
+			why = err.Error()
+		} else if code == http.StatusOK {
 			s.Ready = time.Since(begin)
 			return nil
+		}
+		if why != last {
+			last = why
+			s.NotReady = append(s.NotReady, fmt.Sprintf("%s: %s", time.Since(begin).Round(time.Millisecond), strings.TrimSpace(why)))
 		}
 		select {
 		case <-s.done:

@@ -169,19 +169,6 @@ func subdirs(work string) []string {
 	return []string{filepath.Join(work, "d1"), filepath.Join(work, "d2"), filepath.Join(work, "d3")}
 }
 
-func (r *run) start(ctx context.Context) error {
-	srv, err := harness.Start(ctx, r.options)
-	if err != nil {
-		return err
-	}
-	r.srv = srv
-	r.res.SlowestRestart = max(r.res.SlowestRestart, srv.Ready)
-	if r.RestartWithin > 0 && srv.Ready > r.RestartWithin {
-		return fmt.Errorf("torture: restart took %s, the bound is %s", srv.Ready, r.RestartWithin)
-	}
-	return nil
-}
-
 // begin starts the server for the first time and creates the buckets. If that fails, it kills the
 // server.
 func (r *run) begin(ctx context.Context) error {
