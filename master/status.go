@@ -52,8 +52,6 @@ type Status struct {
 	// Notes explain why no replicas move, and Balanced reports whether none can; see state.Explanation.
 	Notes    []string
 	Balanced bool
-	// ToCopy has the size of the copies in progress, by chain; see state.Explanation.
-	ToCopy map[chain.ChainID]int64
 	// Forecast has all copies that are left to make. It is empty without a leader.
 	Forecast state.Forecast
 	// Forced lists all restarts that operators have ever forced.
@@ -148,7 +146,7 @@ func (s *Server) Status() Status {
 		plan, out.Forecast = state.Explain(st, obs), state.Predict(st, obs)
 	}
 	out.Cluster, out.Factor, out.Forced, out.Plan = st.Cluster, st.Factor, st.Forced, state.Describe(plan.Commands)
-	out.Notes, out.Balanced, out.ToCopy = plan.Notes, plan.Balanced, plan.ToCopy
+	out.Notes, out.Balanced = plan.Notes, plan.Balanced
 	out.Feature, out.Nodes, out.Stores, out.Leftovers = st.Feature, s.nodeStatus(st), s.storeStatus(st, obs), s.Leftovers()
 	out.Tablets, out.DataChains = len(st.Tablets), len(st.Chains)-len(st.Tablets)
 	out.Chains, out.Unwritable = len(st.Chains), len(st.Unwritable(s.obs.confirm(), led))
@@ -232,7 +230,7 @@ func (s *Server) away(r *state.Store, obs state.Observed) *Away {
 		return nil
 	}
 	out := &Away{Broken: r.Broken || h.Broken, For: time.Duration(obs.Now - h.Since), OrLonger: !s.obs.answered(r.ID)}
-	if !out.Broken {
+	if !out.Broken && r.Stays() { // a drain ends the wait
 		out.WaitLeft = max(0, time.Duration(obs.Limits.ReplaceAfter)-out.For)
 	}
 	return out

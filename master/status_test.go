@@ -58,6 +58,20 @@ func TestAStoreThatWasLeftOutIsAwayAndNotBroken(t *testing.T) {
 	})
 }
 
+// The status said that the chains wait for a lost store, although an operator had removed it.
+func TestNobodyWaitsForAStoreThatIsBeingRemoved(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 3)
+		w.start()
+		defer w.stop()
+		store := w.statusOf(storeID(3)).Store
+		obs := state.Observed{Stores: map[chain.StoreID]state.Health{store.ID: {}}, Limits: state.DefaultLimits()}
+		require.Positive(t, w.srv.away(&store, obs).WaitLeft)
+		store.Intent = chain.IntentRemove
+		require.Zero(t, w.srv.away(&store, obs).WaitLeft)
+	})
+}
+
 // A store that nobody has reported on is away at least since the leader started.
 func TestAnUnreportedStoreIsAwayOrLonger(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -17,7 +17,7 @@ func printSummary(b *strings.Builder, st admin.Status, now time.Time) {
 	if !knowsChains(st) {
 		return
 	}
-	if st.Below == 0 && st.Uncounted == 0 {
+	if st.Below == 0 && st.Uncounted == 0 && st.ChunksBelow == 0 && st.TabletsBelow == 0 {
 		fmt.Fprintf(b, "data: all objects have %s\n", copiesText(st.Factor))
 	} else {
 		fmt.Fprintf(b, "data: %s\n", belowText(st))
@@ -47,7 +47,11 @@ func belowText(st admin.Status) string {
 		parts = append(parts, text)
 	}
 	if st.TabletsBelow > 0 {
-		parts = append(parts, fmt.Sprintf("%s (about %s of names and small objects)", countText(int64(st.TabletsBelow), "tablet", "tablets"), copySize(st.TabletBytesBelow)))
+		text := "names and small objects"
+		if st.TabletBytesBelow > 0 { // new tablets are not measured yet
+			text = fmt.Sprintf("about %s of %s", copySize(st.TabletBytesBelow), text)
+		}
+		parts = append(parts, fmt.Sprintf("%s (%s)", countText(int64(st.TabletsBelow), "tablet", "tablets"), text))
 	}
 	switch {
 	case len(parts) > 0:
@@ -123,12 +127,14 @@ func workText(c *admin.Copies) string {
 // estimateText returns a time with the rate that it is based on.
 func estimateText(seconds int64, c *admin.Copies) string {
 	text := "about " + aboutTime(seconds)
-	switch repair.Basis(c.Basis) {
-	case repair.Stalled:
+	switch basis := repair.Basis(c.Basis); {
+	case basis == repair.Stalled:
 		return "STALLED: a store has received nothing for half a minute; the chains in `catena status` say what they wait for"
-	case repair.Earlier:
+	case c.Rate == 0: // there is almost nothing to copy
+		return text
+	case basis == repair.Earlier:
 		text += fmt.Sprintf(" at %s/s, the rate of earlier copies", copySize(c.Rate))
-	case repair.Assumed:
+	case basis == repair.Assumed:
 		text += fmt.Sprintf(" at an assumed %s/s", copySize(c.Rate))
 	default:
 		text += fmt.Sprintf(" at %s/s", copySize(c.Rate))

@@ -33,6 +33,9 @@ func TestSummarySaysWhatIsDegradedAndWhenThatEnds(t *testing.T) {
 		"data: all objects have 3 copies\ncopies: 2 moves are stopped; `catena plan resume` continues\n": {
 			Chains: 45, Factor: 3, Copies: &admin.Copies{Stopped: 2},
 		},
+		"data: DEGRADED: fewer than 3 copies of 1 tablet (names and small objects)\ncopies: 1 repair, 0KiB left: about a second\n": {
+			Chains: 45, Factor: 3, TabletsBelow: 1, CopySeconds: 1, Copies: &admin.Copies{Repairs: 1, Basis: "measured"},
+		},
 		"data: some objects may have fewer than 3 copies\n" +
 			"  the chunks of 2 chains cannot be counted now: replicas do not respond, are being compared, or are damaged\n": {
 			Chains: 45, Factor: 3, Uncounted: 2,

@@ -21,19 +21,13 @@ type Explanation struct {
 	// Balanced reports whether the planner has looked for replicas to move, and has found none. If a store is
 	// still nearly full, the others have no room for its replicas, or already have one of each chain.
 	Balanced bool
-	// ToCopy has the size of the copies that are being created or only wait for their turn, by chain.
-	// Blocked ones are not in it.
-	ToCopy map[chain.ChainID]int64
 }
 
 // Explain runs the planner and explains why some chains get no command. It changes nothing.
 func Explain(st *State, obs Observed) Explanation {
 	p := plan(st, obs)
-	out := Explanation{Commands: p.cmds, Balanced: p.balanced, Waits: map[chain.ChainID]string{}, ToCopy: map[chain.ChainID]int64{}}
+	out := Explanation{Commands: p.cmds, Balanced: p.balanced, Waits: map[chain.ChainID]string{}}
 	for _, c := range st.Chains {
-		if p.isBeingFilled(c) {
-			out.ToCopy[c.Config.Chain] = obs.Estimates[c.Config.Chain]
-		}
 		if why := p.waitReason(c); why != "" && !p.changed[c.Config.Chain] {
 			out.Waits[c.Config.Chain] = why
 		}

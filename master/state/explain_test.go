@@ -113,7 +113,7 @@ func TestWhatTheChainsWaitFor(t *testing.T) {
 			obs.Stores[c.Config.Tail().Store] = Health{Alive: true, Full: true}
 			look := Explain(s.st, obs)
 			require.Contains(t, look.Waits[c.Config.Chain], "make room on its disk")
-			require.NotContains(t, look.ToCopy, c.Config.Chain)
+			require.False(t, plan(s.st, obs).isBeingFilled(c))
 			return
 		}
 		t.Fatal("no chain has a joiner")
@@ -140,9 +140,14 @@ func TestWhatTheChainsWaitFor(t *testing.T) {
 	})
 }
 
-// An estimate of the time that copying takes must not include copies that are blocked.
-func TestOnlyCopiesThatMakeProgressAreEstimated(t *testing.T) {
-	toCopy := func(s *sim) map[chain.ChainID]int64 { return Explain(s.st, s.observed(nil)).ToCopy }
+func TestBlockedChainsAreNotBeingFilled(t *testing.T) {
+	toCopy := func(s *sim) map[chain.ChainID]int64 {
+		sizes := map[chain.ChainID]int64{}
+		for _, c := range s.st.chainsWhere(plan(s.st, s.observed(nil)).isBeingFilled) {
+			sizes[c.Config.Chain] = s.sizes[c.Config.Chain]
+		}
+		return sizes
+	}
 	lose := func(stores int, lost Health) *sim {
 		s := scene(t, stores, 3)
 		s.sizes = map[chain.ChainID]int64{1: 10, 2: 20, 3: 30}

@@ -177,8 +177,10 @@ func TestRepairYieldsToClients(t *testing.T) {
 		usual = r.p90()
 	}, func(f *fleetTest) {
 		r.p90()
-		f.followRepair(func(repair.Below, repair.Estimate) {})
+		yields := false
+		f.followRepair(func(_ repair.Below, e repair.Estimate) { yields = yields || e.Yields })
+		require.True(t, yields)
 		r.stop()
-		require.LessOrEqual(t, r.p90(), 2*usual)
+		require.LessOrEqual(t, r.p90(), usual*7/4, "a read waits for at most one frame")
 	})
 }
