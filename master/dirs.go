@@ -42,7 +42,7 @@ func (s *Server) AddDir(d Dir, n state.NewStore) {
 	s.changedDirs.Store(new(append(slices.Clip(s.dirs()), d)))
 }
 
-// RemoveDir gives up the directory of a store that was replaced or removed, and stops its voter. It does not wait for the disk.
+// RemoveDir removes the directory of a store that was replaced or removed, and stops its voter. It does not wait for the disk.
 func (s *Server) RemoveDir(id chain.StoreID) {
 	s.mu.Lock()
 	v := s.voters[id]

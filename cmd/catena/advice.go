@@ -232,7 +232,7 @@ func (c *absence) replacement(path string, broken bool) string {
 	return fmt.Sprintf("if it is lost for good, put an empty directory in its place: %s; or %s", filledAtOnce, replaceCommand(c.id.String()))
 }
 
-// filledAtOnce says what happens to an empty directory in the place of a store that is down.
+// filledAtOnce ends the advice about an empty directory in the place of a store that is down.
 const filledAtOnce = "it is filled from the other stores, without a restart"
 
 // replaceCommand returns how to replace a store by a directory at another path.

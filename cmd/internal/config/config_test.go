@@ -85,7 +85,7 @@ func TestEverySettingFromEverySource(t *testing.T) {
 		"buckets": "aaa", "drain-delay": "3s", "drain-timeout": "4s", "release-grace": "5s", "debug-lifecycle-day": "9s", "quarantine-grace": "7s", "log-format": "json", "log-level": "debug", "tablets": "7", "data-chains": "8", "max-connections": "9",
 		"max-requests": "10", "body-memory": "64MiB", "response-memory": "16MiB", "index-cache": "2MiB", "dirs": "/d",
 		"region": "eu-west-1", "refuse-sigv2": "true", "body-timeout": "6s", "state-dir": "/s",
-		"listen": "h1", "advertise": "h2", "host": "h3", "join": "h4", "join-token": "t", "join-token-file": "a.txt", "masters": "5", "insecure-dev": "true", "confirm-reads": "true"}
+		"listen": "h1", "advertise": "h2", "host": "h3", "zone": "z", "rack": "r", "class": "/d=ssd", "join": "h4", "join-token": "t", "join-token-file": "a.txt", "masters": "5", "insecure-dev": "true", "confirm-reads": "true"}
 	for _, s := range settings() {
 		sample, ok := samples[s.name]
 		require.True(t, ok, "a sample for %s", s.name)

@@ -11,7 +11,7 @@ import (
 	"catena/chain"
 )
 
-// fillDirs gives each DIR the files of a store.
+// fillDirs creates the files of a store in each DIR.
 func (r *running) fillDirs() {
 	for _, dir := range r.Dirs() {
 		require.NoError(r.t, errors.Join(
