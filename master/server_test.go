@@ -260,7 +260,9 @@ func TestAPauseOfTheProcessKillsNoVoter(t *testing.T) {
 // longer kept. How many entries a change needs depends on timing.
 const enoughForSnapshots = 300
 
-func TestSnapshotsAreTakenAndStartedFrom(t *testing.T) {
+// Regression: the first check for a snapshot came minutes after the start. A server that restarted more often took
+// none, and each start applied the whole log again.
+func TestSnapshotsAreTakenSoonAndStartedFrom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		w.start()
@@ -268,7 +270,7 @@ func TestSnapshotsAreTakenAndStartedFrom(t *testing.T) {
 			require.NoError(t, w.srv.SetFactor(t.Context(), uint8(2+i%2)))
 			w.waitFor("all chains follow", 20*time.Second, w.full)
 		}
-		time.Sleep(5 * time.Minute) // the library checks for that every few minutes
+		time.Sleep(3 * time.Second)
 		snaps, err := w.srv.leader().log.Snapshots().List()
 		require.NoError(t, err)
 		require.NotEmpty(t, snaps)

@@ -117,6 +117,8 @@ func (s *Server) raftConfig(v *voter) *raft.Config {
 	c.LeaderLeaseTimeout = s.cfg.Timing.Election
 	// CommitTimeout is how soon followers apply committed entries. The leader does not wait for it.
 	c.CommitTimeout = 200 * time.Millisecond
+	// A start applies all entries since the last snapshot. By default, the library first checks the threshold after minutes.
+	c.SnapshotInterval = time.Second
 	c.SnapshotThreshold = 256
 	c.TrailingLogs = 128
 	c.NoLegacyTelemetry = true
