@@ -9,7 +9,7 @@ import (
 )
 
 func TestCensusCountsTheCopiesOfMembersAndJoiners(t *testing.T) {
-	a, b, orphan := chain.ChunkID{1}, chain.ChunkID{2}, chain.ChunkID{3}
+	a, b, orphan := chain.ChunkID{Ordinal: 1}, chain.ChunkID{Ordinal: 2}, chain.ChunkID{Ordinal: 3}
 	var c Census
 	c.addChain(3, []chunkSizes{{a: 1}, {a: 1}, {a: 1}}, nil)
 	require.Equal(t, Census{}, c)
