@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/cmd/internal/identity"
 	"catena/cmd/internal/testbed"
 )
 
@@ -139,10 +140,10 @@ func (t *trial) removeHost(ctx context.Context, n *testbed.Node) error {
 	return t.waitSpread(ctx)
 }
 
-// checkEmpty returns an error if a data directory has a file with contents.
+// checkEmpty returns an error if a data directory has a file with contents. The identity may stay: it makes later starts refuse.
 func checkEmpty(dir string) error {
 	return filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() {
+		if err != nil || d.IsDir() || path == filepath.Join(dir, identity.FileName) {
 			return err
 		}
 		info, err := d.Info()
