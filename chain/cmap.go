@@ -16,7 +16,7 @@ const (
 	StoreReplaced StoreState = 3
 )
 
-// Intent is what an operator wants to happen to a store or a node. It is empty for one that stays in use.
+// Intent is what an operator wants done with a store or node. It is empty if the store or node stays in use.
 type Intent string
 
 // The intents. Both move all replicas and voters elsewhere. After IntentRemove, the masters then remove the store or node.
@@ -90,10 +90,10 @@ type Map struct {
 	// Damaged lists, for each chain, the members with damaged rows. They check their rows after each
 	// start, and report when none is damaged any more.
 	Damaged map[ChainID][]ReplicaID `json:"damaged,omitempty"`
-	// Pending has the chains that were added to a running cluster and have not started. They get no chunks, so any
-	// of their members may begin empty.
+	// Pending holds the chains that were added to a running cluster and have not started. They receive no chunks, so
+	// any of their members may start empty.
 	Pending map[ChainID]bool `json:"pending,omitempty"`
-	// HandBack has the index chains whose tail is about to be removed, with the epoch in which it must hand back its lease.
+	// HandBack maps each index chain whose tail is about to be removed to the epoch in which the tail must hand back its lease.
 	HandBack map[ChainID]Epoch `json:"hand_back,omitempty"`
 	// RemovedNodes have left the cluster permanently. They are not in Nodes, and all their stores are removed.
 	RemovedNodes []NodeID `json:"removed_nodes,omitempty"`

@@ -22,8 +22,8 @@ func (s *Server) isDrained(st *state.State, at seat) bool {
 	return store != nil && store.Intent != "" || node != nil && node.Intent != ""
 }
 
-// moveDrainedVoter takes one step to move a voter off a drained seat, and reports whether it has. A spare gets its vote
-// first, so the masters survive another loss during the move. A voter that does not run leaves at once.
+// moveDrainedVoter takes one step toward moving a voter off a drained seat, and reports whether it took one. A spare becomes a
+// voter first, so the masters survive another loss during the move. A voter that is not running is removed immediately.
 func (s *Server) moveDrainedVoter(leader *voter, servers []raft.Server) bool {
 	st := leader.fsm.state()
 	isDrained := func(sv raft.Server) bool { return s.isDrained(st, s.seatOf(sv)) }
@@ -51,7 +51,8 @@ func (s *Server) moveDrainedVoter(leader *voter, servers []raft.Server) bool {
 	return true
 }
 
-// handOverLeadership makes another voter the leader, which can then remove this one. It reports whether there is one.
+// handOverLeadership transfers leadership to another voter, which can then remove this one. It reports whether it
+// found such a voter.
 func (s *Server) handOverLeadership(leader *voter, servers []raft.Server) bool {
 	i := slices.IndexFunc(servers, func(sv raft.Server) bool {
 		return sv.ID != serverID(leader.store) && sv.Suffrage == raft.Voter && s.runs(s.seatOf(sv))

@@ -6,8 +6,8 @@ import (
 	"catena/master/state"
 )
 
-// gatherTime is how long no store must have joined before a cluster that began without stores gets its chains. Hosts that
-// start together join within a moment. Chains on the first two would share hosts, and most replicas would have to move.
+// gatherTime is how long a cluster that began without stores waits after the last store joins before it creates its chains. Hosts
+// that start together join moments apart. Chains placed on the first two would share hosts, and most replicas would have to move.
 const gatherTime = 2 * time.Second
 
 // gathering is the number of stores in a cluster without chains, and the time of its last change. Only the driver uses it.

@@ -18,7 +18,7 @@ type fsm struct {
 
 	mu sync.Mutex
 	st *state.State
-	// shared is the copy of st that state has returned since the last change, or nil.
+	// shared caches the copy of st that state returns. It is nil after each change.
 	shared *state.State
 }
 

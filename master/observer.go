@@ -23,7 +23,7 @@ type StoreInfo struct {
 	// Free is the space that is left until then.
 	Full bool
 	Free int64
-	// Used is about the space that the store's data takes.
+	// Used is the approximate size of the store's data on disk.
 	Used int64
 	// HadDamage reports whether a read has ever found damaged data on the store.
 	HadDamage bool

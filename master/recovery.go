@@ -15,10 +15,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// This file keeps the logs of different recovery numbers apart, and starts a new one.
+// This file keeps the logs of different recovery numbers separate, and starts a new log after a restore.
 //
-// Invariant: all voters that run belong to Server.recovery. The files of an earlier one are erased before their directory
-// gets a voter again. Their votes no longer matter, because this process never talks to those masters again.
+// Invariant: all running voters belong to Server.recovery. Files from an earlier recovery number are erased before their
+// directory gets a voter again. The votes in them no longer matter, because this process never talks to those masters again.
 
 // Recovery returns the highest recovery number that this server has accepted.
 func (s *Server) Recovery() uint32 { return s.recovery.Load() }
@@ -181,8 +181,8 @@ func (s *Server) seedVoter(d Dir, recovery uint32, fill func(*raftlog.Store) err
 	return v, nil
 }
 
-// Unheard returns the nodes that may not know the restored masters, because they send no heartbeats. It returns none unless
-// this process has the leader of masters that were ever restored.
+// Unheard returns the nodes that send no heartbeats and so may not know the restored masters. It returns nil unless this process
+// is the leader and the masters have been restored at least once.
 func (s *Server) Unheard() (out []chain.NodeID) {
 	m := s.Map()
 	if s.Recovery() == 0 || m == nil || !s.Leads() {

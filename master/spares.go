@@ -14,8 +14,7 @@ import (
 // This file chooses the directories that hold a voter. If two of three voters share a disk or a host, the masters
 // cannot work without it, however many copies of the objects are left.
 
-// sharing is what a seat has in common with the closest other server.
-// It is the number of levels of their failure domains: see state.SharedLevels.
+// sharing is the number of failure domain levels that a seat shares with the closest other server: see state.SharedLevels.
 type sharing int
 
 // spare is a directory that can take a new voter.

@@ -58,7 +58,7 @@ func TestAStoreThatWasLeftOutIsAwayAndNotBroken(t *testing.T) {
 	})
 }
 
-// The status said that the chains wait for a lost store, although an operator had removed it.
+// Regression: the status showed chains waiting for a lost store that an operator had removed.
 func TestNobodyWaitsForAStoreThatIsBeingRemoved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 3)

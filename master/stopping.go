@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// This file handles planned stops of nodes. All of it only shortens the pause: if a step fails, the stop is handled like a crash.
+// This file handles planned stops of nodes. Every step only shortens the pause: if one fails, the stop is handled like a crash.
 
 // StopService takes a StopNotice and returns a StopAck.
 const StopService = "master.stop"
@@ -22,7 +22,7 @@ const maxStopNotice = 1 << 10
 
 // StopNotice announces that the sender's process is about to end. Its later heartbeats are ignored.
 type StopNotice struct {
-	// Start is that of the sender's heartbeats.
+	// Start has the same value as in the sender's heartbeats.
 	Start uint64 `json:"start"`
 }
 

@@ -12,7 +12,7 @@ import (
 const (
 	// minCopyChecks is how many checks, one a second, a rate needs.
 	minCopyChecks = 2
-	// rateChecks is the number of checks in the average. The rate changes severalfold when clients come or go.
+	// rateChecks is the number of checks in the average. The rate changes by a large factor when client load starts or stops.
 	rateChecks = 20
 	// maxIdleChecks is how many checks in a row may find no new bytes. After that, copying has ended or
 	// is blocked, and the old rate no longer applies.
@@ -27,7 +27,7 @@ type CopyRate struct {
 	Current bool
 	// Stalled is set if the disk has joiners, but they have copied nothing for maxIdleChecks.
 	Stalled bool
-	// Yields is set if copies yield to clients at present.
+	// Yields is set if copies currently yield to clients.
 	Yields bool
 }
 
@@ -53,7 +53,7 @@ type rateMeter struct {
 	total int64
 	// recent has the bytes of the last checks. It lacks the first and the last second of each burst, which are partial.
 	recent []int64
-	// last is the last known rate, by whether the copies yielded.
+	// last is the last known rate, indexed by whether the copies yielded.
 	last map[bool]int64
 	// idle counts the checks in a row without new bytes, and stalled those of them with joiners.
 	idle, stalled int
@@ -128,9 +128,9 @@ type Contents struct {
 	Replica chain.ReplicaID
 	// Chunks counts its sealed chunks, and Bytes is their total length. A clone counts in full.
 	Chunks, Bytes int64
-	// Size is about the space that it takes.
+	// Size is the approximate size of the replica on disk.
 	Size int64
-	// Uncertain is set if the counts may not show what it lacks. A member may then lack chunks or have damaged ones,
+	// Uncertain is set if the counts may not reflect what the replica is missing. A member may then have missing or damaged chunks,
 	// and a joiner may have chunks that its chain has removed.
 	Uncertain bool `json:",omitempty"`
 }

@@ -64,7 +64,7 @@ func (n *Node) AddDisk(dc DiskConfig) error {
 	return nil
 }
 
-// beginAdd adds one to opening, and returns the cache for a new disk. The shared cache has no room for its memtables.
+// beginAdd increments opening and returns a cache for a new disk. The shared cache has no room for the new disk's memtables.
 func (n *Node) beginAdd(id chain.StoreID) (*store.Cache, error) {
 	n.mapMu.Lock()
 	defer n.mapMu.Unlock()
@@ -94,11 +94,11 @@ func (n *Node) adopt(d *disk) bool {
 	return true
 }
 
-// errDiskClosed is the failure of a disk that CloseDisk has closed while it worked.
+// errDiskClosed is the failure recorded for a working disk that CloseDisk closed.
 var errDiskClosed = errors.New("the store is no longer in use")
 
-// CloseDisk stops the replicas of a store that was replaced or removed, closes it, and deletes its metrics. The masters get no
-// report. CloseDisk waits for a disk that hangs only until ctx ends. The node may lack the store.
+// CloseDisk stops the replicas of a store that was replaced or removed, closes the store, and deletes its metrics. It does not
+// report to the masters. It waits for a hung disk only until ctx ends. The store need not be on this node.
 func (n *Node) CloseDisk(ctx context.Context, id chain.StoreID) {
 	defer store.UnmarkFailed(n.cfg.Registerer, id)
 	d := n.disks()[id]

@@ -11,10 +11,10 @@ import (
 // The joiners of a disk take turns to copy. A turn lasts from a request until its bytes have arrived, and the last turn of
 // a chunk until the chunk is durable. DESIGN.md gives the reasons for these limits.
 const (
-	// Without clients, turns overlap. The window is smaller than the queue of a connection, which drops what does not fit.
+	// Without clients, turns overlap. The window is smaller than a connection's queue, which drops messages on overflow.
 	fastTurn   = 4 << 20
 	fastWindow = 16 << 20
-	// With clients, there is one short turn at a time. A rest follows that is restFactor times as long, up to maxRest.
+	// With clients, there is one short turn at a time. Each is followed by a rest of restFactor times its duration, up to maxRest.
 	slowTurn   = chain.MaxFrame
 	restFactor = 4
 	maxRest    = time.Second
@@ -22,7 +22,7 @@ const (
 	turnTimeout = 5 * time.Second
 )
 
-// urgency is why a joiner copies. Lower values get their turns first.
+// urgency is the priority of a joiner's copies. Lower values get their turns first.
 type urgency int
 
 const (
@@ -71,7 +71,7 @@ type pacer struct {
 	mu sync.Mutex
 	// copies is in the order of the first requests. Older copies go first, so few are incomplete at any time.
 	copies []*pacedCopy
-	// busyUntil is how long the pacer yields to clients, and restUntil when the present rest ends.
+	// busyUntil is when the pacer stops yielding to clients. restUntil is when the current rest ends.
 	busyUntil, restUntil time.Time
 }
 
@@ -159,7 +159,8 @@ func (p *pacer) grant() {
 	}
 }
 
-// next returns the waiting copy that goes first, or nil, and the bytes of the present turns. The caller holds mu.
+// next returns the waiting copy with the highest priority, or nil, and the total bytes of the turns in progress.
+// The caller holds mu.
 func (p *pacer) next() (first *pacedCopy, inFlight int) {
 	for _, c := range p.copies {
 		inFlight += c.granted

@@ -13,8 +13,8 @@ import (
 // This file connects the replicas to the pacer of their disk.
 
 const (
-	// minBusyRequests is how many reads and writes in one second make a node busy. Health checks cause fewer.
-	// stillBusyRequests keep it busy, so that a light load does not switch the pace back and forth.
+	// minBusyRequests is the number of reads and writes per second at which a node becomes busy. Health checks stay below it. The
+	// node stays busy down to stillBusyRequests, so that a light load does not make the pace flap.
 	minBusyRequests   = 5
 	stillBusyRequests = 2
 	// busyFor is how long copies yield after the last sign of clients, so that the rate stays steady in short pauses.
@@ -28,7 +28,7 @@ type clientLoad struct {
 	wasBusy  atomic.Bool
 }
 
-// check is called once a second.
+// check updates wasBusy and resets the count. It is called once a second.
 func (l *clientLoad) check() {
 	n := l.requests.Swap(0)
 	l.wasBusy.Store(n >= minBusyRequests || n >= stillBusyRequests && l.wasBusy.Load())
@@ -36,7 +36,7 @@ func (l *clientLoad) check() {
 
 func (l *clientLoad) isBusy() bool { return l.wasBusy.Load() || l.requests.Load() >= minBusyRequests }
 
-// countQuery counts a query unless the cluster's own workers send its kind.
+// countQuery counts a query as client load, unless the cluster's own workers also send queries of its kind.
 func (l *clientLoad) countQuery(q *tablet.Query) {
 	switch q.Ask.(type) {
 	case tablet.AskObject, tablet.AskList, tablet.AskVersions:
@@ -50,7 +50,7 @@ func (a *actor) send(env chain.Envelope) {
 	a.node.cfg.Switch.send(env, a.self.kind())
 }
 
-// heedSource makes a joiner's disk yield to the clients of its source. A new node has none of its own.
+// heedSource makes a joiner's disk yield to the clients of its source. A new node has no clients of its own.
 func (a *actor) heedSource(env *chain.Envelope) {
 	if c := a.conf.Load(); env.Busy && c != nil && c.IsSyncing(a.addr.replica) {
 		a.disk.pacer.yield()
@@ -74,10 +74,10 @@ func (r *dataReplica) beginTurn(id uint64, bytes int) {
 	r.box.post(data.Turn{ID: id, Bytes: uint32(bytes)})
 }
 
-// A joiner of an index chain requests the next page of a snapshot when the previous one is installed. So it waits for its
-// turn before the machine learns of that. The source chooses the size of a page.
+// A joiner of an index chain requests the next page of a snapshot once the previous page is installed. To pace it, the driver
+// withholds PageInstalled from the state machine until the next turn. The source chooses the size of a page.
 
-// snapshotID is the id of a snapshot at the pacer. A replica has only one.
+// snapshotID identifies a snapshot to the pacer. A replica has only one snapshot.
 const snapshotID = 0
 
 // snapshotPace is the state of a paced snapshot. Only the actor's goroutine uses it, except for isLate.
@@ -88,7 +88,7 @@ type snapshotPace struct {
 	// attempts counts the snapshots that this replica has begun. entries and bytes measure its log since the first.
 	attempts, entries int
 	bytes             int64
-	// isLate is set if the snapshot must not yield any longer. It starts over if the log outgrows its limit in the meantime.
+	// isLate is set if the snapshot must stop yielding. A snapshot starts over if the log outgrows its limit before it finishes.
 	isLate atomic.Bool
 }
 
@@ -117,7 +117,7 @@ func (s *snapshotPace) noteEntry(e *index.Entry) {
 	}
 }
 
-// countEntry counts a new entry in the log. Those of a joiner may be old, so they are no sign of clients.
+// countEntry counts a new entry in the log. A joiner's entries may be old, so they do not count as client load.
 func (r *indexReplica) countEntry(e *index.Entry) {
 	if isJoining(r) {
 		r.pace.noteEntry(e)

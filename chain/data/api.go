@@ -271,21 +271,21 @@ type (
 		After chain.ChunkID
 		Max   int
 	}
-	// ReadChunk requests the verified bytes of a sealed chunk that Span selects, or only its description. If the
-	// chunk is Lost, a copy that belongs to no member is as good.
+	// ReadChunk requests the verified bytes of a sealed chunk in the range that Span returns, or only the chunk's description. If the
+	// chunk is Lost, a copy that belongs to no member is also acceptable.
 	ReadChunk struct {
 		ID            uint64
 		Chunk         chain.ChunkID
 		From, Until   uint32
 		NoBytes, Lost bool
 	}
-	// AskTurn asks when a copy may request its next bytes, of which Bytes are left; Turn is the response. It also
-	// ends the previous turn with this ID. It is emitted only if Config.Paced is set.
+	// AskTurn requests a turn for a copy that still needs Bytes bytes; Turn is the response. It also ends the previous turn with this
+	// ID. It is emitted only if Config.Paced is set.
 	AskTurn struct {
 		ID    uint64
 		Bytes uint32
 	}
-	// EndTurn reports that a copy is durable or has stopped. It ends its turn, or its wait for one.
+	// EndTurn reports that a copy is durable or has stopped. It ends the copy's turn, or cancels its request for one.
 	EndTurn struct{ ID uint64 }
 	// Send sends a message to another replica.
 	Send struct{ Env chain.Envelope }

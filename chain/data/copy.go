@@ -16,9 +16,9 @@ type chunkCopy struct {
 	state   copyState
 	// reserved is set once the store has allocated space.
 	reserved bool
-	// got is the number of bytes that have arrived, and until the end of those that were requested.
+	// got is the number of bytes received. until is the end offset of the bytes requested.
 	got, until uint32
-	// turn is the ID of AskTurn until EndTurn, and otherwise 0.
+	// turn is the ID sent in AskTurn. It is 0 before that and after EndTurn.
 	turn    uint64
 	req     uint64
 	askedAt chain.Instant
@@ -30,7 +30,7 @@ type chunkCopy struct {
 	// failures counts the responses without bytes because the source's copy is damaged. Unless this is a
 	// repair, it counts only those of sources that cannot repair their copy.
 	failures int
-	// gone counts the responses that a chunk of the backlog does not exist.
+	// gone counts the responses that report a backlog chunk as missing.
 	gone int
 	// repair is set if this replica's own copy is damaged. The neighbours' copies may be damaged
 	// too, so they are tried in turn. useOther selects the one that is not copySource.

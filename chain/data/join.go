@@ -167,9 +167,9 @@ func (r *Replica) handleBacklog(m MsgBacklog) {
 	r.startCopies()
 }
 
-// backlogChunkGone handles the source's answer that it lacks a chunk of the backlog. That answer may be older than the
-// chunk, and a removal stops the copy. If it is repeated, the source has lost the chunk and would wait for it forever.
-// The joiner must not confirm what it lacks, so it asks for a new feed, which has a new backlog.
+// backlogChunkGone handles a response that the source lacks a backlog chunk. One such response may predate the chunk, and a
+// removal would stop the copy. Repeated responses mean that the source has lost the chunk and would wait forever for its
+// confirmation. The joiner must not confirm a chunk that it lacks, so it requests a new feed, which has a new backlog.
 func (r *Replica) backlogChunkGone(c *chunkCopy) {
 	if c.gone++; c.gone == maxFailures {
 		r.send(r.up, nil, MsgJoin{})

@@ -5,7 +5,7 @@ package data
 //
 // Invariant: each AskTurn is followed by exactly one EndTurn or another AskTurn with the same ID.
 
-// fetch starts to request the bytes of a copy that has space.
+// fetch starts requesting the bytes of a copy whose space is reserved.
 func (r *Replica) fetch(c *chunkCopy) {
 	if !r.cfg.Paced || !c.page || c.backlog {
 		c.until = c.want.Header.Size
@@ -21,11 +21,11 @@ func (r *Replica) askTurn(c *chunkCopy) {
 	r.emit(AskTurn{ID: c.turn, Bytes: c.want.Header.Size - c.got})
 }
 
-// awaitsTurn reports whether a copy has all the bytes that it has requested, and needs more.
+// awaitsTurn reports whether a copy has received all the bytes it requested and needs more.
 func (c *chunkCopy) awaitsTurn() bool { return c.state == copyFetching && c.got >= c.until }
 
-// onTurn requests the next bytes of a copy. All its requests have one number. A source of an older release sends the
-// whole chunk at once, and ignores the later requests as repeats.
+// onTurn requests the next bytes of a copy. All requests of a copy carry the same number. A source running an older release sends
+// the whole chunk at once and ignores the later requests as duplicates.
 func (r *Replica) onTurn(ev Turn) {
 	for _, c := range r.copyOrder {
 		if c.turn == ev.ID && c.awaitsTurn() {
@@ -36,7 +36,7 @@ func (r *Replica) onTurn(ev Turn) {
 	}
 }
 
-// endTurn ends the turn of a copy, or its wait for one.
+// endTurn ends a copy's turn, or cancels its request for one.
 func (r *Replica) endTurn(c *chunkCopy) {
 	if c.turn != 0 {
 		r.emit(EndTurn{ID: c.turn})

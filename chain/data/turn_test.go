@@ -87,7 +87,7 @@ func TestStoppedCopiesEndTheirTurns(t *testing.T) {
 	require.Empty(t, asked)
 }
 
-// The joiner asked for the chunk without end, and the tail waited for it without end.
+// Regression: the joiner requested the chunk forever, and the tail waited for it forever.
 func TestJoinerStopsAskingForABacklogChunkThatIsGone(t *testing.T) {
 	g := joining(t, 1)
 	asked := pacedJoiner(g)

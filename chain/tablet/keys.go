@@ -113,7 +113,7 @@ func versionKey(b chain.BucketID, key string, rev uint64) []byte {
 	return binary.BigEndian.AppendUint64(versionPrefix(b, key), ^rev)
 }
 
-// belowVersion returns the bound at which the version rows of a key that are older than rev begin.
+// belowVersion returns the start bound of a key's version rows that are older than rev.
 func belowVersion(b chain.BucketID, key string, rev uint64) []byte {
 	return append(versionKey(b, key, rev), 0)
 }

@@ -40,13 +40,14 @@ type services struct {
 	excluded atomic.Pointer[exclusion]
 }
 
-// exclusion has the arguments of Exclude.
+// exclusion holds the arguments of Exclude.
 type exclusion struct {
 	nodes  []chain.NodeID
 	except string
 }
 
-// Exclude refuses the messages and calls of these nodes, except for one service. It replaces the previous list, and keeps the slice.
+// Exclude rejects messages and calls from the given nodes, except for one service. It replaces the previous list
+// and retains the slice.
 func (e *Endpoint) Exclude(nodes []chain.NodeID, except string) {
 	e.services.excluded.Store(&exclusion{nodes, except})
 }

@@ -24,7 +24,7 @@ type adminFlags struct {
 	settings *settings
 	dir, ca  string
 	timeout  time.Duration
-	// cached is the client, once it has been built. A command may remove the very directory that has its keys.
+	// cached is the client once it is built. It is reused because a command may remove the directory that holds its keys.
 	cached *admin.Client
 }
 

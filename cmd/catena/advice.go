@@ -21,7 +21,7 @@ import (
 // absence holds the facts for the advice about a store that is away.
 type absence struct {
 	now time.Time
-	// id is the store. unwatched is set if its node would not notice an empty directory in its place.
+	// id is the store's id. unwatched is set if its node would not notice an empty directory in its place.
 	id        chain.StoreID
 	unwatched bool
 	// complete is set if every chain has all its copies without the store.
@@ -235,12 +235,12 @@ func (c *absence) replacement(path string, broken bool) string {
 // filledAtOnce ends the advice about an empty directory in the place of a store that is down.
 const filledAtOnce = "it is filled from the other stores, without a restart"
 
-// replaceCommand returns how to replace a store by a directory at another path.
+// replaceCommand returns the command that replaces a store with a directory at another path.
 func replaceCommand(id string) string {
 	return fmt.Sprintf("run `catena store replace %.8s DIR` with an empty directory on another disk", id)
 }
 
-// swapAdvice returns how to replace the disk of a store that works.
+// swapAdvice returns instructions for replacing the disk of a working store.
 func swapAdvice(s *admin.Store) string {
 	return fmt.Sprintf("%s, or stop the server, mount an empty disk at %s, and start: it is filled from the others", replaceCommand(s.ID), s.Path)
 }

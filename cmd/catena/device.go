@@ -16,7 +16,7 @@ type device struct {
 	number string
 	// disk is that of the whole disk. Directories with the same one fail together.
 	disk string
-	// isSSD is set if the kernel says that it does not rotate.
+	// isSSD is set if the kernel reports the device as non-rotational.
 	isSSD bool
 }
 
@@ -35,7 +35,7 @@ func deviceOf(dir string) device {
 // blockDevices is the directory in which Linux describes block devices.
 const blockDevices = "/sys/dev/block"
 
-// isSSD reports whether a whole disk is known not to rotate. sys is as for diskOf.
+// isSSD reports whether a whole disk is known to be non-rotational. See diskOf for sys.
 func isSSD(sys, disk string) bool {
 	text, err := os.ReadFile(filepath.Join(sys, disk, "queue", "rotational"))
 	return err == nil && strings.TrimSpace(string(text)) == "0"

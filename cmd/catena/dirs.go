@@ -60,8 +60,8 @@ func identityConfig(c config.Config, joiner *network.Joiner) identity.Config {
 	return cfg
 }
 
-// withAdded returns the directories of the settings and those that the start has found by itself. Memory and file descriptors
-// depend on their number.
+// withAdded returns the configured directories plus those discovered at startup. The memory and file descriptor
+// budgets depend on their number.
 func withAdded(dirs []string, set *identity.Set) []string {
 	return slices.Concat(dirs, slices.DeleteFunc(set.Dirs(), set.IsGiven))
 }

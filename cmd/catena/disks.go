@@ -24,11 +24,11 @@ import (
 // dataDir is a data directory that this process has opened.
 type dataDir struct {
 	device device
-	// fs has the open files of its store and its voter.
+	// fs tracks the open files of the directory's store and voter.
 	fs *vfs.Revocable
 }
 
-// dataDirs has the data directories by store, also those that were closed. The zero value is ready for use.
+// dataDirs holds the data directories by store, including closed ones. The zero value is ready for use.
 type dataDirs struct{ byStore sync.Map }
 
 // open records the device of a directory, and creates its file system.
@@ -65,8 +65,8 @@ func (srv *server) describeStore(rec *identity.Record, u identity.Use) (state.Ne
 		objectd.DiskConfig{ID: s.ID, Incarnation: incarnation, FS: srv.heldFS(s.ID), Dir: filepath.Join(u.Path, storeFolder)}
 }
 
-// domainOf returns the failure domain of a directory: zone, rack, host and disk. The numbers of devices change between
-// boots, so a disk is named after the first of its data directories in alphabetical order.
+// domainOf returns the failure domain of a directory: zone, rack, host and disk. Device numbers change between boots, so a disk
+// is named after the first of its data directories in alphabetical order.
 func (srv *server) domainOf(u identity.Use) [4]string {
 	name, disk := u.Path, srv.dirs.get(u.Store).device.disk
 	for _, o := range storeDirs(srv.Identity.Plan()) {
@@ -77,7 +77,8 @@ func (srv *server) domainOf(u identity.Use) [4]string {
 	return [4]string{srv.Config.Zone, srv.Config.Rack, network.HostName(srv.Config), name}
 }
 
-// classOf returns the class of a store. The settings take precedence over `catena store add --class`, and that over the kernel.
+// classOf returns the class of a store. The settings override `catena store add --class`, which overrides what the
+// kernel reports.
 func (srv *server) classOf(s *identity.Store) string {
 	named := cmp.Or(srv.Config.ClassOf(s.Path), s.Class)
 	if named == chain.ClassSSD || named == "" && srv.dirs.get(s.ID).device.isSSD {
@@ -119,7 +120,7 @@ func (srv *server) addDir(ctx context.Context, a identity.Addition) (chain.Store
 	return u.Store, nil
 }
 
-// fillDir writes the small files to a new directory that a start writes to each one.
+// fillDir populates a new directory with the small files that startup writes to every directory.
 func (srv *server) fillDir(dir string) error {
 	if network.HasKeys(srv.Config.Roles) {
 		if err := keys.Write(srv.Identity.FS(), dir, srv.Keys); err != nil {
@@ -137,7 +138,8 @@ func (srv *server) fillDir(dir string) error {
 	return srv.network.FillDir(dir)
 }
 
-// openDir opens the store of a new directory. It offers the other stores again, because the new one may give its name to their disk.
+// openDir opens the store in a new directory. It offers the other stores again, because the new directory may change the name of
+// their disk: see domainOf.
 func (srv *server) openDir(u identity.Use) error {
 	srv.dirs.open(u, srv.fs)
 	rec := srv.Identity.Record()
@@ -160,7 +162,7 @@ func (srv *server) openDir(u identity.Use) error {
 	return srv.AddDisk(disk)
 }
 
-// closeWait is how long closeDir waits for a store. One whose disk hangs never closes.
+// closeWait is how long closeDir waits for a store. A store on a hung disk never closes.
 const closeWait = 5 * time.Second
 
 // closeDir stops the store and the voter of a directory for good, and closes their files.
@@ -178,7 +180,7 @@ func (srv *server) closeFiles(id chain.StoreID) {
 	}
 }
 
-// followDirs must be called when the node has got or lost a directory.
+// followDirs passes the current directories to the network. Call it whenever the node gains or loses a directory.
 func (srv *server) followDirs() {
 	if srv.network != nil {
 		srv.network.FollowDirs()

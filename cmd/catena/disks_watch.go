@@ -14,16 +14,16 @@ import (
 	"catena/objectd/vfs"
 )
 
-// This file follows each store of the node to its end. It releases the directory of one that has failed, replaces it when an
-// empty directory appears there, and deletes it when the masters have removed it. Each store has its own goroutine, because a
-// disk may hang.
+// This file watches each of the node's stores. It releases the directory of a failed store, and replaces the store
+// when an empty directory appears at its path. It deletes a store that the masters have removed. Each store has
+// its own goroutine, because a disk may hang.
 
 const (
-	// checkStoreEvery is the time between two checks of a store's state.
+	// checkStoreEvery is the interval between checks of a store's state.
 	checkStoreEvery = time.Second
-	// lookEvery is the time between two looks at the path of a lost store. Each one starts a process: see probeDisk.
+	// lookEvery is the interval between probes of a lost store's path. Each probe starts a process: see probeDisk.
 	lookEvery = 5 * time.Second
-	// retryEvery is the time between two attempts to delete the files of a removed store.
+	// retryEvery is the interval between attempts to delete the files of a removed store.
 	retryEvery = time.Minute
 )
 
@@ -31,11 +31,11 @@ const (
 type storeWatch struct {
 	srv *server
 	id  chain.StoreID
-	// released is set once the directory is unlocked, and closed once the store is closed for good.
+	// released is set once the directory is unlocked. closed is set once the store is permanently closed.
 	released, closed bool
 	// keptEmpty is set if the store was deleted, but the node still needs its directory.
 	keptEmpty bool
-	// next is the earliest time of the next look or attempt.
+	// next is the earliest time for the next probe or deletion attempt.
 	next time.Time
 	// lastProblem is the last error that was logged.
 	lastProblem string
@@ -55,7 +55,7 @@ func (srv *server) watchStore(ctx context.Context, id chain.StoreID) {
 	}
 }
 
-// check does what the state of the store calls for. It reports whether the store has been deleted.
+// check releases, replaces or deletes the store, depending on its state. It reports whether the store has been deleted.
 func (w *storeWatch) check(ctx context.Context) (isDeleted bool) {
 	rec := w.srv.Identity.Record()
 	s, _ := rec.Find(w.id)
@@ -78,7 +78,7 @@ func isRemoved(m *chain.Map, id chain.StoreID) bool {
 	return m != nil && slices.ContainsFunc(m.Stores, func(s chain.Store) bool { return s.ID == id && s.Removed })
 }
 
-// report logs an error unless it was the last one too.
+// report logs an error unless it repeats the previous one.
 func (w *storeWatch) report(message, dir string, err error) {
 	text := firstLine(err)
 	if text != "" && text != w.lastProblem {
@@ -93,7 +93,7 @@ func (srv *server) releaseFailed(id chain.StoreID) bool {
 	if srv.Masters != nil && srv.Masters.RunsVoter(id) || srv.Identity.IsLive(id) && !identity.IsMoved(srv.Identity.Intact(id)) {
 		return false
 	}
-	// Files that were deleted can be copied from /proc while they are open, and may be the only copy.
+	// A deleted file can be recovered from /proc while it is open, and it may be the only copy.
 	if err := srv.Node.Failure(id); !store.IsRemoved(err) && !errors.Is(err, vfs.ErrMoved) && !identity.IsMoved(err) {
 		srv.closeFiles(id)
 	}
@@ -102,7 +102,8 @@ func (srv *server) releaseFailed(id chain.StoreID) bool {
 	return true
 }
 
-// replace creates a store in place of a lost one, if its path leads to an empty directory that the next start would use too.
+// replace creates a new store in place of a lost one. It does so only if the path leads to an empty directory that
+// the next start would also use.
 func (w *storeWatch) replace(ctx context.Context, s identity.Store) error {
 	srv := w.srv
 	if !srv.Identity.LooksAt(s.ID) || !srv.Identity.IsEmpty(s.Path) {

@@ -53,7 +53,7 @@ func nodeRemoveCommand(env environment) *cobra.Command {
 	})
 }
 
-// intentCommand adds flags and RunE to c, which drains or removes what resolve returns for its arguments.
+// intentCommand adds flags and RunE to c. The command drains or removes the subject that resolve returns for its arguments.
 func intentCommand(env environment, action string, resolve func(admin.Status, []string) (subject, error), c *cobra.Command) *cobra.Command {
 	f := addPlanFlags(c, env)
 	f.addChangeFlags(c)
@@ -127,10 +127,11 @@ func (s subject) change(st admin.Status, action string) planChange {
 	return c
 }
 
-// errCancelled ends the wait for a drain or removal that the masters no longer have.
+// errCancelled ends the wait for a drain or removal that was cancelled or reverted.
 var errCancelled = errors.New("somebody has cancelled or reverted the change; the hardware is still in use")
 
-// goal returns the goal that the subject is drained, or removed. before is the status from before the change.
+// goal returns a goal that is reached once the subject is drained or, if remove is set, removed. before is the
+// status before the change.
 func (s subject) goal(before admin.Status, remove bool) goal {
 	return func(st admin.Status) (outcome, error) {
 		if s.node != nil {
@@ -180,7 +181,7 @@ func removedNodeText(st admin.Status, n admin.Node) string {
 	return fmt.Sprintf("node %s is removed: %s\n  if it runs, it deletes its data and stops; disable its service\n", nodeName(n), switchOffAdvice(st, n))
 }
 
-// unplugAdvice says whether the disk of a drained or removed store may go. Other stores may share it.
+// unplugAdvice returns advice on unplugging the disk of a drained or removed store. Other stores may share the disk.
 func unplugAdvice(st admin.Status, s admin.Store) string {
 	var others []string
 	for _, o := range st.Stores {
@@ -195,7 +196,7 @@ func unplugAdvice(st admin.Status, s admin.Store) string {
 	return "it is safe to unplug its disk"
 }
 
-// switchOffAdvice says whether the host of a drained or removed node may go. Other nodes may share it.
+// switchOffAdvice returns advice on switching off the host of a drained or removed node. Other nodes may share the host.
 func switchOffAdvice(st admin.Status, n admin.Node) string {
 	text := "it is safe to switch off its host"
 	if i := slices.IndexFunc(st.Nodes, func(o admin.Node) bool { return o.ID != n.ID && o.Host == n.Host && o.Alive && !o.Drained }); i >= 0 {
@@ -228,7 +229,7 @@ func storeNeededFor(st admin.Status, s admin.Store) string {
 	return ""
 }
 
-// nodeNeededFor is like storeNeededFor.
+// nodeNeededFor is like storeNeededFor, but for a node.
 func nodeNeededFor(st admin.Status, n admin.Node) string {
 	if replicas, _ := nodeLoad(st, n); replicas > 0 {
 		return "still has " + countOf(replicas, "replica")

@@ -92,7 +92,7 @@ func (f *factorFlags) change(ctx context.Context, cl admin.Client, to int) error
 	return f.out.print(done, "factor changed; `catena status` shows when the chains have it\n")
 }
 
-// hasFactor returns the goal that every chain has as many members as the factor.
+// hasFactor returns a goal that is reached once every chain has as many members as the factor.
 func hasFactor(to int) goal {
 	return func(st admin.Status) (outcome, error) {
 		switch {

@@ -120,10 +120,10 @@ func noSubcommand(c *cobra.Command, args []string) error {
 	return nil
 }
 
-// anyNumber is the limit for wantArgs if there is none.
+// anyNumber tells wantArgs that there is no upper limit.
 const anyNumber = math.MaxInt
 
-// wantArgs rejects fewer than least and more than most arguments.
+// wantArgs requires the number of arguments to be between least and most, inclusive.
 func wantArgs(least, most int) cobra.PositionalArgs {
 	return func(c *cobra.Command, args []string) error {
 		if len(args) < least || len(args) > most {

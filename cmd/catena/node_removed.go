@@ -13,9 +13,9 @@ import (
 	"catena/cmd/internal/lifecycle"
 )
 
-// This file ends a node that the masters have removed.
+// This file shuts down a node that the masters have removed.
 
-// errNodeRemoved is the cause with which such a node stops its parts.
+// errNodeRemoved is the shutdown cause of a removed node.
 var errNodeRemoved = errors.New("this node was removed")
 
 // addRemovalWatch adds the part that stops the server when a map lists its node as removed. That is final, so the stored

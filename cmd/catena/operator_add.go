@@ -17,18 +17,18 @@ import (
 	"catena/master/state"
 )
 
-// This file takes a request for a new store to the node that has the directory.
+// This file routes a request for a new store to the node that has the directory.
 
 const (
 	// addService takes an admin.AddStoreRequest and returns an addReply.
 	addService = "store.add"
 	// maxAddRequest limits an encoded request to addService, in bytes.
 	maxAddRequest = 64 << 10
-	// recordWait is how long a request waits until the masters have recorded the new store.
+	// recordWait is how long a request waits for the masters to record the new store.
 	recordWait = 10 * time.Second
 )
 
-// addReply is a node's reply to a request for a new store. If Refused is set, it is the reason why there is none.
+// addReply is a node's reply to a request for a new store. Refused, if set, explains why no store was created.
 type addReply struct {
 	admin.AddStoreResponse
 	Refused string `json:"refused,omitempty"`
@@ -87,7 +87,7 @@ func (srv *server) sendAdd(ctx context.Context, in admin.AddStoreRequest) (addRe
 	return reply, nil
 }
 
-// addHere adds a store to this node. It replaces the store of the request only if that is down.
+// addHere adds a store to this node. It replaces the store named in the request only if that store is down.
 func (srv *server) addHere(ctx context.Context, in admin.AddStoreRequest) addReply {
 	out := admin.AddStoreResponse{Host: network.HostName(srv.Config), Dir: filepath.Clean(in.Dir)}
 	err := in.Validate()
@@ -106,8 +106,8 @@ func (srv *server) addHere(ctx context.Context, in admin.AddStoreRequest) addRep
 	return addReply{AddStoreResponse: out}
 }
 
-// storeToReplace returns the store that a new one in dir replaces at once, or zero. That is the named store or, as at a
-// start, the one that was in dir. A store that works is drained instead.
+// storeToReplace returns the store that a new store in dir replaces immediately, or zero. This is the named store or, as at
+// startup, the store that was in dir. A working store is drained instead.
 func (srv *server) storeToReplace(ctx context.Context, dir string, named chain.StoreID) (id chain.StoreID, err error) {
 	if !srv.has(chain.RoleStore) {
 		return id, fmt.Errorf("the node has only the roles %s, and so no stores: name another one with --node", srv.Config.Roles)
@@ -148,7 +148,7 @@ func (srv *server) awaitStore(ctx context.Context, id chain.StoreID) bool {
 	return has(srv.Map())
 }
 
-// removeOld asks the masters to remove a working store that has got a successor. They copy its replicas first.
+// removeOld asks the masters to remove a working store that now has a successor. They copy its replicas first.
 func (srv *server) removeOld(ctx context.Context, id chain.StoreID, out *admin.AddStoreResponse) {
 	_, err := srv.Operator.Propose(ctx, state.Proposal{Intent: &state.SetIntent{Stores: []chain.StoreID{id}, Intent: chain.IntentRemove}}, false)
 	if err != nil {

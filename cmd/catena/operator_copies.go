@@ -8,7 +8,7 @@ import (
 	"catena/objectd"
 )
 
-// This file adds to the status what is below the factor, and when the copies end.
+// This file extends the status with the data that is below the factor and the estimated time to copy it.
 
 // replicasOf combines the masters' status with what the nodes know about their replicas.
 func (srv *server) replicasOf(st *master.Status, views *clusterView) *repair.Cluster {

@@ -83,8 +83,8 @@ func planOf(f *state.Forecast) admin.Plan {
 	return out
 }
 
-// addPlacement adds to a status what the forecast knows, and which stores and nodes are drained. The stores of both
-// are in the same order.
+// addPlacement extends a status with the forecast's data, and marks the drained stores and nodes. The status and the forecast
+// list their stores in the same order.
 func addPlacement(out *admin.Status, st *master.Status) {
 	f := &st.Forecast
 	out.Paused = f.Paused

@@ -31,7 +31,7 @@ func (o *output) print(v any, text string) error {
 	return o.text(text)
 }
 
-// text prints a part of the result that has no JSON form. It may contain texts of other nodes.
+// text prints a part of the result that has no JSON form. The text may include strings from other nodes.
 func (o *output) text(text string) error {
 	if o.asJSON {
 		return nil
@@ -47,7 +47,7 @@ func printJSON(w io.Writer, v any) error {
 	return e.Encode(v)
 }
 
-// formatTable aligns rows below the first one, which has the titles. It omits columns that have only a title.
+// formatTable formats rows as aligned columns. The first row is the header. Columns that are empty below the header are omitted.
 func formatTable(indent string, rows [][]string) string {
 	used := make([]bool, len(rows[0]))
 	for _, row := range rows[1:] {
@@ -72,5 +72,5 @@ func formatTable(indent string, rows [][]string) string {
 	return out.String()
 }
 
-// countOf returns a number with a noun whose plural ends in s.
+// countOf formats a count with its noun, adding "s" for the plural.
 func countOf(n int, noun string) string { return countText(int64(n), noun, noun+"s") }

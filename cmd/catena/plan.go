@@ -34,12 +34,12 @@ func planCommand(env environment) *cobra.Command {
 	return c
 }
 
-// planChange is a request to the planner, with the words for it.
+// planChange is a request to the planner, with the text that describes it.
 type planChange struct {
 	request admin.PlanRequest
-	// title says what the change does, such as "draining store 1a2b3c4d". It is empty for the present plan.
+	// title describes the change, such as "draining store 1a2b3c4d". It is empty for the current plan.
 	title string
-	// command makes the change, after a dry run.
+	// command is the command line that applies the change. It is suggested after a dry run.
 	command string
 	// goal is what --wait waits for.
 	goal goal
@@ -65,7 +65,8 @@ func (f *planFlags) addChangeFlags(c *cobra.Command) {
 	c.Flags().BoolVar(&f.wait, "wait", false, "show the progress until the work is done; the exit code is 1 if it is blocked")
 }
 
-// run sends the change that prepare returns for the present status, prints the plan, and waits if it is asked to.
+// run builds a change by calling prepare with the current status, sends it, and prints the plan. With --wait, it
+// then waits for the goal.
 func (f *planFlags) run(ctx context.Context, prepare func(context.Context, admin.Client, admin.Status) (planChange, error)) error {
 	var v planView
 	err := f.flags.call(ctx, func(ctx context.Context, cl admin.Client) (err error) {
@@ -93,7 +94,7 @@ func (f *planFlags) run(ctx context.Context, prepare func(context.Context, admin
 	return err
 }
 
-// printRemovedSelf prints that the node which has sent st was removed since.
+// printRemovedSelf prints that the node that sent st has since been removed.
 func printRemovedSelf(out *output, st admin.Status) error {
 	self, err := resolveNode(st, st.Node)
 	if err != nil {
@@ -102,7 +103,7 @@ func printRemovedSelf(out *output, st admin.Status) error {
 	return out.text(removedNodeText(st, self))
 }
 
-// runFixed is run for a change that does not depend on the status.
+// runFixed is like run, for a change that does not depend on the status.
 func (f *planFlags) runFixed(ctx context.Context, c planChange) error {
 	return f.run(ctx, func(context.Context, admin.Client, admin.Status) (planChange, error) { return c, nil })
 }
@@ -161,7 +162,7 @@ func planAddCommand(env environment) *cobra.Command {
 	return c
 }
 
-// addition returns the change that adds disks at a place. On a known host, they get its zone and rack.
+// addition returns the change that adds disks at place. Disks on a known host inherit its zone and rack.
 func addition(st admin.Status, place admin.ProposedStore, sizes []config.Size) planChange {
 	if len(st.Nodes) == 0 {
 		place.Host = cmp.Or(place.Host, st.Host)
@@ -267,13 +268,13 @@ func planWaitCommand(env environment) *cobra.Command {
 	return c
 }
 
-// othersHaveIntent reports whether anything is drained or removed besides the node that has sent st.
+// othersHaveIntent reports whether a drain or removal is in progress on any node other than the one that sent st.
 func othersHaveIntent(st admin.Status) bool {
 	return slices.ContainsFunc(st.Stores, func(s admin.Store) bool { return s.Node != st.Node && s.Intent != "" && !s.Removed && !s.Drained }) ||
 		slices.ContainsFunc(st.Nodes, func(n admin.Node) bool { return n.ID != st.Node && n.Intent != "" && !n.Drained })
 }
 
-// planFinished is the goal that the masters have nothing left to do.
+// planFinished is a goal that is reached once the masters have nothing left to do.
 func planFinished(st admin.Status) (out outcome, err error) {
 	for _, s := range st.Stores {
 		switch {
@@ -306,7 +307,7 @@ func planFinished(st admin.Status) (out outcome, err error) {
 	return out, nil
 }
 
-// missingCopies says how many chains are below the factor.
+// missingCopies returns a message with the number of chains below the factor.
 func missingCopies(st admin.Status) string {
 	return fmt.Sprintf("%d of %d chains lack a copy", st.Below, st.Chains)
 }

@@ -12,11 +12,11 @@ import (
 // pausedNote is shown wherever an operator may wonder why nothing moves.
 const pausedNote = "MOVES ARE STOPPED, except for repairs: `catena plan resume` continues them\n"
 
-// planView is a plan as text.
+// planView renders a plan as text.
 type planView struct {
 	plan   admin.Plan
 	change planChange
-	// status is from before the change. It has the names of the stores.
+	// status is the status before the change. It supplies the names of the stores.
 	status admin.Status
 	// waits is set if the command goes on to wait for the work.
 	listMoves, waits bool
@@ -51,7 +51,7 @@ func (v *planView) changesStores() bool {
 		slices.ContainsFunc(v.plan.Stores, func(s admin.PlannedStore) bool { return s.ReplicasNow != s.ReplicasAfter })
 }
 
-// summary says how many moves there are, how much they copy and how long that takes.
+// summary returns a line with the number of moves, their size and their estimated duration.
 func (v *planView) summary() string {
 	p, text := &v.plan, "nothing to move"
 	if len(p.Moves) > 0 {
@@ -108,7 +108,7 @@ func (v *planView) moveTable() string {
 	return formatTable("  ", rows)
 }
 
-// shortID abbreviates the id of a store. The id of a proposed store means nothing, so it gets a number instead.
+// shortID abbreviates the id of a store. A proposed store has only a placeholder id, so it is numbered instead.
 func (v *planView) shortID(id string) string {
 	n := 0
 	for _, p := range v.plan.Stores {
@@ -122,7 +122,7 @@ func (v *planView) shortID(id string) string {
 	return fmt.Sprintf("%.8s", id)
 }
 
-// fromTo shows a figure before and after, or once if it stays.
+// fromTo formats a value as "before -> after", or as a single value if it is unchanged.
 func fromTo(before, after string) string {
 	if before == after {
 		return before

@@ -26,11 +26,11 @@ func probeCommand() *cobra.Command {
 
 var errNoResponse = fmt.Errorf("no response within %s", probeLimit)
 
-// prober remembers the probes that hang. A server probes a failed disk every few seconds, and would otherwise collect
-// processes that cannot end. The zero value is ready for use.
+// prober tracks hung probes. A server probes a failed disk every few seconds, and would otherwise accumulate processes that
+// cannot exit. The zero value is ready for use.
 type prober struct{ hanging sync.Map }
 
-// probeKey has a directory and the table of mounts. If that changes, the path may lead to another disk.
+// probeKey is a directory and the mount table. If the table changes, the path may lead to another disk.
 type probeKey struct{ dir, mounts string }
 
 // probeDisk returns an error if the disk of a directory does not respond within probeLimit. Any

@@ -8,13 +8,13 @@ import (
 )
 
 const (
-	// progressEvery is the shortest time between two lines of progress that do not go to a terminal.
+	// progressEvery is the minimum interval between progress lines when the output is not a terminal.
 	progressEvery = 10 * time.Second
 	// barWidth is the number of characters between the brackets of a progress bar.
 	barWidth = 20
 )
 
-// Control sequences of terminals. A line that has wrapped could not be erased.
+// Terminal control sequences. The line must not wrap, because it could then not be erased.
 const (
 	eraseLine = "\r\x1b[K"
 	wrapOff   = "\x1b[?7l"
@@ -47,7 +47,7 @@ func (p *progress) show(text string) {
 	p.shownAt = time.Now()
 }
 
-// showBar shows the state of work of which a fraction between 0 and 1 is done.
+// showBar shows a progress bar for a completed fraction between 0 and 1.
 func (p *progress) showBar(fraction float64, text string) {
 	text = fmt.Sprintf("%3d%%  %s", int(100*fraction), text)
 	if p.isTerminal {

@@ -111,7 +111,8 @@ func (r *restoreRequest) run(ctx context.Context, env environment) (out restoreR
 	return restoreResult{summarize(r.file, b), set.Record().Node, startCommand(b, set.Record(), r.settings.Dirs)}, nil
 }
 
-// identityConfig returns how to open the directories, or why the backup does not fit them. rec is their record if they have one.
+// identityConfig returns the configuration for opening the directories, or an error if the backup does not match them. rec is
+// their record, if they have one.
 func (r *restoreRequest) identityConfig(b *backup.Backup, rec identity.Record, exists bool) (identity.Config, error) {
 	cfg := identity.Config{Dirs: r.settings.Dirs, StateDir: r.settings.StateDir, Roles: rec.NodeRoles(), Overrides: r.overrides}
 	switch {
@@ -134,7 +135,7 @@ func (r *restoreRequest) identityConfig(b *backup.Backup, rec identity.Record, e
 	return cfg, nil
 }
 
-// hasMasters reports whether most of the voters in a record can run.
+// hasMasters reports whether a majority of the voters in a record can run.
 func hasMasters(set *identity.Set, rec identity.Record) bool {
 	cfg := master.Config{Cluster: rec.Cluster, Recorded: rec.Voters(), HasServed: true}
 	for _, u := range set.Plan().Use {

@@ -58,7 +58,7 @@ func giveUpCommand(env environment) *cobra.Command {
 	return c
 }
 
-// resolveAwaited returns the awaited stores that an operator means by names. r may be nil.
+// resolveAwaited returns the awaited stores that names refer to. r may be nil.
 func resolveAwaited(r *admin.Restore, names []string) (stores []chain.StoreID, err error) {
 	if r == nil {
 		return nil, &admin.Refusal{Reason: noRestore}
@@ -85,7 +85,7 @@ func resolveAwaited(r *admin.Restore, names []string) (stores []chain.StoreID, e
 	return stores, nil
 }
 
-// awaitedMeaning returns the host, node or id of a store that a name stands for; empty if none.
+// awaitedMeaning returns the host, node or store id that a name refers to, or "" if there is none.
 func awaitedMeaning(a admin.AwaitedStore, name string) string {
 	switch {
 	case name != "" && name == a.Host:

@@ -10,7 +10,8 @@ import (
 	"catena/cmd/internal/admin"
 )
 
-// This file has the flag --wait of `catena status` and `catena token create`. Unlike a waiter, it also outlasts a server that does not run yet.
+// This file implements --wait for `catena status` and `catena token create`. Unlike a waiter, it also waits for a
+// server that is not running yet.
 
 // retry is like call, but repeats the request until it succeeds or the limit has passed. The server may still be
 // starting. With a limit of 0, it makes one attempt.
@@ -33,13 +34,13 @@ func (f *adminFlags) retry(ctx context.Context, limit time.Duration, request fun
 	}
 }
 
-// unhealthyError says what keeps a cluster from being healthy.
+// unhealthyError describes why a cluster is not healthy.
 type unhealthyError string
 
 func (e unhealthyError) Error() string { return string(e) }
 
-// awaitHealth waits until checkHealth passes twice in a row with the same map. One response may be from before the masters
-// noticed a restart. With a limit of 0, it returns nil at once.
+// awaitHealth waits until checkHealth passes twice in a row with the same map. A single response may predate the masters'
+// detection of a restart. With a limit of 0, it returns nil immediately.
 func (f *adminFlags) awaitHealth(ctx context.Context, limit time.Duration) error {
 	if limit <= 0 {
 		return nil

@@ -29,12 +29,12 @@ type smallFile struct {
 	restore   func() error
 }
 
-// dirWatchers has the goroutines that look after the data directories.
+// dirWatchers manages the goroutines that watch the data directories.
 type dirWatchers struct {
-	// ctx ends with stop, when the server stops.
+	// ctx is cancelled by stop when the server stops.
 	ctx  context.Context
 	stop context.CancelFunc
-	// mu keeps goroutines from being added to smallFiles during the wait for them.
+	// mu prevents new goroutines from joining smallFiles while it is being waited on.
 	mu         sync.Mutex
 	smallFiles sync.WaitGroup
 }

@@ -12,7 +12,7 @@ import (
 
 // This file prints the summary of `catena status`: what is degraded, why, what it waits for, and when that ends.
 
-// printSummary prints the state of the data in a few lines. The later parts have the details and the advice.
+// printSummary prints the state of the data in a few lines. Later sections of the status print the details and the advice.
 func printSummary(b *strings.Builder, st admin.Status, now time.Time) {
 	if !knowsChains(st) {
 		return

@@ -199,7 +199,7 @@ func adviceText(s admin.Store) string {
 	return strings.Join(parts, "\n    ") + "\n"
 }
 
-// stateText returns the health of a store, and what an operator wants of it.
+// stateText returns the health of a store and its intent.
 func stateText(s admin.Store) string {
 	if s.Removed {
 		return "removed"
@@ -207,7 +207,7 @@ func stateText(s admin.Store) string {
 	return withIntent(healthText(s), s.Intent, s.Drained)
 }
 
-// withIntent puts the intent of a store or node before its health. Good health then needs no mention.
+// withIntent prefixes the health of a store or node with its intent. If there is an intent, good health is omitted.
 func withIntent(health, intent string, drained bool) string {
 	word := "draining"
 	switch {

@@ -12,7 +12,7 @@ import (
 	"catena/cmd/internal/admin"
 )
 
-// minIDPrefix is the length of the shortest abbreviated id. A shorter one could be meant as a directory, such as d1.
+// minIDPrefix is the minimum length of an abbreviated id. A shorter one could be confused with a directory, such as d1.
 const minIDPrefix = 4
 
 // storeNameHelp and nodeNameHelp are paragraphs in the help of the commands that take such an argument.
@@ -32,8 +32,8 @@ func storeCommand(env environment) *cobra.Command {
 	return c
 }
 
-// resolveStore returns the store that an operator means by name; see storeNameHelp. A directory means a replaced store
-// only if no other store has it.
+// resolveStore returns the store that name refers to; see storeNameHelp. A directory refers to a replaced store only if no other
+// store has that directory.
 func resolveStore(st admin.Status, name string) (admin.Store, error) {
 	var found []admin.Store
 	for _, s := range st.Stores {
@@ -83,7 +83,7 @@ func storeName(st admin.Status, s admin.Store) string {
 	return fmt.Sprintf("%.8s (%s)", s.ID, location(st, s))
 }
 
-// resolveNode returns the node that an operator means by name; see nodeNameHelp.
+// resolveNode returns the node that name refers to; see nodeNameHelp.
 func resolveNode(st admin.Status, name string) (admin.Node, error) {
 	if len(st.Nodes) == 0 {
 		return admin.Node{}, usage(fmt.Errorf("no node %q: this server runs alone, without --listen; `catena store` changes its disks", name))

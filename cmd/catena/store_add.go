@@ -59,7 +59,8 @@ func storeAddCommand(env environment) *cobra.Command {
 	return c
 }
 
-// storeNodes returns a status without the nodes that cannot have stores. A host with other roles beside it then names one node.
+// storeNodes returns the status without the nodes that cannot have stores. A host name then identifies one node, even if the host
+// also runs nodes with other roles.
 func storeNodes(st admin.Status) admin.Status {
 	all := st.Nodes
 	st.Nodes = nil

@@ -51,7 +51,7 @@ func nodeListCommand(env environment) *cobra.Command {
 	})
 }
 
-// listCommand adds flags and RunE to c, which prints a part of the status.
+// listCommand adds flags and RunE to c. The command prints a part of the status.
 func listCommand(env environment, c *cobra.Command, list func(admin.Status) (v any, text string)) *cobra.Command {
 	flags, out := addAdminFlags(c, env), addOutput(c, env)
 	c.Long, c.Args = c.Long+adminHelp, noArgs

@@ -13,25 +13,25 @@ import (
 	"catena/cmd/internal/admin"
 )
 
-// This file follows long work of the masters by polling the status.
+// This file tracks the masters' long-running work by polling the status.
 
 const (
 	pollEvery = 500 * time.Millisecond
 	// silentLimit is how long a wait lasts without a status from a leader. It covers elections and a restart of the server.
 	silentLimit = 2 * time.Minute
-	// Work is blocked if it makes no progress for idleLimit while nothing is to be copied, or for stuckLimit otherwise.
+	// Work counts as blocked after stuckLimit without progress, or after idleLimit if there is nothing to copy.
 	idleLimit  = time.Minute
 	stuckLimit = 5 * time.Minute
 )
 
-// goal judges a status. An error means that the goal cannot be reached any more.
+// goal evaluates a status. An error means that the goal is no longer reachable.
 type goal func(admin.Status) (outcome, error)
 
 // outcome is the state of the work towards a goal.
 type outcome struct {
-	// pending says what is missing. It is empty once the goal is reached.
+	// pending describes the remaining work. It is empty once the goal is reached.
 	pending string
-	// result has the lines to print then.
+	// result holds the lines to print once the goal is reached.
 	result string
 }
 
@@ -63,17 +63,17 @@ type waiter struct {
 	status   func(context.Context) (admin.Status, error)
 	progress *progress
 
-	// last is the newest status from a leader, and outcome its judgement. heardAt is when it arrived.
+	// last is the latest status from a leader, and heardAt is when it arrived. outcome is the goal's result for it.
 	last    admin.Status
 	outcome outcome
 	heardAt time.Time
 	// advancedAt is when the work last made progress.
 	advancedAt time.Time
-	// mostWork is the largest workLeft so far. The bar measures against it.
+	// mostWork is the largest workLeft so far. It is the total of the progress bar.
 	mostWork int64
 }
 
-// run returns nil once the goal is reached. If ctx has a deadline and that passes, the error says what is missing.
+// run returns nil once the goal is reached. If the deadline of ctx passes first, the error describes the remaining work.
 func (w *waiter) run(ctx context.Context) error {
 	defer w.progress.clear()
 	w.heardAt, w.advancedAt = time.Now(), time.Now()
@@ -203,7 +203,8 @@ func movesLeft(st admin.Status) int {
 	return c.Repairs + c.Moves + c.Stopped
 }
 
-// workLeft measures the copies that are not stopped, in bytes. Each counts a little more, so that empty chains move the bar too.
+// workLeft returns the bytes left in the copies that are not stopped. It adds a fixed amount for each copy, so
+// that empty chains also advance the bar.
 func workLeft(st admin.Status) int64 {
 	const perCopy = 1 << 20
 	c := copiesIn(st)

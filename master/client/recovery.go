@@ -9,10 +9,10 @@ import (
 	"catena/master/state"
 )
 
-// This file turns a node away from masters that were replaced, and leads it to the restored ones.
+// This file makes a node ignore replaced masters and find the restored ones.
 
 const (
-	// announceService takes nothing. It makes the receiver ask the caller for its map.
+	// announceService takes no arguments. It makes the receiver ask the caller for its map.
 	announceService = "map.announce"
 	// announceEvery is well below master.Timing.SilentAfter, so that the nodes report before their stores count as absent.
 	announceEvery = 500 * time.Millisecond
@@ -53,7 +53,8 @@ func (c *Client) AskForMap(ctx context.Context, from chain.NodeID) error {
 	return c.fetchMap(ctx, from, false)
 }
 
-// announce tells the nodes that a restored leader does not hear about it. Their maps may name only masters that are gone.
+// announce contacts the nodes that send no heartbeats to a restored leader. Their maps may list only masters that
+// no longer exist.
 func (c *Client) announce() {
 	for pause(c.ctx, announceEvery) {
 		for _, id := range c.cfg.Masters.Unheard() {

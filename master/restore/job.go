@@ -15,13 +15,13 @@ import (
 )
 
 const (
-	// pollEvery is the least time between two polls. A random part as long again keeps two restores from overtaking each other
-	// without end.
+	// pollEvery is the minimum interval between polls. Jitter of up to the same duration keeps two restores from
+	// preempting each other forever.
 	pollEvery = 500 * time.Millisecond
 	// maxBackoff limits the pause after a failed attempt. It is long, because each attempt uses up a recovery number.
 	maxBackoff = 10 * time.Minute
-	// settleTime is how long a job with a network only watches. Masters that work elect a leader in that time, and nodes forget
-	// one that has just died.
+	// settleTime is how long a job with a network observes before it acts. In that time, working masters elect a leader, and nodes
+	// forget a leader that has just died.
 	settleTime = 3 * time.Second
 )
 
@@ -50,14 +50,14 @@ type Job struct {
 // Status describes what a restore waits for.
 type Status struct {
 	Awaited []Awaited
-	// Err is why the last attempt to start the masters has failed, or nil.
+	// Err is why the last attempt to start the masters failed, or nil.
 	Err error
 }
 
 // Awaited is a store whose answer is missing.
 type Awaited struct {
 	state.Awaited
-	// Err is why its node does not answer; nil if it does, or is unknown.
+	// Err is why the store's node does not answer. It is nil if the node answers or is unknown.
 	Err error
 }
 
@@ -126,7 +126,7 @@ func (j *Job) takeOver(ctx context.Context, before *state.Findings) error {
 	return nil
 }
 
-// isComplete records which answers are missing, and reports whether none is.
+// isComplete records which answers are missing, and reports whether all have arrived.
 func (j *Job) isComplete(f *state.Findings) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -157,8 +157,8 @@ func (j *Job) Status() Status {
 	return j.status
 }
 
-// GiveUp ends the wait for stores. Writes that only they know of are lost. It returns a *state.RefusedError, and gives up
-// none, if one of them is not awaited. A store that answers before the masters start counts like any other.
+// GiveUp stops waiting for the given stores. Writes that only they have are lost. If any of them is not awaited, GiveUp returns a
+// *state.RefusedError and changes nothing. A store that answers before the masters start counts like any other.
 func (j *Job) GiveUp(stores []chain.StoreID) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()

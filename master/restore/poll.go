@@ -25,7 +25,7 @@ type Poll struct {
 	// Local answers for this process. It is nil if the process is not a node.
 	Local *Witness
 
-	// learned has the addresses that Endpoint was given. One that is given again would displace a better one.
+	// learned holds the addresses already passed to Endpoint. Passing one again would displace a better address.
 	learned map[chain.NodeID]string
 	// errs has the errors of the nodes that did not answer the last time.
 	errs map[chain.NodeID]error

@@ -31,7 +31,7 @@ type WitnessConfig struct {
 	Fence func(recovery uint32) error
 }
 
-// Witness answers for one node. It accepts each recovery number only once, so two restores never get the same.
+// Witness answers surveys for one node. It accepts each recovery number only once, so two restores never get the same number.
 type Witness struct {
 	// turn guards cfg.Recovery. It is not a mutex, because Fence may wait for a disk that hangs.
 	turn chan struct{}

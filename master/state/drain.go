@@ -9,10 +9,11 @@ import (
 	"catena/chain"
 )
 
-// An operator records an intent, and the masters do the rest. So the work survives the operator's command and any leader.
+// An operator records an intent, and the masters do the rest. The work therefore outlives the operator's command
+// and survives leader changes.
 //
-// Invariant: a node deletes a store only after the log has removed it. The log removes only a store that has no member
-// and no replica of a recoverable set, and never accepts it again.
+// Invariant: a node deletes a store only after the log has removed it. The log removes only a store that has no member and no
+// replica of a recoverable set, and never accepts it again.
 
 // SetIntent sets the intent of some stores, or of a node with all its stores. An empty intent cancels a drain or a removal.
 type SetIntent struct {
@@ -40,7 +41,7 @@ func (c *SetIntent) String() string {
 	return "use " + what + " again"
 }
 
-// Stays reports whether the store is neither replaced nor drained.
+// Stays reports whether the store is not replaced and has no intent.
 func (s *Store) Stays() bool { return s.State != chain.StoreReplaced && s.Intent == "" }
 
 func (st *State) isDraining(id chain.StoreID) bool {
@@ -96,7 +97,7 @@ func (st *State) checkIntent(c *SetIntent) error {
 	return nil
 }
 
-// checkRemaining returns an error if the stores and nodes that stay are too few for the chains or for the masters.
+// checkRemaining returns an error if too few stores and nodes would remain for the chains or for the masters.
 // before is the state without the change.
 func (st *State) checkRemaining(before *State) error {
 	if n := st.countStaying(); n < int(st.Factor) && st.takesAway(before) {
@@ -116,7 +117,7 @@ func (st *State) countStaying() (n int) {
 	return n
 }
 
-// takesAway reports whether a store that stayed before no longer does.
+// takesAway reports whether Stays holds for some store in before but not in st.
 func (st *State) takesAway(before *State) bool {
 	return slices.ContainsFunc(st.Stores, func(s *Store) bool { return !s.Stays() && before.Store(s.ID).Stays() })
 }
@@ -188,9 +189,9 @@ func (st *State) isEmpty(n *chain.Node) bool {
 	return !n.Voter && !slices.ContainsFunc(st.Stores, func(s *Store) bool { return s.Node == n.ID && !s.Removed })
 }
 
-// Removals returns the commands that remove stores and nodes which nothing needs any more. A store stays until each chain
-// that it has left is fully replicated, because it may have the only copy of a chunk. hasVoter reports whether the masters still
-// count on the voter in a store's directory.
+// Removals returns the commands that remove the stores and nodes that are no longer needed. A store is kept until each chain that
+// it has left is fully replicated, because it may have the only copy of a chunk. hasVoter reports whether the masters still
+// depend on the voter in a store's directory.
 func Removals(st *State, by Confirm, hasVoter func(chain.StoreID) bool) []Command {
 	if st.Paused {
 		return nil

@@ -8,8 +8,8 @@ import (
 	"catena/chain"
 )
 
-// Forecast is what the planner will do if every copy succeeds, nothing is written, and no store comes or goes.
-// Copies end in another order than assumed here, so the real planner may choose other chains of similar sizes.
+// Forecast is what the planner will do if every copy succeeds, nothing is written, and no store joins or leaves. Real copies
+// finish in a different order, so the real planner may choose other chains of similar sizes.
 type Forecast struct {
 	// Moves are the copies, in the order in which they begin. Bytes is their total size.
 	Moves []Move `json:"moves,omitempty"`
@@ -76,7 +76,7 @@ func Predict(st *State, obs Observed) Forecast {
 	return f
 }
 
-// rehearsal is a cluster in which every copy succeeds at once.
+// rehearsal is a simulated cluster in which every copy succeeds immediately.
 type rehearsal struct {
 	st  *State
 	obs Observed
@@ -148,7 +148,7 @@ func (r *rehearsal) report() {
 	}
 }
 
-// record adds the copy to a chain's joiner.
+// record adds a Move for the chain's joiner to the forecast.
 func (r *rehearsal) record(c *Chain, reason string, running bool) {
 	to := c.Config.Syncing[0]
 	m := Move{Chain: c.Config.Chain, Kind: c.Config.Kind, From: c.Leaver.Store, To: to.Store, Reason: reason, Running: running}

@@ -6,10 +6,11 @@ import (
 	"catena/chain"
 )
 
-// If a tail is removed while it holds a lease, its chain waits until the lease has expired. So a tail that leaves by
-// choice first hands its lease back.
+// If a tail is removed while it holds a lease, its chain waits until the lease expires. So before a planned
+// removal, the tail hands its lease back.
 //
-// Invariant: the hand-back ends all reads of the epoch, so the planner then removes the tail even if its reason is gone.
+// Invariant: the hand-back ends all reads in the epoch, so the planner then removes the tail even if the reason
+// for the removal no longer applies.
 
 // AskHandBack asks the tail of an index chain to hand back its lease. It starts no new epoch.
 type AskHandBack struct {
@@ -38,7 +39,7 @@ func removalOfTail(c *Chain) *ChangeChain {
 	return &ChangeChain{Kind: ChangeRemove, Replicas: []chain.ReplicaID{c.Config.Tail()}, Choice: true, Reason: "it has handed back its lease"}
 }
 
-// needsHandBack reports whether a change removes a tail by choice that has not been asked to hand back its lease.
+// needsHandBack reports whether a change is the planned removal of a tail that has not yet been asked to hand back its lease.
 func (p *planner) needsHandBack(c *Chain, ch *ChangeChain) bool {
 	removesTail := ch.Kind == ChangeRemove && ch.Choice && ch.Replicas[0] == c.Config.Tail()
 	return removesTail && c.Config.Kind == chain.KindIndex && !c.HandBack && p.st.Feature >= FeatureGrowth

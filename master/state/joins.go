@@ -191,7 +191,7 @@ func (p *planner) choose(c *Chain, cands, members []*Store) *Store {
 	return best
 }
 
-// oneIf turns a condition into a part of a cost.
+// oneIf returns 1 if the condition is true, and 0 otherwise.
 func oneIf(cond bool) int {
 	if cond {
 		return 1

@@ -70,7 +70,7 @@ type planner struct {
 	noRoom map[chain.StoreID]bool
 	// balanced is Explanation.Balanced.
 	balanced bool
-	// movesWaitFor is a chain that is being repaired. No replicas move before that has ended; nil if none.
+	// movesWaitFor is a chain that is being repaired, or nil. No replicas move until the repair ends.
 	movesWaitFor *Chain
 	cmds         []Command
 }

@@ -46,9 +46,10 @@ type Health struct {
 	// Free is the space that is left until then. Leaving is the space of replicas that have left
 	// their chains, which becomes free when the store removes them.
 	Free, Leaving int64
-	// Used is the space that the store's data takes.
+	// Used is the size of the store's data on disk.
 	Used int64
-	// Measuring is set from when the store removes a replica until its space is free and measured. Leaving is too high meanwhile.
+	// Measuring is set after the store removes a replica, until that space is freed and measured. Leaving is too high
+	// in the meantime.
 	Measuring bool
 	// HadDamage reports whether a read has ever found damaged data on the store.
 	HadDamage bool

@@ -9,7 +9,7 @@ import (
 	"catena/chain"
 )
 
-// Proposal is a change that an operator considers or orders. At most one field is set.
+// Proposal is a change that an operator previews or applies. At most one field is set.
 type Proposal struct {
 	Intent *SetIntent `json:"intent,omitempty"`
 	Pause  *bool      `json:"pause,omitempty"`
@@ -45,7 +45,7 @@ func (st *State) remember(u *Undo) {
 	}
 }
 
-// rememberAddition lets a revert drain a new store, together with those that its node has added just before.
+// rememberAddition sets Undo to drain a new store, together with the stores that its node added just before.
 func (st *State) rememberAddition(s *Store) {
 	if !s.Replaces.IsZero() {
 		return

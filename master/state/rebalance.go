@@ -8,7 +8,7 @@ import (
 	"catena/chain"
 )
 
-// A move adds a joiner and records the member that it replaces. shrink removes that one when the joiner serves.
+// A move adds a joiner and records the member that it replaces. shrink removes that member once the joiner is serving.
 
 // move is a replacement of one member of a chain.
 type move struct {
@@ -23,11 +23,11 @@ func (m move) spreadGain() int { return conflict(m.from, m.others) - conflict(m.
 // classGain is positive if the chain prefers the class of the target, and negative for the opposite.
 func (m move) classGain(c *Chain) int { return wrongClass(c, m.from) - wrongClass(c, m.to) }
 
-// A moveRule returns why the source of a move should give up its replica; empty if it should not.
+// A moveRule returns why the source of a move should give up its replica, or "" if it should not.
 type moveRule func(*Chain, move) string
 
-// rebalance plans moves. It runs when there is nothing else to do. Large chains move first, so that few have to move.
-// A less urgent rule applies only when no move of a more urgent one waits for its turn.
+// rebalance plans moves. It runs when there is nothing else to do. Large chains move first, to keep the number of moves low. A
+// rule applies only when no move from a more urgent rule is queued.
 func (p *planner) rebalance() {
 	if i := slices.IndexFunc(p.st.Chains, p.isBeingRepaired); i >= 0 {
 		p.movesWaitFor = p.st.Chains[i]
@@ -48,8 +48,8 @@ func (p *planner) rebalance() {
 	p.balanced = len(p.cmds) == 0 && !slices.ContainsFunc(p.st.Chains, func(c *Chain) bool { return !p.canMove(c) && !p.keepsSurplus(c) || p.isMeasuring(c) })
 }
 
-// isBeingRepaired reports whether a chain gets or loses a member now, other than by a move. Moves wait for that. They do not
-// wait for a chain that itself waits, for a store that is absent or full, or for an operator.
+// isBeingRepaired reports whether a chain is gaining or losing a member for a reason other than a move. Moves wait for such a
+// chain. They do not wait for a chain that is blocked on an absent or full store, or on an operator.
 func (p *planner) isBeingRepaired(c *Chain) bool {
 	cfg := &c.Config
 	switch {
@@ -61,12 +61,13 @@ func (p *planner) isBeingRepaired(c *Chain) bool {
 	return p.isBeingFilled(c)
 }
 
-// keepsSurplus reports whether a chain keeps its surplus members because it lacks chunks. That may last for good.
+// keepsSurplus reports whether a chain keeps its surplus members because it lacks chunks. This state may be permanent.
 func (p *planner) keepsSurplus(c *Chain) bool {
 	return len(c.Config.Serving) > int(c.Config.Factor) && p.obs.LackChunks[c.Config.Chain]
 }
 
-// canMove reports whether a chain has exactly its members, on stable stores that have reported on its newest epoch.
+// canMove reports whether a chain has exactly Factor members, all settled, and no joiner. Their stores must be stable and must
+// have reported on the chain's newest epoch.
 func (p *planner) canMove(c *Chain) bool {
 	cfg := &c.Config
 	_, known := p.obs.Sizes[cfg.Chain]
@@ -92,8 +93,9 @@ func (p *planner) planMoves(chains []*Chain, rule moveRule) (queued bool) {
 	return queued
 }
 
-// bestMove returns the best move of a chain that a rule asks for, and the reason; that is empty if there is none. It prefers
-// the best spread over failure domains, the right class, the emptiest target, the fullest source, and the fewest new partners.
+// bestMove returns the best move that a rule requests for a chain, and the reason. The reason is empty if there is
+// no such move. It prefers the best spread over failure domains, the right class, the emptiest target, the fullest
+// source, and the fewest new partners.
 func (p *planner) bestMove(c *Chain, targets []*Store, rule moveRule) (best move, reason string) {
 	var cost []int
 	for _, r := range slices.Backward(c.Config.Serving) {
@@ -116,7 +118,8 @@ func (p *planner) bestMove(c *Chain, targets []*Store, rule moveRule) (best move
 	return best, reason
 }
 
-// canTake reports whether a store can be the target of a move. It records those that lack only the room.
+// canTake reports whether a store can be the target of a move. It records in noRoom the stores that are rejected
+// only for lack of space.
 func (p *planner) canTake(c *Chain, s *Store) bool {
 	if c.HasMember(s.ID) || p.isBanned(c, s.ID) {
 		return false
@@ -168,13 +171,14 @@ func (p *planner) whyBalance(c *Chain, m move) string {
 	return "is fuller than others"
 }
 
-// mayAttract reports whether a target may get a replica that is safe where it is. A store that had damage gets none. An only copy
-// stays on its host, because the cluster would otherwise need every host that joins before it has more copies.
+// mayAttract reports whether a target may receive a replica that is safe where it is. A store that has had damage receives none.
+// A sole copy stays on its host. Otherwise the cluster would depend on every host that joins before the factor is raised.
 func (p *planner) mayAttract(c *Chain, m move) bool {
 	return !p.obs.Stores[m.to.ID].HadDamage && (c.Config.Factor > 1 || hostPath(m.from.Domain[:3]) == hostPath(m.to.Domain[:3]))
 }
 
-// whyEndMove returns why the joiner of a move should leave before it is filled; empty if it should go on, or is no move's joiner.
+// whyEndMove returns why a move's joiner should leave before it is filled. It returns "" if the joiner should
+// continue or is not part of a move.
 func (p *planner) whyEndMove(c *Chain) string {
 	switch {
 	case c.Leaver.Store.IsZero():

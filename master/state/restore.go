@@ -11,15 +11,15 @@ import (
 
 // This file builds the first state of restored masters. It is the beginning of a new log, so it needs no command.
 
-// idsPerRecovery is the number of incarnations of a chain, and of chain ids, that belong to one recovery number. Earlier
-// masters may have given out some that only a silent node knows.
+// idsPerRecovery is the number of chain ids, and of incarnations of each chain, reserved for one recovery number. Earlier masters
+// may have assigned ids that only an unreachable node knows.
 const idsPerRecovery = 1_000_000
 
-// firstID returns the lowest incarnation and chain id that the masters of this state may give out.
+// firstID returns the lowest incarnation and chain id that the masters of this state may assign.
 func (st *State) firstID() uint64 { return uint64(chain.RecoveryOf(st.Version)) * idsPerRecovery }
 
-// Adopt returns the state with which restored masters begin on the node self, which is zero without a network. Each chain
-// keeps its newest configuration, in a new epoch. Adopt gives up the stores that are still awaited.
+// Adopt returns the initial state of masters that are restored on the node self. self is zero without a network. Each chain keeps
+// its newest configuration, in a new epoch. Adopt gives up the stores that are still awaited.
 func (f *Findings) Adopt(recovery uint32, self chain.Node) (*State, error) {
 	if recovery < f.Recovery() || recovery <= chain.RecoveryOf(f.newest.Version) || recovery > chain.MaxRecovery {
 		return nil, fmt.Errorf("state: adopt: recovery number %d after %d, want a higher one up to %d", recovery, f.Recovery(), chain.MaxRecovery)
@@ -45,8 +45,8 @@ func (f *Findings) Adopt(recovery uint32, self chain.Node) (*State, error) {
 	return st, nil
 }
 
-// factor returns the cluster's factor, which no map has. If the chains differ, a change was in progress. The highest factor
-// then removes no copies.
+// factor derives the cluster's factor from the chains, because maps do not record it. If the chains differ, a change was in
+// progress. factor then returns the highest, so that no copies are removed.
 func (f *Findings) factor() (factor uint8) {
 	for _, c := range f.configs {
 		factor = max(factor, c.Factor)
@@ -104,7 +104,7 @@ func (f *Findings) adoptStores(st *State) {
 	}
 }
 
-// giveUp marks a store as broken. Its replicas may have gone on without the others, so they must not stay if it returns.
+// giveUp marks a store as broken. Its replicas may have advanced without the others, so they must not stay if it returns.
 func (st *State) giveUp(id chain.StoreID) {
 	s := st.Store(id) // not shared yet
 	s.State, s.Broken, s.Reason = chain.StoreFailed, true, "given up when the masters were restored"
@@ -148,8 +148,8 @@ func (f *Findings) adoptChain(st *State, id chain.ChainID) *Chain {
 	return c
 }
 
-// adoptFormer returns the record of a replica that is not a member. Nobody knows why it has left, so its rows are void
-// unless it is in the recoverable set.
+// adoptFormer returns the record of a replica that is not a member. The reason it left is unknown, so its rows are void unless it
+// is in the recoverable set.
 func (f *Findings) adoptFormer(cfg *chain.Config, r chain.ReplicaID) Former {
 	return Former{Replica: r, Void: !slices.Contains(cfg.Recoverable, r), Discarded: slices.Contains(f.newest.Discarded[cfg.Chain], r)}
 }
@@ -169,7 +169,7 @@ func (f *Findings) incarnations(old *Chain, id chain.ChainID) map[chain.StoreID]
 	return highest
 }
 
-// hasRun reports whether a store has a replica of a chain.
+// hasRun reports whether any store that answered has a replica of the chain.
 func (f *Findings) hasRun(id chain.ChainID) bool {
 	for _, s := range f.answered {
 		if s.Replicas[id] > 0 {

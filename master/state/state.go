@@ -84,9 +84,9 @@ type Chain struct {
 
 	// The remaining fields need FeatureGrowth.
 
-	// Pending is set from when the chain is added to a running cluster until it has started.
+	// Pending is set on a chain that was added to a running cluster, until it has started.
 	Pending bool `json:"pending,omitempty"`
-	// Leaver is set from the start of a move until the chain has no member too many.
+	// Leaver is set from the start of a move until the chain has no surplus member.
 	Leaver Leaver `json:"leaver,omitzero"`
 	// HandBack is set if the tail must hand back its lease in this epoch: see handback.go.
 	HandBack bool `json:"hand_back,omitempty"`

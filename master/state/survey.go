@@ -7,7 +7,7 @@ import (
 	"catena/chain"
 )
 
-// This file decides whose answers restored masters need. restore.go builds their state from the answers.
+// This file decides which stores must answer before the masters can be restored. restore.go builds the state from the answers.
 
 // Survey is a node's account of what earlier masters have decided.
 type Survey struct {
@@ -15,7 +15,7 @@ type Survey struct {
 	Node chain.Node `json:"node"`
 	// Recovery is the highest recovery number that the node has accepted.
 	Recovery uint32 `json:"recovery"`
-	// Leader is nil unless the node knows masters that work.
+	// Leader is nil unless the node knows working masters.
 	Leader *Leader `json:"leader,omitempty"`
 	// Map is the node's newest map; nil if it has none.
 	Map *chain.Map `json:"map,omitempty"`
@@ -26,7 +26,7 @@ type Survey struct {
 	Replaced []chain.StoreID `json:"replaced,omitempty"`
 }
 
-// Leader identifies masters that work.
+// Leader identifies the leader of working masters.
 type Leader struct {
 	Node     chain.NodeID `json:"node"`
 	Recovery uint32       `json:"recovery"`
@@ -89,7 +89,7 @@ func (f *Findings) add(s *Survey) {
 // Nodes returns the nodes of the newest map.
 func (f *Findings) Nodes() []chain.Node { return f.newest.Nodes }
 
-// Recovery returns the highest recovery number that anybody knows.
+// Recovery returns the highest recovery number in the backup and the surveys.
 func (f *Findings) Recovery() uint32 {
 	n := chain.RecoveryOf(f.newest.Version)
 	for _, s := range f.surveys {
@@ -101,8 +101,8 @@ func (f *Findings) Recovery() uint32 {
 	return n
 }
 
-// Leader returns masters that work, or nil. Those below the highest recovery number do not count, because some nodes
-// ignore them.
+// Leader returns the leader of working masters, or nil. Masters below the highest recovery number do not count,
+// because some nodes ignore them.
 func (f *Findings) Leader() *Leader {
 	recovery := f.Recovery()
 	for _, s := range f.surveys {
@@ -121,16 +121,16 @@ type Awaited struct {
 	Host string
 	// NodeAnswers is set if the node has answered, but cannot read the store.
 	NodeAnswers bool
-	// Chains counts the chains that may have gone on with the store alone.
+	// Chains counts the chains that may have advanced on this store alone.
 	Chains int
 }
 
-// Awaited returns the stores that may know of writes or configurations which no answer shows, ordered by id.
+// Awaited returns the stores that may know of writes or configurations that no answer shows, ordered by id.
 //
-// A chain needs the answers of all members, the joiner and the recoverable set of its newest known configuration. Any later
-// one begins with some of these replicas, and gets others only from a tail that has persisted it. So if none of them knows
-// a later configuration, none has committed a write or served a read. A majority is not enough, because a chain can go on
-// from one member.
+// A chain needs answers from all members, the joiner and the recoverable set of its newest known configuration. Any later
+// configuration begins with some of these replicas, and gains others only through a tail that has persisted it. So if none of
+// these replicas knows a later configuration, no later configuration has committed a write or served a read. A majority is not
+// enough, because a chain can continue with one member.
 //
 // A new chain or a forced start can begin on any live store. So the nodes of all live stores must answer too.
 func (f *Findings) Awaited() (out []Awaited) {

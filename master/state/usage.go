@@ -20,14 +20,14 @@ type usage struct {
 
 // kindUsage is the usage by the chains of one kind.
 type kindUsage struct {
-	// base is added to the size of each chain, because it will grow. So empty chains are spread by their number.
+	// base is added to the size of each chain to allow for growth. Empty chains are therefore spread by count.
 	base int64
 	// bytes and replicas count members and joiners, but not the leavers of moves.
 	bytes, replicas map[chain.StoreID]int64
 }
 
 const (
-	// minIndexBase is large, because a tablet gets the requests of its buckets however small it is.
+	// minIndexBase is large, because even a small tablet receives all the requests for its buckets.
 	minIndexBase = 256 << 20
 	minDataBase  = 1 << 20
 	// minGap is the least difference in bytes that causes a move. Random writes cause smaller ones.
@@ -106,13 +106,13 @@ func (u *usage) fraction(c *Chain, id chain.StoreID, extra float64) float64 {
 
 func (u *usage) weight(c *Chain) float64 { return float64(u.sizes[c.Config.Chain] + u.kindOf(c).base) }
 
-// level returns how full a store would be with n more replicas of a chain, as a part of a cost.
+// level returns how full a store would be with n more replicas of a chain, scaled to an integer for use in a cost.
 func (u *usage) level(c *Chain, id chain.StoreID, n float64) int {
 	return int(u.fraction(c, id, n*u.weight(c)) * (1 << 32))
 }
 
-// balances reports whether a move makes two stores more equal. They must differ by a tenth of the source's bytes, and by one and a
-// half times the chain's weight. So neither growth nor an error of measurement moves the replica back.
+// balances reports whether a move evens out the usage of two stores. They must differ by a tenth of the source's bytes, and by
+// one and a half times the chain's weight. This margin keeps growth and measurement errors from moving the replica back.
 func (u *usage) balances(c *Chain, from, to chain.StoreID) bool {
 	bytes := u.kindOf(c).bytes[from]
 	margin, tolerance := 0.75*u.weight(c), float64(max(bytes/10, min(bytes/2, minGap)))
@@ -122,7 +122,7 @@ func (u *usage) balances(c *Chain, from, to chain.StoreID) bool {
 // bytes returns the size of the replicas that a store keeps.
 func (u *usage) bytes(id chain.StoreID) int64 { return u.index.bytes[id] + u.data.bytes[id] }
 
-// replicas returns their number.
+// replicas returns the number of replicas that a store keeps.
 func (u *usage) replicas(id chain.StoreID) int {
 	return int(u.index.replicas[id] + u.data.replicas[id])
 }

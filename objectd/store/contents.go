@@ -5,7 +5,7 @@ type Contents struct {
 	// Chunks counts the sealed chunks of a data replica, and Bytes is their total length. A clone counts in full.
 	// Damaged counts those that a read has found damaged.
 	Chunks, Bytes, Damaged int64
-	// Size is about the space that the replica takes. The rows of an index replica count as of the last scan.
+	// Size is the approximate size of the replica on disk. The rows of an index replica count as of the last scan.
 	Size int64
 }
 

@@ -51,7 +51,7 @@ func (s *Store) ChainSizes() map[chain.ChainID]int64 {
 	return out
 }
 
-// RowSize returns about what a row of a snapshot adds to the size of its replica.
+// RowSize returns the approximate number of bytes that a snapshot row adds to the size of its replica.
 func RowSize(r *index.Row) int {
 	const head = 8 // a typical rowHead
 	return 2*(prefixLen+len(r.Key)+head+len(r.Value)) + len(r.Payload)

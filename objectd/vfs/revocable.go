@@ -12,10 +12,11 @@ import (
 // errRevoked is returned by a Revocable and its files after Revoke.
 var errRevoked = errors.New("vfs: the directory was given up")
 
-// Revocable is a file system whose files and locks can all be closed at once. A store that has failed cannot close
-// its own, because Pebble's Close may never return. They would keep its disk from being unmounted.
+// Revocable is a file system whose files and locks can all be closed at once. A failed store cannot close its own files, because
+// Pebble's Close may never return. Open files would keep its disk from being unmounted.
 //
-// Invariant: a file is closed only while no call uses it. Otherwise a system call could get the number of another file.
+// Invariant: a file is closed only while no call uses it. Otherwise a system call could use a descriptor that now
+// refers to another file.
 type Revocable struct {
 	// FS refuses calls by name after Revoke.
 	FS
@@ -39,8 +40,8 @@ func (r *Revocable) check() error {
 	return nil
 }
 
-// Revoke closes all files and locks, and makes later calls fail that open or change files. A file with a call in flight is
-// closed when that returns.
+// Revoke closes all files and locks. Later calls that open or change files fail. A file with a call in flight is
+// closed when the call returns.
 func (r *Revocable) Revoke() {
 	r.mu.Lock()
 	r.revoked.Store(true)
@@ -60,7 +61,7 @@ type handle struct {
 	closed atomic.Bool
 }
 
-// track returns a handle that Revoke closes. If that has happened already, track calls close and returns an error.
+// track returns a handle that Revoke closes. If Revoke was already called, track calls close and returns an error.
 func (r *Revocable) track(close func() error) (*handle, error) {
 	h := &handle{owner: r, close: close}
 	h.users.Store(1)
@@ -73,7 +74,7 @@ func (r *Revocable) track(close func() error) (*handle, error) {
 	return h, nil
 }
 
-// use makes a call unless the handle is closed.
+// use runs call unless the handle is closed.
 func (h *handle) use(call func() error) error {
 	for {
 		n := h.users.Load()

@@ -19,7 +19,7 @@ const (
 type Backups interface {
 	// Backup returns the content of a backup file, which is secret.
 	Backup(context.Context) ([]byte, error)
-	// GiveUp ends the wait of a restore for some stores.
+	// GiveUp makes a restore stop waiting for some stores.
 	GiveUp([]chain.StoreID) error
 }
 
@@ -32,7 +32,7 @@ type BackupResponse struct {
 // Restore describes a restore of the masters that has not ended.
 type Restore struct {
 	Awaited []AwaitedStore `json:"awaited"`
-	// Error is why the last attempt to start the masters has failed.
+	// Error is why the last attempt to start the masters failed.
 	Error string `json:"error,omitempty"`
 }
 
@@ -64,7 +64,7 @@ func (c Client) Backup(ctx context.Context) (out BackupResponse, err error) {
 	return out, err
 }
 
-// GiveUp ends the wait of a restore for some stores.
+// GiveUp makes a restore stop waiting for some stores.
 func (c Client) GiveUp(ctx context.Context, in GiveUpRequest) (out GiveUpResponse, err error) {
 	err = c.call(ctx, http.MethodPost, PathGiveUp, in, &out)
 	return out, err

@@ -11,7 +11,7 @@ import (
 
 // This file has the part of the API that shows and changes where replicas move.
 
-// PathPlan is a path of the API.
+// PathPlan is the API path that shows and changes the plan.
 const PathPlan = "/v1/plan"
 
 // Planner is the part of Cluster that concerns the placement of replicas.
@@ -35,7 +35,7 @@ const (
 // maxProposedStores limits PlanRequest.Add, because the leading master runs its planner for the request.
 const maxProposedStores = 100
 
-// PlanRequest is the body of POST /v1/plan. Without an action, it asks for the present plan.
+// PlanRequest is the body of POST /v1/plan. Without an action, it requests the current plan.
 type PlanRequest struct {
 	Action string `json:"action"`
 	// Either Stores or Node is the subject of ActionDrain, ActionRemove and ActionCancel.
@@ -56,10 +56,10 @@ type ProposedStore struct {
 	Class    string `json:"class,omitempty"`
 }
 
-// Plan is all work that the masters foresee, provided that every copy succeeds.
+// Plan is all the work that the masters expect to do, assuming that every copy succeeds.
 type Plan struct {
 	Moves []Move `json:"moves"`
-	// Bytes is what the moves still have to copy, and Seconds about how long that takes. Seconds is 0 if it is unknown.
+	// Bytes is the amount that the moves still have to copy. Seconds is the estimated time for that, or 0 if it is unknown.
 	Bytes   int64 `json:"bytes"`
 	Seconds int64 `json:"seconds,omitempty"`
 	// Rate and Basis are as in Copies.
@@ -68,11 +68,11 @@ type Plan struct {
 	// NewChains is the number of data chains that will be added.
 	NewChains int            `json:"new_chains"`
 	Stores    []PlannedStore `json:"stores"`
-	// Notes say what cannot finish and why, or what gets worse.
+	// Notes describe what cannot finish and why, or what gets worse.
 	Notes []string `json:"notes"`
-	// Paused is set if moves are stopped. Moves then has what a resume would do.
+	// Paused is set if moves are stopped. Moves then lists what resuming would do.
 	Paused bool `json:"paused"`
-	// Reverts is what ActionRevert would do, for people.
+	// Reverts is a human-readable description of what ActionRevert would do.
 	Reverts string `json:"reverts,omitempty"`
 }
 
@@ -147,7 +147,7 @@ func (r *PlanRequest) validate() error {
 	return err
 }
 
-// Subjects returns the ids in Stores and Node. The latter is zero if Node is empty.
+// Subjects parses the ids in Stores and Node. node is zero if Node is empty.
 func (r *PlanRequest) Subjects() (stores []chain.StoreID, node chain.NodeID, err error) {
 	if stores, err = parseIDs("store", r.Stores...); err != nil || r.Node == "" {
 		return stores, node, err

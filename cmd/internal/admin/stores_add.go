@@ -35,7 +35,7 @@ type AddStoreRequest struct {
 	Replaces chain.StoreID `json:"replaces,omitzero"`
 	// Class is ssd or hdd. By default, the kernel decides.
 	Class string `json:"class,omitempty"`
-	// IgnoreMounts uses the directory although its disk seems not to be mounted, or to hide a store.
+	// IgnoreMounts uses the directory even if its disk appears to be unmounted, or to be mounted over a store.
 	IgnoreMounts bool `json:"ignore_mounts,omitempty"`
 }
 

@@ -72,7 +72,7 @@ type Status struct {
 	Releasing *Releasing `json:"releasing,omitempty"`
 	// Expiry is nil if no bucket has lifecycle rules and no node has a shortened day.
 	Expiry *Expiry `json:"expiry,omitempty"`
-	// CopySeconds is about how long all planned copies will take. It is 0 if there are none, or if they are stalled.
+	// CopySeconds is the estimated time for all planned copies. It is 0 if there are none, or if they are stalled.
 	CopySeconds int64 `json:"copy_seconds_left,omitempty"`
 	// Copies is nil if no copy is planned.
 	Copies *Copies `json:"copies,omitempty"`
@@ -102,7 +102,7 @@ type Copies struct {
 	Basis string `json:"basis"`
 	// Yields is set while copies are slowed down for clients.
 	Yields bool `json:"yields"`
-	// RepairSeconds is about how long the repairs alone will take.
+	// RepairSeconds is the estimated time for the repairs alone.
 	RepairSeconds int64 `json:"repair_seconds_left,omitempty"`
 }
 

@@ -29,8 +29,7 @@ type recoveryBody struct {
 	Recovery uint32 `json:"recovery"`
 }
 
-// Load returns what the directories have about restores. It skips files that it cannot read, because one bad disk must not
-// stop a start.
+// Load reads the restore state from the directories. It skips unreadable files, because one bad disk must not prevent a start.
 func Load(set *identity.Set, log *slog.Logger) wiring.Recovery {
 	r := wiring.Recovery{
 		Save: func(n uint32) error { return saveRecovery(set.FS(), set.Dirs(), n) },
@@ -60,7 +59,8 @@ func readRecovery(fsys dirfile.FS, dir string) (uint32, error) {
 	return b.Recovery, err
 }
 
-// saveRecovery writes a recovery number to all directories, and returns once one has it. The disk of another may hang.
+// saveRecovery writes a recovery number to all directories. It returns after the first successful write, because
+// another disk may hang.
 func saveRecovery(fsys dirfile.FS, dirs []string, n uint32) error {
 	body, _ := json.Marshal(recoveryBody{n}) // cannot fail
 	results := make(chan error, len(dirs))

@@ -74,7 +74,7 @@ func Decode(data []byte) (*Backup, error) {
 	return b, nil
 }
 
-// decodeState parses a snapshot from a file with a valid checksum. So only a newer release can have made it unreadable.
+// decodeState parses a snapshot. The file's checksum is valid, so a snapshot that does not parse must come from a newer release.
 func decodeState(snapshot []byte) (*state.State, error) {
 	st, err := state.DecodeSnapshot(snapshot)
 	switch {

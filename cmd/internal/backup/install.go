@@ -78,7 +78,8 @@ func (b *Backup) installCA(set *identity.Set) error {
 	return creds.Keep(disks)
 }
 
-// FindLeader returns masters that work, or nil if no node knows any. It asks the nodes of the backup and of the maps in dirs.
+// FindLeader returns the leader of working masters, or nil if no node knows one. It asks the nodes listed in the
+// backup and in the maps in dirs.
 func (b *Backup) FindLeader(ctx context.Context, dirs []string) (*state.Leader, error) {
 	if !b.HasNetwork {
 		return nil, nil

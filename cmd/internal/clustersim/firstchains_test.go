@@ -9,7 +9,7 @@ import (
 	"catena/chain"
 )
 
-// The chains were created as soon as two hosts had joined, so each had two copies on one host, and had to move.
+// Regression: the chains were created as soon as two hosts had joined, so each had two copies on one host and had to move.
 func TestFirstChainsWaitForHostsThatStartTogether(t *testing.T) {
 	inFleet(t, Config{}, func(f *fleetTest) {
 		master := f.add(chain.RoleMaster, 1)

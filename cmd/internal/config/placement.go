@@ -7,7 +7,7 @@ import (
 	"unicode"
 )
 
-// This file has the settings that tell the masters where the stores are, and how fast.
+// This file defines the settings for the failure domains and classes of the stores.
 
 // maxDomain is the maximum length of the name of a zone, rack or host, in bytes.
 const maxDomain = 253

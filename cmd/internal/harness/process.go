@@ -102,7 +102,7 @@ type Server struct {
 	err  error
 	// Ready is the time from the start until /readyz succeeded.
 	Ready time.Duration
-	// NotReady has each change in the response of /readyz before that, with the time since the start.
+	// NotReady lists each change in the /readyz response before the server was ready, with the time since the start.
 	NotReady []string
 }
 

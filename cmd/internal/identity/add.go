@@ -11,8 +11,9 @@ import (
 	"catena/cmd/internal/dirfile"
 )
 
-// This file adds a DIR to a running node. The DIR first gets a pending identity and the node's secrets. Then one change of the
-// record adds its store. After a crash, a start uses the store if the record has it, and otherwise takes the DIR for empty.
+// This file adds a DIR to a running node. The DIR first gets a pending identity and the node's secrets. Then a
+// single change to the record adds its store. After a crash, the next start uses the store if it is in the record,
+// and otherwise treats the DIR as empty.
 
 // Addition describes a DIR for Add.
 type Addition struct {
@@ -31,8 +32,8 @@ type Addition struct {
 // ErrMount is wrapped by the errors that Addition.IgnoreMounts overrides.
 var ErrMount = errors.New("its disk may not be mounted as intended")
 
-// Add locks an empty DIR and records a new store in it. Later starts use the DIR, even if they are not given it. After an
-// error, the node has the same stores as before.
+// Add locks an empty DIR and records a new store in it. Later starts use the DIR even if it is not on their command line. On
+// error, the node keeps the same stores as before.
 func (s *Set) Add(a Addition) (u Use, err error) {
 	s.adding.Lock()
 	defer s.adding.Unlock()
@@ -68,8 +69,8 @@ func (s *Set) Add(a Addition) (u Use, err error) {
 	return u, nil
 }
 
-// addInKept records a new store in the DIR that the node has kept from a removed one: see Remove. The DIR has all
-// other files, so the change of its identity is the only step.
+// addInKept records a new store in the DIR that the node kept after its store was removed: see Remove. The DIR already has all
+// other files, so only its identity changes.
 func (s *Set) addInKept(kept Store, class string) (Use, error) {
 	s.wiping.Lock()
 	defer s.wiping.Unlock()
@@ -91,7 +92,7 @@ func (s *Set) addInKept(kept Store, class string) (Use, error) {
 	return u, nil
 }
 
-// Predecessor returns the store that another one has replaced, or zero.
+// Predecessor returns the store that id replaced, or zero.
 func (r Record) Predecessor(id chain.StoreID) chain.StoreID {
 	if i := slices.IndexFunc(r.Stores, func(st Store) bool { return st.ReplacedBy == id }); i >= 0 {
 		return r.Stores[i].ID
@@ -157,7 +158,7 @@ func (s *Set) lockNew(t *start, a Addition) error {
 	return err
 }
 
-// otherDirs returns the DIRs that the next start would have beside a new one. Only live ones have an inode.
+// otherDirs returns the DIRs that the next start would use in addition to the new one. Only live DIRs have an inode.
 func (s *Set) otherDirs(a Addition) (dirs []DirState) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -218,12 +219,12 @@ func (d DirState) whyNotNew(r Record) string {
 	return cmp.Or(d.refusal(), fmt.Sprintf("directory %s cannot be used: %s", d.Path, d.absence()))
 }
 
-// IsEmpty reports whether a path leads to an empty directory. It takes no lock, and does not touch a disk that hangs.
+// IsEmpty reports whether a path leads to an empty directory. It takes no lock and does not touch a hung disk.
 func (s *Set) IsEmpty(path string) bool {
 	return s.cfg.findHanging([]string{path})[path] == nil && DirState{Path: path}.readIdentity(s.cfg.FS).State == Empty
 }
 
-// prepareNew writes everything to a new DIR that a start needs.
+// prepareNew writes everything that a start needs to a new DIR.
 func (s *Set) prepareNew(st Store, a Addition) error {
 	r := s.Record()
 	r.Stores = append(r.Stores, st)
@@ -261,13 +262,14 @@ func (s *Set) commitNew(st Store, replaces chain.StoreID) error {
 	return err
 }
 
-// isUnfinished reports whether a DIR has only the beginning of an addition, which a record lacks.
+// isUnfinished reports whether a DIR is left over from an interrupted addition that r does not contain.
 func (d DirState) isUnfinished(r Record) bool {
 	_, isRecorded := r.Find(d.File.Store)
 	return d.State == Identified && d.File.Pending && !isRecorded
 }
 
-// forgetUnfinishedAdds returns the DIRs with those of interrupted additions as empty ones. Nothing was served from them.
+// forgetUnfinishedAdds returns a copy of found in which the DIRs of interrupted additions are marked empty.
+// Nothing was served from them.
 func forgetUnfinishedAdds(found []DirState) []DirState {
 	r, _ := newest(slices.DeleteFunc(byState(found, Identified), func(d DirState) bool { return d.File.Pending }))
 	found = slices.Clone(found)

@@ -6,9 +6,10 @@ import (
 	"catena/chain"
 )
 
-// This file finds the DIRs that were added to a running node, so that a start uses them although it is not given them.
+// This file finds the DIRs that were added to a running node, so that a start uses them even if they are not on its command line.
 
-// lookAtAdded inspects the added DIRs that the given ones lead to. An added DIR may have a newer record, which names more.
+// lookAtAdded inspects the added DIRs that the records of the given DIRs name. An added DIR may have a newer
+// record that names more.
 func (t *start) lookAtAdded() error {
 	if t.onlyCopies = t.hasOnlyCopies(); t.onlyCopies {
 		return nil
@@ -31,8 +32,8 @@ func (t *start) lookAtAdded() error {
 	}
 }
 
-// hasOnlyCopies reports whether all given stores are at other paths than their records say. They may be copies that are
-// started for a test, which must not touch the original DIRs.
+// hasOnlyCopies reports whether every given store is at a path other than its recorded one. The stores may then be copies started
+// for a test, which must not touch the original DIRs.
 func (t *start) hasOnlyCopies() bool {
 	known := byState(t.found, Identified)
 	return len(known) > 0 && !slices.ContainsFunc(known, func(d DirState) bool {
@@ -90,8 +91,8 @@ func (t *start) fits(d DirState) bool {
 	return slices.ContainsFunc(t.found, func(given DirState) bool { return given.Host.hostKey() == d.File.Record.hostKey() })
 }
 
-// forgetAdded makes later starts ignore the added DIRs that this one has left out, because it has only copies. It reports
-// whether that is a change.
+// forgetAdded makes later starts ignore the added DIRs that this start skipped because it runs on copies. It
+// reports whether anything changed.
 func (p *Plan) forgetAdded() (changed bool) {
 	for _, l := range p.Lost {
 		if st, _ := p.Record.Find(l.Store.ID); st.Added {

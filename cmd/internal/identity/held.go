@@ -6,7 +6,7 @@ import (
 	"catena/chain"
 )
 
-// This file keeps track of the DIRs that a running node takes and gives up.
+// This file tracks the DIRs that a running node acquires and releases.
 
 // hold takes over the lock of a new DIR, which is not live yet.
 func (s *Set) hold(u Use, d DirState, l *lock) {
@@ -35,8 +35,8 @@ func (s *Set) IsLive(id chain.StoreID) bool {
 	return s.live[id] != ""
 }
 
-// Release excludes the DIR of a store from writes and unlocks it, so that its disk can be unmounted. Nothing else of this
-// process may use the DIR any more.
+// Release stops writes to a store's DIR and unlocks it, so that its disk can be unmounted. The rest of the process
+// must no longer use the DIR.
 func (s *Set) Release(id chain.StoreID) {
 	s.MarkDead(id)
 	s.mu.Lock()
@@ -56,7 +56,7 @@ func (s *Set) drop(id chain.StoreID) {
 	s.plan.Use = slices.DeleteFunc(slices.Clone(s.plan.Use), func(u Use) bool { return u.Store == id })
 }
 
-// updatePlan brings the plan up to date after the store at a path was added or removed. Readers may have the old slices.
+// updatePlan updates the plan after the store at a path was added or removed. Readers may still hold the old slices.
 func (s *Set) updatePlan(path string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

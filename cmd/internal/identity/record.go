@@ -97,9 +97,9 @@ type Store struct {
 	// Written is a generation that the store's DIR has durably. A DIR with an older one is a copy from before
 	// that, and lacks what the store has acknowledged since.
 	Written uint64 `json:"written,omitempty"`
-	// Added is set if the DIR was added to the running node. Starts then look at Path although they are not given it.
+	// Added is set if the DIR was added to the running node. Later starts then check Path even if it is not on their command line.
 	Added bool `json:"added,omitempty"`
-	// Class is the class that the operator has named when adding the DIR, if any.
+	// Class is the class that the operator specified when adding the DIR, if any.
 	Class string `json:"class,omitempty"`
 	// Removed is set once the masters have removed the store. It is never cleared.
 	Removed bool `json:"removed,omitempty"`

@@ -29,8 +29,8 @@ func (s Store) isDropped() bool { return s.Removed && !s.Voter }
 // ErrVoter is returned by Remove until SetVoters has taken the voter from the DIR.
 var ErrVoter = errors.New("identity: the directory still has a voter")
 
-// Remove records that the masters have removed a store. It reports whether the node still needs the DIR: the last one of
-// a shared node keeps the record and the secrets. A later call gives that up if the node has got another.
+// Remove records that the masters have removed a store. It reports whether the node still needs the DIR: the last DIR of a shared
+// node keeps the record and the secrets. A later call gives up that DIR once the node has another.
 func (s *Set) Remove(id chain.StoreID) (isKept bool, err error) {
 	s.writing.Lock()
 	defer s.writing.Unlock()
@@ -59,9 +59,9 @@ func (s *Set) Remove(id chain.StoreID) (isKept bool, err error) {
 	return st.Voter, nil
 }
 
-// Wipe deletes the files of a removed store, which must be closed. If the node needs the DIR, it deletes only the folders.
-// Otherwise it releases the DIR first, and deletes nothing unless the path still leads to the store. It reports whether
-// it has found the store.
+// Wipe deletes the files of a removed store, which must be closed. If the node still needs the DIR, Wipe deletes
+// only the folders. Otherwise it releases the DIR first, and deletes nothing unless the path still leads to the
+// store. It reports whether it found the store.
 func (s *Set) Wipe(id chain.StoreID) (found bool, err error) {
 	s.wiping.RLock()
 	defer s.wiping.RUnlock()
@@ -78,8 +78,8 @@ func (s *Set) Wipe(id chain.StoreID) (found bool, err error) {
 	return s.withStore(*st, s.cfg.deleteAll)
 }
 
-// withStore locks the DIR of a store and calls f. It does nothing if the path leads to anything else, or is not one of this
-// process. The process may run on copies, and the path may lead to the original.
+// withStore locks the DIR of a store and calls f. It does nothing if the path leads to anything else, or does not belong to this
+// process. The process may be running on copies while the path leads to the original.
 func (s *Set) withStore(st Store, f func(*lock) error) (found bool, err error) {
 	c := s.cfg
 	if !s.LooksAt(st.ID) {
@@ -136,8 +136,8 @@ func (l *lock) delete(names ...string) error {
 	return l.dir.Sync()
 }
 
-// RemoveNode closes the set, and deletes the files of a node that the masters have removed. Each DIR keeps an identity with
-// Record.Removed, so that later starts refuse. Nothing else of this process may use the DIRs any more.
+// RemoveNode closes the set and deletes the files of a node that the masters have removed. Each DIR keeps an identity with
+// Record.Removed set, so that later starts are refused. The rest of the process must no longer use the DIRs.
 func (s *Set) RemoveNode() error {
 	s.wiping.Lock()
 	defer s.wiping.Unlock()
@@ -155,7 +155,7 @@ func (s *Set) RemoveNode() error {
 	return errors.Join(errs...)
 }
 
-// bury writes the last identity of a DIR, and deletes everything else.
+// bury writes the final identity of a DIR and deletes everything else.
 func (c Config) bury(l *lock, f File) error {
 	held := heldFS{c.FS, func(string) *lock { return l }}
 	err := writeIdentity(held, l.path, f)
@@ -186,8 +186,8 @@ func (t *start) refuseRemoved() error {
 	return errors.Join(errs...)
 }
 
-// setAsideRemoved sets the state Removed for the DIRs of removed stores. Such a DIR may still be on the command line, and
-// must not get a new store by surprise.
+// setAsideRemoved marks the DIRs of removed stores as Removed. Such a DIR may still be on the command line, and
+// must not get a new store unexpectedly.
 func setAsideRemoved(found []DirState, r Record, o Options) {
 	for i := range found {
 		d := &found[i]
@@ -200,7 +200,7 @@ func setAsideRemoved(found []DirState, r Record, o Options) {
 	}
 }
 
-// followRemoved records where the files of removed stores are, for Wipe. It reports whether that is a change.
+// followRemoved records the current paths of removed stores, for Wipe. It reports whether any path changed.
 func (p *Plan) followRemoved(found []DirState) (moved bool) {
 	for _, d := range byState(found, Removed) {
 		if st, ok := p.Record.Find(d.File.Store); ok && st.Path != d.Path {

@@ -5,7 +5,7 @@ import (
 	"catena/cmd/internal/dirfile"
 )
 
-// This file has what `catena restore` needs.
+// This file supports `catena restore`.
 
 // Peek returns the newest formed record in some DIRs, and false if there is none. It neither locks nor changes them.
 func Peek(dirs []string) (Record, bool) {

@@ -54,7 +54,7 @@ func ReadMap(fsys dirfile.FS, dir string, cluster chain.ClusterID) (*chain.Map, 
 	return m, err
 }
 
-// WriteMap stores a map in a directory of a node that does not run.
+// WriteMap stores a map in a directory of a stopped node.
 func WriteMap(fsys dirfile.FS, dir string, m *chain.Map) error {
 	body, err := encodeMap(m)
 	if err != nil {

@@ -9,11 +9,12 @@ import (
 	masterclient "catena/master/client"
 )
 
-// removalGrace is the least time for which a node that was just removed may still call the others. Its gateway needs that to finish the
-// requests in flight.
+// removalGrace is the minimum time during which a newly removed node may still call the others. Its gateway needs that time to
+// finish in-flight requests.
 const removalGrace = 20 * time.Second
 
-// exclude refuses the requests of the nodes that a map lists as removed. They may still fetch the map, from which they learn of it.
+// exclude rejects requests from the nodes that a map lists as removed. They may still fetch the map, which tells
+// them of their removal.
 func (n *Node) exclude(m *chain.Map) {
 	if m != nil {
 		n.Endpoint.Exclude(m.RemovedNodes, masterclient.MapService)

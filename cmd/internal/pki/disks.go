@@ -110,10 +110,10 @@ func (c *Credentials) Keep(d Disks) error {
 	return c.save()
 }
 
-// SetDirs changes the directories of Keep, from the next change or check of the files on.
+// SetDirs changes the directories that Keep writes to. It takes effect at the next change or check of the files.
 func (c *Credentials) SetDirs(dirs []string) { c.copies.Load().next.Store(&dirs) }
 
-// CopyTo writes the credentials to a directory that is not one of those of Keep yet.
+// CopyTo writes the credentials to a directory that Keep does not write to yet.
 func (c *Credentials) CopyTo(fsys dirfile.FS, dir string) error {
 	if err := dirfile.Write(fsys, dir, FileName, fileKind(), c.current.Load().marshal(), 0o600); err != nil {
 		return fmt.Errorf("store credentials: %w", err)

@@ -50,7 +50,7 @@ type Config struct {
 	// Welcome returns what a new node with these roles needs to start, at most 4 MiB. It is called
 	// only on nodes with RoleMaster. After an error, the joiner retries.
 	Welcome func(context.Context, chain.Roles) ([]byte, error)
-	// Rotate makes the Keeper replace the node's key and certificate whenever it receives from it. Optional.
+	// Each signal on Rotate makes the Keeper replace the node's key and certificate. Optional.
 	Rotate <-chan os.Signal
 	// Logger defaults to none.
 	Logger *slog.Logger

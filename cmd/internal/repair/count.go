@@ -82,8 +82,8 @@ func (c *Cluster) BelowFactor() (out Below) {
 	return out
 }
 
-// countChunks counts the chunks of a data chain that lacks this many members. All members have the same
-// acknowledged chunks, and a joiner has a subset of them, unless one of these replicas is uncertain.
+// countChunks counts the chunks of a data chain that is missing the given number of members. Unless a replica is uncertain, all
+// members have the same acknowledged chunks, and a joiner has a subset of them.
 func (c *Cluster) countChunks(cfg *chain.Config, missing int) (chunks, bytes int64, isExact bool) {
 	members := c.working(cfg.Serving)
 	certain := 0

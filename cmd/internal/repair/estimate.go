@@ -20,7 +20,7 @@ const (
 	Earlier Basis = "earlier"
 	// Assumed means that no store has measured a rate since its start.
 	Assumed Basis = "assumed"
-	// Stalled means that a store has copied nothing for half a minute. There is no time then.
+	// Stalled means that a store has copied nothing for half a minute. The estimate then has no duration.
 	Stalled Basis = "stalled"
 )
 
@@ -81,7 +81,8 @@ func (c *Cluster) Estimate(moves []state.Move) (e Estimate) {
 	return e
 }
 
-// bytesLeft returns what a move has yet to copy. The sizes of the replicas are newer than that in the move.
+// bytesLeft returns the number of bytes that a move still has to copy. It prefers the sizes that the replicas report, which are
+// newer than the size in the move.
 func (c *Cluster) bytesLeft(m state.Move) int64 {
 	cfg := c.chains[m.Chain]
 	size := m.Bytes
@@ -109,14 +110,14 @@ func basisOf(r objectd.CopyRate) Basis {
 	return Assumed
 }
 
-// storeRate is the rate of a store that has not measured its own.
+// storeRate is the fallback rate for a store that has not measured its own.
 type storeRate struct {
 	bytes  float64
 	basis  Basis
 	yields bool
 }
 
-// usualRate returns the mean of the best rates that are known. Only those of targets count as measured.
+// usualRate returns the mean of the most reliable rates available. Only the rates of targets count as measured.
 func (c *Cluster) usualRate(targets map[chain.StoreID]int64) (out storeRate) {
 	var current, earlier []int64
 	for id, r := range c.rates {

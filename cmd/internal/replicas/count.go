@@ -15,8 +15,8 @@ func (a *Amount) add(size uint32) { a.Chunks, a.Bytes = a.Chunks+1, a.Bytes+int6
 
 // Census has the numbers of chunks in the open stores. Stores that are not open count as lost.
 type Census struct {
-	// Below has the chunks of which the serving replicas have fewer copies than the factor. Uncopied is the part that is below
-	// the factor even with the copies of joiners.
+	// Below counts the chunks with fewer copies on serving replicas than the factor. Uncopied is the subset that stays below the
+	// factor when the copies on joiners are included.
 	Below, Uncopied Amount
 	// Partial has the chunks that only some of the serving replicas have. A write that failed can leave such chunks.
 	Partial Amount

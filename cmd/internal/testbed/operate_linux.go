@@ -14,7 +14,7 @@ import (
 	"catena/cmd/internal/replicas"
 )
 
-// This file has what an operator does to a running cluster.
+// This file implements an operator's actions on a running cluster.
 
 // Run runs a command of the node's binary on its host, against its daemon, and returns the standard output.
 func (n *Node) Run(ctx context.Context, args ...string) (string, error) {

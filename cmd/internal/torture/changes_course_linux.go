@@ -101,8 +101,8 @@ func (c *course) estimateErrors() (errs []float64, missing int) {
 	return errs, missing
 }
 
-// The goals: the p99 during a change over that before it, the median error of the estimates, and the speed of a rebuild over that of a
-// plain copy.
+// The goals are the ratio of the p99 during a change to the p99 before it, the median error of the estimates, and the ratio of a
+// rebuild's speed to that of a plain copy.
 const maxSlowdown, maxEstimateError, minRebuildRatio = 2, 0.2, 0.5
 
 func metOrMissed(met bool) string {

@@ -41,7 +41,7 @@ type change struct {
 	began, faulted time.Time
 	// lost has the ids of the stores that were lost.
 	lost []string
-	// statuses counts those that were checked. hadLoad is set once clients have written, whose writes may have failed.
+	// statuses counts the statuses checked. hadLoad is set once clients have written; some of their writes may have failed.
 	statuses int
 	hadLoad  bool
 }

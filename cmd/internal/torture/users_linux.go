@@ -120,7 +120,7 @@ func (u *users) between(from, to time.Time) []workload.Operation {
 
 func (u *users) all() []workload.Operation { return u.between(time.Time{}, time.Now()) }
 
-// failure returns an error if one has reached a user.
+// failure returns an error if a user has seen one.
 func (u *users) failure() error {
 	failed := slices.DeleteFunc(u.all(), func(op workload.Operation) bool { return op.Err == nil })
 	if len(failed) == 0 {

@@ -11,20 +11,20 @@ import (
 	"catena/objectd"
 )
 
-// Recovery has what a process keeps on its disks about restores of the masters.
+// Recovery holds the restore state that a process persists on its disks.
 type Recovery struct {
 	// Number is the last one that Save has stored, or 0.
 	Number uint32
 	// Save stores a recovery number for the next start. It may block.
 	Save func(uint32) error
-	// Backup is nil unless this process must restore the masters. Done is then called once that is no longer needed.
+	// Backup is nil unless this process must restore the masters. Done is called once the backup is no longer needed.
 	Backup *state.State
 	Done   func() error
 	// Seeds is restore.Poll.Seeds.
 	Seeds []string
 }
 
-// recovery returns the highest recovery number that the disks of this process have, apart from the voters' files.
+// recovery returns the highest recovery number on this process's disks, ignoring the voters' files.
 func (s *System) recovery() uint32 {
 	if n := s.cfg.Network; n != nil && n.Map != nil {
 		return max(s.cfg.Recovery.Number, chain.RecoveryOf(n.Map.Version))
@@ -66,7 +66,7 @@ func (s *System) runRestore(ctx context.Context, job *restore.Job) {
 	s.restore.Store(nil)
 }
 
-// follow gets the map of a leader that the map of this node may lack.
+// follow fetches the map from a leader that this node's map may not list.
 func (s *System) follow(ctx context.Context, leader chain.NodeID) {
 	if s.link == nil || leader == s.cfg.Network.Self.ID {
 		return
