@@ -269,3 +269,31 @@ func TestTheForecastNamesADrainWithoutRoom(t *testing.T) {
 	require.Len(t, f.Notes, 1)
 	require.Contains(t, f.Notes[0], "no other store is up and has room for it")
 }
+
+// A store that was missing when its process got a network has never been offered with a node. The node would delete it with its other files.
+func TestANodeIsNotRemovedWhileAStoreFromBeforeItsNetworkIsNeeded(t *testing.T) {
+	s := growing(t, slices.Concat(disksOn("a", 3), disksOn("b", 1))...)
+	s.run()
+	s.setFactor(1)
+	for _, c := range s.st.Chains {
+		c.Former, c.Served = nil, nil // as if the factor had always been 1
+	}
+	s.withNodes()
+	s.st.Store(sid(3)).Node = chain.NodeID{}
+	s.set(3, Health{Reason: "not mounted"})
+	require.Positive(t, s.on(3))
+	founder := s.st.Nodes[0].ID
+	require.NoError(t, s.propose(Proposal{Intent: &SetIntent{Node: founder, Intent: chain.IntentRemove}}))
+	finish := func() {
+		s.settleDown()
+		s.applyAll(s.removals())
+		s.applyAll(s.removals())
+	}
+	finish()
+	require.Empty(t, s.st.RemovedNodes, "the store has the only copy of some chains")
+	require.ErrorContains(t, s.st.execute(Command{RemoveNode: &founder}), "still has a store")
+
+	s.set(3, Health{Alive: true, Incarnation: 1})
+	finish()
+	require.Equal(t, []chain.NodeID{founder}, s.st.RemovedNodes)
+}
