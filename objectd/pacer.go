@@ -110,7 +110,7 @@ func (p *pacer) end(of copier, id uint64) {
 // endAll forgets all copies of a joiner.
 func (p *pacer) endAll(of copier) { p.remove(func(c *pacedCopy) bool { return c.of == of }) }
 
-// tick ends the turns that have timed out. It also grants those that have become possible.
+// tick drops the copies whose turns have timed out. It also grants those that have become possible.
 func (p *pacer) tick() {
 	p.remove(func(c *pacedCopy) bool { return c.granted > 0 && time.Since(c.began) >= turnTimeout })
 }

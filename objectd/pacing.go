@@ -57,7 +57,7 @@ func (a *actor) heedSource(env *chain.Envelope) {
 	}
 }
 
-// paceCopies tells the pacer of a disk about the node's own clients. The disk's ticker calls it.
+// paceCopies makes the pacer of a disk yield to the node's own clients. The disk's ticker calls it.
 func (n *Node) paceCopies(d *disk) {
 	if n.load.isBusy() {
 		d.pacer.yield()
@@ -85,7 +85,7 @@ type snapshotPace struct {
 	// installed is the event that waits for a turn, or nil. hasMore is set if another page follows it.
 	installed *index.PageInstalled
 	hasMore   bool
-	// attempts counts the snapshots that this replica has begun. entries and bytes measure its log since the first.
+	// attempts counts the snapshots that this replica has begun. entries and bytes measure its log since the last one began.
 	attempts, entries int
 	bytes             int64
 	// isLate is set if the snapshot must stop yielding. A snapshot starts over if the log outgrows its limit before it finishes.

@@ -13,7 +13,7 @@ type Master struct {
 	Config chain.Config
 	// History contains every configuration, oldest first.
 	History []chain.Config
-	// Restores gives each configuration a higher recovery number and a lower N than its predecessor.
+	// Restores makes each configuration have a higher recovery number and a lower N than its predecessor.
 	Restores bool
 }
 

@@ -25,7 +25,7 @@ func pacedJoiner(g *rig) (asked map[uint64]uint32) {
 	return asked
 }
 
-// giveTurns gives each copy one turn.
+// giveTurns grants each copy one turn.
 func (g *rig) giveTurns(asked map[uint64]uint32, bytes uint32) {
 	for id := range asked {
 		g.step(g.nodes[2], Turn{ID: id, Bytes: bytes})

@@ -55,7 +55,7 @@ func (srv *server) watchStore(ctx context.Context, id chain.StoreID) {
 	}
 }
 
-// check releases, replaces or deletes the store, depending on its state. It reports whether the store has been deleted.
+// check releases, replaces or deletes the store, depending on its state. It reports whether the node has given up the directory.
 func (w *storeWatch) check(ctx context.Context) (isDeleted bool) {
 	rec := w.srv.Identity.Record()
 	s, _ := rec.Find(w.id)

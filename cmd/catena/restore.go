@@ -31,7 +31,7 @@ type restoreRequest struct {
 	file      string
 	settings  config.Config
 	overrides identity.Overrides
-	// asServer gives a new node all roles.
+	// asServer is set if a new node takes all roles.
 	asServer bool
 }
 

@@ -10,7 +10,7 @@ import (
 	"catena/master"
 )
 
-// AnnounceStop tells the other nodes with a voter that this process is about to end. It reports whether one of them is the leader,
+// AnnounceStop notifies the other nodes with a voter that this process is about to end. It reports whether one of them is the leader,
 // and returns as soon as it knows that. A leader of an older release refuses the notice.
 func (c *Client) AnnounceStop(ctx context.Context) (leaderKnows bool) {
 	c.mu.Lock()

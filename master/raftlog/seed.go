@@ -35,7 +35,7 @@ func (s *Store) Term() uint64 {
 	return term
 }
 
-// Seed gives an empty voter a snapshot of a state machine. start is the snapshot's index and term. The term is written
+// Seed initializes an empty voter with a snapshot of a state machine. start is the snapshot's index and term. The term is written
 // first, because a voter without a snapshot or an entry does not run.
 func (s *Store) Seed(start uint64, servers []raft.Server, snapshot []byte) error {
 	if err := s.SetUint64([]byte(currentTermKey), start); err != nil {

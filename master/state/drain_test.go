@@ -24,7 +24,7 @@ func balanced(t *testing.T, n int) *sim {
 	return s
 }
 
-// withNodes gives each host a node, numbered in the order of their stores.
+// withNodes adds a node for each host, numbered in the order of their stores.
 func (s *sim) withNodes() {
 	for _, store := range s.st.Stores {
 		i := slices.IndexFunc(s.st.Nodes, func(n chain.Node) bool { return n.Host == store.Domain[2] })

@@ -62,7 +62,7 @@ func (b *Backup) installNode(set *identity.Set) error {
 	return creds.Keep(pki.Disks{Dirs: set.Dirs(), FS: set.FS()})
 }
 
-// installCA gives the CA key to an existing node, because it becomes a voter.
+// installCA stores the CA key on an existing node, because it becomes a voter.
 func (b *Backup) installCA(set *identity.Set) error {
 	if b.CA == nil {
 		return nil
