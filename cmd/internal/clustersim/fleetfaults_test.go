@@ -265,6 +265,8 @@ func TestAStoreWhoseFolderIsPutBackIsUsedAgain(t *testing.T) {
 		gateway := f.add(chain.RoleGateway, 1).Process()
 		f.prepare(gateway)
 		require.True(f.t, f.l.Write(f.within(time.Minute), gateway))
+		f.settle() // the members of a chain may begin empty until the masters record that it has started
+		require.Len(f.t, masters.Map().Started, len(masters.Map().Chains))
 
 		d := victim.Disks()[0]
 		require.NoError(f.t, victim.Stop())

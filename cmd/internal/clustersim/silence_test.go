@@ -2,6 +2,7 @@ package clustersim
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -48,7 +49,7 @@ func (f *fleetTest) tabletOf(p *Process, key string) *chain.Config {
 func TestCutBetweenHeadAndTailHoldsUpOnlyTheirChain(t *testing.T) {
 	inFleetOf(t, Config{Tablets: 1, DataChains: 1}, func(f *fleetTest) {
 		f.add(chain.RoleMaster, 1)
-		for range 4 { // so that the head and the tail are no neighbours in another chain
+		for range 7 { // so that the head and the tail share no other chain
 			f.add(chain.RoleStore, 1)
 		}
 		p := f.add(chain.RoleGateway, 1).Process()
@@ -59,6 +60,10 @@ func TestCutBetweenHeadAndTailHoldsUpOnlyTheirChain(t *testing.T) {
 			if c.Kind == chain.KindData {
 				break
 			}
+		}
+		for id, other := range p.Map().Chains {
+			hasBoth := slices.Contains(other.Serving, c.Head()) && slices.Contains(other.Serving, c.Tail())
+			require.Equal(f.t, id == c.Chain, hasBoth, "the test needs another placement: %v", p.Map().Chains)
 		}
 		head, tail := f.MachineOf(c.Head().Store), f.MachineOf(c.Tail().Store)
 		require.NoError(f.t, tail.Kill())
