@@ -71,7 +71,7 @@ func (f *Findings) adoptNodes(st *State, self chain.Node) {
 	}
 }
 
-// adoptStores records the stores of the newest map, those that have answered, and those that only a configuration names.
+// adoptStores records the stores of the newest map, those that have answered, and the other witnesses of each chain.
 func (f *Findings) adoptStores(st *State) {
 	for _, s := range f.newest.Stores {
 		rec := &Store{Store: s, Incarnation: 1}
@@ -88,7 +88,7 @@ func (f *Findings) adoptStores(st *State) {
 	}
 	named := map[chain.StoreID]bool{}
 	for _, c := range f.configs {
-		maps.Copy(named, storesOf(&c))
+		maps.Copy(named, f.witnesses(&c))
 	}
 	for _, id := range sortedIDs(named) {
 		if st.Store(id) == nil {

@@ -185,3 +185,19 @@ func TestRestoreAdoptsGrowthAndReusesNoChainID(t *testing.T) {
 	l.must(Command{AddChains: &AddChains{After: 3, Members: [][]chain.StoreID{members}}})
 	require.EqualValues(t, 1_000_000, l.st.lastChain())
 }
+
+// Regression: a chain of a single process had moved since the backup, and its new store was not mounted. The restore adopted the
+// old members in a higher epoch, so the chain's only data was stranded.
+func TestRestoreOfOneProcessAwaitsTheStoreToWhichAChainMayHaveMoved(t *testing.T) {
+	l := newRestoreLab(t)
+	alone := Survey{Missing: []chain.StoreID{sid(8)}}
+	for _, s := range l.surveys(1, 2, 3) {
+		alone.Stores = append(alone.Stores, s.Stores...)
+	}
+	require.Empty(t, l.awaited([]Survey{alone}), "all members have their replicas")
+
+	clear(alone.Stores[0].Replicas)
+	require.Equal(t, []int{8}, l.awaited([]Survey{alone}))
+	l.restore([]Survey{alone})
+	require.True(t, l.st.Store(sid(8)).Broken, "an operator can give it up")
+}

@@ -24,6 +24,8 @@ type Survey struct {
 	// Stores has the node's stores that work, and Replaced those that an operator has replaced.
 	Stores   []SurveyedStore `json:"stores,omitempty"`
 	Replaced []chain.StoreID `json:"replaced,omitempty"`
+	// Missing has the stores that a process without a network cannot open. Such a process stores no map that would name them.
+	Missing []chain.StoreID `json:"missing,omitempty"`
 }
 
 // Leader identifies the leader of working masters.
@@ -48,6 +50,8 @@ type Findings struct {
 	// answered has the stores that work, and replaced those that will not return.
 	answered map[chain.StoreID]*SurveyedStore
 	replaced map[chain.StoreID]bool
+	// missing has the Survey.Missing of all answers.
+	missing []chain.StoreID
 }
 
 // Collect combines a backup with surveys.
@@ -84,6 +88,7 @@ func (f *Findings) add(s *Survey) {
 	for _, id := range s.Replaced {
 		f.replaced[id] = true
 	}
+	f.missing = append(f.missing, s.Missing...)
 }
 
 // Nodes returns the nodes of the newest map.
@@ -136,7 +141,7 @@ type Awaited struct {
 func (f *Findings) Awaited() (out []Awaited) {
 	needed := map[chain.StoreID]int{}
 	for _, c := range f.configs {
-		for id := range storesOf(&c) {
+		for id := range f.witnesses(&c) {
 			needed[id]++
 		}
 	}
@@ -153,6 +158,22 @@ func (f *Findings) Awaited() (out []Awaited) {
 		}
 	}
 	return out
+}
+
+// witnesses returns the stores that may know a later configuration than c. A member that has moved away has deleted its replica, and
+// with it the later configuration. Without a map, its successor may then be on any missing store.
+func (f *Findings) witnesses(c *chain.Config) map[chain.StoreID]bool {
+	stores := storesOf(c)
+	isDeleted := func(r chain.ReplicaID) bool {
+		s := f.answered[r.Store]
+		return s != nil && s.Replicas[c.Chain] < r.Incarnation
+	}
+	if slices.ContainsFunc(c.Serving, isDeleted) {
+		for _, id := range f.missing {
+			stores[id] = true
+		}
+	}
+	return stores
 }
 
 func (f *Findings) hasAnswered(node chain.NodeID) bool {

@@ -97,6 +97,8 @@ func (s *System) fence(recovery uint32) error {
 func (s *System) survey() (out state.Survey) {
 	if s.link != nil {
 		out.Node, out.Map, out.Leader = s.self(), s.link.Received(), s.link.Leader()
+	} else {
+		out.Missing = slices.Collect(maps.Keys(s.cfg.Missing))
 	}
 	if out.Map != nil {
 		out.Recovery = chain.RecoveryOf(out.Map.Version)
