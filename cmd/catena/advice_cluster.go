@@ -24,7 +24,8 @@ func (c *absence) unreachableAdvice(n *master.NodeStatus) string {
 	case c.complete || c.leaderless:
 		return back
 	}
-	return back + "; if the host is lost for good, add another one with --join TOKEN@HOST"
+	return fmt.Sprintf("%s; if the host is lost for good, `catena node remove %.8s` starts the repair now; "+
+		"if too few hosts remain, first add one with --join TOKEN@HOST", back, n.ID)
 }
 
 // successorOf returns the live node with the host, the address and the roles of an absent one, or nil.

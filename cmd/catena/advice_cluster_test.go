@@ -46,6 +46,7 @@ func TestAdviceAboutAStoreOnAnotherHost(t *testing.T) {
 	require.Contains(t, advice, "it is on host h1")
 	require.Contains(t, advice, "mount an empty disk at /d", "disks of other hosts are other disks")
 	require.Contains(t, advice, "--join TOKEN@HOST")
+	require.Contains(t, advice, "`catena node remove ")
 
 	st.Voters[2].Role = "absent"
 	require.Contains(t, adviceIn(st, views, 1), "do not replace it yet: the masters would lack a majority")

@@ -240,7 +240,7 @@ func planRevertCommand(env environment) *cobra.Command {
 		return f.run(c.Context(), func(ctx context.Context, cl admin.Client, _ admin.Status) (planChange, error) {
 			now, err := cl.Plan(ctx, admin.PlanRequest{})
 			return planChange{
-				request: admin.PlanRequest{Action: admin.ActionRevert}, title: "reverting the last change: " + now.Reverts, command: "catena plan revert", goal: planFinished,
+				request: admin.PlanRequest{Action: admin.ActionRevert}, title: "undoing the last change, which means: " + now.Reverts, command: "catena plan revert", goal: planFinished,
 			}, err
 		})
 	}

@@ -157,7 +157,7 @@ func (v *planView) nextSteps() (text string) {
 		text = "`catena plan wait` follows the moves, and `catena plan stop` stops them\n"
 	}
 	if v.plan.Reverts != "" {
-		text += "`catena plan revert` would undo the last change: " + v.plan.Reverts + "\n"
+		text += "to undo the last change, `catena plan revert` would " + v.plan.Reverts + "\n"
 	}
 	return text
 }

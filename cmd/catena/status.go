@@ -292,6 +292,8 @@ func printPlan(b *strings.Builder, st admin.Status) {
 			b.WriteString("; see the advice about the full stores")
 		} else if slices.ContainsFunc(st.Trouble, func(c admin.Chain) bool { return len(c.Syncing) > 0 && !c.Down }) {
 			b.WriteString(" until the copies in progress are complete")
+		} else if st.Below > 0 {
+			b.WriteString(" now; the chains above say what they wait for")
 		}
 		b.WriteByte('\n')
 		for _, note := range st.PlanNotes {

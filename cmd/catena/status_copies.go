@@ -15,6 +15,9 @@ import (
 // printSummary prints the state of the data in a few lines. Later sections of the status print the details and the advice.
 func printSummary(b *strings.Builder, st admin.Status, now time.Time) {
 	if !knowsChains(st) {
+		if st.Unwritable > 0 {
+			fmt.Fprintf(b, "data: OUTAGE: %s no writes until their members or the masters are back\n", countText(int64(st.Unwritable), "chain accepts", "chains accept"))
+		}
 		return
 	}
 	if st.Below == 0 && st.Uncounted == 0 && st.ChunksBelow == 0 && st.TabletsBelow == 0 {
@@ -67,6 +70,9 @@ func printCauses(b *strings.Builder, st admin.Status, now time.Time) {
 	if st.Unwritable > 0 {
 		fmt.Fprintf(b, "  %d of %d chains accept no writes, so some requests fail\n", st.Unwritable, st.Chains)
 	}
+	if n := countLastCopies(st); n > 0 && st.Factor > 1 {
+		fmt.Fprintf(b, "  AT RISK: %s at most one working copy; stop no other host or disk\n", countText(n, "chain has", "chains have"))
+	}
 	if st.Uncounted > 0 {
 		fmt.Fprintf(b, "  the chunks of %s cannot be counted now: replicas do not respond, are being compared, or are damaged\n",
 			countText(int64(st.Uncounted), "chain", "chains"))
@@ -85,6 +91,21 @@ func printCauses(b *strings.Builder, st admin.Status, now time.Time) {
 			b.WriteString("is absent\n")
 		}
 	}
+}
+
+// countLastCopies returns the number of chains with fewer than two members on working stores.
+func countLastCopies(st admin.Status) (n int64) {
+	works := map[string]bool{}
+	for _, s := range st.Stores {
+		works[s.ID] = s.Serves()
+	}
+	isDown := func(r admin.Replica) bool { return !works[r.Store.String()] }
+	for _, c := range st.Trouble {
+		if len(slices.DeleteFunc(slices.Clone(c.Serving), isDown)) < 2 {
+			n++
+		}
+	}
+	return n
 }
 
 // isMissed reports whether a store has or had a replica of a chain with a problem.

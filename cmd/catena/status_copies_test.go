@@ -18,7 +18,10 @@ func TestSummarySaysWhatIsDegradedAndWhenThatEnds(t *testing.T) {
 		st := admin.Status{
 			Chains: 45, Factor: 3, Below: 9, ChunksBelow: 120, BytesBelow: 900 << 20, TabletsBelow: 1, TabletBytesBelow: 5000,
 			Stores:  []admin.Store{{ID: lost.String(), Path: "/d1", State: "failed"}, {ID: chain.StoreID{1}.String(), State: "absent"}},
-			Trouble: []admin.Chain{{Former: []admin.Replica{{Store: lost}}}},
+			Trouble: []admin.Chain{{Serving: []admin.Replica{{Store: chain.StoreID{2}}, {Store: chain.StoreID{3}}}, Former: []admin.Replica{{Store: lost}}}},
+		}
+		for _, r := range st.Trouble[0].Serving {
+			st.Stores = append(st.Stores, admin.Store{ID: r.Store.String(), State: "live", Alive: true})
 		}
 		change(&st)
 		return st
@@ -26,6 +29,8 @@ func TestSummarySaysWhatIsDegradedAndWhenThatEnds(t *testing.T) {
 	const head = "data: DEGRADED: fewer than 3 copies of 120 chunks (900MiB) and 1 tablet (about 5KiB of names and small objects)\n"
 	for want, st := range map[string]admin.Status{
 		"data: all objects have 3 copies\n": {Chains: 45, Factor: 3},
+		head + "  AT RISK: 1 chain has at most one working copy; stop no other host or disk\n  store ab000000 (/d1) has failed\n" +
+			"copies: none can start now; the list of chains below says what they wait for\n": degraded(func(st *admin.Status) { st.Stores[2].Alive = false }),
 
 		"data: all objects have 3 copies\ncopies: 1 move, 800MiB left: about 10 seconds at an assumed 80MiB/s\n": {
 			Chains: 45, Factor: 3, CopySeconds: 10, Copies: &admin.Copies{Moves: 1, BytesLeft: 800 << 20, Rate: 80 << 20, Basis: "assumed"},

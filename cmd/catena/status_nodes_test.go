@@ -60,4 +60,5 @@ func TestStatusWithoutMastersCountsTheChainsOfAbsentStores(t *testing.T) {
 	require.NotContains(t, text(), "accept no writes")
 	delete(views.nodes, known.Nodes[2].ID)
 	require.Contains(t, text(), "1 chains in this node's map have a member that is absent")
+	require.Contains(t, text(), "data: OUTAGE: 1 chain accepts no writes")
 }

@@ -189,7 +189,7 @@ func (p *planner) noCandidate(c *Chain) string {
 	if s := p.candidate(c, nil); s != nil {
 		return fmt.Sprintf("waiting for other chains to be filled: at most %d at a time to one store and %d from one store", p.obs.Limits.JoinsPerTarget, p.obs.Limits.JoinsPerSource)
 	}
-	var full, held, small []string
+	var full, held, small, ready []string
 	for _, s := range p.st.Stores {
 		member := slices.ContainsFunc(c.Config.Serving, func(r chain.ReplicaID) bool { return r.Store == s.ID })
 		switch h := p.obs.Stores[s.ID]; {
@@ -200,15 +200,19 @@ func (p *planner) noCandidate(c *Chain) string {
 			full = append(full, s.ID.String()[:8])
 		case !p.room.mayHold(&p.obs, c, s):
 			small = append(small, s.ID.String()[:8])
+		case p.obs.isStable(p.st, s.ID):
+			ready = append(ready, s.ID.String()[:8])
 		default:
 			held = append(held, s.ID.String()[:8])
 		}
 	}
 	switch {
-	case len(held) > 0 && len(c.Config.Serving) >= int(c.Config.MinAck) && p.countAwaited(c, nil, p.wanted(c)-len(c.Config.Serving)) > 0:
+	case len(held)+len(ready) > 0 && len(c.Config.Serving) >= int(c.Config.MinAck) && p.countAwaited(c, nil, p.wanted(c)-len(c.Config.Serving)) > 0:
 		return fmt.Sprintf("the store of a former member is absent without an I/O error; after %d s its copy is created elsewhere", p.obs.Limits.ReplaceAfter/chain.Second)
 	case len(held) > 0:
 		return "store " + strings.Join(held, ", ") + " was lost recently and must stay up for a while before it is filled"
+	case len(ready) > 0:
+		return "the chain has no vacancy for another copy; store " + strings.Join(ready, ", ") + " can take one as soon as it has"
 	case len(small) > 0:
 		return fmt.Sprintf("its copy of %d MiB would nearly fill store %s, which keeps at least %d MiB free for writes; add a disk, or delete objects",
 			(p.obs.Estimates[c.Config.Chain]+1<<20-1)>>20, strings.Join(small, ", "), minSpare/2>>20)
