@@ -59,9 +59,9 @@ if [ "${2:-}" = all ]; then
 fi
 
 # These come from the distribution. buildah and docker-compose check what deploy/ offers;
-# neither needs a daemon.
+# neither needs a daemon. Without iptables and ip, the torture of a cluster is skipped.
 missing=()
-for program in nginx:nginx-light strace curl systemd-analyze:systemd buildah docker-compose; do
+for program in nginx:nginx-light strace curl jq openssl iptables ip:iproute2 systemd-analyze:systemd buildah docker-compose; do
   command -v "${program%:*}" >/dev/null || missing+=("${program#*:}")
 done
 if [ ${#missing[@]} -gt 0 ]; then
