@@ -64,7 +64,7 @@ func TestTurnsYieldToClients(t *testing.T) {
 		p.ask(move, 1, chain.MaxChunk)
 		time.Sleep(restFactor*10*time.Millisecond - 1)
 		require.Empty(t, repair.take())
-		time.Sleep(1)
+		time.Sleep(time.Nanosecond)
 		require.Equal(t, []int{slowTurn}, repair.take(), "repairs go first")
 
 		time.Sleep(time.Second)

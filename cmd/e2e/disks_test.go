@@ -78,7 +78,7 @@ func TestDisksChangeWithoutARestart(t *testing.T) {
 	case <-time.After(time.Minute):
 		t.Fatal("the removed node does not end")
 	}
-	require.NoError(t, b.Stop(0), "exit code")
+	require.NoError(t, b.Stop(time.Minute), "exit code")
 	require.NoDirExists(t, filepath.Join(b2, "store"))
 	require.NoFileExists(t, filepath.Join(b2, "credentials"))
 	b.refuses("was removed from cluster")
