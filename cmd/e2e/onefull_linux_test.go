@@ -31,7 +31,9 @@ func TestUploadsSurviveWhileAnotherDiskIsFull(t *testing.T) {
 		_, err := c.PutObject(t.Context(), bucket, "key", body, size, minio.PutObjectOptions{DisableMultipart: true})
 		return err
 	}
-	// The others keep too little space to take over the chains of the full disk.
+	// The chains must stay on the disk that becomes full.
+	out, err = operate(t, srv, "plan", "stop")
+	require.NoError(t, err, out)
 	fillDisk(t, srv, 1, 200<<20)
 	fillDisk(t, srv, 2, 200<<20)
 	const known = 2 * time.Second // the stores report their space every second
