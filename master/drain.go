@@ -65,8 +65,12 @@ func (s *Server) handOverLeadership(leader *voter, servers []raft.Server) bool {
 	return true
 }
 
-// removeDrained commits the removal of stores and nodes that nothing needs any more.
+// removeDrained commits the removal of stores and nodes that nothing needs any more. A removed node deletes its secrets, so
+// a new leader first waits for its own copy of the CA key.
 func (s *Server) removeDrained(leader *voter) {
+	if n := s.cfg.Network; n != nil && n.HasCAKey != nil && !n.HasCAKey() {
+		return
+	}
 	cmds := state.Removals(leader.fsm.state(), s.obs.confirm(), func(id chain.StoreID) bool { return s.countsOnVoter(leader, id) })
 	s.noteChanges(cmds, s.applyAll(context.Background(), leader, cmds))
 }

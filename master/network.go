@@ -24,6 +24,8 @@ type Network struct {
 	// HasMap is set if the subscribers have a map from before this start, and ignore older ones. Maps are then
 	// published without waiting for a leader in this process.
 	HasMap bool
+	// HasCAKey reports whether this node can issue certificates. It is nil if the cluster has none.
+	HasCAKey func() bool
 }
 
 // self returns the id of this node; zero without a network.

@@ -76,6 +76,24 @@ func TestAClusterMovesToItsSecondHost(t *testing.T) {
 	})
 }
 
+// The first host was removed, and deleted the CA key, before another one had fetched it.
+func TestTheOnlyHostWithTheCAKeyIsKept(t *testing.T) {
+	inFleet(t, Config{}, func(f *fleetTest) {
+		first := f.add(chain.AllRoles, 3)
+		f.prepare(first.Process())
+		second := f.add(chain.AllRoles, 3)
+		second.host.lacksCAKey.Store(true)
+		p := second.Process()
+		f.settle()
+		_, err := p.Operator.Propose(f.within(time.Minute), state.Proposal{Intent: &state.SetIntent{Node: first.Node().ID, Intent: chain.IntentRemove}}, false)
+		require.NoError(f.t, err)
+		time.Sleep(time.Minute)
+		require.False(f.t, p.Map().Node(first.Node().ID) == nil || p.Map().Node(first.Node().ID).Voter, "it is drained, but not removed")
+		second.host.lacksCAKey.Store(false)
+		f.removeNode(p, first)
+	})
+}
+
 func TestASingleProcessGivesUpTheStoreOfItsLeader(t *testing.T) {
 	inFleet(t, Config{}, func(f *fleetTest) {
 		p := f.add(chain.AllRoles, 4).Process()

@@ -30,6 +30,8 @@ type host struct {
 	saved atomic.Pointer[chain.Map]
 	// seed is the address that the next process greets; empty if none.
 	seed string
+	// lacksCAKey is what the machine reports to its masters. A fleet has no certificates.
+	lacksCAKey atomic.Bool
 }
 
 // NewFleet returns a fleet without machines. cfg applies to each of them, except for Disks.
@@ -94,7 +96,8 @@ func (h *host) connect(p *Process) (*wiring.Network, error) {
 		go func() { _, _ = e.Greet(p.ctx, seed) }() // the test notices if the cluster does not form
 	}
 	save := func(m *chain.Map) error { p.withRecord(func() { h.saved.Store(m) }); return nil }
-	return &wiring.Network{Endpoint: e, Self: self, Shared: len(h.fleet.Machines) > 1, Map: h.saved.Load(), SaveMap: save}, nil
+	hasKey := func() bool { return !h.lacksCAKey.Load() }
+	return &wiring.Network{Endpoint: e, Self: self, Shared: len(h.fleet.Machines) > 1, Map: h.saved.Load(), SaveMap: save, HasCAKey: hasKey}, nil
 }
 
 // Processes returns the processes that run.

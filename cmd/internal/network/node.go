@@ -102,6 +102,9 @@ func (n *Node) load(ctx context.Context) (err error) {
 	if n.creds, err = n.cfg.loadCredentials(ctx); err != nil {
 		return err
 	}
+	if n.creds != nil {
+		n.HasCAKey = n.creds.HasCAKey
+	}
 	if n.Map, err = n.maps.load(rec.Cluster); err != nil {
 		return err
 	}

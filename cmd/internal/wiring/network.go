@@ -26,6 +26,8 @@ type Network struct {
 	Map *chain.Map
 	// SaveMap stores a map for the next start. It may block.
 	SaveMap func(*chain.Map) error
+	// HasCAKey is that of master.Network.
+	HasCAKey func() bool
 }
 
 // has reports whether this process has one of the roles. Without a network it has all.

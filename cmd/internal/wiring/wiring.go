@@ -130,7 +130,7 @@ func (s *System) masterConfig() master.Config {
 	c.FormerGrace, c.Logger, c.Registerer = s.cfg.QuarantineGrace, s.cfg.Logger, s.cfg.Registerer
 	c.Stores, c.Recovery, c.Restoring = s.offers(), s.recovery(), s.cfg.Recovery.Backup != nil
 	if n := s.cfg.Network; n != nil {
-		c.Network = &master.Network{Endpoint: n.Endpoint, Self: s.self(), Shared: n.Shared, HasMap: n.Map != nil}
+		c.Network = &master.Network{Endpoint: n.Endpoint, Self: s.self(), Shared: n.Shared, HasMap: n.Map != nil, HasCAKey: n.HasCAKey}
 	}
 	return c
 }
