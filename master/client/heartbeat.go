@@ -87,12 +87,22 @@ func (c *Client) sendHeartbeats(ctx context.Context, l *link) {
 	}
 }
 
+// isBeingRemoved reports whether an operator has ordered the removal of this node. It then expects refusals.
+func (c *Client) isBeingRemoved() bool {
+	m := c.Map()
+	if m == nil {
+		return false
+	}
+	n := m.Node(c.cfg.Self.ID)
+	return n != nil && n.Intent == chain.IntentRemove
+}
+
 func (c *Client) sendHeartbeat(ctx context.Context, l *link) error {
 	h, versions := c.nextHeartbeat(l)
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	ack, err := transport.CallJSON[master.Ack](ctx, c.cfg.Endpoint, l.to, chain.RoleMaster, master.HeartbeatService, h)
-	if refusal, ok := errors.AsType[*transport.RemoteError](err); ok && refusal.Error() != l.lastRefusal {
+	if refusal, ok := errors.AsType[*transport.RemoteError](err); ok && refusal.Error() != l.lastRefusal && !c.isBeingRemoved() {
 		l.lastRefusal = refusal.Error()
 		c.cfg.Logger.Error("a master refuses the heartbeats of this node", "node", l.to.String(), "err", err)
 	}
