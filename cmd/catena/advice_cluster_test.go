@@ -46,7 +46,6 @@ func TestAdviceAboutAStoreOnAnotherHost(t *testing.T) {
 	require.Contains(t, advice, "it is on host h1")
 	require.Contains(t, advice, "mount an empty disk at /d", "disks of other hosts are other disks")
 	require.Contains(t, advice, "--join TOKEN@HOST")
-	require.Contains(t, advice, "`catena node remove ")
 
 	st.Voters[2].Role = "absent"
 	require.Contains(t, adviceIn(st, views, 1), "do not replace it yet: the masters would lack a majority")
@@ -58,6 +57,7 @@ func TestAdviceAboutAHostThatIsDown(t *testing.T) {
 	delete(views.nodes, st.Nodes[2].ID)
 	advice := adviceIn(st, views, 2)
 	require.Contains(t, advice, "start catena on host h2")
+	require.Contains(t, advice, "`catena node remove ")
 	require.NotContains(t, advice, "stop the server")
 
 	st.Stores[2].OnlyCopy = 1

@@ -105,6 +105,7 @@ func (s subject) has(store admin.Store) bool {
 // change returns the change that applies an action to the subject.
 func (s subject) change(st admin.Status, action string) planChange {
 	c := planChange{request: admin.PlanRequest{Action: action}, goal: planFinished}
+	c.isLost = (s.node == nil || !s.node.Alive) && !slices.ContainsFunc(s.stores, func(o admin.Store) bool { return o.Serves() })
 	var names []string
 	noun, args := "store", ""
 	for _, store := range s.stores {

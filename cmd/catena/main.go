@@ -120,7 +120,7 @@ func noSubcommand(c *cobra.Command, args []string) error {
 	return nil
 }
 
-// anyNumber tells wantArgs that there is no upper limit.
+// anyNumber is the upper limit for wantArgs if there is none.
 const anyNumber = math.MaxInt
 
 // wantArgs requires the number of arguments to be between least and most, inclusive.

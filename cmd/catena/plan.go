@@ -43,6 +43,8 @@ type planChange struct {
 	command string
 	// goal is what --wait waits for.
 	goal goal
+	// isLost is set if the change concerns only hardware that does not work.
+	isLost bool
 }
 
 // planFlags holds the flags of a command that prints a plan.

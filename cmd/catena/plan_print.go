@@ -54,6 +54,9 @@ func (v *planView) changesStores() bool {
 // summary returns a line with the number of moves, their size and their estimated duration.
 func (v *planView) summary() string {
 	p, text := &v.plan, "nothing to move"
+	if len(p.Moves) == 0 && slices.ContainsFunc(p.Stores, func(s admin.PlannedStore) bool { return s.ReplicasAfter < s.ReplicasNow }) {
+		text = "nothing to copy; surplus replicas are removed"
+	}
 	if len(p.Moves) > 0 {
 		text = countOf(len(p.Moves), "move")
 		if n := len(slices.DeleteFunc(slices.Clone(p.Moves), func(m admin.Move) bool { return !m.Running })); n > 0 {
@@ -151,7 +154,7 @@ func (v *planView) nextSteps() (text string) {
 	}
 	switch {
 	case v.plan.Paused:
-	case in.Action == admin.ActionDrain || in.Action == admin.ActionRemove:
+	case (in.Action == admin.ActionDrain || in.Action == admin.ActionRemove) && !v.change.isLost:
 		text = "keep the hardware running until `catena plan wait` says that it may go; `catena plan stop` stops the moves\n"
 	case len(v.plan.Moves) > 0:
 		text = "`catena plan wait` follows the moves, and `catena plan stop` stops them\n"

@@ -70,6 +70,9 @@ func printCauses(b *strings.Builder, st admin.Status, now time.Time) {
 	if st.Unwritable > 0 {
 		fmt.Fprintf(b, "  %d of %d chains accept no writes, so some requests fail\n", st.Unwritable, st.Chains)
 	}
+	if n := countDown(st); n > 0 {
+		fmt.Fprintf(b, "  %d of %d chains have no member that serves, so their objects cannot be read\n", n, st.Chains)
+	}
 	if n := countLastCopies(st); n > 0 && st.Factor > 1 {
 		fmt.Fprintf(b, "  AT RISK: %s at most one working copy; stop no other host or disk\n", countText(n, "chain has", "chains have"))
 	}
@@ -85,12 +88,19 @@ func printCauses(b *strings.Builder, st admin.Status, now time.Time) {
 		switch wait := s.WaitedUntil.Sub(now); {
 		case s.State == "failed":
 			b.WriteString("has failed\n")
+		case wait > 0 && st.Unwritable > 0:
+			fmt.Fprintf(b, "is absent: its copies are created elsewhere unless it returns within %s, or sooner for chains that accept no writes\n",
+				aboutTime(int64(wait/time.Second)+1))
 		case wait > 0:
 			fmt.Fprintf(b, "is absent: its copies are created elsewhere unless it returns within %s\n", aboutTime(int64(wait/time.Second)+1))
 		default:
 			b.WriteString("is absent\n")
 		}
 	}
+}
+
+func countDown(st admin.Status) int {
+	return len(slices.DeleteFunc(slices.Clone(st.Trouble), func(c admin.Chain) bool { return !c.Down }))
 }
 
 // countLastCopies returns the number of chains with fewer than two members on working stores.
@@ -125,6 +135,9 @@ func printCopies(b *strings.Builder, st admin.Status) {
 	}
 	if c.Repairs+c.Moves > 0 {
 		fmt.Fprintf(b, "copies: %s, %s left: %s\n", workText(c), copySize(c.BytesLeft), estimateText(st.CopySeconds, c))
+	}
+	if n := st.Below - c.Repairs - c.Moves; n > 0 && c.Repairs > 0 && st.ChunksBelow+int64(st.TabletsBelow) > 0 {
+		fmt.Fprintf(b, "  that leaves at least %s below the factor; the list of chains below says why\n", countText(int64(n), "chain", "chains"))
 	}
 	if c.Repairs > 0 && c.Moves > 0 && c.RepairSeconds > 0 {
 		fmt.Fprintf(b, "  the repairs come first, and take about %s\n", aboutTime(c.RepairSeconds))

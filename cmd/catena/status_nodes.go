@@ -62,7 +62,8 @@ func nodeHealth(n admin.Node) string {
 func printClusterMasters(b *strings.Builder, st admin.Status) {
 	switch {
 	case st.Leader == "":
-		b.WriteString("masters: NO LEADER: chains cannot change their members until this node reaches most voters; a chain serves only if all its members run\n")
+		b.WriteString("masters: NO LEADER: chains cannot change their members until this node reaches most voters; a chain serves only if all its members run\n" +
+			"  bring the absent nodes back; only if most voters are lost for good, see `catena restore --help`\n")
 	case st.VotersReady < st.VotersWanted:
 		fmt.Fprintf(b, "masters: %d of %d voters ready; do not stop a node with a voter until all are ready\n", st.VotersReady, st.VotersWanted)
 	case st.VotersReady > st.VotersWanted:
@@ -111,5 +112,8 @@ func location(st admin.Status, s admin.Store) string {
 	if !hasSeveralNodes(st) {
 		return s.Path
 	}
-	return s.Host + ":" + cmp.Or(s.Path, "?")
+	if s.Path == "" { // only its node knows the path
+		return s.Host
+	}
+	return s.Host + ":" + s.Path
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -54,6 +55,7 @@ func TestStatusWithoutMastersCountsTheChainsOfAbsentStores(t *testing.T) {
 		var st master.Status
 		fillFromViews(&st, m, views)
 		var b strings.Builder
+		printSummary(&b, admin.Status{Unwritable: st.Unwritable}, time.Time{})
 		printChains(&b, admin.Status{Unwritable: st.Unwritable})
 		return b.String()
 	}

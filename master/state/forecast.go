@@ -208,6 +208,10 @@ func (r *rehearsal) notes(before *State) (notes []string) {
 		if left := r.st.chainsWhere(func(c *Chain) bool { return s.Intent != "" && c.needs(s.ID) }); len(left) > 0 {
 			notes = append(notes, fmt.Sprintf("store %s keeps %d replicas for now; chain %d: %s", shortID(s.ID), len(left), left[0].Config.Chain, p.whyNotMoved(left[0])))
 		}
+		if n := before.GivenUpOn(s.ID); n > 0 && s.Intent == chain.IntentRemove {
+			notes = append(notes, fmt.Sprintf("store %s may have the only copies of writes that a forced start gave up in %d chains; "+
+				"the removal deletes them, so first copy its directory", shortID(s.ID), n))
+		}
 	}
 	if n := len(r.st.chainsWhere(r.st.sharesHost)); n > len(before.chainsWhere(before.sharesHost)) && len(r.st.Nodes) > 1 {
 		notes = append(notes, fmt.Sprintf("%d chains will have two copies on one host, and may stop when it does; another host prevents that", n))
