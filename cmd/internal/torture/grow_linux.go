@@ -140,10 +140,11 @@ func (t *trial) removeHost(ctx context.Context, n *testbed.Node) error {
 	return t.waitSpread(ctx)
 }
 
-// checkEmpty returns an error if a data directory has a file with contents. The identity may stay: it makes later starts refuse.
+// checkEmpty returns an error if a data directory has a file with contents. The lock may stay, and so may the identity, which
+// makes later starts refuse.
 func checkEmpty(dir string) error {
 	return filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() || path == filepath.Join(dir, identity.FileName) {
+		if err != nil || d.IsDir() || path == filepath.Join(dir, identity.FileName) || path == filepath.Join(dir, identity.LockName) {
 			return err
 		}
 		info, err := d.Info()
