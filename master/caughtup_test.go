@@ -63,7 +63,7 @@ func TestADeadVoterIsMissingAtOnce(t *testing.T) {
 		w.start()
 		defer w.stop()
 		w.waitFor("all voters", 5*time.Second, func() bool { return w.metric(missingMetric) == 0 })
-		w.fail(w.srv.Status().Leader)
+		w.fail(w.srv.votersStatus().Leader)
 		w.waitFor("another leader", 5*time.Second, func() bool { return w.metric("catena_master_leader") == 1 })
 		require.EqualValues(t, 1, w.metric(missingMetric))
 	})

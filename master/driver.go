@@ -34,6 +34,9 @@ func (s *Server) drive() {
 			s.pruneAsFollower()
 			continue
 		}
+		if isTick {
+			s.calm.ticks++
+		}
 		s.recordNodes(v)
 		s.reconcile(v)
 		s.markStarted(v)
@@ -126,11 +129,31 @@ func (s *Server) initCluster(v *voter) error {
 // maxRounds bounds the rounds of one reconciliation. The next tick continues.
 const maxRounds = 16
 
+// calm counts the ticks for which the state has had the same version.
+type calm struct {
+	version uint64
+	ticks   int
+}
+
+// calmTicks is the interval at which the driver looks for moves while the state does not change. That search is most of the
+// planner's work, and only slow changes of the stores' sizes can then cause a move.
+const calmTicks = 8
+
+// shouldPlanMoves reports whether the driver looks for moves in a state with this version.
+func (c *calm) shouldPlanMoves(version uint64) bool {
+	if c.version != version {
+		*c = calm{version: version}
+	}
+	return c.ticks < calmTicks || c.ticks%calmTicks == 0
+}
+
 // reconcile plans and applies changes until there is nothing left to do.
 func (s *Server) reconcile(v *voter) {
 	for range maxRounds {
 		st := v.fsm.state()
-		cmds := state.Next(st, s.obs.observed(st))
+		obs := s.obs.observed(st)
+		obs.Limits.Rebalance = obs.Limits.Rebalance && s.calm.shouldPlanMoves(st.Version)
+		cmds := state.Next(st, obs)
 		if len(cmds) == 0 {
 			return
 		}

@@ -289,7 +289,7 @@ func (w *world) waitFor(what string, limit time.Duration, ok func() bool) time.D
 // waitForOtherLeader waits until there is a leader other than old.
 func (w *world) waitForOtherLeader(old chain.StoreID, limit time.Duration) {
 	w.t.Helper()
-	w.waitFor("another leader", limit, func() bool { l := w.srv.Status().Leader; return l != old && !l.IsZero() })
+	w.waitFor("another leader", limit, func() bool { l := w.srv.votersStatus().Leader; return l != old && !l.IsZero() })
 }
 
 // full reports whether all chains are fully replicated and marked as started, so that no further map is due.

@@ -376,7 +376,7 @@ func TestTheStateDoesNotGoBackAfterFailover(t *testing.T) {
 		w.start()
 		defer w.stop()
 		before := w.srv.newest().Version
-		w.srv.StoreFailed(w.srv.Status().Leader, errDisk)
+		w.srv.StoreFailed(w.srv.votersStatus().Leader, errDisk)
 		require.GreaterOrEqual(t, w.srv.newest().Version, before)
 		require.EqualValues(t, 45, w.metric("catena_master_chains_below_factor"))
 	})
@@ -387,7 +387,7 @@ func TestAFailedStoreKillsItsVoter(t *testing.T) {
 		w := newWorld(t, 3)
 		w.start()
 		defer w.stop()
-		leader := w.srv.Status().Leader
+		leader := w.srv.votersStatus().Leader
 		// Only the store had the error. The voter's file can still be written.
 		w.srv.StoreFailed(leader, errDisk)
 		w.waitForOtherLeader(leader, time.Second)
@@ -401,10 +401,10 @@ func TestADamagedStoreKeepsItsVoter(t *testing.T) {
 		w := newWorld(t, 3)
 		w.start()
 		defer w.stop()
-		leader := w.srv.Status().Leader
+		leader := w.srv.votersStatus().Leader
 		w.srv.StoreDamaged(leader, errDisk)
 		time.Sleep(time.Minute)
-		require.Equal(t, leader, w.srv.Status().Leader)
+		require.Equal(t, leader, w.srv.votersStatus().Leader)
 		require.EqualValues(t, 3, w.metric("catena_master_voters"))
 		require.EqualValues(t, 45, w.metric("catena_master_chains_below_factor"))
 	})
@@ -425,7 +425,7 @@ func TestAVoterWhoseFilesAreGoneDies(t *testing.T) {
 				w := newWorld(t, 3)
 				w.start()
 				defer w.stop()
-				leader := w.srv.Status().Leader
+				leader := w.srv.votersStatus().Leader
 				w.srv.StoreDamaged(leader, errDisk)
 				require.NoError(t, take(w.disk(leader)))
 				w.waitForOtherLeader(leader, 5*time.Second)
@@ -584,7 +584,7 @@ func TestNothingIsAcknowledgedByOneGoodDiskOfThree(t *testing.T) {
 		w.start()
 		defer w.stop()
 		w.waitFor("full", time.Second, w.full)
-		leader := w.srv.Status().Leader
+		leader := w.srv.votersStatus().Leader
 		before := w.srv.Map()
 		w.disk(leader).failed.Store(true)
 		other := slices.IndexFunc(w.disks, func(d *disk) bool { return d.id != leader })

@@ -60,6 +60,9 @@ func (s *Server) Leftovers() map[chain.StoreID]Leftover {
 // need. Their stores then remove the files.
 func (s *Server) discardFormer(v *voter) {
 	st := v.fsm.state()
+	if !st.HasFormer() {
+		return
+	}
 	obs, by := s.obs.observed(st), s.obs.confirm()
 	cmds := state.Unneeded(st, obs, by, s.cfg.Wall().UnixMilli(), s.cfg.FormerGrace.Milliseconds())
 	cmds = append(cmds, state.MakeRoom(st, obs, by)...)

@@ -77,8 +77,9 @@ type Server struct {
 
 	// prepared is the leader that the driver has prepared. Only the driver changes it.
 	prepared atomic.Pointer[voter]
-	// preparedTerm is its term. Only the driver uses it.
+	// preparedTerm is its term. Only the driver uses it and calm.
 	preparedTerm uint64
+	calm         calm
 	// newcomer tracks the progress of the server without a vote. stalledNodes has the nodes whose new voter made
 	// none, the most recent one last. Only the driver uses them.
 	newcomer     newcomer

@@ -69,7 +69,7 @@ func TestLosingAnyVotersDirWhileRunning(t *testing.T) {
 				w.start()
 				defer w.stop()
 				w.waitFor("full", time.Second, w.full)
-				leader := w.srv.Status().Leader
+				leader := w.srv.votersStatus().Leader
 				victim := leader
 				if which == "follower" {
 					victim = w.disks[slices.IndexFunc(w.disks, func(d *disk) bool { return d.id != leader })].id
@@ -123,7 +123,7 @@ func TestEmptyDirInPlaceOfALostOne(t *testing.T) {
 				require.Contains(t, w.members(id), d.id)
 			}
 			// The new voter has the state, so any other voter can fail now.
-			leader := w.srv.Status().Leader
+			leader := w.srv.votersStatus().Leader
 			w.fail(leader)
 			w.waitForOtherLeader(leader, time.Second)
 			w.check()
@@ -137,7 +137,7 @@ func TestALostVoterMovesToASpareDir(t *testing.T) {
 		w := newWorld(t, 4)
 		w.start()
 		defer w.stop()
-		victim := w.srv.Status().Leader
+		victim := w.srv.votersStatus().Leader
 		w.fail(victim)
 		w.waitFor("a voter on the spare", 10*time.Second, func() bool {
 			return slices.Contains(w.voted(), storeID(4)) && len(w.voted()) == 3 && !slices.Contains(w.voted(), victim)
@@ -223,14 +223,14 @@ func TestAVoterWithAHangingDiskIsKilled(t *testing.T) {
 		w := newWorld(t, 3)
 		w.start()
 		defer w.stop()
-		leader := w.srv.Status().Leader
+		leader := w.srv.votersStatus().Leader
 		d := w.disk(leader)
 		d.hang = make(chan struct{})
 		defer close(d.hang)
 		w.filesShort.Store(true)
 		go func() { _ = w.srv.SetFactor(t.Context(), 2) }()
 		time.Sleep(time.Minute)
-		require.Equal(t, leader, w.srv.Status().Leader, "the write may wait for a file descriptor")
+		require.Equal(t, leader, w.srv.votersStatus().Leader, "the write may wait for a file descriptor")
 		w.filesShort.Store(false)
 		w.waitForOtherLeader(leader, 30*time.Second)
 		w.waitFor("the command was carried out there", 10*time.Second, func() bool { c, _ := w.srv.Map().Config(1); return c.Factor == 2 })
@@ -244,7 +244,7 @@ func TestAPauseOfTheProcessKillsNoVoter(t *testing.T) {
 		w := newWorld(t, 3)
 		w.start()
 		defer w.stop()
-		leader := w.srv.Status().Leader
+		leader := w.srv.votersStatus().Leader
 		slowDown(time.Minute+5*time.Second, w.disks...)
 		go func() { _ = w.srv.SetFactor(t.Context(), 2) }()
 		time.Sleep(time.Second)
@@ -252,7 +252,7 @@ func TestAPauseOfTheProcessKillsNoVoter(t *testing.T) {
 		slowDown(0, w.disks...) // applies to the next call
 		time.Sleep(2 * time.Minute)
 		require.Zero(t, w.metric("catena_master_voter_deaths_total"))
-		require.Equal(t, leader, w.srv.Status().Leader)
+		require.Equal(t, leader, w.srv.votersStatus().Leader)
 	})
 }
 

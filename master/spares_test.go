@@ -119,7 +119,7 @@ func TestADiskMayFailWhileAVoterMoves(t *testing.T) {
 				time.Sleep(at)
 				w.fail(storeID(lost))
 				time.Sleep(5 * time.Second)
-				require.NotZero(t, w.srv.Status().Leader, "disk %d after %s", lost, at)
+				require.NotZero(t, w.srv.votersStatus().Leader, "disk %d after %s", lost, at)
 				require.Len(t, w.voted(), 3)
 				require.NotContains(t, w.voted(), storeID(lost))
 				w.stop()

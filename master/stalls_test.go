@@ -20,7 +20,7 @@ func freeze(disks ...*disk) (thaw func()) {
 
 // leaderFirst returns the disks, that of the leader first.
 func (w *world) leaderFirst() []*disk {
-	leader := w.disk(w.srv.Status().Leader)
+	leader := w.disk(w.srv.votersStatus().Leader)
 	return append([]*disk{leader}, slices.DeleteFunc(slices.Clone(w.disks), func(d *disk) bool { return d == leader })...)
 }
 
@@ -43,7 +43,7 @@ func TestPauseOfMostVotersEndsByItself(t *testing.T) {
 					time.Sleep(pause)
 					require.Zero(t, w.metric("catena_master_voter_deaths_total"))
 					thaw()
-					w.waitFor("a leader", 10*time.Second, func() bool { return !w.srv.Status().Leader.IsZero() })
+					w.waitFor("a leader", 10*time.Second, func() bool { return !w.srv.votersStatus().Leader.IsZero() })
 					require.NoError(t, <-done)
 					w.waitFor("all voters are ready", time.Minute, func() bool { return w.srv.Status().VotersReady == 3 })
 					require.Zero(t, w.metric("catena_master_voter_deaths_total"))
@@ -86,7 +86,7 @@ func TestFailedStoresDoNotKillTheMajority(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		thaw()
-		w.waitFor("a leader", 10*time.Second, func() bool { return !w.srv.Status().Leader.IsZero() })
+		w.waitFor("a leader", 10*time.Second, func() bool { return !w.srv.votersStatus().Leader.IsZero() })
 		require.EqualValues(t, 1, w.metric("catena_master_voter_deaths_total"))
 	})
 }

@@ -177,7 +177,7 @@ func TestStatusShowsNoLeaderWithoutAMajority(t *testing.T) {
 		w := newWorld(t, 3)
 		w.start()
 		defer w.stop()
-		leader := w.srv.Status().Leader
+		leader := w.srv.votersStatus().Leader
 		require.NotZero(t, leader)
 		for _, d := range w.disks {
 			if d.id != leader {

@@ -73,13 +73,13 @@ func (p *planner) addChains() {
 	}
 	for _, c := range p.st.Chains {
 		if c.Config.Kind == chain.KindData {
-			p.load.heads[c.Config.Head().Store]++
-			p.load.tails[c.Config.Tail().Store]++
+			p.load().heads[c.Config.Head().Store]++
+			p.load().tails[c.Config.Tail().Store]++
 		}
 	}
 	add := AddChains{After: p.st.lastChain()}
 	for range lacking {
-		add.Members = append(add.Members, p.load.place(stores, int(p.st.Factor)))
+		add.Members = append(add.Members, p.load().place(stores, int(p.st.Factor)))
 	}
 	p.emit(Command{AddChains: &add})
 }

@@ -35,9 +35,12 @@ type dispute struct {
 // there is no network and only one clock, so a complaint can only mean that a disk or the processors are slow.
 func (p *planner) disputes(c *Chain, kind chain.ReportKind) (out []dispute) {
 	cfg := &c.Config
+	if len(p.complaints[cfg.Chain]) == 0 {
+		return nil
+	}
 	for _, succ := range slices.Concat(cfg.Serving, cfg.Syncing) {
 		d := dispute{pred: cfg.Pred(succ), succ: succ}
-		if d.pred.IsZero() || len(p.complaints[cfg.Chain]) == 0 {
+		if d.pred.IsZero() {
 			continue
 		}
 		if !p.obs.up(p.st, d.pred.Store) || !p.obs.up(p.st, succ.Store) || p.st.hostOf(d.pred.Store) == p.st.hostOf(succ.Store) {

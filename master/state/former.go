@@ -94,6 +94,11 @@ func (st *State) FullyReplicated(c *Chain, by Confirm) bool {
 	return st.complete(c) && by.confirms(c)
 }
 
+// HasFormer reports whether any chain has a former member.
+func (st *State) HasFormer() bool {
+	return slices.ContainsFunc(st.Chains, func(c *Chain) bool { return len(c.Former) > 0 })
+}
+
 // Unneeded returns the commands that are due for the former members of fully replicated
 // chains. Each member takes two: the first records the time, the second discards the
 // replica keepMs later, or at once if discardsEarly says so. Replicas on stores that are away are skipped, because a
@@ -101,7 +106,7 @@ func (st *State) FullyReplicated(c *Chain, by Confirm) bool {
 // command raises it. nowMs is the wall clock.
 func Unneeded(st *State, obs Observed, by Confirm, nowMs, keepMs int64) []Command {
 	p := newPlanner(st, obs)
-	if slices.ContainsFunc(st.Chains, func(c *Chain) bool { return len(c.Former) > 0 }) && !p.raiseFeature(FeatureServed) {
+	if st.HasFormer() && !p.raiseFeature(FeatureServed) {
 		return p.cmds
 	}
 	for _, c := range st.Chains {

@@ -75,7 +75,7 @@ func (p *planner) planJoin(c *Chain, s *Store, leaver Leaver, why string) {
 	for _, m := range c.Config.Serving {
 		others = append(others, m.Store)
 	}
-	p.load.add(s.ID, others)
+	p.load().add(s.ID, others)
 	p.usage.add(c, s.ID, 1)
 	p.room.joining[s.ID] += p.obs.Estimates[c.Config.Chain]
 	p.change(c, ChangeChain{Kind: ChangeJoin, Replicas: []chain.ReplicaID{r}, Leaver: leaver, Reason: why})
@@ -178,7 +178,7 @@ func (p *planner) choose(c *Chain, cands, members []*Store) *Store {
 	var best *Store
 	var cost []int
 	for _, s := range cands {
-		shared, beyond := p.load.shared(s.ID, members)
+		shared, beyond := p.load().shared(s.ID, members)
 		f, was := c.former(s.ID)
 		cs := []int{
 			oneIf(p.obs.Stores[s.ID].Full), oneIf(!s.Stays()), conflict(s, members), oneIf(!was || f.Void), oneIf(s.Replaces.IsZero()),

@@ -36,6 +36,9 @@ func MakeRoom(st *State, obs Observed, by Confirm) []Command {
 	if st.Feature < FeatureServed {
 		return nil // Unneeded raises it
 	}
+	if !slices.ContainsFunc(st.Chains, (*Chain).keepsVoid) {
+		return nil
+	}
 	now := newPlanner(st, obs)
 	later := newPlanner(st, obs.withoutLeaving())
 	for _, c := range st.Chains {
@@ -52,6 +55,11 @@ func MakeRoom(st *State, obs Observed, by Confirm) []Command {
 		}
 	}
 	return now.cmds
+}
+
+// keepsVoid reports whether a former member has void rows that are not discarded yet.
+func (c *Chain) keepsVoid() bool {
+	return slices.ContainsFunc(c.Former, func(f Former) bool { return f.Void && !f.Discarded })
 }
 
 // withoutLeaving returns what would be observed if the stores had removed all replicas that have left

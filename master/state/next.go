@@ -42,9 +42,10 @@ func plan(st *State, obs Observed) *planner {
 
 // planner holds the data of one run of Next.
 type planner struct {
-	st   *State
-	obs  Observed
-	load *load
+	st  *State
+	obs Observed
+	// counted is the result of load; nil until then.
+	counted *load
 	// usage is how full the stores are when the moves in progress have ended.
 	usage usage
 	// targets and sources count the joiners by store, including planned ones. They do not count
@@ -77,7 +78,7 @@ type planner struct {
 
 func newPlanner(st *State, obs Observed) *planner {
 	p := &planner{
-		st: st, obs: obs, load: newLoad(st.Chains), changed: map[chain.ChainID]bool{}, failing: map[chain.StoreID]bool{},
+		st: st, obs: obs, changed: map[chain.ChainID]bool{}, failing: map[chain.StoreID]bool{},
 		targets: map[chain.StoreID]int{}, sources: map[chain.StoreID]int{},
 		room: newRoom(st.Chains, &obs), usage: newUsage(st, &obs), noRoom: map[chain.StoreID]bool{},
 		inSync: reports{}, settled: reports{}, behind: reports{}, diverged: reports{}, accused: reports{}, damaged: reports{}, repaired: reports{},
@@ -95,6 +96,14 @@ func newPlanner(st *State, obs Observed) *planner {
 		}
 	}
 	return p
+}
+
+// load returns the load of the stores, including planned joiners. It is counted on first use, because most runs place nothing.
+func (p *planner) load() *load {
+	if p.counted == nil {
+		p.counted = newLoad(p.st.Chains)
+	}
+	return p.counted
 }
 
 // reports holds the newest report about each replica.
@@ -229,10 +238,15 @@ func (p *planner) planKnown(s *Store, offered NewStore) {
 // such a member may replace the set. The others wait: with a lower min_ack, for example, the set would consist
 // of the members that are down, and replicas with every acknowledged write could no longer restart the chain.
 func (p *planner) repair(c *Chain) *ChangeChain {
-	rules := []func(*Chain) *ChangeChain{p.restart, p.removeFailed, p.dropJoiner, p.evictUnreachable, p.evictSkewed, p.evictDeferredHead, p.promote, p.settle}
-	if p.hasWorkingMember(c) {
-		rules = append(rules, p.markIntact, p.replaceDamaged, p.markDamaged, p.resize, p.removeHandedBack, p.shrink)
+	ch := firstChange(c, p.restart, p.removeFailed, p.dropJoiner, p.evictUnreachable, p.evictSkewed, p.evictDeferredHead, p.promote, p.settle)
+	if ch != nil || !p.hasWorkingMember(c) {
+		return ch
 	}
+	return firstChange(c, p.markIntact, p.replaceDamaged, p.markDamaged, p.resize, p.removeHandedBack, p.shrink)
+}
+
+// firstChange returns the change of the first rule that has one.
+func firstChange(c *Chain, rules ...func(*Chain) *ChangeChain) *ChangeChain {
 	for _, rule := range rules {
 		if ch := rule(c); ch != nil {
 			return ch

@@ -108,7 +108,7 @@ func (p *planner) bestMove(c *Chain, targets []*Store, rule moveRule) (best move
 			if why == "" || !p.canTake(c, m.to) {
 				continue
 			}
-			_, beyond := p.load.shared(m.to.ID, m.others)
+			_, beyond := p.load().shared(m.to.ID, m.others)
 			cs := []int{-m.spreadGain(), -m.classGain(c), p.usage.level(c, m.to.ID, 1), -p.usage.level(c, m.from.ID, 0), beyond}
 			if cost == nil || slices.Compare(cs, cost) < 0 {
 				best, reason, cost = m, why, cs
