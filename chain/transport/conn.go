@@ -133,7 +133,7 @@ func (c *conn) Read(p []byte) (int, error) {
 
 // Write writes to the session.
 func (c *conn) Write(p []byte) (int, error) {
-	n, err := c.session.Write(p)
+	n, err := c.session.writeBatched(p)
 	c.e.metrics.sent[c.lane].Add(float64(n))
 	return n, err
 }
@@ -169,6 +169,9 @@ func (c *conn) writeLoop() error {
 		if f, ok := c.next(); ok {
 			if err := w.write(&f); err != nil {
 				return err
+			}
+			if f.Written != nil {
+				f.Written()
 			}
 			continue
 		}

@@ -2,6 +2,7 @@ package transport
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -37,6 +38,23 @@ func (s *session) writeFrame(f frame) error {
 	}
 	_, err := s.Write(b.Bytes())
 	return err
+}
+
+// writeBatched is like Write, but passes many TLS records to the socket at once. TLS alone makes a system
+// call for each record of 16 KiB. Only one goroutine may call it, and an error must end the session.
+func (s *session) writeBatched(p []byte) (written int, err error) {
+	if _, isTLS := s.Conn.(*tls.Conn); !isTLS || len(p) <= bufferSize {
+		return s.Write(p)
+	}
+	for part := range slices.Chunk(p, batchSize) {
+		s.socket.beginBatch()
+		_, err := s.Write(part)
+		if err = cmp.Or(err, s.socket.endBatch()); err != nil {
+			return written, err
+		}
+		written += len(part)
+	}
+	return written, nil
 }
 
 func (s *session) expired() bool { return !s.notAfter.IsZero() && s.now().After(s.notAfter) }
@@ -123,7 +141,7 @@ func adaptTLS(base *tls.Config, protocols []string) *tls.Config {
 	cfg.MinVersion = tls.VersionTLS13
 	cfg.NextProtos = slices.Clone(protocols)
 	cfg.SessionTicketsDisabled = true      // every connection shows a current certificate
-	cfg.DynamicRecordSizingDisabled = true // each record costs a system call
+	cfg.DynamicRecordSizingDisabled = true // small records cost more for each byte
 	if cfg.Time == nil {
 		cfg.Time = time.Now
 	}

@@ -27,6 +27,48 @@ type socket struct {
 	// source and network are the peer's host and its network. They are set by restrict, and guarded by set.mu.
 	source, network string
 	hasSpoken       atomic.Bool // the peer has sent at least one byte
+
+	// writeMu guards batch and orders the writes. TLS also writes while it reads, such as an alert.
+	writeMu sync.Mutex
+	batch   *[]byte // collects the writes between beginBatch and endBatch; nil otherwise
+}
+
+// batchSize is the most plaintext that one batch holds.
+const batchSize = 256 << 10
+
+// batches has *[]byte values. They are shared, so that an idle connection holds none.
+var batches = sync.Pool{New: func() any {
+	b := make([]byte, 0, batchSize+bufferSize) // with room for the overhead of TLS
+	return &b
+}}
+
+// Write writes to the connection, or adds to the open batch.
+func (s *socket) Write(p []byte) (int, error) {
+	s.writeMu.Lock()
+	defer s.writeMu.Unlock()
+	if s.batch == nil {
+		return s.Conn.Write(p)
+	}
+	*s.batch = append(*s.batch, p...)
+	return len(p), nil
+}
+
+// beginBatch delays all writes until endBatch.
+func (s *socket) beginBatch() {
+	s.writeMu.Lock()
+	defer s.writeMu.Unlock()
+	s.batch = batches.Get().(*[]byte)
+}
+
+// endBatch sends the delayed writes as one.
+func (s *socket) endBatch() error {
+	s.writeMu.Lock()
+	defer s.writeMu.Unlock()
+	_, err := s.Conn.Write(*s.batch)
+	*s.batch = (*s.batch)[:0]
+	batches.Put(s.batch)
+	s.batch = nil
+	return err
 }
 
 // Read reads from the connection and notes that the peer has sent something.
