@@ -74,7 +74,8 @@ type Router struct {
 	background context.Context
 	cancel     context.CancelFunc
 
-	readMemory readMemory
+	readMemory  readMemory
+	readBuffers readBuffers
 	// warnedAt is when a bad message was last logged, in nanoseconds since 1970.
 	warnedAt atomic.Int64
 }
