@@ -80,23 +80,57 @@ func printCauses(b *strings.Builder, st admin.Status, now time.Time) {
 		fmt.Fprintf(b, "  the chunks of %s cannot be counted now: replicas do not respond, are being compared, or are damaged\n",
 			countText(int64(st.Uncounted), "chain", "chains"))
 	}
+	named := false
 	for _, s := range st.Stores {
-		if s.State != "absent" && s.State != "failed" || !isMissed(st, s) {
-			continue
-		}
-		fmt.Fprintf(b, "  store %.8s (%s) ", s.ID, location(st, s))
-		switch wait := s.WaitedUntil.Sub(now); {
-		case s.State == "failed":
-			b.WriteString("has failed\n")
-		case wait > 0 && st.Unwritable > 0:
-			fmt.Fprintf(b, "is absent: its copies are created elsewhere unless it returns within %s, or sooner for chains that accept no writes\n",
-				aboutTime(int64(wait/time.Second)+1))
-		case wait > 0:
-			fmt.Fprintf(b, "is absent: its copies are created elsewhere unless it returns within %s\n", aboutTime(int64(wait/time.Second)+1))
-		default:
-			b.WriteString("is absent\n")
+		if cause := storeCause(st, s, now); cause != "" {
+			fmt.Fprintf(b, "  store %.8s (%s) %s\n", s.ID, location(st, s), cause)
+			named = true
 		}
 	}
+	if !named && isDegraded(st) {
+		b.WriteString("  chains lack a member although their stores work: a store has returned, a replica was evicted, or the factor was raised\n")
+	}
+}
+
+// isDegraded reports whether some data is known to have fewer copies than the factor.
+func isDegraded(st admin.Status) bool { return st.ChunksBelow > 0 || st.TabletsBelow > 0 }
+
+// storeCause returns why chains lack their copies on a store, as the end of a sentence, or "" if none does.
+func storeCause(st admin.Status, s admin.Store, now time.Time) string {
+	switch {
+	case s.State == "replaced" && leftVacancy(st, s):
+		return replacedCause(st, s)
+	case s.State == "replaced" || s.Serves() || !isMissed(st, s):
+		return ""
+	case s.State == "failed":
+		return "has failed"
+	case s.State != "absent":
+		return "does not respond"
+	case !s.WaitedUntil.After(now):
+		return "is absent"
+	}
+	text := "is absent: its copies are created elsewhere unless it returns within " + aboutTime(int64(s.WaitedUntil.Sub(now)/time.Second)+1)
+	if st.Unwritable > 0 {
+		text += ", or sooner for chains that accept no writes"
+	}
+	return text
+}
+
+func replacedCause(st admin.Status, old admin.Store) string {
+	if i := slices.IndexFunc(st.Stores, func(s admin.Store) bool { return s.Replaces == old.ID }); i >= 0 {
+		return fmt.Sprintf("was replaced by store %.8s, which started empty", st.Stores[i].ID)
+	}
+	return "was replaced"
+}
+
+// leftVacancy reports whether a store has a member of a chain with a problem, or had one whose place is still vacant. Chains
+// remember replaced stores long after their repair, so only the newest former members count.
+func leftVacancy(st admin.Status, s admin.Store) bool {
+	isHere := func(r admin.Replica) bool { return r.Store.String() == s.ID }
+	return slices.ContainsFunc(st.Trouble, func(c admin.Chain) bool {
+		vacancies := min(max(st.Factor-len(c.Serving), 0), len(c.Former))
+		return slices.ContainsFunc(slices.Concat(c.Serving, c.Former[:vacancies]), isHere)
+	})
 }
 
 func countDown(st admin.Status) int {
@@ -128,7 +162,7 @@ func isMissed(st admin.Status, s admin.Store) bool {
 func printCopies(b *strings.Builder, st admin.Status) {
 	c := st.Copies
 	if c == nil {
-		if st.ChunksBelow > 0 || st.TabletsBelow > 0 {
+		if isDegraded(st) {
 			b.WriteString("copies: none can start now; the list of chains below says what they wait for\n")
 		}
 		return
@@ -136,7 +170,7 @@ func printCopies(b *strings.Builder, st admin.Status) {
 	if c.Repairs+c.Moves > 0 {
 		fmt.Fprintf(b, "copies: %s, %s left: %s\n", workText(c), copySize(c.BytesLeft), estimateText(st.CopySeconds, c))
 	}
-	if n := st.Below - c.Repairs - c.Moves; n > 0 && c.Repairs > 0 && st.ChunksBelow+int64(st.TabletsBelow) > 0 {
+	if n := st.Below - c.Repairs - c.Moves; n > 0 && c.Repairs > 0 && isDegraded(st) {
 		fmt.Fprintf(b, "  that leaves at least %s below the factor; the list of chains below says why\n", countText(int64(n), "chain", "chains"))
 	}
 	if c.Repairs > 0 && c.Moves > 0 && c.RepairSeconds > 0 {

@@ -30,6 +30,7 @@ func TestSummarySaysWhatIsDegradedAndWhenThatEnds(t *testing.T) {
 	for want, st := range map[string]admin.Status{
 		"data: all objects have 3 copies\n": {Chains: 45, Factor: 3},
 		head + "  AT RISK: 1 chain has at most one working copy; stop no other host or disk\n  store ab000000 (/d1) has failed\n" +
+			"  store 02000000 () does not respond\n" +
 			"copies: none can start now; the list of chains below says what they wait for\n": degraded(func(st *admin.Status) { st.Stores[2].Alive = false }),
 
 		"data: all objects have 3 copies\ncopies: 1 move, 800MiB left: about 10 seconds at an assumed 80MiB/s\n": {
@@ -38,7 +39,9 @@ func TestSummarySaysWhatIsDegradedAndWhenThatEnds(t *testing.T) {
 		"data: all objects have 3 copies\ncopies: 2 moves are stopped; `catena plan resume` continues\n": {
 			Chains: 45, Factor: 3, Copies: &admin.Copies{Stopped: 2},
 		},
-		"data: DEGRADED: fewer than 3 copies of 1 tablet (names and small objects)\ncopies: 1 repair, 0KiB left: about a second\n": {
+		"data: DEGRADED: fewer than 3 copies of 1 tablet (names and small objects)\n" +
+			"  chains lack a member although their stores work: a store has returned, a replica was evicted, or the factor was raised\n" +
+			"copies: 1 repair, 0KiB left: about a second\n": {
 			Chains: 45, Factor: 3, TabletsBelow: 1, CopySeconds: 1, Copies: &admin.Copies{Repairs: 1, Basis: "measured"},
 		},
 		"data: some objects may have fewer than 3 copies\n" +
@@ -60,4 +63,25 @@ func TestSummarySaysWhatIsDegradedAndWhenThatEnds(t *testing.T) {
 		printSummary(&b, st, now)
 		require.Equal(t, want, b.String())
 	}
+}
+
+// After a disk was emptied under a store, status showed DEGRADED without a cause.
+func TestDegradedAlwaysHasACause(t *testing.T) {
+	on := func(n byte) admin.Replica { return admin.Replica{Store: chain.StoreID{n}} }
+	summary := func(state string) string {
+		st := admin.Status{
+			Chains: 45, Factor: 3, Below: 1, TabletsBelow: 1,
+			Trouble: []admin.Chain{{Serving: []admin.Replica{on(1), on(2)}, Former: []admin.Replica{on(3), on(4)}}},
+			Stores: []admin.Store{
+				{ID: fullID("03"), Path: "/d3", State: state}, {ID: fullID("04"), Path: "/d4", State: "replaced"},
+				{ID: fullID("05"), Path: "/d3", State: "live", Alive: true, Replaces: fullID("03")},
+			},
+		}
+		var b strings.Builder
+		printSummary(&b, st, time.Time{})
+		return b.String()
+	}
+	require.Contains(t, summary("replaced"), "  store 03000000 (/d3) was replaced by store 05000000, which started empty\n")
+	require.NotContains(t, summary("replaced"), "/d4", "its place was filled long ago")
+	require.Contains(t, summary("live"), "  store 03000000 (/d3) does not respond\n")
 }
