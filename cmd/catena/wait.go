@@ -7,10 +7,12 @@ import (
 	"os"
 	"os/signal"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
 	"catena/cmd/internal/admin"
+	"catena/cmd/internal/repair"
 )
 
 // This file tracks the masters' long-running work by polling the status.
@@ -22,6 +24,8 @@ const (
 	// Work counts as blocked after stuckLimit without progress, or after idleLimit if there is nothing to copy.
 	idleLimit  = time.Minute
 	stuckLimit = 5 * time.Minute
+	// explainAfter is how long nothing may be copied before the progress line shows what the work waits for.
+	explainAfter = 10 * time.Second
 )
 
 // goal evaluates a status. An error means that the goal is no longer reachable.
@@ -69,6 +73,8 @@ type waiter struct {
 	heardAt time.Time
 	// advancedAt is when the work last made progress.
 	advancedAt time.Time
+	// copiedAt is when workLeft last changed.
+	copiedAt time.Time
 	// mostWork is the largest workLeft so far. It is the total of the progress bar.
 	mostWork int64
 }
@@ -76,7 +82,7 @@ type waiter struct {
 // run returns nil once the goal is reached. If the deadline of ctx passes first, the error describes the remaining work.
 func (w *waiter) run(ctx context.Context) error {
 	defer w.progress.clear()
-	w.heardAt, w.advancedAt = time.Now(), time.Now()
+	w.heardAt, w.advancedAt, w.copiedAt = time.Now(), time.Now(), time.Now()
 	for {
 		st, err := w.status(ctx)
 		if err == nil && (st.Leader == "" || !knowsChains(st)) {
@@ -132,6 +138,9 @@ func (w *waiter) noteStatus(st admin.Status) (done bool, err error) {
 	if out.pending != w.outcome.pending || workLeft(st) < workLeft(w.last) || awaitedStore(st) != nil {
 		w.advancedAt = time.Now()
 	}
+	if workLeft(st) != workLeft(w.last) {
+		w.copiedAt = time.Now()
+	}
 	w.last, w.outcome, w.heardAt = st, out, time.Now()
 	if err != nil || out.pending == "" {
 		return err == nil, err
@@ -157,10 +166,19 @@ func (w *waiter) checkBlocked() error {
 		return nil
 	}
 	text := fmt.Sprintf("the work is blocked: %s, and nothing has changed for %s", w.outcome.pending, countOf(int(limit.Minutes()), "minute"))
-	for _, note := range st.PlanNotes {
+	for _, note := range waitReasons(st) {
 		text += "\n  " + note
 	}
 	return errors.New(text + "\nThe masters keep trying. `catena plan` and `catena status` say what they lack")
+}
+
+// waitReasons returns the masters' notes, and what the first chain with a problem waits for.
+func waitReasons(st admin.Status) []string {
+	reasons := slices.Clone(st.PlanNotes)
+	if len(st.Trouble) > 0 {
+		reasons = append(reasons, fmt.Sprintf("chain %d: %s", st.Trouble[0].ID, st.Trouble[0].Next))
+	}
+	return reasons
 }
 
 // awaitedStore returns an absent store whose copies the masters will replace at a known time, or nil.
@@ -177,6 +195,10 @@ func (w *waiter) show() {
 		text += fmt.Sprintf("; the masters wait for store %.8s until %s", s.ID, s.WaitedUntil.Format(time.RFC3339))
 	}
 	left := workLeft(st)
+	if time.Since(w.copiedAt) >= explainAfter || repair.Basis(copiesIn(st).Basis) == repair.Stalled {
+		w.progress.show(strings.Join(append([]string{"waiting: " + text}, waitReasons(st)...), "; "))
+		return
+	}
 	if left == 0 {
 		w.progress.show(text)
 		return

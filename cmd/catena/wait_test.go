@@ -71,6 +71,18 @@ func TestWaitShowsProgress(t *testing.T) {
 	require.True(t, strings.HasSuffix(r.shown, eraseLine))
 }
 
+// A blocked wait showed only a bar at 0%.
+func TestWaitSaysWhatItWaitsFor(t *testing.T) {
+	const reason = "chain 7: its store counts as full"
+	r := waitForDrain(t, false, func(st *admin.Status, _ time.Duration) error {
+		st.Trouble = []admin.Chain{{ID: 7, Next: "its store counts as full"}}
+		return copyFor(time.Hour)(st, 0)
+	})
+	require.Contains(t, r.shown, "\nwaiting: store aaaa2000 still has 10 replicas; "+reason+"\n")
+	require.Equal(t, 1, strings.Count(r.shown, "%"), "only the first line has a percentage")
+	require.ErrorContains(t, r.err, reason)
+}
+
 func TestWaitSurvivesAnElectionAndARestart(t *testing.T) {
 	r := waitForDrain(t, false, func(st *admin.Status, elapsed time.Duration) error {
 		switch elapsed / time.Minute {
