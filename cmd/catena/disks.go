@@ -29,7 +29,11 @@ type dataDir struct {
 }
 
 // dataDirs holds the data directories by store, including closed ones. The zero value is ready for use.
-type dataDirs struct{ byStore sync.Map }
+type dataDirs struct {
+	byStore sync.Map
+	// wiped has the removed stores that this process has tried to delete.
+	wiped sync.Map
+}
 
 // open records the device of a directory, and creates its file system.
 func (d *dataDirs) open(u identity.Use, fs vfs.FS) {
@@ -41,6 +45,13 @@ func (d *dataDirs) get(id chain.StoreID) dataDir {
 	v, _ := d.byStore.Load(id)
 	dir, _ := v.(dataDir)
 	return dir
+}
+
+// hasFiles reports whether this process has opened a store, and has not tried to delete it since.
+func (d *dataDirs) hasFiles(id chain.StoreID) bool {
+	_, isOpened := d.byStore.Load(id)
+	_, isWiped := d.wiped.Load(id)
+	return isOpened && !isWiped
 }
 
 // storeDirs returns the directories of a plan that have a store.

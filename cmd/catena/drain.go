@@ -149,6 +149,8 @@ func (s subject) storesOutcome(before, st admin.Status, remove bool) (out outcom
 		switch {
 		case i < 0:
 			out.pending = name + " is unknown to the masters"
+		case st.Stores[i].Deleting:
+			out.pending = deletingText(old)
 		case st.Stores[i].Removed:
 			out.result += fmt.Sprintf("%s is removed: %s\n", name, unplugAdvice(st, old))
 		case st.Stores[i].Intent == "":
@@ -160,6 +162,10 @@ func (s subject) storesOutcome(before, st admin.Status, remove bool) (out outcom
 		}
 	}
 	return out, nil
+}
+
+func deletingText(s admin.Store) string {
+	return fmt.Sprintf("store %.8s is removed, but its node is still deleting its files", s.ID)
 }
 
 func nodeOutcome(old admin.Node, st admin.Status, remove bool) (out outcome, err error) {

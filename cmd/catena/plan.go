@@ -253,8 +253,8 @@ func planWaitCommand(env environment) *cobra.Command {
 	c := &cobra.Command{
 		Use: "wait", Short: "Show the progress until all planned work is done", Args: noArgs,
 		Long: "Wait until no move is left, every chain has all its copies, all voters are ready, and all drains and removals are\n" +
-			"complete. The exit code is 1 if the work is stopped or blocked. Ctrl-C ends only the waiting. --json prints the\n" +
-			"status at the end." + adminHelp,
+			"complete. That includes the deletion of removed stores. The exit code is 1 if the work is stopped or blocked.\n" +
+			"Ctrl-C ends only the waiting. --json prints the status at the end." + adminHelp,
 	}
 	flags, out := addAdminFlags(c, env), addOutput(c, env)
 	c.RunE = func(c *cobra.Command, _ []string) error {
@@ -280,6 +280,8 @@ func othersHaveIntent(st admin.Status) bool {
 func planFinished(st admin.Status) (out outcome, err error) {
 	for _, s := range st.Stores {
 		switch {
+		case s.Deleting:
+			out.pending = deletingText(s)
 		case s.Intent == "" || s.State == "replaced":
 		case s.Intent == admin.ActionDrain && s.Drained:
 			out.result += fmt.Sprintf("store %s is drained: %s\n", storeName(st, s), unplugAdvice(st, s))

@@ -159,7 +159,8 @@ func (w *waiter) checkBlocked() error {
 	if st.Paused && st.Below == 0 && (movesLeft(st) > 0 || slices.ContainsFunc(st.Stores, isLeaving)) {
 		return errPaused
 	}
-	if movesLeft(st) > 0 || slices.ContainsFunc(st.Trouble, func(c admin.Chain) bool { return len(c.Syncing) > 0 }) {
+	isDeleting := slices.ContainsFunc(st.Stores, func(s admin.Store) bool { return s.Deleting })
+	if movesLeft(st) > 0 || isDeleting || slices.ContainsFunc(st.Trouble, func(c admin.Chain) bool { return len(c.Syncing) > 0 }) {
 		limit = stuckLimit
 	}
 	if time.Since(w.advancedAt) < limit {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"catena/chain"
 	"catena/cmd/internal/admin"
 )
 
@@ -160,5 +161,22 @@ func TestPlanIsFinishedWhenNothingIsLeft(t *testing.T) {
 		out, err := planFinished(st)
 		require.NoError(t, err)
 		require.Equal(t, want, out.pending)
+	}
+}
+
+// `plan wait` and `store remove --wait` returned while the node was still deleting the store.
+func TestWaitLastsUntilARemovedStoreIsDeleted(t *testing.T) {
+	known, views := threeHosts()
+	old := &known.Stores[2]
+	old.State, old.Removed = chain.StoreReplaced, true
+	for hasFiles, want := range map[bool]string{true: "store 03000000 is removed, but its node is still deleting its files", false: ""} {
+		views.nodes[old.Node].Stores[old.ID] = storeView{HasFiles: hasFiles}
+		st := admin.Status{Stores: storesOf(known, views, nil, nil)}
+		st.Stores[2].Removed = true
+		for _, g := range []goal{planFinished, subject{stores: st.Stores[2:]}.goal(st, true)} {
+			out, err := g(st)
+			require.NoError(t, err)
+			require.Equal(t, want, out.pending)
+		}
 	}
 }

@@ -144,6 +144,8 @@ type Store struct {
 	Intent  string `json:"intent,omitempty"`
 	Drained bool   `json:"drained,omitempty"`
 	Removed bool   `json:"removed,omitempty"`
+	// Deleting is set while the node of a removed store has yet to delete its files.
+	Deleting bool `json:"deleting,omitempty"`
 	// Capacity is the size that the masters assume for it, and ReplicaBytes the size of its replicas.
 	Capacity     int64 `json:"capacity_bytes,omitempty"`
 	ReplicaBytes int64 `json:"replica_bytes,omitempty"`
