@@ -68,11 +68,28 @@ func (s *Server) handOverLeadership(leader *voter, servers []raft.Server) bool {
 // removeDrained commits the removal of stores and nodes that nothing needs any more. A removed node deletes its secrets, so
 // a new leader first waits for its own copy of the CA key.
 func (s *Server) removeDrained(leader *voter) {
-	if n := s.cfg.Network; n != nil && n.HasCAKey != nil && !n.HasCAKey() {
+	if s.lacksCAKey() {
 		return
 	}
 	cmds := state.Removals(leader.fsm.state(), s.obs.confirm(), func(id chain.StoreID) bool { return s.countsOnVoter(leader, id) })
 	s.noteChanges(cmds, s.applyAll(context.Background(), leader, cmds))
+}
+
+// lacksCAKey reports whether the cluster has a CA whose key this node lacks.
+func (s *Server) lacksCAKey() bool {
+	n := s.cfg.Network
+	return n != nil && n.HasCAKey != nil && !n.HasCAKey()
+}
+
+// removalNotes returns why this leader completes no removal, or nil if it can or none is pending.
+func (s *Server) removalNotes(st *state.State) []string {
+	isPending := slices.ContainsFunc(st.Stores, func(o *state.Store) bool { return o.Intent == chain.IntentRemove && !o.Removed }) ||
+		slices.ContainsFunc(st.Nodes, func(n chain.Node) bool { return n.Intent == chain.IntentRemove })
+	if !isPending || !s.lacksCAKey() {
+		return nil
+	}
+	return []string{"removals wait until the leader of the masters has fetched the CA key, because a removed node deletes its copy; " +
+		"keep all nodes with the role master running, and read the leader's log if this lasts"}
 }
 
 // countsOnVoter reports whether a directory has a voter in Raft's configuration, or in the record that the next start reads.

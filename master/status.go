@@ -49,7 +49,7 @@ type Status struct {
 	// Plan lists the changes that the driver makes next, one per line. Without a leader it makes
 	// none.
 	Plan string
-	// Notes explain why no replicas move, and Balanced reports whether none can; see state.Explanation.
+	// Notes explain why no replicas move or removals wait, and Balanced reports whether no replica can move; see state.Explanation.
 	Notes    []string
 	Balanced bool
 	// Forecast has all copies that are left to make. It is empty without a leader.
@@ -144,6 +144,7 @@ func (s *Server) Status() Status {
 	var plan state.Explanation
 	if led {
 		plan, out.Forecast = state.Explain(st, obs), state.Predict(st, obs)
+		plan.Notes = append(plan.Notes, s.removalNotes(st)...)
 	}
 	out.Cluster, out.Factor, out.Forced, out.Plan = st.Cluster, st.Factor, st.Forced, state.Describe(plan.Commands)
 	out.Notes, out.Balanced = plan.Notes, plan.Balanced

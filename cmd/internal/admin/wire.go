@@ -81,7 +81,7 @@ type Status struct {
 	// Plan has the changes that the masters plan, one per line.
 	Plan []string `json:"plan"`
 	// PlanNotes explain why no replicas move, although some stores have fewer than others or are
-	// nearly full.
+	// nearly full, and why removals wait.
 	PlanNotes []string `json:"plan_notes,omitempty"`
 	// Paused is set while an operator has stopped the moves.
 	Paused bool `json:"paused,omitempty"`
