@@ -36,6 +36,8 @@ type fullness struct {
 	// complete is set if every chain has all its copies. Otherwise the server refuses to drop
 	// quarantined copies.
 	complete bool
+	// lacksAPI is set if its node has only stores, and so cannot answer `catena quarantine`.
+	lacksAPI bool
 	// stuck is set if other stores have room, but no more of its replicas can move there.
 	stuck bool
 	// outage is set if chains accept no writes. Removals in them wait.
@@ -107,7 +109,7 @@ func fullAdvice(s *admin.Store, f fullness) string {
 	}
 	if s.Space != nil && s.Space.Quarantined > 0 {
 		how := "those of deleted objects are being removed, and the others when all chains have all their copies"
-		if f.complete {
+		if f.complete && !f.lacksAPI {
 			how = fmt.Sprintf("`catena quarantine drop --store %s` frees it now", s.ID)
 		}
 		parts = append(parts, fmt.Sprintf("quarantined copies take up to %s: %s", formatSize(s.Space.QuarantinedBytes), how))

@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"catena/chain"
 	"catena/cmd/internal/admin"
 )
 
@@ -143,7 +145,7 @@ func printQuarantine(w io.Writer, q admin.Quarantine, s admin.Selector) error {
 
 // printReclaimable prints how much of a store's space is no longer used, and when it is freed.
 // A store that does not serve frees nothing.
-func printReclaimable(b *strings.Builder, s admin.Store) {
+func printReclaimable(b *strings.Builder, st admin.Status, s admin.Store) {
 	if !s.Serves() {
 		return
 	}
@@ -151,8 +153,23 @@ func printReclaimable(b *strings.Builder, s admin.Store) {
 	if s.Space == nil || s.Space.Quarantined == 0 {
 		return
 	}
-	fmt.Fprintf(b, "  store %.8s has %s in quarantine: dropped by %s if no object needs them and their chains have all members (`catena quarantine list`)\n",
-		s.ID, copiesOf(s.Space.Quarantined, s.Space.QuarantinedBytes), s.Space.QuarantinedUntil.Format(time.RFC3339))
+	fmt.Fprintf(b, "  store %.8s has %s in quarantine: dropped by %s if no object needs them and their chains have all members%s\n",
+		s.ID, copiesOf(s.Space.Quarantined, s.Space.QuarantinedBytes), s.Space.QuarantinedUntil.Format(time.RFC3339), listHint(st, s))
+}
+
+// listHint names the command that lists the quarantine of a store. Only the store's own node can answer it, and a node with
+// only stores has no admin API.
+func listHint(st admin.Status, s admin.Store) string {
+	hasOnlyStores := func(n admin.Node) bool {
+		return n.ID == s.Node && slices.Equal(n.Roles, []string{chain.RoleStore.String()})
+	}
+	switch {
+	case slices.ContainsFunc(st.Nodes, hasOnlyStores):
+		return ""
+	case hasSeveralNodes(st):
+		return fmt.Sprintf(" (`catena quarantine list` on host %s)", s.Host)
+	}
+	return " (`catena quarantine list`)"
 }
 
 // printLeftover prints how many chains a store has left, and when it frees their space. These

@@ -64,3 +64,15 @@ func TestStatusWithoutMastersCountsTheChainsOfAbsentStores(t *testing.T) {
 	require.Contains(t, text(), "1 chains in this node's map have a member that is absent")
 	require.Contains(t, text(), "data: OUTAGE: 1 chain accepts no writes")
 }
+
+// A node with only stores has no admin API, and no other node sees its quarantine.
+func TestStatusRecommendsQuarantineCommandsOnlyWhereTheyWork(t *testing.T) {
+	st, views := threeHosts()
+	s := &st.Stores[1]
+	s.Full, views.nodes[s.Node].Stores[s.ID].Space.Quarantined = true, 1
+	st.Nodes[1].Roles = chain.AllRoles
+	require.Contains(t, clusterText(t, st, views), "(`catena quarantine list` on host h1)")
+	require.Contains(t, clusterText(t, st, views), "catena quarantine drop")
+	st.Nodes[1].Roles = chain.RoleStore
+	require.NotContains(t, clusterText(t, st, views), "catena quarantine")
+}

@@ -53,7 +53,7 @@ func printStores(b *strings.Builder, st admin.Status) {
 	printSpace(b, st)
 	printAdvice(b, st.Stores)
 	for _, s := range st.Stores {
-		printReclaimable(b, s)
+		printReclaimable(b, st, s)
 	}
 }
 
