@@ -9,13 +9,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// device is where a directory is. Both fields are numbers of the form MAJOR:MINOR, or empty if they are unknown.
+// device is where a directory is. number and disk are numbers of the form MAJOR:MINOR, or empty if they are unknown.
 type device struct {
 	// number is that of the file system. Directories with the same one share their free space. Two subvolumes of one btrfs
 	// have different numbers, so they count as separate devices here, and at the start.
 	number string
 	// disk is that of the whole disk. Directories with the same one fail together.
 	disk string
+	// machine identifies the kernel that has assigned the numbers, or is empty if it is unknown.
+	machine string
 	// isSSD is set if the kernel reports the device as non-rotational.
 	isSSD bool
 }
@@ -29,7 +31,13 @@ func deviceOf(dir string) device {
 	dev := uint64(st.Dev) //nolint:unconvert // the widths differ by platform
 	number := fmt.Sprintf("%d:%d", unix.Major(dev), unix.Minor(dev))
 	disk := diskOf(blockDevices, number)
-	return device{number: number, disk: disk, isSSD: isSSD(blockDevices, disk)}
+	return device{number: number, disk: disk, machine: bootID(), isSSD: isSSD(blockDevices, disk)}
+}
+
+// bootID returns the random id that Linux chooses at each boot, or "" on other systems. Containers share it with their host.
+func bootID() string {
+	text, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // empty after an error
+	return strings.TrimSpace(string(text))
 }
 
 // blockDevices is the directory in which Linux describes block devices.

@@ -198,7 +198,7 @@ func firstLine(err error) string {
 
 func spaceFor(sp store.Stats, on device, grace time.Duration) *admin.Space {
 	out := &admin.Space{
-		Used: sp.Used, Free: max(sp.Free, 0), Kept: sp.Kept, Total: sp.Total, LogWaits: sp.LogWaits, Device: on.number, Disk: on.disk,
+		Used: sp.Used, Free: max(sp.Free, 0), Kept: sp.Kept, Total: sp.Total, LogWaits: sp.LogWaits, Device: on.number, Disk: on.disk, Machine: on.machine,
 		Chunks: sp.Chunks, ChunkBytes: sp.ChunkBytes, Damaged: sp.Damaged, DamagedReads: sp.DamagedReads, Quarantined: sp.Quarantined,
 		QuarantinedBytes: sp.QuarantinedBytes, Reserved: sp.ReservedBytes, FreeSegments: sp.FreeSegmentBytes,
 	}

@@ -31,7 +31,7 @@ func (v *nodeView) cleanTexts() {
 	for id, s := range v.Stores {
 		clean(&s.Path, &s.Inaccessible)
 		if s.Space != nil {
-			clean(&s.Space.Device, &s.Space.Disk)
+			clean(&s.Space.Device, &s.Space.Disk, &s.Space.Machine)
 		}
 		v.Stores[id] = s
 	}

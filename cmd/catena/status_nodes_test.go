@@ -76,3 +76,17 @@ func TestStatusRecommendsQuarantineCommandsOnlyWhereTheyWork(t *testing.T) {
 	st.Nodes[1].Roles = chain.RoleStore
 	require.NotContains(t, clusterText(t, st, views), "catena quarantine")
 }
+
+// The free space of one disk counted once for each host that ran on the machine.
+func TestHostsOnOneMachineShareTheirDevices(t *testing.T) {
+	st, views := threeHosts()
+	require.Equal(t, admin.TotalSpace{Free: 3, Devices: 3}, admin.Total(storesOf(st, views, nil, nil)))
+	for _, s := range st.Stores[:2] {
+		views.nodes[s.Node].Stores[s.ID].Space.Machine = "m"
+	}
+	out := admin.Status{Nodes: nodesOf(st, views), Stores: storesOf(st, views, nil, nil)}
+	require.Equal(t, admin.TotalSpace{Free: 2, Devices: 2}, admin.Total(out.Stores))
+	var b strings.Builder
+	printSharedDevices(&b, out)
+	require.Contains(t, b.String(), "h0:/d, h1:/d share device 8:1")
+}

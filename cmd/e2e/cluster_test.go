@@ -149,7 +149,9 @@ func TestClusterOfThreeHosts(t *testing.T) {
 		require.NotNil(t, s.Space, i)
 		require.NotContains(t, n.log.String(), strings.Split(join, "@")[0])
 	}
-	require.Equal(t, 3, st.Space.Devices, "devices of different hosts are different")
+	if st.Stores[0].Space.Machine != "" {
+		require.Equal(t, 1, st.Space.Devices, "the hosts run on one machine")
+	}
 	expiry, err := c.Metric(t.Context(), "catena_node_certificate_expiry_timestamp_seconds")
 	require.NoError(t, err)
 	require.Greater(t, expiry, float64(time.Now().Unix()))

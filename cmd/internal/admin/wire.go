@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -210,7 +211,9 @@ type Space struct {
 	// unknown. Stores of a host with the same device share its free space.
 	Device string `json:"device"`
 	// Disk is the number of the whole disk if Device is only a part of one, and otherwise the same.
-	Disk       string `json:"disk,omitempty"`
+	Disk string `json:"disk,omitempty"`
+	// Machine identifies the running kernel, or is empty if that is unknown. Hosts with the same one share their devices.
+	Machine    string `json:"machine,omitempty"`
 	Chunks     int    `json:"chunks"`
 	ChunkBytes int64  `json:"chunk_bytes"`
 	Damaged    int    `json:"damaged_chunks"`
@@ -280,7 +283,7 @@ func Total(stores []Store) (out TotalSpace) {
 		if !s.Serves() {
 			continue
 		}
-		device := s.Host + " " + s.Space.Device
+		device := cmp.Or(s.Space.Machine, s.Host) + " " + s.Space.Device
 		if s.Space.Device == "" {
 			device = s.ID
 		}
