@@ -367,3 +367,15 @@ func TestReplacedStoreThatFailsToOpenIsAway(t *testing.T) {
 		require.NotNil(t, w.statusOf(old.id).Away)
 	})
 }
+
+// A store that had been missing since before the network had no node in the status.
+func TestStatusNamesTheFounderForAStoreWithoutANode(t *testing.T) {
+	founder := chain.NodeID{1}
+	st := &state.State{
+		Nodes:  []chain.Node{{ID: founder}, {ID: chain.NodeID{2}}},
+		Stores: []*state.Store{{Store: chain.Store{ID: chain.StoreID{3}, State: chain.StoreFailed}}},
+	}
+	s := &Server{obs: &observer{}}
+	require.Equal(t, founder, s.storeStatus(st, state.Observed{})[0].Node)
+	require.Zero(t, st.Stores[0].Node, "the state is immutable")
+}

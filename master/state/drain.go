@@ -49,9 +49,9 @@ func (st *State) isDraining(id chain.StoreID) bool {
 	return s != nil && s.Intent != ""
 }
 
-// ownerOf returns the node that has a store, or zero without a network. A store that has been missing since before the
+// OwnerOf returns the node that has a store, or zero without a network. A store that has been missing since before the
 // network was never offered with a node. It belongs to the founder, whose record comes first.
-func (st *State) ownerOf(s *Store) chain.NodeID {
+func (st *State) OwnerOf(s *Store) chain.NodeID {
 	if s.Node.IsZero() && len(st.Nodes) > 0 {
 		return st.Nodes[0].ID
 	}
@@ -67,7 +67,7 @@ func (st *State) setIntent(c *SetIntent) error {
 		next.Nodes[next.nodeIndex(c.Node)].Intent = c.Intent
 	}
 	for i, s := range next.Stores {
-		if !s.Removed && (slices.Contains(c.Stores, s.ID) || !c.Node.IsZero() && st.ownerOf(s) == c.Node) {
+		if !s.Removed && (slices.Contains(c.Stores, s.ID) || !c.Node.IsZero() && st.OwnerOf(s) == c.Node) {
 			changed := *s
 			changed.Intent = c.Intent
 			next.Stores[i] = &changed
@@ -99,7 +99,7 @@ func (st *State) checkIntent(c *SetIntent) error {
 		if s == nil || s.Removed {
 			return fmt.Errorf("store %s is not in the cluster", shortID(id))
 		}
-		if n := st.Node(st.ownerOf(s)); n != nil && n.Intent != "" && c.Intent != n.Intent && c.Intent != chain.IntentRemove {
+		if n := st.Node(st.OwnerOf(s)); n != nil && n.Intent != "" && c.Intent != n.Intent && c.Intent != chain.IntentRemove {
 			return fmt.Errorf("store %s is drained with its node on %s; cancel that first", shortID(id), n.Host)
 		}
 	}
@@ -195,7 +195,7 @@ func (st *State) removeNode(id chain.NodeID) error {
 
 // isEmpty reports whether a node has no voter, and all its stores were removed.
 func (st *State) isEmpty(n *chain.Node) bool {
-	return !n.Voter && !slices.ContainsFunc(st.Stores, func(s *Store) bool { return st.ownerOf(s) == n.ID && !s.Removed })
+	return !n.Voter && !slices.ContainsFunc(st.Stores, func(s *Store) bool { return st.OwnerOf(s) == n.ID && !s.Removed })
 }
 
 // Removals returns the commands that remove the stores and nodes that are no longer needed. A store is kept until each chain that
