@@ -90,3 +90,9 @@ func TestHostsOnOneMachineShareTheirDevices(t *testing.T) {
 	printSharedDevices(&b, out)
 	require.Contains(t, b.String(), "h0:/d, h1:/d share device 8:1")
 }
+
+func TestStatusSaysHowItsSizesDifferFromTheStoreList(t *testing.T) {
+	var b strings.Builder
+	printSpace(&b, admin.Status{Space: admin.TotalSpace{Devices: 1}})
+	require.Contains(t, b.String(), "`catena store list` shows only replicas")
+}

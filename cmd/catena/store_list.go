@@ -30,7 +30,8 @@ func storeListCommand(env environment) *cobra.Command {
 	c := listCommand(env, &cobra.Command{
 		Use: "list", Short: "List the stores with their place, size and state",
 		Long: "List the stores. \"data\" is the size of a store's replicas, and \"use\" is that as a part of its capacity. The masters keep\n" +
-			"the use of all stores about equal. --json prints an object with the field stores of GET /v1/status.",
+			"the use of all stores about equal. \"capacity\" is the store's share of its disk. `catena status` shows larger\n" +
+			"sizes: all files of a store, and the whole file system. --json prints an object with the field stores of GET /v1/status.",
 	}, func(st admin.Status) (any, string) {
 		stores := slices.Clone(st.Stores)
 		if !all {
