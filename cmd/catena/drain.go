@@ -57,9 +57,11 @@ func nodeRemoveCommand(env environment) *cobra.Command {
 func intentCommand(env environment, action string, resolve func(admin.Status, []string) (subject, error), c *cobra.Command) *cobra.Command {
 	f := addPlanFlags(c, env)
 	f.addChangeFlags(c)
-	var cancel bool
+	var cancel, accept bool
 	if action == admin.ActionDrain {
 		c.Flags().BoolVar(&cancel, "cancel", false, "end a drain or an unfinished removal, so that replicas return")
+	} else {
+		c.Flags().BoolVar(&accept, "i-accept-data-loss", false, "required if a store may have the only copies of writes that a forced start gave up")
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
 		return f.run(c.Context(), func(_ context.Context, _ admin.Client, st admin.Status) (planChange, error) {
@@ -67,7 +69,9 @@ func intentCommand(env environment, action string, resolve func(admin.Status, []
 			if cancel {
 				return s.change(st, admin.ActionCancel), err
 			}
-			return s.change(st, action), err
+			change := s.change(st, action)
+			change.request.AcceptDataLoss = accept
+			return change, err
 		})
 	}
 	return c

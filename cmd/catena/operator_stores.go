@@ -54,7 +54,7 @@ func storeFor(st *master.Status, s *master.StoreStatus, v storeView) admin.Store
 	a := admin.Store{
 		ID: s.ID.String(), Node: optionalID(s.Node), Path: v.Path, State: storeState(s), Alive: s.Alive, Full: s.Full, Replicas: s.Replicas, OnlyCopy: s.OnlyCopy,
 		Reason: cmp.Or(s.Seen, s.Reason), Replaces: optionalID(s.Replaces), Space: v.Space, Leftover: st.Leftovers[s.ID].Replicas,
-		Deleting: s.Removed && v.HasFiles,
+		Deleting: s.Removed && v.HasFiles, GivenUp: s.GivenUp,
 	}
 	if n := findNode(st, s.Node); n != nil {
 		a.Host = n.Host

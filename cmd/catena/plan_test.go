@@ -211,6 +211,23 @@ func TestRemoveWaitsAndSaysThatTheDiskMayGo(t *testing.T) {
 	require.True(t, json.Valid([]byte(succeed("store remove aaaa2 --wait --json"))))
 }
 
+// The warning about these writes came only after the removal was ordered.
+func TestRemovalOfGivenUpWritesNeedsConfirmation(t *testing.T) {
+	c, env, succeed := listenPlanned(t)
+	c.st.Stores[1].GivenUp = 2
+	for _, args := range []string{"store remove d1bb", "node remove h2"} {
+		c.requests = nil
+		code, _, errOut := command(t, env, strings.Fields(args)...)
+		require.Equal(t, exitFailed, code, args)
+		require.Contains(t, errOut, "store d1bb0000 may have the only copies of writes that `catena force` gave up in 2 chains", args)
+		require.Empty(t, c.requests, args)
+		succeed(args + " --dry-run")
+		succeed(args + " --i-accept-data-loss")
+	}
+	succeed("store remove /d2")
+	succeed("node remove h1")
+}
+
 func TestWaitSurvivesTheRemovalOfItsNode(t *testing.T) {
 	c, env, succeed := listenPlanned(t)
 	c.after = func(*admin.Status) { c.isRemoved = true }

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -45,6 +46,8 @@ type PlanRequest struct {
 	Add    []ProposedStore `json:"add,omitempty"`
 	Factor int             `json:"factor,omitempty"`
 	DryRun bool            `json:"dry_run"`
+	// AcceptDataLoss confirms ActionRemove for stores that may have writes which a forced start gave up.
+	AcceptDataLoss bool `json:"accept_data_loss,omitempty"`
 }
 
 // ProposedStore is a store that does not exist yet.
@@ -112,11 +115,33 @@ func (a *API) plan(ctx context.Context, access string, body []byte) (any, error)
 	if err := in.validate(); err != nil {
 		return nil, err
 	}
+	if err := a.checkRemoval(ctx, &in); err != nil {
+		return nil, err
+	}
 	out, err := a.cfg.Cluster.Plan(ctx, in)
 	if err == nil && in.Action != "" && !in.DryRun {
 		a.cfg.Log.Warn("plan changed", "action", in.Action, "stores", in.Stores, "node", in.Node, "access_key", access)
 	}
 	return out, err
+}
+
+// checkRemoval refuses an unconfirmed removal that may delete the only copies of writes that a forced start gave up.
+func (a *API) checkRemoval(ctx context.Context, in *PlanRequest) error {
+	if in.Action != ActionRemove || in.DryRun || in.AcceptDataLoss {
+		return nil
+	}
+	st, err := a.cfg.Cluster.Status(ctx)
+	if err != nil {
+		return err
+	}
+	for _, s := range st.Stores {
+		isNamed := slices.ContainsFunc(in.Stores, func(id string) bool { return strings.EqualFold(id, s.ID) })
+		if s.GivenUp > 0 && (isNamed || in.Node != "" && strings.EqualFold(in.Node, s.Node)) {
+			return &Refusal{fmt.Sprintf("store %.8s may have the only copies of writes that `catena force` gave up in %d chains, and a removal deletes them: "+
+				"copy its directory if it still exists, and then confirm with --i-accept-data-loss", s.ID, s.GivenUp)}
+		}
+	}
+	return nil
 }
 
 // validate returns an error unless the request has exactly the fields of its action.

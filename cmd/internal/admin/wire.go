@@ -183,6 +183,8 @@ type Store struct {
 	// OnlyCopy is the number of chains that have a replica on the store and no complete member
 	// elsewhere that can serve. Emptying the directory may destroy them.
 	OnlyCopy int `json:"only_copy_of,omitempty"`
+	// GivenUp is the number of forced chains of which the store may have the only copies of some writes.
+	GivenUp int `json:"given_up_chains,omitempty"`
 	// Space is null if it is unknown, because the disk does not respond or is gone.
 	Space *Space `json:"space"`
 }
