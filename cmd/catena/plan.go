@@ -146,7 +146,7 @@ func planAddCommand(env environment) *cobra.Command {
 	c.Flags().StringVar(&place.Host, "host", "", "the `host` that gets the disks")
 	c.Flags().StringVar(&place.Zone, "zone", "", "the `zone` of a new host")
 	c.Flags().StringVar(&place.Rack, "rack", "", "the `rack` of a new host")
-	c.Flags().StringVar(&place.Class, "class", "", "the `class` of the disks: "+chain.ClassSSD+", or none")
+	c.Flags().StringVar(&place.Class, "class", "", "the `class` of the disks: ssd or hdd (the default)")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		sizes := make([]config.Size, len(args))
 		for i, arg := range args {
@@ -154,8 +154,8 @@ func planAddCommand(env environment) *cobra.Command {
 				return usage(fmt.Errorf("plan: %q is not the size of a disk, such as 500GiB or 4TiB", arg))
 			}
 		}
-		if place.Class != "" && place.Class != chain.ClassSSD {
-			return usage(fmt.Errorf("plan: unknown class %q: want %s, or none", place.Class, chain.ClassSSD))
+		if !admin.IsClass(place.Class) {
+			return usage(fmt.Errorf("plan: unknown class %q: want %s or %s", place.Class, chain.ClassSSD, admin.ClassHDD))
 		}
 		return f.run(c.Context(), func(_ context.Context, _ admin.Client, st admin.Status) (planChange, error) {
 			return addition(st, place, sizes), nil

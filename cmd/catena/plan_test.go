@@ -141,6 +141,14 @@ func TestPlanCommandsSendTheirRequests(t *testing.T) {
 	}
 }
 
+func TestPlanAddAcceptsTheClassHDD(t *testing.T) {
+	c, _, succeed := listenPlanned(t)
+	succeed("plan add 1TiB --class hdd")
+	p, err := proposalOf(c.requests[0])
+	require.NoError(t, err)
+	require.Empty(t, p.Add[0].Class, "as for a real store of that class")
+}
+
 func TestPlanCommandsRejectWrongArguments(t *testing.T) {
 	c, env, _ := listenPlanned(t)
 	for args, want := range map[string]string{

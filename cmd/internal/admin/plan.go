@@ -164,8 +164,8 @@ func (r *PlanRequest) validate() error {
 		return bad("the action %s needs dry_run: another path makes this change", r.Action)
 	}
 	for _, s := range r.Add {
-		if s.Capacity <= 0 || s.Host == "" || s.Class != "" && s.Class != chain.ClassSSD {
-			return bad("a store to add needs capacity_bytes and a host, and its class must be empty or %s", chain.ClassSSD)
+		if s.Capacity <= 0 || s.Host == "" || !IsClass(s.Class) {
+			return bad("a store to add needs capacity_bytes and a host, and its class must be %s, %s or empty", chain.ClassSSD, ClassHDD)
 		}
 	}
 	_, _, err := r.Subjects()

@@ -16,8 +16,11 @@ const PathAddStore = "/v1/stores/add"
 // maxPath limits the length of a directory's path, in bytes.
 const maxPath = 1024
 
-// classHDD is the name of the class of all stores that are not of chain.ClassSSD.
-const classHDD = "hdd"
+// ClassHDD is the name of the class of all stores that are not of chain.ClassSSD.
+const ClassHDD = "hdd"
+
+// IsClass reports whether name is a class of disks, or empty.
+func IsClass(name string) bool { return name == "" || name == chain.ClassSSD || name == ClassHDD }
 
 // Disks is the part of Cluster that gives nodes new directories.
 type Disks interface {
@@ -57,8 +60,8 @@ func (r AddStoreRequest) Validate() error {
 	switch {
 	case !filepath.IsAbs(r.Dir) || len(r.Dir) > maxPath || strings.ContainsFunc(r.Dir, unicode.IsControl):
 		return fail(http.StatusBadRequest, "bad_request", "directory %.100q: want an absolute path of at most %d bytes, without control characters", r.Dir, maxPath)
-	case r.Class != "" && r.Class != chain.ClassSSD && r.Class != classHDD:
-		return fail(http.StatusBadRequest, "bad_request", "unknown class %.20q: want %s or %s", r.Class, chain.ClassSSD, classHDD)
+	case !IsClass(r.Class):
+		return fail(http.StatusBadRequest, "bad_request", "unknown class %.20q: want %s or %s", r.Class, chain.ClassSSD, ClassHDD)
 	}
 	return nil
 }
