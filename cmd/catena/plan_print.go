@@ -54,10 +54,8 @@ func (v *planView) changesStores() bool {
 // summary returns a line with the number of moves, their size and their estimated duration.
 func (v *planView) summary() string {
 	p, text := &v.plan, "nothing to move"
-	if len(p.Moves) == 0 && slices.ContainsFunc(p.Stores, func(s admin.PlannedStore) bool { return s.ReplicasAfter < s.ReplicasNow }) {
-		text = "nothing to copy; surplus replicas are removed"
-	}
-	if len(p.Moves) > 0 {
+	switch {
+	case len(p.Moves) > 0:
 		text = countOf(len(p.Moves), "move")
 		if n := len(slices.DeleteFunc(slices.Clone(p.Moves), func(m admin.Move) bool { return !m.Running })); n > 0 {
 			text += fmt.Sprintf(" (%d running)", n)
@@ -66,6 +64,8 @@ func (v *planView) summary() string {
 		if p.Basis != "" {
 			text += ": " + estimateText(p.Seconds, &admin.Copies{Rate: p.Rate, Basis: p.Basis})
 		}
+	case slices.ContainsFunc(p.Stores, func(s admin.PlannedStore) bool { return s.ReplicasAfter < s.ReplicasNow }):
+		text = "nothing to copy; surplus replicas are removed"
 	}
 	if p.NewChains > 0 {
 		text += "; " + countOf(p.NewChains, "new data chain")
