@@ -30,8 +30,8 @@ type ProposedStore struct {
 // ProposedID returns the id of the i-th ProposedStore in a Forecast.
 func ProposedID(i int) chain.StoreID { return chain.StoreID{2: byte((i + 1) >> 8), 3: byte(i + 1)} }
 
-// maxProposedStores bounds the work of a preview.
-const maxProposedStores = 256
+// MaxProposedStores bounds the work of a preview.
+const MaxProposedStores = 100
 
 // Undo is the change that reverts the last one. One field is set.
 type Undo struct {
@@ -87,8 +87,8 @@ func (p *Proposal) Commands(st *State, obs Observed) ([]Command, error) {
 	case p.Factor != 0:
 		_, err := PreviewFactor(st, obs, p.Factor)
 		return []Command{{Factor: &SetFactor{Expect: st.Factor, Factor: p.Factor}}}, err
-	case len(p.Add) > maxProposedStores:
-		return nil, fmt.Errorf("%d new stores, want at most %d", len(p.Add), maxProposedStores)
+	case len(p.Add) > MaxProposedStores:
+		return nil, fmt.Errorf("%d new stores, want at most %d", len(p.Add), MaxProposedStores)
 	}
 	var cmds []Command
 	for i, s := range p.Add {

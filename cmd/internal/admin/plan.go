@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"catena/chain"
+	"catena/master/state"
 )
 
 // This file has the part of the API that shows and changes where replicas move.
@@ -32,9 +33,6 @@ const (
 	ActionResume = "resume"
 	ActionRevert = "revert"
 )
-
-// maxProposedStores limits PlanRequest.Add, because the leading master runs its planner for the request.
-const maxProposedStores = 100
 
 // PlanRequest is the body of POST /v1/plan. Without an action, it requests the current plan.
 type PlanRequest struct {
@@ -156,8 +154,8 @@ func (r *PlanRequest) validate() error {
 		return bad("unknown action %.20q: want one of %s", r.Action, strings.Join(actions, ", "))
 	case hasSubject != (len(r.Stores) > 0 || r.Node != ""), len(r.Stores) > 0 && r.Node != "":
 		return bad("drain, remove and cancel need either stores or a node, and other actions take neither")
-	case (r.Action == ActionAdd) != (len(r.Add) > 0), len(r.Add) > maxProposedStores:
-		return bad("the action add needs 1 to %d stores in the field add, and other actions take none", maxProposedStores)
+	case (r.Action == ActionAdd) != (len(r.Add) > 0), len(r.Add) > state.MaxProposedStores:
+		return bad("the action add needs 1 to %d stores in the field add, and other actions take none", state.MaxProposedStores)
 	case (r.Action == ActionFactor) != (r.Factor != 0), r.Factor < 0:
 		return bad("the action factor needs a factor of at least 1, and other actions take none")
 	case (r.Action == ActionAdd || r.Action == ActionFactor) && !r.DryRun:
