@@ -1,7 +1,9 @@
 package torture
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"io"
@@ -33,71 +35,99 @@ var underTest = []string{
 	"cmd/internal/network", "cmd/internal/pki", "cmd/internal/clock", "cmd/internal/keys",
 }
 
+// options holds the command line. The flags that need no conversion are in cfg.
+type options struct {
+	cfg                                  Config
+	mode, log, pairs, scenarios, attacks string
+	rounds                               int
+	limit                                time.Duration
+	record                               bool
+	data                                 int64
+	minutes                              float64
+}
+
+// flagSet returns the flags that set o.
+func (o *options) flagSet(modes []Mode) *flag.FlagSet {
+	fs := flag.NewFlagSet("torture", flag.ContinueOnError)
+	fs.StringVar(&o.mode, "mode", modes[0].Name, "kind of run: "+names(modes))
+	fs.IntVar(&o.rounds, "rounds", 0, "number of rounds (0: the default of the mode)")
+	fs.DurationVar(&o.limit, "limit", 0, "start no new round after this time (0: no limit)")
+	fs.StringVar(&o.cfg.Work, "work", "", "directory for the data, on a real disk (default: a new temporary one)")
+	fs.Uint64Var(&o.cfg.Seed, "seed", uint64(time.Now().UnixNano()), "seed of the writers and the faults")
+	fs.BoolVar(&o.record, "record", false, "append a line to "+campaign.File)
+	fs.StringVar(&o.log, "log", "", "file for the server's output")
+	fs.StringVar(&o.cfg.Mutant, "mutant", "", "build tag that disables a rule in the server; the run must detect this")
+	fs.StringVar(&o.cfg.Binary, "binary", "", "path of the catena binary (default: build it)")
+	fs.StringVar(&o.pairs, "pairs", "", "pairs for -mode cluster, separated by commas, like leader-flapping+kill (default: all)")
+	fs.StringVar(&o.scenarios, "scenarios", "", "scenarios for -mode rolling, grow and changes, separated by commas (default: all that are not recorded)")
+	fs.Int64Var(&o.data, "data", 1024, "`MiB` of objects that -mode grow and changes store first")
+	fs.StringVar(&o.cfg.OldBinary, "old-binary", "", "catena binary of an earlier release, from which -mode rolling upgrades")
+	fs.DurationVar(&o.cfg.RestartWithin, "restart-within", 3*time.Second, "maximum duration of a restart")
+	fs.Float64Var(&o.minutes, "minutes", 10, "duration of a siege, of full CPU load, or of an outage of the masters")
+	fs.IntVar(&o.cfg.Descriptors, "descriptors", 4096, "the server's hard limit of open files in a siege")
+	fs.StringVar(&o.attacks, "attacks", "", "turns of a siege, separated by commas; each is an attack, several joined by +, or a set: slow, fast, all or none (default: "+twoNetworks+", each attack alone, then slow, fast and all)")
+	return fs
+}
+
+// validate returns an error if a flag is out of range, or excludes another one.
+func (o *options) validate() error {
+	switch {
+	case o.rounds < 0:
+		return fmt.Errorf("torture: -rounds %d is negative", o.rounds)
+	case o.data < 1:
+		return fmt.Errorf("torture: -data %d is not above 0", o.data)
+	case o.record && o.cfg.Binary != "" && !harness.IsIsolated():
+		return errors.New("torture: -record names the code in this tree, so it excludes -binary")
+	}
+	return nil
+}
+
+// config returns the configuration of a run that prints to out.
+func (o *options) config(out io.Writer) Config {
+	cfg := o.cfg
+	cfg.Writers, cfg.Keys, cfg.Out, cfg.ServerLog = 8, 40, out, io.Discard
+	cfg.Length, cfg.Data = time.Duration(o.minutes*float64(time.Minute)), o.data<<20
+	cfg.Scenarios, cfg.Pairs, cfg.Turns = splitList(o.scenarios), splitList(o.pairs), splitList(o.attacks)
+	return cfg
+}
+
+// splitList splits a list at its commas. It returns nil for "".
+func splitList(list string) []string {
+	if list == "" {
+		return nil
+	}
+	return strings.Split(list, ",")
+}
+
 // Main implements the torture commands. It parses the flags, performs a run, records it, and
 // returns the exit code.
 func Main(args []string, out, errOut io.Writer, modes []Mode) int {
-	fs := flag.NewFlagSet("torture", flag.ContinueOnError)
+	var o options
+	fs := o.flagSet(modes)
 	fs.SetOutput(errOut)
-	mode := fs.String("mode", modes[0].Name, "kind of run: "+names(modes))
-	rounds := fs.Int("rounds", 0, "number of rounds (0: the default of the mode)")
-	limit := fs.Duration("limit", 0, "start no new round after this time (0: no limit)")
-	work := fs.String("work", "", "directory for the data, on a real disk (default: a new temporary one)")
-	seed := fs.Uint64("seed", uint64(time.Now().UnixNano()), "seed of the writers and the faults")
-	record := fs.Bool("record", false, "append a line to "+campaign.File)
-	log := fs.String("log", "", "file for the server's output")
-	mutant := fs.String("mutant", "", "build tag that disables a rule in the server; the run must detect this")
-	binary := fs.String("binary", "", "path of the catena binary (default: build it)")
-	pairs := fs.String("pairs", "", "pairs for -mode cluster, separated by commas, like leader-flapping+kill (default: all)")
-	scenarios := fs.String("scenarios", "", "scenarios for -mode rolling, grow and changes, separated by commas (default: all that are not recorded)")
-	data := fs.Int64("data", 1024, "`MiB` of objects that -mode grow and changes store first")
-	oldBinary := fs.String("old-binary", "", "catena binary of an earlier release, from which -mode rolling upgrades")
-	within := fs.Duration("restart-within", 3*time.Second, "maximum duration of a restart")
-	minutes := fs.Float64("minutes", 10, "duration of a siege, of full CPU load, or of an outage of the masters")
-	descriptors := fs.Int("descriptors", 4096, "the server's hard limit of open files in a siege")
-	attacks := fs.String("attacks", "", "turns of a siege, separated by commas; each is an attack, several joined by +, or a set: slow, fast, all or none (default: "+twoNetworks+", each attack alone, then slow, fast and all)")
 	if err := fs.Parse(args); err != nil {
 		return 2
 	}
-	m, err := find(modes, *mode)
-	if err != nil {
+	m, err := find(modes, o.mode)
+	if err = cmp.Or(err, o.validate()); err != nil {
 		fmt.Fprintln(errOut, err)
 		return 2
 	}
-	if *rounds < 0 {
-		fmt.Fprintf(errOut, "torture: -rounds %d is negative\n", *rounds)
-		return 2
-	}
-	if *data < 1 {
-		fmt.Fprintf(errOut, "torture: -data %d is not above 0\n", *data)
-		return 2
-	}
-	if *record && *binary != "" && !harness.IsIsolated() {
-		fmt.Fprintln(errOut, "torture: -record names the code in this tree, so it excludes -binary")
-		return 2
-	}
-	if *rounds == 0 {
-		*rounds = m.Rounds
-	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	cfg := Config{Seed: *seed, Writers: 8, Keys: 40, RestartWithin: *within, Out: out, ServerLog: io.Discard, Work: *work, Mutant: *mutant,
-		Length: time.Duration(*minutes * float64(time.Minute)), Descriptors: *descriptors, Binary: *binary, Data: *data << 20, OldBinary: *oldBinary}
-	if *scenarios != "" {
-		cfg.Scenarios = strings.Split(*scenarios, ",")
-	}
-	if *pairs != "" {
-		cfg.Pairs = strings.Split(*pairs, ",")
-	}
+	cfg := o.config(out)
 	if m.Launch != nil {
 		if code, done := m.Launch(ctx, cfg, args, errOut); done {
 			return code
 		}
 	}
-	if *attacks != "" {
-		cfg.Turns = strings.Split(*attacks, ",")
-	}
-	if *log != "" {
-		f, err := os.OpenFile(*log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
+	return o.run(ctx, m, cfg, errOut)
+}
+
+// run performs a run in this process, prints its result, and returns the exit code.
+func (o *options) run(ctx context.Context, m Mode, cfg Config, errOut io.Writer) int {
+	if o.log != "" {
+		f, err := os.OpenFile(o.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 		if err != nil {
 			fmt.Fprintln(errOut, err)
 			return 2
@@ -105,16 +135,16 @@ func Main(args []string, out, errOut io.Writer, modes []Mode) int {
 		defer f.Close()
 		cfg.ServerLog = f
 	}
-	res, err := runSlice(ctx, m, cfg, *rounds, *limit, *record && *mutant == "")
-	if *mutant != "" {
-		return mutantExitCode(m.Name, *mutant, err, out, errOut)
+	res, err := runSlice(ctx, m, cfg, cmp.Or(o.rounds, m.Rounds), o.limit, o.record && cfg.Mutant == "")
+	if cfg.Mutant != "" {
+		return mutantExitCode(m.Name, cfg.Mutant, err, cfg.Out, errOut)
 	}
 	if err != nil {
-		fmt.Fprintf(errOut, "%s: seed %d: %v\n", m.Name, *seed, err)
+		fmt.Fprintf(errOut, "%s: seed %d: %v\n", m.Name, cfg.Seed, err)
 		return 1
 	}
-	fmt.Fprintf(out, "%s: %d rounds, %d acknowledged, %d refused or unknown, %s, seed %d: pass\n",
-		m.Name, res.Rounds, res.Acked, res.Unacked, res.summary(), *seed)
+	fmt.Fprintf(cfg.Out, "%s: %d rounds, %d acknowledged, %d refused or unknown, %s, seed %d: pass\n",
+		m.Name, res.Rounds, res.Acked, res.Unacked, res.summary(), cfg.Seed)
 	return 0
 }
 
