@@ -40,8 +40,11 @@ func openDirs(log *slog.Logger, c config.Config, overrides identity.Overrides, p
 		log.Warn("cannot write state directory: a start with no disk mounted would create a new cluster; set another one with --state-dir", "dir", c.StateDir, "err", err)
 	}
 	r := set.Record()
-	log.Info("directories opened",
-		"cluster", r.Cluster, "node", r.Node, "generation", r.Generation, "used", set.Dirs(), "voters", len(r.Voters()))
+	attrs := []any{"cluster", r.Cluster, "node", r.Node, "generation", r.Generation, "used", set.Dirs()}
+	if !r.Shared { // otherwise the recorded voters are not those of the masters
+		attrs = append(attrs, "voters", len(r.Voters()))
+	}
+	log.Info("directories opened", attrs...)
 	return set, k, nil
 }
 

@@ -61,6 +61,14 @@ func (r Record) startQuorum() int {
 	return len(r.Voters())/2 + 1
 }
 
+// votersName returns what messages call the recorded voters. On a shared node, they are unrelated to the masters' voters.
+func (r Record) votersName() string {
+	if r.Shared {
+		return "directories that keep this node's record"
+	}
+	return "voters"
+}
+
 // StartsWithout reports whether the node could start if the DIR of a store were empty, and the others that work now were present.
 func (s *Set) StartsWithout(id chain.StoreID) bool {
 	s.mu.Lock()

@@ -116,6 +116,18 @@ func TestShareMarksTheFounder(t *testing.T) {
 	require.False(t, s.StartsWithout(r.Stores[0].ID))
 }
 
+// A node without masters logged a lack of voters when one of its two disks failed.
+func TestSharedNodeDoesNotBlameVotersForAFailedDisk(t *testing.T) {
+	s, err := Open(joining(t, 2))
+	require.NoError(t, err)
+	defer s.Close()
+	require.NoError(t, s.Form())
+	failed := s.Record().Stores[0].ID
+	s.MarkDead(failed)
+	_, err = s.Renew(failed)
+	require.ErrorContains(t, err, "only 1 of 2 directories that keep this node's record")
+}
+
 func TestNodesOfOneClusterShareAHost(t *testing.T) {
 	a, b := joining(t, 1), joining(t, 1)
 	b.StateDir, b.Join = a.StateDir, a.Join

@@ -254,7 +254,7 @@ func (t *start) checkHeld(p Plan) error {
 	if 2*have > voters {
 		return nil
 	}
-	return fmt.Errorf("the new list of stores was written to only %d of %d voters, but needs a majority: free space on their disks", have, voters)
+	return fmt.Errorf("the new list of stores was written to only %d of %d %s, but needs a majority: free space on their disks", have, voters, p.Record.votersName())
 }
 
 // writeOrder returns the DIRs to write. Voters come first, because a change takes effect on a

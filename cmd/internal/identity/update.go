@@ -191,7 +191,7 @@ func (s *Set) writeExcluding(next Record, mayExclude func(chain.StoreID) bool) e
 		if n := count(voters, have); 2*n <= len(voters) {
 			s.addBase(next.Voters())
 			// There may be no other error, since DIRs that failed earlier are not written.
-			lacking := fmt.Errorf("identity: generation %d was written to only %d of %d voters, but needs a majority", next.Generation, n, len(voters))
+			lacking := fmt.Errorf("identity: generation %d was written to only %d of %d %s, but needs a majority", next.Generation, n, len(voters), next.votersName())
 			return errors.Join(append([]error{lacking}, errs...)...)
 		}
 	}
