@@ -179,9 +179,9 @@ func (f *rewindFlags) title(r *admin.Rewind) string {
 
 func (f *rewindFlags) counts(r *admin.Rewind) string {
 	if f.in.Into != "" {
-		return fmt.Sprintf("%d cloned (%s), %d absent at that time", r.Restored, formatObjectSize(r.Bytes), r.Unchanged)
+		return fmt.Sprintf("%d cloned (%s), %d absent at that time", r.Restored, formatSize(r.Bytes), r.Unchanged)
 	}
-	return fmt.Sprintf("%d restored (%s), %d marked as deleted, %d unchanged", r.Restored, formatObjectSize(r.Bytes), r.Deleted, r.Unchanged)
+	return fmt.Sprintf("%d restored (%s), %d marked as deleted, %d unchanged", r.Restored, formatSize(r.Bytes), r.Deleted, r.Unchanged)
 }
 
 func (f *rewindFlags) printProgress(r *admin.Rewind) {

@@ -95,7 +95,7 @@ func (f *duFlags) fetchPending(ctx context.Context, all []admin.BucketUsage) err
 
 // print prints a table. It omits the total if the usage of any bucket is unknown.
 func (f *duFlags) print(all []admin.BucketUsage) error {
-	size := formatObjectSize
+	size := formatSize
 	if f.inBytes {
 		size = func(n int64) string { return fmt.Sprint(n) }
 	}
@@ -123,16 +123,4 @@ func (f *duFlags) print(all []admin.BucketUsage) error {
 		row("(total)", &sum)
 	}
 	return w.Flush()
-}
-
-// formatObjectSize formats a number of bytes with one decimal. Unlike formatSize, which is for disks, it distinguishes small sizes.
-func formatObjectSize(n int64) string {
-	if n < 1024 {
-		return fmt.Sprintf("%dB", n)
-	}
-	v, unit := float64(n)/1024, 0
-	for ; v >= 1024; unit++ {
-		v /= 1024
-	}
-	return fmt.Sprintf("%.1f%ciB", v, "KMGTPE"[unit])
 }

@@ -74,3 +74,15 @@ func formatTable(indent string, rows [][]string) string {
 
 // countOf formats a count with its noun, adding "s" for the plural.
 func countOf(n int, noun string) string { return countText(int64(n), noun, noun+"s") }
+
+// formatSize formats a number of bytes with one decimal.
+func formatSize(n int64) string {
+	if n < 1024 {
+		return fmt.Sprintf("%dB", n)
+	}
+	v, unit := float64(n)/1024, 0
+	for ; v >= 1024; unit++ {
+		v /= 1024
+	}
+	return fmt.Sprintf("%.1f%ciB", v, "KMGTPE"[unit])
+}

@@ -60,7 +60,7 @@ func (v *planView) summary() string {
 		if n := len(slices.DeleteFunc(slices.Clone(p.Moves), func(m admin.Move) bool { return !m.Running })); n > 0 {
 			text += fmt.Sprintf(" (%d running)", n)
 		}
-		text += fmt.Sprintf(", %s to copy", formatObjectSize(p.Bytes))
+		text += fmt.Sprintf(", %s to copy", formatSize(p.Bytes))
 		if p.Basis != "" {
 			text += ": " + estimateText(p.Seconds, &admin.Copies{Rate: p.Rate, Basis: p.Basis})
 		}
@@ -79,7 +79,7 @@ func (v *planView) storeTable() string {
 	add := func(id, place, state string, s admin.PlannedStore) {
 		rows = append(rows, []string{
 			id, place, capacityText(s.Capacity), fromTo(fmt.Sprint(s.ReplicasNow), fmt.Sprint(s.ReplicasAfter)),
-			fromTo(formatObjectSize(s.BytesNow), formatObjectSize(s.BytesAfter)), fromTo(useText(s.BytesNow, s.Capacity), useText(s.BytesAfter, s.Capacity)), state,
+			fromTo(formatSize(s.BytesNow), formatSize(s.BytesAfter)), fromTo(useText(s.BytesNow, s.Capacity), useText(s.BytesAfter, s.Capacity)), state,
 		})
 	}
 	rest := slices.Clone(v.plan.Stores)
@@ -106,7 +106,7 @@ func (v *planView) moveTable() string {
 		if m.Running {
 			state = "running"
 		}
-		rows = append(rows, []string{fmt.Sprint(m.Chain), m.Kind, cmp.Or(v.shortID(m.From), "-"), v.shortID(m.To), formatObjectSize(m.Bytes), state, m.Reason})
+		rows = append(rows, []string{fmt.Sprint(m.Chain), m.Kind, cmp.Or(v.shortID(m.From), "-"), v.shortID(m.To), formatSize(m.Bytes), state, m.Reason})
 	}
 	return formatTable("  ", rows)
 }

@@ -167,7 +167,7 @@ func TestPlanCommandsRejectWrongArguments(t *testing.T) {
 func TestPlanText(t *testing.T) {
 	c, _, succeed := listenPlanned(t)
 	require.Equal(t, `dry run of draining store aaaa2000 (h1:/d2)
-2 moves (1 running), 10.0GiB to copy: about 3 minutes at an assumed 57MiB/s
+2 moves (1 running), 10.0GiB to copy: about 3 minutes at an assumed 57.0MiB/s
 
   store     directory  capacity  replicas  data                use
   aaaa1000  h1:/d1     100.0GiB  20 -> 30  20.0GiB -> 30.0GiB  20% -> 30%

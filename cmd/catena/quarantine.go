@@ -187,10 +187,7 @@ func printLeftover(w io.Writer, s admin.Store) {
 
 // copiesOf formats a number of copies with their size.
 func copiesOf(n int, bytes int64) string {
-	size := fmt.Sprintf("%d bytes", bytes)
-	if bytes >= 1<<20 {
-		size = formatSize(bytes)
-	}
+	size := formatSize(bytes)
 	if n == 1 {
 		return "1 copy of " + size
 	}

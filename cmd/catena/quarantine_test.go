@@ -56,7 +56,7 @@ func TestQuarantineCommand(t *testing.T) {
 	}{
 		{"list", exitOK, "01ab0000  7      00000000000000000000000000000000:0  1048576  2026-11-25T12:00:00Z  2026-11-26T12:00:00Z", "", false},
 		{"list", exitOK, "(chain lacks a member)", "", false},
-		{"list --limit 1", exitOK, "2 copies (3MiB in total); not listed: 1 (--limit)", "", false},
+		{"list --limit 1", exitOK, "2 copies (3.0MiB in total); not listed: 1 (--limit)", "", false},
 		{"list --limit 0", exitUsage, "", "--limit is 0, want 1 to 10000", false},
 		{"list --json --store 01ab0000", exitOK, `"drop_after": "2026-11-26T12:00:00Z"`, "", false},
 		{"list --store /d2", exitOK, "no copy in quarantine matches the selection", "", false},
@@ -64,7 +64,7 @@ func TestQuarantineCommand(t *testing.T) {
 		{"list --store nowhere", exitUsage, "", `no store "nowhere"`, false},
 		{"drop", exitUsage, "", "give either --all, or a --store", false},
 		{"drop --all --store /d1", exitUsage, "", "give either --all, or a --store", false},
-		{"drop --all --dry-run", exitOK, "would drop 2 copies (3MiB in total), which frees at most that much", "", false},
+		{"drop --all --dry-run", exitOK, "would drop 2 copies (3.0MiB in total), which frees at most that much", "", false},
 		{"drop --chain 7 --dry-run", exitOK, "chains that lack a member: 1", "", false},
 		{"drop --chain 7", exitFailed, "", "--i-accept-data-loss", false},
 		{"drop --chain 7 --i-accept-data-loss", exitOK, "dropped 2 copies", "", true},
@@ -91,7 +91,7 @@ func TestQuarantinedCopiesAreNotDamage(t *testing.T) {
 	env := operatorEnv(listen(t, c, operatorKeys(), ""))
 	_, out, _ := command(t, env, "status")
 	require.NotContains(t, out, "damaged")
-	require.Contains(t, out, "store 01ab0000 has 3 copies (5MiB in total) in quarantine: dropped by 2026-11-26T12:00:00Z")
+	require.Contains(t, out, "store 01ab0000 has 3 copies (5.0MiB in total) in quarantine: dropped by 2026-11-26T12:00:00Z")
 	c.st.Stores[0].Leftover, c.st.Stores[0].LeftoverUntil = 9, sp.QuarantinedUntil
 	c.st.Stores[1].Leftover = 4
 	sp.Damaged = 1

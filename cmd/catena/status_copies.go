@@ -43,7 +43,7 @@ func countText(n int64, one, many string) string {
 func belowText(st admin.Status) string {
 	var parts []string
 	if st.ChunksBelow > 0 {
-		text := fmt.Sprintf("%s (%s)", countText(st.ChunksBelow, "chunk", "chunks"), copySize(st.BytesBelow))
+		text := fmt.Sprintf("%s (%s)", countText(st.ChunksBelow, "chunk", "chunks"), formatSize(st.BytesBelow))
 		if st.Uncounted > 0 {
 			text = "at least " + text
 		}
@@ -52,7 +52,7 @@ func belowText(st admin.Status) string {
 	if st.TabletsBelow > 0 {
 		text := "names and small objects"
 		if st.TabletBytesBelow > 0 { // new tablets are not measured yet
-			text = fmt.Sprintf("about %s of %s", copySize(st.TabletBytesBelow), text)
+			text = fmt.Sprintf("about %s of %s", formatSize(st.TabletBytesBelow), text)
 		}
 		parts = append(parts, fmt.Sprintf("%s (%s)", countText(int64(st.TabletsBelow), "tablet", "tablets"), text))
 	}
@@ -184,7 +184,7 @@ func printCopies(b *strings.Builder, st admin.Status) {
 		return
 	}
 	if c.Repairs+c.Moves > 0 {
-		fmt.Fprintf(b, "copies: %s, %s left: %s\n", workText(c), copySize(c.BytesLeft), estimateText(st.CopySeconds, c))
+		fmt.Fprintf(b, "copies: %s, %s left: %s\n", workText(c), formatSize(c.BytesLeft), estimateText(st.CopySeconds, c))
 	}
 	if n := st.Below - c.Repairs - c.Moves; n > 0 && c.Repairs > 0 && isDegraded(st) {
 		fmt.Fprintf(b, "  that leaves at least %s below the factor; the list of chains below says why\n", countText(int64(n), "chain", "chains"))
@@ -217,22 +217,14 @@ func estimateText(seconds int64, c *admin.Copies) string {
 	case c.Rate == 0: // there is almost nothing to copy
 		return text
 	case basis == repair.Earlier:
-		text += fmt.Sprintf(" at %s/s, the rate of earlier copies", copySize(c.Rate))
+		text += fmt.Sprintf(" at %s/s, the rate of earlier copies", formatSize(c.Rate))
 	case basis == repair.Assumed:
-		text += fmt.Sprintf(" at an assumed %s/s", copySize(c.Rate))
+		text += fmt.Sprintf(" at an assumed %s/s", formatSize(c.Rate))
 	default:
-		text += fmt.Sprintf(" at %s/s", copySize(c.Rate))
+		text += fmt.Sprintf(" at %s/s", formatSize(c.Rate))
 	}
 	if c.Yields {
 		text += ", slowed down for clients"
 	}
 	return text
-}
-
-// copySize is like formatSize, but does not round small sizes down to nothing.
-func copySize(n int64) string {
-	if n < 10<<20 {
-		return fmt.Sprintf("%dKiB", (n+1023)>>10)
-	}
-	return formatSize(n)
 }

@@ -26,14 +26,14 @@ func TestSummarySaysWhatIsDegradedAndWhenThatEnds(t *testing.T) {
 		change(&st)
 		return st
 	}
-	const head = "data: DEGRADED: fewer than 3 copies of 120 chunks (900MiB) and 1 tablet (about 5KiB of names and small objects)\n"
+	const head = "data: DEGRADED: fewer than 3 copies of 120 chunks (900.0MiB) and 1 tablet (about 4.9KiB of names and small objects)\n"
 	for want, st := range map[string]admin.Status{
 		"data: all objects have 3 copies\n": {Chains: 45, Factor: 3},
 		head + "  AT RISK: 1 chain has at most one working copy; stop no other host or disk\n  store ab000000 (/d1) has failed\n" +
 			"  store 02000000 () does not respond\n" +
 			"copies: none can start now; the list of chains below says what they wait for\n": degraded(func(st *admin.Status) { st.Stores[2].Alive = false }),
 
-		"data: all objects have 3 copies\ncopies: 1 move, 800MiB left: about 10 seconds at an assumed 80MiB/s\n": {
+		"data: all objects have 3 copies\ncopies: 1 move, 800.0MiB left: about 10 seconds at an assumed 80.0MiB/s\n": {
 			Chains: 45, Factor: 3, CopySeconds: 10, Copies: &admin.Copies{Moves: 1, BytesLeft: 800 << 20, Rate: 80 << 20, Basis: "assumed"},
 		},
 		"data: all objects have 3 copies\ncopies: 2 moves are stopped; `catena plan resume` continues\n": {
@@ -41,7 +41,7 @@ func TestSummarySaysWhatIsDegradedAndWhenThatEnds(t *testing.T) {
 		},
 		"data: DEGRADED: fewer than 3 copies of 1 tablet (names and small objects)\n" +
 			"  chains lack a member although their stores work: a store has returned, a replica was evicted, or the factor was raised\n" +
-			"copies: 1 repair, 0KiB left: about a second\n": {
+			"copies: 1 repair, 0B left: about a second\n": {
 			Chains: 45, Factor: 3, TabletsBelow: 1, CopySeconds: 1, Copies: &admin.Copies{Repairs: 1, Basis: "measured"},
 		},
 		"data: some objects may have fewer than 3 copies\n" +
@@ -49,7 +49,7 @@ func TestSummarySaysWhatIsDegradedAndWhenThatEnds(t *testing.T) {
 			Chains: 45, Factor: 3, Uncounted: 2,
 		},
 		head + "  store ab000000 (/d1) has failed\n" +
-			"copies: 9 repairs and 2 moves, 14GiB left: about 12 minutes at 20MiB/s, slowed down for clients\n" +
+			"copies: 9 repairs and 2 moves, 14.0GiB left: about 12 minutes at 20.0MiB/s, slowed down for clients\n" +
 			"  the repairs come first, and take about 45 seconds\n": degraded(func(st *admin.Status) {
 			st.CopySeconds = 700
 			st.Copies = &admin.Copies{Repairs: 9, Moves: 2, BytesLeft: 14 << 30, Rate: 20 << 20, Basis: "measured", Yields: true, RepairSeconds: 45}

@@ -26,7 +26,7 @@ func TestAFullStoreSaysThatSpaceIsBeingFreed(t *testing.T) {
 	s := admin.Store{State: "live", Alive: true, Full: true, Replicas: 45}
 	require.NotContains(t, fullAdvice(&s, fullness{}), "overwrites")
 	require.Regexp(t, "being freed right now.*overwrites.*to free space", fullAdvice(&s, fullness{freeing: true}))
-	require.Contains(t, fullAdvice(&s, fullness{freeing: true, releasing: 48 << 20}), "48MiB more", "it lacks what is being freed")
+	require.Contains(t, fullAdvice(&s, fullness{freeing: true, releasing: 48 << 20}), "48.0MiB more", "it lacks what is being freed")
 }
 
 // Noncurrent versions had filled the disk, and the advice was to delete objects, which only adds markers.

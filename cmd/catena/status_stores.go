@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"catena/cmd/internal/admin"
-	"catena/cmd/internal/config"
 )
 
 // This file prints the part of `catena status` about the stores.
@@ -89,17 +88,6 @@ func beingReplaced(old admin.Store, st admin.Status) bool {
 	return slices.ContainsFunc(st.Trouble, func(c admin.Chain) bool {
 		return slices.ContainsFunc(c.Syncing, func(r admin.Replica) bool { return r.Store.String() == st.Stores[i].ID })
 	})
-}
-
-// formatSize formats a number of bytes for people: in MiB below 10 GiB, in GiB below 10 TiB, and in
-// TiB above. It rounds down.
-func formatSize(n int64) string {
-	for _, unit := range []int64{1 << 40, 1 << 30} {
-		if n >= 10*unit {
-			return config.Size(n / unit * unit).String()
-		}
-	}
-	return config.Size(n >> 20 << 20).String()
 }
 
 // printSpace prints the space of all stores. Free space that several stores share counts once;

@@ -503,20 +503,20 @@ func TestAdviceForFullStores(t *testing.T) {
 		"objects of up to 64KiB free space once about an eighth of them is deleted"
 	require.Equal(t, goOn+toDo+later, advice(0, nil))
 	sp.Releasing = 300 << 20
-	require.Equal(t, goOn+toDo+"deleted objects free up to 300MiB by 2026-11-25T12:00:00Z; "+
+	require.Equal(t, goOn+toDo+"deleted objects free up to 300.0MiB by 2026-11-25T12:00:00Z; "+
 		"that does not include deleted and overwritten objects of up to 64KiB, so read the status again after a minute", advice(-290<<20, &admin.Releasing{Until: until}))
-	require.Equal(t, goOn+"enough objects are probably deleted: up to 300MiB will be free by 2026-11-25T12:00:00Z; "+
+	require.Equal(t, goOn+"enough objects are probably deleted: up to 300.0MiB will be free by 2026-11-25T12:00:00Z; "+
 		"objects made with CopyObject share data and may free less, so read the status again then", advice(-200<<20, &admin.Releasing{Until: until}))
 	sp.Used, sp.Releasing = 300<<20, 0
-	require.Equal(t, goOn+"other files take 572MiB of its disk: move them elsewhere, except for directories of Catena; "+toDo+later, advice(0, nil))
+	require.Equal(t, goOn+"other files take 572.0MiB of its disk: move them elsewhere, except for directories of Catena; "+toDo+later, advice(0, nil))
 	sp.Used = 800 << 20
-	require.Equal(t, goOn+"uploads in progress take 700MiB for each copy, and the server ends the largest while a disk is full: "+
+	require.Equal(t, goOn+"uploads in progress take 700.0MiB for each copy, and the server ends the largest while a disk is full: "+
 		"read the status again before you delete objects; "+toDo+later, fullAdvice(&s, fullness{inflight: 700 << 20}))
 
 	s.Next = "its chains; to make room"
 	sp.Used, sp.Kept = 300<<20, 0
 	require.Equal(t, refuses+", and its disk has almost no space left, so deletes, the masters, and after a restart also reads may stop: free some at once; "+
-		"other files take 700MiB of its disk: move them elsewhere, except for directories of Catena", advice(-100<<20, nil))
+		"other files take 700.0MiB of its disk: move them elsewhere, except for directories of Catena", advice(-100<<20, nil))
 	sp.Kept, sp.LogWaits = 128<<20, true
 	require.Contains(t, advice(-100<<20, nil), "after a restart also reads may stop", "its log has no room, although others would")
 	sp.Kept, sp.LogWaits = 0, false
@@ -526,8 +526,8 @@ func TestAdviceForFullStores(t *testing.T) {
 	st := admin.Status{Leader: s.ID, Stores: []admin.Store{s, other}, Chains: 45, Full: 45, Space: admin.TotalSpace{Free: 2358 << 20, Devices: 3}}
 	var b bytes.Buffer
 	require.NoError(t, printStatus(&b, st, false))
-	for _, want := range []string{"  store 01234567, abcdef01: full\n    its chains\n    to make room\n", "2358MiB free on 3 devices; 45 of 45 chains cannot use it while a store is full\n",
-		"full 45\n", "plan: nothing to change; see the advice about the full stores\n", "1000MiB"} {
+	for _, want := range []string{"  store 01234567, abcdef01: full\n    its chains\n    to make room\n", "2.3GiB free on 3 devices; 45 of 45 chains cannot use it while a store is full\n",
+		"full 45\n", "plan: nothing to change; see the advice about the full stores\n", "1000.0MiB"} {
 		require.Contains(t, b.String(), want)
 	}
 	b.Reset()
@@ -605,7 +605,7 @@ func TestStoreWithoutRoomForItsLogNamesOtherFiles(t *testing.T) {
 	s.ID, s.State = id, chain.StoreFailed
 	full := diskSpace{space: map[chain.StoreID]store.Stats{id: {Total: 1200 << 20, Used: 55 << 20, Kept: 128 << 20}}}
 	told := srv.storesWith(&master.Status{Stores: []master.StoreStatus{s}}, full)
-	require.Contains(t, told[0].Next, "other files take 1017MiB of its disk: move them elsewhere, except for directories of Catena; it rejoins them as soon as its log has room")
+	require.Contains(t, told[0].Next, "other files take 1017.0MiB of its disk: move them elsewhere, except for directories of Catena; it rejoins them as soon as its log has room")
 }
 
 // The replaced store was below the mount point of its replacement, so there was no old disk to mount.
@@ -669,8 +669,8 @@ func TestAdviceForMissingInodes(t *testing.T) {
 // last one while a chain lacks a member.
 func TestAdviceToDropTheQuarantineOnlyIfAccepted(t *testing.T) {
 	s := admin.Store{ID: "0123456789", Space: &admin.Space{Kept: 128 << 20, Total: 1000 << 20, Quarantined: 2, QuarantinedBytes: 300 << 20}}
-	require.Contains(t, fullAdvice(&s, fullness{}), "quarantined copies take up to 300MiB: those of deleted objects are being removed, and the others when all chains have all their copies")
-	require.Contains(t, fullAdvice(&s, fullness{complete: true}), "quarantined copies take up to 300MiB: `catena quarantine drop --store 0123456789` frees it now")
+	require.Contains(t, fullAdvice(&s, fullness{}), "quarantined copies take up to 300.0MiB: those of deleted objects are being removed, and the others when all chains have all their copies")
+	require.Contains(t, fullAdvice(&s, fullness{complete: true}), "quarantined copies take up to 300.0MiB: `catena quarantine drop --store 0123456789` frees it now")
 }
 
 // With two of three disks lost, status used to report only that writes are refused. Tablets

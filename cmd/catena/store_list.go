@@ -74,7 +74,7 @@ const leaderlessNote = "the masters have no leader, so this list is incomplete; 
 func storeList(st admin.Status, stores []admin.Store) string {
 	rows := [][]string{{"store", "zone", "rack", "directory", "class", "capacity", "data", "use", "replicas", "voter", "state"}}
 	for _, s := range byLocation(st, stores) {
-		figures := []string{capacityText(s.Capacity), formatObjectSize(s.ReplicaBytes), useText(s.ReplicaBytes, s.Capacity), fmt.Sprint(s.Replicas)}
+		figures := []string{capacityText(s.Capacity), formatSize(s.ReplicaBytes), useText(s.ReplicaBytes, s.Capacity), fmt.Sprint(s.Replicas)}
 		if st.Leader == "" {
 			figures = []string{"", "", "", ""}
 		}
@@ -97,7 +97,7 @@ func nodeList(st admin.Status) string {
 	notes := ""
 	for _, n := range slices.SortedStableFunc(slices.Values(st.Nodes), func(a, b admin.Node) int { return cmp.Compare(a.Host, b.Host) }) {
 		replicas, bytes := nodeLoad(st, n)
-		figures := []string{fmt.Sprint(len(storesOfNode(st, n))), formatObjectSize(bytes), fmt.Sprint(replicas)}
+		figures := []string{fmt.Sprint(len(storesOfNode(st, n))), formatSize(bytes), fmt.Sprint(replicas)}
 		if st.Leader == "" {
 			figures = []string{"", "", ""}
 		}
@@ -150,7 +150,7 @@ func capacityText(capacity int64) string {
 	if capacity <= 0 {
 		return "?"
 	}
-	return formatObjectSize(capacity)
+	return formatSize(capacity)
 }
 
 // useText formats bytes as a percentage of a capacity.

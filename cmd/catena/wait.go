@@ -209,7 +209,7 @@ func (w *waiter) show() {
 		eta = "about " + aboutTime(st.CopySeconds)
 	}
 	w.mostWork = max(w.mostWork, left)
-	w.progress.showBar(1-float64(left)/float64(w.mostWork), fmt.Sprintf("%s left, %s; %s", formatObjectSize(st.Copies.BytesLeft), eta, text))
+	w.progress.showBar(1-float64(left)/float64(w.mostWork), fmt.Sprintf("%s left, %s; %s", formatSize(st.Copies.BytesLeft), eta, text))
 }
 
 // copiesIn returns the copies that the masters will make, or the zero value if there are none.
