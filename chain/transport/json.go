@@ -15,6 +15,7 @@ const bytesPerValue = 32
 
 // HandleJSON is like Handle for a service whose requests and replies are JSON. That suits rare and small calls.
 // It refuses a request of more than limit bytes, or with more than one comma for every 32 bytes of the limit.
+// A reply of type json.RawMessage passes unchecked, here and in CallJSON.
 func HandleJSON[In, Out any](e *Endpoint, service string, from chain.Roles, limit int, f func(context.Context, Peer, In) (Out, error)) {
 	e.Handle(service, from, func(ctx context.Context, p Peer, m Message) (Message, error) {
 		if commas := bytes.Count(m.Head, []byte{','}); len(m.Head) > limit || commas > limit/bytesPerValue {
@@ -27,6 +28,9 @@ func HandleJSON[In, Out any](e *Endpoint, service string, from chain.Roles, limi
 		out, err := f(ctx, p, in)
 		if err != nil {
 			return Message{}, err
+		}
+		if raw, ok := any(out).(json.RawMessage); ok {
+			return Message{Head: raw}, nil
 		}
 		head, err := json.Marshal(out)
 		return Message{Head: head}, err
@@ -42,6 +46,10 @@ func CallJSON[Out any](ctx context.Context, e *Endpoint, to chain.NodeID, replyF
 	reply, err := e.Call(ctx, Request{To: to, Lane: LaneControl, Service: service, Message: Message{Head: head}, ReplyFrom: replyFrom})
 	if err != nil {
 		return out, err
+	}
+	if raw, ok := any(&out).(*json.RawMessage); ok {
+		*raw = reply.Head
+		return out, nil
 	}
 	if err := json.Unmarshal(reply.Head, &out); err != nil {
 		return out, fmt.Errorf("%s: decode reply of node %s: %w", service, to, err)

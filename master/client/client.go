@@ -65,6 +65,8 @@ type Client struct {
 	current, received mapCell
 	// saved has the newest map for which Config.Save has returned.
 	saved mapCell
+	// encoder converts the maps that this node sends, and decoder those that it receives.
+	encoder, decoder mapCodec
 	// start and seq are the Start and the last Seq of the heartbeats.
 	start uint64
 	seq   atomic.Uint64

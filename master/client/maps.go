@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -162,13 +163,13 @@ func (c *Client) use(m *chain.Map) {
 	c.updateLinks(m)
 }
 
-func (c *Client) serveMap(ctx context.Context, _ transport.Peer, r mapRequest) (*chain.Map, error) {
+func (c *Client) serveMap(ctx context.Context, _ transport.Peer, r mapRequest) (json.RawMessage, error) {
 	ctx, cancel := context.WithTimeout(ctx, watchTimeout)
 	defer cancel()
 	if !r.Wait {
 		cancel() // the reply is a newer map or nil, without waiting
 	}
-	return c.received.after(ctx, r.After), nil
+	return c.encoder.encode(c.received.after(ctx, r.After))
 }
 
 // fetchMap asks a node for a newer map. A map can make stores delete their replicas, so the node must have the master
@@ -180,16 +181,20 @@ func (c *Client) fetchMap(ctx context.Context, from chain.NodeID, wait bool) err
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	m, err := transport.CallJSON[*chain.Map](ctx, c.cfg.Endpoint, from, chain.RoleMaster, MapService, mapRequest{After: c.received.version(), Wait: wait})
-	if err != nil || m == nil {
+	reply, err := transport.CallJSON[json.RawMessage](ctx, c.cfg.Endpoint, from, chain.RoleMaster, MapService, mapRequest{After: c.received.version(), Wait: wait})
+	if err != nil {
 		return err
 	}
-	if err := checkMap(m, c.cfg.Cluster); err != nil {
+	m, err := c.decoder.decode(reply)
+	if m != nil {
+		err = checkMap(m, c.cfg.Cluster)
+	}
+	if err != nil {
 		c.cfg.Logger.Error("ignoring an invalid cluster map", "node", from.String(), "err", err)
-		return err
+	} else if m != nil {
+		c.received.offer(m)
 	}
-	c.received.offer(m)
-	return nil
+	return err
 }
 
 // watchMap follows the map of a node until the context ends.
