@@ -81,7 +81,7 @@ func (s *Server) serveHeartbeat(_ context.Context, from transport.Peer, h Heartb
 		return Ack{}, fmt.Errorf("the cluster uses feature level %d, but this release supports only %d", st.Feature, h.Node.Feature)
 	}
 	if st != nil && slices.Contains(st.RemovedNodes, from.Node) {
-		return Ack{}, errors.New("this node was removed from the cluster")
+		return Ack{}, ErrNodeRemoved
 	}
 	h.Stores = slices.DeleteFunc(h.Stores, func(r StoreReport) bool { return !mayReport(st, from, &r) })
 	if !from.Roles.HasAny(chain.RoleMaster) {

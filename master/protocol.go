@@ -1,6 +1,7 @@
 package master
 
 import (
+	"errors"
 	"reflect"
 
 	"catena/chain"
@@ -19,6 +20,9 @@ const (
 
 	raftService = "master.raft"
 )
+
+// ErrNodeRemoved is the refusal of a heartbeat from a node that was removed.
+var ErrNodeRemoved = errors.New("this node was removed from the cluster")
 
 // Limits of the encoded requests, in bytes.
 const (

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"catena/chain"
@@ -87,14 +88,9 @@ func (c *Client) sendHeartbeats(ctx context.Context, l *link) {
 	}
 }
 
-// isBeingRemoved reports whether an operator has ordered the removal of this node. It then expects refusals.
-func (c *Client) isBeingRemoved() bool {
-	m := c.Map()
-	if m == nil {
-		return false
-	}
-	n := m.Node(c.cfg.Self.ID)
-	return n != nil && n.Intent == chain.IntentRemove
+// isRemoval reports whether a master has refused this node because it was removed. The next map makes the node report that.
+func isRemoval(refusal error) bool {
+	return strings.Contains(refusal.Error(), master.ErrNodeRemoved.Error())
 }
 
 func (c *Client) sendHeartbeat(ctx context.Context, l *link) error {
@@ -102,7 +98,7 @@ func (c *Client) sendHeartbeat(ctx context.Context, l *link) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	ack, err := transport.CallJSON[master.Ack](ctx, c.cfg.Endpoint, l.to, chain.RoleMaster, master.HeartbeatService, h)
-	if refusal, ok := errors.AsType[*transport.RemoteError](err); ok && refusal.Error() != l.lastRefusal && !c.isBeingRemoved() {
+	if refusal, ok := errors.AsType[*transport.RemoteError](err); ok && refusal.Error() != l.lastRefusal && !isRemoval(refusal) {
 		l.lastRefusal = refusal.Error()
 		c.cfg.Logger.Error("a master refuses the heartbeats of this node", "node", l.to.String(), "err", err)
 	}
