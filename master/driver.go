@@ -15,27 +15,29 @@ import (
 	"github.com/hashicorp/raft"
 )
 
+// tidyTicks is the interval at which former members are discarded. That is never urgent, and each commit sends a map to all nodes.
+const tidyTicks = 4
+
 // drive plans and applies changes while a voter of this process is the leader. That voter may die at any step, and
 // newest may then return nil.
 func (s *Server) drive() {
 	t := time.NewTicker(s.cfg.Timing.Tick)
 	defer t.Stop()
-	for {
+	for ticks := 0; ; {
 		isTick := false
 		select {
 		case <-s.stopping:
 			return
 		case <-t.C:
 			isTick = true
+			ticks++
+			s.calm.ticks++
 		case <-s.wakeup:
 		}
 		v := s.leader()
 		if !s.prepare(v) {
 			s.pruneAsFollower()
 			continue
-		}
-		if isTick {
-			s.calm.ticks++
 		}
 		s.recordNodes(v)
 		s.reconcile(v)
@@ -44,7 +46,9 @@ func (s *Server) drive() {
 			s.watchNewcomer(v.servers())
 		}
 		s.maintainVoters(v)
-		s.discardFormer(v) // last, because these are never urgent
+		if isTick && ticks%tidyTicks == 0 {
+			s.discardFormer(v)
+		}
 		s.removeDrained(v)
 	}
 }

@@ -124,6 +124,11 @@ func (c *change) report(course course, before time.Duration, u *users) {
 		c.name, c.victim.Name, seconds(course.redundant), seconds(course.ended), c.statuses, text)
 	c.logf("  p99 %s before, %s during: %.2f times; goal at most %d: %s",
 		before.Round(100*time.Microsecond), during.Round(100*time.Microsecond), slowdown, maxSlowdown, metOrMissed(slowdown <= maxSlowdown))
+	for _, op := range u.all() {
+		if op.Took > before {
+			c.cluster.Logf("slow %s at %s: %s", op.Name, op.Start.UTC().Format("15:04:05.000"), op.Took.Round(time.Millisecond))
+		}
+	}
 	c.reportEstimates(course)
 }
 
