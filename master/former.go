@@ -10,7 +10,6 @@ import (
 
 // FullyReplicated reports whether a chain has all its members, settled and on live stores,
 // and each has confirmed the newest epoch. It returns false before there is a map.
-// catena_master_chains_below_factor counts the other chains.
 func (s *Server) FullyReplicated(id chain.ChainID) bool {
 	st := s.newest()
 	if st == nil || s.Map() == nil {

@@ -126,9 +126,6 @@ func printChains(b *strings.Builder, st admin.Status) {
 	}
 	fmt.Fprintf(b, "\nchains: %d (%d tablets, %d data), below factor %d, above factor %d, unwritable %d, full %d\n",
 		st.Chains, st.Tablets, st.DataChains, st.Below, st.Above, st.Unwritable, st.Full)
-	if n := countMoving(st); n > 0 {
-		fmt.Fprintf(b, "  %d of those below factor have %d working members, and count as below while another one joins\n", n, st.Factor)
-	}
 	if st.SharingHost > 0 {
 		fmt.Fprintf(b, "  %d chains have two copies on one host, and stop if it does: stop no host until they have moved\n", st.SharingHost)
 	}

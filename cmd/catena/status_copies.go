@@ -139,29 +139,13 @@ func countDown(st admin.Status) int {
 
 // countLastCopies returns the number of chains with fewer than two members on working stores.
 func countLastCopies(st admin.Status) (n int64) {
-	for _, c := range st.Trouble {
-		if countWorking(st, c.Serving) < 2 {
-			n++
-		}
+	works := map[string]bool{}
+	for _, s := range st.Stores {
+		works[s.ID] = s.Serves()
 	}
-	return n
-}
-
-// countMoving returns the number of chains that fill a joiner although they have enough settled members on working stores.
-func countMoving(st admin.Status) (n int) {
+	isDown := func(r admin.Replica) bool { return !works[r.Store.String()] }
 	for _, c := range st.Trouble {
-		if len(c.Syncing) > 0 && !c.Unwritable && countWorking(st, c.Settled) >= st.Factor {
-			n++
-		}
-	}
-	return n
-}
-
-// countWorking returns how many of the replicas are on working stores.
-func countWorking(st admin.Status, replicas []admin.Replica) (n int) {
-	for _, r := range replicas {
-		id := r.Store.String()
-		if slices.ContainsFunc(st.Stores, func(s admin.Store) bool { return s.ID == id && s.Serves() }) {
+		if len(slices.DeleteFunc(slices.Clone(c.Serving), isDown)) < 2 {
 			n++
 		}
 	}

@@ -85,17 +85,3 @@ func TestDegradedAlwaysHasACause(t *testing.T) {
 	require.NotContains(t, summary("replaced"), "/d4", "its place was filled long ago")
 	require.Contains(t, summary("live"), "  store 03000000 (/d3) does not respond\n")
 }
-
-func TestStatusExplainsWhyAMoveCountsAsBelowFactor(t *testing.T) {
-	st := twoHosts()
-	members := []admin.Replica{{Store: chain.StoreID{0xaa, 0xaa, 0x20}}, {Store: chain.StoreID{0xd1, 0xbb}}}
-	st.Below, st.Trouble = 1, []admin.Chain{{Serving: members, Settled: members, Syncing: []admin.Replica{{Store: chain.StoreID{0xaa, 0xaa, 0x10}}}}}
-	text := func() string {
-		var b strings.Builder
-		printChains(&b, st)
-		return b.String()
-	}
-	require.Contains(t, text(), "1 of those below factor have 2 working members")
-	st.Stores[1].Alive = false
-	require.NotContains(t, text(), "working members")
-}

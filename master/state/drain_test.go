@@ -58,6 +58,22 @@ func TestADrainEmptiesAStoreWithoutLosingRedundancy(t *testing.T) {
 	require.InDelta(t, had, s.on(2), 4)
 }
 
+// Regression: the alert on chains below the factor fired for the whole length of a drain.
+func TestAMoveIsNotBelowTheFactor(t *testing.T) {
+	s := balanced(t, 5)
+	require.NoError(t, s.propose(intent(chain.IntentDrain, 2)))
+	s.round(nil, 1000)
+	moving := s.st.chainsWhere(func(c *Chain) bool { return len(c.Config.Syncing) > 0 })
+	require.NotEmpty(t, moving)
+	require.Empty(t, s.st.BelowFactor(s.confirm()))
+
+	down, unconfirmed := s.confirm(), s.confirm()
+	down.Down = func(id chain.StoreID) bool { return id == sid(2) }
+	unconfirmed.Installed = func(chain.ChainID, chain.ReplicaID) chain.Epoch { return chain.Epoch{} }
+	require.Subset(t, s.st.BelowFactor(down), moving)
+	require.Subset(t, s.st.BelowFactor(unconfirmed), moving)
+}
+
 func TestAMovedReplicaIsDeletedAtOnce(t *testing.T) {
 	s := balanced(t, 4)
 	for i := 1; i <= 4; i++ {

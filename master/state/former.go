@@ -75,8 +75,11 @@ func (st *State) changeFormer(c *FormerMember, change func(*Former) error) error
 
 // complete reports whether, according to the log, the chain has as many intact members as its
 // factor, and no joiner.
-func (st *State) complete(c *Chain) bool {
-	return len(c.Config.Serving) >= int(max(c.Config.Factor, st.Factor)) && len(c.Config.Syncing) == 0 && st.hasSoundMembers(c)
+func (st *State) complete(c *Chain) bool { return st.hasAllMembers(c) && len(c.Config.Syncing) == 0 }
+
+// hasAllMembers is like complete, but allows a joiner.
+func (st *State) hasAllMembers(c *Chain) bool {
+	return len(c.Config.Serving) >= int(max(c.Config.Factor, st.Factor)) && st.hasSoundMembers(c)
 }
 
 // hasSoundMembers reports whether, according to the log, all members are settled and sound and on live stores.
