@@ -44,7 +44,7 @@ type estimate struct {
 
 // course describes a finished change.
 type course struct {
-	// redundant is when the status last showed chains below the factor, and ended when replicas last moved.
+	// redundant is when a copy was last missing, and ended when replicas last moved.
 	redundant, ended time.Time
 	estimates        []estimate
 }
@@ -62,7 +62,7 @@ func (c *change) follow(ctx context.Context, reached goal) (course, error) {
 		}
 		now := time.Now()
 		out.estimates = append(out.estimates, estimate{now, time.Duration(st.CopySeconds) * time.Second})
-		if st.Below > 0 {
+		if st.ChunksBelow > 0 || lacksMember(m) {
 			out.redundant = now
 		}
 		if st.Below > 0 || st.Above > 0 || hasJoiner(m) || !reached(&st) {
@@ -77,6 +77,15 @@ func (c *change) follow(ctx context.Context, reached goal) (course, error) {
 func hasJoiner(m *chain.Map) bool {
 	for _, cfg := range m.Chains {
 		if len(cfg.Syncing) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+func lacksMember(m *chain.Map) bool {
+	for _, cfg := range m.Chains {
+		if len(cfg.Settled) < int(cfg.Factor) {
 			return true
 		}
 	}

@@ -83,7 +83,7 @@ func (c *change) prepare(ctx context.Context) error {
 type goal func(*admin.Status) bool
 
 // baselinePeriod is how long the users' latency is measured before a change.
-const baselinePeriod = 15 * time.Second
+const baselinePeriod = 30 * time.Second
 
 // steadyBody is the size of the largest bodies of the users during a change.
 const steadyBody = 512 << 10
