@@ -95,7 +95,7 @@ func TestAnAddedSmallStoreGetsWhatFits(t *testing.T) {
 	for _, x := range []struct {
 		capacity int64
 		wantMiB  int64
-	}{{100 * mib, 0}, {700 * mib, 420}, {1100 * mib, 840}, {4 << 30, 1260}} {
+	}{{100 * mib, 0}, {700 * mib, 420}, {1100 * mib, 840}, {4 << 30, 1110}} { // the last is within toleratedGap of an even share
 		s := smallDisk(t, x.capacity)
 		require.Equal(t, s.run(), s.on(4), "no joiner leaves again")
 		require.InDelta(t, x.wantMiB, s.bytesOn(4)/mib, float64(x.wantMiB/20), "%d MiB", x.capacity/mib)

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"math"
 	"slices"
 
 	"catena/chain"
@@ -30,8 +31,6 @@ const (
 	// minIndexBase is large, because even a small tablet receives all the requests for its buckets.
 	minIndexBase = 256 << 20
 	minDataBase  = 1 << 20
-	// minGap is the least difference in bytes that causes a move. Random writes cause smaller ones.
-	minGap = 32 << 20
 )
 
 func newUsage(st *State, obs *Observed) usage {
@@ -111,12 +110,19 @@ func (u *usage) level(c *Chain, id chain.StoreID, n float64) int {
 	return int(u.fraction(c, id, n*u.weight(c)) * (1 << 32))
 }
 
-// balances reports whether a move evens out the usage of two stores. They must differ by a tenth of the source's bytes, and by
+// balances reports whether a move evens out the usage of two stores. They must differ by more than toleratedGap, and by
 // one and a half times the chain's weight. This margin keeps growth and measurement errors from moving the replica back.
 func (u *usage) balances(c *Chain, from, to chain.StoreID) bool {
-	bytes := u.kindOf(c).bytes[from]
-	margin, tolerance := 0.75*u.weight(c), float64(max(bytes/10, min(bytes/2, minGap)))
+	margin, tolerance := 0.75*u.weight(c), toleratedGap(float64(u.kindOf(c).bytes[from]))
 	return u.fraction(c, from, -margin) >= u.fraction(c, to, margin) && u.fraction(c, from, -tolerance) > u.fraction(c, to, 0)
+}
+
+// toleratedGap returns by how many bytes another store may be emptier than one with the given bytes: by a tenth, or by what chance
+// explains. Chunks go to random chains, so a store with n of them deviates by about √n. An empty store is never within the gap.
+func toleratedGap(bytes float64) float64 {
+	const deviations = 4
+	byChance := deviations * math.Sqrt(max(bytes, 0)*chain.MaxChunk)
+	return max(bytes/10, min(bytes/2, byChance))
 }
 
 // bytes returns the size of the replicas that a store keeps.

@@ -2,6 +2,7 @@ package state
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"testing"
 
@@ -85,6 +86,21 @@ func TestSmallDifferencesCauseNoMoves(t *testing.T) {
 	}
 	s.sizes[45] = 0 // it would fit into any gap
 	require.Less(t, s.run(), 2)
+}
+
+// Regression: a new cluster of equal disks moved dozens of replicas during its first gigabytes.
+func TestRandomWritesCauseNoMoves(t *testing.T) {
+	s := growing(t, disksOn("h", 8)...)
+	s.run()
+	clear(s.sizes)
+	chains := s.st.chainsWhere(func(c *Chain) bool { return c.Config.Kind == chain.KindData })
+	rng := rand.New(rand.NewPCG(1, 2))
+	for range 4 {
+		for range gib / chain.MaxChunk {
+			s.sizes[chains[rng.IntN(len(chains))].Config.Chain] += chain.MaxChunk
+		}
+		require.Zero(t, s.run())
+	}
 }
 
 func TestStoresOnOneDiskShareItsCapacity(t *testing.T) {
