@@ -83,6 +83,8 @@ type observer struct {
 	evictions  []state.Eviction
 	// inUse is state.Observed.InUse.
 	inUse map[chain.StoreID]bool
+	// epochs has the newest epoch of each index chain that is moving.
+	epochs map[chain.ChainID]seenEpoch
 	// ledSince is when the current leader started; zero if there is none.
 	ledSince chain.Instant
 	// firstAlive is when the first store of this process was alive; zero before that.
@@ -337,6 +339,7 @@ func (o *observer) observed(st *state.State) state.Observed {
 	o.addDisputes(&obs)
 	obs.Offers, obs.InUse, obs.Estimates = slices.Clone(o.offers), maps.Clone(o.inUse), o.estimates()
 	obs.Sizes, obs.LackChunks = o.chainSizes(st)
+	obs.OldLeases = o.oldLeases(st, obs.Now)
 	for id, h := range obs.Stores {
 		h.Leaving = o.leaving(st, id)
 		obs.Stores[id] = h

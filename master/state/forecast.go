@@ -91,7 +91,8 @@ func newRehearsal(st *State, obs Observed) *rehearsal {
 	r.faults = slices.DeleteFunc(slices.Clone(obs.Reports), func(k chain.Report) bool {
 		return k.Kind != chain.ReportDiverged && k.Kind != chain.ReportDamaged
 	})
-	r.obs.Complaints, r.obs.Sizes, r.obs.Stores = nil, map[chain.ChainID]int64{}, maps.Clone(obs.Stores)
+	r.obs.Complaints, r.obs.OldLeases = nil, nil
+	r.obs.Sizes, r.obs.Stores = map[chain.ChainID]int64{}, maps.Clone(obs.Stores)
 	for id, h := range r.obs.Stores {
 		h.Flaps, h.Measuring = 0, false
 		r.obs.Stores[id] = h

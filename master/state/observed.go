@@ -30,6 +30,8 @@ type Observed struct {
 	LackChunks map[chain.ChainID]bool
 	// Estimates is like Sizes, but has every chain that was ever measured.
 	Estimates map[chain.ChainID]int64
+	// OldLeases has the index chains in which a lease of an earlier epoch may not have expired.
+	OldLeases map[chain.ChainID]bool
 	Limits    Limits
 }
 

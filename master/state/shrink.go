@@ -23,7 +23,7 @@ func (p *planner) shrink(c *Chain) *ChangeChain {
 		return nil // the surplus member could be the last one that works
 	}
 	out := p.surplus(c)
-	if !p.mayLeave(c, out.Store) {
+	if !p.mayLeave(c, out.Store) || p.awaitsOldLease(c, out) {
 		return nil
 	}
 	why := "its move is complete"
@@ -32,6 +32,13 @@ func (p *planner) shrink(c *Chain) *ChangeChain {
 		p.usage.add(c, out.Store, -1)
 	}
 	return &ChangeChain{Kind: ChangeRemove, Replicas: []chain.ReplicaID{out}, Choice: true, Reason: why}
+}
+
+// awaitsOldLease reports whether a move's leaver was the tail so recently that its lease may not have expired. Without the leaver, the
+// chain would stop until it has (chain/DESIGN.md, rule 10). With it, the chain goes on.
+func (p *planner) awaitsOldLease(c *Chain, r chain.ReplicaID) bool {
+	wasTail := c.Config.Succ(r) == c.Config.Tail()
+	return p.obs.OldLeases[c.Config.Chain] && r.Store == c.Leaver.Store && wasTail
 }
 
 // surplus returns the member that a chain needs least. It prefers, in this order: one on a drained store; the one whose removal
