@@ -202,9 +202,11 @@ func (s *Store) readBlocks(k Key, c *sealedChunk, b []byte, from uint32) error {
 	if g == nil {
 		return damaged("segment is missing", nil)
 	}
-	if _, err := g.ReadAt(b, c.extent.Off+int64(from)); err != nil && err != io.EOF {
+	n, err := g.ReadAt(b, c.extent.Off+int64(from))
+	if err != nil && err != io.EOF {
 		return damaged("read failed", err)
 	}
+	clear(b[n:]) // a reused buffer may still have the bytes that a truncated file lacks
 	if c.badBlock(b, from) >= 0 {
 		return damaged("bad checksum", nil)
 	}

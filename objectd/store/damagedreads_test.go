@@ -109,6 +109,17 @@ func TestARestartDoesNotCountDamagedChunksAgain(t *testing.T) {
 	}
 }
 
+// Regression: a reused buffer still had the chunk's bytes, so their checksum matched.
+func TestATruncatedChunkIsFoundWithAReusedBuffer(t *testing.T) {
+	mem := vfs.NewMem()
+	s, _ := storeWithChunk(t, mem)
+	defer s.Close()
+	buffer := make([]byte, 1000)
+	require.NoError(t, s.ReadChunk(dt, chunkID(1), buffer, 0))
+	require.NoError(t, truncateToHeader(mem, segmentPath(s, segment.Chunk)))
+	require.ErrorIs(t, s.ReadChunk(dt, chunkID(1), buffer, 0), ErrDamaged)
+}
+
 // Regression: each round of maintenance sorted and encoded all damaged chunks.
 func TestAnUnchangedListOfDamagedChunksIsNotEncoded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
