@@ -234,6 +234,11 @@ func TestRemovalOfGivenUpWritesNeedsConfirmation(t *testing.T) {
 	}
 	succeed("store remove /d2")
 	succeed("node remove h1")
+
+	c.st.Stores[1].GivenUp, c.st.Leader, c.requests = 0, "", nil
+	_, _, errOut := command(t, env, "store", "remove", "d1bb")
+	require.Contains(t, errOut, "no leader", "a status without a leader lacks the count")
+	require.Empty(t, c.requests)
 }
 
 func TestWaitSurvivesTheRemovalOfItsNode(t *testing.T) {

@@ -109,7 +109,7 @@ func (st *State) checkIntent(c *SetIntent) error {
 // checkRemaining returns an error if too few stores and nodes would remain for the chains or for the masters.
 // before is the state without the change.
 func (st *State) checkRemaining(before *State) error {
-	if n := st.countStaying(); n < int(st.Factor) && st.takesAway(before) {
+	if n := st.countStaying(); n < int(st.Factor) && st.hasNewLeaver(before) {
 		return fmt.Errorf("%d working stores would remain, but each object needs %d; add a store first, or lower the factor", n, st.Factor)
 	}
 	if st.Seats() == 0 {
@@ -126,8 +126,8 @@ func (st *State) countStaying() (n int) {
 	return n
 }
 
-// takesAway reports whether Stays holds for some store in before but not in st.
-func (st *State) takesAway(before *State) bool {
+// hasNewLeaver reports whether a store that stayed in before no longer stays.
+func (st *State) hasNewLeaver(before *State) bool {
 	return slices.ContainsFunc(st.Stores, func(s *Store) bool { return !s.Stays() && before.Store(s.ID).Stays() })
 }
 
@@ -199,7 +199,7 @@ func (st *State) isEmpty(n *chain.Node) bool {
 }
 
 // Removals returns the commands that remove the stores and nodes that are no longer needed. A store is kept until each chain that
-// it has left is fully replicated, because it may have the only copy of a chunk. hasVoter reports whether the masters still
+// it has left has all its copies, because it may have the only copy of a chunk. hasVoter reports whether the masters still
 // depend on the voter in a store's directory.
 func Removals(st *State, by Confirm, hasVoter func(chain.StoreID) bool) []Command {
 	if st.Paused {
@@ -209,7 +209,7 @@ func Removals(st *State, by Confirm, hasVoter func(chain.StoreID) bool) []Comman
 	for _, s := range st.Stores {
 		mayNeed := func(c *Chain) bool {
 			_, was := c.former(s.ID)
-			return c.needs(s.ID) || was && !st.FullyReplicated(c, by)
+			return c.needs(s.ID) || was && !st.hasAllCopies(c, by)
 		}
 		if s.Intent == chain.IntentRemove && !s.Removed && !hasVoter(s.ID) && !slices.ContainsFunc(st.Chains, mayNeed) {
 			p.emit(Command{RemoveStore: &s.ID})

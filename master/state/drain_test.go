@@ -74,6 +74,21 @@ func TestAMoveIsNotBelowTheFactor(t *testing.T) {
 	require.Subset(t, s.st.BelowFactor(unconfirmed), moving)
 }
 
+func TestThePreviousTailStaysUntilItsLeaseHasExpired(t *testing.T) {
+	s := balanced(t, 5)
+	tablet := s.st.Tablets[0].Chain
+	tail := s.cfg(tablet).Tail()
+	require.NoError(t, s.propose(Proposal{Intent: &SetIntent{Stores: []chain.StoreID{tail.Store}, Intent: chain.IntentDrain}}))
+	for len(s.cfg(tablet).Settled) < 4 {
+		require.NotZero(t, s.round(s.reports(), 1000))
+	}
+	changesTablet := func(c Command) bool { return c.Change != nil && c.Change.Chain == tablet }
+	obs := s.observed(nil)
+	require.True(t, slices.ContainsFunc(Next(s.st, obs), changesTablet))
+	obs.OldLeases = map[chain.ChainID]bool{tablet: true}
+	require.False(t, slices.ContainsFunc(Next(s.st, obs), changesTablet))
+}
+
 func TestAMovedReplicaIsDeletedAtOnce(t *testing.T) {
 	s := balanced(t, 4)
 	for i := 1; i <= 4; i++ {

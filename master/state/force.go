@@ -36,6 +36,18 @@ func (st *State) GivenUpOn(id chain.StoreID) (chains int) {
 	return chains
 }
 
+// suspendRemovals turns the pending removals of a forced chain's former members into drains. Their stores may have the only copies
+// of the writes that were given up, and nobody has agreed to delete these.
+func (st *State) suspendRemovals(forced *Chain) {
+	for i, s := range st.Stores {
+		if f, was := forced.former(s.ID); was && !f.Discarded && s.Intent == chain.IntentRemove {
+			kept := *s
+			kept.Intent = chain.IntentDrain
+			st.Stores[i] = &kept
+		}
+	}
+}
+
 func (st *State) wasForced(c *Chain) bool {
 	return slices.ContainsFunc(st.Forced, func(f Forced) bool { return f.Chain == c.Config.Chain })
 }

@@ -173,6 +173,16 @@ func TestForceAcceptsAnUnfilledReplicaIfNoOtherHasRows(t *testing.T) {
 	require.NoError(t, CheckForce(s.st, s.observed(lost), 1, joiner, false))
 }
 
+// Regression: a removal that was ordered before a forced start deleted the writes that this start gave up.
+func TestAForcedStartSuspendsPendingRemovals(t *testing.T) {
+	s, older, newer := failed(t)
+	s.st.Store(newer.Store).Intent = chain.IntentRemove
+	s.repairDisk(older)
+	s.apply(Command{Op: chain.OpID{8}, Change: &ChangeChain{Chain: 1, Expect: s.cfg(1).Epoch, Kind: ChangeForce, Replicas: []chain.ReplicaID{older}, Reason: "lost"}})
+	require.Positive(t, s.st.GivenUpOn(newer.Store))
+	require.Equal(t, chain.IntentDrain, s.st.Store(newer.Store).Intent)
+}
+
 // Disks that were away during a forced start had the only copies of some writes. When they were back, they were nearly full,
 // so these copies were removed at once.
 func TestReplicasWithGivenUpWritesAreNotDiscardedEarly(t *testing.T) {

@@ -200,16 +200,17 @@ func (c *Chain) Down(by Confirm) bool {
 // BelowFactor returns the chains that are not fully replicated, except those in which only a move is unfinished.
 func (st *State) BelowFactor(by Confirm) (below []*Chain) {
 	for _, c := range st.Chains {
-		if !st.FullyReplicated(c, by) && !st.isOnlyMoving(c, by) {
+		if !st.hasAllCopies(c, by) {
 			below = append(below, c)
 		}
 	}
 	return below
 }
 
-// isOnlyMoving reports whether a chain would be fully replicated without the joiner of its move.
-func (st *State) isOnlyMoving(c *Chain, by Confirm) bool {
-	return !c.Leaver.Store.IsZero() && st.hasAllMembers(c) && by.confirms(c)
+// hasAllCopies is like FullyReplicated, but ignores the joiner of a move.
+func (st *State) hasAllCopies(c *Chain, by Confirm) bool {
+	isMoving := !c.Leaver.Store.IsZero()
+	return (isMoving || len(c.Config.Syncing) == 0) && st.hasAllMembers(c) && by.confirms(c)
 }
 
 // Refusing returns the chains that refuse new objects because the store of a

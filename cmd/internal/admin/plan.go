@@ -132,6 +132,9 @@ func (a *API) checkRemoval(ctx context.Context, in *PlanRequest) error {
 	if err != nil {
 		return err
 	}
+	if st.Leader == "" { // only the leader knows what was given up
+		return &Refusal{"the masters have no leader; try again when `catena status` shows one"}
+	}
 	for _, s := range st.Stores {
 		isNamed := slices.ContainsFunc(in.Stores, func(id string) bool { return strings.EqualFold(id, s.ID) })
 		if s.GivenUp > 0 && (isNamed || in.Node != "" && strings.EqualFold(in.Node, s.Node)) {
