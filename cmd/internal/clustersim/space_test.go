@@ -52,7 +52,9 @@ func TestDiskWithoutSpaceForItsLog(t *testing.T) {
 				require.NoError(t, l.Verify(ctx, p))
 				require.Zero(t, d.Hits(), "no call has failed")
 				for back := time.Now(); p.Masters.Status().BelowFactor > 0; time.Sleep(time.Second) {
-					require.Less(t, time.Since(back), 5*time.Minute, "it rejoins its chains")
+					if time.Since(back) > 5*time.Minute {
+						t.Fatalf("it does not rejoin its chains: %+v", p.Masters.Status())
+					}
 				}
 				// If the disk's voter failed for lack of space, it returns after a restart.
 				require.NoError(t, c.Stop())
