@@ -31,8 +31,8 @@ type dataDir struct {
 // dataDirs holds the data directories by store, including closed ones. The zero value is ready for use.
 type dataDirs struct {
 	byStore sync.Map
-	// wiped has the removed stores that this process has tried to delete.
-	wiped sync.Map
+	// deletions maps each removed store that this process has tried to delete to the last error text, or "" after a success.
+	deletions sync.Map
 }
 
 // open records the device of a directory, and creates its file system.
@@ -47,11 +47,21 @@ func (d *dataDirs) get(id chain.StoreID) dataDir {
 	return dir
 }
 
-// hasFiles reports whether this process has opened a store, and has not tried to delete it since.
-func (d *dataDirs) hasFiles(id chain.StoreID) bool {
+// awaitsDeletion reports whether this process has opened a store, and has not tried to delete it since.
+func (d *dataDirs) awaitsDeletion(id chain.StoreID) bool {
 	_, isOpened := d.byStore.Load(id)
-	_, isWiped := d.wiped.Load(id)
-	return isOpened && !isWiped
+	_, isTried := d.deletions.Load(id)
+	return isOpened && !isTried
+}
+
+// recordDeletion records the result of an attempt to delete a removed store.
+func (d *dataDirs) recordDeletion(id chain.StoreID, err error) { d.deletions.Store(id, firstLine(err)) }
+
+// deleteError returns why the last attempt to delete a store failed, or "".
+func (d *dataDirs) deleteError(id chain.StoreID) string {
+	v, _ := d.deletions.Load(id)
+	text, _ := v.(string)
+	return text
 }
 
 // storeDirs returns the directories of a plan that have a store.

@@ -157,7 +157,7 @@ func (w *storeWatch) delete(dir string) (done bool) {
 		srv.followDirs()
 		found, err = srv.Identity.Wipe(w.id)
 	}
-	srv.dirs.wiped.Store(w.id, true) // also after an error: nobody should wait for a broken disk
+	srv.dirs.recordDeletion(w.id, err)
 	w.report("cannot delete the files of a removed store; will retry", dir, err)
 	switch {
 	case err != nil:

@@ -147,14 +147,17 @@ func (s subject) goal(before admin.Status, remove bool) goal {
 }
 
 func (s subject) storesOutcome(before, st admin.Status, remove bool) (out outcome, err error) {
+	var undeleted []error
 	for _, old := range s.stores {
 		i := slices.IndexFunc(st.Stores, func(o admin.Store) bool { return o.ID == old.ID })
 		name := "store " + storeName(before, old) // the node forgets the directory of a removed store
 		switch {
 		case i < 0:
 			out.pending = name + " is unknown to the masters"
-		case st.Stores[i].Deleting:
-			out.pending = deletingText(old)
+		case deletionPending(st, st.Stores[i]) != "":
+			out.pending = deletionPending(st, st.Stores[i])
+		case deletionProblem(st.Stores[i]) != "":
+			undeleted = append(undeleted, fmt.Errorf("%s %s", name, deletionProblem(st.Stores[i])))
 		case st.Stores[i].Removed:
 			out.result += fmt.Sprintf("%s is removed: %s\n", name, unplugAdvice(st, old))
 		case st.Stores[i].Intent == "":
@@ -165,11 +168,34 @@ func (s subject) storesOutcome(before, st admin.Status, remove bool) (out outcom
 			out.pending = fmt.Sprintf("store %.8s %s", old.ID, cmp.Or(storeNeededFor(st, st.Stores[i]), "is about to be removed"))
 		}
 	}
-	return out, nil
+	if out.pending != "" {
+		return out, nil
+	}
+	return out, errors.Join(undeleted...)
 }
 
-func deletingText(s admin.Store) string {
-	return fmt.Sprintf("store %.8s is removed, but its node is still deleting its files", s.ID)
+// deletionPending returns why to keep waiting for the deletion of a removed store, or "". A live node that has missed
+// one status poll may answer the next.
+func deletionPending(st admin.Status, s admin.Store) string {
+	switch {
+	case s.Deleting:
+		return fmt.Sprintf("store %.8s is removed, but its node is still deleting its files", s.ID)
+	case s.DeleteUnconfirmed && slices.ContainsFunc(st.Nodes, func(n admin.Node) bool { return n.ID == s.Node && n.Alive }):
+		return fmt.Sprintf("store %.8s is removed, but its node has not confirmed that its files are deleted", s.ID)
+	}
+	return ""
+}
+
+// deletionProblem returns why the files of a removed store may still exist, as the end of a sentence, or "".
+func deletionProblem(s admin.Store) string {
+	const advice = "; the cluster no longer needs them, but erase the disk before you give it away"
+	switch {
+	case s.DeleteError != "":
+		return "is removed, but its files were not deleted: " + s.DeleteError + advice
+	case s.DeleteUnconfirmed:
+		return "is removed, but its files may not be deleted, because its node does not respond" + advice
+	}
+	return ""
 }
 
 func nodeOutcome(old admin.Node, st admin.Status, remove bool) (out outcome, err error) {

@@ -31,12 +31,21 @@ func storesOf(st *master.Status, views *clusterView, m *chain.Map, voters []chai
 		s := &st.Stores[i]
 		v, _ := views.store(s.ID)
 		a.stores[i] = storeFor(st, s, v)
+		a.stores[i].DeleteUnconfirmed = s.Removed && v.Path == "" && ownerMissedPoll(st, views, s)
 		if sp := a.stores[i].Space; sp != nil {
 			sp.Releasing = min(releasing[s.ID], sp.ChunkBytes) // copies share their chunks
 		}
 	}
 	a.advise(planReplacements(a.stores, st, voters))
 	return a.stores
+}
+
+// ownerMissedPoll reports whether the node of a removed store has not sent its view. If the store has no recorded node, any node
+// may be its owner.
+func ownerMissedPoll(st *master.Status, views *clusterView, s *master.StoreStatus) bool {
+	return len(st.Nodes) > 1 && slices.ContainsFunc(st.Nodes, func(n master.NodeStatus) bool {
+		return (n.ID == s.Node || s.Node.IsZero()) && views.nodes[n.ID] == nil
+	})
 }
 
 // clusterVoters returns the stores with a voter in a cluster of several nodes, where no node records them.
@@ -54,7 +63,7 @@ func storeFor(st *master.Status, s *master.StoreStatus, v storeView) admin.Store
 	a := admin.Store{
 		ID: s.ID.String(), Node: optionalID(s.Node), Path: v.Path, State: storeState(s), Alive: s.Alive, Full: s.Full, Replicas: s.Replicas, OnlyCopy: s.OnlyCopy,
 		Reason: cmp.Or(s.Seen, s.Reason), Replaces: optionalID(s.Replaces), Space: v.Space, Leftover: st.Leftovers[s.ID].Replicas,
-		Deleting: s.Removed && v.HasFiles, GivenUp: s.GivenUp,
+		Deleting: s.Removed && v.AwaitsDeletion, DeleteError: v.DeleteError, GivenUp: s.GivenUp,
 	}
 	if n := findNode(st, s.Node); n != nil {
 		a.Host = n.Host

@@ -55,8 +55,9 @@ type storeView struct {
 	NeedsJoin bool
 	// Unwatched is set if the node does not look for an empty directory in its place.
 	Unwatched bool
-	// HasFiles is set until the node has tried to delete the store after its removal.
-	HasFiles bool
+	// AwaitsDeletion is set until the node has tried to delete the store after its removal. DeleteError is why the last attempt failed.
+	AwaitsDeletion bool
+	DeleteError    string
 	// Space is nil if the disk does not respond. Free is like Space.Free, but negative if the reserve is short.
 	Space       *admin.Space
 	Free        int64
@@ -150,7 +151,8 @@ func (srv *server) storeViewOf(rec *identity.Record, s identity.Store, m diskSpa
 	v := storeView{
 		Path: s.Path, Used: slices.ContainsFunc(plan.Use, func(u identity.Use) bool { return u.Store == s.ID }),
 		Hidden: rec.IsHidden(s.ID), Refilled: srv.Node.Refilled(s.ID), NeedsJoin: rec.Shared && !srv.Identity.StartsWithout(s.ID),
-		Failure: failureOf(srv.Node.Failure(s.ID)), Unwatched: !srv.Identity.LooksAt(s.ID), HasFiles: srv.dirs.hasFiles(s.ID),
+		Failure: failureOf(srv.Node.Failure(s.ID)), Unwatched: !srv.Identity.LooksAt(s.ID),
+		AwaitsDeletion: srv.dirs.awaitsDeletion(s.ID), DeleteError: srv.dirs.deleteError(s.ID),
 	}
 	if lost, ok := plan.FindLost(s.ID); ok {
 		v.Lost, v.Path = lost, lost.Store.Path // another store may be at the recorded path now

@@ -280,8 +280,10 @@ func othersHaveIntent(st admin.Status) bool {
 func planFinished(st admin.Status) (out outcome, err error) {
 	for _, s := range st.Stores {
 		switch {
-		case s.Deleting:
-			out.pending = deletingText(s)
+		case deletionPending(st, s) != "":
+			out.pending = deletionPending(st, s)
+		case deletionProblem(s) != "": // not an error, because an old removal must not fail every later wait
+			out.result += fmt.Sprintf("store %s %s\n", storeName(st, s), deletionProblem(s))
 		case s.Intent == "" || s.State == "replaced":
 		case s.Intent == admin.ActionDrain && s.Drained:
 			out.result += fmt.Sprintf("store %s is drained: %s\n", storeName(st, s), unplugAdvice(st, s))

@@ -169,8 +169,8 @@ func TestWaitLastsUntilARemovedStoreIsDeleted(t *testing.T) {
 	known, views := threeHosts()
 	old := &known.Stores[2]
 	old.State, old.Removed = chain.StoreReplaced, true
-	for hasFiles, want := range map[bool]string{true: "store 03000000 is removed, but its node is still deleting its files", false: ""} {
-		views.nodes[old.Node].Stores[old.ID] = storeView{HasFiles: hasFiles}
+	for awaits, want := range map[bool]string{true: "store 03000000 is removed, but its node is still deleting its files", false: ""} {
+		views.nodes[old.Node].Stores[old.ID] = storeView{AwaitsDeletion: awaits}
 		st := admin.Status{Stores: storesOf(known, views, nil, nil)}
 		st.Stores[2].Removed = true
 		for _, g := range []goal{planFinished, subject{stores: st.Stores[2:]}.goal(st, true)} {
@@ -179,4 +179,40 @@ func TestWaitLastsUntilARemovedStoreIsDeleted(t *testing.T) {
 			require.Equal(t, want, out.pending)
 		}
 	}
+}
+
+// Regression: a failed deletion, or a node that did not respond, looked like a finished deletion.
+func TestWaitReportsFilesThatWereNotDeleted(t *testing.T) {
+	known, views := threeHosts()
+	old := &known.Stores[2]
+	old.State, old.Removed = chain.StoreReplaced, true
+	removed := func() admin.Store {
+		s := storesOf(known, views, nil, nil)[2]
+		s.Removed = true
+		return s
+	}
+	var dirs dataDirs
+	dirs.recordDeletion(old.ID, errors.New("read-only file system"))
+	views.nodes[old.Node].Stores[old.ID] = storeView{DeleteError: dirs.deleteError(old.ID)}
+	failed := removed()
+	delete(views.nodes, old.Node)
+	silent := removed()
+
+	for want, s := range map[string]admin.Store{"files were not deleted: read-only file system": failed, "files may not be deleted": silent} {
+		st := twoHosts()
+		st.Stores = append(st.Stores, s)
+		_, err := subject{stores: []admin.Store{s}}.goal(st, true)(st)
+		require.ErrorContains(t, err, want)
+		out, err := planFinished(st)
+		require.NoError(t, err)
+		require.Contains(t, out.result, want)
+	}
+
+	st := admin.Status{Stores: []admin.Store{silent}, Nodes: []admin.Node{{ID: silent.Node, Alive: true}}}
+	out, err := subject{stores: st.Stores}.goal(st, true)(st)
+	require.NoError(t, err)
+	require.Contains(t, out.pending, "has not confirmed", "a live node may answer the next poll")
+
+	dirs.recordDeletion(old.ID, nil)
+	require.Empty(t, dirs.deleteError(old.ID), "a retry has succeeded")
 }

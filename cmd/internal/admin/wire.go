@@ -147,6 +147,10 @@ type Store struct {
 	Removed bool   `json:"removed,omitempty"`
 	// Deleting is set while the node of a removed store has yet to delete its files.
 	Deleting bool `json:"deleting,omitempty"`
+	// DeleteError is why the node has failed to delete the files of a removed store.
+	DeleteError string `json:"delete_error,omitempty"`
+	// DeleteUnconfirmed is set if the node of a removed store does not respond, so the files may still exist.
+	DeleteUnconfirmed bool `json:"delete_unconfirmed,omitempty"`
 	// Capacity is the size that the masters assume for it, and ReplicaBytes the size of its replicas.
 	Capacity     int64 `json:"capacity_bytes,omitempty"`
 	ReplicaBytes int64 `json:"replica_bytes,omitempty"`
