@@ -223,7 +223,7 @@ func unplugAdvice(st admin.Status, s admin.Store) string {
 	var others []string
 	for _, o := range st.Stores {
 		isNeeded := o.ID != s.ID && o.State != "replaced" && !o.Drained
-		if isNeeded && o.Host == s.Host && o.Space != nil && s.Space != nil && o.Space.Device != "" && wholeDisk(o.Space) == wholeDisk(s.Space) {
+		if isNeeded && o.Machine() == s.Machine() && o.Space != nil && s.Space != nil && o.Space.Device != "" && wholeDisk(o.Space) == wholeDisk(s.Space) {
 			others = append(others, o.Path)
 		}
 	}

@@ -271,3 +271,16 @@ func TestUpgradeWithoutANode(t *testing.T) {
 	require.Contains(t, succeed("upgrade --without h2"), "catena node remove 22220000\n")
 	require.Equal(t, []chain.NodeID{{0x22, 0x22}}, c.without)
 }
+
+// Regression: the advice was to unplug a disk that another host on the same machine used.
+func TestDiskSharedByTwoHostsMustStay(t *testing.T) {
+	st := twoHosts()
+	st.Stores = st.Stores[:2]
+	require.NotEqual(t, st.Stores[0].Host, st.Stores[1].Host)
+	for i := range st.Stores {
+		st.Stores[i].Space = &admin.Space{Machine: "m", Device: "8:1", Disk: "8:0"}
+	}
+	require.Contains(t, unplugAdvice(st, st.Stores[1]), "keep its disk")
+	st.Stores[0].Space.Machine = "other"
+	require.Contains(t, unplugAdvice(st, st.Stores[1]), "safe to unplug")
+}

@@ -121,7 +121,7 @@ func printSharedDevices(b *strings.Builder, st admin.Status) {
 		if s.Space == nil || s.Space.Device == "" {
 			continue
 		}
-		disk := cmp.Or(s.Space.Machine, s.Host) + " " + wholeDisk(s.Space)
+		disk := s.Machine() + " " + wholeDisk(s.Space)
 		if on[disk] == nil {
 			order = append(order, disk)
 		}

@@ -266,6 +266,14 @@ type Expiry struct {
 	ShortDaySeconds float64 `json:"short_day_seconds,omitempty"`
 }
 
+// Machine returns the name of the machine on which the store's device numbers are valid. Several hosts may share a machine.
+func (s Store) Machine() string {
+	if s.Space == nil {
+		return s.Host
+	}
+	return cmp.Or(s.Space.Machine, s.Host)
+}
+
 // TotalSpace is the space of all stores whose space is known. Each replica of an object takes its
 // full size.
 type TotalSpace struct {
@@ -289,7 +297,7 @@ func Total(stores []Store) (out TotalSpace) {
 		if !s.Serves() {
 			continue
 		}
-		device := cmp.Or(s.Space.Machine, s.Host) + " " + s.Space.Device
+		device := s.Machine() + " " + s.Space.Device
 		if s.Space.Device == "" {
 			device = s.ID
 		}
