@@ -51,14 +51,14 @@ type StoreForecast struct {
 	ReplicasAfter int   `json:"replicas_after"`
 }
 
-// maxRehearsalRounds bounds the work of a forecast. Each set of concurrent copies takes about four rounds.
-const maxRehearsalRounds = 2000
+// maxSimulationRounds bounds the work of a forecast. Each set of concurrent copies takes about four rounds.
+const maxSimulationRounds = 2000
 
 // Predict runs the planner on a copy of the state until it has nothing left to do.
 func Predict(st *State, obs Observed) Forecast {
-	r := newRehearsal(st, obs)
+	r := newSimulation(st, obs)
 	finished := false
-	for i := 0; i < maxRehearsalRounds && !finished; i++ {
+	for i := 0; i < maxSimulationRounds && !finished; i++ {
 		finished = !r.step()
 	}
 	f := r.out
@@ -76,8 +76,8 @@ func Predict(st *State, obs Observed) Forecast {
 	return f
 }
 
-// rehearsal is a simulated cluster in which every copy succeeds immediately.
-type rehearsal struct {
+// simulation is a model of the cluster in which every copy succeeds immediately.
+type simulation struct {
 	st  *State
 	obs Observed
 	// faults are the real reports about diverged and damaged replicas.
@@ -85,8 +85,8 @@ type rehearsal struct {
 	out    Forecast
 }
 
-func newRehearsal(st *State, obs Observed) *rehearsal {
-	r := &rehearsal{st: st.Clone(), obs: obs}
+func newSimulation(st *State, obs Observed) *simulation {
+	r := &simulation{st: st.Clone(), obs: obs}
 	r.st.Paused = false
 	r.faults = slices.DeleteFunc(slices.Clone(obs.Reports), func(k chain.Report) bool {
 		return k.Kind != chain.ReportDiverged && k.Kind != chain.ReportDamaged
@@ -99,37 +99,40 @@ func newRehearsal(st *State, obs Observed) *rehearsal {
 	}
 	for _, c := range st.Chains {
 		if len(c.Config.Syncing) > 0 {
-			r.record(c, "", true)
+			r.record(c, "")
 		}
+	}
+	for i := range r.out.Moves {
+		r.out.Moves[i].Running = true
 	}
 	return r
 }
 
 // step plans once and applies the commands. It reports whether there were any.
-func (r *rehearsal) step() (changed bool) {
+func (r *simulation) step() (changed bool) {
 	r.report()
 	for _, cmd := range Next(r.st, r.obs) {
 		if r.st.execute(cmd) != nil {
-			continue
+			continue // a rejected command changes nothing, as in the real log; the next round plans again
 		}
 		changed = true
 		switch ch := cmd.Change; {
 		case ch == nil:
 		case ch.Kind == ChangeJoin:
-			r.record(r.st.Chain(ch.Chain), ch.Reason, false)
+			r.record(r.st.Chain(ch.Chain), ch.Reason)
 		case ch.Kind == ChangeDrop:
 			r.out.Moves = slices.DeleteFunc(r.out.Moves, func(m Move) bool { return m.Chain == ch.Chain && m.To == ch.Replicas[0].Store })
 		case ch.Kind == ChangePromote:
-			r.fill(ch.Replicas[0].Store, r.obs.Estimates[ch.Chain])
+			r.addBytes(ch.Replicas[0].Store, r.obs.Estimates[ch.Chain])
 		case ch.Kind == ChangeRemove && ch.Choice:
-			r.fill(ch.Replicas[0].Store, -r.obs.Estimates[ch.Chain])
+			r.addBytes(ch.Replicas[0].Store, -r.obs.Estimates[ch.Chain])
 		}
 	}
 	return changed
 }
 
 // report sets what the stores and replicas would report now.
-func (r *rehearsal) report() {
+func (r *simulation) report() {
 	r.obs.Reports = slices.Clone(r.faults)
 	for _, c := range r.st.Chains {
 		cfg, tail := &c.Config, c.Config.Tail()
@@ -150,9 +153,9 @@ func (r *rehearsal) report() {
 }
 
 // record adds a Move for the chain's joiner to the forecast.
-func (r *rehearsal) record(c *Chain, reason string, running bool) {
+func (r *simulation) record(c *Chain, reason string) {
 	to := c.Config.Syncing[0]
-	m := Move{Chain: c.Config.Chain, Kind: c.Config.Kind, From: c.Leaver.Store, To: to.Store, Reason: reason, Running: running}
+	m := Move{Chain: c.Config.Chain, Kind: c.Config.Kind, From: c.Leaver.Store, To: to.Store, Reason: reason}
 	if slices.Contains(c.Unfilled, to) {
 		m.Bytes = r.obs.Estimates[m.Chain]
 	}
@@ -166,8 +169,8 @@ func (r *rehearsal) record(c *Chain, reason string, running bool) {
 	r.out.Moves = append(r.out.Moves, m)
 }
 
-// fill adds bytes to a store, and takes them from the free space of all stores on its disk.
-func (r *rehearsal) fill(id chain.StoreID, bytes int64) {
+// addBytes adds bytes to a store, and takes them from the free space of all stores on its disk.
+func (r *simulation) addBytes(id chain.StoreID, bytes int64) {
 	for _, s := range r.st.Stores {
 		if h, known := r.obs.Stores[s.ID]; known && s.Domain == r.st.Store(id).Domain {
 			h.Free -= bytes
@@ -178,7 +181,7 @@ func (r *rehearsal) fill(id chain.StoreID, bytes int64) {
 	}
 }
 
-func (r *rehearsal) compareStores(before *State, obs *Observed) (out []StoreForecast) {
+func (r *simulation) compareStores(before *State, obs *Observed) (out []StoreForecast) {
 	bytes, replicas := map[chain.StoreID]int64{}, map[chain.StoreID]int{}
 	for _, c := range before.Chains {
 		for _, m := range c.Config.Serving {
@@ -199,7 +202,7 @@ func (r *rehearsal) compareStores(before *State, obs *Observed) (out []StoreFore
 }
 
 // notes describes what is left to do at the end, and what is worse than before.
-func (r *rehearsal) notes(before *State) (notes []string) {
+func (r *simulation) notes(before *State) (notes []string) {
 	p := newPlanner(r.st, r.obs)
 	isShort := func(c *Chain) bool { return len(c.Config.Serving) < int(r.st.Factor) || p.hasMemberDown(c) }
 	if short := r.st.chainsWhere(isShort); len(short) > 0 {
@@ -220,7 +223,7 @@ func (r *rehearsal) notes(before *State) (notes []string) {
 	drains := slices.ContainsFunc(r.st.Stores, func(s *Store) bool { return s.Intent != "" && !s.Removed }) ||
 		slices.ContainsFunc(r.st.Nodes, func(n chain.Node) bool { return n.Intent != "" })
 	if n := r.st.Seats(); drains && n < 3 {
-		notes = append(notes, fmt.Sprintf("only %d masters will vote, so the loss of one stops all repairs; three need another directory or master", n))
+		notes = append(notes, fmt.Sprintf("only %d masters will vote, so the loss of one stops all repairs; add a directory or a master to get three voters", n))
 	}
 	return notes
 }

@@ -36,7 +36,7 @@ func MakeRoom(st *State, obs Observed, by Confirm) []Command {
 	if st.Feature < FeatureServed {
 		return nil // Unneeded raises it
 	}
-	if !slices.ContainsFunc(st.Chains, (*Chain).keepsVoid) {
+	if !slices.ContainsFunc(st.Chains, (*Chain).hasVoidFormer) {
 		return nil
 	}
 	now := newPlanner(st, obs)
@@ -57,8 +57,8 @@ func MakeRoom(st *State, obs Observed, by Confirm) []Command {
 	return now.cmds
 }
 
-// keepsVoid reports whether a former member has void rows that are not discarded yet.
-func (c *Chain) keepsVoid() bool {
+// hasVoidFormer reports whether a former member has void rows that are not discarded yet.
+func (c *Chain) hasVoidFormer() bool {
 	return slices.ContainsFunc(c.Former, func(f Former) bool { return f.Void && !f.Discarded })
 }
 

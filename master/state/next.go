@@ -44,8 +44,8 @@ func plan(st *State, obs Observed) *planner {
 type planner struct {
 	st  *State
 	obs Observed
-	// counted is the result of load; nil until then.
-	counted *load
+	// cachedLoad is the result of load; nil until then.
+	cachedLoad *load
 	// usage is how full the stores are when the moves in progress have ended.
 	usage usage
 	// targets and sources count the joiners by store, including planned ones. They do not count
@@ -100,10 +100,10 @@ func newPlanner(st *State, obs Observed) *planner {
 
 // load returns the load of the stores, including planned joiners. It is counted on first use, because most runs place nothing.
 func (p *planner) load() *load {
-	if p.counted == nil {
-		p.counted = newLoad(p.st.Chains)
+	if p.cachedLoad == nil {
+		p.cachedLoad = newLoad(p.st.Chains)
 	}
-	return p.counted
+	return p.cachedLoad
 }
 
 // reports holds the newest report about each replica.

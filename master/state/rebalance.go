@@ -45,7 +45,12 @@ func (p *planner) rebalance() {
 			return
 		}
 	}
-	p.balanced = len(p.cmds) == 0 && !slices.ContainsFunc(p.st.Chains, func(c *Chain) bool { return !p.canMove(c) && !p.keepsSurplus(c) || p.isMeasuring(c) })
+	p.balanced = len(p.cmds) == 0 && !slices.ContainsFunc(p.st.Chains, p.blocksBalance)
+}
+
+// blocksBalance reports whether a chain may still need a move that cannot be planned yet.
+func (p *planner) blocksBalance(c *Chain) bool {
+	return !p.canMove(c) && !p.keepsSurplus(c) || p.isMeasuring(c)
 }
 
 // isBeingRepaired reports whether a chain is gaining or losing a member for a reason other than a move. Moves wait for such a
@@ -147,6 +152,7 @@ func (p *planner) whyDrain(_ *Chain, m move) string {
 	return "is drained"
 }
 
+// whyMakeRoom moves replicas off a store that is nearly full.
 func (p *planner) whyMakeRoom(_ *Chain, m move) string {
 	if p.room.shortage(m.from.ID) == 0 || p.obs.Stores[m.from.ID].Measuring || m.spreadGain() < 0 {
 		return ""
@@ -154,26 +160,28 @@ func (p *planner) whyMakeRoom(_ *Chain, m move) string {
 	return "is nearly full"
 }
 
+// whyPlace spreads a chain over more failure domains, or moves it to its preferred class.
 func (p *planner) whyPlace(c *Chain, m move) string {
 	switch gain := m.spreadGain(); {
 	case gain > 0:
 		return "shares a failure domain with another member"
-	case gain == 0 && m.classGain(c) > 0 && p.mayAttract(c, m):
+	case gain == 0 && m.classGain(c) > 0 && p.allowsOptionalMove(c, m):
 		return "is not of class " + chain.ClassSSD
 	}
 	return ""
 }
 
+// whyBalance moves replicas from fuller stores to emptier ones.
 func (p *planner) whyBalance(c *Chain, m move) string {
-	if p.st.Feature < FeatureGrowth || m.classGain(c) < 0 || !p.usage.balances(c, m.from.ID, m.to.ID) || m.spreadGain() < 0 || !p.mayAttract(c, m) {
+	if p.st.Feature < FeatureGrowth || m.classGain(c) < 0 || !p.usage.improvesBalance(c, m.from.ID, m.to.ID) || m.spreadGain() < 0 || !p.allowsOptionalMove(c, m) {
 		return ""
 	}
 	return "is fuller than others"
 }
 
-// mayAttract reports whether a target may receive a replica that is safe where it is. A store that has had damage receives none.
+// allowsOptionalMove reports whether a move for class or balance is allowed. A store that has had damage receives no such move.
 // A sole copy stays on its host. Otherwise the cluster would depend on every host that joins before the factor is raised.
-func (p *planner) mayAttract(c *Chain, m move) bool {
+func (p *planner) allowsOptionalMove(c *Chain, m move) bool {
 	return !p.obs.Stores[m.to.ID].HadDamage && (c.Config.Factor > 1 || hostPath(m.from.Domain[:3]) == hostPath(m.to.Domain[:3]))
 }
 

@@ -110,15 +110,19 @@ func (u *usage) level(c *Chain, id chain.StoreID, n float64) int {
 	return int(u.fraction(c, id, n*u.weight(c)) * (1 << 32))
 }
 
-// balances reports whether a move evens out the usage of two stores. They must differ by more than toleratedGap, and by
-// one and a half times the chain's weight. This margin keeps growth and measurement errors from moving the replica back.
-func (u *usage) balances(c *Chain, from, to chain.StoreID) bool {
-	margin, tolerance := 0.75*u.weight(c), toleratedGap(float64(u.kindOf(c).bytes[from]))
+// hysteresis is the smallest difference between two stores that causes a move, in multiples of the chain's weight. It keeps
+// growth and measurement errors from moving the replica back.
+const hysteresis = 1.5
+
+// improvesBalance reports whether a move evens out the usage of two stores. They must differ by more than toleratedGap, and by
+// the hysteresis, half of which applies to each store.
+func (u *usage) improvesBalance(c *Chain, from, to chain.StoreID) bool {
+	margin, tolerance := hysteresis/2*u.weight(c), toleratedGap(float64(u.kindOf(c).bytes[from]))
 	return u.fraction(c, from, -margin) >= u.fraction(c, to, margin) && u.fraction(c, from, -tolerance) > u.fraction(c, to, 0)
 }
 
-// toleratedGap returns by how many bytes another store may be emptier than one with the given bytes: by a tenth, or by what chance
-// explains. Chunks go to random chains, so a store with n of them deviates by about √n. An empty store is never within the gap.
+// toleratedGap returns the largest difference in bytes that causes no move: a tenth of the source's bytes or four standard
+// deviations, whichever is larger, but at most half. Chunks go to random chains, so a store with n of them deviates by about √n.
 func toleratedGap(bytes float64) float64 {
 	const deviations = 4
 	byChance := deviations * math.Sqrt(max(bytes, 0)*chain.MaxChunk)
