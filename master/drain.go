@@ -89,7 +89,7 @@ func (s *Server) removalNotes(st *state.State) []string {
 		return nil
 	}
 	return []string{"removals wait until the leader of the masters has fetched the CA key, because a removed node deletes its copy; " +
-		"keep all nodes with the role master running, and read the leader's log if this lasts"}
+		"keep all master nodes running; if this persists, check the leader's log"}
 }
 
 // countsOnVoter reports whether a directory has a voter in Raft's configuration, or in the record that the next start reads.

@@ -15,8 +15,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// tidyTicks is the interval at which former members are discarded. That is never urgent, and each commit sends a map to all nodes.
-const tidyTicks = 4
+// discardTicks is the interval at which former members are discarded. That is never urgent, and each commit sends a map to all nodes.
+const discardTicks = 4
 
 // drive plans and applies changes while a voter of this process is the leader. That voter may die at any step, and
 // newest may then return nil.
@@ -31,7 +31,7 @@ func (s *Server) drive() {
 		case <-t.C:
 			isTick = true
 			ticks++
-			s.calm.ticks++
+			s.idle.ticks++
 		case <-s.wakeup:
 		}
 		v := s.leader()
@@ -46,7 +46,7 @@ func (s *Server) drive() {
 			s.watchNewcomer(v.servers())
 		}
 		s.maintainVoters(v)
-		if isTick && ticks%tidyTicks == 0 {
+		if isTick && ticks%discardTicks == 0 {
 			s.discardFormer(v)
 		}
 		s.removeDrained(v)
@@ -133,22 +133,22 @@ func (s *Server) initCluster(v *voter) error {
 // maxRounds bounds the rounds of one reconciliation. The next tick continues.
 const maxRounds = 16
 
-// calm counts the ticks for which the state has had the same version.
-type calm struct {
+// idleTracker counts the ticks for which the state has had the same version.
+type idleTracker struct {
 	version uint64
 	ticks   int
 }
 
-// calmTicks is the interval at which the driver looks for moves while the state does not change. That search is most of the
+// idlePlanTicks is the interval at which the driver looks for moves while the state does not change. That search is most of the
 // planner's work, and only slow changes of the stores' sizes can then cause a move.
-const calmTicks = 8
+const idlePlanTicks = 8
 
 // shouldPlanMoves reports whether the driver looks for moves in a state with this version.
-func (c *calm) shouldPlanMoves(version uint64) bool {
-	if c.version != version {
-		*c = calm{version: version}
+func (t *idleTracker) shouldPlanMoves(version uint64) bool {
+	if t.version != version {
+		*t = idleTracker{version: version}
 	}
-	return c.ticks < calmTicks || c.ticks%calmTicks == 0
+	return t.ticks < idlePlanTicks || t.ticks%idlePlanTicks == 0
 }
 
 // reconcile plans and applies changes until there is nothing left to do.
@@ -156,7 +156,7 @@ func (s *Server) reconcile(v *voter) {
 	for range maxRounds {
 		st := v.fsm.state()
 		obs := s.obs.observed(st)
-		obs.Limits.Rebalance = obs.Limits.Rebalance && s.calm.shouldPlanMoves(st.Version)
+		obs.Limits.Rebalance = obs.Limits.Rebalance && s.idle.shouldPlanMoves(st.Version)
 		cmds := state.Next(st, obs)
 		if len(cmds) == 0 {
 			return

@@ -56,7 +56,8 @@ func (m *metrics) addGauges(s *Server) {
 		m.all = append(m.all, clusterGauge{prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, f), s})
 	}
 	gauge("catena_master_chains_below_factor",
-		"Chains without the full number of settled replicas on live stores that have confirmed the newest epoch. 1 until a map is known.", s.belowFactor)
+		"Chains without the full number of settled replicas on live stores that have confirmed the newest epoch. "+
+			"The joiner of a move is ignored. 1 until a map is known.", s.belowFactor)
 	gauge("catena_master_chains", "Chains in the cluster.", func() float64 {
 		return s.count(func(st *state.State) int { return len(st.Chains) })
 	})

@@ -21,7 +21,7 @@ const (
 	raftService = "master.raft"
 )
 
-// ErrNodeRemoved is the refusal of a heartbeat from a node that was removed.
+// ErrNodeRemoved is the refusal of a heartbeat from a node that was removed. Nodes match this text, so it must not change.
 var ErrNodeRemoved = errors.New("this node was removed from the cluster")
 
 // Limits of the encoded requests, in bytes.

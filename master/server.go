@@ -77,9 +77,10 @@ type Server struct {
 
 	// prepared is the leader that the driver has prepared. Only the driver changes it.
 	prepared atomic.Pointer[voter]
-	// preparedTerm is its term. Only the driver uses it and calm.
+	// preparedTerm is its term. Only the driver uses it.
 	preparedTerm uint64
-	calm         calm
+	// idle limits the search for moves while the state does not change. Only the driver uses it.
+	idle idleTracker
 	// newcomer tracks the progress of the server without a vote. stalledNodes has the nodes whose new voter made
 	// none, the most recent one last. Only the driver uses them.
 	newcomer     newcomer

@@ -197,7 +197,7 @@ func (s *Server) storeStatus(st *state.State, obs state.Observed) (out []StoreSt
 			r.State = chain.StoreLive // as in the log once it is alive
 		}
 		o := StoreStatus{Store: *r, Alive: h.Alive && !h.Broken, Full: h.Full, Seen: h.Reason, Replicas: replicas[r.ID], Away: s.away(r, obs)}
-		if !r.Removed { // the founder may have been removed too
+		if !r.Removed { // OwnerOf would name the wrong node once the founder is removed
 			o.Node = st.OwnerOf(r)
 		}
 		o.GivenUp = st.GivenUpOn(r.ID)

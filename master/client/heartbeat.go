@@ -88,8 +88,8 @@ func (c *Client) sendHeartbeats(ctx context.Context, l *link) {
 	}
 }
 
-// isRemoval reports whether a master has refused this node because it was removed. The next map makes the node report that.
-func isRemoval(refusal error) bool {
+// isNodeRemoved reports whether a master has refused this node because it was removed. The next map makes the node report that.
+func isNodeRemoved(refusal error) bool {
 	return strings.Contains(refusal.Error(), master.ErrNodeRemoved.Error())
 }
 
@@ -98,7 +98,7 @@ func (c *Client) sendHeartbeat(ctx context.Context, l *link) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	ack, err := transport.CallJSON[master.Ack](ctx, c.cfg.Endpoint, l.to, chain.RoleMaster, master.HeartbeatService, h)
-	if refusal, ok := errors.AsType[*transport.RemoteError](err); ok && refusal.Error() != l.lastRefusal && !isRemoval(refusal) {
+	if refusal, ok := errors.AsType[*transport.RemoteError](err); ok && refusal.Error() != l.lastRefusal && !isNodeRemoved(refusal) {
 		l.lastRefusal = refusal.Error()
 		c.cfg.Logger.Error("a master refuses the heartbeats of this node", "node", l.to.String(), "err", err)
 	}

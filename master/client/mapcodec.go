@@ -10,6 +10,7 @@ import (
 
 // mapCodec converts maps to and from JSON, and remembers the last one. A voter sends each map to every node, and a node gets it
 // from every voter. Without the codec, that work would delay each change of a chain, and the requests that wait for it.
+// A client has one codec for each direction, so that a late or invalid map from a peer does not evict the one being sent.
 // The zero value is ready for use.
 type mapCodec struct {
 	// mu is held during a conversion, so that a concurrent call for the same map gets its result.

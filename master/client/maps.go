@@ -185,16 +185,27 @@ func (c *Client) fetchMap(ctx context.Context, from chain.NodeID, wait bool) err
 	if err != nil {
 		return err
 	}
-	m, err := c.decoder.decode(reply)
-	if m != nil {
-		err = checkMap(m, c.cfg.Cluster)
-	}
+	m, err := c.decodeMap(reply)
 	if err != nil {
 		c.cfg.Logger.Error("ignoring an invalid cluster map", "node", from.String(), "err", err)
-	} else if m != nil {
+		return err
+	}
+	if m != nil {
 		c.received.offer(m)
 	}
-	return err
+	return nil
+}
+
+// decodeMap decodes and checks a reply of MapService. It returns nil if the sender has no newer map.
+func (c *Client) decodeMap(reply []byte) (*chain.Map, error) {
+	m, err := c.decoder.decode(reply)
+	if err != nil || m == nil {
+		return nil, err
+	}
+	if err := checkMap(m, c.cfg.Cluster); err != nil {
+		return nil, err
+	}
+	return m, nil
 }
 
 // watchMap follows the map of a node until the context ends.
