@@ -47,7 +47,7 @@ func TestPayloadMayBeReusedOnceWritten(t *testing.T) {
 		a, b := f.pair()
 		var calls atomic.Int64
 		b.Handle("reuse", chain.AllRoles, func(_ context.Context, _ Peer, m Message) (Message, error) {
-			return Message{Payload: m.Payload, Written: func() { clear(m.Payload); calls.Add(1) }}, nil
+			return Message{Payload: m.Payload, OnWritten: func() { clear(m.Payload); calls.Add(1) }}, nil
 		})
 		for i, size := range []int{1, bufferSize, batchSize + 100, MaxPayload} {
 			r := to("b", "reuse").with(randomBytes(size))

@@ -170,8 +170,8 @@ func (c *conn) writeLoop() error {
 			if err := w.write(&f); err != nil {
 				return err
 			}
-			if f.Written != nil {
-				f.Written()
+			if f.OnWritten != nil {
+				f.OnWritten()
 			}
 			continue
 		}

@@ -15,7 +15,7 @@ const bytesPerValue = 32
 
 // HandleJSON is like Handle for a service whose requests and replies are JSON. That suits rare and small calls.
 // It refuses a request of more than limit bytes, or with more than one comma for every 32 bytes of the limit.
-// A reply of type json.RawMessage passes unchecked, here and in CallJSON.
+// HandleJSON and CallJSON pass a json.RawMessage reply through without validating it.
 func HandleJSON[In, Out any](e *Endpoint, service string, from chain.Roles, limit int, f func(context.Context, Peer, In) (Out, error)) {
 	e.Handle(service, from, func(ctx context.Context, p Peer, m Message) (Message, error) {
 		if commas := bytes.Count(m.Head, []byte{','}); len(m.Head) > limit || commas > limit/bytesPerValue {

@@ -49,9 +49,9 @@ type Message struct {
 	Payload []byte
 	// Checked is set if the payload has an end-to-end checksum. The frame's checksum then omits it.
 	Checked bool
-	// Written is optional. The connection's writer calls it once it no longer uses Head and Payload, so
+	// OnWritten is optional. The connection's writer calls it once it no longer uses Head and Payload, so
 	// they may be reused. It is not called for a message that is dropped. It must not block.
-	Written func()
+	OnWritten func()
 }
 
 func (m *Message) validate() error {

@@ -61,7 +61,7 @@ func (e *Endpoint) Receive(name string, from chain.Roles, f func(Peer, Message))
 
 // Handle sets the function that answers a service's calls from peers with one of the given roles.
 // Each call runs in its own goroutine. Its context ends when the caller gives up or the connection
-// ends. The reply is written after f has returned, so its bytes must not be reused before [Message.Written] is called.
+// ends. The reply is written after f has returned, so its bytes must not be reused before [Message.OnWritten] is called.
 func (e *Endpoint) Handle(name string, from chain.Roles, f func(context.Context, Peer, Message) (Message, error)) {
 	e.services.byKey.Store(serviceKey{name, kindCall}, service{from: from, handle: f})
 }

@@ -40,7 +40,7 @@ func (r *Router) handle(ctx context.Context, from transport.Peer, in transport.M
 	out.Head, out.Payload = wire.EncodeReply(reply)
 	if _, ok := req.Call.(wire.ReadChunk); ok && len(reply.Bytes) > 0 {
 		buffer := reply.Bytes
-		out.Written = func() { r.readBuffers.put(buffer) }
+		out.OnWritten = func() { r.readBuffers.put(buffer) }
 	}
 	return out, nil
 }
