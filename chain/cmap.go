@@ -28,6 +28,9 @@ const (
 // ClassSSD is the class of the stores that index chains prefer.
 const ClassSSD = "ssd"
 
+// ClassHDD is the name of the class of all other stores.
+const ClassHDD = "hdd"
+
 // Store is the master's record of one disk.
 type Store struct {
 	ID    StoreID    `json:"id"`

@@ -146,7 +146,7 @@ func (d *adviser) fullnessOf(a *admin.Store, v storeView) fullness {
 	f.allowsVersions = d.st.Feature >= chain.FeatureVersions
 	f.complete, f.outage, f.lacksInodes = st.BelowFactor == 0, st.Unwritable > 0, v.LacksInodes
 	f.othersAway = slices.ContainsFunc(st.Stores, func(o master.StoreStatus) bool { return o.Away != nil && o.State != chain.StoreReplaced })
-	f.lacksAPI = slices.ContainsFunc(st.Nodes, func(n master.NodeStatus) bool { return n.ID.String() == a.Node && n.Roles == chain.RoleStore })
+	f.lacksAPI = slices.ContainsFunc(st.Nodes, func(n master.NodeStatus) bool { return n.ID.String() == a.Node && lacksAPI(n.Roles.String()) })
 	f.inflight, f.freeing = d.total.Inflight, d.total.Freeing
 	f.stuck = st.Balanced && a.Leftover == 0 && slices.ContainsFunc(d.stores, func(o admin.Store) bool { return o.Alive && !o.Full })
 	return f

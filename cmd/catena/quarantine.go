@@ -157,14 +157,13 @@ func printReclaimable(b *strings.Builder, st admin.Status, s admin.Store) {
 		s.ID, copiesOf(s.Space.Quarantined, s.Space.QuarantinedBytes), s.Space.QuarantinedUntil.Format(time.RFC3339), listHint(st, s))
 }
 
-// listHint names the command that lists the quarantine of a store. Only the store's own node can answer it, and a node with
-// only stores has no admin API.
+// lacksAPI reports whether a node with these comma-separated roles has no admin API. That is the case if it has only stores.
+func lacksAPI(roles string) bool { return roles == chain.RoleStore.String() }
+
+// listHint names the command that lists the quarantine of a store. Only the store's own node can answer it.
 func listHint(st admin.Status, s admin.Store) string {
-	hasOnlyStores := func(n admin.Node) bool {
-		return n.ID == s.Node && slices.Equal(n.Roles, []string{chain.RoleStore.String()})
-	}
 	switch {
-	case slices.ContainsFunc(st.Nodes, hasOnlyStores):
+	case slices.ContainsFunc(st.Nodes, func(n admin.Node) bool { return n.ID == s.Node && lacksAPI(strings.Join(n.Roles, ",")) }):
 		return ""
 	case hasSeveralNodes(st):
 		return fmt.Sprintf(" (`catena quarantine list` on host %s)", s.Host)

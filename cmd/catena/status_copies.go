@@ -98,7 +98,7 @@ func isDegraded(st admin.Status) bool { return st.ChunksBelow > 0 || st.TabletsB
 // storeCause returns why chains lack their copies on a store, as the end of a sentence, or "" if none does.
 func storeCause(st admin.Status, s admin.Store, now time.Time) string {
 	switch {
-	case s.State == "replaced" && leftVacancy(st, s):
+	case s.State == "replaced" && causesDegradation(st, s):
 		return replacedCause(st, s)
 	case s.State == "replaced" || s.Serves() || !isMissed(st, s):
 		return ""
@@ -123,9 +123,9 @@ func replacedCause(st admin.Status, old admin.Store) string {
 	return "was replaced"
 }
 
-// leftVacancy reports whether a store has a member of a chain with a problem, or had one whose place is still vacant. Chains
+// causesDegradation reports whether a store has a member of a chain with a problem, or had one whose place is still vacant. Chains
 // remember replaced stores long after their repair, so only the newest former members count.
-func leftVacancy(st admin.Status, s admin.Store) bool {
+func causesDegradation(st admin.Status, s admin.Store) bool {
 	isHere := func(r admin.Replica) bool { return r.Store.String() == s.ID }
 	return slices.ContainsFunc(st.Trouble, func(c admin.Chain) bool {
 		vacancies := min(max(st.Factor-len(c.Serving), 0), len(c.Former))

@@ -106,7 +106,8 @@ func printSpace(b *strings.Builder, st admin.Status) {
 		note = fmt.Sprintf("%d of %d chains cannot use it while a store is full", st.Full, st.Chains)
 	}
 	fmt.Fprintf(b, "  total: %s used, %s free on %s; %s\n", formatSize(st.Space.Used), formatSize(st.Space.Free), devices, note)
-	b.WriteString("  used includes logs and deleted data, and size is the whole file system; `catena store list` shows only replicas and each store's share\n")
+	b.WriteString("  \"used\" includes logs and deleted data; \"size\" is that of the file system; " +
+		"`catena store list` shows only replicas and each store's share\n")
 	printSharedDevices(b, st)
 }
 

@@ -17,7 +17,7 @@ const PathAddStore = "/v1/stores/add"
 const maxPath = 1024
 
 // ClassHDD is the name of the class of all stores that are not of chain.ClassSSD.
-const ClassHDD = "hdd"
+const ClassHDD = chain.ClassHDD
 
 // IsClass reports whether name is a class of disks, or empty.
 func IsClass(name string) bool { return name == "" || name == chain.ClassSSD || name == ClassHDD }

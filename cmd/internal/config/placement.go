@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"unicode"
+
+	"catena/chain"
 )
 
 // This file defines the settings for the failure domains and classes of the stores.
@@ -36,7 +38,7 @@ func (c Config) checkPlacement() (errs []error) {
 		}
 	}
 	for _, item := range c.Classes {
-		if dir, class := splitClass(item); dir == "" || class != "ssd" && class != "hdd" {
+		if dir, class := splitClass(item); dir == "" || class != chain.ClassSSD && class != chain.ClassHDD {
 			errs = append(errs, fmt.Errorf("class: %q is not DIR=ssd or DIR=hdd", item))
 		}
 	}
