@@ -17,8 +17,9 @@ import (
 	"catena/cmd/internal/workload"
 )
 
-// userCount is the number of users, each with its own bucket. Together they send about 100 requests a second.
-const userCount = 8
+// userCount is the number of users, each with its own bucket. Together they send about 50 requests a second. Twice as many can
+// saturate two cores that also run the cluster. The latency then measures the machine, not the change.
+const userCount = 4
 
 // users are clients with a real SDK and its default retries. They reach the gateways as through one host name with several addresses.
 type users struct {
