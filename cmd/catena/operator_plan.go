@@ -52,7 +52,7 @@ func proposalOf(in admin.PlanRequest) (p state.Proposal, err error) {
 	case admin.ActionAdd:
 		for i, s := range in.Add {
 			domain := [4]string{s.Zone, s.Rack, s.Host, fmt.Sprint("proposed disk ", i+1)}
-			if s.Class == admin.ClassHDD {
+			if s.Class == chain.ClassHDD {
 				s.Class = "" // the masters have no name for this class
 			}
 			p.Add = append(p.Add, state.ProposedStore{Domain: domain, Class: s.Class, Capacity: s.Capacity})

@@ -155,7 +155,7 @@ func planAddCommand(env environment) *cobra.Command {
 			}
 		}
 		if !admin.IsClass(place.Class) {
-			return usage(fmt.Errorf("plan: unknown class %q: want %s or %s", place.Class, chain.ClassSSD, admin.ClassHDD))
+			return usage(fmt.Errorf("plan: unknown class %q: want %s or %s", place.Class, chain.ClassSSD, chain.ClassHDD))
 		}
 		return f.run(c.Context(), func(_ context.Context, _ admin.Client, st admin.Status) (planChange, error) {
 			return addition(st, place, sizes), nil

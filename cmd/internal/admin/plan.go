@@ -166,7 +166,7 @@ func (r *PlanRequest) validate() error {
 	}
 	for _, s := range r.Add {
 		if s.Capacity <= 0 || s.Host == "" || !IsClass(s.Class) {
-			return bad("a store to add needs capacity_bytes and a host, and its class must be %s, %s or empty", chain.ClassSSD, ClassHDD)
+			return bad("a store to add needs capacity_bytes and a host, and its class must be %s, %s or empty", chain.ClassSSD, chain.ClassHDD)
 		}
 	}
 	_, _, err := r.Subjects()

@@ -16,11 +16,8 @@ const PathAddStore = "/v1/stores/add"
 // maxPath limits the length of a directory's path, in bytes.
 const maxPath = 1024
 
-// ClassHDD is the name of the class of all stores that are not of chain.ClassSSD.
-const ClassHDD = chain.ClassHDD
-
 // IsClass reports whether name is a class of disks, or empty.
-func IsClass(name string) bool { return name == "" || name == chain.ClassSSD || name == ClassHDD }
+func IsClass(name string) bool { return name == "" || name == chain.ClassSSD || name == chain.ClassHDD }
 
 // Disks is the part of Cluster that gives nodes new directories.
 type Disks interface {
@@ -61,7 +58,7 @@ func (r AddStoreRequest) Validate() error {
 	case !filepath.IsAbs(r.Dir) || len(r.Dir) > maxPath || strings.ContainsFunc(r.Dir, unicode.IsControl):
 		return fail(http.StatusBadRequest, "bad_request", "directory %.100q: want an absolute path of at most %d bytes, without control characters", r.Dir, maxPath)
 	case !IsClass(r.Class):
-		return fail(http.StatusBadRequest, "bad_request", "unknown class %.20q: want %s or %s", r.Class, chain.ClassSSD, ClassHDD)
+		return fail(http.StatusBadRequest, "bad_request", "unknown class %.20q: want %s or %s", r.Class, chain.ClassSSD, chain.ClassHDD)
 	}
 	return nil
 }
