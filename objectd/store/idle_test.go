@@ -248,3 +248,29 @@ func TestInvalidCalls(t *testing.T) {
 	require.ErrorIs(t, appendAll(s, mark(1)), ErrClosed)
 	require.ErrorIs(t, s.Close(), ErrClosed)
 }
+
+// Regression: only the bytes written since the start counted towards ReplayBytes. A store that always crashed before that
+// limit never flushed its rows, and replayed a longer log at each start.
+func TestReplayedEntriesAreNotReplayedAgain(t *testing.T) {
+	mem, s := begin(t)
+	e := entryOf(1, bodyRow("key"), make([]byte, 1000))
+	commit(t, s, ix, e)
+	crash := func() {
+		mem = mem.CrashClone(0, 1)
+		require.NoError(t, s.Close())
+		s = open(t, mem)
+	}
+	crash()
+	require.Len(t, s.Replicas()[0].Entries, 1)
+	require.NoError(t, s.maintenance.round(duty{})) // too early for a flush
+	rows, err := decodeRows(e.Body)
+	require.NoError(t, err)
+	require.NoError(t, applyOne(s, ix, e, after(e), rows))
+	require.NoError(t, s.maintenance.round(duty{}))
+
+	crash()
+	found := s.Replicas()[0]
+	require.Empty(t, found.Entries)
+	require.EqualValues(t, 1, found.Applied.Seq)
+	require.NoError(t, s.Close())
+}

@@ -44,6 +44,7 @@ func (s *Store) recover() error {
 	}
 	s.reportLogGap()
 	s.completed.Store(last)
+	s.maintenance.replayed = last
 	durable, err := s.rows.ReadPosition(true)
 	if err != nil {
 		return err

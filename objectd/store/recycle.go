@@ -39,6 +39,8 @@ type maintenance struct {
 	// seen is the number of changes at the last periodic scan, and seenAt its time. Only run uses them.
 	seen   uint64
 	seenAt time.Time
+	// replayed is the last record that Open has read from the log.
+	replayed uint64
 	// compactedAt is when records were last copied forward or segments of the log were freed, or nil.
 	compactedAt atomic.Pointer[time.Time]
 	// kicked holds a token if there may be work.
@@ -108,6 +110,9 @@ func (m *maintenance) run() {
 			return
 		case <-m.kicked:
 		case <-flushFull.C:
+			if m.canShortenReplay() {
+				break
+			}
 			newest := m.s.completed.Load()
 			if newest == flushed || m.s.free.last.Load().bytes > 0 || !m.s.space.CanReclaim() {
 				continue
@@ -125,6 +130,13 @@ func (m *maintenance) run() {
 		due.flush = due.flush || due.scan && m.s.WaitingForSpace()
 		_ = m.round(due) // after an error the store has failed, or the disk is full
 	}
+}
+
+// canShortenReplay reports whether a flush would spare the next start the records that this one replayed. They do not
+// count towards ReplayBytes, so a store that crashes often would otherwise replay more at each start. Replayed entries
+// are pending at first, and a flush helps only after their chains have applied them.
+func (m *maintenance) canShortenReplay() bool {
+	return m.s.floor.Load() <= m.replayed && m.s.replayPosition() > m.replayed
 }
 
 func (m *maintenance) hasFewRows() bool { return m.s.rows.Metrics().DiskSpaceUsage() < fewRows }
@@ -175,7 +187,7 @@ func (m *maintenance) round(due duty) error {
 	m.saveDamagedReads()
 	m.saveDamagedList()
 	low := m.s.Free() <= 0 && m.s.space.CanReclaim()
-	if due.flush || low || m.s.log.Written()-m.flushedAt >= m.s.cfg.ReplayBytes {
+	if due.flush || low || m.canShortenReplay() || m.s.log.Written()-m.flushedAt >= m.s.cfg.ReplayBytes {
 		if err := m.flush(); err != nil {
 			return err
 		}
