@@ -16,7 +16,7 @@ const (
 	fastWindow = 16 << 20
 	// With clients, there is one short turn at a time. Each is followed by a rest of restFactor times its duration, up to maxRest.
 	slowTurn   = chain.MaxFrame
-	restFactor = 4
+	restFactor = 9
 	maxRest    = time.Second
 	// turnTimeout ends a turn whose source does not respond, so that it does not block the others.
 	turnTimeout = 5 * time.Second

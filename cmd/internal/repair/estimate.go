@@ -41,12 +41,36 @@ type Estimate struct {
 	Yields bool
 }
 
-// Estimate returns how long the moves take from now on.
+// Estimate returns how long the moves take from now on. The planner begins other moves only after the repairs, so their
+// times add up.
+func (c *Cluster) Estimate(moves []state.Move) Estimate {
+	var repairs, later []state.Move
+	for _, m := range moves {
+		if m.From.IsZero() || m.Running {
+			repairs = append(repairs, m)
+		} else {
+			later = append(later, m)
+		}
+	}
+	if !slices.ContainsFunc(repairs, func(m state.Move) bool { return m.From.IsZero() }) || len(later) == 0 {
+		return c.concurrent(moves)
+	}
+	e, rest := c.concurrent(repairs), c.concurrent(later)
+	e.Bytes += rest.Bytes
+	if e.Basis == Stalled || rest.Basis == Stalled {
+		return Estimate{Bytes: e.Bytes, Basis: Stalled}
+	}
+	e.Seconds += rest.Seconds - 1 // both are rounded up
+	e.Rate = e.Bytes / e.Seconds
+	return e
+}
+
+// concurrent returns the estimate for moves that do not wait for each other.
 //
 // The stores that receive copies limit the speed. While they yield to clients, each has its own pace, and the last one
 // determines the time. Otherwise they may also share a limit, such as a link or a source, and the others speed up when one is
 // done. That is unknown, so the estimate is the geometric mean of both cases.
-func (c *Cluster) Estimate(moves []state.Move) (e Estimate) {
+func (c *Cluster) concurrent(moves []state.Move) (e Estimate) {
 	if len(moves) == 0 {
 		return e
 	}

@@ -107,3 +107,14 @@ func TestEstimate(t *testing.T) {
 		require.Zero(t, s.cluster().Estimate(nil))
 	}
 }
+
+// Regression: the estimate assumed that a new disk is filled while the others repair.
+func TestMovesWaitForRepairs(t *testing.T) {
+	rate := objectd.CopyRate{Bytes: 100, Current: true, Yields: true}
+	c := scene{rates: map[byte]objectd.CopyRate{4: rate, 5: rate}}.cluster()
+	repair := state.Move{Chain: 8, To: replica(4).Store, Bytes: 10_000}
+	move := state.Move{Chain: 9, From: replica(1).Store, To: replica(5).Store, Bytes: 20_000}
+	require.EqualValues(t, 301, c.Estimate([]state.Move{repair, move}).Seconds)
+	move.Running = true
+	require.EqualValues(t, 201, c.Estimate([]state.Move{repair, move}).Seconds)
+}

@@ -204,13 +204,19 @@ func (c *change) removeVictim(ctx context.Context) error {
 	return err
 }
 
-// failDisk makes a disk of the victim fail, and waits until the status shows that.
+// leasePause is how long a tablet may wait for the lease of a tail that has failed.
+const leasePause = time.Second
+
+// failDisk makes a disk of the victim fail, and waits until the status shows that. The measurement begins after the pause of
+// the failover, as in replaceHost. It includes the repairs, which begin without waiting for a new disk.
 func (c *change) failDisk(ctx context.Context) (*testbed.Disk, error) {
 	d := c.victim.Disks[c.rng.IntN(len(c.victim.Disks))]
 	if err := c.victim.FailDisk(d); err != nil {
 		return nil, err
 	}
 	c.noteLoss(d)
+	testbed.Sleep(ctx, leasePause)
+	c.began = time.Now()
 	for {
 		st, _, err := c.observe(ctx) // it fails after noticeWithin
 		if err != nil || !slices.ContainsFunc(st.Stores, func(s admin.Store) bool { return s.ID == d.Store.String() && s.Serves() }) {
