@@ -83,6 +83,9 @@ func (s *Server) applyProposal(ctx context.Context, p state.Proposal) (*state.Fo
 	if err != nil {
 		return nil, err
 	}
+	if err := p.CheckRemoval(st); err != nil {
+		return nil, err
+	}
 	cmds, err := p.Commands(st, obs)
 	if err != nil {
 		return nil, &state.RefusedError{Reason: err.Error()}

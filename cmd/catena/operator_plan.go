@@ -44,7 +44,7 @@ func (o *operator) Plan(ctx context.Context, in admin.PlanRequest) (admin.Plan, 
 func proposalOf(in admin.PlanRequest) (p state.Proposal, err error) {
 	switch in.Action {
 	case admin.ActionDrain, admin.ActionRemove, admin.ActionCancel:
-		p.Intent = &state.SetIntent{}
+		p.Intent, p.AcceptDataLoss = &state.SetIntent{}, in.AcceptDataLoss
 		if in.Action != admin.ActionCancel {
 			p.Intent.Intent = chain.Intent(in.Action)
 		}

@@ -219,26 +219,17 @@ func TestRemoveWaitsAndSaysThatTheDiskMayGo(t *testing.T) {
 	require.True(t, json.Valid([]byte(succeed("store remove aaaa2 --wait --json"))))
 }
 
-// The warning about these writes came only after the removal was ordered.
-func TestRemovalOfGivenUpWritesNeedsConfirmation(t *testing.T) {
-	c, env, succeed := listenPlanned(t)
-	c.st.Stores[1].GivenUp = 2
+func TestConfirmationOfARemovalReachesTheMasters(t *testing.T) {
+	c, _, succeed := listenPlanned(t)
 	for _, args := range []string{"store remove d1bb", "node remove h2"} {
-		c.requests = nil
-		code, _, errOut := command(t, env, strings.Fields(args)...)
-		require.Equal(t, exitFailed, code, args)
-		require.Contains(t, errOut, "store d1bb0000 may have the only copies of writes that `catena force` gave up in 2 chains", args)
-		require.Empty(t, c.requests, args)
-		succeed(args + " --dry-run")
-		succeed(args + " --i-accept-data-loss")
+		for flag, want := range map[string]bool{"": false, " --i-accept-data-loss": true} {
+			c.requests = nil
+			succeed(args + flag)
+			p, err := proposalOf(c.requests[0])
+			require.NoError(t, err)
+			require.Equal(t, want, p.AcceptDataLoss, args+flag)
+		}
 	}
-	succeed("store remove /d2")
-	succeed("node remove h1")
-
-	c.st.Stores[1].GivenUp, c.st.Leader, c.requests = 0, "", nil
-	_, _, errOut := command(t, env, "store", "remove", "d1bb")
-	require.Contains(t, errOut, "no leader", "a status without a leader lacks the count")
-	require.Empty(t, c.requests)
 }
 
 func TestWaitSurvivesTheRemovalOfItsNode(t *testing.T) {

@@ -41,6 +41,11 @@ func (c *SetIntent) String() string {
 	return "use " + what + " again"
 }
 
+// names reports whether the command applies to a store.
+func (c *SetIntent) names(st *State, s *Store) bool {
+	return !s.Removed && (slices.Contains(c.Stores, s.ID) || !c.Node.IsZero() && st.OwnerOf(s) == c.Node)
+}
+
 // Stays reports whether the store is not replaced and has no intent.
 func (s *Store) Stays() bool { return s.State != chain.StoreReplaced && s.Intent == "" }
 
@@ -67,7 +72,7 @@ func (st *State) setIntent(c *SetIntent) error {
 		next.Nodes[next.nodeIndex(c.Node)].Intent = c.Intent
 	}
 	for i, s := range next.Stores {
-		if !s.Removed && (slices.Contains(c.Stores, s.ID) || !c.Node.IsZero() && st.OwnerOf(s) == c.Node) {
+		if c.names(st, s) {
 			changed := *s
 			changed.Intent = c.Intent
 			next.Stores[i] = &changed

@@ -181,6 +181,16 @@ func TestAForcedStartSuspendsPendingRemovals(t *testing.T) {
 	s.apply(Command{Op: chain.OpID{8}, Change: &ChangeChain{Chain: 1, Expect: s.cfg(1).Epoch, Kind: ChangeForce, Replicas: []chain.ReplicaID{older}, Reason: "lost"}})
 	require.Positive(t, s.st.GivenUpOn(newer.Store))
 	require.Equal(t, chain.IntentDrain, s.st.Store(newer.Store).Intent)
+
+	s.st.Nodes = []chain.Node{{ID: chain.NodeID{1}, Host: "h1", Intent: chain.IntentRemove}}
+	require.Contains(t, strings.Join(Predict(s.st, s.observed(nil)).Notes, "\n"), "the removal of the node on h1 waits")
+
+	again := Proposal{Intent: &SetIntent{Stores: []chain.StoreID{newer.Store}, Intent: chain.IntentRemove}}
+	require.ErrorContains(t, again.CheckRemoval(s.st), "confirm with --i-accept-data-loss")
+	again.AcceptDataLoss = true
+	require.NoError(t, again.CheckRemoval(s.st))
+	other := Proposal{Intent: &SetIntent{Stores: []chain.StoreID{older.Store}, Intent: chain.IntentRemove}}
+	require.NoError(t, other.CheckRemoval(s.st))
 }
 
 // Disks that were away during a forced start had the only copies of some writes. When they were back, they were nearly full,

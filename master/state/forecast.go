@@ -209,13 +209,7 @@ func (r *simulation) notes(before *State) (notes []string) {
 		notes = append(notes, fmt.Sprintf("%d chains cannot get all their copies yet; chain %d: %s", len(short), short[0].Config.Chain, p.waitReason(short[0])))
 	}
 	for _, s := range r.st.Stores {
-		if left := r.st.chainsWhere(func(c *Chain) bool { return s.Intent != "" && c.needs(s.ID) }); len(left) > 0 {
-			notes = append(notes, fmt.Sprintf("store %s keeps %d replicas for now; chain %d: %s", shortID(s.ID), len(left), left[0].Config.Chain, p.whyNotMoved(left[0])))
-		}
-		if n := before.GivenUpOn(s.ID); n > 0 && s.Intent == chain.IntentRemove {
-			notes = append(notes, fmt.Sprintf("store %s may have the only copies of writes that a forced start gave up in %d chains; "+
-				"the removal deletes them, so first copy its directory", shortID(s.ID), n))
-		}
+		notes = append(notes, p.drainNotes(s, before.GivenUpOn(s.ID))...)
 	}
 	if n := len(r.st.chainsWhere(r.st.sharesHost)); n > len(before.chainsWhere(before.sharesHost)) && len(r.st.Nodes) > 1 {
 		notes = append(notes, fmt.Sprintf("%d chains will have two copies on one host, and may stop when it does; another host prevents that", n))
@@ -224,6 +218,22 @@ func (r *simulation) notes(before *State) (notes []string) {
 		slices.ContainsFunc(r.st.Nodes, func(n chain.Node) bool { return n.Intent != "" })
 	if n := r.st.Seats(); drains && n < 3 {
 		notes = append(notes, fmt.Sprintf("only %d masters will vote, so the loss of one stops all repairs; add a directory or a master to get three voters", n))
+	}
+	return notes
+}
+
+// drainNotes describes what blocks the drain or the removal of a store, and what it may lose. See GivenUpOn for givenUp.
+func (p *planner) drainNotes(s *Store, givenUp int) (notes []string) {
+	if left := p.st.chainsWhere(func(c *Chain) bool { return s.Intent != "" && c.needs(s.ID) }); len(left) > 0 {
+		notes = append(notes, fmt.Sprintf("store %s keeps %d replicas for now; chain %d: %s", shortID(s.ID), len(left), left[0].Config.Chain, p.whyNotMoved(left[0])))
+	}
+	if givenUp > 0 && s.Intent == chain.IntentRemove {
+		notes = append(notes, fmt.Sprintf("store %s may have the only copies of writes that a forced start gave up in %d chains; "+
+			"the removal deletes them, so first copy its directory", shortID(s.ID), givenUp))
+	}
+	if n := p.st.Node(p.st.OwnerOf(s)); n != nil && n.Intent == chain.IntentRemove && s.Intent == chain.IntentDrain && !s.Removed {
+		notes = append(notes, fmt.Sprintf("the removal of the node on %s waits, because a forced start has suspended that of store %s; "+
+			"to go on, run `catena node remove` again", n.Host, shortID(s.ID)))
 	}
 	return notes
 }

@@ -9,7 +9,7 @@ import (
 	"catena/chain"
 )
 
-// Proposal is a change that an operator previews or applies. At most one field is set.
+// Proposal is a change that an operator previews or applies. It has at most one change.
 type Proposal struct {
 	Intent *SetIntent `json:"intent,omitempty"`
 	Pause  *bool      `json:"pause,omitempty"`
@@ -18,6 +18,8 @@ type Proposal struct {
 	// Factor and Add can only be previewed.
 	Factor uint8           `json:"factor,omitempty"`
 	Add    []ProposedStore `json:"add,omitempty"`
+	// AcceptDataLoss confirms a removal that CheckRemoval would refuse.
+	AcceptDataLoss bool `json:"accept_data_loss,omitempty"`
 }
 
 // ProposedStore is an empty store that does not exist yet.
@@ -95,6 +97,21 @@ func (p *Proposal) Commands(st *State, obs Observed) ([]Command, error) {
 		cmds = append(cmds, Command{AddStore: &AddStore{Store: NewStore{ID: ProposedID(i), Domain: s.Domain, Class: s.Class}}})
 	}
 	return cmds, nil
+}
+
+// CheckRemoval refuses an unconfirmed removal that may delete the only copies of writes that a forced start gave up.
+// A preview only warns about it.
+func (p *Proposal) CheckRemoval(st *State) error {
+	if p.Intent == nil || p.Intent.Intent != chain.IntentRemove || p.AcceptDataLoss {
+		return nil
+	}
+	for _, s := range st.Stores {
+		if n := st.GivenUpOn(s.ID); n > 0 && p.Intent.names(st, s) {
+			return &RefusedError{Reason: fmt.Sprintf("store %s may have the only copies of writes that `catena force` gave up in %d chains, and a removal "+
+				"deletes them: copy its directory if it still exists, and then confirm with --i-accept-data-loss", shortID(s.ID), n)}
+		}
+	}
+	return nil
 }
 
 func revert(st *State, obs Observed) ([]Command, error) {

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -113,36 +112,11 @@ func (a *API) plan(ctx context.Context, access string, body []byte) (any, error)
 	if err := in.validate(); err != nil {
 		return nil, err
 	}
-	if err := a.checkRemoval(ctx, &in); err != nil {
-		return nil, err
-	}
 	out, err := a.cfg.Cluster.Plan(ctx, in)
 	if err == nil && in.Action != "" && !in.DryRun {
 		a.cfg.Log.Warn("plan changed", "action", in.Action, "stores", in.Stores, "node", in.Node, "access_key", access)
 	}
 	return out, err
-}
-
-// checkRemoval refuses an unconfirmed removal that may delete the only copies of writes that a forced start gave up.
-func (a *API) checkRemoval(ctx context.Context, in *PlanRequest) error {
-	if in.Action != ActionRemove || in.DryRun || in.AcceptDataLoss {
-		return nil
-	}
-	st, err := a.cfg.Cluster.Status(ctx)
-	if err != nil {
-		return err
-	}
-	if st.Leader == "" { // only the leader knows what was given up
-		return &Refusal{"the masters have no leader; try again when `catena status` shows one"}
-	}
-	for _, s := range st.Stores {
-		isNamed := slices.ContainsFunc(in.Stores, func(id string) bool { return strings.EqualFold(id, s.ID) })
-		if s.GivenUp > 0 && (isNamed || in.Node != "" && strings.EqualFold(in.Node, s.Node)) {
-			return &Refusal{fmt.Sprintf("store %.8s may have the only copies of writes that `catena force` gave up in %d chains, and a removal deletes them: "+
-				"copy its directory if it still exists, and then confirm with --i-accept-data-loss", s.ID, s.GivenUp)}
-		}
-	}
-	return nil
 }
 
 // validate returns an error unless the request has exactly the fields of its action.
