@@ -31,9 +31,9 @@ func TestAWSCLI(t *testing.T) {
 		f.aws(t, "s3", "cp", "s3://first/dir/small.bin", back)
 		sameFile(t, small, back)
 
-		tree := goSource(t, "crypto")
+		tree := goSource(t, "encoding")
 		if f.name == "http" {
-			tree = goSource(t, "cmd") // thousands of files
+			tree = goSource(t, "crypto") // more files than a page of a listing
 		}
 		f.aws(t, "s3", "sync", "--only-show-errors", tree, "s3://first/tree")
 		listing := f.aws(t, "s3", "ls", "--recursive", "s3://first/tree/")
