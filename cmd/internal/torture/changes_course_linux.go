@@ -96,15 +96,17 @@ func lacksMember(m *chain.Map) bool {
 const minJudged = 5 * time.Second
 
 // estimateErrors returns the relative errors of the estimates, in ascending order, and the number of statuses without one.
+// Each of these counts as an error of 100 %.
 func (c *course) estimateErrors() (errs []float64, missing int) {
 	for _, e := range c.estimates {
-		switch left := c.ended.Sub(e.at); {
-		case left < minJudged:
-		case e.left == 0:
-			missing++
-		default:
-			errs = append(errs, math.Abs(float64(e.left-left))/float64(left))
+		left := c.ended.Sub(e.at)
+		if left < minJudged {
+			continue
 		}
+		if e.left == 0 {
+			missing++
+		}
+		errs = append(errs, math.Abs(float64(e.left-left))/float64(left))
 	}
 	slices.Sort(errs)
 	return errs, missing
@@ -114,10 +116,13 @@ func (c *course) estimateErrors() (errs []float64, missing int) {
 // rebuild's speed to that of a plain copy.
 const maxSlowdown, maxEstimateError, minRebuildRatio = 2, 0.2, 0.5
 
-func metOrMissed(met bool) string {
+// judge records a missed goal, and returns the verdict as a word.
+func (c *change) judge(goal string, met bool) string {
 	if met {
 		return "met"
 	}
+	missed, _ := c.figures[missedGoals].([]string)
+	c.figures[missedGoals] = append(missed, goal)
 	return "MISSED"
 }
 
@@ -132,7 +137,7 @@ func (c *change) report(course course, before time.Duration, u *users) {
 	c.logf("%s (%s): fully redundant after %.1f s, ended after %.1f s; %d statuses checked; %s",
 		c.name, c.victim.Name, seconds(course.redundant), seconds(course.ended), c.statuses, text)
 	c.logf("  p99 %s before, %s during: %.2f times; goal at most %d: %s",
-		before.Round(100*time.Microsecond), during.Round(100*time.Microsecond), slowdown, maxSlowdown, metOrMissed(slowdown <= maxSlowdown))
+		before.Round(100*time.Microsecond), during.Round(100*time.Microsecond), slowdown, maxSlowdown, c.judge("p99", slowdown <= maxSlowdown))
 	for _, op := range u.all() {
 		if op.Took > before {
 			c.cluster.Logf("slow %s at %s: %s", op.Name, op.Start.UTC().Format("15:04:05.000"), op.Took.Round(time.Millisecond))
@@ -147,15 +152,12 @@ func (c *change) reportEstimates(course course) {
 	}
 	errs, missing := course.estimateErrors()
 	c.figures["estimates"], c.figures["estimates_missing"] = len(errs), missing
-	switch {
-	case len(errs) > 0:
-		median, worst := errs[len(errs)/2], errs[len(errs)-1]
-		c.figures["estimate_error_median"], c.figures["estimate_error_worst"] = median, worst
-		c.logf("  error of %d estimates: median %.0f %%, worst %.0f %%; %d statuses had none; goal at most %.0f %%: %s",
-			len(errs), 100*median, 100*worst, missing, 100*maxEstimateError, metOrMissed(median <= maxEstimateError && missing < len(errs)))
-	case missing > 0:
-		c.logf("  none of %d statuses had an estimate: %s", missing, metOrMissed(false))
-	default:
+	if len(errs) == 0 {
 		c.logf("  the change was too short to judge estimates: raise -data")
+		return
 	}
+	median, worst := errs[len(errs)/2], errs[len(errs)-1]
+	c.figures["estimate_error_median"], c.figures["estimate_error_worst"] = median, worst
+	c.logf("  error of %d estimates: median %.0f %%, worst %.0f %%; %d statuses had none; goal at most %.0f %%: %s",
+		len(errs), 100*median, 100*worst, missing, 100*maxEstimateError, c.judge("estimate", median <= maxEstimateError))
 }

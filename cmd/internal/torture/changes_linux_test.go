@@ -37,6 +37,18 @@ func TestScenariosResumeAfterThoseWithEnoughData(t *testing.T) {
 	require.ErrorContains(t, err, "there are: a, b")
 }
 
+// Regression: a run that missed every goal was recorded as a pass.
+func TestAMissedGoalFailsTheRunButDoesNotEndIt(t *testing.T) {
+	tr := newTrial(Config{Scenarios: []string{"a", "b"}})
+	res, err := tr.runScenarios(t.Context(), 2, tr.Scenarios, func(name string) (figures, error) {
+		c := &change{figures: figures{}}
+		c.judge("p99", name == "b")
+		return c.figures, nil
+	})
+	require.EqualError(t, err, "a: missed the goals [p99]")
+	require.Equal(t, 2, res.Rounds)
+}
+
 // mapWith returns a map with one chain of factor 3 on the given stores.
 func mapWith(stores ...byte) *chain.Map {
 	cfg := chain.Config{Factor: 3}
@@ -93,7 +105,7 @@ func TestEstimatesAreJudgedAgainstTheRealEnd(t *testing.T) {
 	at := func(s int64) time.Time { return time.Unix(s, 0) }
 	c := course{ended: at(100), estimates: []estimate{{at(0), 0}, {at(50), 75 * time.Second}, {at(80), 15 * time.Second}, {at(98), time.Minute}}}
 	errs, missing := c.estimateErrors()
-	require.Equal(t, []float64{0.25, 0.5}, errs)
+	require.Equal(t, []float64{0.25, 0.5, 1}, errs)
 	require.Equal(t, 1, missing)
 }
 

@@ -2,6 +2,7 @@ package torture
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -28,7 +29,8 @@ func pendingScenarios(cfg Config, all []string) ([]string, error) {
 			// Each scenario has its own cluster, so it counts even if a later one has failed.
 			completed, _ := l.Detail["scenarios"].(map[string]any)
 			data, _ := l.Detail["data_bytes"].(float64)
-			return completed[name] != nil && int64(data) >= cfg.Data
+			f, ran := completed[name].(map[string]any)
+			return ran && f[missedGoals] == nil && int64(data) >= cfg.Data
 		})
 	})
 	if len(pending) == 0 {
@@ -37,10 +39,14 @@ func pendingScenarios(cfg Config, all []string) ([]string, error) {
 	return pending, nil
 }
 
-// runScenarios runs the pending scenarios. Each is a round.
+// missedGoals is the key in a scenario's figures for the names of the goals that it has missed.
+const missedGoals = "missed_goals"
+
+// runScenarios runs the pending scenarios. Each is a round. A missed goal fails the run, but does not end it.
 func (t *trial) runScenarios(ctx context.Context, rounds int, all []string, run func(name string) (figures, error)) (Result, error) {
 	pending, err := pendingScenarios(t.Config, all)
 	completed := map[string]figures{}
+	var misses []error
 	for _, name := range pending {
 		if t.rounds == rounds || !t.hasTime(ctx) {
 			break
@@ -50,10 +56,13 @@ func (t *trial) runScenarios(ctx context.Context, rounds int, all []string, run 
 			err = fmt.Errorf("%s: %w", name, err)
 			break
 		}
+		if goals := f[missedGoals]; goals != nil {
+			misses = append(misses, fmt.Errorf("%s: missed the goals %v", name, goals))
+		}
 		completed[name] = f
 		t.rounds++
 	}
-	return t.result(map[string]any{"scenarios": completed, "data_bytes": t.Data}), err
+	return t.result(map[string]any{"scenarios": completed, "data_bytes": t.Data}), errors.Join(append(misses, err)...)
 }
 
 // fill stores Config.Data bytes. They are read back at the end of the cluster.
