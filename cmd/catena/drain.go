@@ -215,7 +215,11 @@ func nodeOutcome(old admin.Node, st admin.Status, remove bool) (out outcome, err
 
 func removedNodeText(st admin.Status, n admin.Node) string {
 	n.Alive = false // it stops by itself
-	return fmt.Sprintf("node %s is removed: %s\n  if it runs, it deletes its data and stops; disable its service\n", nodeName(n), switchOffAdvice(st, n))
+	text := fmt.Sprintf("node %s is removed: %s\n", nodeName(n), switchOffAdvice(st, n))
+	if slices.ContainsFunc(st.Nodes, func(o admin.Node) bool { return o.ID != n.ID && o.Alive && o.Address == n.Address }) {
+		return text // its service now runs the new node
+	}
+	return text + "  if it runs, it deletes its data and stops; disable its service\n"
 }
 
 // unplugAdvice returns advice on unplugging the disk of a drained or removed store. Other stores may share the disk.
@@ -228,7 +232,7 @@ func unplugAdvice(st admin.Status, s admin.Store) string {
 		}
 	}
 	if len(others) > 0 {
-		return "its directory is no longer needed, but keep its disk, which also has " + strings.Join(others, ", ")
+		return "its directory is no longer needed, but keep its disk, which also has " + shortList(others)
 	}
 	return "it is safe to unplug its disk"
 }

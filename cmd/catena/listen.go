@@ -41,7 +41,7 @@ func checkAddresses(c config.Config) error {
 	}
 	err := errors.Join(errs...)
 	if errors.Is(err, syscall.EADDRINUSE) {
-		err = fmt.Errorf("%w\nstop the process that uses the address, or choose another one; a killed server keeps its addresses while one of its disks hangs: "+
+		err = fmt.Errorf("%w\nstop the process that uses the address, or choose another one with --s3, --admin or --listen; a killed server keeps its addresses while one of its disks hangs: "+
 			"detach that disk, or reboot", err)
 	}
 	return err

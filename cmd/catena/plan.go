@@ -61,10 +61,12 @@ func addPlanFlags(c *cobra.Command, env environment) *planFlags {
 	return f
 }
 
+const waitHelp = "show the progress until the work is done; the exit code is 1 if it is blocked"
+
 // addChangeFlags adds the flags of a command that starts moves.
 func (f *planFlags) addChangeFlags(c *cobra.Command) {
 	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "only print the plan")
-	c.Flags().BoolVar(&f.wait, "wait", false, "show the progress until the work is done; the exit code is 1 if it is blocked")
+	c.Flags().BoolVar(&f.wait, "wait", false, waitHelp)
 }
 
 // run builds a change by calling prepare with the current status, sends it, and prints the plan. With --wait, it
@@ -242,7 +244,7 @@ func planRevertCommand(env environment) *cobra.Command {
 		return f.run(c.Context(), func(ctx context.Context, cl admin.Client, _ admin.Status) (planChange, error) {
 			now, err := cl.Plan(ctx, admin.PlanRequest{})
 			return planChange{
-				request: admin.PlanRequest{Action: admin.ActionRevert}, title: "undoing the last change, which means: " + now.Reverts, command: "catena plan revert", goal: planFinished,
+				request: admin.PlanRequest{Action: admin.ActionRevert}, title: "reverting the last change: " + now.Reverts, command: "catena plan revert", goal: planFinished,
 			}, err
 		})
 	}

@@ -134,6 +134,13 @@ func fromTo(before, after string) string {
 }
 
 func (v *planView) notes() (text string) {
+	var gained int64
+	for _, s := range v.plan.Stores {
+		gained += max(s.BytesAfter-s.BytesNow, 0)
+	}
+	if len(v.plan.Moves) > 0 && v.plan.Bytes < gained-gained/10 {
+		text = "note: the stores gain more than is left to copy, because they have a part of it from running moves or from earlier\n"
+	}
 	for _, note := range v.plan.Notes {
 		text += "note: " + printable(note, "") + "\n"
 	}

@@ -232,6 +232,41 @@ func TestConfirmationOfARemovalReachesTheMasters(t *testing.T) {
 	}
 }
 
+func TestReplaceWaitsUntilTheOldStoreIsRemoved(t *testing.T) {
+	id := func(prefix string) chain.StoreID {
+		id, err := chain.ParseID128(fullID(prefix))
+		require.NoError(t, err)
+		return id
+	}
+	before, st := twoHosts(), twoHosts()
+	reached := additionFinished(before, admin.AddStoreResponse{Store: id("eeee"), Removing: id("aaaa2")}, true)
+	requirePending := func(want string) {
+		t.Helper()
+		out, err := reached(st)
+		require.NoError(t, err)
+		require.Equal(t, want, out.pending)
+	}
+	requirePending("store eeee0000 is not in use yet")
+	st.Stores = append(st.Stores, st.Stores[0])
+	st.Stores[4].ID, st.Stores[2].Intent = fullID("eeee"), admin.ActionRemove
+	requirePending("store aaaa2000 still has 10 replicas")
+	st.Stores[2] = admin.Store{ID: st.Stores[2].ID, State: "replaced", Removed: true}
+	out, err := reached(st)
+	require.NoError(t, err)
+	require.Equal(t, outcome{result: "store aaaa2000 (h1:/d2) is removed: it is safe to unplug its disk\n"}, out)
+
+	_, err = additionFinished(before, admin.AddStoreResponse{Store: id("eeee")}, true)(st)
+	require.ErrorContains(t, err, "the old store stays in use")
+}
+
+func TestARemovedNodeLeavesItsServiceToItsSuccessor(t *testing.T) {
+	st := twoHosts()
+	old := st.Nodes[1]
+	require.Contains(t, removedNodeText(st, old), "disable its service")
+	old.ID = fullID("3333")
+	require.NotContains(t, removedNodeText(st, old), "disable its service")
+}
+
 func TestWaitSurvivesTheRemovalOfItsNode(t *testing.T) {
 	c, env, succeed := listenPlanned(t)
 	c.after = func(*admin.Status) { c.isRemoved = true }

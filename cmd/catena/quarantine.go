@@ -181,7 +181,7 @@ func printLeftover(w io.Writer, s admin.Store) {
 	if !s.LeftoverUntil.IsZero() {
 		when = "by " + s.LeftoverUntil.Format(time.RFC3339) + " if its chain has all its members"
 	}
-	fmt.Fprintf(w, "  store %.8s still has copies of %d chains that it has left; each is removed %s, or earlier if the disk is full\n", s.ID, s.Leftover, when)
+	fmt.Fprintf(w, "  store %.8s still has copies of %s that it has left; each is removed %s, or earlier if the disk is full\n", s.ID, countOf(s.Leftover, "chain"), when)
 }
 
 // copiesOf formats a number of copies with their size.

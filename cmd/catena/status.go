@@ -130,7 +130,7 @@ func printChains(b *strings.Builder, st admin.Status) {
 		fmt.Fprintf(b, "  %d chains have two copies on one host, and stop if it does: stop no host until they have moved\n", st.SharingHost)
 	}
 	if n := storageHosts(st); hasSeveralNodes(st) && n > 0 && n < st.Factor {
-		fmt.Fprintf(b, "  %d copies need %d hosts with stores, but the cluster has %d: chains can stop if one host does; add hosts, or check their --host\n", st.Factor, st.Factor, n)
+		fmt.Fprintf(b, "  %d copies need %d hosts with stores, but the cluster has %d: chains can stop if one host does; add hosts, cancel a drain, or check their --host\n", st.Factor, st.Factor, n)
 	}
 }
 
@@ -292,6 +292,10 @@ func printPlan(b *strings.Builder, st admin.Status) {
 			b.WriteString("; see the advice about the full stores")
 		} else if slices.ContainsFunc(st.Trouble, func(c admin.Chain) bool { return len(c.Syncing) > 0 && !c.Down }) {
 			b.WriteString(" until the copies in progress are complete")
+		} else if st.Paused {
+			b.WriteString(" while the moves are stopped")
+		} else if movesLeft(st) > 0 {
+			b.WriteString(" at this moment; `catena plan` shows the remaining moves")
 		} else if st.Below > 0 {
 			b.WriteString(" now; the chains above say what they wait for")
 		}

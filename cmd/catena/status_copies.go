@@ -73,7 +73,7 @@ func printCauses(b *strings.Builder, st admin.Status, now time.Time) {
 	if n := countDown(st); n > 0 {
 		fmt.Fprintf(b, "  %d of %d chains have no member that serves, so their objects cannot be read\n", n, st.Chains)
 	}
-	if n := countLastCopies(st); n > 0 && st.Factor > 1 {
+	if n := countChainsBelow(st, 2); n > 0 && st.Factor > 1 {
 		fmt.Fprintf(b, "  AT RISK: %s at most one working copy; stop no other host or disk\n", countText(n, "chain has", "chains have"))
 	}
 	if st.Uncounted > 0 {
@@ -137,15 +137,15 @@ func countDown(st admin.Status) int {
 	return len(slices.DeleteFunc(slices.Clone(st.Trouble), func(c admin.Chain) bool { return !c.Down }))
 }
 
-// countLastCopies returns the number of chains with fewer than two members on working stores.
-func countLastCopies(st admin.Status) (n int64) {
+// countChainsBelow returns the number of chains that have fewer members on working stores than the given number.
+func countChainsBelow(st admin.Status, members int) (n int64) {
 	works := map[string]bool{}
 	for _, s := range st.Stores {
 		works[s.ID] = s.Serves()
 	}
 	isDown := func(r admin.Replica) bool { return !works[r.Store.String()] }
 	for _, c := range st.Trouble {
-		if len(slices.DeleteFunc(slices.Clone(c.Serving), isDown)) < 2 {
+		if len(slices.DeleteFunc(slices.Clone(c.Serving), isDown)) < members {
 			n++
 		}
 	}
@@ -170,8 +170,9 @@ func printCopies(b *strings.Builder, st admin.Status) {
 	if c.Repairs+c.Moves > 0 {
 		fmt.Fprintf(b, "copies: %s, %s left: %s\n", workText(c), formatSize(c.BytesLeft), estimateText(st.CopySeconds, c))
 	}
-	if n := st.Below - c.Repairs - c.Moves; n > 0 && c.Repairs > 0 && isDegraded(st) {
-		fmt.Fprintf(b, "  that leaves at least %s below the factor; the list of chains below says why\n", countText(int64(n), "chain", "chains"))
+	// Status.Below also counts chains that have all members, but await their confirmation.
+	if n := countChainsBelow(st, st.Factor) - int64(c.Repairs+c.Moves); n > 0 && c.Repairs > 0 && isDegraded(st) {
+		fmt.Fprintf(b, "  that leaves at least %s below the factor; the list of chains below says why\n", countText(n, "chain", "chains"))
 	}
 	if c.Repairs > 0 && c.Moves > 0 && c.RepairSeconds > 0 {
 		fmt.Fprintf(b, "  the repairs come first, and take about %s\n", aboutTime(c.RepairSeconds))

@@ -87,12 +87,12 @@ func printClusterMasters(b *strings.Builder, st admin.Status) {
 	}
 }
 
-// storageHosts returns the number of hosts with a store that is not replaced. With fewer than the factor, chains must
+// storageHosts returns the number of hosts with a store that is neither replaced nor drained. With fewer than the factor, chains must
 // share hosts, and Status.SharingHost does not count them.
 func storageHosts(st admin.Status) int {
 	hosts := map[string]bool{}
 	for _, s := range st.Stores {
-		if s.State != "replaced" {
+		if s.State != "replaced" && s.Intent == "" {
 			hosts[s.Host] = true
 		}
 	}

@@ -27,6 +27,9 @@ func TestStatusWarnsOfFewerHostsThanCopies(t *testing.T) {
 	const warning = "chains can stop if one host does"
 	st, views := threeHosts()
 	require.NotContains(t, clusterText(t, st, views), warning)
+	drained := twoHosts()
+	drained.Stores[1].Intent = admin.ActionDrain
+	require.Equal(t, 1, storageHosts(drained), "a drained host holds no copy")
 	st.Nodes[2].Host = st.Nodes[1].Host
 	require.Contains(t, clusterText(t, st, views), "3 copies need 3 hosts with stores, but the cluster has 2: "+warning)
 	st.Factor = 2

@@ -149,8 +149,16 @@ func printSharedDevice(b *strings.Builder, st admin.Status, stores []admin.Store
 			shared = fmt.Sprintf("disk %s:", wholeDisk(first))
 		}
 	}
-	fmt.Fprintf(b, "  %s share %s if it fails, all of them fail\n", strings.Join(paths, ", "), shared)
+	fmt.Fprintf(b, "  %s share %s if it fails, all of them fail\n", shortList(paths), shared)
 	return 2*masters > st.VotersWanted
+}
+
+// shortList joins the names of stores, and omits most of a long list.
+func shortList(names []string) string {
+	if len(names) > 4 {
+		return fmt.Sprintf("%s, %s and %d other stores", names[0], names[1], len(names)-2)
+	}
+	return strings.Join(names, ", ")
 }
 
 // printAdvice prints the advice for each store that has one. Stores with the same advice,

@@ -51,6 +51,9 @@ func resolveStore(st admin.Status, name string) (admin.Store, error) {
 		if slices.ContainsFunc(st.Stores, func(s admin.Store) bool { return s.Path == "" && s.State != "replaced" }) {
 			hint = ". The stores of a node that does not respond can only be named by id"
 		}
+		if _, err := resolveNode(st, name); err == nil {
+			hint = ". That is a node: use `catena node`, or --node with `catena plan drain`"
+		}
 		return admin.Store{}, usage(fmt.Errorf("no store %q; see `catena store list`%s", name, hint))
 	case 1:
 		return found[0], nil

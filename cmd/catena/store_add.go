@@ -25,12 +25,14 @@ type addOptions struct {
 	flags *adminFlags
 	out   *output
 	in    admin.AddStoreRequest
+	wait  bool
 }
 
 func newAddOptions(c *cobra.Command, env environment) *addOptions {
 	o := &addOptions{flags: addAdminFlags(c, env), out: addOutput(c, env)}
 	c.Flags().StringVar(&o.in.Class, "class", "", "`ssd` or hdd; by default what the kernel says about the disk")
 	c.Flags().BoolVar(&o.in.IgnoreMounts, "ignore-mounts", false, "use DIR although its disk seems not to be mounted, or to hide a store")
+	c.Flags().BoolVar(&o.wait, "wait", false, waitHelp)
 	return o
 }
 
@@ -98,27 +100,58 @@ func storeReplaceCommand(env environment) *cobra.Command {
 
 // run adds a directory. resolve completes the request from the status, and returns the host of the directory.
 func (o *addOptions) run(ctx context.Context, dir string, resolve func(admin.Status) (host string, err error)) error {
-	return o.flags.call(ctx, func(ctx context.Context, cl admin.Client) error {
-		st, err := cl.Status(ctx)
+	var before admin.Status
+	var added admin.AddStoreResponse
+	err := o.flags.call(ctx, func(ctx context.Context, cl admin.Client) (err error) {
+		if before, err = cl.Status(ctx); err != nil {
+			return err
+		}
+		host, err := resolve(before)
 		if err != nil {
 			return err
 		}
-		host, err := resolve(st)
-		if err != nil {
-			return err
-		}
-		if o.in.Dir, err = absoluteDir(dir, host == st.Host && config.IsLoopback(cl.Addr)); err != nil {
+		if o.in.Dir, err = absoluteDir(dir, host == before.Host && config.IsLoopback(cl.Addr)); err != nil {
 			return usage(err)
 		}
 		if err := o.in.Validate(); err != nil {
 			return usage(err)
 		}
-		out, err := cl.AddStore(ctx, o.in)
-		if err != nil {
-			return err
-		}
-		return o.out.print(out, describeAdded(out))
+		added, err = cl.AddStore(ctx, o.in)
+		return err
 	})
+	if err != nil {
+		return err
+	}
+	if !o.wait {
+		return o.out.print(added, describeAdded(added)+"`catena plan wait` shows the progress.\n")
+	}
+	if err := o.out.print(added, describeAdded(added)); err != nil {
+		return err
+	}
+	_, err = o.flags.await(ctx, o.out, additionFinished(before, added, !o.in.Replaces.IsZero()))
+	return err
+}
+
+// additionFinished returns a goal that is reached once the masters use a new store and have nothing left to move. If the
+// store replaces one that works, that one must have been removed too.
+func additionFinished(before admin.Status, added admin.AddStoreResponse, replaces bool) goal {
+	return func(st admin.Status) (outcome, error) {
+		if replaces && added.Replaced.IsZero() && added.Removing.IsZero() {
+			return outcome{}, errors.New("the old store stays in use, so do not unplug its disk")
+		}
+		if !slices.ContainsFunc(st.Stores, func(s admin.Store) bool { return s.ID == added.Store.String() && s.Serves() && s.Capacity > 0 }) {
+			return outcome{pending: fmt.Sprintf("store %.8s is not in use yet", added.Store)}, nil
+		}
+		out, err := planFinished(st)
+		if err != nil || out.pending != "" || added.Removing.IsZero() {
+			return out, err
+		}
+		old, err := storesSubject(before, []string{added.Removing.String()})
+		if err != nil {
+			return outcome{}, err
+		}
+		return old.storesOutcome(before, st, true)
+	}
 }
 
 // absoluteDir returns the absolute path of a directory. isLocal is set if it is on this machine.
@@ -143,5 +176,5 @@ func describeAdded(r admin.AddStoreResponse) string {
 	for _, note := range r.Notes {
 		text += note + "\n"
 	}
-	return text + "`catena plan wait` shows the progress.\n"
+	return text
 }
