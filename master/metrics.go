@@ -22,7 +22,8 @@ type metrics struct {
 
 func newMetrics(s *Server) (*metrics, error) {
 	m := &metrics{reg: s.cfg.Registerer}
-	m.addGauges(s)
+	m.addChainGauges(s)
+	m.addMemberGauges(s)
 	m.addCounters()
 	if m.reg == nil {
 		return m, nil
@@ -51,10 +52,15 @@ func (g clusterGauge) Collect(c chan<- prometheus.Metric) {
 	}
 }
 
-func (m *metrics) addGauges(s *Server) {
-	gauge := func(name, help string, f func() float64) {
+// gaugeAdder returns a function that adds a clusterGauge.
+func (m *metrics) gaugeAdder(s *Server) func(name, help string, f func() float64) {
+	return func(name, help string, f func() float64) {
 		m.all = append(m.all, clusterGauge{prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, f), s})
 	}
+}
+
+func (m *metrics) addChainGauges(s *Server) {
+	gauge := m.gaugeAdder(s)
 	gauge("catena_master_chains_below_factor",
 		"Chains without the full number of settled replicas on live stores that have confirmed the newest epoch. "+
 			"The joiner of a move is ignored. 1 until a map is known.", s.belowFactor)
@@ -74,12 +80,25 @@ func (m *metrics) addGauges(s *Server) {
 	gauge("catena_master_chains_sharing_host", "Chains with two members on one host although there are enough hosts. They stop if that host does.", func() float64 {
 		return s.count((*state.State).SharingHost)
 	})
+	gauge("catena_master_chains_syncing", "Replicas that are being filled before they join their chain.", func() float64 { return s.count(syncing) })
+	gauge("catena_master_moves_stopped", "1 between `catena plan stop` and `catena plan resume`. Drains and rebalancing wait, but repairs do not.", func() float64 {
+		if st := s.newest(); st != nil && st.Paused {
+			return 1
+		}
+		return 0
+	})
+}
+
+func (m *metrics) addMemberGauges(s *Server) {
+	gauge := m.gaugeAdder(s)
+	gauge("catena_master_storage_hosts", "Hosts with a store that is neither drained nor replaced. With fewer than the factor, chains can stop if one host does.", func() float64 {
+		return s.count((*state.State).StorageHosts)
+	})
 	gauge("catena_master_nodes_absent", "Nodes whose heartbeats do not arrive.", func() float64 {
 		return s.count(func(st *state.State) int {
 			return len(slices.DeleteFunc(s.nodeStatus(st), func(n NodeStatus) bool { return n.Alive }))
 		})
 	})
-	gauge("catena_master_chains_syncing", "Replicas that are being filled before they join their chain.", func() float64 { return s.count(syncing) })
 	gauge("catena_master_leader", "1 if a voter of this process is the leader, else 0.", func() float64 {
 		if s.leader() == nil {
 			return 0

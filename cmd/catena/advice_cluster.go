@@ -45,8 +45,8 @@ func withHost(advice, host string, needsJoin bool) string {
 		return ""
 	}
 	if needsJoin && mentionsEmptyDir(advice) {
-		advice += "; its node cannot start without this store, so a start with an empty directory must join as a new node: " +
-			"give it only empty directories, and --join TOKEN@HOST with a token from `catena token create`"
+		advice += "; prefer `catena store replace`, because this node has too few other working directories to restart without the damaged or failed one: " +
+			"such a start must join as a new node, with only empty directories and --join TOKEN@HOST"
 	}
 	return fmt.Sprintf("it is on host %s, to which \"the server\" and all paths refer; %s", host, advice)
 }

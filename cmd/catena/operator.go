@@ -157,7 +157,7 @@ func operatorError(err error) error {
 	case errors.Is(err, master.ErrNoMajority):
 		return &admin.Refusal{Reason: "the masters lack a majority, so nothing was changed: bring lost directories back; `catena status` says how"}
 	case errors.Is(err, master.ErrNoLeader):
-		return errors.Join(admin.ErrUnavailable, err)
+		return admin.ErrUnavailable
 	}
 	return err
 }

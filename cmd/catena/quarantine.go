@@ -177,7 +177,7 @@ func printLeftover(w io.Writer, s admin.Store) {
 	if s.Leftover == 0 || !s.Serves() {
 		return
 	}
-	when := "--quarantine-grace after its chain has all its members"
+	when := "some time (--quarantine-grace) after its chain has all its members"
 	if !s.LeftoverUntil.IsZero() {
 		when = "by " + s.LeftoverUntil.Format(time.RFC3339) + " if its chain has all its members"
 	}

@@ -101,7 +101,7 @@ func TestQuarantinedCopiesAreNotDamage(t *testing.T) {
 	require.NotContains(t, out, "store 02ab0000 still has", "a failed store removes nothing")
 	c.st.Stores[1].State, c.st.Stores[1].Alive = "live", true
 	_, out, _ = command(t, env, "status")
-	const left = "store 02ab0000 still has copies of 4 chains that it has left; each is removed --quarantine-grace after"
+	const left = "store 02ab0000 still has copies of 4 chains that it has left; each is removed some time (--quarantine-grace) after"
 	require.Contains(t, out, left)
 	_, out, _ = command(t, env, "quarantine", "list")
 	require.Contains(t, out, left, "they take space, too")

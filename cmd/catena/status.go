@@ -76,10 +76,14 @@ func printStatus(w io.Writer, st admin.Status, all bool) error {
 	if n := liveStores(st); st.Factor == 1 && n > 1 {
 		fmt.Fprintf(&b, "EACH OBJECT HAS ONLY ONE COPY: the loss of a disk loses its objects. `catena factor %d` creates more copies\n", min(n, 3))
 	}
-	printSummary(&b, st, time.Now())
-	if st.Restore != nil {
+	if st.Restore != nil { // the nodes, stores and chains are those of the backup, and may no longer exist
 		printRestore(&b, st.Restore)
-	} else if hasSeveralNodes(st) {
+		b.WriteString("data, nodes and stores: unknown until the restore has ended\n")
+		_, err := io.WriteString(w, printable(b.String(), "\n"))
+		return err
+	}
+	printSummary(&b, st, time.Now())
+	if hasSeveralNodes(st) {
 		printClusterMasters(&b, st)
 	} else {
 		printMasters(&b, st)

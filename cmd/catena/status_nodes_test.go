@@ -99,3 +99,25 @@ func TestStatusSaysHowItsSizesDifferFromTheStoreList(t *testing.T) {
 	printSpace(&b, admin.Status{Space: admin.TotalSpace{Devices: 1}})
 	require.Contains(t, b.String(), "`catena store list` shows only replicas")
 }
+
+// Regression: the status listed the nodes of the backup, and told the operator to start some that had been removed since.
+func TestStatusShowsNoNodesOfABackup(t *testing.T) {
+	st := twoHosts()
+	st.Restore = &admin.Restore{}
+	var b strings.Builder
+	require.NoError(t, printStatus(&b, st, false))
+	require.Contains(t, b.String(), "RESTORING")
+	require.NotContains(t, b.String(), "h2")
+}
+
+func TestStatusSaysHowToGetMissingVotersBack(t *testing.T) {
+	const advice = "if they are lost for good, join new ones"
+	st := twoHosts()
+	st.VotersWanted, st.Nodes[1].Alive = 3, false
+	var b strings.Builder
+	printClusterMasters(&b, st)
+	require.NotContains(t, b.String(), advice, "the absent node cannot vote")
+	st.Nodes[1].Roles = []string{"master"}
+	printClusterMasters(&b, st)
+	require.Contains(t, b.String(), advice)
+}

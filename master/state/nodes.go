@@ -100,16 +100,21 @@ func (st *State) LiveStores() []*Store {
 // SharingHost returns the number of chains with two members on one host, although the stores in use are on enough hosts to
 // avoid that.
 func (st *State) SharingHost() int {
+	if st.StorageHosts() < int(st.Factor) {
+		return 0
+	}
+	return len(st.chainsWhere(st.sharesHost))
+}
+
+// StorageHosts returns the number of hosts with a store that stays.
+func (st *State) StorageHosts() int {
 	hosts := map[hostPath]bool{}
 	for _, s := range st.Stores {
 		if s.Stays() {
 			hosts[st.hostOf(s.ID)] = true
 		}
 	}
-	if len(hosts) < int(st.Factor) {
-		return 0
-	}
-	return len(st.chainsWhere(st.sharesHost))
+	return len(hosts)
 }
 
 // sharesHost reports whether a chain is on fewer hosts than it has members, apart from surplus ones.

@@ -110,6 +110,9 @@ func responseError(path string, status int, response []byte) error {
 		if path == PathUsage || path == PathRewind { // these need chains, not masters
 			return Temporary(errors.New(p.Message))
 		}
+		if p.Message == ErrUnavailable.Error() {
+			return ErrUnavailable
+		}
 		return fmt.Errorf("%w (%s)", ErrUnavailable, p.Message)
 	case "unauthorized":
 		return errors.New("the server does not accept the keys: " + p.Message)
