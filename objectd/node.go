@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 
 	"catena/chain"
-	"catena/objectd/internal/workers"
+	"catena/chain/transport/workers"
 	"catena/objectd/store"
 	"catena/objectd/vfs"
 )

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -166,7 +167,14 @@ func (c *conn) writeLoop() error {
 	buffer := bufio.NewWriterSize(c, bufferSize)
 	w := &frameWriter{w: buffer}
 	for c.ctx.Err() == nil {
-		if f, ok := c.next(); ok {
+		f, ok := c.next()
+		if !ok && buffer.Buffered() > 0 && c.lane != LaneControl {
+			// The first sender wakes the writer ahead of other senders that are ready. Let them share this write.
+			// Heartbeats must not wait behind a busy process.
+			runtime.Gosched()
+			f, ok = c.next()
+		}
+		if ok {
 			if err := w.write(&f); err != nil {
 				return err
 			}

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"catena/chain"
+	"catena/chain/transport/workers"
 )
 
 // Endpoint is a node's access to the network. Its methods are safe for concurrent use.
@@ -27,6 +28,8 @@ type Endpoint struct {
 	cancel     context.CancelCauseFunc
 	goroutines sync.WaitGroup
 	closeOnce  sync.Once
+	// handlers runs the handlers of calls. goroutines counts those that run.
+	handlers *workers.Pool
 
 	mu        sync.Mutex
 	closed    bool // once it is set, only running goroutines of the endpoint start others
@@ -54,6 +57,7 @@ func New(cfg Config) (*Endpoint, error) {
 		peers:   map[chain.NodeID]*peerState{},
 	}
 	e.ctx, e.cancel = context.WithCancelCause(context.Background())
+	e.handlers = workers.New(e.ctx.Done())
 	e.Learn(cfg.Self.Node, cfg.Address)
 	return e, nil
 }

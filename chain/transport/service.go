@@ -155,7 +155,9 @@ func (c *conn) startHandler(s service, f frame) error {
 	ctx, cancel := context.WithCancel(c.ctx)
 	c.handlers[f.id] = cancel
 	c.handlerBytes += f.size()
-	c.e.goroutines.Go(func() {
+	c.e.goroutines.Add(1)
+	c.e.handlers.Run(func() {
+		defer c.e.goroutines.Done()
 		defer cancel()
 		reply, err := s.handle(ctx, c.peer, f.Message)
 		// An error of put means that nobody waits for the answer.

@@ -76,13 +76,14 @@ func (c *Client) sendHeartbeats(ctx context.Context, l *link) {
 		if c.sendHeartbeat(ctx, l) != nil {
 			wake = nil // after an error, wait for the next interval
 		}
-		if !pause(ctx, minPause) {
-			return
-		}
+		sent := time.Now()
 		select {
 		case <-t.C:
 		case <-wake:
 		case <-ctx.Done():
+			return
+		}
+		if left := minPause - time.Since(sent); left > 0 && !pause(ctx, left) {
 			return
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"catena/chain"
 	"catena/chain/data"
 	"catena/chain/tablet"
-	"catena/objectd/internal/workers"
+	"catena/chain/transport/workers"
 )
 
 // Node sends requests to replicas. objectd.Node implements it for the replicas of this process, and

@@ -133,7 +133,7 @@ func TestOnlyTheTransportIsImpureBelowChain(t *testing.T) {
 		}
 	}
 	for _, imp := range all[transport] {
-		if strings.HasPrefix(imp, "catena/") && imp != "catena/chain" {
+		if strings.HasPrefix(imp, "catena/") && imp != "catena/chain" && !strings.HasPrefix(imp, "catena/"+transport+"/") {
 			t.Errorf("%s imports %s: it must not know what it carries", transport, imp)
 		}
 	}
