@@ -191,6 +191,10 @@ func TestAForcedStartSuspendsPendingRemovals(t *testing.T) {
 	require.NoError(t, again.CheckRemoval(s.st))
 	other := Proposal{Intent: &SetIntent{Stores: []chain.StoreID{older.Store}, Intent: chain.IntentRemove}}
 	require.NoError(t, other.CheckRemoval(s.st))
+	owner := Proposal{Intent: &SetIntent{Node: chain.NodeID{1}, Intent: chain.IntentRemove}}
+	require.ErrorContains(t, owner.CheckRemoval(s.st), "confirm with --i-accept-data-loss")
+	owner.Intent.Node = chain.NodeID{2}
+	require.NoError(t, owner.CheckRemoval(s.st))
 }
 
 // Disks that were away during a forced start had the only copies of some writes. When they were back, they were nearly full,

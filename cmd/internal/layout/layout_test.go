@@ -132,8 +132,9 @@ func TestOnlyTheTransportIsImpureBelowChain(t *testing.T) {
 			}
 		}
 	}
-	for _, imp := range all[transport] {
-		if strings.HasPrefix(imp, "catena/") && imp != "catena/chain" && !strings.HasPrefix(imp, "catena/"+transport+"/") {
+	const workers = transport + "/workers"
+	for _, imp := range slices.Concat(all[transport], all[workers]) {
+		if strings.HasPrefix(imp, "catena/") && imp != "catena/chain" && imp != "catena/"+workers {
 			t.Errorf("%s imports %s: it must not know what it carries", transport, imp)
 		}
 	}
