@@ -56,7 +56,8 @@ func (f *Fleet) newMachine(roles chain.Roles, disks int) (*Cluster, error) {
 	return c, nil
 }
 
-// Add adds a machine and starts its process. The first one founds the cluster, and the others join it.
+// Add adds a machine and starts its process. The first one founds the cluster, and the others join it. Add returns
+// once the masters have recorded the node and its stores.
 func (f *Fleet) Add(ctx context.Context, roles chain.Roles, disks int) (*Cluster, error) {
 	c, err := f.newMachine(roles, disks)
 	if err != nil {
@@ -66,8 +67,14 @@ func (f *Fleet) Add(ctx context.Context, roles chain.Roles, disks int) (*Cluster
 		return nil, err
 	}
 	return c, c.proc.poll(ctx, "the masters have recorded "+c.Node().Host, pace, func() error {
-		if m := c.proc.Map(); m == nil || m.Node(c.Node().ID) == nil {
+		m := c.proc.Map()
+		if m == nil || m.Node(c.Node().ID) == nil {
 			return errors.New("it is not in the map")
+		}
+		// The masters commit a node's stores after the node.
+		isMissing := func(d *Disk) bool { return m.NodeOf(d.ID) != c.Node().ID }
+		if roles.HasAny(chain.RoleStore) && slices.ContainsFunc(c.Disks(), isMissing) {
+			return errors.New("its stores are not in the map")
 		}
 		return nil
 	})
