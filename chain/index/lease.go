@@ -104,8 +104,10 @@ func (r *Replica) onLeaseRequest(from chain.ReplicaID, m *LeaseRequest) {
 		r.lease.awaitingLease = m
 		r.askLease()
 	}
+	if left < r.cfg.Lease/3*2 {
+		r.lease.awaitingLease = m // the answer to this replica's own request may still be in flight
+	}
 	if left <= 0 {
-		r.lease.awaitingLease = m
 		return
 	}
 	r.recordGrant(r.now.Mono.Add(left))

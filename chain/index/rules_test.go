@@ -326,3 +326,30 @@ func TestGapIsResentOnce(t *testing.T) {
 	p.pass(300 * chain.Millisecond)
 	require.Equal(t, "ok", p.replies[199].Answer)
 }
+
+// Regression: a member that learned of an epoch before its predecessor had no lease until its next tick.
+func TestNewEpochServesReadsWithoutATick(t *testing.T) {
+	for _, order := range [][]byte{{1, 2, 3}, {1, 3, 2}, {2, 1, 3}, {2, 3, 1}, {3, 1, 2}, {3, 2, 1}} {
+		p, next := serving(t, 1), conf(2, 1, 2, 3)
+		for _, id := range order {
+			p.configure(next, id)
+		}
+		s := p.serve[rid(3)]
+		require.Equal(t, next.Epoch, s.Epoch)
+		require.True(t, s.IsValid(p.now), "the members learn of the epoch in the order %v", order)
+	}
+}
+
+// Regression: if all members renewed their leases at the same moment, each granted only the rest of its old one. The
+// lease of a fourth member, which every move adds, then expired before each renewal.
+func TestLongChainKeepsItsLease(t *testing.T) {
+	for _, ids := range [][]byte{{1, 2, 3, 4}, {1, 2, 3, 4, 5, 6}} {
+		p := newPipe(t, ids...)
+		p.configure(conf(1, ids...), ids...)
+		for tick := range 50 {
+			p.pass(100 * chain.Millisecond)
+			left := int64(p.serve[rid(ids[len(ids)-1])].Until - p.now.Mono)
+			require.Greater(t, left, 100*chain.Millisecond, "%d members, tick %d", len(ids), tick)
+		}
+	}
+}

@@ -80,17 +80,17 @@ func (w *writer) open(ctx context.Context, k *chunk) error {
 // new id, because the outcome of the last one may be unknown. There is no backoff, because Chunks
 // itself retries with backoff if a chain refuses the chunk.
 func (c *Cluster) retry(ctx context.Context, create func() error) error {
-	for {
+	for wait := time.Duration(0); ; wait = retryPause {
 		err := c.withRoom(ctx, create)
 		final := chain.IsRefusal(err, chain.RefusedFull) || chain.IsRefusal(err, chain.RefusedGone) || chain.IsRefusal(err, chain.RefusedDown)
-		if err == nil || final || err == errNoRoomYet || !pause(ctx, retryPause) {
+		if err == nil || final || err == errNoRoomYet || !pause(ctx, wait) {
 			return err
 		}
 	}
 }
 
 // retryPause is the time between two attempts to write the same bytes. It limits the load if they
-// all fail immediately.
+// all fail immediately. The first retry does not wait, because every new epoch of a chain fails its open chunks.
 const retryPause = 20 * time.Millisecond
 
 // pause waits for d. It returns false if ctx ends first.
@@ -99,7 +99,7 @@ func pause(ctx context.Context, d time.Duration) bool {
 	defer t.Stop()
 	select {
 	case <-t.C:
-		return true
+		return ctx.Err() == nil
 	case <-ctx.Done():
 		return false
 	}
@@ -142,8 +142,8 @@ func (w *writer) seal(k *chunk, end int64) {
 		defer w.wg.Done()
 		ctx, cancel := context.WithTimeout(stage.Detach(w.ctx), w.r.c.cfg.WriteTimeout)
 		defer cancel()
-		for !w.trySeal(ctx, k) {
-			if !k.held || !pause(ctx, retryPause) || !w.rewrite(ctx, k) {
+		for wait := time.Duration(0); !w.trySeal(ctx, k); wait = retryPause {
+			if !k.held || !pause(ctx, wait) || !w.rewrite(ctx, k) {
 				break
 			}
 		}

@@ -14,6 +14,7 @@ import (
 )
 
 // Regression: a move removed the previous tail of a tablet at once, and the tablet then waited up to a second for its lease.
+// A new epoch also stopped reads until the next tick, and delayed the retry of a chunk.
 // Disks take no simulated time, so a slow request has waited for a timer.
 func TestMovesStopNoTablet(t *testing.T) {
 	for host := range 4 {
@@ -21,13 +22,24 @@ func TestMovesStopNoTablet(t *testing.T) {
 			inFleet(t, Config{}, func(f *fleetTest) {
 				f.form(4)
 				gateway := f.add(chain.RoleGateway, 0).Process()
-				f.Net.SetDelay(2 * time.Millisecond)
+				f.Net.SetDelay(200 * time.Microsecond)
 				ctx, cancel := context.WithCancel(context.Background())
 				var clients sync.WaitGroup
 				defer clients.Wait()
 				defer cancel()
 				for _, size := range []int{100, 20 << 10} {
-					clients.Go(func() { f.putWithin(ctx, gateway, size, 250*time.Millisecond) })
+					key := fmt.Sprint("key", size)
+					put := func(ctx context.Context) error {
+						_, err := gateway.Put(ctx, f.w.Bucket(), key, Content(1, size), objects.Condition{})
+						return err
+					}
+					get := func(ctx context.Context) error {
+						_, _, err := gateway.Get(ctx, f.w.Bucket(), key)
+						return err
+					}
+					assert.NoError(f.t, put(ctx))
+					clients.Go(func() { f.repeatWithin(ctx, "PUT "+key, 15*time.Millisecond, put) })
+					clients.Go(func() { f.repeatWithin(ctx, "GET "+key, 15*time.Millisecond, get) })
 				}
 				time.Sleep(300 * time.Millisecond)
 				f.removeNode(gateway, f.Machines[host])
@@ -36,12 +48,11 @@ func TestMovesStopNoTablet(t *testing.T) {
 	}
 }
 
-// putWithin writes objects of a size until ctx ends. Each write must succeed within the limit.
-func (f *fleetTest) putWithin(ctx context.Context, gateway *Process, size int, limit time.Duration) {
+// repeatWithin repeats a request until ctx ends. Each must succeed within the limit.
+func (f *fleetTest) repeatWithin(ctx context.Context, name string, limit time.Duration, request func(context.Context) error) {
 	for ; ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
 		began := time.Now()
-		_, err := gateway.Put(f.within(time.Minute), f.w.Bucket(), fmt.Sprint("key", size), Content(1, size), objects.Condition{})
-		assert.NoError(f.t, err)
-		assert.Less(f.t, time.Since(began), limit, "PUT of %d bytes at %s", size, began.Format("04:05.000"))
+		assert.NoError(f.t, request(f.within(time.Minute)), name)
+		assert.Less(f.t, time.Since(began), limit, "%s at %s", name, began.Format("04:05.000"))
 	}
 }
