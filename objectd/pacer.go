@@ -69,7 +69,7 @@ type pacedCopy struct {
 // pacer hands out the turns of one disk. The zero value is ready to use.
 type pacer struct {
 	mu sync.Mutex
-	// copies is in the order of the first requests. Older copies go first, so few are incomplete at any time.
+	// copies is in the order in which equally urgent copies get turns: see placeOf.
 	copies []*pacedCopy
 	// busyUntil is when the pacer stops yielding to clients. restUntil is when the current rest ends.
 	busyUntil, restUntil time.Time
@@ -95,11 +95,26 @@ func (p *pacer) ask(of copier, id uint64, left int) {
 	defer p.mu.Unlock()
 	i := slices.IndexFunc(p.copies, func(c *pacedCopy) bool { return c.of == of && c.id == id })
 	if i < 0 {
-		i, p.copies = len(p.copies), append(p.copies, &pacedCopy{of: of, id: id})
+		i = p.placeOf(of, id)
+		p.copies = slices.Insert(p.copies, i, &pacedCopy{of: of, id: id})
 	}
 	p.finishTurn(p.copies[i])
 	p.copies[i].left = left
 	p.grant()
+}
+
+// placeOf returns the index for a new copy. Snapshots come first. A chunk follows the others of its joiner, so that
+// chains finish one after the other. The caller holds mu.
+func (p *pacer) placeOf(of copier, id uint64) int {
+	for i, c := range slices.Backward(p.copies) {
+		if c.of == of || id == snapshotID && c.id == snapshotID {
+			return i + 1
+		}
+	}
+	if id == snapshotID {
+		return 0
+	}
+	return len(p.copies)
 }
 
 // end forgets a copy.

@@ -98,6 +98,26 @@ func TestUrgentJoinersDoNotRest(t *testing.T) {
 	})
 }
 
+// Regression: the joiners of a disk alternated, so all their chains changed epochs in the same second.
+func TestJoinersFinishOneAfterTheOther(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var p pacer
+		first, second, tablet := &fakeJoiner{is: urgencyLastCopy}, &fakeJoiner{is: urgencyLastCopy}, &fakeJoiner{is: urgencyLastCopy}
+		p.yield()
+		p.ask(first, 1, 100)
+		p.ask(second, 1, 100)
+		p.ask(first, 2, 200)
+		p.end(first, 1)
+		require.Equal(t, []int{100, 200}, first.take())
+		p.ask(tablet, snapshotID, 300)
+		p.end(first, 2)
+		require.Equal(t, []int{300}, tablet.take(), "a snapshot must finish before its log is full")
+		require.Empty(t, second.take())
+		p.end(tablet, snapshotID)
+		require.Equal(t, []int{100}, second.take())
+	})
+}
+
 func TestLightLoadKeepsANodeBusy(t *testing.T) {
 	var l clientLoad
 	for i, c := range []struct {

@@ -77,7 +77,7 @@ func (r *dataReplica) beginTurn(id uint64, bytes int) {
 // A joiner of an index chain requests the next page of a snapshot once the previous page is installed. To pace it, the driver
 // withholds PageInstalled from the state machine until the next turn. The source chooses the size of a page.
 
-// snapshotID identifies a snapshot to the pacer. A replica has only one snapshot.
+// snapshotID identifies a snapshot to the pacer. A replica has only one snapshot, and no chunk has this id.
 const snapshotID = 0
 
 // snapshotPace is the state of a paced snapshot. Only the actor's goroutine uses it, except for isLate.
