@@ -65,6 +65,8 @@ type Client struct {
 	current, received mapCell
 	// saved has the newest map for which Config.Save has returned.
 	saved mapCell
+	// savesDone is closed when saveMaps has returned.
+	savesDone chan struct{}
 	// encoder converts the maps that this node sends, and decoder those that it receives.
 	encoder, decoder mapCodec
 	// start and seq are the Start and the last Seq of the heartbeats.
@@ -98,7 +100,7 @@ func Start(cfg Config) (*Client, error) {
 	if cfg.Save == nil {
 		cfg.Save = func(*chain.Map) error { return nil }
 	}
-	c := &Client{cfg: cfg, start: rand.Uint64(), links: map[chain.NodeID]*link{}}
+	c := &Client{cfg: cfg, start: rand.Uint64(), links: map[chain.NodeID]*link{}, savesDone: make(chan struct{})}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	if cfg.Map != nil {
 		c.saved.offer(cfg.Map)
@@ -114,16 +116,20 @@ func Start(cfg Config) (*Client, error) {
 	}
 	transport.HandleJSON(cfg.Endpoint, MapService, chain.AllRoles, maxMapRequest, c.serveMap)
 	transport.HandleJSON(cfg.Endpoint, announceService, chain.RoleMaster, maxMapRequest, c.serveAnnounce)
-	go c.received.each(c.ctx, c.save) // Close does not wait for a disk that hangs
+	go c.saveMaps()
 	c.tasks.Go(func() { c.received.each(c.ctx, c.useOnceSaved) })
 	c.tasks.Go(c.askOthers)
 	return c, nil
 }
 
-// Close stops the client.
+// Close stops the client. It waits for the last save, unless the disks hang.
 func (c *Client) Close() {
 	c.cancel()
 	c.tasks.Wait()
+	select {
+	case <-c.savesDone:
+	case <-time.After(saveWait):
+	}
 }
 
 // pause waits for d. It returns false if the context ends first.

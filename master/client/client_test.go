@@ -61,25 +61,6 @@ func TestAnyMasterServesTheMapWhileTheVotersAreDown(t *testing.T) {
 	})
 }
 
-func TestAMapIsSavedBeforeItIsUsedUnlessTheDiskHangs(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		net, disk := transporttest.NewNetwork(), make(chan struct{})
-		defer close(disk)
-		voter, c := start(t, net, 0, 1, nil), start(t, net, 1, 1, func(*chain.Map) error { <-disk; return nil })
-		after := func(d time.Duration) uint64 {
-			time.Sleep(d)
-			synctest.Wait()
-			return c.Map().Version
-		}
-		voter.received.offer(testMap(2))
-		require.EqualValues(t, 1, after(saveWait/2))
-		disk <- struct{}{}
-		require.EqualValues(t, 2, after(0))
-		voter.received.offer(testMap(3))
-		require.EqualValues(t, 3, after(saveWait))
-	})
-}
-
 func TestAMapOfAnotherClusterIsIgnored(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		net := transporttest.NewNetwork()

@@ -228,7 +228,7 @@ func (c *Client) CanCommitWithout(stores map[chain.StoreID]bool) bool {
 
 // CheckLeader returns master.ErrNoLeader unless this node has the leader, or has just heard from it.
 func (c *Client) CheckLeader() error {
-	if s := c.cfg.Masters; c.recentLeader() == nil && (s == nil || !s.Leads()) {
+	if c.recentLeader() == nil && !c.leads() {
 		return master.ErrNoLeader
 	}
 	return nil

@@ -35,8 +35,6 @@ const (
 	callTimeout = 3 * time.Second
 	// askEvery is the interval at which a random master is asked for its map.
 	askEvery = time.Second
-	// saveWait is how long a map waits for Config.Save. Disks that hang must not stop a failover.
-	saveWait = time.Second
 )
 
 // mapCell holds the newest of the maps that were offered to it. The zero value is ready for use.
@@ -111,8 +109,8 @@ func (c *Client) Subscribe(call func(*chain.Map)) (cancel func()) {
 // older than the one that the last process acted on. WaitCurrent returns nil if the context ends first.
 func (c *Client) WaitCurrent(ctx context.Context) *chain.Map {
 	for {
-		if s := c.cfg.Masters; s != nil && s.Leads() {
-			return c.current.after(ctx, s.Version()-1)
+		if c.leads() {
+			return c.current.after(ctx, c.cfg.Masters.Version()-1)
 		}
 		if l := c.leader.Load(); l != nil {
 			return c.current.after(ctx, l.Version-1)
@@ -121,27 +119,6 @@ func (c *Client) WaitCurrent(ctx context.Context) *chain.Map {
 			return nil
 		}
 	}
-}
-
-func (c *Client) save(m *chain.Map) {
-	if m.Version <= c.saved.version() {
-		return
-	}
-	if err := c.cfg.Save(m); err != nil {
-		c.cfg.Logger.Error("cannot save the cluster map; a start without the masters would use an older one", "version", m.Version, "err", err)
-	}
-	c.saved.offer(m)
-}
-
-// useOnceSaved uses a map after it was saved. Otherwise the next start could have an older map than the one that the
-// stores have acted on, and would create replicas that they had removed.
-func (c *Client) useOnceSaved(m *chain.Map) {
-	ctx, cancel := context.WithTimeout(c.ctx, saveWait)
-	defer cancel()
-	if saved := c.saved.after(ctx, m.Version-1); saved != nil {
-		m = saved
-	}
-	c.use(m)
 }
 
 // use publishes a map, and updates the addresses and links for it.

@@ -1,0 +1,86 @@
+package client
+
+import (
+	"context"
+	"reflect"
+	"slices"
+	"time"
+
+	"catena/chain"
+)
+
+// A node stores the map so that it can start while the masters are down. A save costs two syncs on each disk, and a single
+// move makes up to six maps. So routine changes are used at once and saved in batches. No safety rule depends on the stored
+// map being current.
+const (
+	// saveWait is how long a map waits for Config.Save. Disks that hang must not stop a failover.
+	saveWait = time.Second
+	// saveDelay is how long routine changes may stay unsaved.
+	saveDelay = 5 * time.Second
+)
+
+// saveMaps saves the received maps until Close, and then the newest one.
+func (c *Client) saveMaps() {
+	defer close(c.savesDone)
+	for c.received.after(c.ctx, c.saved.version()) != nil {
+		c.awaitBatch()
+		isLast, m := c.ctx.Err() != nil, c.Received()
+		if err := c.cfg.Save(m); err != nil {
+			c.cfg.Logger.Error("cannot save the cluster map; a start without the masters would use an older one", "version", m.Version, "err", err)
+		}
+		c.saved.offer(m)
+		if isLast {
+			return
+		}
+	}
+}
+
+// awaitBatch waits up to saveDelay while the unsaved changes are routine. The leader's node does not wait, so that the
+// others can fetch the newest map from it after a power cut, even without a quorum.
+func (c *Client) awaitBatch() {
+	ctx, cancel := context.WithTimeout(c.ctx, saveDelay)
+	defer cancel()
+	for m := c.Received(); ctx.Err() == nil && c.isRoutine(m) && !c.leads(); {
+		m = c.received.after(ctx, m.Version)
+	}
+}
+
+// useOnceSaved uses a map after it was saved, or at once if its changes are routine.
+func (c *Client) useOnceSaved(m *chain.Map) {
+	if !c.isRoutine(m) {
+		ctx, cancel := context.WithTimeout(c.ctx, saveWait)
+		defer cancel()
+		if saved := c.saved.after(ctx, m.Version-1); saved != nil {
+			m = saved
+		}
+	}
+	c.use(m)
+}
+
+// isRoutine reports whether a start from the saved map would serve as well as one from m. That holds if only the members
+// of chains have changed, because replicas refuse misrouted requests with their newer configurations. A replica that
+// leaves is deleted, though, and its node must then refuse from the map.
+func (c *Client) isRoutine(m *chain.Map) bool {
+	saved := c.saved.newest.Load()
+	if saved == nil || len(saved.Chains) != len(m.Chains) || !reflect.DeepEqual(withoutMembers(*saved), withoutMembers(*m)) {
+		return false
+	}
+	for id, old := range saved.Chains {
+		now := m.Chains[id]
+		hasLeftThisNode := func(r chain.ReplicaID) bool { return !now.Member(r) && m.NodeOf(r.Store) == c.cfg.Self.ID }
+		if slices.ContainsFunc(old.Serving, hasLeftThisNode) {
+			return false
+		}
+	}
+	return true
+}
+
+// withoutMembers returns the part of a map that moves and repairs do not change.
+func withoutMembers(m chain.Map) chain.Map {
+	m.Version = chain.FirstOfRecovery(chain.RecoveryOf(m.Version))
+	m.Chains, m.Discarded, m.HandBack = nil, nil, nil
+	return m
+}
+
+// leads reports whether this node has the leader.
+func (c *Client) leads() bool { return c.cfg.Masters != nil && c.cfg.Masters.Leads() }
