@@ -84,6 +84,9 @@ type Set struct {
 	// written has the last generation that each DIR has, for the next record. Guarded by writing.
 	written map[chain.StoreID]uint64
 
+	// writingHost serializes calls of WriteHostRecords, which use the same temporary files.
+	writingHost sync.Mutex
+
 	// mu is never held during I/O, because heartbeats of good disks read the record.
 	mu sync.Mutex
 	// plan is what Open has carried out, with the DIRs that were added and removed since. Guarded by mu.

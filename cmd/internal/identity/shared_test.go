@@ -4,8 +4,10 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"sync"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
@@ -155,4 +157,20 @@ func TestSharedNodeChoosesItsVoters(t *testing.T) {
 	}
 	_, err := Decide([]DirState{has(1, r4), has(4, r4)}, opts())
 	require.ErrorContains(t, err, "join as a new node")
+}
+
+// Regression: two hosts joined at once, and the status then claimed that the state directory could not be written.
+func TestHostRecordsMayBeWrittenConcurrently(t *testing.T) {
+	s, err := Open(joining(t, 3))
+	require.NoError(t, err)
+	defer s.Close()
+	require.NoError(t, s.Form())
+	for range 10 {
+		require.NoError(t, os.RemoveAll(filepath.Join(s.cfg.StateDir, hostFolder)))
+		var joins sync.WaitGroup
+		for range 8 {
+			joins.Go(func() { assert.NoError(t, s.WriteHostRecords()) })
+		}
+		joins.Wait()
+	}
 }
