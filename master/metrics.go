@@ -38,8 +38,7 @@ func newMetrics(s *Server) (*metrics, error) {
 	return m, nil
 }
 
-// clusterGauge is a gauge that only nodes with a voter export. The others get no heartbeats, so they would count
-// every store as down.
+// clusterGauge is a gauge that only nodes that observe the whole cluster export. The others would count every store as down.
 type clusterGauge struct {
 	prometheus.GaugeFunc
 	s *Server
@@ -47,9 +46,19 @@ type clusterGauge struct {
 
 // Collect implements prometheus.Collector.
 func (g clusterGauge) Collect(c chan<- prometheus.Metric) {
-	if g.s.cfg.Network == nil || g.s.HasVoter() {
+	if g.s.observesCluster() {
 		g.GaugeFunc.Collect(c)
 	}
+}
+
+// observesCluster reports whether this process knows the health of all stores. That takes a live voter, unless there is no
+// other node.
+func (s *Server) observesCluster() bool {
+	if s.cfg.Network == nil || len(s.liveVoters()) > 0 {
+		return true
+	}
+	st := s.newest()
+	return st != nil && len(st.Nodes) <= 1
 }
 
 // gaugeAdder returns a function that adds a clusterGauge.

@@ -243,3 +243,26 @@ func TestVotersFollowTheLeaderOnAnotherNode(t *testing.T) {
 		require.Equal(t, []string{RoleDead, RoleDead}, follow(LeaderAck{Term: 6, Members: first}), "a member without a log has lost its votes")
 	})
 }
+
+// Regression: a node whose voter had died reported all other nodes as absent.
+func TestANodeWithADeadVoterExportsNoGaugesOfOtherNodes(t *testing.T) {
+	for _, isAlone := range []bool{true, false} {
+		withNetwork(t, func(t *testing.T, w *world) {
+			if !isAlone {
+				w.peer(7, chain.RoleStore).beat()
+			}
+			synctest.Wait()
+			for _, v := range w.srv.liveVoters() {
+				v.log.Kill(errDisk)
+			}
+			time.Sleep(time.Second)
+			all, err := w.reg.Gather()
+			require.NoError(t, err)
+			exported := map[string]bool{}
+			for _, f := range all {
+				exported[f.GetName()] = true
+			}
+			require.Equal(t, isAlone, exported[missingMetric])
+		})
+	}
+}

@@ -104,7 +104,7 @@ func (s *Server) updateAddress(leader *voter, servers []raft.Server) bool {
 	return false
 }
 
-// HasVoter reports whether this process has a voter, even a dead one. Only then does it observe the whole cluster.
+// HasVoter reports whether this process has a voter, even a dead one.
 func (s *Server) HasVoter() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
