@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -138,6 +139,8 @@ func (f *adminFlags) call(ctx context.Context, request func(context.Context, adm
 		return err
 	case errors.As(err, &refusal):
 		return fmt.Errorf("refused: %w", err)
+	case errors.Is(err, syscall.ECONNREFUSED):
+		return fmt.Errorf("admin listener %s: %w; start that server, or name another with --admin", c.Addr, err)
 	}
 	return fmt.Errorf("admin listener %s: %w", c.Addr, err)
 }

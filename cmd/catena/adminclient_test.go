@@ -116,7 +116,7 @@ func TestStatusCommand(t *testing.T) {
 	for _, want := range []string{
 		"factor 3", "masters: 2 of 3 voters ready; do not remove a disk until all are ready", "leader", "(input/output error)",
 		"64.0MiB", "3.0GiB", "failed", "below factor 1", "unwritable 1, full 0",
-		"chain 7: no member serves", "plan: 1 changes\n  chain 9: fill it", "forced: chain 3 was restarted from", "burnt",
+		"chain 7: no member serves", "plan: 1 change\n  chain 9: fill it", "forced: chain 3 was restarted from", "burnt",
 	} {
 		require.Contains(t, out, want)
 	}

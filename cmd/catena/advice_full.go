@@ -48,6 +48,8 @@ type fullness struct {
 	lacksInodes bool
 	// allowsVersions is set if the feature level allows buckets with versioning.
 	allowsVersions bool
+	// hasNetwork is set if the server runs with --listen. It then frees no space early.
+	hasNetwork bool
 }
 
 // fullnessOf returns the facts for the advice about a full store. free is the space that the
@@ -114,7 +116,9 @@ func fullAdvice(s *admin.Store, f fullness) string {
 		}
 		parts = append(parts, fmt.Sprintf("quarantined copies take up to %s: %s", formatSize(s.Space.QuarantinedBytes), how))
 	}
-	if !noReserve {
+	if s.Replicas == 0 && s.Leftover == 0 && f.short > 0 {
+		parts = append(parts, fmt.Sprintf("deleting objects frees nothing here: it needs %s more for its reserve, or a larger disk", formatSize(f.short)))
+	} else if !noReserve {
 		parts = append(parts, f.deleteAdvice()...)
 		if f.allowsVersions {
 			parts = append(parts, versionsAdvice)
@@ -173,8 +177,11 @@ func (f *fullness) deleteAdvice() []string {
 		more = "if it stays full: " + more
 	}
 	if f.releasing == 0 {
-		return []string{more, "the space of deleted objects is freed within seconds, or within a minute if they are still being read",
-			"objects of up to 64KiB free space once about an eighth of them is deleted"}
+		when := "within seconds, or within a minute if they are still being read"
+		if f.hasNetwork {
+			when = "only after --release-grace, so a new directory helps sooner"
+		}
+		return []string{more, "the space of deleted objects is freed " + when, "objects of up to 64KiB free space once about an eighth of them is deleted"}
 	}
 	back, until := formatSize(f.releasing), f.until.Format(time.RFC3339)
 	if f.freeing {

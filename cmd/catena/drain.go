@@ -120,6 +120,11 @@ func (s subject) change(st admin.Status, action string) planChange {
 		c.request.Node = s.node.ID
 		noun, names, args = "node", []string{nodeName(*s.node)}, fmt.Sprintf(" %.8s", s.node.ID)
 	}
+	for _, store := range st.Stores {
+		if s.has(store) && store.Serves() && action != admin.ActionCancel {
+			c.emptied = append(c.emptied, store.ID)
+		}
+	}
 	name := noun + " " + strings.Join(names, ", ")
 	switch action {
 	case admin.ActionCancel:

@@ -143,7 +143,7 @@ func (d *adviser) adviseReplaced(s *master.StoreStatus, a *admin.Store, v storeV
 func (d *adviser) fullnessOf(a *admin.Store, v storeView) fullness {
 	st := d.st
 	f := fullnessOf(onHost(d.stores, a.Host), a.Space, v.Free, releaseOf(d.total.Release))
-	f.allowsVersions = d.st.Feature >= chain.FeatureVersions
+	f.allowsVersions, f.hasNetwork = st.Feature >= chain.FeatureVersions, len(st.Nodes) > 0
 	f.complete, f.outage, f.lacksInodes = st.BelowFactor == 0, st.Unwritable > 0, v.LacksInodes
 	f.othersAway = slices.ContainsFunc(st.Stores, func(o master.StoreStatus) bool { return o.Away != nil && o.State != chain.StoreReplaced })
 	f.lacksAPI = slices.ContainsFunc(st.Nodes, func(n master.NodeStatus) bool { return n.ID.String() == a.Node && lacksAPI(n.Roles.String()) })

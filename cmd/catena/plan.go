@@ -22,7 +22,7 @@ func planCommand(env environment) *cobra.Command {
 			"and after. The plan assumes that every copy succeeds. drain, add and factor show the plan after such a change, and\n" +
 			"change nothing. --json prints the response to POST /v1/plan.",
 		Example: "  catena plan                  # what moves now\n" +
-			"  catena plan add 4TiB         # what a new disk would get\n" +
+			"  catena plan add 4TiB         # what a new disk or host would get\n" +
 			"  catena plan drain --node h3  # what it takes to empty a host\n" +
 			"  catena plan wait             # follow the work to its end",
 		Args: noSubcommand,
@@ -45,6 +45,8 @@ type planChange struct {
 	goal goal
 	// isLost is set if the change concerns only hardware that does not work.
 	isLost bool
+	// emptied has the ids of the working stores that the change drains or removes.
+	emptied []string
 }
 
 // planFlags holds the flags of a command that prints a plan.
@@ -114,7 +116,7 @@ func (f *planFlags) runFixed(ctx context.Context, c planChange) error {
 
 func planDrainCommand(env environment) *cobra.Command {
 	c := &cobra.Command{
-		Use: "drain (STORE... | --node NODE)", Short: "Show what a drain or removal would move",
+		Use: "drain (STORE... | --node NODE)", Aliases: []string{"remove"}, Short: "Show what a drain or removal would move",
 		Long: "Show the plan after `catena store drain` or `catena node drain`. A removal moves the same." + storeNameHelp + nodeNameHelp,
 	}
 	f := addPlanFlags(c, env)
@@ -244,7 +246,7 @@ func planRevertCommand(env environment) *cobra.Command {
 		return f.run(c.Context(), func(ctx context.Context, cl admin.Client, _ admin.Status) (planChange, error) {
 			now, err := cl.Plan(ctx, admin.PlanRequest{})
 			return planChange{
-				request: admin.PlanRequest{Action: admin.ActionRevert}, title: "reverting the last change: " + now.Reverts, command: "catena plan revert", goal: planFinished,
+				request: admin.PlanRequest{Action: admin.ActionRevert}, title: "reverting the last change; the masters will " + now.Reverts, command: "catena plan revert", goal: planFinished,
 			}, err
 		})
 	}

@@ -66,11 +66,23 @@ func (v *planView) summary() string {
 		}
 	case slices.ContainsFunc(p.Stores, func(s admin.PlannedStore) bool { return s.ReplicasAfter < s.ReplicasNow }):
 		text = "nothing to copy; surplus replicas are removed"
+	case v.blockedReplicas() > 0:
+		text = fmt.Sprintf("BLOCKED: %s cannot move now; keep the hardware running", countOf(v.blockedReplicas(), "replica"))
 	}
 	if p.NewChains > 0 {
 		text += "; " + countOf(p.NewChains, "new data chain")
 	}
 	return text
+}
+
+// blockedReplicas returns the number of replicas that stay on the stores that the change drains or removes.
+func (v *planView) blockedReplicas() (n int) {
+	for _, s := range v.plan.Stores {
+		if slices.Contains(v.change.emptied, s.ID) {
+			n += s.ReplicasAfter
+		}
+	}
+	return n
 }
 
 // storeTable lists what each store holds before and after. Proposed stores come last.
@@ -139,7 +151,7 @@ func (v *planView) notes() (text string) {
 		gained += max(s.BytesAfter-s.BytesNow, 0)
 	}
 	if len(v.plan.Moves) > 0 && v.plan.Bytes < gained-gained/10 {
-		text = "note: the stores gain more than is left to copy, because they have a part of it from running moves or from earlier\n"
+		text = "note: the stores already have some of the data that moves to them\n"
 	}
 	for _, note := range v.plan.Notes {
 		text += "note: " + printable(note, "") + "\n"

@@ -167,7 +167,7 @@ func TestPlanCommandsRejectWrongArguments(t *testing.T) {
 func TestPlanText(t *testing.T) {
 	c, _, succeed := listenPlanned(t)
 	require.Equal(t, `dry run of draining store aaaa2000 (h1:/d2)
-2 moves (1 running), 10.0GiB to copy: about 3 minutes at an assumed 57.0MiB/s
+2 moves (1 running), 10.0GiB to copy: about 3 minutes, a guess until the first copies are measured
 
   store     directory  capacity  replicas  data                use
   aaaa1000  h1:/d1     100.0GiB  20 -> 30  20.0GiB -> 30.0GiB  20% -> 30%
@@ -309,4 +309,24 @@ func TestDiskSharedByTwoHostsMustStay(t *testing.T) {
 	require.Contains(t, unplugAdvice(st, st.Stores[1]), "keep its disk")
 	st.Stores[0].Space.Machine = "other"
 	require.Contains(t, unplugAdvice(st, st.Stores[1]), "safe to unplug")
+}
+
+// Regression: the preview said "nothing to move" for a host with the last copies.
+func TestABlockedDrainSaysSo(t *testing.T) {
+	c, _, succeed := listenPlanned(t)
+	c.plan = admin.Plan{Stores: c.plan.Stores[1:2]}
+	require.Contains(t, succeed("plan remove --node h2"), "BLOCKED: 30 replicas cannot move now")
+	require.Contains(t, succeed("node drain --cancel h2"), "nothing to move")
+}
+
+// Regression: `store add --dir` with a directory of one host added the store to another.
+func TestStoreAddDoesNotGuessTheNode(t *testing.T) {
+	st := twoHosts()
+	require.NoError(t, checkKeyDir(st, ""))
+	require.NoError(t, checkKeyDir(st, "/d1"), "both hosts have this path")
+	st.Stores[1].Path = "/e1"
+	require.ErrorContains(t, checkKeyDir(st, "/e1"), "belongs to host h2")
+	st.Nodes[1].Roles = []string{"master"}
+	_, err := resolveStoreNode(st, "h2")
+	require.ErrorContains(t, err, "cannot have stores")
 }

@@ -309,7 +309,7 @@ func printPlan(b *strings.Builder, st admin.Status) {
 		}
 		return
 	}
-	fmt.Fprintf(b, "plan: %d changes\n", len(plan))
+	fmt.Fprintf(b, "plan: %s\n", countOf(len(plan), "change"))
 	for _, line := range plan[:min(len(plan), most)] {
 		fmt.Fprintf(b, "  %s\n", line)
 	}

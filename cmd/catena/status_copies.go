@@ -26,6 +26,9 @@ func printSummary(b *strings.Builder, st admin.Status, now time.Time) {
 		fmt.Fprintf(b, "data: %s\n", belowText(st))
 		printCauses(b, st, now)
 	}
+	if st.Full > 0 {
+		fmt.Fprintf(b, "space: FULL: %d of %d chains refuse new objects, so uploads can fail; see the advice about the full stores\n", st.Full, st.Chains)
+	}
 	printCopies(b, st)
 }
 
@@ -98,9 +101,11 @@ func isDegraded(st admin.Status) bool { return st.ChunksBelow > 0 || st.TabletsB
 // storeCause returns why chains lack their copies on a store, as the end of a sentence, or "" if none does.
 func storeCause(st admin.Status, s admin.Store, now time.Time) string {
 	switch {
-	case s.State == "replaced" && causesDegradation(st, s):
+	case !causesDegradation(st, s):
+		return ""
+	case s.State == "replaced":
 		return replacedCause(st, s)
-	case s.State == "replaced" || s.Serves() || !isMissed(st, s):
+	case s.Serves():
 		return ""
 	case s.State == "failed":
 		return "has failed"
@@ -124,7 +129,7 @@ func replacedCause(st admin.Status, old admin.Store) string {
 }
 
 // causesDegradation reports whether a store has a member of a chain with a problem, or had one whose place is still vacant. Chains
-// remember replaced stores long after their repair, so only the newest former members count.
+// remember lost stores long after their repair, so only the newest former members count.
 func causesDegradation(st admin.Status, s admin.Store) bool {
 	isHere := func(r admin.Replica) bool { return r.Store.String() == s.ID }
 	return slices.ContainsFunc(st.Trouble, func(c admin.Chain) bool {
@@ -150,12 +155,6 @@ func countChainsBelow(st admin.Status, members int) (n int64) {
 		}
 	}
 	return n
-}
-
-// isMissed reports whether a store has or had a replica of a chain with a problem.
-func isMissed(st admin.Status, s admin.Store) bool {
-	isHere := func(r admin.Replica) bool { return r.Store.String() == s.ID }
-	return slices.ContainsFunc(st.Trouble, func(c admin.Chain) bool { return slices.ContainsFunc(slices.Concat(c.Serving, c.Former), isHere) })
 }
 
 // printCopies prints the work that the masters have planned, and when it ends.
@@ -204,7 +203,7 @@ func estimateText(seconds int64, c *admin.Copies) string {
 	case basis == repair.Earlier:
 		text += fmt.Sprintf(" at %s/s, the rate of earlier copies", formatSize(c.Rate))
 	case basis == repair.Assumed:
-		text += fmt.Sprintf(" at an assumed %s/s", formatSize(c.Rate))
+		text += ", a guess until the first copies are measured"
 	default:
 		text += fmt.Sprintf(" at %s/s", formatSize(c.Rate))
 	}

@@ -33,7 +33,7 @@ func TestSummarySaysWhatIsDegradedAndWhenThatEnds(t *testing.T) {
 			"  store 02000000 () does not respond\n" +
 			"copies: none can start now; the list of chains below says what they wait for\n": degraded(func(st *admin.Status) { st.Stores[2].Alive = false }),
 
-		"data: all objects have 3 copies\ncopies: 1 move, 800.0MiB left: about 10 seconds at an assumed 80.0MiB/s\n": {
+		"data: all objects have 3 copies\ncopies: 1 move, 800.0MiB left: about 10 seconds, a guess until the first copies are measured\n": {
 			Chains: 45, Factor: 3, CopySeconds: 10, Copies: &admin.Copies{Moves: 1, BytesLeft: 800 << 20, Rate: 80 << 20, Basis: "assumed"},
 		},
 		"data: all objects have 3 copies\ncopies: 2 moves are stopped; `catena plan resume` continues\n": {

@@ -3,6 +3,7 @@ package main
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -60,4 +61,39 @@ func TestAFailedStoreIsNoSpareMaster(t *testing.T) {
 	require.Len(t, mastersOf(&st), 3)
 	st.Stores[2].Broken = true
 	require.Len(t, mastersOf(&st), 2)
+}
+
+// The summary looked healthy while every upload failed.
+func TestTheSummaryNamesFullChains(t *testing.T) {
+	st := twoHosts()
+	require.NotContains(t, statusText(t, st), "FULL")
+	st.Full = 30
+	require.Contains(t, statusText(t, st), "data: all objects have 2 copies\nspace: FULL: 30 of 30 chains refuse new objects")
+}
+
+// Operators were told to delete objects where that freed nothing, or only much later than promised.
+func TestAFullStorePromisesOnlyWhatDeletesAchieve(t *testing.T) {
+	s := admin.Store{State: "live", Alive: true, Full: true}
+	require.NotContains(t, fullAdvice(&s, fullness{short: 50 << 20}), "delete objects")
+	require.Contains(t, fullAdvice(&s, fullness{short: 50 << 20}), "needs 50.0MiB more")
+	s.Replicas = 45
+	require.Contains(t, fullAdvice(&s, fullness{}), "within seconds")
+	require.Contains(t, fullAdvice(&s, fullness{hasNetwork: true}), "only after --release-grace")
+}
+
+// A running master had lost its disk, and the only advice was not to stop it.
+func TestADeadVoterWithoutAStoreHasAdvice(t *testing.T) {
+	st := twoHosts()
+	st.Masters = append(st.Masters, admin.Master{Store: fullID("eeee"), Node: fullID("2222"), Role: master.RoleDead})
+	require.Contains(t, statusText(t, st), "join a new master with an empty directory, and run `catena node remove 22220000`")
+	st.Masters[1].Store = fullID("d1bb")
+	require.NotContains(t, statusText(t, st), "join a new master")
+}
+
+// A disk whose repair had ended was named as a cause of the next loss.
+func TestARepairedStoreIsNoCause(t *testing.T) {
+	on := func(n byte) admin.Replica { return admin.Replica{Store: chain.StoreID{n}} }
+	st := admin.Status{Factor: 3, Trouble: []admin.Chain{{Serving: []admin.Replica{on(1), on(2)}, Former: []admin.Replica{on(3), on(4)}}}}
+	require.Equal(t, "has failed", storeCause(st, admin.Store{ID: fullID("03"), State: "failed"}, time.Time{}))
+	require.Empty(t, storeCause(st, admin.Store{ID: fullID("04"), State: "failed"}, time.Time{}))
 }

@@ -57,6 +57,10 @@ func nodeHealth(n admin.Node) string {
 	return "alive"
 }
 
+// deadMasterAdvice is for a node without stores. On other nodes, the advice about the store covers its voter.
+const deadMasterAdvice = "    it does not vote: repair its disk and restart its node; if its files are lost, " +
+	"join a new master with an empty directory, and run `catena node remove %.8s`\n"
+
 // printClusterMasters is printMasters for several nodes. There, reads and writes need no master, and every node starts
 // without one.
 func printClusterMasters(b *strings.Builder, st admin.Status) {
@@ -65,7 +69,7 @@ func printClusterMasters(b *strings.Builder, st admin.Status) {
 		b.WriteString("masters: NO LEADER: chains cannot change their members until this node reaches most voters; a chain serves only if all its members run\n" +
 			"  bring the absent nodes back; only if most voters are lost for good, and no restore runs on another node, see `catena restore --help`\n")
 	case st.VotersReady < st.VotersWanted:
-		fmt.Fprintf(b, "masters: %d of %d voters ready; do not stop a node with a voter until all are ready\n", st.VotersReady, st.VotersWanted)
+		fmt.Fprintf(b, "masters: %d of %d voters ready; do not stop a node with a working voter until all are ready\n", st.VotersReady, st.VotersWanted)
 		if slices.ContainsFunc(st.Nodes, func(n admin.Node) bool { return !n.Alive && slices.Contains(n.Roles, chain.RoleMaster.String()) }) {
 			b.WriteString("  start the absent nodes with the role master; if they are lost for good, join new ones, and run `catena node remove` for each old one\n")
 		}
@@ -82,6 +86,9 @@ func printClusterMasters(b *strings.Builder, st admin.Status) {
 		host := hostOf(st, m.Node)
 		voters[host]++
 		fmt.Fprintf(b, "  %-9s %.8s on %s%s\n", m.Role, m.Store, host, masterReason(m))
+		if m.Role == master.RoleDead && !slices.ContainsFunc(st.Stores, func(s admin.Store) bool { return s.ID == m.Store }) {
+			fmt.Fprintf(b, deadMasterAdvice, m.Node)
+		}
 	}
 	for host, n := range voters {
 		if st.Leader != "" && 2*n > st.VotersWanted {

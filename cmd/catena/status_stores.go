@@ -43,7 +43,7 @@ func printStores(b *strings.Builder, st admin.Status) {
 	}
 	_ = t.Flush() // into memory
 	if hidden > 0 {
-		fmt.Fprintf(b, "  %d replaced earlier, not shown here (see --json)\n", hidden)
+		fmt.Fprintf(b, "  %d replaced earlier, not shown here (see `catena store list --all`)\n", hidden)
 	}
 	if replaced && mayHelp {
 		b.WriteString("  chains are down, and a replaced store may still have their data: to use it again, start once with its directory and --replaced-store DIR\n")

@@ -49,9 +49,9 @@ func storeAddCommand(env environment) *cobra.Command {
 	c.RunE = func(c *cobra.Command, args []string) error {
 		return o.run(c.Context(), args[0], func(st admin.Status) (host string, err error) {
 			if node == "" {
-				return st.Host, nil
+				return st.Host, checkKeyDir(st, o.flags.dir)
 			}
-			n, err := resolveNode(storeNodes(st), node)
+			n, err := resolveStoreNode(st, node)
 			if err == nil {
 				o.in.Node, err = chain.ParseID128(n.ID)
 			}
@@ -59,6 +59,24 @@ func storeAddCommand(env environment) *cobra.Command {
 		})
 	}
 	return c
+}
+
+// checkKeyDir returns an error if --dir belongs to another node than the one that sent st. The operator probably meant that node.
+func checkKeyDir(st admin.Status, dir string) error {
+	stores := slices.DeleteFunc(slices.Clone(st.Stores), func(s admin.Store) bool { return !hasDirectory(st, s, dir) })
+	if len(stores) == 0 || slices.ContainsFunc(stores, func(s admin.Store) bool { return s.Node == st.Node }) {
+		return nil
+	}
+	return usage(fmt.Errorf("--dir %s belongs to host %s, but the admin listener to host %s; choose one with --node", dir, stores[0].Host, st.Host))
+}
+
+// resolveStoreNode is like resolveNode for a node that can have stores.
+func resolveStoreNode(st admin.Status, name string) (admin.Node, error) {
+	n, err := resolveNode(storeNodes(st), name)
+	if other, otherErr := resolveNode(st, name); err != nil && otherErr == nil {
+		return n, usage(fmt.Errorf("node %s cannot have stores: it lacks the role %s", nodeName(other), chain.RoleStore))
+	}
+	return n, err
 }
 
 // storeNodes returns the status without the nodes that cannot have stores. A host name then identifies one node, even if the host
