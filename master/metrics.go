@@ -38,7 +38,7 @@ func newMetrics(s *Server) (*metrics, error) {
 	return m, nil
 }
 
-// clusterGauge is a gauge that only nodes that observe the whole cluster export. The others would count every store as down.
+// clusterGauge is exported only by nodes that observe the whole cluster. The others would count every store as down.
 type clusterGauge struct {
 	prometheus.GaugeFunc
 	s *Server

@@ -69,7 +69,7 @@ type pacedCopy struct {
 // pacer hands out the turns of one disk. The zero value is ready to use.
 type pacer struct {
 	mu sync.Mutex
-	// copies is in the order in which equally urgent copies get turns: see placeOf.
+	// copies is in the order in which equally urgent copies get turns: see insertionIndex.
 	copies []*pacedCopy
 	// busyUntil is when the pacer stops yielding to clients. restUntil is when the current rest ends.
 	busyUntil, restUntil time.Time
@@ -95,7 +95,7 @@ func (p *pacer) ask(of copier, id uint64, left int) {
 	defer p.mu.Unlock()
 	i := slices.IndexFunc(p.copies, func(c *pacedCopy) bool { return c.of == of && c.id == id })
 	if i < 0 {
-		i = p.placeOf(of, id)
+		i = p.insertionIndex(of, id)
 		p.copies = slices.Insert(p.copies, i, &pacedCopy{of: of, id: id})
 	}
 	p.finishTurn(p.copies[i])
@@ -103,9 +103,9 @@ func (p *pacer) ask(of copier, id uint64, left int) {
 	p.grant()
 }
 
-// placeOf returns the index for a new copy. Snapshots come first. A chunk follows the others of its joiner, so that
+// insertionIndex returns the index for a new copy. Snapshots come first. A chunk follows the others of its joiner, so that
 // chains finish one after the other. The caller holds mu.
-func (p *pacer) placeOf(of copier, id uint64) int {
+func (p *pacer) insertionIndex(of copier, id uint64) int {
 	for i, c := range slices.Backward(p.copies) {
 		if c.of == of || id == snapshotID && c.id == snapshotID {
 			return i + 1

@@ -105,7 +105,7 @@ func (r *Replica) onLeaseRequest(from chain.ReplicaID, m *LeaseRequest) {
 		r.askLease()
 	}
 	if left < r.cfg.Lease/3*2 {
-		r.lease.awaitingLease = m // the answer to this replica's own request may still be in flight
+		r.lease.awaitingLease = m // so short a lease may not last down the chain: pass on the renewal too
 	}
 	if left <= 0 {
 		return

@@ -48,7 +48,7 @@ func (r *Replica) onHello(from chain.ReplicaID, m *Hello) {
 		r.holdHello(from, m)
 		return
 	}
-	isFirst := r.up.ch.Stream == 0
+	isFirstStream := r.up.ch.Stream == 0
 	if m.Stream != r.up.ch.Stream {
 		r.up = upLink{from: from, ch: Channel{Epoch: r.state.Config.Epoch, Stream: m.Stream, Accept: r.nextNumber()}}
 		r.mismatch = nil
@@ -57,7 +57,7 @@ func (r *Replica) onHello(from chain.ReplicaID, m *Hello) {
 	r.send(from, &Welcome{Channel: r.up.ch, Marks: r.marks(), Holding: r.holding(), Free: r.leastFree()})
 	// The predecessor dropped the first request if it was still in the previous epoch. Reads must
 	// not wait for the next tick.
-	if isFirst && r.lease.askedAt != 0 {
+	if isFirstStream && r.lease.askedAt != 0 {
 		r.askLease()
 	}
 }

@@ -124,7 +124,7 @@ func (c *absence) meaning(until time.Time) string {
 	case !until.IsZero():
 		return fmt.Sprintf("its chains run with one copy fewer and wait for it until %s%s", until.Format(time.RFC3339), afterWait)
 	}
-	return "chains that still lack its copy get a new one on another store where possible"
+	return "any of its replicas that are still missing are rebuilt on other stores where possible"
 }
 
 // restoreAdvice returns how to bring the store back with its data.

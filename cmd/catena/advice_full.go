@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -50,6 +51,8 @@ type fullness struct {
 	allowsVersions bool
 	// hasNetwork is set if the server runs with --listen. It then frees no space early.
 	hasNetwork bool
+	// hasNoObjects is set if no store on its file system has a replica or a quarantined copy.
+	hasNoObjects bool
 }
 
 // fullnessOf returns the facts for the advice about a full store. free is the space that the
@@ -59,6 +62,9 @@ func fullnessOf(stores []admin.Store, sp *admin.Space, free int64, r *admin.Rele
 	if sp == nil {
 		return f
 	}
+	f.hasNoObjects = !slices.ContainsFunc(stores, func(s admin.Store) bool {
+		return s.Space != nil && s.Space.Device == sp.Device && s.Replicas+s.Leftover+s.Space.Quarantined > 0
+	})
 	all := onDevice(stores, sp)
 	if sp.Total > 0 {
 		// Free and Kept include only the store's own free segments.
@@ -116,7 +122,7 @@ func fullAdvice(s *admin.Store, f fullness) string {
 		}
 		parts = append(parts, fmt.Sprintf("quarantined copies take up to %s: %s", formatSize(s.Space.QuarantinedBytes), how))
 	}
-	if s.Replicas == 0 && s.Leftover == 0 && f.short > 0 {
+	if f.hasNoObjects && f.short > 0 {
 		parts = append(parts, fmt.Sprintf("deleting objects frees nothing here: it needs %s more for its reserve, or a larger disk", formatSize(f.short)))
 	} else if !noReserve {
 		parts = append(parts, f.deleteAdvice()...)
@@ -179,7 +185,7 @@ func (f *fullness) deleteAdvice() []string {
 	if f.releasing == 0 {
 		when := "within seconds, or within a minute if they are still being read"
 		if f.hasNetwork {
-			when = "only after --release-grace, so a new directory helps sooner"
+			when = "only after --release-grace, so adding a disk may be faster"
 		}
 		return []string{more, "the space of deleted objects is freed " + when, "objects of up to 64KiB free space once about an eighth of them is deleted"}
 	}

@@ -122,7 +122,7 @@ func (s subject) change(st admin.Status, action string) planChange {
 	}
 	for _, store := range st.Stores {
 		if s.has(store) && store.Serves() && action != admin.ActionCancel {
-			c.emptied = append(c.emptied, store.ID)
+			c.drainingStores = append(c.drainingStores, store.ID)
 		}
 	}
 	name := noun + " " + strings.Join(names, ", ")

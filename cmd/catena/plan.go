@@ -45,8 +45,8 @@ type planChange struct {
 	goal goal
 	// isLost is set if the change concerns only hardware that does not work.
 	isLost bool
-	// emptied has the ids of the working stores that the change drains or removes.
-	emptied []string
+	// drainingStores has the ids of the working stores that the change drains or removes.
+	drainingStores []string
 }
 
 // planFlags holds the flags of a command that prints a plan.

@@ -67,10 +67,13 @@ func (v *planView) summary() string {
 	case slices.ContainsFunc(p.Stores, func(s admin.PlannedStore) bool { return s.ReplicasAfter < s.ReplicasNow }):
 		text = "nothing to copy; surplus replicas are removed"
 	case v.blockedReplicas() > 0:
-		text = fmt.Sprintf("BLOCKED: %s cannot move now; keep the hardware running", countOf(v.blockedReplicas(), "replica"))
+		text = "nothing can move now"
 	}
 	if p.NewChains > 0 {
 		text += "; " + countOf(p.NewChains, "new data chain")
+	}
+	if n := v.blockedReplicas(); n > 0 {
+		text += fmt.Sprintf("\nBLOCKED: %s cannot move now; keep the hardware running", countOf(n, "replica"))
 	}
 	return text
 }
@@ -78,7 +81,7 @@ func (v *planView) summary() string {
 // blockedReplicas returns the number of replicas that stay on the stores that the change drains or removes.
 func (v *planView) blockedReplicas() (n int) {
 	for _, s := range v.plan.Stores {
-		if slices.Contains(v.change.emptied, s.ID) {
+		if slices.Contains(v.change.drainingStores, s.ID) {
 			n += s.ReplicasAfter
 		}
 	}

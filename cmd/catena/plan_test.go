@@ -314,6 +314,7 @@ func TestDiskSharedByTwoHostsMustStay(t *testing.T) {
 // Regression: the preview said "nothing to move" for a host with the last copies.
 func TestABlockedDrainSaysSo(t *testing.T) {
 	c, _, succeed := listenPlanned(t)
+	require.Contains(t, succeed("plan drain --node h2"), "BLOCKED: 30 replicas", "beside other moves")
 	c.plan = admin.Plan{Stores: c.plan.Stores[1:2]}
 	require.Contains(t, succeed("plan remove --node h2"), "BLOCKED: 30 replicas cannot move now")
 	require.Contains(t, succeed("node drain --cancel h2"), "nothing to move")
@@ -325,7 +326,7 @@ func TestStoreAddDoesNotGuessTheNode(t *testing.T) {
 	require.NoError(t, checkKeyDir(st, ""))
 	require.NoError(t, checkKeyDir(st, "/d1"), "both hosts have this path")
 	st.Stores[1].Path = "/e1"
-	require.ErrorContains(t, checkKeyDir(st, "/e1"), "belongs to host h2")
+	require.ErrorContains(t, checkKeyDir(st, "/e1"), "belongs to node 22220000 on h2")
 	st.Nodes[1].Roles = []string{"master"}
 	_, err := resolveStoreNode(st, "h2")
 	require.ErrorContains(t, err, "cannot have stores")

@@ -101,7 +101,7 @@ func isDegraded(st admin.Status) bool { return st.ChunksBelow > 0 || st.TabletsB
 // storeCause returns why chains lack their copies on a store, as the end of a sentence, or "" if none does.
 func storeCause(st admin.Status, s admin.Store, now time.Time) string {
 	switch {
-	case !causesDegradation(st, s):
+	case !causesDegradation(st, s) && !s.WaitedUntil.After(now):
 		return ""
 	case s.State == "replaced":
 		return replacedCause(st, s)

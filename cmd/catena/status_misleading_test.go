@@ -73,9 +73,14 @@ func TestTheSummaryNamesFullChains(t *testing.T) {
 
 // Operators were told to delete objects where that freed nothing, or only much later than promised.
 func TestAFullStorePromisesOnlyWhatDeletesAchieve(t *testing.T) {
-	s := admin.Store{State: "live", Alive: true, Full: true}
-	require.NotContains(t, fullAdvice(&s, fullness{short: 50 << 20}), "delete objects")
-	require.Contains(t, fullAdvice(&s, fullness{short: 50 << 20}), "needs 50.0MiB more")
+	s := admin.Store{State: "live", Alive: true, Full: true, Space: &admin.Space{Device: "8:1"}}
+	beside := func(device string) string {
+		other := admin.Store{Replicas: 45, Space: &admin.Space{Device: device}}
+		return fullAdvice(&s, fullnessOf([]admin.Store{s, other}, s.Space, -50<<20, nil))
+	}
+	require.NotContains(t, beside("8:2"), "delete objects")
+	require.Contains(t, beside("8:2"), "needs 50.0MiB more")
+	require.Contains(t, beside("8:1"), "delete objects")
 	s.Replicas = 45
 	require.Contains(t, fullAdvice(&s, fullness{}), "within seconds")
 	require.Contains(t, fullAdvice(&s, fullness{hasNetwork: true}), "only after --release-grace")
@@ -96,4 +101,5 @@ func TestARepairedStoreIsNoCause(t *testing.T) {
 	st := admin.Status{Factor: 3, Trouble: []admin.Chain{{Serving: []admin.Replica{on(1), on(2)}, Former: []admin.Replica{on(3), on(4)}}}}
 	require.Equal(t, "has failed", storeCause(st, admin.Store{ID: fullID("03"), State: "failed"}, time.Time{}))
 	require.Empty(t, storeCause(st, admin.Store{ID: fullID("04"), State: "failed"}, time.Time{}))
+	require.Contains(t, storeCause(st, admin.Store{ID: fullID("04"), State: "absent", WaitedUntil: time.Unix(60, 0)}, time.Unix(0, 0)), "unless it returns")
 }

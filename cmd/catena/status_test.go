@@ -268,7 +268,7 @@ func TestALostDiskIsReplacedWhileAnotherIsDamaged(t *testing.T) {
 func TestAdviceForAbsentStores(t *testing.T) {
 	now := time.Date(2026, 11, 25, 12, 0, 0, 0, time.UTC)
 	const (
-		noLonger  = "chains that still lack its copy get a new one on another store where possible; "
+		noLonger  = "any of its replicas that are still missing are rebuilt on other stores where possible; "
 		notMissed = "every chain has all its copies without it; "
 		asItWas   = "to bring it back, start with /d2 as it was; "
 		repair    = "to bring it back, repair or remount its disk and restart with /d2 as it is; "

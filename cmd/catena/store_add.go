@@ -61,13 +61,14 @@ func storeAddCommand(env environment) *cobra.Command {
 	return c
 }
 
-// checkKeyDir returns an error if --dir belongs to another node than the one that sent st. The operator probably meant that node.
+// checkKeyDir returns an error if --dir belongs to a node other than the one that sent st. The operator probably meant that node.
 func checkKeyDir(st admin.Status, dir string) error {
 	stores := slices.DeleteFunc(slices.Clone(st.Stores), func(s admin.Store) bool { return !hasDirectory(st, s, dir) })
 	if len(stores) == 0 || slices.ContainsFunc(stores, func(s admin.Store) bool { return s.Node == st.Node }) {
 		return nil
 	}
-	return usage(fmt.Errorf("--dir %s belongs to host %s, but the admin listener to host %s; choose one with --node", dir, stores[0].Host, st.Host))
+	return usage(fmt.Errorf("--dir %s belongs to node %.8s on %s, but this command talks to node %.8s on %s; choose one with --node",
+		dir, stores[0].Node, stores[0].Host, st.Node, st.Host))
 }
 
 // resolveStoreNode is like resolveNode for a node that can have stores.

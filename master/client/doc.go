@@ -7,7 +7,7 @@
 // Guarantees:
 //   - No method that a store calls blocks, and no process stops because the masters are silent.
 //   - Subscribers get maps in the order of their versions, and only after Config.Save has returned or has had
-//     a second to do so. Routine changes of chains are the exception: see save.go.
+//     a second to do so. Only routine changes of members are delivered before they are saved.
 //   - A node takes maps only from nodes whose certificates have the master role. These serve their newest
 //     map with or without a voter, also while there is no leader.
 package client

@@ -58,25 +58,28 @@ func (c *Client) useOnceSaved(m *chain.Map) {
 }
 
 // isRoutine reports whether a start from the saved map would serve as well as one from m. That holds if only the members
-// of chains have changed, because replicas refuse misrouted requests with their newer configurations. A replica that
-// leaves is deleted, though, and its node must then refuse from the map.
+// of chains have changed, because replicas refuse misrouted requests with their newer configurations. Removing a local
+// replica is not routine: once it is deleted, the node needs the map to redirect requests.
 func (c *Client) isRoutine(m *chain.Map) bool {
 	saved := c.saved.newest.Load()
-	if saved == nil || len(saved.Chains) != len(m.Chains) || !reflect.DeepEqual(withoutMembers(*saved), withoutMembers(*m)) {
+	if saved == nil || len(saved.Chains) != len(m.Chains) || !reflect.DeepEqual(withoutRoutineFields(*saved), withoutRoutineFields(*m)) {
 		return false
 	}
+	isLocal := func(r chain.ReplicaID) bool { return m.NodeOf(r.Store) == c.cfg.Self.ID }
 	for id, old := range saved.Chains {
 		now := m.Chains[id]
-		hasLeftThisNode := func(r chain.ReplicaID) bool { return !now.Member(r) && m.NodeOf(r.Store) == c.cfg.Self.ID }
-		if slices.ContainsFunc(old.Serving, hasLeftThisNode) {
+		hasLeft := func(r chain.ReplicaID) bool { return !now.Member(r) && isLocal(r) }
+		// A replica may also have joined and left since the last save.
+		isDiscarded := func(r chain.ReplicaID) bool { return !slices.Contains(saved.Discarded[id], r) && isLocal(r) }
+		if slices.ContainsFunc(old.Serving, hasLeft) || slices.ContainsFunc(m.Discarded[id], isDiscarded) {
 			return false
 		}
 	}
 	return true
 }
 
-// withoutMembers returns the part of a map that moves and repairs do not change.
-func withoutMembers(m chain.Map) chain.Map {
+// withoutRoutineFields returns the part of a map that moves and repairs do not change.
+func withoutRoutineFields(m chain.Map) chain.Map {
 	m.Version = chain.FirstOfRecovery(chain.RecoveryOf(m.Version))
 	m.Chains, m.Discarded, m.HandBack = nil, nil, nil
 	return m

@@ -50,6 +50,9 @@ func TestAMapIsSavedBeforeItIsUsedUnlessTheDiskHangs(t *testing.T) {
 		"new chain":      func(m *chain.Map) { m.Chains[2] = chain.Config{} },
 		"restore":        func(m *chain.Map) { m.Version = chain.FirstOfRecovery(1) },
 		"replica leaves": func(m *chain.Map) { *m = *chainMap(m.Version, 0, 2) },
+		"replica is discarded": func(m *chain.Map) {
+			m.Discarded = map[chain.ChainID][]chain.ReplicaID{1: {{Store: m.Stores[1].ID, Incarnation: 2}}}
+		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			disk := make(chan struct{})

@@ -133,8 +133,8 @@ func (c Config) writeHostFile(folder, name string, kind dirfile.Kind, v any) err
 // formed. After an error the node can still serve, but a later start without any mounted disk
 // would create a new cluster.
 func (s *Set) WriteHostRecords() error {
-	s.writingHost.Lock()
-	defer s.writingHost.Unlock()
+	s.hostRecordsMu.Lock()
+	defer s.hostRecordsMu.Unlock()
 	return s.recordError(&s.hostRecordsErr, s.cfg.writeHostRecords(s.Plan().Use, s.Record()))
 }
 
