@@ -127,7 +127,29 @@ func (p *pacer) endAll(of copier) { p.remove(func(c *pacedCopy) bool { return c.
 
 // tick drops the copies whose turns have timed out. It also grants those that have become possible.
 func (p *pacer) tick() {
-	p.remove(func(c *pacedCopy) bool { return c.granted > 0 && time.Since(c.began) >= turnTimeout })
+	now := time.Now()
+	hasTimedOut := func(c *pacedCopy) bool { return c.granted > 0 && now.Sub(c.began) >= turnTimeout }
+	p.moveJoinerToEnd(hasTimedOut) // its retries must not starve the joiners whose sources respond
+	p.remove(hasTimedOut)
+}
+
+// moveJoinerToEnd moves all copies of a joiner behind the others. It is the joiner of the first copy that matches, if any.
+func (p *pacer) moveJoinerToEnd(matches func(*pacedCopy) bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	i := slices.IndexFunc(p.copies, matches)
+	if i < 0 {
+		return
+	}
+	var own, others []*pacedCopy
+	for _, c := range p.copies {
+		if c.of == p.copies[i].of {
+			own = append(own, c)
+		} else {
+			others = append(others, c)
+		}
+	}
+	p.copies = append(others, own...)
 }
 
 func (p *pacer) remove(matches func(*pacedCopy) bool) {

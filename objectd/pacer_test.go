@@ -118,6 +118,21 @@ func TestJoinersFinishOneAfterTheOther(t *testing.T) {
 	})
 }
 
+func TestASilentSourceStarvesNoOtherJoiner(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var p pacer
+		silent, other := &fakeJoiner{is: urgencyLastCopy}, &fakeJoiner{is: urgencyLastCopy}
+		p.yield()
+		p.ask(silent, 1, 100)
+		p.ask(silent, 2, 100)
+		p.ask(other, 1, 100)
+		time.Sleep(turnTimeout)
+		p.yield()
+		p.tick()
+		require.Len(t, other.take(), 1)
+	})
+}
+
 func TestLightLoadKeepsANodeBusy(t *testing.T) {
 	var l clientLoad
 	for i, c := range []struct {
