@@ -10,8 +10,8 @@ import (
 )
 
 // A node stores the map so that it can start while the masters are down. A save costs two syncs on each disk, and a single
-// move makes up to six maps. So routine changes are used at once and saved in batches. No safety rule depends on the stored
-// map being current.
+// move makes up to six maps. So routine changes are used at once and saved in batches. Replicas persist their own
+// configurations, so a restore of the masters needs the stored map only for those that were deleted.
 const (
 	// saveWait is how long a map waits for Config.Save. Disks that hang must not stop a failover.
 	saveWait = time.Second
@@ -35,12 +35,11 @@ func (c *Client) saveMaps() {
 	}
 }
 
-// awaitBatch waits up to saveDelay while the unsaved changes are routine. The leader's node does not wait, so that the
-// others can fetch the newest map from it after a power cut, even without a quorum.
+// awaitBatch waits up to saveDelay while the unsaved changes are routine.
 func (c *Client) awaitBatch() {
 	ctx, cancel := context.WithTimeout(c.ctx, saveDelay)
 	defer cancel()
-	for m := c.Received(); ctx.Err() == nil && c.isRoutine(m) && !c.leads(); {
+	for m := c.Received(); ctx.Err() == nil && c.isRoutine(m); {
 		m = c.received.after(ctx, m.Version)
 	}
 }
@@ -57,21 +56,24 @@ func (c *Client) useOnceSaved(m *chain.Map) {
 	c.use(m)
 }
 
-// isRoutine reports whether a start from the saved map would serve as well as one from m. That holds if only the members
-// of chains have changed, because replicas refuse misrouted requests with their newer configurations. Removing a local
-// replica is not routine: once it is deleted, the node needs the map to redirect requests.
+// isRoutine reports whether a start from the saved map could still reach all chains of m. Nothing is routine on the leader's
+// node, so that the others can fetch the newest map from it after a power cut, even without a quorum.
 func (c *Client) isRoutine(m *chain.Map) bool {
 	saved := c.saved.newest.Load()
-	if saved == nil || len(saved.Chains) != len(m.Chains) || !reflect.DeepEqual(withoutRoutineFields(*saved), withoutRoutineFields(*m)) {
+	if saved == nil || c.leads() || len(saved.Chains) != len(m.Chains) || !reflect.DeepEqual(withoutRoutineFields(*saved), withoutRoutineFields(*m)) {
 		return false
 	}
-	isLocal := func(r chain.ReplicaID) bool { return m.NodeOf(r.Store) == c.cfg.Self.ID }
+	local := func(replicas []chain.ReplicaID) []chain.ReplicaID {
+		return slices.DeleteFunc(slices.Clone(replicas), func(r chain.ReplicaID) bool { return m.NodeOf(r.Store) != c.cfg.Self.ID })
+	}
 	for id, old := range saved.Chains {
 		now := m.Chains[id]
-		hasLeft := func(r chain.ReplicaID) bool { return !now.Member(r) && isLocal(r) }
-		// A replica may also have joined and left since the last save.
-		isDiscarded := func(r chain.ReplicaID) bool { return !slices.Contains(saved.Discarded[id], r) && isLocal(r) }
-		if slices.ContainsFunc(old.Serving, hasLeft) || slices.ContainsFunc(m.Discarded[id], isDiscarded) {
+		// A remaining member refuses misrouted requests with its newer configuration.
+		if !slices.ContainsFunc(old.Serving, now.Member) {
+			return false
+		}
+		// A node must know which of its replicas serve. For a deleted one, only the map can redirect requests.
+		if !slices.Equal(local(old.Serving), local(now.Serving)) || !slices.Equal(local(saved.Discarded[id]), local(m.Discarded[id])) {
 			return false
 		}
 	}

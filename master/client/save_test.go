@@ -90,3 +90,11 @@ func TestRoutineChangesAreSavedInBatches(t *testing.T) {
 		require.EqualValues(t, 6, <-saves)
 	})
 }
+
+func TestARoutineChangeKeepsAMemberAndPromotesNoLocalReplica(t *testing.T) {
+	c := &Client{cfg: Config{Self: testMap(1).Nodes[1]}}
+	c.saved.offer(chainMap(1, 0))
+	require.True(t, c.isRoutine(chainMap(2, 0, 2)))
+	require.False(t, c.isRoutine(chainMap(2, 2)))
+	require.False(t, c.isRoutine(chainMap(2, 0, 1)))
+}
