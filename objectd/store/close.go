@@ -8,8 +8,8 @@ import "errors"
 func (s *Store) BeginClose() { s.beginClose.Do(func() { close(s.closingSoon) }) }
 
 // Close writes all appended and applied data to disk and releases the directory. All readers
-// must be closed first. Close does not wait for disk space: see BeginClose. For a failed
-// store it only releases resources.
+// must be closed first, and all calls that use the rows must have returned. Close does not wait
+// for disk space: see BeginClose. For a failed store it only releases resources.
 func (s *Store) Close() error {
 	if s.closing.Swap(true) {
 		return &Error{Kind: ErrClosed, Op: "close"}

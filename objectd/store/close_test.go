@@ -75,16 +75,10 @@ func TestCloseDoesNotWaitForSpace(t *testing.T) {
 		dones, sent := starve(t, s, mem, group)
 		bulk := make(chan error, 1)
 		s.Append(func(err error) { bulk <- err }, State(dt, chain.KindData, []byte("late")))
-		applied := make(chan error, 1)
-		go func() {
-			e := entryOf(sent, bodyRow("big"), chunkBytes(3, 5000))
-			applied <- applyOne(s, ix, e, index.Applied{Seq: sent}, bodyRow("big"))
-		}()
 		f.Fail(vfs.OpWrite|vfs.OpSyncData, func(op vfs.Op) bool { return strings.Contains(op.Name, segDir) }, -1, false, nil)
 		require.NoError(t, closeSoon(t, s))
 		require.Zero(t, f.Seen(), "nothing is written to the log, not even a second end mark")
 		require.ErrorIs(t, <-bulk, ErrClosed)
-		require.ErrorIs(t, <-applied, ErrClosed)
 		require.Len(t, dones, int(sent)/group, "every Append gets a result")
 		acked := 0
 		for err := <-dones; err == nil; err = <-dones {
@@ -111,6 +105,18 @@ func TestCloseDoesNotWaitForSpace(t *testing.T) {
 		require.Equal(t, n+1, int(countEntries(t, s)))
 		require.NoError(t, s.Close())
 	}
+}
+
+// The owner of a store waits for its calls before Close, so BeginClose must end those that wait for space.
+func TestBeginCloseEndsAWaitingApply(t *testing.T) {
+	mem := vfs.NewMem()
+	s := open(t, mem)
+	require.NoError(t, appendAll(s, created(), mark(1)))
+	_, sent := starve(t, s, mem, 1)
+	go s.BeginClose()
+	e := entryOf(sent, bodyRow("big"), chunkBytes(3, 5000))
+	require.ErrorIs(t, applyOne(s, ix, e, index.Applied{Seq: sent}, bodyRow("big")), ErrClosed)
+	require.NoError(t, closeSoon(t, s))
 }
 
 // After BeginClose the log does not start to wait for space.

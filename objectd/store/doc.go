@@ -45,7 +45,7 @@
 // A record passes through Append (append.go), the log, and publish, which changes the rows
 // (stage.go) and then the state in memory. Open replays the log through the same functions.
 //
-// All methods are safe for concurrent use. Records that several goroutines append for
+// All methods but Close are safe for concurrent use. Records that several goroutines append for
 // the same replica have no defined order.
 //
 // FORMAT.md describes the format on disk and the rules for recovery and reuse.
