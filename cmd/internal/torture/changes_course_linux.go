@@ -83,6 +83,15 @@ func hasJoiner(m *chain.Map) bool {
 	return false
 }
 
+func hasMemberOn(m *chain.Map, store chain.StoreID) bool {
+	for _, cfg := range m.Chains {
+		if slices.ContainsFunc(cfg.Serving, func(r chain.ReplicaID) bool { return r.Store == store }) {
+			return true
+		}
+	}
+	return false
+}
+
 func lacksMember(m *chain.Map) bool {
 	for _, cfg := range m.Chains {
 		if len(cfg.Settled) < int(cfg.Factor) {

@@ -215,14 +215,20 @@ func (c *change) failDisk(ctx context.Context) (*testbed.Disk, error) {
 		return nil, err
 	}
 	c.noteLoss(d)
-	testbed.Sleep(ctx, leasePause)
-	c.began = time.Now()
-	for {
-		st, _, err := c.observe(ctx) // it fails after noticeWithin
-		if err != nil || !slices.ContainsFunc(st.Stores, func(s admin.Store) bool { return s.ID == d.Store.String() && s.Serves() }) {
-			return d, err
+	for time.Since(c.faulted) < probePatience {
+		st, m, err := c.observe(ctx)
+		if err != nil {
+			return nil, err
+		}
+		// If the disk held the leading master, its replicas leave their chains only after an election.
+		isShownServing := slices.ContainsFunc(st.Stores, func(s admin.Store) bool { return s.ID == d.Store.String() && s.Serves() })
+		if !isShownServing && !hasMemberOn(m, d.Store) {
+			testbed.Sleep(ctx, leasePause)
+			c.began = time.Now()
+			return d, nil
 		}
 	}
+	return nil, fmt.Errorf("torture: the failed disk at %s still serves after %s", d.Mount, probePatience)
 }
 
 func (c *change) replaceDisk(ctx context.Context) (goal, error) {
