@@ -19,15 +19,17 @@ const (
 	saveDelay = 5 * time.Second
 )
 
-// saveMaps saves the received maps until Close, and then the newest one.
+// saveMaps saves the received maps until Close, and then the newest one. It retries a failed save.
 func (c *Client) saveMaps() {
 	defer close(c.savesDone)
-	for c.received.after(c.ctx, c.saved.version()) != nil {
+	for hasFailed := false; hasFailed || c.received.after(c.ctx, c.saved.version()) != nil; {
 		c.awaitBatch()
 		isLast, m := c.ctx.Err() != nil, c.Received()
-		if err := c.cfg.Save(m); err != nil {
+		err := c.cfg.Save(m)
+		if err != nil && !hasFailed {
 			c.cfg.Logger.Error("cannot save the cluster map; a start without the masters would use an older one", "version", m.Version, "err", err)
 		}
+		hasFailed = err != nil
 		c.saved.offer(m)
 		if isLast {
 			return
@@ -35,11 +37,11 @@ func (c *Client) saveMaps() {
 	}
 }
 
-// awaitBatch waits up to saveDelay while the unsaved changes are routine.
+// awaitBatch waits up to saveDelay while there are no new changes, or only routine ones.
 func (c *Client) awaitBatch() {
 	ctx, cancel := context.WithTimeout(c.ctx, saveDelay)
 	defer cancel()
-	for m := c.Received(); ctx.Err() == nil && c.isRoutine(m); {
+	for m := c.Received(); ctx.Err() == nil && (m.Version == c.saved.version() || c.isRoutine(m)); {
 		m = c.received.after(ctx, m.Version)
 	}
 }

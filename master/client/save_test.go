@@ -1,6 +1,7 @@
 package client
 
 import (
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -97,4 +98,21 @@ func TestARoutineChangeKeepsAMemberAndPromotesNoLocalReplica(t *testing.T) {
 	require.True(t, c.isRoutine(chainMap(2, 0, 2)))
 	require.False(t, c.isRoutine(chainMap(2, 2)))
 	require.False(t, c.isRoutine(chainMap(2, 0, 1)))
+}
+
+func TestAFailedSaveIsRetried(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		saves := make(chan uint64, 100)
+		c := startSaving(t, func(m *chain.Map) error {
+			if saves <- m.Version; len(saves) < 3 {
+				return syscall.ENOSPC
+			}
+			return nil
+		})
+		c.received.offer(chainMap(2, 2))
+		require.EqualValues(t, 2, c.versionAfter(saveDelay/2))
+		require.Len(t, saves, 1)
+		time.Sleep(10 * saveDelay)
+		require.Len(t, saves, 3)
+	})
 }
