@@ -231,9 +231,11 @@ func (s *Set) prepareNew(st Store, a Addition) error {
 	if err := writeIdentity(s.fsOf(st.ID), st.Path, File{Store: st.ID, Pending: true, Record: r}); err != nil {
 		return err
 	}
+	s.hostRecordsMu.Lock()
 	if err := s.cfg.writeHostRecords([]Use{{Path: st.Path, Store: st.ID}}, r); err != nil {
 		_ = s.recordError(&s.hostRecordsErr, err) // the node can serve without them
 	}
+	s.hostRecordsMu.Unlock()
 	return a.Fill(st.Path)
 }
 

@@ -84,7 +84,7 @@ type Set struct {
 	// written has the last generation that each DIR has, for the next record. Guarded by writing.
 	written map[chain.StoreID]uint64
 
-	// hostRecordsMu serializes calls of WriteHostRecords, which use the same temporary files.
+	// hostRecordsMu serializes the writes of host records, which use the same temporary files.
 	hostRecordsMu sync.Mutex
 
 	// mu is never held during I/O, because heartbeats of good disks read the record.
