@@ -53,7 +53,7 @@ func (v *planView) changesStores() bool {
 
 // summary returns a line with the number of moves, their size and their estimated duration.
 func (v *planView) summary() string {
-	p, text := &v.plan, "nothing to move"
+	p, text, blocked := &v.plan, "nothing to move", v.blockedReplicas()
 	switch {
 	case len(p.Moves) > 0:
 		text = countOf(len(p.Moves), "move")
@@ -66,14 +66,14 @@ func (v *planView) summary() string {
 		}
 	case slices.ContainsFunc(p.Stores, func(s admin.PlannedStore) bool { return s.ReplicasAfter < s.ReplicasNow }):
 		text = "nothing to copy; surplus replicas are removed"
-	case v.blockedReplicas() > 0:
+	case blocked > 0:
 		text = "nothing can move now"
 	}
 	if p.NewChains > 0 {
 		text += "; " + countOf(p.NewChains, "new data chain")
 	}
-	if n := v.blockedReplicas(); n > 0 {
-		text += fmt.Sprintf("\nBLOCKED: %s cannot move now; keep the hardware running", countOf(n, "replica"))
+	if blocked > 0 {
+		text += fmt.Sprintf("\nBLOCKED: %s cannot move now; keep the hardware running", countOf(blocked, "replica"))
 	}
 	return text
 }
