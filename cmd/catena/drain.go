@@ -165,6 +165,9 @@ func (s subject) storesOutcome(before, st admin.Status, remove bool) (out outcom
 			undeleted = append(undeleted, fmt.Errorf("%s %s", name, deletionProblem(st.Stores[i])))
 		case st.Stores[i].Removed:
 			out.result += fmt.Sprintf("%s is removed: %s\n", name, unplugAdvice(st, old))
+			if !old.Serves() { // its node cannot tell a deleted store from one on an unmounted disk
+				out.result += "  it was not in use, so its files may still exist: erase the disk before you give it away\n"
+			}
 		case st.Stores[i].Intent == "":
 			return out, errCancelled
 		case st.Stores[i].Drained && !remove:

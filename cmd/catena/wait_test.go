@@ -216,3 +216,18 @@ func TestWaitReportsFilesThatWereNotDeleted(t *testing.T) {
 	dirs.recordDeletion(old.ID, nil)
 	require.Empty(t, dirs.deleteError(old.ID), "a retry has succeeded")
 }
+
+// Regression: the removal of a store on an unmounted disk looked like a deletion.
+func TestWaitWarnsThatALostStoreMayKeepItsFiles(t *testing.T) {
+	for _, isLost := range []bool{false, true} {
+		st := twoHosts()
+		old := st.Stores[0]
+		if isLost {
+			old.State, old.Alive = "absent", false
+		}
+		st.Stores[0].State, st.Stores[0].Removed = "replaced", true
+		out, err := subject{stores: []admin.Store{old}}.goal(st, true)(st)
+		require.NoError(t, err)
+		require.Equal(t, isLost, strings.Contains(out.result, "erase the disk"), out.result)
+	}
+}
