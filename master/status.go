@@ -44,6 +44,8 @@ type Status struct {
 	Refusing int
 	// SharingHost is state.State.SharingHost.
 	SharingHost int
+	// Confirming is the part of BelowFactor that has all members, which have yet to confirm the newest epoch.
+	Confirming int
 	// Below lists the chains counted by BelowFactor.
 	Below []ChainStatus
 	// Plan lists the changes that the driver makes next, one per line. Without a leader it makes
@@ -154,6 +156,9 @@ func (s *Server) Status() Status {
 	out.Refusing, out.SharingHost = len(st.Refusing(s.obs.full)), st.SharingHost()
 	for _, c := range st.BelowFactor(s.obs.confirm()) {
 		out.Below = append(out.Below, s.chainStatus(c, plan, led))
+		if st.IsConfirming(c, &obs, s.obs.confirm()) {
+			out.Confirming++
+		}
 	}
 	out.BelowFactor = len(out.Below)
 	for _, c := range st.Chains {

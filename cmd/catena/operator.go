@@ -43,7 +43,8 @@ func (o *operator) Status(ctx context.Context) (admin.Status, error) {
 	out := admin.Status{
 		Software: versionLine(), Cluster: st.Cluster.String(), VotersWanted: st.VotersWanted, VotersReady: st.VotersReady,
 		MapVersion: st.Version, Factor: int(st.Factor), Tablets: st.Tablets, DataChains: st.DataChains,
-		Chains: st.Chains, Below: st.BelowFactor, Above: st.AboveFactor, Unwritable: st.Unwritable, Full: st.Refusing, SharingHost: st.SharingHost,
+		Chains: st.Chains, Below: st.BelowFactor, Confirming: st.Confirming, Above: st.AboveFactor,
+		Unwritable: st.Unwritable, Full: st.Refusing, SharingHost: st.SharingHost,
 		Masters: mastersOf(&st), Trouble: []admin.Chain{}, Plan: planLines(st.Plan), PlanNotes: st.Notes, Forced: []admin.Forced{},
 		Host: network.HostName(srv.Config), Node: optionalID(views.self), Nodes: nodesOf(&st, views), Feature: st.Feature, Leader: optionalID(st.Leader),
 	}

@@ -319,5 +319,8 @@ func planFinished(st admin.Status) (out outcome, err error) {
 
 // missingCopies returns a message with the number of chains below the factor.
 func missingCopies(st admin.Status) string {
-	return fmt.Sprintf("%d of %d chains lack a copy", st.Below, st.Chains)
+	if st.Below == st.Confirming {
+		return fmt.Sprintf("%d of %d chains are confirming a change", st.Confirming, st.Chains)
+	}
+	return fmt.Sprintf("%d of %d chains lack a copy", st.Below-st.Confirming, st.Chains)
 }

@@ -130,6 +130,9 @@ func printChains(b *strings.Builder, st admin.Status) {
 	}
 	fmt.Fprintf(b, "\nchains: %d (%d tablets, %d data), below factor %d, above factor %d, unwritable %d, full %d\n",
 		st.Chains, st.Tablets, st.DataChains, st.Below, st.Above, st.Unwritable, st.Full)
+	if st.Confirming > 0 {
+		fmt.Fprintf(b, "  below factor includes %s with all members, which are confirming a change\n", countOf(st.Confirming, "chain"))
+	}
 	if st.SharingHost > 0 {
 		fmt.Fprintf(b, "  %d chains have two copies on one host, and stop if it does: stop no host until they have moved\n", st.SharingHost)
 	}

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 
@@ -327,4 +328,38 @@ func TestANodeIsNotRemovedWhileAStoreFromBeforeItsNetworkIsNeeded(t *testing.T) 
 	s.set(3, Health{Alive: true, Incarnation: 1})
 	finish()
 	require.Equal(t, []chain.NodeID{founder}, s.st.RemovedNodes)
+}
+
+// Regression: a drain waited for ReplaceAfter while an unrelated store was absent.
+func TestADrainDoesNotWaitForAnAbsentStore(t *testing.T) {
+	s := balanced(t, 5)
+	s.set(2, Health{Reason: "its node is absent"})
+	require.NoError(t, s.propose(intent(chain.IntentDrain, 3)))
+	for s.round(s.oneInSync(), 1000) > 0 {
+	}
+	require.Zero(t, s.on(3))
+	require.NotEmpty(t, s.st.chainsWhere(func(c *Chain) bool { return len(c.Config.Serving) < 3 }), "the other chains still wait")
+}
+
+// Regression: neither the plan nor the status mentioned that a zone had two copies of every chain.
+func TestTheLossOfTheThirdZoneIsReported(t *testing.T) {
+	in := func(zone, host string) disk { return disk{zone: zone, host: host, capacity: 100 * gib} }
+	s := growing(t, in("z1", "a"), in("z2", "b"), in("z3", "c"), in("z1", "d"))
+	s.run()
+	require.Empty(t, Explain(s.st, s.observed(nil)).Notes)
+	require.NoError(t, s.propose(intent(chain.IntentDrain, 3)))
+	require.Contains(t, fmt.Sprint(Predict(s.st, s.observed(nil)).Notes), "will have several copies in one zone")
+	s.run()
+	require.Contains(t, fmt.Sprint(Explain(s.st, s.observed(nil)).Notes), "chains have several copies in one zone")
+}
+
+func TestOnlyAChainWithAllCopiesIsConfirming(t *testing.T) {
+	s := balanced(t, 3)
+	c, obs := s.st.Chains[0], s.observed(nil)
+	require.True(t, s.st.IsConfirming(c, &obs, s.confirm()))
+	require.False(t, s.st.IsConfirming(c, &Observed{LackChunks: map[chain.ChainID]bool{c.Config.Chain: true}}, s.confirm()))
+	s.set(2, Health{Reason: "its node is absent"})
+	require.False(t, s.st.IsConfirming(c, &obs, s.confirm()))
+	s.round(nil, 1000)
+	require.False(t, s.st.IsConfirming(s.st.Chains[0], &obs, s.confirm()))
 }

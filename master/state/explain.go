@@ -16,7 +16,7 @@ type Explanation struct {
 	// Waits has an entry for each incomplete chain without a command. It describes what the
 	// chain is waiting for.
 	Waits map[chain.ChainID]string
-	// Notes explain why no replicas move, although some stores are fuller than others.
+	// Notes explain why no replicas move, although some stores are fuller than others. They also warn of a poor spread.
 	Notes []string
 	// Balanced reports whether the planner has looked for replicas to move, and has found none. If a store is
 	// still nearly full, the others have no room for its replicas, or already have one of each chain.
@@ -39,6 +39,7 @@ func Explain(st *State, obs Observed) Explanation {
 	if st.Feature < FeatureGrowth && len(st.LiveStores()) > int(st.Factor) {
 		out.Notes = append(out.Notes, "no replicas move for balance until `catena upgrade` has raised the feature level")
 	}
+	out.Notes = append(out.Notes, st.spreadNotes()...)
 	for _, s := range st.Stores {
 		if p.noRoom[s.ID] && len(p.cmds) == 0 {
 			out.Notes = append(out.Notes, fmt.Sprintf("store %s gets no more replicas, so that some of its space stays free for writes", s.ID.String()[:8]))

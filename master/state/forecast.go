@@ -214,6 +214,7 @@ func (r *simulation) notes(before *State) (notes []string) {
 	if n := len(r.st.chainsWhere(r.st.sharesHost)); n > len(before.chainsWhere(before.sharesHost)) && len(r.st.Nodes) > 1 {
 		notes = append(notes, fmt.Sprintf("%d chains will have two copies on one host, and may stop when it does; another host prevents that", n))
 	}
+	notes = append(notes, r.st.spreadLossNotes(before)...)
 	drains := slices.ContainsFunc(r.st.Stores, func(s *Store) bool { return s.Intent != "" && !s.Removed }) ||
 		slices.ContainsFunc(r.st.Nodes, func(n chain.Node) bool { return n.Intent != "" })
 	if n := r.st.Seats(); drains && n < 3 {

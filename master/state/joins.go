@@ -136,8 +136,12 @@ func (p *planner) leavesRoom(c *Chain, members []*Store) bool {
 }
 
 // countAwaited returns for how many of its missing members the chain should wait. These are the last
-// ones that left: others have taken the places of earlier ones.
+// ones that left: others have taken the places of earlier ones. A chain with a member on a drained store waits for none, because
+// only a complete chain can move.
 func (p *planner) countAwaited(c *Chain, gone []chain.ReplicaID, missing int) (n int) {
+	if !p.st.Paused && slices.ContainsFunc(c.Config.Serving, func(r chain.ReplicaID) bool { return p.st.isDraining(r.Store) }) {
+		return 0
+	}
 	var left []chain.ReplicaID // in the order in which they left
 	for _, f := range c.Former {
 		left = append(left, f.Replica)

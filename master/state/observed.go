@@ -213,6 +213,12 @@ func (st *State) hasAllCopies(c *Chain, by Confirm) bool {
 	return (isMoving || len(c.Config.Syncing) == 0) && st.hasAllMembers(c) && by.confirms(c)
 }
 
+// IsConfirming reports whether a chain of BelowFactor only waits for its members to confirm its newest epoch.
+func (st *State) IsConfirming(c *Chain, obs *Observed, by Confirm) bool {
+	isFaulty := func(r chain.ReplicaID) bool { return !by.serves(c, r) || !c.isSound(r) }
+	return len(c.Config.Settled) >= int(st.Factor) && !obs.LackChunks[c.Config.Chain] && !slices.ContainsFunc(c.Config.Serving, isFaulty)
+}
+
 // Refusing returns the chains that refuse new objects because the store of a
 // member, or of a joiner, is full.
 func (st *State) Refusing(full func(chain.StoreID) bool) (out []*Chain) {

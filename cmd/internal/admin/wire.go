@@ -60,6 +60,8 @@ type Status struct {
 	ChunksBelow int64 `json:"chunks_below_factor"`
 	BytesBelow  int64 `json:"bytes_below_factor"`
 	Uncounted   int   `json:"chains_not_counted"`
+	// Confirming is the part of Below that has all members, which have yet to confirm the newest epoch.
+	Confirming int `json:"chains_confirming,omitempty"`
 	// TabletsBelow counts the tablets with fewer working members than Factor. TabletBytesBelow is about their size.
 	TabletsBelow     int   `json:"tablets_below_factor"`
 	TabletBytesBelow int64 `json:"tablet_bytes_below_factor"`
