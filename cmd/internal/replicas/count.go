@@ -22,11 +22,13 @@ type Census struct {
 	Partial Amount
 	// Stores has the chunks of each store, including those of joiners and former members.
 	Stores map[chain.StoreID]Amount
+	// Chains has the chunks that all serving replicas of each chain have.
+	Chains map[chain.ChainID]Amount
 }
 
 // Count counts the chunks. It does not read their contents.
 func (s *Stores) Count() (Census, error) {
-	c := Census{Stores: map[chain.StoreID]Amount{}}
+	c := Census{Stores: map[chain.StoreID]Amount{}, Chains: map[chain.ChainID]Amount{}}
 	sizes := map[address]chunkSizes{}
 	for at, found := range s.found {
 		if found.Kind != chain.KindData {
@@ -51,7 +53,7 @@ func (s *Stores) Count() (Census, error) {
 			}
 			return all
 		}
-		c.addChain(int(cfg.Factor), of(cfg.Serving), of(cfg.Syncing))
+		c.Chains[id] = c.addChain(int(cfg.Factor), of(cfg.Serving), of(cfg.Syncing))
 	}
 	return c, nil
 }
@@ -75,7 +77,8 @@ func listSizes(st *store.Store, key store.Key) (chunkSizes, error) {
 	return sizes, nil
 }
 
-func (c *Census) addChain(factor int, serving, joining []chunkSizes) {
+// addChain counts the chunks of a chain, and returns those that all serving replicas have.
+func (c *Census) addChain(factor int, serving, joining []chunkSizes) (common Amount) {
 	union := chunkSizes{}
 	for _, chunks := range serving {
 		maps.Copy(union, chunks)
@@ -84,6 +87,8 @@ func (c *Census) addChain(factor int, serving, joining []chunkSizes) {
 		n := countCopies(id, serving)
 		if n < len(serving) {
 			c.Partial.add(size)
+		} else {
+			common.add(size)
 		}
 		if n < factor {
 			c.Below.add(size)
@@ -92,6 +97,7 @@ func (c *Census) addChain(factor int, serving, joining []chunkSizes) {
 			c.Uncopied.add(size)
 		}
 	}
+	return common
 }
 
 func countCopies(id chain.ChunkID, replicas []chunkSizes) (n int) {

@@ -2,6 +2,7 @@ package torture
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -30,7 +31,14 @@ func (c *change) observe(ctx context.Context) (st admin.Status, m *chain.Map, er
 		return st, m, err
 	}
 	c.statuses++
-	return st, m, checkStatus(&st, m, c.isIntact)
+	judged, err := checkLeastCounts(&st, m, c.census, c.isIntact)
+	if judged {
+		c.counted++
+	}
+	if len(c.lost) == 0 && st.ChunksBelow+int64(st.TabletsBelow) > 0 {
+		err = fmt.Errorf("%w: it counts %d chunks and %d tablets below the factor, but no store was lost", errStatus, st.ChunksBelow, st.TabletsBelow)
+	}
+	return st, m, errors.Join(err, checkStatus(&st, m, c.isIntact))
 }
 
 // isIntact reports whether a store was not lost. That includes new ones, whose ids may not have been read yet.
@@ -143,10 +151,15 @@ func (c *change) report(course course, before time.Duration, u *users) {
 	f, text := u.figures()
 	c.figures["users"], c.figures["redundant_after_s"], c.figures["ended_after_s"] = f, seconds(course.redundant), seconds(course.ended)
 	c.figures["p99_before_us"], c.figures["p99_during_us"] = before.Microseconds(), during.Microseconds()
-	c.logf("%s (%s): fully redundant after %.1f s, ended after %.1f s; %d statuses checked; %s",
-		c.name, c.victim.Name, seconds(course.redundant), seconds(course.ended), c.statuses, text)
+	c.logf("%s (%s): fully redundant after %.1f s, ended after %.1f s; %d statuses checked, %d of them for missing chunks; %s",
+		c.name, c.victim.Name, seconds(course.redundant), seconds(course.ended), c.statuses, c.counted, text)
 	c.logf("  p99 %s before, %s during: %.2f times; goal at most %d: %s",
 		before.Round(100*time.Microsecond), during.Round(100*time.Microsecond), slowdown, maxSlowdown, c.judge("p99", slowdown <= maxSlowdown))
+	if !c.faulted.IsZero() {
+		whole := p99(u.between(c.faulted, course.ended))
+		c.figures["p99_with_failover_us"] = whole.Microseconds()
+		c.logf("  p99 including the failover: %s", whole.Round(100*time.Microsecond))
+	}
 	for _, op := range u.all() {
 		if op.Took > before {
 			c.cluster.Logf("slow %s at %s: %s", op.Name, op.Start.UTC().Format("15:04:05.000"), op.Took.Round(time.Millisecond))
@@ -163,6 +176,7 @@ func (c *change) reportEstimates(course course) {
 	c.figures["estimates"], c.figures["estimates_missing"] = len(errs), missing
 	if len(errs) == 0 {
 		c.logf("  the change was too short to judge estimates: raise -data")
+		c.judge("estimate", !c.hadLoad)
 		return
 	}
 	median, worst := errs[len(errs)/2], errs[len(errs)-1]

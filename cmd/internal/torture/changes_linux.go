@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"catena/cmd/internal/admin"
+	"catena/cmd/internal/replicas"
 	"catena/cmd/internal/testbed"
 	"catena/cmd/internal/traffic"
 )
@@ -44,6 +45,9 @@ type change struct {
 	// statuses counts the statuses checked. hadLoad is set once clients have written; some of their writes may have failed.
 	statuses int
 	hadLoad  bool
+	// census is from before the load. counted is the number of statuses that had to count some of its chunks.
+	census  replicas.Census
+	counted int
 }
 
 // runChanges changes the hosts and disks of clusters with data, and checks and measures the repairs.
@@ -91,8 +95,15 @@ const steadyBody = 512 << 10
 // underLoad returns a scenario that begins a change while users send requests, follows it to its end, and audits the result.
 func underLoad(begin func(*change, context.Context) (goal, error)) func(*change, context.Context) error {
 	return func(c *change, ctx context.Context) error {
-		c.hadLoad = true
-		err := c.withUsers(ctx, []traffic.Gateway{c.gateway.Gateway()}, steadyBody, func(u *users) error {
+		first, err := c.audit(ctx, true)
+		if err == nil {
+			err = c.cluster.WaitSettled(ctx)
+		}
+		if err != nil {
+			return err
+		}
+		c.census, c.hadLoad = first.Census, true
+		err = c.withUsers(ctx, []traffic.Gateway{c.gateway.Gateway()}, steadyBody, func(u *users) error {
 			before, err := c.baseline(ctx, u)
 			if err != nil {
 				return err

@@ -33,20 +33,42 @@ func checkStatus(st *admin.Status, m *chain.Map, isIntact func(store string) boo
 	}
 	below := 0
 	for _, cfg := range m.Chains {
-		intact := 0
-		for _, r := range cfg.Serving {
-			if isIntact(r.Store.String()) {
-				intact++
-			}
-		}
-		if intact < st.Factor {
+		if countIntact(cfg.Serving, isIntact) < st.Factor {
 			below++
 		}
 	}
-	if st.MapVersion == m.Version && st.Below < below {
-		return fmt.Errorf("%w: it counts %d chains below the factor, but map %d has %d", errStatus, st.Below, m.Version, below)
+	if st.MapVersion == m.Version && st.Below-st.Confirming < below {
+		return fmt.Errorf("%w: it counts %d chains below the factor, but map %d has %d", errStatus, st.Below-st.Confirming, m.Version, below)
 	}
 	return nil
+}
+
+func countIntact(members []chain.ReplicaID, isIntact func(store string) bool) (n int) {
+	for _, r := range members {
+		if isIntact(r.Store.String()) {
+			n++
+		}
+	}
+	return n
+}
+
+// checkLeastCounts compares a status under load with an earlier census, since which no chunk was removed. If a chain lacks a
+// member and has no joiner, all its chunks in the census must count as below the factor. It reports whether there were any.
+func checkLeastCounts(st *admin.Status, m *chain.Map, earlier replicas.Census, isIntact func(store string) bool) (judged bool, err error) {
+	if st.MapVersion != m.Version || st.Uncounted > 0 {
+		return false, nil
+	}
+	var least replicas.Amount
+	for id, cfg := range m.Chains {
+		if countIntact(cfg.Serving, isIntact)+len(cfg.Syncing) < st.Factor {
+			least.Chunks += earlier.Chains[id].Chunks
+			least.Bytes += earlier.Chains[id].Bytes
+		}
+	}
+	if st.ChunksBelow < least.Chunks || st.BytesBelow < least.Bytes {
+		err = fmt.Errorf("%w: it counts %d chunks with %d bytes below the factor; the stores have at least %+v", errStatus, st.ChunksBelow, st.BytesBelow, least)
+	}
+	return least.Chunks > 0, err
 }
 
 // reportsWithin is how long the masters may take to learn the size of a store that no longer changes.

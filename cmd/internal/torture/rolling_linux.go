@@ -62,12 +62,15 @@ func (t *trial) restartAll(ctx context.Context, name string, u *users) (figures,
 			return nil, err
 		}
 	}
-	if t.firstBinary != "" {
-		if err := t.upgrade(ctx); err != nil {
-			return nil, err
-		}
+	before, _, err := t.cluster.Observe(ctx)
+	if err == nil && t.firstBinary != "" {
+		err = t.upgrade(ctx, before.Feature)
+	}
+	if err != nil {
+		return nil, err
 	}
 	f, text := u.figures()
+	f["first_feature_level"] = before.Feature
 	t.logf("%s: %d processes restarted; %s", name, len(t.cluster.Nodes), text)
 	return f, nil
 }
@@ -98,7 +101,10 @@ func (t *trial) restart(ctx context.Context, n *testbed.Node, u *users) error {
 }
 
 // upgrade raises the feature level, and checks that the cluster has the newest one.
-func (t *trial) upgrade(ctx context.Context) error {
+func (t *trial) upgrade(ctx context.Context, from uint32) error {
+	if from == state.NewestFeature {
+		return fmt.Errorf("torture: the old binary already has feature level %d: use an older one", from)
+	}
 	out, err := t.cluster.Nodes[0].Run(ctx, "upgrade")
 	if err != nil {
 		return err

@@ -29,8 +29,8 @@ func pendingScenarios(cfg Config, all []string) ([]string, error) {
 			// Each scenario has its own cluster, so it counts even if a later one has failed.
 			completed, _ := l.Detail["scenarios"].(map[string]any)
 			data, _ := l.Detail["data_bytes"].(float64)
-			f, ran := completed[name].(map[string]any)
-			return ran && f[missedGoals] == nil && int64(data) >= cfg.Data
+			// A missed goal counts too. Repeating only the misses would let a noisy scenario pass by chance.
+			return completed[name] != nil && int64(data) >= cfg.Data
 		})
 	})
 	if len(pending) == 0 {
