@@ -98,6 +98,8 @@ type Map struct {
 	Pending map[ChainID]bool `json:"pending,omitempty"`
 	// HandBack maps each index chain whose tail is about to be removed to the epoch in which the tail must hand back its lease.
 	HandBack map[ChainID]Epoch `json:"hand_back,omitempty"`
+	// Splits maps each index chain that must split to its child. The child is not in Tablets or Chains yet.
+	Splits map[ChainID]Tablet `json:"splits,omitempty"`
 	// RemovedNodes have left the cluster permanently. They are not in Nodes, and all their stores are removed.
 	RemovedNodes []NodeID `json:"removed_nodes,omitempty"`
 }

@@ -76,6 +76,8 @@ const (
 	ReportJoining ReportKind = 9
 	// ReportHandedBack means that the tail Replica, which sends it, has handed back its lease: see Map.HandBack.
 	ReportHandedBack ReportKind = 10
+	// ReportSplit means that Replica, which sends it, has created its replica of the tablet Child on its disk.
+	ReportSplit ReportKind = 11
 )
 
 // Report is a message from a replica to the master. A lost report is harmless: replicas repeat it
@@ -91,6 +93,8 @@ type Report struct {
 	Boot uint64
 	// BehindMs is how far the sender's clock is behind the tablet's time, in a ReportClockSkew about itself.
 	BehindMs int64
+	// Child is set only in ReportSplit.
+	Child *Tablet `json:",omitempty"`
 	// Detail describes for operators what happened and where.
 	Detail string
 }

@@ -19,6 +19,7 @@ var immutable = map[reflect.Type]bool{
 	reflect.TypeFor[*Hello]():            true,
 	reflect.TypeFor[*LeaseRequest]():     true,
 	reflect.TypeFor[*PageRequest]():      true,
+	reflect.TypeFor[*chain.Tablet]():     true,
 	reflect.TypeFor[[]byte]():            true,
 	reflect.TypeFor[[]chain.ReplicaID](): true, // of a configuration
 	reflect.TypeFor[Answer]():            true,

@@ -15,8 +15,8 @@ type Status uint8
 const (
 	StatusOK Status = 1
 
-	// RefusedTablet means that the key is not in this tablet, or that the tablet's generation
-	// differs.
+	// RefusedTablet means that the key is not in this tablet, or that the request names a later generation.
+	// A change of a bucket row also gets it during a split.
 	RefusedTablet Status = 10
 	// RefusedObservedTime means that the command's ObservedTime is later than T, or earlier than
 	// T - MaxObservedAge. The answer's Time is T.

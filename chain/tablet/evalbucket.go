@@ -61,6 +61,8 @@ func (x *eval) setBucket(a *SetBucket) Answer {
 		return Answer{Status: NewerBucket, Bucket: cur}
 	case cur != nil && cur.Generation == a.Row.Generation:
 		return Answer{Status: StatusOK}
+	case x.m.keys.Child != nil: // the row is also the child's
+		return Answer{Status: RefusedTablet}
 	case a.Row.Closed && x.hasContent():
 		return Answer{Status: NotEmpty}
 	}

@@ -17,6 +17,9 @@ const maxExpired = 3
 // Evaluate implements index.Machine. It checks the format, owner, known opIDs, observed time, stamp
 // and bucket, in this order, and then the conditions of the action.
 func (m *Machine) Evaluate(cmd index.Command, read index.ReadSet, at index.Position) index.Evaluation {
+	if c, ok := cmd.(*SetRange); ok {
+		return m.setRange(c, at)
+	}
 	c, ok := cmd.(*Command)
 	set, isSet := read.(*ReadSet)
 	if !ok || !isSet {
@@ -43,14 +46,13 @@ func (m *Machine) Evaluate(cmd index.Command, read index.ReadSet, at index.Posit
 	return m.evaluateNew(c, set, at)
 }
 
-// owns reports whether the command is for this tablet and generation.
+// owns reports whether the command is for this tablet.
 func (m *Machine) owns(c *Command) bool {
-	t := &m.cfg.Tablet
-	return c.Tablet == t.ID && c.Generation == t.Generation && t.Contains(c.Owner())
+	return accepts(&m.keys.Tablet, c.Tablet, c.Generation, c.Owner())
 }
 
 func (m *Machine) header(time int64) ResponseHeader {
-	t := &m.cfg.Tablet
+	t := &m.keys.Tablet
 	return ResponseHeader{Tablet: t.ID, Generation: t.Generation, Start: t.Start, End: t.End, Time: time}
 }
 
@@ -80,12 +82,19 @@ func (m *Machine) repeatAnswer(c *Command, read *ReadSet, mark opMark) index.Eva
 	return index.Evaluation{Answer: a, DependsOn: dependsOn}
 }
 
+// nextTime returns the time of a new entry.
+func (m *Machine) nextTime(wallMs int64) int64 {
+	isWindowFull := wallMs < m.time && len(m.ops.marks) >= m.cfg.MaxOps
+	isSplitTime := m.keys.Child != nil && m.time == m.keys.Since.Time // the child inherits the op rows up to this time
+	if isWindowFull || isSplitTime {
+		return max(wallMs, m.time+1)
+	}
+	return max(wallMs, m.time)
+}
+
 // evaluateNew evaluates the action to an entry, or to an answer without one.
 func (m *Machine) evaluateNew(c *Command, read *ReadSet, at index.Position) index.Evaluation {
-	x := &eval{m: m, c: c, read: read, at: at, rev: m.rev + 1, wall: at.WallMs, time: max(at.WallMs, m.time), newest: maps.Clone(read.newest)}
-	if at.WallMs < m.time && len(m.ops.marks) >= m.cfg.MaxOps {
-		x.time = m.time + 1
-	}
+	x := &eval{m: m, c: c, read: read, at: at, rev: m.rev + 1, wall: at.WallMs, time: m.nextTime(at.WallMs), newest: maps.Clone(read.newest)}
 	a := x.action()
 	if x.needsClock {
 		return index.Evaluation{NotReady: true}
@@ -94,12 +103,17 @@ func (m *Machine) evaluateNew(c *Command, read *ReadSet, at index.Position) inde
 	if x.failure != "" {
 		return m.refuse(Answer{Status: RefusedInvalid, Detail: x.failure}, x.dependsOn)
 	}
+	if _, setsBucket := c.Action.(*SetBucket); setsBucket && a.Status == StatusOK && m.keys.Child != nil {
+		return m.confirmBucket(x.dependsOn)
+	}
 	_, empty := c.Action.(*Empty)
 	if a.Status.Refused() || len(x.changes) == 0 && !empty && !c.Repeat {
 		return m.refuse(a, x.dependsOn)
 	}
 	x.rows.Puts = append(x.rows.Puts, Put{Key: opKey(x.time, c.Op), Value: EncodeAnswer(&a)})
-	x.rows.Deletes = append(x.rows.Deletes, m.ops.expired(x.time, maxExpired)...)
+	if m.keys.Child == nil { // the child's time stands still, so its op rows do not expire
+		x.rows.Deletes = append(x.rows.Deletes, m.ops.expired(x.time, maxExpired)...)
+	}
 	a.ResponseHeader = m.header(x.time)
 	return index.Evaluation{
 		Entry:  &index.Entry{Rev: x.rev, Time: x.time, OpID: c.Op, Body: encodeRows(&x.rows), Payload: x.payload},
@@ -322,5 +336,5 @@ func floorSecond(ms int64) int64 { return ms - (ms%1000+1000)%1000 }
 
 // contains reports whether a key of the command's bucket is in the tablet.
 func (x *eval) contains(key string) bool {
-	return x.m.cfg.Tablet.Contains(chain.OwnerKey(x.c.Bucket, key))
+	return x.m.keys.Contains(chain.OwnerKey(x.c.Bucket, key))
 }

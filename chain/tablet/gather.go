@@ -250,7 +250,7 @@ func (x *gatherer) hasTooManyUploads(c *Command) (reached bool) {
 func (x *gatherer) hasLiveRows(bucket chain.BucketID) (live bool) {
 	from, to := bucketSpan(bucket)
 	for _, k := range contentKinds {
-		lo, hi := span(k, &x.m.cfg.Tablet, from, to)
+		lo, hi := span(k, &x.m.keys.Tablet, from, to)
 		err := x.r.Scan(lo, hi, func(key, _ []byte) bool {
 			im, ok := x.m.overlay[string(key)]
 			live = !ok || !im.deleted

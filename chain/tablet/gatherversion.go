@@ -37,7 +37,7 @@ func (x *gatherer) readForDeletes(bucket chain.BucketID, deletes []DeleteKey) {
 	}
 	for i := range deletes {
 		d := &deletes[i]
-		if !x.m.cfg.Tablet.Contains(chain.OwnerKey(bucket, d.Key)) {
+		if !x.m.keys.Contains(chain.OwnerKey(bucket, d.Key)) {
 			continue
 		}
 		x.readForWrite(bucket, d.Key)

@@ -16,6 +16,7 @@ type rowKind byte
 // The kinds. The numbers are stored and must never be changed. An unknown kind is an error that
 // stops the replica.
 const (
+	kindRange    rowKind = 0x08 // nothing else
 	kindBucket   rowKind = 0x10 // bucketID
 	kindUsage    rowKind = 0x14 // bucketID
 	kindRecord   rowKind = 0x18 // bucketID 0, system key
@@ -36,7 +37,7 @@ const (
 var kindNames = [256]string{
 	kindBucket: "bucket row", kindUsage: "usage row", kindRecord: "record row", kindCurrent: "current row", kindVersion: "version row",
 	kindLookup: "look-up row", kindBody: "body row", kindUpload: "upload row", kindPart: "part row", kindManifest: "manifest row",
-	kindRelease: "release row", kindSetting: "setting row", kindOp: "op row",
+	kindRelease: "release row", kindSetting: "setting row", kindOp: "op row", kindRange: "range row",
 }
 
 func (k rowKind) String() string { return cmp.Or(kindNames[k], "row of unknown kind") }
@@ -208,6 +209,9 @@ func splitRowKey(row []byte) (k rowKey, user []byte, ok bool) {
 	}
 	k.kind = rowKind(row[0])
 	rest := row[1:]
+	if k.kind == kindRange {
+		return k, nil, len(rest) == 0
+	}
 	if k.kind == kindOp {
 		if len(rest) != 24 {
 			return k, nil, false
@@ -266,11 +270,11 @@ func (k *rowKey) tail(b []byte) bool {
 // they seldom change.
 func IsBucketRow(key []byte) bool { return len(key) > 0 && rowKind(key[0]) == kindBucket }
 
-// RowOwner returns the owner key (bucketID, user key) of a row. ok is false for op rows, which
-// have no owner and which both children of a split inherit. An unknown kind is an error.
+// RowOwner returns the owner key (bucketID, user key) of a row. ok is false for op rows and the
+// range row, which have no owner. An unknown kind is an error.
 func RowOwner(row []byte) (owner []byte, ok bool, err error) {
 	k, err := parseRowKey(row)
-	if err != nil || k.kind == kindOp {
+	if err != nil || k.kind == kindOp || k.kind == kindRange {
 		return nil, false, err
 	}
 	return chain.OwnerKey(k.bucket, k.key), true, nil

@@ -9,6 +9,7 @@ import (
 
 // Config configures a Machine.
 type Config struct {
+	// Tablet is the range until the log sets one.
 	Tablet chain.Tablet
 	// MaxOps limits the number of remembered opIDs while the tablet time is ahead of the clock.
 	// Beyond it, the time advances by 1 ms per entry. 0 means 1<<20.
@@ -21,12 +22,13 @@ type Config struct {
 // revision and time, and the opID window. Followers maintain it too, because they may become head.
 // It must be used only by the replica's goroutine.
 //
-// Its commands are of type *Command, its answers of type Answer.
+// Its commands are of type *Command or *SetRange, its answers of type Answer.
 type Machine struct {
 	cfg Config
 	// committed is the time of the latest committed entry. It may be returned to callers.
 	committed int64
-	// rev and time are those of the last entry of the log, including pending ones.
+	// keys, rev and time are those after the last entry of the log, including pending ones.
+	keys *Range
 	rev  uint64
 	time int64
 	// overlay contains the latest pending image of each row. Invariant: it is the combined effect
@@ -45,9 +47,10 @@ type image struct {
 	deleted bool
 }
 
-// pendingEntry is an entry of the log that is not known to be committed. rev and time are those of
+// pendingEntry is an entry of the log that is not known to be committed. keys, rev and time are those of
 // the Machine before the entry, so that Truncate can restore them.
 type pendingEntry struct {
+	keys     *Range
 	seq, rev uint64
 	time     int64
 	rows     Rows
@@ -60,16 +63,20 @@ var _ index.Machine = (*Machine)(nil)
 func NewMachine(cfg Config) *Machine {
 	cfg.MaxOps = cmp.Or(cfg.MaxOps, 1<<20)
 	cfg.CountRows = cmp.Or(cfg.CountRows, 2000)
-	return &Machine{cfg: cfg, overlay: map[string]image{}, ops: newWindow()}
+	return &Machine{cfg: cfg, keys: &Range{Tablet: cfg.Tablet}, overlay: map[string]image{}, ops: newWindow()}
 }
 
-// Load initializes the opID window from the rows, and revision and time from the applied position.
+// Load initializes range and opID window from the rows, and revision and time from the applied position.
 // Call it after opening a replica, and after installing a snapshot but before the next step. It
 // discards pending entries; the replica passes its log to Append again.
 func (m *Machine) Load(r Reader, applied index.Applied) error {
-	m.ops = newWindow()
+	keys, err := ReadRange(r)
+	if err != nil {
+		return err
+	}
+	m.keys, m.ops = cmp.Or(keys, &Range{Tablet: m.cfg.Tablet}), newWindow()
 	var bad error
-	err := r.Scan([]byte{byte(kindOp)}, []byte{byte(kindOp) + 1}, func(key, _ []byte) bool {
+	err = r.Scan([]byte{byte(kindOp)}, []byte{byte(kindOp) + 1}, func(key, _ []byte) bool {
 		var k rowKey
 		if k, bad = parseRowKey(key); bad != nil {
 			return false
@@ -98,11 +105,16 @@ func (m *Machine) Append(e *index.Entry) error {
 	if err != nil {
 		return err
 	}
-	p := pendingEntry{seq: e.Seq, rev: m.rev, time: m.time, rows: rows}
+	p := pendingEntry{keys: m.keys, seq: e.Seq, rev: m.rev, time: m.time, rows: rows}
 	for i := range rows.Puts {
-		if rowKind(rows.Puts[i].Key[0]) == kindOp {
-			k, _ := parseRowKey(rows.Puts[i].Key)
+		switch put := &rows.Puts[i]; rowKind(put.Key[0]) {
+		case kindOp:
+			k, _ := parseRowKey(put.Key)
 			m.ops.put(k.id, k.time, e.Seq, &p.ops)
+		case kindRange:
+			if m.keys, err = decRange(put.Value); err != nil {
+				return err
+			}
 		}
 	}
 	for _, d := range rows.Deletes {
@@ -172,7 +184,7 @@ func (m *Machine) Truncate(seq uint64) {
 	for n := len(m.pending); n > 0 && m.pending[n-1].seq > seq; n-- {
 		p := &m.pending[n-1]
 		m.ops.undo(&p.ops)
-		m.rev, m.time = p.rev, p.time
+		m.keys, m.rev, m.time = p.keys, p.rev, p.time
 		m.pending = m.pending[:n-1]
 	}
 	clear(m.overlay)

@@ -26,6 +26,7 @@ func (q *Query) Owner() []byte { return chain.OwnerKey(q.Bucket, q.Key) }
 // View is the state in which a query is answered: the tablet as known to its replica, and the
 // applied position of the rows.
 type View struct {
+	// Tablet must not be older than the rows.
 	Tablet  chain.Tablet
 	Applied index.Applied
 	// WallMs is the clock of the tail, in milliseconds since 1970. Only AskExpired uses it.

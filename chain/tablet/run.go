@@ -13,7 +13,7 @@ func Run(q *Query, v View, r Reader) (Result, error) {
 	res := Result{Status: StatusOK, ResponseHeader: ResponseHeader{
 		Tablet: v.Tablet.ID, Generation: v.Tablet.Generation, Start: v.Tablet.Start, End: v.Tablet.End, Time: v.Applied.Time,
 	}}
-	if q.Tablet != v.Tablet.ID || q.Generation != v.Tablet.Generation || !v.Tablet.Contains(q.Owner()) {
+	if !accepts(&v.Tablet, q.Tablet, q.Generation, q.Owner()) {
 		res.Status = RefusedTablet
 		return res, nil
 	}

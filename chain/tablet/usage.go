@@ -91,7 +91,7 @@ func (x *eval) account(row []byte, v version, n int64) {
 	x.rows.Objects += change.Objects
 	x.rows.Bytes += change.Bytes
 	if !x.usageLoaded {
-		x.usage, x.usageLoaded = loadUsage(x, &x.m.cfg.Tablet, x.c.Bucket), true
+		x.usage, x.usageLoaded = loadUsage(x, &x.m.keys.Tablet, x.c.Bucket), true
 		if x.usage != nil {
 			x.usageBefore = x.usage.Usage
 		}
@@ -120,7 +120,7 @@ func (x *eval) countUsage() Answer {
 
 // count returns the usage row of a bucket with the next rows added, or nil if the count was complete already.
 func (x *gatherer) count(bucket chain.BucketID) *usageRow {
-	t := &x.m.cfg.Tablet
+	t := &x.m.keys.Tablet
 	u := loadUsage(x, t, bucket)
 	switch {
 	case u == nil:

@@ -55,14 +55,19 @@ func (r *Replica) Propose(c tablet.Command) (index.Evaluation, error) {
 		return index.Evaluation{}, err
 	}
 	v := r.Machine.Evaluate(&c, g, index.Position{Seq: r.Last() + 1, WallMs: r.WallMs, SkewMs: r.SkewMs, SkewUnknown: r.SkewUnknown})
-	if v.Entry != nil {
-		v.Entry.Seq = r.Last() + 1
-		if err := r.Machine.Append(v.Entry); err != nil {
-			return v, err
-		}
-		r.pending = append(r.pending, v.Entry)
+	if v.Entry == nil {
+		return v, nil
 	}
-	return v, nil
+	return v, r.append(v.Entry)
+}
+
+func (r *Replica) append(e *index.Entry) error {
+	e.Seq = r.Last() + 1
+	if err := r.Machine.Append(e); err != nil {
+		return err
+	}
+	r.pending = append(r.pending, e)
+	return nil
 }
 
 // Last returns the seq of the last entry, including pending ones.
@@ -110,37 +115,6 @@ func (r *Replica) Do(c tablet.Command) (tablet.Answer, error) {
 
 // Query answers a query from the committed rows.
 func (r *Replica) Query(q tablet.Query) (tablet.Result, error) {
-	return tablet.Run(&q, tablet.View{Tablet: r.Tablet, Applied: r.Applied, WallMs: r.WallMs, Stop: r.Stop}, r.Rows)
-}
-
-// Split splits the tablet at an owner key. All entries must be committed. Both children inherit
-// rows, revision, time and the opID window. right contains the keys >= at.
-func (r *Replica) Split(at []byte, rightID chain.TabletID) (left, right *Replica, err error) {
-	child := func(t chain.Tablet) (*Replica, error) {
-		c := &Replica{Tablet: t, Rows: r.Rows.Clone(), Applied: r.Applied, WallMs: r.WallMs}
-		for _, key := range r.Rows.keys {
-			owner, ok, err := tablet.RowOwner(key)
-			if err != nil {
-				return nil, err
-			}
-			// Bucket rows (an owner without a user key) and op rows go to both.
-			if ok && len(owner) > 16 && !t.Contains(owner) {
-				c.Rows.Delete(key)
-			}
-		}
-		return c, nil
-	}
-	lt, rt := r.Tablet, r.Tablet
-	lt.End, lt.Generation = at, lt.Generation+1
-	rt.ID, rt.Start, rt.Generation = rightID, at, rt.Generation+1
-	if left, err = child(lt); err != nil {
-		return nil, nil, err
-	}
-	if right, err = child(rt); err != nil {
-		return nil, nil, err
-	}
-	if err = left.Restart(); err == nil {
-		err = right.Restart()
-	}
-	return left, right, err
+	keys := r.Machine.Range()
+	return tablet.Run(&q, tablet.View{Tablet: keys.Tablet, Applied: r.Applied, WallMs: r.WallMs, Stop: r.Stop}, r.Rows)
 }

@@ -1,0 +1,59 @@
+package chain
+
+import "bytes"
+
+// FeatureSplit is the feature level that allows tablets to split. SPLIT.md describes how they do.
+const FeatureSplit = 10
+
+// CanSplitAt reports whether a key is an owner key that leaves some of the tablet's range on each side.
+func (t *Tablet) CanSplitAt(key []byte) bool {
+	return len(key) >= len(BucketID{}) && t.Contains(key) && !bytes.Equal(key, t.Start)
+}
+
+// Child returns the tablet that takes over the keys from start on. Its id is that of its chain.
+func (t *Tablet) Child(on ChainID, start []byte) Tablet {
+	return Tablet{ID: TabletID(on), Chain: on, Generation: t.Generation + 1, Start: start, End: t.End}
+}
+
+// AfterSplit returns what remains of the tablet after a split.
+func (t *Tablet) AfterSplit(child *Tablet) Tablet {
+	return Tablet{ID: t.ID, Chain: t.Chain, Generation: child.Generation, Start: t.Start, End: child.Start}
+}
+
+// BeforeSplit reverses AfterSplit.
+func (t *Tablet) BeforeSplit(child *Tablet) Tablet {
+	return Tablet{ID: t.ID, Chain: t.Chain, Generation: child.Generation - 1, Start: t.Start, End: child.End}
+}
+
+// FirstKey returns the lowest bucket and user key of the tablet.
+func (t *Tablet) FirstKey() (BucketID, string) { return ParseOwnerKey(t.Start) }
+
+// ParseOwnerKey reverses OwnerKey. It pads an owner key that is shorter than a bucketID with zeros.
+func ParseOwnerKey(owner []byte) (bucket BucketID, key string) {
+	n := copy(bucket[:], owner)
+	return bucket, string(owner[n:])
+}
+
+// TabletOn returns the tablet that a chain serves, or nil.
+func (m *Map) TabletOn(id ChainID) *Tablet {
+	for i := range m.Tablets {
+		if m.Tablets[i].Chain == id {
+			return &m.Tablets[i]
+		}
+	}
+	return nil
+}
+
+// TabletStats is what a replica has measured of its tablet. It is immutable.
+type TabletStats struct {
+	// Epoch and Generation did not change during the measurement.
+	Epoch      Epoch  `json:"epoch"`
+	Generation uint64 `json:"generation"`
+	// Bytes is the size of the rows that a split would divide. SizeKey is near their middle, or nil.
+	Bytes   int64  `json:"bytes,omitempty"`
+	SizeKey []byte `json:"size_key,omitempty"`
+	// Writes and Reads are requests per second. LoadKey is near their middle; it is nil unless that is steady.
+	Writes  int64  `json:"writes,omitempty"`
+	Reads   int64  `json:"reads,omitempty"`
+	LoadKey []byte `json:"load_key,omitempty"`
+}

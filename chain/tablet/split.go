@@ -1,0 +1,193 @@
+package tablet
+
+import (
+	"bytes"
+
+	"catena/chain"
+	"catena/chain/codec"
+	"catena/chain/index"
+)
+
+// A split takes two entries in the parent's log. The first gives up the child's keys, and the second ends the split.
+// ../SPLIT.md describes the protocol.
+//
+// Invariant: between these entries, no entry changes a row that the child takes over or inherits. So every replica derives
+// the same child, whenever it does so.
+
+// Range is the key range of a tablet according to its own log. It is immutable.
+type Range struct {
+	chain.Tablet
+	// Child is nil unless a split is pending. Its keys are no longer part of Tablet.
+	Child *chain.Tablet
+	// Since has the seq, rev and time of the entry that set the range. A child's log continues from there.
+	Since index.Applied
+}
+
+// accepts reports whether a tablet serves a request. The request may name an older generation, because the tablet has kept the key.
+func accepts(t *chain.Tablet, id chain.TabletID, generation uint64, owner []byte) bool {
+	return id == t.ID && generation > 0 && generation <= t.Generation && t.Contains(owner)
+}
+
+// SetRange is a command that a head sends to itself. It has no opID: it takes effect only in the range that it was made for.
+type SetRange struct {
+	from *Range
+	to   Range
+}
+
+// NextCommand returns the command that brings the range up to date with a map, or nil if none is due. The map may be outdated.
+func (r *Range) NextCommand(m *chain.Map) *SetRange {
+	t := m.TabletOn(r.Chain)
+	child, shouldSplit := m.Splits[r.Chain]
+	switch {
+	case t == nil || t.Generation < r.Generation:
+	case !bytes.Equal(t.End, r.End) && !r.CanSplitAt(t.End): // a range never grows, because the rows beyond it may be gone
+	case t.Generation > r.Generation: // a forced start has lost a split
+		return &SetRange{r, Range{Tablet: *t}}
+	case r.Child != nil && m.Started[r.Child.Chain]:
+		return &SetRange{r, Range{Tablet: *t}}
+	case r.Child == nil && shouldSplit:
+		return &SetRange{r, Range{Tablet: t.AfterSplit(&child), Child: &child}}
+	case t.Generation > 1 && r.Since.Seq == 0: // after a forced start, only the map had the range
+		return &SetRange{r, Range{Tablet: *t}}
+	}
+	return nil
+}
+
+// Range returns the range after the last entry of the log, which may be pending.
+func (m *Machine) Range() *Range { return m.keys }
+
+func (m *Machine) setRange(c *SetRange, at index.Position) index.Evaluation {
+	if c.from != m.keys {
+		return m.refuse(Answer{Status: RefusedTablet}, 0)
+	}
+	to := c.to
+	to.Since = index.Applied{Seq: at.Seq, Rev: m.rev + 1, Time: m.time}
+	body := encodeRows(&Rows{Puts: []Put{{Key: rangeKey(), Value: encRange(&to)}}})
+	return index.Evaluation{Entry: &index.Entry{Rev: to.Since.Rev, Time: to.Since.Time, Body: body}, Answer: Answer{Status: StatusOK}}
+}
+
+// confirmBucket answers a SetBucket that changes nothing during a split. The answer covers the child, which inherits the row.
+// It therefore has no time: that of the parent is invalid for the child.
+func (m *Machine) confirmBucket(dependsOn uint64) index.Evaluation {
+	h := m.header(0)
+	h.End = m.keys.Child.End
+	return index.Evaluation{Answer: Answer{Status: StatusOK, ResponseHeader: h}, DependsOn: dependsOn}
+}
+
+// ReadRange returns the range in the rows, or nil if the tablet was never part of a split.
+func ReadRange(r Reader) (*Range, error) {
+	v, ok, err := r.Get(rangeKey())
+	if err != nil || !ok {
+		return nil, err
+	}
+	return decRange(v)
+}
+
+// InheritedRows returns the rows that the child of a pending split gets as copies: its range, bucket rows and op rows. The parent
+// must have applied Since. Usage rows are not inherited, because both tablets count again.
+func (r *Range) InheritedRows(parent Reader) ([]index.Row, error) {
+	rows := []index.Row{{Key: rangeKey(), Value: encRange(&Range{Tablet: *r.Child, Since: r.Since})}}
+	for _, s := range []Span{
+		{bucketKey(chain.BucketID(r.Child.Start)), []byte{byte(kindBucket) + 1}},
+		{[]byte{byte(kindOp)}, opKey(r.Since.Time+1, chain.OpID{})},
+	} {
+		err := parent.Scan(s.From, s.To, func(key, value []byte) bool {
+			rows = append(rows, index.Row{Key: bytes.Clone(key), Value: bytes.Clone(value)})
+			return true
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return rows, nil
+}
+
+// Span is the row keys from From up to but not including To.
+type Span struct{ From, To []byte }
+
+// IsDivided reports whether a split assigns a row to one of the two tablets, by its owner. Each tablet has its own copy
+// of the other rows.
+func IsDivided(row []byte) bool {
+	return len(row) > 0 && rowKind(row[0]) >= kindRecord && rowKind(row[0]) < kindOp
+}
+
+// DividedSpans returns the divided rows whose owners are in [start, end), in order. An empty end means no upper bound.
+func DividedSpans(start, end []byte) (spans []Span) {
+	for k := kindRecord; k < kindOp; k++ {
+		if k.isKnown() {
+			from, to := span(k, &chain.Tablet{}, start, end)
+			spans = append(spans, Span{from, to})
+		}
+	}
+	return spans
+}
+
+// Spans is like DividedSpans, but includes the rows that are not divided.
+func Spans(start, end []byte) []Span {
+	spans := append([]Span{{nil, []byte{byte(kindRecord)}}}, DividedSpans(start, end)...)
+	return append(spans, Span{[]byte{byte(kindOp)}, []byte{0xFF}})
+}
+
+func rangeKey() []byte { return []byte{byte(kindRange)} }
+
+func encRange(r *Range) []byte {
+	e := newValue()
+	e.msg(1, func(e *enc) { encTablet(e, &r.Tablet) })
+	if r.Child != nil {
+		e.msg(2, func(e *enc) { encTablet(e, r.Child) })
+	}
+	e.Uint(3, r.Since.Seq)
+	e.Uint(4, r.Since.Rev)
+	e.Sint(5, r.Since.Time)
+	return e.value()
+}
+
+func decRange(b []byte) (*Range, error) {
+	r := &Range{}
+	err := decodeValue("range row", b, MaxValue, func(f codec.Field) error {
+		switch f.Num {
+		case 1:
+			return decTablet(&r.Tablet, f)
+		case 2:
+			r.Child = &chain.Tablet{}
+			return decTablet(r.Child, f)
+		case 3:
+			return f.Uint(&r.Since.Seq)
+		case 4:
+			return f.Uint(&r.Since.Rev)
+		case 5:
+			return f.Sint(&r.Since.Time)
+		}
+		return nil
+	})
+	if err == nil && r.Child != nil && (len(r.End) < len(chain.BucketID{}) || !bytes.Equal(r.End, r.Child.Start)) {
+		err = codec.Errorf("range row", "tablet %d does not start at the end of its parent", r.Child.ID)
+	}
+	return r, err
+}
+
+func encTablet(e *enc, t *chain.Tablet) {
+	e.Uint(1, uint64(t.ID))
+	e.Uint(2, uint64(t.Chain))
+	e.Uint(3, t.Generation)
+	e.Bytes(4, t.Start)
+	e.Bytes(5, t.End)
+}
+
+func decTablet(t *chain.Tablet, f codec.Field) error {
+	return codec.Fields("range row", f.Data, func(f codec.Field) error {
+		switch f.Num {
+		case 1:
+			return f.Uint((*uint64)(&t.ID))
+		case 2:
+			return f.Uint((*uint64)(&t.Chain))
+		case 3:
+			return f.Uint(&t.Generation)
+		case 4:
+			return f.Bytes(&t.Start, maxText)
+		case 5:
+			return f.Bytes(&t.End, maxText)
+		}
+		return nil
+	})
+}
