@@ -6,6 +6,7 @@ import (
 	"catena/chain"
 	"catena/chain/data"
 	"catena/chain/index"
+	"catena/chain/tablet"
 	"catena/objectd/store/internal/space"
 	"catena/objectd/store/internal/storeerr"
 	"catena/objectd/store/internal/wal"
@@ -23,6 +24,8 @@ type Recovered struct {
 	State []byte
 	// Applied is the position of the rows of an index replica.
 	Applied index.Applied
+	// Range is the range in these rows. It is nil if they have none, or if it cannot be read.
+	Range *tablet.Range
 	// Entries holds the log entries above Applied, in order. Retained holds some of the
 	// entries directly before them, in order.
 	Entries  []*index.Entry
@@ -42,6 +45,8 @@ type Record struct {
 	content content
 	// origin is the number of the original record if this one was copied forward.
 	origin uint64
+	// root is the root of the replica's share, or zero. It is set when the record is read.
+	root Key
 	// no is the record's number, and at the location of its payload. They are set when the record
 	// is written or read.
 	no uint64

@@ -97,6 +97,10 @@ func (s *Store) admit(r *Record) error {
 	switch c := r.content.(type) {
 	case *entryRecord:
 		rep.queued++
+	case *truncateRecord:
+		if c.beginsInstall() && rep.share.Load() != nil {
+			return &Error{Kind: ErrInvalid, Op: "begin install", Key: r.key, Detail: "replica shares its rows"}
+		}
 	case *removeRecord:
 		for _, id := range c.ids {
 			rep.removing[id]++

@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
+
+	"catena/chain/tablet"
 )
 
 // A row that is copied with a damaged payload gets a mark in the same batch. Otherwise nobody would know of the
@@ -18,6 +20,21 @@ func markDamagedRow(b *pebble.Batch, k Key, p placedRow) error {
 	return b.Set(append(metaKey(k, metaDamaged), p.key...), nil, nil)
 }
 
+// passDamageMarks moves the marks of the rows from an owner key on to the child of a split.
+func (st *stager) passDamageMarks(parent, child Key, start []byte) error {
+	it, err := st.s.rows.NewIter(&pebble.IterOptions{LowerBound: metaKey(parent, metaDamaged), UpperBound: metaKey(parent, metaDamaged+1)})
+	if err != nil {
+		return err
+	}
+	for ok := it.First(); ok && err == nil; ok = it.Next() {
+		row := it.Key()[prefixLen+1:]
+		if owner, _, _ := tablet.RowOwner(row); slices.Compare(owner, start) >= 0 {
+			err = errors.Join(st.b.Delete(it.Key(), nil), st.b.Set(append(metaKey(child, metaDamaged), row...), nil, nil))
+		}
+	}
+	return errors.Join(err, it.Error(), it.Close())
+}
+
 // wasCopiedDamaged reports whether a row is marked. Its damage then says nothing about the place that it is in now, which
 // may be on a new disk.
 func (s *Store) wasCopiedDamaged(k Key, row []byte) bool {
@@ -27,8 +44,8 @@ func (s *Store) wasCopiedDamaged(k Key, row []byte) bool {
 
 // findDamagedRows returns the marked rows of a replica that are still damaged. It removes the marks of the
 // others, which were repaired, replaced or deleted. Open calls it, so no row changes meanwhile.
-func (s *Store) findDamagedRows(k Key) (damaged [][]byte, err error) {
-	it, err := s.rows.NewIter(&pebble.IterOptions{LowerBound: metaKey(k, metaDamaged), UpperBound: metaKey(k, metaDamaged+1)})
+func (s *Store) findDamagedRows(r *replica) (damaged [][]byte, err error) {
+	it, err := s.rows.NewIter(&pebble.IterOptions{LowerBound: metaKey(r.key, metaDamaged), UpperBound: metaKey(r.key, metaDamaged+1)})
 	if err != nil {
 		return nil, err
 	}
@@ -36,7 +53,7 @@ func (s *Store) findDamagedRows(k Key) (damaged [][]byte, err error) {
 	defer b.Close()
 	for ok := it.First(); ok && err == nil; ok = it.Next() {
 		row := slices.Clone(it.Key()[prefixLen+1:])
-		if s.isRowDamaged(k, row) {
+		if s.isRowDamaged(r, row) {
 			damaged = append(damaged, row)
 			continue
 		}
@@ -49,11 +66,11 @@ func (s *Store) findDamagedRows(k Key) (damaged [][]byte, err error) {
 }
 
 // isRowDamaged reports whether a row exists and has a payload that cannot be read.
-func (s *Store) isRowDamaged(k Key, row []byte) bool {
-	_, err := s.row(append(replicaKey(k, subRows), row...), func(v []byte) error {
+func (s *Store) isRowDamaged(r *replica, row []byte) bool {
+	_, err := s.row(r.rowKey(row), func(v []byte) error {
 		h, rest, err := parseRowHead(v)
 		if err == nil && h.tag != tagValue {
-			_, _, err = s.payload(k, row, h, rest)
+			_, _, err = s.payload(r.key, row, h, rest)
 		}
 		return err
 	})

@@ -261,7 +261,7 @@ type collector struct {
 // add copies the record of a row or chunk, which is in the segment with incarnation inc.
 func (c *collector) add(key, v []byte, inc uint64) error {
 	s := c.m.s
-	k, sub, rest, ok := parseReplicaKey(key)
+	k, sub, rest, ok := s.parseOwnedKey(key)
 	if !ok {
 		q, err := parseQuarantineRow(key, v)
 		c.recs = append(c.recs, Record{key: q.Key, content: &quarantineRecord{q.Header.ID, q.quarantined}, origin: q.No, finalize: s.checkQuarantineCopy})
@@ -305,7 +305,7 @@ func (c *collector) addRow(rep *replica, version uint64, row pageRow) {
 		c.page, c.pageKey = &pageRecord{}, rep.key
 		c.recs = append(c.recs, Record{key: rep.key, rep: rep, content: c.page, origin: row.origin, finalize: func(r *Record) {
 			c.m.s.omitPendingRows(r)
-			if rep.version.Load() != version {
+			if rep.version.Load() != version || rep.share.Load() != nil { // a shared row may have had another owner when it was read
 				c.m.s.omitReplacedRows(r)
 			}
 		}})
@@ -348,10 +348,15 @@ func (s *Store) omitPendingRows(r *Record) {
 	page.rows = slices.DeleteFunc(page.rows, func(p pageRow) bool { return pending[string(p.key)] })
 }
 
+// omitReplacedRows removes the rows that have changed, or have passed to a child.
 func (s *Store) omitReplacedRows(r *Record) {
 	page := r.content.(*pageRecord)
 	page.rows = slices.DeleteFunc(page.rows, func(p pageRow) bool {
-		same, err := s.sameRow(append(replicaKey(r.key, subRows), p.key...), rowHead{inc: p.inc, rev: p.rev, origin: p.origin})
+		key := r.rep.rowKey(p.key)
+		if owner, _, _, _ := s.parseOwnedKey(key); owner != r.key {
+			return true
+		}
+		same, err := s.sameRow(key, rowHead{inc: p.inc, rev: p.rev, origin: p.origin})
 		return err != nil || !same
 	})
 }

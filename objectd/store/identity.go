@@ -27,11 +27,19 @@ type identity struct {
 	segmentSize int64
 	// refilled is Config.Refilled of the start that created the store.
 	refilled bool
+	// hasShares is set before a replica first gets a share.
+	hasShares bool
 }
+
+// flagShares is the incompatible flag for hasShares. An older release would drop the rows of a child with its parent.
+const flagShares = 1
 
 func (id *identity) encode() []byte {
 	var e codec.Encoder
 	e.Uint(1, format.Version)
+	if id.hasShares {
+		e.Uint(3, flagShares)
+	}
 	e.Bytes(4, id.store[:])
 	e.Uint(5, uint64(id.segmentSize))
 	e.Bool(6, id.refilled)
@@ -68,7 +76,8 @@ func decodeIdentity(b []byte) (*identity, error) {
 		damaged.Err = err
 		return nil, damaged
 	}
-	if version != format.Version || incompatible != 0 {
+	id.hasShares = incompatible&flagShares != 0
+	if version != format.Version || incompatible&^flagShares != 0 {
 		return nil, &Error{Kind: ErrTooNew, Op: "read identity"}
 	}
 	if s := id.segmentSize; s < MinSegmentSize || s > MaxSegmentSize || s%format.Block != 0 {
@@ -119,6 +128,7 @@ func (s *Store) claim() error {
 			return &Error{Kind: ErrIdentity, Op: "open", Detail: fmt.Sprintf("%s belongs to store %s, not %s", s.cfg.Dir, id.store, s.cfg.StoreID)}
 		}
 		s.cfg.SegmentSize, s.cfg.Refilled = id.segmentSize, id.refilled
+		s.hasShares.Store(id.hasShares)
 		return nil
 	}
 	for _, name := range []string{segDir, rowsDir} {
@@ -130,9 +140,25 @@ func (s *Store) claim() error {
 }
 
 func (s *Store) identity() *identity {
-	return &identity{store: s.cfg.StoreID, segmentSize: s.cfg.SegmentSize, refilled: s.cfg.Refilled}
+	return &identity{store: s.cfg.StoreID, segmentSize: s.cfg.SegmentSize, refilled: s.cfg.Refilled, hasShares: s.hasShares.Load()}
 }
 
 func (s *Store) writeIdentity() error {
+	s.identityMu.Lock()
+	defer s.identityMu.Unlock()
 	return vfs.WriteFile(s.cfg.FS, s.cfg.Dir, identityFile, s.identity().encode())
+}
+
+// markShares makes older releases refuse the store.
+func (s *Store) markShares() error {
+	s.identityMu.Lock()
+	defer s.identityMu.Unlock()
+	id := s.identity()
+	if id.hasShares {
+		return nil
+	}
+	id.hasShares = true
+	err := vfs.WriteFile(s.cfg.FS, s.cfg.Dir, identityFile, id.encode())
+	s.hasShares.Store(err == nil)
+	return err
 }

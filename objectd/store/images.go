@@ -42,7 +42,7 @@ func (m *maintenance) writeImages(kept uint64) error {
 
 // newImage returns an image record. It has the present state, so that its size is known. The caller holds r.mu.
 func newImage(r *replica) Record {
-	return Record{key: r.key, rep: r, content: &imageRecord{of: r.kind, state: r.state}, finalize: fillImage}
+	return Record{key: r.key, rep: r, content: &imageRecord{of: r.kind, state: r.state, share: r.share.Load()}, finalize: fillImage}
 }
 
 // fillImage completes an image record. It runs in the writer, when all earlier records are settled,
@@ -55,5 +55,5 @@ func fillImage(r *Record) {
 		r.content = &pageRecord{}
 		return
 	}
-	r.content = &imageRecord{of: r.rep.kind, state: slices.Clone(r.rep.state), applied: r.rep.applied}
+	r.content = &imageRecord{of: r.rep.kind, state: slices.Clone(r.rep.state), applied: r.rep.applied, share: r.rep.share.Load()}
 }

@@ -5,8 +5,12 @@ import "catena/chain/index"
 // InstallPage writes the rows of a snapshot page to an index replica, after BeginInstall.
 // It calls done as Append does. The rows are then readable.
 func (s *Store) InstallPage(k Key, page index.Page, done func(error)) {
+	s.Append(done, s.pageRecords(k, page.Rows)...)
+}
+
+// pageRecords returns at least one record with the rows of a page.
+func (s *Store) pageRecords(k Key, page []index.Row) (recs []Record) {
 	limit := s.cfg.SegmentSize / 4
-	var recs []Record
 	var rows []pageRow
 	size := int64(0)
 	flush := func() {
@@ -15,7 +19,7 @@ func (s *Store) InstallPage(k Key, page index.Page, done func(error)) {
 			rows, size = nil, 0
 		}
 	}
-	for _, r := range page.Rows {
+	for _, r := range page {
 		n := int64(len(r.Key) + len(r.Value) + len(r.Payload) + 64)
 		if size+n > limit {
 			flush()
@@ -27,7 +31,7 @@ func (s *Store) InstallPage(k Key, page index.Page, done func(error)) {
 	if len(recs) == 0 {
 		recs = []Record{{key: k, content: &pageRecord{}}}
 	}
-	s.Append(done, recs...)
+	return recs
 }
 
 // EndInstall sets the position of the rows after the last page. It returns when that is

@@ -126,6 +126,11 @@ func (s *Store) settleReplica(r *Record) {
 		rep.unremove(c.id)
 	case *imageRecord:
 		rep.image, rep.imageSeq = r.at.Inc, c.applied.Seq
+	case *narrowRecord:
+		if c.losesRows {
+			rep.version.Add(1)
+			s.drops.Add(1)
+		}
 	case *dropRecord:
 		s.settleDrop(rep)
 	}

@@ -19,9 +19,10 @@ import (
 // Reader implements tablet.Reader on a snapshot of the rows. It is not safe for concurrent
 // use.
 type Reader struct {
-	s    *Store
-	key  Key
-	snap *rows.Snapshot
+	s     *Store
+	key   Key
+	share *share
+	snap  *rows.Snapshot
 	// hot is nil if the reader must bypass the cache.
 	hot     *hotRows
 	gen     uint64
@@ -38,6 +39,7 @@ func (s *Store) Reader(k Key) (*Reader, error) {
 	}
 	r := &Reader{s: s, key: k, gen: s.pins.pin(), buf: replicaKey(k, subRows)}
 	r.snap, r.hot = rep.cache.snapshot(s.rows)
+	r.share = rep.share.Load()
 	if err := r.loadApplied(); err != nil {
 		return nil, errors.Join(s.readError("read", k, err), r.Close())
 	}
@@ -84,7 +86,7 @@ func (r *Reader) getRow(key []byte) (h rowHead, value []byte, ok bool, err error
 	if err := r.s.Failed(); err != nil {
 		return h, nil, false, err
 	}
-	r.buf = append(r.buf[:prefixLen], key...)
+	r.buf = r.share.appendRowKey(r.buf[:0], r.key, key)
 	v, closer, err := r.snap.Get(r.buf)
 	if errors.Is(err, pebble.ErrNotFound) {
 		return h, nil, false, nil
@@ -154,7 +156,7 @@ func (s *Store) RepairPayload(k Key, row, payload []byte, done func(error)) {
 	var h rowHead
 	rep, err := s.replica("repair payload", k, chain.KindIndex)
 	if err == nil {
-		_, err = s.row(append(replicaKey(k, subRows), row...), func(v []byte) (err error) { h, _, err = parseRowHead(v); return err })
+		_, err = s.row(rep.rowKey(row), func(v []byte) (err error) { h, _, err = parseRowHead(v); return err })
 	}
 	if err != nil {
 		done(s.readError("repair payload", k, err))
@@ -231,19 +233,45 @@ func (r *Reader) Scan(from, to []byte, fn func(key, value []byte) bool) error {
 	})
 }
 
-func (r *Reader) scan(from, to []byte, fn func(key []byte, h rowHead, v []byte) (bool, error)) error {
-	if err := r.s.Failed(); err != nil {
+// rowVisitor is called for the rows of a scan until it returns false.
+type rowVisitor func(key []byte, h rowHead, v []byte) (more bool, err error)
+
+func (r *Reader) scan(from, to []byte, fn rowVisitor) error {
+	if r.share == nil {
+		_, err := r.scanAt(r.key, from, to, fn)
 		return err
 	}
-	opts := &pebble.IterOptions{LowerBound: append(replicaKey(r.key, subRows), from...)}
+	for _, s := range r.share.readable {
+		if slices.Compare(from, s.From) > 0 {
+			s.From = from
+		}
+		if len(to) > 0 && slices.Compare(to, s.To) < 0 {
+			s.To = to
+		}
+		if slices.Compare(s.From, s.To) >= 0 {
+			continue
+		}
+		if stopped, err := r.scanAt(r.share.home(r.key, s.From), s.From, s.To, fn); stopped || err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// scanAt scans rows under the prefix of one replica. It reports whether fn has stopped it.
+func (r *Reader) scanAt(home Key, from, to []byte, fn rowVisitor) (stopped bool, err error) {
+	if err := r.s.Failed(); err != nil {
+		return false, err
+	}
+	opts := &pebble.IterOptions{LowerBound: append(replicaKey(home, subRows), from...)}
 	if len(to) > 0 {
-		opts.UpperBound = append(replicaKey(r.key, subRows), to...)
+		opts.UpperBound = append(replicaKey(home, subRows), to...)
 	} else {
-		opts.UpperBound = replicaKey(r.key, subRows+1)
+		opts.UpperBound = replicaKey(home, subRows+1)
 	}
 	it, err := r.snap.NewIter(opts)
 	if err != nil {
-		return r.s.readError("scan", r.key, err)
+		return false, r.s.readError("scan", r.key, err)
 	}
 	// A key is its own prefix. NextPrefix seeks past the old values of a row that is overwritten often; Next would step through them.
 	for ok := it.First(); ok && err == nil; ok = it.NextPrefix() {
@@ -256,17 +284,18 @@ func (r *Reader) scan(from, to []byte, fn func(key []byte, h rowHead, v []byte) 
 			}
 		}
 	}
+	stopped = it.Valid()
 	if rows.HasManyTombstones(it) && r.s.LastFree() > 0 { // a compaction needs space
 		end := opts.UpperBound
-		if it.Valid() {
+		if stopped {
 			end = slices.Clone(it.Key())
 		}
 		r.s.rows.Purge(opts.LowerBound, end)
 	}
 	if err = errors.Join(err, it.Error(), it.Close()); err != nil {
-		return r.s.readError("scan", r.key, err)
+		return false, r.s.readError("scan", r.key, err)
 	}
-	return nil
+	return stopped, nil
 }
 
 // Close releases the reader.

@@ -10,6 +10,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/index"
+	"catena/chain/tablet"
 	"catena/objectd/store/internal/rows"
 	"catena/objectd/store/internal/wal"
 	"catena/objectd/vfs"
@@ -20,17 +21,20 @@ import (
 // highest rev wins, unless a truncation discarded it. Of two versions with the same rev, the
 // later one wins.
 type rebuilder struct {
-	s        *Store
-	replicas map[Key]*rebuiltReplica
-	last     uint64 // the number of the last record in the log
-	b        *pebble.Batch
+	s          *Store
+	replicas   map[Key]*rebuiltReplica
+	shareIndex shareIndex // of the replicas that exist
+	last       uint64     // the number of the last record in the log
+	b          *pebble.Batch
 }
 
 // rebuiltReplica is what the first pass finds out about a replica.
 type rebuiltReplica struct {
-	kind        chain.Kind
-	state       []byte
-	applied     index.Applied
+	kind    chain.Kind
+	state   []byte
+	applied index.Applied
+	// If the replica was dropped and its images are gone, only share.root is set.
+	share       *share
 	dropped     uint64 // the number of its drop record
 	truncations []truncation
 	// pending is the number of the first entry above applied, or 0.
@@ -128,6 +132,7 @@ func (rb *rebuilder) run() error {
 	if err := rb.eachRecord(rb.readReplica); err != nil {
 		return err
 	}
+	rb.indexShares()
 	rb.b = rb.s.rows.NewIndexedBatch()
 	if err := rb.eachRecord(rb.writeRows); err != nil {
 		return err
@@ -138,13 +143,33 @@ func (rb *rebuilder) run() error {
 	return rb.writeMetadata()
 }
 
+func (rb *rebuilder) indexShares() {
+	shares := map[Key]*share{}
+	for k, r := range rb.replicas {
+		if r.exists() && r.share != nil {
+			shares[k] = r.share
+		}
+	}
+	rb.shareIndex = newShareIndex(shares)
+}
+
+// replica returns a replica, and adds it if it is unknown. Its create record may have been freed. Then an image or a drop follows.
+func (rb *rebuilder) replica(k Key) *rebuiltReplica {
+	if rb.replicas[k] == nil {
+		rb.replicas[k] = &rebuiltReplica{}
+	}
+	return rb.replicas[k]
+}
+
+func (r *rebuiltReplica) setImage(c *imageRecord) {
+	r.kind, r.state, r.applied, r.share = c.of, append([]byte{}, c.state...), c.applied, c.share
+}
+
 // readReplica handles a record in the first pass.
 func (rb *rebuilder) readReplica(r *Record) error {
-	k := rb.replicas[r.key]
-	if k == nil {
-		// The create record may have been freed. Then an image or a drop follows.
-		k = &rebuiltReplica{}
-		rb.replicas[r.key] = k
+	k := rb.replica(r.key)
+	if k.share == nil && r.root != (Key{}) {
+		k.share = &share{root: r.root}
 	}
 	switch c := r.content.(type) {
 	case *createRecord:
@@ -152,7 +177,15 @@ func (rb *rebuilder) readReplica(r *Record) error {
 	case *stateRecord:
 		k.state = append([]byte{}, c.state...)
 	case *imageRecord:
-		k.kind, k.state, k.applied = c.of, append([]byte{}, c.state...), c.applied
+		k.setImage(c)
+	case *narrowRecord:
+		k.share = c.share
+		if k.applied.Seq < c.applied.Seq {
+			k.applied = c.applied
+		}
+		if c.child != nil {
+			rb.replica(c.childKey).setImage(c.child)
+		}
 	case *truncateRecord:
 		k.truncations = append(k.truncations, truncation{no: r.originNo(), rev: c.rev})
 		if c.beginsInstall() {
@@ -173,7 +206,7 @@ func (rb *rebuilder) writeRows(r *Record) error {
 		return err
 	}
 	k := rb.replicas[r.key]
-	if k == nil || !k.exists() {
+	if k == nil || !k.exists() && k.share == nil {
 		return nil
 	}
 	var err error
@@ -229,7 +262,7 @@ func (rb *rebuilder) entry(k *rebuiltReplica, r *Record, e *index.Entry) error {
 	if k.isTruncated(r.originNo(), e.Rev) {
 		return nil
 	}
-	if e.Seq > k.applied.Seq {
+	if k.exists() && e.Seq > k.applied.Seq {
 		if k.pending == 0 || r.no < k.pending {
 			k.pending = r.no
 		}
@@ -259,19 +292,37 @@ func (rb *rebuilder) page(k *rebuiltReplica, r *Record, c *pageRecord) error {
 	for p := range r.placedRows(c) {
 		// If the copied row is newer than the position, its entry is still in the log and
 		// becomes pending again.
-		if k.isTruncated(p.head.origin, p.head.rev) || p.head.rev > k.applied.Rev {
+		if k.isTruncated(p.head.origin, p.head.rev) || k.exists() && p.head.rev > k.applied.Rev {
 			continue
 		}
-		if err := errors.Join(rb.set(r.key, p.key, p.head, rb.s.encodePageRow(p)), markDamagedRow(rb.b, r.key, p)); err != nil {
+		_, owner, isOwned := rb.locate(r.key, p.key)
+		if !isOwned {
+			continue
+		}
+		if err := errors.Join(rb.set(r.key, p.key, p.head, rb.s.encodePageRow(p)), markDamagedRow(rb.b, owner, p)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// set writes a version of a row unless there is a newer one.
+// locate returns the complete key of a row that replica k has written, and the replica that owns it now, if any.
+func (rb *rebuilder) locate(k Key, row []byte) (key []byte, owner Key, isOwned bool) {
+	r := rb.replicas[k]
+	key = r.share.appendRowKey(make([]byte, 0, prefixLen+len(row)), k, row)
+	if r.share == nil || !tablet.IsDivided(row) {
+		return key, k, r.exists()
+	}
+	owner, isOwned = rb.shareIndex.find(key)
+	return key, owner, isOwned
+}
+
+// set writes a version of a row, unless there is a newer one or no replica owns it.
 func (rb *rebuilder) set(k Key, row []byte, h rowHead, val []byte) error {
-	key := append(replicaKey(k, subRows), row...)
+	key, _, isOwned := rb.locate(k, row)
+	if !isOwned {
+		return nil
+	}
 	v, ok, err := rb.get(key)
 	if err != nil {
 		return err
@@ -335,6 +386,9 @@ func (rb *rebuilder) writeMetadata() error {
 			rb.b.Set(metaKey(k, metaReflects), binary.AppendUvarint(nil, rb.last), nil))
 		if r.state != nil {
 			err = errors.Join(err, rb.b.Set(metaKey(k, metaState), r.state, nil))
+		}
+		if r.share != nil {
+			err = errors.Join(err, rb.b.Set(metaKey(k, metaShare), r.share.encode(), nil), rb.b.Set([]byte{keyDropped}, binary.AppendUvarint(nil, rb.last), nil))
 		}
 		if r.kind == chain.KindIndex {
 			err = errors.Join(err, rb.b.Set(metaKey(k, metaApplied), appendApplied(nil, r.applied), nil))

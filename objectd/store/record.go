@@ -27,6 +27,7 @@ const (
 	recImage          recordKind = 11 // kind, state and position of a replica, copied forward
 	recQuarantine     recordKind = 12 // quarantines a chunk
 	recDropQuarantine recordKind = 13 // drops a quarantined chunk
+	recNarrow         recordKind = 14 // shortens the range of an index replica
 )
 
 // pageRow is one row of a page record.
@@ -96,6 +97,7 @@ type (
 		of      chain.Kind
 		state   []byte
 		applied index.Applied
+		share   *share
 	}
 	// quarantineRecord quarantines the chunk id. copy is nil if that does not exist.
 	quarantineRecord struct {

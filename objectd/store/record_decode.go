@@ -34,6 +34,10 @@ func decodeFields(fields, payload []byte) (r Record, err error) {
 			r.key.Incarnation = f.Value
 		case 5:
 			r.origin = f.Value
+		case 6:
+			r.root.Chain = chain.ChainID(f.Value)
+		case 7:
+			r.root.Incarnation = f.Value
 		}
 		return nil
 	}); err != nil {
@@ -75,6 +79,8 @@ func decodeContent(kind recordKind, fields, payload []byte) (content, error) {
 	case recQuarantine:
 		q, err := decodeQuarantineField(fields)
 		return &quarantineRecord{copy: q}, err
+	case recNarrow:
+		return decodeNarrow(fields)
 	case recImage:
 		return decodeImage(fields)
 	}
@@ -282,6 +288,8 @@ func decodeImage(b []byte) (*imageRecord, error) {
 			m.state = f.Data
 		case 12:
 			m.applied, err = decodeApplied(f.Data)
+		case 13:
+			m.share, err = decodeShare(f.Data)
 		}
 		return err
 	})

@@ -42,6 +42,12 @@ func (r *encoder) AppendFields(b []byte, inc uint64, off int64) []byte {
 	e.Uint(3, uint64(r.key.Chain))
 	e.Uint(4, r.key.Incarnation)
 	e.Uint(5, r.origin)
+	if r.rep != nil { // a rebuild needs the root even if the replica was dropped and its images are gone
+		if sh := r.rep.share.Load(); sh != nil {
+			e.Uint(6, uint64(sh.root.Chain))
+			e.Uint(7, sh.root.Incarnation)
+		}
+	}
 	r.content.encode(&e, inc, off)
 	return e.B
 }
@@ -56,7 +62,7 @@ func (c *entryRecord) size() int    { return len(c.Body) + len(c.Payload) }
 func (*truncateRecord) size() int   { return 0 }
 func (*endInstallRecord) size() int { return 0 }
 func (c *removeRecord) size() int   { return 24 * len(c.ids) }
-func (c *imageRecord) size() int    { return 128 + len(c.state) }
+func (c *imageRecord) size() int    { return 128 + len(c.state) + len(c.share.encode()) }
 
 func (c *pageRecord) size() (n int) {
 	for i := range c.rows {
@@ -116,6 +122,7 @@ func (c *imageRecord) encode(e *codec.Encoder, _ uint64, _ int64) {
 	e.Uint(10, uint64(c.of))
 	e.Bytes(11, c.state)
 	e.Bytes(12, appendApplied(nil, c.applied))
+	e.Bytes(13, c.share.encode())
 }
 
 func putIDs(e *codec.Encoder, ids []chain.ChunkID) {

@@ -32,6 +32,7 @@ func (s *Store) recover() error {
 	if err := s.loadReplicas(); err != nil {
 		return err
 	}
+	s.indexShares()
 	last, err := s.replay()
 	if err != nil {
 		return err
@@ -74,6 +75,9 @@ func (s *Store) replay() (last uint64, err error) {
 	pos = max(pos, 1)
 	s.completed.Store(pos - 1)
 	rp := &replayer{s: s, from: pos, st: stager{s: s}}
+	if _, err := s.row([]byte{keyDropped}, func(v []byte) (err error) { rp.dropped, err = parseUvarint(v); return err }); err != nil {
+		return 0, err
+	}
 	if last, err = s.log.Replay(pos, rp.visit); err != nil {
 		return 0, err
 	}
@@ -223,6 +227,10 @@ func (s *Store) loadMeta(k Key, what byte, v []byte) (err error) {
 		r.state = slices.Clone(v)
 	case metaApplied:
 		r.applied, err = decodeApplied(v)
+	case metaShare:
+		var sh *share
+		sh, err = decodeShare(v)
+		r.share.Store(sh)
 	case metaReflects:
 		r.reflected, err = parseUvarint(v)
 	}
@@ -286,11 +294,11 @@ func (s *Store) reportLostSegments(chunks map[uint32][]damagedKey) {
 func (s *Store) collectRecovered() error {
 	s.trimRetained()
 	for _, r := range s.replicaList() {
-		damaged, err := s.findDamagedRows(r.key)
+		damaged, err := s.findDamagedRows(r)
 		if err != nil {
 			return err
 		}
-		f := Recovered{Key: r.key, Kind: r.kind, State: r.state, Applied: r.applied, DamagedRows: damaged}
+		f := Recovered{Key: r.key, Kind: r.kind, State: r.state, Applied: r.applied, Range: s.storedRange(r.key), DamagedRows: damaged}
 		for _, p := range r.pending {
 			f.Entries = append(f.Entries, p.entry)
 			if p.damaged {

@@ -320,20 +320,20 @@ func (l *liveness) add(o liveness) {
 // generation gen or older may use rows that the scan did not see. The scan also measures the
 // replicas and sets rowReserve.
 func (s *Store) liveSegments() (gen uint64, live map[uint64]liveness, err error) {
+	sizes := s.beginSizeScan()
 	snap := s.rows.Snapshot() // the one that readers get, so that no later reader sees older rows
 	gen = s.pins.retire()
 	live = map[uint64]liveness{}
 	var all liveness
-	drops, tallies, sizes := s.drops.Load(), s.tallies(), replicaSizes{}
 	err = s.eachPointer(snap, []byte{keyReplica}, func(key, v []byte, inc uint64, size int64) (bool, error) {
 		l, record := live[inc], liveness{count: 1, bytes: size, rows: int64(len(key) + len(v))}
 		l.add(record)
 		all.add(record)
 		live[inc] = l
-		return true, sizes.add(s.space, key, v, size)
+		return true, sizes.add(key, v, size)
 	})
 	if err = errors.Join(err, snap.Close()); err == nil {
-		s.sizes.Store(newMeasured(sizes, tallies, drops))
+		s.sizes.Store(sizes.result())
 		s.rowReserve.Store(all.rowReserve(&s.cfg, int64(s.rows.Metrics().DiskSpaceUsage())))
 	}
 	return gen, live, err

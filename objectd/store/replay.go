@@ -3,6 +3,7 @@ package store
 import (
 	"slices"
 
+	"catena/chain"
 	"catena/chain/index"
 	"catena/objectd/store/internal/wal"
 )
@@ -13,6 +14,8 @@ type replayer struct {
 	from uint64 // the first record that the rows may not reflect
 	last uint64 // the number of the last record that was replayed
 	st   stager
+	// dropped is the value of keyDropped.
+	dropped uint64
 	// retained is the size of the retained entries.
 	retained int64
 }
@@ -37,7 +40,7 @@ func (rp *replayer) visit(from wal.Record) error {
 func (rp *replayer) record(r *Record) error {
 	r.rep = rp.s.replicas[r.key]
 	kind, entry := r.content.kind(), r.entry()
-	if kind == recCreate && r.no >= rp.from && r.rep == nil {
+	if kind == recCreate && r.rep == nil && rp.mustCreate(r) {
 		r.rep = newReplica(r.key, r.content.chain())
 		rp.s.addReplica(r.rep)
 	}
@@ -65,6 +68,12 @@ func (rp *replayer) record(r *Record) error {
 		r.rep.queued++ // settle decrements it
 	}
 	return rp.apply(r)
+}
+
+// mustCreate reports whether to replay the create record of a replica that is not in the rows. If that was split and dropped, its
+// records would overwrite the rows of its children.
+func (rp *replayer) mustCreate(r *Record) bool {
+	return r.no >= rp.from && (r.no > rp.dropped || r.content.chain() != chain.KindIndex)
 }
 
 // apply applies a record that the rows do not reflect, in the same way as publish.

@@ -18,6 +18,8 @@ import (
 type replica struct {
 	key  Key
 	kind chain.Kind
+	// share is nil until the replica is part of a split.
+	share atomic.Pointer[share]
 
 	// firstPending is the record number of the first pending entry, or 0. It is read
 	// without mu to compute the replay position.

@@ -10,17 +10,19 @@ import (
 )
 
 // Keys of the rows. All keys of a replica have the same prefix, so that it can be dropped as
-// one range.
+// one range. share.go describes the exception.
 //
 //	01                                replay position
-//	02 chain(8) incarnation(8) 00 x   metadata of a replica: kind, state, applied, reflected
+//	02 chain(8) incarnation(8) 00 x   metadata of a replica: kind, state, applied, reflected, share
 //	02 chain(8) incarnation(8) 00 'x' k  mark of row k, which was copied with a damaged payload
 //	02 chain(8) incarnation(8) 01 k   row k of an index replica
 //	02 chain(8) incarnation(8) 02 id  chunk of a data replica
 //	03 chain(8) incarnation(8) id no  quarantined chunk
 //	04                                end of the log at the newest rebuild
+//	05                                record up to which a replay must not create index replicas
 const (
 	keyReplica   = 0x02
+	keyDropped   = 0x05
 	subMeta      = 0x00
 	subRows      = 0x01
 	subChunks    = 0x02
@@ -29,17 +31,18 @@ const (
 	metaState    = 's'
 	metaApplied  = 'a'
 	metaReflects = 'r'
+	metaShare    = 'p'
 	metaDamaged  = 'x' // after the others, because loadReplicas stops at longer keys
 	prefixLen    = 18
 )
 
 func replicaKey(k Key, sub byte) []byte {
-	b := make([]byte, prefixLen, prefixLen+64)
-	b[0] = keyReplica
-	binary.BigEndian.PutUint64(b[1:], uint64(k.Chain))
-	binary.BigEndian.PutUint64(b[9:], k.Incarnation)
-	b[17] = sub
-	return b
+	return appendReplicaKey(make([]byte, 0, prefixLen+64), k, sub)
+}
+
+func appendReplicaKey(b []byte, k Key, sub byte) []byte {
+	b = binary.BigEndian.AppendUint64(append(b, keyReplica), uint64(k.Chain))
+	return append(binary.BigEndian.AppendUint64(b, k.Incarnation), sub)
 }
 
 func metaKey(k Key, m byte) []byte { return append(replicaKey(k, subMeta), m) }

@@ -72,7 +72,7 @@ func (s *Store) Apply(k Key, entries ...Committed) error {
 	}
 	b := s.rows.NewBatch()
 	defer b.Close()
-	w := rowWriter{s: s, batch: b, key: replicaKey(k, subRows), value: make([]byte, 0, 256)}
+	w := rowWriter{s: s, batch: b, rep: r, key: replicaKey(k, subRows), value: make([]byte, 0, 256)}
 	for i := range entries {
 		p, err := s.waitDurable(r, entries[i].Entry)
 		if err != nil {
@@ -102,16 +102,17 @@ func (s *Store) Apply(k Key, entries ...Committed) error {
 type rowWriter struct {
 	s     *Store
 	batch *pebble.Batch
-	// key and value are reused for each row. key begins with the replica's prefix.
+	rep   *replica
+	// key and value are reused for each row.
 	key, value []byte
 }
 
 // write adds the changes of an entry whose record is p.
 func (w *rowWriter) write(c *Committed, p pendingEntry) error {
-	head := rowHead{inc: p.at.Inc, rev: c.Entry.Rev, origin: p.no}
+	head, sh := rowHead{inc: p.at.Inc, rev: c.Entry.Rev, origin: p.no}, w.rep.share.Load()
 	for i := range c.Rows.Puts {
 		put := &c.Rows.Puts[i]
-		w.key = append(w.key[:prefixLen], put.Key...)
+		w.key = sh.appendRowKey(w.key[:0], w.rep.key, put.Key)
 		w.value = w.s.appendPut(w.value[:0], head, put, c.Entry.Payload, p.at)
 		w.s.reserveForRow(w.key, w.value)
 		if err := w.batch.Set(w.key, w.value, nil); err != nil {
@@ -119,7 +120,7 @@ func (w *rowWriter) write(c *Committed, p pendingEntry) error {
 		}
 	}
 	for _, key := range c.Rows.Deletes {
-		w.key = append(w.key[:prefixLen], key...)
+		w.key = sh.appendRowKey(w.key[:0], w.rep.key, key)
 		if err := w.batch.Delete(w.key, nil); err != nil {
 			return err
 		}

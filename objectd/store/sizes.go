@@ -6,6 +6,7 @@ import (
 	"catena/chain"
 	"catena/chain/codec"
 	"catena/chain/index"
+	"catena/chain/tablet"
 	"catena/objectd/store/internal/format"
 	"catena/objectd/store/internal/space"
 )
@@ -13,21 +14,38 @@ import (
 // replicaSizes is the space that the rows and the content of each replica take.
 type replicaSizes map[Key]int64
 
-// measured is the result of a scan. It is outdated when a replica was dropped after the scan began.
+// measured is the result of a scan. It is outdated when a replica was dropped or split after the scan began.
 type measured struct {
 	chains map[chain.ChainID]int64
 	// rest is the size of each replica minus tally.written, which changes between scans.
-	rest  replicaSizes
-	drops int64
+	rest    replicaSizes
+	middles map[Key]Middle
+	drops   int64
 }
 
-// newMeasured returns the result of a scan that began with these tallies.
-func newMeasured(sizes replicaSizes, tallies map[Key]tally, drops int64) *measured {
-	m := &measured{chains: sizes.byChain(), rest: replicaSizes{}, drops: drops}
-	for k, size := range sizes {
-		m.rest[k] = size - tallies[k].written
+// sizeScan is the state of a scan that measures the replicas.
+type sizeScan struct {
+	s *Store
+	// drops and tallies are those at the start.
+	drops   int64
+	tallies map[Key]tally
+	sizes   replicaSizes
+	samples map[Key]*rowSampler
+}
+
+func (s *Store) beginSizeScan() *sizeScan {
+	return &sizeScan{s: s, drops: s.drops.Load(), tallies: s.tallies(), sizes: replicaSizes{}, samples: map[Key]*rowSampler{}}
+}
+
+func (m *sizeScan) result() *measured {
+	out := &measured{chains: m.sizes.byChain(), rest: replicaSizes{}, middles: map[Key]Middle{}, drops: m.drops}
+	for k, size := range m.sizes {
+		out.rest[k] = size - m.tallies[k].written
 	}
-	return m
+	for k, sample := range m.samples {
+		out.middles[k] = Middle{Bytes: sample.bytes, Key: sample.keys.Middle()}
+	}
+	return out
 }
 
 // ChainSizes returns the space that the replica of each chain takes, without what it has deleted. It is
@@ -73,8 +91,8 @@ func (z replicaSizes) byChain() map[chain.ChainID]int64 {
 }
 
 // add adds a row. record is the length of its record in the log.
-func (z replicaSizes) add(sp *space.Space, key, v []byte, record int64) error {
-	k, sub, _, ok := parseReplicaKey(key)
+func (m *sizeScan) add(key, v []byte, record int64) error {
+	k, sub, row, ok := m.s.parseOwnedKey(key)
 	if !ok {
 		return nil // a quarantined chunk belongs to no replica
 	}
@@ -84,9 +102,14 @@ func (z replicaSizes) add(sp *space.Space, key, v []byte, record int64) error {
 		if err != nil {
 			return err
 		}
-		size += int64(e.N) / int64(max(sp.Refs(e), 1)) // clones share the content
+		size += int64(e.N) / int64(max(m.s.space.Refs(e), 1)) // clones share the content
+	} else if tablet.IsDivided(row) {
+		if m.samples[k] == nil {
+			m.samples[k] = &rowSampler{}
+		}
+		m.samples[k].add(row, size)
 	}
-	z[k] += size
+	m.sizes[k] += size
 	return nil
 }
 

@@ -79,6 +79,8 @@ func (st *stager) stage(r *Record) error {
 		return st.quarantine(r, c.copy)
 	case *dropQuarantineRecord:
 		return st.dropQuarantined(r, c)
+	case *narrowRecord:
+		return st.narrow(r, c)
 	case *dropRecord:
 		return st.drop(r, c)
 	}
@@ -110,7 +112,7 @@ func (r *Record) isReplayedCopy() bool { return r.origin != 0 && r.finalize == n
 func (st *stager) page(r *Record, c *pageRecord) error {
 	b := st.batch(r)
 	for p := range r.placedRows(c) {
-		key := append(replicaKey(r.key, subRows), p.key...)
+		key := r.rep.rowKey(p.key)
 		if r.isReplayedCopy() {
 			same, err := st.s.sameRow(key, rowHead{rev: p.head.rev, origin: p.head.origin})
 			if err != nil {
@@ -254,5 +256,8 @@ func (st *stager) drop(r *Record, c *dropRecord) error {
 		}
 	}
 	delete(st.newest, r.key)
+	if sh := r.rep.share.Load(); sh != nil {
+		return st.dropShare(r, sh)
+	}
 	return b.DeleteRange(replicaKey(r.key, subMeta), replicaKey(r.key, subEnd), nil)
 }

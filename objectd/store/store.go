@@ -51,7 +51,7 @@ type Store struct {
 	// damagedReads is not reset by repairs.
 	damagedReads damagedReads
 	// sizes is the result of the last scan of the rows, and nil before the first. drops counts the
-	// dropped replicas.
+	// dropped and narrowed replicas.
 	sizes atomic.Pointer[measured]
 	drops atomic.Int64
 	// rowReserve is the disk space that is kept free so that compaction can rewrite rows. A scan sets it. New rows raise
@@ -67,6 +67,12 @@ type Store struct {
 	replicasMu sync.RWMutex
 	replicas   map[Key]*replica
 	found      []Recovered // released by Replicas
+
+	// shareIndex is set once Open has loaded the replicas.
+	shareIndex atomic.Pointer[shareIndex]
+	// hasShares is identity.hasShares. identityMu serializes the writes of the identity.
+	hasShares  atomic.Bool
+	identityMu sync.Mutex
 
 	// completed is the number of the newest record that is durable and visible. Invariant:
 	// the changes of every record up to it are in the rows, unless it is a pending entry.

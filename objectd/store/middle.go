@@ -1,0 +1,44 @@
+package store
+
+import "catena/chain/tablet"
+
+// Middle describes the divided rows of an index replica.
+type Middle struct {
+	Bytes int64
+	// Key is an owner key that halves Bytes, or nil if there is none.
+	Key []byte
+}
+
+// Middle returns the result of the last scan for a replica. It is zero after rows were dropped or split, until the next scan.
+func (s *Store) Middle(k Key) Middle {
+	if !s.isMeasured() {
+		return Middle{}
+	}
+	return s.sizes.Load().middles[k]
+}
+
+// maxSample is the size at which a rowSampler drops every other key.
+const maxSample = 256
+
+// rowSampler samples the owners of rows by their size, without knowing the total in advance.
+// Invariant: keys[i] owns the byte at offset i<<shift.
+type rowSampler struct {
+	bytes int64
+	shift int
+	keys  tablet.Sample
+}
+
+func (s *rowSampler) add(row []byte, size int64) {
+	for s.bytes += size; int64(len(s.keys))<<s.shift < s.bytes; {
+		owner, ok, _ := tablet.RowOwner(row) // the reader of a malformed row reports it
+		if !ok {
+			return
+		}
+		if s.keys = append(s.keys, owner); len(s.keys) == maxSample {
+			for i := range maxSample / 2 {
+				s.keys[i] = s.keys[2*i]
+			}
+			s.keys, s.shift = s.keys[:maxSample/2], s.shift+1
+		}
+	}
+}

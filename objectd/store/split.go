@@ -1,0 +1,238 @@
+package store
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"slices"
+
+	"catena/chain"
+	"catena/chain/codec"
+	"catena/chain/index"
+	"catena/chain/tablet"
+	"catena/objectd/store/internal/format"
+)
+
+// Child describes the replica that Split creates.
+type Child struct {
+	Key Key
+	// Start is its first owner key.
+	Start []byte
+	// Rows are its rows that are not divided.
+	Rows    []index.Row
+	Applied index.Applied
+	State   []byte
+}
+
+// splitPageRows is the number of a child's rows in one write. Other writes wait for it.
+const splitPageRows = 2048
+
+// Split creates a child of an index replica, and returns when that is durable. The parent can still read the child's rows until
+// Trim. After a crash, the child is either complete or has no state; Split can then be called again with the same rows.
+//
+// The parent must have applied all its entries that change these rows. Calls of Split and Trim for it must not overlap.
+func (s *Store) Split(parent Key, c Child) error {
+	r, err := s.replica("split", parent, chain.KindIndex)
+	if err != nil {
+		return err
+	}
+	old := r.shareOrAll()
+	if !old.canEndAt(c.Start) {
+		return &Error{Kind: ErrInvalid, Op: "split", Key: parent, Detail: "key is outside the replica's range"}
+	}
+	if err := s.prepareNarrow(c.Rows); err != nil {
+		return err
+	}
+	if err := s.prepareChild(&c); err != nil {
+		return err
+	}
+	return s.narrow(r, &narrowRecord{
+		share: newShare(old.root, old.start, c.Start, old.end), childKey: c.Key,
+		child: &imageRecord{of: chain.KindIndex, state: c.State, applied: c.Applied, share: newShare(old.root, c.Start, old.end, old.end)},
+	})
+}
+
+func (sh *share) canEndAt(key []byte) bool {
+	return (&chain.Tablet{Start: sh.start, End: sh.end}).CanSplitAt(key)
+}
+
+// prepareNarrow marks the store. It returns ErrFull unless there is room for a flush and for a child's rows. They may use the
+// reserve, because no object of the child can be deleted until the split ends.
+func (s *Store) prepareNarrow(rows []index.Row) error {
+	need := int64(s.cfg.MemTableBytes)
+	for i := range rows {
+		need += int64(RowSize(&rows[i]))
+	}
+	if s.FreeNow() < need && s.free.last.Load().left() < need {
+		return &Error{Kind: ErrFull, Op: "narrow replica"}
+	}
+	return s.markShares()
+}
+
+// prepareChild creates a replica that has only c.Rows. An earlier attempt may have written some of them. It must not be undone
+// by BeginInstall: a rebuild would then discard the child's copies of its parent's older rows too.
+func (s *Store) prepareChild(c *Child) error {
+	if _, err := s.replica("split", c.Key, chain.KindIndex); err != nil {
+		if err := s.appendAndWait(CreateReplica(c.Key, chain.KindIndex)); err != nil {
+			return err
+		}
+	}
+	for rows := range slices.Chunk(c.Rows, splitPageRows) {
+		if err := s.appendAndWait(s.pageRecords(c.Key, rows)...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Trim shrinks an index replica's range to the owner keys below end. It deletes the other rows, unless a child has them.
+// It does nothing if the replica was trimmed before, or if end is empty. The conditions of Split apply.
+func (s *Store) Trim(k Key, end []byte) error {
+	r, err := s.replica("trim", k, chain.KindIndex)
+	if err != nil {
+		return err
+	}
+	old := r.shareOrAll()
+	hasChild := bytes.Equal(old.end, end) && !bytes.Equal(old.readEnd, end)
+	if !hasChild && !old.canEndAt(end) {
+		return nil
+	}
+	if err := s.prepareNarrow(nil); err != nil {
+		return err
+	}
+	return s.narrow(r, &narrowRecord{share: newShare(old.root, old.start, end, end)})
+}
+
+// narrow writes a narrowRecord. Afterwards the replica must never apply its earlier entries again, because they change rows
+// that it no longer owns. The flush prevents that in a replay, and the position in the record prevents it in a rebuild.
+func (s *Store) narrow(r *replica, c *narrowRecord) (err error) {
+	if c.applied, err = s.Applied(r.key); err != nil {
+		return err
+	}
+	if err := s.rows.Flush(); err != nil {
+		return err
+	}
+	err = s.appendAndWait(Record{key: r.key, content: c, finalize: func(rec *Record) {
+		_, childErr := s.replica("split", c.childKey, chain.KindIndex)
+		if r.dropSettled || c.child != nil && errors.Is(childErr, ErrGone) { // write a record without effect
+			rec.content = &pageRecord{}
+		}
+	}})
+	if err == nil && r.share.Load() != c.share {
+		err = &Error{Kind: ErrGone, Op: "narrow", Key: r.key}
+	}
+	return err
+}
+
+// storedRange returns the range in a replica's rows, or nil. It ignores read errors, which the replica reports on load.
+func (s *Store) storedRange(k Key) *tablet.Range {
+	rd, err := s.Reader(k)
+	if err != nil {
+		return nil
+	}
+	defer rd.Close()
+	keys, err := tablet.ReadRange(rd)
+	if err != nil {
+		return nil
+	}
+	return keys
+}
+
+// narrowRecord shortens the range of a replica. The rows beyond it pass to a child, or are deleted if there is none.
+type narrowRecord struct {
+	share *share
+	// applied is a position that the replica's rows have durably reached.
+	applied  index.Applied
+	childKey Key
+	child    *imageRecord
+	// losesRows is set when the record is staged, unless it only changes share.readEnd.
+	losesRows bool
+}
+
+// narrow changes the shares in memory too, because a drop in the same batch must see them.
+func (st *stager) narrow(r *Record, c *narrowRecord) error {
+	b, old := st.batch(r), r.rep.shareOrAll()
+	defer st.s.indexShares()
+	r.rep.share.Store(c.share)
+	c.losesRows = !bytes.Equal(c.share.end, old.end)
+	if err := b.Set(metaKey(r.key, metaShare), c.share.encode(), nil); err != nil || !c.losesRows {
+		return err
+	}
+	if c.child == nil {
+		return old.deleteSpans(b, r.key, tablet.DividedSpans(c.share.end, old.end))
+	}
+	return errors.Join(st.completeChild(c.childKey, c.child), st.passDamageMarks(r.key, c.childKey, c.share.end))
+}
+
+// completeChild sets the share, position and state of a child. Nothing uses it before Split has returned.
+func (st *stager) completeChild(k Key, c *imageRecord) error {
+	st.s.replicasMu.RLock()
+	child := st.s.replicas[k]
+	st.s.replicasMu.RUnlock()
+	if child == nil {
+		return &Error{Kind: ErrGone, Op: "split", Key: k}
+	}
+	child.mu.Lock()
+	defer child.mu.Unlock()
+	child.applied, child.state = c.applied, slices.Clone(c.state)
+	child.share.Store(c.share)
+	child.cache.reset()
+	return errors.Join(
+		st.b.Set(metaKey(k, metaShare), c.share.encode(), nil),
+		st.b.Set(metaKey(k, metaApplied), appendApplied(nil, c.applied), nil),
+		st.b.Set(metaKey(k, metaState), c.state, nil))
+}
+
+// dropShare deletes a replica with a share, and leaves the rows of its relatives.
+func (st *stager) dropShare(r *Record, sh *share) error {
+	return errors.Join(
+		st.b.DeleteRange(replicaKey(r.key, subMeta), replicaKey(r.key, subRows), nil),
+		sh.deleteSpans(st.b, r.key, tablet.Spans(sh.start, sh.end)),
+		st.b.Set([]byte{keyDropped}, binary.AppendUvarint(nil, r.no), nil))
+}
+
+func (*narrowRecord) kind() recordKind  { return recNarrow }
+func (*narrowRecord) chain() chain.Kind { return chain.KindIndex }
+
+func (c *narrowRecord) size() int {
+	n := 128 + len(c.share.encode())
+	if c.child != nil {
+		n += c.child.size()
+	}
+	return n
+}
+
+func (c *narrowRecord) encode(e *codec.Encoder, inc uint64, off int64) {
+	e.Bytes(10, c.share.encode())
+	e.Bytes(11, appendApplied(nil, c.applied))
+	if c.child != nil {
+		var image codec.Encoder
+		c.child.encode(&image, inc, off)
+		e.Uint(12, uint64(c.childKey.Chain))
+		e.Uint(13, c.childKey.Incarnation)
+		e.Bytes(14, image.B)
+	}
+}
+
+func decodeNarrow(b []byte) (*narrowRecord, error) {
+	c := &narrowRecord{}
+	err := format.Fields(b, func(f codec.Field) (err error) {
+		switch f.Num {
+		case 10:
+			c.share, err = decodeShare(f.Data)
+		case 11:
+			c.applied, err = decodeApplied(f.Data)
+		case 12:
+			c.childKey.Chain = chain.ChainID(f.Value)
+		case 13:
+			c.childKey.Incarnation = f.Value
+		case 14:
+			c.child, err = decodeImage(f.Data)
+		}
+		return err
+	})
+	if err == nil && (c.share == nil || c.child != nil && c.child.share == nil) {
+		err = format.ErrFields
+	}
+	return c, err
+}
