@@ -158,13 +158,17 @@ func (m *metrics) change(c state.Command) {
 		kind = "node"
 	case c.AddChains != nil:
 		kind = "add_chains"
+	case c.BeginSplit != nil:
+		kind = "begin_split"
+	case c.FinishSplit != nil:
+		kind = "finish_split"
 	case c.HandBack != nil:
 		kind = "hand_back"
 	}
 	m.changes.WithLabelValues(kind).Inc()
 }
 
-var reportNames = [...]string{"unknown", "in_sync", "settled", "diverged", "unreachable", "behind", "clock", "damaged", "repaired", "joining", "handed_back"}
+var reportNames = [...]string{"unknown", "in_sync", "settled", "diverged", "unreachable", "behind", "clock", "damaged", "repaired", "joining", "handed_back", "split"}
 
 func (m *metrics) report(k chain.ReportKind) prometheus.Counter {
 	if int(k) >= len(reportNames) {

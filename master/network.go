@@ -131,7 +131,7 @@ func maySend(st *state.State, node transport.Peer, r *chain.Report) bool {
 		return false
 	}
 	switch r.Kind {
-	case chain.ReportSettled, chain.ReportDamaged, chain.ReportRepaired, chain.ReportJoining, chain.ReportHandedBack:
+	case chain.ReportSettled, chain.ReportDamaged, chain.ReportRepaired, chain.ReportJoining, chain.ReportHandedBack, chain.ReportSplit:
 		return r.From == r.Replica
 	}
 	return true

@@ -42,6 +42,8 @@ type ReplicaInfo struct {
 	Epoch       chain.Epoch
 	// LacksChunks is set if the replica does without chunks that no member could read, or if its chain may have missing ones.
 	LacksChunks bool
+	// Tablet is nil for a data chain, and until the replica has measured its tablet.
+	Tablet *chain.TabletStats `json:",omitempty"`
 }
 
 type replicaKey struct {
@@ -85,6 +87,10 @@ type observer struct {
 	inUse map[chain.StoreID]bool
 	// epochs has the newest epoch of each index chain that is moving.
 	epochs map[chain.ChainID]seenEpoch
+	// loads is the last result of tabletLoads.
+	loads map[chain.ChainID]state.TabletLoad
+	// childSince is when each unpublished child of a split was first reported.
+	childSince map[chain.ChainID]chain.Instant
 	// ledSince is when the current leader started; zero if there is none.
 	ledSince chain.Instant
 	// firstAlive is when the first store of this process was alive; zero before that.
@@ -339,7 +345,7 @@ func (o *observer) observed(st *state.State) state.Observed {
 	o.addDisputes(&obs)
 	obs.Offers, obs.InUse, obs.Estimates = slices.Clone(o.offers), maps.Clone(o.inUse), o.estimates()
 	obs.Sizes, obs.LackChunks = o.chainSizes(st)
-	obs.OldLeases = o.oldLeases(st, obs.Now)
+	obs.OldLeases, obs.Tablets, obs.OverdueSplits = o.oldLeases(st, obs.Now), o.tabletLoads(st), o.overdueSplits(obs.Now)
 	for id, h := range obs.Stores {
 		h.Leaving = o.leaving(st, id)
 		obs.Stores[id] = h
@@ -373,6 +379,7 @@ func (o *observer) prune(st *state.State) {
 		if c == nil || !c.Config.Member(k.of) && !(k.kind == chain.ReportDiverged && k.from == k.of && c.Knows(k.of)) ||
 			k.kind == chain.ReportJoining && (r.Epoch.Less(c.Config.Epoch) || o.isLost(k.of.Store)) || // it may return in another start
 			k.kind == chain.ReportHandedBack && r.Epoch.Less(c.Config.Epoch) ||
+			k.kind == chain.ReportSplit && (r.Child == nil || st.Chain(r.Child.Chain) != nil) ||
 			k.kind == chain.ReportSettled && c.Config.IsSettled(k.of) ||
 			(k.kind == chain.ReportInSync || k.kind == chain.ReportTooFarBehind || k.from != k.of) && r.Epoch.Less(c.Config.Epoch) {
 			delete(o.reports, k)

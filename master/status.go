@@ -44,8 +44,10 @@ type Status struct {
 	Refusing int
 	// SharingHost is state.State.SharingHost.
 	SharingHost int
-	// Confirming is the part of BelowFactor that has all members, which have yet to confirm the newest epoch.
+	// Confirming counts the chains in BelowFactor that only await confirmation of the newest epoch.
 	Confirming int
+	// Notable has the tablets that are large, hot or splitting.
+	Notable []state.NotableTablet
 	// Below lists the chains counted by BelowFactor.
 	Below []ChainStatus
 	// Plan lists the changes that the driver makes next, one per line. Without a leader it makes
@@ -149,7 +151,7 @@ func (s *Server) Status() Status {
 		plan.Notes = append(plan.Notes, s.removalNotes(st)...)
 	}
 	out.Cluster, out.Factor, out.Forced, out.Plan = st.Cluster, st.Factor, st.Forced, state.Describe(plan.Commands)
-	out.Notes, out.Balanced = plan.Notes, plan.Balanced
+	out.Notes, out.Balanced, out.Notable = plan.Notes, plan.Balanced, plan.Tablets
 	out.Feature, out.Nodes, out.Stores, out.Leftovers = st.Feature, s.nodeStatus(st), s.storeStatus(st, obs), s.Leftovers()
 	out.Tablets, out.DataChains = len(st.Tablets), len(st.Chains)-len(st.Tablets)
 	out.Chains, out.Unwritable = len(st.Chains), len(st.Unwritable(s.obs.confirm(), led))

@@ -99,6 +99,9 @@ func (d *disk) mayStartEmpty(c *chain.Config, id chain.ReplicaID, m *chain.Map) 
 	if c.IsSyncing(id) || m.Pending[c.Chain] {
 		return true
 	}
+	if t := m.TabletOn(c.Chain); t != nil && t.Generation > 1 { // the child of a split begins with rows
+		return false
+	}
 	return !m.Started[c.Chain] && !d.refilled && (c.Prev.IsZero() || d.blank && id.Incarnation == firstIncarnation)
 }
 
@@ -382,8 +385,9 @@ func (n *Node) replicaInfo(a *actor) (info ReplicaInfo, ok bool) {
 	if e == nil || a.ended.Load() {
 		return info, false
 	}
-	info = ReplicaInfo{a.key.Chain, a.key.Incarnation, *e, a.mayLackChunks.Load()}
-	if a.self.kind() != chain.KindData {
+	info = ReplicaInfo{Chain: a.key.Chain, Incarnation: a.key.Incarnation, Epoch: *e, LacksChunks: a.mayLackChunks.Load()}
+	if r, isIndex := a.self.(*indexReplica); isIndex {
+		info.Tablet = r.stats.Load()
 		return info, true
 	}
 	audit := n.auditorOf(a.key.Chain)

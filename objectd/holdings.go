@@ -4,6 +4,7 @@ import (
 	"catena/chain"
 	"catena/chain/data"
 	"catena/chain/index"
+	"catena/chain/tablet"
 	"catena/objectd/store"
 )
 
@@ -11,6 +12,8 @@ import (
 type Holding struct {
 	Incarnation uint64
 	Config      chain.Config
+	// Range may be nil unless the replica is of a tablet that was part of a split.
+	Range *tablet.Range
 }
 
 // Holdings returns the replicas of each disk that works. Restored masters need them, so it does not wait for the first map.
@@ -29,16 +32,20 @@ func (n *Node) Holdings() map[chain.StoreID][]Holding {
 
 // holdingsOf returns the replicas of a disk. The caller holds mapMu.
 func (n *Node) holdingsOf(d *disk) (out []Holding) {
-	add := func(key store.Key, c chain.Config) {
+	add := func(key store.Key, c chain.Config, keys *tablet.Range) {
 		if !c.Epoch.IsZero() {
-			out = append(out, Holding{Incarnation: key.Incarnation, Config: c})
+			out = append(out, Holding{Incarnation: key.Incarnation, Config: c, Range: keys})
 		}
 	}
 	for _, rec := range d.found {
-		add(rec.Key, storedConfig(&rec))
+		add(rec.Key, storedConfig(&rec), rec.Range)
 	}
 	for _, r := range n.replicasOn(d) {
-		add(r.base().key, r.base().config())
+		var keys *tablet.Range
+		if r, isIndex := r.(*indexReplica); isIndex {
+			keys = r.keys.Load()
+		}
+		add(r.base().key, r.base().config(), keys)
 	}
 	return out
 }

@@ -21,8 +21,15 @@ type indexReplica struct {
 	// core is the state machine that the actor steps. machine evaluates the commands for it.
 	core    *index.Replica
 	machine *tablet.Machine
-	// tablet is the key range that the chain serves.
+	// tablet is the key range in the map at the start. keys is the machine's, which is published before the rows change.
 	tablet chain.Tablet
+	keys   atomic.Pointer[tablet.Range]
+	split  splitProgress
+
+	meter  requestMeter
+	period period
+	// stats is the result of the last period, or nil.
+	stats atomic.Pointer[chain.TabletStats]
 
 	// lease is the read lease that core last published.
 	lease atomic.Pointer[index.Serve]
@@ -57,12 +64,10 @@ type indexReply struct {
 func newIndexReplica(n *Node, d *disk, rec store.Recovered) (*indexReplica, error) {
 	r := &indexReplica{actor: newActor(n, d, rec.Key)}
 	r.self = r
+	r.keys.Store(rec.Range)
 	r.found = index.Recovered{Applied: rec.Applied, Entries: rec.Entries, Retained: rec.Retained}
-	m := n.cmap.Load()
-	for i := range m.Tablets {
-		if m.Tablets[i].Chain == rec.Key.Chain {
-			r.tablet = m.Tablets[i]
-		}
+	if t := n.Map().TabletOn(rec.Key.Chain); t != nil { // an unpublished child has its range in its rows
+		r.tablet = *t
 	}
 	if rec.State != nil {
 		st, err := index.UnmarshalState(rec.State)
@@ -108,6 +113,7 @@ func (r *indexReplica) load() (err error) {
 		return err
 	}
 	r.core, r.found = core, index.Recovered{}
+	r.keys.Store(r.machine.Range())
 	r.carryOut(effects)
 	return nil
 }
@@ -137,6 +143,8 @@ func (r *indexReplica) serve(item any) {
 		r.ticking.Store(false)
 		r.step(it)
 		r.handBackIfAsked()
+		r.advanceSplit()
+		r.measure(r.node.cfg.Clock.Now().Mono)
 	case index.Durable:
 		r.markDurable(it.Token)
 		r.waiting.markDurable(it.Token)
@@ -160,7 +168,9 @@ func (r *indexReplica) refuse(item any) {
 }
 
 func (r *indexReplica) step(ev index.Event) {
-	r.carryOut(r.core.Step(r.node.cfg.Clock.Now(), ev))
+	effects := r.core.Step(r.node.cfg.Clock.Now(), ev)
+	r.keys.Store(r.machine.Range())
+	r.carryOut(effects)
 }
 
 // propose reads the committed rows that the command needs and steps core. The rows cannot
@@ -173,6 +183,7 @@ func (r *indexReplica) propose(p proposal) {
 		r.barrier(p)
 		return
 	}
+	r.meter.addWrite(p.cmd)
 	rd, err := r.disk.st.Reader(r.key)
 	if err != nil {
 		p.reply <- indexReply{err: r.refusal(chain.RefusedFailed, err.Error())}

@@ -104,6 +104,9 @@ func Start(cfg Config) (*Node, error) {
 func (n *Node) startFound() {
 	for _, d := range n.disks() {
 		for _, rec := range d.found {
+			if isUnfinishedChild(&rec, n.Map()) {
+				continue
+			}
 			r, err := n.newReplica(d, rec)
 			if err != nil {
 				n.cfg.Logger.Error("cannot restore replica", "store", d.id.String(), "replica", rec.Key.String(), "err", err)

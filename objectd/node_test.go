@@ -87,7 +87,7 @@ func TestNodeServesAndComesBack(t *testing.T) {
 			require.Equal(t, "content", string(b))
 		}
 		time.Sleep(2 * time.Second)
-		require.Equal(t, []ReplicaInfo{{indexChain, 1, chain.Epoch{N: 1}, false}, {dataChain, 1, chain.Epoch{N: 1}, false}}, sorted(h.master.info(disk1(1)).Replicas))
+		require.Equal(t, []ReplicaInfo{{indexChain, 1, chain.Epoch{N: 1}, false, nil}, {dataChain, 1, chain.Epoch{N: 1}, false, nil}}, sorted(h.master.info(disk1(1)).Replicas))
 		h.stop()
 		n = h.start()
 		n.SetMap(chainsOn(9, 1, on(0), on(1), on(2)))

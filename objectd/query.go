@@ -73,7 +73,9 @@ func (r *indexReplica) query(q tablet.Query) (tablet.Result, error) {
 		return tablet.Result{}, r.refusal(chain.RefusedFailed, err.Error())
 	}
 	defer rd.Close()
-	view := tablet.View{Tablet: r.tablet, Applied: rd.Applied(), Stop: r.limitScan(began)}
+	keys := r.keys.Load() // after the snapshot, which must not contain what a child has written
+	r.meter.add(q.Bucket, q.Key)
+	view := tablet.View{Tablet: keys.Tablet, Applied: rd.Applied(), Stop: r.limitScan(began)}
 	if _, ok := q.Ask.(tablet.AskExpired); ok { // reading the clock is a system call
 		view.WallMs = r.node.cfg.Clock.Now().WallMs
 	}

@@ -7,6 +7,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/index"
+	"catena/chain/tablet"
 	"catena/objectd/store"
 )
 
@@ -132,8 +133,11 @@ func (r *indexReplica) eachPage(from []byte, visit func(*index.Page) bool) error
 	}
 }
 
-// repairRow repairs a row, unless it is intact or deleted by now. It returns the damage that is left.
+// repairRow repairs a row, unless it is intact, deleted or a child's by now. It returns the damage that is left.
 func (r *indexReplica) repairRow(row []byte) error {
+	if owner, ok, _ := tablet.RowOwner(row); ok && r.hasPassedOn(owner) {
+		return nil
+	}
 	rd, err := r.disk.st.Reader(r.key)
 	if err != nil {
 		return err

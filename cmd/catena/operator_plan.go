@@ -70,7 +70,7 @@ func proposalOf(in admin.PlanRequest) (p state.Proposal, err error) {
 // planOf converts a forecast. The caller sets the time.
 func planOf(f *state.Forecast) admin.Plan {
 	out := admin.Plan{
-		Moves: []admin.Move{}, Bytes: f.Bytes, NewChains: f.NewChains, Stores: []admin.PlannedStore{},
+		Moves: []admin.Move{}, Bytes: f.Bytes, Splits: f.Splits, NewChains: f.NewChains, Stores: []admin.PlannedStore{},
 		Notes: append([]string{}, f.Notes...), Paused: f.Paused, Reverts: f.Reverts,
 	}
 	for _, m := range f.Moves {

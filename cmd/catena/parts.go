@@ -20,6 +20,7 @@ import (
 	"catena/cmd/internal/wiring"
 	"catena/master"
 	"catena/master/raftlog"
+	"catena/master/state"
 	"catena/objectd"
 	"catena/objectd/client"
 	"catena/objectd/expiry"
@@ -175,12 +176,14 @@ func (srv *server) wiring() (wiring.Config, error) {
 		srv.dirs.open(u, srv.fs)
 	}
 	rec, c := srv.Identity.Record(), srv.Config
+	limits := state.DefaultLimits()
+	limits.DataChains, limits.SplitBytes, limits.SplitRate = c.DataChains, int64(c.SplitSize), int64(c.SplitRate)
 	cfg := wiring.Config{
 		Clock: clock.System{}, QuarantineGrace: c.QuarantineGrace, Logger: srv.Log, Registerer: srv.Metrics,
 		Replaces: map[chain.StoreID]chain.StoreID{}, Missing: map[chain.StoreID]string{}, OnStoreFailed: srv.recordFailure,
 		Masters: master.Config{
 			Cluster: rec.Cluster, Recorded: rec.Voters(), HasServed: rec.HasServed(), Tablets: c.Tablets, DataChains: c.DataChains, OnVoters: srv.Identity.SetVoters,
-			Voters: c.Masters, Wall: clock.Wall, FilesShort: func() bool { _, waiting := vfs.DescriptorWaits(); return waiting > 0 },
+			Limits: &limits, Voters: c.Masters, Wall: clock.Wall, FilesShort: func() bool { _, waiting := vfs.DescriptorWaits(); return waiting > 0 },
 		},
 		Stores: objectd.Config{CacheBytes: cacheMemory(c), OpenFiles: srv.StoreFiles, SegmentSize: rec.SegmentSize, MarkVersions: srv.Identity.MarkVersionsIn},
 		Backend: cluster.Config{

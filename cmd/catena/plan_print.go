@@ -72,6 +72,9 @@ func (v *planView) summary() string {
 	if p.NewChains > 0 {
 		text += "; " + countOf(p.NewChains, "new data chain")
 	}
+	for _, split := range p.Splits {
+		text += "\n" + printable(split, "")
+	}
 	if blocked > 0 {
 		text += fmt.Sprintf("\nBLOCKED: %s cannot move now; keep the hardware running", countOf(blocked, "replica"))
 	}

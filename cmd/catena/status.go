@@ -133,6 +133,7 @@ func printChains(b *strings.Builder, st admin.Status) {
 	if st.Confirming > 0 {
 		fmt.Fprintf(b, "  below factor includes %s with all members, which are confirming a change\n", countOf(st.Confirming, "chain"))
 	}
+	printTablets(b, st.Notable)
 	if st.SharingHost > 0 {
 		fmt.Fprintf(b, "  %d chains have two copies on one host, and stop if it does: stop no host until they have moved\n", st.SharingHost)
 	}

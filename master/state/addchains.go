@@ -31,6 +31,17 @@ func (st *State) lastChain() chain.ChainID {
 	return st.Chains[len(st.Chains)-1].Config.Chain
 }
 
+// nextChain returns the id for a new chain. A split reserves the id of its child.
+func (st *State) nextChain() chain.ChainID {
+	id := max(st.lastChain()+1, chain.ChainID(st.firstID()))
+	for _, c := range st.Chains {
+		if c.Child != nil {
+			id = max(id, c.Child.Chain+1)
+		}
+	}
+	return id
+}
+
 func (st *State) addChains(c *AddChains) error {
 	switch {
 	case len(st.Chains) == 0:
@@ -45,8 +56,9 @@ func (st *State) addChains(c *AddChains) error {
 		live[s.ID] = true
 	}
 	var added []*Chain
+	first := st.nextChain()
 	for i, members := range c.Members {
-		next := st.newChain(max(c.After+1, chain.ChainID(st.firstID()))+chain.ChainID(i), chain.KindData, members)
+		next := st.newChain(first+chain.ChainID(i), chain.KindData, members)
 		if len(members) != int(st.Factor) {
 			return fmt.Errorf("chain %d has %d members, want %d", next.Config.Chain, len(members), st.Factor)
 		}

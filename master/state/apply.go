@@ -85,6 +85,10 @@ func (st *State) execute(cmd Command) error {
 		return st.setNode(cmd.Node)
 	case cmd.Chains != nil:
 		return st.createFirstChains(cmd.Chains)
+	case cmd.BeginSplit != nil:
+		return st.beginSplit(cmd.BeginSplit)
+	case cmd.FinishSplit != nil:
+		return st.finishSplit(cmd.FinishSplit)
 	}
 	return st.executeGrowth(cmd)
 }

@@ -59,7 +59,7 @@ func (st *State) derive(old *Chain, c *ChangeChain) (*Chain, error) {
 	case ChangeRestart:
 		err = n.restart(c)
 	case ChangeRotate:
-		err = n.rotate(st, c.Replicas[0])
+		err = n.rotate(st, c.Replicas[0], !c.Choice)
 	case ChangeDamage:
 		err = n.markDamage(st, c.Replicas[0], c.Damaged)
 	case ChangeResize:

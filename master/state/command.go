@@ -61,6 +61,10 @@ type Command struct {
 	RemoveNode  *chain.NodeID  `json:"remove_node,omitempty"`
 	AddChains   *AddChains     `json:"add_chains,omitempty"`
 	HandBack    *AskHandBack   `json:"hand_back,omitempty"`
+
+	// These need chain.FeatureSplit.
+	BeginSplit  *BeginSplit  `json:"begin_split,omitempty"`
+	FinishSplit *FinishSplit `json:"finish_split,omitempty"`
 }
 
 // NewStore describes a store that is added to the cluster.
@@ -197,7 +201,7 @@ type ChangeChain struct {
 	Void bool `json:"void,omitempty"`
 	// Damaged is used by ChangeDamage.
 	Damaged bool `json:"damaged,omitempty"`
-	// Choice is set if the removal was not caused by a failure.
+	// Choice is set if the removal or rotation was not caused by a failure. For a rotation, it needs chain.FeatureSplit.
 	Choice bool `json:"choice,omitempty"`
 	// Leaver makes a ChangeJoin the start of a move. It needs FeatureGrowth.
 	Leaver Leaver `json:"leaver,omitzero"`
@@ -270,6 +274,7 @@ func (c *Command) validate() error {
 		c.Init != nil, c.AddStore != nil, c.SetStore != nil, c.Replace != nil, c.Change != nil, c.Factor != nil, c.Feature != nil,
 		c.Unneeded != nil, c.Discard != nil, c.Domain != nil, c.Started != nil, c.Node != nil, c.Chains != nil,
 		c.Intent != nil, c.Pause != nil, c.RemoveStore != nil, c.RemoveNode != nil, c.AddChains != nil, c.HandBack != nil,
+		c.BeginSplit != nil, c.FinishSplit != nil,
 	} {
 		if set {
 			n++

@@ -21,7 +21,7 @@ const FeatureDamage = 3
 
 // rotate makes the tail the head. All members must be settled, because a head holds no lease and could
 // never settle.
-func (n *Chain) rotate(st *State, r chain.ReplicaID) error {
+func (n *Chain) rotate(st *State, r chain.ReplicaID, isDamaged bool) error {
 	cfg := &n.Config
 	switch last := len(cfg.Serving) - 1; {
 	case st.Feature < FeatureRotate:
@@ -32,7 +32,9 @@ func (n *Chain) rotate(st *State, r chain.ReplicaID) error {
 		return errors.New("a member has not settled yet")
 	default:
 		cfg.Serving = slices.Insert(cfg.Serving[:last], 0, r)
-		n.Damaged = append(n.Damaged, r)
+		if isDamaged {
+			n.Damaged = append(n.Damaged, r)
+		}
 		return nil
 	}
 }

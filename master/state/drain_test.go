@@ -164,7 +164,7 @@ func TestIntentsThatAreRefused(t *testing.T) {
 		require.ErrorContains(t, err, why)
 	}
 	require.Zero(t, s.run())
-	s.st.Feature--
+	s.st.Feature = FeatureGrowth - 1
 	require.ErrorContains(t, s.propose(intent(chain.IntentDrain, 1)), "catena upgrade")
 }
 

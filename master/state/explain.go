@@ -21,12 +21,14 @@ type Explanation struct {
 	// Balanced reports whether the planner has looked for replicas to move, and has found none. If a store is
 	// still nearly full, the others have no room for its replicas, or already have one of each chain.
 	Balanced bool
+	// Tablets has those that are large, hot or splitting.
+	Tablets []NotableTablet
 }
 
 // Explain runs the planner and explains why some chains get no command. It changes nothing.
 func Explain(st *State, obs Observed) Explanation {
 	p := plan(st, obs)
-	out := Explanation{Commands: p.cmds, Balanced: p.balanced, Waits: map[chain.ChainID]string{}}
+	out := Explanation{Commands: p.cmds, Balanced: p.balanced, Tablets: p.notableTablets(), Waits: map[chain.ChainID]string{}}
 	for _, c := range st.Chains {
 		if why := p.waitReason(c); why != "" && !p.changed[c.Config.Chain] {
 			out.Waits[c.Config.Chain] = why

@@ -16,6 +16,8 @@ type Forecast struct {
 	Bytes int64  `json:"bytes,omitempty"`
 	// NewChains is the number of data chains that will be added.
 	NewChains int `json:"new_chains,omitempty"`
+	// Splits describes the tablets that will split. It does not include further splits of their children.
+	Splits []string `json:"splits,omitempty"`
 	// Stores has all stores that are not replaced.
 	Stores []StoreForecast `json:"stores,omitempty"`
 	// Notes describe for operators what cannot finish, and what gets worse.
@@ -65,7 +67,7 @@ func Predict(st *State, obs Observed) Forecast {
 	for _, m := range f.Moves {
 		f.Bytes += m.Bytes
 	}
-	f.NewChains, f.Paused = len(r.st.Chains)-len(st.Chains), st.Paused
+	f.NewChains, f.Paused = len(r.st.Chains)-len(st.Chains)-(len(r.st.Tablets)-len(st.Tablets)), st.Paused
 	f.Stores, f.Notes = r.compareStores(st, &obs), r.notes(st)
 	if !finished {
 		f.Notes = append(f.Notes, "the plan is too long to show completely")
@@ -93,6 +95,7 @@ func newSimulation(st *State, obs Observed) *simulation {
 	})
 	r.obs.Complaints, r.obs.OldLeases = nil, nil
 	r.obs.Sizes, r.obs.Stores = map[chain.ChainID]int64{}, maps.Clone(obs.Stores)
+	r.obs.Estimates, r.obs.Tablets = maps.Clone(obs.Estimates), maps.Clone(obs.Tablets)
 	for id, h := range r.obs.Stores {
 		h.Flaps, h.Measuring = 0, false
 		r.obs.Stores[id] = h
@@ -117,6 +120,10 @@ func (r *simulation) step() (changed bool) {
 		}
 		changed = true
 		switch ch := cmd.Change; {
+		case cmd.BeginSplit != nil:
+			r.out.Splits = append(r.out.Splits, cmd.String())
+		case cmd.FinishSplit != nil:
+			r.halve(cmd.FinishSplit.Chain, cmd.FinishSplit.Child.Chain)
 		case ch == nil:
 		case ch.Kind == ChangeJoin:
 			r.record(r.st.Chain(ch.Chain), ch.Reason)
@@ -140,6 +147,11 @@ func (r *simulation) report() {
 		send := func(kind chain.ReportKind, about chain.ReplicaID) {
 			r.obs.Reports = append(r.obs.Reports, chain.Report{Kind: kind, Chain: cfg.Chain, Epoch: cfg.Epoch, From: tail, Replica: about})
 		}
+		for _, m := range cfg.Serving {
+			if c.Child != nil && !r.obs.down(r.st, m.Store) {
+				r.obs.Reports = append(r.obs.Reports, chain.Report{Kind: chain.ReportSplit, Chain: cfg.Chain, Epoch: cfg.Epoch, From: m, Replica: m, Child: c.Child})
+			}
+		}
 		switch {
 		case r.obs.down(r.st, tail.Store):
 		case !cfg.IsSettled(tail):
@@ -149,6 +161,17 @@ func (r *simulation) report() {
 		case len(cfg.Syncing) > 0 && !r.obs.Stores[cfg.Syncing[0].Store].Full:
 			send(chain.ReportInSync, cfg.Syncing[0])
 		}
+	}
+}
+
+// halve divides the size and the load of a tablet that has split. The keys of further splits are unknown.
+func (r *simulation) halve(parent, child chain.ChainID) {
+	old := r.obs.Tablets[parent]
+	half := TabletLoad{TabletStats: chain.TabletStats{Writes: old.Writes / 2, Reads: old.Reads / 2}, Current: true}
+	size := r.obs.Estimates[parent] / 2
+	for _, id := range []chain.ChainID{parent, child} {
+		put(&r.obs.Tablets, id, half)
+		put(&r.obs.Estimates, id, size)
 	}
 }
 

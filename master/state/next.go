@@ -30,9 +30,13 @@ func plan(st *State, obs Observed) *planner {
 			p.change(c, *ch)
 		}
 	}
+	p.finishSplits()
 	p.planJoins()
 	if len(p.cmds) == 0 {
 		p.addChains()
+	}
+	if len(p.cmds) == 0 {
+		p.beginSplit()
 	}
 	if len(p.cmds) == 0 && obs.Limits.Rebalance {
 		p.rebalance()
@@ -47,12 +51,13 @@ type planner struct {
 	// cachedLoad is the result of load; nil until then.
 	cachedLoad *load
 	// usage is how full the stores are when the moves in progress have ended.
-	usage usage
+	usage   usage
+	traffic traffic
 	// targets and sources count the joiners by store, including planned ones. They do not count
 	// those on full stores, which copy nothing but wait for room.
 	targets, sources map[chain.StoreID]int
 	// Reports by the replica that they are about.
-	inSync, joining, settled, behind, handedBack reports
+	inSync, joining, settled, behind, handedBack, split reports
 	// diverged has the replicas' reports about themselves, accused those about other replicas.
 	diverged, accused reports
 	// damaged has the reports of replicas with damaged rows, repaired those of replicas without.
@@ -82,6 +87,7 @@ func newPlanner(st *State, obs Observed) *planner {
 		targets: map[chain.StoreID]int{}, sources: map[chain.StoreID]int{},
 		room: newRoom(st.Chains, &obs), usage: newUsage(st, &obs), noRoom: map[chain.StoreID]bool{},
 		inSync: reports{}, settled: reports{}, behind: reports{}, diverged: reports{}, accused: reports{}, damaged: reports{}, repaired: reports{},
+		split: reports{}, traffic: newTraffic(st, &obs),
 		joining: reports{}, handedBack: reports{}, complaints: map[chain.ChainID][]Complaint{}, opponentsOf: map[chain.ReportKind]map[hostPath][]hostPath{},
 	}
 	for _, k := range obs.Complaints {
@@ -132,6 +138,8 @@ func (p *planner) addReport(r chain.Report) {
 		p.joining.put(r)
 	case chain.ReportHandedBack:
 		p.handedBack.put(r)
+	case chain.ReportSplit:
+		p.split.put(r)
 	case chain.ReportSettled:
 		p.settled.put(r)
 	case chain.ReportTooFarBehind:

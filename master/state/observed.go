@@ -32,7 +32,11 @@ type Observed struct {
 	Estimates map[chain.ChainID]int64
 	// OldLeases has the index chains in which a lease of an earlier epoch may not have expired.
 	OldLeases map[chain.ChainID]bool
-	Limits    Limits
+	// OverdueSplits has the chains in which a member has reported its child for a long time.
+	OverdueSplits map[chain.ChainID]bool
+	// Tablets has the loads of the tablets, by their chains.
+	Tablets map[chain.ChainID]TabletLoad
+	Limits  Limits
 }
 
 // Health is the observed health of a store.
@@ -88,13 +92,15 @@ type Limits struct {
 	Rebalance bool
 	// DataChains is the least number of data chains for every four stores. With 0, none are added.
 	DataChains int
+	// SplitBytes is the least size at which a tablet splits, and SplitRate the least number of requests per second. 0 means never.
+	SplitBytes, SplitRate int64
 }
 
 // DefaultLimits returns the limits of a server.
 func DefaultLimits() Limits {
 	return Limits{
 		JoinsPerTarget: 8, JoinsPerSource: 8, ReplaceAfter: 600 * chain.Second, Hold: 5 * chain.Second, Rebalance: true,
-		DisputeAfter: 3 * chain.Second, Patience: 30 * chain.Second,
+		DisputeAfter: 3 * chain.Second, Patience: 30 * chain.Second, SplitBytes: 128 << 20, SplitRate: 2500,
 		CopyRate: 16 << 20, // eight joiners share a disk or a network link
 	}
 }

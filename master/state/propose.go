@@ -13,6 +13,8 @@ import (
 type Proposal struct {
 	Intent *SetIntent `json:"intent,omitempty"`
 	Pause  *bool      `json:"pause,omitempty"`
+	// Split splits a tablet at a chosen key. The admin API does not offer it.
+	Split *BeginSplit `json:"split,omitempty"`
 	// Revert applies State.Undo, and resumes moves.
 	Revert bool `json:"revert,omitempty"`
 	// Factor and Add can only be previewed.
@@ -78,12 +80,16 @@ func (st *State) undo() (Command, bool) {
 // Commands returns the commands that carry out the proposal, without op ids.
 func (p *Proposal) Commands(st *State, obs Observed) ([]Command, error) {
 	switch {
-	case oneIf(p.Intent != nil)+oneIf(p.Pause != nil)+oneIf(p.Revert)+oneIf(p.Factor != 0)+oneIf(len(p.Add) > 0) > 1:
+	case oneIf(p.Intent != nil)+oneIf(p.Pause != nil)+oneIf(p.Split != nil)+oneIf(p.Revert)+oneIf(p.Factor != 0)+oneIf(len(p.Add) > 0) > 1:
 		return nil, errors.New("a proposal has more than one change")
 	case p.Intent != nil:
 		return []Command{{Intent: p.Intent}}, nil
 	case p.Pause != nil:
 		return []Command{{Pause: p.Pause}}, nil
+	case p.Split != nil && st.Feature < chain.FeatureSplit:
+		return nil, ErrNeedsUpgrade
+	case p.Split != nil:
+		return []Command{{BeginSplit: p.Split}}, nil
 	case p.Revert:
 		return revert(st, obs)
 	case p.Factor != 0:

@@ -40,11 +40,12 @@ func (p *planner) rebalance() {
 	slices.SortStableFunc(chains, func(a, b *Chain) int {
 		return cmp.Compare(p.room.sizes[b.Config.Chain], p.room.sizes[a.Config.Chain])
 	})
-	for _, rule := range []moveRule{p.whyDrain, p.whyMakeRoom, p.whyPlace, p.whyBalance} {
+	for _, rule := range []moveRule{p.whyDrain, p.whyMakeRoom, p.whyPlace, p.whyRelieve, p.whyBalance} {
 		if queued := p.planMoves(chains, rule); queued {
 			return
 		}
 	}
+	p.planRotation(chains)
 	p.balanced = len(p.cmds) == 0 && !slices.ContainsFunc(p.st.Chains, p.blocksBalance)
 }
 
@@ -71,13 +72,13 @@ func (p *planner) keepsSurplus(c *Chain) bool {
 	return len(c.Config.Serving) > int(c.Config.Factor) && p.obs.LackChunks[c.Config.Chain]
 }
 
-// canMove reports whether a chain has exactly Factor members, all settled, and no joiner. Their stores must be stable and must
-// have reported on the chain's newest epoch.
+// canMove reports whether a chain has exactly Factor members, all settled, and neither a joiner nor a split. Their stores must be
+// stable and must have reported on the chain's newest epoch.
 func (p *planner) canMove(c *Chain) bool {
 	cfg := &c.Config
 	_, known := p.obs.Sizes[cfg.Chain]
 	unstable := slices.ContainsFunc(cfg.Serving, func(r chain.ReplicaID) bool { return !p.obs.isStable(p.st, r.Store) })
-	return known && !unstable && len(cfg.Serving) == int(cfg.Factor) && len(cfg.Syncing) == 0 && len(cfg.Settled) == len(cfg.Serving)
+	return known && !unstable && c.Child == nil && len(cfg.Serving) == int(cfg.Factor) && len(cfg.Syncing) == 0 && len(cfg.Settled) == len(cfg.Serving)
 }
 
 // planMoves plans the moves of one rule. It reports whether some have to wait for the limits on joiners.
@@ -141,6 +142,7 @@ func (p *planner) planMove(c *Chain, m move, why string) {
 	}
 	p.planJoin(c, m.to, leaver, fmt.Sprintf("store %s %s", shortID(m.from.ID), why))
 	p.usage.add(c, m.from.ID, -1)
+	p.traffic.noteMove(m, p.obs.replicaRate(c))
 	p.room.leaving[m.from.ID] += p.room.sizes[c.Config.Chain]
 }
 
@@ -173,7 +175,10 @@ func (p *planner) whyPlace(c *Chain, m move) string {
 
 // whyBalance moves replicas from fuller stores to emptier ones.
 func (p *planner) whyBalance(c *Chain, m move) string {
-	if p.st.Feature < FeatureGrowth || m.classGain(c) < 0 || !p.usage.improvesBalance(c, m.from.ID, m.to.ID) || m.spreadGain() < 0 || !p.allowsOptionalMove(c, m) {
+	if p.st.Feature < FeatureGrowth || m.classGain(c) < 0 || !p.usage.improvesBalance(c, m.from.ID, m.to.ID) {
+		return ""
+	}
+	if m.spreadGain() < 0 || !p.allowsOptionalMove(c, m) || p.worsensTraffic(c, m) {
 		return ""
 	}
 	return "is fuller than others"

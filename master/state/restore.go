@@ -26,16 +26,20 @@ func (f *Findings) Adopt(recovery uint32, self chain.Node) (*State, error) {
 	}
 	st := &State{
 		Cluster: f.backup.Cluster, Version: chain.FirstOfRecovery(recovery), Feature: max(f.backup.Feature, f.newest.Feature),
-		Factor: f.factor(), Tablets: f.newest.Tablets, Forced: f.backup.Forced, RemovedNodes: f.newest.RemovedNodes, Paused: f.backup.Paused,
+		Factor: f.factor(), Tablets: f.tablets(), Forced: f.backup.Forced, RemovedNodes: f.newest.RemovedNodes, Paused: f.backup.Paused,
 	}
 	if slices.Contains(st.RemovedNodes, self.ID) {
 		return nil, errors.New("this node was removed from the cluster: restore the masters on another one")
+	}
+	if slices.ContainsFunc(f.surveys, func(s Survey) bool { return len(s.Tablets) > 0 }) {
+		st.Feature = max(st.Feature, chain.FeatureSplit)
 	}
 	f.adoptNodes(st, self)
 	f.adoptStores(st)
 	for _, id := range slices.Sorted(maps.Keys(f.configs)) {
 		st.Chains = append(st.Chains, f.adoptChain(st, id))
 	}
+	st.coverLostTablets()
 	for _, a := range f.Awaited() {
 		st.giveUp(a.Store)
 	}
@@ -43,6 +47,28 @@ func (f *Findings) Adopt(recovery uint32, self chain.Node) (*State, error) {
 		return nil, fmt.Errorf("state: adopt: %w", err)
 	}
 	return st, nil
+}
+
+// coverLostTablets makes the tablets cover each key once, even if all replicas of one half of a split are lost. A lost parent ends
+// where the next tablet starts. A lost child gets a chain whose only member does not exist, so that its keys are reported as down.
+func (st *State) coverLostTablets() {
+	for i := 0; i < len(st.Tablets); i++ {
+		t := &st.Tablets[i]
+		var next []byte
+		if i+1 < len(st.Tablets) {
+			next = st.Tablets[i+1].Start
+		}
+		switch {
+		case slices.Equal(t.End, next):
+		case len(next) > 0 && t.Contains(next):
+			t.End, t.Generation = next, t.Generation+st.firstID() // above any that its replicas may have
+		default:
+			c := st.newChain(st.nextChain(), chain.KindIndex, []chain.StoreID{st.Stores[0].ID})
+			lost := t.Child(c.Config.Chain, t.End)
+			lost.End, c.Started = next, true
+			st.Chains, st.Tablets = append(st.Chains, c), slices.Insert(st.Tablets, i+1, lost)
+		}
+	}
 }
 
 // factor derives the cluster's factor from the chains, because maps do not record it. If the chains differ, a change was in
@@ -89,6 +115,9 @@ func (f *Findings) adoptStores(st *State) {
 	named := map[chain.StoreID]bool{}
 	for _, c := range f.configs {
 		maps.Copy(named, f.witnesses(&c))
+	}
+	for _, a := range f.Awaited() {
+		named[a.Store] = true
 	}
 	for _, id := range sortedIDs(named) {
 		if st.Store(id) == nil {

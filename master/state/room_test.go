@@ -95,13 +95,13 @@ func TestAnAddedSmallStoreGetsWhatFits(t *testing.T) {
 	for _, x := range []struct {
 		capacity int64
 		wantMiB  int64
-	}{{100 * mib, 0}, {700 * mib, 420}, {1100 * mib, 840}, {4 << 30, 1110}} { // the last is within toleratedGap of an even share
+	}{{100 * mib, 0}, {700 * mib, 420}, {1100 * mib, 840}, {4 << 30, 840}} { // moving the one large tablet would even out nothing
 		s := smallDisk(t, x.capacity)
 		require.Equal(t, s.run(), s.on(4), "no joiner leaves again")
 		require.InDelta(t, x.wantMiB, s.bytesOn(4)/mib, float64(x.wantMiB/20), "%d MiB", x.capacity/mib)
 		require.Greater(t, s.free(sid(4)), x.capacity/8)
 		require.Equal(t, "nothing to change\n", s.plan())
-		if notes := Explain(s.st, s.observed(nil)).Notes; x.capacity < 4<<30 {
+		if notes := Explain(s.st, s.observed(nil)).Notes; x.capacity < 1<<30 { // a larger one has its share before its room ends
 			require.Equal(t, []string{"store 04000000 gets no more replicas, so that some of its space stays free for writes"}, notes)
 		} else {
 			require.Empty(t, notes)

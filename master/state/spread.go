@@ -63,7 +63,7 @@ func (st *State) spreadLossNotes(before *State) []string {
 			continue
 		}
 		if n := st.countExposed(level); n > before.countExposed(level) {
-			return []string{fmt.Sprintf("%d chains will have several copies in one %s, and stop if it does; a host in another %s prevents that", n, name, name)}
+			return []string{fmt.Sprintf("%d chains will have several copies in one %s, and will stop if it fails; a host in another %s prevents that", n, name, name)}
 		}
 	}
 	return nil

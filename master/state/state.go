@@ -90,6 +90,9 @@ type Chain struct {
 	Leaver Leaver `json:"leaver,omitzero"`
 	// HandBack is set if the tail must hand back its lease in this epoch: see handback.go.
 	HandBack bool `json:"hand_back,omitempty"`
+
+	// Child is set while the chain's tablet is splitting. It needs chain.FeatureSplit.
+	Child *chain.Tablet `json:"child,omitempty"`
 }
 
 // Leaver is the member that a move replaces.
@@ -192,10 +195,14 @@ func (st *State) Map() *chain.Map {
 		c.addTo(m)
 	}
 	for _, t := range st.Tablets {
-		t.Start, t.End = bytes.Clone(t.Start), bytes.Clone(t.End)
-		m.Tablets = append(m.Tablets, t)
+		m.Tablets = append(m.Tablets, cloneTablet(t))
 	}
 	return m
+}
+
+func cloneTablet(t chain.Tablet) chain.Tablet {
+	t.Start, t.End = bytes.Clone(t.Start), bytes.Clone(t.End)
+	return t
 }
 
 // addTo adds the chain to a map.
@@ -213,6 +220,9 @@ func (c *Chain) addTo(m *chain.Map) {
 	}
 	if c.Pending {
 		put(&m.Pending, id, true)
+	}
+	if c.Child != nil {
+		put(&m.Splits, id, cloneTablet(*c.Child))
 	}
 	if c.HandBack {
 		put(&m.HandBack, id, c.Config.Epoch)

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -21,6 +22,8 @@ type Survey struct {
 	Map *chain.Map `json:"map,omitempty"`
 	// Configs has the configurations of its replicas that are newer than those in Map.
 	Configs []chain.Config `json:"configs,omitempty"`
+	// Tablets has the ranges of its replicas that were part of a split.
+	Tablets []SurveyedTablet `json:"tablets,omitempty"`
 	// Stores has the node's stores that work, and Replaced those that an operator has replaced.
 	Stores   []SurveyedStore `json:"stores,omitempty"`
 	Replaced []chain.StoreID `json:"replaced,omitempty"`
@@ -38,6 +41,12 @@ type Leader struct {
 type SurveyedStore struct {
 	Offer
 	Replicas map[chain.ChainID]uint64 `json:"replicas,omitempty"`
+}
+
+// SurveyedTablet is the range in the log of a replica. Child is set while it is splitting.
+type SurveyedTablet struct {
+	chain.Tablet
+	Child *chain.Tablet `json:"child,omitempty"`
 }
 
 // Findings combines a backup with the surveys of the nodes that have answered.
@@ -91,6 +100,46 @@ func (f *Findings) add(s *Survey) {
 	f.missing = append(f.missing, s.Missing...)
 }
 
+// tablets returns the newest range of each tablet, in order. A split counts once its child has a configuration. Otherwise
+// the child has served nothing, and the parent's members report it again.
+func (f *Findings) tablets() []chain.Tablet {
+	newest := map[chain.ChainID]chain.Tablet{}
+	add := func(t chain.Tablet) {
+		if t.Generation > newest[t.Chain].Generation {
+			newest[t.Chain] = t
+		}
+	}
+	for _, t := range f.newest.Tablets {
+		add(t)
+	}
+	for _, s := range f.surveys {
+		for _, t := range s.Tablets {
+			if t.Child != nil && f.configs[t.Child.Chain].Epoch.IsZero() {
+				add(t.BeforeSplit(t.Child))
+			} else {
+				add(t.Tablet)
+			}
+		}
+	}
+	// If a lost child has returned, it replaces the newer chain that coverLostTablets has created for its keys.
+	all := slices.SortedFunc(maps.Values(newest), func(a, b chain.Tablet) int {
+		return cmp.Or(slices.Compare(a.Start, b.Start), cmp.Compare(a.Chain, b.Chain))
+	})
+	return slices.CompactFunc(all, func(a, b chain.Tablet) bool { return slices.Equal(a.Start, b.Start) })
+}
+
+// lacksTablet reports whether a tablet has split, and no answer has its child. The child may be on any missing store.
+func (f *Findings) lacksTablet() bool {
+	var end []byte
+	for _, t := range f.tablets() {
+		if !slices.Equal(t.Start, end) {
+			return true
+		}
+		end = t.End
+	}
+	return len(end) > 0
+}
+
 // Nodes returns the nodes of the newest map.
 func (f *Findings) Nodes() []chain.Node { return f.newest.Nodes }
 
@@ -142,6 +191,11 @@ func (f *Findings) Awaited() (out []Awaited) {
 	needed := map[chain.StoreID]int{}
 	for _, c := range f.configs {
 		for id := range f.witnesses(&c) {
+			needed[id]++
+		}
+	}
+	if f.lacksTablet() {
+		for _, id := range f.missing {
 			needed[id]++
 		}
 	}

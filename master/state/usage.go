@@ -1,22 +1,25 @@
 package state
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
 	"catena/chain"
 )
 
-// usage measures how full the stores are, relative to their capacities. Index chains and data chains are measured separately.
-// Otherwise many small tablets would move to make up for one large data chain, and one store would serve them all.
+// usage measures how full the stores are, relative to their capacities. Small tablets, large tablets and data chains are measured
+// separately. Otherwise many small tablets would move to make up for one large chain, and one store would serve them all.
 //
 // Invariant: a move for balance lowers the sum of weight²/capacity of its kind, and data chains do not affect the sum of the index
 // chains. So these moves end unless the chains grow.
 type usage struct {
 	sizes map[chain.ChainID]int64
 	// capacity is the store's share of its disk.
-	capacity    map[chain.StoreID]int64
-	index, data kindUsage
+	capacity           map[chain.StoreID]int64
+	small, large, data kindUsage
+	// largeFrom is the size of the smallest large tablet.
+	largeFrom int64
 }
 
 // kindUsage is the usage by the chains of one kind.
@@ -36,8 +39,8 @@ const (
 func newUsage(st *State, obs *Observed) usage {
 	u := usage{
 		sizes: obs.Estimates, capacity: capacities(st, obs),
-		index: newKindUsage(max(meanSize(st, obs, chain.KindIndex), minIndexBase)),
-		data:  newKindUsage(max(meanSize(st, obs, chain.KindData)/8, minDataBase)),
+		small: newKindUsage(minIndexBase), large: newKindUsage(0), largeFrom: cmp.Or(obs.Limits.SplitBytes/4, minIndexBase),
+		data: newKindUsage(max(meanDataSize(st, obs)/8, minDataBase)),
 	}
 	for _, c := range st.Chains {
 		for _, r := range slices.Concat(c.Config.Serving, c.Config.Syncing) {
@@ -53,10 +56,10 @@ func newKindUsage(base int64) kindUsage {
 	return kindUsage{base: base, bytes: map[chain.StoreID]int64{}, replicas: map[chain.StoreID]int64{}}
 }
 
-func meanSize(st *State, obs *Observed, kind chain.Kind) int64 {
+func meanDataSize(st *State, obs *Observed) int64 {
 	var sum, n int64
 	for _, c := range st.Chains {
-		if c.Config.Kind == kind {
+		if c.Config.Kind == chain.KindData {
 			sum, n = sum+obs.Estimates[c.Config.Chain], n+1
 		}
 	}
@@ -81,10 +84,13 @@ func capacities(st *State, obs *Observed) map[chain.StoreID]int64 {
 }
 
 func (u *usage) kindOf(c *Chain) *kindUsage {
-	if c.Config.Kind == chain.KindIndex {
-		return &u.index
+	switch {
+	case c.Config.Kind != chain.KindIndex:
+		return &u.data
+	case u.sizes[c.Config.Chain] >= u.largeFrom:
+		return &u.large
 	}
-	return &u.data
+	return &u.small
 }
 
 // add adds n replicas of a chain to a store; n is 1 or -1.
@@ -98,7 +104,7 @@ func (u *usage) add(c *Chain, id chain.StoreID, n int64) {
 func (u *usage) fraction(c *Chain, id chain.StoreID, extra float64) float64 {
 	k, capacity := u.kindOf(c), u.capacity[id]
 	if k == &u.data {
-		capacity -= u.index.bytes[id]
+		capacity -= u.small.bytes[id] + u.large.bytes[id]
 	}
 	return (float64(k.bytes[id]+k.replicas[id]*k.base) + extra) / float64(max(capacity, minDataBase))
 }
@@ -118,6 +124,9 @@ const hysteresis = 1.5
 // the hysteresis, half of which applies to each store.
 func (u *usage) improvesBalance(c *Chain, from, to chain.StoreID) bool {
 	margin, tolerance := hysteresis/2*u.weight(c), toleratedGap(float64(u.kindOf(c).bytes[from]))
+	if u.kindOf(c) == &u.large { // rows are too small to deviate by chance
+		tolerance = float64(u.large.bytes[from]) / 10
+	}
 	return u.fraction(c, from, -margin) >= u.fraction(c, to, margin) && u.fraction(c, from, -tolerance) > u.fraction(c, to, 0)
 }
 
@@ -130,9 +139,11 @@ func toleratedGap(bytes float64) float64 {
 }
 
 // bytes returns the size of the replicas that a store keeps.
-func (u *usage) bytes(id chain.StoreID) int64 { return u.index.bytes[id] + u.data.bytes[id] }
+func (u *usage) bytes(id chain.StoreID) int64 {
+	return u.small.bytes[id] + u.large.bytes[id] + u.data.bytes[id]
+}
 
 // replicas returns the number of replicas that a store keeps.
 func (u *usage) replicas(id chain.StoreID) int {
-	return int(u.index.replicas[id] + u.data.replicas[id])
+	return int(u.small.replicas[id] + u.large.replicas[id] + u.data.replicas[id])
 }

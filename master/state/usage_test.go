@@ -82,7 +82,7 @@ func TestSmallDifferencesCauseNoMoves(t *testing.T) {
 	s := growing(t, disksOn("h", 4)...)
 	s.run()
 	for _, c := range s.st.chainsWhere(func(c *Chain) bool { return c.HasMember(sid(1)) && !c.HasMember(sid(2)) }) {
-		s.sizes[c.Config.Chain] += 100 * mib
+		s.sizes[c.Config.Chain] += s.sizes[c.Config.Chain] / 10
 	}
 	s.sizes[45] = 0 // it would fit into any gap
 	require.Less(t, s.run(), 2)

@@ -24,7 +24,7 @@ func (c *Client) Do(ctx context.Context, owner []byte, cmd tablet.Command) (tabl
 		}
 		return tablet.Answer{Unused: true}, err
 	}
-	defer end()
+	defer func() { end() }()
 	var tries tablet.Attempts
 	retry := c.retries(true)
 	var last error
@@ -41,7 +41,10 @@ func (c *Client) Do(ctx context.Context, owner []byte, cmd tablet.Command) (tabl
 			case err != nil:
 				tries.Failed(err)
 			case answer.Status == tablet.RefusedTablet:
-				err = errRangeChanged(cfg)
+				// The chain serves its other keys. The retries must neither count as its outage nor fill its window.
+				retry.served(at)
+				end()
+				end, err = func() {}, errRangeChanged(cfg)
 			case !tries.Final(try, &answer):
 				return tablet.Answer{ResponseHeader: answer.ResponseHeader, Unused: !tries.Sent}, errUnknown(at, answer.Status)
 			default:
@@ -110,6 +113,7 @@ func (c *Client) Query(ctx context.Context, owner []byte, q tablet.Query) (table
 				return tablet.Result{}, err
 			}
 			if err == nil {
+				retry.served(at) // as in Do
 				err = errRangeChanged(cfg)
 			}
 		}

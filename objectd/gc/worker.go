@@ -126,13 +126,6 @@ type pass struct {
 // pageSize is the number of release rows that are handled together, with one removal per chain.
 const pageSize = 128
 
-// splitOwner splits an owner key into bucket and key. If the key is shorter than a BucketID, it
-// is padded with zeros.
-func splitOwner(owner []byte) (b chain.BucketID, key string) {
-	n := copy(b[:], owner)
-	return b, string(owner[n:])
-}
-
 // handleTablet handles the release rows of a tablet.
 func (p *pass) handleTablet(ctx context.Context, t chain.Tablet) error {
 	var errs []error
@@ -166,7 +159,7 @@ func (p *pass) mayBeRead(item tablet.ReleaseItem) bool {
 func (w *Worker) forEachReleasePage(ctx context.Context, t chain.Tablet, ask tablet.AskReleases, page func(items []tablet.ReleaseItem, time int64) bool) error {
 	start := t.Start
 	for ctx.Err() == nil {
-		b, key := splitOwner(start)
+		b, key := chain.ParseOwnerKey(start)
 		q := tablet.Query{Bucket: b, Key: key, Ask: ask}
 		res, err := w.cfg.Index.Query(ctx, q.Owner(), q)
 		if err == nil && res.Status != tablet.StatusOK {

@@ -26,6 +26,9 @@ func (r *Router) Propose(ctx context.Context, c chain.ChainID, id chain.ReplicaI
 	if err != nil {
 		return tablet.Answer{}, err
 	}
+	if reply.Answer.Status == tablet.RefusedTablet {
+		r.discoverTablets(c, id)
+	}
 	return *reply.Answer, nil
 }
 
@@ -38,6 +41,9 @@ func (r *Router) Query(ctx context.Context, c chain.ChainID, id chain.ReplicaID,
 	reply, err := r.call(ctx, indexRead, request(c, id, wire.Query{Query: *q}), nil)
 	if err != nil {
 		return tablet.Result{}, err
+	}
+	if reply.Result.Status == tablet.RefusedTablet {
+		r.discoverTablets(c, id)
 	}
 	return *reply.Result, nil
 }

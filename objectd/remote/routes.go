@@ -25,7 +25,8 @@ func (rt *routes) config(id chain.ChainID) (chain.Config, bool) {
 }
 
 // Map returns the newest map, or nil before the first one. Where a replica has refused a call with a
-// newer configuration, the map has that one. So it suits routing, but must not be stored or published.
+// newer configuration, the map has that one. It may also have newer tablets.
+// So it suits routing, but must not be stored or published.
 func (r *Router) Map() *chain.Map { return r.routes.Load().cmap }
 
 // SetMap installs a map if it is newer than the current one. It does not pass the map to the local

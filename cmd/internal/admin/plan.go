@@ -65,6 +65,8 @@ type Plan struct {
 	// Rate and Basis are as in Copies.
 	Rate  int64  `json:"bytes_per_second,omitempty"`
 	Basis string `json:"basis,omitempty"`
+	// Splits describes the tablets that will split.
+	Splits []string `json:"splits,omitempty"`
 	// NewChains is the number of data chains that will be added.
 	NewChains int            `json:"new_chains"`
 	Stores    []PlannedStore `json:"stores"`

@@ -60,7 +60,7 @@ type Status struct {
 	ChunksBelow int64 `json:"chunks_below_factor"`
 	BytesBelow  int64 `json:"bytes_below_factor"`
 	Uncounted   int   `json:"chains_not_counted"`
-	// Confirming is the part of Below that has all members, which have yet to confirm the newest epoch.
+	// Confirming counts the chains in Below that only await confirmation of the newest epoch.
 	Confirming int `json:"chains_confirming,omitempty"`
 	// TabletsBelow counts the tablets with fewer working members than Factor. TabletBytesBelow is about their size.
 	TabletsBelow     int   `json:"tablets_below_factor"`
@@ -81,6 +81,8 @@ type Status struct {
 	Copies *Copies `json:"copies,omitempty"`
 	// Trouble has the chains that Below counts.
 	Trouble []Chain `json:"trouble"`
+	// Notable has the tablets that are large, hot or splitting.
+	Notable []Tablet `json:"notable_tablets,omitempty"`
 	// Plan has the changes that the masters plan, one per line.
 	Plan []string `json:"plan"`
 	// PlanNotes explain why no replicas move, although some stores have fewer than others or are
@@ -313,6 +315,20 @@ func Total(stores []Store) (out TotalSpace) {
 	}
 	out.Devices = len(free)
 	return out
+}
+
+// Tablet is a tablet that is large, hot or splitting.
+type Tablet struct {
+	ID        chain.TabletID `json:"id"`
+	Chain     chain.ChainID  `json:"chain"`
+	Bytes     int64          `json:"bytes"`
+	Writes    int64          `json:"writes_per_second"`
+	Reads     int64          `json:"reads_per_second"`
+	Large     bool           `json:"large"`
+	Hot       bool           `json:"hot"`
+	Splitting bool           `json:"splitting"`
+	// Next is what the masters do about it, or why they do nothing.
+	Next string `json:"next"`
 }
 
 // Chain is a chain with a problem.

@@ -87,6 +87,9 @@ type Config struct {
 	// Tablets and DataChains are the numbers for a new cluster. An existing cluster has them
 	// in the masters' log.
 	Tablets, DataChains int
+	// SplitSize is the least size at which a tablet splits, and SplitRate the least number of requests per second. 0 means never.
+	SplitSize Size
+	SplitRate int
 
 	// BodyTimeout is how long the body of an S3 request may stall.
 	BodyTimeout time.Duration
@@ -119,6 +122,8 @@ func Default() Config {
 		LogLevel:       "info",
 		Tablets:        12,
 		DataChains:     32,
+		SplitSize:      128 << 20,
+		SplitRate:      2500,
 		BodyTimeout:    60 * time.Second,
 		MaxConnections: 5000,
 		MaxRequests:    1500,
@@ -183,6 +188,8 @@ func settings() []setting {
 		{name: "debug-lifecycle-day", usage: "for test suites only: `time` that counts as a day in lifecycle rules; a shorter one DELETES OBJECTS EARLY", value: func(c *Config) value { return (*duration)(&c.DebugLifecycleDay) }},
 		{name: "log-format", usage: "auto (text on a terminal, otherwise json), text or json", value: func(c *Config) value { return (*text)(&c.LogFormat) }},
 		{name: "log-level", usage: "debug, info, warn or error", value: func(c *Config) value { return (*text)(&c.LogLevel) }},
+		{name: "split-size", usage: "minimum `bytes` at which a tablet splits, or 0 for never; set it on all masters", value: func(c *Config) value { return &c.SplitSize }},
+		{name: "split-rate", usage: "minimum requests per second at which a tablet splits, or 0 for never; set it on all masters", value: func(c *Config) value { return (*integer)(&c.SplitRate) }},
 		{name: "tablets", usage: "number of index tablets in a new cluster", value: func(c *Config) value { return (*integer)(&c.Tablets) }},
 		{name: "data-chains", usage: "number of data chains in a new cluster", value: func(c *Config) value { return (*integer)(&c.DataChains) }},
 		{name: "body-timeout", usage: "maximum `time` that the body of an S3 request may stall", value: func(c *Config) value { return (*duration)(&c.BodyTimeout) }},

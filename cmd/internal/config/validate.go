@@ -183,6 +183,7 @@ func (c Config) checkNumbers() (errs []error) {
 	}
 	within("tablets", c.Tablets, 1, 4096)
 	within("data-chains", c.DataChains, 1, 4096)
+	within("split-rate", c.SplitRate, 0, 1<<30)
 	within("max-connections", c.MaxConnections, 1, 1<<20)
 	within("max-requests", c.MaxRequests, 1, 1<<16)
 	if c.DrainDelay < 0 {

@@ -53,9 +53,7 @@ func (s *System) askTails(ctx context.Context, n int) error {
 // askTail sends a query that reads no rows to the tail of a tablet.
 func (s *System) askTail(ctx context.Context, m *chain.Map, t *chain.Tablet) error {
 	q := tablet.Query{Tablet: t.ID, Generation: t.Generation, Ask: tablet.AskTime{}}
-	if len(t.Start) >= len(q.Bucket) {
-		copy(q.Bucket[:], t.Start)
-	}
+	q.Bucket, q.Key = t.FirstKey()
 	c := m.Chains[t.Chain]
 	ctx, cancel := context.WithTimeout(ctx, askTailFor)
 	defer cancel()

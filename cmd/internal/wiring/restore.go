@@ -128,6 +128,9 @@ func (s *System) surveyStores(out *state.Survey, holdings map[chain.StoreID][]ob
 		for _, h := range held {
 			id := h.Config.Chain
 			store.Replicas[id] = max(store.Replicas[id], h.Incarnation)
+			if h.Range != nil && h.Range.Generation > 1 {
+				out.Tablets = append(out.Tablets, state.SurveyedTablet{Tablet: h.Range.Tablet, Child: h.Range.Child})
+			}
 			if out.Map == nil || out.Map.Chains[id].Epoch.Less(h.Config.Epoch) {
 				out.Configs = append(out.Configs, h.Config)
 			}

@@ -1,0 +1,226 @@
+package state
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"slices"
+
+	"catena/chain"
+)
+
+// The masters ask a tablet to split, and publish its child once the members have created it. They never abort a split.
+// chain/SPLIT.md describes the protocol.
+//
+// Invariant: each member of a child's first configuration has the complete child on its disk.
+
+// BeginSplit asks a tablet to split, and reserves a chain id for its child. It starts no new epoch.
+type BeginSplit struct {
+	Chain      chain.ChainID `json:"chain"`
+	Generation uint64        `json:"generation"`
+	// Key is the first owner key of the child.
+	Key    []byte `json:"key"`
+	Reason string `json:"reason,omitempty"`
+}
+
+// FinishSplit publishes the child of a tablet. It needs no BeginSplit, because restored masters may have lost that.
+type FinishSplit struct {
+	Chain chain.ChainID `json:"chain"`
+	// Expect is the epoch in which the serving members, except for those in Without, have reported the child.
+	Expect  chain.Epoch       `json:"expect"`
+	Child   chain.Tablet      `json:"child"`
+	Without []chain.ReplicaID `json:"without,omitempty"`
+}
+
+// tabletToSplit returns the index of a chain's tablet, or an error if that cannot split at a key.
+func (st *State) tabletToSplit(id chain.ChainID, generation uint64, key []byte) (int, error) {
+	i := slices.IndexFunc(st.Tablets, func(t chain.Tablet) bool { return t.Chain == id })
+	switch {
+	case i <= 0: // the system tablet never splits
+		return 0, fmt.Errorf("chain %d has no tablet that can split", id)
+	case st.Tablets[i].Generation != generation:
+		return 0, fmt.Errorf("tablet %d is at generation %d, not %d", st.Tablets[i].ID, st.Tablets[i].Generation, generation)
+	case !st.Tablets[i].CanSplitAt(key):
+		return 0, fmt.Errorf("the key is not inside tablet %d", st.Tablets[i].ID)
+	}
+	return i, nil
+}
+
+func (st *State) beginSplit(c *BeginSplit) error {
+	i, err := st.tabletToSplit(c.Chain, c.Generation, c.Key)
+	switch {
+	case st.Feature < chain.FeatureSplit:
+		return ErrNeedsUpgrade
+	case err != nil:
+		return err
+	case st.Chain(c.Chain).Child != nil:
+		return fmt.Errorf("tablet %d is splitting already", st.Tablets[i].ID)
+	}
+	child := st.Tablets[i].Child(st.nextChain(), c.Key)
+	st.setChild(c.Chain, &child)
+	return nil
+}
+
+func (st *State) setChild(id chain.ChainID, child *chain.Tablet) {
+	next := st.Chain(id).clone()
+	next.Child = child
+	st.Chains[st.chainIndex(id)] = next
+}
+
+func (st *State) finishSplit(c *FinishSplit) error {
+	i, err := st.tabletToSplit(c.Chain, c.Child.Generation-1, c.Child.Start)
+	if err != nil {
+		return err
+	}
+	parent, id := st.Chain(c.Chain), c.Child.Chain
+	child := parent.newChild(id, c.Without)
+	switch {
+	case parent.Config.Epoch != c.Expect:
+		return fmt.Errorf("chain %d is at epoch %s, not %s", c.Chain, parent.Config.Epoch, c.Expect)
+	case !child.Config.Writable(): // replicas that do not serve would have to be in the child's recoverable set
+		return fmt.Errorf("the child of chain %d would be below min_ack", c.Chain)
+	case id == 0 || st.Chain(id) != nil || c.Child.ID != chain.TabletID(id) || !bytes.Equal(c.Child.End, st.Tablets[i].End):
+		return fmt.Errorf("tablet %d cannot be the child of tablet %d", c.Child.ID, st.Tablets[i].ID)
+	}
+	st.Tablets = slices.Replace(st.Tablets, i, i+1, st.Tablets[i].AfterSplit(&c.Child), c.Child)
+	st.setChild(c.Chain, nil)
+	st.Chains = append(st.Chains, child)
+	slices.SortFunc(st.Chains, func(a, b *Chain) int { return cmp.Compare(a.Config.Chain, b.Config.Chain) })
+	st.Feature = max(st.Feature, chain.FeatureSplit) // a backup may be older than the upgrade
+	return nil
+}
+
+// newChild returns a chain with some serving members of c. Other replicas of c may have created a child too, which is discarded.
+func (c *Chain) newChild(id chain.ChainID, without []chain.ReplicaID) *Chain {
+	without = slices.Concat(without, c.Config.Syncing)
+	isLeftOut := func(r chain.ReplicaID) bool { return slices.Contains(without, r) }
+	members := slices.DeleteFunc(slices.Clone(c.Config.Serving), isLeftOut)
+	child := (&Chain{Next: c.Next, Suspect: c.Suspect, Damaged: c.Damaged, Config: chain.Config{
+		Chain: id, Kind: chain.KindIndex, Epoch: chain.Epoch{Recovery: c.Config.Epoch.Recovery, N: 1},
+		Serving: members, Settled: members, Recoverable: members, Factor: c.Config.Factor, MinAck: c.Config.MinAck,
+	}}).clone()
+	child.Suspect, child.Damaged = slices.DeleteFunc(child.Suspect, isLeftOut), slices.DeleteFunc(child.Damaged, isLeftOut)
+	for _, r := range without { // as after a move, the child of a serving member is kept until the chain is complete
+		child.Former = append(child.Former, Former{Replica: r, Void: true, Moved: true, Discarded: c.Config.IsSyncing(r)})
+	}
+	for _, f := range c.Former {
+		child.Former = append(child.Former, Former{Replica: f.Replica, Void: true, Discarded: true})
+	}
+	return child
+}
+
+// finishSplits publishes the children that all serving members of their parents have reported. If a split is overdue, min_ack
+// members are enough: one full or hanging disk must not block the child's keys.
+func (p *planner) finishSplits() {
+	for _, c := range p.st.Chains {
+		cfg := &c.Config
+		child, without := p.reportedChild(c)
+		isDue := len(without) == 0 || p.obs.OverdueSplits[cfg.Chain]
+		if child != nil && isDue && !p.changed[cfg.Chain] && len(cfg.Serving)-len(without) >= int(cfg.MinAck) {
+			p.changed[cfg.Chain] = true
+			p.emit(Command{FinishSplit: &FinishSplit{Chain: cfg.Chain, Expect: cfg.Epoch, Child: *child, Without: without}})
+		}
+	}
+}
+
+// reportedChild returns the unpublished child that working members have reported in this epoch, if any, and the other members.
+// They share one log, which has at most one such child.
+func (p *planner) reportedChild(c *Chain) (child *chain.Tablet, without []chain.ReplicaID) {
+	cfg := &c.Config
+	for _, r := range cfg.Serving {
+		if k := p.split[reportKey{cfg.Chain, r}]; k.Child != nil && k.Epoch == cfg.Epoch && p.st.Chain(k.Child.Chain) == nil && p.works(c, r) {
+			child = k.Child
+		} else {
+			without = append(without, r)
+		}
+	}
+	return child, without
+}
+
+const (
+	// largePerStore is the target number of full-size tablet replicas per store. The split size grows with the data, because even
+	// idle replicas use CPU time.
+	largePerStore = 16
+	// maxTabletsPerStore is the average number of replicas of tablets on a store at which splits stop. Tablets never merge.
+	maxTabletsPerStore = 128
+	// maxSplitTablets bounds the tablets that splits create, so that a map fits in one message.
+	maxSplitTablets = 2048
+)
+
+// splitLimits are the thresholds for splits in a cluster of its present size.
+type splitLimits struct {
+	// bytes is the size, and rate the requests per second, at which a tablet splits; 0 if it never does.
+	bytes, rate int64
+	// tablets is the number at which splits stop.
+	tablets int
+}
+
+func (p *planner) splitLimits() splitLimits {
+	var stores, bytes, requests int64
+	for _, s := range p.st.Stores {
+		stores += int64(oneIf(s.Stays()))
+	}
+	for _, t := range p.st.Tablets {
+		bytes, requests = bytes+p.obs.Estimates[t.Chain], requests+p.obs.Tablets[t.Chain].Requests()
+	}
+	stores, factor := max(stores, 1), int64(p.st.Factor)
+	out := splitLimits{tablets: int(min(stores*maxTabletsPerStore/factor, maxSplitTablets))}
+	if least := p.obs.Limits.SplitBytes; least > 0 {
+		out.bytes = max(least, bytes*factor/stores/largePerStore)
+	}
+	if least := p.obs.Limits.SplitRate; least > 0 { // more hot tablets than stores would not spread the load further
+		out.rate = max(least, 2*requests/stores)
+	}
+	return out
+}
+
+func (l splitLimits) isLarge(t TabletLoad) bool { return l.bytes > 0 && t.Bytes >= l.bytes }
+func (l splitLimits) isHot(t TabletLoad) bool   { return l.rate > 0 && t.Requests() >= l.rate }
+
+// splitOf returns the split that a tablet needs, or nil.
+func (l splitLimits) splitOf(t *chain.Tablet, load TabletLoad) *BeginSplit {
+	split := BeginSplit{Chain: t.Chain, Generation: t.Generation}
+	switch {
+	case !load.Current:
+		return nil
+	case l.isLarge(load) && t.CanSplitAt(load.SizeKey):
+		split.Key, split.Reason = load.SizeKey, fmt.Sprintf("it has %d MiB", load.Bytes>>20)
+	case l.isHot(load) && t.CanSplitAt(load.LoadKey):
+		split.Key, split.Reason = load.LoadKey, fmt.Sprintf("it serves %d requests a second", load.Requests())
+	default:
+		return nil
+	}
+	return &split
+}
+
+// beginSplit plans the split of at most one tablet. A store takes part in one split at a time.
+func (p *planner) beginSplit() {
+	limits := p.splitLimits()
+	if len(p.st.Tablets) == 0 || p.whyNoSplits(limits) != "" {
+		return
+	}
+	splitting := p.st.chainsWhere(func(c *Chain) bool { return c.Child != nil })
+	isBusy := func(r chain.ReplicaID) bool {
+		return p.obs.Stores[r.Store].Full || slices.ContainsFunc(splitting, func(c *Chain) bool { return c.HasMember(r.Store) })
+	}
+	for _, t := range p.st.Tablets[1:] {
+		c, split := p.st.Chain(t.Chain), limits.splitOf(&t, p.obs.Tablets[t.Chain])
+		if split != nil && p.canMove(c) && p.st.hasSoundMembers(c) && !slices.ContainsFunc(c.Config.Serving, isBusy) {
+			p.emit(Command{BeginSplit: split})
+			return
+		}
+	}
+}
+
+// whyNoSplits returns why no tablet may split, or "".
+func (p *planner) whyNoSplits(limits splitLimits) string {
+	switch {
+	case p.st.Feature < chain.FeatureSplit:
+		return "splits need `catena upgrade`"
+	case p.st.Paused:
+		return "an operator has stopped moves and splits"
+	case len(p.st.Tablets) >= limits.tablets:
+		return fmt.Sprintf("the cluster has reached its limit of %d tablets", limits.tablets)
+	}
+	return ""
+}

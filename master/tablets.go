@@ -1,0 +1,48 @@
+package master
+
+import (
+	"cmp"
+
+	"catena/chain"
+	"catena/master/state"
+)
+
+// tabletLoads returns state.Observed.Tablets. A tablet keeps its last load while it is measured again, so that it does not look
+// idle after a move. The caller holds mu.
+func (o *observer) tabletLoads(st *state.State) map[chain.ChainID]state.TabletLoad {
+	loads := make(map[chain.ChainID]state.TabletLoad, len(st.Tablets))
+	for _, t := range st.Tablets {
+		cfg := &st.Chain(t.Chain).Config
+		isCurrent := func(s *chain.TabletStats) bool {
+			return s != nil && s.Epoch == cfg.Epoch && s.Generation == t.Generation
+		}
+		head, tail := o.installed[replicaKey{t.Chain, cfg.Head()}].Tablet, o.installed[replicaKey{t.Chain, cfg.Tail()}].Tablet
+		if !isCurrent(head) || !isCurrent(tail) {
+			loads[t.Chain] = state.TabletLoad{TabletStats: o.loads[t.Chain].TabletStats}
+			continue
+		}
+		load := state.TabletLoad{TabletStats: *head, Current: true}
+		if load.Reads = tail.Reads; load.Reads > load.Writes {
+			load.LoadKey = tail.LoadKey
+		}
+		loads[t.Chain] = load
+	}
+	o.loads = loads
+	return loads
+}
+
+// splitPatience is how long the child of a split waits for its slowest member. It is below the timeout of a gateway's requests.
+const splitPatience = 10 * chain.Second
+
+// overdueSplits returns state.Observed.OverdueSplits. The caller holds mu, and has pruned the reports.
+func (o *observer) overdueSplits(now chain.Instant) map[chain.ChainID]bool {
+	overdue, since := map[chain.ChainID]bool{}, map[chain.ChainID]chain.Instant{}
+	for _, r := range o.reports {
+		if r.Kind == chain.ReportSplit {
+			first := cmp.Or(o.childSince[r.Child.Chain], now)
+			since[r.Child.Chain], overdue[r.Chain] = first, now >= first.Add(splitPatience)
+		}
+	}
+	o.childSince = since
+	return overdue
+}
