@@ -44,10 +44,9 @@ func (p *Process) Same(ctx context.Context, buckets ...string) error {
 
 // referenced adds the chunks of all versions in a bucket to need.
 func (p *Process) referenced(ctx context.Context, bucket string, need map[chain.ChainID][]string) error {
-	q := tablet.Query{Key: tablet.BucketRecordPrefix + bucket, Ask: tablet.AskRecord{}}
-	rec, err := p.Client.Query(ctx, q.Owner(), q)
-	if err != nil || rec.Record == nil {
-		return fmt.Errorf("bucket %s: %s: %w", bucket, rec.Status, err)
+	rec, err := p.recordOf(ctx, bucket)
+	if err != nil {
+		return err
 	}
 	all, err := p.listVersions(ctx, bucket)
 	if err != nil {
@@ -58,7 +57,7 @@ func (p *Process) referenced(ctx context.Context, bucket string, need map[chain.
 			continue
 		}
 		ask := tablet.AskObject{Bytes: true, Version: o.VersionID}
-		q := tablet.Query{Bucket: rec.Record.ID, BucketGen: rec.Record.Generation, Key: o.Key, Ask: ask}
+		q := tablet.Query{Bucket: rec.ID, BucketGen: rec.Generation, Key: o.Key, Ask: ask}
 		res, err := p.Client.Query(ctx, q.Owner(), q)
 		if err != nil || res.Object == nil {
 			return fmt.Errorf("object %s: %s: %w", o.Key, res.Status, err)

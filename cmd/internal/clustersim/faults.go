@@ -15,6 +15,8 @@ type fleetFault struct {
 	inject func(*trial) (isMasked bool)
 }
 
+const mastersDown = "masters down"
+
 var fleetFaults = []fleetFault{
 	{"isolated host", (*trial).isolateHost},
 	{"cut link", (*trial).cutLink},
@@ -27,7 +29,7 @@ var fleetFaults = []fleetFault{
 	{"power cut", (*trial).cutPower},
 	{"blackout", (*trial).blackout},
 	{"quick restarts", (*trial).restartQuickly},
-	{"masters down", (*trial).killMasters},
+	{mastersDown, (*trial).killMasters},
 	{"new addresses", (*trial).moveHosts},
 	{"failing disk", (*trial).failDisk},
 	{"emptied disk", (*trial).emptyDisk},

@@ -59,7 +59,7 @@ func (l *Ledger) Write(ctx context.Context, p *Process) bool {
 	l.mu.Lock()
 	l.next++
 	v := l.next
-	key := fmt.Sprintf("object%08d", v)
+	key := ledgerKey(v)
 	l.maybe[key] = v
 	l.mu.Unlock()
 	_, err := p.Put(ctx, l.bucket, key, l.content(v), objects.Condition{})
@@ -131,3 +131,5 @@ func (l *Ledger) read(ctx context.Context, p *Process, key string, v uint64) err
 	}
 	return nil
 }
+
+func ledgerKey(value uint64) string { return fmt.Sprintf("object%08d", value) }

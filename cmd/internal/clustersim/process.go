@@ -180,9 +180,7 @@ func (p *Process) probeTablets(ctx context.Context) error {
 	for _, t := range p.Map().Tablets {
 		cmd := tablet.Command{Action: &tablet.Empty{}}
 		_, _ = rand.Read(cmd.Op[:]) // never fails
-		if len(t.Start) >= len(cmd.Bucket) {
-			copy(cmd.Bucket[:], t.Start)
-		}
+		cmd.Bucket, cmd.Key = t.FirstKey()
 		if _, err := p.Client.Do(ctx, cmd.Owner(), cmd); err != nil {
 			return fmt.Errorf("tablet %d: %w", t.ID, err)
 		}

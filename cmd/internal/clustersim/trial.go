@@ -152,6 +152,8 @@ func (t *trial) episode() error {
 	var err error
 	if !t.cfg.NoFaults {
 		names, err = t.inject()
+	} else if t.splits() {
+		t.beginSplit()
 	}
 	t.sleep(6 * time.Second)
 	t.repair()
@@ -176,9 +178,14 @@ func (t *trial) inject() (names []string, err error) {
 		f := pick(t.rng, fleetFaults)
 		names = append(names, f.name)
 		t.sleep(2 * time.Second)
-		t.awaitBurst()
+		if t.splits() && t.rng.IntN(3) > 0 {
+			t.beginSplit()
+		} else {
+			t.awaitBurst()
+		}
 		t.cfg.Log("%s: %s", time.Now().Format("04:05.000"), f.name)
 		isMasked, mustWait := f.inject(t), t.rng.IntN(3) > 0
+		isMasked = isMasked && !(t.splits() && f.name == mastersDown) // only they can end a split
 		if i == 0 && isMasked && mustWait {
 			if err := t.waitServing("during the fault", failoverWithin, t.gateway.proc); err != nil {
 				return names, err
@@ -271,7 +278,7 @@ func (t *trial) check(recovery error) error {
 		}
 	}
 	err := errors.Join(t.workload.Check(ctx, p), t.versions.Check(ctx, readers...), recovery)
-	t.cfg.Log("%d objects, %+v; %s", t.ledger.Len(), t.workload.Counts(), t.versions.Counts())
+	t.cfg.Log("%d tablets, %d objects, %+v; %s", len(p.Map().Tablets), t.ledger.Len(), t.workload.Counts(), t.versions.Counts())
 	if err != nil {
 		return err
 	}

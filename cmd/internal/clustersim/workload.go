@@ -154,6 +154,7 @@ func (w *Workload) Check(ctx context.Context, p *Process) error {
 		for key := range history.Keys {
 			r.perform(ctx, h, history.Call{Do: history.Get, Key: key})
 		}
+		h.Divided = p.hasBoundaryIn(h.Prefix + "k")
 		errs = append(errs, h.Check(w.cfg.CheckWithin))
 	}
 	w.mu.Lock()

@@ -159,8 +159,10 @@ func describe(c Call, r Result) string {
 type Group struct {
 	// Prefix is the common prefix of the keys.
 	Prefix string
-	mu     sync.Mutex
-	ops    []porcupine.Operation
+	// Divided must be set before Check if the keys may be in several tablets. A listing then counts as one get for each key.
+	Divided bool
+	mu      sync.Mutex
+	ops     []porcupine.Operation
 	// unknown is the number of operations with an unknown outcome. Each doubles the checker's
 	// work.
 	unknown int
@@ -204,6 +206,9 @@ func (g *Group) Check(within time.Duration) error {
 	ops := append([]porcupine.Operation(nil), g.ops...)
 	g.mu.Unlock()
 	m := model()
+	if g.Divided {
+		ops, m.Partition = listingsAsGets(ops), byKey
+	}
 	switch porcupine.CheckOperationsTimeout(m, ops, within) {
 	case porcupine.Ok:
 		return nil
@@ -215,4 +220,31 @@ func (g *Group) Check(within time.Duration) error {
 		fmt.Fprintf(&b, "\n  client %d [%d, %d] %s", op.ClientId, op.Call, op.Return, describe(op.Input.(Call), op.Output.(Result)))
 	}
 	return fmt.Errorf("%w: %s:%s", ErrNotLinearizable, g.Prefix, b.String())
+}
+
+func listingsAsGets(ops []porcupine.Operation) (out []porcupine.Operation) {
+	for _, op := range ops {
+		if op.Input.(Call).Do != List {
+			out = append(out, op)
+			continue
+		}
+		for key, value := range op.Output.(Result).Seen {
+			op.Input, op.Output = Call{Do: Get, Key: key}, Result{Seen: Registers{value}}
+			if value == 0 {
+				op.Output = Result{Out: Missing}
+			}
+			out = append(out, op)
+		}
+	}
+	return out
+}
+
+// byKey partitions a history without listings. Its registers are independent.
+func byKey(ops []porcupine.Operation) [][]porcupine.Operation {
+	parts := make([][]porcupine.Operation, Keys)
+	for _, op := range ops {
+		key := op.Input.(Call).Key
+		parts[key] = append(parts[key], op)
+	}
+	return parts
 }

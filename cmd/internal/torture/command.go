@@ -55,6 +55,7 @@ func (o *options) flagSet(modes []Mode) *flag.FlagSet {
 	fs.StringVar(&o.cfg.Work, "work", "", "directory for the data, on a real disk (default: a new temporary one)")
 	fs.Uint64Var(&o.cfg.Seed, "seed", uint64(time.Now().UnixNano()), "seed of the writers and the faults")
 	fs.BoolVar(&o.record, "record", false, "append a line to "+campaign.File)
+	fs.BoolVar(&o.cfg.Splits, "splits", false, "aim the kills or power cuts of a single process at splits of tablets")
 	fs.StringVar(&o.log, "log", "", "file for the server's output")
 	fs.StringVar(&o.cfg.Mutant, "mutant", "", "build tag that disables a rule in the server; the run must detect this")
 	fs.StringVar(&o.cfg.Binary, "binary", "", "path of the catena binary (default: build it)")
@@ -166,6 +167,9 @@ func runSlice(ctx context.Context, m Mode, cfg Config, rounds int, limit time.Du
 			return Result{}, err
 		}
 	}
+	if cfg.Splits {
+		m.Campaign += "-splits"
+	}
 	s, err := campaign.Begin(root, m.Campaign, underTest...)
 	if err != nil {
 		return Result{}, err
@@ -179,6 +183,9 @@ func runSlice(ctx context.Context, m Mode, cfg Config, rounds int, limit time.Du
 	res, err := m.Run(ctx, cfg, rounds)
 	if err == nil {
 		err = res.checkTested()
+	}
+	if err == nil && cfg.Splits && res.Splits == 0 {
+		err = errNoSplit
 	}
 	// Do not record an interrupted run.
 	if record && ctx.Err() == nil {

@@ -29,6 +29,8 @@ type Config struct {
 	Seed    uint64
 	Writers int
 	Keys    int
+	// Splits makes small tablets split, and aims each fault at a split.
+	Splits bool
 	// Until is the time after which no new round begins. Zero means no limit. A round in progress
 	// is completed.
 	Until time.Time
@@ -66,6 +68,8 @@ type Result struct {
 	// Rounds is the number of kills, power cuts or lost directories. A round of the flag -rounds
 	// has three lost directories. The others are the figures of the load.
 	Rounds, Acked, Unacked, Keys int
+	// Splits is the number of faults that were aimed at a split.
+	Splits int
 	// Leaders is the number of lost directories that had the leading master.
 	Leaders        int
 	SlowestRestart time.Duration
@@ -79,6 +83,9 @@ type Result struct {
 
 func (r Result) summary() string {
 	s := cmp.Or(r.Summary, fmt.Sprintf("%d keys, slowest restart %s", r.Keys, r.SlowestRestart.Round(time.Millisecond)))
+	if r.Splits > 0 {
+		s += fmt.Sprintf(", %d faults in splits", r.Splits)
+	}
 	if r.Versions.Added > 0 {
 		s += "; " + r.Versions.String()
 	}
@@ -93,6 +100,9 @@ func (r Result) Detail() map[string]any {
 	}
 	if v := r.Versions; v.Added > 0 {
 		detail["versions_added"], detail["version_removals"], detail["refused_by_lock"] = v.Added, v.Removed, v.Locked
+	}
+	if r.Splits > 0 {
+		detail["splits"] = r.Splits
 	}
 	maps.Copy(detail, r.Figures)
 	return detail
@@ -121,6 +131,9 @@ func newRun(cfg Config, dirs []string) (*run, error) {
 	}
 	// With the default, the disks fill with overwritten data.
 	r.options.Args = []string{"--release-grace", "2s", "--debug-lifecycle-day", lifecycleDay.String()}
+	if cfg.Splits {
+		r.options.Args = append(r.options.Args, "--split-size", "16KiB")
+	}
 	r.versions, r.transport = newVersions(cfg.Seed, 40*time.Millisecond), newTransport()
 	return r, r.newLoad(workload.Config{
 		MaxSize:   12 << 20,
@@ -199,6 +212,9 @@ func (r *run) work(ctx context.Context, shortest, longest time.Duration, then fu
 	case <-time.After(d):
 	case <-ctx.Done():
 	}
+	if r.Splits {
+		r.awaitSplit(ctx)
+	}
 	err := then()
 	cancel()
 	clients.Wait()
@@ -221,7 +237,11 @@ func (r *run) logf(format string, args ...any) {
 
 // Kill kills the server at a random moment in each round, restarts it, and verifies the data.
 func Kill(ctx context.Context, cfg Config, rounds int) (Result, error) {
-	r, err := newRun(cfg, subdirs(cfg.Work))
+	dirs := subdirs(cfg.Work)
+	if cfg.Splits { // the children need somewhere to move
+		dirs = append(dirs, filepath.Join(cfg.Work, "d4"), filepath.Join(cfg.Work, "d5"))
+	}
+	r, err := newRun(cfg, dirs)
 	if err != nil {
 		return Result{}, err
 	}

@@ -31,7 +31,7 @@ func (l *Load) group(bucket string) *group {
 			return h
 		}
 	}
-	h := &group{Group: history.Group{Prefix: fmt.Sprintf("%s/%s/group%04d/", bucket, l.cfg.Prefix, len(l.groups))}}
+	h := &group{Group: history.Group{Divided: true, Prefix: fmt.Sprintf("%s/%s/group%04d/", bucket, l.cfg.Prefix, len(l.groups))}}
 	l.active[bucket], l.groups = h, append(l.groups, h)
 	return h
 }

@@ -1,0 +1,105 @@
+package clustersim
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"catena/chain"
+	"catena/s3api/objects"
+)
+
+func putSmall(ctx context.Context, p *Process, bucket, key string) error {
+	_, err := p.Put(ctx, bucket, key, Content(1, 16), objects.Condition{})
+	return err
+}
+
+// splitBetween stores the keys "a" and "z", and returns as soon as the stores know of a split between them.
+func (f *fleetTest) splitBetween(p *Process, stores []*Cluster, bucket string) {
+	ctx := f.within(time.Minute)
+	require.NoError(f.t, errors.Join(putSmall(ctx, p, bucket, "a"), putSmall(ctx, p, bucket, "z"), p.BeginSplit(ctx, bucket, "m")))
+	for _, s := range stores {
+		for len(s.Process().Map().Splits) == 0 {
+			require.NoError(f.t, ctx.Err())
+			time.Sleep(time.Millisecond)
+		}
+	}
+}
+
+// Regression: requests for the child's keys made the parent look down, and a gateway could not confirm the settings of a bucket.
+func TestAStalledSplitSparesTheKeysOfTheParent(t *testing.T) {
+	inFleet(t, Config{}, func(f *fleetTest) {
+		masters, stores, first := f.formWithSeparateMasters()
+		ctx, second := f.within(time.Hour), f.add(chain.RoleGateway, 1).Process()
+		_, err := first.Backend.CreateBucket(ctx, objects.Bucket{Name: "versions", Versioning: objects.VersioningEnabled})
+		require.NoError(f.t, err)
+		f.splitBetween(first, stores, "versions")
+		f.killAll(masters...)
+		time.Sleep(time.Second)
+		if len(first.Map().Splits) == 0 {
+			f.t.Skip("the split ended before the masters")
+		}
+		_, err = second.Backend.Bucket(ctx, "versions")
+		require.NoError(f.t, err)
+		for range 3 {
+			_, _, err := first.Get(ctx, "versions", "z")
+			require.Equal(f.t, objects.KindUnavailable, objects.KindOf(err))
+		}
+		var readers sync.WaitGroup
+		errs := make([]error, 20)
+		for i := range errs {
+			readers.Go(func() { _, _, errs[i] = first.Get(ctx, "versions", "a") })
+		}
+		readers.Wait()
+		require.NoError(f.t, errors.Join(errs...))
+	})
+}
+
+// Regression: the gateway lost both halves.
+func TestAGatewayWithoutMastersFindsTheChildOfASplit(t *testing.T) {
+	inFleet(t, Config{}, func(f *fleetTest) {
+		masters, stores, first := f.formWithSeparateMasters()
+		ctx, cut := f.within(time.Hour), f.add(chain.RoleGateway, 1)
+		require.NoError(f.t, putSmall(ctx, cut.Process(), f.l.Bucket(), "z"))
+		f.Cut([]*Cluster{cut}, masters)
+		f.Cut(masters, []*Cluster{cut})
+		f.splitBetween(first, stores, f.l.Bucket())
+		time.Sleep(5 * time.Second)
+		for _, key := range []string{"a", "z"} {
+			require.NoError(f.t, putSmall(ctx, cut.Process(), f.l.Bucket(), key))
+		}
+	})
+}
+
+// Other files take all space of some disks just after the masters have asked for a split.
+func TestASplitOnFullDisks(t *testing.T) {
+	for full, readable := range map[int][]string{1: {"a", "z"}, 3: {"a"}} {
+		t.Run(fmt.Sprint(full), func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
+				ctx, c := testContext(t), build(t, Config{Tablets: 1, DataChains: 1})
+				l, _ := startCluster(t, c, 1)
+				p, bucket := c.Process(), l.Bucket()
+				require.NoError(t, errors.Join(putSmall(ctx, p, bucket, "a"), putSmall(ctx, p, bucket, "z"), p.BeginSplit(ctx, bucket, "m")))
+				for _, d := range c.Disks()[:full] {
+					d.Fill(256 << 10)
+				}
+				time.Sleep(time.Minute)
+				for _, key := range readable {
+					_, _, err := p.Get(ctx, bucket, key)
+					require.NoError(t, err, key)
+				}
+				for _, d := range c.Disks() {
+					d.Fill(-1)
+				}
+				awaitTablets(t, p, 3)
+				time.Sleep(time.Minute)
+				require.NoError(t, errors.Join(p.WaitReplicated(ctx), p.Same(ctx, bucket), c.Stop(), c.Close()))
+			})
+		})
+	}
+}
