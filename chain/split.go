@@ -49,7 +49,7 @@ type TabletStats struct {
 	// Epoch and Generation did not change during the measurement.
 	Epoch      Epoch  `json:"epoch"`
 	Generation uint64 `json:"generation"`
-	// Bytes is the size of the rows that a split would divide. SizeKey is near their middle, or nil.
+	// Bytes is the size of the rows that a split would divide. SizeKey is near their middle, or nil. Only a head sets them.
 	Bytes   int64  `json:"bytes,omitempty"`
 	SizeKey []byte `json:"size_key,omitempty"`
 	// Writes and Reads are requests per second. LoadKey is near their middle; it is nil unless that is steady.

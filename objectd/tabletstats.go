@@ -7,6 +7,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/tablet"
+	"catena/objectd/store"
 )
 
 // The masters split and move tablets by their sizes and loads. Each replica measures them over periods of Config.MeasureEvery.
@@ -72,7 +73,10 @@ func (r *indexReplica) measure(now chain.Instant) {
 		return
 	}
 	r.period.middle = sample.Middle()
-	size := r.disk.st.Middle(r.key)
+	var size store.Middle
+	if cfg := r.config(); cfg.Head() == r.addr.replica { // keys can be long, and heartbeats are limited
+		size = r.disk.st.Middle(r.key)
+	}
 	stats := &chain.TabletStats{
 		Epoch: next.epoch, Generation: next.keys.Generation, Bytes: size.Bytes, SizeKey: size.Key,
 		Writes: writes * chain.Second / elapsed, Reads: reads * chain.Second / elapsed,
