@@ -168,7 +168,8 @@ func (p *planner) splitLimits() splitLimits {
 	if least := p.obs.Limits.SplitBytes; least > 0 {
 		out.bytes = max(least, bytes*factor/stores/largePerStore)
 	}
-	if least := p.obs.Limits.SplitRate; least > 0 { // more hot tablets than stores would not spread the load further
+	canSpread := stores > factor || len(p.st.Nodes) > 1
+	if least := p.obs.Limits.SplitRate; least > 0 && canSpread { // more hot tablets than stores would not spread the load further
 		out.rate = max(least, 2*requests/stores)
 	}
 	return out

@@ -67,7 +67,7 @@ func TestAHotTabletSplitsOnlyIfThatDividesItsLoad(t *testing.T) {
 		bubble(t, func(t *testing.T) {
 			limits := state.DefaultLimits()
 			limits.SplitRate = 10
-			ctx, c := testContext(t), build(t, Config{Tablets: 1, DataChains: 1, Limits: &limits})
+			ctx, c := testContext(t), build(t, Config{Disks: 4, Tablets: 1, DataChains: 1, Limits: &limits})
 			l, _ := startCluster(t, c, 1)
 			p := c.Process()
 			for i := range 500 {
