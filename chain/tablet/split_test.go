@@ -102,3 +102,15 @@ func TestMiddleOfASample(t *testing.T) {
 	}
 	require.Nil(t, Sample{}.Middle())
 }
+
+// An answer that covered the child would acknowledge a row that the child never gets, as in B1 and B2.
+func TestBucketRowsWaitForTheEndOfASplit(t *testing.T) {
+	w := newWorld(t)
+	w.beginSplit()
+	for _, closed := range []bool{false, true} {
+		require.Equal(t, RefusedTablet, w.do(w.cmd("", setBucket(2, closed))).Status)
+	}
+	unchanged := w.mustOK(w.cmd("", setBucket(1, false)))
+	require.Equal(t, w.Tablet.End, unchanged.End)
+	require.Zero(t, unchanged.Time, "the parent's time is invalid for the child")
+}
