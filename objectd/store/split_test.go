@@ -186,7 +186,11 @@ func (f *family) step(rng *rand.Rand) {
 }
 
 func TestRelativesKeepTheirRows(t *testing.T) {
-	for seed := range uint64(20) {
+	seeds := uint64(20)
+	if testing.Short() {
+		seeds = 4
+	}
+	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			mem, rng := vfs.NewMem(), rand.New(rand.NewPCG(seed, 0))
 			f := newFamily(t, mem, mem)
