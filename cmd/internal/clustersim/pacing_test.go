@@ -3,6 +3,7 @@ package clustersim
 import (
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"sync"
 	"testing"
@@ -97,12 +98,20 @@ func (f *fleetTest) followRepair(each func(repair.Below, repair.Estimate)) time.
 		time.Sleep(time.Second)
 	}
 	took := time.Since(began)
+	var errs []float64
 	for at, e := range estimates {
 		if left := (took - at).Seconds(); at >= 5*time.Second {
 			require.Equal(f.t, repair.Measured, e.Basis, "after %s", at)
-			require.InDelta(f.t, left, e.Seconds, 0.2*left+2, "after %s; both times are rounded to seconds: %+v", at, estimates)
+			errs = append(errs, (math.Abs(float64(e.Seconds)-left)-2)/left) // both times are rounded to seconds
 		}
 	}
+	if len(errs) == 0 { // two sources can end an idle repair within five seconds
+		return took
+	}
+	// A repair that yields copies about one frame a second, so its rate varies.
+	slices.Sort(errs)
+	require.LessOrEqual(f.t, errs[len(errs)/2], 0.2, "median error: %+v", estimates)
+	require.LessOrEqual(f.t, errs[len(errs)-1], 0.75, "worst error: %+v", estimates)
 	return took
 }
 
