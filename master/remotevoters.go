@@ -88,6 +88,9 @@ func (s *Server) isLocal(v *voter) bool {
 
 // updateAddress adds this node to the address of a local server. The servers of a cluster that began without a
 // network lack it, so voters on other nodes could not reach them. It reports whether it has tried a change.
+//
+// The race detector can report this change in hashicorp/raft 1.8.0, whose updateLastAppended reads a peer's ID without
+// peerLock. The result is the same either way, because the ID is overwritten with an equal string.
 func (s *Server) updateAddress(leader *voter, servers []raft.Server) bool {
 	for _, sv := range servers {
 		at := s.seatOf(sv)
