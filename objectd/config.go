@@ -113,8 +113,6 @@ type Config struct {
 	// TickEvery is the interval between ticks of the state machines. The default is
 	// 100 ms; the maximum is 250 ms, a quarter of a read lease.
 	TickEvery time.Duration
-	// MeasureEvery is the period over which the load of a tablet is measured. The default is 5 s.
-	MeasureEvery time.Duration
 	// FullyReplicated reports whether a chain has all its members, according to the
 	// masters. Quarantined copies of its chunks are then dropped once they are older
 	// than QuarantineGrace, by default 24 h. If FullyReplicated is nil, they are kept.
@@ -143,7 +141,6 @@ func (c *Config) setDefaults() {
 	c.ScanFor = cmp.Or(c.ScanFor, 200*time.Millisecond)
 	c.StallAfter = cmp.Or(c.StallAfter, 15*time.Second)
 	c.QuarantineGrace = cmp.Or(c.QuarantineGrace, 24*time.Hour)
-	c.MeasureEvery = cmp.Or(c.MeasureEvery, 5*time.Second)
 	c.TickEvery = cmp.Or(c.TickEvery, 100*time.Millisecond)
 	if c.IsReferenced == nil {
 		c.IsReferenced = func(data.Header) (bool, error) { return false, nil }

@@ -54,10 +54,15 @@ func (n *Node) markVersions(d *disk) error {
 		return nil
 	}
 	err = fmt.Errorf("mark directory for versions: %w", err)
-	if !vfs.IsNoSpace(err) && !vfs.IsNoDescriptor(err) && !vfs.IsInaccessible(err) {
+	if !isTemporary(err) {
 		n.diskFailed(d, err)
 	}
 	return err
+}
+
+// isTemporary reports whether a write that failed with err may succeed later.
+func isTemporary(err error) bool {
+	return errors.Is(err, store.ErrFull) || vfs.IsNoSpace(err) || vfs.IsNoDescriptor(err) || vfs.IsInaccessible(err)
 }
 
 // storesVersions reports whether an effect writes rows that need chain.FeatureVersions.

@@ -10,7 +10,6 @@ import (
 	"catena/chain/index"
 	"catena/chain/tablet"
 	"catena/objectd/store"
-	"catena/objectd/vfs"
 )
 
 // This file is a replica's part in the split of its tablet. chain/SPLIT.md describes the protocol. Each step follows from the map
@@ -28,27 +27,24 @@ type splitProgress struct {
 // advanceSplit takes the next step of a split, if there is one. It runs at each tick.
 func (r *indexReplica) advanceSplit() {
 	m := r.node.Map()
-	cfg := m.Chains[r.addr.chain]
-	// Only serving members proceed: a joiner may have copied rows that the child has changed (rule 4).
-	if r.ended.Load() || cfg.Position(r.addr.replica) < 0 {
-		return
-	}
-	if cfg.Head() == r.addr.replica {
+	if cfg := m.Chains[r.addr.chain]; !r.ended.Load() && cfg.Position(r.addr.replica) == 0 {
 		if cmd := r.machine.Range().NextCommand(m); cmd != nil {
 			r.step(index.Propose{ID: r.waiting.add(make(chan indexReply, 1)), Command: cmd})
 		}
 	}
-	keys := r.machine.Range()
-	if s := r.core.Status(); r.isTrimmed(keys) || s.Installing || s.Applied.Seq < keys.Since.Seq || r.split.running.Load() {
+	keys := r.keys.Load()
+	if r.ended.Load() || r.isTrimmed(keys) || r.split.running.Load() {
 		return
 	}
-	switch {
-	case keys.Child == nil:
+	status := r.core.Status()
+	switch keys.NextStep(m, r.addr.replica, &status) {
+	case tablet.StepTrim:
 		r.runSplitStep(func() error { return r.trim(keys) })
-	case m.TabletOn(keys.Child.Chain) != nil:
-	case r.hasChild(keys.Child):
-		r.reportChild(keys.Child)
-	default:
+	case tablet.StepChild:
+		if r.hasChild(keys.Child) {
+			r.reportChild(keys.Child)
+			return
+		}
 		r.runSplitStep(func() error { return r.createChild(keys) })
 	}
 }
@@ -61,7 +57,7 @@ func (r *indexReplica) runSplitStep(work func() error) {
 		switch err := work(); {
 		case err == nil:
 			r.split.isPostponed = false
-		case errors.Is(err, store.ErrFull) || vfs.IsNoSpace(err) || vfs.IsNoDescriptor(err) || vfs.IsInaccessible(err):
+		case isTemporary(err):
 			if !r.split.isPostponed {
 				r.node.cfg.Logger.Warn("split of a tablet waits for its disk", "chain", r.addr.chain, "store", r.disk.id.String(), "err", err)
 			}

@@ -10,7 +10,10 @@ import (
 	"catena/objectd/store"
 )
 
-// The masters split and move tablets by their sizes and loads. Each replica measures them over periods of Config.MeasureEvery.
+// The masters split and move tablets by their sizes and loads.
+
+// measurePeriod is the time over which a replica measures them.
+const measurePeriod = 5 * chain.Second
 
 // loadSampleSize is the number of requests that a period samples.
 const loadSampleSize = 64
@@ -63,7 +66,7 @@ type period struct {
 func (r *indexReplica) measure(now chain.Instant) {
 	last, next := r.period, period{began: now, epoch: r.config().Epoch, keys: r.keys.Load()}
 	elapsed, isSteady := int64(now-last.began), last.epoch == next.epoch && last.keys == next.keys
-	if isSteady && elapsed < int64(r.node.cfg.MeasureEvery) {
+	if isSteady && elapsed < measurePeriod {
 		return
 	}
 	writes, reads, sample := r.meter.take()

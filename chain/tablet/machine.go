@@ -2,6 +2,8 @@ package tablet
 
 import (
 	"cmp"
+	"maps"
+	"slices"
 
 	"catena/chain"
 	"catena/chain/index"
@@ -64,6 +66,14 @@ func NewMachine(cfg Config) *Machine {
 	cfg.MaxOps = cmp.Or(cfg.MaxOps, 1<<20)
 	cfg.CountRows = cmp.Or(cfg.CountRows, 2000)
 	return &Machine{cfg: cfg, keys: &Range{Tablet: cfg.Tablet}, overlay: map[string]image{}, ops: newWindow()}
+}
+
+// Clone returns an independent copy of the machine, for exploring its states.
+func (m *Machine) Clone() *Machine {
+	c := *m
+	c.overlay, c.pending, c.usage = maps.Clone(m.overlay), slices.Clone(m.pending), nil
+	c.ops.marks, c.ops.order = maps.Clone(m.ops.marks), slices.Clone(m.ops.order)
+	return &c
 }
 
 // Load initializes range and opID window from the rows, and revision and time from the applied position.

@@ -28,11 +28,8 @@ func accepts(t *chain.Tablet, id chain.TabletID, generation uint64, owner []byte
 	return id == t.ID && generation > 0 && generation <= t.Generation && t.Contains(owner)
 }
 
-// SetRange is a command that a head sends to itself. It has no opID: it takes effect only in the range that it was made for.
-type SetRange struct {
-	from *Range
-	to   Range
-}
+// SetRange is a command that a head sends to itself. It has no opID. The head must propose it before any other step.
+type SetRange struct{ to Range }
 
 // NextCommand returns the command that brings the range up to date with a map, or nil if none is due. The map may be outdated.
 func (r *Range) NextCommand(m *chain.Map) *SetRange {
@@ -42,24 +39,47 @@ func (r *Range) NextCommand(m *chain.Map) *SetRange {
 	case t == nil || t.Generation < r.Generation:
 	case !bytes.Equal(t.End, r.End) && !r.CanSplitAt(t.End): // a range never grows, because the rows beyond it may be gone
 	case t.Generation > r.Generation: // a forced start has lost a split
-		return &SetRange{r, Range{Tablet: *t}}
+		return &SetRange{Range{Tablet: *t}}
 	case r.Child != nil && m.Started[r.Child.Chain]:
-		return &SetRange{r, Range{Tablet: *t}}
+		return &SetRange{Range{Tablet: *t}}
 	case r.Child == nil && shouldSplit:
-		return &SetRange{r, Range{Tablet: t.AfterSplit(&child), Child: &child}}
+		return &SetRange{Range{Tablet: t.AfterSplit(&child), Child: &child}}
 	case t.Generation > 1 && r.Since.Seq == 0: // after a forced start, only the map had the range
-		return &SetRange{r, Range{Tablet: *t}}
+		return &SetRange{Range{Tablet: *t}}
 	}
 	return nil
+}
+
+// SplitStep is the work that a range requires of a replica.
+type SplitStep uint8
+
+// The steps. A replica skips those that it has already taken.
+const (
+	// StepWait requires nothing yet.
+	StepWait SplitStep = iota
+	// StepChild creates the child's replica, and then reports it to the masters.
+	StepChild
+	// StepTrim deletes the rows beyond the range.
+	StepTrim
+)
+
+// NextStep returns the work that is due at a replica. The map may be outdated.
+func (r *Range) NextStep(m *chain.Map, self chain.ReplicaID, s *index.Status) SplitStep {
+	switch cfg := m.Chains[r.Chain]; {
+	case r.Since.Seq == 0 || s.Applied.Seq < r.Since.Seq:
+	case cfg.Position(self) < 0 || s.Installing: // a joiner may have copied rows that the child has changed
+	case r.Child == nil:
+		return StepTrim
+	case m.TabletOn(r.Child.Chain) == nil:
+		return StepChild
+	}
+	return StepWait
 }
 
 // Range returns the range after the last entry of the log, which may be pending.
 func (m *Machine) Range() *Range { return m.keys }
 
 func (m *Machine) setRange(c *SetRange, at index.Position) index.Evaluation {
-	if c.from != m.keys {
-		return m.refuse(Answer{Status: RefusedTablet}, 0)
-	}
 	to := c.to
 	to.Since = index.Applied{Seq: at.Seq, Rev: m.rev + 1, Time: m.time}
 	body := encodeRows(&Rows{Puts: []Put{{Key: rangeKey(), Value: encRange(&to)}}})

@@ -227,7 +227,7 @@ func (r *simulation) compareStores(before *State, obs *Observed) (out []StoreFor
 // notes describes what is left to do at the end, and what is worse than before.
 func (r *simulation) notes(before *State) (notes []string) {
 	p := newPlanner(r.st, r.obs)
-	isShort := func(c *Chain) bool { return len(c.Config.Serving) < int(r.st.Factor) || p.hasMemberDown(c) }
+	isShort := func(c *Chain) bool { return len(c.Config.Serving) < int(r.st.Factor) || p.obs.hasMemberDown(p.st, c) }
 	if short := r.st.chainsWhere(isShort); len(short) > 0 {
 		notes = append(notes, fmt.Sprintf("%d chains cannot get all their copies yet; chain %d: %s", len(short), short[0].Config.Chain, p.waitReason(short[0])))
 	}

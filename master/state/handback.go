@@ -53,7 +53,7 @@ func (p *planner) askHandBack(c *Chain) {
 // removeHandedBack removes a tail that has handed back its lease.
 func (p *planner) removeHandedBack(c *Chain) *ChangeChain {
 	rep, ok := p.handedBack[reportKey{c.Config.Chain, c.Config.Tail()}]
-	if !c.HandBack || !ok || rep.Epoch != c.Config.Epoch || p.hasMemberDown(c) {
+	if !c.HandBack || !ok || rep.Epoch != c.Config.Epoch || p.obs.hasMemberDown(p.st, c) {
 		return nil
 	}
 	return removalOfTail(c)

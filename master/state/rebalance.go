@@ -59,7 +59,7 @@ func (p *planner) blocksBalance(c *Chain) bool {
 func (p *planner) isBeingRepaired(c *Chain) bool {
 	cfg := &c.Config
 	switch {
-	case !c.Leaver.Store.IsZero() || p.hasMemberDown(c):
+	case !c.Leaver.Store.IsZero() || p.obs.hasMemberDown(p.st, c):
 		return false
 	case len(cfg.Serving) > int(cfg.Factor):
 		return !p.keepsSurplus(c)

@@ -19,7 +19,7 @@ func (p *planner) shrink(c *Chain) *ChangeChain {
 	if len(p.damagedMembers(c)) > 0 && p.hasIntact(c) {
 		return nil // replaceDamaged removes a damaged member once that has reported its damage again
 	}
-	if p.hasMemberDown(c) {
+	if p.obs.hasMemberDown(p.st, c) {
 		return nil // the surplus member could be the last one that works
 	}
 	out := p.surplus(c)
@@ -70,8 +70,8 @@ func (p *planner) membersWithout(c *Chain, id chain.StoreID) (out []*Store) {
 	return out
 }
 
-func (p *planner) hasMemberDown(c *Chain) bool {
-	return slices.ContainsFunc(c.Config.Serving, func(r chain.ReplicaID) bool { return p.obs.down(p.st, r.Store) })
+func (o *Observed) hasMemberDown(st *State, c *Chain) bool {
+	return slices.ContainsFunc(c.Config.Serving, func(r chain.ReplicaID) bool { return o.down(st, r.Store) })
 }
 
 // isMeasuring reports whether the store of a member is about to report more free space.

@@ -112,6 +112,9 @@ func (c *Chain) newChild(id chain.ChainID, without []chain.ReplicaID) *Chain {
 // finishSplits publishes the children that all serving members of their parents have reported. If a split is overdue, min_ack
 // members are enough: one full or hanging disk must not block the child's keys.
 func (p *planner) finishSplits() {
+	if len(p.split) == 0 {
+		return
+	}
 	for _, c := range p.st.Chains {
 		cfg := &c.Config
 		child, without := p.reportedChild(c)

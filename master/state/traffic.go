@@ -37,8 +37,7 @@ func newTraffic(st *State, obs *Observed) traffic {
 	t := traffic{replicas: map[chain.StoreID]int64{}, ends: map[chain.StoreID]int64{}, isSteady: true}
 	for _, c := range st.Chains {
 		cfg, load := &c.Config, obs.Tablets[c.Config.Chain]
-		isDown := func(r chain.ReplicaID) bool { return obs.down(st, r.Store) }
-		if load.Requests() < busyRate || slices.ContainsFunc(cfg.Serving, isDown) { // its last load may never be replaced
+		if load.Requests() < busyRate || obs.hasMemberDown(st, c) { // its last load may never be replaced
 			continue
 		}
 		t.isSteady = t.isSteady && load.Current && c.Leaver.Store.IsZero()
