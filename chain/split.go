@@ -1,6 +1,9 @@
 package chain
 
-import "bytes"
+import (
+	"bytes"
+	"slices"
+)
 
 // FeatureSplit is the feature level that allows tablets to split. SPLIT.md describes how they do.
 const FeatureSplit = 10
@@ -56,4 +59,13 @@ type TabletStats struct {
 	Writes  int64  `json:"writes,omitempty"`
 	Reads   int64  `json:"reads,omitempty"`
 	LoadKey []byte `json:"load_key,omitempty"`
+}
+
+// Child returns the first configuration of a child's chain. It has the serving members of c, except for those in without.
+func (c *Config) Child(id ChainID, without []ReplicaID) Config {
+	members := slices.DeleteFunc(slices.Clone(c.Serving), func(r ReplicaID) bool { return slices.Contains(without, r) })
+	return Config{
+		Chain: id, Kind: KindIndex, Epoch: Epoch{Recovery: c.Epoch.Recovery, N: 1},
+		Serving: members, Settled: slices.Clone(members), Recoverable: slices.Clone(members), Factor: c.Factor, MinAck: c.MinAck,
+	}
 }

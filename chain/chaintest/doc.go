@@ -15,5 +15,5 @@
 // a test chooses.
 //
 // The simulated environment (world.go, net.go, clock.go, disk.go, master.go, trace.go) is independent
-// of the protocols; index_*.go and data_*.go run the replicas in it.
+// of the protocols; index_*.go and data_*.go run the replicas in it. split_*.go add a real tablet that splits.
 package chaintest

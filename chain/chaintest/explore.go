@@ -76,7 +76,8 @@ type Scope struct {
 	Pass []int
 	// Drains is the maximum number of times that a tail may be asked to hand back its lease.
 	Drains int
-	// Warm is the number of puts that are committed everywhere before the exploration starts.
+	// Warm is the number of puts that are committed everywhere before the exploration starts. With Split, the
+	// first one creates the bucket instead.
 	Warm int
 	// Retain is the number of applied entries that a replica keeps in memory; 0 for 8. A joiner
 	// that needs an older one takes a snapshot.
@@ -91,6 +92,8 @@ type Scope struct {
 	Remove, Join, Restart string
 	// Rotate allows the master to make the tail the head.
 	Rotate bool
+	// Split runs a real tablet, and lets it pass the key to a child: see explore_split.go.
+	Split bool
 	// AnyConfig allows a replica to learn every newer configuration, not only the newest, and also
 	// that it is no longer a member.
 	AnyConfig bool
@@ -146,6 +149,8 @@ type Explored struct {
 	// Epochs, Entries and Answers are the maximum numbers of configurations, committed entries and
 	// answered commands in any state. They show what is reachable within the bounds.
 	Epochs, Entries, Answers int
+	// SplitEnded reports that a replica has finished its part in a split in some state.
+	SplitEnded bool
 	// Calmed is the number of states from which recovery was checked.
 	Calmed int
 	// Exhausted reports that every state within the scope's bounds was visited. Otherwise the
@@ -180,6 +185,7 @@ func Explore(s Scope, o ExploreOptions) Explored {
 	for _, m := range x.masters {
 		res.Epochs = max(res.Epochs, len(m.History))
 	}
+	res.SplitEnded = slices.ContainsFunc(x.nodes, func(n *xnode) bool { return n.split.end != nil })
 	for _, k := range x.knowns {
 		n := 0
 		for _, c := range k.calls {

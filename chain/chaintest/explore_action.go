@@ -1,7 +1,6 @@
 package chaintest
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -12,22 +11,27 @@ import (
 type actKind uint8
 
 const (
-	actDeliver actKind = iota // the message at place a arrives: the oldest of its link or, if astray, number b
-	actStray                  // the oldest message of link a strays
-	actRepeat                 // the oldest message of link a arrives and also strays
-	actSync                   // a's disk finishes its writes
-	actCrash                  // a restarts; if b is 1, its writes in flight survive
-	actPropose                // the next command reaches a
-	actLearn                  // a learns the configuration at b of the master's log
-	actPass                   // b twentieths of a lease pass
-	actPage                   // a delivers a page that it has read
-	actDrain                  // a is asked to hand back its lease
-	actRemove                 // the master removes a
-	actJoin                   // the master adds a as a joiner
-	actPromote                // the master promotes a
-	actSettle                 // the master settles a
-	actRestart                // the master restarts the chain from a
-	actRotate                 // the master makes a, the tail, the head
+	actDeliver  actKind = iota // the message at place a arrives: the oldest of its link or, if astray, number b
+	actStray                   // the oldest message of link a strays
+	actRepeat                  // the oldest message of link a arrives and also strays
+	actSync                    // a's disk finishes its writes
+	actCrash                   // a restarts; if b is 1, its writes in flight survive
+	actPropose                 // the next command reaches a
+	actLearn                   // a learns the configuration at b of the master's log
+	actPass                    // b twentieths of a lease pass
+	actPage                    // a delivers a page that it has read
+	actDrain                   // a is asked to hand back its lease
+	actRemove                  // the master removes a
+	actJoin                    // the master adds a as a joiner
+	actPromote                 // the master promotes a
+	actSettle                  // the master settles a
+	actRestart                 // the master restarts the chain from a
+	actRotate                  // the master makes a, the tail, the head
+	actSetRange                // a orders an entry of the split, with a map of phase b
+	actChild                   // a creates and reports its child
+	actTrim                    // a deletes the child's rows
+	actPublish                 // the master publishes the child
+	actStarted                 // the child has started
 )
 
 type action struct {
@@ -74,6 +78,9 @@ func (x *explorer) choices(w *world, acts []action) []action {
 		for _, d := range sc.Pass {
 			acts = append(acts, action{actPass, 0, uint8(d)})
 		}
+	}
+	if sc.Split {
+		acts = x.splitChoices(w, acts)
 	}
 	return x.plans(w, acts)
 }
@@ -170,6 +177,9 @@ func (t *turn) load() {
 	t.bench = t.x.bench
 	t.bench.w.fault = nil
 	t.bench.master = t.x.masters[t.w.master]
+	if t.x.scope.Split {
+		t.bench.splits.configured[childChain] = t.w.split.phase == phaseStarted
+	}
 	for i := range t.x.scope.Replicas {
 		n := t.x.nodes[t.w.nodes[i]]
 		t.bench.procs[n.id] = &n.indexProc
@@ -221,6 +231,8 @@ func (t *turn) do(a action) {
 		for i := range x.scope.Replicas {
 			t.step(i, a, 0, func(s *nodeStep) { s.step(index.Tick{}) })
 		}
+	case actSetRange, actChild, actTrim, actPublish, actStarted:
+		t.split(a)
 	default:
 		t.plan(a)
 	}
@@ -237,7 +249,7 @@ func (t *turn) plan(a action) {
 	if next == t.w.master {
 		return
 	}
-	t.w.master = next
+	t.w.master, t.w.split.reports = next, 0
 	t.bench.master = t.x.masters[next]
 	t.w.reports = t.stillSettling()
 }
@@ -307,6 +319,9 @@ func (t *turn) propose(at int) {
 
 func (x *explorer) command(i uint8) command {
 	op := uint64(i) + 1
+	if x.scope.Split && i == 0 {
+		return command{op: op, kind: opSetBucket}
+	}
 	if int(i) < x.scope.Warm {
 		return command{op: op, kind: opPut, value: op}
 	}
@@ -359,44 +374,4 @@ func (s *nodeStep) crash(keep bool) {
 	if s.failed == nil {
 		s.step(index.Free{Bytes: 1 << 62})
 	}
-}
-
-// describe describes an action in words.
-func (x *explorer) describe(w *world, a action) string {
-	who := letter(int(a.a))
-	arrow := func(f inFlight) string {
-		m := x.msgs[f.msg()]
-		return fmt.Sprintf("%s -> %s: %s", letter(m.from), letter(m.to), x.words(m.env.Msg))
-	}
-	switch a.kind {
-	case actDeliver:
-		if a.a == astray {
-			return "delayed or duplicated: " + arrow(w.flight[a.b])
-		}
-		return arrow(w.flight[a.b])
-	case actStray:
-		return "lost or delayed: " + arrow(w.flight[a.b])
-	case actRepeat:
-		return "duplicated: " + arrow(w.flight[a.b])
-	case actSync:
-		return who + "'s disk finishes its writes"
-	case actCrash:
-		if a.b == 1 {
-			return who + " restarts; its writes in flight are on disk"
-		}
-		return who + " restarts; its writes in flight are lost"
-	case actPropose:
-		c := x.command(w.issued)
-		return fmt.Sprintf("client: %s %d at %s", c.kind, c.value, who)
-	case actLearn:
-		return fmt.Sprintf("%s learns epoch %s", who, x.masters[w.master].History[a.b].Epoch)
-	case actPage:
-		return who + " delivers a page that it has read"
-	case actDrain:
-		return who + " is asked to hand back its lease"
-	case actPass:
-		return fmt.Sprintf("%d %% of a lease pass, and all replicas tick", int(a.b)*5)
-	}
-	what := map[actKind]string{actRemove: "removes", actJoin: "adds as joiner", actPromote: "promotes", actSettle: "settles", actRestart: "restarts the chain from", actRotate: "makes the head of"}
-	return "the master " + what[a.kind] + " " + who
 }

@@ -45,6 +45,10 @@ func (x *explorer) isFaultFree(w *world, a action) bool {
 		return a.a != astray
 	case actLearn:
 		return int(a.b) == len(x.masters[w.master].History)-1
+	case actSetRange:
+		return splitPhase(a.b) == w.split.phase
+	case actChild, actTrim, actPublish, actStarted:
+		return true
 	}
 	return a.kind == actSync || a.kind == actPage
 }
@@ -61,6 +65,9 @@ func (x *explorer) checkRecovered(w *world) error {
 		}
 		if cfg.Writable() && (st.Applied.Seq != st.Last.Seq || st.Last != head.Last) {
 			return fmt.Errorf("without faults, %s has applied only %d of %d, and the head's log ends at %d", letter(n.at), st.Applied.Seq, st.Last.Seq, head.Last.Seq)
+		}
+		if cfg.Writable() && x.scope.Split && n.split.end == nil {
+			return fmt.Errorf("without faults, the split does not end at %s", letter(n.at))
 		}
 		if cfg.Writable() && r == cfg.Tail() && w.drains == 0 && n.serve.Until <= clockAt(w.now).Mono {
 			return fmt.Errorf("without faults, the tail %s serves no reads", letter(n.at))

@@ -40,6 +40,9 @@ func (t *turn) rule(check func(c *indexCluster)) {
 
 // reply handles a reply. The client receives it immediately.
 func (t *turn) reply(n *xnode, e index.Reply) {
+	if e.ID == rangeRequest {
+		return
+	}
 	i := e.ID - 1
 	k := t.mutableKnown()
 	if k.calls[i].ended || !k.calls[i].begun {
@@ -56,6 +59,9 @@ func (t *turn) reply(n *xnode, e index.Reply) {
 		return
 	}
 	call := &call{cmd: t.x.command(uint8(i)), floor: floor, out: e.Answer.(answer), done: true}
+	if call.out.refused || call.cmd.kind > opRead {
+		return
+	}
 	t.rule(func(c *indexCluster) {
 		c.checkReply(&n.indexProc, call, call.out)
 		c.checkAnswer(call)
@@ -97,8 +103,11 @@ func (t *turn) verify() {
 	for range 2 {
 		for i := range x.scope.Replicas {
 			n := x.nodes[t.w.nodes[i]]
-			if n.serve.Until <= now {
+			if n.serve.Until <= now || n.read.refused {
 				continue
+			}
+			if t.w.split.phase >= phasePublished {
+				c.w.Fail("%s serves a key that the child may have changed", n.id)
 			}
 			c.checkRead(&n.indexProc, &call{cmd: command{kind: opRead}, floor: known}, n.read)
 			known = max(known, n.read.seq)
@@ -129,6 +138,9 @@ func (x *explorer) describeStep(at int, st *xstep) {
 		case index.Apply:
 			say("applies entry %s/%d", e.Entry.Epoch, e.Entry.Seq)
 		case index.Reply:
+			if e.ID == rangeRequest {
+				continue
+			}
 			if e.Err != nil {
 				say("refuses command %d: %v", e.ID, e.Err)
 			} else {
@@ -168,4 +180,46 @@ func (x *explorer) words(msg any) string {
 		return fmt.Sprintf("%s in epoch %s", strings.TrimPrefix(fmt.Sprintf("%T", msg), "*index."), m.MsgEpoch())
 	}
 	return fmt.Sprintf("%T", msg)
+}
+
+// describe describes an action in words.
+func (x *explorer) describe(w *world, a action) string {
+	who := letter(int(a.a))
+	arrow := func(f inFlight) string {
+		m := x.msgs[f.msg()]
+		return fmt.Sprintf("%s -> %s: %s", letter(m.from), letter(m.to), x.words(m.env.Msg))
+	}
+	switch a.kind {
+	case actDeliver:
+		if a.a == astray {
+			return "delayed or duplicated: " + arrow(w.flight[a.b])
+		}
+		return arrow(w.flight[a.b])
+	case actStray:
+		return "lost or delayed: " + arrow(w.flight[a.b])
+	case actRepeat:
+		return "duplicated: " + arrow(w.flight[a.b])
+	case actSync:
+		return who + "'s disk finishes its writes"
+	case actCrash:
+		if a.b == 1 {
+			return who + " restarts; its writes in flight are on disk"
+		}
+		return who + " restarts; its writes in flight are lost"
+	case actPropose:
+		c := x.command(w.issued)
+		return fmt.Sprintf("client: %s %d at %s", c.kind, c.value, who)
+	case actLearn:
+		return fmt.Sprintf("%s learns epoch %s", who, x.masters[w.master].History[a.b].Epoch)
+	case actPage:
+		return who + " delivers a page that it has read"
+	case actDrain:
+		return who + " is asked to hand back its lease"
+	case actSetRange, actChild, actTrim, actPublish, actStarted:
+		return describeSplit(a)
+	case actPass:
+		return fmt.Sprintf("%d %% of a lease pass, and all replicas tick", int(a.b)*5)
+	}
+	what := map[actKind]string{actRemove: "removes", actJoin: "adds as joiner", actPromote: "promotes", actSettle: "settles", actRestart: "restarts the chain from", actRotate: "makes the head of"}
+	return "the master " + what[a.kind] + " " + who
 }

@@ -24,6 +24,8 @@ type xnode struct {
 	read answer
 	// epoch is that of the newest configuration that the replica has.
 	epoch chain.Epoch
+	// hasChild reports whether the replica has created the child of a split.
+	hasChild bool
 }
 
 type xrecord struct {
@@ -34,7 +36,7 @@ type xrecord struct {
 // xmachine creates the same entry for the same command after the same log, so that entries of
 // different states can be compared by address.
 type xmachine struct {
-	*registers
+	machine
 	x     *explorer
 	after func() index.Mark
 }
@@ -46,7 +48,7 @@ type entryKey struct {
 }
 
 func (m *xmachine) Evaluate(cmd index.Command, g index.ReadSet, at index.Position) index.Evaluation {
-	v := m.registers.Evaluate(cmd, g, at)
+	v := m.machine.Evaluate(cmd, g, at)
 	if v.Entry != nil {
 		key := entryKey{m.after(), at.Epoch, string(v.Entry.Body)}
 		if e, ok := m.x.entries[key]; ok {
@@ -112,37 +114,37 @@ func (s *nodeStep) cloneNode(old *xnode) {
 	n.rows = maps.Clone(old.rows)
 	n.durable.entries = slices.Clone(old.durable.entries)
 	n.pages = slices.Clip(old.pages)
-	regs := *old.machine
-	regs.pending = slices.Clone(regs.pending)
-	regs.fail = s.fail
-	n.machine = &regs
+	n.machine = old.machine.cloneFor(&n.indexProc, s.fail)
 	n.r = old.r.Clone(s.machineFor(&n))
 	s.n = &n
 }
 
 func (s *nodeStep) machineFor(n *xnode) *xmachine {
-	return &xmachine{registers: n.machine, x: s.x, after: func() index.Mark { return n.r.Status().Last }}
+	return &xmachine{machine: n.machine, x: s.x, after: func() index.Mark { return n.r.Status().Last }}
 }
 
 // start creates the replica from what is on its disk.
 func (s *nodeStep) start() {
 	n := s.n
 	n.machine = &registers{fail: s.fail}
+	if s.x.scope.Split {
+		n.machine = newTabletMachine(&n.indexProc, firstTablet(), s.fail)
+	}
 	n.rows, n.applied, n.serve, n.stopped, n.page = rows{}, index.Applied{}, index.Serve{}, false, nil
 	var rec index.Recovered
 	if st := n.durable.state; st != nil {
 		state := *st
 		rec.State, rec.Entries, rec.Applied = &state, slices.Clone(n.durable.entries), n.durable.base
 		for _, p := range n.pages {
-			for _, row := range p.page.Rows {
-				n.rows[string(row.Key)] = string(row.Value)
-			}
+			n.rows.add(p.page)
 		}
 		n.applied = n.durable.base
 		if state.Installing {
 			n.applied, rec.Applied = index.Applied{}, index.Applied{}
 		}
 	}
+	s.recoverFlushed(&rec)
+	n.machine.Reload(rec.Applied)
 	r, effects, err := index.New(index.Config{
 		Chain: 1, Self: n.id, Machine: s.machineFor(n), Recovered: rec, TickEvery: chain.Second / 4,
 		Window: s.x.scope.Window, RetainEntries: s.x.scope.Retain, UnreachableAfter: 1 << 60, PageWithin: 1 << 60, RepeatEvery: 1 << 60,
@@ -181,9 +183,7 @@ func (s *nodeStep) effect(effect index.Effect) {
 		n.rows, n.applied = rows{}, index.Applied{}
 		write(diskRecord{kind: recBegin}, e.Token)
 	case index.InstallPage:
-		for _, row := range e.Page.Rows {
-			n.rows[string(row.Key)] = string(row.Value)
-		}
+		n.rows.add(e.Page)
 		write(diskRecord{kind: recPage, page: e.Page}, e.ID)
 	case index.EndInstall:
 		n.applied = e.Applied
@@ -198,7 +198,7 @@ func (s *nodeStep) effect(effect index.Effect) {
 		// Check this when the message is sent, as the node does not change afterwards.
 		s.check(func(c *indexCluster) { c.checkSend(&n.indexProc, e.Env.Msg.(index.Message)) })
 	case index.Apply:
-		n.rows.apply(e.Entry.Body)
+		n.machine.apply(n.rows, e.Entry)
 		n.applied = e.After
 	case index.Serve:
 		n.serve = e
@@ -282,7 +282,7 @@ func (x *explorer) stepOf(key stepKey, event func(s *nodeStep)) *xstep {
 	}()
 	st := &xstep{failed: s.failed}
 	if s.failed == nil {
-		s.n.read, st.failed = s.n.rows.read(0)
+		s.n.read, st.failed = s.n.machine.read(s.n.rows, 0)
 		if s.n.serve.Until <= s.now.Mono {
 			st.failed = nil // the rows may be those of a partial snapshot, but no client reads them
 		}
@@ -313,10 +313,8 @@ func (x *explorer) fingerprint(n *xnode, now chain.Now) index.Hash {
 	h.Add(uint64(n.at))
 	h.Add(uint64(boolBit(n.stopped)))
 	n.r.Fingerprint(&h)
-	h.Add(uint64(n.machine.time))
-	for _, p := range n.machine.pending {
-		h.Add(p.seq)
-	}
+	n.machine.fingerprint(&h)
+	h.Add(n.flushed<<2 | uint64(boolBit(n.hasChild)<<1|boolBit(n.split.end != nil)))
 	keys := slices.Collect(maps.Keys(n.rows))
 	sort.Strings(keys)
 	for _, k := range keys {

@@ -35,6 +35,11 @@ func quickScopes() []Scope {
 		{Name: "abc-rotate", Serving: 3, Replicas: 3, Epochs: 2, Ops: []opKind{opPut}, Ticks: 1, Rotate: true},
 		// Handing back a lease: rule 12.
 		{Name: "abc-drain", Serving: 3, Replicas: 3, Epochs: 2, Ops: []opKind{opPut}, Crashes: 1, Drains: 1, Remove: "C"},
+		// A split (../SPLIT.md): with a crash, beside writes of the parent, with a removal, and during a move.
+		{Name: "ab-split", Split: true, Serving: 2, Replicas: 2, Epochs: 1, Warm: 2, Ops: []opKind{opPut}, Crashes: 1},
+		{Name: "ab-split-parent", Split: true, Serving: 2, Replicas: 2, Epochs: 1, Warm: 2, Ops: []opKind{opEmpty, opSetBucket}},
+		{Name: "ab-split-removal", Split: true, Serving: 2, Replicas: 2, MinAck: 1, Epochs: 2, Warm: 2, Ops: []opKind{opPut}, Ticks: 1, Remove: "AB"},
+		{Name: "a-split-move", Split: true, Serving: 1, Replicas: 2, MinAck: 1, Epochs: 5, Warm: 2, Retain: 1, Remove: "A", Join: "B"},
 	}
 }
 
@@ -62,5 +67,10 @@ func wideScopes() []Scope {
 		{Name: "abc-rotate-removal", Serving: 3, Replicas: 3, Epochs: 3, Ops: []opKind{opPut}, Ticks: 1, Remove: "ABC", Rotate: true},
 		{Name: "abc-rotate-crash", Serving: 3, Replicas: 3, Epochs: 3, Ops: []opKind{opPut}, Crashes: 1, Ticks: 1, Remove: "ABC", Rotate: true},
 		{Name: "abcd", Serving: 2, Replicas: 4, Epochs: 5, Ops: []opKind{opPut}, Remove: "ABC", Join: "CD"},
+		{Name: "ab-split-strays", Split: true, Serving: 2, Replicas: 2, Epochs: 1, Warm: 2, Ops: []opKind{opPut}, Crashes: 2, Strays: 1},
+		{Name: "abc-split-removal", Split: true, Serving: 3, Replicas: 3, Epochs: 2, Warm: 2, Ops: []opKind{opPut}, Ticks: 1, Remove: "ABC"},
+		{Name: "ab-split-restart", Split: true, Serving: 2, Replicas: 2, Epochs: 5, Warm: 2, Ops: []opKind{opPut}, Remove: "AB", Join: "AB", Restart: "AB"},
+		{Name: "ab-split-move", Split: true, Serving: 2, Replicas: 3, Epochs: 5, Warm: 2, Retain: 1, Remove: "A", Join: "C"},
+		{Name: "a-split-move-crash", Split: true, Serving: 1, Replicas: 2, MinAck: 1, Epochs: 5, Warm: 2, Ops: []opKind{opPut}, Retain: 1, Crashes: 1, Remove: "A", Join: "B"},
 	}
 }

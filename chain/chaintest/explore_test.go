@@ -23,7 +23,7 @@ func TestExplore(t *testing.T) {
 			require.Equal(t, s.Warm+len(s.Ops), res.Answers)
 			require.NotZero(t, res.Entries)
 			require.NotZero(t, res.Calmed)
-
+			require.Equal(t, s.Split, res.SplitEnded)
 		})
 	}
 }
@@ -32,7 +32,7 @@ func TestExplore(t *testing.T) {
 // states with the same fingerprint, only the first is expanded. If two of them behaved differently,
 // the order would matter.
 func TestExploreInAnyOrder(t *testing.T) {
-	for _, name := range []string{"abc-drain", "ab-snapshot", "ab-join", "abc-removal"} {
+	for _, name := range []string{"abc-drain", "ab-snapshot", "ab-join", "abc-removal", "ab-split"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			i := slices.IndexFunc(quickScopes(), func(s Scope) bool { return s.Name == name })
@@ -117,6 +117,14 @@ var exploreMutants = []struct {
 	{"CopyAll", mSnap},
 	{"JoinerBehindSource", Scope{Serving: 1, Replicas: 2, MinAck: 1, Epochs: 3, Ops: []opKind{opPut, opPut}, Crashes: 1, Join: "B"}},
 	{"HandBackFinal", Scope{Serving: 3, Replicas: 3, Epochs: 2, Ops: []opKind{opPut}, Crashes: 1, Drains: 1, Remove: "C"}},
+	{"RangeFromRows", mSplit},
+	{"RangeWhilePending", mSplit},
+	{"BucketFrozen", mSplitParent},
+	{"TimeAfterSplit", mSplitParent},
+	{"OpsUntilSplit", mSplitParent},
+	{"ChildAfterCommit", mSplit},
+	{"EndAfterStart", mSplit},
+	{"OldMapIgnored", mSplit},
 }
 
 var (
@@ -124,6 +132,9 @@ var (
 	mThree      = Scope{Serving: 3, Replicas: 3, Epochs: 2, Ops: []opKind{opPut}, Ticks: 1, Remove: "ABC"}
 	mThreeCrash = Scope{Serving: 3, Replicas: 3, Epochs: 2, Ops: []opKind{opPut}, Crashes: 1, Ticks: 1, Remove: "ABC"}
 	mSnap       = Scope{Serving: 2, Replicas: 3, Epochs: 4, Ops: []opKind{opPut}, Join: "C", Warm: 3, Retain: 1}
+
+	mSplit       = Scope{Split: true, Serving: 2, Replicas: 2, Epochs: 1, Warm: 2, Ops: []opKind{opPut}, Crashes: 1}
+	mSplitParent = Scope{Split: true, Serving: 2, Replicas: 2, Epochs: 1, Warm: 2, Ops: []opKind{opEmpty, opSetBucket}}
 )
 
 func TestExploreMutants(t *testing.T) {

@@ -25,6 +25,7 @@ type world struct {
 	// reports are those on which the master may still act: a bit for each replica that is in sync
 	// in this epoch, followed by a bit for each that has held a lease.
 	reports uint8
+	split   xsplit
 	// flight contains the messages in flight, sorted by place and, within a link, in order. flights
 	// is their number.
 	flights uint8
@@ -79,7 +80,10 @@ func newExplorer(s Scope) *explorer {
 		masterIDs: map[index.Hash]uint32{}, knownIDs: map[index.Hash]uint32{}, entries: map[entryKey]*index.Entry{}, steps: map[stepKey]*xstep{}, planned: map[planKey]uint32{},
 	}
 	w := NewWorld(0, NewTrace(0))
-	x.bench = &indexCluster{w: w, procs: map[chain.ReplicaID]*indexProc{}, refusals: map[chain.RefusalKind]int{}}
+	x.bench = (&indexEnv{w: w}).newChain(1)
+	if s.Split {
+		x.bench.splits = &splitMaster{configured: map[chain.ChainID]bool{}}
+	}
 	return x
 }
 
@@ -142,6 +146,7 @@ func (x *explorer) hash(w *world) index.Hash {
 	}
 	h.Add(uint64(w.master)<<32 | uint64(w.known))
 	h.Add(uint64(w.drains)<<48 | uint64(w.now)<<40 | uint64(w.crashes)<<32 | uint64(w.strays)<<24 | uint64(w.ticks)<<16 | uint64(w.issued)<<8 | uint64(w.reports))
+	h.Add(uint64(w.split.phase)<<8 | uint64(w.split.reports))
 	for _, f := range w.flight[:w.flights] {
 		h.Add(uint64(f))
 	}

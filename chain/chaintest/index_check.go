@@ -35,6 +35,9 @@ func (c *indexCluster) onApply(p *indexProc, e index.Apply) {
 	case seq > n+1:
 		c.w.Fail("replica %s applies %d, but %d was never committed", p.id, seq, n+1)
 	default:
+		if c.splits != nil {
+			c.checkTabletEntry(p, e.Entry)
+		}
 		ck.committed = append(ck.committed, e.Entry)
 		ck.lastApplied = max(c.w.Now(), ck.lastApplied+1)
 		ck.applied[opOf(e.Entry)] = ck.lastApplied
@@ -67,14 +70,14 @@ func (c *indexCluster) holds(p *indexProc, seq uint64) bool {
 	case d.state == nil || d.state.Installing || d.last() < seq:
 		return false
 	case seq <= d.base.Seq:
-		return c.checks.committed[d.base.Seq-1].DigestAfter() == d.base.Digest
+		return d.base == c.split.since || c.checks.committed[d.base.Seq-1].DigestAfter() == d.base.Digest
 	}
 	return d.entries[seq-d.base.Seq-1] == c.checks.committed[seq-1]
 }
 
 // check runs after every step.
 func (c *indexCluster) check(p *indexProc) {
-	if p.r == nil {
+	if p.r == nil || c.master == nil { // a child has no master until it is published
 		return
 	}
 	st := p.r.Status()
@@ -171,12 +174,6 @@ func (c *indexCluster) checkReply(p *indexProc, k *call, a answer) {
 	if a.ok && (a.seq > uint64(len(ck.committed)) || opOf(ck.committed[a.seq-1]) != k.cmd.op) {
 		c.w.Fail("replica %s acknowledges op %d as entry %d, which is not committed", p.id, k.cmd.op, a.seq)
 	}
-}
-
-// opOf returns the id of the command that led to an entry.
-func opOf(e *index.Entry) uint64 {
-	changes := decodeChanges(e.Body)
-	return decodeAnswer(changes[len(changes)-1].value).op
 }
 
 // checkAnswer runs when the client receives its answer. From now on, no replica may return older

@@ -26,7 +26,7 @@ type call struct {
 
 // try is one attempt, that is, one request.
 type try struct {
-	call    *call
+	call    *call // nil if a head sends the command to itself
 	repeat  bool
 	barrier bool // sends an index.Barrier instead of the command, and ignores the reply
 	node    int
@@ -61,6 +61,9 @@ func (cl *client) next() {
 	if cmd.kind == opPutAbsent && c.w.Chance(0.3) {
 		cmd.kind = opDelete
 	}
+	if c.splits != nil && cmd.kind != opRead { // a tablet's other answers lack the seq that the checks need
+		cmd.kind = opPut
+	}
 	k := &call{client: cl.id, cmd: cmd, began: c.w.Now(), floor: c.checks.floor[cmd.key]}
 	cl.current = k
 	c.calls = append(c.calls, k)
@@ -71,6 +74,9 @@ func (cl *client) next() {
 // try sends the call to the head or tail of the configuration that the client uses.
 func (cl *client) try(k *call) {
 	c := cl.c
+	if c.splits != nil {
+		c = c.routeByKey(k)
+	}
 	cfg := c.route()
 	to := cfg.Head()
 	if k.cmd.kind == opRead {
@@ -84,7 +90,7 @@ func (cl *client) try(k *call) {
 			return
 		}
 		arrived = true
-		cl.arrive(t, to)
+		cl.arrive(t, c.procs[to])
 	})
 	c.w.After(c.w.Between(c.opt.Timeout/2, c.opt.Timeout), func() { cl.timeout(t) })
 }
@@ -102,9 +108,8 @@ func (c *indexCluster) route() chain.Config {
 	return c.master.Config
 }
 
-func (cl *client) arrive(t *try, to chain.ReplicaID) {
+func (cl *client) arrive(t *try, p *indexProc) {
 	c := cl.c
-	p := c.procs[to]
 	if p == nil || p.r == nil {
 		return
 	}
@@ -122,20 +127,20 @@ func (cl *client) arrive(t *try, to chain.ReplicaID) {
 
 // read reads the row and checks the lease before and after, sometimes long after.
 func (cl *client) read(p *indexProc, t *try) {
-	c := cl.c
+	c := p.c
 	epoch, gen := p.serve.Epoch, p.gen
 	if !p.mayAnswer(epoch) {
 		cl.refused(p, t)
 		return
 	}
-	a, err := p.rows.read(t.call.cmd.key)
+	a, err := p.machine.read(p.rows, t.call.cmd.key)
 	slow := int64(0)
 	if c.w.Chance(0.2) {
 		slow = c.w.Between(0, c.opt.Index.Lease)
 	}
 	c.w.After(slow, func() {
 		p.whenAwake(gen, func() {
-			if !p.mayAnswer(epoch) {
+			if !p.mayAnswer(epoch) || a.refused {
 				cl.refused(p, t)
 				return
 			}
@@ -205,12 +210,16 @@ func (cl *client) timeout(t *try) {
 
 // onReply sends a replica's reply to the client.
 func (c *indexCluster) onReply(p *indexProc, t *try, e index.Reply) {
-	if t.barrier {
+	if t.barrier || t.call == nil {
 		return
 	}
 	cl := c.clients[t.call.client]
 	if e.Err == nil {
 		a := e.Answer.(answer)
+		if a.refused {
+			cl.refused(p, t)
+			return
+		}
 		c.checkReply(p, t.call, a)
 		c.net.Carry(p.n.id, ClientNode, func() { cl.answered(t, a) })
 		return

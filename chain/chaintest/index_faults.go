@@ -1,7 +1,7 @@
 package chaintest
 
 import (
-	"fmt"
+	"slices"
 
 	"catena/chain"
 	"catena/chain/index"
@@ -28,6 +28,11 @@ const (
 	AttackReport
 	AttackPromotion
 	AttackDrain
+	// The remaining kinds need IndexOptions.Splits.
+	AttackSplit
+	FaultTimeJump
+	FaultPromotionInSplit
+	FaultLeftOutOfSplit
 	faultKinds
 )
 
@@ -55,6 +60,11 @@ func (c *indexCluster) faults() {
 		return
 	}
 	c.w.After(c.w.Between(c.opt.FaultEvery/2, 2*c.opt.FaultEvery), c.faults)
+	c.chains[c.w.Between(0, int64(len(c.chains)-1))].fault()
+}
+
+// fault causes one fault. Attacks target this chain.
+func (c *indexCluster) fault() {
 	if c.w.Chance(0.4) && !c.masterDown {
 		switch c.focus {
 		case focusTail:
@@ -333,13 +343,7 @@ func (c *indexCluster) drain() {
 // wipe replaces a node's disk with an empty one. Another member of the recoverable set must remain,
 // so that no acknowledged data is lost.
 func (c *indexCluster) wipe(n *indexNode) {
-	left := 0
-	for _, r := range c.master.Config.Recoverable {
-		if p := c.procs[r]; NodeOf(r) != n.id && p != nil && !p.wiped && !c.isRecovering(r) && !c.planner.discarded[r] {
-			left++
-		}
-	}
-	if left == 0 || len(n.replicas) == 0 {
+	if slices.ContainsFunc(c.chains, n.hasLastCopy) || len(n.replicas) == 0 {
 		return
 	}
 	c.faultCounts[FaultWipe]++
@@ -349,7 +353,7 @@ func (c *indexCluster) wipe(n *indexNode) {
 		p.wiped = true
 		p.disk.Wipe()
 		p.durable = durableLog{}
-		c.planner.discarded[p.id] = true
+		p.c.planner.discarded[p.id] = true
 	}
 	c.w.After(c.w.Between(0, chain.Second), n.reboot)
 	if c.planner.change() {
@@ -357,42 +361,10 @@ func (c *indexCluster) wipe(n *indexNode) {
 	}
 }
 
-// describe returns a one-line description of a message.
-func describe(msg any) string {
-	switch m := msg.(type) {
-	case *index.Hello:
-		return fmt.Sprintf("Hello{%s stream %x}", m.Config.Epoch, m.Stream)
-	case *index.Welcome:
-		return fmt.Sprintf("Welcome{%s %x/%x end %+v holding %d}", m.Epoch, m.Stream, m.Accept, m.Marks[len(m.Marks)-1], m.Holding)
-	case *index.Append:
-		var seqs []string
-		for _, e := range m.Entries {
-			seqs = append(seqs, fmt.Sprintf("%s/%d", e.Epoch, e.Seq))
-		}
-		return fmt.Sprintf("Append{%s %x %v durable %d committed %d probe %x poll %v sent %d}", m.Epoch, m.Stream, seqs, m.Durable, m.Committed, m.Probe, m.Poll, m.Sent)
-	case *index.Ack:
-		return fmt.Sprintf("Ack{%s %x received %d durable %d committed %d confirmed %x gap %v has base %v complete %v}", m.Epoch, m.Stream, m.Received, m.Durable, m.Committed, m.Confirmed, m.Gap, m.HasBase, m.Complete)
-	case *index.ConfigUpdate:
-		return fmt.Sprintf("ConfigUpdate{%s}", m.Config.Epoch)
-	case *index.PageReply:
-		return fmt.Sprintf("PageReply{%q first %v at %d upper %d, %d rows, next %q, poll %v}", m.From, m.First, m.At.Seq, m.Upper, len(m.Page.Rows), m.Page.Next, m.Poll)
-	}
-	return fmt.Sprintf("%T%+v", msg, msg)
-}
-
-// traceEffect adds an effect to the trace.
-func (c *indexCluster) traceEffect(p *indexProc, effect index.Effect) {
-	switch e := effect.(type) {
-	case index.Send:
-		c.w.Trace.Logf("%s %s -> %s %s", c.w.Now(), p.id, e.Env.To, describe(e.Env.Msg))
-	case index.PersistEntry:
-		c.w.Trace.Logf("%s %s persist entry %s/%d", c.w.Now(), p.id, e.Entry.Epoch, e.Entry.Seq)
-	case index.PersistState:
-		s := e.State
-		c.w.Trace.Logf("%s %s persist state epoch %s waited %s path %v installing %v at %d max %d boot %d", c.w.Now(), p.id, s.Config.Epoch, s.WaitedOut, s.CommitPath, s.Installing, s.SnapshotAt.Seq, s.SnapshotMax, s.Boot)
-	case index.Apply:
-		c.w.Trace.Logf("%s %s apply %s/%d", c.w.Now(), p.id, e.Entry.Epoch, e.Entry.Seq)
-	default:
-		c.w.Trace.Logf("%s %s %T%+v", c.w.Now(), p.id, e, e)
-	}
+// hasLastCopy reports whether no other node can restart a chain.
+func (n *indexNode) hasLastCopy(c *indexCluster) bool {
+	return !slices.ContainsFunc(c.master.Config.Recoverable, func(r chain.ReplicaID) bool {
+		p := c.procs[r]
+		return NodeOf(r) != n.id && p != nil && !p.wiped && !c.isRecovering(r) && !c.planner.discarded[r]
+	})
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sort"
 
+	"catena/chain"
 	"catena/chain/index"
 )
 
@@ -25,10 +26,12 @@ const (
 	opPutAbsent
 	opDelete
 	opRead
-	opKinds
+	// These two need a real tablet. They address its lowest key, and their answers are ignored.
+	opSetBucket
+	opEmpty
 )
 
-var opNames = [...]string{"put", "put-if-absent", "delete", "read"}
+var opNames = [...]string{"put", "put-if-absent", "delete", "read", "set-bucket", "empty"}
 
 func (k opKind) String() string { return opNames[k] }
 
@@ -40,6 +43,8 @@ type command struct {
 	value uint64
 	// repeat is set if an earlier attempt of this command may have been executed.
 	repeat bool
+	// observed is the ObservedTime for a real tablet.
+	observed int64
 }
 
 // answer is the result of a command, with the seq of the state that it read or created.
@@ -50,6 +55,8 @@ type answer struct {
 	value  uint64 // the value found
 	seq    uint64 // of the newest change of the key
 	entry  bool   // the answer was ordered as an entry, or repeats one that was
+	// refused is set if a real tablet has refused the request. The other fields are then zero.
+	refused bool
 }
 
 // rows contains the rows of one replica.
@@ -100,13 +107,20 @@ func decodeChanges(b []byte) []change {
 	return cs
 }
 
-func (r rows) apply(body []byte) {
-	for _, c := range decodeChanges(body) {
+func (*registers) apply(r rows, e *index.Entry) {
+	for _, c := range decodeChanges(e.Body) {
 		if c.del {
 			delete(r, c.key)
 		} else {
 			r[c.key] = c.value
 		}
+	}
+}
+
+// add adds the rows of a page.
+func (r rows) add(page index.Page) {
+	for _, row := range page.Rows {
+		r[string(row.Key)] = string(row.Value)
 	}
 }
 
@@ -125,8 +139,7 @@ func (r rows) page(from []byte, n int) index.Page {
 	return p
 }
 
-// read reads a key like a reader at the tail.
-func (r rows) read(key int) (answer, error) {
+func (*registers) read(r rows, key int) (answer, error) {
 	return readWith(key, func(k string) (string, uint64, bool) { v, ok := r[k]; return v, 0, ok })
 }
 
@@ -161,11 +174,33 @@ func (r rows) gather(c command) given {
 	return g
 }
 
-// registers implements index.Machine.
+// machine is the state machine of a simulated replica: registers, or a real tablet.
+type machine interface {
+	index.Machine
+	apply(r rows, e *index.Entry)
+	// read reads a key like a reader at the tail.
+	read(r rows, key int) (answer, error)
+	// cloneFor returns a copy for another state of the replica.
+	cloneFor(p *indexProc, fail failFunc) machine
+	fingerprint(h *index.Hash)
+}
+
+// failFunc records a violated invariant.
+type failFunc func(format string, args ...any)
+
+// opID returns the id of a command in its entry. opOf is the inverse.
+func opID(op uint64) (id chain.OpID) {
+	binary.BigEndian.PutUint64(id[:], op)
+	return id
+}
+
+func opOf(e *index.Entry) uint64 { return binary.BigEndian.Uint64(e.OpID[:]) }
+
+// registers implements machine.
 type registers struct {
 	pending []pendingEntry
 	time    int64
-	fail    func(format string, args ...any)
+	fail    failFunc
 }
 
 type pendingEntry struct {
@@ -219,7 +254,7 @@ func (m *registers) Evaluate(cmd index.Command, g index.ReadSet, at index.Positi
 	}
 	cs = append(cs, change{key: oKey(c.op), value: encodeAnswer(a)})
 	m.time = max(m.time, at.WallMs)
-	return index.Evaluation{Entry: &index.Entry{Rev: at.Seq, Time: m.time, Body: encodeChanges(cs)}, Answer: a}
+	return index.Evaluation{Entry: &index.Entry{Rev: at.Seq, Time: m.time, OpID: opID(c.op), Body: encodeChanges(cs)}, Answer: a}
 }
 
 func encodeAnswer(a answer) string {
@@ -266,3 +301,14 @@ func (m *registers) Truncate(seq uint64) {
 
 // Reload implements index.Machine.
 func (m *registers) Reload(index.Applied) { m.pending = nil }
+
+func (m *registers) cloneFor(_ *indexProc, fail failFunc) machine {
+	return &registers{pending: slices.Clone(m.pending), time: m.time, fail: fail}
+}
+
+func (m *registers) fingerprint(h *index.Hash) {
+	h.Add(uint64(m.time))
+	for _, p := range m.pending {
+		h.Add(p.seq)
+	}
+}

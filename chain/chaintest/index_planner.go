@@ -50,6 +50,8 @@ func (pl *planner) report(rep chain.Report) {
 		if changed = !c.procs[rep.From].wiped && c.master.Promote(rep.Epoch, rep.Replica); changed {
 			c.attackPromotion()
 		}
+	case chain.ReportSplit:
+		c.onChildReport(rep)
 	case chain.ReportSettled:
 		late := rep.Epoch != c.master.Config.Epoch
 		if changed = c.master.Settle(rep.Epoch, rep.Replica); changed && late {
@@ -208,7 +210,7 @@ func (pl *planner) join() bool {
 
 func (pl *planner) replicaOf(n *indexNode) chain.ReplicaID {
 	r := replicaID(n.id, max(pl.incarnation[n.id], 1))
-	if p := pl.c.procs[r]; pl.incarnation[n.id] == 0 || p != nil && (p.wiped || pl.discarded[r]) {
+	if p := pl.c.procs[r]; pl.incarnation[n.id] == 0 || p != nil && p.wiped || pl.discarded[r] {
 		pl.incarnation[n.id]++
 		r.Incarnation = pl.incarnation[n.id]
 	}

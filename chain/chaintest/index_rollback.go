@@ -139,7 +139,7 @@ func (c *indexCluster) rollbackDetectable(p *indexProc, n int) bool {
 
 // rollBackTo restores the disk to its first n records.
 func (p *indexProc) rollBackTo(n int) {
-	c := p.n.c
+	c := p.c
 	c.w.Trace.Logf("%s %s is rolled back from %d to %d records", c.w.Now(), p.id, p.disk.Synced(), n)
 	c.w.Trace.Note(4, uint64(p.n.id), uint64(n))
 	had := map[uint64]*index.Entry{}

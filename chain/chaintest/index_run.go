@@ -3,6 +3,7 @@ package chaintest
 import (
 	"fmt"
 	"runtime/debug"
+	"slices"
 
 	"catena/chain"
 	"catena/chain/index"
@@ -20,6 +21,10 @@ type IndexOptions struct {
 	Rollback bool
 	// Restores is Master.Restores.
 	Restores bool
+	// Splits runs a real tablet instead of registers, and splits it twice. It excludes Rollback.
+	Splits bool
+	// NoFaults disables all faults and moves.
+	NoFaults bool
 }
 
 // Result is the result of a run. Err is nil if every invariant held.
@@ -59,16 +64,15 @@ type indexShape struct {
 	Drift                 float64
 }
 
-// indexCluster is a simulated index chain with its environment.
-type indexCluster struct {
-	w           *World
-	net         *Net
-	opt         indexShape
-	nodes       []*indexNode
-	procs       map[chain.ReplicaID]*indexProc
-	master      *Master
+// indexEnv is the environment of the index chains of a run: hosts, network, clients and faults.
+type indexEnv struct {
+	w     *World
+	net   *Net
+	opt   indexShape
+	nodes []*indexNode
+	// chains has the first chain, and the children that the master has published.
+	chains      []*indexCluster
 	masterDown  bool
-	planner     *planner
 	clients     []*client
 	calls       []*call
 	callsLeft   int
@@ -76,21 +80,35 @@ type indexCluster struct {
 	quiet       bool
 	focus       focus
 	rollbacks   bool
-	checks      checker
 	refusals    map[chain.RefusalKind]int
 	faultCounts map[Fault]int
 	// reportTo receives the reports in a Testbed, instead of planner.
 	reportTo func(chain.Report)
+	// splits is nil in a run without splits.
+	splits *splitMaster
+}
+
+// indexCluster is a simulated index chain.
+type indexCluster struct {
+	*indexEnv
+	id      chain.ChainID
+	procs   map[chain.ReplicaID]*indexProc
+	master  *Master
+	planner *planner
+	checks  checker
+	split   splitState
 }
 
 // RunIndex simulates one index chain from a seed.
 func RunIndex(seed uint64, o IndexOptions) Result {
 	c := newIndexCluster(seed, o)
 	err := c.run(o)
-	return Result{
-		Seed: seed, Err: err, Hash: c.w.Trace.Hash(), Steps: c.w.Trace.Count(),
-		Commits: len(c.checks.committed), Epochs: len(c.master.History), Trace: c.w.Trace.String(), Faults: c.faultCounts,
+	res := Result{Seed: seed, Err: err, Hash: c.w.Trace.Hash(), Steps: c.w.Trace.Count(), Trace: c.w.Trace.String(), Faults: c.faultCounts}
+	for _, each := range c.chains {
+		res.Commits += len(each.checks.committed) - int(each.split.since.Seq)
+		res.Epochs += len(each.master.History)
 	}
+	return res
 }
 
 // run executes the faults, ends them, and checks the result. A panic counts as a violation.
@@ -114,21 +132,40 @@ func (c *indexCluster) run(o IndexOptions) (err error) {
 
 func newIndexCluster(seed uint64, o IndexOptions) *indexCluster {
 	w := NewWorld(seed, NewTrace(o.TraceLines))
-	c := newShapedCluster(w, drawIndexShape(w))
+	shape := drawIndexShape(w)
+	if o.Splits {
+		shape.setSplits()
+	}
+	c := newShapedCluster(w, shape)
+	c.quiet, c.net.Quiet = o.NoFaults, o.NoFaults
 	c.focus, c.rollbacks = focusOf(seed), o.Rollback
 	return c
 }
 
 // newShapedCluster returns the nodes and the network of a run.
 func newShapedCluster(w *World, shape indexShape) *indexCluster {
-	c := &indexCluster{w: w, opt: shape, procs: map[chain.ReplicaID]*indexProc{}, refusals: map[chain.RefusalKind]int{}, faultCounts: map[Fault]int{}}
-	c.net = NewNet(w, c.opt.Net, c.deliver)
-	c.checks = checker{floor: make([]uint64, c.opt.Keys), tails: map[chain.Epoch]chain.ReplicaID{}, applied: map[uint64]Real{}}
-	c.planner = &planner{c: c, suspected: map[int]Real{}, discarded: map[chain.ReplicaID]bool{}, incarnation: map[int]uint64{}}
-	for i := 1; i <= c.opt.Nodes; i++ {
-		c.nodes = append(c.nodes, &indexNode{id: i, c: c, clock: NewClock(w, c.opt.Drift), up: true})
+	env := &indexEnv{w: w, opt: shape, refusals: map[chain.RefusalKind]int{}, faultCounts: map[Fault]int{}}
+	env.net = NewNet(w, shape.Net, env.deliver)
+	for i := 1; i <= shape.Nodes; i++ {
+		env.nodes = append(env.nodes, &indexNode{id: i, w: w, clock: NewClock(w, shape.Drift), up: true})
 	}
+	c := env.newChain(1)
+	c.checks.floor, c.checks.applied = make([]uint64, shape.Keys), map[uint64]Real{}
+	env.chains = []*indexCluster{c}
 	return c
+}
+
+// newChain returns a chain without replicas.
+func (env *indexEnv) newChain(id chain.ChainID) *indexCluster {
+	c := &indexCluster{indexEnv: env, id: id, procs: map[chain.ReplicaID]*indexProc{}}
+	c.checks.tails = map[chain.Epoch]chain.ReplicaID{}
+	c.planner = &planner{c: c, suspected: map[int]Real{}, discarded: map[chain.ReplicaID]bool{}, incarnation: map[int]uint64{}}
+	return c
+}
+
+// chain returns a published chain.
+func (env *indexEnv) chain(id chain.ChainID) *indexCluster {
+	return env.chains[slices.IndexFunc(env.chains, func(c *indexCluster) bool { return c.id == id })]
 }
 
 // drawIndexShape chooses the parameters of a run: some have bad networks, slow disks, tiny windows
@@ -197,6 +234,9 @@ func (c *indexCluster) begin(o IndexOptions) {
 	if o.Ops == 0 {
 		c.callsLeft = 80
 	}
+	if o.Splits {
+		c.startSplits()
+	}
 	c.startChain()
 	c.planner.plan()
 	c.w.After(c.opt.FaultEvery, c.faults)
@@ -205,7 +245,7 @@ func (c *indexCluster) begin(o IndexOptions) {
 // startChain starts the members of the first configuration, and the clients.
 func (c *indexCluster) startChain() {
 	for _, r := range c.master.Config.Serving {
-		c.nodes[NodeOf(r)-1].create(r)
+		c.create(r)
 	}
 	c.onNewConfig()
 	for i := range c.opt.Clients {
@@ -216,29 +256,31 @@ func (c *indexCluster) startChain() {
 }
 
 // deliver passes a message to the process that currently has the address.
-func (c *indexCluster) deliver(env chain.Envelope) {
-	p := c.procs[env.To]
+func (env *indexEnv) deliver(msg chain.Envelope) {
+	c := env.chain(msg.Chain)
+	p := c.procs[msg.To]
 	if p == nil || p.r == nil {
 		return
 	}
 	p.whenAwake(p.gen, func() {
 		if c.w.Trace.Verbose() {
-			c.w.Trace.Logf("%s %s <- %s %s", c.w.Now(), env.To, env.From, describe(env.Msg))
+			c.w.Trace.Logf("%s %s <- %s %s", c.w.Now(), p, msg.From, describe(msg.Msg))
 		}
-		p.step(index.Deliver{Env: env}, "deliver")
+		p.step(index.Deliver{Env: msg}, "deliver")
 	})
 }
 
 // onNewConfig runs after every change in the master's log.
 func (c *indexCluster) onNewConfig() {
 	cfg := &c.master.Config
-	c.w.Trace.Logf("%s master: epoch %s serving %v syncing %v settled %v recoverable %v", c.w.Now(), cfg.Epoch, cfg.Serving, cfg.Syncing, cfg.Settled, cfg.Recoverable)
+	c.w.Trace.Logf("%s master: chain %d epoch %s serving %v syncing %v settled %v recoverable %v",
+		c.w.Now(), c.id, cfg.Epoch, cfg.Serving, cfg.Syncing, cfg.Settled, cfg.Recoverable)
 	c.w.Trace.Note(3, cfg.Epoch.N, uint64(len(cfg.Serving)), uint64(c.w.Now()))
 	for _, r := range cfg.Syncing {
 		n := c.nodes[NodeOf(r)-1]
 		c.planner.incarnation[n.id] = max(c.planner.incarnation[n.id], r.Incarnation)
 		if c.procs[r] == nil {
-			n.create(r)
+			c.create(r)
 		}
 	}
 	c.checkRecoverable()
@@ -251,7 +293,7 @@ func (c *indexCluster) push() {
 	for _, n := range c.nodes {
 		c.net.Carry(MasterNode, n.id, func() {
 			for _, p := range n.replicas {
-				if p.r != nil {
+				if p.c == c && p.r != nil {
 					p.whenAwake(p.gen, func() { p.step(index.Configure{Config: cfg}, "configure") })
 				}
 			}
@@ -267,23 +309,15 @@ func (c *indexCluster) onStop(p *indexProc, reason string) {
 	}
 }
 
-// trace adds a step to the trace.
-func (c *indexCluster) trace(p *indexProc, what string, effects int) {
-	st := p.r.Status()
-	c.w.Trace.Note(uint64(c.w.Now()), uint64(p.n.id), p.id.Incarnation, uint64(len(what)), uint64(effects),
-		st.Last.Seq, st.Last.Digest, st.Durable, st.Applied.Seq, st.Config.Epoch.N)
-	if c.w.Trace.Verbose() && what != "tick" && what != "deliver" && effects > 0 {
-		c.w.Trace.Logf("%s %s %s: last %d durable %d applied %d", c.w.Now(), p.id, what, st.Last.Seq, st.Durable, st.Applied.Seq)
-	}
-}
-
 // settle ends all faults and waits, up to a time limit, until the chain is complete.
 func (c *indexCluster) settle() error {
 	c.quiet = true
 	c.net.Quiet = true
 	c.net.Heal()
 	c.masterDown = false
-	clear(c.planner.suspected)
+	for _, each := range c.chains {
+		clear(each.planner.suspected)
+	}
 	for _, n := range c.nodes {
 		n.reboot()
 	}
@@ -313,5 +347,13 @@ func (c *indexCluster) converged() error {
 			return fmt.Errorf("client %d waits for op %d", cl.id, cl.current.cmd.op)
 		}
 	}
-	return c.checkQuiet()
+	for _, each := range c.chains {
+		if err := each.checkQuiet(); err != nil {
+			return fmt.Errorf("chain %d: %w", each.id, err)
+		}
+	}
+	if c.splits != nil {
+		return c.checkSplitsEnded()
+	}
+	return nil
 }

@@ -133,7 +133,7 @@ func (a *scenarioNode) effect(effect index.Effect) {
 			s.queue = append(s.queue, e.Env)
 		}
 	case index.Apply:
-		a.rows.apply(e.Entry.Body)
+		a.machine.apply(a.rows, e.Entry)
 		a.applied = e.After
 		s.say("%s applies %s/%d", a.name, e.Entry.Epoch, e.Entry.Seq)
 	case index.Reply:
@@ -180,7 +180,7 @@ func (a *scenarioNode) read(key string) {
 		a.s.say("%s does not answer", a.name)
 		return
 	}
-	ans, err := a.rows.read(int(key[0]))
+	ans, err := a.machine.read(a.rows, int(key[0]))
 	switch {
 	case err != nil:
 		a.s.say("%s: %v", a.name, err)

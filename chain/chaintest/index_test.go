@@ -34,12 +34,17 @@ func forSeeds(n uint64, fn func(seed uint64) bool) {
 	wg.Wait()
 }
 
-func TestIndexSeeds(t *testing.T) {
+func TestIndexSeeds(t *testing.T) { runSeeds(t, IndexOptions{}, AttackSplit) }
+func TestSplitSeeds(t *testing.T) { runSeeds(t, IndexOptions{Splits: true}, faultKinds) }
+
+// runSeeds runs the seeds of the flags. All kinds of faults below the given one must occur.
+func runSeeds(t *testing.T, o IndexOptions, kinds Fault) {
 	if *seedFlag != 0 {
 		if *ruleFlag != "" && !removed(t, *ruleFlag) {
 			return
 		}
-		res := RunIndex(*seedFlag, IndexOptions{TraceLines: 100000, Rollback: *rollFlag})
+		o.TraceLines, o.Rollback = 100000, *rollFlag
+		res := RunIndex(*seedFlag, o)
 		t.Log("\n" + res.Trace)
 		require.NoError(t, res.Err)
 		return
@@ -49,7 +54,7 @@ func TestIndexSeeds(t *testing.T) {
 	var steps, commits, epochs atomic.Int64
 	faultCounts := map[Fault]int{}
 	forSeeds(*seedsFlag, func(seed uint64) bool {
-		res := RunIndex(seed, IndexOptions{})
+		res := RunIndex(seed, o)
 		steps.Add(int64(res.Steps))
 		commits.Add(int64(res.Commits))
 		epochs.Add(int64(res.Epochs))
@@ -64,7 +69,7 @@ func TestIndexSeeds(t *testing.T) {
 		return true
 	})
 	t.Logf("%d seeds: %d steps, %d entries, %d epochs, faults %v", *seedsFlag, steps.Load(), commits.Load(), epochs.Load(), faultCounts)
-	for f := range faultKinds {
+	for f := range kinds {
 		if *seedsFlag >= 200 {
 			require.NotZero(t, faultCounts[f], "fault %d never happened: %v", f, faultCounts)
 		}
@@ -74,13 +79,14 @@ func TestIndexSeeds(t *testing.T) {
 			t.Logf("and %d more", len(failed)-i)
 			break
 		}
-		t.Errorf("%s; replay with -run TestIndexSeeds -seed %d -v", res, res.Seed)
+		t.Errorf("%s; replay with -run %s -seed %d -v", res, t.Name(), res.Seed)
 	}
 }
 
 func TestIndexSameSeedSameTrace(t *testing.T) {
 	for seed := uint64(1); seed <= 12; seed++ {
-		a, b := RunIndex(seed, IndexOptions{}), RunIndex(seed, IndexOptions{TraceLines: 100})
+		splits := seed%2 == 0
+		a, b := RunIndex(seed, IndexOptions{Splits: splits}), RunIndex(seed, IndexOptions{Splits: splits, TraceLines: 100})
 		require.NoError(t, a.Err)
 		require.Equal(t, a.Hash, b.Hash, "seed %d", seed)
 		require.Equal(t, a.Steps, b.Steps, "seed %d", seed)

@@ -2,6 +2,7 @@
 // slices of the same code. At the first violation, it stops and prints the seed to reproduce it.
 //
 //	go run ./cmd/sim -kind index -minutes 20 -record
+//	go run ./cmd/sim -kind split -minutes 20 -record
 //	go run ./cmd/sim -kind data -seeds 5000
 //	go run ./cmd/sim -kind index -seed 4711 -trace
 //

@@ -30,8 +30,8 @@ type options struct {
 	bug     string
 }
 
-// simulated has the code under test, for campaign.Hash. The simulations do not use tablets.
-var simulated = []string{"chain", "-chain/tablet"}
+// simulated has the code under test, for campaign.Hash.
+var simulated = []string{"chain"}
 
 // simulation is a campaign of seeds.
 type simulation struct {
@@ -44,14 +44,19 @@ type simulation struct {
 
 // kinds has the simulations that run in this process.
 var kinds = map[string]simulation{
-	"index": {"sim", simulated, func(seed uint64, lines int) (string, string, error) {
-		r := chaintest.RunIndex(seed, chaintest.IndexOptions{TraceLines: lines})
-		return r.String(), r.Trace, r.Err
-	}},
+	"index": indexSimulation("sim", false),
+	"split": indexSimulation("sim-split", true),
 	"data": {"sim-data", simulated, func(seed uint64, lines int) (string, string, error) {
 		r := chaintest.RunData(seed, chaintest.DataOptions{TraceLines: lines})
 		return fmt.Sprintf("seed %d: %v", seed, r.Err), r.Trace, r.Err
 	}},
+}
+
+func indexSimulation(name string, splits bool) simulation {
+	return simulation{name, simulated, func(seed uint64, lines int) (string, string, error) {
+		r := chaintest.RunIndex(seed, chaintest.IndexOptions{TraceLines: lines, Splits: splits})
+		return r.String(), r.Trace, r.Err
+	}}
 }
 
 // traceLines is the maximum length of a printed trace.
@@ -61,7 +66,7 @@ func run(args []string, out, errOut io.Writer) int {
 	var o options
 	fs := flag.NewFlagSet("sim", flag.ContinueOnError)
 	fs.SetOutput(errOut)
-	fs.StringVar(&o.kind, "kind", "index", "chains to simulate: index or data; explore, for all states of small index chains; "+
+	fs.StringVar(&o.kind, "kind", "index", "chains to simulate: index, split or data; explore, for all states of small index chains; "+
 		"cluster, for several hosts; or bugs, for the seeded bugs of a cluster")
 	fs.Uint64Var(&o.seed, "seed", 0, "run only this seed")
 	fs.Uint64Var(&o.seeds, "seeds", 0, "number of seeds (0: until -minutes are over)")
@@ -86,7 +91,7 @@ func run(args []string, out, errOut io.Writer) int {
 	case ok:
 		return exitCode(simulate(k, o, out), errOut)
 	}
-	fmt.Fprintln(errOut, "sim: -kind must be index, data, explore, cluster or bugs; -workers, -minutes and -states must be positive")
+	fmt.Fprintln(errOut, "sim: -kind must be index, split, data, explore, cluster or bugs; -workers, -minutes and -states must be positive")
 	return 2
 }
 

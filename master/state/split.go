@@ -94,11 +94,7 @@ func (st *State) finishSplit(c *FinishSplit) error {
 func (c *Chain) newChild(id chain.ChainID, without []chain.ReplicaID) *Chain {
 	without = slices.Concat(without, c.Config.Syncing)
 	isLeftOut := func(r chain.ReplicaID) bool { return slices.Contains(without, r) }
-	members := slices.DeleteFunc(slices.Clone(c.Config.Serving), isLeftOut)
-	child := (&Chain{Next: c.Next, Suspect: c.Suspect, Damaged: c.Damaged, Config: chain.Config{
-		Chain: id, Kind: chain.KindIndex, Epoch: chain.Epoch{Recovery: c.Config.Epoch.Recovery, N: 1},
-		Serving: members, Settled: members, Recoverable: members, Factor: c.Config.Factor, MinAck: c.Config.MinAck,
-	}}).clone()
+	child := (&Chain{Next: c.Next, Suspect: c.Suspect, Damaged: c.Damaged, Config: c.Config.Child(id, without)}).clone()
 	child.Suspect, child.Damaged = slices.DeleteFunc(child.Suspect, isLeftOut), slices.DeleteFunc(child.Damaged, isLeftOut)
 	for _, r := range without { // as after a move, the child of a serving member is kept until the chain is complete
 		child.Former = append(child.Former, Former{Replica: r, Void: true, Moved: true, Discarded: c.Config.IsSyncing(r)})

@@ -73,17 +73,3 @@ func TestHashIgnoresComments(t *testing.T) {
 	require.NotEqual(t, want, hash("package a\n\nvar x = 2\n"))
 	require.NotEqual(t, want, hash("//go:build linux\n\npackage a\n\nvar x = 1\n"))
 }
-
-func TestHashSkipsExcludedDirectories(t *testing.T) {
-	root := t.TempDir()
-	hash := func(folder, src string) string {
-		require.NoError(t, os.MkdirAll(filepath.Join(root, folder), 0o755))
-		require.NoError(t, os.WriteFile(filepath.Join(root, folder, "a.go"), []byte(src), 0o644))
-		h, err := Hash(root, "chain", "-chain/tablet")
-		require.NoError(t, err)
-		return h
-	}
-	want := hash("chain", "package chain")
-	require.Equal(t, want, hash("chain/tablet", "package tablet"))
-	require.NotEqual(t, want, hash("chain/index", "package index"))
-}

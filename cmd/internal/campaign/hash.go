@@ -15,7 +15,7 @@ import (
 )
 
 // Hash returns a hash of the code in the named files, and in all non-test Go files of the named
-// directories. A name that begins with "-" excludes a directory. Hash skips packages of test code, whose
+// directories. Hash skips packages of test code, whose
 // names end in "test" like httptest, unless they are named. So new checks, comments and formatting do not
 // invalidate earlier slices of a campaign.
 func Hash(root string, named ...string) (string, error) {
@@ -38,9 +38,6 @@ func Hash(root string, named ...string) (string, error) {
 // sources returns the sorted paths of the files that Hash reads, relative to root.
 func sources(root string, named []string) (files []string, err error) {
 	for _, name := range named {
-		if strings.HasPrefix(name, "-") {
-			continue
-		}
 		top := filepath.Join(root, name)
 		err := filepath.WalkDir(top, func(path string, d fs.DirEntry, err error) error {
 			if err != nil {
@@ -50,7 +47,7 @@ func sources(root string, named []string) (files []string, err error) {
 			switch {
 			case err != nil:
 				return err
-			case d.IsDir() && path != top && (strings.HasSuffix(d.Name(), "test") || slices.Contains(named, "-"+filepath.ToSlash(rel))):
+			case d.IsDir() && path != top && strings.HasSuffix(d.Name(), "test"):
 				return filepath.SkipDir
 			case d.IsDir() || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go"):
 				return nil
