@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/master/state"
 )
 
 // Config has all settings of `catena server`. The zero value is not valid: start from Default.
@@ -109,6 +110,7 @@ type Config struct {
 
 // Default returns the default settings.
 func Default() Config {
+	limits := state.DefaultLimits()
 	return Config{
 		Roles:          chain.AllRoles,
 		StateDir:       "/var/lib/catena",
@@ -122,8 +124,8 @@ func Default() Config {
 		LogLevel:       "info",
 		Tablets:        12,
 		DataChains:     32,
-		SplitSize:      128 << 20,
-		SplitRate:      2500,
+		SplitSize:      Size(limits.SplitBytes),
+		SplitRate:      int(limits.SplitRate),
 		BodyTimeout:    60 * time.Second,
 		MaxConnections: 5000,
 		MaxRequests:    1500,
