@@ -55,7 +55,7 @@ func (o *options) flagSet(modes []Mode) *flag.FlagSet {
 	fs.StringVar(&o.cfg.Work, "work", "", "directory for the data, on a real disk (default: a new temporary one)")
 	fs.Uint64Var(&o.cfg.Seed, "seed", uint64(time.Now().UnixNano()), "seed of the writers and the faults")
 	fs.BoolVar(&o.record, "record", false, "append a line to "+campaign.File)
-	fs.BoolVar(&o.cfg.Splits, "splits", false, "aim the kills or power cuts of a single process at splits of tablets")
+	fs.BoolVar(&o.cfg.Splits, "splits", false, "aim the kills or power cuts of a single process at splits and moves of tablets")
 	fs.StringVar(&o.log, "log", "", "file for the server's output")
 	fs.StringVar(&o.cfg.Mutant, "mutant", "", "build tag that disables a rule in the server; the run must detect this")
 	fs.StringVar(&o.cfg.Binary, "binary", "", "path of the catena binary (default: build it)")
@@ -184,7 +184,7 @@ func runSlice(ctx context.Context, m Mode, cfg Config, rounds int, limit time.Du
 	if err == nil {
 		err = res.checkTested()
 	}
-	if err == nil && cfg.Splits && res.Splits == 0 {
+	if err == nil && cfg.Splits && min(res.Splits, res.Moves) == 0 {
 		err = errNoSplit
 	}
 	// Do not record an interrupted run.

@@ -14,19 +14,19 @@ import (
 // diskSize is much larger than the data of the writers. The files are sparse.
 const diskSize = 2 << 30
 
-// disks has three loop-mounted file systems.
+// disks has the loop-mounted file systems.
 type disks struct {
 	loops []*harness.Loop
 	work  string
 	made  int
 }
 
-func newDisks(ctx context.Context, work string) (*disks, error) {
+func newDisks(ctx context.Context, cfg *Config) (*disks, error) {
 	if why := harness.MountProblem(); why != "" {
 		return nil, fmt.Errorf("torture: %s", why)
 	}
-	d := &disks{work: work}
-	for range 3 {
+	d := &disks{work: cfg.Work}
+	for range cfg.stores() {
 		l, err := d.fresh(ctx)
 		if err != nil {
 			d.close(ctx)
@@ -57,10 +57,10 @@ func (d *disks) close(ctx context.Context) {
 	}
 }
 
-// PowerCut cuts the power of all three file systems at once in each round. Then it kills and
+// PowerCut cuts the power of all file systems at once in each round. Then it kills and
 // restarts the server, and verifies the data.
 func PowerCut(ctx context.Context, cfg Config, rounds int) (Result, error) {
-	d, err := newDisks(ctx, cfg.Work)
+	d, err := newDisks(ctx, &cfg)
 	if err != nil {
 		return Result{}, err
 	}
@@ -98,7 +98,7 @@ func PowerCut(ctx context.Context, cfg Config, rounds int) (Result, error) {
 	return r.finish(ctx, nil)
 }
 
-// cutAll cuts the power of the three file systems concurrently, then kills the process.
+// cutAll cuts the power of the file systems concurrently, then kills the process.
 func (r *run) cutAll(d *disks) error {
 	errs := make([]error, len(d.loops))
 	var wg sync.WaitGroup
@@ -125,7 +125,7 @@ func truncated(n int) bool { return n%2 == 0 }
 // truncated chooses how. The server must continue to serve, and must fill an empty file system in
 // place of the lost one after a restart.
 func LoseRunning(ctx context.Context, cfg Config, rounds int) (Result, error) {
-	d, err := newDisks(ctx, cfg.Work)
+	d, err := newDisks(ctx, &cfg)
 	if err != nil {
 		return Result{}, err
 	}

@@ -77,7 +77,7 @@ func Siege(ctx context.Context, cfg Config, rounds int) (Result, error) {
 
 func newSiege(cfg Config) (*siegeRun, error) {
 	cfg.RestartWithin = 0 // other modes measure restarts
-	r, err := newRunWithoutLoad(cfg, subdirs(cfg.Work))
+	r, err := newRunWithoutLoad(cfg, cfg.subdirs())
 	if err != nil {
 		return nil, err
 	}

@@ -3,32 +3,60 @@ package torture
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
+
+	"catena/chain"
+	"catena/cmd/internal/admin"
 )
 
 const (
-	// splitWithin is how long a round waits for a split. A store scans its rows at least once in that time.
+	// splitWithin is how long a round waits for a split or a move. A store scans its rows at least once in that time.
 	splitWithin = 45 * time.Second
+	// preferFor is how long a round waits only for the one of the two that fewer faults have hit.
+	preferFor = 10 * time.Second
 	// splitDuration is about how long a split takes.
 	splitDuration = 400 * time.Millisecond
 )
 
-// errNoSplit is returned by a run with Config.Splits in which no tablet has split.
-var errNoSplit = errors.New("torture: no tablet has split")
+// errNoSplit is returned by a run with Config.Splits that has missed its aim.
+var errNoSplit = errors.New("torture: the faults did not hit both a split and a move of a tablet")
 
-// awaitSplit waits until a split has begun, and then for a random part of it. Tablets split less often as they multiply, so the
-// run ends with the first round that sees none.
-func (r *run) awaitSplit(ctx context.Context) {
-	begun := func() float64 {
-		n, _ := r.srv.Metric(ctx, `catena_master_changes_total{kind="begin_split"}`) // it is missing before the first
-		return n
+// stores returns the number of directories of a single process. The children of splits need spare ones to move to.
+func (c *Config) stores() int {
+	if c.Splits {
+		return 5
 	}
-	for before, began := begun(), time.Now(); ctx.Err() == nil && time.Since(began) < splitWithin; time.Sleep(20 * time.Millisecond) {
-		if begun() > before {
+	return 3
+}
+
+// awaitSplitOrMove returns while a tablet splits or moves. Both become rare as tablets multiply, so the run ends with the first
+// round that sees neither.
+func (r *run) awaitSplitOrMove(ctx context.Context) {
+	splits, began := r.splitsBegun(ctx), time.Now()
+	for ; ctx.Err() == nil && time.Since(began) < splitWithin; time.Sleep(20 * time.Millisecond) {
+		before, wantsMove, takesAny := splits, r.res.Moves < r.res.Splits, time.Since(began) > preferFor
+		if splits = r.splitsBegun(ctx); splits > before && (!wantsMove || takesAny) {
 			r.res.Splits++
 			time.Sleep(time.Duration(r.rng.Int64N(int64(splitDuration))))
 			return
 		}
+		if (wantsMove || takesAny) && r.isMovingTablet(ctx) {
+			r.res.Moves++
+			return
+		}
 	}
 	r.Until = time.Now()
+}
+
+func (r *run) splitsBegun(ctx context.Context) float64 {
+	n, _ := r.srv.Metric(ctx, `catena_master_changes_total{kind="begin_split"}`) // it is missing before the first
+	return n
+}
+
+func (r *run) isMovingTablet(ctx context.Context) bool {
+	st, err := r.status(ctx)
+	return err == nil && slices.ContainsFunc(st.Trouble, func(c admin.Chain) bool {
+		return c.Kind == chain.KindIndex.String() && len(c.Serving)+len(c.Syncing) > c.Factor
+	})
 }

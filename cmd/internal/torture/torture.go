@@ -29,7 +29,7 @@ type Config struct {
 	Seed    uint64
 	Writers int
 	Keys    int
-	// Splits makes small tablets split, and aims each fault at a split.
+	// Splits makes small tablets split, and aims each fault at a split or a move.
 	Splits bool
 	// Until is the time after which no new round begins. Zero means no limit. A round in progress
 	// is completed.
@@ -68,8 +68,8 @@ type Result struct {
 	// Rounds is the number of kills, power cuts or lost directories. A round of the flag -rounds
 	// has three lost directories. The others are the figures of the load.
 	Rounds, Acked, Unacked, Keys int
-	// Splits is the number of faults that were aimed at a split.
-	Splits int
+	// Splits and Moves are the numbers of faults that were aimed at a split, and at a move of a tablet.
+	Splits, Moves int
 	// Leaders is the number of lost directories that had the leading master.
 	Leaders        int
 	SlowestRestart time.Duration
@@ -84,7 +84,7 @@ type Result struct {
 func (r Result) summary() string {
 	s := cmp.Or(r.Summary, fmt.Sprintf("%d keys, slowest restart %s", r.Keys, r.SlowestRestart.Round(time.Millisecond)))
 	if r.Splits > 0 {
-		s += fmt.Sprintf(", %d faults in splits", r.Splits)
+		s += fmt.Sprintf(", %d faults in splits and %d in moves", r.Splits, r.Moves)
 	}
 	if r.Versions.Added > 0 {
 		s += "; " + r.Versions.String()
@@ -102,7 +102,7 @@ func (r Result) Detail() map[string]any {
 		detail["versions_added"], detail["version_removals"], detail["refused_by_lock"] = v.Added, v.Removed, v.Locked
 	}
 	if r.Splits > 0 {
-		detail["splits"] = r.Splits
+		detail["splits"], detail["moves"] = r.Splits, r.Moves
 	}
 	maps.Copy(detail, r.Figures)
 	return detail
@@ -177,9 +177,12 @@ func newTransport() *http.Transport {
 	return &http.Transport{MaxIdleConnsPerHost: 32, DisableCompression: true, TLSClientConfig: &tls.Config{}}
 }
 
-// subdirs returns three data directories below work.
-func subdirs(work string) []string {
-	return []string{filepath.Join(work, "d1"), filepath.Join(work, "d2"), filepath.Join(work, "d3")}
+// subdirs returns the data directories of a single process.
+func (c *Config) subdirs() (dirs []string) {
+	for i := range c.stores() {
+		dirs = append(dirs, filepath.Join(c.Work, fmt.Sprint("d", i+1)))
+	}
+	return dirs
 }
 
 // begin starts the server for the first time and creates the buckets. If that fails, it kills the
@@ -213,7 +216,7 @@ func (r *run) work(ctx context.Context, shortest, longest time.Duration, then fu
 	case <-ctx.Done():
 	}
 	if r.Splits {
-		r.awaitSplit(ctx)
+		r.awaitSplitOrMove(ctx)
 	}
 	err := then()
 	cancel()
@@ -237,11 +240,7 @@ func (r *run) logf(format string, args ...any) {
 
 // Kill kills the server at a random moment in each round, restarts it, and verifies the data.
 func Kill(ctx context.Context, cfg Config, rounds int) (Result, error) {
-	dirs := subdirs(cfg.Work)
-	if cfg.Splits { // the children need somewhere to move
-		dirs = append(dirs, filepath.Join(cfg.Work, "d4"), filepath.Join(cfg.Work, "d5"))
-	}
-	r, err := newRun(cfg, dirs)
+	r, err := newRun(cfg, cfg.subdirs())
 	if err != nil {
 		return Result{}, err
 	}
@@ -268,7 +267,7 @@ func Kill(ctx context.Context, cfg Config, rounds int) (Result, error) {
 // RemoveStopped removes each directory in turn while the server is stopped, once in each round. The
 // server must serve without the directory, and must then fill an empty one in its place.
 func RemoveStopped(ctx context.Context, cfg Config, rounds int) (Result, error) {
-	r, err := newRun(cfg, subdirs(cfg.Work))
+	r, err := newRun(cfg, cfg.subdirs())
 	if err != nil {
 		return Result{}, err
 	}
