@@ -55,8 +55,8 @@ func (r *run) splitsBegun(ctx context.Context) float64 {
 }
 
 func (r *run) isMovingTablet(ctx context.Context) bool {
-	st, err := r.status(ctx)
-	return err == nil && slices.ContainsFunc(st.Trouble, func(c admin.Chain) bool {
-		return c.Kind == chain.KindIndex.String() && len(c.Serving)+len(c.Syncing) > c.Factor
+	plan, err := r.adminClient().Plan(ctx, admin.PlanRequest{})
+	return err == nil && slices.ContainsFunc(plan.Moves, func(m admin.Move) bool {
+		return m.Running && m.From != "" && m.Kind == chain.KindIndex.String()
 	})
 }

@@ -70,6 +70,9 @@ func (r *run) leader(ctx context.Context) (int, error) {
 }
 
 func (r *run) status(ctx context.Context) (admin.Status, error) {
-	c := admin.Client{Addr: r.srv.Admin, Access: r.srv.AccessKey, Secret: r.srv.SecretKey, Now: time.Now}
-	return c.Status(ctx)
+	return r.adminClient().Status(ctx)
+}
+
+func (r *run) adminClient() admin.Client {
+	return admin.Client{Addr: r.srv.Admin, Access: r.srv.AccessKey, Secret: r.srv.SecretKey, Now: time.Now}
 }
