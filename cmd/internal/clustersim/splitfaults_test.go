@@ -19,10 +19,10 @@ func putSmall(ctx context.Context, p *Process, bucket, key string) error {
 	return err
 }
 
-// splitBetween stores the keys "a" and "z", and returns as soon as the stores know of a split between them.
+// splitBetween returns as soon as the stores know of a split between the keys "a" and "z".
 func (f *fleetTest) splitBetween(p *Process, stores []*Cluster, bucket string) {
 	ctx := f.within(time.Minute)
-	require.NoError(f.t, errors.Join(putSmall(ctx, p, bucket, "a"), putSmall(ctx, p, bucket, "z"), p.BeginSplit(ctx, bucket, "m")))
+	require.NoError(f.t, p.BeginSplit(ctx, bucket, "m"))
 	for _, s := range stores {
 		for len(s.Process().Map().Splits) == 0 {
 			require.NoError(f.t, ctx.Err())
@@ -38,12 +38,12 @@ func TestAStalledSplitSparesTheKeysOfTheParent(t *testing.T) {
 		ctx, second := f.within(time.Hour), f.add(chain.RoleGateway, 1).Process()
 		_, err := first.Backend.CreateBucket(ctx, objects.Bucket{Name: "versions", Versioning: objects.VersioningEnabled})
 		require.NoError(f.t, err)
+		require.NoError(f.t, errors.Join(putSmall(ctx, first, "versions", "a"), putSmall(ctx, first, "versions", "z")))
+		f.Cut(stores, stores) // the split must not end before the masters do
 		f.splitBetween(first, stores, "versions")
 		f.killAll(masters...)
-		time.Sleep(time.Second)
-		if len(first.Map().Splits) == 0 {
-			f.t.Skip("the split ended before the masters")
-		}
+		f.Net.Heal()
+		time.Sleep(5 * time.Second)
 		_, err = second.Backend.Bucket(ctx, "versions")
 		require.NoError(f.t, err)
 		for range 3 {
