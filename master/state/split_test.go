@@ -1,6 +1,8 @@
 package state
 
 import (
+	"encoding/json"
+	"fmt"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -9,6 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
+	"catena/chain/tablet"
+	"catena/chain/transport"
 )
 
 // keyIn returns an owner key inside the tablet with this index.
@@ -151,5 +155,21 @@ func TestRotationsEnd(t *testing.T) {
 		for r, rounds := newSimulation(s.st, s.withLoads(busy)), 0; r.step(); rounds++ {
 			require.Less(t, rounds, 20, busy)
 		}
+	}
+}
+
+// The log has the bytes per tablet that chain/SPLIT.md quotes.
+func TestTheLargestMapFitsInAMessage(t *testing.T) {
+	for _, keyLen := range []int{40, tablet.MaxKey} {
+		st := balanced(t, 3).st
+		for len(st.Tablets) < maxSplitTablets {
+			parent := st.Tablets[1]
+			child := parent.Child(st.nextChain(), fmt.Appendf(slices.Clone(parent.Start), "%0*d", keyLen, maxSplitTablets-len(st.Tablets)))
+			require.NoError(t, st.finishSplit(&FinishSplit{Chain: parent.Chain, Expect: st.Chain(parent.Chain).Config.Epoch, Child: child}))
+		}
+		encoded, err := json.Marshal(st.Map())
+		require.NoError(t, err)
+		require.Less(t, len(encoded), transport.MaxHead/2, "data chains and discarded replicas need the other half")
+		t.Logf("keys of %d bytes: %d bytes per tablet", keyLen, len(encoded)/maxSplitTablets)
 	}
 }
