@@ -103,11 +103,12 @@ func (p *indexProc) checkRows(got rows, log []*index.Entry, t *chain.Tablet) err
 	return nil
 }
 
-// within returns the rows without the divided ones of other tablets.
+// within returns the rows without the divided ones of other tablets. Unlike ownedBy, it does not rely on the spans of a split.
 func (r rows) within(t *chain.Tablet) rows {
-	out := r.ownedBy(t)
+	out := rows{}
 	for key, value := range r {
-		if !tablet.IsDivided([]byte(key)) {
+		owner, _, _ := tablet.RowOwner([]byte(key)) // apply has checked the key
+		if !tablet.IsDivided([]byte(key)) || t.Contains(owner) {
 			out[key] = value
 		}
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 // Runs with splits use the real state machine of a tablet. This file makes it look like registers to clients and checks. A register
-// is an empty object whose ETag is the value. Each entry raises the rev by one, so an object's rev is the seq that wrote it.
+// is an inline object with the value. Each entry raises the rev by one, so an object's rev is the seq that wrote it.
 
 // bucket contains all objects.
 var bucket = chain.BucketID{1}
@@ -76,8 +76,9 @@ func (m *tabletMachine) translate(c command) *tablet.Command {
 	}
 	switch c.kind {
 	case opPut:
-		object := tablet.Object{ETag: strconv.FormatUint(c.value, 10), Layout: tablet.Layout{Kind: tablet.LayoutEmpty}}
-		out.Key, out.Action = objectKey(c.key), &tablet.PutObject{Object: object}
+		body := strconv.AppendUint(nil, c.value, 10)
+		object := tablet.Object{Size: int64(len(body)), Layout: tablet.Layout{Kind: tablet.LayoutInline, Blob: opID(c.op)}}
+		out.Key, out.Action = objectKey(c.key), &tablet.PutObject{Object: object, Bytes: body}
 	case opSetBucket:
 		out.Action = &tablet.SetBucket{Row: tablet.BucketRow{Generation: out.BucketGen + 1}}
 	case opEmpty:
@@ -103,11 +104,11 @@ func (m *tabletMachine) query(r rows, q tablet.Query) (tablet.Result, error) {
 }
 
 func (m *tabletMachine) read(r rows, key int) (answer, error) {
-	res, err := m.query(r, tablet.Query{BucketGen: m.bucketGeneration(), Key: objectKey(key), Ask: tablet.AskObject{}})
+	res, err := m.query(r, tablet.Query{BucketGen: m.bucketGeneration(), Key: objectKey(key), Ask: tablet.AskObject{Bytes: true}})
 	if err != nil || res.Status != tablet.StatusOK {
 		return answer{refused: res.Status.Refused()}, err
 	}
-	value, err := strconv.ParseUint(res.Object.Object.ETag, 10, 64)
+	value, err := strconv.ParseUint(string(res.Object.Bytes), 10, 64)
 	return answer{exists: true, value: value, seq: res.Object.Object.Rev}, err
 }
 
@@ -115,6 +116,9 @@ func (m *tabletMachine) apply(r rows, e *index.Entry) {
 	changes, err := tablet.DecodeRows(e.Body)
 	m.check(err)
 	for _, put := range changes.Puts {
+		if put.Payload {
+			put.Value = e.Payload
+		}
 		r[string(put.Key)] = string(put.Value)
 	}
 	for _, key := range changes.Deletes {
@@ -137,8 +141,8 @@ func (r rows) Get(key []byte) ([]byte, bool, error) {
 	return []byte(v), ok, nil
 }
 
-// Payload implements tablet.Reader. Empty objects have none.
-func (r rows) Payload([]byte) ([]byte, bool, error) { return nil, false, nil }
+// Payload implements tablet.Reader.
+func (r rows) Payload(key []byte) ([]byte, bool, error) { return r.Get(key) }
 
 // Scan implements tablet.Reader.
 func (r rows) Scan(from, to []byte, fn func(key, value []byte) bool) error {
