@@ -8,9 +8,14 @@ import (
 // FeatureSplit is the feature level that allows tablets to split. SPLIT.md describes how they do.
 const FeatureSplit = 10
 
+// MaxKey is the maximum length of a user key, in bytes. It also limits the boundaries of tablets, which are the keys of
+// commands that address a whole tablet.
+const MaxKey = 1024
+
 // CanSplitAt reports whether a key is an owner key that leaves some of the tablet's range on each side.
 func (t *Tablet) CanSplitAt(key []byte) bool {
-	return len(key) >= len(BucketID{}) && t.Contains(key) && !bytes.Equal(key, t.Start)
+	userLen := len(key) - len(BucketID{})
+	return userLen >= 0 && userLen <= MaxKey && t.Contains(key) && !bytes.Equal(key, t.Start)
 }
 
 // Child returns the tablet that takes over the keys from start on. Its id is that of its chain.

@@ -74,12 +74,12 @@ func (r *indexReplica) query(q tablet.Query) (tablet.Result, error) {
 	}
 	defer rd.Close()
 	keys := r.keys.Load() // after the snapshot, which must not contain what a child has written
-	r.meter.add(q.Bucket, q.Key)
 	view := tablet.View{Tablet: keys.Tablet, Applied: rd.Applied(), Stop: r.limitScan(began)}
 	if _, ok := q.Ask.(tablet.AskExpired); ok { // reading the clock is a system call
 		view.WallMs = r.node.cfg.Clock.Now().WallMs
 	}
 	res, err := tablet.Run(&q, view, rowReader{rd, r})
+	r.meter.addRead(&q, &res)
 	if err != nil {
 		r.reportDamage(err)
 		return tablet.Result{}, r.refusal(chain.RefusedFailed, err.Error())

@@ -18,16 +18,19 @@ const measurePeriod = 5 * chain.Second
 // loadSampleSize is the number of requests that a period samples.
 const loadSampleSize = 64
 
-// requestMeter counts the requests to a replica, and samples their keys.
+// requestMeter counts the requests to a replica. It samples the keys of writes, and of reads that have found an object. A reader
+// can choose any other key freely, and could create empty tablets with it.
 type requestMeter struct {
-	requests, writes atomic.Int64
-	mu               sync.Mutex
-	keys             tablet.Sample
+	reads, writes atomic.Int64
+	// sampled is the number of requests that keys stands for.
+	sampled atomic.Int64
+	mu      sync.Mutex
+	keys    tablet.Sample
 }
 
-// add counts a request. It is a reservoir sample, so few requests take the lock.
-func (m *requestMeter) add(bucket chain.BucketID, key string) {
-	slot := rand.Int64N(m.requests.Add(1))
+// sample adds a key to a reservoir sample, so few requests take the lock.
+func (m *requestMeter) sample(bucket chain.BucketID, key string) {
+	slot := rand.Int64N(m.sampled.Add(1))
 	if slot >= loadSampleSize {
 		return
 	}
@@ -41,16 +44,27 @@ func (m *requestMeter) add(bucket chain.BucketID, key string) {
 }
 
 func (m *requestMeter) addWrite(c *tablet.Command) {
-	m.add(c.Bucket, c.Key)
 	m.writes.Add(1)
+	m.sample(c.Bucket, c.Key)
 }
 
-// take returns the counts and the sample, and resets them.
+func (m *requestMeter) addRead(q *tablet.Query, res *tablet.Result) {
+	m.reads.Add(1)
+	if res.Object != nil {
+		m.sample(q.Bucket, q.Key)
+	}
+}
+
+// take returns the counts and the sample, and resets them. The sample is nil if it stands for less than a quarter of the requests.
 func (m *requestMeter) take() (writes, reads int64, keys tablet.Sample) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	writes, keys, m.keys = m.writes.Swap(0), m.keys, nil
-	return writes, max(m.requests.Swap(0)-writes, 0), keys
+	writes, reads = m.writes.Swap(0), m.reads.Swap(0)
+	if 4*m.sampled.Swap(0) >= writes+reads {
+		keys = m.keys
+	}
+	m.keys = nil
+	return writes, reads, keys
 }
 
 // period is a measurement in progress. Only the actor's goroutine uses it.

@@ -5,7 +5,7 @@ import "catena/chain"
 // Limits of rows. Encoders never exceed them, and decoders reject rows that do.
 const (
 	// MaxKey is the maximum length of a user key, in bytes.
-	MaxKey = 1024
+	MaxKey = chain.MaxKey
 	// MaxInline is the maximum size of a body that is stored in an entry.
 	MaxInline = 64 << 10
 	// MaxRowExtents is the maximum number of extents in an object, part or release row. Longer

@@ -152,6 +152,8 @@ type splitLimits struct {
 	bytes, rate int64
 	// tablets is the number at which splits stop.
 	tablets int
+	// sizeOnly is set from half that number on. Load comes and goes, and must not use up the tablets that data needs.
+	sizeOnly bool
 }
 
 func (p *planner) splitLimits() splitLimits {
@@ -164,6 +166,7 @@ func (p *planner) splitLimits() splitLimits {
 	}
 	stores, factor := max(stores, 1), int64(p.st.Factor)
 	out := splitLimits{tablets: int(min(stores*maxTabletsPerStore/factor, maxSplitTablets))}
+	out.sizeOnly = len(p.st.Tablets) >= out.tablets/2
 	if least := p.obs.Limits.SplitBytes; least > 0 {
 		out.bytes = max(least, bytes*factor/stores/largePerStore)
 	}
@@ -185,7 +188,7 @@ func (l splitLimits) splitOf(t *chain.Tablet, load TabletLoad) *BeginSplit {
 		return nil
 	case l.isLarge(load) && t.CanSplitAt(load.SizeKey):
 		split.Key, split.Reason = load.SizeKey, fmt.Sprintf("it has %d MiB", load.Bytes>>20)
-	case l.isHot(load) && t.CanSplitAt(load.LoadKey):
+	case l.isHot(load) && !l.sizeOnly && t.CanSplitAt(load.LoadKey):
 		split.Key, split.Reason = load.LoadKey, fmt.Sprintf("it serves %d requests a second", load.Requests())
 	default:
 		return nil

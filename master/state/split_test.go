@@ -11,7 +11,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
-	"catena/chain/tablet"
 	"catena/chain/transport"
 )
 
@@ -158,18 +157,46 @@ func TestRotationsEnd(t *testing.T) {
 	}
 }
 
+// splitUpTo splits the second tablet until there are n.
+func splitUpTo(t *testing.T, st *State, n, keyLen int) {
+	for len(st.Tablets) < n {
+		parent := st.Tablets[1]
+		child := parent.Child(st.nextChain(), fmt.Appendf(slices.Clone(parent.Start), "%0*d", keyLen, n-len(st.Tablets)))
+		require.NoError(t, st.finishSplit(&FinishSplit{Chain: parent.Chain, Expect: st.Chain(parent.Chain).Config.Epoch, Child: child}))
+	}
+}
+
 // The log has the bytes per tablet that chain/SPLIT.md quotes.
 func TestTheLargestMapFitsInAMessage(t *testing.T) {
-	for _, keyLen := range []int{40, tablet.MaxKey} {
+	for _, keyLen := range []int{40, chain.MaxKey} {
 		st := balanced(t, 3).st
-		for len(st.Tablets) < maxSplitTablets {
-			parent := st.Tablets[1]
-			child := parent.Child(st.nextChain(), fmt.Appendf(slices.Clone(parent.Start), "%0*d", keyLen, maxSplitTablets-len(st.Tablets)))
-			require.NoError(t, st.finishSplit(&FinishSplit{Chain: parent.Chain, Expect: st.Chain(parent.Chain).Config.Epoch, Child: child}))
-		}
+		splitUpTo(t, st, maxSplitTablets, keyLen)
 		encoded, err := json.Marshal(st.Map())
 		require.NoError(t, err)
 		require.Less(t, len(encoded), transport.MaxHead/2, "data chains and discarded replicas need the other half")
 		t.Logf("keys of %d bytes: %d bytes per tablet", keyLen, len(encoded)/maxSplitTablets)
 	}
+}
+
+// Regression: readers could use up the limit of tablets, after which no bucket could grow.
+func TestSplitsByLoadLeaveTabletsForSplitsBySize(t *testing.T) {
+	s := balanced(t, 4)
+	splits := func(stats chain.TabletStats) bool {
+		stats.SizeKey = slices.Concat(s.st.Tablets[1].Start, []byte("!"))
+		stats.LoadKey = stats.SizeKey
+		p := planner{st: s.st, obs: s.withLoads(map[int]chain.TabletStats{1: stats})}
+		return p.splitLimits().splitOf(&s.st.Tablets[1], p.obs.Tablets[s.st.Tablets[1].Chain]) != nil
+	}
+	require.True(t, splits(chain.TabletStats{Reads: 1e6}))
+	splitUpTo(t, s.st, 4*maxTabletsPerStore/3/2, 4)
+	require.False(t, splits(chain.TabletStats{Reads: 1e6}))
+	require.True(t, splits(chain.TabletStats{Bytes: gib}))
+}
+
+// Regression: the child refused every change of its bucket, because its first key was too long for a command.
+func TestABoundaryIsNoLongerThanAKey(t *testing.T) {
+	st := balanced(t, 3).st
+	key := slices.Concat(st.Tablets[1].Start, make([]byte, chain.MaxKey+1))
+	require.Error(t, st.beginSplit(&BeginSplit{Chain: 2, Generation: 1, Key: key}))
+	require.NoError(t, st.beginSplit(&BeginSplit{Chain: 2, Generation: 1, Key: key[:len(key)-1]}))
 }

@@ -41,10 +41,12 @@ func (p *planner) explainSplit(t *chain.Tablet, limits splitLimits) string {
 		return "it has the records of all buckets, and never splits"
 	case blocked != "":
 		return blocked
+	case limits.sizeOnly && !limits.isLarge(load):
+		return "the cluster has half of its limit of tablets, and keeps the rest for splits by size"
 	case !load.Current:
 		return "it is being measured again"
 	case limits.splitOf(t, load) == nil:
-		return "a split would not help: a single key dominates, or keys are used in sequence"
+		return "a split would not help: a single key dominates, keys are used in sequence, or few requests are for existing objects"
 	}
 	return "it splits once its chain is complete and its stores are neither full nor in another split"
 }

@@ -84,6 +84,33 @@ func TestAHotTabletSplitsOnlyIfThatDividesItsLoad(t *testing.T) {
 	}
 }
 
+// Regression: with one presigned URL for a listing, a client could create empty tablets at any key.
+func TestOnlyReadsOfObjectsChooseTheKeyOfASplit(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		limits := state.DefaultLimits()
+		limits.SplitRate = 10
+		ctx, c := testContext(t), build(t, Config{Disks: 4, Tablets: 1, DataChains: 1, Limits: &limits})
+		l, _ := startCluster(t, c, 1)
+		p := c.Process()
+		read := func() {
+			for i := range 400 {
+				_, err := p.Backend.List(ctx, objects.List{Bucket: l.Bucket(), After: fmt.Sprint(i % 4), Max: 1})
+				require.NoError(t, err)
+				_, _, _ = p.Get(ctx, l.Bucket(), fmt.Sprint(i%4)) // it fails until the object exists
+				time.Sleep(50 * time.Millisecond)
+			}
+		}
+		read()
+		require.Len(t, p.Map().Tablets, 2)
+		for i := range 4 {
+			require.NoError(t, putSmall(ctx, p, l.Bucket(), fmt.Sprint(i)))
+		}
+		read()
+		require.Greater(t, len(p.Map().Tablets), 2)
+		require.NoError(t, errors.Join(c.Stop(), c.Close()))
+	})
+}
+
 // A single process stores no map, so only the replicas know of the split.
 func TestMastersAreRestoredFromABackupBeforeASplit(t *testing.T) {
 	rng := rand.New(rand.NewPCG(seed(t), 19))
