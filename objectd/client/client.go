@@ -75,6 +75,7 @@ type Client struct {
 	discards   discards
 	late       lateReads
 	outages    outages
+	splitWaits splitWaits
 	probes     probes
 	// readers runs the reads from replicas.
 	readers *workers.Pool
@@ -114,20 +115,23 @@ func (c *Client) withDeadline(ctx context.Context) (context.Context, context.Can
 
 // retries decides whether a call is retried.
 type retries struct {
-	outages *outages
-	writes  bool
-	wait    backoff
-	// down is set if there was no retry because the chain is down.
+	outages    *outages
+	splitWaits *splitWaits
+	writes     bool
+	wait       backoff
+	// down is set if there was no retry because the chain is down, or its split has stalled.
 	down bool
 	// unreadable is the number of attempts in which no member could read the data.
 	unreadable int
 }
 
-func (c *Client) retries(writes bool) retries { return retries{outages: &c.outages, writes: writes} }
+func (c *Client) retries(writes bool) retries {
+	return retries{outages: &c.outages, splitWaits: &c.splitWaits, writes: writes}
+}
 
 // next waits before the next attempt on a chain. It returns false if there is to be none.
 func (r *retries) next(ctx context.Context, c chain.ChainID) bool {
-	r.down = r.outages.failed(service{c, r.writes}, time.Now())
+	r.down = r.down || r.outages.failed(service{c, r.writes}, time.Now())
 	return !r.down && r.wait.wait(ctx)
 }
 
@@ -143,6 +147,12 @@ func (r *retries) retryUnreadable(ctx context.Context) bool {
 
 // served records that a chain has served the call.
 func (r *retries) served(c chain.ChainID) { r.outages.served(service{c, r.writes}) }
+
+// keyRefused records that a tablet in the given generation does not own the key. That is no failure of its chain.
+func (r *retries) keyRefused(t *chain.Tablet, generation uint64) {
+	r.served(t.Chain)
+	r.down = r.splitWaits.refused(t, generation)
+}
 
 // notDone returns the error for a call that ended without any effect, after next has returned false.
 func (r *retries) notDone(c chain.ChainID, last error) error {

@@ -41,9 +41,8 @@ func (c *Client) Do(ctx context.Context, owner []byte, cmd tablet.Command) (tabl
 			case err != nil:
 				tries.Failed(err)
 			case answer.Status == tablet.RefusedTablet:
-				// The chain serves its other keys. The retries must neither count as its outage nor fill its window.
-				retry.served(at)
-				end()
+				retry.keyRefused(t, answer.Generation)
+				end() // the retries must not fill the window of the tablet's other keys
 				end, err = func() {}, errRangeChanged(cfg)
 			case !tries.Final(try, &answer):
 				return tablet.Answer{ResponseHeader: answer.ResponseHeader, Unused: !tries.Sent}, errUnknown(at, answer.Status)
@@ -113,7 +112,7 @@ func (c *Client) Query(ctx context.Context, owner []byte, q tablet.Query) (table
 				return tablet.Result{}, err
 			}
 			if err == nil {
-				retry.served(at) // as in Do
+				retry.keyRefused(t, res.Generation)
 				err = errRangeChanged(cfg)
 			}
 		}

@@ -142,16 +142,20 @@ func (r *request) lookup(ctx context.Context) (bucketRef, error) {
 	return refOf(rec), nil
 }
 
-// reconcile reads the record after a tablet has refused a generation. If the tablets have an
-// older generation, it updates them.
-func (r *request) reconcile(ctx context.Context, used bucketRef, row *tablet.BucketRow) (bucketRef, error) {
+// reconcile reads the record after a tablet has refused a generation. If the tablet has an older one, reconcile updates
+// only that tablet, because the others may be down. start is the tablet's first owner key.
+func (r *request) reconcile(ctx context.Context, used bucketRef, start []byte, row *tablet.BucketRow) (bucketRef, error) {
 	r.c.buckets.drop(r.bucket)
 	rec, err := r.activeRecord(ctx)
 	if err != nil {
 		return used, err
 	}
 	if rec.ID == used.id && (row == nil || row.Generation < rec.Generation) {
-		if _, err := r.updateTablets(ctx, rec.ID, rec.Row()); err != nil {
+		cmd := tablet.Command{Bucket: rec.ID, Action: &tablet.SetBucket{Row: rec.Row()}}
+		if bucket, key := chain.ParseOwnerKey(start); bucket == rec.ID {
+			cmd.Key = key
+		}
+		if _, err := r.send(ctx, cmd); err != nil {
 			return used, err
 		}
 	}

@@ -111,7 +111,7 @@ func (r *request) command(ctx context.Context, ref bucketRef, stamp int64, a tab
 		if err != nil || ans.Status != tablet.RefusedBucket {
 			return ans, err
 		}
-		next, err := r.reconcile(ctx, ref, ans.Bucket)
+		next, err := r.reconcile(ctx, ref, ans.Start, ans.Bucket)
 		if err != nil {
 			return ans, err
 		}
@@ -201,7 +201,7 @@ func (r *request) queryIn(ctx context.Context, ref bucketRef, q tablet.Query) (t
 		if res.Status != tablet.RefusedBucket {
 			return res, ref, nil
 		}
-		if ref, err = r.reconcile(ctx, ref, res.Bucket); err != nil {
+		if ref, err = r.reconcile(ctx, ref, res.ResponseHeader.Start, res.Bucket); err != nil {
 			return res, ref, err
 		}
 	}

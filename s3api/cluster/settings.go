@@ -55,6 +55,9 @@ func (r *request) changeRecord(ctx context.Context, change func(*tablet.Record) 
 			return err
 		}
 		if next.Versioning != rec.Versioning || next.Lock != rec.Lock {
+			if err := r.probeTablets(ctx, refOf(rec)); err != nil {
+				return err
+			}
 			var changed bool
 			if rec, changed, err = r.compareAndSet(ctx, rec, next); err != nil {
 				return err
@@ -66,6 +69,18 @@ func (r *request) changeRecord(ctx context.Context, change func(*tablet.Record) 
 		return r.publish(ctx, rec)
 	}
 	return r.fail(objects.KindConflict, "", errBucketChanges)
+}
+
+// probeTablets returns an error unless all tablets of the bucket serve reads. A tablet that cannot store the row of a new generation
+// refuses all requests that name it. So a change during a stalled split would take down the parent's own keys.
+func (r *request) probeTablets(ctx context.Context, ref bucketRef) error {
+	w := &listing{r: r, ref: &ref}
+	for {
+		res, err := w.ask(ctx, tablet.AskTime{})
+		if err != nil || !w.next(&res) {
+			return err
+		}
+	}
 }
 
 // Setting implements objects.Backend.

@@ -106,6 +106,24 @@ func TestBucketCompletesAnInterruptedChange(t *testing.T) {
 	}
 }
 
+// Regression: after an interrupted change, a tablet that was down took down all later tablets of the bucket.
+func TestARequestUpdatesOnlyItsOwnTablet(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t)
+		f.mem.Split(owner(f.bucketID(), "m"))
+		f.mem.Fate = func(c tablet.Command) clustertest.Fate {
+			if !c.Bucket.IsZero() && c.Key < "m" {
+				return clustertest.Refused
+			}
+			return clustertest.Arrives
+		}
+		f.kind(objects.KindUnknown, f.SetVersioning(ctx, "b", objects.VersioningEnabled))
+		_, err := f.Bucket(ctx, "b") // the gateway learns the new generation
+		f.kind(objects.KindUnavailable, err)
+		require.NotContains(t, []string{"", "null"}, f.put("z", nil).VersionID)
+	})
+}
+
 // Before the upgrade, tablets may run a release that knows none of the new commands, queries and rows.
 func TestNothingNewIsSentBeforeTheUpgrade(t *testing.T) {
 	f := newFixture(t, func(c *cluster.Config) { c.VersionsAllowed = func() bool { return false } })

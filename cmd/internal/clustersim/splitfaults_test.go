@@ -31,6 +31,32 @@ func (f *fleetTest) splitBetween(p *Process, stores []*Cluster, bucket string) {
 	}
 }
 
+// stallSplit is like splitBetween, but kills the masters before the split can end.
+func (f *fleetTest) stallSplit(p *Process, masters, stores []*Cluster, bucket string) {
+	f.Cut(stores, stores)
+	f.splitBetween(p, stores, bucket)
+	f.killAll(masters...)
+	f.Net.Heal()
+	time.Sleep(5 * time.Second)
+}
+
+// Regression: the bucket's new generation took down all of its keys. And each request for the child's keys held a slot for 30 s.
+func TestAStalledSplitRefusesBucketChangesAndFailsFast(t *testing.T) {
+	inFleet(t, Config{}, func(f *fleetTest) {
+		masters, stores, p := f.formWithSeparateMasters()
+		ctx, bucket := f.within(time.Hour), f.l.Bucket()
+		f.stallSplit(p, masters, stores, bucket)
+		require.Equal(f.t, objects.KindUnavailable, objects.KindOf(p.Backend.SetVersioning(ctx, bucket, objects.VersioningEnabled)))
+		_, err := p.Backend.Bucket(ctx, bucket)
+		require.NoError(f.t, errors.Join(err, putSmall(ctx, p, bucket, "a")))
+
+		time.Sleep(20 * time.Second)
+		began := time.Now()
+		require.Equal(f.t, objects.KindUnavailable, objects.KindOf(putSmall(ctx, p, bucket, "z")))
+		require.Less(f.t, time.Since(began), time.Second)
+	})
+}
+
 // Regression: requests for the child's keys made the parent look down, and a gateway could not confirm the settings of a bucket.
 func TestAStalledSplitSparesTheKeysOfTheParent(t *testing.T) {
 	inFleet(t, Config{}, func(f *fleetTest) {
@@ -39,11 +65,7 @@ func TestAStalledSplitSparesTheKeysOfTheParent(t *testing.T) {
 		_, err := first.Backend.CreateBucket(ctx, objects.Bucket{Name: "versions", Versioning: objects.VersioningEnabled})
 		require.NoError(f.t, err)
 		require.NoError(f.t, errors.Join(putSmall(ctx, first, "versions", "a"), putSmall(ctx, first, "versions", "z")))
-		f.Cut(stores, stores) // the split must not end before the masters do
-		f.splitBetween(first, stores, "versions")
-		f.killAll(masters...)
-		f.Net.Heal()
-		time.Sleep(5 * time.Second)
+		f.stallSplit(first, masters, stores, "versions")
 		_, err = second.Backend.Bucket(ctx, "versions")
 		require.NoError(f.t, err)
 		for range 3 {
