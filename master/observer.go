@@ -343,7 +343,7 @@ func (o *observer) observed(st *state.State) state.Observed {
 		obs.Reports = append(obs.Reports, r)
 	}
 	o.addDisputes(&obs)
-	obs.Offers, obs.InUse, obs.Estimates = slices.Clone(o.offers), maps.Clone(o.inUse), o.estimates()
+	obs.Offers, obs.InUse, obs.Estimates = slices.Clone(o.offers), maps.Clone(o.inUse), o.estimates(st)
 	obs.Sizes, obs.LackChunks = o.chainSizes(st)
 	obs.OldLeases, obs.Tablets, obs.OverdueSplits = o.oldLeases(st, obs.Now), o.tabletLoads(st), o.overdueSplits(obs.Now)
 	for id, h := range obs.Stores {

@@ -36,11 +36,22 @@ func (o *observer) chainSize(cfg *chain.Config) (size int64, known bool) {
 }
 
 // estimates returns state.Observed.Estimates. The caller holds mu.
-func (o *observer) estimates() map[chain.ChainID]int64 {
+func (o *observer) estimates(st *state.State) map[chain.ChainID]int64 {
 	out := map[chain.ChainID]int64{}
 	for _, s := range o.stores {
 		for id, size := range s.sizes {
 			out[id] = max(out[id], size)
+		}
+	}
+	for _, t := range st.Tablets { // a former member may have missed a split, and still have the rows of both halves
+		var size int64
+		for _, r := range st.Chain(t.Chain).Config.Serving {
+			if s := o.stores[r.Store]; s != nil {
+				size = max(size, s.sizes[t.Chain])
+			}
+		}
+		if size > 0 {
+			out[t.Chain] = size
 		}
 	}
 	return out

@@ -36,3 +36,15 @@ func TestSizesWaitForReportsOnTheNewestEpoch(t *testing.T) {
 	require.Equal(t, map[chain.ChainID]bool{7: true}, lackChunks)
 	require.Zero(t, s.obs.epoch(7, cfg.Serving[1]), "the chain is not fully replicated")
 }
+
+// Regression: a tablet kept its size from before a split for as long as a former member kept its copy.
+func TestAFormerMemberDoesNotSetTheSizeOfATablet(t *testing.T) {
+	st := &state.State{
+		Tablets: []chain.Tablet{{Chain: 1}},
+		Chains:  []*state.Chain{{Config: chain.Config{Chain: 1, Serving: []chain.ReplicaID{{Store: storeID(1)}}}}},
+	}
+	o := &observer{stores: map[chain.StoreID]*observedStore{storeID(2): {sizes: map[chain.ChainID]int64{1: 100}}}}
+	require.EqualValues(t, 100, o.estimates(st)[1], "no member has reported")
+	o.stores[storeID(1)] = &observedStore{sizes: map[chain.ChainID]int64{1: 50}}
+	require.EqualValues(t, 50, o.estimates(st)[1])
+}
