@@ -23,6 +23,7 @@ type metrics struct {
 func newMetrics(s *Server) (*metrics, error) {
 	m := &metrics{reg: s.cfg.Registerer}
 	m.addChainGauges(s)
+	m.addTabletGauges(s)
 	m.addMemberGauges(s)
 	m.addCounters()
 	if m.reg == nil {
@@ -95,6 +96,19 @@ func (m *metrics) addChainGauges(s *Server) {
 			return 1
 		}
 		return 0
+	})
+}
+
+func (m *metrics) addTabletGauges(s *Server) {
+	gauge := m.gaugeAdder(s)
+	gauge("catena_master_tablets", "Tablets in the cluster.", func() float64 {
+		return s.count(func(st *state.State) int { return len(st.Tablets) })
+	})
+	gauge("catena_master_tablets_limit", "The number of tablets at which splits stop.", func() float64 {
+		return s.count((*state.State).TabletLimit)
+	})
+	gauge("catena_master_tablets_splitting", "Tablets that are splitting. Requests for their upper keys wait.", func() float64 {
+		return s.count(func(st *state.State) int { return len(st.Splitting()) })
 	})
 }
 

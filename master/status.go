@@ -149,6 +149,8 @@ func (s *Server) Status() Status {
 	if led {
 		plan, out.Forecast = state.Explain(st, obs), state.Predict(st, obs)
 		plan.Notes = append(plan.Notes, s.removalNotes(st)...)
+	} else {
+		plan.Tablets = st.StalledSplits()
 	}
 	out.Cluster, out.Factor, out.Forced, out.Plan = st.Cluster, st.Factor, st.Forced, state.Describe(plan.Commands)
 	out.Notes, out.Balanced, out.Notable = plan.Notes, plan.Balanced, plan.Tablets

@@ -95,7 +95,7 @@ func (r *indexReplica) measure(now chain.Instant) {
 		size = r.disk.st.Middle(r.key)
 	}
 	stats := &chain.TabletStats{
-		Epoch: next.epoch, Generation: next.keys.Generation, Bytes: size.Bytes, SizeKey: size.Key,
+		Epoch: next.epoch, Generation: next.keys.Generation, Bytes: size.Bytes, SizeKey: size.Key, Unscanned: size.Unscanned,
 		Writes: writes * chain.Second / elapsed, Reads: reads * chain.Second / elapsed,
 	}
 	if sample.Divides(last.middle) { // otherwise the load wanders, as with sequential keys, and one child would get all of it

@@ -62,9 +62,7 @@ func (o *operator) Status(ctx context.Context) (admin.Status, error) {
 	out.MissingReads, out.Expiry = total.MissingReads, expiryOf(total.Expiry)
 	srv.addCopies(&out, &st, views)
 	addRestore(&out, srv.Restore())
-	for _, t := range st.Notable {
-		out.Notable = append(out.Notable, admin.Tablet(t))
-	}
+	out.Notable = o.notableTablets(ctx, st.Notable)
 	for i := range st.Below {
 		out.Trouble = append(out.Trouble, chainFor(&st.Below[i]))
 	}

@@ -211,9 +211,9 @@ func planFactorCommand(env environment) *cobra.Command {
 
 func planStopCommand(env environment) *cobra.Command {
 	c := &cobra.Command{
-		Use: "stop", Short: "Stop all moves; repairs continue", Args: noArgs,
+		Use: "stop", Short: "Stop all moves and splits; repairs continue", Args: noArgs,
 		Long: "Stop the moves that drain and balance stores, and discard their unfinished copies. Chains that lack a copy are still\n" +
-			"repaired. The stop lasts until `catena plan resume`, also across restarts.",
+			"repaired. No new split of a tablet begins. The stop lasts until `catena plan resume`, also across restarts.",
 	}
 	f := addPlanFlags(c, env)
 	c.RunE = func(c *cobra.Command, _ []string) error {
@@ -256,7 +256,7 @@ func planRevertCommand(env environment) *cobra.Command {
 func planWaitCommand(env environment) *cobra.Command {
 	c := &cobra.Command{
 		Use: "wait", Short: "Show the progress until all planned work is done", Args: noArgs,
-		Long: "Wait until no move is left, every chain has all its copies, all voters are ready, and all drains and removals are\n" +
+		Long: "Wait until no move or split is left, every chain has all its copies, all voters are ready, and all drains and removals are\n" +
 			"complete. That includes the deletion of removed stores. The exit code is 1 if the work is stopped or blocked.\n" +
 			"Ctrl-C ends only the waiting. --json prints the status at the end." + adminHelp,
 	}
@@ -310,6 +310,8 @@ func planFinished(st admin.Status) (out outcome, err error) {
 		out.pending = "replicas are being copied"
 	case st.Below > 0:
 		out.pending = missingCopies(st)
+	case slices.ContainsFunc(st.Notable, awaitsSplit):
+		out.pending = fmt.Sprintf("tablets are splitting (%d so far)", st.Tablets)
 	case st.VotersReady != st.VotersWanted:
 		out.pending = fmt.Sprintf("%d of %d voters are ready", st.VotersReady, st.VotersWanted)
 	}

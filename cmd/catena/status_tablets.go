@@ -23,9 +23,32 @@ func printTablets(b *strings.Builder, tablets []admin.Tablet) {
 		if t.Splitting {
 			states = append(states, "splitting")
 		}
-		fmt.Fprintf(b, "  tablet %d is %s: %s\n", t.ID, strings.Join(states, " and "), t.Next)
+		fmt.Fprintf(b, "  tablet %d is %s: %s\n    %s\n", t.ID, strings.Join(states, " and "), t.Next, tabletPlace(&t))
 	}
 	if n := len(tablets) - maxShownTablets; n > 0 {
 		fmt.Fprintf(b, "  and %s; --json lists all\n", countOf(n, "more such tablet"))
 	}
 }
+
+// maxShownBuckets limits the buckets of a tablet in the text of a status.
+const maxShownBuckets = 5
+
+// tabletPlace describes where a tablet is, and what it contains.
+func tabletPlace(t *admin.Tablet) string {
+	text := fmt.Sprintf("chain %d on stores", t.Chain)
+	for _, id := range t.Stores {
+		text += fmt.Sprintf(" %.8s", id)
+	}
+	if n := len(t.Buckets); n > maxShownBuckets {
+		text += fmt.Sprintf("; %d buckets", n)
+	} else if n > 0 {
+		text += "; buckets " + strings.Join(t.Buckets, ", ")
+	}
+	if t.FirstKey != "" {
+		text += fmt.Sprintf("; from key %.60q", t.FirstKey)
+	}
+	return text
+}
+
+// awaitsSplit reports whether a wait for the plan includes a tablet. It excludes one that is only hot, which may never end.
+func awaitsSplit(t admin.Tablet) bool { return t.Pending && (t.Large || t.Splitting) }

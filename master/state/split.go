@@ -156,16 +156,31 @@ type splitLimits struct {
 	sizeOnly bool
 }
 
-func (p *planner) splitLimits() splitLimits {
-	var stores, bytes, requests int64
-	for _, s := range p.st.Stores {
-		stores += int64(oneIf(s.Stays()))
+// TabletLimit returns the number of tablets at which splits stop.
+func (st *State) TabletLimit() int {
+	return min(st.stayingStores()*maxTabletsPerStore/max(int(st.Factor), 1), maxSplitTablets)
+}
+
+// stayingStores returns the number of stores that are not drained, and at least 1.
+func (st *State) stayingStores() (n int) {
+	for _, s := range st.Stores {
+		n += oneIf(s.Stays())
 	}
+	return max(n, 1)
+}
+
+// Splitting returns the chains whose children are not published yet.
+func (st *State) Splitting() []*Chain {
+	return st.chainsWhere(func(c *Chain) bool { return c.Child != nil })
+}
+
+func (p *planner) splitLimits() splitLimits {
+	var bytes, requests int64
 	for _, t := range p.st.Tablets {
 		bytes, requests = bytes+p.obs.Estimates[t.Chain], requests+p.obs.Tablets[t.Chain].Requests()
 	}
-	stores, factor := max(stores, 1), int64(p.st.Factor)
-	out := splitLimits{tablets: int(min(stores*maxTabletsPerStore/factor, maxSplitTablets))}
+	stores, factor := int64(p.st.stayingStores()), int64(p.st.Factor)
+	out := splitLimits{tablets: p.st.TabletLimit()}
 	out.sizeOnly = len(p.st.Tablets) >= out.tablets/2
 	if least := p.obs.Limits.SplitBytes; least > 0 {
 		out.bytes = max(least, bytes*factor/stores/largePerStore)
@@ -202,7 +217,7 @@ func (p *planner) beginSplit() {
 	if len(p.st.Tablets) == 0 || p.whyNoSplits(limits) != "" {
 		return
 	}
-	splitting := p.st.chainsWhere(func(c *Chain) bool { return c.Child != nil })
+	splitting := p.st.Splitting()
 	isBusy := func(r chain.ReplicaID) bool {
 		return p.obs.Stores[r.Store].Full || slices.ContainsFunc(splitting, func(c *Chain) bool { return c.HasMember(r.Store) })
 	}
@@ -223,7 +238,7 @@ func (p *planner) whyNoSplits(limits splitLimits) string {
 	case p.st.Paused:
 		return "an operator has stopped moves and splits"
 	case len(p.st.Tablets) >= limits.tablets:
-		return fmt.Sprintf("the cluster has reached its limit of %d tablets", limits.tablets)
+		return fmt.Sprintf("the cluster has reached its limit of %d tablets; more stores raise it, up to %d", limits.tablets, maxSplitTablets)
 	}
 	return ""
 }

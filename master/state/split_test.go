@@ -200,3 +200,14 @@ func TestABoundaryIsNoLongerThanAKey(t *testing.T) {
 	require.Error(t, st.beginSplit(&BeginSplit{Chain: 2, Generation: 1, Key: key}))
 	require.NoError(t, st.beginSplit(&BeginSplit{Chain: 2, Generation: 1, Key: key[:len(key)-1]}))
 }
+
+// Regression: a large tablet left the status after each split, until it was measured again.
+func TestATabletStaysLargeUntilItIsMeasuredAgain(t *testing.T) {
+	s := balanced(t, 3)
+	for _, obs := range []Observed{s.observed(nil), s.withLoads(map[int]chain.TabletStats{1: {Unscanned: true}})} {
+		put(&obs.Estimates, s.st.Tablets[1].Chain, gib)
+		notable := Explain(s.st, obs).Tablets
+		require.Len(t, notable, 1)
+		require.True(t, notable[0].Large && notable[0].Pending)
+	}
+}

@@ -1,52 +1,94 @@
 package state
 
-import "catena/chain"
+import (
+	"fmt"
+
+	"catena/chain"
+)
 
 // NotableTablet is a tablet that is large, hot or splitting.
 type NotableTablet struct {
-	ID    chain.TabletID
-	Chain chain.ChainID
-	// Bytes, Writes and Reads are as in chain.TabletStats.
+	chain.Tablet
+	// Members are its serving replicas, head first.
+	Members []chain.ReplicaID
+	// Bytes, Writes and Reads are as in chain.TabletStats. While the tablet is measured again, Bytes is that of its whole chain.
 	Bytes, Writes, Reads  int64
 	Large, Hot, Splitting bool
+	// Pending is set if the masters are about to measure or split it.
+	Pending bool
 	// Next is what the masters do about it, or why they do nothing.
 	Next string
 }
 
-func (p *planner) notableTablets() (out []NotableTablet) {
-	limits := p.splitLimits()
-	for _, t := range p.st.Tablets {
-		load := p.obs.Tablets[t.Chain]
-		if load.Generation != t.Generation { // measured before a split
-			load = TabletLoad{}
-		}
-		n := NotableTablet{
-			ID: t.ID, Chain: t.Chain, Bytes: load.Bytes, Writes: load.Writes, Reads: load.Reads,
-			Large: limits.isLarge(load), Hot: limits.isHot(load), Splitting: p.st.Chain(t.Chain).Child != nil,
-		}
-		if n.Large || n.Hot || n.Splitting {
-			n.Next = p.explainSplit(&t, limits)
+func (st *State) notable(t *chain.Tablet) NotableTablet {
+	c := st.Chain(t.Chain)
+	return NotableTablet{Tablet: *t, Members: c.Config.Serving, Splitting: c.Child != nil}
+}
+
+// StalledSplits returns the tablets that are splitting, as a status without a leader describes them.
+func (st *State) StalledSplits() (out []NotableTablet) {
+	for _, t := range st.Tablets {
+		if n := st.notable(&t); n.Splitting {
+			n.Next = "requests and listings that reach its upper keys FAIL until the masters have a leader; nothing is lost"
 			out = append(out, n)
 		}
 	}
 	return out
 }
 
-// explainSplit returns NotableTablet.Next.
-func (p *planner) explainSplit(t *chain.Tablet, limits splitLimits) string {
-	switch load, blocked := p.obs.Tablets[t.Chain], p.whyNoSplits(limits); {
-	case p.st.Chain(t.Chain).Child != nil:
-		return "requests for its upper keys wait until its members have created the new tablet"
-	case len(t.Start) == 0:
-		return "it has the records of all buckets, and never splits"
-	case blocked != "":
-		return blocked
-	case limits.sizeOnly && !limits.isLarge(load):
-		return "the cluster has half of its limit of tablets, and keeps the rest for splits by size"
-	case !load.Current:
-		return "it is being measured again"
-	case limits.splitOf(t, load) == nil:
-		return "a split would not help: a single key dominates, keys are used in sequence, or few requests are for existing objects"
+func (p *planner) notableTablets() (out []NotableTablet) {
+	limits := p.splitLimits()
+	for _, t := range p.st.Tablets {
+		n, load := p.st.notable(&t), p.obs.Tablets[t.Chain]
+		if load.Generation != t.Generation { // measured before a split, or never
+			load = TabletLoad{TabletStats: chain.TabletStats{Unscanned: true}}
+		}
+		if load.Unscanned {
+			load.Bytes = p.obs.Estimates[t.Chain]
+		}
+		n.Bytes, n.Writes, n.Reads, n.Large, n.Hot = load.Bytes, load.Writes, load.Reads, limits.isLarge(load), limits.isHot(load)
+		if n.Large || n.Hot || n.Splitting {
+			n.Next, n.Pending = p.explainSplit(&t, load, limits)
+			out = append(out, n)
+		}
 	}
-	return "it splits once its chain is complete and its stores are neither full nor in another split"
+	return out
+}
+
+// explainSplit returns NotableTablet.Next and Pending.
+func (p *planner) explainSplit(t *chain.Tablet, load TabletLoad, limits splitLimits) (next string, pending bool) {
+	switch c, blocked := p.st.Chain(t.Chain), p.whyNoSplits(limits); {
+	case c.Child != nil:
+		return p.explainPendingSplit(c), true
+	case len(t.Start) == 0:
+		return "it has the records of all buckets, and never splits", false
+	case blocked != "":
+		return blocked, false
+	case limits.sizeOnly && !limits.isLarge(load):
+		return "the cluster has half of its limit of tablets, and keeps the rest for splits by size", false
+	case !load.Current || load.Unscanned:
+		return "it is being measured again", true
+	case limits.splitOf(t, load) == nil:
+		return "no key divides it so far; none will if a single key dominates, if keys are used in sequence, or if few requests find an object", false
+	}
+	return p.explainDueSplit(p.st.Chain(t.Chain))
+}
+
+func (p *planner) explainPendingSplit(c *Chain) string {
+	if _, without := p.reportedChild(c); len(without) > 0 {
+		return fmt.Sprintf("requests for its upper keys wait; store %s has not created the new tablet yet", shortID(without[0].Store))
+	}
+	return "the masters are about to publish the new tablet"
+}
+
+func (p *planner) explainDueSplit(c *Chain) (next string, pending bool) {
+	for _, r := range c.Config.Serving {
+		if p.obs.Stores[r.Store].Full {
+			return fmt.Sprintf("it cannot split while store %s is full", shortID(r.Store)), false
+		}
+	}
+	if !p.canMove(c) || !p.st.hasSoundMembers(c) {
+		return "it splits once its chain has finished its repair or move", true
+	}
+	return "it splits next, or after the other splits on its stores", true
 }

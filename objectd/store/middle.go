@@ -4,15 +4,17 @@ import "catena/chain/tablet"
 
 // Middle describes the divided rows of an index replica.
 type Middle struct {
-	Bytes int64
+	// Unscanned is set, and the other fields are zero, until the store has scanned its rows.
+	Unscanned bool
+	Bytes     int64
 	// Key is an owner key that halves Bytes, or nil if there is none.
 	Key []byte
 }
 
-// Middle returns the result of the last scan for a replica. It is zero after rows were dropped or split, until the next scan.
+// Middle returns the result of the last scan for a replica. A drop or a split invalidates it.
 func (s *Store) Middle(k Key) Middle {
 	if !s.isMeasured() {
-		return Middle{}
+		return Middle{Unscanned: true}
 	}
 	return s.sizes.Load().middles[k]
 }

@@ -270,3 +270,23 @@ func (c *Cluster) ListBuckets(ctx context.Context, l objects.ListBuckets) (objec
 		after = res.Records.Next
 	}
 }
+
+// maxBucketIDs limits the result of BucketIDs.
+const maxBucketIDs = 1000
+
+// BucketIDs returns the ids of the first buckets, by name.
+func (c *Cluster) BucketIDs(ctx context.Context) (map[string]chain.BucketID, error) {
+	r := c.request("list buckets", "", "")
+	res, err := r.read(ctx, tablet.Query{Key: recordName(""), Ask: tablet.AskRecords{Max: maxBucketIDs}})
+	if err != nil {
+		return nil, err
+	}
+	if res.Status != tablet.StatusOK {
+		return nil, r.statusError(res.Status, objects.Condition{})
+	}
+	ids := map[string]chain.BucketID{}
+	for _, rec := range res.Records.Records {
+		ids[rec.Name] = rec.Record.ID
+	}
+	return ids, nil
+}

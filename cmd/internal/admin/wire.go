@@ -321,12 +321,16 @@ func Total(stores []Store) (out TotalSpace) {
 type Tablet struct {
 	ID        chain.TabletID `json:"id"`
 	Chain     chain.ChainID  `json:"chain"`
+	Stores    []string       `json:"stores"`
+	Buckets   []string       `json:"buckets,omitempty"`
+	FirstKey  string         `json:"first_key,omitempty"`
 	Bytes     int64          `json:"bytes"`
 	Writes    int64          `json:"writes_per_second"`
 	Reads     int64          `json:"reads_per_second"`
 	Large     bool           `json:"large"`
 	Hot       bool           `json:"hot"`
 	Splitting bool           `json:"splitting"`
+	Pending   bool           `json:"pending"`
 	// Next is what the masters do about it, or why they do nothing.
 	Next string `json:"next"`
 }

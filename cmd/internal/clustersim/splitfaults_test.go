@@ -57,6 +57,19 @@ func TestAStalledSplitRefusesBucketChangesAndFailsFast(t *testing.T) {
 	})
 }
 
+// Regression: the status implied that everything still served.
+func TestAStatusWithoutALeaderNamesAStalledSplit(t *testing.T) {
+	inFleet(t, Config{}, func(f *fleetTest) {
+		masters, stores, p := f.formWithSeparateMasters()
+		f.Cut(stores, stores)
+		f.splitBetween(p, stores, f.l.Bucket())
+		time.Sleep(500 * time.Millisecond) // all masters learn of it
+		f.killAll(masters[1:]...)
+		time.Sleep(10 * time.Second)
+		require.Contains(f.t, fmt.Sprint(masters[0].Process().Masters.Status().Notable), "FAIL until the masters have a leader")
+	})
+}
+
 // Regression: requests for the child's keys made the parent look down, and a gateway could not confirm the settings of a bucket.
 func TestAStalledSplitSparesTheKeysOfTheParent(t *testing.T) {
 	inFleet(t, Config{}, func(f *fleetTest) {

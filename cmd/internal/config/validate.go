@@ -186,6 +186,9 @@ func (c Config) checkNumbers() (errs []error) {
 	within("split-rate", c.SplitRate, 0, 1<<30)
 	within("max-connections", c.MaxConnections, 1, 1<<20)
 	within("max-requests", c.MaxRequests, 1, 1<<16)
+	if c.SplitSize > 0 && c.SplitSize < 16<<10 { // probably a forgotten unit, and splits cannot be undone
+		errs = append(errs, fmt.Errorf("split-size: %d bytes is below 16KiB", int64(c.SplitSize)))
+	}
 	if c.DrainDelay < 0 {
 		errs = append(errs, fmt.Errorf("drain-delay: %s is negative", c.DrainDelay))
 	}

@@ -1,0 +1,46 @@
+package main
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"catena/chain"
+	"catena/cmd/internal/admin"
+	"catena/master/state"
+)
+
+// bucketNamesWithin is how long a status waits for the names of buckets. It must also respond while the system tablet is down.
+const bucketNamesWithin = time.Second
+
+// notableTablets converts tablets for a status. Only a gateway can name their buckets.
+func (o *operator) notableTablets(ctx context.Context, tablets []state.NotableTablet) (out []admin.Tablet) {
+	var buckets map[string]chain.BucketID
+	if srv, err := o.bucketGateway(); err == nil && len(tablets) > 0 {
+		ctx, cancel := context.WithTimeout(ctx, bucketNamesWithin)
+		defer cancel()
+		buckets, _ = srv.Backend.BucketIDs(ctx) // the names are optional, and the status reports a chain that is down
+	}
+	for _, t := range tablets {
+		out = append(out, tabletFor(&t, buckets))
+	}
+	return out
+}
+
+func tabletFor(t *state.NotableTablet, buckets map[string]chain.BucketID) admin.Tablet {
+	first, key := t.FirstKey()
+	out := admin.Tablet{
+		ID: t.ID, Chain: t.Chain, FirstKey: key, Bytes: t.Bytes, Writes: t.Writes, Reads: t.Reads,
+		Large: t.Large, Hot: t.Hot, Splitting: t.Splitting, Pending: t.Pending, Next: t.Next,
+	}
+	for _, r := range t.Members {
+		out.Stores = append(out.Stores, r.Store.String())
+	}
+	for name, id := range buckets {
+		if id == first || t.Contains(id[:]) {
+			out.Buckets = append(out.Buckets, name)
+		}
+	}
+	slices.Sort(out.Buckets)
+	return out
+}
