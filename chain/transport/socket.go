@@ -89,7 +89,7 @@ func (t *socketSet) add(c net.Conn) (*socket, error) {
 		return nil, errClosed
 	}
 	defer t.mu.Unlock()
-	s := &socket{Conn: c, set: t}
+	s := &socket{Conn: withRawIO(c), set: t}
 	t.all[s] = struct{}{}
 	return s, nil
 }

@@ -1,0 +1,96 @@
+//go:build !race
+
+package transport
+
+import (
+	"io"
+	"net"
+	"os"
+	"syscall"
+	"unsafe"
+)
+
+// rawConn is a TCP connection whose system calls bypass Go's scheduler.
+//
+// An ordinary system call wakes the runtime's monitor thread, which then polls every 20 µs and hands the caller's processor
+// to another thread. That costs more than a small message does. It is not needed here: the socket never blocks, and
+// batchSize limits the work of one call. Waiting, deadlines and Close still go through the runtime's poller.
+type rawConn struct {
+	net.Conn
+	raw syscall.RawConn
+}
+
+// withRawIO returns a rawConn for a TCP connection, and any other connection unchanged.
+func withRawIO(c net.Conn) net.Conn {
+	if tcp, ok := c.(*net.TCPConn); ok {
+		if raw, err := tcp.SyscallConn(); err == nil {
+			return &rawConn{c, raw}
+		}
+	}
+	return c
+}
+
+// Read implements net.Conn.
+func (c *rawConn) Read(p []byte) (int, error) {
+	if len(p) == 0 {
+		return 0, nil
+	}
+	t := transfer{buf: p}
+	if err := c.raw.Read(t.read); err != nil {
+		return 0, err
+	}
+	if t.done == 0 && t.errno == 0 {
+		return 0, io.EOF
+	}
+	return t.done, c.opError("read", t.errno)
+}
+
+// Write implements net.Conn.
+func (c *rawConn) Write(p []byte) (int, error) {
+	t := transfer{buf: p}
+	if err := c.raw.Write(t.write); err != nil {
+		return t.done, err
+	}
+	return t.done, c.opError("write", t.errno)
+}
+
+// opError returns the error that package net would return, or nil if errno is 0.
+func (c *rawConn) opError(op string, errno syscall.Errno) error {
+	if errno == 0 {
+		return nil
+	}
+	return &net.OpError{Op: op, Net: "tcp", Source: c.LocalAddr(), Addr: c.RemoteAddr(), Err: os.NewSyscallError(op, errno)}
+}
+
+// transfer is the progress of one Read or Write.
+type transfer struct {
+	buf   []byte
+	done  int
+	errno syscall.Errno // of the last system call
+}
+
+// read reads once. It returns false if it has to wait for the socket.
+func (t *transfer) read(fd uintptr) bool {
+	t.call(syscall.SYS_READ, fd)
+	return t.errno != syscall.EAGAIN
+}
+
+// write writes the rest of the buffer. It returns false if it has to wait for the socket.
+func (t *transfer) write(fd uintptr) bool {
+	for t.errno = 0; t.errno == 0 && t.done < len(t.buf); {
+		t.call(syscall.SYS_WRITE, fd)
+	}
+	return t.errno != syscall.EAGAIN
+}
+
+// call makes one system call for the rest of the buffer, and repeats it if a signal interrupts it.
+func (t *transfer) call(trap, fd uintptr) {
+	rest := t.buf[t.done:]
+	var n uintptr
+	for t.errno = syscall.EINTR; t.errno == syscall.EINTR; {
+		n, _, t.errno = syscall.RawSyscall(trap, fd, uintptr(unsafe.Pointer(&rest[0])), uintptr(min(len(rest), batchSize+bufferSize)))
+	}
+	if t.errno == 0 {
+		t.done += int(n)
+	}
+}
