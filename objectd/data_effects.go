@@ -57,6 +57,9 @@ func (r *dataReplica) do(effect data.Effect) {
 	case data.ReadChunk:
 		r.runInBackground(func() { r.read(e) })
 	case data.Send:
+		if frame := frameOf(&e.Env); frame != nil {
+			r.frames.noteSend(frame, r.node.IsLocal(e.Env.To.Store))
+		}
 		r.send(e.Env)
 	case data.AskTurn:
 		r.disk.pacer.ask(r, e.ID, int(e.Bytes))
@@ -81,7 +84,7 @@ func (r *dataReplica) durable(token uint64) func(error) {
 }
 
 func (r *dataReplica) writeFrame(e data.WriteFrame) {
-	sums, err := r.disk.st.WriteFrame(r.key, e.Chunk, e.Offset, e.Bytes)
+	sums, err := r.disk.st.WriteFrame(r.key, e.Chunk, e.Offset, e.Bytes, r.frames.noteWrite(e))
 	if err != nil {
 		r.fail(err)
 		return

@@ -9,6 +9,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/data"
+	"catena/chain/transport"
 	"catena/objectd/store"
 )
 
@@ -29,7 +30,8 @@ type dataReplica struct {
 	nextID  uint64
 	// local holds the results of synchronous effects. The machine is stepped with them
 	// before the next item is handled.
-	local []data.Event
+	local  []data.Event
+	frames frameRecycler
 }
 
 // chunkRequest is a request to the machine. newEvent returns its event.
@@ -44,6 +46,7 @@ type statusRequest chan data.Status
 func newDataReplica(n *Node, d *disk, rec store.Recovered) (*dataReplica, error) {
 	r := &dataReplica{actor: newActor(n, d, rec.Key), waiting: map[uint64]chan<- error{}}
 	r.self = r
+	r.frames.recycle = transport.PutBuffer
 	r.mayLackChunks.Store(true)
 	r.reviewing.Store(true)
 	var recovered data.Recovered
@@ -90,7 +93,11 @@ func (r *dataReplica) serve(item any) {
 	case chunkRequest:
 		r.nextID++
 		r.waiting[r.nextID] = it.reply
-		r.step(it.newEvent(r.nextID))
+		r.serve(it.newEvent(r.nextID))
+	case ownedFrame:
+		r.frames.current = it.bytes
+		r.serve(it.Event)
+		r.frames.current = nil
 	case statusRequest:
 		it <- r.core.Status()
 	case data.Tick:
@@ -139,6 +146,7 @@ func (r *dataReplica) step(ev data.Event) {
 		r.local = r.local[1:]
 		r.carryOut(r.core.Step(r.node.cfg.Clock.Now(), next))
 	}
+	r.frames.releaseAcked(r.core.Acked)
 	lacks, reviewing := r.core.MayLackChunks(), r.core.IsReviewing()
 	r.hasExtra.Store(r.core.MayHaveExtraChunks())
 	if !r.wasComplete.Load() && (!lacks || isJoining(r)) {
@@ -151,7 +159,7 @@ func (r *dataReplica) step(ev data.Event) {
 }
 
 func (r *dataReplica) failPending(why error) {
-	r.local = nil
+	r.local, r.frames.unacked = nil, nil
 	for id, ch := range r.waiting {
 		ch <- why
 		delete(r.waiting, id)
@@ -187,6 +195,13 @@ func (n *Node) OpenChunk(ctx context.Context, c chain.ChainID, id chain.ReplicaI
 // succeeded.
 func (n *Node) WriteChunk(ctx context.Context, c chain.ChainID, id chain.ReplicaID, chunk chain.ChunkID, off uint32, b []byte) error {
 	return n.request(ctx, c, id, func(id uint64) data.Event { return data.Frame{ID: id, Chunk: chunk, Offset: off, Bytes: b} })
+}
+
+// WriteOwned is like WriteChunk, but takes over the buffer b, even if it fails.
+func (n *Node) WriteOwned(ctx context.Context, c chain.ChainID, id chain.ReplicaID, chunk chain.ChunkID, off uint32, b []byte) error {
+	return n.request(ctx, c, id, func(id uint64) data.Event {
+		return ownedFrame{data.Frame{ID: id, Chunk: chunk, Offset: off, Bytes: b}, b}
+	})
 }
 
 // SealChunk completes a chunk. When it returns nil, the chunk is durable on every replica.

@@ -46,10 +46,14 @@ func (s *Switch) SetForward(f func(chain.Envelope)) {
 }
 
 // Deliver posts an envelope that came from another process in size bytes. It never forwards it. It
-// drops the envelope if the receiver is too far behind.
+// drops the envelope if the receiver is too far behind. The receiver takes over the buffer of a frame.
 func (s *Switch) Deliver(env chain.Envelope, kind chain.Kind, size int) {
+	item := deliverEvent(env, kind)
+	if frame := frameOf(&env); frame != nil {
+		item = ownedFrame{data.Deliver{Env: env}, frame}
+	}
 	if box, _ := s.find(env); box != nil {
-		box.postReceived(deliverEvent(env, kind), size)
+		box.postReceived(item, size)
 	}
 }
 

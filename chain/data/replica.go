@@ -376,6 +376,15 @@ func (r *Replica) mayLack(id chain.ChunkID) bool { return !r.review.done || r.do
 // IsCopying reports whether a chunk is being copied from a neighbour.
 func (r *Replica) IsCopying(id chain.ChunkID) bool { return r.copies[id] != nil }
 
+// Acked returns the length of the prefix of a chunk whose frames the replica will not resend. It returns 0 and false if the
+// chunk is not being written.
+func (r *Replica) Acked(id chain.ChunkID) (bytes uint32, isOpen bool) {
+	if o := r.byChunk[id]; o != nil {
+		return o.got - uint32(o.inflight), true
+	}
+	return 0, false
+}
+
 // Status returns the replica's current status.
 func (r *Replica) Status() Status {
 	return Status{

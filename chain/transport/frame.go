@@ -130,7 +130,7 @@ func (r *frameReader) begin() (frame, error) {
 // finish reads the payload, into the given buffer if it fits, and verifies the frame.
 func (r *frameReader) finish(f *frame, into []byte) error {
 	if r.unread > len(into) {
-		into = make([]byte, r.unread)
+		into = GetBuffer(r.unread)
 	}
 	f.Payload = into[:r.unread]
 	n, err := io.ReadFull(r.r, f.Payload)

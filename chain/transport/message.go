@@ -43,7 +43,7 @@ type Peer struct {
 
 // Message is what a request or a reply carries. The transport keeps references to Head and Payload,
 // so both are immutable once sent; [Endpoint.Call] states when its caller may reuse them. A received
-// message belongs to the receiver.
+// message belongs to the receiver, which may pass its Payload to PutBuffer.
 type Message struct {
 	Head    []byte
 	Payload []byte

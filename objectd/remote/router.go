@@ -74,8 +74,7 @@ type Router struct {
 	background context.Context
 	cancel     context.CancelFunc
 
-	readMemory  readMemory
-	readBuffers readBuffers
+	readMemory readMemory
 	// warnedAt is when a bad message was last logged, in nanoseconds since 1970.
 	warnedAt atomic.Int64
 }

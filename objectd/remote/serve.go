@@ -40,7 +40,7 @@ func (r *Router) handle(ctx context.Context, from transport.Peer, in transport.M
 	out.Head, out.Payload = wire.EncodeReply(reply)
 	if _, ok := req.Call.(wire.ReadChunk); ok && len(reply.Bytes) > 0 {
 		buffer := reply.Bytes
-		out.OnWritten = func() { r.readBuffers.put(buffer) }
+		out.OnWritten = func() { transport.PutBuffer(buffer) }
 	}
 	return out, nil
 }
@@ -58,7 +58,7 @@ func (r *Router) serve(ctx context.Context, from chain.NodeID, req wire.Request)
 	case wire.OpenChunk:
 		err = r.serveOpen(ctx, c, id, call)
 	case wire.WriteChunk:
-		err = n.WriteChunk(ctx, c, id, call.Chunk, call.Offset, call.Bytes)
+		err = n.WriteOwned(ctx, c, id, call.Chunk, call.Offset, call.Bytes)
 	case wire.SealChunk:
 		err = n.SealChunk(ctx, c, id, call.Chunk, call.Sums)
 	case wire.CloneChunk:
@@ -119,7 +119,7 @@ func (r *Router) serveRead(ctx context.Context, from chain.NodeID, c chain.Chain
 	if err := memory.Acquire(ctx, int64(call.Length)); err != nil {
 		return nil, err
 	}
-	p := r.readBuffers.get(int(call.Length))
+	p := transport.GetBuffer(int(call.Length))
 	err := r.cfg.Local.ReadChunk(ctx, c, id, call.Chunk, p, call.Offset)
 	// The buffer counts until the transport has queued or dropped the reply. Then ctx ends.
 	context.AfterFunc(ctx, func() { memory.Release(int64(call.Length)) })
@@ -140,30 +140,4 @@ func (m *readMemory) of(peer chain.NodeID, store chain.StoreID) *semaphore.Weigh
 		s, _ = m.budgets.LoadOrStore(key, semaphore.NewWeighted(maxReadMemory))
 	}
 	return s.(*semaphore.Weighted)
-}
-
-// bufferUnit is the step between the sizes of read buffers.
-const bufferUnit = 64 << 10
-
-// readBuffers reuses the buffers of replies to reads. New memory would have to be cleared and collected.
-// The pool at index i has *[]byte values with a capacity of i units.
-type readBuffers [chain.MaxChunk/bufferUnit + 1]sync.Pool
-
-// get returns n bytes with undefined content. n is at most chain.MaxChunk.
-func (b *readBuffers) get(n int) []byte {
-	if n < bufferUnit {
-		return make([]byte, n)
-	}
-	units := (n + bufferUnit - 1) / bufferUnit
-	if p, ok := b[units].Get().(*[]byte); ok {
-		return (*p)[:n]
-	}
-	return make([]byte, n, units*bufferUnit)
-}
-
-// put takes back a result of get that is no longer in use.
-func (b *readBuffers) put(p []byte) {
-	if len(p) >= bufferUnit {
-		b[cap(p)/bufferUnit].Put(&p)
-	}
 }

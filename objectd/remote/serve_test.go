@@ -6,25 +6,13 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
-
-	"catena/chain"
 )
-
-func TestReadBuffersHaveTheRequestedLength(t *testing.T) {
-	var buffers readBuffers
-	for _, n := range []int{0, 1, bufferUnit, bufferUnit + 1, 2 * bufferUnit, 2*bufferUnit - 1, chain.MaxChunk} {
-		p := buffers.get(n)
-		require.Len(t, p, n)
-		buffers.put(p)
-	}
-}
 
 func TestConcurrentReadsDoNotShareABuffer(t *testing.T) {
 	withCluster(t, func(c *cluster) {
 		var readers sync.WaitGroup
 		for range 4 {
-			content := randomBytes(3 * bufferUnit)
+			content := randomBytes(192 << 10)
 			e := c.putChunk(c.gw, content)
 			readers.Go(func() {
 				p := make([]byte, len(content))

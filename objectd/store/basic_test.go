@@ -170,7 +170,7 @@ func writeChunk(s *Store, k Key, n, size int) error {
 	for off := 0; off < size; {
 		m := min(100_000, size-off)
 		var err error
-		if sums, err = s.WriteFrame(k, h.ID, uint32(off), b[off:off+m]); err != nil {
+		if sums, err = s.WriteFrame(k, h.ID, uint32(off), b[off:off+m], keepFrame); err != nil {
 			return err
 		}
 		off += m
@@ -279,3 +279,6 @@ func TestChunks(t *testing.T) {
 func applyOne(s *Store, k Key, e *index.Entry, after index.Applied, rows tablet.Rows) error {
 	return s.Apply(k, Committed{Entry: e, Rows: rows, After: after})
 }
+
+// keepFrame is the release function of a frame whose memory is not reused.
+func keepFrame() {}

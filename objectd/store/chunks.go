@@ -141,9 +141,10 @@ func (r *replica) openChunk(id chain.ChunkID) *openChunk {
 // WriteFrame writes the next bytes of a reserved chunk. offset must be the end of the previous
 // frame. After the last frame, WriteFrame returns the chunk's checksums.
 //
-// The write may end after WriteFrame has returned, so the caller must not modify bytes until Seal has succeeded. If the
-// write fails, so does Seal. WriteFrame blocks while too many frames wait for the disk.
-func (s *Store) WriteFrame(k Key, id chain.ChunkID, offset uint32, bytes []byte) (data.Sums, error) {
+// The write may end after WriteFrame has returned. The caller must not modify bytes until the store calls release, or Seal has
+// succeeded. release must not block, and may never be called for a chunk that fails. If the write fails, so does Seal. WriteFrame
+// blocks while too many frames wait for the disk.
+func (s *Store) WriteFrame(k Key, id chain.ChunkID, offset uint32, bytes []byte, release func()) (data.Sums, error) {
 	r, err := s.replica("write frame", k, chain.KindData)
 	if err != nil {
 		return nil, err
@@ -156,7 +157,7 @@ func (s *Store) WriteFrame(k Key, id chain.ChunkID, offset uint32, bytes []byte)
 	if oc.direct != nil {
 		write = s.queueDirect
 	}
-	if err := write(k, oc, offset, bytes); err != nil {
+	if err := write(k, oc, offset, bytes, release); err != nil {
 		return nil, err
 	}
 	s.metrics.chunkBytes.Add(float64(len(bytes)))
@@ -185,7 +186,7 @@ func (o *openChunk) finalSums() data.Sums {
 }
 
 // writeBuffered writes a frame to the page cache.
-func (s *Store) writeBuffered(k Key, oc *openChunk, offset uint32, bytes []byte) error {
+func (s *Store) writeBuffered(k Key, oc *openChunk, offset uint32, bytes []byte, release func()) error {
 	oc.mu.Lock()
 	defer oc.mu.Unlock()
 	if err := oc.checkFrame(k, offset, len(bytes)); err != nil {
@@ -195,6 +196,7 @@ func (s *Store) writeBuffered(k Key, oc *openChunk, offset uint32, bytes []byte)
 		return s.failure.Fail("write chunk", err)
 	}
 	oc.add(bytes)
+	release()
 	oc.writeBack()
 	return nil
 }

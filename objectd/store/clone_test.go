@@ -77,7 +77,7 @@ func TestReserveFindsAChunkThatWasJustSealed(t *testing.T) {
 	size := int(s.cfg.SegmentSize) * 6 / 10 // each chunk needs a segment
 	h := headerOf(1, size)
 	require.NoError(t, s.Reserve(dt, h))
-	sums, err := s.WriteFrame(dt, h.ID, 0, chunkBytes(1, size))
+	sums, err := s.WriteFrame(dt, h.ID, 0, chunkBytes(1, size), keepFrame)
 	require.NoError(t, err)
 	armed = true
 	second := make(chan error, 1)

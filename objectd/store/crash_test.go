@@ -207,7 +207,7 @@ func (r *run) chunk(p *mreplica) {
 		}
 		n := min(1+r.rng.IntN(60_000), size-off)
 		var err error
-		sums, err = r.s.WriteFrame(p.key, h.ID, uint32(off), b[off:off+n])
+		sums, err = r.s.WriteFrame(p.key, h.ID, uint32(off), b[off:off+n], keepFrame)
 		require.NoError(r.t, err)
 		off += n
 	}

@@ -72,7 +72,7 @@ func (d *directWrites) wait(failure *storeerr.Failure) {
 // directChunk is the part of an openChunk for direct writes.
 type directChunk struct {
 	// frames are queued. writing is set while a goroutine writes them. openChunk.mu guards both.
-	frames  [][]byte
+	frames  []queuedFrame
 	writing bool
 	// done is closed when the whole chunk is written.
 	done chan struct{}
@@ -83,8 +83,14 @@ type directChunk struct {
 	rest    []byte
 }
 
+// queuedFrame holds arguments of WriteFrame.
+type queuedFrame struct {
+	bytes   []byte
+	release func()
+}
+
 // queueDirect queues a frame, and starts a goroutine to write it if there is none.
-func (s *Store) queueDirect(k Key, oc *openChunk, offset uint32, bytes []byte) error {
+func (s *Store) queueDirect(k Key, oc *openChunk, offset uint32, bytes []byte, release func()) error {
 	if err := s.direct.acquireFrame(s.failure); err != nil {
 		return err
 	}
@@ -95,7 +101,7 @@ func (s *Store) queueDirect(k Key, oc *openChunk, offset uint32, bytes []byte) e
 		return err
 	}
 	oc.add(bytes)
-	oc.direct.frames = append(oc.direct.frames, bytes)
+	oc.direct.frames = append(oc.direct.frames, queuedFrame{bytes, release})
 	if !oc.direct.writing {
 		oc.direct.writing = true
 		s.direct.running.Go(func() { s.writeLoop(oc) })
@@ -109,17 +115,26 @@ func (s *Store) writeLoop(oc *openChunk) {
 		s.direct.inFlight <- struct{}{}
 		frames, gone := oc.takeQueued()
 		if !gone && s.Failed() == nil {
-			if err := oc.writeDirect(frames); err != nil {
-				s.failure.Fail("write chunk", err)
-			}
+			s.writeQueued(oc, frames)
 		}
 		<-s.direct.inFlight
 		s.direct.releaseFrames(len(frames))
 	}
 }
 
+// writeQueued writes frames and releases their bytes.
+func (s *Store) writeQueued(oc *openChunk, frames []queuedFrame) {
+	if err := oc.writeDirect(frames); err != nil {
+		s.failure.Fail("write chunk", err)
+		return
+	}
+	for _, f := range frames {
+		f.release()
+	}
+}
+
 // takeQueued returns the queued frames, and whether the chunk was released.
-func (o *openChunk) takeQueued() (frames [][]byte, gone bool) {
+func (o *openChunk) takeQueued() (frames []queuedFrame, gone bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	frames, o.direct.frames = o.direct.frames, nil
@@ -142,12 +157,11 @@ func (s *Store) continueWriting(oc *openChunk) bool {
 }
 
 // writeDirect writes the whole blocks of the next frames. It fills the last block of the chunk with zeros.
-func (o *openChunk) writeDirect(frames [][]byte) error {
+func (o *openChunk) writeDirect(frames []queuedFrame) error {
 	d, size := o.direct, int64(o.header.Size)
-	bufs := append([][]byte{d.rest}, frames...)
-	end := d.written
-	for _, b := range bufs {
-		end += int64(len(b))
+	bufs, end := [][]byte{d.rest}, d.written+int64(len(d.rest))
+	for _, f := range frames {
+		bufs, end = append(bufs, f.bytes), end+int64(len(f.bytes))
 	}
 	if end == size {
 		end = format.Align(size)

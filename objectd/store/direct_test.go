@@ -3,6 +3,7 @@ package store
 import (
 	"math/rand/v2"
 	"runtime"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -27,12 +28,13 @@ func openDirect(t *testing.T, fs vfs.FS, dir string) *Store {
 	return s
 }
 
-// writeFrames writes b to a reserved chunk, in frames of the sizes that next returns.
+// writeFrames writes b to a reserved chunk, in frames of the sizes that next returns. It destroys each released frame.
 func writeFrames(t *testing.T, s *Store, id chain.ChunkID, b []byte, next func() int) (sums data.Sums) {
 	for off := 0; off < len(b); {
 		n := min(next(), len(b)-off)
 		var err error
-		sums, err = s.WriteFrame(dt, id, uint32(off), b[off:off+n])
+		frame := slices.Clone(b[off : off+n])
+		sums, err = s.WriteFrame(dt, id, uint32(off), frame, func() { clear(frame) })
 		require.NoError(t, err)
 		off += n
 	}

@@ -20,7 +20,7 @@ func TestInterruptedWritesFreeTheirSpace(t *testing.T) {
 	const n = 12
 	for i := range n { // a sealed chunk follows each interrupted one
 		require.NoError(t, s.Reserve(dt, headerOf(1000+i, 1<<20)))
-		_, err := s.WriteFrame(dt, chunkID(1000+i), 0, chunkBytes(i, 100_000))
+		_, err := s.WriteFrame(dt, chunkID(1000+i), 0, chunkBytes(i, 100_000), keepFrame)
 		require.NoError(t, err)
 		require.NoError(t, writeChunk(s, dt, i, 100_000))
 	}

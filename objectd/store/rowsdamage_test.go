@@ -94,7 +94,7 @@ func requireEnded(t *testing.T, s *Store) {
 		"InstallPage": func() error { return wait(func(done func(error)) { s.InstallPage(ix, index.Page{}, done) }) },
 		"EndInstall":  func() error { return s.EndInstall(ix, index.Applied{}) },
 		"Reserve":     func() error { return s.Reserve(dt, h) },
-		"WriteFrame":  func() error { _, err := s.WriteFrame(dt, h.ID, 0, []byte("x")); return err },
+		"WriteFrame":  func() error { _, err := s.WriteFrame(dt, h.ID, 0, []byte("x"), keepFrame); return err },
 		"Seal":        func() error { return wait(func(done func(error)) { s.Seal(dt, h, data.Sums{}, done) }) },
 		"Clone":       func() error { return s.Clone(dt, h, chunkID(1), 0, func(error) {}) },
 		"List":        func() error { _, _, err := s.List(dt, chain.ChunkID{}, 10); return err },

@@ -70,7 +70,7 @@ func TestChunkIsNotAcknowledgedAfterThePoolsSyncFailed(t *testing.T) {
 func writeUnsealed(t *testing.T, s *Store, n, size int) (seal func(done func(error)), file string) {
 	h := headerOf(n, size)
 	require.NoError(t, s.Reserve(dt, h))
-	sums, err := s.WriteFrame(dt, h.ID, 0, chunkBytes(n, size))
+	sums, err := s.WriteFrame(dt, h.ID, 0, chunkBytes(n, size), keepFrame)
 	require.NoError(t, err)
 	r, err := s.replica("test", dt, chain.KindData)
 	require.NoError(t, err)
