@@ -40,7 +40,7 @@ func (s *Server) drive() {
 			continue
 		}
 		s.recordNodes(v)
-		s.reconcile(v)
+		s.reconcile(v, isTick)
 		s.markStarted(v)
 		if isTick {
 			s.watchNewcomer(v.servers())
@@ -151,13 +151,17 @@ func (t *idleTracker) shouldPlanMoves(version uint64) bool {
 	return t.ticks < idlePlanTicks || t.ticks%idlePlanTicks == 0
 }
 
-// reconcile plans and applies changes until there is nothing left to do.
-func (s *Server) reconcile(v *voter) {
+// reconcile plans and applies changes until there is nothing left to do. Moves advance only at ticks, so that their steps
+// share log entries. Each entry costs the voters a sync and all nodes a new map, which delays clients.
+func (s *Server) reconcile(v *voter, isTick bool) {
 	for range maxRounds {
 		st := v.fsm.state()
 		obs := s.obs.observed(st)
-		obs.Limits.Rebalance = obs.Limits.Rebalance && s.idle.shouldPlanMoves(st.Version)
+		obs.Limits.Rebalance = obs.Limits.Rebalance && isTick && s.idle.shouldPlanMoves(st.Version)
 		cmds := state.Next(st, obs)
+		if !isTick {
+			cmds = slices.DeleteFunc(cmds, st.AdvancesMove)
+		}
 		if len(cmds) == 0 {
 			return
 		}

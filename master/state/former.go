@@ -104,7 +104,7 @@ func (st *State) HasFormer() bool {
 
 // Unneeded returns the commands that are due for the former members of fully replicated
 // chains. Each member takes two: the first records the time, the second discards the
-// replica keepMs later, or at once if discardsEarly says so. Replicas on stores that are away are skipped, because a
+// replica keepMs later, or in the same batch if discardsEarly says so. Replicas on stores that are away are skipped, because a
 // store may need its rows when it returns. If there are former members and the feature level is too low, the only
 // command raises it. nowMs is the wall clock.
 func Unneeded(st *State, obs Observed, by Confirm, nowMs, keepMs int64) []Command {
@@ -117,17 +117,14 @@ func Unneeded(st *State, obs Observed, by Confirm, nowMs, keepMs int64) []Comman
 			if f.Discarded || !obs.up(st, f.Replica.Store) || !st.FullyReplicated(c, by) {
 				continue
 			}
-			cmd := Command{}
 			member := FormerMember{Chain: c.Config.Chain, Expect: c.Config.Epoch, Replica: f.Replica}
-			switch {
-			case f.UnneededMs == 0 || f.UnneededMs > nowMs: // later than now: the clock was wrong
-				cmd.Unneeded = &MarkUnneeded{FormerMember: member, SinceMs: max(nowMs, 1)}
-			case nowMs-f.UnneededMs >= keepMs || p.discardsEarly(c, f):
-				cmd.Discard = &member
-			default:
-				continue
+			isMarked := f.UnneededMs != 0 && f.UnneededMs <= nowMs // later than now: the clock was wrong
+			if !isMarked {
+				p.emit(Command{Unneeded: &MarkUnneeded{FormerMember: member, SinceMs: max(nowMs, 1)}})
 			}
-			p.emit(cmd)
+			if isMarked && nowMs-f.UnneededMs >= keepMs || p.discardsEarly(c, f) {
+				p.emit(Command{Discard: &member})
+			}
 		}
 	}
 	return p.cmds

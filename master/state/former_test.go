@@ -177,3 +177,10 @@ func TestDiscardedReplicaCannotBeForced(t *testing.T) {
 	cmd := Command{Op: chain.OpID{78}, Change: &ChangeChain{Chain: c.Config.Chain, Expect: c.Config.Epoch, Kind: ChangeForce, Replicas: []chain.ReplicaID{r}, Reason: "test"}}
 	require.ErrorContains(t, s.st.Apply(s.index+1, cmd).Err(), "knows no replica")
 }
+
+func TestAMovedReplicaIsDiscardedInOneBatch(t *testing.T) {
+	s := lowered(t)
+	s.st.Chain(1).Former[0].Moved = true
+	s.applyAll(s.unneeded())
+	require.Len(t, s.st.Map().Discarded, 1)
+}

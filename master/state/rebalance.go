@@ -190,6 +190,13 @@ func (p *planner) allowsOptionalMove(c *Chain, m move) bool {
 	return !p.obs.Stores[m.to.ID].HadDamage && (c.Config.Factor > 1 || hostPath(m.from.Domain[:3]) == hostPath(m.to.Domain[:3]))
 }
 
+// AdvancesMove reports whether a planned command promotes or settles the new member of a move. That is not urgent, because the
+// old member still serves.
+func (st *State) AdvancesMove(cmd Command) bool {
+	ch := cmd.Change
+	return ch != nil && (ch.Kind == ChangePromote || ch.Kind == ChangeSettle) && !st.Chain(ch.Chain).Leaver.Store.IsZero()
+}
+
 // whyEndMove returns why a move's joiner should leave before it is filled. It returns "" if the joiner should
 // continue or is not part of a move.
 func (p *planner) whyEndMove(c *Chain) string {

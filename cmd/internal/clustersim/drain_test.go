@@ -135,3 +135,17 @@ func TestAddedDataChainsGetChunks(t *testing.T) {
 		f.check(p)
 	})
 }
+
+// Regression: each step of each small tablet had its own map, and their burst delayed the clients.
+func TestMovesShareTheirMaps(t *testing.T) {
+	inFleetOf(t, Config{Tablets: 12}, func(f *fleetTest) {
+		f.form(3)
+		drained, p := f.add(chain.RoleStore, 1), f.Machines[0].Process()
+		f.settle()
+		time.Sleep(5 * time.Second)
+		f.Net.SetDelay(time.Millisecond)
+		before := p.Map().Version
+		f.removeNode(p, drained)
+		require.LessOrEqual(f.t, int(p.Map().Version-before), 13)
+	})
+}
