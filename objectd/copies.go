@@ -12,6 +12,9 @@ import (
 const (
 	// minCopyChecks is how many checks, one a second, a rate needs.
 	minCopyChecks = 2
+	// steadyChecks is how many checks a rate needs to be reliable. The first seconds are slow: chains change their epochs, and
+	// snapshots go first.
+	steadyChecks = 6
 	// rateChecks is the number of checks in the average. The rate changes by a large factor when client load starts or stops.
 	rateChecks = 20
 	// maxIdleChecks is how many checks in a row may find no new bytes. After that, copying has ended or
@@ -25,6 +28,8 @@ type CopyRate struct {
 	Bytes int64
 	// Current is set if Bytes is the rate of the copies in progress. Otherwise it is that of earlier ones.
 	Current bool
+	// Tentative is set if Bytes is the average of fewer than steadyChecks.
+	Tentative bool `json:",omitempty"`
 	// Stalled is set if the disk has joiners, but they have copied nothing for maxIdleChecks.
 	Stalled bool
 	// Yields is set if copies currently yield to clients.
@@ -54,7 +59,7 @@ type rateMeter struct {
 	// recent has the bytes of the last checks. It lacks the first and the last second of each burst, which are partial.
 	recent []int64
 	// last is the last known rate, indexed by whether the copies yielded.
-	last map[bool]int64
+	last map[bool]CopyRate
 	// idle counts the checks in a row without new bytes, and stalled those of them with joiners.
 	idle, stalled int
 	// wasCopying and yielded are the state at the last check.
@@ -80,9 +85,12 @@ func (m *rateMeter) add(total int64, hasJoiners, yields bool) CopyRate {
 	}
 	isCurrent := len(m.recent) >= minCopyChecks && sum >= int64(len(m.recent))
 	if isCurrent {
-		m.last = map[bool]int64{yields: sum / int64(len(m.recent)), !yields: m.last[!yields]}
+		rate := CopyRate{Bytes: sum / int64(len(m.recent)), Tentative: len(m.recent) < steadyChecks}
+		m.last = map[bool]CopyRate{yields: rate, !yields: m.last[!yields]}
 	}
-	return CopyRate{Bytes: m.last[yields], Current: isCurrent, Stalled: m.stalled >= maxIdleChecks, Yields: yields}
+	rate := m.last[yields]
+	rate.Current, rate.Stalled, rate.Yields = isCurrent, m.stalled >= maxIdleChecks, yields
+	return rate
 }
 
 func (m *rateMeter) countIdle(bytes int64, hasJoiners bool) {

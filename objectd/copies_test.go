@@ -25,13 +25,13 @@ func TestCopyRate(t *testing.T) {
 	require.Zero(t, add(100, 0))
 	hasJoiners = true
 	require.Zero(t, add(1, 7), "the first second is partial")
-	require.Equal(t, CopyRate{Bytes: 1000, Current: true}, add(minCopyChecks, 1000))
+	require.Equal(t, CopyRate{Bytes: 1000, Current: true, Tentative: true}, add(minCopyChecks, 1000))
 	add(rateChecks, 1000)
 	require.EqualValues(t, 900, add(2, 0).Bytes, "a short pause counts")
 
 	yields = true
 	require.Equal(t, CopyRate{Yields: true}, add(1, 500), "the rate without clients no longer applies")
-	require.Equal(t, CopyRate{Bytes: 100, Current: true, Yields: true}, add(minCopyChecks, 100))
+	require.Equal(t, CopyRate{Bytes: 100, Current: true, Yields: true}, add(steadyChecks, 100))
 	hasJoiners = false
 	require.Equal(t, CopyRate{Bytes: 100, Current: true, Yields: true}, add(5, 0), "the next joiners may follow soon")
 	require.Equal(t, CopyRate{Bytes: 100, Yields: true}, add(maxIdleChecks, 0))
@@ -41,7 +41,7 @@ func TestCopyRate(t *testing.T) {
 	hasJoiners = true
 	require.False(t, add(maxIdleChecks-1, 0).Stalled)
 	require.True(t, add(1, 0).Stalled)
-	require.Equal(t, CopyRate{Bytes: 50, Current: true}, add(1+minCopyChecks, 50))
+	require.Equal(t, CopyRate{Bytes: 50, Current: true}, add(1+steadyChecks, 50))
 }
 
 // Only what a joiner copies from others counts, in index and data chains.

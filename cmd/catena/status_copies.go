@@ -173,7 +173,7 @@ func printCopies(b *strings.Builder, st admin.Status) {
 	if n := countChainsBelow(st, st.Factor) - int64(c.Repairs+c.Moves); n > 0 && c.Repairs > 0 && isDegraded(st) {
 		fmt.Fprintf(b, "  that leaves at least %s below the factor; the list of chains below says why\n", countText(n, "chain", "chains"))
 	}
-	if c.Repairs > 0 && c.Moves > 0 && c.RepairSeconds > 0 {
+	if c.Repairs > 0 && c.Moves > 0 && c.RepairSeconds > 0 && repair.Basis(c.Basis) != repair.Measuring {
 		fmt.Fprintf(b, "  the repairs come first, and take about %s\n", aboutTime(c.RepairSeconds))
 	}
 	if c.Stopped > 0 {
@@ -200,6 +200,8 @@ func estimateText(seconds int64, c *admin.Copies) string {
 		return "STALLED: a store has received nothing for half a minute; the chains in `catena status` say what they wait for"
 	case c.Rate == 0: // there is almost nothing to copy
 		return text
+	case basis == repair.Measuring:
+		text = fmt.Sprintf("still measuring, %s/s so far", formatSize(c.Rate))
 	case basis == repair.Earlier:
 		text += fmt.Sprintf(" at %s/s, the rate of earlier copies", formatSize(c.Rate))
 	case basis == repair.Assumed:

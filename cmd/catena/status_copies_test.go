@@ -36,6 +36,9 @@ func TestSummarySaysWhatIsDegradedAndWhenThatEnds(t *testing.T) {
 		"data: all objects have 3 copies\ncopies: 1 move, 800.0MiB left: about 10 seconds, a guess until the first copies are measured\n": {
 			Chains: 45, Factor: 3, CopySeconds: 10, Copies: &admin.Copies{Moves: 1, BytesLeft: 800 << 20, Rate: 80 << 20, Basis: "assumed"},
 		},
+		"data: all objects have 3 copies\ncopies: 1 move, 800.0MiB left: still measuring, 80.0MiB/s so far\n": {
+			Chains: 45, Factor: 3, CopySeconds: 10, Copies: &admin.Copies{Moves: 1, BytesLeft: 800 << 20, Rate: 80 << 20, Basis: "measuring"},
+		},
 		"data: all objects have 3 copies\ncopies: 2 moves are stopped; `catena plan resume` continues\n": {
 			Chains: 45, Factor: 3, Copies: &admin.Copies{Stopped: 2},
 		},

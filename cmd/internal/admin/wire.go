@@ -102,7 +102,7 @@ type Copies struct {
 	Moves     int   `json:"moves"`
 	Stopped   int   `json:"stopped"`
 	BytesLeft int64 `json:"bytes_left"`
-	// Rate is the expected average in bytes per second. Basis is measured, earlier, assumed or stalled.
+	// Rate is the expected average in bytes per second. Basis is measured, measuring, earlier, assumed or stalled.
 	Rate  int64  `json:"bytes_per_second"`
 	Basis string `json:"basis"`
 	// Yields is set while copies are slowed down for clients.

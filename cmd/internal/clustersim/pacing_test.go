@@ -101,7 +101,7 @@ func (f *fleetTest) followRepair(each func(repair.Below, repair.Estimate)) time.
 	var errs []float64
 	for at, e := range estimates {
 		if left := (took - at).Seconds(); at >= 5*time.Second {
-			require.Equal(f.t, repair.Measured, e.Basis, "after %s", at)
+			require.True(f.t, e.Basis == repair.Measured || e.Basis == repair.Measuring && at < 9*time.Second, "%s after %s", e.Basis, at)
 			errs = append(errs, (math.Abs(float64(e.Seconds)-left)-2)/left) // both times are rounded to seconds
 		}
 	}

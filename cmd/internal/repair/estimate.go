@@ -16,6 +16,8 @@ type Basis string
 const (
 	// Measured means that copies are running at these rates.
 	Measured Basis = "measured"
+	// Measuring means that copies have run for only a few seconds, and no store has a better rate.
+	Measuring Basis = "measuring"
 	// Earlier means that no copy has run for long enough. The rates are those of the last ones under a similar load.
 	Earlier Basis = "earlier"
 	// Assumed means that no store has measured a rate since its start.
@@ -88,10 +90,7 @@ func (c *Cluster) concurrent(moves []state.Move) (e Estimate) {
 		if r.Stalled && bytes > 0 {
 			return Estimate{Bytes: e.Bytes, Basis: Stalled}
 		}
-		rate := usual.bytes
-		if basisOf(r) == usual.basis && r.Bytes > 0 {
-			rate = float64(r.Bytes)
-		}
+		rate := usual.adaptTo(r)
 		longest, together = max(longest, float64(bytes)/rate), together+rate
 	}
 	seconds := longest
@@ -124,11 +123,15 @@ func (c *Cluster) bytesLeft(m state.Move) int64 {
 	return size
 }
 
-func basisOf(r objectd.CopyRate) Basis {
+// basisOf returns the basis that a store's rate provides. Only the rates of targets count as measured.
+func basisOf(r objectd.CopyRate, isTarget bool) Basis {
+	isRunning := r.Current && isTarget
 	switch {
-	case r.Current:
+	case isRunning && r.Tentative:
+		return Measuring
+	case isRunning:
 		return Measured
-	case r.Bytes > 0:
+	case r.Bytes > 0 && !r.Tentative:
 		return Earlier
 	}
 	return Assumed
@@ -141,28 +144,34 @@ type storeRate struct {
 	yields bool
 }
 
-// usualRate returns the mean of the most reliable rates available. Only the rates of targets count as measured.
-func (c *Cluster) usualRate(targets map[chain.StoreID]int64) (out storeRate) {
-	var current, earlier []int64
+// adaptTo returns the rate to expect from a target. A tentative rate counts half, because chance makes some of them far too low.
+func (usual storeRate) adaptTo(r objectd.CopyRate) float64 {
+	switch basis := basisOf(r, true); {
+	case basis == Measuring:
+		return (usual.bytes + float64(r.Bytes)) / 2
+	case basis == usual.basis && basis != Assumed:
+		return float64(r.Bytes)
+	}
+	return usual.bytes
+}
+
+// usualRate returns the mean of the most reliable rates available.
+func (c *Cluster) usualRate(targets map[chain.StoreID]int64) storeRate {
+	rates, yields := map[Basis][]int64{}, false
 	for id, r := range c.rates {
-		out.yields = out.yields || r.Yields
-		if _, isTarget := targets[id]; isTarget && r.Current {
-			current = append(current, r.Bytes)
-		} else if r.Bytes > 0 {
-			earlier = append(earlier, r.Bytes)
+		_, isTarget := targets[id]
+		basis := basisOf(r, isTarget)
+		rates[basis], yields = append(rates[basis], r.Bytes), yields || r.Yields
+	}
+	for _, basis := range []Basis{Measured, Earlier, Measuring} {
+		if len(rates[basis]) > 0 {
+			return storeRate{mean(rates[basis]), basis, yields}
 		}
 	}
-	switch {
-	case len(current) > 0:
-		out.bytes, out.basis = mean(current), Measured
-	case len(earlier) > 0:
-		out.bytes, out.basis = mean(earlier), Earlier
-	case out.yields:
-		out.bytes, out.basis = assumedYieldingRate, Assumed
-	default:
-		out.bytes, out.basis = assumedRate, Assumed
+	if yields {
+		return storeRate{assumedYieldingRate, Assumed, yields}
 	}
-	return out
+	return storeRate{assumedRate, Assumed, yields}
 }
 
 func mean(values []int64) (sum float64) {

@@ -85,6 +85,9 @@ func TestBelowFactor(t *testing.T) {
 
 func TestEstimate(t *testing.T) {
 	type rates = map[byte]objectd.CopyRate
+	tentative := func(bytes int64) objectd.CopyRate {
+		return objectd.CopyRate{Bytes: bytes, Current: true, Tentative: true, Yields: true}
+	}
 	moves := []state.Move{
 		{Chain: 7, To: replica(4).Store, Bytes: 5, Running: true}, // the size is outdated
 		{Chain: 8, To: replica(5).Store, Bytes: 20_000},
@@ -98,6 +101,10 @@ func TestEstimate(t *testing.T) {
 		"a store has not begun":        {rates{4: {Bytes: 100, Current: true, Yields: true}, 5: {Bytes: 1}}, 601, Measured},
 		"the stores may share a limit": {rates{4: {Bytes: 100, Current: true}, 5: {Bytes: 100, Current: true}}, 490, Measured},
 		"another store has copied":     {rates{1: {Bytes: 100, Current: true, Yields: true}}, 601, Earlier},
+		"a store has just begun":       {rates{4: {Bytes: 100, Current: true, Yields: true}, 5: tentative(10)}, 601, Measured},
+		"a store follows another":      {rates{1: {Bytes: 100, Yields: true}, 4: tentative(20)}, 1001, Earlier},
+		"all stores have just begun":   {rates{4: tentative(50), 5: tentative(150)}, 801, Measuring},
+		"an earlier copy was short":    {rates{4: {Bytes: 1, Tentative: true}}, 1, Assumed},
 		"nothing was copied":           {nil, 1, Assumed},
 		"blocked":                      {rates{4: {Bytes: 100, Stalled: true}}, 0, Stalled},
 	} {
