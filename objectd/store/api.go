@@ -45,8 +45,6 @@ type Record struct {
 	content content
 	// origin is the number of the original record if this one was copied forward.
 	origin uint64
-	// root is the root of the replica's share, or zero. It is set when the record is read.
-	root Key
 	// no is the record's number, and at the location of its payload. They are set when the record
 	// is written or read.
 	no uint64

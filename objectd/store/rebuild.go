@@ -33,7 +33,7 @@ type rebuiltReplica struct {
 	kind    chain.Kind
 	state   []byte
 	applied index.Applied
-	// If the replica was dropped and its images are gone, only share.root is set.
+	// share may be nil for a dropped replica whose narrow records are freed. None of its remaining rows has passed to a child.
 	share       *share
 	dropped     uint64 // the number of its drop record
 	truncations []truncation
@@ -168,9 +168,6 @@ func (r *rebuiltReplica) setImage(c *imageRecord) {
 // readReplica handles a record in the first pass.
 func (rb *rebuilder) readReplica(r *Record) error {
 	k := rb.replica(r.key)
-	if k.share == nil && r.root != (Key{}) {
-		k.share = &share{root: r.root}
-	}
 	switch c := r.content.(type) {
 	case *createRecord:
 		k.kind = c.of

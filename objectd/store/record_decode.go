@@ -34,10 +34,6 @@ func decodeFields(fields, payload []byte) (r Record, err error) {
 			r.key.Incarnation = f.Value
 		case 5:
 			r.origin = f.Value
-		case 6:
-			r.root.Chain = chain.ChainID(f.Value)
-		case 7:
-			r.root.Incarnation = f.Value
 		}
 		return nil
 	}); err != nil {

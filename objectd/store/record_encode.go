@@ -42,12 +42,6 @@ func (r *encoder) AppendFields(b []byte, inc uint64, off int64) []byte {
 	e.Uint(3, uint64(r.key.Chain))
 	e.Uint(4, r.key.Incarnation)
 	e.Uint(5, r.origin)
-	if r.rep != nil { // a rebuild needs the root even if the replica was dropped and its images are gone
-		if sh := r.rep.share.Load(); sh != nil {
-			e.Uint(6, uint64(sh.root.Chain))
-			e.Uint(7, sh.root.Incarnation)
-		}
-	}
 	r.content.encode(&e, inc, off)
 	return e.B
 }

@@ -236,6 +236,27 @@ func TestReplayOfADroppedParentSparesItsChild(t *testing.T) {
 	}
 }
 
+// The record that created the child is freed, so a later one must name its root.
+func TestRebuildFindsTheRowsThatADroppedChildPassedOn(t *testing.T) {
+	mem := vfs.NewMem()
+	f := newFamily(t, mem, mem)
+	child := f.split(f.addRoot(), 10)
+	created := f.s.completed.Load()
+	for f.s.log.First() <= created {
+		f.compact()
+	}
+	f.put(child, 15)
+	f.put(child, 30)
+	f.delete(child, 31)
+	f.split(child, 20)
+	f.drop(child)
+	for range 4 {
+		f.restartOn(f.mem.CrashClone(0, 1), true)
+		f.check()
+		f.compact()
+	}
+}
+
 func TestSplitIsCompleteOrRepeatableAfterAPowerCut(t *testing.T) {
 	var armed atomic.Bool
 	var mu sync.Mutex
