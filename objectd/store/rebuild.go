@@ -272,13 +272,13 @@ func (rb *rebuilder) entry(k *rebuiltReplica, r *Record, e *index.Entry) error {
 	h := rowHead{inc: r.at.Inc, rev: e.Rev, origin: r.originNo()}
 	for i := range rows.Puts {
 		p := &rows.Puts[i]
-		if err := rb.set(r.key, p.Key, h, rb.s.appendPut(nil, h, p, e.Payload, r.at)); err != nil {
+		if err := rb.setIfOwned(r.key, p.Key, h, rb.s.appendPut(nil, h, p, e.Payload, r.at)); err != nil {
 			return err
 		}
 	}
 	h.tag = tagTombstone
 	for _, d := range rows.Deletes {
-		if err := rb.set(r.key, d, h, appendRowHead(nil, h)); err != nil {
+		if err := rb.setIfOwned(r.key, d, h, appendRowHead(nil, h)); err != nil {
 			return err
 		}
 	}
@@ -292,11 +292,11 @@ func (rb *rebuilder) page(k *rebuiltReplica, r *Record, c *pageRecord) error {
 		if k.isTruncated(p.head.origin, p.head.rev) || k.exists() && p.head.rev > k.applied.Rev {
 			continue
 		}
-		_, owner, isOwned := rb.locate(r.key, p.key)
+		key, owner, isOwned := rb.locate(r.key, p.key)
 		if !isOwned {
 			continue
 		}
-		if err := errors.Join(rb.set(r.key, p.key, p.head, rb.s.encodePageRow(p)), markDamagedRow(rb.b, owner, p)); err != nil {
+		if err := errors.Join(rb.set(key, p.head, rb.s.encodePageRow(p)), markDamagedRow(rb.b, owner, p)); err != nil {
 			return err
 		}
 	}
@@ -314,12 +314,17 @@ func (rb *rebuilder) locate(k Key, row []byte) (key []byte, owner Key, isOwned b
 	return key, owner, isOwned
 }
 
-// set writes a version of a row, unless there is a newer one or no replica owns it.
-func (rb *rebuilder) set(k Key, row []byte, h rowHead, val []byte) error {
+// setIfOwned calls set for a row that replica k has written, unless no replica owns it.
+func (rb *rebuilder) setIfOwned(k Key, row []byte, h rowHead, val []byte) error {
 	key, _, isOwned := rb.locate(k, row)
 	if !isOwned {
 		return nil
 	}
+	return rb.set(key, h, val)
+}
+
+// set writes a version of the row with a complete key, unless there is a newer one.
+func (rb *rebuilder) set(key []byte, h rowHead, val []byte) error {
 	v, ok, err := rb.get(key)
 	if err != nil {
 		return err
