@@ -23,6 +23,8 @@ type disk struct {
 	// found holds the replicas on the disk until the first map arrives: they cannot
 	// start before it names their tablets.
 	found []store.Recovered
+	// unfinished holds the children of splits that a crash has interrupted. They have no actor. Node.mapMu guards it.
+	unfinished []store.Key
 	// blank is set if the disk held no replicas when it was opened. refilled is set if it has
 	// lost some: see DiskConfig.Refilled.
 	blank, refilled bool

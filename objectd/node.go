@@ -105,6 +105,7 @@ func (n *Node) startFound() {
 	for _, d := range n.disks() {
 		for _, rec := range d.found {
 			if isUnfinishedChild(&rec, n.Map()) {
+				d.unfinished = append(d.unfinished, rec.Key)
 				continue
 			}
 			r, err := n.newReplica(d, rec)
@@ -199,6 +200,9 @@ func (n *Node) applyMap(m *chain.Map) {
 		}
 	}
 	n.removeLost(m)
+	for _, d := range n.disks() {
+		n.removeUnfinished(d, m)
+	}
 	for _, r := range n.allReplicas() {
 		c, ok := m.Chains[r.base().addr.chain]
 		switch {

@@ -56,6 +56,33 @@ func (n *Node) removeLost(m *chain.Map) {
 	}
 }
 
+// removeUnfinished removes the unfinished children that their chains do not need. The caller holds mapMu.
+func (n *Node) removeUnfinished(d *disk, m *chain.Map) {
+	d.unfinished = slices.DeleteFunc(d.unfinished, func(key store.Key) bool {
+		c, a := m.Chains[key.Chain], address{key.Chain, chain.ReplicaID{Store: d.id, Incarnation: key.Incarnation}}
+		if n.lookup(a) != nil { // its parent has finished it
+			return true
+		}
+		if d.failure() != nil || !isSuperseded(&c, a.replica) && !isDiscarded(m, a) || n.mayCreateChild(d, key.Chain) {
+			return false
+		}
+		d.running.Go(func() { n.removeReplica(d, key, chain.KindIndex) })
+		return true
+	})
+}
+
+// mayCreateChild reports whether a replica on a disk may still be writing the child with the given chain.
+func (n *Node) mayCreateChild(d *disk, child chain.ChainID) bool {
+	return slices.ContainsFunc(n.replicasOn(d), func(r replica) bool {
+		parent, ok := r.(*indexReplica)
+		if !ok {
+			return false
+		}
+		keys := parent.keys.Load() // first, because a step begins only while the range names the child
+		return keys != nil && keys.Child != nil && keys.Child.Chain == child || parent.split.running.Load()
+	})
+}
+
 // removeReplica removes all data of a replica that is not needed. Chunks that a member of the chain
 // lacks are kept until it has them. removeReplica returns false if the disk fails or the node stops first.
 func (n *Node) removeReplica(d *disk, key store.Key, kind chain.Kind) bool {

@@ -181,3 +181,29 @@ func TestListChunksEntersTheStore(t *testing.T) {
 		h.stop()
 	})
 }
+
+// Regression: a child that a crash had interrupted kept its rows until the next restart.
+func TestUnfinishedChildIsRemovedOnceItIsDiscarded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h, n := onThree(t)
+		child := store.Key{Chain: 99, Incarnation: on(0).Incarnation}
+		n.disks()[disk1(0)].st.Append(func(error) {}, store.CreateReplica(child, chain.KindIndex))
+		h.stop()
+		n = h.start()
+		defer h.stop()
+		existsAfterMap := func(version uint64, discarded ...chain.ReplicaID) bool {
+			m := chainsOn(version, 1, on(0), on(1), on(2))
+			m.Discarded = map[chain.ChainID][]chain.ReplicaID{child.Chain: discarded}
+			n.SetMap(m)
+			time.Sleep(time.Second)
+			_, err := n.disks()[disk1(0)].st.Applied(child)
+			return err == nil
+		}
+		require.True(t, existsAfterMap(2))
+		parent := n.lookup(address{indexChain, on(0)}).(*indexReplica)
+		parent.split.running.Store(true)
+		require.True(t, existsAfterMap(3, on(0)), "the parent may be writing it")
+		parent.split.running.Store(false)
+		require.False(t, existsAfterMap(4, on(0)))
+	})
+}
