@@ -60,7 +60,7 @@ type TabletStats struct {
 	// Bytes is the size of the rows that a split would divide. SizeKey is near their middle, or nil. Only a head sets them.
 	Bytes   int64  `json:"bytes,omitempty"`
 	SizeKey []byte `json:"size_key,omitempty"`
-	// Unscanned is set instead of them until the store has scanned its rows again.
+	// Unscanned is set, and Bytes and SizeKey are zero, until the store has scanned its rows again.
 	Unscanned bool `json:"unscanned,omitempty"`
 	// Writes and Reads are requests per second. LoadKey is near their middle; it is nil unless that is steady.
 	Writes  int64  `json:"writes,omitempty"`

@@ -107,7 +107,7 @@ func (m *metrics) addTabletGauges(s *Server) {
 	gauge("catena_master_tablets_limit", "The number of tablets at which splits stop.", func() float64 {
 		return s.count((*state.State).TabletLimit)
 	})
-	gauge("catena_master_tablets_splitting", "Tablets that are splitting. Requests for their upper keys wait.", func() float64 {
+	gauge("catena_master_tablets_splitting", "Tablets that are splitting. Requests for the keys being split off wait.", func() float64 {
 		return s.count(func(st *state.State) int { return len(st.Splitting()) })
 	})
 }

@@ -197,7 +197,7 @@ func (n *Node) WriteChunk(ctx context.Context, c chain.ChainID, id chain.Replica
 	return n.request(ctx, c, id, func(id uint64) data.Event { return data.Frame{ID: id, Chunk: chunk, Offset: off, Bytes: b} })
 }
 
-// WriteOwned is like WriteChunk, but takes over the buffer b, even if it fails.
+// WriteOwned is like WriteChunk, but takes ownership of the buffer b, even if it fails.
 func (n *Node) WriteOwned(ctx context.Context, c chain.ChainID, id chain.ReplicaID, chunk chain.ChunkID, off uint32, b []byte) error {
 	return n.request(ctx, c, id, func(id uint64) data.Event {
 		return ownedFrame{data.Frame{ID: id, Chunk: chunk, Offset: off, Bytes: b}, b}

@@ -11,7 +11,7 @@ import (
 // A replica owns the frames that it gets from another process, and recycles their buffers. A frame has two users: the store
 // until it has written the bytes, and the link until the successor has acknowledged them. The last of the two recycles the buffer.
 //
-// That covers only the usual course. In any other, the garbage collector frees the buffer: if the frame arrives early, is resent, goes
+// Only the common path recycles. Otherwise the garbage collector frees the buffer: if the frame arrives early, is resent, goes
 // to a replica in this process, or belongs to a chunk that fails.
 
 // ownedFrame is an event that carries a frame from another process.
@@ -22,7 +22,7 @@ type ownedFrame struct {
 
 // frameRecycler tracks the frames that a replica owns. Only the actor's goroutine uses it.
 type frameRecycler struct {
-	// recycle takes over a buffer. Any goroutine may call it.
+	// recycle takes ownership of a buffer. Any goroutine may call it.
 	recycle func([]byte)
 	// current is the frame of the ownedFrame that is being served, or nil.
 	current []byte
@@ -58,10 +58,11 @@ func (f *frameRecycler) noteWrite(e data.WriteFrame) (release func()) {
 	if !f.isCurrent(e.Bytes) {
 		return func() {}
 	}
-	var hasOneUser atomic.Bool
+	var users atomic.Int32
+	users.Store(2)
 	buffer := f.current
 	release = func() {
-		if hasOneUser.Swap(true) {
+		if users.Add(-1) == 0 {
 			f.recycle(buffer)
 		}
 	}

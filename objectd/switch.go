@@ -46,7 +46,7 @@ func (s *Switch) SetForward(f func(chain.Envelope)) {
 }
 
 // Deliver posts an envelope that came from another process in size bytes. It never forwards it. It
-// drops the envelope if the receiver is too far behind. The receiver takes over the buffer of a frame.
+// drops the envelope if the receiver is too far behind. The receiver takes ownership of the buffer of a frame.
 func (s *Switch) Deliver(env chain.Envelope, kind chain.Kind, size int) {
 	item := deliverEvent(env, kind)
 	if frame := frameOf(&env); frame != nil {

@@ -12,14 +12,14 @@ import (
 
 // The masters split and move tablets by their sizes and loads.
 
-// measurePeriod is the time over which a replica measures them.
+// measurePeriod is the time over which a replica measures its tablet's size and load.
 const measurePeriod = 5 * chain.Second
 
 // loadSampleSize is the number of requests that a period samples.
 const loadSampleSize = 64
 
-// requestMeter counts the requests to a replica. It samples the keys of writes, and of reads that have found an object. A reader
-// can choose any other key freely, and could create empty tablets with it.
+// requestMeter counts the requests to a replica. It samples the keys of writes, and of reads that have found an object.
+// Sampling misses would let a read-only client split off empty tablets.
 type requestMeter struct {
 	reads, writes atomic.Int64
 	// sampled is the number of requests that keys stands for.

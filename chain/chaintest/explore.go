@@ -332,7 +332,7 @@ type explorer struct {
 	acts []action
 
 	// bench is the cluster on which the invariants are checked.
-	bench     *indexCluster
+	bench     *indexChain
 	verbose   bool
 	stepLines []string
 }

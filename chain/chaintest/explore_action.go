@@ -165,7 +165,7 @@ func (x *explorer) after(w *world, a action) (world, error) {
 type turn struct {
 	x       *explorer
 	w       *world
-	bench   *indexCluster
+	bench   *indexChain
 	k       *known
 	changed bool // k is a copy
 	stepped uint8

@@ -15,11 +15,11 @@ import (
 func (t *turn) effect(n *xnode, effect index.Effect) {
 	switch e := effect.(type) {
 	case index.Apply:
-		t.rule(func(c *indexCluster) { c.onApply(&n.indexProc, e) })
+		t.rule(func(c *indexChain) { c.onApply(&n.indexProc, e) })
 	case index.Reply:
 		t.reply(n, e)
 	case index.Serve:
-		t.rule(func(c *indexCluster) { c.checkServe(&n.indexProc, e) })
+		t.rule(func(c *indexChain) { c.checkServe(&n.indexProc, e) })
 	case index.Report:
 		t.report(e.Report)
 	case index.Stop:
@@ -29,7 +29,7 @@ func (t *turn) effect(n *xnode, effect index.Effect) {
 
 // rule runs a check on the bench's cluster with the current knowledge, and stores what the check
 // has learned.
-func (t *turn) rule(check func(c *indexCluster)) {
+func (t *turn) rule(check func(c *indexChain)) {
 	k := t.mutableKnown()
 	c := t.bench
 	c.checks = checker{committed: k.committed, floor: []uint64{k.floor}, applied: map[uint64]Real{}, tails: k.tails}
@@ -59,10 +59,10 @@ func (t *turn) reply(n *xnode, e index.Reply) {
 		return
 	}
 	call := &call{cmd: t.x.command(uint8(i)), floor: floor, out: e.Answer.(answer), done: true}
-	if call.out.refused || call.cmd.kind > opRead {
+	if call.out.refused || call.cmd.kind == opSetBucket || call.cmd.kind == opEmpty {
 		return
 	}
-	t.rule(func(c *indexCluster) {
+	t.rule(func(c *indexChain) {
 		c.checkReply(&n.indexProc, call, call.out)
 		c.checkAnswer(call)
 	})

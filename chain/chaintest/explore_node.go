@@ -196,7 +196,7 @@ func (s *nodeStep) effect(effect index.Effect) {
 		s.step(page)
 	case index.Send:
 		// Check this when the message is sent, as the node does not change afterwards.
-		s.check(func(c *indexCluster) { c.checkSend(&n.indexProc, e.Env.Msg.(index.Message)) })
+		s.check(func(c *indexChain) { c.checkSend(&n.indexProc, e.Env.Msg.(index.Message)) })
 	case index.Apply:
 		n.machine.apply(n.rows, e.Entry)
 		n.applied = e.After
@@ -209,7 +209,7 @@ func (s *nodeStep) effect(effect index.Effect) {
 }
 
 // check checks an invariant that depends only on the replica.
-func (s *nodeStep) check(rule func(c *indexCluster)) {
+func (s *nodeStep) check(rule func(c *indexChain)) {
 	s.x.bench.w.fault = nil
 	rule(s.x.bench)
 	if err := s.x.bench.w.fault; err != nil && s.failed == nil {

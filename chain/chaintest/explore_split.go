@@ -111,7 +111,7 @@ func (t *turn) split(a action) {
 func (t *turn) createChild(a action) {
 	n := t.x.nodes[t.w.nodes[a.a]]
 	if !n.hasChild {
-		t.rule(func(c *indexCluster) { c.checkChild(&n.indexProc, n.deriveChild(n.keys())) })
+		t.rule(func(c *indexChain) { c.checkChild(&n.indexProc, n.deriveChild(n.keys())) })
 		t.step(n.at, a, 0, func(s *nodeStep) { s.n.hasChild, s.n.flushed = true, s.n.applied.Seq })
 	}
 	if n.epoch == t.bench.master.Config.Epoch {

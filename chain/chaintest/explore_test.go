@@ -28,6 +28,11 @@ func TestExplore(t *testing.T) {
 	}
 }
 
+func quickScope(name string) Scope {
+	all := quickScopes()
+	return all[slices.IndexFunc(all, func(s Scope) bool { return s.Name == name })]
+}
+
 // TestExploreInAnyOrder checks that the result does not depend on the order of actions. Of all
 // states with the same fingerprint, only the first is expanded. If two of them behaved differently,
 // the order would matter.
@@ -35,8 +40,7 @@ func TestExploreInAnyOrder(t *testing.T) {
 	for _, name := range []string{"abc-drain", "ab-snapshot", "ab-join", "abc-removal", "ab-split"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			i := slices.IndexFunc(quickScopes(), func(s Scope) bool { return s.Name == name })
-			s := quickScopes()[i]
+			s := quickScope(name)
 			there, back := Explore(s, ExploreOptions{Calm: 500}), Explore(s, ExploreOptions{backwards: true})
 			require.NoError(t, there.Err)
 			require.NoError(t, back.Err)
@@ -133,8 +137,8 @@ var (
 	mThreeCrash = Scope{Serving: 3, Replicas: 3, Epochs: 2, Ops: []opKind{opPut}, Crashes: 1, Ticks: 1, Remove: "ABC"}
 	mSnap       = Scope{Serving: 2, Replicas: 3, Epochs: 4, Ops: []opKind{opPut}, Join: "C", Warm: 3, Retain: 1}
 
-	mSplit       = Scope{Split: true, Serving: 2, Replicas: 2, Epochs: 1, Warm: 2, Ops: []opKind{opPut}, Crashes: 1}
-	mSplitParent = Scope{Split: true, Serving: 2, Replicas: 2, Epochs: 1, Warm: 2, Ops: []opKind{opEmpty, opSetBucket}}
+	mSplit       = quickScope("ab-split")
+	mSplitParent = quickScope("ab-split-parent")
 )
 
 func TestExploreMutants(t *testing.T) {

@@ -24,7 +24,7 @@ type checker struct {
 
 // onApply checks that all replicas apply the same entries in the same order. When an entry is
 // applied for the first time, it must be durable on every member that may be asked for it.
-func (c *indexCluster) onApply(p *indexProc, e index.Apply) {
+func (c *indexChain) onApply(p *indexProc, e index.Apply) {
 	ck := &c.checks
 	seq := e.Entry.Seq
 	switch n := uint64(len(ck.committed)); {
@@ -49,7 +49,7 @@ func (c *indexCluster) onApply(p *indexProc, e index.Apply) {
 }
 
 // checkCommitPoint checks that an entry that is applied for the first time is on all disks.
-func (c *indexCluster) checkCommitPoint(p *indexProc, e *index.Entry) {
+func (c *indexChain) checkCommitPoint(p *indexProc, e *index.Entry) {
 	cfg := p.r.Status().Config
 	if !cfg.Writable() {
 		c.w.Fail("replica %s commits %d in epoch %s with %d of at least %d members", p.id, e.Seq, cfg.Epoch, len(cfg.Serving), cfg.MinAck)
@@ -62,7 +62,7 @@ func (c *indexCluster) checkCommitPoint(p *indexProc, e *index.Entry) {
 }
 
 // holds reports whether the replica's disk contains the committed log up to seq.
-func (c *indexCluster) holds(p *indexProc, seq uint64) bool {
+func (c *indexChain) holds(p *indexProc, seq uint64) bool {
 	d := &p.durable
 	switch {
 	case seq == 0:
@@ -76,7 +76,7 @@ func (c *indexCluster) holds(p *indexProc, seq uint64) bool {
 }
 
 // check runs after every step.
-func (c *indexCluster) check(p *indexProc) {
+func (c *indexChain) check(p *indexProc) {
 	if p.r == nil || c.master == nil { // a child has no master until it is published
 		return
 	}
@@ -92,7 +92,7 @@ func (c *indexCluster) check(p *indexProc) {
 
 // checkRecoverable checks that each member of the recoverable set holds every entry that was ever
 // applied, which includes everything that clients were told.
-func (c *indexCluster) checkRecoverable() {
+func (c *indexChain) checkRecoverable() {
 	n := uint64(len(c.checks.committed))
 	for _, r := range c.master.Config.Recoverable {
 		if p := c.procs[r]; !p.wiped && !c.holds(p, n) && !c.isRecovering(r) {
@@ -106,7 +106,7 @@ const maxWaiting = 20000
 
 // checkSend checks that a replica sends nothing in an epoch that is not on its disk, except a
 // ConfigRequest for a newer configuration.
-func (c *indexCluster) checkSend(p *indexProc, msg index.Message) {
+func (c *indexChain) checkSend(p *indexProc, msg index.Message) {
 	if _, ok := msg.(*index.ConfigRequest); ok {
 		return
 	}
@@ -119,7 +119,7 @@ func (c *indexCluster) checkSend(p *indexProc, msg index.Message) {
 }
 
 // checkServe checks that only the tail serves reads in an epoch, and never below MinAck.
-func (c *indexCluster) checkServe(p *indexProc, e index.Serve) {
+func (c *indexChain) checkServe(p *indexProc, e index.Serve) {
 	if e.Until == 0 {
 		return
 	}
@@ -138,13 +138,13 @@ func (c *indexCluster) checkServe(p *indexProc, e index.Serve) {
 
 // checkRead checks that the result of a read is committed and not older than what any client knew
 // when the call began.
-func (c *indexCluster) checkRead(p *indexProc, k *call, a answer) {
+func (c *indexChain) checkRead(p *indexProc, k *call, a answer) {
 	if err := c.compatible(k, a); err != nil {
 		c.w.Fail("replica %s answers read %d: %v", p.id, k.cmd.op, err)
 	}
 }
 
-func (c *indexCluster) compatible(k *call, a answer) error {
+func (c *indexChain) compatible(k *call, a answer) error {
 	switch {
 	case a.seq > uint64(len(c.checks.committed)):
 		return fmt.Errorf("key %d at entry %d, which is not committed", k.cmd.key, a.seq)
@@ -156,7 +156,7 @@ func (c *indexCluster) compatible(k *call, a answer) error {
 
 // checkReply checks an answer. If it was ordered as an entry, the entry must be committed.
 // Otherwise the answer must satisfy the conditions of a read.
-func (c *indexCluster) checkReply(p *indexProc, k *call, a answer) {
+func (c *indexChain) checkReply(p *indexProc, k *call, a answer) {
 	ck := &c.checks
 	if a.op != k.cmd.op {
 		c.w.Fail("replica %s answers op %d with the answer to %d", p.id, k.cmd.op, a.op)
@@ -178,13 +178,13 @@ func (c *indexCluster) checkReply(p *indexProc, k *call, a answer) {
 
 // checkAnswer runs when the client receives its answer. From now on, no replica may return older
 // data.
-func (c *indexCluster) checkAnswer(k *call) {
+func (c *indexChain) checkAnswer(k *call) {
 	floor := &c.checks.floor[k.cmd.key]
 	*floor = max(*floor, k.out.seq)
 }
 
 // checkQuiet checks that, after the faults, the chain is complete and all its members are equal.
-func (c *indexCluster) checkQuiet() error {
+func (c *indexChain) checkQuiet() error {
 	cfg := &c.master.Config
 	if len(cfg.Serving) != int(cfg.Factor) || len(cfg.Syncing) > 0 || len(cfg.Settled) != len(cfg.Serving) {
 		return fmt.Errorf("epoch %s: serving %v, syncing %v, settled %v", cfg.Epoch, cfg.Serving, cfg.Syncing, cfg.Settled)

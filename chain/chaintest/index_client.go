@@ -35,7 +35,7 @@ type try struct {
 
 // client executes one call after the other.
 type client struct {
-	c       *indexCluster
+	c       *indexChain
 	id      int
 	current *call
 }
@@ -97,7 +97,7 @@ func (cl *client) try(k *call) {
 
 // route returns the configuration that a client uses. It is sometimes outdated, to test what a
 // former head or tail still answers.
-func (c *indexCluster) route() chain.Config {
+func (c *indexChain) route() chain.Config {
 	h := c.master.History
 	switch n := c.w.Rand.IntN(100); {
 	case n < 35:
@@ -209,7 +209,7 @@ func (cl *client) timeout(t *try) {
 }
 
 // onReply sends a replica's reply to the client.
-func (c *indexCluster) onReply(p *indexProc, t *try, e index.Reply) {
+func (c *indexChain) onReply(p *indexProc, t *try, e index.Reply) {
 	if t.barrier || t.call == nil {
 		return
 	}

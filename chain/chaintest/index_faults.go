@@ -55,7 +55,7 @@ const (
 func focusOf(seed uint64) focus { return focus(seed % uint64(focuses)) }
 
 // faults causes one fault and schedules the next one, until the quiet phase.
-func (c *indexCluster) faults() {
+func (c *indexChain) faults() {
 	if c.quiet {
 		return
 	}
@@ -64,7 +64,7 @@ func (c *indexCluster) faults() {
 }
 
 // fault causes one fault. Attacks target this chain.
-func (c *indexCluster) fault() {
+func (c *indexChain) fault() {
 	if c.w.Chance(0.4) && !c.masterDown {
 		switch c.focus {
 		case focusTail:
@@ -120,7 +120,7 @@ func (c *indexCluster) fault() {
 	}
 }
 
-func (c *indexCluster) nodeIDs() []int {
+func (c *indexChain) nodeIDs() []int {
 	var ids []int
 	for _, n := range c.nodes {
 		ids = append(ids, n.id)
@@ -129,14 +129,14 @@ func (c *indexCluster) nodeIDs() []int {
 }
 
 // crash ends a process and restarts it later.
-func (c *indexCluster) crash(n *indexNode, down int64) {
+func (c *indexChain) crash(n *indexNode, down int64) {
 	c.faultCounts[FaultCrash]++
 	n.crash()
 	c.w.After(down, n.reboot)
 }
 
 // cutOff disconnects a node from some other nodes and possibly the master, but not from clients.
-func (c *indexCluster) cutOff(n *indexNode) {
+func (c *indexChain) cutOff(n *indexNode) {
 	var cuts [][2]int
 	for i := 0; i <= len(c.nodes); i++ {
 		if i != n.id && c.w.Chance(0.8) {
@@ -147,7 +147,7 @@ func (c *indexCluster) cutOff(n *indexNode) {
 }
 
 // cutOne cuts one direction between two nodes, or between a node and the master.
-func (c *indexCluster) cutOne(n *indexNode, other int) {
+func (c *indexChain) cutOne(n *indexNode, other int) {
 	if other == n.id {
 		other = 0
 	}
@@ -158,7 +158,7 @@ func (c *indexCluster) cutOne(n *indexNode, other int) {
 	c.cutFor([][2]int{cut}, c.w.Between(0, 3*chain.Second))
 }
 
-func (c *indexCluster) cutFor(cuts [][2]int, d int64) {
+func (c *indexChain) cutFor(cuts [][2]int, d int64) {
 	c.faultCounts[FaultCut]++
 	c.w.Trace.Logf("%s cut %v for %s", c.w.Now(), cuts, Real(d))
 	for _, x := range cuts {
@@ -175,7 +175,7 @@ func (c *indexCluster) cutFor(cuts [][2]int, d int64) {
 // but clients and each other, and removes it immediately. In some runs, a grant to the tail was
 // delayed and its later requests were lost. In others, the replica that must wait for the tail's
 // lease restarts at that moment.
-func (c *indexCluster) attackTail() {
+func (c *indexChain) attackTail() {
 	cfg := c.master.Config
 	if len(cfg.Serving) < 2 {
 		return
@@ -211,7 +211,7 @@ func (c *indexCluster) attackTail() {
 
 // attackStream delays the messages from a replica to its successor and restarts the replica
 // meanwhile. Messages of both starts arrive in any order.
-func (c *indexCluster) attackStream() {
+func (c *indexChain) attackStream() {
 	cfg := c.master.Config
 	if len(cfg.Serving) < 2 {
 		return
@@ -225,7 +225,7 @@ func (c *indexCluster) attackStream() {
 
 // attackWrite restarts all members but the tail while an entry is on its way down. They lose the
 // entry, but the tail may have it.
-func (c *indexCluster) attackWrite(p *indexProc) {
+func (c *indexChain) attackWrite(p *indexProc) {
 	cfg := c.master.Config
 	if c.quiet || c.focus != focusCrash || cfg.Head() != p.id || !c.w.Chance(0.1) {
 		return
@@ -239,7 +239,7 @@ func (c *indexCluster) attackWrite(p *indexProc) {
 }
 
 // attackHead disconnects the head from everyone but clients and removes it.
-func (c *indexCluster) attackHead() {
+func (c *indexChain) attackHead() {
 	head := c.master.Config.Head()
 	if len(c.master.Config.Serving) < 2 {
 		return
@@ -254,7 +254,7 @@ func (c *indexCluster) attackHead() {
 }
 
 // linksAround returns all links between a group of replicas and all others.
-func (c *indexCluster) linksAround(group []chain.ReplicaID) [][2]int {
+func (c *indexChain) linksAround(group []chain.ReplicaID) [][2]int {
 	in := map[int]bool{}
 	for _, r := range group {
 		in[NodeOf(r)] = true
@@ -272,7 +272,7 @@ func (c *indexCluster) linksAround(group []chain.ReplicaID) [][2]int {
 
 // attackReport delays a report that a joiner is in sync. In the meantime, the joiner's source
 // restarts and cannot reach it.
-func (c *indexCluster) attackReport(p *indexProc, joiner chain.ReplicaID) int64 {
+func (c *indexChain) attackReport(p *indexProc, joiner chain.ReplicaID) int64 {
 	if c.quiet || c.focus != focusReport || !c.w.Chance(0.6) {
 		return 0
 	}
@@ -286,7 +286,7 @@ func (c *indexCluster) attackReport(p *indexProc, joiner chain.ReplicaID) int64 
 // attackPromotion does one of three things. It hides a promotion from the old members. Or it
 // isolates the old tail and removes it before its lease ends. Or it restarts all old members,
 // isolates the promoted one and removes it.
-func (c *indexCluster) attackPromotion() {
+func (c *indexChain) attackPromotion() {
 	if c.quiet || c.focus != focusPromotion || !c.w.Chance(0.7) {
 		return
 	}
@@ -319,7 +319,7 @@ func (c *indexCluster) attackPromotion() {
 
 // drain simulates an orderly shutdown. The tail hands back its lease. The master removes it, or
 // fails to do so in time. The process ends and restarts later.
-func (c *indexCluster) drain() {
+func (c *indexChain) drain() {
 	tail := c.master.Config.Tail()
 	p := c.procs[tail]
 	if p == nil || p.r == nil || len(c.master.Config.Serving) < 2 {
@@ -342,7 +342,7 @@ func (c *indexCluster) drain() {
 
 // wipe replaces a node's disk with an empty one. Another member of the recoverable set must remain,
 // so that no acknowledged data is lost.
-func (c *indexCluster) wipe(n *indexNode) {
+func (c *indexChain) wipe(n *indexNode) {
 	if slices.ContainsFunc(c.chains, n.hasLastCopy) || len(n.replicas) == 0 {
 		return
 	}
@@ -362,7 +362,7 @@ func (c *indexCluster) wipe(n *indexNode) {
 }
 
 // hasLastCopy reports whether no other node can restart a chain.
-func (n *indexNode) hasLastCopy(c *indexCluster) bool {
+func (n *indexNode) hasLastCopy(c *indexChain) bool {
 	return !slices.ContainsFunc(c.master.Config.Recoverable, func(r chain.ReplicaID) bool {
 		p := c.procs[r]
 		return NodeOf(r) != n.id && p != nil && !p.wiped && !c.isRecovering(r) && !c.planner.discarded[r]

@@ -41,7 +41,7 @@ var registerModel = porcupine.Model{
 }
 
 // linearizable checks every key's history. An undecided check is a failure.
-func (c *indexCluster) linearizable() error {
+func (c *indexChain) linearizable() error {
 	byKey := make([][]porcupine.Operation, c.opt.Keys)
 	for _, k := range c.calls {
 		if k.noEffect && c.checks.applied[k.cmd.op] != 0 {

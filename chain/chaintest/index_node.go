@@ -24,7 +24,7 @@ type indexNode struct {
 
 // indexProc is a replica with its driver and its part of the store.
 type indexProc struct {
-	c       *indexCluster
+	c       *indexChain
 	n       *indexNode
 	id      chain.ReplicaID
 	disk    *Disk[diskRecord]
@@ -52,7 +52,7 @@ type indexProc struct {
 func (p *indexProc) String() string { return fmt.Sprintf("%d:%s", p.c.id, p.id) }
 
 // create creates a replica of a new incarnation, with the given records on its disk.
-func (c *indexCluster) create(id chain.ReplicaID, records ...diskRecord) *indexProc {
+func (c *indexChain) create(id chain.ReplicaID, records ...diskRecord) *indexProc {
 	n := c.nodes[NodeOf(id)-1]
 	p := &indexProc{c: c, n: n, id: id}
 	p.disk = NewDisk[diskRecord](c.w, c.opt.Disk, p.onSync)

@@ -10,7 +10,7 @@ import (
 // and removes them. It adds joiners, promotes and settles replicas on reports, and restarts a dead
 // chain. It has the same information as a real master, some of it wrong.
 type planner struct {
-	c *indexCluster
+	c *indexChain
 	// suspected contains the nodes that the master considers dead, and since when.
 	suspected map[int]Real
 	// discarded contains the replicas that must not return, because they diverged or are too far
@@ -21,7 +21,7 @@ type planner struct {
 }
 
 // onReport sends a report to the master.
-func (c *indexCluster) onReport(p *indexProc, rep chain.Report) {
+func (c *indexChain) onReport(p *indexProc, rep chain.Report) {
 	if c.reportTo != nil {
 		c.reportTo(rep)
 		return

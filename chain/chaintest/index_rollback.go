@@ -42,7 +42,7 @@ func (p *indexProc) lost(e *index.Entry) bool {
 }
 
 // isRecovering reports whether a replica lacks data that it had before it was rolled back.
-func (c *indexCluster) isRecovering(r chain.ReplicaID) bool {
+func (c *indexChain) isRecovering(r chain.ReplicaID) bool {
 	p := c.procs[r]
 	if p == nil {
 		return false
@@ -57,7 +57,7 @@ func (c *indexCluster) isRecovering(r chain.ReplicaID) bool {
 }
 
 // rollBack restores a member's disk from an older image.
-func (c *indexCluster) rollBack() {
+func (c *indexChain) rollBack() {
 	cfg := &c.master.Config
 	p := c.procs[cfg.Serving[c.w.Rand.IntN(len(cfg.Serving))]]
 	for r := range c.procs {
@@ -109,7 +109,7 @@ func (p *indexProc) recordsBeforeStart() int {
 // has. Otherwise the old members would form the old chain again, and nothing could tell them that
 // it is outdated. The same holds for a tail that forgets that it had put a joiner on the commit
 // path, while no member has learned of its promotion.
-func (c *indexCluster) rollbackDetectable(p *indexProc, n int) bool {
+func (c *indexChain) rollbackDetectable(p *indexProc, n int) bool {
 	var from chain.Epoch
 	path := p.durable.state.CommitPath
 	for _, rec := range p.disk.Records()[:n] {
@@ -164,7 +164,7 @@ func (p *indexProc) rollBackTo(n int) {
 }
 
 // hasOtherComplete reports whether a settled member other than r has everything.
-func (c *indexCluster) hasOtherComplete(r chain.ReplicaID) bool {
+func (c *indexChain) hasOtherComplete(r chain.ReplicaID) bool {
 	return slices.ContainsFunc(c.master.Config.Settled, func(s chain.ReplicaID) bool {
 		return s != r && !c.procs[s].wiped && !c.isRecovering(s) && !c.planner.discarded[s]
 	})

@@ -71,7 +71,7 @@ type indexEnv struct {
 	opt   indexShape
 	nodes []*indexNode
 	// chains has the first chain, and the children that the master has published.
-	chains      []*indexCluster
+	chains      []*indexChain
 	masterDown  bool
 	clients     []*client
 	calls       []*call
@@ -88,8 +88,8 @@ type indexEnv struct {
 	splits *splitMaster
 }
 
-// indexCluster is a simulated index chain.
-type indexCluster struct {
+// indexChain is a simulated index chain.
+type indexChain struct {
 	*indexEnv
 	id      chain.ChainID
 	procs   map[chain.ReplicaID]*indexProc
@@ -101,7 +101,7 @@ type indexCluster struct {
 
 // RunIndex simulates one index chain from a seed.
 func RunIndex(seed uint64, o IndexOptions) Result {
-	c := newIndexCluster(seed, o)
+	c := newIndexChain(seed, o)
 	err := c.run(o)
 	res := Result{Seed: seed, Err: err, Hash: c.w.Trace.Hash(), Steps: c.w.Trace.Count(), Trace: c.w.Trace.String(), Faults: c.faultCounts}
 	for _, each := range c.chains {
@@ -112,7 +112,7 @@ func RunIndex(seed uint64, o IndexOptions) Result {
 }
 
 // run executes the faults, ends them, and checks the result. A panic counts as a violation.
-func (c *indexCluster) run(o IndexOptions) (err error) {
+func (c *indexChain) run(o IndexOptions) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("at %s: panic: %v\n%s", c.w.Now(), p, debug.Stack())
@@ -130,20 +130,20 @@ func (c *indexCluster) run(o IndexOptions) (err error) {
 	return c.linearizable()
 }
 
-func newIndexCluster(seed uint64, o IndexOptions) *indexCluster {
+func newIndexChain(seed uint64, o IndexOptions) *indexChain {
 	w := NewWorld(seed, NewTrace(o.TraceLines))
 	shape := drawIndexShape(w)
 	if o.Splits {
 		shape.setSplits()
 	}
-	c := newShapedCluster(w, shape)
+	c := newShapedChain(w, shape)
 	c.quiet, c.net.Quiet = o.NoFaults, o.NoFaults
 	c.focus, c.rollbacks = focusOf(seed), o.Rollback
 	return c
 }
 
-// newShapedCluster returns the nodes and the network of a run.
-func newShapedCluster(w *World, shape indexShape) *indexCluster {
+// newShapedChain returns the nodes and the network of a run.
+func newShapedChain(w *World, shape indexShape) *indexChain {
 	env := &indexEnv{w: w, opt: shape, refusals: map[chain.RefusalKind]int{}, faultCounts: map[Fault]int{}}
 	env.net = NewNet(w, shape.Net, env.deliver)
 	for i := 1; i <= shape.Nodes; i++ {
@@ -151,21 +151,21 @@ func newShapedCluster(w *World, shape indexShape) *indexCluster {
 	}
 	c := env.newChain(1)
 	c.checks.floor, c.checks.applied = make([]uint64, shape.Keys), map[uint64]Real{}
-	env.chains = []*indexCluster{c}
+	env.chains = []*indexChain{c}
 	return c
 }
 
 // newChain returns a chain without replicas.
-func (env *indexEnv) newChain(id chain.ChainID) *indexCluster {
-	c := &indexCluster{indexEnv: env, id: id, procs: map[chain.ReplicaID]*indexProc{}}
+func (env *indexEnv) newChain(id chain.ChainID) *indexChain {
+	c := &indexChain{indexEnv: env, id: id, procs: map[chain.ReplicaID]*indexProc{}}
 	c.checks.tails = map[chain.Epoch]chain.ReplicaID{}
 	c.planner = &planner{c: c, suspected: map[int]Real{}, discarded: map[chain.ReplicaID]bool{}, incarnation: map[int]uint64{}}
 	return c
 }
 
 // chain returns a published chain.
-func (env *indexEnv) chain(id chain.ChainID) *indexCluster {
-	return env.chains[slices.IndexFunc(env.chains, func(c *indexCluster) bool { return c.id == id })]
+func (env *indexEnv) chain(id chain.ChainID) *indexChain {
+	return env.chains[slices.IndexFunc(env.chains, func(c *indexChain) bool { return c.id == id })]
 }
 
 // drawIndexShape chooses the parameters of a run: some have bad networks, slow disks, tiny windows
@@ -222,7 +222,7 @@ func (s *indexShape) setChaos() {
 }
 
 // begin starts the chain, the planner, the clients and the faults.
-func (c *indexCluster) begin(o IndexOptions) {
+func (c *indexChain) begin(o IndexOptions) {
 	var first []chain.ReplicaID
 	for i := 1; i <= c.opt.Factor; i++ {
 		first = append(first, replicaID(i, 1))
@@ -243,7 +243,7 @@ func (c *indexCluster) begin(o IndexOptions) {
 }
 
 // startChain starts the members of the first configuration, and the clients.
-func (c *indexCluster) startChain() {
+func (c *indexChain) startChain() {
 	for _, r := range c.master.Config.Serving {
 		c.create(r)
 	}
@@ -271,7 +271,7 @@ func (env *indexEnv) deliver(msg chain.Envelope) {
 }
 
 // onNewConfig runs after every change in the master's log.
-func (c *indexCluster) onNewConfig() {
+func (c *indexChain) onNewConfig() {
 	cfg := &c.master.Config
 	c.w.Trace.Logf("%s master: chain %d epoch %s serving %v syncing %v settled %v recoverable %v",
 		c.w.Now(), c.id, cfg.Epoch, cfg.Serving, cfg.Syncing, cfg.Settled, cfg.Recoverable)
@@ -288,7 +288,7 @@ func (c *indexCluster) onNewConfig() {
 }
 
 // push sends the newest configuration to every node.
-func (c *indexCluster) push() {
+func (c *indexChain) push() {
 	cfg := c.master.Config
 	for _, n := range c.nodes {
 		c.net.Carry(MasterNode, n.id, func() {
@@ -303,14 +303,14 @@ func (c *indexCluster) push() {
 
 // onStop checks that only replicas with a rolled-back disk stop, because nothing else damages a log
 // in this simulation.
-func (c *indexCluster) onStop(p *indexProc, reason string) {
+func (c *indexChain) onStop(p *indexProc, reason string) {
 	if !p.rollback.ever {
 		c.w.Fail("replica %s stops: %s", p.id, reason)
 	}
 }
 
 // settle ends all faults and waits, up to a time limit, until the chain is complete.
-func (c *indexCluster) settle() error {
+func (c *indexChain) settle() error {
 	c.quiet = true
 	c.net.Quiet = true
 	c.net.Heal()
@@ -341,7 +341,7 @@ func (c *indexCluster) settle() error {
 	return fmt.Errorf("at %s: not converged: %w", c.w.Now(), why)
 }
 
-func (c *indexCluster) converged() error {
+func (c *indexChain) converged() error {
 	for _, cl := range c.clients {
 		if cl.current != nil {
 			return fmt.Errorf("client %d waits for op %d", cl.id, cl.current.cmd.op)

@@ -7,7 +7,7 @@ import (
 )
 
 // trace adds a step to the trace.
-func (c *indexCluster) trace(p *indexProc, what string, effects int) {
+func (c *indexChain) trace(p *indexProc, what string, effects int) {
 	st := p.r.Status()
 	c.w.Trace.Note(uint64(c.w.Now()), uint64(p.n.id), p.id.Incarnation, uint64(len(what)), uint64(effects),
 		st.Last.Seq, st.Last.Digest, st.Durable, st.Applied.Seq, st.Config.Epoch.N)
@@ -40,7 +40,7 @@ func describe(msg any) string {
 }
 
 // traceEffect adds an effect to the trace.
-func (c *indexCluster) traceEffect(p *indexProc, effect index.Effect) {
+func (c *indexChain) traceEffect(p *indexProc, effect index.Effect) {
 	switch e := effect.(type) {
 	case index.Send:
 		c.w.Trace.Logf("%s %s -> %s %s", c.w.Now(), p, e.Env.To, describe(e.Env.Msg))

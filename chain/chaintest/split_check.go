@@ -24,7 +24,7 @@ func (p *indexProc) replay(log ...*index.Entry) rows {
 }
 
 // rangeIn returns the range in some rows, or nil.
-func (c *indexCluster) rangeIn(r rows) *tablet.Range {
+func (c *indexChain) rangeIn(r rows) *tablet.Range {
 	keys, err := tablet.ReadRange(r)
 	if err != nil {
 		c.w.Fail("chain %d: %v", c.id, err)
@@ -33,7 +33,7 @@ func (c *indexCluster) rangeIn(r rows) *tablet.Range {
 }
 
 // committedRange returns the chain's range at the end of its committed log.
-func (c *indexCluster) committedRange(p *indexProc) *tablet.Range {
+func (c *indexChain) committedRange(p *indexProc) *tablet.Range {
 	for _, e := range slices.Backward(c.checks.committed) {
 		if !e.OpID.IsZero() {
 			continue
@@ -48,7 +48,7 @@ func (c *indexCluster) committedRange(p *indexProc) *tablet.Range {
 }
 
 // checkTabletEntry checks an entry before it is added to the committed log.
-func (c *indexCluster) checkTabletEntry(p *indexProc, e *index.Entry) {
+func (c *indexChain) checkTabletEntry(p *indexProc, e *index.Entry) {
 	keys, written := c.committedRange(p), p.replay(e)
 	if log := c.checks.committed; len(log) > 0 && e.Time < log[len(log)-1].Time {
 		c.w.Fail("the time of chain %d goes back at entry %d (rule 2)", c.id, e.Seq)
@@ -56,7 +56,7 @@ func (c *indexCluster) checkTabletEntry(p *indexProc, e *index.Entry) {
 	switch next := c.rangeIn(written); {
 	case next != nil:
 		c.checkNewRange(keys, next)
-	case len(written.within(&keys.Tablet)) < len(written):
+	case len(written.keptBy(&keys.Tablet)) < len(written):
 		c.w.Fail("entry %d of chain %d writes a key outside its range (rule 1)", e.Seq, c.id)
 	case c.checks.applied[opOf(e)] != 0:
 		c.w.Fail("entry %d of chain %d executes op %d again (rule 2)", e.Seq, c.id, opOf(e))
@@ -64,7 +64,7 @@ func (c *indexCluster) checkTabletEntry(p *indexProc, e *index.Entry) {
 }
 
 // checkNewRange checks that each split takes exactly its two entries.
-func (c *indexCluster) checkNewRange(old, next *tablet.Range) {
+func (c *indexChain) checkNewRange(old, next *tablet.Range) {
 	begins := old.Child == nil && next.Child != nil && next.Generation == old.Generation+1
 	ends := old.Child != nil && next.Child == nil && next.Generation == old.Generation
 	switch {
@@ -76,7 +76,7 @@ func (c *indexCluster) checkNewRange(old, next *tablet.Range) {
 }
 
 // checkChild checks that a replica has derived the child from the state at the first entry of the split (rules 2 and 3).
-func (c *indexCluster) checkChild(p *indexProc, child *diskRecord) {
+func (c *indexChain) checkChild(p *indexProc, child *diskRecord) {
 	keys := c.committedRange(p)
 	if keys.Child == nil || keys.Since != child.base {
 		c.w.Fail("replica %s creates a child at entry %d, where no split has committed (rule 4)", p.id, child.base.Seq)
@@ -91,7 +91,7 @@ func (c *indexCluster) checkChild(p *indexProc, child *diskRecord) {
 
 // checkRows compares rows with those that a log leaves in a tablet. It ignores the range row, which a child rewrites.
 func (p *indexProc) checkRows(got rows, log []*index.Entry, t *chain.Tablet) error {
-	want := p.replay(log...).within(t)
+	want := p.replay(log...).keptBy(t)
 	if len(got) != len(want) {
 		return fmt.Errorf("%d rows, want %d", len(got), len(want))
 	}
@@ -103,8 +103,8 @@ func (p *indexProc) checkRows(got rows, log []*index.Entry, t *chain.Tablet) err
 	return nil
 }
 
-// within returns the rows without the divided ones of other tablets. Unlike ownedBy, it does not rely on the spans of a split.
-func (r rows) within(t *chain.Tablet) rows {
+// keptBy returns the rows that t owns, and all undivided rows. Unlike inSpans, it does not rely on the spans of a split.
+func (r rows) keptBy(t *chain.Tablet) rows {
 	out := rows{}
 	for key, value := range r {
 		owner, _, _ := tablet.RowOwner([]byte(key)) // apply has checked the key

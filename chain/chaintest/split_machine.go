@@ -92,7 +92,8 @@ func (m *tabletMachine) lowestKey() string { return string(m.Range().Start[len(b
 // bucketGeneration returns the generation of the committed bucket row, or 0 if there is none.
 func (m *tabletMachine) bucketGeneration() uint64 {
 	res, err := m.query(m.p.rows, tablet.Query{Key: m.lowestKey(), Ask: tablet.AskBucket{}})
-	if m.check(err); res.Bucket == nil {
+	m.check(err)
+	if res.Bucket == nil {
 		return 0
 	}
 	return res.Bucket.Generation
@@ -161,8 +162,8 @@ func (r rows) Scan(from, to []byte, fn func(key, value []byte) bool) error {
 	return nil
 }
 
-// ownedBy returns the divided rows in a tablet's range.
-func (r rows) ownedBy(t *chain.Tablet) rows {
+// inSpans returns the divided rows in a tablet's range.
+func (r rows) inSpans(t *chain.Tablet) rows {
 	out, spans := maps.Clone(r), tablet.DividedSpans(t.Start, t.End)
 	maps.DeleteFunc(out, func(key, _ string) bool {
 		return !slices.ContainsFunc(spans, func(s tablet.Span) bool { return key >= string(s.From) && key < string(s.To) })
@@ -175,7 +176,7 @@ func (r rows) trim(end []byte) {
 	if len(end) == 0 {
 		return
 	}
-	for key := range r.ownedBy(&chain.Tablet{Start: end}) {
+	for key := range r.inSpans(&chain.Tablet{Start: end}) {
 		delete(r, key)
 	}
 }

@@ -25,7 +25,7 @@ type splitMaster struct {
 	// maps has all published maps, oldest first.
 	maps []*chain.Map
 	// children has the chain of each split that has begun.
-	children map[chain.ChainID]*indexCluster
+	children map[chain.ChainID]*indexChain
 	// configured has the chains of which a disk has stored a configuration.
 	configured map[chain.ChainID]bool
 	// started is the number of children that have started.
@@ -47,7 +47,7 @@ type splitState struct {
 }
 
 type pendingSplit struct {
-	child *indexCluster
+	child *indexChain
 	// reports has the epoch in which each replica last reported the child.
 	reports map[chain.ReplicaID]chain.Epoch
 	// serving has the members when the split began.
@@ -62,8 +62,8 @@ func (s *indexShape) setSplits() {
 	s.FaultTime, s.FaultEvery = s.FaultTime/2, 3*s.FaultEvery
 }
 
-func (c *indexCluster) startSplits() {
-	c.splits = &splitMaster{children: map[chain.ChainID]*indexCluster{}, configured: map[chain.ChainID]bool{}}
+func (c *indexChain) startSplits() {
+	c.splits = &splitMaster{children: map[chain.ChainID]*indexChain{}, configured: map[chain.ChainID]bool{}}
 	c.split = splitState{tablet: firstTablet(), started: true}
 	first := c.newMap()
 	for _, n := range c.nodes {
@@ -72,7 +72,7 @@ func (c *indexCluster) startSplits() {
 	c.w.After(c.opt.FaultTime/8, c.planSplits)
 }
 
-// planSplits advances all splits, and sends a map to every node. Maps travel apart from configurations, because a replica can
+// planSplits advances all splits, and sends a map to every node. Maps are sent separately from configurations, because a replica can
 // also learn those from its neighbours.
 func (env *indexEnv) planSplits() {
 	env.w.After(env.w.Between(0, env.opt.PlanEvery/2), env.planSplits)
@@ -100,7 +100,8 @@ func (env *indexEnv) newMap() *chain.Map {
 		Started: map[chain.ChainID]bool{}, Splits: map[chain.ChainID]chain.Tablet{},
 	}
 	for _, c := range env.chains {
-		m.Tablets, m.Chains[c.id], m.Started[c.id] = append(m.Tablets, c.split.tablet), c.master.Config, c.split.started
+		m.Tablets = append(m.Tablets, c.split.tablet)
+		m.Chains[c.id], m.Started[c.id] = c.master.Config, c.split.started
 		if s := c.split.pending; s != nil {
 			m.Splits[c.id] = s.child.split.tablet
 		}
@@ -126,14 +127,14 @@ func (env *indexEnv) beginSplit() {
 	}
 }
 
-func (c *indexCluster) onChildReport(rep chain.Report) {
+func (c *indexChain) onChildReport(rep chain.Report) {
 	if s := c.split.pending; s != nil && s.child.id == rep.Child.Chain {
 		s.reports[rep.From] = rep.Epoch
 	}
 }
 
 // finishSplit publishes the child once its members have reported it. During faults, it may stop waiting for a member at any time.
-func (c *indexCluster) finishSplit() {
+func (c *indexChain) finishSplit() {
 	s, parent := c.split.pending, &c.master.Config
 	if s == nil || c.w.Now() < s.notBefore {
 		return
@@ -158,7 +159,7 @@ func (c *indexCluster) finishSplit() {
 }
 
 // publish starts the chain of a child. Its checks continue the parent's log and share the clients' knowledge.
-func (c *indexCluster) publish(child *indexCluster, first chain.Config) {
+func (c *indexChain) publish(child *indexChain, first chain.Config) {
 	child.master = NewMaster(first)
 	child.split.since = child.procs[first.Head()].durable.base
 	child.checks.committed = slices.Clone(c.checks.committed[:child.split.since.Seq])
@@ -175,7 +176,7 @@ func (c *indexCluster) publish(child *indexCluster, first chain.Config) {
 }
 
 // markStarted records that all members of a child have a configuration on their disks.
-func (c *indexCluster) markStarted() {
+func (c *indexChain) markStarted() {
 	lacksConfig := func(r chain.ReplicaID) bool { return !c.procs[r].hasConfig() }
 	if !c.split.started && !slices.ContainsFunc(c.master.Config.Serving, lacksConfig) {
 		c.split.started = true
@@ -189,7 +190,7 @@ func (p *indexProc) hasConfig() bool {
 
 // routeByKey returns the chain to which a client sends an attempt, often by an old map. It also renews the call's tablet time,
 // unless an earlier attempt may still take effect.
-func (env *indexEnv) routeByKey(k *call) *indexCluster {
+func (env *indexEnv) routeByKey(k *call) *indexChain {
 	all := env.splits.maps
 	m := all[len(all)-1]
 	if env.w.Chance(0.3) {
@@ -203,7 +204,7 @@ func (env *indexEnv) routeByKey(k *call) *indexCluster {
 }
 
 // attackSplit may cause a fault just after a node has taken a step of a split.
-func (c *indexCluster) attackSplit(n *indexNode) {
+func (c *indexChain) attackSplit(n *indexNode) {
 	if c.quiet || !c.w.Chance(0.25) {
 		return
 	}

@@ -14,11 +14,11 @@ import (
 // The simulated store flushes the rows and then creates a child, or trims them, atomically. The tests of objectd/store
 // check that the real one does.
 
-// splitProgress is the store's work for the splits of a replica. Only runningIn is lost in a crash.
+// splitProgress is the store's work for the splits of a replica. Only busyGen is lost in a crash.
 type splitProgress struct {
-	// runningIn is the start of the process that has work in the background, or 0.
-	runningIn int
-	// child shares its rows with the replica, until that trims them.
+	// busyGen is the indexProc.gen that started the background work, or 0.
+	busyGen int
+	// child shares its rows with the replica, until the parent trims them.
 	child *indexProc
 	// end is the owner key at which the rows were trimmed, or nil.
 	end []byte
@@ -40,7 +40,7 @@ func (p *indexProc) advanceSplit() {
 	if cfg := m.Chains[p.c.id]; cfg.Position(p.id) == 0 {
 		p.proposeAsHead(m)
 	}
-	if p.split.runningIn == p.gen {
+	if p.split.busyGen == p.gen {
 		return
 	}
 	switch keys, status := p.keys(), p.r.Status(); keys.NextStep(m, p.id, &status) {
@@ -61,7 +61,8 @@ func (p *indexProc) advanceSplit() {
 func (p *indexProc) proposeAsHead(m *chain.Map) {
 	c := p.c
 	if before, cmd := p.keys(), p.keys().NextCommand(m); cmd != nil {
-		if p.proposeOwn(cmd); p.keys() != before {
+		p.proposeOwn(cmd)
+		if p.keys() != before {
 			c.attackSplit(p.n)
 		}
 	}
@@ -85,10 +86,10 @@ func (p *indexProc) inBackground(work func()) {
 	if !c.quiet && c.w.Chance(0.2) {
 		delay += c.w.Between(0, 2*c.opt.Index.Lease)
 	}
-	p.split.runningIn = gen
+	p.split.busyGen = gen
 	c.w.After(delay, func() {
 		p.whenAwake(gen, func() {
-			p.split.runningIn = 0
+			p.split.busyGen = 0
 			work()
 		})
 	})
@@ -116,7 +117,7 @@ func (p *indexProc) createChild(keys *tablet.Range) {
 func (p *indexProc) deriveChild(keys *tablet.Range) *diskRecord {
 	inherited, err := keys.InheritedRows(p.rows)
 	p.machine.(*tabletMachine).check(err)
-	page := p.rows.ownedBy(keys.Child).page(nil, len(p.rows))
+	page := p.rows.inSpans(keys.Child).page(nil, len(p.rows))
 	page.Rows = append(page.Rows, inherited...)
 	return &diskRecord{kind: recChild, page: page, base: keys.Since}
 }
@@ -129,6 +130,6 @@ func (p *indexProc) visibleRows() rows {
 	}
 	out := maps.Clone(p.rows)
 	out.trim(child.c.split.tablet.Start)
-	maps.Copy(out, child.rows.ownedBy(&child.c.split.tablet))
+	maps.Copy(out, child.rows.inSpans(&child.c.split.tablet))
 	return out
 }

@@ -143,7 +143,7 @@ func (b *Testbed) Isolate(node int) {
 }
 
 // indexTestbed is an index chain in a Testbed.
-type indexTestbed struct{ *indexCluster }
+type indexTestbed struct{ *indexChain }
 
 func (b *Testbed) startIndex(seed uint64, net NetOptions, disk DiskOptions) {
 	shape := indexShape{
@@ -151,7 +151,7 @@ func (b *Testbed) startIndex(seed uint64, net NetOptions, disk DiskOptions) {
 		Timeout: 300 * chain.Millisecond, Think: 100 * chain.Millisecond, Drift: 0.01,
 	}
 	shape.Index = shape.Index.WithDefaults()
-	c := newShapedCluster(NewWorld(seed, NewTrace(0)), shape)
+	c := newShapedChain(NewWorld(seed, NewTrace(0)), shape)
 	c.master, c.reportTo = b.master, b.report
 	b.World, b.Net, b.chain = c.w, c.net, indexTestbed{c}
 	c.startChain()

@@ -28,10 +28,11 @@ func accepts(t *chain.Tablet, id chain.TabletID, generation uint64, owner []byte
 	return id == t.ID && generation > 0 && generation <= t.Generation && t.Contains(owner)
 }
 
-// SetRange is a command that a head sends to itself. It has no opID. The head must propose it before any other step.
+// SetRange is a command that a head sends to itself. It has no opID.
 type SetRange struct{ to Range }
 
 // NextCommand returns the command that brings the range up to date with a map, or nil if none is due. The map may be outdated.
+// The command is valid only for r, so the caller must propose it before the replica handles another event.
 func (r *Range) NextCommand(m *chain.Map) *SetRange {
 	t := m.TabletOn(r.Chain)
 	child, shouldSplit := m.Splits[r.Chain]
@@ -67,7 +68,9 @@ const (
 func (r *Range) NextStep(m *chain.Map, self chain.ReplicaID, s *index.Status) SplitStep {
 	switch cfg := m.Chains[r.Chain]; {
 	case r.Since.Seq == 0 || s.Applied.Seq < r.Since.Seq:
+		return StepWait
 	case cfg.Position(self) < 0 || s.Installing: // a joiner may have copied rows that the child has changed
+		return StepWait
 	case r.Child == nil:
 		return StepTrim
 	case m.TabletOn(r.Child.Chain) == nil:

@@ -6,7 +6,7 @@ import (
 	"catena/chain"
 )
 
-// bufferUnit is the step between the sizes of buffers.
+// bufferUnit is the spacing of size classes. A buffer wastes less than one unit.
 const bufferUnit = 64 << 10
 
 // bufferPools reuses the memory of large payloads. New memory would have to be cleared and collected.
@@ -27,7 +27,7 @@ func GetBuffer(n int) []byte {
 	return make([]byte, n, units*bufferUnit)
 }
 
-// PutBuffer takes over a buffer, including its spare capacity. Nothing may use it afterwards.
+// PutBuffer takes ownership of a buffer, including its spare capacity. Nothing may use it afterwards.
 func PutBuffer(p []byte) {
 	if isPooled(cap(p)) {
 		bufferPools[cap(p)/bufferUnit].Put(&p)

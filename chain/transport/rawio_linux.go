@@ -10,11 +10,14 @@ import (
 	"unsafe"
 )
 
+// maxTransfer is the most bytes in one system call. It leaves room for the record that overflows a batch.
+const maxTransfer = batchSize + bufferSize
+
 // rawConn is a TCP connection whose system calls bypass Go's scheduler.
 //
 // An ordinary system call wakes the runtime's monitor thread, which then polls every 20 µs and hands the caller's processor
 // to another thread. That costs more than a small message does. It is not needed here: the socket never blocks, and
-// batchSize limits the work of one call. Waiting, deadlines and Close still go through the runtime's poller.
+// maxTransfer limits the work of one call. Waiting, deadlines and Close still go through the runtime's poller.
 type rawConn struct {
 	net.Conn
 	raw syscall.RawConn
@@ -88,7 +91,7 @@ func (t *transfer) call(trap, fd uintptr) {
 	rest := t.buf[t.done:]
 	var n uintptr
 	for t.errno = syscall.EINTR; t.errno == syscall.EINTR; {
-		n, _, t.errno = syscall.RawSyscall(trap, fd, uintptr(unsafe.Pointer(&rest[0])), uintptr(min(len(rest), batchSize+bufferSize)))
+		n, _, t.errno = syscall.RawSyscall(trap, fd, uintptr(unsafe.Pointer(&rest[0])), uintptr(min(len(rest), maxTransfer)))
 	}
 	if t.errno == 0 {
 		t.done += int(n)

@@ -10,14 +10,14 @@ import (
 	"catena/master/state"
 )
 
-// bucketNamesWithin is how long a status waits for the names of buckets. It must also respond while the system tablet is down.
-const bucketNamesWithin = time.Second
+// bucketNamesTimeout is how long a status waits for the names of buckets. It must also respond while the system tablet is down.
+const bucketNamesTimeout = time.Second
 
 // notableTablets converts tablets for a status. Only a gateway can name their buckets.
 func (o *operator) notableTablets(ctx context.Context, tablets []state.NotableTablet) (out []admin.Tablet) {
 	var buckets map[string]chain.BucketID
 	if srv, err := o.bucketGateway(); err == nil && len(tablets) > 0 {
-		ctx, cancel := context.WithTimeout(ctx, bucketNamesWithin)
+		ctx, cancel := context.WithTimeout(ctx, bucketNamesTimeout)
 		defer cancel()
 		buckets, _ = srv.Backend.BucketIDs(ctx) // the names are optional, and the status reports a chain that is down
 	}

@@ -211,7 +211,7 @@ func planFactorCommand(env environment) *cobra.Command {
 
 func planStopCommand(env environment) *cobra.Command {
 	c := &cobra.Command{
-		Use: "stop", Short: "Stop all moves and splits; repairs continue", Args: noArgs,
+		Use: "stop", Short: "Stop all moves and start no new splits; repairs continue", Args: noArgs,
 		Long: "Stop the moves that drain and balance stores, and discard their unfinished copies. Chains that lack a copy are still\n" +
 			"repaired. No new split of a tablet begins. The stop lasts until `catena plan resume`, also across restarts.",
 	}
@@ -311,7 +311,7 @@ func planFinished(st admin.Status) (out outcome, err error) {
 	case st.Below > 0:
 		out.pending = missingCopies(st)
 	case slices.ContainsFunc(st.Notable, awaitsSplit):
-		out.pending = fmt.Sprintf("tablets are splitting (%d so far)", st.Tablets)
+		out.pending = fmt.Sprintf("tablets are splitting (the cluster has %d)", st.Tablets)
 	case st.VotersReady != st.VotersWanted:
 		out.pending = fmt.Sprintf("%d of %d voters are ready", st.VotersReady, st.VotersWanted)
 	}

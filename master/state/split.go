@@ -152,7 +152,7 @@ type splitLimits struct {
 	bytes, rate int64
 	// tablets is the number at which splits stop.
 	tablets int
-	// sizeOnly is set from half that number on. Load comes and goes, and must not use up the tablets that data needs.
+	// sizeOnly is set once the cluster has half that number. Load comes and goes, and must not use up the tablets that data needs.
 	sizeOnly bool
 }
 

@@ -14,7 +14,7 @@ type NotableTablet struct {
 	// Bytes, Writes and Reads are as in chain.TabletStats. While the tablet is measured again, Bytes is that of its whole chain.
 	Bytes, Writes, Reads  int64
 	Large, Hot, Splitting bool
-	// Pending is set if the masters are about to measure or split it.
+	// Pending is set if a split is running or queued, or a measurement is due.
 	Pending bool
 	// Next is what the masters do about it, or why they do nothing.
 	Next string
@@ -29,7 +29,7 @@ func (st *State) notable(t *chain.Tablet) NotableTablet {
 func (st *State) StalledSplits() (out []NotableTablet) {
 	for _, t := range st.Tablets {
 		if n := st.notable(&t); n.Splitting {
-			n.Next = "requests and listings that reach its upper keys FAIL until the masters have a leader; nothing is lost"
+			n.Next = "requests and listings that reach the keys being split off FAIL until the masters have a leader; nothing is lost"
 			out = append(out, n)
 		}
 	}
@@ -59,24 +59,24 @@ func (p *planner) notableTablets() (out []NotableTablet) {
 func (p *planner) explainSplit(t *chain.Tablet, load TabletLoad, limits splitLimits) (next string, pending bool) {
 	switch c, blocked := p.st.Chain(t.Chain), p.whyNoSplits(limits); {
 	case c.Child != nil:
-		return p.explainPendingSplit(c), true
+		return p.explainRunningSplit(c), true
 	case len(t.Start) == 0:
 		return "it has the records of all buckets, and never splits", false
 	case blocked != "":
 		return blocked, false
 	case limits.sizeOnly && !limits.isLarge(load):
-		return "the cluster has half of its limit of tablets, and keeps the rest for splits by size", false
+		return "the cluster has reached half its tablet limit, and reserves the rest for splits by size", false
 	case !load.Current || load.Unscanned:
 		return "it is being measured again", true
 	case limits.splitOf(t, load) == nil:
-		return "no key divides it so far; none will if a single key dominates, if keys are used in sequence, or if few requests find an object", false
+		return "no split key found yet; likely causes: one hot key, sequential keys, or mostly listings and misses", false
 	}
 	return p.explainDueSplit(p.st.Chain(t.Chain))
 }
 
-func (p *planner) explainPendingSplit(c *Chain) string {
+func (p *planner) explainRunningSplit(c *Chain) string {
 	if _, without := p.reportedChild(c); len(without) > 0 {
-		return fmt.Sprintf("requests for its upper keys wait; store %s has not created the new tablet yet", shortID(without[0].Store))
+		return fmt.Sprintf("requests for the keys being split off wait; store %s has not created the new tablet yet", shortID(without[0].Store))
 	}
 	return "the masters are about to publish the new tablet"
 }

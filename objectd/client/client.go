@@ -148,10 +148,10 @@ func (r *retries) retryUnreadable(ctx context.Context) bool {
 // served records that a chain has served the call.
 func (r *retries) served(c chain.ChainID) { r.outages.served(service{c, r.writes}) }
 
-// keyRefused records that a tablet in the given generation does not own the key. That is no failure of its chain.
+// keyRefused records that a tablet in the given generation does not own the key. This does not count as a chain failure.
 func (r *retries) keyRefused(t *chain.Tablet, generation uint64) {
 	r.served(t.Chain)
-	r.down = r.splitWaits.refused(t, generation)
+	r.down = r.splitWaits.recordRefusal(t, generation)
 }
 
 // notDone returns the error for a call that ended without any effect, after next has returned false.

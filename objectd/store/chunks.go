@@ -142,7 +142,7 @@ func (r *replica) openChunk(id chain.ChunkID) *openChunk {
 // frame. After the last frame, WriteFrame returns the chunk's checksums.
 //
 // The write may end after WriteFrame has returned. The caller must not modify bytes until the store calls release, or Seal has
-// succeeded. release must not block, and may never be called for a chunk that fails. If the write fails, so does Seal. WriteFrame
+// succeeded. release must not block. If the chunk fails, the store might not call it. If the write fails, so does Seal. WriteFrame
 // blocks while too many frames wait for the disk.
 func (s *Store) WriteFrame(k Key, id chain.ChunkID, offset uint32, bytes []byte, release func()) (data.Sums, error) {
 	r, err := s.replica("write frame", k, chain.KindData)

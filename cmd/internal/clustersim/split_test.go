@@ -77,7 +77,7 @@ func TestAHotTabletSplitsOnlyIfThatDividesItsLoad(t *testing.T) {
 			}
 			require.Equal(t, tt.splits, len(p.Map().Tablets) > 2, name)
 			if !tt.splits {
-				require.Contains(t, fmt.Sprint(p.Masters.Status().Notable), "no key divides it", name)
+				require.Contains(t, fmt.Sprint(p.Masters.Status().Notable), "no split key found yet", name)
 			}
 			require.NoError(t, errors.Join(c.Stop(), c.Close()))
 		})

@@ -90,7 +90,7 @@ func (c *Cluster) concurrent(moves []state.Move) (e Estimate) {
 		if r.Stalled && bytes > 0 {
 			return Estimate{Bytes: e.Bytes, Basis: Stalled}
 		}
-		rate := usual.adaptTo(r)
+		rate := usual.expectedRate(r)
 		longest, together = max(longest, float64(bytes)/rate), together+rate
 	}
 	seconds := longest
@@ -144,8 +144,8 @@ type storeRate struct {
 	yields bool
 }
 
-// adaptTo returns the rate to expect from a target. A tentative rate counts half, because chance makes some of them far too low.
-func (usual storeRate) adaptTo(r objectd.CopyRate) float64 {
+// expectedRate returns the rate to expect from a target. A tentative rate is averaged with the usual one, because early samples are noisy.
+func (usual storeRate) expectedRate(r objectd.CopyRate) float64 {
 	switch basis := basisOf(r, true); {
 	case basis == Measuring:
 		return (usual.bytes + float64(r.Bytes)) / 2
@@ -161,7 +161,8 @@ func (c *Cluster) usualRate(targets map[chain.StoreID]int64) storeRate {
 	for id, r := range c.rates {
 		_, isTarget := targets[id]
 		basis := basisOf(r, isTarget)
-		rates[basis], yields = append(rates[basis], r.Bytes), yields || r.Yields
+		rates[basis] = append(rates[basis], r.Bytes)
+		yields = yields || r.Yields
 	}
 	for _, basis := range []Basis{Measured, Earlier, Measuring} {
 		if len(rates[basis]) > 0 {

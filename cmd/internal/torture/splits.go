@@ -13,7 +13,7 @@ import (
 const (
 	// splitWithin is how long a round waits for a split or a move. A store scans its rows at least once in that time.
 	splitWithin = 45 * time.Second
-	// preferFor is how long a round waits only for the one of the two that fewer faults have hit.
+	// preferFor is how long a round waits only for the less-tested event, split or move.
 	preferFor = 10 * time.Second
 	// splitDuration is about how long a split takes.
 	splitDuration = 400 * time.Millisecond
@@ -30,12 +30,13 @@ func (c *Config) stores() int {
 	return 3
 }
 
-// awaitSplitOrMove returns while a tablet splits or moves. Both become rare as tablets multiply, so the run ends with the first
+// awaitSplitOrMove blocks until a tablet is splitting or moving. Both become rare as tablets multiply, so the run ends with the first
 // round that sees neither.
 func (r *run) awaitSplitOrMove(ctx context.Context) {
 	splits, began := r.splitsBegun(ctx), time.Now()
 	for ; ctx.Err() == nil && time.Since(began) < splitWithin; time.Sleep(20 * time.Millisecond) {
-		before, wantsMove, takesAny := splits, r.res.Moves < r.res.Splits, time.Since(began) > preferFor
+		before := splits
+		wantsMove, takesAny := r.res.Moves < r.res.Splits, time.Since(began) > preferFor
 		if splits = r.splitsBegun(ctx); splits > before && (!wantsMove || takesAny) {
 			r.res.Splits++
 			time.Sleep(time.Duration(r.rng.Int64N(int64(splitDuration))))
