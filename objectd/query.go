@@ -74,7 +74,7 @@ func (r *indexReplica) query(q tablet.Query) (tablet.Result, error) {
 	}
 	defer rd.Close()
 	keys := r.keys.Load() // after the snapshot, which must not contain what a child has written
-	view := tablet.View{Tablet: keys.Tablet, Applied: rd.Applied(), Stop: r.limitScan(began)}
+	view := tablet.View{Tablet: keys.Tablet, Splitting: keys.Child != nil, Applied: rd.Applied(), Stop: r.limitScan(began)}
 	if _, ok := q.Ask.(tablet.AskExpired); ok { // reading the clock is a system call
 		view.WallMs = r.node.cfg.Clock.Now().WallMs
 	}

@@ -27,8 +27,10 @@ func (q *Query) Owner() []byte { return chain.OwnerKey(q.Bucket, q.Key) }
 // applied position of the rows.
 type View struct {
 	// Tablet must not be older than the rows.
-	Tablet  chain.Tablet
-	Applied index.Applied
+	Tablet chain.Tablet
+	// Splitting is set between the two entries of a split.
+	Splitting bool
+	Applied   index.Applied
 	// WallMs is the clock of the tail, in milliseconds since 1970. Only AskExpired uses it.
 	WallMs int64
 	// Stop is called from time to time while rows are scanned. If it returns true, the page ends
@@ -43,7 +45,8 @@ type Ask interface{ isAsk() }
 type (
 	// AskTime requests only the tablet's committed time.
 	AskTime struct{}
-	// AskBucket requests the tablet's row of the bucket, whatever its generation.
+	// AskBucket requests the tablet's row of the bucket, whatever its generation. During a split, the row cannot change,
+	// and the status is RefusedTablet.
 	AskBucket struct{}
 	// AskObject requests a version, in Result.Object. If Bytes is set, the result includes
 	// the bytes of an inline layout, or the extents. For an upload layout with at most MaxRowParts, it has

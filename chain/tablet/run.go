@@ -13,7 +13,8 @@ func Run(q *Query, v View, r Reader) (Result, error) {
 	res := Result{Status: StatusOK, ResponseHeader: ResponseHeader{
 		Tablet: v.Tablet.ID, Generation: v.Tablet.Generation, Start: v.Tablet.Start, End: v.Tablet.End, Time: v.Applied.Time,
 	}}
-	if !accepts(&v.Tablet, q.Tablet, q.Generation, q.Owner()) {
+	_, asksBucket := q.Ask.(AskBucket)
+	if !accepts(&v.Tablet, q.Tablet, q.Generation, q.Owner()) || asksBucket && v.Splitting {
 		res.Status = RefusedTablet
 		return res, nil
 	}

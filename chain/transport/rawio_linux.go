@@ -10,7 +10,7 @@ import (
 	"unsafe"
 )
 
-// maxTransfer is the most bytes in one system call. It leaves room for the record that overflows a batch.
+// maxTransfer is the most bytes in one system call. It fits a batch with the overhead of TLS.
 const maxTransfer = batchSize + bufferSize
 
 // rawConn is a TCP connection whose system calls bypass Go's scheduler.

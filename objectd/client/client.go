@@ -221,7 +221,7 @@ func errNoMap() error {
 // errRangeChanged returns the error for a request that a tablet refused because the map was
 // outdated.
 func errRangeChanged(cfg chain.Config) error {
-	return &chain.Refusal{Kind: chain.RefusedNotReady, Chain: cfg.Chain, Newest: cfg, Detail: "the key is being split off, and its new tablet is not in the map yet"}
+	return &chain.Refusal{Kind: chain.RefusedNotReady, Chain: cfg.Chain, Newest: cfg, Detail: "the tablet is splitting, or the map lacks its last split"}
 }
 
 // isFinal reports whether an error is a refusal that a retry cannot change.

@@ -14,22 +14,24 @@ type splitWaits struct {
 	byChain map[chain.ChainID]splitWait
 }
 
-// splitWait is a series of refusals during which neither generation has changed.
+// splitWait is a series of refusals during which neither generation has changed. A gap of quietAfter ends it.
 type splitWait struct {
 	mapGen, tabletGen uint64
-	since             time.Time
+	first, last       time.Time
 }
 
 // recordRefusal records that a tablet in the given generation has refused a key. It reports whether the split has stalled.
 func (s *splitWaits) recordRefusal(t *chain.Tablet, generation uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if w, ok := s.byChain[t.Chain]; ok && w.mapGen == t.Generation && w.tabletGen == generation {
-		return time.Since(w.since) >= outageAfter
+	w, now := s.byChain[t.Chain], time.Now()
+	if w.mapGen != t.Generation || w.tabletGen != generation || now.Sub(w.last) > quietAfter {
+		w = splitWait{mapGen: t.Generation, tabletGen: generation, first: now}
 	}
+	w.last = now
 	if s.byChain == nil {
 		s.byChain = map[chain.ChainID]splitWait{}
 	}
-	s.byChain[t.Chain] = splitWait{mapGen: t.Generation, tabletGen: generation, since: time.Now()}
-	return false
+	s.byChain[t.Chain] = w
+	return now.Sub(w.first) >= outageAfter
 }

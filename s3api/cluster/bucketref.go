@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"time"
 
 	"catena/chain"
 	"catena/chain/tablet"
@@ -142,8 +143,8 @@ func (r *request) lookup(ctx context.Context) (bucketRef, error) {
 	return refOf(rec), nil
 }
 
-// reconcile reads the record after a tablet has refused a generation. If the tablet has an older one, reconcile updates
-// only that tablet, because the others may be down. start is the tablet's first owner key.
+// reconcile reads the record after a tablet has refused a generation. If the tablet has an older one, it completes the change.
+// start is the tablet's first owner key.
 func (r *request) reconcile(ctx context.Context, used bucketRef, start []byte, row *tablet.BucketRow) (bucketRef, error) {
 	r.c.buckets.drop(r.bucket)
 	rec, err := r.activeRecord(ctx)
@@ -151,13 +152,28 @@ func (r *request) reconcile(ctx context.Context, used bucketRef, start []byte, r
 		return used, err
 	}
 	if rec.ID == used.id && (row == nil || row.Generation < rec.Generation) {
-		cmd := tablet.Command{Bucket: rec.ID, Action: &tablet.SetBucket{Row: rec.Row()}}
-		if bucket, key := chain.ParseOwnerKey(start); bucket == rec.ID {
-			cmd.Key = key
-		}
-		if _, err := r.send(ctx, cmd); err != nil {
+		if err := r.completeChange(ctx, rec, start); err != nil {
 			return used, err
 		}
 	}
 	return refOf(rec), nil
+}
+
+// otherTabletsTimeout is how long a request waits for tablets that it does not need.
+const otherTabletsTimeout = 2 * time.Second
+
+// completeChange sends the bucket's row to all its tablets, so that gateways with the old generation notice the change. If one of
+// them is down, it settles for the tablet that begins at start.
+func (r *request) completeChange(ctx context.Context, rec *tablet.Record, start []byte) error {
+	brief, cancel := context.WithTimeout(ctx, otherTabletsTimeout)
+	defer cancel()
+	if _, err := r.updateTablets(brief, rec.ID, rec.Row()); err == nil {
+		return nil
+	}
+	cmd := tablet.Command{Bucket: rec.ID, Action: &tablet.SetBucket{Row: rec.Row()}}
+	if bucket, key := chain.ParseOwnerKey(start); bucket == rec.ID {
+		cmd.Key = key
+	}
+	_, err := r.send(ctx, cmd)
+	return err
 }

@@ -71,12 +71,12 @@ func (r *request) changeRecord(ctx context.Context, change func(*tablet.Record) 
 	return r.fail(objects.KindConflict, "", errBucketChanges)
 }
 
-// probeTablets returns an error unless all tablets of the bucket serve reads. A tablet that cannot store the row of a new generation
+// probeTablets waits until each tablet of the bucket serves and is not splitting. A tablet that cannot store a new generation
 // refuses all requests that name it. So a change during a stalled split would take down the parent's own keys.
 func (r *request) probeTablets(ctx context.Context, ref bucketRef) error {
 	w := &listing{r: r, ref: &ref}
 	for {
-		res, err := w.ask(ctx, tablet.AskTime{})
+		res, err := w.ask(ctx, tablet.AskBucket{})
 		if err != nil || !w.next(&res) {
 			return err
 		}

@@ -106,22 +106,29 @@ func TestBucketCompletesAnInterruptedChange(t *testing.T) {
 	}
 }
 
-// Regression: after an interrupted change, a tablet that was down took down all later tablets of the bucket.
-func TestARequestUpdatesOnlyItsOwnTablet(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := newFixture(t)
-		f.mem.Split(owner(f.bucketID(), "m"))
-		f.mem.Fate = func(c tablet.Command) clustertest.Fate {
-			if !c.Bucket.IsZero() && c.Key < "m" {
-				return clustertest.Refused
+// Regression: a tablet that was down took down all later tablets of the bucket.
+func TestARequestCompletesAnInterruptedChangeAsFarAsItCan(t *testing.T) {
+	for _, staysDown := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFixture(t)
+			f.mem.Split(owner(f.bucketID(), "m"))
+			stale, isDown := f.another(), true
+			f.mem.Fate = func(c tablet.Command) clustertest.Fate {
+				if isDown && !c.Bucket.IsZero() && c.Key < "m" {
+					return clustertest.Refused
+				}
+				return clustertest.Arrives
 			}
-			return clustertest.Arrives
-		}
-		f.kind(objects.KindUnknown, f.SetVersioning(ctx, "b", objects.VersioningEnabled))
-		_, err := f.Bucket(ctx, "b") // the gateway learns the new generation
-		f.kind(objects.KindUnavailable, err)
-		require.NotContains(t, []string{"", "null"}, f.put("z", nil).VersionID)
-	})
+			f.kind(objects.KindUnknown, f.SetVersioning(ctx, "b", objects.VersioningEnabled))
+			_, err := f.Bucket(ctx, "b") // the gateway learns the new generation
+			f.kind(objects.KindUnavailable, err)
+			isDown = staysDown
+			require.NotContains(t, []string{"", "null"}, f.put("z", nil).VersionID)
+			if !staysDown {
+				require.NotContains(t, []string{"", "null"}, stale.put("a", nil).VersionID)
+			}
+		})
+	}
 }
 
 // Before the upgrade, tablets may run a release that knows none of the new commands, queries and rows.

@@ -116,5 +116,5 @@ func (r *Replica) Do(c tablet.Command) (tablet.Answer, error) {
 // Query answers a query from the committed rows.
 func (r *Replica) Query(q tablet.Query) (tablet.Result, error) {
 	keys := r.Machine.Range()
-	return tablet.Run(&q, tablet.View{Tablet: keys.Tablet, Applied: r.Applied, WallMs: r.WallMs, Stop: r.Stop}, r.Rows)
+	return tablet.Run(&q, tablet.View{Tablet: keys.Tablet, Splitting: keys.Child != nil, Applied: r.Applied, WallMs: r.WallMs, Stop: r.Stop}, r.Rows)
 }

@@ -50,10 +50,32 @@ func TestAStalledSplitRefusesBucketChangesAndFailsFast(t *testing.T) {
 		_, err := p.Backend.Bucket(ctx, bucket)
 		require.NoError(f.t, errors.Join(err, putSmall(ctx, p, bucket, "a")))
 
-		time.Sleep(20 * time.Second)
+		for range 2 { // these wait until the split counts as stalled
+			require.Error(f.t, putSmall(ctx, p, bucket, "z"))
+		}
 		began := time.Now()
 		require.Equal(f.t, objects.KindUnavailable, objects.KindOf(putSmall(ctx, p, bucket, "z")))
 		require.Less(f.t, time.Since(began), time.Second)
+	})
+}
+
+// Regression: both halves served, so a change of the bucket began. The parent refused it, and then refused its own keys.
+func TestASplitThatStallsAfterItsChildIsPublishedSparesAllKeys(t *testing.T) {
+	inFleet(t, Config{}, func(f *fleetTest) {
+		masters, stores, p := f.formWithSeparateMasters()
+		ctx, bucket, n := f.within(time.Hour), f.l.Bucket(), len(p.Map().Tablets)
+		require.NoError(f.t, p.BeginSplit(ctx, bucket, "m"))
+		for _, s := range stores {
+			for len(s.Process().Map().Tablets) == n {
+				require.NoError(f.t, ctx.Err())
+				time.Sleep(100 * time.Microsecond)
+			}
+		}
+		f.killAll(masters...)
+		time.Sleep(10 * time.Second)
+		require.NotEqual(f.t, objects.KindUnknown, objects.KindOf(p.Backend.SetVersioning(ctx, bucket, objects.VersioningEnabled)))
+		_, err := p.Backend.Bucket(ctx, bucket)
+		require.NoError(f.t, errors.Join(err, putSmall(ctx, p, bucket, "a"), putSmall(ctx, p, bucket, "z")))
 	})
 }
 
