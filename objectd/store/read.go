@@ -37,6 +37,7 @@ func (s *Store) Reader(k Key) (*Reader, error) {
 	if err != nil {
 		return nil, err
 	}
+	s.metrics.readers.Inc()
 	r := &Reader{s: s, key: k, gen: s.pins.pin(), buf: replicaKey(k, subRows)}
 	r.snap, r.hot = rep.cache.snapshot(s.rows)
 	r.share = rep.share.Load()
