@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
@@ -30,7 +31,7 @@ type benchFlags struct {
 	sizes                             []string
 	multipartSize, partSize, jsonPath string
 	pids, againstPids                 []int
-	calibrate                         string
+	calibrate, runName                string
 	quiet                             bool
 	// names has the names of endpoints by address.
 	names map[string]string
@@ -65,6 +66,7 @@ func (b *benchFlags) addFlags(c *cobra.Command) {
 	f.BoolVar(&b.tls, "tls", false, "use https (or give the endpoint as an https:// URL)")
 	f.BoolVar(&b.insecure, "insecure", false, "do not verify certificates")
 	f.StringVar(&b.set.Bucket, "bucket", b.set.Bucket, "bucket to use; if it does not exist, it is created and deleted afterwards")
+	f.StringVar(&b.runName, "run", "", "`name` in the prefix of all keys, to use the key range of an earlier run (default: random)")
 	f.StringSliceVar(&b.set.Ops, "ops", b.set.Ops, "`operations` to run, in this order")
 	f.StringSliceVar(&b.sizes, "size", []string{"4KiB", "64KiB", "1MiB", "16MiB"}, "object `sizes`")
 	f.IntVar(&b.set.Concurrency, "concurrency", b.set.Concurrency, "number of concurrent operations")
@@ -100,7 +102,7 @@ func (b *benchFlags) run(ctx context.Context, env environment) error {
 	defer stop()
 	context.AfterFunc(ctx, stop) // so that a second signal kills the process
 	p := &progressLine{env: env, on: env.stderrIsTerminal && !b.quiet}
-	rep, runErr := bench.Run(ctx, bench.Config{Settings: b.set, Targets: targets, Run: runName(), Calibrate: b.calibrate, Progress: p.show, Result: p.result})
+	rep, runErr := bench.Run(ctx, bench.Config{Settings: b.set, Targets: targets, Run: cmp.Or(b.runName, runName()), Calibrate: b.calibrate, Progress: p.show, Result: p.result})
 	p.clear()
 	if err := b.report(env, rep); err != nil {
 		return errors.Join(runErr, err)
