@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -13,7 +14,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -25,44 +25,62 @@ import (
 
 	"catena/cmd/internal/admin"
 	"catena/cmd/internal/harness"
+	"catena/cmd/internal/traffic"
 )
 
-var largeKeys = flag.Int("keys", 3_000_000, "number of keys in BenchmarkLargeBucket")
+var (
+	largeKeys = flag.Int("keys", 3_000_000, "number of keys in BenchmarkLargeBucket")
+	largeDir  = flag.String("keep", "", "directory in which BenchmarkLargeBucket keeps its stores; later runs do not fill them again")
+)
 
 const largeBucket, largeWriters = "large", 64
 
-// growingBucket is a server with six stores and one bucket, and a model of that. Its client never retries.
+// growingBucket is a server with six stores and one bucket, and a model of that. Its clients never retry.
 type growingBucket struct {
-	srv *harness.Server
-	s3  *minio.Core
+	srv    *harness.Server
+	s3     *minio.Core
+	writer traffic.Gateway
 	// acked has, for each key, 0 before its PUT, -1 during it, and afterwards the value of acks.
 	acked []atomic.Int64
 	acks  atomic.Int64
 }
 
-func newGrowingBucket(b *testing.B, binary string, keys int) *growingBucket {
-	o, root := harness.Options{Binary: binary}, b.TempDir()
+func newGrowingBucket(b *testing.B, binary, name string, keys int) *growingBucket {
+	o, root := harness.Options{Binary: binary}, filepath.Join(cmp.Or(*largeDir, b.TempDir()), name)
 	for i := range 6 {
 		o.Dirs = append(o.Dirs, filepath.Join(root, fmt.Sprint("d", i)))
 	}
 	srv, err := harness.Start(b.Context(), o)
 	require.NoError(b, err)
 	b.Cleanup(srv.Kill)
+	transport := &http.Transport{MaxIdleConnsPerHost: 2 * largeWriters}
 	s3, err := minio.NewCore(srv.S3, &minio.Options{
-		Creds: credentials.NewStaticV4(srv.AccessKey, srv.SecretKey, ""), Region: "us-east-1", MaxRetries: 1,
-		Transport: &http.Transport{MaxIdleConnsPerHost: 2 * largeWriters},
+		Creds: credentials.NewStaticV4(srv.AccessKey, srv.SecretKey, ""), Region: "us-east-1", MaxRetries: 1, Transport: transport,
 	})
 	require.NoError(b, err)
-	require.NoError(b, s3.MakeBucket(b.Context(), largeBucket, minio.MakeBucketOptions{}))
-	return &growingBucket{srv: srv, s3: s3, acked: make([]atomic.Int64, keys)}
+	writer := traffic.Gateway{Address: srv.S3, AccessKey: srv.AccessKey, SecretKey: srv.SecretKey, Transport: transport}
+	return &growingBucket{srv: srv, s3: s3, writer: writer, acked: make([]atomic.Int64, keys)}
+}
+
+// fillUnlessKept creates and fills the bucket. If an earlier run has left it, the model expects all keys.
+func (g *growingBucket) fillUnlessKept(b *testing.B) {
+	kept, err := g.s3.BucketExists(b.Context(), largeBucket)
+	require.NoError(b, err)
+	if !kept {
+		require.NoError(b, g.writer.MakeBucket(b.Context(), largeBucket))
+		g.fill(b)
+		return
+	}
+	for n := range g.acked {
+		g.acked[n].Store(g.acks.Add(1))
+	}
 }
 
 func numberedKey(n int) string { return fmt.Sprintf("%08d", n) }
 
 func (g *growingBucket) put(ctx context.Context, n int) error {
 	key := numberedKey(n)
-	_, err := g.s3.PutObject(ctx, largeBucket, key, strings.NewReader(key), int64(len(key)), "", "", minio.PutObjectOptions{DisableContentSha256: true})
-	return err
+	return g.writer.Put(ctx, largeBucket+"/"+key, []byte(key))
 }
 
 func (g *growingBucket) get(ctx context.Context, n int) error {
@@ -169,9 +187,9 @@ func (g *growingBucket) settle(b *testing.B) (st admin.Status) {
 func BenchmarkLargeBucket(b *testing.B) {
 	binary, err := harness.Build(b.Context(), b.TempDir())
 	require.NoError(b, err)
-	small, large := newGrowingBucket(b, binary, 10_000), newGrowingBucket(b, binary, *largeKeys)
-	small.fill(b)
-	large.fill(b)
+	small, large := newGrowingBucket(b, binary, "small", 10_000), newGrowingBucket(b, binary, "large", *largeKeys)
+	small.fillUnlessKept(b)
+	large.fillUnlessKept(b)
 	st := large.settle(b)
 	require.NoError(b, large.checkListing(func() {}))
 	var shares []int64
