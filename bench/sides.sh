@@ -1,0 +1,76 @@
+# shellcheck shell=bash disable=SC2034
+# What distance and split share. A side is a named server or cluster. All sides are stopped and deleted when the script ends.
+
+root=$(dirname -- "${BASH_SOURCE[0]}")/..
+port=${CATENA_LOCAL_PORT:-19500}
+catena=${CATENA_LOCAL_BINARY:-}
+unset "${!CATENA_@}" # settings for another server
+
+# For each side: its S3 and admin addresses, the admin addresses of its processes with stores, its process ids separated by
+# commas, and the commands that export its keys.
+declare -A s3 admin store_admins pids keys
+
+work=$(mktemp -d "${TMPDIR:-/tmp}/catena-bench.XXXXXX")
+clean_up() {
+  local pid file
+  trap '' HUP INT TERM
+  for pid in $(jobs -p); do kill "$pid" 2>/dev/null || true; done
+  wait
+  for file in "$work"/*/first-port; do
+    if [ -e "$file" ]; then CATENA_LOCAL_DIR=${file%/*} "$root/deploy/local/down" >/dev/null; fi
+  done
+  rm -rf "$work"
+}
+trap clean_up EXIT
+trap 'exit 1' HUP INT TERM
+
+if [ -z "$catena" ]; then
+  catena=$work/catena
+  (cd "$root" && CGO_ENABLED=0 go build -o "$catena" ./cmd/catena)
+fi
+
+# start_cluster SIDE PORT [FLAG...] starts a cluster of deploy/local, which takes 90 ports.
+start_cluster() {
+  local side=$1 first=$2
+  keys[$side]=$(CATENA_LOCAL_DIR=$work/$side CATENA_LOCAL_PORT=$first CATENA_LOCAL_BINARY=$catena CATENA_LOCAL_FLAGS=${*:3} \
+    "$root/deploy/local/up" --env | grep ' AWS_')
+  s3[$side]=127.0.0.1:$first admin[$side]=127.0.0.1:$((first + 1))
+  pids[$side]=$(cat "$work/$side"/*.pid | paste -s -d , -)
+  store_admins[$side]=$(
+    # shellcheck source=deploy/local/common.sh
+    CATENA_LOCAL_DIR=$work/$side . "$root/deploy/local/common.sh"
+    for host in $hosts; do echo "127.0.0.1:$(admin_port "$host")"; done
+  )
+}
+
+# start_process SIDE PORT DIRECTORIES [FLAG...] starts a single process, which takes two ports.
+start_process() {
+  local side=$1 dirs=() i deadline=$((SECONDS + 60))
+  for i in $(seq "$3"); do dirs+=("$work/$side/d$i"); done
+  s3[$side]=127.0.0.1:$2 admin[$side]=127.0.0.1:$(($2 + 1))
+  "$catena" server "${dirs[@]}" --state-dir "$work/$side/state" --s3 "${s3[$side]}" --admin "${admin[$side]}" "${@:4}" >"$work/$side.log" 2>&1 &
+  pids[$side]=$! store_admins[$side]=${admin[$side]}
+  until "$catena" healthcheck --admin "${admin[$side]}" >/dev/null 2>&1; do
+    if ! kill -0 "${pids[$side]}" 2>/dev/null || [ "$SECONDS" -ge "$deadline" ]; then
+      echo "The $side process did not start. The end of its log:" >&2
+      tail -n 8 "$work/$side.log" >&2
+      exit 1
+    fi
+    sleep 0.2
+  done
+  keys[$side]=$("$catena" keys "${dirs[0]}")
+}
+
+# catena_on SIDE COMMAND... runs a command of catena with the keys and the admin address of a side.
+catena_on() (
+  eval "${keys[$1]}"
+  CATENA_ADMIN=${admin[$1]} exec "$catena" "${@:2}"
+)
+
+# alternate SIDE SIDE [FLAG...] runs catena bench against two sides.
+alternate() (
+  eval "${keys[$2]}"
+  export CATENA_BENCH_AGAINST_ACCESS_KEY=$AWS_ACCESS_KEY_ID CATENA_BENCH_AGAINST_SECRET_KEY=$AWS_SECRET_ACCESS_KEY
+  catena_on "$1" bench --endpoint "${s3[$1]}" --name "${s3[$1]}=$1" --server-pid "${pids[$1]}" \
+    --against "${s3[$2]}" --name "${s3[$2]}=$2" --against-pid "${pids[$2]}" "${@:3}"
+)
