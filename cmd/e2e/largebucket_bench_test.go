@@ -29,8 +29,9 @@ import (
 )
 
 var (
-	largeKeys = flag.Int("keys", 3_000_000, "number of keys in BenchmarkLargeBucket")
-	largeDir  = flag.String("keep", "", "directory in which BenchmarkLargeBucket keeps its stores; later runs do not fill them again")
+	largeKeys  = flag.Int("keys", 3_000_000, "number of keys in BenchmarkLargeBucket")
+	largeDir   = flag.String("keep", "", "directory in which BenchmarkLargeBucket keeps its stores; later runs do not fill them again")
+	largeCache = flag.String("index-cache", "", "--index-cache of both servers in BenchmarkLargeBucket (default: that of the server)")
 )
 
 const largeBucket, largeWriters = "large", 64
@@ -47,6 +48,9 @@ type growingBucket struct {
 
 func newGrowingBucket(b *testing.B, binary, name string, keys int) *growingBucket {
 	o, root := harness.Options{Binary: binary}, filepath.Join(cmp.Or(*largeDir, b.TempDir()), name)
+	if *largeCache != "" {
+		o.Args = []string{"--index-cache", *largeCache}
+	}
 	for i := range 6 {
 		o.Dirs = append(o.Dirs, filepath.Join(root, fmt.Sprint("d", i)))
 	}
