@@ -148,6 +148,14 @@ func (c *chains) put(n byte, key string, chunks int) {
 
 func (c *chains) delete(key string) { c.do(key, &tablet.DeleteObject{}) }
 
+func (c *chains) split(key string) {
+	owner := chain.OwnerKey(bucket, key)
+	i := slices.Index(c.tablets, c.find(owner))
+	left, right, err := c.tablets[i].Split(owner, chain.TabletID(10+len(c.tablets)))
+	require.NoError(c.t, err)
+	c.tablets = slices.Replace(c.tablets, i, i+1, left, right)
+}
+
 func (c *chains) count() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -364,21 +372,31 @@ func TestManyReleasesAndSplitTablets(t *testing.T) {
 		c.delete(key)
 	}
 	old := c.worker().cfg.Tablets() // the tablets before the splits
-	for _, at := range []string{"f", "r"} {
-		for i, r := range c.tablets {
-			if r.Tablet.Contains(chain.OwnerKey(bucket, at)) {
-				left, right, err := r.Split(chain.OwnerKey(bucket, at), chain.TabletID(10+i))
-				require.NoError(t, err)
-				c.tablets = slices.Replace(c.tablets, i, i+1, left, right)
-				break
-			}
-		}
-	}
+	c.split("f")
+	c.split("r")
 	c.now = c.now.Add(time.Hour)
 	s, err := c.worker(func(cfg *Config) { cfg.Tablets = func() []chain.Tablet { return old } }).Pass(ctx)
 	require.NoError(t, err)
 	require.Equal(t, 300, s.Releases)
 	require.Zero(t, c.rows(kindRelease))
+}
+
+func TestOrphansAcrossASplit(t *testing.T) {
+	c := newChains(t)
+	c.put(1, "a", 2)
+	c.put(2, "y", 30) // its extents are in a manifest
+	c.put(3, "z", 2)
+	c.delete("z") // a release row still refers to the chunks
+	c.blob(4, "a", 3)
+	c.blob(5, "y", 4)
+	c.split("m")
+	c.now = c.now.Add(24*time.Hour + time.Second)
+	n, err := c.worker().RemoveOrphans(ctx)
+	require.NoError(t, err)
+	require.Equal(t, 3+4, n)
+	for id := range c.chunks {
+		require.Less(t, id.Blob[0], byte(4))
+	}
 }
 
 func TestOrphans(t *testing.T) {
