@@ -113,4 +113,7 @@ func TestBucketRowsWaitForTheEndOfASplit(t *testing.T) {
 	unchanged := w.mustOK(w.cmd("", setBucket(1, false)))
 	require.Equal(t, w.Tablet.End, unchanged.End)
 	require.Zero(t, unchanged.Time, "the parent's time is invalid for the child")
+	probe, err := w.Query(Query{Tablet: w.Tablet.ID, Generation: 1, Bucket: w.cmd("", nil).Bucket, Ask: AskBucket{}})
+	require.NoError(t, err)
+	require.Equal(t, RefusedTablet, probe.Status, "gateways must not begin a change")
 }

@@ -162,8 +162,8 @@ func (r *request) reconcile(ctx context.Context, used bucketRef, start []byte, r
 // otherTabletsTimeout is how long a request waits for tablets that it does not need.
 const otherTabletsTimeout = 2 * time.Second
 
-// completeChange sends the bucket's row to all its tablets, so that gateways with the old generation notice the change. If one of
-// them is down, it settles for the tablet that begins at start.
+// completeChange sends the bucket's row to all its tablets, so that gateways with the old generation notice the change. If that
+// fails or takes too long, it skips the remaining ones except the tablet that begins at start. Bucket completes the change later.
 func (r *request) completeChange(ctx context.Context, rec *tablet.Record, start []byte) error {
 	brief, cancel := context.WithTimeout(ctx, otherTabletsTimeout)
 	defer cancel()

@@ -206,6 +206,9 @@ func (c *Cluster) DeleteBucket(ctx context.Context, name string) error {
 		}
 		began := false
 		if rec.State == tablet.RecordActive {
+			if err := r.probeTablets(ctx, refOf(rec)); err != nil {
+				return err
+			}
 			if err := r.abortUploads(ctx); err != nil {
 				return err
 			}

@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -129,6 +130,24 @@ func TestARequestCompletesAnInterruptedChangeAsFarAsItCan(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A tablet refuses AskBucket during a split. Regression: a deletion began anyway, and the bucket was down until the split ended.
+func TestNoChangeOfABucketBeginsDuringASplit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t)
+		f.mem.Split(owner(f.bucketID(), "m"))
+		f.mem.OnQuery = func(q tablet.Query) error {
+			if _, ok := q.Ask.(tablet.AskBucket); ok && q.Key == "m" {
+				return errors.New("the tablet is splitting")
+			}
+			return nil
+		}
+		before := f.mem.Arrived("SetRecord")
+		require.Error(t, f.SetVersioning(ctx, "b", objects.VersioningEnabled))
+		require.Error(t, f.DeleteBucket(ctx, "b"))
+		require.Equal(t, before, f.mem.Arrived("SetRecord"))
+	})
 }
 
 // Before the upgrade, tablets may run a release that knows none of the new commands, queries and rows.
