@@ -65,9 +65,7 @@ func TestAHotTabletSplitsOnlyIfThatDividesItsLoad(t *testing.T) {
 		"one key":    {func(int) int { return 1 }, false},
 	} {
 		bubble(t, func(t *testing.T) {
-			limits := state.DefaultLimits()
-			limits.SplitRate = 10
-			ctx, c := testContext(t), build(t, Config{Disks: 4, Tablets: 1, DataChains: 1, Limits: &limits})
+			ctx, c := testContext(t), buildWithLowSplitRate(t)
 			l, _ := startCluster(t, c, 1)
 			p := c.Process()
 			for i := range 500 {
@@ -87,9 +85,7 @@ func TestAHotTabletSplitsOnlyIfThatDividesItsLoad(t *testing.T) {
 // Regression: with one presigned URL for a listing, a client could create empty tablets at any key.
 func TestOnlyReadsOfObjectsChooseTheKeyOfASplit(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		limits := state.DefaultLimits()
-		limits.SplitRate = 10
-		ctx, c := testContext(t), build(t, Config{Disks: 4, Tablets: 1, DataChains: 1, Limits: &limits})
+		ctx, c := testContext(t), buildWithLowSplitRate(t)
 		l, _ := startCluster(t, c, 1)
 		p := c.Process()
 		read := func() {
@@ -160,4 +156,11 @@ func TestASplitOutlivesItsMembers(t *testing.T) {
 			f.check(gateway)
 		})
 	}
+}
+
+// buildWithLowSplitRate returns a cluster whose tablet splits at ten requests a second. That needs more disks than replicas.
+func buildWithLowSplitRate(t *testing.T) *Cluster {
+	limits := state.DefaultLimits()
+	limits.SplitRate = 10
+	return build(t, Config{Disks: 4, Tablets: 1, DataChains: 1, Limits: &limits})
 }
