@@ -1,0 +1,34 @@
+// Package policy parses and evaluates policies in Amazon's IAM language. It is pure: the caller
+// supplies the policies, the principal and the condition keys, including the time.
+//
+// [Parse] compiles a document into an immutable [Policy]. [Evaluate] decides a [Request] against
+// the [Set] of policies that apply to it, and names the deciding statement.
+//
+// # Where Amazon's documentation leaves room
+//
+//   - An operator without ForAllValues or ForAnyValue holds if any value of the key matches. Its
+//     negation holds if none does. The empty string is a value like any other.
+//   - A request value of the wrong type matches nothing, so it satisfies a negated operator.
+//   - A pattern matches nothing if one of its variables has several values, or has neither a value
+//     nor a default.
+//   - In an ARN, only a final * matches across the five separating colons.
+//   - NotPrincipal exempts a caller only if it lists the account, the role if there is one, and
+//     the user or session.
+//   - A trust policy admits a web identity only by naming its provider. "*" is not enough.
+//   - Numbers and dates are compared as float64. A date of exactly four digits is a year.
+//
+// # Differences from Amazon
+//
+// A mistake in an Allow statement that only makes it grant nothing is accepted in two cases, because
+// policies written for other stores contain them. One is a principal ARN whose account is not 12
+// digits. The other is an action that fits none of the resources. A Deny statement with either
+// mistake is refused, because it would protect nothing.
+//
+// A bucket policy may name its bucket with wildcards. Principals are matched by name and need not
+// exist. Parse does not check that a condition key applies to the statement's actions.
+//
+// # Cost
+//
+// Both the policy and the request may be hostile. Parse limits size and nesting. Evaluate counts
+// its work, and denies a request that needs more than a few milliseconds.
+package policy
