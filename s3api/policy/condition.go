@@ -4,6 +4,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"math"
 	"net/netip"
 	"strconv"
 )
@@ -81,6 +82,10 @@ func (p parser) addValue(c *condition, text string) error {
 		s, ok := parseScalar(c.family, text)
 		if !ok {
 			return fmt.Errorf("must be %s", scalarForms[c.family])
+		}
+		if c.family == numericFamily && math.Abs(s.number) >= 1<<53 {
+			// A float64 would also equal its neighbours, such as the numeric id of another user.
+			return errors.New("too large to compare exactly: use a String operator")
 		}
 		c.scalars = append(c.scalars, s)
 		return nil

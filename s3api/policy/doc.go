@@ -14,7 +14,6 @@
 //   - In an ARN, only a final * matches across the five separating colons.
 //   - NotPrincipal exempts a caller only if it lists the account, the role if there is one, and
 //     the user or session.
-//   - A trust policy admits a web identity only by naming its provider. "*" is not enough.
 //   - Numbers and dates are compared as float64. A date of exactly four digits is a year.
 //
 // # Differences from Amazon
@@ -23,6 +22,10 @@
 // policies written for other stores contain them. One is a principal ARN whose account is not 12
 // digits. The other is an action that fits none of the resources. A Deny statement with either
 // mistake is refused, because it would protect nothing.
+//
+// A trust policy admits a web identity only by naming its provider. "*" is not enough.
+//
+// Numbers in a policy must be smaller than 2^53 in magnitude, so that integers compare exactly.
 //
 // A bucket policy may name its bucket with wildcards. Principals are matched by name and need not
 // exist. Parse does not check that a condition key applies to the statement's actions.

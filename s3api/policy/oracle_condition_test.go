@@ -1,7 +1,6 @@
 package policy_test
 
 import (
-	"encoding/base64"
 	"math/big"
 	"net"
 	"slices"
@@ -47,6 +46,7 @@ func (c *oracleCase) meets(d *oracleDocument, operator string, values []string, 
 	case ifExists && absent:
 		return true
 	case forAll:
+		// The guide also lets "a null data set, such as an empty string" pass. Here it is a value, or an empty s3:prefix would pass.
 		return !slices.ContainsFunc(values, func(value string) bool { return !passes(value) })
 	case forAny:
 		return slices.ContainsFunc(values, passes)
@@ -73,7 +73,7 @@ func (c *oracleCase) compare(d *oracleDocument, operator, value, want string) bo
 	case "ArnEquals", "ArnLike":
 		return oracleARNLike(pattern, value)
 	case "BinaryEquals":
-		return base64.StdEncoding.EncodeToString([]byte(value)) == want
+		return value == want // the guide's example has base64 in the request too
 	case "IpAddress":
 		if _, network, err := net.ParseCIDR(want); err == nil {
 			return network.Contains(net.ParseIP(value))

@@ -107,7 +107,12 @@ func (c *oracleCase) grantees() oracleNames {
 		return all
 	}
 	for _, s := range c.applicable(c.resource, "Allow") {
-		n := c.namesIn(s["Principal"])
+		element := s["Principal"]
+		if c.request.Principal.Federated != "" {
+			// Catena is deliberately stricter than the guide: "*" does not admit a web identity.
+			element = jsonObject{"Federated": element.(jsonObject)["Federated"]}
+		}
+		n := c.namesIn(element)
 		all = oracleNames{all.account || n.account, all.role || n.role, all.caller || n.caller}
 	}
 	return all

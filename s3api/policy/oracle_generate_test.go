@@ -53,23 +53,23 @@ func (g oracleGenerator) percent(n int) bool { return g.IntN(100) < n }
 
 // drawElement returns a single value or an array.
 func drawElement[T any](g oracleGenerator, draw func() T) any {
-	if g.percent(40) {
+	if g.percent(30) {
 		return draw()
 	}
-	list := make([]T, 1+g.IntN(3))
+	list := make([]T, 1+g.IntN(4))
 	for i := range list {
 		list[i] = draw()
 	}
 	return list
 }
 
-// blur replaces parts of a text with wildcards.
+// blur replaces parts of a text with wildcards that match them.
 func (g oracleGenerator) blur(text string) string {
 	runes := []rune(text)
 	for !strings.Contains(text, "${") && g.percent(45) {
 		from := g.IntN(len(runes) + 1)
-		if g.percent(40) {
-			runes = slices.Replace(runes, from, min(from+1, len(runes)), '?')
+		if from < len(runes) && runes[from] != '*' && g.percent(50) {
+			runes[from] = '?'
 		} else {
 			runes = slices.Replace(runes, from, from+g.IntN(len(runes)-from+1), '*')
 		}
@@ -89,7 +89,7 @@ func (g oracleGenerator) wordPattern() string {
 	if g.percent(35) {
 		return drawOne(g, oracleVariables...)
 	}
-	return g.blur(g.word())
+	return g.blur(g.word()) + drawOne(g, "", "", "", "", "?")
 }
 
 func (g oracleGenerator) document(kind policy.Kind) jsonObject {
@@ -184,7 +184,7 @@ var oracleFamilies = []oracleFamily{
 	},
 	{
 		strings.Fields("NumericEquals NumericNotEquals NumericLessThan NumericLessThanEquals NumericGreaterThan NumericGreaterThanEquals"),
-		[]string{"s3:max-keys", "s3:TlsVersion"}, "s3:signatureAge", oracleGenerator.number, oracleGenerator.number,
+		[]string{"s3:max-keys", "s3:TlsVersion"}, "s3:signatureAge", oracleGenerator.requestNumber, oracleGenerator.number,
 	},
 	{
 		strings.Fields("DateEquals DateNotEquals DateLessThan DateLessThanEquals DateGreaterThan DateGreaterThanEquals"),
@@ -200,7 +200,7 @@ var oracleFamilies = []oracleFamily{
 		drawField("192.0.2.0 192.0.2.0/25 192.0.2.9/24 192.0.2.128/32 0.0.0.0/0 2001:DB8::/64 2001:db8::1 ::/0"),
 	},
 	{[]string{"Bool", "Null"}, []string{"aws:SecureTransport"}, "aws:ViaAWSService", drawField("true false"), drawField("true false")},
-	{[]string{"BinaryEquals"}, []string{"aws:UserAgent"}, "aws:Referer", drawField("ann Ann an YW5u YW4="), drawField("YW5u QW5u YW4=")},
+	{[]string{"BinaryEquals"}, []string{"aws:UserAgent"}, "aws:Referer", drawField("ann YW5u yW5u QW5u YW4="), drawField("YW5u QW5u YW4=")},
 }
 
 func drawField(text string) func(oracleGenerator) string {
@@ -208,7 +208,15 @@ func drawField(text string) func(oracleGenerator) string {
 }
 
 func (g oracleGenerator) number() string {
-	return drawOne(g, "-10", "-2", "0", "1.2", "1.20", "1.15", "9", "10", "10.0", "9007199254740992", "9007199254740993")
+	return drawOne(g, "-10", "-2", "0", "1.2", "1.20", "1.15", "9", "10", "10.0", "9007199254740990", "9007199254740991")
+}
+
+// requestNumber also returns integers that are too large for a policy.
+func (g oracleGenerator) requestNumber() string {
+	if g.percent(10) {
+		return drawOne(g, "9007199254740992", "9007199254740993", "-100000000000000000001")
+	}
+	return g.number()
 }
 
 // date returns a time near a boundary of the calendar.

@@ -40,6 +40,15 @@ func TestAgainstOracle(t *testing.T) {
 	}
 }
 
+// TestInexactIntegerIsRefused covers a difference that the oracle found: 2^53 and 2^53+1 compared as equal.
+func TestInexactIntegerIsRefused(t *testing.T) {
+	const format = `{"Statement":{"Effect":"Allow","Action":"*","Resource":"*","Condition":{"NumericEquals":{"id.example.com:sub":%s}}}}`
+	for _, number := range []string{"9007199254740992", "-9007199254740993"} {
+		_, err := policy.Parse(fmt.Sprintf(format, number), policy.IdentityPolicy)
+		require.ErrorContains(t, err, "too large")
+	}
+}
+
 func requireOracleCoverage(t *testing.T, effects map[policy.Effect]int, outcomes map[oracleOutcome]int) {
 	var counts []int
 	for _, operator := range oracleOperators {
