@@ -28,7 +28,7 @@ func (o *operator) Backup(context.Context) (_ []byte, err error) {
 			return nil, &admin.Refusal{Reason: "this node has just become a voter, and lacks the CA key: try again in a moment, or ask another one"}
 		}
 	}
-	return b.Encode()
+	return b.Encode(srv.Keys.Secret)
 }
 
 // GiveUp implements admin.Cluster.

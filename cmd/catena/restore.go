@@ -22,6 +22,8 @@ const restoreHelp = "Use this when the logs of most masters are lost for good. I
 	"DIR... is one of these:\n" +
 	"  all directories of a `catena server` or `catena master` of the cluster, or those that are left of them\n" +
 	"  an empty directory, which becomes a new `catena master`, or with --server a new `catena server`\n\n" +
+	"The keys in the backup are encrypted. Without --passphrase-file, the command tries the root's secret key from DIR..., from the\n" +
+	"settings (CATENA_ACCESS_KEY and CATENA_SECRET_KEY), and from AWS_SECRET_ACCESS_KEY.\n\n" +
 	"Then start that node as usual, and leave the others running. It asks them what has changed since the backup, and waits for every\n" +
 	"store that may know more. `catena status` on that node names these stores; see `catena restore give-up` for lost ones.\n" +
 	"The masters then start with a higher recovery number, and all nodes ignore the earlier ones. Further voters are added as usual."
@@ -33,6 +35,8 @@ type restoreRequest struct {
 	overrides identity.Overrides
 	// asServer is set if a new node takes all roles.
 	asServer bool
+	// passphraseFile is optional.
+	passphraseFile string
 }
 
 func restoreCommand(env environment) *cobra.Command {
@@ -48,6 +52,7 @@ func restoreCommand(env environment) *cobra.Command {
 		},
 	}
 	s := addSettings(c, env, "state-dir")
+	c.Flags().StringVar(&r.passphraseFile, "passphrase-file", "", "`file` with the passphrase of the backup")
 	c.Flags().BoolVar(&r.asServer, "server", false, "make empty directories a node for catena server, instead of catena master")
 	c.Flags().StringArrayVar(&r.overrides.NewStores, "new-store", nil, "use the empty `DIR` although the disk that it was on is not mounted; several allowed")
 	c.Flags().BoolVar(&asJSON, "json", false, "describe the result as JSON")
@@ -81,7 +86,7 @@ type restoreResult struct {
 }
 
 func (r *restoreRequest) run(ctx context.Context, env environment) (out restoreResult, err error) {
-	b, err := readBackup(r.file)
+	b, err := r.openBackup(env)
 	if err != nil {
 		return out, err
 	}

@@ -11,16 +11,21 @@ import (
 	"catena/chain"
 	"catena/cmd/internal/admin"
 	"catena/cmd/internal/backup"
+	"catena/cmd/internal/dirfile"
 	"catena/cmd/internal/identity"
 	"catena/cmd/internal/keys"
 	"catena/master"
 	"catena/master/state"
 )
 
-// backupFor returns the backup of a single process.
+// backupOf returns the backup of a single process.
+func backupOf(cluster chain.ClusterID) *backup.Backup {
+	return &backup.Backup{State: &state.State{Cluster: cluster, Version: 7}, Keys: keys.Keys{Pair: operatorKeys().Pair, Counter: 1, ClusterSecret: [32]byte{1}}}
+}
+
+// backupFor returns that backup as a server sends it.
 func backupFor(t *testing.T, cluster chain.ClusterID) []byte {
-	b := backup.Backup{State: &state.State{Cluster: cluster, Version: 7}, Keys: keys.Keys{Pair: keys.NewPair(), Counter: 1, ClusterSecret: [32]byte{1}}}
-	data, err := b.Encode()
+	data, err := backupOf(cluster).Encode(operatorKeys().Secret)
 	require.NoError(t, err)
 	return data
 }
@@ -48,7 +53,7 @@ func TestRestoreRefusesMistakes(t *testing.T) {
 	dirs, file, good := set.Dirs(), filepath.Join(t.TempDir(), "backup"), backupFor(t, set.Record().Cluster)
 	restore := func(data []byte, dirs ...string) (code int, stderr string) {
 		require.NoError(t, os.WriteFile(file, data, 0o600))
-		code, _, stderr = command(t, nil, append([]string{"restore", file}, dirs...)...)
+		code, _, stderr = command(t, []string{"AWS_SECRET_ACCESS_KEY=" + operatorKeys().Secret}, append([]string{"restore", file}, dirs...)...)
 		return code, stderr
 	}
 	refuses := func(want string, data []byte, dirs ...string) {
@@ -84,15 +89,33 @@ func TestRestoreRefusesMistakes(t *testing.T) {
 
 func TestBackupReplacesOnlyABackupOfTheSameCluster(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "backup")
-	for range 2 {
-		_, err := saveBackup(file, backupFor(t, chain.ClusterID{1}))
-		require.NoError(t, err)
+	for _, passphrase := range []string{"the first", "the second"} {
+		require.NoError(t, saveBackup(file, backupOf(chain.ClusterID{1}), passphrase))
 	}
-	_, err := saveBackup(file, backupFor(t, chain.ClusterID{2}))
-	require.ErrorContains(t, err, "another cluster")
+	require.ErrorContains(t, saveBackup(file, backupOf(chain.ClusterID{2}), "the third"), "another cluster")
 	require.NoError(t, os.WriteFile(file, []byte("notes\n"), 0o600))
-	_, err = saveBackup(file, backupFor(t, chain.ClusterID{1}))
-	require.ErrorContains(t, err, "not replacing")
+	require.ErrorContains(t, saveBackup(file, backupOf(chain.ClusterID{1}), "the third"), "not replacing")
+}
+
+func TestRestoreFindsThePassphrase(t *testing.T) {
+	dir, b := t.TempDir(), backupOf(chain.ClusterID{1})
+	r := restoreRequest{file: filepath.Join(dir, "backup")}
+	open := func() error { _, err := r.openBackup(environment{}); return err }
+	require.NoError(t, saveBackup(r.file, b, b.Keys.Secret))
+	require.ErrorContains(t, open(), `the secret key that access key "OPERATOR" had`)
+	r.settings.SecretKey = b.Keys.Secret
+	require.NoError(t, open())
+	r.settings.SecretKey, r.settings.Dirs = "another key", []string{t.TempDir(), dir}
+	require.NoError(t, keys.Write(dirfile.OS{}, dir, b.Keys))
+	require.NoError(t, open())
+
+	r.passphraseFile = filepath.Join(dir, "passphrase")
+	for text, want := range map[string]string{"\n": "want at least 8", strings.Repeat("x", 1025): "more than 1024", "not this one": "wrong passphrase"} {
+		require.NoError(t, os.WriteFile(r.passphraseFile, []byte(text), 0o600))
+		require.ErrorContains(t, open(), want)
+	}
+	require.NoError(t, os.WriteFile(r.passphraseFile, []byte(b.Keys.Secret+"\r\n"), 0o600))
+	require.NoError(t, open())
 }
 
 func TestGiveUpResolvesNames(t *testing.T) {

@@ -25,10 +25,13 @@ func (n *clusterNode) restore(file string, flags ...string) (string, error) {
 // The only host with a master is lost, with the CA key and a store. The backup is from before the others joined.
 func TestMastersAreRestoredOnANewHost(t *testing.T) {
 	root, objects := t.TempDir(), &goneObjects{t: t}
-	file := filepath.Join(root, "backup")
+	file, passphrase := filepath.Join(root, "backup"), filepath.Join(root, "passphrase")
+	require.NoError(t, os.WriteFile(passphrase, []byte("correct horse battery\n"), 0o600))
+	withPassphrase := "--passphrase-file=" + passphrase
 	a := newNode(t, root, "server", "a").start()
-	out, err := operate(t, a.Server, "backup", file)
+	out, err := operate(t, a.Server, "backup", file, withPassphrase)
 	require.NoError(t, err, out)
+	require.Contains(t, out, "needs this file AND the passphrase in "+passphrase)
 	info, err := os.Stat(file)
 	require.NoError(t, err)
 	require.Equal(t, os.FileMode(0o600), info.Mode())
@@ -44,10 +47,13 @@ func TestMastersAreRestoredOnANewHost(t *testing.T) {
 	d := newNode(t, root, "server", "d")
 	out, err = d.restore(file)
 	require.Error(t, err)
+	require.Contains(t, out, "Give the passphrase")
+	out, err = d.restore(file, withPassphrase)
+	require.Error(t, err)
 	require.Contains(t, out, "work, with their leader")
 	require.NoDirExists(t, d.opts.Dirs[0])
 	a.Kill()
-	require.Eventually(t, func() bool { out, err = d.restore(file, "--server"); return err == nil }, 10*time.Second, 100*time.Millisecond)
+	require.Eventually(t, func() bool { out, err = d.restore(file, withPassphrase, "--server"); return err == nil }, 10*time.Second, 100*time.Millisecond)
 
 	d.launch("--join", b.listen)
 	require.Eventually(t, func() bool {

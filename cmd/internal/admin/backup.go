@@ -17,7 +17,7 @@ const (
 
 // Backups is the part of Cluster that concerns backups of the masters.
 type Backups interface {
-	// Backup returns the content of a backup file, which is secret.
+	// Backup returns the content of a backup file, whose passphrase is the root's secret key.
 	Backup(context.Context) ([]byte, error)
 	// GiveUp makes a restore stop waiting for some stores.
 	GiveUp([]chain.StoreID) error
@@ -25,7 +25,7 @@ type Backups interface {
 
 // BackupResponse is the response to POST /v1/backup.
 type BackupResponse struct {
-	// File is the content of the file. It has the S3 keys and the CA key.
+	// File is the content of the file. Its passphrase is the root's secret key.
 	File []byte `json:"file"`
 }
 

@@ -18,7 +18,7 @@ import (
 // maxBody bounds the size of a body after decompression.
 const maxBody = 64 << 20
 
-func fileKind() dirfile.Kind { return dirfile.Kind{Name: "backup", Version: 1} }
+func fileKind() dirfile.Kind { return dirfile.Kind{Name: "backup", Version: 2} }
 
 // Backup has everything that masters need to start on empty directories. It is secret.
 type Backup struct {
@@ -30,48 +30,110 @@ type Backup struct {
 	CA         *pki.CA
 }
 
-// fileBody is the JSON body of a backup.
-type fileBody struct {
+// publicPart is the JSON that needs no passphrase.
+type publicPart struct {
 	Created    time.Time `json:"created"`
 	State      string    `json:"state"`
-	Keys       string    `json:"keys"`
 	HasNetwork bool      `json:"network,omitempty"`
-	CA         *pki.CA   `json:"ca,omitempty"`
+	AccessKey  string    `json:"access_key,omitempty"`
 }
 
-// Encode returns the content of the file.
-func (b *Backup) Encode() ([]byte, error) {
+// secretPart is the JSON that is encrypted. Version 1 has the fields of both parts in one plain object.
+type secretPart struct {
+	Keys string  `json:"keys"`
+	CA   *pki.CA `json:"ca,omitempty"`
+}
+
+// Encode returns the content of the file, in which the passphrase encrypts Keys and CA.
+func (b *Backup) Encode(passphrase string) ([]byte, error) {
 	snapshot, errState := b.State.EncodeSnapshot()
-	secrets, errKeys := b.Keys.Marshal()
-	body, errBody := json.Marshal(fileBody{Created: b.Created, State: string(snapshot), Keys: string(secrets), HasNetwork: b.HasNetwork, CA: b.CA})
-	if err := errors.Join(errState, errKeys, errBody); err != nil {
+	p := publicPart{Created: b.Created, State: string(snapshot), HasNetwork: b.HasNetwork}
+	if passphrase == b.Keys.Secret {
+		p.AccessKey = b.Keys.Access
+	}
+	public, errPublic := json.Marshal(p)
+	keysFile, errKeys := b.Keys.Marshal()
+	secret, errSecret := json.Marshal(secretPart{Keys: string(keysFile), CA: b.CA})
+	body, errSeal := seal(public, secret, passphrase)
+	if err := errors.Join(errState, errPublic, errKeys, errSecret, errSeal); err != nil {
 		return nil, fmt.Errorf("encode backup: %w", err)
 	}
 	return dirfile.Encode(fileKind(), compress(body))
 }
 
-// Decode verifies and parses the content of a file. Its errors wrap dirfile.ErrDamaged or dirfile.ErrNewer, and do not quote
+// File is a backup before decryption. Its fields are not authenticated until Open succeeds.
+type File struct {
+	State *state.State
+	// AccessKey is set if its secret key is the passphrase.
+	AccessKey string
+
+	public publicPart
+	// envelope is nil for version 1, which has its secrets in body.
+	envelope *envelope
+	body     []byte
+}
+
+// Decode verifies the checksum of a file and parses it. Its errors wrap dirfile.ErrDamaged or dirfile.ErrNewer, and do not quote
 // the file.
-func Decode(data []byte) (*Backup, error) {
-	_, body, err := dirfile.Decode(fileKind(), data)
+func Decode(data []byte) (*File, error) {
+	version, body, err := dirfile.Decode(fileKind(), data)
 	if err == nil {
 		body, err = decompress(body)
 	}
 	if err != nil {
 		return nil, err
 	}
-	var f fileBody
-	if json.Unmarshal(body, &f) != nil {
-		return nil, fmt.Errorf("%w: invalid JSON", dirfile.ErrDamaged)
+	f := &File{body: body}
+	if version > 1 {
+		if f.envelope, err = decodeEnvelope(body); err != nil {
+			return nil, err
+		}
+		body = f.envelope.Public
 	}
-	b := &Backup{Created: f.Created, HasNetwork: f.HasNetwork, CA: f.CA}
-	if b.State, err = decodeState([]byte(f.State)); err != nil {
+	if err := decodeJSON(body, &f.public); err != nil {
 		return nil, err
 	}
-	if b.Keys, err = keys.Unmarshal([]byte(f.Keys)); err != nil {
+	if f.State, err = decodeState([]byte(f.public.State)); err != nil {
 		return nil, err
 	}
-	return b, nil
+	f.AccessKey = f.public.AccessKey
+	return f, nil
+}
+
+// Open decrypts the backup with one of the passphrases, or returns ErrPassphrase. Version 1 needs none.
+func (f *File) Open(passphrases ...string) (*Backup, error) {
+	if f.envelope == nil {
+		return f.withSecrets(f.body)
+	}
+	for _, p := range passphrases {
+		switch secret, err := f.envelope.open(p); {
+		case err == nil:
+			return f.withSecrets(secret)
+		case !errors.Is(err, ErrPassphrase):
+			return nil, err
+		}
+	}
+	return nil, ErrPassphrase
+}
+
+func (f *File) withSecrets(secret []byte) (*Backup, error) {
+	var s secretPart
+	if err := decodeJSON(secret, &s); err != nil {
+		return nil, err
+	}
+	k, err := keys.Unmarshal([]byte(s.Keys))
+	if err != nil {
+		return nil, err
+	}
+	return &Backup{Created: f.public.Created, State: f.State, Keys: k, HasNetwork: f.public.HasNetwork, CA: s.CA}, nil
+}
+
+// decodeJSON hides the error of json.Unmarshal, which may quote a secret.
+func decodeJSON(data []byte, v any) error {
+	if json.Unmarshal(data, v) != nil {
+		return fmt.Errorf("%w: invalid JSON", dirfile.ErrDamaged)
+	}
+	return nil
 }
 
 // decodeState parses a snapshot. The file's checksum is valid, so a snapshot that does not parse must come from a newer release.
