@@ -19,8 +19,8 @@
 // # Differences from Amazon
 //
 // A mistake in an Allow statement that only makes it grant nothing is accepted in two cases, because
-// policies written for other stores contain them. One is a principal ARN whose account is not 12
-// digits. The other is an action that fits none of the resources. A Deny statement with either
+// policies written for other stores contain them. One is a principal with a malformed account
+// id. The other is an action that fits none of the resources. A Deny statement with either
 // mistake is refused, because it would protect nothing.
 //
 // A trust policy admits a web identity only by naming its provider. "*" is not enough.

@@ -89,7 +89,8 @@ func (p parser) key(text string) (string, error) {
 	return name + tag, nil
 }
 
+// matchesAnyAction needs no case folding, because both the lists and action patterns are in lower case.
 func (p *pattern) matchesAnyAction(actions []string) bool {
 	var m matcher
-	return slices.ContainsFunc(actions, func(action string) bool { return m.match(p, foldedSubject(action)) })
+	return slices.ContainsFunc(actions, func(action string) bool { return m.match(p, subject{text: action}) })
 }

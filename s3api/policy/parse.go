@@ -159,7 +159,7 @@ func parseList(o object, name string, parse func(string) (pattern, error)) (patt
 
 func (p parser) action(text string) (pattern, error) {
 	pat := pattern{text: text}
-	pat.appendText(text, true)
+	pat.appendText(strings.ToLower(text), true)
 	service, name, _ := strings.Cut(strings.ToLower(text), ":")
 	switch {
 	case text == "*":

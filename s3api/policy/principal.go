@@ -97,6 +97,8 @@ func (ps *principals) add(typ, name string, deny bool) error {
 		ps.accounts = append(ps.accounts, name)
 	case typ == "AWS":
 		return ps.addARN(name, deny)
+	case typ == "CanonicalUser" && deny && (len(name) != 64 || !consistsOf(name, digits+"abcdefABCDEF")):
+		return errors.New("the canonical id must have 64 hex digits")
 	case typ == "CanonicalUser":
 		ps.canonicals = append(ps.canonicals, strings.ToLower(name))
 	case typ == "Federated":

@@ -6,13 +6,14 @@ import (
 )
 
 // IsPublic reports whether a bucket policy is public in the sense of Block Public Access. It is
-// public if a statement allows "*", and none of its conditions limits the callers to fixed accounts,
-// identities or networks. Deny statements never make a policy private.
+// public if a statement allows "*" or an identity provider, and no condition limits the callers to
+// fixed accounts, identities or networks. Deny statements never make a policy private.
 func (p *Policy) IsPublic() bool { return p.public }
 
 func anyPublic(statements []statement) bool {
 	return slices.ContainsFunc(statements, func(st statement) bool {
-		return !st.deny && st.principals != nil && st.principals.everyone &&
+		ps := st.principals
+		return !st.deny && ps != nil && (ps.everyone || len(ps.providers) > 0) &&
 			!slices.ContainsFunc(st.conditions, limitsCallers)
 	})
 }
@@ -52,7 +53,7 @@ func namesFixedCallers(key string, p *pattern) bool {
 		// An unsigned request has "anonymous" as its aws:userid and aws:PrincipalAccount.
 		return prefix != "" && !strings.EqualFold(prefix, "anonymous")
 	}
-	// A wildcard after the account id of an ARN stays within that account.
+	// Amazon permits one wildcard: in the name of an access point whose account is fixed.
 	fields := strings.SplitN(prefix, ":", 6)
-	return strings.HasSuffix(key, "arn") && len(fields) == 6 && isAccountID(fields[4])
+	return key == "s3:dataaccesspointarn" && len(fields) == 6 && isAccountID(fields[4])
 }
