@@ -69,6 +69,9 @@ func (t *Tablet) Contains(owner []byte) bool {
 // releases cannot read their rows.
 const FeatureVersions = 8
 
+// FeatureAccounts is the feature level that allows accounts, users, policies and ACLs. Older gateways would not enforce them.
+const FeatureAccounts = 11
+
 // Map is the cluster map that the master publishes: its state at one log index. A published Map is
 // immutable and shared by its readers.
 type Map struct {

@@ -30,6 +30,8 @@ func (c *Command) checkAction() string {
 		return first(c.checkUserKey(), a.check())
 	case *SetSetting:
 		return first(c.checkSystemKey(), a.check())
+	case *SetIdentities:
+		return a.check(c)
 	case *DeleteMany:
 		return first(c.checkUserKey(), a.check(c.Key))
 	case *CreateUpload:
@@ -101,8 +103,8 @@ func checkPairs(ps []Pair) string {
 }
 
 func (m *Meta) check() string {
-	if len(m.Encryption) > maxBlob {
-		return "encryption is too long"
+	if len(m.Encryption) > maxBlob || len(m.ACL) > maxBlob {
+		return "encryption or ACL is too long"
 	}
 	return first(m.Lock.check(), checkLen(m.Owner, maxName), checkLen(m.StorageClass, maxName), checkPairs(m.Headers), checkPairs(m.User), checkPairs(m.Tags))
 }
@@ -224,7 +226,7 @@ func (a *UpdateObject) check() string {
 	if a.Retention != nil {
 		l.Retention = *a.Retention
 	}
-	return first(checkVersionID(a.Version), checkPairs(a.Tags), l.check())
+	return first(checkVersionID(a.Version), checkPairs(a.Tags), checkLen(a.ACL, maxBlob), checkLen(a.IfOwner, maxName), l.check())
 }
 
 func (a *SetSetting) check() string {

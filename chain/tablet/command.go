@@ -68,15 +68,20 @@ func (c *Command) Creates() bool {
 	case *DeleteMany:
 		return c.Versioned && slices.ContainsFunc(a.Keys, func(d DeleteKey) bool { return d.Version == "" })
 	case *UpdateObject:
-		return len(a.Tags) > 0
+		return len(a.Tags) > 0 || len(a.ACL) > smallACL
 	case *SetSetting:
 		return len(a.Value) > smallSetting
+	case *SetIdentities:
+		return a.size() > smallIdentities
 	}
 	return false
 }
 
 // smallSetting is the size of the largest setting that a full store accepts. A rule for expiry is a way to get space back.
 const smallSetting = 16 << 10
+
+// smallACL is the size of the largest ACL that a full store accepts. It must be possible to make an object private.
+const smallACL = 128
 
 // Action is the operation of a command: one of the pointer types below.
 type Action interface{ isAction() }
@@ -122,7 +127,7 @@ type (
 	// DeleteMany deletes keys in one entry, in order. Command.Key is the first key. The answer is RefusedTablet for a key
 	// outside the tablet, and RefusedEntryFull for a key that has to wait for another entry. The first key gets neither.
 	DeleteMany struct{ Keys []DeleteKey }
-	// UpdateObject changes the tags or the lock of a version. It keeps the rev and the bytes.
+	// UpdateObject changes the tags, the lock or the ACL of a version. It keeps the rev and the bytes.
 	UpdateObject struct {
 		// Version is the id of the version; empty for the current one.
 		Version string
@@ -134,6 +139,8 @@ type (
 		Hold      LegalHold
 		// Bypass overrides a retention in the mode Governance.
 		Bypass bool
+		// ACL replaces the ACL unless it is empty. The status is then CompareFailed unless the version belongs to IfOwner.
+		ACL, IfOwner string
 	}
 	// CountUsage counts more rows of the bucket for AskUsage. The answer's Existed reports whether all are counted.
 	// Command.Key is any key in the intended range.

@@ -163,6 +163,8 @@ func (x *eval) action() Answer {
 		return x.updateObject(a)
 	case *CountUsage:
 		return x.countUsage()
+	case *SetIdentities:
+		return x.setIdentities(a)
 	case *SetSetting:
 		return x.setSetting(a)
 	case *DeleteMany:
@@ -189,7 +191,7 @@ func (x *eval) action() Answer {
 // older row, the command is refused too, and the caller must update the row first.
 func (x *eval) checkBucket() (Answer, bool) {
 	switch x.c.Action.(type) {
-	case *SetBucket, *SetRecord, *SetSetting, *ReleaseDone, *Empty:
+	case *SetBucket, *SetRecord, *SetSetting, *SetIdentities, *ReleaseDone, *Empty:
 		return Answer{}, true
 	}
 	row := x.bucketRow()

@@ -217,6 +217,10 @@ func (x *eval) updateObject(a *UpdateObject) Answer {
 		return Answer{Status: IsDeleteMarker, VersionID: v.VersionID, Modified: v.Modified}
 	case a.Retention != nil && !v.Meta.Lock.Retention.mayBecome(*a.Retention, x.timeFor(v.Meta.Lock.Retention), a.Bypass):
 		return Answer{Status: Locked}
+	case a.ACL != "" && v.Meta.Owner != a.IfOwner:
+		return Answer{Status: CompareFailed}
+	case a.ACL != "":
+		v.Meta.ACL = a.ACL
 	}
 	if a.SetTags {
 		v.Meta.Tags = a.Tags

@@ -124,6 +124,8 @@ func (x *gatherer) readFor(c *Command) {
 		if a.New == nil {
 			x.readSettings(c.Key)
 		}
+	case *SetIdentities:
+		x.get(settingKey(IdentitiesKey, a.Expect.Name))
 	case *SetSetting:
 		x.get(recordKey(c.Key))
 		x.get(settingKey(c.Key, a.Name))

@@ -52,7 +52,7 @@ func (w *world) cmd(key string, a Action) Command {
 	switch a.(type) {
 	case *PutObject, *PutPart:
 		c.Stamp = max(w.Applied.Time, 1)
-	case *SetRecord, *SetSetting:
+	case *SetRecord, *SetSetting, *SetIdentities:
 		c.Bucket = chain.BucketID{}
 	}
 	return c

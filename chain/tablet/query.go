@@ -178,7 +178,7 @@ type Result struct {
 	Upload       *Upload
 	Parts        []PartResult
 	Start        int64 // for AskParts
-	More         bool  // for AskUpload: there are more parts
+	More         bool  // for AskUpload and AskIdentities: there is another page
 	PartList     *PartList
 	List         *ListResult
 	Uploads      *UploadsResult
@@ -192,6 +192,7 @@ type Result struct {
 	Usage        *Usage
 	Setting      *Setting
 	Expired      *ExpiredResult
+	Identities   []NamedValue
 	Detail       string
 }
 

@@ -27,6 +27,7 @@ func QuerySchema(v *codec.Visitor, q *Query) {
 	codec.Case(v, 30, &q.Ask, codec.NoFields[AskUsage])
 	codec.Case(v, 31, &q.Ask, askSettingSchema)
 	codec.Case(v, 32, &q.Ask, askExpiredSchema)
+	codec.Case(v, 33, &q.Ask, askIdentitiesSchema)
 }
 
 func askObjectSchema(v *codec.Visitor, a *AskObject) {

@@ -26,6 +26,7 @@ func ResultSchema(v *codec.Visitor, r *Result) {
 	visitOptionalRow(v, 20, &r.Usage)
 	visitOptionalRow(v, 21, &r.Setting)
 	codec.Optional(v, 22, &r.Expired, expiredResultSchema)
+	codec.List(v, 23, &r.Identities, namedValueSchema)
 }
 
 func responseHeaderSchema(v *codec.Visitor, r *ResponseHeader) {

@@ -42,6 +42,7 @@ func (e *enc) meta(m *Meta) {
 	e.pairs(5, m.Tags)
 	e.Bytes(7, m.Encryption)
 	e.lock(8, &m.Lock)
+	e.String(9, m.ACL)
 }
 
 func decMeta(m *Meta, f codec.Field) error {
@@ -60,6 +61,8 @@ func decMeta(m *Meta, f codec.Field) error {
 		return f.Bytes(&m.Encryption, maxBlob)
 	case 8:
 		return f.Fields(m.Lock.field)
+	case 9:
+		return f.String(&m.ACL, maxBlob)
 	}
 	return nil
 }

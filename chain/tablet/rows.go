@@ -105,6 +105,8 @@ type Meta struct {
 	User         []Pair // user metadata, names without prefix
 	Tags         []Pair
 	Lock         Lock
+	// ACL is interpreted by gateways only.
+	ACL string
 	// Encryption is reserved and preserved unchanged.
 	Encryption []byte
 }

@@ -81,6 +81,8 @@ func (x *queryRun) ask() {
 		x.expired(a)
 	case AskUsage:
 		x.usage()
+	case AskIdentities:
+		x.identities(a)
 	case AskSetting:
 		x.res.Record = orNotFound(x, load(x, recordKey(x.q.Key), decRecord))
 		x.res.Setting = load(x, settingKey(x.q.Key, a.Name), decSetting)

@@ -234,6 +234,8 @@ func (a *UpdateObject) fields(e *enc) {
 	}
 	e.Uint(5, uint64(a.Hold))
 	e.Bool(6, a.Bypass)
+	e.String(7, a.ACL)
+	e.String(8, a.IfOwner)
 }
 
 func (a *UpdateObject) field(f codec.Field) error {
@@ -251,6 +253,10 @@ func (a *UpdateObject) field(f codec.Field) error {
 		return f.Uint8((*uint8)(&a.Hold))
 	case 6:
 		return f.Bool(&a.Bypass)
+	case 7:
+		return f.String(&a.ACL, maxBlob)
+	case 8:
+		return f.String(&a.IfOwner, maxName)
 	}
 	return nil
 }

@@ -23,6 +23,7 @@ const (
 	fieldUpdateObject
 	fieldSetSetting
 	fieldCountUsage
+	fieldSetIdentities
 )
 
 // maxCommand limits the size of a command. It has room for 10,000 named parts, or for a manifest
@@ -144,6 +145,8 @@ func newAction(n codec.Number) wireAction {
 		return &SetBucket{}
 	case fieldUpdateObject:
 		return &UpdateObject{}
+	case fieldSetIdentities:
+		return &SetIdentities{}
 	case fieldSetSetting:
 		return &SetSetting{}
 	case fieldCountUsage:
@@ -178,6 +181,8 @@ func (e *enc) action(a Action) {
 		e.msg(fieldSetBucket, a.fields)
 	case *UpdateObject:
 		e.msg(fieldUpdateObject, a.fields)
+	case *SetIdentities:
+		e.msg(fieldSetIdentities, a.fields)
 	case *SetSetting:
 		e.msg(fieldSetSetting, a.fields)
 	case *CountUsage:

@@ -34,12 +34,12 @@ var (
 		tablet.AskTime{}, tablet.AskBucket{}, tablet.AskObject{}, tablet.AskParts{}, tablet.AskPartList{},
 		tablet.AskUpload{}, tablet.AskList{}, tablet.AskUploads{}, tablet.AskRecord{}, tablet.AskRecords{},
 		tablet.AskReleases{}, tablet.AskRelease{}, tablet.AskUnreferenced{},
-		tablet.AskVersions{}, tablet.AskUsage{}, tablet.AskSetting{}, tablet.AskExpired{},
+		tablet.AskVersions{}, tablet.AskUsage{}, tablet.AskSetting{}, tablet.AskExpired{}, tablet.AskIdentities{},
 	}
 	actions = []any{
 		&tablet.PutObject{}, &tablet.DeleteObject{}, &tablet.DeleteMany{}, &tablet.CreateUpload{}, &tablet.PutPart{},
 		&tablet.Complete{}, &tablet.Abort{}, &tablet.ReleaseDone{}, &tablet.Empty{}, &tablet.SetRecord{}, &tablet.SetBucket{},
-		&tablet.UpdateObject{}, &tablet.SetSetting{}, &tablet.CountUsage{},
+		&tablet.UpdateObject{}, &tablet.SetSetting{}, &tablet.CountUsage{}, &tablet.SetIdentities{},
 	}
 )
 

@@ -143,22 +143,12 @@ func (g *gateway) makeBuckets(ctx context.Context) {
 	}
 }
 
-// rootCredential accepts the cluster's only pair of keys.
-type rootCredential sigv4.Credential
-
-func newRootCredential(k keys.Keys) rootCredential {
-	return rootCredential{SecretKey: k.Secret, Principal: sigv4.Principal{AccessKey: k.Access, ID: ownerID(k), DisplayName: rootName}}
+// newRootCredential returns a store with only the root pair of the first account.
+func newRootCredential(k keys.Keys) sigv4.Static {
+	return sigv4.Static{k.Access: {SecretKey: k.Secret, Principal: sigv4.Principal{AccessKey: k.Access, ID: ownerID(k), DisplayName: rootName}}}
 }
 
-// Lookup implements sigv4.CredentialStore.
-func (c rootCredential) Lookup(access string) (sigv4.Credential, bool) {
-	if access != c.Principal.AccessKey {
-		return sigv4.Credential{}, false
-	}
-	return sigv4.Credential(c), true
-}
-
-// rootName is the display name of the only account.
+// rootName is the display name of the first account.
 const rootName = "root"
 
 // ownerID returns the canonical id of that account. It depends on the cluster and not on the

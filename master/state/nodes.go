@@ -19,7 +19,7 @@ const FeatureGrowth = 9
 var ErrNeedsUpgrade = errors.New("the cluster's feature level is too low; run `catena upgrade` first")
 
 // NewestFeature is the highest feature level that this release supports.
-const NewestFeature = chain.FeatureSplit
+const NewestFeature = chain.FeatureAccounts
 
 // maxNodes keeps invalid commands from exhausting the memory of every voter.
 const maxNodes = 1 << 12

@@ -19,8 +19,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func (store) Lookup(k string) (sigv4.Credential, bool) {
-	return sigv4.Credential{SecretKey: secretKey}, k == accessKey
+func (store) Lookup(key, token string) (sigv4.Credential, error) {
+	return sigv4.Static{accessKey: {SecretKey: secretKey}}.Lookup(key, token)
 }
 
 var (

@@ -122,7 +122,7 @@ func (r *request) activeRecord(ctx context.Context) (*tablet.Record, error) {
 			return nil, r.fail(objects.KindNoSuchBucket, "", nil)
 		case rec.State == tablet.RecordActive:
 			r.c.buckets.set(r.bucket, rec)
-			return rec, nil
+			return rec, objects.GuardOf(ctx).CheckRead(ctx, r.bucket, rec.ID)
 		}
 		if _, err := r.finishDelete(ctx, rec); err != nil {
 			return nil, err

@@ -80,7 +80,7 @@ func (c *Cluster) CreateBucket(ctx context.Context, b objects.Bucket) (objects.B
 		now, changed, err := r.compareAndSet(ctx, nil, rec)
 		if objects.KindOf(err) == objects.KindFull {
 			// A full store refuses the command even if it would change nothing.
-			if old, oerr := c.Bucket(ctx, b.Name); oerr == nil {
+			if old, oerr := c.Bucket(objects.WithGuard(ctx, nil), b.Name); oerr == nil {
 				return old, r.fail(objects.KindBucketExists, "", nil)
 			}
 		}
@@ -117,7 +117,7 @@ func (r *request) publish(ctx context.Context, rec *tablet.Record) error {
 
 func bucketOf(name string, r *tablet.Record) objects.Bucket {
 	return objects.Bucket{
-		Name: name, Owner: r.Owner, Region: r.Region, Created: millis(r.Created),
+		ID: r.ID, Name: name, Owner: r.Owner, Region: r.Region, Created: millis(r.Created),
 		Versioning: objects.Versioning(r.Versioning), Lock: bucketLockOfRow(r.Lock),
 	}
 }
@@ -203,6 +203,9 @@ func (c *Cluster) DeleteBucket(ctx context.Context, name string) error {
 		if rec == nil {
 			c.buckets.drop(name)
 			return r.fail(objects.KindNoSuchBucket, "", nil)
+		}
+		if err := objects.GuardOf(ctx).CheckWrite(ctx, r.bucket, rec.ID); err != nil {
+			return err
 		}
 		began := false
 		if rec.State == tablet.RecordActive {

@@ -103,6 +103,9 @@ func (r *request) command(ctx context.Context, ref bucketRef, stamp int64, a tab
 		if r.addOnly && !ref.keepsVersions {
 			return tablet.Answer{}, r.fail(objects.KindBucketState, "versioning is not enabled", nil)
 		}
+		if err := objects.GuardOf(ctx).CheckWrite(ctx, r.bucket, ref.id); err != nil {
+			return tablet.Answer{}, err
+		}
 		cmd.BucketGen, cmd.Versioned, r.versioned = ref.gen, ref.versioned, ref.versioned
 		if ref.locking {
 			cmd.Clock = r.c.cfg.Now().UnixMilli()
@@ -199,7 +202,7 @@ func (r *request) queryIn(ctx context.Context, ref bucketRef, q tablet.Query) (t
 			return res, ref, err
 		}
 		if res.Status != tablet.RefusedBucket {
-			return res, ref, nil
+			return res, ref, objects.GuardOf(ctx).CheckRead(ctx, r.bucket, ref.id)
 		}
 		if ref, err = r.reconcile(ctx, ref, res.ResponseHeader.Start, res.Bucket); err != nil {
 			return res, ref, err

@@ -34,6 +34,8 @@ type Config struct {
 	// VersionsAllowed reports whether the cluster's feature level allows versions, object lock, settings and usage rows. It must
 	// not block. The default returns true.
 	VersionsAllowed func() bool
+	// AccountsAllowed is the same for accounts, users and policies.
+	AccountsAllowed func() bool
 	// InUse tracks what requests may still use, so that the removal of chunks can wait for them.
 	InUse  *InUse
 	Logger *slog.Logger
@@ -88,6 +90,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.NearlyFull == nil {
 		c.NearlyFull = func() bool { return false }
+	}
+	if c.AccountsAllowed == nil {
+		c.AccountsAllowed = func() bool { return true }
 	}
 	if c.VersionsAllowed == nil {
 		c.VersionsAllowed = func() bool { return true }

@@ -192,7 +192,7 @@ func copiedMeta(source tablet.Meta, q *objects.Copy) tablet.Meta {
 	} else if q.ReplaceRedirect {
 		m.Headers = withRedirect(source.Headers, q.Meta.Headers.WebsiteRedirect)
 	}
-	m.Owner, m.Lock, m.Tags = q.Owner, given.Lock, source.Tags
+	m.Owner, m.ACL, m.Lock, m.Tags = q.Owner, given.ACL, given.Lock, source.Tags
 	if q.ReplaceTags {
 		m.Tags = given.Tags
 	}

@@ -45,7 +45,8 @@ func (r *request) object(ctx context.Context, ask tablet.AskObject) (*tablet.Obj
 		return nil, ref, r.statusError(tablet.NotFound, objects.Condition{})
 	}
 	r.reading.found(&res.Object.Object.Layout)
-	return res.Object, ref, nil
+	m := &res.Object.Object.Meta
+	return res.Object, ref, objects.GuardOf(ctx).CheckObject(ctx, r.bucket, r.key, objects.Meta{Owner: m.Owner, ACL: m.ACL, Tags: tagsOfRow(m.Tags)})
 }
 
 // Get implements objects.Backend.

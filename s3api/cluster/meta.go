@@ -38,7 +38,7 @@ func headerFields(h *objects.Headers) []struct {
 }
 
 func metaToRow(m objects.Meta) tablet.Meta {
-	out := tablet.Meta{Owner: m.Owner, StorageClass: m.StorageClass, Tags: tagsToRow(m.Tags)}
+	out := tablet.Meta{Owner: m.Owner, StorageClass: m.StorageClass, Tags: tagsToRow(m.Tags), ACL: m.ACL}
 	out.Lock = tablet.Lock{Retention: retentionToRow(m.Lock.Retention), Hold: tablet.LegalHold(m.Lock.Hold)}
 	for _, f := range headerFields(&m.Headers) {
 		if *f.value != "" {
@@ -52,11 +52,15 @@ func metaToRow(m objects.Meta) tablet.Meta {
 	return out
 }
 
-func metaOfRow(m *tablet.Meta) objects.Meta {
-	out := objects.Meta{Owner: m.Owner, StorageClass: m.StorageClass, Lock: lockOfRow(m.Lock)}
-	for _, p := range m.Tags {
-		out.Tags = append(out.Tags, objects.Tag{Key: p.Name, Value: p.Value})
+func tagsOfRow(pairs []tablet.Pair) (tags []objects.Tag) {
+	for _, p := range pairs {
+		tags = append(tags, objects.Tag{Key: p.Name, Value: p.Value})
 	}
+	return tags
+}
+
+func metaOfRow(m *tablet.Meta) objects.Meta {
+	out := objects.Meta{Owner: m.Owner, StorageClass: m.StorageClass, Tags: tagsOfRow(m.Tags), Lock: lockOfRow(m.Lock), ACL: m.ACL}
 	for _, p := range m.Headers {
 		for _, f := range headerFields(&out.Headers) {
 			if f.name == p.Name {

@@ -50,6 +50,9 @@ func (r *request) changeRecord(ctx context.Context, change func(*tablet.Record) 
 		if err := r.requireUpgrade(); err != nil {
 			return err
 		}
+		if err := objects.GuardOf(ctx).CheckWrite(ctx, r.bucket, rec.ID); err != nil {
+			return err
+		}
 		next := withState(rec, tablet.RecordActive)
 		if err := change(next); err != nil {
 			return err
@@ -87,8 +90,11 @@ func (r *request) probeTablets(ctx context.Context, ref bucketRef) error {
 func (c *Cluster) Setting(ctx context.Context, bucket, name string) (objects.Setting, error) {
 	r := c.request("setting", bucket, "")
 	if !c.cfg.VersionsAllowed() {
-		_, err := r.activeRecord(ctx)
-		return objects.Setting{}, err
+		rec, err := r.activeRecord(ctx)
+		if err != nil {
+			return objects.Setting{}, err
+		}
+		return objects.Setting{Bucket: bucketOf(bucket, rec)}, nil
 	}
 	res, err := r.read(ctx, tablet.Query{Key: recordName(bucket), Ask: tablet.AskSetting{Name: name}})
 	switch {
@@ -96,10 +102,14 @@ func (c *Cluster) Setting(ctx context.Context, bucket, name string) (objects.Set
 		return objects.Setting{}, err
 	case res.Record == nil:
 		return objects.Setting{}, r.fail(objects.KindNoSuchBucket, "", nil)
-	case res.Setting == nil:
-		return objects.Setting{}, nil
+	case res.Record.State == tablet.RecordActive:
+		c.buckets.set(bucket, res.Record) // so that commands go to the bucket whose policy was read
 	}
-	return objects.Setting(*res.Setting), nil
+	s := objects.Setting{Bucket: bucketOf(bucket, res.Record)}
+	if res.Setting != nil {
+		s.Rev, s.Value = res.Setting.Rev, res.Setting.Value
+	}
+	return s, objects.GuardOf(ctx).CheckRead(ctx, bucket, res.Record.ID)
 }
 
 // PutSetting implements objects.Backend.
@@ -113,7 +123,13 @@ func (c *Cluster) PutSetting(ctx context.Context, p objects.PutSetting) error {
 	if err := r.requireUpgrade(); err != nil {
 		return err
 	}
+	if p.Name == objects.AccessSetting && !c.cfg.AccountsAllowed() {
+		return r.requireAccounts()
+	}
 	if err := r.awaitSetting(ctx, &p); err != nil {
+		return err
+	}
+	if err := objects.GuardOf(ctx).CheckWrite(ctx, r.bucket, rec.ID); err != nil {
 		return err
 	}
 	a, err := r.send(ctx, tablet.Command{Key: recordName(p.Bucket), Action: &tablet.SetSetting{

@@ -19,6 +19,7 @@ func (c *Cluster) Update(ctx context.Context, u objects.Update) (string, error) 
 		return "", err
 	}
 	act := &tablet.UpdateObject{Version: u.Version, SetTags: u.SetTags, Tags: tagsToRow(u.Tags), Hold: tablet.LegalHold(u.Hold), Bypass: u.Bypass}
+	act.ACL, act.IfOwner = u.ACL, u.IfOwner
 	if u.Retention != nil {
 		act.Retention = new(retentionToRow(*u.Retention))
 	}
@@ -29,6 +30,8 @@ func (c *Cluster) Update(ctx context.Context, u objects.Update) (string, error) 
 	switch {
 	case err != nil:
 		return "", err
+	case a.Status == tablet.CompareFailed:
+		return "", r.fail(objects.KindConflict, "the object has been replaced", nil)
 	case a.Status == tablet.IsDeleteMarker:
 		return "", r.markerError(&tablet.Marker{VersionID: a.VersionID, Modified: a.Modified})
 	case a.Status != tablet.StatusOK || !r.versioned:

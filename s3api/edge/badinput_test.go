@@ -19,8 +19,8 @@ const (
 
 type credentials struct{}
 
-func (credentials) Lookup(k string) (sigv4.Credential, bool) {
-	return sigv4.Credential{SecretKey: testSecret, Principal: sigv4.Principal{ID: "owner"}}, k == testKey
+func (credentials) Lookup(key, token string) (sigv4.Credential, error) {
+	return sigv4.Static{testKey: {SecretKey: testSecret, Principal: sigv4.Principal{ID: "owner"}}}.Lookup(key, token)
 }
 
 // start serves cfg on a loopback port until the test ends.

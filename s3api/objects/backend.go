@@ -12,6 +12,8 @@ import (
 // expected failure. They are linearizable per key: a call sees everything that was acknowledged
 // before it.
 type Backend interface {
+	Records
+
 	// CreateBucket creates a bucket. If the name is taken, it returns KindBucketExists and the
 	// existing bucket.
 	CreateBucket(ctx context.Context, b Bucket) (Bucket, error)
@@ -24,7 +26,7 @@ type Backend interface {
 	SetVersioning(ctx context.Context, bucket string, v Versioning) error
 	// SetBucketLock enables object lock and sets the default retention. It returns KindBucketState unless versioning is enabled.
 	SetBucketLock(ctx context.Context, bucket string, l BucketLock) error
-	// Setting returns a setting of a bucket, or the zero value if it is not set. Settings are deleted with their bucket.
+	// Setting returns a setting of a bucket, without a Value if it is not set. Settings are deleted with their bucket.
 	Setting(ctx context.Context, bucket, name string) (Setting, error)
 	PutSetting(ctx context.Context, r PutSetting) error
 	// Usage returns what a bucket contains. The first call for a bucket can take as long as a listing.
@@ -37,7 +39,7 @@ type Backend interface {
 	Head(ctx context.Context, bucket, key, version string) (Info, error)
 	// Get opens a version for reading, like Head. The caller must close it.
 	Get(ctx context.Context, bucket, key, version string) (Object, error)
-	// Update changes the tags or the lock of a version, and copies no bytes. It returns the version's id if the bucket has ever
+	// Update changes the tags, the lock or the ACL of a version. It returns the version's id if the bucket has ever
 	// had versioning.
 	Update(ctx context.Context, r Update) (version string, err error)
 	// Delete deletes an object or a version. It succeeds if there is none.

@@ -9,6 +9,7 @@ import (
 
 // Bucket is the record of a bucket.
 type Bucket struct {
+	ID         BucketID // chosen by the Backend
 	Name       string
 	Owner      string // canonical id of the owner's account
 	Created    time.Time
@@ -45,6 +46,8 @@ type Meta struct {
 	Owner        string
 	Tags         []Tag
 	Lock         Lock
+	// ACL is the text of an access.ACL.
+	ACL string
 }
 
 // PartInfo describes a part of a completed multipart object.
@@ -158,7 +161,7 @@ type Copy struct {
 	Source                  SourceCondition
 	Bucket, Key             string
 	// ReplaceMeta uses Meta instead of the source's metadata (x-amz-metadata-directive), and ReplaceTags its tags
-	// (x-amz-tagging-directive). The lock is always that of Meta.
+	// (x-amz-tagging-directive). The lock and the ACL are always those of Meta.
 	ReplaceMeta, ReplaceTags bool
 	Meta                     Meta
 	If                       Condition

@@ -65,7 +65,7 @@ type BucketLock struct {
 // Tag is a tag of an object or a bucket.
 type Tag struct{ Key, Value string }
 
-// Update requests a change of the tags or the lock of a version.
+// Update requests a change of the tags, the lock or the ACL of a version.
 type Update struct {
 	Bucket, Key string
 	// Version is the id of the version; empty for the current one.
@@ -78,6 +78,8 @@ type Update struct {
 	Hold      LegalHold
 	// Bypass overrides a retention in the mode Governance.
 	Bypass bool
+	// ACL replaces the ACL unless it is empty. The request then fails with KindConflict unless the version belongs to IfOwner.
+	ACL, IfOwner string
 }
 
 // Marker is a delete marker that a request met instead of an object.
@@ -127,6 +129,8 @@ type Setting struct {
 	// Rev identifies the write that set it. It is 0 if the setting is not set.
 	Rev   uint64
 	Value []byte
+	// Bucket is the record that was read together with the setting.
+	Bucket Bucket
 }
 
 // MaxSetting is the maximum size of a setting's value.

@@ -20,6 +20,8 @@ const (
 // The operations. The method Support depends on their order.
 const (
 	None Operation = iota
+	// QueryAPI is any call of the IAM and STS APIs. Its parameters name the action.
+	QueryAPI
 	ListBuckets
 	CreateBucket
 	HeadBucket
@@ -170,6 +172,7 @@ func (op Operation) String() string {
 // operationNames is read-only.
 var operationNames = [endOfOperations]string{
 	None:                                            "None",
+	QueryAPI:                                        "QueryAPI",
 	ListBuckets:                                     "ListBuckets",
 	CreateBucket:                                    "CreateBucket",
 	HeadBucket:                                      "HeadBucket",

@@ -23,18 +23,9 @@ const (
 	DisplayName = "s3test"
 )
 
-// Static is a credential store with fixed keys.
-type Static map[string]sigv4.Credential
-
-// Lookup implements sigv4.CredentialStore.
-func (s Static) Lookup(key string) (sigv4.Credential, bool) {
-	c, ok := s[key]
-	return c, ok
-}
-
 // Keys returns the credentials of Serve.
-func Keys() Static {
-	return Static{AccessKey: {SecretKey: SecretKey, Principal: sigv4.Principal{AccessKey: AccessKey, ID: OwnerID, DisplayName: DisplayName}}}
+func Keys() sigv4.Static {
+	return sigv4.Static{AccessKey: {SecretKey: SecretKey, Principal: sigv4.Principal{AccessKey: AccessKey, ID: OwnerID, DisplayName: DisplayName}}}
 }
 
 // Options configure Serve.

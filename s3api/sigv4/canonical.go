@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"slices"
 	"strings"
+	"time"
 
 	"catena/s3api/edge/head"
 	"catena/s3api/route"
@@ -143,6 +144,7 @@ func appendHeaders(dst []byte, signed []string, fields head.Fields, host string)
 
 // signedParts are the components of a signature as sent by the client.
 type signedParts struct {
+	signedAt    time.Time
 	accessKey   string
 	scope       string // DATE/REGION/SERVICE/aws4_request
 	date        string // of the scope, YYYYMMDD

@@ -50,7 +50,7 @@ func (k *derivedKey) sign(toSign []byte) (sum [sha256.Size]byte) {
 }
 
 // cacheKey includes the secret, so that keys derived from a replaced secret are never found.
-type cacheKey struct{ accessKey, secret, date, region string }
+type cacheKey struct{ accessKey, secret, date, region, service string }
 
 // keyCache caches derived keys. It contains only keys that have verified a signature, so that
 // unauthenticated clients cannot evict others. It consists of two halves. When young is full, it

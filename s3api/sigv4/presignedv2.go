@@ -47,7 +47,7 @@ func hasV2(q route.Query) bool { return q.Has("AWSAccessKeyId") || q.Has("Signat
 
 // verifyPresignedV2 verifies a URL that was presigned with Version 2.
 func (v *Verifier) verifyPresignedV2(r *Request) (*Result, error) {
-	if r.Route.Op.IsControl() { // Version 2 does not sign the parameters of S3 Control
+	if r.Route.Op.IsControl() || r.Route.Op == route.QueryAPI { // Version 2 does not sign their parameters
 		return nil, refusedV2()
 	}
 	p, err := parseV2(r.Route.Query)
@@ -57,11 +57,11 @@ func (v *Verifier) verifyPresignedV2(r *Request) (*Result, error) {
 	if err := v.checkV2Expiry(p); err != nil {
 		return nil, err
 	}
-	cred, err := v.credential(p.accessKey)
-	if err != nil {
+	if err := p.addFields(r); err != nil {
 		return nil, err
 	}
-	if err := p.addFields(r); err != nil {
+	cred, err := v.credential(p.accessKey, p.fields.Get("x-amz-security-token"))
+	if err != nil {
 		return nil, err
 	}
 	payload := Payload{Kind: PayloadUnsigned}
@@ -72,9 +72,6 @@ func (v *Verifier) verifyPresignedV2(r *Request) (*Result, error) {
 	}
 	if payload.Kind.SignedChunks() {
 		return nil, s3err.NewMessage(s3err.InvalidRequest, "A presigned request cannot have a signed streaming payload.")
-	}
-	if p.fields.Has("x-amz-security-token") { // all our keys are permanent
-		return nil, s3err.New(s3err.InvalidToken)
 	}
 	header, resources := p.signedHeader(r.Route.Method), signedResources(r.Route)
 	signature, err := base64.StdEncoding.DecodeString(p.signature)

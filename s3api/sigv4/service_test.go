@@ -11,8 +11,8 @@ import (
 
 type anyKey struct{}
 
-func (anyKey) Lookup(access string) (Credential, bool) {
-	return Credential{SecretKey: "a-secret-of-tests"}, access == "KEY"
+func (anyKey) Lookup(key, token string) (Credential, error) {
+	return Static{"KEY": {SecretKey: "a-secret-of-tests"}}.Lookup(key, token)
 }
 
 // A signature is valid only for the service in its scope.

@@ -7,13 +7,16 @@ import (
 
 	"catena/s3api/edge/head"
 	"catena/s3api/route"
+	"catena/s3api/s3err"
 )
 
-// Principal is the account that sent a request.
+// Principal is the sender of a request.
 type Principal struct {
 	// Anonymous is set for a request without credentials. All other fields are then empty.
 	Anonymous bool
 	AccessKey string
+	// Token is the session token of temporary credentials. It is secret.
+	Token string
 	// ID is the canonical id of the account, and DisplayName its name. Both occur in the Owner
 	// element in XML.
 	ID          string
@@ -29,7 +32,23 @@ type Credential struct {
 // CredentialStore looks up credentials. Lookup is called for every signed request. It must be
 // safe for concurrent use and must not block on the network.
 type CredentialStore interface {
-	Lookup(accessKey string) (Credential, bool)
+	// Lookup returns the credential of an access key. token is the request's session token, or "". Errors are *s3err.Error.
+	Lookup(accessKey, token string) (Credential, error)
+}
+
+// Static is a CredentialStore with fixed, permanent keys.
+type Static map[string]Credential
+
+// Lookup implements CredentialStore.
+func (s Static) Lookup(accessKey, token string) (Credential, error) {
+	c, ok := s[accessKey]
+	switch {
+	case !ok:
+		return Credential{}, s3err.New(s3err.InvalidAccessKeyId).With("AWSAccessKeyId", accessKey)
+	case token != "":
+		return Credential{}, s3err.New(s3err.InvalidToken)
+	}
+	return c, nil
 }
 
 // AuthKind is how a request was authenticated.
@@ -96,6 +115,8 @@ type Request struct {
 	Host string
 	// ContentLength is used if the client signed content-length.
 	ContentLength int64
+	// BodySHA256 is the hash of the body in hex. It is set for route.QueryAPI, whose clients send no x-amz-content-sha256.
+	BodySHA256 string
 }
 
 // Result describes a verified request.
@@ -103,6 +124,9 @@ type Result struct {
 	Principal Principal
 	Kind      AuthKind
 	Payload   Payload
+	// Service and SignedAt are those of a signature of version 4.
+	Service  string
+	SignedAt time.Time
 	// Chunks verifies the chunk signatures of a streaming body. It is nil unless
 	// Payload.Kind.SignedChunks() is true.
 	Chunks *ChunkVerifier
@@ -122,7 +146,7 @@ type Config struct {
 	MaxSkew time.Duration
 	// RefuseSigV2 refuses presigned URLs of Signature Version 2 with 400 InvalidRequest.
 	RefuseSigV2 bool
-	// Service is the service that the scope of a signature must have. Default s3.
+	// Service is the service that the scope of a signature must have. Default s3. For route.QueryAPI it is iam or sts.
 	Service string
 	// CacheSize is the maximum number of cached signing keys. Default 1024.
 	CacheSize int

@@ -19,9 +19,12 @@ const (
 
 type store map[string]string
 
-func (s store) Lookup(k string) (Credential, bool) {
-	secret, ok := s[k]
-	return Credential{SecretKey: secret, Principal: Principal{ID: "id-" + k}}, ok
+func (s store) Lookup(key, token string) (Credential, error) {
+	keys := Static{}
+	for k, secret := range s {
+		keys[k] = Credential{SecretKey: secret, Principal: Principal{ID: "id-" + k}}
+	}
+	return keys.Lookup(key, token)
 }
 
 func verifierAt(t testing.TB, now time.Time) *Verifier {

@@ -2,6 +2,7 @@ package sigv4
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/hmac"
 	"encoding/hex"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"catena/s3api/edge/head"
+	"catena/s3api/route"
 	"catena/s3api/s3err"
 )
 
@@ -85,8 +87,11 @@ func anonymous(r *Request) (*Result, error) {
 
 // checkService refuses signatures for other services. A signature for S3 must not be valid for
 // the cluster's administration, and vice versa.
-func (v *Verifier) checkService(p *signedParts) error {
-	if p.service == v.cfg.Service {
+func (v *Verifier) checkService(r *Request, p *signedParts) error {
+	switch isQuery := r.Route.Op == route.QueryAPI; {
+	case isQuery && p.service != "iam" && p.service != "sts":
+		return malformed(p.presigned, `incorrect service. This request belongs to "iam" or "sts".`)
+	case isQuery, p.service == v.cfg.Service:
 		return nil
 	}
 	return malformed(p.presigned, "incorrect service. This endpoint belongs to \""+v.cfg.Service+"\".")
@@ -95,7 +100,7 @@ func (v *Verifier) checkService(p *signedParts) error {
 func (v *Verifier) verifyHeader(r *Request) (*Result, error) {
 	p, err := parseAuthorization(r.Headers.Get("authorization"))
 	if err == nil {
-		err = v.checkService(p)
+		err = v.checkService(r, p)
 	}
 	if err != nil {
 		return nil, err
@@ -104,7 +109,7 @@ func (v *Verifier) verifyHeader(r *Request) (*Result, error) {
 	if !ok {
 		return nil, s3err.NewMessage(s3err.AccessDenied, "AWS authentication requires a valid Date or x-amz-date header")
 	}
-	p.timestamp = timestamp
+	p.timestamp, p.signedAt = timestamp, t
 	if p.date != p.timestamp[:8] {
 		return nil, malformed(false, "Invalid credential date. This date is not the same as X-Amz-Date.")
 	}
@@ -114,21 +119,21 @@ func (v *Verifier) verifyHeader(r *Request) (*Result, error) {
 			With("ServerTime", now.UTC().Format(time.RFC3339)).
 			With("MaxAllowedSkewMilliseconds", strconv.FormatInt(v.cfg.MaxSkew.Milliseconds(), 10))
 	}
-	var has bool
-	if p.payloadHash, has = r.Headers.Lookup("x-amz-content-sha256"); !has {
+	p.payloadHash = cmp.Or(r.BodySHA256, r.Headers.Get("x-amz-content-sha256"))
+	if p.payloadHash == "" && !r.Headers.Has("x-amz-content-sha256") {
 		return nil, s3err.NewMessage(s3err.InvalidRequest, "Missing required header for this request: x-amz-content-sha256")
 	}
 	payload, err := ParsePayload(p.payloadHash)
 	if err != nil {
 		return nil, err
 	}
-	return v.verifySignature(r, p, payload, AuthHeader, r.Headers.Has("x-amz-security-token"))
+	return v.verifySignature(r, p, payload, AuthHeader, r.Headers.Get("x-amz-security-token"))
 }
 
 func (v *Verifier) verifyPresigned(r *Request) (*Result, error) {
 	p, expires, err := parsePresigned(r)
 	if err == nil {
-		err = v.checkService(p)
+		err = v.checkService(r, p)
 	}
 	if err != nil {
 		return nil, err
@@ -139,7 +144,9 @@ func (v *Verifier) verifyPresigned(r *Request) (*Result, error) {
 		return nil, err
 	}
 	p.payloadHash = "UNSIGNED-PAYLOAD"
-	if text, ok := r.Headers.Lookup("x-amz-content-sha256"); ok {
+	if r.BodySHA256 != "" {
+		p.payloadHash = r.BodySHA256
+	} else if text, ok := r.Headers.Lookup("x-amz-content-sha256"); ok {
 		p.payloadHash = text
 	} else if text, ok := q.Lookup("X-Amz-Content-Sha256"); ok {
 		p.payloadHash = text
@@ -151,7 +158,7 @@ func (v *Verifier) verifyPresigned(r *Request) (*Result, error) {
 	if payload.Kind.SignedChunks() {
 		return nil, s3err.NewMessage(s3err.InvalidRequest, "A presigned request cannot have a signed streaming payload.")
 	}
-	token := r.Headers.Has("x-amz-security-token") || q.Has("X-Amz-Security-Token")
+	token := cmp.Or(q.Get("X-Amz-Security-Token"), r.Headers.Get("x-amz-security-token"))
 	res, err := v.verifySignature(r, p, payload, AuthPresigned, token)
 	if err != nil {
 		return nil, err
@@ -174,6 +181,7 @@ func (v *Verifier) checkPresignedTime(p *signedParts, expires time.Duration, exp
 	if p.date != p.timestamp[:8] {
 		return malformed(true, "Invalid credential date. This date is not the same as X-Amz-Date.")
 	}
+	p.signedAt = t
 	now := v.cfg.Now()
 	switch {
 	case t.Sub(now) > v.cfg.MaxSkew:
@@ -187,26 +195,22 @@ func (v *Verifier) checkPresignedTime(p *signedParts, expires time.Duration, exp
 	return nil
 }
 
-// credential returns the credential of an access key, or InvalidAccessKeyId. The error reveals that
+// credential returns the credential of an access key. An error reveals that
 // the key is unknown, so it need not take as long as a signature.
-func (v *Verifier) credential(accessKey string) (Credential, error) {
-	cred, known := v.cfg.Store.Lookup(accessKey)
-	if !known {
-		return Credential{}, s3err.New(s3err.InvalidAccessKeyId).With("AWSAccessKeyId", accessKey)
+func (v *Verifier) credential(accessKey, token string) (Credential, error) {
+	cred, err := v.cfg.Store.Lookup(accessKey, token)
+	if err != nil {
+		return Credential{}, err
 	}
-	cred.Principal.AccessKey, cred.Principal.Anonymous = accessKey, false
+	cred.Principal.AccessKey, cred.Principal.Token, cred.Principal.Anonymous = accessKey, token, false
 	return cred, nil
 }
 
-// verifySignature looks up the access key and verifies the signature. token is set if the request
-// has a session token.
-func (v *Verifier) verifySignature(r *Request, p *signedParts, payload Payload, kind AuthKind, token bool) (*Result, error) {
-	cred, err := v.credential(p.accessKey)
+// verifySignature looks up the access key and verifies the signature. token is the session token, or "".
+func (v *Verifier) verifySignature(r *Request, p *signedParts, payload Payload, kind AuthKind, token string) (*Result, error) {
+	cred, err := v.credential(p.accessKey, token)
 	if err != nil {
 		return nil, err
-	}
-	if token { // all our keys are permanent, and have no session token
-		return nil, s3err.New(s3err.InvalidToken)
 	}
 	var buf [24]head.Field // enough for most requests; on the stack
 	fields := r.Headers.SortedInto(buf[:])
@@ -218,7 +222,7 @@ func (v *Verifier) verifySignature(r *Request, p *signedParts, payload Payload, 
 	if err != nil {
 		return nil, err
 	}
-	res := &Result{Principal: cred.Principal, Kind: kind, Payload: payload}
+	res := &Result{Principal: cred.Principal, Kind: kind, Payload: payload, Service: p.service, SignedAt: p.signedAt}
 	if kind == AuthPresigned {
 		res.URLSignature = strings.ToLower(p.signature)
 	}
@@ -231,7 +235,7 @@ func (v *Verifier) verifySignature(r *Request, p *signedParts, payload Payload, 
 // match computes the signature for both forms of path and query, and returns the signing key if one
 // matches. It caches a key only after it has matched.
 func (v *Verifier) match(r *Request, fields head.Fields, p *signedParts, secret string) (signingKey, error) {
-	ck := cacheKey{p.accessKey, secret, p.date, p.region}
+	ck := cacheKey{p.accessKey, secret, p.date, p.region, p.service}
 	key, cached := v.cache.get(ck)
 	if !cached {
 		key = &derivedKey{key: deriveKey(secret, p.date, p.region, p.service)}

@@ -56,8 +56,8 @@ func (f *fakeCluster) Force(_ context.Context, r ForceRequest) error {
 
 type oneKey struct{}
 
-func (oneKey) Lookup(access string) (sigv4.Credential, bool) {
-	return sigv4.Credential{SecretKey: "hush-hush-77"}, access == "OPERATOR"
+func (oneKey) Lookup(key, token string) (sigv4.Credential, error) {
+	return sigv4.Static{"OPERATOR": {SecretKey: "hush-hush-77"}}.Lookup(key, token)
 }
 
 var noon = time.Date(2026, 11, 25, 12, 0, 0, 0, time.UTC)

@@ -197,10 +197,16 @@ func (s *System) VersionsAllowed() bool {
 	return m != nil && m.Feature >= chain.FeatureVersions
 }
 
+// AccountsAllowed is like VersionsAllowed for chain.FeatureAccounts.
+func (s *System) AccountsAllowed() bool {
+	m := s.Map()
+	return m != nil && m.Feature >= chain.FeatureAccounts
+}
+
 func (s *System) newBackend(inUse *cluster.InUse) (*cluster.Cluster, error) {
 	c := s.cfg.Backend
 	c.Index, c.Chunks, c.InUse = s.Client, chunks{s.Client}, inUse
-	c.VersionsAllowed = s.VersionsAllowed
+	c.VersionsAllowed, c.AccountsAllowed = s.VersionsAllowed, s.AccountsAllowed
 	if s.Node != nil {
 		c.StoresOf, c.NearlyFull = s.Node.StoresOf, s.Node.NearlyFull
 		c.MakeRoom = func(ctx context.Context) bool { return s.Removal.MakeRoom(ctx) || s.Node.IsMakingRoom() }

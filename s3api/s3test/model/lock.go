@@ -58,6 +58,12 @@ func (m *Model) Update(_ context.Context, r objects.Update) (string, error) {
 	if r.Hold != objects.HoldUnset {
 		meta.Lock.Hold = r.Hold
 	}
+	if r.ACL != "" {
+		if meta.Owner != r.IfOwner {
+			return "", fail(objects.KindConflict, r.Bucket, r.Key, "the object has been replaced")
+		}
+		meta.ACL = r.ACL
+	}
 	if r.SetTags {
 		meta.Tags = slices.Clone(r.Tags)
 	}

@@ -3,6 +3,7 @@ package model
 import (
 	"context"
 	"crypto/md5"
+	"crypto/rand"
 	"encoding/hex"
 	"fmt"
 	"io"
@@ -25,13 +26,14 @@ type Config struct {
 	MaxSteps int
 }
 
-// Model is a Backend in memory.
+// Model is a Backend in memory. It does not consult an objects.Guard, so tests of races with authorization need package cluster.
 type Model struct {
 	cfg     Config
 	mu      sync.Mutex
 	buckets map[string]*bucket
-	uploads int    // number of uploads created so far
-	writes  uint64 // number of versions and settings written so far
+	records []objects.Record // sorted by name
+	uploads int              // number of uploads created so far
+	writes  uint64           // number of versions and settings written so far
 }
 
 type bucket struct {
@@ -97,6 +99,7 @@ func (m *Model) CreateBucket(_ context.Context, n objects.Bucket) (objects.Bucke
 	if b := m.buckets[n.Name]; b != nil {
 		return b.Bucket, fail(objects.KindBucketExists, n.Name, "", "")
 	}
+	rand.Read(n.ID[:])
 	m.buckets[n.Name] = &bucket{Bucket: n, versions: map[string][]*object{}, settings: map[string]objects.Setting{}, uploads: map[string]*upload{}}
 	return n, nil
 }
@@ -305,7 +308,7 @@ func (m *Model) Copy(_ context.Context, r objects.Copy) (objects.Info, error) {
 		dst.info.Meta.Tags = r.Meta.Tags
 	}
 	dst.info.Meta = cloneMeta(dst.info.Meta)
-	dst.info.Meta.Owner = r.Owner
+	dst.info.Meta.Owner, dst.info.Meta.ACL = r.Owner, r.Meta.ACL
 	if r.Algorithm != checksum.None && r.Algorithm != src.info.Checksum.Algorithm {
 		dst.info.Checksum = sum(r.Algorithm, src.data)
 		dst.parts = slices.Clone(src.parts)

@@ -46,7 +46,7 @@ func (m *Model) Setting(_ context.Context, bucket, name string) (objects.Setting
 		return objects.Setting{}, err
 	}
 	s := b.settings[name]
-	s.Value = slices.Clone(s.Value)
+	s.Value, s.Bucket = slices.Clone(s.Value), b.Bucket
 	return s, nil
 }
 

@@ -1,0 +1,43 @@
+package objects
+
+import (
+	"context"
+
+	"catena/chain"
+)
+
+// BucketID identifies a bucket. Unlike a name, it is never reused.
+type BucketID = chain.BucketID
+
+// Guard ties the decision to allow a request to what the request really reads and writes. The decision is based on names
+// and on cached records, and an upload can take hours. An error of the Guard ends the Backend's call, which returns it
+// unchanged. A Guard is safe for concurrent use.
+type Guard interface {
+	// CheckRead is called with the bucket that has answered a query, before the answer is used.
+	CheckRead(ctx context.Context, bucket string, id BucketID) error
+	// CheckObject is called with the Owner, ACL and Tags of a version that was read, before it is used.
+	CheckObject(ctx context.Context, bucket, key string, m Meta) error
+	// CheckWrite is called before a change is sent to a bucket. The body has arrived by then.
+	CheckWrite(ctx context.Context, bucket string, id BucketID) error
+}
+
+type guardKey struct{}
+
+// WithGuard returns a context whose calls of a Backend are subject to g. A nil g removes the Guard.
+func WithGuard(ctx context.Context, g Guard) context.Context {
+	return context.WithValue(ctx, guardKey{}, g)
+}
+
+// GuardOf returns the Guard of a context. The server's own work has one that allows everything.
+func GuardOf(ctx context.Context) Guard {
+	if g, ok := ctx.Value(guardKey{}).(Guard); ok {
+		return g
+	}
+	return noGuard{}
+}
+
+type noGuard struct{}
+
+func (noGuard) CheckRead(context.Context, string, BucketID) error       { return nil }
+func (noGuard) CheckObject(context.Context, string, string, Meta) error { return nil }
+func (noGuard) CheckWrite(context.Context, string, BucketID) error      { return nil }

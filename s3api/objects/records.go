@@ -1,0 +1,24 @@
+package objects
+
+import (
+	"context"
+
+	"catena/chain/tablet"
+)
+
+// Record is a record of an account, a user or a policy. A Backend does not interpret it. An empty Value stands for a
+// record that does not exist.
+type Record = tablet.NamedValue
+
+// Records stores the records of accounts, users and policies.
+type Records interface {
+	// ScanRecords returns one atomic page of the records whose names have the prefix and come after after, sorted by name.
+	ScanRecords(ctx context.Context, prefix, after string) (page []Record, more bool, err error)
+	// CommitRecords writes and deletes records atomically. It returns KindConflict unless the record expect.Name has
+	// expect.Value. There can be 1,000 changes, with distinct names and MaxSetting bytes in total.
+	CommitRecords(ctx context.Context, expect Record, changes []Record) error
+}
+
+// AccessSetting is the name of the setting that has a bucket's policy and ACL. Gateways of earlier releases would ignore it,
+// so PutSetting returns KindNeedsUpgrade until all have been replaced.
+const AccessSetting = "access"

@@ -1,0 +1,180 @@
+package settings
+
+import (
+	"cmp"
+	"context"
+	"sync"
+	"time"
+
+	"catena/s3api/objects"
+)
+
+const (
+	// freshFor is the age at which a setting is read again, in the background.
+	freshFor = 2 * time.Second
+	// usableFor is the age after which requests wait for that read. They do not wait while reads keep failing.
+	usableFor = 4 * time.Second
+	// refreshTimeout is the time after which the system tablet counts as unreachable.
+	refreshTimeout = 2 * time.Second
+	// maxBytes limits the encoded size of all settings. Each bucket adds entryOverhead. A full cache evicts random entries.
+	maxBytes, entryOverhead = 16 << 20, 256
+)
+
+// DefaultGrace is the default of Config.Grace.
+const DefaultGrace = time.Minute
+
+// Config configures a Cache. Fields are required unless a default is given.
+type Config[T any] struct {
+	Backend objects.Backend
+	// Name is the name of the setting.
+	Name string
+	// Parse is also called for a setting that is not set. Its result is shared, so it must be immutable.
+	Parse func(objects.Setting) (T, error)
+	// Grace is how long a setting is used after it was last read. Default DefaultGrace.
+	Grace time.Duration
+	Now   func() time.Time // defaults to time.Now
+}
+
+// Cache has the parsed values of one setting. It is safe for concurrent use.
+type Cache[T any] struct {
+	cfg Config[T]
+
+	mu      sync.RWMutex
+	entries map[string]*entry[T]
+	bytes   int
+}
+
+// entry is the state of one bucket. A read updates the entry that it began with, so it cannot undo a Forget.
+type entry[T any] struct {
+	value  T
+	bucket objects.BucketID
+	rev    uint64
+	size   int
+	// read is when the last successful read began, or zero. failed is when a later one failed, or zero.
+	read, failed time.Time
+	// refreshed is closed at the end of the background read. It is nil if there is none.
+	refreshed chan struct{}
+}
+
+// NewCache returns an empty Cache.
+func NewCache[T any](cfg Config[T]) *Cache[T] {
+	cfg.Grace = cmp.Or(cfg.Grace, DefaultGrace)
+	if cfg.Now == nil {
+		cfg.Now = time.Now
+	}
+	return &Cache[T]{cfg: cfg, entries: map[string]*entry[T]{}}
+}
+
+// Get returns the setting of a bucket. It returns the same value for as long as the cached setting is unchanged. Errors are
+// those of the Backend and of Parse.
+func (c *Cache[T]) Get(ctx context.Context, bucket string) (T, error) {
+	now, e := c.cfg.Now(), c.lookup(bucket)
+	switch age := now.Sub(e.read).Abs(); {
+	case age < freshFor:
+		return e.value, nil
+	case age < c.cfg.Grace:
+		refreshed := c.refresh(bucket)
+		if age < usableFor || now.Sub(e.failed) < usableFor {
+			return e.value, nil
+		}
+		<-refreshed
+		if e = c.lookup(bucket); !e.read.IsZero() {
+			return e.value, nil
+		}
+	}
+	return c.Load(ctx, bucket)
+}
+
+func (c *Cache[T]) lookup(bucket string) entry[T] {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	if e := c.entries[bucket]; e != nil {
+		return *e
+	}
+	return entry[T]{}
+}
+
+// refresh starts a background read unless there is one. The channel is closed when it has ended.
+func (c *Cache[T]) refresh(bucket string) <-chan struct{} {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	e := c.entryOf(bucket)
+	if e.refreshed == nil {
+		e.refreshed = make(chan struct{})
+		go func() {
+			ctx, cancel := context.WithTimeout(context.Background(), refreshTimeout)
+			defer cancel()
+			_, err := c.Load(ctx, bucket)
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			if err != nil {
+				e.failed = c.cfg.Now()
+			}
+			close(e.refreshed)
+			e.refreshed = nil
+		}()
+	}
+	return e.refreshed
+}
+
+// Load is like Get, but always reads the setting.
+func (c *Cache[T]) Load(ctx context.Context, bucket string) (T, error) {
+	c.mu.Lock()
+	e := c.entryOf(bucket)
+	old := *e
+	c.mu.Unlock()
+
+	began, value := c.cfg.Now(), old.value
+	s, err := c.cfg.Backend.Setting(objects.WithGuard(ctx, nil), bucket, c.cfg.Name)
+	isUnreachable := err != nil && objects.KindOf(err) != objects.KindNoSuchBucket
+	if err == nil && (old.read.IsZero() || s.Bucket.ID != old.bucket || s.Rev != old.rev) {
+		value, err = c.cfg.Parse(s)
+	}
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch {
+	case c.entries[bucket] != e, isUnreachable && !e.read.IsZero():
+	case err != nil:
+		c.remove(bucket)
+	case e.read.Equal(old.read) || began.After(e.read): // no later read has overtaken this one
+		c.bytes += len(s.Value) - e.size
+		*e = entry[T]{value: value, bucket: s.Bucket.ID, rev: s.Rev, size: len(s.Value), read: began, refreshed: e.refreshed}
+		c.evict()
+	}
+	return value, err
+}
+
+// Forget drops the setting of a bucket. Call it after each attempt to change the setting or to delete the bucket.
+func (c *Cache[T]) Forget(bucket string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.remove(bucket)
+}
+
+// entryOf returns the entry of a bucket, and adds an empty one if there is none. The caller must hold c.mu.
+func (c *Cache[T]) entryOf(bucket string) *entry[T] {
+	if c.entries[bucket] == nil {
+		c.entries[bucket] = &entry[T]{}
+		c.bytes += entryOverhead
+	}
+	return c.entries[bucket]
+}
+
+// evict removes entries until the rest fits. The caller must hold c.mu.
+func (c *Cache[T]) evict() {
+	for bucket := range c.entries {
+		if c.bytes <= maxBytes {
+			return
+		}
+		c.remove(bucket)
+	}
+}
+
+// remove deletes the entry of a bucket. The caller must hold c.mu.
+func (c *Cache[T]) remove(bucket string) {
+	if e := c.entries[bucket]; e != nil {
+		c.bytes -= entryOverhead + e.size
+		delete(c.entries, bucket)
+	}
+}
