@@ -1,0 +1,214 @@
+package iam
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+	"golang.org/x/sync/semaphore"
+
+	"catena/s3api/objects"
+	"catena/s3api/s3err"
+	"catena/s3api/sigv4"
+)
+
+const (
+	refreshInterval = 2 * time.Second
+
+	// Anybody can cause a Reload, so its rate, its duration and its waiters are limited.
+	reloadInterval   = 50 * time.Millisecond
+	reloadTimeout    = time.Second
+	maxReloadWaiters = 256
+)
+
+// Config configures a Directory. Fields are required unless a default is given.
+type Config struct {
+	Records objects.Records
+	// MasterKey protects secret keys and session tokens. All gateways of a cluster have the same.
+	MasterKey [32]byte
+	// Root is the configured pair of the first account's root. It works without any record.
+	Root sigv4.Credential
+	// Grace is how long a snapshot stays in use if refreshes fail. The default is 60 s.
+	Grace      time.Duration
+	Now        func() time.Time      // default: time.Now
+	Logger     *slog.Logger          // default: none
+	Registerer prometheus.Registerer // default: none
+}
+
+// Validate returns an error if a field is missing or out of range.
+func (c Config) Validate() error {
+	switch {
+	case c.Records == nil:
+		return errors.New("iam: no record store")
+	case c.MasterKey == [32]byte{}:
+		return errors.New("iam: no master key")
+	case c.Root.SecretKey == "" || c.Root.Principal.AccessKey == "" || c.Root.Principal.ID == "":
+		return errors.New("iam: incomplete root credential")
+	case c.Grace != 0 && c.Grace <= refreshInterval:
+		return fmt.Errorf("iam: grace must exceed the refresh interval of %v", refreshInterval)
+	}
+	return nil
+}
+
+// Directory is one gateway's view of all identities. It is safe for concurrent use.
+type Directory struct {
+	cfg   Config
+	first *Entity // the first account, as it is without a record
+	root  *login  // of the configured pair
+
+	state      atomic.Pointer[state]
+	publishing *semaphore.Weighted // held during a refresh, and to store state
+	refreshes  atomic.Uint64       // how many have begun
+
+	reloadWaiters *semaphore.Weighted
+	reloading     *semaphore.Weighted // guards nextReload
+	nextReload    time.Time
+
+	writers queues
+}
+
+// state is the newest snapshot, and the last refresh that succeeded.
+type state struct {
+	snapshot    *Snapshot
+	refresh     uint64    // its number; 0 before the first load
+	began       time.Time // the snapshot has every change that committed before this time
+	reservation string
+}
+
+// New returns a directory that knows only the first root until it has loaded the records.
+func New(cfg Config) (*Directory, error) {
+	if err := cfg.Validate(); err != nil {
+		return nil, err
+	}
+	cfg.Grace = cmp.Or(cfg.Grace, time.Minute)
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+	if cfg.Now == nil {
+		cfg.Now = time.Now
+	}
+	d := &Directory{
+		cfg:           cfg,
+		first:         newAccount(cfg.Root.Principal.ID, cmp.Or(cfg.Root.Principal.DisplayName, "root"), builtinCreated),
+		publishing:    semaphore.NewWeighted(1),
+		reloadWaiters: semaphore.NewWeighted(maxReloadWaiters),
+		reloading:     semaphore.NewWeighted(1),
+	}
+	s := newSnapshot(d)
+	d.root = &login{credential: cfg.Root, identity: s.newIdentity(d.first, d.first, nil)}
+	d.root.identity.origin = newOrigin(cfg.Root.Principal.AccessKey, cfg.Root.SecretKey, 0)
+	d.state.Store(&state{snapshot: s, began: cfg.Now()})
+	d.registerMetrics()
+	return d, nil
+}
+
+func (d *Directory) registerMetrics() {
+	gauge := func(name, help string, value func() float64) {
+		promauto.With(d.cfg.Registerer).NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, value)
+	}
+	gauge("catena_s3_identities_age_seconds", "Time since users and policies were last refreshed. After the grace period only the first root is served.",
+		func() float64 { return d.cfg.Now().Sub(d.state.Load().began).Seconds() })
+	gauge("catena_s3_identities_damaged", "Identity records that cannot be decoded or have an invalid policy. They deny everything.",
+		func() float64 { return float64(d.state.Load().snapshot.damaged) })
+}
+
+// Run loads the records and then refreshes them until ctx ends.
+func (d *Directory) Run(ctx context.Context) {
+	ticker := time.NewTicker(refreshInterval)
+	defer ticker.Stop()
+	for failures := 0; ctx.Err() == nil; {
+		// A single failure is normal while a chain is reconfigured.
+		if _, err := d.refresh(ctx); err == nil {
+			if failures >= 2 {
+				d.cfg.Logger.Info("refresh of identities resumed")
+			}
+			failures = 0
+		} else if failures++; failures == 2 {
+			d.cfg.Logger.Warn("cannot refresh identities", "grace", d.cfg.Grace, "err", err)
+		}
+		select {
+		case <-ticker.C:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// refresh returns a state with every change that committed before the call. Callers that wait
+// together share one read.
+func (d *Directory) refresh(ctx context.Context) (*state, error) {
+	before := d.refreshes.Load()
+	if err := d.publishing.Acquire(ctx, 1); err != nil {
+		return nil, err
+	}
+	defer d.publishing.Release(1)
+	old := d.state.Load()
+	if old.refresh > before {
+		return old, nil
+	}
+	next := &state{refresh: d.refreshes.Add(1), began: d.cfg.Now()}
+	head, reservation, err := d.readHead(ctx)
+	if err != nil {
+		return nil, err
+	}
+	next.reservation = reservation
+	if next.snapshot, err = d.catchUp(ctx, old.snapshot, head); err != nil {
+		return nil, err
+	}
+	d.state.Store(next)
+	return next, nil
+}
+
+// Reload waits briefly for a refresh that begins after the call, and reports whether one succeeded.
+// A credential that another gateway has just created is then known.
+func (d *Directory) Reload(ctx context.Context) bool {
+	before := d.refreshes.Load()
+	if !d.reloadWaiters.TryAcquire(1) {
+		return false
+	}
+	defer d.reloadWaiters.Release(1)
+	ctx, cancel := context.WithTimeout(ctx, reloadTimeout)
+	defer cancel()
+	if d.reloading.Acquire(ctx, 1) != nil {
+		return false
+	}
+	defer d.reloading.Release(1)
+	if d.state.Load().refresh > before {
+		return true
+	}
+	if sleep(ctx, time.Until(d.nextReload)) != nil {
+		return false
+	}
+	d.nextReload = time.Now().Add(reloadInterval)
+	_, err := d.refresh(ctx)
+	return err == nil
+}
+
+// Latest returns a snapshot with every change that committed before the call.
+func (d *Directory) Latest(ctx context.Context) (*Snapshot, error) {
+	st, err := d.refresh(ctx)
+	if err != nil {
+		return nil, storeError(err)
+	}
+	return st.snapshot, nil
+}
+
+// Cached returns the snapshot in memory. It fails before the first load and after the grace period.
+func (d *Directory) Cached() (*Snapshot, error) {
+	st := d.state.Load()
+	if st.refresh == 0 || d.cfg.Now().Sub(st.began) > d.cfg.Grace {
+		return nil, s3err.NewMessage(s3err.ServiceUnavailable, "This server cannot read users and policies at the moment. Please try again.")
+	}
+	return st.snapshot, nil
+}
+
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+	return ctx.Err()
+}

@@ -1,0 +1,215 @@
+package iam
+
+import (
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"catena/s3api/objects"
+	"catena/s3api/policy"
+)
+
+// Kind is the kind of an entity, and the first part of its record's name.
+type Kind string
+
+// The kinds of entities.
+const (
+	KindAccount  Kind = "account"
+	KindUser     Kind = "user"
+	KindGroup    Kind = "group"
+	KindRole     Kind = "role"
+	KindPolicy   Kind = "policy"
+	KindProvider Kind = "provider"
+)
+
+// kinds has the prefix of each kind's ids, and how many of the kind an account may have.
+var kinds = map[Kind]struct {
+	idPrefix string
+	quota    int
+}{
+	KindAccount:  {"", 10_000}, // in the cluster
+	KindUser:     {"AIDA", 20_000},
+	KindGroup:    {"AGPA", 1_000},
+	KindRole:     {"AROA", 5_000},
+	KindPolicy:   {"ANPA", 5_000},
+	KindProvider: {"AOPA", 100},
+}
+
+// formatVersion is the version of records, log entries and session tokens.
+const formatVersion = 1
+
+// Entity is an account, user, group, role, managed policy or provider. An entity in a snapshot is
+// immutable; change a Clone and pass it to [Tx.Put].
+type Entity struct {
+	Kind    Kind   `json:"-"`
+	Account string `json:"-"`
+	// ID is never reused and survives a rename. For an account it equals Account.
+	ID string `json:"-"`
+
+	// Name is unique in its kind and account, ignoring case. For a provider it is the URL without the scheme.
+	Name        string            `json:"name"`
+	Path        string            `json:"path,omitempty"`
+	Created     time.Time         `json:"created"`
+	Description string            `json:"description,omitempty"`
+	Tags        map[string]string `json:"tags,omitempty"`
+
+	Canonical string      `json:"canonical,omitempty"` // of an account
+	Keys      []AccessKey `json:"keys,omitempty"`      // of a user or an account's root
+	Groups    []string    `json:"groups,omitempty"`    // ids of a user's groups
+
+	// Users, groups and roles have policy documents by name, and ids of managed policies.
+	Inline   map[string]string `json:"inline,omitempty"`
+	Attached []string          `json:"attached,omitempty"`
+
+	// Roles have a trust policy.
+	Trust             string `json:"trust,omitempty"`
+	MaxSessionSeconds int    `json:"max_session_seconds,omitempty"`
+
+	// Managed policies have versions, oldest first. Their numbers are not reused.
+	Versions       []Version `json:"versions,omitempty"`
+	DefaultVersion int       `json:"default_version,omitempty"`
+	LastVersion    int       `json:"last_version,omitempty"`
+
+	// Providers issue tokens for clients.
+	URL         string   `json:"url,omitempty"`
+	ClientIDs   []string `json:"client_ids,omitempty"`
+	Thumbprints []string `json:"thumbprints,omitempty"`
+
+	policies    []policy.Named // the inline policies, or the default version
+	trust       *policy.Policy
+	size        int   // of the record
+	damage      error // why the record or one of its policies is unusable
+	placeholder bool  // the record cannot be decoded
+}
+
+// Version is a version of a managed policy.
+type Version struct {
+	Number   int       `json:"number"`
+	Document string    `json:"document"`
+	Created  time.Time `json:"created"`
+}
+
+// entityRecord is the value of an entity's record.
+type entityRecord struct {
+	Format int `json:"format"`
+	*Entity
+}
+
+// NewEntity returns an entity with a new id.
+func NewEntity(kind Kind, account, path, name string, now time.Time) *Entity {
+	id := kinds[kind].idPrefix + rand.Text()[:17]
+	return &Entity{Kind: kind, Account: account, ID: id, Path: path, Name: name, Created: now.UTC()}
+}
+
+// ARN returns the entity's Amazon Resource Name. For an account, it is the name of its root.
+func (e *Entity) ARN() string {
+	prefix := "arn:aws:iam::" + e.Account + ":"
+	switch e.Kind {
+	case KindAccount:
+		return prefix + "root"
+	case KindProvider:
+		return prefix + "oidc-provider/" + e.Name
+	}
+	return prefix + string(e.Kind) + e.Path + e.Name
+}
+
+// ParseARN returns an entity with the kind, account, path and name in an ARN, or nil if it is malformed.
+func ParseARN(arn string) *Entity {
+	rest, ok := strings.CutPrefix(arn, "arn:aws:iam::")
+	account, resource, _ := strings.Cut(rest, ":")
+	if !ok || account != BuiltinAccount && (len(account) != 12 || strings.Trim(account, "0123456789") != "") {
+		return nil
+	}
+	kind, name, _ := strings.Cut(resource, "/")
+	switch k := Kind(kind); {
+	case resource == "root":
+		return &Entity{Kind: KindAccount, Account: account}
+	case name == "":
+		return nil
+	case kind == "oidc-provider":
+		return &Entity{Kind: KindProvider, Account: account, Name: name}
+	case k == KindUser, k == KindGroup, k == KindRole, k == KindPolicy:
+		i := strings.LastIndexByte(name, '/') + 1
+		return &Entity{Kind: k, Account: account, Path: "/" + name[:i], Name: name[i:]}
+	}
+	return nil
+}
+
+// Clone returns a copy that may be changed. Its maps are not nil.
+func (e *Entity) Clone() *Entity {
+	c := *e
+	c.Tags, c.Inline = map[string]string{}, map[string]string{}
+	maps.Copy(c.Tags, e.Tags)
+	maps.Copy(c.Inline, e.Inline)
+	c.Keys, c.Groups, c.Attached = slices.Clone(e.Keys), slices.Clone(e.Groups), slices.Clone(e.Attached)
+	c.Versions, c.ClientIDs, c.Thumbprints = slices.Clone(e.Versions), slices.Clone(e.ClientIDs), slices.Clone(e.Thumbprints)
+	return &c
+}
+
+// TrustPolicy returns the policy that decides who may assume a role. It allows nobody if the role
+// is damaged or is not from a snapshot.
+func (e *Entity) TrustPolicy() policy.Named {
+	if e.trust == nil {
+		return policy.Named{Name: "missing trust policy", Policy: trustNobody}
+	}
+	return policy.Named{Name: "trust policy of " + e.ARN(), Policy: e.trust}
+}
+
+func (e *Entity) recordName() string { return string(e.Kind) + "/" + e.Account + "/" + e.ID }
+
+// decodeEntity returns the entity of a record. For an undecodable record it returns a placeholder
+// that has no keys and denies everything. The placeholder's name is its id, so it can be deleted.
+func decodeEntity(r objects.Record) *Entity {
+	kind, rest, _ := strings.Cut(r.Name, "/")
+	account, id, _ := strings.Cut(rest, "/")
+	e := &Entity{}
+	record := entityRecord{Entity: e}
+	err := json.Unmarshal(r.Value, &record)
+	if err == nil && record.Format != formatVersion {
+		err = fmt.Errorf("unknown format %d", record.Format)
+	}
+	if err != nil {
+		e = &Entity{Name: id, Path: "/", damage: err, placeholder: true, policies: denyAll(id)}
+	}
+	e.Kind, e.Account, e.ID, e.size = Kind(kind), account, id, len(r.Value)
+	if err == nil {
+		e.parsePolicies()
+	}
+	return e
+}
+
+// parsePolicies parses the documents that are in force. If one is invalid, the entity denies
+// everything, because that document may have had a Deny statement.
+func (e *Entity) parsePolicies() {
+	add := func(name, document string) {
+		p, err := policy.Parse(document, policy.IdentityPolicy)
+		e.policies = append(e.policies, policy.Named{Name: name, Policy: p})
+		e.damage = errors.Join(e.damage, err)
+	}
+	switch e.Kind {
+	case KindRole:
+		e.trust, e.damage = policy.Parse(e.Trust, policy.TrustPolicy)
+	case KindPolicy:
+		add(e.ARN(), e.defaultDocument())
+	}
+	for _, name := range slices.Sorted(maps.Keys(e.Inline)) {
+		add("inline policy "+name+" of "+string(e.Kind)+" "+e.Name, e.Inline[name])
+	}
+	if e.damage != nil {
+		e.policies, e.trust = denyAll(e.ARN()), nil
+	}
+}
+
+func (e *Entity) defaultDocument() string {
+	for _, v := range e.Versions {
+		if v.Number == e.DefaultVersion {
+			return v.Document
+		}
+	}
+	return ""
+}

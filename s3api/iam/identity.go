@@ -1,0 +1,149 @@
+package iam
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"catena/s3api/policy"
+)
+
+// Identity is a caller with its policies in one snapshot. It is immutable.
+type Identity struct {
+	Principal policy.Principal
+	Policies  []policy.Named
+	// Session lists the session policies. If there are any, one of them must also allow a request.
+	Session []policy.Named
+
+	// Entity is the account, user or role. It is nil for an anonymous caller.
+	Entity *Entity
+	// UserID is the value of aws:userid.
+	UserID string
+	// Temporary is nil for a long-term key.
+	Temporary *Session
+
+	origin origin
+	keys   map[string][]string // by condition key in lower case
+}
+
+var anonymous = &Identity{keys: map[string][]string{
+	"aws:principaltype": {"Anonymous"}, "aws:principalaccount": {"anonymous"}, "aws:userid": {"anonymous"},
+}}
+
+// Values implements policy.Context for the condition keys that describe the caller.
+func (id *Identity) Values(key string) []string { return id.keys[strings.ToLower(key)] }
+
+// IdentityOf returns the identity of a root, user or role in the snapshot in memory.
+func (d *Directory) IdentityOf(arn string) (*Identity, error) {
+	s, err := d.Cached()
+	if err != nil {
+		return nil, err
+	}
+	return s.IdentityOf(arn)
+}
+
+// IdentityOf returns the identity of a root or user, or of a role's session named "simulation".
+func (s *Snapshot) IdentityOf(arn string) (*Identity, error) {
+	e := s.ByARN(arn)
+	account := s.accountOf(e)
+	if account == nil || e.Kind != KindAccount && e.Kind != KindUser && e.Kind != KindRole {
+		return nil, Errorf(NoSuchEntity, "There is no root, user or role with the ARN %s.", arn)
+	}
+	var session *Session
+	if e.Kind == KindRole {
+		session = &Session{Name: "simulation", Issued: s.dir.cfg.Now()}
+	}
+	return s.newIdentity(account, e, session), nil
+}
+
+// accountOf returns the account of an entity, or nil if either is missing or undecodable.
+func (s *Snapshot) accountOf(e *Entity) *Entity {
+	if e == nil || e.placeholder {
+		return nil
+	}
+	if account := s.ByID(e.Account); account != nil && !account.placeholder {
+		return account
+	}
+	return nil
+}
+
+// newIdentity returns the identity of an account, user or role. A role needs a session.
+func (s *Snapshot) newIdentity(account, e *Entity, session *Session) *Identity {
+	id := &Identity{
+		Principal: policy.Principal{Account: account.ID, Canonical: account.Canonical, ARN: e.ARN(), Root: e.Kind == KindAccount},
+		Policies:  s.policiesOf(e.ID), Entity: e, UserID: e.ID, Temporary: session, keys: map[string][]string{},
+	}
+	switch e.Kind {
+	case KindAccount:
+		id.set("aws:PrincipalType", "Account")
+	case KindUser:
+		id.set("aws:PrincipalType", "User")
+		id.set("aws:username", e.Name)
+	case KindRole:
+		id.set("aws:PrincipalType", "AssumedRole")
+		id.Principal.RoleARN = e.ARN()
+		id.Principal.ARN, id.UserID = e.AssumedAs(session.Name)
+	}
+	id.set("aws:userid", id.UserID)
+	id.set("aws:PrincipalAccount", account.ID)
+	id.set("aws:PrincipalArn", e.ARN())
+	id.set("aws:PrincipalIsAWSService", "false")
+	id.setTags(e.Tags)
+	if session != nil {
+		id.Session = s.sessionPolicies(session)
+		id.setSessionKeys(session)
+	}
+	return id
+}
+
+// AssumedAs returns the ARN and the user id of a role's session.
+func (e *Entity) AssumedAs(session string) (arn, userID string) {
+	return "arn:aws:sts::" + e.Account + ":assumed-role/" + e.Name + "/" + session, e.ID + ":" + session
+}
+
+func (id *Identity) set(key string, values ...string) { id.keys[strings.ToLower(key)] = values }
+
+func (id *Identity) setTags(tags map[string]string) {
+	for key, value := range tags {
+		id.set("aws:PrincipalTag/"+key, value)
+	}
+}
+
+func (id *Identity) setSessionKeys(session *Session) {
+	id.set("aws:TokenIssueTime", session.Issued.UTC().Format(time.RFC3339))
+	id.set("aws:MultiFactorAuthPresent", "false")
+	if session.SourceIdentity != "" {
+		id.set("aws:SourceIdentity", session.SourceIdentity)
+	}
+	id.setTags(session.Tags)
+	for key, values := range session.Claims {
+		id.set(key, values...)
+	}
+}
+
+// policiesOf returns the policies of an entity, of the managed policies attached to it, and of its groups.
+func (s *Snapshot) policiesOf(id string) []policy.Named {
+	e := s.ByID(id)
+	if e == nil {
+		return denyAll(id)
+	}
+	policies := slices.Clip(e.policies)
+	for _, id := range slices.Concat(e.Attached, e.Groups) {
+		policies = append(policies, s.policiesOf(id)...)
+	}
+	return policies
+}
+
+func (s *Snapshot) sessionPolicies(session *Session) (policies []policy.Named) {
+	if len(session.Policy) > 0 {
+		p, err := policy.Parse(string(session.Policy), policy.IdentityPolicy)
+		if err != nil {
+			return denyAll("session policy")
+		}
+		policies = append(policies, policy.Named{Name: "session policy", Policy: p})
+	}
+	for _, id := range session.ManagedPolicies {
+		policies = append(policies, s.policiesOf(id)...)
+	}
+	return policies
+}

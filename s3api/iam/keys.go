@@ -1,0 +1,86 @@
+package iam
+
+import (
+	"crypto/aes"
+	"crypto/cipher"
+	"crypto/hkdf"
+	"crypto/rand"
+	"crypto/sha256"
+	"slices"
+	"time"
+)
+
+const maxKeysPerOwner = 2
+
+// Key is an access key with its secret in plaintext.
+type Key struct{ ID, Secret string }
+
+// AccessKey is an access key as it is stored.
+type AccessKey struct {
+	ID      string    `json:"id"`
+	Sealed  []byte    `json:"sealed"`
+	Created time.Time `json:"created"`
+	// Active is omitted if false, so that no size quota can prevent a deactivation.
+	Active bool `json:"active,omitempty"`
+	// Epoch counts deactivations. Sessions of an earlier epoch stay invalid if the key is activated again.
+	Epoch int `json:"epoch"`
+}
+
+// newKey returns an id of 20 characters and a secret of 40. The secret needs no quoting in a shell or URL.
+func newKey(prefix string) Key {
+	return Key{ID: prefix + rand.Text()[:16], Secret: rand.Text()[:20] + rand.Text()[:20]}
+}
+
+// IsConfiguredKey reports whether an access key is the one in Config.Root.
+func (s *Snapshot) IsConfiguredKey(accessKey string) bool {
+	return accessKey == s.dir.cfg.Root.Principal.AccessKey
+}
+
+// AccessKeys returns the keys of a user or root, including the configured key of the first root.
+func (s *Snapshot) AccessKeys(owner *Entity) []AccessKey {
+	if !s.IsFirstAccount(owner.ID) {
+		return owner.Keys
+	}
+	configured := AccessKey{ID: s.dir.cfg.Root.Principal.AccessKey, Created: builtinCreated, Active: true}
+	return append([]AccessKey{configured}, owner.Keys...)
+}
+
+// KeyIndex returns the position of an access key in e.Keys, or -1.
+func (e *Entity) KeyIndex(accessKey string) int {
+	return slices.IndexFunc(e.Keys, func(k AccessKey) bool { return k.ID == accessKey })
+}
+
+// CreateKey stores a copy of a user or account that has one more active key.
+func (tx *Tx) CreateKey(owner *Entity, now time.Time) (Key, error) {
+	if len(tx.AccessKeys(owner)) >= maxKeysPerOwner {
+		return Key{}, Errorf(LimitExceeded, "Cannot exceed quota for AccessKeysPerUser: %d.", maxKeysPerOwner)
+	}
+	key := newKey("AKIA")
+	sealed := tx.dir.secretCipher(owner, key.ID).Seal(nil, nil, []byte(key.Secret), nil)
+	owner = owner.Clone()
+	owner.Keys = append(owner.Keys, AccessKey{ID: key.ID, Sealed: sealed, Created: now.UTC(), Active: true})
+	return key, tx.Put(owner)
+}
+
+func (d *Directory) secretCipher(owner *Entity, accessKey string) cipher.AEAD {
+	return d.deriveCipher("catena iam secret " + owner.recordName() + " " + accessKey)
+}
+
+func (d *Directory) tokenCipher(accessKey string) cipher.AEAD {
+	return d.deriveCipher("catena iam session " + accessKey)
+}
+
+// deriveCipher returns AES-256-GCM with a key that depends on the label. A ciphertext is therefore
+// bound to its label, and no key encrypts enough messages for random nonces to collide.
+func (d *Directory) deriveCipher(label string) cipher.AEAD {
+	key := must(hkdf.Key(sha256.New, d.cfg.MasterKey[:], nil, label, 32))
+	return must(cipher.NewGCMWithRandomNonce(must(aes.NewCipher(key))))
+}
+
+// must is for calls that fail only if a constant argument is wrong.
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}

@@ -1,0 +1,143 @@
+package iam
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"catena/s3api/objects"
+)
+
+const (
+	seqRecord = "seq"
+	// reservationRecord begins with seqRecord, so that one scan reads both.
+	reservationRecord = "seq/reservation"
+	logPrefix         = "log/"
+	logLength         = 1000
+
+	// scanTimeout keeps a lost request from delaying all later refreshes.
+	scanTimeout = 5 * time.Second
+)
+
+var errLogGap = errors.New("identity log has a gap")
+
+// logEntry lists the changes of one transaction, in order.
+type logEntry struct {
+	Format int `json:"format"`
+	// Nonce lets a gateway recognize its own entry if the reply to a commit is lost.
+	Nonce   string   `json:"nonce"`
+	Changes []change `json:"changes"`
+}
+
+// change is the new value of a record. An empty value deletes it.
+type change struct {
+	Name  string          `json:"name"`
+	Value json.RawMessage `json:"value,omitempty"`
+}
+
+func logName(seq uint64) string { return fmt.Sprintf("%s%020d", logPrefix, seq) }
+
+// seqAt returns the record that holds a sequence number. It is absent at 0.
+func seqAt(seq uint64) objects.Record {
+	if seq == 0 {
+		return objects.Record{Name: seqRecord}
+	}
+	return objects.Record{Name: seqRecord, Value: strconv.AppendUint(nil, seq, 10)}
+}
+
+// scan calls f for each record that has the prefix and a name greater than after.
+func (d *Directory) scan(ctx context.Context, prefix, after string, f func(objects.Record) error) error {
+	for {
+		pageCtx, cancel := context.WithTimeout(ctx, scanTimeout)
+		page, more, err := d.cfg.Records.ScanRecords(pageCtx, prefix, after)
+		cancel()
+		if err != nil {
+			return err
+		}
+		for _, r := range page {
+			if err := f(r); err != nil {
+				return err
+			}
+			after = r.Name
+		}
+		if !more {
+			return nil
+		}
+	}
+}
+
+// readHead returns the newest sequence number, and the reservation if there is one.
+func (d *Directory) readHead(ctx context.Context) (seq uint64, reservation string, err error) {
+	err = d.scan(ctx, seqRecord, "", func(r objects.Record) (err error) {
+		switch r.Name {
+		case seqRecord:
+			seq, err = strconv.ParseUint(string(r.Value), 10, 64)
+		case reservationRecord:
+			reservation = string(r.Value)
+		}
+		return err
+	})
+	return seq, reservation, err
+}
+
+// replay applies all log entries after seq and returns the number of the last one.
+func (d *Directory) replay(ctx context.Context, seq uint64, apply func(objects.Record)) (uint64, error) {
+	err := d.scan(ctx, logPrefix, logName(seq), func(r objects.Record) error {
+		var entry logEntry
+		if r.Name != logName(seq+1) || json.Unmarshal(r.Value, &entry) != nil || entry.Format != formatVersion {
+			return errLogGap
+		}
+		for _, c := range entry.Changes {
+			apply(objects.Record{Name: c.Name, Value: c.Value})
+		}
+		seq++
+		return nil
+	})
+	return seq, err
+}
+
+// catchUp returns a snapshot that is at least as new as the sequence number head.
+func (d *Directory) catchUp(ctx context.Context, s *Snapshot, head uint64) (*Snapshot, error) {
+	if head == s.seq {
+		return s, nil
+	}
+	// The number decreases if the cluster is restored from a backup.
+	if s.seq == 0 || head < s.seq {
+		return d.load(ctx, head)
+	}
+	next := s.clone()
+	seq, err := d.replay(ctx, s.seq, next.apply)
+	if errors.Is(err, errLogGap) || err == nil && seq < head {
+		return d.load(ctx, head)
+	}
+	next.seq = seq
+	return next, err
+}
+
+// load reads all records. Its pages are from different moments after head, so it replays the log
+// since head before it builds the indexes.
+func (d *Directory) load(ctx context.Context, head uint64) (*Snapshot, error) {
+	values := map[string][]byte{}
+	for kind := range kinds {
+		err := d.scan(ctx, string(kind)+"/", "", func(r objects.Record) error {
+			values[r.Name] = r.Value
+			return nil
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	seq, err := d.replay(ctx, head, func(r objects.Record) { values[r.Name] = r.Value })
+	if err != nil {
+		return nil, err
+	}
+	s := newSnapshot(d)
+	s.seq = seq
+	for name, value := range values {
+		s.apply(objects.Record{Name: name, Value: value})
+	}
+	return s, nil
+}

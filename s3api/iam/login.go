@@ -1,0 +1,140 @@
+package iam
+
+import (
+	"fmt"
+	"strings"
+	"sync"
+
+	"catena/s3api/s3err"
+	"catena/s3api/sigv4"
+)
+
+// maxCachedBytes limits the estimated size of a snapshot's logins, because sessions have no quota.
+const maxCachedBytes = 64 << 20
+
+// login is what a valid access key, with its token if any, resolves to in one snapshot.
+type login struct {
+	credential sigv4.Credential
+	identity   *Identity
+}
+
+// Lookup implements sigv4.CredentialStore. It fails with InvalidAccessKeyId, InvalidToken,
+// ExpiredToken or ServiceUnavailable.
+func (d *Directory) Lookup(accessKey, token string) (sigv4.Credential, error) {
+	s, err := d.snapshotFor(accessKey)
+	if err != nil {
+		return sigv4.Credential{}, err
+	}
+	l, err := s.login(accessKey, token)
+	if err != nil {
+		return sigv4.Credential{}, err
+	}
+	return l.credential, nil
+}
+
+// Identify returns the current rights of an authenticated or anonymous principal. It fails like
+// Lookup. If it returns the same pointer twice, the rights have not changed.
+func (d *Directory) Identify(p sigv4.Principal) (*Identity, error) {
+	if p.Anonymous {
+		return anonymous, nil
+	}
+	s, err := d.snapshotFor(p.AccessKey)
+	if err != nil {
+		return nil, err
+	}
+	return s.Identify(p)
+}
+
+// snapshotFor is like Cached, but never fails for the configured key.
+func (d *Directory) snapshotFor(accessKey string) (*Snapshot, error) {
+	if s := d.state.Load().snapshot; s.IsConfiguredKey(accessKey) {
+		return s, nil
+	}
+	return d.Cached()
+}
+
+// Identify returns the rights of an authenticated principal in this snapshot.
+func (s *Snapshot) Identify(p sigv4.Principal) (*Identity, error) {
+	l, err := s.login(p.AccessKey, p.Token)
+	if err != nil {
+		return nil, err
+	}
+	return l.identity, nil
+}
+
+func (s *Snapshot) login(accessKey, token string) (l *login, err error) {
+	if token == "" && s.IsConfiguredKey(accessKey) {
+		return s.dir.root, nil
+	}
+	if l = s.logins.get(accessKey, token); l == nil {
+		if token == "" {
+			l, err = s.resolveKey(accessKey)
+		} else {
+			l, err = s.resolveSession(accessKey, token)
+		}
+		if err != nil {
+			return nil, err
+		}
+		l = s.logins.add(l)
+	}
+	if session := l.identity.Temporary; session != nil && !s.dir.cfg.Now().Before(session.Expires) {
+		return nil, s3err.New(s3err.ExpiredToken)
+	}
+	return l, nil
+}
+
+func (s *Snapshot) resolveKey(accessKey string) (*login, error) {
+	owner := s.ByKey(accessKey)
+	account := s.accountOf(owner)
+	if account == nil {
+		return nil, s3err.New(s3err.InvalidAccessKeyId)
+	}
+	key := owner.Keys[owner.KeyIndex(accessKey)]
+	if !key.Active {
+		return nil, s3err.New(s3err.InvalidAccessKeyId)
+	}
+	secret, err := s.dir.secretCipher(owner, key.ID).Open(nil, nil, key.Sealed, nil)
+	if err != nil {
+		return nil, storeError(fmt.Errorf("decrypt secret of %s with the master key: %w", key.ID, err))
+	}
+	identity := s.newIdentity(account, owner, nil)
+	identity.origin = newOrigin(key.ID, string(secret), key.Epoch)
+	return newLogin(account, identity, Key{ID: key.ID, Secret: string(secret)}, ""), nil
+}
+
+func newLogin(account *Entity, identity *Identity, key Key, token string) *login {
+	// The strings may point into a request, which the cache must not retain.
+	p := sigv4.Principal{AccessKey: strings.Clone(key.ID), Token: strings.Clone(token), ID: account.Canonical, DisplayName: account.Name}
+	return &login{credential: sigv4.Credential{SecretKey: key.Secret, Principal: p}, identity: identity}
+}
+
+// loginCache holds only valid logins, so an unauthenticated client cannot fill it.
+type loginCache struct {
+	mu     sync.RWMutex
+	logins map[loginKey]*login
+	bytes  int
+}
+
+type loginKey struct{ accessKey, token string }
+
+func (c *loginCache) get(accessKey, token string) *login {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return c.logins[loginKey{accessKey, token}]
+}
+
+// add caches and returns l, or returns the login that a concurrent call has cached.
+func (c *loginCache) add(l *login) *login {
+	key := loginKey{l.credential.Principal.AccessKey, l.credential.Principal.Token}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if cached := c.logins[key]; cached != nil {
+		return cached
+	}
+	if c.logins == nil || c.bytes > maxCachedBytes {
+		c.logins, c.bytes = map[loginKey]*login{}, 0
+	}
+	c.logins[key] = l
+	c.bytes += 512 + 128*len(l.identity.keys) + 32*len(l.identity.Policies) + 8*len(key.token)
+	return l
+}

@@ -1,0 +1,72 @@
+package iam
+
+import (
+	"context"
+	"sync"
+
+	"golang.org/x/sync/semaphore"
+)
+
+// maxQueued is how many transactions may wait in one queue.
+const maxQueued = 128
+
+// queues is a set of named first-in, first-out locks. A lock exists only while it is in use.
+type queues struct {
+	mu     sync.Mutex
+	byName map[string]*queue
+}
+
+type queue struct {
+	lock  *semaphore.Weighted
+	users int
+}
+
+// queueNames returns the queues that a caller's transaction passes: its own, its account's and the
+// gateway's. So a flood takes only one place in the next queue, and cannot starve the transaction
+// that revokes its key. Roots skip the account's queue, and the operator waits only in the last.
+func queueNames(caller *Identity) []string {
+	switch {
+	case caller == nil:
+		return []string{"gateway"}
+	case caller.Principal.Root:
+		return []string{"key/" + caller.origin.Key, "gateway"}
+	}
+	return []string{"caller/" + caller.Entity.ID, "account/" + caller.Entity.Account, "gateway"}
+}
+
+// run takes the named locks in order and calls f.
+func (qs *queues) run(ctx context.Context, names []string, f func() error) error {
+	if len(names) == 0 {
+		return f()
+	}
+	q, position := qs.join(names[0])
+	defer qs.leave(names[0])
+	if position > maxQueued || q.lock.Acquire(ctx, 1) != nil {
+		return Errorf(Throttling, "Too many changes are waiting. Please reduce your request rate.")
+	}
+	defer q.lock.Release(1)
+	return qs.run(ctx, names[1:], f)
+}
+
+func (qs *queues) join(name string) (q *queue, position int) {
+	qs.mu.Lock()
+	defer qs.mu.Unlock()
+	if qs.byName == nil {
+		qs.byName = map[string]*queue{}
+	}
+	if q = qs.byName[name]; q == nil {
+		q = &queue{lock: semaphore.NewWeighted(1)}
+		qs.byName[name] = q
+	}
+	q.users++
+	return q, q.users
+}
+
+func (qs *queues) leave(name string) {
+	qs.mu.Lock()
+	defer qs.mu.Unlock()
+	q := qs.byName[name]
+	if q.users--; q.users == 0 {
+		delete(qs.byName, name)
+	}
+}

@@ -1,0 +1,119 @@
+package iam
+
+import (
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	"catena/s3api/s3err"
+)
+
+// MaxTokenLength leaves room for the rest of a request in 8 KiB of headers or URL, a common limit in proxies.
+const MaxTokenLength = 5 << 10
+
+var tokenEncoding = base64.RawURLEncoding.Strict()
+
+// Session describes temporary credentials. It grants nothing itself: the rights are those of its
+// subject at the time of use, limited by the session policies.
+type Session struct {
+	Subject string    `json:"subject"` // id of the role, user or account
+	Name    string    `json:"name,omitempty"`
+	Issued  time.Time `json:"issued"`
+	Expires time.Time `json:"expires"`
+	// Requires lists the ids of the provider and the roles through which the session was obtained.
+	// Deleting one of them ends the session.
+	Requires []string `json:"requires,omitempty"`
+
+	Policy          json.RawMessage `json:"policy,omitempty"`
+	ManagedPolicies []string        `json:"managed,omitempty"` // ids
+
+	Tags           map[string]string   `json:"tags,omitempty"`
+	TransitiveTags []string            `json:"transitive,omitempty"` // keys in Tags
+	SourceIdentity string              `json:"source,omitempty"`
+	Claims         map[string][]string `json:"claims,omitempty"` // condition keys of a web identity
+}
+
+// origin identifies the long-term key that a chain of sessions began with. It is zero for a web identity.
+type origin struct {
+	Key string `json:"key"`
+	// Stamp changes when the key is deactivated, or when the configured key gets another secret.
+	Stamp string `json:"stamp"`
+}
+
+func newOrigin(accessKey, secret string, epoch int) origin {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%d %s", epoch, secret))
+	return origin{Key: accessKey, Stamp: tokenEncoding.EncodeToString(sum[:12])}
+}
+
+// tokenContent is the plaintext of a session token.
+type tokenContent struct {
+	Format int    `json:"format"`
+	Secret string `json:"secret"`
+	Origin origin `json:"origin,omitzero"`
+	Session
+}
+
+// Issue returns the key and token of a new session, which ends when the caller's credential is
+// revoked. The caller must already be authorized.
+func (d *Directory) Issue(caller *Identity, session Session) (Key, string, error) {
+	if parent := caller.Temporary; parent != nil {
+		session.Requires = slices.Concat(session.Requires, parent.Requires, []string{parent.Subject})
+		slices.Sort(session.Requires)
+		session.Requires = slices.Compact(session.Requires)
+	}
+	key := newKey("ASIA")
+	plaintext, err := json.Marshal(tokenContent{Format: formatVersion, Secret: key.Secret, Origin: caller.origin, Session: session})
+	if err != nil {
+		return Key{}, "", err
+	}
+	token := tokenEncoding.EncodeToString(d.tokenCipher(key.ID).Seal(nil, nil, plaintext, nil))
+	if len(token) > MaxTokenLength {
+		return Key{}, "", Errorf(PackedPolicyTooLarge, "The session's policies and tags need a token of %d bytes. The limit is %d.", len(token), MaxTokenLength)
+	}
+	return key, token, nil
+}
+
+// openToken returns the content of a token, or nil if it was not issued with this access key.
+func (d *Directory) openToken(accessKey, token string) *tokenContent {
+	if len(token) > MaxTokenLength {
+		return nil
+	}
+	sealed, err := tokenEncoding.DecodeString(token)
+	// The decoder skips line breaks, which would give a token many spellings.
+	if err != nil || tokenEncoding.EncodedLen(len(sealed)) != len(token) {
+		return nil
+	}
+	plaintext, err := d.tokenCipher(accessKey).Open(nil, nil, sealed, nil)
+	var content tokenContent
+	if err != nil || json.Unmarshal(plaintext, &content) != nil || content.Format != formatVersion {
+		return nil
+	}
+	return &content
+}
+
+func (s *Snapshot) resolveSession(accessKey, token string) (*login, error) {
+	content := s.dir.openToken(accessKey, token)
+	if content == nil || s.isRevoked(content) {
+		return nil, s3err.New(s3err.InvalidToken)
+	}
+	subject := s.ByID(content.Subject)
+	account := s.accountOf(subject)
+	identity := s.newIdentity(account, subject, &content.Session)
+	identity.origin = content.Origin
+	return newLogin(account, identity, Key{ID: accessKey, Secret: content.Secret}, token), nil
+}
+
+func (s *Snapshot) isRevoked(content *tokenContent) bool {
+	missing := func(id string) bool { return s.accountOf(s.ByID(id)) == nil }
+	if missing(content.Subject) || slices.ContainsFunc(content.Requires, missing) {
+		return true
+	}
+	if content.Origin.Key == "" {
+		return false
+	}
+	l, err := s.login(content.Origin.Key, "")
+	return err != nil || l.identity.origin != content.Origin
+}

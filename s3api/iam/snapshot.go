@@ -1,0 +1,183 @@
+package iam
+
+import (
+	"iter"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/google/btree"
+
+	"catena/s3api/objects"
+)
+
+// Snapshot is the directory at one sequence number. It is immutable once it is published.
+// Successive snapshots share most of their memory, so a change costs O(log n).
+type Snapshot struct {
+	dir *Directory
+	seq uint64
+
+	cloneMu sync.Mutex // a tree may be read during Clone, but not cloned
+	index   *btree.BTreeG[indexEntry]
+	damaged int
+
+	logins loginCache
+}
+
+// indexEntry holds an entity or a counter. The keys are:
+//
+//	id/ID                          the entity with this id
+//	key/ACCESSKEY                  the owner of this key
+//	name/KIND/ACCOUNT/NAME         the entity with this name in lower case
+//	ref/ID/ACCOUNT/KIND/NAME       a member of the group, or a holder of the policy, with this id
+//	count/PREFIX                   the number of keys with this namePrefix or refPrefix
+//	bytes/ACCOUNT                  the size of the account's records
+type indexEntry struct {
+	key    string
+	entity *Entity
+	count  int
+}
+
+func namePrefix(kind Kind, account string) string {
+	if kind == KindAccount {
+		account = "" // names of accounts are unique in the cluster
+	}
+	return "name/" + string(kind) + "/" + account + "/"
+}
+
+func refPrefix(id, account string) string { return "ref/" + id + "/" + account + "/" }
+
+// newSnapshot returns the snapshot of a directory without records.
+func newSnapshot(d *Directory) *Snapshot {
+	s := &Snapshot{dir: d, index: btree.NewG(16, func(a, b indexEntry) bool { return a.key < b.key })}
+	s.reindex(d.first, +1)
+	for _, e := range builtinPolicies {
+		s.reindex(e, +1)
+	}
+	return s
+}
+
+func (s *Snapshot) clone() *Snapshot {
+	s.cloneMu.Lock()
+	defer s.cloneMu.Unlock()
+	return &Snapshot{dir: s.dir, seq: s.seq, index: s.index.Clone(), damaged: s.damaged}
+}
+
+func (s *Snapshot) get(key string) indexEntry {
+	entry, _ := s.index.Get(indexEntry{key: key})
+	return entry
+}
+
+// ByID returns the entity with an id, or nil.
+func (s *Snapshot) ByID(id string) *Entity { return s.get("id/" + id).entity }
+
+// ByName returns the entity with a name in any case, or nil.
+func (s *Snapshot) ByName(kind Kind, account, name string) *Entity {
+	return s.get(namePrefix(kind, account) + strings.ToLower(name)).entity
+}
+
+// ByARN returns the entity with exactly this ARN, or nil.
+func (s *Snapshot) ByARN(arn string) *Entity {
+	named := ParseARN(arn)
+	if named == nil {
+		return nil
+	}
+	if named.Kind == KindAccount {
+		return s.ByID(named.Account)
+	}
+	if e := s.ByName(named.Kind, named.Account, named.Name); e != nil && e.ARN() == arn {
+		return e
+	}
+	return nil
+}
+
+// ByKey returns the user or account that owns an access key, or nil.
+func (s *Snapshot) ByKey(accessKey string) *Entity {
+	if s.IsConfiguredKey(accessKey) {
+		return s.ByID(s.dir.first.ID)
+	}
+	return s.get("key/" + accessKey).entity
+}
+
+// List returns an account's entities of one kind, sorted by name and ignoring case. Each comes
+// with a marker. The list begins after the given marker, which may be empty.
+func (s *Snapshot) List(kind Kind, account, after string) iter.Seq2[string, *Entity] {
+	return s.scan(namePrefix(kind, account), after)
+}
+
+// Referrers is like List for the members of a group, or the entities that a policy is attached to.
+func (s *Snapshot) Referrers(id, account, after string) iter.Seq2[string, *Entity] {
+	return s.scan(refPrefix(id, account), after)
+}
+
+// CountReferrers returns the length of the list of Referrers.
+func (s *Snapshot) CountReferrers(id, account string) int {
+	return s.get("count/" + refPrefix(id, account)).count
+}
+
+func (s *Snapshot) count(kind Kind, account string) int {
+	return s.get("count/" + namePrefix(kind, account)).count
+}
+
+func (s *Snapshot) scan(prefix, after string) iter.Seq2[string, *Entity] {
+	return func(yield func(string, *Entity) bool) {
+		s.index.AscendGreaterOrEqual(indexEntry{key: prefix + after + "\x00"}, func(entry indexEntry) bool {
+			marker, ok := strings.CutPrefix(entry.key, prefix)
+			return ok && yield(marker, entry.entity)
+		})
+	}
+}
+
+// apply replaces or deletes a record in a snapshot that is not yet published.
+func (s *Snapshot) apply(r objects.Record) {
+	if old := s.ByID(path.Base(r.Name)); old != nil {
+		s.reindex(old, -1)
+	}
+	if len(r.Value) == 0 {
+		return
+	}
+	e := decodeEntity(r)
+	if e.damage != nil {
+		s.dir.cfg.Logger.Error("identity record is damaged", "record", r.Name, "err", e.damage)
+	}
+	if first := s.dir.first; e.ID == first.ID {
+		// The configuration defines the first account, so damage costs it only its second key.
+		e.Name, e.Canonical, e.placeholder, e.policies = first.Name, first.Canonical, false, nil
+	}
+	s.reindex(e, +1)
+}
+
+// reindex adds an entity to all indexes and counters if sign is +1, and removes it if sign is -1.
+func (s *Snapshot) reindex(e *Entity, sign int) {
+	name := strings.ToLower(e.Name)
+	keys := []string{"id/" + e.ID, namePrefix(e.Kind, e.Account) + name}
+	for _, k := range e.Keys {
+		keys = append(keys, "key/"+k.ID)
+	}
+	for _, id := range slices.Concat(e.Groups, e.Attached) {
+		keys = append(keys, refPrefix(id, e.Account)+string(e.Kind)+"/"+name)
+		s.add("count/"+refPrefix(id, e.Account), sign)
+	}
+	for _, key := range keys {
+		if sign > 0 {
+			s.index.ReplaceOrInsert(indexEntry{key: key, entity: e})
+		} else {
+			s.index.Delete(indexEntry{key: key})
+		}
+	}
+	s.add("count/"+namePrefix(e.Kind, e.Account), sign)
+	s.add("bytes/"+e.Account, sign*e.size)
+	if e.damage != nil {
+		s.damaged += sign
+	}
+}
+
+func (s *Snapshot) add(counter string, n int) {
+	entry := indexEntry{key: counter, count: s.get(counter).count + n}
+	if entry.count == 0 {
+		s.index.Delete(entry)
+	} else {
+		s.index.ReplaceOrInsert(entry)
+	}
+}

@@ -1,0 +1,85 @@
+package iam
+
+import (
+	"encoding/json"
+
+	"catena/s3api/objects"
+)
+
+// These limits bound the memory of a gateway. A change that does not enlarge a record always passes.
+const (
+	maxRecordBytes  = 192 << 10
+	maxAccountBytes = 64 << 20
+)
+
+// Tx is a transaction. Its snapshot includes its own changes. It may change up to 900 entities of
+// 400 KiB in total.
+type Tx struct {
+	*Snapshot
+	changes []change
+}
+
+// Put creates or replaces an entity. It enforces unique names and the account's quotas.
+func (tx *Tx) Put(e *Entity) error {
+	if e.placeholder {
+		return Errorf(UnmodifiableEntity, "The record of %s %s is damaged. It can only be deleted.", e.Kind, e.Name)
+	}
+	if other := tx.ByName(e.Kind, e.Account, e.Name); other != nil && other.ID != e.ID {
+		return Errorf(EntityAlreadyExists, "The %s with name %s already exists.", e.Kind, e.Name)
+	}
+	value, err := json.Marshal(entityRecord{Format: formatVersion, Entity: e})
+	if err != nil {
+		return err
+	}
+	if err := tx.checkQuotas(e, len(value)); err != nil {
+		return err
+	}
+	tx.write(e.recordName(), value)
+	return nil
+}
+
+func (tx *Tx) checkQuotas(e *Entity, size int) error {
+	growth := size
+	if old := tx.ByID(e.ID); old != nil {
+		growth -= old.size
+	} else if quota := kinds[e.Kind].quota; tx.count(e.Kind, e.Account) >= quota {
+		return Errorf(LimitExceeded, "Cannot exceed quota for entities of type %s: %d.", e.Kind, quota)
+	}
+	switch {
+	case growth <= 0:
+	case size > maxRecordBytes:
+		return Errorf(LimitExceeded, "The %s with its policies and tags would exceed %d bytes.", e.Kind, maxRecordBytes)
+	case tx.get("bytes/"+e.Account).count+growth > maxAccountBytes:
+		return Errorf(LimitExceeded, "The identities and policies of the account would exceed %d bytes.", maxAccountBytes)
+	}
+	return nil
+}
+
+// Delete deletes an entity that no other entity refers to.
+func (tx *Tx) Delete(e *Entity) error {
+	for _, referrer := range tx.Referrers(e.ID, e.Account, "") {
+		return Errorf(DeleteConflict, "Cannot delete %s %s, because a %s still uses it.", e.Kind, e.Name, referrer.Kind)
+	}
+	tx.write(e.recordName(), nil)
+	return nil
+}
+
+func (tx *Tx) write(name string, value []byte) {
+	tx.changes = append(tx.changes, change{Name: name, Value: value})
+	tx.apply(objects.Record{Name: name, Value: value})
+}
+
+// records returns the last change of each record.
+func (tx *Tx) records() []objects.Record {
+	last := map[string]int{}
+	for i, c := range tx.changes {
+		last[c.Name] = i
+	}
+	var records []objects.Record
+	for i, c := range tx.changes {
+		if last[c.Name] == i {
+			records = append(records, objects.Record{Name: c.Name, Value: c.Value})
+		}
+	}
+	return records
+}

@@ -1,0 +1,137 @@
+package iam
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	mathrand "math/rand/v2"
+	"time"
+
+	"catena/s3api/objects"
+)
+
+const (
+	updateTimeout = 20 * time.Second
+	maxJitter     = 20 * time.Millisecond
+
+	// A slow gateway would lose every race against a busy one. So after some conflicts it writes a
+	// reservation, and the others pause until that is deleted or has expired. A reservation affects
+	// only fairness: the sequence number alone decides whether a commit succeeds.
+	conflictsBeforeReserving = 2
+	reservationLifetime      = 2 * time.Second
+)
+
+// Update calls f on the latest state and commits its changes, unless it returns an error. After a
+// conflict it calls f again. The caller is used only for fair queueing, and is nil for the operator.
+func (d *Directory) Update(ctx context.Context, caller *Identity, f func(*Tx) error) error {
+	ctx, cancel := context.WithTimeout(ctx, updateTimeout)
+	defer cancel()
+	return d.writers.run(ctx, queueNames(caller), func() error {
+		u := &update{dir: d, nonce: rand.Text()}
+		err := u.run(ctx, f)
+		if u.reserved {
+			u.swapReservation(ctx, u.nonce, "")
+		}
+		return err
+	})
+}
+
+// update holds the state of one call of Update across its attempts.
+type update struct {
+	dir       *Directory
+	nonce     string
+	conflicts int
+	reserved  bool
+}
+
+func (u *update) run(ctx context.Context, f func(*Tx) error) error {
+	for ; ; u.conflicts++ {
+		base, err := u.awaitTurn(ctx)
+		if err != nil {
+			return storeError(err)
+		}
+		tx := &Tx{Snapshot: base.clone()}
+		if err := f(tx); err != nil || len(tx.changes) == 0 {
+			return err
+		}
+		if err = u.commit(ctx, tx); err == nil {
+			u.publish(ctx, base, tx)
+			return nil
+		}
+		if objects.KindOf(err) != objects.KindConflict || sleep(ctx, mathrand.N(maxJitter)) != nil {
+			return storeError(err)
+		}
+	}
+}
+
+// awaitTurn returns the latest snapshot once no other gateway has a reservation.
+func (u *update) awaitTurn(ctx context.Context) (*Snapshot, error) {
+	var seen string
+	var since time.Time
+	for {
+		if u.conflicts >= conflictsBeforeReserving && !u.reserved {
+			u.swapReservation(ctx, "", u.nonce)
+		}
+		st, err := u.dir.refresh(ctx)
+		if err != nil {
+			return nil, err
+		}
+		switch u.reserved = st.reservation == u.nonce; {
+		case u.reserved || st.reservation == "":
+			return st.snapshot, nil
+		case st.reservation != seen:
+			seen, since = st.reservation, time.Now()
+			u.conflicts++
+		case time.Since(since) > reservationLifetime:
+			u.swapReservation(ctx, seen, "")
+		}
+		if err := sleep(ctx, mathrand.N(maxJitter)); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// swapReservation tries to replace the reservation. A failure only delays a transaction.
+func (u *update) swapReservation(ctx context.Context, from, to string) {
+	_ = u.dir.cfg.Records.CommitRecords(ctx, objects.Record{Name: reservationRecord, Value: []byte(from)},
+		[]objects.Record{{Name: reservationRecord, Value: []byte(to)}})
+}
+
+func (u *update) commit(ctx context.Context, tx *Tx) error {
+	entry, err := json.Marshal(logEntry{Format: formatVersion, Nonce: u.nonce, Changes: tx.changes})
+	if err != nil {
+		return err
+	}
+	store, seq := u.dir.cfg.Records, tx.seq+1
+	records := append(tx.records(), seqAt(seq), objects.Record{Name: logName(seq), Value: entry})
+	if seq > logLength {
+		records = append(records, objects.Record{Name: logName(seq - logLength)})
+	}
+	err = store.CommitRecords(ctx, seqAt(tx.seq), records)
+	if kind := objects.KindOf(err); kind != objects.KindConflict && kind != objects.KindUnknown {
+		return err
+	}
+	// A commit that is resent after a lost reply conflicts with itself. Running the transaction
+	// again would, for example, create a second key.
+	page, _, scanErr := store.ScanRecords(ctx, logName(seq), "")
+	if scanErr != nil || len(page) == 1 && bytes.Equal(page[0].Value, entry) {
+		return scanErr
+	}
+	return err
+}
+
+// publish makes a committed transaction visible at this gateway without waiting for a refresh.
+func (u *update) publish(ctx context.Context, base *Snapshot, tx *Tx) {
+	d := u.dir
+	if d.publishing.Acquire(ctx, 1) != nil {
+		return
+	}
+	defer d.publishing.Release(1)
+	if st := *d.state.Load(); st.snapshot == base {
+		// The clone drops the logins that the transaction cached before its changes.
+		st.snapshot = tx.clone()
+		st.snapshot.seq++
+		d.state.Store(&st)
+	}
+}
