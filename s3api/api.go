@@ -30,6 +30,7 @@ type API struct {
 	turns     *edge.Semaphore
 	endpoints endpointList
 	rules     ruleCache
+	cors      corsCache
 }
 
 // New returns an API.
@@ -42,6 +43,7 @@ func New(cfg Config) (*API, error) {
 		deletes: edge.NewSemaphore(4, 2), parts: edge.NewSemaphore(2, 1),
 		turns: newDocumentTurns(runtime.GOMAXPROCS(0))}
 	a.rules.backend, a.rules.now = cfg.Backend, cfg.Clock
+	a.cors = newCORSCache(cfg)
 	a.frames.New = func() any { b := make([]byte, cfg.FrameSize); return &b }
 	a.documents.New = func() any { return new([]byte) }
 	a.ops = a.operations()
@@ -95,6 +97,11 @@ func (a *API) operations() map[route.Operation]edge.Handler {
 		route.ListTagsForResource:        a.listTagsForResource,
 		route.TagResource:                a.tagResource,
 		route.UntagResource:              a.untagResource,
+
+		route.GetBucketCors:    a.getCORS,
+		route.PutBucketCors:    a.putCORS,
+		route.DeleteBucketCors: a.deleteCORS,
+		route.PostObject:       a.postObject,
 
 		route.GetBucketLifecycleConfiguration: a.getLifecycle,
 		route.PutBucketLifecycleConfiguration: a.putLifecycle,

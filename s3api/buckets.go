@@ -161,6 +161,7 @@ func (a *API) deleteBucket(ctx context.Context, req *edge.Request) (*edge.Respon
 		return nil, backendError(req, err)
 	}
 	a.rules.forget(req.Bucket)
+	a.cors.Forget(req.Bucket)
 	return edge.NoContent(204), nil
 }
 

@@ -88,7 +88,7 @@ func TestStatusOfEachOperationMatchesItsHandler(t *testing.T) {
 		case implemented[op] != nil && notSet[op] != nil:
 			t.Errorf("%s has two handlers: remove it from API.notSet or from API.operations", op)
 			continue
-		case implemented[op] != nil:
+		case implemented[op] != nil, op == route.OptionsPreflight: // package edge answers that
 			have = route.Implemented
 		case notSet[op] != nil:
 			have = route.NotSet

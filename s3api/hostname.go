@@ -26,7 +26,7 @@ import (
 // another bucket, and with the check, anyone who has one could find out which buckets exist.
 func (a *API) checkHost(ctx context.Context, req *edge.Request) error {
 	label, _, ok := strings.Cut(req.ForeignHost, ".")
-	if !ok || req.Auth == sigv4.AuthPresignedV2 {
+	if !ok || signsOnlyBucket(req) {
 		return nil
 	}
 	page, err := a.backend.ListBuckets(ctx, objects.ListBuckets{Prefix: label, Max: 1})
@@ -37,6 +37,11 @@ func (a *API) checkHost(ctx context.Context, req *edge.Request) error {
 		return nil
 	}
 	return a.checkHostBuckets(ctx, req)
+}
+
+// signsOnlyBucket reports whether the signature of a request covers its bucket but not its host name.
+func signsOnlyBucket(req *edge.Request) bool {
+	return req.Auth == sigv4.AuthPresignedV2 || req.Auth == sigv4.AuthForm || req.Auth == sigv4.AuthFormV2
 }
 
 // maxHostBuckets is the number of bucket names in a host name that are looked up. Real endpoints have fewer labels.
@@ -87,7 +92,7 @@ func domainHint(host, domain string) string {
 // noteEndpoint remembers the host name of a successful path-style request, and logs a warning for a
 // new one. Version 2 does not sign the host name, so anyone with such a URL could choose it.
 func (a *API) noteEndpoint(ctx context.Context, req *edge.Request) {
-	if req.ForeignHost == "" || req.Bucket == "" || req.Auth == sigv4.AuthPresignedV2 || !a.endpoints.add(req.ForeignHost) {
+	if req.ForeignHost == "" || req.Bucket == "" || signsOnlyBucket(req) || !a.endpoints.add(req.ForeignHost) {
 		return
 	}
 	a.cfg.Logger.WarnContext(ctx, "host name of requests is not a configured domain, so they are treated as path style; "+

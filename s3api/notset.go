@@ -34,7 +34,6 @@ func (a *API) notSet() map[route.Operation]edge.Handler {
 		route.GetBucketLogging:                   empty("BucketLoggingStatus"),
 		route.GetBucketNotificationConfiguration: empty("NotificationConfiguration"),
 		route.GetBucketAccelerateConfiguration:   empty("AccelerateConfiguration"),
-		route.GetBucketCors:                      absent(s3err.NoSuchCORSConfiguration),
 		route.GetBucketPolicy:                    absent(s3err.NoSuchBucketPolicy),
 		route.GetBucketEncryption:                absent(s3err.ServerSideEncryptionConfigurationNotFoundError),
 		route.GetBucketReplication:               absent(s3err.ReplicationConfigurationNotFoundError),

@@ -31,7 +31,8 @@ func TestEverySupportedOperationHasAHandler(t *testing.T) {
 	require.NoError(t, err)
 	var unimplemented route.Support // the zero value
 	for _, op := range route.Operations() {
-		require.Equal(t, op.Support() != unimplemented, a.ops[op] != nil, op.String())
+		isAnsweredByEdge := op == route.OptionsPreflight
+		require.Equal(t, op.Support() != unimplemented && !isAnsweredByEdge, a.ops[op] != nil, op.String())
 	}
 }
 

@@ -123,7 +123,7 @@ func (g *gateway) edgeConfig(api *s3api.API) edge.Config {
 	return edge.Config{
 		Handler: api.Handle, Credentials: newRootCredential(g.srv.Keys), Logger: g.srv.Log, Observer: api.Observer(), Region: c.Region,
 		Domains: c.Domains, TrustedProxies: c.TrustedProxies, RequireSignedPayload: c.RequireSignedPayload, RefuseSigV2: c.RefuseSigV2,
-		MaxConns: c.MaxConnections, MaxRequests: c.MaxRequests, BodyTimeout: c.BodyTimeout,
+		MaxConns: c.MaxConnections, MaxRequests: c.MaxRequests, BodyTimeout: c.BodyTimeout, CORS: api.CORS(),
 	}
 }
 

@@ -61,7 +61,7 @@ fi
 # These come from the distribution. buildah and docker-compose check what deploy/ offers;
 # neither needs a daemon. Without iptables and ip, the torture of a cluster is skipped.
 missing=()
-for program in nginx:nginx-light strace curl jq openssl iptables ip:iproute2 systemd-analyze:systemd buildah docker-compose; do
+for program in nginx:nginx-light strace curl jq openssl iptables ip:iproute2 systemd-analyze:systemd buildah docker-compose chromium; do
   command -v "${program%:*}" >/dev/null || missing+=("${program#*:}")
 done
 if [ ${#missing[@]} -gt 0 ]; then
@@ -72,4 +72,5 @@ if [ ${#missing[@]} -gt 0 ]; then
   [ -e /usr/sbin/policy-rc.d ] || mv /usr/sbin/policy-rc.d.catena /usr/sbin/policy-rc.d
   apt-get install -y -qq --no-install-recommends "${missing[@]}"
 fi
+[ -x "$dir/bin/chromium" ] || ln -sf "$(command -v chromium)" "$dir/bin/chromium"
 echo "clients in $dir/bin"

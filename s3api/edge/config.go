@@ -29,6 +29,9 @@ type Config struct {
 	Observer Observer         // optional
 	Now      func() time.Time // defaults to time.Now
 
+	// CORS has the rules for requests with an Origin. Without it, no bucket has any.
+	CORS CORSSource
+
 	// Domains are the base domains for virtual-host style. localhost is always included: names
 	// below it resolve to this machine (RFC 6761), and SDKs use them for http://localhost.
 	Domains []string
@@ -38,7 +41,7 @@ type Config struct {
 	Region string
 	// RequireSignedPayload refuses UNSIGNED-PAYLOAD over plain HTTP.
 	RequireSignedPayload bool
-	// RefuseSigV2 refuses presigned URLs of Signature Version 2.
+	// RefuseSigV2 refuses presigned URLs and forms of Signature Version 2.
 	RefuseSigV2 bool
 	// ServerName is the Server header. Default "Catena".
 	ServerName string

@@ -114,8 +114,8 @@ func (s *Server) documentBudgets(op route.Operation) (bodies, unread *budget) {
 
 // bodyMemory returns the maximum size of the document in the request's body, or 0 if there is none.
 func (ex *exchange) bodyMemory() int64 {
-	switch op := ex.route.Op; {
-	case !takesBody(op) || op == route.PutObject || op == route.UploadPart:
+	switch {
+	case !takesBody(ex.route.Op) || ex.isUpload():
 		return 0
 	case ex.h.Chunked:
 		return ex.srv.cfg.MaxXMLBody

@@ -36,6 +36,7 @@ type exchange struct {
 	ctx    context.Context
 	cancel context.CancelCauseFunc // a cause that is an *s3err.Error becomes the response
 	peer   peer
+	form   *postedForm // set for a PostObject once it is authenticated
 	// signature is that of a presigned URL. sharesURL is set if another network used the URL first. joinParty sets both.
 	signature string
 	sharesURL bool
@@ -43,6 +44,7 @@ type exchange struct {
 	memory     *claim // for the document in the response, until it has been written
 	building   *claim // for the rows of a listing; nil for other requests
 	listed     keyRange
+	cors       []head.Field // for the response
 	expectSent bool
 	status     int
 	code       string
@@ -97,6 +99,7 @@ func (s *Server) serve(ctx *fasthttp.RequestCtx) {
 	if err != nil {
 		s.slots.noteFailed(ex)
 	}
+	ex.cors = ex.corsHeaders()
 	ex.write(ctx, resp)
 }
 
@@ -120,8 +123,14 @@ func (ex *exchange) run() (resp *Response, err error) {
 		return nil, err
 	}
 	res, err := ex.authenticate()
+	if err == nil && ex.route.Op == route.PostObject {
+		res, err = ex.authenticateForm()
+	}
 	if err != nil {
 		return nil, err
+	}
+	if ex.route.Op == route.OptionsPreflight {
+		return ex.preflight()
 	}
 	if !res.Principal.Anonymous {
 		ex.c.authenticated = true
@@ -201,13 +210,22 @@ func slowDown() *s3err.Error { return s3err.New(s3err.SlowDown).WithHeader("Retr
 func (ex *exchange) client() netip.Prefix { return clientNetwork(ex.peer.ip) }
 
 // accessKey returns the access key of the request, or "" if it is not known yet. Other goroutines
-// may call it while pace shows that the request is waiting, because req does not change after the
-// first wait.
+// may call it under the lock of slots while pace shows that the request is waiting (see publish).
 func (ex *exchange) accessKey() string {
 	if ex.req == nil {
 		return ""
 	}
 	return ex.req.Principal.AccessKey
+}
+
+// publish changes req, route or h. Other goroutines read them under the lock of slots once they have seen the request wait.
+// Only a POST waits for its body before they are final, so other requests need no lock.
+func (ex *exchange) publish(change func()) {
+	if ex.h.Method == "POST" {
+		ex.srv.slots.mu.Lock()
+		defer ex.srv.slots.mu.Unlock()
+	}
+	change()
 }
 
 // authenticate parses the route and verifies the signature of that same parse. If a trusted proxy
@@ -224,6 +242,10 @@ func (ex *exchange) authenticate() (res *sigv4.Result, err error) {
 		})
 		if err != nil {
 			continue
+		}
+		if op := ex.route.Op; op == route.PostObject || op == route.OptionsPreflight { // their heads are not signed
+			ex.host = host
+			return nil, nil
 		}
 		res, err = ex.srv.verifier.Verify(&sigv4.Request{
 			Route: ex.route, Headers: ex.h.Fields, Host: host, ContentLength: ex.h.ContentLength,
@@ -267,10 +289,11 @@ func (ex *exchange) createRequest(res *sigv4.Result) error {
 	if err := checkOverrides(ex.route); err != nil {
 		return err
 	}
-	ex.req = &Request{
+	req := &Request{
 		Request: ex.route, RequestID: ex.id, Start: ex.start, Header: ex.h.Fields,
 		Principal: res.Principal, Auth: res.Kind, RemoteIP: ex.peer.ip, TLS: ex.peer.tls, Host: ex.host, ex: ex,
 	}
+	ex.publish(func() { ex.req = req })
 	if err := ex.srv.cfg.Authorize(ex.ctx, ex.req); err != nil {
 		return err
 	}
@@ -280,6 +303,8 @@ func (ex *exchange) createRequest(res *sigv4.Result) error {
 func (ex *exchange) openBody(res *sigv4.Result) error {
 	lim := body.Limits{MaxLength: ex.srv.cfg.MaxXMLBody, TooLarge: s3err.MaxMessageLengthExceeded}
 	switch op := ex.route.Op; {
+	case op == route.PostObject:
+		return ex.openFile(res)
 	case op == route.PutObject || op == route.UploadPart:
 		if !ex.h.Chunked && ex.h.ContentLength < 0 {
 			return s3err.New(s3err.MissingContentLength)
@@ -315,6 +340,7 @@ func (ex *exchange) openBody(res *sigv4.Result) error {
 func takesBody(op route.Operation) bool {
 	switch op {
 	case route.PutObject, route.UploadPart, route.CompleteMultipartUpload, route.DeleteObjects, route.CreateBucket,
+		route.PostObject, route.PutBucketCors,
 		route.PutBucketVersioning, route.PutBucketTagging, route.PutObjectTagging, route.TagResource,
 		route.PutObjectLockConfiguration, route.PutObjectRetention, route.PutObjectLegalHold, route.PutBucketLifecycleConfiguration:
 		return true

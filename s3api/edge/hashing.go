@@ -55,5 +55,8 @@ func (ex *exchange) bodyLength() int64 {
 	if n := ex.req.Body.Length(); n >= 0 {
 		return n
 	}
+	if ex.form != nil && !ex.h.Chunked {
+		return ex.h.ContentLength
+	}
 	return math.MaxInt64
 }

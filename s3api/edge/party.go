@@ -57,7 +57,7 @@ func (p *parties) leave(signature string) {
 	}
 }
 
-// joinParty sets the party of an authenticated request. signature is empty unless it is presigned.
+// joinParty sets the party of an authenticated request. signature is empty unless it has a presigned URL or form.
 func (ex *exchange) joinParty(signature string) {
 	if signature != "" && ex.route.Op != route.GetObject {
 		ex.signature, ex.sharesURL = signature, ex.srv.parties.enter(signature, ex.client())

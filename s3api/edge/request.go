@@ -7,6 +7,7 @@ import (
 
 	"catena/s3api/body"
 	"catena/s3api/edge/head"
+	"catena/s3api/form"
 	"catena/s3api/route"
 	"catena/s3api/sigv4"
 )
@@ -38,6 +39,8 @@ type Request struct {
 	TLS bool
 	// Host is the Host header, or the original one as reported by a trusted proxy.
 	Host string
+	// Success is the response that the form of a PostObject asks for. Key, Header and Body come from that form too.
+	Success *form.Success
 
 	ex *exchange // nil in tests of handlers
 }

@@ -95,6 +95,12 @@ func (ex *exchange) setHeader(out *fasthttp.ResponseHeader, resp *Response) {
 	for _, h := range resp.Header {
 		out.Set(h.Name, h.Value)
 	}
+	for _, h := range ex.cors {
+		out.Set(h.Name, h.Value)
+	}
+	if vary := ex.vary(); vary != "" {
+		out.Set("Vary", vary)
+	}
 }
 
 func (ex *exchange) setBody(out *fasthttp.Response, resp *Response, stream *frames) {

@@ -33,6 +33,7 @@ type Server struct {
 	hashing     *budget // uploads that use a processor
 	downloads   *budget // downloads that begin a frame
 	arrivals    *budget // requests that are being authenticated
+	corsReads   *Semaphore
 	parties     parties
 	surplus     surplus
 	md5         body.Parallel
@@ -75,6 +76,7 @@ func New(cfg Config) (*Server, error) {
 		hashing:     newHashBudget(),
 		downloads:   newDownloadBudget(),
 		arrivals:    newArrivalBudget(),
+		corsReads:   NewSemaphore(maxCORSReads, maxCORSReads/2),
 		parties:     parties{urls: map[string]*urlUsers{}},
 		overload:    &overloadLog{logger: cfg.Logger, observer: cfg.Observer},
 		began:       time.Now(),

@@ -122,6 +122,13 @@ func (b *budget) isFarBack(c *claim) bool {
 	return len(b.networks) == 1 && len(waiting) > longQueue && !slices.Contains(waiting[:longQueue], c)
 }
 
+// has reports whether ex has a slot.
+func (s *slots) has(ex *exchange) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.holders[ex] != nil
+}
+
 // release frees the slot of ex, if it still has one.
 func (s *slots) release(ex *exchange) {
 	s.mu.Lock()

@@ -174,5 +174,5 @@ func takeLargest(uploads *[]largeUpload) largeUpload {
 // isUpload reports whether the body of the request becomes an object or a part. Like accessKey, it
 // may be called while pace shows that the request is waiting.
 func (ex *exchange) isUpload() bool {
-	return ex.req != nil && (ex.req.Op == route.PutObject || ex.req.Op == route.UploadPart)
+	return ex.req != nil && (ex.req.Op == route.PutObject || ex.req.Op == route.UploadPart || ex.req.Op == route.PostObject)
 }

@@ -61,6 +61,11 @@ const (
 	ListTagsForResource
 	TagResource
 	UntagResource
+	GetBucketCors
+	PutBucketCors
+	DeleteBucketCors
+	PostObject
+	OptionsPreflight
 	GetBucketLifecycleConfiguration
 	PutBucketLifecycleConfiguration
 	DeleteBucketLifecycle
@@ -68,7 +73,6 @@ const (
 	// The NotSet operations.
 	GetBucketAcl
 	GetObjectAcl
-	GetBucketCors
 	GetBucketPolicy
 	GetBucketPolicyStatus
 	GetBucketEncryption
@@ -84,8 +88,6 @@ const (
 	// The Unimplemented operations.
 	PutBucketAcl
 	PutObjectAcl
-	PutBucketCors
-	DeleteBucketCors
 	PutBucketPolicy
 	DeleteBucketPolicy
 	PutBucketEncryption
@@ -134,8 +136,6 @@ const (
 	SelectObjectContent
 	RenameObject
 	UpdateObjectEncryption
-	PostObject
-	OptionsPreflight
 
 	endOfOperations
 )

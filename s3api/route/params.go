@@ -17,6 +17,9 @@ const (
 
 // parseParams checks the parameters of the selected operation.
 func (r *Request) parseParams() error {
+	if r.Op == OptionsPreflight { // they belong to the request that follows
+		return nil
+	}
 	if err := r.refuseRepeated(); err != nil {
 		return err
 	}

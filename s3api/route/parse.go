@@ -79,6 +79,10 @@ func (r *Request) parsePath(in Input) error {
 		return r.WithHostHint(s3err.From(err))
 	}
 	r.Key, _ = unescape(rest, false)
+	return r.checkKey()
+}
+
+func (r *Request) checkKey() error {
 	if len(r.Key) > MaxKeyLength {
 		return s3err.New(s3err.KeyTooLongError).
 			With("Size", strconv.Itoa(len(r.Key))).With("MaxSizeAllowed", strconv.Itoa(MaxKeyLength))

@@ -259,7 +259,7 @@ func TestEveryOperationHasANameAndASupport(t *testing.T) {
 	require.Equal(t, NotSet, GetBucketAcl.Support())
 	require.Equal(t, Implemented, ListObjectVersions.Support())
 	require.Equal(t, Unimplemented, PutBucketPolicy.Support())
-	require.Equal(t, Unimplemented, OptionsPreflight.Support())
+	require.Equal(t, Unimplemented, UpdateObjectEncryption.Support())
 }
 
 // FuzzParse checks the guarantees of Parse for any target: keys are decoded once, the bucket is

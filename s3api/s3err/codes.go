@@ -6,6 +6,7 @@ package s3err
 const (
 	AccessControlListNotSupported                  Code = "AccessControlListNotSupported"
 	AccessDenied                                   Code = "AccessDenied"
+	AccessForbidden                                Code = "AccessForbidden"
 	AccountProblem                                 Code = "AccountProblem"
 	AuthorizationHeaderMalformed                   Code = "AuthorizationHeaderMalformed"
 	AuthorizationQueryParametersError              Code = "AuthorizationQueryParametersError"
@@ -54,6 +55,7 @@ const (
 	MalformedTrailerError                          Code = "MalformedTrailerError"
 	MalformedXML                                   Code = "MalformedXML"
 	MaxMessageLengthExceeded                       Code = "MaxMessageLengthExceeded"
+	MaxPostPreDataLengthExceededError              Code = "MaxPostPreDataLengthExceededError"
 	MetadataTooLarge                               Code = "MetadataTooLarge"
 	MethodNotAllowed                               Code = "MethodNotAllowed"
 	MissingContentLength                           Code = "MissingContentLength"

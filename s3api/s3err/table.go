@@ -27,6 +27,7 @@ func describe(c Code) (description, bool) {
 var descriptions = [...]description{
 	{AccessControlListNotSupported, 400, "The bucket does not allow ACLs"},
 	{AccessDenied, 403, "Access Denied"},
+	{AccessForbidden, 403, "CORSResponse: This CORS request is not allowed. No CORS rule of the bucket matches its origin, method and headers."},
 	{AccountProblem, 403, "There is a problem with your account that prevents the operation from completing successfully."},
 	{AuthorizationHeaderMalformed, 400, "The authorization header that you provided is not valid."},
 	{AuthorizationQueryParametersError, 400, "Error parsing the query authorization parameters."},
@@ -75,6 +76,7 @@ var descriptions = [...]description{
 	{MalformedTrailerError, 400, "The request contained trailing data that was not well-formed or did not conform to our published schema."},
 	{MalformedXML, 400, "The XML you provided was not well-formed or did not validate against our published schema"},
 	{MaxMessageLengthExceeded, 400, "Your request was too big."},
+	{MaxPostPreDataLengthExceededError, 400, "The fields of your POST request are too large."},
 	{MetadataTooLarge, 400, "Your metadata headers exceed the maximum allowed metadata size"},
 	{MethodNotAllowed, 405, "The specified method is not allowed against this resource."},
 	{MissingContentLength, 411, "You must provide the Content-Length HTTP header."},

@@ -47,7 +47,7 @@ func Serve(t testing.TB, o Options) Target {
 	}
 	api, err := s3api.New(cfg)
 	require.NoError(t, err)
-	front := edge.Config{Handler: api.Handle, Credentials: Keys(), Region: o.Region, Observer: api.Observer()}
+	front := edge.Config{Handler: api.Handle, Credentials: Keys(), Region: o.Region, Observer: api.Observer(), CORS: api.CORS()}
 	if o.Edge != nil {
 		o.Edge(&front)
 	}

@@ -57,6 +57,8 @@ func areas() []area {
 		{"TagsOfDeletedKey", testTagsOfDeletedKey},
 		{"BucketLock", testBucketLock}, {"Governance", testGovernance}, {"Compliance", testCompliance}, {"LegalHold", testLegalHold},
 		{"LifecycleRules", testLifecycleRules}, {"ExpirationHeader", testExpirationHeader},
+		{"CORSRules", testCORSRules}, {"Preflight", testPreflight}, {"CORSHeaders", testCORSHeaders},
+		{"Forms", testForms}, {"FormResponses", testFormResponses}, {"RefusedForms", testRefusedForms},
 		{"MinioClient", testMinioClient}, {"Random", testRandom},
 	}
 }

@@ -47,11 +47,11 @@ func testUnimplemented(t *testing.T, s *suite) {
 	b := s.bucket(t)
 	s.put(t, b, "k", "stays")
 	body := []byte("<Configuration/>")
-	for _, sub := range []string{"cors", "policy", "encryption", "replication", "website", "logging",
+	for _, sub := range []string{"policy", "encryption", "replication", "website", "logging",
 		"notification", "accelerate", "requestPayment", "ownershipControls", "publicAccessBlock", "acl"} {
 		s.fails(t, call{method: "PUT", bucket: b, query: sub, body: body}, 501, "NotImplemented")
 	}
-	for _, sub := range []string{"cors", "policy", "encryption", "replication", "website", "ownershipControls", "publicAccessBlock"} {
+	for _, sub := range []string{"policy", "encryption", "replication", "website", "ownershipControls", "publicAccessBlock"} {
 		s.fails(t, call{method: "DELETE", bucket: b, query: sub}, 501, "NotImplemented")
 	}
 	s.fails(t, call{method: "PUT", bucket: b, key: "k", query: "acl", body: body}, 501, "NotImplemented")

@@ -85,6 +85,19 @@ func (c *Cache[T]) Get(ctx context.Context, bucket string) (T, error) {
 	return c.Load(ctx, bucket)
 }
 
+// Cached is like Get, but returns false instead of waiting. It never reads the setting of a bucket that is not cached.
+func (c *Cache[T]) Cached(bucket string) (value T, ok bool) {
+	now, e := c.cfg.Now(), c.lookup(bucket)
+	age := now.Sub(e.read).Abs()
+	if age >= c.cfg.Grace {
+		return value, false
+	}
+	if age >= freshFor {
+		c.refresh(bucket)
+	}
+	return e.value, age < usableFor || now.Sub(e.failed) < usableFor
+}
+
 func (c *Cache[T]) lookup(bucket string) entry[T] {
 	c.mu.RLock()
 	defer c.mu.RUnlock()

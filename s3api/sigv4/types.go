@@ -60,6 +60,8 @@ const (
 	AuthHeader
 	AuthPresigned
 	AuthPresignedV2
+	AuthForm
+	AuthFormV2
 )
 
 // String returns the name for logs and metrics.
@@ -71,6 +73,10 @@ func (k AuthKind) String() string {
 		return "presigned"
 	case AuthPresignedV2:
 		return "presigned-v2"
+	case AuthForm:
+		return "form"
+	case AuthFormV2:
+		return "form-v2"
 	}
 	return "anonymous"
 }
@@ -133,7 +139,7 @@ type Result struct {
 	// FromQuery has the signed headers that a presigned URL has in its query. They must be
 	// treated like the headers of the request.
 	FromQuery head.Fields
-	// URLSignature identifies a presigned URL, however a request spells it. It is empty for other requests, and
+	// URLSignature identifies a presigned URL or form, however a request spells it. It is empty for other requests, and
 	// secret.
 	URLSignature string
 }
@@ -144,7 +150,7 @@ type Config struct {
 	Now   func() time.Time
 	// MaxSkew is the maximum difference between the client's clock and ours. Default 15 min.
 	MaxSkew time.Duration
-	// RefuseSigV2 refuses presigned URLs of Signature Version 2 with 400 InvalidRequest.
+	// RefuseSigV2 refuses presigned URLs and forms of Signature Version 2 with 400 InvalidRequest.
 	RefuseSigV2 bool
 	// Service is the service that the scope of a signature must have. Default s3. For route.QueryAPI it is iam or sts.
 	Service string

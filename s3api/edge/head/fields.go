@@ -100,3 +100,13 @@ func (f Fields) WithPrefix(prefix string, fn func(name, value string)) {
 		}
 	}
 }
+
+// ValidName reports whether name can be the name of a header.
+func ValidName(name string) bool {
+	for i := range len(name) {
+		if !isToken(name[i]) {
+			return false
+		}
+	}
+	return name != ""
+}

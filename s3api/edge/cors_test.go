@@ -1,0 +1,82 @@
+package edge
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"catena/s3api/cors"
+
+	"github.com/stretchr/testify/require"
+)
+
+// stuckRules has the rules of the bucket "cached", and can read those of "quick". All other reads hang.
+type stuckRules struct{ reads atomic.Int32 }
+
+var allowAll = cors.Rules{{Origins: []string{"*"}, Methods: []string{"GET"}}}
+
+func (*stuckRules) Cached(bucket string) (cors.Rules, bool) { return allowAll, bucket == "cached" }
+
+func (s *stuckRules) Get(ctx context.Context, bucket string) (cors.Rules, error) {
+	if s.reads.Add(1); bucket == "quick" {
+		return allowAll, nil
+	}
+	<-ctx.Done()
+	return nil, ctx.Err()
+}
+
+func fromPage(method, bucket string) string {
+	return method + " /" + bucket + "/k HTTP/1.1\r\nHost: " + host + "\r\nOrigin: https://app.test\r\nAccess-Control-Request-Method: GET\r\n\r\n"
+}
+
+func TestCORSReadsCannotTieUpTheServer(t *testing.T) {
+	for _, method := range []string{"GET", "OPTIONS"} {
+		rules := &stuckRules{}
+		inBubble(t, Config{Handler: only(&Response{}, nil), CORS: rules, MaxRequests: 32}, func(t *testing.T, p *pipes, _ *Server) {
+			began := time.Now()
+			uploader{t: t, p: p}.begin(28, "192.0.2.1", fromPage(method, "stuck")) // all slots of the network
+			require.EqualValues(t, maxCORSReads/2, rules.reads.Load())
+
+			resp, _ := p.dialFrom(t, "198.51.100.1").do(t, method, fromPage(method, "quick"))
+			require.Equal(t, "*", resp.Header.Get("Access-Control-Allow-Origin"))
+			require.Zero(t, time.Since(began))
+
+			resp, _ = p.dial(t).do(t, "GET", signed("GET", host, "/stuck/k", ""))
+			require.Equal(t, 200, resp.StatusCode)
+			require.Less(t, time.Since(began), time.Second)
+		})
+	}
+}
+
+func TestUnavailableCORSRules(t *testing.T) {
+	cacheable := only((&Response{}).Set("Cache-Control", "max-age=60"), nil)
+	inBubble(t, Config{Handler: cacheable, CORS: &stuckRules{}}, func(t *testing.T, p *pipes, _ *Server) {
+		began := time.Now()
+		resp, _ := p.dial(t).do(t, "GET", signed("GET", host, "/stuck/k", "", "Origin: https://app.test"))
+		require.Equal(t, corsTimeout, time.Since(began))
+		require.Equal(t, 200, resp.StatusCode)
+		require.Empty(t, resp.Header.Get("Access-Control-Allow-Origin"))
+		require.Equal(t, []string{"no-store"}, resp.Header.Values("Cache-Control"))
+
+		resp, _ = p.dial(t).do(t, "OPTIONS", fromPage("OPTIONS", "stuck"))
+		require.Equal(t, 503, resp.StatusCode)
+	})
+}
+
+func TestRequestWithoutSlotGetsOnlyCachedCORSRules(t *testing.T) {
+	rules := &stuckRules{}
+	busy := func(context.Context, *Request) (*Response, error) {
+		time.Sleep(time.Minute)
+		return &Response{}, nil
+	}
+	inBubble(t, Config{Handler: busy, CORS: rules, MaxRequests: 1}, func(t *testing.T, p *pipes, _ *Server) {
+		uploader{t: t, p: p}.begin(1, "192.0.2.1", signed("GET", host, "/bkt/k", ""))
+		for bucket, want := range map[string]string{"cached": "*", "quick": ""} {
+			resp, _ := p.dial(t).do(t, "GET", fromPage("GET", bucket))
+			require.Equal(t, 503, resp.StatusCode)
+			require.Equal(t, want, resp.Header.Get("Access-Control-Allow-Origin"))
+		}
+		require.Zero(t, rules.reads.Load())
+	})
+}
