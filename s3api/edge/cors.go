@@ -12,7 +12,7 @@ import (
 )
 
 // Anybody can send an Origin with any bucket name, and even a refusal needs the rules of that bucket. So reads of rules are
-// limited: only a few run at once, client networks take turns, and a request that waits for one loses its slot when another
+// limited. Only a few run at once, client networks take turns, and a request that waits for one loses its slot when another
 // request needs it. A request without a slot gets only cached rules.
 const (
 	maxCORSReads = 16
