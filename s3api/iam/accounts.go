@@ -97,7 +97,7 @@ func (d *Directory) DeleteAccount(ctx context.Context, id string) error {
 			return Errorf(UnmodifiableEntity, "The first account cannot be deleted.")
 		}
 		for _, kind := range slices.Sorted(maps.Keys(kinds)) {
-			if kind != KindAccount && tx.count(kind, id) > 0 {
+			if kind != KindAccount && tx.Count(kind, id) > 0 {
 				return Errorf(DeleteConflict, "Cannot delete account %s, because it still has a %s.", account.Name, kind)
 			}
 		}

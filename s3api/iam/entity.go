@@ -40,6 +40,9 @@ var kinds = map[Kind]struct {
 	KindProvider: {"AOPA", 100},
 }
 
+// Quota returns how many entities of the kind an account may have.
+func (k Kind) Quota() int { return kinds[k].quota }
+
 // formatVersion is the version of records, log entries and session tokens.
 const formatVersion = 1
 

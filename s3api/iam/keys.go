@@ -10,7 +10,8 @@ import (
 	"time"
 )
 
-const maxKeysPerOwner = 2
+// MaxKeys is how many access keys a user or root may have.
+const MaxKeys = 2
 
 // Key is an access key with its secret in plaintext.
 type Key struct{ ID, Secret string }
@@ -52,8 +53,8 @@ func (e *Entity) KeyIndex(accessKey string) int {
 
 // CreateKey stores a copy of a user or account that has one more active key.
 func (tx *Tx) CreateKey(owner *Entity, now time.Time) (Key, error) {
-	if len(tx.AccessKeys(owner)) >= maxKeysPerOwner {
-		return Key{}, Errorf(LimitExceeded, "Cannot exceed quota for AccessKeysPerUser: %d.", maxKeysPerOwner)
+	if len(tx.AccessKeys(owner)) >= MaxKeys {
+		return Key{}, Errorf(LimitExceeded, "Cannot exceed quota for AccessKeysPerUser: %d.", MaxKeys)
 	}
 	key := newKey("AKIA")
 	sealed := tx.dir.secretCipher(owner, key.ID).Seal(nil, nil, []byte(key.Secret), nil)

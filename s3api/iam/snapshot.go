@@ -116,7 +116,8 @@ func (s *Snapshot) CountReferrers(id, account string) int {
 	return s.get("count/" + refPrefix(id, account)).count
 }
 
-func (s *Snapshot) count(kind Kind, account string) int {
+// Count returns how many entities of a kind an account has.
+func (s *Snapshot) Count(kind Kind, account string) int {
 	return s.get("count/" + namePrefix(kind, account)).count
 }
 

@@ -42,7 +42,7 @@ func (tx *Tx) checkQuotas(e *Entity, size int) error {
 	growth := size
 	if old := tx.ByID(e.ID); old != nil {
 		growth -= old.size
-	} else if quota := kinds[e.Kind].quota; tx.count(e.Kind, e.Account) >= quota {
+	} else if quota := e.Kind.Quota(); tx.Count(e.Kind, e.Account) >= quota {
 		return Errorf(LimitExceeded, "Cannot exceed quota for entities of type %s: %d.", e.Kind, quota)
 	}
 	switch {

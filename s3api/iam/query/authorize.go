@@ -1,0 +1,157 @@
+package query
+
+import (
+	"cmp"
+
+	"catena/s3api/iam"
+	"catena/s3api/policy"
+	"catena/s3api/s3err"
+)
+
+// Resolvers run before authorization. Their errors must not depend on what exists.
+
+// noTarget is the resolver of actions whose resource is "*".
+func noTarget(*request) error { return nil }
+
+// newTarget resolves to the entity that the action creates.
+func newTarget(r *request) error {
+	kind := r.action.kind
+	r.target = iam.NewEntity(kind, r.account(), cmp.Or(r.params.Get("Path"), "/"), r.params.Get(nouns[kind]+"Name"), r.now())
+	return nil
+}
+
+// byName resolves a name in the caller's account. A call without a name is about the caller.
+func byName(r *request) error {
+	kind := r.action.kind
+	name := r.params.Get(nouns[kind] + "Name")
+	switch {
+	case name != "":
+		r.setTarget(r.snapshot.ByName(kind, r.account(), name), &iam.Entity{Kind: kind, Account: r.account(), Path: "/", Name: name})
+	case r.caller.Entity.Kind == iam.KindRole:
+		return invalid("Must specify userName when calling with non-User credentials.")
+	default:
+		// The identity of the configured key does not follow the record of its account.
+		r.setTarget(r.snapshot.ByID(r.caller.Entity.ID), r.caller.Entity)
+	}
+	return nil
+}
+
+// byARN resolves an ARN in any account.
+func byARN(r *request) error {
+	named, err := r.parseTargetARN()
+	if err != nil {
+		return err
+	}
+	if named.Account == iam.BuiltinAccount && r.action.writes() {
+		return r.refuse("built-in policies cannot be changed")
+	}
+	r.setTarget(r.snapshot.ByARN(named.ARN()), named)
+	return nil
+}
+
+func (r *request) parseTargetARN() (*iam.Entity, error) {
+	param := nouns[r.action.kind] + "Arn"
+	named := iam.ParseARN(r.params.Get(param))
+	if named == nil || named.Kind != r.action.kind {
+		return nil, invalid("%s is not the ARN of a %s.", param, r.action.kind)
+	}
+	return named, nil
+}
+
+func (r *request) setTarget(found, named *iam.Entity) {
+	r.target, r.missing = cmp.Or(found, named).Clone(), found == nil
+}
+
+// authorize decides whether the caller may perform the action on the target.
+func (r *request) authorize() error {
+	if r.action.access == byKeyAlone {
+		r.result.Resource, r.result.Decision = "*", policy.Decision{Effect: policy.Allow, Reason: "the action needs no permission"}
+		return nil
+	}
+	// Amazon allows this only with MFA.
+	if r.action.api == iamAPI && r.caller.Temporary != nil && r.caller.Entity.Kind != iam.KindRole {
+		return r.refuse("credentials from GetSessionToken cannot call IAM")
+	}
+	r.setConditionKeys()
+	return r.require(r.result.Action)
+}
+
+// require evaluates an action on the target. Handlers call it for additional permissions.
+func (r *request) require(action string) error {
+	req := policy.Request{Principal: r.caller.Principal, Action: action, Resource: "*", ResourceAccount: r.account(), Context: r}
+	set := policy.Set{Identity: r.caller.Policies, Session: r.caller.Session}
+	if r.target != nil {
+		req.Resource = r.target.ARN()
+		if r.target.Account != iam.BuiltinAccount {
+			req.ResourceAccount = r.target.Account
+		}
+		if r.action.api == stsAPI {
+			set.Resource = r.target.TrustPolicy()
+		}
+	}
+	r.setKey("aws:ResourceAccount", req.ResourceAccount)
+	decision := policy.Evaluate(&req, &set)
+	if decision.Effect != policy.Allow || action == r.result.Action {
+		r.result.Resource, r.result.Decision = req.Resource, decision
+	}
+	if decision.Effect != policy.Allow {
+		// The message omits the resource and the reason. Both can reveal that the target exists.
+		return iam.Errorf(s3err.AccessDenied, "User: %s is not authorized to perform: %s", r.result.Principal, action)
+	}
+	return nil
+}
+
+// refuse denies the call for a reason that no policy can override.
+func (r *request) refuse(reason string) error {
+	r.result.Decision = policy.Decision{Reason: reason}
+	return iam.Errorf(s3err.AccessDenied, "Not authorized to perform %s: %s.", r.result.Action, reason)
+}
+
+// requireUnrestricted keeps a session from obtaining credentials that lack its session policies.
+func (r *request) requireUnrestricted() error {
+	if len(r.caller.Session) > 0 {
+		return r.refuse("a session with session policies cannot obtain other credentials")
+	}
+	return nil
+}
+
+// setConditionKeys derives keys from the target and the parameters. A caller cannot forge one with
+// a parameter that has no effect, because parseParams refuses those.
+func (r *request) setConditionKeys() {
+	if r.target != nil {
+		for key, value := range r.target.Tags {
+			r.keys["aws:ResourceTag/"+key] = []string{value}
+			r.keys["iam:ResourceTag/"+key] = []string{value}
+		}
+	}
+	tagKeys := r.params.list("TagKeys")
+	for key, value := range r.params.tags() {
+		r.keys["aws:RequestTag/"+key] = []string{value}
+		tagKeys = append(tagKeys, key)
+	}
+	r.keys["aws:TagKeys"] = tagKeys
+	r.keys["sts:TransitiveTagKeys"] = r.params.list("TransitiveTagKeys")
+	r.setKey("sts:ExternalId", r.params.Get("ExternalId"))
+	r.setKey("sts:RoleSessionName", r.session.Name)
+	r.setKey("sts:SourceIdentity", r.session.SourceIdentity)
+	if r.action.kind != iam.KindPolicy {
+		r.setKey("iam:PolicyARN", r.params.Get("PolicyArn"))
+	}
+}
+
+func (r *request) setKey(key, value string) {
+	if value != "" {
+		r.keys[key] = []string{value}
+	}
+}
+
+// Values implements policy.Context.
+func (r *request) Values(key string) []string {
+	if values := r.keys.Values(key); values != nil {
+		return values
+	}
+	if values := r.caller.Values(key); values != nil || r.call.Context == nil {
+		return values
+	}
+	return r.call.Context.Values(key)
+}

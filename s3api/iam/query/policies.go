@@ -1,0 +1,117 @@
+package query
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"catena/s3api/iam"
+	"catena/s3api/policy"
+)
+
+const (
+	// maxInlineSize limits all inline policies of an entity together. It is Amazon's limit for roles.
+	maxInlineSize = 10240
+	maxAttached   = 20
+)
+
+// documentSize returns the size that counts for quotas, which excludes white space.
+func documentSize(document string) (size int) {
+	for _, c := range document {
+		if c > ' ' {
+			size++
+		}
+	}
+	return size
+}
+
+func checkDocument(document string, kind policy.Kind) error {
+	if _, err := policy.Parse(document, kind); err != nil {
+		return iam.Errorf(iam.MalformedPolicyDocument, "%v", err)
+	}
+	return nil
+}
+
+func putInlinePolicy(r *request) error {
+	inline, name, document := r.target.Inline, r.params.Get("PolicyName"), r.params.Get("PolicyDocument")
+	delete(inline, findName(inline, name))
+	inline[name] = document
+	size := 0
+	for _, d := range inline {
+		size += documentSize(d)
+	}
+	if size > maxInlineSize {
+		return overQuota(nouns[r.target.Kind]+"PolicySize", maxInlineSize)
+	}
+	if err := checkDocument(document, policy.IdentityPolicy); err != nil {
+		return err
+	}
+	return r.save()
+}
+
+// findInlinePolicy returns the stored spelling of the parameter PolicyName.
+func (r *request) findInlinePolicy() (string, error) {
+	name := findName(r.target.Inline, r.params.Get("PolicyName"))
+	if name == "" {
+		return "", notFound("inline policy", r.params.Get("PolicyName"))
+	}
+	return name, nil
+}
+
+func getInlinePolicy(r *request) error {
+	name, err := r.findInlinePolicy()
+	if err != nil {
+		return err
+	}
+	r.out = text(nouns[r.target.Kind]+"Name", r.target.Name) + text("PolicyName", name) + policyText("PolicyDocument", r.target.Inline[name])
+	return nil
+}
+
+func deleteInlinePolicy(r *request) error {
+	name, err := r.findInlinePolicy()
+	if err != nil {
+		return err
+	}
+	delete(r.target.Inline, name)
+	return r.save()
+}
+
+func listInlinePolicies(r *request) error {
+	return writePage(r, "PolicyNames", sortedBy(maps.Keys(r.target.Inline), strings.ToLower), textMember)
+}
+
+// findManagedPolicy returns the id of a policy that is built in or belongs to the target's account.
+func (r *request) findManagedPolicy(arn string) (string, error) {
+	e := r.snapshot.ByARN(arn)
+	if e == nil || e.Kind != iam.KindPolicy || e.Account != r.target.Account && e.Account != iam.BuiltinAccount {
+		return "", notFound("policy", arn)
+	}
+	return e.ID, nil
+}
+
+func attachPolicy(r *request) error {
+	id, err := r.findManagedPolicy(r.params.Get("PolicyArn"))
+	if err != nil {
+		return err
+	}
+	if r.target.Attached = with(r.target.Attached, id); len(r.target.Attached) > maxAttached {
+		return overQuota("PoliciesPer"+nouns[r.target.Kind], maxAttached)
+	}
+	return r.save()
+}
+
+func detachPolicy(r *request) error {
+	arn := r.params.Get("PolicyArn")
+	id, err := r.findManagedPolicy(arn)
+	if err != nil || !slices.Contains(r.target.Attached, id) {
+		return notFound("attached policy", arn)
+	}
+	r.target.Attached = without(r.target.Attached, id)
+	return r.save()
+}
+
+func listAttachedPolicies(r *request) error {
+	return writePage(r, "AttachedPolicies", r.filtered(r.entitiesWithIDs(r.target.Attached)), func(e *iam.Entity) fragment {
+		return member(text("PolicyName", e.Name), text("PolicyArn", e.ARN()))
+	})
+}
