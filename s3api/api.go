@@ -5,19 +5,22 @@ import (
 	"runtime"
 	"sync"
 
+	"catena/s3api/access"
 	"catena/s3api/edge"
+	"catena/s3api/iam/query"
 	"catena/s3api/objects"
 	"catena/s3api/route"
-	"catena/s3api/s3err"
 )
 
-// API implements the S3 operations. Its Handle is an edge.Handler.
+// API implements the S3 operations. Attach connects it to a server.
 type API struct {
-	cfg     Config
-	backend objects.Backend
-	ops     map[route.Operation]edge.Handler
-	frames  sync.Pool // of *[]byte, each of cfg.FrameSize
-	metrics *metrics
+	cfg        Config
+	backend    objects.Backend
+	authorizer *access.Authorizer
+	query      *query.Service
+	ops        map[route.Operation]edge.Handler
+	frames     sync.Pool // of *[]byte, each of cfg.FrameSize
+	metrics    *metrics
 	// copies bounds how many copies do each kind of work at once (copyTurn).
 	copies map[objects.CopyWork]*edge.Semaphore
 	// deletes and parts bound how many small requests do much work at once. DeleteObjects and DeleteBucket occupy
@@ -51,6 +54,13 @@ func New(cfg Config) (*API, error) {
 		a.ops[op] = h
 	}
 	var err error
+	a.authorizer, err = access.New(access.Config{Backend: cfg.Backend, Directory: cfg.Directory, Region: cfg.Region, Grace: cfg.Grace, Now: cfg.Clock})
+	if err != nil {
+		return nil, err
+	}
+	if a.query, err = query.New(query.Config{Directory: cfg.Directory, Now: cfg.Clock, Logger: cfg.Logger}); err != nil {
+		return nil, err
+	}
 	a.metrics, err = newMetrics(cfg.Registerer)
 	return a, err
 }
@@ -98,6 +108,22 @@ func (a *API) operations() map[route.Operation]edge.Handler {
 		route.TagResource:                a.tagResource,
 		route.UntagResource:              a.untagResource,
 
+		route.QueryAPI:                      a.callQuery,
+		route.GetBucketAcl:                  a.getBucketACL,
+		route.PutBucketAcl:                  a.putBucketACL,
+		route.GetObjectAcl:                  a.getObjectACL,
+		route.PutObjectAcl:                  a.putObjectACL,
+		route.GetBucketPolicy:               a.getBucketPolicy,
+		route.PutBucketPolicy:               a.putBucketPolicy,
+		route.DeleteBucketPolicy:            a.deleteBucketPolicy,
+		route.GetBucketPolicyStatus:         a.getPolicyStatus,
+		route.GetBucketOwnershipControls:    a.getOwnership,
+		route.PutBucketOwnershipControls:    a.putOwnership,
+		route.DeleteBucketOwnershipControls: a.deleteOwnership,
+		route.GetPublicAccessBlock:          a.getPublicAccessBlock,
+		route.PutPublicAccessBlock:          a.putPublicAccessBlock,
+		route.DeletePublicAccessBlock:       a.deletePublicAccessBlock,
+
 		route.GetBucketCors:    a.getCORS,
 		route.PutBucketCors:    a.putCORS,
 		route.DeleteBucketCors: a.deleteCORS,
@@ -109,51 +135,29 @@ func (a *API) operations() map[route.Operation]edge.Handler {
 	}
 }
 
-// Handle processes a request. It is an edge.Handler.
-func (a *API) Handle(ctx context.Context, req *edge.Request) (*edge.Response, error) {
-	if req.Principal.Anonymous {
-		// edge.Config.Authorize could allow anonymous requests. But there are no policies that
-		// could grant access, and the response must not reveal what exists.
-		return nil, s3err.New(s3err.AccessDenied)
+// Attach returns the configuration of a server with the fields that connect it to the API.
+func (a *API) Attach(c edge.Config) edge.Config {
+	c.Credentials, c.ReloadKeys = a.cfg.Directory, a.cfg.Directory.Reload
+	c.Authorize, c.Handler, c.CORS, c.Observer = a.authorize, a.handle, a.cors, a.Observer()
+	return c
+}
+
+// handle processes a request that authorize has accepted.
+func (a *API) handle(ctx context.Context, req *edge.Request) (*edge.Response, error) {
+	if req.Op == route.QueryAPI {
+		return a.ops[req.Op](ctx, req)
 	}
+	permit := permitOf(req)
 	if err := checkHeaders(req); err != nil {
-		return nil, err
+		return nil, permit.Conceal(ctx, err)
 	}
 	if err := a.checkHost(ctx, req); err != nil {
 		return nil, err
 	}
-	if req.Bucket != "" && req.Op != route.CreateBucket {
-		if err := a.checkOwner(ctx, req, req.Bucket, "x-amz-expected-bucket-owner"); err != nil {
-			return nil, err
-		}
-	}
-	res, err := a.ops[req.Op](ctx, req)
-	if err == nil {
-		a.noteEndpoint(ctx, req)
-	}
-	return res, err
-}
-
-// checkOwner compares a header, if the request has it, with the canonical id of the bucket's owner.
-func (a *API) checkOwner(ctx context.Context, req *edge.Request, bucket, header string) error {
-	want, ok := req.Header.Lookup(header)
-	if !ok {
-		return nil
-	}
-	b, err := a.backend.Bucket(ctx, bucket)
+	res, err := a.ops[req.Op](objects.WithGuard(ctx, permit), req)
 	if err != nil {
-		return backendError(req, err)
+		return nil, permit.Conceal(ctx, err)
 	}
-	if b.Owner != want {
-		return s3err.New(s3err.AccessDenied)
-	}
-	return nil
-}
-
-// ownerName returns the id and display name of an account for XML documents.
-func (a *API) ownerName(req *edge.Request, id string) (string, string) {
-	if id == "" || id == req.Principal.ID {
-		return req.Principal.ID, req.Principal.DisplayName
-	}
-	return id, a.cfg.OwnerName(id)
+	a.noteEndpoint(ctx, req)
+	return res, nil
 }

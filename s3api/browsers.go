@@ -21,7 +21,7 @@ const corsSetting = "cors"
 type corsCache struct{ *settings.Cache[cors.Rules] }
 
 func newCORSCache(cfg Config) corsCache {
-	return corsCache{settings.NewCache(settings.Config[cors.Rules]{Backend: cfg.Backend, Name: corsSetting, Parse: parseCORS, Now: cfg.Clock})}
+	return corsCache{settings.NewCache(settings.Config[cors.Rules]{Backend: cfg.Backend, Name: corsSetting, Parse: parseCORS, Grace: cfg.Grace, Now: cfg.Clock})}
 }
 
 func parseCORS(s objects.Setting) (cors.Rules, error) {
@@ -39,9 +39,6 @@ func (c corsCache) Get(ctx context.Context, bucket string) (cors.Rules, error) {
 	}
 	return rules, err
 }
-
-// CORS returns the value for edge.Config.CORS.
-func (a *API) CORS() edge.CORSSource { return a.cors }
 
 func (a *API) putCORS(ctx context.Context, req *edge.Request) (*edge.Response, error) {
 	rules, err := decodeBody(ctx, a, req, s3xml.DecodeCORS)

@@ -3,16 +3,12 @@ package s3api
 import (
 	"context"
 
+	"catena/s3api/access"
 	"catena/s3api/edge"
 	"catena/s3api/objects"
 	"catena/s3api/s3err"
 	"catena/s3api/s3xml"
 )
-
-func (a *API) ownerElement(req *edge.Request, id string) s3xml.Owner {
-	id, name := a.ownerName(req, id)
-	return s3xml.Owner{ID: id, DisplayName: name}
-}
 
 func (a *API) listBuckets(ctx context.Context, req *edge.Request) (*edge.Response, error) {
 	prefix := req.Query.Get("prefix")
@@ -20,7 +16,7 @@ func (a *API) listBuckets(ctx context.Context, req *edge.Request) (*edge.Respons
 	if err != nil {
 		return nil, err
 	}
-	doc := &s3xml.ListBuckets{Owner: a.ownerElement(req, req.Principal.ID), Prefix: prefix}
+	doc := &s3xml.ListBuckets{Owner: a.accountElement(req.Principal.ID), Prefix: prefix}
 	region, byRegion := req.Query.Lookup("bucket-region")
 	for rounds := 0; len(doc.Buckets) < req.MaxKeys && rounds < a.cfg.MaxListRounds; rounds++ {
 		page, err := a.backend.ListBuckets(ctx, objects.ListBuckets{
@@ -58,20 +54,46 @@ func (a *API) createBucket(ctx context.Context, req *edge.Request) (*edge.Respon
 	if err != nil {
 		return nil, err
 	}
+	settings, err := a.newBucketAccess(req)
+	if err != nil {
+		return nil, err
+	}
 	made, err := a.backend.CreateBucket(ctx, b)
-	if err != nil && objects.KindOf(err) == objects.KindBucketExists {
-		err = a.existingBucket(made, b, err)
+	switch {
+	case err == nil:
+		err = incompleteBucket(req, "ACL and ownership", a.authorizer.Init(ctx, b.Name, settings))
+	case objects.KindOf(err) == objects.KindBucketExists:
+		if err = a.existingBucket(made, b, err); err == nil {
+			err = a.compareAccess(ctx, req, settings)
+		}
+	}
+	if err == nil && len(tags) > 0 {
+		err = incompleteBucket(req, "tags", a.editBucketTags(ctx, b.Name, nil, tags))
 	}
 	if err != nil {
 		return nil, backendError(req, err)
 	}
-	if len(tags) > 0 {
-		if e := s3err.From(backendError(req, a.editBucketTags(ctx, b.Name, nil, tags))); e != nil {
-			return nil, e.WithMessage("The bucket exists, but setting its tags failed: " + e.Message)
-		}
+	return (&edge.Response{}).Set("Location", "/"+req.Bucket), nil
+}
+
+// incompleteBucket returns the error for a new bucket that lacks one of its settings, or nil if err is nil.
+func incompleteBucket(req *edge.Request, setting string, err error) error {
+	if e := s3err.From(backendError(req, err)); e != nil {
+		return e.WithMessage("The bucket exists, but setting its " + setting + " failed: " + e.Message)
 	}
-	r := &edge.Response{}
-	return r.Set("Location", "/"+req.Bucket), nil
+	return nil
+}
+
+// compareAccess returns an error if a CreateBucket asks for an ACL or an ownership that the existing bucket does not have.
+func (a *API) compareAccess(ctx context.Context, req *edge.Request, wanted access.Settings) error {
+	if wanted.ACL == "" && !req.Header.Has("x-amz-object-ownership") {
+		return nil
+	}
+	b, err := a.authorizer.Bucket(ctx, req.Bucket)
+	if err == nil && (b.ACL != wanted.ACL || b.Ownership != wanted.Ownership) {
+		return s3err.New(s3err.BucketAlreadyOwnedByYou).With("BucketName", req.Bucket)
+	}
+	return err
 }
 
 // existingBucket returns the response for a bucket that exists already. As at Amazon, its owner may
@@ -99,14 +121,18 @@ func (a *API) newBucket(ctx context.Context, req *edge.Request) (b objects.Bucke
 	cfg, err := decodeBody(ctx, a, req, s3xml.DecodeCreateBucketConfiguration)
 	switch {
 	case isEmptyDocument(err):
-		return b, nil, nil
+		cfg = &s3xml.CreateBucketConfiguration{}
 	case err != nil:
 		return b, nil, err
 	case cfg.HasDirectory:
 		return b, nil, s3err.NewMessage(s3err.NotImplemented, "Directory buckets are not implemented.")
 	}
-	if _, err := checkTags(cfg.Tags, maxBucketTags); err != nil {
-		return b, nil, err
+	checked, err := checkTags(cfg.Tags, maxBucketTags)
+	if err == nil {
+		err = permitOf(req).SetBody(ctx, access.Body{Tags: checked, LocationConstraint: cfg.LocationConstraint})
+	}
+	if err != nil {
+		return b, nil, backendError(req, err)
 	}
 	b.Region, err = a.locationConstraint(cfg.LocationConstraint)
 	return b, cfg.Tags, err
@@ -161,6 +187,7 @@ func (a *API) deleteBucket(ctx context.Context, req *edge.Request) (*edge.Respon
 		return nil, backendError(req, err)
 	}
 	a.rules.forget(req.Bucket)
+	a.authorizer.Forget(req.Bucket)
 	a.cors.Forget(req.Bucket)
 	return edge.NoContent(204), nil
 }

@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"slices"
 
+	"catena/s3api/access"
 	"catena/s3api/edge"
 	"catena/s3api/objects"
 	"catena/s3api/s3err"
@@ -26,7 +27,7 @@ func (a *API) bucketTags(ctx context.Context, bucket string) ([]s3xml.Tag, uint6
 	if err != nil {
 		return nil, 0, err
 	}
-	tags, ok := parseTagQuery(string(s.Value))
+	tags, ok := s3xml.ParseTagQuery(string(s.Value))
 	if !ok {
 		return nil, 0, errStoredTags
 	}
@@ -109,6 +110,13 @@ func (a *API) tagResource(ctx context.Context, req *edge.Request) (*edge.Respons
 	tags, err := decodeBody(ctx, a, req, s3xml.DecodeTagResource)
 	if err != nil {
 		return nil, err
+	}
+	checked, err := checkTags(tags, maxBucketTags)
+	if err != nil {
+		return nil, err
+	}
+	if err := permitOf(req).SetBody(ctx, access.Body{Tags: checked}); err != nil {
+		return nil, backendError(req, err)
 	}
 	return noContent(req, a.editBucketTags(ctx, req.Bucket, nil, tags))
 }

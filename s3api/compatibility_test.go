@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"catena/s3api/iam"
 	"catena/s3api/route"
 )
 
@@ -79,7 +80,7 @@ func TestCompatibilityListsEveryOperation(t *testing.T) {
 
 // The router's status is only a declaration. It is true if the operation has a handler of that kind.
 func TestStatusOfEachOperationMatchesItsHandler(t *testing.T) {
-	a, err := New(Config{Backend: noBackend{}})
+	a, err := New(Config{Backend: noBackend{}, Directory: &iam.Directory{}})
 	require.NoError(t, err)
 	implemented, notSet := a.operations(), a.notSet()
 	for _, op := range route.Operations() {

@@ -8,12 +8,15 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"catena/s3api/access"
+	"catena/s3api/iam"
 	"catena/s3api/objects"
 )
 
-// Config configures an API. Backend is required.
+// Config configures an API. Backend and Directory are required.
 type Config struct {
-	Backend objects.Backend
+	Backend   objects.Backend
+	Directory *iam.Directory
 
 	Logger     *slog.Logger          // optional
 	Registerer prometheus.Registerer // optional
@@ -23,9 +26,10 @@ type Config struct {
 	// LocationConstraint; default us-east-1. As at Amazon, an owner can create a bucket
 	// again only in us-east-1.
 	Region string
-	// OwnerName returns the display name of an account by its canonical id; default the id
-	// itself. The requester's own name always comes from the principal.
-	OwnerName func(id string) string
+	// Ownership is the object ownership of new buckets, unless their request names one. Default access.BucketOwnerEnforced.
+	Ownership access.Ownership
+	// Grace is how long cached settings of buckets are used while they cannot be read. Default settings.DefaultGrace.
+	Grace time.Duration
 	// TokenKey authenticates continuation tokens. It must be the same in all gateways of a
 	// cluster. Otherwise a client gets InvalidArgument if another gateway serves its next page.
 	// The default is a constant. That only detects mistakes, but a forged token reveals nothing
@@ -60,8 +64,8 @@ func (c Config) WithDefaults() Config {
 	if c.Region == "" {
 		c.Region = defaultRegion
 	}
-	if c.OwnerName == nil {
-		c.OwnerName = func(id string) string { return id }
+	if c.Ownership == "" {
+		c.Ownership = access.BucketOwnerEnforced
 	}
 	if c.MaxListRounds == 0 {
 		c.MaxListRounds = 64
@@ -83,6 +87,12 @@ func (c Config) Validate() error {
 	var errs []error
 	if c.Backend == nil {
 		errs = append(errs, errors.New("s3api: Backend is missing"))
+	}
+	if c.Directory == nil {
+		errs = append(errs, errors.New("s3api: Directory is missing"))
+	}
+	if !c.Ownership.IsValid() {
+		errs = append(errs, errors.New("s3api: invalid Ownership "+string(c.Ownership)))
 	}
 	if !validRegion(c.Region) {
 		errs = append(errs, errors.New("s3api: invalid Region "+c.Region))

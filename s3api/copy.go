@@ -18,7 +18,7 @@ func (a *API) copyObject(ctx context.Context, req *edge.Request) (*edge.Response
 	if err := a.copyTagsAndLock(req, &c); err != nil {
 		return nil, err
 	}
-	src, err := a.source(ctx, req)
+	src, err := route.ParseCopySource(req.Header.Get("x-amz-copy-source"))
 	if err != nil {
 		return nil, err
 	}
@@ -51,7 +51,7 @@ func (a *API) copyTagsAndLock(req *edge.Request, c *objects.Copy) (err error) {
 
 // copyOf parses a copy request except for its source, tags and lock.
 func copyOf(req *edge.Request) (c objects.Copy, err error) {
-	c = objects.Copy{Bucket: req.Bucket, Key: req.Key, Owner: req.Principal.ID, MaxSize: maxCopySource}
+	c = objects.Copy{Bucket: req.Bucket, Key: req.Key, Owner: permitOf(req).NewOwner(), MaxSize: maxCopySource}
 	switch v, ok := req.Header.Lookup("x-amz-metadata-directive"); {
 	case !ok || v == "COPY":
 	case v == "REPLACE":
@@ -64,7 +64,7 @@ func copyOf(req *edge.Request) (c objects.Copy, err error) {
 			return c, err
 		}
 	}
-	c.ReplaceRedirect = true // a redirect is never copied
+	c.Meta.ACL, c.ReplaceRedirect = string(permitOf(req).ACL()), true // neither is ever copied
 	if c.Meta.Headers.WebsiteRedirect, err = redirectOf(req); err != nil {
 		return c, err
 	}
@@ -76,15 +76,6 @@ func copyOf(req *edge.Request) (c objects.Copy, err error) {
 	}
 	c.Algorithm, err = namedAlgorithm(req)
 	return c, err
-}
-
-// source parses x-amz-copy-source and checks its owner.
-func (a *API) source(ctx context.Context, req *edge.Request) (route.Source, error) {
-	src, err := route.ParseCopySource(req.Header.Get("x-amz-copy-source"))
-	if err != nil {
-		return src, err
-	}
-	return src, a.checkOwner(ctx, req, src.Bucket, "x-amz-source-expected-bucket-owner")
 }
 
 // copyLimits bounds how many copies work at once, because a request without a body is enough to start

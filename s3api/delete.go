@@ -20,7 +20,8 @@ func (a *API) deleteObject(ctx context.Context, req *edge.Request) (*edge.Respon
 		return nil, err
 	}
 	d, err := a.backend.Delete(ctx, objects.Delete{
-		Bucket: req.Bucket, Key: req.Key, Version: req.Version.String(), If: cond, Bypass: bypass, Owner: req.Principal.ID})
+		Bucket: req.Bucket, Key: req.Key, Version: req.Version.String(), If: cond,
+		Bypass: bypass && permitOf(req).MayBypass(ctx), Owner: permitOf(req).NewOwner()})
 	if err != nil {
 		return nil, backendError(req, err)
 	}
@@ -53,39 +54,41 @@ func (a *API) deleteObjects(ctx context.Context, req *edge.Request) (*edge.Respo
 // deleteAll deletes what can be deleted, and returns the results in the order of the request. A
 // temporary error fails the whole request. The client then retries, which can only add more delete markers.
 func (a *API) deleteAll(ctx context.Context, req *edge.Request, doc *s3xml.Delete, bypass bool) (*s3xml.DeleteResult, error) {
-	results := make([]objects.Deleted, len(doc.Objects))
-	var keys []objects.Delete
-	var at []int
-	for i, o := range doc.Objects {
-		if results[i].Err = refuseKey(o); results[i].Err == nil {
-			keys = append(keys, objects.Delete{
-				Bucket: req.Bucket, Key: o.Key, Version: o.VersionID, If: keyCondition(o), Bypass: bypass, Owner: req.Principal.ID})
-			at = append(at, i)
-		}
-	}
-	if len(keys) == 0 { // the Backend was not asked, so check that the bucket exists
-		if _, err := a.backend.Bucket(ctx, req.Bucket); err != nil {
-			return nil, err
-		}
-	} else {
-		deleted, err := a.deleteMany(ctx, req, keys)
-		if err != nil {
-			return nil, err
-		}
-		for j, i := range at {
-			results[i] = deleted[j]
-		}
-	}
-	return resultOf(req, doc, results), nil
-}
-
-func (a *API) deleteMany(ctx context.Context, req *edge.Request, keys []objects.Delete) ([]objects.Deleted, error) {
 	end, err := a.deletes.Acquire(ctx, req)
 	if err != nil {
 		return nil, err
 	}
 	defer end()
-	return a.backend.DeleteMany(ctx, req.Bucket, keys)
+	permit, results := permitOf(req), make([]objects.Deleted, len(doc.Objects))
+	var keys []objects.Delete
+	var at []int
+	for i, o := range doc.Objects {
+		d := objects.Delete{Bucket: req.Bucket, Key: o.Key, Version: o.VersionID, If: keyCondition(o), Bypass: bypass, Owner: permit.NewOwner()}
+		if results[i].Err = refuseKey(o); results[i].Err != nil {
+			continue
+		}
+		if results[i].Err = permit.AllowDelete(ctx, &d); results[i].Err == nil {
+			keys, at = append(keys, d), append(at, i)
+		} else if !s3err.Is(results[i].Err, s3err.AccessDenied) {
+			return nil, results[i].Err
+		}
+	}
+	deleted, err := a.deleteAllowed(ctx, req, keys)
+	for j, d := range deleted {
+		results[at[j]] = d
+	}
+	return resultOf(req, doc, results), err
+}
+
+// deleteAllowed deletes the keys that have passed all checks. If there are none, the result does not depend on the bucket.
+func (a *API) deleteAllowed(ctx context.Context, req *edge.Request, keys []objects.Delete) ([]objects.Deleted, error) {
+	switch {
+	case len(keys) > 0:
+		return a.backend.DeleteMany(ctx, req.Bucket, keys)
+	case req.Principal.Anonymous:
+		return nil, s3err.New(s3err.AccessDenied)
+	}
+	return nil, nil
 }
 
 func keyCondition(o s3xml.DeleteObject) objects.Condition {

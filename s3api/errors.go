@@ -90,8 +90,8 @@ func versionError(req *edge.Request, e *objects.Error) *s3err.Error {
 		}
 		return s3err.NewMessage(s3err.InvalidBucketState, "Versioning must be 'Enabled' on the bucket to apply a Object Lock configuration")
 	case objects.KindNeedsUpgrade:
-		return s3err.NewMessage(s3err.NotImplemented, "This cluster still has the data format of an earlier release, which has no versions, "+
-			"tags, object lock or multipart uploads with SHA512, MD5 or XXHASH. Its operator must update all servers and then run `catena upgrade`.")
+		return s3err.NewMessage(s3err.NotImplemented, "This cluster still has the data format of an earlier release, which lacks this feature. "+
+			"Its operator must update all servers and then run `catena upgrade`.")
 	}
 	return uploadError(e)
 }

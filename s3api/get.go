@@ -21,7 +21,7 @@ func (a *API) headObject(ctx context.Context, req *edge.Request) (*edge.Response
 	if err != nil {
 		return nil, err
 	}
-	r, s, err := describe(req, &info, parts)
+	r, s, err := describe(ctx, req, &info, parts)
 	if err != nil || r.Status == 304 {
 		return r, err
 	}
@@ -82,7 +82,7 @@ func (a *API) getObject(ctx context.Context, req *edge.Request) (*edge.Response,
 		return nil, err
 	}
 	info := obj.Info()
-	r, s, err := describe(req, &info, parts)
+	r, s, err := describe(ctx, req, &info, parts)
 	end() // the list of parts is no longer needed
 	if err == nil && r.Status != 304 {
 		a.setExpiration(r, req, &info)
@@ -121,7 +121,7 @@ func (a *API) awaitParts(ctx context.Context, req *edge.Request) (end func(), er
 
 // describe returns the response to GET and HEAD without its body. It uses parts only if the request
 // has a partNumber.
-func describe(req *edge.Request, info *objects.Info, parts iter.Seq[objects.PartInfo]) (*edge.Response, span, error) {
+func describe(ctx context.Context, req *edge.Request, info *objects.Info, parts iter.Seq[objects.PartInfo]) (*edge.Response, span, error) {
 	notModified, err := checkRead(req, info)
 	if err != nil {
 		return nil, span{}, err
@@ -136,7 +136,7 @@ func describe(req *edge.Request, info *objects.Info, parts iter.Seq[objects.Part
 		return nil, s, err
 	}
 	r.Set("Accept-Ranges", "bytes")
-	setMeta(r, info.Meta)
+	setMeta(r, permitOf(req).Redact(ctx, info.Meta))
 	if s.partial {
 		r.Status = 206
 		r.Set("Content-Range", s.contentRange(info.Size))

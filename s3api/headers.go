@@ -21,12 +21,10 @@ func checkHeaders(req *edge.Request) (err error) {
 
 func checkHeader(name, value string) error {
 	switch name {
-	case "x-amz-acl":
-		return checkACL(value)
 	case "x-amz-storage-class":
 		return checkStorageClass(value)
-	case "x-amz-object-ownership":
-		return checkValue(name, value, []string{"BucketOwnerEnforced"}, []string{"BucketOwnerPreferred", "ObjectWriter"})
+	case "x-amz-confirm-remove-self-bucket-access":
+		return checkValue(name, strings.ToLower(value), []string{"false"}, []string{"true"})
 	case "x-amz-bucket-namespace":
 		return checkValue(name, value, []string{"global"}, []string{"account-regional"})
 	case "x-amz-tagging-directive":
@@ -40,7 +38,7 @@ func checkHeader(name, value string) error {
 	case "x-amz-write-offset-bytes", "x-amz-snowball-auto-extract":
 		return unimplementedHeader(name)
 	}
-	for _, prefix := range []string{"x-amz-grant-", "x-amz-server-side-encryption-",
+	for _, prefix := range []string{"x-amz-server-side-encryption-",
 		"x-amz-copy-source-server-side-encryption-", "x-amz-object-lock-"} {
 		if strings.HasPrefix(name, prefix) {
 			return unimplementedHeader(name)
@@ -63,14 +61,6 @@ func checkValue(name, value string, defaults, unimplemented []string) error {
 		return unimplementedHeader(name)
 	}
 	return s3err.InvalidArg(name, value, "Invalid Argument")
-}
-
-// checkACL accepts the canned ACLs that match the default. The owner of the bucket also owns its
-// objects, and has full control.
-func checkACL(value string) error {
-	return checkValue("x-amz-acl", value,
-		[]string{"private", "bucket-owner-full-control", "bucket-owner-read"},
-		[]string{"public-read", "public-read-write", "authenticated-read", "aws-exec-read", "log-delivery-write"})
 }
 
 func checkStorageClass(value string) error {

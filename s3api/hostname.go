@@ -23,42 +23,44 @@ import (
 // first label.
 //
 // Version 2 signs the bucket but not the host name. So a URL that is valid as path style cannot mean
-// another bucket, and with the check, anyone who has one could find out which buckets exist.
+// another bucket, and with the check, anyone who has one could find out which buckets exist. For the same
+// reason, only buckets that the caller can use count. So no account can block the endpoint of another.
 func (a *API) checkHost(ctx context.Context, req *edge.Request) error {
 	label, _, ok := strings.Cut(req.ForeignHost, ".")
-	if !ok || signsOnlyBucket(req) {
+	if !ok || !signsHost(req) {
 		return nil
 	}
-	page, err := a.backend.ListBuckets(ctx, objects.ListBuckets{Prefix: label, Max: 1})
+	page, err := a.backend.ListBuckets(ctx, objects.ListBuckets{Owner: req.Principal.ID, Prefix: label, Max: 1})
 	if err != nil {
 		return backendError(req, err)
 	}
 	if len(page.Buckets) == 0 {
 		return nil
 	}
-	return a.checkHostBuckets(ctx, req)
+	return a.checkHostBuckets(ctx, req, page.Buckets[0].Name)
 }
 
-// signsOnlyBucket reports whether the signature of a request covers its bucket but not its host name.
-func signsOnlyBucket(req *edge.Request) bool {
-	return req.Auth == sigv4.AuthPresignedV2 || req.Auth == sigv4.AuthForm || req.Auth == sigv4.AuthFormV2
+// signsHost reports whether the signature of a request covers its host name.
+func signsHost(req *edge.Request) bool {
+	return req.Auth == sigv4.AuthHeader || req.Auth == sigv4.AuthPresigned
 }
 
 // maxHostBuckets is the number of bucket names in a host name that are looked up. Real endpoints have fewer labels.
 const maxHostBuckets = 8
 
-// checkHostBuckets refuses a request if its host name starts with a bucket, or has too many labels to find out.
-func (a *API) checkHostBuckets(ctx context.Context, req *edge.Request) error {
+// checkHostBuckets refuses a request if its host name starts with a bucket, or has too many labels to find out. similar is
+// a bucket whose name starts with the first label.
+func (a *API) checkHostBuckets(ctx context.Context, req *edge.Request, similar string) error {
 	lookups := 0
 	for bucket, domain := range req.HostBuckets() {
+		candidate := bucket
 		if lookups++; lookups > maxHostBuckets {
-			return ambiguousHost(req.ForeignHost, bucket, domain)
+			candidate = similar
 		}
-		_, err := a.backend.Bucket(ctx, bucket)
-		switch {
-		case err == nil:
+		switch mayMean, err := permitOf(req).MayMean(ctx, candidate); {
+		case mayMean:
 			return ambiguousHost(req.ForeignHost, bucket, domain)
-		case objects.KindOf(err) != objects.KindNoSuchBucket:
+		case err != nil, lookups > maxHostBuckets:
 			return backendError(req, err)
 		}
 	}
@@ -90,9 +92,9 @@ func domainHint(host, domain string) string {
 }
 
 // noteEndpoint remembers the host name of a successful path-style request, and logs a warning for a
-// new one. Version 2 does not sign the host name, so anyone with such a URL could choose it.
+// new one. An endpoint blocks names of buckets, so only those count that the first root has signed.
 func (a *API) noteEndpoint(ctx context.Context, req *edge.Request) {
-	if req.ForeignHost == "" || req.Bucket == "" || signsOnlyBucket(req) || !a.endpoints.add(req.ForeignHost) {
+	if req.ForeignHost == "" || req.Bucket == "" || !signsHost(req) || !permitOf(req).IsFirstRoot() || !a.endpoints.add(req.ForeignHost) {
 		return
 	}
 	a.cfg.Logger.WarnContext(ctx, "host name of requests is not a configured domain, so they are treated as path style; "+

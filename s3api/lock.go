@@ -2,10 +2,10 @@ package s3api
 
 import (
 	"context"
-	"slices"
 	"strings"
 	"time"
 
+	"catena/s3api/access"
 	"catena/s3api/edge"
 	"catena/s3api/objects"
 	"catena/s3api/s3err"
@@ -18,17 +18,6 @@ const (
 	legalHoldHeader   = "x-amz-object-lock-legal-hold"
 	bypassHeader      = "x-amz-bypass-governance-retention"
 )
-
-// The names of modes and legal holds in headers and documents. They are read-only.
-var (
-	modeNames = [...]string{objects.Governance: "GOVERNANCE", objects.Compliance: "COMPLIANCE"}
-	holdNames = [...]string{objects.HoldOff: "OFF", objects.HoldOn: "ON"}
-)
-
-// valueByName returns the index of name in names, or zero if it is missing.
-func valueByName[T ~uint8](names []string, name string) T {
-	return T(max(slices.Index(names, name), 0))
-}
 
 // boolHeader parses a boolean header. A missing header means false.
 func boolHeader(req *edge.Request, name string) (bool, error) {
@@ -45,7 +34,7 @@ func boolHeader(req *edge.Request, name string) (bool, error) {
 // parseLockHeaders parses the lock of the object that a request creates. A retention must end after now.
 func parseLockHeaders(req *edge.Request, now func() time.Time) (l objects.Lock, err error) {
 	if text, sent := req.Header.Lookup(legalHoldHeader); sent {
-		if l.Hold = valueByName[objects.LegalHold](holdNames[:], text); l.Hold == objects.HoldUnset {
+		if l.Hold = objects.ParseLegalHold(text); l.Hold == objects.HoldUnset {
 			return l, s3err.InvalidArg(legalHoldHeader, text, "Legal Hold must be either of 'ON' or 'OFF'")
 		}
 	}
@@ -69,7 +58,7 @@ func parseLockHeaders(req *edge.Request, now func() time.Time) (l objects.Lock, 
 // end early.
 func newRetention(sent s3xml.Retention, now time.Time) (objects.Retention, error) {
 	r := objects.Retention{Until: sent.Until.Add(time.Millisecond - 1).Truncate(time.Millisecond).UTC()}
-	if r.Mode = valueByName[objects.LockMode](modeNames[:], sent.Mode); r.Mode == objects.NoRetention {
+	if r.Mode = objects.ParseLockMode(sent.Mode); r.Mode == objects.NoRetention {
 		return r, s3err.InvalidArg(lockModeHeader, sent.Mode, "The mode must be GOVERNANCE or COMPLIANCE.")
 	}
 	switch {
@@ -86,9 +75,9 @@ func formatLockTime(t time.Time) string { return t.UTC().Format("2006-01-02T15:0
 // setLock sets the object lock headers of a GET or HEAD response.
 func setLock(r *edge.Response, l objects.Lock) {
 	if l.Retention.Mode != objects.NoRetention {
-		r.Set(lockModeHeader, modeNames[l.Retention.Mode]).Set(retainUntilHeader, formatLockTime(l.Retention.Until))
+		r.Set(lockModeHeader, l.Retention.Mode.String()).Set(retainUntilHeader, formatLockTime(l.Retention.Until))
 	}
-	setIfNotEmpty(r, legalHoldHeader, holdNames[l.Hold])
+	setIfNotEmpty(r, legalHoldHeader, l.Hold.String())
 }
 
 // checkLockedBody requires a digest for the body of a locked object, because a version corrupted in transit could not be deleted.
@@ -111,7 +100,7 @@ func (a *API) getBucketLock(ctx context.Context, req *edge.Request) (*edge.Respo
 	if !b.Lock.Enabled {
 		return nil, s3err.New(s3err.ObjectLockConfigurationNotFoundError).With("BucketName", req.Bucket)
 	}
-	return a.encode(s3xml.ObjectLockConfiguration{Mode: modeNames[b.Lock.Mode], Days: b.Lock.Days, Years: b.Lock.Years}), nil
+	return a.encode(s3xml.ObjectLockConfiguration{Mode: b.Lock.Mode.String(), Days: b.Lock.Days, Years: b.Lock.Years}), nil
 }
 
 func (a *API) putBucketLock(ctx context.Context, req *edge.Request) (*edge.Response, error) {
@@ -120,7 +109,7 @@ func (a *API) putBucketLock(ctx context.Context, req *edge.Request) (*edge.Respo
 		return nil, err
 	}
 	l := objects.BucketLock{Enabled: true, Days: doc.Days, Years: doc.Years}
-	l.Mode = valueByName[objects.LockMode](modeNames[:], doc.Mode)
+	l.Mode = objects.ParseLockMode(doc.Mode)
 	if err := a.backend.SetBucketLock(ctx, req.Bucket, l); err != nil {
 		return nil, backendError(req, err)
 	}
@@ -136,7 +125,7 @@ func (a *API) getRetention(ctx context.Context, req *edge.Request) (*edge.Respon
 	if r.Mode == objects.NoRetention {
 		return nil, a.missingLockError(ctx, req)
 	}
-	return a.encode(s3xml.Retention{Mode: modeNames[r.Mode], Until: r.Until}), nil
+	return a.encode(s3xml.Retention{Mode: r.Mode.String(), Until: r.Until}), nil
 }
 
 func (a *API) putRetention(ctx context.Context, req *edge.Request) (*edge.Response, error) {
@@ -154,7 +143,10 @@ func (a *API) putRetention(ctx context.Context, req *edge.Request) (*edge.Respon
 			return nil, err
 		}
 	}
-	return a.update(ctx, req, objects.Update{Retention: &r, Bypass: bypass}, 200)
+	if err := permitOf(req).SetBody(ctx, access.Body{Lock: objects.Lock{Retention: r}}); err != nil {
+		return nil, backendError(req, err)
+	}
+	return a.update(ctx, req, objects.Update{Retention: &r, Bypass: bypass && permitOf(req).MayBypass(ctx)}, 200)
 }
 
 func (a *API) getLegalHold(ctx context.Context, req *edge.Request) (*edge.Response, error) {
@@ -165,7 +157,7 @@ func (a *API) getLegalHold(ctx context.Context, req *edge.Request) (*edge.Respon
 	if info.Meta.Lock.Hold == objects.HoldUnset {
 		return nil, a.missingLockError(ctx, req)
 	}
-	return a.encode(s3xml.LegalHold{Status: holdNames[info.Meta.Lock.Hold]}), nil
+	return a.encode(s3xml.LegalHold{Status: info.Meta.Lock.Hold.String()}), nil
 }
 
 func (a *API) putLegalHold(ctx context.Context, req *edge.Request) (*edge.Response, error) {
@@ -173,7 +165,10 @@ func (a *API) putLegalHold(ctx context.Context, req *edge.Request) (*edge.Respon
 	if err != nil {
 		return nil, err
 	}
-	hold := valueByName[objects.LegalHold](holdNames[:], doc.Status)
+	hold := objects.ParseLegalHold(doc.Status)
+	if err := permitOf(req).SetBody(ctx, access.Body{Lock: objects.Lock{Hold: hold}}); err != nil {
+		return nil, backendError(req, err)
+	}
 	return a.update(ctx, req, objects.Update{Hold: hold}, 200)
 }
 

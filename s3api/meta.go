@@ -21,6 +21,7 @@ func (a *API) metaOf(req *edge.Request) (objects.Meta, error) {
 	if err != nil {
 		return m, err
 	}
+	m.Owner, m.ACL = permitOf(req).NewOwner(), string(permitOf(req).ACL())
 	if m.Tags, err = parseTagHeader(req); err != nil {
 		return m, err
 	}
@@ -28,7 +29,7 @@ func (a *API) metaOf(req *edge.Request) (objects.Meta, error) {
 	return m, err
 }
 
-// headerMeta is like metaOf, but leaves out the tags and the lock.
+// headerMeta is like metaOf, but leaves out owner, ACL, tags and lock.
 func headerMeta(req *edge.Request) (objects.Meta, error) {
 	m := objects.Meta{
 		Headers: objects.Headers{
@@ -39,7 +40,6 @@ func headerMeta(req *edge.Request) (objects.Meta, error) {
 			CacheControl:       req.Header.Joined("cache-control"),
 			Expires:            req.Header.Get("expires"),
 		},
-		Owner: req.Principal.ID,
 	}
 	var err error
 	if m.Headers.WebsiteRedirect, err = redirectOf(req); err != nil {

@@ -6,6 +6,7 @@ import (
 	"catena/s3api/checksum"
 	"catena/s3api/edge"
 	"catena/s3api/objects"
+	"catena/s3api/route"
 	"catena/s3api/s3err"
 	"catena/s3api/s3xml"
 )
@@ -90,7 +91,7 @@ func (a *API) uploadPartCopy(ctx context.Context, req *edge.Request) (*edge.Resp
 	if err != nil {
 		return nil, err
 	}
-	src, err := a.source(ctx, req)
+	src, err := route.ParseCopySource(req.Header.Get("x-amz-copy-source"))
 	if err != nil {
 		return nil, err
 	}

@@ -9,8 +9,8 @@ import (
 	"catena/s3api/s3xml"
 )
 
-// notSet returns the operations that read a configuration which cannot be set. If the bucket (and
-// the object) exists, they report that it is not set.
+// notSet returns the operations that read a configuration which cannot be set. If the bucket
+// exists, they report that it is not set.
 func (a *API) notSet() map[route.Operation]edge.Handler {
 	empty := func(root string) edge.Handler {
 		return a.ifBucketExists(func(*edge.Request) (*edge.Response, error) {
@@ -23,27 +23,17 @@ func (a *API) notSet() map[route.Operation]edge.Handler {
 		})
 	}
 	return map[route.Operation]edge.Handler{
-		route.GetBucketAcl: a.bucketACL,
-		route.GetObjectAcl: a.objectACL,
-		route.GetBucketPolicyStatus: a.ifBucketExists(func(*edge.Request) (*edge.Response, error) {
-			return edge.XML(200, []byte(xmlHeader+`<PolicyStatus xmlns="`+s3xml.Namespace+`"><IsPublic>false</IsPublic></PolicyStatus>`)), nil
-		}),
 		route.GetBucketRequestPayment: a.ifBucketExists(func(*edge.Request) (*edge.Response, error) {
 			return edge.XML(200, s3xml.AppendRequestPayment(nil)), nil
 		}),
 		route.GetBucketLogging:                   empty("BucketLoggingStatus"),
 		route.GetBucketNotificationConfiguration: empty("NotificationConfiguration"),
 		route.GetBucketAccelerateConfiguration:   empty("AccelerateConfiguration"),
-		route.GetBucketPolicy:                    absent(s3err.NoSuchBucketPolicy),
 		route.GetBucketEncryption:                absent(s3err.ServerSideEncryptionConfigurationNotFoundError),
 		route.GetBucketReplication:               absent(s3err.ReplicationConfigurationNotFoundError),
 		route.GetBucketWebsite:                   absent(s3err.NoSuchWebsiteConfiguration),
-		route.GetBucketOwnershipControls:         absent(s3err.OwnershipControlsNotFoundError),
-		route.GetPublicAccessBlock:               absent(s3err.NoSuchPublicAccessBlockConfiguration),
 	}
 }
-
-const xmlHeader = `<?xml version="1.0" encoding="UTF-8"?>` + "\n"
 
 // ifBucketExists returns a handler that calls h if the bucket exists.
 func (a *API) ifBucketExists(h func(*edge.Request) (*edge.Response, error)) edge.Handler {
@@ -53,24 +43,4 @@ func (a *API) ifBucketExists(h func(*edge.Request) (*edge.Response, error)) edge
 		}
 		return h(req)
 	}
-}
-
-func (a *API) objectACL(ctx context.Context, req *edge.Request) (*edge.Response, error) {
-	info, err := a.head(ctx, req)
-	if err != nil {
-		return nil, err
-	}
-	return setReadVersion(a.fullControl(req, info.Meta.Owner), req, &info), nil
-}
-
-func (a *API) bucketACL(ctx context.Context, req *edge.Request) (*edge.Response, error) {
-	b, err := a.backend.Bucket(ctx, req.Bucket)
-	if err != nil {
-		return nil, backendError(req, err)
-	}
-	return a.fullControl(req, b.Owner), nil
-}
-
-func (a *API) fullControl(req *edge.Request, owner string) *edge.Response {
-	return edge.XML(200, (&s3xml.AccessControlPolicy{Owner: a.ownerElement(req, owner)}).AppendXML(nil))
 }

@@ -10,6 +10,7 @@ import (
 
 	"catena/s3api/edge"
 	"catena/s3api/edge/head"
+	"catena/s3api/iam"
 	"catena/s3api/objects"
 	"catena/s3api/route"
 	"catena/s3api/s3err"
@@ -27,7 +28,7 @@ func request(pairs ...string) *edge.Request {
 
 // Handle does not check whether there is a handler, because edge refuses the other operations.
 func TestEverySupportedOperationHasAHandler(t *testing.T) {
-	a, err := New(Config{Backend: noBackend{}})
+	a, err := New(Config{Backend: noBackend{}, Directory: &iam.Directory{}})
 	require.NoError(t, err)
 	var unimplemented route.Support // the zero value
 	for _, op := range route.Operations() {
@@ -103,7 +104,7 @@ func TestPartSpanCountsParts(t *testing.T) {
 }
 
 func TestTokens(t *testing.T) {
-	a, err := New(Config{Backend: noBackend{}})
+	a, err := New(Config{Backend: noBackend{}, Directory: &iam.Directory{}})
 	require.NoError(t, err)
 	token := a.sealToken(tokenObjects, "bucket", "the/place\x01")
 	place, err := a.readToken(tokenObjects, "bucket", token)
@@ -116,7 +117,7 @@ func TestTokens(t *testing.T) {
 		"longer":          func() (string, error) { return a.readToken(tokenObjects, "bucket", token+"A") },
 		"empty":           func() (string, error) { return a.readToken(tokenObjects, "bucket", "") },
 		"another key": func() (string, error) {
-			b, err := New(Config{Backend: noBackend{}, TokenKey: []byte("key")})
+			b, err := New(Config{Backend: noBackend{}, Directory: &iam.Directory{}, TokenKey: []byte("key")})
 			require.NoError(t, err)
 			return b.readToken(tokenObjects, "bucket", token)
 		},

@@ -3,12 +3,12 @@ package s3api
 import (
 	"context"
 	"errors"
-	"net/url"
 	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf16"
 
+	"catena/s3api/access"
 	"catena/s3api/edge"
 	"catena/s3api/objects"
 	"catena/s3api/s3err"
@@ -68,30 +68,13 @@ func validTagText(s string, limit int) bool {
 	return true
 }
 
-// parseTagQuery parses tags that are encoded like a URL query. A tag without '=' has an empty value.
-func parseTagQuery(text string) (tags []s3xml.Tag, ok bool) {
-	for pair := range strings.SplitSeq(text, "&") {
-		if pair == "" {
-			continue
-		}
-		rawKey, rawValue, _ := strings.Cut(pair, "=")
-		key, keyErr := url.QueryUnescape(rawKey)
-		value, valueErr := url.QueryUnescape(rawValue)
-		if keyErr != nil || valueErr != nil {
-			return nil, false
-		}
-		tags = append(tags, s3xml.Tag{Key: key, Value: value})
-	}
-	return tags, true
-}
-
 // parseTagHeader parses x-amz-tagging.
 func parseTagHeader(req *edge.Request) ([]objects.Tag, error) {
 	text := req.Header.Get("x-amz-tagging")
 	if text == "" {
 		return nil, nil
 	}
-	tags, ok := parseTagQuery(text)
+	tags, ok := s3xml.ParseTagQuery(text)
 	keys := map[string]bool{}
 	for _, t := range tags {
 		keys[t.Key] = true
@@ -123,6 +106,9 @@ func (a *API) putObjectTagging(ctx context.Context, req *edge.Request) (*edge.Re
 	tags, err := checkTags(sent, maxObjectTags)
 	if err != nil {
 		return nil, err
+	}
+	if err := permitOf(req).SetBody(ctx, access.Body{Tags: tags}); err != nil {
+		return nil, backendError(req, err)
 	}
 	return a.setTags(ctx, req, tags, 200)
 }

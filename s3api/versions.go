@@ -3,6 +3,7 @@ package s3api
 import (
 	"context"
 	"net/http"
+	"slices"
 
 	"catena/s3api/edge"
 	"catena/s3api/objects"
@@ -39,7 +40,7 @@ func (a *API) putVersioning(ctx context.Context, req *edge.Request) (*edge.Respo
 	case doc.Status == "":
 		return nil, s3err.NewMessage(s3err.IllegalVersioningConfigurationException, "The Status must be Enabled or Suspended.")
 	}
-	state := valueByName[objects.Versioning](versioningNames[:], doc.Status)
+	state := objects.Versioning(slices.Index(versioningNames[:], doc.Status))
 	if err := a.backend.SetVersioning(ctx, req.Bucket, state); err != nil {
 		return nil, backendError(req, err)
 	}

@@ -13,6 +13,8 @@ import (
 	"catena/cmd/internal/keys"
 	"catena/cmd/internal/lifecycle"
 	"catena/s3api"
+	"catena/s3api/access"
+	"catena/s3api/audit"
 	"catena/s3api/edge"
 	"catena/s3api/objects"
 	"catena/s3api/sigv4"
@@ -22,9 +24,11 @@ import (
 
 // gateway serves S3.
 type gateway struct {
-	srv  *server
-	http *edge.Server
-	lns  []net.Listener
+	srv           *server
+	http          *edge.Server
+	lns           []net.Listener
+	audit         *audit.Log
+	stopDirectory func()
 }
 
 func (srv *server) addGateway() {
@@ -37,19 +41,28 @@ func (g *gateway) start(ctx context.Context) error {
 	if err := g.srv.WaitMap(ctx); err != nil {
 		return err
 	}
-	if err := g.addBackendMetrics(); err != nil {
+	if err := errors.Join(g.addBackendMetrics(), g.openAuditLog()); err != nil {
+		return err
+	}
+	directory, err := g.startDirectory()
+	if err != nil {
 		return err
 	}
 	api, err := s3api.New(s3api.Config{
 		Backend: g.srv.Backend, Region: g.srv.Config.Region, Logger: requestLog(g.srv.Log), Registerer: g.srv.Metrics, TokenKey: g.srv.Keys.ClusterSecret[:],
-		Capacity: g.srv.capacity,
+		Capacity: g.srv.capacity, Directory: directory, Grace: g.srv.Config.AccessGrace, Ownership: access.Ownership(g.srv.Config.ObjectOwnership),
 	})
 	if err != nil {
 		return err
 	}
-	if g.http, err = edge.New(g.edgeConfig(api)); err != nil {
+	g.srv.Access.Store(&accessParts{Directory: directory, Query: api.Query(), Authorizer: api.Authorizer(), Audit: g.audit})
+	if g.http, err = edge.New(api.Attach(g.edgeConfig())); err != nil {
 		return err
 	}
+	return g.listen(ctx)
+}
+
+func (g *gateway) listen(ctx context.Context) error {
 	for _, addr := range g.srv.Config.S3 {
 		ln, err := listenS3(addr)
 		if err != nil {
@@ -110,20 +123,24 @@ func (g *gateway) serve(ln net.Listener) {
 
 // close closes the listeners after a failed start.
 func (g *gateway) close() {
+	g.stopDirectory()
 	for _, ln := range g.lns {
 		_ = ln.Close() // nothing was served on it
 	}
 }
 
 // stop waits for the requests in progress.
-func (g *gateway) stop(ctx context.Context) error { return g.http.Shutdown(ctx) }
+func (g *gateway) stop(ctx context.Context) error {
+	defer g.stopDirectory()
+	return errors.Join(g.http.Shutdown(ctx), g.audit.Flush(ctx))
+}
 
-func (g *gateway) edgeConfig(api *s3api.API) edge.Config {
+func (g *gateway) edgeConfig() edge.Config {
 	c := g.srv.Config
 	return edge.Config{
-		Handler: api.Handle, Credentials: newRootCredential(g.srv.Keys), Logger: g.srv.Log, Observer: api.Observer(), Region: c.Region,
+		Logger: g.srv.Log, Audit: g.audit, Region: c.Region,
 		Domains: c.Domains, TrustedProxies: c.TrustedProxies, RequireSignedPayload: c.RequireSignedPayload, RefuseSigV2: c.RefuseSigV2,
-		MaxConns: c.MaxConnections, MaxRequests: c.MaxRequests, BodyTimeout: c.BodyTimeout, CORS: api.CORS(),
+		MaxConns: c.MaxConnections, MaxRequests: c.MaxRequests, BodyTimeout: c.BodyTimeout,
 	}
 }
 
@@ -134,6 +151,9 @@ func (g *gateway) makeBuckets(ctx context.Context) {
 			continue // CreateBucket would wait if the system tablet accepts no writes
 		}
 		_, err := g.srv.Backend.CreateBucket(ctx, objects.Bucket{Name: name, Owner: ownerID(g.srv.Keys), Created: time.Now()})
+		if err == nil {
+			err = g.srv.Access.Load().Authorizer.Init(ctx, name, access.Settings{Ownership: access.Ownership(g.srv.Config.ObjectOwnership)})
+		}
 		switch {
 		case err == nil:
 			g.srv.Log.Info("bucket created", "bucket", name)

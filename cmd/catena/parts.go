@@ -90,6 +90,8 @@ type server struct {
 	watchers dirWatchers
 	// gatewayStarting is set until the gateway listens and has tried to create the buckets of the settings.
 	gatewayStarting atomic.Bool
+	// Access is nil until the gateway has started.
+	Access atomic.Pointer[accessParts]
 }
 
 // startMasters opens the voters in the data directories and reports missing stores to the

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"catena/s3api/audit"
 	"catena/s3api/edge/head"
 	"catena/s3api/route"
 	"catena/s3api/s3err"
@@ -23,7 +24,11 @@ type Config struct {
 	Credentials sigv4.CredentialStore
 	// Authorize decides whether the principal may execute the operation. It is called after the
 	// signature check and before the handler. The default refuses anonymous requests.
-	Authorize func(ctx context.Context, req *Request) error
+	Authorize func(ctx context.Context, req *Request) (Permit, error)
+	// ReloadKeys is called once before a request is refused for an unknown key. It reports whether Credentials may know the
+	// key now. It is optional.
+	ReloadKeys func(ctx context.Context) bool
+	Audit      *audit.Log // optional
 
 	Logger   *slog.Logger     // optional
 	Observer Observer         // optional
@@ -155,11 +160,11 @@ func (c Config) Validate() error {
 // DenyAnonymous is the authorization for a store without policies. A requester with a key may do
 // everything, and anonymous ones nothing. The response does not depend on whether the resource
 // exists.
-func DenyAnonymous(_ context.Context, req *Request) error {
+func DenyAnonymous(_ context.Context, req *Request) (Permit, error) {
 	if req.Principal.Anonymous {
-		return s3err.New(s3err.AccessDenied)
+		return nil, s3err.New(s3err.AccessDenied)
 	}
-	return nil
+	return nil, nil
 }
 
 // Observer receives events for metrics. Its methods must be safe for concurrent use.

@@ -22,7 +22,7 @@
 //   - After each response the rest of the body is drained (up to 64 KiB) or the connection is
 //     closed. So body bytes are never executed as a request.
 //   - Every response has an x-amz-request-id. The handler's context has the same id (RequestID).
-//   - Every response has a Server-Timing header (package stage).
+//   - Every response has a Server-Timing header (package stage), unless access was refused.
 //   - A panic in a handler results in 500 InternalError and a closed connection.
 //   - The status of a streamed response is sent after its first frame has been read. If the stream
 //     fails later, the connection is closed before Content-Length is reached.

@@ -25,18 +25,22 @@ import (
 
 // exchange is a request and its response, from the complete head to the last byte written.
 type exchange struct {
-	srv    *Server
-	c      *conn
-	h      *head.Head
-	id     string
-	start  time.Time
-	req    *Request // nil until the request is authenticated
-	route  *route.Request
-	host   string // the host name that the client signed; set when authenticated
-	ctx    context.Context
-	cancel context.CancelCauseFunc // a cause that is an *s3err.Error becomes the response
-	peer   peer
-	form   *postedForm // set for a PostObject once it is authenticated
+	srv   *Server
+	c     *conn
+	h     *head.Head
+	id    string
+	start time.Time
+	req   *Request // nil until the request is authenticated
+	// waitedEarly is set if the request has waited for its body or for keys before it was authenticated.
+	waitedEarly bool
+	call        queryCall
+	route       *route.Request
+	host        string // the host name that the client signed; set when authenticated
+	ctx         context.Context
+	cancel      context.CancelCauseFunc // a cause that is an *s3err.Error becomes the response
+	peer        peer
+	principal   *sigv4.Principal // nil until the request is authenticated
+	form        *postedForm      // set for a PostObject once it is authenticated
 	// signature is that of a presigned URL. sharesURL is set if another network used the URL first. joinParty sets both.
 	signature string
 	sharesURL bool
@@ -123,9 +127,6 @@ func (ex *exchange) run() (resp *Response, err error) {
 		return nil, err
 	}
 	res, err := ex.authenticate()
-	if err == nil && ex.route.Op == route.PostObject {
-		res, err = ex.authenticateForm()
-	}
 	if err != nil {
 		return nil, err
 	}
@@ -135,6 +136,7 @@ func (ex *exchange) run() (resp *Response, err error) {
 	if !res.Principal.Anonymous {
 		ex.c.authenticated = true
 	}
+	ex.principal = &res.Principal
 	ex.joinParty(res.URLSignature)
 	if err := ex.createRequest(res); err != nil {
 		return nil, err
@@ -219,43 +221,13 @@ func (ex *exchange) accessKey() string {
 }
 
 // publish changes req, route or h. Other goroutines read them under the lock of slots once they have seen the request wait.
-// Only a POST waits for its body before they are final, so other requests need no lock.
+// Most requests do not wait before these fields are final, and need no lock.
 func (ex *exchange) publish(change func()) {
-	if ex.h.Method == "POST" {
+	if ex.waitedEarly {
 		ex.srv.slots.mu.Lock()
 		defer ex.srv.slots.mu.Unlock()
 	}
 	change()
-}
-
-// authenticate parses the route and verifies the signature of that same parse. If a trusted proxy
-// names another host, it tries both names.
-func (ex *exchange) authenticate() (res *sigv4.Result, err error) {
-	defer ex.awaitProcessor(ex.srv.arrivals).release()
-	defer ex.stages.Record(stage.Auth, time.Now())
-	for _, host := range ex.hosts() {
-		ex.route, err = route.Parse(route.Input{
-			Method: ex.h.Method, Target: ex.h.Target, Host: host, Domains: ex.srv.cfg.Domains,
-			CopySource: ex.h.Fields.Has("x-amz-copy-source"),
-			Account:    ex.h.Fields.Has("x-amz-account-id"),
-			Form:       strings.HasPrefix(strings.ToLower(ex.h.Fields.Get("content-type")), "multipart/form-data"),
-		})
-		if err != nil {
-			continue
-		}
-		if op := ex.route.Op; op == route.PostObject || op == route.OptionsPreflight { // their heads are not signed
-			ex.host = host
-			return nil, nil
-		}
-		res, err = ex.srv.verifier.Verify(&sigv4.Request{
-			Route: ex.route, Headers: ex.h.Fields, Host: host, ContentLength: ex.h.ContentLength,
-		})
-		if err == nil {
-			ex.host = host
-			return res, nil
-		}
-	}
-	return nil, err
 }
 
 // addQueryHeaders adds the headers in a presigned query to the request's headers.
@@ -273,7 +245,7 @@ func (ex *exchange) addQueryHeaders(fields head.Fields) error {
 }
 
 // createRequest makes the checks that need no handler, and creates the Request.
-func (ex *exchange) createRequest(res *sigv4.Result) error {
+func (ex *exchange) createRequest(res *sigv4.Result) (err error) {
 	if err := ex.addQueryHeaders(res.FromQuery); err != nil {
 		return err
 	}
@@ -292,9 +264,10 @@ func (ex *exchange) createRequest(res *sigv4.Result) error {
 	req := &Request{
 		Request: ex.route, RequestID: ex.id, Start: ex.start, Header: ex.h.Fields,
 		Principal: res.Principal, Auth: res.Kind, RemoteIP: ex.peer.ip, TLS: ex.peer.tls, Host: ex.host, ex: ex,
+		Service: res.Service, SignedAt: res.SignedAt, Params: ex.call.params,
 	}
 	ex.publish(func() { ex.req = req })
-	if err := ex.srv.cfg.Authorize(ex.ctx, ex.req); err != nil {
+	if ex.req.Permit, err = ex.srv.cfg.Authorize(ex.ctx, ex.req); err != nil {
 		return err
 	}
 	return ex.openBody(res)
@@ -310,6 +283,9 @@ func (ex *exchange) openBody(res *sigv4.Result) error {
 			return s3err.New(s3err.MissingContentLength)
 		}
 		lim = body.Limits{MaxLength: ex.srv.cfg.MaxObjectSize}
+	case op == route.QueryAPI: // its body has been read
+		ex.req.Body = body.New(ex.c.wire, body.Spec{})
+		return nil
 	case !takesBody(op):
 		if ex.h.HasBody() {
 			return s3err.New(s3err.UnexpectedContent)
@@ -341,6 +317,7 @@ func takesBody(op route.Operation) bool {
 	switch op {
 	case route.PutObject, route.UploadPart, route.CompleteMultipartUpload, route.DeleteObjects, route.CreateBucket,
 		route.PostObject, route.PutBucketCors,
+		route.PutBucketAcl, route.PutObjectAcl, route.PutBucketPolicy, route.PutBucketOwnershipControls, route.PutPublicAccessBlock,
 		route.PutBucketVersioning, route.PutBucketTagging, route.PutObjectTagging, route.TagResource,
 		route.PutObjectLockConfiguration, route.PutObjectRetention, route.PutObjectLegalHold, route.PutBucketLifecycleConfiguration:
 		return true
@@ -431,6 +408,7 @@ func (ex *exchange) end() {
 		ex.srv.overload.note(ex.refusal(), nil)
 	}
 	ex.log(ev)
+	ex.audit(ev)
 }
 
 // refusal returns the reason for a SlowDown.

@@ -21,16 +21,6 @@ type postedForm struct {
 	size form.Range // of the file
 }
 
-// authenticateForm reads the fields before the file and verifies them. While it waits for the client, the request has no
-// place in the budget of arrivals, and can lose its slot like any slow upload.
-func (ex *exchange) authenticateForm() (*sigv4.Result, error) {
-	f, err := form.Read(ex.c.wire, ex.h.Fields.Joined("content-type"))
-	if err != nil {
-		return nil, err
-	}
-	return ex.verifyForm(f)
-}
-
 // verifyForm checks the signature and the policy of a form, and adopts its key and headers.
 func (ex *exchange) verifyForm(f *form.Form) (*sigv4.Result, error) {
 	defer ex.awaitProcessor(ex.srv.arrivals).release()

@@ -22,7 +22,7 @@ func FuzzConn(f *testing.F) {
 		_, err := req.Body.Finish()
 		return &Response{}, err
 	}
-	srv, err := New(Config{Handler: finish, Credentials: credentials{}, Authorize: func(context.Context, *Request) error { return nil },
+	srv, err := New(Config{Handler: finish, Credentials: credentials{}, Authorize: func(context.Context, *Request) (Permit, error) { return nil, nil },
 		HeadTimeout: time.Second, BodyTimeout: time.Second, LingerTimeout: 10 * time.Millisecond})
 	if err != nil {
 		f.Fatal(err)

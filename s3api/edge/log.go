@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"time"
 
+	"catena/s3api/audit"
+	"catena/s3api/route"
 	"catena/s3api/s3err"
 )
 
@@ -54,6 +56,32 @@ func (ex *exchange) log(ev Event) {
 		attrs = append(attrs, slog.Int("suppressed", suppressed))
 	}
 	l.LogAttrs(ex.ctx, level, "request", attrs...)
+}
+
+// audit adds the request to the audit log.
+func (ex *exchange) audit(ev Event) {
+	if ex.srv.cfg.Audit == nil {
+		return
+	}
+	e := &audit.Entry{
+		Time: ex.start.UTC(), RequestID: ex.id, Principal: audit.Unknown, Operation: ev.Op.String(), Verdict: audit.Verdict{Decision: audit.NoDecision},
+		Status: ev.Status, Error: ev.Code, Received: ev.Received, Sent: ev.Sent,
+	}
+	if ex.peer.ip.IsValid() {
+		e.Remote = ex.peer.ip.String()
+	}
+	if ex.route != nil && ex.route.Bucket != "" {
+		e.Resource = route.ARN(ex.route.Bucket, ex.route.Key)
+	}
+	if ex.principal != nil {
+		if e.AccessKey = ex.principal.AccessKey; ex.principal.Anonymous {
+			e.Principal = audit.Anonymous
+		}
+	}
+	if ex.req != nil && ex.req.Permit != nil {
+		ex.req.Permit.Describe(e)
+	}
+	ex.srv.cfg.Audit.Add(e)
 }
 
 // levelOf returns error for failures of the server, warn for temporary ones, and debug for

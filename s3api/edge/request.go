@@ -2,9 +2,12 @@ package edge
 
 import (
 	"context"
+	"crypto/tls"
 	"net/netip"
+	"net/url"
 	"time"
 
+	"catena/s3api/audit"
 	"catena/s3api/body"
 	"catena/s3api/edge/head"
 	"catena/s3api/form"
@@ -32,6 +35,13 @@ type Request struct {
 	// Principal is the requester. Anonymous requests have a principal too.
 	Principal sigv4.Principal
 	Auth      sigv4.AuthKind
+	// Service and SignedAt are those of a signature of version 4.
+	Service  string
+	SignedAt time.Time
+	// Permit is the result of Config.Authorize.
+	Permit Permit
+	// Params has the parameters of a route.QueryAPI, from its body and its query string.
+	Params url.Values
 	// Body is never nil. Without a body its length is 0.
 	Body     *body.Reader
 	RemoteIP netip.Addr
@@ -43,6 +53,20 @@ type Request struct {
 	Success *form.Success
 
 	ex *exchange // nil in tests of handlers
+}
+
+// Permit is the decision on a request.
+type Permit interface {
+	// Describe adds the principal and the decision to the request's entry in the audit log.
+	Describe(*audit.Entry)
+}
+
+// TLSVersion returns the version of TLS that the connection to this server uses, or 0.
+func (r *Request) TLSVersion() uint16 {
+	if r.ex == nil || !r.ex.c.isTLS {
+		return 0
+	}
+	return r.ex.c.raw.(*tls.Conn).ConnectionState().Version
 }
 
 // beginQueue marks the request as waiting for other requests, until endQueue is called. Meanwhile

@@ -14,6 +14,7 @@ import (
 	"catena/s3api/route"
 	"catena/s3api/s3err"
 	"catena/s3api/s3xml"
+	"catena/s3api/stage"
 
 	"github.com/valyala/fasthttp"
 )
@@ -21,7 +22,14 @@ import (
 // errorResponse returns the response for an error. An error that is not an *s3err.Error is a 500.
 func (ex *exchange) errorResponse(err error) *Response {
 	err = ex.handleCancellation(err)
-	e := s3err.From(err)
+	e, appendError := s3err.From(err), s3xml.AppendError
+	switch {
+	case ex.route == nil:
+	case ex.route.Op == route.QueryAPI:
+		e, appendError = queryError(e), s3xml.AppendQueryError
+	case ex.route.Op.IsControl():
+		appendError = s3xml.AppendControlError
+	}
 	ex.code, ex.err = string(e.Code), err
 	resp := &Response{Status: e.Status, Close: e.Close}
 	if e.Status != http.StatusNotModified && e.Status != http.StatusNoContent {
@@ -30,10 +38,6 @@ func (ex *exchange) errorResponse(err error) *Response {
 			resource = ex.route.Path
 		} else if i := strings.IndexByte(resource, '?'); i >= 0 {
 			resource = resource[:i] // the query may contain a signature
-		}
-		appendError := s3xml.AppendError
-		if ex.route != nil && ex.route.Op.IsControl() {
-			appendError = s3xml.AppendControlError
 		}
 		resp.Body = appendError(nil, e, resource, ex.id)
 		resp.Set("Content-Type", "application/xml")
@@ -87,8 +91,11 @@ func (ex *exchange) setHeader(out *fasthttp.ResponseHeader, resp *Response) {
 	out.Set("x-amz-request-id", ex.id)
 	out.Set("x-amz-id-2", ex.id)
 	out.SetServer(ex.srv.cfg.ServerName)
-	var timing [256]byte
-	out.SetBytesV("Server-Timing", ex.stages.AppendHeader(timing[:0], time.Since(ex.start)))
+	if ex.status != http.StatusForbidden && (ex.req == nil || ex.req.Op != route.DeleteObjects || ex.stages[stage.IndexWrite] > 0) {
+		// The stages of a refused request would show whether its bucket or object exists.
+		var timing [256]byte
+		out.SetBytesV("Server-Timing", ex.stages.AppendHeader(timing[:0], time.Since(ex.start)))
+	}
 	if ex.route != nil && ex.route.Op == route.HeadBucket {
 		out.Set("x-amz-bucket-region", ex.srv.cfg.Region) // the handler may override it
 	}

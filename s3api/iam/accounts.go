@@ -11,6 +11,8 @@ import (
 	"regexp"
 	"slices"
 	"time"
+
+	"catena/s3api/policy"
 )
 
 // Account has an id of 12 digits, a canonical id of 64 hex digits, and a unique name.
@@ -35,6 +37,9 @@ func (e *Entity) asAccount() Account { return Account{ID: e.ID, Canonical: e.Can
 
 // IsFirstAccount reports whether id is the account of Config.Root, which belongs to the operator.
 func (s *Snapshot) IsFirstAccount(id string) bool { return id == s.dir.first.ID }
+
+// IsFirstRoot reports whether p is the root of the first account.
+func (d *Directory) IsFirstRoot(p *policy.Principal) bool { return p.Root && p.Account == d.first.ID }
 
 // Account returns the account with a canonical id from the snapshot in memory, however old that is.
 func (d *Directory) Account(canonical string) (Account, bool) {

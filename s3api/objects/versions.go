@@ -1,6 +1,7 @@
 package objects
 
 import (
+	"slices"
 	"time"
 
 	"catena/chain/tablet"
@@ -40,6 +41,26 @@ const (
 	HoldOff
 	HoldOn
 )
+
+// The names of modes and legal holds in headers and documents. They are read-only.
+var (
+	modeNames = [...]string{Governance: "GOVERNANCE", Compliance: "COMPLIANCE"}
+	holdNames = [...]string{HoldOff: "OFF", HoldOn: "ON"}
+)
+
+// String returns the name of the mode in the S3 API, or "" for NoRetention.
+func (m LockMode) String() string { return modeNames[m] }
+
+// String returns the name of the state in the S3 API, or "" for HoldUnset.
+func (h LegalHold) String() string { return holdNames[h] }
+
+// ParseLockMode returns the mode with a name, or NoRetention.
+func ParseLockMode(name string) LockMode { return LockMode(max(slices.Index(modeNames[:], name), 0)) }
+
+// ParseLegalHold returns the state with a name, or HoldUnset.
+func ParseLegalHold(name string) LegalHold {
+	return LegalHold(max(slices.Index(holdNames[:], name), 0))
+}
 
 // Retention protects a version until a time, which is stored in milliseconds. The zero value means none.
 type Retention struct {

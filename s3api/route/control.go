@@ -43,3 +43,11 @@ func bucketOfARN(arn string) (bucket string, ok bool) {
 	bucket, isBucket := strings.CutPrefix(rest, "s3:::")
 	return bucket, isARN && isBucket && bucketNameOK(bucket)
 }
+
+// ARN returns the ARN of an object, or that of the bucket if key is empty.
+func ARN(bucket, key string) string {
+	if key == "" {
+		return "arn:aws:s3:::" + bucket
+	}
+	return "arn:aws:s3:::" + bucket + "/" + key
+}

@@ -61,6 +61,20 @@ const (
 	ListTagsForResource
 	TagResource
 	UntagResource
+	GetBucketAcl
+	PutBucketAcl
+	GetObjectAcl
+	PutObjectAcl
+	GetBucketPolicy
+	PutBucketPolicy
+	DeleteBucketPolicy
+	GetBucketPolicyStatus
+	GetBucketOwnershipControls
+	PutBucketOwnershipControls
+	DeleteBucketOwnershipControls
+	GetPublicAccessBlock
+	PutPublicAccessBlock
+	DeletePublicAccessBlock
 	GetBucketCors
 	PutBucketCors
 	DeleteBucketCors
@@ -71,10 +85,6 @@ const (
 	DeleteBucketLifecycle
 
 	// The NotSet operations.
-	GetBucketAcl
-	GetObjectAcl
-	GetBucketPolicy
-	GetBucketPolicyStatus
 	GetBucketEncryption
 	GetBucketReplication
 	GetBucketWebsite
@@ -82,14 +92,8 @@ const (
 	GetBucketNotificationConfiguration
 	GetBucketAccelerateConfiguration
 	GetBucketRequestPayment
-	GetBucketOwnershipControls
-	GetPublicAccessBlock
 
 	// The Unimplemented operations.
-	PutBucketAcl
-	PutObjectAcl
-	PutBucketPolicy
-	DeleteBucketPolicy
 	PutBucketEncryption
 	DeleteBucketEncryption
 	PutBucketReplication
@@ -100,10 +104,6 @@ const (
 	PutBucketNotificationConfiguration
 	PutBucketAccelerateConfiguration
 	PutBucketRequestPayment
-	PutBucketOwnershipControls
-	DeleteBucketOwnershipControls
-	PutPublicAccessBlock
-	DeletePublicAccessBlock
 	GetBucketAnalyticsConfiguration
 	PutBucketAnalyticsConfiguration
 	DeleteBucketAnalyticsConfiguration
@@ -151,7 +151,7 @@ func Operations() []Operation {
 
 // Support returns how this store supports the operation.
 func (op Operation) Support() Support {
-	const firstNotSet, firstUnimplemented = GetBucketAcl, PutBucketAcl
+	const firstNotSet, firstUnimplemented = GetBucketEncryption, PutBucketEncryption
 	switch {
 	case op == None || op >= firstUnimplemented:
 		return Unimplemented

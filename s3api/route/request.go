@@ -21,6 +21,8 @@ type Input struct {
 	CopySource bool
 	// Form reports whether the Content-Type is multipart/form-data, as for PostObject.
 	Form bool
+	// URLEncoded reports whether it is application/x-www-form-urlencoded, as for QueryAPI.
+	URLEncoded bool
 	// Account reports whether there is an x-amz-account-id header, as in requests of the S3 Control API.
 	Account bool
 }

@@ -1,6 +1,7 @@
 package route
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -69,6 +70,9 @@ var subresources = map[string]subresource{
 	"website":                {config(GetBucketWebsite, PutBucketWebsite, DeleteBucketWebsite), nil},
 }
 
+// Subresources returns the names of the query parameters that select an operation, sorted.
+func Subresources() []string { return slices.Sorted(maps.Keys(subresources)) }
+
 // selectOperation sets r.Op or returns an error.
 func (r *Request) selectOperation(in Input) error {
 	if r.Method == "OPTIONS" {
@@ -82,6 +86,8 @@ func (r *Request) selectOperation(in Input) error {
 	switch {
 	case name != "":
 		err = r.selectBySubresource(name, in)
+	case r.Bucket == "" && (r.Method == "POST" && in.URLEncoded || (r.Method == "GET" || r.Method == "POST") && r.Query.Has("Action")):
+		r.Op = QueryAPI
 	case r.Bucket == "":
 		if r.Method == "GET" {
 			r.Op = ListBuckets

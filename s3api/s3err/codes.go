@@ -29,6 +29,7 @@ const (
 	InternalError                                  Code = "InternalError"
 	InvalidAccessKeyId                             Code = "InvalidAccessKeyId"
 	InvalidArgument                                Code = "InvalidArgument"
+	InvalidBucketAclWithObjectOwnership            Code = "InvalidBucketAclWithObjectOwnership"
 	InvalidBucketName                              Code = "InvalidBucketName"
 	InvalidBucketState                             Code = "InvalidBucketState"
 	InvalidChunkSizeError                          Code = "InvalidChunkSizeError"
@@ -89,6 +90,7 @@ const (
 	SlowDown                                       Code = "SlowDown"
 	TooManyBuckets                                 Code = "TooManyBuckets"
 	UnexpectedContent                              Code = "UnexpectedContent"
+	UnresolvableGrantByEmailAddress                Code = "UnresolvableGrantByEmailAddress"
 	URITooLong                                     Code = "URITooLong"
 	XAmzContentSHA256Mismatch                      Code = "XAmzContentSHA256Mismatch"
 )

@@ -50,6 +50,7 @@ var descriptions = [...]description{
 	{InternalError, 500, "We encountered an internal error. Please try again."},
 	{InvalidAccessKeyId, 403, "The AWS Access Key Id you provided does not exist in our records."},
 	{InvalidArgument, 400, "Invalid Argument"},
+	{InvalidBucketAclWithObjectOwnership, 400, "Bucket cannot have ACLs set with ObjectOwnership's BucketOwnerEnforced setting"},
 	{InvalidBucketName, 400, "The specified bucket is not valid."},
 	{InvalidBucketState, 409, "The request is not valid with the current state of the bucket."},
 	{InvalidChunkSizeError, 400, "Only the last chunk is allowed to have a size less than 8192 bytes"},
@@ -111,5 +112,6 @@ var descriptions = [...]description{
 	{TooManyBuckets, 400, "You have attempted to create more buckets than allowed"},
 	{URITooLong, 414, "The request line is too long."},
 	{UnexpectedContent, 400, "This request does not support content"},
+	{UnresolvableGrantByEmailAddress, 400, "The email address you provided does not match any account on record."},
 	{XAmzContentSHA256Mismatch, 400, "The provided 'x-amz-content-sha256' header does not match what was computed."},
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/s3api"
+	"catena/s3api/iam"
 	"catena/s3api/objects"
 	"catena/s3api/s3test/model"
 )
@@ -134,7 +135,7 @@ func TestMetrics(t *testing.T) {
 	want := map[string]float64{" CreateBucket 200": 1, " GetObject 200": 1, " PutObject 200": 1, "NoSuchKey GetObject 404": 1}
 	// The last request is counted after its response was sent.
 	require.Eventually(t, func() bool { return maps.Equal(want, requestCounts(t, reg)) }, 5*time.Second, time.Millisecond)
-	_, err := s3api.New(s3api.Config{Backend: model.New(model.Config{}), Registerer: reg})
+	_, err := s3api.New(s3api.Config{Backend: model.New(model.Config{}), Directory: &iam.Directory{}, Registerer: reg})
 	require.Error(t, err, "metrics cannot be registered twice")
 }
 

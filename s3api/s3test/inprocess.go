@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"net"
+	"sync"
 	"testing"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 
 	"catena/s3api"
 	"catena/s3api/edge"
+	"catena/s3api/iam"
 	"catena/s3api/objects"
 	"catena/s3api/sigv4"
 )
@@ -23,9 +25,13 @@ const (
 	DisplayName = "s3test"
 )
 
-// Keys returns the credentials of Serve.
-func Keys() sigv4.Static {
-	return sigv4.Static{AccessKey: {SecretKey: SecretKey, Principal: sigv4.Principal{AccessKey: AccessKey, ID: OwnerID, DisplayName: DisplayName}}}
+// NewDirectory returns a directory whose first root has the credentials of Serve. It runs until the test ends. now can be nil.
+func NewDirectory(t testing.TB, records objects.Records, now func() time.Time) *iam.Directory {
+	root := sigv4.Credential{SecretKey: SecretKey, Principal: sigv4.Principal{AccessKey: AccessKey, ID: OwnerID, DisplayName: DisplayName}}
+	d, err := iam.New(iam.Config{Records: records, MasterKey: [32]byte{1}, Root: root, Now: now})
+	require.NoError(t, err)
+	go d.Run(t.Context())
+	return d
 }
 
 // Options configure Serve.
@@ -45,9 +51,10 @@ func Serve(t testing.TB, o Options) Target {
 	if o.API != nil {
 		o.API(&cfg)
 	}
+	cfg.Directory = NewDirectory(t, o.Backend, cfg.Clock)
 	api, err := s3api.New(cfg)
 	require.NoError(t, err)
-	front := edge.Config{Handler: api.Handle, Credentials: Keys(), Region: o.Region, Observer: api.Observer(), CORS: api.CORS()}
+	front := api.Attach(edge.Config{Region: o.Region})
 	if o.Edge != nil {
 		o.Edge(&front)
 	}
@@ -61,11 +68,12 @@ func Serve(t testing.TB, o Options) Target {
 	}
 	done := make(chan error, 1)
 	go func() { done <- serve(ln) }()
-	t.Cleanup(func() {
+	stop := sync.OnceFunc(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 		defer cancel()
 		server.Shutdown(ctx)
 		require.NoError(t, <-done)
 	})
-	return Target{Endpoint: scheme + ln.Addr().String(), AccessKey: AccessKey, SecretKey: SecretKey, Region: o.Region}
+	t.Cleanup(stop)
+	return Target{Endpoint: scheme + ln.Addr().String(), AccessKey: AccessKey, SecretKey: SecretKey, Region: o.Region, Directory: cfg.Directory, Stop: stop}
 }

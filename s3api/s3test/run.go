@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"catena/s3api/iam"
+
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/stretchr/testify/require"
@@ -18,6 +20,9 @@ import (
 
 // Target is the endpoint under test.
 type Target struct {
+	// Directory and Stop are set by Serve. Stop waits for all requests, and ends the server.
+	Stop      func()
+	Directory *iam.Directory
 	// Endpoint is a URL without a path, such as http://127.0.0.1:9000.
 	Endpoint             string
 	AccessKey, SecretKey string

@@ -56,7 +56,7 @@ func TestDocuments(t *testing.T) {
 			Parts: &ObjectParts{TotalParts: 2, MaxParts: 1, NextPartNumberMarker: 1, IsTruncated: true, Parts: []ObjectPart{{1, 5, crc(0, 0, 0, 0)}}}},
 			`<GetObjectAttributesResponse` + ns + `><ETag>e</ETag><Checksum><ChecksumCRC32>AAAAAA==</ChecksumCRC32><ChecksumType>COMPOSITE</ChecksumType></Checksum><ObjectParts><PartsCount>2</PartsCount><PartNumberMarker>0</PartNumberMarker><NextPartNumberMarker>1</NextPartNumberMarker><MaxParts>1</MaxParts><IsTruncated>true</IsTruncated><Part><PartNumber>1</PartNumber><Size>5</Size><ChecksumCRC32>AAAAAA==</ChecksumCRC32></Part></ObjectParts><StorageClass>STANDARD</StorageClass><ObjectSize>7</ObjectSize></GetObjectAttributesResponse>`},
 		{"versioning", &VersioningConfiguration{}, `<VersioningConfiguration` + ns + `></VersioningConfiguration>`},
-		{"acl", &AccessControlPolicy{owner},
+		{"acl", &AccessControlPolicy{owner, []Grant{{Permission: "FULL_CONTROL", ID: owner.ID, DisplayName: owner.DisplayName}}},
 			`<AccessControlPolicy` + ns + `><Owner><ID>id</ID><DisplayName>name</DisplayName></Owner><AccessControlList><Grant><Grantee xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" xsi:type="CanonicalUser"><ID>id</ID><DisplayName>name</DisplayName></Grantee><Permission>FULL_CONTROL</Permission></Grant></AccessControlList></AccessControlPolicy>`},
 		{"parts", &ListParts{Bucket: "b", Key: "k", UploadID: "u", Initiator: owner, Owner: owner, MaxParts: 1, IsTruncated: true, NextPartNumberMarker: 3,
 			Parts: []Part{{3, at, "e", 9, crc(0, 0, 0, 0)}}},

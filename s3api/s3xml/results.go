@@ -124,24 +124,6 @@ func (x *VersioningConfiguration) AppendXML(dst []byte) []byte {
 	return d.end("VersioningConfiguration")
 }
 
-// AppendXML appends the document AccessControlPolicy. The type of a grantee is an attribute of
-// the XML Schema namespace. This is the only place where a namespace prefix cannot be avoided.
-func (x *AccessControlPolicy) AppendXML(dst []byte) []byte {
-	const root = "AccessControlPolicy"
-	d := begin(dst, root)
-	d.owner("Owner", x.Owner)
-	d.open("AccessControlList")
-	d.open("Grant")
-	d.b = append(d.b, `<Grantee xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" xsi:type="CanonicalUser">`...)
-	d.text("ID", x.Owner.ID)
-	d.text("DisplayName", x.Owner.DisplayName)
-	d.close("Grantee")
-	d.text("Permission", "FULL_CONTROL")
-	d.close("Grant")
-	d.close("AccessControlList")
-	return d.end(root)
-}
-
 // AppendEmpty appends a document with an empty root element, for a configuration that is not set:
 // NotificationConfiguration, BucketLoggingStatus, AccelerateConfiguration, ...
 func AppendEmpty(dst []byte, root string) []byte {

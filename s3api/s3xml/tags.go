@@ -2,6 +2,8 @@ package s3xml
 
 import (
 	"io"
+	"net/url"
+	"strings"
 
 	"catena/s3api/s3err"
 )
@@ -94,4 +96,21 @@ func AppendControlError(dst []byte, e *s3err.Error, resource, requestID string) 
 	d.error(e, resource, requestID)
 	d.text("RequestId", requestID)
 	return d.end("ErrorResponse")
+}
+
+// ParseTagQuery parses tags that are encoded like a URL query. A tag without '=' has an empty value.
+func ParseTagQuery(text string) (tags []Tag, ok bool) {
+	for pair := range strings.SplitSeq(text, "&") {
+		if pair == "" {
+			continue
+		}
+		rawKey, rawValue, _ := strings.Cut(pair, "=")
+		key, keyErr := url.QueryUnescape(rawKey)
+		value, valueErr := url.QueryUnescape(rawValue)
+		if keyErr != nil || valueErr != nil {
+			return nil, false
+		}
+		tags = append(tags, Tag{Key: key, Value: value})
+	}
+	return tags, true
 }

@@ -237,7 +237,3 @@ type VersioningConfiguration struct {
 	// MFADelete reports whether a request enables MFA delete. It is never encoded.
 	MFADelete bool
 }
-
-// AccessControlPolicy is the response to GetBucketAcl and GetObjectAcl. The owner always has
-// FULL_CONTROL.
-type AccessControlPolicy struct{ Owner Owner }

@@ -6,6 +6,7 @@ import (
 
 	"catena/chain"
 	"catena/master/state"
+	"catena/s3api/access"
 )
 
 // Config has all settings of `catena server`. The zero value is not valid: start from Default.
@@ -92,6 +93,12 @@ type Config struct {
 	SplitSize Size
 	SplitRate int
 
+	// AuditLog is the path of the audit log, "-" for standard output, or empty for none.
+	AuditLog string
+	// AccessGrace is how long a gateway uses keys and policies that it cannot revalidate.
+	AccessGrace time.Duration
+	// ObjectOwnership is the default object ownership of new buckets.
+	ObjectOwnership string
 	// BodyTimeout is how long the body of an S3 request may stall.
 	BodyTimeout time.Duration
 	// MaxConnections bounds the connections of the S3 listener on all addresses together.
@@ -133,6 +140,8 @@ func Default() Config {
 		ResponseMemory: 128 << 20,
 		IndexCache:     32 << 20,
 
+		AccessGrace:       time.Minute,
+		ObjectOwnership:   string(access.BucketOwnerEnforced),
 		QuarantineGrace:   24 * time.Hour,
 		DebugLifecycleDay: 24 * time.Hour,
 	}
@@ -182,6 +191,9 @@ func settings() []setting {
 		{name: "secret-key", noFlag: true, secret: true, usage: "secret key; replaces the stored one", value: func(c *Config) value { return (*text)(&c.SecretKey) }},
 		{name: "access-key-file", usage: "`file` with the access key", value: func(c *Config) value { return (*text)(&c.AccessKeyFile) }},
 		{name: "secret-key-file", usage: "`file` with the secret key", value: func(c *Config) value { return (*text)(&c.SecretKeyFile) }},
+		{name: "audit-log", usage: "`file` to which a line of JSON is appended for each request, or - for standard output; rename it to rotate it", value: func(c *Config) value { return (*text)(&c.AuditLog) }},
+		{name: "access-grace", usage: "`time` to keep using keys and policies while the system tablet is unreachable; requests then get 503", value: func(c *Config) value { return (*duration)(&c.AccessGrace) }},
+		{name: "object-ownership", usage: "`default` for new buckets: BucketOwnerEnforced, or BucketOwnerPreferred or ObjectWriter for clients that need ACLs", value: func(c *Config) value { return (*text)(&c.ObjectOwnership) }},
 		{name: "buckets", usage: "`bucket` to create at start; several allowed", value: func(c *Config) value { return (*list)(&c.Buckets) }},
 		{name: "drain-delay", usage: "at SIGTERM, `time` to keep accepting requests after /readyz starts to fail", value: func(c *Config) value { return (*duration)(&c.DrainDelay) }},
 		{name: "drain-timeout", usage: "at SIGTERM, maximum `time` to wait for requests in flight", value: func(c *Config) value { return (*duration)(&c.DrainTimeout) }},

@@ -12,6 +12,7 @@ import (
 
 	"catena/chain"
 	"catena/cmd/internal/keys"
+	"catena/s3api/access"
 )
 
 // Validate returns all problems of the settings, joined.
@@ -203,6 +204,12 @@ func (c Config) checkNumbers() (errs []error) {
 	}
 	if c.QuarantineGrace < time.Second {
 		errs = append(errs, fmt.Errorf("quarantine-grace: %s is below 1s", c.QuarantineGrace))
+	}
+	if c.AccessGrace < 5*time.Second {
+		errs = append(errs, fmt.Errorf("access-grace: %s is below 5s", c.AccessGrace))
+	}
+	if !access.Ownership(c.ObjectOwnership).IsValid() {
+		errs = append(errs, fmt.Errorf("object-ownership: %q is not BucketOwnerEnforced, BucketOwnerPreferred or ObjectWriter", c.ObjectOwnership))
 	}
 	if c.BodyTimeout <= 0 {
 		errs = append(errs, fmt.Errorf("body-timeout: %s is not above 0", c.BodyTimeout))

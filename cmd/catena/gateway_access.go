@@ -1,0 +1,71 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"catena/s3api/access"
+	"catena/s3api/audit"
+	"catena/s3api/iam"
+	"catena/s3api/iam/query"
+)
+
+// accessParts are the parts of a running gateway that the admin API uses.
+type accessParts struct {
+	Directory  *iam.Directory
+	Query      *query.Service
+	Authorizer *access.Authorizer
+	// Audit is nil without the setting audit-log.
+	Audit *audit.Log
+}
+
+// startDirectory creates the directory of users, and keeps it up to date until the gateway stops.
+func (g *gateway) startDirectory() (*iam.Directory, error) {
+	k := g.srv.Keys
+	d, err := iam.New(iam.Config{
+		Records: g.srv.Backend, MasterKey: k.ClusterSecret, Root: newRootCredential(k)[k.Access],
+		Grace: g.srv.Config.AccessGrace, Logger: g.srv.Log, Registerer: g.srv.Metrics,
+	})
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	g.stopDirectory = cancel
+	go d.Run(ctx)
+	return d, nil
+}
+
+// openAuditLog sets g.audit if the settings ask for one.
+func (g *gateway) openAuditLog() error {
+	if path := g.srv.Config.AuditLog; path != "" {
+		var w io.Writer = appendFile(path)
+		if path == "-" {
+			w = os.Stdout
+		}
+		if _, err := w.Write(nil); err != nil {
+			return fmt.Errorf("audit-log: %w", err)
+		}
+		g.audit = audit.NewLog(w, g.srv.Log)
+	}
+	return g.srv.Metrics.Register(prometheus.NewCounterFunc(prometheus.CounterOpts{
+		Name: "catena_s3_audit_lost_entries_total", Help: "Entries that are missing from the audit log because writing it failed or hung.",
+	}, func() float64 { return float64(g.audit.Lost()) }))
+}
+
+// appendFile is the path of a file that is opened for each write. So it can be rotated by renaming it.
+type appendFile string
+
+// Write implements io.Writer.
+func (path appendFile) Write(p []byte) (int, error) {
+	f, err := os.OpenFile(string(path), os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
+	if err != nil {
+		return 0, err
+	}
+	n, err := f.Write(p)
+	return n, errors.Join(err, f.Close())
+}

@@ -1,0 +1,173 @@
+package access
+
+import (
+	"strings"
+
+	"catena/s3api/edge"
+	"catena/s3api/route"
+)
+
+// action is what a policy must allow.
+type action struct {
+	name string
+	// ofVersion replaces name if the request names a version, unless it is empty.
+	ofVersion string
+	// onObject is set if the action applies to an existing object, whose owner, ACL and tags then count.
+	onObject bool
+	// permission is what an ACL must grant: that of the object if onObject is set, or else that of the bucket. It is empty if no
+	// ACL allows the action.
+	permission string
+}
+
+// Actions that several operations need.
+var (
+	listBucket       = action{name: "s3:ListBucket", permission: read}
+	putObject        = action{name: "s3:PutObject", permission: write}
+	deleteObject     = action{name: "s3:DeleteObject", ofVersion: "s3:DeleteObjectVersion", permission: write}
+	getObject        = action{name: "s3:GetObject", ofVersion: "s3:GetObjectVersion", onObject: true, permission: read}
+	getTags          = action{name: "s3:GetObjectTagging", ofVersion: "s3:GetObjectVersionTagging", onObject: true}
+	putNewTags       = action{name: "s3:PutObjectTagging"}
+	bypassGovernance = action{name: "s3:BypassGovernanceRetention"}
+)
+
+// actions has the action of each operation. An operation without one is refused. It is read-only.
+var actions = map[route.Operation]action{
+	route.ListBuckets:          {name: "s3:ListAllMyBuckets"},
+	route.CreateBucket:         {name: "s3:CreateBucket"},
+	route.DeleteBucket:         {name: "s3:DeleteBucket"},
+	route.HeadBucket:           listBucket,
+	route.ListObjects:          listBucket,
+	route.ListObjectsV2:        listBucket,
+	route.ListObjectVersions:   {name: "s3:ListBucketVersions", permission: read},
+	route.ListMultipartUploads: {name: "s3:ListBucketMultipartUploads", permission: read},
+
+	route.GetObject:               getObject,
+	route.HeadObject:              getObject,
+	route.GetObjectAttributes:     getObject,
+	route.PutObject:               putObject,
+	route.PostObject:              putObject,
+	route.CopyObject:              putObject,
+	route.CreateMultipartUpload:   putObject,
+	route.UploadPart:              putObject,
+	route.UploadPartCopy:          putObject,
+	route.CompleteMultipartUpload: putObject,
+	route.AbortMultipartUpload:    {name: "s3:AbortMultipartUpload", permission: write},
+	route.ListParts:               {name: "s3:ListMultipartUploadParts", permission: write},
+	route.DeleteObject:            deleteObject,
+	route.DeleteObjects:           deleteObject,
+
+	route.GetObjectTagging:    getTags,
+	route.PutObjectTagging:    {name: "s3:PutObjectTagging", ofVersion: "s3:PutObjectVersionTagging", onObject: true},
+	route.DeleteObjectTagging: {name: "s3:DeleteObjectTagging", ofVersion: "s3:DeleteObjectVersionTagging", onObject: true},
+	route.GetObjectAcl:        {name: "s3:GetObjectAcl", ofVersion: "s3:GetObjectVersionAcl", onObject: true, permission: readACL},
+	route.PutObjectAcl:        {name: "s3:PutObjectAcl", ofVersion: "s3:PutObjectVersionAcl", onObject: true, permission: writeACL},
+	route.GetObjectRetention:  {name: "s3:GetObjectRetention"},
+	route.PutObjectRetention:  {name: "s3:PutObjectRetention"},
+	route.GetObjectLegalHold:  {name: "s3:GetObjectLegalHold"},
+	route.PutObjectLegalHold:  {name: "s3:PutObjectLegalHold"},
+
+	route.GetBucketAcl:                  {name: "s3:GetBucketAcl", permission: readACL},
+	route.PutBucketAcl:                  {name: "s3:PutBucketAcl", permission: writeACL},
+	route.GetBucketPolicy:               {name: "s3:GetBucketPolicy"},
+	route.PutBucketPolicy:               {name: "s3:PutBucketPolicy"},
+	route.DeleteBucketPolicy:            {name: "s3:DeleteBucketPolicy"},
+	route.GetBucketPolicyStatus:         {name: "s3:GetBucketPolicyStatus"},
+	route.GetBucketOwnershipControls:    {name: "s3:GetBucketOwnershipControls"},
+	route.PutBucketOwnershipControls:    {name: "s3:PutBucketOwnershipControls"},
+	route.DeleteBucketOwnershipControls: {name: "s3:PutBucketOwnershipControls"},
+	route.GetPublicAccessBlock:          {name: "s3:GetBucketPublicAccessBlock"},
+	route.PutPublicAccessBlock:          {name: "s3:PutBucketPublicAccessBlock"},
+	route.DeletePublicAccessBlock:       {name: "s3:PutBucketPublicAccessBlock"},
+
+	route.GetBucketLocation:                  {name: "s3:GetBucketLocation"},
+	route.GetBucketVersioning:                {name: "s3:GetBucketVersioning"},
+	route.PutBucketVersioning:                {name: "s3:PutBucketVersioning"},
+	route.GetBucketTagging:                   {name: "s3:GetBucketTagging"},
+	route.PutBucketTagging:                   {name: "s3:PutBucketTagging"},
+	route.DeleteBucketTagging:                {name: "s3:PutBucketTagging"},
+	route.ListTagsForResource:                {name: "s3:ListTagsForResource"},
+	route.TagResource:                        {name: "s3:TagResource"},
+	route.UntagResource:                      {name: "s3:UntagResource"},
+	route.GetObjectLockConfiguration:         {name: "s3:GetBucketObjectLockConfiguration"},
+	route.PutObjectLockConfiguration:         {name: "s3:PutBucketObjectLockConfiguration"},
+	route.GetBucketLifecycleConfiguration:    {name: "s3:GetLifecycleConfiguration"},
+	route.PutBucketLifecycleConfiguration:    {name: "s3:PutLifecycleConfiguration"},
+	route.DeleteBucketLifecycle:              {name: "s3:PutLifecycleConfiguration"},
+	route.GetBucketCors:                      {name: "s3:GetBucketCORS"},
+	route.PutBucketCors:                      {name: "s3:PutBucketCORS"},
+	route.DeleteBucketCors:                   {name: "s3:PutBucketCORS"},
+	route.GetBucketEncryption:                {name: "s3:GetEncryptionConfiguration"},
+	route.GetBucketReplication:               {name: "s3:GetReplicationConfiguration"},
+	route.GetBucketWebsite:                   {name: "s3:GetBucketWebsite"},
+	route.GetBucketLogging:                   {name: "s3:GetBucketLogging"},
+	route.GetBucketNotificationConfiguration: {name: "s3:GetBucketNotification"},
+	route.GetBucketAccelerateConfiguration:   {name: "s3:GetAccelerateConfiguration"},
+	route.GetBucketRequestPayment:            {name: "s3:GetBucketRequestPayment"},
+}
+
+// forVersion returns the action for a request that names a version, or none if version is empty.
+func (a action) forVersion(version string) action {
+	if version != "" && a.ofVersion != "" {
+		a.name = a.ofVersion
+		if a.permission == write { // no ACL allows destroying a version
+			a.permission = ""
+		}
+	}
+	return a
+}
+
+// isOnPolicy reports whether the action reads or changes a bucket's policy.
+func (a action) isOnPolicy() bool { return strings.HasSuffix(a.name, "BucketPolicy") }
+
+// createsObject reports whether the headers of an operation describe a new object.
+func createsObject(op route.Operation) bool {
+	return op == route.PutObject || op == route.PostObject || op == route.CopyObject || op == route.CreateMultipartUpload
+}
+
+// continuesUpload reports whether an operation writes to an upload that an earlier request has described.
+func continuesUpload(op route.Operation) bool {
+	return op == route.UploadPart || op == route.UploadPartCopy || op == route.CompleteMultipartUpload
+}
+
+func takesACL(op route.Operation) bool {
+	return createsObject(op) || op == route.CreateBucket || op == route.PutBucketAcl || op == route.PutObjectAcl
+}
+
+func isTrue(req *edge.Request, header string) bool {
+	return strings.EqualFold(req.Header.Get(header), "true")
+}
+
+// extraActions returns the actions that the headers of a request need in addition to that of its operation.
+func extraActions(req *edge.Request, acl ACL) (extra []action) {
+	addIf := func(needed bool, a ...action) {
+		if needed {
+			extra = append(extra, a...)
+		}
+	}
+	h, shares := req.Header, acl.Shares()
+	switch op := req.Op; {
+	case createsObject(op):
+		addIf(shares, action{name: "s3:PutObjectAcl", permission: write})
+		addIf(h.Get("x-amz-tagging") != "", putNewTags)
+		addIf(h.Has("x-amz-object-lock-mode"), actions[route.PutObjectRetention])
+		addIf(h.Has("x-amz-object-lock-legal-hold"), actions[route.PutObjectLegalHold])
+		addIf(comparesObject(req), getObject)
+	case op == route.CompleteMultipartUpload, op == route.DeleteObject:
+		addIf(comparesObject(req), getObject)
+	case op == route.CreateBucket:
+		addIf(shares, actions[route.PutBucketAcl])
+		addIf(h.Has("x-amz-object-ownership"), actions[route.PutBucketOwnershipControls])
+		addIf(isTrue(req, "x-amz-bucket-object-lock-enabled"), actions[route.PutObjectLockConfiguration], actions[route.PutBucketVersioning])
+	}
+	return extra
+}
+
+// comparesObject reports whether the outcome of a write reveals the ETag, size or time of the existing object.
+func comparesObject(req *edge.Request) bool {
+	for _, name := range [...]string{"if-match", "if-none-match", "x-amz-if-match-size", "x-amz-if-match-last-modified-time"} {
+		if v := req.Header.Get(name); v != "" && v != "*" {
+			return true
+		}
+	}
+	return false
+}

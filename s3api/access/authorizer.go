@@ -1,0 +1,132 @@
+package access
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"time"
+
+	"catena/s3api/iam"
+	"catena/s3api/objects"
+	"catena/s3api/policy"
+	"catena/s3api/settings"
+)
+
+// Config configures an Authorizer. Fields are required unless a default is given.
+type Config struct {
+	Backend   objects.Backend
+	Directory *iam.Directory
+	// Region is the value of aws:RequestedRegion.
+	Region string
+	// Grace is how long a bucket's settings are used while the system tablet is unreachable. Default settings.DefaultGrace.
+	Grace time.Duration
+	Now   func() time.Time // defaults to time.Now
+}
+
+// Validate returns an error if a required field is missing.
+func (c Config) Validate() error {
+	if c.Backend == nil || c.Directory == nil || c.Region == "" {
+		return errors.New("access: Backend, Directory or Region is missing")
+	}
+	return nil
+}
+
+// Authorizer decides on requests, and keeps the access settings of buckets. It is safe for concurrent use.
+type Authorizer struct {
+	cfg     Config
+	buckets *settings.Cache[*Bucket]
+}
+
+// New returns an Authorizer.
+func New(cfg Config) (*Authorizer, error) {
+	if err := cfg.Validate(); err != nil {
+		return nil, err
+	}
+	if cfg.Now == nil {
+		cfg.Now = time.Now
+	}
+	return &Authorizer{cfg: cfg, buckets: settings.NewCache(settings.Config[*Bucket]{
+		Backend: cfg.Backend, Name: objects.AccessSetting, Parse: parseBucket, Grace: cfg.Grace, Now: cfg.Now,
+	})}, nil
+}
+
+// bucketFor returns the bucket on which a caller's request is decided.
+func (a *Authorizer) bucketFor(ctx context.Context, name string, caller *policy.Principal) (*Bucket, error) {
+	b, err := a.buckets.Get(ctx, name)
+	switch {
+	case err != nil && objects.KindOf(err) == objects.KindNoSuchBucket:
+		return missingBucket(caller), nil
+	case err != nil:
+		return nil, err
+	case b.Owner != caller.Canonical && a.cfg.Directory.IsFirstRoot(caller):
+		// The owner is gone if its removal raced with CreateBucket, or if the cluster's secret was lost and replaced.
+		if _, exists := a.cfg.Directory.Account(b.Owner); !exists {
+			return a.adopt(ctx, b, caller), nil
+		}
+	}
+	return b, nil
+}
+
+// adopt returns b as a bucket of the caller's account, unless its owner may only be too new for this gateway.
+func (a *Authorizer) adopt(ctx context.Context, b *Bucket, caller *policy.Principal) *Bucket {
+	_, err := a.cfg.Directory.Latest(ctx)
+	if _, exists := a.cfg.Directory.Account(b.Owner); exists || err != nil {
+		return b
+	}
+	adopted := *b
+	adopted.Owner, adopted.account = caller.Canonical, caller.Account
+	return &adopted
+}
+
+// Bucket reads the current settings of a bucket. It is subject to the Guard of ctx.
+func (a *Authorizer) Bucket(ctx context.Context, name string) (*Bucket, error) {
+	b, err := a.buckets.Load(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	return b, objects.GuardOf(ctx).CheckRead(ctx, name, b.id)
+}
+
+// Init gives a new bucket its ACL and ownership.
+func (a *Authorizer) Init(ctx context.Context, name string, wanted Settings) error {
+	if a.Forget(name); !wanted.HasACLs() {
+		return nil
+	}
+	return a.Edit(ctx, name, func(s *Settings) error {
+		s.ACL, s.Ownership = wanted.ACL, wanted.Ownership
+		return s.CheckACLChange(s.ACL)
+	})
+}
+
+// maxEdits limits the attempts of an Edit that conflicts with concurrent ones.
+const maxEdits = 10
+
+// Edit changes the settings of a bucket. It calls edit with a copy of the current ones, again after each conflict.
+func (a *Authorizer) Edit(ctx context.Context, name string, edit func(*Settings) error) (err error) {
+	for range maxEdits {
+		if err = a.tryEdit(ctx, name, edit); objects.KindOf(err) != objects.KindConflict {
+			break
+		}
+	}
+	return err
+}
+
+func (a *Authorizer) tryEdit(ctx context.Context, name string, edit func(*Settings) error) error {
+	b, err := a.Bucket(ctx, name)
+	if err != nil {
+		return err
+	}
+	s := b.Settings
+	if err := edit(&s); err != nil || s == b.Settings {
+		return err
+	}
+	value, err := json.Marshal(storedSettings{settingsVersion, s})
+	if err != nil {
+		return err
+	}
+	defer a.Forget(name)
+	return a.cfg.Backend.PutSetting(ctx, objects.PutSetting{Bucket: name, Name: objects.AccessSetting, Value: value, Compare: true, IfRev: b.rev})
+}
+
+// Forget drops what is cached about a bucket. Call it after a bucket was deleted.
+func (a *Authorizer) Forget(name string) { a.buckets.Forget(name) }

@@ -1,0 +1,172 @@
+package access
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"catena/s3api/iam"
+	"catena/s3api/objects"
+	"catena/s3api/policy"
+	"catena/s3api/route"
+	"catena/s3api/s3err"
+	"catena/s3api/s3xml"
+)
+
+// Ownership is the object ownership of a bucket.
+type Ownership string
+
+// The kinds of ownership.
+const (
+	// BucketOwnerEnforced disables ACLs. The bucket's owner owns all objects.
+	BucketOwnerEnforced Ownership = "BucketOwnerEnforced"
+	// BucketOwnerPreferred is like ObjectWriter, except for objects that are written with BucketOwnerFullControl.
+	BucketOwnerPreferred Ownership = "BucketOwnerPreferred"
+	ObjectWriter         Ownership = "ObjectWriter"
+	// NoOwnershipControls is the state after DeleteBucketOwnershipControls. It works like ObjectWriter.
+	NoOwnershipControls Ownership = "none"
+)
+
+// IsValid reports whether a client can ask for o.
+func (o Ownership) IsValid() bool {
+	return o == BucketOwnerEnforced || o == BucketOwnerPreferred || o == ObjectWriter
+}
+
+// Settings is the value of objects.AccessSetting. Its parts restrict each other, so they change by one compare-and-set.
+type Settings struct {
+	Policy    string                   `json:"policy,omitempty"`
+	ACL       ACL                      `json:"acl,omitempty"`
+	Ownership Ownership                `json:"ownership"`
+	Block     *s3xml.PublicAccessBlock `json:"block,omitempty"`
+}
+
+const settingsVersion = 1
+
+type storedSettings struct {
+	Version int `json:"version"`
+	Settings
+}
+
+func decodeSettings(value []byte) (Settings, error) {
+	if len(value) == 0 {
+		return Settings{Ownership: BucketOwnerEnforced}, nil
+	}
+	var s storedSettings
+	if err := json.Unmarshal(value, &s); err != nil {
+		return Settings{}, err
+	}
+	if s.Version != settingsVersion || !s.Ownership.IsValid() && s.Ownership != NoOwnershipControls {
+		return Settings{}, errors.New("unknown version or ownership")
+	}
+	return s.Settings, nil
+}
+
+// HasACLs reports whether ACLs are in effect.
+func (s *Settings) HasACLs() bool { return s.Ownership != BucketOwnerEnforced }
+
+// Blocks returns what the bucket's public access block forbids.
+func (s *Settings) Blocks() s3xml.PublicAccessBlock {
+	if s.Block == nil {
+		return s3xml.PublicAccessBlock{}
+	}
+	return *s.Block
+}
+
+// CheckACLChange returns an error if the bucket or one of its objects cannot get an ACL.
+func (s *Settings) CheckACLChange(acl ACL) error {
+	switch {
+	case s.Blocks().BlockPublicACLs && acl.IsPublic():
+		return s3err.NewMessage(s3err.AccessDenied, "Public ACLs are blocked by the BlockPublicAcls setting of this bucket.")
+	case !s.HasACLs():
+		return s3err.New(s3err.AccessControlListNotSupported)
+	}
+	return nil
+}
+
+// CheckOwnership returns an error if ACLs are disabled although the bucket's ACL grants something to other accounts.
+func (s *Settings) CheckOwnership(owner string) error {
+	if !s.HasACLs() && !s.ACL.grantsOnlyTo(owner) {
+		return s3err.New(s3err.InvalidBucketAclWithObjectOwnership)
+	}
+	return nil
+}
+
+// Bucket is what decisions need to know about a bucket. It is immutable.
+type Bucket struct {
+	Settings
+	// Owner is the canonical id of the owner.
+	Owner string
+
+	// id is zero for a bucket that does not exist.
+	id              objects.BucketID
+	rev             uint64
+	account         string
+	policy          policy.Named
+	hasPublicPolicy bool
+	// invalid is set if the policy cannot be parsed. It may contain a Deny, so the only thing allowed is to replace it.
+	invalid error
+}
+
+func parseBucket(s objects.Setting) (b *Bucket, err error) {
+	b = &Bucket{Owner: s.Bucket.Owner, id: s.Bucket.ID, rev: s.Rev, account: iam.AccountID(s.Bucket.Owner)}
+	if b.Settings, err = decodeSettings(s.Value); err != nil {
+		return nil, fmt.Errorf("access: decode the settings of bucket %s: %w", s.Bucket.Name, err)
+	}
+	if b.Policy == "" {
+		return b, nil
+	}
+	b.policy.Name = route.ARN(s.Bucket.Name, "")
+	if b.policy.Policy, err = policy.Parse(b.Policy, policy.BucketPolicy); err != nil {
+		b.invalid = fmt.Errorf("access: parse the policy of bucket %s: %w", s.Bucket.Name, err)
+		return b, nil
+	}
+	b.hasPublicPolicy = b.policy.Policy.IsPublic()
+	return b, nil
+}
+
+// missingBucket returns the stand-in for a bucket that does not exist: a private bucket of the caller's account. So only
+// those learn of its absence who could use it if their account created it.
+func missingBucket(caller *policy.Principal) *Bucket {
+	return &Bucket{Settings: Settings{Ownership: BucketOwnerEnforced}, Owner: caller.Canonical, account: caller.Account}
+}
+
+// IsPublic reports whether the bucket's policy or ACL is public.
+func (b *Bucket) IsPublic() bool { return b.hasPublicPolicy || b.HasACLs() && b.ACL.IsPublic() }
+
+// ObjectOwner returns the owner of an object whose row names the given one.
+func (b *Bucket) ObjectOwner(stored string) string {
+	if !b.HasACLs() {
+		return b.Owner
+	}
+	return cmp.Or(stored, b.Owner)
+}
+
+// ObjectGrants returns the grants of an object.
+func (b *Bucket) ObjectGrants(m *objects.Meta) []s3xml.Grant {
+	if !b.HasACLs() {
+		return Private.Grants(b.Owner, b.Owner)
+	}
+	return ACL(m.ACL).Grants(b.ObjectOwner(m.Owner), b.Owner)
+}
+
+// newOwner returns the owner of an object that an account writes. writer is empty for an anonymous request.
+func (b *Bucket) newOwner(writer string, acl ACL) string {
+	if b.Ownership == BucketOwnerPreferred && acl == BucketOwnerFullControl {
+		return b.Owner
+	}
+	return b.ObjectOwner(writer)
+}
+
+// checkNewACL returns an error if an account cannot write an object with an ACL. A bucket without ACLs accepts those that
+// describe what happens anyway.
+func (b *Bucket) checkNewACL(writer string, acl ACL) error {
+	if acl == "" || acl == BucketOwnerFullControl {
+		return nil
+	}
+	_, isCanned := canned[acl] // these also grant to the writer
+	if acl.grantsOnlyTo(b.Owner) && (!isCanned || writer == b.Owner || writer == "") {
+		return nil
+	}
+	return b.CheckACLChange(acl)
+}

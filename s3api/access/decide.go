@@ -1,0 +1,133 @@
+package access
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"catena/s3api/iam"
+	"catena/s3api/objects"
+	"catena/s3api/policy"
+	"catena/s3api/route"
+	"catena/s3api/s3xml"
+)
+
+// scope is a bucket that a request uses: the one in its path, or the source of a copy.
+type scope struct {
+	name   string
+	bucket *Bucket
+	// expectedOwner is the account id that the client requires, if hasExpectedOwner is set.
+	expectedOwner    string
+	hasExpectedOwner bool
+}
+
+// resource is a bucket, or a version of a key in it.
+type resource struct {
+	*scope
+	key, version string
+	// isRead is set once a decision has needed the object. object is then its metadata, or nil if there is none.
+	isRead bool
+	object *objects.Meta
+}
+
+func (r *resource) arn() string { return route.ARN(cmp.Or(r.name, "*"), r.key) }
+
+// check is one question to the policies.
+type check struct {
+	action action
+	on     *resource
+	// keys has condition keys that replace those of the request.
+	keys policy.Keys
+}
+
+// evaluation is the state of one check. It is the policy.Context, and reads rows only if a decision depends on them.
+type evaluation struct {
+	check
+	p   *Permit
+	ctx context.Context
+	// err is set if a row could not be read, and needsBody if a condition key is in a body that has not been decoded. The
+	// decision is void in both cases.
+	err       error
+	needsBody bool
+
+	request policy.Request
+	set     policy.Set
+}
+
+// evaluate answers a check. The caller must hold p.mu.
+func (p *Permit) evaluate(ctx context.Context, c check) (policy.Decision, error) {
+	b, caller, e := c.on.bucket, &p.identity.Principal, &p.evaluation
+	*e = evaluation{check: c, p: p, ctx: ctx}
+	switch isOwner := caller.Canonical == b.Owner; {
+	case c.action.isOnPolicy() && !isOwner:
+		return policy.Decision{Reason: "only the owner's account can manage a bucket's policy"}, nil
+	case c.action.isOnPolicy() && caller.Root:
+		return policy.Decision{Effect: policy.Allow, Reason: "the owner's root can always manage a bucket's policy"}, nil
+	case b.invalid != nil:
+		return policy.Decision{}, b.invalid
+	case !isOwner:
+		e.set.ResourceOnlyDenies = b.hasPublicPolicy && b.Blocks().RestrictPublicBuckets
+	}
+	e.request = policy.Request{Principal: *caller, Action: c.action.name, Resource: c.on.arn(), ResourceAccount: b.account, Context: e}
+	e.set.Identity, e.set.Session, e.set.Resource = p.identity.Policies, p.identity.Session, b.policy
+	if b.HasACLs() {
+		e.addACL()
+	}
+	d := policy.Evaluate(&e.request, &e.set)
+	return d, e.err
+}
+
+// addACL adds what the ACL of the bucket or the object grants. A bucket's policy cannot share another account's object.
+func (e *evaluation) addACL() {
+	var grants []s3xml.Grant
+	if b := e.on.bucket; !e.action.onObject {
+		grants = b.ACL.Grants(b.Owner, b.Owner)
+	} else if m := e.object(e.on); m != nil {
+		grants = b.ObjectGrants(m)
+		if owner := b.ObjectOwner(m.Owner); owner != b.Owner && e.action.permission != "" {
+			e.request.ResourceAccount, e.set.ResourceOnlyDenies = iam.AccountID(owner), true
+		}
+	}
+	if e.on.bucket.Blocks().IgnorePublicACLs {
+		grants = slices.DeleteFunc(grants, isPublicGrant)
+	}
+	if e.action.permission != "" {
+		e.set.ACL = grantFor(grants, e.request.Principal.Canonical, e.action.permission)
+	}
+}
+
+// object returns the metadata of an object, or nil if there is none.
+func (e *evaluation) object(r *resource) *objects.Meta {
+	if r.isRead || e.err != nil || r.bucket.id.IsZero() {
+		return r.object
+	}
+	info, err := e.p.a.cfg.Backend.Head(objects.WithGuard(e.ctx, nil), r.name, r.key, r.version)
+	switch {
+	case err == nil:
+		r.isRead, r.object = true, &info.Meta
+	case isMissingObject(err), objects.KindOf(err) == objects.KindNoSuchBucket:
+		r.isRead = true
+	default:
+		e.err = err
+	}
+	return r.object
+}
+
+func isMissingObject(err error) bool {
+	kind := objects.KindOf(err)
+	return kind == objects.KindNoSuchKey || kind == objects.KindNoSuchVersion || kind == objects.KindDeleteMarker
+}
+
+// upload returns the metadata with which the request's upload was created. It is empty if there is no such upload.
+func (e *evaluation) upload() *objects.Meta {
+	p := e.p
+	if p.upload == nil {
+		up, err := p.a.cfg.Backend.Upload(objects.WithGuard(e.ctx, nil), p.req.Bucket, p.req.Key, p.req.UploadID)
+		if kind := objects.KindOf(err); err != nil && kind != objects.KindNoSuchUpload && kind != objects.KindNoSuchBucket {
+			e.err = err
+			return &objects.Meta{}
+		}
+		p.upload = &up.Meta
+	}
+	return p.upload
+}

@@ -1,0 +1,113 @@
+package access
+
+import (
+	"context"
+	"errors"
+
+	"catena/s3api/objects"
+	"catena/s3api/policy"
+	"catena/s3api/route"
+	"catena/s3api/s3err"
+)
+
+var (
+	errReplaced    = errors.New("access: the bucket was deleted or replaced during the request")
+	errOtherBucket = errors.New("access: the request uses a bucket on which it was not decided")
+)
+
+// CheckRead implements objects.Guard. A download that has begun is not stopped by a change of rights.
+func (p *Permit) CheckRead(ctx context.Context, bucket string, id objects.BucketID) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.pin(ctx, bucket, id)
+}
+
+// CheckWrite implements objects.Guard.
+func (p *Permit) CheckWrite(ctx context.Context, bucket string, id objects.BucketID) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if err := p.refresh(ctx); err != nil {
+		return err
+	}
+	if err := p.pin(ctx, bucket, id); err != nil {
+		return err
+	}
+	return p.checkBuckets()
+}
+
+// refresh decides again if the caller's rights or the settings of a bucket have changed.
+func (p *Permit) refresh(ctx context.Context) error {
+	if p.isPending {
+		return p.denied()
+	}
+	identity, err := p.a.cfg.Directory.Identify(p.req.Principal)
+	if err != nil {
+		p.outcome.Decision = policy.Decision{Reason: "the credentials stopped working during the request"}
+		return err
+	}
+	changed, err := p.loadBuckets(ctx)
+	if err == nil && !changed && identity == p.identity {
+		return nil
+	}
+	p.identity, p.isPending = identity, true
+	if err != nil {
+		return err
+	}
+	return p.decide(ctx)
+}
+
+// pin makes sure that the request was decided on the bucket with this id, and not on another one of the same name.
+func (p *Permit) pin(ctx context.Context, bucket string, id objects.BucketID) error {
+	err := errOtherBucket
+	for r := range p.resources {
+		if r.name != bucket {
+			continue
+		}
+		if err = p.pinScope(ctx, r.scope, id); err != nil {
+			return err
+		}
+	}
+	if p.isPending {
+		return p.denied()
+	}
+	return err
+}
+
+func (p *Permit) pinScope(ctx context.Context, s *scope, id objects.BucketID) error {
+	if s.bucket.id == id {
+		return nil
+	}
+	p.a.Forget(s.name)
+	switch err := p.refresh(ctx); {
+	case err != nil, s.bucket.id == id:
+		return err
+	case s.bucket.id.IsZero():
+		return &objects.Error{Kind: objects.KindNoSuchBucket, Op: "authorize", Bucket: s.name}
+	}
+	return s3err.New(s3err.ServiceUnavailable).WithCause(errReplaced)
+}
+
+// CheckObject implements objects.Guard. The object may have been replaced since a decision has read it.
+func (p *Permit) CheckObject(ctx context.Context, bucket, key string, m objects.Meta) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	r := &p.target
+	if p.source != nil {
+		r = p.source
+	}
+	copiesTags := len(m.Tags) > 0 && p.copiesTags()
+	if r.name != bucket || r.key != key || !r.isRead && !copiesTags {
+		return nil
+	}
+	if copiesTags {
+		p.require(r, getTags)
+		p.require(&p.target, putNewTags)
+	}
+	r.isRead, r.object = true, new(m)
+	return p.decide(ctx)
+}
+
+// copiesTags reports whether the request is a copy that gets the tags of its source.
+func (p *Permit) copiesTags() bool {
+	return p.req.Op == route.CopyObject && p.req.Header.Get("x-amz-tagging-directive") != "REPLACE"
+}

@@ -1,0 +1,177 @@
+package access
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"catena/s3api/objects"
+	"catena/s3api/policy"
+	"catena/s3api/route"
+	"catena/s3api/s3err"
+)
+
+// This file has what handlers ask of a Permit.
+
+// Body has the contents of a request's body that conditions can refer to.
+type Body struct {
+	Tags               []objects.Tag
+	Lock               objects.Lock
+	LocationConstraint string
+}
+
+// hasKeysInBody reports whether the handler of an operation calls SetBody.
+func hasKeysInBody(op route.Operation) bool {
+	switch op {
+	case route.PutObjectTagging, route.PutObjectRetention, route.PutObjectLegalHold, route.CreateBucket, route.TagResource:
+		return true
+	}
+	return false
+}
+
+// SetBody completes the decision with the decoded body.
+func (p *Permit) SetBody(ctx context.Context, b Body) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.body = &b; p.req.Op == route.CreateBucket && len(b.Tags) > 0 {
+		p.require(&p.target, actions[route.TagResource])
+	}
+	return p.decide(ctx)
+}
+
+// awaitKeys leaves the decision on a DeleteObjects to AllowDelete. It refuses an anonymous caller to whom the bucket can
+// grant nothing, so that the body is not read.
+func (p *Permit) awaitKeys() error {
+	p.outcome = outcome{p.checks[0], policy.Decision{Reason: "no key is allowed"}}
+	p.checks, p.isPending = nil, true
+	if b := p.target.bucket; p.req.Principal.Anonymous && b.Policy == "" && !b.IsPublic() {
+		return p.denied()
+	}
+	return nil
+}
+
+// AllowDelete decides on one key of a DeleteObjects. It clears d.Bypass if the caller lacks that right.
+func (p *Permit) AllowDelete(ctx context.Context, d *objects.Delete) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	r := &resource{scope: p.target.scope, key: d.Key, version: d.Version}
+	needed := []check{{action: deleteObject.forVersion(d.Version), on: r}}
+	if d.If != (objects.Condition{}) && d.If != (objects.Condition{IfMatch: "*"}) {
+		needed = []check{{action: getObject.forVersion(d.Version), on: r}, needed[0]}
+	}
+	var o outcome
+	for _, o.check = range needed {
+		var err error
+		if o.Decision, err = p.evaluate(ctx, o.check); err != nil {
+			return err
+		}
+		if o.Effect != policy.Allow {
+			break
+		}
+	}
+	if p.perKey = append(p.perKey, o); o.Effect != policy.Allow {
+		return s3err.New(s3err.AccessDenied)
+	}
+	p.checks, p.isPending = append(p.checks, needed...), false
+	p.outcome.Decision = policy.Decision{Effect: policy.Allow, Reason: "at least one key is allowed"}
+	d.Bypass = d.Bypass && p.mayBypass(ctx, r)
+	return nil
+}
+
+// MayBypass reports whether the caller may override a retention in the mode Governance. Some clients always ask for that, so
+// a request without the right goes on, and fails only if a retention protects the version.
+func (p *Permit) MayBypass(ctx context.Context) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.mayBypass(ctx, &p.target)
+}
+
+func (p *Permit) mayBypass(ctx context.Context, r *resource) bool {
+	ok := p.allows(ctx, check{action: bypassGovernance, on: r})
+	if ok {
+		p.require(r, bypassGovernance)
+	}
+	return ok
+}
+
+// Bucket returns the bucket on which the request was decided.
+func (p *Permit) Bucket() *Bucket {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.target.bucket
+}
+
+// IsFirstRoot reports whether the caller is the root of the first account, who runs the cluster.
+func (p *Permit) IsFirstRoot() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.a.cfg.Directory.IsFirstRoot(&p.identity.Principal)
+}
+
+// ACL returns the ACL in the request's headers. It is empty if there is none.
+func (p *Permit) ACL() ACL { return p.acl }
+
+// NewOwner returns the owner of the object or delete marker that the request creates.
+func (p *Permit) NewOwner() string { return p.Bucket().newOwner(p.req.Principal.ID, p.acl) }
+
+// Redact returns an object's metadata without the parts that need a right of their own, which the caller lacks.
+func (p *Permit) Redact(ctx context.Context, m objects.Meta) objects.Meta {
+	if len(m.Tags) == 0 && m.Lock == (objects.Lock{}) {
+		return m
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	r := p.target
+	r.isRead, r.object = true, new(m)
+	lacks := func(op route.Operation) bool {
+		return !p.allows(ctx, check{action: actions[op].forVersion(r.version), on: &r})
+	}
+	if len(m.Tags) > 0 && lacks(route.GetObjectTagging) {
+		m.Tags = nil
+	}
+	if m.Lock.Retention.Mode != objects.NoRetention && lacks(route.GetObjectRetention) {
+		m.Lock.Retention = objects.Retention{}
+	}
+	if m.Lock.Hold != objects.HoldUnset && lacks(route.GetObjectLegalHold) {
+		m.Lock.Hold = objects.HoldUnset
+	}
+	return m
+}
+
+// Conceal returns AccessDenied instead of a handler's error that tells the caller what exists.
+func (p *Permit) Conceal(ctx context.Context, err error) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	// Whether a body is decoded before the decision depends on the bucket. That of a signed DeleteObjects always is.
+	status := s3err.From(err).Status
+	if p.isPending && (status == 400 || status == 501) && (p.req.Op != route.DeleteObjects || p.req.Principal.Anonymous) {
+		return p.denied()
+	}
+	var missing *objects.Error
+	if !errors.As(err, &missing) || !isMissingObject(missing) {
+		return err
+	}
+	for _, c := range p.checks {
+		if c.on.name == missing.Bucket && c.on.key == missing.Key && !p.mayList(ctx, c.on) {
+			p.outcome = outcome{c, policy.Decision{Reason: "the object is missing, and s3:ListBucket is not allowed"}}
+			return p.denied()
+		}
+	}
+	return err
+}
+
+// MayMean reports whether the request may be meant for another bucket, with its whole path as the key. That bucket must
+// belong to the caller's account, and the caller must be able to use it.
+func (p *Permit) MayMean(ctx context.Context, bucket string) (bool, error) {
+	b, err := p.a.buckets.Load(ctx, bucket)
+	if err != nil && objects.KindOf(err) != objects.KindNoSuchBucket {
+		return false, err
+	}
+	if err != nil || b.Owner != p.req.Principal.ID {
+		return false, nil
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	r := &resource{scope: &scope{name: bucket, bucket: b}, key: strings.TrimPrefix(p.req.Path, "/"), isRead: true}
+	return p.mayList(ctx, r) || p.allows(ctx, check{action: actions[p.req.Op], on: r}), nil
+}

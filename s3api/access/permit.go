@@ -1,0 +1,240 @@
+package access
+
+import (
+	"context"
+	"errors"
+	"sync"
+
+	"catena/s3api/audit"
+	"catena/s3api/edge"
+	"catena/s3api/iam"
+	"catena/s3api/objects"
+	"catena/s3api/policy"
+	"catena/s3api/route"
+	"catena/s3api/s3err"
+)
+
+// Permit is the state of the decision on one request. It is safe for concurrent use.
+type Permit struct {
+	a   *Authorizer
+	req *edge.Request
+	// acl is the ACL in the request's headers.
+	acl ACL
+
+	mu       sync.Mutex
+	identity *iam.Identity
+	// target is what the path names, and source what a copy reads. source is nil for other requests.
+	target resource
+	source *resource
+	// checks has everything that must be allowed. All are evaluated again when a fact changes.
+	checks []check
+	// isPending is set while the decision waits for the body. The Guard refuses everything until then.
+	isPending bool
+	// body is nil until the handler has decoded the body. upload is nil until a decision has needed it.
+	body   *Body
+	upload *objects.Meta
+	// outcome is the check that refused the request, or else the first one. perKey has those of DeleteObjects.
+	outcome outcome
+	perKey  []outcome
+
+	// These fields save allocations.
+	targetScope scope
+	firstCheck  [1]check
+	evaluation  evaluation
+}
+
+// outcome is a check with its decision.
+type outcome struct {
+	check
+	policy.Decision
+}
+
+// Authorize decides on a request. It returns a Permit even with an error, for the audit log. Errors are *s3err.Error, or
+// those of the Backend.
+func (a *Authorizer) Authorize(ctx context.Context, req *edge.Request) (p *Permit, err error) {
+	p = a.newPermit(req)
+	if p.identity, err = a.cfg.Directory.Identify(req.Principal); err != nil {
+		return p, err
+	}
+	if err := p.addChecks(); err != nil {
+		return p, err
+	}
+	if _, err := p.loadBuckets(ctx); err != nil {
+		return p, err
+	}
+	if req.Op == route.DeleteObjects {
+		return p, p.awaitKeys()
+	}
+	return p, p.decide(ctx)
+}
+
+func (a *Authorizer) newPermit(req *edge.Request) *Permit {
+	p := &Permit{a: a, req: req, targetScope: newScope(req, req.Bucket, "x-amz-expected-bucket-owner")}
+	p.target, p.checks = resource{scope: &p.targetScope, key: req.Key, version: req.Version.String()}, p.firstCheck[:0]
+	return p
+}
+
+func newScope(req *edge.Request, bucket, ownerHeader string) scope {
+	s := scope{name: bucket}
+	s.expectedOwner, s.hasExpectedOwner = req.Header.Lookup(ownerHeader)
+	return s
+}
+
+// addChecks adds what the operation and its headers need.
+func (p *Permit) addChecks() (err error) {
+	op := p.req.Op
+	main, ok := actions[op]
+	if !ok {
+		return errors.New("access: no action for operation " + op.String())
+	}
+	if takesACL(op) {
+		if p.acl, err = parseACLHeaders(p.req.Header); err != nil {
+			return err
+		}
+	}
+	p.require(&p.target, main)
+	p.require(&p.target, extraActions(p.req, p.acl)...)
+	if op == route.CopyObject || op == route.UploadPartCopy {
+		src, err := route.ParseCopySource(p.req.Header.Get("x-amz-copy-source"))
+		if err != nil {
+			return err
+		}
+		p.source = &resource{scope: new(newScope(p.req, src.Bucket, "x-amz-source-expected-bucket-owner")), key: src.Key, version: src.Version.String()}
+		p.require(p.source, getObject)
+		// The source comes first. Otherwise a condition on the copy's tags would reveal those of a forbidden source.
+		p.checks = append(p.checks[len(p.checks)-1:], p.checks[:len(p.checks)-1]...)
+	}
+	return nil
+}
+
+func (p *Permit) require(r *resource, needed ...action) {
+	for _, a := range needed {
+		p.checks = append(p.checks, check{action: a.forVersion(r.version), on: r})
+	}
+}
+
+// resources iterates over the target and the source.
+func (p *Permit) resources(yield func(*resource) bool) {
+	if yield(&p.target) && p.source != nil {
+		yield(p.source)
+	}
+}
+
+// loadBuckets gets the settings of the request's buckets, and reports whether they differ from those that it had.
+func (p *Permit) loadBuckets(ctx context.Context) (changed bool, err error) {
+	if op := p.req.Op; p.target.bucket == nil && (op == route.CreateBucket || op == route.ListBuckets) {
+		p.target.bucket = missingBucket(&p.identity.Principal)
+		return true, nil
+	}
+	for r := range p.resources {
+		b, err := p.a.bucketFor(ctx, r.name, &p.identity.Principal)
+		if err != nil {
+			return false, err
+		}
+		if b != r.bucket {
+			changed, r.bucket, r.isRead, r.object = true, b, false, nil
+		}
+	}
+	return changed, nil
+}
+
+// decide evaluates all checks. The caller must hold p.mu, or be the only user of p.
+func (p *Permit) decide(ctx context.Context) error {
+	p.isPending = true
+	needsBody := false
+	for _, c := range p.checks {
+		d, err := p.evaluate(ctx, c)
+		if err != nil {
+			return err
+		}
+		if p.evaluation.needsBody {
+			needsBody, d = true, policy.Decision{Reason: "the decision needs a valid body"}
+		} else if d.Effect != policy.Allow {
+			return p.refuse(ctx, outcome{c, d})
+		}
+		if p.outcome.Effect != policy.Allow && c.on != p.source {
+			p.outcome = outcome{c, d}
+		}
+	}
+	if err := p.checkBuckets(); err != nil {
+		return err
+	}
+	p.isPending = needsBody
+	return nil
+}
+
+// checkBuckets applies the rules of buckets that no policy overrides.
+func (p *Permit) checkBuckets() error {
+	for r := range p.resources {
+		if r.hasExpectedOwner && !r.bucket.id.IsZero() && r.expectedOwner != r.bucket.account {
+			p.outcome.Decision = policy.Decision{Reason: "the bucket does not have the expected owner"}
+			return p.denied()
+		}
+	}
+	if !createsObject(p.req.Op) || p.target.bucket.id.IsZero() {
+		return nil
+	}
+	err := p.target.bucket.checkNewACL(p.req.Principal.ID, p.acl)
+	if err != nil {
+		p.outcome.Decision = policy.Decision{Reason: "the bucket does not accept this ACL"}
+	}
+	return err
+}
+
+// refuse records the outcome and returns the error for it. A caller who may list the bucket learns that an object is
+// missing, although a missing object has no ACL or tags that could allow the request.
+func (p *Permit) refuse(ctx context.Context, o outcome) error {
+	p.outcome = o
+	if r := o.on; o.Effect == policy.ImplicitDeny && r.isRead && r.object == nil && r.version == "" && p.mayList(ctx, r) {
+		return s3err.New(s3err.NoSuchKey).With("Key", r.key)
+	}
+	return p.denied()
+}
+
+// denied returns the error for p.outcome.
+func (p *Permit) denied() error { return p.denial(p.outcome.check) }
+
+// denial returns the error for a refused check. It repeats only what the client knows. The reason would reveal what
+// exists, so only the audit log has it.
+func (p *Permit) denial(c check) error {
+	if p.req.Principal.Anonymous {
+		return s3err.New(s3err.AccessDenied)
+	}
+	return s3err.NewMessage(s3err.AccessDenied,
+		"Access Denied: "+p.identity.Principal.ARN+" is not authorized to perform "+c.action.name+" on "+c.on.arn())
+}
+
+// allows answers a check on which the request does not depend. The caller must hold p.mu.
+func (p *Permit) allows(ctx context.Context, c check) bool {
+	d, err := p.evaluate(ctx, c)
+	return err == nil && d.Effect == policy.Allow && !p.evaluation.needsBody
+}
+
+// mayList reports whether the caller could find a key by listing its bucket.
+func (p *Permit) mayList(ctx context.Context, r *resource) bool {
+	return p.allows(ctx, check{action: listBucket, on: &resource{scope: r.scope}, keys: policy.Keys{"s3:prefix": {r.key}}})
+}
+
+// Describe implements edge.Permit.
+func (p *Permit) Describe(e *audit.Entry) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.identity != nil && !p.req.Principal.Anonymous {
+		e.Principal = p.identity.Principal.ARN
+	}
+	if p.outcome.on != nil {
+		e.Verdict = p.outcome.verdict()
+	}
+	if p.source != nil {
+		e.Source = p.source.arn()
+	}
+	for _, o := range p.perKey {
+		e.Keys = append(e.Keys, o.verdict())
+	}
+}
+
+func (o *outcome) verdict() audit.Verdict {
+	v := audit.NewVerdict(o.action.name, o.on.arn(), o.Decision)
+	v.Version = o.on.version
+	return v
+}

@@ -1,0 +1,52 @@
+package s3api
+
+import (
+	"cmp"
+	"context"
+
+	"catena/s3api/access"
+	"catena/s3api/audit"
+	"catena/s3api/edge"
+	"catena/s3api/iam/query"
+	"catena/s3api/route"
+)
+
+// Authorizer returns the Authorizer that decides on the API's requests.
+func (a *API) Authorizer() *access.Authorizer { return a.authorizer }
+
+// Query returns the IAM and STS APIs.
+func (a *API) Query() *query.Service { return a.query }
+
+// authorize is edge.Config.Authorize.
+func (a *API) authorize(ctx context.Context, req *edge.Request) (edge.Permit, error) {
+	if req.Op == route.QueryAPI { // a call is decided in the transaction that executes it
+		return &queryPermit{}, nil
+	}
+	p, err := a.authorizer.Authorize(ctx, req)
+	return p, backendError(req, err)
+}
+
+// permitOf returns the Permit of a request for an S3 operation.
+func permitOf(req *edge.Request) *access.Permit { return req.Permit.(*access.Permit) }
+
+// queryPermit has the decision on a call of the IAM or STS API, once it has been executed.
+type queryPermit struct{ query.Result }
+
+// Describe implements edge.Permit.
+func (p *queryPermit) Describe(e *audit.Entry) {
+	e.Principal = cmp.Or(p.Principal, e.Principal)
+	if p.Action != "" {
+		e.Verdict = audit.NewVerdict(p.Action, p.Resource, p.Decision)
+	}
+}
+
+func (a *API) callQuery(ctx context.Context, req *edge.Request) (*edge.Response, error) {
+	res, err := a.query.Do(ctx, query.Call{
+		Principal: req.Principal, Service: req.Service, Params: req.Params, Context: a.authorizer.RequestKeys(req), RequestID: req.RequestID,
+	})
+	req.Permit.(*queryPermit).Result = res
+	if err != nil {
+		return nil, err
+	}
+	return (&edge.Response{Body: res.Body}).Set("Content-Type", "text/xml").Set("x-amzn-RequestId", req.RequestID), nil
+}

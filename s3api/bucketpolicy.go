@@ -1,0 +1,107 @@
+package s3api
+
+import (
+	"context"
+	"io"
+
+	"catena/s3api/access"
+	"catena/s3api/edge"
+	"catena/s3api/policy"
+	"catena/s3api/s3err"
+	"catena/s3api/s3xml"
+)
+
+// maxBucketPolicy is the maximum size of a bucket's policy, as at Amazon.
+const maxBucketPolicy = 20 << 10
+
+func (a *API) getBucketPolicy(ctx context.Context, req *edge.Request) (*edge.Response, error) {
+	b, err := a.authorizer.Bucket(ctx, req.Bucket)
+	switch {
+	case err != nil:
+		return nil, backendError(req, err)
+	case b.Policy == "":
+		return nil, s3err.New(s3err.NoSuchBucketPolicy).With("BucketName", req.Bucket)
+	}
+	return (&edge.Response{Body: []byte(b.Policy)}).Set("Content-Type", "application/json"), nil
+}
+
+func (a *API) putBucketPolicy(ctx context.Context, req *edge.Request) (*edge.Response, error) {
+	text, err := decodeBody(ctx, a, req, readPolicy)
+	if err != nil {
+		return nil, err
+	}
+	p, err := policy.Parse(text, policy.BucketPolicy)
+	if err == nil {
+		err = p.CheckBucket(req.Bucket)
+	}
+	if err != nil {
+		return nil, s3err.NewMessage(s3err.MalformedPolicy, err.Error())
+	}
+	return a.editAccess(ctx, req, 204, func(s *access.Settings) error {
+		if s.Blocks().BlockPublicPolicy && p.IsPublic() {
+			return s3err.NewMessage(s3err.AccessDenied, "Public policies are blocked by the BlockPublicPolicy setting of this bucket.")
+		}
+		s.Policy = text
+		return nil
+	})
+}
+
+func readPolicy(r io.Reader) (string, error) {
+	text, err := io.ReadAll(io.LimitReader(r, maxBucketPolicy+1))
+	if len(text) > maxBucketPolicy {
+		return "", s3err.NewMessage(s3err.MalformedPolicy, "The policy is larger than 20 KiB.")
+	}
+	return string(text), err
+}
+
+func (a *API) deleteBucketPolicy(ctx context.Context, req *edge.Request) (*edge.Response, error) {
+	return a.editAccess(ctx, req, 204, func(s *access.Settings) error {
+		s.Policy = ""
+		return nil
+	})
+}
+
+func (a *API) getPolicyStatus(ctx context.Context, req *edge.Request) (*edge.Response, error) {
+	b, err := a.authorizer.Bucket(ctx, req.Bucket)
+	if err != nil {
+		return nil, backendError(req, err)
+	}
+	return a.encode(s3xml.PolicyStatus{IsPublic: b.IsPublic()}), nil
+}
+
+func (a *API) getPublicAccessBlock(ctx context.Context, req *edge.Request) (*edge.Response, error) {
+	b, err := a.authorizer.Bucket(ctx, req.Bucket)
+	switch {
+	case err != nil:
+		return nil, backendError(req, err)
+	case b.Block == nil:
+		return nil, s3err.New(s3err.NoSuchPublicAccessBlockConfiguration).With("BucketName", req.Bucket)
+	}
+	return a.encode(b.Block), nil
+}
+
+func (a *API) putPublicAccessBlock(ctx context.Context, req *edge.Request) (*edge.Response, error) {
+	block, err := decodeBody(ctx, a, req, s3xml.DecodePublicAccessBlock)
+	if err != nil {
+		return nil, err
+	}
+	return a.editAccess(ctx, req, 200, func(s *access.Settings) error {
+		s.Block = block
+		return nil
+	})
+}
+
+func (a *API) deletePublicAccessBlock(ctx context.Context, req *edge.Request) (*edge.Response, error) {
+	return a.editAccess(ctx, req, 204, func(s *access.Settings) error {
+		s.Block = nil
+		return nil
+	})
+}
+
+// editAccess changes the access settings of the request's bucket, and returns a response without a body.
+func (a *API) editAccess(ctx context.Context, req *edge.Request, status int, edit func(*access.Settings) error) (*edge.Response, error) {
+	if err := a.authorizer.Edit(ctx, req.Bucket, edit); err != nil {
+		return nil, backendError(req, err)
+	}
+	return edge.NoContent(status), nil
+}

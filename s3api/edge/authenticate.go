@@ -1,0 +1,96 @@
+package edge
+
+import (
+	"errors"
+	"strings"
+	"time"
+
+	"catena/s3api/form"
+	"catena/s3api/route"
+	"catena/s3api/s3err"
+	"catena/s3api/sigv4"
+	"catena/s3api/stage"
+)
+
+var errNeedsBody = errors.New("edge: the signature cannot be verified without the body")
+
+// authenticate parses the route and finds out who has sent the request. It returns no Result for a preflight request.
+func (ex *exchange) authenticate() (*sigv4.Result, error) {
+	verify := ex.verify
+	res, err := verify()
+	if err == errNeedsBody {
+		if verify, err = ex.readSignedBody(); err != nil {
+			return nil, err
+		}
+		res, err = verify()
+	}
+	if err != nil && ex.reloadKeys(err) {
+		return verify()
+	}
+	return res, err
+}
+
+// readSignedBody reads the part of the body that authentication needs, and returns the function that verifies it. While it
+// waits for the client, the request has no place in the budget of arrivals, and can lose its slot like any slow upload.
+func (ex *exchange) readSignedBody() (verify func() (*sigv4.Result, error), err error) {
+	ex.waitedEarly = true
+	if ex.route.Op == route.QueryAPI {
+		return ex.verify, ex.readQueryCall()
+	}
+	f, err := form.Read(ex.c.wire, ex.h.Fields.Joined("content-type"))
+	return func() (*sigv4.Result, error) { return ex.verifyForm(f) }, err
+}
+
+// reloadKeys reports whether a key that was refused with err may be known now. Another gateway may just have created it.
+// Meanwhile other requests can take the slot.
+func (ex *exchange) reloadKeys(err error) bool {
+	code := s3err.From(err).Code
+	if ex.srv.cfg.ReloadKeys == nil || code != s3err.InvalidAccessKeyId && code != s3err.InvalidToken && code != s3err.ServiceUnavailable {
+		return false
+	}
+	ex.waitedEarly = true
+	ex.c.pace.begin(waitQueue, ex.srv.clock())
+	defer ex.c.pace.endQueue()
+	return ex.srv.cfg.ReloadKeys(ex.ctx)
+}
+
+// verify parses the route and verifies the signature of that same parse. If a trusted proxy names another host, it tries
+// both names.
+func (ex *exchange) verify() (res *sigv4.Result, err error) {
+	defer ex.awaitProcessor(ex.srv.arrivals).release()
+	defer ex.stages.Record(stage.Auth, time.Now())
+	for _, host := range ex.hosts() {
+		var parsed *route.Request
+		parsed, err = route.Parse(ex.routeInput(host))
+		if ex.publish(func() { ex.route = parsed }); err != nil {
+			continue
+		}
+		switch op := parsed.Op; {
+		case op == route.OptionsPreflight:
+			ex.host = host
+			return nil, nil
+		case op == route.PostObject, op == route.QueryAPI && ex.call.params == nil:
+			ex.host = host
+			return nil, errNeedsBody
+		}
+		res, err = ex.srv.verifier.Verify(&sigv4.Request{
+			Route: ex.route, Headers: ex.h.Fields, Host: host, ContentLength: ex.h.ContentLength, BodySHA256: ex.call.bodySHA256,
+		})
+		if err == nil {
+			ex.host = host
+			return res, nil
+		}
+	}
+	return nil, err
+}
+
+func (ex *exchange) routeInput(host string) route.Input {
+	contentType := strings.ToLower(ex.h.Fields.Get("content-type"))
+	return route.Input{
+		Method: ex.h.Method, Target: ex.h.Target, Host: host, Domains: ex.srv.cfg.Domains,
+		CopySource: ex.h.Fields.Has("x-amz-copy-source"),
+		Account:    ex.h.Fields.Has("x-amz-account-id"),
+		Form:       strings.HasPrefix(contentType, "multipart/form-data"),
+		URLEncoded: strings.HasPrefix(contentType, "application/x-www-form-urlencoded"),
+	}
+}
