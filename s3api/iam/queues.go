@@ -1,6 +1,7 @@
 package iam
 
 import (
+	"cmp"
 	"context"
 	"sync"
 
@@ -25,13 +26,15 @@ type queue struct {
 // gateway's. So a flood takes only one place in the next queue, and cannot starve the transaction
 // that revokes its key. Roots skip the account's queue, and the operator waits only in the last.
 func queueNames(caller *Identity) []string {
-	switch {
-	case caller == nil:
+	if caller == nil {
 		return []string{"gateway"}
-	case caller.Principal.Root:
-		return []string{"key/" + caller.origin.Key, "gateway"}
 	}
-	return []string{"caller/" + caller.Entity.ID, "account/" + caller.Entity.Account, "gateway"}
+	// Sessions share the queue of the key that obtained them. Web identities share their role's.
+	own := "caller/" + cmp.Or(caller.origin.Key, caller.Entity.ID)
+	if caller.Principal.Root {
+		return []string{own, "gateway"}
+	}
+	return []string{own, "account/" + caller.Entity.Account, "gateway"}
 }
 
 // run takes the named locks in order and calls f.

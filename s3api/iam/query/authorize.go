@@ -2,6 +2,7 @@ package query
 
 import (
 	"cmp"
+	"maps"
 
 	"catena/s3api/iam"
 	"catena/s3api/policy"
@@ -124,13 +125,14 @@ func (r *request) setConditionKeys() {
 			r.keys["iam:ResourceTag/"+key] = []string{value}
 		}
 	}
-	tagKeys := r.params.list("TagKeys")
-	for key, value := range r.params.tags() {
+	tags, tagKeys := r.params.tags(), r.params.list("TagKeys")
+	maps.Copy(tags, r.session.Tags) // a trust policy must also see the tags that a session inherits
+	for key, value := range tags {
 		r.keys["aws:RequestTag/"+key] = []string{value}
 		tagKeys = append(tagKeys, key)
 	}
 	r.keys["aws:TagKeys"] = tagKeys
-	r.keys["sts:TransitiveTagKeys"] = r.params.list("TransitiveTagKeys")
+	r.keys["sts:TransitiveTagKeys"] = r.session.TransitiveTags
 	r.setKey("sts:ExternalId", r.params.Get("ExternalId"))
 	r.setKey("sts:RoleSessionName", r.session.Name)
 	r.setKey("sts:SourceIdentity", r.session.SourceIdentity)
