@@ -1,4 +1,4 @@
-// Package e2e tests a catena process with real clients: the AWS CLI, boto3, restic, rclone, s3cmd, kopia,
+// Package e2e tests a catena process with real clients: Chromium, the AWS CLI, boto3, restic, rclone, s3cmd, kopia,
 // OpenTofu, minio-go and curl. It uses HTTP, TLS and a reverse proxy, and compares every byte. Each
 // client has its own file.
 //

@@ -9,6 +9,7 @@ import (
 	"catena/s3api/edge/head"
 	"catena/s3api/route"
 	"catena/s3api/s3err"
+	"catena/s3api/stage"
 )
 
 // Anybody can send an Origin with any bucket name, and even a refusal needs the rules of that bucket. So reads of rules are
@@ -91,7 +92,8 @@ func (ex *exchange) corsRules() (cors.Rules, error) {
 	if !ex.srv.slots.has(ex) {
 		return nil, errNoSlot
 	}
-	ctx, cancel := context.WithTimeout(ex.ctx, corsTimeout)
+	// The read is no stage of the request. Only existing buckets are cached, so Server-Timing would reveal them.
+	ctx, cancel := context.WithTimeout(stage.With(ex.ctx, new(stage.Times)), corsTimeout)
 	defer cancel()
 	waiter := &Request{ex: ex} // a refused request has no other
 	release, err := ex.srv.corsReads.Acquire(ctx, waiter)

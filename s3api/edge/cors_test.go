@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"catena/s3api/cors"
+	"catena/s3api/stage"
 
 	"github.com/stretchr/testify/require"
 )
@@ -22,6 +23,7 @@ func (s *stuckRules) Get(ctx context.Context, bucket string) (cors.Rules, error)
 	if s.reads.Add(1); bucket == "quick" {
 		return allowAll, nil
 	}
+	defer stage.Record(ctx, stage.IndexRead, time.Now())
 	<-ctx.Done()
 	return nil, ctx.Err()
 }
@@ -58,6 +60,7 @@ func TestUnavailableCORSRules(t *testing.T) {
 		require.Equal(t, 200, resp.StatusCode)
 		require.Empty(t, resp.Header.Get("Access-Control-Allow-Origin"))
 		require.Equal(t, []string{"no-store"}, resp.Header.Values("Cache-Control"))
+		require.NotContains(t, resp.Header.Get("Server-Timing"), stage.IndexRead.String())
 
 		resp, _ = p.dial(t).do(t, "OPTIONS", fromPage("OPTIONS", "stuck"))
 		require.Equal(t, 503, resp.StatusCode)
