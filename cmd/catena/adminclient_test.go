@@ -27,6 +27,7 @@ type fakeCluster struct {
 	admin.Disks
 	admin.Backups
 	admin.Buckets
+	admin.Access
 	st     admin.Status
 	forced []admin.ForceRequest
 	// dropped is set once the copies in quarantine were dropped.

@@ -16,7 +16,7 @@ import (
 func keysCommand(env environment) *cobra.Command {
 	var out *output
 	c := &cobra.Command{
-		Use: "keys DIR...", Short: "Print the access key and the secret key from a data directory",
+		Use: "keys DIR...", Short: "Print the root's access key and secret key from a data directory",
 		Long: "Print the keys as two shell commands, for `eval $(catena keys DIR)`. Given several directories, print the newest keys.\n" +
 			"The server may be running.",
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -33,12 +33,17 @@ func keysCommand(env environment) *cobra.Command {
 			if out.asJSON {
 				return printJSON(env.stdout, map[string]string{"access_key": k.Access, "secret_key": k.Secret})
 			}
-			fmt.Fprintf(env.stdout, "export AWS_ACCESS_KEY_ID=%s\nexport AWS_SECRET_ACCESS_KEY=%s\n", shellQuote(k.Access), shellQuote(k.Secret))
+			fmt.Fprint(env.stdout, exportKeys(k.Access, k.Secret))
 			return nil
 		},
 	}
 	out = addOutput(c, env)
 	return c
+}
+
+// exportKeys returns the shell commands that set a pair of keys for clients.
+func exportKeys(access, secret string) string {
+	return fmt.Sprintf("export AWS_ACCESS_KEY_ID=%s\nexport AWS_SECRET_ACCESS_KEY=%s\n", shellQuote(access), shellQuote(secret))
 }
 
 // readKeys returns the newest keys in the data directories.

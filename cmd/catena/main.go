@@ -20,6 +20,7 @@ const (
 	exitFailed = 1
 	exitUsage  = 2
 	exitForced = 3
+	exitDenied = 4
 )
 
 func main() {
@@ -71,6 +72,8 @@ func run(ctx context.Context, env environment, args []string) int {
 		return exitOK
 	case errors.Is(err, lifecycle.ErrForced):
 		return exitForced
+	case errors.Is(err, errDenied):
+		return exitDenied
 	case errors.As(err, &bad):
 		printError(env.stderr, err)
 		return exitUsage
@@ -99,6 +102,7 @@ func newRoot(env environment) *cobra.Command {
 	addGroup(root, "Grow and shrink a cluster:", storeCommand(env), nodeCommand(env), planCommand(env))
 	addGroup(root, "Protect the masters' state:", backupCommand(env), restoreCommand(env))
 	addGroup(root, "Work with buckets:", duCommand(env), bucketCommand(env))
+	addGroup(root, "Control access:", accountCommand(env), userCommand(env), groupCommand(env), policyCommand(env), keyCommand(env))
 	root.AddCommand(benchCommand(env), versionCommand(env), probeCommand())
 	return root
 }

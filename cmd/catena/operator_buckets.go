@@ -35,12 +35,14 @@ func (srv *server) addBucketAdmin() {
 	})
 }
 
+const noGateway = "this node lacks the role s3api: give the admin address of a server or a gateway with --admin"
+
 // bucketGateway returns the server if it can answer requests about buckets.
 func (o *operator) bucketGateway() (*server, error) {
 	srv := o.server.Load()
 	switch {
 	case srv != nil && !srv.has(chain.RoleGateway):
-		return nil, &admin.Refusal{Reason: "this node lacks the role s3api: give the admin address of a server or a gateway with --admin"}
+		return nil, &admin.Refusal{Reason: noGateway}
 	case o.rewinds.Load() == nil || srv == nil || srv.Map() == nil:
 		return nil, admin.ErrUnavailable
 	case !srv.VersionsAllowed():

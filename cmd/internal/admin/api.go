@@ -41,6 +41,7 @@ type Cluster interface {
 	Disks
 	Backups
 	Buckets
+	Access
 }
 
 // ErrUnavailable is returned if the masters have no leader. A retry may succeed.
@@ -70,8 +71,8 @@ type API struct {
 	sigs  signatures
 	seen  seenChanges
 	paths []endpoint
-	// seenRewinds is separate, so that the many requests of long jobs cannot use up the room for other changes.
-	seenRewinds seenChanges
+	// seenRewinds and seenIAM are separate, so that the many requests of long jobs and scripts cannot use up the room for other changes.
+	seenRewinds, seenIAM seenChanges
 }
 
 // NewAPI returns an API. It fails if the configuration is incomplete.
@@ -83,8 +84,7 @@ func NewAPI(cfg APIConfig) (*API, error) {
 	if err != nil {
 		return nil, err
 	}
-	a := &API{cfg: cfg, sigs: sigs, seen: seenChanges{at: map[[32]byte]time.Time{}}}
-	a.seenRewinds.at = map[[32]byte]time.Time{}
+	a := &API{cfg: cfg, sigs: sigs, seen: newSeenChanges(maxSeen), seenRewinds: newSeenChanges(maxSeen), seenIAM: newSeenChanges(maxSeenIAM)}
 	a.paths = a.endpoints()
 	return a, nil
 }
@@ -138,11 +138,7 @@ func (a *API) serve(ctx context.Context, r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if r.Method != http.MethodGet && r.URL.Path != PathUsage {
-		seen := &a.seen
-		if r.URL.Path == PathRewind {
-			seen = &a.seenRewinds
-		}
+	if seen := a.seenFor(r); seen != nil {
 		if err := seen.add(r, access, body, a.cfg.Now()); err != nil {
 			return nil, &Refusal{err.Error()}
 		}
@@ -151,7 +147,20 @@ func (a *API) serve(ctx context.Context, r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return e.run(ctx, access, body)
+	return e.run(context.WithValue(ctx, addrKey{}, r.RemoteAddr), access, body)
+}
+
+// seenFor returns where a request is remembered, or nil if it changes nothing.
+func (a *API) seenFor(r *http.Request) *seenChanges {
+	switch path := r.URL.Path; {
+	case r.Method == http.MethodGet, path == PathUsage, path == PathSimulate:
+		return nil
+	case path == PathRewind:
+		return &a.seenRewinds
+	case path == PathIAM, path == PathAccounts:
+		return &a.seenIAM
+	}
+	return &a.seen
 }
 
 // readBody reads a body with the given SHA-256.

@@ -29,6 +29,7 @@ type fakeCluster struct {
 	Buckets
 	Planner
 	Backups
+	Access
 	factor int
 	forced []ForceRequest
 	err    error

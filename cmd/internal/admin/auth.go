@@ -3,6 +3,7 @@ package admin
 import (
 	"crypto/sha256"
 	"errors"
+	"maps"
 	"net/http"
 	"strings"
 	"sync"
@@ -41,12 +42,22 @@ const seenWindow = 31 * time.Minute
 // maxSeen bounds the number of remembered changes. Only clients with the keys can reach it.
 const maxSeen = 4096
 
+// maxSeenIAM is that bound for calls to IAM. A script that adds 10,000 users makes about 40,000.
+const maxSeenIAM = 1 << 17
+
 // seenChanges remembers the signed changes within seenWindow, so that an attacker cannot replay
 // a recorded request. After a restart it is empty, and only the factor or epoch in the change
 // protects against a replay.
 type seenChanges struct {
-	mu sync.Mutex
-	at map[[32]byte]time.Time
+	mu    sync.Mutex
+	at    map[[32]byte]time.Time
+	limit int
+	// swept is when expired changes were last removed.
+	swept time.Time
+}
+
+func newSeenChanges(limit int) seenChanges {
+	return seenChanges{at: map[[32]byte]time.Time{}, limit: limit}
 }
 
 // errReplay is returned for a change that was already received.
@@ -61,15 +72,14 @@ func (s *seenChanges) add(r *http.Request, access string, body []byte, now time.
 	}, "\n")))
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for k, at := range s.at {
-		if now.Sub(at) > seenWindow {
-			delete(s.at, k)
-		}
+	if now.Sub(s.swept).Abs() >= time.Second {
+		s.swept = now
+		maps.DeleteFunc(s.at, func(_ [32]byte, at time.Time) bool { return now.Sub(at) > seenWindow })
 	}
 	if _, ok := s.at[id]; ok {
 		return errReplay
 	}
-	if len(s.at) >= maxSeen {
+	if len(s.at) >= s.limit {
 		return errors.New("too many changes in the last half hour")
 	}
 	s.at[id] = now

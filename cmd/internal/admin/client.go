@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -107,7 +108,7 @@ func responseError(path string, status int, response []byte) error {
 	case "removed":
 		return ErrRemoved
 	case "unavailable":
-		if path == PathUsage || path == PathRewind { // these need chains, not masters
+		if slices.Contains([]string{PathUsage, PathRewind, PathAccounts, PathIAM, PathSimulate}, path) { // these need chains, not masters
 			return Temporary(errors.New(p.Message))
 		}
 		if p.Message == ErrUnavailable.Error() {
@@ -115,7 +116,7 @@ func responseError(path string, status int, response []byte) error {
 		}
 		return fmt.Errorf("%w (%s)", ErrUnavailable, p.Message)
 	case "unauthorized":
-		return errors.New("the server does not accept the keys: " + p.Message)
+		return errors.New("the server does not accept the keys: " + p.Message + "\nIt accepts only those of the first root, which `catena keys` prints")
 	}
 	return errors.New(p.Message)
 }

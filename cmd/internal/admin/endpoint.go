@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"runtime/debug"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -43,14 +44,20 @@ func (a *API) endpoints() []endpoint {
 		{PathGiveUp, []string{"POST"}, a.giveUp, one()},
 		{PathUsage, []string{"POST"}, a.usage, make(chan struct{}, 4)},
 		{PathRewind, []string{"POST"}, a.rewind, make(chan struct{}, 4)},
+		{PathAccounts, []string{"POST"}, a.accounts, one()},
+		{PathIAM, []string{"POST"}, a.iam, make(chan struct{}, 4)},
+		{PathSimulate, []string{"POST"}, a.simulate, make(chan struct{}, 4)},
 	}
 }
 
 func (a *API) find(r *http.Request) (*endpoint, error) {
 	i := slices.IndexFunc(a.paths, func(e endpoint) bool { return e.path == r.URL.Path })
 	if i < 0 {
-		return nil, fail(http.StatusNotFound, "not_found", "unknown path %.100q; the API has %s, %s, %s, %s, %s, %s, %s, %s and %s",
-			r.URL.Path, PathStatus, PathFactor, PathForce, PathQuarantine, PathDrop, PathToken, PathUpgrade, PathUsage, PathRewind)
+		var known []string
+		for _, e := range a.paths {
+			known = append(known, e.path)
+		}
+		return nil, fail(http.StatusNotFound, "not_found", "unknown path %.100q; the API has %s", r.URL.Path, strings.Join(known, ", "))
 	}
 	if !slices.Contains(a.paths[i].methods, r.Method) {
 		return nil, fail(http.StatusMethodNotAllowed, "method_not_allowed", "%s does not support %.20s", r.URL.Path, r.Method)

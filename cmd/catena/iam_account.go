@@ -1,0 +1,76 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"catena/cmd/internal/admin"
+)
+
+func accountCommand(env environment) *cobra.Command {
+	return parentCommand("account", "Manage accounts, which have their own buckets and users",
+		accessCommand(env, &cobra.Command{
+			Use: "add NAME", Short: "Add an account, and print its ids and the keys of its root", Args: wantArgs(1, 1),
+			Long: "That root may do everything within its account through S3 and IAM, but cannot operate the cluster.",
+		}, addAccount),
+		accessCommand(env, &cobra.Command{Use: "list", Short: "List the accounts", Args: noArgs}, listAccounts),
+		accessCommand(env, &cobra.Command{Use: "show ACCOUNT", Short: "Show the name and the ids of an account", Args: wantArgs(1, 1)}, showAccount),
+		accessCommand(env, &cobra.Command{
+			Use: "remove ACCOUNT", Short: "Remove an empty account", Args: wantArgs(1, 1),
+			Long: "Delete its buckets, users, groups, roles and policies first. The first account cannot be removed.",
+		}, removeAccount),
+	)
+}
+
+// accounts sends a request about accounts. Without an error, it returns at least one.
+func (x *iamCall) accounts(ctx context.Context, action, account string) ([]admin.Account, error) {
+	var out admin.AccountsResponse
+	err := x.flags.call(ctx, func(ctx context.Context, cl admin.Client) (err error) {
+		if out, err = cl.Accounts(ctx, admin.AccountsRequest{Action: action, Account: account}); err == nil && len(out.Accounts) == 0 {
+			err = errors.New("the response has no account")
+		}
+		return err
+	})
+	return out.Accounts, err
+}
+
+func addAccount(ctx context.Context, x *iamCall, args []string) error {
+	all, err := x.accounts(ctx, admin.AddAccount, args[0])
+	if err != nil {
+		return err
+	}
+	a := all[0]
+	return x.printPair(a, fmt.Sprintf("added account %s with id %s and canonical id %s", a.Name, a.ID, a.Canonical), a.AccessKey, a.SecretKey)
+}
+
+func listAccounts(ctx context.Context, x *iamCall, _ []string) error {
+	all, err := x.accounts(ctx, admin.ListAccounts, "")
+	if err != nil {
+		return err
+	}
+	return x.printList("accounts", all, accountRows(all))
+}
+
+func showAccount(ctx context.Context, x *iamCall, args []string) error {
+	all, err := x.accounts(ctx, admin.ShowAccount, args[0])
+	if err != nil {
+		return err
+	}
+	return x.print(all[0], formatTable("", accountRows(all)))
+}
+
+func removeAccount(ctx context.Context, x *iamCall, args []string) error {
+	_, err := x.accounts(ctx, admin.RemoveAccount, args[0])
+	return x.confirm(err, "removed account %s", args[0])
+}
+
+func accountRows(all []admin.Account) [][]string {
+	rows := [][]string{{"NAME", "ID", "CANONICAL ID"}}
+	for _, a := range all {
+		rows = append(rows, []string{a.Name, a.ID, a.Canonical})
+	}
+	return rows
+}

@@ -1,0 +1,123 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"catena/cmd/internal/users"
+)
+
+// maxPolicyFile leaves room for the escapes in a request to the admin API. IAM's own limit is lower, but ignores white space.
+const maxPolicyFile = 30 << 10
+
+func policyCommand(env environment) *cobra.Command {
+	const fileHelp = "FILE has a policy in Amazon's JSON language. It may be /dev/stdin."
+	return parentCommand("policy", "Manage policies, and explain their decisions",
+		iamCommand(env, &cobra.Command{Use: "add NAME FILE", Short: "Add a managed policy", Long: fileHelp, Args: wantArgs(2, 2)}, addPolicy),
+		iamCommand(env, &cobra.Command{
+			Use: "update NAME FILE", Short: "Replace the document of a managed policy", Long: fileHelp, Args: wantArgs(2, 2),
+		}, updatePolicy),
+		iamCommand(env, &cobra.Command{Use: "list", Short: "List the managed policies", Args: noArgs}, listPolicies),
+		iamCommand(env, &cobra.Command{Use: "show NAME", Short: "Print the document of a managed policy or a preset", Args: wantArgs(1, 1)}, showPolicy),
+		iamCommand(env, &cobra.Command{Use: "remove NAME", Short: "Remove a managed policy that is not attached", Args: wantArgs(1, 1)}, removePolicy),
+		attachmentCommand(env, &cobra.Command{
+			Use: "attach POLICY", Short: "Attach a policy to a user, group or role", Long: presetHelp + "\nA preset keeps the buckets that it already has.",
+			Example: "  catena policy attach readonly --bucket reports --user backup",
+		}, attachPolicy),
+		attachmentCommand(env, &cobra.Command{
+			Use: "detach POLICY", Short: "Take a policy from a user, group or role",
+			Long: "An inline policy is deleted. With --bucket, a preset keeps its other buckets.",
+		}, detachPolicy),
+		simulateCommand(env),
+	)
+}
+
+func addPolicy(ctx context.Context, x *iamCall, args []string) error {
+	doc, err := readText(args[1], maxPolicyFile)
+	if err != nil {
+		return err
+	}
+	e, err := x.users.AddPolicy(ctx, args[0], doc)
+	if err != nil {
+		return err
+	}
+	return x.print(e, fmt.Sprintf("added policy %s (%s)\n", e.Name, e.ARN))
+}
+
+func updatePolicy(ctx context.Context, x *iamCall, args []string) error {
+	doc, err := readText(args[1], maxPolicyFile)
+	if err != nil {
+		return err
+	}
+	return x.confirm(x.users.UpdatePolicy(ctx, args[0], doc), "updated policy %s", args[0])
+}
+
+func listPolicies(ctx context.Context, x *iamCall, _ []string) error {
+	all, err := x.users.Policies(ctx)
+	if err != nil {
+		return err
+	}
+	return cmp.Or(x.printList("policies", all, entryRows(all)), x.text("presets, which take --bucket: readonly, readwrite, writeonly\n"))
+}
+
+// showPolicy prints only the document to standard output, so that it can be edited and given to `catena policy update`.
+func showPolicy(ctx context.Context, x *iamCall, args []string) error {
+	if users.IsPreset(args[0]) {
+		doc := users.PresetDocument(args[0], []string{"BUCKET"})
+		return x.printDocument(users.InlinePolicy{Name: args[0], Document: doc}, doc, "preset "+args[0])
+	}
+	p, err := x.users.ShowPolicy(ctx, args[0])
+	if err != nil {
+		return err
+	}
+	return x.printDocument(p, p.Document, p.ARN+" is attached to "+cmp.Or(strings.Join(p.AttachedTo, ", "), "nobody"))
+}
+
+func (x *iamCall) printDocument(v any, doc json.RawMessage, note string) error {
+	if !x.asJSON {
+		v = doc
+		fmt.Fprintln(x.env.stderr, printable(note, ""))
+	}
+	return printJSON(x.w, v)
+}
+
+func removePolicy(ctx context.Context, x *iamCall, args []string) error {
+	return x.confirm(x.users.RemovePolicy(ctx, args[0]), "removed policy %s", args[0])
+}
+
+// attachmentCommand completes a command that takes one policy and one identity.
+func attachmentCommand(env environment, c *cobra.Command, run func(context.Context, *iamCall, users.Identity, users.Rights) error) *cobra.Command {
+	c.Args = wantArgs(1, 1)
+	who := addIdentityFlags(c, users.User, users.Group, users.Role)
+	buckets := c.Flags().StringArray("bucket", nil, bucketFlagHelp)
+	return iamCommand(env, c, func(ctx context.Context, x *iamCall, args []string) error {
+		ids, err := who.given()
+		if len(ids) != 1 {
+			return cmp.Or(err, usage(errors.New("want exactly one of --user, --group and --role")))
+		}
+		return run(ctx, x, ids[0], users.Rights{Policies: args, Buckets: *buckets})
+	})
+}
+
+func attachPolicy(ctx context.Context, x *iamCall, id users.Identity, r users.Rights) error {
+	if err := r.Validate(); err != nil {
+		return usage(err)
+	}
+	return x.confirm(x.users.Attach(ctx, id, r), "attached %s to %s", policyText(r.Policies[0], r.Buckets), id)
+}
+
+func detachPolicy(ctx context.Context, x *iamCall, id users.Identity, r users.Rights) (err error) {
+	name := r.Policies[0]
+	if len(r.Buckets) == 0 {
+		err = x.users.Detach(ctx, id, name)
+	} else if err = usage(r.Validate()); err == nil {
+		err = x.users.DetachBuckets(ctx, id, name, r.Buckets)
+	}
+	return x.confirm(err, "detached %s from %s", policyText(name, r.Buckets), id)
+}

@@ -1,0 +1,194 @@
+package main
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"time"
+
+	"catena/chain"
+	"catena/cmd/internal/admin"
+	"catena/s3api/access"
+	"catena/s3api/audit"
+	"catena/s3api/iam"
+	"catena/s3api/iam/query"
+	"catena/s3api/objects"
+	"catena/s3api/policy"
+	"catena/s3api/s3err"
+	"catena/s3api/sigv4"
+)
+
+// accessAdmin answers the admin API's requests about accounts, users and policies.
+type accessAdmin struct {
+	*accessParts
+	srv *server
+}
+
+func (o *operator) accessAdmin() (accessAdmin, error) {
+	srv := o.server.Load()
+	switch {
+	case srv != nil && !srv.has(chain.RoleGateway):
+		return accessAdmin{}, &admin.Refusal{Reason: noGateway}
+	case srv == nil || srv.Access.Load() == nil:
+		return accessAdmin{}, admin.Temporary(errors.New("the gateway has not started yet: try again in a moment, or see `catena status`"))
+	}
+	return accessAdmin{srv.Access.Load(), srv}, nil
+}
+
+// Accounts implements admin.Cluster.
+func (o *operator) Accounts(ctx context.Context, by admin.Caller, in admin.AccountsRequest) (out admin.AccountsResponse, err error) {
+	a, err := o.accessAdmin()
+	if err != nil {
+		return out, err
+	}
+	e := a.newEntry(by, "AdminAccounts")
+	e.Verdict = audit.NewVerdict("account:"+in.Action, "", policy.Decision{Effect: policy.Allow, Reason: "the first root manages all accounts"})
+	if in.Action == admin.ListAccounts {
+		all, err := a.Directory.Accounts(ctx)
+		for _, account := range all {
+			out.Accounts = append(out.Accounts, accountOf(account, iam.Key{}))
+		}
+		return out, a.finish(e, err)
+	}
+	account, key, err := a.actOnAccount(ctx, in)
+	if account.ID != "" {
+		e.Resource = rootARN(account.ID)
+	}
+	return admin.AccountsResponse{Accounts: []admin.Account{accountOf(account, key)}}, a.finish(e, err)
+}
+
+func accountOf(a iam.Account, k iam.Key) admin.Account {
+	return admin.Account{Name: a.Name, ID: a.ID, Canonical: a.Canonical, AccessKey: k.ID, SecretKey: k.Secret}
+}
+
+func (a accessAdmin) actOnAccount(ctx context.Context, in admin.AccountsRequest) (iam.Account, iam.Key, error) {
+	if in.Action == admin.AddAccount {
+		return a.Directory.CreateAccount(ctx, in.Account)
+	}
+	account, err := a.findAccount(ctx, in.Account)
+	if err == nil && in.Action == admin.RemoveAccount {
+		err = a.removeAccount(ctx, account)
+	}
+	return account, iam.Key{}, err
+}
+
+func (a accessAdmin) firstAccount() iam.Account {
+	first, _ := a.Directory.Account(ownerID(a.srv.Keys)) // always exists
+	return first
+}
+
+// findAccount returns the account with a name or an id. The default is the first account.
+func (a accessAdmin) findAccount(ctx context.Context, name string) (iam.Account, error) {
+	if name == "" {
+		return a.firstAccount(), nil
+	}
+	all, err := a.Directory.Accounts(ctx)
+	if err != nil {
+		return iam.Account{}, err
+	}
+	i := slices.IndexFunc(all, func(a iam.Account) bool { return a.Name == name || a.ID == name })
+	if i < 0 {
+		return iam.Account{}, iam.Errorf(iam.NoSuchEntity, "There is no account %.70q. See `catena account list`.", name)
+	}
+	return all[i], nil
+}
+
+// removeAccount refuses an account with buckets, because nobody could delete them afterwards. The check is not atomic with the
+// removal.
+func (a accessAdmin) removeAccount(ctx context.Context, account iam.Account) error {
+	page, err := a.srv.Backend.ListBuckets(ctx, objects.ListBuckets{Owner: account.Canonical, Max: 1})
+	if err != nil {
+		return s3err.New(s3err.ServiceUnavailable).WithCause(err)
+	}
+	if len(page.Buckets) > 0 && account != a.firstAccount() { // DeleteAccount has a better reason for the first account
+		return iam.Errorf(iam.DeleteConflict, "Account %s still owns buckets, such as %s. Delete them first.", account.Name, page.Buckets[0].Name)
+	}
+	return a.Directory.DeleteAccount(ctx, account.ID)
+}
+
+// IAM implements admin.Cluster.
+func (o *operator) IAM(ctx context.Context, by admin.Caller, in admin.IAMRequest) (out admin.IAMResponse, err error) {
+	a, err := o.accessAdmin()
+	if err != nil {
+		return out, err
+	}
+	e := a.newEntry(by, "AdminIAM")
+	account, err := a.findAccount(ctx, in.Account)
+	if err != nil {
+		return out, a.finish(e, err)
+	}
+	params := url.Values{"Action": {in.Action}}
+	for name, value := range in.Params {
+		params.Add(name, value)
+	}
+	res, err := a.Query.Do(ctx, query.Call{AsRoot: account.ID, Params: params, RequestID: e.RequestID})
+	e.Verdict, e.Sent = audit.NewVerdict(res.Action, res.Resource, res.Decision), int64(len(res.Body))
+	if res.Decision == (policy.Decision{}) {
+		e.Decision = audit.NoDecision
+	}
+	return admin.IAMResponse{XML: string(res.Body)}, a.finish(e, err)
+}
+
+// newEntry begins a line of the audit log. The principal is the first root, even if it acts in another account.
+func (a accessAdmin) newEntry(by admin.Caller, operation string) *audit.Entry {
+	host, _, _ := net.SplitHostPort(by.Addr)
+	return &audit.Entry{
+		Time: time.Now().UTC(), RequestID: rand.Text(), Remote: host, Principal: rootARN(a.firstAccount().ID), AccessKey: by.AccessKey,
+		Operation: operation, Verdict: audit.Verdict{Decision: audit.NoDecision}, Status: http.StatusOK,
+	}
+}
+
+// finish writes the entry with the outcome of its request, and returns the error for the client.
+func (a accessAdmin) finish(e *audit.Entry, err error) error {
+	if known, ok := errors.AsType[*s3err.Error](err); ok {
+		e.Status, e.Error = known.Status, string(known.Code)
+	} else if err != nil {
+		e.Status, e.Error = http.StatusInternalServerError, string(s3err.InternalError)
+	}
+	a.Audit.Add(e)
+	return accessError(err)
+}
+
+// Simulate implements admin.Cluster.
+func (o *operator) Simulate(ctx context.Context, in admin.SimulateRequest) (admin.Decision, error) {
+	a, err := o.accessAdmin()
+	if err != nil {
+		return admin.Decision{}, err
+	}
+	id, err := a.identityOf(ctx, in.Principal)
+	if err != nil {
+		return admin.Decision{}, accessError(err)
+	}
+	d, err := a.Authorizer.Simulate(ctx, access.Simulation{Identity: id, Action: in.Action, Bucket: in.Bucket, Key: in.Key, Keys: in.Context})
+	return admin.Decision{Effect: d.Effect.String(), Reason: d.Reason, Policy: d.Policy, Statement: d.Statement, Sid: d.Sid}, accessError(err)
+}
+
+// identityOf returns the rights of a principal, including changes that another gateway has just made.
+func (a accessAdmin) identityOf(ctx context.Context, arn string) (*iam.Identity, error) {
+	if arn == "" {
+		return a.Directory.Identify(sigv4.Principal{Anonymous: true})
+	}
+	if _, err := a.Directory.Latest(ctx); err != nil {
+		return nil, err
+	}
+	return a.Directory.IdentityOf(arn)
+}
+
+// accessError converts errors of IAM and of the backend to those of package admin.
+func accessError(err error) error {
+	switch e, ok := errors.AsType[*s3err.Error](err); {
+	case !ok:
+		return bucketError(err)
+	case e.Status == http.StatusServiceUnavailable:
+		return admin.Temporary(fmt.Errorf("the system tablet, which has the users, is not available; see `catena status`: %w", err))
+	case e.Status == http.StatusInternalServerError:
+		return err
+	default:
+		return &admin.Refusal{Reason: string(e.Code) + ": " + e.Message}
+	}
+}

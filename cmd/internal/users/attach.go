@@ -1,0 +1,136 @@
+package users
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/url"
+	"slices"
+
+	"catena/cmd/internal/admin"
+)
+
+// Rights names policies to attach.
+type Rights struct {
+	// Policies has presets, and names or ARNs of managed policies.
+	Policies []string
+	// Buckets has the buckets for the presets.
+	Buckets []string
+}
+
+// Validate returns an error unless there are buckets exactly if there are presets.
+func (r Rights) Validate() error {
+	switch hasPreset := slices.ContainsFunc(r.Policies, IsPreset); {
+	case hasPreset && len(r.Buckets) == 0:
+		return errors.New("a preset needs --bucket NAME, or --bucket '*' for all buckets")
+	case !hasPreset && len(r.Buckets) > 0:
+		return errors.New("--bucket applies only to the policies readonly, readwrite and writeonly")
+	}
+	return admin.CheckBucketNames(slices.DeleteFunc(slices.Clone(r.Buckets), func(b string) bool { return b == AllBuckets })...)
+}
+
+// InlinePolicy is a policy that belongs to one identity.
+type InlinePolicy struct {
+	Name string `json:"name"`
+	// Buckets is set if the policy is a preset.
+	Buckets  []string        `json:"buckets,omitempty"`
+	Document json.RawMessage `json:"document"`
+}
+
+func (c Client) inlinePolicy(ctx context.Context, id Identity, name string) (InlinePolicy, error) {
+	r, err := c.call(ctx, id.Kind.action("Get*Policy"), id.params("PolicyName", name))
+	if err != nil {
+		return InlinePolicy{}, err
+	}
+	doc, err := decodeDocument(r.PolicyDocument)
+	return InlinePolicy{Name: name, Buckets: presetBuckets(name, doc), Document: doc}, err
+}
+
+// decodeDocument removes the percent-encoding that IAM applies to policies.
+func decodeDocument(encoded string) (json.RawMessage, error) {
+	doc, err := url.PathUnescape(encoded)
+	return json.RawMessage(doc), err
+}
+
+// Attach adds policies to an identity. A preset keeps the buckets that it already has.
+func (c Client) Attach(ctx context.Context, id Identity, r Rights) error {
+	for _, name := range r.Policies {
+		if err := c.attach(ctx, id, name, r.Buckets); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c Client) attach(ctx context.Context, id Identity, name string, buckets []string) error {
+	if IsPreset(name) {
+		old, err := c.readPreset(ctx, id, name)
+		if err != nil {
+			return err
+		}
+		return c.writePreset(ctx, id, name, append(old, buckets...))
+	}
+	arn, err := c.policyARN(ctx, name)
+	if err != nil {
+		return err
+	}
+	return c.change(ctx, id.Kind.action("Attach*Policy"), id.params("PolicyArn", arn))
+}
+
+// Detach deletes the inline policy with the name, and detaches the managed policies with that name or ARN.
+func (c Client) Detach(ctx context.Context, id Identity, name string) error {
+	s := sequence{client: c}
+	found := slices.Contains(s.call(ctx, id.Kind.action("List*Policies"), id.params()).PolicyNames, name)
+	if found {
+		s.call(ctx, id.Kind.action("Delete*Policy"), id.params("PolicyName", name))
+	}
+	for _, p := range s.call(ctx, id.Kind.action("ListAttached*Policies"), id.params()).AttachedPolicies {
+		if p.PolicyName == name || p.PolicyArn == name {
+			found = true
+			s.call(ctx, id.Kind.action("Detach*Policy"), id.params("PolicyArn", p.PolicyArn))
+		}
+	}
+	if s.err == nil && !found {
+		return fmt.Errorf("%s has no policy %s", id, name)
+	}
+	return s.err
+}
+
+// DetachBuckets removes buckets from a preset of an identity.
+func (c Client) DetachBuckets(ctx context.Context, id Identity, preset string, buckets []string) error {
+	old, err := c.readPreset(ctx, id, preset)
+	if err != nil {
+		return err
+	}
+	left := slices.DeleteFunc(slices.Clone(old), func(b string) bool { return slices.Contains(buckets, b) })
+	if slices.Contains(left, AllBuckets) {
+		return fmt.Errorf("%s has %s for all buckets, which allows no exception: detach it with --bucket '*'", id, preset)
+	}
+	for _, b := range buckets {
+		if !slices.Contains(old, b) {
+			return fmt.Errorf("%s does not have %s for bucket %s", id, preset, b)
+		}
+	}
+	return c.writePreset(ctx, id, preset, left)
+}
+
+// readPreset returns the buckets for which an identity has a preset.
+func (c Client) readPreset(ctx context.Context, id Identity, name string) ([]string, error) {
+	r, err := c.call(ctx, id.Kind.action("List*Policies"), id.params())
+	if err != nil || !slices.Contains(r.PolicyNames, name) {
+		return nil, err
+	}
+	p, err := c.inlinePolicy(ctx, id, name)
+	if err == nil && p.Buckets == nil {
+		err = fmt.Errorf("%s has an inline policy %s that differs from the preset: detach it first, without --bucket", id, name)
+	}
+	return p.Buckets, err
+}
+
+func (c Client) writePreset(ctx context.Context, id Identity, name string, buckets []string) error {
+	if len(buckets) == 0 {
+		return c.change(ctx, id.Kind.action("Delete*Policy"), id.params("PolicyName", name))
+	}
+	return c.change(ctx, id.Kind.action("Put*Policy"), id.params("PolicyName", name, "PolicyDocument", string(PresetDocument(name, buckets))))
+}

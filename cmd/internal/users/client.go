@@ -1,0 +1,106 @@
+package users
+
+import (
+	"context"
+	"encoding/xml"
+	"fmt"
+	"time"
+)
+
+// Client manages the users of one account.
+type Client struct {
+	// Send makes a call as the account's root, and returns the XML of the response. It must have its own timeout.
+	Send func(ctx context.Context, action string, params map[string]string) (string, error)
+}
+
+type params = map[string]string
+
+// result has the elements of all responses that this package reads.
+type result struct {
+	IsTruncated bool
+	Marker      string
+
+	User, Group, Role entity
+	Users             []entity `xml:"Users>member"`
+	Groups            []entity `xml:"Groups>member"`
+	Policy            entity
+	Policies          []entity `xml:"Policies>member"`
+	AttachedPolicies  []entity `xml:"AttachedPolicies>member"`
+	PolicyUsers       []entity `xml:"PolicyUsers>member"`
+	PolicyGroups      []entity `xml:"PolicyGroups>member"`
+	PolicyRoles       []entity `xml:"PolicyRoles>member"`
+	PolicyNames       []string `xml:"PolicyNames>member"`
+	PolicyDocument    string
+	PolicyVersion     version
+	Versions          []version `xml:"Versions>member"`
+	AccessKey         Key
+	Keys              []Key `xml:"AccessKeyMetadata>member"`
+}
+
+// entity is a user, group, role or policy in a response. Only one of the names is set.
+type entity struct {
+	UserName, GroupName, RoleName, PolicyName string
+
+	Arn, PolicyArn string
+	CreateDate     time.Time
+	DefaultVersion string `xml:"DefaultVersionId"`
+}
+
+func (e entity) name() string { return e.UserName + e.GroupName + e.RoleName + e.PolicyName }
+
+func (e entity) entry() Entry { return Entry{Name: e.name(), ARN: e.Arn, Created: e.CreateDate} }
+
+// Entry identifies a user, group, role or managed policy.
+type Entry struct {
+	Name    string    `json:"name"`
+	ARN     string    `json:"arn"`
+	Created time.Time `json:"created"`
+}
+
+// convert never returns nil, so that JSON has an empty list.
+func convert[T any](all []entity, f func(entity) T) []T {
+	out := make([]T, len(all))
+	for i, e := range all {
+		out[i] = f(e)
+	}
+	return out
+}
+
+// call makes a call, and joins the lists of all its pages.
+func (c Client) call(ctx context.Context, action string, p params) (result, error) {
+	var response struct {
+		ResponseMetadata struct{}
+		Result           result `xml:",any"`
+	}
+	for r := &response.Result; ; p["Marker"], r.IsTruncated = r.Marker, false {
+		body, err := c.Send(ctx, action, p)
+		if err != nil {
+			return result{}, err
+		}
+		if err := xml.Unmarshal([]byte(body), &response); err != nil { // appends to the lists
+			return result{}, fmt.Errorf("parse the response to %s: %w", action, err)
+		}
+		if !r.IsTruncated {
+			return *r, nil
+		}
+	}
+}
+
+// change makes a call that has no result.
+func (c Client) change(ctx context.Context, action string, p params) error {
+	_, err := c.Send(ctx, action, p)
+	return err
+}
+
+// sequence makes calls until one fails. Later ones return an empty result.
+type sequence struct {
+	client Client
+	err    error
+}
+
+func (s *sequence) call(ctx context.Context, action string, p params) (r result) {
+	if s.err == nil {
+		r, s.err = s.client.call(ctx, action, p)
+	}
+	return r
+}

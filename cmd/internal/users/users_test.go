@@ -1,0 +1,52 @@
+package users
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"catena/cmd/internal/admin"
+)
+
+func TestListJoinsPages(t *testing.T) {
+	c := Client{Send: func(_ context.Context, _ string, p params) (string, error) {
+		name := p["Marker"] + "a"
+		return fmt.Sprintf("<ListUsersResponse><ListUsersResult><Users><member><UserName>%s</UserName></member></Users>"+
+			"<IsTruncated>%t</IsTruncated><Marker>%[1]s</Marker></ListUsersResult><ResponseMetadata/></ListUsersResponse>", name, len(name) < 3), nil
+	}}
+	all, err := c.List(t.Context(), User)
+	require.NoError(t, err)
+	require.Equal(t, []Entry{{Name: "a"}, {Name: "aa"}, {Name: "aaa"}}, all)
+}
+
+func TestInterruptedAddRemovesOnlyItsOwnUser(t *testing.T) {
+	for _, failing := range []string{"CreateUser", "PutUserPolicy", "AddUserToGroup", "CreateAccessKey"} {
+		ctx, interrupt := context.WithCancel(t.Context())
+		defer interrupt()
+		deleted := false
+		c := Client{Send: func(ctx context.Context, action string, _ params) (string, error) {
+			if action == failing {
+				interrupt()
+				return "", admin.ErrUnavailable
+			}
+			deleted = action == "DeleteUser"
+			return "<Response/>", ctx.Err()
+		}}
+		_, err := c.Add(ctx, Identity{User, "ann"}, Rights{[]string{"readonly"}, []string{"one"}}, []string{"team"})
+		require.ErrorIs(t, err, admin.ErrUnavailable)
+		require.Equal(t, failing != "CreateUser", deleted, failing)
+	}
+}
+
+// Rewriting an edited preset would drop its restrictions.
+func TestEditedPresetsAreNotRecognized(t *testing.T) {
+	doc := PresetDocument("readonly", []string{"two", "one", "two"})
+	require.Equal(t, []string{"one", "two"}, presetBuckets("readonly", doc))
+	require.Nil(t, presetBuckets("readwrite", doc))
+	for from, to := range map[string]string{"Allow": "Deny", "one/*": "one/a/*", `"Effect"`: `"Condition":{},"Effect"`} {
+		require.Nil(t, presetBuckets("readonly", bytes.Replace(doc, []byte(from), []byte(to), 1)), to)
+	}
+}
