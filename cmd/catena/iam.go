@@ -82,10 +82,11 @@ func (x *iamCall) confirm(err error, format string, args ...any) error {
 
 // printPair prints a result with a new pair of keys. The note goes to standard error, so that a shell can evaluate the rest.
 func (x *iamCall) printPair(v any, note, access, secret string) error {
-	if !x.asJSON {
+	err := x.print(v, exportKeys(access, secret))
+	if err == nil && !x.asJSON {
 		fmt.Fprintf(x.env.stderr, "%s\nThe secret key is shown only this once.\n", printable(note, "\n"))
 	}
-	return x.print(v, exportKeys(access, secret))
+	return err
 }
 
 // printList prints a list: as a table whose first row is the header, or as a JSON object with the field noun.

@@ -66,21 +66,19 @@ func addIdentityCommand(env environment, kind users.Kind, c *cobra.Command) *cob
 			return usage(err)
 		}
 		// The first signal makes Add undo its work, and the second ends the process.
-		ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+		ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM, syscall.SIGPIPE)
 		defer stop()
 		context.AfterFunc(ctx, stop)
-		added, err := x.users.Add(ctx, users.Identity{Kind: kind, Name: args[0]}, rights, groups)
-		if err != nil {
-			return err
-		}
-		note := fmt.Sprintf("added %s %s (%s)", kind, added.Name, added.ARN)
-		if len(rights.Policies)+len(groups) == 0 {
-			note += " without rights; see `catena policy attach`"
-		}
-		if kind == users.Group {
-			return x.print(added, note+"\n")
-		}
-		return x.printPair(added, note, added.AccessKey, added.SecretKey)
+		return x.users.Add(ctx, users.Identity{Kind: kind, Name: args[0]}, rights, groups, func(added users.Added) error {
+			note := fmt.Sprintf("added %s %s (%s)", kind, added.Name, added.ARN)
+			if len(rights.Policies)+len(groups) == 0 {
+				note += " without rights; see `catena policy attach`"
+			}
+			if kind == users.Group {
+				return x.print(added, note+"\n")
+			}
+			return x.printPair(added, note, added.AccessKey, added.SecretKey)
+		})
 	})
 }
 

@@ -156,6 +156,8 @@ func checkUserMistakes(t *testing.T, c console) {
 	c.fails(2, "key add", "want catena key add USER")
 	c.fails(2, "policy attach IAMFullAccess --user whole --user half", "exactly one")
 	c.fails(2, "policy simulate s3:GetObject one/key", "exactly one")
+	c.fails(2, "policy simulate s3:GetObject one --root", "needs a bucket and a key")
+	c.fails(2, "policy simulate s3:ListBucket one/dir --root", "takes no key")
 	c.fails(1, "policy simulate s3:GetObjekt one/key --root", "s3:GetObjekt")
 	c.fails(1, "policy simulate s3:GetObject one/key --user half", "NoSuchEntity")
 	c.fails(1, "policy add bad "+c.policyFile(`{"Effect": "Maybe"}`), "MalformedPolicyDocument")

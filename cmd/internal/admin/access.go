@@ -148,12 +148,16 @@ func (a *API) iam(ctx context.Context, access string, body []byte) (any, error) 
 
 // Validate returns an error if the request is malformed.
 func (r SimulateRequest) Validate() error {
-	switch {
-	case !strings.HasPrefix(r.Action, "s3:") || strings.ContainsAny(r.Action, "*?"):
+	switch action := strings.ToLower(r.Action); {
+	case !strings.HasPrefix(action, "s3:") || strings.ContainsAny(r.Action, "*?"):
 		return fail(http.StatusBadRequest, "bad_request", "invalid action %.70q: want a single action of S3, such as s3:GetObject", r.Action)
 	case len(r.Key) > maxKey:
 		return fail(http.StatusBadRequest, "bad_request", "a key has at most %d bytes", maxKey)
-	case r.Bucket == "" && r.Key == "":
+	case strings.Contains(action, "bucket") && r.Key != "":
+		return fail(http.StatusBadRequest, "bad_request", "%.70s takes no key; the prefix of a listing is the condition key s3:prefix", r.Action)
+	case strings.Contains(action, "object") && !strings.Contains(action, "bucket") && r.Key == "":
+		return fail(http.StatusBadRequest, "bad_request", "%.70s needs a bucket and a key", r.Action)
+	case r.Bucket == "" && action == "s3:listallmybuckets":
 		return nil
 	}
 	return CheckBucketNames(r.Bucket)

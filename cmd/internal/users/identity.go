@@ -52,24 +52,28 @@ type Added struct {
 	SecretKey string `json:"secret_key,omitempty"`
 }
 
-// Add creates a user or a group with its policies. A user also joins the groups and gets a key.
-func (c Client) Add(ctx context.Context, id Identity, rights Rights, groups []string) (Added, error) {
+// Add creates a user or a group with its policies, and passes the result to deliver. A user also joins the groups and gets a key.
+// A failure of deliver undoes the addition too, because the secret key is then lost.
+func (c Client) Add(ctx context.Context, id Identity, rights Rights, groups []string, deliver func(Added) error) error {
 	// If this call were canceled, its outcome would be unknown.
 	r, err := c.call(context.WithoutCancel(ctx), id.Kind.action("Create*"), id.params())
 	if err != nil {
 		if mayHaveSucceeded(err) {
 			err = fmt.Errorf("%w\nIf %s was created nevertheless, it has no key and no rights", err, id)
 		}
-		return Added{}, err
+		return err
 	}
 	key, err := c.setUp(ctx, id, rights, groups)
 	if err == nil {
-		return Added{cmp.Or(r.User, r.Group).entry(), key.ID, key.Secret}, nil
+		err = deliver(Added{cmp.Or(r.User, r.Group).entry(), key.ID, key.Secret})
+	}
+	if err == nil {
+		return nil
 	}
 	if undo := c.Remove(context.WithoutCancel(ctx), id); undo != nil {
-		return Added{}, fmt.Errorf("%w\nThe incomplete %s could not be removed: %v\nRemove it with `catena %s remove`", err, id, undo, id.Kind)
+		return fmt.Errorf("%w\nThe incomplete %s could not be removed: %v\nRemove it with `catena %s remove`", err, id, undo, id.Kind)
 	}
-	return Added{}, fmt.Errorf("%s was not added: %w", id, err)
+	return fmt.Errorf("%s was not added: %w", id, err)
 }
 
 func mayHaveSucceeded(err error) bool {

@@ -23,7 +23,7 @@ func TestListJoinsPages(t *testing.T) {
 }
 
 func TestInterruptedAddRemovesOnlyItsOwnUser(t *testing.T) {
-	for _, failing := range []string{"CreateUser", "PutUserPolicy", "AddUserToGroup", "CreateAccessKey"} {
+	for _, failing := range []string{"CreateUser", "PutUserPolicy", "AddUserToGroup", "CreateAccessKey", "only the delivery"} {
 		ctx, interrupt := context.WithCancel(t.Context())
 		defer interrupt()
 		deleted := false
@@ -35,7 +35,7 @@ func TestInterruptedAddRemovesOnlyItsOwnUser(t *testing.T) {
 			deleted = action == "DeleteUser"
 			return "<Response/>", ctx.Err()
 		}}
-		_, err := c.Add(ctx, Identity{User, "ann"}, Rights{[]string{"readonly"}, []string{"one"}}, []string{"team"})
+		err := c.Add(ctx, Identity{User, "ann"}, Rights{[]string{"readonly"}, []string{"one"}}, []string{"team"}, func(Added) error { return admin.ErrUnavailable })
 		require.ErrorIs(t, err, admin.ErrUnavailable)
 		require.Equal(t, failing != "CreateUser", deleted, failing)
 	}
