@@ -98,7 +98,7 @@ func (a accessAdmin) findAccount(ctx context.Context, name string) (iam.Account,
 	return all[i], nil
 }
 
-// removeAccount refuses an account with buckets, because nobody could delete them afterwards. The check is not atomic with the
+// removeAccount refuses an account with buckets, because they would be left without an owner. The check is not atomic with the
 // removal.
 func (a accessAdmin) removeAccount(ctx context.Context, account iam.Account) error {
 	page, err := a.srv.Backend.ListBuckets(ctx, objects.ListBuckets{Owner: account.Canonical, Max: 1})
