@@ -26,7 +26,7 @@ func (ex *exchange) readQueryCall() error {
 	case err != nil:
 		return err
 	case len(body) > smallDocument:
-		return &s3err.Error{Code: "LimitExceeded", Status: http.StatusConflict, Message: "The request is larger than 64 KiB."}
+		return &s3err.Error{Code: "ValidationError", Status: http.StatusBadRequest, Message: "The request is larger than 64 KiB."}
 	}
 	params, err := url.ParseQuery(string(body))
 	if err != nil { // it may contain a token

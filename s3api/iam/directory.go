@@ -36,9 +36,9 @@ type Config struct {
 	Root sigv4.Credential
 	// Grace is how long a snapshot stays in use if refreshes fail. The default is 60 s.
 	Grace      time.Duration
-	Now        func() time.Time      // default: time.Now
-	Logger     *slog.Logger          // default: none
-	Registerer prometheus.Registerer // default: none
+	Now        func() time.Time      // defaults to time.Now
+	Logger     *slog.Logger          // may be nil
+	Registerer prometheus.Registerer // may be nil
 }
 
 // Validate returns an error if a field is missing or out of range.

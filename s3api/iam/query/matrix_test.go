@@ -2,6 +2,7 @@ package query
 
 import (
 	"math/rand/v2"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -221,4 +222,10 @@ func TestGHSA_3495_NoReadReturnsASecret(t *testing.T) {
 		require.NotContains(t, export, key.get("SecretAccessKey"))
 		require.NotContains(t, export, "root-secret")
 	})
+}
+
+func TestEveryActionIsDocumented(t *testing.T) {
+	text, err := os.ReadFile("../COMPATIBILITY.md")
+	require.NoError(t, err)
+	require.Subset(t, strings.Fields(strings.ReplaceAll(string(text), ",", "")), Actions())
 }
