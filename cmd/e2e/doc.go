@@ -1,11 +1,11 @@
 // Package e2e tests a catena process with real clients: Chromium, the AWS CLI, boto3, restic, rclone, s3cmd, kopia,
-// OpenTofu, minio-go and curl. It uses HTTP, TLS and a reverse proxy, and compares every byte. Each
+// OpenTofu, PyIceberg, minio-go and curl. It uses HTTP, TLS and a reverse proxy, and compares every byte. Each
 // client has its own file.
 //
 // install.sh installs the clients into a directory, which CATENA_E2E names. Without it, tests that
 // need an installed client are skipped. CATENA_E2E_REQUIRED turns these skips into failures; the
-// gate sets it. OpenTofu needs micromamba. kopia and the AWS provider take minutes to install, so only
-// `install.sh FOLDER all` adds them. Tests of these three are skipped without them, also in the gate.
+// gate sets it. OpenTofu needs micromamba. kopia, PyIceberg and the AWS provider take minutes to install, so only
+// `install.sh FOLDER all` adds them. Tests of these four are skipped without them, also in the gate.
 //
 // Tests with minio-go and the suites of s3api/s3test need no installed clients and always run.
 package e2e

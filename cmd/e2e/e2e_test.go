@@ -135,6 +135,13 @@ func (f front) env(t *testing.T) []string {
 // command runs a client and returns its output. If the client fails, the test fails.
 func (f front) command(t *testing.T, env []string, name string, args ...string) string {
 	t.Helper()
+	out, err := runClient(env, name, args...)
+	require.NoError(t, err)
+	return out
+}
+
+// runClient runs a client and returns its output. An error includes the client's messages.
+func runClient(env []string, name string, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 6*time.Minute)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, filepath.Join(clients, "bin", name), args...)
@@ -142,9 +149,9 @@ func (f front) command(t *testing.T, env []string, name string, args ...string) 
 	var out, errOut bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &errOut
 	if err := cmd.Run(); err != nil {
-		t.Fatalf("%s %s: %v\n%s%s", name, strings.Join(args, " "), err, last(out.String()), last(errOut.String()))
+		return "", fmt.Errorf("%s %s: %w\n%s%s", name, strings.Join(args, " "), err, last(out.String()), last(errOut.String()))
 	}
-	return out.String()
+	return out.String(), nil
 }
 
 func last(s string) string {

@@ -19,11 +19,18 @@ if [ ! -e "$stamp" ]; then
     "$dir/venv-$name/bin/pip" install -q --disable-pip-version-check $packages
   done
   ln -sf "$dir/venv-aws/bin/aws" "$dir/bin/aws"
-  ln -sf "$dir/venv-boto3/bin/python" "$dir/bin/python-boto3"
   ln -sf "$dir/venv-tools/bin/rclone" "$dir/bin/rclone"
   ln -sf "$dir/venv-tools/bin/s3cmd" "$dir/bin/s3cmd"
   touch "$stamp"
 fi
+
+# Writes bin/python-NAME. Through a symbolic link, Python would not find its environment.
+# Usage: interpreter NAME
+interpreter() {
+  rm -f "$dir/bin/python-$1"
+  printf '#!/usr/bin/env bash\nexec %q "$@"\n' "$dir/venv-$1/bin/python" >"$dir/bin/python-$1"
+  chmod +x "$dir/bin/python-$1"
+}
 
 # `go install` refuses modules with replace directives. Build them as a
 # dependency of an empty module instead.
@@ -51,11 +58,18 @@ conda() {
   ln -sf "$(find "$dir/conda-$1" -name "$1*" -type f -perm -u+x | head -1)" "$dir/bin/$1"
 }
 
+interpreter boto3
 build restic github.com/restic/restic v0.18.1 github.com/restic/restic/cmd/restic
 conda tofu opentofu 1.11.5
 if [ "${2:-}" = all ]; then
   conda terraform-provider-aws terraform-provider-aws 6.46.0
   build kopia github.com/kopia/kopia v0.21.1 github.com/kopia/kopia
+  if [ ! -x "$dir/bin/python-iceberg" ]; then
+    python3 -m venv "$dir/venv-iceberg"
+    "$dir/venv-iceberg/bin/pip" install -q --disable-pip-version-check \
+      'pyiceberg[pyarrow,sql-sqlite]==0.12.0' pyarrow==27.0.0 sqlalchemy==2.1.10 boto3==1.44.5
+    interpreter iceberg
+  fi
 fi
 
 # These come from the distribution. buildah and docker-compose check what deploy/ offers;

@@ -2,9 +2,12 @@ package e2e
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
+	"regexp"
 	"testing"
 
+	"github.com/minio/minio-go/v7"
 	"github.com/stretchr/testify/require"
 )
 
@@ -61,5 +64,42 @@ func TestResticWithRetention(t *testing.T) {
 		target := t.TempDir()
 		restic("restore", "--no-lock", "latest", "--path", file, "--target", target) // the old locks are back too
 		sameFile(t, file, filepath.Join(target, file))
+	}
+}
+
+// addBucketUser creates a bucket and a user with the same name, and returns an environment with the user's keys.
+func (f front) addBucketUser(t *testing.T, name string) []string {
+	t.Helper()
+	require.NoError(t, clientOf(t, f.srv).MakeBucket(t.Context(), name, minio.MakeBucketOptions{}))
+	cmd := exec.CommandContext(t.Context(), f.srv.Binary, "user", "add", name, "--policy", "readwrite", "--bucket", name, "--admin", f.srv.Admin)
+	cmd.Env = f.env(t)
+	out, err := cmd.CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	keys := regexp.MustCompile(`AWS_\w*ACCESS_KEY\w*=\S+`).FindAllString(string(out), -1)
+	require.Len(t, keys, 2, "%s", out)
+	return append(f.env(t), keys...)
+}
+
+// TestResticUsersAreIsolated gives two users a repository each. The passwords are equal, so only the server separates them.
+func TestResticUsersAreIsolated(t *testing.T) {
+	needClients(t, "restic")
+	f := plainFront(t)
+	envs := map[string][]string{}
+	restic := func(user, repository string, args ...string) error {
+		env := append(envs[user], "RESTIC_REPOSITORY=s3:"+f.endpoint+"/"+repository, "RESTIC_PASSWORD=only for this test")
+		_, err := runClient(env, "restic", append([]string{"--quiet", "--no-cache"}, args...)...)
+		return err
+	}
+	for _, user := range []string{"ann", "bob"} {
+		envs[user] = f.addBucketUser(t, user)
+		file, target := randomFile(t, mib), t.TempDir()
+		for _, args := range [][]string{{"init"}, {"backup", file}, {"restore", "latest", "--target", target}} {
+			require.NoError(t, restic(user, user, args...))
+		}
+		sameFile(t, file, filepath.Join(target, file))
+	}
+	for user, other := range map[string]string{"ann": "bob", "bob": "ann"} {
+		require.ErrorContains(t, restic(user, other, "snapshots", "--no-lock"), "Access Denied")
+		require.ErrorContains(t, restic(user, other+"/nested", "init"), "Access Denied")
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/stretchr/testify/require"
 )
 
@@ -113,4 +114,44 @@ func TestOpenTofuProvider(t *testing.T) {
 	exists, err := c.BucketExists(t.Context(), "managed")
 	require.NoError(t, err)
 	require.False(t, exists)
+}
+
+// TestOpenTofuAccess lets the AWS provider create, change and destroy a user, a group, a role, their policies and a bucket's access
+// settings. The provider must read back what it wrote, and the user's key must have the configured rights.
+func TestOpenTofuAccess(t *testing.T) {
+	needOptionalClients(t, "tofu", "terraform-provider-aws")
+	f := plainFront(t)
+	tofu := f.tofuProject(t, "access.tf", f.startProvider(t))
+	must := func(args ...string) string {
+		t.Helper()
+		out, err := tofu(args...)
+		require.NoError(t, err)
+		return out
+	}
+	must("apply", "-auto-approve")
+	must("plan", "-detailed-exitcode")
+	keys := credentials.NewStaticV4(must("output", "-raw", "access_key"), must("output", "-raw", "secret_key"), "")
+	user, err := minio.New(f.srv.S3, &minio.Options{Creds: keys, Region: "us-east-1"})
+	require.NoError(t, err)
+	put := func(key string) error {
+		_, err := user.PutObject(t.Context(), "site", key, strings.NewReader("text"), 4, minio.PutObjectOptions{})
+		return err
+	}
+	requireRefusal := func(code, key string) {
+		t.Helper()
+		require.Equal(t, code, minio.ToErrorResponse(put(key)).Code, key)
+	}
+	require.NoError(t, put("first/file"))
+	require.NoError(t, put("home/app/file"))
+	requireRefusal("AccessDenied", "first/file.exe")
+	requireRefusal("AccessDenied", "second/file")
+
+	must("apply", "-auto-approve", "-var", "stage=second")
+	must("plan", "-detailed-exitcode", "-var", "stage=second")
+	require.NoError(t, put("second/file"))
+	requireRefusal("AccessDenied", "second/file.exe")
+	requireRefusal("AccessDenied", "first/file")
+
+	must("destroy", "-auto-approve")
+	requireRefusal("InvalidAccessKeyId", "second/file")
 }
