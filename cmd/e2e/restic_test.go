@@ -80,7 +80,7 @@ func (f front) addBucketUser(t *testing.T, name string) []string {
 	return append(f.env(t), keys...)
 }
 
-// TestResticUsersAreIsolated gives two users a repository each. The passwords are equal, so only the server separates them.
+// TestResticUsersAreIsolated creates a repository for each of two users. The passwords are equal, so only the server separates them.
 func TestResticUsersAreIsolated(t *testing.T) {
 	needClients(t, "restic")
 	f := plainFront(t)
