@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"catena/s3api/access"
 	"catena/s3api/edge"
 	"catena/s3api/edge/head"
 	"catena/s3api/iam"
@@ -19,7 +20,7 @@ import (
 
 // request returns a request that has only headers.
 func request(pairs ...string) *edge.Request {
-	req := &edge.Request{Request: &route.Request{Bucket: "b", Key: "k"}, Principal: sigv4.Principal{ID: "me", AccessKey: "AK"}}
+	req := &edge.Request{Request: &route.Request{Bucket: "b", Key: "k"}, Principal: sigv4.Principal{ID: "me", AccessKey: "AK"}, Permit: &access.Permit{}}
 	for i := 0; i+1 < len(pairs); i += 2 {
 		req.Header = append(req.Header, head.Field{Name: pairs[i], Value: pairs[i+1]})
 	}
@@ -146,7 +147,6 @@ func TestMetadata(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, map[string]string{"a": "1,3", "b": "2"}, m.User)
 	require.Equal(t, "gzip", m.Headers.ContentEncoding)
-	require.Equal(t, "me", m.Owner)
 	_, err = headerMeta(request("x-amz-meta-a", strings.Repeat("x", 1000), "x-amz-meta-a", strings.Repeat("x", 1047)))
 	require.True(t, s3err.Is(err, s3err.MetadataTooLarge), "a joined header counts once")
 	_, err = headerMeta(request("x-amz-meta-a", strings.Repeat("x", 1000), "x-amz-meta-a", strings.Repeat("x", 1046)))
@@ -159,10 +159,6 @@ func TestMetadata(t *testing.T) {
 
 func TestHeadersThatAreNotBuilt(t *testing.T) {
 	for header, code := range map[[2]string]s3err.Code{
-		{"x-amz-acl", "private"}:                                                       "",
-		{"x-amz-acl", "public-read"}:                                                   s3err.NotImplemented,
-		{"x-amz-acl", "open"}:                                                          s3err.InvalidArgument,
-		{"x-amz-grant-full-control", "id=1"}:                                           s3err.NotImplemented,
 		{"x-amz-storage-class", "STANDARD"}:                                            "",
 		{"x-amz-storage-class", "GLACIER"}:                                             s3err.NotImplemented,
 		{"x-amz-storage-class", "standard"}:                                            s3err.InvalidStorageClass,
@@ -172,8 +168,6 @@ func TestHeadersThatAreNotBuilt(t *testing.T) {
 		{"x-amz-copy-source-server-side-encryption-customer-key", "x"}:                 s3err.NotImplemented,
 		{"x-amz-server-side-encryption-bucket-key-enabled", "false"}:                   "",
 		{"x-amz-object-lock-unknown", "ON"}:                                            s3err.NotImplemented,
-		{"x-amz-object-ownership", "BucketOwnerEnforced"}:                              "",
-		{"x-amz-object-ownership", "ObjectWriter"}:                                     s3err.NotImplemented,
 		{"x-amz-write-offset-bytes", "0"}:                                              s3err.NotImplemented,
 		{"x-amz-meta-x-amz-grant-read", "harmless"}:                                    "",
 		{"x-amz-request-payer", "requester"}:                                           "",

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"catena/s3api/iam"
 	"catena/s3api/objects"
 	"catena/s3api/s3err"
 	"catena/s3api/s3test/model"
@@ -55,6 +56,7 @@ func (b *overtaken) PutSetting(ctx context.Context, r objects.PutSetting) error 
 func withBucket(t *testing.T, cfg Config) *API {
 	_, err := cfg.Backend.CreateBucket(t.Context(), objects.Bucket{Name: "b"})
 	require.NoError(t, err)
+	cfg.Directory = &iam.Directory{}
 	a, err := New(cfg)
 	require.NoError(t, err)
 	return a

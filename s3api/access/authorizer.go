@@ -87,7 +87,7 @@ func (a *Authorizer) Bucket(ctx context.Context, name string) (*Bucket, error) {
 	return b, objects.GuardOf(ctx).CheckRead(ctx, name, b.id)
 }
 
-// Init gives a new bucket its ACL and ownership.
+// Init sets the ACL and ownership of a new bucket.
 func (a *Authorizer) Init(ctx context.Context, name string, wanted Settings) error {
 	if a.Forget(name); !wanted.HasACLs() {
 		return nil

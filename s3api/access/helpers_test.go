@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/url"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -157,7 +158,7 @@ func (c caller) request(line, body string, header ...string) *http.Request {
 
 func (c caller) sign(r *sigv4.Unsigned, body string) {
 	s := sigv4.Signer{AccessKey: c.key, SecretKey: c.secret, Time: time.Now()}
-	if strings.HasPrefix(body, "Action=") {
+	if strings.Contains(body, "Action=") {
 		if s.Service = "iam"; strings.Contains(body, "GetSessionToken") || strings.Contains(body, "=AssumeRole") {
 			s.Service = "sts"
 		}
@@ -191,11 +192,12 @@ func (a answer) element(name string) string {
 func (a answer) content() string {
 	id := a.Header.Get("x-amz-request-id")
 	a.Header.Del("Date")
+	a.Header.Set("Server-Timing", regexp.MustCompile(`;dur=[0-9.]+`).ReplaceAllString(a.Header.Get("Server-Timing"), ""))
 	return strings.ReplaceAll(fmt.Sprint(a.StatusCode, a.Header, a.body), id, "")
 }
 
 func (w *world) send(req *http.Request) answer {
-	res, err := http.DefaultClient.Do(req)
+	res, err := (&http.Client{Timeout: time.Minute}).Do(req)
 	require.NoError(w.t, err)
 	defer res.Body.Close()
 	body, err := io.ReadAll(res.Body)

@@ -108,7 +108,7 @@ var exceptions = map[route.Operation]map[string]string{
 	route.CreateBucket:  {"other account": "409 BucketAlreadyExists"},
 	route.DeleteObjects: {"other account": "200 AccessDenied", "user without rights": "200 AccessDenied"},
 	route.QueryAPI: {
-		"anonymous": "403 MissingAuthenticationToken", "unknown key": "403 InvalidClientTokenId", "revoked key": "403 InvalidClientTokenId",
+		"unknown key": "403 InvalidClientTokenId", "revoked key": "403 InvalidClientTokenId",
 		"expired session": "403 ExpiredToken", "other account": "200",
 	},
 }

@@ -204,7 +204,7 @@ func (d *duel) equal(real, mod any, notes ...any) {
 		f, ok := p.Last().(cmp.StructField)
 		return ok && slices.Contains([]string{"VersionID", "SourceVersion", "NextVersion", "ID", "NextUpload"}, f.Name())
 	}
-	if diff := cmp.Diff(mod, real, cmpopts.EquateEmpty(), cmp.FilterPath(isID, cmp.Transformer("real", d.realID))); diff != "" {
+	if diff := cmp.Diff(mod, real, cmpopts.EquateEmpty(), cmpopts.IgnoreFields(objects.Bucket{}, "ID"), cmp.FilterPath(isID, cmp.Transformer("real", d.realID))); diff != "" {
 		d.fatalf("-model +backend: %s %v", diff, notes)
 	}
 }

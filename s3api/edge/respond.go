@@ -91,8 +91,7 @@ func (ex *exchange) setHeader(out *fasthttp.ResponseHeader, resp *Response) {
 	out.Set("x-amz-request-id", ex.id)
 	out.Set("x-amz-id-2", ex.id)
 	out.SetServer(ex.srv.cfg.ServerName)
-	if ex.status != http.StatusForbidden && (ex.req == nil || ex.req.Op != route.DeleteObjects || ex.stages[stage.IndexWrite] > 0) {
-		// The stages of a refused request would show whether its bucket or object exists.
+	if !ex.hidesStages() {
 		var timing [256]byte
 		out.SetBytesV("Server-Timing", ex.stages.AppendHeader(timing[:0], time.Since(ex.start)))
 	}
@@ -108,6 +107,15 @@ func (ex *exchange) setHeader(out *fasthttp.ResponseHeader, resp *Response) {
 	if vary := ex.vary(); vary != "" {
 		out.Set("Vary", vary)
 	}
+}
+
+// hidesStages reports whether access was refused. The stages would then show whether the bucket or object exists.
+func (ex *exchange) hidesStages() bool {
+	if ex.req == nil || ex.req.Permit == nil { // nothing was looked up
+		return false
+	}
+	deletedNothing := ex.req.Op == route.DeleteObjects && ex.stages[stage.IndexWrite] == 0
+	return ex.code == string(s3err.AccessDenied) || deletedNothing
 }
 
 func (ex *exchange) setBody(out *fasthttp.Response, resp *Response, stream *frames) {

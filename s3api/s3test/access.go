@@ -172,7 +172,7 @@ func testPresignedHeaders(t *testing.T, s *suite) {
 	a := put("x-amz-meta-a=b%20c&X-Amz-Storage-Class=STANDARD&x-amz-acl=private")
 	require.Equal(t, 200, a.status, "%s", a.body)
 	require.Equal(t, "b c", s.get(t, b, "k").header.Get("x-amz-meta-a"))
-	require.Equal(t, "NotImplemented", put("x-amz-acl=public-read").code, "the ACL is not implemented")
+	require.Equal(t, "AccessControlListNotSupported", put("x-amz-acl=public-read").code)
 	require.Equal(t, "NotImplemented", put("x-amz-copy-source="+escape(b+"/k")).code)
 	require.Equal(t, "InvalidArgument", put("x-amz-meta-a=b&X-Amz-Meta-A=b").code)
 	require.Equal(t, "InvalidArgument", put("x-amz-meta-a=b%0Ax-amz-meta-c%3Ad").code)

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"catena/s3api/iam"
+
 	"github.com/stretchr/testify/require"
 )
 
@@ -62,7 +64,7 @@ func testBuckets(t *testing.T, s *suite) {
 		b := s.bucket(t)
 		s.put(t, b, "k", "v")
 		me := parse[bucketsDoc](t, s.ok(t, call{method: "GET"})).Owner.ID
-		s.ok(t, call{method: "GET", bucket: b, key: "k", header: h("x-amz-expected-bucket-owner", me)})
+		s.ok(t, call{method: "GET", bucket: b, key: "k", header: h("x-amz-expected-bucket-owner", iam.AccountID(me))})
 		s.fails(t, call{method: "GET", bucket: b, key: "k", header: h("x-amz-expected-bucket-owner", "111122223333")}, 403, "AccessDenied")
 	})
 }

@@ -13,7 +13,7 @@ func testNotSet(t *testing.T, s *suite) {
 	for sub, code := range map[string]string{
 		"tagging": "NoSuchTagSet", "lifecycle": "NoSuchLifecycleConfiguration", "cors": "NoSuchCORSConfiguration", "policy": "NoSuchBucketPolicy",
 		"encryption": "ServerSideEncryptionConfigurationNotFoundError", "replication": "ReplicationConfigurationNotFoundError",
-		"website": "NoSuchWebsiteConfiguration", "ownershipControls": "OwnershipControlsNotFoundError",
+		"website":           "NoSuchWebsiteConfiguration",
 		"publicAccessBlock": "NoSuchPublicAccessBlockConfiguration", "object-lock": "ObjectLockConfigurationNotFoundError",
 	} {
 		s.fails(t, call{method: "GET", bucket: b, query: sub}, 404, code)
@@ -22,7 +22,7 @@ func testNotSet(t *testing.T, s *suite) {
 	for sub, want := range map[string]string{
 		"versioning": "VersioningConfiguration", "logging": "BucketLoggingStatus", "notification": "NotificationConfiguration",
 		"accelerate": "AccelerateConfiguration", "requestPayment": "<Payer>BucketOwner</Payer>", "policyStatus": "<IsPublic>false</IsPublic>",
-		"acl": "<Permission>FULL_CONTROL</Permission>",
+		"acl": "<Permission>FULL_CONTROL</Permission>", "ownershipControls": "BucketOwnerEnforced",
 	} {
 		a := s.ok(t, call{method: "GET", bucket: b, query: sub})
 		require.Contains(t, a.text(), want)
@@ -47,19 +47,19 @@ func testUnimplemented(t *testing.T, s *suite) {
 	b := s.bucket(t)
 	s.put(t, b, "k", "stays")
 	body := []byte("<Configuration/>")
-	for _, sub := range []string{"policy", "encryption", "replication", "website", "logging",
-		"notification", "accelerate", "requestPayment", "ownershipControls", "publicAccessBlock", "acl"} {
+	for _, sub := range []string{"encryption", "replication", "website", "logging",
+		"notification", "accelerate", "requestPayment"} {
 		s.fails(t, call{method: "PUT", bucket: b, query: sub, body: body}, 501, "NotImplemented")
 	}
-	for _, sub := range []string{"policy", "encryption", "replication", "website", "ownershipControls", "publicAccessBlock"} {
+	for _, sub := range []string{"encryption", "replication", "website"} {
 		s.fails(t, call{method: "DELETE", bucket: b, query: sub}, 501, "NotImplemented")
 	}
-	s.fails(t, call{method: "PUT", bucket: b, key: "k", query: "acl", body: body}, 501, "NotImplemented")
+	s.fails(t, call{method: "PUT", bucket: b, key: "k", query: "acl", body: body}, 400, "MalformedACLError")
 	s.fails(t, call{method: "POST", bucket: b, key: "k", query: "restore", body: body}, 501, "NotImplemented")
 	s.fails(t, call{method: "POST", bucket: b, key: "k", query: "select&select-type=2", body: body}, 501, "NotImplemented")
 	for _, header := range [][]string{
 		{"x-amz-server-side-encryption", "AES256"}, {"x-amz-server-side-encryption", "aws:kms"},
-		{"x-amz-server-side-encryption-customer-algorithm", "AES256"}, {"x-amz-acl", "public-read"}, {"x-amz-grant-read", "id=x"},
+		{"x-amz-server-side-encryption-customer-algorithm", "AES256"},
 		{"x-amz-storage-class", "GLACIER"}, {"x-amz-write-offset-bytes", "5"},
 	} {
 		s.fails(t, call{method: "PUT", bucket: b, key: "k", body: []byte("new"), header: h(header...)}, 501, "NotImplemented")
@@ -68,13 +68,13 @@ func testUnimplemented(t *testing.T, s *suite) {
 	}
 	for header, code := range map[[2]string]string{
 		{"x-amz-server-side-encryption", "foo"}: "InvalidEncryptionAlgorithmError", {"x-amz-storage-class", "FOO"}: "InvalidStorageClass",
-		{"x-amz-acl", "foo"}: "InvalidArgument",
+		{"x-amz-acl", "foo"}: "InvalidArgument", {"x-amz-grant-read", "id=x"}: "InvalidArgument", {"x-amz-acl", "public-read"}: "AccessControlListNotSupported",
 	} {
 		s.fails(t, call{method: "PUT", bucket: b, key: "k", body: []byte("new"), header: h(header[0], header[1])}, 400, code)
 	}
-	for _, header := range [][]string{{"x-amz-acl", "public-read"}, {"x-amz-object-ownership", "ObjectWriter"}} {
+	for code, header := range map[string][]string{"InvalidBucketAclWithObjectOwnership": {"x-amz-acl", "public-read"}, "InvalidArgument": {"x-amz-object-ownership", "foo"}} {
 		name := s.name()
-		s.fails(t, call{method: "PUT", bucket: name, header: h(header...)}, 501, "NotImplemented")
+		s.fails(t, call{method: "PUT", bucket: name, header: h(header...)}, 400, code)
 		s.fails(t, call{method: "HEAD", bucket: name}, 404, "")
 	}
 	require.Equal(t, "stays", s.get(t, b, "k").text())

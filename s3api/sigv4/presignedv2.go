@@ -57,11 +57,11 @@ func (v *Verifier) verifyPresignedV2(r *Request) (*Result, error) {
 	if err := v.checkV2Expiry(p); err != nil {
 		return nil, err
 	}
-	if err := p.addFields(r); err != nil {
+	cred, err := v.credential(p.accessKey, tokenV2(r))
+	if err != nil {
 		return nil, err
 	}
-	cred, err := v.credential(p.accessKey, p.fields.Get("x-amz-security-token"))
-	if err != nil {
+	if err := p.addFields(r); err != nil {
 		return nil, err
 	}
 	payload := Payload{Kind: PayloadUnsigned}
@@ -82,6 +82,17 @@ func (v *Verifier) verifyPresignedV2(r *Request) (*Result, error) {
 			With("SignatureProvided", shown(p.signature))
 	}
 	return &Result{Principal: cred.Principal, Kind: AuthPresignedV2, Payload: payload, FromQuery: p.fromQuery, URLSignature: string(signature)}, nil
+}
+
+// tokenV2 returns the session token of a request, or "". addFields refuses a request that has two different ones.
+func tokenV2(r *Request) string {
+	const name = "x-amz-security-token"
+	for _, p := range r.Route.Query {
+		if strings.EqualFold(p.Name, name) {
+			return p.Value
+		}
+	}
+	return r.Headers.Get(name)
 }
 
 // parseV2 parses the parameters of the signature.
