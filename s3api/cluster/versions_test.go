@@ -180,7 +180,7 @@ func TestNothingNewIsSentBeforeTheUpgrade(t *testing.T) {
 	f.kind(objects.KindNoObjectLock, err)
 	s, err := f.Setting(ctx, "b", "n")
 	require.NoError(t, err)
-	require.Zero(t, s)
+	require.Equal(t, objects.Setting{Bucket: s.Bucket}, s)
 	page, err := f.ListVersions(ctx, objects.ListVersions{Bucket: "b", Max: 1})
 	require.NoError(t, err)
 	require.Equal(t, []string{"a", "null"}, []string{page.NextKey, page.NextVersion})

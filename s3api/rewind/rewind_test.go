@@ -140,7 +140,7 @@ func TestACloneKnowsItsBucket(t *testing.T) {
 		require.Equal(t, want, f.state("new"), "the clone starts at the first key again")
 		b, err := f.Bucket(ctx, "new")
 		require.NoError(t, err)
-		require.Equal(t, objects.Bucket{Name: "new", Owner: "me", Created: b.Created}, b)
+		require.Equal(t, objects.Bucket{ID: b.ID, Name: "new", Owner: "me", Created: b.Created}, b)
 		info, err := f.Head(ctx, "new", "1", "")
 		require.NoError(t, err)
 		require.Greater(t, time.Since(info.Modified), time.Minute)
