@@ -50,6 +50,9 @@ func (a *API) putObjectACL(ctx context.Context, req *edge.Request) (*edge.Respon
 		return nil, err
 	}
 	b, err := a.authorizer.Bucket(ctx, req.Bucket)
+	if err == nil && b.IsRedundantACL(req.Principal.ID, acl) { // s3cmd sets the ACL of each copy
+		return setReadVersion(&edge.Response{}, req, &info), nil
+	}
 	if err == nil {
 		err = b.CheckACLChange(acl)
 	}

@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 
 	"catena/s3api/iam"
 	"catena/s3api/objects"
@@ -156,6 +158,12 @@ func (b *Bucket) newOwner(writer string, acl ACL) string {
 		return b.Owner
 	}
 	return b.ObjectOwner(writer)
+}
+
+// IsRedundantACL reports whether the owner of a bucket without ACLs asks for the grants that all its objects have anyway.
+func (b *Bucket) IsRedundantACL(caller string, acl ACL) bool {
+	return !b.HasACLs() && caller == b.Owner && strings.HasPrefix(string(acl), grantsPrefix) &&
+		slices.Equal(acl.Grants(b.Owner, b.Owner), Private.Grants(b.Owner, b.Owner))
 }
 
 // checkNewACL returns an error if an account cannot write an object with an ACL. A bucket without ACLs accepts those that

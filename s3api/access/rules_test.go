@@ -188,6 +188,13 @@ func TestACLsAndOwnership(t *testing.T) {
 	other.want(denied, "GET /bkt/k", "")
 }
 
+func TestTheOwnerCanCopyAnACLInABucketWithoutACLs(t *testing.T) {
+	w := newWorldWithBucket(t)
+	acl := w.root.want("200", "GET /bkt/public/a?acl", "").body
+	w.root.want("200", "PUT /bkt/private/a?acl", acl)
+	w.root.want("400 AccessControlListNotSupported", "PUT /bkt/private/a?acl", strings.ReplaceAll(acl, s3test.OwnerID, strings.Repeat("0", 64)))
+}
+
 func TestEachPublicAccessBlock(t *testing.T) {
 	w := newWorldWithBucket(t, "x-amz-object-ownership", "ObjectWriter")
 	for setting, request := range map[string]func(want string){
