@@ -37,3 +37,12 @@ func TestUsersAndPoliciesWaitForTheUpgrade(t *testing.T) {
 	require.Equal(t, objects.KindNeedsUpgrade, objects.KindOf(f.CommitRecords(ctx, objects.Record{Name: "seq"}, nil)))
 	require.Equal(t, objects.KindNeedsUpgrade, objects.KindOf(f.PutSetting(ctx, objects.PutSetting{Bucket: "b", Name: objects.AccessSetting, Value: []byte("{}")})))
 }
+
+func TestAPolicyIsNotDroppedDuringTheUpgrade(t *testing.T) {
+	calls := 0
+	f := newFixture(t, func(c *cluster.Config) { c.AccountsAllowed = func() bool { calls++; return calls > 1 } })
+	putErr := f.PutSetting(ctx, objects.PutSetting{Bucket: "b", Name: objects.AccessSetting, Value: []byte("{}")})
+	s, err := f.Setting(ctx, "b", objects.AccessSetting)
+	require.NoError(t, err)
+	require.Equal(t, putErr == nil, len(s.Value) > 0, "it is stored exactly if it was acknowledged")
+}

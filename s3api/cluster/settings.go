@@ -123,8 +123,10 @@ func (c *Cluster) PutSetting(ctx context.Context, p objects.PutSetting) error {
 	if err := r.requireUpgrade(); err != nil {
 		return err
 	}
-	if p.Name == objects.AccessSetting && !c.cfg.AccountsAllowed() {
-		return r.requireAccounts()
+	if p.Name == objects.AccessSetting {
+		if err := r.requireAccounts(); err != nil {
+			return err
+		}
 	}
 	if err := r.awaitSetting(ctx, &p); err != nil {
 		return err
