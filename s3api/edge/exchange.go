@@ -240,7 +240,7 @@ func (ex *exchange) addQueryHeaders(fields head.Fields) error {
 	}
 	h := *ex.h
 	h.Fields = append(slices.Clone(h.Fields), fields...)
-	ex.h = &h
+	ex.publish(func() { ex.h = &h })
 	return nil
 }
 
