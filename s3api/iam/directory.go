@@ -110,7 +110,7 @@ func (d *Directory) registerMetrics() {
 	gauge := func(name, help string, value func() float64) {
 		promauto.With(d.cfg.Registerer).NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, value)
 	}
-	gauge("catena_s3_identities_age_seconds", "Time since users and policies were last refreshed. After the grace period only the first root is served.",
+	gauge("catena_s3_identities_age_seconds", "Time since users and policies were last refreshed. After the grace period all keys but the first root's are refused.",
 		func() float64 { return d.cfg.Now().Sub(d.state.Load().began).Seconds() })
 	gauge("catena_s3_identities_damaged", "Identity records that cannot be decoded or have an invalid policy. They deny everything.",
 		func() float64 { return float64(d.state.Load().snapshot.damaged) })
