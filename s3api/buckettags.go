@@ -16,9 +16,6 @@ import (
 // tagsSetting is the name of the setting with a bucket's tags. Its value is encoded like x-amz-tagging.
 const tagsSetting = "tags"
 
-// maxTagAttempts limits the attempts of a tag update that conflicts with concurrent ones.
-const maxTagAttempts = 10
-
 var errStoredTags = errors.New("s3api: invalid encoding of a bucket's tags")
 
 // bucketTags returns the tags of a bucket and the rev of their setting.
@@ -45,16 +42,11 @@ func putTagsRequest(bucket string, sent []s3xml.Tag) (objects.PutSetting, error)
 }
 
 // editBucketTags removes the tags with the given keys, and adds or replaces others. It preserves concurrent changes.
-func (a *API) editBucketTags(ctx context.Context, bucket string, remove []string, add []s3xml.Tag) (err error) {
+func (a *API) editBucketTags(ctx context.Context, bucket string, remove []string, add []s3xml.Tag) error {
 	for _, t := range add {
 		remove = append(remove, t.Key)
 	}
-	for range maxTagAttempts {
-		if err = a.tryTagEdit(ctx, bucket, remove, add); objects.KindOf(err) != objects.KindConflict {
-			break
-		}
-	}
-	return err
+	return objects.RetryConflicts(func() error { return a.tryTagEdit(ctx, bucket, remove, add) })
 }
 
 func (a *API) tryTagEdit(ctx context.Context, bucket string, remove []string, add []s3xml.Tag) error {

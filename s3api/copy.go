@@ -5,7 +5,6 @@ import (
 
 	"catena/s3api/edge"
 	"catena/s3api/objects"
-	"catena/s3api/route"
 	"catena/s3api/s3err"
 	"catena/s3api/s3xml"
 )
@@ -18,14 +17,11 @@ func (a *API) copyObject(ctx context.Context, req *edge.Request) (*edge.Response
 	if err := a.copyTagsAndLock(req, &c); err != nil {
 		return nil, err
 	}
-	src, err := route.ParseCopySource(req.Header.Get("x-amz-copy-source"))
-	if err != nil {
-		return nil, err
-	}
-	c.SourceBucket, c.SourceKey, c.SourceVersion, c.Turn = src.Bucket, src.Key, src.Version.String(), a.copyTurn(req)
+	c.SourceBucket, c.SourceKey, c.SourceVersion = permitOf(req).Source()
+	c.Turn = a.copyTurn(req)
 	// As at Amazon, any storage class counts as a change, even the one that the object has.
 	changes := c.ReplaceMeta || c.Meta.Headers.WebsiteRedirect != "" || req.Header.Has("x-amz-storage-class")
-	if !changes && c.SourceVersion == "" && src.Bucket == req.Bucket && src.Key == req.Key {
+	if !changes && c.SourceVersion == "" && c.SourceBucket == req.Bucket && c.SourceKey == req.Key {
 		return nil, s3err.NewMessage(s3err.InvalidRequest, "This copy request is illegal because it is trying to copy an object to itself "+
 			"without changing the object's metadata, storage class, website redirect location or encryption attributes.")
 	}

@@ -6,7 +6,6 @@ import (
 	"catena/s3api/checksum"
 	"catena/s3api/edge"
 	"catena/s3api/objects"
-	"catena/s3api/route"
 	"catena/s3api/s3err"
 	"catena/s3api/s3xml"
 )
@@ -91,13 +90,10 @@ func (a *API) uploadPartCopy(ctx context.Context, req *edge.Request) (*edge.Resp
 	if err != nil {
 		return nil, err
 	}
-	src, err := route.ParseCopySource(req.Header.Get("x-amz-copy-source"))
-	if err != nil {
-		return nil, err
-	}
+	bucket, key, version := permitOf(req).Source()
 	part, err := a.backend.CopyPart(ctx, objects.CopyPart{
 		PutPart:      objects.PutPart{Bucket: req.Bucket, Key: req.Key, UploadID: req.UploadID, Number: req.PartNumber},
-		SourceBucket: src.Bucket, SourceKey: src.Key, SourceVersion: src.Version.String(), Source: cond,
+		SourceBucket: bucket, SourceKey: key, SourceVersion: version, Source: cond,
 		Offset: off, Length: n, MaxSize: maxCopySource, Turn: a.copyTurn(req)})
 	if err != nil {
 		return nil, backendError(req, err)

@@ -110,7 +110,7 @@ func noSuchKey(req *edge.Request, key string, marker *objects.Marker) *s3err.Err
 func noSuchVersion(req *edge.Request, key string) *s3err.Error {
 	version := req.Version
 	if isCopy(req) {
-		src, _ := route.ParseCopySource(req.Header.Get("x-amz-copy-source")) // the handler has checked it
+		src, _ := route.ParseCopySource(req.Header.Get("x-amz-copy-source")) // authorization has checked it
 		version = src.Version
 	}
 	return s3err.New(s3err.NoSuchVersion).With("Key", key).With("VersionId", version.String())

@@ -93,7 +93,7 @@ func (x *queryRun) identities(a AskIdentities) {
 			return false
 		}
 		size += len(key) + len(value)
-		x.res.Identities = append(x.res.Identities, NamedValue{string(key[nameStart:]), slices.Clone(s.Value)})
+		x.res.Identities = append(x.res.Identities, NamedValue{string(key[nameStart:]), s.Value})
 		return true
 	})
 	x.fail(err, bad)

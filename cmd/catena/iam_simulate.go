@@ -11,6 +11,7 @@ import (
 
 	"catena/cmd/internal/admin"
 	"catena/cmd/internal/users"
+	"catena/s3api/iam"
 	"catena/s3api/policy"
 )
 
@@ -100,10 +101,8 @@ func (f *simulateFlags) principal(ctx context.Context, x *iamCall) (string, erro
 	if err != nil {
 		return "", err
 	}
-	return rootARN(all[0].ID), nil
+	return iam.RootARN(all[0].ID), nil
 }
-
-func rootARN(account string) string { return "arn:aws:iam::" + account + ":root" }
 
 func (s simulation) text() string {
 	verdict, verb := "denied by default", "may not"

@@ -57,7 +57,7 @@ func (o *operator) Accounts(ctx context.Context, by admin.Caller, in admin.Accou
 	}
 	account, key, err := a.actOnAccount(ctx, in)
 	if account.ID != "" {
-		e.Resource = rootARN(account.ID)
+		e.Resource = iam.RootARN(account.ID)
 	}
 	return admin.AccountsResponse{Accounts: []admin.Account{accountOf(account, key)}}, a.finish(e, err)
 }
@@ -138,17 +138,15 @@ func (o *operator) IAM(ctx context.Context, by admin.Caller, in admin.IAMRequest
 func (a accessAdmin) newEntry(by admin.Caller, operation string) *audit.Entry {
 	host, _, _ := net.SplitHostPort(by.Addr)
 	return &audit.Entry{
-		Time: time.Now().UTC(), RequestID: rand.Text(), Remote: host, Principal: rootARN(a.firstAccount().ID), AccessKey: by.AccessKey,
+		Time: time.Now().UTC(), RequestID: rand.Text(), Remote: host, Principal: iam.RootARN(a.firstAccount().ID), AccessKey: by.AccessKey,
 		Operation: operation, Verdict: audit.Verdict{Decision: audit.NoDecision}, Status: http.StatusOK,
 	}
 }
 
 // finish writes the entry with the outcome of its request, and returns the error for the client.
 func (a accessAdmin) finish(e *audit.Entry, err error) error {
-	if known, ok := errors.AsType[*s3err.Error](err); ok {
-		e.Status, e.Error = known.Status, string(known.Code)
-	} else if err != nil {
-		e.Status, e.Error = http.StatusInternalServerError, string(s3err.InternalError)
+	if failure := s3err.From(err); failure != nil {
+		e.Status, e.Error = failure.Status, string(failure.Code)
 	}
 	a.Audit.Add(e)
 	return accessError(err)

@@ -98,17 +98,9 @@ func (a *Authorizer) Init(ctx context.Context, name string, wanted Settings) err
 	})
 }
 
-// maxEdits limits the attempts of an Edit that conflicts with concurrent ones.
-const maxEdits = 10
-
 // Edit changes the settings of a bucket. It calls edit with a copy of the current ones, again after each conflict.
-func (a *Authorizer) Edit(ctx context.Context, name string, edit func(*Settings) error) (err error) {
-	for range maxEdits {
-		if err = a.tryEdit(ctx, name, edit); objects.KindOf(err) != objects.KindConflict {
-			break
-		}
-	}
-	return err
+func (a *Authorizer) Edit(ctx context.Context, name string, edit func(*Settings) error) error {
+	return objects.RetryConflicts(func() error { return a.tryEdit(ctx, name, edit) })
 }
 
 func (a *Authorizer) tryEdit(ctx context.Context, name string, edit func(*Settings) error) error {

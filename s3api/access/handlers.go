@@ -111,6 +111,11 @@ func (p *Permit) IsFirstRoot() bool {
 // ACL returns the ACL in the request's headers. It is empty if there is none.
 func (p *Permit) ACL() ACL { return p.acl }
 
+// Source returns the source of a copy, as it was decided on.
+func (p *Permit) Source() (bucket, key, version string) {
+	return p.source.name, p.source.key, p.source.version
+}
+
 // NewOwner returns the owner of the object or delete marker that the request creates.
 func (p *Permit) NewOwner() string { return p.Bucket().newOwner(p.req.Principal.ID, p.acl) }
 

@@ -92,8 +92,7 @@ func (p *Permit) addChecks() (err error) {
 			return err
 		}
 	}
-	p.require(&p.target, main)
-	p.require(&p.target, extraActions(p.req, p.acl)...)
+	// The source comes first. Otherwise a condition on the copy's tags would reveal those of a forbidden source.
 	if op == route.CopyObject || op == route.UploadPartCopy {
 		src, err := route.ParseCopySource(p.req.Header.Get("x-amz-copy-source"))
 		if err != nil {
@@ -101,9 +100,9 @@ func (p *Permit) addChecks() (err error) {
 		}
 		p.source = &resource{scope: new(newScope(p.req, src.Bucket, "x-amz-source-expected-bucket-owner")), key: src.Key, version: src.Version.String()}
 		p.require(p.source, getObject)
-		// The source comes first. Otherwise a condition on the copy's tags would reveal those of a forbidden source.
-		p.checks = append(p.checks[len(p.checks)-1:], p.checks[:len(p.checks)-1]...)
 	}
+	p.require(&p.target, main)
+	p.require(&p.target, extraActions(p.req, p.acl)...)
 	return nil
 }
 
@@ -191,17 +190,14 @@ func (p *Permit) refuse(ctx context.Context, o outcome) error {
 	return p.denied()
 }
 
-// denied returns the error for p.outcome.
-func (p *Permit) denied() error { return p.denial(p.outcome.check) }
-
-// denial returns the error for a refused check. It repeats only what the client knows. The reason would reveal what
+// denied returns the error for p.outcome. It repeats only what the client knows. The reason would reveal what
 // exists, so only the audit log has it.
-func (p *Permit) denial(c check) error {
+func (p *Permit) denied() error {
 	if p.req.Principal.Anonymous {
 		return s3err.New(s3err.AccessDenied)
 	}
 	return s3err.NewMessage(s3err.AccessDenied,
-		"Access Denied: "+p.identity.Principal.ARN+" is not authorized to perform "+c.action.name+" on "+c.on.arn())
+		"Access Denied: "+p.identity.Principal.ARN+" is not authorized to perform "+p.outcome.action.name+" on "+p.outcome.on.arn())
 }
 
 // allows answers a check on which the request does not depend. The caller must hold p.mu.

@@ -121,6 +121,9 @@ func (e *Entity) ARN() string {
 	return prefix + string(e.Kind) + e.Path + e.Name
 }
 
+// RootARN returns the ARN of the root of the account with a 12-digit id.
+func RootARN(account string) string { return (&Entity{Kind: KindAccount, Account: account}).ARN() }
+
 // ParseARN returns an entity with the kind, account, path and name in an ARN, or nil if it is malformed.
 func ParseARN(arn string) *Entity {
 	rest, ok := strings.CutPrefix(arn, "arn:aws:iam::")

@@ -89,3 +89,16 @@ func KindOf(err error) Kind {
 	}
 	return KindInternal
 }
+
+// maxAttempts limits the attempts of a change that conflicts with concurrent ones.
+const maxAttempts = 10
+
+// RetryConflicts repeats a compare-and-set while it fails with KindConflict, and returns its last error.
+func RetryConflicts(try func() error) (err error) {
+	for range maxAttempts {
+		if err = try(); KindOf(err) != KindConflict {
+			break
+		}
+	}
+	return err
+}

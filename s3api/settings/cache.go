@@ -68,17 +68,13 @@ func NewCache[T any](cfg Config[T]) *Cache[T] {
 // Get returns the setting of a bucket. It returns the same value for as long as the cached setting is unchanged. Errors are
 // those of the Backend and of Parse.
 func (c *Cache[T]) Get(ctx context.Context, bucket string) (T, error) {
-	now, e := c.cfg.Now(), c.lookup(bucket)
-	switch age := now.Sub(e.read).Abs(); {
-	case age < freshFor:
-		return e.value, nil
-	case age < c.cfg.Grace:
-		refreshed := c.refresh(bucket)
-		if age < usableFor || now.Sub(e.failed) < usableFor {
-			return e.value, nil
-		}
+	value, ok, refreshed := c.cached(bucket)
+	if ok {
+		return value, nil
+	}
+	if refreshed != nil {
 		<-refreshed
-		if e = c.lookup(bucket); !e.read.IsZero() {
+		if e := c.lookup(bucket); !e.read.IsZero() {
 			return e.value, nil
 		}
 	}
@@ -86,16 +82,22 @@ func (c *Cache[T]) Get(ctx context.Context, bucket string) (T, error) {
 }
 
 // Cached is like Get, but returns false instead of waiting. It never reads the setting of a bucket that is not cached.
-func (c *Cache[T]) Cached(bucket string) (value T, ok bool) {
+func (c *Cache[T]) Cached(bucket string) (T, bool) {
+	value, ok, _ := c.cached(bucket)
+	return value, ok
+}
+
+// cached returns the cached setting, and whether it can be used without waiting. refreshed is the result of refresh if the
+// setting is due for one, or else nil.
+func (c *Cache[T]) cached(bucket string) (value T, ok bool, refreshed <-chan struct{}) {
 	now, e := c.cfg.Now(), c.lookup(bucket)
-	age := now.Sub(e.read).Abs()
-	if age >= c.cfg.Grace {
-		return value, false
+	switch age := now.Sub(e.read).Abs(); {
+	case age < freshFor:
+		return e.value, true, nil
+	case age < c.cfg.Grace:
+		return e.value, age < usableFor || now.Sub(e.failed) < usableFor, c.refresh(bucket)
 	}
-	if age >= freshFor {
-		c.refresh(bucket)
-	}
-	return e.value, age < usableFor || now.Sub(e.failed) < usableFor
+	return value, false, nil
 }
 
 func (c *Cache[T]) lookup(bucket string) entry[T] {

@@ -183,7 +183,7 @@ func (r *request) identify() (err error) {
 	case r.action.access == byWebToken:
 		return r.identifyByWebToken()
 	case r.call.AsRoot != "":
-		r.caller, err = r.snapshot.IdentityOf((&iam.Entity{Kind: iam.KindAccount, Account: r.call.AsRoot}).ARN())
+		r.caller, err = r.snapshot.IdentityOf(iam.RootARN(r.call.AsRoot))
 	default:
 		r.caller, err = r.snapshot.Identify(r.call.Principal)
 	}
