@@ -11,7 +11,7 @@ import (
 	"catena/s3api/route"
 )
 
-// Authorizer returns the Authorizer that decides on the API's requests.
+// Authorizer returns the Authorizer for the API's requests.
 func (a *API) Authorizer() *access.Authorizer { return a.authorizer }
 
 // Query returns the IAM and STS APIs.
@@ -19,7 +19,7 @@ func (a *API) Query() *query.Service { return a.query }
 
 // authorize is edge.Config.Authorize.
 func (a *API) authorize(ctx context.Context, req *edge.Request) (edge.Permit, error) {
-	if req.Op == route.QueryAPI { // a call is decided in the transaction that executes it
+	if req.Op == route.QueryAPI { // a call is authorized in the transaction that executes it
 		return &queryPermit{}, nil
 	}
 	p, err := a.authorizer.Authorize(ctx, req)
@@ -29,7 +29,7 @@ func (a *API) authorize(ctx context.Context, req *edge.Request) (edge.Permit, er
 // permitOf returns the Permit of a request for an S3 operation.
 func permitOf(req *edge.Request) *access.Permit { return req.Permit.(*access.Permit) }
 
-// queryPermit has the decision on a call of the IAM or STS API, once it has been executed.
+// queryPermit holds the decision for an IAM or STS call, once the call has run.
 type queryPermit struct{ query.Result }
 
 // Describe implements edge.Permit.

@@ -92,7 +92,7 @@ func domainHint(host, domain string) string {
 }
 
 // noteEndpoint remembers the host name of a successful path-style request, and logs a warning for a
-// new one. An endpoint blocks names of buckets, so only those count that the first root has signed.
+// new one. A known endpoint prevents the creation of some buckets, so only requests signed by the first root count.
 func (a *API) noteEndpoint(ctx context.Context, req *edge.Request) {
 	if req.ForeignHost == "" || req.Bucket == "" || !signsHost(req) || !permitOf(req).IsFirstRoot() || !a.endpoints.add(req.ForeignHost) {
 		return

@@ -14,7 +14,7 @@ import (
 	"catena/cmd/internal/users"
 )
 
-// This file has what the commands about accounts, users, groups, policies and keys share.
+// This file contains helpers for the account, user, group, policy and key commands.
 
 const iamHelp = adminHelp + " Only the root of the first account may use it. The server must have the role s3api."
 
@@ -71,7 +71,7 @@ func (x *iamCall) send(ctx context.Context, action string, params map[string]str
 	return out.XML, err
 }
 
-// confirm returns the error of a change that has no result, or else describes the change.
+// confirm prints a confirmation if a change succeeded, and returns its error otherwise.
 func (x *iamCall) confirm(err error, format string, args ...any) error {
 	if err != nil {
 		return err

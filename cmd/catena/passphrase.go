@@ -17,7 +17,7 @@ import (
 
 const maxPassphraseFile = 1024
 
-// readPassphrase returns the content of a file without the line ends that follow it.
+// readPassphrase returns the content of a file without trailing newlines.
 func readPassphrase(path string) (string, error) {
 	text, err := readText(path, maxPassphraseFile)
 	if err != nil {

@@ -39,7 +39,7 @@ const (
 	logDelivery        = "http://acs.amazonaws.com/groups/s3/LogDelivery"
 )
 
-// canned has what each canned ACL grants to groups. It is read-only.
+// canned maps each canned ACL to its group grants. It is read-only.
 var canned = map[ACL][]s3xml.Grant{
 	Private: nil, BucketOwnerRead: nil, BucketOwnerFullControl: nil, "aws-exec-read": nil,
 	"public-read":        {{Permission: read, URI: allUsers}},
@@ -48,7 +48,7 @@ var canned = map[ACL][]s3xml.Grant{
 	"log-delivery-write": {{Permission: write, URI: logDelivery}, {Permission: readACL, URI: logDelivery}},
 }
 
-// grantHeaders has the permission that each header grants. It is read-only.
+// grantHeaders maps each header to the permission it grants. It is read-only.
 var grantHeaders = map[string]string{
 	"x-amz-grant-read": read, "x-amz-grant-write": write, "x-amz-grant-read-acp": readACL, "x-amz-grant-write-acp": writeACL,
 	"x-amz-grant-full-control": fullControl,
@@ -81,7 +81,7 @@ func parseGrants(list string) (grants []s3xml.Grant) {
 	return grants
 }
 
-// Shares reports whether the ACL can grant something to others than the owners of the object and the bucket.
+// Shares reports whether the ACL can grant access to anyone other than the owners of the object and the bucket.
 func (a ACL) Shares() bool {
 	return a != "" && a != Private && a != BucketOwnerRead && a != BucketOwnerFullControl
 }
@@ -91,12 +91,13 @@ func isPublicGrant(g s3xml.Grant) bool { return g.URI == allUsers || g.URI == au
 // IsPublic reports whether the ACL grants something to everybody, or to every account.
 func (a ACL) IsPublic() bool { return slices.ContainsFunc(a.Grants("", ""), isPublicGrant) }
 
-// grantsOnlyTo reports whether the ACL of something that an account owns grants nothing to others.
+// grantsOnlyTo reports whether owner is the only grantee, assuming that it owns the resource.
 func (a ACL) grantsOnlyTo(owner string) bool {
 	return !slices.ContainsFunc(a.Grants(owner, owner), func(g s3xml.Grant) bool { return g.ID != owner })
 }
 
-// grantFor returns how the grants give a permission to an account. caller is empty for an anonymous request.
+// grantFor reports whether grants give a permission to everyone, to the caller's account, or to neither. caller is a canonical
+// id, or empty for an anonymous request.
 func grantFor(grants []s3xml.Grant, caller, permission string) policy.Grant {
 	found := policy.NoGrant
 	for _, g := range grants {

@@ -10,12 +10,12 @@ import (
 // action is what a policy must allow.
 type action struct {
 	name string
-	// ofVersion replaces name if the request names a version, unless it is empty.
+	// ofVersion, if set, replaces name when the request specifies a version.
 	ofVersion string
-	// onObject is set if the action applies to an existing object, whose owner, ACL and tags then count.
+	// onObject is set if the action applies to an existing object, whose owner, ACL and tags affect the decision.
 	onObject bool
-	// permission is what an ACL must grant: that of the object if onObject is set, or else that of the bucket. It is empty if no
-	// ACL allows the action.
+	// permission is the ACL permission that allows the action, or empty if there is none. It is looked up in the object's ACL if
+	// onObject is set, and in the bucket's otherwise.
 	permission string
 }
 
@@ -30,7 +30,7 @@ var (
 	bypassGovernance = action{name: "s3:BypassGovernanceRetention"}
 )
 
-// actions has the action of each operation. An operation without one is refused. It is read-only.
+// actions maps each operation to its action. An operation without one is refused. It is read-only.
 var actions = map[route.Operation]action{
 	route.ListBuckets:          {name: "s3:ListAllMyBuckets"},
 	route.CreateBucket:         {name: "s3:CreateBucket"},
@@ -105,7 +105,7 @@ var actions = map[route.Operation]action{
 	route.GetBucketRequestPayment:            {name: "s3:GetBucketRequestPayment"},
 }
 
-// forVersion returns the action for a request that names a version, or none if version is empty.
+// forVersion returns the variant of a that applies to a specific version. It returns a unchanged if version is empty.
 func (a action) forVersion(version string) action {
 	if version != "" && a.ofVersion != "" {
 		a.name = a.ofVersion
@@ -124,7 +124,7 @@ func createsObject(op route.Operation) bool {
 	return op == route.PutObject || op == route.PostObject || op == route.CopyObject || op == route.CreateMultipartUpload
 }
 
-// continuesUpload reports whether an operation writes to an upload that an earlier request has described.
+// continuesUpload reports whether an operation writes to an existing multipart upload.
 func continuesUpload(op route.Operation) bool {
 	return op == route.UploadPart || op == route.UploadPartCopy || op == route.CompleteMultipartUpload
 }

@@ -31,7 +31,7 @@ func (c Config) Validate() error {
 	return nil
 }
 
-// Authorizer decides on requests, and keeps the access settings of buckets. It is safe for concurrent use.
+// Authorizer authorizes requests and manages bucket access settings. It is safe for concurrent use.
 type Authorizer struct {
 	cfg     Config
 	buckets *settings.Cache[*Bucket]
@@ -50,7 +50,7 @@ func New(cfg Config) (*Authorizer, error) {
 	})}, nil
 }
 
-// bucketFor returns the bucket on which a caller's request is decided.
+// bucketFor returns the bucket to authorize the caller against. It returns a stand-in if the bucket does not exist.
 func (a *Authorizer) bucketFor(ctx context.Context, name string, caller *policy.Principal) (*Bucket, error) {
 	b, err := a.buckets.Get(ctx, name)
 	switch {
@@ -67,7 +67,8 @@ func (a *Authorizer) bucketFor(ctx context.Context, name string, caller *policy.
 	return b, nil
 }
 
-// adopt returns b as a bucket of the caller's account, unless its owner may only be too new for this gateway.
+// adopt returns a copy of b that belongs to the caller's account. The real owner may be too new for this gateway's snapshot, so
+// adopt first refreshes the directory. It returns b itself if the owner appears or the refresh fails.
 func (a *Authorizer) adopt(ctx context.Context, b *Bucket, caller *policy.Principal) *Bucket {
 	_, err := a.cfg.Directory.Latest(ctx)
 	if _, exists := a.cfg.Directory.Account(b.Owner); exists || err != nil {
@@ -98,7 +99,7 @@ func (a *Authorizer) Init(ctx context.Context, name string, wanted Settings) err
 	})
 }
 
-// Edit changes the settings of a bucket. It calls edit with a copy of the current ones, again after each conflict.
+// Edit changes the settings of a bucket. It calls edit with a copy of the current settings, and retries on conflict.
 func (a *Authorizer) Edit(ctx context.Context, name string, edit func(*Settings) error) error {
 	return objects.RetryConflicts(func() error { return a.tryEdit(ctx, name, edit) })
 }

@@ -35,7 +35,8 @@ func (o Ownership) IsValid() bool {
 	return o == BucketOwnerEnforced || o == BucketOwnerPreferred || o == ObjectWriter
 }
 
-// Settings is the value of objects.AccessSetting. Its parts restrict each other, so they change by one compare-and-set.
+// Settings is the value of objects.AccessSetting. Its fields constrain each other, so a single compare-and-set updates them
+// all.
 type Settings struct {
 	Policy    string                   `json:"policy,omitempty"`
 	ACL       ACL                      `json:"acl,omitempty"`
@@ -75,7 +76,7 @@ func (s *Settings) Blocks() s3xml.PublicAccessBlock {
 	return *s.Block
 }
 
-// CheckACLChange returns an error if the bucket or one of its objects cannot get an ACL.
+// CheckACLChange returns an error if the settings forbid setting acl on the bucket or its objects.
 func (s *Settings) CheckACLChange(acl ACL) error {
 	switch {
 	case s.Blocks().BlockPublicACLs && acl.IsPublic():
@@ -94,7 +95,7 @@ func (s *Settings) CheckOwnership(owner string) error {
 	return nil
 }
 
-// Bucket is what decisions need to know about a bucket. It is immutable.
+// Bucket holds the bucket state that authorization depends on. It is immutable.
 type Bucket struct {
 	Settings
 	// Owner is the canonical id of the owner.
@@ -106,7 +107,8 @@ type Bucket struct {
 	account         string
 	policy          policy.Named
 	hasPublicPolicy bool
-	// invalid is set if the policy cannot be parsed. It may contain a Deny, so the only thing allowed is to replace it.
+	// invalid is set if the policy cannot be parsed. The policy may contain a Deny, so all requests fail, except that the owner's
+	// root can read, replace or delete it.
 	invalid error
 }
 
@@ -127,8 +129,8 @@ func parseBucket(s objects.Setting) (b *Bucket, err error) {
 	return b, nil
 }
 
-// missingBucket returns the stand-in for a bucket that does not exist: a private bucket of the caller's account. So only
-// those learn of its absence who could use it if their account created it.
+// missingBucket returns the stand-in for a bucket that does not exist: a private bucket in the caller's account. A caller
+// therefore sees NoSuchBucket only if it would be allowed to use such a bucket.
 func missingBucket(caller *policy.Principal) *Bucket {
 	return &Bucket{Settings: Settings{Ownership: BucketOwnerEnforced}, Owner: caller.Canonical, account: caller.Account}
 }
@@ -136,7 +138,7 @@ func missingBucket(caller *policy.Principal) *Bucket {
 // IsPublic reports whether the bucket's policy or ACL is public.
 func (b *Bucket) IsPublic() bool { return b.hasPublicPolicy || b.HasACLs() && b.ACL.IsPublic() }
 
-// ObjectOwner returns the owner of an object whose row names the given one.
+// ObjectOwner returns the effective owner of an object, given the owner stored in its row.
 func (b *Bucket) ObjectOwner(stored string) string {
 	if !b.HasACLs() {
 		return b.Owner
@@ -166,8 +168,8 @@ func (b *Bucket) IsRedundantACL(caller string, acl ACL) bool {
 		slices.Equal(acl.Grants(b.Owner, b.Owner), Private.Grants(b.Owner, b.Owner))
 }
 
-// checkNewACL returns an error if an account cannot write an object with an ACL. A bucket without ACLs accepts those that
-// describe what happens anyway.
+// checkNewACL returns an error if writer may not create an object with acl. A bucket with ACLs disabled still accepts
+// bucket-owner-full-control, and any ACL that grants access only to the bucket's owner.
 func (b *Bucket) checkNewACL(writer string, acl ACL) error {
 	if acl == "" || acl == BucketOwnerFullControl {
 		return nil

@@ -25,18 +25,18 @@ type scope struct {
 type resource struct {
 	*scope
 	key, version string
-	// isRead is set once a decision has needed the object. object is then its metadata, or nil if there is none.
+	// isRead is set once the object has been looked up. object is then its metadata, or nil if it does not exist.
 	isRead bool
 	object *objects.Meta
 }
 
 func (r *resource) arn() string { return route.ARN(cmp.Or(r.name, "*"), r.key) }
 
-// check is one question to the policies.
+// check is an action on a resource, to be evaluated against the policies.
 type check struct {
 	action action
 	on     *resource
-	// keys has condition keys that replace those of the request.
+	// keys overrides the request's condition keys.
 	keys policy.Keys
 }
 
@@ -54,7 +54,8 @@ type evaluation struct {
 	set     policy.Set
 }
 
-// evaluate answers a check. The caller must hold p.mu.
+// evaluate returns the decision for c. The decision is valid only if p.evaluation.needsBody is false afterwards. The caller
+// must hold p.mu, or be the only user of p.
 func (p *Permit) evaluate(ctx context.Context, c check) (policy.Decision, error) {
 	b, caller, e := c.on.bucket, &p.identity.Principal, &p.evaluation
 	*e = evaluation{check: c, p: p, ctx: ctx}

@@ -15,7 +15,7 @@ var (
 	errOtherBucket = errors.New("access: the request uses a bucket on which it was not decided")
 )
 
-// CheckRead implements objects.Guard. A download that has begun is not stopped by a change of rights.
+// CheckRead implements objects.Guard. A permission change does not interrupt a download in progress.
 func (p *Permit) CheckRead(ctx context.Context, bucket string, id objects.BucketID) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -35,7 +35,7 @@ func (p *Permit) CheckWrite(ctx context.Context, bucket string, id objects.Bucke
 	return p.checkBuckets()
 }
 
-// refresh decides again if the caller's rights or the settings of a bucket have changed.
+// refresh reauthorizes the request if the caller's permissions or a bucket's settings have changed.
 func (p *Permit) refresh(ctx context.Context) error {
 	if p.isPending {
 		return p.denied()
@@ -56,7 +56,7 @@ func (p *Permit) refresh(ctx context.Context) error {
 	return p.decide(ctx)
 }
 
-// pin makes sure that the request was decided on the bucket with this id, and not on another one of the same name.
+// pin ensures that the request was authorized against the bucket with this id, not another bucket of the same name.
 func (p *Permit) pin(ctx context.Context, bucket string, id objects.BucketID) error {
 	err := errOtherBucket
 	for r := range p.resources {
@@ -87,7 +87,7 @@ func (p *Permit) pinScope(ctx context.Context, s *scope, id objects.BucketID) er
 	return s3err.New(s3err.ServiceUnavailable).WithCause(errReplaced)
 }
 
-// CheckObject implements objects.Guard. The object may have been replaced since a decision has read it.
+// CheckObject implements objects.Guard. The object may have been replaced since authorization read it.
 func (p *Permit) CheckObject(ctx context.Context, bucket, key string, m objects.Meta) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -11,9 +11,9 @@ import (
 	"catena/s3api/s3err"
 )
 
-// This file has what handlers ask of a Permit.
+// This file contains the Permit methods that handlers call.
 
-// Body has the contents of a request's body that conditions can refer to.
+// Body holds the parts of a request body that conditions can refer to.
 type Body struct {
 	Tags               []objects.Tag
 	Lock               objects.Lock
@@ -39,8 +39,8 @@ func (p *Permit) SetBody(ctx context.Context, b Body) error {
 	return p.decide(ctx)
 }
 
-// awaitKeys leaves the decision on a DeleteObjects to AllowDelete. It refuses an anonymous caller to whom the bucket can
-// grant nothing, so that the body is not read.
+// awaitKeys defers authorization of a DeleteObjects to AllowDelete. If the caller is anonymous and the bucket has no policy or
+// public ACL, it denies the request at once to avoid reading the body.
 func (p *Permit) awaitKeys() error {
 	p.outcome = outcome{p.checks[0], policy.Decision{Reason: "no key is allowed"}}
 	p.checks, p.isPending = nil, true
@@ -50,7 +50,7 @@ func (p *Permit) awaitKeys() error {
 	return nil
 }
 
-// AllowDelete decides on one key of a DeleteObjects. It clears d.Bypass if the caller lacks that right.
+// AllowDelete authorizes one key of a DeleteObjects. It clears d.Bypass if the caller lacks that permission.
 func (p *Permit) AllowDelete(ctx context.Context, d *objects.Delete) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -78,8 +78,9 @@ func (p *Permit) AllowDelete(ctx context.Context, d *objects.Delete) error {
 	return nil
 }
 
-// MayBypass reports whether the caller may override a retention in the mode Governance. Some clients always ask for that, so
-// a request without the right goes on, and fails only if a retention protects the version.
+// MayBypass reports whether the caller may bypass governance-mode retention. If so, that permission becomes a required check.
+// Some clients always ask to bypass, so a request without the permission proceeds, and fails only if the version is under
+// retention.
 func (p *Permit) MayBypass(ctx context.Context) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -94,7 +95,7 @@ func (p *Permit) mayBypass(ctx context.Context, r *resource) bool {
 	return ok
 }
 
-// Bucket returns the bucket on which the request was decided.
+// Bucket returns the bucket that the request was authorized against.
 func (p *Permit) Bucket() *Bucket {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -111,7 +112,7 @@ func (p *Permit) IsFirstRoot() bool {
 // ACL returns the ACL in the request's headers. It is empty if there is none.
 func (p *Permit) ACL() ACL { return p.acl }
 
-// Source returns the source of a copy, as it was decided on.
+// Source returns the copy source that was authorized.
 func (p *Permit) Source() (bucket, key, version string) {
 	return p.source.name, p.source.key, p.source.version
 }
@@ -119,7 +120,7 @@ func (p *Permit) Source() (bucket, key, version string) {
 // NewOwner returns the owner of the object or delete marker that the request creates.
 func (p *Permit) NewOwner() string { return p.Bucket().newOwner(p.req.Principal.ID, p.acl) }
 
-// Redact returns an object's metadata without the parts that need a right of their own, which the caller lacks.
+// Redact returns m without the tags, retention or legal hold that the caller may not read.
 func (p *Permit) Redact(ctx context.Context, m objects.Meta) objects.Meta {
 	if len(m.Tags) == 0 && m.Lock == (objects.Lock{}) {
 		return m
@@ -143,11 +144,13 @@ func (p *Permit) Redact(ctx context.Context, m objects.Meta) objects.Meta {
 	return m
 }
 
-// Conceal returns AccessDenied instead of a handler's error that tells the caller what exists.
+// Conceal replaces a handler's error with AccessDenied if it would reveal whether a bucket or object exists. err must not be
+// nil.
 func (p *Permit) Conceal(ctx context.Context, err error) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	// Whether a body is decoded before the decision depends on the bucket. That of a signed DeleteObjects always is.
+	// A bucket's policy can defer the decision until the body is decoded, so a decoding error would reveal that the bucket exists.
+	// A signed DeleteObjects reveals nothing, because its body is always decoded first.
 	status := s3err.From(err).Status
 	if p.isPending && (status == 400 || status == 501) && (p.req.Op != route.DeleteObjects || p.req.Principal.Anonymous) {
 		return p.denied()
@@ -165,8 +168,8 @@ func (p *Permit) Conceal(ctx context.Context, err error) error {
 	return err
 }
 
-// MayMean reports whether the request may be meant for another bucket, with its whole path as the key. That bucket must
-// belong to the caller's account, and the caller must be able to use it.
+// MayMean reports whether a path-style request could be a virtual-hosted request for bucket, with the whole path as its key.
+// The bucket must belong to the caller's account, and the caller must be allowed to use it.
 func (p *Permit) MayMean(ctx context.Context, bucket string) (bool, error) {
 	b, err := p.a.buckets.Load(ctx, bucket)
 	if err != nil && objects.KindOf(err) != objects.KindNoSuchBucket {

@@ -44,7 +44,7 @@ func (e *evaluation) Values(key string) []string {
 	return e.p.identity.Values(key)
 }
 
-// single returns the values of a key that is absent if value is empty.
+// single returns value as a one-element list, or nil if it is empty.
 func single(value string) []string { return optional(value, value != "") }
 
 func optional(value string, ok bool) []string {

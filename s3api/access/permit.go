@@ -14,7 +14,11 @@ import (
 	"catena/s3api/s3err"
 )
 
-// Permit is the state of the decision on one request. It is safe for concurrent use.
+// Permit holds the authorization state of one request. It is safe for concurrent use.
+//
+// Authorize creates the Permit and evaluates its checks. If they depend on the body, the Permit stays pending until the handler
+// calls SetBody or AllowDelete. The backend then calls the objects.Guard methods, which reauthorize the request if necessary.
+// Finally, Describe records the outcome for the audit log.
 type Permit struct {
 	a   *Authorizer
 	req *edge.Request
@@ -26,14 +30,15 @@ type Permit struct {
 	// target is what the path names, and source what a copy reads. source is nil for other requests.
 	target resource
 	source *resource
-	// checks has everything that must be allowed. All are evaluated again when a fact changes.
+	// checks lists everything that must be allowed. Reauthorization evaluates all of them again.
 	checks []check
-	// isPending is set while the decision waits for the body. The Guard refuses everything until then.
+	// isPending is set while the decision waits for the body, and stays set after decide fails or denies the request. CheckRead
+	// and CheckWrite fail while it is set.
 	isPending bool
 	// body is nil until the handler has decoded the body. upload is nil until a decision has needed it.
 	body   *Body
 	upload *objects.Meta
-	// outcome is the check that refused the request, or else the first one. perKey has those of DeleteObjects.
+	// outcome is the check that refused the request, or else the first one. perKey holds one for each key of a DeleteObjects.
 	outcome outcome
 	perKey  []outcome
 
@@ -49,8 +54,9 @@ type outcome struct {
 	policy.Decision
 }
 
-// Authorize decides on a request. It returns a Permit even with an error, for the audit log. Errors are *s3err.Error, or
-// those of the Backend.
+// Authorize checks whether a request is allowed. A nil error is provisional if the decision depends on the body; see Permit.
+// The Permit is never nil, because the audit log needs it even after an error. Errors are *s3err.Error, or come from the
+// Backend.
 func (a *Authorizer) Authorize(ctx context.Context, req *edge.Request) (p *Permit, err error) {
 	p = a.newPermit(req)
 	if p.identity, err = a.cfg.Directory.Identify(req.Principal); err != nil {
@@ -119,7 +125,7 @@ func (p *Permit) resources(yield func(*resource) bool) {
 	}
 }
 
-// loadBuckets gets the settings of the request's buckets, and reports whether they differ from those that it had.
+// loadBuckets loads the settings of the request's buckets, and reports whether they changed since the last call.
 func (p *Permit) loadBuckets(ctx context.Context) (changed bool, err error) {
 	if op := p.req.Op; p.target.bucket == nil && (op == route.CreateBucket || op == route.ListBuckets) {
 		p.target.bucket = missingBucket(&p.identity.Principal)
@@ -200,7 +206,7 @@ func (p *Permit) denied() error {
 		"Access Denied: "+p.identity.Principal.ARN+" is not authorized to perform "+p.outcome.action.name+" on "+p.outcome.on.arn())
 }
 
-// allows answers a check on which the request does not depend. The caller must hold p.mu.
+// allows reports whether c is allowed, without adding it to the required checks. The caller must hold p.mu.
 func (p *Permit) allows(ctx context.Context, c check) bool {
 	d, err := p.evaluate(ctx, c)
 	return err == nil && d.Effect == policy.Allow && !p.evaluation.needsBody

@@ -12,16 +12,16 @@ import (
 	"catena/s3api/sigv4"
 )
 
-// Simulation describes a request that is only decided.
+// Simulation describes a request to authorize without executing it.
 type Simulation struct {
 	Identity            *iam.Identity
 	Action, Bucket, Key string
-	// Keys has the condition keys that would come from the request. The defaults are those of a request over plain HTTP that
+	// Keys holds the condition keys that would come from the request. The defaults are those of a request over plain HTTP that
 	// was signed now, from an unknown address.
 	Keys policy.Keys
 }
 
-// Simulate returns the decision on one action. It uses the same code and the same stored facts as Authorize.
+// Simulate returns the decision on one action. It uses the same code and the same stored state as Authorize.
 func (a *Authorizer) Simulate(ctx context.Context, s Simulation) (policy.Decision, error) {
 	needed, ok := actionNamed(s.Action)
 	if !ok {

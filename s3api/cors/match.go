@@ -22,8 +22,8 @@ type Request struct {
 	Headers        []string // in lower case
 }
 
-// ParseRequest returns the request that a preflight announces, or that an ordinary request is. As at Amazon, the
-// Access-Control-Request headers count in both; a page cannot set them. Errors are *s3err.Error.
+// ParseRequest parses the CORS headers of a preflight or an ordinary request. As at Amazon, the Access-Control-Request headers
+// apply to both; a page cannot set them. Errors are *s3err.Error.
 func ParseRequest(method string, h head.Fields) (Request, error) {
 	r := Request{Origin: h.Joined("origin"), Method: cmp.Or(h.Joined("access-control-request-method"), method)}
 	switch {

@@ -25,7 +25,7 @@ var errNoSlot = errors.New("edge: request has no slot")
 
 // CORSSource provides the CORS rules of buckets. Its methods must be safe for concurrent use.
 type CORSSource interface {
-	// Cached returns the rules of a bucket if that needs no waiting.
+	// Cached returns the rules of a bucket if they are available without waiting.
 	Cached(bucket string) (rules cors.Rules, ok bool)
 	// Get returns the rules of a bucket. A missing bucket has none.
 	Get(ctx context.Context, bucket string) (cors.Rules, error)
@@ -52,7 +52,7 @@ func (ex *exchange) preflight() (*Response, error) {
 	return resp, nil
 }
 
-// corsHeaders returns the headers that allow a page to read the response, whatever that is.
+// corsHeaders returns the headers that allow a page to read the response, including an error.
 func (ex *exchange) corsHeaders() []head.Field {
 	if ex.h.Method == "OPTIONS" || !ex.h.Fields.Has("origin") {
 		return nil
@@ -92,10 +92,10 @@ func (ex *exchange) corsRules() (cors.Rules, error) {
 	if !ex.srv.slots.has(ex) {
 		return nil, errNoSlot
 	}
-	// The read is no stage of the request. Only existing buckets are cached, so Server-Timing would reveal them.
+	// The read is not recorded as a stage of the request. Only existing buckets are cached, so Server-Timing would reveal them.
 	ctx, cancel := context.WithTimeout(stage.With(ex.ctx, new(stage.Times)), corsTimeout)
 	defer cancel()
-	waiter := &Request{ex: ex} // a refused request has no other
+	waiter := &Request{ex: ex} // ex.req is nil if authentication failed
 	release, err := ex.srv.corsReads.Acquire(ctx, waiter)
 	if err != nil {
 		return nil, err

@@ -10,8 +10,8 @@ import (
 	"catena/s3api/s3err"
 )
 
-// Clients of the IAM and STS APIs sign the hash of the body without sending it. So the body has to be read before anybody is
-// authenticated, and it may only be as large as a document that no budget counts.
+// IAM and STS clients sign the hash of the body, but do not send the hash. The body must therefore be read before
+// authentication, so it is limited to the size that is exempt from the memory budget for documents.
 
 // queryCall is the input of a call of the IAM or STS API.
 type queryCall struct {
@@ -40,7 +40,7 @@ func (ex *exchange) readQueryCall() error {
 	return nil
 }
 
-// queryError returns an error of authentication with the code and status that it has in the IAM and STS APIs.
+// queryError returns an authentication error with the code and status that it has in the IAM and STS APIs.
 func queryError(e *s3err.Error) *s3err.Error {
 	switch e.Code {
 	case s3err.InvalidAccessKeyId, s3err.InvalidToken:

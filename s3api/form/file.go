@@ -17,7 +17,7 @@ const (
 	maxOverhead = 3 * maxFieldBytes
 )
 
-// Range has the smallest and the largest size that a file may have.
+// Range holds the minimum and maximum size of a file.
 type Range struct{ Min, Max int64 }
 
 func (r Range) tooLarge() error {

@@ -21,7 +21,7 @@ type Account struct{ ID, Canonical, Name string }
 // An account's name begins with a letter, so it cannot be mistaken for an id.
 var accountName = regexp.MustCompile(`^[A-Za-z][\w+=,.@-]{0,62}$`)
 
-// AccountID returns the 12-digit id of the account with a canonical id.
+// AccountID derives an account's 12-digit id from its canonical id.
 func AccountID(canonical string) string {
 	sum := sha256.Sum256([]byte(canonical))
 	// Without a leading zero, the id survives tools that read it as a number.
@@ -41,7 +41,7 @@ func (s *Snapshot) IsFirstAccount(id string) bool { return id == s.dir.first.ID 
 // IsFirstRoot reports whether p is the root of the first account.
 func (d *Directory) IsFirstRoot(p *policy.Principal) bool { return p.Root && p.Account == d.first.ID }
 
-// Account returns the account with a canonical id from the snapshot in memory, however old that is.
+// Account looks up an account by canonical id in the cached snapshot, even after the grace period.
 func (d *Directory) Account(canonical string) (Account, bool) {
 	if canonical == d.first.Canonical {
 		return d.first.asAccount(), true

@@ -30,9 +30,9 @@ const (
 // Config configures a Directory. Fields are required unless a default is given.
 type Config struct {
 	Records objects.Records
-	// MasterKey protects secret keys and session tokens. All gateways of a cluster have the same.
+	// MasterKey protects secret keys and session tokens. All gateways in a cluster share it.
 	MasterKey [32]byte
-	// Root is the configured pair of the first account's root. It works without any record.
+	// Root is the configured key pair of the first account's root. It works without any record.
 	Root sigv4.Credential
 	// Grace is how long a snapshot stays in use if refreshes fail. The default is 60 s.
 	Grace      time.Duration
@@ -60,11 +60,11 @@ func (c Config) Validate() error {
 type Directory struct {
 	cfg   Config
 	first *Entity // the first account, as it is without a record
-	root  *login  // of the configured pair
+	root  *login  // the login for cfg.Root
 
 	state      atomic.Pointer[state]
 	publishing *semaphore.Weighted // held during a refresh, and to store state
-	refreshes  atomic.Uint64       // how many have begun
+	refreshes  atomic.Uint64       // number of refreshes started
 
 	reloadWaiters *semaphore.Weighted
 	reloading     *semaphore.Weighted // guards nextReload

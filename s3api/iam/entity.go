@@ -27,7 +27,7 @@ const (
 	KindProvider Kind = "provider"
 )
 
-// kinds has the prefix of each kind's ids, and how many of the kind an account may have.
+// kinds maps each kind to its id prefix and its per-account quota.
 var kinds = map[Kind]struct {
 	idPrefix string
 	quota    int
@@ -121,7 +121,7 @@ func (e *Entity) ARN() string {
 	return prefix + string(e.Kind) + e.Path + e.Name
 }
 
-// RootARN returns the ARN of the root of the account with a 12-digit id.
+// RootARN returns the ARN of an account's root, given its 12-digit id.
 func RootARN(account string) string { return (&Entity{Kind: KindAccount, Account: account}).ARN() }
 
 // ParseARN returns an entity with the kind, account, path and name in an ARN, or nil if it is malformed.

@@ -51,7 +51,7 @@ func (e *Entity) KeyIndex(accessKey string) int {
 	return slices.IndexFunc(e.Keys, func(k AccessKey) bool { return k.ID == accessKey })
 }
 
-// CreateKey stores a copy of a user or account that has one more active key.
+// CreateKey adds an active access key to a user or account, and returns it. It does not modify owner.
 func (tx *Tx) CreateKey(owner *Entity, now time.Time) (Key, error) {
 	if len(tx.AccessKeys(owner)) >= MaxKeys {
 		return Key{}, Errorf(LimitExceeded, "Cannot exceed quota for AccessKeysPerUser: %d.", MaxKeys)

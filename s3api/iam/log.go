@@ -117,8 +117,8 @@ func (d *Directory) catchUp(ctx context.Context, s *Snapshot, head uint64) (*Sna
 	return next, err
 }
 
-// load reads all records. Its pages are from different moments after head, so it replays the log
-// since head before it builds the indexes.
+// load reads all records. The scan is not atomic, so load replays the log from head before it builds
+// the indexes.
 func (d *Directory) load(ctx context.Context, head uint64) (*Snapshot, error) {
 	values := map[string][]byte{}
 	for kind := range kinds {

@@ -18,7 +18,7 @@ type Snapshot struct {
 	dir *Directory
 	seq uint64
 
-	cloneMu sync.Mutex // a tree may be read during Clone, but not cloned
+	cloneMu sync.Mutex // serializes index.Clone; concurrent reads are safe
 	index   *btree.BTreeG[indexEntry]
 	damaged int
 
@@ -69,10 +69,10 @@ func (s *Snapshot) get(key string) indexEntry {
 	return entry
 }
 
-// ByID returns the entity with an id, or nil.
+// ByID returns the entity with the given id, or nil.
 func (s *Snapshot) ByID(id string) *Entity { return s.get("id/" + id).entity }
 
-// ByName returns the entity with a name in any case, or nil.
+// ByName returns the entity with the given name, ignoring case, or nil.
 func (s *Snapshot) ByName(kind Kind, account, name string) *Entity {
 	return s.get(namePrefix(kind, account) + strings.ToLower(name)).entity
 }
@@ -111,7 +111,7 @@ func (s *Snapshot) Referrers(id, account, after string) iter.Seq2[string, *Entit
 	return s.scan(refPrefix(id, account), after)
 }
 
-// CountReferrers returns the length of the list of Referrers.
+// CountReferrers returns the number of entities that Referrers lists.
 func (s *Snapshot) CountReferrers(id, account string) int {
 	return s.get("count/" + refPrefix(id, account)).count
 }

@@ -55,7 +55,7 @@ func (tx *Tx) checkQuotas(e *Entity, size int) error {
 	return nil
 }
 
-// Delete deletes an entity that no other entity refers to.
+// Delete deletes an entity. It fails with DeleteConflict if another entity refers to it.
 func (tx *Tx) Delete(e *Entity) error {
 	for _, referrer := range tx.Referrers(e.ID, e.Account, "") {
 		return Errorf(DeleteConflict, "Cannot delete %s %s, because a %s still uses it.", e.Kind, e.Name, referrer.Kind)

@@ -10,7 +10,7 @@ import (
 type BucketID = chain.BucketID
 
 // Guard ties the decision to allow a request to what the request really reads and writes. The decision is based on names
-// and on cached records, and an upload can take hours. An error of the Guard ends the Backend's call, which returns it
+// and on cached records, and an upload can take hours. An error from the Guard ends the Backend's call, which returns it
 // unchanged. A Guard is safe for concurrent use.
 type Guard interface {
 	// CheckRead is called with the bucket that has answered a query, before the answer is used.
@@ -28,7 +28,7 @@ func WithGuard(ctx context.Context, g Guard) context.Context {
 	return context.WithValue(ctx, guardKey{}, g)
 }
 
-// GuardOf returns the Guard of a context. The server's own work has one that allows everything.
+// GuardOf returns the Guard of ctx. If there is none, as in background work, it returns a Guard that allows everything.
 func GuardOf(ctx context.Context) Guard {
 	if g, ok := ctx.Value(guardKey{}).(Guard); ok {
 		return g

@@ -12,13 +12,13 @@ type Record = tablet.NamedValue
 
 // Records stores the records of accounts, users and policies.
 type Records interface {
-	// ScanRecords returns one atomic page of the records whose names have the prefix and come after after, sorted by name.
+	// ScanRecords atomically reads one page of records, sorted by name. Their names have the prefix and are greater than after.
 	ScanRecords(ctx context.Context, prefix, after string) (page []Record, more bool, err error)
 	// CommitRecords writes and deletes records atomically. It returns KindConflict unless the record expect.Name has
 	// expect.Value. There can be 1,000 changes, with distinct names and MaxSetting bytes in total.
 	CommitRecords(ctx context.Context, expect Record, changes []Record) error
 }
 
-// AccessSetting is the name of the setting that has a bucket's policy and ACL. Gateways of earlier releases would ignore it,
+// AccessSetting is the name of the setting that holds a bucket's policy and ACL. Gateways of earlier releases would ignore it,
 // so PutSetting returns KindNeedsUpgrade until all have been replaced.
 const AccessSetting = "access"

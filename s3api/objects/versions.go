@@ -54,10 +54,10 @@ func (m LockMode) String() string { return modeNames[m] }
 // String returns the name of the state in the S3 API, or "" for HoldUnset.
 func (h LegalHold) String() string { return holdNames[h] }
 
-// ParseLockMode returns the mode with a name, or NoRetention.
+// ParseLockMode returns the mode with the given name, or NoRetention.
 func ParseLockMode(name string) LockMode { return LockMode(max(slices.Index(modeNames[:], name), 0)) }
 
-// ParseLegalHold returns the state with a name, or HoldUnset.
+// ParseLegalHold returns the state with the given name, or HoldUnset.
 func ParseLegalHold(name string) LegalHold {
 	return LegalHold(max(slices.Index(holdNames[:], name), 0))
 }

@@ -4,7 +4,7 @@
 // [Parse] compiles a document into an immutable [Policy]. [Evaluate] decides a [Request] against
 // the [Set] of policies that apply to it, and names the deciding statement.
 //
-// # Where Amazon's documentation leaves room
+// # Where Amazon's documentation is ambiguous
 //
 //   - An operator without ForAllValues or ForAnyValue holds if any value of the key matches. Its
 //     negation holds if none does. The empty string is a value like any other.
@@ -18,10 +18,10 @@
 //
 // # Differences from Amazon
 //
-// A mistake in an Allow statement that only makes it grant nothing is accepted in two cases, because
-// policies written for other stores contain them. One is a principal with a malformed account
-// id. The other is an action that fits none of the resources. A Deny statement with either
-// mistake is refused, because it would protect nothing.
+// Two mistakes are accepted in an Allow statement, because policies written for other stores contain
+// them and they grant nothing. One is a principal with a malformed account id. The other is an action
+// that fits none of the resources. A Deny statement with either mistake is refused, because it would
+// protect nothing.
 //
 // A trust policy admits a web identity only by naming its provider. "*" is not enough.
 //

@@ -167,7 +167,7 @@ func (m *matcher) extendStar(literal string, s subject, end int) (int, bool) {
 	return end + n, n > 0 && s.wildcardMatches(end, end+n)
 }
 
-// foldedPrefix reports whether text starts with prefix in any case, and returns the bytes matched.
+// foldedPrefix reports whether text starts with prefix, ignoring case, and returns the bytes matched.
 // The two cases of a letter can differ in length.
 func (m *matcher) foldedPrefix(text, prefix string) (n int, ok bool) {
 	for ok = true; ok && prefix != "" && n < len(text); {

@@ -35,7 +35,7 @@ type Config[T any] struct {
 	Now   func() time.Time // defaults to time.Now
 }
 
-// Cache has the parsed values of one setting. It is safe for concurrent use.
+// Cache holds the parsed value of one setting for each bucket. It is safe for concurrent use.
 type Cache[T any] struct {
 	cfg Config[T]
 

@@ -18,7 +18,7 @@ const (
 type Access interface {
 	// Accounts adds, removes or lists accounts.
 	Accounts(context.Context, Caller, AccountsRequest) (AccountsResponse, error)
-	// IAM makes a call of Amazon's IAM API as the root of an account.
+	// IAM calls Amazon's IAM API as the root of an account.
 	IAM(context.Context, Caller, IAMRequest) (IAMResponse, error)
 	// Simulate returns the decision that a request to S3 would get.
 	Simulate(context.Context, SimulateRequest) (Decision, error)
@@ -63,7 +63,7 @@ type Account struct {
 	Name      string `json:"name"`
 	ID        string `json:"id"`
 	Canonical string `json:"canonical_id"`
-	// AccessKey and SecretKey are the root's pair. Only AddAccount returns them.
+	// AccessKey and SecretKey are the root's key pair. Only AddAccount returns them.
 	AccessKey string `json:"access_key,omitempty"`
 	SecretKey string `json:"secret_key,omitempty"`
 }
@@ -106,7 +106,7 @@ func (c Client) Accounts(ctx context.Context, in AccountsRequest) (out AccountsR
 	return out, err
 }
 
-// IAM makes a call of the IAM API as the root of an account.
+// IAM calls the IAM API as the root of an account.
 func (c Client) IAM(ctx context.Context, in IAMRequest) (out IAMResponse, err error) {
 	err = c.call(ctx, http.MethodPost, PathIAM, in, &out)
 	return out, err

@@ -13,13 +13,13 @@ import (
 
 // Rights names policies to attach.
 type Rights struct {
-	// Policies has presets, and names or ARNs of managed policies.
+	// Policies lists presets, and names or ARNs of managed policies.
 	Policies []string
-	// Buckets has the buckets for the presets.
+	// Buckets lists the buckets that the presets apply to.
 	Buckets []string
 }
 
-// Validate returns an error unless there are buckets exactly if there are presets.
+// Validate returns an error if there are presets without buckets, or buckets without presets.
 func (r Rights) Validate() error {
 	switch hasPreset := slices.ContainsFunc(r.Policies, IsPreset); {
 	case hasPreset && len(r.Buckets) == 0:

@@ -57,7 +57,7 @@ type Entry struct {
 	Created time.Time `json:"created"`
 }
 
-// convert never returns nil, so that JSON has an empty list.
+// convert maps a function over a slice. It never returns nil, so an empty result is encoded as [] in JSON.
 func convert[T any](all []entity, f func(entity) T) []T {
 	out := make([]T, len(all))
 	for i, e := range all {

@@ -44,7 +44,7 @@ func (a action) writes() bool {
 	return a.api == iamAPI && !strings.HasPrefix(a.name, "Get") && !strings.HasPrefix(a.name, "List")
 }
 
-// nouns has the word for each kind in the names of actions, parameters and elements.
+// nouns maps each kind to its spelling in the names of actions, parameters and elements.
 var nouns = map[iam.Kind]string{
 	iam.KindUser: "User", iam.KindGroup: "Group", iam.KindRole: "Role", iam.KindPolicy: "Policy", iam.KindProvider: "OpenIDConnectProvider",
 }

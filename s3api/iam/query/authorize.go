@@ -31,7 +31,7 @@ func byName(r *request) error {
 	case r.caller.Entity.Kind == iam.KindRole:
 		return invalid("Must specify userName when calling with non-User credentials.")
 	default:
-		// The identity of the configured key does not follow the record of its account.
+		// The configured key's identity is built once at startup, so look up the current record.
 		r.setTarget(r.snapshot.ByID(r.caller.Entity.ID), r.caller.Entity)
 	}
 	return nil

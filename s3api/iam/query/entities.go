@@ -61,7 +61,8 @@ func listEntities(r *request) error {
 	return writePage(r, nouns[kind]+"s", r.filtered(r.snapshot.List(kind, r.account(), r.marker())), r.entityMember)
 }
 
-// renameEntity also needs permission for the new ARN, because policies may grant rights to it.
+// renameEntity changes the target's name or path. The caller also needs permission for the new ARN,
+// because policies may grant access to it.
 func renameEntity(r *request) error {
 	e := r.target
 	e.Name = cmp.Or(r.params.Get("New"+nouns[e.Kind]+"Name"), e.Name)

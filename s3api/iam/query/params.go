@@ -43,7 +43,7 @@ var (
 	clientID  = newRule(1, 255, freeText)
 )
 
-// scalarRules has the rule of each parameter that is not a list.
+// scalarRules maps each non-list parameter to its rule.
 var scalarRules = map[string]rule{
 	"UserName": shortName, "NewUserName": shortName, "RoleName": shortName,
 	"GroupName": longName, "NewGroupName": longName, "PolicyName": longName, "ServiceName": longName,
@@ -105,8 +105,8 @@ func invalid(format string, args ...any) error {
 // params holds validated parameters. A list of structures has one entry for each field, such as Tags.Key.
 type params struct{ url.Values }
 
-// parseParams refuses parameters that the action does not know. Some of them restrict rights, such
-// as PermissionsBoundary, so ignoring them would grant more than the caller intends.
+// parseParams validates the parameters of an action and rejects unknown ones. Some of those restrict
+// access, such as PermissionsBoundary, so ignoring them would grant more than the caller intends.
 func parseParams(a action, form url.Values) (params, error) {
 	if form.Has("Version") && form.Get("Version") != a.api.version {
 		return params{}, invalid("Version must be %s.", a.api.version)

@@ -63,7 +63,7 @@ type Call struct {
 	// Service is the service in the signature: "iam" or "sts". It is empty without a signature.
 	Service string
 	Params  url.Values
-	// Context has the condition keys of the connection, such as aws:SourceIp. It may be nil.
+	// Context supplies the condition keys of the connection, such as aws:SourceIp. It may be nil.
 	Context   policy.Context
 	RequestID string
 }
@@ -110,7 +110,7 @@ type attempt struct {
 	tx       *iam.Tx // nil unless the action writes
 	caller   *iam.Identity
 	// target is a private copy of the entity that the action works on, or nil if there is none.
-	// If it is missing, target has only what the parameters say about it.
+	// If the entity does not exist, missing is set and target is built from the parameters.
 	target  *iam.Entity
 	missing bool
 	keys    policy.Keys // the condition keys of the action
@@ -160,7 +160,8 @@ func (r *request) latest() (*iam.Snapshot, error) {
 	return r.dir.Cached()
 }
 
-// run is the only caller of handlers, so no action can skip a step.
+// run identifies the caller, resolves the target, authorizes the action and calls its handler. Every
+// action goes through run, so none can skip a step.
 func (r *request) run(snapshot *iam.Snapshot, tx *iam.Tx) error {
 	r.attempt = attempt{snapshot: snapshot, tx: tx, keys: policy.Keys{}}
 	if err := r.identify(); err != nil {

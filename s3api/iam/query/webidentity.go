@@ -51,7 +51,8 @@ func (r *request) identifyByWebToken() error {
 	return err
 }
 
-// verifyWebToken contacts only a provider that the role's account has registered.
+// verifyWebToken verifies the token and returns it with its provider. It contacts only providers that
+// the role's account has registered.
 func (r *request) verifyWebToken() (*iam.Entity, *oidc.IDToken, error) {
 	role, err := r.parseTargetARN()
 	if err != nil {
@@ -106,7 +107,8 @@ func (c claims) audience(clientIDs []string) string {
 	return ""
 }
 
-// conditionKeys uses a fixed set of claims. With arbitrary ones, a provider named "aws" could forge global keys.
+// conditionKeys returns the condition keys for a fixed set of claims. With arbitrary claims, a provider
+// named "aws" could forge global keys.
 func (c claims) conditionKeys(provider *iam.Entity, audience string) map[string][]string {
 	prefix := provider.Name + ":"
 	keys := map[string][]string{

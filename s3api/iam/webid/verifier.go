@@ -23,7 +23,8 @@ var (
 
 const maxHeaderLength = 4 << 10
 
-// algorithms has only asymmetric ones. With HMAC, the public key would be enough to forge a token.
+// algorithms lists the accepted signature algorithms. All are asymmetric: with HMAC, the public key
+// would be enough to forge a token.
 var algorithms = []jose.SignatureAlgorithm{
 	jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS384, jose.PS512, jose.ES256, jose.ES384, jose.ES512, jose.EdDSA,
 }
