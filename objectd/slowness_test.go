@@ -173,9 +173,9 @@ func TestDiskThatOftenFreezesIsReported(t *testing.T) {
 		defer repeat(write(n))()
 		for range 20 { // 5 minutes
 			h.delay[1].write.Store(int64(3 * time.Second))
-			time.Sleep(300 * ms)
+			time.Sleep(time.Second) // longer than the writer's pause, so that a write meets each freeze
 			h.delay[1].write.Store(0)
-			time.Sleep(15*time.Second - 300*ms)
+			time.Sleep(14 * time.Second)
 		}
 		require.Equal(t, []int{1}, h.slow(n))
 		require.Equal(t, 1, h.logged(`level=WARN msg="store slow`))
