@@ -11,15 +11,15 @@ import (
 )
 
 func (a *API) getBucketACL(ctx context.Context, req *edge.Request) (*edge.Response, error) {
-	b, err := a.authorizer.Bucket(ctx, req.Bucket)
+	b, err := a.authorizer.LoadBucket(ctx, req.Bucket)
 	if err != nil {
 		return nil, backendError(req, err)
 	}
-	return a.encodeACL(b.Owner, b.ACL.Grants(b.Owner, b.Owner)), nil
+	return a.encodeACL(b.Owner, b.Grants()), nil
 }
 
 func (a *API) putBucketACL(ctx context.Context, req *edge.Request) (*edge.Response, error) {
-	acl, err := a.decodeACL(ctx, req)
+	acl, err := a.authorizeACL(ctx, req)
 	if err != nil {
 		return nil, err
 	}
@@ -41,7 +41,7 @@ func (a *API) getObjectACL(ctx context.Context, req *edge.Request) (*edge.Respon
 // putObjectACL makes the change depend on the object's owner. Otherwise it could share an object that another account has
 // just written.
 func (a *API) putObjectACL(ctx context.Context, req *edge.Request) (*edge.Response, error) {
-	acl, err := a.decodeACL(ctx, req)
+	acl, err := a.authorizeACL(ctx, req)
 	if err != nil {
 		return nil, err
 	}
@@ -49,7 +49,7 @@ func (a *API) putObjectACL(ctx context.Context, req *edge.Request) (*edge.Respon
 	if err != nil {
 		return nil, err
 	}
-	b, err := a.authorizer.Bucket(ctx, req.Bucket)
+	b, err := a.authorizer.LoadBucket(ctx, req.Bucket)
 	if err == nil && b.IsRedundantACL(req.Principal.ID, acl) { // s3cmd sets the ACL of each copy
 		return setReadVersion(&edge.Response{}, req, &info), nil
 	}
@@ -60,6 +60,15 @@ func (a *API) putObjectACL(ctx context.Context, req *edge.Request) (*edge.Respon
 		return nil, backendError(req, err)
 	}
 	return a.update(ctx, req, objects.Update{ACL: string(acl), IfOwner: info.Meta.Owner}, 200)
+}
+
+// authorizeACL returns the ACL that a request sets, once conditions on it have been checked.
+func (a *API) authorizeACL(ctx context.Context, req *edge.Request) (access.ACL, error) {
+	acl, err := a.decodeACL(ctx, req)
+	if err != nil {
+		return "", err
+	}
+	return acl, backendError(req, permitOf(req).AuthorizeBody(ctx, access.Body{ACL: acl}))
 }
 
 // decodeACL returns the ACL that a request has either in its headers or in its body.
@@ -101,7 +110,7 @@ func (a *API) ownerElement(req *edge.Request, stored string) s3xml.Owner {
 }
 
 func (a *API) getOwnership(ctx context.Context, req *edge.Request) (*edge.Response, error) {
-	b, err := a.authorizer.Bucket(ctx, req.Bucket)
+	b, err := a.authorizer.LoadBucket(ctx, req.Bucket)
 	switch {
 	case err != nil:
 		return nil, backendError(req, err)
@@ -136,7 +145,7 @@ func (a *API) deleteOwnership(ctx context.Context, req *edge.Request) (*edge.Res
 func (a *API) newBucketAccess(req *edge.Request) (access.Settings, error) {
 	const header = "x-amz-object-ownership"
 	s := access.Settings{Ownership: a.cfg.Ownership}
-	if acl := permitOf(req).ACL(); acl.Shares() {
+	if acl := permitOf(req).ACL(); acl.GrantsToOthers() {
 		s.ACL = acl
 	}
 	if text, ok := req.Header.Lookup(header); ok {

@@ -1,21 +1,24 @@
 package s3api
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"io"
 
 	"catena/s3api/access"
 	"catena/s3api/edge"
+	"catena/s3api/iam"
 	"catena/s3api/policy"
 	"catena/s3api/s3err"
 	"catena/s3api/s3xml"
 )
 
-// maxBucketPolicy is the maximum size of a bucket's policy, as at Amazon.
-const maxBucketPolicy = 20 << 10
+// maxBucketPolicy is the maximum size of a bucket's policy, as at Amazon. With white space it may have maxPolicyText.
+const maxBucketPolicy, maxPolicyText = 20 << 10, 128 << 10
 
 func (a *API) getBucketPolicy(ctx context.Context, req *edge.Request) (*edge.Response, error) {
-	b, err := a.authorizer.Bucket(ctx, req.Bucket)
+	b, err := a.authorizer.LoadBucket(ctx, req.Bucket)
 	switch {
 	case err != nil:
 		return nil, backendError(req, err)
@@ -37,6 +40,9 @@ func (a *API) putBucketPolicy(ctx context.Context, req *edge.Request) (*edge.Res
 	if err != nil {
 		return nil, s3err.NewMessage(s3err.MalformedPolicy, err.Error())
 	}
+	if err := a.authorizer.CheckPrincipals(ctx, p, iam.AccountID(req.Principal.ID)); err != nil {
+		return nil, err
+	}
 	return a.editAccess(ctx, req, 204, func(s *access.Settings) error {
 		if s.Blocks().BlockPublicPolicy && p.IsPublic() {
 			return s3err.NewMessage(s3err.AccessDenied, "Public policies are blocked by the BlockPublicPolicy setting of this bucket.")
@@ -46,8 +52,13 @@ func (a *API) putBucketPolicy(ctx context.Context, req *edge.Request) (*edge.Res
 	})
 }
 
+// readPolicy keeps the white space of a policy unless that makes it too large.
 func readPolicy(r io.Reader) (string, error) {
-	text, err := io.ReadAll(io.LimitReader(r, maxBucketPolicy+1))
+	text, err := io.ReadAll(io.LimitReader(r, maxPolicyText+1))
+	var compact bytes.Buffer
+	if len(text) > maxBucketPolicy && len(text) <= maxPolicyText && json.Compact(&compact, text) == nil {
+		text = compact.Bytes()
+	}
 	if len(text) > maxBucketPolicy {
 		return "", s3err.NewMessage(s3err.MalformedPolicy, "The policy is larger than 20 KiB.")
 	}
@@ -62,7 +73,7 @@ func (a *API) deleteBucketPolicy(ctx context.Context, req *edge.Request) (*edge.
 }
 
 func (a *API) getPolicyStatus(ctx context.Context, req *edge.Request) (*edge.Response, error) {
-	b, err := a.authorizer.Bucket(ctx, req.Bucket)
+	b, err := a.authorizer.LoadBucket(ctx, req.Bucket)
 	if err != nil {
 		return nil, backendError(req, err)
 	}
@@ -70,7 +81,7 @@ func (a *API) getPolicyStatus(ctx context.Context, req *edge.Request) (*edge.Res
 }
 
 func (a *API) getPublicAccessBlock(ctx context.Context, req *edge.Request) (*edge.Response, error) {
-	b, err := a.authorizer.Bucket(ctx, req.Bucket)
+	b, err := a.authorizer.LoadBucket(ctx, req.Bucket)
 	switch {
 	case err != nil:
 		return nil, backendError(req, err)

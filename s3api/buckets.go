@@ -2,6 +2,7 @@ package s3api
 
 import (
 	"context"
+	"slices"
 
 	"catena/s3api/access"
 	"catena/s3api/edge"
@@ -61,7 +62,7 @@ func (a *API) createBucket(ctx context.Context, req *edge.Request) (*edge.Respon
 	made, err := a.backend.CreateBucket(ctx, b)
 	switch {
 	case err == nil:
-		err = incompleteBucket(req, "ACL and ownership", a.authorizer.Init(ctx, b.Name, settings))
+		err = incompleteBucket(req, "ACL and ownership", a.authorizer.InitBucket(ctx, b.Name, settings))
 	case objects.KindOf(err) == objects.KindBucketExists:
 		if err = a.existingBucket(made, b, err); err == nil {
 			err = a.compareAccess(ctx, req, settings)
@@ -86,14 +87,18 @@ func incompleteBucket(req *edge.Request, setting string, err error) error {
 
 // compareAccess returns an error if a CreateBucket asks for an ACL or an ownership that the existing bucket does not have.
 func (a *API) compareAccess(ctx context.Context, req *edge.Request, wanted access.Settings) error {
-	if wanted.ACL == "" && !req.Header.Has("x-amz-object-ownership") {
+	needsOwnership := wanted.ACL != "" || req.Header.Has("x-amz-object-ownership")
+	if !needsOwnership && permitOf(req).ACL() == "" {
 		return nil
 	}
-	b, err := a.authorizer.Bucket(ctx, req.Bucket)
-	if err == nil && (b.ACL != wanted.ACL || b.Ownership != wanted.Ownership) {
+	b, err := a.authorizer.LoadBucket(ctx, req.Bucket)
+	if err != nil {
+		return err
+	}
+	if !slices.Equal(b.Grants(), wanted.ACL.Grants(b.Owner, b.Owner)) || needsOwnership && b.Ownership != wanted.Ownership {
 		return s3err.New(s3err.BucketAlreadyOwnedByYou).With("BucketName", req.Bucket)
 	}
-	return err
+	return nil
 }
 
 // existingBucket returns the response for a bucket that exists already. As at Amazon, its owner may
@@ -129,7 +134,7 @@ func (a *API) newBucket(ctx context.Context, req *edge.Request) (b objects.Bucke
 	}
 	checked, err := checkTags(cfg.Tags, maxBucketTags)
 	if err == nil {
-		err = permitOf(req).SetBody(ctx, access.Body{Tags: checked, LocationConstraint: cfg.LocationConstraint})
+		err = permitOf(req).AuthorizeBody(ctx, access.Body{Tags: checked, LocationConstraint: cfg.LocationConstraint})
 	}
 	if err != nil {
 		return b, nil, backendError(req, err)

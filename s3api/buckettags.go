@@ -107,7 +107,7 @@ func (a *API) tagResource(ctx context.Context, req *edge.Request) (*edge.Respons
 	if err != nil {
 		return nil, err
 	}
-	if err := permitOf(req).SetBody(ctx, access.Body{Tags: checked}); err != nil {
+	if err := permitOf(req).AuthorizeBody(ctx, access.Body{Tags: checked}); err != nil {
 		return nil, backendError(req, err)
 	}
 	return noContent(req, a.editBucketTags(ctx, req.Bucket, nil, tags))

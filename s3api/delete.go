@@ -21,7 +21,7 @@ func (a *API) deleteObject(ctx context.Context, req *edge.Request) (*edge.Respon
 	}
 	d, err := a.backend.Delete(ctx, objects.Delete{
 		Bucket: req.Bucket, Key: req.Key, Version: req.Version.String(), If: cond,
-		Bypass: bypass && permitOf(req).MayBypass(ctx), Owner: permitOf(req).NewOwner()})
+		Bypass: bypass && permitOf(req).AuthorizeBypass(ctx), Owner: permitOf(req).NewOwner()})
 	if err != nil {
 		return nil, backendError(req, err)
 	}
@@ -67,7 +67,7 @@ func (a *API) deleteAll(ctx context.Context, req *edge.Request, doc *s3xml.Delet
 		if results[i].Err = refuseKey(o); results[i].Err != nil {
 			continue
 		}
-		if results[i].Err = permit.AllowDelete(ctx, &d); results[i].Err == nil {
+		if results[i].Err = permit.AuthorizeDelete(ctx, &d); results[i].Err == nil {
 			keys, at = append(keys, d), append(at, i)
 		} else if !s3err.Is(results[i].Err, s3err.AccessDenied) {
 			return nil, results[i].Err

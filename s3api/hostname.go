@@ -57,7 +57,7 @@ func (a *API) checkHostBuckets(ctx context.Context, req *edge.Request, similar s
 		if lookups++; lookups > maxHostBuckets {
 			candidate = similar
 		}
-		switch mayMean, err := permitOf(req).MayMean(ctx, candidate); {
+		switch mayMean, err := permitOf(req).CouldTargetBucket(ctx, candidate); {
 		case mayMean:
 			return ambiguousHost(req.ForeignHost, bucket, domain)
 		case err != nil, lookups > maxHostBuckets:

@@ -143,10 +143,10 @@ func (a *API) putRetention(ctx context.Context, req *edge.Request) (*edge.Respon
 			return nil, err
 		}
 	}
-	if err := permitOf(req).SetBody(ctx, access.Body{Lock: objects.Lock{Retention: r}}); err != nil {
+	if err := permitOf(req).AuthorizeBody(ctx, access.Body{Lock: objects.Lock{Retention: r}}); err != nil {
 		return nil, backendError(req, err)
 	}
-	return a.update(ctx, req, objects.Update{Retention: &r, Bypass: bypass && permitOf(req).MayBypass(ctx)}, 200)
+	return a.update(ctx, req, objects.Update{Retention: &r, Bypass: bypass && permitOf(req).AuthorizeBypass(ctx)}, 200)
 }
 
 func (a *API) getLegalHold(ctx context.Context, req *edge.Request) (*edge.Response, error) {
@@ -166,7 +166,7 @@ func (a *API) putLegalHold(ctx context.Context, req *edge.Request) (*edge.Respon
 		return nil, err
 	}
 	hold := objects.ParseLegalHold(doc.Status)
-	if err := permitOf(req).SetBody(ctx, access.Body{Lock: objects.Lock{Hold: hold}}); err != nil {
+	if err := permitOf(req).AuthorizeBody(ctx, access.Body{Lock: objects.Lock{Hold: hold}}); err != nil {
 		return nil, backendError(req, err)
 	}
 	return a.update(ctx, req, objects.Update{Hold: hold}, 200)

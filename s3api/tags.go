@@ -107,7 +107,7 @@ func (a *API) putObjectTagging(ctx context.Context, req *edge.Request) (*edge.Re
 	if err != nil {
 		return nil, err
 	}
-	if err := permitOf(req).SetBody(ctx, access.Body{Tags: tags}); err != nil {
+	if err := permitOf(req).AuthorizeBody(ctx, access.Body{Tags: tags}); err != nil {
 		return nil, backendError(req, err)
 	}
 	return a.setTags(ctx, req, tags, 200)

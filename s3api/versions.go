@@ -108,12 +108,11 @@ func noSuchKey(req *edge.Request, key string, marker *objects.Marker) *s3err.Err
 
 // noSuchVersion returns the error for a version that does not exist.
 func noSuchVersion(req *edge.Request, key string) *s3err.Error {
-	version := req.Version
+	version := req.Version.String()
 	if isCopy(req) {
-		src, _ := route.ParseCopySource(req.Header.Get("x-amz-copy-source")) // authorization has checked it
-		version = src.Version
+		_, _, version = permitOf(req).Source()
 	}
-	return s3err.New(s3err.NoSuchVersion).With("Key", key).With("VersionId", version.String())
+	return s3err.New(s3err.NoSuchVersion).With("Key", key).With("VersionId", version)
 }
 
 // deleteMarkerError returns the error for a request that names a delete marker by its id, or uses its tags.

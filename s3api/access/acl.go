@@ -81,8 +81,8 @@ func parseGrants(list string) (grants []s3xml.Grant) {
 	return grants
 }
 
-// Shares reports whether the ACL can grant access to anyone other than the owners of the object and the bucket.
-func (a ACL) Shares() bool {
+// GrantsToOthers reports whether the ACL can grant access to anyone other than the owners of the object and the bucket.
+func (a ACL) GrantsToOthers() bool {
 	return a != "" && a != Private && a != BucketOwnerRead && a != BucketOwnerFullControl
 }
 
@@ -112,23 +112,25 @@ func grantFor(grants []s3xml.Grant, caller, permission string) policy.Grant {
 	return found
 }
 
-// header returns the value of x-amz-acl or of a grant header that results in the ACL, or "".
-func (a ACL) header(name string) string {
+// headers returns x-amz-acl, or the grant headers without quotes and spaces, that result in the ACL.
+func (a ACL) headers() map[string]string {
 	list, hasGrants := strings.CutPrefix(string(a), grantsPrefix)
-	if !hasGrants && name == "x-amz-acl" {
-		return string(a)
+	if !hasGrants {
+		return map[string]string{"x-amz-acl": string(a)}
 	}
-	var grantees []string
+	grantees := map[string][]string{}
 	for _, g := range parseGrants(list) {
-		switch {
-		case g.Permission != grantHeaders[name]:
-		case g.URI != "":
-			grantees = append(grantees, "uri="+g.URI)
-		default:
-			grantees = append(grantees, "id="+g.ID)
+		grantee := "id=" + g.ID
+		if g.URI != "" {
+			grantee = "uri=" + g.URI
 		}
+		grantees[g.Permission] = append(grantees[g.Permission], grantee)
 	}
-	return strings.Join(grantees, ",")
+	headers := map[string]string{}
+	for name, permission := range grantHeaders {
+		headers[name] = strings.Join(grantees[permission], ",")
+	}
+	return headers
 }
 
 // NewACL validates grants and returns their ACL.

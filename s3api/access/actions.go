@@ -17,6 +17,10 @@ type action struct {
 	// permission is the ACL permission that allows the action, or empty if there is none. It is looked up in the object's ACL if
 	// onObject is set, and in the bucket's otherwise.
 	permission string
+	// onPolicy is set if the action reads or changes a bucket's policy.
+	onPolicy bool
+	// isImplied is set if the action needs no Allow of its own. A Deny still applies.
+	isImplied bool
 }
 
 // Actions that several operations need.
@@ -26,6 +30,7 @@ var (
 	deleteObject     = action{name: "s3:DeleteObject", ofVersion: "s3:DeleteObjectVersion", permission: write}
 	getObject        = action{name: "s3:GetObject", ofVersion: "s3:GetObjectVersion", onObject: true, permission: read}
 	getTags          = action{name: "s3:GetObjectTagging", ofVersion: "s3:GetObjectVersionTagging", onObject: true}
+	getAttributes    = action{name: "s3:GetObjectAttributes", ofVersion: "s3:GetObjectVersionAttributes", onObject: true, isImplied: true}
 	putNewTags       = action{name: "s3:PutObjectTagging"}
 	bypassGovernance = action{name: "s3:BypassGovernanceRetention"}
 )
@@ -68,9 +73,9 @@ var actions = map[route.Operation]action{
 
 	route.GetBucketAcl:                  {name: "s3:GetBucketAcl", permission: readACL},
 	route.PutBucketAcl:                  {name: "s3:PutBucketAcl", permission: writeACL},
-	route.GetBucketPolicy:               {name: "s3:GetBucketPolicy"},
-	route.PutBucketPolicy:               {name: "s3:PutBucketPolicy"},
-	route.DeleteBucketPolicy:            {name: "s3:DeleteBucketPolicy"},
+	route.GetBucketPolicy:               {name: "s3:GetBucketPolicy", onPolicy: true},
+	route.PutBucketPolicy:               {name: "s3:PutBucketPolicy", onPolicy: true},
+	route.DeleteBucketPolicy:            {name: "s3:DeleteBucketPolicy", onPolicy: true},
 	route.GetBucketPolicyStatus:         {name: "s3:GetBucketPolicyStatus"},
 	route.GetBucketOwnershipControls:    {name: "s3:GetBucketOwnershipControls"},
 	route.PutBucketOwnershipControls:    {name: "s3:PutBucketOwnershipControls"},
@@ -116,9 +121,6 @@ func (a action) forVersion(version string) action {
 	return a
 }
 
-// isOnPolicy reports whether the action reads or changes a bucket's policy.
-func (a action) isOnPolicy() bool { return strings.HasSuffix(a.name, "BucketPolicy") }
-
 // createsObject reports whether the headers of an operation describe a new object.
 func createsObject(op route.Operation) bool {
 	return op == route.PutObject || op == route.PostObject || op == route.CopyObject || op == route.CreateMultipartUpload
@@ -127,6 +129,11 @@ func createsObject(op route.Operation) bool {
 // continuesUpload reports whether an operation writes to an existing multipart upload.
 func continuesUpload(op route.Operation) bool {
 	return op == route.UploadPart || op == route.UploadPartCopy || op == route.CompleteMultipartUpload
+}
+
+// needsSignature reports whether no policy can allow an operation for anonymous callers, as at Amazon.
+func needsSignature(op route.Operation) bool {
+	return op == route.CreateMultipartUpload || op == route.CopyObject || op == route.UploadPartCopy
 }
 
 func takesACL(op route.Operation) bool {
@@ -144,7 +151,7 @@ func extraActions(req *edge.Request, acl ACL) (extra []action) {
 			extra = append(extra, a...)
 		}
 	}
-	h, shares := req.Header, acl.Shares()
+	h, shares := req.Header, acl.GrantsToOthers()
 	switch op := req.Op; {
 	case createsObject(op):
 		addIf(shares, action{name: "s3:PutObjectAcl", permission: write})
@@ -154,6 +161,8 @@ func extraActions(req *edge.Request, acl ACL) (extra []action) {
 		addIf(comparesObject(req), getObject)
 	case op == route.CompleteMultipartUpload, op == route.DeleteObject:
 		addIf(comparesObject(req), getObject)
+	case op == route.GetObjectAttributes:
+		return []action{getAttributes}
 	case op == route.CreateBucket:
 		addIf(shares, actions[route.PutBucketAcl])
 		addIf(h.Has("x-amz-object-ownership"), actions[route.PutBucketOwnershipControls])

@@ -4,11 +4,13 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"slices"
 	"time"
 
 	"catena/s3api/iam"
 	"catena/s3api/objects"
 	"catena/s3api/policy"
+	"catena/s3api/s3err"
 	"catena/s3api/settings"
 )
 
@@ -46,7 +48,7 @@ func New(cfg Config) (*Authorizer, error) {
 		cfg.Now = time.Now
 	}
 	return &Authorizer{cfg: cfg, buckets: settings.NewCache(settings.Config[*Bucket]{
-		Backend: cfg.Backend, Name: objects.AccessSetting, Parse: parseBucket, Grace: cfg.Grace, Now: cfg.Now,
+		Backend: cfg.Backend, Name: objects.AccessSetting, Parse: parseBucket, Size: (*Bucket).policySize, Grace: cfg.Grace, Now: cfg.Now,
 	})}, nil
 }
 
@@ -79,8 +81,8 @@ func (a *Authorizer) adopt(ctx context.Context, b *Bucket, caller *policy.Princi
 	return &adopted
 }
 
-// Bucket reads the current settings of a bucket. It is subject to the Guard of ctx.
-func (a *Authorizer) Bucket(ctx context.Context, name string) (*Bucket, error) {
+// LoadBucket reads the current settings of a bucket. It is subject to the Guard of ctx.
+func (a *Authorizer) LoadBucket(ctx context.Context, name string) (*Bucket, error) {
 	b, err := a.buckets.Load(ctx, name)
 	if err != nil {
 		return nil, err
@@ -88,9 +90,10 @@ func (a *Authorizer) Bucket(ctx context.Context, name string) (*Bucket, error) {
 	return b, objects.GuardOf(ctx).CheckRead(ctx, name, b.id)
 }
 
-// Init sets the ACL and ownership of a new bucket.
-func (a *Authorizer) Init(ctx context.Context, name string, wanted Settings) error {
-	if a.Forget(name); !wanted.HasACLs() {
+// InitBucket sets the ACL and ownership of a new bucket.
+func (a *Authorizer) InitBucket(ctx context.Context, name string, wanted Settings) error {
+	a.Forget(name)
+	if !wanted.ACLsEnabled() {
 		return nil
 	}
 	return a.Edit(ctx, name, func(s *Settings) error {
@@ -105,7 +108,7 @@ func (a *Authorizer) Edit(ctx context.Context, name string, edit func(*Settings)
 }
 
 func (a *Authorizer) tryEdit(ctx context.Context, name string, edit func(*Settings) error) error {
-	b, err := a.Bucket(ctx, name)
+	b, err := a.LoadBucket(ctx, name)
 	if err != nil {
 		return err
 	}
@@ -117,9 +120,33 @@ func (a *Authorizer) tryEdit(ctx context.Context, name string, edit func(*Settin
 	if err != nil {
 		return err
 	}
+	// The Guard must decide on settings that are at least as new as b. A concurrent read may have cached older ones.
+	a.Forget(name)
 	defer a.Forget(name)
 	return a.cfg.Backend.PutSetting(ctx, objects.PutSetting{Bucket: name, Name: objects.AccessSetting, Value: value, Compare: true, IfRev: b.rev})
 }
 
 // Forget drops what is cached about a bucket. Call it after a bucket was deleted.
 func (a *Authorizer) Forget(name string) { a.buckets.Forget(name) }
+
+// CheckPrincipals returns an error if a bucket policy of an account denies a user or role that the account does not have. A
+// misspelled name would protect nothing. Names in other accounts are not checked, because that would reveal which exist.
+func (a *Authorizer) CheckPrincipals(ctx context.Context, p *policy.Policy, account string) error {
+	own := slices.DeleteFunc(p.DeniedARNs(), func(arn string) bool {
+		e := iam.ParseARN(arn)
+		return e == nil || e.Account != account
+	})
+	if len(own) == 0 {
+		return nil
+	}
+	s, err := a.cfg.Directory.Latest(ctx)
+	if err != nil {
+		return err
+	}
+	for _, arn := range own {
+		if s.ByARN(arn) == nil {
+			return s3err.NewMessage(s3err.MalformedPolicy, "Invalid principal in policy: "+arn+" does not exist.")
+		}
+	}
+	return nil
+}

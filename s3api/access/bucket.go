@@ -65,8 +65,8 @@ func decodeSettings(value []byte) (Settings, error) {
 	return s.Settings, nil
 }
 
-// HasACLs reports whether ACLs are in effect.
-func (s *Settings) HasACLs() bool { return s.Ownership != BucketOwnerEnforced }
+// ACLsEnabled reports whether ACLs are in effect.
+func (s *Settings) ACLsEnabled() bool { return s.Ownership != BucketOwnerEnforced }
 
 // Blocks returns what the bucket's public access block forbids.
 func (s *Settings) Blocks() s3xml.PublicAccessBlock {
@@ -81,7 +81,7 @@ func (s *Settings) CheckACLChange(acl ACL) error {
 	switch {
 	case s.Blocks().BlockPublicACLs && acl.IsPublic():
 		return s3err.NewMessage(s3err.AccessDenied, "Public ACLs are blocked by the BlockPublicAcls setting of this bucket.")
-	case !s.HasACLs():
+	case !s.ACLsEnabled():
 		return s3err.New(s3err.AccessControlListNotSupported)
 	}
 	return nil
@@ -89,7 +89,7 @@ func (s *Settings) CheckACLChange(acl ACL) error {
 
 // CheckOwnership returns an error if ACLs are disabled although the bucket's ACL grants something to other accounts.
 func (s *Settings) CheckOwnership(owner string) error {
-	if !s.HasACLs() && !s.ACL.grantsOnlyTo(owner) {
+	if !s.ACLsEnabled() && !s.ACL.grantsOnlyTo(owner) {
 		return s3err.New(s3err.InvalidBucketAclWithObjectOwnership)
 	}
 	return nil
@@ -107,9 +107,9 @@ type Bucket struct {
 	account         string
 	policy          policy.Named
 	hasPublicPolicy bool
-	// invalid is set if the policy cannot be parsed. The policy may contain a Deny, so all requests fail, except that the owner's
+	// policyErr is set if the policy cannot be parsed. The policy may contain a Deny, so all requests fail, except that the owner's
 	// root can read, replace or delete it.
-	invalid error
+	policyErr error
 }
 
 func parseBucket(s objects.Setting) (b *Bucket, err error) {
@@ -122,7 +122,7 @@ func parseBucket(s objects.Setting) (b *Bucket, err error) {
 	}
 	b.policy.Name = route.ARN(s.Bucket.Name, "")
 	if b.policy.Policy, err = policy.Parse(b.Policy, policy.BucketPolicy); err != nil {
-		b.invalid = fmt.Errorf("access: parse the policy of bucket %s: %w", s.Bucket.Name, err)
+		b.policyErr = fmt.Errorf("access: parse the policy of bucket %s: %w", s.Bucket.Name, err)
 		return b, nil
 	}
 	b.hasPublicPolicy = b.policy.Policy.IsPublic()
@@ -136,22 +136,50 @@ func missingBucket(caller *policy.Principal) *Bucket {
 }
 
 // IsPublic reports whether the bucket's policy or ACL is public.
-func (b *Bucket) IsPublic() bool { return b.hasPublicPolicy || b.HasACLs() && b.ACL.IsPublic() }
+func (b *Bucket) IsPublic() bool {
+	return b.hasPublicPolicy || slices.ContainsFunc(b.Grants(), isPublicGrant)
+}
+
+func (b *Bucket) policySize() int {
+	if b.policy.Policy == nil {
+		return 0
+	}
+	return b.policy.Policy.Size()
+}
+
+// canAllowAnonymous reports whether the policy or the ACL may allow an action without a signature, for some key.
+func (b *Bucket) canAllowAnonymous(a action) bool {
+	if p := b.policy.Policy; p != nil && (p.CanAllowAnonymous(a.name) || p.CanAllowAnonymous(a.ofVersion)) {
+		return true
+	}
+	return grantFor(b.Grants(), "", a.permission) != policy.NoGrant
+}
+
+// Grants returns the grants of the bucket that are in effect.
+func (b *Bucket) Grants() []s3xml.Grant { return b.effectiveGrants(b.ACL, b.Owner) }
 
 // ObjectOwner returns the effective owner of an object, given the owner stored in its row.
 func (b *Bucket) ObjectOwner(stored string) string {
-	if !b.HasACLs() {
+	if !b.ACLsEnabled() {
 		return b.Owner
 	}
 	return cmp.Or(stored, b.Owner)
 }
 
-// ObjectGrants returns the grants of an object.
+// ObjectGrants returns the grants of an object that are in effect.
 func (b *Bucket) ObjectGrants(m *objects.Meta) []s3xml.Grant {
-	if !b.HasACLs() {
-		return Private.Grants(b.Owner, b.Owner)
+	return b.effectiveGrants(ACL(m.ACL), b.ObjectOwner(m.Owner))
+}
+
+func (b *Bucket) effectiveGrants(acl ACL, owner string) []s3xml.Grant {
+	if !b.ACLsEnabled() {
+		acl = Private
 	}
-	return ACL(m.ACL).Grants(b.ObjectOwner(m.Owner), b.Owner)
+	grants := acl.Grants(owner, b.Owner)
+	if b.Blocks().IgnorePublicACLs {
+		return slices.DeleteFunc(grants, isPublicGrant)
+	}
+	return grants
 }
 
 // newOwner returns the owner of an object that an account writes. writer is empty for an anonymous request.
@@ -164,7 +192,7 @@ func (b *Bucket) newOwner(writer string, acl ACL) string {
 
 // IsRedundantACL reports whether the owner of a bucket without ACLs asks for the grants that all its objects have anyway.
 func (b *Bucket) IsRedundantACL(caller string, acl ACL) bool {
-	return !b.HasACLs() && caller == b.Owner && strings.HasPrefix(string(acl), grantsPrefix) &&
+	return !b.ACLsEnabled() && caller == b.Owner && strings.HasPrefix(string(acl), grantsPrefix) &&
 		slices.Equal(acl.Grants(b.Owner, b.Owner), Private.Grants(b.Owner, b.Owner))
 }
 

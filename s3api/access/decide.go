@@ -3,7 +3,7 @@ package access
 import (
 	"cmp"
 	"context"
-	"slices"
+	"errors"
 
 	"catena/s3api/iam"
 	"catena/s3api/objects"
@@ -11,6 +11,12 @@ import (
 	"catena/s3api/route"
 	"catena/s3api/s3xml"
 )
+
+// maxSteps limits the work of all evaluations of a request to about 0.1 s. Only a DeleteObjects can reach it.
+const maxSteps = 1 << 23
+
+// errNeedsBody means that a condition key is in a body that has not been decoded yet.
+var errNeedsBody = errors.New("access: the decision needs the body")
 
 // scope is a bucket that a request uses: the one in its path, or the source of a copy.
 type scope struct {
@@ -25,9 +31,9 @@ type scope struct {
 type resource struct {
 	*scope
 	key, version string
-	// isRead is set once the object has been looked up. object is then its metadata, or nil if it does not exist.
-	isRead bool
-	object *objects.Meta
+	// isLoaded is set once the object has been looked up. object is then its metadata, or nil if it does not exist.
+	isLoaded bool
+	object   *objects.Meta
 }
 
 func (r *resource) arn() string { return route.ARN(cmp.Or(r.name, "*"), r.key) }
@@ -45,10 +51,8 @@ type evaluation struct {
 	check
 	p   *Permit
 	ctx context.Context
-	// err is set if a row could not be read, and needsBody if a condition key is in a body that has not been decoded. The
-	// decision is void in both cases.
-	err       error
-	needsBody bool
+	// err is set if a row could not be read, or to errNeedsBody. The decision is then void.
+	err error
 
 	request policy.Request
 	set     policy.Set
@@ -60,21 +64,28 @@ func (p *Permit) evaluate(ctx context.Context, c check) (policy.Decision, error)
 	b, caller, e := c.on.bucket, &p.identity.Principal, &p.evaluation
 	*e = evaluation{check: c, p: p, ctx: ctx}
 	switch isOwner := caller.Canonical == b.Owner; {
-	case c.action.isOnPolicy() && !isOwner:
+	case c.action.onPolicy && !isOwner:
 		return policy.Decision{Reason: "only the owner's account can manage a bucket's policy"}, nil
-	case c.action.isOnPolicy() && caller.Root:
+	case c.action.onPolicy && caller.Root:
 		return policy.Decision{Effect: policy.Allow, Reason: "the owner's root can always manage a bucket's policy"}, nil
-	case b.invalid != nil:
-		return policy.Decision{}, b.invalid
+	case b.policyErr != nil:
+		return policy.Decision{}, b.policyErr
+	case p.steps > maxSteps:
+		return policy.Decision{Effect: policy.ExplicitDeny, Reason: "the policies are too costly to evaluate for so many keys"}, nil
+	case p.req.Principal.Anonymous && needsSignature(p.req.Op):
+		return policy.Decision{Effect: policy.ExplicitDeny, Reason: "the operation needs a signature"}, nil
 	case !isOwner:
 		e.set.ResourceOnlyDenies = b.hasPublicPolicy && b.Blocks().RestrictPublicBuckets
 	}
-	e.request = policy.Request{Principal: *caller, Action: c.action.name, Resource: c.on.arn(), ResourceAccount: b.account, Context: e}
+	e.request = policy.Request{Principal: *caller, Action: c.action.name, Resource: c.on.arn(), ResourceAccount: b.account, Context: e, Steps: &p.steps}
 	e.set.Identity, e.set.Session, e.set.Resource = p.identity.Policies, p.identity.Session, b.policy
-	if b.HasACLs() {
+	if b.ACLsEnabled() {
 		e.addACL()
 	}
 	d := policy.Evaluate(&e.request, &e.set)
+	if c.action.isImplied && d.Effect == policy.ImplicitDeny {
+		d = policy.Decision{Effect: policy.Allow, Reason: "no policy denies it"}
+	}
 	return d, e.err
 }
 
@@ -82,15 +93,12 @@ func (p *Permit) evaluate(ctx context.Context, c check) (policy.Decision, error)
 func (e *evaluation) addACL() {
 	var grants []s3xml.Grant
 	if b := e.on.bucket; !e.action.onObject {
-		grants = b.ACL.Grants(b.Owner, b.Owner)
+		grants = b.Grants()
 	} else if m := e.object(e.on); m != nil {
 		grants = b.ObjectGrants(m)
 		if owner := b.ObjectOwner(m.Owner); owner != b.Owner && e.action.permission != "" {
 			e.request.ResourceAccount, e.set.ResourceOnlyDenies = iam.AccountID(owner), true
 		}
-	}
-	if e.on.bucket.Blocks().IgnorePublicACLs {
-		grants = slices.DeleteFunc(grants, isPublicGrant)
 	}
 	if e.action.permission != "" {
 		e.set.ACL = grantFor(grants, e.request.Principal.Canonical, e.action.permission)
@@ -99,15 +107,15 @@ func (e *evaluation) addACL() {
 
 // object returns the metadata of an object, or nil if there is none.
 func (e *evaluation) object(r *resource) *objects.Meta {
-	if r.isRead || e.err != nil || r.bucket.id.IsZero() {
+	if r.isLoaded || e.err != nil || r.bucket.id.IsZero() {
 		return r.object
 	}
 	info, err := e.p.a.cfg.Backend.Head(objects.WithGuard(e.ctx, nil), r.name, r.key, r.version)
 	switch {
 	case err == nil:
-		r.isRead, r.object = true, &info.Meta
+		r.isLoaded, r.object = true, &info.Meta
 	case isMissingObject(err), objects.KindOf(err) == objects.KindNoSuchBucket:
-		r.isRead = true
+		r.isLoaded = true
 	default:
 		e.err = err
 	}
@@ -123,6 +131,9 @@ func isMissingObject(err error) bool {
 func (e *evaluation) upload() *objects.Meta {
 	p := e.p
 	if p.upload == nil {
+		if e.err != nil {
+			return &objects.Meta{}
+		}
 		up, err := p.a.cfg.Backend.Upload(objects.WithGuard(e.ctx, nil), p.req.Bucket, p.req.Key, p.req.UploadID)
 		if kind := objects.KindOf(err); err != nil && kind != objects.KindNoSuchUpload && kind != objects.KindNoSuchBucket {
 			e.err = err

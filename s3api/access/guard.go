@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -12,6 +13,7 @@ import (
 
 var (
 	errReplaced    = errors.New("access: the bucket was deleted or replaced during the request")
+	errOtherOwner  = errors.New("access: the bucket's owner or ownership changed during the request")
 	errOtherBucket = errors.New("access: the request uses a bucket on which it was not decided")
 )
 
@@ -32,28 +34,41 @@ func (p *Permit) CheckWrite(ctx context.Context, bucket string, id objects.Bucke
 	if err := p.pin(ctx, bucket, id); err != nil {
 		return err
 	}
-	return p.checkBuckets()
+	if p.owner != "" && p.owner != p.target.bucket.newOwner(p.req.Principal.ID, p.acl) {
+		return s3err.New(s3err.ServiceUnavailable).WithCause(errOtherOwner)
+	}
+	return nil
 }
 
 // refresh reauthorizes the request if the caller's permissions or a bucket's settings have changed.
 func (p *Permit) refresh(ctx context.Context) error {
-	if p.isPending {
+	if !p.isAllowed {
 		return p.denied()
 	}
+	before := p.identity
+	if err := p.reidentify(); err != nil {
+		return err
+	}
+	changed, err := p.loadBuckets(ctx)
+	if err != nil {
+		p.isAllowed = false
+		return err
+	}
+	if !changed && p.identity == before {
+		return nil
+	}
+	return p.decide(ctx)
+}
+
+// reidentify loads the caller's current permissions.
+func (p *Permit) reidentify() error {
 	identity, err := p.a.cfg.Directory.Identify(p.req.Principal)
 	if err != nil {
 		p.outcome.Decision = policy.Decision{Reason: "the credentials stopped working during the request"}
 		return err
 	}
-	changed, err := p.loadBuckets(ctx)
-	if err == nil && !changed && identity == p.identity {
-		return nil
-	}
-	p.identity, p.isPending = identity, true
-	if err != nil {
-		return err
-	}
-	return p.decide(ctx)
+	p.identity = identity
+	return nil
 }
 
 // pin ensures that the request was authorized against the bucket with this id, not another bucket of the same name.
@@ -67,7 +82,7 @@ func (p *Permit) pin(ctx context.Context, bucket string, id objects.BucketID) er
 			return err
 		}
 	}
-	if p.isPending {
+	if !p.isAllowed {
 		return p.denied()
 	}
 	return err
@@ -91,19 +106,16 @@ func (p *Permit) pinScope(ctx context.Context, s *scope, id objects.BucketID) er
 func (p *Permit) CheckObject(ctx context.Context, bucket, key string, m objects.Meta) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	r := &p.target
-	if p.source != nil {
-		r = p.source
-	}
-	copiesTags := len(m.Tags) > 0 && p.copiesTags()
-	if r.name != bucket || r.key != key || !r.isRead && !copiesTags {
+	// The source of a copy is always kept. A later reauthorization must see the version that is copied.
+	r := cmp.Or(p.source, &p.target)
+	if r.name != bucket || r.key != key || !r.isLoaded && r != p.source {
 		return nil
 	}
-	if copiesTags {
+	if len(m.Tags) > 0 && p.copiesTags() {
 		p.require(r, getTags)
 		p.require(&p.target, putNewTags)
 	}
-	r.isRead, r.object = true, new(m)
+	r.isLoaded, r.object = true, new(m)
 	return p.decide(ctx)
 }
 

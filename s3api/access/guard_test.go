@@ -16,8 +16,11 @@ import (
 // interrupted is a Backend that runs a function between the decision on a request and its execution.
 type interrupted struct {
 	objects.Backend
-	next   atomic.Pointer[func()]
-	isDown atomic.Bool // the system tablet
+	next atomic.Pointer[func()]
+	// beforeWrite is called each time a copy or a DeleteObjects asks the Guard about a write, and beforeSetting before the next
+	// read of a setting.
+	beforeWrite, beforeSetting atomic.Pointer[func()]
+	isDown                     atomic.Bool // the system tablet
 }
 
 func newInterrupted(t *testing.T) (*world, *interrupted) {
@@ -32,6 +35,22 @@ func (b *interrupted) interrupt() {
 	if f := b.next.Swap(nil); f != nil {
 		(*f)()
 	}
+}
+
+type interruptedGuard struct {
+	objects.Guard
+	b *interrupted
+}
+
+func (b *interrupted) watchWrites(ctx context.Context) context.Context {
+	return objects.WithGuard(ctx, interruptedGuard{objects.GuardOf(ctx), b})
+}
+
+func (g interruptedGuard) CheckWrite(ctx context.Context, bucket string, id objects.BucketID) error {
+	if f := g.b.beforeWrite.Load(); f != nil {
+		(*f)()
+	}
+	return g.Guard.CheckWrite(ctx, bucket, id)
 }
 
 type interruptedBody struct {
@@ -55,7 +74,7 @@ func (b *interrupted) Get(ctx context.Context, bucket, key, version string) (obj
 
 func (b *interrupted) Copy(ctx context.Context, r objects.Copy) (objects.Info, error) {
 	b.interrupt()
-	return b.Backend.Copy(ctx, r)
+	return b.Backend.Copy(b.watchWrites(ctx), r)
 }
 
 func (b *interrupted) Update(ctx context.Context, r objects.Update) (string, error) {
@@ -65,10 +84,13 @@ func (b *interrupted) Update(ctx context.Context, r objects.Update) (string, err
 
 func (b *interrupted) DeleteMany(ctx context.Context, bucket string, keys []objects.Delete) ([]objects.Deleted, error) {
 	b.interrupt()
-	return b.Backend.DeleteMany(ctx, bucket, keys)
+	return b.Backend.DeleteMany(b.watchWrites(ctx), bucket, keys)
 }
 
 func (b *interrupted) Setting(ctx context.Context, bucket, name string) (objects.Setting, error) {
+	if f := b.beforeSetting.Swap(nil); f != nil {
+		(*f)()
+	}
 	if b.isDown.Load() {
 		return objects.Setting{}, &objects.Error{Kind: objects.KindUnavailable}
 	}
@@ -161,4 +183,79 @@ func TestAnotherGatewayFollowsAPolicyAndRefusesAfterTheGrace(t *testing.T) {
 	second.anonymous.want("503 ServiceUnavailable", "GET /bkt", "")
 	backend.isDown.Store(false)
 	second.anonymous.want("200", "GET /bkt", "")
+}
+
+func TestAnObjectDoesNotGoToTheFormerOwnerOfTheBucketsName(t *testing.T) {
+	w := newWorld(t)
+	stale := newGateway(t, w.backend)
+	former, _ := w.account("former")
+	former.want("200", "PUT /bkt", "")
+	former.want("204", "PUT /bkt?policy", document(allow("PutObject", "bkt/*", everybody)))
+	former.at(stale).want("200", "GET /bkt", "")
+	former.want("204", "DELETE /bkt", "")
+	w.root.want("200", "PUT /bkt", "", "x-amz-object-ownership", "ObjectWriter")
+	stale.root.want("503 ServiceUnavailable", "PUT /bkt/key", "secret")
+	stale.root.want("200", "PUT /bkt/key", "secret")
+	former.want(denied, "GET /bkt/key", "")
+}
+
+func TestAKeyThatIsRevokedBeforeTheBodyArrivesCreatesNoBucket(t *testing.T) {
+	w := newWorld(t)
+	user := w.root.user("user", allow("*", "*"))
+	got := user.sendAfterContinue("PUT /late", "<CreateBucketConfiguration/>", func() {
+		w.root.iam("DeleteAccessKey", "UserName", "user", "AccessKeyId", user.key)
+	})
+	require.Equal(t, "403 InvalidAccessKeyId", got.String())
+}
+
+func TestAnUnrelatedChangeDoesNotFailASlowUpload(t *testing.T) {
+	w, backend := newInterrupted(t)
+	w.root.want("200", "PUT /bkt", "")
+	user := w.root.user("user", allow("*", "*", when("NumericLessThan", "s3:signatureAge", "10000")))
+	backend.meanwhile(func() {
+		w.advance(10 * time.Minute)
+		w.root.user("unrelated")
+	})
+	user.want("200", "PUT /bkt/key", "x")
+	user.want(denied, "PUT /bkt/key", "x")
+}
+
+func TestACopyIsDecidedAgainOnTheVersionThatItCopies(t *testing.T) {
+	w, backend := newInterrupted(t)
+	w.root.want("200", "PUT /bkt", "")
+	w.root.want("200", "PUT /bkt/key", "secret", "x-amz-tagging", "class=secret")
+	backend.beforeWrite.Store(new(func() {
+		w.root.want("204", "PUT /bkt?policy", document(deny("GetObject", "bkt/*", everybody, when("StringEquals", "s3:ExistingObjectTag/class", "secret"))))
+		w.root.want("204", "DELETE /bkt/key", "")
+	}))
+	w.root.want(denied, "PUT /bkt/copy", "", "x-amz-copy-source", "bkt/key", "x-amz-tagging-directive", "REPLACE")
+}
+
+// A read that begins later than that of the deletion caches the old policy.
+func TestALockedOutUserCannotDeleteTheNewPolicy(t *testing.T) {
+	w, backend := newInterrupted(t)
+	second := newGateway(t, backend.Backend)
+	w.root.want("200", "PUT /bkt", "")
+	user := w.root.user("user", allow("*", "*"))
+	user.want("200", "GET /bkt", "")
+	backend.beforeSetting.Store(new(func() {
+		w.advance(time.Millisecond)
+		user.want("200", "GET /bkt?acl", "")
+		second.root.want("204", "PUT /bkt?policy", document(deny("*", "bkt", everybody)))
+	}))
+	user.want(denied, "DELETE /bkt?policy", "")
+}
+
+func TestDeleteObjectsReportsWhatItDeletedBeforeItLostItsPermission(t *testing.T) {
+	w, backend := newInterrupted(t)
+	w.root.want("200", "PUT /bkt", "")
+	w.root.want("200", "PUT /bkt?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
+	w.root.want("200", "PUT /bkt/a", "x")
+	user := w.root.user("user", allow("*", "*"))
+	backend.beforeWrite.Store(new(func() { // the second marker of a key needs a second command
+		backend.beforeWrite.Store(new(func() { w.root.setRights("user", allow("GetObject", "*")) }))
+	}))
+	got := user.want("200 AccessDenied", "POST /bkt?delete", deletion("a", "a", "b"))
+	require.Contains(t, got.body, "<Deleted><Key>a</Key>")
+	require.Contains(t, got.body, "<Error><Key>b</Key>")
 }

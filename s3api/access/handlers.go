@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strings"
@@ -17,77 +18,44 @@ import (
 type Body struct {
 	Tags               []objects.Tag
 	Lock               objects.Lock
+	ACL                ACL
 	LocationConstraint string
 }
 
-// hasKeysInBody reports whether the handler of an operation calls SetBody.
+// hasKeysInBody reports whether the handler of an operation calls AuthorizeBody.
 func hasKeysInBody(op route.Operation) bool {
 	switch op {
-	case route.PutObjectTagging, route.PutObjectRetention, route.PutObjectLegalHold, route.CreateBucket, route.TagResource:
+	case route.PutObjectTagging, route.PutObjectRetention, route.PutObjectLegalHold, route.CreateBucket, route.TagResource,
+		route.PutBucketAcl, route.PutObjectAcl:
 		return true
 	}
 	return false
 }
 
-// SetBody completes the decision with the decoded body.
-func (p *Permit) SetBody(ctx context.Context, b Body) error {
+// AuthorizeBody completes the decision with the decoded body.
+func (p *Permit) AuthorizeBody(ctx context.Context, b Body) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.body = &b; p.req.Op == route.CreateBucket && len(b.Tags) > 0 {
+	if err := p.reidentify(); err != nil { // the client may have delayed the body
+		return err
+	}
+	p.body = &b
+	if p.req.Op == route.CreateBucket && len(b.Tags) > 0 {
 		p.require(&p.target, actions[route.TagResource])
 	}
 	return p.decide(ctx)
 }
 
-// awaitKeys defers authorization of a DeleteObjects to AllowDelete. If the caller is anonymous and the bucket has no policy or
-// public ACL, it denies the request at once to avoid reading the body.
-func (p *Permit) awaitKeys() error {
-	p.outcome = outcome{p.checks[0], policy.Decision{Reason: "no key is allowed"}}
-	p.checks, p.isPending = nil, true
-	if b := p.target.bucket; p.req.Principal.Anonymous && b.Policy == "" && !b.IsPublic() {
-		return p.denied()
-	}
-	return nil
-}
-
-// AllowDelete authorizes one key of a DeleteObjects. It clears d.Bypass if the caller lacks that permission.
-func (p *Permit) AllowDelete(ctx context.Context, d *objects.Delete) error {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	r := &resource{scope: p.target.scope, key: d.Key, version: d.Version}
-	needed := []check{{action: deleteObject.forVersion(d.Version), on: r}}
-	if d.If != (objects.Condition{}) && d.If != (objects.Condition{IfMatch: "*"}) {
-		needed = []check{{action: getObject.forVersion(d.Version), on: r}, needed[0]}
-	}
-	var o outcome
-	for _, o.check = range needed {
-		var err error
-		if o.Decision, err = p.evaluate(ctx, o.check); err != nil {
-			return err
-		}
-		if o.Effect != policy.Allow {
-			break
-		}
-	}
-	if p.perKey = append(p.perKey, o); o.Effect != policy.Allow {
-		return s3err.New(s3err.AccessDenied)
-	}
-	p.checks, p.isPending = append(p.checks, needed...), false
-	p.outcome.Decision = policy.Decision{Effect: policy.Allow, Reason: "at least one key is allowed"}
-	d.Bypass = d.Bypass && p.mayBypass(ctx, r)
-	return nil
-}
-
-// MayBypass reports whether the caller may bypass governance-mode retention. If so, that permission becomes a required check.
+// AuthorizeBypass reports whether the caller may bypass governance-mode retention. If so, that permission becomes a required check.
 // Some clients always ask to bypass, so a request without the permission proceeds, and fails only if the version is under
 // retention.
-func (p *Permit) MayBypass(ctx context.Context) bool {
+func (p *Permit) AuthorizeBypass(ctx context.Context) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.mayBypass(ctx, &p.target)
+	return p.authorizeBypass(ctx, &p.target)
 }
 
-func (p *Permit) mayBypass(ctx context.Context, r *resource) bool {
+func (p *Permit) authorizeBypass(ctx context.Context, r *resource) bool {
 	ok := p.allows(ctx, check{action: bypassGovernance, on: r})
 	if ok {
 		p.require(r, bypassGovernance)
@@ -117,8 +85,13 @@ func (p *Permit) Source() (bucket, key, version string) {
 	return p.source.name, p.source.key, p.source.version
 }
 
-// NewOwner returns the owner of the object or delete marker that the request creates.
-func (p *Permit) NewOwner() string { return p.Bucket().newOwner(p.req.Principal.ID, p.acl) }
+// NewOwner returns the owner of the object or delete marker that the request creates. CheckWrite fails if that changes.
+func (p *Permit) NewOwner() string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.owner = cmp.Or(p.owner, p.target.bucket.newOwner(p.req.Principal.ID, p.acl))
+	return p.owner
+}
 
 // Redact returns m without the tags, retention or legal hold that the caller may not read.
 func (p *Permit) Redact(ctx context.Context, m objects.Meta) objects.Meta {
@@ -128,7 +101,7 @@ func (p *Permit) Redact(ctx context.Context, m objects.Meta) objects.Meta {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	r := p.target
-	r.isRead, r.object = true, new(m)
+	r.isLoaded, r.object = true, new(m)
 	lacks := func(op route.Operation) bool {
 		return !p.allows(ctx, check{action: actions[op].forVersion(r.version), on: &r})
 	}
@@ -152,7 +125,7 @@ func (p *Permit) Conceal(ctx context.Context, err error) error {
 	// A bucket's policy can defer the decision until the body is decoded, so a decoding error would reveal that the bucket exists.
 	// A signed DeleteObjects reveals nothing, because its body is always decoded first.
 	status := s3err.From(err).Status
-	if p.isPending && (status == 400 || status == 501) && (p.req.Op != route.DeleteObjects || p.req.Principal.Anonymous) {
+	if !p.isAllowed && (status == 400 || status == 501) && (p.req.Op != route.DeleteObjects || p.req.Principal.Anonymous) {
 		return p.denied()
 	}
 	var missing *objects.Error
@@ -168,9 +141,9 @@ func (p *Permit) Conceal(ctx context.Context, err error) error {
 	return err
 }
 
-// MayMean reports whether a path-style request could be a virtual-hosted request for bucket, with the whole path as its key.
+// CouldTargetBucket reports whether a path-style request could be a virtual-hosted request for bucket, with the whole path as its key.
 // The bucket must belong to the caller's account, and the caller must be allowed to use it.
-func (p *Permit) MayMean(ctx context.Context, bucket string) (bool, error) {
+func (p *Permit) CouldTargetBucket(ctx context.Context, bucket string) (bool, error) {
 	b, err := p.a.buckets.Load(ctx, bucket)
 	if err != nil && objects.KindOf(err) != objects.KindNoSuchBucket {
 		return false, err
@@ -180,6 +153,6 @@ func (p *Permit) MayMean(ctx context.Context, bucket string) (bool, error) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	r := &resource{scope: &scope{name: bucket, bucket: b}, key: strings.TrimPrefix(p.req.Path, "/"), isRead: true}
+	r := &resource{scope: &scope{name: bucket, bucket: b}, key: strings.TrimPrefix(p.req.Path, "/"), isLoaded: true}
 	return p.mayList(ctx, r) || p.allows(ctx, check{action: actions[p.req.Op], on: r}), nil
 }

@@ -9,6 +9,7 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
+	"net/http/httptrace"
 	"net/url"
 	"regexp"
 	"strings"
@@ -196,13 +197,22 @@ func (a answer) content() string {
 	return strings.ReplaceAll(fmt.Sprint(a.StatusCode, a.Header, a.body), id, "")
 }
 
+var client = &http.Client{Timeout: time.Minute, Transport: &http.Transport{ExpectContinueTimeout: time.Minute}}
+
 func (w *world) send(req *http.Request) answer {
-	res, err := (&http.Client{Timeout: time.Minute}).Do(req)
+	res, err := client.Do(req)
 	require.NoError(w.t, err)
 	defer res.Body.Close()
 	body, err := io.ReadAll(res.Body)
 	require.NoError(w.t, err)
 	return answer{res, string(body)}
+}
+
+// sendAfterContinue sends a request, and calls f when the server asks for its body.
+func (c caller) sendAfterContinue(line, body string, f func()) answer {
+	req := c.request(line, body)
+	req.Header.Set("Expect", "100-continue")
+	return c.w.send(req.WithContext(httptrace.WithClientTrace(c.w.t.Context(), &httptrace.ClientTrace{Got100Continue: f})))
 }
 
 const denied = "403 AccessDenied"

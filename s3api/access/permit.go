@@ -1,9 +1,11 @@
 package access
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
+	"time"
 
 	"catena/s3api/audit"
 	"catena/s3api/edge"
@@ -17,13 +19,15 @@ import (
 // Permit holds the authorization state of one request. It is safe for concurrent use.
 //
 // Authorize creates the Permit and evaluates its checks. If they depend on the body, the Permit stays pending until the handler
-// calls SetBody or AllowDelete. The backend then calls the objects.Guard methods, which reauthorize the request if necessary.
+// calls AuthorizeBody or AuthorizeDelete. The backend then calls the objects.Guard methods, which reauthorize the request if necessary.
 // Finally, Describe records the outcome for the audit log.
 type Permit struct {
 	a   *Authorizer
 	req *edge.Request
 	// acl is the ACL in the request's headers.
 	acl ACL
+	// start is the time that conditions see. So reauthorization does not fail an upload merely because it is slow.
+	start time.Time
 
 	mu       sync.Mutex
 	identity *iam.Identity
@@ -32,15 +36,23 @@ type Permit struct {
 	source *resource
 	// checks lists everything that must be allowed. Reauthorization evaluates all of them again.
 	checks []check
-	// isPending is set while the decision waits for the body, and stays set after decide fails or denies the request. CheckRead
-	// and CheckWrite fail while it is set.
-	isPending bool
+	// isAllowed is set while all checks have passed. It is clear after a denial or an error, and while a check waits for the body.
+	isAllowed bool
+	// owner is the result of NewOwner, once the handler has asked for it.
+	owner string
+	// steps is the work of all evaluations so far.
+	steps int
 	// body is nil until the handler has decoded the body. upload is nil until a decision has needed it.
 	body   *Body
 	upload *objects.Meta
-	// outcome is the check that refused the request, or else the first one. perKey holds one for each key of a DeleteObjects.
+	// sentTags and aclHeaders are computed on first use, because a policy can ask for them thousands of times.
+	sentTags   []objects.Tag
+	aclHeaders map[string]string
+	// outcome is the check that refused the request, or else the first one.
 	outcome outcome
-	perKey  []outcome
+	// perKey holds the outcomes for the keys of a DeleteObjects, but only maxDeniedKeys of the deniedKeys.
+	perKey     []outcome
+	deniedKeys int
 
 	// These fields save allocations.
 	targetScope scope
@@ -69,13 +81,13 @@ func (a *Authorizer) Authorize(ctx context.Context, req *edge.Request) (p *Permi
 		return p, err
 	}
 	if req.Op == route.DeleteObjects {
-		return p, p.awaitKeys()
+		return p, p.deferToKeys()
 	}
 	return p, p.decide(ctx)
 }
 
 func (a *Authorizer) newPermit(req *edge.Request) *Permit {
-	p := &Permit{a: a, req: req, targetScope: newScope(req, req.Bucket, "x-amz-expected-bucket-owner")}
+	p := &Permit{a: a, req: req, start: a.cfg.Now(), targetScope: newScope(req, req.Bucket, "x-amz-expected-bucket-owner")}
 	p.target, p.checks = resource{scope: &p.targetScope, key: req.Key, version: req.Version.String()}, p.firstCheck[:0]
 	return p
 }
@@ -136,62 +148,76 @@ func (p *Permit) loadBuckets(ctx context.Context) (changed bool, err error) {
 		if err != nil {
 			return false, err
 		}
-		if b != r.bucket {
-			changed, r.bucket, r.isRead, r.object = true, b, false, nil
+		if r.bucket != nil && b.id != r.bucket.id {
+			r.isLoaded, r.object = false, nil
 		}
+		changed, r.bucket = changed || b != r.bucket, b
 	}
 	return changed, nil
 }
 
 // decide evaluates all checks. The caller must hold p.mu, or be the only user of p.
 func (p *Permit) decide(ctx context.Context) error {
-	p.isPending = true
+	p.isAllowed = false
 	needsBody := false
 	for _, c := range p.checks {
 		d, err := p.evaluate(ctx, c)
-		if err != nil {
-			return err
-		}
-		if p.evaluation.needsBody {
+		switch {
+		case err == errNeedsBody:
 			needsBody, d = true, policy.Decision{Reason: "the decision needs a valid body"}
-		} else if d.Effect != policy.Allow {
+		case err != nil:
+			return err
+		case d.Effect != policy.Allow:
 			return p.refuse(ctx, outcome{c, d})
 		}
 		if p.outcome.Effect != policy.Allow && c.on != p.source {
 			p.outcome = outcome{c, d}
 		}
 	}
-	if err := p.checkBuckets(); err != nil {
+	if err := p.checkBuckets(ctx); err != nil {
 		return err
 	}
-	p.isPending = needsBody
+	p.isAllowed = !needsBody
 	return nil
 }
 
 // checkBuckets applies the rules of buckets that no policy overrides.
-func (p *Permit) checkBuckets() error {
+func (p *Permit) checkBuckets(ctx context.Context) error {
 	for r := range p.resources {
 		if r.hasExpectedOwner && !r.bucket.id.IsZero() && r.expectedOwner != r.bucket.account {
 			p.outcome.Decision = policy.Decision{Reason: "the bucket does not have the expected owner"}
 			return p.denied()
 		}
 	}
-	if !createsObject(p.req.Op) || p.target.bucket.id.IsZero() {
-		return nil
-	}
-	err := p.target.bucket.checkNewACL(p.req.Principal.ID, p.acl)
+	err := p.checkNewACL(ctx)
 	if err != nil {
 		p.outcome.Decision = policy.Decision{Reason: "the bucket does not accept this ACL"}
 	}
 	return err
 }
 
+// checkNewACL returns an error if the bucket does not accept the ACL of the object that the request creates.
+func (p *Permit) checkNewACL(ctx context.Context) error {
+	switch b := p.target.bucket; {
+	case b.id.IsZero():
+	case createsObject(p.req.Op):
+		return b.checkNewACL(p.req.Principal.ID, p.acl)
+	case p.req.Op == route.CompleteMultipartUpload && b.ACLsEnabled() && b.Blocks().BlockPublicACLs: // the block may be newer than the upload
+		e := evaluation{p: p, ctx: ctx}
+		acl := e.newACL()
+		return cmp.Or(e.err, b.CheckACLChange(acl))
+	}
+	return nil
+}
+
 // refuse records the outcome and returns the error for it. A caller who may list the bucket learns that an object is
-// missing, although a missing object has no ACL or tags that could allow the request.
+// missing, even without the permission to read it.
 func (p *Permit) refuse(ctx context.Context, o outcome) error {
 	p.outcome = o
-	if r := o.on; o.Effect == policy.ImplicitDeny && r.isRead && r.object == nil && r.version == "" && p.mayList(ctx, r) {
-		return s3err.New(s3err.NoSuchKey).With("Key", r.key)
+	if r := o.on; o.Effect == policy.ImplicitDeny && (r.isLoaded || o.action == getObject) && r.version == "" && p.mayList(ctx, r) {
+		if e := (evaluation{p: p, ctx: ctx}); e.object(r) == nil && r.isLoaded {
+			return s3err.New(s3err.NoSuchKey).With("Key", r.key)
+		}
 	}
 	return p.denied()
 }
@@ -209,7 +235,7 @@ func (p *Permit) denied() error {
 // allows reports whether c is allowed, without adding it to the required checks. The caller must hold p.mu.
 func (p *Permit) allows(ctx context.Context, c check) bool {
 	d, err := p.evaluate(ctx, c)
-	return err == nil && d.Effect == policy.Allow && !p.evaluation.needsBody
+	return err == nil && d.Effect == policy.Allow
 }
 
 // mayList reports whether the caller could find a key by listing its bucket.
@@ -230,6 +256,7 @@ func (p *Permit) Describe(e *audit.Entry) {
 	if p.source != nil {
 		e.Source = p.source.arn()
 	}
+	e.DeniedKeys = p.deniedKeys
 	for _, o := range p.perKey {
 		e.Keys = append(e.Keys, o.verdict())
 	}

@@ -17,9 +17,11 @@ type Entry struct {
 	AccessKey string `json:"access_key,omitempty"`
 	Operation string `json:"operation"`
 	Verdict
-	// Source is the ARN of the source of a copy. Keys has the verdict on each key of a DeleteObjects.
-	Source string    `json:"source,omitempty"`
-	Keys   []Verdict `json:"keys,omitempty"`
+	// Source is the ARN of the source of a copy. Keys has the verdicts on the keys of a DeleteObjects: all that
+	// were allowed, and the first ten of the DeniedKeys.
+	Source     string    `json:"source,omitempty"`
+	Keys       []Verdict `json:"keys,omitempty"`
+	DeniedKeys int       `json:"denied_keys,omitempty"`
 
 	Status   int    `json:"status"`
 	Error    string `json:"error,omitempty"`

@@ -5,6 +5,7 @@ import (
 
 	"catena/chain/tablet"
 	"catena/s3api/objects"
+	"catena/s3api/s3err"
 )
 
 // Delete implements objects.Backend.
@@ -51,6 +52,13 @@ func (c *Cluster) DeleteMany(ctx context.Context, bucket string, keys []objects.
 			n = beforeSecondMarker(keys, left[:n])
 		}
 		rest, err := r.deleteSome(ctx, ref, keys, left[:n], results)
+		if refusal, ok := err.(*s3err.Error); ok && refusal.Status < 500 && len(left) < len(keys) {
+			// The Guard has stopped the request. The client will not retry, so it must learn what was deleted.
+			for _, i := range left {
+				results[i].Err = refusal
+			}
+			break
+		}
 		if err != nil {
 			return nil, err
 		}

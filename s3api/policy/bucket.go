@@ -37,7 +37,53 @@ func (st *statement) checkBucket(name string) error {
 	}) {
 		return errors.New("no action applies to any resource: object actions need BUCKET/KEY, bucket actions need BUCKET")
 	}
+	return st.checkKeys()
+}
+
+var listActions = qualify("s3:", "ListBucket ListBucketVersions ListBucketMultipartUploads")
+
+// actionsWithKey lists the only actions that have a condition key. It covers the keys that are often used with other actions.
+var actionsWithKey = map[string][]string{
+	"s3:prefix": listActions, "s3:delimiter": listActions, "s3:max-keys": listActions,
+	"s3:buckettag": nil, "aws:resourcetag": nil,
+	"s3:existingobjecttag": qualify("s3:", `GetObject GetObjectVersion GetObjectAttributes GetObjectVersionAttributes
+		GetObjectAcl GetObjectVersionAcl PutObjectAcl PutObjectVersionAcl GetObjectTagging GetObjectVersionTagging
+		PutObjectTagging PutObjectVersionTagging DeleteObjectTagging DeleteObjectVersionTagging`),
+}
+
+// checkKeys returns an error if a condition needs a key that one of the statement's actions never has.
+func (st *statement) checkKeys() error {
+	for _, c := range st.conditions {
+		name, _, _ := strings.Cut(c.key, "/")
+		actions, isLimited := actionsWithKey[name]
+		if !isLimited || new(matcher).holds(&c) {
+			continue
+		}
+		for _, action := range st.actions.patterns {
+			if !action.matchesAnyAction(actions) {
+				return fmt.Errorf("action %.100q never has the condition key %.100q, so it would not be denied", action.text, c.key)
+			}
+		}
+	}
 	return nil
+}
+
+// DeniedARNs returns the users, roles and sessions in the Principal elements of Deny statements.
+func (p *Policy) DeniedARNs() (arns []string) {
+	for _, st := range p.statements {
+		if st.deny && st.principals != nil && !st.principals.negated {
+			arns = append(arns, st.principals.arns...)
+		}
+	}
+	return arns
+}
+
+// CanAllowAnonymous reports whether a statement allows an action without a signature, for some resource and under some conditions.
+func (p *Policy) CanAllowAnonymous(action string) bool {
+	var m matcher
+	return slices.ContainsFunc(p.statements, func(st statement) bool {
+		return !st.deny && st.reach(&Principal{}) != reachNone && m.matchList(&st.actions, foldedSubject(action))
+	})
 }
 
 // covers reports whether a resource names the bucket itself, and whether it names objects in it.

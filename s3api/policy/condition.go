@@ -7,6 +7,7 @@ import (
 	"math"
 	"net/netip"
 	"strconv"
+	"strings"
 )
 
 // condition compares one key with a list of alternatives. The family selects patterns or scalars.
@@ -77,6 +78,9 @@ var scalarForms = map[family]string{
 	addressFamily: "an IP address or a CIDR range",
 }
 
+// grantSpelling removes what is optional in a list of grantees. A Context returns such lists in the same form.
+var grantSpelling = strings.NewReplacer(`"`, "", " ", "")
+
 func (p parser) addValue(c *condition, text string) error {
 	if !c.family.usesPatterns() {
 		s, ok := parseScalar(c.family, text)
@@ -97,6 +101,9 @@ func (p parser) addValue(c *condition, text string) error {
 			return errors.New("must be base64")
 		}
 		text = base64.StdEncoding.EncodeToString(raw)
+	}
+	if strings.HasPrefix(c.key, "s3:x-amz-grant-") {
+		text = grantSpelling.Replace(text)
 	}
 	pat, err := p.pattern(text, c.family == likeFamily || c.family == arnFamily)
 	c.patterns = append(c.patterns, pat)

@@ -28,7 +28,8 @@
 // Numbers in a policy must be smaller than 2^53 in magnitude, so that integers compare exactly.
 //
 // A bucket policy may name its bucket with wildcards. Principals are matched by name and need not
-// exist. Parse does not check that a condition key applies to the statement's actions.
+// exist. Parse does not check that a condition key applies to the statement's actions. CheckBucket does
+// so in Deny statements, for the keys of listings and of existing tags.
 //
 // # Cost
 //

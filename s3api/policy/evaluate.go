@@ -20,6 +20,14 @@ func Evaluate(r *Request, s *Set) Decision {
 		action:    foldedSubject(r.Action),
 		resource:  arnSubject(r.Resource),
 	}
+	d := e.decide(r, s)
+	if r.Steps != nil {
+		*r.Steps += e.steps
+	}
+	return d
+}
+
+func (e *evaluation) decide(r *Request, s *Set) Decision {
 	identity := e.scan(s.Identity, false, "an identity policy allows it", "an identity policy denies it")
 	session := e.scan(s.Session, false, "a session policy allows it", "a session policy denies it")
 	resource := e.scan([]Named{s.Resource}, s.ResourceOnlyDenies, "the resource policy allows it", "the resource policy denies it")

@@ -36,7 +36,9 @@ func (m *matcher) values(key string) []string {
 	if m.context == nil || !m.charge(lookupCost) {
 		return nil
 	}
-	return m.context.Values(key)
+	values := m.context.Values(key)
+	m.charge(bytesPerStep * len(values))
+	return values
 }
 
 // subject is a string from the request, with the rules for matching it.

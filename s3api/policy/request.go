@@ -12,6 +12,8 @@ type Request struct {
 	ResourceAccount string
 	// Context supplies all condition keys, including those about the principal. It may be nil.
 	Context Context
+	// Steps may point to a counter. Evaluate adds its work to it, in units of roughly ten nanoseconds.
+	Steps *int
 }
 
 // Context supplies the condition keys of a request.

@@ -63,7 +63,8 @@ func (x *AccessControlPolicy) decodeGrant(s *scanner, name string) error {
 		return err
 	}
 	g := Grant{ID: grantee.trimmed("ID"), URI: grantee.trimmed("URI"), Email: grantee.trimmed("EmailAddress")}
-	if delete(grantee, "DisplayName"); len(grantee) != 1 {
+	delete(grantee, "DisplayName")
+	if len(grantee) != 1 {
 		return malformed("grant without exactly one grantee")
 	}
 	g.Permission, err = f.oneOf("Permission", "READ", "WRITE", "READ_ACP", "WRITE_ACP", "FULL_CONTROL")

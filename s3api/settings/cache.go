@@ -16,8 +16,8 @@ const (
 	usableFor = 4 * time.Second
 	// refreshTimeout is the time after which the system tablet counts as unreachable.
 	refreshTimeout = 2 * time.Second
-	// maxBytes limits the encoded size of all settings. Each bucket adds entryOverhead. A full cache evicts random entries.
-	maxBytes, entryOverhead = 16 << 20, 256
+	// maxBytes limits the memory of all settings. Each bucket adds entryOverhead. A full cache evicts random entries.
+	maxBytes, entryOverhead = 32 << 20, 512
 )
 
 // DefaultGrace is the default of Config.Grace.
@@ -30,6 +30,8 @@ type Config[T any] struct {
 	Name string
 	// Parse is also called for a setting that is not set. Its result is shared, so it must be immutable.
 	Parse func(objects.Setting) (T, error)
+	// Size returns the memory that a result of Parse occupies beyond the length of the setting. The default is 0.
+	Size func(T) int
 	// Grace is how long a setting is used after it was last read. Default DefaultGrace.
 	Grace time.Duration
 	Now   func() time.Time // defaults to time.Now
@@ -62,6 +64,9 @@ func NewCache[T any](cfg Config[T]) *Cache[T] {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
+	if cfg.Size == nil {
+		cfg.Size = func(T) int { return 0 }
+	}
 	return &Cache[T]{cfg: cfg, entries: map[string]*entry[T]{}}
 }
 
@@ -73,7 +78,11 @@ func (c *Cache[T]) Get(ctx context.Context, bucket string) (T, error) {
 		return value, nil
 	}
 	if refreshed != nil {
-		<-refreshed
+		select {
+		case <-refreshed:
+		case <-ctx.Done():
+			return value, ctx.Err()
+		}
 		if e := c.lookup(bucket); !e.read.IsZero() {
 			return e.value, nil
 		}
@@ -132,29 +141,32 @@ func (c *Cache[T]) refresh(bucket string) <-chan struct{} {
 	return e.refreshed
 }
 
-// Load is like Get, but always reads the setting.
+// Load is like Get, but always reads the setting. Concurrent calls do not share a read, because each must see all earlier changes.
 func (c *Cache[T]) Load(ctx context.Context, bucket string) (T, error) {
 	c.mu.Lock()
 	e := c.entryOf(bucket)
 	old := *e
 	c.mu.Unlock()
 
-	began, value := c.cfg.Now(), old.value
+	began, value, size := c.cfg.Now(), old.value, old.size
 	s, err := c.cfg.Backend.Setting(objects.WithGuard(ctx, nil), bucket, c.cfg.Name)
 	isUnreachable := err != nil && objects.KindOf(err) != objects.KindNoSuchBucket
 	if err == nil && (old.read.IsZero() || s.Bucket.ID != old.bucket || s.Rev != old.rev) {
-		value, err = c.cfg.Parse(s)
+		if value, err = c.cfg.Parse(s); err == nil {
+			size = len(s.Value) + c.cfg.Size(value)
+		}
 	}
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
-	case c.entries[bucket] != e, isUnreachable && !e.read.IsZero():
+	case c.entries[bucket] != e: // forgotten during the read, so the result may be stale
+	case isUnreachable && !e.read.IsZero(): // the old value serves until its grace ends
 	case err != nil:
 		c.remove(bucket)
 	case e.read.Equal(old.read) || began.After(e.read): // no later read has overtaken this one
-		c.bytes += len(s.Value) - e.size
-		*e = entry[T]{value: value, bucket: s.Bucket.ID, rev: s.Rev, size: len(s.Value), read: began, refreshed: e.refreshed}
+		c.bytes += size - e.size
+		*e = entry[T]{value: value, bucket: s.Bucket.ID, rev: s.Rev, size: size, read: began, refreshed: e.refreshed}
 		c.evict()
 	}
 	return value, err

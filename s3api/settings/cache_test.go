@@ -80,3 +80,11 @@ func TestABusyBucketNeverWaits(t *testing.T) {
 		time.Sleep(refreshTimeout)
 	})
 }
+
+func TestTheParsedSizeCountsAgainstTheLimit(t *testing.T) {
+	f := newFixture(t)
+	f.cache.cfg.Size = func(string) int { return maxBytes }
+	require.Equal(t, "old", f.get())
+	require.Empty(t, f.cache.entries)
+	require.Zero(t, f.cache.bytes)
+}

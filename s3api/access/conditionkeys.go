@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"crypto/tls"
 	"math"
 	"strconv"
@@ -16,7 +17,8 @@ import (
 )
 
 // A condition key describes what the request will do, and not how the client has spelled it. So a header that the
-// operation ignores has no key, and another encoding of the same value does not escape a Deny.
+// operation ignores has no key, and another encoding of the same value does not escape a Deny. As at Amazon, a canned ACL
+// and the equivalent grants have different keys.
 
 // Values implements policy.Context.
 func (e *evaluation) Values(key string) []string {
@@ -38,7 +40,7 @@ func (e *evaluation) Values(key string) []string {
 	if name, ok := strings.CutPrefix(key, "s3:"); ok {
 		return e.s3Values(name)
 	}
-	if values := (requestKeys{e.p.a, e.p.req}).Values(key); values != nil {
+	if values := (requestKeys{e.p.a, e.p.req, e.p.start}).Values(key); values != nil {
 		return values
 	}
 	return e.p.identity.Values(key)
@@ -58,9 +60,9 @@ func optional(value string, ok bool) []string {
 func (e *evaluation) s3Values(name string) []string {
 	switch req := e.p.req; {
 	case name == "x-amz-acl", grantHeaders[name] != "":
-		return single(e.newACL().header(name))
+		return single(e.aclHeader(name))
 	case strings.HasPrefix(name, "object-lock-"):
-		return lockValues(name, e.newLock(), e.p.a.cfg.Now())
+		return lockValues(name, e.newLock(), e.p.start)
 	case name == "x-amz-copy-source" && e.p.source != nil:
 		return single(e.p.source.name + "/" + e.p.source.key)
 	case name == "locationconstraint" && req.Op == route.CreateBucket:
@@ -70,7 +72,7 @@ func (e *evaluation) s3Values(name string) []string {
 	case name == "x-amz-storage-class" && continuesUpload(req.Op):
 		return single("STANDARD")
 	default:
-		return append(parameterValues(name, req), signatureValues(name, req, e.p.a.cfg.Now())...)
+		return append(parameterValues(name, req), signatureValues(name, req, e.p.start)...)
 	}
 }
 
@@ -113,8 +115,8 @@ func signatureValues(name string, req *edge.Request, now time.Time) []string {
 		return single("AWS4-HMAC-SHA256")
 	case name == "signatureversion":
 		return single("AWS")
-	case name == "signatureage":
-		return optional(strconv.FormatInt(now.Sub(req.SignedAt).Milliseconds(), 10), isV4)
+	case name == "signatureage": // version 2 has no time of signing, so it counts as older than any limit
+		return single(strconv.FormatInt(now.Sub(req.SignedAt).Milliseconds(), 10))
 	case name == "x-amz-content-sha256" && req.Header.Has(name):
 		return single(req.Header.Get(name))
 	case name == "x-amz-content-sha256":
@@ -147,7 +149,7 @@ func lockValues(name string, l objects.Lock, now time.Time) []string {
 // body returns the decoded body. If there is none yet, the evaluation has to be repeated later.
 func (e *evaluation) body() Body {
 	if e.p.body == nil {
-		e.needsBody = true
+		e.err = cmp.Or(e.err, errNeedsBody)
 		return Body{}
 	}
 	return *e.p.body
@@ -155,10 +157,21 @@ func (e *evaluation) body() Body {
 
 // newACL returns the ACL that the request sets.
 func (e *evaluation) newACL() ACL {
-	if continuesUpload(e.p.req.Op) {
+	switch op := e.p.req.Op; {
+	case continuesUpload(op):
 		return ACL(e.upload().ACL)
+	case e.p.acl == "" && (op == route.PutBucketAcl || op == route.PutObjectAcl):
+		return e.body().ACL
 	}
 	return e.p.acl
+}
+
+// aclHeader returns the value that a header would have if the request set its ACL by headers.
+func (e *evaluation) aclHeader(name string) string {
+	if acl := e.newACL(); acl != "" && e.p.aclHeaders == nil {
+		e.p.aclHeaders = acl.headers()
+	}
+	return e.p.aclHeaders[name]
 }
 
 // newLock returns the lock that the request sets. The handler refuses malformed headers.
@@ -177,18 +190,29 @@ func (e *evaluation) newLock() (l objects.Lock) {
 }
 
 // newTags returns the tags that the request sets or removes. The handler refuses malformed headers.
-func (e *evaluation) newTags() (tags []objects.Tag) {
+func (e *evaluation) newTags() []objects.Tag {
 	switch req := e.p.req; {
 	case e.on == e.p.source:
+		return nil
 	case hasKeysInBody(req.Op):
 		return e.body().Tags
 	case continuesUpload(req.Op):
 		return e.upload().Tags
 	case e.p.copiesTags():
 		return tagsOf(e.object(e.p.source))
+	case e.p.sentTags == nil:
+		e.p.sentTags = parseSentTags(req)
+	}
+	return e.p.sentTags
+}
+
+// parseSentTags returns the tags in a request's headers or query. The result is not nil.
+func parseSentTags(req *edge.Request) []objects.Tag {
+	tags := []objects.Tag{}
+	switch {
 	case createsObject(req.Op):
 		sent, _ := s3xml.ParseTagQuery(req.Header.Get("x-amz-tagging"))
-		for _, t := range sent {
+		for _, t := range sent[:min(len(sent), s3xml.MaxTags)] { // the handler refuses more
 			tags = append(tags, objects.Tag(t))
 		}
 	case req.Op == route.UntagResource:
@@ -232,11 +256,14 @@ func tagKeys(tags []objects.Tag) (keys []string) {
 }
 
 // RequestKeys returns the condition keys that requests to all services have, such as aws:SourceIp.
-func (a *Authorizer) RequestKeys(req *edge.Request) policy.Context { return requestKeys{a, req} }
+func (a *Authorizer) RequestKeys(req *edge.Request) policy.Context {
+	return requestKeys{a, req, a.cfg.Now()}
+}
 
 type requestKeys struct {
 	a   *Authorizer
 	req *edge.Request
+	now time.Time
 }
 
 // Values implements policy.Context.
@@ -247,9 +274,9 @@ func (k requestKeys) Values(key string) []string {
 	case "aws:securetransport":
 		return single(strconv.FormatBool(k.req.TLS))
 	case "aws:currenttime":
-		return single(k.a.cfg.Now().UTC().Format(time.RFC3339))
+		return single(k.now.UTC().Format(time.RFC3339))
 	case "aws:epochtime":
-		return single(strconv.FormatInt(k.a.cfg.Now().Unix(), 10))
+		return single(strconv.FormatInt(k.now.Unix(), 10))
 	case "aws:referer":
 		return optional(k.req.Header.Lookup("referer"))
 	case "aws:useragent":
