@@ -154,15 +154,12 @@ type Config struct {
 	RefuseSigV2 bool
 	// Service is the service that the scope of a signature must have. Default s3. For route.QueryAPI it is iam or sts.
 	Service string
-	// CacheSize is the maximum number of cached signing keys. Default 1024.
-	CacheSize int
 }
 
 // WithDefaults returns the configuration with defaults for its zero fields.
 func (c Config) WithDefaults() Config {
 	c.MaxSkew = cmp.Or(c.MaxSkew, 15*time.Minute)
 	c.Service = cmp.Or(c.Service, service)
-	c.CacheSize = cmp.Or(c.CacheSize, 1024)
 	return c
 }
 
@@ -175,8 +172,8 @@ func (c Config) Validate() error {
 	if c.Now == nil {
 		errs = append(errs, errors.New("sigv4: Now is missing"))
 	}
-	if c.MaxSkew < 0 || c.CacheSize < 0 {
-		errs = append(errs, errors.New("sigv4: MaxSkew and CacheSize must not be negative"))
+	if c.MaxSkew < 0 {
+		errs = append(errs, errors.New("sigv4: MaxSkew must not be negative"))
 	}
 	return errors.Join(errs...)
 }

@@ -17,8 +17,7 @@ import (
 
 // Verifier verifies requests. It is safe for concurrent use.
 type Verifier struct {
-	cfg   Config
-	cache *keyCache
+	cfg Config
 }
 
 // New returns a Verifier.
@@ -27,7 +26,7 @@ func New(cfg Config) (*Verifier, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	return &Verifier{cfg: cfg, cache: newKeyCache(cfg.CacheSize)}, nil
+	return &Verifier{cfg: cfg}, nil
 }
 
 // Verify authenticates a request. Errors are *s3err.Error.
@@ -233,13 +232,9 @@ func (v *Verifier) verifySignature(r *Request, p *signedParts, payload Payload, 
 }
 
 // match computes the signature for both forms of path and query, and returns the signing key if one
-// matches. It caches a key only after it has matched.
+// matches.
 func (v *Verifier) match(r *Request, fields head.Fields, p *signedParts, secret string) (signingKey, error) {
-	ck := cacheKey{p.accessKey, secret, p.date, p.region, p.service}
-	key, cached := v.cache.get(ck)
-	if !cached {
-		key = &derivedKey{key: deriveKey(secret, p.date, p.region, p.service)}
-	}
+	key := deriveKey(secret, p.date, p.region, p.service)
 	var buf [1024]byte // enough for most requests; on the stack
 	canonical, complete := p.appendCanonical(buf[:0], r, fields, encodedForm)
 	matches := complete && p.matches(key, canonical)
@@ -250,21 +245,18 @@ func (v *Verifier) match(r *Request, fields head.Fields, p *signedParts, secret 
 	if !matches {
 		return signingKey{}, p.mismatch(canonical)
 	}
-	if !cached {
-		v.cache.put(ck, key)
-	}
-	return key.key, nil
+	return key, nil
 }
 
 // matches reports whether the client's signature is that of a canonical request.
-func (p *signedParts) matches(key *derivedKey, canonical []byte) bool {
+func (p *signedParts) matches(key signingKey, canonical []byte) bool {
 	var given [32]byte
 	if len(p.signature) != hex.EncodedLen(len(given)) {
 		return false
 	}
 	_, err := hex.Decode(given[:], []byte(p.signature))
 	var buf [256]byte // on the stack
-	sum := key.sign(p.appendStringToSign(buf[:0], canonical))
+	sum := hmacSHA256(key[:], p.appendStringToSign(buf[:0], canonical))
 	return hmac.Equal(sum[:], given[:]) && err == nil
 }
 

@@ -229,30 +229,6 @@ func TestAnonymous(t *testing.T) {
 	}
 }
 
-func TestKeyCacheIsBoundedAndKeepsWhatIsUsed(t *testing.T) {
-	c := newKeyCache(8)
-	hot := cacheKey{accessKey: "hot"}
-	c.put(hot, &derivedKey{})
-	for i := range 1000 {
-		c.put(cacheKey{accessKey: "k", date: time.Unix(int64(i), 0).String()}, &derivedKey{})
-		_, ok := c.get(hot)
-		require.True(t, ok)
-		require.LessOrEqual(t, len(c.young)+len(c.old), 8)
-	}
-	_, ok := c.get(cacheKey{accessKey: "hot", secret: "other"})
-	require.False(t, ok)
-}
-
-func TestFailuresAreNotCached(t *testing.T) {
-	v := verifierAt(t, exampleTime)
-	s := good
-	s.SecretKey = "wrong"
-	f, _ := s.Header(Unsigned{Method: "GET", Target: "/bkt/k", Host: "h"}, emptySHA256)
-	_, err := v.Verify(request(t, "GET", "h", "/bkt/k", f))
-	require.Error(t, err)
-	require.Empty(t, v.cache.young)
-}
-
 // fromHTTP converts a request signed by a client library, as package edge would parse it.
 func fromHTTP(t *testing.T, r *http.Request) *Request {
 	t.Helper()
