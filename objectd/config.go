@@ -108,6 +108,8 @@ type Config struct {
 	// CacheBytes is the size of the cache that all disks share: see store.CacheBytes. The default has 32 MiB of
 	// blocks for each disk. A disk that is added later gets as much as each of the first ones.
 	CacheBytes int64
+	// ExtraCacheBytes enlarges the shared cache, but not those of disks that are added later. It may be 0.
+	ExtraCacheBytes int64
 	// OpenFiles limits the open files of each store; 0 means the store's default.
 	OpenFiles int
 	// TickEvery is the interval between ticks of the state machines. The default is

@@ -69,7 +69,7 @@ func Start(cfg Config) (*Node, error) {
 		return nil, err
 	}
 	n := &Node{
-		cfg: cfg, caches: []*store.Cache{store.NewCache(cfg.CacheBytes)},
+		cfg: cfg, caches: []*store.Cache{store.NewCache(cfg.CacheBytes + cfg.ExtraCacheBytes)},
 		replicas: map[address]replica{}, lost: map[address]error{},
 		stop: make(chan struct{}), stopped: make(chan struct{}), isCurrent: !cfg.AwaitCurrent,
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"os"
@@ -8,6 +9,8 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"time"
+
+	"github.com/KimMachineGun/automemlimit/memlimit"
 
 	"catena/cmd/internal/config"
 	"catena/cmd/internal/lifecycle"
@@ -27,7 +30,33 @@ func memoryTarget(c config.Config) int64 {
 	return otherMemory + int64(c.BodyMemory) + int64(c.ResponseMemory) + int64(c.MaxRequests)*cluster.SmallFrame + cacheMemory(c)
 }
 
-func cacheMemory(c config.Config) int64 { return store.CacheBytes(len(c.Dirs), int64(c.IndexCache)) }
+// minIndexCache is the index cache that each store has by default, however small the machine is.
+const minIndexCache = 32 << 20
+
+func cacheMemory(c config.Config) int64 {
+	return store.CacheBytes(len(c.Dirs), cmp.Or(int64(c.IndexCache), minIndexCache))
+}
+
+// extraCache returns how far the cache may grow beyond cacheMemory. It is not part of memoryTarget, because only millions of
+// keys fill it, and limitFor then raises the limit.
+func extraCache(c config.Config, available int64) int64 {
+	if c.IndexCache != 0 {
+		return 0
+	}
+	return max(0, min(available/8-int64(len(c.Dirs))*minIndexCache, (available-memoryTarget(c))/2))
+}
+
+// availableMemory returns the least of the machine's memory, the cgroup's limit and GOMEMLIMIT, or 0 if it is unknown.
+func availableMemory() int64 {
+	available, _ := memlimit.FromSystem()
+	if limit, err := memlimit.FromCgroup(); err == nil {
+		available = min(available, limit)
+	}
+	if limit := os.Getenv("GOMEMLIMIT"); limit != "" && limit != "off" {
+		return min(int64(available), debug.SetMemoryLimit(-1))
+	}
+	return int64(available)
+}
 
 // Between two collections, the heap grows by 50 % of its live data, plus 32 MiB. A large heap consists mostly of bodies,
 // which cost the collector little. A small one would be collected dozens of times a second without the constant part.

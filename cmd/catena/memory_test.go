@@ -19,3 +19,14 @@ func TestLargeHeapRemovesTheMemoryLimit(t *testing.T) {
 	require.EqualValues(t, 800, limitFor(600, 800))
 	require.EqualValues(t, 1200, limitFor(900, 800), "clients can use much memory too, so there is always a limit")
 }
+
+func TestIndexCacheFollowsTheMachine(t *testing.T) {
+	c := config.Default()
+	c.Dirs = []string{"/a", "/b", "/c"}
+	require.EqualValues(t, 2<<30-3*minIndexCache, extraCache(c, 16<<30))
+	require.Zero(t, extraCache(c, memoryTarget(c)), "the budgets need all memory")
+	require.Zero(t, extraCache(c, 0))
+	c.IndexCache = 1 << 20
+	require.Zero(t, extraCache(c, 16<<30))
+	require.Positive(t, availableMemory())
+}

@@ -187,7 +187,10 @@ func (srv *server) wiring() (wiring.Config, error) {
 			Cluster: rec.Cluster, Recorded: rec.Voters(), HasServed: rec.HasServed(), Tablets: c.Tablets, DataChains: c.DataChains, OnVoters: srv.Identity.SetVoters,
 			Limits: &limits, Voters: c.Masters, Wall: clock.Wall, FilesShort: func() bool { _, waiting := vfs.DescriptorWaits(); return waiting > 0 },
 		},
-		Stores: objectd.Config{CacheBytes: cacheMemory(c), OpenFiles: srv.StoreFiles, SegmentSize: rec.SegmentSize, MarkVersions: srv.Identity.MarkVersionsIn},
+		Stores: objectd.Config{
+			CacheBytes: cacheMemory(c), ExtraCacheBytes: extraCache(c, availableMemory()),
+			OpenFiles: srv.StoreFiles, SegmentSize: rec.SegmentSize, MarkVersions: srv.Identity.MarkVersionsIn,
+		},
 		Backend: cluster.Config{
 			HoldBudget: int64(c.BodyMemory), ReadBudget: int64(c.ResponseMemory), Logger: requestLog(srv.Log),
 			AdmitFrame: edge.NewFrameTurns(srv.disksToFill()).Acquire, Now: clock.Wall,

@@ -111,7 +111,7 @@ type Config struct {
 	// ResponseMemory bounds the bytes that are read ahead for fast readers of large
 	// objects. Other readers take 64 KiB each.
 	ResponseMemory Size
-	// IndexCache is the size of the block cache of one store's index.
+	// IndexCache is the size of the block cache of one store's index. If it is 0, the size depends on the machine's memory.
 	IndexCache Size
 }
 
@@ -138,7 +138,6 @@ func Default() Config {
 		MaxRequests:    1500,
 		BodyMemory:     256 << 20,
 		ResponseMemory: 128 << 20,
-		IndexCache:     32 << 20,
 
 		AccessGrace:       time.Minute,
 		ObjectOwnership:   string(access.BucketOwnerEnforced),
@@ -211,6 +210,6 @@ func settings() []setting {
 		{name: "max-requests", usage: "maximum number of concurrent S3 requests, at most half of max-connections", value: func(c *Config) value { return (*integer)(&c.MaxRequests) }},
 		{name: "body-memory", usage: "maximum `bytes` of request bodies in memory; further uploads stream in pieces of 256 KiB", value: func(c *Config) value { return &c.BodyMemory }},
 		{name: "response-memory", usage: "maximum `bytes` to read ahead for fast readers of large objects; further readers get pieces of 64 KiB", value: func(c *Config) value { return &c.ResponseMemory }},
-		{name: "index-cache", usage: "`bytes` of index cache per store, besides 32 MiB of write buffers", value: func(c *Config) value { return &c.IndexCache }},
+		{name: "index-cache", usage: "`bytes` of index cache per store, besides 32 MiB of write buffers; by default the stores share an eighth of the memory, but at least 32MiB each", value: func(c *Config) value { return &c.IndexCache }},
 	}
 }

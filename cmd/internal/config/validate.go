@@ -220,7 +220,7 @@ func (c Config) checkNumbers() (errs []error) {
 	if c.ResponseMemory < 8<<20 {
 		errs = append(errs, fmt.Errorf("response-memory: %s is below 8MiB", c.ResponseMemory))
 	}
-	if c.IndexCache < 1<<20 {
+	if c.IndexCache != 0 && c.IndexCache < 1<<20 {
 		errs = append(errs, fmt.Errorf("index-cache: %s is below 1MiB", c.IndexCache))
 	}
 	return errs
