@@ -127,9 +127,9 @@ type Config struct {
 
 	// IsReferenced reports whether a row refers to a chunk. The default returns false.
 	IsReferenced func(data.Header) (bool, error)
-	// MarkVersions makes older releases refuse a disk, durably. It must succeed before the disk stores a row that needs
-	// chain.FeatureVersions. It may block. The default does nothing.
-	MarkVersions func(chain.StoreID) error
+	// MarkFeature makes releases below a feature level refuse a disk, durably. It must succeed before the disk stores a row that needs
+	// the level. It may block. The default does nothing.
+	MarkFeature func(id chain.StoreID, level uint32) error
 
 	// yield is runtime.Gosched, except in tests.
 	yield func()
@@ -147,8 +147,8 @@ func (c *Config) setDefaults() {
 	if c.IsReferenced == nil {
 		c.IsReferenced = func(data.Header) (bool, error) { return false, nil }
 	}
-	if c.MarkVersions == nil {
-		c.MarkVersions = func(chain.StoreID) error { return nil }
+	if c.MarkFeature == nil {
+		c.MarkFeature = func(chain.StoreID, uint32) error { return nil }
 	}
 	if c.yield == nil {
 		c.yield = runtime.Gosched

@@ -28,8 +28,8 @@ type disk struct {
 	// blank is set if the disk held no replicas when it was opened. refilled is set if it has
 	// lost some: see DiskConfig.Refilled.
 	blank, refilled bool
-	// isMarked is set once Config.MarkVersions has succeeded.
-	isMarked atomic.Bool
+	// markedLevel is a level for which Config.MarkFeature has succeeded.
+	markedLevel atomic.Uint32
 	// reportDue is set when there is news for the master that should not wait for the
 	// next second, such as a newly persisted epoch.
 	reportDue atomic.Bool

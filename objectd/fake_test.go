@@ -116,8 +116,8 @@ func (c *fakeClock) Now() chain.Now {
 type host struct {
 	// yield is that of Config.
 	yield func()
-	// mark is Config.MarkVersions.
-	mark  func(chain.StoreID) error
+	// mark is Config.MarkFeature.
+	mark  func(chain.StoreID, uint32) error
 	t     *testing.T
 	disks []*vfs.Fault
 	mems  []*vfs.Mem // the file systems below disks
@@ -196,7 +196,7 @@ func (h *host) hangIn(i int, kinds vfs.OpKind) (begin, end func()) {
 
 func (h *host) config() Config {
 	c := Config{Master: h.master, Clock: &h.clock, SegmentSize: h.segmentSize, CacheBytes: h.cacheBytes, Logger: h.log, Registerer: h.metrics, yield: h.yield}
-	c.MarkVersions = h.mark
+	c.MarkFeature = h.mark
 	for i, d := range h.disks {
 		c.Disks = append(c.Disks, DiskConfig{ID: disk1(i), Incarnation: diskIncarnation, FS: d, Dir: "/d/store"})
 	}

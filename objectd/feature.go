@@ -16,7 +16,7 @@ import (
 // Older releases cannot read rows that need chain.FeatureVersions. Two rules protect them:
 //
 //   - A head orders no entry with such rows while its map has a lower level.
-//   - No replica stores such rows before Config.MarkVersions has succeeded for its disk. This depends on the rows and not on the
+//   - No replica stores such rows before Config.MarkFeature has succeeded for its disk. This depends on the rows and not on the
 //     map, because a follower can get an entry before the map that allowed it.
 
 // markRetryInterval is the pause between two attempts of awaitMark.
@@ -35,7 +35,7 @@ func (m reloader) Evaluate(cmd index.Command, read index.ReadSet, at index.Posit
 	}
 	err := errFeatureLevel
 	if n := m.r.node; n.Map().Feature >= chain.FeatureVersions {
-		err = n.markVersions(m.r.disk)
+		err = n.markFeature(m.r.disk, levelToMark(cmd, n.Map().Feature))
 	}
 	if err != nil {
 		return index.Evaluation{Answer: withheld{err}}
@@ -43,17 +43,26 @@ func (m reloader) Evaluate(cmd index.Command, read index.ReadSet, at index.Posit
 	return v
 }
 
-// markVersions calls Config.MarkVersions unless that has succeeded before. A permanent error fails the disk.
-func (n *Node) markVersions(d *disk) error {
-	if d.isMarked.Load() {
+// levelToMark returns the level that the head's disk must have before it orders a command with such rows. System keys hold accounts
+// and policies, which an older release would ignore. Other keys do not wait for a second mark, so that a full disk can delete them.
+func levelToMark(cmd index.Command, active uint32) uint32 {
+	if c, ok := cmd.(*tablet.Command); ok && c.Bucket.IsZero() && active >= chain.FeatureAccounts {
+		return active
+	}
+	return chain.FeatureVersions
+}
+
+// markFeature calls Config.MarkFeature unless that has succeeded before. A permanent error fails the disk.
+func (n *Node) markFeature(d *disk, level uint32) error {
+	if d.markedLevel.Load() >= level {
 		return nil
 	}
-	err := n.cfg.MarkVersions(d.id)
+	err := n.cfg.MarkFeature(d.id, level)
 	if err == nil {
-		d.isMarked.Store(true)
+		d.markedLevel.Store(level)
 		return nil
 	}
-	err = fmt.Errorf("mark directory for versions: %w", err)
+	err = fmt.Errorf("mark directory for feature level %d: %w", level, err)
 	if !isTemporary(err) {
 		n.diskFailed(d, err)
 	}
@@ -80,7 +89,7 @@ func storesVersions(effect index.Effect) bool {
 // replica and returns false.
 func (r *indexReplica) awaitMark() bool {
 	for first := true; ; first = false {
-		err := r.node.markVersions(r.disk)
+		err := r.node.markFeature(r.disk, chain.FeatureVersions)
 		if err == nil {
 			return true
 		}

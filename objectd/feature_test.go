@@ -15,14 +15,14 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// fakeMarks implements Config.MarkVersions.
+// fakeMarks implements Config.MarkFeature.
 type fakeMarks struct {
 	mu     sync.Mutex
 	errs   map[chain.StoreID]error
 	marked []chain.StoreID
 }
 
-func (m *fakeMarks) mark(id chain.StoreID) error {
+func (m *fakeMarks) mark(id chain.StoreID, _ uint32) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.errs[id] == nil {
@@ -125,5 +125,24 @@ func TestSnapshotWithVersionsNeedsTheMark(t *testing.T) {
 		require.False(t, storesVersions(install()))
 		require.NoError(t, setBucket(t, h.node, 2, tablet.VersioningEnabled))
 		require.True(t, storesVersions(install()))
+	})
+}
+
+func TestAccountsWaitForTheMarkOfTheirLevel(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h, marks := twoAtLevel(t, chain.FeatureAccounts)
+		addAccount := func() error {
+			_, err := h.node.Propose(t.Context(), indexChain, on(0), &tablet.Command{
+				Op: chain.OpID{3}, Tablet: 1, Generation: 1, Key: tablet.IdentitiesKey, ObservedTime: order(t, h.node, on(0), 1).Time,
+				Action: &tablet.SetIdentities{Changes: []tablet.NamedValue{{Name: "account", Value: []byte("{}")}}},
+			})
+			return err
+		}
+		require.NoError(t, setBucket(t, h.node, 1, tablet.VersioningEnabled))
+		marks.fail(0, syscall.ENOSPC)
+		require.True(t, chain.IsRefusal(addAccount(), chain.RefusedNotReady))
+		require.NoError(t, setBucket(t, h.node, 2, tablet.VersioningSuspended))
+		marks.fail(0, nil)
+		require.NoError(t, addAccount())
 	})
 }

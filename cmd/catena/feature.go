@@ -8,8 +8,8 @@ import (
 	"catena/cmd/internal/lifecycle"
 )
 
-// addFeatureMark adds the part that marks all identity files as soon as a map has the feature level for versions. The stores do
-// not rely on it: see objectd.Config.MarkVersions.
+// addFeatureMark adds the part that records the feature level of each map in all identity files. The stores do
+// not rely on it: see objectd.Config.MarkFeature.
 func (srv *server) addFeatureMark() {
 	var cancel func()
 	srv.Group.Add(lifecycle.Part{
@@ -20,10 +20,7 @@ func (srv *server) addFeatureMark() {
 }
 
 func (srv *server) markFeature(m *chain.Map) {
-	if m.Feature < chain.FeatureVersions {
-		return
-	}
-	if err := srv.Identity.MarkVersions(); err != nil {
+	if err := srv.Identity.MarkFeature(m.Feature); err != nil {
 		srv.Log.Warn("cannot record the feature level in most directories; retrying every minute", "err", err)
 	}
 }

@@ -152,7 +152,7 @@ func (g *gateway) makeBuckets(ctx context.Context) {
 		}
 		_, err := g.srv.Backend.CreateBucket(ctx, objects.Bucket{Name: name, Owner: ownerID(g.srv.Keys), Created: time.Now()})
 		if err == nil {
-			err = g.srv.Access.Load().Authorizer.Init(ctx, name, access.Settings{Ownership: access.Ownership(g.srv.Config.ObjectOwnership)})
+			err = g.srv.Access.Load().Authorizer.InitBucket(ctx, name, access.Settings{Ownership: access.Ownership(g.srv.Config.ObjectOwnership)})
 		}
 		switch {
 		case err == nil:

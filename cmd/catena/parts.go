@@ -189,7 +189,7 @@ func (srv *server) wiring() (wiring.Config, error) {
 		},
 		Stores: objectd.Config{
 			CacheBytes: cacheMemory(c), ExtraCacheBytes: extraCache(c, availableMemory()),
-			OpenFiles: srv.StoreFiles, SegmentSize: rec.SegmentSize, MarkVersions: srv.Identity.MarkVersionsIn,
+			OpenFiles: srv.StoreFiles, SegmentSize: rec.SegmentSize, MarkFeature: srv.Identity.MarkFeatureIn,
 		},
 		Backend: cluster.Config{
 			HoldBudget: int64(c.BodyMemory), ReadBudget: int64(c.ResponseMemory), Logger: requestLog(srv.Log),

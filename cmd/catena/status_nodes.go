@@ -10,6 +10,7 @@ import (
 	"catena/chain"
 	"catena/cmd/internal/admin"
 	"catena/master"
+	"catena/master/state"
 )
 
 // This file prints the parts of `catena status` that exist only in a cluster of several nodes.
@@ -19,8 +20,8 @@ func hasSeveralNodes(st admin.Status) bool { return len(st.Nodes) > 1 }
 
 func printNodes(b *strings.Builder, st admin.Status) {
 	if len(st.Nodes) == 0 {
-		if st.Feature != 0 && st.Feature < chain.FeatureVersions {
-			fmt.Fprintf(b, "\nfeature level %d: versioning, object lock and expiry need a higher one; `catena upgrade` raises it\n", st.Feature)
+		if st.Feature != 0 && st.Feature < state.NewestFeature {
+			fmt.Fprintf(b, "\nfeature level %d: some features of this release need a higher one; `catena upgrade` raises it\n", st.Feature)
 		}
 		return
 	}

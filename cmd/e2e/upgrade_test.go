@@ -92,5 +92,5 @@ func TestUpgradeOfACluster(t *testing.T) {
 	})
 	require.NoError(t, g.Stop(30*time.Second))
 	g.opts.Binary = this
-	g.refuses("install a newer one")
+	g.refuses(fmt.Sprintf("feature level %d", newer))
 }

@@ -28,9 +28,8 @@ func (b *Backup) NewNode() (identity.Membership, error) {
 // Install prepares the directories of a node, so that its next start restores the masters. It changes no store and no log.
 func (b *Backup) Install(set *identity.Set) error {
 	st := b.State.Clone()
-	if set.Record().Versions { // without a network, no stored map shows an upgrade after the backup
-		st.Feature = max(st.Feature, chain.FeatureVersions)
-	}
+	// Without a network, no stored map shows an upgrade after the backup.
+	st.Feature = max(st.Feature, set.Record().FeatureLevel())
 	install := b.installCA
 	if set.Plan().Fresh {
 		install = b.installNode

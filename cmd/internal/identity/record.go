@@ -10,6 +10,7 @@ import (
 
 	"catena/chain"
 	"catena/cmd/internal/dirfile"
+	"catena/master/state"
 )
 
 const (
@@ -29,13 +30,17 @@ const (
 func fileKind() dirfile.Kind { return dirfile.Kind{Name: "identity", Version: 1} }
 
 // knownIncompatible has the bits of File.Incompatible that this release supports.
-const knownIncompatible = incompatibleNetwork | incompatibleVersions
+const knownIncompatible = incompatibleNetwork | incompatibleVersions | incompatibleFeature
 
 // incompatibleNetwork marks the DIRs of a node that cannot run alone. A release without a network would try that.
 const incompatibleNetwork = 1
 
 // incompatibleVersions marks the DIRs of a node with Record.Versions. An older release would take their rows for damaged.
 const incompatibleVersions = 2
+
+// incompatibleFeature keeps away the releases that ignore Record.Feature. They would serve without authorization. Later feature
+// levels need no bit of their own.
+const incompatibleFeature = 4
 
 // File is the content of a DIR's identity file.
 type File struct {
@@ -60,6 +65,8 @@ type Record struct {
 	Joined bool `json:"joined,omitempty"`
 	// Versions is set once the cluster's feature level allows rows for versions. It is never cleared.
 	Versions bool `json:"versions,omitempty"`
+	// Feature is the feature level. Releases before chain.FeatureAccounts keep only Versions, so use FeatureLevel to read it.
+	Feature uint32 `json:"feature,omitempty"`
 	// Removed is set once the masters have removed the node. It never starts again.
 	Removed bool `json:"removed,omitempty"`
 	// Generation rises by one with each change. It is never 0 on disk.
@@ -209,6 +216,9 @@ func Unmarshal(body []byte) (File, error) {
 	}
 	if f.Incompatible&^knownIncompatible != 0 {
 		return File{}, fmt.Errorf("%w (feature bits %#x)", dirfile.ErrNewer, f.Incompatible)
+	}
+	if f.Record.Feature > state.NewestFeature {
+		return File{}, fmt.Errorf("%w (feature level %d, this release supports %d)", dirfile.ErrNewer, f.Record.Feature, state.NewestFeature)
 	}
 	if err := f.Record.Validate(); err != nil {
 		return File{}, fmt.Errorf("%w: %v", dirfile.ErrDamaged, err)

@@ -29,7 +29,7 @@ func restart(found []DirState, record Record, o Options) (Plan, error) {
 		return Plan{}, err
 	}
 	p.ignoreRest(found)
-	changed = p.keepVersions(found) || changed
+	changed = p.keepFeature(found) || changed
 	changed = p.followRemoved(found) || changed
 	changed = o.OnlyCopies && p.forgetAdded() || changed
 	if p.keepRecord() || changed || placed {

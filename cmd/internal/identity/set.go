@@ -99,8 +99,8 @@ type Set struct {
 	live map[chain.StoreID]string
 	// failed has the stores that failed, although their DIRs may be live. Guarded by mu.
 	failed map[chain.StoreID]bool
-	// marked has the stores whose DIRs have Record.Versions durably. Guarded by mu.
-	marked map[chain.StoreID]bool
+	// marked has the feature level that the DIR of each store has durably. Guarded by mu.
+	marked map[chain.StoreID]uint32
 	// died has a channel for each store, which is closed when its DIR is no longer live. Guarded by mu.
 	died map[chain.StoreID]chan struct{}
 	// locks has the locks of all DIRs until Close or Release, even if a DIR has failed. Guarded by mu.

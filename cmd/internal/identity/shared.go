@@ -27,6 +27,9 @@ func (r Record) incompatible() (bits uint64) {
 	if r.Versions {
 		bits |= incompatibleVersions
 	}
+	if r.Feature >= chain.FeatureAccounts {
+		bits |= incompatibleFeature
+	}
 	return bits
 }
 

@@ -363,7 +363,7 @@ func (t *start) finish(p Plan) *Set {
 	s := &Set{cfg: t.cfg, plan: p, record: p.Record, bases: [][]chain.StoreID{p.Record.Voters()}, locks: map[chain.StoreID]*lock{},
 		written: map[chain.StoreID]uint64{}, live: map[chain.StoreID]string{}, failed: map[chain.StoreID]bool{}, died: map[chain.StoreID]chan struct{}{}}
 	s.isShared.Store(p.Record.Shared)
-	s.marked, s.found = map[chain.StoreID]bool{}, map[chain.StoreID]DirState{}
+	s.marked, s.found = map[chain.StoreID]uint32{}, map[chain.StoreID]DirState{}
 	for _, u := range p.Use {
 		s.found[u.Store] = t.found[indexOf(t.found, u.Path)]
 		s.noteWritten(s.found[u.Store].File)
