@@ -70,15 +70,25 @@ func (c *Command) Creates() bool {
 	case *UpdateObject:
 		return len(a.Tags) > 0 || len(a.ACL) > smallACL
 	case *SetSetting:
+		if a.Name == AccessSetting {
+			return len(a.Value) > smallAccessSetting
+		}
 		return len(a.Value) > smallSetting
 	case *SetIdentities:
-		return a.size() > smallIdentities
+		return !a.UseReserve
 	}
 	return false
 }
 
 // smallSetting is the size of the largest setting that a full store accepts. A rule for expiry is a way to get space back.
 const smallSetting = 16 << 10
+
+// AccessSetting is the name of the setting that holds a bucket's policy and ACL.
+const AccessSetting = "access"
+
+// smallAccessSetting replaces smallSetting for AccessSetting. It must be possible to add a Deny or to block public access, so it has
+// room for an ACL and a quoted policy of 20 KiB.
+const smallAccessSetting = 64 << 10
 
 // smallACL is the size of the largest ACL that a full store accepts. It must be possible to make an object private.
 const smallACL = 128

@@ -21,6 +21,8 @@ type NamedValue struct {
 type SetIdentities struct {
 	Expect  NamedValue
 	Changes []NamedValue
+	// UseReserve makes a full store accept the command. The sender must limit the space that such commands take.
+	UseReserve bool
 }
 
 // AskIdentities requests a page of the records whose names have the prefix and come after After. The result has
@@ -30,11 +32,8 @@ type AskIdentities struct{ Prefix, After string }
 func (*SetIdentities) isAction() {}
 func (AskIdentities) isAsk()     {}
 
-// smallIdentities is the size of the largest change that a full store accepts. It must be possible to revoke the key that
-// has filled the store.
-const smallIdentities = 128 << 10
-
-func (a *SetIdentities) size() (n int) {
+// Size returns the number of bytes in the names and values of the changes.
+func (a *SetIdentities) Size() (n int) {
 	for _, c := range a.Changes {
 		n += len(c.Name) + len(c.Value)
 	}
@@ -45,7 +44,7 @@ func (a *SetIdentities) check(c *Command) string {
 	if !c.Bucket.IsZero() || c.Key != IdentitiesKey {
 		return "not the key of identities"
 	}
-	if len(a.Changes) > MaxPage || a.size() > MaxSetting || len(a.Expect.Value) > MaxSetting {
+	if len(a.Changes) > MaxPage || a.Size() > MaxSetting || len(a.Expect.Value) > MaxSetting {
 		return "records are too large"
 	}
 	seen := map[string]bool{"": true}
@@ -119,6 +118,7 @@ func (a *SetIdentities) fields(e *enc) {
 	for i := range a.Changes {
 		e.msg(2, a.Changes[i].fields)
 	}
+	e.Bool(3, a.UseReserve)
 }
 
 func (a *SetIdentities) field(f codec.Field) error {
@@ -127,6 +127,8 @@ func (a *SetIdentities) field(f codec.Field) error {
 		return f.Fields(a.Expect.field)
 	case 2:
 		return codec.Add(&a.Changes, MaxPage, f, (*NamedValue).field)
+	case 3:
+		return f.Bool(&a.UseReserve)
 	}
 	return nil
 }

@@ -32,6 +32,8 @@ func weight(a tablet.Action) int64 {
 		n = len(a.Bytes)
 	case *tablet.SetSetting:
 		n = len(a.Value)
+	case *tablet.SetIdentities:
+		n = a.Size()
 	case *tablet.Complete:
 		n = completionWeight
 	case *tablet.DeleteMany:

@@ -28,7 +28,9 @@ func TestCommandsAreAdmittedByTablet(t *testing.T) {
 	}})
 	require.NoError(t, err)
 	defer c.Close()
+	records := []tablet.NamedValue{{Value: make([]byte, 70_000)}}
 	for a, want := range map[tablet.Action]int64{
+		&tablet.SetIdentities{Changes: records}:                 70_000,
 		&tablet.PutObject{Bytes: make([]byte, 50_000)}:          50_000,
 		&tablet.DeleteObject{}:                                  leastWeight,
 		&tablet.Complete{Parts: make([]tablet.NamedPart, 1)}:    completionWeight,

@@ -155,7 +155,7 @@ func (r *request) send(ctx context.Context, cmd tablet.Command) (tablet.Answer, 
 	for range maxSends {
 		var a tablet.Answer
 		end := beginWrite(ctx, stage.IndexWrite)
-		err := r.c.withRoom(ctx, func() (err error) {
+		err := r.c.commandWithRoom(ctx, cmd.Action, func() (err error) {
 			cmd.ObservedTime = r.c.times.lookup(owner).time
 			a, err = r.c.index.Do(ctx, owner, cmd)
 			return err
@@ -223,7 +223,7 @@ func (r *request) read(ctx context.Context, q tablet.Query) (tablet.Result, erro
 	}
 	r.c.times.learn(res.ResponseHeader, r.c.cfg.Now(), false)
 	if res.Status == tablet.RefusedInvalid {
-		return res, r.fail(objects.KindInternal, "", fmt.Errorf("tablet refused malformed query: %s", res.Detail))
+		return res, r.fail(objects.KindInternal, "", fmt.Errorf("%w: %s", errInvalidQuery, res.Detail))
 	}
 	return res, nil
 }

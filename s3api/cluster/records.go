@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 
 	"catena/chain/tablet"
 	"catena/s3api/objects"
@@ -15,13 +16,21 @@ func (r *request) requireAccounts() error {
 	return r.fail(objects.KindNeedsUpgrade, "", nil)
 }
 
+var errInvalidQuery = errors.New("tablet refused malformed query")
+
+// isOlderTail reports whether a query failed because the tail runs a release without the feature. Only that proves that the
+// feature's rows do not exist. A low feature level alone does not, because this gateway's map may be stale.
+func isOlderTail(err error, allowed func() bool) bool {
+	return errors.Is(err, errInvalidQuery) && !allowed()
+}
+
 // ScanRecords implements objects.Records.
 func (c *Cluster) ScanRecords(ctx context.Context, prefix, after string) ([]objects.Record, bool, error) {
-	if !c.cfg.AccountsAllowed() { // the tail may not know the query
-		return nil, false, nil
-	}
 	r := c.request("scan records", "", prefix)
 	res, err := r.read(ctx, tablet.Query{Key: tablet.IdentitiesKey, Ask: tablet.AskIdentities{Prefix: prefix, After: after}})
+	if isOlderTail(err, c.cfg.AccountsAllowed) {
+		return nil, false, nil
+	}
 	if err != nil {
 		return nil, false, err
 	}
@@ -30,11 +39,20 @@ func (c *Cluster) ScanRecords(ctx context.Context, prefix, after string) ([]obje
 
 // CommitRecords implements objects.Records.
 func (c *Cluster) CommitRecords(ctx context.Context, expect objects.Record, changes []objects.Record) error {
-	r := c.request("commit records", "", expect.Name)
+	return c.commitRecords(ctx, &tablet.SetIdentities{Expect: expect, Changes: changes})
+}
+
+// CommitRecordsInReserve implements objects.Records.
+func (c *Cluster) CommitRecordsInReserve(ctx context.Context, expect objects.Record, changes []objects.Record) error {
+	return c.commitRecords(ctx, &tablet.SetIdentities{Expect: expect, Changes: changes, UseReserve: true})
+}
+
+func (c *Cluster) commitRecords(ctx context.Context, set *tablet.SetIdentities) error {
+	r := c.request("commit records", "", set.Expect.Name)
 	if err := r.requireAccounts(); err != nil {
 		return err
 	}
-	a, err := r.send(ctx, tablet.Command{Key: tablet.IdentitiesKey, Action: &tablet.SetIdentities{Expect: expect, Changes: changes}})
+	a, err := r.send(ctx, tablet.Command{Key: tablet.IdentitiesKey, Action: set})
 	switch {
 	case err != nil:
 		return err

@@ -1,11 +1,15 @@
 package cluster_test
 
 import (
+	"context"
 	"fmt"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
+	"catena/chain"
+	"catena/chain/tablet"
 	"catena/s3api/cluster"
 	"catena/s3api/objects"
 )
@@ -45,4 +49,67 @@ func TestAPolicyIsNotDroppedDuringTheUpgrade(t *testing.T) {
 	s, err := f.Setting(ctx, "b", objects.AccessSetting)
 	require.NoError(t, err)
 	require.Equal(t, putErr == nil, len(s.Value) > 0, "it is stored exactly if it was acknowledged")
+}
+
+// Regression: a gateway with a stale map saw no accounts and no policies, so the first root adopted the buckets of others.
+func TestLowFeatureLevelHidesNoRecords(t *testing.T) {
+	upgraded := true
+	allowed := func() bool { return upgraded }
+	f := newFixture(t, func(c *cluster.Config) { c.AccountsAllowed, c.VersionsAllowed = allowed, allowed })
+	records := []objects.Record{{Name: "account/1", Value: []byte("{}")}}
+	require.NoError(t, f.CommitRecords(ctx, objects.Record{Name: "seq"}, records))
+	require.NoError(t, f.PutSetting(ctx, objects.PutSetting{Bucket: "b", Name: objects.AccessSetting, Value: []byte("{}")}))
+	upgraded = false
+	page, _, err := f.ScanRecords(ctx, "", "")
+	require.NoError(t, err)
+	require.Equal(t, records, page)
+	s, err := f.Setting(ctx, "b", objects.AccessSetting)
+	require.NoError(t, err)
+	require.NotEmpty(t, s.Value)
+}
+
+// olderTail does not know the queries for settings and identities.
+type olderTail struct{ cluster.Index }
+
+func (o olderTail) Query(ctx context.Context, owner []byte, q tablet.Query) (tablet.Result, error) {
+	switch q.Ask.(type) {
+	case tablet.AskIdentities, tablet.AskSetting:
+		q.Ask = nil
+	}
+	return o.Index.Query(ctx, owner, q)
+}
+
+func TestOlderTailMeansNoRecordsOnlyBeforeTheUpgrade(t *testing.T) {
+	for _, upgraded := range []bool{false, true} {
+		allowed := func() bool { return upgraded }
+		f := newFixture(t, func(c *cluster.Config) {
+			c.Index, c.AccountsAllowed, c.VersionsAllowed = olderTail{c.Index}, allowed, allowed
+		})
+		_, _, err := f.ScanRecords(ctx, "", "")
+		require.Equal(t, upgraded, err != nil, "%v", err)
+		_, err = f.Setting(ctx, "b", objects.AccessSetting)
+		require.Equal(t, upgraded, err != nil, "%v", err)
+	}
+}
+
+// fullSettings refuses the identities and settings that a full store refuses.
+type fullSettings struct{ cluster.Index }
+
+func (x fullSettings) Do(ctx context.Context, owner []byte, c tablet.Command) (tablet.Answer, error) {
+	if _, isBucket := c.Action.(*tablet.SetRecord); !isBucket && c.Creates() {
+		return tablet.Answer{}, &chain.Refusal{Kind: chain.RefusedFull}
+	}
+	return x.Index.Do(ctx, owner, c)
+}
+
+func TestRevocationsDoNotWaitForRoom(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t, func(c *cluster.Config) {
+			c.Index, c.MakeRoom = fullSettings{c.Index}, func(context.Context) bool { return true }
+		})
+		records := []objects.Record{{Name: "user/1", Value: make([]byte, 400<<10)}}
+		f.kind(objects.KindFull, f.CommitRecords(ctx, objects.Record{Name: "seq"}, records))
+		require.NoError(t, f.CommitRecordsInReserve(ctx, objects.Record{Name: "seq"}, records))
+		require.NoError(t, f.PutSetting(ctx, objects.PutSetting{Bucket: "b", Name: objects.AccessSetting, Value: make([]byte, 40<<10)}))
+	})
 }

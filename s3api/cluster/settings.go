@@ -89,14 +89,14 @@ func (r *request) probeTablets(ctx context.Context, ref bucketRef) error {
 // Setting implements objects.Backend.
 func (c *Cluster) Setting(ctx context.Context, bucket, name string) (objects.Setting, error) {
 	r := c.request("setting", bucket, "")
-	if !c.cfg.VersionsAllowed() {
+	res, err := r.read(ctx, tablet.Query{Key: recordName(bucket), Ask: tablet.AskSetting{Name: name}})
+	if isOlderTail(err, c.cfg.VersionsAllowed) {
 		rec, err := r.activeRecord(ctx)
 		if err != nil {
 			return objects.Setting{}, err
 		}
 		return objects.Setting{Bucket: bucketOf(bucket, rec)}, nil
 	}
-	res, err := r.read(ctx, tablet.Query{Key: recordName(bucket), Ask: tablet.AskSetting{Name: name}})
 	switch {
 	case err != nil:
 		return objects.Setting{}, err

@@ -7,6 +7,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/data"
+	"catena/chain/tablet"
 	"catena/s3api/space"
 	"catena/s3api/stage"
 )
@@ -32,6 +33,14 @@ func (c *Cluster) withRoom(ctx context.Context, write func() error) error {
 		return errNoRoomYet
 	}
 	return err
+}
+
+// commandWithRoom is like withRoom, but a change of identities does not wait. It may be a revocation, which can use the reserve.
+func (c *Cluster) commandWithRoom(ctx context.Context, a tablet.Action, write func() error) error {
+	if _, ok := a.(*tablet.SetIdentities); ok {
+		return write()
+	}
+	return c.withRoom(ctx, write)
 }
 
 // awaitRoom waits a moment for space that is being freed. It returns false if there is none, or if ctx ends.

@@ -157,7 +157,7 @@ func TestNothingNewIsSentBeforeTheUpgrade(t *testing.T) {
 	f.put("k", nil)
 	f.mem.OnQuery = func(q tablet.Query) error {
 		switch q.Ask.(type) {
-		case tablet.AskVersions, tablet.AskUsage, tablet.AskSetting:
+		case tablet.AskVersions, tablet.AskUsage:
 			t.Errorf("a query was sent: %T", q.Ask)
 		}
 		return nil

@@ -70,7 +70,8 @@ type Directory struct {
 	reloading     *semaphore.Weighted // guards nextReload
 	nextReload    time.Time
 
-	writers queues
+	writers     queues
+	reserveUsed map[allowance]int // guarded by the gateway's queue in writers
 }
 
 // state is the newest snapshot, and the last refresh that succeeded.
@@ -94,6 +95,7 @@ func New(cfg Config) (*Directory, error) {
 	d := &Directory{
 		cfg:           cfg,
 		first:         newAccount(cfg.Root.Principal.ID, cmp.Or(cfg.Root.Principal.DisplayName, "root"), builtinCreated),
+		reserveUsed:   map[allowance]int{},
 		publishing:    semaphore.NewWeighted(1),
 		reloadWaiters: semaphore.NewWeighted(maxReloadWaiters),
 		reloading:     semaphore.NewWeighted(1),

@@ -45,5 +45,8 @@ func storeError(err error) error {
 		return s3err.NewMessage(s3err.NotImplemented, "This cluster still has the data format of an earlier release, which has no "+
 			"accounts or users. Its operator must update all servers and then run `catena upgrade`.")
 	}
+	if objects.KindOf(err) == objects.KindFull {
+		return Errorf(LimitExceeded, "The store is full, so identities and policies cannot grow. You can still deactivate keys, and detach or delete policies.")
+	}
 	return s3err.New(s3err.ServiceUnavailable).WithCause(err)
 }

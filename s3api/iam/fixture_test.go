@@ -30,6 +30,7 @@ type gateway struct {
 
 	latency     time.Duration
 	down        atomic.Bool
+	full        bool
 	scans       atomic.Int64
 	afterScan   func(prefix string)
 	afterCommit error // replaces the reply to each successful commit
@@ -68,6 +69,13 @@ func (g *gateway) ScanRecords(ctx context.Context, prefix, after string) ([]obje
 }
 
 func (g *gateway) CommitRecords(ctx context.Context, expect objects.Record, changes []objects.Record) error {
+	if g.full {
+		return &objects.Error{Kind: objects.KindFull}
+	}
+	return g.CommitRecordsInReserve(ctx, expect, changes)
+}
+
+func (g *gateway) CommitRecordsInReserve(ctx context.Context, expect objects.Record, changes []objects.Record) error {
 	time.Sleep(g.latency)
 	if err := g.store.CommitRecords(ctx, expect, changes); err != nil {
 		return err

@@ -49,11 +49,14 @@ func (tx *Tx) checkQuotas(e *Entity, size int) error {
 	case growth <= 0:
 	case size > maxRecordBytes:
 		return Errorf(LimitExceeded, "The %s with its policies and tags would exceed %d bytes.", e.Kind, maxRecordBytes)
-	case tx.get("bytes/"+e.Account).count+growth > maxAccountBytes:
+	case tx.accountBytes(e.Account)+growth > maxAccountBytes:
 		return Errorf(LimitExceeded, "The identities and policies of the account would exceed %d bytes.", maxAccountBytes)
 	}
 	return nil
 }
+
+// accountBytes returns the total size of an account's records.
+func (s *Snapshot) accountBytes(account string) int { return s.get("bytes/" + account).count }
 
 // Delete deletes an entity. It fails with DeleteConflict if another entity refers to it.
 func (tx *Tx) Delete(e *Entity) error {

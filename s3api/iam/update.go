@@ -23,16 +23,17 @@ const (
 )
 
 // Update calls f on the latest state and commits its changes, unless it returns an error. After a
-// conflict it calls f again. The caller is used only for fair queueing, and is nil for the operator.
+// conflict it calls f again. The caller is used only to share resources fairly, and is nil for the operator.
 func (d *Directory) Update(ctx context.Context, caller *Identity, f func(*Tx) error) error {
 	ctx, cancel := context.WithTimeout(ctx, updateTimeout)
 	defer cancel()
 	return d.writers.run(ctx, queueNames(caller), func() error {
-		u := &update{dir: d, nonce: rand.Text()}
+		u := &update{dir: d, caller: caller, nonce: rand.Text()}
 		err := u.run(ctx, f)
 		if u.reserved {
 			u.swapReservation(ctx, u.nonce, "")
 		}
+		time.Sleep(u.pause) // ignores ctx, or a client could skip it by disconnecting
 		return err
 	})
 }
@@ -40,9 +41,12 @@ func (d *Directory) Update(ctx context.Context, caller *Identity, f func(*Tx) er
 // update holds the state of one call of Update across its attempts.
 type update struct {
 	dir       *Directory
+	caller    *Identity
 	nonce     string
 	conflicts int
 	reserved  bool
+	charged   int           // bytes taken from the caller's allowance
+	pause     time.Duration // how long the next transaction must wait
 }
 
 func (u *update) run(ctx context.Context, f func(*Tx) error) error {
@@ -55,7 +59,7 @@ func (u *update) run(ctx context.Context, f func(*Tx) error) error {
 		if err := f(tx); err != nil || len(tx.changes) == 0 {
 			return err
 		}
-		if err = u.commit(ctx, tx); err == nil {
+		if err = u.commit(ctx, base, tx); err == nil {
 			u.publish(ctx, base, tx)
 			return nil
 		}
@@ -94,11 +98,11 @@ func (u *update) awaitTurn(ctx context.Context) (*Snapshot, error) {
 
 // swapReservation tries to replace the reservation. A failure only delays a transaction.
 func (u *update) swapReservation(ctx context.Context, from, to string) {
-	_ = u.dir.cfg.Records.CommitRecords(ctx, objects.Record{Name: reservationRecord, Value: []byte(from)},
+	_ = u.dir.cfg.Records.CommitRecordsInReserve(ctx, objects.Record{Name: reservationRecord, Value: []byte(from)},
 		[]objects.Record{{Name: reservationRecord, Value: []byte(to)}})
 }
 
-func (u *update) commit(ctx context.Context, tx *Tx) error {
+func (u *update) commit(ctx context.Context, base *Snapshot, tx *Tx) error {
 	entry, err := json.Marshal(logEntry{Format: formatVersion, Nonce: u.nonce, Changes: tx.changes})
 	if err != nil {
 		return err
@@ -108,7 +112,7 @@ func (u *update) commit(ctx context.Context, tx *Tx) error {
 	if seq > logLength {
 		records = append(records, objects.Record{Name: logName(seq - logLength)})
 	}
-	err = store.CommitRecords(ctx, seqAt(tx.seq), records)
+	err = u.write(ctx, base, tx, records)
 	if kind := objects.KindOf(err); kind != objects.KindConflict && kind != objects.KindUnknown {
 		return err
 	}

@@ -51,3 +51,8 @@ func (m *Model) CommitRecords(_ context.Context, expect objects.Record, changes 
 	}
 	return nil
 }
+
+// CommitRecordsInReserve implements objects.Records.
+func (m *Model) CommitRecordsInReserve(ctx context.Context, expect objects.Record, changes []objects.Record) error {
+	return m.CommitRecords(ctx, expect, changes)
+}

@@ -1,0 +1,59 @@
+package iam
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"catena/s3api/policy"
+	"catena/s3api/s3err"
+)
+
+func padPolicy(size int) func(*Entity) {
+	return func(e *Entity) { e.Inline["all"] = allowAll + strings.Repeat(" ", size) }
+}
+
+// Regression: a full store refused to deactivate the key of a user with large policies.
+func TestFullStoreAcceptsRevocationsButLimitsGrowth(t *testing.T) {
+	withGateways(t, func(t *testing.T, a, b *gateway) {
+		large, key := a.addUser("large")
+		other, _ := a.addUser("other")
+		user, root := a.identity(key), a.root.identity
+		change := func(caller *Identity, e *Entity, f func(*Entity)) error {
+			return a.Update(t.Context(), caller, edit(e, f))
+		}
+		deny := func(e *Entity) { e.Inline["deny"] = singleStatement(`"Effect":"Deny","Action":"*","Resource":"*"`) }
+		a.full = true
+		require.NoError(t, change(user, large, padPolicy(190<<10)))
+		require.NoError(t, change(user, other, padPolicy(reserveGrowth-190<<10)))
+		require.Equal(t, LimitExceeded, codeOf(change(user, other, deny)))
+
+		require.NoError(t, change(root, large, deny))
+		require.Equal(t, policy.ExplicitDeny, readEffect(a.identity(key)))
+		require.NoError(t, change(user, large, deactivate))
+		b.latest()
+		require.Equal(t, s3err.InvalidAccessKeyId, b.lookup(key.ID, ""))
+
+		a.full = false
+		a.update(edit(other, touch))
+		a.full = true
+		require.NoError(t, change(user, other, deny), "the allowance is renewed")
+	})
+}
+
+func TestFullStoreLimitsTheLogAndItsRate(t *testing.T) {
+	withGateways(t, func(t *testing.T, a, b *gateway) {
+		user, _ := a.addUser("user")
+		b.latest()
+		a.full = true
+		began := time.Now()
+		for range 40 {
+			a.update(edit(user, touch))
+		}
+		require.Equal(t, 5*time.Second, time.Since(began))
+		require.Len(t, a.records(logPrefix), reserveLogLength)
+		require.EqualValues(t, 40, b.latest().ByID(user.ID).LastVersion)
+	})
+}
