@@ -27,7 +27,7 @@ func openDirs(log *slog.Logger, c config.Config, overrides identity.Overrides, p
 		return nil, keys.Decision{}, err
 	}
 	logPlan(log, set.Plan())
-	k, err := formNode(set, c, joiner)
+	k, err := formNode(log, set, c, joiner, overrides)
 	if err != nil {
 		set.Close()
 		return nil, keys.Decision{}, err
@@ -51,7 +51,7 @@ func openDirs(log *slog.Logger, c config.Config, overrides identity.Overrides, p
 func identityConfig(c config.Config, joiner *network.Joiner) identity.Config {
 	cfg := identity.Config{
 		Dirs: c.Dirs, StateDir: c.StateDir, Roles: c.Roles, CheckPlan: checkPlan, StoreOf: storeOf,
-		OtherFiles:    slices.Concat([]string{keys.FileName}, network.FileNames(), tlsconf.FileNames()),
+		OtherFiles:    slices.Concat([]string{keys.FileName, keys.OldFileName}, network.FileNames(), tlsconf.FileNames()),
 		CheckFounding: func() error { return network.CheckFounding(c) },
 	}
 	if c.Roles == chain.RoleGateway { // it has no disks that the host would have to remember
@@ -70,7 +70,7 @@ func withAdded(dirs []string, set *identity.Set) []string {
 }
 
 // formNode returns the keys, which are zero on a node that only has stores. It completes a first start.
-func formNode(set *identity.Set, c config.Config, joiner *network.Joiner) (k keys.Decision, err error) {
+func formNode(log *slog.Logger, set *identity.Set, c config.Config, joiner *network.Joiner, o identity.Overrides) (k keys.Decision, err error) {
 	rec, fresh := set.Record(), set.Plan().Fresh
 	if err := network.CheckRecord(c, rec); err != nil {
 		return k, err
@@ -85,7 +85,7 @@ func formNode(set *identity.Set, c config.Config, joiner *network.Joiner) (k key
 	case rec.Shared:
 		k, err = keys.LoadShared(set.FS(), set.Dirs(), c.Pair())
 	default:
-		k, err = keys.Load(set.FS(), set.Dirs(), c.Pair(), fresh)
+		k, err = loadOwnKeys(log, set, c.Pair(), o.NewMasterKey)
 	}
 	if err != nil {
 		return k, err
@@ -106,6 +106,9 @@ func logPlan(log *slog.Logger, p identity.Plan) {
 func warnOfOverrides(log *slog.Logger, o identity.Overrides) {
 	if o.NewCluster || len(o.NewStores) > 0 {
 		log.Warn("--new-cluster and --new-store are for one start only: remove them now, or a later start may mistake an unmounted disk for a new one")
+	}
+	if o.NewMasterKey {
+		log.Warn("--new-master-key is for one start only: remove it now, or a later start may replace a master key that you could restore")
 	}
 	if len(o.Replace) > 0 || len(o.ReplacedStores) > 0 || len(o.RebuildIdentity) > 0 || o.OlderState {
 		log.Warn("--replace, --replaced-store, --rebuild-identity and --older-state are for one start only: remove them now")

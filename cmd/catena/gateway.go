@@ -2,8 +2,6 @@ package main
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -150,7 +148,7 @@ func (g *gateway) makeBuckets(ctx context.Context) {
 		if _, err := g.srv.Backend.Bucket(ctx, name); err == nil {
 			continue // CreateBucket would wait if the system tablet accepts no writes
 		}
-		_, err := g.srv.Backend.CreateBucket(ctx, objects.Bucket{Name: name, Owner: ownerID(g.srv.Keys), Created: time.Now()})
+		_, err := g.srv.Backend.CreateBucket(ctx, objects.Bucket{Name: name, Owner: g.srv.Keys.FirstAccount(), Created: time.Now()})
 		if err == nil {
 			err = g.srv.Access.Load().Authorizer.InitBucket(ctx, name, access.Settings{Ownership: access.Ownership(g.srv.Config.ObjectOwnership)})
 		}
@@ -165,15 +163,8 @@ func (g *gateway) makeBuckets(ctx context.Context) {
 
 // newRootCredential returns a store with only the root pair of the first account.
 func newRootCredential(k keys.Keys) sigv4.Static {
-	return sigv4.Static{k.Access: {SecretKey: k.Secret, Principal: sigv4.Principal{AccessKey: k.Access, ID: ownerID(k), DisplayName: rootName}}}
+	return sigv4.Static{k.Access: {SecretKey: k.Secret, Principal: sigv4.Principal{AccessKey: k.Access, ID: k.FirstAccount(), DisplayName: rootName}}}
 }
 
 // rootName is the display name of the first account.
 const rootName = "root"
-
-// ownerID returns the canonical id of that account. It depends on the cluster and not on the
-// access key, so that buckets keep their owner when the keys are replaced.
-func ownerID(k keys.Keys) string {
-	sum := sha256.Sum256(append([]byte("catena account root\x00"), k.ClusterSecret[:]...))
-	return hex.EncodeToString(sum[:])
-}

@@ -177,16 +177,6 @@ func TestKeysOfAStore(t *testing.T) {
 	require.Contains(t, stdout, `export AWS_SECRET_ACCESS_KEY='hush'\''hush-77'`)
 }
 
-func TestExistingNodeWithoutKeysIsRefused(t *testing.T) {
-	c := config.Config{Roles: chain.AllRoles, Dirs: []string{filepath.Join(t.TempDir(), "a")}}
-	openAndClose(t, c)
-	require.NoError(t, os.Remove(filepath.Join(c.Dirs[0], keys.FileName)))
-	_, _, err := openDirs(quiet(), c, identity.Overrides{}, nil)
-	require.ErrorIs(t, err, keys.ErrNoKeys)
-	c.AccessKey, c.SecretKey = "GIVEN", "hush-hush-77"
-	openAndClose(t, c) // the refused start released its locks
-}
-
 func TestUnwritableStateDirectoryIsOnlyLogged(t *testing.T) {
 	root := t.TempDir()
 	file := filepath.Join(root, "file")

@@ -78,7 +78,7 @@ func (a accessAdmin) actOnAccount(ctx context.Context, in admin.AccountsRequest)
 }
 
 func (a accessAdmin) firstAccount() iam.Account {
-	first, _ := a.Directory.Account(ownerID(a.srv.Keys)) // always exists
+	first, _ := a.Directory.Account(a.srv.Keys.FirstAccount()) // always exists
 	return first
 }
 

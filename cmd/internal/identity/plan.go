@@ -46,6 +46,8 @@ type Overrides struct {
 	OlderState bool
 	// RebuildIdentity are DIRs whose identity is damaged or missing, and is written again.
 	RebuildIdentity []string
+	// NewMasterKey allows a new master key if no DIR has readable keys. The caller of Open creates it.
+	NewMasterKey bool
 	// Restoring allows a start without a majority of the voters, because the masters are restored from a backup.
 	Restoring bool
 }

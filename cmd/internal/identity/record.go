@@ -67,6 +67,8 @@ type Record struct {
 	Versions bool `json:"versions,omitempty"`
 	// Feature is the feature level. Releases before chain.FeatureAccounts keep only Versions, so use FeatureLevel to read it.
 	Feature uint32 `json:"feature,omitempty"`
+	// FirstAccount is the canonical id of the first account, for Overrides.NewMasterKey. Older releases drop it.
+	FirstAccount string `json:"first_account,omitempty"`
 	// Removed is set once the masters have removed the node. It never starts again.
 	Removed bool `json:"removed,omitempty"`
 	// Generation rises by one with each change. It is never 0 on disk.
@@ -156,11 +158,12 @@ func (r Record) Clone() Record {
 // Equal reports whether both records have the same content.
 func (r Record) Equal(o Record) bool { return reflect.DeepEqual(r, o) }
 
-// Agrees reports whether both records are equal except for generations, starts and mounts. If so, a start
+// Agrees reports whether both records are equal except for generations, starts, mounts and FirstAccount. If so, a start
 // can use either.
 func (r Record) Agrees(o Record) bool {
 	r, o = r.Clone(), o.Clone()
 	r.Generation, o.Generation, r.Starts, o.Starts = 0, 0, nil, nil
+	r.FirstAccount, o.FirstAccount = "", ""
 	for _, stores := range [][]Store{r.Stores, o.Stores} {
 		for i := range stores {
 			stores[i].Mount, stores[i].Written = Mount{}, 0

@@ -65,6 +65,11 @@ func (s *Set) Form() error {
 	return nil
 }
 
+// SetFirstAccount sets Record.FirstAccount.
+func (s *Set) SetFirstAccount(id string) error {
+	return s.update(func(r *Record) error { r.FirstAccount = id; return nil })
+}
+
 // SetVoters records which stores have a voter, after a change of Raft's own configuration. It
 // returns an error if a store is not in the record. On a shared node, it does nothing.
 func (s *Set) SetVoters(ids []chain.StoreID) error {

@@ -5,8 +5,8 @@
 // Rules:
 //
 //   - New keys are created only for a fresh node, whose DIRs have no formed identity. If an
-//     existing node has no readable keys file, the start fails unless the environment has keys:
-//     new ones would silently lock out all clients.
+//     existing node has no readable keys file, the start fails, even with a pair in the environment.
+//     A new master key locks out all users, so the operator must ask for it.
 //   - The file has a counter. The keys with the highest counter are used and copied to the other
 //     DIRs.
 //   - Keys from the environment replace different stored ones, with the next counter.
@@ -16,5 +16,6 @@
 //
 // The file has the format of package dirfile, kind "keys", version 1. Its JSON body has counter,
 // access_key, secret_key and node_secret: 32 random bytes in hex, from which other secrets of the
-// cluster are derived. Unknown fields are preserved, so that a later release can add some.
+// cluster are derived. After the loss of that master key, first_account has the canonical id of the first account.
+// Unknown fields are preserved, so that a later release can add some.
 package keys

@@ -1,7 +1,9 @@
 package keys
 
 import (
+	"cmp"
 	"crypto/rand"
+	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
@@ -79,11 +81,20 @@ type Keys struct {
 	Pair
 	// Counter rises by one with each change. It is never 0 on disk.
 	Counter uint64
-	// ClusterSecret never changes, and is the same on all nodes. Other secrets are derived from it,
+	// ClusterSecret is the master key, which is the same on all nodes. Other secrets are derived from it,
 	// for example the key of continuation tokens.
 	ClusterSecret [32]byte
+	// firstAccount is set if ClusterSecret has replaced a lost one.
+	firstAccount string
 	// more has the unknown fields of a later release, which a rewrite preserves.
 	more map[string]json.RawMessage
+}
+
+// FirstAccount returns the canonical id of the first account. It depends only on the cluster's original master key, so buckets and
+// users keep their account when keys are replaced.
+func (k Keys) FirstAccount() string {
+	sum := sha256.Sum256(append([]byte("catena account root\x00"), k.ClusterSecret[:]...))
+	return cmp.Or(k.firstAccount, hex.EncodeToString(sum[:]))
 }
 
 // equal reports whether both have the same keys and cluster secret. It ignores the counter.
@@ -116,11 +127,12 @@ type fields struct {
 	Access        string `json:"access_key"`
 	Secret        string `json:"secret_key"`
 	ClusterSecret string `json:"node_secret"`
+	FirstAccount  string `json:"first_account,omitempty"`
 }
 
 // Marshal returns the body of a keys file. It contains the secrets.
 func (k Keys) Marshal() ([]byte, error) {
-	known, err := json.Marshal(fields{k.Counter, k.Access, k.Secret, hex.EncodeToString(k.ClusterSecret[:])})
+	known, err := json.Marshal(fields{k.Counter, k.Access, k.Secret, hex.EncodeToString(k.ClusterSecret[:]), k.firstAccount})
 	if err != nil {
 		return nil, err
 	}
@@ -142,7 +154,7 @@ func Unmarshal(body []byte) (Keys, error) {
 	if json.Unmarshal(body, &f) != nil || json.Unmarshal(body, &more) != nil {
 		return Keys{}, fmt.Errorf("%w: invalid JSON", dirfile.ErrDamaged)
 	}
-	k := Keys{Pair: Pair{f.Access, f.Secret}, Counter: f.Counter, more: more}
+	k := Keys{Pair: Pair{f.Access, f.Secret}, Counter: f.Counter, firstAccount: f.FirstAccount, more: more}
 	secret, err := hex.DecodeString(f.ClusterSecret)
 	if err != nil || len(secret) != len(k.ClusterSecret) {
 		return Keys{}, fmt.Errorf("%w: malformed cluster secret", dirfile.ErrDamaged)
@@ -154,7 +166,7 @@ func Unmarshal(body []byte) (Keys, error) {
 	if err := k.Validate(); err != nil {
 		return Keys{}, fmt.Errorf("%w: %v", dirfile.ErrDamaged, err)
 	}
-	for _, name := range []string{"counter", "access_key", "secret_key", "node_secret"} {
+	for _, name := range []string{"counter", "access_key", "secret_key", "node_secret", "first_account"} {
 		delete(k.more, name)
 	}
 	return k, nil

@@ -50,7 +50,7 @@ func TestResolve(t *testing.T) {
 		{name: "the environment replaces", found: []Found{has("a", "OLD", 3), has("b", "OLD", 3)}, given: env, access: "ENV", counter: 4, source: Replaced, write: []string{"a", "b"}},
 		{name: "only the secret differs", found: []Found{has("a", "ENV", 3)}, given: Pair{"ENV", "another-secret"}, access: "ENV", counter: 4, source: Replaced, write: []string{"a"}},
 		{name: "none left on an existing node", found: []Found{none("a"), damaged("b")}, err: ErrNoKeys.Error()},
-		{name: "none left, but given", found: []Found{none("a")}, given: env, access: "ENV", counter: 1, source: Given, write: []string{"a"}},
+		{name: "none left, but given", found: []Found{none("a")}, given: env, err: ErrNoKeys.Error()},
 		{name: "malformed in the environment", found: []Found{has("a", "OLD", 3)}, given: Pair{"a b", "short"}, err: "the secret key has 5 characters"},
 		{name: "a newer release", found: []Found{{Dir: "a", Err: dirfile.ErrNewer}, has("b", "OLD", 3)}, err: "directory a was written by a newer release"},
 	}

@@ -39,10 +39,10 @@ type Decision struct {
 }
 
 // ErrNoKeys is returned if an existing node has no readable keys.
-var ErrNoKeys = errors.New("no directory has a readable keys file: set CATENA_ACCESS_KEY and CATENA_SECRET_KEY once to store new ones")
+var ErrNoKeys = errors.New("no directory has a readable keys file")
 
-// Resolve decides which keys to use. given is the pair from the environment, or zero. If no DIR has
-// keys, Resolve calls made for a new cluster secret and, unless given is set, a new pair.
+// Resolve decides which keys to use. given is the pair from the environment, or zero. If a fresh node has
+// no keys, Resolve calls made for a new cluster secret and, unless given is set, a new pair.
 func Resolve(found []Found, given Pair, fresh bool, made func() Keys) (Decision, error) {
 	if !given.IsZero() {
 		if err := given.Validate(); err != nil {
@@ -61,8 +61,8 @@ func Resolve(found []Found, given Pair, fresh bool, made func() Keys) (Decision,
 		}
 	}
 	switch {
-	case !ok && given.IsZero() && !fresh:
-		return Decision{}, ErrNoKeys
+	case !ok && !fresh:
+		return Decision{}, noKeysError(found)
 	case !ok:
 		d.Keys, d.Source = made(), Created
 		d.Keys.Counter = 1
@@ -122,7 +122,7 @@ func Load(fsys dirfile.FS, dirs []string, given Pair, fresh bool) (Decision, err
 	}
 	failed := 0
 	for _, dir := range d.Write {
-		if err := Write(fsys, dir, d.Keys); err != nil {
+		if err := update(fsys, dir, d.Keys); err != nil {
 			if fresh {
 				return Decision{}, fmt.Errorf("cannot store keys in directory %s: %w", dir, err)
 			}

@@ -1,0 +1,59 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+
+	"catena/cmd/internal/identity"
+	"catena/cmd/internal/keys"
+)
+
+// This file protects the master key of a cluster that has only one node.
+
+const masterKeyLoss = "all sessions and access keys stop working, except for the first root's pair; buckets, objects, accounts, users and policies remain"
+
+const lostKeysAdvice = "the file has the master key, which decrypts the secret keys of all users and accounts\n" +
+	"to get it back, copy the file keys from another directory of this cluster, even an old one, or run `catena restore BACKUP DIR...`\n" +
+	"if it is lost for good, start once with --new-master-key: " + masterKeyLoss
+
+const firstAccountLoss = "this release has not served from these directories yet, so a new master key also changes the id of the first account: " +
+	"its root can use the existing buckets by name, but ListBuckets omits them"
+
+// loadOwnKeys returns the keys of a node without peers. It replaces a lost master key only if acceptLoss is set.
+func loadOwnKeys(log *slog.Logger, set *identity.Set, given keys.Pair, acceptLoss bool) (keys.Decision, error) {
+	k, err := keys.Load(set.FS(), set.Dirs(), given, set.Plan().Fresh)
+	if !errors.Is(err, keys.ErrNoKeys) {
+		return k, err
+	}
+	rec := set.Record()
+	if rec.FirstAccount == "" {
+		log.Warn(firstAccountLoss)
+	}
+	if !acceptLoss {
+		return k, fmt.Errorf("%w\n%s", err, lostKeysAdvice)
+	}
+	if err := keys.Replace(set.FS(), set.Dirs(), keys.NewReplacement(given, rec.FirstAccount, rec.Generation)); err != nil {
+		return k, err
+	}
+	log.Warn("created a new master key: "+masterKeyLoss+". `catena keys DIR` prints that pair. "+
+		"Replace the others with `catena key remove` and `catena key add`, for each USER and each --root --account NAME. Then make a new backup",
+		"root_pair_is_new", given.IsZero(), "damaged_files_renamed_to", keys.OldFileName)
+	return keys.Load(set.FS(), set.Dirs(), given, false)
+}
+
+// recordFirstAccount saves the id of the first account outside the keys file, so that it survives the loss of that file. The stores
+// must have started, because a change of the record tells later starts that the node has served.
+func recordFirstAccount(log *slog.Logger, set *identity.Set, k keys.Keys) {
+	rec := set.Record()
+	switch {
+	case rec.Shared: // it never gets a new master key
+	case rec.FirstAccount == "":
+		if err := set.SetFirstAccount(k.FirstAccount()); err != nil {
+			log.Warn("cannot record the id of the first account", "err", err)
+		}
+	case rec.FirstAccount != k.FirstAccount():
+		log.Error("the keys file has another first account than at earlier starts, so users and buckets may be missing: " +
+			"if it is from another cluster, stop the server and put the right file into every directory")
+	}
+}

@@ -1,0 +1,97 @@
+package main
+
+import (
+	"bytes"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"catena/chain"
+	"catena/cmd/internal/config"
+	"catena/cmd/internal/dirfile"
+	"catena/cmd/internal/identity"
+	"catena/cmd/internal/keys"
+)
+
+// loseKeys damages the keys file of the first directory, and removes the others.
+func loseKeys(t *testing.T, dirs []string) {
+	for _, dir := range dirs {
+		require.NoError(t, os.RemoveAll(filepath.Join(dir, keys.FileName)))
+	}
+	require.NoError(t, os.WriteFile(filepath.Join(dirs[0], keys.FileName), []byte("damaged"), 0o600))
+}
+
+func requireDamagedFile(t *testing.T, dir, name string) {
+	t.Helper()
+	data, err := os.ReadFile(filepath.Join(dir, name))
+	require.NoError(t, err)
+	require.Equal(t, "damaged", string(data))
+}
+
+// servedNode returns a node with stores, but without a recorded first account, as an older release leaves it.
+func servedNode(t *testing.T) config.Config {
+	c := config.Config{Roles: chain.AllRoles, Dirs: []string{t.TempDir(), t.TempDir()}}
+	_, stop := startStores(t, quiet(), c.Dirs...)
+	stop()
+	return c
+}
+
+func openWith(t *testing.T, c config.Config, o identity.Overrides) (keys.Keys, string) {
+	t.Helper()
+	var log bytes.Buffer
+	logger := slog.New(slog.NewTextHandler(&log, nil))
+	set, k, err := openDirs(logger, c, o, nil)
+	require.NoError(t, err)
+	recordFirstAccount(logger, set, k.Keys)
+	set.Close()
+	return k.Keys, log.String()
+}
+
+// Regression: with a pair in the environment, the start created a new master key and overwrote the damaged file.
+func TestExistingNodeWithoutKeysIsRefused(t *testing.T) {
+	c := config.Config{Roles: chain.AllRoles, Dirs: []string{t.TempDir()}}
+	first, _ := openAndClose(t, c)
+	loseKeys(t, c.Dirs)
+	for _, given := range []keys.Pair{{}, first.Keys.Pair} {
+		c.AccessKey, c.SecretKey = given.Access, given.Secret
+		_, _, err := openDirs(quiet(), c, identity.Overrides{}, nil)
+		require.ErrorIs(t, err, keys.ErrNoKeys)
+		require.Regexp(t, "(?s)damaged.*another directory.*catena restore.*--new-master-key", err.Error())
+		requireDamagedFile(t, c.Dirs[0], keys.FileName)
+	}
+}
+
+func TestNewMasterKeyKeepsTheFirstAccount(t *testing.T) {
+	c, old := servedNode(t), backupOf(chain.ClusterID{1}).Keys
+	old.Counter = 100
+	loseKeys(t, c.Dirs)
+	require.NoError(t, keys.Write(dirfile.OS{}, c.Dirs[0], old))
+	accept := identity.Overrides{NewMasterKey: true}
+	k, _ := openWith(t, c, accept)
+	require.Equal(t, old.ClusterSecret, k.ClusterSecret, "the flag does not replace a readable key")
+
+	loseKeys(t, c.Dirs)
+	k, log := openWith(t, c, accept)
+	require.NotEqual(t, old.ClusterSecret, k.ClusterSecret)
+	require.Equal(t, old.FirstAccount(), k.FirstAccount())
+	require.Contains(t, log, masterKeyLoss)
+	require.NotContains(t, log, k.Secret)
+	requireDamagedFile(t, c.Dirs[0], keys.OldFileName)
+
+	require.NoError(t, keys.Write(dirfile.OS{}, c.Dirs[1], old))
+	later, _ := openAndClose(t, c)
+	require.Equal(t, k, later.Keys, "a directory that returns does not change the key again")
+	require.FileExists(t, filepath.Join(c.Dirs[1], keys.OldFileName))
+}
+
+func TestKeysOfAnotherClusterAreReported(t *testing.T) {
+	c := servedNode(t)
+	openWith(t, c, identity.Overrides{})
+	loseKeys(t, c.Dirs)
+	require.NoError(t, keys.Write(dirfile.OS{}, c.Dirs[0], backupOf(chain.ClusterID{1}).Keys))
+	_, log := openWith(t, c, identity.Overrides{})
+	require.Contains(t, log, "another first account")
+}

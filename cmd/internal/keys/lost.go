@@ -1,0 +1,70 @@
+package keys
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+
+	"catena/cmd/internal/dirfile"
+)
+
+// This file replaces keys that no DIR has any more.
+
+// OldFileName is the name of a replaced keys file that may have the only copy of a master key.
+const OldFileName = "keys.old"
+
+// AreLost reports whether no DIR has a readable keys file. A file of a newer release is not lost.
+func AreLost(fsys dirfile.FS, dirs []string) bool {
+	_, err := Resolve(Read(fsys, dirs), Pair{}, false, nil)
+	return errors.Is(err, ErrNoKeys)
+}
+
+// NewReplacement returns keys with a new master key for an existing node. given may be zero. firstAccount and generation come from
+// the node's identity record.
+func NewReplacement(given Pair, firstAccount string, generation uint64) Keys {
+	// The counter exceeds all earlier ones, so an absent DIR that returns does not change the master key again.
+	return Keys{Pair: cmp.Or(given, NewPair()), Counter: generation << 20, ClusterSecret: newClusterSecret(), firstAccount: firstAccount}
+}
+
+// Replace writes keys to all DIRs, and keeps their previous files. One DIR is enough, because Load copies the keys to the others.
+func Replace(fsys dirfile.FS, dirs []string, k Keys) error {
+	var errs []error
+	for _, dir := range dirs {
+		if err := replaceFile(fsys, dir, k); err != nil {
+			errs = append(errs, fmt.Errorf("cannot store keys in directory %s: %w", dir, err))
+		}
+	}
+	if len(errs) < len(dirs) {
+		return nil
+	}
+	return errors.Join(errs...)
+}
+
+// replaceFile is like Write, but first renames an existing file to OldFileName.
+func replaceFile(fsys dirfile.FS, dir string, k Keys) error {
+	err := fsys.Rename(filepath.Join(dir, FileName), filepath.Join(dir, OldFileName))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return Write(fsys, dir, k)
+}
+
+// update is like Write, but keeps a readable file that has another master key.
+func update(fsys dirfile.FS, dir string, k Keys) error {
+	old := Read(fsys, []string{dir})[0]
+	if old.Err == nil && old.Keys.ClusterSecret != k.ClusterSecret {
+		return replaceFile(fsys, dir, k)
+	}
+	return Write(fsys, dir, k)
+}
+
+// noKeysError returns ErrNoKeys with the reason for each DIR.
+func noKeysError(found []Found) error {
+	errs := []error{ErrNoKeys}
+	for _, f := range found {
+		errs = append(errs, f.Err)
+	}
+	return errors.Join(errs...)
+}
