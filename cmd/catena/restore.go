@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"time"
@@ -14,7 +15,9 @@ import (
 	"catena/chain"
 	"catena/cmd/internal/backup"
 	"catena/cmd/internal/config"
+	"catena/cmd/internal/dirfile"
 	"catena/cmd/internal/identity"
+	"catena/cmd/internal/keys"
 	"catena/master"
 )
 
@@ -22,6 +25,7 @@ const restoreHelp = "Use this when the logs of most masters are lost for good. I
 	"DIR... is one of these:\n" +
 	"  all directories of a `catena server` or `catena master` of the cluster, or those that are left of them\n" +
 	"  an empty directory, which becomes a new `catena master`, or with --server a new `catena server`\n\n" +
+	"If no directory has a readable file keys, the command restores that file with the master key, even if the masters work.\n" +
 	"The keys in the backup are encrypted. Without --passphrase-file, the command tries the root's secret key from DIR..., from the\n" +
 	"settings (CATENA_ACCESS_KEY and CATENA_SECRET_KEY), and from AWS_SECRET_ACCESS_KEY.\n\n" +
 	"Then start that node as usual, and leave the others running. It asks them what has changed since the backup, and waits for every\n" +
@@ -43,7 +47,7 @@ func restoreCommand(env environment) *cobra.Command {
 	var r restoreRequest
 	var asJSON bool
 	c := &cobra.Command{
-		Use: "restore FILE DIR...", Short: "Bring the masters back from a backup, after most of them are lost", Long: restoreHelp,
+		Use: "restore FILE DIR...", Short: "Bring lost masters or a lost master key back from a backup", Long: restoreHelp,
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) < 2 {
 				return usage(fmt.Errorf("restore: want a backup and the directories of a node; see %s --help", c.CommandPath()))
@@ -69,8 +73,7 @@ func restoreCommand(env environment) *cobra.Command {
 		if asJSON {
 			return json.NewEncoder(env.stdout).Encode(out)
 		}
-		fmt.Fprintf(env.stdout, "prepared the restore of cluster %s from the backup of %s\n"+
-			"Now start this node, and `catena status` shows what it waits for:\n  %s\n", out.Cluster, out.Created.Format(time.RFC3339), out.Start)
+		out.print(env.stdout)
 		return nil
 	}
 	c.AddCommand(giveUpCommand(env))
@@ -83,6 +86,22 @@ type restoreResult struct {
 	Node chain.NodeID `json:"node"`
 	// Start is the command that starts the node, without the operator's own flags.
 	Start string `json:"start"`
+	// Keys is set if lost keys files were replaced.
+	Keys bool `json:"restored_keys"`
+	// Masters is set if the next start restores the masters.
+	Masters bool `json:"restores_masters"`
+}
+
+func (r restoreResult) print(w io.Writer) {
+	source := fmt.Sprintf("cluster %s from the backup of %s", r.Cluster, r.Created.Format(time.RFC3339))
+	if r.Keys {
+		fmt.Fprintf(w, "restored the master key and the root's pair of %s\nIf you have replaced that pair since, the old one works again.\n", source)
+	}
+	if r.Masters {
+		fmt.Fprintf(w, "prepared the restore of %s\nNow start this node, and `catena status` shows what it waits for:\n  %s\n", source, r.Start)
+		return
+	}
+	fmt.Fprintf(w, "The masters were not restored. If most of them are lost too, run this command again. Otherwise start this node:\n  %s\n", r.Start)
 }
 
 func (r *restoreRequest) run(ctx context.Context, env environment) (out restoreResult, err error) {
@@ -95,25 +114,53 @@ func (r *restoreRequest) run(ctx context.Context, env environment) (out restoreR
 	if err != nil {
 		return out, err
 	}
-	if leader, err := b.FindLeader(ctx, r.settings.Dirs); err != nil {
+	leader, err := b.FindLeader(ctx, r.settings.Dirs)
+	if err != nil {
 		return out, err
-	} else if leader != nil {
+	}
+	lacksKeys := exists && keys.AreLost(dirfile.OS{}, r.settings.Dirs)
+	if leader != nil && !lacksKeys {
 		return out, fmt.Errorf("the masters of cluster %s work, with their leader on node %s, so nothing was changed: "+
 			"they replace lost voters by themselves, and `catena token create` admits new masters", b.State.Cluster, leader.Node)
 	}
-	cfg.Probe = env.probe
+	cfg.Probe, cfg.Restoring = env.probe, cfg.Restoring && leader == nil
 	set, err := identity.Open(cfg)
 	if err != nil {
 		return out, err
 	}
 	defer set.Close()
-	if exists && !before.Shared && hasMasters(set, before) {
-		return out, errors.New("most masters in these directories still have their logs, so nothing was restored: start the server as usual")
+	out = restoreResult{backupSummary: summarize(r.file, b), Node: set.Record().Node, Start: startCommand(b, set.Record(), r.settings.Dirs)}
+	out.Keys, out.Masters = findLosses(set, before, leader != nil)
+	return out, out.install(b, set)
+}
+
+// findLosses reports what the directories need from a backup. before is their record from before they were opened.
+func findLosses(set *identity.Set, before identity.Record, hasLeader bool) (lostKeys, lostMasters bool) {
+	if !before.Formed {
+		return false, true
 	}
-	if err := b.Install(set); err != nil {
-		return out, err
+	lostKeys = keys.AreLost(set.FS(), set.Dirs())
+	if before.Shared {
+		// The masters may lack a leader only because this node cannot start without its keys.
+		return lostKeys, !hasLeader && !lostKeys
 	}
-	return restoreResult{summarize(r.file, b), set.Record().Node, startCommand(b, set.Record(), r.settings.Dirs)}, nil
+	return lostKeys, !hasLeader && !hasMasters(set, before)
+}
+
+// install writes the parts of a backup that r names.
+func (r restoreResult) install(b *backup.Backup, set *identity.Set) error {
+	if !r.Keys && !r.Masters {
+		return errors.New("most masters in these directories still have their logs, and the keys are readable, so nothing was restored: start the server as usual")
+	}
+	if r.Keys {
+		if err := keys.Replace(set.FS(), set.Dirs(), b.Keys); err != nil {
+			return err
+		}
+	}
+	if r.Masters {
+		return b.Install(set)
+	}
+	return nil
 }
 
 // identityConfig returns the configuration for opening the directories, or an error if the backup does not match them. rec is

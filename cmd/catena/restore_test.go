@@ -63,6 +63,7 @@ func TestRestoreRefusesMistakes(t *testing.T) {
 		require.Contains(t, stderr, want)
 		require.NoFileExists(t, filepath.Join(dirs[0], "restore"))
 	}
+	require.NoError(t, keys.Write(set.FS(), dirs[0], backupOf(set.Record().Cluster).Keys))
 	refuses("another process", good, dirs...)
 	set.Close()
 	refuses("not a usable backup: damaged", good[:len(good)-1], dirs...)
@@ -85,6 +86,41 @@ func TestRestoreRefusesMistakes(t *testing.T) {
 	r = backup.Load(set, quiet())
 	require.Nil(t, r.Backup)
 	require.EqualValues(t, 3, r.Number)
+}
+
+// Regression: only empty directories got the keys from a backup.
+func TestRestoreWritesLostKeys(t *testing.T) {
+	set := formedDirs(t)
+	set.Close()
+	dirs, cluster, file := set.Dirs(), set.Record().Cluster, filepath.Join(t.TempDir(), "backup")
+	restore := func(data []byte, dirs []string) string {
+		loseKeys(t, dirs)
+		require.NoError(t, os.WriteFile(file, data, 0o600))
+		_, stdout, stderr := command(t, operatorEnv("127.0.0.1:1"), append([]string{"restore", file}, dirs...)...)
+		return stdout + stderr
+	}
+	require.Contains(t, restore(backupFor(t, chain.ClusterID{1}), dirs), "but the backup to cluster")
+	requireDamagedFile(t, dirs[0], keys.FileName)
+
+	good, pending := backupFor(t, cluster), filepath.Join(dirs[0], "restore")
+	require.Contains(t, restore(good, dirs), "restored the master key")
+	requireDamagedFile(t, dirs[0], keys.OldFileName)
+	require.NoFileExists(t, pending, "the masters have their logs")
+
+	require.Contains(t, restore(good, dirs[:1]), "restored the master key")
+	require.FileExists(t, pending)
+	for _, f := range keys.Read(dirfile.OS{}, dirs) {
+		require.Equal(t, backupOf(cluster).Keys.ClusterSecret, f.Keys.ClusterSecret)
+	}
+}
+
+func TestLostKeysOfASharedNodeDoNotRestoreTheMasters(t *testing.T) {
+	set := formedDirs(t)
+	defer set.Close()
+	require.NoError(t, set.Share())
+	lostKeys, lostMasters := findLosses(set, set.Record(), false)
+	require.True(t, lostKeys)
+	require.False(t, lostMasters)
 }
 
 func TestBackupReplacesOnlyABackupOfTheSameCluster(t *testing.T) {

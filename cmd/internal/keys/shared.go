@@ -27,7 +27,8 @@ func (k Keys) CheckGiven(given Pair) error {
 }
 
 // errNoSharedKeys is returned if a node that shares its cluster has no readable keys. New ones would have another cluster secret.
-var errNoSharedKeys = errors.New("no directory has a readable keys file: copy the file " + FileName + " from a directory of another node")
+var errNoSharedKeys = errors.New("no directory has a readable keys file: copy the file " + FileName + " from a directory of another node, " +
+	"or run `catena restore BACKUP DIR...` on a server or master; a cluster of several nodes cannot get a new master key")
 
 // LoadShared is like Load for a node that shares its cluster with others. It neither creates nor replaces keys.
 func LoadShared(fsys dirfile.FS, dirs []string, given Pair) (Decision, error) {
