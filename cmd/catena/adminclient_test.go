@@ -247,6 +247,7 @@ func TestForceCommand(t *testing.T) {
 	require.Equal(t, c.st.Trouble[0].Former[0], c.forced[0].Replica)
 	require.True(t, c.forced[0].WithoutNewer)
 	require.Contains(t, out, "recorded: both disks burnt (by OPERATOR, ")
+	require.Contains(t, out, "revoked recently may work again")
 }
 
 // Operators rely on the response, so the server's certificate is always verified.

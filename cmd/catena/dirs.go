@@ -107,6 +107,9 @@ func warnOfOverrides(log *slog.Logger, o identity.Overrides) {
 	if o.NewCluster || len(o.NewStores) > 0 {
 		log.Warn("--new-cluster and --new-store are for one start only: remove them now, or a later start may mistake an unmounted disk for a new one")
 	}
+	if o.OlderState {
+		log.Warn("after --older-state, " + revocationWarning)
+	}
 	if o.NewMasterKey {
 		log.Warn("--new-master-key is for one start only: remove it now, or a later start may replace a master key that you could restore")
 	}

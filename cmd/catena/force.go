@@ -13,6 +13,11 @@ import (
 	"catena/cmd/internal/admin"
 )
 
+// revocationWarning applies whenever the system tablet loses writes.
+const revocationWarning = "keys and rights that were revoked recently may work again: check users, keys and policies, including those of buckets"
+
+const forceWarning = "If the chain has the system tablet, " + revocationWarning + ".\n"
+
 func forceCommand(env environment) *cobra.Command {
 	var flags *adminFlags
 	var out *output
@@ -23,7 +28,7 @@ func forceCommand(env environment) *cobra.Command {
 		Short: "Last resort: restart a chain from a replica that may lack acknowledged writes",
 		Long: "Use this when every complete replica of a chain is lost for good. The chain restarts from another replica, and writes\n" +
 			"that only the lost replicas had are lost permanently. If no other replica is left, the chain cannot be started, and\n" +
-			"`catena status` says what is lost. The server refuses while a complete or newer replica can serve.\n" +
+			"`catena status` says what is lost. The server refuses while a complete or newer replica can serve.\n" + forceWarning +
 			"The chain's other replicas are soon replaced by copies of this one. If there is room, first stop the server and copy all directories.\n" +
 			"`catena status --chains` shows CHAIN and REPLICA. Members that serve are the newest replicas, then come the \"former\" ones, newest first.\n" +
 			"REPLICA is STORE/INCARNATION; the first 8 digits of the store are enough. The server keeps a permanent record of who forced a chain, when,\n" +
@@ -64,7 +69,7 @@ func forceRequest(id, reason string, accept bool) (admin.ForceRequest, error) {
 		errs = append(errs, errors.New("force: --reason is required: it is kept permanently"))
 	}
 	if !accept {
-		errs = append(errs, errors.New("force: a forced start may permanently lose acknowledged writes; "+
+		errs = append(errs, errors.New("force: a forced start may permanently lose acknowledged writes, including revocations of keys; "+
 			"confirm with --i-accept-data-loss"))
 	}
 	return admin.ForceRequest{Chain: chain.ChainID(n), Reason: reason, AcceptDataLoss: accept}, errors.Join(errs...)
@@ -89,7 +94,11 @@ func force(ctx context.Context, out *output, cl admin.Client, in admin.ForceRequ
 	if err != nil {
 		return err
 	}
-	return out.print(res, fmt.Sprintf("chain %d restarts from %s after epoch %s\nrecorded: %s\n", in.Chain, in.Replica, in.Epoch, res.Recorded))
+	text := fmt.Sprintf("chain %d restarts from %s after epoch %s\nrecorded: %s\n", in.Chain, in.Replica, in.Epoch, res.Recorded)
+	if c.Kind != chain.KindData.String() {
+		text += forceWarning
+	}
+	return out.print(res, text)
 }
 
 // findChain returns the status of a chain. The server lists only chains with a problem.

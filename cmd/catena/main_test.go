@@ -177,6 +177,12 @@ func TestKeysOfAStore(t *testing.T) {
 	require.Contains(t, stdout, `export AWS_SECRET_ACCESS_KEY='hush'\''hush-77'`)
 }
 
+func TestOlderStateWarnsOfRevokedKeys(t *testing.T) {
+	var log bytes.Buffer
+	warnOfOverrides(slog.New(slog.NewTextHandler(&log, nil)), identity.Overrides{OlderState: true})
+	require.Contains(t, log.String(), "revoked recently may work again")
+}
+
 func TestUnwritableStateDirectoryIsOnlyLogged(t *testing.T) {
 	root := t.TempDir()
 	file := filepath.Join(root, "file")

@@ -38,13 +38,21 @@ func (p *planner) forceable(c *Chain) (r chain.ReplicaID, ok bool) {
 // lastResort describes what is left to do if no complete replica of a chain comes back.
 func (p *planner) lastResort(c *Chain) string {
 	if r, ok := p.forceable(c); ok {
-		return fmt.Sprintf("If they are lost for good, `catena force` can start the chain from %s, ", r) + p.caveat(c, r)
+		return fmt.Sprintf("If they are lost for good, `catena force` can start the chain from %s, ", r) + p.caveat(c, r) + p.accessWarning(c)
 	}
 	lost := "If all %d replicas are lost for good, so is the chain's data, and "
 	if p.isLost(c) {
 		lost = "All %d replicas are lost, and no other one is left. Unless an old disk still has the chain's data, "
 	}
 	return fmt.Sprintf(lost, len(c.filledReplicas())) + p.lossOf(c)
+}
+
+// accessWarning returns a further sentence about a forced start if the chain has the system tablet.
+func (p *planner) accessWarning(c *Chain) string {
+	if p.st.Tablets[0].Chain != c.Config.Chain {
+		return ""
+	}
+	return ". The chain has the system tablet, so keys and rights that were revoked recently may work again"
 }
 
 // caveat describes what is lost if the chain starts from r, and names a newer replica that may return.

@@ -63,3 +63,10 @@ func TestTheReplicaForAForcedStartIsNamed(t *testing.T) {
 		require.NoError(t, CheckForce(s.st, s.observed(nil), 1, r, true))
 	}
 }
+
+func TestForcingTheSystemTabletWarnsOfRevokedKeys(t *testing.T) {
+	s, older, _ := moved(t)
+	s.bringBack(older)
+	require.Contains(t, Explain(s.st, s.observed(nil)).Waits[1], "revoked recently may work again")
+	require.Empty(t, newPlanner(s.st, s.observed(nil)).accessWarning(s.st.Chain(2)))
+}

@@ -68,7 +68,7 @@ func useCopies(found []DirState, record Record, o Options, refused error) (Plan,
 			"use --older-state only if all nodes were restored from copies"))
 	}
 	if !o.OlderState {
-		return Plan{}, errors.Join(refused, refuse("if they are lost for good, start once with --older-state: what none of the given directories has is lost, "+
+		return Plan{}, errors.Join(refused, refuse("if they are lost for good, start once with --older-state: what none of the given directories has is lost, revoked keys may work again, "+
 			"and directories that are missing at that start can never return with their data"), err)
 	}
 	if err == nil && refused != nil {
