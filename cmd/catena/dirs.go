@@ -35,6 +35,7 @@ func openDirs(log *slog.Logger, c config.Config, overrides identity.Overrides, p
 	for _, n := range k.Notes {
 		log.Warn(n)
 	}
+	recordFirstAccount(log, set, k.Keys)
 	warnOfOverrides(log, overrides)
 	if err := set.WriteHostRecords(); err != nil {
 		log.Warn("cannot write state directory: a start with no disk mounted would create a new cluster; set another one with --state-dir", "dir", c.StateDir, "err", err)

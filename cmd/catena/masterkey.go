@@ -42,16 +42,13 @@ func loadOwnKeys(log *slog.Logger, set *identity.Set, given keys.Pair, acceptLos
 	return keys.Load(set.FS(), set.Dirs(), given, false)
 }
 
-// recordFirstAccount saves the id of the first account outside the keys file, so that it survives the loss of that file. The stores
-// must have started, because a change of the record tells later starts that the node has served.
+// recordFirstAccount makes this start save the id of the first account outside the keys file, so that it survives the loss of that file.
 func recordFirstAccount(log *slog.Logger, set *identity.Set, k keys.Keys) {
 	rec := set.Record()
 	switch {
 	case rec.Shared: // it never gets a new master key
 	case rec.FirstAccount == "":
-		if err := set.SetFirstAccount(k.FirstAccount()); err != nil {
-			log.Warn("cannot record the id of the first account", "err", err)
-		}
+		set.SetFirstAccount(k.FirstAccount())
 	case rec.FirstAccount != k.FirstAccount():
 		log.Error("the keys file has another first account than at earlier starts, so users and buckets may be missing: " +
 			"if it is from another cluster, stop the server and put the right file into every directory")

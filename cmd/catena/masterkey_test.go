@@ -31,7 +31,7 @@ func requireDamagedFile(t *testing.T, dir, name string) {
 	require.Equal(t, "damaged", string(data))
 }
 
-// servedNode returns a node with stores, but without a recorded first account, as an older release leaves it.
+// servedNode returns a node with stores, but without keys or a recorded first account.
 func servedNode(t *testing.T) config.Config {
 	c := config.Config{Roles: chain.AllRoles, Dirs: []string{t.TempDir(), t.TempDir()}}
 	_, stop := startStores(t, quiet(), c.Dirs...)
@@ -45,7 +45,7 @@ func openWith(t *testing.T, c config.Config, o identity.Overrides) (keys.Keys, s
 	logger := slog.New(slog.NewTextHandler(&log, nil))
 	set, k, err := openDirs(logger, c, o, nil)
 	require.NoError(t, err)
-	recordFirstAccount(logger, set, k.Keys)
+	require.NoError(t, set.RecordStart())
 	set.Close()
 	return k.Keys, log.String()
 }
@@ -67,7 +67,6 @@ func TestExistingNodeWithoutKeysIsRefused(t *testing.T) {
 func TestNewMasterKeyKeepsTheFirstAccount(t *testing.T) {
 	c, old := servedNode(t), backupOf(chain.ClusterID{1}).Keys
 	old.Counter = 100
-	loseKeys(t, c.Dirs)
 	require.NoError(t, keys.Write(dirfile.OS{}, c.Dirs[0], old))
 	accept := identity.Overrides{NewMasterKey: true}
 	k, _ := openWith(t, c, accept)
@@ -89,7 +88,7 @@ func TestNewMasterKeyKeepsTheFirstAccount(t *testing.T) {
 
 func TestKeysOfAnotherClusterAreReported(t *testing.T) {
 	c := servedNode(t)
-	openWith(t, c, identity.Overrides{})
+	openWith(t, c, identity.Overrides{NewMasterKey: true})
 	loseKeys(t, c.Dirs)
 	require.NoError(t, keys.Write(dirfile.OS{}, c.Dirs[0], backupOf(chain.ClusterID{1}).Keys))
 	_, log := openWith(t, c, identity.Overrides{})

@@ -102,7 +102,6 @@ func serve(ctx context.Context, env environment, l config.Loaded, overrides iden
 		Signals: signals, DrainDelay: l.DrainDelay, DrainTimeout: l.DrainTimeout,
 		NotReady: ready.drain,
 		Started: func() {
-			recordFirstAccount(log, set, k.Keys)
 			if err := set.RecordStart(); err != nil {
 				log.Warn("cannot record this start: a later one may not notice that directories were restored from older copies", "err", err)
 			}

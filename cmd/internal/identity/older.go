@@ -59,6 +59,9 @@ func (s *Set) RecordStart() error {
 	s.started, s.isBackupTrial = time.Now().UTC().Truncate(time.Second), isBackupTrial
 	next := s.Record()
 	next.addStart(rand.Uint64() | 1)
+	if next.FirstAccount == "" {
+		next.FirstAccount = s.firstAccount
+	}
 	return s.raiseGeneration(next)
 }
 

@@ -101,6 +101,8 @@ type Set struct {
 	failed map[chain.StoreID]bool
 	// marked has the feature level that the DIR of each store has durably. Guarded by mu.
 	marked map[chain.StoreID]uint32
+	// firstAccount is the id from SetFirstAccount. Guarded by writing.
+	firstAccount string
 	// died has a channel for each store, which is closed when its DIR is no longer live. Guarded by mu.
 	died map[chain.StoreID]chan struct{}
 	// locks has the locks of all DIRs until Close or Release, even if a DIR has failed. Guarded by mu.

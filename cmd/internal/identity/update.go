@@ -65,9 +65,11 @@ func (s *Set) Form() error {
 	return nil
 }
 
-// SetFirstAccount sets Record.FirstAccount.
-func (s *Set) SetFirstAccount(id string) error {
-	return s.update(func(r *Record) error { r.FirstAccount = id; return nil })
+// SetFirstAccount makes RecordStart save the id, unless the record has one. An earlier write would mark the node as having served.
+func (s *Set) SetFirstAccount(id string) {
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	s.firstAccount = id
 }
 
 // SetVoters records which stores have a voter, after a change of Raft's own configuration. It
