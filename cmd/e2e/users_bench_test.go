@@ -1,0 +1,166 @@
+package e2e
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/xml"
+	"flag"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
+
+	"catena/cmd/internal/harness"
+	"catena/cmd/internal/traffic"
+	"catena/s3api/sigv4"
+)
+
+var baseline = flag.String("baseline", "", "binary of the server without users in BenchmarkAuthorization (default: this one)")
+
+const benchUsers, benchTeams, benchClients = 10_000, 1_000, 16
+
+// teamPolicy gives a team its folder. The statement that allows a GET comes last.
+const teamPolicy = `{"Version":"2012-10-17","Statement":[
+	{"Effect":"Allow","Action":"s3:ListBucket","Resource":"arn:aws:s3:::teams","Condition":{"StringLike":{"s3:prefix":"%[1]d/*"}}},
+	{"Effect":"Deny","Action":"s3:*","Resource":"arn:aws:s3:::teams/%[1]d/private/*"},
+	{"Effect":"Allow","Action":["s3:PutObject","s3:DeleteObject","s3:GetObject"],"Resource":"arn:aws:s3:::teams/%[1]d/*"}]}`
+
+const teamsBucketPolicy = `{"Version":"2012-10-17","Statement":[
+	{"Effect":"Allow","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::teams/public/*"},
+	{"Effect":"Deny","Principal":"*","Action":"s3:*","Resource":"arn:aws:s3:::teams/*","Condition":{"NotIpAddress":{"aws:SourceIp":"127.0.0.0/8"}}}]}`
+
+// teamServer has an object of 4 KiB for each team. Caller i reads that of team i % benchTeams.
+type teamServer struct {
+	*harness.Server
+	callers []traffic.Gateway
+}
+
+// newTeamServer returns a server whose callers all use the root's keys.
+func newTeamServer(b *testing.B, binary string) teamServer {
+	srv, err := harness.Start(b.Context(), harness.Options{Binary: binary, Dirs: []string{b.TempDir(), b.TempDir(), b.TempDir()}, Args: []string{"--split-rate", "0"}})
+	require.NoError(b, err)
+	b.Cleanup(srv.Kill)
+	root := traffic.Gateway{Address: srv.S3, AccessKey: srv.AccessKey, SecretKey: srv.SecretKey, Transport: &http.Transport{MaxIdleConnsPerHost: benchClients}}
+	require.NoError(b, root.MakeBucket(b.Context(), "teams"))
+	for team := range benchTeams {
+		require.NoError(b, root.Put(b.Context(), teamObject(team), make([]byte, 4<<10)))
+	}
+	return teamServer{srv, slices.Repeat([]traffic.Gateway{root}, benchUsers)}
+}
+
+func teamObject(caller int) string { return fmt.Sprintf("teams/%d/object", caller%benchTeams) }
+
+// withUsers returns the same server with a user for each caller. Each user has the policies of its team and of another one.
+func (s teamServer) withUsers(b *testing.B) teamServer {
+	var policies []string
+	for team := range benchTeams {
+		policies = append(policies, s.callIAM(b, "CreatePolicy", "PolicyName", fmt.Sprint("team", team), "PolicyDocument", fmt.Sprintf(teamPolicy, team)).ARN)
+	}
+	s.callers = slices.Clone(s.callers)
+	for i := range s.callers {
+		name := fmt.Sprint("user", i)
+		s.callIAM(b, "CreateUser", "UserName", name)
+		s.callIAM(b, "AttachUserPolicy", "UserName", name, "PolicyArn", policies[(i+benchTeams/2)%benchTeams])
+		s.callIAM(b, "AttachUserPolicy", "UserName", name, "PolicyArn", policies[i%benchTeams])
+		key := s.callIAM(b, "CreateAccessKey", "UserName", name)
+		s.callers[i].AccessKey, s.callers[i].SecretKey = key.AccessKey, key.SecretKey
+	}
+	root, err := minio.New(s.S3, &minio.Options{Creds: credentials.NewStaticV4(s.AccessKey, s.SecretKey, "")})
+	require.NoError(b, err)
+	require.NoError(b, root.SetBucketPolicy(b.Context(), "teams", teamsBucketPolicy))
+	_, err = s.callers[0].Get(b.Context(), teamObject(1))
+	require.ErrorContains(b, err, "AccessDenied")
+	return s
+}
+
+type iamResult struct {
+	ARN       string `xml:"CreatePolicyResult>Policy>Arn"`
+	AccessKey string `xml:"CreateAccessKeyResult>AccessKey>AccessKeyId"`
+	SecretKey string `xml:"CreateAccessKeyResult>AccessKey>SecretAccessKey"`
+}
+
+func (s teamServer) callIAM(b *testing.B, action string, pairs ...string) (result iamResult) {
+	params := url.Values{"Action": {action}}
+	for pair := range slices.Chunk(pairs, 2) {
+		params.Set(pair[0], pair[1])
+	}
+	req, err := http.NewRequest(http.MethodPost, s.Endpoint(), strings.NewReader(params.Encode()))
+	require.NoError(b, err)
+	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	signer := sigv4.Signer{AccessKey: s.AccessKey, SecretKey: s.SecretKey, Service: "iam", Time: time.Now()}
+	fields, _ := signer.Header(sigv4.Unsigned{Method: req.Method, Target: "/", Host: s.S3}, fmt.Sprintf("%x", sha256.Sum256([]byte(params.Encode()))))
+	for _, f := range fields {
+		req.Header.Set(f.Name, f.Value)
+	}
+	res, err := http.DefaultClient.Do(req)
+	require.NoError(b, err)
+	defer res.Body.Close()
+	body, _ := io.ReadAll(res.Body)
+	require.Equal(b, http.StatusOK, res.StatusCode, "%s", body)
+	require.NoError(b, xml.Unmarshal(body, &result))
+	return result
+}
+
+// get sends n GETs of random callers, and returns the server's CPU time for each in microseconds.
+func (s teamServer) get(b *testing.B, n int) float64 {
+	before := cpuTime(b, s.Pid())
+	var clients errgroup.Group
+	for range benchClients {
+		clients.Go(func() (err error) {
+			for sent := 0; sent < n/benchClients && err == nil; sent++ {
+				i := rand.IntN(benchUsers)
+				_, err = s.callers[i].Get(b.Context(), teamObject(i))
+			}
+			return err
+		})
+	}
+	require.NoError(b, clients.Wait())
+	return float64((cpuTime(b, s.Pid()) - before).Microseconds()) / float64(n)
+}
+
+func (s teamServer) allocated(b *testing.B) (count, bytes float64) {
+	count, err := s.Metric(b.Context(), "go_memstats_mallocs_total")
+	require.NoError(b, err)
+	bytes, err = s.Metric(b.Context(), "go_memstats_alloc_bytes_total")
+	require.NoError(b, err)
+	return count, bytes
+}
+
+// BenchmarkAuthorization compares GETs of 4 KiB by 10,000 users with those of the root on a server without users or policies.
+// Run it with -benchtime 1x.
+func BenchmarkAuthorization(b *testing.B) {
+	const turns, requests = 31, 8000 // long enough to include garbage collection
+	binary, err := harness.Build(b.Context(), b.TempDir())
+	require.NoError(b, err)
+	servers := []teamServer{newTeamServer(b, cmp.Or(*baseline, binary)), newTeamServer(b, binary).withUsers(b)}
+	var counts, bytes [2]float64
+	for i, s := range servers {
+		s.get(b, 4*benchUsers)
+		counts[i], bytes[i] = s.allocated(b)
+	}
+	var times [2][]float64
+	var ratios []float64
+	for turn := range turns {
+		for i, s := range servers {
+			times[i] = append(times[i], s.get(b, requests))
+		}
+		ratios = append(ratios, times[1][turn]/times[0][turn])
+	}
+	for i, name := range []string{"root", "users"} {
+		count, size := servers[i].allocated(b)
+		slices.Sort(times[i])
+		b.Logf("%s: %.1f µs, %.1f allocations, %.0f bytes", name, times[i][turns/2], (count-counts[i])/(turns*requests), (size-bytes[i])/(turns*requests))
+	}
+	slices.Sort(ratios)
+	b.Logf("users over root: median %.3f, quartiles %.3f and %.3f", ratios[turns/2], ratios[turns/4], ratios[3*turns/4])
+}
