@@ -69,7 +69,7 @@ func addIdentityCommand(env environment, kind users.Kind, c *cobra.Command) *cob
 		ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM, syscall.SIGPIPE)
 		defer stop()
 		context.AfterFunc(ctx, stop)
-		return x.users.Add(ctx, users.Identity{Kind: kind, Name: args[0]}, rights, groups, func(added users.Added) error {
+		return x.users.Add(ctx, users.Identity{Kind: kind, Name: args[0]}, rights, groups, func(added users.AddResult) error {
 			note := fmt.Sprintf("added %s %s (%s)", kind, added.Name, added.ARN)
 			if len(rights.Policies)+len(groups) == 0 {
 				note += " without rights; see `catena policy attach`"

@@ -171,10 +171,11 @@ func (a accessAdmin) identityOf(ctx context.Context, arn string) (*iam.Identity,
 	if arn == "" {
 		return a.Directory.Identify(sigv4.Principal{Anonymous: true})
 	}
-	if _, err := a.Directory.Latest(ctx); err != nil {
+	s, err := a.Directory.Latest(ctx)
+	if err != nil {
 		return nil, err
 	}
-	return a.Directory.IdentityOf(arn)
+	return s.IdentityOf(arn)
 }
 
 // accessError converts errors of IAM and of the backend to those of package admin.

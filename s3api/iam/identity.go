@@ -33,15 +33,6 @@ var anonymous = &Identity{keys: map[string][]string{
 // Values implements policy.Context for the condition keys that describe the caller.
 func (id *Identity) Values(key string) []string { return id.keys[strings.ToLower(key)] }
 
-// IdentityOf returns the identity of a root, user or role in the snapshot in memory.
-func (d *Directory) IdentityOf(arn string) (*Identity, error) {
-	s, err := d.Cached()
-	if err != nil {
-		return nil, err
-	}
-	return s.IdentityOf(arn)
-}
-
 // IdentityOf returns the identity of a root or user, or of a role's session named "simulation".
 func (s *Snapshot) IdentityOf(arn string) (*Identity, error) {
 	e := s.ByARN(arn)

@@ -39,7 +39,7 @@ type InlinePolicy struct {
 }
 
 func (c Client) inlinePolicy(ctx context.Context, id Identity, name string) (InlinePolicy, error) {
-	r, err := c.call(ctx, id.Kind.action("Get*Policy"), id.params("PolicyName", name))
+	r, err := c.call(ctx, id.Kind.action("Get{Kind}Policy"), id.params("PolicyName", name))
 	if err != nil {
 		return InlinePolicy{}, err
 	}
@@ -75,20 +75,20 @@ func (c Client) attach(ctx context.Context, id Identity, name string, buckets []
 	if err != nil {
 		return err
 	}
-	return c.change(ctx, id.Kind.action("Attach*Policy"), id.params("PolicyArn", arn))
+	return c.change(ctx, id.Kind.action("Attach{Kind}Policy"), id.params("PolicyArn", arn))
 }
 
 // Detach deletes the inline policy with the name, and detaches the managed policies with that name or ARN.
 func (c Client) Detach(ctx context.Context, id Identity, name string) error {
 	s := sequence{client: c}
-	found := slices.Contains(s.call(ctx, id.Kind.action("List*Policies"), id.params()).PolicyNames, name)
+	found := slices.Contains(s.call(ctx, id.Kind.action("List{Kind}Policies"), id.params()).PolicyNames, name)
 	if found {
-		s.call(ctx, id.Kind.action("Delete*Policy"), id.params("PolicyName", name))
+		s.call(ctx, id.Kind.action("Delete{Kind}Policy"), id.params("PolicyName", name))
 	}
-	for _, p := range s.call(ctx, id.Kind.action("ListAttached*Policies"), id.params()).AttachedPolicies {
+	for _, p := range s.call(ctx, id.Kind.action("ListAttached{Kind}Policies"), id.params()).AttachedPolicies {
 		if p.PolicyName == name || p.PolicyArn == name {
 			found = true
-			s.call(ctx, id.Kind.action("Detach*Policy"), id.params("PolicyArn", p.PolicyArn))
+			s.call(ctx, id.Kind.action("Detach{Kind}Policy"), id.params("PolicyArn", p.PolicyArn))
 		}
 	}
 	if s.err == nil && !found {
@@ -117,7 +117,7 @@ func (c Client) DetachBuckets(ctx context.Context, id Identity, preset string, b
 
 // readPreset returns the buckets for which an identity has a preset.
 func (c Client) readPreset(ctx context.Context, id Identity, name string) ([]string, error) {
-	r, err := c.call(ctx, id.Kind.action("List*Policies"), id.params())
+	r, err := c.call(ctx, id.Kind.action("List{Kind}Policies"), id.params())
 	if err != nil || !slices.Contains(r.PolicyNames, name) {
 		return nil, err
 	}
@@ -130,7 +130,7 @@ func (c Client) readPreset(ctx context.Context, id Identity, name string) ([]str
 
 func (c Client) writePreset(ctx context.Context, id Identity, name string, buckets []string) error {
 	if len(buckets) == 0 {
-		return c.change(ctx, id.Kind.action("Delete*Policy"), id.params("PolicyName", name))
+		return c.change(ctx, id.Kind.action("Delete{Kind}Policy"), id.params("PolicyName", name))
 	}
-	return c.change(ctx, id.Kind.action("Put*Policy"), id.params("PolicyName", name, "PolicyDocument", string(PresetDocument(name, buckets))))
+	return c.change(ctx, id.Kind.action("Put{Kind}Policy"), id.params("PolicyName", name, "PolicyDocument", string(PresetDocument(name, buckets))))
 }

@@ -33,8 +33,10 @@ type Identity struct {
 // String returns the kind and the name.
 func (id Identity) String() string { return id.Kind.String() + " " + id.Name }
 
-// action returns the name of an action, with the kind in place of the asterisk.
-func (k Kind) action(pattern string) string { return strings.Replace(pattern, "*", string(k), 1) }
+// action returns the name of an action, with the kind in place of {Kind}.
+func (k Kind) action(template string) string {
+	return strings.Replace(template, "{Kind}", string(k), 1)
+}
 
 // params returns the parameter that names the identity, and further pairs of name and value.
 func (id Identity) params(pairs ...string) params {
@@ -45,8 +47,8 @@ func (id Identity) params(pairs ...string) params {
 	return p
 }
 
-// Added is a new user or group. Only a user has a pair of keys.
-type Added struct {
+// AddResult describes a new user or group. Only a user has a pair of keys.
+type AddResult struct {
 	Entry
 	AccessKey string `json:"access_key,omitempty"`
 	SecretKey string `json:"secret_key,omitempty"`
@@ -54,9 +56,9 @@ type Added struct {
 
 // Add creates a user or a group with its policies, and passes the result to deliver. A user also joins the groups and gets a key.
 // A failure of deliver undoes the addition too, because the secret key is then lost.
-func (c Client) Add(ctx context.Context, id Identity, rights Rights, groups []string, deliver func(Added) error) error {
+func (c Client) Add(ctx context.Context, id Identity, rights Rights, groups []string, deliver func(AddResult) error) error {
 	// If this call were canceled, its outcome would be unknown.
-	r, err := c.call(context.WithoutCancel(ctx), id.Kind.action("Create*"), id.params())
+	r, err := c.call(context.WithoutCancel(ctx), id.Kind.action("Create{Kind}"), id.params())
 	if err != nil {
 		if mayHaveSucceeded(err) {
 			err = fmt.Errorf("%w\nIf %s was created nevertheless, it has no key and no rights", err, id)
@@ -65,7 +67,7 @@ func (c Client) Add(ctx context.Context, id Identity, rights Rights, groups []st
 	}
 	key, err := c.setUp(ctx, id, rights, groups)
 	if err == nil {
-		err = deliver(Added{cmp.Or(r.User, r.Group).entry(), key.ID, key.Secret})
+		err = deliver(AddResult{cmp.Or(r.User, r.Group).entry(), key.ID, key.Secret})
 	}
 	if err == nil {
 		return nil
@@ -104,13 +106,13 @@ func (c Client) RemoveMember(ctx context.Context, group, user string) error {
 
 // List returns all users or all groups.
 func (c Client) List(ctx context.Context, kind Kind) ([]Entry, error) {
-	r, err := c.call(ctx, kind.action("List*s"), params{})
+	r, err := c.call(ctx, kind.action("List{Kind}s"), params{})
 	return convert(append(r.Users, r.Groups...), entity.entry), err
 }
 
 // Find returns the entry of an identity.
 func (c Client) Find(ctx context.Context, id Identity) (Entry, error) {
-	r, err := c.call(ctx, id.Kind.action("Get*"), id.params())
+	r, err := c.call(ctx, id.Kind.action("Get{Kind}"), id.params())
 	return cmp.Or(r.User, r.Group, r.Role).entry(), err
 }
 
@@ -128,7 +130,7 @@ type Details struct {
 // Show describes a user or a group.
 func (c Client) Show(ctx context.Context, id Identity) (Details, error) {
 	s := sequence{client: c}
-	r := s.call(ctx, id.Kind.action("Get*"), id.params())
+	r := s.call(ctx, id.Kind.action("Get{Kind}"), id.params())
 	d := Details{Entry: cmp.Or(r.User, r.Group).entry(), Inline: []InlinePolicy{}}
 	if id.Kind == User {
 		d.Keys = append([]Key{}, s.call(ctx, "ListAccessKeys", id.params()).Keys...)
@@ -136,9 +138,9 @@ func (c Client) Show(ctx context.Context, id Identity) (Details, error) {
 	} else {
 		d.Members = convert(r.Users, entity.name)
 	}
-	attached := s.call(ctx, id.Kind.action("ListAttached*Policies"), id.params()).AttachedPolicies
+	attached := s.call(ctx, id.Kind.action("ListAttached{Kind}Policies"), id.params()).AttachedPolicies
 	d.Attached = convert(attached, func(e entity) string { return e.PolicyArn })
-	for _, name := range s.call(ctx, id.Kind.action("List*Policies"), id.params()).PolicyNames {
+	for _, name := range s.call(ctx, id.Kind.action("List{Kind}Policies"), id.params()).PolicyNames {
 		p, err := c.inlinePolicy(ctx, id, name)
 		if err != nil {
 			return d, err
@@ -164,12 +166,12 @@ func (c Client) Remove(ctx context.Context, id Identity) error {
 			s.call(ctx, "RemoveUserFromGroup", id.params("UserName", u.UserName))
 		}
 	}
-	for _, p := range s.call(ctx, id.Kind.action("ListAttached*Policies"), id.params()).AttachedPolicies {
-		s.call(ctx, id.Kind.action("Detach*Policy"), id.params("PolicyArn", p.PolicyArn))
+	for _, p := range s.call(ctx, id.Kind.action("ListAttached{Kind}Policies"), id.params()).AttachedPolicies {
+		s.call(ctx, id.Kind.action("Detach{Kind}Policy"), id.params("PolicyArn", p.PolicyArn))
 	}
-	for _, name := range s.call(ctx, id.Kind.action("List*Policies"), id.params()).PolicyNames {
-		s.call(ctx, id.Kind.action("Delete*Policy"), id.params("PolicyName", name))
+	for _, name := range s.call(ctx, id.Kind.action("List{Kind}Policies"), id.params()).PolicyNames {
+		s.call(ctx, id.Kind.action("Delete{Kind}Policy"), id.params("PolicyName", name))
 	}
-	s.call(ctx, id.Kind.action("Delete*"), id.params())
+	s.call(ctx, id.Kind.action("Delete{Kind}"), id.params())
 	return s.err
 }

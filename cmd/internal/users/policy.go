@@ -7,10 +7,9 @@ import (
 	"slices"
 	"strings"
 	"time"
-)
 
-// maxVersions is the number of versions that IAM keeps of a managed policy.
-const maxVersions = 5
+	"catena/s3api/iam/query"
+)
 
 type version struct {
 	ID         string `xml:"VersionId"`
@@ -84,7 +83,7 @@ func (c Client) ShowPolicy(ctx context.Context, name string) (Policy, error) {
 func (c Client) UpdatePolicy(ctx context.Context, name, document string) error {
 	arn, err := c.policyARN(ctx, name)
 	s := sequence{c, err}
-	if unused := s.unusedVersions(ctx, arn); len(unused) >= maxVersions-1 {
+	if unused := s.unusedVersions(ctx, arn); len(unused) >= query.MaxPolicyVersions-1 {
 		oldest := slices.MinFunc(unused, func(a, b version) int { return a.CreateDate.Compare(b.CreateDate) })
 		s.call(ctx, "DeletePolicyVersion", params{"PolicyArn": arn, "VersionId": oldest.ID})
 	}

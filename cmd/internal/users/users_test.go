@@ -35,7 +35,7 @@ func TestInterruptedAddRemovesOnlyItsOwnUser(t *testing.T) {
 			deleted = action == "DeleteUser"
 			return "<Response/>", ctx.Err()
 		}}
-		err := c.Add(ctx, Identity{User, "ann"}, Rights{[]string{"readonly"}, []string{"one"}}, []string{"team"}, func(Added) error { return admin.ErrUnavailable })
+		err := c.Add(ctx, Identity{User, "ann"}, Rights{[]string{"readonly"}, []string{"one"}}, []string{"team"}, func(AddResult) error { return admin.ErrUnavailable })
 		require.ErrorIs(t, err, admin.ErrUnavailable)
 		require.Equal(t, failing != "CreateUser", deleted, failing)
 	}

@@ -100,7 +100,7 @@ func getAccountSummary(r *request) error {
 	r.out = element("SummaryMap",
 		usage("Users", iam.KindUser), usage("Groups", iam.KindGroup), usage("Roles", iam.KindRole), usage("Policies", iam.KindPolicy),
 		entry("AccessKeysPerUserQuota", iam.MaxKeys), entry("GroupsPerUserQuota", maxGroupsPerUser),
-		entry("PolicySizeQuota", maxManagedSize), entry("VersionsPerPolicyQuota", maxVersions))
+		entry("PolicySizeQuota", maxManagedSize), entry("VersionsPerPolicyQuota", MaxPolicyVersions))
 	return nil
 }
 

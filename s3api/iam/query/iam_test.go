@@ -191,7 +191,7 @@ func TestQuotas(t *testing.T) {
 		check(maxGroupsPerUser, "AddUserToGroup", "UserName=u GroupName=%")
 		check(maxAttached, "AttachUserPolicy", "UserName=u PolicyArn="+arn("policy/%"))
 		check(maxTags, "TagUser", "UserName=u Tags.member.1.Key=%")
-		check(maxVersions-1, "CreatePolicyVersion", "PolicyArn="+arn("policy/0")+" PolicyDocument="+allowAll)
+		check(MaxPolicyVersions-1, "CreatePolicyVersion", "PolicyArn="+arn("policy/0")+" PolicyDocument="+allowAll)
 		check(10, "PutUserPolicy", "UserName=u PolicyName=% PolicyDocument="+doc(allow("*", "arn:aws:s3:::"+strings.Repeat("x", 900))))
 	})
 }

@@ -9,10 +9,10 @@ import (
 	"catena/s3api/policy"
 )
 
-const (
-	maxManagedSize = 6144
-	maxVersions    = 5
-)
+// MaxPolicyVersions is the number of versions that a managed policy can have.
+const MaxPolicyVersions = 5
+
+const maxManagedSize = 6144
 
 func versionID(number int) string { return fmt.Sprintf("v%d", number) }
 
@@ -32,8 +32,8 @@ func (r *request) describeVersion(v iam.Version) fragment {
 func (r *request) addVersion(asDefault bool) error {
 	e, document := r.target, r.params.Get("PolicyDocument")
 	switch {
-	case len(e.Versions) >= maxVersions:
-		return overQuota("VersionsPerPolicy", maxVersions)
+	case len(e.Versions) >= MaxPolicyVersions:
+		return overQuota("VersionsPerPolicy", MaxPolicyVersions)
 	case documentSize(document) > maxManagedSize:
 		return overQuota("PolicySize", maxManagedSize)
 	}
