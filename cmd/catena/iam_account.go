@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"catena/cmd/internal/admin"
+	"catena/s3api/iam"
 )
 
 func accountCommand(env environment) *cobra.Command {
@@ -26,10 +27,10 @@ func accountCommand(env environment) *cobra.Command {
 }
 
 // accounts sends a request about accounts. Without an error, it returns at least one.
-func (x *iamCall) accounts(ctx context.Context, action, account string) ([]admin.Account, error) {
+func (x *iamCall) accounts(ctx context.Context, in admin.AccountsRequest) ([]admin.Account, error) {
 	var out admin.AccountsResponse
 	err := x.flags.call(ctx, func(ctx context.Context, cl admin.Client) (err error) {
-		if out, err = cl.Accounts(ctx, admin.AccountsRequest{Action: action, Account: account}); err == nil && len(out.Accounts) == 0 {
+		if out, err = cl.Accounts(ctx, in); err == nil && len(out.Accounts) == 0 {
 			err = errors.New("the response has no account")
 		}
 		return err
@@ -37,17 +38,31 @@ func (x *iamCall) accounts(ctx context.Context, action, account string) ([]admin
 	return out.Accounts, err
 }
 
+// oneAccount sends a request about a single account.
+func (x *iamCall) oneAccount(ctx context.Context, in admin.AccountsRequest) (admin.Account, error) {
+	all, err := x.accounts(ctx, in)
+	if err != nil {
+		return admin.Account{}, err
+	}
+	return all[0], nil
+}
+
+// rootARN returns the ARN of the root of the command's account.
+func (x *iamCall) rootARN(ctx context.Context) (string, error) {
+	a, err := x.oneAccount(ctx, admin.AccountsRequest{Action: admin.ShowAccount, Account: x.account})
+	return iam.RootARN(a.ID), err
+}
+
 func addAccount(ctx context.Context, x *iamCall, args []string) error {
-	all, err := x.accounts(ctx, admin.AddAccount, args[0])
+	a, err := x.oneAccount(ctx, admin.AccountsRequest{Action: admin.AddAccount, Account: args[0]})
 	if err != nil {
 		return err
 	}
-	a := all[0]
 	return x.printPair(a, fmt.Sprintf("added account %s with id %s and canonical id %s", a.Name, a.ID, a.Canonical), a.AccessKey, a.SecretKey)
 }
 
 func listAccounts(ctx context.Context, x *iamCall, _ []string) error {
-	all, err := x.accounts(ctx, admin.ListAccounts, "")
+	all, err := x.accounts(ctx, admin.AccountsRequest{Action: admin.ListAccounts})
 	if err != nil {
 		return err
 	}
@@ -55,7 +70,7 @@ func listAccounts(ctx context.Context, x *iamCall, _ []string) error {
 }
 
 func showAccount(ctx context.Context, x *iamCall, args []string) error {
-	all, err := x.accounts(ctx, admin.ShowAccount, args[0])
+	all, err := x.accounts(ctx, admin.AccountsRequest{Action: admin.ShowAccount, Account: args[0]})
 	if err != nil {
 		return err
 	}
@@ -63,7 +78,7 @@ func showAccount(ctx context.Context, x *iamCall, args []string) error {
 }
 
 func removeAccount(ctx context.Context, x *iamCall, args []string) error {
-	_, err := x.accounts(ctx, admin.RemoveAccount, args[0])
+	_, err := x.accounts(ctx, admin.AccountsRequest{Action: admin.RemoveAccount, Account: args[0]})
 	return x.confirm(err, "removed account %s", args[0])
 }
 

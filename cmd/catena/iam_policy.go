@@ -69,7 +69,7 @@ func listPolicies(ctx context.Context, x *iamCall, _ []string) error {
 // showPolicy prints only the document to standard output, so that it can be edited and given to `catena policy update`.
 func showPolicy(ctx context.Context, x *iamCall, args []string) error {
 	if users.IsPreset(args[0]) {
-		doc := users.PresetDocument(args[0], []string{"BUCKET"})
+		doc := users.PresetDocument(args[0], "CANONICAL_ID", []string{"BUCKET"})
 		return x.printDocument(users.InlinePolicy{Name: args[0], Document: doc}, doc, "preset "+args[0])
 	}
 	p, err := x.users.ShowPolicy(ctx, args[0])

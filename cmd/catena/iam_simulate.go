@@ -11,7 +11,6 @@ import (
 
 	"catena/cmd/internal/admin"
 	"catena/cmd/internal/users"
-	"catena/s3api/iam"
 	"catena/s3api/policy"
 )
 
@@ -97,11 +96,7 @@ func (f *simulateFlags) principal(ctx context.Context, x *iamCall) (string, erro
 	case f.anonymous:
 		return "", nil
 	}
-	all, err := x.accounts(ctx, admin.ShowAccount, x.account)
-	if err != nil {
-		return "", err
-	}
-	return iam.RootARN(all[0].ID), nil
+	return x.rootARN(ctx)
 }
 
 func (s simulation) text() string {

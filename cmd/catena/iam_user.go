@@ -18,7 +18,8 @@ const presetHelp = "A policy is a managed policy (see `catena policy list`), or 
 	"  readonly   list and read objects and their versions\n" +
 	"  writeonly  upload objects, which may replace existing ones\n" +
 	"  readwrite  both; also tag and delete objects, and create the bucket\n" +
-	"No preset allows deleting a bucket or a version, or changing policies, ACLs, lifecycle rules, versioning or locks."
+	"A preset applies only to buckets of the same account.\n" +
+	"No preset allows sharing, deleting a bucket or a version, or changing policies, lifecycle rules, versioning or locks."
 
 const bucketFlagHelp = "a `bucket` for the preset, or '*' for all; several allowed"
 

@@ -30,6 +30,17 @@ func TestReadWriteSufficesForRealClients(t *testing.T) {
 	}
 }
 
+func TestReadWriteSufficesForS3cmd(t *testing.T) {
+	needClients(t, "s3cmd")
+	c := newConsole(t, "--buckets", "one")
+	p := c.pair("user add backup --policy readwrite --bucket one")
+	require.Empty(t, c.write(p, "one"))
+	f := front{endpoint: c.srv.Endpoint(), srv: p.at(c.srv)}
+	for _, command := range []string{"info s3://one s3://one/key", "cp s3://one/key s3://one/copy", "mv s3://one/copy s3://one/moved"} {
+		f.command(t, f.env(t), "s3cmd", append(strings.Fields(command), "--no-ssl", "--host="+c.srv.S3, "--host-bucket="+c.srv.S3)...)
+	}
+}
+
 // TestUsersGuide runs the commands in deploy/USERS.md.
 func TestUsersGuide(t *testing.T) {
 	needClients(t, "aws")

@@ -95,6 +95,7 @@ func TestUserCommands(t *testing.T) {
 	for name, check := range map[string]func(*testing.T, console){
 		"readwrite": checkReadWrite, "presets": checkPresets, "mistakes": checkUserMistakes, "groups": checkGroupsAndPolicies,
 		"keys": checkKeyCommands, "accounts": checkAccountCommands,
+		"taken name": checkPresetsExcludeOtherAccounts, "sharing": checkReadWriteCannotShare,
 	} {
 		t.Run(name, func(t *testing.T) { check(t, console{t, srv}) })
 	}

@@ -44,7 +44,11 @@ func (c Client) inlinePolicy(ctx context.Context, id Identity, name string) (Inl
 		return InlinePolicy{}, err
 	}
 	doc, err := decodeDocument(r.PolicyDocument)
-	return InlinePolicy{Name: name, Buckets: presetBuckets(name, doc), Document: doc}, err
+	if err != nil || !IsPreset(name) {
+		return InlinePolicy{Name: name, Document: doc}, err
+	}
+	canonicalID, err := c.CanonicalID(ctx)
+	return InlinePolicy{Name: name, Buckets: presetBuckets(name, canonicalID, doc), Document: doc}, err
 }
 
 // decodeDocument removes the percent-encoding that IAM applies to policies.
@@ -132,5 +136,10 @@ func (c Client) writePreset(ctx context.Context, id Identity, name string, bucke
 	if len(buckets) == 0 {
 		return c.change(ctx, id.Kind.action("Delete{Kind}Policy"), id.params("PolicyName", name))
 	}
-	return c.change(ctx, id.Kind.action("Put{Kind}Policy"), id.params("PolicyName", name, "PolicyDocument", string(PresetDocument(name, buckets))))
+	canonicalID, err := c.CanonicalID(ctx)
+	if err != nil {
+		return err
+	}
+	doc := PresetDocument(name, canonicalID, buckets)
+	return c.change(ctx, id.Kind.action("Put{Kind}Policy"), id.params("PolicyName", name, "PolicyDocument", string(doc)))
 }

@@ -11,6 +11,8 @@ import (
 type Client struct {
 	// Send makes a call as the account's root, and returns the XML of the response. It must have its own timeout.
 	Send func(ctx context.Context, action string, params map[string]string) (string, error)
+	// CanonicalID returns the canonical id of the account, which IAM does not report.
+	CanonicalID func(ctx context.Context) (string, error)
 }
 
 type params = map[string]string

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// A preset becomes an inline policy with the preset's name and one statement, which lists the buckets.
+// A preset becomes an inline policy with the preset's name. Its first statement lists the buckets.
 
 // AllBuckets stands for every bucket in Rights.Buckets.
 const AllBuckets = "*"
@@ -21,6 +21,7 @@ func presetActions(name string) []string {
 	read := []string{
 		"s3:ListAllMyBuckets", "s3:ListBucket", "s3:ListBucketVersions", "s3:GetBucketVersioning", "s3:GetObject", "s3:GetObjectVersion",
 		"s3:GetObjectTagging", "s3:GetObjectVersionTagging",
+		"s3:GetObjectAcl", "s3:GetBucketAcl", "s3:GetBucketCORS", "s3:GetLifecycleConfiguration", // for s3cmd
 	}
 	write := []string{"s3:PutObject", "s3:AbortMultipartUpload", "s3:ListMultipartUploadParts"}
 	manage := []string{"s3:CreateBucket", "s3:ListBucketMultipartUploads", "s3:DeleteObject", "s3:PutObjectTagging", "s3:DeleteObjectTagging"}
@@ -47,26 +48,52 @@ type presetPolicy struct {
 type presetStatement struct {
 	Effect           string
 	Action, Resource []string
+	Condition        presetCondition
 }
 
-// PresetDocument returns the policy that a preset stands for.
-func PresetDocument(name string, buckets []string) json.RawMessage {
-	s := presetStatement{Effect: "Allow", Action: presetActions(name)}
+type presetCondition struct {
+	StringEquals map[string]string
+	Null         map[string]bool `json:",omitempty"`
+}
+
+// inOwnAccount excludes the buckets of other accounts. An ARN has only the bucket's name, so another account could
+// otherwise take that name first and receive the uploads.
+func inOwnAccount() presetCondition {
+	return presetCondition{StringEquals: map[string]string{"aws:ResourceAccount": "${aws:PrincipalAccount}"}}
+}
+
+// withPrivateACL is like inOwnAccount, and also requires an ACL whose only grantee is the account.
+func withPrivateACL(canonicalID string) presetCondition {
+	const grant = "s3:x-amz-grant-"
+	c := inOwnAccount()
+	c.StringEquals[grant+"full-control"] = "id=" + canonicalID
+	c.Null = map[string]bool{grant + "read": true, grant + "write": true, grant + "read-acp": true, grant + "write-acp": true}
+	return c
+}
+
+// PresetDocument returns the policy that a preset stands for in the account with the canonical id.
+func PresetDocument(name, canonicalID string, buckets []string) json.RawMessage {
+	var all, objects []string
 	for _, b := range slices.Compact(slices.Sorted(slices.Values(buckets))) {
 		if b == AllBuckets {
-			s.Resource = append(s.Resource, "*")
+			all = append(all, "*")
 		} else {
-			s.Resource = append(s.Resource, bucketPrefix+b, bucketPrefix+b+"/*")
+			all = append(all, bucketPrefix+b, bucketPrefix+b+"/*")
 		}
+		objects = append(objects, bucketPrefix+b+"/*")
 	}
-	doc, _ := json.Marshal(presetPolicy{"2012-10-17", []presetStatement{s}}) // cannot fail
+	statements := []presetStatement{{"Allow", presetActions(name), all, inOwnAccount()}}
+	if name == "readwrite" { // s3cmd sets the ACL of each copy
+		statements = append(statements, presetStatement{"Allow", []string{"s3:PutObjectAcl"}, objects, withPrivateACL(canonicalID)})
+	}
+	doc, _ := json.Marshal(presetPolicy{"2012-10-17", statements}) // cannot fail
 	return doc
 }
 
 // presetBuckets is the inverse of PresetDocument. It returns nil for any other document.
-func presetBuckets(name string, doc []byte) (buckets []string) {
+func presetBuckets(name, canonicalID string, doc []byte) (buckets []string) {
 	var p presetPolicy
-	if !IsPreset(name) || json.Unmarshal(doc, &p) != nil || len(p.Statement) != 1 {
+	if !IsPreset(name) || json.Unmarshal(doc, &p) != nil || len(p.Statement) == 0 {
 		return nil
 	}
 	for _, r := range p.Statement[0].Resource {
@@ -74,7 +101,7 @@ func presetBuckets(name string, doc []byte) (buckets []string) {
 			buckets = append(buckets, strings.TrimPrefix(r, bucketPrefix))
 		}
 	}
-	if !bytes.Equal(doc, PresetDocument(name, buckets)) {
+	if !bytes.Equal(doc, PresetDocument(name, canonicalID, buckets)) {
 		return nil
 	}
 	return buckets

@@ -35,6 +35,7 @@ func TestInterruptedAddRemovesOnlyItsOwnUser(t *testing.T) {
 			deleted = action == "DeleteUser"
 			return "<Response/>", ctx.Err()
 		}}
+		c.CanonicalID = func(context.Context) (string, error) { return "c0ffee", nil }
 		err := c.Add(ctx, Identity{User, "ann"}, Rights{[]string{"readonly"}, []string{"one"}}, []string{"team"}, func(AddResult) error { return admin.ErrUnavailable })
 		require.ErrorIs(t, err, admin.ErrUnavailable)
 		require.Equal(t, failing != "CreateUser", deleted, failing)
@@ -43,10 +44,10 @@ func TestInterruptedAddRemovesOnlyItsOwnUser(t *testing.T) {
 
 // Rewriting an edited preset would drop its restrictions.
 func TestEditedPresetsAreNotRecognized(t *testing.T) {
-	doc := PresetDocument("readonly", []string{"two", "one", "two"})
-	require.Equal(t, []string{"one", "two"}, presetBuckets("readonly", doc))
-	require.Nil(t, presetBuckets("readwrite", doc))
-	for from, to := range map[string]string{"Allow": "Deny", "one/*": "one/a/*", `"Effect"`: `"Condition":{},"Effect"`} {
-		require.Nil(t, presetBuckets("readonly", bytes.Replace(doc, []byte(from), []byte(to), 1)), to)
+	doc := PresetDocument("readonly", "c0ffee", []string{"two", "one", "two"})
+	require.Equal(t, []string{"one", "two"}, presetBuckets("readonly", "c0ffee", doc))
+	require.Nil(t, presetBuckets("readwrite", "c0ffee", doc))
+	for from, to := range map[string]string{"Allow": "Deny", "one/*": "one/a/*", `"StringEquals"`: `"Bool":{},"StringEquals"`} {
+		require.Nil(t, presetBuckets("readonly", "c0ffee", bytes.Replace(doc, []byte(from), []byte(to), 1)), to)
 	}
 }

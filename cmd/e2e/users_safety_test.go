@@ -1,0 +1,36 @@
+package e2e
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/stretchr/testify/require"
+)
+
+// This file contains the parts of TestUserCommands that guard against silent mistakes.
+
+func checkPresetsExcludeOtherAccounts(t *testing.T, c console) {
+	user, squatter := c.pair("user add victim --policy readwrite --bucket taken"), c.client(c.pair("account add squatter"))
+	require.NoError(t, squatter.MakeBucket(t.Context(), "taken", minio.MakeBucketOptions{}))
+	require.NoError(t, squatter.SetBucketPolicy(t.Context(), "taken",
+		`{"Statement": {"Effect": "Allow", "Principal": "*", "Action": "s3:*", "Resource": "arn:aws:s3:::taken*"}}`))
+	require.Equal(t, "AccessDenied", c.write(user, "taken"))
+}
+
+func checkReadWriteCannotShare(t *testing.T, c console) {
+	s3 := c.client(c.pair("user add sharer --policy readwrite --bucket one"))
+	fields := strings.Fields(c.run("account list"))
+	own, other := "id="+fields[6], "id="+strings.Repeat("a", 64) // the first row follows a header of four words
+	put := func(headers map[string]string) string {
+		_, err := s3.PutObject(t.Context(), "one", "shared", strings.NewReader("data"), 4, minio.PutObjectOptions{UserMetadata: headers})
+		return codeOrText(err)
+	}
+	const full = "x-amz-grant-full-control"
+	c.run("policy simulate s3:PutObjectAcl one/shared --user sharer --context s3:" + full + "=" + own)
+	require.Equal(t, "AccessDenied", put(map[string]string{"x-amz-acl": "public-read"}))
+	require.Equal(t, "AccessDenied", put(map[string]string{full: own + "," + other}))
+	for _, permission := range []string{"read", "write", "read-acp", "write-acp"} {
+		require.Equal(t, "AccessDenied", put(map[string]string{full: own, "x-amz-grant-" + permission: other}), permission)
+	}
+}
