@@ -55,26 +55,46 @@ func (o *operator) Accounts(ctx context.Context, by admin.Caller, in admin.Accou
 		}
 		return out, a.finish(e, err)
 	}
-	account, key, err := a.actOnAccount(ctx, in)
+	account, err := a.actOnAccount(ctx, in)
 	if account.ID != "" {
 		e.Resource = iam.RootARN(account.ID)
 	}
-	return admin.AccountsResponse{Accounts: []admin.Account{accountOf(account, key)}}, a.finish(e, err)
+	return admin.AccountsResponse{Accounts: []admin.Account{account}}, a.finish(e, err)
 }
 
 func accountOf(a iam.Account, k iam.Key) admin.Account {
 	return admin.Account{Name: a.Name, ID: a.ID, Canonical: a.Canonical, AccessKey: k.ID, SecretKey: k.Secret}
 }
 
-func (a accessAdmin) actOnAccount(ctx context.Context, in admin.AccountsRequest) (iam.Account, iam.Key, error) {
-	if in.Action == admin.AddAccount {
-		return a.Directory.CreateAccount(ctx, in.Account)
+func (a accessAdmin) actOnAccount(ctx context.Context, in admin.AccountsRequest) (admin.Account, error) {
+	switch in.Action {
+	case admin.AddAccount:
+		account, key, err := a.Directory.CreateAccount(ctx, in.Account)
+		return accountOf(account, key), err
+	case admin.FindKey:
+		return a.findKey(ctx, in.AccessKey)
 	}
 	account, err := a.findAccount(ctx, in.Account)
 	if err == nil && in.Action == admin.RemoveAccount {
 		err = a.removeAccount(ctx, account)
 	}
-	return account, iam.Key{}, err
+	return accountOf(account, iam.Key{}), err
+}
+
+// findKey returns the account and the owner of an access key. The error omits the key, which may be a secret given by mistake.
+func (a accessAdmin) findKey(ctx context.Context, accessKey string) (admin.Account, error) {
+	s, err := a.Directory.Latest(ctx)
+	if err != nil {
+		return admin.Account{}, err
+	}
+	owner := s.ByKey(accessKey)
+	if owner == nil {
+		return admin.Account{}, iam.Errorf(iam.NoSuchEntity, "No user or root has this access key. Temporary keys are not stored: the audit log names their principal.")
+	}
+	account, err := a.findAccount(ctx, owner.Account)
+	out := accountOf(account, iam.Key{})
+	out.KeyOwner = owner.ARN()
+	return out, err
 }
 
 func (a accessAdmin) firstAccount() iam.Account {

@@ -34,3 +34,22 @@ func checkReadWriteCannotShare(t *testing.T, c console) {
 		require.Equal(t, "AccessDenied", put(map[string]string{full: own, "x-amz-grant-" + permission: other}), permission)
 	}
 }
+
+func checkKeyAloneSuffices(t *testing.T, c console) {
+	root, user := c.pair("account add leaky"), c.pair("user add eve --account leaky")
+	for owner, p := range map[string]printedPair{":root": root, ":user/eve": user} {
+		require.Contains(t, c.run("key disable "+p.access), owner+" in account leaky")
+		require.Equal(t, "InvalidAccessKeyId", c.write(p, "one"))
+	}
+	c.fails(1, "key remove eve "+root.access, "NoSuchEntity")
+	c.fails(1, "key remove --account root "+root.access, "NoSuchEntity")
+	c.run("key remove " + user.access)
+	c.fails(1, "key enable "+user.access, "No user or root has")
+	c.fails(1, "key disable "+c.srv.AccessKey, "configuration")
+}
+
+func checkRootKeys(t *testing.T, c console) {
+	c.fails(2, "key add --root", "needs --account")
+	require.Regexp(t, `to arn:aws:iam::\d{12}:root`, c.run("key add --root --account root"))
+	require.Regexp(t, c.srv.AccessKey+` +Active +\(configured\)`, c.run("key list --root"))
+}

@@ -45,12 +45,15 @@ const (
 	ShowAccount   = "show"
 	AddAccount    = "add"
 	RemoveAccount = "remove"
+	FindKey       = "find-key"
 )
 
 // AccountsRequest is the body of POST /v1/accounts.
 type AccountsRequest struct {
 	Action  string `json:"action"`
 	Account string `json:"account"`
+	// AccessKey is the key that FindKey looks for in all accounts.
+	AccessKey string `json:"access_key,omitempty"`
 }
 
 // AccountsResponse has all accounts for ListAccounts, and otherwise one.
@@ -66,6 +69,8 @@ type Account struct {
 	// AccessKey and SecretKey are the root's key pair. Only AddAccount returns them.
 	AccessKey string `json:"access_key,omitempty"`
 	SecretKey string `json:"secret_key,omitempty"`
+	// KeyOwner is the ARN of the user or root that has the key. Only FindKey returns it.
+	KeyOwner string `json:"key_owner,omitempty"`
 }
 
 // IAMRequest is the body of POST /v1/iam.
@@ -124,13 +129,13 @@ func (a *API) accounts(ctx context.Context, access string, body []byte) (any, er
 		return nil, err
 	}
 	switch in.Action {
-	case ListAccounts, ShowAccount:
+	case ListAccounts, ShowAccount, FindKey:
 	case AddAccount, RemoveAccount:
 		if in.Account == "" {
 			return nil, fail(http.StatusBadRequest, "bad_request", "account is required")
 		}
 	default:
-		return nil, fail(http.StatusBadRequest, "bad_request", "unknown action %.20q: want list, show, add or remove", in.Action)
+		return nil, fail(http.StatusBadRequest, "bad_request", "unknown action %.20q: want list, show, add, remove or find-key", in.Action)
 	}
 	return a.cfg.Cluster.Accounts(ctx, callerOf(ctx, access), in)
 }

@@ -13,7 +13,7 @@ type Key struct {
 	ID      string    `json:"access_key" xml:"AccessKeyId"`
 	Secret  string    `json:"secret_key,omitempty" xml:"SecretAccessKey"`
 	Status  string    `json:"status"`
-	Created time.Time `json:"created" xml:"CreateDate"`
+	Created time.Time `json:"created,omitzero" xml:"CreateDate"`
 }
 
 // withOwner adds the owner of a key to p. Without a user, IAM means the caller.
