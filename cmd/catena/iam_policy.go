@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"catena/cmd/internal/users"
+	"catena/s3api/policy"
 )
 
 // maxPolicyFile leaves room for the escapes in a request to the admin API. IAM's own limit is lower, but ignores white space.
@@ -24,7 +25,7 @@ func policyCommand(env environment) *cobra.Command {
 			Use: "update NAME FILE", Short: "Replace the document of a managed policy", Long: fileHelp, Args: wantArgs(2, 2),
 		}, updatePolicy),
 		iamCommand(env, &cobra.Command{Use: "list", Short: "List the managed policies", Args: noArgs}, listPolicies),
-		iamCommand(env, &cobra.Command{Use: "show NAME", Short: "Print the document of a managed policy or a preset", Args: wantArgs(1, 1)}, showPolicy),
+		showPolicyCommand(env),
 		iamCommand(env, &cobra.Command{Use: "remove NAME", Short: "Remove a managed policy that is not attached", Args: wantArgs(1, 1)}, removePolicy),
 		attachmentCommand(env, &cobra.Command{
 			Use: "attach POLICY", Short: "Attach a policy to a user, group or role", Long: presetHelp + "\nA preset keeps the buckets that it already has.",
@@ -38,8 +39,22 @@ func policyCommand(env environment) *cobra.Command {
 	)
 }
 
+// readPolicy reads a document, and warns about likely mistakes in it. The server reports a malformed one.
+func (x *iamCall) readPolicy(file string) (string, error) {
+	doc, err := readText(file, maxPolicyFile)
+	if err != nil {
+		return "", err
+	}
+	if p, err := policy.Parse(doc, policy.IdentityPolicy); err == nil {
+		for _, w := range p.Warnings() {
+			fmt.Fprintln(x.env.stderr, "warning:", w)
+		}
+	}
+	return doc, nil
+}
+
 func addPolicy(ctx context.Context, x *iamCall, args []string) error {
-	doc, err := readText(args[1], maxPolicyFile)
+	doc, err := x.readPolicy(args[1])
 	if err != nil {
 		return err
 	}
@@ -51,7 +66,7 @@ func addPolicy(ctx context.Context, x *iamCall, args []string) error {
 }
 
 func updatePolicy(ctx context.Context, x *iamCall, args []string) error {
-	doc, err := readText(args[1], maxPolicyFile)
+	doc, err := x.readPolicy(args[1])
 	if err != nil {
 		return err
 	}
@@ -64,6 +79,30 @@ func listPolicies(ctx context.Context, x *iamCall, _ []string) error {
 		return err
 	}
 	return cmp.Or(x.printList("policies", all, entryRows(all)), x.text("presets, which take --bucket: readonly, readwrite, writeonly\n"))
+}
+
+func showPolicyCommand(env environment) *cobra.Command {
+	c := &cobra.Command{
+		Use: "show NAME", Short: "Print the document of a policy", Args: wantArgs(1, 1),
+		Long: "NAME is a managed policy or a preset. With --user, --group or --role, it is an inline policy.",
+	}
+	who := addIdentityFlags(c, users.User, users.Group, users.Role)
+	return iamCommand(env, c, func(ctx context.Context, x *iamCall, args []string) error {
+		ids, err := who.given()
+		switch {
+		case err != nil:
+			return err
+		case len(ids) == 0:
+			return showPolicy(ctx, x, args)
+		case len(ids) > 1:
+			return usage(errors.New("want at most one of --user, --group and --role"))
+		}
+		p, err := x.users.InlinePolicy(ctx, ids[0], args[0])
+		if err != nil {
+			return err
+		}
+		return x.printDocument(p, p.Document, "inline policy of "+ids[0].String())
+	})
 }
 
 // showPolicy prints only the document to standard output, so that it can be edited and given to `catena policy update`.
@@ -112,12 +151,17 @@ func attachPolicy(ctx context.Context, x *iamCall, id users.Identity, r users.Ri
 	return x.confirm(x.users.Attach(ctx, id, r), "attached %s to %s", policyText(r.Policies[0], r.Buckets), id)
 }
 
-func detachPolicy(ctx context.Context, x *iamCall, id users.Identity, r users.Rights) (err error) {
+func detachPolicy(ctx context.Context, x *iamCall, id users.Identity, r users.Rights) error {
 	name := r.Policies[0]
-	if len(r.Buckets) == 0 {
-		err = x.users.Detach(ctx, id, name)
-	} else if err = usage(r.Validate()); err == nil {
-		err = x.users.DetachBuckets(ctx, id, name, r.Buckets)
+	if len(r.Buckets) > 0 {
+		if err := r.Validate(); err != nil {
+			return usage(err)
+		}
+		return x.confirm(x.users.DetachBuckets(ctx, id, name, r.Buckets), "detached %s from %s", policyText(name, r.Buckets), id)
 	}
-	return x.confirm(err, "detached %s from %s", policyText(name, r.Buckets), id)
+	deleted, err := x.users.Detach(ctx, id, name)
+	if deleted {
+		return x.confirm(err, "detached %s from %s, and deleted the inline policy", name, id)
+	}
+	return x.confirm(err, "detached %s from %s", name, id)
 }

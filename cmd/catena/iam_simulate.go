@@ -122,5 +122,8 @@ func (s simulation) text() string {
 	} else if s.Statement > 0 {
 		text += fmt.Sprintf("statement: %d\n", s.Statement)
 	}
+	if s.BucketMissing {
+		text += "note:      bucket " + s.Bucket + " does not exist\n"
+	}
 	return text
 }

@@ -183,7 +183,12 @@ func (o *operator) Simulate(ctx context.Context, in admin.SimulateRequest) (admi
 		return admin.Decision{}, accessError(err)
 	}
 	d, err := a.Authorizer.Simulate(ctx, access.Simulation{Identity: id, Action: in.Action, Bucket: in.Bucket, Key: in.Key, Keys: in.Context})
-	return admin.Decision{Effect: d.Effect.String(), Reason: d.Reason, Policy: d.Policy, Statement: d.Statement, Sid: d.Sid}, accessError(err)
+	out := admin.Decision{Effect: d.Effect.String(), Reason: d.Reason, Policy: d.Policy, Statement: d.Statement, Sid: d.Sid}
+	if err == nil && in.Bucket != "" {
+		_, err := a.srv.Backend.Bucket(ctx, in.Bucket)
+		out.BucketMissing = objects.KindOf(err) == objects.KindNoSuchBucket
+	}
+	return out, accessError(err)
 }
 
 // identityOf returns the rights of a principal, including changes that another gateway has just made.

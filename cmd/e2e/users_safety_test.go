@@ -53,3 +53,23 @@ func checkRootKeys(t *testing.T, c console) {
 	require.Regexp(t, `to arn:aws:iam::\d{12}:root`, c.run("key add --root --account root"))
 	require.Regexp(t, c.srv.AccessKey+` +Active +\(configured\)`, c.run("key list --root"))
 }
+
+func checkPolicyWarnings(t *testing.T, c console) {
+	file := c.policyFile(`{"Effect": "Deny", "Action": "s3:DeleteObjekt", "Resource": "*"}`)
+	require.Contains(t, c.run("policy add typo "+file), "warning: statement 1: unknown action")
+	require.Contains(t, c.run("policy update typo "+file), "warning: statement 1: unknown action")
+}
+
+func checkSimulationMistakes(t *testing.T, c console) {
+	c.fails(2, "policy simulate s3:ListBucket one --root --context prefix=ann/", "s3:prefix")
+	c.fails(2, "policy simulate s3:AbortMultipartUpload one --root", "needs a bucket and a key")
+	c.fails(2, "policy simulate s3:GetLifecycleConfiguration one/key --root", "takes no key")
+	require.Contains(t, c.run("policy simulate s3:ListBucket absent --root"), "bucket absent does not exist")
+	require.NotContains(t, c.run("policy simulate s3:ListBucket one --root"), "does not exist")
+}
+
+func checkInlinePolicies(t *testing.T, c console) {
+	c.run("user add reader --policy readonly --bucket two")
+	require.Contains(t, c.run("policy show readonly --user reader"), "arn:aws:s3:::two/*")
+	require.Contains(t, c.run("policy detach readonly --user reader"), "deleted the inline policy")
+}

@@ -97,6 +97,7 @@ func TestUserCommands(t *testing.T) {
 		"keys": checkKeyCommands, "accounts": checkAccountCommands,
 		"taken name": checkPresetsExcludeOtherAccounts, "sharing": checkReadWriteCannotShare,
 		"key alone": checkKeyAloneSuffices, "root keys": checkRootKeys,
+		"warnings": checkPolicyWarnings, "simulation": checkSimulationMistakes, "inline": checkInlinePolicies,
 	} {
 		t.Run(name, func(t *testing.T) { check(t, console{t, srv}) })
 	}

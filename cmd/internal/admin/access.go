@@ -4,6 +4,8 @@ import (
 	"context"
 	"net/http"
 	"strings"
+
+	"catena/s3api/policy"
 )
 
 // Paths of the requests about accounts, users and policies.
@@ -103,6 +105,8 @@ type Decision struct {
 	Policy    string `json:"policy,omitempty"`
 	Statement int    `json:"statement,omitempty"`
 	Sid       string `json:"sid,omitempty"`
+	// BucketMissing is set if the request names a bucket that does not exist.
+	BucketMissing bool `json:"bucket_missing,omitempty"`
 }
 
 // Accounts adds, removes or lists accounts.
@@ -153,14 +157,19 @@ func (a *API) iam(ctx context.Context, access string, body []byte) (any, error) 
 
 // Validate returns an error if the request is malformed.
 func (r SimulateRequest) Validate() error {
+	for key := range r.Context {
+		if err := policy.CheckKey(key); err != nil {
+			return fail(http.StatusBadRequest, "bad_request", "%v; examples are s3:prefix and aws:SourceIp", err)
+		}
+	}
 	switch action := strings.ToLower(r.Action); {
 	case !strings.HasPrefix(action, "s3:") || strings.ContainsAny(r.Action, "*?"):
 		return fail(http.StatusBadRequest, "bad_request", "invalid action %.70q: want a single action of S3, such as s3:GetObject", r.Action)
 	case len(r.Key) > maxKey:
 		return fail(http.StatusBadRequest, "bad_request", "a key has at most %d bytes", maxKey)
-	case strings.Contains(action, "bucket") && r.Key != "":
+	case policy.IsBucketAction(action) && r.Key != "":
 		return fail(http.StatusBadRequest, "bad_request", "%.70s takes no key; the prefix of a listing is the condition key s3:prefix", r.Action)
-	case strings.Contains(action, "object") && !strings.Contains(action, "bucket") && r.Key == "":
+	case policy.IsObjectAction(action) && r.Key == "":
 		return fail(http.StatusBadRequest, "bad_request", "%.70s needs a bucket and a key", r.Action)
 	case r.Bucket == "" && action == "s3:listallmybuckets":
 		return nil

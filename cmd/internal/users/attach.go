@@ -38,7 +38,8 @@ type InlinePolicy struct {
 	Document json.RawMessage `json:"document"`
 }
 
-func (c Client) inlinePolicy(ctx context.Context, id Identity, name string) (InlinePolicy, error) {
+// InlinePolicy returns an inline policy of an identity.
+func (c Client) InlinePolicy(ctx context.Context, id Identity, name string) (InlinePolicy, error) {
 	r, err := c.call(ctx, id.Kind.action("Get{Kind}Policy"), id.params("PolicyName", name))
 	if err != nil {
 		return InlinePolicy{}, err
@@ -83,10 +84,12 @@ func (c Client) attach(ctx context.Context, id Identity, name string, buckets []
 }
 
 // Detach deletes the inline policy with the name, and detaches the managed policies with that name or ARN.
-func (c Client) Detach(ctx context.Context, id Identity, name string) error {
+// It reports whether there was an inline policy.
+func (c Client) Detach(ctx context.Context, id Identity, name string) (deleted bool, err error) {
 	s := sequence{client: c}
-	found := slices.Contains(s.call(ctx, id.Kind.action("List{Kind}Policies"), id.params()).PolicyNames, name)
-	if found {
+	deleted = slices.Contains(s.call(ctx, id.Kind.action("List{Kind}Policies"), id.params()).PolicyNames, name)
+	found := deleted
+	if deleted {
 		s.call(ctx, id.Kind.action("Delete{Kind}Policy"), id.params("PolicyName", name))
 	}
 	for _, p := range s.call(ctx, id.Kind.action("ListAttached{Kind}Policies"), id.params()).AttachedPolicies {
@@ -96,9 +99,9 @@ func (c Client) Detach(ctx context.Context, id Identity, name string) error {
 		}
 	}
 	if s.err == nil && !found {
-		return fmt.Errorf("%s has no policy %s", id, name)
+		return false, fmt.Errorf("%s has no policy %s", id, name)
 	}
-	return s.err
+	return deleted, s.err
 }
 
 // DetachBuckets removes buckets from a preset of an identity.
@@ -125,7 +128,7 @@ func (c Client) readPreset(ctx context.Context, id Identity, name string) ([]str
 	if err != nil || !slices.Contains(r.PolicyNames, name) {
 		return nil, err
 	}
-	p, err := c.inlinePolicy(ctx, id, name)
+	p, err := c.InlinePolicy(ctx, id, name)
 	if err == nil && p.Buckets == nil {
 		err = fmt.Errorf("%s has an inline policy %s that differs from the preset: detach it first, without --bucket", id, name)
 	}

@@ -141,7 +141,7 @@ func (c Client) Show(ctx context.Context, id Identity) (Details, error) {
 	attached := s.call(ctx, id.Kind.action("ListAttached{Kind}Policies"), id.params()).AttachedPolicies
 	d.Attached = convert(attached, func(e entity) string { return e.PolicyArn })
 	for _, name := range s.call(ctx, id.Kind.action("List{Kind}Policies"), id.params()).PolicyNames {
-		p, err := c.inlinePolicy(ctx, id, name)
+		p, err := c.InlinePolicy(ctx, id, name)
 		if err != nil {
 			return d, err
 		}

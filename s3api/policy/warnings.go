@@ -1,0 +1,61 @@
+package policy
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// accountActions apply to neither a bucket nor an object.
+var accountActions = qualify("s3:", "ListAllMyBuckets GetAccountPublicAccessBlock PutAccountPublicAccessBlock")
+
+// IsObjectAction reports whether name is an S3 action on an object.
+func IsObjectAction(name string) bool { return slices.Contains(objectActions, strings.ToLower(name)) }
+
+// IsBucketAction reports whether name is an S3 action on a bucket.
+func IsBucketAction(name string) bool { return slices.Contains(bucketActions, strings.ToLower(name)) }
+
+// CheckKey returns an error if a condition key is malformed, or is an unknown key of s3: or aws:.
+func CheckKey(key string) error {
+	_, err := parser{kind: BucketPolicy}.key(key)
+	return err
+}
+
+// Warnings describes likely mistakes in an identity policy. Parse accepts them, because Amazon does.
+func (p *Policy) Warnings() (warnings []string) {
+	for i, st := range p.statements {
+		add := func(err error) {
+			if err != nil {
+				warnings = append(warnings, fmt.Sprintf("statement %d: %v", i+1, err))
+			}
+		}
+		for _, action := range st.actions.patterns {
+			add(st.checkAction(action))
+		}
+		for _, c := range st.conditions {
+			add(CheckKey(c.key))
+		}
+	}
+	return warnings
+}
+
+// checkAction returns an error for an S3 action that is unknown, or fits none of the statement's resources.
+func (st *statement) checkAction(action pattern) error {
+	onBucket, onObject := action.matchesAnyAction(bucketActions), action.matchesAnyAction(objectActions)
+	fits := func(resource pattern) bool {
+		_, isFixed := resource.fixedPrefix()
+		hasKey := slices.ContainsFunc(resource.tokens, func(t token) bool { return strings.Contains(t.text, "/") })
+		return onBucket && !hasKey || onObject && (hasKey || !isFixed)
+	}
+	switch {
+	case !strings.HasPrefix(strings.ToLower(action.text), "s3:"), action.matchesAnyAction(accountActions):
+		return nil
+	case !onBucket && !onObject:
+		return fmt.Errorf("unknown action %.100q", action.text)
+	case st.actions.negated, st.resources.negated, slices.ContainsFunc(st.resources.patterns, fits):
+		return nil
+	case onObject:
+		return fmt.Errorf("action %.100q has no effect: it needs a resource such as %sBUCKET/*", action.text, bucketARNPrefix)
+	}
+	return fmt.Errorf("action %.100q has no effect: it needs a resource such as %sBUCKET", action.text, bucketARNPrefix)
+}
