@@ -20,6 +20,9 @@ const rewindHelp = "\n\n" +
 	"If the command or the server is interrupted, run the same command again. It continues where it stopped, and a duration still\n" +
 	"counts from the first run. The exit code is 1 if a key has failed."
 
+const cloneNote = "A clone belongs to the account of its source, but gets neither its bucket policy nor its public access block.\n" +
+	"A Deny that protects the source does not protect the clone. Set both on the clone if you need them."
+
 func bucketCommand(env environment) *cobra.Command {
 	c := &cobra.Command{
 		Use: "bucket", Short: "Restore or clone a versioned bucket as it was at an earlier time",
@@ -33,7 +36,7 @@ func bucketCommand(env environment) *cobra.Command {
 	}), rewindCommand(env, 2, &cobra.Command{
 		Use: "clone NAME NEW --at TIME", Short: "Create a bucket with the objects that another one had at an earlier time",
 		Long: "Create the bucket NEW, without versioning, with the objects that the versioned bucket NAME had at TIME. They keep their\n" +
-			"modification times. Afterwards the buckets are independent.",
+			"modification times. Afterwards the buckets are independent.\n" + cloneNote,
 	}))
 	return c
 }
@@ -81,6 +84,9 @@ type rewindFlags struct {
 }
 
 func (f *rewindFlags) run(ctx context.Context) error {
+	if f.in.Into != "" {
+		fmt.Fprintln(f.env.stderr, cloneNote)
+	}
 	run := f.runJob
 	if f.in.DryRun {
 		run = f.preview

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -36,7 +37,7 @@ func (m *memoryCluster) Usage(ctx context.Context, in admin.UsageRequest) (admin
 	if m.lateUsages.Add(-1) >= 0 {
 		cancel()
 	}
-	return measureBuckets(ctx, m.backend, in)
+	return measureBuckets(ctx, m.backend, in, func(string) string { return "sales" })
 }
 
 func (m *memoryCluster) Rewind(ctx context.Context, in admin.RewindRequest) (admin.Rewind, error) {
@@ -71,11 +72,11 @@ func TestDuCommand(t *testing.T) {
 	code, out, errOut := command(t, env, "du")
 	require.Equal(t, exitOK, code, errOut)
 	require.Equal(t, admin.MaxUsageBuckets+3, strings.Count(out, "\n"))
-	require.Regexp(t, `photos +3 +2.9KiB +0 +0B +0\n\(total\) +3 +2.9KiB`, out)
+	require.Regexp(t, `photos +3 +2.9KiB +0 +0B +0 +sales\n\(total\) +3 +2.9KiB`, out)
 
 	code, out, errOut = command(t, env, "du", "photos", "missing", "--bytes")
 	require.Equal(t, exitFailed, code)
-	require.Regexp(t, `missing +\? .*no such bucket.\nphotos +3 +3000 +0 +0 +0\n$`, out)
+	require.Regexp(t, `missing +\? .*no such bucket.\nphotos +3 +3000 +0 +0 +0 +sales\n$`, out)
 	require.Contains(t, errOut, "no figures for bucket missing")
 
 	m.lateUsages.Store(3)
@@ -117,6 +118,26 @@ func TestAnInterruptedRestoreHasPrintedItsUndo(t *testing.T) {
 	code, out, errOut := command(t, env, strings.Fields(undo)...)
 	require.Equal(t, exitOK, code, errOut)
 	require.Contains(t, out, "finished the restore")
+}
+
+func TestCloneWarnsThatItOmitsThePolicy(t *testing.T) {
+	_, env := listenInMemory(t)
+	code, _, errOut := command(t, env, "bucket", "clone", "photos", "copy", "--at", "30m", "--json")
+	require.Equal(t, exitOK, code, errOut)
+	require.Contains(t, errOut, "bucket policy")
+}
+
+func TestConfiguredBucketOfAnotherAccountIsReported(t *testing.T) {
+	var log bytes.Buffer
+	srv := &server{System: wiring.New(wiring.Config{})}
+	srv.Log, srv.Config.Buckets = slog.New(slog.NewTextHandler(&log, nil)), []string{"taken", "mine"}
+	srv.Backend, _ = clustertest.NewBackend(clustertest.Config{})
+	for name, owner := range map[string]string{"taken": "other", "mine": srv.Keys.FirstAccount()} {
+		_, err := srv.Backend.CreateBucket(t.Context(), objects.Bucket{Name: name, Owner: owner})
+		require.NoError(t, err)
+	}
+	(&gateway{srv: srv}).makeBuckets(t.Context())
+	require.Regexp(t, `^.*level=ERROR .*another account.*bucket=taken.*\n$`, log.String())
 }
 
 func TestBucketCommandsCheckTheirArguments(t *testing.T) {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -15,7 +16,7 @@ import (
 func duCommand(env environment) *cobra.Command {
 	f := &duFlags{env: env}
 	c := &cobra.Command{
-		Use: "du [BUCKET...]", Short: "Show the objects, bytes and versions of buckets",
+		Use: "du [BUCKET...]", Short: "Show the objects, bytes, versions and owners of buckets",
 		Long: "Show exact figures for the named buckets, or for all. Sizes are those that clients see: one copy, whether or not objects\n" +
 			"share their bytes, and without unfinished uploads. `catena status` shows the space on the disks.\n\n" +
 			"The first request for a bucket counts it, which takes about as long as a listing. Later ones return at once. If a bucket\n" +
@@ -100,27 +101,27 @@ func (f *duFlags) print(all []admin.BucketUsage) error {
 		size = func(n int64) string { return fmt.Sprint(n) }
 	}
 	w := tabwriter.NewWriter(f.env.stdout, 0, 0, 2, ' ', 0)
-	row := func(name string, u *admin.Usage) {
-		fmt.Fprintf(w, "%s\t%d\t%s\t%d\t%s\t%d\n", name, u.Objects, size(u.Bytes), u.Versions, size(u.VersionBytes), u.Markers)
+	row := func(name, account string, u *admin.Usage) {
+		fmt.Fprintf(w, "%s\t%d\t%s\t%d\t%s\t%d\t%s\n", name, u.Objects, size(u.Bytes), u.Versions, size(u.VersionBytes), u.Markers, account)
 	}
-	fmt.Fprintln(w, "BUCKET\tOBJECTS\tSIZE\tNONCURRENT\tNONCURRENT SIZE\tDELETE MARKERS")
+	fmt.Fprintln(w, "BUCKET\tOBJECTS\tSIZE\tNONCURRENT\tNONCURRENT SIZE\tDELETE MARKERS\tACCOUNT")
 	var sum admin.Usage
 	isExact := true
 	for _, b := range all {
 		u := b.Usage
 		if u == nil {
 			isExact = false
-			fmt.Fprintf(w, "%s\t?\t?\t?\t?\t? (%s)\n", b.Name, printable(b.Error, ""))
+			fmt.Fprintf(w, "%s\t?\t?\t?\t?\t?\t? (%s)\n", b.Name, printable(b.Error, ""))
 			continue
 		}
-		row(b.Name, u)
+		row(b.Name, cmp.Or(b.Account, "?"), u)
 		sum = admin.Usage{
 			Objects: sum.Objects + u.Objects, Bytes: sum.Bytes + u.Bytes,
 			Versions: sum.Versions + u.Versions, VersionBytes: sum.VersionBytes + u.VersionBytes, Markers: sum.Markers + u.Markers,
 		}
 	}
 	if isExact && len(all) > 1 {
-		row("(total)", &sum)
+		row("(total)", "-", &sum)
 	}
 	return w.Flush()
 }

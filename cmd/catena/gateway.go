@@ -142,23 +142,35 @@ func (g *gateway) edgeConfig() edge.Config {
 	}
 }
 
-// makeBuckets creates the buckets of the setting "buckets".
+// makeBuckets creates the buckets of the setting "buckets". It only logs a name that another account has taken, because a tenant
+// must not be able to prevent the start.
 func (g *gateway) makeBuckets(ctx context.Context) {
 	for _, name := range g.srv.Config.Buckets {
-		if _, err := g.srv.Backend.Bucket(ctx, name); err == nil {
-			continue // CreateBucket would wait if the system tablet accepts no writes
-		}
-		_, err := g.srv.Backend.CreateBucket(ctx, objects.Bucket{Name: name, Owner: g.srv.Keys.FirstAccount(), Created: time.Now()})
-		if err == nil {
-			err = g.srv.Access.Load().Authorizer.InitBucket(ctx, name, access.Settings{Ownership: access.Ownership(g.srv.Config.ObjectOwnership)})
-		}
+		b, err := g.ensureBucket(ctx, name)
 		switch {
-		case err == nil:
-			g.srv.Log.Info("bucket created", "bucket", name)
-		case objects.KindOf(err) != objects.KindBucketExists:
+		case err != nil:
 			g.srv.Log.Error("cannot create bucket from settings", "bucket", name, "err", err)
+		case b.Owner != g.srv.Keys.FirstAccount():
+			g.srv.Log.Error("bucket from settings belongs to another account, which can receive its uploads; use another name",
+				"bucket", name, "account", g.srv.accountName(b.Owner))
 		}
 	}
+}
+
+// ensureBucket returns a bucket, and creates it for the first account if it is missing.
+func (g *gateway) ensureBucket(ctx context.Context, name string) (objects.Bucket, error) {
+	if b, err := g.srv.Backend.Bucket(ctx, name); err == nil {
+		return b, nil // CreateBucket would wait if the system tablet accepts no writes
+	}
+	b, err := g.srv.Backend.CreateBucket(ctx, objects.Bucket{Name: name, Owner: g.srv.Keys.FirstAccount(), Created: time.Now()})
+	if objects.KindOf(err) == objects.KindBucketExists {
+		return g.srv.Backend.Bucket(ctx, name)
+	}
+	if err != nil {
+		return b, err
+	}
+	g.srv.Log.Info("bucket created", "bucket", name)
+	return b, g.srv.Access.Load().Authorizer.InitBucket(ctx, name, access.Settings{Ownership: access.Ownership(g.srv.Config.ObjectOwnership)})
 }
 
 // newRootCredential returns a store with only the root pair of the first account.

@@ -1,9 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -18,7 +20,7 @@ func accountCommand(env environment) *cobra.Command {
 			Long: "That root may do everything within its account through S3 and IAM, but cannot operate the cluster.",
 		}, addAccount),
 		accessCommand(env, &cobra.Command{Use: "list", Short: "List the accounts", Args: noArgs}, listAccounts),
-		accessCommand(env, &cobra.Command{Use: "show ACCOUNT", Short: "Show the name and the ids of an account", Args: wantArgs(1, 1)}, showAccount),
+		accessCommand(env, &cobra.Command{Use: "show ACCOUNT", Short: "Show the ids and the buckets of an account", Args: wantArgs(1, 1)}, showAccount),
 		accessCommand(env, &cobra.Command{
 			Use: "remove ACCOUNT", Short: "Remove an empty account", Args: wantArgs(1, 1),
 			Long: "Delete its buckets, users, groups, roles and policies first. The first account cannot be removed.",
@@ -70,11 +72,11 @@ func listAccounts(ctx context.Context, x *iamCall, _ []string) error {
 }
 
 func showAccount(ctx context.Context, x *iamCall, args []string) error {
-	all, err := x.accounts(ctx, admin.AccountsRequest{Action: admin.ShowAccount, Account: args[0]})
+	all, err := x.accounts(ctx, admin.AccountsRequest{Action: admin.ShowAccount, Account: args[0], WithBuckets: true})
 	if err != nil {
 		return err
 	}
-	return x.print(all[0], formatTable("", accountRows(all)))
+	return x.print(all[0], formatTable("", accountRows(all))+"buckets: "+cmp.Or(strings.Join(all[0].Buckets, ", "), "(none)")+"\n")
 }
 
 func removeAccount(ctx context.Context, x *iamCall, args []string) error {

@@ -75,10 +75,32 @@ func (a accessAdmin) actOnAccount(ctx context.Context, in admin.AccountsRequest)
 		return a.findKey(ctx, in.AccessKey)
 	}
 	account, err := a.findAccount(ctx, in.Account)
-	if err == nil && in.Action == admin.RemoveAccount {
+	out := accountOf(account, iam.Key{})
+	switch {
+	case err != nil:
+	case in.Action == admin.RemoveAccount:
 		err = a.removeAccount(ctx, account)
+	case in.WithBuckets:
+		out.Buckets, err = a.bucketsOf(ctx, account)
 	}
-	return accountOf(account, iam.Key{}), err
+	return out, err
+}
+
+func (a accessAdmin) bucketsOf(ctx context.Context, account iam.Account) (names []string, err error) {
+	list := objects.ListBuckets{Owner: account.Canonical, Max: 1000}
+	for {
+		page, err := a.srv.Backend.ListBuckets(ctx, list)
+		if err != nil {
+			return nil, s3err.New(s3err.ServiceUnavailable).WithCause(err)
+		}
+		for _, b := range page.Buckets {
+			names = append(names, b.Name)
+		}
+		if page.Next == "" {
+			return names, nil
+		}
+		list.After = page.Next
+	}
 }
 
 // findKey returns the account and the owner of an access key. The error omits the key, which may be a secret given by mistake.

@@ -8,6 +8,8 @@ import (
 	"catena/chain"
 	"catena/cmd/internal/admin"
 	"catena/cmd/internal/lifecycle"
+	"catena/s3api/cluster"
+	"catena/s3api/iam"
 	"catena/s3api/objects"
 	"catena/s3api/rewind"
 	bucketusage "catena/s3api/usage"
@@ -57,10 +59,20 @@ func (o *operator) Usage(ctx context.Context, in admin.UsageRequest) (admin.Usag
 	if err != nil {
 		return admin.UsageResponse{}, err
 	}
-	return measureBuckets(ctx, srv.Backend, in)
+	return measureBuckets(ctx, srv.Backend, in, srv.accountName)
 }
 
-func measureBuckets(ctx context.Context, s bucketusage.Store, in admin.UsageRequest) (out admin.UsageResponse, err error) {
+// accountName returns the name of the account with a canonical id, or its id if the gateway does not know it.
+func (srv *server) accountName(canonical string) string {
+	if parts := srv.Access.Load(); parts != nil {
+		if account, ok := parts.Directory.Account(canonical); ok {
+			return account.Name
+		}
+	}
+	return iam.AccountID(canonical)
+}
+
+func measureBuckets(ctx context.Context, s *cluster.Cluster, in admin.UsageRequest, accountName func(string) string) (out admin.UsageResponse, err error) {
 	names := in.Buckets
 	if len(names) == 0 {
 		if names, out.Next, err = bucketusage.Names(ctx, s, in.After, admin.MaxUsageBuckets); err != nil {
@@ -76,6 +88,9 @@ func measureBuckets(ctx context.Context, s bucketusage.Store, in admin.UsageRequ
 		switch {
 		case err == nil:
 			b.Usage = new(admin.Usage(u))
+			if bucket, err := s.Bucket(ctx, b.Name); err == nil {
+				b.Account = accountName(bucket.Owner)
+			}
 		case objects.KindOf(err) == objects.KindNoSuchBucket:
 			b.Error = "no such bucket"
 		case ctx.Err() != nil:

@@ -214,6 +214,8 @@ func checkAccountCommands(t *testing.T, c console) {
 	require.NoError(t, c.client(root).MakeBucket(t.Context(), "leads", minio.MakeBucketOptions{}))
 	require.Equal(t, "NoSuchKey", c.read(user, "leads"))
 	require.Equal(t, "AccessDenied", c.write(user, "one"))
+	require.Contains(t, c.run("account show sales"), "buckets: leads\n")
+	require.Regexp(t, `leads .* sales\none .* root\n`, c.run("du leads one"))
 	c.run("policy simulate s3:ListBucket leads --root --account sales")
 	c.fails(4, "policy simulate s3:ListBucket leads --root", "denied")
 

@@ -56,6 +56,8 @@ type AccountsRequest struct {
 	Account string `json:"account"`
 	// AccessKey is the key that FindKey looks for in all accounts.
 	AccessKey string `json:"access_key,omitempty"`
+	// WithBuckets makes ShowAccount list the account's buckets.
+	WithBuckets bool `json:"with_buckets,omitempty"`
 }
 
 // AccountsResponse has all accounts for ListAccounts, and otherwise one.
@@ -72,7 +74,8 @@ type Account struct {
 	AccessKey string `json:"access_key,omitempty"`
 	SecretKey string `json:"secret_key,omitempty"`
 	// KeyOwner is the ARN of the user or root that has the key. Only FindKey returns it.
-	KeyOwner string `json:"key_owner,omitempty"`
+	KeyOwner string   `json:"key_owner,omitempty"`
+	Buckets  []string `json:"buckets,omitempty"`
 }
 
 // IAMRequest is the body of POST /v1/iam.

@@ -43,6 +43,8 @@ type UsageResponse struct {
 type BucketUsage struct {
 	Name  string `json:"name"`
 	Usage *Usage `json:"usage"`
+	// Account is the name of the owner, or its id if the gateway knows no such account.
+	Account string `json:"account,omitempty"`
 	// Pending is set if the time of the request ran out. Another request continues the count.
 	Pending bool   `json:"pending,omitempty"`
 	Error   string `json:"error,omitempty"`
