@@ -216,13 +216,13 @@ func (o *operator) Simulate(ctx context.Context, in admin.SimulateRequest) (admi
 // identityOf returns the rights of a principal, including changes that another gateway has just made.
 func (a accessAdmin) identityOf(ctx context.Context, arn string) (*iam.Identity, error) {
 	if arn == "" {
-		return a.Directory.Identify(sigv4.Principal{Anonymous: true})
+		return a.Directory.Identify(ctx, sigv4.Principal{Anonymous: true})
 	}
-	s, err := a.Directory.Latest(ctx)
+	snapshot, err := a.Directory.Latest(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return s.IdentityOf(arn)
+	return snapshot.IdentityOf(arn)
 }
 
 // accessError converts errors of IAM and of the backend to those of package admin.

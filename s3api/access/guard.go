@@ -46,7 +46,7 @@ func (p *Permit) refresh(ctx context.Context) error {
 		return p.denied()
 	}
 	before := p.identity
-	if err := p.reidentify(); err != nil {
+	if err := p.reidentify(ctx); err != nil {
 		return err
 	}
 	changed, err := p.loadBuckets(ctx)
@@ -61,8 +61,8 @@ func (p *Permit) refresh(ctx context.Context) error {
 }
 
 // reidentify loads the caller's current permissions.
-func (p *Permit) reidentify() error {
-	identity, err := p.a.cfg.Directory.Identify(p.req.Principal)
+func (p *Permit) reidentify(ctx context.Context) error {
+	identity, err := p.a.cfg.Directory.Identify(ctx, p.req.Principal)
 	if err != nil {
 		p.outcome.Decision = policy.Decision{Reason: "the credentials stopped working during the request"}
 		return err

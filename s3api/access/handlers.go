@@ -36,7 +36,7 @@ func hasKeysInBody(op route.Operation) bool {
 func (p *Permit) AuthorizeBody(ctx context.Context, b Body) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if err := p.reidentify(); err != nil { // the client may have delayed the body
+	if err := p.reidentify(ctx); err != nil { // the client may have delayed the body
 		return err
 	}
 	p.body = &b

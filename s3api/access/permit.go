@@ -71,7 +71,7 @@ type outcome struct {
 // Backend.
 func (a *Authorizer) Authorize(ctx context.Context, req *edge.Request) (p *Permit, err error) {
 	p = a.newPermit(req)
-	if p.identity, err = a.cfg.Directory.Identify(req.Principal); err != nil {
+	if p.identity, err = a.cfg.Directory.Identify(ctx, req.Principal); err != nil {
 		return p, err
 	}
 	if err := p.addChecks(); err != nil {

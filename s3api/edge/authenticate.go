@@ -24,8 +24,8 @@ func (ex *exchange) authenticate() (*sigv4.Result, error) {
 		}
 		res, err = verify()
 	}
-	if err != nil && ex.reloadKeys(err) {
-		return verify()
+	if err != nil && ex.srv.cfg.ReloadKeys != nil && (isUnknownKey(err) || s3err.Is(err, s3err.ServiceUnavailable)) {
+		return ex.verifyAfterReload(verify)
 	}
 	return res, err
 }
@@ -41,13 +41,23 @@ func (ex *exchange) readSignedBody() (verify func() (*sigv4.Result, error), err 
 	return func() (*sigv4.Result, error) { return ex.verifyForm(f) }, err
 }
 
-// reloadKeys reports whether a key that was refused with err may be known now. Another gateway may just have created it.
-// Meanwhile other requests can take the slot.
-func (ex *exchange) reloadKeys(err error) bool {
-	code := s3err.From(err).Code
-	if ex.srv.cfg.ReloadKeys == nil || code != s3err.InvalidAccessKeyId && code != s3err.InvalidToken && code != s3err.ServiceUnavailable {
-		return false
+func isUnknownKey(err error) bool {
+	return s3err.Is(err, s3err.InvalidAccessKeyId) || s3err.Is(err, s3err.InvalidToken)
+}
+
+// verifyAfterReload repeats verify with current keys. Another gateway may just have created the key, so without a reload an
+// unknown key gets an error that clients retry. A known key can pass even then, because a failure starts the grace period.
+func (ex *exchange) verifyAfterReload(verify func() (*sigv4.Result, error)) (*sigv4.Result, error) {
+	reloaded := ex.reloadKeys()
+	res, err := verify()
+	if !reloaded && isUnknownKey(err) {
+		return nil, s3err.NewMessage(s3err.ServiceUnavailable, "This server does not know the access key, and cannot look it up at the moment. Please try again.")
 	}
+	return res, err
+}
+
+// reloadKeys calls Config.ReloadKeys. Meanwhile other requests can take the slot.
+func (ex *exchange) reloadKeys() bool {
 	ex.waitedEarly = true
 	ex.c.pace.begin(waitQueue, ex.srv.clock())
 	defer ex.c.pace.endQueue()

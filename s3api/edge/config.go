@@ -25,8 +25,8 @@ type Config struct {
 	// Authorize decides whether the principal may execute the operation. It is called after the
 	// signature check and before the handler. The default refuses anonymous requests.
 	Authorize func(ctx context.Context, req *Request) (Permit, error)
-	// ReloadKeys is called once before a request is refused for an unknown key. It reports whether Credentials may know the
-	// key now. It is optional.
+	// ReloadKeys is called once before a request is refused because its key is unknown or Credentials is unavailable. It reports
+	// whether Credentials is now up to date. It is optional.
 	ReloadKeys func(ctx context.Context) bool
 	Audit      *audit.Log // optional
 

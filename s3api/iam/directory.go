@@ -12,19 +12,18 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 	"golang.org/x/sync/semaphore"
+	"golang.org/x/sync/singleflight"
 
 	"catena/s3api/objects"
-	"catena/s3api/s3err"
+	"catena/s3api/settings"
 	"catena/s3api/sigv4"
 )
 
 const (
-	refreshInterval = 2 * time.Second
-
 	// Anybody can cause a Reload, so its rate, its duration and its waiters are limited.
-	reloadInterval   = 50 * time.Millisecond
-	reloadTimeout    = time.Second
-	maxReloadWaiters = 256
+	defaultReloadInterval = 50 * time.Millisecond
+	reloadTimeout         = time.Second
+	maxReloadWaiters      = 256
 )
 
 // Config configures a Directory. Fields are required unless a default is given.
@@ -34,11 +33,13 @@ type Config struct {
 	MasterKey [32]byte
 	// Root is the configured key pair of the first account's root. It works without any record.
 	Root sigv4.Credential
-	// Grace is how long a snapshot stays in use if refreshes fail. The default is 60 s.
-	Grace      time.Duration
-	Now        func() time.Time      // defaults to time.Now
-	Logger     *slog.Logger          // may be nil
-	Registerer prometheus.Registerer // may be nil
+	// Grace is how long a snapshot stays in use if refreshes fail. The default is settings.DefaultGrace.
+	Grace time.Duration
+	// ReloadInterval is the minimum time between two reads for unknown keys. The default is 50 ms.
+	ReloadInterval time.Duration
+	Now            func() time.Time      // defaults to time.Now
+	Logger         *slog.Logger          // may be nil
+	Registerer     prometheus.Registerer // may be nil
 }
 
 // Validate returns an error if a field is missing or out of range.
@@ -57,6 +58,9 @@ func (c Config) Validate() error {
 }
 
 // Directory is one gateway's view of all identities. It is safe for concurrent use.
+//
+// The lock order is reloadWaiters, reloading, publishing. A transaction takes its queues in writers,
+// and then publishing. It never takes the other two.
 type Directory struct {
 	cfg   Config
 	first *Entity // the first account, as it is without a record
@@ -65,6 +69,12 @@ type Directory struct {
 	state      atomic.Pointer[state]
 	publishing *semaphore.Weighted // held during a refresh, and to store state
 	refreshes  atomic.Uint64       // number of refreshes started
+
+	polls      singleflight.Group
+	failedPoll atomic.Pointer[time.Time] // when the last failed poll began
+	// lifetime is the context of the refreshes that polls share. It ends when Run returns.
+	lifetime context.Context
+	stop     context.CancelFunc
 
 	reloadWaiters *semaphore.Weighted
 	reloading     *semaphore.Weighted // guards nextReload
@@ -87,7 +97,8 @@ func New(cfg Config) (*Directory, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	cfg.Grace = cmp.Or(cfg.Grace, time.Minute)
+	cfg.Grace = cmp.Or(cfg.Grace, settings.DefaultGrace)
+	cfg.ReloadInterval = cmp.Or(cfg.ReloadInterval, defaultReloadInterval)
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	if cfg.Now == nil {
 		cfg.Now = time.Now
@@ -100,6 +111,7 @@ func New(cfg Config) (*Directory, error) {
 		reloadWaiters: semaphore.NewWeighted(maxReloadWaiters),
 		reloading:     semaphore.NewWeighted(1),
 	}
+	d.lifetime, d.stop = context.WithCancel(context.Background())
 	s := newSnapshot(d)
 	d.root = &login{credential: cfg.Root, identity: s.newIdentity(d.first, d.first, nil)}
 	d.root.identity.origin = newOrigin(cfg.Root.Principal.AccessKey, cfg.Root.SecretKey, 0)
@@ -116,27 +128,6 @@ func (d *Directory) registerMetrics() {
 		func() float64 { return d.cfg.Now().Sub(d.state.Load().began).Seconds() })
 	gauge("catena_s3_identities_damaged", "Identity records that cannot be decoded or have an invalid policy. They deny everything.",
 		func() float64 { return float64(d.state.Load().snapshot.damaged) })
-}
-
-// Run loads the records and then refreshes them until ctx ends.
-func (d *Directory) Run(ctx context.Context) {
-	ticker := time.NewTicker(refreshInterval)
-	defer ticker.Stop()
-	for failures := 0; ctx.Err() == nil; {
-		// A single failure is normal while a chain is reconfigured.
-		if _, err := d.refresh(ctx); err == nil {
-			if failures >= 2 {
-				d.cfg.Logger.Info("refresh of identities resumed")
-			}
-			failures = 0
-		} else if failures++; failures == 2 {
-			d.cfg.Logger.Warn("cannot refresh identities", "grace", d.cfg.Grace, "err", err)
-		}
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
-		}
-	}
 }
 
 // refresh returns a state with every change that committed before the call. Callers that wait
@@ -167,6 +158,9 @@ func (d *Directory) refresh(ctx context.Context) (*state, error) {
 // Reload waits briefly for a refresh that begins after the call, and reports whether one succeeded.
 // A credential that another gateway has just created is then known.
 func (d *Directory) Reload(ctx context.Context) bool {
+	if d.needsPoll(d.state.Load(), d.cfg.Now()) { // valid keys wait too, so the limits do not apply
+		return d.poll(ctx) == nil
+	}
 	before := d.refreshes.Load()
 	if !d.reloadWaiters.TryAcquire(1) {
 		return false
@@ -184,7 +178,7 @@ func (d *Directory) Reload(ctx context.Context) bool {
 	if sleep(ctx, time.Until(d.nextReload)) != nil {
 		return false
 	}
-	d.nextReload = time.Now().Add(reloadInterval)
+	d.nextReload = time.Now().Add(d.cfg.ReloadInterval)
 	_, err := d.refresh(ctx)
 	return err == nil
 }
@@ -194,15 +188,6 @@ func (d *Directory) Latest(ctx context.Context) (*Snapshot, error) {
 	st, err := d.refresh(ctx)
 	if err != nil {
 		return nil, storeError(err)
-	}
-	return st.snapshot, nil
-}
-
-// Cached returns the snapshot in memory. It fails before the first load and after the grace period.
-func (d *Directory) Cached() (*Snapshot, error) {
-	st := d.state.Load()
-	if st.refresh == 0 || d.cfg.Now().Sub(st.began) > d.cfg.Grace {
-		return nil, s3err.NewMessage(s3err.ServiceUnavailable, "This server cannot read users and policies at the moment. Please try again.")
 	}
 	return st.snapshot, nil
 }

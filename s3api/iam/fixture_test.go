@@ -32,6 +32,8 @@ type gateway struct {
 	down        atomic.Bool
 	full        bool
 	scans       atomic.Int64
+	scansToLose atomic.Int64
+	paused      atomic.Int64 // how far the clock has jumped
 	afterScan   func(prefix string)
 	afterCommit error // replaces the reply to each successful commit
 }
@@ -47,6 +49,7 @@ func withGateways(t *testing.T, f func(t *testing.T, a, b *gateway)) {
 func newGateway(t *testing.T, store objects.Records, change func(*Config)) *gateway {
 	g := &gateway{t: t, store: store}
 	cfg := Config{Records: g, MasterKey: [32]byte{1}, Root: testRoot}
+	cfg.Now = func() time.Time { return time.Now().Add(time.Duration(g.paused.Load())) }
 	if change != nil {
 		change(&cfg)
 	}
@@ -57,7 +60,12 @@ func newGateway(t *testing.T, store objects.Records, change func(*Config)) *gate
 // ScanRecords returns small pages, so that most scans need several.
 func (g *gateway) ScanRecords(ctx context.Context, prefix, after string) ([]objects.Record, bool, error) {
 	g.scans.Add(1)
-	time.Sleep(g.latency)
+	if g.scansToLose.Add(-1) >= 0 {
+		<-ctx.Done()
+	}
+	if err := sleep(ctx, g.latency); err != nil {
+		return nil, false, err
+	}
 	if g.down.Load() {
 		return nil, false, &objects.Error{Kind: objects.KindUnavailable}
 	}
@@ -139,7 +147,7 @@ func (g *gateway) lookup(accessKey, token string) s3err.Code {
 }
 
 func (g *gateway) identity(key Key) *Identity {
-	return must(g.Identify(sigv4.Principal{AccessKey: key.ID}))
+	return must(g.Identify(g.t.Context(), sigv4.Principal{AccessKey: key.ID}))
 }
 
 func codeOf(err error) s3err.Code {

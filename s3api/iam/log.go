@@ -18,7 +18,8 @@ const (
 	logPrefix         = "log/"
 	logLength         = 1000
 
-	// scanTimeout keeps a lost request from delaying all later refreshes.
+	// A lost request delays all refreshes, so it is resent early. The second one has time for a slow tablet.
+	resendAfter = time.Second
 	scanTimeout = 5 * time.Second
 )
 
@@ -51,9 +52,7 @@ func seqAt(seq uint64) objects.Record {
 // scan calls f for each record that has the prefix and a name greater than after.
 func (d *Directory) scan(ctx context.Context, prefix, after string, f func(objects.Record) error) error {
 	for {
-		pageCtx, cancel := context.WithTimeout(ctx, scanTimeout)
-		page, more, err := d.cfg.Records.ScanRecords(pageCtx, prefix, after)
-		cancel()
+		page, more, err := d.readPage(ctx, prefix, after)
 		if err != nil {
 			return err
 		}
@@ -67,6 +66,20 @@ func (d *Directory) scan(ctx context.Context, prefix, after string, f func(objec
 			return nil
 		}
 	}
+}
+
+// readPage reads one page of a scan. It resends an unanswered request once.
+func (d *Directory) readPage(ctx context.Context, prefix, after string) (page []objects.Record, more bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, scanTimeout)
+	defer cancel()
+	resendAt := time.Now().Add(resendAfter)
+	first, cancelFirst := context.WithDeadline(ctx, resendAt)
+	defer cancelFirst()
+	page, more, err = d.cfg.Records.ScanRecords(first, prefix, after)
+	if err == nil || ctx.Err() != nil || time.Now().Before(resendAt) {
+		return page, more, err
+	}
+	return d.cfg.Records.ScanRecords(ctx, prefix, after)
 }
 
 // readHead returns the newest sequence number, and the reservation if there is one.

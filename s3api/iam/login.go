@@ -1,6 +1,7 @@
 package iam
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"sync"
@@ -19,7 +20,7 @@ type login struct {
 }
 
 // Lookup implements sigv4.CredentialStore. It fails with InvalidAccessKeyId, InvalidToken,
-// ExpiredToken or ServiceUnavailable.
+// ExpiredToken or ServiceUnavailable. It never waits; after a failure, call Reload and try again.
 func (d *Directory) Lookup(accessKey, token string) (sigv4.Credential, error) {
 	s, err := d.snapshotFor(accessKey)
 	if err != nil {
@@ -33,24 +34,27 @@ func (d *Directory) Lookup(accessKey, token string) (sigv4.Credential, error) {
 }
 
 // Identify returns the current rights of an authenticated or anonymous principal. It fails like
-// Lookup. If it returns the same pointer twice, the rights have not changed.
-func (d *Directory) Identify(p sigv4.Principal) (*Identity, error) {
+// Lookup, but waits like Current. If it returns the same pointer twice, the rights have not changed.
+func (d *Directory) Identify(ctx context.Context, p sigv4.Principal) (*Identity, error) {
 	if p.Anonymous {
 		return anonymous, nil
 	}
 	s, err := d.snapshotFor(p.AccessKey)
+	if err != nil {
+		s, err = d.Current(ctx)
+	}
 	if err != nil {
 		return nil, err
 	}
 	return s.Identify(p)
 }
 
-// snapshotFor is like Cached, but never fails for the configured key.
+// snapshotFor is like cached, but never fails for the configured key.
 func (d *Directory) snapshotFor(accessKey string) (*Snapshot, error) {
 	if s := d.state.Load().snapshot; s.IsConfiguredKey(accessKey) {
 		return s, nil
 	}
-	return d.Cached()
+	return d.cached()
 }
 
 // Identify returns the rights of an authenticated principal in this snapshot.

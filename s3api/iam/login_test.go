@@ -90,7 +90,7 @@ func TestIdentifyIsCached(t *testing.T) {
 		before := a.identity(key)
 		require.Zero(t, testing.AllocsPerRun(10, func() {
 			a.identity(key).Values("aws:username")
-			must(a.Identify(must(a.Lookup(session.ID, token)).Principal))
+			must(a.Identify(a.t.Context(), must(a.Lookup(session.ID, token)).Principal))
 		}))
 		a.latest()
 		require.Same(t, before, a.identity(key))

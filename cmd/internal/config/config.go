@@ -7,6 +7,7 @@ import (
 	"catena/chain"
 	"catena/master/state"
 	"catena/s3api/access"
+	bucketsettings "catena/s3api/settings"
 )
 
 // Config has all settings of `catena server`. The zero value is not valid: start from Default.
@@ -139,7 +140,7 @@ func Default() Config {
 		BodyMemory:     256 << 20,
 		ResponseMemory: 128 << 20,
 
-		AccessGrace:       time.Minute,
+		AccessGrace:       bucketsettings.DefaultGrace,
 		ObjectOwnership:   string(access.BucketOwnerEnforced),
 		QuarantineGrace:   24 * time.Hour,
 		DebugLifecycleDay: 24 * time.Hour,

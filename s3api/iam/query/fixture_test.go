@@ -159,14 +159,14 @@ func (c client) assume(role string, params ...string) client {
 
 func (c client) identity() *iam.Identity {
 	c.t.Helper()
-	id, err := c.service.dir.Identify(c.call.Principal)
+	id, err := c.service.dir.Identify(c.t.Context(), c.call.Principal)
 	require.NoError(c.t, err)
 	return id
 }
 
 // may reports whether the client may perform an action on an object of the first account.
 func (c client) may(action string) bool {
-	id, err := c.service.dir.Identify(c.call.Principal)
+	id, err := c.service.dir.Identify(c.t.Context(), c.call.Principal)
 	if err != nil {
 		return false
 	}

@@ -145,7 +145,7 @@ func (r *request) authenticate() (*iam.Identity, error) {
 	case r.call.Principal.Anonymous:
 		return nil, r.refuse("the request is not signed")
 	}
-	caller, err := r.dir.Identify(r.call.Principal)
+	caller, err := r.dir.Identify(r.ctx, r.call.Principal)
 	if err == nil {
 		r.result.Principal = caller.Principal.ARN
 	}
@@ -157,7 +157,7 @@ func (r *request) latest() (*iam.Snapshot, error) {
 		return r.dir.Latest(r.ctx)
 	}
 	r.dir.Reload(r.ctx) // has a rate limit, unlike Latest
-	return r.dir.Cached()
+	return r.dir.Current(r.ctx)
 }
 
 // run identifies the caller, resolves the target, authorizes the action and calls its handler. Every

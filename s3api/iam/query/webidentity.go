@@ -47,7 +47,7 @@ func (r *request) identifyByWebToken() error {
 	r.result.Principal = fmt.Sprintf("%s:%.255s", provider.ARN(), token.Subject)
 	r.out = text("SubjectFromWebIdentityToken", token.Subject) + text("Audience", audience) + text("Provider", provider.URL)
 	// The trust policy may have changed while the provider's keys were fetched.
-	r.snapshot, err = r.dir.Cached()
+	r.snapshot, err = r.dir.Current(r.ctx)
 	return err
 }
 
