@@ -3,6 +3,7 @@ package edge
 import (
 	"context"
 	"net"
+	"strings"
 	"testing"
 	"time"
 
@@ -19,8 +20,13 @@ const (
 
 type credentials struct{}
 
+// Lookup knows testKey, and sessions with keys of the form ORIGIN-NAME.
 func (credentials) Lookup(key, token string) (sigv4.Credential, error) {
-	return sigv4.Static{testKey: {SecretKey: testSecret, Principal: sigv4.Principal{ID: "owner"}}}.Lookup(key, token)
+	origin, _, isSession := strings.Cut(key, "-")
+	if isSession {
+		return sigv4.Credential{SecretKey: testSecret, Principal: sigv4.Principal{Origin: origin}}, nil
+	}
+	return sigv4.Static{testKey: {SecretKey: testSecret, Principal: sigv4.Principal{ID: "owner", Origin: testKey}}}.Lookup(key, token)
 }
 
 // start serves cfg on a loopback port until the test ends.

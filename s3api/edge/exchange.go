@@ -211,13 +211,13 @@ func slowDown() *s3err.Error { return s3err.New(s3err.SlowDown).WithHeader("Retr
 // client returns the network of the client, as reported by a trusted proxy if there is one.
 func (ex *exchange) client() netip.Prefix { return clientNetwork(ex.peer.ip) }
 
-// accessKey returns the access key of the request, or "" if it is not known yet. Other goroutines
+// keyOrigin returns the origin of the request's key, or "" if it is not known yet. Other goroutines
 // may call it under the lock of slots while pace shows that the request is waiting (see publish).
-func (ex *exchange) accessKey() string {
+func (ex *exchange) keyOrigin() string {
 	if ex.req == nil {
 		return ""
 	}
-	return ex.req.Principal.AccessKey
+	return ex.req.Principal.Origin
 }
 
 // publish changes req, route or h. Other goroutines read them under the lock of slots once they have seen the request wait.

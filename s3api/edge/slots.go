@@ -217,7 +217,8 @@ type slowRequest struct {
 }
 
 // search returns the slow requests. The last one loses its slot first. It is the one that is
-// furthest behind, of the client and access key with the most slow requests.
+// furthest behind, of the client and access key with the most slow requests. Sessions count for the
+// key that obtained them.
 func (s *slots) search(now time.Duration) (slow []slowRequest) {
 	behind := map[*claim]time.Duration{}
 	clients, keys := map[netip.Prefix]int{}, map[string]int{}
@@ -225,12 +226,12 @@ func (s *slots) search(now time.Duration) (slow []slowRequest) {
 		if d, crowded := ex.c.pace.lag(now); crowded >= crowdedAfter {
 			behind[slot] = d
 			clients[ex.client()]++
-			keys[ex.accessKey()]++
+			keys[ex.keyOrigin()]++
 		}
 	}
 	for slot, d := range behind {
 		ex := slot.ex
-		client, key := clients[ex.client()], keys[ex.accessKey()]
+		client, key := clients[ex.client()], keys[ex.keyOrigin()]
 		r := slowRequest{slot: slot, crowd: client + key, behind: d}
 		queued := ex.c.pace.queued()
 		if d < slowAfter && !queued && 2*max(client, key) <= s.total {

@@ -171,7 +171,7 @@ func takeLargest(uploads *[]largeUpload) largeUpload {
 	return u
 }
 
-// isUpload reports whether the body of the request becomes an object or a part. Like accessKey, it
+// isUpload reports whether the body of the request becomes an object or a part. Like keyOrigin, it
 // may be called while pace shows that the request is waiting.
 func (ex *exchange) isUpload() bool {
 	return ex.req != nil && (ex.req.Op == route.PutObject || ex.req.Op == route.UploadPart || ex.req.Op == route.PostObject)

@@ -115,6 +115,7 @@ func New(cfg Config) (*Directory, error) {
 	s := newSnapshot(d)
 	d.root = &login{credential: cfg.Root, identity: s.newIdentity(d.first, d.first, nil)}
 	d.root.identity.origin = newOrigin(cfg.Root.Principal.AccessKey, cfg.Root.SecretKey, 0)
+	d.root.credential.Principal.Origin = d.root.identity.originName()
 	d.state.Store(&state{snapshot: s, began: cfg.Now()})
 	d.registerMetrics()
 	return d, nil

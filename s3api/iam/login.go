@@ -109,6 +109,7 @@ func (s *Snapshot) resolveKey(accessKey string) (*login, error) {
 func newLogin(account *Entity, identity *Identity, key Key, token string) *login {
 	// The strings may point into a request, which the cache must not retain.
 	p := sigv4.Principal{AccessKey: strings.Clone(key.ID), Token: strings.Clone(token), ID: account.Canonical, DisplayName: account.Name}
+	p.Origin = identity.originName()
 	return &login{credential: sigv4.Credential{SecretKey: key.Secret, Principal: p}, identity: identity}
 }
 

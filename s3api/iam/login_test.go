@@ -111,3 +111,14 @@ func TestFormatIsStable(t *testing.T) {
 		require.Equal(t, "arn:aws:iam::aws:policy/AmazonS3ReadOnlyAccess", a.identity(Key{ID: "AKIA1"}).Policies[0].Name)
 	})
 }
+
+func TestSessionHasTheOriginOfItsKey(t *testing.T) {
+	withGateways(t, func(t *testing.T, a, _ *gateway) {
+		_, userKey := a.addUser("alice")
+		for _, key := range []Key{userKey, {ID: "root-key"}} {
+			session, token := a.issue(key)
+			require.Equal(t, key.ID, must(a.Lookup(key.ID, "")).Principal.Origin)
+			require.Equal(t, key.ID, must(a.Lookup(session.ID, token)).Principal.Origin)
+		}
+	})
+}

@@ -1,7 +1,6 @@
 package iam
 
 import (
-	"cmp"
 	"context"
 	"sync"
 
@@ -29,8 +28,7 @@ func queueNames(caller *Identity) []string {
 	if caller == nil {
 		return []string{"gateway"}
 	}
-	// Sessions share the queue of the key that obtained them. Web identities share their role's.
-	own := "caller/" + cmp.Or(caller.origin.Key, caller.Entity.ID)
+	own := "caller/" + caller.originName()
 	if caller.Principal.Root {
 		return []string{own, "gateway"}
 	}

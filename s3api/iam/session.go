@@ -1,6 +1,7 @@
 package iam
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/json"
@@ -47,6 +48,9 @@ func newOrigin(accessKey, secret string, epoch int) origin {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%d %s", epoch, secret))
 	return origin{Key: accessKey, Stamp: tokenEncoding.EncodeToString(sum[:12])}
 }
+
+// originName returns the long-term key behind a caller. For a web identity it returns the id of the role.
+func (id *Identity) originName() string { return cmp.Or(id.origin.Key, id.Entity.ID) }
 
 // tokenContent is the plaintext of a session token.
 type tokenContent struct {

@@ -17,6 +17,9 @@ type Principal struct {
 	AccessKey string
 	// Token is the session token of temporary credentials. It is secret.
 	Token string
+	// Origin is the same for a long-term key and all sessions obtained with it. Limits for fairness count
+	// by it, because anybody can get more sessions.
+	Origin string
 	// ID is the canonical id of the account, and DisplayName its name. Both occur in the Owner
 	// element in XML.
 	ID          string
