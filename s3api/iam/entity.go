@@ -86,6 +86,7 @@ type Entity struct {
 	policies    []policy.Named // the inline policies, or the default version
 	trust       *policy.Policy
 	size        int   // of the record
+	parsedSize  int   // of its policies in memory
 	damage      error // why the record or one of its policies is unusable
 	placeholder bool  // the record cannot be decoded
 }
@@ -196,12 +197,15 @@ func (e *Entity) parsePolicies() {
 		p, err := policy.Parse(document, policy.IdentityPolicy)
 		e.policies = append(e.policies, policy.Named{Name: name, Policy: p})
 		e.damage = errors.Join(e.damage, err)
+		e.parsedSize += policySize(p)
 	}
 	switch e.Kind {
 	case KindRole:
 		e.trust, e.damage = policy.Parse(e.Trust, policy.TrustPolicy)
+		e.parsedSize = policySize(e.trust)
 	case KindPolicy:
 		add(e.ARN(), e.defaultDocument())
+		e.parsedSize = max(e.parsedSize, e.largestOtherVersion())
 	}
 	for _, name := range slices.Sorted(maps.Keys(e.Inline)) {
 		add("inline policy "+name+" of "+string(e.Kind)+" "+e.Name, e.Inline[name])

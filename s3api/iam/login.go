@@ -113,6 +113,16 @@ func newLogin(account *Entity, identity *Identity, key Key, token string) *login
 	return &login{credential: sigv4.Credential{SecretKey: key.Secret, Principal: p}, identity: identity}
 }
 
+// size estimates the memory that the login does not share with its snapshot.
+func (l *login) size() int {
+	id := l.identity
+	size := 512 + 128*len(id.keys) + 32*len(id.Policies) + 8*len(l.credential.Principal.Token)
+	if id.Temporary != nil && len(id.Temporary.Policy) > 0 {
+		size += id.Session[0].Policy.Size() // the others are managed policies
+	}
+	return size
+}
+
 // loginCache holds only valid logins, so an unauthenticated client cannot fill it.
 type loginCache struct {
 	mu     sync.RWMutex
@@ -140,6 +150,6 @@ func (c *loginCache) add(l *login) *login {
 		c.logins, c.bytes = map[loginKey]*login{}, 0
 	}
 	c.logins[key] = l
-	c.bytes += 512 + 128*len(l.identity.keys) + 32*len(l.identity.Policies) + 8*len(key.token)
+	c.bytes += l.size()
 	return l
 }

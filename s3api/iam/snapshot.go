@@ -33,6 +33,7 @@ type Snapshot struct {
 //	ref/ID/ACCOUNT/KIND/NAME       a member of the group, or a holder of the policy, with this id
 //	count/PREFIX                   the number of keys with this namePrefix or refPrefix
 //	bytes/ACCOUNT                  the size of the account's records
+//	parsed/ACCOUNT                 the size of its parsed policies
 type indexEntry struct {
 	key    string
 	entity *Entity
@@ -169,6 +170,7 @@ func (s *Snapshot) reindex(e *Entity, sign int) {
 	}
 	s.add("count/"+namePrefix(e.Kind, e.Account), sign)
 	s.add("bytes/"+e.Account, sign*e.size)
+	s.add("parsed/"+e.Account, sign*e.parsedSize)
 	if e.damage != nil {
 		s.damaged += sign
 	}

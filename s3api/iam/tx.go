@@ -6,12 +6,6 @@ import (
 	"catena/s3api/objects"
 )
 
-// These limits bound the memory of a gateway. A change that does not enlarge a record always passes.
-const (
-	maxRecordBytes  = 192 << 10
-	maxAccountBytes = 64 << 20
-)
-
 // Tx is a transaction. Its snapshot includes its own changes. It may change up to 900 entities of
 // 400 KiB in total.
 type Tx struct {
@@ -31,27 +25,10 @@ func (tx *Tx) Put(e *Entity) error {
 	if err != nil {
 		return err
 	}
-	if err := tx.checkQuotas(e, len(value)); err != nil {
+	if err := tx.checkQuotas(decodeEntity(objects.Record{Name: e.recordName(), Value: value})); err != nil {
 		return err
 	}
 	tx.write(e.recordName(), value)
-	return nil
-}
-
-func (tx *Tx) checkQuotas(e *Entity, size int) error {
-	growth := size
-	if old := tx.ByID(e.ID); old != nil {
-		growth -= old.size
-	} else if quota := e.Kind.Quota(); tx.Count(e.Kind, e.Account) >= quota {
-		return Errorf(LimitExceeded, "Cannot exceed quota for entities of type %s: %d.", e.Kind, quota)
-	}
-	switch {
-	case growth <= 0:
-	case size > maxRecordBytes:
-		return Errorf(LimitExceeded, "The %s with its policies and tags would exceed %d bytes.", e.Kind, maxRecordBytes)
-	case tx.accountBytes(e.Account)+growth > maxAccountBytes:
-		return Errorf(LimitExceeded, "The identities and policies of the account would exceed %d bytes.", maxAccountBytes)
-	}
 	return nil
 }
 

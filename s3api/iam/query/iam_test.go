@@ -195,3 +195,9 @@ func TestQuotas(t *testing.T) {
 		check(10, "PutUserPolicy", "UserName=u PolicyName=% PolicyDocument="+doc(allow("*", "arn:aws:s3:::"+strings.Repeat("x", 900))))
 	})
 }
+
+func TestSpacesInStringsCountForQuotas(t *testing.T) {
+	for document, want := range map[string]int{`[ "a b" ]`: 7, `[ "\" " ]`: 7, `[ "\\" ]`: 6} {
+		require.Equal(t, want, documentSize(document), document)
+	}
+}

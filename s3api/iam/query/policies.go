@@ -15,10 +15,15 @@ const (
 	maxAttached   = 20
 )
 
-// documentSize returns the size that counts for quotas, which excludes white space.
+// documentSize returns the size that counts for quotas, which excludes white space outside strings.
 func documentSize(document string) (size int) {
+	var inString, escaped bool
 	for _, c := range document {
-		if c > ' ' {
+		if c == '"' && !escaped {
+			inString = !inString
+		}
+		escaped = c == '\\' && !escaped
+		if c > ' ' || inString {
 			size++
 		}
 	}
