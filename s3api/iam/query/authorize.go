@@ -43,7 +43,7 @@ func byARN(r *request) error {
 	if err != nil {
 		return err
 	}
-	if named.Account == iam.BuiltinAccount && r.action.writes() {
+	if named.Account == iam.BuiltinAccount && r.action.mode == writes {
 		return r.refuse("built-in policies cannot be changed")
 	}
 	r.setTarget(r.snapshot.ByARN(named.ARN()), named)

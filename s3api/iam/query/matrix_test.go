@@ -1,6 +1,7 @@
 package query
 
 import (
+	"maps"
 	"math/rand/v2"
 	"os"
 	"slices"
@@ -51,6 +52,8 @@ func sampleParams(action, keyID string, name func() string) (params []string) {
 	return params
 }
 
+func actionNames() []string { return slices.Sorted(maps.Keys(actions)) }
+
 func always(name string) func() string { return func() string { return name } }
 
 // refusedCallers returns callers that must not perform an action, by the code that they get.
@@ -88,7 +91,7 @@ var expectedErrors = map[string]s3err.Code{
 
 // eachAction runs a test for each action in a new directory, with parameters that name the victims.
 func eachAction(t *testing.T, f func(t *testing.T, root client, name, qualified string, params []string)) {
-	for _, name := range Actions() {
+	for _, name := range actionNames() {
 		t.Run(name, func(t *testing.T) {
 			withRoot(t, func(t *testing.T, root client) {
 				f(t, root, name, actions[name].api.name+":"+name, sampleParams(name, root.populate().get("AccessKeyId"), always("victim")))
@@ -167,7 +170,7 @@ func TestCVE_2026_33419_RefusalsDoNotRevealNames(t *testing.T) {
 		keyID := root.populate().get("AccessKeyId")
 		tenant := root.addAccount()
 		for _, c := range []client{root.anonymous(), root.addUser("powerless"), tenant.addUser("other", allow("iam:Get*", "*"), allow("sts:*", "*"))} {
-			for _, name := range Actions() {
+			for _, name := range actionNames() {
 				_, present := c.do(name, sampleParams(name, keyID, always("victim"))...)
 				_, absent := c.do(name, sampleParams(name, keyID, always("absent"))...)
 				if present == nil {
@@ -189,7 +192,7 @@ func TestCVE_2024_55949_NoSequenceOfCallsRaisesRights(t *testing.T) {
 		held := []client{root.addUser("mallory", allow("iam:Get*", "*"), allow("iam:List*", "*"), allow("sts:*", arn("role/mallory")),
 			allow("iam:*AccessKey", self), allow("iam:UpdateUser", self), allow("iam:TagUser", self),
 			allow("iam:CreateUser", "*"), allow("iam:CreateGroup", "*"), allow("iam:CreateRole", "*"), allow("iam:CreatePolicy", "*"))}
-		random, names := rand.New(rand.NewPCG(1, 2)), Actions()
+		random, names := rand.New(rand.NewPCG(1, 2)), actionNames()
 		pick := func() string { return []string{"mallory", "MALLORY", "victim", "Victim", "root"}[random.IntN(5)] }
 		for range 5000 {
 			name, c := names[random.IntN(len(names))], held[random.IntN(2)*random.IntN(len(held))]
@@ -212,8 +215,8 @@ func TestGHSA_3495_NoReadReturnsASecret(t *testing.T) {
 	withRoot(t, func(t *testing.T, root client) {
 		key := root.populate()
 		export := root.stored() + string(root.ok("ListAccessKeys"))
-		for _, name := range Actions() {
-			if !actions[name].writes() {
+		for _, name := range actionNames() {
+			if actions[name].mode == reads {
 				result, _ := root.do(name, sampleParams(name, key.get("AccessKeyId"), always("victim"))...)
 				export += string(result.Body)
 			}
@@ -227,5 +230,5 @@ func TestGHSA_3495_NoReadReturnsASecret(t *testing.T) {
 func TestEveryActionIsDocumented(t *testing.T) {
 	text, err := os.ReadFile("../COMPATIBILITY.md")
 	require.NoError(t, err)
-	require.Subset(t, strings.Fields(strings.ReplaceAll(string(text), ",", "")), Actions())
+	require.Subset(t, strings.Fields(strings.ReplaceAll(string(text), ",", "")), actionNames())
 }

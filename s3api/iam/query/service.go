@@ -127,7 +127,7 @@ func (r *request) serve() error {
 	if r.params, err = parseParams(r.action, r.call.Params); err != nil {
 		return err
 	}
-	if r.action.writes() {
+	if r.action.mode == writes {
 		return r.dir.Update(r.ctx, caller, func(tx *iam.Tx) error { return r.run(tx.Snapshot, tx) })
 	}
 	snapshot, err := r.latest()
