@@ -28,7 +28,10 @@ type Config struct {
 	// ReloadKeys is called once before a request is refused because its key is unknown or Credentials is unavailable. It reports
 	// whether Credentials is now up to date. It is optional.
 	ReloadKeys func(ctx context.Context) bool
-	Audit      *audit.Log // optional
+	// IsQueryRead reports whether an action of route.QueryAPI only reads. Such calls wait for memory like listings. The
+	// others do not, so a flood of reads cannot delay a revocation. It is optional.
+	IsQueryRead func(action string) bool
+	Audit       *audit.Log // optional
 
 	Logger   *slog.Logger     // optional
 	Observer Observer         // optional

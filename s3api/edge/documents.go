@@ -83,6 +83,9 @@ func (ex *exchange) handle() (*Response, error) {
 	if n := listingMemory(ex.route); n > smallDocument {
 		return ex.list(n)
 	}
+	if ex.isQueryRead() {
+		return ex.list(queryReadMemory)
+	}
 	bodies, unread := ex.srv.documentBudgets(ex.route.Op)
 	if n := ex.bodyMemory(); n > smallDocument { // others must not wait for slow clients with large bodies
 		body, err := ex.hold(bodies, n)

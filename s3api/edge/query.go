@@ -1,17 +1,27 @@
 package edge
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"encoding/hex"
 	"io"
 	"net/http"
 	"net/url"
 
+	"catena/s3api/route"
 	"catena/s3api/s3err"
 )
 
 // IAM and STS clients sign the hash of the body, but do not send the hash. The body must therefore be read before
 // authentication, so it is limited to the size that is exempt from the memory budget for documents.
+
+const (
+	// maxQueryParams is about twice what the largest valid call has. A parsed parameter takes thirty times the
+	// memory of a short one in the body.
+	maxQueryParams = 512
+	// queryReadMemory is the memory for building a page of 256 KiB, which is copied several times.
+	queryReadMemory = 2 << 20
+)
 
 // queryCall is the input of a call of the IAM or STS API.
 type queryCall struct {
@@ -27,6 +37,8 @@ func (ex *exchange) readQueryCall() error {
 		return err
 	case len(body) > smallDocument:
 		return &s3err.Error{Code: "ValidationError", Status: http.StatusBadRequest, Message: "The request is larger than 64 KiB."}
+	case bytes.Count(body, []byte("&")) >= maxQueryParams:
+		return &s3err.Error{Code: "ValidationError", Status: http.StatusBadRequest, Message: "The request has too many parameters."}
 	}
 	params, err := url.ParseQuery(string(body))
 	if err != nil { // it may contain a token
@@ -38,6 +50,12 @@ func (ex *exchange) readQueryCall() error {
 	sum := sha256.Sum256(body)
 	ex.call = queryCall{params, hex.EncodeToString(sum[:])}
 	return nil
+}
+
+// isQueryRead reports whether the request is a call that Config.IsQueryRead accepts.
+func (ex *exchange) isQueryRead() bool {
+	isRead := ex.srv.cfg.IsQueryRead
+	return ex.route.Op == route.QueryAPI && isRead != nil && isRead(ex.call.params.Get("Action"))
 }
 
 // queryError returns an authentication error with the code and status that it has in the IAM and STS APIs.

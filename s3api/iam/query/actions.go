@@ -55,6 +55,12 @@ type table map[string]action
 
 var actions = newTable()
 
+// IsRead reports whether an action only reads IAM data. It can be repeated, and its response can be large.
+func IsRead(name string) bool {
+	a := actions[name]
+	return a.api == iamAPI && a.mode == reads
+}
+
 func newTable() table {
 	t := table{}
 	t.addIAM(iam.KindAccount, accountActions)

@@ -177,7 +177,7 @@ func updateTrustPolicy(r *request) error {
 
 func (r *request) setTrust(param string) error {
 	r.target.Trust = r.params.Get(param)
-	// ListRoles returns up to 1,000 trust policies, so their white space needs a limit too.
+	// ListRoles returns trust policies, so their white space needs a limit too.
 	if documentSize(r.target.Trust) > maxTrustSize || len(r.target.Trust) > 4*maxTrustSize {
 		return overQuota("ACLSizePerRole", maxTrustSize)
 	}

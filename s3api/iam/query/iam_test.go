@@ -201,3 +201,17 @@ func TestSpacesInStringsCountForQuotas(t *testing.T) {
 		require.Equal(t, want, documentSize(document), document)
 	}
 }
+
+func TestPageEndsAtItsByteLimit(t *testing.T) {
+	withRoot(t, func(t *testing.T, root client) {
+		names := strings.Split("abcdefghij", "")
+		for _, name := range names {
+			root.addRole(name, trustAccount+strings.Repeat(" ", 16_000))
+		}
+		first := root.ok("ListRoles", "MaxItems=1000")
+		require.Less(t, len(first), 320<<10)
+		second := root.ok("ListRoles", "Marker="+first.get("Marker"))
+		require.Equal(t, names, (first + second).all("RoleName"))
+		require.Equal(t, "true,false", (first + second).get("IsTruncated"))
+	})
+}

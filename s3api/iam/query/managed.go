@@ -129,11 +129,12 @@ func listPolicies(r *request) error {
 }
 
 func listEntitiesForPolicy(r *request) error {
-	page, err := paginate(r, r.filtered(r.snapshot.Referrers(r.target.ID, r.account(), r.marker())))
 	members := map[iam.Kind][]fragment{}
-	for _, e := range page {
-		members[e.Kind] = append(members[e.Kind], member(nameAndID(e)))
-	}
+	err := paginate(r, r.filtered(r.snapshot.Referrers(r.target.ID, r.account(), r.marker())), func(e *iam.Entity) int {
+		m := member(nameAndID(e))
+		members[e.Kind] = append(members[e.Kind], m)
+		return len(m)
+	})
 	for _, kind := range []iam.Kind{iam.KindGroup, iam.KindRole, iam.KindUser} {
 		r.out += element("Policy"+nouns[kind]+"s", members[kind]...)
 	}

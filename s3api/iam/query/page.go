@@ -11,36 +11,44 @@ import (
 const (
 	defaultPageSize = 100
 	maxPageSize     = 1000
+	// fullPageBytes ends a page early, as IAM may. A single role can take 50 KiB.
+	fullPageBytes = 256 << 10
 )
 
 func (r *request) marker() string { return r.params.Get("Marker") }
 
-// paginate returns the requested page of items, and writes whether more follow. Items come with
-// their markers, in ascending order. A marker stays valid if its item is deleted.
-func paginate[T any](r *request, items iter.Seq2[string, T]) (page []T, err error) {
-	size, err := r.params.number("MaxItems", defaultPageSize, 1, maxPageSize)
+// paginate calls add for each item of the requested page, and writes whether more follow. add returns the size of
+// the item's XML. Items come with their markers, in ascending order. A marker stays valid if its item is deleted.
+func paginate[T any](r *request, items iter.Seq2[string, T], add func(T) int) error {
+	maxItems, err := r.params.number("MaxItems", defaultPageSize, 1, maxPageSize)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	last := r.marker()
+	last, count, size := r.marker(), 0, 0
 	for marker, item := range items {
 		if marker <= last {
 			continue
 		}
-		if len(page) == size {
+		if count == maxItems || size >= fullPageBytes {
 			r.out += text("IsTruncated", true) + text("Marker", last)
-			return page, nil
+			return nil
 		}
-		page, last = append(page, item), marker
+		size += add(item)
+		last, count = marker, count+1
 	}
 	r.out += text("IsTruncated", false)
-	return page, nil
+	return nil
 }
 
 // writePage writes the requested page of items as a list.
 func writePage[T any](r *request, name string, items iter.Seq2[string, T], render func(T) fragment) error {
-	page, err := paginate(r, items)
-	r.out += list(name, page, render)
+	var members []fragment
+	err := paginate(r, items, func(item T) int {
+		m := render(item)
+		members = append(members, m)
+		return len(m)
+	})
+	r.out += element(name, members...)
 	return err
 }
 
