@@ -78,7 +78,7 @@ func (p *Permit) evaluate(ctx context.Context, c check) (policy.Decision, error)
 		e.set.ResourceOnlyDenies = b.hasPublicPolicy && b.Blocks().RestrictPublicBuckets
 	}
 	e.request = policy.Request{Principal: *caller, Action: c.action.name, Resource: c.on.arn(), ResourceAccount: b.account, Context: e, Steps: &p.steps}
-	e.set.Identity, e.set.Session, e.set.Resource = p.identity.Policies, p.identity.Session, b.policy
+	e.set.Identity, e.set.Session, e.set.Resource = p.identity.Policies, p.identity.SessionPolicies, b.policy
 	if b.ACLsEnabled() {
 		e.addACL()
 	}

@@ -159,5 +159,5 @@ func codeOf(err error) s3err.Code {
 
 func readEffect(id *Identity) policy.Effect {
 	r := policy.Request{Principal: id.Principal, Action: "s3:GetObject", Resource: "arn:aws:s3:::b/k", ResourceAccount: firstAccount, Context: id}
-	return policy.Evaluate(&r, &policy.Set{Identity: id.Policies, Session: id.Session}).Effect
+	return policy.Evaluate(&r, &policy.Set{Identity: id.Policies, Session: id.SessionPolicies}).Effect
 }

@@ -12,15 +12,15 @@ import (
 type Identity struct {
 	Principal policy.Principal
 	Policies  []policy.Named
-	// Session lists the session policies. If there are any, one of them must also allow a request.
-	Session []policy.Named
+	// SessionPolicies restrict a session. If there are any, one of them must also allow a request.
+	SessionPolicies []policy.Named
 
 	// Entity is the account, user or role. It is nil for an anonymous caller.
 	Entity *Entity
 	// UserID is the value of aws:userid.
 	UserID string
-	// Temporary is nil for a long-term key.
-	Temporary *Session
+	// Session is nil for a long-term key.
+	Session *Session
 
 	origin origin
 	keys   map[string][]string // by condition key in lower case
@@ -62,7 +62,7 @@ func (s *Snapshot) accountOf(e *Entity) *Entity {
 func (s *Snapshot) newIdentity(account, e *Entity, session *Session) *Identity {
 	id := &Identity{
 		Principal: policy.Principal{Account: account.ID, Canonical: account.Canonical, ARN: e.ARN(), Root: e.Kind == KindAccount},
-		Policies:  s.policiesOf(e.ID), Entity: e, UserID: e.ID, Temporary: session, keys: map[string][]string{},
+		Policies:  s.policiesOf(e.ID), Entity: e, UserID: e.ID, Session: session, keys: map[string][]string{},
 	}
 	switch e.Kind {
 	case KindAccount:
@@ -81,7 +81,7 @@ func (s *Snapshot) newIdentity(account, e *Entity, session *Session) *Identity {
 	id.set("aws:PrincipalIsAWSService", "false")
 	id.setTags(e.Tags)
 	if session != nil {
-		id.Session = s.sessionPolicies(session)
+		id.SessionPolicies = s.sessionPolicies(session)
 		id.setSessionKeys(session)
 	}
 	return id

@@ -81,7 +81,7 @@ func (s *Snapshot) login(accessKey, token string) (l *login, err error) {
 		}
 		l = s.logins.add(l)
 	}
-	if session := l.identity.Temporary; session != nil && !s.dir.cfg.Now().Before(session.Expires) {
+	if session := l.identity.Session; session != nil && !s.dir.cfg.Now().Before(session.Expires) {
 		return nil, s3err.New(s3err.ExpiredToken)
 	}
 	return l, nil
@@ -117,8 +117,8 @@ func newLogin(account *Entity, identity *Identity, key Key, token string) *login
 func (l *login) size() int {
 	id := l.identity
 	size := 512 + 128*len(id.keys) + 32*len(id.Policies) + 8*len(l.credential.Principal.Token)
-	if id.Temporary != nil && len(id.Temporary.Policy) > 0 {
-		size += id.Session[0].Policy.Size() // the others are managed policies
+	if id.Session != nil && len(id.Session.Policy) > 0 {
+		size += id.SessionPolicies[0].Policy.Size() // the others are managed policies
 	}
 	return size
 }

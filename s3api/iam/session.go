@@ -63,7 +63,7 @@ type tokenContent struct {
 // Issue returns the key and token of a new session, which ends when the caller's credential is
 // revoked. The caller must already be authorized.
 func (d *Directory) Issue(caller *Identity, session Session) (Key, string, error) {
-	if parent := caller.Temporary; parent != nil {
+	if parent := caller.Session; parent != nil {
 		session.Requires = slices.Concat(session.Requires, parent.Requires, []string{parent.Subject})
 		slices.Sort(session.Requires)
 		session.Requires = slices.Compact(session.Requires)

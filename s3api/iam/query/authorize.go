@@ -21,8 +21,8 @@ func newTarget(r *request) error {
 	return nil
 }
 
-// byName resolves a name in the caller's account. A call without a name is about the caller.
-func byName(r *request) error {
+// resolveName resolves a name in the caller's account. A call without a name is about the caller.
+func resolveName(r *request) error {
 	kind := r.action.kind
 	name := r.params.Get(nouns[kind] + "Name")
 	switch {
@@ -37,8 +37,8 @@ func byName(r *request) error {
 	return nil
 }
 
-// byARN resolves an ARN in any account.
-func byARN(r *request) error {
+// resolveARN resolves an ARN in any account.
+func resolveARN(r *request) error {
 	named, err := r.parseTargetARN()
 	if err != nil {
 		return err
@@ -70,7 +70,7 @@ func (r *request) authorize() error {
 		return nil
 	}
 	// Amazon allows this only with MFA.
-	if r.action.api == iamAPI && r.caller.Temporary != nil && r.caller.Entity.Kind != iam.KindRole {
+	if r.action.api == iamAPI && r.caller.Session != nil && r.caller.Entity.Kind != iam.KindRole {
 		return r.refuse("credentials from GetSessionToken cannot call IAM")
 	}
 	r.setConditionKeys()
@@ -80,7 +80,7 @@ func (r *request) authorize() error {
 // require evaluates an action on the target. Handlers call it for additional permissions.
 func (r *request) require(action string) error {
 	req := policy.Request{Principal: r.caller.Principal, Action: action, Resource: "*", ResourceAccount: r.account(), Context: r}
-	set := policy.Set{Identity: r.caller.Policies, Session: r.caller.Session}
+	set := policy.Set{Identity: r.caller.Policies, Session: r.caller.SessionPolicies}
 	if r.target != nil {
 		req.Resource = r.target.ARN()
 		if r.target.Account != iam.BuiltinAccount {
@@ -110,7 +110,7 @@ func (r *request) refuse(reason string) error {
 
 // requireUnrestricted keeps a session from obtaining credentials that lack its session policies.
 func (r *request) requireUnrestricted() error {
-	if len(r.caller.Session) > 0 {
+	if len(r.caller.SessionPolicies) > 0 {
 		return r.refuse("a session with session policies cannot obtain other credentials")
 	}
 	return nil

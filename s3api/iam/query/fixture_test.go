@@ -171,7 +171,7 @@ func (c client) may(action string) bool {
 		return false
 	}
 	r := policy.Request{Principal: id.Principal, Action: action, Resource: "arn:aws:s3:::b/k", ResourceAccount: firstAccount, Context: id}
-	return policy.Evaluate(&r, &policy.Set{Identity: id.Policies, Session: id.Session}).Effect == policy.Allow
+	return policy.Evaluate(&r, &policy.Set{Identity: id.Policies, Session: id.SessionPolicies}).Effect == policy.Allow
 }
 
 // stored returns the records of the first account's entities.

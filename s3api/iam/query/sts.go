@@ -22,7 +22,7 @@ func getCallerIdentity(r *request) error {
 }
 
 func getSessionToken(r *request) error {
-	if r.caller.Temporary != nil {
+	if r.caller.Session != nil {
 		return r.refuse("the action needs a long-term key")
 	}
 	seconds, err := r.params.number("DurationSeconds", 12*hour, minSession, 36*hour)
@@ -46,12 +46,12 @@ func roleSession(r *request) error {
 		}
 		s.TransitiveTags = with(s.TransitiveTags, found)
 	}
-	if parent := r.caller.Temporary; parent != nil {
+	if parent := r.caller.Session; parent != nil {
 		if err := inherit(s, parent); err != nil {
 			return err
 		}
 	}
-	return byARN(r)
+	return resolveARN(r)
 }
 
 // inherit copies the attributes that persist in a chain of roles.

@@ -86,7 +86,7 @@ func TestSessionDurations(t *testing.T) {
 	withRoot(t, func(t *testing.T, root client) {
 		root.addRole("r", trustAccount)
 		root.ok("UpdateRole", "RoleName=r", "MaxSessionDuration=7200")
-		left := func(c client) time.Duration { return time.Until(c.identity().Temporary.Expires) }
+		left := func(c client) time.Duration { return time.Until(c.identity().Session.Expires) }
 		require.Equal(t, time.Hour, left(root.using(root.ok("GetSessionToken"))))
 		require.Equal(t, 12*time.Hour, left(root.using(root.addUser("alice").ok("GetSessionToken"))))
 		require.Equal(t, 2*time.Hour, left(root.assume("r", "DurationSeconds=7200")))
