@@ -83,8 +83,8 @@ func (c *Cache[T]) Get(ctx context.Context, bucket string) (T, error) {
 		case <-ctx.Done():
 			return value, ctx.Err()
 		}
-		if e := c.lookup(bucket); !e.read.IsZero() {
-			return e.value, nil
+		if value, ok = c.Cached(bucket); ok {
+			return value, nil
 		}
 	}
 	return c.Load(ctx, bucket)
@@ -128,11 +128,13 @@ func (c *Cache[T]) refresh(bucket string) <-chan struct{} {
 		go func() {
 			ctx, cancel := context.WithTimeout(context.Background(), refreshTimeout)
 			defer cancel()
+			began := c.cfg.Now()
 			_, err := c.Load(ctx, bucket)
 			c.mu.Lock()
 			defer c.mu.Unlock()
-			if err != nil {
-				e.failed = c.cfg.Now()
+			// A read that fails much later than its timeout shows only that this process was paused.
+			if now := c.cfg.Now(); err != nil && now.Sub(began) < 2*refreshTimeout {
+				e.failed = now
 			}
 			close(e.refreshed)
 			e.refreshed = nil

@@ -2,6 +2,7 @@ package settings
 
 import (
 	"context"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -87,4 +88,21 @@ func TestTheParsedSizeCountsAgainstTheLimit(t *testing.T) {
 	require.Equal(t, "old", f.get())
 	require.Empty(t, f.cache.entries)
 	require.Zero(t, f.cache.bytes)
+}
+
+func TestAPauseOfTheProcessIsNoOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t)
+		var paused atomic.Int64
+		f.cache.cfg.Now = func() time.Time { return time.Now().Add(time.Duration(paused.Load())) }
+		f.get()
+		f.delay = time.Hour
+		time.Sleep(freshFor)
+		f.get()
+		synctest.Wait()
+		f.set("new")
+		f.delay = 0
+		paused.Store(int64(10 * time.Second))
+		require.Equal(t, "new", f.get())
+	})
 }

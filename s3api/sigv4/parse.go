@@ -136,7 +136,7 @@ func parsePresigned(r *Request) (p *signedParts, expires time.Duration, err erro
 	case convErr != nil:
 		return nil, 0, malformed(true, "X-Amz-Expires should be a number")
 	case secs < 0:
-		return nil, 0, s3err.NewMessage(s3err.AccessDenied, "Request has expired: X-Amz-Expires is negative")
+		return nil, 0, malformed(true, "X-Amz-Expires must be non-negative")
 	case secs > 604800:
 		return nil, 0, malformed(true, "X-Amz-Expires must be less than a week (in seconds); that is, the given X-Amz-Expires must be less than 604800 seconds")
 	}

@@ -178,7 +178,7 @@ func TestPresigned(t *testing.T) {
 		{"just not expired", "GET", target, time.Hour, nil, ""},
 		{"not yet", "GET", target, -16 * time.Minute, nil, "AccessDenied"},
 		{"expires 604801", "GET", repl("Expires=3600", "Expires=604801"), 0, nil, "AuthorizationQueryParametersError"},
-		{"expires -1", "GET", repl("Expires=3600", "Expires=-1"), 0, nil, "AccessDenied"},
+		{"expires -1", "GET", repl("Expires=3600", "Expires=-1"), 0, nil, "AuthorizationQueryParametersError"},
 		{"expires abc", "GET", repl("Expires=3600", "Expires=abc"), 0, nil, "AuthorizationQueryParametersError"},
 		{"no algorithm", "GET", repl("X-Amz-Algorithm=", "Y="), 0, nil, "AuthorizationQueryParametersError"},
 		{"no credential", "GET", repl("X-Amz-Credential=", "Y="), 0, nil, "AuthorizationQueryParametersError"},
