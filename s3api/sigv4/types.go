@@ -136,6 +136,8 @@ type Result struct {
 	// Service and SignedAt are those of a signature of version 4.
 	Service  string
 	SignedAt time.Time
+	// Signature is the signature of version 4 in a header or URL, in hex of either case. It is secret.
+	Signature string
 	// Chunks verifies the chunk signatures of a streaming body. It is nil unless
 	// Payload.Kind.SignedChunks() is true.
 	Chunks *ChunkVerifier

@@ -221,7 +221,7 @@ func (v *Verifier) verifySignature(r *Request, p *signedParts, payload Payload, 
 	if err != nil {
 		return nil, err
 	}
-	res := &Result{Principal: cred.Principal, Kind: kind, Payload: payload, Service: p.service, SignedAt: p.signedAt}
+	res := &Result{Principal: cred.Principal, Kind: kind, Payload: payload, Service: p.service, SignedAt: p.signedAt, Signature: p.signature}
 	if kind == AuthPresigned {
 		res.URLSignature = strings.ToLower(p.signature)
 	}

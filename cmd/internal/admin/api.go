@@ -3,6 +3,7 @@ package admin
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
@@ -73,6 +74,8 @@ type API struct {
 	paths []endpoint
 	// seenRewinds and seenIAM are separate, so that the many requests of long jobs and scripts cannot use up the room for other changes.
 	seenRewinds, seenIAM seenChanges
+	// process is the value of processHeader.
+	process string
 }
 
 // NewAPI returns an API. It fails if the configuration is incomplete.
@@ -85,7 +88,7 @@ func NewAPI(cfg APIConfig) (*API, error) {
 		return nil, err
 	}
 	a := &API{cfg: cfg, sigs: sigs, seen: newSeenChanges(maxSeen), seenRewinds: newSeenChanges(maxSeen), seenIAM: newSeenChanges(maxSeenIAM)}
-	a.paths = a.endpoints()
+	a.paths, a.process = a.endpoints(), rand.Text()
 	return a, nil
 }
 
@@ -122,45 +125,37 @@ func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")
+	w.Header().Set(processHeader, a.process)
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	w.WriteHeader(status)
 	_, _ = w.Write(append(b, '\n')) // it fails only if the client is gone
 }
 
-func (a *API) serve(ctx context.Context, r *http.Request) (any, error) {
-	access, payload, err := a.sigs.check(r)
+// authenticate returns the access key and the body of a request that is correctly signed and not a replay.
+func (a *API) authenticate(r *http.Request) (access string, body []byte, err error) {
+	res, err := a.sigs.check(r)
 	if err != nil {
-		return nil, fail(http.StatusUnauthorized, "unauthorized", "%v", err)
+		return "", nil, fail(http.StatusUnauthorized, "unauthorized", "%v", err)
 	}
 	protectConn(r, true)
-	body, err := readBody(r, payload)
+	body, err = readBody(r, res.Payload.SHA256)
+	if err != nil {
+		return "", nil, err
+	}
+	return res.Principal.AccessKey, body, a.checkReplay(r, res.Signature)
+}
+
+func (a *API) serve(ctx context.Context, r *http.Request) (any, error) {
+	access, body, err := a.authenticate(r)
 	if err != nil {
 		return nil, err
-	}
-	if seen := a.seenFor(r); seen != nil {
-		if err := seen.add(r, access, body, a.cfg.Now()); err != nil {
-			return nil, &Refusal{err.Error()}
-		}
 	}
 	e, err := a.find(r)
 	if err != nil {
 		return nil, err
 	}
 	return e.run(context.WithValue(ctx, addrKey{}, r.RemoteAddr), access, body)
-}
-
-// seenFor returns where a request is remembered, or nil if it changes nothing.
-func (a *API) seenFor(r *http.Request) *seenChanges {
-	switch path := r.URL.Path; {
-	case r.Method == http.MethodGet, path == PathUsage, path == PathSimulate:
-		return nil
-	case path == PathRewind:
-		return &a.seenRewinds
-	case path == PathIAM, path == PathAccounts:
-		return &a.seenIAM
-	}
-	return &a.seen
 }
 
 // readBody reads a body with the given SHA-256.

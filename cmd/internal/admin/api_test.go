@@ -199,7 +199,7 @@ func TestRecordedChangeCannotBeRepeated(t *testing.T) {
 	code, _, _ = ask(a, signed(operatorKey(), "GET", PathStatus, sum(""), ""))
 	require.Equal(t, 200, code, "a read may be repeated")
 	now = noon.Add(time.Hour)
-	require.NoError(t, a.seen.add(httptest.NewRequest("PUT", "/x", nil), "k", nil, now))
+	require.NoError(t, a.seen.add([32]byte{}, now))
 	require.Len(t, a.seen.at, 1, "expired changes are forgotten")
 }
 

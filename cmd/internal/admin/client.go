@@ -75,8 +75,7 @@ func (c Client) call(ctx context.Context, method, path string, in, out any) erro
 	if err != nil {
 		return err
 	}
-	c.sign(req, path, body)
-	res, err := send(req, ignoreNameIfLocal(c.TLS, req.URL.Hostname()))
+	res, err := c.sendSigned(req, body)
 	if err != nil {
 		return err
 	}
@@ -89,6 +88,23 @@ func (c Client) call(ctx context.Context, method, path string, in, out any) erro
 		return json.Unmarshal(response, out)
 	}
 	return responseError(path, res.StatusCode, response)
+}
+
+// sendSigned signs and sends a request. If the server asks for it, the request is signed again for that process. This happens
+// only once, so that no two processes get a valid request. Behind a load balancer, reaching the process takes several attempts.
+func (c Client) sendSigned(req *http.Request, body []byte) (*http.Response, error) {
+	conf := ignoreNameIfLocal(c.TLS, req.URL.Hostname())
+	c.sign(req, unknownProcess, body)
+	for attempt := 0; ; attempt++ {
+		res, err := send(req.Clone(req.Context()), conf)
+		if err != nil || res.StatusCode != http.StatusPreconditionFailed || attempt == maxAttempts {
+			return res, err
+		}
+		_ = res.Body.Close() // only the header is needed
+		if attempt == 0 {
+			c.sign(req, res.Header.Get(processHeader), body)
+		}
+	}
 }
 
 func responseError(path string, status int, response []byte) error {
@@ -121,10 +137,11 @@ func responseError(path string, status int, response []byte) error {
 	return errors.New(p.Message)
 }
 
-func (c Client) sign(req *http.Request, path string, body []byte) {
+func (c Client) sign(req *http.Request, process string, body []byte) {
 	sum := sha256.Sum256(body)
 	unsigned := sigv4.Unsigned{
-		Method: req.Method, Target: path, Host: req.URL.Host, Fields: head.Fields{{Name: nonceHeader, Value: rand.Text()}},
+		Method: req.Method, Target: req.URL.Path, Host: req.URL.Host,
+		Fields: head.Fields{{Name: nonceHeader, Value: rand.Text()}, {Name: processHeader, Value: process}},
 	}
 	if len(body) > 0 {
 		unsigned.Fields = append(unsigned.Fields, head.Field{Name: "content-type", Value: "application/json"})
