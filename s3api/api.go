@@ -137,8 +137,8 @@ func (a *API) operations() map[route.Operation]edge.Handler {
 
 // Attach returns the configuration of a server with the fields that connect it to the API.
 func (a *API) Attach(c edge.Config) edge.Config {
-	c.Credentials, c.ReloadKeys = a.cfg.Directory, a.cfg.Directory.Reload
 	c.IsQueryRead = query.IsRead
+	c.Credentials, c.ReloadKeys, c.TraceKey = a.cfg.Directory, a.cfg.Directory.Reload, a.cfg.Directory.Trace
 	c.Authorize, c.Handler, c.CORS, c.Observer = a.authorize, a.handle, a.cors, a.Observer()
 	return c
 }

@@ -35,9 +35,7 @@ type queryPermit struct{ query.Result }
 // Describe implements edge.Permit.
 func (p *queryPermit) Describe(e *audit.Entry) {
 	e.Principal = cmp.Or(p.Principal, e.Principal)
-	if p.Action != "" {
-		e.Verdict = audit.NewVerdict(p.Action, p.Resource, p.Decision)
-	}
+	p.Result.Describe(e)
 }
 
 func (a *API) callQuery(ctx context.Context, req *edge.Request) (*edge.Response, error) {

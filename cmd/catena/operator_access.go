@@ -56,6 +56,9 @@ func (o *operator) Accounts(ctx context.Context, by admin.Caller, in admin.Accou
 		return out, a.finish(e, err)
 	}
 	account, err := a.actOnAccount(ctx, in)
+	if err == nil && in.Action == admin.AddAccount {
+		e.IssuedKey = account.AccessKey
+	}
 	if account.ID != "" {
 		e.Resource = iam.RootARN(account.ID)
 	}
@@ -169,19 +172,30 @@ func (o *operator) IAM(ctx context.Context, by admin.Caller, in admin.IAMRequest
 		params.Add(name, value)
 	}
 	res, err := a.Query.Do(ctx, query.Call{AsRoot: account.ID, Params: params, RequestID: e.RequestID})
-	e.Verdict, e.Sent = audit.NewVerdict(res.Action, res.Resource, res.Decision), int64(len(res.Body))
-	if res.Decision == (policy.Decision{}) {
-		e.Decision = audit.NoDecision
-	}
+	res.Describe(e)
+	e.Sent = int64(len(res.Body))
 	return admin.IAMResponse{XML: string(res.Body)}, a.finish(e, err)
+}
+
+// auditRejection is admin.APIConfig.OnRejection.
+func (o *operator) auditRejection(r admin.Rejection) {
+	a, err := o.accessAdmin()
+	if err != nil { // only a gateway has an audit log
+		return
+	}
+	e := a.newEntry(admin.Caller{Addr: r.Addr}, "Admin")
+	e.Principal, e.Credential = audit.Unknown, a.Directory.Trace(r.Claim)
+	e.Resource, e.Status, e.Error = r.Path, r.Status, r.Code
+	a.Audit.Add(e)
 }
 
 // newEntry begins a line of the audit log. The principal is the first root, even if it acts in another account.
 func (a accessAdmin) newEntry(by admin.Caller, operation string) *audit.Entry {
 	host, _, _ := net.SplitHostPort(by.Addr)
 	return &audit.Entry{
-		Time: time.Now().UTC(), RequestID: rand.Text(), Remote: host, Principal: iam.RootARN(a.firstAccount().ID), AccessKey: by.AccessKey,
-		Operation: operation, Verdict: audit.Verdict{Decision: audit.NoDecision}, Status: http.StatusOK,
+		Time: time.Now().UTC(), RequestID: rand.Text(), Remote: host, Principal: iam.RootARN(a.firstAccount().ID),
+		Credential: audit.Credential{AccessKey: by.AccessKey},
+		Operation:  operation, Verdict: audit.Verdict{Decision: audit.NoDecision}, Status: http.StatusOK,
 	}
 }
 

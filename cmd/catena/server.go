@@ -168,7 +168,9 @@ func newAdminAPI(cfg serverConfig) (http.Handler, error) {
 	if !network.HasKeys(cfg.Config.Roles) {
 		return admin.WithoutKeys(), nil
 	}
-	return admin.NewAPI(admin.APIConfig{Cluster: cfg.API, Credentials: newRootCredential(cfg.Keys), Now: time.Now, Log: cfg.Log})
+	return admin.NewAPI(admin.APIConfig{
+		Cluster: cfg.API, Credentials: newRootCredential(cfg.Keys), Now: time.Now, Log: cfg.Log, OnRejection: cfg.API.auditRejection,
+	})
 }
 
 // addTLS returns the TLS configuration of the listeners, or nil for plain HTTP. A self-signed

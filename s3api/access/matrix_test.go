@@ -256,16 +256,18 @@ func (c caller) try(op route.Operation, s sample, names *strings.Replacer) answe
 }
 
 // post uploads a file with a form.
-func (c caller) post(bucket string) answer {
+func (c caller) post(bucket string) answer { return c.w.postForm(bucket, c.formFields(bucket)) }
+
+func (w *world) postForm(bucket string, fields map[string]string) answer {
 	var body bytes.Buffer
 	form := multipart.NewWriter(&body)
-	for name, value := range c.formFields(bucket) {
+	for name, value := range fields {
 		form.WriteField(name, value)
 	}
 	file, _ := form.CreateFormFile("file", "name")
 	file.Write([]byte("x"))
 	form.Close()
-	return c.w.send(c.w.anonymous.request("POST /"+bucket, body.String(), "content-type", form.FormDataContentType()))
+	return w.send(w.anonymous.request("POST /"+bucket, body.String(), "content-type", form.FormDataContentType()))
 }
 
 func (c caller) formFields(bucket string) map[string]string {

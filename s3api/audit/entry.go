@@ -13,8 +13,7 @@ type Entry struct {
 	Remote    string    `json:"remote,omitempty"`
 	// Principal is an ARN, Anonymous or Unknown.
 	Principal string `json:"principal"`
-	// AccessKey is only set once the key is known to exist. A client may have sent its secret in that place.
-	AccessKey string `json:"access_key,omitempty"`
+	Credential
 	Operation string `json:"operation"`
 	Verdict
 	// Source is the ARN of the source of a copy. Keys has the verdicts on the keys of a DeleteObjects: all that
@@ -23,10 +22,23 @@ type Entry struct {
 	Keys       []Verdict `json:"keys,omitempty"`
 	DeniedKeys int       `json:"denied_keys,omitempty"`
 
+	// Params has the parameters that tell what an IAM or STS call changes. IssuedKey is the id of the key that it created.
+	Params    map[string]string `json:"params,omitempty"`
+	IssuedKey string            `json:"issued_key,omitempty"`
+
 	Status   int    `json:"status"`
 	Error    string `json:"error,omitempty"`
 	Received int64  `json:"bytes_received"`
 	Sent     int64  `json:"bytes_sent"`
+}
+
+// Credential describes the key that a request named. The request may have been refused.
+type Credential struct {
+	// AccessKey is only set if the key is known to exist. A client may have sent its secret in that place.
+	AccessKey string `json:"access_key,omitempty"`
+	// OriginKey is the long-term key with which a chain of sessions began.
+	OriginKey      string `json:"origin_key,omitempty"`
+	SourceIdentity string `json:"source_identity,omitempty"`
 }
 
 // Principals that have no ARN.
@@ -55,8 +67,11 @@ type Verdict struct {
 // maxSid limits a Sid, which a DeleteObjects repeats up to 1,000 times.
 const maxSid = 128
 
-// NewVerdict returns the Verdict for a decision.
+// NewVerdict returns the Verdict for a decision. The zero Decision means that no policy was evaluated.
 func NewVerdict(action, resource string, d policy.Decision) Verdict {
+	if d == (policy.Decision{}) {
+		return Verdict{Action: action, Resource: resource, Decision: NoDecision}
+	}
 	return Verdict{
 		Action: action, Resource: resource, Decision: d.Effect.String(),
 		Policy: d.Policy, Statement: d.Statement, Sid: d.Sid[:min(len(d.Sid), maxSid)], Reason: d.Reason,

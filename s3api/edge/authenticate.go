@@ -90,6 +90,7 @@ func (ex *exchange) verify() (res *sigv4.Result, err error) {
 			ex.host = host
 			return res, nil
 		}
+		ex.claim = sigv4.ClaimOf(ex.h.Fields, parsed.Query)
 	}
 	return nil, err
 }

@@ -32,6 +32,8 @@ type Config struct {
 	// others do not, so a flood of reads cannot delay a revocation. It is optional.
 	IsQueryRead func(action string) bool
 	Audit       *audit.Log // optional
+	// TraceKey returns what Audit may record about a claim. Without it, only authenticated keys are recorded.
+	TraceKey func(sigv4.Claim) audit.Credential
 
 	Logger   *slog.Logger     // optional
 	Observer Observer         // optional

@@ -30,7 +30,8 @@ type exchange struct {
 	h     *head.Head
 	id    string
 	start time.Time
-	req   *Request // nil until the request is authenticated
+	req   *Request    // nil until the request is authenticated
+	claim sigv4.Claim // set for a form, and if verification has failed
 	// waitedEarly is set if the request has waited for its body or for keys before it was authenticated.
 	waitedEarly bool
 	call        queryCall

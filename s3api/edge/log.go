@@ -1,6 +1,7 @@
 package edge
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"net/http"
@@ -9,6 +10,7 @@ import (
 	"catena/s3api/audit"
 	"catena/s3api/route"
 	"catena/s3api/s3err"
+	"catena/s3api/sigv4"
 )
 
 // log writes a log line for the request. Warnings and errors are limited to one per second for
@@ -65,7 +67,7 @@ func (ex *exchange) audit(ev Event) {
 	}
 	e := &audit.Entry{
 		Time: ex.start.UTC(), RequestID: ex.id, Principal: audit.Unknown, Operation: ev.Op.String(), Verdict: audit.Verdict{Decision: audit.NoDecision},
-		Status: ev.Status, Error: ev.Code, Received: ev.Received, Sent: ev.Sent,
+		Credential: ex.credential(), Status: ev.Status, Error: ev.Code, Received: ev.Received, Sent: ev.Sent,
 	}
 	if ex.peer.ip.IsValid() {
 		e.Remote = ex.peer.ip.String()
@@ -73,15 +75,25 @@ func (ex *exchange) audit(ev Event) {
 	if ex.route != nil && ex.route.Bucket != "" {
 		e.Resource = route.ARN(ex.route.Bucket, ex.route.Key)
 	}
-	if ex.principal != nil {
-		if e.AccessKey = ex.principal.AccessKey; ex.principal.Anonymous {
-			e.Principal = audit.Anonymous
-		}
+	if ex.principal != nil && ex.principal.Anonymous {
+		e.Principal = audit.Anonymous
 	}
 	if ex.req != nil && ex.req.Permit != nil {
 		ex.req.Permit.Describe(e)
 	}
 	ex.srv.cfg.Audit.Add(e)
+}
+
+// credential describes the request's key for the audit log.
+func (ex *exchange) credential() audit.Credential {
+	claim, verified := ex.claim, audit.Credential{}
+	if p := ex.principal; p != nil {
+		claim, verified.AccessKey = sigv4.Claim{AccessKey: p.AccessKey, Token: p.Token}, p.AccessKey
+	}
+	if ex.srv.cfg.TraceKey == nil {
+		return verified
+	}
+	return cmp.Or(ex.srv.cfg.TraceKey(claim), verified) // the request may have deleted its own key
 }
 
 // levelOf returns error for failures of the server, warn for temporary ones, and debug for

@@ -57,12 +57,14 @@ type Refusal struct{ Reason string }
 // Error implements error.
 func (r *Refusal) Error() string { return r.Reason }
 
-// APIConfig configures an API. All fields are required.
+// APIConfig configures an API. All fields but OnRejection are required.
 type APIConfig struct {
 	Cluster     Cluster
 	Credentials sigv4.CredentialStore
 	Now         func() time.Time
 	Log         *slog.Logger
+	// OnRejection is called for each request that fails authentication.
+	OnRejection func(Rejection)
 }
 
 // API serves the paths below /v1/ of the admin listener. Requests must be signed with the
@@ -75,7 +77,8 @@ type API struct {
 	// seenRewinds and seenIAM are separate, so that the many requests of long jobs and scripts cannot use up the room for other changes.
 	seenRewinds, seenIAM seenChanges
 	// process is the value of processHeader.
-	process string
+	process    string
+	rejections rejectionLog
 }
 
 // NewAPI returns an API. It fails if the configuration is incomplete.
@@ -149,6 +152,7 @@ func (a *API) authenticate(r *http.Request) (access string, body []byte, err err
 func (a *API) serve(ctx context.Context, r *http.Request) (any, error) {
 	access, body, err := a.authenticate(r)
 	if err != nil {
+		a.reportRejection(r, a.problemOf(err))
 		return nil, err
 	}
 	e, err := a.find(r)

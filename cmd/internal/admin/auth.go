@@ -35,15 +35,9 @@ func (s signatures) check(r *http.Request) (*sigv4.Result, error) {
 	if !strings.HasPrefix(r.RequestURI, "/") || r.URL.RawQuery != "" || r.URL.ForceQuery {
 		return nil, errors.New("the request must not have a query")
 	}
-	fields := make(head.Fields, 0, len(r.Header))
-	for name, values := range r.Header {
-		for _, v := range values {
-			fields = append(fields, head.Field{Name: strings.ToLower(name), Value: v})
-		}
-	}
 	res, err := s.v.Verify(&sigv4.Request{
 		Route:   &route.Request{Method: r.Method, RawPath: r.RequestURI, Path: r.URL.Path},
-		Headers: fields, Host: r.Host, ContentLength: r.ContentLength,
+		Headers: fieldsOf(r), Host: r.Host, ContentLength: r.ContentLength,
 	})
 	var e *s3err.Error
 	switch {
@@ -58,4 +52,14 @@ func (s signatures) check(r *http.Request) (*sigv4.Result, error) {
 		return nil, errBody
 	}
 	return res, nil
+}
+
+func fieldsOf(r *http.Request) head.Fields {
+	fields := make(head.Fields, 0, len(r.Header))
+	for name, values := range r.Header {
+		for _, v := range values {
+			fields = append(fields, head.Field{Name: strings.ToLower(name), Value: v})
+		}
+	}
+	return fields
 }

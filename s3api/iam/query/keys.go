@@ -27,6 +27,7 @@ func createAccessKey(r *request) error {
 	if err != nil {
 		return err
 	}
+	r.issued = key.ID
 	r.out = element("AccessKey", r.describeKey(iam.AccessKey{ID: key.ID, Active: true, Created: now}), text("SecretAccessKey", key.Secret))
 	return nil
 }
@@ -46,6 +47,7 @@ func (r *request) findKey() (int, error) {
 	if i < 0 {
 		return 0, notFound("access key", id)
 	}
+	r.result.params["AccessKeyId"] = id
 	return i, nil
 }
 

@@ -158,6 +158,7 @@ func TestResultDescribesARefusal(t *testing.T) {
 		result, _ := root.addUser("alice", allow("*", "*"), deny("iam:GetUser")).do("GetUser", "UserName=VICTIM")
 		result.Decision.Reason = ""
 		require.Equal(t, Result{
+			params:    map[string]string{"UserName": "VICTIM"},
 			Principal: arn("user/alice"), Action: "iam:GetUser", Resource: arn("user/hidden/victim"),
 			Decision: policy.Decision{Effect: policy.ExplicitDeny, Policy: "inline policy p of user alice", Statement: 2},
 		}, result)

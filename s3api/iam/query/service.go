@@ -74,6 +74,9 @@ type Result struct {
 	Body                        []byte
 	Principal, Action, Resource string
 	Decision                    policy.Decision
+
+	params    map[string]string
+	issuedKey string
 }
 
 // Do executes a call. Errors are of type *s3err.Error.
@@ -90,6 +93,7 @@ func (s *Service) Do(ctx context.Context, call Call) (Result, error) {
 		return r.result, s3err.From(err)
 	}
 	r.result.Body = response(a, r.out, call.RequestID)
+	r.result.issuedKey = r.issued
 	return r.result, nil
 }
 
@@ -115,6 +119,7 @@ type attempt struct {
 	missing bool
 	keys    policy.Keys // the condition keys of the action
 	session iam.Session // the session that an STS action issues
+	issued  string      // the id of the key that the action creates
 	out     fragment
 }
 
@@ -127,6 +132,7 @@ func (r *request) serve() error {
 	if r.params, err = parseParams(r.action, r.call.Params); err != nil {
 		return err
 	}
+	r.result.params = r.params.audited()
 	if r.action.mode == writes {
 		return r.dir.Update(r.ctx, caller, func(tx *iam.Tx) error { return r.run(tx.Snapshot, tx) })
 	}

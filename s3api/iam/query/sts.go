@@ -134,6 +134,7 @@ func (r *request) issue(subject *iam.Entity, seconds int) error {
 	if err != nil {
 		return err
 	}
+	r.issued = key.ID
 	r.out += element("Credentials",
 		text("AccessKeyId", key.ID), text("SecretAccessKey", key.Secret), text("SessionToken", token), text("Expiration", s.Expires))
 	if subject.Kind == iam.KindRole {

@@ -1,0 +1,29 @@
+package sigv4
+
+import (
+	"cmp"
+	"strings"
+
+	"catena/s3api/edge/head"
+	"catena/s3api/route"
+)
+
+// Claim is the credential that a request names, whether or not it is valid. Both fields may be secret, because clients
+// confuse their keys.
+type Claim struct{ AccessKey, Token string }
+
+// ClaimOf returns the claim in a request's headers or URL.
+func ClaimOf(h head.Fields, q route.Query) Claim {
+	_, credential, _ := strings.Cut(h.Get("authorization"), "Credential=")
+	key, _, _ := strings.Cut(cmp.Or(credential, q.Get("X-Amz-Credential")), "/")
+	return Claim{
+		AccessKey: cmp.Or(key, q.Get("AWSAccessKeyId")),
+		Token:     cmp.Or(q.Get("X-Amz-Security-Token"), q.Get("x-amz-security-token"), h.Get("x-amz-security-token")),
+	}
+}
+
+// ClaimOfForm returns the claim in the fields of a POST form.
+func ClaimOfForm(f head.Fields) Claim {
+	key, _, _ := strings.Cut(f.Get("x-amz-credential"), "/")
+	return Claim{AccessKey: cmp.Or(key, f.Get("awsaccesskeyid")), Token: f.Get("x-amz-security-token")}
+}
