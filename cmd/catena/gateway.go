@@ -130,7 +130,7 @@ func (g *gateway) close() {
 // stop waits for the requests in progress.
 func (g *gateway) stop(ctx context.Context) error {
 	defer g.stopDirectory()
-	return errors.Join(g.http.Shutdown(ctx), g.audit.Flush(ctx))
+	return errors.Join(g.http.Shutdown(ctx), g.audit.Close(ctx))
 }
 
 func (g *gateway) edgeConfig() edge.Config {

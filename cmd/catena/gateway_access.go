@@ -47,14 +47,27 @@ func (g *gateway) openAuditLog() error {
 		if path == "-" {
 			w = os.Stdout
 		}
-		if _, err := w.Write(nil); err != nil {
+		if err := audit.Probe(w); err != nil {
 			return fmt.Errorf("audit-log: %w", err)
 		}
 		g.audit = audit.NewLog(w, g.srv.Log)
 	}
-	return g.srv.Metrics.Register(prometheus.NewCounterFunc(prometheus.CounterOpts{
+	return g.addAuditMetrics()
+}
+
+func (g *gateway) addAuditMetrics() error {
+	lost := prometheus.NewCounterFunc(prometheus.CounterOpts{
 		Name: "catena_s3_audit_lost_entries_total", Help: "Entries that are missing from the audit log because writing it failed or hung.",
-	}, func() float64 { return float64(g.audit.Lost()) }))
+	}, func() float64 { return float64(g.audit.Lost()) })
+	failing := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "catena_s3_audit_failing", Help: "1 if the last write to the audit log has failed, or the current one hangs.",
+	}, func() float64 {
+		if g.audit.Err() != nil {
+			return 1
+		}
+		return 0
+	})
+	return errors.Join(g.srv.Metrics.Register(lost), g.srv.Metrics.Register(failing))
 }
 
 // appendFile is the path of a file that is opened for each write. So it can be rotated by renaming it.

@@ -61,6 +61,7 @@ func (o *operator) Status(ctx context.Context) (admin.Status, error) {
 	addPlacement(&out, &st)
 	out.MissingReads, out.Expiry = total.MissingReads, expiryOf(total.Expiry)
 	srv.addCopies(&out, &st, views)
+	addAccessProblems(&out, views)
 	addRestore(&out, srv.Restore())
 	out.Notable = o.notableTablets(ctx, st.Notable)
 	for i := range st.Below {

@@ -38,9 +38,11 @@ type nodeView struct {
 	Expiry expiry.Status
 	// Copies has the contents of its replicas, and the rates of its joiners.
 	Copies objectd.CopyReport
-	// Inflight and MissingReads are those of its gateway.
-	Inflight     int64
-	MissingReads uint64
+	// The remaining fields are those of its gateway.
+	Inflight          int64
+	MissingReads      uint64
+	AuditLogError     string
+	DamagedIdentities int
 }
 
 // storeView is what a node knows about one of its recorded stores.
@@ -132,6 +134,9 @@ func (srv *server) viewOf(m diskSpace) *nodeView {
 	}
 	if srv.Backend != nil {
 		v.Inflight, v.MissingReads = srv.Backend.InflightBytes(), srv.Backend.MissingReads()
+	}
+	if parts := srv.Access.Load(); parts != nil {
+		v.AuditLogError, v.DamagedIdentities = firstLine(parts.Audit.Err()), parts.Directory.Damaged()
 	}
 	if srv.Node == nil {
 		return v

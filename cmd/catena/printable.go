@@ -24,7 +24,7 @@ func (v *nodeView) cleanTexts() {
 			*s = printable(*s, "")
 		}
 	}
-	clean(&v.StateDirError, &v.Expiry.Error)
+	clean(&v.StateDirError, &v.Expiry.Error, &v.AuditLogError)
 	for i := range v.Ignored {
 		clean(&v.Ignored[i].Path, &v.Ignored[i].Reason)
 	}

@@ -93,6 +93,7 @@ func printStatus(w io.Writer, st admin.Status, all bool) error {
 	printChains(&b, st)
 	printTrouble(&b, st.Trouble, all)
 	b.WriteString(missingDataAdvice(st.MissingReads))
+	printAccessProblems(&b, st)
 	printExpiry(&b, st.Expiry)
 	printPlan(&b, st)
 	if st.Paused && copiesIn(st).Stopped == 0 { // otherwise the summary says so

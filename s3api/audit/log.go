@@ -18,9 +18,13 @@ const (
 	// maxWait is how long a write may delay requests. A slow writer slows clients down, so that a flood cannot push other
 	// entries out of the log. A writer that hangs must not stop the store.
 	maxWait = time.Second
+	// hangTime is how long a write may take before it is reported, and how long it may delay a start or a stop.
+	hangTime = 5 * time.Second
 	// batchTime is how long entries are collected before they are written.
 	batchTime = 20 * time.Millisecond
 )
+
+var errHangs = fmt.Errorf("a write has not returned for %s", hangTime)
 
 // Log writes entries in the background. If the writer fails or hangs, entries are lost. A line {"time":…,"lost":N} then marks
 // the gap. A Log is safe for concurrent use. A nil Log discards entries.
@@ -28,9 +32,9 @@ type Log struct {
 	w      io.Writer
 	logger *slog.Logger
 	lost   atomic.Int64
-	// marked is the part of lost that the log reports. Only the writing goroutine uses it, and the next two fields.
-	marked            int64
-	isFailing, isTorn bool
+	// marked is the part of lost that the log reports. Only the writing goroutine uses it, and isTorn.
+	marked int64
+	isTorn bool
 
 	mu  sync.Mutex
 	buf []byte
@@ -38,10 +42,39 @@ type Log struct {
 	flushed chan struct{}
 	// began is when that batch began.
 	began time.Time
+	// writing is the batch that the writer has.
+	writing []byte
+	// err is the error of the last write, or errHangs.
+	err error
 }
 
 // NewLog returns a Log that writes to w, and reports its failures to logger.
 func NewLog(w io.Writer, logger *slog.Logger) *Log { return &Log{w: w, logger: logger} }
+
+// Probe returns an error if an empty write fails or hangs.
+func Probe(w io.Writer) error {
+	done := make(chan error, 1)
+	go func() {
+		_, err := w.Write(nil)
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return err
+	case <-time.After(hangTime):
+		return errHangs
+	}
+}
+
+// Err returns an error if the last write has failed, or if the current one hangs.
+func (l *Log) Err() error {
+	if l == nil {
+		return nil
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.err
+}
 
 // Lost returns the number of entries that could not be written.
 func (l *Log) Lost() int64 {
@@ -56,14 +89,18 @@ func (l *Log) Add(e *Entry) {
 	if l == nil {
 		return
 	}
-	line, err := json.Marshal(e)
+	var line bytes.Buffer
+	enc := json.NewEncoder(&line)
+	enc.SetEscapeHTML(false) // it would turn each > or & of a key into six bytes
+	err := enc.Encode(e)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err != nil || !l.awaitRoom() {
 		l.lost.Add(1)
 		return
 	}
-	if l.buf = append(append(l.buf, line...), '\n'); l.flushed == nil {
+	l.buf = append(l.buf, line.Bytes()...)
+	if l.flushed == nil {
 		l.beginBatch()
 	}
 }
@@ -93,22 +130,39 @@ func (l *Log) beginBatch() {
 
 func (l *Log) writeBatch() {
 	l.mu.Lock()
-	batch := l.buf
-	l.buf = nil
+	batch, flushed := l.buf, l.flushed
+	l.buf, l.writing = nil, batch
 	l.mu.Unlock()
 
+	watchdog := time.AfterFunc(hangTime, func() { l.reportHang(flushed) })
 	err := l.write(batch)
-	if err != nil && !l.isFailing {
-		l.logger.Error("cannot write audit log; entries are lost", "err", err)
-	}
-	l.isFailing = err != nil
+	watchdog.Stop()
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	close(l.flushed)
-	if l.flushed = nil; len(l.buf) > 0 {
+	l.setErr(err)
+	close(flushed)
+	l.flushed, l.writing = nil, nil
+	if len(l.buf) > 0 {
 		l.beginBatch()
 	}
+}
+
+// reportHang reports a batch, unless it has just been written.
+func (l *Log) reportHang(flushed chan struct{}) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.flushed == flushed {
+		l.setErr(errHangs)
+	}
+}
+
+// setErr logs the first of a series of failures. The caller must hold l.mu.
+func (l *Log) setErr(err error) {
+	if err != nil && l.err == nil {
+		l.logger.Error("cannot write audit log", "err", err)
+	}
+	l.err = err
 }
 
 // write writes a batch, and counts the entries that it could not write.
@@ -117,9 +171,11 @@ func (l *Log) write(batch []byte) error {
 	if err == nil {
 		n, err = l.writeLines(batch)
 	}
-	l.lost.Add(int64(bytes.Count(batch[n:], []byte{'\n'})))
+	l.lost.Add(countLines(batch[n:]))
 	return err
 }
+
+func countLines(b []byte) int64 { return int64(bytes.Count(b, []byte{'\n'})) }
 
 // markGap writes the number of entries that were lost since the last mark, if there are any.
 func (l *Log) markGap() error {
@@ -164,4 +220,19 @@ func (l *Log) Flush(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// Close is the last Flush before the process exits. It waits at most hangTime, and counts what is left as lost.
+func (l *Log) Close(ctx context.Context) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, hangTime, errHangs)
+	defer cancel()
+	err := l.Flush(ctx)
+	if err == nil {
+		return nil
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	left := countLines(l.writing) + countLines(l.buf)
+	l.buf, l.writing = nil, nil
+	return fmt.Errorf("audit log: up to %d entries lost since the start: %w", l.lost.Add(left), err)
 }

@@ -3,6 +3,7 @@ package audit
 import (
 	"bytes"
 	"errors"
+	"io"
 	"log/slog"
 	"strings"
 	"testing"
@@ -54,5 +55,48 @@ func TestAGapIsMarkedOnALineOfItsOwn(t *testing.T) {
 			require.NoError(t, l.Flush(t.Context()))
 		}
 		require.Regexp(t, `\n\{"time":"[^"]+","lost":2\}\n\{"time".*\}\n$`, d.String())
+	})
+}
+
+func TestHTMLIsNotEscaped(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := &disk{}
+		l := NewLog(d, slog.New(slog.DiscardHandler))
+		l.Add(&Entry{Source: "<&>\n"})
+		require.NoError(t, l.Close(t.Context()))
+		require.Contains(t, d.String(), `"<&>\n"`)
+	})
+}
+
+func TestAHangIsReportedUntilItEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var logged strings.Builder
+		l := NewLog(&disk{delay: time.Hour}, slog.New(slog.NewTextHandler(&logged, nil)))
+		l.Add(&Entry{})
+		time.Sleep(2 * hangTime)
+		require.ErrorIs(t, l.Err(), errHangs)
+		require.Contains(t, logged.String(), "cannot write audit log")
+		require.NoError(t, l.Flush(t.Context()))
+		require.NoError(t, l.Err())
+		require.Zero(t, l.Lost())
+	})
+}
+
+func TestAHangBlocksNeitherStartNorStop(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		hanging := func() io.Writer {
+			r, w := io.Pipe()
+			t.Cleanup(func() { r.Close() })
+			return w
+		}
+		require.ErrorIs(t, Probe(hanging()), errHangs)
+		l := NewLog(hanging(), slog.New(slog.DiscardHandler))
+		for range 3 {
+			l.Add(&Entry{})
+			time.Sleep(time.Second)
+		}
+		start := time.Now()
+		require.ErrorContains(t, l.Close(t.Context()), "audit log: up to 3 entries lost")
+		require.Equal(t, hangTime, time.Since(start))
 	})
 }

@@ -11,7 +11,7 @@ func (d *Directory) Trace(c sigv4.Claim) audit.Credential {
 	s := d.state.Load().snapshot
 	if c.Token != "" {
 		if l := s.logins.get(c.AccessKey, c.Token); l != nil { // saves the decryption
-			return audit.Credential{AccessKey: c.AccessKey, OriginKey: l.identity.origin.Key, SourceIdentity: l.identity.Temporary.SourceIdentity}
+			return audit.Credential{AccessKey: c.AccessKey, OriginKey: l.identity.origin.Key, SourceIdentity: l.identity.Session.SourceIdentity}
 		}
 		if content := d.openToken(c.AccessKey, c.Token); content != nil {
 			return audit.Credential{AccessKey: c.AccessKey, OriginKey: content.Origin.Key, SourceIdentity: content.SourceIdentity}

@@ -71,6 +71,10 @@ type Status struct {
 	SharingHost int `json:"chains_sharing_host,omitempty"`
 	// MissingReads counts the reads since the start of the server that failed because data of the object no longer exists.
 	MissingReads uint64 `json:"missing_data_reads"`
+	// AuditLogErrors has a line for each gateway whose audit log fails or hangs.
+	AuditLogErrors []string `json:"audit_log_errors,omitempty"`
+	// DamagedIdentities counts the records of accounts, users, groups, roles and policies that cannot be used.
+	DamagedIdentities int `json:"damaged_identities,omitempty"`
 	// Releasing is nil if it is unknown.
 	Releasing *Releasing `json:"releasing,omitempty"`
 	// Expiry is nil if no bucket has lifecycle rules and no node has a shortened day.
