@@ -1,6 +1,7 @@
 package tablet_test
 
 import (
+	"bytes"
 	"testing"
 	"time"
 
@@ -40,6 +41,21 @@ func TestLockProtectsAVersion(t *testing.T) {
 		require.Equal(t, c.want, w.do(w.cmd("k", &DeleteObject{Version: id, Bypass: c.bypass})).Status, name)
 		require.Equal(t, c.want == Locked, w.ask("k", AskObject{Version: id}).Status == StatusOK, name)
 	}
+}
+
+// RustFS GHSA-j548.
+func TestAnUnreadableLockDoesNotCountAsAbsent(t *testing.T) {
+	w := newVersionedWorld(t, BucketLock{Enabled: true})
+	id := w.putLocked(Lock{Hold: HoldOn})
+	lock, truncated := []byte{0x42, 2, 0x18, byte(HoldOn)}, []byte{0x42, 2, 0x18, 0x80}
+	require.NoError(t, w.Rows.Clone().Scan([]byte{kindCurrent}, []byte{kindCurrent + 1}, func(key, value []byte) bool {
+		require.Equal(t, 1, bytes.Count(value, lock), "%x", value)
+		w.Rows.Put(key, bytes.Replace(value, lock, truncated, 1), false)
+		return true
+	}))
+	_, err := w.Do(w.cmd("k", &DeleteObject{Version: id}))
+	require.Error(t, err)
+	require.Equal(t, 1, w.rows(kindCurrent))
 }
 
 // If all clocks were wrong once, the tablet's time stays in the future.
