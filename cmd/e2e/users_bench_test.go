@@ -29,7 +29,7 @@ var baseline = flag.String("baseline", "", "binary of the server without users i
 
 const benchUsers, benchTeams, benchClients = 10_000, 1_000, 16
 
-// teamPolicy gives a team its folder. The statement that allows a GET comes last.
+// teamPolicy lets a team use its folder. The statement that allows a GET comes last.
 const teamPolicy = `{"Version":"2012-10-17","Statement":[
 	{"Effect":"Allow","Action":"s3:ListBucket","Resource":"arn:aws:s3:::teams","Condition":{"StringLike":{"s3:prefix":"%[1]d/*"}}},
 	{"Effect":"Deny","Action":"s3:*","Resource":"arn:aws:s3:::teams/%[1]d/private/*"},
@@ -52,10 +52,14 @@ func newTeamServer(b *testing.B, binary string) teamServer {
 	b.Cleanup(srv.Kill)
 	root := traffic.Gateway{Address: srv.S3, AccessKey: srv.AccessKey, SecretKey: srv.SecretKey, Transport: &http.Transport{MaxIdleConnsPerHost: benchClients}}
 	require.NoError(b, root.MakeBucket(b.Context(), "teams"))
-	for team := range benchTeams {
-		require.NoError(b, root.Put(b.Context(), teamObject(team), make([]byte, 4<<10)))
-	}
 	return teamServer{srv, slices.Repeat([]traffic.Gateway{root}, benchUsers)}
+}
+
+// fill writes the objects. It must follow withUsers, whose writes would flush their rows from the memtables of only one server.
+func (s teamServer) fill(b *testing.B) {
+	for team := range benchTeams {
+		require.NoError(b, s.callers[team].Put(b.Context(), teamObject(team), make([]byte, 4<<10)))
+	}
 }
 
 func teamObject(caller int) string { return fmt.Sprintf("teams/%d/object", caller%benchTeams) }
@@ -145,6 +149,7 @@ func BenchmarkAuthorization(b *testing.B) {
 	servers := []teamServer{newTeamServer(b, cmp.Or(*baseline, binary)), newTeamServer(b, binary).withUsers(b)}
 	var counts, bytes [2]float64
 	for i, s := range servers {
+		s.fill(b)
 		s.get(b, 4*benchUsers)
 		counts[i], bytes[i] = s.allocated(b)
 	}

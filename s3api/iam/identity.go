@@ -1,6 +1,7 @@
 package iam
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -23,7 +24,9 @@ type Identity struct {
 	Session *Session
 
 	origin origin
-	keys   map[string][]string // by condition key in lower case
+	// keys has the tags and the keys of a session, in lower case. It is nil for most callers, which saves the garbage
+	// collector a dozen objects for each.
+	keys map[string][]string
 }
 
 var anonymous = &Identity{keys: map[string][]string{
@@ -31,7 +34,35 @@ var anonymous = &Identity{keys: map[string][]string{
 }}
 
 // Values implements policy.Context for the condition keys that describe the caller.
-func (id *Identity) Values(key string) []string { return id.keys[strings.ToLower(key)] }
+func (id *Identity) Values(key string) []string {
+	key = strings.ToLower(key)
+	if value := id.entityValue(key); value != "" {
+		return []string{value}
+	}
+	return id.keys[key]
+}
+
+var principalTypes = map[Kind]string{KindAccount: "Account", KindUser: "User", KindRole: "AssumedRole"}
+
+// entityValue returns the value of a condition key that describes the account, user or role, or "".
+func (id *Identity) entityValue(key string) string {
+	switch e := id.Entity; {
+	case e == nil:
+	case key == "aws:principaltype":
+		return principalTypes[e.Kind]
+	case key == "aws:username" && e.Kind == KindUser:
+		return e.Name
+	case key == "aws:userid":
+		return id.UserID
+	case key == "aws:principalaccount":
+		return id.Principal.Account
+	case key == "aws:principalarn":
+		return cmp.Or(id.Principal.RoleARN, id.Principal.ARN)
+	case key == "aws:principalisawsservice":
+		return "false"
+	}
+	return ""
+}
 
 // IdentityOf returns the identity of a root or user, or of a role's session named "simulation".
 func (s *Snapshot) IdentityOf(arn string) (*Identity, error) {
@@ -62,23 +93,12 @@ func (s *Snapshot) accountOf(e *Entity) *Entity {
 func (s *Snapshot) newIdentity(account, e *Entity, session *Session) *Identity {
 	id := &Identity{
 		Principal: policy.Principal{Account: account.ID, Canonical: account.Canonical, ARN: e.ARN(), Root: e.Kind == KindAccount},
-		Policies:  s.policiesOf(e.ID), Entity: e, UserID: e.ID, Session: session, keys: map[string][]string{},
+		Policies:  s.policiesOf(e.ID), Entity: e, UserID: e.ID, Session: session,
 	}
-	switch e.Kind {
-	case KindAccount:
-		id.set("aws:PrincipalType", "Account")
-	case KindUser:
-		id.set("aws:PrincipalType", "User")
-		id.set("aws:username", e.Name)
-	case KindRole:
-		id.set("aws:PrincipalType", "AssumedRole")
+	if e.Kind == KindRole {
 		id.Principal.RoleARN = e.ARN()
 		id.Principal.ARN, id.UserID = e.AssumedAs(session.Name)
 	}
-	id.set("aws:userid", id.UserID)
-	id.set("aws:PrincipalAccount", account.ID)
-	id.set("aws:PrincipalArn", e.ARN())
-	id.set("aws:PrincipalIsAWSService", "false")
 	id.setTags(e.Tags)
 	if session != nil {
 		id.SessionPolicies = s.sessionPolicies(session)
@@ -92,7 +112,12 @@ func (e *Entity) AssumedAs(session string) (arn, userID string) {
 	return "arn:aws:sts::" + e.Account + ":assumed-role/" + e.Name + "/" + session, e.ID + ":" + session
 }
 
-func (id *Identity) set(key string, values ...string) { id.keys[strings.ToLower(key)] = values }
+func (id *Identity) set(key string, values ...string) {
+	if id.keys == nil {
+		id.keys = map[string][]string{}
+	}
+	id.keys[strings.ToLower(key)] = values
+}
 
 func (id *Identity) setTags(tags map[string]string) {
 	for key, value := range tags {

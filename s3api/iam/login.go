@@ -107,16 +107,17 @@ func (s *Snapshot) resolveKey(accessKey string) (*login, error) {
 }
 
 func newLogin(account *Entity, identity *Identity, key Key, token string) *login {
-	// The strings may point into a request, which the cache must not retain.
-	p := sigv4.Principal{AccessKey: strings.Clone(key.ID), Token: strings.Clone(token), ID: account.Canonical, DisplayName: account.Name}
+	// The strings may point into a request, which the cache must not retain. One copy of both keys also saves a cache miss.
+	pair := key.ID + key.Secret
+	p := sigv4.Principal{AccessKey: pair[:len(key.ID)], Token: strings.Clone(token), ID: account.Canonical, DisplayName: account.Name}
 	p.Origin = identity.originName()
-	return &login{credential: sigv4.Credential{SecretKey: key.Secret, Principal: p}, identity: identity}
+	return &login{credential: sigv4.Credential{SecretKey: pair[len(key.ID):], Principal: p}, identity: identity}
 }
 
 // size estimates the memory that the login does not share with its snapshot.
 func (l *login) size() int {
 	id := l.identity
-	size := 512 + 128*len(id.keys) + 32*len(id.Policies) + 8*len(l.credential.Principal.Token)
+	size := 1024 + 128*len(id.keys) + 32*len(id.Policies) + 8*len(l.credential.Principal.Token)
 	if id.Session != nil && len(id.Session.Policy) > 0 {
 		size += id.SessionPolicies[0].Policy.Size() // the others are managed policies
 	}

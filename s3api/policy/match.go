@@ -73,6 +73,9 @@ func (s subject) wildcardMatches(from, to int) bool {
 }
 
 func (m *matcher) matchList(l *patternList, s subject) bool {
+	if l.packed != "" {
+		return m.matchPacked(l.packed, s) != l.negated
+	}
 	for i := range l.patterns {
 		if m.match(&l.patterns[i], s) {
 			return !l.negated

@@ -46,6 +46,7 @@ type statement struct {
 type patternList struct {
 	patterns []pattern
 	negated  bool
+	packed   string // an equivalent of patterns, or empty
 }
 
 // parser holds the properties of a document that affect how its statements are read.
@@ -71,6 +72,7 @@ func Parse(text string, kind Kind) (*Policy, error) {
 	if err != nil {
 		return nil, err
 	}
+	packLists(statements)
 	return &Policy{kind: kind, statements: statements, public: anyPublic(statements)}, nil
 }
 
@@ -154,7 +156,7 @@ func parseList(o object, name string, parse func(string) (pattern, error)) (patt
 			return patternList{}, fmt.Errorf("invalid %s %.100q: %w", strings.ToLower(name), text, err)
 		}
 	}
-	return patternList{patterns, negated}, nil
+	return patternList{patterns: patterns, negated: negated}, nil
 }
 
 func (p parser) action(text string) (pattern, error) {

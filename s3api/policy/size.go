@@ -7,6 +7,7 @@ func (p *Policy) Size() int {
 	size := sliceSize(p.statements)
 	for _, st := range p.statements {
 		size += len(st.sid) + patternsSize(st.actions.patterns) + patternsSize(st.resources.patterns) + sliceSize(st.conditions)
+		size += len(st.actions.packed) + len(st.resources.packed)
 		for _, c := range st.conditions {
 			size += len(c.key) + patternsSize(c.patterns) + sliceSize(c.scalars)
 		}
