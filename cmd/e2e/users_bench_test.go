@@ -55,8 +55,22 @@ func newTeamServer(b *testing.B, binary string) teamServer {
 	return teamServer{srv, slices.Repeat([]traffic.Gateway{root}, benchUsers)}
 }
 
-// fill writes the objects. It must follow withUsers, whose writes would flush their rows from the memtables of only one server.
-func (s teamServer) fill(b *testing.B) {
+// withWrites makes as many writes as withUsers. Tablets remember recent writes, which adds to the work of the garbage collector.
+func (s teamServer) withWrites(b *testing.B) teamServer {
+	require.NoError(b, s.callers[0].MakeBucket(b.Context(), "other"))
+	for i := range 4*benchUsers + benchTeams {
+		require.NoError(b, s.callers[0].Put(b.Context(), fmt.Sprint("other/", i%benchUsers), nil))
+	}
+	return s
+}
+
+// fill restarts the server and writes the objects. So the memtables of both servers have the same rows.
+func (s *teamServer) fill(b *testing.B) {
+	require.NoError(b, s.Stop(time.Minute))
+	srv, err := harness.Start(b.Context(), s.Options)
+	require.NoError(b, err)
+	b.Cleanup(srv.Kill)
+	s.Server = srv
 	for team := range benchTeams {
 		require.NoError(b, s.callers[team].Put(b.Context(), teamObject(team), make([]byte, 4<<10)))
 	}
@@ -146,9 +160,10 @@ func BenchmarkAuthorization(b *testing.B) {
 	const turns, requests = 31, 8000 // long enough to include garbage collection
 	binary, err := harness.Build(b.Context(), b.TempDir())
 	require.NoError(b, err)
-	servers := []teamServer{newTeamServer(b, cmp.Or(*baseline, binary)), newTeamServer(b, binary).withUsers(b)}
+	servers := []teamServer{newTeamServer(b, cmp.Or(*baseline, binary)).withWrites(b), newTeamServer(b, binary).withUsers(b)}
 	var counts, bytes [2]float64
-	for i, s := range servers {
+	for i := range servers {
+		s := &servers[i]
 		s.fill(b)
 		s.get(b, 4*benchUsers)
 		counts[i], bytes[i] = s.allocated(b)

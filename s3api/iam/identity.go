@@ -27,6 +27,8 @@ type Identity struct {
 	// keys has the tags and the keys of a session, in lower case. It is nil for most callers, which saves the garbage
 	// collector a dozen objects for each.
 	keys map[string][]string
+	// fewPolicies backs Policies if they fit, which saves each request a cache miss.
+	fewPolicies [3]policy.Named
 }
 
 var anonymous = &Identity{keys: map[string][]string{
@@ -93,8 +95,9 @@ func (s *Snapshot) accountOf(e *Entity) *Entity {
 func (s *Snapshot) newIdentity(account, e *Entity, session *Session) *Identity {
 	id := &Identity{
 		Principal: policy.Principal{Account: account.ID, Canonical: account.Canonical, ARN: e.ARN(), Root: e.Kind == KindAccount},
-		Policies:  s.policiesOf(e.ID), Entity: e, UserID: e.ID, Session: session,
+		Entity:    e, UserID: e.ID, Session: session,
 	}
+	id.Policies = slices.Clip(append(id.fewPolicies[:0], s.policiesOf(e.ID)...))
 	if e.Kind == KindRole {
 		id.Principal.RoleARN = e.ARN()
 		id.Principal.ARN, id.UserID = e.AssumedAs(session.Name)

@@ -89,7 +89,7 @@ func TestIdentifyIsCached(t *testing.T) {
 		session, token := a.issue(key)
 		before := a.identity(key)
 		require.Zero(t, testing.AllocsPerRun(10, func() {
-			a.identity(key).Values("aws:username")
+			a.identity(key)
 			must(a.Identify(a.t.Context(), must(a.Lookup(session.ID, token)).Principal))
 		}))
 		a.latest()

@@ -161,7 +161,9 @@ func (s *Snapshot) reindex(e *Entity, sign int) {
 		keys = append(keys, refPrefix(id, e.Account)+string(e.Kind)+"/"+name)
 		s.add("count/"+refPrefix(id, e.Account), sign)
 	}
+	joined := strings.Join(keys, "") // one object for the garbage collector to mark
 	for _, key := range keys {
+		key, joined = joined[:len(key)], joined[len(key):]
 		if sign > 0 {
 			s.index.ReplaceOrInsert(indexEntry{key: key, entity: e})
 		} else {

@@ -2,11 +2,11 @@ package policy
 
 import (
 	"math"
-	"strings"
+	"unsafe"
 )
 
 // With thousands of policies, an evaluation mostly waits for memory: a pattern takes three pointers to reach. So the common
-// patterns are also packed into one string for each policy. An entry has a kind, a length, and that many bytes of text.
+// patterns are also packed into one string for each list. An entry has a kind, a length, and that many bytes of text.
 const (
 	packedLiteral = iota
 	packedPrefix  // the text is followed by a star
@@ -14,19 +14,21 @@ const (
 	packedHeader = 2
 )
 
-// packLists sets the packed form of all actions and resources that have one.
-func packLists(statements []statement) {
-	var lists []*patternList
-	var parts []string
-	for i := range statements {
-		st := &statements[i]
-		lists = append(lists, &st.actions, &st.resources)
-		parts = append(parts, pack(st.actions.patterns), pack(st.resources.patterns))
+// newPolicy returns a policy whose actions and resources are packed where possible.
+func newPolicy(kind Kind, statements []statement) *Policy {
+	p := &Policy{kind: kind, public: anyPublic(statements)}
+	p.statements = append(p.smallStatements[:0], statements...)
+	free := p.smallLists[:]
+	for i := range p.statements {
+		for _, l := range []*patternList{&p.statements[i].actions, &p.statements[i].resources} {
+			l.packed = pack(l.patterns)
+			if len(l.packed) < len(free) {
+				n := copy(free, l.packed)
+				l.packed, free = unsafe.String(&free[0], n), free[n:] // these bytes never change again
+			}
+		}
 	}
-	all := strings.Join(parts, "")
-	for i, l := range lists {
-		l.packed, all = all[:len(parts[i])], all[len(parts[i]):]
-	}
+	return p
 }
 
 // pack returns the entries for the patterns, or "" unless each is a short literal or prefix.

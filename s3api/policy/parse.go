@@ -31,6 +31,10 @@ type Policy struct {
 	kind       Kind
 	statements []statement
 	public     bool
+
+	// These arrays back the packed lists and the statements of a small policy, so that one allocation has all that is hot.
+	smallLists      [256]byte
+	smallStatements [3]statement
 }
 
 type statement struct {
@@ -72,8 +76,7 @@ func Parse(text string, kind Kind) (*Policy, error) {
 	if err != nil {
 		return nil, err
 	}
-	packLists(statements)
-	return &Policy{kind: kind, statements: statements, public: anyPublic(statements)}, nil
+	return newPolicy(kind, statements), nil
 }
 
 func checkHeader(doc object) error {

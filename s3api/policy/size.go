@@ -4,7 +4,10 @@ import "unsafe"
 
 // Size estimates the memory that the policy occupies. That can be fifty times the length of its text.
 func (p *Policy) Size() int {
-	size := sliceSize(p.statements)
+	size := int(unsafe.Sizeof(*p))
+	if len(p.statements) > len(p.smallStatements) {
+		size += sliceSize(p.statements)
+	}
 	for _, st := range p.statements {
 		size += len(st.sid) + patternsSize(st.actions.patterns) + patternsSize(st.resources.patterns) + sliceSize(st.conditions)
 		size += len(st.actions.packed) + len(st.resources.packed)
