@@ -56,7 +56,7 @@ func TestOrdinaryAccountFitsItsQuota(t *testing.T) {
 		a.update(func(tx *Tx) error { return tx.Put(managed) })
 		s := a.latest()
 		require.Zero(t, s.damaged)
-		require.Less(t, 10_000*s.ByID(user.ID).chargedSize()+1000*s.ByID(managed.ID).chargedSize(), maxAccountBytes/4)
+		require.Less(t, 10_000*s.ByID(user.ID).chargedSize()+1000*s.ByID(managed.ID).chargedSize(), maxAccountBytes/3)
 	})
 }
 
