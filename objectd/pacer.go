@@ -14,7 +14,8 @@ const (
 	// Without clients, turns overlap. The window is smaller than a connection's queue, which drops messages on overflow.
 	fastTurn   = 4 << 20
 	fastWindow = 16 << 20
-	// With clients, there is one short turn at a time. Each is followed by a rest of restFactor times its duration, up to maxRest.
+	// With clients, there is one short turn at a time. Each is followed by a rest of up to maxRest. For a chunk, the pace
+	// sets its length. The size of a snapshot's page is unknown, so it rests for restFactor times its duration.
 	slowTurn   = chain.MaxFrame
 	restFactor = 9
 	maxRest    = time.Second
@@ -73,6 +74,7 @@ type pacer struct {
 	copies []*pacedCopy
 	// busyUntil is when the pacer stops yielding to clients. restUntil is when the current rest ends.
 	busyUntil, restUntil time.Time
+	pace                 pace
 }
 
 // yield makes the copies yield to clients for the next busyFor.
@@ -169,6 +171,9 @@ func (p *pacer) remove(matches func(*pacedCopy) bool) {
 func (p *pacer) finishTurn(c *pacedCopy) {
 	if c.needsRest {
 		rest := min(restFactor*time.Since(c.began), maxRest)
+		if c.id != snapshotID {
+			rest = p.pace.restAfter(c.granted, c.began, time.Now())
+		}
 		p.restUntil = time.Now().Add(rest)
 		time.AfterFunc(rest, p.tick)
 	}

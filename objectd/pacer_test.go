@@ -62,7 +62,7 @@ func TestTurnsYieldToClients(t *testing.T) {
 		require.Equal(t, []int{slowTurn}, move.take())
 		time.Sleep(10 * time.Millisecond)
 		p.ask(move, 1, chain.MaxChunk)
-		time.Sleep(restFactor*10*time.Millisecond - 1)
+		time.Sleep(minRestFactor*10*time.Millisecond - 1)
 		require.Empty(t, repair.take())
 		time.Sleep(time.Nanosecond)
 		require.Equal(t, []int{slowTurn}, repair.take(), "repairs go first")

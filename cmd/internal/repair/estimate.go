@@ -29,7 +29,7 @@ const (
 // The assumed rates of one store, in bytes per second. They suit a hard disk or a gigabit link.
 const (
 	assumedRate         = 80 << 20
-	assumedYieldingRate = 16 << 20
+	assumedYieldingRate = objectd.InitialPace
 )
 
 // Estimate is how long some moves take. It is zero if there are none.

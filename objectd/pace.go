@@ -1,0 +1,55 @@
+package objectd
+
+import "time"
+
+// InitialPace is the rate, in bytes per second, at which a disk first receives copies while there are clients. It is about a tenth
+// of what a hard disk or a gigabit link can do.
+const InitialPace = 10 << 20
+
+// Turns should take a tenth of the time. Their duration varies by a factor of three within a minute, and a rate that followed it
+// could not be predicted. So the rate changes only if their share of a whole window is far from that.
+const (
+	targetShare, minShare, maxShare = 0.1, 0.04, 0.2
+	paceWindow                      = 10 * time.Second
+	// maxCounted limits the duration that one turn adds to a window, so that a single stall does not change the rate.
+	maxCounted = maxRest / restFactor
+	// minRestFactor protects clients at once: a rest is at least that many times as long as its turn.
+	minRestFactor = 3
+	// maxLag is how much lost time later turns make up for.
+	maxLag = time.Second
+)
+
+// pace schedules the turns of chunks at a steady rate. The zero value has InitialPace.
+type pace struct {
+	rate float64
+	// due is when the next turn should begin.
+	due time.Time
+	// busy is how long the turns of this window took, and planned the time that the rate allows for their bytes.
+	busy, planned time.Duration
+}
+
+// restAfter records a turn, and returns the rest that must follow it.
+func (p *pace) restAfter(bytes int, began, ended time.Time) time.Duration {
+	if p.rate == 0 {
+		p.rate = InitialPace
+	}
+	if began.Sub(p.due) > maxLag || began.Before(p.due) {
+		p.due = began
+	}
+	took, planned := ended.Sub(began), time.Duration(float64(bytes)/p.rate*float64(time.Second))
+	p.due = p.due.Add(planned)
+	p.adapt(min(max(took, time.Microsecond), maxCounted), planned)
+	return min(max(p.due.Sub(ended), minRestFactor*took), maxRest)
+}
+
+// adapt adds a turn to the window. A window ends early once its share is certain to be too high.
+func (p *pace) adapt(took, planned time.Duration) {
+	p.busy, p.planned = p.busy+took, p.planned+planned
+	if p.planned < paceWindow && p.busy.Seconds() <= maxShare*paceWindow.Seconds() {
+		return
+	}
+	if share := float64(p.busy) / float64(max(p.planned, 1)); share < minShare || share > maxShare {
+		p.rate *= targetShare / share
+	}
+	p.busy, p.planned = 0, 0
+}
