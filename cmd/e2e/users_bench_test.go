@@ -10,6 +10,9 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"net/url"
+	"os/exec"
+	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -154,33 +157,57 @@ func (s teamServer) allocated(b *testing.B) (count, bytes float64) {
 	return count, bytes
 }
 
-// BenchmarkAuthorization compares GETs of 4 KiB by 10,000 users with those of the root on a server without users or policies.
-// Run it with -benchtime 1x.
+// logAllocations logs what the server allocates for a GET, once all callers are known to it.
+func (s teamServer) logAllocations(b *testing.B, name string) {
+	s.get(b, 4*benchUsers)
+	countBefore, bytesBefore := s.allocated(b)
+	s.get(b, benchUsers)
+	count, bytes := s.allocated(b)
+	b.Logf("%s: %.1f allocations, %.0f bytes", name, (count-countBefore)/benchUsers, (bytes-bytesBefore)/benchUsers)
+}
+
+// logProfile logs the shares of authorization and of the garbage collector in a CPU profile of GETs.
+func (s teamServer) logProfile(b *testing.B) {
+	file, done := filepath.Join(b.TempDir(), "profile"), make(chan error, 1)
+	go func() {
+		done <- exec.Command("go", "tool", "pprof", "-proto", "-output", file, "http://"+s.Admin+"/debug/pprof/profile?seconds=30").Run()
+	}()
+	for len(done) == 0 {
+		s.get(b, benchUsers)
+	}
+	require.NoError(b, <-done)
+	for _, functions := range []string{`s3api/(access|iam|policy|settings)\.`, `gcBgMarkWorker|gcAssistAlloc`} {
+		out, err := exec.Command("go", "tool", "pprof", "-top", "-nodefraction", "0", "-focus", functions, file).Output()
+		require.NoError(b, err)
+		b.Logf("%s: %s", functions, regexp.MustCompile(`\S+ of \S+ total`).Find(out))
+	}
+}
+
+// BenchmarkAuthorization measures what authorization adds to a GET of 4 KiB. It alternates between the root of a server without
+// users, and one and all of the 10,000 users of another server. Run it with -v -benchtime 1x.
 func BenchmarkAuthorization(b *testing.B) {
-	const turns, requests = 31, 8000 // long enough to include garbage collection
+	const turns, requests = 21, 8000 // long enough to include garbage collection
 	binary, err := harness.Build(b.Context(), b.TempDir())
 	require.NoError(b, err)
-	servers := []teamServer{newTeamServer(b, cmp.Or(*baseline, binary)).withWrites(b), newTeamServer(b, binary).withUsers(b)}
-	var counts, bytes [2]float64
-	for i := range servers {
-		s := &servers[i]
-		s.fill(b)
-		s.get(b, 4*benchUsers)
-		counts[i], bytes[i] = s.allocated(b)
+	root, all := newTeamServer(b, cmp.Or(*baseline, binary)).withWrites(b), newTeamServer(b, binary).withUsers(b)
+	all.callIAM(b, "AttachUserPolicy", "UserName", "user0", "PolicyArn", "arn:aws:iam::aws:policy/AmazonS3ReadOnlyAccess")
+	root.fill(b)
+	all.fill(b)
+	root.logAllocations(b, "root")
+	all.logAllocations(b, "all users")
+	one := teamServer{all.Server, slices.Repeat(all.callers[:1], benchUsers)}
+	all.logProfile(b)
+	var times, oneRatios, allRatios []float64
+	for range turns {
+		base := root.get(b, requests)
+		times, oneRatios, allRatios = append(times, base), append(oneRatios, one.get(b, requests)/base), append(allRatios, all.get(b, requests)/base)
 	}
-	var times [2][]float64
-	var ratios []float64
-	for turn := range turns {
-		for i, s := range servers {
-			times[i] = append(times[i], s.get(b, requests))
-		}
-		ratios = append(ratios, times[1][turn]/times[0][turn])
-	}
-	for i, name := range []string{"root", "users"} {
-		count, size := servers[i].allocated(b)
-		slices.Sort(times[i])
-		b.Logf("%s: %.1f µs, %.1f allocations, %.0f bytes", name, times[i][turns/2], (count-counts[i])/(turns*requests), (size-bytes[i])/(turns*requests))
-	}
-	slices.Sort(ratios)
-	b.Logf("users over root: median %.3f, quartiles %.3f and %.3f", ratios[turns/2], ratios[turns/4], ratios[3*turns/4])
+	b.Logf("root: %s µs; one user: %s times that; all users: %s times", quartiles(times), quartiles(oneRatios), quartiles(allRatios))
+}
+
+// quartiles formats the median, followed by the other two quartiles.
+func quartiles(values []float64) string {
+	slices.Sort(values)
+	n := len(values)
+	return fmt.Sprintf("%.2f (%.2f to %.2f)", values[n/2], values[n/4], values[3*n/4])
 }

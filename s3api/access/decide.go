@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"sync"
 
 	"catena/s3api/iam"
 	"catena/s3api/objects"
@@ -58,10 +59,18 @@ type evaluation struct {
 	set     policy.Set
 }
 
+var evaluations = sync.Pool{New: func() any { return new(evaluation) }}
+
+func (e *evaluation) release() {
+	*e = evaluation{}
+	evaluations.Put(e)
+}
+
 // evaluate returns the decision for c. The decision is valid only if p.evaluation.needsBody is false afterwards. The caller
 // must hold p.mu, or be the only user of p.
 func (p *Permit) evaluate(ctx context.Context, c check) (policy.Decision, error) {
-	b, caller, e := c.on.bucket, &p.identity.Principal, &p.evaluation
+	b, caller, e := c.on.bucket, &p.identity.Principal, evaluations.Get().(*evaluation)
+	defer e.release()
 	*e = evaluation{check: c, p: p, ctx: ctx}
 	switch isOwner := caller.Canonical == b.Owner; {
 	case c.action.onPolicy && !isOwner:

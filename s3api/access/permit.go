@@ -57,7 +57,6 @@ type Permit struct {
 	// These fields save allocations.
 	targetScope scope
 	firstCheck  [1]check
-	evaluation  evaluation
 }
 
 // outcome is a check with its decision.
