@@ -13,7 +13,7 @@ const (
 	paceWindow                      = 10 * time.Second
 	// maxCounted limits the duration that one turn adds to a window, so that a single stall does not change the rate.
 	maxCounted = maxRest / restFactor
-	// minRestFactor protects clients at once: a rest is at least that many times as long as its turn.
+	// minRestFactor protects clients at once: a rest is at least that many times as long as its turn, up to maxRest.
 	minRestFactor = 3
 	// maxLag is how much lost time later turns make up for.
 	maxLag = time.Second

@@ -45,6 +45,8 @@ type check struct {
 	on     *resource
 	// keys overrides the request's condition keys.
 	keys policy.Keys
+	// onlyIfTagged is set if the action need not be allowed for an object without tags.
+	onlyIfTagged bool
 }
 
 // evaluation is the state of one check. It is the policy.Context, and reads rows only if a decision depends on them.
@@ -66,8 +68,7 @@ func (e *evaluation) release() {
 	evaluations.Put(e)
 }
 
-// evaluate returns the decision for c. The decision is valid only if p.evaluation.needsBody is false afterwards. The caller
-// must hold p.mu, or be the only user of p.
+// evaluate decides one check. It returns errNeedsBody if that has to wait for the body. The caller must hold p.mu.
 func (p *Permit) evaluate(ctx context.Context, c check) (policy.Decision, error) {
 	b, caller, e := c.on.bucket, &p.identity.Principal, evaluations.Get().(*evaluation)
 	defer e.release()
@@ -87,15 +88,42 @@ func (p *Permit) evaluate(ctx context.Context, c check) (policy.Decision, error)
 		e.set.ResourceOnlyDenies = b.hasPublicPolicy && b.Blocks().RestrictPublicBuckets
 	}
 	e.request = policy.Request{Principal: *caller, Action: c.action.name, Resource: c.on.arn(), ResourceAccount: b.account, Context: e, Steps: &p.steps}
-	e.set.Identity, e.set.Session, e.set.Resource = p.identity.Policies, p.identity.SessionPolicies, b.policy
+	e.set.Resource = b.policy
 	if b.ACLsEnabled() {
 		e.addACL()
 	}
-	d := policy.Evaluate(&e.request, &e.set)
-	if c.action.isImplied && d.Effect == policy.ImplicitDeny {
-		d = policy.Decision{Effect: policy.Allow, Reason: "no policy denies it"}
+	d := e.inStages()
+	if d.Effect != policy.Allow && c.onlyIfTagged && len(e.existingTags()) == 0 {
+		d = policy.Decision{Effect: policy.Allow, Reason: "the object has no tags"}
 	}
 	return d, e.err
+}
+
+// inStages evaluates the policies that a caller can write only after the others have allowed the action. Otherwise a costly
+// pattern behind a condition would reveal the tags of a forbidden object through the response time.
+func (e *evaluation) inStages() policy.Decision {
+	id := e.p.identity
+	if id.Principal.Account != e.request.ResourceAccount && id.Entity != nil && !id.Principal.Root {
+		e.request.Principal.Root = true // needs no identity policy
+		if d := e.run(); d.Effect != policy.Allow {
+			return d
+		}
+		e.request.Principal.Root = false
+	}
+	e.set.Identity = id.Policies
+	if d := e.run(); d.Effect != policy.Allow || len(id.SessionPolicies) == 0 {
+		return d
+	}
+	e.set.Session = id.SessionPolicies
+	return e.run()
+}
+
+func (e *evaluation) run() policy.Decision {
+	d := policy.Evaluate(&e.request, &e.set)
+	if e.action.isImplied && d.Effect == policy.ImplicitDeny {
+		return policy.Decision{Effect: policy.Allow, Reason: "no policy denies it"}
+	}
+	return d
 }
 
 // addACL adds what the ACL of the bucket or the object grants. A bucket's policy cannot share another account's object.

@@ -175,3 +175,39 @@ func TestDeniedKeysDoNotFloodTheAuditLog(t *testing.T) {
 	require.Equal(t, 1000, e.DeniedKeys)
 	require.Len(t, e.Keys, 10)
 }
+
+func TestContinueDoesNotRevealTags(t *testing.T) {
+	w := newBucketWithACLs(t)
+	w.root.want("200", "PUT /bkt/key", "x", "x-amz-tagging", "patient=smith")
+	for _, guess := range []string{"smith", "jones"} {
+		user := w.root.user(guess, allow("*", "*", `"Condition":{"StringLike":{"s3:ExistingObjectTag/patient":"`+guess+`","s3:RequestObjectTag/z":"z"}}`))
+		asked := false
+		require.Equal(t, denied, user.sendAfterContinue("PUT /bkt/key?tagging", tagging("a", "b"), func() { asked = true }).String())
+		require.True(t, asked, guess)
+	}
+}
+
+func TestPoliciesOfTheCallerDoNotSeeAForbiddenObject(t *testing.T) {
+	w, backend := newInterrupted(t)
+	w.root.want("200", "PUT /bkt", "")
+	probe := allow("GetObject", "*", when("StringLike", "s3:ExistingObjectTag/patient", "s*"))
+	other, _ := w.account("other")
+	stranger := other.user("user", probe)
+	role := w.root.iam("CreateRole", "RoleName", "role", "AssumeRolePolicyDocument", document(`{"Effect":"Allow","Principal":{"AWS":"*"},"Action":"sts:AssumeRole"}`))
+	session := w.credentials(w.root.user("user").iam("AssumeRole", "RoleArn", role.element("Arn"), "RoleSessionName", "probe", "Policy", document(probe)))
+	stranger.want(denied, "GET /bkt/key", "")
+	session.want(denied, "GET /bkt/key", "")
+	require.Zero(t, backend.heads.Load())
+	w.root.user("granted", probe).want(denied, "GET /bkt/key", "")
+	require.NotZero(t, backend.heads.Load())
+}
+
+func TestTheErrorOfACopyDoesNotRevealTags(t *testing.T) {
+	w := newBucketWithACLs(t)
+	w.root.want("200", "PUT /bkt/tagged", "x", "x-amz-tagging", "patient=smith")
+	for _, guess := range []string{"smith", "jones"} {
+		user := w.root.user(guess, allow("*Object", "*"), deny("PutObject", "*", when("StringLike", "s3:RequestObjectTag/patient", guess)))
+		require.Contains(t, user.want(denied, "PUT /bkt/copy", "", "x-amz-copy-source", "bkt/tagged").body, "s3:GetObjectTagging")
+		user.want("200", "PUT /bkt/copy", "", "x-amz-copy-source", "bkt/key")
+	}
+}

@@ -57,6 +57,12 @@ func (p *Permit) refresh(ctx context.Context) error {
 	if !changed && p.identity == before {
 		return nil
 	}
+	// An unrelated change must not turn into a denial, so the budget starts over. A client can cause changes, so the total has a limit.
+	p.earlierSteps, p.steps = p.earlierSteps+p.steps, 0
+	if p.earlierSteps > 2*maxSteps {
+		p.isAllowed = false
+		return s3err.New(s3err.SlowDown)
+	}
 	return p.decide(ctx)
 }
 
@@ -112,7 +118,6 @@ func (p *Permit) CheckObject(ctx context.Context, bucket, key string, m objects.
 		return nil
 	}
 	if len(m.Tags) > 0 && p.copiesTags() {
-		p.require(r, getTags)
 		p.require(&p.target, putNewTags)
 	}
 	r.isLoaded, r.object = true, new(m)

@@ -2,6 +2,8 @@ package access_test
 
 import (
 	"context"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -21,6 +23,7 @@ type interrupted struct {
 	// read of a setting.
 	beforeWrite, beforeSetting atomic.Pointer[func()]
 	isDown                     atomic.Bool // the system tablet
+	heads                      atomic.Int64
 }
 
 func newInterrupted(t *testing.T) (*world, *interrupted) {
@@ -70,6 +73,11 @@ func (b *interrupted) Put(ctx context.Context, r objects.Put, body objects.Body)
 func (b *interrupted) Get(ctx context.Context, bucket, key, version string) (objects.Object, error) {
 	b.interrupt()
 	return b.Backend.Get(ctx, bucket, key, version)
+}
+
+func (b *interrupted) Head(ctx context.Context, bucket, key, version string) (objects.Info, error) {
+	b.heads.Add(1)
+	return b.Backend.Head(ctx, bucket, key, version)
 }
 
 func (b *interrupted) Copy(ctx context.Context, r objects.Copy) (objects.Info, error) {
@@ -258,4 +266,23 @@ func TestDeleteObjectsReportsWhatItDeletedBeforeItLostItsPermission(t *testing.T
 	got := user.want("200 AccessDenied", "POST /bkt?delete", deletion("a", "a", "b"))
 	require.Contains(t, got.body, "<Deleted><Key>a</Key>")
 	require.Contains(t, got.body, "<Error><Key>b</Key>")
+}
+
+func TestARefusalDoesNotRevealTheKeysOfANewBucketOfTheSameName(t *testing.T) {
+	w := newWorld(t)
+	former, _ := w.account("former")
+	former.want("200", "PUT /bkt", "")
+	stale := former.user("user", allow("ListBucket", "*")).at(newGateway(t, w.backend))
+	stale.want("404 NoSuchKey", "GET /bkt/absent", "")
+	former.want("204", "DELETE /bkt", "")
+	w.root.want("200", "PUT /bkt", "")
+	stale.want(denied, "GET /bkt/absent", "")
+}
+
+func TestReauthorizationHasABudgetOfItsOwn(t *testing.T) {
+	w, backend := newInterrupted(t)
+	w.root.want("200", "PUT /bkt", "")
+	user := w.root.user("user", allow("*", "*"), deny("*", "*", when("StringLike", "aws:UserAgent", "*"+strings.Repeat("?", 100)+"b")))
+	backend.meanwhile(func() { w.root.user("unrelated") })
+	user.want("200", "POST /bkt?delete", deletion(slices.Repeat([]string{"key"}, 30)...), "user-agent", strings.Repeat("a", 2000))
 }

@@ -123,9 +123,9 @@ func (p *Permit) Conceal(ctx context.Context, err error) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	// A bucket's policy can defer the decision until the body is decoded, so a decoding error would reveal that the bucket exists.
-	// A signed DeleteObjects reveals nothing, because its body is always decoded first.
+	// A signed request reveals nothing, because only its operation determines whether the decision waits.
 	status := s3err.From(err).Status
-	if !p.isAllowed && (status == 400 || status == 501) && (p.req.Op != route.DeleteObjects || p.req.Principal.Anonymous) {
+	if !p.isAllowed && (status == 400 || status == 501) && p.req.Principal.Anonymous {
 		return p.denied()
 	}
 	var missing *objects.Error

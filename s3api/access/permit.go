@@ -40,8 +40,8 @@ type Permit struct {
 	isAllowed bool
 	// owner is the result of NewOwner, once the handler has asked for it.
 	owner string
-	// steps is the work of all evaluations so far.
-	steps int
+	// steps is the work of the evaluations since the last reauthorization, and earlierSteps that of the others.
+	steps, earlierSteps int
 	// body is nil until the handler has decoded the body. upload is nil until a decision has needed it.
 	body   *Body
 	upload *objects.Meta
@@ -82,6 +82,11 @@ func (a *Authorizer) Authorize(ctx context.Context, req *edge.Request) (p *Permi
 	if req.Op == route.DeleteObjects {
 		return p, p.deferToKeys()
 	}
+	if hasKeysInBody(req.Op) && !req.Principal.Anonymous {
+		// The client sees whether its body is read. If its own policies could decide that, they could reveal an object's tags.
+		p.outcome = outcome{check: p.checks[0]}
+		return p, nil
+	}
 	return p, p.decide(ctx)
 }
 
@@ -117,6 +122,9 @@ func (p *Permit) addChecks() (err error) {
 		}
 		p.source = &resource{scope: new(newScope(p.req, src.Bucket, "x-amz-source-expected-bucket-owner")), key: src.Key, version: src.Version.String()}
 		p.require(p.source, getObject)
+	}
+	if p.copiesTags() {
+		p.checks = append(p.checks, check{action: getTags.forVersion(p.source.version), on: p.source, onlyIfTagged: true})
 	}
 	p.require(&p.target, main)
 	p.require(&p.target, extraActions(p.req, p.acl)...)
@@ -213,12 +221,21 @@ func (p *Permit) checkNewACL(ctx context.Context) error {
 // missing, even without the permission to read it.
 func (p *Permit) refuse(ctx context.Context, o outcome) error {
 	p.outcome = o
-	if r := o.on; o.Effect == policy.ImplicitDeny && (r.isLoaded || o.action == getObject) && r.version == "" && p.mayList(ctx, r) {
-		if e := (evaluation{p: p, ctx: ctx}); e.object(r) == nil && r.isLoaded {
-			return s3err.New(s3err.NoSuchKey).With("Key", r.key)
-		}
+	if r := o.on; o.Effect == policy.ImplicitDeny && (r.isLoaded || o.action == getObject) && r.version == "" && p.mayList(ctx, r) && p.isMissing(ctx, r) {
+		return s3err.New(s3err.NoSuchKey).With("Key", r.key)
 	}
 	return p.denied()
+}
+
+// isMissing reports whether an object is missing from the bucket that the request was authorized against. The object is read
+// by name, which may belong to another bucket by now.
+func (p *Permit) isMissing(ctx context.Context, r *resource) bool {
+	e := evaluation{p: p, ctx: ctx}
+	if e.object(r) != nil || !r.isLoaded {
+		return false
+	}
+	b, err := p.a.buckets.Load(ctx, r.name)
+	return err == nil && b.id == r.bucket.id
 }
 
 // denied returns the error for p.outcome. It repeats only what the client knows. The reason would reveal what
