@@ -1,12 +1,15 @@
 package iam
 
 import (
+	"context"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"catena/s3api/objects"
 	"catena/s3api/policy"
 	"catena/s3api/s3err"
 )
@@ -55,5 +58,34 @@ func TestFullStoreLimitsTheLogAndItsRate(t *testing.T) {
 		require.Equal(t, 5*time.Second, time.Since(began))
 		require.Len(t, a.records(logPrefix), reserveLogLength)
 		require.EqualValues(t, 40, b.latest().ByID(user.ID).LastVersion)
+	})
+}
+
+// lostReply is a store that commits, runs a function, and then resends the commit.
+type lostReply struct {
+	objects.Records
+	meanwhile func()
+}
+
+func (l lostReply) CommitRecords(ctx context.Context, expect objects.Record, changes []objects.Record) error {
+	if err := l.Records.CommitRecords(ctx, expect, changes); err != nil {
+		return err
+	}
+	l.meanwhile()
+	return l.Records.CommitRecords(ctx, expect, changes)
+}
+
+func TestATransactionDoesNotRunTwiceWhenItsLogEntryIsGone(t *testing.T) {
+	withGateways(t, func(t *testing.T, a, b *gateway) {
+		alice, _ := a.addUser("alice")
+		bob, _ := a.addUser("bob")
+		b.full = true
+		a.store = lostReply{a.store, sync.OnceFunc(func() {
+			for range reserveLogLength {
+				b.update(edit(bob, touch))
+			}
+		})}
+		require.ErrorIs(t, a.Update(t.Context(), nil, edit(alice, touch)), errLogGap)
+		require.Equal(t, 1, a.latest().ByID(alice.ID).LastVersion)
 	})
 }

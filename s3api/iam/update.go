@@ -122,6 +122,9 @@ func (u *update) commit(ctx context.Context, base *Snapshot, tx *Tx) error {
 	if scanErr != nil || len(page) == 1 && bytes.Equal(page[0].Value, entry) {
 		return scanErr
 	}
+	if len(page) == 0 && objects.KindOf(err) == objects.KindConflict {
+		return errLogGap // the entry has left the log, so the outcome is unknown
+	}
 	return err
 }
 
