@@ -176,7 +176,8 @@ func (g *growingBucket) fill(b *testing.B) {
 
 // settle returns the status once no tablet has split or moved for a while.
 func (g *growingBucket) settle(b *testing.B) (st admin.Status) {
-	for version := uint64(0); version == 0 || st.MapVersion != version || st.Copies != nil; time.Sleep(20 * time.Second) {
+	isUnmeasured := func(s admin.Store) bool { return s.ReplicaBytes == 0 } // until its first scan after a start
+	for version := uint64(0); version == 0 || st.MapVersion != version || st.Copies != nil || slices.ContainsFunc(st.Stores, isUnmeasured); time.Sleep(20 * time.Second) {
 		cmd := exec.CommandContext(b.Context(), g.srv.Binary, "status", "--json", "--admin", g.srv.Admin)
 		cmd.Env = []string{"CATENA_ACCESS_KEY=" + g.srv.AccessKey, "CATENA_SECRET_KEY=" + g.srv.SecretKey}
 		out, err := cmd.Output()
