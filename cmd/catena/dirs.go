@@ -35,7 +35,7 @@ func openDirs(log *slog.Logger, c config.Config, overrides identity.Overrides, p
 	for _, n := range k.Notes {
 		log.Warn(n)
 	}
-	recordFirstAccount(log, set, k.Keys)
+	recordFirstAccount(set, k.Keys)
 	warnOfOverrides(log, overrides)
 	if err := set.WriteHostRecords(); err != nil {
 		log.Warn("cannot write state directory: a start with no disk mounted would create a new cluster; set another one with --state-dir", "dir", c.StateDir, "err", err)
@@ -84,7 +84,7 @@ func formNode(log *slog.Logger, set *identity.Set, c config.Config, joiner *netw
 	switch {
 	case !network.HasKeys(c.Roles):
 	case rec.Shared:
-		k, err = keys.LoadShared(set.FS(), set.Dirs(), c.Pair())
+		k, err = keys.LoadShared(keysNode(rec), set.FS(), set.Dirs(), c.Pair())
 	default:
 		k, err = loadOwnKeys(log, set, c.Pair(), o.NewMasterKey)
 	}

@@ -49,7 +49,7 @@ func exportKeys(access, secret string) string {
 // readKeys returns the newest keys in the data directories.
 func readKeys(dirs []string) (keys.Keys, error) {
 	found := keys.Read(dirfile.OS{}, dirs)
-	d, err := keys.Resolve(found, keys.Pair{}, false, nil)
+	d, err := keys.Resolve(keys.Node{}, found, keys.Pair{}, false, nil)
 	if err == nil {
 		return d.Keys, nil
 	}

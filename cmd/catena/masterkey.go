@@ -22,35 +22,54 @@ const firstAccountLoss = "this release has not served from these directories yet
 
 // loadOwnKeys returns the keys of a node without peers. It replaces a lost master key only if acceptLoss is set.
 func loadOwnKeys(log *slog.Logger, set *identity.Set, given keys.Pair, acceptLoss bool) (keys.Decision, error) {
-	k, err := keys.Load(set.FS(), set.Dirs(), given, set.Plan().Fresh)
+	node := keysNode(set.Record())
+	k, err := keys.Load(node, set.FS(), set.Dirs(), given, set.Plan().Fresh)
 	if !errors.Is(err, keys.ErrNoKeys) {
 		return k, err
 	}
-	rec := set.Record()
-	if rec.FirstAccount == "" {
+	if node.FirstAccount == "" {
 		log.Warn(firstAccountLoss)
 	}
 	if !acceptLoss {
 		return k, fmt.Errorf("%w\n%s", err, lostKeysAdvice)
 	}
-	if err := keys.Replace(set.FS(), set.Dirs(), keys.NewReplacement(given, rec.FirstAccount, rec.Generation)); err != nil {
+	if err := keys.Replace(set.FS(), set.Dirs(), keys.NewReplacement(node, given)); err != nil {
 		return k, err
 	}
 	log.Warn("created a new master key: "+masterKeyLoss+". `catena keys DIR` prints that pair. "+
 		"Replace the others with `catena key remove` and `catena key add`, for each USER and each --root --account NAME. Then make a new backup",
 		"root_pair_is_new", given.IsZero(), "damaged_files_renamed_to", keys.OldFileName)
-	return keys.Load(set.FS(), set.Dirs(), given, false)
+	return keys.Load(node, set.FS(), set.Dirs(), given, false)
 }
 
 // recordFirstAccount makes this start save the id of the first account outside the keys file, so that it survives the loss of that file.
-func recordFirstAccount(log *slog.Logger, set *identity.Set, k keys.Keys) {
-	rec := set.Record()
-	switch {
-	case rec.Shared: // it never gets a new master key
-	case rec.FirstAccount == "":
+func recordFirstAccount(set *identity.Set, k keys.Keys) {
+	if !set.Record().Shared { // a shared node never gets a new master key
 		set.SetFirstAccount(k.FirstAccount())
-	case rec.FirstAccount != k.FirstAccount():
-		log.Error("the keys file has another first account than at earlier starts, so users and buckets may be missing: " +
-			"if it is from another cluster, stop the server and put the right file into every directory")
 	}
+}
+
+func keysNode(rec identity.Record) keys.Node {
+	return keys.Node{FirstAccount: rec.FirstAccount, Generation: rec.Generation}
+}
+
+// restoreKeys writes the keys of a backup to all directories.
+func restoreKeys(set *identity.Set, k keys.Keys) error {
+	node := keysNode(set.Record())
+	if err := node.Check(k); err != nil {
+		return fmt.Errorf("cannot use the backup: %w", err)
+	}
+	k.Counter = max(k.Counter, node.Counter())
+	return keys.Replace(set.FS(), set.Dirs(), k)
+}
+
+// checkMasterKey returns an error with advice if the directories have another master key than a backup.
+func checkMasterKey(dirs []string, saved keys.Keys) error {
+	k, err := readKeys(dirs)
+	if err != nil || k.ClusterSecret == saved.ClusterSecret {
+		return err
+	}
+	return errors.New("the backup has another master key than the directories\n" +
+		"to go back to it, move the file keys out of every directory and run this command again\n" +
+		"access keys and sessions created with the current master key then stop working, and the root's pair is that of the backup")
 }

@@ -81,16 +81,45 @@ func TestNewMasterKeyKeepsTheFirstAccount(t *testing.T) {
 	requireDamagedFile(t, c.Dirs[0], keys.OldFileName)
 
 	require.NoError(t, keys.Write(dirfile.OS{}, c.Dirs[1], old))
-	later, _ := openAndClose(t, c)
+	later, log := openAndClose(t, c)
+	require.Contains(t, log, "another master key")
+	require.ErrorContains(t, checkMasterKey(c.Dirs, old), "to go back")
 	require.Equal(t, k, later.Keys, "a directory that returns does not change the key again")
 	require.FileExists(t, filepath.Join(c.Dirs[1], keys.OldFileName))
 }
 
-func TestKeysOfAnotherClusterAreReported(t *testing.T) {
-	c := servedNode(t)
-	openWith(t, c, identity.Overrides{NewMasterKey: true})
-	loseKeys(t, c.Dirs)
-	require.NoError(t, keys.Write(dirfile.OS{}, c.Dirs[0], backupOf(chain.ClusterID{1}).Keys))
-	_, log := openWith(t, c, identity.Overrides{})
+func TestKeysOfAnotherClusterAreIgnored(t *testing.T) {
+	c, foreign := servedNode(t), backupOf(chain.ClusterID{1}).Keys
+	foreign.Counter = 1 << 60
+	own, _ := openWith(t, c, identity.Overrides{NewMasterKey: true})
+	require.NoError(t, keys.Write(dirfile.OS{}, c.Dirs[0], foreign))
+	k, log := openWith(t, c, identity.Overrides{})
+	require.Equal(t, own, k)
 	require.Contains(t, log, "another first account")
+
+	require.NoError(t, keys.Replace(dirfile.OS{}, c.Dirs, foreign))
+	_, _, err := openDirs(quiet(), c, identity.Overrides{}, nil)
+	require.ErrorIs(t, err, keys.ErrNoKeys)
+	require.True(t, keys.AreLost(keys.Node{FirstAccount: own.FirstAccount()}, dirfile.OS{}, c.Dirs))
+	k, _ = openWith(t, c, identity.Overrides{NewMasterKey: true})
+	require.Equal(t, own.FirstAccount(), k.FirstAccount())
+}
+
+func TestReturningKeysDoNotUndoAReplacement(t *testing.T) {
+	c, old := servedNode(t), backupOf(chain.ClusterID{1}).Keys
+	replace := func(access string) keys.Keys {
+		given := c
+		given.AccessKey, given.SecretKey = access, "secret-of-"+access
+		k, _ := openWith(t, given, identity.Overrides{})
+		return k
+	}
+	require.NoError(t, keys.Replace(dirfile.OS{}, c.Dirs, old))
+	replace("SECOND")
+	leaked := replace("LEAKED")
+	require.NoError(t, keys.Replace(dirfile.OS{}, c.Dirs, old))
+	replace("FRESH")
+	require.NoError(t, keys.Write(dirfile.OS{}, c.Dirs[1], leaked))
+	k, log := openWith(t, c, identity.Overrides{})
+	require.Equal(t, "FRESH", k.Access)
+	require.Contains(t, log, "outdated keys file")
 }

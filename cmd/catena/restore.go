@@ -118,7 +118,7 @@ func (r *restoreRequest) run(ctx context.Context, env environment) (out restoreR
 	if err != nil {
 		return out, err
 	}
-	lacksKeys := exists && keys.AreLost(dirfile.OS{}, r.settings.Dirs)
+	lacksKeys := exists && keys.AreLost(keysNode(before), dirfile.OS{}, r.settings.Dirs)
 	if leader != nil && !lacksKeys {
 		return out, fmt.Errorf("the masters of cluster %s work, with their leader on node %s, so nothing was changed: "+
 			"they replace lost voters by themselves, and `catena token create` admits new masters", b.State.Cluster, leader.Node)
@@ -139,7 +139,7 @@ func findLosses(set *identity.Set, before identity.Record, hasLeader bool) (lost
 	if !before.Formed {
 		return false, true
 	}
-	lostKeys = keys.AreLost(set.FS(), set.Dirs())
+	lostKeys = keys.AreLost(keysNode(before), set.FS(), set.Dirs())
 	if before.Shared {
 		// The masters may lack a leader only because this node cannot start without its keys.
 		return lostKeys, !hasLeader && !lostKeys
@@ -150,10 +150,11 @@ func findLosses(set *identity.Set, before identity.Record, hasLeader bool) (lost
 // install writes the parts of a backup that r names.
 func (r restoreResult) install(b *backup.Backup, set *identity.Set) error {
 	if !r.Keys && !r.Masters {
-		return errors.New("most masters in these directories still have their logs, and the keys are readable, so nothing was restored: start the server as usual")
+		err := errors.New("most masters in these directories still have their logs, and the keys are readable, so nothing was restored: start the server as usual")
+		return errors.Join(err, checkMasterKey(set.Dirs(), b.Keys))
 	}
 	if r.Keys {
-		if err := keys.Replace(set.FS(), set.Dirs(), b.Keys); err != nil {
+		if err := restoreKeys(set, b.Keys); err != nil {
 			return err
 		}
 	}

@@ -8,8 +8,8 @@
 //     existing node has no readable keys file, the start fails, even with a pair in the environment.
 //     A new master key locks out all users, so the operator must ask for it.
 //   - The file has a counter. The keys with the highest counter are used and copied to the other
-//     DIRs.
-//   - Keys from the environment replace different stored ones, with the next counter.
+//     DIRs. Files with another first account than the recorded one count as unreadable.
+//   - Keys from the environment replace different stored ones, with a higher counter.
 //   - Once the cluster has several nodes, the keys never change. A node gets them when it joins,
 //     unless it only has stores, and does not start with other keys in its environment.
 //   - Formatting or logging Keys and Pair never reveals secrets.

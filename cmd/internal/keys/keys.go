@@ -79,7 +79,7 @@ func ValidateSecret(s string) error {
 // Keys is the content of a keys file.
 type Keys struct {
 	Pair
-	// Counter rises by one with each change. It is never 0 on disk.
+	// Counter rises with each change. It is never 0 on disk.
 	Counter uint64
 	// ClusterSecret is the master key, which is the same on all nodes. Other secrets are derived from it,
 	// for example the key of continuation tokens.

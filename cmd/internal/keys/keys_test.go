@@ -56,7 +56,7 @@ func TestResolve(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			d, err := Resolve(tt.found, tt.given, tt.fresh, made)
+			d, err := Resolve(Node{}, tt.found, tt.given, tt.fresh, made)
 			if tt.err != "" {
 				require.ErrorContains(t, err, tt.err)
 				return
@@ -74,9 +74,9 @@ func TestResolve(t *testing.T) {
 
 func TestTiesDoNotDependOnTheOrder(t *testing.T) {
 	a, b := Found{Dir: "a", Keys: keysWith("AAA", 2)}, Found{Dir: "b", Keys: keysWith("BBB", 2)}
-	d1, err := Resolve([]Found{a, b}, Pair{}, false, made)
+	d1, err := Resolve(Node{}, []Found{a, b}, Pair{}, false, made)
 	require.NoError(t, err)
-	d2, err := Resolve([]Found{b, a}, Pair{}, false, made)
+	d2, err := Resolve(Node{}, []Found{b, a}, Pair{}, false, made)
 	require.NoError(t, err)
 	require.Equal(t, d1.Keys, d2.Keys)
 	require.Len(t, d1.Write, 1)
@@ -129,7 +129,7 @@ func TestSecretsAreNotPrinted(t *testing.T) {
 
 func TestLoadStoresOnEveryDir(t *testing.T) {
 	a, b := t.TempDir(), t.TempDir()
-	d, err := Load(dirfile.OS{}, []string{a, b}, Pair{}, true)
+	d, err := Load(Node{}, dirfile.OS{}, []string{a, b}, Pair{}, true)
 	require.NoError(t, err)
 	require.Equal(t, Created, d.Source)
 	for _, dir := range []string{a, b} {
@@ -138,13 +138,13 @@ func TestLoadStoresOnEveryDir(t *testing.T) {
 		require.Equal(t, fs.FileMode(0o600), info.Mode().Perm())
 	}
 	require.NoError(t, os.Remove(filepath.Join(a, FileName)))
-	again, err := Load(dirfile.OS{}, []string{a, b}, Pair{}, false)
+	again, err := Load(Node{}, dirfile.OS{}, []string{a, b}, Pair{}, false)
 	require.NoError(t, err)
 	require.Equal(t, d.Keys.Pair, again.Keys.Pair)
 	require.Equal(t, d.Keys.ClusterSecret, again.Keys.ClusterSecret)
 	require.Equal(t, []string{a}, again.Write)
 
-	repl, err := Load(dirfile.OS{}, []string{a, b}, Pair{"ENV", "secret-of-ENV"}, false)
+	repl, err := Load(Node{}, dirfile.OS{}, []string{a, b}, Pair{"ENV", "secret-of-ENV"}, false)
 	require.NoError(t, err)
 	require.Equal(t, uint64(2), repl.Keys.Counter)
 	require.Equal(t, d.Keys.ClusterSecret, repl.Keys.ClusterSecret, "the cluster secret never changes")
@@ -168,14 +168,14 @@ func (f failing) WriteSync(path string, data []byte, perm fs.FileMode) error {
 
 func TestLoadWithAnUnwritableDir(t *testing.T) {
 	a, b := t.TempDir(), t.TempDir()
-	_, err := Load(failing{dir: b}, []string{a, b}, Pair{}, true)
+	_, err := Load(Node{}, failing{dir: b}, []string{a, b}, Pair{}, true)
 	require.ErrorContains(t, err, b, "a fresh node needs the keys in every DIR")
 
-	d, err := Load(failing{dir: b}, []string{a, b}, Pair{}, false)
+	d, err := Load(Node{}, failing{dir: b}, []string{a, b}, Pair{}, false)
 	require.NoError(t, err)
 	require.Contains(t, strings.Join(d.Notes, "\n"), "cannot store keys in directory "+b)
 
-	_, err = Load(failing{dir: ""}, []string{a, b}, Pair{"ENV", "secret-of-ENV"}, false)
+	_, err = Load(Node{}, failing{dir: ""}, []string{a, b}, Pair{"ENV", "secret-of-ENV"}, false)
 	require.ErrorContains(t, err, "in any directory")
 }
 

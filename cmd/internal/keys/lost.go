@@ -15,17 +15,15 @@ import (
 // OldFileName is the name of a replaced keys file that may have the only copy of a master key.
 const OldFileName = "keys.old"
 
-// AreLost reports whether no DIR has a readable keys file. A file of a newer release is not lost.
-func AreLost(fsys dirfile.FS, dirs []string) bool {
-	_, err := Resolve(Read(fsys, dirs), Pair{}, false, nil)
+// AreLost reports whether no DIR has a readable keys file of its cluster. A file of a newer release is not lost.
+func AreLost(n Node, fsys dirfile.FS, dirs []string) bool {
+	_, err := Resolve(n, n.read(fsys, dirs), Pair{}, false, nil)
 	return errors.Is(err, ErrNoKeys)
 }
 
-// NewReplacement returns keys with a new master key for an existing node. given may be zero. firstAccount and generation come from
-// the node's identity record.
-func NewReplacement(given Pair, firstAccount string, generation uint64) Keys {
-	// The counter exceeds all earlier ones, so an absent DIR that returns does not change the master key again.
-	return Keys{Pair: cmp.Or(given, NewPair()), Counter: generation << 20, ClusterSecret: newClusterSecret(), firstAccount: firstAccount}
+// NewReplacement returns keys with a new master key for an existing node. given may be zero.
+func NewReplacement(n Node, given Pair) Keys {
+	return Keys{Pair: cmp.Or(given, NewPair()), Counter: n.Counter(), ClusterSecret: newClusterSecret(), firstAccount: n.FirstAccount}
 }
 
 // Replace writes keys to all DIRs, and keeps their previous files. One DIR is enough, because Load copies the keys to the others.

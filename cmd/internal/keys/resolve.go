@@ -43,7 +43,7 @@ var ErrNoKeys = errors.New("no directory has a readable keys file")
 
 // Resolve decides which keys to use. given is the pair from the environment, or zero. If a fresh node has
 // no keys, Resolve calls made for a new cluster secret and, unless given is set, a new pair.
-func Resolve(found []Found, given Pair, fresh bool, made func() Keys) (Decision, error) {
+func Resolve(n Node, found []Found, given Pair, fresh bool, made func() Keys) (Decision, error) {
 	if !given.IsZero() {
 		if err := given.Validate(); err != nil {
 			return Decision{}, err
@@ -71,15 +71,27 @@ func Resolve(found []Found, given Pair, fresh bool, made func() Keys) (Decision,
 		}
 	case !given.IsZero() && given != best.Pair:
 		d.Keys.Pair, d.Source = given, Replaced
-		d.Keys.Counter = best.Counter + 1
+		d.Keys.Counter = max(best.Counter+1, n.Counter())
 		d.Notes = append(d.Notes, fmt.Sprintf("replacing the stored keys (access key %s) with those from the environment (access key %s)", best.Access, given.Access))
 	}
 	for _, f := range found {
 		if f.Err != nil || f.Keys.Counter != d.Keys.Counter || !f.Keys.equal(d.Keys) {
 			d.Write = append(d.Write, f.Dir)
 		}
+		if f.Err == nil && !f.Keys.equal(best) {
+			d.Notes = append(d.Notes, outdatedNote(f, best))
+		}
 	}
 	return d, nil
+}
+
+// outdatedNote returns the message about a file that differs from the newest one.
+func outdatedNote(f Found, newest Keys) string {
+	note := fmt.Sprintf("replacing the outdated keys file in directory %s (access key %s)", f.Dir, f.Keys.Access)
+	if f.Keys.ClusterSecret != newest.ClusterSecret {
+		note += ": it has another master key, and is kept as " + OldFileName + "; to go back to that key, see deploy/USERS.md"
+	}
+	return note
 }
 
 // highest returns the keys with the highest counter. It breaks ties by content.
@@ -113,8 +125,8 @@ func Read(fsys dirfile.FS, dirs []string) []Found {
 // Load decides which keys to use and writes them to the DIRs that lack them. The DIRs must be
 // locked, and fsys must check that they still are, like identity.Set.FS. On a fresh node, every
 // write must succeed. Otherwise, one DIR with the keys is enough.
-func Load(fsys dirfile.FS, dirs []string, given Pair, fresh bool) (Decision, error) {
-	d, err := Resolve(Read(fsys, dirs), given, fresh, func() Keys {
+func Load(n Node, fsys dirfile.FS, dirs []string, given Pair, fresh bool) (Decision, error) {
+	d, err := Resolve(n, n.read(fsys, dirs), given, fresh, func() Keys {
 		return Keys{Pair: NewPair(), ClusterSecret: newClusterSecret()}
 	})
 	if err != nil {

@@ -31,8 +31,8 @@ var errNoSharedKeys = errors.New("no directory has a readable keys file: copy th
 	"or run `catena restore BACKUP DIR...` on a server or master; a cluster of several nodes cannot get a new master key")
 
 // LoadShared is like Load for a node that shares its cluster with others. It neither creates nor replaces keys.
-func LoadShared(fsys dirfile.FS, dirs []string, given Pair) (Decision, error) {
-	d, err := Load(fsys, dirs, Pair{}, false)
+func LoadShared(n Node, fsys dirfile.FS, dirs []string, given Pair) (Decision, error) {
+	d, err := Load(n, fsys, dirs, Pair{}, false)
 	if errors.Is(err, ErrNoKeys) {
 		return Decision{}, errNoSharedKeys
 	}
