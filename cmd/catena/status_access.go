@@ -29,6 +29,7 @@ func printAccessProblems(b *strings.Builder, st admin.Status) {
 	}
 	if st.DamagedIdentities > 0 {
 		fmt.Fprintf(b, "DAMAGED IDENTITY RECORDS: %d. Users who depend on them are denied everything\n"+
-			"  a gateway's log names them with \"identity record is damaged\"; delete them and create them again\n", st.DamagedIdentities)
+			"  a gateway's log names them with \"identity record is damaged\"; delete them and create them again\n"+
+			"  if it logs \"cannot decrypt access key\" instead, only that key fails: keep the user and replace the key\n", st.DamagedIdentities)
 	}
 }

@@ -127,11 +127,11 @@ func (d *Directory) registerMetrics() {
 	}
 	gauge("catena_s3_identities_age_seconds", "Time since users and policies were last refreshed. After the grace period all keys but the first root's are refused.",
 		func() float64 { return d.cfg.Now().Sub(d.state.Load().began).Seconds() })
-	gauge("catena_s3_identities_damaged", "Identity records that cannot be decoded or have an invalid policy. They deny everything.",
+	gauge("catena_s3_identities_damaged", "Identity records that cannot be decoded or have an invalid policy, which deny everything, or with a key that cannot be decrypted.",
 		func() float64 { return float64(d.Damaged()) })
 }
 
-// Damaged returns the number of records that cannot be decoded or have an invalid policy.
+// Damaged returns the number of records that cannot be decoded, or have an invalid policy or a key that cannot be decrypted.
 func (d *Directory) Damaged() int { return d.state.Load().snapshot.damaged }
 
 // refresh returns a state with every change that committed before the call. Callers that wait

@@ -89,6 +89,8 @@ type Entity struct {
 	parsedSize  int   // of its policies in memory
 	damage      error // why the record or one of its policies is unusable
 	placeholder bool  // the record cannot be decoded
+	// lostKeys has the ids of the keys that cannot be decrypted. The other keys work.
+	lostKeys []string
 }
 
 // Version is a version of a managed policy.

@@ -41,7 +41,8 @@ func TestSecretIsBoundToMasterKeyOwnerAndID(t *testing.T) {
 		admin, _ := a.addUser("admin")
 		session, token := a.issue(key)
 		stranger := newGateway(t, a.store, func(c *Config) { c.MasterKey[0]++ })
-		stranger.latest()
+		require.Equal(t, 2, stranger.latest().damaged)
+		require.Zero(t, a.latest().damaged)
 		require.Equal(t, s3err.ServiceUnavailable, stranger.lookup(key.ID, ""))
 		require.Equal(t, s3err.InvalidToken, stranger.lookup(session.ID, token))
 

@@ -133,7 +133,8 @@ func (s *Snapshot) scan(prefix, after string) iter.Seq2[string, *Entity] {
 
 // apply replaces or deletes a record in a snapshot that is not yet published.
 func (s *Snapshot) apply(r objects.Record) {
-	if old := s.ByID(path.Base(r.Name)); old != nil {
+	old := s.ByID(path.Base(r.Name))
+	if old != nil {
 		s.reindex(old, -1)
 	}
 	if len(r.Value) == 0 {
@@ -147,7 +148,23 @@ func (s *Snapshot) apply(r objects.Record) {
 		// The configuration defines the first account, so damage costs it only its second key.
 		e.Name, e.Canonical, e.placeholder, e.policies = first.Name, first.Canonical, false, nil
 	}
+	e.lostKeys = s.findLostKeys(e, old)
 	s.reindex(e, +1)
+}
+
+// findLostKeys returns the ids of the keys that cannot be decrypted. It logs those that are new since old, which may be nil.
+func (s *Snapshot) findLostKeys(e, old *Entity) (ids []string) {
+	for _, k := range e.Keys {
+		_, err := s.dir.secretCipher(e, k.ID).Open(nil, nil, k.Sealed, nil)
+		if err == nil {
+			continue
+		}
+		ids = append(ids, k.ID)
+		if old == nil || !slices.Contains(old.lostKeys, k.ID) {
+			s.dir.cfg.Logger.Error("cannot decrypt access key", "access_key", k.ID, "owner", e.Name, "account", e.Account)
+		}
+	}
+	return ids
 }
 
 // reindex adds an entity to all indexes and counters if sign is +1, and removes it if sign is -1.
@@ -173,7 +190,7 @@ func (s *Snapshot) reindex(e *Entity, sign int) {
 	s.add("count/"+namePrefix(e.Kind, e.Account), sign)
 	s.add("bytes/"+e.Account, sign*e.size)
 	s.add("parsed/"+e.Account, sign*e.parsedSize)
-	if e.damage != nil {
+	if e.damage != nil || len(e.lostKeys) > 0 {
 		s.damaged += sign
 	}
 }
