@@ -58,22 +58,27 @@ func availableMemory() int64 {
 	return int64(available)
 }
 
-// Between two collections, the heap grows by 50 % of its live data, plus 32 MiB. A large heap consists mostly of bodies,
-// which cost the collector little. A small one would be collected dozens of times a second without the constant part.
-// The ballast provides that: the collector counts it as live data, but it is never written, so it takes no memory.
+// Between two collections, the heap grows by the sum of three parts, as far as the memory limit allows:
+//   - 50 % of its live data. A large heap consists mostly of bodies, which cost the collector little.
+//   - 32 MiB, because a small heap would be collected dozens of times a second. The ballast provides that: the collector
+//     counts it as live data, but it is never written, so it takes no memory.
+//   - Eight times the data with pointers, up to 256 MiB. Each collection scans that data, such as all users and policies.
+//     Without this part, each request would cost more as it grows.
 const (
 	gcPercent    = 50
 	ballastBytes = 64 << 20
+	scanFactor   = 8
+	maxScanRoom  = 256 << 20
 )
 
 // addMemoryLimit sets the pace of the garbage collector, and makes it run more often near the target. With GOMEMLIMIT,
-// it changes nothing. GOGC replaces only gcPercent.
+// it changes nothing. GOGC replaces only percentFor.
 func addMemoryLimit(group *lifecycle.Group, c config.Config) {
 	if debug.SetMemoryLimit(-1) != math.MaxInt64 {
 		return
 	}
 	if os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(gcPercent)
+		paceCollector(0)
 	}
 	target := memoryTarget(c) + ballastBytes
 	if cacheUsesMalloc {
@@ -88,21 +93,40 @@ func addMemoryLimit(group *lifecycle.Group, c config.Config) {
 	})
 }
 
+// percentFor returns the growth of the heap between two collections, in percent of its live data.
+func percentFor(live, scannable int64) int {
+	return gcPercent + int(100*min(scanFactor*scannable, maxScanRoom)/max(live, ballastBytes))
+}
+
+// paceCollector sets the collector's percentage now and after each collection. At any later time, the runtime would count garbage
+// as scannable too.
+func paceCollector(previous int) {
+	percent := percentFor(readBytes("/gc/heap/live:bytes"), readBytes("/gc/scan/heap:bytes"))
+	if percent != previous {
+		debug.SetGCPercent(percent)
+	}
+	runtime.AddCleanup(new(*byte), paceCollector, percent)
+}
+
+func readBytes(metric string) int64 {
+	samples := []metrics.Sample{{Name: metric}}
+	metrics.Read(samples)
+	return int64(samples[0].Value.Uint64())
+}
+
 // followHeap keeps the limit up to date, and the ballast alive.
 func followHeap(ctx context.Context, target int64) {
 	ballast := make([]byte, ballastBytes)
 	defer runtime.KeepAlive(ballast)
 	t := time.NewTicker(5 * time.Second)
 	defer t.Stop()
-	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-t.C:
 		}
-		metrics.Read(live)
-		debug.SetMemoryLimit(limitFor(int64(live[0].Value.Uint64()), target))
+		debug.SetMemoryLimit(limitFor(readBytes("/gc/heap/live:bytes"), target))
 	}
 }
 

@@ -30,3 +30,10 @@ func TestIndexCacheFollowsTheMachine(t *testing.T) {
 	require.Zero(t, extraCache(c, 16<<30))
 	require.Positive(t, availableMemory())
 }
+
+func TestHeapGrowsWithTheCostOfACollection(t *testing.T) {
+	require.Equal(t, 50, percentFor(0, 0))
+	require.Equal(t, 50, percentFor(1<<30, 1<<20), "bodies have no pointers")
+	require.Equal(t, 210, percentFor(100<<20, 20<<20))
+	require.Equal(t, 75, percentFor(1<<30, 1<<30), "the extra room is limited")
+}
