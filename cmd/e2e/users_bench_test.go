@@ -28,7 +28,7 @@ import (
 	"catena/s3api/sigv4"
 )
 
-var baseline = flag.String("baseline", "", "binary of the server without users in BenchmarkAuthorization (default: this one)")
+var baseline = flag.String("baseline", "", "binary that BenchmarkAuthorization also measures without users (default: this one, as a control)")
 
 const benchUsers, benchTeams, benchClients = 10_000, 1_000, 16
 
@@ -61,9 +61,12 @@ func newTeamServer(b *testing.B, binary string) teamServer {
 // withWrites makes as many writes as withUsers. Tablets remember recent writes, which adds to the work of the garbage collector.
 func (s teamServer) withWrites(b *testing.B) teamServer {
 	require.NoError(b, s.callers[0].MakeBucket(b.Context(), "other"))
+	var writers errgroup.Group
+	writers.SetLimit(benchClients)
 	for i := range 4*benchUsers + benchTeams {
-		require.NoError(b, s.callers[0].Put(b.Context(), fmt.Sprint("other/", i%benchUsers), nil))
+		writers.Go(func() error { return s.callers[0].Put(b.Context(), fmt.Sprint("other/", i%benchUsers), nil) })
 	}
+	require.NoError(b, writers.Wait())
 	return s
 }
 
@@ -167,10 +170,10 @@ func (s teamServer) logAllocations(b *testing.B, name string) {
 }
 
 // logProfile logs the shares of authorization and of the garbage collector in a CPU profile of GETs.
-func (s teamServer) logProfile(b *testing.B) {
+func (s teamServer) logProfile(b *testing.B, name string) {
 	file, done := filepath.Join(b.TempDir(), "profile"), make(chan error, 1)
 	go func() {
-		done <- exec.Command("go", "tool", "pprof", "-proto", "-output", file, "http://"+s.Admin+"/debug/pprof/profile?seconds=30").Run()
+		done <- exec.Command("go", "tool", "pprof", "-proto", "-output", file, "http://"+s.Admin+"/debug/pprof/profile?seconds=15").Run()
 	}()
 	for len(done) == 0 {
 		s.get(b, benchUsers)
@@ -179,30 +182,40 @@ func (s teamServer) logProfile(b *testing.B) {
 	for _, functions := range []string{`s3api/(access|iam|policy|settings)\.`, `gcBgMarkWorker|gcAssistAlloc`} {
 		out, err := exec.Command("go", "tool", "pprof", "-top", "-nodefraction", "0", "-focus", functions, file).Output()
 		require.NoError(b, err)
-		b.Logf("%s: %s", functions, regexp.MustCompile(`\S+ of \S+ total`).Find(out))
+		b.Logf("%s: %s: %s", name, functions, regexp.MustCompile(`\S+ of \S+ total`).Find(out))
 	}
 }
 
-// BenchmarkAuthorization measures what authorization adds to a GET of 4 KiB. It alternates between the root of a server without
-// users, and one and all of the 10,000 users of another server. Run it with -v -benchtime 1x.
+// BenchmarkAuthorization measures what authorization adds to a GET of 4 KiB. It alternates between a server with 10,000 users and
+// two that have only a root. Run it with -v -benchtime 1x.
 func BenchmarkAuthorization(b *testing.B) {
-	const turns, requests = 21, 8000 // long enough to include garbage collection
+	const turns, requests = 60, 3200
 	binary, err := harness.Build(b.Context(), b.TempDir())
 	require.NoError(b, err)
-	root, all := newTeamServer(b, cmp.Or(*baseline, binary)).withWrites(b), newTeamServer(b, binary).withUsers(b)
-	all.callIAM(b, "AttachUserPolicy", "UserName", "user0", "PolicyArn", "arn:aws:iam::aws:policy/AmazonS3ReadOnlyAccess")
-	root.fill(b)
-	all.fill(b)
-	root.logAllocations(b, "root")
-	all.logAllocations(b, "all users")
-	one := teamServer{all.Server, slices.Repeat(all.callers[:1], benchUsers)}
-	all.logProfile(b)
-	var times, oneRatios, allRatios []float64
-	for range turns {
-		base := root.get(b, requests)
-		times, oneRatios, allRatios = append(times, base), append(oneRatios, one.get(b, requests)/base), append(allRatios, all.get(b, requests)/base)
+	names := []string{"users", "root", "baseline"}
+	servers := []teamServer{newTeamServer(b, binary).withUsers(b), newTeamServer(b, binary).withWrites(b), newTeamServer(b, cmp.Or(*baseline, binary)).withWrites(b)}
+	for i := range servers {
+		servers[i].fill(b)
+		servers[i].logAllocations(b, names[i])
+		servers[i].logProfile(b, names[i])
 	}
-	b.Logf("root: %s µs; one user: %s times that; all users: %s times", quartiles(times), quartiles(oneRatios), quartiles(allRatios))
+	// Most turns have no garbage collection, so their median would hide its cost. Each sample is the mean of several turns.
+	const turnsPerSample = 12
+	var times [3][turns / turnsPerSample]float64
+	for turn := range turns {
+		for _, i := range rand.Perm(len(servers)) {
+			times[i][turn/turnsPerSample] += servers[i].get(b, requests) / turnsPerSample
+		}
+	}
+	for i, s := range servers {
+		var ratios []float64
+		for sample, took := range times[i] {
+			ratios = append(ratios, times[0][sample]/took)
+		}
+		memory, err := s.PeakMemory()
+		require.NoError(b, err)
+		b.Logf("%s: %.1f µs, %d MiB; users need %s times the CPU time", names[i], times[i], memory>>20, quartiles(ratios))
+	}
 }
 
 // quartiles formats the median, followed by the other two quartiles.

@@ -140,12 +140,7 @@ func (b *Bucket) IsPublic() bool {
 	return b.hasPublicPolicy || slices.ContainsFunc(b.Grants(), isPublicGrant)
 }
 
-func (b *Bucket) policySize() int {
-	if b.policy.Policy == nil {
-		return 0
-	}
-	return b.policy.Policy.Size()
-}
+func (b *Bucket) policySize() int { return b.policy.Policy.Size() }
 
 // canAllowAnonymous reports whether the policy or the ACL may allow an action without a signature, for some key.
 func (b *Bucket) canAllowAnonymous(a action) bool {

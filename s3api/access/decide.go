@@ -13,7 +13,7 @@ import (
 	"catena/s3api/s3xml"
 )
 
-// maxSteps limits the work of all evaluations of a request to about 0.1 s. Only a DeleteObjects can reach it.
+// maxSteps limits the work of one authorization of a request, with all its checks, to about 0.1 s. Only a DeleteObjects can reach it.
 const maxSteps = 1 << 23
 
 // errNeedsBody means that a condition key is in a body that has not been decoded yet.

@@ -113,7 +113,9 @@ func New(cfg Config) (*Directory, error) {
 	}
 	d.lifetime, d.stop = context.WithCancel(context.Background())
 	s := newSnapshot(d)
-	d.root = &login{credential: cfg.Root, identity: s.newIdentity(d.first, d.first, nil)}
+	d.root = &login{credential: cfg.Root}
+	s.initIdentity(&d.root.identity, d.first, d.first, nil)
+	d.root.credential.Cache = &d.root.signingKey
 	d.root.identity.origin = newOrigin(cfg.Root.Principal.AccessKey, cfg.Root.SecretKey, 0)
 	d.root.credential.Principal.Origin = d.root.identity.originName()
 	d.state.Store(&state{snapshot: s, began: cfg.Now()})

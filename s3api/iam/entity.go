@@ -199,12 +199,12 @@ func (e *Entity) parsePolicies() {
 		p, err := policy.Parse(document, policy.IdentityPolicy)
 		e.policies = append(e.policies, policy.Named{Name: name, Policy: p})
 		e.damage = errors.Join(e.damage, err)
-		e.parsedSize += policySize(p)
+		e.parsedSize += p.Size()
 	}
 	switch e.Kind {
 	case KindRole:
 		e.trust, e.damage = policy.Parse(e.Trust, policy.TrustPolicy)
-		e.parsedSize = policySize(e.trust)
+		e.parsedSize = e.trust.Size()
 	case KindPolicy:
 		add(e.ARN(), e.defaultDocument())
 		e.parsedSize = max(e.parsedSize, e.largestOtherVersion())

@@ -77,7 +77,9 @@ func (s *Snapshot) IdentityOf(arn string) (*Identity, error) {
 	if e.Kind == KindRole {
 		session = &Session{Name: "simulation", Issued: s.dir.cfg.Now()}
 	}
-	return s.newIdentity(account, e, session), nil
+	id := new(Identity)
+	s.initIdentity(id, account, e, session)
+	return id, nil
 }
 
 // accountOf returns the account of an entity, or nil if either is missing or undecodable.
@@ -91,9 +93,9 @@ func (s *Snapshot) accountOf(e *Entity) *Entity {
 	return nil
 }
 
-// newIdentity returns the identity of an account, user or role. A role needs a session.
-func (s *Snapshot) newIdentity(account, e *Entity, session *Session) *Identity {
-	id := &Identity{
+// initIdentity sets id to the identity of an account, user or role. A role needs a session.
+func (s *Snapshot) initIdentity(id *Identity, account, e *Entity, session *Session) {
+	*id = Identity{
 		Principal: policy.Principal{Account: account.ID, Canonical: account.Canonical, ARN: e.ARN(), Root: e.Kind == KindAccount},
 		Entity:    e, UserID: e.ID, Session: session,
 	}
@@ -107,7 +109,6 @@ func (s *Snapshot) newIdentity(account, e *Entity, session *Session) *Identity {
 		id.SessionPolicies = s.sessionPolicies(session)
 		id.setSessionKeys(session)
 	}
-	return id
 }
 
 // AssumedAs returns the ARN and the user id of a role's session.

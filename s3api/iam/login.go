@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"unsafe"
 
 	"catena/s3api/s3err"
 	"catena/s3api/sigv4"
@@ -13,10 +14,14 @@ import (
 // maxCachedBytes limits the estimated size of a snapshot's logins, because sessions have no quota.
 const maxCachedBytes = 64 << 20
 
-// login is what a valid access key, with its token if any, resolves to in one snapshot.
+// login is what a valid access key, with its token if any, resolves to in one snapshot. With thousands of
+// users, each pointer that a request follows is a cache miss. So one allocation holds all that a request reads.
 type login struct {
+	// accessKey backs the strings that name the key.
+	accessKey  [20]byte
 	credential sigv4.Credential
-	identity   *Identity
+	signingKey sigv4.KeyCache
+	identity   Identity
 }
 
 // Lookup implements sigv4.CredentialStore. It fails with InvalidAccessKeyId, InvalidToken,
@@ -63,7 +68,7 @@ func (s *Snapshot) Identify(p sigv4.Principal) (*Identity, error) {
 	if err != nil {
 		return nil, err
 	}
-	return l.identity, nil
+	return &l.identity, nil
 }
 
 func (s *Snapshot) login(accessKey, token string) (l *login, err error) {
@@ -101,22 +106,26 @@ func (s *Snapshot) resolveKey(accessKey string) (*login, error) {
 	if err != nil {
 		return nil, storeError(fmt.Errorf("decrypt secret of %s with the master key: %w", key.ID, err))
 	}
-	identity := s.newIdentity(account, owner, nil)
-	identity.origin = newOrigin(key.ID, string(secret), key.Epoch)
-	return newLogin(account, identity, Key{ID: key.ID, Secret: string(secret)}, ""), nil
+	l := new(login)
+	s.initIdentity(&l.identity, account, owner, nil)
+	l.identity.origin = newOrigin(key.ID, string(secret), key.Epoch)
+	l.setCredential(account, Key{ID: key.ID, Secret: string(secret)}, "")
+	return l, nil
 }
 
-func newLogin(account *Entity, identity *Identity, key Key, token string) *login {
-	// The strings may point into a request, which the cache must not retain. One copy of both keys also saves a cache miss.
-	pair := key.ID + key.Secret
-	p := sigv4.Principal{AccessKey: pair[:len(key.ID)], Token: strings.Clone(token), ID: account.Canonical, DisplayName: account.Name}
-	p.Origin = identity.originName()
-	return &login{credential: sigv4.Credential{SecretKey: pair[len(key.ID):], Principal: p}, identity: identity}
+// setCredential completes a login that has its identity. It copies the key's id and the token, which may point into a request.
+func (l *login) setCredential(account *Entity, key Key, token string) {
+	id := unsafe.String(unsafe.SliceData(append(l.accessKey[:0], key.ID...)), len(key.ID))
+	p := sigv4.Principal{AccessKey: id, Token: strings.Clone(token), Origin: l.identity.originName(), ID: account.Canonical, DisplayName: account.Name}
+	if p.Origin == id {
+		p.Origin = id // the same text, but in this allocation
+	}
+	l.credential = sigv4.Credential{SecretKey: key.Secret, Principal: p, Cache: &l.signingKey}
 }
 
 // size estimates the memory that the login does not share with its snapshot.
 func (l *login) size() int {
-	id := l.identity
+	id := &l.identity
 	size := 1024 + 128*len(id.keys) + 32*len(id.Policies) + 8*len(l.credential.Principal.Token)
 	if id.Session != nil && len(id.Session.Policy) > 0 {
 		size += id.SessionPolicies[0].Policy.Size() // the others are managed policies

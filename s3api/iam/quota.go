@@ -36,15 +36,8 @@ func (e *Entity) largestOtherVersion() (size int) {
 	for _, v := range e.Versions {
 		if v.Number != e.DefaultVersion {
 			p, _ := policy.Parse(v.Document, policy.IdentityPolicy) // an invalid version needs no memory
-			size = max(size, policySize(p))
+			size = max(size, p.Size())
 		}
 	}
 	return size
-}
-
-func policySize(p *policy.Policy) int {
-	if p == nil {
-		return 0
-	}
-	return p.Size()
 }

@@ -105,9 +105,11 @@ func (s *Snapshot) resolveSession(accessKey, token string) (*login, error) {
 	}
 	subject := s.ByID(content.Subject)
 	account := s.accountOf(subject)
-	identity := s.newIdentity(account, subject, &content.Session)
-	identity.origin = content.Origin
-	return newLogin(account, identity, Key{ID: accessKey, Secret: content.Secret}, token), nil
+	l := new(login)
+	s.initIdentity(&l.identity, account, subject, &content.Session)
+	l.identity.origin = content.Origin
+	l.setCredential(account, Key{ID: accessKey, Secret: content.Secret}, token)
+	return l, nil
 }
 
 func (s *Snapshot) isRevoked(content *tokenContent) bool {

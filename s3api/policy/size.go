@@ -4,6 +4,9 @@ import "unsafe"
 
 // Size estimates the memory that the policy occupies. That can be fifty times the length of its text.
 func (p *Policy) Size() int {
+	if p == nil {
+		return 0
+	}
 	size := int(unsafe.Sizeof(*p))
 	if len(p.statements) > len(p.smallStatements) {
 		size += sliceSize(p.statements)

@@ -30,6 +30,8 @@ type Principal struct {
 type Credential struct {
 	SecretKey string
 	Principal Principal
+	// Cache is optional. It must never be used with another secret.
+	Cache *KeyCache
 }
 
 // CredentialStore looks up credentials. Lookup is called for every signed request. It must be

@@ -217,7 +217,7 @@ func (v *Verifier) verifySignature(r *Request, p *signedParts, payload Payload, 
 		return nil, s3err.NewMessage(s3err.AccessDenied, "There were headers present in the request which were not signed").
 			With("HeadersNotSigned", strings.Join(missing, ", "))
 	}
-	key, err := v.match(r, fields, p, cred.SecretKey)
+	key, err := v.match(r, fields, p, &cred)
 	if err != nil {
 		return nil, err
 	}
@@ -233,8 +233,11 @@ func (v *Verifier) verifySignature(r *Request, p *signedParts, payload Payload, 
 
 // match computes the signature for both forms of path and query, and returns the signing key if one
 // matches.
-func (v *Verifier) match(r *Request, fields head.Fields, p *signedParts, secret string) (signingKey, error) {
-	key := deriveKey(secret, p.date, p.region, p.service)
+func (v *Verifier) match(r *Request, fields head.Fields, p *signedParts, cred *Credential) (signingKey, error) {
+	key, cached := cred.Cache.get(p.scope)
+	if !cached {
+		key = deriveKey(cred.SecretKey, p.date, p.region, p.service)
+	}
 	var buf [1024]byte // enough for most requests; on the stack
 	canonical, complete := p.appendCanonical(buf[:0], r, fields, encodedForm)
 	matches := complete && p.matches(key, canonical)
@@ -244,6 +247,9 @@ func (v *Verifier) match(r *Request, fields head.Fields, p *signedParts, secret 
 	}
 	if !matches {
 		return signingKey{}, p.mismatch(canonical)
+	}
+	if !cached {
+		cred.Cache.put(p.scope, key) // only now, so that a stranger cannot evict the key
 	}
 	return key, nil
 }

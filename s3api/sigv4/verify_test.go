@@ -326,3 +326,22 @@ func FuzzVerify(f *testing.F) {
 		}
 	})
 }
+
+func TestCachedKeyIsValidOnlyForItsScope(t *testing.T) {
+	cache := new(KeyCache)
+	v, err := New(Config{Store: Static{exampleKey: {SecretKey: exampleSecret, Cache: cache}}, Now: func() time.Time { return exampleTime }})
+	require.NoError(t, err)
+	verify := func(region, secret string) string {
+		s := Signer{AccessKey: exampleKey, SecretKey: secret, Region: region, Time: exampleTime}
+		f, _ := s.Header(Unsigned{Method: "GET", Target: "/bkt/k", Host: "h"}, emptySHA256)
+		_, err := v.Verify(request(t, "GET", "h", "/bkt/k", f))
+		return code(err)
+	}
+	for _, region := range []string{"east", "east", strings.Repeat("r", 60), "eastern", "west"} {
+		require.Empty(t, verify(region, exampleSecret), region)
+		require.Equal(t, "SignatureDoesNotMatch", verify(region, "wrong"), region)
+	}
+	require.NotEmpty(t, verify("other", "wrong"))
+	_, cached := cache.get(exampleTime.Format("20060102") + "/west/s3/aws4_request")
+	require.True(t, cached, "a wrong signature must not evict the key")
+}
