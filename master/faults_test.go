@@ -95,25 +95,6 @@ func TestANewVoterIsFilledFromASnapshot(t *testing.T) {
 	})
 }
 
-func TestAVoterWithADamagedLogIsLeftOut(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, 3)
-		w.start()
-		w.stop()
-		d := w.disks[1]
-		f, err := d.mem.OpenRW("raft/log-0000000000000001")
-		require.NoError(t, err)
-		_, err = f.WriteAt([]byte("damage"), 50)
-		require.NoError(t, err)
-		w.start()
-		defer w.stop()
-		require.Contains(t, fmt.Sprint(w.srv.Status().Voters), "damaged")
-		require.True(t, w.srv.Status().Voters[1].Damaged)
-		require.EqualValues(t, 2, w.metric("catena_master_voters"))
-		require.NoError(t, w.srv.SetFactor(t.Context(), 2))
-	})
-}
-
 // deniedFS is a directory that belongs to another user.
 type deniedFS struct{ raftlog.FS }
 
@@ -134,26 +115,6 @@ func TestAVoterThatMayNotOpenItsFilesSaysSo(t *testing.T) {
 		require.Equal(t, "dead", v.Role)
 		require.True(t, v.Denied)
 		require.False(t, v.Damaged)
-	})
-}
-
-// A log that was truncated after its header looks like a new one. The voter has then lost its votes
-// and the entries that it acknowledged.
-func TestAVoterWithATruncatedLogDoesNotRun(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, 3)
-		w.start()
-		w.stop()
-		f, err := w.disks[1].mem.OpenRW("raft/log-0000000000000001")
-		require.NoError(t, err)
-		require.NoError(t, f.Truncate(100))
-		require.NoError(t, f.Close())
-		w.start()
-		defer w.stop()
-		require.Contains(t, fmt.Sprint(w.srv.Status().Voters), "has lost its records")
-		require.True(t, w.srv.Status().Voters[1].Damaged)
-		require.EqualValues(t, 2, w.metric("catena_master_voters"))
-		require.NoError(t, w.srv.SetFactor(t.Context(), 2))
 	})
 }
 

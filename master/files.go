@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"time"
 
+	"catena/chain"
 	"catena/master/raftlog"
 )
 
@@ -81,7 +82,8 @@ func (s *Server) restoreFiles(v *voter) error {
 // lastCheckWait is how long Close waits for the last check of the files.
 const lastCheckWait = 2 * time.Second
 
-// checkFilesAtClose restores files that were lost since the last checks. After Close, their contents are gone.
+// checkFilesAtClose restores files that were lost since the last checks. After Close, their contents are gone. It also
+// marks the end of each log.
 func (s *Server) checkFilesAtClose() {
 	live := s.liveVoters()
 	done := make(chan struct{}, len(live))
@@ -90,6 +92,9 @@ func (s *Server) checkFilesAtClose() {
 			missing, err := v.log.FilesMissing()
 			if missing {
 				err = s.restoreFiles(v)
+			}
+			if err == nil {
+				err = v.log.MarkEnd()
 			}
 			if err != nil {
 				s.cfg.Logger.Error("voter files are unusable", "store", v.store.String(), "err", err)
@@ -105,4 +110,22 @@ func (s *Server) checkFilesAtClose() {
 			return
 		}
 	}
+}
+
+// VerifyFiles reads the files of the voter in a directory from the disk, if there is one. It returns the names of those that
+// it has written again. The error wraps raftlog.ErrDamaged while the voter waits for a reset.
+func (s *Server) VerifyFiles(id chain.StoreID) (repaired []string, err error) {
+	s.mu.Lock()
+	v, unusable := s.voters[id], s.unusable[id]
+	s.mu.Unlock()
+	if v == nil {
+		return nil, unusable
+	}
+	if repaired, err = v.log.Verify(); err == nil {
+		err = v.log.MarkEnd()
+	}
+	if err != nil {
+		return repaired, fmt.Errorf("master: voter %s: %w", id, err)
+	}
+	return repaired, nil
 }

@@ -184,7 +184,7 @@ func (s *Server) isRecorded(o *state.Offer) bool {
 // leaderAck returns which of a node's directories should run a voter, or nil if v has just lost the leadership.
 func (s *Server) leaderAck(v *voter, node chain.NodeID) *LeaderAck {
 	// Read the term first. Read wanted before the configuration, because a seat moves from one to the other.
-	ack := &LeaderAck{Term: v.raft.CurrentTerm(), Version: v.fsm.version()}
+	ack := &LeaderAck{Term: v.raft.CurrentTerm(), Version: v.fsm.version(), Reset: s.permit.Load()}
 	if w := s.wanted.Load(); w != nil && w.node == node {
 		ack.Wanted = append(ack.Wanted, w.store)
 	}

@@ -83,6 +83,8 @@ type LeaderAck struct {
 	// directory of the node needs to run a voter.
 	Members []chain.StoreID `json:"members,omitempty"`
 	Wanted  []chain.StoreID `json:"wanted,omitempty"`
+	// Reset may concern a directory of any node.
+	Reset *ResetPermit `json:"reset,omitempty"`
 }
 
 // Order is an operator's request to the leader. At most one field is set; without one, it asks for the status.

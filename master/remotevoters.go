@@ -135,6 +135,9 @@ func (s *Server) Follow(ack *LeaderAck) {
 	if s.admitTerm(ack.Term) != nil || slices.ContainsFunc(s.liveVoters(), func(v *voter) bool { return v.raft.CurrentTerm() > ack.Term }) {
 		return
 	}
+	if ack.Reset != nil {
+		s.startReset(ack.Reset)
+	}
 	for _, d := range s.dirs() {
 		isMember := slices.Contains(ack.Members, d.Store)
 		if isMember || slices.Contains(ack.Wanted, d.Store) {

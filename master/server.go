@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -58,7 +59,7 @@ type Server struct {
 	// recovery is the highest recovery number that was accepted. It changes only under mu.
 	recovery atomic.Uint32
 
-	mu sync.Mutex // guards voters, starting, unusable and filesOf
+	mu sync.Mutex // guards voters, starting, unusable, filesOf and nextReset
 	// filesOf has the recovery number to which the files of a directory belong.
 	filesOf map[chain.StoreID]uint32
 	// starting holds the spare directories whose voters are being opened.
@@ -67,6 +68,11 @@ type Server struct {
 	voters map[chain.StoreID]*voter
 	// unusable holds the directories that cannot hold a voter, with the reason.
 	unusable map[chain.StoreID]error
+	// nextReset identifies the next reset of a damaged voter. It starts at a random number. resets counts the running ones.
+	nextReset uint64
+	resets    sync.WaitGroup
+	// permit is the reset that this leader has permitted, or nil.
+	permit atomic.Pointer[ResetPermit]
 
 	// electing is set while a voter is asked to start or end an election.
 	electing atomic.Bool
@@ -114,7 +120,7 @@ func Start(cfg Config) (*Server, error) {
 	s := &Server{
 		cfg: cfg.withDefaults(), voters: map[chain.StoreID]*voter{}, unusable: map[chain.StoreID]error{},
 		starting: map[chain.StoreID]bool{}, wakeup: make(chan struct{}, 1), guardWake: make(chan struct{}, 1), stopping: make(chan struct{}),
-		ready: make(chan struct{}), fatal: make(chan struct{}),
+		ready: make(chan struct{}), fatal: make(chan struct{}), nextReset: 1 + rand.Uint64N(1<<52),
 		toRecord: make(chan []chain.StoreID, 1), recorderDone: make(chan struct{}),
 	}
 	s.nodes.byID = map[chain.NodeID]*observedNode{}
@@ -320,6 +326,7 @@ func (s *Server) Close() error {
 			}
 		}
 		s.tasks.Wait()
+		s.awaitResets(ctx)
 		// OnVoters may be blocked on a disk that hangs.
 		select {
 		case <-s.recorderDone:

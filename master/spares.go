@@ -91,7 +91,7 @@ func canSpread(st *state.State) bool {
 	return n >= MaxVoters || slices.ContainsFunc(st.Nodes, func(n chain.Node) bool { return n.Voter && n.Intent != "" })
 }
 
-// isUnusable reports whether the directory of a store cannot hold a voter until the next start.
+// isUnusable reports whether the directory of a store cannot hold a voter until the next start or reset.
 func (s *Server) isUnusable(id chain.StoreID) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -162,10 +162,8 @@ func (s *Server) adoptSpare(id chain.StoreID, recovery uint32, v *voter, err err
 		return
 	}
 	s.voters[id] = v
-	select {
-	case <-s.stopping: // Close may have stopped the others already
+	if s.isStopping() { // Close may have stopped the others already
 		v.stop()
-	default:
 	}
 }
 

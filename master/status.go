@@ -114,9 +114,10 @@ type VoterStatus struct {
 	Role string
 	// Reason is why the voter is dead or absent.
 	Reason string
-	// Damaged is set if its log is damaged or lost. A restart does not bring such a voter back.
-	// It needs an empty directory with a new store.
+	// Damaged is set if its log is damaged or lost.
 	Damaged bool
+	// ResetRequest is not 0 while a damaged voter waits for a ResetPermit.
+	ResetRequest uint64 `json:",omitempty"`
 	// Denied is set if this process may not open its files.
 	Denied bool
 }
@@ -268,11 +269,14 @@ func (s *Server) chainStatus(c *state.Chain, plan state.Explanation, led bool) C
 
 func (s *Server) voterStatus(id chain.StoreID, leader *voter) VoterStatus {
 	s.mu.Lock()
-	v, bad := s.voters[id], s.unusable[id]
+	v, bad, request := s.voters[id], s.unusable[id], s.resetRequest(id)
 	s.mu.Unlock()
 	switch {
 	case bad != nil:
-		return VoterStatus{Store: id, Role: RoleDead, Reason: bad.Error(), Damaged: errors.Is(bad, raftlog.ErrDamaged), Denied: errors.Is(bad, fs.ErrPermission)}
+		return VoterStatus{
+			Store: id, Role: RoleDead, Reason: bad.Error(), ResetRequest: request,
+			Damaged: errors.Is(bad, raftlog.ErrDamaged), Denied: errors.Is(bad, fs.ErrPermission),
+		}
 	case v == nil || v.raft == nil:
 		return VoterStatus{Store: id, Role: RoleSpare}
 	case v.isDead():

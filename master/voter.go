@@ -88,7 +88,6 @@ func (v *voter) lastEntry() (term, index uint64) {
 // openVoter opens the voter's files without running the voter.
 func (s *Server) openVoter(d Dir) (*voter, error) {
 	v := &voter{store: d.Store, dead: make(chan struct{}), stopped: make(chan struct{})}
-	v.trans = s.hub.Attach(serverAddr(d.Store))
 	log, err := raftlog.Open(raftlog.Config{
 		FS: d.FS, Voter: d.Store.String(),
 		// Raftlog calls OnDead before the failing write returns to the library. From
@@ -100,10 +99,9 @@ func (s *Server) openVoter(d Dir) (*voter, error) {
 		},
 	})
 	if err != nil {
-		_ = v.trans.Close() // never fails
 		return nil, fmt.Errorf("master: voter %s: %w", d.Store, err)
 	}
-	v.log = log
+	v.log, v.trans = log, s.hub.Attach(serverAddr(d.Store), log.Floor())
 	v.fsm = newFSM(v, s.onApply)
 	return v, nil
 }

@@ -17,8 +17,10 @@ import (
 // when it has caught up. Voters are on different hosts, or else disks, if there are enough.
 func (s *Server) maintainVoters(v *voter) {
 	servers := v.servers()
+	s.openMembers(servers)
 	switch {
 	case s.updateAddress(v, servers):
+	case s.resetDamaged(v, servers):
 	case s.removeLost(v, servers):
 	case s.removeStalled(v, servers):
 	case s.promoteVoter(v, servers):

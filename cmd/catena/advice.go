@@ -257,6 +257,9 @@ func masterAdvice(r *replacements, i int) string {
 	if at < 0 || !s.Alive {
 		return ""
 	}
+	if st.Voters[at].ResetRequest != 0 {
+		return "the log of its master is damaged; the other masters refill it once they have a leader; keep its directory, and check its disk"
+	}
 	enough := st.VotersReady >= st.VotersWanted
 	if !st.Voters[at].Damaged {
 		if enough {
@@ -267,7 +270,7 @@ func masterAdvice(r *replacements, i int) string {
 		}
 		return "its master has stopped, and comes back at a restart"
 	}
-	damaged := "the log of its master is damaged, and a restart does not repair it; "
+	damaged := "the log of its master is damaged, and the running server cannot repair it; "
 	if enough {
 		damaged += "another directory has taken its place, so this is not urgent; "
 	}

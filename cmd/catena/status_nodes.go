@@ -59,7 +59,7 @@ func nodeHealth(n admin.Node) string {
 }
 
 // deadMasterAdvice is for a node without stores. On other nodes, the advice about the store covers its voter.
-const deadMasterAdvice = "    it does not vote: fix this error and restart its node; if its files are lost, " +
+const deadMasterAdvice = "    it does not vote: fix this error and restart its node; the other masters refill a damaged log; if its disk is lost, " +
 	"join a new master with an empty directory, and run `catena node remove %.8s`\n"
 
 // printClusterMasters is printMasters for several nodes. There, reads and writes need no master, and every node starts

@@ -406,7 +406,7 @@ func TestNoAdviceToReplaceANeededMaster(t *testing.T) {
 func TestAdviceForADamagedMaster(t *testing.T) {
 	id := func(n byte) chain.StoreID { return chain.StoreID{n} }
 	recorded := []chain.StoreID{id(1), id(2), id(3)}
-	const damaged = "the log of its master is damaged, and a restart does not repair it; "
+	const damaged = "the log of its master is damaged, and the running server cannot repair it; "
 	const wait = damaged + "do not empty or replace its directory yet: "
 	for name, tt := range map[string]struct {
 		change func(*master.Status, []admin.Store)
@@ -424,7 +424,9 @@ func TestAdviceForADamagedMaster(t *testing.T) {
 		"another master is lost": {func(st *master.Status, _ []admin.Store) { st.Voters[1].Role, st.VotersReady = "dead", 0 },
 			wait + "a start needs 2 of the 3 recorded masters, and 1 would be left; first bring back another lost directory"},
 		"another store has damage": {func(_ *master.Status, s []admin.Store) { s[0].Space.Damaged = 1 }, wait + "wait until the other stores are known to have no damaged chunks"},
-		"only stopped":             {func(st *master.Status, _ []admin.Store) { st.Voters[2].Damaged = false }, "its master has stopped, and comes back at a restart"},
+		"it waits for a reset": {func(st *master.Status, _ []admin.Store) { st.Voters[2].ResetRequest = 1 },
+			"the log of its master is damaged; the other masters refill it once they have a leader; keep its directory, and check its disk"},
+		"only stopped": {func(st *master.Status, _ []admin.Store) { st.Voters[2].Damaged = false }, "its master has stopped, and comes back at a restart"},
 		"its files belong to another user": {func(st *master.Status, _ []admin.Store) { st.Voters[2].Damaged, st.Voters[2].Denied = false, true },
 			"its master may not open its files; give /d3 and all files in it to the server's user with chown -R, and restart"},
 		"the store is lost as well":                 {func(st *master.Status, _ []admin.Store) { st.Stores[2].Alive = false }, ""},
@@ -463,9 +465,7 @@ func damageMaster(t *testing.T, dir string) {
 	require.NoError(t, f.Close())
 }
 
-// The advice about a damaged master is followed: an empty directory in its place brings back all
-// voters and copies.
-func TestADamagedMasterIsReplaced(t *testing.T) {
+func TestADamagedMasterComesBack(t *testing.T) {
 	root := t.TempDir()
 	dirs := []string{filepath.Join(root, "d1"), filepath.Join(root, "d2"), filepath.Join(root, "d3")}
 	complete := func(st admin.Status) bool { return st.VotersReady == 3 && st.Chains > 0 && st.Below == 0 }
@@ -473,16 +473,6 @@ func TestADamagedMasterIsReplaced(t *testing.T) {
 	statusOnce(t, srv, complete)
 	stop()
 	damageMaster(t, dirs[2])
-	srv, stop = startStores(t, quiet(), dirs...)
-	st := statusOnce(t, srv, func(st admin.Status) bool { return st.VotersReady == 2 && st.Below == 0 && st.Space.Devices > 0 })
-	require.Contains(t, st.Stores[2].Next, "move everything in "+dirs[2]+" elsewhere, and start with the empty directory")
-	require.Empty(t, st.Stores[0].Next+st.Stores[1].Next)
-	var b bytes.Buffer
-	require.NoError(t, printStatus(&b, st, false))
-	require.Contains(t, b.String(), "do not remove a disk until all are ready, unless the advice about its store says so\n")
-	stop()
-	require.NoError(t, os.Rename(dirs[2], filepath.Join(root, "old")))
-	require.NoError(t, os.Mkdir(dirs[2], 0o700))
 	srv, stop = startStores(t, quiet(), dirs...)
 	defer stop()
 	statusOnce(t, srv, complete)

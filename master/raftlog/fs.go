@@ -36,6 +36,8 @@ type File interface {
 	Preallocate(size int64) error
 	// Sync makes data and length durable.
 	Sync() error
+	// Uncache drops a synced range from the page cache. Zero for n means up to the end.
+	Uncache(off, n int64)
 }
 
 // Tree is a file system with directories, such as objectd's. F is its type of open files.

@@ -8,14 +8,14 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Erase removes all files of a voter, which must be closed. The log goes first. After a crash, the directory then has no
+// Erase removes all files of a voter, which must be closed. The end mark and the log go first. After a crash, the directory then has no
 // voter, instead of a damaged one.
 func Erase(dir FS) error {
 	names, err := dir.List()
 	if errors.Is(err, fs.ErrNotExist) || err == nil && len(names) == 0 {
 		return nil
 	}
-	for _, name := range names { // "log-" sorts before "snap-"
+	for _, name := range names { // "end-" and "log-" sort before "snap-"
 		if err == nil {
 			err = errors.Join(remove(dir, name), dir.SyncDir())
 		}

@@ -21,6 +21,7 @@ const keepSnapshots = 2
 
 const (
 	snapPrefix = "snap-"
+	snapFormat = snapPrefix + "%016x-%016x"
 	// pieceSize is the payload of a data record of a snapshot.
 	pieceSize = 64 << 10
 )
@@ -35,6 +36,8 @@ type Snapshots struct {
 	mu sync.Mutex
 	// all is sorted, the newest first.
 	all []snapshot
+	// skipped has the damaged files that Open has found, until Verify removes them.
+	skipped []string
 }
 
 type snapshot struct {
@@ -59,6 +62,7 @@ func openSnapshots(s *Store) (*Snapshots, error) {
 		}
 		snap, err := readSnapshot(s.cfg.FS, name)
 		if errors.Is(err, ErrDamaged) {
+			sn.skipped = append(sn.skipped, name)
 			continue
 		}
 		if err != nil {
@@ -75,7 +79,22 @@ func openSnapshots(s *Store) (*Snapshots, error) {
 	if first > 1 && (len(sn.all) == 0 || sn.all[0].meta.Index+1 < first) {
 		return nil, fmt.Errorf("%w: log starts at index %d and no readable snapshot reaches it", ErrDamaged, first)
 	}
-	return sn, nil
+	return sn, sn.checkSkipped()
+}
+
+// checkSkipped returns ErrDamaged if only a damaged snapshot had the newest entries. That happens after the leader has sent one.
+func (sn *Snapshots) checkSkipped() error {
+	last, _ := sn.store.LastIndex() // never fails
+	if len(sn.all) > 0 {
+		last = max(last, sn.all[0].meta.Index)
+	}
+	for _, name := range sn.skipped {
+		var term, index uint64
+		if _, err := fmt.Sscanf(name, snapFormat, &term, &index); err == nil && index > last {
+			return fmt.Errorf("%w: %s is unreadable, and the log ends at index %d", ErrDamaged, name, last)
+		}
+	}
+	return nil
 }
 
 func (sn *Snapshots) sort() {
@@ -85,12 +104,7 @@ func (sn *Snapshots) sort() {
 }
 
 func readSnapshot(dir FS, name string) (snapshot, error) {
-	f, err := dir.OpenRW(name)
-	if err != nil {
-		return snapshot{}, err
-	}
-	defer f.Close()
-	b, err := readAll(f, maxFile)
+	b, err := readUncached(dir, name)
 	if err != nil {
 		return snapshot{}, err
 	}
@@ -125,7 +139,7 @@ func (sn *Snapshots) Create(version raft.SnapshotVersion, index, term uint64, co
 		return nil, fmt.Errorf("raftlog: unsupported snapshot version %d", version)
 	}
 	return &sink{sn: sn, snap: snapshot{meta: raft.SnapshotMeta{
-		Version: version, ID: fmt.Sprintf("%s%016x-%016x", snapPrefix, term, index), Index: index, Term: term,
+		Version: version, ID: fmt.Sprintf(snapFormat, term, index), Index: index, Term: term,
 		Configuration: configuration, ConfigurationIndex: configurationIndex,
 	}}}, nil
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io/fs"
 	"slices"
 	"strconv"
@@ -53,6 +54,8 @@ type Store struct {
 	// follow up to allocated.
 	number          uint64
 	size, allocated int64
+	// sum is the checksum of the file up to size. Its polynomial differs from that of the checksums in the records.
+	sum uint32
 
 	// mu guards the fields below. Changing them also requires writing.
 	mu sync.Mutex
@@ -114,10 +117,10 @@ func Open(cfg Config) (*Store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("raftlog: %w", err)
 	}
-	if newest == 0 {
-		err = s.rewrite(1)
-	} else {
+	if newest > 0 {
 		err = s.replay(newest)
+	} else if err = (end{}).check(s.cfg.FS); err == nil {
+		err = s.rewrite(1)
 	}
 	if err == nil {
 		s.snaps, err = openSnapshots(s)
@@ -183,13 +186,16 @@ func (s *Store) replay(number uint64) error {
 	if err == nil && first {
 		err = fmt.Errorf("%w: no header record", ErrDamaged)
 	}
+	if err == nil {
+		err = end{number, good}.check(s.cfg.FS)
+	}
 	if err != nil {
 		return fmt.Errorf("raftlog: %s: %w", fileName(number), err)
 	}
 	// The records may never have been synced, so sync them before anything depends on them.
 	// Write them again first: after a failed sync, Linux marks the cached pages as clean and
 	// does not write them at the next one.
-	s.size, s.allocated = good, int64(len(b))
+	s.size, s.allocated, s.sum = good, int64(len(b)), crc32.ChecksumIEEE(b[:good])
 	if slices.ContainsFunc(b[good:], func(c byte) bool { return c != 0 }) {
 		s.allocated = good
 		err = f.Truncate(good)
@@ -291,6 +297,7 @@ func (s *Store) write(rs []record) {
 	}
 	if err == nil {
 		s.size += int64(len(b))
+		s.sum = crc32.Update(s.sum, crc32.IEEETable, b)
 		err = s.compact()
 	}
 	if err == nil {
@@ -358,64 +365,4 @@ func (s *Store) Close() error {
 		return nil
 	}
 	return err
-}
-
-// compact rewrites the file if it is large and mostly garbage. If the disk is full, it keeps the old
-// one.
-func (s *Store) compact() error {
-	if s.size < s.cfg.CompactAbove || s.size < 4*s.liveBytes() {
-		return nil
-	}
-	if err := s.replaceFile(); !errors.Is(err, errNoRoom) {
-		return err
-	}
-	return nil
-}
-
-// replaceFile continues in a new file, and removes the old one if it still exists.
-func (s *Store) replaceFile() error {
-	old, name := s.file, fileName(s.number)
-	if err := s.rewrite(s.number + 1); err != nil {
-		return err
-	}
-	s.noteFile()
-	s.truncated.Store(false)
-	if err := old.Close(); err != nil {
-		return err
-	}
-	return remove(s.cfg.FS, name)
-}
-
-// liveBytes estimates the size of a rewritten file.
-func (s *Store) liveBytes() (n int64) {
-	for _, l := range s.logs {
-		n += headerSize + entryFixed + int64(len(l.Data)+len(l.Extensions))
-	}
-	for k, v := range s.stable {
-		n += headerSize + 8 + int64(len(k)+len(v))
-	}
-	return n
-}
-
-// rewrite writes the contents of the memory to a new file, which replaces the old one.
-func (s *Store) rewrite(number uint64) error {
-	b := appendRecord(nil, number, record{kind: kindHeader, payload: []byte(s.cfg.Voter)})
-	keys := make([]string, 0, len(s.stable))
-	for k := range s.stable {
-		keys = append(keys, k)
-	}
-	slices.Sort(keys)
-	for _, k := range keys {
-		b = appendRecord(b, number, record{kind: kindStable, payload: encodePair(k, s.stable[k])})
-	}
-	for _, l := range s.logs {
-		b = appendRecord(b, number, record{kind: kindEntry, payload: encodeEntry(l)})
-	}
-	allocated := int64(len(b) + spaceAhead)
-	f, err := publish(s.cfg.FS, fileName(number), b, allocated)
-	if err != nil {
-		return fmt.Errorf("raftlog: %w", err)
-	}
-	s.file, s.number, s.size, s.allocated = f, number, int64(len(b)), allocated
-	return nil
 }

@@ -37,8 +37,8 @@ type Hub struct {
 
 // Attach returns the transport of a voter that is starting. It cuts the one that was attached
 // under the same name before.
-func (h *Hub) Attach(addr raft.ServerAddress) *Transport {
-	t := &Transport{hub: h, addr: addr, consumer: make(chan raft.RPC)}
+func (h *Hub) Attach(addr raft.ServerAddress, floor Floor) *Transport {
+	t := &Transport{hub: h, floor: floor, addr: addr, consumer: make(chan raft.RPC)}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	h.mu.Lock()
 	if h.voters == nil {
@@ -107,6 +107,7 @@ func (t *Transport) Depose() {
 type Transport struct {
 	hub      *Hub
 	addr     raft.ServerAddress
+	floor    Floor
 	consumer chan raft.RPC
 	// ctx ends when the transport is cut.
 	ctx    context.Context
@@ -162,6 +163,9 @@ func (t *Transport) call(target raft.ServerAddress, args any, data io.Reader, ti
 func (t *Transport) deliver(from <-chan struct{}, args any, data io.Reader, timeout time.Duration) (any, error) {
 	if t.isCut() {
 		return nil, ErrCut
+	}
+	if t.floor.refuses(args) {
+		return nil, errBelowFloor
 	}
 	timer := time.NewTimer(timeout)
 	defer timer.Stop()

@@ -39,7 +39,7 @@ func ask(from *Transport, to raft.ServerAddress) (bool, error) {
 func TestACutVoterIsDisconnected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hub := &Hub{}
-		a, b := hub.Attach("a"), hub.Attach("b")
+		a, b := hub.Attach("a", Floor{}), hub.Attach("b", Floor{})
 		defer serve(a, vote)()
 		defer serve(b, vote)()
 		ok, err := ask(a, "b")
@@ -60,7 +60,7 @@ func TestACutVoterIsDisconnected(t *testing.T) {
 func TestTheResponseOfADyingVoterIsDropped(t *testing.T) {
 	for range 50 { // the caller may see the response or the cut first
 		hub := &Hub{}
-		a, b := hub.Attach("a"), hub.Attach("b")
+		a, b := hub.Attach("a", Floor{}), hub.Attach("b", Floor{})
 		stop := serve(b, func(rpc raft.RPC) {
 			b.Cut() // its disk failed during the vote, but the library does not know
 			vote(rpc)
@@ -73,11 +73,11 @@ func TestTheResponseOfADyingVoterIsDropped(t *testing.T) {
 
 func TestARestartedVoterIsReachable(t *testing.T) {
 	hub := &Hub{}
-	a, old := hub.Attach("a"), hub.Attach("b")
+	a, old := hub.Attach("a", Floor{}), hub.Attach("b", Floor{})
 	require.NoError(t, old.Close())
 	_, err := ask(a, "b")
 	require.ErrorIs(t, err, ErrCut)
-	b := hub.Attach("b")
+	b := hub.Attach("b", Floor{})
 	defer serve(b, vote)()
 	ok, err := ask(a, "b")
 	require.NoError(t, err)
@@ -90,8 +90,8 @@ func TestARestartedVoterIsReachable(t *testing.T) {
 func TestACallToASilentVoterTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hub := &Hub{Timeout: time.Second}
-		a := hub.Attach("a")
-		hub.Attach("b")
+		a := hub.Attach("a", Floor{})
+		hub.Attach("b", Floor{})
 		began := time.Now()
 		_, err := ask(a, "b")
 		require.ErrorContains(t, err, "does not take calls")
@@ -101,7 +101,7 @@ func TestACallToASilentVoterTimesOut(t *testing.T) {
 
 func TestASnapshotIsStreamed(t *testing.T) {
 	hub := &Hub{}
-	a, b := hub.Attach("a"), hub.Attach("b")
+	a, b := hub.Attach("a", Floor{}), hub.Attach("b", Floor{})
 	var got []byte
 	defer serve(b, func(rpc raft.RPC) {
 		var err error
@@ -124,7 +124,7 @@ func connect() (a, b *Hub) {
 func TestACutDropsResponsesBetweenProcesses(t *testing.T) {
 	for _, dying := range []string{"nobody", "receiver", "sender"} {
 		here, there := connect()
-		voters := map[string]*Transport{"sender": here.Attach("a"), "receiver": there.Attach("b")}
+		voters := map[string]*Transport{"sender": here.Attach("a", Floor{}), "receiver": there.Attach("b", Floor{})}
 		stop := serve(voters["receiver"], func(rpc raft.RPC) {
 			if v := voters[dying]; v != nil {
 				v.Cut()
@@ -141,19 +141,19 @@ func TestACutDropsResponsesBetweenProcesses(t *testing.T) {
 func TestASnapshotReachesAnotherProcess(t *testing.T) {
 	here, there := connect()
 	var got []byte
-	defer serve(there.Attach("b"), func(rpc raft.RPC) {
+	defer serve(there.Attach("b", Floor{}), func(rpc raft.RPC) {
 		got, _ = io.ReadAll(rpc.Reader)
 		rpc.Respond(&raft.InstallSnapshotResponse{Term: rpc.Command.(*raft.InstallSnapshotRequest).Term, Success: true}, nil)
 	})()
 	var resp raft.InstallSnapshotResponse
-	require.NoError(t, here.Attach("a").InstallSnapshot("b", Address("b", "node"), &raft.InstallSnapshotRequest{Term: 7}, &resp, strings.NewReader("state")))
+	require.NoError(t, here.Attach("a", Floor{}).InstallSnapshot("b", Address("b", "node"), &raft.InstallSnapshotRequest{Term: 7}, &resp, strings.NewReader("state")))
 	require.Equal(t, raft.InstallSnapshotResponse{Term: 7, Success: true}, resp)
 	require.Equal(t, "state", string(got))
 }
 
 func TestMalformedRequestsAreRefused(t *testing.T) {
 	hub := &Hub{}
-	hub.Attach("b")
+	hub.Attach("b", Floor{})
 	for request, want := range map[string]string{
 		`{"to":"b"`:                              "unexpected end",
 		`{"to":"b"}`:                             "unknown request",
@@ -169,7 +169,7 @@ func TestMalformedRequestsAreRefused(t *testing.T) {
 func TestOnlyHeartbeatsOfThePresentTermBypassTheMainLoop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hub := &Hub{}
-		a, b := hub.Attach("a"), hub.Attach("b")
+		a, b := hub.Attach("a", Floor{}), hub.Attach("b", Floor{})
 		b.SetHeartbeatHandler(func(rpc raft.RPC) { rpc.Respond(&raft.AppendEntriesResponse{Success: true}, nil) })
 		send := func(r raft.AppendEntriesRequest) error {
 			return a.AppendEntries("b", "b", &r, &raft.AppendEntriesResponse{})

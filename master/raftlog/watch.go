@@ -98,11 +98,15 @@ func (f watchedFS) List() (names []string, err error) {
 
 func (f watchedFS) SyncDir() error { return f.do(f.fs.SyncDir) }
 
-// watchedFile tracks the calls that a running voter makes. It reads files only when it opens
-// them.
+// watchedFile tracks the calls that a running voter makes.
 type watchedFile struct {
 	File
 	w *watch
+}
+
+func (f watchedFile) ReadAt(b []byte, off int64) (int, error) {
+	defer f.w.begin()()
+	return f.File.ReadAt(b, off)
 }
 
 func (f watchedFile) WriteAt(b []byte, off int64) (int, error) {

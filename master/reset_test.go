@@ -1,0 +1,77 @@
+package master
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"catena/chain"
+	"catena/master/raftlog"
+	"catena/objectd/vfs"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestEachDamagedVoterIsRefilled(t *testing.T) {
+	const log = "log-0000000000000001"
+	rewrite := func(change func([]byte) []byte) func(*vfs.Mem) error {
+		return func(m *vfs.Mem) error {
+			b, err := vfs.ReadFile(m, "raft/"+log, 1<<30)
+			if err != nil {
+				return err
+			}
+			return vfs.WriteFile(m, "raft", log, change(b))
+		}
+	}
+	harms := []func(*vfs.Mem) error{
+		rewrite(func(b []byte) []byte { b[50] ^= 1; return b }),
+		rewrite(func(b []byte) []byte { return b[:2000] }),
+		func(m *vfs.Mem) error { return m.Remove("raft/" + log) },
+	}
+	for _, hasNetwork := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, 3)
+			start := func() {
+				if hasNetwork {
+					w.connect(false)
+				}
+				w.start()
+				time.Sleep(5 * time.Second)
+			}
+			start()
+			defer w.stop()
+			require.NoError(t, w.srv.SetFactor(t.Context(), 2))
+			for i, harm := range harms {
+				w.stop()
+				require.NoError(t, harm(w.disks[i].mem))
+				start()
+				require.Equal(t, 3, w.srv.Status().VotersReady)
+				require.NotZero(t, w.srv.runningVoter(serverID(storeID(i+1))).log.Floor(), "it has kept its membership")
+				require.EqualValues(t, 2, w.srv.Status().Factor)
+			}
+		})
+	}
+}
+
+func TestAResetNeedsAPermitForItsRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1)
+		w.connect(true)
+		w.launch()
+		defer w.stop()
+		follow := func(ack LeaderAck) DirReport {
+			ack.Term = 5
+			w.srv.Follow(&ack)
+			synctest.Wait()
+			return w.srv.Dirs()[0]
+		}
+		member := LeaderAck{Members: []chain.StoreID{storeID(1)}}
+		permit := &ResetPermit{Store: storeID(1), Request: follow(member).ResetRequest, Floor: raftlog.Floor{Term: 5, Index: 9}}
+		require.Equal(t, RoleDead, follow(LeaderAck{}).Role, "a deposed leader may not know the member")
+		_, err := w.srv.VerifyFiles(storeID(1))
+		require.ErrorIs(t, err, raftlog.ErrDamaged)
+		require.Equal(t, RoleSpare, follow(LeaderAck{Reset: permit}).Role)
+		require.Equal(t, RoleDead, follow(member).Role)
+		require.Equal(t, RoleDead, follow(LeaderAck{Reset: permit}).Role, "the permit was used")
+	})
+}
