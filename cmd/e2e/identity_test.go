@@ -14,7 +14,7 @@ import (
 )
 
 // TestServerWithoutAnIdentityFile removes or damages the identity of a directory. The server
-// reports the directory, does not change it, and serves with the others. The start fails only
+// restores it from the others. The start fails only
 // without a majority, and --rebuild-identity brings the directories back.
 func TestServerWithoutAnIdentityFile(t *testing.T) {
 	bin, err := binary()
@@ -43,18 +43,14 @@ func TestServerWithoutAnIdentityFile(t *testing.T) {
 			srv, err = harness.Start(t.Context(), opts)
 			require.NoError(t, err, "%s", log)
 			defer func() { srv.Kill() }()
-			require.Contains(t, log.String(), opts.Dirs[1])
-			st := status(t, srv)
-			require.Equal(t, 2, st.VotersReady)
-			require.Equal(t, 3, st.VotersWanted)
-			require.Equal(t, "absent", st.Stores[1].State)
-			require.Contains(t, st.Stores[1].Reason, "its identity file is unreadable")
+			require.Eventually(t, func() bool { return strings.Contains(log.String(), "restored the identity file of "+opts.Dirs[1]) }, time.Minute, 10*time.Millisecond)
+			require.NoError(t, srv.WaitMetric(t.Context(), "catena_master_voters_missing", 0))
 			_, err = clientOf(t, srv).StatObject(t.Context(), "bucket", "key", minio.StatObjectOptions{})
 			require.NoError(t, err)
-			require.FileExists(t, filepath.Join(opts.Dirs[1], "keys"), "the directory is unchanged")
 			srv.Kill()
 
 			lose(opts.Dirs[0])
+			lose(opts.Dirs[1])
 			_, err = harness.Start(t.Context(), opts)
 			require.ErrorIs(t, err, harness.ErrEnded)
 			require.Contains(t, log.String(), "only 1 of the 3 recorded voters are present")

@@ -35,8 +35,12 @@ func Load(set *identity.Set, log *slog.Logger) wiring.Recovery {
 		Save: func(n uint32) error { return saveRecovery(set.FS(), set.Dirs(), n) },
 		Done: func() error { return removePending(set.FS(), set.Dirs()) },
 	}
+	var damaged []string
 	for _, dir := range set.Dirs() {
 		n, errNumber := readRecovery(set.FS(), dir)
+		if errors.Is(errNumber, dirfile.ErrDamaged) {
+			damaged = append(damaged, dir)
+		}
 		st, errState := readPending(set.FS(), dir)
 		if r.Number = max(r.Number, n); st != nil && (r.Backup == nil || st.Version > r.Backup.Version) {
 			r.Backup = st
@@ -45,6 +49,11 @@ func Load(set *identity.Set, log *slog.Logger) wiring.Recovery {
 			if err != nil && !errors.Is(err, fs.ErrNotExist) {
 				log.Warn("cannot read a file about a restore of the masters", "dir", dir, "err", err)
 			}
+		}
+	}
+	for _, dir := range damaged {
+		if r.Number > 0 {
+			_ = saveRecovery(set.FS(), []string{dir}, r.Number) // the scrub reports a file that stays damaged
 		}
 	}
 	return r

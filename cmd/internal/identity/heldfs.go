@@ -1,6 +1,7 @@
 package identity
 
 import (
+	"bytes"
 	"io/fs"
 	"path/filepath"
 	"slices"
@@ -10,7 +11,7 @@ import (
 
 // heldFS reads and writes the small files of DIRs, but only while the path of a DIR leads to the
 // locked directory. If another disk is mounted there, heldFS neither reads its files nor writes
-// to it.
+// to it. It keeps the mirror of each DIR up to date.
 //
 // The check before Rename is the decisive one. If a disk is mounted right after it, the
 // temporary file is not in the new directory, and the rename fails.
@@ -36,33 +37,48 @@ func (s *Set) FS() dirfile.FS {
 // ReadFile implements dirfile.FS.
 func (h heldFS) ReadFile(path string, limit int64) ([]byte, error) {
 	data, err := h.FS.ReadFile(path, limit)
-	if moved := h.lockOf(filepath.Dir(path)).intact(); moved != nil {
+	l := h.lockOf(filepath.Dir(path))
+	if moved := l.intact(); moved != nil {
 		return nil, moved
+	}
+	if err == nil {
+		l.mirror.noteRead(path, data)
 	}
 	return data, err
 }
 
 // WriteSync implements dirfile.FS.
 func (h heldFS) WriteSync(path string, data []byte, perm fs.FileMode) error {
-	if err := h.lockOf(filepath.Dir(path)).intact(); err != nil {
+	l := h.lockOf(filepath.Dir(path))
+	if err := l.intact(); err != nil {
 		return err
 	}
+	l.mirror.swap(path, &mirrored{bytes.Clone(data), perm})
 	return h.FS.WriteSync(path, data, perm)
 }
 
 // Rename implements dirfile.FS.
 func (h heldFS) Rename(from, to string) error {
-	if err := h.lockOf(filepath.Dir(to)).intact(); err != nil {
+	l := h.lockOf(filepath.Dir(to))
+	if err := l.intact(); err != nil {
 		return err
 	}
-	return h.FS.Rename(from, to)
+	l.mirror.replacing.Lock()
+	defer l.mirror.replacing.Unlock()
+	if err := h.FS.Rename(from, to); err != nil {
+		return err
+	}
+	l.mirror.swap(to, l.mirror.swap(from, nil))
+	return nil
 }
 
 // Remove implements dirfile.FS.
 func (h heldFS) Remove(path string) error {
-	if err := h.lockOf(filepath.Dir(path)).intact(); err != nil {
+	l := h.lockOf(filepath.Dir(path))
+	if err := l.intact(); err != nil {
 		return err
 	}
+	l.mirror.forget(path)
 	return h.FS.Remove(path)
 }
 

@@ -22,6 +22,7 @@ type lock struct {
 	created bool
 	// holdsDir is set if the directory is locked too. The lock then survives the removal of LOCK.
 	holdsDir bool
+	mirror   mirror
 }
 
 type busyError struct{ pid string }
@@ -52,7 +53,7 @@ func acquire(dir string) (*lock, error) {
 		}
 		return nil, fmt.Errorf("flock %s: %w", path, err)
 	}
-	l := &lock{path: dir, f: f, created: errors.Is(statErr, fs.ErrNotExist)}
+	l := &lock{path: dir, f: f, created: errors.Is(statErr, fs.ErrNotExist), mirror: mirror{files: map[string]*mirrored{}}}
 	_ = l.writePid() // probe detects a failed device
 	if l.dir, err = openFile(dir, os.O_RDONLY); err != nil {
 		f.Close()

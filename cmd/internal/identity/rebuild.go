@@ -53,11 +53,52 @@ func (c Config) rebuildIdentity(path string, found []DirState) error {
 	if j := slices.IndexFunc(known, func(d DirState) bool { return d.File.Store == id }); j >= 0 {
 		return fmt.Errorf("directory %s has the same store %s", known[j].Path, id)
 	}
+	found[i].State, found[i].File = Identified, File{Store: id, Record: record}
+	return c.lockAndWrite(path, found[i].File)
+}
+
+// restoreDamaged writes damaged identities again without an operator, and reports whether that has changed any DIR's state.
+// p is a plan without these DIRs. So the others have a majority, which an older copy among the damaged ones cannot outvote.
+func (t *start) restoreDamaged(p Plan) (changed bool, err error) {
+	if t.cfg.StoreOf == nil || t.cfg.OlderState || t.cfg.Restoring || t.onlyCopies {
+		return false, nil
+	}
+	record, _ := newest(slices.DeleteFunc(byState(t.found, Identified), func(d DirState) bool { return !p.uses(d.File.Store) }))
+	for _, lost := range p.Lost {
+		i := indexOf(t.found, lost.Store.Path)
+		if now, _ := p.Record.Find(lost.Store.ID); i < 0 || lost.State != Damaged || !t.hasStore(t.found[i], now) {
+			continue
+		}
+		old := t.found[i]
+		if err := t.cfg.lockAndWrite(old.Path, File{Store: lost.Store.ID, Record: record}); err != nil {
+			t.notes = append(t.notes, fmt.Sprintf("cannot restore the identity file of %s: %v", old.Path, err))
+			continue
+		}
+		if t.found[i], err = t.look(old.Path); err != nil {
+			return false, err
+		}
+		t.found[i].Added = old.Added
+		t.notes = append(t.notes, fmt.Sprintf("restored the identity file of %s from the other directories (%s): check its disk", old.Path, old.Detail))
+		changed = changed || t.found[i].State != Damaged
+	}
+	return changed, nil
+}
+
+// hasStore reports whether a DIR with a damaged identity has a store that is in use, on the disk where that was last seen.
+func (t *start) hasStore(d DirState, s *Store) bool {
+	if d.State != Damaged || d.Mount != s.Mount || !s.InUse() || s.GivenUp {
+		return false
+	}
+	id, err := t.cfg.StoreOf(d.Path)
+	return err == nil && id == s.ID
+}
+
+// lockAndWrite writes the identity of a DIR that this process has not locked.
+func (c Config) lockAndWrite(path string, f File) error {
 	l, err := acquire(path)
 	if err != nil {
 		return err
 	}
 	defer l.release(false)
-	found[i].State, found[i].File = Identified, File{Store: id, Record: record}
-	return writeIdentity(c.FS, path, found[i].File)
+	return writeIdentity(heldFS{c.FS, func(string) *lock { return l }}, path, f)
 }

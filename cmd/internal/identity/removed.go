@@ -112,7 +112,7 @@ func (c Config) deleteAll(l *lock) error {
 
 // deleteData is like deleteAll, but leaves the identity.
 func (c Config) deleteData(l *lock) error {
-	return l.delete(append([]string{StoreFolder, RaftFolder}, c.OtherFiles...)...)
+	return l.delete(append([]string{StoreFolder, RaftFolder, repairTemp}, c.OtherFiles...)...)
 }
 
 // delete durably deletes files and folders of the locked directory, with their temporary files.
@@ -128,6 +128,7 @@ func (l *lock) delete(names ...string) error {
 	if err := leadsTo(".", root.Stat, l.dir); err != nil {
 		return err
 	}
+	l.mirror.forget(names...)
 	for _, name := range names {
 		if err := errors.Join(root.RemoveAll(name+dirfile.TempSuffix), root.RemoveAll(name)); err != nil {
 			return err

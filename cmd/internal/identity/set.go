@@ -34,7 +34,7 @@ type Config struct {
 	// plan. intact must succeed before each change of a DIR by name. Open calls CheckPlan only if the plan replaces a
 	// store, or may give one up, because it reads the masters' logs. Optional.
 	CheckPlan func(p Plan, intact func(dir string) error) error
-	// StoreOf returns the id that the store in a DIR has recorded itself. RebuildIdentity requires it.
+	// StoreOf returns the id that the store in a DIR has recorded itself. Without it, no damaged identity is written again.
 	StoreOf func(dir string) (chain.StoreID, error)
 	// Roles are the roles of the node. 0 means all.
 	Roles chain.Roles

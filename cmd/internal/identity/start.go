@@ -27,6 +27,8 @@ type start struct {
 	// removes them. It is emptied before the first identity is written, because the next start
 	// needs all directories from then on.
 	made []madeDir
+	// notes are added to those of the plan.
+	notes []string
 }
 
 type madeDir struct {
@@ -82,7 +84,7 @@ func (t *start) look(path string) (DirState, error) {
 }
 
 // run makes a plan and applies it. If a DIR fails, run marks it as dead and makes a new plan. This
-// terminates, because each round marks at least one DIR.
+// terminates, because each round restores or marks at least one DIR.
 func (t *start) run() (*Set, error) {
 	seen := t.seen()
 	for {
@@ -93,9 +95,14 @@ func (t *start) run() (*Set, error) {
 		if err != nil {
 			return nil, err
 		}
+		if changed, err := t.restoreDamaged(plan); err != nil {
+			return nil, err
+		} else if changed {
+			continue
+		}
 		died, err := t.apply(&plan)
 		if err == nil {
-			plan.Notes = append(plan.Notes, t.cfg.noteStateDir(t.found)...)
+			plan.Notes = slices.Concat(t.notes, plan.Notes, t.cfg.noteStateDir(t.found))
 			return t.finish(plan), nil
 		}
 		if len(died) == 0 || plan.Fresh || errors.Is(err, errMoved) {

@@ -1,0 +1,59 @@
+package identity
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"catena/chain"
+	"catena/cmd/internal/dirfile"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestVerifyFilesRepairsFromMemory(t *testing.T) {
+	d := dirs(t, 1)
+	s := openAndRecord(t, Config{Dirs: d})
+	defer s.Close()
+	at := func(name string) string { return filepath.Join(d[0], name) }
+	older, err := os.ReadFile(at(FileName))
+	require.NoError(t, err)
+	require.NoError(t, s.RecordProgress())
+	require.NoError(t, os.WriteFile(at("read.crt"), []byte("only read"), 0o644))
+	_, err = s.FS().ReadFile(at("read.crt"), 100)
+	require.NoError(t, err)
+	for _, name := range []string{"map", "restore"} {
+		require.NoError(t, dirfile.Write(s.FS(), d[0], name, dirfile.Kind{Name: name, Version: 1}, []byte("body"), 0o600))
+	}
+	require.NoError(t, s.FS().Remove(at("restore")))
+	want := tree(t, d[0])
+
+	require.NoError(t, os.WriteFile(at(FileName), older, 0o600))
+	require.NoError(t, os.Remove(at("map")))
+	require.NoError(t, os.Truncate(at("read.crt"), 2))
+	_, err = s.FS().ReadFile(at("read.crt"), 100)
+	require.NoError(t, err)
+	for _, names := range [][]string{{FileName, "map", "read.crt"}, nil} {
+		repaired, err := s.VerifyFiles(s.Plan().Use[0])
+		require.NoError(t, err)
+		require.Equal(t, names, repaired)
+		require.Equal(t, want, tree(t, d[0]))
+	}
+
+	require.NoError(t, os.WriteFile(at("gossip"), []byte("junk"), 0o600))
+	_, err = s.FS().ReadFile(at("gossip"), 100)
+	require.NoError(t, err)
+	_, err = s.VerifyFiles(s.Plan().Use[0])
+	require.ErrorIs(t, err, dirfile.ErrDamaged, "memory has no intact copy")
+}
+
+func TestADamagedIdentityIsRestoredOnlyForItsOwnStore(t *testing.T) {
+	d := dirs(t, 3)
+	stores := formNode(t, d).Stores
+	require.NoError(t, os.Truncate(filepath.Join(d[2], FileName), 20))
+	for _, c := range []struct{ store, used int }{{0, 2}, {2, 3}} {
+		s := openAndRecord(t, Config{Dirs: d, StoreOf: func(string) (chain.StoreID, error) { return stores[c.store].ID, nil }})
+		require.Equal(t, d[:c.used], s.Dirs())
+		s.Close()
+	}
+}
