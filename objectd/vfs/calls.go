@@ -101,5 +101,11 @@ func (f *watchedFile) ReadAt(p []byte, off int64) (int, error) {
 	return f.File.ReadAt(p, off)
 }
 
+// ReadDirect implements File.
+func (f *watchedFile) ReadDirect(p []byte, off int64) (int, error) {
+	defer f.reads.Begin()()
+	return f.File.ReadDirect(p, off)
+}
+
 // Fd returns the file descriptor. The Pebble adapter uses it.
 func (f *watchedFile) Fd() uintptr { return descriptorOf(f.File) }

@@ -41,6 +41,39 @@ func (f *osFile) WriteDirect(bufs [][]byte, off int64) error {
 	return nil
 }
 
+// ReadDirect implements File. It uses a second descriptor, as WriteDirect does.
+func (f *osFile) ReadDirect(p []byte, off int64) (n int, err error) {
+	fd, err := unix.Open("/proc/self/fd/"+strconv.Itoa(int(f.f.Fd())), unix.O_RDONLY|unix.O_DIRECT|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return f.readEvicted(p, off)
+	}
+	defer unix.Close(fd)
+	page := hugePages.Get().(*hugePage)
+	defer hugePages.Put(page)
+	for n < len(p) {
+		skip := int((off + int64(n)) % BlockSize)
+		blocks := page.bytes[:min(hugePageSize, (skip+len(p)-n+BlockSize-1)/BlockSize*BlockSize)]
+		switch got, err := unix.Pread(fd, blocks, off+int64(n-skip)); {
+		case err == syscall.EINTR:
+		case err == syscall.EINVAL:
+			return f.readEvicted(p, off)
+		case err != nil:
+			return n, &os.PathError{Op: "read", Path: f.f.Name(), Err: err}
+		case got <= skip:
+			return n, io.EOF
+		default:
+			n += copy(p[n:], blocks[skip:got])
+		}
+	}
+	return n, nil
+}
+
+// readEvicted replaces a direct read that the file system refuses. Linux evicts only pages that lie wholly in the range.
+func (f *osFile) readEvicted(p []byte, off int64) (int, error) {
+	f.Uncache(off-off%BlockSize, int64(len(p))+2*BlockSize)
+	return f.ReadAt(p, off)
+}
+
 // minZeroCopy is the length from which a buffer gets a write of its own. Shorter ones are copied to form a longer write.
 const minZeroCopy = 512 << 10
 
@@ -93,7 +126,7 @@ func (f *osFile) writeAligned(fd int, b []byte, off int64) error {
 	return nil
 }
 
-// hugePage is the memory for direct writes of short or unaligned buffers. The disk gets one contiguous range instead of
+// hugePage is the memory for direct reads, and writes of short or unaligned buffers. The disk gets one contiguous range instead of
 // 512 scattered pages.
 type hugePage struct{ bytes []byte }
 

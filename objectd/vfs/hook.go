@@ -60,7 +60,7 @@ type Op struct {
 	Kind   OpKind
 	Name   string
 	Off, N int64
-	// Direct is set for WriteDirect.
+	// Direct is set for ReadDirect and WriteDirect.
 	Direct bool
 }
 
@@ -171,6 +171,12 @@ type hookFile struct {
 
 func (f *hookFile) ReadAt(p []byte, off int64) (n int, err error) {
 	err = f.h.do(Op{Kind: OpRead, Name: f.name, Off: off, N: int64(len(p))}, func() (err error) { n, err = f.f.ReadAt(p, off); return err })
+	return n, err
+}
+
+func (f *hookFile) ReadDirect(p []byte, off int64) (n int, err error) {
+	op := Op{Kind: OpRead, Name: f.name, Off: off, N: int64(len(p)), Direct: true}
+	err = f.h.do(op, func() (err error) { n, err = f.f.ReadDirect(p, off); return err })
 	return n, err
 }
 

@@ -197,3 +197,5 @@ func (f *memFile) Close() error {
 	f.closed = true
 	return nil
 }
+
+func (f *memFile) ReadDirect(p []byte, off int64) (int, error) { return f.ReadAt(p, off) }

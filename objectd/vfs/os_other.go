@@ -5,6 +5,9 @@ package vfs
 // SyncData implements File. There is no safe call that is cheaper than Sync.
 func (f *osFile) SyncData() error { return f.f.Sync() }
 
+// ReadDirect implements File. It reads through the page cache.
+func (f *osFile) ReadDirect(p []byte, off int64) (int, error) { return f.ReadAt(p, off) }
+
 // WriteDirect implements File. It writes through the page cache.
 func (f *osFile) WriteDirect(bufs [][]byte, off int64) error { return writeEach(f, bufs, off) }
 

@@ -162,6 +162,16 @@ func (pf *pooledFile) ReadAt(b []byte, off int64) (int, error) {
 	return f.ReadAt(b, off)
 }
 
+// ReadDirect implements File.
+func (pf *pooledFile) ReadDirect(b []byte, off int64) (int, error) {
+	f, err := pf.acquire(false)
+	if err != nil {
+		return 0, err
+	}
+	defer pf.release(false)
+	return f.ReadDirect(b, off)
+}
+
 // WriteAt implements File.
 func (pf *pooledFile) WriteAt(b []byte, off int64) (n int, err error) {
 	err = pf.change(true, func(f File) (err error) { n, err = f.WriteAt(b, off); return err })

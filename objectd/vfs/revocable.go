@@ -161,6 +161,11 @@ func (f revocableFile) ReadAt(p []byte, off int64) (n int, err error) {
 	return n, err
 }
 
+func (f revocableFile) ReadDirect(p []byte, off int64) (n int, err error) {
+	err = f.use(func() (err error) { n, err = f.f.ReadDirect(p, off); return err })
+	return n, err
+}
+
 func (f revocableFile) WriteAt(p []byte, off int64) (n int, err error) {
 	err = f.use(func() (err error) { n, err = f.f.WriteAt(p, off); return err })
 	return n, err

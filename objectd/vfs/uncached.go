@@ -13,3 +13,9 @@ func (u Uncached) Open(name string) (File, error) {
 	f.Uncache(0, 0)
 	return f, nil
 }
+
+// Direct is a file whose ReadAt bypasses the page cache.
+type Direct struct{ File }
+
+// ReadAt implements File.
+func (d Direct) ReadAt(p []byte, off int64) (int, error) { return d.ReadDirect(p, off) }

@@ -57,6 +57,8 @@ type File interface {
 	io.ReaderAt
 	io.WriterAt
 	io.Closer
+	// ReadDirect is like ReadAt, but bypasses the page cache if the system can. It neither fills the cache nor evicts anything.
+	ReadDirect(p []byte, off int64) (int, error)
 	// WriteDirect writes bufs, one after the other, bypassing the page cache if the system can. off and the total length
 	// must be multiples of BlockSize. The data still needs a sync. The file must have no unsynced data from
 	// WriteAt: if such data shares a cached page with the range, Linux fails the next sync.
