@@ -55,6 +55,8 @@ type Record struct {
 	rep *replica
 	// finalize, if set, completes the record just before it is encoded.
 	finalize func(*Record)
+	// repairsPayload is set by RepairPayload.
+	repairsPayload bool
 	// freed holds the extents that the record releases.
 	freed []space.Extent
 	// change is what the record adds to the tally of its replica.
@@ -122,6 +124,8 @@ type Stats struct {
 	ChunkBytes                   int64
 	// DamagedReads counts the reads that found damaged data since the store was created.
 	DamagedReads uint64
+	// Failing is the result of IsFailing.
+	Failing bool
 	// ReservedBytes is the size of the chunks that are being written, for uploads and for
 	// copies from other replicas.
 	ReservedBytes int64

@@ -9,6 +9,7 @@ import (
 	"catena/chain"
 	"catena/chain/data"
 	"catena/objectd/store/internal/segment"
+	"catena/objectd/vfs"
 )
 
 // List returns up to max sealed chunks of a data replica whose ids follow after, in order.
@@ -171,10 +172,10 @@ func (s *Store) readChunk(k Key, c *sealedChunk, p []byte, off uint32) error {
 	begin, end := c.offset+off, c.offset+off+uint32(len(p))
 	from, to := begin/sumBlock*sumBlock, min((end+sumBlock-1)/sumBlock*sumBlock, c.extent.N)
 	if from == begin && to == end {
-		return s.readBlocks(k, c, p, from)
+		return s.readBlocks(k, c, p, from, vfs.File.ReadAt)
 	}
 	b := make([]byte, to-from)
-	if err := s.readBlocks(k, c, b, from); err != nil {
+	if err := s.readBlocks(k, c, b, from, vfs.File.ReadAt); err != nil {
 		return err
 	}
 	copy(p, b[begin-from:])
@@ -182,7 +183,7 @@ func (s *Store) readChunk(k Key, c *sealedChunk, p []byte, off uint32) error {
 }
 
 // readBlocks reads and verifies the blocks of an extent that begin at from.
-func (s *Store) readBlocks(k Key, c *sealedChunk, b []byte, from uint32) error {
+func (s *Store) readBlocks(k Key, c *sealedChunk, b []byte, from uint32, read func(vfs.File, []byte, int64) (int, error)) error {
 	damaged := func(why string, err error) error {
 		if failed := s.Failed(); failed != nil {
 			return failed // the data itself may be intact
@@ -202,7 +203,7 @@ func (s *Store) readBlocks(k Key, c *sealedChunk, b []byte, from uint32) error {
 	if g == nil {
 		return damaged("segment is missing", nil)
 	}
-	n, err := g.ReadAt(b, c.extent.Off+int64(from))
+	n, err := read(g, b, c.extent.Off+int64(from))
 	if err != nil && err != io.EOF {
 		return damaged("read failed", err)
 	}

@@ -17,7 +17,7 @@ import (
 const damagedReadsFile = "reads.damaged"
 
 // damagedReads counts the reads that have found new damage since the store was created. Repairs do not reset it:
-// data is verified only when it is read, so a store that had damage may have more. Reads of data that is known to be
+// a disk that had damage is likely to get more. Reads of data that is known to be
 // damaged do not count: a client that asked for one lost object again and again made its disk seem the worst.
 type damagedReads struct {
 	n atomic.Uint64
@@ -57,6 +57,9 @@ func (s *Store) countDamagedRead() {
 
 // HadDamage reports whether Stats.DamagedReads is above 0. It never waits for the disk.
 func (s *Store) HadDamage() bool { return s.damagedReads.n.Load() > 0 }
+
+// DamagedReads returns Stats.DamagedReads. It never waits for the disk.
+func (s *Store) DamagedReads() uint64 { return s.damagedReads.n.Load() }
 
 // countDamagedChunk counts a chunk that was found damaged, unless an earlier process has counted it.
 func (s *Store) countDamagedChunk(k Key, id chain.ChunkID) {

@@ -92,6 +92,12 @@ func (m *metrics) addChunkGauges(s *Store) {
 	add("quarantined_chunks", "Quarantined copies. They are no longer used and are dropped after the grace period.", func(st space.Stats) float64 { return float64(st.Quarantined) })
 	add("quarantined_bytes", "Size of the quarantined copies.", func(st space.Stats) float64 { return float64(st.QuarantinedBytes) })
 	m.addGauge("damaged_chunks", "Chunks that a read found damaged and that are not repaired yet.", func() float64 { return float64(s.damaged.count()) })
+	m.addGauge("failing", "1 if the disk has damaged a copy that a repair had just written.", func() float64 {
+		if s.IsFailing() {
+			return 1
+		}
+		return 0
+	})
 	m.all = append(m.all, prometheus.NewCounterFunc(
 		prometheus.CounterOpts(m.opts("damaged_reads_total", "Reads since the store was created that found data missing, unreadable or different from its checksum. More of the store's data may be damaged.")),
 		func() float64 { return float64(s.damagedReads.n.Load()) }))

@@ -54,6 +54,7 @@ func (s *Store) settle(r *Record) {
 	}
 	if s.space != nil {
 		s.settleSpace(r)
+		s.queueReadBack(r)
 	}
 }
 

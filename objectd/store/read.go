@@ -168,7 +168,7 @@ func (s *Store) RepairPayload(k Key, row, payload []byte, done func(error)) {
 		rep.version.Add(1) // before the next group is finalized, which may contain a copy of the damaged row
 		done(err)
 	}
-	s.Append(settled, Record{key: k, content: &pageRecord{[]pageRow{repaired}}, origin: h.origin, finalize: s.checkRowCopies})
+	s.Append(settled, Record{key: k, content: &pageRecord{[]pageRow{repaired}}, origin: h.origin, finalize: s.checkRowCopies, repairsPayload: true})
 }
 
 // payload returns the payload of a row with this head and value. If only the payload is damaged, it

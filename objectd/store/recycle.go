@@ -64,6 +64,7 @@ func (m *maintenance) kick() {
 func (m *maintenance) start() {
 	m.running.Go(func() { m.s.rereadDamaged(m.quit) })
 	m.running.Go(func() { m.s.watchFiles(m.quit) })
+	m.running.Go(func() { m.s.readBackRepairs(m.quit) })
 	m.running.Go(m.run)
 	m.kick()
 }

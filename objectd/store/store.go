@@ -50,6 +50,7 @@ type Store struct {
 	damagedList damagedList
 	// damagedReads is not reset by repairs.
 	damagedReads damagedReads
+	readBack     readBack
 	// sizes is the result of the last scan of the rows, and nil before the first. drops counts the
 	// dropped and narrowed replicas.
 	sizes atomic.Pointer[measured]
@@ -97,6 +98,7 @@ func Open(cfg Config) (*Store, error) {
 	s.maintenance = newMaintenance(s)
 	s.metrics = newMetrics(cfg.Registerer, cfg.StoreID.String()[:8], s)
 	s.direct.init()
+	s.readBack.wake = make(chan struct{}, 1)
 	s.free.init(cfg.SegmentSize)
 	err := s.open()
 	if err == nil {
@@ -171,6 +173,7 @@ func (s *Store) open() error {
 	}
 	s.damagedReads.load(f, dir)
 	s.damagedList.load(f, dir)
+	s.readBack.load(f, dir)
 	if err := f.MkdirAll(vfs.Join(dir, segDir)); err != nil {
 		return err
 	}
@@ -216,6 +219,6 @@ func (s *Store) Stats() Stats {
 	st.Used = s.segs.Allocated() + st.RowBytes
 	f := s.free.last.Load()
 	st.Free, st.Kept, st.Total, st.LacksInodes = f.bytes, f.kept, f.total, f.lacksInodes
-	st.LogWaits = s.WaitingForSpace()
+	st.LogWaits, st.Failing = s.WaitingForSpace(), s.IsFailing()
 	return st
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync"
 
+	"catena/objectd/store/internal/format"
 	"catena/objectd/vfs"
 )
 
@@ -20,11 +21,14 @@ const manifestAhead = 64 << 10
 // for the end.
 type manifest struct {
 	vfs.File
+	name string
 
 	mu sync.Mutex
 	// end is the end of the last write, allocated that of the allocated space.
 	end, allocated int64
 	closed         bool
+	// sum is the checksum of the bytes up to end. Pebble only appends.
+	sum uint32
 }
 
 func isManifest(name string) bool { return strings.HasPrefix(filepath.Base(name), "MANIFEST-") }
@@ -35,6 +39,7 @@ func (m *manifest) WriteAt(b []byte, off int64) (int, error) {
 	defer m.mu.Unlock()
 	n, err := m.File.WriteAt(b, off)
 	m.end = max(m.end, off+int64(n))
+	m.sum = format.Sum(m.sum, b[:n])
 	return n, err
 }
 

@@ -2,8 +2,10 @@ package rows
 
 import (
 	"errors"
+	"math"
 	"time"
 
+	"catena/objectd/store/internal/format"
 	"catena/objectd/vfs"
 )
 
@@ -43,10 +45,22 @@ func (f pausingFS) createManifest(name string) (vfs.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	m := &manifest{File: file}
+	m := &manifest{File: file, name: name}
 	if err := m.allocate(); err != nil {
 		return nil, errors.Join(err, m.Close())
 	}
 	f.d.manifest.Store(m)
 	return m, nil
+}
+
+// Open implements vfs.FS. It records the checksum of the manifest that Pebble loads, which stays in use until the first flush.
+func (f pausingFS) Open(name string) (vfs.File, error) {
+	if isManifest(name) && f.d.manifest.Load() == nil {
+		b, err := vfs.ReadFile(f.FS, name, math.MaxInt64)
+		if err != nil {
+			return nil, err
+		}
+		f.d.manifest.Store(&manifest{name: name, end: int64(len(b)), sum: format.Sum(0, b), closed: true})
+	}
+	return f.FS.Open(name)
 }

@@ -1,0 +1,53 @@
+package segment
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"catena/objectd/store/internal/format"
+	"catena/objectd/vfs"
+)
+
+// Views returns up to limit segments of some kinds with incarnations from first to last, in that order. A view reads from the
+// disk, not the page cache, and does not change when its segment is reused. So damage in a view counts only if IsCurrent
+// reports true afterwards.
+func (d *Dir) Views(first, last uint64, limit int, kinds ...Kind) []*File {
+	d.mu.RLock()
+	defer d.mu.RUnlock()
+	var found []*File
+	for _, g := range d.bySlot {
+		if first <= g.Inc && g.Inc <= last && slices.Contains(kinds, g.Kind) {
+			found = append(found, g)
+		}
+	}
+	slices.SortFunc(found, func(a, b *File) int { return cmp.Compare(a.Inc, b.Inc) })
+	found = found[:min(len(found), limit)]
+	for i, g := range found {
+		found[i] = &File{File: vfs.Direct{File: g.File}, Slot: g.Slot, Kind: g.Kind, Inc: g.Inc, follows: g.follows}
+		found[i].length.Store(g.Length())
+	}
+	return found
+}
+
+// IsCurrent reports whether the segment of a view still has the same use.
+func (d *Dir) IsCurrent(view *File) bool {
+	g, _ := d.stable(view.Slot)
+	return g != nil && g == d.Get(view.Slot, view.Inc)
+}
+
+// VerifyHeader returns an error if a copy of a view's header is damaged or stale. It accepts a newer header, because Dir
+// writes one before it updates the segment.
+func (d *Dir) VerifyHeader(view *File) error {
+	b := make([]byte, HeaderBytes)
+	if _, err := view.ReadAt(b, 0); err != nil {
+		return fmt.Errorf("%s: read header: %w", Name(view.Slot), err)
+	}
+	for off := 0; off < HeaderBytes; off += format.Block {
+		h, _ := decodeHeader(b[off:], d.cfg.Store) // nil after an error
+		if h == nil || h.Slot != view.Slot || h.Incarnation < view.Inc || h.Incarnation == view.Inc && h.Follows > view.follows {
+			return fmt.Errorf("%s at %d: bad or stale header", Name(view.Slot), off)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,209 @@
+package store
+
+import (
+	"bytes"
+	"encoding/binary"
+	"log/slog"
+	"slices"
+
+	"catena/objectd/store/internal/format"
+	"catena/objectd/store/internal/segment"
+	"catena/objectd/vfs"
+)
+
+const (
+	// verifyBytes is the amount after which a step of Verify ends. A step never divides a chunk or a table.
+	verifyBytes = 4 << 20
+	// verifyReads limits the scattered reads of a step, each of which may need a seek.
+	verifyReads = 128
+	// scrubStateFile has the argument of SaveScrubState, followed by its checksum.
+	scrubStateFile = "scrub.state"
+)
+
+// Cursor is a position in a pass of Verify. The zero value is the beginning. It stays valid across restarts. Its fields are
+// exported only so that it can be saved as JSON.
+type Cursor struct {
+	Phase uint `json:"phase"`
+	// Key is the next row.
+	Key []byte `json:"key,omitempty"`
+	// Next and Last bound the incarnations of segments, or the numbers of tables, that are left. Last is fixed when the phase
+	// begins, so that a pass ends however fast clients write. Offset is the next batch in segment Next.
+	Next   uint64 `json:"next,omitempty"`
+	Last   uint64 `json:"last,omitempty"`
+	Offset int64  `json:"offset,omitempty"`
+
+	// intact holds shared blocks that this pass has verified.
+	intact map[blockRange]bool
+}
+
+// Step is the result of one call of Verify.
+type Step struct {
+	// Next is where the pass continues, unless Done is set.
+	Next Cursor
+	Done bool
+	// Bytes is the amount that was read.
+	Bytes int64
+	// Payloads has the rows whose payloads the caller must repair.
+	Payloads []DamagedPayload
+}
+
+// verifier runs one step.
+type verifier struct {
+	s *Store
+	Step
+	isNeeded func(Key) bool
+	reads    int
+}
+
+// verifyPhases are the parts of a pass. Each reports whether it has more steps. Payloads precede the log, so that they are
+// repaired before compaction copies them. Pebble's files come last, because their repair needs an intact log.
+var verifyPhases = []func(*verifier) (more bool, err error){
+	(*verifier).identity, (*verifier).headers, (*verifier).contents, (*verifier).log, (*verifier).tables, (*verifier).manifest,
+}
+
+// Verify reads the next part of the store from the disk, bypassing all caches. It skips quarantined copies, and the chunks and
+// payloads of replicas for which isNeeded returns false. After an error, the caller must repeat the step.
+//
+// Damage counts in Stats.DamagedReads. Chunks are then listed by Damaged, and payloads by the result. The store repairs its
+// identity, headers and log itself. Damaged rows fail it, so that they are rebuilt.
+func (s *Store) Verify(at Cursor, isNeeded func(Key) bool) (Step, error) {
+	if err := s.usable(); err != nil {
+		return Step{}, err
+	}
+	if at.Phase >= uint(len(verifyPhases)) { // saved by a newer release
+		at = Cursor{}
+	}
+	v := &verifier{s: s, Step: Step{Next: at}, isNeeded: isNeeded}
+	more, err := verifyPhases[at.Phase](v)
+	if err != nil {
+		return Step{}, err
+	}
+	if !more {
+		v.Next = Cursor{Phase: at.Phase + 1}
+		v.Done = v.Next.Phase == uint(len(verifyPhases))
+	}
+	return v.Step, s.Failed()
+}
+
+// VerifySize estimates the sum of Step.Bytes over a pass. Rows and payloads are read twice: in key order, and with their files.
+func (s *Store) VerifySize() int64 {
+	if s.usable() != nil {
+		return 0
+	}
+	twice := int64(s.rows.Metrics().DiskSpaceUsage())
+	for _, g := range s.segs.ByKind(segment.Record) {
+		twice += g.Length()
+	}
+	return s.space.Stats().Bytes + 2*max(twice-s.log.Room(), 0)
+}
+
+func (v *verifier) identity() (more bool, err error) {
+	s := v.s
+	s.identityMu.Lock()
+	b, err := vfs.ReadFile(vfs.Uncached{FS: s.cfg.FS}, vfs.Join(s.cfg.Dir, identityFile), format.Block)
+	isIntact := err == nil && bytes.Equal(b, s.identity().encode())
+	s.identityMu.Unlock()
+	if isIntact {
+		return false, nil
+	}
+	if err := s.writeIdentity(); err != nil {
+		return false, s.ioError("restore "+identityFile, err)
+	}
+	s.countDamagedRead()
+	s.cfg.Logger.Error("damaged file rewritten", slog.String("file", vfs.Join(s.cfg.Dir, identityFile)))
+	return false, nil
+}
+
+// nextSegments returns views of the next segments of this phase.
+func (v *verifier) nextSegments(limit int, kinds ...segment.Kind) []*segment.File {
+	if v.Next.Last == 0 {
+		v.Next.Last = v.s.segs.Newest()
+	}
+	return v.s.segs.Views(v.Next.Next, v.Next.Last, limit, kinds...)
+}
+
+func (v *verifier) headers() (more bool, err error) {
+	segs := v.s.segs
+	views := v.nextSegments(verifyReads, segment.Free, segment.Record, segment.Chunk)
+	for _, g := range views {
+		if loss := segs.Check(g.Slot); loss != nil { // the open file may be intact; checkFiles fails the store
+			return false, loss
+		}
+		damage := segs.VerifyHeader(g)
+		if damage != nil { // the read may have overlapped a write
+			damage = segs.VerifyHeader(g)
+		}
+		if err := v.repairSegment(g, damage, false); err != nil {
+			return false, err
+		}
+		v.Next.Next, v.Bytes = g.Inc+1, v.Bytes+segment.HeaderBytes
+	}
+	return len(views) == verifyReads, nil
+}
+
+func (v *verifier) log() (more bool, err error) {
+	views := v.nextSegments(1, segment.Record)
+	if len(views) == 0 {
+		return false, nil
+	}
+	g, off := views[0], int64(segment.HeaderBytes)
+	if g.Inc == v.Next.Next {
+		off = max(off, v.Next.Offset)
+	}
+	next, more, damage := v.s.log.Verify(g, off, verifyBytes, v.s.completed.Load())
+	v.Bytes, v.Next.Next, v.Next.Offset = next-off, g.Inc, next
+	if !more {
+		v.Next.Next, v.Next.Offset = g.Inc+1, 0
+	}
+	return true, v.repairSegment(g, damage, true)
+}
+
+// repairSegment starts the repair of a segment, unless damage is nil or the segment was freed during the read.
+func (v *verifier) repairSegment(view *segment.File, damage error, inRecords bool) error {
+	if damage == nil || !v.s.segs.IsCurrent(view) {
+		return nil
+	}
+	if err := v.s.Failed(); err != nil { // the data itself may be intact
+		return err
+	}
+	v.s.countDamagedRead()
+	v.s.cfg.Logger.Error("segment damaged", slog.Any("err", damage))
+	return damage
+}
+
+func (v *verifier) tables() (more bool, err error) {
+	numbers, err := v.s.rows.Tables()
+	i, _ := slices.BinarySearch(numbers, v.Next.Next)
+	if err != nil || i == len(numbers) {
+		return false, err
+	}
+	if v.Next.Last == 0 {
+		v.Next.Last = slices.Max(numbers)
+	}
+	v.Next.Next = numbers[i] + 1
+	v.Bytes, err = v.s.rows.VerifyTable(vfs.Join(v.s.cfg.Dir, rowsDir), numbers[i])
+	return numbers[i] < v.Next.Last, err
+}
+
+func (v *verifier) manifest() (more bool, err error) {
+	v.Bytes, err = v.s.rows.VerifyManifest()
+	return false, err
+}
+
+// SaveScrubState durably replaces the result of ScrubState. An error does not fail the store.
+func (s *Store) SaveScrubState(state []byte) error {
+	if err := s.usable(); err != nil {
+		return err
+	}
+	return vfs.WriteFile(s.cfg.FS, s.cfg.Dir, scrubStateFile, binary.LittleEndian.AppendUint32(slices.Clip(state), format.Sum(0, state)))
+}
+
+// ScrubState returns what SaveScrubState has saved, or nil if that is missing or damaged.
+func (s *Store) ScrubState() []byte {
+	b, err := vfs.ReadFile(s.cfg.FS, vfs.Join(s.cfg.Dir, scrubStateFile), 1<<20)
+	n := len(b) - 4
+	if err != nil || n < 0 || binary.LittleEndian.Uint32(b[n:]) != format.Sum(0, b[:n]) {
+		return nil
+	}
+	return b[:n]
+}
