@@ -11,6 +11,7 @@ import (
 	"catena/chain"
 	"catena/chain/data"
 	"catena/chain/tablet"
+	"catena/objectd/scrub"
 	"catena/objectd/store"
 	"catena/objectd/vfs"
 
@@ -48,6 +49,8 @@ type DiskInfo struct {
 	Used int64
 	// HadDamage reports whether a read has ever found damaged data on the store.
 	HadDamage bool
+	// Failing reports whether the disk has damaged a copy that a repair had just written.
+	Failing bool
 	// Replicas lists the running replicas. It is nil until the first map arrives.
 	Replicas []ReplicaInfo
 	// Sizes has the space that the replica of each chain takes, also if it has left the chain. It is
@@ -125,6 +128,9 @@ type Config struct {
 	// Registerer may be nil.
 	Registerer prometheus.Registerer
 
+	// Scrub configures the scrub of each store.
+	Scrub scrub.Config
+
 	// IsReferenced reports whether a row refers to a chunk. The default returns false.
 	IsReferenced func(data.Header) (bool, error)
 	// MarkFeature makes releases below a feature level refuse a disk, durably. It must succeed before the disk stores a row that needs
@@ -160,7 +166,7 @@ func (c *Config) setDefaults() {
 
 // Validate returns all errors in the configuration, joined.
 func (c *Config) Validate() error {
-	var errs []error
+	errs := []error{c.Scrub.Validate()}
 	seen := map[chain.StoreID]bool{}
 	for i, d := range c.Disks {
 		if d.ID.IsZero() || d.Incarnation == 0 || d.FS == nil || d.Dir == "" {

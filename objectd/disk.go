@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/objectd/scrub"
 	"catena/objectd/store"
 	"catena/objectd/vfs"
 )
@@ -66,6 +67,8 @@ type disk struct {
 	// pacer decides when the joiners on the disk copy, and copies measures how fast they are.
 	pacer  pacer
 	copies copies
+	// scrubber is nil until it has loaded its state.
+	scrubber atomic.Pointer[scrub.Scrubber]
 	// hungFor is the number of seconds for which calls were in flight and none finished. stalledFor is that, or the
 	// number of seconds for which the directory has been inaccessible if that is larger.
 	hungFor, stalledFor atomic.Int64
@@ -368,7 +371,7 @@ func (d *disk) starvedReason() string {
 // info returns the status of a disk for StoreAlive.
 func (n *Node) info(d *disk, all []replica) DiskInfo {
 	out := DiskInfo{Incarnation: d.incarnation, Full: d.space.full, Free: d.st.Free(), HadDamage: d.st.HadDamage(), Sizes: d.st.ChainSizes()}
-	out.Used = d.st.SegmentsInUse()
+	out.Used, out.Failing = d.st.SegmentsInUse(), d.st.IsFailing()
 	if n.cmap.Load() == nil {
 		return out
 	}

@@ -38,6 +38,7 @@ func (n *Node) runDisk(d *disk) {
 	d.running.Go(func() { n.ticker(d) })
 	d.running.Go(func() { n.probe(d) })
 	d.running.Go(func() { n.repairRows(d) })
+	d.running.Go(func() { n.runScrub(d) })
 	if n.cfg.FullyReplicated != nil {
 		d.running.Go(func() { n.sweep(d) })
 	}

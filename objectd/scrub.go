@@ -1,0 +1,129 @@
+package objectd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"catena/chain"
+	"catena/objectd/scrub"
+	"catena/objectd/store"
+)
+
+// runScrub scrubs a disk until it fails or the node stops.
+func (n *Node) runScrub(d *disk) {
+	ctx, cancel := context.WithCancel(n.background)
+	defer cancel()
+	d.running.Go(func() {
+		select {
+		case <-d.failedCh:
+			cancel()
+		case <-ctx.Done():
+		}
+	})
+	s := scrub.New(n.cfg.Scrub, d.id, scrubTarget{d.st, n, d}, n.cfg.Logger.With("store", d.id.String()))
+	d.scrubber.Store(s)
+	s.Run(ctx)
+}
+
+// RequestScrub starts a pass on every working disk: see scrub.Scrubber.Request.
+func (n *Node) RequestScrub(id string) {
+	for _, d := range n.disks() {
+		if s := d.scrubber.Load(); s != nil {
+			s.Request(id)
+		}
+	}
+}
+
+// ScrubStatus returns the status of the scrub on each working disk. It never waits for a disk.
+func (n *Node) ScrubStatus() map[chain.StoreID]scrub.Status {
+	out := map[chain.StoreID]scrub.Status{}
+	for id, d := range n.disks() {
+		if s := d.scrubber.Load(); s != nil && !d.hasFailed() {
+			out[id] = s.Status()
+		}
+	}
+	return out
+}
+
+// scrubTarget implements scrub.Target.
+type scrubTarget struct {
+	*store.Store
+	node *Node
+	disk *disk
+}
+
+func (t scrubTarget) IsBusy() bool { return t.node.load.isBusy() }
+
+func (t scrubTarget) Faults() scrub.Faults {
+	return scrub.Faults{Failures: t.disk.incarnation - 1, DamagedReads: t.DamagedReads()}
+}
+
+func (t scrubTarget) SaveScrubState(b []byte) error {
+	t.disk.begin()
+	defer t.disk.end()
+	return t.Store.SaveScrubState(b)
+}
+
+func (t scrubTarget) Verify(at store.Cursor) (store.Step, error) {
+	if t.node.Map() == nil {
+		return store.Step{}, errors.New("the replicas have not started yet")
+	}
+	step, err := t.Store.Verify(at, t.isNeeded)
+	for _, p := range step.Payloads {
+		t.repairPayload(p)
+	}
+	return step, err
+}
+
+func (t scrubTarget) addressOf(k store.Key) address {
+	return address{k.Chain, chain.ReplicaID{Store: t.disk.id, Incarnation: k.Incarnation}}
+}
+
+// isNeeded reports whether a replica is a member, or its chain lacks one. Any other replica awaits its removal, and nothing
+// would repair it.
+func (t scrubTarget) isNeeded(k store.Key) bool {
+	m := t.node.Map()
+	if m == nil {
+		return true
+	}
+	c, ok := m.Chains[k.Chain]
+	return !ok || c.Member(t.addressOf(k).replica) || len(c.Serving) < int(c.Factor)
+}
+
+// repairPayload repairs a payload in place. The masters learn of the damage only if that fails, because they would replace the
+// whole replica, whose other rows may be the last intact ones.
+func (t scrubTarget) repairPayload(p store.DamagedPayload) {
+	r, ok := t.node.lookup(t.addressOf(p.Key)).(*indexReplica)
+	if !ok || r.ended.Load() {
+		return
+	}
+	err := p.Err
+	switch {
+	case isJoining(r):
+	case p.Cached != nil:
+		err = t.disk.change(func(done func(error)) { t.RepairPayload(p.Key, p.Row, p.Cached, done) })
+	default:
+		err = r.repairRow(p.Row)
+	}
+	if err != nil {
+		r.reportDamage(p.Err)
+		return
+	}
+	t.node.cfg.Logger.Warn("damaged payload repaired", "store", t.disk.id.String(), "err", p.Err)
+}
+
+func (t scrubTarget) Unrepaired() (problems []string) {
+	add := func(what string, n int) {
+		if n > 0 {
+			problems = append(problems, fmt.Sprintf("%s: %d", what, n))
+		}
+	}
+	add("damaged chunks", len(slices.DeleteFunc(t.Damaged(), func(c store.DamagedChunk) bool { return !t.isNeeded(c.Key) })))
+	add("replicas with damaged rows", len(slices.DeleteFunc(t.node.replicasOn(t.disk), func(r replica) bool {
+		a := r.base()
+		return !t.isNeeded(a.key) || a.damageReported.Load() == 0 && !a.isListedDamaged()
+	})))
+	return problems
+}

@@ -1,0 +1,19 @@
+package scrub
+
+import (
+	"runtime"
+
+	"golang.org/x/sys/unix"
+)
+
+// Arguments of ioprio_set(2). The idle class is unsuitable: a read could starve, and the disk would then count as hung.
+const (
+	ioprioWhoProcess = 1
+	lowestBestEffort = 2<<13 | 7
+)
+
+// lowerPriority gives the calling goroutine a thread with a low I/O priority. The thread ends with the goroutine.
+func lowerPriority() {
+	runtime.LockOSThread()
+	_, _, _ = unix.Syscall(unix.SYS_IOPRIO_SET, ioprioWhoProcess, 0, lowestBestEffort) // the rate is bounded without it too
+}
