@@ -65,6 +65,16 @@ func (s *Server) handOverLeadership(leader *voter, servers []raft.Server) bool {
 	return true
 }
 
+// failingTicks is the interval at which the leader looks for failing disks. Each one that it cannot drain costs a forecast.
+const failingTicks = 40
+
+// drainFailing begins to drain a store whose disk is failing.
+func (s *Server) drainFailing(leader *voter) {
+	st := leader.fsm.state()
+	cmds := state.DrainFailing(st, s.obs.observed(st))
+	s.noteChanges(cmds, s.applyAll(context.Background(), leader, cmds))
+}
+
 // removeDrained commits the removal of stores and nodes that nothing needs any more. A removed node deletes its secrets, so
 // a new leader first waits for its own copy of the CA key.
 func (s *Server) removeDrained(leader *voter) {

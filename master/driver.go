@@ -49,6 +49,9 @@ func (s *Server) drive() {
 		if isTick && ticks%discardTicks == 0 {
 			s.discardFormer(v)
 		}
+		if isTick && ticks%failingTicks == 0 {
+			s.drainFailing(v)
+		}
 		s.removeDrained(v)
 	}
 }

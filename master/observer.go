@@ -27,6 +27,8 @@ type StoreInfo struct {
 	Used int64
 	// HadDamage reports whether a read has ever found damaged data on the store.
 	HadDamage bool
+	// Failing reports whether the disk has damaged a copy that a repair had just written.
+	Failing bool `json:",omitempty"`
 	// Replicas lists the running replicas with the newest epoch that each has persisted.
 	// A replica that is not in the list counts as unconfirmed. nil leaves the last list.
 	Replicas []ReplicaInfo
@@ -190,7 +192,7 @@ func (s *Server) StoreAlive(id chain.StoreID, info StoreInfo) {
 	if info.Sizes != nil {
 		st.sizes = info.Sizes
 	}
-	st.health.HadDamage = info.HadDamage
+	st.health.HadDamage, st.health.Failing = info.HadDamage, info.Failing
 	st.health.Incarnation = max(info.Incarnation, 1)
 	if info.Replicas != nil {
 		o.install(id, info.Replicas)

@@ -227,3 +227,22 @@ func Removals(st *State, by Confirm, hasVoter func(chain.StoreID) bool) []Comman
 	}
 	return p.cmds
 }
+
+// DrainFailing returns the command that drains a store whose disk is failing, if the others can take all its replicas.
+// Otherwise the store stays in use, because most of its copies are intact. There is at most one command, so that each
+// forecast includes the earlier drains.
+func DrainFailing(st *State, obs Observed) []Command {
+	p := planner{st: st}
+	for _, s := range st.Stores {
+		if h := obs.Stores[s.ID]; !h.Failing || !h.Alive || !s.Stays() || st.Paused {
+			continue
+		}
+		drain := &SetIntent{Stores: []chain.StoreID{s.ID}, Intent: chain.IntentDrain}
+		f, err := Preview(st, obs, Proposal{Intent: drain})
+		if err == nil && !slices.ContainsFunc(f.Stores, func(o StoreForecast) bool { return o.ID == s.ID && o.ReplicasAfter > 0 }) {
+			p.emit(Command{Intent: drain})
+			break
+		}
+	}
+	return p.cmds
+}

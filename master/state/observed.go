@@ -59,6 +59,8 @@ type Health struct {
 	Measuring bool
 	// HadDamage reports whether a read has ever found damaged data on the store.
 	HadDamage bool
+	// Failing reports whether the disk has damaged a copy that a repair had just written.
+	Failing bool
 	// Incarnation is the store's incarnation.
 	Incarnation uint64
 	Reason      string

@@ -1,0 +1,89 @@
+package clustersim
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"catena/chain"
+	"catena/objectd/vfs"
+)
+
+// scrubAndRepair runs a pass on all stores, waits for the repairs, and returns what each has found.
+func scrubAndRepair(t *testing.T, ctx context.Context, c *Cluster) map[chain.StoreID]uint64 {
+	t.Helper()
+	id, node, found := rand.Text(), c.Process().Node, map[chain.StoreID]uint64{}
+	require.NoError(t, waitUntil(ctx, "the scrub is complete", func() error {
+		node.RequestScrub(id)
+		for _, d := range c.Disks() {
+			s := node.ScrubStatus()[d.ID]
+			if found[d.ID] = s.LastFound; !slices.Contains(s.Requests, id) || s.Requested || len(s.Problems) > 0 {
+				return fmt.Errorf("%s: %+v", d.Name, s)
+			}
+		}
+		return nil
+	}))
+	return found
+}
+
+// Regression: damage on copies that no read chose added up until an object was lost.
+func TestScrubRepairsEachStoreInTurn(t *testing.T) {
+	for _, size := range []int{100 << 10} {
+		damageTest(t, size, func(t *testing.T, ctx context.Context, c *Cluster, content []byte) {
+			time.Sleep(time.Second) // all members apply the entry
+			for _, d := range c.Disks() {
+				require.Equal(t, 1, flipByte(t, d, content))
+				for id, found := range scrubAndRepair(t, ctx, c) {
+					require.Equal(t, id == d.ID, found > 0)
+				}
+			}
+			for id, found := range scrubAndRepair(t, ctx, c) {
+				require.Zero(t, found)
+				require.False(t, c.Process().Node.Stats(ctx)[id].Failing)
+			}
+			for _, cfg := range c.Process().Map().Chains {
+				require.False(t, slices.ContainsFunc(cfg.Serving, func(r chain.ReplicaID) bool { return r.Incarnation > 1 }), "a replica was replaced")
+			}
+			require.NoError(t, get(t, ctx, c, content))
+		})
+	}
+}
+
+func TestFailingDiskIsDrainedOnceThereIsRoom(t *testing.T) {
+	damageTest(t, 100<<10, func(t *testing.T, ctx context.Context, c *Cluster, content []byte) {
+		d := c.Disks()[0]
+		d.FailOps(vfs.OpRead, func(op vfs.Op) bool {
+			return op.Direct && op.N == int64(len(content)) && strings.HasSuffix(op.Name, ".seg")
+		}, 0, true)
+		members := func() (n int) {
+			for _, cfg := range c.Process().Map().Chains {
+				n += len(slices.DeleteFunc(slices.Clone(cfg.Serving), func(r chain.ReplicaID) bool { return r.Store != d.ID }))
+			}
+			return n
+		}
+		scrubAndRepair(t, ctx, c)
+		time.Sleep(15 * time.Second)
+		stats := c.Process().Node.Stats(ctx)[d.ID]
+		require.True(t, stats.Failing)
+		require.Equal(t, 2, stats.Quarantined, "the repairs end")
+		require.Len(t, c.Process().Map().Chains, members())
+
+		require.NoError(t, c.Stop())
+		_, err := c.AddDisk()
+		require.NoError(t, err)
+		require.NoError(t, c.Start(ctx))
+		require.NoError(t, waitUntil(ctx, "the store is drained", func() error {
+			if members() > 0 {
+				return errNotYet
+			}
+			return nil
+		}))
+		require.NoError(t, get(t, ctx, c, content))
+	})
+}
