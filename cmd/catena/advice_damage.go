@@ -6,8 +6,8 @@ import (
 	"catena/cmd/internal/admin"
 )
 
-// This file has the advice of `catena status` about damaged and missing data. Data is verified only when it is
-// read. So a store that had damage may have more, although all damage that was found has been repaired.
+// This file has the advice of `catena status` about damaged and missing data. Data can decay between two passes
+// of the scrub. So a store that had damage may have more, although all damage that was found has been repaired.
 
 // mostDamaged returns the index of the store that has to be replaced before any other one, or -1 if no store in use
 // has returned damaged data.
@@ -44,7 +44,7 @@ func damageAdvice(r *replacements, i int) string {
 // damagedReadsAdvice returns the advice about a live store that has returned damaged data, if all of that is repaired.
 func damagedReadsAdvice(r *replacements, i int) string {
 	s := &r.stores[i]
-	advice := fmt.Sprintf("%d reads found damaged data on its disk, and more may be damaged, because data is verified only when it is read; ", s.Space.DamagedReads)
+	advice := fmt.Sprintf("%d reads found damaged data on its disk, and more may be damaged: `catena scrub --wait` verifies all stores now; ", s.Space.DamagedReads)
 	if mostDamaged(r.stores) == i {
 		advice += "before this one is replaced, do not remove, empty or replace any other disk unless the advice about it says so: the others may have the only intact copies; "
 	}
@@ -52,6 +52,18 @@ func damagedReadsAdvice(r *replacements, i int) string {
 		return advice + "do not replace this one yet: " + why
 	}
 	return advice + swapAdvice(s) + "; keep the old disk for a while: they may have damage too"
+}
+
+func isFailing(s admin.Store) bool { return s.Space != nil && s.Space.Failing }
+
+// failingAdvice returns the advice about a store whose disk is failing.
+func failingAdvice(s *admin.Store) string {
+	const cause = "its disk is failing: a copy that a repair had just written was damaged; "
+	if s.Intent != "" {
+		return cause + fmt.Sprintf("its replicas move to other stores; once it is drained, run `catena store remove %.8s` and replace the disk", s.ID)
+	}
+	return cause + fmt.Sprintf("it is NOT being drained: that begins by itself once the other stores can take all its replicas and moves are not stopped; "+
+		"add a store with `catena store add`; `catena plan drain %.8s` shows what is missing", s.ID)
 }
 
 // missingDataAdvice returns the advice about objects whose data no store in use has, or "" if no read has found one.

@@ -93,7 +93,7 @@ func addPlacement(out *admin.Status, st *master.Status) {
 	out.Paused = f.Paused
 	for i := range out.Stores {
 		a, s := &out.Stores[i], &st.Stores[i]
-		a.Zone, a.Rack, a.Class, a.Intent, a.Removed = s.Domain[0], s.Domain[1], s.Class, string(s.Intent), s.Removed
+		a.Zone, a.Rack, a.Class, a.Removed = s.Domain[0], s.Domain[1], s.Class, s.Removed
 		if j := slices.IndexFunc(f.Stores, func(o state.StoreForecast) bool { return o.ID == s.ID }); j >= 0 {
 			a.Capacity, a.ReplicaBytes = f.Stores[j].Capacity, f.Stores[j].BytesNow
 		}

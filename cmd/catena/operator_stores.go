@@ -63,7 +63,7 @@ func storeFor(st *master.Status, s *master.StoreStatus, v storeView) admin.Store
 	a := admin.Store{
 		ID: s.ID.String(), Node: optionalID(s.Node), Path: v.Path, State: storeState(s), Alive: s.Alive, Full: s.Full, Replicas: s.Replicas, OnlyCopy: s.OnlyCopy,
 		Reason: cmp.Or(s.Seen, s.Reason), Replaces: optionalID(s.Replaces), Space: v.Space, Leftover: st.Leftovers[s.ID].Replicas,
-		Deleting: s.Removed && v.AwaitsDeletion, DeleteError: v.DeleteError, GivenUp: s.GivenUp,
+		Deleting: s.Removed && v.AwaitsDeletion, DeleteError: v.DeleteError, GivenUp: s.GivenUp, Scrub: v.Scrub, Intent: string(s.Intent),
 	}
 	if n := findNode(st, s.Node); n != nil {
 		a.Host = n.Host
@@ -165,8 +165,11 @@ func addDiskAdvice(plan *replacements, i int, awaited bool) {
 	case a.Space == nil:
 	case a.Space.Damaged > 0:
 		a.Next = joinAdvice(damageAdvice(plan, i), a.Next)
-	case a.Space.DamagedReads > 0:
+	case a.Space.DamagedReads > 0 && !(a.Space.Failing && a.Intent != ""):
 		a.Next = joinAdvice(damagedReadsAdvice(plan, i), a.Next)
+	}
+	if isFailing(*a) {
+		a.Next = joinAdvice(failingAdvice(a), a.Next)
 	}
 	if !a.SlowSince.IsZero() {
 		a.Next = joinAdvice(slowAdvice(plan, i), a.Next)

@@ -69,6 +69,8 @@ type storeView struct {
 	// Inaccessible is why the directory cannot be used.
 	Inaccessible string
 	Failure      failure
+	// Scrub is nil unless the store works.
+	Scrub *admin.Scrub
 }
 
 // failure classifies the error that has stopped a store. See absence for the meanings.
@@ -147,6 +149,7 @@ func (srv *server) viewOf(m diskSpace) *nodeView {
 	for _, s := range rec.Stores {
 		v.Stores[s.ID] = srv.storeViewOf(&rec, s, m)
 	}
+	v.addScrubs(srv.Node.ScrubStatus())
 	return v
 }
 
@@ -207,7 +210,7 @@ func spaceFor(sp store.Stats, on device, grace time.Duration) *admin.Space {
 	out := &admin.Space{
 		Used: sp.Used, Free: max(sp.Free, 0), Kept: sp.Kept, Total: sp.Total, LogWaits: sp.LogWaits, Device: on.number, Disk: on.disk, Machine: on.machine,
 		Chunks: sp.Chunks, ChunkBytes: sp.ChunkBytes, Damaged: sp.Damaged, DamagedReads: sp.DamagedReads, Quarantined: sp.Quarantined,
-		QuarantinedBytes: sp.QuarantinedBytes, Reserved: sp.ReservedBytes, FreeSegments: sp.FreeSegmentBytes,
+		QuarantinedBytes: sp.QuarantinedBytes, Reserved: sp.ReservedBytes, FreeSegments: sp.FreeSegmentBytes, Failing: sp.Failing,
 	}
 	if sp.Quarantined > 0 {
 		out.QuarantinedUntil = toSecond(sp.QuarantinedLast.Add(grace))

@@ -25,6 +25,7 @@ import (
 	"catena/objectd/client"
 	"catena/objectd/expiry"
 	"catena/objectd/gc"
+	"catena/objectd/scrub"
 	"catena/objectd/store"
 	"catena/objectd/vfs"
 	"catena/s3api/cluster"
@@ -190,6 +191,7 @@ func (srv *server) wiring() (wiring.Config, error) {
 		Stores: objectd.Config{
 			CacheBytes: cacheMemory(c), ExtraCacheBytes: extraCache(c, availableMemory()),
 			OpenFiles: srv.StoreFiles, SegmentSize: rec.SegmentSize, MarkFeature: srv.Identity.MarkFeatureIn,
+			Scrub: scrub.Config{Interval: c.ScrubInterval},
 		},
 		Backend: cluster.Config{
 			HoldBudget: int64(c.BodyMemory), ReadBudget: int64(c.ResponseMemory), Logger: requestLog(srv.Log),
@@ -293,6 +295,7 @@ func (srv *server) startStores(context.Context) error {
 		srv.serveView()
 		srv.serveAdd()
 	}
+	srv.serveScrub()
 	srv.API.setServer(srv)
 	// This must come last: the admin listener already serves, and SetReady publishes the
 	// fields above to it.

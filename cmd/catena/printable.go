@@ -33,6 +33,12 @@ func (v *nodeView) cleanTexts() {
 		if s.Space != nil {
 			clean(&s.Space.Device, &s.Space.Disk, &s.Space.Machine)
 		}
+		if s.Scrub != nil {
+			clean(&s.Scrub.Error)
+			for i := range s.Scrub.Problems {
+				clean(&s.Scrub.Problems[i])
+			}
+		}
 		v.Stores[id] = s
 	}
 }

@@ -90,6 +90,7 @@ func printStatus(w io.Writer, st admin.Status, all bool) error {
 	}
 	printNodes(&b, st)
 	printStores(&b, st)
+	printScrub(&b, st.Stores)
 	printChains(&b, st)
 	printTrouble(&b, st.Trouble, all)
 	b.WriteString(missingDataAdvice(st.MissingReads))

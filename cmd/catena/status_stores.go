@@ -232,6 +232,8 @@ func healthText(s admin.Store) string {
 		return "inaccessible"
 	case !s.HangingSince.IsZero():
 		return "not responding"
+	case isFailing(s):
+		return "failing"
 	case s.Full:
 		return "full"
 	case !s.SlowSince.IsZero():

@@ -66,7 +66,7 @@ func (s *Scrubber) publish() {
 type Collector func() map[chain.StoreID]Status
 
 func describe(name, help string) *prometheus.Desc {
-	return prometheus.NewDesc("catena_scrub_"+name, help, []string{"store"}, nil)
+	return prometheus.NewDesc("catena_store_scrub_"+name, help, []string{"store"}, nil)
 }
 
 var gauges = map[*prometheus.Desc]func(Status) int64{

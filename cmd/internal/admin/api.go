@@ -37,6 +37,7 @@ type Cluster interface {
 	// Force starts a chain from a replica that may lack acknowledged writes.
 	Force(context.Context, ForceRequest) error
 	Quarantined
+	Scrubber
 	Membership
 	Planner
 	Disks

@@ -37,6 +37,7 @@ func (a *API) endpoints() []endpoint {
 		{PathForce, []string{"POST"}, a.force, one()},
 		{PathQuarantine, []string{"POST"}, a.quarantine, one()},
 		{PathDrop, []string{"POST"}, a.drop, one()},
+		{PathScrub, []string{"POST"}, a.scrub, one()},
 		{PathToken, []string{"POST"}, a.token, one()},
 		{PathUpgrade, []string{"POST"}, a.upgrade, one()},
 		{PathAddStore, []string{"POST"}, a.addStore, one()},

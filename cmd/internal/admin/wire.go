@@ -170,6 +170,8 @@ type Store struct {
 	SlowSince time.Time `json:"slow_since,omitzero"`
 	// HangingSince is when the last call to the disk finished, if others have waited for seconds since.
 	HangingSince time.Time `json:"hanging_since,omitzero"`
+	// Scrub is nil if the store does not work, or its node does not respond or has a release without the scrub.
+	Scrub *Scrub `json:"scrub,omitempty"`
 	// Inaccessible is set while the server cannot use the store's directory by its path, for example because its
 	// permissions were changed. Reason has the error.
 	Inaccessible bool   `json:"inaccessible,omitempty"`
@@ -234,7 +236,9 @@ type Space struct {
 	// DamagedReads counts the reads that found damaged data since the store was created. Unless it is 0, more of
 	// the store's data may be damaged.
 	DamagedReads uint64 `json:"damaged_reads"`
-	Quarantined  int    `json:"quarantined_chunks"`
+	// Failing is set once the disk has damaged a copy that a repair had just written.
+	Failing     bool `json:"failing,omitempty"`
+	Quarantined int  `json:"quarantined_chunks"`
 	// QuarantinedBytes is the size of the chunks in quarantine. QuarantinedUntil is when the
 	// last of them is dropped, provided that the chains have all their members then.
 	QuarantinedBytes int64     `json:"quarantined_bytes"`

@@ -32,6 +32,7 @@ func wireTypes() map[string]reflect.Type {
 		"QuarantineRequest": reflect.TypeFor[QuarantineRequest](), "Quarantine": reflect.TypeFor[Quarantine](),
 		"QuarantinedCopy": reflect.TypeFor[QuarantinedCopy](), "Tablet": reflect.TypeFor[Tablet](),
 		"DropRequest": reflect.TypeFor[DropRequest](), "DropResponse": reflect.TypeFor[DropResponse](),
+		"Scrub": reflect.TypeFor[Scrub](), "ScrubRequest": reflect.TypeFor[ScrubRequest](), "ScrubResponse": reflect.TypeFor[ScrubResponse](),
 		"AccountsRequest": reflect.TypeFor[AccountsRequest](), "AccountsResponse": reflect.TypeFor[AccountsResponse](),
 		"Account": reflect.TypeFor[Account](), "IAMRequest": reflect.TypeFor[IAMRequest](), "IAMResponse": reflect.TypeFor[IAMResponse](),
 		"SimulateRequest": reflect.TypeFor[SimulateRequest](), "Decision": reflect.TypeFor[Decision](),

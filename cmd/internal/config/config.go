@@ -84,6 +84,8 @@ type Config struct {
 	// QuarantineGrace is how long unneeded copies stay on disk once their chain has all its
 	// members. They are chunks in quarantine, and replicas that left their chain.
 	QuarantineGrace time.Duration
+	// ScrubInterval is the time in which all data is read and verified once. 0 turns that off.
+	ScrubInterval time.Duration
 	// DebugLifecycleDay is the length of a day of lifecycle rules. Only tests shorten it.
 	DebugLifecycleDay time.Duration
 
@@ -143,6 +145,7 @@ func Default() Config {
 		AccessGrace:       bucketsettings.DefaultGrace,
 		ObjectOwnership:   string(access.BucketOwnerEnforced),
 		QuarantineGrace:   24 * time.Hour,
+		ScrubInterval:     14 * 24 * time.Hour,
 		DebugLifecycleDay: 24 * time.Hour,
 	}
 }
@@ -199,6 +202,7 @@ func settings() []setting {
 		{name: "drain-timeout", usage: "at SIGTERM, maximum `time` to wait for requests in flight", value: func(c *Config) value { return (*duration)(&c.DrainTimeout) }},
 		{name: "release-grace", usage: "`time` to keep the data of deleted objects for readers in progress; without --listen, a nearly full disk keeps only what is being read, for a minute at most", value: func(c *Config) value { return (*duration)(&c.ReleaseGrace) }},
 		{name: "quarantine-grace", usage: "`time` to keep copies that are no longer used, once their chain has all its members; a full store removes them at once", value: func(c *Config) value { return (*duration)(&c.QuarantineGrace) }},
+		{name: "scrub-interval", usage: "`time` in which each store reads and verifies all its data once; with 0, only \"catena scrub\" does that", value: func(c *Config) value { return (*duration)(&c.ScrubInterval) }},
 		{name: "debug-lifecycle-day", usage: "for test suites only: `time` that counts as a day in lifecycle rules; a shorter one DELETES OBJECTS EARLY", value: func(c *Config) value { return (*duration)(&c.DebugLifecycleDay) }},
 		{name: "log-format", usage: "auto (text on a terminal, otherwise json), text or json", value: func(c *Config) value { return (*text)(&c.LogFormat) }},
 		{name: "log-level", usage: "debug, info, warn or error", value: func(c *Config) value { return (*text)(&c.LogLevel) }},

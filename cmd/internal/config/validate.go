@@ -202,6 +202,9 @@ func (c Config) checkNumbers() (errs []error) {
 	if c.ReleaseGrace < time.Second {
 		errs = append(errs, fmt.Errorf("release-grace: %s is below 1s", c.ReleaseGrace))
 	}
+	if c.ScrubInterval != 0 && c.ScrubInterval < time.Minute {
+		errs = append(errs, fmt.Errorf("scrub-interval: %s is neither 0 nor at least 1m", c.ScrubInterval))
+	}
 	if c.QuarantineGrace < time.Second {
 		errs = append(errs, fmt.Errorf("quarantine-grace: %s is below 1s", c.QuarantineGrace))
 	}

@@ -1,0 +1,71 @@
+package main
+
+import (
+	"context"
+	"io"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"catena/cmd/internal/admin"
+)
+
+func (f *fakeCluster) Scrub(context.Context, admin.ScrubRequest) (admin.ScrubResponse, error) {
+	return admin.ScrubResponse{}, nil
+}
+
+// scrubbedStatus returns a healthy status in which request "a" is complete, after a change to its store.
+func scrubbedStatus(change func(*admin.Store)) admin.Status {
+	s := admin.Store{ID: "0123456789", State: "live", Alive: true, Replicas: 1, Scrub: &admin.Scrub{Requests: []string{"a"}}}
+	change(&s)
+	return admin.Status{Leader: s.ID, Chains: 1, Stores: []admin.Store{s, {State: "replaced"}}}
+}
+
+func TestScrubIsHealthyOnlyIfAllIsVerified(t *testing.T) {
+	require.True(t, scrubReportOf(scrubbedStatus(func(*admin.Store) {}), "a").Healthy)
+	for want, change := range map[string]func(*admin.Store){
+		"it is absent":         func(s *admin.Store) { s.State, s.Alive = "absent", false },
+		"it is not responding": func(s *admin.Store) { s.HangingSince = time.Now() },
+		"older release":        func(s *admin.Store) { s.Scrub = nil },
+		"has not received":     func(s *admin.Store) { s.Scrub.Requests = []string{"b"} },
+		"cannot continue":      func(s *admin.Store) { s.Scrub.Requested, s.Scrub.Error = true, "denied" },
+		"damaged chunks":       func(s *admin.Store) { s.Scrub.Problems = []string{"damaged chunks: 1"} },
+		"failing":              func(s *admin.Store) { s.Space = &admin.Space{Failing: true} },
+	} {
+		r := scrubReportOf(scrubbedStatus(change), "a")
+		require.False(t, r.Healthy, want)
+		require.Contains(t, r.Problems[0], want)
+	}
+}
+
+func TestScrubWaitsForThePassAndItsRepairs(t *testing.T) {
+	for repair, healthy := range map[time.Duration]bool{50 * time.Second: true, 70 * time.Second: false} {
+		synctest.Test(t, func(t *testing.T) {
+			end := time.Now().Add(5 * time.Minute)
+			w := scrubWaiter{patience: time.Minute, progress: &progress{w: io.Discard}, poll: func(context.Context) (scrubReport, error) {
+				return scrubReportOf(scrubbedStatus(func(s *admin.Store) {
+					if s.Scrub.Requested = time.Now().Before(end); time.Since(end) < repair {
+						s.Scrub.Problems = []string{"damaged chunks: 1"}
+					}
+				}), "a"), nil
+			}}
+			r, err := w.run(t.Context())
+			require.NoError(t, err)
+			require.Equal(t, healthy, r.Healthy)
+		})
+	}
+}
+
+func TestStatusShowsAFailingDisk(t *testing.T) {
+	for intent, want := range map[string]string{"": "NOT being drained", admin.ActionDrain: "replicas move"} {
+		st := scrubbedStatus(func(s *admin.Store) { s.Space, s.Intent = &admin.Space{Failing: true}, intent })
+		addDiskAdvice(&replacements{stores: st.Stores}, 0, false)
+		var b strings.Builder
+		printAdvice(&b, st.Stores)
+		require.Contains(t, b.String(), "failing\n")
+		require.Contains(t, b.String(), want)
+	}
+}
