@@ -12,7 +12,7 @@ const (
 	lowestBestEffort = 2<<13 | 7
 )
 
-// lowerPriority gives the calling goroutine a thread with a low I/O priority. The thread ends with the goroutine.
+// lowerPriority locks the calling goroutine to a thread with a low I/O priority. The thread ends with the goroutine.
 func lowerPriority() {
 	runtime.LockOSThread()
 	_, _, _ = unix.Syscall(unix.SYS_IOPRIO_SET, ioprioWhoProcess, 0, lowestBestEffort) // the rate is bounded without it too

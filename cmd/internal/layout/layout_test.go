@@ -36,7 +36,7 @@ var storeLayers = map[string][]string{
 	"segment":  {"format", "storeerr"},
 	"wal":      {"segment", "format", "storeerr"},
 	"space":    {"segment", "format", "storeerr"},
-	"rows":     {"storeerr"},
+	"rows":     {"format", "storeerr"},
 }
 
 // topLevel lists the files and folders that the module's root may have.
