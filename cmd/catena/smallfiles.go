@@ -48,6 +48,9 @@ func (srv *server) addDirWatchers() {
 		Start: func(context.Context) error {
 			for _, u := range plan.Use {
 				srv.watchSmallFiles(u)
+				if !srv.has(chain.RoleStore) {
+					go srv.verifyFilesPeriodically(w.ctx, u)
+				}
 			}
 			for _, s := range rec.Stores {
 				if srv.has(chain.RoleStore) {
