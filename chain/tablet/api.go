@@ -4,6 +4,7 @@ package tablet
 // on its store. The rows must not change while the Reader is in use.
 type Reader interface {
 	// Get returns the value of a row; ok is false if there is none. The caller must not modify the value.
+	// The value of a body row is empty.
 	Get(key []byte) (value []byte, ok bool, err error)
 	// Scan calls fn for each row in [from, to), in order, until fn returns false. key and value are
 	// valid only during the call. If to is nil, the scan continues to the last row. The values of

@@ -260,6 +260,7 @@ func (m *modelMachine) time(rt *rapid.T) {
 
 // check compares the committed rows with the committed state.
 func (m *modelMachine) check(rt *rapid.T) {
+	require.Empty(rt, m.w.defects())
 	s := m.states[0]
 	for _, key := range modelKeys {
 		r := m.w.ask(key, AskObject{Bytes: true})

@@ -160,18 +160,25 @@ func (x *queryRun) removeReferenced(left map[chain.ChunkID]bool) {
 
 // extentsOf returns the extents that a row refers to.
 func extentsOf(kind rowKind, value []byte) ([]Extent, error) {
+	if kind == kindManifest {
+		m, err := decManifest(value)
+		return m.Extents, err
+	}
+	l, err := layoutOf(kind, value)
+	return l.Extents, err
+}
+
+// layoutOf returns the layout of a version, part or release row.
+func layoutOf(kind rowKind, value []byte) (*Layout, error) {
 	switch kind {
 	case kindVersion:
 		o, err := decObject(value)
-		return o.Layout.Extents, err
+		return &o.Layout, err
 	case kindPart:
 		p, err := decPart(value)
-		return p.Layout.Extents, err
-	case kindManifest:
-		m, err := decManifest(value)
-		return m.Extents, err
+		return &p.Layout, err
 	default:
 		r, err := decRelease(value)
-		return r.Layout.Extents, err
+		return &r.Layout, err
 	}
 }

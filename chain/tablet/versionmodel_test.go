@@ -196,6 +196,7 @@ func (m *versionMachine) ask(rt *rapid.T, key string, a Ask) Result {
 
 // check compares the committed rows with the committed state.
 func (m *versionMachine) check(rt *rapid.T) {
+	require.Empty(rt, m.w.defects())
 	var usage Usage
 	var want []string
 	for _, key := range versionKeys {

@@ -90,7 +90,7 @@ func (s *Rows) check() error {
 func (s *Rows) Get(key []byte) ([]byte, bool, error) {
 	v, ok := s.values[string(key)]
 	if !ok || v.payload {
-		return nil, false, s.check()
+		return nil, ok, s.check()
 	}
 	return v.value, true, s.check()
 }

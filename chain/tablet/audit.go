@@ -1,0 +1,273 @@
+package tablet
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"slices"
+
+	"catena/chain"
+)
+
+// Every entry leaves the rows consistent with each other. So a defect in one snapshot is real, however busy the tablet is.
+
+// DefectKind classifies a Defect.
+type DefectKind string
+
+// The kinds of defects.
+const (
+	// MissingRow means that a row depends on one that does not exist.
+	MissingRow DefectKind = "missing_row"
+	// ExtraRow means that a row belongs to no object, upload or release.
+	ExtraRow     DefectKind = "extra_row"
+	MalformedRow DefectKind = "malformed_row"
+	// WrongUsage means that a usage row differs from the rows that it counts.
+	WrongUsage DefectKind = "wrong_usage"
+)
+
+// Defect is a row that contradicts the others.
+type Defect struct {
+	Kind   DefectKind
+	Row    []byte
+	Detail string
+}
+
+// Reference has the extents of an object, a part or a release.
+type Reference struct {
+	Owner   []byte
+	Extents []Extent
+}
+
+// AuditPage is the result of Audit.
+type AuditPage struct {
+	Defects    []Defect
+	References []Reference
+	// Usage counts the versions in the page.
+	Usage Usage
+	// Next is the first row of the next page, or nil.
+	Next []byte
+}
+
+// Audit checks the rows of a tablet against each other, starting at a row key. It stops after about limit rows and extents. A usage
+// row makes it read all versions of that bucket in the tablet.
+func Audit(r Reader, t *chain.Tablet, from []byte, limit int) (AuditPage, error) {
+	x := &auditor{rowFinder: rowFinder{r: r}, tablet: t, left: limit}
+	for _, s := range SpansWithin(t, Span{From: from, To: []byte{byte(kindSetting)}}) {
+		x.scan(s.From, s.To, func(row, value []byte) bool {
+			if x.left <= 0 {
+				x.page.Next = bytes.Clone(row)
+				return false
+			}
+			x.left--
+			x.row = bytes.Clone(row)
+			if err := x.check(value); err != nil {
+				x.report(MalformedRow, "%v", err)
+			}
+			return true
+		})
+		if x.page.Next != nil {
+			break
+		}
+	}
+	x.checkDependents()
+	return x.page, x.err
+}
+
+// SpansWithin returns the rows of a tablet within bounds, in order. An empty bounds.To means no upper bound.
+func SpansWithin(t *chain.Tablet, bounds Span) (spans []Span) {
+	for _, s := range Spans(t.Start, t.End) {
+		s.From = laterKey(s.From, bounds.From)
+		if len(bounds.To) > 0 && bytes.Compare(bounds.To, s.To) < 0 {
+			s.To = bounds.To
+		}
+		if bytes.Compare(s.From, s.To) < 0 {
+			spans = append(spans, s)
+		}
+	}
+	return spans
+}
+
+// RowName returns the kind of a row in words, such as "body row".
+func RowName(row []byte) string {
+	k, _, _ := splitRowKey(row)
+	return k.kind.String()
+}
+
+// auditor is the state of Audit.
+type auditor struct {
+	rowFinder
+	tablet *chain.Tablet
+	page   AuditPage
+	left   int
+	// row is the row that is being checked.
+	row []byte
+	// dependents has the body and manifest rows of the current key whose holders are not known yet. One scan finds the
+	// holders of all, which matters for a key with many versions.
+	dependents map[string]bool
+}
+
+func (x *auditor) report(kind DefectKind, format string, args ...any) {
+	x.page.Defects = append(x.page.Defects, Defect{kind, x.row, fmt.Sprintf(format, args...)})
+}
+
+// require reports a defect unless a row exists.
+func (x *auditor) require(row []byte) {
+	if !x.has(row) {
+		x.report(MissingRow, "the %s has no %s", RowName(x.row), RowName(row))
+	}
+}
+
+// check checks x.row. It returns an error if the row is malformed.
+func (x *auditor) check(value []byte) error {
+	k, err := parseRowKey(x.row)
+	if err != nil {
+		return err
+	}
+	if k.bucket != x.bucket || k.key != x.key {
+		x.checkDependents()
+		x.moveTo(k.bucket, k.key)
+	}
+	switch k.kind {
+	case kindUsage:
+		return x.checkUsage(value)
+	case kindCurrent, kindVersion:
+		return x.checkVersion(k, value)
+	case kindLookup:
+		return x.checkLookup(value)
+	case kindPart, kindRelease:
+		return x.checkHolder(k, value)
+	case kindBody:
+		x.addDependent()
+	case kindManifest:
+		x.addDependent()
+		_, err = decManifest(value)
+	case kindBucket:
+		_, err = decBucketRow(value)
+	case kindRecord:
+		_, err = decRecord(value)
+	case kindUpload:
+		_, err = decUpload(value)
+	}
+	return err
+}
+
+func (x *auditor) checkVersion(k rowKey, value []byte) error {
+	o, err := decObject(value)
+	if err != nil {
+		return err
+	}
+	x.page.Usage.Add(usageOf(version{o, k.kind == kindCurrent}, 1))
+	x.require(bucketKey(x.bucket))
+	x.checkLayout(&o.Layout)
+	if o.Layout.Kind == LayoutUpload {
+		x.checkParts(o.Layout.Upload)
+	}
+	if k.kind == kindCurrent {
+		return nil
+	}
+	for _, name := range o.lookupNames() {
+		x.require(lookupKey(x.bucket, x.key, name))
+	}
+	if !o.DeleteMarker && !x.has(currentKey(x.bucket, x.key)) && !x.hasAny(versionPrefix(x.bucket, x.key), x.row) {
+		x.report(MissingRow, "the version row has neither a current row nor a delete marker above it")
+	}
+	return nil
+}
+
+// checkParts checks the rows of a completed upload.
+func (x *auditor) checkParts(upload chain.ID128) {
+	row := manifestKey(x.bucket, x.key, upload)
+	x.require(row)
+	m := load(x, row, decManifest)
+	if m == nil {
+		return
+	}
+	x.left -= len(m.Parts)
+	missing := slices.DeleteFunc(m.Parts, func(p PartSize) bool { return x.has(partKey(x.bucket, x.key, upload, p.Number)) })
+	if len(missing) > 0 {
+		x.report(MissingRow, "the %s lacks %d part rows, starting with part %d", RowName(x.row), len(missing), missing[0].Number)
+	}
+}
+
+func (x *auditor) checkLookup(value []byte) error {
+	l, err := decLookup(value)
+	if err == nil && !x.has(versionKey(x.bucket, x.key, l.rev)) {
+		x.report(ExtraRow, "the look-up row has no version row")
+	}
+	return err
+}
+
+// checkHolder checks a part or release row.
+func (x *auditor) checkHolder(k rowKey, value []byte) error {
+	l, err := layoutOf(k.kind, value)
+	switch {
+	case err != nil:
+		return err
+	case x.claimOf(k) == Unclaimed:
+		x.report(ExtraRow, "the row of part %d belongs to no upload, object or release", k.number)
+	default:
+		x.checkLayout(l)
+	}
+	return nil
+}
+
+func (x *auditor) checkLayout(l *Layout) {
+	if l.Kind == LayoutInline || l.Kind == LayoutManifest {
+		x.require(x.dependentOf(l))
+	}
+	if es := x.extents(l); len(es) > 0 {
+		x.left -= len(es)
+		x.page.References = append(x.page.References, Reference{chain.OwnerKey(x.bucket, x.key), es})
+	}
+}
+
+func (x *auditor) addDependent() {
+	if x.dependents == nil {
+		x.dependents = map[string]bool{}
+	}
+	x.dependents[string(x.row)] = true
+}
+
+// checkDependents reports the dependents that no layout names, and forgets all.
+func (x *auditor) checkDependents() {
+	if len(x.dependents) == 0 {
+		return
+	}
+	x.eachLayout(func(_ rowKey, l *Layout) bool {
+		delete(x.dependents, string(x.dependentOf(l)))
+		return len(x.dependents) > 0
+	})
+	for _, key := range slices.Sorted(maps.Keys(x.dependents)) {
+		row := []byte(key)
+		x.page.Defects = append(x.page.Defects, Defect{ExtraRow, row, fmt.Sprintf("the %s belongs to no object, part or release", RowName(row))})
+	}
+	clear(x.dependents)
+}
+
+// checkUsage checks the invariant of a usageRow.
+func (x *auditor) checkUsage(value []byte) error {
+	u, err := decUsageRow(value)
+	if err != nil || u.tablet != x.tablet.ID || u.generation != x.tablet.Generation {
+		return err
+	}
+	var sum Usage
+	var dec listDecoder
+	from, to := bucketSpan(x.bucket)
+	for _, kind := range []rowKind{kindCurrent, kindVersion} {
+		lo, hi := span(kind, x.tablet, from, to)
+		if u.next != nil && bytes.Compare(u.next, hi) < 0 {
+			hi = u.next
+		}
+		x.scan(lo, hi, func(_, value []byte) bool {
+			x.left--
+			if o, err := dec.decode(value); err == nil {
+				sum.Add(usageOf(version{&Object{Size: o.Size, DeleteMarker: o.DeleteMarker}, kind == kindCurrent}, 1))
+			}
+			return true
+		})
+	}
+	if sum != u.Usage {
+		x.report(WrongUsage, "the usage row has %+v, but the rows add up to %+v", u.Usage, sum)
+	}
+	return nil
+}
