@@ -63,6 +63,8 @@ func (s *Store) settleSpace(r *Record) {
 	if r.origin == 0 { // not copied forward
 		if c, ok := r.content.(*chunkRecord); ok && !c.chunk.clone {
 			s.space.Seal(c.chunk.extent)
+		} else if ok {
+			s.space.SealClone(c.chunk.extent)
 		}
 		if q := r.quarantined(); q != nil {
 			s.space.Quarantine(int64(q.chunk.header.Size), time.UnixMilli(q.since))

@@ -38,6 +38,8 @@ type Space struct {
 	segs  map[uint32]*chunkSegment
 	refs  map[extentID]int
 	stats Stats
+	// cloning is the part of refs that belongs to clones between Ref and SealClone.
+	cloning map[extentID]int
 	// buffered and direct hold the segments with room, by how their chunks are written.
 	buffered, direct roomList
 	// freeing holds unreferenced extents that cannot be freed yet, because the rows do not
@@ -94,7 +96,7 @@ type chunkSegment struct {
 // New returns the space in the existing chunk segments. The caller must Adopt all chunks, and then
 // call EndAdoption, before any other call.
 func New(cfg Config) *Space {
-	s := &Space{cfg: cfg, segs: map[uint32]*chunkSegment{}, refs: map[extentID]int{}}
+	s := &Space{cfg: cfg, segs: map[uint32]*chunkSegment{}, refs: map[extentID]int{}, cloning: map[extentID]int{}}
 	for _, f := range cfg.Segments.ByKind(segment.Chunk) {
 		s.segs[f.Slot] = &chunkSegment{File: f, next: segment.HeaderBytes}
 	}
@@ -147,7 +149,18 @@ func (s *Space) Ref(e Extent) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.refs[extentID{e.Slot, e.Off}]++
+	s.cloning[extentID{e.Slot, e.Off}]++
 	s.stats.Chunks++
+}
+
+// SealClone records that the rows have the clone for which Ref was called.
+func (s *Space) SealClone(e Extent) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	id := extentID{e.Slot, e.Off}
+	if s.cloning[id]--; s.cloning[id] <= 0 {
+		delete(s.cloning, id)
+	}
 }
 
 // Refs returns the number of chunks that refer to an extent.
