@@ -22,6 +22,7 @@ type operator struct {
 	server atomic.Pointer[server]
 	// rewinds is set only on a gateway, after server.
 	rewinds atomic.Pointer[rewind.Runner]
+	fscks   fsckJobs
 }
 
 // setServer makes the operator available. Masters and stores must have started.

@@ -94,6 +94,7 @@ func New(cfg Config) (*Router, error) {
 		cfg.Endpoint.Receive(serviceAbort, callers, r.receiveAbort)
 		cfg.Endpoint.Handle(serviceCall, callers, r.handle)
 		transport.HandleJSON(cfg.Endpoint, serviceTablets, callers, maxTabletsRequest, r.serveTablets)
+		transport.HandleJSON(cfg.Endpoint, serviceExamine, callers, maxExamineRequest, r.serveExamine)
 		cfg.Switch.SetForward(r.sendEnvelope)
 		cfg.Local.SetPeers(r)
 	}

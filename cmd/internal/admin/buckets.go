@@ -23,6 +23,8 @@ type Buckets interface {
 	Usage(context.Context, UsageRequest) (UsageResponse, error)
 	// Rewind begins, advances or previews a restore or a clone.
 	Rewind(context.Context, RewindRequest) (Rewind, error)
+	// Fsck begins or follows a consistency check. It returns within a few seconds.
+	Fsck(context.Context, FsckRequest) (Fsck, error)
 }
 
 // UsageRequest is the body of POST /v1/buckets/usage.

@@ -45,6 +45,7 @@ func (a *API) endpoints() []endpoint {
 		{PathGiveUp, []string{"POST"}, a.giveUp, one()},
 		{PathUsage, []string{"POST"}, a.usage, make(chan struct{}, 4)},
 		{PathRewind, []string{"POST"}, a.rewind, make(chan struct{}, 4)},
+		{PathFsck, []string{"POST"}, a.fsck, make(chan struct{}, 4)},
 		{PathAccounts, []string{"POST"}, a.accounts, one()},
 		{PathIAM, []string{"POST"}, a.iam, make(chan struct{}, 4)},
 		{PathSimulate, []string{"POST"}, a.simulate, make(chan struct{}, 4)},

@@ -89,8 +89,8 @@ func (a *API) seenFor(r *http.Request) *seenChanges {
 	switch path := r.URL.Path; {
 	case r.Method == http.MethodGet, path == PathUsage, path == PathSimulate:
 		return nil
-	case path == PathRewind:
-		return &a.seenRewinds
+	case path == PathRewind, path == PathFsck: // a check changes nothing, but it loads all disks
+		return &a.seenJobs
 	case path == PathIAM, path == PathAccounts:
 		return &a.seenIAM
 	}

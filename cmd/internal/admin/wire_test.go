@@ -31,6 +31,7 @@ func wireTypes() map[string]reflect.Type {
 		"GiveUpRequest": reflect.TypeFor[GiveUpRequest](), "GiveUpResponse": reflect.TypeFor[GiveUpResponse](),
 		"QuarantineRequest": reflect.TypeFor[QuarantineRequest](), "Quarantine": reflect.TypeFor[Quarantine](),
 		"QuarantinedCopy": reflect.TypeFor[QuarantinedCopy](), "Tablet": reflect.TypeFor[Tablet](),
+		"FsckRequest": reflect.TypeFor[FsckRequest](), "Fsck": reflect.TypeFor[Fsck](), "FsckFinding": reflect.TypeFor[FsckFinding](),
 		"DropRequest": reflect.TypeFor[DropRequest](), "DropResponse": reflect.TypeFor[DropResponse](),
 		"Scrub": reflect.TypeFor[Scrub](), "ScrubRequest": reflect.TypeFor[ScrubRequest](), "ScrubResponse": reflect.TypeFor[ScrubResponse](),
 		"AccountsRequest": reflect.TypeFor[AccountsRequest](), "AccountsResponse": reflect.TypeFor[AccountsResponse](),

@@ -16,6 +16,7 @@ import (
 	"catena/objectd"
 	"catena/objectd/client"
 	"catena/objectd/expiry"
+	"catena/objectd/fsck"
 	"catena/objectd/gc"
 	"catena/objectd/remote"
 	"catena/s3api/cluster"
@@ -96,6 +97,7 @@ type System struct {
 // replicas reaches all replicas of the cluster.
 type replicas interface {
 	client.Node
+	fsck.Cluster
 	ListChunks(ctx context.Context, c chain.ChainID, r chain.ReplicaID, after chain.ChunkID, max int) ([]data.Header, bool, error)
 	LostChunks(ctx context.Context, c chain.ChainID, r chain.ReplicaID, after chain.ChunkID, max int) ([]data.Header, bool, error)
 }

@@ -1,0 +1,112 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"catena/cmd/internal/admin"
+)
+
+func fsckCommand(env environment) *cobra.Command {
+	f := &fsckFlags{env: env}
+	c := &cobra.Command{
+		Use: "fsck", Short: "Check that the index, the chunks and all replicas agree",
+		Long: "Check the whole cluster while it serves: the index against the chunks in both directions, the replicas against each other,\n" +
+			"and the counts of references, objects and bytes. The check only reads. It reads every copy of every object at full speed,\n" +
+			"unless you give --quick.\n\n" +
+			"The exit code is 1 if it finds something, or if it could not check a chain or a store. deploy/DAMAGE.md explains the\n" +
+			"findings. --json prints the last response to POST /v1/fsck." + adminHelp,
+		Args: noArgs, RunE: f.run,
+	}
+	f.flags = addAdminFlags(c, env)
+	c.Flags().BoolVar(&f.asJSON, "json", false, "print JSON")
+	c.Flags().BoolVar(&f.quick, "quick", false, "compare the recorded checksums, but do not read the bytes of objects")
+	return c
+}
+
+type fsckFlags struct {
+	env           environment
+	flags         *adminFlags
+	asJSON, quick bool
+}
+
+func (f *fsckFlags) run(c *cobra.Command, _ []string) error {
+	r, err := f.follow(c.Context())
+	if err != nil {
+		return err
+	}
+	if !f.asJSON {
+		printFsck(f.env.stdout, &r)
+	} else if err := printJSON(f.env.stdout, r); err != nil {
+		return err
+	}
+	switch {
+	case len(r.Counts) > 0:
+		return errors.New("fsck found inconsistencies: run `catena scrub --wait` and check again; deploy/DAMAGE.md explains those that stay")
+	case len(r.Unchecked) > 0:
+		return errors.New("fsck could not check everything: all stores must be up and run this release; see `catena status`")
+	}
+	return nil
+}
+
+// follow begins a check and shows its progress until it is done.
+func (f *fsckFlags) follow(ctx context.Context) (r admin.Fsck, err error) {
+	p := newProgress(f.env)
+	defer p.clear()
+	for {
+		err = f.flags.call(ctx, func(ctx context.Context, cl admin.Client) (err error) {
+			r, err = cl.Fsck(ctx, admin.FsckRequest{Job: r.Job, Quick: f.quick})
+			return err
+		})
+		if err != nil || r.Done {
+			return r, err
+		}
+		p.show(fmt.Sprintf("%s: %d rows, %d objects, %d chunks (%s)", r.Phase, r.Rows, r.Usage.Objects, r.Chunks, formatSize(r.ChunkBytes)))
+	}
+}
+
+func printFsck(w io.Writer, r *admin.Fsck) {
+	line := func(format string, args ...any) { fmt.Fprintln(w, printable(fmt.Sprintf(format, args...), "")) }
+	listed := map[string]int64{}
+	for _, f := range r.Findings {
+		listed[f.Kind]++
+		line("%s: %s: %s", f.Kind, placeOfFinding(&f), f.Detail)
+	}
+	for _, what := range r.Unchecked {
+		line("not checked: %s", what)
+	}
+	u := r.Usage
+	line("objects:  %d (%d bytes), %d noncurrent versions (%d bytes), %d delete markers", u.Objects, u.Bytes, u.Versions, u.VersionBytes, u.Markers)
+	line("rows:     %d", r.Rows)
+	line("chunks:   %d (%d bytes), of which %d recent ones have no row", r.Chunks, r.ChunkBytes, r.Unreferenced)
+	for _, kind := range slices.Sorted(maps.Keys(r.Counts)) {
+		line("findings: %d %s (%d listed)", r.Counts[kind], kind, listed[kind])
+	}
+	if len(r.Counts)+len(r.Unchecked) == 0 {
+		line("findings: none")
+	}
+}
+
+func placeOfFinding(f *admin.FsckFinding) string {
+	var parts []string
+	if f.Bucket != "" {
+		parts = append(parts, "bucket "+f.Bucket)
+	}
+	if f.Key != "" {
+		parts = append(parts, fmt.Sprintf("key %q", f.Key))
+	}
+	if f.Chain != 0 {
+		parts = append(parts, fmt.Sprintf("chain %d", f.Chain))
+	}
+	for _, s := range f.Stores {
+		parts = append(parts, fmt.Sprintf("store %.8s", s))
+	}
+	return strings.Join(parts, ", ")
+}

@@ -1,0 +1,28 @@
+package wiring
+
+import (
+	"context"
+	"time"
+
+	"catena/chain"
+	"catena/objectd/fsck"
+	"catena/objectd/scrub"
+)
+
+// NewFsck returns a check of the whole cluster. It sets Cluster and Now of the configuration.
+func (s *System) NewFsck(cfg fsck.Config) (*fsck.Check, error) {
+	if s.index.Load() == nil { // the scrub starts before s.replicas is set
+		return nil, errNoMap
+	}
+	cfg.Cluster, cfg.Now = s.replicas, func() time.Time { return time.UnixMilli(s.cfg.Clock.Now().WallMs) }
+	return fsck.New(cfg)
+}
+
+// compareReplicas is the scrub's check of the index chains whose tail is on a store.
+func (s *System) compareReplicas(ctx context.Context, store chain.StoreID, pace scrub.Pace) (res scrub.Result, err error) {
+	check, err := s.NewFsck(fsck.Config{})
+	if err == nil {
+		res.Repaired, res.Damaged, err = check.Reconcile(ctx, store, pace)
+	}
+	return res, err
+}

@@ -1,0 +1,125 @@
+package fsck
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"catena/chain"
+)
+
+const (
+	// patience is how long a step is retried. It covers a failover or a split.
+	patience = 20 * time.Second
+	// callTimeout is long, because one call may scan all rows of a store. Calls to a failed node or disk end earlier.
+	callTimeout = 5 * time.Minute
+)
+
+func (c *Check) call(ctx context.Context, q Request) (Reply, error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	q.Limit = c.cfg.PageSize
+	reply, err := c.cfg.Cluster.Examine(ctx, q)
+	if err == nil && (q.Op == OpCopies && len(reply.Copies) != len(q.Chunks) || q.Op == OpClaims && len(reply.Claims) != len(q.Chunks)) {
+		err = errors.New("incomplete reply")
+	}
+	return reply, err
+}
+
+func (c *Check) ask(ctx context.Context, cfg *chain.Config, member chain.ReplicaID, q Request) (Reply, error) {
+	q.Chain, q.Epoch, q.Replica = cfg.Chain, cfg.Epoch, member
+	reply, err := c.call(ctx, q)
+	if err != nil {
+		return Reply{}, fmt.Errorf("replica %s: %w", member, err)
+	}
+	return reply, nil
+}
+
+// askAll returns the replies of all Serving members, in their order. A member that has left the chain unknowingly may answer, but
+// the others then refuse the epoch.
+func (c *Check) askAll(ctx context.Context, cfg *chain.Config, q Request) ([]Reply, error) {
+	if len(cfg.Serving) == 0 {
+		return nil, errors.New("no replica serves")
+	}
+	replies, errs := make([]Reply, len(cfg.Serving)), make([]error, len(cfg.Serving))
+	var calls sync.WaitGroup
+	for i, member := range cfg.Serving {
+		calls.Go(func() { replies[i], errs[i] = c.ask(ctx, cfg, member, q) })
+	}
+	calls.Wait()
+	return replies, cmp.Or(errs...)
+}
+
+// poll calls isDone with backoff until it returns true, for a limited time after the first call. It returns the last result.
+func poll(ctx context.Context, limit time.Duration, isDone func() bool) bool {
+	if isDone() {
+		return true
+	}
+	for began, pause := time.Now(), 2*time.Millisecond; time.Since(began) < limit; pause = min(2*pause, limit/20) {
+		select {
+		case <-ctx.Done():
+			return false
+		case <-time.After(pause):
+		}
+		if isDone() {
+			return true
+		}
+	}
+	return false
+}
+
+// retry repeats a step with the newest map, and reports whether it has succeeded. Otherwise its subject is listed as unchecked.
+func (c *Check) retry(ctx context.Context, subject string, step func(*chain.Map) error) bool {
+	if c.skipped[subject] {
+		return false
+	}
+	err := ctx.Err()
+	if err != nil || !poll(ctx, patience, func() bool { err = step(c.cfg.Cluster.Map()); return err == nil }) {
+		c.skip(subject, err)
+	}
+	return err == nil
+}
+
+func (c *Check) skip(subject string, why error) {
+	c.skipped[subject] = true
+	c.update(func(r *Report) { r.Unchecked = append(r.Unchecked, fmt.Sprintf("%s: %v", subject, why)) })
+}
+
+func chainName(id chain.ChainID) string { return fmt.Sprintf("chain %d", id) }
+
+// cursor is a position in the rows of the owner keys from start to end. The zero value is the beginning of all tablets.
+type cursor struct{ start, end, row []byte }
+
+// pageFunc handles a page of a tablet. It returns the first row of the next one, or nil. It is called again after an error.
+type pageFunc func(t *chain.Tablet, cfg *chain.Config, from []byte) (next []byte, err error)
+
+// walk handles all pages from a cursor on. If a tablet splits, its child continues at the same row key. So each row that exists
+// during the whole walk is in exactly one page.
+func (c *Check) walk(ctx context.Context, from cursor, page pageFunc) {
+	for queue := []cursor{from}; len(queue) > 0; queue = queue[1:] {
+		at := queue[0]
+		narrow := func(m *chain.Map) *chain.Tablet {
+			t := m.Find(at.start)
+			if len(t.End) > 0 && (len(at.end) == 0 || bytes.Compare(t.End, at.end) < 0) {
+				queue, at.end = append(queue, cursor{t.End, at.end, at.row}), t.End
+			}
+			return t
+		}
+		step := func(m *chain.Map) error {
+			t := narrow(m)
+			next, err := page(t, new(m.Chains[t.Chain]), at.row)
+			if err == nil {
+				at.row = next
+			}
+			return err
+		}
+		name := chainName(narrow(c.cfg.Cluster.Map()).Chain)
+		for more := true; more; {
+			more = c.retry(ctx, name, step) && at.row != nil
+		}
+	}
+}

@@ -1,0 +1,109 @@
+package fsck
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"catena/chain"
+	"catena/chain/tablet"
+)
+
+// A sealed chunk never changes, so its copies can be compared at any time. A release row is deleted only after its chunks. So a chunk
+// is extra if it exists before and after its tablet has denied any claim, and is too old to get one.
+
+// orphanAge is the age from which a chunk without a row is a finding. Failed uploads leave such chunks on a healthy cluster. The orphan
+// scan removes them after tablet.StampAge, and has had two turns by this age.
+const orphanAge = tablet.StampAge*time.Millisecond + 12*time.Hour
+
+func (c *Check) checkChunks(ctx context.Context, on chain.ChainID) {
+	for after, more := (chain.ChunkID{}), true; more; {
+		var page []Copy
+		if page, more = c.listChunks(ctx, on, after); len(page) == 0 {
+			return
+		}
+		after = page[len(page)-1].ID
+		for rest := page; len(rest) > 0; {
+			rest = rest[c.checkCopies(ctx, on, rest):]
+		}
+		c.checkOwners(ctx, on, page)
+	}
+}
+
+// listChunks returns the next chunks that any member has, and whether there are more.
+func (c *Check) listChunks(ctx context.Context, on chain.ChainID, after chain.ChunkID) (page []Copy, more bool) {
+	var replies []Reply
+	if !c.retry(ctx, chainName(on), func(m *chain.Map) (err error) {
+		replies, err = c.askAll(ctx, new(m.Chains[on]), Request{Op: OpList, After: after})
+		return err
+	}) {
+		return nil, false
+	}
+	for _, r := range replies {
+		page, more = append(page, r.Copies...), more || r.More
+	}
+	slices.SortStableFunc(page, func(a, b Copy) int { return a.ID.Compare(b.ID) })
+	page = slices.CompactFunc(page, func(a, b Copy) bool { return a.ID == b.ID })
+	// A member with more chunks has listed a full page, so the union is complete up to that length.
+	return page[:min(len(page), c.cfg.PageSize)], more || len(page) > c.cfg.PageSize
+}
+
+// checkCopies checks the copies of as many listed chunks as one request may read, and returns their number.
+func (c *Check) checkCopies(ctx context.Context, on chain.ChainID, listed []Copy) int {
+	n, size := 0, int64(0)
+	for ; n < len(listed) && (c.cfg.Quick || size < pageBytes); n++ {
+		size += int64(listed[n].Size)
+	}
+	chunks := chunksOf(listed[:n])
+	sets := c.copiesOf(ctx, on, chunks, !c.cfg.Quick)
+	for _, chunk := range chunks {
+		set := sets[chunk.ID]
+		c.addChunk(DamagedChunk, on, chunk, set.storesWith(func(c Copy) bool { return c.Damaged }), "does not match its checksums")
+		c.addChunk(AlteredChunk, on, chunk, set.altered(), "differs between the replicas")
+	}
+	c.update(func(r *Report) { r.Chunks, r.ChunkBytes = r.Chunks+int64(n), r.ChunkBytes+size })
+	return n
+}
+
+// altered returns the store whose intact copy all others contradict. If the copies differ in another way, it returns all.
+func (s copySet) altered() []chain.StoreID {
+	intact := slices.DeleteFunc(slices.Clone(s), func(c placedCopy) bool { return !c.exists() || c.Damaged })
+	sums := make([]uint64, len(intact))
+	for i, c := range intact {
+		sums[i] = c.Sum
+	}
+	switch i := outlier(sums); {
+	case allEqual(sums):
+		return nil
+	case i < 0:
+		return intact.storesWith(Copy.exists)
+	case intact[i].Size < intact[(i+1)%len(intact)].Size:
+		return nil // checkReferences reports it
+	default:
+		return []chain.StoreID{intact[i].store}
+	}
+}
+
+func (c *Check) checkOwners(ctx context.Context, on chain.ChainID, listed []Copy) {
+	claims := c.claimsOf(ctx, chunksOf(listed))
+	unclaimed := slices.DeleteFunc(listed, func(c Copy) bool {
+		claim, isKnown := claims[c.key()]
+		return !isKnown || claim != tablet.Unclaimed
+	})
+	sets := c.copiesOf(ctx, on, chunksOf(unclaimed), false)
+	for _, chunk := range unclaimed {
+		if stores := sets[chunk.ID].storesWith(Copy.exists); c.cfg.Now().Sub(time.UnixMilli(chunk.Stamp)) > orphanAge {
+			c.addChunk(ExtraChunk, on, chunk.Chunk, stores, "belongs to no row")
+		} else if len(stores) > 0 {
+			c.update(func(r *Report) { r.Unreferenced++ })
+		}
+	}
+}
+
+func chunksOf(copies []Copy) []Chunk {
+	chunks := make([]Chunk, len(copies))
+	for i, c := range copies {
+		chunks[i] = c.Chunk
+	}
+	return chunks
+}

@@ -1,0 +1,93 @@
+package fsck
+
+import (
+	"bytes"
+	"context"
+	"slices"
+
+	"catena/chain"
+	"catena/chain/tablet"
+)
+
+// placedCopy is the answer of one member about a chunk.
+type placedCopy struct {
+	Copy
+	store chain.StoreID
+}
+
+// copySet has the answers of all Serving members about a chunk. It is empty if the chain is unchecked.
+type copySet []placedCopy
+
+// storesWith returns the stores whose copies match.
+func (s copySet) storesWith(matches func(Copy) bool) (stores []chain.StoreID) {
+	for _, c := range s {
+		if matches(c.Copy) {
+			stores = append(stores, c.store)
+		}
+	}
+	return stores
+}
+
+// copiesOf looks up chunks on all members of a data chain.
+func (c *Check) copiesOf(ctx context.Context, on chain.ChainID, chunks []Chunk, verify bool) map[chain.ChunkID]copySet {
+	sets := map[chain.ChunkID]copySet{}
+	for page := range slices.Chunk(chunks, c.cfg.PageSize) {
+		c.retry(ctx, chainName(on), func(m *chain.Map) error {
+			cfg := m.Chains[on]
+			replies, err := c.askAll(ctx, &cfg, Request{Op: OpCopies, Chunks: page, Verify: verify})
+			if err != nil {
+				return err
+			}
+			for i, chunk := range page {
+				set := make(copySet, len(replies))
+				for j := range replies {
+					set[j] = placedCopy{replies[j].Copies[i], cfg.Serving[j].Store}
+				}
+				sets[chunk.ID] = set
+			}
+			return nil
+		})
+	}
+	return sets
+}
+
+// claimKey includes the owner, because a wrong row may name the chunk of another key.
+type claimKey struct {
+	id    chain.ChunkID
+	owner string
+}
+
+func (c Chunk) key() claimKey { return claimKey{c.ID, string(c.Owner)} }
+
+// claimsOf asks the tails how their rows refer to chunks. It omits the chunks of unchecked tablets.
+func (c *Check) claimsOf(ctx context.Context, chunks []Chunk) map[claimKey]tablet.Claim {
+	claims := map[claimKey]tablet.Claim{}
+	rest := slices.SortedFunc(slices.Values(chunks), func(a, b Chunk) int { return bytes.Compare(a.Owner, b.Owner) })
+	for len(rest) > 0 {
+		t, page := c.firstOwned(c.cfg.Cluster.Map(), rest)
+		c.retry(ctx, chainName(t.Chain), func(m *chain.Map) error {
+			t, page = c.firstOwned(m, rest)
+			cfg := m.Chains[t.Chain]
+			reply, err := c.ask(ctx, &cfg, cfg.Tail(), Request{Op: OpClaims, Tablet: *t, Chunks: page})
+			for i, claim := range reply.Claims {
+				claims[page[i].key()] = claim
+			}
+			return err
+		})
+		rest = rest[len(page):]
+	}
+	return claims
+}
+
+// firstOwned returns the tablet of the first chunk, and a page of the leading chunks that it owns.
+func (c *Check) firstOwned(m *chain.Map, chunks []Chunk) (*chain.Tablet, []Chunk) {
+	t, n := m.Find(chunks[0].Owner), 1
+	for n < min(len(chunks), c.cfg.PageSize) && t.Contains(chunks[n].Owner) {
+		n++
+	}
+	return t, chunks[:n]
+}
+
+func (c *Check) addChunk(kind Kind, on chain.ChainID, chunk Chunk, stores []chain.StoreID, problem string) {
+	c.add(Finding{Kind: kind, Chain: on, Stores: stores, Owner: chunk.Owner, Detail: "chunk " + chunk.ID.String() + " " + problem})
+}

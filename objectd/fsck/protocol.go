@@ -1,0 +1,95 @@
+package fsck
+
+import (
+	"context"
+
+	"catena/chain"
+	"catena/chain/tablet"
+	"catena/objectd/store"
+)
+
+// Cluster reaches all stores. objectd.Node implements it for one process, and remote.Router for several.
+type Cluster interface {
+	Map() *chain.Map
+	Examine(context.Context, Request) (Reply, error)
+}
+
+// Request is a question to a replica or a store. Between nodes it is JSON, so the names of all fields below it are part of the protocol.
+type Request struct {
+	// A replica answers only if it serves in Epoch. An index replica must also have the generation of Tablet, and a tail its lease.
+	Chain   chain.ChainID
+	Replica chain.ReplicaID
+	Epoch   chain.Epoch
+	Tablet  chain.Tablet
+
+	Op Op
+	// Rows bounds the row keys. An empty To means no upper bound.
+	Rows tablet.Span
+	// After is the chunk before the first one to list.
+	After  chain.ChunkID
+	Chunks []Chunk
+	// Limit is the size of a page.
+	Limit int
+	// Verify makes OpDigest read the payloads, and OpCopies the chunks.
+	Verify bool
+}
+
+// Op selects what a Request does.
+type Op string
+
+// The operations, with the fields of their replies.
+const (
+	OpDigest  Op = "digest"  // Page without Rows
+	OpRows    Op = "rows"    // Page
+	OpAudit   Op = "audit"   // Audit
+	OpClaims  Op = "claims"  // Claims, one for each of Chunks
+	OpList    Op = "list"    // Copies, More
+	OpCopies  Op = "copies"  // Copies, one for each of Chunks
+	OpRecount Op = "recount" // Miscounts of the store of Replica
+	OpEvict   Op = "evict"   // nothing; the index replica stops and reports itself as diverged
+)
+
+// maxLimit is the largest page. With the longest keys, it has about 1.5 MB.
+const maxLimit = 1000
+
+// Reply answers a Request.
+type Reply struct {
+	Page      RowPage
+	Audit     tablet.AuditPage
+	Claims    []tablet.Claim
+	Copies    []Copy
+	More      bool
+	Miscounts []string
+}
+
+// RowPage describes consecutive rows of one snapshot.
+type RowPage struct {
+	// Seq is the applied position of the snapshot.
+	Seq    uint64
+	Digest uint64
+	Rows   []store.RowSum
+	// Count is the number of rows, and Bytes what was read for them.
+	Count, Bytes int64
+	// Damaged has the rows whose payloads failed verification.
+	Damaged [][]byte
+	// Next is the first row within the bounds that did not fit, or nil.
+	Next []byte
+}
+
+// Chunk names a chunk and its owner key.
+type Chunk struct {
+	ID    chain.ChunkID
+	Owner []byte
+}
+
+// Copy is a chunk on one replica. It is zero if the replica lacks the chunk. A damaged one may have no other field.
+type Copy struct {
+	Chunk
+	Size  uint32
+	Stamp int64
+	// Sum covers the header and the recorded checksums of the content.
+	Sum     uint64
+	Damaged bool
+}
+
+func (c Copy) exists() bool { return c.Size > 0 || c.Damaged }

@@ -1,0 +1,122 @@
+package fsck
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"catena/chain"
+	"catena/chain/tablet"
+)
+
+// Every member has a chunk before a row names it, and keeps it until a release row covers it. So a chunk is missing if a row named it
+// before the look-up, and its claim is still live afterwards.
+
+const (
+	// removalTime is how long a release row may outlive its chunks. A worker that is interrupted continues within a minute.
+	removalTime = 90 * time.Second
+	// maxReleased limits the chunks that wait for removalTime together.
+	maxReleased = 20_000
+)
+
+// reference is an extent in a row.
+type reference struct {
+	Chunk
+	chain chain.ChainID
+	// end is the size that the chunk must at least have.
+	end uint32
+	// copies is the result of the last look-up.
+	copies copySet
+}
+
+func (r *reference) missing() []chain.StoreID {
+	return r.copies.storesWith(func(c Copy) bool { return !c.exists() })
+}
+
+func (c *Check) checkRows(ctx context.Context) {
+	c.walk(ctx, cursor{}, func(t *chain.Tablet, cfg *chain.Config, from []byte) ([]byte, error) {
+		reply, err := c.ask(ctx, cfg, cfg.Tail(), Request{Op: OpAudit, Tablet: *t, Rows: tablet.Span{From: from}})
+		if err != nil {
+			return nil, err
+		}
+		page := &reply.Audit
+		for _, d := range page.Defects {
+			c.add(rowFinding(Kind(d.Kind), t.Chain, d.Row, d.Detail, cfg.Tail()))
+		}
+		c.update(func(r *Report) { r.Usage.Add(page.Usage) })
+		var refs []reference
+		for _, row := range page.References {
+			for _, e := range row.Extents {
+				refs = append(refs, reference{Chunk: Chunk{e.Chunk, row.Owner}, chain: e.Chain, end: e.Offset + e.Length})
+			}
+		}
+		c.checkReferences(ctx, refs)
+		return page.Next, nil
+	})
+}
+
+func (c *Check) checkReferences(ctx context.Context, refs []reference) {
+	c.lookUp(ctx, refs)
+	for _, r := range refs { // headers never change, so these need no confirmation
+		short := r.copies.storesWith(func(c Copy) bool { return c.Size > 0 && c.Size < r.end })
+		c.addChunk(ShortChunk, r.chain, r.Chunk, short, fmt.Sprintf("has fewer than the %d bytes that its row needs", r.end))
+		foreign := r.copies.storesWith(func(c Copy) bool { return c.Size > 0 && !bytes.Equal(c.Owner, r.Owner) })
+		c.addChunk(AlteredChunk, r.chain, r.Chunk, foreign, "belongs to another key")
+	}
+	missing := c.missingByClaim(ctx, refs)
+	for _, r := range missing[tablet.Live] {
+		c.addChunk(MissingChunk, r.chain, r.Chunk, r.missing(), fmt.Sprintf("is missing on %d of %d replicas", len(r.missing()), len(r.copies)))
+	}
+	if c.released = append(c.released, missing[tablet.Released]...); len(c.released) >= maxReleased {
+		c.awaitRemovals(ctx)
+	}
+}
+
+// lookUp sets the copies of references.
+func (c *Check) lookUp(ctx context.Context, refs []reference) {
+	byChain := map[chain.ChainID][]Chunk{}
+	for _, r := range refs {
+		byChain[r.chain] = append(byChain[r.chain], Chunk{ID: r.ID})
+	}
+	sets := map[chain.ChainID]map[chain.ChunkID]copySet{}
+	for on, chunks := range byChain {
+		sets[on] = c.copiesOf(ctx, on, chunks, false)
+	}
+	for i, r := range refs {
+		refs[i].copies = sets[r.chain][r.ID]
+	}
+}
+
+// missingByClaim returns the references that lack a copy, by their claim now. It overwrites refs.
+func (c *Check) missingByClaim(ctx context.Context, refs []reference) map[tablet.Claim][]reference {
+	refs = slices.DeleteFunc(refs, func(r reference) bool { return len(r.missing()) == 0 })
+	chunks := make([]Chunk, len(refs))
+	for i, r := range refs {
+		chunks[i] = r.Chunk
+	}
+	claims, byClaim := c.claimsOf(ctx, chunks), map[tablet.Claim][]reference{}
+	for _, r := range refs {
+		claim := claims[r.key()]
+		byClaim[claim] = append(byClaim[claim], r)
+	}
+	return byClaim
+}
+
+// awaitRemovals reports the release rows that stay although their chunks are gone.
+func (c *Check) awaitRemovals(ctx context.Context) {
+	isDone := func() bool {
+		c.lookUp(ctx, c.released)
+		c.released = c.missingByClaim(ctx, c.released)[tablet.Released]
+		return len(c.released) == 0
+	}
+	if !poll(ctx, removalTime, isDone) && ctx.Err() != nil {
+		c.skip("release rows", ctx.Err())
+		c.released = nil
+	}
+	for _, r := range c.released {
+		c.addChunk(ReleaseWithoutChunks, r.chain, r.Chunk, r.missing(), "is gone, but its release row stays")
+	}
+	c.released = nil
+}
