@@ -56,7 +56,7 @@ func alterBody(t *testing.T, d *Disk, k store.Key) {
 	require.NoError(t, errors.Join(<-done, st.Close()))
 }
 
-func TestAContradictedMemberIsReplaced(t *testing.T) {
+func TestScrubReplacesAContradictedMember(t *testing.T) {
 	for _, position := range []int{0, 2} {
 		t.Run(fmt.Sprint(position), func(t *testing.T) {
 			bubble(t, func(t *testing.T) { testContradictedMember(t, position) })
@@ -80,12 +80,7 @@ func testContradictedMember(t *testing.T, position int) {
 	require.Len(t, found, 1)
 	require.Equal(t, []chain.StoreID{wrong.Store}, found[0].Stores)
 
-	check, err := p.NewFsck(fsck.Config{})
-	require.NoError(t, err)
-	repaired, differing, err := check.Reconcile(ctx, cfg.Tail().Store, func(int64) error { return nil })
-	require.NoError(t, err)
-	require.Empty(t, differing)
-	require.Len(t, repaired, 1)
+	require.EqualValues(t, 1, scrubAndRepair(t, ctx, c)[cfg.Tail().Store])
 	settle(t, c, l, w)
 	require.Empty(t, runFsck(t, p).Findings)
 	finish(t, c, l, w)

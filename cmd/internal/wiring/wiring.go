@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,6 +20,7 @@ import (
 	"catena/objectd/fsck"
 	"catena/objectd/gc"
 	"catena/objectd/remote"
+	"catena/objectd/scrub"
 	"catena/s3api/cluster"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -184,6 +186,7 @@ func (s *System) startNode(exchange *objectd.Switch) (err error) {
 	c.FullyReplicated = s.FullyReplicated
 	c.QuarantineGrace, c.Logger, c.Registerer = s.cfg.QuarantineGrace, s.cfg.Logger, s.cfg.Registerer
 	c.IsReferenced = s.isReferenced
+	c.Scrub.Checks = slices.Concat(c.Scrub.Checks, []scrub.Check{{Name: "replicas of the index", Run: s.compareReplicas}})
 	s.Node, err = objectd.Start(c)
 	return err
 }
