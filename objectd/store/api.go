@@ -22,6 +22,8 @@ type Recovered struct {
 	Kind chain.Kind
 	// State is the newest durable state, or nil.
 	State []byte
+	// Salvaged is set if the replica may lack acknowledged records: see Rebuild. Its next state clears that.
+	Salvaged bool
 	// Applied is the position of the rows of an index replica.
 	Applied index.Applied
 	// Range is the range in these rows. It is nil if they have none, or if it cannot be read.

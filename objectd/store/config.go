@@ -75,6 +75,10 @@ type Config struct {
 	// Now is used for metrics and to refresh the free space. Default: time.Now.
 	Now func() time.Time
 
+	// readOnly is set while a closed store is inspected.
+	readOnly bool
+	// skipRereads makes compaction copy an unreadable payload with its flaw at the first attempt.
+	skipRereads bool
 	// forwardFrom is the number of full segments from which on live records are copied
 	// forward. Tests lower it. Default: 4.
 	forwardFrom int

@@ -11,7 +11,7 @@ import (
 
 // failed reports a failure: it logs it, and wakes everything that waits for the store.
 func (s *Store) failed(err *Error) {
-	s.cfg.Logger.Error("store failed; this process does not use it again", slog.String("op", err.Op), slog.Any("err", err.Err))
+	s.cfg.Logger.Error("store failed and stops", slog.String("op", err.Op), slog.Any("err", err.Err))
 	s.metrics.failed.Set(1)
 	go s.wakeAll() // in a goroutine, since the caller may hold a replica's lock
 	if s.cfg.OnFail != nil {

@@ -40,14 +40,15 @@ func (c *copying) isBehind(written int64) bool {
 }
 
 // forwardOldest begins to copy the live records of the oldest segments to the end of the log, if that is
-// worthwhile for all ended segments.
+// worthwhile for all ended segments, or repairs the log.
 //
 // A copy keeps the rev and the number of the original record. It is written only if its row is
 // still current: no newer row has replaced it, and no pending entry changes it. Otherwise the
 // record that deletes the row could precede the copy in the log and be freed first, and a
 // rebuild would restore the deleted row.
 func (m *maintenance) forwardOldest(old []*segment.File, live map[uint64]liveness) {
-	if m.copying != nil || len(old) < m.s.cfg.forwardFrom {
+	mustRepair := m.s.countToRepair(old) > 0
+	if m.copying != nil || len(old) < m.s.cfg.forwardFrom && !mustRepair {
 		return
 	}
 	if old[0].Inc <= m.unread && time.Since(m.unreadAt) < rereadAfter {
@@ -67,7 +68,7 @@ func (m *maintenance) forwardOldest(old []*segment.File, live map[uint64]livenes
 		}
 	}
 	dead := int64(len(old))*size - all.bytes
-	if worthCopying(len(old), &m.s.cfg, all, free, m.s.rowReserve.Load()) && m.pass.mayCopy(old, dead, m.s.log.Grown(), size) {
+	if mustRepair || worthCopying(len(old), &m.s.cfg, all, free, m.s.rowReserve.Load()) && m.pass.mayCopy(old, dead, m.s.log.Grown(), size) {
 		m.copying = &copying{until: old[n-1].Inc, next: []byte{keyReplica}, reread: m.unread, left: oldest,
 			live: oldest.bytes, writtenAt: m.s.log.Written(), mayGrow: int64(len(old)) * size / 2}
 	}
@@ -290,7 +291,7 @@ func (c *collector) add(key, v []byte, inc uint64) error {
 		return err
 	default:
 		s.cfg.OnDamage(k, err)
-		if !errors.Is(err, errChecksum) && inc > c.reread {
+		if !errors.Is(err, errChecksum) && inc > c.reread && !s.cfg.skipRereads {
 			c.m.unread, c.m.unreadAt = max(c.m.unread, inc), time.Now()
 			return nil
 		}

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -133,7 +134,7 @@ func (s *Store) claim() error {
 	}
 	for _, name := range []string{segDir, rowsDir} {
 		if found, err := exists(s.cfg.FS, vfs.Join(s.cfg.Dir, name)); err != nil || found {
-			return errors.Join(err, &Error{Kind: ErrIdentity, Op: "open", Detail: s.cfg.Dir + " has data but no identity"})
+			return &Error{Kind: ErrIdentity, Op: "open", Detail: s.cfg.Dir + " has data but no identity", Err: cmp.Or[error](err, ErrDamaged)}
 		}
 	}
 	return s.writeIdentity()

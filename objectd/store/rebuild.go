@@ -3,7 +3,6 @@ package store
 import (
 	"encoding/binary"
 	"errors"
-	"log/slog"
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -13,7 +12,6 @@ import (
 	"catena/chain/tablet"
 	"catena/objectd/store/internal/rows"
 	"catena/objectd/store/internal/wal"
-	"catena/objectd/vfs"
 )
 
 // rebuilder rebuilds the rows from the log in two passes. The first finds the truncations and
@@ -26,6 +24,8 @@ type rebuilder struct {
 	shareIndex shareIndex // of the replicas that exist
 	last       uint64     // the number of the last record in the log
 	b          *pebble.Batch
+	// prefixFrom is 0, except in a salvage. Then only the records from this one up to the first gap are used.
+	prefixFrom uint64
 }
 
 // rebuiltReplica is what the first pass finds out about a replica.
@@ -36,6 +36,7 @@ type rebuiltReplica struct {
 	// share may be nil for a dropped replica whose narrow records are freed. None of its remaining rows has passed to a child.
 	share       *share
 	dropped     uint64 // the number of its drop record
+	isCreated   bool   // its create record is in the log
 	truncations []truncation
 	// pending is the number of the first entry above applied, or 0.
 	pending uint64
@@ -51,73 +52,13 @@ func (r *rebuiltReplica) isTruncated(origin, rev uint64) bool {
 	return slices.ContainsFunc(r.truncations, func(t truncation) bool { return origin < t.no && rev >= t.rev })
 }
 
-// damagedRowsFile exists once damage was found in the rows. The next Open rebuilds them.
-const damagedRowsFile = "rows.damaged"
-
-// markDamagedRows creates damagedRowsFile if err is damage that Pebble found. Open may not notice it: it
-// reads few of the rows.
-func (s *Store) markDamagedRows(err error) {
-	if !areRowsDamaged(err) {
-		return
-	}
-	if err := vfs.WriteFile(s.cfg.FS, s.cfg.Dir, damagedRowsFile, nil); err != nil {
-		s.cfg.Logger.Error("failed to record that the rows are damaged", slog.Any("err", err))
-	}
-}
-
-// rebuild replaces the rows in dir. If it fails, the old rows are still there. A crash during the rebuild
-// leaves the old rows or none. The next Open then rebuilds them again.
-func (s *Store) rebuild(dir string) error {
-	if s.segs.LacksBeginning() { // the replicas would lack rows without knowing it
-		return &Error{Kind: ErrDamaged, Op: "rebuild rows", Detail: "the oldest segment files of the log are missing"}
-	}
-	tmp := dir + ".tmp"
-	rb := &rebuilder{s: s, replicas: map[Key]*rebuiltReplica{}}
-	if err := s.build(rb, tmp); err != nil {
-		return err
-	}
-	if err := s.cfg.FS.RemoveAll(dir); err != nil {
-		return err
-	}
-	if err := s.cfg.FS.Rename(tmp, dir); err != nil {
-		return err
-	}
-	if err := s.cfg.FS.SyncDir(s.cfg.Dir); err != nil {
-		return err
-	}
-	var err error
-	if s.rows, err = s.openRows(dir); err != nil {
-		return err
-	}
-	s.cfg.Logger.Info("rows rebuilt", slog.Int("replicas", len(rb.replicas)), slog.Uint64("records", rb.last))
-	return nil
-}
-
-// build builds new rows in dir. If it fails, it removes them, because they may fill the disk.
-func (s *Store) build(rb *rebuilder, dir string) error {
-	err := s.cfg.FS.RemoveAll(dir)
-	if err != nil {
-		return err
-	}
-	if s.rows, err = s.openRows(dir); err != nil {
-		return err
-	}
-	if err = rb.run(); err == nil {
-		err = s.rows.Flush()
-	}
-	if err == nil || s.Failed() == nil {
-		err = errors.Join(err, s.closeRows())
-	}
-	if err != nil && s.Failed() == nil { // otherwise Pebble may still write to dir
-		err = errors.Join(err, s.cfg.FS.RemoveAll(dir))
-	}
-	return err
-}
-
 // eachRecord calls fn for all records of the log.
 func (rb *rebuilder) eachRecord(fn func(*Record) error) error {
-	first := rb.s.log.First()
-	last, err := rb.s.log.Replay(first, func(from wal.Record) error {
+	first, replay := rb.s.log.First(), rb.s.log.Replay
+	if rb.prefixFrom != 0 {
+		first, replay = rb.prefixFrom, rb.s.walkPrefix
+	}
+	last, err := replay(first, func(from wal.Record) error {
 		r, err := decodeRecord(from)
 		if err != nil {
 			return err
@@ -131,6 +72,9 @@ func (rb *rebuilder) eachRecord(fn func(*Record) error) error {
 func (rb *rebuilder) run() error {
 	if err := rb.eachRecord(rb.readReplica); err != nil {
 		return err
+	}
+	if rb.prefixFrom != 0 {
+		rb.omitIncomplete()
 	}
 	rb.indexShares()
 	rb.b = rb.s.rows.NewIndexedBatch()
@@ -170,7 +114,7 @@ func (rb *rebuilder) readReplica(r *Record) error {
 	k := rb.replica(r.key)
 	switch c := r.content.(type) {
 	case *createRecord:
-		k.kind = c.of
+		k.kind, k.isCreated = c.of, true
 	case *stateRecord:
 		k.state = append([]byte{}, c.state...)
 	case *imageRecord:
@@ -212,6 +156,18 @@ func (rb *rebuilder) writeRows(r *Record) error {
 		err = rb.entry(k, r, (*index.Entry)(c))
 	case *pageRecord:
 		err = rb.page(k, r, c)
+	default:
+		err = rb.writeChunks(r)
+	}
+	if err == nil && rb.b.Len() > 4<<20 {
+		err = rb.commit()
+	}
+	return err
+}
+
+// writeChunks writes the chunks that a record seals or removes.
+func (rb *rebuilder) writeChunks(r *Record) (err error) {
+	switch c := r.content.(type) {
 	case *chunkRecord:
 		// Log order suffices: a record that was copied forward precedes the record that
 		// removes the chunk.
@@ -220,9 +176,6 @@ func (rb *rebuilder) writeRows(r *Record) error {
 		for _, id := range c.ids {
 			err = errors.Join(err, rb.b.Delete(chunkRowKey(r.key, id), nil))
 		}
-	}
-	if err == nil && rb.b.Len() > 4<<20 {
-		err = rb.commit()
 	}
 	return err
 }

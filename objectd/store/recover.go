@@ -60,24 +60,31 @@ func (s *Store) recover() error {
 func (s *Store) logConfig() wal.Config {
 	m := s.metrics
 	return wal.Config{
-		Segments: s.segs, Publish: s.publish, RowReserve: s.rowReserve.Load, Wake: s.maintenance.kick, Abandoned: s.wakeAll,
+		Segments: s.segs, Publish: s.publish, RowReserve: s.rowReserve.Load, Wake: s.maintenance.kick, Abandoned: s.wakeAll, Skipped: s.reportSkipped,
 		Closing: s.closingSoon, Failure: s.failure, Logger: s.cfg.Logger, Now: s.cfg.Now,
 		Metrics: wal.Metrics{Records: m.records, Batches: m.batches, Bytes: m.logBytes, SyncSeconds: m.syncSeconds, CommitSeconds: m.commitSeconds},
 	}
 }
 
+// newReplayer returns a replayer that starts at the position of the rows.
+func (s *Store) newReplayer() (*replayer, error) {
+	pos, err := s.rows.ReadPosition(false)
+	if err != nil {
+		return nil, err
+	}
+	rp := &replayer{s: s, from: max(pos, 1), st: stager{s: s}}
+	s.completed.Store(rp.from - 1)
+	_, err = s.row([]byte{keyDropped}, func(v []byte) (err error) { rp.dropped, err = parseUvarint(v); return err })
+	return rp, err
+}
+
 // replay applies the records that the rows do not reflect. It returns the number of the last record.
 func (s *Store) replay() (last uint64, err error) {
-	pos, err := s.rows.ReadPosition(false)
+	rp, err := s.newReplayer()
 	if err != nil {
 		return 0, err
 	}
-	pos = max(pos, 1)
-	s.completed.Store(pos - 1)
-	rp := &replayer{s: s, from: pos, st: stager{s: s}}
-	if _, err := s.row([]byte{keyDropped}, func(v []byte) (err error) { rp.dropped, err = parseUvarint(v); return err }); err != nil {
-		return 0, err
-	}
+	pos := rp.from
 	if last, err = s.log.Replay(pos, rp.visit); err != nil {
 		return 0, err
 	}
@@ -298,7 +305,8 @@ func (s *Store) collectRecovered() error {
 		if err != nil {
 			return err
 		}
-		f := Recovered{Key: r.key, Kind: r.kind, State: r.state, Applied: r.applied, Range: s.storedRange(r.key), DamagedRows: damaged}
+		f := Recovered{Key: r.key, Kind: r.kind, Applied: r.applied, Range: s.storedRange(r.key), DamagedRows: damaged}
+		f.State, f.Salvaged = parseState(r.state)
 		for _, p := range r.pending {
 			f.Entries = append(f.Entries, p.entry)
 			if p.damaged {

@@ -202,16 +202,26 @@ func (m *maintenance) round(due duty) error {
 	if freed {
 		m.s.log.SpaceFreed()
 	}
-	if err := m.recycleLog(m.takePostponed() || due.scan); err != nil {
-		return err
-	}
-	if err := m.copyForward(); err != nil {
+	if err := m.compact(due); err != nil {
 		return err
 	}
 	if err := m.s.log.Prepare(); err != nil {
 		return err
 	}
 	return m.writeDueImages(due.images)
+}
+
+// compact frees record segments and copies live records, as far as one round does.
+func (m *maintenance) compact(due duty) error {
+	canRepair, err := m.prepareRepair(due.images || due.scan)
+	if err != nil {
+		return err
+	}
+	if err := m.recycleLog(m.takePostponed() || due.scan || canRepair); err != nil {
+		return err
+	}
+	m.finishRepair()
+	return m.copyForward()
 }
 
 // flush makes all applied changes durable in the rows. It first updates the replay position,
@@ -249,6 +259,7 @@ func (m *maintenance) recycleLog(now bool) error {
 	if err != nil {
 		return m.s.readError("scan rows", Key{}, err)
 	}
+	inheritLost(old[:m.s.countToRepair(old)], live)
 	n := slices.IndexFunc(old, func(g *segment.File) bool { return live[g.Inc].count > 0 })
 	if n < 0 {
 		n = len(old)

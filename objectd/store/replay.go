@@ -31,6 +31,11 @@ func (rp *replayer) visit(from wal.Record) error {
 			return err
 		}
 	}
+	if r.no != rp.last+1 { // the skipped records may have truncated the retained entries
+		for _, rep := range rp.s.replicas {
+			rep.retained = nil
+		}
+	}
 	rp.last = r.no
 	return rp.record(&r)
 }

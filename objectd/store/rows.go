@@ -27,15 +27,15 @@ func (s *Store) openRows(dir string) (*rows.DB, error) {
 		cache = s.cfg.Cache.c
 	}
 	u, err := s.dirUsage()
-	if err == nil && u.Total > 0 && u.Available < rowsSpace {
+	if err == nil && !s.cfg.readOnly && u.Total > 0 && u.Available < rowsSpace {
 		if _, err := s.segs.RemoveFree(); err != nil {
 			return nil, err
 		}
 	}
 	return rows.Open(dir, rows.Config{
 		FS: s.cfg.FS, MemTableBytes: s.cfg.MemTableBytes, OpenFiles: s.cfg.OpenFiles / 2, Cache: cache,
-		ReserveBytes: s.cfg.reserve(u),
-		Position:     s.replayPosition, Flushed: s.maintenance.kick, MakeRoom: s.makeRoom, Closing: s.closingSoon, Failure: s.failure, Logger: s.cfg.Logger,
+		ReserveBytes: s.cfg.reserve(u), ReadOnly: s.cfg.readOnly,
+		Position: s.replayPosition, Flushed: s.maintenance.kick, MakeRoom: s.makeRoom, Closing: s.closingSoon, Failure: s.failure, Logger: s.cfg.Logger,
 	})
 }
 

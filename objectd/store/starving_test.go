@@ -151,6 +151,6 @@ func TestStoreFailsWhileTheLogWaitsForSpace(t *testing.T) {
 	require.False(t, s.WaitingForSpace())
 	require.Equal(t, []string{
 		"WARN disk full: the store acknowledges no writes until there is space",
-		"ERROR store failed; this process does not use it again",
+		"ERROR store failed and stops",
 	}, log.lines(t))
 }

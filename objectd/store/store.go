@@ -45,6 +45,7 @@ type Store struct {
 	maintenance *maintenance
 	free        freeReading
 	fileChecks  fileChecks
+	logRepair   logRepair
 	computed    computedSums
 	damaged     damaged
 	damagedList damagedList
@@ -89,17 +90,7 @@ func Open(cfg Config) (*Store, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	cfg.setDefaults()
-	s := &Store{
-		cfg: cfg, opened: cfg.Now(), replicas: map[Key]*replica{}, pins: pins{count: map[uint64]int{}},
-		closingSoon: make(chan struct{}),
-	}
-	s.failure = storeerr.NewFailure(cfg.Dir, s.failed)
-	s.maintenance = newMaintenance(s)
-	s.metrics = newMetrics(cfg.Registerer, cfg.StoreID.String()[:8], s)
-	s.direct.init()
-	s.readBack.wake = make(chan struct{}, 1)
-	s.free.init(cfg.SegmentSize)
+	s := newStore(cfg)
 	err := s.open()
 	if err == nil {
 		s.Free() // the metrics return the last result
@@ -115,6 +106,21 @@ func Open(cfg Config) (*Store, error) {
 	s.log.Start()
 	s.maintenance.start()
 	return s, nil
+}
+
+func newStore(cfg Config) *Store {
+	cfg.setDefaults()
+	s := &Store{
+		cfg: cfg, opened: cfg.Now(), replicas: map[Key]*replica{}, pins: pins{count: map[uint64]int{}},
+		closingSoon: make(chan struct{}),
+	}
+	s.failure = storeerr.NewFailure(cfg.Dir, s.failed)
+	s.maintenance = newMaintenance(s)
+	s.metrics = newMetrics(cfg.Registerer, cfg.StoreID.String()[:8], s)
+	s.direct.init()
+	s.readBack.wake = make(chan struct{}, 1)
+	s.free.init(cfg.SegmentSize)
+	return s
 }
 
 // openError adds the directory to an error of Open. It classifies corrupt rows as
@@ -134,6 +140,10 @@ func openError(dir string, err error) error {
 // IsDamage reports whether an error means that data on disk is damaged. This includes damage that
 // Pebble found in the rows of a running store, which then fails with ErrFailed.
 func IsDamage(err error) bool { return errors.Is(err, ErrDamaged) || IsRebuilt(err) }
+
+// IsRepairable reports whether a store failed because its files are damaged or lost, and not because a write or sync failed.
+// Rebuild repairs or salvages such a store.
+func IsRepairable(err error) bool { return IsDamage(err) || IsRemoved(err) || IsTruncated(err) }
 
 // IsRebuilt reports whether the next start repairs what caused the error: it rebuilds damaged or missing rows.
 func IsRebuilt(err error) bool { return areRowsDamaged(err) || areRowsMissing(err) }
@@ -158,6 +168,35 @@ func (s *Store) open() error {
 	if err := f.SyncDir(filepath.Dir(filepath.Clean(dir))); err != nil {
 		return err
 	}
+	if err := s.lockDir(); err != nil {
+		return err
+	}
+	f = s.cfg.FS
+	if err := s.checkNoSalvage(); err != nil {
+		return err
+	}
+	if err := s.claim(); err != nil {
+		return err
+	}
+	s.damagedReads.load(f, dir)
+	s.damagedList.load(f, dir)
+	s.readBack.load(f, dir)
+	s.logRepair.load(f, dir)
+	if err := f.MkdirAll(vfs.Join(dir, segDir)); err != nil {
+		return err
+	}
+	if err := f.SyncDir(dir); err != nil {
+		return err
+	}
+	if err := s.openSegments(); err != nil {
+		return err
+	}
+	return s.recover()
+}
+
+// lockDir locks the directory. The store's file system then refuses changes once the path leads elsewhere.
+func (s *Store) lockDir() error {
+	f, dir := s.cfg.FS, s.cfg.Dir
 	lock, err := f.Lock(vfs.Join(dir, lockFile))
 	if errors.Is(err, vfs.ErrLocked) {
 		return &Error{Kind: ErrLocked, Op: "open", Detail: dir, Err: err}
@@ -166,28 +205,16 @@ func (s *Store) open() error {
 		return err
 	}
 	s.lock = lock
-	f = vfs.Patient{FS: vfs.Held{FS: vfs.Watched{FS: f, Reads: &s.reads}, Intact: lock.Intact}, Retry: s.awaitAccess}
-	s.cfg.FS = f
-	if err := s.claim(); err != nil {
-		return err
-	}
-	s.damagedReads.load(f, dir)
-	s.damagedList.load(f, dir)
-	s.readBack.load(f, dir)
-	if err := f.MkdirAll(vfs.Join(dir, segDir)); err != nil {
-		return err
-	}
-	if err := f.SyncDir(dir); err != nil {
-		return err
-	}
+	s.cfg.FS = vfs.Patient{FS: vfs.Held{FS: vfs.Watched{FS: f, Reads: &s.reads}, Intact: lock.Intact}, Retry: s.awaitAccess}
+	return nil
+}
+
+func (s *Store) openSegments() (err error) {
 	s.segs, err = segment.Open(segment.Config{
-		FS: f, Path: vfs.Join(dir, segDir), Store: s.cfg.StoreID, Size: s.cfg.SegmentSize, MaxOpen: s.cfg.openSegments,
-		Floor: s.floor.Load, Failure: s.failure,
+		FS: s.cfg.FS, Path: vfs.Join(s.cfg.Dir, segDir), Store: s.cfg.StoreID, Size: s.cfg.SegmentSize, MaxOpen: s.cfg.openSegments,
+		Floor: s.floor.Load, Failure: s.failure, ReadOnly: s.cfg.readOnly,
 	})
-	if err != nil {
-		return err
-	}
-	return s.recover()
+	return err
 }
 
 // Refilled reports whether the store was created in place of one that had lost its files, now or at an earlier start.

@@ -23,6 +23,8 @@ type Config struct {
 	ReserveBytes int64
 	// Cache is the block cache. Default: a small private cache.
 	Cache *pebble.Cache
+	// ReadOnly opens an existing database without changing it. Default: false.
+	ReadOnly bool
 	// Position returns the number of the first record that the batches applied so far do not
 	// completely reflect. After a crash, the log is replayed from there.
 	Position func() uint64
@@ -93,6 +95,7 @@ func (c *Config) l0Threshold() int {
 func (d *DB) open(dir string) (*pebble.DB, error) {
 	opts := &pebble.Options{
 		FS:                          vfs.Pebble(pausingFS{d.cfg.FS, d}, d.fatal),
+		ReadOnly:                    d.cfg.ReadOnly,
 		DisableWAL:                  true,
 		FormatMajorVersion:          pebble.FormatTableFormatV6,
 		Logger:                      pebbleLogger{d},

@@ -27,12 +27,15 @@ type Config struct {
 	Floor func() uint64
 	// Failure prevents writes after the store failed.
 	Failure *storeerr.Failure
+	// ReadOnly makes Open change nothing, and continue after damage: see Flaws. It is optional.
+	ReadOnly bool
 }
 
 // Dir manages the segment files of a store.
 type Dir struct {
-	cfg Config
-	fs  vfs.FS
+	cfg   Config
+	fs    vfs.FS
+	flaws Flaws
 
 	// mu is never held during I/O, because the disk may hang, and others call Count.
 	mu sync.RWMutex
@@ -57,54 +60,11 @@ func Open(cfg Config) (*Dir, error) {
 	return d, nil
 }
 
-// load opens all segment files and reads their headers. If a file is all zeros, a crash
-// interrupted its creation, and load removes it. Any other unreadable header is
-// damage.
-func (d *Dir) load() error {
-	names, err := d.fs.List(d.cfg.Path)
-	if err != nil {
-		return err
-	}
-	for _, name := range names {
-		slot, ok := parseName(name)
-		if !ok {
-			continue
-		}
-		g, blank, err := d.loadOne(slot)
-		if err != nil {
-			return err
-		}
-		if blank {
-			if err := d.fs.Remove(d.path(slot)); err != nil {
-				return err
-			}
-			continue
-		}
-		d.bySlot[slot] = g
-	}
-	return nil
-}
-
-func (d *Dir) path(slot uint32) string { return vfs.Join(d.cfg.Path, Name(slot)) }
-
-func (d *Dir) loadOne(slot uint32) (g *File, blank bool, err error) {
-	f, err := d.fs.OpenRW(d.path(slot))
-	if err != nil {
-		return nil, false, err
-	}
-	h, size, blank, err := d.readHeader(f, slot)
-	if err != nil || blank {
-		return nil, blank, errors.Join(err, f.Close())
-	}
-	d.incarnation = max(d.incarnation, h.Incarnation)
-	g = &File{File: f, Slot: slot, Kind: h.Kind, Inc: h.Incarnation, floor: h.Floor, follows: h.Follows}
-	g.length.Store(size)
-	return g, false, nil
-}
-
 // writeHeader starts a new use of the segment. When it returns, the header is durable and the
 // segment may be written.
 func (d *Dir) writeHeader(g *File, kind Kind) error {
+	g.headerMu.Lock()
+	defer g.headerMu.Unlock()
 	var follows uint64
 	if kind == Record {
 		if log := d.ByKind(Record); len(log) > 0 {
@@ -264,6 +224,8 @@ func (d *Dir) Free(g *File, keep int) error {
 
 // remove removes the file of a segment that is free and reserved for removal.
 func (d *Dir) remove(g *File) error {
+	g.headerMu.Lock()
+	defer g.headerMu.Unlock()
 	err := errors.Join(g.File.Close(), d.fs.Remove(d.path(g.Slot)))
 	d.mu.Lock()
 	defer d.mu.Unlock()

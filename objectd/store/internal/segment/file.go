@@ -5,6 +5,7 @@ import (
 	"math"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 
 	"catena/objectd/vfs"
@@ -20,6 +21,8 @@ type File struct {
 	Kind Kind
 	Inc  uint64
 
+	// headerMu is held while the header is written, and while the file is removed.
+	headerMu sync.Mutex
 	// floor and follows are those of the header.
 	floor   uint64
 	follows uint64

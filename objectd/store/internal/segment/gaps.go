@@ -53,6 +53,8 @@ func (d *Dir) AdvanceBeginning(oldestLive uint64) error {
 		return nil
 	}
 	g := log[1]
+	g.headerMu.Lock()
+	defer g.headerMu.Unlock()
 	h := Header{Kind: Record, Size: d.cfg.Size, Store: d.cfg.Store, Slot: g.Slot, Incarnation: g.Inc, Floor: g.floor}
 	if err := d.putHeader(g.File, h.Encode()); err != nil {
 		return err

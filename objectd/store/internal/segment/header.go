@@ -118,11 +118,13 @@ func (d *Dir) readHeader(f vfs.File, slot uint32) (h *Header, size int64, blank 
 		}
 	}
 	var newest []byte
+	isDegraded := false
 	for _, c := range [][]byte{b[:format.Block], b[format.Block:]} {
 		copied, err := decodeHeader(c, d.cfg.Store)
 		if err != nil {
 			return nil, 0, false, err
 		}
+		isDegraded = isDegraded || copied == nil
 		if copied != nil && (h == nil || copied.Incarnation > h.Incarnation) {
 			h, newest = copied, c
 		}
@@ -136,7 +138,10 @@ func (d *Dir) readHeader(f vfs.File, slot uint32) (h *Header, size int64, blank 
 	if h.Slot != slot || h.Store != d.cfg.Store || h.Size != d.cfg.Size {
 		return nil, 0, false, &storeerr.Error{Kind: storeerr.Damaged, Op: "open", Detail: d.path(slot) + ": header belongs to another file"}
 	}
-	if !bytes.Equal(b[:format.Block], b[format.Block:]) {
+	if isDegraded {
+		d.flaws.Degraded = append(d.flaws.Degraded, slot)
+	}
+	if !d.cfg.ReadOnly && !bytes.Equal(b[:format.Block], b[format.Block:]) {
 		if err := d.putHeader(f, newest); err != nil {
 			return nil, 0, false, err
 		}

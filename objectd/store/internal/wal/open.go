@@ -27,8 +27,8 @@ func Open(cfg Config) (*Log, error) {
 // numberSegments sets the first record number of each segment from its first batch, and the
 // last one from the next segment. It ignores invalid batches; the replay checks them.
 func (l *Log) numberSegments() error {
-	var prev *logSegment
-	for _, g := range l.segs {
+	prev := 0
+	for i, g := range l.segs {
 		b, err := g.ReadBlocks(segment.HeaderBytes, format.Block)
 		if err != nil {
 			return err
@@ -42,10 +42,9 @@ func (l *Log) numberSegments() error {
 			continue
 		}
 		g.first = h.First
-		if prev != nil {
-			prev.last = h.First - 1
+		for ; prev < i; prev++ { // also those without a valid first batch, so that they can be freed
+			l.segs[prev].last = h.First - 1
 		}
-		prev = g
 	}
 	return nil
 }

@@ -59,7 +59,7 @@ func (rp *replay) segment(g *logSegment) (marked bool, err error) {
 	sc.synced = rp.from - 1
 	g.index, g.end, g.marked = nil, segment.HeaderBytes, false
 	for {
-		b, err := sc.next()
+		b, err := rp.nextBatch(sc)
 		if err != nil {
 			return false, err
 		}

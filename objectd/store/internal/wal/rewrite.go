@@ -20,7 +20,7 @@ import (
 // confirms this.
 func (l *Log) rewriteTail() error {
 	for _, g := range slices.Backward(l.segs) {
-		from, to, afterMark, err := findUnproven(g)
+		from, to, afterMark, err := findUnproven(g, segment.HeaderBytes)
 		if err != nil {
 			return err
 		}
@@ -34,15 +34,15 @@ func (l *Log) rewriteTail() error {
 	return nil
 }
 
-// findUnproven returns the range of a segment's batches that no syncedTo proves durable. It
+// findUnproven returns the range of a segment's batches from start on that no syncedTo proves durable. It
 // includes the end mark. afterMark reports whether any batch has that flag.
-func findUnproven(g *logSegment) (from, to int64, afterMark bool, err error) {
+func findUnproven(g *logSegment, start int64) (from, to int64, afterMark bool, err error) {
 	type place struct {
 		off  int64
 		last uint64
 	}
 	var open []place
-	sc := newScanner(g, segment.HeaderBytes)
+	sc := newScanner(g, start)
 	for {
 		b, err := sc.next()
 		if err != nil {

@@ -42,6 +42,8 @@ type Log struct {
 	// abandoned is set if the store closed while the log waited for space. After that
 	// nothing is written or published, so that no record exists without its predecessors.
 	abandoned atomic.Bool
+	// leaving is a damaged segment that gets no more records.
+	leaving atomic.Pointer[logSegment]
 	// running waits for the goroutines of both queues.
 	running sync.WaitGroup
 
@@ -262,7 +264,7 @@ func (l *Log) add(r Encoder) error {
 	t := &l.tail
 	var payload Place
 	for {
-		if t.seg == nil {
+		if t.seg == nil || t.seg == l.leaving.Load() && t.seg.end > segment.HeaderBytes {
 			if err := l.roll(); err != nil {
 				return err
 			}

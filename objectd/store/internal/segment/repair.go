@@ -1,0 +1,100 @@
+package segment
+
+import (
+	"encoding/binary"
+	"errors"
+	"io"
+
+	"catena/chain"
+	"catena/chain/codec"
+	"catena/objectd/store/internal/format"
+	"catena/objectd/store/internal/storeerr"
+	"catena/objectd/vfs"
+)
+
+// RewriteHeader writes both headers of a use of a segment again, durably. It returns its kind, or 0 if the use has ended.
+func (d *Dir) RewriteHeader(slot uint32, inc uint64) (Kind, error) {
+	g := d.Get(slot, inc)
+	if g == nil {
+		return 0, nil
+	}
+	g.headerMu.Lock()
+	defer g.headerMu.Unlock()
+	if now, _ := d.stable(slot); now != g || g.Inc != inc {
+		return 0, nil
+	}
+	h := Header{Kind: g.Kind, Size: d.cfg.Size, Store: d.cfg.Store, Slot: slot, Incarnation: inc, Floor: g.floor, Follows: g.follows}
+	return h.Kind, d.putHeader(g.File, h.Encode())
+}
+
+// Flaws lists the slots whose headers Open found damaged.
+type Flaws struct {
+	// Unreadable files have no valid header, and are not part of the Dir. Degraded ones have one valid copy.
+	Unreadable, Degraded []uint32
+}
+
+// Flaws returns the damage that Open found. Unless Config.ReadOnly is set, Open has repaired it.
+func (d *Dir) Flaws() Flaws { return d.flaws }
+
+// SkipIncarnations makes later uses get incarnations above inc, which a lost file may have had.
+func (d *Dir) SkipIncarnations(inc uint64) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.incarnation = max(d.incarnation, inc)
+}
+
+// Identify returns the store and the segment size on which all valid headers in a directory agree.
+func Identify(f vfs.FS, path string) (store chain.StoreID, size int64, err error) {
+	names, err := f.List(path)
+	if err != nil {
+		return store, 0, err
+	}
+	for _, name := range names {
+		if _, ok := parseName(name); !ok {
+			continue
+		}
+		h, err := readAnyHeader(f, vfs.Join(path, name))
+		switch {
+		case err != nil:
+			return store, 0, err
+		case h == nil:
+		case size != 0 && (h.Store != store || h.Size != size):
+			return store, 0, &storeerr.Error{Kind: storeerr.Identity, Op: "identify", Detail: path + " has segments of several stores"}
+		default:
+			store, size = h.Store, h.Size
+		}
+	}
+	if size == 0 {
+		err = &storeerr.Error{Kind: storeerr.Identity, Op: "identify", Detail: path + " has no readable segment"}
+	}
+	return store, size, err
+}
+
+// readAnyHeader returns a valid header of a file of any store, or nil.
+func readAnyHeader(fs vfs.FS, name string) (*Header, error) {
+	f, err := fs.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	b := make([]byte, HeaderBytes)
+	if _, err := f.ReadAt(b, 0); err != nil && !errors.Is(err, io.EOF) {
+		return nil, err
+	}
+	if h, err := decodeHeader(b, claimedStore(b)); h != nil || err != nil {
+		return h, err
+	}
+	return decodeHeader(b[format.Block:], claimedStore(b[format.Block:]))
+}
+
+// claimedStore returns the store that an unverified header names. The checksum depends on it.
+func claimedStore(b []byte) (store chain.StoreID) {
+	n := min(binary.LittleEndian.Uint32(b[8:]), format.Block-16)
+	_ = format.Fields(b[16:16+n], func(f codec.Field) error { // after an error, the checksum does not match either
+		if f.Num != 6 {
+			return nil
+		}
+		return f.Fill(store[:])
+	})
+	return store
+}

@@ -1,0 +1,128 @@
+package store
+
+import (
+	"log/slog"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+
+	"catena/objectd/store/internal/segment"
+	"catena/objectd/vfs"
+)
+
+// The rows have everything that the log has, except for large payloads. So compaction repairs a damaged record segment: it
+// writes the live records again and frees the segment. Segments are freed oldest first, so it also copies all older ones.
+
+// damagedLogFile has logRepair.until as decimal text. It does not exist while that is 0.
+const damagedLogFile = "log.damaged"
+
+// logRepair is the state of the repair of the log.
+type logRepair struct {
+	mu sync.Mutex // serializes changes of until and its file
+	// until is the incarnation of the newest damaged record segment, or 0.
+	until atomic.Uint64
+	// isNew is set until a round of maintenance has seen until.
+	isNew atomic.Bool
+}
+
+// load reads the file. If it is unreadable, the scrub finds the damage again.
+func (r *logRepair) load(f vfs.FS, dir string) {
+	b, _ := vfs.ReadFile(f, vfs.Join(dir, damagedLogFile), 64)
+	until, _ := strconv.ParseUint(string(b), 10, 64)
+	r.until.Store(until)
+	r.isNew.Store(true)
+}
+
+// RepairSegment repairs a use of a segment, unless that has ended. It writes both headers again before it returns. If
+// hasDamagedRecords is set, compaction replaces the segment in the background: see IsRepairingLog.
+func (s *Store) RepairSegment(slot uint32, inc uint64, hasDamagedRecords bool) error {
+	if err := s.usable(); err != nil {
+		return err
+	}
+	kind, err := s.segs.RewriteHeader(slot, inc)
+	if err != nil {
+		return s.failure.Fail("repair segment header", err)
+	}
+	if kind == segment.Record && hasDamagedRecords {
+		s.markDamagedLog(inc)
+	}
+	return nil
+}
+
+// IsRepairingLog reports whether the log has a segment that is known to be damaged. It never waits for the disk.
+func (s *Store) IsRepairingLog() bool { return s.logRepair.until.Load() != 0 }
+
+// markDamagedLog makes maintenance compact the log up to the segment with this incarnation.
+func (s *Store) markDamagedLog(inc uint64) {
+	r := &s.logRepair
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if inc <= r.until.Load() {
+		return
+	}
+	r.until.Store(inc)
+	r.isNew.Store(true)
+	s.maintenance.kick()
+	if err := vfs.WriteFile(s.cfg.FS, s.cfg.Dir, damagedLogFile, strconv.AppendUint(nil, inc, 10)); err != nil {
+		s.cfg.Logger.Error("failed to record that the log is damaged", slog.Any("err", err))
+	}
+}
+
+// reportSkipped handles damaged records that the replay did not need.
+func (s *Store) reportSkipped(g *segment.File) {
+	s.cfg.Logger.Warn("log is damaged, but the rows reflect its records; compaction repairs it", slog.String("file", segment.Name(g.Slot)))
+	s.countDamagedRead()
+	s.markDamagedLog(g.Inc)
+}
+
+// prepareRepair ends a damaged segment and flushes the rows, so that no replay needs it. It reports whether compaction
+// can proceed. A pending entry or a full disk may delay that for long, so it tries again only if retry is set.
+func (m *maintenance) prepareRepair(retry bool) (bool, error) {
+	s := m.s
+	if !s.IsRepairingLog() || m.copying != nil || !s.logRepair.isNew.Swap(false) && !retry {
+		return false, nil
+	}
+	if !s.WaitingForSpace() && s.log.Leave(s.logRepair.until.Load()) {
+		if err := s.putCopies([]Record{emptyRecord()}); err != nil {
+			return false, err
+		}
+	}
+	err := m.flush()
+	return s.countToRepair(s.log.Ended(s.floor.Load())) > 0, err
+}
+
+// emptyRecord returns a record without effect.
+func emptyRecord() Record { return Record{content: &dropQuarantineRecord{}} }
+
+// countToRepair returns how many of the oldest segments the repair must free.
+func (s *Store) countToRepair(old []*segment.File) (n int) {
+	for n < len(old) && old[n].Inc <= s.logRepair.until.Load() {
+		n++
+	}
+	return n
+}
+
+// inheritLost counts the live records of lost segments for the next one in old, so that they are copied before that is freed.
+func inheritLost(old []*segment.File, live map[uint64]liveness) {
+	for inc, lost := range live {
+		if i := slices.IndexFunc(old, func(g *segment.File) bool { return g.Inc >= inc }); i >= 0 && old[i].Inc != inc {
+			sum := live[old[i].Inc]
+			sum.add(lost)
+			live[old[i].Inc] = sum
+		}
+	}
+}
+
+// finishRepair ends the repair once all damaged segments are freed.
+func (m *maintenance) finishRepair() {
+	s := m.s
+	s.logRepair.mu.Lock()
+	defer s.logRepair.mu.Unlock()
+	if !s.IsRepairingLog() || s.countToRepair(s.segs.ByKind(segment.Record)) > 0 {
+		return
+	}
+	s.logRepair.until.Store(0)
+	_ = s.cfg.FS.Remove(vfs.Join(s.cfg.Dir, damagedLogFile)) // an outdated file has no effect
+	s.cfg.Logger.Info("log repaired")
+}

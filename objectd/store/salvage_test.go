@@ -1,0 +1,205 @@
+package store
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"sync"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"catena/chain"
+	"catena/chain/data"
+	"catena/chain/index"
+	"catena/chain/tablet"
+	"catena/objectd/store/internal/segment"
+	"catena/objectd/vfs"
+)
+
+// beginWithoutCompaction returns a store with two replicas that copies records only for a repair.
+func beginWithoutCompaction(t *testing.T) (*vfs.Mem, *Store) {
+	mem := vfs.NewMem()
+	cfg := testConfig(mem)
+	cfg.forwardFrom = 1000
+	s, err := Open(cfg)
+	require.NoError(t, err)
+	require.NoError(t, appendAll(s, CreateReplica(dt, chain.KindData)))
+	require.NoError(t, appendAll(s, created(), mark(1)))
+	return mem, s
+}
+
+// openApplied opens a store and applies the pending entries of ix, if it has that replica.
+func openApplied(t *testing.T, mem *vfs.Mem) (*Store, map[Key]Recovered) {
+	s, found := open(t, mem), map[Key]Recovered{}
+	for _, r := range s.Replicas() {
+		found[r.Key] = r
+	}
+	for _, e := range found[ix].Entries {
+		require.NoError(t, applyOne(s, ix, e, after(e), mustRows(t, e)))
+	}
+	return s, found
+}
+
+// storeWithGaps returns a store without rows that has lost the seal of chunk 101, the content of chunk 102, and entry 4.
+func storeWithGaps(t *testing.T) *vfs.Mem {
+	mem, s := beginWithoutCompaction(t)
+	commit(t, s, ix, entryOf(1, putRow("deleted", "1"), nil))
+	for n := 100; n < 104; n++ {
+		require.NoError(t, writeChunk(s, dt, n, 1000))
+	}
+	require.NoError(t, appendAll(s, Remove(dt, []chain.ChunkID{chunkID(100)})))
+	commit(t, s, ix, entryOf(2, tablet.Rows{Deletes: [][]byte{[]byte("deleted")}}, nil))
+	commit(t, s, ix, entryOf(3, putRow("kept", "3"), nil))
+	commit(t, s, ix, entryOf(4, putRow("lost", "victim"), nil))
+	commit(t, s, ix, entryOf(5, bodyRow("late"), chunkBytes(5, 1000)))
+	at := s.chunkExtent(t, dt, chunkID(102))
+	require.NoError(t, s.Close())
+	damagePayload(t, mem, []byte("key101"))
+	damagePayload(t, mem, []byte("victim"))
+	zeroBytes(t, mem, "d/"+segmentFile(at.Slot), at.Off, 100)
+	require.NoError(t, mem.RemoveAll("d/rows"))
+	return mem.CrashClone(100, 1)
+}
+
+func requireSalvaged(t *testing.T, mem *vfs.Mem) {
+	s, found := openApplied(t, mem)
+	require.True(t, found[ix].Salvaged && found[dt].Salvaged)
+	require.Equal(t, "state 1", string(found[ix].State))
+	require.Equal(t, map[string]string{"kept": "3"}, readRows(t, s, ix))
+	late, _ := s.FindPayload(ix.Chain, []byte("late"))
+	require.Equal(t, chunkBytes(5, 1000), late)
+	require.Equal(t, 1, s.Stats().Chunks)
+	requireChunk(t, s, 103, 1000)
+	require.NoError(t, s.Close())
+}
+
+func TestSalvageKeepsWhatVerifies(t *testing.T) {
+	mem := storeWithGaps(t)
+	trace := vfs.NewTrace(mem, vfs.OpMutating)
+	checked, err := Check(testConfig(trace))
+	require.NoError(t, err)
+	require.Len(t, checked.Findings, 4, "the rows, two gaps and a chunk")
+	_, err = Rebuild(testConfig(trace), false)
+	require.ErrorIs(t, err, ErrNeedsSalvage)
+	require.Empty(t, trace.Take())
+
+	report, err := Rebuild(testConfig(mem), true)
+	require.NoError(t, err)
+	require.Equal(t, checked.Findings, report.Findings)
+	require.Equal(t, []SalvagedReplica{
+		{Chain: 1, Incarnation: 1, CanStart: true, Seq: 3, Omitted: 1}, {Chain: 2, Incarnation: 1, CanStart: true, Chunks: 1},
+	}, report.Salvaged)
+	requireNoFindings(t, mem)
+	requireSalvaged(t, mem)
+	require.NoError(t, mem.RemoveAll("d/rows"))
+	requireSalvaged(t, mem)
+}
+
+func TestSalvageSurvivesCrashes(t *testing.T) {
+	mem := storeWithGaps(t)
+	var mu sync.Mutex
+	var crashes []*vfs.Mem
+	_, err := Rebuild(testConfig(&vfs.Hook{FS: mem, Before: func(op vfs.Op) error {
+		mu.Lock()
+		defer mu.Unlock()
+		if op.Kind&vfs.OpSyncs != 0 {
+			crashes = append(crashes, mem.CrashClone(len(crashes)%3*50, uint64(len(crashes))))
+		}
+		return nil
+	}}), true)
+	require.NoError(t, err)
+	for i, crashed := range crashes {
+		_, err := Rebuild(testConfig(crashed), true)
+		require.NoError(t, err, i)
+		requireSalvaged(t, crashed)
+	}
+}
+
+func TestSalvagedStateCannotBeDecoded(t *testing.T) {
+	_, err := index.UnmarshalState([]byte(salvagedPrefix))
+	require.Error(t, err)
+	_, err = data.UnmarshalState([]byte(salvagedPrefix))
+	require.Error(t, err)
+}
+
+func TestRebuildRestoresIdentityAndRowsWithoutLoss(t *testing.T) {
+	mem, s := beginWithoutCompaction(t)
+	commit(t, s, ix, entryOf(1, putRow("a", "1"), nil))
+	_, err := Check(testConfig(mem))
+	require.ErrorIs(t, err, ErrLocked)
+	require.NoError(t, s.Close())
+	trace := vfs.NewTrace(mem, vfs.OpMutating)
+	_, err = Check(testConfig(trace))
+	require.NoError(t, err)
+	require.Empty(t, trace.Take())
+
+	zeroBytes(t, mem, "d/STORE", 0, 4)
+	damageRows(t, mem, rowDamages()["cut short"])
+	cfg := testConfig(mem)
+	cfg.StoreID[0]++
+	_, err = Rebuild(cfg, true)
+	require.ErrorIs(t, err, ErrIdentity)
+	cfg.StoreID = chain.StoreID{}
+	_, err = Rebuild(cfg, false)
+	require.NoError(t, err)
+	s, found := openApplied(t, mem)
+	require.False(t, found[ix].Salvaged)
+	require.Equal(t, map[string]string{"a": "1"}, readRows(t, s, ix))
+	require.NoError(t, s.Close())
+}
+
+// churnRows puts and deletes rows with compaction, and then crashes. It returns the rows after each entry.
+func churnRows(t *testing.T, rng *rand.Rand) (*vfs.Mem, []map[string]string) {
+	mem, s := begin(t)
+	states := []map[string]string{{}}
+	for seq, end := uint64(1), 20+rng.Uint64N(250); seq < end; seq++ {
+		key, next := fmt.Sprint(rng.IntN(40)), maps.Clone(states[seq-1])
+		next[key] = fmt.Sprint(seq)
+		rows := putRow(key, next[key])
+		if rng.IntN(3) == 0 {
+			rows = tablet.Rows{Deletes: [][]byte{[]byte(key)}}
+			delete(next, key)
+		}
+		commit(t, s, ix, entryOf(seq, rows, nil))
+		if states = append(states, next); rng.IntN(40) == 0 {
+			require.NoError(t, s.Maintain())
+		}
+	}
+	s.maintenance.mu.Lock()
+	crashed, log := mem.CrashClone(0, 1), s.segs.ByKind(segment.Record)
+	s.maintenance.mu.Unlock()
+	require.NoError(t, s.Close())
+	switch name := "d/" + segmentFile(log[rng.IntN(len(log))].Slot); rng.IntN(4) {
+	case 0:
+		require.NoError(t, crashed.Remove(name))
+	case 1:
+		require.NoError(t, truncateToHeader(crashed, name))
+	default:
+		zeroBytes(t, crashed, name, rng.Int64N(16)*vfs.BlockSize, 2*vfs.BlockSize)
+	}
+	return crashed, states
+}
+
+func TestSalvagedIndexHasAStateThatItHadBefore(t *testing.T) {
+	for seed := range uint64(40) {
+		mem, states := churnRows(t, rand.New(rand.NewPCG(seed, 1)))
+		if seed%2 == 0 {
+			require.NoError(t, mem.RemoveAll("d/rows"))
+		}
+		_, err := Rebuild(testConfig(mem), true)
+		require.NoError(t, err, seed)
+		for range 2 {
+			s, found := openApplied(t, mem)
+			if at, err := s.Applied(ix); err == nil {
+				require.Equal(t, states[at.Seq], readRows(t, s, ix), seed)
+			}
+			finishRepair(t, s)
+			require.NoError(t, s.Close())
+			requireNoFindings(t, mem)
+			if len(found) > 0 {
+				require.NoError(t, mem.RemoveAll("d/rows"))
+			}
+		}
+	}
+}
