@@ -103,8 +103,16 @@ type Map struct {
 	HandBack map[ChainID]Epoch `json:"hand_back,omitempty"`
 	// Splits maps each index chain that must split to its child. The child is not in Tablets or Chains yet.
 	Splits map[ChainID]Tablet `json:"splits,omitempty"`
+	// Forced has the newest forced start of each chain that had one.
+	Forced map[ChainID]ForcedStart `json:"forced,omitempty"`
 	// RemovedNodes have left the cluster permanently. They are not in Nodes, and all their stores are removed.
 	RemovedNodes []NodeID `json:"removed_nodes,omitempty"`
+}
+
+// ForcedStart is the epoch in which an operator restarted a chain from a replica.
+type ForcedStart struct {
+	Epoch   Epoch     `json:"epoch"`
+	Replica ReplicaID `json:"replica"`
 }
 
 // Find returns the tablet that owns the key. It returns nil only if the map is empty.

@@ -95,6 +95,9 @@ type Report struct {
 	BehindMs int64
 	// Child is set only in ReportSplit.
 	Child *Tablet `json:",omitempty"`
+	// Salvaged is set in a ReportDiverged if the replica is consistent, but may lack acknowledged writes. An operator can force
+	// its chain to start from it. A forced start after Epoch ends the report.
+	Salvaged bool `json:",omitempty"`
 	// Detail describes for operators what happened and where.
 	Detail string
 }

@@ -215,7 +215,7 @@ func (o *observer) install(id chain.StoreID, replicas []ReplicaInfo) {
 	}
 }
 
-// StoreDamaged reports that a store cannot be used again in this process because its data is damaged. The
+// StoreDamaged reports that a store is down until its damaged data is repaired. The
 // disk works, so the voter in the same directory stays: its log has its own checksums, and a start may
 // need its vote.
 func (s *Server) StoreDamaged(id chain.StoreID, err error) { s.lose(id, true, err.Error()) }
@@ -380,6 +380,7 @@ func (o *observer) prune(st *state.State) {
 		// A replica that has reported itself as lost stays lost after it has left. `catena force` must not recommend it.
 		if c == nil || !c.Config.Member(k.of) && !(k.kind == chain.ReportDiverged && k.from == k.of && c.Knows(k.of)) ||
 			k.kind == chain.ReportJoining && (r.Epoch.Less(c.Config.Epoch) || o.isLost(k.of.Store)) || // it may return in another start
+			st.IsOverruled(r) ||
 			k.kind == chain.ReportHandedBack && r.Epoch.Less(c.Config.Epoch) ||
 			k.kind == chain.ReportSplit && (r.Child == nil || st.Chain(r.Child.Chain) != nil) ||
 			k.kind == chain.ReportSettled && c.Config.IsSettled(k.of) ||

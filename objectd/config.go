@@ -32,7 +32,7 @@ type Master interface {
 	// disk is not broken, but it acknowledges no writes and serves no reads. The
 	// node also calls it, once, if a store had to close because the disk is full.
 	StoreStarved(id chain.StoreID, reason string)
-	// StoreFailed reports that a disk failed. This process does not use it again.
+	// StoreFailed reports that a disk failed. Only ReopenDisk brings it back.
 	StoreFailed(id chain.StoreID, err error)
 }
 
@@ -94,6 +94,8 @@ type Config struct {
 	// AwaitCurrent makes the node create no replica until SetCurrentMap. Until then, its maps may be older than those of
 	// the last process, so a joiner in them may be a member by now.
 	AwaitCurrent bool
+	// HasPeers is set if other nodes may have the data of this one.
+	HasPeers bool
 	// CanReplace reports whether the masters can replace members of chains while these disks hang. Optional.
 	CanReplace func(hanging map[chain.StoreID]bool) bool
 	// Switch connects the replicas of this process. If nil, the node creates one.

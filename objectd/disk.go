@@ -21,6 +21,9 @@ type disk struct {
 	dir         string
 	fs          vfs.FS
 	st          *store.Store
+	// files is the file system of st, and calls measures it.
+	files *vfs.Revocable
+	calls vfs.Calls
 	// found holds the replicas on the disk until the first map arrives: they cannot
 	// start before it names their tablets.
 	found []store.Recovered
@@ -37,6 +40,8 @@ type disk struct {
 	// err is why the disk failed. It is set once; then failedCh is closed.
 	err      atomic.Pointer[error]
 	failedCh chan struct{}
+	// isReported is set once Master.StoreFailed has returned.
+	isReported atomic.Bool
 
 	// running waits for the disk's ticker, its actors, and their background work.
 	running sync.WaitGroup
@@ -130,6 +135,7 @@ func (n *Node) diskFailed(d *disk, err error) {
 		return
 	}
 	n.cfg.Master.StoreFailed(d.id, err)
+	d.isReported.Store(true)
 }
 
 // Failure returns why a disk failed. It returns nil if the disk works or does not belong

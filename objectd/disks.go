@@ -8,6 +8,7 @@ import (
 
 	"catena/chain"
 	"catena/objectd/store"
+	"catena/objectd/vfs"
 )
 
 // This file adds disks to a running node, and closes them.
@@ -20,15 +21,19 @@ func (n *Node) disks() map[chain.StoreID]*disk {
 	return nil
 }
 
-// putDisk adds a disk to the result of disks. After Start, the caller holds mapMu.
+// putDisk adds a disk to the result of disks, or replaces it. After Start, the caller holds mapMu.
 func (n *Node) putDisk(d *disk) {
-	next := map[chain.StoreID]*disk{d.id: d}
+	next := map[chain.StoreID]*disk{}
 	maps.Copy(next, n.disks())
+	next[d.id] = d
 	n.diskSet.Store(&next)
 }
 
 func newDisk(dc DiskConfig) *disk {
-	return &disk{id: dc.ID, incarnation: dc.Incarnation, dir: dc.Dir, fs: dc.FS, failedCh: make(chan struct{}), removal: make(chan struct{}, 1)}
+	return &disk{
+		id: dc.ID, incarnation: dc.Incarnation, dir: dc.Dir, fs: dc.FS, files: vfs.NewRevocable(dc.FS),
+		failedCh: make(chan struct{}), removal: make(chan struct{}, 1),
+	}
 }
 
 // runDisk starts the background work of a disk whose store is open.
@@ -47,7 +52,7 @@ func (n *Node) runDisk(d *disk) {
 // AddDisk creates the store of a new disk. The caller offers it to the masters afterwards, so no earlier map has a replica
 // for it. If the store does not open, the disk counts as failed, as in Start. Calls must not overlap.
 func (n *Node) AddDisk(dc DiskConfig) error {
-	cache, err := n.beginAdd(dc.ID)
+	cache, err := n.beginAdd(dc.ID, nil)
 	if err != nil {
 		return fmt.Errorf("objectd: add store %s: %w", dc.ID, err)
 	}
@@ -66,13 +71,14 @@ func (n *Node) AddDisk(dc DiskConfig) error {
 }
 
 // beginAdd increments opening and returns a cache for a new disk. The shared cache has no room for the new disk's memtables.
-func (n *Node) beginAdd(id chain.StoreID) (*store.Cache, error) {
+// old is the disk that it replaces, or nil.
+func (n *Node) beginAdd(id chain.StoreID, old *disk) (*store.Cache, error) {
 	n.mapMu.Lock()
 	defer n.mapMu.Unlock()
 	switch {
 	case n.closed:
 		return nil, store.ErrClosed
-	case n.disks()[id] != nil:
+	case n.disks()[id] != old:
 		return nil, errors.New("the node has it already")
 	}
 	n.opening.Add(1)
@@ -91,7 +97,11 @@ func (n *Node) adopt(d *disk) bool {
 	if d.failure() == nil {
 		n.runDisk(d)
 	}
+	isReopened := n.IsLocal(d.id)
 	n.putDisk(d)
+	if isReopened {
+		n.resume(d)
+	}
 	return true
 }
 

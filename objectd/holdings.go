@@ -52,6 +52,9 @@ func (n *Node) holdingsOf(d *disk) (out []Holding) {
 
 // storedConfig returns the configuration of a replica that has not started; zero if it is missing or unreadable.
 func storedConfig(rec *store.Recovered) chain.Config {
+	if rec.Salvaged { // it must not restart its chain
+		return chain.Config{}
+	}
 	if rec.Kind == chain.KindIndex {
 		if st, err := index.UnmarshalState(rec.State); err == nil {
 			return st.Config

@@ -61,7 +61,7 @@ type Node struct {
 
 // Start opens the disks. Their replicas start with the first map (see SetMap). If a
 // disk does not open, or hangs, the node reports it as failed and runs without it. Start fails
-// only if it has disks and none opens, or if a newer release has written to one. It may call
+// only if it has disks and none opens or can be repaired, or if a newer release has written to one. It may call
 // Config.Master before it returns.
 func Start(cfg Config) (*Node, error) {
 	cfg.setDefaults()
@@ -89,8 +89,14 @@ func Start(cfg Config) (*Node, error) {
 		opened++
 		n.runDisk(d)
 	}
+	if opened == 0 && (store.IsRebuilt(last) || cfg.HasPeers && store.IsRepairable(last)) {
+		last = nil // ReopenDisk brings it back
+	}
 	if opened == 0 && vfs.IsNoSpace(last) {
 		return nil, fmt.Errorf("objectd: all disks are full; free some space on each and restart: %w", last)
+	}
+	if opened == 0 && store.IsDamage(last) {
+		return nil, fmt.Errorf("objectd: cannot open any disk; see `catena store rebuild --help`: %w", last)
 	}
 	if opened == 0 && last != nil {
 		return nil, fmt.Errorf("objectd: cannot open any disk: %w", last)
@@ -104,20 +110,31 @@ func Start(cfg Config) (*Node, error) {
 func (n *Node) startFound() {
 	for _, d := range n.disks() {
 		for _, rec := range d.found {
-			if isUnfinishedChild(&rec, n.Map()) {
+			if !rec.Salvaged && isUnfinishedChild(&rec, n.Map()) {
 				d.unfinished = append(d.unfinished, rec.Key)
 				continue
 			}
-			r, err := n.newReplica(d, rec)
-			if err != nil {
-				n.cfg.Logger.Error("cannot restore replica", "store", d.id.String(), "replica", rec.Key.String(), "err", err)
-				n.markLost(address{rec.Key.Chain, chain.ReplicaID{Store: d.id, Incarnation: rec.Key.Incarnation}}, err)
-				continue
-			}
-			n.launch(r)
+			n.startRecovered(d, rec)
 		}
 		d.found = nil
 	}
+}
+
+// startRecovered starts a replica from its data on a disk, or marks it lost. The caller holds mapMu.
+func (n *Node) startRecovered(d *disk, rec store.Recovered) {
+	addr := address{rec.Key.Chain, chain.ReplicaID{Store: d.id, Incarnation: rec.Key.Incarnation}}
+	if rec.Salvaged {
+		d.refilled = true // other replicas may be lost without a trace
+		n.markLost(addr, whySalvaged(rec))
+		return
+	}
+	r, err := n.newReplica(d, rec)
+	if err != nil {
+		n.cfg.Logger.Error("cannot restore replica", "store", d.id.String(), "replica", rec.Key.String(), "err", err)
+		n.markLost(addr, err)
+		return
+	}
+	n.launch(r)
 }
 
 func (n *Node) newReplica(d *disk, rec store.Recovered) (replica, error) {
@@ -192,6 +209,7 @@ func (n *Node) SetCurrentMap(m *chain.Map) {
 
 // applyMap creates, removes and configures replicas. The caller holds mapMu.
 func (n *Node) applyMap(m *chain.Map) {
+	n.startForced(m)
 	for _, c := range m.Chains {
 		for _, id := range slices.Concat(c.Serving, c.Syncing) {
 			if d := n.disks()[id.Store]; d != nil && d.failure() == nil && n.isCurrent {
@@ -277,7 +295,11 @@ func (n *Node) repeatLost(d *disk) {
 // lostReport returns the report of a replica that cannot continue although its disk
 // works. The master removes it from its chain and adds it as a new incarnation.
 func lostReport(a address, e chain.Epoch, why error) chain.Report {
-	return chain.Report{Kind: chain.ReportDiverged, Chain: a.chain, Epoch: e, From: a.replica, Replica: a.replica, Detail: why.Error()}
+	r := chain.Report{Kind: chain.ReportDiverged, Chain: a.chain, Epoch: e, From: a.replica, Replica: a.replica, Detail: why.Error()}
+	if s, ok := errors.AsType[*salvagedError](why); ok {
+		r.Epoch, r.Salvaged = s.since, true
+	}
+	return r
 }
 
 func (n *Node) lookup(a address) replica {

@@ -46,8 +46,7 @@ func (n *Node) openDisks() error {
 // openStore opens the store of a disk. It returns an error if the disk hangs and the others can go on without
 // it, because they wait for this one. A slow disk does not hang: Open may take minutes to replay a long log.
 func (n *Node) openStore(d *disk, dc DiskConfig, cache *store.Cache) (*store.Store, error) {
-	var calls vfs.Calls
-	dc.FS = &vfs.Hook{FS: dc.FS, Calls: &calls}
+	dc.FS = &vfs.Hook{FS: d.files, Calls: &d.calls}
 	type result struct {
 		st  *store.Store
 		err error
@@ -72,7 +71,7 @@ func (n *Node) openStore(d *disk, dc DiskConfig, cache *store.Cache) (*store.Sto
 		case r := <-opened:
 			return r.st, r.err
 		case <-t.C:
-			checks := s.checkOpen(&calls)
+			checks := s.checkOpen(&d.calls)
 			d.stalledFor.Store(int64(checks))
 			if checks%logHangsEvery == hangChecks {
 				n.cfg.Logger.Warn("disk hangs, so the start waits for it", "store", d.id.String(), "dir", d.dir)

@@ -48,7 +48,7 @@ func (n *Node) removeLost(m *chain.Map) {
 	defer n.mu.Unlock()
 	for a := range n.lost {
 		c, d := m.Chains[a.chain], n.disks()[a.replica.Store]
-		if d == nil || d.failure() != nil || !isSuperseded(&c, a.replica) && !isDiscarded(m, a) {
+		if d == nil || d.failure() != nil || !isSuperseded(&c, a.replica) && !isDiscarded(m, a) || n.awaitsRefill(&c, d.id) {
 			continue
 		}
 		delete(n.lost, a)

@@ -144,22 +144,23 @@ func (c *absence) restoreAdvice(path string, broken bool) string {
 	case c.denied:
 		return fmt.Sprintf("to bring it back, give %s and all files in it to the server's user with chown -R, and restart", path)
 	case c.removed:
-		return "one of its files was removed or replaced, and the server may still have it open; to bring the store back, do not stop the server yet: " +
+		return "one of its files was removed or replaced, and the server may still have it open; the server repairs the store once all its chains go on without it; " +
+			"if they cannot, do not stop the server yet: " +
 			"find its removed .seg files with `ls -l /proc/PID/fd | grep deleted`, copy each /proc/PID/fd/NUMBER to its old name, and then restart; " +
 			"a large store has only some of its files open"
 	case c.rebuilt && c.full:
 		return "its index is damaged; to bring it back, free enough space on its disk for a second copy of the index, and restart the server: it rebuilds the index from the store's log"
 	case c.rebuilt:
-		return "its index is damaged; to bring it back, restart the server: it rebuilds the index from the store's log"
+		return "its index is damaged; the server rebuilds it from the store's log; if the store stays away, read the server's log, and restart"
 	case c.noIdentity:
 		return fmt.Sprintf("to bring it back, unless it is an older copy, start once with --rebuild-identity %s", path)
 	case c.olderCopy:
 		return fmt.Sprintf("to bring it back, mount the disk with its newest state at %s, and restart", path)
 	case c.damaged:
-		return "its data is damaged, so a restart does not bring it back"
+		return "its data is damaged; the server repairs it once all its chains go on without it; if they cannot, see `catena store rebuild --help`"
 	case c.truncated:
 		return fmt.Sprintf("one of its files was truncated, and the chunks in it are lost unless other stores have them; "+
-			"to bring it back, find out what changes its directory, and restart with %s as it is", path)
+			"find out what changes its directory; the server repairs the store once all its chains go on without it; if they cannot, restart with %s as it is", path)
 	case c.hung:
 		return fmt.Sprintf("to bring it back, restart the server with %s as it is when its disk responds again; if it does not, repair or replace the disk", path)
 	case c.gone:
@@ -221,7 +222,7 @@ func (c *absence) replacement(path string, broken bool) string {
 	case c.noIdentity:
 		return "if that fails, " + emptyAdvice(path)
 	case c.damaged:
-		return emptyAdvice(path)
+		return "if the repair fails, " + emptyAdvice(path)
 	case c.unmounted:
 		return fmt.Sprintf("if it is lost for good, mount an empty disk in its place, so that %s is an empty directory: %s", path, filledAtOnce)
 	case c.used && !broken, c.denied:

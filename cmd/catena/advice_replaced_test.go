@@ -41,7 +41,7 @@ func TestStatusShowsAReplacedStoreThatFailsToOpen(t *testing.T) {
 		reason, next string
 	}{
 		{syscall.EACCES, "permission denied", "give " + dirs[3] + " and all files in it to the server's user with chown -R, and restart"},
-		{&store.Error{Kind: store.ErrDamaged, Op: "replay"}, "damaged", "its data is damaged, so a restart does not bring it back"},
+		{&store.Error{Kind: store.ErrDamaged, Op: "replay"}, "damaged", "its data is damaged; the server repairs it once all its chains go on without it; if they cannot, see `catena store rebuild --help`"},
 	} {
 		fs := vfs.NewFault(vfs.NewOS())
 		fs.Fail(vfs.OpLock, func(op vfs.Op) bool { return strings.HasPrefix(op.Name, filepath.Join(dirs[3], storeFolder)) }, 0, true, c.err)
@@ -102,7 +102,7 @@ func TestARestartComesBeforeReplacedStores(t *testing.T) {
 	require.NoError(t, srv.Masters.SetFactor(t.Context(), 2)) // the stores write the new configurations
 	statusOnce(t, srv, func(st admin.Status) bool { return st.Stores[2].State == "failed" })
 	told := srv.storesWith(&st, diskSpace{})
-	require.Contains(t, told[2].Next, "restart the server: it rebuilds the index")
+	require.Contains(t, told[2].Next, "the server rebuilds it")
 	require.Empty(t, told[3].Next)
 }
 

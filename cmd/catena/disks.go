@@ -108,7 +108,7 @@ func (srv *server) classOf(s *identity.Store) string {
 	return ""
 }
 
-// isDown reports whether a store of this node cannot work again before a restart.
+// isDown reports whether a store of this node is missing or has failed.
 func (srv *server) isDown(id chain.StoreID) bool {
 	return !srv.Node.IsLocal(id) || srv.Node.Failure(id) != nil
 }

@@ -39,6 +39,7 @@ type storeWatch struct {
 	next time.Time
 	// lastProblem is the last error that was logged.
 	lastProblem string
+	backoff     healBackoff
 }
 
 // watchStore runs until ctx ends, or until nothing is left of the store.
@@ -55,7 +56,7 @@ func (srv *server) watchStore(ctx context.Context, id chain.StoreID) {
 	}
 }
 
-// check releases, replaces or deletes the store, depending on its state. It reports whether the node has given up the directory.
+// check repairs, releases, replaces or deletes the store, depending on its state. It reports whether the node has given up the directory.
 func (w *storeWatch) check(ctx context.Context) (isDeleted bool) {
 	rec := w.srv.Identity.Record()
 	s, _ := rec.Find(w.id)
@@ -63,6 +64,9 @@ func (w *storeWatch) check(ctx context.Context) (isDeleted bool) {
 	case s.Removed || isRemoved(w.srv.Map(), w.id):
 		return w.delete(s.Path)
 	case s.Replaced() || !w.srv.isDown(w.id):
+		w.backoff.pause /= 2
+	case w.canHeal():
+		w.report("cannot repair damaged store", s.Path, w.heal(ctx, s.Path))
 	default:
 		w.released = w.released || w.srv.releaseFailed(w.id)
 		if w.released && time.Now().After(w.next) {

@@ -337,13 +337,13 @@ func (srv *server) markMissing() {
 // that worked. It excludes the store's data directory from updates, unless only data is damaged: the
 // master beside it goes on, and its directory counts for the majority that has the record.
 func (srv *server) recordFailure(id chain.StoreID, cause error) {
-	if !store.IsDamage(cause) {
+	if !store.IsRepairable(cause) {
 		srv.Identity.MarkDead(id)
 	}
 	switch _, err := srv.Identity.Renew(id); {
 	case errors.Is(err, identity.ErrNoDirectory) && srv.Identity.Record().Shared:
 		srv.Log.Error("last working store of this node failed: the stores of other nodes go on; `catena status` says how to bring it back", "store", id.String())
-	case errors.Is(err, identity.ErrNoDirectory) && (store.IsDamage(cause) || store.IsRemoved(cause) || store.IsTruncated(cause) || errors.Is(cause, vfs.ErrMoved)):
+	case errors.Is(err, identity.ErrNoDirectory) && (store.IsRepairable(cause) || errors.Is(cause, vfs.ErrMoved)):
 		srv.Log.Error("last working store has damaged or missing files, so nothing is served: read `catena status` before you stop the server, and empty no directory",
 			"store", id.String())
 	case errors.Is(err, identity.ErrNoDirectory):

@@ -214,9 +214,9 @@ func TestAStoreOfAnotherUserNeedsItsOwnerFixed(t *testing.T) {
 	require.NotContains(t, st.Stores[1].Next, "repair")
 }
 
-// A store with damaged rows needs only a restart, which rebuilds them. Its master goes on, because its log
+// A store with damaged rows needs no new directory. Its master goes on, because its log
 // is intact.
-func TestDamagedIndexNeedsARestart(t *testing.T) {
+func TestDamagedIndexNeedsNoNewDirectory(t *testing.T) {
 	root := t.TempDir()
 	dirs := []string{filepath.Join(root, "d1"), filepath.Join(root, "d2"), filepath.Join(root, "d3")}
 	fs := vfs.NewFault(vfs.NewOS())
@@ -227,7 +227,7 @@ func TestDamagedIndexNeedsARestart(t *testing.T) {
 	fs.Fail(vfs.OpWrite, inStore, 0, true, pebble.ErrCorruption)
 	require.NoError(t, srv.Masters.SetFactor(t.Context(), 2)) // the stores write the new configurations
 	st := statusOnce(t, srv, func(st admin.Status) bool { return st.Stores[2].State == "failed" && st.Below == 0 })
-	require.Contains(t, st.Stores[2].Next, "its index is damaged; to bring it back, restart the server: it rebuilds the index from the store's log")
+	require.Contains(t, st.Stores[2].Next, "its index is damaged; the server rebuilds it from the store's log; if the store stays away, read the server's log, and restart")
 	require.NotContains(t, st.Stores[2].Next, "empty")
 	require.Equal(t, 3, st.VotersReady)
 }
@@ -315,8 +315,8 @@ func TestAdviceForAbsentStores(t *testing.T) {
 		"ended for room":            {hour, absence{complete: true, used: true, starved: true}, notMissed + "to bring it back, free space on its disk and restart"},
 		"broken":                    {broken, absence{used: true}, noLonger + repair + replace},
 		"broken, nearly full":       {broken, absence{used: true, full: true}, noLonger + repair + replace},
-		"damaged": {broken, absence{used: true, damaged: true}, noLonger + "its data is damaged, so a restart does not bring it back; " +
-			"move everything in /d2 to another disk, so that it is empty: " + filledAtOnce},
+		"damaged": {broken, absence{used: true, damaged: true}, noLonger + "its data is damaged; the server repairs it once all its chains go on without it; if they cannot, see `catena store rebuild --help`; " +
+			"if the repair fails, " + "move everything in /d2 to another disk, so that it is empty: " + filledAtOnce},
 		"damaged index, full disk": {broken, absence{used: true, damaged: true, rebuilt: true, full: true}, noLonger + "its index is damaged; " +
 			"to bring it back, free enough space on its disk for a second copy of the index, and restart the server: it rebuilds the index from the store's log"},
 		"the only copy": {broken, absence{onlyCopy: 3, whyKeep: "x"}, "it may have the only copy of 3 chains, which are down without it; " + repair + never +

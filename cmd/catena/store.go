@@ -23,12 +23,13 @@ const (
 
 func storeCommand(env environment) *cobra.Command {
 	c := &cobra.Command{
-		Use: "store", Short: "List, add, drain, replace or remove disks",
-		Long: "A store is a data directory, usually a whole disk. These commands change the stores of a running cluster." + storeNameHelp,
+		Use: "store", Short: "List, add, drain, replace, remove or repair disks",
+		Long: "A store is a data directory, usually a whole disk. These commands change the stores of a running cluster.\nOnly check and rebuild need a stopped server." + storeNameHelp,
 		Args: noSubcommand,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
 	c.AddCommand(storeListCommand(env), storeAddCommand(env), storeDrainCommand(env), storeReplaceCommand(env), storeRemoveCommand(env))
+	c.AddCommand(storeCheckCommand(env), storeRebuildCommand(env))
 	return c
 }
 

@@ -182,9 +182,14 @@ func (c *Client) StoreAlive(id chain.StoreID, info master.StoreInfo) {
 	})
 }
 
-// StoreLost reports that a store cannot serve. A broken one does not return in this process.
+// StoreLost reports that a store cannot serve. A broken one returns only after StoreRepaired.
 func (c *Client) StoreLost(id chain.StoreID, broken bool, reason string) {
 	c.updateStore(id, func(r *master.StoreReport) { r.Alive, r.Lost, r.Broken = nil, reason, r.Broken || broken })
+}
+
+// StoreRepaired lets StoreAlive report a broken store again. The masters accept it only with a higher incarnation.
+func (c *Client) StoreRepaired(id chain.StoreID) {
+	c.updateStore(id, func(r *master.StoreReport) { r.Broken = false })
 }
 
 // ForgetStore ends the reports about a store that was replaced or removed.

@@ -52,6 +52,11 @@ func (st *State) wasForced(c *Chain) bool {
 	return slices.ContainsFunc(st.Forced, func(f Forced) bool { return f.Chain == c.Config.Chain })
 }
 
+// IsOverruled reports whether an operator has forced a chain to start from a salvaged replica since its report.
+func (st *State) IsOverruled(r chain.Report) bool {
+	return r.Salvaged && slices.ContainsFunc(st.Forced, func(f Forced) bool { return f.Chain == r.Chain && f.Replica == r.Replica && r.Epoch.Less(f.Epoch) })
+}
+
 // servedUntil returns the last epoch in which a replica served, or zero if that is unknown or it never did. For a
 // member that serves now, it is the current one.
 func (c *Chain) servedUntil(r chain.ReplicaID) chain.Epoch {
@@ -106,7 +111,7 @@ func (p *planner) checkForce(c *Chain, r chain.ReplicaID, withoutNewer bool) err
 	if !p.obs.up(p.st, r.Store) {
 		return fmt.Errorf("%s cannot serve: %s", r, p.whyDown(r.Store))
 	}
-	if p.isDiverged(c, r) {
+	if p.isDiverged(c, r) && !p.diverged[reportKey{c.Config.Chain, r}].Salvaged {
 		return fmt.Errorf("%s cannot serve: its rows are void: %s", r, p.whyDiverged(c, r))
 	}
 	if err := p.checkFilled(c, r); err != nil {

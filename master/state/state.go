@@ -194,6 +194,9 @@ func (st *State) Map() *chain.Map {
 	for _, c := range st.Chains {
 		c.addTo(m)
 	}
+	for _, f := range st.Forced {
+		put(&m.Forced, f.Chain, chain.ForcedStart{Epoch: f.Epoch, Replica: f.Replica})
+	}
 	for _, t := range st.Tablets {
 		m.Tablets = append(m.Tablets, cloneTablet(t))
 	}

@@ -116,6 +116,21 @@ func (s *Set) Renew(id chain.StoreID) (uint64, error) {
 	return n, err
 }
 
+// Revive raises the incarnation of a failed store that this process opens again, even if it is the only one. The running
+// masters ignore the store otherwise.
+func (s *Set) Revive(id chain.StoreID) error {
+	err := s.update(func(r *Record) error {
+		st, ok := r.Find(id)
+		if !ok || !st.InUse() {
+			return fmt.Errorf("identity: store %s is not in use", id)
+		}
+		st.Incarnation++
+		return nil
+	})
+	s.setFailed(id, err != nil)
+	return err
+}
+
 // failStore records that a store has failed, and reports whether another one is left.
 func (s *Set) failStore(id chain.StoreID) bool {
 	s.mu.Lock()

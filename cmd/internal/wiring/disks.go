@@ -40,3 +40,11 @@ func (s *System) CloseDisk(ctx context.Context, id chain.StoreID) {
 		s.link.ForgetStore(id)
 	}
 }
+
+// ReopenDisk repairs a damaged store, and reports it to the masters again: see objectd.Node.ReopenDisk.
+func (s *System) ReopenDisk(ctx context.Context, d objectd.DiskConfig) error {
+	if s.link != nil {
+		s.link.StoreRepaired(d.ID) // first, because the store may fail again at once
+	}
+	return s.Node.ReopenDisk(ctx, d)
+}

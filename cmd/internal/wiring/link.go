@@ -76,7 +76,7 @@ func (s *System) StoreStarved(id chain.StoreID, reason string) {
 func (s *System) StoreFailed(id chain.StoreID, err error) {
 	switch {
 	case s.Masters == nil:
-	case store.IsDamage(err):
+	case store.IsRepairable(err):
 		s.Masters.StoreDamaged(id, causeOf(err))
 	default:
 		s.Masters.StoreFailed(id, causeOf(err))

@@ -185,6 +185,7 @@ func (s *System) startNode(exchange *objectd.Switch) (err error) {
 	c.FirstMap, c.CanReplace, c.AwaitCurrent = s.Map, s.canCommitWithout, s.link != nil
 	c.FullyReplicated = s.FullyReplicated
 	c.QuarantineGrace, c.Logger, c.Registerer = s.cfg.QuarantineGrace, s.cfg.Logger, s.cfg.Registerer
+	c.HasPeers = s.cfg.Network != nil && s.cfg.Network.Shared
 	c.IsReferenced = s.isReferenced
 	c.Scrub.Checks = slices.Concat(c.Scrub.Checks, []scrub.Check{{Name: "replicas of the index", Run: s.compareReplicas}})
 	s.Node, err = objectd.Start(c)

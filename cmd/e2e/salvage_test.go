@@ -1,0 +1,82 @@
+package e2e
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"catena/cmd/internal/admin"
+)
+
+const firstSegment = "store/seg/00000001.seg"
+
+// One node loses its log while it runs, and another one while it is down. Each has only one disk.
+func TestNodesSalvageTheirStores(t *testing.T) {
+	t.Parallel()
+	root, objects := t.TempDir(), &goneObjects{t: t}
+	a := newNode(t, root, "server", "a").start()
+	objects.writeSome(a)
+	b := newNode(t, root, "server", "b").start("--join", a.invite())
+	c := newNode(t, root, "server", "c").start("--join", a.invite())
+	a.await(func(st admin.Status) bool { return len(st.Stores) == 3 })
+	a.must("factor", "3")
+	a.await(isHealthy)
+	awaitSalvage := func(n *clusterNode) {
+		n.await(func(admin.Status) bool { return strings.Contains(n.log.String(), "store repaired") })
+		n.await(isHealthy)
+		require.Contains(t, n.log.String(), "store salvaged")
+		objects.readThrough(n)
+	}
+
+	require.NoError(t, os.Truncate(filepath.Join(b.Dirs[0], firstSegment), 5*4096))
+	awaitSalvage(b)
+
+	require.NoError(t, c.Stop(30*time.Second))
+	require.NoError(t, os.Truncate(filepath.Join(c.Dirs[0], firstSegment), 5*4096))
+	require.NoError(t, os.Truncate(filepath.Join(c.Dirs[0], "store/STORE"), 10))
+	awaitSalvage(c.start())
+}
+
+func TestTheOnlyStoreIsSalvagedAndForced(t *testing.T) {
+	t.Parallel()
+	objects := &goneObjects{t: t}
+	n := newNode(t, t.TempDir(), "server", "a").start()
+	objects.writeSome(n)
+	dir := n.Dirs[0]
+	fails := func(command, want string) {
+		out, err := operate(t, n.Server, "store", command, dir)
+		require.Error(t, err, out)
+		require.Contains(t, out, want)
+	}
+	fails("check", "is in use")
+	require.NoError(t, n.Stop(30*time.Second))
+	n.must("store", "check", dir)
+
+	log, err := os.ReadFile(filepath.Join(dir, firstSegment))
+	require.NoError(t, err)
+	require.NoError(t, os.Truncate(filepath.Join(dir, firstSegment), int64(bytes.LastIndex(log, []byte("BTCH")))))
+	fails("check", "the end of the log is missing")
+	fails("rebuild", "--i-accept-data-loss")
+	var report struct{ Replicas []struct{ Chain int } }
+	require.NoError(t, json.Unmarshal([]byte(n.must("store", "rebuild", dir, "--i-accept-data-loss", "--json")), &report))
+
+	n.launch()
+	require.Eventually(t, func() bool { _, err := operate(t, n.Server, "status"); return err == nil }, 30*time.Second, 50*time.Millisecond)
+	st := n.await(func(st admin.Status) bool {
+		text, _ := json.Marshal(st.Trouble)
+		return bytes.Count(text, []byte("can start the chain from")) >= len(report.Replicas)
+	})
+	for _, r := range report.Replicas {
+		n.must("force", fmt.Sprint(r.Chain), st.Stores[0].ID+"/1", "--reason", "test", "--i-accept-data-loss")
+	}
+	require.NoError(t, n.WaitReady(t.Context()))
+	objects.writeSome(n)
+	objects.readAll()
+}

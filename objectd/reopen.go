@@ -1,0 +1,121 @@
+package objectd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"catena/chain"
+	"catena/objectd/store"
+	"catena/objectd/vfs"
+)
+
+// This file brings back a store that failed because its files are damaged. The store gets a new disk value, so that no
+// goroutine of the failed one can reach it.
+
+// CanReopen reports whether ReopenDisk may be called for a store now. The masters must have committed its failure. Unless only
+// its rows are damaged, they must also have removed it from all chains: its files may be the last copy, and a salvage changes them.
+func (n *Node) CanReopen(id chain.StoreID) bool {
+	d, m := n.disks()[id], n.Map()
+	if d == nil || m == nil || !d.isReported.Load() || !store.IsRepairable(d.failure()) {
+		return false
+	}
+	isFailed := func(s chain.Store) bool { return s.ID == id && s.State == chain.StoreFailed }
+	return slices.ContainsFunc(m.Stores, isFailed) && (store.IsRebuilt(d.failure()) || n.goOnWithout(id))
+}
+
+// goOnWithout reports whether no chain counts on a store. A replica leaves the recoverable set only when its chain can commit without it.
+func (n *Node) goOnWithout(id chain.StoreID) bool {
+	n.mapMu.Lock()
+	defer n.mapMu.Unlock()
+	for _, c := range n.Map().Chains {
+		if slices.ContainsFunc(slices.Concat(c.Serving, c.Syncing, c.Recoverable), func(r chain.ReplicaID) bool { return r.Store == id }) {
+			return false
+		}
+	}
+	return n.isCurrent
+}
+
+// ReopenDisk repairs a failed store and opens it again: see CanReopen. dc must have a higher incarnation. If the repair fails,
+// the disk fails again, with that error. Calls for one store must not overlap with each other or with CloseDisk.
+func (n *Node) ReopenDisk(ctx context.Context, dc DiskConfig) error {
+	old := n.disks()[dc.ID]
+	if err := n.fence(ctx, old); err != nil {
+		return fmt.Errorf("objectd: close store %s: %w", dc.ID, err)
+	}
+	cache, err := n.beginAdd(dc.ID, old)
+	if err != nil {
+		return fmt.Errorf("objectd: reopen store %s: %w", dc.ID, err)
+	}
+	defer n.opening.Done()
+	dc.Refilled = true // in case somebody has just emptied the directory
+	d := newDisk(dc)
+	if n.goOnWithout(dc.ID) {
+		err = n.rebuild(ctx, dc)
+	}
+	if err == nil {
+		stop := context.AfterFunc(ctx, d.files.Revoke) // rebuilding the rows can take minutes
+		d.st, err = n.openStore(d, dc, cache)
+		stop()
+	}
+	if err != nil && ctx.Err() == nil {
+		n.diskFailed(d, err)
+	}
+	if ctx.Err() != nil || !n.adopt(d) {
+		return errors.Join(store.ErrClosed, d.close())
+	}
+	return err
+}
+
+// fenceWait is how long fence waits for the calls of a failed store.
+const fenceWait = 10 * time.Second
+
+// fence makes sure that a failed store never touches its directory again. Pebble cannot be closed after a failure.
+func (n *Node) fence(ctx context.Context, d *disk) error {
+	ctx, cancel := context.WithTimeout(ctx, fenceWait)
+	defer cancel()
+	n.CloseDisk(ctx, d.id)
+	store.MarkMissing(n.cfg.Registerer, d.id)
+	d.files.Revoke()
+	for ctx.Err() == nil {
+		if _, busy := d.calls.Ended(); !busy {
+			return nil
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
+	return ctx.Err()
+}
+
+// rebuild repairs or salvages a closed store. If ctx ends first, it interrupts that like a crash.
+func (n *Node) rebuild(ctx context.Context, dc DiskConfig) error {
+	files := vfs.NewRevocable(dc.FS)
+	defer files.Revoke()
+	dc.FS, dc.Refilled = files, false
+	done := make(chan error, 1)
+	go func() {
+		report, err := store.Rebuild(n.cfg.storeConfig(dc, nil, nil), true)
+		for _, f := range report.Findings[:min(len(report.Findings), maxLogged)] {
+			n.cfg.Logger.Warn("found damage in failed store", "store", dc.ID.String(), "part", f.Part, "file", f.File, "detail", f.Detail)
+		}
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// resume starts the replicas of a disk that was opened again, as the first map does after a restart. The caller holds mapMu.
+func (n *Node) resume(d *disk) {
+	n.mu.Lock()
+	maps.DeleteFunc(n.lost, func(a address, _ error) bool { return a.replica.Store == d.id })
+	n.mu.Unlock()
+	n.startFound()
+	n.applyMap(n.Map())
+	n.auditors.Range(func(_, a any) bool { a.(*auditor).request(); return true })
+}
