@@ -23,16 +23,23 @@ func (n *Node) CanReopen(id chain.StoreID) bool {
 	if d == nil || m == nil || !d.isReported.Load() || !store.IsRepairable(d.failure()) {
 		return false
 	}
-	isFailed := func(s chain.Store) bool { return s.ID == id && s.State == chain.StoreFailed }
-	return slices.ContainsFunc(m.Stores, isFailed) && (store.IsRebuilt(d.failure()) || n.goOnWithout(id))
+	return hasState(m, id, chain.StoreFailed) && (store.IsRebuilt(d.failure()) || n.goOnWithout(id))
 }
 
-// goOnWithout reports whether no chain counts on a store. A replica leaves the recoverable set only when its chain can commit without it.
+func hasState(m *chain.Map, id chain.StoreID, state chain.StoreState) bool {
+	return slices.ContainsFunc(m.Stores, func(s chain.Store) bool { return s.ID == id && s.State == state })
+}
+
+// goOnWithout reports whether no chain counts on a store, and each has a complete replica on a live one.
+// A replica leaves the recoverable set only when its chain can commit without it.
 func (n *Node) goOnWithout(id chain.StoreID) bool {
 	n.mapMu.Lock()
 	defer n.mapMu.Unlock()
-	for _, c := range n.Map().Chains {
-		if slices.ContainsFunc(slices.Concat(c.Serving, c.Syncing, c.Recoverable), func(r chain.ReplicaID) bool { return r.Store == id }) {
+	m := n.Map()
+	isOnStore := func(r chain.ReplicaID) bool { return r.Store == id }
+	isLive := func(r chain.ReplicaID) bool { return hasState(m, r.Store, chain.StoreLive) }
+	for _, c := range m.Chains {
+		if slices.ContainsFunc(slices.Concat(c.Serving, c.Syncing, c.Recoverable), isOnStore) || !slices.ContainsFunc(c.Settled, isLive) {
 			return false
 		}
 	}

@@ -88,14 +88,16 @@ func TestSmallFilesAreWrittenAgain(t *testing.T) {
 func TestRemovedSegmentsCanBeCopiedBack(t *testing.T) {
 	f := serveObjects(t)
 	removed := f.removeEverywhere("store/seg/00000001.seg")
+	// The store that fails first may be repaired before the others have failed.
+	repaired := func() int { return strings.Count(f.log.String(), "store repaired") }
 	require.Eventually(t, func() bool {
 		failed, err := f.MetricSum(t.Context(), "catena_store_failed")
-		return err == nil && int(failed) == removed
+		return err == nil && int(failed)+repaired() == removed
 	}, 30*time.Second, 100*time.Millisecond, "%s", f.log)
 	var out string
 	require.Eventually(t, func() bool {
 		out, _ = operate(t, f.Server, "status")
-		return strings.Count(out, "do not stop the server yet") == removed
+		return strings.Count(out, "do not stop the server yet")+repaired() == removed
 	}, 30*time.Second, 100*time.Millisecond)
 	require.NotContains(t, f.log.String(), "the restart uses its data")
 

@@ -49,6 +49,7 @@ func TestTheOnlyStoreIsSalvagedAndForced(t *testing.T) {
 	objects := &goneObjects{t: t}
 	n := newNode(t, t.TempDir(), "server", "a").start()
 	objects.writeSome(n)
+	require.NoError(t, objects.put()) // a large one, so that the last batch has no payload
 	dir := n.Dirs[0]
 	fails := func(command, want string) {
 		out, err := operate(t, n.Server, "store", command, dir)
