@@ -125,5 +125,8 @@ func (t scrubTarget) Unrepaired() (problems []string) {
 		a := r.base()
 		return !t.isNeeded(a.key) || a.damageReported.Load() == 0 && !a.isListedDamaged()
 	})))
+	if t.IsRepairingLog() {
+		problems = append(problems, "its log is damaged, and compaction has not replaced it yet")
+	}
 	return problems
 }

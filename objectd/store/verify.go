@@ -142,6 +142,9 @@ func (v *verifier) headers() (more bool, err error) {
 }
 
 func (v *verifier) log() (more bool, err error) {
+	if until := v.s.logRepair.until.Load(); v.Next.Next <= until { // compaction is replacing these segments
+		v.Next.Next, v.Next.Offset = until+1, 0
+	}
 	views := v.nextSegments(1, segment.Record)
 	if len(views) == 0 {
 		return false, nil
@@ -168,7 +171,7 @@ func (v *verifier) repairSegment(view *segment.File, damage error, inRecords boo
 	}
 	v.s.countDamagedRead()
 	v.s.cfg.Logger.Error("segment damaged", slog.Any("err", damage))
-	return damage
+	return v.s.RepairSegment(view.Slot, view.Inc, inRecords)
 }
 
 func (v *verifier) tables() (more bool, err error) {

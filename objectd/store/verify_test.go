@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -40,6 +41,8 @@ func storeToVerify(t *testing.T, fs vfs.FS) *Store {
 	require.NoError(t, writeChunk(s, dt, 1, 100_000))
 	commit(t, s, ix, entryOf(1, bodyRow("a"), verifiedPayload))
 	fill(t, s)
+	time.Sleep(flushEvery) // without an image, the entry would be pending after a rebuild
+	synctest.Wait()
 	require.NoError(t, s.Maintain())
 	synctest.Wait()
 	return s
@@ -85,9 +88,6 @@ func TestVerifyFindsEachKindOfDamage(t *testing.T) {
 				invertByte(t, mem, name, c.locate)
 				if _, err = verifyPass(s); strings.Contains(name, rowsDir) {
 					require.True(t, IsRebuilt(s.Failed()), "%v", err)
-					return
-				}
-				if err != nil && s.HadDamage() {
 					return
 				}
 				require.NoError(t, err)

@@ -34,7 +34,7 @@ func scrubAndRepair(t *testing.T, ctx context.Context, c *Cluster) map[chain.Sto
 
 // Regression: damage on copies that no read chose added up until an object was lost.
 func TestScrubRepairsEachStoreInTurn(t *testing.T) {
-	for _, size := range []int{100 << 10} {
+	for _, size := range []int{15 << 10, 100 << 10} { // a payload and a chunk
 		damageTest(t, size, func(t *testing.T, ctx context.Context, c *Cluster, content []byte) {
 			time.Sleep(time.Second) // all members apply the entry
 			for _, d := range c.Disks() {
