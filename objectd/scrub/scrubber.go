@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/objectd/store"
 )
 
 const (
@@ -155,7 +156,7 @@ func (s *Scrubber) save() {
 	if err == nil && !bytes.Equal(b, s.saved) {
 		s.saved, err = b, s.target.SaveScrubState(b)
 	}
-	if err != nil {
+	if err != nil && !errors.Is(err, store.ErrFailed) {
 		s.log.Warn("cannot save the progress of the scrub", "err", err)
 	}
 }
