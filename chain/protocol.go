@@ -131,9 +131,11 @@ const (
 	RefusedInvalid RefusalKind = 11
 	// RefusedDown means that the chain has not served for some time. Only package client returns it.
 	RefusedDown RefusalKind = 12
+	// RefusedDamaged means that no member has an intact copy of the data. Only package client returns it.
+	RefusedDamaged RefusalKind = 13
 )
 
-var refusalNames = [...]string{"", "not head", "wrong epoch", "below min_ack", "busy", "no lease", "not ready", "outcome unknown", "not found", "full", "store failed", "invalid", "down"}
+var refusalNames = [...]string{"", "not head", "wrong epoch", "below min_ack", "busy", "no lease", "not ready", "outcome unknown", "not found", "full", "store failed", "invalid", "down", "no intact copy"}
 
 // String returns the description used in error messages.
 func (k RefusalKind) String() string {
@@ -162,6 +164,8 @@ type Refusal struct {
 	Chain  ChainID
 	Newest Config
 	Detail string
+	// Damaged qualifies RefusedFailed. The replica's copy of a chunk is damaged, or every member's copy of a payload.
+	Damaged bool
 }
 
 // Error implements error.

@@ -2,6 +2,7 @@ package objectd
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -135,6 +136,8 @@ type Config struct {
 
 	// IsReferenced reports whether a row refers to a chunk. The default returns false.
 	IsReferenced func(data.Header) (bool, error)
+	// MarkDamaged notifies the tablet of a chunk that it has no intact copy. The default does nothing.
+	MarkDamaged func(context.Context, data.Header)
 	// MarkFeature makes releases below a feature level refuse a disk, durably. It must succeed before the disk stores a row that needs
 	// the level. It may block. The default does nothing.
 	MarkFeature func(id chain.StoreID, level uint32) error
@@ -154,6 +157,9 @@ func (c *Config) setDefaults() {
 	c.TickEvery = cmp.Or(c.TickEvery, 100*time.Millisecond)
 	if c.IsReferenced == nil {
 		c.IsReferenced = func(data.Header) (bool, error) { return false, nil }
+	}
+	if c.MarkDamaged == nil {
+		c.MarkDamaged = func(context.Context, data.Header) {}
 	}
 	if c.MarkFeature == nil {
 		c.MarkFeature = func(chain.StoreID, uint32) error { return nil }

@@ -262,7 +262,9 @@ func (n *Node) ReadChunk(ctx context.Context, c chain.ChainID, id chain.ReplicaI
 	case errors.Is(err, store.ErrGone):
 		return r.refusal(chain.RefusedGone, chunk.String())
 	}
-	return r.refusal(chain.RefusedFailed, err.Error())
+	refusal := r.refusal(chain.RefusedFailed, err.Error())
+	refusal.Damaged = r.disk.st.IsDamaged(r.key, chunk) && !r.disk.hasFailed()
+	return refusal
 }
 
 // chunkPage is a part of the list of a replica's chunks.

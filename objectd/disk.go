@@ -69,6 +69,8 @@ type disk struct {
 	space fullness
 	// speed tracks whether the disk is slow.
 	speed slowness
+	// suspects has the chunks and payloads whose copy on this disk was found damaged.
+	suspects suspects
 	// pacer decides when the joiners on the disk copy, and copies measures how fast they are.
 	pacer  pacer
 	copies copies

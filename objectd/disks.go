@@ -33,6 +33,7 @@ func newDisk(dc DiskConfig) *disk {
 	return &disk{
 		id: dc.ID, incarnation: dc.Incarnation, dir: dc.Dir, fs: dc.FS, files: vfs.NewRevocable(dc.FS),
 		failedCh: make(chan struct{}), removal: make(chan struct{}, 1),
+		suspects: suspects{added: make(chan struct{}, 1)},
 	}
 }
 
@@ -41,6 +42,7 @@ func (n *Node) runDisk(d *disk) {
 	d.found = d.st.Replicas()
 	d.blank, d.refilled = len(d.found) == 0, d.st.Refilled()
 	d.running.Go(func() { n.ticker(d) })
+	d.running.Go(func() { n.checkSuspects(d) })
 	d.running.Go(func() { n.probe(d) })
 	d.running.Go(func() { n.repairRows(d) })
 	d.running.Go(func() { n.runScrub(d) })

@@ -146,6 +146,7 @@ func (r *indexReplica) publish(s index.Serve) {
 		r.lease.Store(nil)
 		return
 	}
+	r.notes.recordLease(s)
 	r.lease.Store(&s)
 }
 

@@ -33,6 +33,7 @@ type indexReplica struct {
 
 	// lease is the read lease that core last published.
 	lease atomic.Pointer[index.Serve]
+	notes tailNotes
 
 	// damagedRows has the keys of the rows that were damaged at the last check. checked is set once there was
 	// one, and checking until it has read all rows: it continues at nextRow. Only repairRows uses them.

@@ -18,6 +18,10 @@ var errMemberDown = errors.New("a member of the chain is not running")
 
 // AskMember answers a request from another node. Its errors are of type *chain.Refusal.
 func (n *Node) AskMember(ctx context.Context, c chain.ChainID, id chain.ReplicaID, q wire.MemberRequest) (wire.MemberReply, error) {
+	if q.Check != nil {
+		checked, err := n.checkCopy(ctx, address{c, id}, *q.Check)
+		return wire.MemberReply{Checked: checked}, err
+	}
 	r := n.runningMember(c, id)
 	if r == nil {
 		return wire.MemberReply{}, n.noReplica(c)

@@ -148,8 +148,10 @@ func TestDamagedPayloadIsRepairedFromAnotherNode(t *testing.T) {
 		replaceContent(t, s.mems[2], body, damage(body))
 		q := tablet.Query{Tablet: 1, Generation: 1, Bucket: chain.BucketID{7}, BucketGen: 1, Key: "a", Ask: tablet.AskObject{Bytes: true}}
 		_, err := s.nodes[2].Query(t.Context(), indexChain, on(2), &q)
-		require.ErrorContains(t, err, "bad checksum")
+		require.NoError(t, err, "the read uses another node's copy")
 		time.Sleep(2 * checkRowsEvery)
+		s.silent[0].Store(true)
+		s.silent[1].Store(true)
 		res, err := s.nodes[2].Query(t.Context(), indexChain, on(2), &q)
 		require.NoError(t, err)
 		require.Equal(t, body, res.Object.Bytes)

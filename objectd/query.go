@@ -2,6 +2,7 @@ package objectd
 
 import (
 	"context"
+	"errors"
 	"runtime"
 	"time"
 
@@ -82,13 +83,18 @@ func (r *indexReplica) query(q tablet.Query) (tablet.Result, error) {
 	r.meter.addRead(&q, &res)
 	if err != nil {
 		r.reportDamage(err)
-		return tablet.Result{}, r.refusal(chain.RefusedFailed, err.Error())
+		refusal := r.refusal(chain.RefusedFailed, err.Error())
+		refusal.Damaged = errors.Is(err, errNoIntactCopy)
+		return tablet.Result{}, refusal
 	}
 	// If the lease of the same epoch is valid now, it was valid during the whole read,
 	// and nothing can have been committed without this replica. A lease of another epoch
 	// does not prove that.
 	if after, _, ok := r.currentLease(); !ok || after != before {
 		return tablet.Result{}, r.refusal(chain.RefusedNoLease, "")
+	}
+	if res.Status == tablet.StatusOK {
+		r.notes.apply(&q, &res, began)
 	}
 	return res, nil
 }

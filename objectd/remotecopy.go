@@ -12,7 +12,7 @@ import (
 
 // Members repair each other through the protocol. But the last intact copy of a chunk or payload may be in quarantine,
 // in a former member, or on a member that is not a neighbour. A repair that finds none on this node asks all other nodes.
-// Reads of clients never do, because they try the other members themselves.
+// Reads of chunks never do, because clients try the other members themselves.
 
 // Copy is a verified copy of a chunk or a payload. Chunk is zero for a payload.
 type Copy struct {
@@ -25,9 +25,14 @@ type Copy struct {
 func (n *Node) ReadCopy(on chain.ChainID, q wire.CopyRequest) (Copy, error) {
 	var found Copy
 	var ok bool
-	if len(q.Row) > 0 {
+	switch {
+	case len(q.Row) > 0:
 		found.Bytes, ok = n.findPayload(on, q.Row)
-	} else {
+	case q.Length > 0:
+		found, ok = n.findCopy(on, q.Chunk, true)
+		found.Bytes = make([]byte, min(q.Length, data.BlockSize))
+		ok = ok && n.readCopy(on, found.Chunk, found.Bytes, q.Offset)
+	default:
 		found, ok = n.findCopy(on, q.Chunk, q.NoBytes)
 	}
 	if !ok {
@@ -67,6 +72,31 @@ func (n *Node) fetchChunk(on chain.ChainID, want data.Chunk) (Copy, bool) {
 	})
 	found.Chunk.Content, found.Chunk.Offset = data.ContentID{}, 0 // they are valid only on the other store
 	return found, ok
+}
+
+// assembleChunk returns the bytes of a chunk, with each block from any copy on any node that has it intact.
+func (n *Node) assembleChunk(on chain.ChainID, c data.Chunk) ([]byte, bool) {
+	b := make([]byte, c.Header.Size)
+	for off := uint32(0); off < c.Header.Size; off += data.BlockSize {
+		block := b[off:min(off+data.BlockSize, c.Header.Size)]
+		if !n.readCopy(on, c, block, off) && !n.fetchBlock(on, c, block, off) {
+			return nil, false
+		}
+	}
+	return b, true
+}
+
+// fetchBlock reads a block of a chunk from another node. It fails if the block's checksum is unknown.
+func (n *Node) fetchBlock(on chain.ChainID, c data.Chunk, p []byte, off uint32) bool {
+	i := int(off / data.BlockSize)
+	if i >= len(c.Sums) {
+		return false
+	}
+	found, ok := n.fetch(on, wire.CopyRequest{Chunk: c.Header.ID, Offset: off, Length: uint32(len(p))}, func(found Copy) bool {
+		return found.Chunk.Header == c.Header && len(found.Bytes) == len(p) && store.Sums(found.Bytes)[0] == c.Sums[i]
+	})
+	copy(p, found.Bytes)
+	return ok
 }
 
 // fetchPayload returns the payload of a row from another node.

@@ -2,6 +2,7 @@ package objectd
 
 import (
 	"context"
+	"slices"
 
 	"catena/chain"
 	"catena/chain/wire"
@@ -16,10 +17,28 @@ func (n *Node) CheckDisks() (states []wire.DiskState) {
 	n.probeDue.Store(true)
 	for id, d := range n.disks() {
 		if !d.hasFailed() {
-			states = append(states, wire.DiskState{Store: id, Hangs: d.stalledFor.Load() >= hangChecks})
+			states = append(states, wire.DiskState{
+				Store: id, Hangs: d.stalledFor.Load() >= hangChecks, NearlyFull: d.st.NearlyFull(), WaitNanos: d.speed.published.Load(),
+			})
 		}
 	}
 	return states
+}
+
+// askRemoteDisks returns the disks of the other nodes that answer.
+func (n *Node) askRemoteDisks() (all []wire.DiskState) {
+	broadcast(n, func(ctx context.Context, p Peers, at chain.StoreID) ([]wire.DiskState, error) {
+		return p.CheckDisks(ctx, at)
+	}, func(_ chain.StoreID, disks []wire.DiskState) bool {
+		all = append(all, disks...)
+		return true
+	})
+	return all
+}
+
+// AnyNearlyFull is like NearlyFull for the disks of all nodes that answer.
+func (n *Node) AnyNearlyFull() bool {
+	return n.NearlyFull() || slices.ContainsFunc(n.askRemoteDisks(), func(d wire.DiskState) bool { return d.NearlyFull })
 }
 
 // refreshRemoteDisks updates remoteDisks at each check. It asks the other nodes only if needed is set, which means that
@@ -27,14 +46,9 @@ func (n *Node) CheckDisks() (states []wire.DiskState) {
 func (n *Node) refreshRemoteDisks(needed bool) {
 	works := map[chain.StoreID]bool{}
 	if needed {
-		broadcast(n, func(ctx context.Context, p Peers, at chain.StoreID) ([]wire.DiskState, error) {
-			return p.CheckDisks(ctx, at)
-		}, func(_ chain.StoreID, disks []wire.DiskState) bool {
-			for _, d := range disks {
-				works[d.Store] = !d.Hangs
-			}
-			return true
-		})
+		for _, d := range n.askRemoteDisks() {
+			works[d.Store] = !d.Hangs
+		}
 	}
 	n.remoteDisks.Store(&works)
 }

@@ -35,7 +35,11 @@ func (r *dataReplica) readChunk(id chain.ChunkID, p []byte, off uint32) error {
 	}
 	// The checksums of a damaged clone may be unknown.
 	info, _ := r.disk.st.Chunk(r.key, id)
-	if info.Header.ID == id && (r.node.readCopy(r.addr.chain, info.Chunk, p, off) || r.readBlocks(info.Chunk, p, off)) {
+	if info.Header.ID != id {
+		return err
+	}
+	r.disk.suspects.addChunk(r.addr.chain, info.Chunk)
+	if r.node.readCopy(r.addr.chain, info.Chunk, p, off) || r.readBlocks(info.Chunk, p, off) {
 		return nil
 	}
 	return err

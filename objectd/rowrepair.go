@@ -2,12 +2,14 @@ package objectd
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
 	"catena/chain"
 	"catena/chain/index"
 	"catena/chain/tablet"
+	"catena/chain/wire"
 	"catena/objectd/store"
 )
 
@@ -85,6 +87,7 @@ func (r *indexReplica) repairRows() {
 // repairRows checks whether the chunks can be listed if the masters have recorded damage. The start of a store
 // repairs damaged rows of chunks.
 func (r *dataReplica) repairRows() {
+	r.suspectLost()
 	if !r.isListedDamaged() {
 		return
 	}
@@ -147,14 +150,20 @@ func (r *indexReplica) repairRow(row []byte) error {
 	if !errors.Is(err, store.ErrDamaged) {
 		return err
 	}
-	b, ok := r.node.findPayload(r.addr.chain, row)
-	if !ok {
-		b, ok = r.node.fetchPayload(r.addr.chain, row)
-	}
+	b, ok := r.intactPayload(row)
 	if !ok {
 		return err
 	}
 	return r.disk.change(func(done func(error)) { r.disk.st.RepairPayload(r.key, row, b, done) })
+}
+
+// intactPayload returns a copy from any node for a payload that is damaged here. It also has all members verify theirs.
+func (r *indexReplica) intactPayload(row []byte) ([]byte, bool) {
+	r.disk.suspects.addRow(r.addr.chain, row)
+	if b, ok := r.node.findPayload(r.addr.chain, row); ok {
+		return b, true
+	}
+	return r.node.fetchPayload(r.addr.chain, row)
 }
 
 // rowReader reads the rows of a replica. It reads damaged payloads from another replica.
@@ -169,8 +178,11 @@ func (rd rowReader) Payload(row []byte) (b []byte, ok bool, err error) {
 		return b, ok, err
 	}
 	rd.r.reportDamage(err)
-	if b, ok = rd.r.node.findPayload(rd.r.addr.chain, row); ok {
+	if b, ok = rd.r.intactPayload(row); ok {
 		return b, true, nil
+	}
+	if best, known := rd.r.node.bestCopy(rd.r.addr.chain, wire.CopyCheck{Row: row}); known && best == wire.CopyDamaged {
+		err = fmt.Errorf("%w: %v", errNoIntactCopy, err) // the damage is reported already
 	}
 	return nil, false, err
 }

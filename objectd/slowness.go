@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/wire"
 	"catena/objectd/vfs"
 )
 
@@ -14,8 +15,8 @@ import (
 //
 // Once a second, the node checks how long each store waited for its disk. What counts is the average
 // over about five minutes in which the disk was used. No single limit fits all disks: under full load, a
-// sync takes 100 ms on a hard disk and 1 ms on an SSD. So a store is compared with the others, which have
-// a similar load. If all of them share one disk, none stands out. Then only the highest limit applies.
+// sync takes 100 ms on a hard disk and 1 ms on an SSD. So a store is compared with the others on all nodes,
+// which have a similar load. If all of them share one disk, none stands out. Then only the highest limit applies.
 const (
 	// averagedChecks is the number of checks in the average.
 	averagedChecks = 300
@@ -31,6 +32,8 @@ const (
 	// minFastChecks is how many checks in a row must find the average below the limit before a slow
 	// store counts as fast again. A failing disk often works well for minutes.
 	minFastChecks = 300
+	// askPeersEvery is the number of checks between two requests for the averages of other nodes.
+	askPeersEvery = 30
 )
 
 // slowness tracks whether a store's disk is slow. Only watch changes it.
@@ -39,11 +42,14 @@ type slowness struct {
 	fastChecks int
 	// since is when the store became slow, or 0 if it is not slow. Any goroutine may read it.
 	since atomic.Int64
+	// published is a copy of average for other goroutines. It is positive once the disk was used.
+	published atomic.Int64
 }
 
 // add adds the result of a check to the average.
 func (s *slowness) add(wait time.Duration) {
 	s.average += (min(wait, maxWait) - s.average) / averagedChecks
+	s.published.Store(max(int64(s.average), 1))
 }
 
 // judge compares the average with the limit, once per check. It reports whether the store became slow
@@ -74,9 +80,32 @@ func slowLimit(averages []time.Duration) time.Duration {
 	return min(max(slowFactor*averages[(len(averages)-1)/2], minSlow), maxSlow)
 }
 
+// peerSpeeds caches the averages of the stores on other nodes.
+type peerSpeeds struct {
+	averages   []time.Duration
+	checksLeft int
+}
+
+// addTo appends the averages of other nodes to the local ones. It does nothing while no local store can be slow.
+func (p *peerSpeeds) addTo(local []time.Duration, ask func() []wire.DiskState) []time.Duration {
+	p.checksLeft--
+	if slices.Max(local) < minSlow {
+		return local
+	}
+	if p.checksLeft <= 0 {
+		*p = peerSpeeds{checksLeft: askPeersEvery}
+		for _, d := range ask() {
+			if d.WaitNanos > 0 {
+				p.averages = append(p.averages, time.Duration(d.WaitNanos))
+			}
+		}
+	}
+	return append(local, p.averages...)
+}
+
 // watchSpeed checks all working disks, and logs when one becomes slow and when it is fast again. It
 // does not access the disks, so it cannot hang.
-func (n *Node) watchSpeed() {
+func (n *Node) watchSpeed(peers *peerSpeeds) {
 	_, filesShort := vfs.DescriptorWaits()
 	if filesShort > 0 {
 		return // calls may wait for a file descriptor instead of the disk
@@ -96,7 +125,7 @@ func (n *Node) watchSpeed() {
 	if len(used) == 0 {
 		return
 	}
-	limit, now := slowLimit(averages), n.cfg.Clock.Now().Mono
+	limit, now := slowLimit(peers.addTo(averages, n.askRemoteDisks)), n.cfg.Clock.Now().Mono
 	for _, d := range used { // an idle disk is neither slow nor fast
 		since := d.speed.since.Load()
 		if d.speed.judge(limit, now) {

@@ -164,6 +164,27 @@ func TestSlowDiskIsReported(t *testing.T) {
 	})
 }
 
+// A host with one disk has no local peers, so only the highest limit applied.
+func TestSlowDiskIsComparedWithOtherHosts(t *testing.T) {
+	for others, want := range map[time.Duration]int{ms: 1, 400 * ms: 0} {
+		bubbletest.Run(t, func(t *testing.T) {
+			h := newHost(t, 3)
+			h.segmentSize = 16 << 20
+			s := startSpread(h)
+			order(t, s.nodes[0], on(0), 1)
+			for i, delay := range []time.Duration{others, 400 * ms, others} {
+				h.delay[i].sync.Store(int64(delay))
+				defer h.delay[i].sync.Store(0)
+			}
+			defer repeat(write(s.nodes[0]))()
+			time.Sleep(8 * time.Minute)
+			require.Greater(t, s.nodes[1].CheckDisks()[0].WaitNanos, int64(minSlow))
+			require.Len(t, s.nodes[1].Slow(), want)
+			require.Empty(t, s.nodes[0].Slow())
+		})
+	}
+}
+
 // Regression: a disk that froze again and again for seconds was named nowhere. On a frozen file system
 // writes hang, but only syncs were measured.
 func TestDiskThatOftenFreezesIsReported(t *testing.T) {

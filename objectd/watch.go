@@ -69,13 +69,14 @@ func (n *Node) watch() {
 	t := time.NewTicker(time.Second)
 	defer t.Stop()
 	h := hangs{stalls: map[*disk]*stalls{}, logs: map[*disk]*hangLog{}}
+	var peers peerSpeeds
 	for {
 		select {
 		case <-n.stopped:
 			return
 		case <-t.C:
 		}
-		n.watchSpeed()
+		n.watchSpeed(&peers)
 		n.load.check()
 		if !n.isOverloaded() {
 			n.watchStalls(&h)

@@ -69,6 +69,8 @@ func errorOf(req *edge.Request, e *objects.Error) *s3err.Error {
 		return s3err.New(s3err.ServiceUnavailable)
 	case objects.KindSlowDown:
 		return s3err.New(s3err.SlowDown)
+	case objects.KindDamaged:
+		return s3err.New(s3err.ObjectDamaged).With("Key", key)
 	case objects.KindFull:
 		return s3err.New(s3err.InsufficientStorage)
 	}

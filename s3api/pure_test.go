@@ -190,6 +190,7 @@ func TestKindsAndCodes(t *testing.T) {
 		code   s3err.Code
 		status int
 	}{
+		objects.KindDamaged:          {s3err.ObjectDamaged, 422},
 		objects.KindInternal:         {s3err.InternalError, 500},
 		objects.KindNoSuchBucket:     {s3err.NoSuchBucket, 404},
 		objects.KindBucketExists:     {s3err.BucketAlreadyExists, 409},

@@ -139,6 +139,17 @@ func bodyKey(b chain.BucketID, key string, blob chain.BlobID) []byte {
 	return idKey(kindBody, b, key, blob)
 }
 
+// BodyRowKey returns the key of the row with the bytes of an inline layout.
+func (l *Layout) BodyRowKey(b chain.BucketID, key string) []byte { return bodyKey(b, key, l.Blob) }
+
+// ObjectRowKey returns the key of the row of a version.
+func ObjectRowKey(b chain.BucketID, key string, rev uint64, isCurrent bool) []byte {
+	if isCurrent {
+		return currentKey(b, key)
+	}
+	return versionKey(b, key, rev)
+}
+
 func uploadKey(b chain.BucketID, key string, upload chain.ID128) []byte {
 	return idKey(kindUpload, b, key, upload)
 }

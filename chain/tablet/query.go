@@ -123,7 +123,14 @@ type (
 		After  []byte
 		Before int64
 		Max    int
+		// HoldMs is how long a hold lasts, at most MaxHoldMs: see ReleaseItem.Held.
+		HoldMs int64
 	}
+	// AskHold notifies the tail that a read still uses a Layout.Content. The driver keeps the hold in memory.
+	AskHold struct{ Content chain.ID128 }
+	// AskMarkDamaged notifies the tail that a chunk of the key has no intact copy. The driver keeps the mark in memory: see
+	// ObjectResult.Damaged.
+	AskMarkDamaged struct{ Chunk chain.ChunkID }
 	// AskRelease requests the chunks to remove for one release row, and the parts that they belong
 	// to, in Result.Work.
 	AskRelease struct{ Release []byte }
@@ -151,6 +158,8 @@ func (AskUploads) isAsk()      {}
 func (AskRecord) isAsk()       {}
 func (AskRecords) isAsk()      {}
 func (AskReleases) isAsk()     {}
+func (AskHold) isAsk()         {}
+func (AskMarkDamaged) isAsk()  {}
 func (AskRelease) isAsk()      {}
 func (AskUnreferenced) isAsk() {}
 
@@ -167,6 +176,8 @@ const (
 	MaxAskParts = 16
 	// MaxAskExtents is the number of extents after which no more parts are returned.
 	MaxAskExtents = 1024
+	// MaxHoldMs is how long a tail remembers an AskHold.
+	MaxHoldMs = 2 * 60 * 1000
 )
 
 // Result is the response to a query.
@@ -216,6 +227,8 @@ type ObjectResult struct {
 	// Resolved contains the first part rows of an upload layout, if they were requested and there are
 	// at most MaxRowParts.
 	Resolved []PartResult
+	// Damaged has chunks of the key that recently had no intact copy. It is a hint from the driver.
+	Damaged []chain.ChunkID
 }
 
 // PartResult is a part, with its bytes or extents if requested.
@@ -293,6 +306,8 @@ type ReleaseItem struct {
 	Bucket  chain.BucketID
 	Key     string
 	Release Release
+	// Held is set by the driver if a read may have held the content within AskReleases.HoldMs.
+	Held bool
 }
 
 // ReleasesResult is a page of release rows. Earliest is the time of the oldest release row that was

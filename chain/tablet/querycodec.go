@@ -28,6 +28,8 @@ func QuerySchema(v *codec.Visitor, q *Query) {
 	codec.Case(v, 31, &q.Ask, askSettingSchema)
 	codec.Case(v, 32, &q.Ask, askExpiredSchema)
 	codec.Case(v, 33, &q.Ask, askIdentitiesSchema)
+	codec.Case(v, 34, &q.Ask, askHoldSchema)
+	codec.Case(v, 35, &q.Ask, askMarkDamagedSchema)
 }
 
 func askObjectSchema(v *codec.Visitor, a *AskObject) {
@@ -89,6 +91,13 @@ func askReleasesSchema(v *codec.Visitor, a *AskReleases) {
 	v.Bytes(1, &a.After)
 	codec.Int(v, 2, &a.Before)
 	codec.Int(v, 3, &a.Max)
+	codec.Int(v, 4, &a.HoldMs)
+}
+
+func askHoldSchema(v *codec.Visitor, a *AskHold) { v.ID(1, &a.Content) }
+
+func askMarkDamagedSchema(v *codec.Visitor, a *AskMarkDamaged) {
+	codec.Nested(v, 1, &a.Chunk, codec.ChunkID)
 }
 
 func askReleaseSchema(v *codec.Visitor, a *AskRelease) { v.Bytes(1, &a.Release) }

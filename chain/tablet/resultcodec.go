@@ -43,6 +43,7 @@ func objectResultSchema(v *codec.Visitor, r *ObjectResult) {
 	codec.Nested(v, 3, &r.Parts, partListSchema)
 	visitExtents(v, 4, &r.Extents)
 	codec.List(v, 5, &r.Resolved, partResultSchema)
+	codec.List(v, 6, &r.Damaged, codec.ChunkID)
 }
 
 func partResultSchema(v *codec.Visitor, r *PartResult) {
@@ -142,6 +143,7 @@ func releaseItemSchema(v *codec.Visitor, r *ReleaseItem) {
 	v.ID(2, &r.Bucket)
 	v.String(3, &r.Key)
 	visitRow(v, 4, &r.Release)
+	v.Bool(5, &r.Held)
 }
 
 func releaseWorkSchema(v *codec.Visitor, r *ReleaseWork) {

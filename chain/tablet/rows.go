@@ -73,6 +73,9 @@ type Layout struct {
 	Extents []Extent
 }
 
+// HasChunks reports whether bytes of the layout may be in chunks.
+func (l *Layout) HasChunks() bool { return l.Kind != LayoutEmpty && l.Kind != LayoutInline }
+
 // Content identifies the bytes that a layout refers to. It is zero if there are none.
 func (l *Layout) Content() chain.ID128 {
 	switch {

@@ -62,7 +62,7 @@ func (x *queryRun) checkBucket() bool {
 
 func (x *queryRun) ask() {
 	switch a := x.q.Ask.(type) {
-	case AskTime:
+	case AskTime, AskHold, AskMarkDamaged:
 	case AskBucket:
 		x.res.Bucket = load(x, bucketKey(x.q.Bucket), decBucketRow)
 	case AskObject:

@@ -35,6 +35,7 @@ var (
 		tablet.AskUpload{}, tablet.AskList{}, tablet.AskUploads{}, tablet.AskRecord{}, tablet.AskRecords{},
 		tablet.AskReleases{}, tablet.AskRelease{}, tablet.AskUnreferenced{},
 		tablet.AskVersions{}, tablet.AskUsage{}, tablet.AskSetting{}, tablet.AskExpired{}, tablet.AskIdentities{},
+		tablet.AskHold{}, tablet.AskMarkDamaged{},
 	}
 	actions = []any{
 		&tablet.PutObject{}, &tablet.DeleteObject{}, &tablet.DeleteMany{}, &tablet.CreateUpload{}, &tablet.PutPart{},

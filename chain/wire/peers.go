@@ -21,13 +21,31 @@ type MemberRequest struct {
 	Restore bool
 	// MarkLost has chunks that could not be restored. The member records those that it lacks as lost.
 	MarkLost []data.Header
+	// Check asks for MemberReply.Checked instead of all of the above. Members of index chains answer it too.
+	Check *CopyCheck
 }
 
 // MemberReply is the reply to a MemberRequest.
 type MemberReply struct {
 	Review Review
 	// Copies has an element for each of MemberRequest.Chunks.
-	Copies []CopyState
+	Copies  []CopyState
+	Checked CheckedCopy
+}
+
+// CopyCheck asks for the state of a member's copy of a chunk or, if Row is set, of a row.
+type CopyCheck struct {
+	Chunk chain.ChunkID
+	Row   []byte
+	// Verify makes the member read the copy from its disk.
+	Verify bool
+}
+
+// CheckedCopy is the result of a CopyCheck. It is zero in the reply of a release that does not know the request.
+type CheckedCopy struct {
+	State CopyState
+	// VerifiedMs is when the copy was last known to be intact on disk, in milliseconds since 1970, or 0.
+	VerifiedMs int64
 }
 
 // CopyState is the state of a member's copy of a chunk. Higher values are worse.
@@ -61,6 +79,8 @@ type CopyRequest struct {
 	Row   []byte
 	// NoBytes only asks whether the node has a copy. A chunk's copy may then turn out to be damaged.
 	NoBytes bool
+	// Offset and Length select at most one block of a chunk, unless Length is 0. The rest of the copy may be damaged.
+	Offset, Length uint32
 }
 
 // CheckDisks asks the node of a store which of its disks work. The reply has Disks.
@@ -68,8 +88,11 @@ type CheckDisks struct{}
 
 // DiskState describes a disk that has not failed.
 type DiskState struct {
-	Store chain.StoreID
-	Hangs bool
+	Store      chain.StoreID
+	Hangs      bool
+	NearlyFull bool
+	// WaitNanos is the average time that the store waits for the disk, or 0 if it is unknown.
+	WaitNanos int64
 }
 
 func (MemberRequest) isCall() {}
@@ -82,11 +105,24 @@ func memberRequest(v *codec.Visitor, q *MemberRequest) {
 	codec.List(v, 3, &q.Chunks, codec.ChunkID)
 	v.Bool(4, &q.Restore)
 	codec.List(v, 5, &q.MarkLost, header)
+	codec.Optional(v, 6, &q.Check, copyCheck)
+}
+
+func copyCheck(v *codec.Visitor, q *CopyCheck) {
+	codec.Nested(v, 1, &q.Chunk, codec.ChunkID)
+	v.Bytes(2, &q.Row)
+	v.Bool(3, &q.Verify)
+}
+
+func checkedCopy(v *codec.Visitor, c *CheckedCopy) {
+	codec.Uint(v, 1, &c.State)
+	codec.Int(v, 2, &c.VerifiedMs)
 }
 
 func memberReply(v *codec.Visitor, r *MemberReply) {
 	codec.Nested(v, 1, &r.Review, review)
 	codec.List(v, 2, &r.Copies, func(v *codec.Visitor, s *CopyState) { codec.Uint(v, 1, s) })
+	codec.Nested(v, 3, &r.Checked, checkedCopy)
 }
 
 func review(v *codec.Visitor, r *Review) {
@@ -101,9 +137,13 @@ func copyRequest(v *codec.Visitor, q *CopyRequest) {
 	codec.Nested(v, 1, &q.Chunk, codec.ChunkID)
 	v.Bytes(2, &q.Row)
 	v.Bool(3, &q.NoBytes)
+	codec.Uint(v, 4, &q.Offset)
+	codec.Uint(v, 5, &q.Length)
 }
 
 func diskState(v *codec.Visitor, d *DiskState) {
 	v.ID(1, &d.Store)
 	v.Bool(2, &d.Hangs)
+	v.Bool(3, &d.NearlyFull)
+	codec.Int(v, 4, &d.WaitNanos)
 }

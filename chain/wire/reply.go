@@ -55,6 +55,7 @@ func refusal(v *codec.Visitor, r *chain.Refusal) {
 	codec.Uint(v, 2, &r.Chain)
 	visitConfig(v, 3, &r.Newest)
 	v.String(4, &r.Detail)
+	v.Bool(5, &r.Damaged)
 }
 
 // answer adds the timings to the encoding of op rows. Unused is not sent: the caller's client sets it.

@@ -65,6 +65,7 @@ func (o *operator) Status(ctx context.Context) (admin.Status, error) {
 	addAccessProblems(&out, views)
 	addRestore(&out, srv.Restore())
 	out.Notable = o.notableTablets(ctx, st.Notable)
+	out.DamagedObjects = o.damagedObjects(ctx, views)
 	for i := range st.Below {
 		out.Trouble = append(out.Trouble, chainFor(&st.Below[i]))
 	}

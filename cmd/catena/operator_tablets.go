@@ -13,14 +13,24 @@ import (
 // bucketNamesTimeout is how long a status waits for the names of buckets. It must also respond while the system tablet is down.
 const bucketNamesTimeout = time.Second
 
+// bucketIDs returns the ids of buckets by name, or nil if this node cannot read them.
+func (o *operator) bucketIDs(ctx context.Context) map[string]chain.BucketID {
+	srv, err := o.bucketGateway()
+	if err != nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, bucketNamesTimeout)
+	defer cancel()
+	buckets, _ := srv.Backend.BucketIDs(ctx) // the names are optional, and the status reports a chain that is down
+	return buckets
+}
+
 // notableTablets converts tablets for a status. Only a gateway can name their buckets.
 func (o *operator) notableTablets(ctx context.Context, tablets []state.NotableTablet) (out []admin.Tablet) {
-	var buckets map[string]chain.BucketID
-	if srv, err := o.bucketGateway(); err == nil && len(tablets) > 0 {
-		ctx, cancel := context.WithTimeout(ctx, bucketNamesTimeout)
-		defer cancel()
-		buckets, _ = srv.Backend.BucketIDs(ctx) // the names are optional, and the status reports a chain that is down
+	if len(tablets) == 0 {
+		return nil
 	}
+	buckets := o.bucketIDs(ctx)
 	for _, t := range tablets {
 		out = append(out, tabletFor(&t, buckets))
 	}

@@ -34,6 +34,8 @@ type nodeView struct {
 	// has removed some in the last seconds.
 	Release *gc.PendingRelease
 	Freeing bool
+	// DamagedObjects has the objects without an intact copy that its stores know of.
+	DamagedObjects []objectd.DamagedObject
 	// Expiry is the state of its worker for lifecycle rules.
 	Expiry expiry.Status
 	// Copies has the contents of its replicas, and the rates of its joiners.
@@ -143,6 +145,7 @@ func (srv *server) viewOf(m diskSpace) *nodeView {
 	if srv.Node == nil {
 		return v
 	}
+	v.DamagedObjects = srv.Node.DamagedObjects(admin.MaxDamagedObjects)
 	v.Freeing, v.Expiry = srv.Removal.IsFreeing(), srv.Expiry.Status()
 	v.Copies = srv.Node.CopyReport()
 	rec := srv.Identity.Record()

@@ -14,6 +14,7 @@ import (
 
 // printSummary prints the state of the data in a few lines. Later sections of the status print the details and the advice.
 func printSummary(b *strings.Builder, st admin.Status, now time.Time) {
+	printDamagedObjects(b, st.DamagedObjects)
 	if !knowsChains(st) {
 		if st.Unwritable > 0 {
 			fmt.Fprintf(b, "data: OUTAGE: %s no writes until their members or the masters are back\n", countText(int64(st.Unwritable), "chain accepts", "chains accept"))
@@ -21,7 +22,11 @@ func printSummary(b *strings.Builder, st admin.Status, now time.Time) {
 		return
 	}
 	if st.Below == 0 && st.Uncounted == 0 && st.ChunksBelow == 0 && st.TabletsBelow == 0 {
-		fmt.Fprintf(b, "data: all objects have %s\n", copiesText(st.Factor))
+		which := "all"
+		if len(st.DamagedObjects) > 0 {
+			which = "all other"
+		}
+		fmt.Fprintf(b, "data: %s objects have %s\n", which, copiesText(st.Factor))
 	} else {
 		fmt.Fprintf(b, "data: %s\n", belowText(st))
 		printCauses(b, st, now)

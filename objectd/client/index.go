@@ -81,7 +81,7 @@ func (c *Client) propose(ctx context.Context, cfg chain.Config, cmd *tablet.Comm
 }
 
 // Query sends a query to the tail of the tablet that owns the key. It retries until the context
-// ends, but only briefly if the only member cannot read the rows. The error is a *chain.Refusal.
+// ends, but only briefly if no member can read the rows. The error is a *chain.Refusal.
 func (c *Client) Query(ctx context.Context, owner []byte, q tablet.Query) (tablet.Result, error) {
 	ctx, cancel := c.withDeadline(ctx)
 	defer cancel()
@@ -105,9 +105,12 @@ func (c *Client) Query(ctx context.Context, owner []byte, q tablet.Query) (table
 				retry.served(at)
 				return res, nil
 			}
-			if chain.IsRefusal(err, chain.RefusedFailed) && cfg.Factor == 1 && len(cfg.Serving) == 1 && c.isNewest(&cfg) {
+			if isDamage(err) || chain.IsRefusal(err, chain.RefusedFailed) && cfg.Factor == 1 && len(cfg.Serving) == 1 && c.isNewest(&cfg) {
 				if retry.retryUnreadable(ctx) {
 					continue
+				}
+				if isDamage(err) {
+					err = errDamaged(at, err)
 				}
 				return tablet.Result{}, err
 			}

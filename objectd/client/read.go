@@ -36,7 +36,7 @@ func (l *lateReads) of(id chain.StoreID) *atomic.Int64 {
 // verifies them. The result is p, or other memory if a replica did not respond in time. Then, and after
 // an error, that replica may still write to p, so p must not be used again. Read returns RefusedGone
 // only if the whole chain confirms that the chunk does not exist. It gives up early if no member can read
-// the chunk.
+// the chunk, with RefusedDamaged if that is due to damage.
 func (c *Client) Read(ctx context.Context, e tablet.Extent, p []byte, off uint32) ([]byte, error) {
 	ctx, cancel := c.withDeadline(ctx)
 	defer cancel()
@@ -48,11 +48,17 @@ func (c *Client) Read(ctx context.Context, e tablet.Extent, p []byte, off uint32
 			retry.served(e.Chain)
 			return b, err
 		}
+		if r.damaged && blockRest(e.Offset+off) < r.size {
+			return c.readBlocks(ctx, e, r.size, off)
+		}
 		var again bool
 		if r.unreadable {
 			again = retry.retryUnreadable(ctx)
 		} else {
 			again = retry.next(ctx, e.Chain)
+		}
+		if !again && r.damaged {
+			return nil, errDamaged(e.Chain, err)
 		}
 		if !again {
 			return nil, retry.notDone(e.Chain, err)
@@ -79,6 +85,8 @@ type reading struct {
 	news chan readNews
 	// unreadable is set if every member of the newest configuration has failed to read the chunk.
 	unreadable bool
+	// damaged is set if, in addition, each has a damaged copy or none.
+	damaged bool
 }
 
 // readNews is the result of a read, or the news that it is late.
@@ -100,7 +108,7 @@ func (r *reading) run(ctx context.Context) ([]byte, error) {
 	r.order = r.c.readOrder(&cfg, r.e.Chunk)
 	r.news = make(chan readNews, 2*len(r.order))
 	var last error
-	gone, failed := 0, 0
+	gone, failed, damaged := 0, 0, 0
 	var again <-chan time.Time
 	for r.ask(ctx); r.asked > 0; {
 		select {
@@ -121,12 +129,16 @@ func (r *reading) run(ctx context.Context) ([]byte, error) {
 			} else if chain.IsRefusal(n.err, chain.RefusedFailed) {
 				failed++
 			}
+			if isDamage(n.err) {
+				damaged++
+			}
 			r.ask(ctx)
 		case <-ctx.Done():
 			return nil, errNotDone(r.e.Chain, ctx.Err())
 		}
 	}
-	r.unreadable = failed == len(cfg.Serving) && r.c.isNewest(&cfg)
+	r.damaged = damaged > 0 && damaged+gone == len(cfg.Serving) && r.c.isNewest(&cfg)
+	r.unreadable = r.damaged || failed == len(cfg.Serving) && r.c.isNewest(&cfg)
 	return nil, r.c.confirmGone(ctx, cfg, gone, last)
 }
 

@@ -38,6 +38,7 @@ type Lister interface {
 // InUse knows what requests in progress may use. s3api/cluster implements it.
 type InUse interface {
 	// Reading reports whether a read may use the content of a replaced or deleted row of the key.
+	// With an empty key, only reads that have found their row count.
 	Reading(key string, content chain.ID128) bool
 	// OldestStamp returns a lower bound for the stamps of all chunks that this process has written
 	// before the call.
@@ -63,6 +64,9 @@ type Config struct {
 	// the worker always waits for Grace and tablet.StampAge.
 	InUse      InUse
 	NearlyFull func() bool
+	// AnyNearlyFull reports whether a disk of the cluster is nearly full. The worker then ignores the holds at the tails.
+	// It may call other nodes. The default returns false.
+	AnyNearlyFull func() bool
 	// Every is the interval between passes over the release rows. The default is 1 min.
 	Every time.Duration
 	// OrphansEvery is the interval between orphan scans. The default is 6 h.
@@ -82,6 +86,9 @@ func (c Config) withDefaults() Config {
 	c.Every = cmp.Or(c.Every, time.Minute)
 	c.OrphansEvery = cmp.Or(c.OrphansEvery, 6*time.Hour)
 	c.Parallel = cmp.Or(c.Parallel, 8)
+	if c.AnyNearlyFull == nil {
+		c.AnyNearlyFull = func() bool { return false }
+	}
 	if c.Now == nil {
 		c.Now = time.Now
 	}

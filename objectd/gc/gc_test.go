@@ -244,6 +244,20 @@ func TestANearlyFullDiskReleasesWhatNobodyReads(t *testing.T) {
 	pass(Stats{Releases: 1, Chunks: 40}) // an idle reader must not keep a disk full
 }
 
+func TestALongReadOutlastsTheGraceUntilADiskIsNearlyFull(t *testing.T) {
+	c := newChains(t)
+	c.put(1, "a", 5)
+	c.delete("a")
+	c.now = c.now.Add(time.Hour)
+	for want, full := range []bool{false, true} {
+		s, err := c.worker(func(cfg *Config) {
+			cfg.InUse, cfg.NearlyFull = inUse{reading: chain.BlobID{1}}, func() bool { return full }
+		}).Pass(ctx)
+		require.NoError(t, err)
+		require.Equal(t, want, s.Releases)
+	}
+}
+
 // inUse is an InUse with one read in progress.
 type inUse struct {
 	reading chain.BlobID

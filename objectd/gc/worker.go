@@ -8,6 +8,7 @@ import (
 	"io"
 	"math"
 	"slices"
+	"sync"
 	"time"
 
 	"catena/chain"
@@ -101,6 +102,7 @@ func (p *pass) run(ctx context.Context, grace time.Duration) (Stats, error) {
 	var errs []error
 	w, now := p.w, p.w.cfg.Now()
 	p.before = now.Add(-grace).UnixMilli()
+	p.isSpaceShort = sync.OnceValue(w.cfg.AnyNearlyFull)
 	for _, t := range w.cfg.Tablets() {
 		errs = append(errs, p.handleTablet(ctx, t))
 	}
@@ -121,6 +123,8 @@ type pass struct {
 	// kept is the size of the chunks that stay because they may be read, if countsKept is set.
 	kept       int64
 	countsKept bool
+	// isSpaceShort caches Config.AnyNearlyFull.
+	isSpaceShort func() bool
 }
 
 // pageSize is the number of release rows that are handled together, with one removal per chain.
@@ -129,7 +133,7 @@ const pageSize = 128
 // handleTablet handles the release rows of a tablet.
 func (p *pass) handleTablet(ctx context.Context, t chain.Tablet) error {
 	var errs []error
-	ask := tablet.AskReleases{Before: p.before, Max: pageSize}
+	ask := tablet.AskReleases{Before: p.before, Max: pageSize, HoldMs: p.w.cfg.HoldFor().Milliseconds()}
 	if p.early {
 		ask.Before = math.MaxInt64
 	}
@@ -147,10 +151,13 @@ func (p *pass) handleTablet(ctx context.Context, t chain.Tablet) error {
 	return errors.Join(append(errs, err)...)
 }
 
-// mayBeRead reports whether somebody may still read the chunks of a release row that is not due.
+// mayBeRead reports whether somebody may still read the chunks of a release row.
 // Reads that begin after the row was committed get the new layout.
 func (p *pass) mayBeRead(item tablet.ReleaseItem) bool {
-	return item.Release.Time > p.before && p.w.cfg.InUse.Reading(item.Key, item.Release.Layout.Content())
+	if item.Release.Time <= p.before {
+		return p.isHeld(item)
+	}
+	return p.w.cfg.InUse.Reading(item.Key, item.Release.Layout.Content())
 }
 
 // forEachReleasePage calls page with the release rows in the range of a tablet and the tablet's time,

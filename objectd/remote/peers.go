@@ -20,8 +20,11 @@ var (
 	nodeRead  = callKind{lane: transport.LaneData, canServe: anyReplica}
 )
 
-// AskMember asks a member of a data chain what it has.
+// AskMember asks a member what it has. The member may be local.
 func (r *Router) AskMember(ctx context.Context, c chain.ChainID, id chain.ReplicaID, q wire.MemberRequest) (wire.MemberReply, error) {
+	if r.IsLocal(id.Store) {
+		return r.cfg.Local.AskMember(ctx, c, id, q)
+	}
 	reply, err := r.call(ctx, dataRead, request(c, id, q), nil)
 	if err != nil {
 		return wire.MemberReply{}, err

@@ -52,6 +52,8 @@ type Scrubber struct {
 	// requests has the ids that Run has not taken yet, and status is what it has published last.
 	requests []string
 	status   Status
+	// lastPosition is the store.Cursor.Position of the last complete pass.
+	lastPosition uint64
 }
 
 // New returns the Scrubber of a store, with its saved state. cfg must be valid.

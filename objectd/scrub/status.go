@@ -39,6 +39,14 @@ func (s *Scrubber) Status() Status {
 	return out
 }
 
+// VerifiedAt returns the start of the last complete pass. ok reports whether the record with the given number existed then.
+// It is safe for concurrent use.
+func (s *Scrubber) VerifiedAt(record uint64) (at time.Time, ok bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.status.LastBegan, record < s.lastPosition
+}
+
 // publish makes the state visible to Status.
 func (s *Scrubber) publish() {
 	p, last := &s.state.Pass, &s.state.Last
@@ -60,6 +68,7 @@ func (s *Scrubber) publish() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.status = out
+	s.lastPosition = last.Cursor.Position
 }
 
 // Collector exports the status of each store that it returns as metrics.

@@ -24,6 +24,8 @@ const (
 // exported only so that it can be saved as JSON.
 type Cursor struct {
 	Phase uint `json:"phase"`
+	// Position is the number of the first record whose contents the pass may miss.
+	Position uint64 `json:"position,omitempty"`
 	// Key is the next row.
 	Key []byte `json:"key,omitempty"`
 	// Next and Last bound the incarnations of segments, or the numbers of tables, that are left. Last is fixed when the phase
@@ -73,13 +75,16 @@ func (s *Store) Verify(at Cursor, isNeeded func(Key) bool) (Step, error) {
 	if at.Phase >= uint(len(verifyPhases)) { // saved by a newer release
 		at = Cursor{}
 	}
+	if at.Phase == 0 {
+		at.Position = s.replayPosition()
+	}
 	v := &verifier{s: s, Step: Step{Next: at}, isNeeded: isNeeded}
 	more, err := verifyPhases[at.Phase](v)
 	if err != nil {
 		return Step{}, err
 	}
 	if !more {
-		v.Next = Cursor{Phase: at.Phase + 1}
+		v.Next = Cursor{Phase: at.Phase + 1, Position: at.Position}
 		v.Done = v.Next.Phase == uint(len(verifyPhases))
 	}
 	return v.Step, s.Failed()

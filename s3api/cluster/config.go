@@ -37,8 +37,10 @@ type Config struct {
 	// AccountsAllowed is the same for accounts, users and policies.
 	AccountsAllowed func() bool
 	// InUse tracks what requests may still use, so that the removal of chunks can wait for them.
-	InUse  *InUse
-	Logger *slog.Logger
+	InUse *InUse
+	// HoldEvery is the interval at which a long read holds its content at the tablet's tail. If it is 0, reads send no holds.
+	HoldEvery time.Duration
+	Logger    *slog.Logger
 	// Now is the clock, time.Now by default. It is used for the age of learned times, upload ids and default retentions.
 	Now func() time.Time
 	// Random is the source of ids; default crypto/rand.Reader.
@@ -128,6 +130,7 @@ func (c Config) Validate() error {
 	must(c.Inflight > 0 && c.CopyParallel > 0, "inflight %d and copy parallelism %d must be positive", c.Inflight, c.CopyParallel)
 	must(c.HoldBudget > 0 && c.ReadBudget > 0, "hold budget %d and read budget %d must be positive", c.HoldBudget, c.ReadBudget)
 	must(c.WriteTimeout > 0 && c.CommandTimeout > 0, "timeouts must be positive")
+	must(c.HoldEvery >= 0, "hold interval %s is negative", c.HoldEvery)
 	must(c.ReadPiece > 0 && c.ReadPiece <= chain.MaxChunk, "read piece %d is not in 1..%d", c.ReadPiece, chain.MaxChunk)
 	return errors.Join(errs...)
 }

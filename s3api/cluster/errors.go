@@ -18,6 +18,9 @@ func (r *request) fail(kind objects.Kind, detail string, cause error) error {
 // chainError returns the operation's error for an error of Index or Chunks. If command is set and
 // the error guarantees nothing else, the outcome is unknown.
 func (r *request) chainError(err error, command bool) error {
+	if chain.IsRefusal(err, chain.RefusedDamaged) {
+		return r.dataMissing(err)
+	}
 	kind := objects.KindUnavailable
 	if command {
 		kind = objects.KindUnknown

@@ -45,6 +45,9 @@ func (r *request) object(ctx context.Context, ask tablet.AskObject) (*tablet.Obj
 		return nil, ref, r.statusError(tablet.NotFound, objects.Condition{})
 	}
 	r.reading.found(&res.Object.Object.Layout)
+	if ask.Bytes {
+		r.holdContent(ref.id, &res.Object.Object.Layout)
+	}
 	m := &res.Object.Object.Meta
 	return res.Object, ref, objects.GuardOf(ctx).CheckObject(ctx, r.bucket, r.key, objects.Meta{Owner: m.Owner, ACL: m.ACL, Tags: tagsOfRow(m.Tags)})
 }
@@ -119,6 +122,9 @@ func (o *object) Range(ctx context.Context, off, n int64) (io.ReadCloser, error)
 	}
 	if b := o.row.Bytes; off+n <= int64(len(b)) {
 		return inlineReader{bytes.NewBuffer(b[off : off+n])}, nil
+	}
+	if err := o.probeDamaged(ctx, off, n); err != nil {
+		return nil, err
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	rd := &reader{o: o, ctx: ctx, cancel: cancel, pos: off, left: n, ahead: make(chan piece, 1)}
@@ -303,7 +309,7 @@ func (r *reader) reread(ctx context.Context, cause error) error {
 	case err != nil:
 		return err
 	case row.Object.LayoutGen == r.o.row.Object.LayoutGen:
-		return r.o.req.dataMissing(ctx, cause)
+		return r.o.req.dataMissing(errors.Join(errDangling, cause))
 	}
 	r.o.row, r.o.ref = row, ref
 	r.content = contentOf(r.o.req, ref, row, r.pos)

@@ -58,6 +58,8 @@ type read struct {
 	of    *InUse
 	key   string
 	state readState
+	// stopHold ends the renewals of the hold on state.content. It may be nil.
+	stopHold func()
 }
 
 // lookUp is called before the row is requested.
@@ -70,6 +72,10 @@ func (r *read) found(l *tablet.Layout) { r.set(readState{content: l.Content()}) 
 func (r *read) end() { r.set(readState{}) }
 
 func (r *read) set(s readState) {
+	if r.stopHold != nil {
+		r.stopHold()
+		r.stopHold = nil
+	}
 	u := r.of
 	u.mu.Lock()
 	defer u.mu.Unlock()

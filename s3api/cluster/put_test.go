@@ -529,7 +529,7 @@ func TestReadFollowsAChangeOfLayoutAndNeverMixes(t *testing.T) {
 	o, err = f.Get(ctx, "b", "k", "")
 	require.NoError(t, err)
 	_, err = o.Range(ctx, 0, 10)
-	f.kind(objects.KindInternal, err)
+	f.kind(objects.KindDamaged, err)
 }
 
 func TestConfigReportsEveryProblem(t *testing.T) {

@@ -3,6 +3,7 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"errors"
 
 	"catena/chain"
 	"catena/chain/tablet"
@@ -28,7 +29,7 @@ func (c *Cluster) Revive(ctx context.Context, q objects.Revive) error {
 		}
 	}
 	if chain.IsRefusal(err, chain.RefusedGone) {
-		return c.request(r.op, q.Bucket, q.Key).dataMissing(ctx, err) // the version outlived its chunk
+		return c.request(r.op, q.Bucket, q.Key).dataMissing(errors.Join(errDangling, err)) // the version outlived its chunk
 	}
 	return r.fail(objects.KindUnavailable, "", err)
 }

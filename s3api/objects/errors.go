@@ -37,6 +37,7 @@ const (
 	KindNoObjectLock                 // the request has a lock, but the bucket has no object lock
 	KindBucketState                  // the bucket's versioning state or object lock forbids the change
 	KindNeedsUpgrade                 // the cluster's feature level is too low
+	KindDamaged                      // data of the object has no intact copy; a retry does not help
 )
 
 var kindNames = map[Kind]string{
@@ -47,7 +48,7 @@ var kindNames = map[Kind]string{
 	KindUnknown: "outcome unknown", KindFull: "full", KindNotModified: "not modified",
 	KindBadSize: "bad size", KindTooManyUploads: "too many uploads", KindNoSuchVersion: "no such version",
 	KindDeleteMarker: "delete marker", KindLocked: "locked", KindNoObjectLock: "no object lock", KindBucketState: "wrong bucket state",
-	KindNeedsUpgrade: "needs upgrade",
+	KindNeedsUpgrade: "needs upgrade", KindDamaged: "damaged",
 }
 
 // String returns the name of the kind.

@@ -91,7 +91,7 @@ func (p *pass) applyAll(ctx context.Context, keys []keyState) []result {
 // isPermanent reports whether an error concerns only one key and would recur. Such a key must not block all later ones.
 func isPermanent(ctx context.Context, err error) bool {
 	kind := objects.KindOf(err)
-	return ctx.Err() == nil && (kind == objects.KindNoSuchVersion || kind == objects.KindInternal || kind == objects.KindTooManyUploads)
+	return ctx.Err() == nil && (kind == objects.KindNoSuchVersion || kind == objects.KindInternal || kind == objects.KindDamaged || kind == objects.KindTooManyUploads)
 }
 
 // record counts a key's result and moves the cursor past it. If the key must be retried, it returns the error instead.

@@ -76,6 +76,7 @@ const (
 	NoSuchWebsiteConfiguration                     Code = "NoSuchWebsiteConfiguration"
 	NotImplemented                                 Code = "NotImplemented"
 	NotModified                                    Code = "NotModified"
+	ObjectDamaged                                  Code = "ObjectDamaged"
 	ObjectLockConfigurationNotFoundError           Code = "ObjectLockConfigurationNotFoundError"
 	OperationAborted                               Code = "OperationAborted"
 	OwnershipControlsNotFoundError                 Code = "OwnershipControlsNotFoundError"

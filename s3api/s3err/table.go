@@ -97,6 +97,7 @@ var descriptions = [...]description{
 	{NoSuchWebsiteConfiguration, 404, "The specified bucket does not have a website configuration"},
 	{NotImplemented, 501, "A header you provided implies functionality that is not implemented"},
 	{NotModified, 304, "Not Modified"},
+	{ObjectDamaged, 422, "The object is damaged, and no store in use has an intact copy. The operator can find details with `catena status`."},
 	{ObjectLockConfigurationNotFoundError, 404, "Object Lock configuration does not exist for this bucket"},
 	{OperationAborted, 409, "A conflicting conditional operation is currently in progress against this resource. Try again."},
 	{OwnershipControlsNotFoundError, 404, "The bucket ownership controls were not found"},

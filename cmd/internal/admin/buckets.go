@@ -25,6 +25,8 @@ type Buckets interface {
 	Rewind(context.Context, RewindRequest) (Rewind, error)
 	// Fsck begins or follows a consistency check. It returns within a few seconds.
 	Fsck(context.Context, FsckRequest) (Fsck, error)
+	// Object returns the copies of an object.
+	Object(context.Context, ObjectRequest) (Object, error)
 }
 
 // UsageRequest is the body of POST /v1/buckets/usage.

@@ -44,6 +44,7 @@ func (a *API) endpoints() []endpoint {
 		{PathBackup, []string{"POST"}, a.backup, one()},
 		{PathGiveUp, []string{"POST"}, a.giveUp, one()},
 		{PathUsage, []string{"POST"}, a.usage, make(chan struct{}, 4)},
+		{PathObject, []string{"POST"}, a.object, make(chan struct{}, 4)},
 		{PathRewind, []string{"POST"}, a.rewind, make(chan struct{}, 4)},
 		{PathFsck, []string{"POST"}, a.fsck, make(chan struct{}, 4)},
 		{PathAccounts, []string{"POST"}, a.accounts, one()},

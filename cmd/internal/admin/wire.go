@@ -71,6 +71,8 @@ type Status struct {
 	SharingHost int `json:"chains_sharing_host,omitempty"`
 	// MissingReads counts the reads since the start of the server that failed because data of the object no longer exists.
 	MissingReads uint64 `json:"missing_data_reads"`
+	// DamagedObjects has up to MaxDamagedObjects objects that are known to have no intact copy.
+	DamagedObjects []DamagedObject `json:"damaged_objects,omitempty"`
 	// AuditLogErrors has a line for each gateway whose audit log fails or hangs.
 	AuditLogErrors []string `json:"audit_log_errors,omitempty"`
 	// DamagedIdentities counts the records of accounts, users, groups, roles and policies that cannot be used.

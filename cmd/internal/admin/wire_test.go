@@ -40,6 +40,8 @@ func wireTypes() map[string]reflect.Type {
 		"UsageRequest": reflect.TypeFor[UsageRequest](), "UsageResponse": reflect.TypeFor[UsageResponse](),
 		"BucketUsage": reflect.TypeFor[BucketUsage](), "Usage": reflect.TypeFor[Usage](),
 		"RewindRequest": reflect.TypeFor[RewindRequest](), "Rewind": reflect.TypeFor[Rewind](), "FailedKey": reflect.TypeFor[FailedKey](),
+		"DamagedObject": reflect.TypeFor[DamagedObject](), "ObjectRequest": reflect.TypeFor[ObjectRequest](), "Object": reflect.TypeFor[Object](),
+		"Piece": reflect.TypeFor[Piece](), "PieceCopy": reflect.TypeFor[PieceCopy](),
 	}
 }
 

@@ -200,7 +200,7 @@ func settings() []setting {
 		{name: "buckets", usage: "`bucket` to create at start; several allowed", value: func(c *Config) value { return (*list)(&c.Buckets) }},
 		{name: "drain-delay", usage: "at SIGTERM, `time` to keep accepting requests after /readyz starts to fail", value: func(c *Config) value { return (*duration)(&c.DrainDelay) }},
 		{name: "drain-timeout", usage: "at SIGTERM, maximum `time` to wait for requests in flight", value: func(c *Config) value { return (*duration)(&c.DrainTimeout) }},
-		{name: "release-grace", usage: "`time` to keep the data of deleted objects for readers in progress; without --listen, a nearly full disk keeps only what is being read, for a minute at most", value: func(c *Config) value { return (*duration)(&c.ReleaseGrace) }},
+		{name: "release-grace", usage: "`time` to keep the data of deleted objects for readers in progress; longer reads extend it unless a disk is nearly full; without --listen, such a disk keeps only what is being read, for a minute at most", value: func(c *Config) value { return (*duration)(&c.ReleaseGrace) }},
 		{name: "quarantine-grace", usage: "`time` to keep copies that are no longer used, once their chain has all its members; a full store removes them at once", value: func(c *Config) value { return (*duration)(&c.QuarantineGrace) }},
 		{name: "scrub-interval", usage: "`time` in which each store reads and verifies all its data once; with 0, only \"catena scrub\" does that", value: func(c *Config) value { return (*duration)(&c.ScrubInterval) }},
 		{name: "debug-lifecycle-day", usage: "for test suites only: `time` that counts as a day in lifecycle rules; a shorter one DELETES OBJECTS EARLY", value: func(c *Config) value { return (*duration)(&c.DebugLifecycleDay) }},

@@ -100,6 +100,7 @@ type System struct {
 type replicas interface {
 	client.Node
 	fsck.Cluster
+	objectd.MemberAsker
 	ListChunks(ctx context.Context, c chain.ChainID, r chain.ReplicaID, after chain.ChunkID, max int) ([]data.Header, bool, error)
 	LostChunks(ctx context.Context, c chain.ChainID, r chain.ReplicaID, after chain.ChunkID, max int) ([]data.Header, bool, error)
 }
@@ -188,6 +189,7 @@ func (s *System) startNode(exchange *objectd.Switch) (err error) {
 	c.HasPeers = s.cfg.Network != nil && s.cfg.Network.Shared
 	c.IsReferenced = s.isReferenced
 	c.Scrub.Checks = slices.Concat(c.Scrub.Checks, []scrub.Check{{Name: "replicas of the index", Run: s.compareReplicas}})
+	c.MarkDamaged = s.markDamaged
 	s.Node, err = objectd.Start(c)
 	return err
 }
@@ -213,6 +215,9 @@ func (s *System) newBackend(inUse *cluster.InUse) (*cluster.Cluster, error) {
 	c := s.cfg.Backend
 	c.Index, c.Chunks, c.InUse = s.Client, chunks{s.Client}, inUse
 	c.VersionsAllowed, c.AccountsAllowed = s.VersionsAllowed, s.AccountsAllowed
+	if s.cfg.Network != nil { // otherwise the removal worker reads inUse
+		c.HoldEvery = s.cfg.Removal.HoldFor() / 2
+	}
 	if s.Node != nil {
 		c.StoresOf, c.NearlyFull = s.Node.StoresOf, s.Node.NearlyFull
 		c.MakeRoom = func(ctx context.Context) bool { return s.Removal.MakeRoom(ctx) || s.Node.IsMakingRoom() }

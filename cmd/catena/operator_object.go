@@ -1,0 +1,112 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"catena/chain"
+	"catena/chain/wire"
+	"catena/cmd/internal/admin"
+	"catena/cmd/internal/network"
+	"catena/s3api/cluster"
+	"catena/s3api/objects"
+)
+
+// A page of an object ends after objectPagePieces pieces or objectPageTime.
+const (
+	objectPagePieces = 256
+	objectPageTime   = 5 * time.Second
+)
+
+// Object implements admin.Cluster.
+func (o *operator) Object(ctx context.Context, in admin.ObjectRequest) (admin.Object, error) {
+	srv := o.server.Load()
+	switch {
+	case srv == nil || srv.Map() == nil:
+		return admin.Object{}, admin.ErrUnavailable
+	case !srv.has(chain.RoleGateway):
+		return admin.Object{}, &admin.Refusal{Reason: noGateway}
+	}
+	loc, err := srv.Backend.Locate(ctx, in.Bucket, in.Key, in.VersionID, in.Offset, objectPagePieces)
+	switch objects.KindOf(err) {
+	case objects.KindNoSuchKey, objects.KindNoSuchVersion, objects.KindDeleteMarker, objects.KindDamaged:
+		err = &admin.Refusal{Reason: err.Error()}
+	}
+	if err != nil {
+		return admin.Object{}, bucketError(err)
+	}
+	return srv.checkLocation(ctx, &loc, in), nil
+}
+
+// checkLocation checks the copies of as many pieces as fit in a page.
+func (srv *server) checkLocation(ctx context.Context, loc *cluster.Location, in admin.ObjectRequest) admin.Object {
+	out := admin.Object{VersionID: loc.Object.VersionID, Revision: loc.Object.Rev, Size: loc.Object.Size}
+	index, began := srv.Map().Find(loc.Owner).Chain, time.Now()
+	if in.Offset == 0 {
+		out.Pieces = append(out.Pieces, srv.checkPiece(ctx, admin.Piece{Kind: "row", Chain: index}, wire.CopyCheck{Row: loc.Row}))
+	}
+	for _, p := range loc.Places {
+		piece := admin.Piece{Kind: "body", Chain: index, Offset: p.Offset, Size: p.Size}
+		if p.Row == nil {
+			piece.Kind, piece.Chain, piece.Chunk = "chunk", p.Extent.Chain, p.Extent.Chunk.String()
+		}
+		out.Pieces = append(out.Pieces, srv.checkPiece(ctx, piece, wire.CopyCheck{Chunk: p.Extent.Chunk, Row: p.Row, Verify: in.Verify}))
+		if out.Next = p.Offset + p.Size; time.Since(began) > objectPageTime {
+			break
+		}
+	}
+	if out.Next == out.Size {
+		out.Next = 0
+	}
+	return out
+}
+
+var copyStateNames = map[wire.CopyState]string{
+	wire.CopyPresent: admin.CopyPresent, wire.CopyDamaged: admin.CopyDamaged, wire.CopyAbsent: admin.CopyMissing,
+}
+
+// checkPiece returns a piece with its copies.
+func (srv *server) checkPiece(ctx context.Context, p admin.Piece, q wire.CopyCheck) admin.Piece {
+	m := srv.Map()
+	cfg := m.Chains[p.Chain]
+	p.Factor, p.Copies = int(cfg.Factor), []admin.PieceCopy{}
+	for _, c := range srv.CheckCopies(ctx, &cfg, q) {
+		out := admin.PieceCopy{
+			Store: c.Store.String(), Host: network.HostName(srv.Config), State: cmp.Or(copyStateNames[c.State], admin.CopyUnknown), Error: firstLine(c.Err),
+		}
+		if n := m.Node(m.NodeOf(c.Store)); n != nil {
+			out.Host = n.Host
+		}
+		if c.VerifiedMs != 0 {
+			out.Verified = time.UnixMilli(c.VerifiedMs).UTC()
+		}
+		p.Copies = append(p.Copies, out)
+	}
+	return p
+}
+
+// damagedObjects returns the damaged objects of all nodes, in order.
+func (o *operator) damagedObjects(ctx context.Context, views *clusterView) (out []admin.DamagedObject) {
+	for _, v := range views.nodes {
+		for _, d := range v.DamagedObjects {
+			out = append(out, admin.DamagedObject{BucketID: d.Bucket.String(), Key: d.Key})
+		}
+	}
+	if len(out) == 0 {
+		return nil
+	}
+	names := map[string]string{}
+	for name, id := range o.bucketIDs(ctx) {
+		names[id.String()] = name
+	}
+	for i := range out {
+		out[i].Bucket = names[out[i].BucketID]
+	}
+	slices.SortFunc(out, func(a, b admin.DamagedObject) int {
+		return cmp.Or(cmp.Compare(a.BucketID, b.BucketID), cmp.Compare(a.Key, b.Key))
+	})
+	out = slices.Compact(out)
+	return out[:min(len(out), admin.MaxDamagedObjects)]
+}

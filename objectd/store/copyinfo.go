@@ -1,0 +1,64 @@
+package store
+
+import "catena/chain"
+
+// CopyInfo describes a chunk or a row without known damage.
+type CopyInfo struct {
+	// Origin is the number of the record that first wrote it to this store: see Cursor.Position.
+	Origin uint64
+	// Verified is set if the call has read it from the disk.
+	Verified bool
+}
+
+// CheckChunk returns ErrGone for a missing chunk, and ErrDamaged for one with known damage. If verify is set, it reads the
+// chunk from the disk to find out.
+func (s *Store) CheckChunk(k Key, id chain.ChunkID, verify bool) (info CopyInfo, err error) {
+	const op = "check chunk"
+	if _, err := s.replica(op, k, chain.KindData); err != nil {
+		return info, err
+	}
+	defer s.pins.unpin(s.pins.pin())
+	var c *sealedChunk
+	_, err = s.row(chunkRowKey(k, id), func(v []byte) (err error) { c, _, info.Origin, err = parseChunkRow(v); return err })
+	switch {
+	case err != nil:
+		return info, s.readError(op, k, err)
+	case c == nil:
+		return info, &Error{Kind: ErrGone, Op: op, Key: k, Chunk: id}
+	case verify:
+		info.Verified = true
+		return info, s.readChunkFromDisk(k, c)
+	case s.IsDamaged(k, id):
+		return info, &Error{Kind: ErrDamaged, Op: op, Key: k, Chunk: id}
+	}
+	return info, nil
+}
+
+// CheckRow is like CheckChunk for a row. It always reads the payload, but only verify bypasses the page cache. It cannot
+// verify what is stored in Pebble.
+func (s *Store) CheckRow(k Key, row []byte, verify bool) (CopyInfo, error) {
+	const op = "check row"
+	r, err := s.Reader(k)
+	if err != nil {
+		return CopyInfo{}, err
+	}
+	defer r.Close()
+	h, v, ok, err := r.getRow(row)
+	if err == nil && !ok {
+		err = &Error{Kind: ErrGone, Op: op, Key: k, Detail: describeRow(row)}
+	}
+	if err != nil || h.tag != tagPlace {
+		return CopyInfo{Origin: h.origin}, err
+	}
+	p, err := parsePlace(v, h.inc)
+	if err != nil {
+		return CopyInfo{}, err
+	}
+	cached, _, err := s.readPlace(k, row, p)
+	if err == nil && verify && !s.isIntactOnDisk(p) { // the caller's repair would see only the intact page cache
+		s.countDamagedRead()
+		s.RepairPayload(k, row, cached, func(error) {})
+		err = &Error{Kind: ErrDamaged, Op: op, Key: k, Detail: describeRow(row)}
+	}
+	return CopyInfo{Origin: h.origin, Verified: verify}, err
+}
