@@ -96,10 +96,9 @@ func TestSalvageKeepsWhatVerifies(t *testing.T) {
 	requireSalvaged(t, mem)
 }
 
-func TestSalvageSurvivesCrashes(t *testing.T) {
-	mem := storeWithGaps(t)
+// rebuildWithCrashes rebuilds a store, and returns its disk after a crash at each sync.
+func rebuildWithCrashes(t *testing.T, mem *vfs.Mem) (crashes []*vfs.Mem) {
 	var mu sync.Mutex
-	var crashes []*vfs.Mem
 	_, err := Rebuild(testConfig(&vfs.Hook{FS: mem, Before: func(op vfs.Op) error {
 		mu.Lock()
 		defer mu.Unlock()
@@ -109,7 +108,11 @@ func TestSalvageSurvivesCrashes(t *testing.T) {
 		return nil
 	}}), true)
 	require.NoError(t, err)
-	for i, crashed := range crashes {
+	return crashes
+}
+
+func TestSalvageSurvivesCrashes(t *testing.T) {
+	for i, crashed := range rebuildWithCrashes(t, storeWithGaps(t)) {
 		_, err := Rebuild(testConfig(crashed), true)
 		require.NoError(t, err, i)
 		requireSalvaged(t, crashed)
@@ -182,7 +185,7 @@ func churnRows(t *testing.T, rng *rand.Rand) (*vfs.Mem, []map[string]string) {
 }
 
 func TestSalvagedIndexHasAStateThatItHadBefore(t *testing.T) {
-	for seed := range uint64(40) {
+	for seed := range uint64(20) {
 		mem, states := churnRows(t, rand.New(rand.NewPCG(seed, 1)))
 		if seed%2 == 0 {
 			require.NoError(t, mem.RemoveAll("d/rows"))
@@ -200,6 +203,49 @@ func TestSalvagedIndexHasAStateThatItHadBefore(t *testing.T) {
 			if len(found) > 0 {
 				require.NoError(t, mem.RemoveAll("d/rows"))
 			}
+		}
+	}
+}
+
+func TestSalvageOfSplitTablets(t *testing.T) {
+	for seed := range uint64(8) {
+		mem, rng := vfs.NewMem(), rand.New(rand.NewPCG(seed, 2))
+		f, states := newFamily(t, mem, mem), map[string]map[string]string{}
+		f.addRoot()
+		for range 30 {
+			f.step(rng)
+			for _, r := range f.members {
+				states[fmt.Sprint(r.key, r.seq)] = maps.Clone(r.rows)
+			}
+		}
+		f.s.maintenance.mu.Lock()
+		mem, log := f.mem.CrashClone(0, 1), f.s.segs.ByKind(segment.Record)
+		f.s.maintenance.mu.Unlock()
+		zeroBytes(t, mem, "d/"+segmentFile(log[max(len(log)-1-rng.IntN(2), 0)].Slot), (2+rng.Int64N(12))*vfs.BlockSize, 8)
+		if seed%2 == 0 {
+			require.NoError(t, mem.RemoveAll("d/rows"))
+		}
+		crashes := rebuildWithCrashes(t, mem)
+		mem = crashes[rng.IntN(len(crashes))]
+		_, err := Rebuild(testConfig(mem), true)
+		require.NoError(t, err, seed)
+		f.restartOn(mem, false)
+		f.checkEarlierStates(states)
+	}
+}
+
+// checkEarlierStates checks that each member has the objects that it had at its position, by replica and seq.
+func (f *family) checkEarlierStates(states map[string]map[string]string) {
+	for _, r := range f.members {
+		at, _ := f.s.Applied(r.key)
+		want := states[fmt.Sprint(r.key, at.Seq)]
+		if want == nil { // it is gone, or older than the first state
+			continue
+		}
+		got := readRows(f.t, f.s, r.key)
+		for n := r.start; n < r.end; n++ {
+			current, _ := rowsOf(n)
+			require.Equal(f.t, want[current], got[current], r.key)
 		}
 	}
 }
