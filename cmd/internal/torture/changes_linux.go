@@ -10,6 +10,7 @@ import (
 	"catena/cmd/internal/replicas"
 	"catena/cmd/internal/testbed"
 	"catena/cmd/internal/traffic"
+	"catena/cmd/internal/workload"
 )
 
 // changeScenario is a change of a cluster with data.
@@ -103,22 +104,7 @@ func underLoad(begin func(*change, context.Context) (goal, error)) func(*change,
 			return err
 		}
 		c.census, c.hadLoad = first.Census, true
-		err = c.withUsers(ctx, []traffic.Gateway{c.gateway.Gateway()}, steadyBody, func(u *users) error {
-			before, err := c.baseline(ctx, u)
-			if err != nil {
-				return err
-			}
-			c.began = time.Now()
-			reached, err := begin(c, ctx)
-			if err != nil {
-				return err
-			}
-			course, err := c.follow(ctx, reached)
-			if err == nil {
-				c.report(course, before, u)
-			}
-			return err
-		})
+		err = c.withUsers(ctx, []traffic.Gateway{c.gateway.Gateway()}, steadyBody, func(u *users) error { return c.measure(ctx, u, begin) })
 		if err != nil {
 			return err
 		}
@@ -130,16 +116,41 @@ func underLoad(begin func(*change, context.Context) (goal, error)) func(*change,
 	}
 }
 
-// baseline returns the users' p99. It asks for the status as often as follow does, because that takes processor time too.
-func (c *change) baseline(ctx context.Context, u *users) (time.Duration, error) {
+// measure compares the users' latency before and during a change.
+func (c *change) measure(ctx context.Context, u *users, begin func(*change, context.Context) (goal, error)) error {
+	var before []workload.Operation
+	var course course
+	stalls, err := recordStalls(ctx, c.Work, func() (err error) {
+		if before, err = c.baseline(ctx, u); err != nil {
+			return err
+		}
+		c.began = time.Now()
+		reached, err := begin(c, ctx)
+		if err == nil {
+			course, err = c.follow(ctx, reached)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	c.report(course, p99(before), u)
+	slowdown := float64(p99(outsideStalls(u.between(c.began, course.ended), stalls))) / float64(max(p99(outsideStalls(before, stalls)), 1))
+	c.figures["disk_stalls"], c.figures["p99_ratio_outside_stalls"] = len(stalls), slowdown
+	c.logf("  the machine's disk stalled %d times; outside these stalls, the ratio of the p99 is %.2f", len(stalls), slowdown)
+	return nil
+}
+
+// baseline returns the users' operations in a period without a change. It asks for the status as often as follow does, because that takes processor time too.
+func (c *change) baseline(ctx context.Context, u *users) ([]workload.Operation, error) {
 	testbed.Sleep(ctx, restPeriod)
 	began := time.Now()
 	for time.Since(began) < baselinePeriod {
 		if _, _, err := c.observe(ctx); err != nil {
-			return 0, err
+			return nil, err
 		}
 	}
-	return p99(u.between(began, time.Now())), nil
+	return u.between(began, time.Now()), nil
 }
 
 // replicasOn returns the number of replicas that a status shows on some disks.

@@ -126,3 +126,11 @@ func TestAStatusUnderLoadMustCountTheChunksOfIncompleteChains(t *testing.T) {
 		require.Equal(t, ok, err == nil, count)
 	}
 }
+
+func TestOnlyOperationsInAStallAreRemoved(t *testing.T) {
+	op := func(start int64) workload.Operation {
+		return workload.Operation{Start: time.Unix(start, 0), Took: 2 * time.Second}
+	}
+	got := outsideStalls([]workload.Operation{op(7), op(9), op(11), op(13)}, []stall{{time.Unix(10, 0), time.Unix(12, 0)}})
+	require.Equal(t, []workload.Operation{op(7), op(13)}, got)
+}

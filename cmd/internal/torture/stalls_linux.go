@@ -1,0 +1,67 @@
+package torture
+
+import (
+	"context"
+	"errors"
+	"os"
+	"slices"
+	"syscall"
+	"time"
+
+	"catena/cmd/internal/testbed"
+	"catena/cmd/internal/workload"
+)
+
+// All disks of a cluster are files on one real disk. If that stalls, all writes wait, and two stalls can decide the p99 of a
+// minute. A probe outside the cluster records them, so that a report can explain a missed goal. Verdicts do not use them,
+// because the cluster's own writes could cause a stall.
+
+const (
+	syncEvery = 50 * time.Millisecond
+	minStall  = 80 * time.Millisecond
+)
+
+// stall is a period in which a sync of one block did not return.
+type stall struct{ from, to time.Time }
+
+// recordStalls returns the stalls of a directory's disk while f runs.
+func recordStalls(ctx context.Context, dir string, f func() error) (stalls []stall, err error) {
+	file, err := os.CreateTemp(dir, "probe")
+	if err != nil {
+		return nil, err
+	}
+	defer os.Remove(file.Name())
+	defer file.Close()
+	ctx, stop := context.WithCancel(ctx)
+	probed := make(chan error)
+	go func() {
+		var err error
+		stalls, err = probeDisk(ctx, file)
+		probed <- err
+	}()
+	err = f()
+	stop()
+	err = errors.Join(err, <-probed)
+	return stalls, err
+}
+
+func probeDisk(ctx context.Context, file *os.File) (stalls []stall, err error) {
+	for ctx.Err() == nil && err == nil {
+		testbed.Sleep(ctx, syncEvery)
+		began := time.Now()
+		if _, err = file.WriteAt([]byte{1}, 0); err == nil {
+			err = syscall.Fdatasync(int(file.Fd()))
+		}
+		if time.Since(began) >= minStall {
+			stalls = append(stalls, stall{began, time.Now()})
+		}
+	}
+	return stalls, err
+}
+
+// outsideStalls removes the operations that overlap a stall.
+func outsideStalls(ops []workload.Operation, stalls []stall) []workload.Operation {
+	return slices.DeleteFunc(ops, func(op workload.Operation) bool {
+		return slices.ContainsFunc(stalls, func(s stall) bool { return op.Start.Before(s.to) && op.Start.Add(op.Took).After(s.from) })
+	})
+}
