@@ -28,7 +28,7 @@ import (
 	"catena/s3api/sigv4"
 )
 
-var baseline = flag.String("baseline", "", "binary that BenchmarkAuthorization also measures without users (default: this one, as a control)")
+var baseline = flag.String("baseline", "", "binary of the server without users in BenchmarkAuthorization (default: this one)")
 
 const benchUsers, benchTeams, benchClients = 10_000, 1_000, 16
 
@@ -70,8 +70,8 @@ func (s teamServer) withWrites(b *testing.B) teamServer {
 	return s
 }
 
-// fill restarts the server and writes the objects. So the memtables of both servers have the same rows.
-func (s *teamServer) fill(b *testing.B) {
+// restart starts a new process, writes the objects, and warms its caches. So the memtables of both servers have the same rows.
+func (s *teamServer) restart(b *testing.B) {
 	require.NoError(b, s.Stop(time.Minute))
 	srv, err := harness.Start(b.Context(), s.Options)
 	require.NoError(b, err)
@@ -80,6 +80,7 @@ func (s *teamServer) fill(b *testing.B) {
 	for team := range benchTeams {
 		require.NoError(b, s.callers[team].Put(b.Context(), teamObject(team), make([]byte, 4<<10)))
 	}
+	s.get(b, 3*benchUsers)
 }
 
 func teamObject(caller int) string { return fmt.Sprintf("teams/%d/object", caller%benchTeams) }
@@ -138,11 +139,12 @@ func (s teamServer) callIAM(b *testing.B, action string, pairs ...string) (resul
 // get sends n GETs of random callers, and returns the server's CPU time for each in microseconds.
 func (s teamServer) get(b *testing.B, n int) float64 {
 	before := cpuTime(b, s.Pid())
+	order := rand.Perm(benchUsers)
 	var clients errgroup.Group
-	for range benchClients {
+	for client := range benchClients {
 		clients.Go(func() (err error) {
-			for sent := 0; sent < n/benchClients && err == nil; sent++ {
-				i := rand.IntN(benchUsers)
+			for sent := client; sent < n && err == nil; sent += benchClients {
+				i := order[sent%benchUsers]
 				_, err = s.callers[i].Get(b.Context(), teamObject(i))
 			}
 			return err
@@ -160,13 +162,14 @@ func (s teamServer) allocated(b *testing.B) (count, bytes float64) {
 	return count, bytes
 }
 
-// logAllocations logs what the server allocates for a GET, once all callers are known to it.
+// logAllocations logs what the server allocates for a GET.
 func (s teamServer) logAllocations(b *testing.B, name string) {
-	s.get(b, 4*benchUsers)
 	countBefore, bytesBefore := s.allocated(b)
 	s.get(b, benchUsers)
 	count, bytes := s.allocated(b)
-	b.Logf("%s: %.1f allocations, %.0f bytes", name, (count-countBefore)/benchUsers, (bytes-bytesBefore)/benchUsers)
+	peak, err := s.PeakMemory()
+	require.NoError(b, err)
+	b.Logf("%s: %.1f allocations, %.0f bytes; %d MiB of memory", name, (count-countBefore)/benchUsers, (bytes-bytesBefore)/benchUsers, peak>>20)
 }
 
 // logProfile logs the shares of authorization and of the garbage collector in a CPU profile of GETs.
@@ -186,41 +189,46 @@ func (s teamServer) logProfile(b *testing.B, name string) {
 	}
 }
 
-// BenchmarkAuthorization measures what authorization adds to a GET of 4 KiB. It alternates between a server with 10,000 users and
-// two that have only a root. Run it with -v -benchtime 1x.
-func BenchmarkAuthorization(b *testing.B) {
-	const turns, requests = 60, 3200
-	binary, err := harness.Build(b.Context(), b.TempDir())
-	require.NoError(b, err)
-	names := []string{"users", "root", "baseline"}
-	servers := []teamServer{newTeamServer(b, binary).withUsers(b), newTeamServer(b, binary).withWrites(b), newTeamServer(b, cmp.Or(*baseline, binary)).withWrites(b)}
-	for i := range servers {
-		servers[i].fill(b)
-		servers[i].logAllocations(b, names[i])
-		servers[i].logProfile(b, names[i])
-	}
-	// Most turns have no garbage collection, so their median would hide its cost. Each sample is the mean of several turns.
-	const turnsPerSample = 12
-	var times [3][turns / turnsPerSample]float64
-	for turn := range turns {
-		for _, i := range rand.Perm(len(servers)) {
-			times[i][turn/turnsPerSample] += servers[i].get(b, requests) / turnsPerSample
-		}
-	}
-	for i, s := range servers {
-		var ratios []float64
-		for sample, took := range times[i] {
-			ratios = append(ratios, times[0][sample]/took)
-		}
-		memory, err := s.PeakMemory()
-		require.NoError(b, err)
-		b.Logf("%s: %.1f µs, %d MiB; users need %s times the CPU time", names[i], times[i], memory>>20, quartiles(ratios))
-	}
+// asRoot returns the same server with the root's keys for all callers.
+func (s teamServer) asRoot() teamServer {
+	root := s.callers[0]
+	root.AccessKey, root.SecretKey = s.AccessKey, s.SecretKey
+	return teamServer{s.Server, slices.Repeat([]traffic.Gateway{root}, benchUsers)}
 }
 
-// quartiles formats the median, followed by the other two quartiles.
-func quartiles(values []float64) string {
-	slices.Sort(values)
-	n := len(values)
-	return fmt.Sprintf("%.2f (%.2f to %.2f)", values[n/2], values[n/4], values[3*n/4])
+// alternateGets returns the CPU time of a GET on each server. It is the mean of short turns in random order. Most turns have no
+// garbage collection, so a median would hide its cost.
+func alternateGets(b *testing.B, servers ...teamServer) []float64 {
+	const turns, requests = 12, 1600
+	times := make([]float64, len(servers))
+	for range turns {
+		for _, i := range rand.Perm(len(servers)) {
+			times[i] += servers[i].get(b, requests) / turns
+		}
+	}
+	return times
+}
+
+// BenchmarkAuthorization measures what authorization adds to a GET of 4 KiB. It alternates between a server with 10,000 users and
+// one that has only a root. Each sample has new processes, so that no result depends on the memory layout of one. Run it
+// with -v -benchtime 1x.
+func BenchmarkAuthorization(b *testing.B) {
+	const samples = 9
+	binary, err := harness.Build(b.Context(), b.TempDir())
+	require.NoError(b, err)
+	users, base := newTeamServer(b, binary).withUsers(b), newTeamServer(b, cmp.Or(*baseline, binary)).withWrites(b)
+	var ratios []float64
+	for range samples {
+		users.restart(b)
+		base.restart(b)
+		times := alternateGets(b, base, users.asRoot(), users)
+		b.Logf("µs for the baseline, the users' root, and the users: %.1f", times)
+		ratios = append(ratios, times[2]/times[0])
+	}
+	slices.Sort(ratios)
+	b.Logf("users over baseline: median %.3f of %.2f", ratios[samples/2], ratios)
+	for name, s := range map[string]teamServer{"baseline": base, "users": users} {
+		s.logAllocations(b, name)
+		s.logProfile(b, name)
+	}
 }
