@@ -24,6 +24,8 @@ const (
 	// maxIssuers limits the cache of an account that keeps replacing its providers.
 	maxIssuers = 200
 	maxKeys    = 100
+	// maxWaiters limits the requests that wait for an account's providers. They need no signature, and hold the server's slots.
+	maxWaiters = 64
 	// maxCandidates and maxRSABits limit the CPU time for one token.
 	maxCandidates = 4
 	minRSABits    = 2048
@@ -58,12 +60,23 @@ func (v *Verifier) cachedKeys(issuer Issuer, keyID string, age time.Duration) (k
 
 // refresh fetches an issuer's keys, or waits for a fetch that began recently.
 func (v *Verifier) refresh(ctx context.Context, issuer Issuer) {
-	if done := v.startFetch(issuer); done != nil {
-		select {
-		case <-done:
-		case <-ctx.Done():
-		}
+	done := v.startFetch(issuer)
+	waiters := v.addWaiters(issuer.Account, +1)
+	defer v.addWaiters(issuer.Account, -1)
+	if done == nil || waiters > maxWaiters {
+		return
 	}
+	select {
+	case <-done:
+	case <-ctx.Done():
+	}
+}
+
+func (v *Verifier) addWaiters(account string, n int) int {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.waiters[account] += n
+	return v.waiters[account]
 }
 
 // startFetch returns the channel of a new or recent fetch, or nil if the account's cache is full.

@@ -70,15 +70,16 @@ type Verifier struct {
 	now func() time.Time
 	log *slog.Logger
 
-	mu   sync.Mutex
-	sets map[string]map[string]*keySet // by account and URL
+	mu      sync.Mutex
+	sets    map[string]map[string]*keySet // by account and URL
+	waiters map[string]int                // by account
 }
 
 // NewVerifier returns a verifier. It uses the client, which may be nil, only for trusted issuers.
 func NewVerifier(client *http.Client, now func() time.Time, log *slog.Logger) *Verifier {
 	return &Verifier{
 		trustedClient: withoutRedirects(*cmp.Or(client, http.DefaultClient)), publicClient: newPublicClient(),
-		now: now, log: log, sets: map[string]map[string]*keySet{},
+		now: now, log: log, sets: map[string]map[string]*keySet{}, waiters: map[string]int{},
 	}
 }
 
