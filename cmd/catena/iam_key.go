@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -93,7 +95,7 @@ func listKeys(ctx context.Context, x *iamCall, owner string) error {
 }
 
 // changeKeyCommand completes a command that changes one key.
-func changeKeyCommand(env environment, c *cobra.Command, change func(c users.Client, ctx context.Context, owner, id string) error, done string) *cobra.Command {
+func changeKeyCommand(env environment, c *cobra.Command, change func(c users.Client, ctx context.Context, id string) error, done string) *cobra.Command {
 	c.Args = wantArgs(1, 2)
 	c.Long += "\nThe command finds the key in any account. If you give USER or --account, the key must belong to them."
 	c.Flags().String("account", "", "the `account` that must have the key, by name or id")
@@ -104,12 +106,13 @@ func changeKeyCommand(env environment, c *cobra.Command, change func(c users.Cli
 			return err
 		}
 		owner := users.Root
-		if len(args) == 2 {
-			owner = args[0]
-		} else if e := iam.ParseARN(a.KeyOwner); e != nil && e.Kind == iam.KindUser {
+		if e := iam.ParseARN(a.KeyOwner); e != nil && e.Kind == iam.KindUser {
 			owner = e.Name
 		}
+		if len(args) == 2 && !strings.EqualFold(args[0], owner) {
+			return fmt.Errorf("key %s belongs to %s, not to %s; omit the name to change it anyway", key, a.KeyOwner, args[0])
+		}
 		x.account = cmp.Or(x.account, a.ID)
-		return x.confirm(change(x.users, ctx, owner, key), "%s key %s of %s in account %s", done, key, a.KeyOwner, a.Name)
+		return x.confirm(change(x.users, ctx, key), "%s key %s of %s in account %s", done, key, a.KeyOwner, a.Name)
 	})
 }

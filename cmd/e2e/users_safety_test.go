@@ -41,7 +41,7 @@ func checkKeyAloneSuffices(t *testing.T, c console) {
 		require.Contains(t, c.run("key disable "+p.access), owner+" in account leaky")
 		require.Equal(t, "InvalidAccessKeyId", c.write(p, "one"))
 	}
-	c.fails(1, "key remove eve "+root.access, "NoSuchEntity")
+	c.fails(1, "key remove eve "+root.access, "not to eve")
 	c.fails(1, "key remove --account root "+root.access, "NoSuchEntity")
 	c.run("key remove " + user.access)
 	c.fails(1, "key enable "+user.access, "No user or root has")

@@ -37,16 +37,16 @@ func (c Client) Keys(ctx context.Context, owner string) ([]Key, error) {
 }
 
 // DisableKey makes a key inactive.
-func (c Client) DisableKey(ctx context.Context, owner, id string) error {
-	return c.change(ctx, "UpdateAccessKey", withOwner(owner, params{"AccessKeyId": id, "Status": "Inactive"}))
+func (c Client) DisableKey(ctx context.Context, id string) error {
+	return c.change(ctx, "UpdateAccessKey", params{"AccessKeyId": id, "Status": "Inactive"})
 }
 
 // EnableKey makes a key active.
-func (c Client) EnableKey(ctx context.Context, owner, id string) error {
-	return c.change(ctx, "UpdateAccessKey", withOwner(owner, params{"AccessKeyId": id, "Status": "Active"}))
+func (c Client) EnableKey(ctx context.Context, id string) error {
+	return c.change(ctx, "UpdateAccessKey", params{"AccessKeyId": id, "Status": "Active"})
 }
 
 // RemoveKey deletes a key.
-func (c Client) RemoveKey(ctx context.Context, owner, id string) error {
-	return c.change(ctx, "DeleteAccessKey", withOwner(owner, params{"AccessKeyId": id}))
+func (c Client) RemoveKey(ctx context.Context, id string) error {
+	return c.change(ctx, "DeleteAccessKey", params{"AccessKeyId": id})
 }

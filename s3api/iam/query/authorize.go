@@ -37,6 +37,16 @@ func resolveName(r *request) error {
 	return nil
 }
 
+// resolveKeyOwner is like resolveName, but a root need not name the key's user. The thief of a key could keep renaming that user.
+func resolveKeyOwner(r *request) error {
+	owner := r.snapshot.ByKey(r.params.Get("AccessKeyId"))
+	if !r.caller.Principal.Root || r.params.Get("UserName") != "" || owner == nil || owner.Account != r.account() {
+		return resolveName(r)
+	}
+	r.setTarget(owner, nil)
+	return nil
+}
+
 // resolveARN resolves an ARN in any account.
 func resolveARN(r *request) error {
 	named, err := r.parseTargetARN()

@@ -215,3 +215,15 @@ func TestPageEndsAtItsByteLimit(t *testing.T) {
 		require.Equal(t, "true,false", (first + second).get("IsTruncated"))
 	})
 }
+
+// Regression: the thief of a key kept renaming its user, so the key could not be disabled.
+func TestRootRevokesAKeyWithoutItsUsersName(t *testing.T) {
+	withRoot(t, func(t *testing.T, root client) {
+		thief, admin := root.addUser("thief", allow("*", "*")), root.addUser("admin", allow("*", "*"))
+		admin.fails(iam.NoSuchEntity, "DeleteAccessKey", thief.keyParam())
+		root.fails(iam.NoSuchEntity, "DeleteAccessKey", "UserName=admin", thief.keyParam())
+		root.ok("UpdateAccessKey", thief.keyParam(), "Status=Inactive")
+		thief.fails(s3err.InvalidAccessKeyId, "GetUser")
+		root.ok("DeleteAccessKey", thief.keyParam())
+	})
+}
