@@ -77,7 +77,7 @@ func (a *Authorizer) adopt(ctx context.Context, b *Bucket, caller *policy.Princi
 		return b
 	}
 	adopted := *b
-	adopted.Owner, adopted.account = caller.Canonical, caller.Account
+	adopted.Owner, adopted.account, adopted.summary = caller.Canonical, caller.Account, nil
 	return &adopted
 }
 

@@ -110,6 +110,11 @@ type Bucket struct {
 	// policyErr is set if the policy cannot be parsed. The policy may contain a Deny, so all requests fail, except that the owner's
 	// root can read, replace or delete it.
 	policyErr error
+	// policyMayAllowDeletes is set if the policy may let anonymous callers delete some key.
+	policyMayAllowDeletes bool
+	// summary is a copy without the parsed policy, or nil: see retain.go.
+	summary   *Bucket
+	isSummary bool
 }
 
 func parseBucket(s objects.Setting) (b *Bucket, err error) {
@@ -125,7 +130,10 @@ func parseBucket(s objects.Setting) (b *Bucket, err error) {
 		b.policyErr = fmt.Errorf("access: parse the policy of bucket %s: %w", s.Bucket.Name, err)
 		return b, nil
 	}
-	b.hasPublicPolicy = b.policy.Policy.IsPublic()
+	p := b.policy.Policy
+	b.hasPublicPolicy = p.IsPublic()
+	b.policyMayAllowDeletes = p.CanAllowAnonymous(deleteObject.name) || p.CanAllowAnonymous(deleteObject.ofVersion)
+	b.summarize()
 	return b, nil
 }
 
@@ -140,15 +148,12 @@ func (b *Bucket) IsPublic() bool {
 	return b.hasPublicPolicy || slices.ContainsFunc(b.Grants(), isPublicGrant)
 }
 
-func (b *Bucket) policySize() int { return b.policy.Policy.Size() }
-
-// canAllowAnonymous reports whether the policy or the ACL may allow an action without a signature, for some key.
-func (b *Bucket) canAllowAnonymous(a action) bool {
-	if p := b.policy.Policy; p != nil && (p.CanAllowAnonymous(a.name) || p.CanAllowAnonymous(a.ofVersion)) {
-		return true
-	}
-	return grantFor(b.Grants(), "", a.permission) != policy.NoGrant
+// canAllowAnonymousDelete reports whether the policy or the ACL may allow a delete without a signature, for some key.
+func (b *Bucket) canAllowAnonymousDelete() bool {
+	return b.policyMayAllowDeletes || grantFor(b.Grants(), "", deleteObject.permission) != policy.NoGrant
 }
+
+func (b *Bucket) policySize() int { return b.policy.Policy.Size() }
 
 // Grants returns the grants of the bucket that are in effect.
 func (b *Bucket) Grants() []s3xml.Grant { return b.effectiveGrants(b.ACL, b.Owner) }

@@ -43,7 +43,7 @@ func (e *evaluation) Values(key string) []string {
 	if values := (requestKeys{e.p.a, e.p.req, e.p.start}).Values(key); values != nil {
 		return values
 	}
-	return e.p.identity.Values(key)
+	return e.identity.Values(key)
 }
 
 // single returns value as a one-element list, or nil if it is empty.

@@ -57,8 +57,9 @@ type evaluation struct {
 	// err is set if a row could not be read, or to errNeedsBody. The decision is then void.
 	err error
 
-	request policy.Request
-	set     policy.Set
+	identity *iam.Identity
+	request  policy.Request
+	set      policy.Set
 }
 
 var evaluations = sync.Pool{New: func() any { return new(evaluation) }}
@@ -88,7 +89,9 @@ func (p *Permit) evaluate(ctx context.Context, c check) (policy.Decision, error)
 		e.set.ResourceOnlyDenies = b.hasPublicPolicy && b.Blocks().RestrictPublicBuckets
 	}
 	e.request = policy.Request{Principal: *caller, Action: c.action.name, Resource: c.on.arn(), ResourceAccount: b.account, Context: e, Steps: &p.steps}
-	e.set.Resource = b.policy
+	if err := e.loadPolicies(); err != nil {
+		return policy.Decision{}, err
+	}
 	if b.ACLsEnabled() {
 		e.addACL()
 	}
@@ -102,7 +105,7 @@ func (p *Permit) evaluate(ctx context.Context, c check) (policy.Decision, error)
 // inStages evaluates the policies that a caller can write only after the others have allowed the action. Otherwise a costly
 // pattern behind a condition would reveal the tags of a forbidden object through the response time.
 func (e *evaluation) inStages() policy.Decision {
-	id := e.p.identity
+	id := e.identity
 	if id.Principal.Account != e.request.ResourceAccount && id.Entity != nil && !id.Principal.Root {
 		e.request.Principal.Root = true // needs no identity policy
 		if d := e.run(); d.Effect != policy.Allow {

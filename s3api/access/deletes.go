@@ -17,7 +17,7 @@ const maxDeniedKeys = 10
 func (p *Permit) deferToKeys() error {
 	p.outcome = outcome{p.checks[0], policy.Decision{Reason: "no key is allowed"}}
 	p.checks = nil
-	if p.req.Principal.Anonymous && !p.target.bucket.canAllowAnonymous(deleteObject) {
+	if p.req.Principal.Anonymous && !p.target.bucket.canAllowAnonymousDelete() {
 		return p.denied()
 	}
 	return nil

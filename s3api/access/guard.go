@@ -66,15 +66,13 @@ func (p *Permit) refresh(ctx context.Context) error {
 	return p.decide(ctx)
 }
 
-// reidentify loads the caller's current permissions.
+// reidentify is like identify, for a request that has had a valid caller.
 func (p *Permit) reidentify(ctx context.Context) error {
-	identity, err := p.a.cfg.Directory.Identify(ctx, p.req.Principal)
+	err := p.identify(ctx)
 	if err != nil {
 		p.outcome.Decision = policy.Decision{Reason: "the credentials stopped working during the request"}
-		return err
 	}
-	p.identity = identity
-	return nil
+	return err
 }
 
 // pin ensures that the request was authorized against the bucket with this id, not another bucket of the same name.

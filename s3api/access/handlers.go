@@ -39,6 +39,11 @@ func (p *Permit) AuthorizeBody(ctx context.Context, b Body) error {
 	if err := p.reidentify(ctx); err != nil { // the client may have delayed the body
 		return err
 	}
+	if p.req.Op != route.CreateBucket {
+		if _, err := p.loadBuckets(ctx); err != nil {
+			return err
+		}
+	}
 	p.body = &b
 	if p.req.Op == route.CreateBucket && len(b.Tags) > 0 {
 		p.require(&p.target, actions[route.TagResource])

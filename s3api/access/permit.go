@@ -70,7 +70,7 @@ type outcome struct {
 // Backend.
 func (a *Authorizer) Authorize(ctx context.Context, req *edge.Request) (p *Permit, err error) {
 	p = a.newPermit(req)
-	if p.identity, err = a.cfg.Directory.Identify(ctx, req.Principal); err != nil {
+	if err := p.identify(ctx); err != nil {
 		return p, err
 	}
 	if err := p.addChecks(); err != nil {
@@ -155,6 +155,7 @@ func (p *Permit) loadBuckets(ctx context.Context) (changed bool, err error) {
 		if err != nil {
 			return false, err
 		}
+		b = b.retainable()
 		if r.bucket != nil && b.id != r.bucket.id {
 			r.isLoaded, r.object = false, nil
 		}

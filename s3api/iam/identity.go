@@ -22,8 +22,11 @@ type Identity struct {
 	UserID string
 	// Session is nil for a long-term key.
 	Session *Session
+	// IsSummary is set if only Principal is valid: see Retainable.
+	IsSummary bool
 
-	origin origin
+	summary *Identity
+	origin  origin
 	// keys has the tags and the keys of a session, in lower case. It is nil for most callers, which saves the garbage
 	// collector a dozen objects for each.
 	keys map[string][]string
@@ -109,7 +112,26 @@ func (s *Snapshot) initIdentity(id *Identity, account, e *Entity, session *Sessi
 		id.SessionPolicies = s.sessionPolicies(session)
 		id.setSessionKeys(session)
 	}
+	if id.isLarge() {
+		id.summary = &Identity{Principal: id.Principal, IsSummary: true}
+	}
 }
+
+// MaxRetained is the size of the largest identity or policy that a request may keep in memory while it waits for its client.
+const MaxRetained = 32 << 10
+
+func (id *Identity) isLarge() bool {
+	size := id.Entity.size + id.Entity.trust.Size()
+	for _, p := range slices.Concat(id.Policies, id.SessionPolicies) {
+		if size <= MaxRetained {
+			size += p.Policy.Size()
+		}
+	}
+	return size > MaxRetained
+}
+
+// Retainable returns id, or a summary if id exceeds MaxRetained. It always returns the same pointer.
+func (id *Identity) Retainable() *Identity { return cmp.Or(id.summary, id) }
 
 // AssumedAs returns the ARN and the user id of a role's session.
 func (e *Entity) AssumedAs(session string) (arn, userID string) {

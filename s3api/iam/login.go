@@ -117,8 +117,8 @@ func (s *Snapshot) resolveKey(accessKey string) (*login, error) {
 func (l *login) setCredential(account *Entity, key Key, token string) {
 	id := unsafe.String(unsafe.SliceData(append(l.accessKey[:0], key.ID...)), len(key.ID))
 	p := sigv4.Principal{AccessKey: id, Token: strings.Clone(token), Origin: l.identity.originName(), ID: account.Canonical, DisplayName: account.Name}
-	if p.Origin == id {
-		p.Origin = id // the same text, but in this allocation
+	if p.Origin == id && l.identity.summary == nil {
+		p.Origin = id // the same text, but in this allocation, which the request then retains
 	}
 	l.credential = sigv4.Credential{SecretKey: key.Secret, Principal: p, Cache: &l.signingKey}
 }
