@@ -5,6 +5,7 @@
 //
 //	go run ./cmd/torture -mode kill -rounds 200 -record
 //	go run ./cmd/torture -mode stopped -record
+//	go run ./cmd/torture -mode damage -record
 //	go run ./cmd/torture -mode siege -minutes 10 -record
 //
 // To run a single attack, here against a server with few descriptors:

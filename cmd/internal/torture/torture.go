@@ -65,7 +65,7 @@ func (c *Config) hasTime(ctx context.Context) bool {
 
 // Result is the result of a run.
 type Result struct {
-	// Rounds is the number of kills, power cuts or lost directories. A round of the flag -rounds
+	// Rounds is the number of kills, power cuts, damages or lost directories. A round of the flag -rounds
 	// has three lost directories. The others are the figures of the load.
 	Rounds, Acked, Unacked, Keys int
 	// Splits and Moves are the numbers of faults that were aimed at a split, and at a move of a tablet.

@@ -1,0 +1,171 @@
+package torture
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"catena/cmd/internal/workload"
+)
+
+// This file finds the live bytes of a data directory without the store's code, so that a bug there cannot hide damage.
+
+// The kinds of live bytes.
+const (
+	inChunk    = "chunk"
+	inPayload  = "payload"
+	inRecord   = "record"
+	inHeader   = "header"
+	inTable    = "table"
+	inManifest = "manifest"
+	inStoreID  = "STORE"
+	inRaftLog  = "raft-log"
+	inSnapshot = "raft-snapshot"
+	inIdentity = "identity"
+	inKeys     = "keys"
+)
+
+const (
+	block      = 4096
+	maxPayload = 64 << 10
+	segments   = "store/seg/*.seg"
+	// bodyMark is the low half of each body's seed, with which the body starts.
+	bodyMark = 0xb7e15163
+	// entryEnd is the last field of an entry with a payload. The fields have more than entryBytes.
+	entryEnd   = "\xa8\x01\x01"
+	entryBytes = 40
+)
+
+// wholeFiles has the patterns of the files in which all bytes are live.
+var wholeFiles = map[string]string{
+	inTable: "store/rows/*.sst", inManifest: "store/rows/MANIFEST-*", inStoreID: "store/STORE",
+	inRaftLog: "raft/log-*", inSnapshot: "raft/snap-*", inIdentity: "identity", inKeys: "keys",
+}
+
+// image has the files of a data directory by their relative paths, without the zeros at their ends.
+type image map[string][]byte
+
+// region is a range of live bytes.
+type region struct {
+	kind, file string
+	from, to   int
+	// object is the index of the object if the region is its body.
+	object int
+}
+
+func (r region) isBody() bool { return r.kind == inChunk || r.kind == inPayload }
+
+// readImage reads a directory, whose server may be running.
+func readImage(dir string) (image, error) {
+	img := image{}
+	for _, pattern := range append(slices.Collect(maps.Values(wholeFiles)), segments) {
+		names, _ := fs.Glob(os.DirFS(dir), pattern) // the pattern is valid
+		if pattern == wholeFiles[inManifest] {
+			names = names[max(len(names)-1, 0):] // Pebble also keeps the previous one
+		}
+		for _, name := range names {
+			b, err := readTrimmed(filepath.Join(dir, name))
+			if err != nil && !errors.Is(err, fs.ErrNotExist) {
+				return nil, err
+			}
+			if err == nil && filepath.Ext(name) != ".tmp" {
+				img[name] = b
+			}
+		}
+	}
+	return img, nil
+}
+
+// readTrimmed reads a file without the zeros at its end, which are most of a segment.
+func readTrimmed(path string) (b []byte, err error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	piece, zeros := make([]byte, 256<<10), make([]byte, 256<<10)
+	for off, n := 0, 0; err == nil; off += n {
+		if n, err = f.Read(piece); !bytes.Equal(piece[:n], zeros[:n]) {
+			b = append(append(b, make([]byte, off-len(b))...), piece[:n]...)
+		}
+	}
+	if err != io.EOF {
+		return nil, err
+	}
+	return bytes.TrimRight(b, "\x00"), nil
+}
+
+// padded returns a copy of b[from:to], in which zeros follow the end of b.
+func padded(b []byte, from, to int) []byte {
+	out := make([]byte, to-from)
+	copy(out, b[min(from, len(b)):])
+	return out
+}
+
+// matching returns the sorted names that match a pattern.
+func (img image) matching(pattern string) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(img)), func(name string) bool {
+		ok, _ := filepath.Match(pattern, name) // the pattern is valid
+		return !ok
+	})
+}
+
+// copies returns the intact copies of each object's body.
+func (img image) copies(objects []workload.Version) [][]region {
+	found := make([][]region, len(objects))
+	mark := binary.LittleEndian.AppendUint32(nil, bodyMark)
+	for _, name := range img.matching(segments) {
+		b := img[name]
+		for _, rest, ok := bytes.Cut(b, mark); ok; _, rest, ok = bytes.Cut(rest, mark) {
+			at := len(b) - len(rest) - len(mark)
+			seed := binary.LittleEndian.Uint64(padded(b, at, at+8))
+			i := slices.IndexFunc(objects, func(v workload.Version) bool { return v.Seed == seed })
+			if i < 0 {
+				continue
+			}
+			r := region{kind: inPayload, file: name, from: at, to: at + int(objects[i].Size), object: i}
+			if objects[i].Size > maxPayload {
+				r.kind = inChunk
+			}
+			if bytes.Equal(padded(b, r.from, r.to), objects[i].Bytes()) {
+				found[i] = append(found[i], r)
+			}
+		}
+	}
+	return found
+}
+
+// live returns the regions that are certainly live, by kind. A body with several copies is left out, because some are garbage.
+func (img image) live(objects []workload.Version) map[string][]region {
+	live := map[string][]region{}
+	add := func(r region) {
+		if r.from < r.to && !slices.Contains(live[r.kind], r) {
+			live[r.kind] = append(live[r.kind], r)
+		}
+	}
+	for kind, pattern := range wholeFiles {
+		for _, name := range img.matching(pattern) {
+			add(region{kind: kind, file: name, to: len(img[name])})
+		}
+	}
+	for _, copies := range img.copies(objects) {
+		if len(copies) != 1 {
+			continue
+		}
+		body, b := copies[0], img[copies[0].file]
+		add(body)
+		if body.kind == inPayload && bytes.HasSuffix(b[:body.from], []byte(entryEnd)) {
+			add(region{kind: inRecord, file: body.file, from: body.from - entryBytes, to: body.from})
+		}
+		for _, at := range []int{0, block} {
+			add(region{kind: inHeader, file: body.file, from: at, to: at + len(bytes.TrimRight(b[at:at+block], "\x00"))})
+		}
+	}
+	return live
+}
