@@ -2,7 +2,9 @@ package rows
 
 import (
 	"errors"
+	"fmt"
 	"log/slog"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -134,7 +136,16 @@ func (d *DB) open(dir string) (*pebble.DB, error) {
 	if err == nil {
 		compactions.release()
 	}
-	return db, err
+	return db, markCorruption(err)
+}
+
+// markCorruption wraps pebble.ErrCorruption around the errors of pebble.Open that mean damage but have no type: a table with
+// the wrong size, and a wrong name in the OPTIONS file, which has no checksum.
+func markCorruption(err error) error {
+	if err != nil && (strings.Contains(err.Error(), "object size mismatch") || strings.Contains(err.Error(), "name from file")) {
+		return fmt.Errorf("%w: %v", pebble.ErrCorruption, err)
+	}
+	return err
 }
 
 // openUnlessFailed opens Pebble, but returns early if the store fails meanwhile. pebble.Open

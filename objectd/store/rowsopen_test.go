@@ -1,0 +1,47 @@
+package store
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"catena/objectd/vfs"
+
+	"github.com/stretchr/testify/require"
+)
+
+// Pebble does not report all damage as corruption. A truncated table looked like a failed disk, so nothing rebuilt the rows.
+func TestOpenRecognizesDamagedFilesOfTheRows(t *testing.T) {
+	mem := vfs.NewMem()
+	files, err := filepath.Glob(filepath.Join(goldenDir, "*", "*"))
+	require.NoError(t, err)
+	targets := map[string][]byte{}
+	for _, path := range append(files, filepath.Join(goldenDir, "STORE")) {
+		b, err := os.ReadFile(path)
+		require.NoError(t, err)
+		dir, name := filepath.Dir("d"+strings.TrimPrefix(path, goldenDir)), filepath.Base(path)
+		require.NoError(t, mem.MkdirAll(dir))
+		require.NoError(t, vfs.WriteFile(mem, dir, name, b))
+		if filepath.Base(dir) == rowsDir {
+			targets[name] = b
+		}
+	}
+	require.NotEmpty(t, targets)
+	for name, b := range targets {
+		for at := 0; at < len(b); at += 1 + len(b)/40 {
+			flipped := slices.Clone(b)
+			flipped[at] ^= 1
+			for _, damaged := range [][]byte{b[:at], flipped} {
+				clone := mem.CrashClone(100, 1)
+				require.NoError(t, vfs.WriteFile(clone, vfs.Join("d", rowsDir), name, damaged))
+				if s, err := Open(testConfig(clone)); err == nil {
+					_ = s.Close() // it may find the damage only now
+				} else if !IsRepairable(err) {
+					t.Errorf("%s at %d: %v", name, at, err)
+				}
+			}
+		}
+	}
+}
