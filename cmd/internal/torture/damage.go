@@ -29,6 +29,8 @@ var bodySizes = []int64{600, 3000, 20_000, 60_000, 70_000, 200_000, 600_000}
 type damageRun struct {
 	*run
 	objects []workload.Version
+	// earlier has the image of each store from its last turn. The masters' log rarely changes within a round.
+	earlier map[int]image
 	// isDown is set if this round damages the files of a stopped server, and damages is what it has done.
 	isDown  bool
 	damages []*damage
@@ -44,7 +46,7 @@ func Damage(ctx context.Context, cfg Config, n int) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	r := &damageRun{run: base, objects: make([]workload.Version, damageObjects), counts: map[string]int{}}
+	r := &damageRun{run: base, objects: make([]workload.Version, damageObjects), earlier: map[int]image{}, counts: map[string]int{}}
 	r.options.Args, r.transport = []string{"--release-grace", "2s", "--scrub-interval", "0"}, newTransport()
 	r.res.Keys, r.res.Figures = damageObjects, map[string]any{"damages": r.counts}
 	if err := r.start(ctx); err != nil {
@@ -89,6 +91,10 @@ func (r *damageRun) damageOne(ctx context.Context, i int) error {
 	old, err := readImage(r.dirs[i])
 	if err = errors.Join(err, r.overwrite(ctx, damageOverwrites)); err != nil {
 		return err
+	}
+	earlier := r.earlier[i]
+	if r.earlier[i] = old; earlier != nil && r.rng.IntN(3) > 0 {
+		old = earlier
 	}
 	healthy := map[string][]region{}
 	err = r.withFiles(ctx, r.dirs, func(dir string, live map[string][]region) error {
