@@ -60,6 +60,9 @@ func (a *API) deleteAll(ctx context.Context, req *edge.Request, doc *s3xml.Delet
 	}
 	defer end()
 	permit, results := permitOf(req), make([]objects.Deleted, len(doc.Objects))
+	if err := permit.Reload(ctx); err != nil {
+		return nil, err
+	}
 	var keys []objects.Delete
 	var at []int
 	for i, o := range doc.Objects {

@@ -58,6 +58,7 @@ type evaluation struct {
 	err error
 
 	identity *iam.Identity
+	bucket   *Bucket
 	request  policy.Request
 	set      policy.Set
 }
@@ -71,9 +72,13 @@ func (e *evaluation) release() {
 
 // evaluate decides one check. It returns errNeedsBody if that has to wait for the body. The caller must hold p.mu.
 func (p *Permit) evaluate(ctx context.Context, c check) (policy.Decision, error) {
-	b, caller, e := c.on.bucket, &p.identity.Principal, evaluations.Get().(*evaluation)
+	e := evaluations.Get().(*evaluation)
 	defer e.release()
 	*e = evaluation{check: c, p: p, ctx: ctx}
+	if err := e.loadPolicies(); err != nil {
+		return policy.Decision{}, err
+	}
+	b, caller := e.bucket, &p.identity.Principal
 	switch isOwner := caller.Canonical == b.Owner; {
 	case c.action.onPolicy && !isOwner:
 		return policy.Decision{Reason: "only the owner's account can manage a bucket's policy"}, nil
@@ -89,9 +94,7 @@ func (p *Permit) evaluate(ctx context.Context, c check) (policy.Decision, error)
 		e.set.ResourceOnlyDenies = b.hasPublicPolicy && b.Blocks().RestrictPublicBuckets
 	}
 	e.request = policy.Request{Principal: *caller, Action: c.action.name, Resource: c.on.arn(), ResourceAccount: b.account, Context: e, Steps: &p.steps}
-	if err := e.loadPolicies(); err != nil {
-		return policy.Decision{}, err
-	}
+	e.set.Resource = b.policy
 	if b.ACLsEnabled() {
 		e.addACL()
 	}
@@ -132,7 +135,7 @@ func (e *evaluation) run() policy.Decision {
 // addACL adds what the ACL of the bucket or the object grants. A bucket's policy cannot share another account's object.
 func (e *evaluation) addACL() {
 	var grants []s3xml.Grant
-	if b := e.on.bucket; !e.action.onObject {
+	if b := e.bucket; !e.action.onObject {
 		grants = b.Grants()
 	} else if m := e.object(e.on); m != nil {
 		grants = b.ObjectGrants(m)

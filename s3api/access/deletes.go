@@ -23,7 +23,7 @@ func (p *Permit) deferToKeys() error {
 	return nil
 }
 
-// AuthorizeDelete authorizes one key of a DeleteObjects. It clears d.Bypass if the caller lacks that permission.
+// AuthorizeDelete authorizes one key of a DeleteObjects, after Reload. It clears d.Bypass if the caller lacks that permission.
 func (p *Permit) AuthorizeDelete(ctx context.Context, d *objects.Delete) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -32,18 +32,24 @@ func hasKeysInBody(op route.Operation) bool {
 	return false
 }
 
-// AuthorizeBody completes the decision with the decoded body.
-func (p *Permit) AuthorizeBody(ctx context.Context, b Body) error {
+// Reload loads the current policies for a decision that has waited for the body, because a client can delay that.
+func (p *Permit) Reload(ctx context.Context) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if err := p.reidentify(ctx); err != nil { // the client may have delayed the body
+	if err := p.reidentify(ctx); err != nil || p.req.Op == route.CreateBucket {
 		return err
 	}
-	if p.req.Op != route.CreateBucket {
-		if _, err := p.loadBuckets(ctx); err != nil {
-			return err
-		}
+	_, err := p.loadBuckets(ctx)
+	return err
+}
+
+// AuthorizeBody completes the decision with the decoded body.
+func (p *Permit) AuthorizeBody(ctx context.Context, b Body) error {
+	if err := p.Reload(ctx); err != nil {
+		return err
 	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	p.body = &b
 	if p.req.Op == route.CreateBucket && len(b.Tags) > 0 {
 		p.require(&p.target, actions[route.TagResource])

@@ -1,9 +1,7 @@
 package access
 
 import (
-	"cmp"
 	"context"
-	"errors"
 
 	"catena/s3api/iam"
 	"catena/s3api/s3err"
@@ -12,8 +10,6 @@ import (
 // A client can stall a request for minutes, and replace its policies meanwhile. If each Permit retained its version, they could
 // take gigabytes that no quota counts. So a Permit retains a summary in place of a large identity or bucket, and each evaluation
 // looks up the policies.
-
-var errSettingsChanged = errors.New("access: the bucket's settings changed during the request")
 
 // summarize sets b.summary if the policy is large. It must be the last change of b.
 func (b *Bucket) summarize() {
@@ -32,25 +28,23 @@ func (b *Bucket) retainable() *Bucket {
 	return b
 }
 
-// loadPolicies sets the caller's identity and the bucket's policy. The identity may be newer than the Permit's. The policy may
-// not, because it only has meaning together with the bucket's other settings.
+// loadPolicies sets e.identity and e.bucket. They may be newer than the Permit's summaries.
 func (e *evaluation) loadPolicies() (err error) {
-	p, b := e.p, e.on.bucket
-	e.identity, e.set.Resource = p.identity, b.policy
-	if p.identity.IsSummary {
+	p := e.p
+	e.identity, e.bucket = p.identity, e.on.bucket
+	if e.identity.IsSummary {
 		if e.identity, err = p.a.cfg.Directory.Identify(e.ctx, p.req.Principal); err != nil {
 			return err
 		}
 	}
-	if !b.isSummary {
+	if !e.bucket.isSummary {
 		return nil
 	}
-	full, err := p.a.buckets.Get(e.ctx, e.on.name)
-	if err != nil || full.id != b.id || full.rev != b.rev {
-		return s3err.New(s3err.ServiceUnavailable).WithCause(cmp.Or(err, errSettingsChanged))
+	e.bucket, err = p.a.bucketFor(e.ctx, e.on.name, &p.identity.Principal)
+	if err == nil && e.bucket.id != e.on.bucket.id {
+		return s3err.New(s3err.ServiceUnavailable).WithCause(errReplaced)
 	}
-	e.set.Resource = full.policy
-	return nil
+	return err
 }
 
 // identify loads the caller's current permissions.

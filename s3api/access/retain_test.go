@@ -65,3 +65,20 @@ func TestDelayedBodyIsDecidedWithTheCurrentBucketPolicy(t *testing.T) {
 	got := other.sendAfterContinue("PUT /bkt/k?acl", strings.Replace(acl, "FULL_CONTROL", "READ", 1), func() { w.root.want("204", "DELETE /bkt?policy", "") })
 	require.Equal(t, denied, got.String())
 }
+
+// Regression: the old policies decided, so their conditions revealed the tags of newer objects.
+func TestDelayedDeleteObjectsNeedsAValidKey(t *testing.T) {
+	w := newWorld(t)
+	w.root.want("200", "PUT /bkt", "")
+	user := w.root.user("user")
+	got := user.sendAfterContinue("POST /bkt?delete", deletion("k"), func() { w.root.iam("DeleteAccessKey", "AccessKeyId", user.key) })
+	require.Equal(t, "403 InvalidAccessKeyId", got.String())
+}
+
+func TestChangeOfALargePolicyCausesNoDenial(t *testing.T) {
+	w, backend := newInterrupted(t)
+	w.root.want("200", "PUT /bkt", "")
+	w.root.want("204", "PUT /bkt?policy", document(largeStatement(0, everybody)))
+	backend.meanwhile(func() { w.root.want("204", "PUT /bkt?policy", document(largeStatement(1, everybody))) })
+	w.root.want("404 NoSuchKey", "GET /bkt/missing", "")
+}
