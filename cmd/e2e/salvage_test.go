@@ -63,7 +63,7 @@ func TestTheOnlyStoreIsSalvagedAndForced(t *testing.T) {
 	log, err := os.ReadFile(filepath.Join(dir, firstSegment))
 	require.NoError(t, err)
 	require.NoError(t, os.Truncate(filepath.Join(dir, firstSegment), int64(bytes.LastIndex(log, []byte("BTCH")))))
-	fails("check", "the end of the log is missing")
+	fails("check", "log truncated at record")
 	fails("rebuild", "--i-accept-data-loss")
 	var report struct{ Replicas []struct{ Chain int } }
 	require.NoError(t, json.Unmarshal([]byte(n.must("store", "rebuild", dir, "--i-accept-data-loss", "--json")), &report))

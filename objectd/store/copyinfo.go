@@ -1,6 +1,12 @@
 package store
 
-import "catena/chain"
+import (
+	"log/slog"
+	"slices"
+
+	"catena/chain"
+	"catena/objectd/store/internal/wal"
+)
 
 // CopyInfo describes a chunk or a row without known damage.
 type CopyInfo struct {
@@ -35,7 +41,8 @@ func (s *Store) CheckChunk(k Key, id chain.ChunkID, verify bool) (info CopyInfo,
 }
 
 // CheckRow is like CheckChunk for a row. It always reads the payload, but only verify bypasses the page cache. It cannot
-// verify what is stored in Pebble.
+// verify what is stored in Pebble. If only the page cache has an intact payload, CheckRow rewrites it in the background, because
+// the caller's repair would not see the damage.
 func (s *Store) CheckRow(k Key, row []byte, verify bool) (CopyInfo, error) {
 	const op = "check row"
 	r, err := s.Reader(k)
@@ -54,11 +61,22 @@ func (s *Store) CheckRow(k Key, row []byte, verify bool) (CopyInfo, error) {
 	if err != nil {
 		return CopyInfo{}, err
 	}
-	cached, _, err := s.readPlace(k, row, p)
-	if err == nil && verify && !s.isIntactOnDisk(p) { // the caller's repair would see only the intact page cache
-		s.countDamagedRead()
-		s.RepairPayload(k, row, cached, func(error) {})
-		err = &Error{Kind: ErrDamaged, Op: op, Key: k, Detail: describeRow(row)}
+	if verify {
+		return CopyInfo{Origin: h.origin, Verified: true}, s.verifyAndRepairPayload(k, row, p)
 	}
-	return CopyInfo{Origin: h.origin, Verified: verify}, err
+	_, _, err = s.readPlace(k, row, p)
+	return CopyInfo{Origin: h.origin}, err
+}
+
+// verifyAndRepairPayload returns the damage of a payload on the disk, and starts a repair from the page cache if that is intact.
+func (s *Store) verifyAndRepairPayload(k Key, row []byte, p wal.Place) error {
+	cached, damage := s.readPayloadFromDisk(k, row, p)
+	if cached != nil {
+		s.RepairPayload(k, slices.Clone(row), cached, func(err error) {
+			if err != nil {
+				s.cfg.Logger.Error("failed to repair payload", slog.String("replica", k.String()), slog.Any("err", err))
+			}
+		})
+	}
+	return damage
 }

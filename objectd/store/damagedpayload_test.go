@@ -14,30 +14,6 @@ import (
 	"catena/objectd/vfs"
 )
 
-// damagePayload changes a byte of a payload in the log.
-func damagePayload(t *testing.T, mem *vfs.Mem, payload []byte) {
-	t.Helper()
-	dir := vfs.Join("d", segDir)
-	names, err := mem.List(dir)
-	require.NoError(t, err)
-	found := 0
-	for _, name := range names {
-		b, err := vfs.ReadFile(mem, vfs.Join(dir, name), MaxSegmentSize)
-		require.NoError(t, err)
-		at := bytes.Index(b, payload)
-		if at < 0 {
-			continue
-		}
-		f, err := mem.OpenRW(vfs.Join(dir, name))
-		require.NoError(t, err)
-		_, err = f.WriteAt([]byte{payload[0] ^ 1}, int64(at))
-		require.NoError(t, err)
-		require.NoError(t, f.Close())
-		found++
-	}
-	require.Equal(t, 1, found)
-}
-
 // Regression: after one payload in the log was damaged, the rows could not be rebuilt, and the whole store was
 // lost. Only the rows with a damaged payload may be unreadable, and no other replica may get it. Intact rows have
 // short payloads, but a rebuild must not copy damaged ones.

@@ -32,6 +32,14 @@
 //   - Leftovers of a crash, or of an earlier use of a segment, are never mistaken for
 //     acknowledged records.
 //
+// # Checks and repairs
+//
+//   - Verify reads an open store step by step, for the scrub, and starts repairs.
+//     CheckChunk and CheckRow do the same for one copy.
+//   - Check reads a closed store and changes nothing. Rebuild repairs or salvages one.
+//     Both start with an inspection, which includes a wal.Survey of the gaps in the log.
+//   - Package fsck compares the contents of replicas. This package checks only checksums.
+//
 // # Layers
 //
 // The packages in internal are the lower layers of the store. This package gives the

@@ -113,7 +113,7 @@ func TestNoImagePrecedesTheCreateRecord(t *testing.T) {
 	require.NoError(t, s.admit(&create)) // the record is not in the log yet
 	require.NoError(t, (&maintenance{s: s}).writeImages(math.MaxUint64))
 	var images []Key
-	require.NoError(t, (&rebuilder{s: s}).eachRecord(func(r *Record) error {
+	require.NoError(t, newRebuilder(s, s.log.First(), s.log.Replay).eachRecord(func(r *Record) error {
 		if r.content.kind() == recImage {
 			images = append(images, r.key)
 		}

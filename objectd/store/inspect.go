@@ -4,70 +4,83 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"log/slog"
 	"maps"
 	"slices"
-	"strconv"
 
 	"catena/objectd/store/internal/segment"
 	"catena/objectd/store/internal/wal"
 	"catena/objectd/vfs"
 )
 
-// inspection is what a read-only pass finds out about a store that is not open.
+// inspection holds the results of a read-only scan of a closed store.
 type inspection struct {
 	Report
 	segmentSize              int64
 	lacksIdentity, hasShares bool
 	// isInterrupted is set if an earlier salvage did not finish.
 	isInterrupted bool
-	// unreadable has the slots of the files without a valid header.
-	unreadable []uint32
-	// hasRows is set if the rows are intact and up to date. position is their replay position.
-	hasRows  bool
-	position uint64
-	// synced is the newest record that anything besides the log proves durable.
+	// headerless lists the slots of the files without a valid header. obsolete lists old copies of freed record segments.
+	headerless, obsolete []uint32
+	// restorable maps the headerless slots that hold chunks to their incarnations.
+	restorable map[uint32]uint64
+	// rowsSuspect is set if damagedRowsFile exists.
+	rowsSuspect bool
+	// rowsUsable is set if the rows are intact and up to date. position is their replay position.
+	rowsUsable bool
+	position   uint64
+	// synced is the highest record known to be durable from evidence outside the log.
 	synced uint64
-	log    wal.Survey
-	// dropped has the replicas with a drop record.
+	survey wal.Survey
+	// dropped is the set of replicas with a drop record.
 	dropped map[Key]bool
-	// content has the findings about chunks and payloads, by the key of their row. It is nil unless these are verified.
-	content map[string]Finding
+	// contentFindings holds the findings about chunks and payloads, by row key. It is empty unless withContent is set.
+	withContent     bool
+	contentFindings map[string]Finding
 }
 
 // inspect reads the headers, the rows and the log. If withContent is set, it also verifies chunks and payloads.
 func inspect(cfg Config, withContent bool) (*inspection, error) {
-	in := &inspection{Report: Report{Findings: []Finding{}}, dropped: map[Key]bool{}}
-	if withContent {
-		in.content = map[string]Finding{}
+	in := &inspection{
+		Report: Report{Findings: []Finding{}}, withContent: withContent,
+		restorable: map[uint32]uint64{}, dropped: map[Key]bool{}, contentFindings: map[string]Finding{},
 	}
 	if err := in.identify(&cfg); err != nil {
 		return in, err
 	}
-	cfg.FS, cfg.readOnly, cfg.Logger = vfs.Uncached{FS: cfg.FS}, true, slog.New(slog.DiscardHandler)
+	cfg.FS = vfs.Uncached{FS: cfg.FS}
+	cfg.readOnly = true
+	cfg.Logger = slog.New(slog.DiscardHandler)
 	err := offline(cfg, func(s *Store) error {
-		for _, step := range []func(*Store) error{in.readHeaders, in.readNotes, in.readRows, in.readLog} {
+		for _, step := range []func(*Store) error{in.readHeaders, in.readMarkers, in.readRows, in.readLog} {
 			if err := step(s); err != nil {
 				return err
 			}
 		}
 		return nil
 	})
-	for _, key := range slices.Sorted(maps.Keys(in.content)) {
-		in.Findings = append(in.Findings, in.content[key])
+	for _, key := range slices.Sorted(maps.Keys(in.contentFindings)) {
+		in.Findings = append(in.Findings, in.contentFindings[key])
 	}
 	return in, err
 }
 
-// hasLoss reports whether records may be missing from both the log and the rows.
-func (in *inspection) hasLoss() bool {
-	return in.isInterrupted || len(in.unreadable) > 0 ||
-		slices.ContainsFunc(in.log.Gaps, func(g wal.Gap) bool { return !in.hasRows || g.To == 0 || g.To > in.position })
+// isLogComplete reports whether the rows can be rebuilt from the log. A file without a header may hold its first or last records.
+func (in *inspection) isLogComplete() bool {
+	return !in.isInterrupted && !slices.ContainsFunc(in.survey.Gaps, wal.Gap.LacksRecords) && (len(in.headerless) == 0 || in.survey.HasBothEnds)
 }
 
-// identify completes cfg from the identity, or else from the segments.
+// hasLoss reports whether records may be missing from both the log and the rows.
+func (in *inspection) hasLoss() bool {
+	if in.isLogComplete() {
+		return false
+	}
+	isUnreflected := func(g wal.Gap) bool { return g.LacksRecords() && (g.To == 0 || g.To > in.position) }
+	return in.isInterrupted || !in.rowsUsable || len(in.headerless) > len(in.restorable) || slices.ContainsFunc(in.survey.Gaps, isUnreflected)
+}
+
+// identify fills in cfg from the identity file, falling back to segment headers.
 func (in *inspection) identify(cfg *Config) error {
 	id, ok, err := readIdentity(vfs.Uncached{FS: cfg.FS}, cfg.Dir)
 	switch {
@@ -81,7 +94,9 @@ func (in *inspection) identify(cfg *Config) error {
 	if err != nil {
 		return err
 	}
-	if cfg.StoreID, cfg.SegmentSize = cmp.Or(cfg.StoreID, in.Store), in.segmentSize; cfg.StoreID != in.Store {
+	cfg.StoreID = cmp.Or(cfg.StoreID, in.Store)
+	cfg.SegmentSize = in.segmentSize
+	if cfg.StoreID != in.Store {
 		return &Error{Kind: ErrIdentity, Op: "inspect", Detail: fmt.Sprintf("%s belongs to store %s, not %s", cfg.Dir, in.Store, cfg.StoreID)}
 	}
 	return cfg.Validate()
@@ -94,8 +109,12 @@ func (in *inspection) readHeaders(s *Store) error {
 	for _, g := range append(s.segs.ByKind(segment.Chunk), s.segs.ByKind(segment.Record)...) {
 		g.Uncache(0, 0)
 	}
-	in.unreadable, in.synced = s.segs.Flaws().Unreadable, max(s.segs.Floor(), 1)-1
-	for _, slot := range in.unreadable {
+	in.noteSyncedBefore(s.segs.Floor())
+	in.headerless, in.obsolete = s.segs.Flaws().Unreadable, s.segs.Flaws().Obsolete
+	for _, slot := range in.obsolete {
+		in.add("log", segmentFile(slot), "old copy of a freed segment")
+	}
+	for _, slot := range in.headerless {
 		in.add("header", segmentFile(slot), "both copies are damaged")
 	}
 	for _, slot := range s.segs.Flaws().Degraded {
@@ -104,31 +123,42 @@ func (in *inspection) readHeaders(s *Store) error {
 	return nil
 }
 
-// readNotes reads what earlier processes have recorded about losses.
-func (in *inspection) readNotes(s *Store) error {
-	b, err := vfs.ReadFile(s.cfg.FS, vfs.Join(s.cfg.Dir, logEndFile), 64)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+// readMarkers reads the log.end, rows.damaged and salvage marker files.
+func (in *inspection) readMarkers(s *Store) error {
+	end, err := s.readLogEnd()
+	if errors.Is(err, ErrDamaged) {
+		in.add("log", logEndFile, "not a number")
+	} else if err != nil {
 		return err
 	}
-	if end, err := strconv.ParseUint(string(b), 10, 64); err == nil {
-		in.synced = max(in.synced, end)
+	in.synced = max(in.synced, end)
+	if in.rowsSuspect, err = exists(s.cfg.FS, vfs.Join(s.cfg.Dir, damagedRowsFile)); err != nil {
+		return err
 	}
-	if in.isInterrupted, err = exists(s.cfg.FS, vfs.Join(s.cfg.Dir, salvageFile)); in.isInterrupted {
+	if in.isInterrupted, err = exists(s.cfg.FS, vfs.Join(s.cfg.Dir, salvageFile)); err != nil {
+		return err
+	}
+	if in.isInterrupted {
 		in.add("log", salvageFile, "a salvage was interrupted")
 	}
-	return err
+	return nil
 }
 
-// readRows decides whether the rows can be used. Pebble does not classify all damage, so only the errors of system calls abort it.
+// readRows decides whether the rows can be used. Pebble does not classify all damage, so most errors count as damage. Only
+// system call errors besides ENOENT and EIO abort the inspection.
 func (in *inspection) readRows(s *Store) error {
 	err := cmp.Or(in.scanRows(s), s.Failed())
-	if _, isCall := errors.AsType[*fs.PathError](err); isCall && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, vfs.ErrIO) && !IsDamage(err) {
+	if _, isPathErr := errors.AsType[*fs.PathError](err); isPathErr && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, vfs.ErrIO) && !IsDamage(err) {
 		return err
 	}
-	if in.hasRows = err == nil; !in.hasRows {
+	in.rowsUsable = err == nil
+	switch {
+	case err != nil:
 		in.position = 0
-		clear(in.content)
+		clear(in.contentFindings)
 		in.add("rows", rowsDir, err.Error())
+	case in.rowsSuspect:
+		in.add("rows", rowsDir, "an earlier read found damage")
 	}
 	return nil
 }
@@ -137,82 +167,66 @@ func (in *inspection) scanRows(s *Store) (err error) {
 	if s.rows, err = s.openRows(vfs.Join(s.cfg.Dir, rowsDir)); err != nil {
 		return err
 	}
-	pos, err := s.rows.ReadPosition(false)
-	rebuilt, rebuiltErr := s.rows.ReadRebuilt()
-	isMarked, markErr := exists(s.cfg.FS, vfs.Join(s.cfg.Dir, damagedRowsFile))
-	in.position, in.synced = max(pos, 1), max(in.synced+1, pos, rebuilt)-1
-	if err := errors.Join(err, rebuiltErr, markErr, s.loadReplicas()); err != nil {
+	if err := in.readPosition(s); err != nil {
+		return err
+	}
+	if err := s.loadReplicas(); err != nil {
 		return err
 	}
 	for _, r := range s.replicas {
-		in.synced, in.hasShares = max(in.synced, r.reflected), in.hasShares || r.share.Load() != nil
+		in.synced = max(in.synced, r.reflected)
+		in.hasShares = in.hasShares || r.share.Load() != nil
 	}
-	switch {
-	case isMarked:
-		return errors.New("an earlier read found damage")
-	case max(in.position, rebuilt) < s.segs.Floor():
-		return errors.New("older than the log")
+	if in.rowsSuspect { // a scan does not read all blocks of a table
+		if err := s.verifyAllTables(); err != nil {
+			return err
+		}
 	}
 	return s.eachPointer(s.rows, []byte{keyReplica}, func(key, v []byte, _ uint64, _ int64) (bool, error) { return true, in.checkRow(s, key, v) })
 }
 
-// checkRow verifies the chunk or payload of a row.
-func (in *inspection) checkRow(s *Store, key, v []byte) error {
-	k, sub, row, ok := parseReplicaKey(key)
-	if !ok || in.content == nil { // the quarantine may have damaged copies
-		return nil
-	}
-	if sub == subChunks {
-		c, _, _, err := parseChunkRow(v)
-		if err != nil {
-			return err
-		}
-		return in.checkChunk(s, k, c)
-	}
-	h, rest, err := parseRowHead(v)
-	if err != nil || h.tag != tagPlace {
+// readPosition reads the replay position. It returns an error if the rows are stale.
+func (in *inspection) readPosition(s *Store) error {
+	pos, err := s.rows.ReadPosition(false)
+	if err != nil {
 		return err
 	}
-	at, err := parsePlace(rest, h.inc)
-	if _, _, damage := s.readPlace(k, row, at); damage != nil {
-		in.content[string(key)] = Finding{"payload", segmentFile(at.Slot), fmt.Sprintf("replica %s, %s", k, describeRow(row))}
+	in.position = max(pos, 1)
+	in.noteSyncedBefore(pos)
+	rebuilt, err := s.rows.ReadRebuilt()
+	if err != nil {
+		return err
 	}
-	return err
+	in.noteSyncedBefore(rebuilt)
+	if max(in.position, rebuilt) < s.segs.Floor() {
+		return errors.New("rows are stale: replay position precedes the log")
+	}
+	return nil
 }
 
-func (in *inspection) checkChunk(s *Store, k Key, c *sealedChunk) error {
-	key := string(chunkRowKey(k, c.header.ID))
-	delete(in.content, key)
-	ok, err := s.isChunkIntact(c)
-	if !ok {
-		in.content[key] = chunkFinding(k, c)
+// noteSyncedBefore records that all records before next were durable.
+func (in *inspection) noteSyncedBefore(next uint64) {
+	if next > in.synced {
+		in.synced = next - 1
 	}
-	return err
 }
 
-func chunkFinding(k Key, c *sealedChunk) Finding {
-	h := &c.header
-	return Finding{"chunk", segmentFile(c.extent.Slot), fmt.Sprintf("replica %s, chunk %s of object %q in bucket %s", k, h.ID, h.Key, h.Bucket)}
-}
-
-// isChunkIntact verifies the blocks of a chunk on the disk. It needs no rows, and records nothing.
-func (s *Store) isChunkIntact(c *sealedChunk) (bool, error) {
-	g := s.segs.Get(c.extent.Slot, c.extent.Inc)
-	if g == nil {
-		return false, nil
+func (s *Store) verifyAllTables() error {
+	numbers, err := s.rows.Tables()
+	if err != nil {
+		return err
 	}
-	from, to := c.offset/sumBlock*sumBlock, min((c.offset+c.header.Size+sumBlock-1)/sumBlock*sumBlock, c.extent.N)
-	b := make([]byte, to-from)
-	_, err := g.ReadAt(b, c.extent.Off+int64(from))
-	if err == nil || errors.Is(err, io.EOF) || errors.Is(err, vfs.ErrIO) {
-		return c.badBlock(b, from) < 0, nil
+	for _, n := range numbers {
+		if _, err := s.rows.VerifyTable(vfs.Join(s.cfg.Dir, rowsDir), n); err != nil {
+			return err
+		}
 	}
-	return false, err
+	return nil
 }
 
 func (in *inspection) readLog(s *Store) (err error) {
 	var damaged []Record
-	in.log, err = s.walkLog(in.synced, func(r *Record) error {
+	in.survey, err = wal.Walk(s.segs, in.synced, decoding(func(r *Record) error {
 		switch c := r.content.(type) {
 		case *dropRecord:
 			in.dropped[r.key] = true
@@ -221,44 +235,27 @@ func (in *inspection) readLog(s *Store) (err error) {
 		case *imageRecord:
 			in.hasShares = in.hasShares || c.share != nil
 		}
-		if in.content == nil || r.no < in.position {
+		if r.no < in.position {
 			return nil
 		}
-		if r.damaged {
+		if r.damaged && in.withContent {
 			damaged = append(damaged, Record{key: r.key, no: r.no, at: r.at})
 		}
 		return in.checkRecord(s, r)
-	})
-	if in.hasRows && len(s.replicas) == 0 && len(s.segs.ByKind(segment.Record)) == 0 && in.synced < in.position {
-		in.log.Gaps = nil // an empty store frees its whole log
+	}))
+	if err != nil {
+		return err
 	}
-	for _, g := range in.log.Gaps {
+	if in.rowsUsable && len(s.replicas) == 0 && len(s.segs.ByKind(segment.Record)) == 0 && in.synced < in.position {
+		in.survey.Gaps = nil // an empty store frees its whole log
+	}
+	for _, g := range in.survey.Gaps {
 		in.add("log", segmentFile(g.Slot), describeGap(g))
 	}
 	for _, r := range damaged {
-		if r.no <= in.log.Synced { // otherwise its write was interrupted
+		if r.no <= in.survey.Synced { // otherwise its write was interrupted
 			in.add("payload", segmentFile(r.at.Slot), fmt.Sprintf("replica %s, record %d", r.key, r.no))
 		}
-	}
-	return err
-}
-
-// checkRecord verifies a chunk that the rows may not have, or withdraws the findings about removed ones.
-func (in *inspection) checkRecord(s *Store, r *Record) error {
-	switch c := r.content.(type) {
-	case *chunkRecord:
-		return in.checkChunk(s, r.key, c.chunk)
-	case *removeRecord:
-		for _, id := range c.ids {
-			delete(in.content, string(chunkRowKey(r.key, id)))
-		}
-	case *quarantineRecord:
-		if c.copy != nil && r.origin == 0 {
-			delete(in.content, string(chunkRowKey(r.key, c.copy.chunk.header.ID)))
-		}
-	case *dropRecord:
-		prefix := string(replicaKey(r.key, subChunks))
-		maps.DeleteFunc(in.content, func(key string, _ Finding) bool { return key[:prefixLen] == prefix })
 	}
 	return nil
 }
@@ -266,22 +263,11 @@ func (in *inspection) checkRecord(s *Store, r *Record) error {
 func describeGap(g wal.Gap) string {
 	switch {
 	case g.To == 0:
-		return fmt.Sprintf("the end of the log is missing, from record %d on", g.From)
+		return fmt.Sprintf("log truncated at record %d", g.From)
 	case g.From == 0:
 		return fmt.Sprintf("the beginning of the log is missing, before record %d", g.To)
-	case g.From == g.To:
+	case !g.LacksRecords():
 		return fmt.Sprintf("the end mark before record %d is missing", g.To)
 	}
 	return fmt.Sprintf("records %d to %d are missing or damaged", g.From, g.To-1)
-}
-
-// walkLog is wal.Walk with decoded records.
-func (s *Store) walkLog(synced uint64, visit func(*Record) error) (wal.Survey, error) {
-	return wal.Walk(s.segs, synced, func(from wal.Record) error {
-		r, err := decodeRecord(from)
-		if err != nil {
-			return err
-		}
-		return visit(&r)
-	})
 }

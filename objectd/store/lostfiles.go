@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"log/slog"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 
@@ -78,30 +77,7 @@ func (s *Store) failLostSegment(loss *segment.LostError) {
 	}
 	s.failure.Fail("check files", err)
 	// Others may be lost too, so the end of the log is recorded in either case.
-	end := strconv.AppendUint(nil, s.completed.Load(), 10)
-	if err := vfs.WriteFile(s.cfg.FS, s.cfg.Dir, logEndFile, end); err != nil {
-		s.cfg.Logger.Error("failed to record the end of the log", slog.Any("err", err))
-	}
-}
-
-// logEndFile has the number of the last durable record as decimal text, after the store has lost a segment. A log without
-// its newest segment can look complete. If this store were the last one to fail, the others would be filled from it.
-const logEndFile = "log.end"
-
-// checkLogEnd returns an error if the log lacks records that it had when a segment was lost. Otherwise it removes the note.
-func (s *Store) checkLogEnd(last uint64) error {
-	name := vfs.Join(s.cfg.Dir, logEndFile)
-	b, err := vfs.ReadFile(s.cfg.FS, name, 64)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	if want, err := strconv.ParseUint(string(b), 10, 64); err != nil || last < want {
-		return &Error{Kind: ErrDamaged, Op: "open", Detail: fmt.Sprintf("log ends at record %d, but had record %q when a segment was lost", last, b)}
-	}
-	return s.cfg.FS.Remove(name)
+	s.saveLogEnd()
 }
 
 // findLoss checks the active segment of the log, those written since the last check, and the next ones of the round. It stays

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
+	"path/filepath"
+	"slices"
 
 	"catena/chain"
 	"catena/objectd/store/internal/segment"
@@ -16,7 +18,7 @@ type Report struct {
 	Store chain.StoreID `json:"store"`
 	// Findings lists the damage.
 	Findings []Finding `json:"findings"`
-	// IsSalvaged is set if Rebuild has given up records. Salvaged then lists the replicas.
+	// IsSalvaged is set if Rebuild discarded records. Salvaged then lists the replicas.
 	IsSalvaged bool              `json:"salvaged"`
 	Salvaged   []SalvagedReplica `json:"replicas,omitempty"`
 }
@@ -36,7 +38,7 @@ func (r *Report) add(part, file, detail string) {
 
 func segmentFile(slot uint32) string { return vfs.Join(segDir, segment.Name(slot)) }
 
-// ErrNeedsSalvage means that Rebuild cannot repair a store without giving up records.
+// ErrNeedsSalvage means that Rebuild cannot repair a store without discarding records.
 var ErrNeedsSalvage = errors.New("the log has lost records that the rows do not reflect")
 
 // Check verifies a store that is not open, and changes nothing. Config.StoreID may be zero.
@@ -46,8 +48,8 @@ func Check(cfg Config) (Report, error) {
 }
 
 // Rebuild repairs a store that is not open, and returns the damage that it found. It rebuilds missing or damaged rows, and
-// compacts a damaged log. If neither has everything, it salvages the store if maySalvage is set, and returns ErrNeedsSalvage
-// otherwise. An interrupted Rebuild can be repeated. Config.StoreID may be zero.
+// compacts a damaged log. If records are missing from both, it salvages the store if maySalvage is set, and returns
+// ErrNeedsSalvage otherwise. An interrupted Rebuild can be repeated. Config.StoreID may be zero.
 func Rebuild(cfg Config, maySalvage bool) (Report, error) {
 	cfg.OnFail, cfg.OnDamage, cfg.Registerer = nil, nil, nil
 	in, err := inspect(cfg, false)
@@ -56,7 +58,7 @@ func Rebuild(cfg Config, maySalvage bool) (Report, error) {
 	}
 	cfg.StoreID, cfg.SegmentSize = in.Store, in.segmentSize
 	if !in.hasLoss() {
-		if err = offline(cfg, in.prepare); err == nil {
+		if err = offline(cfg, func(s *Store) error { return s.prepareOpen(in) }); err == nil {
 			err = openAndCompact(cfg)
 		}
 		if !errors.Is(err, ErrDamaged) {
@@ -66,7 +68,7 @@ func Rebuild(cfg Config, maySalvage bool) (Report, error) {
 	if !maySalvage {
 		return in.Report, errors.Join(ErrNeedsSalvage, err)
 	}
-	if err = offline(cfg, in.salvage); err == nil {
+	if err = offline(cfg, func(s *Store) error { return s.salvage(in) }); err == nil {
 		err = openAndCompact(cfg)
 	}
 	return in.Report, err
@@ -86,8 +88,8 @@ func offline(cfg Config, work func(*Store) error) error {
 	return errors.Join(err, s.release())
 }
 
-// prepare leaves notes for Open about the damage, and writes a lost identity again.
-func (in *inspection) prepare(s *Store) error {
+// prepareOpen repairs the identity and the segment files, and writes marker files about the other damage.
+func (s *Store) prepareOpen(in *inspection) error {
 	if in.lacksIdentity {
 		s.hasShares.Store(in.hasShares)
 		if err := s.writeIdentity(); err != nil {
@@ -95,7 +97,10 @@ func (in *inspection) prepare(s *Store) error {
 		}
 		s.cfg.Logger.Warn("restored the store's identity from its segments", slog.String("dir", s.cfg.Dir))
 	}
-	for _, gap := range in.log.Gaps {
+	if err := s.repairSegmentFiles(in); err != nil {
+		return err
+	}
+	for _, gap := range in.survey.Gaps {
 		s.markDamagedLog(gap.Inc)
 	}
 	if len(in.Findings) > 0 {
@@ -103,10 +108,55 @@ func (in *inspection) prepare(s *Store) error {
 		s.countDamagedRead()
 		s.maintenance.saveDamagedReads()
 	}
-	if in.hasRows {
-		return nil
+	switch {
+	case !in.rowsUsable:
+		return vfs.WriteFile(s.cfg.FS, s.cfg.Dir, damagedRowsFile, nil)
+	case in.rowsSuspect && !in.isLogComplete(): // the rows verify now, and the log cannot replace them
+		return s.removeMarker(damagedRowsFile)
 	}
-	return vfs.WriteFile(s.cfg.FS, s.cfg.Dir, damagedRowsFile, nil)
+	return nil
+}
+
+// repairSegmentFiles restores the headers of chunk segments, and sets aside the files that Open cannot use.
+func (s *Store) repairSegmentFiles(in *inspection) (err error) {
+	for _, slot := range slices.Concat(in.headerless, in.obsolete) {
+		if inc, ok := in.restorable[slot]; ok {
+			h := segment.Header{Kind: segment.Chunk, Size: in.segmentSize, Store: in.Store, Slot: slot, Incarnation: inc}
+			err = segment.RestoreHeader(s.cfg.FS, vfs.Join(s.cfg.Dir, segDir), h)
+		} else {
+			err = s.setAside(segmentFile(slot))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// setAside durably renames a file or directory of the store to NAME.N.damaged, with the first unused N. It may be absent.
+func (s *Store) setAside(name string) error {
+	path := vfs.Join(s.cfg.Dir, name)
+	dir, base := filepath.Dir(path), filepath.Base(path)
+	names, err := s.cfg.FS.List(dir)
+	if err != nil || !slices.Contains(names, base) {
+		return err
+	}
+	target := base
+	for n := 1; slices.Contains(names, target); n++ {
+		target = fmt.Sprintf("%s.%d.damaged", base, n)
+	}
+	if err := s.cfg.FS.Rename(path, vfs.Join(dir, target)); err != nil {
+		return err
+	}
+	return s.cfg.FS.SyncDir(dir)
+}
+
+// removeMarker durably removes a marker file, which may be absent.
+func (s *Store) removeMarker(name string) error {
+	if err := s.cfg.FS.RemoveAll(vfs.Join(s.cfg.Dir, name)); err != nil {
+		return err
+	}
+	return s.cfg.FS.SyncDir(s.cfg.Dir)
 }
 
 // openAndCompact opens a store, repairs its log as far as space and pending entries allow, and closes it.
@@ -120,18 +170,31 @@ func openAndCompact(cfg Config) error {
 	}
 	s.BeginClose()
 	err = s.notRebuilt
-	for left := math.MaxInt; err == nil && s.IsRepairingLog(); {
-		err = errors.Join(s.Maintain(), s.Maintain()) // the first copies records, the second frees their segments
-		before := left
-		if left = s.countToRepair(s.segs.ByKind(segment.Record)); left == before {
-			break
-		}
+	if err == nil {
+		err = s.compactDamagedLog()
 	}
 	if errors.Is(err, ErrFull) || errors.Is(err, ErrClosed) {
 		err = nil // the repair continues when there is space
 	}
 	if err = errors.Join(err, s.Close()); err != nil {
 		return fmt.Errorf("repair log: %w", err)
+	}
+	return nil
+}
+
+// compactDamagedLog runs maintenance until the repair of the log ends or stalls.
+func (s *Store) compactDamagedLog() error {
+	for before := math.MaxInt; s.IsRepairingLog(); {
+		for range 2 { // the first round copies records, the second frees their segments
+			if err := s.Maintain(); err != nil {
+				return err
+			}
+		}
+		left := s.countToRepair(s.segs.ByKind(segment.Record))
+		if left == before {
+			break
+		}
+		before = left
 	}
 	return nil
 }

@@ -15,7 +15,7 @@ import (
 // repaired copy back, and marks the disk as failing if one is damaged. It then stops reading back: each finding would
 // start another repair, and the rejected copies would fill the disk.
 
-// failingFile exists if the disk is failing. It has the reason, for people.
+// failingFile exists if the disk is failing. It contains a human-readable reason.
 const failingFile = "disk.failing"
 
 // readBack is the queue of repaired copies.
@@ -75,7 +75,7 @@ func (s *Store) readBackChunk(k Key, c *sealedChunk) error {
 }
 
 func (s *Store) readBackPayload(p wal.Place) error {
-	if s.isIntactOnDisk(p) || s.segs.Get(p.Slot, p.Inc) == nil {
+	if s.isPayloadIntact(p) || s.segs.Get(p.Slot, p.Inc) == nil {
 		return nil
 	}
 	return fmt.Errorf("%s at %d: payload is unreadable or has a bad checksum", segment.Name(p.Slot), p.Off)

@@ -23,9 +23,21 @@ type rebuilder struct {
 	replicas   map[Key]*rebuiltReplica
 	shareIndex shareIndex // of the replicas that exist
 	last       uint64     // the number of the last record in the log
-	b          *pebble.Batch
-	// prefixFrom is 0, except in a salvage. Then only the records from this one up to the first gap are used.
-	prefixFrom uint64
+	b          *rowBatch
+	// source supplies the records, starting at first.
+	source recordSource
+	first  uint64
+	// durable is a record that the source must reach, or 0.
+	durable uint64
+	// lacksRecords is set if the source is only a part of the log.
+	lacksRecords bool
+}
+
+// recordSource visits consecutive records, starting at first. It returns the number of the last one.
+type recordSource func(first uint64, visit func(wal.Record) error) (last uint64, err error)
+
+func newRebuilder(s *Store, first uint64, source recordSource) *rebuilder {
+	return &rebuilder{s: s, replicas: map[Key]*rebuiltReplica{}, source: source, first: first}
 }
 
 // rebuiltReplica is what the first pass finds out about a replica.
@@ -37,12 +49,13 @@ type rebuiltReplica struct {
 	share       *share
 	dropped     uint64 // the number of its drop record
 	isCreated   bool   // its create record is in the log
+	isOmitted   bool   // see omitIncomplete
 	truncations []truncation
 	// pending is the number of the first entry above applied, or 0.
 	pending uint64
 }
 
-func (r *rebuiltReplica) exists() bool { return r.kind != 0 && r.dropped == 0 }
+func (r *rebuiltReplica) exists() bool { return r.kind != 0 && r.dropped == 0 && !r.isOmitted }
 
 // truncation discards rows and entries with at least this rev whose original record is before no.
 type truncation struct{ no, rev uint64 }
@@ -52,32 +65,37 @@ func (r *rebuiltReplica) isTruncated(origin, rev uint64) bool {
 	return slices.ContainsFunc(r.truncations, func(t truncation) bool { return origin < t.no && rev >= t.rev })
 }
 
-// eachRecord calls fn for all records of the log.
+// eachRecord calls fn for each record of the source.
 func (rb *rebuilder) eachRecord(fn func(*Record) error) error {
-	first, replay := rb.s.log.First(), rb.s.log.Replay
-	if rb.prefixFrom != 0 {
-		first, replay = rb.prefixFrom, rb.s.walkPrefix
-	}
-	last, err := replay(first, func(from wal.Record) error {
+	last, err := rb.source(rb.first, decoding(fn))
+	rb.last = max(last, rb.first-1)
+	return err
+}
+
+// decoding returns a visitor that decodes each record and passes it to fn.
+func decoding(fn func(*Record) error) func(wal.Record) error {
+	return func(from wal.Record) error {
 		r, err := decodeRecord(from)
 		if err != nil {
 			return err
 		}
 		return fn(&r)
-	})
-	rb.last = max(last, first-1)
-	return err
+	}
 }
 
 func (rb *rebuilder) run() error {
 	if err := rb.eachRecord(rb.readReplica); err != nil {
 		return err
 	}
-	if rb.prefixFrom != 0 {
+	if rb.last < rb.durable {
+		return truncatedLogError(rb.last, rb.durable)
+	}
+	if rb.lacksRecords {
 		rb.omitIncomplete()
 	}
 	rb.indexShares()
-	rb.b = rb.s.rows.NewIndexedBatch()
+	rb.b = newRowBatch(rb.s.rows)
+	defer rb.b.release()
 	if err := rb.eachRecord(rb.writeRows); err != nil {
 		return err
 	}
@@ -143,7 +161,7 @@ func (rb *rebuilder) readReplica(r *Record) error {
 // writeRows handles a record in the second pass. It also uses records that precede their replica's
 // create record or image, because only the image is copied forward, not the records before it.
 func (rb *rebuilder) writeRows(r *Record) error {
-	if err := rb.quarantine(r); err != nil {
+	if err := rb.b.quarantine(r); err != nil {
 		return err
 	}
 	k := rb.replicas[r.key]
@@ -157,55 +175,12 @@ func (rb *rebuilder) writeRows(r *Record) error {
 	case *pageRecord:
 		err = rb.page(k, r, c)
 	default:
-		err = rb.writeChunks(r)
+		err = rb.b.writeChunks(r)
 	}
-	if err == nil && rb.b.Len() > 4<<20 {
-		err = rb.commit()
-	}
-	return err
-}
-
-// writeChunks writes the chunks that a record seals or removes.
-func (rb *rebuilder) writeChunks(r *Record) (err error) {
-	switch c := r.content.(type) {
-	case *chunkRecord:
-		// Log order suffices: a record that was copied forward precedes the record that
-		// removes the chunk.
-		err = rb.b.Set(chunkRowKey(r.key, c.chunk.header.ID), encodeChunkRow(r, c.chunk), nil)
-	case *removeRecord:
-		for _, id := range c.ids {
-			err = errors.Join(err, rb.b.Delete(chunkRowKey(r.key, id), nil))
-		}
-	}
-	return err
-}
-
-// quarantine writes the quarantined chunks, including those of dropped replicas.
-func (rb *rebuilder) quarantine(r *Record) error {
-	if c, ok := r.content.(*dropQuarantineRecord); ok {
-		var err error
-		for _, id := range c.ids {
-			err = errors.Join(err, rb.b.Delete(quarantineKey(r.key, id, c.no), nil))
-		}
+	if err != nil {
 		return err
 	}
-	q := r.quarantined()
-	if q == nil {
-		return nil
-	}
-	id := q.chunk.header.ID
-	err := rb.b.Set(quarantineKey(r.key, id, r.originNo()), encodeQuarantineRow(r, q), nil)
-	if r.content.kind() == recQuarantine && r.origin == 0 {
-		err = errors.Join(err, rb.b.Delete(chunkRowKey(r.key, id), nil))
-	}
-	return err
-}
-
-func (rb *rebuilder) commit() error {
-	err := rb.s.rows.Load(rb.b)
-	err = errors.Join(err, rb.b.Close())
-	rb.b = rb.s.rows.NewIndexedBatch()
-	return err
+	return rb.b.commitIfFull()
 }
 
 func (rb *rebuilder) entry(k *rebuiltReplica, r *Record, e *index.Entry) error {
@@ -249,7 +224,7 @@ func (rb *rebuilder) page(k *rebuiltReplica, r *Record, c *pageRecord) error {
 		if !isOwned {
 			continue
 		}
-		if err := errors.Join(rb.set(key, p.head, rb.s.encodePageRow(p)), markDamagedRow(rb.b, owner, p)); err != nil {
+		if err := errors.Join(rb.set(key, p.head, rb.s.encodePageRow(p)), markDamagedRow(rb.b.Batch, owner, p)); err != nil {
 			return err
 		}
 	}
@@ -308,7 +283,7 @@ func (rb *rebuilder) get(key []byte) ([]byte, bool, error) {
 
 // deleteTombstones deletes the rows whose newest version is a delete.
 func (rb *rebuilder) deleteTombstones() error {
-	if err := rb.commit(); err != nil {
+	if err := rb.b.commit(); err != nil {
 		return err
 	}
 	it, err := rb.s.rows.NewIter(&pebble.IterOptions{LowerBound: []byte{keyReplica}, UpperBound: []byte{keyReplica + 1}})
@@ -352,11 +327,8 @@ func (rb *rebuilder) writeMetadata() error {
 			return err
 		}
 	}
-	if err := rows.SetRebuilt(rb.b, pos, rb.last+1); err != nil {
+	if err := rows.SetRebuilt(rb.b.Batch, pos, rb.last+1); err != nil {
 		return err
 	}
-	if err := rb.commit(); err != nil {
-		return err
-	}
-	return rb.b.Close()
+	return rb.b.commit()
 }

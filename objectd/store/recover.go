@@ -306,7 +306,7 @@ func (s *Store) collectRecovered() error {
 			return err
 		}
 		f := Recovered{Key: r.key, Kind: r.kind, Applied: r.applied, Range: s.storedRange(r.key), DamagedRows: damaged}
-		f.State, f.Salvaged = parseState(r.state)
+		f.State, f.Salvaged = cutSalvageMark(r.state)
 		for _, p := range r.pending {
 			f.Entries = append(f.Entries, p.entry)
 			if p.damaged {

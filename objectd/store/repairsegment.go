@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"catena/objectd/store/internal/segment"
 	"catena/objectd/vfs"
@@ -14,7 +15,7 @@ import (
 // The rows have everything that the log has, except for large payloads. So compaction repairs a damaged record segment: it
 // writes the live records again and frees the segment. Segments are freed oldest first, so it also copies all older ones.
 
-// damagedLogFile has logRepair.until as decimal text. It does not exist while that is 0.
+// damagedLogFile holds logRepair.until as decimal text. It does not exist while that is 0.
 const damagedLogFile = "log.damaged"
 
 // logRepair is the state of the repair of the log.
@@ -24,14 +25,31 @@ type logRepair struct {
 	until atomic.Uint64
 	// isNew is set until a round of maintenance has seen until.
 	isNew atomic.Bool
+	// beganAt is when until was set.
+	beganAt atomic.Pointer[time.Time]
 }
 
-// load reads the file. If it is unreadable, the scrub finds the damage again.
-func (r *logRepair) load(f vfs.FS, dir string) {
-	b, _ := vfs.ReadFile(f, vfs.Join(dir, damagedLogFile), 64)
+// loadLogRepair reads damagedLogFile. If it is unreadable, the scrub finds the damage again. The file has no checksum, so
+// its number must not cover segments that do not exist yet.
+func (s *Store) loadLogRepair() {
+	b, _ := vfs.ReadFile(s.cfg.FS, vfs.Join(s.cfg.Dir, damagedLogFile), 64)
 	until, _ := strconv.ParseUint(string(b), 10, 64)
+	s.logRepair.begin(min(until, s.segs.Newest()), s.opened)
+}
+
+func (r *logRepair) begin(until uint64, now time.Time) {
+	r.beganAt.Store(&now)
 	r.until.Store(until)
 	r.isNew.Store(true)
+}
+
+// repairStallTimeout is how long a repair of the log may pause. Compaction retries an unreadable payload after rereadAfter.
+const repairStallTimeout = 10 * rereadAfter
+
+// isLogRepairAdvancing reports whether a repair of the log is under way and has not stalled.
+func (s *Store) isLogRepairAdvancing(now time.Time) bool {
+	isRecent := func(t *time.Time) bool { return t != nil && now.Sub(*t) < repairStallTimeout }
+	return s.IsRepairingLog() && (isRecent(s.logRepair.beganAt.Load()) || isRecent(s.maintenance.compactedAt.Load()))
 }
 
 // RepairSegment repairs a use of a segment, unless that has ended. It writes both headers again before it returns. If
@@ -61,17 +79,19 @@ func (s *Store) markDamagedLog(inc uint64) {
 	if inc <= r.until.Load() {
 		return
 	}
-	r.until.Store(inc)
-	r.isNew.Store(true)
+	r.begin(inc, s.cfg.Now())
 	s.maintenance.kick()
 	if err := vfs.WriteFile(s.cfg.FS, s.cfg.Dir, damagedLogFile, strconv.AppendUint(nil, inc, 10)); err != nil {
 		s.cfg.Logger.Error("failed to record that the log is damaged", slog.Any("err", err))
 	}
 }
 
-// reportSkipped handles damaged records that the replay did not need.
+// reportSkipped handles damage that the replay could skip. Several replays may skip the same.
 func (s *Store) reportSkipped(g *segment.File) {
-	s.cfg.Logger.Warn("log is damaged, but the rows reflect its records; compaction repairs it", slog.String("file", segment.Name(g.Slot)))
+	if g.Inc <= s.logRepair.until.Load() {
+		return
+	}
+	s.cfg.Logger.Warn("log is damaged, but no record is lost; compaction repairs it", slog.String("file", segment.Name(g.Slot)))
 	s.countDamagedRead()
 	s.markDamagedLog(g.Inc)
 }
@@ -83,7 +103,7 @@ func (m *maintenance) prepareRepair(retry bool) (bool, error) {
 	if !s.IsRepairingLog() || m.copying != nil || !s.logRepair.isNew.Swap(false) && !retry {
 		return false, nil
 	}
-	if !s.WaitingForSpace() && s.log.Leave(s.logRepair.until.Load()) {
+	if !s.WaitingForSpace() && s.log.RotatePast(s.logRepair.until.Load()) {
 		if err := s.putCopies([]Record{emptyRecord()}); err != nil {
 			return false, err
 		}

@@ -9,15 +9,6 @@ import (
 	"catena/objectd/vfs"
 )
 
-func zeroBytes(t *testing.T, mem *vfs.Mem, name string, off, n int64) {
-	f, err := mem.OpenRW(name)
-	require.NoError(t, err)
-	_, err = f.WriteAt(make([]byte, n), off)
-	require.NoError(t, err)
-	require.NoError(t, f.Sync())
-	require.NoError(t, f.Close())
-}
-
 func requireNoFindings(t *testing.T, mem *vfs.Mem) {
 	t.Helper()
 	report, err := Check(testConfig(mem))

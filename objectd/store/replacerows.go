@@ -11,9 +11,13 @@ import (
 const damagedRowsFile = "rows.damaged"
 
 // markDamagedRows creates damagedRowsFile if err is damage that Pebble found. Open may not notice it: it
-// reads few of the rows.
+// reads few of the rows. It first saves the end of the log, which damaged or missing rows no longer prove.
 func (s *Store) markDamagedRows(err error) {
-	if !areRowsDamaged(err) || s.cfg.readOnly {
+	if !IsRebuilt(err) || s.cfg.readOnly {
+		return
+	}
+	s.saveLogEnd()
+	if !areRowsDamaged(err) {
 		return
 	}
 	if err := vfs.WriteFile(s.cfg.FS, s.cfg.Dir, damagedRowsFile, nil); err != nil {
@@ -27,7 +31,13 @@ func (s *Store) rebuild(dir string) error {
 	if s.segs.LacksBeginning() { // the replicas would lack rows without knowing it
 		return &Error{Kind: ErrDamaged, Op: "rebuild rows", Detail: "the oldest segment files of the log are missing"}
 	}
-	return s.replaceRows(&rebuilder{s: s, replicas: map[Key]*rebuiltReplica{}}, dir)
+	end, err := s.readLogEnd()
+	if err != nil {
+		return err
+	}
+	rb := newRebuilder(s, s.log.First(), s.log.Replay)
+	rb.durable = max(end, s.lastReflected(dir))
+	return s.replaceRows(rb, dir)
 }
 
 // replaceRows replaces the rows in dir by those that rb builds, and opens them.

@@ -87,7 +87,7 @@ func (rp *replayer) apply(r *Record) error {
 		return err
 	}
 	rp.s.settle(r)
-	if rp.st.b != nil && rp.st.b.Len() > 4<<20 {
+	if rp.st.b != nil && rp.st.b.Len() > maxBatchBytes {
 		return rp.flush()
 	}
 	return nil

@@ -16,9 +16,9 @@ import (
 // A salvage makes a store usable again after it has lost records. FORMAT.md describes its steps.
 
 const (
-	// salvageFile exists during a salvage. Open refuses the store meanwhile, because the salvage destroys the evidence of the loss.
+	// salvageFile exists during a salvage. Open fails while it exists, because the salvage destroys the evidence of the loss.
 	salvageFile = "salvage"
-	// salvagedPrefix precedes the state of a salvaged replica. No release can decode such a state by mistake.
+	// salvagedPrefix precedes the state of a salvaged replica. It makes the state undecodable, so no release starts it by accident.
 	salvagedPrefix = "\xff\xffsalvaged"
 )
 
@@ -28,49 +28,58 @@ type SalvagedReplica struct {
 	Incarnation uint64        `json:"incarnation"`
 	// CanStart reports whether an operator can force the chain to start from the replica.
 	CanStart bool `json:"can_start"`
-	// Chunks counts the chunks of a data replica.
+	// Chunks counts the intact chunks of a data replica.
 	Chunks int `json:"chunks"`
-	// Seq is the last entry of an index replica. Omitted counts the valid entries that it lacks, because they follow a lost one.
+	// Seq is the last entry of an index replica. Omitted counts the valid entries dropped after a gap.
 	Seq     uint64 `json:"seq"`
 	Omitted int    `json:"omitted"`
 }
 
 // salvager is the state of a salvage.
 type salvager struct {
-	*inspection
-	s *Store
-	// rb only batches the changes of the rows.
-	rb rebuilder
+	in    *inspection
+	s     *Store
+	batch *rowBatch
 	// replayed is the last record before the first gap that the rows do not cover.
 	replayed uint64
-	replicas map[Key]*salvagedReplica
+	replicas map[Key]*replicaProgress
 }
 
-// salvagedReplica is the progress of one replica.
-type salvagedReplica struct {
+// replicaProgress is the progress of one replica.
+type replicaProgress struct {
 	SalvagedReplica
-	// isCut is set once an index replica accepts no more entries. nextState becomes its state if it accepts another.
-	isCut     bool
+	// stopped is set once an index replica accepts no more entries.
+	stopped bool
+	// nextState takes effect with the next accepted entry.
 	nextState []byte
 }
 
-func (v *salvager) progress(k Key) *salvagedReplica {
+// addToReport makes sure that the report lists a replica.
+func (v *salvager) addToReport(k Key) {
 	if v.replicas[k] == nil {
-		v.replicas[k] = &salvagedReplica{SalvagedReplica: SalvagedReplica{Chain: k.Chain, Incarnation: k.Incarnation}}
+		v.replicas[k] = &replicaProgress{SalvagedReplica: SalvagedReplica{Chain: k.Chain, Incarnation: k.Incarnation}}
 	}
+}
+
+func (v *salvager) progress(k Key) *replicaProgress {
+	v.addToReport(k)
 	return v.replicas[k]
 }
 
-// salvage salvages the store that was inspected.
-func (in *inspection) salvage(s *Store) error {
-	v := &salvager{inspection: in, s: s, rb: rebuilder{s: s}, replicas: map[Key]*salvagedReplica{}}
-	for _, step := range []func() error{v.begin, v.openRows, v.replayPrefix, v.collectRest, v.verifyChunks, v.restartLog, v.finish} {
+// salvage runs the steps in FORMAT.md and records the result in in.Report.
+func (s *Store) salvage(in *inspection) error {
+	if err := s.beginSalvage(in); err != nil {
+		return fmt.Errorf("salvage: %w", err)
+	}
+	v := &salvager{s: s, in: in, batch: newRowBatch(s.rows), replicas: map[Key]*replicaProgress{}}
+	defer v.batch.release()
+	for _, step := range []func() error{v.replayPrefix, v.collectAfterGap, v.reserveIncarnations, v.dropLostChunks, v.restartLog, v.finish} {
 		if err := step(); err != nil {
 			return fmt.Errorf("salvage: %w", err)
 		}
 	}
 	for _, k := range slices.SortedFunc(maps.Keys(v.replicas), Key.Compare) {
-		if !IsRemains(k) && !in.dropped[k] {
+		if !isOrphanKey(k) && !in.dropped[k] {
 			in.Salvaged = append(in.Salvaged, v.replicas[k].SalvagedReplica)
 		}
 	}
@@ -88,47 +97,49 @@ func (s *Store) checkNoSalvage() error {
 	return err
 }
 
-// begin marks the store, sets the unreadable files aside, and opens the log.
-func (v *salvager) begin() (err error) {
-	s, f, dir := v.s, v.s.cfg.FS, v.s.cfg.Dir
-	if err := vfs.WriteFile(f, dir, salvageFile, nil); err != nil {
+// beginSalvage marks the store, and opens its log and rows.
+func (s *Store) beginSalvage(in *inspection) (err error) {
+	if err := vfs.WriteFile(s.cfg.FS, s.cfg.Dir, salvageFile, nil); err != nil {
 		return err
 	}
-	if err := v.prepare(s); err != nil {
+	if err := s.prepareOpen(in); err != nil {
 		return err
 	}
-	for _, slot := range v.unreadable {
-		name := vfs.Join(dir, segmentFile(slot))
-		if err := f.Rename(name, fmt.Sprintf("%s.%d.damaged", name, v.log.Last)); err != nil {
-			return err
-		}
-	}
-	if err := errors.Join(f.SyncDir(vfs.Join(dir, segDir)), s.openSegments()); err != nil {
+	if err := s.openSegments(); err != nil {
 		return err
 	}
 	s.floor.Store(s.segs.Floor())
-	s.log, err = wal.Open(s.logConfig())
-	return err
-}
-
-// openRows opens the intact rows, or rebuilds them from the log before its first gap.
-func (v *salvager) openRows() (err error) {
-	s, dir := v.s, vfs.Join(v.s.cfg.Dir, rowsDir)
-	if v.hasRows {
-		s.rows, err = s.openRows(dir)
-	} else {
-		err = s.replaceRows(&rebuilder{s: s, replicas: map[Key]*rebuiltReplica{}, prefixFrom: max(v.log.First, 1)}, dir)
+	if s.log, err = wal.Open(s.logConfig()); err != nil {
+		return err
 	}
-	if err == nil {
-		err = s.loadReplicas()
+	if err := s.openOrRebuildPrefix(in); err != nil {
+		return err
+	}
+	if err := s.loadReplicas(); err != nil {
+		return err
 	}
 	s.indexShares()
-	return err
+	return nil
+}
+
+// openOrRebuildPrefix opens usable rows, or rebuilds them from the log before its first gap.
+func (s *Store) openOrRebuildPrefix(in *inspection) (err error) {
+	dir := vfs.Join(s.cfg.Dir, rowsDir)
+	if in.rowsUsable {
+		s.rows, err = s.openRows(dir)
+		return err
+	}
+	if err := s.setAside(rowsDir); err != nil { // they may hold the only copy of what the log has lost
+		return err
+	}
+	rb := newRebuilder(s, max(in.survey.First, 1), s.walkPrefix)
+	rb.lacksRecords = !in.isLogComplete()
+	return s.replaceRows(rb, dir)
 }
 
 var errGap = errors.New("gap in the log")
 
-// walkPrefix visits the records from a number on, up to the first missing one. It returns the number before that.
+// walkPrefix visits consecutive records starting at next. It returns the last one visited, or next-1.
 func (s *Store) walkPrefix(next uint64, visit func(wal.Record) error) (last uint64, err error) {
 	_, err = wal.Walk(s.segs, 0, func(r wal.Record) error {
 		switch {
@@ -147,7 +158,7 @@ func (s *Store) walkPrefix(next uint64, visit func(wal.Record) error) (last uint
 }
 
 // omitIncomplete drops the index replicas whose history begins before the log does. Compaction may have moved any of their
-// rows into a gap or behind it, so the prefix has no state that they ever had.
+// rows into a gap or past it, so replaying the prefix could produce a state that never existed.
 func (rb *rebuilder) omitIncomplete() {
 	for _, r := range rb.replicas {
 		root := r
@@ -155,7 +166,7 @@ func (rb *rebuilder) omitIncomplete() {
 			root = rb.replicas[r.share.root]
 		}
 		if r.kind == chain.KindIndex && (root == nil || !root.isCreated) {
-			r.kind = 0
+			r.isOmitted = true
 		}
 	}
 }
@@ -172,56 +183,18 @@ func (v *salvager) replayPrefix() error {
 	return rp.flush()
 }
 
-// verifyChunks deletes the chunks that do not verify. The record that removed one may be lost, and its space reused.
-// It also keeps new segments from getting an incarnation that a row refers to.
-func (v *salvager) verifyChunks() error {
-	s := v.s
-	err := s.eachPointer(s.rows, []byte{keyReplica}, func(key, value []byte, inc uint64, _ int64) (bool, error) {
-		s.segs.SkipIncarnations(inc)
-		c, err := parseAnyChunk(key, value)
-		if c == nil || err != nil {
-			return true, err
-		}
-		ok, err := s.isChunkIntact(c)
-		k, _, _, isInReplica := parseReplicaKey(key)
-		switch {
-		case !isInReplica || v.dropped[k]:
-		case ok:
-			v.progress(k).Chunks++
-		default:
-			v.Findings = append(v.Findings, chunkFinding(k, c))
-		}
-		if ok || err != nil {
-			return true, err
-		}
-		return true, v.rb.b.Delete(key, nil)
+// reserveIncarnations keeps new segments from getting the incarnation of a lost one that a row refers to.
+func (v *salvager) reserveIncarnations() error {
+	return v.s.eachPointer(v.s.rows, []byte{keyReplica}, func(_, _ []byte, inc uint64, _ int64) (bool, error) {
+		v.s.segs.SkipIncarnations(inc)
+		return true, nil
 	})
-	if err != nil {
-		return err
-	}
-	return v.rb.commit()
 }
 
-// parseAnyChunk returns the sealed or quarantined chunk in a row, or nil for another row.
-func parseAnyChunk(key, value []byte) (*sealedChunk, error) {
-	switch _, sub, _, ok := parseReplicaKey(key); {
-	case sub == subChunks:
-		c, _, _, err := parseChunkRow(value)
-		return c, err
-	case ok:
-		return nil, nil
-	}
-	q, err := parseQuarantineRow(key, value)
-	if err != nil {
-		return nil, err
-	}
-	return q.quarantined.chunk, nil
-}
-
-// restartLog continues the log with all that the rows lack, so that no replay needs the old segments.
+// restartLog starts a new segment and writes each replica's state and pending entries to it. No replay then needs the old segments.
 func (v *salvager) restartLog() error {
 	s := v.s
-	separator, err := s.log.Restart(max(v.log.Last, v.log.Synced))
+	separator, err := s.log.Restart(max(v.in.survey.Last, v.in.survey.Synced))
 	if err != nil {
 		return err
 	}
@@ -239,14 +212,15 @@ func (v *salvager) restartLog() error {
 	return s.maintenance.flush()
 }
 
-// checkpoint returns the records that mark a replica as salvaged, and repeat its pending entries.
+// checkpoint returns the record that marks a replica as salvaged, followed by its pending entries.
 func (v *salvager) checkpoint(r *replica) []Record {
-	if v.dropped[r.key] && !IsRemains(r.key) {
+	if v.in.dropped[r.key] && !isOrphanKey(r.key) {
 		return []Record{DropReplica(r.key, r.kind)}
 	}
-	state, _ := parseState(r.state)
+	state, _ := cutSalvageMark(r.state)
 	p := v.progress(r.key)
-	p.CanStart, p.Seq = state != nil || r.kind == chain.KindData, r.applied.Seq+uint64(len(r.pending))
+	p.CanStart = state != nil || r.kind == chain.KindData
+	p.Seq = r.applied.Seq + uint64(len(r.pending))
 	recs := []Record{State(r.key, r.kind, append([]byte(salvagedPrefix), state...))}
 	for _, e := range r.pending {
 		recs = append(recs, Entry(r.key, e.entry))
@@ -254,21 +228,20 @@ func (v *salvager) checkpoint(r *replica) []Record {
 	return recs
 }
 
-// parseState removes the mark of a salvage from a stored state.
-func parseState(stored []byte) (state []byte, isSalvaged bool) {
+// cutSalvageMark strips salvagedPrefix from a stored state.
+func cutSalvageMark(stored []byte) (state []byte, isSalvaged bool) {
 	if state, isSalvaged = bytes.CutPrefix(stored, []byte(salvagedPrefix)); isSalvaged && len(state) == 0 {
 		return nil, true
 	}
 	return state, isSalvaged
 }
 
-// finish lets the store open again.
+// finish removes the marker files, salvageFile last.
 func (v *salvager) finish() error {
-	f, dir := v.s.cfg.FS, v.s.cfg.Dir
 	for _, name := range []string{damagedRowsFile, logEndFile, salvageFile} {
-		if err := errors.Join(f.RemoveAll(vfs.Join(dir, name)), f.SyncDir(dir)); err != nil {
+		if err := v.s.removeMarker(name); err != nil {
 			return err
 		}
 	}
-	return v.rb.b.Close()
+	return nil
 }

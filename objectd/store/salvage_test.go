@@ -41,7 +41,7 @@ func openApplied(t *testing.T, mem *vfs.Mem) (*Store, map[Key]Recovered) {
 	return s, found
 }
 
-// storeWithGaps returns a store without rows that has lost the seal of chunk 101, the content of chunk 102, and entry 4.
+// storeWithGaps returns a disk whose store has lost its rows, the seal of chunk 101, the content of chunk 102, and entry 4.
 func storeWithGaps(t *testing.T) *vfs.Mem {
 	mem, s := beginWithoutCompaction(t)
 	commit(t, s, ix, entryOf(1, putRow("deleted", "1"), nil))
@@ -96,7 +96,7 @@ func TestSalvageKeepsWhatVerifies(t *testing.T) {
 	requireSalvaged(t, mem)
 }
 
-// rebuildWithCrashes rebuilds a store, and returns its disk after a crash at each sync.
+// rebuildWithCrashes rebuilds a store, and returns one crash image per sync.
 func rebuildWithCrashes(t *testing.T, mem *vfs.Mem) (crashes []*vfs.Mem) {
 	var mu sync.Mutex
 	_, err := Rebuild(testConfig(&vfs.Hook{FS: mem, Before: func(op vfs.Op) error {
@@ -152,7 +152,7 @@ func TestRebuildRestoresIdentityAndRowsWithoutLoss(t *testing.T) {
 	require.NoError(t, s.Close())
 }
 
-// churnRows puts and deletes rows with compaction, and then crashes. It returns the rows after each entry.
+// churnRows puts and deletes rows with compaction, crashes, and damages one log segment. It returns the rows after each entry.
 func churnRows(t *testing.T, rng *rand.Rand) (*vfs.Mem, []map[string]string) {
 	mem, s := begin(t)
 	states := []map[string]string{{}}
@@ -165,7 +165,8 @@ func churnRows(t *testing.T, rng *rand.Rand) (*vfs.Mem, []map[string]string) {
 			delete(next, key)
 		}
 		commit(t, s, ix, entryOf(seq, rows, nil))
-		if states = append(states, next); rng.IntN(40) == 0 {
+		states = append(states, next)
+		if rng.IntN(40) == 0 {
 			require.NoError(t, s.Maintain())
 		}
 	}
@@ -184,7 +185,8 @@ func churnRows(t *testing.T, rng *rand.Rand) (*vfs.Mem, []map[string]string) {
 	return crashed, states
 }
 
-func TestSalvagedIndexHasAStateThatItHadBefore(t *testing.T) {
+func TestSalvageRestoresEarlierState(t *testing.T) {
+	compared := 0
 	for seed := range uint64(20) {
 		mem, states := churnRows(t, rand.New(rand.NewPCG(seed, 1)))
 		if seed%2 == 0 {
@@ -196,6 +198,7 @@ func TestSalvagedIndexHasAStateThatItHadBefore(t *testing.T) {
 			s, found := openApplied(t, mem)
 			if at, err := s.Applied(ix); err == nil {
 				require.Equal(t, states[at.Seq], readRows(t, s, ix), seed)
+				compared++
 			}
 			finishRepair(t, s)
 			require.NoError(t, s.Close())
@@ -205,9 +208,11 @@ func TestSalvagedIndexHasAStateThatItHadBefore(t *testing.T) {
 			}
 		}
 	}
+	require.GreaterOrEqual(t, compared, 10, "too few replicas survived")
 }
 
 func TestSalvageOfSplitTablets(t *testing.T) {
+	compared := 0
 	for seed := range uint64(8) {
 		mem, rng := vfs.NewMem(), rand.New(rand.NewPCG(seed, 2))
 		f, states := newFamily(t, mem, mem), map[string]map[string]string{}
@@ -230,12 +235,14 @@ func TestSalvageOfSplitTablets(t *testing.T) {
 		_, err := Rebuild(testConfig(mem), true)
 		require.NoError(t, err, seed)
 		f.restartOn(mem, false)
-		f.checkEarlierStates(states)
+		compared += f.checkEarlierStates(states)
 	}
+	require.GreaterOrEqual(t, compared, 4, "too few replicas survived")
 }
 
 // checkEarlierStates checks that each member has the objects that it had at its position, by replica and seq.
-func (f *family) checkEarlierStates(states map[string]map[string]string) {
+// It returns the number of members that it compared.
+func (f *family) checkEarlierStates(states map[string]map[string]string) (compared int) {
 	for _, r := range f.members {
 		at, _ := f.s.Applied(r.key)
 		want := states[fmt.Sprint(r.key, at.Seq)]
@@ -247,5 +254,7 @@ func (f *family) checkEarlierStates(states map[string]map[string]string) {
 			current, _ := rowsOf(n)
 			require.Equal(f.t, want[current], got[current], r.key)
 		}
+		compared++
 	}
+	return compared
 }

@@ -181,7 +181,6 @@ func (s *Store) open() error {
 	s.damagedReads.load(f, dir)
 	s.damagedList.load(f, dir)
 	s.readBack.load(f, dir)
-	s.logRepair.load(f, dir)
 	if err := f.MkdirAll(vfs.Join(dir, segDir)); err != nil {
 		return err
 	}
@@ -191,6 +190,7 @@ func (s *Store) open() error {
 	if err := s.openSegments(); err != nil {
 		return err
 	}
+	s.loadLogRepair()
 	return s.recover()
 }
 

@@ -3,6 +3,7 @@ package store
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
 	"log/slog"
 	"slices"
 
@@ -12,11 +13,11 @@ import (
 )
 
 const (
-	// verifyBytes is the amount after which a step of Verify ends. A step never divides a chunk or a table.
+	// verifyBytes is the byte budget of a step of Verify. A step never splits a chunk or a table.
 	verifyBytes = 4 << 20
 	// verifyReads limits the scattered reads of a step, each of which may need a seek.
 	verifyReads = 128
-	// scrubStateFile has the argument of SaveScrubState, followed by its checksum.
+	// scrubStateFile holds the scrubber's state, followed by its checksum.
 	scrubStateFile = "scrub.state"
 )
 
@@ -24,7 +25,7 @@ const (
 // exported only so that it can be saved as JSON.
 type Cursor struct {
 	Phase uint `json:"phase"`
-	// Position is the number of the first record whose contents the pass may miss.
+	// Position is the replay position when the pass began. Later records may not be covered.
 	Position uint64 `json:"position,omitempty"`
 	// Key is the next row.
 	Key []byte `json:"key,omitempty"`
@@ -43,9 +44,9 @@ type Step struct {
 	// Next is where the pass continues, unless Done is set.
 	Next Cursor
 	Done bool
-	// Bytes is the amount that was read.
+	// Bytes is the number of bytes read.
 	Bytes int64
-	// Payloads has the rows whose payloads the caller must repair.
+	// Payloads lists the rows whose payloads the caller must repair.
 	Payloads []DamagedPayload
 }
 
@@ -59,15 +60,17 @@ type verifier struct {
 
 // verifyPhases are the parts of a pass. Each reports whether it has more steps. Payloads precede the log, so that they are
 // repaired before compaction copies them. Pebble's files come last, because their repair needs an intact log.
+// Cursor.Phase persists an index into this slice, so the order must not change.
 var verifyPhases = []func(*verifier) (more bool, err error){
-	(*verifier).identity, (*verifier).headers, (*verifier).contents, (*verifier).log, (*verifier).tables, (*verifier).manifest,
+	(*verifier).verifyIdentity, (*verifier).verifyHeaders, (*verifier).verifyContents,
+	(*verifier).verifyLog, (*verifier).verifyTables, (*verifier).verifyManifest,
 }
 
-// Verify reads the next part of the store from the disk, bypassing all caches. It skips quarantined copies, and the chunks and
+// Verify reads the next part of the store from the disk, bypassing the page cache. It skips quarantined copies, and the chunks and
 // payloads of replicas for which isNeeded returns false. After an error, the caller must repeat the step.
 //
-// Damage counts in Stats.DamagedReads. Chunks are then listed by Damaged, and payloads by the result. The store repairs its
-// identity, headers and log itself. Damaged rows fail it, so that they are rebuilt.
+// Verify counts damage in Stats.DamagedReads. Damaged lists the chunks; Step.Payloads lists the payloads. The store repairs
+// its identity, headers and log itself. If the rows are damaged, the store fails and rebuilds them when it reopens.
 func (s *Store) Verify(at Cursor, isNeeded func(Key) bool) (Step, error) {
 	if err := s.usable(); err != nil {
 		return Step{}, err
@@ -95,14 +98,14 @@ func (s *Store) VerifySize() int64 {
 	if s.usable() != nil {
 		return 0
 	}
-	twice := int64(s.rows.Metrics().DiskSpaceUsage())
+	rowAndLogBytes := int64(s.rows.Metrics().DiskSpaceUsage())
 	for _, g := range s.segs.ByKind(segment.Record) {
-		twice += g.Length()
+		rowAndLogBytes += g.Length()
 	}
-	return s.space.Stats().Bytes + 2*max(twice-s.log.Room(), 0)
+	return s.space.Stats().Bytes + 2*max(rowAndLogBytes-s.log.Room(), 0)
 }
 
-func (v *verifier) identity() (more bool, err error) {
+func (v *verifier) verifyIdentity() (more bool, err error) {
 	s := v.s
 	s.identityMu.Lock()
 	b, err := vfs.ReadFile(vfs.Uncached{FS: s.cfg.FS}, vfs.Join(s.cfg.Dir, identityFile), format.Block)
@@ -127,7 +130,7 @@ func (v *verifier) nextSegments(limit int, kinds ...segment.Kind) []*segment.Fil
 	return v.s.segs.Views(v.Next.Next, v.Next.Last, limit, kinds...)
 }
 
-func (v *verifier) headers() (more bool, err error) {
+func (v *verifier) verifyHeaders() (more bool, err error) {
 	segs := v.s.segs
 	views := v.nextSegments(verifyReads, segment.Free, segment.Record, segment.Chunk)
 	for _, g := range views {
@@ -138,15 +141,18 @@ func (v *verifier) headers() (more bool, err error) {
 		if damage != nil { // the read may have overlapped a write
 			damage = segs.VerifyHeader(g)
 		}
-		if err := v.repairSegment(g, damage, false); err != nil {
-			return false, err
+		if damage != nil && v.reportSegment(g, damage) {
+			if err := v.s.RepairSegment(g.Slot, g.Inc, false /* hasDamagedRecords */); err != nil {
+				return false, err
+			}
 		}
-		v.Next.Next, v.Bytes = g.Inc+1, v.Bytes+segment.HeaderBytes
+		v.Next.Next = g.Inc + 1
+		v.Bytes += segment.HeaderBytes
 	}
 	return len(views) == verifyReads, nil
 }
 
-func (v *verifier) log() (more bool, err error) {
+func (v *verifier) verifyLog() (more bool, err error) {
 	if until := v.s.logRepair.until.Load(); v.Next.Next <= until { // compaction is replacing these segments
 		v.Next.Next, v.Next.Offset = until+1, 0
 	}
@@ -159,27 +165,29 @@ func (v *verifier) log() (more bool, err error) {
 		off = max(off, v.Next.Offset)
 	}
 	next, more, damage := v.s.log.Verify(g, off, verifyBytes, v.s.completed.Load())
-	v.Bytes, v.Next.Next, v.Next.Offset = next-off, g.Inc, next
+	v.Bytes = next - off
+	v.Next.Next, v.Next.Offset = g.Inc, next
 	if !more {
 		v.Next.Next, v.Next.Offset = g.Inc+1, 0
 	}
-	return true, v.repairSegment(g, damage, true)
+	if damage != nil && v.reportSegment(g, damage) {
+		return true, v.s.RepairSegment(g.Slot, g.Inc, true /* hasDamagedRecords */)
+	}
+	return true, nil
 }
 
-// repairSegment starts the repair of a segment, unless damage is nil or the segment was freed during the read.
-func (v *verifier) repairSegment(view *segment.File, damage error, inRecords bool) error {
-	if damage == nil || !v.s.segs.IsCurrent(view) {
-		return nil
-	}
-	if err := v.s.Failed(); err != nil { // the data itself may be intact
-		return err
+// reportSegment counts and logs the damage of a segment. It reports whether the segment needs a repair: a read may also fail
+// because the segment was freed meanwhile, or because the store failed.
+func (v *verifier) reportSegment(view *segment.File, damage error) bool {
+	if !v.s.segs.IsCurrent(view) || v.s.Failed() != nil {
+		return false
 	}
 	v.s.countDamagedRead()
 	v.s.cfg.Logger.Error("segment damaged", slog.Any("err", damage))
-	return v.s.RepairSegment(view.Slot, view.Inc, inRecords)
+	return true
 }
 
-func (v *verifier) tables() (more bool, err error) {
+func (v *verifier) verifyTables() (more bool, err error) {
 	numbers, err := v.s.rows.Tables()
 	i, _ := slices.BinarySearch(numbers, v.Next.Next)
 	if err != nil || i == len(numbers) {
@@ -190,15 +198,27 @@ func (v *verifier) tables() (more bool, err error) {
 	}
 	v.Next.Next = numbers[i] + 1
 	v.Bytes, err = v.s.rows.VerifyTable(vfs.Join(v.s.cfg.Dir, rowsDir), numbers[i])
-	return numbers[i] < v.Next.Last, err
+	return numbers[i] < v.Next.Last, v.failIfRowsDamaged(err)
 }
 
-func (v *verifier) manifest() (more bool, err error) {
+func (v *verifier) verifyManifest() (more bool, err error) {
 	v.Bytes, err = v.s.rows.VerifyManifest()
-	return false, err
+	return false, v.failIfRowsDamaged(err)
 }
 
-// SaveScrubState durably replaces the result of ScrubState. An error does not fail the store.
+// failIfRowsDamaged fails the store if err means that its rows must be rebuilt. That needs an intact log, whose repair needs
+// the running store. So during that repair it only returns an error, and the step is repeated.
+func (v *verifier) failIfRowsDamaged(err error) error {
+	switch {
+	case !IsRebuilt(err):
+		return err
+	case v.s.isLogRepairAdvancing(v.s.cfg.Now()):
+		return fmt.Errorf("damaged rows wait for the repair of the log: %w", err)
+	}
+	return v.s.failure.Fail("verify rows", err)
+}
+
+// SaveScrubState persists the scrubber's state. An error does not fail the store.
 func (s *Store) SaveScrubState(state []byte) error {
 	if err := s.usable(); err != nil {
 		return err
@@ -206,7 +226,7 @@ func (s *Store) SaveScrubState(state []byte) error {
 	return vfs.WriteFile(s.cfg.FS, s.cfg.Dir, scrubStateFile, binary.LittleEndian.AppendUint32(slices.Clip(state), format.Sum(0, state)))
 }
 
-// ScrubState returns what SaveScrubState has saved, or nil if that is missing or damaged.
+// ScrubState returns the saved state, or nil if it is missing or damaged.
 func (s *Store) ScrubState() []byte {
 	b, err := vfs.ReadFile(s.cfg.FS, vfs.Join(s.cfg.Dir, scrubStateFile), 1<<20)
 	n := len(b) - 4

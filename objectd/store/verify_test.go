@@ -29,7 +29,7 @@ func verifyPass(s *Store) (sum Step, err error) {
 
 var verifiedPayload = bytes.Repeat([]byte("payload"), 20)
 
-// storeToVerify returns a store with a chunk, a payload, an ended segment of the log, and a table.
+// storeToVerify returns a store with a chunk, a payload, a closed segment of the log, and a table.
 func storeToVerify(t *testing.T, fs vfs.FS) *Store {
 	cfg := testConfig(fs)
 	cfg.forwardFrom = 0
@@ -46,17 +46,6 @@ func storeToVerify(t *testing.T, fs vfs.FS) *Store {
 	require.NoError(t, s.Maintain())
 	synctest.Wait()
 	return s
-}
-
-// invertByte damages a file where locate points to.
-func invertByte(t *testing.T, mem *vfs.Mem, name string, locate func([]byte) int) {
-	b, err := vfs.ReadFile(mem, name, MaxSegmentSize)
-	require.NoError(t, err)
-	f, err := mem.OpenRW(name)
-	require.NoError(t, err)
-	_, err = f.WriteAt([]byte{^b[locate(b)]}, int64(locate(b)))
-	require.NoError(t, err)
-	require.NoError(t, f.Close())
 }
 
 func TestVerifyFindsEachKindOfDamage(t *testing.T) {
@@ -96,6 +85,12 @@ func TestVerifyFindsEachKindOfDamage(t *testing.T) {
 				_, err = verifyPass(s)
 				require.NoError(t, err)
 				require.EqualValues(t, 1, s.DamagedReads(), "the same damage counts once")
+				finishRepair(t, s)
+				damagedChunks := len(s.Damaged())
+				require.NoError(t, s.Close())
+				report, err := Check(testConfig(mem))
+				require.NoError(t, err)
+				require.Len(t, report.Findings, damagedChunks, "the store repairs everything but chunks")
 			})
 		})
 	}
@@ -197,11 +192,11 @@ func TestVerifyLosesNothingIfACallFails(t *testing.T) {
 			_ = s.SaveScrubState([]byte("state"))
 			hit = fault.Hits() > 0
 			fault.Fail(0, nil, 0, false, nil)
-			again := open(t, mem.CrashClone(50, uint64(i)))
-			requireChunk(t, again, 1, 100_000)
-			require.Equal(t, map[string]string{"a": "payload:" + string(verifiedPayload)}, readRows(t, again, ix))
-			require.Contains(t, []string{"", "state"}, string(again.ScrubState()))
-			require.NoError(t, again.Close())
+			reopened := open(t, mem.CrashClone(50, uint64(i)))
+			requireChunk(t, reopened, 1, 100_000)
+			require.Equal(t, map[string]string{"a": "payload:" + string(verifiedPayload)}, readRows(t, reopened, ix))
+			require.Contains(t, []string{"", "state"}, string(reopened.ScrubState()))
+			require.NoError(t, reopened.Close())
 		})
 	}
 }

@@ -40,7 +40,7 @@ func (c *sealedChunk) blocks() blockRange {
 	return blockRange{c.extent, c.offset / sumBlock * sumBlock, min((end+sumBlock-1)/sumBlock*sumBlock, c.extent.N)}
 }
 
-func (v *verifier) contents() (more bool, err error) {
+func (v *verifier) verifyContents() (more bool, err error) {
 	defer v.s.pins.unpin(v.s.pins.pin())
 	it, err := v.s.rows.NewIter(&pebble.IterOptions{LowerBound: []byte{keyReplica}, UpperBound: []byte{keyReplica + 1}})
 	if err != nil {
@@ -50,9 +50,9 @@ func (v *verifier) contents() (more bool, err error) {
 		v.Bytes += int64(len(it.Key()) + len(it.Value()))
 		switch k, sub, row, _ := v.s.parseOwnedKey(it.Key()); sub {
 		case subChunks:
-			err = v.chunk(k, it.Value())
+			err = v.verifyChunk(k, it.Value())
 		case subRows:
-			err = v.payload(k, row, it.Value())
+			err = v.verifyPayload(k, row, it.Value())
 		}
 	}
 	if more {
@@ -61,8 +61,8 @@ func (v *verifier) contents() (more bool, err error) {
 	return more, errors.Join(err, it.Error(), it.Close())
 }
 
-// chunk verifies the chunk in a row. Damaged blocks are read for each clone, because each needs its own repair.
-func (v *verifier) chunk(k Key, value []byte) error {
+// verifyChunk verifies the chunk in a row. Damaged blocks are read for each clone, because each needs its own repair.
+func (v *verifier) verifyChunk(k Key, value []byte) error {
 	c, _, _, err := parseChunkRow(value)
 	if err != nil || !v.isNeeded(k) || v.Next.intact[c.blocks()] {
 		return err
@@ -90,31 +90,44 @@ func (s *Store) readChunkFromDisk(k Key, c *sealedChunk) error {
 	return nil
 }
 
-func (v *verifier) payload(k Key, row, value []byte) error {
-	h, rest, err := parseRowHead(value)
-	if err != nil || h.tag != tagPlace || !v.isNeeded(k) {
-		return err
-	}
-	p, err := parsePlace(rest, h.inc)
-	if err != nil {
+func (v *verifier) verifyPayload(k Key, row, value []byte) error {
+	p, ok, err := parseRowPlace(value)
+	if err != nil || !ok || !v.isNeeded(k) {
 		return err
 	}
 	v.reads++
 	v.Bytes += int64(p.N)
-	if v.s.isIntactOnDisk(p) {
-		return nil
+	if cached, damage := v.s.readPayloadFromDisk(k, row, p); damage != nil {
+		v.Payloads = append(v.Payloads, DamagedPayload{Key: k, Row: slices.Clone(row), Cached: cached, Err: damage})
 	}
-	b, _, err := v.s.readPlace(k, row, p)
-	found := DamagedPayload{Key: k, Row: slices.Clone(row), Err: err}
-	if err == nil {
-		v.s.countDamagedRead()
-		found.Cached, found.Err = b, &Error{Kind: ErrDamaged, Op: "verify payload", Key: k, Detail: describeRow(row)}
-	}
-	v.Payloads = append(v.Payloads, found)
 	return nil
 }
 
-func (s *Store) isIntactOnDisk(p wal.Place) bool {
+// parseRowPlace returns the location of a row's payload. ok is false if the row has none in a segment.
+func parseRowPlace(value []byte) (p wal.Place, ok bool, err error) {
+	h, rest, err := parseRowHead(value)
+	if err != nil || h.tag != tagPlace {
+		return p, false, err
+	}
+	p, err = parsePlace(rest, h.inc)
+	return p, err == nil, err
+}
+
+// readPayloadFromDisk verifies a payload, and records damage as any read does. If it is damaged on the disk but intact in
+// the page cache, cached is the intact copy.
+func (s *Store) readPayloadFromDisk(k Key, row []byte, p wal.Place) (cached []byte, damage error) {
+	if s.isPayloadIntact(p) {
+		return nil, nil
+	}
+	cached, _, err := s.readPlace(k, row, p)
+	if err != nil {
+		return nil, err
+	}
+	s.countDamagedRead()
+	return cached, &Error{Kind: ErrDamaged, Op: "verify payload", Key: k, Detail: describeRow(row)}
+}
+
+func (s *Store) isPayloadIntact(p wal.Place) bool {
 	g := s.segs.Get(p.Slot, p.Inc)
 	if g == nil {
 		return false

@@ -29,7 +29,7 @@ func (d *DB) Tables() (numbers []uint64, err error) {
 	return slices.Compact(numbers), err
 }
 
-// VerifyTable reads a table in dir from the disk, and returns its size. Damage fails the store, as if Pebble had found it.
+// VerifyTable reads a table in dir from the disk, and returns its size. Damage is returned as pebble.ErrCorruption.
 func (d *DB) VerifyTable(dir string, number uint64) (int64, error) {
 	isLive := func() bool {
 		live, err := d.Tables()
@@ -67,7 +67,7 @@ func (d *DB) VerifyManifest() (int64, error) {
 	})
 }
 
-// verifyFile fails the store if a file is missing or does not pass a check, unless Pebble has stopped using it meanwhile.
+// verifyFile returns an error if a file is missing or does not pass a check, unless Pebble has stopped using it meanwhile.
 func (d *DB) verifyFile(name string, isLive func() bool, check func(*diskReader) error) (size int64, err error) {
 	f, err := d.cfg.FS.Open(name)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -85,7 +85,7 @@ func (d *DB) verifyFile(name string, isLive func() bool, check func(*diskReader)
 	if err == nil || !isLive() {
 		return size, nil
 	}
-	return size, d.cfg.Failure.Fail("verify rows", err)
+	return size, err
 }
 
 // diskReader implements objstorage.Readable with large direct reads.

@@ -81,6 +81,7 @@ func (d *Dir) writeHeader(g *File, kind Kind) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	g.Kind, g.Inc, g.floor, g.follows, g.taken = kind, h.Incarnation, h.Floor, follows, false
+	g.begins = false
 	return nil
 }
 

@@ -23,9 +23,10 @@ type File struct {
 
 	// headerMu is held while the header is written, and while the file is removed.
 	headerMu sync.Mutex
-	// floor and follows are those of the header.
+	// floor, follows and begins are copied from the header.
 	floor   uint64
 	follows uint64
+	begins  bool
 	// taken is set if a free segment is reserved for a new use. Its kind changes only when
 	// the new header is durable, so that it is not mistaken for an older one of that kind.
 	taken bool

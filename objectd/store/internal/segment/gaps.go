@@ -11,6 +11,14 @@ func (d *Dir) LacksBeginning() bool {
 	return len(log) > 0 && d.isAfterGap(log, 0)
 }
 
+// HasBeginning reports whether the header of the oldest record segment proves that the log begins there.
+func (d *Dir) HasBeginning() bool {
+	log := d.ByKind(Record)
+	d.mu.RLock()
+	defer d.mu.RUnlock()
+	return len(log) > 0 && log[0].begins
+}
+
 // HasGap reports whether any record segment before the newest one was lost.
 func (d *Dir) HasGap() bool {
 	log := d.ByKind(Record)
@@ -55,12 +63,12 @@ func (d *Dir) AdvanceBeginning(oldestLive uint64) error {
 	g := log[1]
 	g.headerMu.Lock()
 	defer g.headerMu.Unlock()
-	h := Header{Kind: Record, Size: d.cfg.Size, Store: d.cfg.Store, Slot: g.Slot, Incarnation: g.Inc, Floor: g.floor}
+	h := Header{Kind: Record, Size: d.cfg.Size, Store: d.cfg.Store, Slot: g.Slot, Incarnation: g.Inc, Floor: g.floor, Begins: true}
 	if err := d.putHeader(g.File, h.Encode()); err != nil {
 		return err
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	g.follows = 0
+	g.follows, g.begins = 0, true
 	return nil
 }

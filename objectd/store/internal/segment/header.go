@@ -3,6 +3,8 @@ package segment
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
+	"io"
 	"slices"
 
 	"catena/chain"
@@ -39,6 +41,8 @@ type Header struct {
 	Floor uint64
 	// Follows is the incarnation of the previous record segment. It is 0 in the first one, and in other kinds.
 	Follows uint64
+	// Begins is set once all older record segments are obsolete. Follows cannot prove that, because early releases left it 0.
+	Begins bool
 }
 
 // Encode returns one copy of the header, which fills a block.
@@ -52,6 +56,7 @@ func (h *Header) Encode() []byte {
 	e.Uint(8, h.Incarnation)
 	e.Uint(9, h.Floor)
 	e.Uint(10, h.Follows)
+	e.Bool(11, h.Begins)
 	b := make([]byte, format.Block)
 	copy(b, magic)
 	binary.LittleEndian.PutUint32(b[8:], uint32(len(e.B)))
@@ -91,6 +96,8 @@ func decodeHeader(b []byte, store chain.StoreID) (*Header, error) {
 			h.Floor = f.Value
 		case 10:
 			h.Follows = f.Value
+		case 11:
+			h.Begins = f.Value != 0
 		}
 		return nil
 	})
@@ -111,11 +118,9 @@ func (d *Dir) readHeader(f vfs.File, slot uint32) (h *Header, size int64, blank 
 	if err != nil {
 		return nil, 0, false, err
 	}
-	b := make([]byte, HeaderBytes)
-	if n := min(size, HeaderBytes); n > 0 {
-		if _, err := f.ReadAt(b[:n], 0); err != nil {
-			return nil, 0, false, err
-		}
+	b, err := readCopies(f)
+	if err != nil {
+		return nil, 0, false, err
 	}
 	var newest []byte
 	isDegraded := false
@@ -147,6 +152,26 @@ func (d *Dir) readHeader(f vfs.File, slot uint32) (h *Header, size int64, blank 
 		}
 	}
 	return h, size, false, nil
+}
+
+// readCopies returns both copies of a header, with zeros for one that the disk cannot read. It fails if it can read neither.
+func readCopies(f vfs.File) ([]byte, error) {
+	b := make([]byte, HeaderBytes)
+	_, err := f.ReadAt(b, 0)
+	if errors.Is(err, vfs.ErrIO) {
+		for off := 0; off < HeaderBytes; off += format.Block {
+			block := b[off : off+format.Block]
+			if n, _ := f.ReadAt(block, int64(off)); n == len(block) {
+				err = nil
+			} else {
+				clear(block)
+			}
+		}
+	}
+	if errors.Is(err, io.EOF) {
+		return b, nil
+	}
+	return b, err
 }
 
 // isBlank reports whether a file has only zeros.

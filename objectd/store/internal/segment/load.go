@@ -34,7 +34,27 @@ func (d *Dir) load() error {
 			}
 		}
 	}
+	if d.cfg.ReadOnly {
+		return d.excludeObsolete()
+	}
 	return nil
+}
+
+// excludeObsolete closes the record segments that precede the beginning of the log, and lists them in Flaws.
+func (d *Dir) excludeObsolete() (err error) {
+	log := d.ByKind(Record)
+	first := 0
+	for i, g := range log {
+		if g.begins {
+			first = i
+		}
+	}
+	for _, g := range log[:first] {
+		d.flaws.Obsolete = append(d.flaws.Obsolete, g.Slot)
+		delete(d.bySlot, g.Slot)
+		err = errors.Join(err, g.Close())
+	}
+	return err
 }
 
 func (d *Dir) path(slot uint32) string { return vfs.Join(d.cfg.Path, Name(slot)) }
@@ -49,7 +69,7 @@ func (d *Dir) loadOne(slot uint32) (g *File, blank bool, err error) {
 		return nil, blank, errors.Join(err, f.Close())
 	}
 	d.incarnation = max(d.incarnation, h.Incarnation)
-	g = &File{File: f, Slot: slot, Kind: h.Kind, Inc: h.Incarnation, floor: h.Floor, follows: h.Follows}
+	g = &File{File: f, Slot: slot, Kind: h.Kind, Inc: h.Incarnation, floor: h.Floor, follows: h.Follows, begins: h.Begins}
 	g.length.Store(size)
 	return g, false, nil
 }

@@ -2,8 +2,6 @@ package segment
 
 import (
 	"encoding/binary"
-	"errors"
-	"io"
 
 	"catena/chain"
 	"catena/chain/codec"
@@ -23,14 +21,29 @@ func (d *Dir) RewriteHeader(slot uint32, inc uint64) (Kind, error) {
 	if now, _ := d.stable(slot); now != g || g.Inc != inc {
 		return 0, nil
 	}
-	h := Header{Kind: g.Kind, Size: d.cfg.Size, Store: d.cfg.Store, Slot: slot, Incarnation: inc, Floor: g.floor, Follows: g.follows}
+	h := Header{Kind: g.Kind, Size: d.cfg.Size, Store: d.cfg.Store, Slot: slot, Incarnation: inc, Floor: g.floor, Follows: g.follows, Begins: g.begins}
 	return h.Kind, d.putHeader(g.File, h.Encode())
+}
+
+// RestoreHeader durably writes a header to a file in path that has no valid one.
+func RestoreHeader(fs vfs.FS, path string, h Header) error {
+	f, err := fs.OpenRW(vfs.Join(path, Name(h.Slot)))
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	if _, err := f.WriteAt(append(h.Encode(), h.Encode()...), 0); err != nil {
+		return err
+	}
+	return f.SyncData()
 }
 
 // Flaws lists the slots whose headers Open found damaged.
 type Flaws struct {
 	// Unreadable files have no valid header, and are not part of the Dir. Degraded ones have one valid copy.
 	Unreadable, Degraded []uint32
+	// Obsolete files are record segments that were already freed. They are not part of a read-only Dir.
+	Obsolete []uint32
 }
 
 // Flaws returns the damage that Open found. Unless Config.ReadOnly is set, Open has repaired it.
@@ -77,8 +90,8 @@ func readAnyHeader(fs vfs.FS, name string) (*Header, error) {
 		return nil, err
 	}
 	defer f.Close()
-	b := make([]byte, HeaderBytes)
-	if _, err := f.ReadAt(b, 0); err != nil && !errors.Is(err, io.EOF) {
+	b, err := readCopies(f)
+	if err != nil {
 		return nil, err
 	}
 	if h, err := decodeHeader(b, claimedStore(b)); h != nil || err != nil {

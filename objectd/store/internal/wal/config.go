@@ -22,7 +22,7 @@ type Config struct {
 	Wake func()
 	// Abandoned is called when the log ends because the disk is full while the store closes.
 	Abandoned func()
-	// Skipped is called when Replay skips damaged records that precede its start.
+	// Skipped is called when Replay skips a damaged end mark, or damaged records that precede its start.
 	Skipped func(*segment.File)
 	// Closing is closed when the store begins to close. Then the log no longer waits for disk
 	// space.

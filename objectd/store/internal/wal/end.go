@@ -78,7 +78,7 @@ func damage(g *logSegment, off int64, why string) error {
 func findSynced(g *logSegment, off int64) (synced uint64, afterMark bool, err error) {
 	const step = 1 << 20
 	for ; off < g.Length(); off += step {
-		b, err := g.ReadBlocks(off, step)
+		b, err := g.readSkippingErrors(off, step)
 		if err != nil {
 			return 0, false, err
 		}

@@ -153,11 +153,22 @@ func TestFirstRecordAfterAnEmptySegment(t *testing.T) {
 	l.close(t)
 }
 
-func TestLostEndMarkIsDamage(t *testing.T) {
+func TestLostEndMarkAloneIsSkipped(t *testing.T) {
 	fs := vfs.NewMem()
 	lay(t, fs,
 		seglay{inc: 1, batches: []batchlay{{first: 1, records: []text{"1", "2"}}}},
 		seglay{inc: 2, batches: []batchlay{{first: 3, syncedTo: 2, afterMark: true, records: []text{"3"}}}})
+	l := open(t, fs)
+	require.Equal(t, []string{"1", "2", "3"}, l.got)
+	require.Equal(t, 1, l.skipped)
+	l.close(t)
+}
+
+func TestLostEndMarkAndRecordIsDamage(t *testing.T) {
+	fs := vfs.NewMem()
+	lay(t, fs,
+		seglay{inc: 1, batches: []batchlay{{first: 1, records: []text{"1", "2"}}}},
+		seglay{inc: 2, batches: []batchlay{{first: 4, syncedTo: 2, afterMark: true, records: []text{"4"}}}})
 	_, err := tryOpen(t, fs)
 	require.ErrorIs(t, err, storeerr.Damaged)
 	require.ErrorContains(t, err, "end mark is missing")

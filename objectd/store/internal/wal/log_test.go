@@ -33,6 +33,8 @@ type testLog struct {
 	*Log
 	dir *segment.Dir
 	got []string
+	// skipped counts the calls of Config.Skipped.
+	skipped int
 	// mayFail is set if the store may fail.
 	mayFail atomic.Bool
 }
@@ -54,6 +56,7 @@ func tryOpen(t *testing.T, fs vfs.FS) (*testLog, error) {
 	seconds := prometheus.NewHistogram(prometheus.HistogramOpts{Name: "s"})
 	l.dir = d
 	l.Log, err = Open(Config{Segments: d, Publish: func([]Item, uint64) error { return nil }, RowReserve: func() int64 { return 0 }, Wake: func() {}, Abandoned: func() {},
+		Skipped: func(*segment.File) { l.skipped++ },
 		Closing: make(chan struct{}), Failure: failure, Logger: slog.New(slog.DiscardHandler), Now: time.Now,
 		Metrics: Metrics{Records: count(), Batches: count(), Bytes: count(), SyncSeconds: seconds, CommitSeconds: seconds}})
 	require.NoError(t, err)

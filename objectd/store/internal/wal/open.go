@@ -29,7 +29,7 @@ func Open(cfg Config) (*Log, error) {
 func (l *Log) numberSegments() error {
 	prev := 0
 	for i, g := range l.segs {
-		b, err := g.ReadBlocks(segment.HeaderBytes, format.Block)
+		b, err := g.readSkippingErrors(segment.HeaderBytes, format.Block)
 		if err != nil {
 			return err
 		}
@@ -41,7 +41,7 @@ func (l *Log) numberSegments() error {
 			g.marked = ok && h.Mark
 			continue
 		}
-		g.first = h.First
+		g.first, g.afterMark = h.First, h.AfterMark
 		for ; prev < i; prev++ { // also those without a valid first batch, so that they can be freed
 			l.segs[prev].last = h.First - 1
 		}

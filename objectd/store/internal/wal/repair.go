@@ -5,8 +5,9 @@ import (
 	"catena/objectd/store/internal/segment"
 )
 
-// Leave makes the next record begin a new segment, if the active one has at most this incarnation. It reports whether it has.
-func (l *Log) Leave(inc uint64) bool {
+// RotatePast makes the next record begin a new segment, if the active one has at most this incarnation.
+// It reports whether it requested a rotation.
+func (l *Log) RotatePast(inc uint64) bool {
 	g := l.supply.active.Load()
 	if g == nil || g.Inc > inc {
 		return false

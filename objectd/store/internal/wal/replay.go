@@ -2,6 +2,7 @@ package wal
 
 import (
 	"fmt"
+	"slices"
 
 	"catena/objectd/store/internal/segment"
 )
@@ -53,7 +54,7 @@ func (l *Log) Replay(from uint64, visit func(Record) error) (last uint64, err er
 	return rp.last(), nil
 }
 
-// segment replays one segment and reports whether it has its end mark.
+// segment replays one segment and reports whether the log continues after it.
 func (rp *replay) segment(g *logSegment) (marked bool, err error) {
 	sc := newScanner(g, segment.HeaderBytes)
 	sc.synced = rp.from - 1
@@ -64,7 +65,7 @@ func (rp *replay) segment(g *logSegment) (marked bool, err error) {
 			return false, err
 		}
 		if b == nil {
-			return false, rp.checkEnd(g, sc.off)
+			return rp.endWithoutMark(sc)
 		}
 		g.noteBatch(b.h, b.off, rp.l.cfg.Segments.SegmentSize())
 		g.end = sc.off
@@ -89,4 +90,18 @@ func (rp *replay) segment(g *logSegment) (marked bool, err error) {
 			}
 		}
 	}
+}
+
+// endWithoutMark handles the invalid batch at which the scan of a segment stopped. It reports whether the log continues, which
+// is the case if only the end mark is damaged.
+func (rp *replay) endWithoutMark(sc *scanner) (continues bool, err error) {
+	g := sc.g
+	if later := rp.l.segs[slices.Index(rp.l.segs, g)+1:]; len(later) > 0 && later[0].afterMark && later[0].first == rp.next {
+		rp.l.cfg.Skipped(g.File)
+		return true, nil
+	}
+	if g.hasUnreadable(sc.off, sc.examined) {
+		return false, damage(g, sc.off, "cannot read a batch that may have been synced")
+	}
+	return false, rp.checkEnd(g, sc.off)
 }

@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 
+	"catena/objectd/store/internal/format"
 	"catena/objectd/store/internal/segment"
 )
 
@@ -72,8 +73,16 @@ func rewrite(g *logSegment, from, to int64) error {
 	if from == to {
 		return nil
 	}
-	for off := from; off < to; off += scanBuffer {
-		b, err := g.ReadBlocks(off, min(scanBuffer, to-off))
+	step := int64(scanBuffer)
+	if g.hasUnreadable(from, to) {
+		step = format.Block
+	}
+	for off := from; off < to; off += step {
+		n := min(step, to-off)
+		if g.hasUnreadable(off, off+n) { // the replay does not rely on this block
+			continue
+		}
+		b, err := g.ReadBlocks(off, n)
 		if err != nil {
 			return err
 		}

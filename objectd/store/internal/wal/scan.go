@@ -18,6 +18,8 @@ type scanner struct {
 	at  int64 // offset of buf in the file
 	// synced is the number of a record that is known to have been synced, or 0.
 	synced uint64
+	// examined is the end of the bytes on which the last result of next depends.
+	examined int64
 }
 
 func newScanner(g *logSegment, off int64) *scanner { return &scanner{g: g, off: off} }
@@ -31,7 +33,7 @@ func (sc *scanner) window(off, n int64) ([]byte, error) {
 		return nil, nil
 	}
 	if off < sc.at || off+n > sc.at+int64(len(sc.buf)) {
-		b, err := sc.g.ReadBlocks(off, max(n, scanBuffer))
+		b, err := sc.g.readSkippingErrors(off, max(n, scanBuffer))
 		if err != nil {
 			return nil, err
 		}
@@ -43,6 +45,7 @@ func (sc *scanner) window(off, n int64) ([]byte, error) {
 // next returns the next batch, or nil if there is no valid one. A batch with a damaged payload is valid if it
 // is known to have been synced, or a later one shows that. Otherwise its write was interrupted.
 func (sc *scanner) next() (*batch, error) {
+	sc.examined = sc.off + BatchHeaderSize
 	b, err := sc.window(sc.off, BatchHeaderSize)
 	if err != nil {
 		return nil, err
@@ -51,6 +54,7 @@ func (sc *scanner) next() (*batch, error) {
 	if err != nil || !ok {
 		return nil, err
 	}
+	sc.examined += int64(h.Length)
 	b, err = sc.window(sc.off, BatchHeaderSize+int64(h.Length))
 	if err != nil {
 		return nil, err

@@ -21,6 +21,10 @@ type logSegment struct {
 	index []indexEntry
 	// marked is set if the replay found the end mark.
 	marked bool
+	// afterMark is set if Open found that flag in the first batch.
+	afterMark bool
+	// unreadable lists the offsets of the blocks that the disk could not read.
+	unreadable []int64
 }
 
 type indexEntry struct {

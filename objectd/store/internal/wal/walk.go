@@ -2,12 +2,10 @@ package wal
 
 import (
 	"encoding/binary"
-	"errors"
 	"slices"
 
 	"catena/objectd/store/internal/format"
 	"catena/objectd/store/internal/segment"
-	"catena/objectd/vfs"
 )
 
 // Gap is a place at which the log lacks durable records or an end mark.
@@ -20,11 +18,16 @@ type Gap struct {
 	From, To uint64
 }
 
+// LacksRecords reports whether more than an end mark is missing.
+func (g Gap) LacksRecords() bool { return g.From != g.To }
+
 // Survey describes a log that may be damaged.
 type Survey struct {
 	// First and Last are the lowest and highest numbers of valid records. Synced is the highest one that was durable.
 	First, Last, Synced uint64
 	Gaps                []Gap
+	// HasBothEnds is set if no absent segment can hold earlier or later records. Later ones would follow an end mark.
+	HasBothEnds bool
 }
 
 // walker is the state of Walk.
@@ -33,6 +36,8 @@ type walker struct {
 	visit func(Record) error
 	// isBroken is set if something is missing before the next record, whatever its number is.
 	isBroken bool
+	// tailFrom and tailTo bound the last batch of the current segment and the block after it.
+	tailFrom, tailTo int64
 }
 
 // Walk calls visit for every valid record, in order. Unlike Replay, it continues after damage and writes nothing. synced
@@ -41,7 +46,9 @@ func Walk(d *segment.Dir, synced uint64, visit func(Record) error) (Survey, erro
 	w := walker{Survey: Survey{Synced: synced}, visit: visit, isBroken: d.LacksBeginning()}
 	var end Gap
 	lacksEnd := false
-	for _, g := range d.ByKind(segment.Record) {
+	isOpen := false // the last segment so far has no end mark
+	for _, f := range d.ByKind(segment.Record) {
+		g := newLogSegment(f)
 		before := w.Last
 		marked, err := w.segment(g)
 		if err != nil {
@@ -51,18 +58,24 @@ func Walk(d *segment.Dir, synced uint64, visit func(Record) error) (Survey, erro
 		if w.Last != before || end.Inc == 0 {
 			end, lacksEnd = Gap{Slot: g.Slot, Inc: g.Inc}, false
 		}
-		lacksEnd = lacksEnd || !marked && g.Length() < d.SegmentSize() || w.Last == before && d.FollowsGap(g)
+		lacksEnd = lacksEnd || !marked && g.Length() < d.SegmentSize() || w.Last == before && d.FollowsGap(f)
+		if wasActive := !marked && (w.Last != before || !isOpen); wasActive && g.hasUnreadable(w.tailFrom, w.tailTo) {
+			lacksEnd = true
+		}
+		isOpen = !marked
 	}
-	w.Gaps = slices.DeleteFunc(w.Gaps, func(g Gap) bool { return g.From > w.Synced && g.From != g.To }) // an interrupted write
+	w.Gaps = slices.DeleteFunc(w.Gaps, func(g Gap) bool { return g.From > w.Synced && g.LacksRecords() }) // an interrupted write
 	if end.From = w.Last + 1; lacksEnd || w.Last < w.Synced {
 		w.Gaps = append(w.Gaps, end)
 	}
+	w.HasBothEnds = isOpen && (w.First == 1 || d.HasBeginning())
 	return w.Survey, nil
 }
 
 // segment walks one segment, and reports whether it has its end mark.
-func (w *walker) segment(g *segment.File) (marked bool, err error) {
-	b, err := readAround(g)
+func (w *walker) segment(g *logSegment) (marked bool, err error) {
+	w.tailFrom, w.tailTo = segment.HeaderBytes, segment.HeaderBytes+format.Block
+	b, err := g.readSkippingErrors(0, g.Length())
 	if err != nil {
 		return false, err
 	}
@@ -83,13 +96,14 @@ func (w *walker) segment(g *segment.File) (marked bool, err error) {
 		if err := w.batch(g, h, b[:end], off+BatchHeaderSize); err != nil {
 			return false, err
 		}
+		w.tailFrom, w.tailTo = off, format.Align(end)+format.Block
 		off = format.Align(end)
 	}
 	return false, nil
 }
 
 // batch walks the records in b[off:]. The lengths of an invalid record may still lead to the next one.
-func (w *walker) batch(g *segment.File, h BatchHeader, b []byte, off int64) error {
+func (w *walker) batch(g *logSegment, h BatchHeader, b []byte, off int64) error {
 	for no := h.First; no < h.First+uint64(h.Count) && off+recordHeader <= int64(len(b)); no++ {
 		r, n := ReadRecord(b[off:], no, g.Inc, off)
 		off += recordHeader + int64(binary.LittleEndian.Uint32(b[off:])) + int64(binary.LittleEndian.Uint32(b[off+4:]))
@@ -107,7 +121,7 @@ func (w *walker) batch(g *segment.File, h BatchHeader, b []byte, off int64) erro
 }
 
 // advance notes a valid record, and the gap before it if there is one.
-func (w *walker) advance(g *segment.File, no uint64) {
+func (w *walker) advance(g *logSegment, no uint64) {
 	gap := Gap{Slot: g.Slot, Inc: g.Inc, From: w.Last + 1, To: no}
 	if w.First == 0 {
 		w.First, gap.From = no, 0
@@ -116,21 +130,4 @@ func (w *walker) advance(g *segment.File, no uint64) {
 		w.Gaps = append(w.Gaps, gap)
 	}
 	w.Last, w.isBroken = no, false
-}
-
-// readAround returns the content of a segment, with zeros for the blocks that it cannot read.
-func readAround(g *segment.File) ([]byte, error) {
-	b, err := g.ReadBlocks(0, g.Length())
-	if !errors.Is(err, vfs.ErrIO) {
-		return b, err
-	}
-	for off := 0; off < len(b); off += format.Block {
-		block := b[off:min(off+format.Block, len(b))]
-		if _, err := g.ReadAt(block, int64(off)); errors.Is(err, vfs.ErrIO) {
-			clear(block)
-		} else if err != nil {
-			return nil, err
-		}
-	}
-	return b, nil
 }

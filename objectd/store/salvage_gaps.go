@@ -7,91 +7,109 @@ import (
 
 	"catena/chain"
 	"catena/chain/index"
+	"catena/objectd/store/internal/wal"
 )
 
 // This file salvages the records that no replay can reach. Chunks are independent, so a data replica gets all of them. An
-// index replica gets only the entries that continue its own log. The other rows of its chain become the chain's remains.
+// index replica gets only the entries that continue its own log. The other rows of its chain become orphan rows.
 
-// IsRemains reports whether a key names the remains of an index chain: rows that a salvage could not give to a replica. They
-// form no consistent state, and only supply payloads.
-func IsRemains(k Key) bool { return k.Incarnation == 0 }
+// isOrphanKey reports whether a key names the orphan rows of an index chain, which a salvage could not assign to a replica.
+// They are not a consistent snapshot, and only supply payloads.
+func isOrphanKey(k Key) bool { return k.Incarnation == 0 }
 
-// collectRest adds the records that the rows and the replay have not covered.
-func (v *salvager) collectRest() error {
-	v.rb.b = v.s.rows.NewIndexedBatch()
-	_, err := v.s.walkLog(0, func(r *Record) error {
-		collect := v.collectIndex
-		if r.rep = v.s.replicas[r.key]; r.content.chain() == chain.KindData {
-			collect = v.collectData
-		}
-		if err := collect(r); err != nil || v.rb.b.Len() < 4<<20 {
-			return err
-		}
-		return v.rb.commit()
-	})
-	for _, r := range v.s.replicaList() {
-		err = errors.Join(err, v.cutUnusable(r))
-	}
-	if err != nil {
+// collectAfterGap adds the records that the rows and the replay did not cover.
+func (v *salvager) collectAfterGap() error {
+	if _, err := wal.Walk(v.s.segs, 0, decoding(v.collect)); err != nil {
 		return err
 	}
-	return v.rb.commit()
+	for _, r := range v.s.replicaList() {
+		if err := v.truncatePending(r); err != nil {
+			return err
+		}
+	}
+	return v.batch.commit()
 }
 
-// ensure creates a replica unless it exists.
-func (v *salvager) ensure(k Key, kind chain.Kind) error {
+func (v *salvager) collect(r *Record) error {
+	if err := v.batch.commitIfFull(); err != nil {
+		return err
+	}
+	r.rep = v.s.replicas[r.key]
+	if r.content.chain() == chain.KindData {
+		return v.collectData(r)
+	}
+	return v.collectIndex(r)
+}
+
+// ensureReplica creates a replica if it does not exist.
+func (v *salvager) ensureReplica(k Key, kind chain.Kind) error {
 	if v.s.replicas[k] != nil {
 		return nil
 	}
 	v.s.addReplica(newReplica(k, kind))
-	return v.rb.b.Set(metaKey(k, metaKind), []byte{byte(kind)}, nil)
+	return v.batch.Set(metaKey(k, metaKind), []byte{byte(kind)}, nil)
 }
 
 // collectData applies a record of a data replica. It may repeat what the replay did, in the same order.
 func (v *salvager) collectData(r *Record) error {
 	kind := r.content.kind()
-	isDetached := kind == recDropQuarantine || kind == recQuarantine && r.origin != 0 // reflected does not cover these
+	isDetached := kind == recDropQuarantine || kind == recQuarantine && r.origin != 0 // replica.reflected does not track these records
 	if !isDetached && r.rep != nil && r.no <= r.rep.reflected {
 		return nil
 	}
-	if err := v.rb.quarantine(r); err != nil || isDetached || v.dropped[r.key] {
+	if err := v.batch.quarantine(r); err != nil || isDetached || v.in.dropped[r.key] {
 		return err
 	}
-	err := v.ensure(r.key, chain.KindData)
+	if err := v.ensureReplica(r.key, chain.KindData); err != nil {
+		return err
+	}
 	switch c := r.content.(type) {
 	case *stateRecord:
 		v.s.replicas[r.key].state = slices.Clone(c.state)
 	case *imageRecord:
 		v.s.replicas[r.key].state = slices.Clone(c.state)
 	}
-	return errors.Join(err, v.rb.writeChunks(r))
+	return v.batch.writeChunks(r)
 }
 
-// collectIndex passes a record of an index chain to its replica or to the remains.
+// collectIndex passes a record of an index chain to its replica or to the orphan rows.
 func (v *salvager) collectIndex(r *Record) error {
-	switch e := r.entry(); {
-	case IsRemains(r.key):
-	case v.dropped[r.key]:
+	switch {
+	case isOrphanKey(r.key): // compaction copied the orphan rows of an earlier salvage
+		return v.addOrphanRows(r)
+	case v.in.dropped[r.key]:
 		return nil
-	case r.rep == nil:
-	case r.no <= v.replayed, e == nil && r.no <= r.rep.reflected, e != nil && e.Seq <= r.rep.applied.Seq:
+	case r.rep == nil: // the replica was omitted, or created after the gap
+		return v.addOrphanRows(r)
+	case r.no <= v.replayed || r.isReflected():
 		return nil
-	case !v.progress(r.key).isCut:
-		if isUsed, err := v.extend(r); isUsed || err != nil {
-			return err
-		}
+	case v.progress(r.key).stopped:
+		return v.addOrphanRows(r)
 	}
-	return v.addRemains(r)
+	if isUsed, err := v.extend(r); isUsed || err != nil {
+		return err
+	}
+	return v.addOrphanRows(r)
 }
 
-// extend applies a record after a gap if it continues the log of its replica. The gap may have had only records of others.
+// isReflected reports whether the rows of r.rep reflect the record. Entries reach the rows later than other records.
+func (r *Record) isReflected() bool {
+	if e := r.entry(); e != nil {
+		return e.Seq <= r.rep.applied.Seq
+	}
+	return r.no <= r.rep.reflected
+}
+
+// extend applies a record after a gap if it continues the log of its replica.
+// The lost records may all belong to other replicas.
 func (v *salvager) extend(r *Record) (isUsed bool, err error) {
 	rep, p := r.rep, v.progress(r.key)
 	switch c := r.content.(type) {
 	case *stateRecord:
 		p.nextState = slices.Clone(c.state)
 	case *imageRecord:
-		if p.isCut = !sameShare(c.share, rep.share.Load()); !p.isCut {
+		p.stopped = !sameShare(c.share, rep.share.Load())
+		if !p.stopped {
 			return true, v.applyUpTo(rep, c.applied)
 		}
 	case *entryRecord:
@@ -105,7 +123,7 @@ func (v *salvager) extend(r *Record) (isUsed bool, err error) {
 		rep.push(pendingEntry{no: r.no, at: r.at, entry: r.entry(), damaged: r.damaged})
 		return true, nil
 	default:
-		p.isCut = r.origin == 0 // a truncation, a snapshot or a split
+		p.stopped = r.origin == 0 // a truncation, a snapshot or a split
 	}
 	return false, nil
 }
@@ -140,27 +158,27 @@ func (v *salvager) applyUpTo(r *replica, to index.Applied) error {
 	return v.s.Apply(r.key, entries...)
 }
 
-// cutUnusable moves pending entries to the remains, from the first that is out of sequence or has a damaged payload. A new
-// record would give that payload a valid checksum.
-func (v *salvager) cutUnusable(r *replica) (err error) {
+// truncatePending moves pending entries to the orphan rows, starting at the first entry that is out of sequence or has a damaged
+// payload. A new record would give that payload a valid checksum.
+func (v *salvager) truncatePending(r *replica) (err error) {
 	n := 0
 	for n < len(r.pending) && !r.pending[n].damaged && r.isNext(n, r.pending[n].entry) {
 		n++
 	}
 	for _, p := range r.pending[n:] {
-		err = errors.Join(err, v.addRemains(&Record{key: r.key, no: p.no, at: p.at, content: (*entryRecord)(p.entry)}))
+		err = errors.Join(err, v.addOrphanRows(&Record{key: r.key, no: p.no, at: p.at, content: (*entryRecord)(p.entry)}))
 	}
 	r.pending = r.pending[:n]
 	r.setFirst()
 	return err
 }
 
-// addRemains applies the rows of a record to the remains of its chain.
-func (v *salvager) addRemains(r *Record) (err error) {
+// addOrphanRows applies the rows of a record to the orphan rows of its chain.
+func (v *salvager) addOrphanRows(r *Record) (err error) {
 	k := Key{Chain: r.key.Chain}
 	set := func(row, value []byte) {
-		v.progress(r.key)
-		err = errors.Join(err, v.ensure(k, chain.KindIndex), v.rb.b.Set(append(replicaKey(k, subRows), row...), value, nil))
+		v.addToReport(r.key)
+		err = errors.Join(err, v.ensureReplica(k, chain.KindIndex), v.batch.Set(append(replicaKey(k, subRows), row...), value, nil))
 	}
 	switch c := r.content.(type) {
 	case *pageRecord:
@@ -178,7 +196,7 @@ func (v *salvager) addRemains(r *Record) (err error) {
 			set(rows.Puts[i].Key, v.s.appendPut(nil, rowHead{inc: r.at.Inc, origin: r.no}, &rows.Puts[i], c.Payload, r.at))
 		}
 		for _, row := range rows.Deletes {
-			err = errors.Join(err, v.rb.b.Delete(append(replicaKey(k, subRows), row...), nil))
+			err = errors.Join(err, v.batch.Delete(append(replicaKey(k, subRows), row...), nil))
 		}
 	}
 	return err

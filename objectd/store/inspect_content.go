@@ -1,0 +1,128 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+
+	"catena/objectd/vfs"
+)
+
+// checkRow verifies the chunk or payload of a row.
+func (in *inspection) checkRow(s *Store, key, v []byte) error {
+	k, sub, row, ok := parseReplicaKey(key)
+	if !ok { // skip quarantined copies, which may be damaged
+		return nil
+	}
+	if sub == subChunks {
+		c, _, _, err := parseChunkRow(v)
+		if err != nil {
+			return err
+		}
+		return in.checkChunk(s, k, c)
+	}
+	at, ok, err := parseRowPlace(v)
+	if err != nil || !ok || !in.withContent {
+		return err
+	}
+	if !s.isPayloadIntact(at) {
+		in.contentFindings[string(key)] = Finding{"payload", segmentFile(at.Slot), fmt.Sprintf("replica %s, %s", k, describeRow(row))}
+	}
+	return nil
+}
+
+// checkRecord verifies a chunk that the rows may not have, or clears the findings for removed chunks.
+func (in *inspection) checkRecord(s *Store, r *Record) error {
+	switch c := r.content.(type) {
+	case *chunkRecord:
+		return in.checkChunk(s, r.key, c.chunk)
+	case *removeRecord:
+		for _, id := range c.ids {
+			delete(in.contentFindings, string(chunkRowKey(r.key, id)))
+		}
+	case *quarantineRecord:
+		if c.copy != nil && r.origin == 0 {
+			delete(in.contentFindings, string(chunkRowKey(r.key, c.copy.chunk.header.ID)))
+		}
+	case *dropRecord:
+		prefix := string(replicaKey(r.key, subChunks))
+		maps.DeleteFunc(in.contentFindings, func(key string, _ Finding) bool { return key[:prefixLen] == prefix })
+	}
+	return nil
+}
+
+// checkChunk verifies a chunk. It always reads one whose segment has no header, to identify that segment.
+func (in *inspection) checkChunk(s *Store, k Key, c *sealedChunk) (err error) {
+	var blocks blockCounts
+	switch {
+	case slices.Contains(in.headerless, c.extent.Slot):
+		blocks, err = in.checkHeaderless(s, c)
+	case in.withContent:
+		blocks, err = s.countBlocks(c)
+	}
+	if err != nil || !in.withContent {
+		return err
+	}
+	key := string(chunkRowKey(k, c.header.ID))
+	delete(in.contentFindings, key)
+	if blocks.isDamaged() {
+		in.contentFindings[key] = chunkFinding(k, c)
+	}
+	return nil
+}
+
+// checkHeaderless verifies a chunk in a file without a header. An intact block makes the header restorable.
+func (in *inspection) checkHeaderless(s *Store, c *sealedChunk) (blockCounts, error) {
+	slot := c.extent.Slot
+	f, err := s.cfg.FS.Open(vfs.Join(s.cfg.Dir, segmentFile(slot)))
+	if err != nil {
+		return blockCounts{}, err
+	}
+	defer f.Close()
+	blocks, err := c.countBlocksIn(f)
+	if blocks.intact > 0 {
+		in.restorable[slot] = max(in.restorable[slot], c.extent.Inc)
+	}
+	return blocks, err
+}
+
+func chunkFinding(k Key, c *sealedChunk) Finding {
+	h := &c.header
+	return Finding{"chunk", segmentFile(c.extent.Slot), fmt.Sprintf("replica %s, chunk %s of object %q in bucket %s", k, h.ID, h.Key, h.Bucket)}
+}
+
+// blockCounts counts the blocks of a chunk by their state on the disk.
+type blockCounts struct{ intact, unreadable, lost int }
+
+func (n blockCounts) isDamaged() bool { return n.unreadable+n.lost > 0 }
+
+// countBlocks verifies a chunk of a closed store. Unlike readChunkFromDisk, it needs no rows, records nothing, and continues
+// after damage.
+func (s *Store) countBlocks(c *sealedChunk) (blockCounts, error) {
+	g := s.segs.Get(c.extent.Slot, c.extent.Inc)
+	if g == nil {
+		return blockCounts{lost: len(c.sums)}, nil
+	}
+	return c.countBlocksIn(g)
+}
+
+func (c *sealedChunk) countBlocksIn(f io.ReaderAt) (counts blockCounts, err error) {
+	r := c.blocks()
+	buf := make([]byte, min(sumBlock, r.to-r.from))
+	for from := r.from; from < r.to; from += sumBlock {
+		b := buf[:min(sumBlock, r.to-from)]
+		switch n, err := f.ReadAt(b, c.extent.Off+int64(from)); {
+		case errors.Is(err, vfs.ErrIO):
+			counts.unreadable++
+		case err != nil && !errors.Is(err, io.EOF):
+			return blockCounts{}, err
+		case n < len(b) || c.badBlock(b, from) >= 0:
+			counts.lost++
+		default:
+			counts.intact++
+		}
+	}
+	return counts, nil
+}
