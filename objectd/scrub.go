@@ -71,7 +71,7 @@ func (t scrubTarget) Verify(at store.Cursor) (store.Step, error) {
 		return store.Step{}, errors.New("the replicas have not started yet")
 	}
 	step, err := t.Store.Verify(at, t.isNeeded)
-	for _, p := range step.Payloads {
+	for _, p := range step.DamagedPayloads {
 		t.repairPayload(p)
 	}
 	return step, err

@@ -96,11 +96,11 @@ func findingsText(r store.Report) string {
 }
 
 func salvagedText(r store.Report) string {
-	if !r.IsSalvaged {
+	if !r.Salvaged {
 		return "The index is complete, and the store opens. `catena store check` also verifies the objects.\n"
 	}
 	rows := [][]string{{"CHAIN", "REPLICA", "CHUNKS", "LAST ENTRY", "OMITTED ENTRIES", "CAN BE FORCED"}}
-	for _, s := range r.Salvaged {
+	for _, s := range r.Replicas {
 		rows = append(rows, []string{
 			fmt.Sprint(s.Chain), fmt.Sprintf("%.8s/%d", r.Store, s.Incarnation), fmt.Sprint(s.Chunks), fmt.Sprint(s.Seq), fmt.Sprint(s.Omitted), fmt.Sprint(s.CanStart),
 		})

@@ -37,8 +37,8 @@ func (c *Config) Validate() error {
 type Target interface {
 	// Verify runs a step of a pass, and starts the repair of what it finds.
 	Verify(store.Cursor) (store.Step, error)
-	// VerifySize, ScrubState and SaveScrubState are the methods of store.Store.
-	VerifySize() int64
+	// EstimatePassBytes, ScrubState and SaveScrubState are the methods of store.Store.
+	EstimatePassBytes() int64
 	ScrubState() []byte
 	SaveScrubState([]byte) error
 

@@ -144,7 +144,7 @@ func (s *Scrubber) plan() {
 	s.plannedAt = time.Now()
 	s.state.schedule(s.plannedAt, s.cfg.Interval, s.target.Faults())
 	if s.state.Pass.exists() {
-		s.size = s.target.VerifySize()
+		s.size = s.target.EstimatePassBytes()
 	}
 	s.publish()
 	if s.cfg.Interval > 0 || len(s.state.Requests) > 0 {
@@ -172,7 +172,7 @@ func (s *Scrubber) step(ctx context.Context) error {
 		s.publish()
 		return s.sleep(ctx, s.backoff)
 	}
-	p.Cursor, p.Verified, s.backoff = step.Next, step.Done, 0
+	p.Cursor, p.Verified, s.backoff = step.Cursor, step.Done, 0
 	return s.pace(ctx, step.Bytes, time.Since(began))
 }
 

@@ -32,10 +32,10 @@ func (f *fakeTarget) Verify(c store.Cursor) (store.Step, error) {
 	}
 	f.steps.Add(1)
 	c.Next++
-	return store.Step{Next: c, Done: c.Next == passSteps, Bytes: stepBytes}, nil
+	return store.Step{Cursor: c, Done: c.Next == passSteps, Bytes: stepBytes}, nil
 }
 
-func (f *fakeTarget) VerifySize() int64             { return passSteps * stepBytes }
+func (f *fakeTarget) EstimatePassBytes() int64      { return passSteps * stepBytes }
 func (f *fakeTarget) ScrubState() []byte            { return f.saved }
 func (f *fakeTarget) SaveScrubState(b []byte) error { f.saved = b; return nil }
 func (f *fakeTarget) Faults() Faults                { return Faults{DamagedReads: f.damage.Load()} }

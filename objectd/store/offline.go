@@ -18,9 +18,9 @@ type Report struct {
 	Store chain.StoreID `json:"store"`
 	// Findings lists the damage.
 	Findings []Finding `json:"findings"`
-	// IsSalvaged is set if Rebuild discarded records. Salvaged then lists the replicas.
-	IsSalvaged bool              `json:"salvaged"`
-	Salvaged   []SalvagedReplica `json:"replicas,omitempty"`
+	// Salvaged is set if Rebuild discarded records. Replicas then lists the replicas.
+	Salvaged bool              `json:"salvaged"`
+	Replicas []SalvagedReplica `json:"replicas,omitempty"`
 }
 
 // Finding describes damage in a store.

@@ -168,7 +168,7 @@ func TestBadSectorInTheLog(t *testing.T) {
 		require.ErrorIs(t, err, ErrDamaged)
 		report, err := Rebuild(cfg, true)
 		require.NoError(t, err)
-		require.True(t, report.IsSalvaged)
+		require.True(t, report.Salvaged)
 		require.Contains(t, fmt.Sprint(report.Findings), "log truncated")
 	})
 }

@@ -6,13 +6,13 @@ import (
 	"catena/objectd/store/internal/format"
 )
 
-// RowSum describes a row for a comparison with other replicas.
+// RowSum describes a row for a comparison with other replicas. Its JSON is part of the protocol of fsck.
 type RowSum struct {
-	Key []byte
+	Key []byte `json:"Key"`
 	// Sum covers the value or the payload. For a damaged payload, it is that of the intact one.
-	Sum uint64
+	Sum uint64 `json:"Sum"`
 	// Rev changes whenever an entry writes the row. It differs between replicas, because it is 0 in rows from a snapshot.
-	Rev uint64
+	Rev uint64 `json:"Rev"`
 	// Size is the size of the row in Pebble, and Payload that of its payload in a segment.
 	Size, Payload int `json:"-"`
 }

@@ -80,11 +80,11 @@ func (s *Store) salvage(in *inspection) error {
 	}
 	for _, k := range slices.SortedFunc(maps.Keys(v.replicas), Key.Compare) {
 		if !isOrphanKey(k) && !in.dropped[k] {
-			in.Salvaged = append(in.Salvaged, v.replicas[k].SalvagedReplica)
+			in.Replicas = append(in.Replicas, v.replicas[k].SalvagedReplica)
 		}
 	}
-	in.IsSalvaged = true
-	s.cfg.Logger.Warn("store salvaged", slog.Int("replicas", len(in.Salvaged)), slog.Int("findings", len(in.Findings)))
+	in.Salvaged = true
+	s.cfg.Logger.Warn("store salvaged", slog.Int("replicas", len(in.Replicas)), slog.Int("findings", len(in.Findings)))
 	return nil
 }
 

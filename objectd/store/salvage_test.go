@@ -89,7 +89,7 @@ func TestSalvageKeepsWhatVerifies(t *testing.T) {
 	require.Equal(t, checked.Findings, report.Findings)
 	require.Equal(t, []SalvagedReplica{
 		{Chain: 1, Incarnation: 1, CanStart: true, Seq: 3, Omitted: 1}, {Chain: 2, Incarnation: 1, CanStart: true, Chunks: 1},
-	}, report.Salvaged)
+	}, report.Replicas)
 	requireNoFindings(t, mem)
 	requireSalvaged(t, mem)
 	require.NoError(t, mem.RemoveAll("d/rows"))

@@ -41,13 +41,13 @@ type Cursor struct {
 
 // Step is the result of one call of Verify.
 type Step struct {
-	// Next is where the pass continues, unless Done is set.
-	Next Cursor
-	Done bool
+	// Cursor is where the pass continues, unless Done is set.
+	Cursor Cursor
+	Done   bool
 	// Bytes is the number of bytes read.
 	Bytes int64
-	// Payloads lists the rows whose payloads the caller must repair.
-	Payloads []DamagedPayload
+	// DamagedPayloads lists the rows whose payloads the caller must repair.
+	DamagedPayloads []DamagedPayload
 }
 
 // verifier runs one step.
@@ -69,7 +69,7 @@ var verifyPhases = []func(*verifier) (more bool, err error){
 // Verify reads the next part of the store from the disk, bypassing the page cache. It skips quarantined copies, and the chunks and
 // payloads of replicas for which isNeeded returns false. After an error, the caller must repeat the step.
 //
-// Verify counts damage in Stats.DamagedReads. Damaged lists the chunks; Step.Payloads lists the payloads. The store repairs
+// Verify counts damage in Stats.DamagedReads. Damaged lists the chunks; Step.DamagedPayloads lists the payloads. The store repairs
 // its identity, headers and log itself. If the rows are damaged, the store fails and rebuilds them when it reopens.
 func (s *Store) Verify(at Cursor, isNeeded func(Key) bool) (Step, error) {
 	if err := s.usable(); err != nil {
@@ -81,20 +81,20 @@ func (s *Store) Verify(at Cursor, isNeeded func(Key) bool) (Step, error) {
 	if at.Phase == 0 {
 		at.Position = s.replayPosition()
 	}
-	v := &verifier{s: s, Step: Step{Next: at}, isNeeded: isNeeded}
+	v := &verifier{s: s, Step: Step{Cursor: at}, isNeeded: isNeeded}
 	more, err := verifyPhases[at.Phase](v)
 	if err != nil {
 		return Step{}, err
 	}
 	if !more {
-		v.Next = Cursor{Phase: at.Phase + 1, Position: at.Position}
-		v.Done = v.Next.Phase == uint(len(verifyPhases))
+		v.Cursor = Cursor{Phase: at.Phase + 1, Position: at.Position}
+		v.Done = v.Cursor.Phase == uint(len(verifyPhases))
 	}
 	return v.Step, s.Failed()
 }
 
-// VerifySize estimates the sum of Step.Bytes over a pass. Rows and payloads are read twice: in key order, and with their files.
-func (s *Store) VerifySize() int64 {
+// EstimatePassBytes estimates the sum of Step.Bytes over a pass. Rows and payloads are read twice: in key order, and with their files.
+func (s *Store) EstimatePassBytes() int64 {
 	if s.usable() != nil {
 		return 0
 	}
@@ -124,10 +124,10 @@ func (v *verifier) verifyIdentity() (more bool, err error) {
 
 // nextSegments returns views of the next segments of this phase.
 func (v *verifier) nextSegments(limit int, kinds ...segment.Kind) []*segment.File {
-	if v.Next.Last == 0 {
-		v.Next.Last = v.s.segs.Newest()
+	if v.Cursor.Last == 0 {
+		v.Cursor.Last = v.s.segs.Newest()
 	}
-	return v.s.segs.Views(v.Next.Next, v.Next.Last, limit, kinds...)
+	return v.s.segs.Views(v.Cursor.Next, v.Cursor.Last, limit, kinds...)
 }
 
 func (v *verifier) verifyHeaders() (more bool, err error) {
@@ -146,29 +146,29 @@ func (v *verifier) verifyHeaders() (more bool, err error) {
 				return false, err
 			}
 		}
-		v.Next.Next = g.Inc + 1
+		v.Cursor.Next = g.Inc + 1
 		v.Bytes += segment.HeaderBytes
 	}
 	return len(views) == verifyReads, nil
 }
 
 func (v *verifier) verifyLog() (more bool, err error) {
-	if until := v.s.logRepair.until.Load(); v.Next.Next <= until { // compaction is replacing these segments
-		v.Next.Next, v.Next.Offset = until+1, 0
+	if until := v.s.logRepair.until.Load(); v.Cursor.Next <= until { // compaction is replacing these segments
+		v.Cursor.Next, v.Cursor.Offset = until+1, 0
 	}
 	views := v.nextSegments(1, segment.Record)
 	if len(views) == 0 {
 		return false, nil
 	}
 	g, off := views[0], int64(segment.HeaderBytes)
-	if g.Inc == v.Next.Next {
-		off = max(off, v.Next.Offset)
+	if g.Inc == v.Cursor.Next {
+		off = max(off, v.Cursor.Offset)
 	}
 	next, more, damage := v.s.log.Verify(g, off, verifyBytes, v.s.completed.Load())
 	v.Bytes = next - off
-	v.Next.Next, v.Next.Offset = g.Inc, next
+	v.Cursor.Next, v.Cursor.Offset = g.Inc, next
 	if !more {
-		v.Next.Next, v.Next.Offset = g.Inc+1, 0
+		v.Cursor.Next, v.Cursor.Offset = g.Inc+1, 0
 	}
 	if damage != nil && v.reportSegment(g, damage) {
 		return true, v.s.RepairSegment(g.Slot, g.Inc, true /* hasDamagedRecords */)
@@ -189,16 +189,16 @@ func (v *verifier) reportSegment(view *segment.File, damage error) bool {
 
 func (v *verifier) verifyTables() (more bool, err error) {
 	numbers, err := v.s.rows.Tables()
-	i, _ := slices.BinarySearch(numbers, v.Next.Next)
+	i, _ := slices.BinarySearch(numbers, v.Cursor.Next)
 	if err != nil || i == len(numbers) {
 		return false, err
 	}
-	if v.Next.Last == 0 {
-		v.Next.Last = slices.Max(numbers)
+	if v.Cursor.Last == 0 {
+		v.Cursor.Last = slices.Max(numbers)
 	}
-	v.Next.Next = numbers[i] + 1
+	v.Cursor.Next = numbers[i] + 1
 	v.Bytes, err = v.s.rows.VerifyTable(vfs.Join(v.s.cfg.Dir, rowsDir), numbers[i])
-	return numbers[i] < v.Next.Last, v.failIfRowsDamaged(err)
+	return numbers[i] < v.Cursor.Last, v.failIfRowsDamaged(err)
 }
 
 func (v *verifier) verifyManifest() (more bool, err error) {

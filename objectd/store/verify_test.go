@@ -21,8 +21,8 @@ import (
 func verifyPass(s *Store) (sum Step, err error) {
 	for !sum.Done && err == nil {
 		var step Step
-		step, err = s.Verify(sum.Next, func(Key) bool { return true })
-		sum = Step{step.Next, step.Done, sum.Bytes + step.Bytes, append(sum.Payloads, step.Payloads...)}
+		step, err = s.Verify(sum.Cursor, func(Key) bool { return true })
+		sum = Step{step.Cursor, step.Done, sum.Bytes + step.Bytes, append(sum.DamagedPayloads, step.DamagedPayloads...)}
 	}
 	return sum, err
 }
@@ -121,8 +121,8 @@ func TestVerifyAndReadBackBypassTheCache(t *testing.T) {
 		sum, err := verifyPass(s)
 		require.NoError(t, err)
 		require.Len(t, s.Damaged(), 1)
-		require.Len(t, sum.Payloads, 1)
-		require.Equal(t, verifiedPayload, sum.Payloads[0].Cached)
+		require.Len(t, sum.DamagedPayloads, 1)
+		require.Equal(t, verifiedPayload, sum.DamagedPayloads[0].Cached)
 		require.False(t, s.IsFailing())
 		require.NoError(t, wait(func(done func(error)) { s.RepairPayload(ix, []byte("a"), verifiedPayload, done) }))
 		synctest.Wait()

@@ -46,7 +46,7 @@ func (v *verifier) verifyContents() (more bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	for more = it.SeekGE(v.Next.Key); more && err == nil && v.Bytes < verifyBytes && v.reads < verifyReads; more = it.NextPrefix() {
+	for more = it.SeekGE(v.Cursor.Key); more && err == nil && v.Bytes < verifyBytes && v.reads < verifyReads; more = it.NextPrefix() {
 		v.Bytes += int64(len(it.Key()) + len(it.Value()))
 		switch k, sub, row, _ := v.s.parseOwnedKey(it.Key()); sub {
 		case subChunks:
@@ -56,7 +56,7 @@ func (v *verifier) verifyContents() (more bool, err error) {
 		}
 	}
 	if more {
-		v.Next.Key = slices.Clone(it.Key())
+		v.Cursor.Key = slices.Clone(it.Key())
 	}
 	return more, errors.Join(err, it.Error(), it.Close())
 }
@@ -64,16 +64,16 @@ func (v *verifier) verifyContents() (more bool, err error) {
 // verifyChunk verifies the chunk in a row. Damaged blocks are read for each clone, because each needs its own repair.
 func (v *verifier) verifyChunk(k Key, value []byte) error {
 	c, _, _, err := parseChunkRow(value)
-	if err != nil || !v.isNeeded(k) || v.Next.intact[c.blocks()] {
+	if err != nil || !v.isNeeded(k) || v.Cursor.intact[c.blocks()] {
 		return err
 	}
 	v.reads++
 	v.Bytes += int64(c.header.Size)
 	if v.s.readChunkFromDisk(k, c) == nil && v.s.space.Refs(c.extent) > 1 {
-		if v.Next.intact == nil || len(v.Next.intact) == maxIntact {
-			v.Next.intact = map[blockRange]bool{}
+		if v.Cursor.intact == nil || len(v.Cursor.intact) == maxIntact {
+			v.Cursor.intact = map[blockRange]bool{}
 		}
-		v.Next.intact[c.blocks()] = true
+		v.Cursor.intact[c.blocks()] = true
 	}
 	return nil
 }
@@ -98,7 +98,7 @@ func (v *verifier) verifyPayload(k Key, row, value []byte) error {
 	v.reads++
 	v.Bytes += int64(p.N)
 	if cached, damage := v.s.readPayloadFromDisk(k, row, p); damage != nil {
-		v.Payloads = append(v.Payloads, DamagedPayload{Key: k, Row: slices.Clone(row), Cached: cached, Err: damage})
+		v.DamagedPayloads = append(v.DamagedPayloads, DamagedPayload{Key: k, Row: slices.Clone(row), Cached: cached, Err: damage})
 	}
 	return nil
 }
