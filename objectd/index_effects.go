@@ -142,11 +142,11 @@ func (r *indexReplica) apply(effects ...index.Apply) error {
 
 // publish makes the lease visible to readers. A zero Until revokes it.
 func (r *indexReplica) publish(s index.Serve) {
+	r.notes.recordLease(s, r.node.cfg.Clock.Now().Mono)
 	if s.Until == 0 {
 		r.lease.Store(nil)
 		return
 	}
-	r.notes.recordLease(s)
 	r.lease.Store(&s)
 }
 

@@ -37,12 +37,17 @@ type damageMark struct {
 	renewed chain.Instant
 }
 
-// recordLease records a new read lease. A skipped epoch may have had another tail.
-func (t *tailNotes) recordLease(s index.Serve) {
+// recordLease records a new or revoked read lease. A skipped epoch may have had another tail.
+func (t *tailNotes) recordLease(s index.Serve, now chain.Instant) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.lease.Until == 0 || s.Epoch.N > t.lease.Epoch.N+1 || s.Until > t.lease.Until.Add(maxLeaseGap) {
-		t.tailSince = s.Until
+	if s.Until == 0 {
+		t.lease.Until = min(t.lease.Until, now)
+		return
+	}
+	// The lease of a sole member never expires, so adding to its end would overflow.
+	if t.lease.Until == 0 || s.Epoch.N > t.lease.Epoch.N+1 || now.Add(-maxLeaseGap) > t.lease.Until {
+		t.tailSince = now
 	}
 	t.lease = s
 }

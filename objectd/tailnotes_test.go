@@ -1,6 +1,7 @@
 package objectd
 
 import (
+	"math"
 	"testing"
 
 	"catena/chain"
@@ -16,7 +17,7 @@ func TestTailHoldsWhatMayBeRead(t *testing.T) {
 	serve := func(epoch uint64, seconds int) {
 		for range seconds {
 			now = now.Add(chain.Second)
-			notes.recordLease(index.Serve{Epoch: chain.Epoch{N: epoch}, Until: now})
+			notes.recordLease(index.Serve{Epoch: chain.Epoch{N: epoch}, Until: now}, now)
 		}
 	}
 	hold := func(content chain.ID128) bool {
@@ -49,4 +50,24 @@ func TestTailHoldsWhatMayBeRead(t *testing.T) {
 	require.True(t, hold(chain.ID128{1}), "a renewal needs no room")
 	requireTwoMinutes(4, "a hold")
 	require.Empty(t, notes.holds)
+}
+
+// Regression: a sole member's lease never expires, and it held all releases until then.
+func TestSoleMemberStopsHoldingReleases(t *testing.T) {
+	var notes tailNotes
+	at := func(seconds int64) chain.Instant { return chain.Instant(seconds * chain.Second) }
+	isHeld := func(since int64) bool {
+		items := make([]tablet.ReleaseItem, 1)
+		notes.setHeld(items, at(since))
+		return items[0].Held
+	}
+	endless := index.Serve{Until: math.MaxInt64}
+	notes.recordLease(endless, at(10))
+	require.True(t, isHeld(9))
+	require.False(t, isHeld(11))
+	notes.recordLease(endless, at(100))
+	require.False(t, isHeld(11), "there was no gap")
+	notes.recordLease(index.Serve{}, at(200))
+	notes.recordLease(endless, at(300))
+	require.True(t, isHeld(299), "the lease was revoked")
 }
