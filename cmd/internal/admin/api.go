@@ -75,8 +75,8 @@ type API struct {
 	sigs  signatures
 	seen  seenChanges
 	paths []endpoint
-	// seenJobs and seenIAM are separate, so that the many requests of long jobs and scripts cannot use up the room for other changes.
-	seenJobs, seenIAM seenChanges
+	// These are separate, so that the many requests of long jobs and scripts cannot use up the room for other changes.
+	seenJobs, seenIAM, seenObjects seenChanges
 	// process is the value of processHeader.
 	process    string
 	rejections rejectionLog
@@ -91,7 +91,10 @@ func NewAPI(cfg APIConfig) (*API, error) {
 	if err != nil {
 		return nil, err
 	}
-	a := &API{cfg: cfg, sigs: sigs, seen: newSeenChanges(maxSeen), seenJobs: newSeenChanges(maxSeen), seenIAM: newSeenChanges(maxSeenIAM)}
+	a := &API{
+		cfg: cfg, sigs: sigs, seen: newSeenChanges(maxSeen), seenJobs: newSeenChanges(maxSeen),
+		seenIAM: newSeenChanges(maxSeenBulk), seenObjects: newSeenChanges(maxSeenBulk),
+	}
 	a.paths, a.process = a.endpoints(), rand.Text()
 	return a, nil
 }

@@ -26,8 +26,8 @@ const seenWindow = 31 * time.Minute
 // maxSeen bounds the number of remembered changes. Only clients with the keys can reach it.
 const maxSeen = 4096
 
-// maxSeenIAM is that bound for calls to IAM. A script that adds 10,000 users makes about 40,000.
-const maxSeenIAM = 1 << 17
+// maxSeenBulk is that bound for calls to IAM, and for checks of objects. A script that adds 10,000 users makes about 40,000.
+const maxSeenBulk = 1 << 17
 
 // seenChanges remembers the signed changes within seenWindow, so that an attacker cannot replay
 // a recorded request.
@@ -93,6 +93,8 @@ func (a *API) seenFor(r *http.Request) *seenChanges {
 		return &a.seenJobs
 	case path == PathIAM, path == PathAccounts:
 		return &a.seenIAM
+	case path == PathObject:
+		return &a.seenObjects
 	}
 	return &a.seen
 }

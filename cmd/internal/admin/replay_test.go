@@ -67,3 +67,16 @@ func TestAnOlderServerGetsAChangeOnce(t *testing.T) {
 	older := func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "{}") }
 	require.Len(t, recordChange(t, http.HandlerFunc(older)), 1)
 }
+
+func TestObjectChecksDoNotBlockChanges(t *testing.T) {
+	a := newTestAPI(t, &fakeCluster{}, io.Discard)
+	add := func(path string, i int) error {
+		return a.seenFor(httptest.NewRequest("POST", path, nil)).add([32]byte{byte(i), byte(i >> 8)}, time.Time{})
+	}
+	for i := range maxSeen {
+		require.NoError(t, add(PathObject, i))
+	}
+	for _, path := range []string{PathFactor, PathFsck, PathObject} {
+		require.NoError(t, add(path, maxSeen), path)
+	}
+}
