@@ -95,6 +95,9 @@ func formNode(log *slog.Logger, set *identity.Set, c config.Config, joiner *netw
 }
 
 func logPlan(log *slog.Logger, p identity.Plan) {
+	for _, w := range p.Warnings {
+		log.Warn(w)
+	}
 	for _, n := range p.Notes {
 		if len(p.Lost)+len(p.Ignored) > 0 {
 			log.Warn(n)

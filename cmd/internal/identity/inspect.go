@@ -169,7 +169,7 @@ func isIgnorable(e fs.DirEntry) bool {
 	switch e.Name() {
 	case "lost+found", hostFolder: // a DIR may also be the host's state directory
 		return e.IsDir()
-	case LockName, repairTemp, FileName + dirfile.TempSuffix, "keys" + dirfile.TempSuffix:
+	case LockName, repairTemp, spareName, spareName + dirfile.TempSuffix, FileName + dirfile.TempSuffix, "keys" + dirfile.TempSuffix:
 		return e.Type().IsRegular()
 	}
 	return false

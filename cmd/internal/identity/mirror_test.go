@@ -57,3 +57,18 @@ func TestADamagedIdentityIsRestoredOnlyForItsOwnStore(t *testing.T) {
 		s.Close()
 	}
 }
+
+// Regression: the restored identity had the newest record, so overwritten objects were served.
+func TestOlderCopyWithDamagedIdentityIsNotUsed(t *testing.T) {
+	d, old := dirs(t, 3), filepath.Join(t.TempDir(), "old")
+	id := formNode(t, d).Stores[2].ID
+	cfg := Config{Dirs: d, StoreOf: func(string) (chain.StoreID, error) { return id, nil }}
+	require.NoError(t, os.CopyFS(old, os.DirFS(d[2])))
+	openAndRecord(t, cfg).Close()
+	require.NoError(t, os.RemoveAll(d[2]))
+	require.NoError(t, os.Rename(old, d[2]))
+	require.NoError(t, os.Truncate(filepath.Join(d[2], FileName), 20))
+	s := openAndRecord(t, cfg)
+	defer s.Close()
+	require.Equal(t, d[:2], s.Dirs())
+}

@@ -69,6 +69,8 @@ type Plan struct {
 	// Notes are messages for the log about all of this, and about shared devices and the
 	// number of masters.
 	Notes []string
+	// Warnings are messages for the log about damaged identities.
+	Warnings []string
 	// replacedAt has the DIRs of the stores that were replaced before this start.
 	replacedAt map[chain.StoreID]string
 	// formerVoters has the voters of a shared node before this start.

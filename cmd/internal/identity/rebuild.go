@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"catena/chain"
 )
 
 // rebuildIdentities writes the identities of the DIRs in RebuildIdentity. Such a DIR may have the only intact copies of some
@@ -57,31 +59,41 @@ func (c Config) rebuildIdentity(path string, found []DirState) error {
 	return c.lockAndWrite(path, found[i].File)
 }
 
-// restoreDamaged writes damaged identities again without an operator, and reports whether that has changed any DIR's state.
-// p is a plan without these DIRs. So the others have a majority, which an older copy among the damaged ones cannot outvote.
+// restoreDamaged replaces damaged identities with their spares, and reports whether that changed any DIR's state.
+// p is a plan without these DIRs. So the others have a majority, and know any change that a spare has missed.
 func (t *start) restoreDamaged(p Plan) (changed bool, err error) {
 	if t.cfg.StoreOf == nil || t.cfg.OlderState || t.cfg.Restoring || t.onlyCopies {
 		return false, nil
 	}
-	record, _ := newest(slices.DeleteFunc(byState(t.found, Identified), func(d DirState) bool { return !p.uses(d.File.Store) }))
 	for _, lost := range p.Lost {
 		i := indexOf(t.found, lost.Store.Path)
 		if now, _ := p.Record.Find(lost.Store.ID); i < 0 || lost.State != Damaged || !t.hasStore(t.found[i], now) {
 			continue
 		}
 		old := t.found[i]
-		if err := t.cfg.lockAndWrite(old.Path, File{Store: lost.Store.ID, Record: record}); err != nil {
-			t.notes = append(t.notes, fmt.Sprintf("cannot restore the identity file of %s: %v", old.Path, err))
+		if err := t.cfg.restoreFromSpare(old.Path, lost.Store.ID); err != nil {
+			t.warnings = append(t.warnings, fmt.Sprintf("cannot restore the identity file of %s: %v", old.Path, err))
 			continue
 		}
 		if t.found[i], err = t.look(old.Path); err != nil {
 			return false, err
 		}
 		t.found[i].Added = old.Added
-		t.notes = append(t.notes, fmt.Sprintf("restored the identity file of %s from the other directories (%s): check its disk", old.Path, old.Detail))
+		t.warnings = append(t.warnings, fmt.Sprintf("restored the identity file of %s from its spare (%s): check its disk", old.Path, old.Detail))
 		changed = changed || t.found[i].State != Damaged
 	}
 	return changed, nil
+}
+
+func (c Config) restoreFromSpare(path string, id chain.StoreID) error {
+	f, err := c.readSpare(path)
+	if err != nil {
+		return err
+	}
+	if f.Store != id {
+		return fmt.Errorf("%s belongs to store %s", spareName, f.Store)
+	}
+	return c.lockAndWrite(path, f)
 }
 
 // hasStore reports whether a DIR with a damaged identity has a store that is in use, on the disk where that was last seen.

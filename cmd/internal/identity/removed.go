@@ -112,7 +112,7 @@ func (c Config) deleteAll(l *lock) error {
 
 // deleteData is like deleteAll, but leaves the identity.
 func (c Config) deleteData(l *lock) error {
-	return l.delete(append([]string{StoreFolder, RaftFolder, repairTemp}, c.OtherFiles...)...)
+	return l.delete(append([]string{StoreFolder, RaftFolder, repairTemp, spareName}, c.OtherFiles...)...)
 }
 
 // delete durably deletes files and folders of the locked directory, with their temporary files.

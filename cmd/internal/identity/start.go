@@ -27,8 +27,8 @@ type start struct {
 	// removes them. It is emptied before the first identity is written, because the next start
 	// needs all directories from then on.
 	made []madeDir
-	// notes are added to those of the plan.
-	notes []string
+	// warnings are added to those of the plan.
+	warnings []string
 }
 
 type madeDir struct {
@@ -102,7 +102,8 @@ func (t *start) run() (*Set, error) {
 		}
 		died, err := t.apply(&plan)
 		if err == nil {
-			plan.Notes = slices.Concat(t.notes, plan.Notes, t.cfg.noteStateDir(t.found))
+			plan.Warnings = t.warnings
+			plan.Notes = slices.Concat(plan.Notes, t.cfg.noteStateDir(t.found))
 			return t.finish(plan), nil
 		}
 		if len(died) == 0 || plan.Fresh || errors.Is(err, errMoved) {

@@ -245,7 +245,7 @@ var errDied = errors.New("its store failed during the write")
 // to a disk that hangs may never end.
 func (s *Set) writeLive(u Use, f File) error {
 	done := make(chan error, 1)
-	go func() { done <- writeIdentity(s.fsOf(u.Store), u.Path, f) }()
+	go func() { done <- writeWithSpare(s.fsOf(u.Store), u.Path, f) }()
 	s.mu.Lock()
 	died := s.died[u.Store]
 	s.mu.Unlock()
