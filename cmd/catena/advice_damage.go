@@ -62,8 +62,8 @@ func failingAdvice(s *admin.Store) string {
 	if s.Intent != "" {
 		return cause + fmt.Sprintf("its replicas move to other stores; once it is drained, run `catena store remove %.8s` and replace the disk", s.ID)
 	}
-	return cause + fmt.Sprintf("it is NOT being drained: that begins by itself once the other stores can take all its replicas and moves are not stopped; "+
-		"add a store with `catena store add`; `catena plan drain %.8s` shows what is missing", s.ID)
+	return cause + fmt.Sprintf("it is NOT being drained: that begins by itself once the other stores can take all its replicas "+
+		"without less fault tolerance, and moves are not stopped; add a store with `catena store add`; `catena plan drain %.8s` shows what is missing", s.ID)
 }
 
 // missingDataAdvice returns the advice about objects whose data no store in use has, or "" if no read has found one.

@@ -137,15 +137,21 @@ func (st *State) hasNewLeaver(before *State) bool {
 }
 
 // Seats returns the number of directories that stay and can hold a voter.
-func (st *State) Seats() (n int) {
+func (st *State) Seats() int { return len(st.seatDomains((*Store).Stays)) }
+
+// seatDomains returns the failure domains of the directories that can hold a voter. It skips stores that are not usable.
+func (st *State) seatDomains(isUsable func(*Store) bool) (domains [][4]string) {
 	for _, s := range st.Stores {
-		node := st.Node(s.Node)
-		n += oneIf(s.Stays() && (node == nil || node.Roles.HasAny(chain.RoleMaster)))
+		if node := st.Node(s.Node); isUsable(s) && (node == nil || node.Roles.HasAny(chain.RoleMaster)) {
+			domains = append(domains, s.Domain)
+		}
 	}
 	for _, node := range st.Nodes {
-		n += oneIf(node.Intent == "" && node.Roles.HasAny(chain.RoleMaster) && !node.Roles.HasAny(chain.RoleStore))
+		if node.Intent == "" && node.Roles.HasAny(chain.RoleMaster) && !node.Roles.HasAny(chain.RoleStore) {
+			domains = append(domains, [4]string{2: node.Host, 3: node.ID.String()})
+		}
 	}
-	return n
+	return domains
 }
 
 // needs reports whether a store has a member of the chain, or a replica of its recoverable set.
@@ -223,25 +229,6 @@ func Removals(st *State, by Confirm, hasVoter func(chain.StoreID) bool) []Comman
 	for _, n := range st.Nodes {
 		if n.Intent == chain.IntentRemove && st.isEmpty(&n) {
 			p.emit(Command{RemoveNode: &n.ID})
-		}
-	}
-	return p.cmds
-}
-
-// DrainFailing returns the command that drains a store whose disk is failing, if the others can take all its replicas.
-// Otherwise the store stays in use, because most of its copies are intact. There is at most one command, so that each
-// forecast includes the earlier drains.
-func DrainFailing(st *State, obs Observed) []Command {
-	p := planner{st: st}
-	for _, s := range st.Stores {
-		if h := obs.Stores[s.ID]; !h.Failing || !h.Alive || !s.Stays() || st.Paused {
-			continue
-		}
-		drain := &SetIntent{Stores: []chain.StoreID{s.ID}, Intent: chain.IntentDrain}
-		f, err := Preview(st, obs, Proposal{Intent: drain})
-		if err == nil && !slices.ContainsFunc(f.Stores, func(o StoreForecast) bool { return o.ID == s.ID && o.ReplicasAfter > 0 }) {
-			p.emit(Command{Intent: drain})
-			break
 		}
 	}
 	return p.cmds

@@ -59,10 +59,7 @@ const maxSimulationRounds = 2000
 // Predict runs the planner on a copy of the state until it has nothing left to do.
 func Predict(st *State, obs Observed) Forecast {
 	r := newSimulation(st, obs)
-	finished := false
-	for i := 0; i < maxSimulationRounds && !finished; i++ {
-		finished = !r.step()
-	}
+	finished := r.run()
 	f := r.out
 	for _, m := range f.Moves {
 		f.Bytes += m.Bytes
@@ -109,6 +106,16 @@ func newSimulation(st *State, obs Observed) *simulation {
 		r.out.Moves[i].Running = true
 	}
 	return r
+}
+
+// run plans until nothing is left to do, and reports whether it got there.
+func (r *simulation) run() bool {
+	for range maxSimulationRounds {
+		if !r.step() {
+			return true
+		}
+	}
+	return false
 }
 
 // step plans once and applies the commands. It reports whether there were any.

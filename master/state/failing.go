@@ -1,0 +1,68 @@
+package state
+
+import (
+	"slices"
+
+	"catena/chain"
+)
+
+// voterSpread is the number of failure domains in which the masters survive the loss of one.
+const voterSpread = 3
+
+// DrainFailing returns the command that drains a store whose disk is failing, if that costs no fault tolerance.
+// Otherwise the store stays in use, because most of its copies are intact. There is at most one command, so that each
+// forecast includes the earlier drains.
+func DrainFailing(st *State, obs Observed) []Command {
+	p := planner{st: st}
+	for _, s := range st.Stores {
+		if h := obs.Stores[s.ID]; !h.Failing || !h.Alive || !s.Stays() || st.Paused {
+			continue
+		}
+		drain := &SetIntent{Stores: []chain.StoreID{s.ID}, Intent: chain.IntentDrain}
+		if isSafeDrain(st, obs, drain) {
+			p.emit(Command{Intent: drain})
+			break
+		}
+	}
+	return p.cmds
+}
+
+// isSafeDrain reports whether a drain would finish, and leave each chain and the voters in as many failure domains as before.
+func isSafeDrain(st *State, obs Observed, drain *SetIntent) bool {
+	r := newSimulation(st, obs)
+	isUsable := func(s *Store) bool { return s.Stays() && obs.up(st, s.ID) }
+	if r.st.execute(Command{Intent: drain}) != nil || losesSpread(st.seatDomains(isUsable), r.st.seatDomains(isUsable), voterSpread) {
+		return false
+	}
+	r.run()
+	return !slices.ContainsFunc(st.Chains, func(before *Chain) bool {
+		after := r.st.Chain(before.Config.Chain)
+		return slices.ContainsFunc(drain.Stores, after.HasMember) || losesSpread(st.servingDomains(before), r.st.servingDomains(after), int(st.Factor))
+	})
+}
+
+func (st *State) servingDomains(c *Chain) (domains [][4]string) {
+	for _, r := range c.Config.Serving {
+		domains = append(domains, st.Store(r.Store).Domain)
+	}
+	return domains
+}
+
+// losesSpread reports whether the number of distinct domains falls at any level, and ends below enough.
+func losesSpread(before, after [][4]string, enough int) bool {
+	for level := range 4 {
+		if countDistinct(after, level) < min(countDistinct(before, level), enough) {
+			return true
+		}
+	}
+	return false
+}
+
+func countDistinct(domains [][4]string, level int) int {
+	seen := map[[4]string]bool{}
+	for _, d := range domains {
+		clear(d[level+1:])
+		seen[d] = true
+	}
+	return len(seen)
+}
