@@ -44,10 +44,13 @@ func (s *Server) watchFiles(v *voter) {
 	}
 }
 
-// checkFiles restores files that were removed or truncated. It returns an error if the voter must die. Errors of the disk
-// may be temporary, so they count only if they last. While the files are inaccessible, guard decides.
+// checkFiles restores files that were removed or truncated, and marks the end of the log. It returns an error if the voter must die.
+// Errors of the disk may be temporary, so they count only if they last. While the files are inaccessible, guard decides.
 func (s *Server) checkFiles(v *voter, checks *fileChecks) error {
 	missing, err := v.log.FilesMissing()
+	if err == nil && !missing {
+		err = v.log.MarkEnd()
+	}
 	if raftlog.IsInaccessible(err) {
 		v.inaccessible.Store(&err)
 		return nil
@@ -121,10 +124,7 @@ func (s *Server) VerifyFiles(id chain.StoreID) (repaired []string, err error) {
 	if v == nil {
 		return nil, unusable
 	}
-	if repaired, err = v.log.Verify(); err == nil {
-		err = v.log.MarkEnd()
-	}
-	if err != nil {
+	if repaired, err = v.log.Verify(); err != nil {
 		return repaired, fmt.Errorf("master: voter %s: %w", id, err)
 	}
 	return repaired, nil

@@ -1,6 +1,8 @@
 package master
 
 import (
+	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -73,5 +75,26 @@ func TestAResetNeedsAPermitForItsRequest(t *testing.T) {
 		require.Equal(t, RoleSpare, follow(LeaderAck{Reset: permit}).Role)
 		require.Equal(t, RoleDead, follow(member).Role)
 		require.Equal(t, RoleDead, follow(LeaderAck{Reset: permit}).Role, "the permit was used")
+	})
+}
+
+// Regression: only a scrub or a clean stop moved the mark, so after a crash a truncated log could vote.
+func TestEndMarkFollowsARunningLog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 3)
+		w.start()
+		defer w.stop()
+		nextMark := func() string {
+			time.Sleep(2 * checkFilesEvery)
+			synctest.Wait()
+			names, err := w.disks[0].mem.List("raft")
+			require.NoError(t, err)
+			names = slices.DeleteFunc(names, func(name string) bool { return !strings.HasPrefix(name, "end-") })
+			require.Len(t, names, 1)
+			return names[0]
+		}
+		before := nextMark()
+		require.NoError(t, w.srv.SetFactor(t.Context(), 2))
+		require.Greater(t, nextMark(), before)
 	})
 }
