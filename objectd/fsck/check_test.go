@@ -142,3 +142,16 @@ func TestReconcileEvictsOnlyAMemberThatNobodyNeeds(t *testing.T) {
 		})
 	}
 }
+
+func TestDifferenceIsStillReportedAfterTheTailMoves(t *testing.T) {
+	withFixture(t, func(f *fixture) {
+		f.install(f.rows("current row a"), 0)
+		f.install(f.rows("current row c"), 1)
+		for range 2 {
+			_, differing, err := f.check(2, 0).Reconcile(f.t.Context(), storeID(2), func(int64) error { return nil })
+			require.NoError(f.t, err)
+			require.Len(f.t, differing, 1)
+			slices.Reverse(f.m.Chains[1].Serving)
+		}
+	})
+}

@@ -22,13 +22,17 @@ type dispute struct {
 	blamed map[chain.StoreID]bool
 }
 
-// Reconcile compares the replicas of the tablets whose tail is on a store. It evicts a member that all others contradict, and the
+// Reconcile compares the replicas of the tablets with a member on a store. It evicts a member that all others contradict, and the
 // masters replace it. It returns a line for each chain that it has repaired, and for each that still differs. It calls pace with
 // the size of each page. An error means that it could not compare everything.
+//
+// Every member compares, because a role such as the tail can move to a store whose pass is over.
 func (c *Check) Reconcile(ctx context.Context, store chain.StoreID, pace func(bytes int64) error) (repaired, differing []string, err error) {
 	m := c.cfg.Cluster.Map()
+	isOnStore := func(r chain.ReplicaID) bool { return r.Store == store }
 	for _, t := range m.Tablets {
-		if cfg := m.Chains[t.Chain]; len(cfg.Serving) < 2 || cfg.Tail().Store != store || len(c.findDisputes(ctx, &t, pace, false)) == 0 {
+		members := m.Chains[t.Chain].Serving
+		if len(members) < 2 || !slices.ContainsFunc(members, isOnStore) || len(c.findDisputes(ctx, &t, pace, false)) == 0 {
 			continue
 		}
 		// The wrong member may have the last intact copy of a payload, so the second comparison reads them all.

@@ -18,7 +18,7 @@ func (s *System) NewFsck(cfg fsck.Config) (*fsck.Check, error) {
 	return fsck.New(cfg)
 }
 
-// compareReplicas is the scrub's check of the index chains whose tail is on a store.
+// compareReplicas is the scrub's check of the index chains with a member on a store.
 func (s *System) compareReplicas(ctx context.Context, store chain.StoreID, pace scrub.Pace) (res scrub.Result, err error) {
 	check, err := s.NewFsck(fsck.Config{})
 	if err == nil {
