@@ -15,7 +15,7 @@ import (
 	"catena/cmd/internal/dirfile"
 )
 
-// hangFS blocks writes below one DIR until release is closed.
+// hangFS blocks writes of the identity in one DIR until release is closed.
 type hangFS struct {
 	dirfile.OS
 	only             string
@@ -23,7 +23,7 @@ type hangFS struct {
 }
 
 func (f *hangFS) WriteSync(path string, data []byte, perm fs.FileMode) error {
-	if f.only != "" && strings.HasPrefix(path, f.only) {
+	if path == filepath.Join(f.only, FileName+dirfile.TempSuffix) {
 		f.entered <- struct{}{}
 		<-f.release
 	}
