@@ -59,8 +59,8 @@ func (a anyMember) AskMember(ctx context.Context, c chain.ChainID, id chain.Repl
 
 // bestCopy returns the best state of a copy among the members of a chain. known is false if a member that did not answer
 // may have a better one.
-func (n *Node) bestCopy(on chain.ChainID, q wire.CopyCheck) (best wire.CopyState, known bool) {
-	cfg := n.chainConfig(on)
+func (n *Node) bestCopy(chainID chain.ChainID, q wire.CopyCheck) (best wire.CopyState, known bool) {
+	cfg := n.chainConfig(chainID)
 	best, known = wire.CopyAbsent, len(cfg.Serving) > 0
 	for _, c := range CheckCopies(n.background, anyMember{n}, &cfg, q) {
 		if c.Err != nil {

@@ -70,7 +70,7 @@ type disk struct {
 	// speed tracks whether the disk is slow.
 	speed slowness
 	// suspects has the chunks and payloads whose copy on this disk was found damaged.
-	suspects suspects
+	suspects suspectSet
 	// pacer decides when the joiners on the disk copy, and copies measures how fast they are.
 	pacer  pacer
 	copies copies

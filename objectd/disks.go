@@ -33,7 +33,7 @@ func newDisk(dc DiskConfig) *disk {
 	return &disk{
 		id: dc.ID, incarnation: dc.Incarnation, dir: dc.Dir, fs: dc.FS, files: vfs.NewRevocable(dc.FS),
 		failedCh: make(chan struct{}), removal: make(chan struct{}, 1),
-		suspects: suspects{added: make(chan struct{}, 1)},
+		suspects: suspectSet{added: make(chan struct{}, 1)},
 	}
 }
 

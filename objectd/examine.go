@@ -9,7 +9,7 @@ import (
 	"catena/objectd/fsck"
 )
 
-var errContradicted = errors.New("its rows differ from those of all other members")
+var errDiverged = errors.New("its rows differ from those of all other members")
 
 // Examine implements fsck.Cluster for the stores of this node.
 func (n *Node) Examine(ctx context.Context, q fsck.Request) (fsck.Reply, error) {
@@ -59,7 +59,7 @@ func (r *indexReplica) examine(ctx context.Context, q *fsck.Request) (fsck.Reply
 		return fsck.Reply{}, err
 	}
 	if q.Op == fsck.OpEvict {
-		r.box.post(storeError{errContradicted})
+		r.box.post(storeError{errDiverged})
 		return fsck.Reply{}, nil
 	}
 	rd, err := r.disk.st.Reader(r.key)

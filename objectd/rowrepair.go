@@ -87,7 +87,7 @@ func (r *indexReplica) repairRows() {
 // repairRows checks whether the chunks can be listed if the masters have recorded damage. The start of a store
 // repairs damaged rows of chunks.
 func (r *dataReplica) repairRows() {
-	r.suspectLost()
+	r.addLostSuspects()
 	if !r.isListedDamaged() {
 		return
 	}

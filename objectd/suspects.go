@@ -11,18 +11,18 @@ import (
 	"catena/chain/wire"
 )
 
-// A chunk or payload with a damaged copy is a suspect. The disk with that copy has all members verify theirs, and remembers
-// the suspects without any intact copy. Each disk does so at most once in verifyInterval, so members cannot keep each other
-// busy. Repairs that fail add their suspects again, so none of this is stored.
+// A chunk or payload with a damaged copy is a suspect. The disk with that copy asks all members to verify their copies, and remembers
+// the suspects without any intact copy. Each disk does so at most once per clearedTTL, so members cannot keep each other
+// busy. Repairs that fail add their suspects again, so suspects are not persisted.
 
 const (
-	// verifyInterval is how long a suspect with an intact copy is ignored after its check.
-	verifyInterval = 30 * time.Second
-	// recheckInterval is the time between two checks of other suspects. It grows up to maxRecheckInterval, so that the
-	// disk rests for recheckRest times as long as the checks take.
+	// clearedTTL is how long a suspect with an intact copy is ignored after its check.
+	clearedTTL = 30 * time.Second
+	// recheckInterval is the time between two checks of other suspects. It grows up to maxRecheckInterval, so that
+	// checks use about a tenth of the disk's time.
 	recheckInterval    = 5 * time.Second
 	maxRecheckInterval = time.Minute
-	recheckRest        = 10
+	recheckIdleFactor  = 10
 	// maxSuspects limits the suspects of a disk.
 	maxSuspects = 4096
 )
@@ -34,26 +34,35 @@ type suspectKey struct {
 	row   string
 }
 
+// suspectState is the result of the last conclusive check.
+type suspectState int
+
+const (
+	suspectUnchecked suspectState = iota
+	suspectCleared
+	suspectUnrecoverable
+)
+
 type suspect struct {
-	// chunk has only the bucket and the key for a payload.
+	object DamagedObject
+	// chunk is zero for a payload.
 	chunk data.Chunk
+	state suspectState
 	due   time.Time
-	// At most one of isCleared and isLost is set, once a check has had a result.
-	isCleared, isLost bool
 }
 
-// suspects has the suspects of a disk.
-type suspects struct {
+// suspectSet tracks a disk's possibly damaged chunks and payloads.
+type suspectSet struct {
 	mu    sync.Mutex
 	byKey map[suspectKey]suspect
 	// added holds a token if there are new suspects.
 	added chan struct{}
 }
 
-func (s *suspects) add(k suspectKey, c data.Chunk) {
+func (s *suspectSet) add(k suspectKey, v suspect) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if _, known := s.byKey[k]; !known && putBounded(&s.byKey, k, suspect{chunk: c}, maxSuspects) {
+	if _, known := s.byKey[k]; !known && putBounded(&s.byKey, k, v, maxSuspects) {
 		select {
 		case s.added <- struct{}{}:
 		default:
@@ -61,29 +70,29 @@ func (s *suspects) add(k suspectKey, c data.Chunk) {
 	}
 }
 
-func (s *suspects) addChunk(on chain.ChainID, c data.Chunk) {
-	s.add(suspectKey{chain: on, chunk: c.Header.ID}, c)
+func (s *suspectSet) addChunk(chainID chain.ChainID, c data.Chunk) {
+	s.add(suspectKey{chain: chainID, chunk: c.Header.ID}, suspect{object: DamagedObject{c.Header.Bucket, c.Header.Key}, chunk: c})
 }
 
-func (s *suspects) addRow(on chain.ChainID, row []byte) {
+func (s *suspectSet) addRow(chainID chain.ChainID, row []byte) {
 	if owner, ok, _ := tablet.RowOwner(row); ok {
 		bucket, key := chain.ParseOwnerKey(owner)
-		s.add(suspectKey{chain: on, row: string(row)}, data.Chunk{Header: data.Header{Bucket: bucket, Key: key}})
+		s.add(suspectKey{chain: chainID, row: string(row)}, suspect{object: DamagedObject{bucket, key}})
 	}
 }
 
-func (s *suspects) update(k suspectKey, v suspect) {
+func (s *suspectSet) update(k suspectKey, v suspect) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.byKey[k] = v
 }
 
-// snapshot removes the expired suspects and returns the others.
-func (s *suspects) snapshot() map[suspectKey]suspect {
+// pruneAndList removes the expired suspects and returns the others.
+func (s *suspectSet) pruneAndList() map[suspectKey]suspect {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()
-	maps.DeleteFunc(s.byKey, func(_ suspectKey, v suspect) bool { return v.isCleared && now.After(v.due) })
+	maps.DeleteFunc(s.byKey, func(_ suspectKey, v suspect) bool { return v.state == suspectCleared && now.After(v.due) })
 	return maps.Clone(s.byKey)
 }
 
@@ -99,20 +108,20 @@ func (n *Node) checkSuspects(d *disk) {
 			return
 		case <-d.suspects.added:
 		case <-ticks.C:
-			d.suspectDamaged()
+			d.addDamagedSuspects()
 		}
-		all := d.suspects.snapshot()
+		all := d.suspects.pruneAndList()
 		for k, s := range all {
-			if !s.isCleared && time.Now().After(s.due) && n.background.Err() == nil && !d.hasFailed() {
+			if s.state != suspectCleared && time.Now().After(s.due) && n.background.Err() == nil && !d.hasFailed() {
 				d.suspects.update(k, n.checkSuspect(k, s, len(all)))
 			}
 		}
 	}
 }
 
-// suspectDamaged adds the chunks that the store knows to be damaged.
-func (d *disk) suspectDamaged() {
-	known, damaged := d.suspects.snapshot(), d.st.Damaged()
+// addDamagedSuspects adds the chunks that the store knows to be damaged.
+func (d *disk) addDamagedSuspects() {
+	known, damaged := d.suspects.pruneAndList(), d.st.Damaged()
 	for _, c := range damaged[:min(len(damaged), maxSuspects)] {
 		if _, ok := known[suspectKey{chain: c.Key.Chain, chunk: c.ID}]; ok {
 			continue
@@ -123,8 +132,8 @@ func (d *disk) suspectDamaged() {
 	}
 }
 
-// suspectLost adds the chunks that the replica lacks because no member could read them.
-func (r *dataReplica) suspectLost() {
+// addLostSuspects adds the chunks that the replica lacks because no member could read them.
+func (r *dataReplica) addLostSuspects() {
 	if r.mayLackChunks.Load() {
 		s, _ := r.status(r.node.background)
 		for _, h := range s.Lost {
@@ -133,25 +142,25 @@ func (r *dataReplica) suspectLost() {
 	}
 }
 
-// checkSuspect returns the new state of one of count suspects. Only the first check has the members read their disks.
+// checkSuspect checks s and returns its new state. count scales the backoff. Members read their disks only until a check is conclusive.
 func (n *Node) checkSuspect(k suspectKey, s suspect, count int) suspect {
 	began := time.Now()
-	if best, known := n.bestCopy(k.chain, wire.CopyCheck{Chunk: k.chunk, Row: []byte(k.row), Verify: s.due.IsZero()}); known {
-		s.isLost = n.isBeyondRepair(k, s.chunk, best)
-		s.isCleared = !s.isLost
+	q := wire.CopyCheck{Chunk: k.chunk, Row: []byte(k.row), Verify: s.state == suspectUnchecked}
+	if best, known := n.bestCopy(k.chain, q); known {
+		if !n.isUnrecoverable(k, s.chunk, best) {
+			return suspect{state: suspectCleared, due: time.Now().Add(clearedTTL)}
+		}
+		s.state = suspectUnrecoverable
 	}
-	if s.isLost && k.row == "" {
+	if s.state == suspectUnrecoverable && k.row == "" {
 		n.cfg.MarkDamaged(n.background, s.chunk.Header)
 	}
-	s.due = time.Now().Add(max(recheckInterval, min(time.Duration(count)*recheckRest*time.Since(began), maxRecheckInterval)))
-	if s.isCleared {
-		s.due = time.Now().Add(verifyInterval)
-	}
+	s.due = time.Now().Add(max(recheckInterval, min(time.Duration(count)*recheckIdleFactor*time.Since(began), maxRecheckInterval)))
 	return s
 }
 
-// isBeyondRepair reports whether a suspect is still needed and has no intact copy, given the best one of the members.
-func (n *Node) isBeyondRepair(k suspectKey, c data.Chunk, best wire.CopyState) bool {
+// isUnrecoverable reports whether a suspect is still needed and has no intact copy. best is the best state any member reported.
+func (n *Node) isUnrecoverable(k suspectKey, c data.Chunk, best wire.CopyState) bool {
 	if k.row != "" || best == wire.CopyPresent {
 		return best == wire.CopyDamaged // an absent row was deleted
 	}
@@ -162,7 +171,7 @@ func (n *Node) isBeyondRepair(k suspectKey, c data.Chunk, best wire.CopyState) b
 	return !ok
 }
 
-// DamagedObject names a key of which some data has no intact copy.
+// DamagedObject names an object with data that has no intact copy.
 type DamagedObject struct {
 	Bucket chain.BucketID
 	Key    string
@@ -172,10 +181,10 @@ type DamagedObject struct {
 func (n *Node) DamagedObjects(limit int) (objects []DamagedObject) {
 	seen := map[DamagedObject]bool{}
 	for _, d := range n.disks() {
-		for _, s := range d.suspects.snapshot() {
-			o := DamagedObject{s.chunk.Header.Bucket, s.chunk.Header.Key}
-			if s.isLost && !seen[o] && len(objects) < limit && !d.hasFailed() {
-				objects, seen[o] = append(objects, o), true
+		for _, s := range d.suspects.pruneAndList() {
+			if s.state == suspectUnrecoverable && !seen[s.object] && len(objects) < limit && !d.hasFailed() {
+				objects = append(objects, s.object)
+				seen[s.object] = true
 			}
 		}
 	}

@@ -9,7 +9,16 @@ import (
 	"catena/chain"
 )
 
-// Every entry leaves the rows consistent with each other. So a defect in one snapshot is real, however busy the tablet is.
+// Every entry leaves the rows consistent with each other. Concurrent writes therefore cause no false positives.
+// Audit checks these invariants in one snapshot:
+//
+//   - Every row can be decoded.
+//   - A version has its bucket row, and the body, manifest and part rows of its layout.
+//   - A noncurrent version has its lookup rows. Unless it is a delete marker, the key has a newer version.
+//   - Every lookup, body, manifest and part row belongs to a version, an upload or a release.
+//   - A usage row equals the sum of the versions it covers.
+//
+// It costs one scan and a few point reads per row. Nodes exchange the results as JSON, so the tags must not change.
 
 // DefectKind classifies a Defect.
 type DefectKind string
@@ -27,41 +36,41 @@ const (
 
 // Defect is a row that contradicts the others.
 type Defect struct {
-	Kind   DefectKind
-	Row    []byte
-	Detail string
+	Kind   DefectKind `json:"Kind"`
+	Row    []byte     `json:"Row"`
+	Detail string     `json:"Detail"`
 }
 
-// Reference has the extents of an object, a part or a release.
+// Reference lists the extents of an object, a part or a release.
 type Reference struct {
-	Owner   []byte
-	Extents []Extent
+	Owner   []byte   `json:"Owner"`
+	Extents []Extent `json:"Extents"`
 }
 
 // AuditPage is the result of Audit.
 type AuditPage struct {
-	Defects    []Defect
-	References []Reference
+	Defects    []Defect    `json:"Defects"`
+	References []Reference `json:"References"`
 	// Usage counts the versions in the page.
-	Usage Usage
+	Usage Usage `json:"Usage"`
 	// Next is the first row of the next page, or nil.
-	Next []byte
+	Next []byte `json:"Next"`
 }
 
-// Audit checks the rows of a tablet against each other, starting at a row key. It stops after about limit rows and extents. A usage
-// row makes it read all versions of that bucket in the tablet.
+// Audit checks the rows of a tablet against each other, starting at a row key. It stops after about limit rows and extents. Checking
+// a usage row ignores limit and reads all versions of that bucket in the tablet.
 func Audit(r Reader, t *chain.Tablet, from []byte, limit int) (AuditPage, error) {
-	x := &auditor{rowFinder: rowFinder{r: r}, tablet: t, left: limit}
+	x := &auditor{rowFinder: rowFinder{r: r}, tablet: t, budget: limit}
 	for _, s := range SpansWithin(t, Span{From: from, To: []byte{byte(kindSetting)}}) {
 		x.scan(s.From, s.To, func(row, value []byte) bool {
-			if x.left <= 0 {
+			if x.budget <= 0 {
 				x.page.Next = bytes.Clone(row)
 				return false
 			}
-			x.left--
+			x.budget--
 			x.row = bytes.Clone(row)
 			if err := x.check(value); err != nil {
-				x.report(MalformedRow, "%v", err)
+				x.report(x.row, MalformedRow, "%v", err)
 			}
 			return true
 		})
@@ -73,7 +82,7 @@ func Audit(r Reader, t *chain.Tablet, from []byte, limit int) (AuditPage, error)
 	return x.page, x.err
 }
 
-// SpansWithin returns the rows of a tablet within bounds, in order. An empty bounds.To means no upper bound.
+// SpansWithin returns the tablet's key spans, clipped to bounds, in order. An empty bounds.To means no upper bound.
 func SpansWithin(t *chain.Tablet, bounds Span) (spans []Span) {
 	for _, s := range Spans(t.Start, t.End) {
 		s.From = laterKey(s.From, bounds.From)
@@ -87,8 +96,8 @@ func SpansWithin(t *chain.Tablet, bounds Span) (spans []Span) {
 	return spans
 }
 
-// RowName returns the kind of a row in words, such as "body row".
-func RowName(row []byte) string {
+// RowKindName returns the kind of a row in words, such as "body row".
+func RowKindName(row []byte) string {
 	k, _, _ := splitRowKey(row)
 	return k.kind.String()
 }
@@ -98,22 +107,22 @@ type auditor struct {
 	rowFinder
 	tablet *chain.Tablet
 	page   AuditPage
-	left   int
+	budget int
 	// row is the row that is being checked.
 	row []byte
-	// dependents has the body and manifest rows of the current key whose holders are not known yet. One scan finds the
-	// holders of all, which matters for a key with many versions.
+	// dependents is the set of body and manifest rows of the current key not yet known to be referenced. One scan
+	// resolves them all, which matters for a key with many versions.
 	dependents map[string]bool
 }
 
-func (x *auditor) report(kind DefectKind, format string, args ...any) {
-	x.page.Defects = append(x.page.Defects, Defect{kind, x.row, fmt.Sprintf(format, args...)})
+func (x *auditor) report(row []byte, kind DefectKind, format string, args ...any) {
+	x.page.Defects = append(x.page.Defects, Defect{kind, row, fmt.Sprintf(format, args...)})
 }
 
 // require reports a defect unless a row exists.
 func (x *auditor) require(row []byte) {
 	if !x.has(row) {
-		x.report(MissingRow, "the %s has no %s", RowName(x.row), RowName(row))
+		x.report(x.row, MissingRow, "the %s has no %s", RowKindName(x.row), RowKindName(row))
 	}
 }
 
@@ -135,7 +144,7 @@ func (x *auditor) check(value []byte) error {
 	case kindLookup:
 		return x.checkLookup(value)
 	case kindPart, kindRelease:
-		return x.checkHolder(k, value)
+		return x.checkPartOrRelease(k, value)
 	case kindBody:
 		x.addDependent()
 	case kindManifest:
@@ -169,7 +178,7 @@ func (x *auditor) checkVersion(k rowKey, value []byte) error {
 		x.require(lookupKey(x.bucket, x.key, name))
 	}
 	if !o.DeleteMarker && !x.has(currentKey(x.bucket, x.key)) && !x.hasAny(versionPrefix(x.bucket, x.key), x.row) {
-		x.report(MissingRow, "the version row has neither a current row nor a delete marker above it")
+		x.report(x.row, MissingRow, "the version row has neither a current row nor a newer delete marker")
 	}
 	return nil
 }
@@ -182,29 +191,28 @@ func (x *auditor) checkParts(upload chain.ID128) {
 	if m == nil {
 		return
 	}
-	x.left -= len(m.Parts)
+	x.budget -= len(m.Parts)
 	missing := slices.DeleteFunc(m.Parts, func(p PartSize) bool { return x.has(partKey(x.bucket, x.key, upload, p.Number)) })
 	if len(missing) > 0 {
-		x.report(MissingRow, "the %s lacks %d part rows, starting with part %d", RowName(x.row), len(missing), missing[0].Number)
+		x.report(x.row, MissingRow, "the %s lacks %d part rows, starting with part %d", RowKindName(x.row), len(missing), missing[0].Number)
 	}
 }
 
 func (x *auditor) checkLookup(value []byte) error {
 	l, err := decLookup(value)
 	if err == nil && !x.has(versionKey(x.bucket, x.key, l.rev)) {
-		x.report(ExtraRow, "the look-up row has no version row")
+		x.report(x.row, ExtraRow, "the lookup row has no version row")
 	}
 	return err
 }
 
-// checkHolder checks a part or release row.
-func (x *auditor) checkHolder(k rowKey, value []byte) error {
+func (x *auditor) checkPartOrRelease(k rowKey, value []byte) error {
 	l, err := layoutOf(k.kind, value)
 	switch {
 	case err != nil:
 		return err
-	case x.claimOf(k) == Unclaimed:
-		x.report(ExtraRow, "the row of part %d belongs to no upload, object or release", k.number)
+	case x.claimOf(k) == ClaimNone:
+		x.report(x.row, ExtraRow, "the row of part %d belongs to no upload, object or release", k.number)
 	default:
 		x.checkLayout(l)
 	}
@@ -216,7 +224,7 @@ func (x *auditor) checkLayout(l *Layout) {
 		x.require(x.dependentOf(l))
 	}
 	if es := x.extents(l); len(es) > 0 {
-		x.left -= len(es)
+		x.budget -= len(es)
 		x.page.References = append(x.page.References, Reference{chain.OwnerKey(x.bucket, x.key), es})
 	}
 }
@@ -228,7 +236,7 @@ func (x *auditor) addDependent() {
 	x.dependents[string(x.row)] = true
 }
 
-// checkDependents reports the dependents that no layout names, and forgets all.
+// checkDependents reports the dependents that no layout references, and clears the set.
 func (x *auditor) checkDependents() {
 	if len(x.dependents) == 0 {
 		return
@@ -239,12 +247,12 @@ func (x *auditor) checkDependents() {
 	})
 	for _, key := range slices.Sorted(maps.Keys(x.dependents)) {
 		row := []byte(key)
-		x.page.Defects = append(x.page.Defects, Defect{ExtraRow, row, fmt.Sprintf("the %s belongs to no object, part or release", RowName(row))})
+		x.report(row, ExtraRow, "the %s belongs to no object, part or release", RowKindName(row))
 	}
 	clear(x.dependents)
 }
 
-// checkUsage checks the invariant of a usageRow.
+// checkUsage checks that a usage row equals the sum of the versions it covers.
 func (x *auditor) checkUsage(value []byte) error {
 	u, err := decUsageRow(value)
 	if err != nil || u.tablet != x.tablet.ID || u.generation != x.tablet.Generation {
@@ -259,7 +267,7 @@ func (x *auditor) checkUsage(value []byte) error {
 			hi = u.next
 		}
 		x.scan(lo, hi, func(_, value []byte) bool {
-			x.left--
+			x.budget--
 			if o, err := dec.decode(value); err == nil {
 				sum.Add(usageOf(version{&Object{Size: o.Size, DeleteMarker: o.DeleteMarker}, kind == kindCurrent}, 1))
 			}
@@ -267,7 +275,7 @@ func (x *auditor) checkUsage(value []byte) error {
 		})
 	}
 	if sum != u.Usage {
-		x.report(WrongUsage, "the usage row has %+v, but the rows add up to %+v", u.Usage, sum)
+		x.report(x.row, WrongUsage, "the usage row has %+v, but the rows add up to %+v", u.Usage, sum)
 	}
 	return nil
 }

@@ -99,8 +99,8 @@ func TestClaims(t *testing.T) {
 		blob int
 		want Claim
 	}{
-		{"large", 2, Live}, {"large", 3, Unclaimed}, {"deleted", 3, Released}, {"open", 5, Live},
-		{"parts", 7, Live}, {"parts", 8, Released}, {"versions", 9, Live},
+		{"large", 2, ClaimLive}, {"large", 3, ClaimNone}, {"deleted", 3, ClaimReleased}, {"open", 5, ClaimLive},
+		{"parts", 7, ClaimLive}, {"parts", 8, ClaimReleased}, {"versions", 9, ClaimLive},
 	} {
 		chunk := chain.ChunkID{Blob: id(tt.blob)}
 		claims, err := Claims(w.Rows, chain.OwnerKey(bucket, tt.key), []chain.ChunkID{chunk})

@@ -6,20 +6,20 @@ import (
 	"catena/chain"
 )
 
-// Claim describes how the rows refer to a chunk. A chunk goes from Unclaimed to Live, to Released and to Unclaimed again.
+// Claim describes how the rows refer to a chunk. A chunk goes from ClaimNone to ClaimLive, to ClaimReleased and to ClaimNone again.
 type Claim uint8
 
-// The claims.
+// The claims. Nodes exchange these numbers, so they must not change.
 const (
-	Unclaimed Claim = iota
-	// Live means that a version or an unfinished upload needs the chunk.
-	Live
-	// Released means that a release row covers the chunk, so a worker may have removed it already.
-	Released
+	ClaimNone Claim = 0
+	// ClaimLive means that a version or an unfinished upload needs the chunk.
+	ClaimLive Claim = 1
+	// ClaimReleased means that a release row covers the chunk, so a worker may have removed it already.
+	ClaimReleased Claim = 2
 )
 
-// Claims returns the claims of an owner key's rows to chunks. It omits unclaimed ones. Unlike AskUnreferenced, it skips malformed
-// rows and says nothing about the future, so it never justifies a removal.
+// Claims returns how the rows of owner refer to each chunk. It omits unclaimed ones. Unlike AskUnreferenced, it skips malformed
+// rows and does not rule out later references, so it never justifies a removal.
 func Claims(r Reader, owner []byte, chunks []chain.ChunkID) (map[chain.ChunkID]Claim, error) {
 	x := &rowFinder{r: r}
 	x.moveTo(chain.ParseOwnerKey(owner))
@@ -29,7 +29,7 @@ func Claims(r Reader, owner []byte, chunks []chain.ChunkID) (map[chain.ChunkID]C
 	}
 	x.eachLayout(func(k rowKey, l *Layout) bool {
 		for _, e := range x.extents(l) {
-			if wanted[e.Chunk] && x.claimOf(k) != Unclaimed {
+			if wanted[e.Chunk] && x.claimOf(k) != ClaimNone {
 				claims[e.Chunk] = x.claimOf(k)
 				delete(wanted, e.Chunk)
 			}
@@ -44,13 +44,13 @@ type rowFinder struct {
 	r      Reader
 	bucket chain.BucketID
 	key    string
-	// upload is that of the last part row, or nil.
+	// upload caches the upload of the last part row; it may be nil.
 	upload *uploadState
 	// err is the first error of r.
 	err error
 }
 
-// uploadState is what decides the claims of an upload's parts.
+// uploadState determines the claims of an upload's parts.
 type uploadState struct {
 	id                 chain.ID128
 	isOpen, isReleased bool
@@ -75,7 +75,7 @@ func (x *rowFinder) get(row []byte) []byte {
 	return value
 }
 
-// fail implements rowSource. It is called only for malformed rows.
+// fail implements rowSource. It ignores the error, so that load treats a malformed row as absent.
 func (x *rowFinder) fail(...error) {}
 
 func (x *rowFinder) has(row []byte) bool {
@@ -106,7 +106,7 @@ func (x *rowFinder) eachLayout(fn func(rowKey, *Layout) bool) {
 	}
 }
 
-// eachLayoutOf is eachLayout for one kind. It returns false if fn has.
+// eachLayoutOf is eachLayout for one kind. It returns false if fn stopped the scan.
 func (x *rowFinder) eachLayoutOf(kind rowKind, fn func(rowKey, *Layout) bool) bool {
 	prefix, more := ownerPrefix(kind, x.bucket, x.key, 0), true
 	x.scan(prefix, prefixEnd(prefix), func(row, value []byte) bool {
@@ -130,7 +130,7 @@ func (x *rowFinder) dependentOf(l *Layout) []byte {
 	return nil
 }
 
-// extents returns the extents of a layout. Those of an upload belong to its part rows instead.
+// extents returns the extents of a layout. An upload's extents belong to its part rows instead.
 func (x *rowFinder) extents(l *Layout) []Extent {
 	if l.Kind == LayoutManifest {
 		if m := load(x, x.dependentOf(l), decManifest); m != nil {
@@ -144,20 +144,20 @@ func (x *rowFinder) extents(l *Layout) []Extent {
 func (x *rowFinder) claimOf(k rowKey) Claim {
 	switch k.kind {
 	case kindCurrent, kindVersion:
-		return Live
+		return ClaimLive
 	case kindRelease:
-		return Released
+		return ClaimReleased
 	}
 	if x.upload == nil || x.upload.id != k.id {
 		x.upload = x.readUpload(k.id)
 	}
 	switch u := x.upload; {
 	case u.isOpen || u.completed != nil && u.completed.lists(k.number):
-		return Live
+		return ClaimLive
 	case u.isReleased:
-		return Released
+		return ClaimReleased
 	}
-	return Unclaimed
+	return ClaimNone
 }
 
 func (x *rowFinder) readUpload(id chain.ID128) *uploadState {

@@ -2,7 +2,7 @@ package tablet
 
 import "slices"
 
-// The methods in this file are the only ones that write current, version and look-up rows. They keep the invariants in version.go.
+// The methods in this file are the only ones that write current, version and lookup rows. They keep the invariants in version.go.
 
 // current returns the object in the current row of a key, or nil.
 func (x *eval) current(key string) *Object { return load(x, currentKey(x.c.Bucket, key), decObject) }

@@ -36,7 +36,7 @@ const (
 // kindNames has the name of each kind that this release supports.
 var kindNames = [256]string{
 	kindBucket: "bucket row", kindUsage: "usage row", kindRecord: "record row", kindCurrent: "current row", kindVersion: "version row",
-	kindLookup: "look-up row", kindBody: "body row", kindUpload: "upload row", kindPart: "part row", kindManifest: "manifest row",
+	kindLookup: "lookup row", kindBody: "body row", kindUpload: "upload row", kindPart: "part row", kindManifest: "manifest row",
 	kindRelease: "release row", kindSetting: "setting row", kindOp: "op row", kindRange: "range row",
 }
 

@@ -11,7 +11,7 @@ import (
 //   - The current row is newer than all version rows, and is never a delete marker.
 //   - If a key has version rows but no current row, the newest one is a delete marker.
 //   - No two versions of a key have the same rev or the same id.
-//   - A version row has a look-up row for each of its lookupNames. There are no other look-up rows.
+//   - A version row has a lookup row for each of its lookupNames. There are no other lookup rows.
 
 // Versioning is the versioning state of a bucket. It never returns to Unversioned.
 type Versioning uint8
@@ -117,5 +117,5 @@ func findVersionRow(rows rowSource, bucket chain.BucketID, key, name string) *Ob
 	return nil
 }
 
-// lookup is the value of a look-up row: the rev of a version row.
+// lookup is the value of a lookup row: the rev of a version row.
 type lookup struct{ rev uint64 }

@@ -14,7 +14,7 @@ func encLookup(l lookup) []byte {
 
 func decLookup(b []byte) (*lookup, error) {
 	l := &lookup{}
-	return l, decodeValue("look-up row", b, MaxValue, func(f codec.Field) error {
+	return l, decodeValue("lookup row", b, MaxValue, func(f codec.Field) error {
 		if f.Num == 1 {
 			return f.Uint(&l.rev)
 		}

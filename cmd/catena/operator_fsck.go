@@ -27,7 +27,7 @@ type fsckJobs struct {
 }
 
 type fsckJob struct {
-	check  *fsck.Check
+	check  *fsck.Checker
 	done   chan struct{}
 	idle   *time.Timer
 	cancel context.CancelFunc
@@ -61,7 +61,7 @@ func (o *operator) Fsck(ctx context.Context, in admin.FsckRequest) (out admin.Fs
 	return out, err
 }
 
-func (js *fsckJobs) begin(ctx context.Context, check *fsck.Check) (string, error) {
+func (js *fsckJobs) begin(ctx context.Context, check *fsck.Checker) (string, error) {
 	js.mu.Lock()
 	defer js.mu.Unlock()
 	if len(js.byID) >= maxFscks {

@@ -13,13 +13,13 @@ import (
 )
 
 const (
-	// patience is how long a step is retried. It covers a failover or a split.
-	patience = 20 * time.Second
+	// retryTimeout is how long a step is retried. It covers a failover or a split.
+	retryTimeout = 20 * time.Second
 	// callTimeout is long, because one call may scan all rows of a store. Calls to a failed node or disk end earlier.
 	callTimeout = 5 * time.Minute
 )
 
-func (c *Check) call(ctx context.Context, q Request) (Reply, error) {
+func (c *Checker) call(ctx context.Context, q Request) (Reply, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	q.Limit = c.cfg.PageSize
@@ -30,7 +30,7 @@ func (c *Check) call(ctx context.Context, q Request) (Reply, error) {
 	return reply, err
 }
 
-func (c *Check) ask(ctx context.Context, cfg *chain.Config, member chain.ReplicaID, q Request) (Reply, error) {
+func (c *Checker) ask(ctx context.Context, cfg *chain.Config, member chain.ReplicaID, q Request) (Reply, error) {
 	q.Chain, q.Epoch, q.Replica = cfg.Chain, cfg.Epoch, member
 	reply, err := c.call(ctx, q)
 	if err != nil {
@@ -41,9 +41,9 @@ func (c *Check) ask(ctx context.Context, cfg *chain.Config, member chain.Replica
 
 // askAll returns the replies of all Serving members, in their order. A member that has left the chain unknowingly may answer, but
 // the others then refuse the epoch.
-func (c *Check) askAll(ctx context.Context, cfg *chain.Config, q Request) ([]Reply, error) {
+func (c *Checker) askAll(ctx context.Context, cfg *chain.Config, q Request) ([]Reply, error) {
 	if len(cfg.Serving) == 0 {
-		return nil, errors.New("no replica serves")
+		return nil, errors.New("no serving replica")
 	}
 	replies, errs := make([]Reply, len(cfg.Serving)), make([]error, len(cfg.Serving))
 	var calls sync.WaitGroup
@@ -73,18 +73,18 @@ func poll(ctx context.Context, limit time.Duration, isDone func() bool) bool {
 }
 
 // retry repeats a step with the newest map, and reports whether it has succeeded. Otherwise its subject is listed as unchecked.
-func (c *Check) retry(ctx context.Context, subject string, step func(*chain.Map) error) bool {
+func (c *Checker) retry(ctx context.Context, subject string, step func(*chain.Map) error) bool {
 	if c.skipped[subject] {
 		return false
 	}
 	err := ctx.Err()
-	if err != nil || !poll(ctx, patience, func() bool { err = step(c.cfg.Cluster.Map()); return err == nil }) {
+	if err != nil || !poll(ctx, retryTimeout, func() bool { err = step(c.cfg.Cluster.Map()); return err == nil }) {
 		c.skip(subject, err)
 	}
 	return err == nil
 }
 
-func (c *Check) skip(subject string, why error) {
+func (c *Checker) skip(subject string, why error) {
 	c.skipped[subject] = true
 	c.update(func(r *Report) { r.Unchecked = append(r.Unchecked, fmt.Sprintf("%s: %v", subject, why)) })
 }
@@ -99,7 +99,7 @@ type pageFunc func(t *chain.Tablet, cfg *chain.Config, from []byte) (next []byte
 
 // walk handles all pages from a cursor on. If a tablet splits, its child continues at the same row key. So each row that exists
 // during the whole walk is in exactly one page.
-func (c *Check) walk(ctx context.Context, from cursor, page pageFunc) {
+func (c *Checker) walk(ctx context.Context, from cursor, page pageFunc) {
 	for queue := []cursor{from}; len(queue) > 0; queue = queue[1:] {
 		at := queue[0]
 		narrow := func(m *chain.Map) *chain.Tablet {

@@ -13,7 +13,7 @@ import (
 	"catena/chain"
 )
 
-// Config configures a Check.
+// Config configures a Checker.
 type Config struct {
 	Cluster Cluster
 	// Quick compares only the recorded checksums of chunks and payloads, and does not read their bytes.
@@ -35,8 +35,8 @@ func (c *Config) Validate() error {
 	return nil
 }
 
-// Check is one check of a cluster. Only Report is safe for concurrent use.
-type Check struct {
+// Checker is one check of a cluster. Only Report is safe for concurrent use.
+type Checker struct {
 	cfg Config
 	// skipped has the chains and stores that have not answered. They are not asked again.
 	skipped map[string]bool
@@ -48,7 +48,7 @@ type Check struct {
 }
 
 // New returns a check that has not started.
-func New(cfg Config) (*Check, error) {
+func New(cfg Config) (*Checker, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
@@ -56,11 +56,11 @@ func New(cfg Config) (*Check, error) {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
-	return &Check{cfg: cfg, skipped: map[string]bool{}, report: Report{Counts: map[Kind]int64{}}}, nil
+	return &Checker{cfg: cfg, skipped: map[string]bool{}, report: Report{Counts: map[Kind]int64{}}}, nil
 }
 
 // Run runs the check once. If ctx ends, the report lists the rest as unchecked.
-func (c *Check) Run(ctx context.Context) Report {
+func (c *Checker) Run(ctx context.Context) Report {
 	c.setPhase("comparing the replicas of the index")
 	c.compareTablets(ctx)
 	c.setPhase("checking rows and their chunks")
@@ -82,10 +82,10 @@ func (c *Check) Run(ctx context.Context) Report {
 	return c.Report()
 }
 
-func (c *Check) setPhase(name string) { c.update(func(r *Report) { r.Phase = name }) }
+func (c *Checker) setPhase(name string) { c.update(func(r *Report) { r.Phase = name }) }
 
 // recount needs no confirmation, because a store captures its counts and its rows at the same moment.
-func (c *Check) recount(ctx context.Context, s *chain.Store) {
+func (c *Checker) recount(ctx context.Context, s *chain.Store) {
 	switch name := "store " + s.ID.String(); s.State {
 	case chain.StoreFailed:
 		c.skip(name, errors.New("it has failed or is missing"))

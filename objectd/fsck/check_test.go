@@ -24,7 +24,7 @@ func (f *fixture) rowsWithBody(b []byte) []index.Row {
 }
 
 func TestEachFinding(t *testing.T) {
-	for want, spoil := range map[string]func(*fixture){
+	for want, corrupt := range map[string]func(*fixture){
 		"":                                 func(*fixture) {},
 		"missing_chunk b [1]":              func(f *fixture) { f.setChunk("b", nil, 1) },
 		"missing_chunk a [0 1 2]":          func(f *fixture) { f.setChunk("a", nil, 0, 1, 2) },
@@ -44,13 +44,15 @@ func TestEachFinding(t *testing.T) {
 		"wrong_usage  [2], extra_row i [2]":       func(f *fixture) { f.install(f.rows("current row i"), 0, 1, 2) },
 		"wrong_usage  [2], extra_chunk b [0 1 2]": func(f *fixture) { f.install(f.rows("current row b"), 0, 1, 2) },
 	} {
-		withFixture(t, func(f *fixture) {
-			spoil(f)
-			for _, pageSize := range []int{1, 3, maxLimit} {
-				r := f.check(pageSize, twoDays).Run(f.t.Context())
-				require.Equal(f.t, want, strings.Join(summary(r.Findings), ", "), "pages of %d", pageSize)
-				require.Empty(f.t, r.Unchecked)
-			}
+		t.Run(want, func(t *testing.T) {
+			withFixture(t, func(f *fixture) {
+				corrupt(f)
+				for _, pageSize := range []int{1, 3, maxLimit} {
+					r := f.check(pageSize, twoDays).Run(f.t.Context())
+					require.Equal(f.t, want, strings.Join(summary(r.Findings), ", "), "pages of %d", pageSize)
+					require.Empty(f.t, r.Unchecked)
+				}
+			})
 		})
 	}
 }
@@ -74,7 +76,7 @@ func TestNumbersAreExactAcrossASplit(t *testing.T) {
 }
 
 // An object is deleted and its chunk removed at each step of a check. The release row is deleted at once, or a minute later.
-func TestARemovalIsNoFinding(t *testing.T) {
+func TestConcurrentRemovalIsNotReported(t *testing.T) {
 	for _, op := range []Op{OpAudit, OpCopies, OpList, OpClaims} {
 		for _, delay := range []time.Duration{0, time.Minute} {
 			withFixture(t, func(f *fixture) {
@@ -101,7 +103,7 @@ func TestARemovalIsNoFinding(t *testing.T) {
 	}
 }
 
-func TestSilenceIsNeitherHealthyNorAFinding(t *testing.T) {
+func TestUnreachableStoreIsUnchecked(t *testing.T) {
 	for _, silent := range []chain.ChainID{0, indexKey.Chain, dataKey.Chain} {
 		withFixture(t, func(f *fixture) {
 			f.before = func(q Request) error {
@@ -120,8 +122,8 @@ func TestSilenceIsNeitherHealthyNorAFinding(t *testing.T) {
 
 func TestReconcileEvictsOnlyAMemberThatNobodyNeeds(t *testing.T) {
 	for name, tt := range map[string]struct {
-		also    func(*fixture)
-		evicted int
+		extraFault func(*fixture)
+		evicted    int
 	}{
 		"the others agree":      {func(*fixture) {}, 1},
 		"another one is wrong":  {func(f *fixture) { f.install(f.rows("current row c"), 1) }, 0},
@@ -130,15 +132,17 @@ func TestReconcileEvictsOnlyAMemberThatNobodyNeeds(t *testing.T) {
 			f.m.Chains[1] = chain.Config{Chain: 1, Serving: slices.Delete(slices.Clone(f.m.Chains[1].Serving), 1, 2)}
 		}, 0},
 	} {
-		withFixture(t, func(f *fixture) {
-			f.install(f.rows("current row a"), 0)
-			tt.also(f)
-			before := f.m.Chains[1].Serving
-			repaired, differing, err := f.check(2, 0).Reconcile(f.t.Context(), storeID(2), func(int64) error { return nil })
-			require.NoError(f.t, err)
-			require.Len(f.t, repaired, tt.evicted, name)
-			require.Len(f.t, differing, 1-tt.evicted, name)
-			require.Equal(f.t, before[tt.evicted:], f.m.Chains[1].Serving, name)
+		t.Run(name, func(t *testing.T) {
+			withFixture(t, func(f *fixture) {
+				f.install(f.rows("current row a"), 0)
+				tt.extraFault(f)
+				before := f.m.Chains[1].Serving
+				repaired, differing, err := f.check(2, 0).Reconcile(f.t.Context(), storeID(2), func(int64) error { return nil })
+				require.NoError(f.t, err)
+				require.Len(f.t, repaired, tt.evicted)
+				require.Len(f.t, differing, 1-tt.evicted)
+				require.Equal(f.t, before[tt.evicted:], f.m.Chains[1].Serving)
+			})
 		})
 	}
 }

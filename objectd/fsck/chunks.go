@@ -16,25 +16,25 @@ import (
 // scan removes them after tablet.StampAge, and has had two turns by this age.
 const orphanAge = tablet.StampAge*time.Millisecond + 12*time.Hour
 
-func (c *Check) checkChunks(ctx context.Context, on chain.ChainID) {
+func (c *Checker) checkChunks(ctx context.Context, chainID chain.ChainID) {
 	for after, more := (chain.ChunkID{}), true; more; {
 		var page []Copy
-		if page, more = c.listChunks(ctx, on, after); len(page) == 0 {
+		if page, more = c.listChunks(ctx, chainID, after); len(page) == 0 {
 			return
 		}
 		after = page[len(page)-1].ID
 		for rest := page; len(rest) > 0; {
-			rest = rest[c.checkCopies(ctx, on, rest):]
+			rest = rest[c.checkCopies(ctx, chainID, rest):]
 		}
-		c.checkOwners(ctx, on, page)
+		c.checkOwners(ctx, chainID, page)
 	}
 }
 
 // listChunks returns the next chunks that any member has, and whether there are more.
-func (c *Check) listChunks(ctx context.Context, on chain.ChainID, after chain.ChunkID) (page []Copy, more bool) {
+func (c *Checker) listChunks(ctx context.Context, chainID chain.ChainID, after chain.ChunkID) (page []Copy, more bool) {
 	var replies []Reply
-	if !c.retry(ctx, chainName(on), func(m *chain.Map) (err error) {
-		replies, err = c.askAll(ctx, new(m.Chains[on]), Request{Op: OpList, After: after})
+	if !c.retry(ctx, chainName(chainID), func(m *chain.Map) (err error) {
+		replies, err = c.askAll(ctx, new(m.Chains[chainID]), Request{Op: OpList, After: after})
 		return err
 	}) {
 		return nil, false
@@ -49,17 +49,17 @@ func (c *Check) listChunks(ctx context.Context, on chain.ChainID, after chain.Ch
 }
 
 // checkCopies checks the copies of as many listed chunks as one request may read, and returns their number.
-func (c *Check) checkCopies(ctx context.Context, on chain.ChainID, listed []Copy) int {
+func (c *Checker) checkCopies(ctx context.Context, chainID chain.ChainID, listed []Copy) int {
 	n, size := 0, int64(0)
 	for ; n < len(listed) && (c.cfg.Quick || size < pageBytes); n++ {
 		size += int64(listed[n].Size)
 	}
 	chunks := chunksOf(listed[:n])
-	sets := c.copiesOf(ctx, on, chunks, !c.cfg.Quick)
+	sets := c.copiesOf(ctx, chainID, chunks, !c.cfg.Quick)
 	for _, chunk := range chunks {
 		set := sets[chunk.ID]
-		c.addChunk(DamagedChunk, on, chunk, set.storesWith(func(c Copy) bool { return c.Damaged }), "does not match its checksums")
-		c.addChunk(AlteredChunk, on, chunk, set.altered(), "differs between the replicas")
+		c.addChunk(DamagedChunk, chainID, chunk, set.storesWith(func(c Copy) bool { return c.Damaged }), "does not match its checksums")
+		c.addChunk(AlteredChunk, chainID, chunk, set.altered(), "differs between the replicas")
 	}
 	c.update(func(r *Report) { r.Chunks, r.ChunkBytes = r.Chunks+int64(n), r.ChunkBytes+size })
 	return n
@@ -84,16 +84,16 @@ func (s copySet) altered() []chain.StoreID {
 	}
 }
 
-func (c *Check) checkOwners(ctx context.Context, on chain.ChainID, listed []Copy) {
+func (c *Checker) checkOwners(ctx context.Context, chainID chain.ChainID, listed []Copy) {
 	claims := c.claimsOf(ctx, chunksOf(listed))
 	unclaimed := slices.DeleteFunc(listed, func(c Copy) bool {
 		claim, isKnown := claims[c.key()]
-		return !isKnown || claim != tablet.Unclaimed
+		return !isKnown || claim != tablet.ClaimNone
 	})
-	sets := c.copiesOf(ctx, on, chunksOf(unclaimed), false)
+	sets := c.copiesOf(ctx, chainID, chunksOf(unclaimed), false)
 	for _, chunk := range unclaimed {
 		if stores := sets[chunk.ID].storesWith(Copy.exists); c.cfg.Now().Sub(time.UnixMilli(chunk.Stamp)) > orphanAge {
-			c.addChunk(ExtraChunk, on, chunk.Chunk, stores, "belongs to no row")
+			c.addChunk(ExtraChunk, chainID, chunk.Chunk, stores, "belongs to no row")
 		} else if len(stores) > 0 {
 			c.update(func(r *Report) { r.Unreferenced++ })
 		}

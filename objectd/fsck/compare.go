@@ -12,12 +12,13 @@ import (
 )
 
 // The members of a busy chain are at different positions, so their rows differ. A page whose digests differ is therefore listed in
-// three rounds. In each, all members have at least the highest position of the round before. A row is a finding only if no member's
-// copy has changed, not even its rev. A member with the row then had it at the positions of all others in the second round.
+// three rounds. Each round waits until every member reaches the previous round's highest position. A row is a finding only if no
+// member's copy changed, not even its rev. A row unchanged from round 1 to 3 existed at every position seen in round 2.
+// For example, if A has the same row at positions 10 and 30, and B lacks it at 20, one of them is wrong.
 //
 // Two rounds are not enough, because an absent row has no rev: it may have been created and deleted in between.
-// A row that changes needs no verdict, because the entry replaces it on every member.
-const rounds = 3
+// A row that changes can be skipped, because the entry replaces it on every member.
+const compareRounds = 3
 
 // rowState is a member's copy of a row.
 type rowState struct {
@@ -33,19 +34,19 @@ type rowContent struct {
 
 // comparison compares one page of a tablet.
 type comparison struct {
-	*Check
-	tablet *chain.Tablet
-	chain  *chain.Config
-	// rows is the page. Its end moves down to what all replies cover.
-	rows tablet.Span
+	checker *Checker
+	tablet  *chain.Tablet
+	chain   *chain.Config
+	// span is the page. It shrinks to the range that every reply covers.
+	span tablet.Span
 	// seq is the highest position in a reply.
 	seq uint64
-	// count is the number of the tail's rows in the page, and bytes what the tail has read.
+	// count is the number of the tail's rows in the page. bytes is the number of bytes the tail read.
 	count, bytes int64
 	findings     []Finding
 }
 
-func (c *Check) compareTablets(ctx context.Context) {
+func (c *Checker) compareTablets(ctx context.Context) {
 	c.walk(ctx, cursor{}, func(t *chain.Tablet, cfg *chain.Config, from []byte) ([]byte, error) {
 		p, err := c.comparePage(ctx, t, cfg, from, !c.cfg.Quick)
 		if err != nil {
@@ -55,12 +56,12 @@ func (c *Check) compareTablets(ctx context.Context) {
 			c.add(f)
 		}
 		c.update(func(r *Report) { r.Rows += p.count })
-		return p.rows.To, nil
+		return p.span.To, nil
 	})
 }
 
-func (c *Check) comparePage(ctx context.Context, t *chain.Tablet, cfg *chain.Config, from []byte, verify bool) (*comparison, error) {
-	p := &comparison{Check: c, tablet: t, chain: cfg, rows: tablet.Span{From: from}}
+func (c *Checker) comparePage(ctx context.Context, t *chain.Tablet, cfg *chain.Config, from []byte, verify bool) (*comparison, error) {
+	p := &comparison{checker: c, tablet: t, chain: cfg, span: tablet.Span{From: from}}
 	digests, err := p.read(ctx, Request{Op: OpDigest, Verify: verify})
 	if err != nil {
 		return nil, err
@@ -72,7 +73,7 @@ func (c *Check) comparePage(ctx context.Context, t *chain.Tablet, cfg *chain.Con
 	for i, d := range digests {
 		for _, row := range d.Damaged {
 			if p.covers(row) {
-				p.findings = append(p.findings, rowFinding(DamagedRow, cfg.Chain, row, "the bytes of the body row do not match their checksum", cfg.Serving[i]))
+				p.findings = append(p.findings, rowFinding(DamagedRow, cfg.Chain, row, "body row: checksum mismatch", cfg.Serving[i]))
 			}
 		}
 	}
@@ -80,26 +81,27 @@ func (c *Check) comparePage(ctx context.Context, t *chain.Tablet, cfg *chain.Con
 }
 
 func (p *comparison) covers(row []byte) bool {
-	return p.rows.To == nil || bytes.Compare(row, p.rows.To) < 0
+	return p.span.To == nil || bytes.Compare(row, p.span.To) < 0
 }
 
 // read reads the page from all members, once they have reached the highest position of the last read.
 func (p *comparison) read(ctx context.Context, q Request) (pages []RowPage, err error) {
-	q.Tablet, q.Rows = *p.tablet, p.rows
+	q.Tablet, q.Rows = *p.tablet, p.span
 	var replies []Reply
-	if !poll(ctx, patience, func() bool {
-		replies, err = p.askAll(ctx, p.chain, q)
+	if !poll(ctx, retryTimeout, func() bool {
+		replies, err = p.checker.askAll(ctx, p.chain, q)
 		return err != nil || !slices.ContainsFunc(replies, func(r Reply) bool { return r.Page.Seq < p.seq })
 	}) {
-		err = errors.New("a member does not catch up with the others")
+		err = errors.New("timed out waiting for a lagging replica")
 	}
 	if err != nil {
 		return nil, err
 	}
 	for _, r := range replies {
-		pages, p.seq = append(pages, r.Page), max(p.seq, r.Page.Seq)
+		pages = append(pages, r.Page)
+		p.seq = max(p.seq, r.Page.Seq)
 		if next := r.Page.Next; next != nil && p.covers(next) {
-			p.rows.To = next
+			p.span.To = next
 		}
 	}
 	p.bytes += pages[len(pages)-1].Bytes
@@ -133,7 +135,7 @@ func (p *comparison) compareRows(ctx context.Context) error {
 		return err
 	}
 	maps.DeleteFunc(suspects, func(_ string, states []rowState) bool { return allEqual(contentsOf(states)) })
-	for round := 1; round < rounds && len(suspects) > 0; round++ {
+	for round := 1; round < compareRounds && len(suspects) > 0; round++ {
 		now, err := p.list(ctx)
 		if err != nil {
 			return err
@@ -147,16 +149,16 @@ func (p *comparison) compareRows(ctx context.Context) error {
 }
 
 func (p *comparison) describe(row []byte, contents []rowContent) Finding {
-	on, members, name := p.chain.Chain, p.chain.Serving, tablet.RowName(row)
+	chainID, members, name := p.chain.Chain, p.chain.Serving, tablet.RowKindName(row)
 	switch i := outlier(contents); {
 	case i < 0:
-		return rowFinding(DifferingRow, on, row, "the replicas disagree about the "+name, members...)
+		return rowFinding(DifferingRow, chainID, row, "the replicas disagree about the "+name, members...)
 	case !contents[i].exists:
-		return rowFinding(MissingRow, on, row, "only the other replicas have the "+name, members[i])
+		return rowFinding(MissingRow, chainID, row, "only the other replicas have the "+name, members[i])
 	case !contents[(i+1)%len(contents)].exists:
-		return rowFinding(ExtraRow, on, row, "no other replica has the "+name, members[i])
+		return rowFinding(ExtraRow, chainID, row, "no other replica has the "+name, members[i])
 	default:
-		return rowFinding(DifferingRow, on, row, "the "+name+" differs from that of the other replicas", members[i])
+		return rowFinding(DifferingRow, chainID, row, "the "+name+" differs from the other replicas", members[i])
 	}
 }
 
@@ -171,7 +173,7 @@ func allEqual[T comparable](values []T) bool {
 	return !slices.ContainsFunc(values, func(v T) bool { return v != values[0] })
 }
 
-// outlier returns the index of the value that all others contradict, if these are equal and at least two. Otherwise it returns -1.
+// outlier returns the index of the only value that differs, or -1. It needs at least three values.
 func outlier[T comparable](values []T) int {
 	for i, v := range values {
 		if others := slices.Concat(values[:i], values[i+1:]); len(others) >= 2 && allEqual(others) && v != others[0] {

@@ -47,7 +47,7 @@ func TestMembersAtDifferentPositionsDoNotDiffer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := &chain.Config{Serving: []chain.ReplicaID{{Incarnation: 0}, {Incarnation: 1}}}
 		for seed := range uint64(2000) {
-			c := &Check{cfg: Config{Cluster: newLaggingChain(seed)}}
+			c := &Checker{cfg: Config{Cluster: newLaggingChain(seed)}}
 			p, err := c.comparePage(t.Context(), &chain.Tablet{}, cfg, nil, false)
 			require.NoError(t, err)
 			require.Empty(t, p.findings, "seed %d", seed)

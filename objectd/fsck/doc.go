@@ -1,6 +1,6 @@
 // Package fsck checks that the rows, chunks and counts of a running cluster agree with each other.
 //
-// A Check runs on one node and asks the replicas for a page at a time. It adds no log entry and holds nothing between requests.
+// A Checker runs on one node and asks the replicas for a page at a time. It adds no log entry and holds nothing between requests.
 // It has four phases. Each has its own argument for why concurrent writes cause no finding:
 //
 //	compare.go     the members of each index chain have the same rows
@@ -8,7 +8,9 @@
 //	chunks.go      the copies of each chunk are equal and intact, and a row refers to them
 //	check.go       the counts of each store match its rows
 //
-// Reconcile is the first phase for the scrub. It alone changes something: it replaces a member that all others contradict.
+// Reconcile is the first phase for the scrub. Only Reconcile modifies state: it replaces a member that all others contradict.
 //
-// protocol.go has the requests, and serve.go answers them from a store.
+// protocol.go has the requests, and serve.go answers them from a store. Cluster.Examine carries a request to its replica, and
+// tablet.Audit checks the rows of one snapshot. Checksums alone are the subject of store.Store.Verify, which package scrub
+// drives, and of store.Check for a closed store.
 package fsck

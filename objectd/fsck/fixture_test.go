@@ -91,7 +91,7 @@ func (f *fixture) fill() {
 func content(key string) []byte        { return bytes.Repeat([]byte(key), objectSize) }
 func chunkOf(key string) chain.ChunkID { return chain.ChunkID{Blob: chain.BlobID{key[0]}} }
 
-// do changes f.tablet, but no store.
+// do changes f.tablet without touching the stores.
 func (f *fixture) do(key string, a tablet.Action) {
 	f.ops++
 	now := f.tablet.Applied.Time
@@ -112,11 +112,12 @@ func (f *fixture) append(i int, r store.Record) {
 	f.wait(func(done func(error)) { f.stores[i].Append(done, r) })
 }
 
-// setChunk replaces the chunk of a key on some stores. Without bytes, it removes the chunk.
+// setChunk replaces the chunk of a key on some stores. If b is nil, it removes the chunk.
 func (f *fixture) setChunk(key string, b []byte, stores ...int) {
 	h := data.Header{ID: chunkOf(key), Bucket: bucket, Key: key, Stamp: f.tablet.WallMs, Size: uint32(len(b))}
 	for _, i := range stores {
-		if f.append(i, store.Remove(dataKey, []chain.ChunkID{h.ID})); b == nil {
+		f.append(i, store.Remove(dataKey, []chain.ChunkID{h.ID}))
+		if b == nil {
 			continue
 		}
 		require.NoError(f.t, f.stores[i].Reserve(dataKey, h))
@@ -130,7 +131,7 @@ func (f *fixture) setChunk(key string, b []byte, stores ...int) {
 func (f *fixture) rows(except ...string) (rows []index.Row) {
 	require.NoError(f.t, f.tablet.Rows.Scan(nil, nil, func(key, value []byte) bool {
 		row := index.Row{Key: bytes.Clone(key), Value: bytes.Clone(value)}
-		if tablet.RowName(key) == "body row" {
+		if tablet.RowKindName(key) == "body row" {
 			row.Payload, _, _ = f.tablet.Rows.Payload(key)
 		}
 		if !slices.Contains(except, nameOf(key)) {
@@ -144,7 +145,7 @@ func (f *fixture) rows(except ...string) (rows []index.Row) {
 func nameOf(row []byte) string {
 	owner, _, _ := tablet.RowOwner(row)
 	_, key := chain.ParseOwnerKey(owner)
-	return tablet.RowName(row) + " " + key
+	return tablet.RowKindName(row) + " " + key
 }
 
 func (f *fixture) install(rows []index.Row, stores ...int) {
@@ -197,8 +198,8 @@ func (f *fixture) Examine(ctx context.Context, q Request) (reply Reply, err erro
 	return ServeRows(ctx, rd, &q)
 }
 
-// check returns a check that runs when all chunks have a given age.
-func (f *fixture) check(pageSize int, age time.Duration) *Check {
+// check returns a checker whose clock is advanced by age.
+func (f *fixture) check(pageSize int, age time.Duration) *Checker {
 	c, err := New(Config{Cluster: f, PageSize: pageSize, Now: func() time.Time { return time.Now().Add(age) }})
 	require.NoError(f.t, err)
 	return c

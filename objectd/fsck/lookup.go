@@ -29,11 +29,11 @@ func (s copySet) storesWith(matches func(Copy) bool) (stores []chain.StoreID) {
 }
 
 // copiesOf looks up chunks on all members of a data chain.
-func (c *Check) copiesOf(ctx context.Context, on chain.ChainID, chunks []Chunk, verify bool) map[chain.ChunkID]copySet {
+func (c *Checker) copiesOf(ctx context.Context, chainID chain.ChainID, chunks []Chunk, verify bool) map[chain.ChunkID]copySet {
 	sets := map[chain.ChunkID]copySet{}
 	for page := range slices.Chunk(chunks, c.cfg.PageSize) {
-		c.retry(ctx, chainName(on), func(m *chain.Map) error {
-			cfg := m.Chains[on]
+		c.retry(ctx, chainName(chainID), func(m *chain.Map) error {
+			cfg := m.Chains[chainID]
 			replies, err := c.askAll(ctx, &cfg, Request{Op: OpCopies, Chunks: page, Verify: verify})
 			if err != nil {
 				return err
@@ -60,7 +60,7 @@ type claimKey struct {
 func (c Chunk) key() claimKey { return claimKey{c.ID, string(c.Owner)} }
 
 // claimsOf asks the tails how their rows refer to chunks. It omits the chunks of unchecked tablets.
-func (c *Check) claimsOf(ctx context.Context, chunks []Chunk) map[claimKey]tablet.Claim {
+func (c *Checker) claimsOf(ctx context.Context, chunks []Chunk) map[claimKey]tablet.Claim {
 	claims := map[claimKey]tablet.Claim{}
 	rest := slices.SortedFunc(slices.Values(chunks), func(a, b Chunk) int { return bytes.Compare(a.Owner, b.Owner) })
 	for len(rest) > 0 {
@@ -80,7 +80,7 @@ func (c *Check) claimsOf(ctx context.Context, chunks []Chunk) map[claimKey]table
 }
 
 // firstOwned returns the tablet of the first chunk, and a page of the leading chunks that it owns.
-func (c *Check) firstOwned(m *chain.Map, chunks []Chunk) (*chain.Tablet, []Chunk) {
+func (c *Checker) firstOwned(m *chain.Map, chunks []Chunk) (*chain.Tablet, []Chunk) {
 	t, n := m.Find(chunks[0].Owner), 1
 	for n < min(len(chunks), c.cfg.PageSize) && t.Contains(chunks[n].Owner) {
 		n++
@@ -88,6 +88,6 @@ func (c *Check) firstOwned(m *chain.Map, chunks []Chunk) (*chain.Tablet, []Chunk
 	return t, chunks[:n]
 }
 
-func (c *Check) addChunk(kind Kind, on chain.ChainID, chunk Chunk, stores []chain.StoreID, problem string) {
-	c.add(Finding{Kind: kind, Chain: on, Stores: stores, Owner: chunk.Owner, Detail: "chunk " + chunk.ID.String() + " " + problem})
+func (c *Checker) addChunk(kind Kind, chainID chain.ChainID, chunk Chunk, stores []chain.StoreID, problem string) {
+	c.add(Finding{Kind: kind, Chain: chainID, Stores: stores, Owner: chunk.Owner, Detail: "chunk " + chunk.ID.String() + " " + problem})
 }

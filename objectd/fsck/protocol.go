@@ -14,7 +14,8 @@ type Cluster interface {
 	Examine(context.Context, Request) (Reply, error)
 }
 
-// Request is a question to a replica or a store. Between nodes it is JSON, so the names of all fields below it are part of the protocol.
+// Request is an operation on a replica or a store. All but OpEvict only read.
+// Between nodes it is JSON, so the names of all fields below it are part of the protocol.
 type Request struct {
 	// A replica answers only if it serves in Epoch. An index replica must also have the generation of Tablet, and a tail its lease.
 	Chain   chain.ChainID

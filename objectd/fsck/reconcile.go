@@ -27,7 +27,7 @@ type dispute struct {
 // the size of each page. An error means that it could not compare everything.
 //
 // Every member compares, because a role such as the tail can move to a store whose pass is over.
-func (c *Check) Reconcile(ctx context.Context, store chain.StoreID, pace func(bytes int64) error) (repaired, differing []string, err error) {
+func (c *Checker) Reconcile(ctx context.Context, store chain.StoreID, pace func(bytes int64) error) (repaired, differing []string, err error) {
 	m := c.cfg.Cluster.Map()
 	isOnStore := func(r chain.ReplicaID) bool { return r.Store == store }
 	for _, t := range m.Tablets {
@@ -51,7 +51,7 @@ func (c *Check) Reconcile(ctx context.Context, store chain.StoreID, pace func(by
 }
 
 // findDisputes returns the chains whose rows differ in the range of a tablet. After a split there can be several.
-func (c *Check) findDisputes(ctx context.Context, in *chain.Tablet, pace func(int64) error, verify bool) map[chain.ChainID]*dispute {
+func (c *Checker) findDisputes(ctx context.Context, in *chain.Tablet, pace func(int64) error, verify bool) map[chain.ChainID]*dispute {
 	disputes := map[chain.ChainID]*dispute{}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -67,7 +67,7 @@ func (c *Check) findDisputes(ctx context.Context, in *chain.Tablet, pace func(in
 		if err = pace(p.bytes); err != nil {
 			cancel()
 		}
-		return p.rows.To, err
+		return p.span.To, err
 	})
 	maps.DeleteFunc(disputes, func(_ chain.ChainID, d *dispute) bool { return d.rows == 0 })
 	return disputes
@@ -85,7 +85,7 @@ func (d *dispute) add(findings []Finding) {
 }
 
 // evict removes the only wrong member from its chain. The member refuses if the chain or the tablet has changed since the first page.
-func (c *Check) evict(ctx context.Context, d *dispute) (member chain.ReplicaID, err error) {
+func (c *Checker) evict(ctx context.Context, d *dispute) (member chain.ReplicaID, err error) {
 	i := slices.IndexFunc(d.chain.Serving, func(r chain.ReplicaID) bool { return d.blamed[r.Store] })
 	switch {
 	case i < 0 || d.isPartial || c.skipped[chainName(d.chain.Chain)]:
@@ -97,7 +97,7 @@ func (c *Check) evict(ctx context.Context, d *dispute) (member chain.ReplicaID, 
 	if _, err := c.ask(ctx, &d.chain, member, Request{Op: OpEvict, Tablet: d.tablet}); err != nil {
 		return member, err
 	}
-	if !poll(ctx, patience, func() bool { return !slices.Contains(c.cfg.Cluster.Map().Chains[d.chain.Chain].Serving, member) }) {
+	if !poll(ctx, retryTimeout, func() bool { return !slices.Contains(c.cfg.Cluster.Map().Chains[d.chain.Chain].Serving, member) }) {
 		return member, fmt.Errorf("replica %s has stopped, but the masters have not removed it yet", member)
 	}
 	return member, nil

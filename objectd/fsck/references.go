@@ -35,7 +35,7 @@ func (r *reference) missing() []chain.StoreID {
 	return r.copies.storesWith(func(c Copy) bool { return !c.exists() })
 }
 
-func (c *Check) checkRows(ctx context.Context) {
+func (c *Checker) checkRows(ctx context.Context) {
 	c.walk(ctx, cursor{}, func(t *chain.Tablet, cfg *chain.Config, from []byte) ([]byte, error) {
 		reply, err := c.ask(ctx, cfg, cfg.Tail(), Request{Op: OpAudit, Tablet: *t, Rows: tablet.Span{From: from}})
 		if err != nil {
@@ -57,7 +57,7 @@ func (c *Check) checkRows(ctx context.Context) {
 	})
 }
 
-func (c *Check) checkReferences(ctx context.Context, refs []reference) {
+func (c *Checker) checkReferences(ctx context.Context, refs []reference) {
 	c.lookUp(ctx, refs)
 	for _, r := range refs { // headers never change, so these need no confirmation
 		short := r.copies.storesWith(func(c Copy) bool { return c.Size > 0 && c.Size < r.end })
@@ -66,23 +66,23 @@ func (c *Check) checkReferences(ctx context.Context, refs []reference) {
 		c.addChunk(AlteredChunk, r.chain, r.Chunk, foreign, "belongs to another key")
 	}
 	missing := c.missingByClaim(ctx, refs)
-	for _, r := range missing[tablet.Live] {
+	for _, r := range missing[tablet.ClaimLive] {
 		c.addChunk(MissingChunk, r.chain, r.Chunk, r.missing(), fmt.Sprintf("is missing on %d of %d replicas", len(r.missing()), len(r.copies)))
 	}
-	if c.released = append(c.released, missing[tablet.Released]...); len(c.released) >= maxReleased {
+	if c.released = append(c.released, missing[tablet.ClaimReleased]...); len(c.released) >= maxReleased {
 		c.awaitRemovals(ctx)
 	}
 }
 
 // lookUp sets the copies of references.
-func (c *Check) lookUp(ctx context.Context, refs []reference) {
+func (c *Checker) lookUp(ctx context.Context, refs []reference) {
 	byChain := map[chain.ChainID][]Chunk{}
 	for _, r := range refs {
 		byChain[r.chain] = append(byChain[r.chain], Chunk{ID: r.ID})
 	}
 	sets := map[chain.ChainID]map[chain.ChunkID]copySet{}
-	for on, chunks := range byChain {
-		sets[on] = c.copiesOf(ctx, on, chunks, false)
+	for chainID, chunks := range byChain {
+		sets[chainID] = c.copiesOf(ctx, chainID, chunks, false)
 	}
 	for i, r := range refs {
 		refs[i].copies = sets[r.chain][r.ID]
@@ -90,7 +90,7 @@ func (c *Check) lookUp(ctx context.Context, refs []reference) {
 }
 
 // missingByClaim returns the references that lack a copy, by their claim now. It overwrites refs.
-func (c *Check) missingByClaim(ctx context.Context, refs []reference) map[tablet.Claim][]reference {
+func (c *Checker) missingByClaim(ctx context.Context, refs []reference) map[tablet.Claim][]reference {
 	refs = slices.DeleteFunc(refs, func(r reference) bool { return len(r.missing()) == 0 })
 	chunks := make([]Chunk, len(refs))
 	for i, r := range refs {
@@ -105,10 +105,10 @@ func (c *Check) missingByClaim(ctx context.Context, refs []reference) map[tablet
 }
 
 // awaitRemovals reports the release rows that stay although their chunks are gone.
-func (c *Check) awaitRemovals(ctx context.Context) {
+func (c *Checker) awaitRemovals(ctx context.Context) {
 	isDone := func() bool {
 		c.lookUp(ctx, c.released)
-		c.released = c.missingByClaim(ctx, c.released)[tablet.Released]
+		c.released = c.missingByClaim(ctx, c.released)[tablet.ClaimReleased]
 		return len(c.released) == 0
 	}
 	if !poll(ctx, removalTime, isDone) && ctx.Err() != nil {

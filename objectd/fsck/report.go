@@ -42,7 +42,7 @@ type Finding struct {
 // maxListed limits the findings of each kind in a Report.
 const maxListed = 200
 
-// Report is the state of a Check. Each row and chunk counts once, however many copies it has.
+// Report is the state of a Checker. Each row and chunk counts once, however many copies it has.
 type Report struct {
 	// Phase is what the check is doing, or empty.
 	Phase string
@@ -59,7 +59,7 @@ type Report struct {
 }
 
 // Report returns the results so far. It may be called while the check runs.
-func (c *Check) Report() Report {
+func (c *Checker) Report() Report {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	r := c.report
@@ -67,14 +67,14 @@ func (c *Check) Report() Report {
 	return r
 }
 
-func (c *Check) update(change func(*Report)) {
+func (c *Checker) update(change func(*Report)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	change(&c.report)
 }
 
 // add records a finding, unless it concerns no store.
-func (c *Check) add(f Finding) {
+func (c *Checker) add(f Finding) {
 	if len(f.Stores) == 0 {
 		return
 	}
@@ -85,8 +85,8 @@ func (c *Check) add(f Finding) {
 	})
 }
 
-func rowFinding(kind Kind, on chain.ChainID, row []byte, detail string, members ...chain.ReplicaID) Finding {
-	f := Finding{Kind: kind, Chain: on, Detail: detail}
+func rowFinding(kind Kind, chainID chain.ChainID, row []byte, detail string, members ...chain.ReplicaID) Finding {
+	f := Finding{Kind: kind, Chain: chainID, Detail: detail}
 	f.Owner, _, _ = tablet.RowOwner(row) // a malformed key has none
 	for _, m := range members {
 		f.Stores = append(f.Stores, m.Store)

@@ -6,7 +6,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -16,7 +15,7 @@ import (
 	"catena/objectd/store"
 )
 
-// pageBytes is about the most that one request reads to verify payloads or chunks.
+// pageBytes is a soft limit on the bytes that one request reads to verify payloads or chunks.
 const pageBytes = 32 << 20
 
 func (q *Request) limit() int { return min(max(q.Limit, 1), maxLimit) }
@@ -36,7 +35,7 @@ func ServeRows(ctx context.Context, rd *store.Reader, q *Request) (reply Reply, 
 	return reply, err
 }
 
-// cancelableReader ends its scans with a context, because they may cover a whole tablet.
+// cancelableReader aborts a scan when ctx is canceled, because it may cover a whole tablet.
 type cancelableReader struct {
 	*store.Reader
 	ctx context.Context
@@ -50,17 +49,18 @@ func (r cancelableReader) Scan(from, to []byte, fn func(key, value []byte) bool)
 
 func readPage(rd *store.Reader, q *Request) (p RowPage, err error) {
 	p.Seq = rd.Applied().Seq
-	var failure error
+	var addErr error
 	for _, s := range tablet.SpansWithin(&q.Tablet, q.Rows) {
 		err = rd.ScanSums(s.From, s.To, func(row store.RowSum) bool {
-			if row.Key = bytes.Clone(row.Key); p.Count >= int64(q.limit()) || p.Bytes >= pageBytes {
+			row.Key = bytes.Clone(row.Key)
+			if p.Count >= int64(q.limit()) || p.Bytes >= pageBytes {
 				p.Next = row.Key
 				return false
 			}
-			failure = p.add(rd, q, row)
-			return failure == nil
+			addErr = p.add(rd, q, row)
+			return addErr == nil
 		})
-		if err = errors.Join(err, failure); err != nil || p.Next != nil {
+		if err = errors.Join(err, addErr); err != nil || p.Next != nil {
 			break
 		}
 	}
@@ -78,15 +78,15 @@ func (p *RowPage) add(rd *store.Reader, q *Request, row store.RowSum) error {
 		return nil
 	}
 	p.Bytes += int64(row.Payload)
-	_, _, err := rd.Payload(row.Key)
-	if isDamage(err) {
+	_, _, err := rd.Payload(row.Key) // uses the page cache; Store.CheckRow would leave the snapshot, and may write
+	if isCopyDamaged(err) {
 		p.Damaged, err = append(p.Damaged, row.Key), nil
 	}
 	return err
 }
 
-// isDamage reports whether the data of a read is damaged, and not the whole store.
-func isDamage(err error) bool {
+// isCopyDamaged reports whether err means a damaged copy rather than a failed store.
+func isCopyDamaged(err error) bool {
 	return errors.Is(err, store.ErrDamaged) && !errors.Is(err, store.ErrFailed)
 }
 
@@ -124,7 +124,7 @@ func ServeChunks(ctx context.Context, st *store.Store, k store.Key, q *Request) 
 		var chunks []data.Chunk
 		chunks, reply.More, err = st.List(k, q.After, q.limit())
 		for i := range chunks {
-			reply.Copies = append(reply.Copies, copyOf(&chunks[i]))
+			reply.Copies = append(reply.Copies, describeCopy(&chunks[i]))
 		}
 	case OpCopies:
 		reply.Copies, err = readCopies(ctx, st, k, q)
@@ -135,19 +135,17 @@ func ServeChunks(ctx context.Context, st *store.Store, k store.Key, q *Request) 
 }
 
 func readCopies(ctx context.Context, st *store.Store, k store.Key, q *Request) ([]Copy, error) {
-	var buf []byte
 	copies := make([]Copy, len(q.Chunks))
 	for i, c := range q.Chunks {
 		info, err := st.Chunk(k, c.ID)
-		if size := int(info.Header.Size); err == nil && q.Verify {
-			buf = slices.Grow(buf[:0], size)[:size]
-			err = st.ReadChunk(k, c.ID, buf, 0)
+		if err == nil && q.Verify {
+			_, err = st.CheckChunk(k, c.ID, true)
 		}
 		switch {
 		case ctx.Err() != nil:
 			return nil, ctx.Err()
-		case err == nil || isDamage(err):
-			copies[i] = copyOf(&info.Chunk)
+		case err == nil || isCopyDamaged(err):
+			copies[i] = describeCopy(&info.Chunk)
 			copies[i].Damaged = err != nil || st.IsDamaged(k, c.ID)
 		case !errors.Is(err, store.ErrGone):
 			return nil, err
@@ -156,7 +154,7 @@ func readCopies(ctx context.Context, st *store.Store, k store.Key, q *Request) (
 	return copies, nil
 }
 
-func copyOf(c *data.Chunk) Copy {
+func describeCopy(c *data.Chunk) Copy {
 	h := &c.Header
 	owner := chain.OwnerKey(h.Bucket, h.Key)
 	sum := hashOf(xxhash.Sum64(owner), uint64(h.Size), uint64(h.Stamp))

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"io"
 	"slices"
+	"strconv"
 	"testing"
 	"time"
 
@@ -140,22 +141,24 @@ func TestLongReadDoesNotPinAFullDiskOfAnotherHost(t *testing.T) {
 }
 
 // The tail is repaired from the middle, so only the check can find the damage at the head.
-func TestReadThatMeetsDamageHasTheOtherCopiesChecked(t *testing.T) {
+func TestDamagedReadChecksOtherCopies(t *testing.T) {
 	for _, size := range []int{9000, 100 << 10} {
-		withObject(t, size, func(o *objectTest) {
-			p, cfg := o.lastPlace()
-			tail := cfg.Tail()
-			o.flip(cfg.Head().Store, 0)
-			o.flip(tail.Store, 0)
-			if p.Row != nil {
-				require.NoError(o.t, o.read(size))
-			} else {
-				node := o.MachineOf(tail.Store).Process().Node
-				_ = node.ReadChunk(o.within(time.Minute), cfg.Chain, tail, p.Extent.Chunk, make([]byte, size), 0) // the repair may be fast enough for it
-			}
-			time.Sleep(25 * time.Second)
-			o.settle()
-			o.requireCopies(wire.CopyPresent)
+		t.Run(strconv.Itoa(size), func(t *testing.T) {
+			withObject(t, size, func(o *objectTest) {
+				p, cfg := o.lastPlace()
+				tail := cfg.Tail()
+				o.flip(cfg.Head().Store, 0)
+				o.flip(tail.Store, 0)
+				if p.Row != nil {
+					require.NoError(o.t, o.read(size))
+				} else {
+					node := o.MachineOf(tail.Store).Process().Node
+					_ = node.ReadChunk(o.within(time.Minute), cfg.Chain, tail, p.Extent.Chunk, make([]byte, size), 0) // succeeds if the repair finishes first
+				}
+				time.Sleep(25 * time.Second)
+				o.settle()
+				o.requireCopies(wire.CopyPresent)
+			})
 		})
 	}
 }
@@ -175,32 +178,34 @@ func TestIntactBlocksAreCombinedAcrossHosts(t *testing.T) {
 
 func TestObjectWithoutAnIntactCopyFailsAtOnceAndHeals(t *testing.T) {
 	for _, size := range []int{9000, 256 << 10} {
-		withObject(t, size, func(o *objectTest) {
-			p, cfg := o.lastPlace()
-			for i := 0; i < 100 && p.Row != nil; i++ { // evict the entry from the replicas' memory
-				_, err := o.gateway.Put(o.within(time.Minute), "ledger", "k2", Content(99, 15000), objects.Condition{})
-				require.NoError(o.t, err)
-			}
-			for _, id := range cfg.Serving {
-				o.flip(id.Store, 0)
-			}
-			o.requireCopies(wire.CopyDamaged) // no client has met the damage
-			time.Sleep(20 * time.Second)
-			require.Equal(o.t, []string{"k"}, o.damagedKeys())
-			began := time.Now()
-			_, err := o.open(size)
-			require.Equal(o.t, objects.KindDamaged, objects.KindOf(err), "%v", err)
-			require.Less(o.t, time.Since(began), time.Second)
-			if p.Offset > 0 {
-				require.NoError(o.t, o.read(int(p.Offset)), "the intact range")
-			}
+		t.Run(strconv.Itoa(size), func(t *testing.T) {
+			withObject(t, size, func(o *objectTest) {
+				p, cfg := o.lastPlace()
+				for i := 0; i < 100 && p.Row != nil; i++ { // evict the entry from the replicas' memory
+					_, err := o.gateway.Put(o.within(time.Minute), "ledger", "k2", Content(99, 15000), objects.Condition{})
+					require.NoError(o.t, err)
+				}
+				for _, id := range cfg.Serving {
+					o.flip(id.Store, 0)
+				}
+				o.requireCopies(wire.CopyDamaged) // no client has hit the damage
+				time.Sleep(20 * time.Second)
+				require.Equal(o.t, []string{"k"}, o.damagedKeys())
+				began := time.Now()
+				_, err := o.open(size)
+				require.Equal(o.t, objects.KindDamaged, objects.KindOf(err), "%v", err)
+				require.Less(o.t, time.Since(began), time.Second)
+				if p.Offset > 0 {
+					require.NoError(o.t, o.read(int(p.Offset)), "the intact range")
+				}
 
-			o.flip(cfg.Serving[1].Store, 0)
-			require.NoError(o.t, o.read(size))
-			time.Sleep(25 * time.Second)
-			require.Empty(o.t, o.damagedKeys())
-			o.settle()
-			o.requireCopies(wire.CopyPresent)
+				o.flip(cfg.Serving[1].Store, 0)
+				require.NoError(o.t, o.read(size))
+				time.Sleep(25 * time.Second)
+				require.Empty(o.t, o.damagedKeys())
+				o.settle()
+				o.requireCopies(wire.CopyPresent)
+			})
 		})
 	}
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // NewFsck returns a check of the whole cluster. It sets Cluster and Now of the configuration.
-func (s *System) NewFsck(cfg fsck.Config) (*fsck.Check, error) {
+func (s *System) NewFsck(cfg fsck.Config) (*fsck.Checker, error) {
 	if s.index.Load() == nil { // the scrub starts before s.replicas is set
 		return nil, errNoMap
 	}
