@@ -63,10 +63,14 @@ func (e end) mark(dir FS) error {
 func (s *Store) MarkEnd() error {
 	s.writing <- struct{}{}
 	defer func() { <-s.writing }()
-	if err := s.Dead(); err != nil {
+	now := end{s.number, s.size}
+	if err := s.Dead(); err != nil || now == s.marked { // an idle voter must make no disk calls, because they delay elections
 		return err
 	}
-	if err := (end{s.number, s.size}).mark(s.cfg.FS); !IsFull(err) {
+	switch err := now.mark(s.cfg.FS); {
+	case err == nil:
+		s.marked = now
+	case !IsFull(err):
 		return err
 	}
 	return nil

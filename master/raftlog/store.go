@@ -63,6 +63,9 @@ type Store struct {
 	logs   []*raft.Log
 	stable map[string][]byte
 	snaps  *Snapshots
+
+	// marked is the position of the last MarkEnd. writing guards it.
+	marked end
 }
 
 var (
