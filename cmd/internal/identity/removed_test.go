@@ -64,7 +64,7 @@ func TestRemovedStoreIsDeletedAndStaysOut(t *testing.T) {
 	require.Empty(t, r.Plan().Lost)
 	r.add(r.cfg.Dirs[2], chain.StoreID{})
 	require.Empty(t, r.Plan().Ignored)
-	r.wipe(2, "lost+found", FileName, LockName, "keys", StoreFolder) // they belong to the new store
+	r.wipe(2, "lost+found", FileName, spareName, LockName, "keys", StoreFolder) // they belong to the new store
 	require.Equal(t, r.cfg.Dirs, r.restart().Dirs())
 }
 
@@ -74,14 +74,14 @@ func TestLastDirectoryKeepsTheRecord(t *testing.T) {
 	r.remove(0, false)
 	r.wipe(0)
 	r.remove(1, true)
-	r.wipe(1, FileName, LockName, "keys")
+	r.wipe(1, FileName, spareName, LockName, "keys")
 	r = r.restart()
 	require.Equal(t, r.cfg.Dirs[1:], r.Dirs())
 
 	// It can get a store again, and it is given up once the node has another directory.
 	u := r.add(r.cfg.Dirs[1], chain.StoreID{})
 	r.remove(1, false)
-	r.wipe(1, FileName, LockName, "keys", StoreFolder)
+	r.wipe(1, FileName, spareName, LockName, "keys", StoreFolder)
 	r = r.restart()
 	require.Equal(t, []Use{{Path: u.Path, Store: u.Store}}, r.Plan().Use)
 	r.remove(2, true)
