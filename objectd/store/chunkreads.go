@@ -189,11 +189,12 @@ func (s *Store) readBlocks(k Key, c *sealedChunk, b []byte, from uint32, read fu
 			return failed // the data itself may be intact
 		}
 		err = &Error{Kind: ErrDamaged, Op: "read chunk", Key: k, Chunk: c.header.ID, Detail: segment.Name(c.extent.Slot) + ": " + why, Err: err}
-		if !s.damaged.note(k, c.header.ID, why) {
-			s.countDamagedChunk(k, c.header.ID)
-			s.cfg.Logger.Error("chunk damaged", slog.String("object", c.header.Key),
-				slog.String("bucket_id", c.header.Bucket.String()), slog.Any("err", err))
+		if s.isReplaced(k, c) || s.damaged.note(k, c.header.ID, why) {
+			return err // an existing mark may be that of a newer copy
 		}
+		s.countDamagedChunk(k, c.header.ID)
+		s.cfg.Logger.Error("chunk damaged", slog.String("object", c.header.Key),
+			slog.String("bucket_id", c.header.Bucket.String()), slog.Any("err", err))
 		if s.isReplaced(k, c) {
 			s.damaged.forget(k, c.header.ID)
 		}

@@ -15,6 +15,7 @@ import (
 // error must not count as damage: it would be reported, and repaired, forever.
 func TestAReadErrorMayComeTooLate(t *testing.T) {
 	clone := data.Header{ID: chunkID(3), Key: "clone", Size: 500}
+	wantDamaged := 0
 	late := func(read func(s *Store) error, replace func(s *Store)) error {
 		block, began, end := false, make(chan bool, 1), make(chan bool)
 		fs := &vfs.Hook{FS: vfs.NewMem(), Before: func(op vfs.Op) error {
@@ -38,7 +39,7 @@ func TestAReadErrorMayComeTooLate(t *testing.T) {
 		replace(s)
 		end <- true
 		err := <-result
-		require.Empty(t, s.Damaged())
+		require.Len(t, s.Damaged(), wantDamaged)
 		require.NoError(t, s.Close())
 		return err
 	}
@@ -51,4 +52,11 @@ func TestAReadErrorMayComeTooLate(t *testing.T) {
 	// These read the clone, because its blocks are not those of its source.
 	_ = late(func(s *Store) error { _, _, err := s.List(dt, chain.ChunkID{}, 10); return err }, remove)
 	_ = late(func(s *Store) error { _, err := s.Chunk(dt, clone.ID); return err }, remove)
+
+	// Regression: the late error erased the mark of a replacement that was damaged too.
+	wantDamaged = 1
+	_ = late(read, func(s *Store) {
+		require.NoError(t, writeChunk(s, dt, 1, 70_000))
+		s.damaged.note(dt, chunkID(1), "found by the read back")
+	})
 }
