@@ -71,6 +71,8 @@ is_running() {
   case $pid in '' | *[!0-9]*) return 1 ;; esac
   if [ -d /proc/self ]; then
     command=$(tr '\0' ' ' 2>/dev/null <"/proc/$pid/cmdline") || return 1
+    # A killed process loses its command line before its last thread closes the sockets.
+    if [ -z "$command" ] && [ -n "$(find "/proc/$pid"/task/*/fd -type l 2>/dev/null)" ]; then return 0; fi
   else
     command=$(ps -ww -o command= -p "$pid") || return 1
   fi
