@@ -16,13 +16,13 @@ import (
 const (
 	damageBucket  = "damage"
 	damageObjects = 120
-	// Each round first overwrites so many objects, so that older copies of the files differ.
+	// damageOverwrites is the number of objects overwritten before each round, so that older copies of the files differ.
 	damageOverwrites = 30
 	// Every damageCycle-th round damages all stores without a scrub in between.
 	damageCycle = 7
 )
 
-// bodySizes are above the size up to which the rows have a second copy of a body.
+// bodySizes are all too large to be stored in the rows as well.
 var bodySizes = []int64{600, 3000, 20_000, 60_000, 70_000, 200_000, 600_000}
 
 // damageRun is a run of Damage.
@@ -31,14 +31,16 @@ type damageRun struct {
 	objects []workload.Version
 	// earlier has the image of each store from its last turn. The masters' log rarely changes within a round.
 	earlier map[int]image
-	// isDown is set if this round damages the files of a stopped server, and damages is what it has done.
-	isDown  bool
-	damages []*damage
-	// counts has the numbers of damages by kind of bytes and harm, and by kind of round.
-	counts map[string]int
+	// isDown is set if this round damages the files of a stopped server.
+	isDown bool
+	// faults lists the faults injected in this round.
+	faults []*fault
+	// counts tallies faults by target, fault kind and round type. injected is their total.
+	counts   map[string]int
+	injected int
 }
 
-// Damage damages live bytes until it has done so at least n times. Most rounds damage one store, and then require that a
+// Damage injects at least n faults into live data. Most rounds damage one store, and then require that a
 // scrub repairs everything. The others damage all stores, and require that each object with one intact copy is readable.
 func Damage(ctx context.Context, cfg Config, n int) (Result, error) {
 	cfg.RestartWithin = 0 // a start may rebuild rows
@@ -48,26 +50,29 @@ func Damage(ctx context.Context, cfg Config, n int) (Result, error) {
 	}
 	r := &damageRun{run: base, objects: make([]workload.Version, damageObjects), earlier: map[int]image{}, counts: map[string]int{}}
 	r.options.Args, r.transport = []string{"--release-grace", "2s", "--scrub-interval", "0"}, newTransport()
-	r.res.Keys, r.res.Figures = damageObjects, map[string]any{"damages": r.counts}
+	r.res.Keys, r.res.Figures = damageObjects, map[string]any{"faults": r.counts}
 	if err := r.start(ctx); err != nil {
 		return r.res, err
 	}
 	defer func() { r.srv.Kill() }()
-	if err := errors.Join(r.gateway().MakeBucket(ctx, damageBucket), r.overwrite(ctx, damageObjects)); err != nil {
+	if err := r.gateway().MakeBucket(ctx, damageBucket); err != nil {
 		return r.res, err
 	}
-	for round := 1; r.res.Rounds < n && r.hasTime(ctx); round++ {
+	if err := r.overwrite(ctx, damageObjects); err != nil {
+		return r.res, err
+	}
+	for round := 1; r.injected < n && r.hasTime(ctx); round++ {
 		if err := r.round(ctx, round); err != nil {
-			return r.res, fmt.Errorf("round %d (stopped: %t): %w\ndamages: %v", round, r.isDown, err, r.damages)
+			return r.res, fmt.Errorf("round %d (stopped: %t): %w\nfaults: %v", round, r.isDown, err, r.faults)
 		}
 	}
-	r.res.Summary = fmt.Sprint("each round is one damage: ", r.counts)
+	r.res.Summary = fmt.Sprint("faults injected: ", r.counts)
 	return r.res, ctx.Err()
 }
 
 func (r *damageRun) round(ctx context.Context, n int) (err error) {
 	began := time.Now()
-	r.isDown, r.damages = n%2 == 0, nil
+	r.isDown, r.faults = n%2 == 0, nil
 	name := map[bool]string{false: "running", true: "stopped"}[r.isDown]
 	if n%damageCycle == 0 {
 		name, err = name+", all stores", r.damageAll(ctx)
@@ -77,37 +82,45 @@ func (r *damageRun) round(ctx context.Context, n int) (err error) {
 	if err != nil {
 		return err
 	}
-	for _, d := range r.damages {
-		r.counts[d.kind+"/"+d.harm]++
+	for _, d := range r.faults {
+		r.counts[fmt.Sprintf("%s/%s", d.kind, d.faultKind)]++
 	}
-	r.counts[name] += len(r.damages)
-	r.res.Rounds += len(r.damages)
-	r.logf("round %d (%s): %d damages repaired in %s", n, name, len(r.damages), time.Since(began).Round(time.Millisecond))
+	r.counts[name] += len(r.faults)
+	r.injected += len(r.faults)
+	r.res.Rounds = r.injected // the campaign's unit is a fault
+	r.logf("round %d (%s): %d faults repaired in %s", n, name, len(r.faults), time.Since(began).Round(time.Millisecond))
 	return nil
 }
 
 // damageOne damages the i-th store. Only a few objects are read before the scrub, so that the scrub has to find most damage.
 func (r *damageRun) damageOne(ctx context.Context, i int) error {
 	old, err := readImage(r.dirs[i])
-	if err = errors.Join(err, r.overwrite(ctx, damageOverwrites)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := r.overwrite(ctx, damageOverwrites); err != nil {
 		return err
 	}
 	earlier := r.earlier[i]
-	if r.earlier[i] = old; earlier != nil && r.rng.IntN(3) > 0 {
+	r.earlier[i] = old
+	if earlier != nil && r.rng.IntN(3) > 0 {
 		old = earlier
 	}
 	healthy := map[string][]region{}
-	err = r.withFiles(ctx, r.dirs, func(dir string, live map[string][]region) error {
+	err = r.withFiles(ctx, r.dirs, func(dir string, live map[regionKind][]region) error {
 		if dir == r.dirs[i] {
-			return r.inflict(dir, r.choose(live), old)
+			return r.inject(dir, r.choose(live), old)
 		}
-		healthy[dir] = live[inChunk]
+		healthy[dir] = live[regionChunk]
 		return nil
 	})
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(r.read(ctx, damageObjects/6), r.scrub(ctx)); err != nil {
+	if err := r.read(ctx, damageObjects/6); err != nil {
+		return err
+	}
+	if err := r.scrub(ctx); err != nil {
 		return err
 	}
 	return errors.Join(r.checkFiles(healthy), r.read(ctx, damageObjects))
@@ -116,62 +129,68 @@ func (r *damageRun) damageOne(ctx context.Context, i int) error {
 // damageAll damages the stores in turn, and reads every object after each. It spares one copy of each body.
 func (r *damageRun) damageAll(ctx context.Context) error {
 	for i := range r.dirs {
-		err := r.withFiles(ctx, r.dirs[i:i+1], func(dir string, live map[string][]region) error {
-			var chosen []*damage
-			for _, body := range slices.Concat(live[inChunk], live[inPayload]) {
-				harms := blockHarms
+		err := r.withFiles(ctx, r.dirs[i:i+1], func(dir string, live map[regionKind][]region) error {
+			var chosen []*fault
+			for _, body := range slices.Concat(live[regionChunk], live[regionPayload]) {
+				faultKinds := blockFaults
 				if _, n := body.innerBlocks(); n < 2 {
-					harms = []string{bitFlip} // a whole block could hit a spared body
+					faultKinds = []faultKind{bitFlip} // a whole block could hit a spared body
 				}
 				if body.object < damageObjects/4 && body.object%len(r.dirs) != i {
-					chosen = append(chosen, &damage{region: body, harm: harms[r.rng.IntN(len(harms))]})
+					chosen = append(chosen, &fault{region: body, faultKind: faultKinds[r.rng.IntN(len(faultKinds))]})
 				}
 			}
-			return r.inflict(dir, chosen, nil)
+			return r.inject(dir, chosen, nil)
 		})
-		if err = errors.Join(err, r.read(ctx, damageObjects)); err != nil {
+		if err != nil {
+			return err
+		}
+		if err := r.read(ctx, damageObjects); err != nil {
 			return err
 		}
 	}
-	return errors.Join(r.scrub(ctx), r.checkFiles(nil))
+	if err := r.scrub(ctx); err != nil {
+		return err
+	}
+	return r.checkFiles(nil)
 }
 
-// choose returns the damages of one store. Those that cause a rebuild or a refill are rare, because that hides the others.
-func (r *damageRun) choose(live map[string][]region) (chosen []*damage) {
-	pick := func(kind string, n int, harms []string) {
+// choose returns the faults for one store. Those that cause a rebuild or a refill are rare, because a rebuild masks other faults.
+func (r *damageRun) choose(live map[regionKind][]region) (chosen []*fault) {
+	pick := func(kind regionKind, n int, faultKinds []faultKind) {
 		for _, i := range r.rng.Perm(len(live[kind]))[:min(n, len(live[kind]))] {
-			chosen = append(chosen, &damage{region: live[kind][i], harm: harms[r.rng.IntN(len(harms))]})
+			chosen = append(chosen, &fault{region: live[kind][i], faultKind: faultKinds[r.rng.IntN(len(faultKinds))]})
 		}
 	}
-	pick(inChunk, 8, blockHarms)
-	pick(inPayload, 6, []string{bitFlip})
+	pick(regionChunk, 8, blockFaults)
+	pick(regionPayload, 6, []faultKind{bitFlip})
 	// A start needs either the identity or STORE to know whose directory this is.
-	for _, kind := range []string{inRaftLog, inSnapshot, inKeys, []string{inIdentity, inIdentity, inStoreID}[r.rng.IntN(3)]} {
-		pick(kind, 1, allHarms)
+	for _, kind := range []regionKind{regionRaftLog, regionSnapshot, regionKeys, []regionKind{regionIdentity, regionIdentity, regionStoreID}[r.rng.IntN(3)]} {
+		pick(kind, 1, allFaults)
 	}
-	for _, kind := range []string{inChunk, inPayload, inRecord, inHeader, inTable, inManifest} {
+	for _, kind := range []regionKind{regionChunk, regionPayload, regionRecord, regionHeader, regionTable, regionManifest} {
 		if r.rng.IntN(4) == 0 {
-			pick(kind, 1+r.rng.IntN(2), allHarms)
+			pick(kind, 1+r.rng.IntN(2), allFaults)
 		}
 	}
 	return chosen
 }
 
-func (r *damageRun) inflict(dir string, chosen []*damage, old image) error {
+func (r *damageRun) inject(dir string, chosen []*fault, old image) error {
 	for _, d := range chosen {
-		changed, err := d.inflict(r.rng, dir, old[d.file])
+		changed, err := d.inject(r.rng, dir, old[d.file])
 		if err != nil {
 			return err
 		}
 		if changed {
-			r.damages = append(r.damages, d)
+			r.faults = append(r.faults, d)
 		}
 	}
 	return nil
 }
 
-// withFiles calls f with the live bytes of each directory. If the round requires that, the server is stopped meanwhile.
-func (r *damageRun) withFiles(ctx context.Context, dirs []string, f func(dir string, live map[string][]region) error) error {
+// withFiles calls f with the live bytes of each directory. If r.isDown, it stops the server first and restarts it afterwards.
+func (r *damageRun) withFiles(ctx context.Context, dirs []string, f func(dir string, live map[regionKind][]region) error) error {
 	if r.isDown {
 		if err := r.srv.Stop(40 * time.Second); err != nil {
 			return err
@@ -192,9 +211,9 @@ func (r *damageRun) withFiles(ctx context.Context, dirs []string, f func(dir str
 	return r.restart(ctx)
 }
 
-// restart starts the server. An old identity makes its whole directory count as an older copy, which only an operator may use.
+// restart starts the server. A stale identity file requires --older-state.
 func (r *damageRun) restart(ctx context.Context) error {
-	if slices.ContainsFunc(r.damages, func(d *damage) bool { return d.kind == inIdentity && d.harm == oldCopy }) {
+	if slices.ContainsFunc(r.faults, func(d *fault) bool { return d.kind == regionIdentity && d.faultKind == oldCopy }) {
 		args := r.options.Args
 		defer func() { r.options.Args = args }()
 		r.options.Args = append(slices.Clip(args), "--older-state")
@@ -232,8 +251,8 @@ func (r *damageRun) checkFiles(healthy map[string][]region) error {
 		if i := slices.IndexFunc(chunks, func(c region) bool { return !slices.Equal(copies[c.object], []region{c}) }); i >= 0 {
 			errs = append(errs, fmt.Errorf("torture: the healthy copy of %s in %s was replaced", damagePath(chunks[i].object), dir))
 		}
-		if i := slices.IndexFunc(r.damages, func(d *damage) bool { return d.remainsIn(img) }); i >= 0 && !isHealthy {
-			errs = append(errs, fmt.Errorf("torture: %s still has the damage %s", dir, r.damages[i]))
+		if i := slices.IndexFunc(r.faults, func(d *fault) bool { return d.remainsIn(img) }); i >= 0 && !isHealthy {
+			errs = append(errs, fmt.Errorf("torture: %s: fault not repaired: %s", dir, r.faults[i]))
 		}
 	}
 	return errors.Join(errs...)
@@ -266,7 +285,8 @@ func (r *damageRun) read(ctx context.Context, n int) error {
 			if err == nil {
 				break
 			}
-			if r.res.Unacked++; attempt == 3 {
+			r.res.Unacked++
+			if attempt == 3 {
 				return fmt.Errorf("torture: get %s: %w", damagePath(i), err)
 			}
 			time.Sleep(time.Second)

@@ -16,57 +16,60 @@ import (
 
 // This file finds the live bytes of a data directory without the store's code, so that a bug there cannot hide damage.
 
-// The kinds of live bytes.
+// regionKind says what live bytes belong to.
+type regionKind string
+
 const (
-	inChunk    = "chunk"
-	inPayload  = "payload"
-	inRecord   = "record"
-	inHeader   = "header"
-	inTable    = "table"
-	inManifest = "manifest"
-	inStoreID  = "STORE"
-	inRaftLog  = "raft-log"
-	inSnapshot = "raft-snapshot"
-	inIdentity = "identity"
-	inKeys     = "keys"
+	regionChunk    regionKind = "chunk"
+	regionPayload  regionKind = "payload"
+	regionRecord   regionKind = "record"
+	regionHeader   regionKind = "header"
+	regionTable    regionKind = "table"
+	regionManifest regionKind = "manifest"
+	regionStoreID  regionKind = "STORE"
+	regionRaftLog  regionKind = "raft-log"
+	regionSnapshot regionKind = "raft-snapshot"
+	regionIdentity regionKind = "identity"
+	regionKeys     regionKind = "keys"
 )
 
 const (
-	block      = 4096
-	maxPayload = 64 << 10
-	segments   = "store/seg/*.seg"
-	// bodyMark is the low half of each body's seed, with which the body starts.
+	blockSize   = 4096
+	maxPayload  = 64 << 10
+	segmentGlob = "store/seg/*.seg"
+	// bodyMark is the low half of each body's seed. Every body starts with it.
 	bodyMark = 0xb7e15163
-	// entryEnd is the last field of an entry with a payload. The fields have more than entryBytes.
+	// entryEnd is the last field of an entry with a payload. entryBytes is a lower bound on the size of an entry's fields.
 	entryEnd   = "\xa8\x01\x01"
 	entryBytes = 40
 )
 
 // wholeFiles has the patterns of the files in which all bytes are live.
-var wholeFiles = map[string]string{
-	inTable: "store/rows/*.sst", inManifest: "store/rows/MANIFEST-*", inStoreID: "store/STORE",
-	inRaftLog: "raft/log-*", inSnapshot: "raft/snap-*", inIdentity: "identity", inKeys: "keys",
+var wholeFiles = map[regionKind]string{
+	regionTable: "store/rows/*.sst", regionManifest: "store/rows/MANIFEST-*", regionStoreID: "store/STORE",
+	regionRaftLog: "raft/log-*", regionSnapshot: "raft/snap-*", regionIdentity: "identity", regionKeys: "keys",
 }
 
-// image has the files of a data directory by their relative paths, without the zeros at their ends.
+// image has the files of a data directory by their relative paths, with trailing zeros trimmed.
 type image map[string][]byte
 
 // region is a range of live bytes.
 type region struct {
-	kind, file string
-	from, to   int
+	kind     regionKind
+	file     string
+	from, to int
 	// object is the index of the object if the region is its body.
 	object int
 }
 
-func (r region) isBody() bool { return r.kind == inChunk || r.kind == inPayload }
+func (r region) isBody() bool { return r.kind == regionChunk || r.kind == regionPayload }
 
 // readImage reads a directory, whose server may be running.
 func readImage(dir string) (image, error) {
 	img := image{}
-	for _, pattern := range append(slices.Collect(maps.Values(wholeFiles)), segments) {
+	for _, pattern := range append(slices.Collect(maps.Values(wholeFiles)), segmentGlob) {
 		names, _ := fs.Glob(os.DirFS(dir), pattern) // the pattern is valid
-		if pattern == wholeFiles[inManifest] {
+		if pattern == wholeFiles[regionManifest] {
 			names = names[max(len(names)-1, 0):] // Pebble also keeps the previous one
 		}
 		for _, name := range names {
@@ -82,7 +85,7 @@ func readImage(dir string) (image, error) {
 	return img, nil
 }
 
-// readTrimmed reads a file without the zeros at its end, which are most of a segment.
+// readTrimmed reads a file with trailing zeros trimmed. They are most of a segment.
 func readTrimmed(path string) (b []byte, err error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -101,7 +104,7 @@ func readTrimmed(path string) (b []byte, err error) {
 	return bytes.TrimRight(b, "\x00"), nil
 }
 
-// padded returns a copy of b[from:to], in which zeros follow the end of b.
+// padded returns a copy of b[from:to], zero-padded past the end of b.
 func padded(b []byte, from, to int) []byte {
 	out := make([]byte, to-from)
 	copy(out, b[min(from, len(b)):])
@@ -120,7 +123,7 @@ func (img image) matching(pattern string) []string {
 func (img image) copies(objects []workload.Version) [][]region {
 	found := make([][]region, len(objects))
 	mark := binary.LittleEndian.AppendUint32(nil, bodyMark)
-	for _, name := range img.matching(segments) {
+	for _, name := range img.matching(segmentGlob) {
 		b := img[name]
 		for _, rest, ok := bytes.Cut(b, mark); ok; _, rest, ok = bytes.Cut(rest, mark) {
 			at := len(b) - len(rest) - len(mark)
@@ -129,9 +132,9 @@ func (img image) copies(objects []workload.Version) [][]region {
 			if i < 0 {
 				continue
 			}
-			r := region{kind: inPayload, file: name, from: at, to: at + int(objects[i].Size), object: i}
+			r := region{kind: regionPayload, file: name, from: at, to: at + int(objects[i].Size), object: i}
 			if objects[i].Size > maxPayload {
-				r.kind = inChunk
+				r.kind = regionChunk
 			}
 			if bytes.Equal(padded(b, r.from, r.to), objects[i].Bytes()) {
 				found[i] = append(found[i], r)
@@ -142,8 +145,8 @@ func (img image) copies(objects []workload.Version) [][]region {
 }
 
 // live returns the regions that are certainly live, by kind. A body with several copies is left out, because some are garbage.
-func (img image) live(objects []workload.Version) map[string][]region {
-	live := map[string][]region{}
+func (img image) live(objects []workload.Version) map[regionKind][]region {
+	live := map[regionKind][]region{}
 	add := func(r region) {
 		if r.from < r.to && !slices.Contains(live[r.kind], r) {
 			live[r.kind] = append(live[r.kind], r)
@@ -160,11 +163,11 @@ func (img image) live(objects []workload.Version) map[string][]region {
 		}
 		body, b := copies[0], img[copies[0].file]
 		add(body)
-		if body.kind == inPayload && bytes.HasSuffix(b[:body.from], []byte(entryEnd)) {
-			add(region{kind: inRecord, file: body.file, from: body.from - entryBytes, to: body.from})
+		if body.kind == regionPayload && bytes.HasSuffix(b[:body.from], []byte(entryEnd)) {
+			add(region{kind: regionRecord, file: body.file, from: body.from - entryBytes, to: body.from})
 		}
-		for _, at := range []int{0, block} {
-			add(region{kind: inHeader, file: body.file, from: at, to: at + len(bytes.TrimRight(b[at:at+block], "\x00"))})
+		for _, at := range []int{0, blockSize} {
+			add(region{kind: regionHeader, file: body.file, from: at, to: at + len(bytes.TrimRight(b[at:at+blockSize], "\x00"))})
 		}
 	}
 	return live
