@@ -17,6 +17,8 @@ const (
 	retryTimeout = 20 * time.Second
 	// callTimeout is long, because one call may scan all rows of a store. Calls to a failed node or disk end earlier.
 	callTimeout = 5 * time.Minute
+	// briefRetryTimeout is how long a step is retried right after another one has timed out.
+	briefRetryTimeout = 100 * time.Millisecond
 )
 
 func (c *Checker) call(ctx context.Context, q Request) (Reply, error) {
@@ -77,8 +79,12 @@ func (c *Checker) retry(ctx context.Context, subject string, step func(*chain.Ma
 	if c.skipped[subject] {
 		return false
 	}
+	limit := retryTimeout
+	if time.Since(c.skippedAt) < limit { // an outage usually affects many chains, and one wait covers them all
+		limit = briefRetryTimeout
+	}
 	err := ctx.Err()
-	if err != nil || !poll(ctx, retryTimeout, func() bool { err = step(c.cfg.Cluster.Map()); return err == nil }) {
+	if err != nil || !poll(ctx, limit, func() bool { err = step(c.cfg.Cluster.Map()); return err == nil }) {
 		c.skip(subject, err)
 	}
 	return err == nil
@@ -86,6 +92,7 @@ func (c *Checker) retry(ctx context.Context, subject string, step func(*chain.Ma
 
 func (c *Checker) skip(subject string, why error) {
 	c.skipped[subject] = true
+	c.skippedAt = time.Now()
 	c.update(func(r *Report) { r.Unchecked = append(r.Unchecked, fmt.Sprintf("%s: %v", subject, why)) })
 }
 

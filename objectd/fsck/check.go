@@ -40,6 +40,8 @@ type Checker struct {
 	cfg Config
 	// skipped has the chains and stores that have not answered. They are not asked again.
 	skipped map[string]bool
+	// skippedAt is when the last one was added.
+	skippedAt time.Time
 	// released has the missing chunks whose removal may be in progress.
 	released []reference
 
