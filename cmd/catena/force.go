@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -18,6 +19,9 @@ const revocationWarning = "keys and rights that were revoked recently may work a
 
 const forceWarning = "If the chain has the system tablet, " + revocationWarning + ".\n"
 
+// allChains replaces the chain number to force all chains of a store.
+const allChains = "all"
+
 func forceCommand(env environment) *cobra.Command {
 	var flags *adminFlags
 	var out *output
@@ -31,6 +35,7 @@ func forceCommand(env environment) *cobra.Command {
 			"`catena status` says what is lost. The server refuses while a complete or newer replica can serve.\n" + forceWarning +
 			"The chain's other replicas are soon replaced by copies of this one. If there is room, first stop the server and copy all directories.\n" +
 			"`catena status --chains` shows CHAIN and REPLICA. Members that serve are the newest replicas, then come the \"former\" ones, newest first.\n" +
+			"`catena force all STORE` restarts every chain that is down from its replica on that store, for example after a salvage.\n" +
 			"REPLICA is STORE/INCARNATION; the first 8 digits of the store are enough. The server keeps a permanent record of who forced a chain, when,\n" +
 			"and why." + adminHelp,
 		Args: func(c *cobra.Command, args []string) error {
@@ -45,6 +50,9 @@ func forceCommand(env environment) *cobra.Command {
 				return usage(err)
 			}
 			in.WithoutNewer = withoutNewer
+			if args[0] == allChains {
+				return forceAll(c.Context(), flags, out, in, args[1])
+			}
 			return flags.call(c.Context(), func(ctx context.Context, cl admin.Client) error {
 				return force(ctx, out, cl, in, args[1])
 			})
@@ -62,7 +70,7 @@ func forceCommand(env environment) *cobra.Command {
 func forceRequest(id, reason string, accept bool) (admin.ForceRequest, error) {
 	n, err := strconv.ParseUint(id, 10, 64)
 	var errs []error
-	if err != nil || n == 0 {
+	if id != allChains && (err != nil || n == 0) {
 		errs = append(errs, fmt.Errorf("force: %q is not a chain number", id))
 	}
 	if strings.TrimSpace(reason) == "" {
@@ -99,6 +107,45 @@ func force(ctx context.Context, out *output, cl admin.Client, in admin.ForceRequ
 		text += forceWarning
 	}
 	return out.print(res, text)
+}
+
+// forceAll forces each chain that is down from its newest replica on a store. It continues after a refusal.
+func forceAll(ctx context.Context, flags *adminFlags, out *output, in admin.ForceRequest, store string) error {
+	var st admin.Status
+	err := flags.call(ctx, func(ctx context.Context, cl admin.Client) (err error) { st, err = cl.Status(ctx); return err })
+	if err != nil {
+		return err
+	}
+	requests := forceRequestsFor(st, in, store)
+	if len(requests) == 0 {
+		return fmt.Errorf("force: no chain that is down has a replica on store %q (give at least 8 digits)", store)
+	}
+	forced := []admin.ForceResponse{}
+	var failures []string
+	for _, in := range requests {
+		var res admin.ForceResponse
+		err := flags.call(ctx, func(ctx context.Context, cl admin.Client) (err error) { res, err = cl.Force(ctx, in); return err })
+		if err != nil {
+			failures = append(failures, fmt.Sprintf("chain %d: %v", in.Chain, err))
+			continue
+		}
+		forced = append(forced, res)
+	}
+	text := fmt.Sprintf("forced %s to restart from store %s\nIf one has the system tablet, %s.\n", countOf(len(forced), "chain"), store, revocationWarning)
+	return errors.Join(out.print(forced, text), listError("some chains were not forced", failures))
+}
+
+// forceRequestsFor completes in for each chain that is down and has a replica on the store.
+func forceRequestsFor(st admin.Status, in admin.ForceRequest, store string) (requests []admin.ForceRequest) {
+	isOnStore := func(r admin.Replica) bool { return len(store) >= 8 && strings.HasPrefix(r.Store.String(), store) }
+	for _, c := range st.Trouble {
+		known := c.Known()
+		if i := slices.IndexFunc(known, isOnStore); i >= 0 && c.Down {
+			in.Chain, in.Epoch, in.Replica = c.ID, c.Epoch, known[i]
+			requests = append(requests, in)
+		}
+	}
+	return requests
 }
 
 // findChain returns the status of a chain. The server lists only chains with a problem.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -15,6 +16,9 @@ import (
 // This file has the commands that work on the directory of a stopped server.
 
 const offlineHelp = "\n\nDIR is a data directory that no server uses. Run the command as the server's user."
+
+// rebuildScope is what a rebuild verifies.
+const rebuildScope = "the headers, the log or the index"
 
 func storeCheckCommand(env environment) *cobra.Command {
 	c := &cobra.Command{
@@ -28,10 +32,11 @@ func storeCheckCommand(env environment) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if err := out.print(report, findingsText(report)); err != nil || len(report.Findings) == 0 {
+		if err := out.print(report, findingsText(report, "the store")); err != nil || len(report.Findings) == 0 {
 			return err
 		}
-		return errors.New("the store is damaged; if other stores have its data, start the server and run `catena scrub --wait`; otherwise see `catena store rebuild --help`")
+		return errors.New("the store is damaged; if other stores have its data, start the server and run `catena scrub --wait`; " +
+			"otherwise upload objects with a damaged chunk or payload again, and see `catena store rebuild --help` for other damage")
 	}
 	return c
 }
@@ -48,13 +53,13 @@ func storeRebuildCommand(env environment) *cobra.Command {
 	c.RunE = func(_ *cobra.Command, args []string) error {
 		report, err := withStoppedStore(args[0], func(cfg store.Config) (store.Report, error) { return store.Rebuild(cfg, *accept) })
 		if errors.Is(err, store.ErrNeedsSalvage) {
-			return errors.Join(out.print(report, findingsText(report)), err,
+			return errors.Join(out.print(report, findingsText(report, rebuildScope)+atRiskText(report)), err,
 				errors.New("a salvage cannot be undone: put back any missing files; if this is the only copy, copy the directory; then confirm with --i-accept-data-loss"))
 		}
 		if err != nil {
 			return err
 		}
-		return out.print(report, findingsText(report)+salvagedText(report))
+		return out.print(report, findingsText(report, rebuildScope)+atRiskText(report)+salvagedText(report))
 	}
 	return c
 }
@@ -84,9 +89,10 @@ func withStoppedStore(dir string, work func(store.Config) (store.Report, error))
 	return work(cfg)
 }
 
-func findingsText(r store.Report) string {
+// findingsText lists the damage. scope names what was verified.
+func findingsText(r store.Report, scope string) string {
 	if len(r.Findings) == 0 {
-		return fmt.Sprintf("store %.8s: no damage found\n", r.Store)
+		return fmt.Sprintf("store %.8s: no damage found in %s\n", r.Store, scope)
 	}
 	rows := [][]string{{"DAMAGED", "FILE", "DETAIL"}}
 	for _, f := range r.Findings {
@@ -95,9 +101,21 @@ func findingsText(r store.Report) string {
 	return fmt.Sprintf("store %.8s: %s\n", r.Store, countOf(len(r.Findings), "finding")) + formatTable("  ", rows)
 }
 
+func atRiskText(r store.Report) string {
+	if len(r.AtRisk) == 0 {
+		return ""
+	}
+	text := "A salvage may undo the changes to these keys, because they follow a lost record. Keep this list:\n  " + strings.Join(r.AtRisk, "\n  ") + "\n"
+	if len(r.AtRisk) == store.MaxAtRisk {
+		text += "  there may be more\n"
+	}
+	return text + "The keys in the lost records themselves are unknown.\n"
+}
+
 func salvagedText(r store.Report) string {
 	if !r.Salvaged {
-		return "The index is complete, and the store opens. `catena store check` also verifies the objects.\n"
+		return "The index is complete, and the store opens. Objects were NOT verified or repaired: `catena store check` lists the damaged ones.\n" +
+			"Only an intact copy on another store, or a new upload, repairs those.\n"
 	}
 	rows := [][]string{{"CHAIN", "REPLICA", "CHUNKS", "LAST ENTRY", "OMITTED ENTRIES", "CAN BE FORCED"}}
 	for _, s := range r.Replicas {
@@ -106,5 +124,5 @@ func salvagedText(r store.Report) string {
 		})
 	}
 	return "The store was salvaged. Its replicas may lack acknowledged writes and deletes, so they do not serve.\n" + formatTable("  ", rows) +
-		"Start the server: other stores refill this one. If a chain has no other copy, see `catena force --help`.\n"
+		fmt.Sprintf("Start the server: other stores refill this one. If chains have no other copy, `catena force all %.8s` restarts them.\n", r.Store)
 }

@@ -3,7 +3,6 @@ package e2e
 import (
 	"bytes"
 	"encoding/json"
-	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -59,6 +58,7 @@ func TestTheOnlyStoreIsSalvagedAndForced(t *testing.T) {
 	fails("check", "is in use")
 	require.NoError(t, n.Stop(30*time.Second))
 	n.must("store", "check", dir)
+	require.Contains(t, n.must("store", "rebuild", dir), "Objects were NOT verified")
 
 	log, err := os.ReadFile(filepath.Join(dir, firstSegment))
 	require.NoError(t, err)
@@ -74,9 +74,7 @@ func TestTheOnlyStoreIsSalvagedAndForced(t *testing.T) {
 		text, _ := json.Marshal(st.Trouble)
 		return bytes.Count(text, []byte("can start the chain from")) >= len(report.Replicas)
 	})
-	for _, r := range report.Replicas {
-		n.must("force", fmt.Sprint(r.Chain), st.Stores[0].ID+"/1", "--reason", "test", "--i-accept-data-loss")
-	}
+	n.must("force", "all", st.Stores[0].ID, "--reason", "test", "--i-accept-data-loss")
 	require.NoError(t, n.WaitReady(t.Context()))
 	objects.writeSome(n)
 	objects.readAll()

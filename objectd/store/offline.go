@@ -21,6 +21,9 @@ type Report struct {
 	// Salvaged is set if Rebuild discarded records. Replicas then lists the replicas.
 	Salvaged bool              `json:"salvaged"`
 	Replicas []SalvagedReplica `json:"replicas,omitempty"`
+
+	// AtRisk names up to MaxAtRisk objects that changed after a lost record. A salvage may undo these changes.
+	AtRisk []string `json:"at_risk,omitempty"`
 }
 
 // Finding describes damage in a store.
@@ -64,6 +67,9 @@ func Rebuild(cfg Config, maySalvage bool) (Report, error) {
 		if !errors.Is(err, ErrDamaged) {
 			return in.Report, err
 		}
+	}
+	if listErr := in.listAtRisk(cfg); listErr != nil {
+		return in.Report, listErr
 	}
 	if !maySalvage {
 		return in.Report, errors.Join(ErrNeedsSalvage, err)
