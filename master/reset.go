@@ -110,8 +110,15 @@ func (s *Server) finishReset(p *ResetPermit, err error) {
 		return
 	}
 	s.cfg.Logger.Warn("set the damaged files of a voter aside; its directory can hold a new voter", "store", p.Store.String())
+	s.wasReset.Store(p.Store, true)
 	delete(s.unusable, p.Store)
 	s.filesOf[p.Store] = chain.RecoveryOf(p.Floor.Term)
+}
+
+// WasReset reports whether this process has set aside the damaged files of a store's voter.
+func (s *Server) WasReset(id chain.StoreID) bool {
+	_, ok := s.wasReset.Load(id)
+	return ok
 }
 
 func (s *Server) isStopping() bool {

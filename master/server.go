@@ -71,6 +71,8 @@ type Server struct {
 	// nextReset identifies the next reset of a damaged voter. It starts at a random number. resets counts the running ones.
 	nextReset uint64
 	resets    sync.WaitGroup
+	// wasReset is the set of the stores whose voters this process has reset.
+	wasReset sync.Map
 	// permit is the reset that this leader has permitted, or nil.
 	permit atomic.Pointer[ResetPermit]
 

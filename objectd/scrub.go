@@ -36,6 +36,25 @@ func (n *Node) RequestScrub(id string) {
 	}
 }
 
+// StopScrub stops the requested pass on every disk: see scrub.Scrubber.Stop.
+func (n *Node) StopScrub() {
+	for _, d := range n.disks() {
+		if s := d.scrubber.Load(); s != nil {
+			s.Stop()
+		}
+	}
+}
+
+// CountDamagedFile calls store.Store.CountDamagedFile. It returns false if the store does not work.
+func (n *Node) CountDamagedFile(id chain.StoreID) bool {
+	d := n.disks()[id]
+	if d == nil || d.hasFailed() {
+		return false
+	}
+	d.st.CountDamagedFile()
+	return true
+}
+
 // ScrubStatus returns the status of the scrub on each working disk. It never waits for a disk.
 func (n *Node) ScrubStatus() map[chain.StoreID]scrub.Status {
 	out := map[chain.StoreID]scrub.Status{}

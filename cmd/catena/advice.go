@@ -341,14 +341,18 @@ func refilledAdvice(path string) string {
 
 // lastCopyAdvice returns the advice about a live store that has the only working copy of some chains, or one of the last
 // copies of chains that are down. It is empty if there are none. With a factor of 1, each copy is the only one.
-func lastCopyAdvice(s *master.StoreStatus, factor uint8) string {
+func lastCopyAdvice(s *master.StoreStatus, factor uint8, hasDamagedObjects bool) string {
 	var working, down string
 	if n := s.OnlyCopy - s.DownCopies; n > 0 && factor > 1 {
-		working = fmt.Sprintf("it has the only working copy of %d chains: do not touch its disk or its directory until other stores have them too (copies that were on a failing store, or are damaged, do not count)", n)
+		working = fmt.Sprintf("it has the only working copy of %s: do not touch its disk or its directory until other stores have them too (copies that were on a failing store, or are damaged, do not count)", countOf(n, "chain"))
+		if hasDamagedObjects { // if no member of a chain is intact, OnlyCopy counts it for each
+			working = fmt.Sprintf("no other store has an intact copy of all data of %s: do not touch its disk or its directory; "+
+				"first follow the advice about the damaged objects, because waiting does not repair them", countOf(n, "chain"))
+		}
 	}
 	if s.DownCopies > 0 {
-		down = fmt.Sprintf("%d chains are down, and it may have the newest copy that is left of them: do not touch its disk or its directory until they work again; "+
-			"the list of chains says what they need", s.DownCopies)
+		down = fmt.Sprintf("%s down, and it may have the newest copy that is left of them: do not touch its disk or its directory until they work again; "+
+			"the list of chains says what they need", countText(int64(s.DownCopies), "chain is", "chains are"))
 	}
 	return joinAdvice(working, down)
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"time"
 
 	"catena/cmd/internal/admin"
 )
@@ -44,9 +45,17 @@ func damageAdvice(r *replacements, i int) string {
 // damagedReadsAdvice returns the advice about a live store that has returned damaged data, if all of that is repaired.
 func damagedReadsAdvice(r *replacements, i int) string {
 	s := &r.stores[i]
-	advice := fmt.Sprintf("%d reads found damaged data on its disk, and more may be damaged: `catena scrub --wait` verifies all stores now; ", s.Space.DamagedReads)
+	advice := countText(int64(s.Space.DamagedReads), "read", "reads") + " found damaged data on its disk"
+	order := "before this one is replaced, do not remove, empty or replace any other disk unless the advice about it says so: the others may have the only intact copies; "
+	if isVerifiedSinceDamage(s) {
+		advice += fmt.Sprintf("; all of it is repaired, and a scrub verified the whole store at %s; "+
+			"replace the disk if damage recurs, or if dmesg or smartctl show errors; ", s.Scrub.LastEnded.Format(time.RFC3339))
+		order = "if you replace or remove any disk, begin with this one; "
+	} else {
+		advice += ", and more may be damaged: `catena scrub --wait` verifies all stores now; "
+	}
 	if mostDamaged(r.stores) == i {
-		advice += "before this one is replaced, do not remove, empty or replace any other disk unless the advice about it says so: the others may have the only intact copies; "
+		advice += order
 	}
 	if why := r.whyKeep(i); why != "" {
 		return advice + "do not replace this one yet: " + why
@@ -54,11 +63,19 @@ func damagedReadsAdvice(r *replacements, i int) string {
 	return advice + swapAdvice(s) + "; keep the old disk for a while: they may have damage too"
 }
 
+// isVerifiedSinceDamage reports whether a pass has ended since the store's last damaged read, and left no damage.
+func isVerifiedSinceDamage(s *admin.Store) bool {
+	return s.Scrub != nil && s.Scrub.LastDamagedReads == s.Space.DamagedReads && len(scrubProblems(s.Scrub)) == 0 && !isFailing(*s)
+}
+
 func isFailing(s admin.Store) bool { return s.Space != nil && s.Space.Failing }
 
 // failingAdvice returns the advice about a store whose disk is failing.
 func failingAdvice(s *admin.Store) string {
 	const cause = "its disk is failing: a copy that a repair had just written was damaged; "
+	if s.Intent != "" && s.Replicas == 0 {
+		return cause + fmt.Sprintf("it has no replicas left: run `catena store remove %.8s` and replace the disk", s.ID)
+	}
 	if s.Intent != "" {
 		return cause + fmt.Sprintf("its replicas move to other stores; once it is drained, run `catena store remove %.8s` and replace the disk", s.ID)
 	}
@@ -71,9 +88,9 @@ func missingDataAdvice(reads uint64) string {
 	if reads == 0 {
 		return ""
 	}
-	return fmt.Sprintf("missing data: since this server started, %d reads failed because no store in use has the data of the object\n"+
+	return fmt.Sprintf("missing data: since this server started, %s failed because no store in use has the data of the object\n"+
 		"  the log names the objects with \"object data missing\"; there may be more, because this is noticed only when an object is read\n"+
 		"  bring back every store that is absent; to use a replaced one again, start once with its directory and --replaced-store DIR\n"+
 		"  data that is in quarantine, or on a replica that has left its chain, is restored automatically\n"+
-		"  if none has the data, upload these objects again from a backup, or delete them\n", reads)
+		"  if none has the data, upload these objects again from a backup, or delete them\n", countText(int64(reads), "read", "reads"))
 }

@@ -113,7 +113,7 @@ func TestStatusCountsReadsOfMissingData(t *testing.T) {
 	defer o.Close()
 	_, err = o.Range(t.Context(), 0, size)
 	require.Error(t, err)
-	require.Contains(t, text(), "missing data: since this server started, 1 reads failed")
+	require.Contains(t, text(), "missing data: since this server started, 1 read failed")
 	require.Contains(t, text(), "bring back every store that is absent")
 	all, err := srv.Metrics.(*prometheus.Registry).Gather()
 	require.NoError(t, err)

@@ -40,6 +40,8 @@ type storeWatch struct {
 	// lastProblem is the last error that was logged.
 	lastProblem string
 	backoff     healBackoff
+	// countedFiles is set once countRepairedFiles has counted damage.
+	countedFiles bool
 }
 
 // watchStore runs until ctx ends, or until nothing is left of the store.
@@ -65,6 +67,7 @@ func (w *storeWatch) check(ctx context.Context) (isDeleted bool) {
 		return w.delete(s.Path)
 	case s.Replaced() || !w.srv.isDown(w.id):
 		w.backoff.pause /= 2
+		w.countRepairedFiles()
 	case w.canHeal():
 		w.report("cannot repair damaged store", s.Path, w.heal(ctx, s.Path))
 	default:

@@ -19,8 +19,8 @@ func fsckCommand(env environment) *cobra.Command {
 	c := &cobra.Command{
 		Use: "fsck", Short: "Check that the index, the chunks and all replicas agree",
 		Long: "Check the whole cluster while it serves: the index against the chunks in both directions, the replicas against each other,\n" +
-			"and the counts of references, objects and bytes. The check only reads. It reads every copy of every object at full speed,\n" +
-			"unless you give --quick.\n\n" +
+			"and the counts of references, objects and bytes. It reads every copy of every object at full speed, unless you give\n" +
+			"--quick. It changes nothing itself, but as after any read, stores may repair the damaged copies that it finds.\n\n" +
 			"The exit code is 1 if it finds something, or if it could not check a chain or a store. deploy/DAMAGE.md explains the\n" +
 			"findings. --json prints the last response to POST /v1/fsck." + adminHelp,
 		Args: noArgs, RunE: f.run,
@@ -49,7 +49,7 @@ func (f *fsckFlags) run(c *cobra.Command, _ []string) error {
 	}
 	switch {
 	case len(r.Counts) > 0:
-		return errors.New("fsck found inconsistencies: run `catena scrub --wait` and check again; deploy/DAMAGE.md explains those that stay")
+		return errors.New("fsck found inconsistencies: run `catena scrub --wait` and check again (stores may have repaired damaged copies already); deploy/DAMAGE.md explains those that stay")
 	case len(r.Unchecked) > 0:
 		return errors.New("fsck could not check everything: all stores must be up and run this release; see `catena status`")
 	}

@@ -115,10 +115,14 @@ func printDamagedObjects(b *strings.Builder, damaged []admin.DamagedObject) {
 	b.WriteString("DAMAGED OBJECTS: no store in use has an intact copy of some of their data, so reads fail with ObjectDamaged\n")
 	for _, o := range damaged {
 		fmt.Fprintf(b, "  %s %q\n", cmp.Or(o.Bucket, "bucket with id "+o.BucketID), o.Key)
+		for _, id := range o.VersionIDs {
+			fmt.Fprintf(b, "    version %s\n", printable(id, ""))
+		}
 	}
 	if len(damaged) == admin.MaxDamagedObjects {
 		b.WriteString("  there may be more\n")
 	}
-	b.WriteString("  they heal when a store with an intact copy returns; `catena object BUCKET KEY` shows the copies\n" +
-		"  otherwise upload them again, or delete the damaged versions; they leave this list after --release-grace\n")
+	b.WriteString("  they heal when a store with an intact copy returns; `catena object BUCKET KEY --version-id ID` shows the copies\n" +
+		"  otherwise upload them again, or delete them; they leave this list after --release-grace\n" +
+		"  in a bucket with versioning, both keep the damaged version: also delete it by its id\n")
 }

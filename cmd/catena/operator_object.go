@@ -20,6 +20,12 @@ const (
 	objectPageTime   = 5 * time.Second
 )
 
+// A status searches for damaged versions for up to versionSearchTime, among the newest versionSearchLimit of each key.
+const (
+	versionSearchTime  = time.Second
+	versionSearchLimit = 1000
+)
+
 // Object implements admin.Cluster.
 func (o *operator) Object(ctx context.Context, in admin.ObjectRequest) (admin.Object, error) {
 	srv := o.server.Load()
@@ -107,6 +113,55 @@ func (o *operator) damagedObjects(ctx context.Context, views *clusterView) (out 
 	slices.SortFunc(out, func(a, b admin.DamagedObject) int {
 		return cmp.Or(cmp.Compare(a.BucketID, b.BucketID), cmp.Compare(a.Key, b.Key))
 	})
-	out = slices.Compact(out)
-	return out[:min(len(out), admin.MaxDamagedObjects)]
+	out = slices.CompactFunc(out, func(a, b admin.DamagedObject) bool { return a.BucketID == b.BucketID && a.Key == b.Key })
+	out = out[:min(len(out), admin.MaxDamagedObjects)]
+	o.addDamagedVersions(ctx, out)
+	return out
+}
+
+// addDamagedVersions sets VersionIDs. Stores know only the key of damaged data, so it checks the copies of each version.
+func (o *operator) addDamagedVersions(ctx context.Context, damaged []admin.DamagedObject) {
+	ctx, cancel := context.WithTimeout(ctx, versionSearchTime)
+	defer cancel()
+	srv := o.server.Load()
+	for i, d := range damaged {
+		if d.Bucket == "" || !srv.has(chain.RoleGateway) || ctx.Err() != nil {
+			continue
+		}
+		page, err := srv.Backend.ListVersions(ctx, objects.ListVersions{Bucket: d.Bucket, Prefix: d.Key, Max: versionSearchLimit})
+		if err != nil {
+			continue
+		}
+		for _, v := range page.Versions {
+			if v.Key == d.Key && o.isVersionDamaged(ctx, admin.ObjectRequest{Bucket: d.Bucket, Key: d.Key, VersionID: v.VersionID}) {
+				damaged[i].VersionIDs = append(damaged[i].VersionIDs, v.VersionID)
+			}
+		}
+	}
+}
+
+// isVersionDamaged reports whether all copies of some piece of a version are known to be damaged or missing.
+func (o *operator) isVersionDamaged(ctx context.Context, in admin.ObjectRequest) bool {
+	mayBeIntact := func(c admin.PieceCopy) bool { return c.State == admin.CopyPresent || c.State == admin.CopyUnknown }
+	isLost := func(p admin.Piece) bool { return len(p.Copies) > 0 && !slices.ContainsFunc(p.Copies, mayBeIntact) }
+	for ctx.Err() == nil {
+		page, err := o.Object(ctx, in)
+		if err != nil {
+			return false
+		}
+		if found := slices.ContainsFunc(page.Pieces, isLost); found || page.Next == 0 {
+			return found
+		}
+		in.Offset = page.Next
+	}
+	return false
+}
+
+func (v *clusterView) hasDamagedObjects() bool {
+	for _, n := range v.nodes {
+		if len(n.DamagedObjects) > 0 {
+			return true
+		}
+	}
+	return false
 }

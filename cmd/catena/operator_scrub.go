@@ -30,9 +30,17 @@ func (srv *server) serveScrub() {
 	}
 	transport.HandleJSON(srv.network.Endpoint, scrubService, chain.RoleMaster|chain.RoleGateway, maxScrubRequest,
 		func(_ context.Context, _ transport.Peer, in admin.ScrubRequest) (struct{}, error) {
-			srv.Node.RequestScrub(in.ID)
+			srv.applyScrubRequest(in)
 			return struct{}{}, nil
 		})
+}
+
+func (srv *server) applyScrubRequest(in admin.ScrubRequest) {
+	if in.Stop {
+		srv.Node.StopScrub()
+	} else {
+		srv.Node.RequestScrub(in.ID)
+	}
 }
 
 // Scrub implements admin.Cluster.
@@ -42,7 +50,7 @@ func (o *operator) Scrub(ctx context.Context, in admin.ScrubRequest) (admin.Scru
 		return admin.ScrubResponse{}, admin.ErrUnavailable
 	}
 	if srv.Node != nil {
-		srv.Node.RequestScrub(in.ID)
+		srv.applyScrubRequest(in)
 	}
 	ctx, cancel := context.WithTimeout(ctx, viewTimeout)
 	defer cancel()
@@ -68,6 +76,7 @@ func (v *nodeView) addScrubs(all map[chain.StoreID]scrub.Status) {
 	for id, store := range v.Stores {
 		if s, ok := all[id]; ok {
 			s.Began, s.Next, s.LastBegan, s.LastEnded = toSecond(s.Began), toSecond(s.Next), toSecond(s.LastBegan), toSecond(s.LastEnded)
+			s.Deadline = toSecond(s.Deadline)
 			store.Scrub = new(admin.Scrub(s))
 			v.Stores[id] = store
 		}

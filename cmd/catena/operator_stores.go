@@ -112,7 +112,7 @@ func (d *adviser) advise(plan *replacements) {
 		if s.Alive {
 			addDiskAdvice(plan, i, node.Awaited)
 			a.Next = joinAdvice(masterAdvice(plan, i), a.Next)
-			a.Next = joinAdvice(lastCopyAdvice(s, d.st.Factor), a.Next)
+			a.Next = joinAdvice(lastCopyAdvice(s, d.st.Factor, d.views.hasDamagedObjects()), a.Next)
 		}
 		if down && v.Refilled {
 			a.Next = joinAdvice(refilledAdvice(a.Path), a.Next)

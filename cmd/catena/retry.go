@@ -75,14 +75,19 @@ func checkHealth(st admin.Status) error {
 		if s.State != "live" && s.State != "replaced" {
 			return problem("store %.8s in %s is %s", s.ID, location(st, s), s.State)
 		}
+		if s.State == "live" && s.Space != nil && s.Space.Damaged > 0 {
+			return problem("store %.8s in %s has damaged chunks", s.ID, location(st, s))
+		}
 	}
 	switch {
 	case st.VotersReady != st.VotersWanted:
 		return problem("%d voters are ready instead of %d", st.VotersReady, st.VotersWanted)
 	case !knowsChains(st):
 		return problem("the cluster has no chains yet")
+	case len(st.DamagedObjects) > 0:
+		return problem("some objects have no intact copy")
 	case st.Below > 0:
-		return problem("%d chains are below their factor", st.Below)
+		return problem("%d of %d chains are below their factor", st.Below, st.Chains)
 	case st.SharingHost > 0:
 		return problem("%d chains have two copies on one host", st.SharingHost)
 	}

@@ -23,6 +23,8 @@ func TestHealthNamesWhatIsMissing(t *testing.T) {
 		"host h1 does not respond":  func(st *admin.Status) { st.Nodes[0].Alive = false },
 		"store s1 in /d1 is absent": func(st *admin.Status) { st.Stores[0].State = "absent" },
 		"2 voters are ready":        func(st *admin.Status) { st.VotersReady = 2 },
+		"no intact copy":            func(st *admin.Status) { st.DamagedObjects = []admin.DamagedObject{{Key: "k"}} },
+		"has damaged chunks":        func(st *admin.Status) { st.Stores[0].Space = &admin.Space{Damaged: 1} },
 		"no chains":                 func(st *admin.Status) { st.Chains = 0 },
 		"below their factor":        func(st *admin.Status) { st.Below = 1 },
 		"two copies on one host":    func(st *admin.Status) { st.SharingHost = 1 },

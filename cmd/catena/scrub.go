@@ -17,38 +17,83 @@ import (
 	"catena/cmd/internal/admin"
 )
 
-const scrubHelp = "Read all data of all stores from their disks now, and replace damaged copies by intact ones. Each store also does this\n" +
-	"by itself, slowly, once in --scrub-interval. A pass that this command starts runs at full speed, and may slow clients down.\n\n" +
-	"With --wait, the exit code is 0 only if every store was verified, no damage is left, and all voters and copies are in place.\n" +
+const scrubHelp = "Read all data of all stores from their disks now, and replace damaged copies with intact ones. Each store also does this\n" +
+	"in the background, once per --scrub-interval. A pass that this command starts runs at full speed, and may slow clients down.\n" +
+	"It starts from the beginning, even if another pass is running, and continues after Ctrl-C or a restart.\n\n" +
+	"With --wait, the exit code is 0 only if every store was verified, no damage is left, and all voters and copies are available.\n" +
 	"--json then prints the fields healthy, found, problems, and stores as in `catena status --json`."
 
 func scrubCommand(env environment) *cobra.Command {
-	var wait bool
-	w := &scrubWaiter{progress: newProgress(env)}
-	c := &cobra.Command{Use: "scrub", Short: "Verify all data now, and repair what is damaged", Long: scrubHelp + adminHelp, Args: noArgs}
-	flags, out := addAdminFlags(c, env), addOutput(c, env)
-	c.Flags().BoolVar(&wait, "wait", false, "show the progress until all stores are verified and repaired")
-	c.Flags().DurationVar(&w.patience, "repair-timeout", time.Minute, "with --wait, give up on problems that have not changed for this long")
-	c.RunE = func(c *cobra.Command, _ []string) error {
-		in := admin.ScrubRequest{ID: rand.Text()}
-		var res admin.ScrubResponse
-		err := flags.call(c.Context(), func(ctx context.Context, cl admin.Client) (err error) { res, err = cl.Scrub(ctx, in); return err })
-		if err != nil {
-			return err
-		}
-		if !wait {
-			return errors.Join(out.print(res, "scrub requested; `catena status` shows its progress\n"), listError("some nodes have not started it", res.Errors))
-		}
-		w.poll = func(ctx context.Context) (scrubReport, error) { return flags.pollScrub(ctx, in) }
-		ctx, stop := signal.NotifyContext(c.Context(), os.Interrupt, syscall.SIGTERM)
-		defer stop()
-		r, err := w.run(ctx)
-		if err != nil {
-			return err
-		}
-		return errors.Join(out.print(r, r.text()), listError("not everything is verified and intact; `catena status` says what to do", r.Problems))
-	}
+	f := &scrubFlags{waiter: scrubWaiter{progress: newProgress(env)}}
+	c := &cobra.Command{Use: "scrub", Short: "Verify all data now, and repair what is damaged", Long: scrubHelp + adminHelp, Args: noArgs, RunE: f.run}
+	f.flags, f.out = addAdminFlags(c, env), addOutput(c, env)
+	c.Flags().BoolVar(&f.wait, "wait", false, "show the progress until all stores are verified and repaired")
+	c.Flags().BoolVar(&f.follow, "follow", false, "like --wait, but for the latest requested scrub instead of a new one")
+	c.Flags().BoolVar(&f.stop, "stop", false, "stop the requested scrub, and leave the rest to the background scrub")
+	c.Flags().DurationVar(&f.waiter.repairTimeout, "repair-timeout", time.Minute, "with --wait, give up on problems that have not changed for this long")
 	return c
+}
+
+type scrubFlags struct {
+	flags              *adminFlags
+	out                *output
+	waiter             scrubWaiter
+	wait, follow, stop bool
+}
+
+func (f *scrubFlags) run(c *cobra.Command, _ []string) error {
+	if f.stop && (f.wait || f.follow) {
+		return usage(errors.New("--stop cannot be combined with --wait or --follow"))
+	}
+	if f.follow {
+		return f.awaitLatest(c.Context())
+	}
+	in := admin.ScrubRequest{ID: rand.Text(), Stop: f.stop}
+	var res admin.ScrubResponse
+	err := f.flags.call(c.Context(), func(ctx context.Context, cl admin.Client) (err error) { res, err = cl.Scrub(ctx, in); return err })
+	switch {
+	case err != nil:
+		return err
+	case f.wait:
+		return f.await(c.Context(), in)
+	case f.stop:
+		return errors.Join(f.out.print(res, "requested scrub stopped\n"), listError("some nodes did not stop the scrub", res.Errors))
+	}
+	return errors.Join(f.out.print(res, "scrub requested; `catena scrub --follow` shows its progress\n"), listError("some nodes did not start the scrub", res.Errors))
+}
+
+func (f *scrubFlags) awaitLatest(ctx context.Context) error {
+	var st admin.Status
+	err := f.flags.call(ctx, func(ctx context.Context, cl admin.Client) (err error) { st, err = cl.Status(ctx); return err })
+	if err != nil {
+		return err
+	}
+	id := latestScrubRequest(st.Stores)
+	if id == "" {
+		return errors.New("no scrub was requested; `catena scrub --wait` starts one")
+	}
+	return f.await(ctx, admin.ScrubRequest{ID: id})
+}
+
+// latestScrubRequest returns the ID of the latest request, or "". A store that was away may know only older ones.
+func latestScrubRequest(stores []admin.Store) (id string) {
+	for _, s := range stores {
+		if s.Scrub != nil && len(s.Scrub.Requests) > 0 && (id == "" || slices.Contains(s.Scrub.Requests, id)) {
+			id = s.Scrub.Requests[len(s.Scrub.Requests)-1]
+		}
+	}
+	return id
+}
+
+func (f *scrubFlags) await(ctx context.Context, in admin.ScrubRequest) error {
+	f.waiter.poll = func(ctx context.Context) (scrubReport, error) { return f.flags.pollScrub(ctx, in) }
+	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	r, err := f.waiter.run(ctx)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.out.print(r, r.text()), listError("scrub incomplete or damage remains; `catena status` says what to do", r.Problems))
 }
 
 // listError returns an error with a line for each item, or nil if there are none.
@@ -81,15 +126,19 @@ type scrubReport struct {
 	Problems []string      `json:"problems"`
 	Stores   []admin.Store `json:"stores"`
 
-	// running counts the stores whose passes are advancing. They have bytesLeft to read, and the masters have copyLeft to copy.
-	running                    int
-	bytes, bytesLeft, copyLeft int64
-	needsRequest               bool
-	rows                       [][]string
+	// running counts the stores whose passes are advancing.
+	running int
+	// bytes is the number of bytes read so far, and bytesLeft estimates the rest.
+	bytes, bytesLeft int64
+	// copyLeft is the masters' remaining repair work: see workLeft.
+	copyLeft int64
+	// needsRequest is set if a store missed the request.
+	needsRequest bool
+	table        [][]string
 }
 
 func scrubReportOf(st admin.Status, id string) scrubReport {
-	r := scrubReport{Problems: []string{}, Stores: storesInUse(st.Stores), rows: [][]string{{"store", "read", "found", "directory"}}}
+	r := scrubReport{Problems: []string{}, Stores: storesInUse(st.Stores), table: [][]string{{"store", "read", "found", "directory"}}}
 	for _, s := range r.Stores {
 		r.addPass(s, id, location(st, s))
 		for _, problem := range scrubProblems(s.Scrub) {
@@ -121,21 +170,26 @@ func (r *scrubReport) addPass(s admin.Store, id, dir string) {
 	case !s.Alive || s.Inaccessible || !s.HangingSince.IsZero():
 		r.addProblem(s, "not verified: it is "+healthText(s))
 	case sc == nil:
-		r.addProblem(s, "not verified: its node does not respond, or has an older release")
+		r.addProblem(s, "not verified: its node is not responding or runs an older release")
 	case !slices.Contains(sc.Requests, id):
 		r.addProblem(s, "not verified: it has not received the request")
 		r.needsRequest = true
+	case !sc.Requested && sc.Stopped:
+		r.addProblem(s, "not verified: its pass was stopped")
 	case !sc.Requested:
-		r.bytes, r.Found = r.bytes+sc.LastBytes, r.Found+sc.LastFound
+		r.bytes += sc.LastBytes
+		r.Found += sc.LastFound
 		read, found = formatSize(sc.LastBytes), fmt.Sprint(sc.LastFound)
 	case sc.Error == "":
-		r.running, r.bytes, r.bytesLeft = r.running+1, r.bytes+sc.Bytes, r.bytesLeft+sc.BytesLeft
+		r.running++
+		r.bytes += sc.Bytes
+		r.bytesLeft += sc.BytesLeft
 	}
-	r.rows = append(r.rows, []string{s.ID[:8], read, found, dir})
+	r.table = append(r.table, []string{s.ID[:8], read, found, dir})
 }
 
 func (r *scrubReport) text() string {
-	table := formatTable("", r.rows)
+	table := formatTable("", r.table)
 	switch {
 	case !r.Healthy:
 		return table
@@ -147,33 +201,33 @@ func (r *scrubReport) text() string {
 
 // scrubWaiter polls a requested scrub until its result is known.
 type scrubWaiter struct {
-	poll     func(context.Context) (scrubReport, error)
-	patience time.Duration
-	progress *progress
+	poll          func(context.Context) (scrubReport, error)
+	repairTimeout time.Duration
+	progress      *progress
 }
 
-// run returns the last report. Health must hold in two polls, because the masters learn of damage after the store does.
+// run returns the last report. It requires two consecutive healthy polls, because the masters learn of damage after the store does.
 func (w *scrubWaiter) run(ctx context.Context) (last scrubReport, err error) {
 	defer w.progress.clear()
-	for heardAt, changedAt := time.Now(), time.Now(); ; {
+	for lastReplyAt, changedAt := time.Now(), time.Now(); ; {
 		r, err := w.poll(ctx)
 		switch {
-		case err != nil && time.Since(heardAt) >= silentLimit:
-			return r, err
+		case err != nil && time.Since(lastReplyAt) >= silentLimit:
+			return r, silenceError(err, "catena scrub --follow")
 		case err != nil:
 			w.progress.show("retrying: " + err.Error())
 		case r.running > 0 || r.Healthy != last.Healthy || r.copyLeft != last.copyLeft || !slices.Equal(r.Problems, last.Problems):
 			changedAt = time.Now()
-		case r.Healthy || time.Since(changedAt) >= w.patience:
+		case r.Healthy || time.Since(changedAt) >= w.repairTimeout:
 			return r, nil
 		}
 		if err == nil {
-			last, heardAt = r, time.Now()
+			last, lastReplyAt = r, time.Now()
 			w.show(&r)
 		}
 		select {
 		case <-ctx.Done():
-			return last, errors.New("stopped waiting, but the scrub continues: `catena status` shows its progress")
+			return last, errors.New("stopped waiting, but the scrub continues: `catena scrub --follow` waits again, and `catena scrub --stop` stops it")
 		case <-time.After(pollEvery):
 		}
 	}

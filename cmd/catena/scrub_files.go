@@ -29,7 +29,7 @@ func (srv *server) fileChecks() []scrub.Check {
 
 // fileCheck returns a check that calls verify, which returns the files that it has repaired in a folder of a data directory.
 func (srv *server) fileCheck(name, folder string, verify func(identity.Use) ([]string, error)) scrub.Check {
-	return scrub.Check{Name: name, Run: func(ctx context.Context, id chain.StoreID, _ scrub.Pace) (res scrub.Result, _ error) {
+	return scrub.Check{Name: name, IsLocal: true, Run: func(ctx context.Context, id chain.StoreID, _ scrub.Pace) (res scrub.Result, _ error) {
 		dirs := srv.Identity.Plan().Use
 		i := slices.IndexFunc(dirs, func(u identity.Use) bool { return u.Store == id })
 		if i < 0 {
@@ -81,5 +81,14 @@ func (srv *server) verifyFilesPeriodically(ctx context.Context, u identity.Use) 
 				srv.Log.Error("cannot verify or repair files", "dir", u.Path, "check", check.Name, "damaged", res.Damaged, "err", err)
 			}
 		}
+	}
+}
+
+// countRepairedFiles counts a repair of the identity or the master's log that no scrub made as damage of the store's disk.
+func (w *storeWatch) countRepairedFiles() {
+	srv := w.srv
+	wasRepaired := slices.Contains(srv.Identity.Plan().Repaired, w.id) || srv.has(chain.RoleMaster) && srv.Masters.WasReset(w.id)
+	if wasRepaired && !w.countedFiles {
+		w.countedFiles = srv.Node.CountDamagedFile(w.id)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/cmd/internal/admin"
+	"catena/master"
 )
 
 func (f *fakeCluster) Scrub(context.Context, admin.ScrubRequest) (admin.ScrubResponse, error) {
@@ -31,6 +32,7 @@ func TestScrubIsHealthyOnlyIfAllIsVerified(t *testing.T) {
 		"it is not responding": func(s *admin.Store) { s.HangingSince = time.Now() },
 		"older release":        func(s *admin.Store) { s.Scrub = nil },
 		"has not received":     func(s *admin.Store) { s.Scrub.Requests = []string{"b"} },
+		"was stopped":          func(s *admin.Store) { s.Scrub.Stopped = true },
 		"cannot continue":      func(s *admin.Store) { s.Scrub.Requested, s.Scrub.Error = true, "denied" },
 		"damaged chunks":       func(s *admin.Store) { s.Scrub.Problems = []string{"damaged chunks: 1"} },
 		"failing":              func(s *admin.Store) { s.Space = &admin.Space{Failing: true} },
@@ -45,7 +47,7 @@ func TestScrubWaitsForThePassAndItsRepairs(t *testing.T) {
 	for repair, healthy := range map[time.Duration]bool{50 * time.Second: true, 70 * time.Second: false} {
 		synctest.Test(t, func(t *testing.T) {
 			end := time.Now().Add(5 * time.Minute)
-			w := scrubWaiter{patience: time.Minute, progress: &progress{w: io.Discard}, poll: func(context.Context) (scrubReport, error) {
+			w := scrubWaiter{repairTimeout: time.Minute, progress: &progress{w: io.Discard}, poll: func(context.Context) (scrubReport, error) {
 				return scrubReportOf(scrubbedStatus(func(s *admin.Store) {
 					if s.Scrub.Requested = time.Now().Before(end); time.Since(end) < repair {
 						s.Scrub.Problems = []string{"damaged chunks: 1"}
@@ -68,4 +70,19 @@ func TestStatusShowsAFailingDisk(t *testing.T) {
 		require.Contains(t, b.String(), "failing\n")
 		require.Contains(t, b.String(), want)
 	}
+}
+
+func TestAdviceReflectsAFinishedScrub(t *testing.T) {
+	stores := []admin.Store{{Alive: true, Space: &admin.Space{DamagedReads: 1}, Scrub: &admin.Scrub{LastDamagedReads: 1}}}
+	plan := planReplacements(stores, &master.Status{Stores: []master.StoreStatus{{Alive: true}}}, nil)
+	require.Contains(t, damagedReadsAdvice(plan, 0), "1 read found damaged data on its disk; all of it is repaired")
+	require.NotContains(t, damagedReadsAdvice(plan, 0), "scrub --wait")
+	stores[0].Space.DamagedReads++
+	require.Contains(t, damagedReadsAdvice(plan, 0), "more may be damaged")
+}
+
+func TestStatusAgreesWithKnownDamage(t *testing.T) {
+	require.Contains(t, belowText(admin.Status{Below: 1, DamagedObjects: []admin.DamagedObject{{}}}), "only the damaged objects")
+	require.Contains(t, lastCopyAdvice(&master.StoreStatus{OnlyCopy: 1}, 3, true), "waiting does not repair them")
+	require.Contains(t, failingAdvice(&admin.Store{Intent: admin.ActionDrain}), "no replicas left")
 }

@@ -65,10 +65,16 @@ func belowText(st admin.Status) string {
 		parts = append(parts, fmt.Sprintf("%s (%s)", countText(int64(st.TabletsBelow), "tablet", "tablets"), text))
 	}
 	switch {
+	case len(parts) > 0 && st.Factor == 1:
+		return "DEGRADED: no working copy of " + strings.Join(parts, " and ")
 	case len(parts) > 0:
 		return fmt.Sprintf("DEGRADED: fewer than %s of %s", copiesText(st.Factor), strings.Join(parts, " and "))
+	case st.Uncounted > 0 && st.Factor == 1:
+		return "some objects may have no working copy"
 	case st.Uncounted > 0:
 		return "some objects may have fewer than " + copiesText(st.Factor)
+	case len(st.DamagedObjects) > 0:
+		return "only the damaged objects are known to lack copies; their chains stay incomplete until these heal or are deleted"
 	}
 	return fmt.Sprintf("no copy is known to be missing, but %s yet to confirm that; see chains below", countText(int64(st.Below), "chain has", "chains have"))
 }

@@ -55,11 +55,26 @@ func scheduleText(stores []admin.Store) string {
 	}
 	switch {
 	case running > 0:
-		return fmt.Sprintf("running on %s, about %s left", countOf(running, "store"), formatSize(left))
+		return fmt.Sprintf("running on %s, about %s left, %s", countOf(running, "store"), formatSize(left), paceText(stores))
 	case len(next) > 0:
 		return "next pass at " + slices.MinFunc(next, time.Time.Compare).Format(time.RFC3339)
 	}
 	return "turned off by --scrub-interval 0"
+}
+
+// paceText describes the speed of the running passes.
+func paceText(stores []admin.Store) string {
+	var deadline time.Time
+	for _, s := range stores {
+		switch {
+		case s.Scrub == nil:
+		case s.Scrub.Requested:
+			return "at full speed (`catena scrub --stop` stops it)"
+		case s.Scrub.Deadline.After(deadline):
+			deadline = s.Scrub.Deadline
+		}
+	}
+	return "with pauses for clients, due to end by " + deadline.Format(time.RFC3339)
 }
 
 // scrubProblems returns what a scrub has left damaged or unverified. s may be nil.

@@ -679,7 +679,7 @@ func TestStatusOfChainsWithTooFewCopies(t *testing.T) {
 	require.Equal(t, "reads and writes of the objects in 1 of 2 tablets are down: 45 chains have too few working copies "+
 		"until enough lost stores are back or other stores have copied them", stuckChains(&st))
 	const only = "it has the only working copy of 45 chains: do not touch its disk or its directory until other stores have them too (copies that were on a failing store, or are damaged, do not count)"
-	require.Equal(t, only, lastCopyAdvice(&master.StoreStatus{OnlyCopy: 45}, 3))
+	require.Equal(t, only, lastCopyAdvice(&master.StoreStatus{OnlyCopy: 45}, 3, false))
 }
 
 // During a total outage, the first line about the masters said only that chains cannot change

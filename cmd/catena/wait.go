@@ -125,11 +125,16 @@ func (w *waiter) noteSilence(err error) error {
 		return err
 	}
 	if time.Since(w.heardAt) >= silentLimit {
-		return fmt.Errorf("no status for %.0f minutes: %w\nThe work may continue; run `catena plan wait` again, if necessary on another node", silentLimit.Minutes(), err)
+		return silenceError(err, "catena plan wait")
 	}
 	w.advancedAt = time.Now()
 	w.progress.show("retrying: " + err.Error())
 	return nil
+}
+
+// silenceError ends a wait after silentLimit. command resumes the wait.
+func silenceError(err error, command string) error {
+	return fmt.Errorf("no status for %.0f minutes: %w\nThe work may continue; run `%s` again, if necessary on another node", silentLimit.Minutes(), err, command)
 }
 
 // noteStatus shows the progress in a status, and reports whether the goal is reached.

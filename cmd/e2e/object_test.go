@@ -59,10 +59,13 @@ func TestDamagedObjectIsShownRefusedAndHealed(t *testing.T) {
 		require.Len(t, obj.Pieces, 2)
 		return strings.Count(out, `"verified"`)
 	}
+	require.NoError(t, c.EnableVersioning(t.Context(), "proof"))
 	put("old", 2*mib)
 	require.Zero(t, verified("old"))
 	run("scrub", "--wait")
 	put("new", 9000)
+	run("scrub", "--stop")
+	run("scrub", "--follow") // starts no pass
 	require.Equal(t, 6, verified("old"))
 	require.Zero(t, verified("new"), "it did not exist at the scrub")
 	require.Equal(t, 3, verified("new", "--verify"))
@@ -75,7 +78,8 @@ func TestDamagedObjectIsShownRefusedAndHealed(t *testing.T) {
 	require.Error(t, err)
 	require.Equal(t, 3, strings.Count(out, " damaged\n"), out)
 	require.Eventually(t, func() bool { return len(status(t, srv).DamagedObjects) == 1 }, time.Minute, 100*time.Millisecond)
-	require.Contains(t, run("status"), `proof "old"`)
+	version, _, _ := strings.Cut(out, ",")
+	require.Eventually(t, func() bool { return strings.Contains(run("status"), "proof \"old\"\n    "+version+"\n") }, time.Minute, 100*time.Millisecond)
 	_, _, _, err = c.GetObject(t.Context(), "proof", "old", minio.GetObjectOptions{})
 	require.Equal(t, "ObjectDamaged", minio.ToErrorResponse(err).Code, "%v", err)
 

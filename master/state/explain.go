@@ -222,7 +222,7 @@ func (p *planner) noCandidate(c *Chain) string {
 	case len(full) > 0:
 		return "store " + strings.Join(full, ", ") + " is full and accepts no copies"
 	}
-	return "every live store already has a copy: bring back a lost store or add a new one"
+	return "every live store already has a copy: bring back a lost store or add a new one, unless the server is repairing one"
 }
 
 // filledReplicas returns the known replicas that have served, or were filled completely.

@@ -26,7 +26,7 @@ func TestWhatTheChainsWaitFor(t *testing.T) {
 		s.set(2, Health{Broken: true, Reason: "EIO"})
 		require.Empty(t, s.waitReason(), "a planned change is not a wait")
 		s.round(nil, 100)
-		require.Equal(t, []string{"every live store already has a copy: bring back a lost store or add a new one"}, s.waitReason())
+		require.Equal(t, []string{"every live store already has a copy: bring back a lost store or add a new one, unless the server is repairing one"}, s.waitReason())
 	})
 	t.Run("an only copy after an I/O error", func(t *testing.T) {
 		s := scene(t, 3, 1)
@@ -55,7 +55,7 @@ func TestWhatTheChainsWaitFor(t *testing.T) {
 		s := scene(t, 3, 3)
 		s.set(1, Health{Reason: "silent"})
 		s.round(nil, 100)
-		require.Equal(t, []string{"every live store already has a copy: bring back a lost store or add a new one"}, s.waitReason())
+		require.Equal(t, []string{"every live store already has a copy: bring back a lost store or add a new one, unless the server is repairing one"}, s.waitReason())
 	})
 	t.Run("room", func(t *testing.T) {
 		s := scene(t, 4, 3)

@@ -79,8 +79,8 @@ func (p *planner) lossOf(c *Chain) string {
 	case c.Config.Kind == chain.KindData:
 		return "some objects of more than 64 KiB cannot be read any more. " + rest
 	case p.st.Tablets[0].Chain == c.Config.Chain: // the system tablet
-		return "no bucket can be found after a restart, because the names of all buckets are lost. Buckets that were used since the start can " +
-			"still be read: do not stop the server before you have copied them to a new cluster"
+		return "no bucket can be found after a restart, because the names of all buckets are lost. Buckets that were used since the start may " +
+			"still be readable: if they are, do not stop the server before you have copied them to a new cluster"
 	}
 	return "some buckets cannot be used any more. " + rest
 }

@@ -18,8 +18,8 @@ func TestAChainWithoutReplicasIsExplained(t *testing.T) {
 	s.round(nil, 100)
 	const mayReturn = "One of the replicas that have every acknowledged write must come back: "
 	const copyAll = "No command can start the chain empty yet, so copy all objects that can still be read to a new cluster"
-	kinds := map[chain.ChainID]string{1: "no bucket can be found after a restart, because the names of all buckets are lost. Buckets that were used since the start can " +
-		"still be read: do not stop the server before you have copied them to a new cluster"}
+	kinds := map[chain.ChainID]string{1: "no bucket can be found after a restart, because the names of all buckets are lost. Buckets that were used since the start may " +
+		"still be readable: if they are, do not stop the server before you have copied them to a new cluster"}
 	for _, c := range s.st.Chains[1:] {
 		kinds[c.Config.Chain] = "some buckets cannot be used any more. " + copyAll
 		if c.Config.Kind == chain.KindData {

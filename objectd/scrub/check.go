@@ -16,6 +16,8 @@ type Check struct {
 	// Run verifies, and repairs what it can. An error means that it could not verify everything. After an error, or while
 	// damage is left, Run is called again with backoff. Calls for different stores may overlap.
 	Run func(ctx context.Context, store chain.StoreID, pace Pace) (Result, error)
+	// IsLocal is set if the check reads only the store's own disk. Its repairs then count as damaged reads of the store.
+	IsLocal bool
 }
 
 // Pace accounts for bytes that a check has read, and waits until the check may read more. It returns an error if the scrub
@@ -43,21 +45,33 @@ func (s *Scrubber) runChecks(ctx context.Context, isDue func(Check) bool) error 
 			continue
 		}
 		res, err := c.Run(ctx, s.id, func(n int64) error { return s.pace(ctx, n, 0) })
-		if stopped := s.sleep(ctx, 0); stopped != nil {
+		if stopped := s.checkInterrupt(ctx); stopped != nil {
 			return stopped
 		}
+		s.countDamage(c, res)
 		s.record(c.Name, res, err)
 	}
-	s.backoff = min(max(2*s.backoff, pollEvery, time.Since(began)), maxCheckBackoff)
-	s.retryAt = time.Now().Add(s.backoff)
+	s.checkBackoff = min(max(2*s.checkBackoff, pollEvery, time.Since(began)), maxCheckBackoff)
+	s.retryAt = time.Now().Add(s.checkBackoff)
 	return nil
+}
+
+func (s *Scrubber) countDamage(c Check, res Result) {
+	found := len(res.Damaged)
+	for range res.Repaired {
+		if c.IsLocal {
+			s.target.CountDamagedFile() // finishPass adds these to the pass
+		} else {
+			found++
+		}
+	}
+	if p := &s.state.Pass; p.exists() {
+		p.Found += uint64(found)
+	}
 }
 
 // record replaces the problems of a check.
 func (s *Scrubber) record(name string, res Result, err error) {
-	if p := &s.state.Pass; p.exists() {
-		p.Found += uint64(len(res.Repaired) + len(res.Damaged))
-	}
 	for _, item := range res.Repaired {
 		s.log.Warn("scrub repaired damage", "check", name, "item", item)
 	}
@@ -75,7 +89,8 @@ func (s *Scrubber) record(name string, res Result, err error) {
 	if s.state.Problems == nil {
 		s.state.Problems = map[string][]string{}
 	}
-	if s.state.Problems[name] = problems; problems == nil {
+	s.state.Problems[name] = problems
+	if problems == nil {
 		delete(s.state.Problems, name)
 	}
 }

@@ -46,6 +46,8 @@ type Target interface {
 
 	// Faults returns the store's counters.
 	Faults() Faults
+	// CountDamagedFile increments Faults.DamagedReads.
+	CountDamagedFile()
 	// Unrepaired describes the known damage that is left, one line for each kind.
 	Unrepaired() []string
 	// IsBusy reports whether clients are using the node.

@@ -26,8 +26,10 @@ type state struct {
 	Pass pass `json:"pass,omitzero"`
 	Last pass `json:"last,omitzero"`
 	// Requests has the ids of the latest requests. Invariant: each is followed by a whole pass, which has ended unless
-	// Pass.Requested is set.
+	// Pass.Requested or Stopped is set.
 	Requests []string `json:"requests,omitempty"`
+	// Stopped is set if the latest requested pass was stopped.
+	Stopped bool `json:"stopped,omitempty"`
 	// Problems has what each check has left damaged or could not verify, by its name.
 	Problems map[string][]string `json:"problems,omitempty"`
 }
@@ -44,6 +46,8 @@ type pass struct {
 	Verified bool   `json:"verified,omitempty"`
 	Bytes    int64  `json:"bytes"`
 	Found    uint64 `json:"found"`
+	// DamagedReads is the store's counter when the pass ended.
+	DamagedReads uint64 `json:"damaged_reads"`
 }
 
 func (p *pass) exists() bool { return !p.Began.IsZero() }

@@ -18,22 +18,22 @@ import (
 const (
 	// planEvery is how often the schedule is updated and the state saved. So a crash repeats at most that much of a pass.
 	planEvery = time.Minute
-	// pollEvery is how often a paused pass looks at the load. It is also the first backoff after an error.
+	// pollEvery is how often a paused pass checks the load. It is also the first backoff after an error.
 	pollEvery = time.Second
-	// maxRequests is the number of ids that a store remembers.
+	// maxRequests is the number of request IDs that a store remembers.
 	maxRequests = 8
 )
 
-// errRequested interrupts the current work, because a requested pass replaces it.
-var errRequested = errors.New("scrub: a new pass was requested")
+// errInterrupted ends the current work after a call to Request or Stop.
+var errInterrupted = errors.New("scrub: interrupted")
 
-// Scrubber runs the passes of one store. Request and Status are safe for concurrent use, and never wait for the disk.
+// Scrubber runs the passes of one store. Request, Stop and Status are safe for concurrent use, and never wait for the disk.
 type Scrubber struct {
 	cfg    Config
 	id     chain.StoreID
 	target Target
 	log    *slog.Logger
-	// wake holds a token if there is a new request.
+	// wake holds a token after Request or Stop.
 	wake chan struct{}
 
 	// Only Run uses these fields.
@@ -41,17 +41,21 @@ type Scrubber struct {
 	saved     []byte
 	size      int64
 	plannedAt time.Time
-	// lowPriority waits for the first step, because it costs a thread.
-	lowPriority sync.Once
-	// stepErr is why the last step failed. backoff is the wait before that step, or a check, is repeated at retryAt.
-	stepErr error
-	backoff time.Duration
-	retryAt time.Time
+	// lowerPriorityOnce defers lowering the I/O priority to the first step, because that pins an OS thread.
+	lowerPriorityOnce sync.Once
+	// stepErr is why the last step failed. stepBackoff is its retry delay.
+	stepErr     error
+	stepBackoff time.Duration
+	// checkBackoff is the retry delay of failed checks. They run again at retryAt.
+	checkBackoff time.Duration
+	retryAt      time.Time
 
 	mu sync.Mutex
-	// requests has the ids that Run has not taken yet, and status is what it has published last.
-	requests []string
-	status   Status
+	// requests holds pending request IDs. stopPending is set if Stop was called after them.
+	requests    []string
+	stopPending bool
+	// status is the last published status.
+	status Status
 	// lastPosition is the store.Cursor.Position of the last complete pass.
 	lastPosition uint64
 }
@@ -59,7 +63,8 @@ type Scrubber struct {
 // New returns the Scrubber of a store, with its saved state. cfg must be valid.
 func New(cfg Config, id chain.StoreID, target Target, log *slog.Logger) *Scrubber {
 	s := &Scrubber{cfg: cfg, id: id, target: target, log: log, wake: make(chan struct{}, 1), plannedAt: time.Now()}
-	if s.saved = target.ScrubState(); json.Unmarshal(s.saved, &s.state) != nil {
+	s.saved = target.ScrubState()
+	if json.Unmarshal(s.saved, &s.state) != nil {
 		s.state = state{Created: time.Now()}
 	}
 	maps.DeleteFunc(s.state.Problems, func(name string, _ []string) bool {
@@ -76,30 +81,43 @@ func (s *Scrubber) Request(id string) {
 	if slices.Contains(s.requests, id) || slices.Contains(s.status.Requests, id) {
 		return
 	}
-	s.requests = latest(s.requests, []string{id})
+	s.requests = appendRecent(s.requests, []string{id})
+	s.stopPending = false
+	s.wakeUp()
+}
+
+// Stop turns a requested pass into a background pass, or ends it if those are turned off.
+func (s *Scrubber) Stop() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.stopPending = true
+	s.wakeUp()
+}
+
+func (s *Scrubber) wakeUp() {
 	select {
 	case s.wake <- struct{}{}:
 	default:
 	}
 }
 
-// latest returns a new slice with the last maxRequests ids.
-func latest(older, newer []string) []string {
+// appendRecent returns a new slice with the last maxRequests IDs.
+func appendRecent(older, newer []string) []string {
 	ids := slices.Concat(older, newer)
 	return ids[max(len(ids)-maxRequests, 0):]
 }
 
-// Run scrubs until ctx ends. It needs a goroutine of its own, whose I/O priority it lowers for good.
+// Run scrubs until ctx is done. It needs a goroutine of its own, whose I/O priority it lowers permanently.
 func (s *Scrubber) Run(ctx context.Context) {
 	if s.state.Pass.exists() {
-		s.plan()
+		s.rescheduleAndSave()
 	}
 	for ctx.Err() == nil {
 		s.takeRequests()
 		if time.Since(s.plannedAt) >= planEvery {
-			s.plan()
+			s.rescheduleAndSave()
 		}
-		_ = s.work(ctx) // it fails only for a request or at the end of ctx
+		_ = s.work(ctx) // fails only when interrupted
 		s.publish()
 	}
 	if s.state.Pass.exists() {
@@ -124,9 +142,10 @@ func (s *Scrubber) work(ctx context.Context) error {
 
 func (s *Scrubber) takeRequests() {
 	s.mu.Lock()
-	ids := s.requests
+	ids, stop := s.requests, s.stopPending
+	s.stopPending = false
 	if len(ids) > 0 {
-		s.state.Requests, s.requests = latest(s.state.Requests, ids), nil
+		s.state.Requests, s.requests = appendRecent(s.state.Requests, ids), nil
 		s.status.Requests, s.status.Requested = s.state.Requests, true
 	}
 	select {
@@ -135,12 +154,21 @@ func (s *Scrubber) takeRequests() {
 	}
 	s.mu.Unlock()
 	if len(ids) > 0 {
-		s.state.Pass, s.backoff = pass{Began: time.Now(), Requested: true, Faults: s.target.Faults()}, 0
-		s.plan()
+		s.state.Pass = pass{Began: time.Now(), Requested: true, Faults: s.target.Faults()}
+		s.state.Stopped = false
+		s.stepBackoff = 0
+		s.rescheduleAndSave()
+	}
+	if p := &s.state.Pass; stop && p.Requested {
+		p.Requested = false
+		p.Deadline = time.Now().Add(s.cfg.Interval)
+		s.state.Stopped = true
+		s.stepErr = nil
+		s.rescheduleAndSave()
 	}
 }
 
-func (s *Scrubber) plan() {
+func (s *Scrubber) rescheduleAndSave() {
 	s.plannedAt = time.Now()
 	s.state.schedule(s.plannedAt, s.cfg.Interval, s.target.Faults())
 	if s.state.Pass.exists() {
@@ -152,31 +180,35 @@ func (s *Scrubber) plan() {
 	}
 }
 
-// save writes the state if it has changed. After an error, a restart repeats some work.
+// save writes the state if it has changed. After an error, the next call tries again.
 func (s *Scrubber) save() {
 	b, err := json.Marshal(&s.state)
 	if err == nil && !bytes.Equal(b, s.saved) {
-		s.saved, err = b, s.target.SaveScrubState(b)
+		err = s.target.SaveScrubState(b)
 	}
-	if err != nil && !errors.Is(err, store.ErrFailed) {
-		s.log.Warn("cannot save the progress of the scrub", "err", err)
+	if err == nil {
+		s.saved = b
+	} else if !errors.Is(err, store.ErrFailed) {
+		s.log.Warn("failed to save scrub progress", "err", err)
 	}
 }
 
 func (s *Scrubber) step(ctx context.Context) error {
-	s.lowPriority.Do(lowerPriority)
+	s.lowerPriorityOnce.Do(lowerPriority)
 	p, began := &s.state.Pass, time.Now()
 	step, err := s.target.Verify(p.Cursor)
-	if s.stepErr = err; err != nil {
-		s.backoff = min(max(2*s.backoff, pollEvery), planEvery)
+	s.stepErr = err
+	if err != nil {
+		s.stepBackoff = min(max(2*s.stepBackoff, pollEvery), planEvery)
 		s.publish()
-		return s.sleep(ctx, s.backoff)
+		return s.sleep(ctx, s.stepBackoff)
 	}
-	p.Cursor, p.Verified, s.backoff = step.Cursor, step.Done, 0
+	p.Cursor, p.Verified = step.Cursor, step.Done
+	s.stepBackoff, s.checkBackoff = 0, 0
 	return s.pace(ctx, step.Bytes, time.Since(began))
 }
 
-// pace accounts for a read that took some time, and waits until the next one may begin.
+// pace accounts for a read of n bytes, and waits until the next one may begin.
 func (s *Scrubber) pace(ctx context.Context, n int64, took time.Duration) error {
 	p := &s.state.Pass
 	if p.exists() {
@@ -184,19 +216,19 @@ func (s *Scrubber) pace(ctx context.Context, n int64, took time.Duration) error 
 		s.publish()
 	}
 	if p.Requested {
-		return s.sleep(ctx, 0)
+		return s.checkInterrupt(ctx)
 	}
 	err := s.sleep(ctx, time.Duration(float64(n)/p.rate(time.Now(), s.size)*float64(time.Second))-took)
 	for err == nil && s.target.IsBusy() && p.isAhead(time.Now(), s.size) {
 		if time.Since(s.plannedAt) >= planEvery { // a pause can last for days on a small store
-			s.plan()
+			s.rescheduleAndSave()
 		}
 		err = s.sleep(ctx, pollEvery)
 	}
 	return err
 }
 
-// sleep waits for d. It returns an error if ctx ends or a request is pending.
+// sleep waits for d. It returns early, with an error, if it is interrupted.
 func (s *Scrubber) sleep(ctx context.Context, d time.Duration) error {
 	if d > 0 {
 		select {
@@ -205,10 +237,15 @@ func (s *Scrubber) sleep(ctx context.Context, d time.Duration) error {
 		case <-ctx.Done():
 		}
 	}
+	return s.checkInterrupt(ctx)
+}
+
+// checkInterrupt returns an error if ctx is done, or a request or a stop is pending.
+func (s *Scrubber) checkInterrupt(ctx context.Context) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.requests) > 0 {
-		return errRequested
+	if len(s.requests) > 0 || s.stopPending {
+		return errInterrupted
 	}
 	return ctx.Err()
 }
@@ -219,7 +256,8 @@ func (s *Scrubber) finishPass(ctx context.Context) error {
 	}
 	p := s.state.Pass
 	p.Ended = time.Now()
-	p.Found += max(s.target.Faults().DamagedReads, p.Faults.DamagedReads) - p.Faults.DamagedReads // a crash may have lowered the counter
+	p.DamagedReads = s.target.Faults().DamagedReads
+	p.Found += max(p.DamagedReads, p.Faults.DamagedReads) - p.Faults.DamagedReads // a crash may have lowered the counter
 	s.state.Last, s.state.Pass = p, pass{}
 	s.save()
 	s.log.Info("scrub pass complete", "bytes", p.Bytes, "found", p.Found, "took", p.Ended.Sub(p.Began).Round(time.Millisecond).String())

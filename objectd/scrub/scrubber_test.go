@@ -3,6 +3,7 @@ package scrub
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"sync/atomic"
 	"testing"
@@ -21,9 +22,9 @@ const (
 )
 
 type fakeTarget struct {
-	steps, damage atomic.Uint64
-	busy, broken  atomic.Bool
-	saved         []byte
+	steps, damage      atomic.Uint64
+	busy, broken, full atomic.Bool
+	saved              []byte
 }
 
 func (f *fakeTarget) Verify(c store.Cursor) (store.Step, error) {
@@ -35,12 +36,25 @@ func (f *fakeTarget) Verify(c store.Cursor) (store.Step, error) {
 	return store.Step{Cursor: c, Done: c.Next == passSteps, Bytes: stepBytes}, nil
 }
 
-func (f *fakeTarget) EstimatePassBytes() int64      { return passSteps * stepBytes }
-func (f *fakeTarget) ScrubState() []byte            { return f.saved }
-func (f *fakeTarget) SaveScrubState(b []byte) error { f.saved = b; return nil }
-func (f *fakeTarget) Faults() Faults                { return Faults{DamagedReads: f.damage.Load()} }
-func (f *fakeTarget) Unrepaired() []string          { return nil }
-func (f *fakeTarget) IsBusy() bool                  { return f.busy.Load() }
+func (f *fakeTarget) EstimatePassBytes() int64 { return passSteps * stepBytes }
+func (f *fakeTarget) ScrubState() []byte       { return f.saved }
+func (f *fakeTarget) CountDamagedFile()        { f.damage.Add(1) }
+func (f *fakeTarget) Faults() Faults           { return Faults{DamagedReads: f.damage.Load()} }
+func (f *fakeTarget) Unrepaired() []string     { return nil }
+func (f *fakeTarget) IsBusy() bool             { return f.busy.Load() }
+
+func (f *fakeTarget) SaveScrubState(b []byte) error {
+	if f.full.Load() {
+		return errors.New("full")
+	}
+	f.saved = b
+	return nil
+}
+
+// runCase runs a subtest in virtual time.
+func runCase(t *testing.T, name string, test func(*testing.T)) {
+	t.Run(name, func(t *testing.T) { synctest.Test(t, test) })
+}
 
 func start(t *testing.T, cfg Config, f *fakeTarget) (s *Scrubber, stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
@@ -56,7 +70,7 @@ func advance(d time.Duration) {
 
 func TestPassIsPacedAndEndsInTime(t *testing.T) {
 	for busy, stepsAtHalfTime := range map[bool]int{false: 77, true: 56} {
-		synctest.Test(t, func(t *testing.T) {
+		runCase(t, fmt.Sprint("busy=", busy), func(t *testing.T) {
 			f := &fakeTarget{}
 			f.busy.Store(busy)
 			s, _ := start(t, Config{Interval: time.Hour}, f)
@@ -87,7 +101,7 @@ func TestPassContinuesAfterARestart(t *testing.T) {
 
 func TestDamageCausesOneEarlyPass(t *testing.T) {
 	for interval, want := range map[time.Duration]int{336 * time.Hour: passSteps, 0: 0} {
-		synctest.Test(t, func(t *testing.T) {
+		runCase(t, interval.String(), func(t *testing.T) {
 			f := &fakeTarget{}
 			start(t, Config{Interval: interval}, f)
 			f.damage.Add(1)
@@ -97,7 +111,7 @@ func TestDamageCausesOneEarlyPass(t *testing.T) {
 	}
 }
 
-func TestRequestedPassIsWholeAndImmediate(t *testing.T) {
+func TestRequestStartsFullPass(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &fakeTarget{}
 		f.busy.Store(true)
@@ -115,9 +129,9 @@ func TestRequestedPassIsWholeAndImmediate(t *testing.T) {
 
 func TestErrorsAreReportedAndRetried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var heals atomic.Bool
-		f, cfg := &fakeTarget{}, Config{Checks: []Check{{"files", func(context.Context, chain.StoreID, Pace) (Result, error) {
-			if heals.Load() {
+		var healed atomic.Bool
+		f, cfg := &fakeTarget{}, Config{Checks: []Check{{Name: "files", Run: func(context.Context, chain.StoreID, Pace) (Result, error) {
+			if healed.Load() {
 				return Result{}, nil
 			}
 			return Result{Damaged: []string{"keys"}}, errors.New("timeout")
@@ -134,8 +148,54 @@ func TestErrorsAreReportedAndRetried(t *testing.T) {
 		s, _ = start(t, cfg, f)
 		require.Equal(t, []string{"files: keys", "files: not verified: timeout"}, s.Status().Problems)
 		require.EqualValues(t, 1, s.Status().LastFound)
-		heals.Store(true)
+		healed.Store(true)
 		advance(time.Minute)
 		require.Empty(t, s.Status().Problems)
+	})
+}
+
+func TestFailedSaveIsRetried(t *testing.T) {
+	f := &fakeTarget{}
+	s := New(Config{}, chain.StoreID{1}, f, slog.New(slog.DiscardHandler))
+	f.full.Store(true)
+	s.save()
+	f.full.Store(false)
+	s.save()
+	require.NotEmpty(t, f.saved)
+}
+
+func TestStopEndsFullSpeed(t *testing.T) {
+	for interval, want := range map[time.Duration]int{time.Hour: passSteps, 0: 0} {
+		runCase(t, interval.String(), func(t *testing.T) {
+			f := &fakeTarget{}
+			f.broken.Store(true) // keeps the pass at its first step
+			s, _ := start(t, Config{Interval: interval}, f)
+			s.Request("a")
+			synctest.Wait()
+			s.Stop()
+			synctest.Wait()
+			f.broken.Store(false)
+			advance(time.Minute)
+			require.Less(t, int(f.steps.Load()), 10)
+			require.True(t, s.Status().Stopped)
+			advance(58 * time.Minute)
+			require.EqualValues(t, want, f.steps.Load())
+			s.Request("b")
+			synctest.Wait()
+			require.False(t, s.Status().Stopped)
+		})
+	}
+}
+
+func TestOnlyLocalRepairsCountAgainstTheDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		repair := func(context.Context, chain.StoreID, Pace) (Result, error) {
+			return Result{Repaired: []string{"x"}}, nil
+		}
+		s, _ := start(t, Config{Checks: []Check{{Name: "files", Run: repair, IsLocal: true}, {Name: "replicas", Run: repair}}}, &fakeTarget{})
+		s.Request("a")
+		synctest.Wait()
+		require.EqualValues(t, 1, s.Status().LastDamagedReads)
+		require.EqualValues(t, 2, s.Status().LastFound)
 	})
 }

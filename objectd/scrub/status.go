@@ -15,6 +15,8 @@ type Status struct {
 	Began            time.Time
 	Bytes, BytesLeft int64
 	Error            string
+	// Deadline is when a running background pass is due to end.
+	Deadline time.Time
 	// Next is when the next pass is due. It is zero while one runs, or if only requested passes run.
 	Next time.Time
 	// LastBegan and LastEnded are zero until a pass is complete. It has verified everything that existed at LastBegan.
@@ -22,9 +24,12 @@ type Status struct {
 	LastBegan, LastEnded time.Time
 	LastBytes            int64
 	LastFound            uint64
-	// Requests has the latest ids given to Request. Their passes are complete unless Requested is set.
+	// LastDamagedReads is Faults.DamagedReads at LastEnded.
+	LastDamagedReads uint64
+	// Requests has the latest ids given to Request. Their passes are complete unless Requested or Stopped is set.
 	Requests  []string
 	Requested bool
+	Stopped   bool
 	// Problems describes what is still damaged, and what a check could not verify.
 	Problems []string
 }
@@ -33,7 +38,7 @@ type Status struct {
 func (s *Scrubber) Status() Status {
 	s.mu.Lock()
 	out := s.status
-	out.Requests, out.Requested = latest(out.Requests, s.requests), out.Requested || len(s.requests) > 0
+	out.Requests, out.Requested = appendRecent(out.Requests, s.requests), out.Requested || len(s.requests) > 0
 	s.mu.Unlock()
 	out.Problems = slices.Concat(s.target.Unrepaired(), out.Problems)
 	return out
@@ -51,8 +56,8 @@ func (s *Scrubber) VerifiedAt(record uint64) (at time.Time, ok bool) {
 func (s *Scrubber) publish() {
 	p, last := &s.state.Pass, &s.state.Last
 	out := Status{
-		Began: p.Began, Bytes: p.Bytes, Requests: s.state.Requests, Requested: p.Requested,
-		LastBegan: last.Began, LastEnded: last.Ended, LastBytes: last.Bytes, LastFound: last.Found,
+		Began: p.Began, Bytes: p.Bytes, Requests: s.state.Requests, Requested: p.Requested, Stopped: s.state.Stopped, Deadline: p.Deadline,
+		LastBegan: last.Began, LastEnded: last.Ended, LastBytes: last.Bytes, LastFound: last.Found, LastDamagedReads: last.DamagedReads,
 	}
 	if p.exists() {
 		out.BytesLeft = p.bytesLeft(s.size)

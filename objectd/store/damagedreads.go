@@ -55,6 +55,9 @@ func (s *Store) countDamagedRead() {
 	}
 }
 
+// CountDamagedFile counts a damaged file beside the store in Stats.DamagedReads. It never waits for the disk.
+func (s *Store) CountDamagedFile() { s.countDamagedRead() }
+
 // HadDamage reports whether Stats.DamagedReads is above 0. It never waits for the disk.
 func (s *Store) HadDamage() bool { return s.damagedReads.n.Load() > 0 }
 

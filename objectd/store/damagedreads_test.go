@@ -153,6 +153,9 @@ func TestLogNamesTheBucketOfADamagedChunk(t *testing.T) {
 	damageChunk(t, s, mem)
 	_, err = readChunk(s, dt, chunkID(1), 0, 1000)
 	require.ErrorIs(t, err, ErrDamaged)
+	require.NoError(t, writeChunk(s, dt, 1, 1000))
 	require.NoError(t, s.Close())
+	require.EqualValues(t, 1, s.readBack.repairs.Load())
+	require.Contains(t, out.String(), `msg="chunk repaired" object=key1`)
 	require.Contains(t, out.String(), `msg="chunk damaged" object=key1 bucket_id=`+chain.BucketID{9}.String())
 }

@@ -101,6 +101,9 @@ func (m *metrics) addChunkGauges(s *Store) {
 	m.all = append(m.all, prometheus.NewCounterFunc(
 		prometheus.CounterOpts(m.opts("damaged_reads_total", "Reads since the store was created that found data missing, unreadable or different from its checksum. More of the store's data may be damaged.")),
 		func() float64 { return float64(s.damagedReads.n.Load()) }))
+	m.all = append(m.all, prometheus.NewCounterFunc(
+		prometheus.CounterOpts(m.opts("repairs_total", "Damaged chunks and small objects that were replaced with an intact copy.")),
+		func() float64 { return float64(s.readBack.repairs.Load()) }))
 }
 
 func (m *metrics) addSegmentGauges(s *Store) {

@@ -21,6 +21,8 @@ const failingFile = "disk.failing"
 // readBack is the queue of repaired copies.
 type readBack struct {
 	failing atomic.Bool
+	// repairs counts the copies queued since Open.
+	repairs atomic.Uint64
 	// wake holds a token if checks may have grown.
 	wake chan struct{}
 
@@ -35,6 +37,7 @@ func (r *readBack) load(f vfs.FS, dir string) {
 }
 
 func (r *readBack) add(check func() error) {
+	r.repairs.Add(1)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.checks = append(r.checks, check)
@@ -58,6 +61,7 @@ func (s *Store) IsFailing() bool { return s.readBack.failing.Load() }
 func (s *Store) queueReadBack(r *Record) {
 	if c, ok := r.content.(*chunkRecord); ok && c.replaced != nil && !c.chunk.clone {
 		k, chunk := r.key, c.chunk
+		s.cfg.Logger.Info("chunk repaired", slog.String("object", chunk.header.Key), slog.String("bucket_id", chunk.header.Bucket.String()))
 		s.readBack.add(func() error { return s.readBackChunk(k, chunk) })
 	}
 	if r.repairsPayload {

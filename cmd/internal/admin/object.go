@@ -20,6 +20,8 @@ type DamagedObject struct {
 	Bucket   string `json:"bucket"`
 	BucketID string `json:"bucket_id"`
 	Key      string `json:"key"`
+	// VersionIDs lists the damaged versions. It may be incomplete.
+	VersionIDs []string `json:"version_ids,omitempty"`
 }
 
 // ObjectRequest is the body of POST /v1/buckets/object.

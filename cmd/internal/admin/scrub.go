@@ -19,6 +19,8 @@ type Scrubber interface {
 // ScrubRequest is the body of POST /v1/scrub.
 type ScrubRequest struct {
 	ID string `json:"id"`
+	// Stop stops all requested passes instead of starting one.
+	Stop bool `json:"stop"`
 }
 
 // ScrubResponse is the response to a ScrubRequest.
@@ -29,18 +31,21 @@ type ScrubResponse struct {
 
 // Scrub is the status of a store's scrub. It has the fields of scrub.Status.
 type Scrub struct {
-	Began     time.Time `json:"began,omitzero"`
-	Bytes     int64     `json:"bytes"`
-	BytesLeft int64     `json:"bytes_left"`
-	Error     string    `json:"error,omitempty"`
-	Next      time.Time `json:"next,omitzero"`
-	LastBegan time.Time `json:"last_began,omitzero"`
-	LastEnded time.Time `json:"last_ended,omitzero"`
-	LastBytes int64     `json:"last_bytes"`
-	LastFound uint64    `json:"last_found"`
-	Requests  []string  `json:"requests,omitempty"`
-	Requested bool      `json:"requested"`
-	Problems  []string  `json:"problems,omitempty"`
+	Began            time.Time `json:"began,omitzero"`
+	Bytes            int64     `json:"bytes"`
+	BytesLeft        int64     `json:"bytes_left"`
+	Error            string    `json:"error,omitempty"`
+	Deadline         time.Time `json:"deadline,omitzero"`
+	Next             time.Time `json:"next,omitzero"`
+	LastBegan        time.Time `json:"last_began,omitzero"`
+	LastEnded        time.Time `json:"last_ended,omitzero"`
+	LastBytes        int64     `json:"last_bytes"`
+	LastFound        uint64    `json:"last_found"`
+	LastDamagedReads uint64    `json:"last_damaged_reads"`
+	Requests         []string  `json:"requests,omitempty"`
+	Requested        bool      `json:"requested"`
+	Stopped          bool      `json:"stopped"`
+	Problems         []string  `json:"problems,omitempty"`
 }
 
 var scrubID = regexp.MustCompile(`^[0-9A-Za-z]{1,64}$`)
@@ -53,7 +58,7 @@ func (a *API) scrub(ctx context.Context, access string, body []byte) (any, error
 	if !scrubID.MatchString(in.ID) {
 		return nil, fail(http.StatusBadRequest, "bad_request", "id must be 1 to 64 letters and digits")
 	}
-	a.cfg.Log.Info("scrub requested", "id", in.ID, "access_key", access)
+	a.cfg.Log.Info("scrub requested", "id", in.ID, "stop", in.Stop, "access_key", access)
 	return a.cfg.Cluster.Scrub(ctx, in)
 }
 

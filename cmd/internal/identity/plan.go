@@ -71,6 +71,8 @@ type Plan struct {
 	Notes []string
 	// Warnings are messages for the log about damaged identities.
 	Warnings []string
+	// Repaired lists the stores whose damaged identity files this start has restored.
+	Repaired []chain.StoreID
 	// replacedAt has the DIRs of the stores that were replaced before this start.
 	replacedAt map[chain.StoreID]string
 	// formerVoters has the voters of a shared node before this start.

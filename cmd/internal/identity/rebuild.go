@@ -80,6 +80,7 @@ func (t *start) restoreDamaged(p Plan) (changed bool, err error) {
 		}
 		t.found[i].Added = old.Added
 		t.warnings = append(t.warnings, fmt.Sprintf("restored the identity file of %s from its spare (%s): check its disk", old.Path, old.Detail))
+		t.repaired = append(t.repaired, lost.Store.ID)
 		changed = changed || t.found[i].State != Damaged
 	}
 	return changed, nil

@@ -29,6 +29,8 @@ type start struct {
 	made []madeDir
 	// warnings are added to those of the plan.
 	warnings []string
+	// repaired becomes Plan.Repaired.
+	repaired []chain.StoreID
 }
 
 type madeDir struct {
@@ -104,6 +106,7 @@ func (t *start) run() (*Set, error) {
 		if err == nil {
 			plan.Warnings = t.warnings
 			plan.Notes = slices.Concat(plan.Notes, t.cfg.noteStateDir(t.found))
+			plan.Repaired = t.repaired
 			return t.finish(plan), nil
 		}
 		if len(died) == 0 || plan.Fresh || errors.Is(err, errMoved) {

@@ -16,7 +16,7 @@ import (
 
 // This file finds the live bytes of a data directory without the store's code, so that a bug there cannot hide damage.
 
-// regionKind says what live bytes belong to.
+// regionKind classifies live bytes.
 type regionKind string
 
 const (
