@@ -100,8 +100,7 @@ func (m *maintenance) run() {
 	flushFull := time.NewTicker(flushFullEvery)
 	defer flushFull.Stop()
 	var flushed uint64 // the newest record at the last tick of flushFull that was due
-	// This measures the replicas. The masters need their sizes, because another disk may be lost soon.
-	_, _, _ = m.s.liveSegments() // after an error, a later round repeats it
+	m.measure()
 	for {
 		var due duty
 		select {
@@ -131,6 +130,14 @@ func (m *maintenance) run() {
 		due.flush = due.flush || due.scan && m.s.WaitingForSpace()
 		_ = m.round(due) // after an error the store has failed, or the disk is full
 	}
+}
+
+// measure scans the rows. The masters need the sizes of the replicas, because another disk may be lost soon. It excludes
+// rounds, which could free no segment during the scan.
+func (m *maintenance) measure() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	_, _, _ = m.s.liveSegments() // after an error, a later round repeats it
 }
 
 // canShortenReplay reports whether a flush would spare the next start the records that this one replayed. They do not
