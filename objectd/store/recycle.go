@@ -133,7 +133,7 @@ func (m *maintenance) run() {
 }
 
 // measure scans the rows. The masters need the sizes of the replicas, because another disk may be lost soon. It excludes
-// rounds, which could free no segment during the scan.
+// rounds, so that it cannot overwrite their newer sizes.
 func (m *maintenance) measure() {
 	m.mu.Lock()
 	defer m.mu.Unlock()

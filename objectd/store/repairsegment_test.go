@@ -2,6 +2,7 @@ package store
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -19,6 +20,9 @@ func requireNoFindings(t *testing.T, mem *vfs.Mem) {
 func finishRepair(t *testing.T, s *Store) {
 	for i := 0; s.IsRepairingLog(); i++ {
 		require.Less(t, i, 50)
+		s.maintenance.mu.Lock()
+		s.maintenance.copiedAt = time.Time{} // a background round may have met pending entries, which delays the next copy
+		s.maintenance.mu.Unlock()
 		require.NoError(t, s.Maintain())
 	}
 }

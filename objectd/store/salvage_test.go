@@ -26,6 +26,8 @@ func beginWithoutCompaction(t *testing.T) (*vfs.Mem, *Store) {
 	require.NoError(t, err)
 	require.NoError(t, appendAll(s, CreateReplica(dt, chain.KindData)))
 	require.NoError(t, appendAll(s, created(), mark(1)))
+	// The first round after a write adds images. In the background, it would do so after an arbitrary entry.
+	require.NoError(t, s.maintenance.round(duty{}))
 	return mem, s
 }
 
@@ -42,9 +44,13 @@ func openApplied(t *testing.T, mem *vfs.Mem) (*Store, map[Key]Recovered) {
 }
 
 // storeWithGaps returns a disk whose store has lost its rows, the seal of chunk 101, the content of chunk 102, and entry 4.
-func storeWithGaps(t *testing.T) *vfs.Mem {
+func storeWithGaps(t *testing.T) *vfs.Mem { return storeWithGapsAndRound(t, duty{}) }
+
+// storeWithGapsAndRound is like storeWithGaps. due selects the maintenance that follows entry 1.
+func storeWithGapsAndRound(t *testing.T, due duty) *vfs.Mem {
 	mem, s := beginWithoutCompaction(t)
 	commit(t, s, ix, entryOf(1, putRow("deleted", "1"), nil))
+	require.NoError(t, s.maintenance.round(due))
 	for n := 100; n < 104; n++ {
 		require.NoError(t, writeChunk(s, dt, n, 1000))
 	}
@@ -93,6 +99,21 @@ func TestSalvageKeepsWhatVerifies(t *testing.T) {
 	requireNoFindings(t, mem)
 	requireSalvaged(t, mem)
 	require.NoError(t, mem.RemoveAll("d/rows"))
+	requireSalvaged(t, mem)
+}
+
+// The image makes entry 1 applied. Compaction cannot copy its row while entry 2, which deletes it, is pending.
+func TestLogRepairAfterSalvageWaitsForPendingEntries(t *testing.T) {
+	mem := storeWithGapsAndRound(t, duty{images: true})
+	_, err := Rebuild(testConfig(mem), true)
+	require.NoError(t, err)
+	report, err := Check(testConfig(mem))
+	require.NoError(t, err)
+	require.NotEmpty(t, report.Findings)
+	s, _ := openApplied(t, mem)
+	finishRepair(t, s)
+	require.NoError(t, s.Close())
+	requireNoFindings(t, mem)
 	requireSalvaged(t, mem)
 }
 
