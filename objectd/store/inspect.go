@@ -111,7 +111,8 @@ func (in *inspection) readHeaders(s *Store) error {
 	}
 	in.noteSyncedBefore(s.segs.Floor())
 	in.headerless, in.obsolete = s.segs.Flaws().Unreadable, s.segs.Flaws().Obsolete
-	for _, slot := range in.obsolete {
+	// The newest one is not damage: a crash in FreeOldest leaves it behind.
+	for _, slot := range in.obsolete[:max(len(in.obsolete)-1, 0)] {
 		in.add("log", segmentFile(slot), "old copy of a freed segment")
 	}
 	for _, slot := range in.headerless {

@@ -249,3 +249,17 @@ func TestTruncatedChunkOfZerosIsDamaged(t *testing.T) {
 		require.Equal(t, want, got)
 	}
 }
+
+func TestInterruptedFreeIsNotAFinding(t *testing.T) {
+	mem, s := beginWithoutCompaction(t)
+	name, content := readOldest(t, s, segment.Record)
+	s.markDamagedLog(s.segs.ByKind(segment.Record)[0].Inc)
+	finishRepair(t, s)
+	require.True(t, s.segs.HasBeginning())
+	require.NoError(t, s.Close())
+	require.NoError(t, vfs.WriteFile(mem, ".", name, content))
+	in, err := inspect(testConfig(mem), true)
+	require.NoError(t, err)
+	require.Len(t, in.obsolete, 1)
+	require.Empty(t, in.Findings)
+}

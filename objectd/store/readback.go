@@ -72,15 +72,17 @@ func (s *Store) queueReadBack(r *Record) {
 
 func (s *Store) readBackChunk(k Key, c *sealedChunk) error {
 	defer s.pins.unpin(s.pins.pin())
-	if s.isReplaced(k, c) {
+	if s.isReplaced(k, c) || s.readChunkFromDisk(k, c) == nil {
 		return nil
 	}
-	return s.readChunkFromDisk(k, c)
+	return s.readChunkFromDisk(k, c) // the first error may have been transient
 }
 
 func (s *Store) readBackPayload(p wal.Place) error {
-	if s.isPayloadIntact(p) || s.segs.Get(p.Slot, p.Inc) == nil {
-		return nil
+	for range 2 { // the first error may be transient
+		if s.isPayloadIntact(p) || s.segs.Get(p.Slot, p.Inc) == nil {
+			return nil
+		}
 	}
 	return fmt.Errorf("%s at %d: payload is unreadable or has a bad checksum", segment.Name(p.Slot), p.Off)
 }

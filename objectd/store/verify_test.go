@@ -200,3 +200,30 @@ func TestVerifyLosesNothingIfACallFails(t *testing.T) {
 		})
 	}
 }
+
+func TestTransientReadErrorIsNotDamage(t *testing.T) {
+	bubbletest.Run(t, func(t *testing.T) {
+		fault := vfs.NewFault(vfs.NewMem())
+		s := storeToVerify(t, fault)
+		failOnce := func(file string) {
+			fault.Fail(vfs.OpRead, func(op vfs.Op) bool { return op.Direct && strings.Contains(op.Name, file) }, 0, false, vfs.ErrIO)
+		}
+		for _, file := range []string{".sst", "MANIFEST"} {
+			failOnce(file)
+			_, err := verifyPass(s)
+			require.NoError(t, err)
+			require.Equal(t, 1, fault.Hits())
+		}
+		failOnce(segDir)
+		require.NoError(t, wait(func(done func(error)) { s.RepairPayload(ix, []byte("a"), verifiedPayload, done) }))
+		synctest.Wait()
+		require.Equal(t, 1, fault.Hits())
+		require.False(t, s.IsFailing())
+
+		chunk, err := s.chunkAt(chunkRowKey(dt, chunkID(1)))
+		require.NoError(t, err)
+		failOnce(segDir)
+		require.NoError(t, s.readBackChunk(dt, chunk))
+		require.Equal(t, 1, fault.Hits())
+	})
+}

@@ -78,7 +78,11 @@ func (d *DB) verifyFile(name string, isLive func() bool, check func(*diskReader)
 		if size, err = f.Size(); err != nil {
 			return 0, err
 		}
-		if damage := check(&diskReader{file: f, size: size}); damage != nil {
+		damage := check(&diskReader{file: f, size: size})
+		if damage != nil { // a transient read error must not fail the store
+			damage = check(&diskReader{file: f, size: size})
+		}
+		if damage != nil {
 			err = fmt.Errorf("%w: %s: %v", pebble.ErrCorruption, name, damage)
 		}
 	}

@@ -42,7 +42,7 @@ func RestoreHeader(fs vfs.FS, path string, h Header) error {
 type Flaws struct {
 	// Unreadable files have no valid header, and are not part of the Dir. Degraded ones have one valid copy.
 	Unreadable, Degraded []uint32
-	// Obsolete files are record segments that were already freed. They are not part of a read-only Dir.
+	// Obsolete files are record segments that were already freed, oldest first. They are not part of a read-only Dir.
 	Obsolete []uint32
 }
 
