@@ -91,6 +91,9 @@ func (p *pass) bytesLeft(size int64) int64 { return max(size-p.Bytes, p.Bytes/10
 
 // rate returns the bytes per second. It is twice what the deadline needs, so that the pass gains time for pauses.
 func (p *pass) rate(now time.Time, size int64) float64 {
+	if !p.exists() { // a check that is retried between passes has no deadline
+		return minRate
+	}
 	left := p.Deadline.Sub(now).Seconds()
 	if left <= 0 {
 		return maxRate

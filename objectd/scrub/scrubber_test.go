@@ -199,3 +199,11 @@ func TestOnlyLocalRepairsCountAgainstTheDisk(t *testing.T) {
 		require.EqualValues(t, 2, s.Status().LastFound)
 	})
 }
+
+func TestRetriesBetweenPassesAreSlow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, began := New(Config{}, chain.StoreID{1}, &fakeTarget{}, slog.New(slog.DiscardHandler)), time.Now()
+		require.NoError(t, s.pace(t.Context(), minRate, 0))
+		require.Equal(t, time.Second, time.Since(began))
+	})
+}
