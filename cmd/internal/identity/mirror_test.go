@@ -72,3 +72,21 @@ func TestOlderCopyWithDamagedIdentityIsNotUsed(t *testing.T) {
 	defer s.Close()
 	require.Equal(t, d[:2], s.Dirs())
 }
+
+// Regression: the spare made the directory an older copy, which --rebuild-identity does not change.
+func TestStaleSpareIsNotInstalled(t *testing.T) {
+	d := dirs(t, 3)
+	id, spare := formNode(t, d).Stores[2].ID, filepath.Join(d[2], spareName)
+	cfg := Config{Dirs: d, StoreOf: func(string) (chain.StoreID, error) { return id, nil }}
+	stale, err := os.ReadFile(spare)
+	require.NoError(t, err)
+	openAndRecord(t, cfg).Close()
+	require.NoError(t, os.WriteFile(spare, stale, 0o600))
+	require.NoError(t, os.Truncate(filepath.Join(d[2], FileName), 20))
+	for _, used := range [][]string{d[:2], d} {
+		s := openAndRecord(t, cfg)
+		require.Equal(t, used, s.Dirs())
+		s.Close()
+		cfg.RebuildIdentity = d[2:]
+	}
+}

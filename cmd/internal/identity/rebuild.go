@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-
-	"catena/chain"
 )
 
 // rebuildIdentities writes the identities of the DIRs in RebuildIdentity. Such a DIR may have the only intact copies of some
@@ -67,11 +65,12 @@ func (t *start) restoreDamaged(p Plan) (changed bool, err error) {
 	}
 	for _, lost := range p.Lost {
 		i := indexOf(t.found, lost.Store.Path)
-		if now, _ := p.Record.Find(lost.Store.ID); i < 0 || lost.State != Damaged || !t.hasStore(t.found[i], now) {
+		now, _ := p.Record.Find(lost.Store.ID)
+		if i < 0 || lost.State != Damaged || !t.hasStore(t.found[i], now) {
 			continue
 		}
 		old := t.found[i]
-		if err := t.cfg.restoreFromSpare(old.Path, lost.Store.ID); err != nil {
+		if err := t.cfg.restoreFromSpare(old.Path, now); err != nil {
 			t.warnings = append(t.warnings, fmt.Sprintf("cannot restore the identity file of %s: %v", old.Path, err))
 			continue
 		}
@@ -86,13 +85,17 @@ func (t *start) restoreDamaged(p Plan) (changed bool, err error) {
 	return changed, nil
 }
 
-func (c Config) restoreFromSpare(path string, id chain.StoreID) error {
+func (c Config) restoreFromSpare(path string, s *Store) error {
 	f, err := c.readSpare(path)
 	if err != nil {
 		return err
 	}
-	if f.Store != id {
+	if f.Store != s.ID {
 		return fmt.Errorf("%s belongs to store %s", spareName, f.Store)
+	}
+	if f.Record.Generation < s.Written {
+		return fmt.Errorf("%s has generation %d, but the store reached %d: the spare is stale, or the directory is an older copy",
+			spareName, f.Record.Generation, s.Written)
 	}
 	return c.lockAndWrite(path, f)
 }

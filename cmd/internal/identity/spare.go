@@ -12,7 +12,7 @@ func writeWithSpare(held dirfile.FS, dir string, f File) error {
 		return err
 	}
 	if body, err := f.Marshal(); err == nil && f.Record.Formed {
-		_ = dirfile.Write(held, dir, spareName, fileKind(), body, 0o600) // a stale spare only makes the DIR look older
+		_ = dirfile.Write(held, dir, spareName, fileKind(), body, 0o600) // restoreFromSpare refuses a stale spare
 	}
 	return nil
 }
