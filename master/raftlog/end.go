@@ -31,7 +31,8 @@ func (e end) check(dir FS) error {
 	names, err := dir.List()
 	for _, name := range names {
 		if mark, ok := parseEnd(name); ok && mark.isAfter(e) {
-			return fmt.Errorf("%w: it has lost its records before offset %d of %s", ErrDamaged, mark.size, fileName(mark.number))
+			return fmt.Errorf("%w: it has lost its records before offset %d of %s; "+
+				"if a backup was copied over newer files, restore it into an empty directory instead", ErrDamaged, mark.size, fileName(mark.number))
 		}
 	}
 	return err

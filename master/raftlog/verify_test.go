@@ -70,6 +70,8 @@ func TestLostRecordsAreNotTakenForATornWrite(t *testing.T) {
 		require.NoError(t, s.MarkEnd())
 		overwrite(t, mem, fileName(1), 0, older)
 		requireDamaged(t, mem)
+		_, err := Open(Config{FS: dirOf(t, mem), Voter: voterID})
+		require.ErrorContains(t, err, "restore it into an empty directory")
 	})
 	t.Run("rewritten file", func(t *testing.T) {
 		mem, s, _ := filled(t)
