@@ -39,9 +39,9 @@ type unhealthyError string
 
 func (e unhealthyError) Error() string { return string(e) }
 
-// awaitHealth waits until checkHealth passes twice in a row with the same map. A single response may predate the masters'
+// awaitHealth waits until checkAwaited passes twice in a row with the same map. A single response may predate the masters'
 // detection of a restart. With a limit of 0, it returns nil immediately.
-func (f *adminFlags) awaitHealth(ctx context.Context, limit time.Duration) error {
+func (f *adminFlags) awaitHealth(ctx context.Context, limit time.Duration, ignoreDamage bool) error {
 	if limit <= 0 {
 		return nil
 	}
@@ -50,7 +50,7 @@ func (f *adminFlags) awaitHealth(ctx context.Context, limit time.Duration) error
 		previous := healthyAt
 		healthyAt = 0
 		st, err := cl.Status(ctx)
-		if err := cmp.Or(err, checkHealth(st)); err != nil {
+		if err := cmp.Or(err, checkAwaited(st, ignoreDamage)); err != nil {
 			return err
 		}
 		if healthyAt = st.MapVersion; healthyAt != previous {
@@ -60,8 +60,35 @@ func (f *adminFlags) awaitHealth(ctx context.Context, limit time.Duration) error
 	})
 }
 
-// checkHealth returns an unhealthyError unless all nodes and stores work, and all voters and copies are in place.
-func checkHealth(st admin.Status) error {
+// checkAwaited returns an unhealthyError while `catena status --wait` must wait.
+func checkAwaited(st admin.Status, ignoreDamage bool) error {
+	if err := checkMembers(st); err != nil || ignoreDamage {
+		return err
+	}
+	if err := checkDamage(st); err != nil {
+		return unhealthyError(err.Error() + "; add --ignore-damaged to continue without a repair")
+	}
+	return nil
+}
+
+// checkHealth returns an unhealthyError if anything is missing or damaged.
+func checkHealth(st admin.Status) error { return cmp.Or(checkMembers(st), checkDamage(st)) }
+
+// checkDamage returns an unhealthyError if a chunk or an object is known to be damaged.
+func checkDamage(st admin.Status) error {
+	for _, s := range st.Stores {
+		if s.State == "live" && s.Space != nil && s.Space.Damaged > 0 {
+			return unhealthyError(fmt.Sprintf("store %.8s in %s has damaged chunks", s.ID, location(st, s)))
+		}
+	}
+	if len(st.DamagedObjects) > 0 {
+		return unhealthyError("some objects have no intact copy")
+	}
+	return nil
+}
+
+// checkMembers returns an unhealthyError unless all nodes and stores work, and all voters and copies are in place.
+func checkMembers(st admin.Status) error {
 	problem := func(format string, args ...any) error { return unhealthyError(fmt.Sprintf(format, args...)) }
 	if st.Leader == "" {
 		return problem("the masters have no leader")
@@ -75,17 +102,12 @@ func checkHealth(st admin.Status) error {
 		if s.State != "live" && s.State != "replaced" {
 			return problem("store %.8s in %s is %s", s.ID, location(st, s), s.State)
 		}
-		if s.State == "live" && s.Space != nil && s.Space.Damaged > 0 {
-			return problem("store %.8s in %s has damaged chunks", s.ID, location(st, s))
-		}
 	}
 	switch {
 	case st.VotersReady != st.VotersWanted:
 		return problem("%d voters are ready instead of %d", st.VotersReady, st.VotersWanted)
 	case !knowsChains(st):
 		return problem("the cluster has no chains yet")
-	case len(st.DamagedObjects) > 0:
-		return problem("some objects have no intact copy")
 	case st.Below > 0:
 		return problem("%d of %d chains are below their factor", st.Below, st.Chains)
 	case st.SharingHost > 0:

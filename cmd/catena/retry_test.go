@@ -41,3 +41,12 @@ func TestStatusGivesUpWaiting(t *testing.T) {
 	require.Empty(t, out)
 	require.Contains(t, errOut, "gave up after 1ns: store 02ab0000 in /d2 is failed")
 }
+
+func TestWaitCanIgnoreDamagedObjects(t *testing.T) {
+	st := statusWithoutProblems()
+	st.DamagedObjects, st.Stores[0].Space = []admin.DamagedObject{{Key: "k"}}, &admin.Space{Damaged: 1}
+	require.ErrorContains(t, checkAwaited(st, false), "--ignore-damaged")
+	require.NoError(t, checkAwaited(st, true))
+	st.Below = 1
+	require.ErrorContains(t, checkAwaited(st, true), "below their factor")
+}

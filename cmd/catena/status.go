@@ -18,7 +18,7 @@ import (
 
 func statusCommand(env environment) *cobra.Command {
 	var flags *adminFlags
-	var asJSON, all bool
+	var asJSON, all, ignoreDamage bool
 	var wait time.Duration
 	c := &cobra.Command{
 		Use: "status", Short: "Show nodes, stores, masters and chains, and what to do about problems",
@@ -31,7 +31,7 @@ func statusCommand(env environment) *cobra.Command {
 			"cmd/internal/admin/API.md in the source describes all fields. The exit code is 0 if the server responded, even if it reports problems, and 1 if not." + adminHelp,
 		Args: noArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			if err := flags.awaitHealth(c.Context(), wait); err != nil {
+			if err := flags.awaitHealth(c.Context(), wait, ignoreDamage); err != nil {
 				return err
 			}
 			return flags.call(c.Context(), func(ctx context.Context, cl admin.Client) error {
@@ -50,6 +50,7 @@ func statusCommand(env environment) *cobra.Command {
 	c.Flags().BoolVar(&asJSON, "json", false, "print the complete status as JSON")
 	c.Flags().BoolVar(&all, "chains", false, "list every chain with a problem, with its replicas")
 	c.Flags().DurationVar(&wait, "wait", 0, "first wait up to this long until all nodes and stores work, and all voters and copies are in place; the exit code is 1 if they do not")
+	c.Flags().BoolVar(&ignoreDamage, "ignore-damaged", false, "with --wait: do not wait for the repair of damaged objects and chunks")
 	return c
 }
 
