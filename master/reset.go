@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"catena/chain"
 	"catena/master/raftlog"
@@ -96,7 +97,31 @@ func (s *Server) startReset(p *ResetPermit) {
 	}
 	s.nextReset++
 	s.starting[d.Store] = true
-	s.resets.Go(func() { s.finishReset(p, raftlog.Reset(d.FS, d.Store.String(), p.Floor)) })
+	s.resets.Go(func() {
+		err := raftlog.Reset(d.FS, d.Store.String(), p.Floor)
+		if raftlog.IsFull(err) {
+			s.cfg.Logger.Warn("disk too full to reset a damaged voter; will retry", "store", d.Store.String(), "err", err)
+			s.awaitResetBackoff()
+		}
+		s.finishReset(p, err)
+	})
+}
+
+const (
+	minResetBackoff = time.Second
+	maxResetBackoff = time.Minute
+)
+
+// awaitResetBackoff doubles the backoff, and waits that long or until the server stops.
+func (s *Server) awaitResetBackoff() {
+	s.mu.Lock()
+	s.resetBackoff = min(max(2*s.resetBackoff, minResetBackoff), maxResetBackoff)
+	due := time.After(s.resetBackoff)
+	s.mu.Unlock()
+	select {
+	case <-due:
+	case <-s.stopping:
+	}
 }
 
 func (s *Server) finishReset(p *ResetPermit, err error) {
@@ -104,12 +129,16 @@ func (s *Server) finishReset(p *ResetPermit, err error) {
 	defer s.mu.Unlock()
 	defer s.wake()
 	delete(s.starting, p.Store)
+	if raftlog.IsFull(err) {
+		return // the voter still counts as damaged, so it asks for a new permit
+	}
 	if err != nil {
 		s.cfg.Logger.Error("failed to reset a damaged voter", "store", p.Store.String(), "err", err)
 		s.unusable[p.Store] = fmt.Errorf("master: reset damaged voter %s: %w", p.Store, err)
 		return
 	}
 	s.cfg.Logger.Warn("set the damaged files of a voter aside; its directory can hold a new voter", "store", p.Store.String())
+	s.resetBackoff = 0
 	s.wasReset.Store(p.Store, true)
 	delete(s.unusable, p.Store)
 	s.filesOf[p.Store] = chain.RecoveryOf(p.Floor.Term)

@@ -98,3 +98,26 @@ func TestEndMarkFollowsARunningLog(t *testing.T) {
 		require.Greater(t, nextMark(), before)
 	})
 }
+
+func TestResetIsRetriedAfterAFullDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1)
+		w.connect(true)
+		w.launch()
+		defer w.stop()
+		w.srv.Follow(&LeaderAck{Term: 5, Members: []chain.StoreID{storeID(1)}})
+		reset := func() DirReport {
+			synctest.Wait()
+			w.srv.startReset(&ResetPermit{Store: storeID(1), Request: w.srv.Dirs()[0].ResetRequest, Floor: raftlog.Floor{Term: 5, Index: 9}})
+			synctest.Wait()
+			return w.srv.Dirs()[0]
+		}
+		synctest.Wait()
+		w.disks[0].full.Store(true)
+		require.Equal(t, RoleDead, reset().Role)
+		w.disks[0].full.Store(false)
+		require.Equal(t, RoleDead, reset().Role, "the backoff has not passed")
+		time.Sleep(time.Second)
+		require.Equal(t, RoleSpare, reset().Role)
+	})
+}

@@ -59,7 +59,7 @@ type Server struct {
 	// recovery is the highest recovery number that was accepted. It changes only under mu.
 	recovery atomic.Uint32
 
-	mu sync.Mutex // guards voters, starting, unusable, filesOf and nextReset
+	mu sync.Mutex // guards voters, starting, unusable, filesOf, nextReset and resetBackoff
 	// filesOf has the recovery number to which the files of a directory belong.
 	filesOf map[chain.StoreID]uint32
 	// starting holds the spare directories whose voters are being opened.
@@ -71,6 +71,8 @@ type Server struct {
 	// nextReset identifies the next reset of a damaged voter. It starts at a random number. resets counts the running ones.
 	nextReset uint64
 	resets    sync.WaitGroup
+	// resetBackoff is the pause after the last reset that found its disk full, or 0 after a successful one.
+	resetBackoff time.Duration
 	// wasReset is the set of the stores whose voters this process has reset.
 	wasReset sync.Map
 	// permit is the reset that this leader has permitted, or nil.

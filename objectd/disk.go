@@ -42,6 +42,8 @@ type disk struct {
 	failedCh chan struct{}
 	// isReported is set once Master.StoreFailed has returned.
 	isReported atomic.Bool
+	// repairing is the damage that ReopenDisk is repairing. It is nil once the store is open.
+	repairing atomic.Pointer[error]
 
 	// running waits for the disk's ticker, its actors, and their background work.
 	running sync.WaitGroup
@@ -120,6 +122,9 @@ func (d *disk) mayStartEmpty(c *chain.Config, id chain.ReplicaID, m *chain.Map) 
 // diskFailed takes a disk's replicas out of service, as if the disk's host had crashed,
 // and reports the failure to the master.
 func (n *Node) diskFailed(d *disk, err error) {
+	if damage := d.repairing.Load(); damage != nil && vfs.IsNoSpace(err) {
+		err = *damage // so that the repair is retried
+	}
 	if !d.err.CompareAndSwap(nil, &err) {
 		return
 	}

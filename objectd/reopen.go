@@ -47,7 +47,8 @@ func (n *Node) goOnWithout(id chain.StoreID) bool {
 }
 
 // ReopenDisk repairs a failed store and opens it again: see CanReopen. dc must have a higher incarnation. If the repair fails,
-// the disk fails again, with that error. Calls for one store must not overlap with each other or with CloseDisk.
+// the disk fails again, with that error. A full disk keeps its previous error, so that it can be reopened later.
+// Calls for one store must not overlap with each other or with CloseDisk.
 func (n *Node) ReopenDisk(ctx context.Context, dc DiskConfig) error {
 	old := n.disks()[dc.ID]
 	if err := n.fence(ctx, old); err != nil {
@@ -60,6 +61,7 @@ func (n *Node) ReopenDisk(ctx context.Context, dc DiskConfig) error {
 	defer n.opening.Done()
 	dc.Refilled = true // in case somebody has just emptied the directory
 	d := newDisk(dc)
+	d.repairing.Store(old.err.Load())
 	if n.goOnWithout(dc.ID) {
 		err = n.rebuild(ctx, dc)
 	}
@@ -71,6 +73,7 @@ func (n *Node) ReopenDisk(ctx context.Context, dc DiskConfig) error {
 	if err != nil && ctx.Err() == nil {
 		n.diskFailed(d, err)
 	}
+	d.repairing.Store(nil)
 	if ctx.Err() != nil || !n.adopt(d) {
 		return errors.Join(store.ErrClosed, d.close())
 	}

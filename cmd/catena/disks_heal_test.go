@@ -37,11 +37,22 @@ func TestTheOnlyStoreIsReopenedOnlyForDamagedRows(t *testing.T) {
 			return !canWrite(st) && srv.Node.Map().Stores[0].State == chain.StoreFailed
 		})
 		if store.IsRebuilt(cause) {
+			requireRetryAfterFullDisk(t, w, fs, dir)
 			statusOnce(t, srv, func(st admin.Status) bool { return !w.check(t.Context()) && st.Stores[0].Alive && canWrite(st) })
 		}
 		require.False(t, srv.Node.CanReopen(w.id), cause)
 		stop()
 	}
+}
+
+// requireRetryAfterFullDisk lets one repair run out of space, and checks that the store remains repairable.
+func requireRetryAfterFullDisk(t *testing.T, w *storeWatch, fs *vfs.Fault, dir string) {
+	statusOnce(t, w.srv, func(admin.Status) bool { return w.canHeal() })
+	fs.Fail(vfs.OpSyncs, func(op vfs.Op) bool { return strings.HasPrefix(op.Name, filepath.Join(dir, storeFolder, "seg")) }, 0, true, vfs.ErrNoSpace)
+	require.ErrorIs(t, w.heal(t.Context(), dir), vfs.ErrNoSpace)
+	require.True(t, store.IsRebuilt(w.srv.Node.Failure(w.id)))
+	fs.Fail(0, nil, 0, false, nil)
+	w.backoff.pause = 0
 }
 
 func TestRepairsOfAStoreBackOff(t *testing.T) {
