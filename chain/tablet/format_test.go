@@ -154,7 +154,7 @@ func goldens() (out []goldenLine) {
 	}
 	ans := sampleAnswer()
 	add("answer (op value)", EncodeAnswer(&ans))
-	add("look-up key", lookupKey(tid(5), key, NullVersion))
+	add("lookup key", lookupKey(tid(5), key, NullVersion))
 	add("usage key", usageKey(tid(5)))
 	add("setting key", settingKey("bucket/name", "tags"))
 	return append(out, flaggedGoldens()...)
@@ -170,7 +170,7 @@ func flaggedGoldens() []goldenLine {
 		{"null marker value", encObject(&Object{Rev: 300, VersionID: NullVersion, DeleteMarker: true})},
 		{"locked null value", encObject(&Object{VersionID: NullVersion, Meta: Meta{Lock: lock}})},
 		{"locked upload value", encUpload(&Upload{Meta: Meta{Lock: lock}})},
-		{"look-up value", encLookup(lookup{300})},
+		{"lookup value", encLookup(lookup{300})},
 		{"usage value", encUsageRow(&usageRow{Usage: Usage{1, 2, 3, 4, 5}, next: []byte("n"), tablet: 6, generation: 7})},
 		{"setting value", encSetting(&Setting{Rev: 300, Value: []byte("v")})},
 		{"versioned record value", encRecord(&rec)},
