@@ -70,17 +70,32 @@ func (s teamServer) withWrites(b *testing.B) teamServer {
 	return s
 }
 
-// restart starts a new process, writes the objects, and warms its caches. So the memtables of both servers have the same rows.
+// restart starts a new process and warms its caches.
 func (s *teamServer) restart(b *testing.B) {
 	require.NoError(b, s.Stop(time.Minute))
 	srv, err := harness.Start(b.Context(), s.Options)
 	require.NoError(b, err)
 	b.Cleanup(srv.Kill)
 	s.Server = srv
+	s.get(b, 3*benchUsers)
+	s.awaitIdle(b)
+}
+
+// awaitIdle waits until the server uses less than a twentieth of a core.
+func (s teamServer) awaitIdle(b *testing.B) {
+	last := time.Duration(0)
+	require.Eventually(b, func() bool {
+		before := last
+		last = cpuTime(b, s.Pid())
+		return last-before < time.Second/20
+	}, time.Minute, time.Second)
+}
+
+func (s teamServer) withObjects(b *testing.B) teamServer {
 	for team := range benchTeams {
 		require.NoError(b, s.callers[team].Put(b.Context(), teamObject(team), make([]byte, 4<<10)))
 	}
-	s.get(b, 3*benchUsers)
+	return s
 }
 
 func teamObject(caller int) string { return fmt.Sprintf("teams/%d/object", caller%benchTeams) }
@@ -216,7 +231,11 @@ func BenchmarkAuthorization(b *testing.B) {
 	const samples = 9
 	binary, err := harness.Build(b.Context(), b.TempDir())
 	require.NoError(b, err)
-	users, base := newTeamServer(b, binary).withUsers(b), newTeamServer(b, cmp.Or(*baseline, binary)).withWrites(b)
+	users, base := newTeamServer(b, binary).withUsers(b).withObjects(b), newTeamServer(b, cmp.Or(*baseline, binary)).withWrites(b).withObjects(b)
+	// Stores compact their logs up to 30 s after writes, and creating users leaves much to compact. That is no cost of a GET.
+	time.Sleep(35 * time.Second)
+	users.awaitIdle(b)
+	base.awaitIdle(b)
 	var ratios []float64
 	for range samples {
 		users.restart(b)
