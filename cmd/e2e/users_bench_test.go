@@ -1,10 +1,8 @@
 package e2e
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"encoding/xml"
-	"flag"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -28,8 +26,6 @@ import (
 	"catena/s3api/sigv4"
 )
 
-var baseline = flag.String("baseline", "", "binary of the server without users in BenchmarkAuthorization (default: this one)")
-
 const benchUsers, benchTeams, benchClients = 10_000, 1_000, 16
 
 // teamPolicy lets a team use its folder. The statement that allows a GET comes last.
@@ -48,35 +44,19 @@ type teamServer struct {
 	callers []traffic.Gateway
 }
 
-// newTeamServer returns a server whose callers all use the root's keys.
-func newTeamServer(b *testing.B, binary string) teamServer {
-	srv, err := harness.Start(b.Context(), harness.Options{Binary: binary, Dirs: []string{b.TempDir(), b.TempDir(), b.TempDir()}, Args: []string{"--split-rate", "0"}})
+// startTeamServer returns a server whose callers all use the root's keys.
+func startTeamServer(b *testing.B, o harness.Options) teamServer {
+	srv, err := harness.Start(b.Context(), o)
 	require.NoError(b, err)
 	b.Cleanup(srv.Kill)
 	root := traffic.Gateway{Address: srv.S3, AccessKey: srv.AccessKey, SecretKey: srv.SecretKey, Transport: &http.Transport{MaxIdleConnsPerHost: benchClients}}
-	require.NoError(b, root.MakeBucket(b.Context(), "teams"))
 	return teamServer{srv, slices.Repeat([]traffic.Gateway{root}, benchUsers)}
-}
-
-// withWrites makes as many writes as withUsers. Tablets remember recent writes, which adds to the work of the garbage collector.
-func (s teamServer) withWrites(b *testing.B) teamServer {
-	require.NoError(b, s.callers[0].MakeBucket(b.Context(), "other"))
-	var writers errgroup.Group
-	writers.SetLimit(benchClients)
-	for i := range 4*benchUsers + benchTeams {
-		writers.Go(func() error { return s.callers[0].Put(b.Context(), fmt.Sprint("other/", i%benchUsers), nil) })
-	}
-	require.NoError(b, writers.Wait())
-	return s
 }
 
 // restart starts a new process and warms its caches.
 func (s *teamServer) restart(b *testing.B) {
 	require.NoError(b, s.Stop(time.Minute))
-	srv, err := harness.Start(b.Context(), s.Options)
-	require.NoError(b, err)
-	b.Cleanup(srv.Kill)
-	s.Server = srv
+	s.Server = startTeamServer(b, s.Options).Server
 	s.get(b, 3*benchUsers)
 	s.awaitIdle(b)
 }
@@ -102,6 +82,7 @@ func teamObject(caller int) string { return fmt.Sprintf("teams/%d/object", calle
 
 // withUsers returns the same server with a user for each caller. Each user has the policies of its team and of another one.
 func (s teamServer) withUsers(b *testing.B) teamServer {
+	require.NoError(b, s.callers[0].MakeBucket(b.Context(), "teams"))
 	var policies []string
 	for team := range benchTeams {
 		policies = append(policies, s.callIAM(b, "CreatePolicy", "PolicyName", fmt.Sprint("team", team), "PolicyDocument", fmt.Sprintf(teamPolicy, team)).ARN)
@@ -204,13 +185,6 @@ func (s teamServer) logProfile(b *testing.B, name string) {
 	}
 }
 
-// asRoot returns the same server with the root's keys for all callers.
-func (s teamServer) asRoot() teamServer {
-	root := s.callers[0]
-	root.AccessKey, root.SecretKey = s.AccessKey, s.SecretKey
-	return teamServer{s.Server, slices.Repeat([]traffic.Gateway{root}, benchUsers)}
-}
-
 // alternateGets returns the CPU time of a GET on each server. It is the mean of short turns in random order. Most turns have no
 // garbage collection, so a median would hide its cost.
 func alternateGets(b *testing.B, servers ...teamServer) []float64 {
@@ -225,28 +199,29 @@ func alternateGets(b *testing.B, servers ...teamServer) []float64 {
 }
 
 // BenchmarkAuthorization measures what authorization adds to a GET of 4 KiB. It alternates between a server with 10,000 users and
-// one that has only a root. Each sample has new processes, so that no result depends on the memory layout of one. Run it
+// one without authorization. Each sample has new processes, so that no result depends on the memory layout of one. Run it
 // with -v -benchtime 1x.
 func BenchmarkAuthorization(b *testing.B) {
 	const samples = 9
 	binary, err := harness.Build(b.Context(), b.TempDir())
 	require.NoError(b, err)
-	users, base := newTeamServer(b, binary).withUsers(b).withObjects(b), newTeamServer(b, cmp.Or(*baseline, binary)).withWrites(b).withObjects(b)
+	dirs := []string{b.TempDir(), b.TempDir(), b.TempDir()}
+	users := startTeamServer(b, harness.Options{Binary: binary, Dirs: dirs, Args: []string{"--split-rate", "0"}}).withUsers(b).withObjects(b)
 	// Stores compact their logs up to 30 s after writes, and creating users leaves much to compact. That is no cost of a GET.
 	time.Sleep(35 * time.Second)
 	users.awaitIdle(b)
-	base.awaitIdle(b)
+	base := users.control(b)
 	var ratios []float64
 	for range samples {
 		users.restart(b)
 		base.restart(b)
-		times := alternateGets(b, base, users.asRoot(), users)
-		b.Logf("µs for the baseline, the users' root, and the users: %.1f", times)
-		ratios = append(ratios, times[2]/times[0])
+		times := alternateGets(b, base, users)
+		b.Logf("µs for the control and the users: %.1f", times)
+		ratios = append(ratios, times[1]/times[0])
 	}
 	slices.Sort(ratios)
-	b.Logf("users over baseline: median %.3f of %.2f", ratios[samples/2], ratios)
-	for name, s := range map[string]teamServer{"baseline": base, "users": users} {
+	b.Logf("users over control: median %.3f of %.2f", ratios[samples/2], ratios)
+	for name, s := range map[string]teamServer{"control": base, "users": users} {
 		s.logAllocations(b, name)
 		s.logProfile(b, name)
 	}
