@@ -231,7 +231,8 @@ func decodeNarrow(b []byte) (*narrowRecord, error) {
 		}
 		return err
 	})
-	if err == nil && (c.share == nil || c.child != nil && c.child.share == nil) {
+	isMissing := func(sh *share) bool { return sh == nil || len(sh.encode()) == 0 }
+	if err == nil && (isMissing(c.share) || c.child != nil && isMissing(c.child.share)) {
 		err = format.ErrFields
 	}
 	return c, err
