@@ -337,10 +337,11 @@ func FuzzDecode(f *testing.F) {
 	for _, g := range goldens() {
 		f.Add(g.bytes)
 	}
+	f.Add([]byte{byte(kindRange)})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if k, err := parseRowKey(b); err == nil {
 			owner, ok, err := RowOwner(b)
-			if err != nil || ok == (k.kind == kindOp) {
+			if err != nil || ok == (k.kind == kindOp || k.kind == kindRange) {
 				t.Fatalf("owner of %q: %v %v", b, ok, err)
 			}
 			if ok && string(owner[16:]) != k.key {
