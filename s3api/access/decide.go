@@ -94,7 +94,7 @@ func (p *Permit) evaluate(ctx context.Context, c check) (policy.Decision, error)
 		e.set.ResourceOnlyDenies = b.hasPublicPolicy && b.Blocks().RestrictPublicBuckets
 	}
 	e.request = policy.Request{Principal: *caller, Action: c.action.name, Resource: c.on.arn(), ResourceAccount: b.account, Context: e, Steps: &p.steps}
-	e.set.Resource = b.policy
+	e.request.SourceIP, e.set.Resource = p.req.RemoteIP, b.policy
 	if b.ACLsEnabled() {
 		e.addACL()
 	}

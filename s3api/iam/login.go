@@ -3,10 +3,12 @@ package iam
 import (
 	"context"
 	"fmt"
+	"hash/maphash"
 	"strings"
 	"sync"
 	"unsafe"
 
+	"catena/s3api/iam/prefetch"
 	"catena/s3api/s3err"
 	"catena/s3api/sigv4"
 )
@@ -34,6 +36,10 @@ func (d *Directory) Lookup(accessKey, token string) (sigv4.Credential, error) {
 	l, err := s.login(accessKey, token)
 	if err != nil {
 		return sigv4.Credential{}, err
+	}
+	// The policies reach the processor's cache while the caller verifies the signature.
+	for _, p := range l.identity.fewPolicies {
+		prefetch.Value(p.Policy)
 	}
 	return l.credential, nil
 }
@@ -135,29 +141,41 @@ func (l *login) size() int {
 
 // loginCache holds only valid logins, so an unauthenticated client cannot fill it.
 type loginCache struct {
-	mu     sync.RWMutex
-	logins map[loginKey]*login
+	mu sync.RWMutex
+	// logins is indexed by a hash of the access key, which keeps the table small. If two collide, the later one stays.
+	logins map[uint64]*login
 	bytes  int
 }
 
-type loginKey struct{ accessKey, token string }
+var loginSeed = maphash.MakeSeed()
+
+// matches reports whether l is the login of this key and token. l may be nil.
+func (l *login) matches(accessKey, token string) bool {
+	return l != nil && l.credential.Principal.AccessKey == accessKey && l.credential.Principal.Token == token
+}
 
 func (c *loginCache) get(accessKey, token string) *login {
 	c.mu.RLock()
-	defer c.mu.RUnlock()
-	return c.logins[loginKey{accessKey, token}]
+	l := c.logins[maphash.String(loginSeed, accessKey)]
+	c.mu.RUnlock()
+	prefetch.Value(l)
+	if !l.matches(accessKey, token) {
+		return nil
+	}
+	return l
 }
 
 // add caches and returns l, or returns the login that a concurrent call has cached.
 func (c *loginCache) add(l *login) *login {
-	key := loginKey{l.credential.Principal.AccessKey, l.credential.Principal.Token}
+	p := &l.credential.Principal
+	key := maphash.String(loginSeed, p.AccessKey)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if cached := c.logins[key]; cached != nil {
+	if cached := c.logins[key]; cached.matches(p.AccessKey, p.Token) {
 		return cached
 	}
 	if c.logins == nil || c.bytes > maxCachedBytes {
-		c.logins, c.bytes = map[loginKey]*login{}, 0
+		c.logins, c.bytes = map[uint64]*login{}, 0
 	}
 	c.logins[key] = l
 	c.bytes += l.size()

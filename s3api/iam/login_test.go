@@ -4,6 +4,7 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"fmt"
+	"hash/maphash"
 	"testing"
 	"time"
 
@@ -121,5 +122,16 @@ func TestSessionHasTheOriginOfItsKey(t *testing.T) {
 			require.Equal(t, key.ID, must(a.Lookup(key.ID, "")).Principal.Origin)
 			require.Equal(t, key.ID, must(a.Lookup(session.ID, token)).Principal.Origin)
 		}
+	})
+}
+
+func TestLoginsWithEqualHashesAreNotConfused(t *testing.T) {
+	withGateways(t, func(t *testing.T, a, _ *gateway) {
+		_, alice := a.addUser("alice")
+		_, bob := a.addUser("bob")
+		s := a.latest()
+		other := must(s.login(alice.ID, ""))
+		s.logins.logins[maphash.String(loginSeed, bob.ID)] = other
+		require.Equal(t, bob.Secret, must(s.login(bob.ID, "")).credential.SecretKey)
 	})
 }

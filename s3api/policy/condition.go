@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -126,6 +127,10 @@ func parseScalar(f family, text string) (s scalar, ok bool) {
 
 // holds reports whether the request satisfies the condition.
 func (m *matcher) holds(c *condition) bool {
+	if c.family == addressFamily && c.key == "aws:sourceip" && m.sourceIP.IsValid() {
+		m.charge(bytesPerStep * len(c.scalars))
+		return c.contains(m.sourceIP) != c.negated
+	}
 	values := m.values(c.key)
 	absent := len(values) == 0
 	switch {
@@ -169,15 +174,14 @@ func (m *matcher) matchScalars(c *condition, value string) bool {
 	if !ok {
 		return false
 	}
-	for _, want := range c.scalars {
-		if c.family == addressFamily {
-			ok = got.network.IsSingleIP() && want.network.Contains(got.network.Addr())
-		} else {
-			ok = c.accepts.holds(got.number, want.number)
-		}
-		if ok {
-			return true
-		}
+	if c.family == addressFamily {
+		return got.network.IsSingleIP() && c.contains(got.network.Addr())
 	}
-	return false
+	return slices.ContainsFunc(c.scalars, func(want scalar) bool { return c.accepts.holds(got.number, want.number) })
+}
+
+// contains reports whether one of the condition's networks contains an address.
+func (c *condition) contains(addr netip.Addr) bool {
+	addr = addr.Unmap().WithZone("")
+	return slices.ContainsFunc(c.scalars, func(s scalar) bool { return s.network.Contains(addr) })
 }

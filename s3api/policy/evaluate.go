@@ -15,7 +15,7 @@ import "strings"
 // that a resource in the same account grants to the session itself or to everyone.
 func Evaluate(r *Request, s *Set) Decision {
 	e := evaluation{
-		matcher:   matcher{context: r.Context},
+		matcher:   matcher{context: r.Context, sourceIP: r.SourceIP},
 		principal: r.Principal,
 		action:    foldedSubject(r.Action),
 		resource:  arnSubject(r.Resource),

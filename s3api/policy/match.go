@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"net/netip"
 	"strings"
 	"unicode/utf8"
 )
@@ -20,8 +21,9 @@ const (
 // matcher compares patterns and conditions with one request. Once it is exhausted its results are
 // meaningless, and the caller must deny.
 type matcher struct {
-	context Context
-	steps   int
+	context  Context
+	sourceIP netip.Addr
+	steps    int
 }
 
 func (m *matcher) exhausted() bool { return m.steps > maxSteps }
@@ -175,6 +177,10 @@ func (m *matcher) extendStar(literal string, s subject, end int) (int, bool) {
 // foldedPrefix reports whether text starts with prefix, ignoring case, and returns the bytes matched.
 // The two cases of a letter can differ in length.
 func (m *matcher) foldedPrefix(text, prefix string) (n int, ok bool) {
+	if strings.HasPrefix(text, prefix) {
+		m.charge(len(prefix))
+		return len(prefix), true
+	}
 	for ok = true; ok && prefix != "" && n < len(text); {
 		if a, b := text[n], prefix[0]; a|b < utf8.RuneSelf {
 			ok = a == b || lowerASCII(a) == lowerASCII(b)

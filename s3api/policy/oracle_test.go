@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -28,6 +29,9 @@ func TestAgainstOracle(t *testing.T) {
 		for range pairsPerPool {
 			c := g.pair(pool)
 			c.outcomes = outcomes
+			if source := c.request.Context.Values("aws:sourceip"); len(source) == 1 && seed%2 == 0 {
+				c.request.SourceIP, _ = netip.ParseAddr(source[0])
+			}
 			want, got := c.decide(), policy.Evaluate(&c.request, c.set())
 			if got.Effect != want || !c.explainedBy(got) {
 				t.Fatalf("seed %d: the oracle decides %v, Evaluate %+v\n%v", seed, want, got, c)

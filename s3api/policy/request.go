@@ -1,6 +1,9 @@
 package policy
 
-import "strings"
+import (
+	"net/netip"
+	"strings"
+)
 
 // Request is one action of one caller on one resource.
 type Request struct {
@@ -12,6 +15,8 @@ type Request struct {
 	ResourceAccount string
 	// Context supplies all condition keys, including those about the principal. It may be nil.
 	Context Context
+	// SourceIP is optional. If it is valid, it must be the value of aws:SourceIp, which then need not be formatted and parsed.
+	SourceIP netip.Addr
 	// Steps may point to a counter. Evaluate adds its work to it, in units of roughly ten nanoseconds.
 	Steps *int
 }
