@@ -53,14 +53,6 @@ func startTeamServer(b *testing.B, o harness.Options) teamServer {
 	return teamServer{srv, slices.Repeat([]traffic.Gateway{root}, benchUsers)}
 }
 
-// restart starts a new process and warms its caches.
-func (s *teamServer) restart(b *testing.B) {
-	require.NoError(b, s.Stop(time.Minute))
-	s.Server = startTeamServer(b, s.Options).Server
-	s.get(b, 3*benchUsers)
-	s.awaitIdle(b)
-}
-
 // awaitIdle waits until the server uses less than a twentieth of a core.
 func (s teamServer) awaitIdle(b *testing.B) {
 	last := time.Duration(0)
@@ -188,7 +180,7 @@ func (s teamServer) logProfile(b *testing.B, name string) {
 // alternateGets returns the CPU time of a GET on each server. It is the mean of short turns in random order. Most turns have no
 // garbage collection, so a median would hide its cost.
 func alternateGets(b *testing.B, servers ...teamServer) []float64 {
-	const turns, requests = 12, 1600
+	const turns, requests = 24, 1600
 	times := make([]float64, len(servers))
 	for range turns {
 		for _, i := range rand.Perm(len(servers)) {
@@ -206,23 +198,38 @@ func BenchmarkAuthorization(b *testing.B) {
 	binary, err := harness.Build(b.Context(), b.TempDir())
 	require.NoError(b, err)
 	dirs := []string{b.TempDir(), b.TempDir(), b.TempDir()}
-	users := startTeamServer(b, harness.Options{Binary: binary, Dirs: dirs, Args: []string{"--split-rate", "0"}}).withUsers(b).withObjects(b)
+	original := startTeamServer(b, harness.Options{Binary: binary, Dirs: dirs, Args: []string{"--split-rate", "0"}}).withUsers(b).withObjects(b)
 	// Stores compact their logs up to 30 s after writes, and creating users leaves much to compact. That is no cost of a GET.
-	time.Sleep(35 * time.Second)
-	users.awaitIdle(b)
-	base := users.control(b)
+	compacted, controlBinary := time.After(35*time.Second), buildControl(b)
+	<-compacted
+	original.awaitIdle(b)
+	require.NoError(b, original.Stop(time.Minute))
 	var ratios []float64
-	for range samples {
-		users.restart(b)
-		base.restart(b)
-		times := alternateGets(b, base, users)
+	for i := range samples {
+		control, users := original.startCopy(b, controlBinary), original.startCopy(b, binary)
+		users.useKeysOf(original)
+		servers := map[string]teamServer{"control": control, "users": users}
+		for _, s := range servers {
+			s.get(b, 3*benchUsers)
+			s.awaitIdle(b)
+		}
+		times := alternateGets(b, control, users)
 		b.Logf("µs for the control and the users: %.1f", times)
 		ratios = append(ratios, times[1]/times[0])
+		for name, s := range servers {
+			if i == samples-1 {
+				s.logAllocations(b, name)
+				s.logProfile(b, name)
+			}
+			s.discard(b)
+		}
 	}
 	slices.Sort(ratios)
 	b.Logf("users over control: median %.3f of %.2f", ratios[samples/2], ratios)
-	for name, s := range map[string]teamServer{"control": base, "users": users} {
-		s.logAllocations(b, name)
-		s.logProfile(b, name)
+}
+
+func (s teamServer) useKeysOf(other teamServer) {
+	for i, c := range other.callers {
+		s.callers[i].AccessKey, s.callers[i].SecretKey = c.AccessKey, c.SecretKey
 	}
 }

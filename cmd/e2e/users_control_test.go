@@ -6,8 +6,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"syscall"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -49,14 +49,22 @@ func buildControl(b *testing.B) string {
 	return binary
 }
 
-// control returns a server without authorization on a copy of the directories of s. Its callers use the root's keys.
-func (s *teamServer) control(b *testing.B) teamServer {
-	require.NoError(b, s.Stop(time.Minute))
-	o := harness.Options{Binary: buildControl(b), StateDir: b.TempDir(), Args: s.Args}
+// startCopy starts a binary on a new copy of the directories of s, which must be stopped. Each start changes the shape of the
+// index, so a copy serves only one process.
+func (s teamServer) startCopy(b *testing.B, binary string) teamServer {
+	o := harness.Options{Binary: binary, StateDir: b.TempDir(), Args: s.Args}
 	for _, dir := range s.Dirs {
 		o.Dirs = append(o.Dirs, b.TempDir())
 		require.NoError(b, exec.Command("cp", "-a", dir+"/.", o.Dirs[len(o.Dirs)-1]).Run())
 	}
-	s.Server = startTeamServer(b, s.Options).Server
+	syscall.Sync()
 	return startTeamServer(b, o)
+}
+
+// discard kills the server and removes its directories.
+func (s teamServer) discard(b *testing.B) {
+	s.Kill()
+	for _, dir := range s.Dirs {
+		require.NoError(b, os.RemoveAll(dir))
+	}
 }
