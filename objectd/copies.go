@@ -48,6 +48,7 @@ type copies struct {
 // checkCopies updates the rate, once a second. all has the replicas of the disk.
 func (d *disk) checkCopies(all []replica) {
 	c := &d.copies
+	c.meter.setPace(d.pacer.currentPace())
 	rate := c.meter.add(c.bytes.Load(), slices.ContainsFunc(all, isJoining), d.pacer.isYielding())
 	c.rate.Store(&rate)
 }
@@ -64,6 +65,14 @@ type rateMeter struct {
 	idle, stalled int
 	// wasCopying and yielded are the state at the last check.
 	wasCopying, yielded bool
+	pace                float64
+}
+
+// setPace restarts the average if the pace has changed. The earlier checks no longer predict the rate.
+func (m *rateMeter) setPace(pace float64) {
+	if pace != m.pace {
+		m.pace, m.recent = pace, nil
+	}
 }
 
 // add records a check and returns the rate.

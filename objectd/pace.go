@@ -3,8 +3,8 @@ package objectd
 import "time"
 
 // InitialPace is the rate, in bytes per second, at which a disk first receives copies while there are clients. A turn reads, sends
-// and writes its bytes one after the other. With hard disks and a gigabit link, this rate takes about a tenth of the time.
-const InitialPace = 5 << 20
+// and writes its bytes one after the other. With hard disks and a gigabit link, this rate takes about a sixth of the time.
+const InitialPace = 8 << 20
 
 // Turns should take a tenth of the time. Their duration varies by a factor of three within a minute, and a rate that followed it
 // could not be predicted. So the rate changes only if their share of a whole window is far from that.

@@ -29,7 +29,7 @@ func (d *pacedDisk) run(total time.Duration, turns ...time.Duration) (rate, shar
 func TestPaceStaysSteadyWhileTurnsVary(t *testing.T) {
 	var d pacedDisk
 	withStall := slices.Concat([]time.Duration{150 * ms}, slices.Repeat([]time.Duration{2 * ms}, 199))
-	for _, turns := range [][]time.Duration{{8 * ms}, {3 * ms / 2}, withStall} {
+	for _, turns := range [][]time.Duration{{5 * ms}, {ms}, withStall} {
 		rate, _ := d.run(30*time.Second, turns...)
 		require.InEpsilon(t, InitialPace, rate, 0.02)
 	}
@@ -51,4 +51,18 @@ func TestPaceDoesNotMakeUpForIdleTime(t *testing.T) {
 	d.now = d.now.Add(time.Hour)
 	rate, _ := d.run(time.Second, 2*ms)
 	require.InEpsilon(t, InitialPace, rate, 0.02)
+}
+
+// Regression: the estimate followed a jump of the pace only within twenty seconds.
+func TestRateFollowsAChangeOfPace(t *testing.T) {
+	var m rateMeter
+	run := func(pace int64, checks int) (rate CopyRate) {
+		for range checks {
+			m.setPace(float64(pace))
+			rate = m.add(m.total+pace, true, true)
+		}
+		return rate
+	}
+	require.EqualValues(t, 100, run(100, rateChecks).Bytes)
+	require.EqualValues(t, 400, run(400, minCopyChecks).Bytes)
 }

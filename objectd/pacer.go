@@ -1,6 +1,7 @@
 package objectd
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 	"time"
@@ -89,6 +90,13 @@ func (p *pacer) isYielding() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return time.Now().Before(p.busyUntil)
+}
+
+// currentPace returns the rate of the copies while they yield, in bytes per second.
+func (p *pacer) currentPace() float64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return cmp.Or(p.pace.rate, InitialPace)
 }
 
 // ask ends the previous turn of a copy, if any, and requests the next one.

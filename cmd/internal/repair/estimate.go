@@ -62,7 +62,7 @@ func (c *Cluster) Estimate(moves []state.Move) Estimate {
 	if e.Basis == Stalled || rest.Basis == Stalled {
 		return Estimate{Bytes: e.Bytes, Basis: Stalled}
 	}
-	e.Seconds += rest.Seconds - 1 // both are rounded up
+	e.Seconds += rest.Seconds
 	e.Rate = e.Bytes / e.Seconds
 	return e
 }
@@ -97,7 +97,7 @@ func (c *Cluster) concurrent(moves []state.Move) (e Estimate) {
 	if !e.Yields {
 		seconds = math.Sqrt(longest * float64(e.Bytes) / together)
 	}
-	e.Seconds = int64(seconds) + 1
+	e.Seconds = max(int64(math.Round(seconds)), 1)
 	if seconds > 0 {
 		e.Rate = int64(float64(e.Bytes) / seconds)
 	}

@@ -97,13 +97,13 @@ func TestEstimate(t *testing.T) {
 		seconds int64
 		basis   Basis
 	}{
-		"the slowest store ends last":  {rates{4: {Bytes: 100, Current: true, Yields: true}, 5: {Bytes: 10, Current: true, Yields: true}}, 2001, Measured},
-		"a store has not begun":        {rates{4: {Bytes: 100, Current: true, Yields: true}, 5: {Bytes: 1}}, 601, Measured},
+		"the slowest store ends last":  {rates{4: {Bytes: 100, Current: true, Yields: true}, 5: {Bytes: 10, Current: true, Yields: true}}, 2000, Measured},
+		"a store has not begun":        {rates{4: {Bytes: 100, Current: true, Yields: true}, 5: {Bytes: 1}}, 600, Measured},
 		"the stores may share a limit": {rates{4: {Bytes: 100, Current: true}, 5: {Bytes: 100, Current: true}}, 490, Measured},
-		"another store has copied":     {rates{1: {Bytes: 100, Current: true, Yields: true}}, 601, Earlier},
-		"a store has just begun":       {rates{4: {Bytes: 100, Current: true, Yields: true}, 5: tentative(10)}, 601, Measured},
-		"a store follows another":      {rates{1: {Bytes: 100, Yields: true}, 4: tentative(20)}, 1001, Earlier},
-		"all stores have just begun":   {rates{4: tentative(50), 5: tentative(150)}, 801, Measuring},
+		"another store has copied":     {rates{1: {Bytes: 100, Current: true, Yields: true}}, 600, Earlier},
+		"a store has just begun":       {rates{4: {Bytes: 100, Current: true, Yields: true}, 5: tentative(10)}, 600, Measured},
+		"a store follows another":      {rates{1: {Bytes: 100, Yields: true}, 4: tentative(20)}, 1000, Earlier},
+		"all stores have just begun":   {rates{4: tentative(50), 5: tentative(150)}, 800, Measuring},
 		"an earlier copy was short":    {rates{4: {Bytes: 1, Tentative: true}}, 1, Assumed},
 		"nothing was copied":           {nil, 1, Assumed},
 		"blocked":                      {rates{4: {Bytes: 100, Stalled: true}}, 0, Stalled},
@@ -121,7 +121,7 @@ func TestMovesWaitForRepairs(t *testing.T) {
 	c := scene{rates: map[byte]objectd.CopyRate{4: rate, 5: rate}}.cluster()
 	repair := state.Move{Chain: 8, To: replica(4).Store, Bytes: 10_000}
 	move := state.Move{Chain: 9, From: replica(1).Store, To: replica(5).Store, Bytes: 20_000}
-	require.EqualValues(t, 301, c.Estimate([]state.Move{repair, move}).Seconds)
+	require.EqualValues(t, 300, c.Estimate([]state.Move{repair, move}).Seconds)
 	move.Running = true
-	require.EqualValues(t, 201, c.Estimate([]state.Move{repair, move}).Seconds)
+	require.EqualValues(t, 200, c.Estimate([]state.Move{repair, move}).Seconds)
 }
