@@ -18,8 +18,8 @@ import (
 // Only ext4 can simulate a power cut.
 type Loop struct {
 	// File is the backing file, and Mount the mount point.
-	File, Mount string
-	kind        string
+	File, Mount  string
+	kind, device string
 }
 
 // ext4Shutdown is EXT4_IOC_SHUTDOWN. With the flag NOLOGFLUSH it drops the unwritten part of the
@@ -87,10 +87,16 @@ func (l *Loop) Remount(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("harness: losetup: %w: %s", err, out)
 	}
-	dev := strings.TrimSpace(string(out))
-	err = run(ctx, "mount", "-t", l.kind, dev, l.Mount)
+	l.device = strings.TrimSpace(string(out))
+	err = run(ctx, "mount", "-t", l.kind, l.device, l.Mount)
 	// This only marks a device that is in use.
-	return errors.Join(err, run(context.WithoutCancel(ctx), "losetup", "-d", dev))
+	return errors.Join(err, run(context.WithoutCancel(ctx), "losetup", "-d", l.device))
+}
+
+// BypassCache makes the device read and write its backing file directly, until it is unmounted. Like a real disk, it then
+// keeps no second copy of its data in memory.
+func (l *Loop) BypassCache(ctx context.Context) error {
+	return run(ctx, "losetup", "--direct-io=on", l.device)
 }
 
 // PowerCut drops everything that was not synced. The file system then returns only errors, until it

@@ -17,7 +17,7 @@ import (
 	"catena/cmd/internal/traffic"
 )
 
-// Config configures a Cluster. All fields but Args and DiskSize are required.
+// Config configures a Cluster. All fields but Args, DiskSize and DirectIO are required.
 type Config struct {
 	// Binary is the path of the catena binary.
 	Binary string
@@ -29,6 +29,8 @@ type Config struct {
 	Nodes []Spec
 	// DiskSize is the size of a store's file system, whose file is sparse. The default is 6 GiB.
 	DiskSize int64
+	// DirectIO makes the disks bypass the page cache of their files. The file system of Work must support that.
+	DirectIO bool
 	// Args are further arguments of every daemon.
 	Args []string
 }

@@ -42,6 +42,11 @@ func (n *Node) AddDisk(ctx context.Context, mount string) (d *Disk, err error) {
 	}
 	n.Disks, n.c.disks = append(n.Disks, d), append(n.c.disks, d)
 	n.c.Logf("mount an empty disk at %s", d.Mount)
+	if d.loop != nil && n.c.cfg.DirectIO {
+		if err := d.loop.BypassCache(ctx); err != nil {
+			return nil, err
+		}
+	}
 	return d, os.MkdirAll(d.Dir(), 0o700)
 }
 

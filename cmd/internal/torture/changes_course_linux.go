@@ -181,6 +181,8 @@ func (c *change) reportEstimates(course course) {
 	}
 	median, worst := errs[len(errs)/2], errs[len(errs)-1]
 	c.figures["estimate_error_median"], c.figures["estimate_error_worst"] = median, worst
-	c.logf("  error of %d estimates: median %.0f %%, worst %.0f %%; %d statuses had none; goal at most %.0f %%: %s",
-		len(errs), 100*median, 100*worst, missing, 100*maxEstimateError, c.judge("estimate", median <= maxEstimateError))
+	within, _ := slices.BinarySearch(errs, maxEstimateError)
+	c.figures["estimates_within_goal"] = within
+	c.logf("  error of %d estimates: median %.0f %%, worst %.0f %%; %d statuses had none; %d are within %.0f %%; goal for the median: %s",
+		len(errs), 100*median, 100*worst, missing, within, 100*maxEstimateError, c.judge("estimate", median <= maxEstimateError))
 }

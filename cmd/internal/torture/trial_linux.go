@@ -32,9 +32,10 @@ type trial struct {
 	rng *rand.Rand
 	// args are further arguments of the daemons.
 	args []string
-	// diskSize is that of testbed.Config. firstBinary replaces Binary until a node is upgraded. If beginsAlone is set, the first
+	// diskSize and directIO are those of testbed.Config. firstBinary replaces Binary until a node is upgraded. If beginsAlone is set, the first
 	// node starts without a network.
 	diskSize    int64
+	directIO    bool
 	firstBinary string
 	beginsAlone bool
 	// cluster is the current one, and loads has all loads that ran on it.
@@ -66,7 +67,7 @@ func (t *trial) withCluster(ctx context.Context, nodes []testbed.Spec, use func(
 	t.loads, t.versions, t.drained = nil, nil, nil
 	t.cluster, err = testbed.New(ctx, testbed.Config{
 		Binary: t.Binary, Work: t.Work, Logs: filepath.Join(t.Work, "logs", fmt.Sprint("cluster", t.clusters)), Nodes: nodes,
-		Args: t.args, DiskSize: t.diskSize,
+		Args: t.args, DiskSize: t.diskSize, DirectIO: t.directIO,
 	})
 	if err != nil {
 		return err
