@@ -120,7 +120,9 @@ func (ex *exchange) run() (resp *Response, err error) {
 	if ex.c.headErr != nil {
 		return nil, ex.c.headErr
 	}
-	ex.peer = ex.srv.peerOf(ex.c, ex.h)
+	if ex.peer, err = ex.srv.peerOf(ex.c, ex.h); err != nil {
+		return nil, err
+	}
 	if ex.c.requests == 1 && peerReset(ex.c.raw) { // as in a flood of new connections
 		return nil, disconnected()
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"catena/s3api/edge/head"
+	"catena/s3api/s3err"
 )
 
 // peer describes the client of a request.
@@ -25,11 +26,11 @@ func (ex *exchange) hosts() []string {
 }
 
 // peerOf returns the client of a request. It uses X-Forwarded-* only if the connection comes from
-// a trusted proxy.
-func (s *Server) peerOf(c *conn, h *head.Head) peer {
+// a trusted proxy. A malformed address is an error: the proxy's own could match an Allow, and none would escape a Deny.
+func (s *Server) peerOf(c *conn, h *head.Head) (peer, error) {
 	p := peer{ip: addrOf(c.remote), tls: c.isTLS}
 	if !s.trusted(p.ip) {
-		return p
+		return p, nil
 	}
 	if proto := h.Fields.Get("x-forwarded-proto"); proto != "" {
 		p.tls = strings.EqualFold(proto, "https")
@@ -37,19 +38,34 @@ func (s *Server) peerOf(c *conn, h *head.Head) peer {
 	if host := h.Fields.Get("x-forwarded-host"); host != "" && host != h.Host && head.ValidHost(host) {
 		p.forwardedHost = host
 	}
+	hops := h.Fields.Joined("x-forwarded-for")
+	if hops == "" { // the proxy's own request
+		return p, nil
+	}
 	// The client is the last address that is not a trusted proxy. The client itself can have
 	// added everything before it.
-	hops := strings.Split(h.Fields.Joined("x-forwarded-for"), ",")
-	for _, hop := range slices.Backward(hops) {
-		ip, err := netip.ParseAddr(strings.Trim(hop, " \t"))
+	for _, hop := range slices.Backward(strings.Split(hops, ",")) {
+		ip, err := parseHop(strings.Trim(hop, " \t"))
 		if err != nil {
-			break
+			return p, s3err.NewMessage(s3err.InvalidRequest, "The proxy's X-Forwarded-For header has no valid address for the client.").Closing()
 		}
-		if p.ip = ip.Unmap(); !s.trusted(p.ip) {
+		if p.ip = ip.Unmap().WithZone(""); !s.trusted(p.ip) { // no prefix contains an address with a zone
 			break
 		}
 	}
-	return p
+	return p, nil
+}
+
+// parseHop parses an address that may have brackets or a port.
+func parseHop(hop string) (netip.Addr, error) {
+	if strings.HasPrefix(hop, "[") && strings.HasSuffix(hop, "]") {
+		return netip.ParseAddr(hop[1 : len(hop)-1])
+	}
+	if ip, err := netip.ParseAddr(hop); err == nil {
+		return ip, nil
+	}
+	withPort, err := netip.ParseAddrPort(hop)
+	return withPort.Addr(), err
 }
 
 func (s *Server) trusted(ip netip.Addr) bool {

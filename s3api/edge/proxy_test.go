@@ -35,16 +35,30 @@ func TestPeerOfProxies(t *testing.T) {
 		{"1.2.3.4:5", head.Fields{{Name: "x-forwarded-for", Value: "9.9.9.9"}, {Name: "x-forwarded-proto", Value: "https"}, {Name: "x-forwarded-host", Value: "evil"}}, "1.2.3.4", false, []string{"h"}},
 		{"10.0.0.1:5", head.Fields{{Name: "x-forwarded-for", Value: "6.6.6.6, 9.9.9.9"}, {Name: "x-forwarded-proto", Value: "https"}, {Name: "x-forwarded-host", Value: "front"}}, "9.9.9.9", true, []string{"front", "h"}},
 		{"10.0.0.1:5", head.Fields{{Name: "x-forwarded-for", Value: "9.9.9.9, 10.0.0.2"}}, "9.9.9.9", false, []string{"h"}},
-		{"10.0.0.1:5", head.Fields{{Name: "x-forwarded-for", Value: "9.9.9.9"}, {Name: "x-forwarded-for", Value: "garbage"}}, "10.0.0.1", false, []string{"h"}},
+		{"10.0.0.1:5", head.Fields{{Name: "x-forwarded-for", Value: "garbage"}, {Name: "x-forwarded-for", Value: "9.9.9.9"}}, "9.9.9.9", false, []string{"h"}},
 		{"10.0.0.1:5", head.Fields{{Name: "x-forwarded-host", Value: "a b"}}, "10.0.0.1", false, []string{"h"}},
+		{"10.0.0.1:5", head.Fields{{Name: "x-forwarded-for", Value: "9.9.9.9:4711, 10.0.0.2:80"}}, "9.9.9.9", false, []string{"h"}},
+		{"10.0.0.1:5", head.Fields{{Name: "x-forwarded-for", Value: "[2001:db8::1]"}}, "2001:db8::1", false, []string{"h"}},
+		{"10.0.0.1:5", head.Fields{{Name: "x-forwarded-for", Value: "[fe80::1%eth0]:4711"}}, "fe80::1", false, []string{"h"}},
 		{"[::ffff:10.0.0.1]:5", head.Fields{{Name: "x-forwarded-for", Value: "2001:db8::1"}}, "2001:db8::1", false, []string{"h"}},
 	} {
 		remote := net.TCPAddrFromAddrPort(netip.MustParseAddrPort(c.remote))
 		h := &head.Head{Host: "h", Fields: c.fields}
-		p := s.peerOf(&conn{remote: remote}, h)
+		p, err := s.peerOf(&conn{remote: remote}, h)
+		require.NoError(t, err)
 		require.Equal(t, c.ip, p.ip.String())
 		require.Equal(t, c.tls, p.tls)
 		require.Equal(t, c.hosts, (&exchange{h: h, peer: p}).hosts())
+	}
+}
+
+// Regression: the client got the address of the proxy.
+func TestMalformedForwardedAddressIsRefused(t *testing.T) {
+	addr, _ := start(t, Config{TrustedProxies: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}})
+	for _, hops := range []string{"unknown", "9.9.9.9,", "unknown, 127.0.0.2", "9.9.9.9:x", "[::1", "[]"} {
+		resp, body := dial(t, addr).do(t, "GET", signed("GET", addr, "/bkt/k", "", "X-Forwarded-For: "+hops))
+		require.Equal(t, 400, resp.StatusCode, hops)
+		require.Contains(t, body, "X-Forwarded-For")
 	}
 }
 
