@@ -33,9 +33,11 @@ func hasKeysInBody(op route.Operation) bool {
 }
 
 // Reload loads the current policies for a decision that has waited for the body, because a client can delay that.
+// It also forgets the object, which may have been replaced meanwhile.
 func (p *Permit) Reload(ctx context.Context) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.target.isLoaded, p.target.object = false, nil
 	if err := p.reidentify(ctx); err != nil || p.req.Op == route.CreateBucket {
 		return err
 	}

@@ -82,3 +82,16 @@ func TestChangeOfALargePolicyCausesNoDenial(t *testing.T) {
 	backend.meanwhile(func() { w.root.want("204", "PUT /bkt?policy", document(largeStatement(1, everybody))) })
 	w.root.want("404 NoSuchKey", "GET /bkt/missing", "")
 }
+
+// Regression: the tags of a replaced object allowed an anonymous caller to publish its successor.
+func TestDelayedBodyIsDecidedWithTheCurrentObject(t *testing.T) {
+	w := newWorld(t)
+	w.root.want("200", "PUT /bkt", "")
+	w.root.want("200", "PUT /bkt/k", "x", "x-amz-tagging", "vis=public")
+	w.root.want("204", "PUT /bkt?policy", document(allow("PutObjectTagging", "bkt/*", everybody, when("StringEquals", "s3:ExistingObjectTag/vis", "public"))))
+	w.anonymous.want("200", "PUT /bkt/k?tagging", tagging("vis", "public"))
+	got := w.anonymous.sendAfterContinue("PUT /bkt/k?tagging", tagging("vis", "public"), func() {
+		w.root.want("200", "PUT /bkt/k", "secret", "x-amz-tagging", "vis=private")
+	})
+	require.Equal(t, denied, got.String())
+}
