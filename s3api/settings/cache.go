@@ -16,7 +16,7 @@ const (
 	usableFor = 4 * time.Second
 	// refreshTimeout is the time after which the system tablet counts as unreachable.
 	refreshTimeout = 2 * time.Second
-	// maxBytes limits the memory of all settings. Each bucket adds entryOverhead. A full cache evicts random entries.
+	// maxBytes limits the memory of all settings. Each bucket adds entryOverhead.
 	maxBytes, entryOverhead = 32 << 20, 512
 )
 
@@ -44,6 +44,7 @@ type Cache[T any] struct {
 	mu      sync.RWMutex
 	entries map[string]*entry[T]
 	bytes   int
+	shares  shares
 }
 
 // entry is the state of one bucket. A read updates the entry that it began with, so it cannot undo a Forget.
@@ -52,6 +53,7 @@ type entry[T any] struct {
 	bucket objects.BucketID
 	rev    uint64
 	size   int
+	share  *share // nil until a read has succeeded
 	// read is when the last successful read began, or zero. failed is when a later one failed, or zero.
 	read, failed time.Time
 	// refreshed is closed at the end of the background read. It is nil if there is none.
@@ -67,7 +69,7 @@ func NewCache[T any](cfg Config[T]) *Cache[T] {
 	if cfg.Size == nil {
 		cfg.Size = func(T) int { return 0 }
 	}
-	return &Cache[T]{cfg: cfg, entries: map[string]*entry[T]{}}
+	return &Cache[T]{cfg: cfg, entries: map[string]*entry[T]{}, shares: newShares()}
 }
 
 // Get returns the setting of a bucket. It returns the same value for as long as the cached setting is unchanged. Errors are
@@ -167,8 +169,8 @@ func (c *Cache[T]) Load(ctx context.Context, bucket string) (T, error) {
 	case err != nil:
 		c.remove(bucket)
 	case e.read.Equal(old.read) || began.After(e.read): // no later read has overtaken this one
-		c.bytes += size - e.size
-		*e = entry[T]{value: value, bucket: s.Bucket.ID, rev: s.Rev, size: size, read: began, refreshed: e.refreshed}
+		c.charge(e, s.Bucket.Owner, bucket, size)
+		*e = entry[T]{value: value, bucket: s.Bucket.ID, rev: s.Rev, size: size, share: e.share, read: began, refreshed: e.refreshed}
 		c.evict()
 	}
 	return value, err
@@ -190,10 +192,22 @@ func (c *Cache[T]) entryOf(bucket string) *entry[T] {
 	return c.entries[bucket]
 }
 
-// evict removes entries until the rest fits. The caller must hold c.mu.
+// charge accounts for the new owner and size of an entry. The caller must hold c.mu.
+func (c *Cache[T]) charge(e *entry[T], owner, bucket string, size int) {
+	if e.share != nil && e.share.owner == owner && e.size == size {
+		return
+	}
+	c.bytes += size - e.size
+	c.shares.remove(e.share, bucket, entryOverhead+e.size)
+	e.share = c.shares.add(owner, bucket, entryOverhead+size)
+}
+
+// evict removes entries until the rest fits. They come from the account that occupies the most, so that one tenant cannot displace
+// the others. The caller must hold c.mu.
 func (c *Cache[T]) evict() {
-	for bucket := range c.entries {
-		if c.bytes <= maxBytes {
+	for c.bytes > maxBytes {
+		bucket, ok := c.shares.victim()
+		if !ok {
 			return
 		}
 		c.remove(bucket)
@@ -204,6 +218,7 @@ func (c *Cache[T]) evict() {
 func (c *Cache[T]) remove(bucket string) {
 	if e := c.entries[bucket]; e != nil {
 		c.bytes -= entryOverhead + e.size
+		c.shares.remove(e.share, bucket, entryOverhead+e.size)
 		delete(c.entries, bucket)
 	}
 }

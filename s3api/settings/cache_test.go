@@ -2,6 +2,7 @@ package settings
 
 import (
 	"context"
+	"fmt"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -105,4 +106,27 @@ func TestAPauseOfTheProcessIsNoOutage(t *testing.T) {
 		paused.Store(int64(10 * time.Second))
 		require.Equal(t, "new", f.get())
 	})
+}
+
+// Regression: random eviction let one tenant take the grace period from the buckets of the others.
+func TestATenantEvictsOnlyItsOwnSettings(t *testing.T) {
+	f := newFixture(t)
+	load := func(owner string, buckets, size int) {
+		f.cache.cfg.Size = func(string) int { return size }
+		for i := range buckets {
+			name := fmt.Sprint(owner, i)
+			_, err := f.CreateBucket(t.Context(), objects.Bucket{Name: name, Owner: owner})
+			require.NoError(t, err)
+			_, err = f.cache.Get(t.Context(), name)
+			require.NoError(t, err)
+		}
+	}
+	load("early", 4, maxBytes/16)
+	load("greedy", 500, maxBytes/32)
+	load("late", 4, maxBytes/16)
+	require.LessOrEqual(t, f.cache.bytes, maxBytes)
+	for i := range 4 {
+		require.NotNil(t, f.cache.entries[fmt.Sprint("early", i)])
+		require.NotNil(t, f.cache.entries[fmt.Sprint("late", i)])
+	}
 }
