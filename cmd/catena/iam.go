@@ -46,7 +46,7 @@ func iamCommand(env environment, c *cobra.Command, run iamFunc) *cobra.Command {
 // accessCommand adds the common flags, help and RunE to c. c.Long continues c.Short.
 func accessCommand(env environment, c *cobra.Command, run iamFunc) *cobra.Command {
 	x := &iamCall{output: addOutput(c, env), env: env, flags: addAdminFlags(c, env)}
-	x.users = users.Client{Send: x.send, CanonicalID: x.canonicalID}
+	x.users = users.Client{Send: x.send, CanonicalID: x.canonicalID, DisableKeys: x.disableKeys}
 	c.Long = strings.TrimSpace(c.Short+".\n"+c.Long) + iamHelp
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if f := c.Flag("account"); f != nil {
@@ -75,6 +75,12 @@ func (x *iamCall) send(ctx context.Context, action string, params map[string]str
 func (x *iamCall) canonicalID(ctx context.Context) (string, error) {
 	a, err := x.oneAccount(ctx, admin.AccountsRequest{Action: admin.ShowAccount, Account: x.account})
 	return a.Canonical, err
+}
+
+// disableKeys implements users.Client.DisableKeys.
+func (x *iamCall) disableKeys(ctx context.Context, owner string) (string, error) {
+	a, err := x.oneAccount(ctx, admin.AccountsRequest{Action: admin.DisableOwnerKeys, Account: x.account, User: owner})
+	return a.KeyOwner, err
 }
 
 // confirm prints a confirmation if a change succeeded, and returns its error otherwise.

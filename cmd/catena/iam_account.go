@@ -22,6 +22,11 @@ func accountCommand(env environment) *cobra.Command {
 		accessCommand(env, &cobra.Command{Use: "list", Short: "List the accounts", Args: noArgs}, listAccounts),
 		accessCommand(env, &cobra.Command{Use: "show ACCOUNT", Short: "Show the ids and the buckets of an account", Args: wantArgs(1, 1)}, showAccount),
 		accessCommand(env, &cobra.Command{
+			Use: "disable-keys ACCOUNT", Short: "Disable all access keys, roles and sessions of an account at once", Args: wantArgs(1, 1),
+			Long: "The pair that `catena keys` prints stays valid. Afterwards, add new keys or enable those that you trust.\n" +
+				"A role works again once its trust policy is set again.",
+		}, disableAccountKeys),
+		accessCommand(env, &cobra.Command{
 			Use: "remove ACCOUNT", Short: "Remove an empty account", Args: wantArgs(1, 1),
 			Long: "Delete its buckets, users, groups, roles and policies first. The first account cannot be removed.",
 		}, removeAccount),
@@ -61,6 +66,11 @@ func addAccount(ctx context.Context, x *iamCall, args []string) error {
 		return err
 	}
 	return x.printPair(a, fmt.Sprintf("added account %s with id %s and canonical id %s", a.Name, a.ID, a.Canonical), a.AccessKey, a.SecretKey)
+}
+
+func disableAccountKeys(ctx context.Context, x *iamCall, args []string) error {
+	a, err := x.oneAccount(ctx, admin.AccountsRequest{Action: admin.DisableAccountKeys, Account: args[0]})
+	return x.confirm(err, "disabled all stored keys and all roles of account %s", a.Name)
 }
 
 func listAccounts(ctx context.Context, x *iamCall, _ []string) error {

@@ -25,6 +25,11 @@ func keyCommand(env environment) *cobra.Command {
 		ownerCommand(env, &cobra.Command{Use: "list USER", Short: "List the access keys of a user"}, listKeys),
 		changeKeyCommand(env, &cobra.Command{Use: "disable [USER] KEY", Short: "Disable an access key", Long: sessions},
 			users.Client.DisableKey, "disabled"),
+		ownerCommand(env, &cobra.Command{
+			Use: "disable-all USER", Short: "Disable all access keys of a user at once",
+			Long: "This also stops their sessions and presigned URLs. USER is a name, or an id from `catena user list --json`.\n" +
+				"If the user may manage other users or roles, run `catena account disable-keys` instead.\n" + delay,
+		}, disableOwnerKeys),
 		changeKeyCommand(env, &cobra.Command{Use: "enable [USER] KEY", Short: "Enable an access key again", Long: "Its earlier sessions stay invalid.\n" + delay},
 			users.Client.EnableKey, "enabled"),
 		changeKeyCommand(env, &cobra.Command{Use: "remove [USER] KEY", Short: "Remove an access key", Long: sessions},
@@ -63,6 +68,14 @@ func addKey(ctx context.Context, x *iamCall, owner string) error {
 		Owner string `json:"owner"`
 	}{k, arn}
 	return x.printPair(result, "added key "+k.ID+" to "+arn, k.ID, k.Secret)
+}
+
+func disableOwnerKeys(ctx context.Context, x *iamCall, owner string) error {
+	if owner == users.Root && x.account == "" {
+		return usage(errors.New("--root needs --account"))
+	}
+	arn, err := x.disableKeys(ctx, owner)
+	return x.confirm(err, "disabled all stored keys of %s", arn)
 }
 
 func (x *iamCall) ownerARN(ctx context.Context, owner string) (string, error) {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -60,7 +61,7 @@ func (o *operator) Accounts(ctx context.Context, by admin.Caller, in admin.Accou
 		e.IssuedKey = account.AccessKey
 	}
 	if account.ID != "" {
-		e.Resource = iam.RootARN(account.ID)
+		e.Resource = cmp.Or(account.KeyOwner, iam.RootARN(account.ID))
 	}
 	return admin.AccountsResponse{Accounts: []admin.Account{account}}, a.finish(e, err)
 }
@@ -83,10 +84,26 @@ func (a accessAdmin) actOnAccount(ctx context.Context, in admin.AccountsRequest)
 	case err != nil:
 	case in.Action == admin.RemoveAccount:
 		err = a.removeAccount(ctx, account)
+	case in.Action == admin.DisableAccountKeys:
+		err = a.Directory.Update(ctx, nil, func(tx *iam.Tx) error { return tx.DisableAccountKeys(account.ID) })
+	case in.Action == admin.DisableOwnerKeys:
+		out.KeyOwner, err = a.disableOwnerKeys(ctx, account, in.User)
 	case in.WithBuckets:
 		out.Buckets, err = a.bucketsOf(ctx, account)
 	}
 	return out, err
+}
+
+// disableOwnerKeys disables the keys of a user or root, and returns its ARN.
+func (a accessAdmin) disableOwnerKeys(ctx context.Context, account iam.Account, user string) (arn string, err error) {
+	err = a.Directory.Update(ctx, nil, func(tx *iam.Tx) error {
+		owner, err := tx.DisableKeys(account.ID, user)
+		if err == nil {
+			arn = owner.ARN()
+		}
+		return err
+	})
+	return arn, err
 }
 
 func (a accessAdmin) bucketsOf(ctx context.Context, account iam.Account) (names []string, err error) {
@@ -114,7 +131,8 @@ func (a accessAdmin) findKey(ctx context.Context, accessKey string) (admin.Accou
 	}
 	owner := s.ByKey(accessKey)
 	if owner == nil {
-		return admin.Account{}, iam.Errorf(iam.NoSuchEntity, "No user or root has this access key. Temporary keys are not stored: the audit log names their principal.")
+		return admin.Account{}, iam.Errorf(iam.NoSuchEntity, "No user or root has this access key. Temporary keys are not stored: the audit log names their principal. "+
+			"If a thief has replaced the key, see `catena key disable-all --help`.")
 	}
 	account, err := a.findAccount(ctx, owner.Account)
 	out := accountOf(account, iam.Key{})

@@ -48,6 +48,20 @@ func checkKeyAloneSuffices(t *testing.T, c console) {
 	c.fails(1, "key disable "+c.srv.AccessKey, "configuration")
 }
 
+func checkDisablingAllKeys(t *testing.T, c console) {
+	root, ann, bob := c.pair("account add robbed"), c.pair("user add ann --account robbed"), c.pair("user add bob --account robbed")
+	disables := func(command string, p printedPair) {
+		require.Equal(t, "AccessDenied", c.write(p, "one"), command)
+		c.run(command)
+		require.Equal(t, "InvalidAccessKeyId", c.write(p, "one"), command)
+	}
+	disables("key disable-all --root --account robbed", root)
+	disables("key disable-all ann --account robbed", ann)
+	disables("account disable-keys robbed --json", bob)
+	c.fails(1, "key disable-all absent", "NoSuchEntity")
+	c.fails(2, "key disable-all --root", "needs --account")
+}
+
 func checkRootKeys(t *testing.T, c console) {
 	c.fails(2, "key add --root", "needs --account")
 	require.Regexp(t, `to arn:aws:iam::\d{12}:root`, c.run("key add --root --account root"))

@@ -96,7 +96,7 @@ func TestUserCommands(t *testing.T) {
 		"readwrite": checkReadWrite, "presets": checkPresets, "mistakes": checkUserMistakes, "groups": checkGroupsAndPolicies,
 		"keys": checkKeyCommands, "accounts": checkAccountCommands,
 		"taken name": checkPresetsExcludeOtherAccounts, "sharing": checkReadWriteCannotShare,
-		"key alone": checkKeyAloneSuffices, "root keys": checkRootKeys,
+		"key alone": checkKeyAloneSuffices, "root keys": checkRootKeys, "all keys": checkDisablingAllKeys,
 		"warnings": checkPolicyWarnings, "simulation": checkSimulationMistakes, "inline": checkInlinePolicies,
 	} {
 		t.Run(name, func(t *testing.T) { check(t, console{t, srv}) })

@@ -155,7 +155,7 @@ func TestDamagedRecordsFailClosed(t *testing.T) {
 			group := NewEntity(KindGroup, firstAccount, "/", "g", time.Now())
 			a.update(func(tx *Tx) error { return tx.Put(group) })
 			a.update(edit(member, func(e *Entity) { e.Groups = []string{group.ID} }))
-			for _, e := range []*Entity{group, damaged, a.first} {
+			for _, e := range []*Entity{group, damaged} {
 				a.overwrite(e.recordName(), value)
 			}
 			b.latest()

@@ -65,6 +65,9 @@ type Entity struct {
 	Keys      []AccessKey `json:"keys,omitempty"`      // of a user or an account's root
 	Groups    []string    `json:"groups,omitempty"`    // ids of a user's groups
 
+	// Generation changes when all keys of an account are disabled. A role has that of its account when its trust policy was set.
+	Generation string `json:"generation,omitempty"`
+
 	// Users, groups and roles have policy documents by name, and ids of managed policies.
 	Inline   map[string]string `json:"inline,omitempty"`
 	Attached []string          `json:"attached,omitempty"`
@@ -171,6 +174,10 @@ func (e *Entity) TrustPolicy() policy.Named {
 
 func (e *Entity) recordName() string { return string(e.Kind) + "/" + e.Account + "/" + e.ID }
 
+func (e *Entity) encode() ([]byte, error) {
+	return json.Marshal(entityRecord{Format: formatVersion, Entity: e})
+}
+
 // decodeEntity returns the entity of a record. For an undecodable record it returns a placeholder
 // that has no keys and denies everything. The placeholder's name is its id, so it can be deleted.
 func decodeEntity(r objects.Record) *Entity {
@@ -183,7 +190,7 @@ func decodeEntity(r objects.Record) *Entity {
 		err = fmt.Errorf("unknown format %d", record.Format)
 	}
 	if err != nil {
-		e = &Entity{Name: id, Path: "/", damage: err, placeholder: true, policies: denyAll(id)}
+		e = &Entity{Name: id, Path: "/", Generation: damagedGeneration, damage: err, placeholder: true, policies: denyAll(id)}
 	}
 	e.Kind, e.Account, e.ID, e.size = Kind(kind), account, id, len(r.Value)
 	if err == nil {

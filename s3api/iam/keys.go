@@ -25,6 +25,8 @@ type AccessKey struct {
 	Active bool `json:"active,omitempty"`
 	// Epoch counts deactivations. Sessions of an earlier epoch stay invalid if the key is activated again.
 	Epoch int `json:"epoch"`
+	// Generation is that of the account when the key was created or last activated.
+	Generation string `json:"generation,omitempty"`
 }
 
 // newKey returns an id of 20 characters and a secret of 40. The secret needs no quoting in a shell or URL.
@@ -42,7 +44,7 @@ func (s *Snapshot) AccessKeys(owner *Entity) []AccessKey {
 	if !s.IsFirstAccount(owner.ID) {
 		return owner.Keys
 	}
-	configured := AccessKey{ID: s.dir.cfg.Root.Principal.AccessKey, Created: builtinCreated, Active: true}
+	configured := AccessKey{ID: s.dir.cfg.Root.Principal.AccessKey, Created: builtinCreated, Active: true, Generation: owner.Generation}
 	return append([]AccessKey{configured}, owner.Keys...)
 }
 
@@ -59,7 +61,7 @@ func (tx *Tx) CreateKey(owner *Entity, now time.Time) (Key, error) {
 	key := newKey("AKIA")
 	sealed := tx.dir.secretCipher(owner, key.ID).Seal(nil, nil, []byte(key.Secret), nil)
 	owner = owner.Clone()
-	owner.Keys = append(owner.Keys, AccessKey{ID: key.ID, Sealed: sealed, Created: now.UTC(), Active: true})
+	owner.Keys = append(owner.Keys, AccessKey{ID: key.ID, Sealed: sealed, Created: now.UTC(), Active: true, Generation: tx.Generation(owner.Account)})
 	return key, tx.Put(owner)
 }
 

@@ -105,7 +105,7 @@ func (s *Snapshot) resolveKey(accessKey string) (*login, error) {
 		return nil, s3err.New(s3err.InvalidAccessKeyId)
 	}
 	key := owner.Keys[owner.KeyIndex(accessKey)]
-	if !key.Active {
+	if !key.IsActive(account.Generation) {
 		return nil, s3err.New(s3err.InvalidAccessKeyId)
 	}
 	secret, err := s.dir.secretCipher(owner, key.ID).Open(nil, nil, key.Sealed, nil)

@@ -27,6 +27,8 @@ type Session struct {
 	// Requires lists the ids of the provider and the roles through which the session was obtained.
 	// Deleting one of them ends the session.
 	Requires []string `json:"requires,omitempty"`
+	// Generation is that of the role, if the subject is one.
+	Generation string `json:"generation,omitempty"`
 
 	Policy          json.RawMessage `json:"policy,omitempty"`
 	ManagedPolicies []string        `json:"managed,omitempty"` // ids
@@ -115,6 +117,9 @@ func (s *Snapshot) resolveSession(accessKey, token string) (*login, error) {
 func (s *Snapshot) isRevoked(content *tokenContent) bool {
 	missing := func(id string) bool { return s.accountOf(s.ByID(id)) == nil }
 	if missing(content.Subject) || slices.ContainsFunc(content.Requires, missing) {
+		return true
+	}
+	if e := s.ByID(content.Subject); e.Kind == KindRole && content.Generation != s.Generation(e.Account) {
 		return true
 	}
 	if content.Origin.Key == "" {

@@ -145,7 +145,7 @@ func (s *Snapshot) apply(r objects.Record) {
 		s.dir.cfg.Logger.Error("identity record is damaged", "record", r.Name, "err", e.damage)
 	}
 	if first := s.dir.first; e.ID == first.ID {
-		// The configuration defines the first account, so damage costs it only its second key.
+		// The configuration defines the first account, so its root can still enable keys after damage.
 		e.Name, e.Canonical, e.placeholder, e.policies = first.Name, first.Canonical, false, nil
 	}
 	e.lostKeys = s.findLostKeys(e, old)

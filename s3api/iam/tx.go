@@ -1,10 +1,6 @@
 package iam
 
-import (
-	"encoding/json"
-
-	"catena/s3api/objects"
-)
+import "catena/s3api/objects"
 
 // Tx is a transaction. Its snapshot includes its own changes. It may change up to 900 entities of
 // 400 KiB in total.
@@ -21,7 +17,7 @@ func (tx *Tx) Put(e *Entity) error {
 	if other := tx.ByName(e.Kind, e.Account, e.Name); other != nil && other.ID != e.ID {
 		return Errorf(EntityAlreadyExists, "The %s with name %s already exists.", e.Kind, e.Name)
 	}
-	value, err := json.Marshal(entityRecord{Format: formatVersion, Entity: e})
+	value, err := e.encode()
 	if err != nil {
 		return err
 	}

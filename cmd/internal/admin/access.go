@@ -48,6 +48,9 @@ const (
 	AddAccount    = "add"
 	RemoveAccount = "remove"
 	FindKey       = "find-key"
+	// DisableOwnerKeys disables the keys of one user or root, and DisableAccountKeys all keys and roles of an account.
+	DisableOwnerKeys   = "disable-owner-keys"
+	DisableAccountKeys = "disable-keys"
 )
 
 // AccountsRequest is the body of POST /v1/accounts.
@@ -56,6 +59,8 @@ type AccountsRequest struct {
 	Account string `json:"account"`
 	// AccessKey is the key that FindKey looks for in all accounts.
 	AccessKey string `json:"access_key,omitempty"`
+	// User is the id or name of the user for DisableOwnerKeys. The default is the account's root.
+	User string `json:"user,omitempty"`
 	// WithBuckets makes ShowAccount list the account's buckets.
 	WithBuckets bool `json:"with_buckets,omitempty"`
 }
@@ -73,7 +78,7 @@ type Account struct {
 	// AccessKey and SecretKey are the root's key pair. Only AddAccount returns them.
 	AccessKey string `json:"access_key,omitempty"`
 	SecretKey string `json:"secret_key,omitempty"`
-	// KeyOwner is the ARN of the user or root that has the key. Only FindKey returns it.
+	// KeyOwner is the ARN of the user or root that has the key. Only FindKey and DisableOwnerKeys return it.
 	KeyOwner string   `json:"key_owner,omitempty"`
 	Buckets  []string `json:"buckets,omitempty"`
 }
@@ -136,13 +141,13 @@ func (a *API) accounts(ctx context.Context, access string, body []byte) (any, er
 		return nil, err
 	}
 	switch in.Action {
-	case ListAccounts, ShowAccount, FindKey:
-	case AddAccount, RemoveAccount:
+	case ListAccounts, ShowAccount, FindKey, DisableOwnerKeys:
+	case AddAccount, RemoveAccount, DisableAccountKeys:
 		if in.Account == "" {
 			return nil, fail(http.StatusBadRequest, "bad_request", "account is required")
 		}
 	default:
-		return nil, fail(http.StatusBadRequest, "bad_request", "unknown action %.20q: want list, show, add, remove or find-key", in.Action)
+		return nil, fail(http.StatusBadRequest, "bad_request", "unknown action %.20q: want list, show, add, remove, find-key, disable-keys or disable-owner-keys", in.Action)
 	}
 	return a.cfg.Cluster.Accounts(ctx, callerOf(ctx, access), in)
 }

@@ -13,6 +13,8 @@ type Client struct {
 	Send func(ctx context.Context, action string, params map[string]string) (string, error)
 	// CanonicalID returns the canonical id of the account, which IAM does not report.
 	CanonicalID func(ctx context.Context) (string, error)
+	// DisableKeys disables all keys of a user, given by id or name, in one transaction. It returns the user's ARN.
+	DisableKeys func(ctx context.Context, user string) (string, error)
 }
 
 type params = map[string]string
@@ -43,6 +45,7 @@ type result struct {
 type entity struct {
 	UserName, GroupName, RoleName, PolicyName string
 
+	UserID         string `xml:"UserId"`
 	Arn, PolicyArn string
 	CreateDate     time.Time
 	DefaultVersion string `xml:"DefaultVersionId"`
@@ -50,11 +53,14 @@ type entity struct {
 
 func (e entity) name() string { return e.UserName + e.GroupName + e.RoleName + e.PolicyName }
 
-func (e entity) entry() Entry { return Entry{Name: e.name(), ARN: e.Arn, Created: e.CreateDate} }
+func (e entity) entry() Entry {
+	return Entry{Name: e.name(), ID: e.UserID, ARN: e.Arn, Created: e.CreateDate}
+}
 
 // Entry identifies a user, group, role or managed policy.
 type Entry struct {
 	Name    string    `json:"name"`
+	ID      string    `json:"id,omitempty"` // of a user; a rename does not change it
 	ARN     string    `json:"arn"`
 	Created time.Time `json:"created"`
 }

@@ -155,6 +155,9 @@ func (c Client) Show(ctx context.Context, id Identity) (Details, error) {
 func (c Client) Remove(ctx context.Context, id Identity) error {
 	s := sequence{client: c}
 	if id.Kind == User {
+		if err := c.lockOut(ctx, id); err != nil {
+			return err
+		}
 		for _, k := range s.call(ctx, "ListAccessKeys", id.params()).Keys {
 			s.call(ctx, "DeleteAccessKey", id.params("AccessKeyId", k.ID))
 		}
@@ -174,4 +177,14 @@ func (c Client) Remove(ctx context.Context, id Identity) error {
 	}
 	s.call(ctx, id.Kind.action("Delete{Kind}"), id.params())
 	return s.err
+}
+
+// lockOut disables all keys of a user, who could otherwise replace them while they are deleted one by one. It passes the user's
+// id, because the name could be the id of another user.
+func (c Client) lockOut(ctx context.Context, user Identity) error {
+	e, err := c.Find(ctx, user)
+	if err == nil {
+		_, err = c.DisableKeys(ctx, cmp.Or(e.ID, user.Name))
+	}
+	return err
 }

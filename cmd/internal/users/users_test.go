@@ -36,6 +36,7 @@ func TestInterruptedAddRemovesOnlyItsOwnUser(t *testing.T) {
 			return "<Response/>", ctx.Err()
 		}}
 		c.CanonicalID = func(context.Context) (string, error) { return "c0ffee", nil }
+		c.DisableKeys = func(ctx context.Context, _ string) (string, error) { return "", ctx.Err() }
 		err := c.Add(ctx, Identity{User, "ann"}, Rights{[]string{"readonly"}, []string{"one"}}, []string{"team"}, func(AddResult) error { return admin.ErrUnavailable })
 		require.ErrorIs(t, err, admin.ErrUnavailable)
 		require.Equal(t, failing != "CreateUser", deleted, failing)
@@ -50,4 +51,19 @@ func TestEditedPresetsAreNotRecognized(t *testing.T) {
 	for from, to := range map[string]string{"Allow": "Deny", "one/*": "one/a/*", `"StringEquals"`: `"Bool":{},"StringEquals"`} {
 		require.Nil(t, presetBuckets("readonly", "c0ffee", bytes.Replace(doc, []byte(from), []byte(to), 1)), to)
 	}
+}
+
+// Regression: a user replaced a key during the removal, and kept it after the policy with a Deny was gone.
+func TestRemoveChangesNothingUntilAllKeysAreDisabled(t *testing.T) {
+	var calls []string
+	c := Client{Send: func(_ context.Context, action string, _ params) (string, error) {
+		calls = append(calls, action)
+		return "<Response><Result><User><UserId>AIDAEVE</UserId></User></Result></Response>", nil
+	}}
+	c.DisableKeys = func(_ context.Context, user string) (string, error) {
+		calls = append(calls, "disable "+user)
+		return "", admin.ErrUnavailable
+	}
+	require.ErrorIs(t, c.Remove(t.Context(), Identity{User, "eve"}), admin.ErrUnavailable)
+	require.Equal(t, []string{"GetUser", "disable AIDAEVE"}, calls)
 }

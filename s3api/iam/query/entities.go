@@ -176,7 +176,7 @@ func updateTrustPolicy(r *request) error {
 }
 
 func (r *request) setTrust(param string) error {
-	r.target.Trust = r.params.Get(param)
+	r.target.Trust, r.target.Generation = r.params.Get(param), r.generation()
 	// ListRoles returns trust policies, so their white space needs a limit too.
 	if documentSize(r.target.Trust) > maxTrustSize || len(r.target.Trust) > 4*maxTrustSize {
 		return overQuota("ACLSizePerRole", maxTrustSize)

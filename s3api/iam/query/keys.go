@@ -6,9 +6,12 @@ import (
 	"catena/s3api/iam"
 )
 
+// generation returns the generation of the target's account.
+func (r *request) generation() string { return r.snapshot.Generation(r.target.Account) }
+
 func (r *request) describeKey(k iam.AccessKey) fragment {
 	status := "Inactive"
-	if k.Active {
+	if k.IsActive(r.generation()) {
 		status = "Active"
 	}
 	out := text("AccessKeyId", k.ID) + text("Status", status) + text("CreateDate", k.Created)
@@ -28,7 +31,8 @@ func createAccessKey(r *request) error {
 		return err
 	}
 	r.issued = key.ID
-	r.out = element("AccessKey", r.describeKey(iam.AccessKey{ID: key.ID, Active: true, Created: now}), text("SecretAccessKey", key.Secret))
+	stored := iam.AccessKey{ID: key.ID, Active: true, Generation: r.generation(), Created: now}
+	r.out = element("AccessKey", r.describeKey(stored), text("SecretAccessKey", key.Secret))
 	return nil
 }
 
@@ -56,11 +60,11 @@ func updateAccessKey(r *request) error {
 	if err != nil {
 		return err
 	}
-	key, active := &r.target.Keys[i], r.params.Get("Status") == "Active"
-	if key.Active && !active {
-		key.Epoch++
+	if key := &r.target.Keys[i]; r.params.Get("Status") == "Active" {
+		key.Activate(r.generation())
+	} else {
+		key.Deactivate()
 	}
-	key.Active = active
 	return r.save()
 }
 

@@ -75,6 +75,10 @@ func assumeRole(r *request) error {
 	if err := r.authorizeSession(); err != nil {
 		return err
 	}
+	if r.target.Generation != r.generation() {
+		return r.refuse("the role was disabled with the keys of its account; set its trust policy again")
+	}
+	r.session.Generation = r.target.Generation
 	limit := r.target.MaxSessionSeconds
 	if r.caller.Principal.RoleARN != "" {
 		limit = hour
