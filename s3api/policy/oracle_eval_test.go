@@ -11,6 +11,7 @@ import (
 
 // The oracle is a second evaluator, written from the IAM User Guide without sight of the first. It interprets plain JSON values and
 // shares no code with Evaluate. Keep it that way: change it only for a reason in the guide, whose pages the comments name.
+// It departs from the guide in two points that doc.go explains: "*" for web identities, and ForAllValues with an empty string.
 
 type jsonObject = map[string]any
 
