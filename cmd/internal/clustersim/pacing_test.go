@@ -99,12 +99,17 @@ func (f *fleetTest) followRepair(each func(repair.Below, repair.Estimate)) time.
 	}
 	took := time.Since(began)
 	var errs []float64
+	unsteady := 0
 	for at, e := range estimates {
 		if left := (took - at).Seconds(); at >= 5*time.Second {
-			require.True(f.t, e.Basis == repair.Measured || e.Basis == repair.Measuring && at < 9*time.Second, "%s after %s", e.Basis, at)
+			require.Contains(f.t, []repair.Basis{repair.Measured, repair.Measuring, repair.Earlier}, e.Basis, "after %s", at)
+			if e.Basis != repair.Measured && at >= 9*time.Second {
+				unsteady++
+			}
 			errs = append(errs, (math.Abs(float64(e.Seconds)-left)-2)/left) // both times are rounded to seconds
 		}
 	}
+	require.LessOrEqual(f.t, unsteady, 6, "one change of the pace may restart the measurement: %+v", estimates)
 	if len(errs) == 0 { // two sources can end an idle repair within five seconds
 		return took
 	}
