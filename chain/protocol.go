@@ -164,7 +164,8 @@ type Refusal struct {
 	Chain  ChainID
 	Newest Config
 	Detail string
-	// Damaged qualifies RefusedFailed. The replica's copy of a chunk is damaged, or every member's copy of a payload.
+	// Damaged qualifies RefusedFailed. The replica's copy of a chunk is damaged, or every member's copy of a payload or of
+	// the source of a clone. With RefusedDown, no member has an intact copy, but a store may be restarting with one.
 	Damaged bool
 }
 

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"catena/chain"
+	"catena/chain/data"
 	"catena/chain/wire"
 	"catena/objectd/store"
 )
@@ -70,6 +71,52 @@ func (n *Node) bestCopy(chainID chain.ChainID, q wire.CopyCheck) (best wire.Copy
 		}
 	}
 	return best, known || best == wire.CopyPresent
+}
+
+// mustVerifySources reports whether a clone has to read its source. An absent member cannot heal a clone that it never
+// received, and any chunk may share its bytes with one that was found damaged.
+func (r *dataReplica) mustVerifySources() bool {
+	cfg := r.config()
+	return len(cfg.Serving) < int(cfg.Factor) || r.disk.st.HadDamagedChunk(r.key)
+}
+
+// acceptsWrites reports whether the replica is the head of a writable chain in an epoch.
+func (r *dataReplica) acceptsWrites(epoch chain.Epoch) bool {
+	cfg := r.config()
+	return cfg.Epoch == epoch && cfg.Writable() && cfg.Head() == r.addr.replica
+}
+
+// verifySource returns a refusal if the source of a clone has no intact copy. It reads other copies only if the local one is damaged.
+func (r *dataReplica) verifySource(ctx context.Context, id chain.ChunkID) error {
+	local, err := r.node.checkCopy(ctx, r.addr, wire.CopyCheck{Chunk: id, Verify: true})
+	if err == nil && local.State == wire.CopyDamaged {
+		_, err = await(ctx, &r.actor, func() (any, error) { return nil, r.checkOtherCopies(id) })
+	}
+	return err
+}
+
+// checkOtherCopies returns a refusal unless another member has an intact copy of a chunk that is damaged here. If only
+// scattered blocks are intact, the repair must come first: they may be on former members, which would not get the clone.
+func (r *dataReplica) checkOtherCopies(id chain.ChunkID) error {
+	best, known := r.node.bestCopy(r.addr.chain, wire.CopyCheck{Chunk: id, Verify: true})
+	if best == wire.CopyPresent {
+		return nil
+	}
+	if err := r.enterStore(); err != nil {
+		return err
+	}
+	info, _ := r.disk.st.Chunk(r.key, id) // the checksums of a damaged clone may be unknown
+	r.disk.leave()
+	if !known || info.Header.ID != id {
+		return r.refusal(chain.RefusedNotReady, "cannot check all copies of a damaged chunk")
+	}
+	if !r.node.lacksBlock(r.addr.chain, &suspect{chunk: info.Chunk}) {
+		r.box.post(data.Repair{Chunks: []chain.ChunkID{id}})
+		return r.refusal(chain.RefusedBusy, "the source of the clone is being repaired")
+	}
+	refusal := r.refusal(chain.RefusedFailed, errNoIntactCopy.Error())
+	refusal.Damaged = true
+	return refusal
 }
 
 // checkCopy checks the copy of a local replica. The periodic repairs handle the damage that it finds.

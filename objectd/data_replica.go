@@ -216,11 +216,25 @@ func (n *Node) AbortChunk(_ context.Context, c chain.ChainID, id chain.ReplicaID
 	}
 }
 
-// CloneChunk creates a chunk that shares part of the content of an existing one.
+// CloneChunk creates a chunk that shares part of the content of an existing one. It refuses if it finds that this has no
+// intact copy, because the clone could replace an intact object, or the only one that an absent store can heal.
 func (n *Node) CloneChunk(ctx context.Context, c chain.ChainID, id chain.ReplicaID, epoch chain.Epoch, h data.Header, old chain.ChunkID, off uint32) error {
-	return n.request(ctx, c, id, func(id uint64) data.Event {
+	r := n.runningMember(c, id)
+	verify := r != nil && r.acceptsWrites(epoch) && r.mustVerifySources() // retries of a refused clone must not load the disk
+	if verify {
+		if err := r.verifySource(ctx, old); err != nil {
+			return err
+		}
+	}
+	err := n.request(ctx, c, id, func(id uint64) data.Event {
 		return data.Clone{ID: id, Epoch: epoch, Header: h, Old: old, Offset: off}
 	})
+	if err == nil && !verify && r != nil && r.mustVerifySources() { // the clone may have waited for a member to be removed
+		if err := r.verifySource(ctx, old); err != nil {
+			return r.refusal(chain.RefusedUnknown, err.Error()) // other kinds promise that no clone exists
+		}
+	}
+	return err
 }
 
 // RemoveChunks removes chunks. Ids that do not exist are ignored.

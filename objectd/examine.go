@@ -13,6 +13,12 @@ var errDiverged = errors.New("its rows differ from those of all other members")
 
 // Examine implements fsck.Cluster for the stores of this node.
 func (n *Node) Examine(ctx context.Context, q fsck.Request) (fsck.Reply, error) {
+	reply, err := n.examine(ctx, q)
+	reply.Busy = n.load.isBusy()
+	return reply, err
+}
+
+func (n *Node) examine(ctx context.Context, q fsck.Request) (fsck.Reply, error) {
 	// Stop waits for all users of a store, and a request may scan all its rows.
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -58,7 +64,10 @@ func (r *indexReplica) examine(ctx context.Context, q *fsck.Request) (fsck.Reply
 	if err := r.checkExaminable(q); err != nil {
 		return fsck.Reply{}, err
 	}
-	if q.Op == fsck.OpEvict {
+	switch q.Op {
+	case fsck.OpVerdict:
+		return r.verdict.Serve(q), nil
+	case fsck.OpEvict:
 		r.box.post(storeError{errDiverged})
 		return fsck.Reply{}, nil
 	}

@@ -125,7 +125,7 @@ func (n *Node) isTooLong(checks int) bool {
 }
 
 // ErrHung is the cause of a failure if the disk was given up because it hung. It may work again later.
-var ErrHung = errors.New("no call to the disk has finished")
+var ErrHung = errors.New("a call to the disk has not finished")
 
 func hangError(checks int) error { return fmt.Errorf("%w for %d s", ErrHung, checks) }
 

@@ -8,6 +8,7 @@ import (
 	"catena/chain"
 	"catena/chain/index"
 	"catena/chain/tablet"
+	"catena/objectd/fsck"
 	"catena/objectd/store"
 )
 
@@ -41,7 +42,8 @@ type indexReplica struct {
 	checked, checking bool
 	nextRow           []byte
 
-	pace snapshotPace
+	pace    snapshotPace
+	verdict fsck.LastVerdict
 
 	// Only the actor's goroutine uses waiting.
 	waiting pendingCommands
@@ -145,6 +147,7 @@ func (r *indexReplica) serve(item any) {
 		r.step(it)
 		r.handBackIfAsked()
 		r.advanceSplit()
+		r.expireOps()
 		r.measure(r.node.cfg.Clock.Now().Mono)
 	case index.Durable:
 		r.markDurable(it.Token)
@@ -198,6 +201,16 @@ func (r *indexReplica) propose(p proposal) {
 		return
 	}
 	r.step(index.Propose{ID: r.waiting.add(p.reply), Command: p.cmd, ReadSet: given})
+}
+
+// expireOps lets an idle head delete a batch of op rows. Releases before chain.FeatureSplit know no entries without an opID.
+func (r *indexReplica) expireOps() {
+	if r.ended.Load() || !r.machine.NeedsExpireOps(r.node.cfg.Clock.Now().WallMs) {
+		return
+	}
+	if cfg := r.config(); cfg.Position(r.addr.replica) == 0 && r.node.Map().Feature >= chain.FeatureSplit {
+		r.step(index.Propose{ID: r.waiting.add(make(chan indexReply, 1)), Command: tablet.ExpireOps{}})
+	}
 }
 
 // barrier asks the chain to confirm an epoch. The head of a later one must refuse, because that may have another tail.

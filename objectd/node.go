@@ -250,7 +250,7 @@ func (n *Node) ensure(d *disk, c *chain.Config, id chain.ReplicaID) {
 		n.markLost(addr, errMissing)
 	}
 	if why := n.lostReason(addr); why != nil {
-		n.cfg.Logger.Error("replica lost; it leaves its chain and is copied again", "chain", c.Chain, "replica", id.String(), "err", why)
+		n.cfg.Logger.Error("replica lost; it is copied again if its chain has another member", "chain", c.Chain, "replica", id.String(), "err", why)
 		n.cfg.Master.Report(lostReport(addr, c.Epoch, why))
 		return
 	}

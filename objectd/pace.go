@@ -1,6 +1,9 @@
 package objectd
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 // InitialPace is the rate, in bytes per second, at which a disk first receives copies while there are clients. A turn reads, sends
 // and writes its bytes one after the other. With hard disks and a gigabit link, this rate takes about an eighth of the time.
@@ -28,15 +31,15 @@ type pace struct {
 	busy, planned time.Duration
 }
 
+// current returns the rate in bytes per second.
+func (p *pace) current() float64 { return cmp.Or(p.rate, InitialPace) }
+
 // restAfter records a turn, and returns the rest that must follow it.
 func (p *pace) restAfter(bytes int, began, ended time.Time) time.Duration {
-	if p.rate == 0 {
-		p.rate = InitialPace
-	}
 	if began.Sub(p.due) > maxLag || began.Before(p.due) {
 		p.due = began
 	}
-	took, planned := ended.Sub(began), time.Duration(float64(bytes)/p.rate*float64(time.Second))
+	took, planned := ended.Sub(began), time.Duration(float64(bytes)/p.current()*float64(time.Second))
 	p.due = p.due.Add(planned)
 	p.adapt(min(max(took, time.Microsecond), maxCounted), planned)
 	return min(max(p.due.Sub(ended), minRestFactor*took), maxRest)
@@ -49,7 +52,7 @@ func (p *pace) adapt(took, planned time.Duration) {
 		return
 	}
 	if share := float64(p.busy) / float64(max(p.planned, 1)); share < minShare || share > maxShare {
-		p.rate *= targetShare / share
+		p.rate = p.current() * targetShare / share
 	}
 	p.busy, p.planned = 0, 0
 }

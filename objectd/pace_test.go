@@ -29,7 +29,7 @@ func (d *pacedDisk) run(total time.Duration, turns ...time.Duration) (rate, shar
 func TestPaceStaysSteadyWhileTurnsVary(t *testing.T) {
 	var d pacedDisk
 	withStall := slices.Concat([]time.Duration{150 * ms}, slices.Repeat([]time.Duration{2 * ms}, 199))
-	for _, turns := range [][]time.Duration{{5 * ms}, {ms}, withStall} {
+	for _, turns := range [][]time.Duration{{8 * ms}, {3 * ms / 2}, withStall} {
 		rate, _ := d.run(30*time.Second, turns...)
 		require.InEpsilon(t, InitialPace, rate, 0.02)
 	}

@@ -1,7 +1,6 @@
 package objectd
 
 import (
-	"cmp"
 	"slices"
 	"sync"
 	"time"
@@ -96,7 +95,7 @@ func (p *pacer) isYielding() bool {
 func (p *pacer) currentPace() float64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return cmp.Or(p.pace.rate, InitialPace)
+	return p.pace.current()
 }
 
 // ask ends the previous turn of a copy, if any, and requests the next one.

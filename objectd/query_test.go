@@ -125,7 +125,7 @@ func TestListOfTheQuarantineEndsAlthoughADiskHangs(t *testing.T) {
 		require.NoError(t, list())
 		require.Equal(t, 1, copies)
 		hang()
-		require.ErrorContains(t, list(), "no call to the disk has finished")
+		require.ErrorContains(t, list(), "a call to the disk has not finished")
 		require.NoError(t, list(), "the failed disk is left out")
 		release()
 		h.stop()

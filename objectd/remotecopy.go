@@ -79,11 +79,16 @@ func (n *Node) assembleChunk(on chain.ChainID, c data.Chunk) ([]byte, bool) {
 	b := make([]byte, c.Header.Size)
 	for off := uint32(0); off < c.Header.Size; off += data.BlockSize {
 		block := b[off:min(off+data.BlockSize, c.Header.Size)]
-		if !n.readCopy(on, c, block, off) && !n.fetchBlock(on, c, block, off) {
+		if !n.readAnyBlock(on, c, block, off) {
 			return nil, false
 		}
 	}
 	return b, true
+}
+
+// readAnyBlock reads a block of a chunk from this node or another one.
+func (n *Node) readAnyBlock(on chain.ChainID, c data.Chunk, p []byte, off uint32) bool {
+	return n.readCopy(on, c, p, off) || n.fetchBlock(on, c, p, off)
 }
 
 // fetchBlock reads a block of a chunk from another node. It fails if the block's checksum is unknown.

@@ -36,9 +36,23 @@ func (n *Node) askRemoteDisks() (all []wire.DiskState) {
 	return all
 }
 
-// AnyNearlyFull is like NearlyFull for the disks of all nodes that answer.
-func (n *Node) AnyNearlyFull() bool {
-	return n.NearlyFull() || slices.ContainsFunc(n.askRemoteDisks(), func(d wire.DiskState) bool { return d.NearlyFull })
+// NearlyFullChains returns the chains with a member on a nearly full disk of this node, or of another that answers.
+func (n *Node) NearlyFullChains() map[chain.ChainID]bool {
+	stores, chains := map[chain.StoreID]bool{}, map[chain.ChainID]bool{}
+	for id, d := range n.disks() {
+		stores[id] = d.failure() == nil && d.st.NearlyFull()
+	}
+	for _, d := range n.askRemoteDisks() {
+		stores[d.Store] = d.NearlyFull
+	}
+	if m := n.Map(); m != nil {
+		for id, c := range m.Chains {
+			if slices.ContainsFunc(slices.Concat(c.Serving, c.Syncing), func(r chain.ReplicaID) bool { return stores[r.Store] }) {
+				chains[id] = true
+			}
+		}
+	}
+	return chains
 }
 
 // refreshRemoteDisks updates remoteDisks at each check. It asks the other nodes only if needed is set, which means that

@@ -106,7 +106,8 @@ func (n *Node) rebuild(ctx context.Context, dc DiskConfig) error {
 	dc.FS, dc.Refilled = files, false
 	done := make(chan error, 1)
 	go func() {
-		report, err := store.Rebuild(n.cfg.storeConfig(dc, nil, nil), true)
+		opts := store.RebuildOptions{Salvage: true, Uncertain: store.KeepUncertain, SkipList: true} // the other stores refill it
+		report, err := store.Rebuild(n.cfg.storeConfig(dc, nil, nil), opts)
 		for _, f := range report.Findings[:min(len(report.Findings), maxLogged)] {
 			n.cfg.Logger.Warn("found damage in failed store", "store", dc.ID.String(), "part", f.Part, "file", f.File, "detail", f.Detail)
 		}

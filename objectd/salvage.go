@@ -49,7 +49,7 @@ func salvagePositions(found *index.Recovered, damaged []uint64) ([]index.Applied
 		if e.PrevSeq != at.Seq || e.PrevEpoch != at.Epoch || e.Digest != at.Digest {
 			return nil, fmt.Errorf("%w: entry %s/%d does not continue the log", store.ErrDamaged, e.Epoch, e.Seq)
 		}
-		at = index.Applied{Epoch: e.Epoch, Seq: e.Seq, Digest: e.DigestAfter(), Rev: e.Rev, Time: e.Time}
+		at = e.PositionAfter()
 		isDamaged, isLast := slices.Contains(damaged, e.Seq), i+1 == len(found.Entries)
 		switch {
 		case isDamaged && isLast:

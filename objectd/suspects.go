@@ -49,6 +49,8 @@ type suspect struct {
 	chunk data.Chunk
 	state suspectState
 	due   time.Time
+	// badBlock is the block of the chunk that had no intact copy at the last check.
+	badBlock uint32
 }
 
 // suspectSet tracks a disk's possibly damaged chunks and payloads.
@@ -147,7 +149,7 @@ func (n *Node) checkSuspect(k suspectKey, s suspect, count int) suspect {
 	began := time.Now()
 	q := wire.CopyCheck{Chunk: k.chunk, Row: []byte(k.row), Verify: s.state == suspectUnchecked}
 	if best, known := n.bestCopy(k.chain, q); known {
-		if !n.isUnrecoverable(k, s.chunk, best) {
+		if !n.isUnrecoverable(k, &s, best) {
 			return suspect{state: suspectCleared, due: time.Now().Add(clearedTTL)}
 		}
 		s.state = suspectUnrecoverable
@@ -160,15 +162,33 @@ func (n *Node) checkSuspect(k suspectKey, s suspect, count int) suspect {
 }
 
 // isUnrecoverable reports whether a suspect is still needed and has no intact copy. best is the best state any member reported.
-func (n *Node) isUnrecoverable(k suspectKey, c data.Chunk, best wire.CopyState) bool {
+func (n *Node) isUnrecoverable(k suspectKey, s *suspect, best wire.CopyState) bool {
 	if k.row != "" || best == wire.CopyPresent {
 		return best == wire.CopyDamaged // an absent row was deleted
 	}
-	if referenced, err := n.cfg.IsReferenced(c.Header); err == nil && !referenced {
+	if referenced, err := n.cfg.IsReferenced(s.chunk.Header); err == nil && !referenced {
 		return false
 	}
-	_, ok := n.assembleChunk(k.chain, c)
-	return !ok
+	return n.lacksBlock(k.chain, s)
+}
+
+// lacksBlock reports whether a block of a suspect's chunk is intact on no node.
+func (n *Node) lacksBlock(on chain.ChainID, s *suspect) bool {
+	return s.findBadBlock(func(p []byte, off uint32) bool { return n.readAnyBlock(on, s.chunk, p, off) })
+}
+
+// findBadBlock reports whether read fails for a block of the chunk. It begins with the one that failed last, so that
+// lasting damage costs one block per check.
+func (s *suspect) findBadBlock(read func(p []byte, off uint32) bool) bool {
+	size, p := s.chunk.Header.Size, make([]byte, data.BlockSize)
+	blocks := (size + data.BlockSize - 1) / data.BlockSize
+	for range blocks {
+		if off := s.badBlock * data.BlockSize; !read(p[:min(data.BlockSize, size-off)], off) {
+			return true
+		}
+		s.badBlock = (s.badBlock + 1) % blocks
+	}
+	return false
 }
 
 // DamagedObject names an object with data that has no intact copy.

@@ -65,6 +65,8 @@ func (t *tailNotes) apply(q *tablet.Query, res *tablet.Result, now chain.Instant
 	case tablet.AskReleases: // the removal worker sends one at least once a minute
 		t.expire(now.Add(-noteLifetime))
 		t.setHeld(res.Releases.Items, now.Add(-a.HoldMs*chain.Millisecond))
+	case tablet.AskUpload:
+		t.setDamaged(res.Parts, q.Key)
 	case tablet.AskObject:
 		if a.Bytes && res.Object.Object.Layout.HasChunks() {
 			res.Object.Damaged = t.markedChunks(q.Key)
@@ -84,6 +86,16 @@ func (t *tailNotes) setHeld(items []tablet.ReleaseItem, since chain.Instant) {
 	for i := range items {
 		renewed, ok := t.holds[items[i].Release.Layout.Content()]
 		items[i].Held = t.tailSince > since || ok && renewed > since
+	}
+}
+
+func (t *tailNotes) setDamaged(parts []tablet.PartResult, key string) {
+	marked := map[chain.BlobID]bool{}
+	for _, id := range t.markedChunks(key) {
+		marked[id.Blob] = true
+	}
+	for i := range parts {
+		parts[i].Damaged = marked[parts[i].Part.Layout.Content()]
 	}
 }
 

@@ -94,7 +94,7 @@ func (p *indexProc) start() {
 // applyEntry applies one entry to the rows and updates their position.
 func (p *indexProc) applyEntry(e *index.Entry) {
 	p.machine.apply(p.rows, e)
-	p.applied = index.Applied{Epoch: e.Epoch, Seq: e.Seq, Digest: e.DigestAfter(), Rev: e.Rev, Time: e.Time}
+	p.applied = e.PositionAfter()
 }
 
 // crash ends the process. The disk keeps what was synced.

@@ -31,6 +31,9 @@ func digestOf(before uint64, e *Entry) uint64 {
 // DigestAfter returns the digest of the log up to and including the entry.
 func (e *Entry) DigestAfter() uint64 { return digestOf(e.Digest, e) }
 
+// PositionAfter returns the position of the rows after the entry was applied.
+func (e *Entry) PositionAfter() Applied { return (&record{e, e.DigestAfter()}).applied() }
+
 // record is an entry with the digest of the log up to and including it.
 type record struct {
 	e      *Entry

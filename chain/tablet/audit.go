@@ -53,6 +53,8 @@ type AuditPage struct {
 	References []Reference `json:"References"`
 	// Usage counts the versions in the page.
 	Usage Usage `json:"Usage"`
+	// Buckets has the row of a version for each bucket with versions in the page. Older releases leave it empty.
+	Buckets [][]byte `json:"Buckets,omitempty"`
 	// Next is the first row of the next page, or nil.
 	Next []byte `json:"Next"`
 }
@@ -110,6 +112,8 @@ type auditor struct {
 	budget int
 	// row is the row that is being checked.
 	row []byte
+	// foundBucket is the last bucket whose row exists, or nil.
+	foundBucket *chain.BucketID
 	// dependents is the set of body and manifest rows of the current key not yet known to be referenced. One scan
 	// resolves them all, which matters for a key with many versions.
 	dependents map[string]bool
@@ -120,9 +124,18 @@ func (x *auditor) report(row []byte, kind DefectKind, format string, args ...any
 }
 
 // require reports a defect unless a row exists.
-func (x *auditor) require(row []byte) {
-	if !x.has(row) {
+func (x *auditor) require(row []byte) (exists bool) {
+	if exists = x.has(row); !exists {
 		x.report(x.row, MissingRow, "the %s has no %s", RowKindName(x.row), RowKindName(row))
+	}
+	return exists
+}
+
+// requireBucket reads a bucket row once for all its versions, so that the other lookups have ascending keys.
+func (x *auditor) requireBucket() {
+	if (x.foundBucket == nil || *x.foundBucket != x.bucket) && x.require(bucketKey(x.bucket)) {
+		x.foundBucket = new(x.bucket)
+		x.page.Buckets = append(x.page.Buckets, x.row)
 	}
 }
 
@@ -166,7 +179,7 @@ func (x *auditor) checkVersion(k rowKey, value []byte) error {
 		return err
 	}
 	x.page.Usage.Add(usageOf(version{o, k.kind == kindCurrent}, 1))
-	x.require(bucketKey(x.bucket))
+	x.requireBucket()
 	x.checkLayout(&o.Layout)
 	if o.Layout.Kind == LayoutUpload {
 		x.checkParts(o.Layout.Upload)

@@ -17,8 +17,11 @@ const maxExpired = 3
 // Evaluate implements index.Machine. It checks the format, owner, known opIDs, observed time, stamp
 // and bucket, in this order, and then the conditions of the action.
 func (m *Machine) Evaluate(cmd index.Command, read index.ReadSet, at index.Position) index.Evaluation {
-	if c, ok := cmd.(*SetRange); ok {
+	switch c := cmd.(type) {
+	case *SetRange:
 		return m.setRange(c, at)
+	case ExpireOps:
+		return m.expireOps(at)
 	}
 	c, ok := cmd.(*Command)
 	set, isSet := read.(*ReadSet)

@@ -7,7 +7,7 @@ import (
 )
 
 // IdentitiesKey is the system key that owns the records of accounts, users and policies. They are stored as its setting
-// rows, and no tablet interprets them. They need chain.FeatureAccounts.
+// rows, and only a salvage interprets them. They need chain.FeatureAccounts.
 const IdentitiesKey = "identities"
 
 // NamedValue is a record under IdentitiesKey. An empty Value stands for a record that does not exist.

@@ -24,7 +24,7 @@ type Config struct {
 // revision and time, and the opID window. Followers maintain it too, because they may become head.
 // It must be used only by the replica's goroutine.
 //
-// Its commands are of type *Command or *SetRange, its answers of type Answer.
+// Its commands are of type *Command, *SetRange or ExpireOps, its answers of type Answer.
 type Machine struct {
 	cfg Config
 	// committed is the time of the latest committed entry. It may be returned to callers.

@@ -236,6 +236,8 @@ type PartResult struct {
 	Part    Part
 	Bytes   []byte
 	Extents []Extent
+	// Damaged is set if a chunk of the part recently had no intact copy. The driver sets it, only for AskUpload.
+	Damaged bool
 }
 
 // ListItem is an object, or a common prefix if Object is nil.

@@ -50,6 +50,7 @@ func partResultSchema(v *codec.Visitor, r *PartResult) {
 	visitRow(v, 1, &r.Part)
 	v.Bytes(2, &r.Bytes)
 	visitExtents(v, 3, &r.Extents)
+	v.Bool(4, &r.Damaged)
 }
 
 func partListSchema(v *codec.Visitor, r *PartList) {

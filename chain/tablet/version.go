@@ -3,6 +3,7 @@ package tablet
 import (
 	"encoding/binary"
 	"encoding/hex"
+	"fmt"
 
 	"catena/chain"
 )
@@ -48,6 +49,9 @@ func revOf(id string) uint64 {
 	}
 	return binary.BigEndian.Uint64(raw[:])
 }
+
+// MultipartETag returns S3's ETag for a completed upload. sum is the MD5 of the parts' MD5s.
+func MultipartETag(sum []byte, parts int) string { return fmt.Sprintf("%x-%d", sum, parts) }
 
 // uploadName returns the look-up name of the version that an upload created. No version id starts with a zero byte.
 func uploadName(upload chain.ID128) string { return "\x00" + string(upload[:]) }

@@ -1,6 +1,10 @@
 package tablet
 
-import "catena/chain"
+import (
+	"maps"
+
+	"catena/chain"
+)
 
 // window is the set of opIDs that have op rows, including pending ones. Each entry puts one op row
 // (time, opID, answer) and deletes a few expired ones. The set can therefore be rebuilt from the
@@ -14,6 +18,8 @@ type window struct {
 	// free is the number of places before head that were dropped by committed entries and cannot be
 	// restored by undo. Invariant: free <= head <= len(order).
 	free int
+	// peak is the largest size of marks at a commit since it was allocated.
+	peak int
 }
 
 type opMark struct {
@@ -100,12 +106,23 @@ func (w *window) commit(c *windowChange) {
 		w.order = append([]opAt(nil), w.order[w.free:]...)
 		w.head, w.free = w.head-w.free, 0
 	}
+	if w.peak = max(w.peak, len(w.marks)); w.peak > 1024 && len(w.marks) < w.peak/8 { // a map never shrinks
+		w.marks, w.peak = maps.Collect(maps.All(w.marks)), len(w.marks)
+	}
 }
 
 // lookup returns the mark of an opID that is in the window at time now.
 func (w *window) lookup(id chain.OpID, now int64) (opMark, bool) {
 	m, ok := w.marks[id]
 	return m, ok && m.time >= now-Window
+}
+
+// expiryOf returns the time at which the oldest n op rows have left the window. ok is false if there are fewer.
+func (w *window) expiryOf(n int) (at int64, ok bool) {
+	if w.head+n > len(w.order) {
+		return 0, false
+	}
+	return w.order[w.head+n-1].time + Window + 1, true
 }
 
 // expired returns the keys of up to max op rows that have left the window at time now.

@@ -162,7 +162,8 @@ func (c *absence) restoreAdvice(path string, broken bool) string {
 		return fmt.Sprintf("one of its files was truncated, and the chunks in it are lost unless other stores have them; "+
 			"find out what changes its directory; the server repairs the store once all its chains go on without it; if they cannot, restart with %s as it is", path)
 	case c.hung:
-		return fmt.Sprintf("to bring it back, restart the server with %s as it is when its disk responds again; if it does not, repair or replace the disk", path)
+		return fmt.Sprintf("to bring it back, restart the server with %s as it is when its disk responds again; "+
+			"the server no longer tests that, but `touch -a %[1]s && sync %[1]s` returns once it does; if it does not, or the disk hangs again, repair or replace the disk", path)
 	case c.gone:
 		return fmt.Sprintf("to bring it back, mount its disk again or move the directory back to %s, and restart; "+
 			"if it was deleted, a restart does not bring it back, and frees the files that the server still has open in /proc/PID/fd", path)

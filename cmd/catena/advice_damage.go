@@ -23,8 +23,8 @@ func mostDamaged(stores []admin.Store) int {
 }
 
 // damageAdvice returns the advice about a live store with damaged chunks. They are repaired within
-// seconds if any store that is in use has an intact copy, and this one has room for it.
-func damageAdvice(r *replacements, i int) string {
+// seconds if any store that is in use has an intact copy, and this one has room for it. isListed is set if status lists damaged objects of its node.
+func damageAdvice(r *replacements, i int, isListed bool) string {
 	chunks := r.stores[i].Space.Damaged
 	if r.stores[i].Space.Free == 0 {
 		advice := fmt.Sprintf("%d of its chunks are damaged, and cannot be repaired while it is full; other stores may have intact copies; make room on its disk", chunks)
@@ -32,6 +32,9 @@ func damageAdvice(r *replacements, i int) string {
 			return advice + "; do not empty or replace its directory yet: " + why
 		}
 		return advice + ", or " + swapAdvice(&r.stores[i])
+	}
+	if isListed {
+		return fmt.Sprintf("%d of its chunks are damaged: see the objects at the top, and do not empty or replace any directory", chunks)
 	}
 	return fmt.Sprintf("%d of its chunks are damaged; they are replaced within seconds if another store has an intact copy; "+
 		"if this does not change, no store in use has one, and objects with these chunks may be unreadable: "+
@@ -84,13 +87,18 @@ func failingAdvice(s *admin.Store) string {
 }
 
 // missingDataAdvice returns the advice about objects whose data no store in use has, or "" if no read has found one.
-func missingDataAdvice(reads uint64) string {
-	if reads == 0 {
+func missingDataAdvice(st admin.Status) string {
+	if st.MissingReads == 0 {
 		return ""
 	}
-	return fmt.Sprintf("missing data: since this server started, %s failed because no store in use has the data of the object\n"+
-		"  the log names the objects with \"object data missing\"; there may be more, because this is noticed only when an object is read\n"+
-		"  bring back every store that is absent; to use a replaced one again, start once with its directory and --replaced-store DIR\n"+
-		"  data that is in quarantine, or on a replica that has left its chain, is restored automatically\n"+
-		"  if none has the data, upload these objects again from a backup, or delete them\n", countText(int64(reads), "read", "reads"))
+	text := fmt.Sprintf("missing data: since this server started, %s failed because no store in use had the data of the object\n"+
+		"  the log has the times and objects under \"object data missing\"; this count stays after they are restored or deleted\n",
+		countText(int64(st.MissingReads), "read", "reads"))
+	if len(st.DamagedObjects) > 0 { // their list has the advice
+		return text
+	}
+	return text + "  `catena fsck` lists the objects that still lack data; if there are any:\n" +
+		"    bring back every store that is absent; to use a replaced one again, start once with its directory and --replaced-store DIR\n" +
+		"    data that is in quarantine, or on a replica that has left its chain, is restored automatically\n" +
+		"    if none has the data, upload these objects again from a backup, or delete them\n"
 }

@@ -138,3 +138,10 @@ func TestAdviceKeepsADamagedStoreWhileOthersHaveDamage(t *testing.T) {
 	require.Contains(t, next(absence{}), "so delete none of its files")
 	require.Contains(t, next(absence{noIdentity: true}), "start once with --rebuild-identity /d3; keep its directory")
 }
+
+func TestStatusDoesNotCallDeletedDataAnObjectWithoutACopy(t *testing.T) {
+	st := admin.Status{Factor: 1, Uncounted: 1, DamagedObjects: []admin.DamagedObject{{Key: "k", Resolved: true}}}
+	require.Contains(t, belowText(st), "replaced or deleted data")
+	st.DamagedObjects = append(st.DamagedObjects, admin.DamagedObject{Key: "live"})
+	require.Contains(t, belowText(st), "no working copy")
+}

@@ -141,6 +141,9 @@ func (r *replacements) damageElsewhere(i int) string {
 	if suspects == 0 || worst == i || int(r.st.Factor) > suspects+1 { // a copy is left on a store without damage
 		return ""
 	}
+	if isVerifiedSinceDamage(&r.stores[worst]) {
+		return r.first(worst) + ", because its disk has had the most damage"
+	}
 	return r.first(worst) + ", because more of its data may be damaged"
 }
 

@@ -35,7 +35,8 @@ func forceCommand(env environment) *cobra.Command {
 			"`catena status` says what is lost. The server refuses while a complete or newer replica can serve.\n" + forceWarning +
 			"The chain's other replicas are soon replaced by copies of this one. If there is room, first stop the server and copy all directories.\n" +
 			"`catena status --chains` shows CHAIN and REPLICA. Members that serve are the newest replicas, then come the \"former\" ones, newest first.\n" +
-			"`catena force all STORE` restarts every chain that is down from its replica on that store, for example after a salvage.\n" +
+			"`catena force all STORE`, with the same flags, restarts every chain that is down from its replica on that store, for example\n" +
+			"after a salvage. It takes the store's id or directory.\n" +
 			"REPLICA is STORE/INCARNATION; the first 8 digits of the store are enough. The server keeps a permanent record of who forced a chain, when,\n" +
 			"and why." + adminHelp,
 		Args: func(c *cobra.Command, args []string) error {
@@ -110,15 +111,19 @@ func force(ctx context.Context, out *output, cl admin.Client, in admin.ForceRequ
 }
 
 // forceAll forces each chain that is down from its newest replica on a store. It continues after a refusal.
-func forceAll(ctx context.Context, flags *adminFlags, out *output, in admin.ForceRequest, store string) error {
+func forceAll(ctx context.Context, flags *adminFlags, out *output, in admin.ForceRequest, name string) error {
 	var st admin.Status
 	err := flags.call(ctx, func(ctx context.Context, cl admin.Client) (err error) { st, err = cl.Status(ctx); return err })
 	if err != nil {
 		return err
 	}
-	requests := forceRequestsFor(st, in, store)
+	store, err := resolveStore(st, name)
+	if err != nil {
+		return err
+	}
+	requests := forceRequestsFor(st, in, store.ID)
 	if len(requests) == 0 {
-		return fmt.Errorf("force: no chain that is down has a replica on store %q (give at least 8 digits)", store)
+		return fmt.Errorf("force: no chain that is down has a replica on store %.8s", store.ID)
 	}
 	forced := []admin.ForceResponse{}
 	var failures []string
@@ -131,13 +136,13 @@ func forceAll(ctx context.Context, flags *adminFlags, out *output, in admin.Forc
 		}
 		forced = append(forced, res)
 	}
-	text := fmt.Sprintf("forced %s to restart from store %s\nIf one has the system tablet, %s.\n", countOf(len(forced), "chain"), store, revocationWarning)
+	text := fmt.Sprintf("forced %s to restart from store %.8s\nIf one has the system tablet, %s.\n", countOf(len(forced), "chain"), store.ID, revocationWarning)
 	return errors.Join(out.print(forced, text), listError("some chains were not forced", failures))
 }
 
 // forceRequestsFor completes in for each chain that is down and has a replica on the store.
 func forceRequestsFor(st admin.Status, in admin.ForceRequest, store string) (requests []admin.ForceRequest) {
-	isOnStore := func(r admin.Replica) bool { return len(store) >= 8 && strings.HasPrefix(r.Store.String(), store) }
+	isOnStore := func(r admin.Replica) bool { return r.Store.String() == store }
 	for _, c := range st.Trouble {
 		known := c.Known()
 		if i := slices.IndexFunc(known, isOnStore); i >= 0 && c.Down {
@@ -178,4 +183,20 @@ func findReplica(c *admin.Chain, text string) (admin.Replica, error) {
 			c.ID, text, strings.Join(names, ", ")))
 	}
 	return admin.Replica{}, usage(fmt.Errorf("force: %q matches several replicas of chain %d: give the full id", text, c.ID))
+}
+
+// printForced prints the forced starts in `catena status`. Unless all is set, consecutive ones from the same store share a line.
+func printForced(b *strings.Builder, forced []admin.Forced, all bool) {
+	for len(forced) > 0 {
+		f, n := forced[0], 1
+		for !all && n < len(forced) && forced[n].Replica.Store == f.Replica.Store {
+			n++
+		}
+		if n == 1 {
+			fmt.Fprintf(b, "forced: chain %d was restarted from %s in epoch %s: %s\n", f.Chain, f.Replica, f.Epoch, f.Reason)
+		} else {
+			fmt.Fprintf(b, "forced: %d restarts of chains from store %.8s (--chains lists them); the last: %s\n", n, f.Replica.Store, forced[n-1].Reason)
+		}
+		forced = forced[n:]
+	}
 }

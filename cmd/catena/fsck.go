@@ -19,8 +19,9 @@ func fsckCommand(env environment) *cobra.Command {
 	c := &cobra.Command{
 		Use: "fsck", Short: "Check that the index, the chunks and all replicas agree",
 		Long: "Check the whole cluster while it serves: the index against the chunks in both directions, the replicas against each other,\n" +
-			"and the counts of references, objects and bytes. It reads every copy of every object at full speed, unless you give\n" +
-			"--quick. It changes nothing itself, but as after any read, stores may repair the damaged copies that it finds.\n\n" +
+			"and the counts of references, objects and bytes. It reads every copy of every object, unless you give --quick.\n" +
+			"While clients use a node, it works there about a quarter of the time, unless you give --full-speed.\n" +
+			"It changes nothing itself, but as after any read, stores may repair the damaged copies that it finds.\n\n" +
 			"The exit code is 1 if it finds something, or if it could not check a chain or a store. deploy/DAMAGE.md explains the\n" +
 			"findings. --json prints the last response to POST /v1/fsck." + adminHelp,
 		Args: noArgs, RunE: f.run,
@@ -28,13 +29,14 @@ func fsckCommand(env environment) *cobra.Command {
 	f.flags = addAdminFlags(c, env)
 	c.Flags().BoolVar(&f.asJSON, "json", false, "print JSON")
 	c.Flags().BoolVar(&f.quick, "quick", false, "compare the recorded checksums, but do not read the bytes of objects")
+	c.Flags().BoolVar(&f.fullSpeed, "full-speed", false, "do not slow down for clients")
 	return c
 }
 
 type fsckFlags struct {
-	env           environment
-	flags         *adminFlags
-	asJSON, quick bool
+	env                      environment
+	flags                    *adminFlags
+	asJSON, quick, fullSpeed bool
 }
 
 func (f *fsckFlags) run(c *cobra.Command, _ []string) error {
@@ -49,7 +51,8 @@ func (f *fsckFlags) run(c *cobra.Command, _ []string) error {
 	}
 	switch {
 	case len(r.Counts) > 0:
-		return errors.New("fsck found inconsistencies: run `catena scrub --wait` and check again (stores may have repaired damaged copies already); deploy/DAMAGE.md explains those that stay")
+		return errors.New("fsck found inconsistencies: run `catena scrub --wait` and check again (stores may have repaired damaged copies already); " +
+			"data that only awaits removal needs nothing; deploy/DAMAGE.md explains the findings that stay")
 	case len(r.Unchecked) > 0:
 		return errors.New("fsck could not check everything: all stores must be up and run this release; see `catena status`")
 	}
@@ -62,7 +65,7 @@ func (f *fsckFlags) follow(ctx context.Context) (r admin.Fsck, err error) {
 	defer p.clear()
 	for {
 		err = f.flags.call(ctx, func(ctx context.Context, cl admin.Client) (err error) {
-			r, err = cl.Fsck(ctx, admin.FsckRequest{Job: r.Job, Quick: f.quick})
+			r, err = cl.Fsck(ctx, admin.FsckRequest{Job: r.Job, Quick: f.quick, FullSpeed: f.fullSpeed})
 			return err
 		})
 		if err != nil || r.Done {

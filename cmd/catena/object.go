@@ -54,7 +54,7 @@ func (f *objectFlags) run(c *cobra.Command, args []string) error {
 	case f.asJSON:
 		err = printJSON(f.env.stdout, obj)
 	default:
-		err = printObject(f.env.stdout, &obj)
+		err = printObject(f.env.stdout, &obj, f.directories(c.Context()))
 	}
 	if err == nil && slices.ContainsFunc(obj.Pieces, lacksCopies) {
 		return errors.New("object: some copies are damaged, missing or could not be checked: see `catena status`")
@@ -80,13 +80,27 @@ func (f *objectFlags) fetch(ctx context.Context) (all admin.Object, err error) {
 	}
 }
 
+// directories returns the directories of the stores by id, as far as they are known.
+func (f *objectFlags) directories(ctx context.Context) map[string]string {
+	dirs := map[string]string{}
+	_ = f.flags.call(ctx, func(ctx context.Context, cl admin.Client) error { // the ids identify the stores without them
+		st, err := cl.Status(ctx)
+		for _, s := range st.Stores {
+			dirs[s.ID] = s.Path
+		}
+		return err
+	})
+	return dirs
+}
+
 func lacksCopies(p admin.Piece) bool {
 	return len(p.Copies) < max(p.Factor, 1) || slices.ContainsFunc(p.Copies, func(c admin.PieceCopy) bool { return c.State != admin.CopyPresent })
 }
 
-func printObject(to io.Writer, obj *admin.Object) error {
+func printObject(to io.Writer, obj *admin.Object, dirs map[string]string) error {
+	note := ""
 	w := tabwriter.NewWriter(to, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(w, "version %s, %d bytes\nPIECE\tCHAIN\tSTORE\tHOST\tVERIFIED\tSTATE\n", printable(obj.VersionID, ""), obj.Size)
+	fmt.Fprintf(w, "version %s, %d bytes\nPIECE\tCHAIN\tSTORE\tHOST\tDIRECTORY\tVERIFIED\tSTATE\n", printable(obj.VersionID, ""), obj.Size)
 	for _, p := range obj.Pieces {
 		name := p.Kind
 		if p.Size > 0 {
@@ -96,33 +110,55 @@ func printObject(to io.Writer, obj *admin.Object) error {
 			verified := "-"
 			if !c.Verified.IsZero() {
 				verified = c.Verified.Format(time.RFC3339)
+			} else if c.State == admin.CopyPresent {
+				verified = "new"
+				note = "new: no complete scrub has begun since this copy was written or repaired; --verify reads bodies and chunks now\n"
 			}
 			state := strings.TrimSuffix(c.State+": "+c.Error, ": ")
-			fmt.Fprintln(w, printable(fmt.Sprintf("%s\t%d\t%s\t%s\t%s\t%s", name, p.Chain, c.Store, c.Host, verified, state), "\t"))
+			fmt.Fprintln(w, printable(fmt.Sprintf("%s\t%d\t%.8s\t%s\t%s\t%s\t%s", name, p.Chain, c.Store, c.Host, cmp.Or(dirs[c.Store], "-"), verified, state), "\t"))
 		}
 		for range p.Factor - len(p.Copies) {
-			fmt.Fprintf(w, "%s\t%d\t-\t-\t-\tmissing: the chain lacks a member\n", name, p.Chain)
+			fmt.Fprintf(w, "%s\t%d\t-\t-\t-\t-\tmissing: the chain lacks a member; `catena status` names the absent stores\n", name, p.Chain)
 		}
 	}
+	fmt.Fprint(w, note)
 	return w.Flush()
 }
 
 // printDamagedObjects prints the section of `catena status` about objects without an intact copy.
 func printDamagedObjects(b *strings.Builder, damaged []admin.DamagedObject) {
-	if len(damaged) == 0 {
-		return
+	if list := damagedKeysText(damaged, false); list != "" {
+		b.WriteString("DAMAGED OBJECTS: no store in use has an intact copy of some of their data, so reads fail with ObjectDamaged\n" + list +
+			"  they heal when a store with an intact copy returns; `catena object BUCKET KEY --version-id ID` shows the copies\n" +
+			"  to use a replaced disk again, start once with its directory and --replaced-store DIR; if the log names a missing segment, put it back\n" +
+			"  otherwise upload them again, or delete them; they leave this list after --release-grace at the latest\n" +
+			"  in a bucket with versioning, both keep the damaged version: also delete it by its id\n")
 	}
-	b.WriteString("DAMAGED OBJECTS: no store in use has an intact copy of some of their data, so reads fail with ObjectDamaged\n")
+	b.WriteString(resolvedText(damaged))
+	if len(damaged) == admin.MaxDamagedObjects {
+		b.WriteString("there may be more damaged objects\n")
+	}
+}
+
+// resolvedText lists the keys whose damaged data only awaits removal.
+func resolvedText(damaged []admin.DamagedObject) string {
+	list := damagedKeysText(damaged, true)
+	if list == "" {
+		return ""
+	}
+	return "already replaced or deleted: these keys need nothing more; their old data counts as damaged until --release-grace has passed\n" + list
+}
+
+func damagedKeysText(damaged []admin.DamagedObject, resolved bool) string {
+	var b strings.Builder
 	for _, o := range damaged {
-		fmt.Fprintf(b, "  %s %q\n", cmp.Or(o.Bucket, "bucket with id "+o.BucketID), o.Key)
+		if o.Resolved != resolved {
+			continue
+		}
+		fmt.Fprintf(&b, "  %s %q\n", cmp.Or(o.Bucket, "bucket with id "+o.BucketID), o.Key)
 		for _, id := range o.VersionIDs {
-			fmt.Fprintf(b, "    version %s\n", printable(id, ""))
+			fmt.Fprintf(&b, "    version %s\n", printable(id, ""))
 		}
 	}
-	if len(damaged) == admin.MaxDamagedObjects {
-		b.WriteString("  there may be more\n")
-	}
-	b.WriteString("  they heal when a store with an intact copy returns; `catena object BUCKET KEY --version-id ID` shows the copies\n" +
-		"  otherwise upload them again, or delete them; they leave this list after --release-grace\n" +
-		"  in a bucket with versioning, both keep the damaged version: also delete it by its id\n")
+	return b.String()
 }

@@ -14,6 +14,7 @@ import (
 
 	"catena/chain"
 	"catena/cmd/internal/admin"
+	"catena/master/state"
 	"catena/s3api/access"
 	"catena/s3api/audit"
 	"catena/s3api/iam"
@@ -85,13 +86,21 @@ func (a accessAdmin) actOnAccount(ctx context.Context, in admin.AccountsRequest)
 	case in.Action == admin.RemoveAccount:
 		err = a.removeAccount(ctx, account)
 	case in.Action == admin.DisableAccountKeys:
-		err = a.Directory.Update(ctx, nil, func(tx *iam.Tx) error { return tx.DisableAccountKeys(account.ID) })
+		err = a.disableAccountKeys(ctx, account)
 	case in.Action == admin.DisableOwnerKeys:
 		out.KeyOwner, err = a.disableOwnerKeys(ctx, account, in.User)
 	case in.WithBuckets:
 		out.Buckets, err = a.bucketsOf(ctx, account)
 	}
 	return out, err
+}
+
+func (a accessAdmin) disableAccountKeys(ctx context.Context, account iam.Account) error {
+	if m := a.srv.Map(); m == nil || m.Feature < state.FeatureDisableKeys {
+		return s3err.NewMessage(s3err.NotImplemented, fmt.Sprintf("Nothing was disabled: this needs feature level %d. Update all servers and run "+
+			"`catena upgrade`, or run `catena key disable-all` for each user and the root.", state.FeatureDisableKeys))
+	}
+	return a.Directory.Update(ctx, nil, func(tx *iam.Tx) error { return tx.DisableAccountKeys(account.ID) })
 }
 
 // disableOwnerKeys disables the keys of a user or root, and returns its ARN.
@@ -164,6 +173,9 @@ func (a accessAdmin) findAccount(ctx context.Context, name string) (iam.Account,
 // removeAccount refuses an account with buckets, because they would be left without an owner. The check is not atomic with the
 // removal.
 func (a accessAdmin) removeAccount(ctx context.Context, account iam.Account) error {
+	if account.Canonical == "" { // undecodable record: its buckets are already orphaned
+		return a.Directory.DeleteAccount(ctx, account.ID)
+	}
 	page, err := a.srv.Backend.ListBuckets(ctx, objects.ListBuckets{Owner: account.Canonical, Max: 1})
 	if err != nil {
 		return s3err.New(s3err.ServiceUnavailable).WithCause(err)

@@ -42,7 +42,7 @@ func (o *operator) Fsck(ctx context.Context, in admin.FsckRequest) (out admin.Fs
 	case !srv.has(chain.RoleGateway):
 		return out, &admin.Refusal{Reason: noGateway}
 	case in.Job == "":
-		check, err := srv.NewFsck(fsck.Config{Quick: in.Quick})
+		check, err := srv.NewFsck(fsck.Config{Buckets: srv.Backend.AllBucketIDs, Quick: in.Quick, Yield: !in.FullSpeed})
 		if err != nil {
 			return out, admin.Temporary(err)
 		}

@@ -119,42 +119,73 @@ func (o *operator) damagedObjects(ctx context.Context, views *clusterView) (out 
 	return out
 }
 
-// addDamagedVersions sets VersionIDs. Stores know only the key of damaged data, so it checks the copies of each version.
+// addDamagedVersions sets VersionIDs and Resolved. Stores know only the key of damaged data, so it checks the copies of each version.
 func (o *operator) addDamagedVersions(ctx context.Context, damaged []admin.DamagedObject) {
 	ctx, cancel := context.WithTimeout(ctx, versionSearchTime)
 	defer cancel()
-	srv := o.server.Load()
 	for i, d := range damaged {
-		if d.Bucket == "" || !srv.has(chain.RoleGateway) || ctx.Err() != nil {
-			continue
-		}
-		page, err := srv.Backend.ListVersions(ctx, objects.ListVersions{Bucket: d.Bucket, Prefix: d.Key, Max: versionSearchLimit})
-		if err != nil {
-			continue
-		}
-		for _, v := range page.Versions {
-			if v.Key == d.Key && o.isVersionDamaged(ctx, admin.ObjectRequest{Bucket: d.Bucket, Key: d.Key, VersionID: v.VersionID}) {
-				damaged[i].VersionIDs = append(damaged[i].VersionIDs, v.VersionID)
-			}
+		if d.Bucket != "" && o.server.Load().has(chain.RoleGateway) && ctx.Err() == nil {
+			damaged[i].VersionIDs, damaged[i].Resolved = o.checkVersions(ctx, d.Bucket, d.Key)
 		}
 	}
 }
 
-// isVersionDamaged reports whether all copies of some piece of a version are known to be damaged or missing.
-func (o *operator) isVersionDamaged(ctx context.Context, in admin.ObjectRequest) bool {
-	mayBeIntact := func(c admin.PieceCopy) bool { return c.State == admin.CopyPresent || c.State == admin.CopyUnknown }
-	isLost := func(p admin.Piece) bool { return len(p.Copies) > 0 && !slices.ContainsFunc(p.Copies, mayBeIntact) }
-	for ctx.Err() == nil {
+// checkVersions returns the damaged versions of a key. isResolved is set if all versions are known to have their data, and no
+// unfinished upload may need the damaged data.
+func (o *operator) checkVersions(ctx context.Context, bucket, key string) (damaged []string, isResolved bool) {
+	backend := o.server.Load().Backend
+	// Uploads are listed first, so that one that completes meanwhile is not missed.
+	uploads, err := backend.ListUploads(ctx, objects.ListUploads{Bucket: bucket, Prefix: key, Max: 1})
+	isResolved = err == nil && (len(uploads.Uploads) == 0 && !uploads.Truncated || len(uploads.Uploads) > 0 && uploads.Uploads[0].Key != key)
+	page, err := backend.ListVersions(ctx, objects.ListVersions{Bucket: bucket, Prefix: key, Max: versionSearchLimit})
+	if err != nil {
+		return nil, false
+	}
+	for _, v := range page.Versions {
+		if v.Key != key || v.IsMarker {
+			continue
+		}
+		state := o.versionState(ctx, admin.ObjectRequest{Bucket: bucket, Key: key, VersionID: v.VersionID})
+		if state == admin.CopyDamaged {
+			damaged = append(damaged, v.VersionID)
+		}
+		isResolved = isResolved && state == admin.CopyPresent
+	}
+	return damaged, isResolved && page.NextKey != key
+}
+
+// versionState returns the worst pieceState of a version.
+func (o *operator) versionState(ctx context.Context, in admin.ObjectRequest) string {
+	for worst := admin.CopyPresent; ctx.Err() == nil; {
 		page, err := o.Object(ctx, in)
 		if err != nil {
-			return false
+			break
 		}
-		if found := slices.ContainsFunc(page.Pieces, isLost); found || page.Next == 0 {
-			return found
+		for _, p := range page.Pieces {
+			if state := pieceState(p); state != admin.CopyPresent && worst != admin.CopyDamaged {
+				worst = state
+			}
+		}
+		if worst == admin.CopyDamaged || page.Next == 0 {
+			return worst
 		}
 		in.Offset = page.Next
 	}
-	return false
+	return admin.CopyUnknown
+}
+
+// pieceState returns CopyPresent if any copy is present, CopyDamaged if all are damaged or missing, and otherwise CopyUnknown.
+func pieceState(p admin.Piece) string {
+	has := func(state string) bool {
+		return slices.ContainsFunc(p.Copies, func(c admin.PieceCopy) bool { return c.State == state })
+	}
+	switch {
+	case has(admin.CopyPresent):
+		return admin.CopyPresent
+	case has(admin.CopyUnknown) || len(p.Copies) == 0:
+		return admin.CopyUnknown
+	}
+	return admin.CopyDamaged
 }
 
 func (v *clusterView) hasDamagedObjects() bool {

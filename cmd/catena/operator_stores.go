@@ -110,7 +110,7 @@ func (d *adviser) advise(plan *replacements) {
 			a.Next = fullAdvice(a, d.fullnessOf(a, v))
 		}
 		if s.Alive {
-			addDiskAdvice(plan, i, node.Awaited)
+			addDiskAdvice(plan, i, node)
 			a.Next = joinAdvice(masterAdvice(plan, i), a.Next)
 			a.Next = joinAdvice(lastCopyAdvice(s, d.st.Factor, d.views.hasDamagedObjects()), a.Next)
 		}
@@ -159,12 +159,12 @@ func onHost(stores []admin.Store, host string) []admin.Store {
 
 // addDiskAdvice adds the advice about the disk of a live store that has returned damaged data, is slow, hangs, or is
 // inaccessible.
-func addDiskAdvice(plan *replacements, i int, awaited bool) {
+func addDiskAdvice(plan *replacements, i int, node *nodeView) {
 	a := &plan.stores[i]
 	switch {
 	case a.Space == nil:
 	case a.Space.Damaged > 0:
-		a.Next = joinAdvice(damageAdvice(plan, i), a.Next)
+		a.Next = joinAdvice(damageAdvice(plan, i, len(node.DamagedObjects) > 0), a.Next)
 	case a.Space.DamagedReads > 0 && !(a.Space.Failing && a.Intent != ""):
 		a.Next = joinAdvice(damagedReadsAdvice(plan, i), a.Next)
 	}
@@ -177,7 +177,7 @@ func addDiskAdvice(plan *replacements, i int, awaited bool) {
 	if a.Inaccessible {
 		a.Next = joinAdvice(accessAdvice(a.Path), a.Next)
 	} else if !a.HangingSince.IsZero() {
-		a.Next = joinAdvice(hangAdvice(awaited), a.Next)
+		a.Next = joinAdvice(hangAdvice(node.Awaited), a.Next)
 	}
 }
 

@@ -214,6 +214,7 @@ func spaceFor(sp store.Stats, on device, grace time.Duration) *admin.Space {
 		Used: sp.Used, Free: max(sp.Free, 0), Kept: sp.Kept, Total: sp.Total, LogWaits: sp.LogWaits, Device: on.number, Disk: on.disk, Machine: on.machine,
 		Chunks: sp.Chunks, ChunkBytes: sp.ChunkBytes, Damaged: sp.Damaged, DamagedReads: sp.DamagedReads, Quarantined: sp.Quarantined,
 		QuarantinedBytes: sp.QuarantinedBytes, Reserved: sp.ReservedBytes, FreeSegments: sp.FreeSegmentBytes, Failing: sp.Failing,
+		Dead: sp.Dead, NearlyFull: sp.NearlyFull,
 	}
 	if sp.Quarantined > 0 {
 		out.QuarantinedUntil = toSecond(sp.QuarantinedLast.Add(grace))

@@ -345,7 +345,8 @@ func (srv *server) recordFailure(id chain.StoreID, cause error) {
 	case errors.Is(err, identity.ErrNoDirectory) && srv.Identity.Record().Shared:
 		srv.Log.Error("last working store of this node failed: the stores of other nodes go on; `catena status` says how to bring it back", "store", id.String())
 	case errors.Is(err, identity.ErrNoDirectory) && (store.IsRepairable(cause) || errors.Is(cause, vfs.ErrMoved)):
-		srv.Log.Error("last working store has damaged or missing files, so nothing is served: read `catena status` before you stop the server, and empty no directory",
+		srv.Log.Error("last working store has damaged or missing files, so nothing is served: empty no directory; "+
+			"if the server keeps running, read `catena status` before you stop it; if it exits, run `catena store check DIR`",
 			"store", id.String())
 	case errors.Is(err, identity.ErrNoDirectory):
 		srv.Log.Error("last working directory failed, so nothing is served: check its disk, then restart with the directory as it is; the restart uses its data",

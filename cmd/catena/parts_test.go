@@ -144,7 +144,7 @@ func TestStartWithoutMostMastersNamesTheirDirectories(t *testing.T) {
 	srv := &server{fs: vfs.NewOS(), serverConfig: serverConfig{Config: config.Default(), Identity: set, Log: quiet(), Metrics: prometheus.NewRegistry()}}
 	err = srv.startMasters(t.Context())
 	require.ErrorContains(t, err, "only 1 of the 3 recorded masters can run, but a start needs 2\nthe log of the master in "+dirs[1]+" cannot be used: ")
-	require.ErrorContains(t, err, "\ndirectory "+dirs[2]+" is missing: the directory does not exist\n")
+	require.ErrorContains(t, err, "\ndirectory "+dirs[2]+" is missing: the directory did not exist at the start\n")
 	require.ErrorContains(t, err, "leave all of them as they are")
 }
 
@@ -239,7 +239,7 @@ func TestStartWithoutDataNamesMissingDirectories(t *testing.T) {
 	require.NoError(t, os.Rename(dirs[2], dirs[2]+".away"))
 	err := start()
 	require.ErrorContains(t, err, "no store has data in "+filepath.Join(dirs[0], storeFolder)+", "+filepath.Join(dirs[1], storeFolder)+"\n")
-	require.ErrorContains(t, err, "\ndirectory "+dirs[2]+" is missing or cannot be opened, and may have the data: the directory does not exist\n")
+	require.ErrorContains(t, err, "\ndirectory "+dirs[2]+" is missing or cannot be opened, and may have the data: the directory did not exist at the start\n")
 	require.ErrorContains(t, err, "bring back the missing directories first\n")
 	require.NotContains(t, err.Error(), "the data of all stores is missing")
 

@@ -135,6 +135,7 @@ type scrubReport struct {
 	// needsRequest is set if a store missed the request.
 	needsRequest bool
 	table        [][]string
+	damaged      []admin.DamagedObject
 }
 
 func scrubReportOf(st admin.Status, id string) scrubReport {
@@ -148,6 +149,7 @@ func scrubReportOf(st admin.Status, id string) scrubReport {
 			r.addProblem(s, fmt.Sprintf("its disk is failing, and still has %s", countOf(s.Replicas, "replica")))
 		}
 	}
+	r.damaged = st.DamagedObjects
 	if st.Below > 0 {
 		r.copyLeft = workLeft(st)
 	}
@@ -192,7 +194,7 @@ func (r *scrubReport) text() string {
 	table := formatTable("", r.table)
 	switch {
 	case !r.Healthy:
-		return table
+		return table + resolvedText(r.damaged)
 	case r.Found == 0:
 		return table + "verified all stores, and found no damage\n"
 	}

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"io"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -47,7 +46,8 @@ func TestScrubWaitsForThePassAndItsRepairs(t *testing.T) {
 	for repair, healthy := range map[time.Duration]bool{50 * time.Second: true, 70 * time.Second: false} {
 		synctest.Test(t, func(t *testing.T) {
 			end := time.Now().Add(5 * time.Minute)
-			w := scrubWaiter{repairTimeout: time.Minute, progress: &progress{w: io.Discard}, poll: func(context.Context) (scrubReport, error) {
+			var shown strings.Builder
+			w := scrubWaiter{repairTimeout: time.Minute, progress: &progress{w: &shown}, poll: func(context.Context) (scrubReport, error) {
 				return scrubReportOf(scrubbedStatus(func(s *admin.Store) {
 					if s.Scrub.Requested = time.Now().Before(end); time.Since(end) < repair {
 						s.Scrub.Problems = []string{"damaged chunks: 1"}
@@ -57,6 +57,7 @@ func TestScrubWaitsForThePassAndItsRepairs(t *testing.T) {
 			r, err := w.run(t.Context())
 			require.NoError(t, err)
 			require.Equal(t, healthy, r.Healthy)
+			require.Regexp(t, `(?s)0%  .* verified, running on 1 store\n.*waiting for repairs: .*damaged chunks: 1\n`, shown.String())
 		})
 	}
 }
@@ -64,7 +65,7 @@ func TestScrubWaitsForThePassAndItsRepairs(t *testing.T) {
 func TestStatusShowsAFailingDisk(t *testing.T) {
 	for intent, want := range map[string]string{"": "NOT being drained", admin.ActionDrain: "replicas move"} {
 		st := scrubbedStatus(func(s *admin.Store) { s.Space, s.Intent = &admin.Space{Failing: true}, intent })
-		addDiskAdvice(&replacements{stores: st.Stores}, 0, false)
+		addDiskAdvice(&replacements{stores: st.Stores}, 0, &nodeView{})
 		var b strings.Builder
 		printAdvice(&b, st.Stores)
 		require.Contains(t, b.String(), "failing\n")

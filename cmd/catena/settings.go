@@ -156,6 +156,9 @@ func escapeControls(_ []string, a slog.Attr) slog.Attr {
 		return a
 	}
 	s := a.Value.String()
+	if _, ok := a.Value.Any().(error); ok {
+		a.Value = slog.StringValue(s) // tint would use %+v, which adds a stack trace to Pebble's errors
+	}
 	switch {
 	case a.Key == slog.MessageKey:
 		a.Value = slog.StringValue(strings.Map(func(r rune) rune {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"os"
 	"path/filepath"
 	"sync"
 	"time"
@@ -147,9 +148,13 @@ func (srv *server) watchSmallFile(id chain.StoreID, f smallFile, stop <-chan str
 // restoreSmallFile restores a file and logs that. It logs a failure only at the first attempt.
 func (srv *server) restoreSmallFile(f smallFile, isRetry bool) {
 	path := filepath.Join(f.dir, f.name)
-	if err := f.restore(); err == nil {
+	_, statErr := os.Lstat(path)
+	switch err := f.restore(); {
+	case err == nil && statErr == nil:
+		srv.Log.Warn("repaired damaged file; check its disk", "file", path)
+	case err == nil:
 		srv.Log.Warn("restored missing file; check what changes its directory", "file", path)
-	} else if !isRetry {
-		srv.Log.Error("cannot restore missing file; the next start needs it", "file", path, "err", err)
+	case !isRetry:
+		srv.Log.Error("cannot restore missing or damaged file; the next start needs it", "file", path, "err", err)
 	}
 }

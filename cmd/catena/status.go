@@ -94,16 +94,14 @@ func printStatus(w io.Writer, st admin.Status, all bool) error {
 	printScrub(&b, st.Stores)
 	printChains(&b, st)
 	printTrouble(&b, st.Trouble, all)
-	b.WriteString(missingDataAdvice(st.MissingReads))
+	b.WriteString(missingDataAdvice(st))
 	printAccessProblems(&b, st)
 	printExpiry(&b, st.Expiry)
 	printPlan(&b, st)
 	if st.Paused && copiesIn(st).Stopped == 0 { // otherwise the summary says so
 		b.WriteString(pausedNote)
 	}
-	for _, f := range st.Forced {
-		fmt.Fprintf(&b, "forced: chain %d was restarted from %s in epoch %s: %s\n", f.Chain, f.Replica, f.Epoch, f.Reason)
-	}
+	printForced(&b, st.Forced, all)
 	_, err := io.WriteString(w, printable(b.String(), "\n"))
 	return err
 }

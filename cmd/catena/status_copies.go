@@ -69,6 +69,8 @@ func belowText(st admin.Status) string {
 		return "DEGRADED: no working copy of " + strings.Join(parts, " and ")
 	case len(parts) > 0:
 		return fmt.Sprintf("DEGRADED: fewer than %s of %s", copiesText(st.Factor), strings.Join(parts, " and "))
+	case st.Uncounted > 0 && len(st.DamagedObjects) > 0 && damagedKeysText(st.DamagedObjects, false) == "":
+		return "some copies cannot be counted; the only known damage is in replaced or deleted data"
 	case st.Uncounted > 0 && st.Factor == 1:
 		return "some objects may have no working copy"
 	case st.Uncounted > 0:
@@ -122,7 +124,7 @@ func storeCause(st admin.Status, s admin.Store, now time.Time) string {
 		return "has failed"
 	case s.State != "absent":
 		return "does not respond"
-	case !s.WaitedUntil.After(now):
+	case !s.WaitedUntil.After(now) || countServing(st.Stores) < st.Factor:
 		return "is absent"
 	}
 	text := "is absent: its copies are created elsewhere unless it returns within " + aboutTime(int64(s.WaitedUntil.Sub(now)/time.Second)+1)
@@ -130,6 +132,15 @@ func storeCause(st admin.Status, s admin.Store, now time.Time) string {
 		text += ", or sooner for chains that accept no writes"
 	}
 	return text
+}
+
+func countServing(stores []admin.Store) (n int) {
+	for _, s := range stores {
+		if s.Serves() {
+			n++
+		}
+	}
+	return n
 }
 
 func replacedCause(st admin.Status, old admin.Store) string {

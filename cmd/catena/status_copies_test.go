@@ -60,6 +60,13 @@ func TestSummarySaysWhatIsDegradedAndWhenThatEnds(t *testing.T) {
 		head + "  store ab000000 (/d1) is absent: its copies are created elsewhere unless it returns within 9 minutes\n" +
 			"copies: none can start now; the list of chains below says what they wait for\n": degraded(func(st *admin.Status) {
 			st.Stores[0].State, st.Stores[0].WaitedUntil = "absent", now.Add(9*time.Minute)
+			other := admin.Store{State: "live", Alive: true}
+			st.Stores = append(st.Stores, other, other, other)
+		}),
+		// Too few stores are left for new copies.
+		head + "  store ab000000 (/d1) is absent\n" +
+			"copies: none can start now; the list of chains below says what they wait for\n": degraded(func(st *admin.Status) {
+			st.Stores[0].State, st.Stores[0].WaitedUntil = "absent", now.Add(9*time.Minute)
 		}),
 	} {
 		var b strings.Builder

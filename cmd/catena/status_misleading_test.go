@@ -1,6 +1,7 @@
 package main
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -101,5 +102,6 @@ func TestARepairedStoreIsNoCause(t *testing.T) {
 	st := admin.Status{Factor: 3, Trouble: []admin.Chain{{Serving: []admin.Replica{on(1), on(2)}, Former: []admin.Replica{on(3), on(4)}}}}
 	require.Equal(t, "has failed", storeCause(st, admin.Store{ID: fullID("03"), State: "failed"}, time.Time{}))
 	require.Empty(t, storeCause(st, admin.Store{ID: fullID("04"), State: "failed"}, time.Time{}))
+	st.Stores = slices.Repeat([]admin.Store{{State: "live", Alive: true}}, st.Factor)
 	require.Contains(t, storeCause(st, admin.Store{ID: fullID("04"), State: "absent", WaitedUntil: time.Unix(60, 0)}, time.Unix(0, 0)), "unless it returns")
 }

@@ -56,6 +56,8 @@ func scheduleText(stores []admin.Store) string {
 	switch {
 	case running > 0:
 		return fmt.Sprintf("running on %s, about %s left, %s", countOf(running, "store"), formatSize(left), paceText(stores))
+	case slices.ContainsFunc(next, time.Now().After):
+		return "the next pass is about to begin"
 	case len(next) > 0:
 		return "next pass at " + slices.MinFunc(next, time.Time.Compare).Format(time.RFC3339)
 	}

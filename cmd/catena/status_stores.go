@@ -52,6 +52,7 @@ func printStores(b *strings.Builder, st admin.Status) {
 	printSpace(b, st)
 	printAdvice(b, st.Stores)
 	for _, s := range st.Stores {
+		printSoftLimit(b, s)
 		printReclaimable(b, st, s)
 	}
 }

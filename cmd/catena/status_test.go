@@ -108,7 +108,7 @@ func TestStatusOfARealServer(t *testing.T) {
 	st = statusOnce(t, srv, func(st admin.Status) bool {
 		return len(st.Stores) == 3 && st.Stores[2].State != "live" && st.Space.Devices > 0 && st.Unwritable == 0 && len(st.Plan) == 0
 	})
-	require.Equal(t, []admin.IgnoredDir{{Path: typo, Reason: "the directory does not exist"}}, st.Ignored)
+	require.Equal(t, []admin.IgnoredDir{{Path: typo, Reason: "the directory did not exist at the start"}}, st.Ignored)
 	gone := st.Stores[2]
 	require.Equal(t, "absent", gone.State)
 	require.Equal(t, "the server was started without its directory", gone.Reason)
@@ -327,7 +327,8 @@ func TestAdviceForAbsentStores(t *testing.T) {
 		"nobody writes": {broken, absence{stuck: "all is down"}, "all is down; " + repair + replace},
 		"nobody leads":  {broken, absence{leaderless: true, whyKeep: "wait"}, "its chains get no new copies: the masters have no leader until most of them are back; " + repair + never + " yet: wait"},
 		"hung": {broken, absence{used: true, hung: true}, noLonger +
-			"to bring it back, restart the server with /d2 as it is when its disk responds again; if it does not, repair or replace the disk; " + replace},
+			"to bring it back, restart the server with /d2 as it is when its disk responds again; " +
+			"the server no longer tests that, but `touch -a /d2 && sync /d2` returns once it does; if it does not, or the disk hangs again, repair or replace the disk; " + replace},
 		"others have damage": {hour, absence{damagedElsewhere: true}, noLonger + asItWas +
 			"keep its directory unless its disk is lost for good: it may have the only intact copies of data that is damaged on other stores; " + replace},
 		"a master is lost": {broken, absence{whyKeep: "no majority"}, noLonger + repair + never + " yet: no majority"},
@@ -859,7 +860,7 @@ func TestStatusNamesUnusedDirectories(t *testing.T) {
 	var b bytes.Buffer
 	require.NoError(t, printStatus(&b, admin.Status{Ignored: dirs}, false))
 	require.Regexp(t, "directory "+d("m2")+" is not used: its store .* was replaced by store .*: keep it as it is until ", b.String())
-	require.Contains(t, b.String(), "directory "+d("typo")+" is not used: the directory does not exist\n")
+	require.Contains(t, b.String(), "directory "+d("typo")+" is not used: the directory did not exist at the start\n")
 
 	b.Reset()
 	require.NoError(t, printStatus(&b, admin.Status{Ignored: []admin.IgnoredDir{{Path: "/d1", Reason: "old", Covered: true}}}, false))

@@ -80,9 +80,13 @@ func TestChangeFactorUnderLoad(t *testing.T) {
 		require.NoError(t, load.Verify(t.Context()))
 		require.Zero(t, refused, "operations were refused during the change\n%s", log)
 		t.Logf("factor %d: %d operations acknowledged so far", factor, load.Acked())
-		st := status(t, srv)
+		// The masters may now move replicas for balance, which changes chains for a moment.
+		var st admin.Status
+		require.Eventually(t, func() bool {
+			st = status(t, srv)
+			return st.Copies == nil && st.Below+st.Above+st.Unwritable == 0
+		}, time.Minute, 50*time.Millisecond, "%s", log)
 		require.Equal(t, factor, st.Factor)
-		require.Zero(t, st.Below+st.Above+st.Unwritable)
 		replicas := 0
 		for _, s := range st.Stores {
 			replicas += s.Replicas

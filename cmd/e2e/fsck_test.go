@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
@@ -16,8 +17,10 @@ import (
 )
 
 func TestFsck(t *testing.T) {
-	dir := filepath.Join(t.TempDir(), "d1") // with one copy, no repair can hide the damage
-	srv, ctx := serveDirs(t, []string{dir}, false), t.Context()
+	// With one copy, no repair can hide the damage. A node of a cluster keeps released chunks even on a nearly full disk.
+	t.Parallel()
+	n := newNode(t, t.TempDir(), "server", "a").start()
+	srv, ctx := n.Server, t.Context()
 	s3, err := minio.New(srv.S3, &minio.Options{Creds: credentials.NewStaticV4(srv.AccessKey, srv.SecretKey, ""), Region: "us-east-1"})
 	require.NoError(t, err)
 	require.NoError(t, s3.MakeBucket(ctx, "photos", minio.MakeBucketOptions{}))
@@ -34,11 +37,25 @@ func TestFsck(t *testing.T) {
 	require.NoError(t, json.Unmarshal([]byte(out[strings.Index(out, "{"):]), &report)) // progress may come first
 	require.Equal(t, admin.Usage{Objects: 4, Bytes: 10<<20 + 101_020}, report.Usage)
 
-	zeroByteOf(t, dir, bytes.Repeat([]byte("c"), 1000))
+	zeroByteOf(t, n.Dirs[0], bytes.Repeat([]byte("c"), 1000))
 	out, err = operate(t, srv, "fsck")
 	require.Error(t, err, out)
 	require.Contains(t, out, `damaged_chunk: bucket photos, key "c", chain`)
 	require.Contains(t, out, "findings: 1 damaged_chunk")
+	require.NotContains(t, out, "already replaced")
+
+	t.Run("a replaced object is not called damaged", func(t *testing.T) {
+		awaitStatus := func(want string) (out string) {
+			require.Eventually(t, func() bool { out, _ = operate(t, srv, "status"); return strings.Contains(out, want) }, time.Minute, 100*time.Millisecond)
+			return out
+		}
+		require.NotContains(t, awaitStatus("DAMAGED OBJECTS"), "chunk damaged", "the list has all the advice")
+		_, err := s3.PutObject(ctx, "photos", "c", strings.NewReader("new"), 3, minio.PutObjectOptions{})
+		require.NoError(t, err)
+		require.NotContains(t, awaitStatus("already replaced"), "DAMAGED OBJECTS")
+		out, _ := operate(t, srv, "fsck")
+		require.Contains(t, out, "already replaced")
+	})
 }
 
 // zeroByteOf damages the first occurrence of some bytes in the segments of a data directory.

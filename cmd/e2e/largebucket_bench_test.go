@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -30,14 +31,18 @@ import (
 
 var (
 	largeKeys  = flag.Int("keys", 3_000_000, "number of keys in BenchmarkLargeBucket")
-	largeDir   = flag.String("keep", "", "directory in which BenchmarkLargeBucket keeps its stores; later runs do not fill them again")
-	largeCache = flag.String("index-cache", "", "--index-cache of both servers in BenchmarkLargeBucket (default: that of the server)")
+	largeDir   = flag.String("keep", "", "directory in which BenchmarkLargeBucket and BenchmarkManyObjects keep their stores; later runs do not fill them again")
+	largeCache = flag.String("index-cache", "", "--index-cache of the servers in BenchmarkLargeBucket and BenchmarkManyObjects (default: that of the server)")
+	largeSplit = flag.String("split-size", "", "--split-size of the same servers; fewer splits make a fill cheaper")
 )
 
 const largeBucket, largeWriters = "large", 64
 
-// growingBucket is a server with six stores and one bucket, and a model of that. Its clients never retry.
+type bucketShape struct{ stores, objectSize int }
+
+// growingBucket is a server with one bucket, and a model of that. Its clients never retry.
 type growingBucket struct {
+	bucketShape
 	srv    *harness.Server
 	s3     *minio.Core
 	writer traffic.Gateway
@@ -46,24 +51,30 @@ type growingBucket struct {
 	acks  atomic.Int64
 }
 
-func newGrowingBucket(b *testing.B, binary, name string, keys int) *growingBucket {
-	o, root := harness.Options{Binary: binary}, filepath.Join(cmp.Or(*largeDir, b.TempDir()), name)
+func newGrowingBucket(b *testing.B, name string, shape bucketShape, keys int) *growingBucket {
+	bin, err := binary()
+	require.NoError(b, err)
+	o, root := harness.Options{Binary: bin, ReadyWithin: 2 * time.Minute}, filepath.Join(cmp.Or(*largeDir, b.TempDir()), name)
 	if *largeCache != "" {
 		o.Args = []string{"--index-cache", *largeCache}
 	}
-	for i := range 6 {
+	if *largeSplit != "" {
+		o.Args = append(o.Args, "--split-size", *largeSplit)
+	}
+	for i := range shape.stores {
 		o.Dirs = append(o.Dirs, filepath.Join(root, fmt.Sprint("d", i)))
 	}
 	srv, err := harness.Start(b.Context(), o)
 	require.NoError(b, err)
-	b.Cleanup(srv.Kill)
+	g := &growingBucket{bucketShape: shape, srv: srv, acked: make([]atomic.Int64, keys)}
+	b.Cleanup(func() { g.srv.Kill() }) // a restart replaces g.srv
 	transport := &http.Transport{MaxIdleConnsPerHost: 2 * largeWriters}
-	s3, err := minio.NewCore(srv.S3, &minio.Options{
+	g.s3, err = minio.NewCore(srv.S3, &minio.Options{
 		Creds: credentials.NewStaticV4(srv.AccessKey, srv.SecretKey, ""), Region: "us-east-1", MaxRetries: 1, Transport: transport,
 	})
 	require.NoError(b, err)
-	writer := traffic.Gateway{Address: srv.S3, AccessKey: srv.AccessKey, SecretKey: srv.SecretKey, Transport: transport}
-	return &growingBucket{srv: srv, s3: s3, writer: writer, acked: make([]atomic.Int64, keys)}
+	g.writer = traffic.Gateway{Address: srv.S3, AccessKey: srv.AccessKey, SecretKey: srv.SecretKey, Transport: transport}
+	return g
 }
 
 // fillUnlessKept creates and fills the bucket. If an earlier run has left it, the model expects all keys.
@@ -75,6 +86,10 @@ func (g *growingBucket) fillUnlessKept(b *testing.B) {
 		g.fill(b)
 		return
 	}
+	g.expectAllKeys()
+}
+
+func (g *growingBucket) expectAllKeys() {
 	for n := range g.acked {
 		g.acked[n].Store(g.acks.Add(1))
 	}
@@ -82,9 +97,17 @@ func (g *growingBucket) fillUnlessKept(b *testing.B) {
 
 func numberedKey(n int) string { return fmt.Sprintf("%08d", n) }
 
+// content returns the key, padded with bytes that cannot be compressed.
+func (g *growingBucket) content(n int) []byte {
+	b := append(make([]byte, 0, g.objectSize), numberedKey(n)...)
+	for random := rand.NewPCG(uint64(n), 0); len(b) < g.objectSize; {
+		b = append(b, byte(random.Uint64()))
+	}
+	return b
+}
+
 func (g *growingBucket) put(ctx context.Context, n int) error {
-	key := numberedKey(n)
-	return g.writer.Put(ctx, largeBucket+"/"+key, []byte(key))
+	return g.writer.Put(ctx, largeBucket+"/"+numberedKey(n), g.content(n))
 }
 
 func (g *growingBucket) get(ctx context.Context, n int) error {
@@ -93,14 +116,20 @@ func (g *growingBucket) get(ctx context.Context, n int) error {
 		return err
 	}
 	defer body.Close()
-	if got, err := io.ReadAll(body); string(got) != numberedKey(n) {
+	if got, err := io.ReadAll(body); !bytes.Equal(got, g.content(n)) {
 		return errors.Join(fmt.Errorf("key %d has the content %q", n, got), err)
 	}
 	return nil
 }
 
-func (g *growingBucket) page(_ context.Context, n int) error {
-	_, err := g.s3.ListObjectsV2(largeBucket, "", numberedKey(min(n, len(g.acked)-1001)), "", "", 1000)
+// page sends the request of minio-go, but does not decode the response. That would take several times as long as the request, and the
+// server's timers would meanwhile add to its CPU time.
+func (g *growingBucket) page(ctx context.Context, n int) error {
+	const query = "?encoding-type=url&fetch-owner=true&list-type=2&max-keys=1000&start-after="
+	body, err := g.writer.Get(ctx, largeBucket+query+numberedKey(min(n, len(g.acked)-1001)))
+	if keys := bytes.Count(body, []byte("<Key>")); err == nil && keys != 1000 {
+		return fmt.Errorf("the page after key %d has %d keys", n, keys)
+	}
 	return err
 }
 
@@ -174,15 +203,25 @@ func (g *growingBucket) fill(b *testing.B) {
 	b.Logf("%d keys, %d complete listings, slowest PUT %s", len(order), listings, slices.Max(slowest))
 }
 
+func (g *growingBucket) command(b *testing.B, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(b.Context(), g.srv.Binary, args...)
+	cmd.Env = []string{"CATENA_ADMIN=" + g.srv.Admin, "CATENA_ACCESS_KEY=" + g.srv.AccessKey, "CATENA_SECRET_KEY=" + g.srv.SecretKey}
+	return cmd
+}
+
+func (g *growingBucket) status(b *testing.B) (st admin.Status) {
+	out, err := g.command(b, "status", "--json").Output()
+	require.NoError(b, json.Unmarshal(out, &st), err)
+	return st
+}
+
+// isUnmeasured reports whether a store has yet to scan its rows.
+func isUnmeasured(s admin.Store) bool { return s.ReplicaBytes == 0 }
+
 // settle returns the status once no tablet has split or moved for a while.
 func (g *growingBucket) settle(b *testing.B) (st admin.Status) {
-	isUnmeasured := func(s admin.Store) bool { return s.ReplicaBytes == 0 } // until its first scan after a start
 	for version := uint64(0); version == 0 || st.MapVersion != version || st.Copies != nil || slices.ContainsFunc(st.Stores, isUnmeasured); time.Sleep(20 * time.Second) {
-		cmd := exec.CommandContext(b.Context(), g.srv.Binary, "status", "--json", "--admin", g.srv.Admin)
-		cmd.Env = []string{"CATENA_ACCESS_KEY=" + g.srv.AccessKey, "CATENA_SECRET_KEY=" + g.srv.SecretKey}
-		out, err := cmd.Output()
-		version, st = st.MapVersion, admin.Status{}
-		require.NoError(b, json.Unmarshal(out, &st), err)
+		version, st = st.MapVersion, g.status(b)
 	}
 	return st
 }
@@ -190,9 +229,8 @@ func (g *growingBucket) settle(b *testing.B) (st admin.Status) {
 // BenchmarkLargeBucket grows one bucket on six stores, and checks its listings and the stores' shares. Then it compares the
 // server's CPU time for requests with that for 10,000 keys. Run it with -benchtime 1x -timeout 0.
 func BenchmarkLargeBucket(b *testing.B) {
-	binary, err := harness.Build(b.Context(), b.TempDir())
-	require.NoError(b, err)
-	small, large := newGrowingBucket(b, binary, "small", 10_000), newGrowingBucket(b, binary, "large", *largeKeys)
+	shape := bucketShape{stores: 6, objectSize: 8}
+	small, large := newGrowingBucket(b, "small", shape, 10_000), newGrowingBucket(b, "large", shape, *largeKeys)
 	small.fillUnlessKept(b)
 	large.fillUnlessKept(b)
 	st := large.settle(b)
@@ -212,9 +250,11 @@ func BenchmarkLargeBucket(b *testing.B) {
 }
 
 // compareCost alternates between two servers with some requests for random keys, and logs the medians of their CPU times.
-func compareCost(b *testing.B, name string, requests int, do func(*growingBucket, context.Context, int) error, small, large *growingBucket) {
-	const turns = 51
+// It returns their ratio.
+func compareCost(b *testing.B, name string, requests int, do func(*growingBucket, context.Context, int) error, small, large *growingBucket) float64 {
+	const turns = 301 // enough for several collections of a large heap
 	var samples [2][]time.Duration
+	smallStart, largeStart := cpuTime(b, small.srv.Pid()), cpuTime(b, large.srv.Pid())
 	for range turns {
 		for i, g := range []*growingBucket{small, large} {
 			before := cpuTime(b, g.srv.Pid())
@@ -225,5 +265,8 @@ func compareCost(b *testing.B, name string, requests int, do func(*growingBucket
 		}
 	}
 	few, many := slices.Sorted(slices.Values(samples[0]))[turns/2], slices.Sorted(slices.Values(samples[1]))[turns/2]
-	b.Logf("%s: %s with few keys, %s with many: %.2f times", name, few, many, float64(many)/float64(few))
+	ratio := float64(many) / float64(few)
+	total := float64(cpuTime(b, large.srv.Pid())-largeStart) / float64(cpuTime(b, small.srv.Pid())-smallStart)
+	b.Logf("%s: %s with few keys, %s with many: %.2f times; all CPU time, including idle turns: %.2f times", name, few, many, ratio, total)
+	return ratio
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/minio/minio-go/v7"
 	"github.com/stretchr/testify/require"
 
 	"catena/cmd/internal/admin"
@@ -65,17 +66,58 @@ func TestTheOnlyStoreIsSalvagedAndForced(t *testing.T) {
 	require.NoError(t, os.Truncate(filepath.Join(dir, firstSegment), int64(bytes.LastIndex(log, []byte("BTCH")))))
 	fails("check", "log truncated at record")
 	fails("rebuild", "--i-accept-data-loss")
-	var report struct{ Replicas []struct{ Chain int } }
-	require.NoError(t, json.Unmarshal([]byte(n.must("store", "rebuild", dir, "--i-accept-data-loss", "--json")), &report))
+	salvageAndForce(t, n, "keep")
+	objects.writeSome(n)
+	objects.readAll()
+}
 
+func salvageAndForce(t *testing.T, n *clusterNode, uncertain string) {
+	var report struct{ Replicas []struct{ Chain int } }
+	out := n.must("store", "rebuild", n.Dirs[0], "--i-accept-data-loss", "--uncertain", uncertain, "--json")
+	require.NoError(t, json.Unmarshal([]byte(out), &report))
 	n.launch()
 	require.Eventually(t, func() bool { _, err := operate(t, n.Server, "status"); return err == nil }, 30*time.Second, 50*time.Millisecond)
 	st := n.await(func(st admin.Status) bool {
 		text, _ := json.Marshal(st.Trouble)
 		return bytes.Count(text, []byte("can start the chain from")) >= len(report.Replicas)
 	})
-	n.must("force", "all", st.Stores[0].ID, "--reason", "test", "--i-accept-data-loss")
+	require.Contains(t, n.statusText(), "`catena force all "+st.Stores[0].ID[:8]+" --reason TEXT --i-accept-data-loss`")
+	n.must("force", "all", n.Dirs[0], "--reason", "test", "--i-accept-data-loss")
+	n.await(func(st admin.Status) bool { return st.Below == 0 })
 	require.NoError(t, n.WaitReady(t.Context()))
+}
+
+// The store loses its rows and the record of a delete.
+func TestForcedTabletListsNoDeletedObject(t *testing.T) {
+	t.Parallel()
+	const key = "deleted-in-the-gap"
+	ctx, objects := t.Context(), &goneObjects{t: t}
+	n := newNode(t, t.TempDir(), "server", "a").start()
+	objects.writeSome(n)
+	_, err := objects.c.PutObject(ctx, "bucket", key, strings.NewReader("x"), 1, minio.PutObjectOptions{})
+	require.NoError(t, err)
+	require.NoError(t, objects.c.RemoveObject(ctx, "bucket", key, minio.RemoveObjectOptions{}))
+	objects.kept = nil
+	objects.writeSome(n)
+	require.NoError(t, n.Stop(30*time.Second))
+
+	segment := filepath.Join(n.Dirs[0], firstSegment)
+	log, err := os.ReadFile(segment)
+	require.NoError(t, err)
+	log[bytes.LastIndex(log, []byte(key))] ^= 1
+	require.NoError(t, os.WriteFile(segment, log, 0o600))
+	require.NoError(t, os.RemoveAll(filepath.Join(n.Dirs[0], "store/rows")))
+	out, err := operate(t, n.Server, "store", "rebuild", n.Dirs[0], "--i-accept-data-loss")
+	require.Error(t, err, out)
+	require.Regexp(t, `uncertain +bucket +"`+key, out)
+
+	salvageAndForce(t, n, "omit")
 	objects.writeSome(n)
 	objects.readAll()
+	var listed []string
+	for o := range objects.c.ListObjects(ctx, "bucket", minio.ListObjectsOptions{}) {
+		listed = append(listed, o.Key)
+	}
+	require.Equal(t, []string{"3", "4", "5", "6"}, listed)
+	n.must("fsck")
 }

@@ -75,6 +75,8 @@ func TestUpgradeOfOldDirectories(t *testing.T) {
 		require.GreaterOrEqual(t, status(t, srv).Feature, uint32(chain.FeatureVersions))
 		readOld(srv, c)
 		useNullVersions(t, srv, c)
+		out, err := operate(t, srv, "account", "disable-keys", "root")
+		require.NoError(t, err, out)
 	})
 	if oldBinary != "" {
 		before, o := h.hashes(), h.options(oldBinary, all)
@@ -107,6 +109,9 @@ func useOldLevel(t *testing.T, srv *harness.Server, c *minio.Client) {
 	out, err := operate(t, srv, "status")
 	require.NoError(t, err, out)
 	require.Contains(t, out, "`catena upgrade` raises it")
+	out, err = operate(t, srv, "account", "disable-keys", "root")
+	require.Error(t, err)
+	require.Contains(t, out, "needs feature level 12")
 }
 
 // versionsOf returns the version ids of each key, newest first.

@@ -1,7 +1,13 @@
 // Command powercut tests a catena process on loop-mounted ext4 file systems, under the load of
-// eight writers. It cuts the power of all file systems, or removes one while the process runs, and
+// eight writers. It cuts the power of one or all file systems, or removes one while the process runs, and
 // verifies every acknowledged object after each round. It needs Linux and root.
 //
-//	go run ./cmd/powercut -mode cut -rounds 30 -record
+//	go run ./cmd/powercut -mode cut -scrub -rounds 100 -record
+//	go run ./cmd/powercut -mode cut-one -scrub -rounds 300 -record
 //	go run ./cmd/powercut -mode running -record
+//
+// Two more modes test the goals of deploy/SPACE.md on small file systems:
+//
+//	go run ./cmd/powercut -mode fill -record
+//	go run ./cmd/powercut -mode churn -minutes 30 -record
 package main

@@ -67,13 +67,20 @@ func inTempDir(f func(root, tmp string) error) error {
 	return errors.Join(f(root, tmp), os.RemoveAll(tmp))
 }
 
+// withTestBinary calls f with the compiled tests of the package in dir.
+func withTestBinary(dir string, f func(binary string) error) error {
+	return inTempDir(func(root, tmp string) error {
+		binary := tmp + "/sim.test"
+		if text, err := exec.Command("go", "test", "-C", root, "-c", "-vet=off", "-o", binary, "./"+dir).CombinedOutput(); err != nil {
+			return fmt.Errorf("compile %s: %w\n%s", dir, err, text)
+		}
+		return f(binary)
+	})
+}
+
 // simulateCluster runs the cluster campaign on the code as it is.
 func simulateCluster(o options, out io.Writer) error {
-	return inTempDir(func(root, tmp string) error {
-		t := trials{binary: tmp + "/clustersim.test"}
-		if text, err := exec.Command("go", "test", "-C", root, "-c", "-o", t.binary, "./"+clustersimDir).CombinedOutput(); err != nil {
-			return fmt.Errorf("compile %s: %w\n%s", clustersimDir, err, text)
-		}
-		return simulate(simulation{"sim-cluster", clustered, t.run}, o, out)
+	return withTestBinary(clustersimDir, func(binary string) error {
+		return simulate(simulation{"sim-cluster", clustered, trials{binary: binary}.run}, o, out)
 	})
 }

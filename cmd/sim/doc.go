@@ -13,6 +13,12 @@
 //	go run ./cmd/sim -kind explore -states 10000000 -minutes 60 -record
 //	go run ./cmd/sim -kind explore -scope ab-join
 //
+// With -kind store, it compares one store with its model, in random sequences of operations, scrubs and
+// power cuts. A seed does not determine how goroutines interleave, so a failure may need many repetitions.
+//
+//	go run ./cmd/sim -kind store -seeds 50000 -minutes 60 -record
+//	go test ./objectd/store -run CrashSequences -count 100 -store.seed 4711 -store.crashes 1
+//
 // With -kind cluster, it runs several hosts with all their parts in simulated time. With -kind bugs, it checks
 // that this campaign catches seeded bugs. cmd/internal/clustersim/CAMPAIGN.md describes both.
 //

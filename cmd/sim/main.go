@@ -67,7 +67,7 @@ func run(args []string, out, errOut io.Writer) int {
 	fs := flag.NewFlagSet("sim", flag.ContinueOnError)
 	fs.SetOutput(errOut)
 	fs.StringVar(&o.kind, "kind", "index", "chains to simulate: index, split or data; explore, for all states of small index chains; "+
-		"cluster, for several hosts; or bugs, for the seeded bugs of a cluster")
+		"store, for one store with crashes; cluster, for several hosts; or bugs, for the seeded bugs of a cluster")
 	fs.Uint64Var(&o.seed, "seed", 0, "run only this seed")
 	fs.Uint64Var(&o.seeds, "seeds", 0, "number of seeds (0: until -minutes are over)")
 	fs.Float64Var(&o.minutes, "minutes", 10, "maximum duration")
@@ -84,6 +84,8 @@ func run(args []string, out, errOut io.Writer) int {
 	case o.workers < 1 || o.minutes <= 0 || o.states <= 0:
 	case o.kind == "explore":
 		return exitCode(explore(o, out), errOut)
+	case o.kind == "store":
+		return exitCode(simulateStore(o, out), errOut)
 	case o.kind == "cluster":
 		return exitCode(simulateCluster(o, out), errOut)
 	case o.kind == "bugs":
@@ -91,14 +93,14 @@ func run(args []string, out, errOut io.Writer) int {
 	case ok:
 		return exitCode(simulate(k, o, out), errOut)
 	}
-	fmt.Fprintln(errOut, "sim: -kind must be index, split, data, explore, cluster or bugs; -workers, -minutes and -states must be positive")
+	fmt.Fprintln(errOut, "sim: -kind must be index, split, data, explore, store, cluster or bugs; -workers, -minutes and -states must be positive")
 	return 2
 }
 
 // simulate runs the seed of the options, or else a slice of the campaign.
 func simulate(k simulation, o options, out io.Writer) error {
 	if o.seed == 0 {
-		return runSlice(k, o, out)
+		return runSlice(k.campaign, k.tested, o, out, func(first uint64) (uint64, error) { return runSeeds(o, first, k.run) })
 	}
 	lines := 0
 	if o.trace {
@@ -124,25 +126,25 @@ func exitCode(err error, errOut io.Writer) int {
 	return 1
 }
 
-// runSlice runs seeds, starting after those that are recorded for this code.
-func runSlice(k simulation, o options, out io.Writer) error {
+// runSlice runs seeds, starting after those that are recorded for this code. runFrom returns the same as runSeeds.
+func runSlice(name string, tested []string, o options, out io.Writer, runFrom func(first uint64) (uint64, error)) error {
 	root, err := harness.Root()
 	if err != nil {
 		return err
 	}
-	hash, err := campaign.Hash(root, k.tested...)
+	hash, err := campaign.Hash(root, tested...)
 	if err != nil {
 		return err
 	}
-	done, _, err := campaign.Sum(root, k.campaign, hash)
+	done, _, err := campaign.Sum(root, name, hash)
 	if err != nil {
 		return err
 	}
-	s, err := campaign.Begin(root, k.campaign, k.tested...)
+	s, err := campaign.Begin(root, name, tested...)
 	if err != nil {
 		return err
 	}
-	n, verdict := runSeeds(o, uint64(done)+1, k.run)
+	n, verdict := runFrom(uint64(done) + 1)
 	fmt.Fprintf(out, "%s: seeds %d to %d\n", o.kind, done+1, uint64(done)+n)
 	if o.record {
 		if err := s.End(int(n), map[string]any{"first_seed": done + 1}, verdict); err != nil {

@@ -104,6 +104,16 @@ func fileNumber(name string) (uint64, bool) {
 	return n, err == nil
 }
 
+// newestNumber returns the number of the newest log file, or 0 if there is none.
+func newestNumber(names []string) (newest uint64) {
+	for _, n := range names {
+		if i, ok := fileNumber(n); ok {
+			newest = max(newest, i)
+		}
+	}
+	return newest
+}
+
 // Open reads a voter's files, or creates them. It truncates an incomplete record that a crash
 // left at the end. It returns ErrDamaged if synced data is damaged.
 func Open(cfg Config) (*Store, error) {
@@ -146,11 +156,7 @@ func (s *Store) removeLeftovers() (newest uint64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	for _, n := range names {
-		if i, ok := fileNumber(n); ok {
-			newest = max(newest, i)
-		}
-	}
+	newest = newestNumber(names)
 	// The newest name may not be durable yet. Sync it before an older file is removed:
 	// otherwise a power cut could bring back the old file without the latest votes.
 	if err := s.cfg.FS.SyncDir(); err != nil {
@@ -167,19 +173,10 @@ func (s *Store) removeLeftovers() (newest uint64, err error) {
 	return newest, nil
 }
 
-// replay loads a log file into memory and truncates an incomplete record at its end.
-func (s *Store) replay(number uint64) error {
-	f, err := s.cfg.FS.OpenRW(fileName(number))
-	if err != nil {
-		return fmt.Errorf("raftlog: %w", err)
-	}
-	s.file, s.number = f, number
-	b, err := readAll(f, maxFile)
-	if err != nil {
-		return fmt.Errorf("raftlog: %s: %w", fileName(number), err)
-	}
+// load applies the records of a log file to the state in memory, and returns the length of the complete ones.
+func (s *Store) load(b []byte, number uint64) (good int64, err error) {
 	first := true
-	good, err := scan(b, number, func(r record) error {
+	good, err = scan(b, number, func(r record) error {
 		if first != (r.kind == kindHeader) {
 			return fmt.Errorf("%w: no header record", ErrDamaged)
 		}
@@ -192,6 +189,21 @@ func (s *Store) replay(number uint64) error {
 	if err == nil {
 		err = end{number, good}.check(s.cfg.FS)
 	}
+	return good, err
+}
+
+// replay loads a log file into memory and truncates an incomplete record at its end.
+func (s *Store) replay(number uint64) error {
+	f, err := s.cfg.FS.OpenRW(fileName(number))
+	if err != nil {
+		return fmt.Errorf("raftlog: %w", err)
+	}
+	s.file, s.number = f, number
+	b, err := readAll(f, maxFile)
+	if err != nil {
+		return fmt.Errorf("raftlog: %s: %w", fileName(number), err)
+	}
+	good, err := s.load(b, number)
 	if err != nil {
 		return fmt.Errorf("raftlog: %s: %w", fileName(number), err)
 	}

@@ -30,6 +30,31 @@ func (s *Store) Verify() (repaired []string, err error) {
 	return append(repaired, name), nil
 }
 
+// Check verifies the files of a voter that is not open, and changes nothing. It returns the first problem.
+func Check(dir FS, voter string) error {
+	names, err := dir.List()
+	if err != nil {
+		return err
+	}
+	number := newestNumber(names)
+	if number == 0 {
+		return end{}.check(dir)
+	}
+	s := &Store{cfg: Config{FS: dir, Voter: voter}, stable: map[string][]byte{}}
+	b, err := readUncached(dir, fileName(number))
+	if err == nil {
+		_, err = s.load(b, number)
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", fileName(number), err)
+	}
+	snaps, err := openSnapshots(s)
+	if err == nil && len(snaps.skipped) > 0 {
+		return fmt.Errorf("%s: %w", snaps.skipped[0], ErrDamaged)
+	}
+	return err
+}
+
 // isDamage reports whether a read has failed in a way that a new file can repair.
 func isDamage(err error) bool {
 	return errors.Is(err, ErrDamaged) || errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.EIO)

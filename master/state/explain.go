@@ -104,13 +104,13 @@ func (p *planner) waitReason(c *Chain) string {
 		return fmt.Sprintf("%s cannot be replaced (%s): %s", r, p.whyDamaged(c, r), p.noCandidate(c))
 	case len(cfg.Serving) < int(cfg.Factor):
 		return p.noCandidate(c)
-	case slices.ContainsFunc(cfg.Serving, c.isSuspect):
-		return "a member's store has failed before, and there is no other copy to replace it with; a higher factor creates one"
 	case p.whyUnaudited(c) != "":
 		return p.whyUnaudited(c)
 	case p.obs.LackChunks[cfg.Chain]:
 		return "members may lack chunks; the server restores those that have an intact copy, once their tablets answer and the stores have room" + p.remedy(c, ". If that lasts and a disk was removed, put it back; if it was replaced, "+
 			"start once with its directory and --replaced-store DIR. Only if no such disk is left, delete the objects that the log names, or upload them again")
+	case slices.ContainsFunc(cfg.Serving, c.isSuspect):
+		return "a member's store has failed before, and there is no other copy to replace it with; a higher factor creates one"
 	}
 	return ""
 }

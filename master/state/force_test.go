@@ -225,3 +225,19 @@ func TestReplicasWithGivenUpWritesAreNotDiscardedEarly(t *testing.T) {
 	s.applyAll(s.unneeded())
 	require.Zero(t, s.st.GivenUpOn(id))
 }
+
+func TestRepairedOnlyCopyIsNotBelowFactorOne(t *testing.T) {
+	s := scene(t, 1, 1)
+	s.set(1, Health{Broken: true})
+	s.round(nil, 100)
+	require.NotEmpty(t, s.st.BelowFactor(s.confirm()))
+	s.set(1, Health{Alive: true})
+	s.settleDown()
+	require.Empty(t, s.st.BelowFactor(s.confirm()))
+	c := s.st.Chain(1)
+	require.False(t, s.st.FullyReplicated(c, s.confirm()), "former members and quarantined copies must stay")
+	c.Damaged = c.Config.Serving
+	require.Len(t, s.st.BelowFactor(s.confirm()), 1)
+	s.st.Factor = 2
+	require.Len(t, s.st.BelowFactor(s.confirm()), len(s.st.Chains))
+}

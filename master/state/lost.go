@@ -13,6 +13,10 @@ import (
 
 // waitReasonDead describes what a chain without serving members is waiting for, and what is lost if that never happens.
 func (p *planner) waitReasonDead(c *Chain) string {
+	if r, ok := p.forceable(c); ok && p.isLost(c) && p.diverged[reportKey{c.Config.Chain, r}].Salvaged {
+		return fmt.Sprintf("no member serves, and only salvaged replicas are left. `catena force all %.8s --reason TEXT --i-accept-data-loss` "+
+			"can start the chain from %s, ", r.Store, r) + p.caveat(c, r) + p.accessWarning(c)
+	}
 	names := make([]string, len(c.Config.Recoverable))
 	for i, r := range c.Config.Recoverable {
 		names[i] = fmt.Sprintf("%s (%s)", r, p.whyUnfit(c, r))

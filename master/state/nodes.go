@@ -18,8 +18,12 @@ const FeatureGrowth = 9
 // ErrNeedsUpgrade is the reason for refusing a command that needs FeatureGrowth.
 var ErrNeedsUpgrade = errors.New("the cluster's feature level is too low; run `catena upgrade` first")
 
+// FeatureDisableKeys is the feature level that allows disabling all keys of an account. Older gateways would ignore the account's
+// generation, and drop it when they rewrite the record.
+const FeatureDisableKeys = 12
+
 // NewestFeature is the highest feature level that this release supports.
-const NewestFeature = chain.FeatureAccounts
+const NewestFeature = FeatureDisableKeys
 
 // maxNodes keeps invalid commands from exhausting the memory of every voter.
 const maxNodes = 1 << 12

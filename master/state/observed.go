@@ -205,10 +205,11 @@ func (c *Chain) Down(by Confirm) bool {
 	return !slices.ContainsFunc(c.Config.Settled, func(r chain.ReplicaID) bool { return by.serves(c, r) })
 }
 
-// BelowFactor returns the chains that are not fully replicated, except those in which only a move is unfinished.
+// BelowFactor returns the chains that are not fully replicated, except those in which only a move is unfinished, and
+// those that have the single copy they need.
 func (st *State) BelowFactor(by Confirm) (below []*Chain) {
 	for _, c := range st.Chains {
-		if !st.hasAllCopies(c, by) {
+		if !st.hasAllCopies(c, by) && !st.hasItsOnlyCopy(c, by) {
 			below = append(below, c)
 		}
 	}
@@ -219,6 +220,17 @@ func (st *State) BelowFactor(by Confirm) (below []*Chain) {
 func (st *State) hasAllCopies(c *Chain, by Confirm) bool {
 	isMoving := !c.Leaver.Store.IsZero()
 	return (isMoving || len(c.Config.Syncing) == 0) && st.hasAllMembers(c) && by.confirms(c)
+}
+
+// hasItsOnlyCopy reports whether a chain of factor 1 has a working member without known damage. That member may be suspect:
+// no better copy exists, so nothing would ever end an alert about it.
+func (st *State) hasItsOnlyCopy(c *Chain, by Confirm) bool {
+	cfg := &c.Config
+	if max(cfg.Factor, st.Factor) > 1 || len(cfg.Serving) != 1 || len(cfg.Settled) != 1 || len(cfg.Syncing) > 0 {
+		return false
+	}
+	s := st.Store(cfg.Head().Store)
+	return s != nil && s.State == chain.StoreLive && len(c.Damaged) == 0 && by.confirms(c)
 }
 
 // IsConfirming reports whether a chain of BelowFactor only waits for its members to confirm its newest epoch.

@@ -215,6 +215,9 @@ func (c *Client) Clone(ctx context.Context, e tablet.Extent, h data.Header) (tab
 			}
 			return tablet.Extent{}, errUnknown(e.Chain, err)
 		}
+		if isDamage(err) {
+			return tablet.Extent{}, c.errDamaged(e.Chain, err)
+		}
 		if isFinal(err) {
 			return tablet.Extent{}, err
 		}

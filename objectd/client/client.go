@@ -75,6 +75,7 @@ type Client struct {
 	discards   discards
 	late       lateReads
 	outages    outages
+	absences   absences
 	splitWaits splitWaits
 	probes     probes
 	// readers runs the reads from replicas.
@@ -181,6 +182,7 @@ func (b *backoff) wait(ctx context.Context) bool {
 // configOf returns the newest known configuration of a chain.
 func (c *Client) configOf(id chain.ChainID) (chain.Config, error) {
 	m := c.node.Map()
+	c.absences.observe(m)
 	if m == nil {
 		return chain.Config{}, errNoMap()
 	}
@@ -200,6 +202,7 @@ func (c *Client) isNewest(cfg *chain.Config) bool {
 // tabletOf returns the tablet that owns a key, and the configuration of its chain.
 func (c *Client) tabletOf(owner []byte) (*chain.Tablet, chain.Config, error) {
 	m := c.node.Map()
+	c.absences.observe(m)
 	if m == nil {
 		return nil, chain.Config{}, errNoMap()
 	}

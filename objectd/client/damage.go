@@ -15,8 +15,14 @@ func isDamage(err error) bool {
 	return ok && r.Damaged
 }
 
-func errDamaged(c chain.ChainID, last error) error {
-	return &chain.Refusal{Kind: chain.RefusedDamaged, Chain: c, Detail: last.Error()}
+// errDamaged returns the error for data of which no member has an intact copy. S3 clients do not retry after RefusedDamaged, so
+// it is RefusedDown, with Damaged set, while a store may be restarting with such a copy.
+func (c *Client) errDamaged(on chain.ChainID, last error) error {
+	kind := chain.RefusedDamaged
+	if c.absences.changedRecently() {
+		kind = chain.RefusedDown
+	}
+	return &chain.Refusal{Kind: kind, Chain: on, Detail: last.Error(), Damaged: kind == chain.RefusedDown}
 }
 
 // blockRest returns the number of bytes from an offset in a chunk to the end of its block.

@@ -110,7 +110,7 @@ func (c *Client) Query(ctx context.Context, owner []byte, q tablet.Query) (table
 					continue
 				}
 				if isDamage(err) {
-					err = errDamaged(at, err)
+					err = c.errDamaged(at, err)
 				}
 				return tablet.Result{}, err
 			}

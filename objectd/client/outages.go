@@ -102,7 +102,7 @@ func (c *Client) try(ctx context.Context, on chain.ChainID, attempt func() error
 	hangs := time.AfterFunc(c.tryFor, fail)
 	err := attempt()
 	hangs.Stop()
-	if err != nil && !isFinal(err) && !chain.IsRefusal(err, chain.RefusedBusy) && !errors.Is(ctx.Err(), context.Canceled) {
+	if err != nil && !isFinal(err) && !isDamage(err) && !chain.IsRefusal(err, chain.RefusedBusy) && !errors.Is(ctx.Err(), context.Canceled) {
 		fail()
 	}
 	return err

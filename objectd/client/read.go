@@ -36,7 +36,7 @@ func (l *lateReads) of(id chain.StoreID) *atomic.Int64 {
 // verifies them. The result is p, or other memory if a replica did not respond in time. Then, and after
 // an error, that replica may still write to p, so p must not be used again. Read returns RefusedGone
 // only if the whole chain confirms that the chunk does not exist. It gives up early if no member can read
-// the chunk, with RefusedDamaged if that is due to damage.
+// the chunk: see errDamaged.
 func (c *Client) Read(ctx context.Context, e tablet.Extent, p []byte, off uint32) ([]byte, error) {
 	ctx, cancel := c.withDeadline(ctx)
 	defer cancel()
@@ -58,7 +58,7 @@ func (c *Client) Read(ctx context.Context, e tablet.Extent, p []byte, off uint32
 			again = retry.next(ctx, e.Chain)
 		}
 		if !again && r.damaged {
-			return nil, errDamaged(e.Chain, err)
+			return nil, c.errDamaged(e.Chain, err)
 		}
 		if !again {
 			return nil, retry.notDone(e.Chain, err)

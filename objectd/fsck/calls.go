@@ -19,13 +19,21 @@ const (
 	callTimeout = 5 * time.Minute
 	// briefRetryTimeout is how long a step is retried right after another one has timed out.
 	briefRetryTimeout = 100 * time.Millisecond
+	// restFactor is the length of a rest relative to its request, so a check that yields works a quarter of the time.
+	// maxRest keeps a stalled request from using up retryTimeout.
+	restFactor = 3
+	maxRest    = 2 * time.Second
 )
 
 func (c *Checker) call(ctx context.Context, q Request) (Reply, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	q.Limit = c.cfg.PageSize
+	began := time.Now()
 	reply, err := c.cfg.Cluster.Examine(ctx, q)
+	if c.cfg.Yield && reply.Busy {
+		sleep(ctx, min(restFactor*time.Since(began), maxRest))
+	}
 	if err == nil && (q.Op == OpCopies && len(reply.Copies) != len(q.Chunks) || q.Op == OpClaims && len(reply.Claims) != len(q.Chunks)) {
 		err = errors.New("incomplete reply")
 	}
@@ -56,16 +64,24 @@ func (c *Checker) askAll(ctx context.Context, cfg *chain.Config, q Request) ([]R
 	return replies, cmp.Or(errs...)
 }
 
+// sleep reports whether d has passed before ctx ended.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}
+
 // poll calls isDone with backoff until it returns true, for a limited time after the first call. It returns the last result.
 func poll(ctx context.Context, limit time.Duration, isDone func() bool) bool {
 	if isDone() {
 		return true
 	}
 	for began, pause := time.Now(), 2*time.Millisecond; time.Since(began) < limit; pause = min(2*pause, limit/20) {
-		select {
-		case <-ctx.Done():
+		if !sleep(ctx, pause) {
 			return false
-		case <-time.After(pause):
 		}
 		if isDone() {
 			return true

@@ -16,8 +16,12 @@ import (
 // Config configures a Checker.
 type Config struct {
 	Cluster Cluster
+	// Buckets returns the ids of all buckets, in any state. If it is nil, objects without a bucket are not reported.
+	Buckets func(context.Context) (map[string]chain.BucketID, error)
 	// Quick compares only the recorded checksums of chunks and payloads, and does not read their bytes.
 	Quick bool
+	// Yield makes the check rest after each request to a node that clients are using.
+	Yield bool
 	// PageSize is the number of rows or chunks in a request. The default and maximum is 1,000.
 	PageSize int
 	// Now defaults to time.Now.

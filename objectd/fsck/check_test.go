@@ -23,6 +23,17 @@ func (f *fixture) rowsWithBody(b []byte) []index.Row {
 	return rows
 }
 
+// miscountBytes shortens an object and keeps the old usage row, whose number of objects is still right.
+func (f *fixture) miscountBytes() {
+	isUsage := func(r index.Row) bool { return nameOf(r.Key) == "usage row " }
+	old := f.rows()
+	l := tablet.Layout{Kind: tablet.LayoutInline, Blob: chunkOf("j").Blob}
+	f.do("i", &tablet.PutObject{Object: tablet.Object{Size: objectSize - 1, Layout: l}, Bytes: content("i")[1:]})
+	rows := f.rows()
+	rows[slices.IndexFunc(rows, isUsage)] = old[slices.IndexFunc(old, isUsage)]
+	f.install(rows, 0, 1, 2)
+}
+
 func TestEachFinding(t *testing.T) {
 	for want, corrupt := range map[string]func(*fixture){
 		"":                                 func(*fixture) {},
@@ -40,6 +51,8 @@ func TestEachFinding(t *testing.T) {
 		"missing_row i [2]":                func(f *fixture) { f.install(f.rows("body row i"), 0, 1, 2) },
 		"extra_row  [1]":                   func(f *fixture) { f.install(f.rows("usage row "), 0, 2) },
 		"differing_row i [1]":              func(f *fixture) { f.install(f.rowsWithBody(content("x")), 1) },
+		"wrong_count  [1]":                 func(f *fixture) { f.miscounts[1] = []string{"a chunk too many"} },
+		"wrong_usage  [2]":                 (*fixture).miscountBytes,
 
 		"wrong_usage  [2], extra_row i [2]":       func(f *fixture) { f.install(f.rows("current row i"), 0, 1, 2) },
 		"wrong_usage  [2], extra_chunk b [0 1 2]": func(f *fixture) { f.install(f.rows("current row b"), 0, 1, 2) },
@@ -75,10 +88,11 @@ func TestNumbersAreExactAcrossASplit(t *testing.T) {
 	})
 }
 
-// An object is deleted and its chunk removed at each step of a check. The release row is deleted at once, or a minute later.
+// An object is deleted and its chunk removed at each step of a check. The release row is deleted at once, or by the first pass
+// that a new tail allows.
 func TestConcurrentRemovalIsNotReported(t *testing.T) {
 	for _, op := range []Op{OpAudit, OpCopies, OpList, OpClaims} {
-		for _, delay := range []time.Duration{0, time.Minute} {
+		for _, delay := range []time.Duration{0, 3 * time.Minute} {
 			withFixture(t, func(f *fixture) {
 				remove := sync.OnceValue(func() time.Time {
 					f.do("a", &tablet.DeleteObject{})
@@ -137,7 +151,7 @@ func TestReconcileEvictsOnlyAMemberThatNobodyNeeds(t *testing.T) {
 				f.install(f.rows("current row a"), 0)
 				tt.extraFault(f)
 				before := f.m.Chains[1].Serving
-				repaired, differing, err := f.check(2, 0).Reconcile(f.t.Context(), storeID(2), func(int64) error { return nil })
+				repaired, differing, err := f.check(2, 0).Reconcile(f.t.Context(), storeID(2), time.Now(), func(int64) error { return nil })
 				require.NoError(f.t, err)
 				require.Len(f.t, repaired, tt.evicted)
 				require.Len(f.t, differing, 1-tt.evicted)
@@ -152,7 +166,7 @@ func TestDifferenceIsStillReportedAfterTheTailMoves(t *testing.T) {
 		f.install(f.rows("current row a"), 0)
 		f.install(f.rows("current row c"), 1)
 		for range 2 {
-			_, differing, err := f.check(2, 0).Reconcile(f.t.Context(), storeID(2), func(int64) error { return nil })
+			_, differing, err := f.check(2, 0).Reconcile(f.t.Context(), storeID(2), time.Now(), func(int64) error { return nil })
 			require.NoError(f.t, err)
 			require.Len(f.t, differing, 1)
 			slices.Reverse(f.m.Chains[1].Serving)

@@ -58,11 +58,22 @@ func (c *Checker) checkCopies(ctx context.Context, chainID chain.ChainID, listed
 	sets := c.copiesOf(ctx, chainID, chunks, !c.cfg.Quick)
 	for _, chunk := range chunks {
 		set := sets[chunk.ID]
-		c.addChunk(DamagedChunk, chainID, chunk, set.storesWith(func(c Copy) bool { return c.Damaged }), "does not match its checksums")
+		if stores := set.storesWith(func(c Copy) bool { return c.Damaged }); len(stores) > 0 {
+			c.addChunk(DamagedChunk, chainID, chunk, stores, c.describeDamage(ctx, chunk))
+		}
 		c.addChunk(AlteredChunk, chainID, chunk, set.altered(), "differs between the replicas")
 	}
 	c.update(func(r *Report) { r.Chunks, r.ChunkBytes = r.Chunks+int64(n), r.ChunkBytes+size })
 	return n
+}
+
+// describeDamage points out a released chunk, because its key may have an intact object by now.
+func (c *Checker) describeDamage(ctx context.Context, chunk Chunk) string {
+	const problem = "does not match its checksums"
+	if c.claimsOf(ctx, []Chunk{chunk})[chunk.key()] == tablet.ClaimReleased {
+		return problem + ", but was already replaced or deleted, and only awaits removal"
+	}
+	return problem
 }
 
 // altered returns the store whose intact copy all others contradict. If the copies differ in another way, it returns all.

@@ -9,6 +9,7 @@
 //	check.go       the counts of each store match its rows
 //
 // Reconcile is the first phase for the scrub. Only Reconcile modifies state: it replaces a member that all others contradict.
+// verdict.go lets the stores of a chain share one comparison.
 //
 // protocol.go has the requests, and serve.go answers them from a store. Cluster.Examine carries a request to its replica, and
 // tablet.Audit checks the rows of one snapshot. Checksums alone are the subject of store.Store.Verify, which package scrub

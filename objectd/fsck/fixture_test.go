@@ -31,12 +31,15 @@ const objectSize = 2000
 // fixture is a Cluster of three real stores without replication, so a test decides what each one has. Store 2 has the tails.
 // The objects a, b and c have a chunk each, d had one and is deleted, and i is inline.
 type fixture struct {
-	t      *testing.T
-	m      *chain.Map
-	tablet *tablettest.Replica
-	disks  [3]*vfs.Mem
-	stores [3]*store.Store
-	ops    byte
+	t        *testing.T
+	m        *chain.Map
+	tablet   *tablettest.Replica
+	disks    [3]*vfs.Mem
+	stores   [3]*store.Store
+	verdicts [3]LastVerdict
+	ops      byte
+	// miscounts are added to the result of each store's Recount.
+	miscounts [3][]string
 	// before is called before each request, and may fail it.
 	before func(Request) error
 }
@@ -181,7 +184,10 @@ func (f *fixture) Examine(ctx context.Context, q Request) (reply Reply, err erro
 		return reply, err
 	case q.Op == OpRecount:
 		reply.Miscounts, err = st.Recount(ctx)
+		reply.Miscounts = append(reply.Miscounts, f.miscounts[q.Replica.Store[0]]...)
 		return reply, err
+	case q.Op == OpVerdict:
+		return f.verdicts[q.Replica.Store[0]].Serve(&q), nil
 	case q.Op == OpEvict:
 		cfg := f.m.Chains[q.Chain]
 		cfg.Serving = slices.DeleteFunc(slices.Clone(cfg.Serving), func(r chain.ReplicaID) bool { return r == q.Replica })

@@ -14,7 +14,7 @@ type Cluster interface {
 	Examine(context.Context, Request) (Reply, error)
 }
 
-// Request is an operation on a replica or a store. All but OpEvict only read.
+// Request is an operation on a replica or a store. All but OpEvict and OpVerdict only read.
 // Between nodes it is JSON, so the names of all fields below it are part of the protocol.
 type Request struct {
 	// A replica answers only if it serves in Epoch. An index replica must also have the generation of Tablet, and a tail its lease.
@@ -33,6 +33,8 @@ type Request struct {
 	Limit int
 	// Verify makes OpDigest read the payloads, and OpCopies the chunks.
 	Verify bool
+	// Verdict, if set, makes OpVerdict replace that of the replica. Only its own node may set it.
+	Verdict *Verdict `json:",omitempty"`
 }
 
 // Op selects what a Request does.
@@ -47,6 +49,7 @@ const (
 	OpList    Op = "list"    // Copies, More
 	OpCopies  Op = "copies"  // Copies, one for each of Chunks
 	OpRecount Op = "recount" // Miscounts of the store of Replica
+	OpVerdict Op = "verdict" // Verdict, or nothing if the index replica has none
 	OpEvict   Op = "evict"   // nothing; the index replica stops and reports itself as diverged
 )
 
@@ -61,6 +64,9 @@ type Reply struct {
 	Copies    []Copy
 	More      bool
 	Miscounts []string
+	Verdict   *Verdict
+	// Busy is set if clients are using the node.
+	Busy bool
 }
 
 // RowPage describes consecutive rows of one snapshot.

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"catena/chain"
 )
@@ -26,13 +27,13 @@ type dispute struct {
 // masters replace it. It returns a line for each chain that it has repaired, and for each that still differs. It calls pace with
 // the size of each page. An error means that it could not compare everything.
 //
-// Every member compares, because a role such as the tail can move to a store whose pass is over.
-func (c *Checker) Reconcile(ctx context.Context, store chain.StoreID, pace func(bytes int64) error) (repaired, differing []string, err error) {
+// It skips a tablet that any member has found equal after since, which is when the store's pass began.
+func (c *Checker) Reconcile(ctx context.Context, store chain.StoreID, since time.Time, pace func(bytes int64) error) (repaired, differing []string, err error) {
 	m := c.cfg.Cluster.Map()
-	isOnStore := func(r chain.ReplicaID) bool { return r.Store == store }
-	for _, t := range m.Tablets {
+	for _, t := range shuffledFor(store, m.Tablets) {
 		members := m.Chains[t.Chain].Serving
-		if len(members) < 2 || !slices.ContainsFunc(members, isOnStore) || len(c.findDisputes(ctx, &t, pace, false)) == 0 {
+		own := slices.IndexFunc(members, func(r chain.ReplicaID) bool { return r.Store == store })
+		if len(members) < 2 || own < 0 || !c.differs(ctx, &t, members[own], since, pace) {
 			continue
 		}
 		// The wrong member may have the last intact copy of a payload, so the second comparison reads them all.
@@ -48,6 +49,21 @@ func (c *Checker) Reconcile(ctx context.Context, store chain.StoreID, pace func(
 		err = errors.New(strings.Join(unchecked, "; "))
 	}
 	return repaired, differing, err
+}
+
+// differs reports whether the members of a tablet have different rows. It leaves the verdict with the store's own member.
+func (c *Checker) differs(ctx context.Context, t *chain.Tablet, own chain.ReplicaID, since time.Time, pace func(int64) error) bool {
+	cfg := c.cfg.Cluster.Map().Chains[t.Chain]
+	if c.wasEqualAfter(ctx, t, &cfg, since) {
+		return false
+	}
+	began := time.Now()
+	differs := len(c.findDisputes(ctx, t, pace, false)) > 0
+	if differs || !c.skipped[chainName(t.Chain)] {
+		verdict := &Verdict{Age: time.Since(began), Equal: !differs}
+		_, _ = c.ask(ctx, &cfg, own, Request{Op: OpVerdict, Tablet: *t, Verdict: verdict}) // refused after a split or a new epoch
+	}
+	return differs
 }
 
 // findDisputes returns the chains whose rows differ in the range of a tablet. After a split there can be several.

@@ -15,8 +15,12 @@ import (
 // before the look-up, and its claim is still live afterwards.
 
 const (
-	// removalTime is how long a release row may outlive its chunks. A worker that is interrupted continues within a minute.
-	removalTime = 90 * time.Second
+	// removalTime is how long a release row may outlive its chunks. If the tail fails during a removal, its successor first
+	// waits for holds, and then for its next pass.
+	removalTime  = failoverTime + tablet.MaxHoldMs*time.Millisecond + passInterval
+	failoverTime = 30 * time.Second
+	// passInterval is the default of gc.Config.Every.
+	passInterval = time.Minute
 	// maxReleased limits the chunks that wait for removalTime together.
 	maxReleased = 20_000
 )
@@ -36,6 +40,7 @@ func (r *reference) missing() []chain.StoreID {
 }
 
 func (c *Checker) checkRows(ctx context.Context) {
+	samples := map[chain.BucketID][]byte{}
 	c.walk(ctx, cursor{}, func(t *chain.Tablet, cfg *chain.Config, from []byte) ([]byte, error) {
 		reply, err := c.ask(ctx, cfg, cfg.Tail(), Request{Op: OpAudit, Tablet: *t, Rows: tablet.Span{From: from}})
 		if err != nil {
@@ -46,6 +51,9 @@ func (c *Checker) checkRows(ctx context.Context) {
 			c.add(rowFinding(Kind(d.Kind), t.Chain, d.Row, d.Detail, cfg.Tail()))
 		}
 		c.update(func(r *Report) { r.Usage.Add(page.Usage) })
+		for _, row := range page.Buckets {
+			samples[bucketOf(row)] = row
+		}
 		var refs []reference
 		for _, row := range page.References {
 			for _, e := range row.Extents {
@@ -55,6 +63,7 @@ func (c *Checker) checkRows(ctx context.Context) {
 		c.checkReferences(ctx, refs)
 		return page.Next, nil
 	})
+	c.checkBuckets(ctx, samples)
 }
 
 func (c *Checker) checkReferences(ctx context.Context, refs []reference) {

@@ -25,6 +25,7 @@ const (
 	ShortChunk           = Kind("short_chunk")
 	DamagedChunk         = Kind("damaged_chunk")
 	ReleaseWithoutChunks = Kind("release_without_chunks")
+	NoBucket             = Kind("no_bucket")
 	WrongCount           = Kind("wrong_count")
 )
 

@@ -26,7 +26,10 @@ func ServeRows(ctx context.Context, rd *store.Reader, q *Request) (reply Reply, 
 	case OpDigest, OpRows:
 		reply.Page, err = readPage(rd, q)
 	case OpAudit:
-		reply.Audit, err = tablet.Audit(cancelableReader{rd, ctx}, &q.Tablet, q.Rows.From, q.limit())
+		err = rd.WithOrdered(func(ordered store.OrderedReader) (err error) {
+			reply.Audit, err = tablet.Audit(cancelableReader{ordered, ctx}, &q.Tablet, q.Rows.From, q.limit())
+			return err
+		})
 	case OpClaims:
 		reply.Claims, err = readClaims(cancelableReader{rd, ctx}, q.Chunks)
 	default:
@@ -37,7 +40,7 @@ func ServeRows(ctx context.Context, rd *store.Reader, q *Request) (reply Reply, 
 
 // cancelableReader aborts a scan when ctx is canceled, because it may cover a whole tablet.
 type cancelableReader struct {
-	*store.Reader
+	tablet.Reader
 	ctx context.Context
 }
 

@@ -64,9 +64,9 @@ type Config struct {
 	// the worker always waits for Grace and tablet.StampAge.
 	InUse      InUse
 	NearlyFull func() bool
-	// AnyNearlyFull reports whether a disk of the cluster is nearly full. The worker then ignores the holds at the tails.
-	// It may call other nodes. The default returns false.
-	AnyNearlyFull func() bool
+	// NearlyFullChains returns the chains with a member on a nearly full disk. No read holds a release with chunks on these.
+	// It may call other nodes. The default returns none.
+	NearlyFullChains func() map[chain.ChainID]bool
 	// Every is the interval between passes over the release rows. The default is 1 min.
 	Every time.Duration
 	// OrphansEvery is the interval between orphan scans. The default is 6 h.
@@ -86,8 +86,8 @@ func (c Config) withDefaults() Config {
 	c.Every = cmp.Or(c.Every, time.Minute)
 	c.OrphansEvery = cmp.Or(c.OrphansEvery, 6*time.Hour)
 	c.Parallel = cmp.Or(c.Parallel, 8)
-	if c.AnyNearlyFull == nil {
-		c.AnyNearlyFull = func() bool { return false }
+	if c.NearlyFullChains == nil {
+		c.NearlyFullChains = func() map[chain.ChainID]bool { return nil }
 	}
 	if c.Now == nil {
 		c.Now = time.Now

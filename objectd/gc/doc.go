@@ -8,7 +8,7 @@
 // durable, it tells the tablet to delete the rows. Both steps can be repeated safely, so a worker
 // that dies between them starts again.
 //
-// A read that outlasts the grace period holds its release row, unless a disk is nearly full (holds.go).
+// A read that outlasts the grace period holds its release row, unless its chunks are on a nearly full disk (holds.go).
 //
 // An orphan is a chunk that no command refers to, because its request failed. The orphan scan
 // asks the owner of each old chunk, also of those that no replica can read any more. It removes the

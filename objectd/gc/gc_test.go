@@ -258,6 +258,21 @@ func TestALongReadOutlastsTheGraceUntilADiskIsNearlyFull(t *testing.T) {
 	}
 }
 
+func TestLongReadIgnoresAFullDiskWithoutItsChunks(t *testing.T) {
+	c := newChains(t)
+	c.put(1, "a", 2)
+	c.delete("a")
+	c.now = c.now.Add(time.Hour)
+	for want, full := range []chain.ChainID{3, 2} {
+		s, err := c.worker(func(cfg *Config) {
+			cfg.InUse, cfg.NearlyFull = inUse{reading: chain.BlobID{1}}, func() bool { return true }
+			cfg.NearlyFullChains = func() map[chain.ChainID]bool { return map[chain.ChainID]bool{full: true} }
+		}).Pass(ctx)
+		require.NoError(t, err)
+		require.Equal(t, want, s.Releases)
+	}
+}
+
 // inUse is an InUse with one read in progress.
 type inUse struct {
 	reading chain.BlobID

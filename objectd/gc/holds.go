@@ -1,8 +1,10 @@
 package gc
 
 import (
+	"context"
 	"time"
 
+	"catena/chain"
 	"catena/chain/tablet"
 )
 
@@ -12,11 +14,29 @@ func (c Config) HoldFor() time.Duration {
 	return min(c.withDefaults().Grace, tablet.MaxHoldMs*time.Millisecond)
 }
 
-// isHeld reports whether a long read keeps a release row that is due. No read keeps one while space is short.
-func (p *pass) isHeld(item tablet.ReleaseItem) bool {
+// isHeld reports whether a long read keeps a release row that is due.
+func (p *pass) isHeld(ctx context.Context, item tablet.ReleaseItem) bool {
+	held := item.Held
 	if u := p.w.cfg.InUse; u != nil {
 		// InUse knows all reads, so a new tail need not wait. Lookups do not count, because a hot key always has some.
-		return !p.early && u.Reading("", item.Release.Layout.Content())
+		held = u.Reading("", item.Release.Layout.Content())
 	}
-	return item.Held && !p.isSpaceShort()
+	return held && !p.needsSpaceOf(ctx, &item)
+}
+
+// needsSpaceOf reports whether a release may have chunks on a nearly full disk.
+func (p *pass) needsSpaceOf(ctx context.Context, item *tablet.ReleaseItem) bool {
+	if len(p.fullChains()) == 0 {
+		return p.early // an early pass needs space, but does not know where
+	}
+	found := PendingRelease{Bytes: map[chain.ChainID]int64{}}
+	if err := p.w.addExtents(ctx, item, &found); err != nil {
+		return false // the next pass asks again
+	}
+	for id := range found.Bytes {
+		if p.fullChains()[id] {
+			return true
+		}
+	}
+	return found.Partial
 }

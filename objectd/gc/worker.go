@@ -102,7 +102,7 @@ func (p *pass) run(ctx context.Context, grace time.Duration) (Stats, error) {
 	var errs []error
 	w, now := p.w, p.w.cfg.Now()
 	p.before = now.Add(-grace).UnixMilli()
-	p.isSpaceShort = sync.OnceValue(w.cfg.AnyNearlyFull)
+	p.fullChains = sync.OnceValue(w.cfg.NearlyFullChains)
 	for _, t := range w.cfg.Tablets() {
 		errs = append(errs, p.handleTablet(ctx, t))
 	}
@@ -120,11 +120,12 @@ type pass struct {
 	early            bool  // also handle newer ones if nobody reads their chunks
 	releases, chunks int
 	oldest           int64 // time of the oldest row that failed
-	// kept is the size of the chunks that stay because they may be read, if countsKept is set.
+	// kept is the size of the chunks that stay because they may be read, if countsKept is set. It counts only releases that a
+	// shorter grace would remove: reads keep the others for as long as they last.
 	kept       int64
 	countsKept bool
-	// isSpaceShort caches Config.AnyNearlyFull.
-	isSpaceShort func() bool
+	// fullChains caches Config.NearlyFullChains.
+	fullChains func() map[chain.ChainID]bool
 }
 
 // pageSize is the number of release rows that are handled together, with one removal per chain.
@@ -139,8 +140,8 @@ func (p *pass) handleTablet(ctx context.Context, t chain.Tablet) error {
 	}
 	err := p.w.forEachReleasePage(ctx, t, ask, func(items []tablet.ReleaseItem, time int64) bool {
 		items = slices.DeleteFunc(items, func(item tablet.ReleaseItem) bool {
-			stays := p.mayBeRead(item)
-			if stays && p.countsKept {
+			stays := p.mayBeRead(ctx, item)
+			if stays && p.countsKept && p.needsSpaceOf(ctx, &item) {
 				errs = append(errs, p.countKept(ctx, &item))
 			}
 			return stays
@@ -153,9 +154,9 @@ func (p *pass) handleTablet(ctx context.Context, t chain.Tablet) error {
 
 // mayBeRead reports whether somebody may still read the chunks of a release row.
 // Reads that begin after the row was committed get the new layout.
-func (p *pass) mayBeRead(item tablet.ReleaseItem) bool {
+func (p *pass) mayBeRead(ctx context.Context, item tablet.ReleaseItem) bool {
 	if item.Release.Time <= p.before {
-		return p.isHeld(item)
+		return p.isHeld(ctx, item)
 	}
 	return p.w.cfg.InUse.Reading(item.Key, item.Release.Layout.Content())
 }

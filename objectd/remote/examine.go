@@ -47,6 +47,8 @@ func (r *Router) serveExamine(ctx context.Context, from transport.Peer, q fsck.R
 		return fsck.Reply{}, errClosed
 	case q.Op == fsck.OpEvict && !from.Roles.HasAny(chain.RoleStore):
 		return fsck.Reply{}, errors.New("only a node with stores may evict a replica")
+	case q.Verdict != nil:
+		return fsck.Reply{}, errors.New("only its own node may set the verdict of a replica")
 	}
 	return r.cfg.Local.Examine(ctx, q)
 }

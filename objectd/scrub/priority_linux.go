@@ -13,7 +13,10 @@ const (
 )
 
 // lowerPriority locks the calling goroutine to a thread with a low I/O priority. The thread ends with the goroutine.
-func lowerPriority() {
+func lowerPriority() error {
 	runtime.LockOSThread()
-	_, _, _ = unix.Syscall(unix.SYS_IOPRIO_SET, ioprioWhoProcess, 0, lowestBestEffort) // the rate is bounded without it too
+	if _, _, errno := unix.Syscall(unix.SYS_IOPRIO_SET, ioprioWhoProcess, 0, lowestBestEffort); errno != 0 {
+		return errno
+	}
+	return nil
 }

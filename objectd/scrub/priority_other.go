@@ -3,4 +3,4 @@
 package scrub
 
 // lowerPriority does nothing on this system.
-func lowerPriority() {}
+func lowerPriority() error { return nil }

@@ -194,7 +194,11 @@ func (s *Scrubber) save() {
 }
 
 func (s *Scrubber) step(ctx context.Context) error {
-	s.lowerPriorityOnce.Do(lowerPriority)
+	s.lowerPriorityOnce.Do(func() {
+		if err := lowerPriority(); err != nil { // the rate is still bounded
+			s.log.Info("scrub runs with normal I/O priority", "err", err)
+		}
+	})
 	p, began := &s.state.Pass, time.Now()
 	step, err := s.target.Verify(p.Cursor)
 	s.stepErr = err

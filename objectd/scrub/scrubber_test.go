@@ -207,3 +207,16 @@ func TestRetriesBetweenPassesAreSlow(t *testing.T) {
 		require.Equal(t, time.Second, time.Since(began))
 	})
 }
+
+func TestLatePassKeepsToTheMaximumRate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const interval = 20 * time.Second // a pass would need 320 MiB/s
+		f := &fakeTarget{}
+		start(t, Config{Interval: interval}, f)
+		for f.steps.Load() == 0 {
+			advance(time.Second)
+		}
+		advance(2 * interval)
+		require.InEpsilon(t, 64<<20, float64(f.steps.Load()*stepBytes)/(2*interval).Seconds(), 0.1)
+	})
+}

@@ -148,10 +148,18 @@ func chunkID(n int) chain.ChunkID {
 	return chain.ChunkID{Blob: chain.BlobID{byte(n), byte(n >> 8)}, Ordinal: uint32(n)}
 }
 
+// chunkPattern is one period of the content of chunks.
+var chunkPattern = func() (b [1 << 16]byte) {
+	for i := range b {
+		b[i] = byte(i*7 + i>>8)
+	}
+	return b
+}()
+
 func chunkBytes(n, size int) []byte {
 	b := make([]byte, size)
-	for i := range b {
-		b[i] = byte(i*7 + n*13 + i>>8)
+	for done := copy(b, chunkPattern[int(byte(n*13))<<8:]); done < size; {
+		done += copy(b[done:], chunkPattern[:])
 	}
 	return b
 }

@@ -20,6 +20,7 @@ func (s *Store) Close() error {
 	s.direct.wait(s.failure)
 	if s.Failed() == nil {
 		s.checkFiles(true)
+		s.saveLogEnd()
 	}
 	var err error
 	if s.Failed() == nil && !s.log.Abandoned() {

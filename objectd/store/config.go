@@ -42,7 +42,7 @@ type Config struct {
 	// Refilled is set if a store in this directory has lost its files. Open records it with the new store:
 	// see Store.Refilled. It has no effect on an existing store.
 	Refilled bool
-	// Cache can be shared by the stores of a process. Default: a small private cache.
+	// Cache can be shared by the stores of a process. Default: a private cache with 128 MiB for blocks.
 	Cache *Cache
 	// MemTableBytes is the size of a memtable of the rows. Default: 16 MiB.
 	MemTableBytes int64
@@ -72,19 +72,21 @@ type Config struct {
 	// already carry the store's id: the store adds no such attribute.
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
-	// Now is used for metrics and to refresh the free space. Default: time.Now.
+	// Now is the clock for metrics, stored timestamps, and the age of space measurements. Timers and pauses use real time. Default: time.Now.
 	Now func() time.Time
 
 	// readOnly is set while a closed store is inspected.
 	readOnly bool
-	// skipRereads makes compaction copy an unreadable payload with its flaw at the first attempt.
-	skipRereads bool
+	// rereadsAtOnce makes compaction retry an unreadable payload without a delay, before it copies it with its flaw.
+	rereadsAtOnce bool
 	// forwardFrom is the number of full segments from which on live records are copied
 	// forward. Tests lower it. Default: 4.
 	forwardFrom int
 	// copyBytes is the size of a group of records that is copied forward. Tests lower it. Default: 256 KiB, but at
 	// most a quarter of a segment.
 	copyBytes int64
+	// fewRows is the size of rows that can be scanned in a fraction of a second. Tests lower it. Default: 32 MiB.
+	fewRows uint64
 	// openSegments is the number of segment files that stay open. Tests lower it. Default:
 	// half of OpenFiles.
 	openSegments int
@@ -119,6 +121,7 @@ func (c *Config) setDefaults() {
 	c.OpenFiles = cmp.Or(c.OpenFiles, 1000)
 	c.forwardFrom = cmp.Or(c.forwardFrom, 4)
 	c.copyBytes = cmp.Or(c.copyBytes, min(256<<10, c.SegmentSize/4))
+	c.fewRows = cmp.Or(c.fewRows, 32<<20)
 	c.openSegments = cmp.Or(c.openSegments, c.OpenFiles/2)
 	c.minDirect = cmp.Or(c.minDirect, chain.LargeChunk)
 	if c.OnDamage == nil {

@@ -1,5 +1,7 @@
 package store
 
+import "cmp"
+
 // Contents describes what a replica holds.
 type Contents struct {
 	// Chunks counts the sealed chunks of a data replica, and Bytes is their total length. A clone counts in full.
@@ -34,17 +36,14 @@ func (t *tally) add(o tally) {
 
 // Contents returns the contents of all replicas. It never waits for the disk.
 func (s *Store) Contents() map[Key]Contents {
-	var scanned replicaSizes
-	if m := s.sizes.Load(); m != nil {
-		scanned = m.rest
-	}
+	scanned := cmp.Or(s.sizes.Load(), &measured{})
 	damaged := map[Key]int64{}
 	for _, c := range s.Damaged() {
 		damaged[c.Key]++
 	}
 	out := map[Key]Contents{}
 	for k, t := range s.tallies() {
-		out[k] = Contents{Chunks: t.chunks, Bytes: t.bytes, Damaged: damaged[k], Size: max(scanned[k]+t.written, 0)}
+		out[k] = Contents{Chunks: t.chunks, Bytes: t.bytes, Damaged: damaged[k], Size: max(scanned.rest(k)+t.written, 0)}
 	}
 	return out
 }

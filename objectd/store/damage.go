@@ -22,6 +22,8 @@ type DamagedChunk struct {
 type damaged struct {
 	mu  sync.Mutex
 	why map[damagedKey]string
+	// affected has the replicas that have had a chunk in why.
+	affected map[Key]bool
 	// unchanged is set by takeChanged, and cleared when a chunk is added or removed.
 	unchanged bool
 }
@@ -35,8 +37,9 @@ func (d *damaged) note(k Key, id chain.ChunkID, why string) (known bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.why == nil {
-		d.why = map[damagedKey]string{}
+		d.why, d.affected = map[damagedKey]string{}, map[Key]bool{}
 	}
+	d.affected[k] = true
 	_, known = d.why[damagedKey{k, id}]
 	d.why[damagedKey{k, id}] = why
 	d.unchanged = d.unchanged && known
@@ -57,6 +60,7 @@ func (d *damaged) forget(k Key, ids ...chain.ChunkID) {
 func (d *damaged) forgetReplica(k Key) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	delete(d.affected, k)
 	for dk := range d.why {
 		if dk.key == k {
 			delete(d.why, dk)
@@ -91,6 +95,13 @@ func (d *damaged) count() int {
 func (s *Store) IsDamaged(k Key, id chain.ChunkID) bool {
 	_, damaged := s.damaged.get(k, id)
 	return damaged
+}
+
+// HadDamagedChunk reports whether a read since Open found a chunk of a replica damaged, even one that was then replaced or removed.
+func (s *Store) HadDamagedChunk(k Key) bool {
+	s.damaged.mu.Lock()
+	defer s.damaged.mu.Unlock()
+	return s.damaged.affected[k]
 }
 
 // Damaged returns the chunks that reads since Open found damaged and that are not replaced yet,

@@ -27,7 +27,7 @@ func TestMissingDescriptorsAreNoFailure(t *testing.T) {
 	m := newModel()
 	s, err := Open(cfg)
 	require.NoError(t, err)
-	require.NoError(t, workload(t, s, m))
+	require.NoError(t, workload(s, m))
 	require.NoError(t, s.Close())
 	require.Greater(t, f.Hits(), 50)
 	s = open(t, mem)

@@ -40,8 +40,8 @@ func (s *Store) WaitingForSpace() bool { return s.log.WaitingForSpace() }
 // or for reads, whichever is longer. See vfs.Calls.
 func (s *Store) DiskWait() time.Duration { return max(s.log.DiskWait(), s.reads.Wait()) }
 
-// ReadsEnded returns the number of reads of the disk that have ended, and whether others are in flight.
-func (s *Store) ReadsEnded() (n int64, busy bool) { return s.reads.Ended() }
+// ReadsEnded returns the progress of the disk's oldest reads: see vfs.Calls.OldestEnded.
+func (s *Store) ReadsEnded() (n int64, busy bool) { return s.reads.OldestEnded() }
 
 // SetSlow sets the metric that tells whether the disk is slow. Only the caller can judge that, because
 // it depends on the other disks.

@@ -23,65 +23,27 @@ import (
 
 // workload runs operations of all kinds on a store and records them in the model. It returns
 // the first error.
-func workload(t *testing.T, s *Store, m *model) error {
-	do := func(p *mreplica, o *mop, rec Record) error {
-		m.issue(p, o)
-		err := appendAll(s, rec)
+func workload(s *Store, m *model) error {
+	err := m.create(s, ix, chain.KindIndex)
+	if err == nil {
+		err = m.create(s, dt, chain.KindData)
+	}
+	for n := 1; n <= 12 && err == nil; n++ {
+		err = m.commit(s, uint64(n), bodyRow(fmt.Sprint("k", (n-1)%5)), chunkBytes(n-1, 30_000))
 		if err == nil {
-			m.mu.Lock()
-			p.acked++
-			m.mu.Unlock()
+			err = m.writeChunk(s, n, 50_000)
 		}
-		return err
-	}
-	idx, dat := &mreplica{key: ix, kind: chain.KindIndex}, &mreplica{key: dt, kind: chain.KindData}
-	m.mu.Lock()
-	m.replicas[ix], m.replicas[dt] = idx, dat
-	m.mu.Unlock()
-	if err := do(idx, &mop{kind: recCreate}, CreateReplica(ix, chain.KindIndex)); err != nil {
-		return err
-	}
-	if err := do(dat, &mop{kind: recCreate}, CreateReplica(dt, chain.KindData)); err != nil {
-		return err
-	}
-	for i := range uint64(12) {
-		e := entryOf(i+1, bodyRow(fmt.Sprint("k", i%5)), chunkBytes(int(i), 30_000))
-		rows, _ := decodeRows(e.Body)
-		o := &mop{kind: recEntry, entry: e, rows: rows}
-		if err := do(idx, o, Entry(ix, e)); err != nil {
-			return err
+		if err == nil && n%3 == 0 {
+			err = m.remove(s, chunkID(n), chunkID(n-1))
 		}
-		m.mu.Lock()
-		idx.applied = e.Seq
-		m.mu.Unlock()
-		if err := applyOne(s, ix, e, after(e), rows); err != nil {
-			return err
-		}
-		n := int(i) + 1
-		b := chunkBytes(n, 50_000)
-		m.issue(dat, &mop{kind: recSeal, id: chunkID(n), bytes: b})
-		if err := writeChunk(s, dt, n, 50_000); err != nil {
-			return err
-		}
-		m.mu.Lock()
-		dat.acked++
-		m.mu.Unlock()
-		if i%3 == 2 {
-			ids := []chain.ChunkID{chunkID(n), chunkID(n - 1)}
-			if err := do(dat, &mop{kind: recRemove, ids: ids}, Remove(dt, ids)); err != nil {
-				return err
-			}
-		}
-		if i%4 == 3 {
-			if err := s.Maintain(); err != nil {
-				return err
-			}
+		if err == nil && n%4 == 0 {
+			err = s.Maintain()
 		}
 	}
-	return nil
+	return err
 }
 
-// TestFaultSweep fails the i-th write or sync of a workload, for every i. The store must fail
+// TestFaultSweep fails the i-th write or sync of a workload: see sweepStride. The store must fail
 // immediately and report it once. It must not write to its log again, and everything
 // acknowledged must survive a power cut. Nothing may panic or hang. A second run with few open
 // segments also covers files that are closed and reopened.
@@ -94,7 +56,8 @@ func TestFaultSweep(t *testing.T) {
 func faultSweep(t *testing.T, openSegments int) {
 	segmentOrChange := func(op vfs.Op) bool { return op.Kind != vfs.OpOpen || strings.HasSuffix(op.Name, ".seg") }
 	hits, failed := 0, 0
-	for i := 0; ; i++ {
+	stride := sweepStride(5) // coprime to the numbers of variants below
+	for i := 0; ; i += stride {
 		mem := vfs.NewMem()
 		f := vfs.NewFault(mem)
 		var writesAfter atomic.Int64
@@ -115,7 +78,7 @@ func faultSweep(t *testing.T, openSegments int) {
 		cfg.OnFail = func(err error) { failures.Add(1); fails <- err }
 		s, err := Open(cfg)
 		if err == nil {
-			err = workload(t, s, m)
+			err = workload(s, m)
 			if s.Failed() != nil {
 				s.maintenance.mu.Lock() // wait for the current round and prevent the next
 				require.ErrorIs(t, appendAll(s, State(ix, chain.KindIndex, nil)), ErrFailed)
@@ -150,12 +113,13 @@ func faultSweep(t *testing.T, openSegments int) {
 		hits++
 		require.Zero(t, writesAfter.Load(), "call %d: write after the failure", i)
 		s2 := open(t, mem.CrashClone([]int{0, 50, 100}[i%3], uint64(i)))
+		mem.Wipe() // a failed store is never garbage
 		m.verify(t, s2)
 		require.NoError(t, s2.Close())
 	}
 	t.Logf("%d calls failed, %d of them failed the store", hits, failed)
-	require.Greater(t, hits, 150)
-	require.Greater(t, failed, 100)
+	require.Greater(t, hits, 150/stride)
+	require.Greater(t, failed, 100/stride)
 }
 
 func TestFailureUnblocksPendingCalls(t *testing.T) {

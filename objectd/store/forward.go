@@ -57,20 +57,15 @@ func (m *maintenance) forwardOldest(old []*segment.File, live map[uint64]livenes
 	if old[0].Inc <= m.copied && time.Since(m.copiedAt) < flushEvery {
 		return // pending entries change its last rows, and may stay pending for long
 	}
-	free, size := m.s.free.last.Load(), m.s.cfg.SegmentSize
+	free, size, divisors := m.s.free.last.Load(), m.s.cfg.SegmentSize, m.s.compactionDivisors()
 	// More than one, because all rows are scanned for them. Other writes need the rest of the space meanwhile.
-	n := m.s.log.Reserve(min((len(old)+3)/4, int(free.left()/4/size)))
-	var oldest, all liveness
-	for i, g := range old {
-		all.add(live[g.Inc])
-		if i < n {
-			oldest.add(live[g.Inc])
-		}
-	}
+	n := m.s.log.Reserve(min((len(old)+divisors.step-1)/divisors.step, int(free.left()/4/size)))
+	oldest, all := liveIn(old[:n], live), liveIn(old, live)
 	dead := int64(len(old))*size - all.bytes
-	if mustRepair || worthCopying(len(old), &m.s.cfg, all, free, m.s.rowReserve.Load()) && m.pass.mayCopy(old, dead, m.s.log.Grown(), size) {
+	isDue := worthCopying(len(old), &m.s.cfg, all, free, m.s.rowReserve.Load()) || m.exceedsDeadLimit(len(old), all)
+	if mustRepair || isDue && m.pass.mayCopy(old, dead, m.s.log.Grown(), size) {
 		m.copying = &copying{until: old[n-1].Inc, next: []byte{keyReplica}, reread: m.unread, left: oldest,
-			live: oldest.bytes, writtenAt: m.s.log.Written(), mayGrow: int64(len(old)) * size / 2}
+			live: oldest.bytes, writtenAt: m.s.log.Written(), mayGrow: int64(len(old)) * size / divisors.growth}
 	}
 }
 
@@ -131,10 +126,17 @@ func worthCopying(n int, cfg *Config, live liveness, free *freeSpace, rowReserve
 	if 2*live.bytes+rowWrites*live.rows <= int64(n)*cfg.SegmentSize {
 		return true
 	}
-	usable := int64(n) * (cfg.SegmentSize - cfg.copyBytes/2) // the last group may not fit
 	// The next segment, the last free one and the reserve for the rows are taken.
 	left := free.left() - 2*cfg.SegmentSize - rowReserve
-	return free.isNearlyFull() && usable-sizeOfCopies(cfg, live) >= max(cfg.SegmentSize, min(usable/8, 2*left))
+	return free.isNearlyFull() && reclaimable(n, cfg, live) >= max(cfg.SegmentSize, min(usableBytes(n, cfg)/8, 2*left))
+}
+
+// usableBytes returns the room for copies in n segments. The last group may not fit in each.
+func usableBytes(n int, cfg *Config) int64 { return int64(n) * (cfg.SegmentSize - cfg.copyBytes/2) }
+
+// reclaimable returns about how much space is freed by copying the live records of n segments.
+func reclaimable(n int, cfg *Config, live liveness) int64 {
+	return max(usableBytes(n, cfg)-sizeOfCopies(cfg, live), 0)
 }
 
 // sizeOfCopies returns about how much log the copies of live records need. A group is padded to whole blocks.
@@ -285,13 +287,16 @@ func (c *collector) add(key, v []byte, inc uint64) error {
 		return err
 	}
 	row, err := s.copyRow(k, rest, v)
+	if err != nil && s.cfg.rereadsAtOnce {
+		row, err = s.copyRow(k, rest, v)
+	}
 	switch {
 	case err == nil:
 	case !errors.Is(err, ErrDamaged):
 		return err
 	default:
 		s.cfg.OnDamage(k, err)
-		if !errors.Is(err, errChecksum) && inc > c.reread && !s.cfg.skipRereads {
+		if !errors.Is(err, errChecksum) && inc > c.reread && !s.cfg.rereadsAtOnce {
 			c.m.unread, c.m.unreadAt = max(c.m.unread, inc), time.Now()
 			return nil
 		}

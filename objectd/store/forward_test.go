@@ -219,7 +219,7 @@ func TestChunkIsRemovedInTheGroupOfItsCopy(t *testing.T) {
 // Each record may be copied only once.
 func TestFullStoreIsCompactedSoon(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const size = 10_000
+		const size = 12_000 // leaves little padding, which would be dead
 		mem := vfs.NewMem()
 		mem.SetCapacity(12 << 20)
 		cfg := testConfig(mem)

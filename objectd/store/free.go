@@ -34,6 +34,8 @@ func (r *freeReading) init(segmentSize int64) {
 // freeSpace is the free space at one time.
 type freeSpace struct {
 	at time.Time // zero before the first successful query
+	// nearlyFullAt is the time of the last query that found the store nearly full, or zero.
+	nearlyFullAt time.Time
 	// newest is the incarnation of the newest segment at that time.
 	newest uint64
 	// bytes is the result of Free. kept is the free space beyond it. total is the size of the file
@@ -119,7 +121,10 @@ func (s *Store) queryFree(now time.Time) {
 	case err == nil:
 		s.regainAccess()
 		f := s.splitFree(u)
-		f.at, f.newest = now, newest
+		f.at, f.newest, f.nearlyFullAt = now, newest, s.free.last.Load().nearlyFullAt
+		if f.isNearlyFull() {
+			f.nearlyFullAt = now
+		}
 		s.free.last.Store(&f)
 	case vfs.IsInaccessible(err):
 		s.loseAccess(err)

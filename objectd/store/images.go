@@ -26,6 +26,8 @@ func (m *maintenance) writeDueImages(now bool) error {
 // A replica that is being created needs none, because its record is in no segment that can be freed yet. An image could
 // overtake that record, and a rebuild after a crash would then find a replica that recovery did not.
 func (m *maintenance) writeImages(kept uint64) error {
+	// A scan may have seen the rows of an Apply that has yet to update the position in memory.
+	m.s.rows.AwaitCallbacks()
 	var recs []Record
 	for _, r := range m.s.replicaList() {
 		r.mu.Lock()

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
+	"runtime"
+	"runtime/pprof"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -123,4 +125,34 @@ func TestNoImagePrecedesTheCreateRecord(t *testing.T) {
 	require.NotContains(t, images, create.key)
 	s.withdraw(&create)
 	require.NoError(t, s.Close())
+}
+
+// Found by TestCrashSequences: a scan saw that an Apply had replaced a row, but the image still had the position before it.
+// The old row was freed, so the rows that were rebuilt for that position lacked it.
+func TestImagesIncludeEveryVisibleApply(t *testing.T) {
+	_, s := begin(t)
+	rep, done := s.replicas[ix], make(chan error, 1)
+	s.maintenance.mu.Lock() // no round writes the image instead
+	b := s.rows.NewBatch()
+	require.NoError(t, s.rows.Commit(b, func() {
+		go func() { done <- s.maintenance.writeImages(0) }()
+		for len(done) == 0 && !isRunning("AwaitCallbacks") {
+			runtime.Gosched()
+		}
+		rep.mu.Lock()
+		defer rep.mu.Unlock()
+		rep.applied.Seq = 1
+	}))
+	require.NoError(t, <-done)
+	require.EqualValues(t, 1, rep.imageSeq)
+	s.maintenance.mu.Unlock()
+	require.NoError(t, b.Close())
+	require.NoError(t, s.Close())
+}
+
+// isRunning reports whether a function is on the stack of any goroutine.
+func isRunning(function string) bool {
+	var stacks bytes.Buffer
+	_ = pprof.Lookup("goroutine").WriteTo(&stacks, 1) // a Buffer has no errors
+	return bytes.Contains(stacks.Bytes(), []byte(function))
 }

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 
+	"catena/chain/tablet"
 	"catena/objectd/store/internal/segment"
 	"catena/objectd/store/internal/wal"
 	"catena/objectd/vfs"
@@ -30,21 +31,25 @@ type inspection struct {
 	// rowsUsable is set if the rows are intact and up to date. position is their replay position.
 	rowsUsable bool
 	position   uint64
+	// rowsEmpty is set if the rows reflect no record yet.
+	rowsEmpty bool
 	// synced is the highest record known to be durable from evidence outside the log.
-	synced uint64
-	survey wal.Survey
+	synced  uint64
+	survey  wal.Survey
+	losses  *lossFinder
+	buckets tablet.BucketHistory
 	// dropped is the set of replicas with a drop record.
 	dropped map[Key]bool
 	// contentFindings holds the findings about chunks and payloads, by row key. It is empty unless withContent is set.
 	withContent     bool
-	contentFindings map[string]Finding
+	contentFindings map[string]contentFinding
 }
 
 // inspect reads the headers, the rows and the log. If withContent is set, it also verifies chunks and payloads.
 func inspect(cfg Config, withContent bool) (*inspection, error) {
 	in := &inspection{
-		Report: Report{Findings: []Finding{}}, withContent: withContent,
-		restorable: map[uint32]uint64{}, dropped: map[Key]bool{}, contentFindings: map[string]Finding{},
+		Report: Report{Findings: []Finding{}}, withContent: withContent, buckets: tablet.BucketHistory{},
+		restorable: map[uint32]uint64{}, dropped: map[Key]bool{}, contentFindings: map[string]contentFinding{},
 	}
 	if err := in.identify(&cfg); err != nil {
 		return in, err
@@ -61,7 +66,7 @@ func inspect(cfg Config, withContent bool) (*inspection, error) {
 		return nil
 	})
 	for _, key := range slices.Sorted(maps.Keys(in.contentFindings)) {
-		in.Findings = append(in.Findings, in.contentFindings[key])
+		in.addContent(in.contentFindings[key])
 	}
 	return in, err
 }
@@ -140,7 +145,7 @@ func (in *inspection) readMarkers(s *Store) error {
 		return err
 	}
 	if in.isInterrupted {
-		in.add("log", salvageFile, "a salvage was interrupted")
+		in.add("log", salvageFile, "a salvage was interrupted; files put back since then may be ignored: to use them, begin again from a copy of the directory")
 	}
 	return nil
 }
@@ -174,6 +179,7 @@ func (in *inspection) scanRows(s *Store) (err error) {
 	if err := s.loadReplicas(); err != nil {
 		return err
 	}
+	in.rowsEmpty = in.position == 1 && len(s.replicas) == 0
 	for _, r := range s.replicas {
 		in.synced = max(in.synced, r.reflected)
 		in.hasShares = in.hasShares || r.share.Load() != nil
@@ -226,7 +232,8 @@ func (s *Store) verifyAllTables() error {
 }
 
 func (in *inspection) readLog(s *Store) (err error) {
-	var damaged []Record
+	damaged := map[uint64][]contentFinding{} // by record
+	in.losses = in.newLossFinder(s)
 	in.survey, err = wal.Walk(s.segs, in.synced, decoding(func(r *Record) error {
 		switch c := r.content.(type) {
 		case *dropRecord:
@@ -239,8 +246,10 @@ func (in *inspection) readLog(s *Store) (err error) {
 		if r.no < in.position {
 			return nil
 		}
+		rows := in.observeRows(s, r)
+		in.losses.visit(s, r, rows.Deletes)
 		if r.damaged && in.withContent {
-			damaged = append(damaged, Record{key: r.key, no: r.no, at: r.at})
+			damaged[r.no] = payloadFindings(r, rows)
 		}
 		return in.checkRecord(s, r)
 	}))
@@ -253,12 +262,28 @@ func (in *inspection) readLog(s *Store) (err error) {
 	for _, g := range in.survey.Gaps {
 		in.add("log", segmentFile(g.Slot), describeGap(g))
 	}
-	for _, r := range damaged {
-		if r.no <= in.survey.Synced { // otherwise its write was interrupted
-			in.add("payload", segmentFile(r.at.Slot), fmt.Sprintf("replica %s, record %d", r.key, r.no))
+	for _, no := range slices.Sorted(maps.Keys(damaged)) {
+		if no <= in.survey.Synced { // otherwise its write was interrupted
+			in.addContent(damaged[no]...)
 		}
 	}
 	return nil
+}
+
+// observeRows adds the buckets in a record to in.buckets. It returns the rows of an entry.
+func (in *inspection) observeRows(s *Store, r *Record) (rows tablet.Rows) {
+	switch c := r.content.(type) {
+	case *entryRecord:
+		rows, _ = s.cfg.DecodeRows(c.Body) // applying the entry reports the error
+		for _, p := range rows.Puts {
+			in.buckets.Observe(p.Key, p.Value)
+		}
+	case *pageRecord:
+		for i := range c.rows {
+			in.buckets.Observe(c.rows[i].key, c.rows[i].value)
+		}
+	}
+	return rows
 }
 
 func describeGap(g wal.Gap) string {

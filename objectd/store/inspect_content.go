@@ -1,12 +1,15 @@
 package store
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
 	"slices"
 
+	"catena/chain"
+	"catena/chain/tablet"
 	"catena/objectd/vfs"
 )
 
@@ -23,12 +26,15 @@ func (in *inspection) checkRow(s *Store, key, v []byte) error {
 		}
 		return in.checkChunk(s, k, c)
 	}
+	if _, value, err := parseRowHead(v); err == nil {
+		in.buckets.Observe(row, value)
+	}
 	at, ok, err := parseRowPlace(v)
 	if err != nil || !ok || !in.withContent {
 		return err
 	}
 	if !s.isPayloadIntact(at) {
-		in.contentFindings[string(key)] = Finding{"payload", segmentFile(at.Slot), fmt.Sprintf("replica %s, %s", k, describeRow(row))}
+		in.contentFindings[string(key)] = payloadFinding(k, at.Slot, row)
 	}
 	return nil
 }
@@ -43,12 +49,12 @@ func (in *inspection) checkRecord(s *Store, r *Record) error {
 			delete(in.contentFindings, string(chunkRowKey(r.key, id)))
 		}
 	case *quarantineRecord:
-		if c.copy != nil && r.origin == 0 {
+		if c.copy != nil && !r.isCopy() {
 			delete(in.contentFindings, string(chunkRowKey(r.key, c.copy.chunk.header.ID)))
 		}
 	case *dropRecord:
 		prefix := string(replicaKey(r.key, subChunks))
-		maps.DeleteFunc(in.contentFindings, func(key string, _ Finding) bool { return key[:prefixLen] == prefix })
+		maps.DeleteFunc(in.contentFindings, func(key string, _ contentFinding) bool { return key[:prefixLen] == prefix })
 	}
 	return nil
 }
@@ -88,9 +94,54 @@ func (in *inspection) checkHeaderless(s *Store, c *sealedChunk) (blockCounts, er
 	return blocks, err
 }
 
-func chunkFinding(k Key, c *sealedChunk) Finding {
+// contentFinding is a finding whose Detail still lacks its object. The name of the bucket may be in a later record.
+type contentFinding struct {
+	Finding
+	owner []byte
+}
+
+func (in *inspection) addContent(findings ...contentFinding) {
+	for _, f := range findings {
+		if f.owner != nil {
+			bucket, key := chain.ParseOwnerKey(f.owner)
+			f.Detail += fmt.Sprintf(", object %q in bucket %s", key, cmp.Or(in.buckets.Name(bucket), bucket.String()))
+		}
+		in.Findings = append(in.Findings, f.Finding)
+	}
+}
+
+func chunkFinding(k Key, c *sealedChunk) contentFinding {
 	h := &c.header
-	return Finding{"chunk", segmentFile(c.extent.Slot), fmt.Sprintf("replica %s, chunk %s of object %q in bucket %s", k, h.ID, h.Key, h.Bucket)}
+	return contentFinding{Finding{"chunk", segmentFile(c.extent.Slot), fmt.Sprintf("replica %s, chunk %s", k, h.ID)}, chain.OwnerKey(h.Bucket, h.Key)}
+}
+
+func payloadFinding(k Key, slot uint32, row []byte) contentFinding {
+	f := contentFinding{Finding: Finding{"payload", segmentFile(slot), "replica " + k.String()}}
+	f.owner, _, _ = tablet.RowOwner(row)
+	if f.owner == nil {
+		f.Detail += fmt.Sprintf(", row %q", row)
+	}
+	return f
+}
+
+// payloadFindings returns at least one finding for a record with a damaged payload. rows are those of its entry.
+func payloadFindings(r *Record, rows tablet.Rows) (found []contentFinding) {
+	for _, p := range rows.Puts {
+		if p.Payload {
+			found = append(found, payloadFinding(r.key, r.at.Slot, p.Key))
+		}
+	}
+	if page, ok := r.content.(*pageRecord); ok {
+		for p := range r.placedRows(page) {
+			if p.hasPayload && p.at.Flaw(p.payload) != 0 {
+				found = append(found, payloadFinding(r.key, r.at.Slot, p.key))
+			}
+		}
+	}
+	if found == nil {
+		return []contentFinding{{Finding: Finding{"payload", segmentFile(r.at.Slot), fmt.Sprintf("replica %s, record %d", r.key, r.no)}}}
+	}
+	return found
 }
 
 // blockCounts counts the blocks of a chunk by their state on the disk.

@@ -21,9 +21,10 @@ type Report struct {
 	// Salvaged is set if Rebuild discarded records. Replicas then lists the replicas.
 	Salvaged bool              `json:"salvaged"`
 	Replicas []SalvagedReplica `json:"replicas,omitempty"`
-
-	// AtRisk names up to MaxAtRisk objects that changed after a lost record. A salvage may undo these changes.
-	AtRisk []string `json:"at_risk,omitempty"`
+	// Objects lists the keys that a salvage cannot fully restore, as far as a record still names them.
+	Objects []AffectedObject `json:"objects,omitempty"`
+	// RemovedKeys counts the keys of which this run has removed a version or an upload.
+	RemovedKeys int `json:"removed_keys,omitempty"`
 }
 
 // Finding describes damage in a store.
@@ -50,34 +51,53 @@ func Check(cfg Config) (Report, error) {
 	return in.Report, err
 }
 
+// RebuildOptions are the decisions about a store that has lost records. The zero value discards nothing.
+type RebuildOptions struct {
+	// Salvage allows a salvage.
+	Salvage   bool
+	Uncertain UncertainPolicy
+	// KeepSettings exempts settings and identities from OmitUncertain.
+	KeepSettings bool
+	// SkipList leaves Report.Objects empty, which may otherwise hold every key. ListUncertain ignores it.
+	SkipList bool
+}
+
 // Rebuild repairs a store that is not open, and returns the damage that it found. It rebuilds missing or damaged rows, and
-// compacts a damaged log. If records are missing from both, it salvages the store if maySalvage is set, and returns
+// compacts a damaged log. If records are missing from both, it salvages the store if opts.Salvage is set, and returns
 // ErrNeedsSalvage otherwise. An interrupted Rebuild can be repeated. Config.StoreID may be zero.
-func Rebuild(cfg Config, maySalvage bool) (Report, error) {
+func Rebuild(cfg Config, opts RebuildOptions) (Report, error) {
 	cfg.OnFail, cfg.OnDamage, cfg.Registerer = nil, nil, nil
 	in, err := inspect(cfg, false)
+	if err == nil && in.hasLoss() && !in.rowsUsable { // a transient read error must not cost the only copy of these records
+		in, err = inspect(cfg, false)
+	}
 	if err != nil {
 		return in.Report, err
 	}
 	cfg.StoreID, cfg.SegmentSize = in.Store, in.segmentSize
-	if !in.hasLoss() {
-		if err = offline(cfg, func(s *Store) error { return s.prepareOpen(in) }); err == nil {
-			err = openAndCompact(cfg)
+	var damage error
+	for attempt := 0; attempt < 2 && !in.hasLoss(); attempt++ { // a transient read error looks like damage
+		if damage = repairWithoutLoss(cfg, in); !errors.Is(damage, ErrDamaged) {
+			return in.Report, damage
 		}
-		if !errors.Is(err, ErrDamaged) {
-			return in.Report, err
+		report := in.Report
+		if in, err = inspect(cfg, false); err != nil { // the attempt has changed the files
+			return report, err
 		}
+		in.Report = report
 	}
-	if listErr := in.listAtRisk(cfg); listErr != nil {
-		return in.Report, listErr
+	if !opts.Salvage {
+		return in.Report, errors.Join(ErrNeedsSalvage, damage)
 	}
-	if !maySalvage {
-		return in.Report, errors.Join(ErrNeedsSalvage, err)
-	}
-	if err = offline(cfg, func(s *Store) error { return s.salvage(in) }); err == nil {
-		err = openAndCompact(cfg)
-	}
+	err = salvage(cfg, in, opts)
 	return in.Report, err
+}
+
+func repairWithoutLoss(cfg Config, in *inspection) error {
+	if err := offline(cfg, func(s *Store) error { return s.prepareOpen(in) }); err != nil {
+		return err
+	}
+	return openAndCompact(cfg)
 }
 
 // offline calls work with a store that is locked but not open. It then closes all files, even if the store has failed.
@@ -107,7 +127,9 @@ func (s *Store) prepareOpen(in *inspection) error {
 		return err
 	}
 	for _, gap := range in.survey.Gaps {
-		s.markDamagedLog(gap.Inc)
+		if err := s.beginLogRepair(gap.Inc); err != nil {
+			return err
+		}
 	}
 	if len(in.Findings) > 0 {
 		s.damagedReads.load(s.cfg.FS, s.cfg.Dir)
@@ -169,7 +191,7 @@ func (s *Store) removeMarker(name string) error {
 func openAndCompact(cfg Config) error {
 	files := vfs.NewRevocable(cfg.FS)
 	defer files.Revoke()
-	cfg.FS, cfg.skipRereads = files, true
+	cfg.FS, cfg.rereadsAtOnce = files, true
 	s, err := Open(cfg)
 	if err != nil {
 		return err
@@ -196,7 +218,9 @@ func (s *Store) compactDamagedLog() error {
 				return err
 			}
 		}
+		s.maintenance.mu.Lock() // a background round may free these segments
 		left := s.countToRepair(s.segs.ByKind(segment.Record))
+		s.maintenance.mu.Unlock()
 		if left == before {
 			break
 		}

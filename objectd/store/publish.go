@@ -130,12 +130,21 @@ func (s *Store) settleReplica(r *Record) {
 	case *imageRecord:
 		rep.image, rep.imageSeq = r.at.Inc, c.applied.Seq
 	case *narrowRecord:
-		if c.losesRows {
-			rep.version.Add(1)
-			s.drops.Add(1)
-		}
+		s.settleNarrow(rep, c)
 	case *dropRecord:
 		s.settleDrop(rep)
+	}
+}
+
+func (s *Store) settleNarrow(rep *replica, c *narrowRecord) {
+	if !c.losesRows {
+		return
+	}
+	rep.version.Add(1)
+	if c.child != nil {
+		s.splits.Add(1)
+	} else {
+		s.drops.Add(1)
 	}
 }
 

@@ -70,11 +70,15 @@ func (r *Reader) loadApplied() error {
 	return errors.Join(err, closer.Close())
 }
 
-// readError adds the operation and the replica to an error from reading the rows.
+// readError adds the operation and the replica to an error from reading the rows. A truncated table fails the store, as
+// a bad checksum does: a new replica would meet the same table.
 func (s *Store) readError(op string, k Key, err error) error {
 	var e *Error
 	if errors.As(err, &e) {
 		return err
+	}
+	if areRowsDamaged(err) {
+		s.failure.Fail("read rows", err)
 	}
 	return &Error{Kind: ErrDamaged, Op: op, Key: k, Err: err}
 }

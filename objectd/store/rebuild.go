@@ -29,11 +29,11 @@ type rebuilder struct {
 	first  uint64
 	// durable is a record that the source must reach, or 0.
 	durable uint64
-	// lacksRecords is set if the source is only a part of the log.
-	lacksRecords bool
+	// salvage is set if the source is only a part of the log.
+	salvage *salvager
 }
 
-// recordSource visits consecutive records, starting at first. It returns the number of the last one.
+// recordSource visits records in order, starting at first. It returns the number of the last one.
 type recordSource func(first uint64, visit func(wal.Record) error) (last uint64, err error)
 
 func newRebuilder(s *Store, first uint64, source recordSource) *rebuilder {
@@ -48,14 +48,14 @@ type rebuiltReplica struct {
 	// share may be nil for a dropped replica whose narrow records are freed. None of its remaining rows has passed to a child.
 	share       *share
 	dropped     uint64 // the number of its drop record
-	isCreated   bool   // its create record is in the log
-	isOmitted   bool   // see omitIncomplete
 	truncations []truncation
 	// pending is the number of the first entry above applied, or 0.
 	pending uint64
+	// end is the position after the newest entry. It is set only if the log lacks records.
+	end index.Applied
 }
 
-func (r *rebuiltReplica) exists() bool { return r.kind != 0 && r.dropped == 0 && !r.isOmitted }
+func (r *rebuiltReplica) exists() bool { return r.kind != 0 && r.dropped == 0 }
 
 // truncation discards rows and entries with at least this rev whose original record is before no.
 type truncation struct{ no, rev uint64 }
@@ -90,8 +90,8 @@ func (rb *rebuilder) run() error {
 	if rb.last < rb.durable {
 		return truncatedLogError(rb.last, rb.durable)
 	}
-	if rb.lacksRecords {
-		rb.omitIncomplete()
+	if rb.salvage != nil {
+		rb.inferMetadata()
 	}
 	rb.indexShares()
 	rb.b = newRowBatch(rb.s.rows)
@@ -130,9 +130,12 @@ func (r *rebuiltReplica) setImage(c *imageRecord) {
 // readReplica handles a record in the first pass.
 func (rb *rebuilder) readReplica(r *Record) error {
 	k := rb.replica(r.key)
+	if rb.salvage != nil {
+		k.trackEnd(r)
+	}
 	switch c := r.content.(type) {
 	case *createRecord:
-		k.kind, k.isCreated = c.of, true
+		k.kind = c.of
 	case *stateRecord:
 		k.state = append([]byte{}, c.state...)
 	case *imageRecord:
@@ -200,13 +203,13 @@ func (rb *rebuilder) entry(k *rebuiltReplica, r *Record, e *index.Entry) error {
 	h := rowHead{inc: r.at.Inc, rev: e.Rev, origin: r.originNo()}
 	for i := range rows.Puts {
 		p := &rows.Puts[i]
-		if err := rb.setIfOwned(r.key, p.Key, h, rb.s.appendPut(nil, h, p, e.Payload, r.at)); err != nil {
+		if err := rb.set(r, p.Key, h, rb.s.appendPut(nil, h, p, e.Payload, r.at)); err != nil {
 			return err
 		}
 	}
 	h.tag = tagTombstone
 	for _, d := range rows.Deletes {
-		if err := rb.setIfOwned(r.key, d, h, appendRowHead(nil, h)); err != nil {
+		if err := rb.set(r, d, h, appendRowHead(nil, h)); err != nil {
 			return err
 		}
 	}
@@ -220,11 +223,11 @@ func (rb *rebuilder) page(k *rebuiltReplica, r *Record, c *pageRecord) error {
 		if k.isTruncated(p.head.origin, p.head.rev) || k.exists() && p.head.rev > k.applied.Rev {
 			continue
 		}
-		key, owner, isOwned := rb.locate(r.key, p.key)
+		_, owner, isOwned := rb.locate(r.key, p.key)
 		if !isOwned {
 			continue
 		}
-		if err := errors.Join(rb.set(key, p.head, rb.s.encodePageRow(p)), markDamagedRow(rb.b.Batch, owner, p)); err != nil {
+		if err := errors.Join(rb.set(r, p.key, p.head, rb.s.encodePageRow(p)), markDamagedRow(rb.b.Batch, owner, p)); err != nil {
 			return err
 		}
 	}
@@ -242,17 +245,12 @@ func (rb *rebuilder) locate(k Key, row []byte) (key []byte, owner Key, isOwned b
 	return key, owner, isOwned
 }
 
-// setIfOwned calls set for a row that replica k has written, unless no replica owns it.
-func (rb *rebuilder) setIfOwned(k Key, row []byte, h rowHead, val []byte) error {
-	key, _, isOwned := rb.locate(k, row)
+// set writes a record's version of a row, unless there is a newer one or no replica owns the row.
+func (rb *rebuilder) set(r *Record, row []byte, h rowHead, val []byte) error {
+	key, _, isOwned := rb.locate(r.key, row)
 	if !isOwned {
 		return nil
 	}
-	return rb.set(key, h, val)
-}
-
-// set writes a version of the row with a complete key, unless there is a newer one.
-func (rb *rebuilder) set(key []byte, h rowHead, val []byte) error {
 	v, ok, err := rb.get(key)
 	if err != nil {
 		return err
@@ -262,8 +260,15 @@ func (rb *rebuilder) set(key []byte, h rowHead, val []byte) error {
 		if err != nil {
 			return err
 		}
-		if old.rev > h.rev || old.rev == h.rev && old.origin > h.origin {
+		// A copy was current when it was written. If an earlier record has a higher rev, a lost truncation discarded that.
+		isCurrent := rb.salvage != nil && r.isCopy()
+		if !isCurrent && (old.rev > h.rev || old.rev == h.rev && old.origin > h.origin) {
 			return nil
+		}
+	}
+	if ok && rb.salvage != nil {
+		if err := rb.moveDisplaced(r, row, v, val); err != nil {
+			return err
 		}
 	}
 	return rb.b.Set(key, val, nil)

@@ -23,7 +23,11 @@ import (
 func (s *Store) recover() error {
 	s.floor.Store(s.segs.Floor())
 	var err error
-	if s.log, err = wal.Open(s.logConfig()); err != nil {
+	cfg := s.logConfig()
+	if cfg.Synced, err = s.readLogEnd(); err != nil {
+		return err
+	}
+	if s.log, err = wal.Open(cfg); err != nil {
 		return err
 	}
 	if err := s.openOrRebuild(); err != nil {
@@ -37,13 +41,14 @@ func (s *Store) recover() error {
 	if err != nil {
 		return err
 	}
-	if err := s.checkLogEnd(last); err != nil {
+	if err := s.checkLogEnd(last, cfg.Synced); err != nil {
 		return err
 	}
 	if err := s.log.Finish(last); err != nil {
 		return err
 	}
 	s.reportLogGap()
+	s.reportRewrittenHeaders()
 	s.completed.Store(last)
 	s.maintenance.replayed = last
 	durable, err := s.rows.ReadPosition(true)
@@ -122,7 +127,7 @@ func (s *Store) openOrRebuild() error {
 	}
 	s.rows, err = s.openRows(dir)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, pebble.ErrDBNotPristine) || IsRebuilt(err) {
-		// A crash can cause this while Pebble creates or replaces its manifest, or while
+		// A crash can cause this while Pebble creates its first manifest, or while
 		// a rebuild removes the old rows.
 		s.cfg.Logger.Warn("cannot open the rows; rebuilding them from the log", slog.Any("err", err))
 		if pebble.IsCorruptionError(err) {
@@ -144,7 +149,7 @@ func (s *Store) openOrRebuild() error {
 	if max(pos, 1) >= first && max(pos, rebuilt, 1) >= floor {
 		return nil
 	}
-	// A crash while Pebble replaces its manifest may lose the marker file that names it.
+	// In earlier releases, a crash could lose the marker file that names Pebble's manifest.
 	// Pebble then starts with an empty database. Or somebody restored an older copy. The
 	// log cannot be replayed on top of such rows: they may refer to segments that were
 	// freed, and records that they lack may have been freed too.
@@ -170,6 +175,13 @@ func (s *Store) replaceDamaged(dir string) (replaced bool, err error) {
 	s.cfg.Logger.Error("cannot rebuild the damaged rows, because the log is damaged too; using them as they are", slog.Any("err", err))
 	s.notRebuilt = err
 	return false, nil
+}
+
+// reportRewrittenHeaders logs the segments that had only one valid header. That does not count as damage, because a crash can cause it.
+func (s *Store) reportRewrittenHeaders() {
+	for _, slot := range s.segs.Flaws().Degraded {
+		s.cfg.Logger.Warn("invalid segment header restored from its copy; check the disk, unless this follows a crash", slog.String("file", segment.Name(slot)))
+	}
 }
 
 // reportLogGap counts lost segments of the log as damage, and keeps their names free. The store still works, but cannot read

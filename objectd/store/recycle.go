@@ -16,8 +16,11 @@ import (
 type maintenance struct {
 	s  *Store
 	mu sync.Mutex // held during a round; guards the fields up to copiedAt
-	// scanAt is the number of ended record segments at which the rows are scanned next.
-	scanAt int
+	// scanAt is the number of ended record segments at which the rows are scanned next, before compactionDivisors.scan adds to it.
+	// scanned is their number after the last scan.
+	scanAt, scanned int
+	// scanPauseEnd is the end of the pause after the last scan.
+	scanPauseEnd time.Time
 	// flushedAt is the number of bytes that had been written to the log when the last flush of
 	// the rows started.
 	flushedAt int64
@@ -39,6 +42,11 @@ type maintenance struct {
 	// seen is the number of changes at the last periodic scan, and seenAt its time. Only run uses them.
 	seen   uint64
 	seenAt time.Time
+	// settling is the last result of updateSettling, and grown the growth of the log until then. Only run uses grown.
+	settling atomic.Bool
+	grown    int64
+	// dead is the space that compaction of the whole log would have freed at the last scan.
+	dead atomic.Int64
 	// replayed is the last record that Open has read from the log.
 	replayed uint64
 	// compactedAt is when records were last copied forward or segments of the log were freed, or nil.
@@ -65,6 +73,7 @@ func (m *maintenance) start() {
 	m.running.Go(func() { m.s.rereadDamaged(m.quit) })
 	m.running.Go(func() { m.s.watchFiles(m.quit) })
 	m.running.Go(func() { m.s.readBackRepairs(m.quit) })
+	m.running.Go(func() { m.s.trackLogEnd(m.quit) })
 	m.running.Go(m.run)
 	m.kick()
 }
@@ -79,7 +88,7 @@ func (m *maintenance) stop() {
 
 // Space can be freed only after a flush of the rows, and an idle store has no writes that would
 // cause one. So the rows are also flushed every flushEvery if space could be freed, and scanned
-// every scanEvery if they are small. A nearly full store scans small rows every flushEvery, and a
+// every scanEvery if they are small, or else after a pause (scanPauseFactor). A nearly full store scans small rows every flushEvery, and a
 // full one also scans large rows every scanEvery, because it has no writes that make the log grow.
 // After a replica was dropped, the next flush and scan free its space and measure the others.
 //
@@ -89,8 +98,6 @@ const (
 	flushEvery     = 5 * time.Second
 	flushFullEvery = 500 * time.Millisecond
 	scanEvery      = 30 * time.Second
-	// fewRows is the size of rows that can be scanned in a fraction of a second.
-	fewRows = 32 << 20
 )
 
 func (m *maintenance) run() {
@@ -119,12 +126,13 @@ func (m *maintenance) run() {
 			}
 			flushed, due.flush = newest, true
 		case <-flush.C:
-			unmeasured := !m.s.isMeasured()
+			unmeasured := !m.measureSplits()
 			due.images = true
 			due.flush = unmeasured && m.s.drops.Load() > 0 || m.s.space.CanReclaim()
-			due.scan = unmeasured || m.s.NearlyFull() && m.hasFewRows() && m.needsScan()
+			mayScan := m.updateSettling() && m.scanPauseElapsed() || m.s.NearlyFull() && m.hasFewRows()
+			due.scan = unmeasured || mayScan && m.needsScan()
 		case <-scan.C:
-			due.scan = (m.hasFewRows() || m.s.Free() <= 0) && m.needsScan()
+			due.scan = (m.hasFewRows() || m.scanPauseElapsed() || m.s.Free() <= 0) && m.needsScan()
 		}
 		// A log that waits for space does not grow, so nothing else would flush the rows.
 		due.flush = due.flush || due.scan && m.s.WaitingForSpace()
@@ -137,6 +145,9 @@ func (m *maintenance) run() {
 func (m *maintenance) measure() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if len(m.s.log.Ended(m.s.floor.Load())) >= m.scanAt && !m.s.NearlyFull() {
+		return // the first round scans, and has room for the flush that may precede that
+	}
 	_, _, _ = m.s.liveSegments() // after an error, a later round repeats it
 }
 
@@ -147,7 +158,7 @@ func (m *maintenance) canShortenReplay() bool {
 	return m.s.floor.Load() <= m.replayed && m.s.replayPosition() > m.replayed
 }
 
-func (m *maintenance) hasFewRows() bool { return m.s.rows.Metrics().DiskSpaceUsage() < fewRows }
+func (m *maintenance) hasFewRows() bool { return m.s.rows.Metrics().DiskSpaceUsage() < m.s.cfg.fewRows }
 
 // needsScan reports whether a periodic scan may free more than the last one: records were written or entries applied
 // since. There are few of these while the log waits for space. But the last scan may have come before a flush of the
@@ -259,10 +270,13 @@ func (m *maintenance) flush() error {
 // now forces a scan of the rows.
 func (m *maintenance) recycleLog(now bool) error {
 	old := m.s.log.Ended(m.s.floor.Load())
-	if !now && (len(old) < m.scanAt || m.copying != nil) {
+	// The scan is expensive: repeat it only when the log has grown.
+	if !now && (len(old) < m.scanAt+m.scanned/m.s.compactionDivisors().scan || m.copying != nil) {
 		return nil
 	}
+	start := time.Now()
 	gen, live, err := m.s.liveSegments()
+	m.scanPauseEnd = time.Now().Add(scanPauseFactor * time.Since(start))
 	if err != nil {
 		return m.s.readError("scan rows", Key{}, err)
 	}
@@ -271,8 +285,7 @@ func (m *maintenance) recycleLog(now bool) error {
 	if n < 0 {
 		n = len(old)
 	}
-	// The scan is expensive: repeat it when the log has grown by a quarter.
-	m.scanAt = len(old) - n + 1 + (len(old)-n)/4
+	m.scanAt, m.scanned = len(old)-n+1, len(old)-n
 	if n > 0 {
 		if !m.s.pins.isClear(gen) {
 			m.scanAt = 0 // an older reader is open: retry in the next round
@@ -282,6 +295,7 @@ func (m *maintenance) recycleLog(now bool) error {
 			return err
 		}
 	}
+	m.dead.Store(reclaimable(len(old)-n, &m.s.cfg, liveIn(old[n:], live)))
 	m.forwardOldest(old[n:], live)
 	return nil
 }
@@ -333,6 +347,14 @@ func (l *liveness) add(o liveness) {
 	l.count += o.count
 	l.bytes += o.bytes
 	l.rows += o.rows
+}
+
+// liveIn returns the sum of the live records in some segments.
+func liveIn(segments []*segment.File, live map[uint64]liveness) (sum liveness) {
+	for _, g := range segments {
+		sum.add(live[g.Inc])
+	}
+	return sum
 }
 
 // liveSegments counts the live records in each record segment, by incarnation. Readers of

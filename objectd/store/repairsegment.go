@@ -1,6 +1,7 @@
 package store
 
 import (
+	"errors"
 	"log/slog"
 	"slices"
 	"strconv"
@@ -29,11 +30,14 @@ type logRepair struct {
 	beganAt atomic.Pointer[time.Time]
 }
 
-// loadLogRepair reads damagedLogFile. If it is unreadable, the scrub finds the damage again. The file has no checksum, so
+// loadLogRepair reads damagedLogFile. If it is unreadable, it repairs the whole log. The file has no checksum, so
 // its number must not cover segments that do not exist yet.
 func (s *Store) loadLogRepair() {
-	b, _ := vfs.ReadFile(s.cfg.FS, vfs.Join(s.cfg.Dir, damagedLogFile), 64)
+	b, err := vfs.ReadFile(s.cfg.FS, vfs.Join(s.cfg.Dir, damagedLogFile), 64)
 	until, _ := strconv.ParseUint(string(b), 10, 64)
+	if errors.Is(err, vfs.ErrIO) {
+		until = s.segs.Newest()
+	}
 	s.logRepair.begin(min(until, s.segs.Newest()), s.opened)
 }
 
@@ -73,17 +77,22 @@ func (s *Store) IsRepairingLog() bool { return s.logRepair.until.Load() != 0 }
 
 // markDamagedLog makes maintenance compact the log up to the segment with this incarnation.
 func (s *Store) markDamagedLog(inc uint64) {
+	if err := s.beginLogRepair(inc); err != nil {
+		s.cfg.Logger.Error("failed to record that the log is damaged", slog.Any("err", err))
+	}
+}
+
+// beginLogRepair is like markDamagedLog, but returns an error if the next Open may not continue the repair.
+func (s *Store) beginLogRepair(inc uint64) error {
 	r := &s.logRepair
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if inc <= r.until.Load() {
-		return
+		return nil
 	}
 	r.begin(inc, s.cfg.Now())
 	s.maintenance.kick()
-	if err := vfs.WriteFile(s.cfg.FS, s.cfg.Dir, damagedLogFile, strconv.AppendUint(nil, inc, 10)); err != nil {
-		s.cfg.Logger.Error("failed to record that the log is damaged", slog.Any("err", err))
-	}
+	return vfs.WriteFile(s.cfg.FS, s.cfg.Dir, damagedLogFile, strconv.AppendUint(nil, inc, 10))
 }
 
 // reportSkipped handles damage that the replay could skip. Several replays may skip the same.

@@ -144,7 +144,7 @@ func TestOlderCopyOfTheRowsIsRebuilt(t *testing.T) {
 }
 
 // Pebble replaces its manifest at every open: it creates a new marker file, removes the old
-// one, and syncs the directory. A crash before the sync may keep the removal and lose the
+// one, and syncs the directory. Regression: a crash before the sync could keep the removal and lose the
 // creation. Without a marker, Pebble starts with an empty database and reports no error.
 func TestCrashWhileTheManifestIsReplacedLosesNoRows(t *testing.T) {
 	mem, _, h := recycledStore(t, false)
@@ -163,13 +163,10 @@ func TestCrashWhileTheManifestIsReplacedLosesNoRows(t *testing.T) {
 	s, err := Open(testConfig(hook))
 	require.NoError(t, err)
 	require.NoError(t, s.Close())
-	empty := 0
+	require.NotEmpty(t, crashes)
 	for _, c := range crashes {
-		if words := requireHistory(t, c, h); strings.Contains(words, rolledBack) {
-			empty++
-		}
+		require.NotContains(t, requireHistory(t, c, h), "rebuilding", "the log might be damaged")
 	}
-	require.Positive(t, empty, "none of %d crashes lost the marker", len(crashes))
 }
 
 // The segment header with the newest position of the rows may be lost, because segments that a

@@ -34,7 +34,7 @@ func (s *Store) openRows(dir string) (*rows.DB, error) {
 	}
 	return rows.Open(dir, rows.Config{
 		FS: s.cfg.FS, MemTableBytes: s.cfg.MemTableBytes, OpenFiles: s.cfg.OpenFiles / 2, Cache: cache,
-		ReserveBytes: s.cfg.reserve(u), ReadOnly: s.cfg.readOnly,
+		ReserveBytes: s.cfg.reserve(u), ReadOnly: s.cfg.readOnly && dir != s.previewDir(),
 		Position: s.replayPosition, Flushed: s.maintenance.kick, MakeRoom: s.makeRoom, Closing: s.closingSoon, Failure: s.failure, Logger: s.cfg.Logger,
 	})
 }

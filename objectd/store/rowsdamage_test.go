@@ -238,8 +238,8 @@ func testRebuildAfter(t *testing.T, damage func(vfs.File) error) {
 	}
 }
 
-// If a read finds rows with a bad checksum, the store fails and its rows must be copied again.
-// If rows cannot be read, only the replica is damaged, and leaves its chain.
+// If a read finds damaged rows, the store fails, so that it rebuilds them.
+// Regression: after a truncation, the masters replaced the replica on the same store dozens of times a second.
 func TestDamageFoundInARead(t *testing.T) {
 	for name, damage := range rowDamages() {
 		t.Run(name, func(t *testing.T) {
@@ -247,11 +247,6 @@ func TestDamageFoundInARead(t *testing.T) {
 			_, err := s.ReadPage(ix, nil, 1000, 1<<30)
 			require.ErrorIs(t, err, ErrDamaged)
 			_, err = s.ReadPage(ix, nil, 1000, 1<<30)
-			if name == "cut short" && s.Failed() == nil { // unless a flush has found it too
-				require.ErrorIs(t, err, ErrDamaged)
-				_ = s.Close()
-				return
-			}
 			require.ErrorIs(t, err, ErrFailed)
 			require.Equal(t, s.Failed(), endOf(t, fails))
 			requireEnded(t, s)

@@ -1,12 +1,14 @@
 package store
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
+	"catena/chain/tablet"
 	"catena/objectd/vfs"
 
 	"github.com/stretchr/testify/require"
@@ -44,4 +46,21 @@ func TestOpenRecognizesDamagedFilesOfTheRows(t *testing.T) {
 			}
 		}
 	}
+}
+
+// Regression: the memtables left no room in the default cache, so an offline rebuild of a large store would have taken hours.
+func TestDefaultCacheHasRoomBesideTheMemtables(t *testing.T) {
+	cfg := testConfig(vfs.NewMem())
+	cfg.MemTableBytes = 16 << 20
+	s, err := Open(cfg)
+	require.NoError(t, err)
+	defer s.Close()
+	require.NoError(t, appendAll(s, created()))
+	for seq := uint64(1); s.rows.Metrics().MemTable.Size < 16<<20; seq++ {
+		row := tablet.Put{Key: fmt.Append(nil, seq), Value: make([]byte, 60<<10)}
+		commit(t, s, ix, entryOf(seq, tablet.Rows{Puts: []tablet.Put{row}}, nil))
+	}
+	require.NoError(t, s.Maintain())
+	readRows(t, s, ix)
+	require.Greater(t, s.rows.Metrics().BlockCache.Size, int64(4<<20))
 }

@@ -30,6 +30,10 @@ type SalvagedReplica struct {
 	CanStart bool `json:"can_start"`
 	// Chunks counts the intact chunks of a data replica.
 	Chunks int `json:"chunks"`
+	// Versions counts the versions that an index replica has kept, including delete markers.
+	Versions int `json:"versions"`
+	// MayLackRows is set if a gap may have held entries or copied rows of an index replica. The keys in them are unknown.
+	MayLackRows bool `json:"may_lack_rows"`
 	// Seq is the last entry of an index replica. Omitted counts the valid entries dropped after a gap.
 	Seq     uint64 `json:"seq"`
 	Omitted int    `json:"omitted"`
@@ -37,12 +41,20 @@ type SalvagedReplica struct {
 
 // salvager is the state of a salvage.
 type salvager struct {
-	in    *inspection
-	s     *Store
-	batch *rowBatch
+	in       *inspection
+	s        *Store
+	opts     RebuildOptions
+	batch    *rowBatch
+	replayer *replayer
 	// replayed is the last record before the first gap that the rows do not cover.
 	replayed uint64
 	replicas map[Key]*replicaProgress
+	// bounds is the content of salvageFile.
+	bounds map[string]lossBound
+	// copied has the rows that were copied after their bound, but within its segment. A row itself names only the segment.
+	copied map[rowVersion]bool
+	// orphaned has the owner keys of the versions that no replica has taken.
+	orphaned map[string]bool
 }
 
 // replicaProgress is the progress of one replica.
@@ -50,8 +62,6 @@ type replicaProgress struct {
 	SalvagedReplica
 	// stopped is set once an index replica accepts no more entries.
 	stopped bool
-	// nextState takes effect with the next accepted entry.
-	nextState []byte
 }
 
 // addToReport makes sure that the report lists a replica.
@@ -66,18 +76,52 @@ func (v *salvager) progress(k Key) *replicaProgress {
 	return v.replicas[k]
 }
 
-// salvage runs the steps in FORMAT.md and records the result in in.Report.
-func (s *Store) salvage(in *inspection) error {
-	if err := s.beginSalvage(in); err != nil {
-		return fmt.Errorf("salvage: %w", err)
+// salvage salvages a closed store, and records the result in in.Report.
+func salvage(cfg Config, in *inspection, opts RebuildOptions) error {
+	in.rowsUsable = in.rowsUsable && !in.rowsEmpty // only a rebuild finds the tablets whose creation is lost
+	if opts.Uncertain == ListUncertain {
+		if err := previewSalvage(cfg, in); err != nil {
+			return err
+		}
 	}
-	v := &salvager{s: s, in: in, batch: newRowBatch(s.rows), replicas: map[Key]*replicaProgress{}}
-	defer v.batch.release()
-	for _, step := range []func() error{v.replayPrefix, v.collectAfterGap, v.reserveIncarnations, v.dropLostChunks, v.restartLog, v.finish} {
+	err := offline(cfg, func(s *Store) error {
+		v := newSalvager(s, in, opts)
+		return v.run( // numbered as in FORMAT.md
+			v.findBounds, v.saveBounds, // 1
+			v.openFiles, v.mergeRecords, // 2
+			v.findCopies, v.listObjects, v.correctObjects, // 3 and 4
+			v.reserveIncarnations, v.dropLostChunks, // 5
+			v.restartLog, // 6
+			v.finish,     // 7
+		)
+	})
+	if err != nil {
+		return err
+	}
+	return openAndCompact(cfg)
+}
+
+func newSalvager(s *Store, in *inspection, opts RebuildOptions) *salvager {
+	return &salvager{s: s, in: in, opts: opts, replicas: map[Key]*replicaProgress{}, orphaned: map[string]bool{}}
+}
+
+// run runs steps until one fails.
+func (v *salvager) run(steps ...func() error) error {
+	defer func() {
+		if v.batch != nil {
+			v.batch.release()
+		}
+	}()
+	for _, step := range steps {
 		if err := step(); err != nil {
 			return fmt.Errorf("salvage: %w", err)
 		}
 	}
+	return nil
+}
+
+func (v *salvager) completeReport() {
+	s, in := v.s, v.in
 	for _, k := range slices.SortedFunc(maps.Keys(v.replicas), Key.Compare) {
 		if !isOrphanKey(k) && !in.dropped[k] {
 			in.Replicas = append(in.Replicas, v.replicas[k].SalvagedReplica)
@@ -85,7 +129,6 @@ func (s *Store) salvage(in *inspection) error {
 	}
 	in.Salvaged = true
 	s.cfg.Logger.Warn("store salvaged", slog.Int("replicas", len(in.Replicas)), slog.Int("findings", len(in.Findings)))
-	return nil
 }
 
 // checkNoSalvage returns an error if a salvage was interrupted.
@@ -97,11 +140,9 @@ func (s *Store) checkNoSalvage() error {
 	return err
 }
 
-// beginSalvage marks the store, and opens its log and rows.
-func (s *Store) beginSalvage(in *inspection) (err error) {
-	if err := vfs.WriteFile(s.cfg.FS, s.cfg.Dir, salvageFile, nil); err != nil {
-		return err
-	}
+// openFiles opens the log and the rows. It rebuilds unusable rows from all valid records.
+func (v *salvager) openFiles() (err error) {
+	s, in := v.s, v.in
 	if err := s.prepareOpen(in); err != nil {
 		return err
 	}
@@ -112,18 +153,6 @@ func (s *Store) beginSalvage(in *inspection) (err error) {
 	if s.log, err = wal.Open(s.logConfig()); err != nil {
 		return err
 	}
-	if err := s.openOrRebuildPrefix(in); err != nil {
-		return err
-	}
-	if err := s.loadReplicas(); err != nil {
-		return err
-	}
-	s.indexShares()
-	return nil
-}
-
-// openOrRebuildPrefix opens usable rows, or rebuilds them from the log before its first gap.
-func (s *Store) openOrRebuildPrefix(in *inspection) (err error) {
 	dir := vfs.Join(s.cfg.Dir, rowsDir)
 	if in.rowsUsable {
 		s.rows, err = s.openRows(dir)
@@ -132,9 +161,20 @@ func (s *Store) openOrRebuildPrefix(in *inspection) (err error) {
 	if err := s.setAside(rowsDir); err != nil { // they may hold the only copy of what the log has lost
 		return err
 	}
-	rb := newRebuilder(s, max(in.survey.First, 1), s.walkPrefix)
-	rb.lacksRecords = !in.isLogComplete()
-	return s.replaceRows(rb, dir)
+	return s.replaceRows(v.newRebuilder(), dir)
+}
+
+// mergeRecords adds all valid records that the open rows do not reflect.
+func (v *salvager) mergeRecords() error {
+	v.batch = newRowBatch(v.s.rows)
+	if err := v.s.loadReplicas(); err != nil {
+		return err
+	}
+	v.s.indexShares()
+	if err := v.replayPrefix(); err != nil {
+		return err
+	}
+	return v.collectAfterGap()
 }
 
 var errGap = errors.New("gap in the log")
@@ -157,26 +197,13 @@ func (s *Store) walkPrefix(next uint64, visit func(wal.Record) error) (last uint
 	return next - 1, err
 }
 
-// omitIncomplete drops the index replicas whose history begins before the log does. Compaction may have moved any of their
-// rows into a gap or past it, so replaying the prefix could produce a state that never existed.
-func (rb *rebuilder) omitIncomplete() {
-	for _, r := range rb.replicas {
-		root := r
-		if r.share != nil {
-			root = rb.replicas[r.share.root]
-		}
-		if r.kind == chain.KindIndex && (root == nil || !root.isCreated) {
-			r.isOmitted = true
-		}
-	}
-}
-
 // replayPrefix replays the log as Open does, but only up to the first gap.
 func (v *salvager) replayPrefix() error {
 	rp, err := v.s.newReplayer()
 	if err != nil {
 		return err
 	}
+	v.replayer = rp
 	if v.replayed, err = v.s.walkPrefix(rp.from, rp.visit); err != nil {
 		return err
 	}
@@ -191,41 +218,39 @@ func (v *salvager) reserveIncarnations() error {
 	})
 }
 
-// restartLog starts a new segment and writes each replica's state and pending entries to it. No replay then needs the old segments.
+// restartLog starts a new segment and writes each replica's state to it. No replay then needs the old segments.
 func (v *salvager) restartLog() error {
 	s := v.s
 	separator, err := s.log.Restart(max(v.in.survey.Last, v.in.survey.Synced))
 	if err != nil {
 		return err
 	}
-	s.markDamagedLog(separator)
+	if err := s.beginLogRepair(separator); err != nil {
+		return err
+	}
 	s.log.Start()
 	defer s.log.Stop()
 	if err := s.appendAndWait(emptyRecord()); err != nil { // a replay begins in the segment of the last reflected record
 		return err
 	}
 	for _, r := range s.replicaList() {
-		if err := s.appendAndWait(v.checkpoint(r)...); err != nil {
+		if err := s.appendAndWait(v.checkpoint(r)); err != nil {
 			return err
 		}
 	}
 	return s.maintenance.flush()
 }
 
-// checkpoint returns the record that marks a replica as salvaged, followed by its pending entries.
-func (v *salvager) checkpoint(r *replica) []Record {
+// checkpoint returns the record that marks a replica as salvaged.
+func (v *salvager) checkpoint(r *replica) Record {
 	if v.in.dropped[r.key] && !isOrphanKey(r.key) {
-		return []Record{DropReplica(r.key, r.kind)}
+		return DropReplica(r.key, r.kind)
 	}
 	state, _ := cutSalvageMark(r.state)
 	p := v.progress(r.key)
 	p.CanStart = state != nil || r.kind == chain.KindData
-	p.Seq = r.applied.Seq + uint64(len(r.pending))
-	recs := []Record{State(r.key, r.kind, append([]byte(salvagedPrefix), state...))}
-	for _, e := range r.pending {
-		recs = append(recs, Entry(r.key, e.entry))
-	}
-	return recs
+	p.Seq = r.applied.Seq
+	return State(r.key, r.kind, append([]byte(salvagedPrefix), state...))
 }
 
 // cutSalvageMark strips salvagedPrefix from a stored state.
@@ -243,5 +268,6 @@ func (v *salvager) finish() error {
 			return err
 		}
 	}
+	v.completeReport()
 	return nil
 }

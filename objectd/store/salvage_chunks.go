@@ -52,7 +52,7 @@ func (v *salvager) reportChunk(key []byte, c *sealedChunk, blocks blockCounts) {
 		return
 	}
 	if blocks.isDamaged() {
-		v.in.Findings = append(v.in.Findings, chunkFinding(k, c))
+		v.in.addContent(chunkFinding(k, c))
 	} else {
 		v.progress(k).Chunks++
 	}

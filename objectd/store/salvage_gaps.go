@@ -6,12 +6,12 @@ import (
 	"slices"
 
 	"catena/chain"
-	"catena/chain/index"
+	"catena/chain/tablet"
 	"catena/objectd/store/internal/wal"
 )
 
 // This file salvages the records that no replay can reach. Chunks are independent, so a data replica gets all of them. An
-// index replica gets only the entries that continue its own log. The other rows of its chain become orphan rows.
+// index replica continues its replay, unless the record of its split is lost. The other rows of its chain become orphan rows.
 
 // isOrphanKey reports whether a key names the orphan rows of an index chain, which a salvage could not assign to a replica.
 // They are not a consistent snapshot, and only supply payloads.
@@ -22,8 +22,8 @@ func (v *salvager) collectAfterGap() error {
 	if _, err := wal.Walk(v.s.segs, 0, decoding(v.collect)); err != nil {
 		return err
 	}
-	for _, r := range v.s.replicaList() {
-		if err := v.truncatePending(r); err != nil {
+	for _, r := range v.s.replicaList() { // only now, because a truncation after a gap may discard entries before it
+		if err := v.applyPending(r); err != nil {
 			return err
 		}
 	}
@@ -53,7 +53,7 @@ func (v *salvager) ensureReplica(k Key, kind chain.Kind) error {
 // collectData applies a record of a data replica. It may repeat what the replay did, in the same order.
 func (v *salvager) collectData(r *Record) error {
 	kind := r.content.kind()
-	isDetached := kind == recDropQuarantine || kind == recQuarantine && r.origin != 0 // replica.reflected does not track these records
+	isDetached := kind == recDropQuarantine || kind == recQuarantine && r.isCopy() // replica.reflected does not track these records
 	if !isDetached && r.rep != nil && r.no <= r.rep.reflected {
 		return nil
 	}
@@ -77,108 +77,81 @@ func (v *salvager) collectIndex(r *Record) error {
 	switch {
 	case isOrphanKey(r.key): // compaction copied the orphan rows of an earlier salvage
 		return v.addOrphanRows(r)
-	case v.in.dropped[r.key]:
-		return nil
-	case r.rep == nil: // the replica was omitted, or created after the gap
+	case r.rep == nil && r.content.kind() != recCreate: // no record proves its position, or its creation is lost
 		return v.addOrphanRows(r)
-	case r.no <= v.replayed || r.isReflected():
+	case r.no <= v.replayed:
 		return nil
-	case v.progress(r.key).stopped:
+	case r.rep != nil && v.progress(r.key).stopped:
 		return v.addOrphanRows(r)
 	}
-	if isUsed, err := v.extend(r); isUsed || err != nil {
+	return v.extend(r)
+}
+
+// extend replays a record that follows a gap. The replay position stays before the gap, so that a crash skips no other record.
+func (v *salvager) extend(r *Record) error {
+	switch c := r.content.(type) {
+	case *imageRecord:
+		v.progress(r.key).stopped = r.no > r.rep.reflected && !sameShare(c.share, r.rep.share.Load())
+		return nil
+	case *entryRecord:
+		r.rep.cut(c.Seq - 1) // the truncation may be lost, and the replay skips an entry that the rows reflect
+	case *pageRecord:
+		if slices.ContainsFunc(c.rows, r.rep.lacksEntryOf) { // the replay ignores the copy of a row that does not exist
+			if err := v.addOrphanRows(r); err != nil {
+				return err
+			}
+		}
+	}
+	if err := v.replayer.record(r); err != nil {
 		return err
 	}
-	return v.addOrphanRows(r)
+	return v.replayer.flush()
 }
 
-// isReflected reports whether the rows of r.rep reflect the record. Entries reach the rows later than other records.
-func (r *Record) isReflected() bool {
-	if e := r.entry(); e != nil {
-		return e.Seq <= r.rep.applied.Seq
-	}
-	return r.no <= r.rep.reflected
-}
-
-// extend applies a record after a gap if it continues the log of its replica.
-// The lost records may all belong to other replicas.
-func (v *salvager) extend(r *Record) (isUsed bool, err error) {
-	rep, p := r.rep, v.progress(r.key)
-	switch c := r.content.(type) {
-	case *stateRecord:
-		p.nextState = slices.Clone(c.state)
-	case *imageRecord:
-		p.stopped = !sameShare(c.share, rep.share.Load())
-		if !p.stopped {
-			return true, v.applyUpTo(rep, c.applied)
-		}
-	case *entryRecord:
-		if !rep.isNext(len(rep.pending), r.entry()) {
-			return false, nil
-		}
-		if p.nextState != nil {
-			rep.state = p.nextState
-		}
-		cloneEntry(r.entry())
-		rep.push(pendingEntry{no: r.no, at: r.at, entry: r.entry(), damaged: r.damaged})
-		return true, nil
-	default:
-		p.stopped = r.origin == 0 // a truncation, a snapshot or a split
-	}
-	return false, nil
+// lacksEntryOf reports whether the entry that wrote a row is neither applied nor pending.
+func (r *replica) lacksEntryOf(row pageRow) bool {
+	return row.rev > r.applied.Rev && !slices.ContainsFunc(r.pending, func(p pendingEntry) bool { return p.no == row.origin })
 }
 
 func sameShare(a, b *share) bool {
 	return a == b || a != nil && b != nil && bytes.Equal(a.encode(), b.encode())
 }
 
-// isNext reports whether an entry directly follows the rows and the first n pending entries.
-func (r *replica) isNext(n int, e *index.Entry) bool {
-	epoch, seq := r.applied.Epoch, r.applied.Seq
-	if n > 0 {
-		epoch, seq = r.pending[n-1].entry.Epoch, r.pending[n-1].entry.Seq
-	}
-	return e.PrevSeq == seq && (seq == 0 || e.PrevEpoch == epoch)
-}
-
-// applyUpTo applies the pending entries that an image proves committed, so that they need not stay in memory.
-func (v *salvager) applyUpTo(r *replica, to index.Applied) error {
-	i := slices.IndexFunc(r.pending, func(p pendingEntry) bool { return p.entry.Seq == to.Seq && p.entry.Epoch == to.Epoch })
-	if i < 0 || !r.isNext(0, r.pending[0].entry) {
-		return nil
-	}
-	var entries []Committed
-	for _, p := range r.pending[:i+1] {
-		rows, err := v.s.cfg.DecodeRows(p.entry.Body)
+// applyPending applies all entries of a replica, as a forced start would. A damaged payload keeps its original checksum.
+func (v *salvager) applyPending(r *replica) error {
+	for len(r.pending) > 0 {
+		e := r.pending[0].entry
+		rows, err := v.s.cfg.DecodeRows(e.Body)
 		if err != nil {
 			return &Error{Kind: ErrTooNew, Op: "salvage", Key: r.key, Err: err}
 		}
-		entries = append(entries, Committed{Entry: p.entry, Rows: rows, After: to})
+		if err := v.moveDisplaced(r, r.pending[0].no, rows); err != nil {
+			return err
+		}
+		if err := v.s.Apply(r.key, Committed{Entry: e, Rows: rows, After: e.PositionAfter()}); err != nil {
+			return err
+		}
 	}
-	return v.s.Apply(r.key, entries...)
+	return nil
 }
 
-// truncatePending moves pending entries to the orphan rows, starting at the first entry that is out of sequence or has a damaged
-// payload. A new record would give that payload a valid checksum.
-func (v *salvager) truncatePending(r *replica) (err error) {
-	n := 0
-	for n < len(r.pending) && !r.pending[n].damaged && r.isNext(n, r.pending[n].entry) {
-		n++
-	}
-	for _, p := range r.pending[n:] {
-		err = errors.Join(err, v.addOrphanRows(&Record{key: r.key, no: p.no, at: p.at, content: (*entryRecord)(p.entry)}))
-	}
-	r.pending = r.pending[:n]
-	r.setFirst()
-	return err
+func (v *salvager) setOrphanRow(on chain.ChainID, row, value []byte) error {
+	k := Key{Chain: on}
+	return errors.Join(v.ensureReplica(k, chain.KindIndex), v.batch.Set(append(replicaKey(k, subRows), row...), value, nil))
 }
 
 // addOrphanRows applies the rows of a record to the orphan rows of its chain.
 func (v *salvager) addOrphanRows(r *Record) (err error) {
+	if v.in.dropped[r.key] && !isOrphanKey(r.key) {
+		return nil
+	}
 	k := Key{Chain: r.key.Chain}
 	set := func(row, value []byte) {
 		v.addToReport(r.key)
-		err = errors.Join(err, v.ensureReplica(k, chain.KindIndex), v.batch.Set(append(replicaKey(k, subRows), row...), value, nil))
+		if owner := tablet.VersionOwner(row); owner != nil && !isOrphanKey(r.key) && r.no >= v.in.position {
+			v.orphaned[string(owner)] = true
+		}
+		err = errors.Join(err, v.setOrphanRow(k.Chain, row, value))
 	}
 	switch c := r.content.(type) {
 	case *pageRecord:

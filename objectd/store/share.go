@@ -110,24 +110,29 @@ func (o shareIndex) find(key []byte) (owner Key, ok bool) {
 }
 
 // parseOwnedKey is like parseReplicaKey, but returns the owner of a row instead of its root.
-func (s *Store) parseOwnedKey(key []byte) (k Key, sub byte, rest []byte, ok bool) {
+func (o shareIndex) parseOwnedKey(key []byte) (k Key, sub byte, rest []byte, ok bool) {
 	k, sub, rest, ok = parseReplicaKey(key)
-	if owner, isShared := s.shareIndex.Load().find(key); isShared {
+	if owner, isShared := o.find(key); isShared {
 		k = owner
 	}
 	return k, sub, rest, ok
 }
 
+func (s *Store) parseOwnedKey(key []byte) (k Key, sub byte, rest []byte, ok bool) {
+	return s.shareIndex.Load().parseOwnedKey(key)
+}
+
 // indexShares must be called after a share has changed.
-func (s *Store) indexShares() {
+func (s *Store) indexShares() { s.shareIndex.Store(new(newShareIndex(s.shares()))) }
+
+func (s *Store) shares() map[Key]*share {
 	shares := map[Key]*share{}
 	for _, r := range s.replicaList() {
 		if sh := r.share.Load(); sh != nil {
 			shares[r.key] = sh
 		}
 	}
-	o := newShareIndex(shares)
-	s.shareIndex.Store(&o)
+	return shares
 }
 
 // encode returns the fields of a share, or nil if sh is nil.

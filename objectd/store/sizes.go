@@ -1,6 +1,7 @@
 package store
 
 import (
+	"bytes"
 	"maps"
 
 	"catena/chain"
@@ -16,36 +17,91 @@ type replicaSizes map[Key]int64
 
 // measured is the result of a scan. It is outdated when a replica was dropped or split after the scan began.
 type measured struct {
-	chains map[chain.ChainID]int64
-	// rest is the size of each replica minus tally.written, which changes between scans.
-	rest    replicaSizes
+	scanStart
+	sizes   replicaSizes
 	middles map[Key]Middle
-	drops   int64
+}
+
+// rest returns the size of a replica minus tally.written, which changes between scans.
+func (m *measured) rest(k Key) int64 {
+	size, ok := m.sizes[k]
+	if !ok {
+		return 0
+	}
+	return size - m.tallies[k].written
+}
+
+// scanStart is the state of the store when a scan began.
+type scanStart struct {
+	drops, splits int64
+	shares        map[Key]*share
+	tallies       map[Key]tally
 }
 
 // sizeScan is the state of a scan that measures the replicas.
 type sizeScan struct {
 	s *Store
-	// drops and tallies are those at the start.
-	drops   int64
-	tallies map[Key]tally
-	sizes   replicaSizes
+	measured
+	// owners indexes the shares at the start. The index of the store lags behind them during a split.
+	owners  shareIndex
 	samples map[Key]*rowSampler
 }
 
 func (s *Store) beginSizeScan() *sizeScan {
-	return &sizeScan{s: s, drops: s.drops.Load(), tallies: s.tallies(), sizes: replicaSizes{}, samples: map[Key]*rowSampler{}}
+	start := scanStart{drops: s.drops.Load(), splits: s.splits.Load(), shares: s.shares(), tallies: s.tallies()}
+	return &sizeScan{s, measured{start, replicaSizes{}, map[Key]Middle{}}, newShareIndex(start.shares), map[Key]*rowSampler{}}
 }
 
 func (m *sizeScan) result() *measured {
-	out := &measured{chains: m.sizes.byChain(), rest: replicaSizes{}, middles: map[Key]Middle{}, drops: m.drops}
-	for k, size := range m.sizes {
-		out.rest[k] = size - m.tallies[k].written
-	}
 	for k, sample := range m.samples {
-		out.middles[k] = Middle{Bytes: sample.bytes, Key: sample.keys.Middle()}
+		m.middles[k] = Middle{Bytes: sample.bytes, Key: sample.keys.Middle()}
 	}
-	return out
+	return new(m.measured)
+}
+
+// measureSplits updates the sizes of the parents and children of new splits. A scan of all rows for each split would make the
+// growth of a bucket quadratic. It returns false if that scan is needed anyway: after a drop or an error.
+func (m *maintenance) measureSplits() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	last := m.s.sizes.Load()
+	if last == nil || last.drops != m.s.drops.Load() {
+		return false
+	}
+	if last.splits == m.s.splits.Load() {
+		return true
+	}
+	scan := m.s.beginSizeScan()
+	scan.drops, scan.tallies, scan.sizes, scan.middles = last.drops, last.tallies, maps.Clone(last.sizes), maps.Clone(last.middles)
+	for k, sh := range scan.shares {
+		if old := last.shares[k]; old != nil && bytes.Equal(old.end, sh.end) {
+			continue
+		}
+		if scan.rescan(k, sh) != nil {
+			return false
+		}
+	}
+	m.s.sizes.Store(scan.result())
+	return true
+}
+
+// rescan replaces the measurement of a replica with a share.
+func (m *sizeScan) rescan(k Key, sh *share) error {
+	delete(m.sizes, k)
+	delete(m.middles, k)
+	for _, rows := range tablet.Spans(sh.start, sh.end) {
+		keys := sh.locate(k, rows)
+		err := m.s.eachPointer(m.s.rows, keys.From, func(key, v []byte, _ uint64, size int64) (bool, error) {
+			if bytes.Compare(key, keys.To) >= 0 {
+				return false, nil
+			}
+			return true, m.add(key, v, size)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // ChainSizes returns the space that the replica of each chain takes, without what it has deleted. It is
@@ -60,9 +116,9 @@ func (s *Store) ChainSizes() map[chain.ChainID]int64 {
 	if m == nil || !s.isMeasured() && s.LastFree() > 0 {
 		return nil
 	}
-	out := maps.Clone(m.chains)
+	out := m.sizes.byChain()
 	for k, t := range s.tallies() {
-		if size := m.rest[k] + t.written; size > out[k.Chain] {
+		if size := m.rest(k) + t.written; size > out[k.Chain] {
 			out[k.Chain] = size
 		}
 	}
@@ -75,10 +131,10 @@ func RowSize(r *index.Row) int {
 	return 2*(prefixLen+len(r.Key)+head+len(r.Value)) + len(r.Payload)
 }
 
-// isMeasured reports whether the rows were scanned after the newest drop of a replica.
+// isMeasured reports whether the rows were scanned after the newest drop or split of a replica.
 func (s *Store) isMeasured() bool {
 	m := s.sizes.Load()
-	return m != nil && m.drops == s.drops.Load()
+	return m != nil && m.drops == s.drops.Load() && m.splits == s.splits.Load()
 }
 
 // byChain returns the size of the largest replica of each chain.
@@ -92,7 +148,7 @@ func (z replicaSizes) byChain() map[chain.ChainID]int64 {
 
 // add adds a row. record is the length of its record in the log.
 func (m *sizeScan) add(key, v []byte, record int64) error {
-	k, sub, row, ok := m.s.parseOwnedKey(key)
+	k, sub, row, ok := m.owners.parseOwnedKey(key)
 	if !ok {
 		return nil // a quarantined chunk belongs to no replica
 	}

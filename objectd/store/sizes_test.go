@@ -1,11 +1,14 @@
 package store
 
 import (
+	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"catena/chain"
 	"catena/chain/data"
+	"catena/objectd/bubbletest"
 	"catena/objectd/vfs"
 
 	"github.com/stretchr/testify/require"
@@ -54,4 +57,22 @@ func TestSizesAreKnownSoonAfterTheStart(t *testing.T) {
 	s = open(t, fs)
 	require.Eventually(t, func() bool { return s.ChainSizes()[dt.Chain] > 0 }, time.Minute, time.Millisecond)
 	require.NoError(t, s.Close())
+}
+
+// Regression: a store with a long log scanned all rows for their sizes, and then again for dead segments.
+func TestStartScansTheRowsOnce(t *testing.T) {
+	bubbletest.Run(t, func(t *testing.T) {
+		fs := vfs.NewMem()
+		s := open(t, fs)
+		require.NoError(t, appendAll(s, CreateReplica(ix, chain.KindIndex)))
+		for seq := uint64(1); s.log.Written() < (scanFirst+2)*MinSegmentSize; seq++ {
+			commit(t, s, ix, entryOf(seq, bodyRow(fmt.Sprint(seq)), chunkBytes(1, 50_000)))
+		}
+		require.NoError(t, s.Close())
+		s = open(t, fs)
+		defer s.Close()
+		synctest.Wait()
+		require.Positive(t, s.ChainSizes()[ix.Chain])
+		require.EqualValues(t, 1, s.pins.retire(), "each scan begins a generation")
+	})
 }

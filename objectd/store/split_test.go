@@ -221,6 +221,29 @@ func TestSplitMovesNoRows(t *testing.T) {
 	require.True(t, id.hasShares)
 }
 
+func TestSplitMeasuresOnlyParentAndChild(t *testing.T) {
+	mem := vfs.NewMem()
+	f := newFamily(t, mem, mem)
+	root := f.addRoot()
+	sibling := f.split(root, familyKeys/2)
+	require.NoError(t, f.s.Maintain())
+	f.s.maintenance.mu.Lock()
+	f.s.maintenance.scanAt = 1000 // the growth of the log must not cause a scan
+	marked := *f.s.sizes.Load()
+	marked.sizes = maps.Clone(marked.sizes)
+	marked.sizes[sibling.key]++ // a scan of the sibling would undo this
+	f.s.sizes.Store(&marked)
+	f.s.maintenance.mu.Unlock()
+
+	f.split(root, familyKeys/4)
+	require.True(t, f.s.maintenance.measureSplits())
+	sizes, middles := f.s.ChainSizes(), f.s.sizes.Load().middles
+	sizes[sibling.key.Chain]--
+	require.NoError(t, f.s.Maintain())
+	require.Equal(t, f.s.ChainSizes(), sizes)
+	require.Equal(t, f.s.sizes.Load().middles, middles)
+}
+
 // A pending entry of another replica makes the replay begin before the parent was created.
 func TestReplayOfADroppedParentSparesItsChild(t *testing.T) {
 	for _, rebuild := range []bool{false, true} {

@@ -103,6 +103,9 @@ func (r *Record) replacesRows() bool {
 	return false
 }
 
+// isCopy reports whether a record was copied forward.
+func (r *Record) isCopy() bool { return r.origin != 0 }
+
 // isReplayedCopy reports whether a record was copied forward and is now replayed. It replaces only the row
 // that it was made from. finalize has already checked this for a copy that was just written: no pending entry
 // changes the row, and the other changes are made by the goroutine that writes the log.

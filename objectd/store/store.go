@@ -53,9 +53,9 @@ type Store struct {
 	damagedReads damagedReads
 	readBack     readBack
 	// sizes is the result of the last scan of the rows, and nil before the first. drops counts the
-	// dropped and narrowed replicas.
-	sizes atomic.Pointer[measured]
-	drops atomic.Int64
+	// replicas that were dropped or have deleted a range, and splits those that have passed one to a child.
+	sizes         atomic.Pointer[measured]
+	drops, splits atomic.Int64
 	// rowReserve is the disk space that is kept free so that compaction can rewrite rows. A scan sets it. New rows raise
 	// it at once, because a late rise would take the space that creates have left for deletes.
 	rowReserve atomic.Int64
@@ -246,6 +246,7 @@ func (s *Store) Stats() Stats {
 	st.Used = s.segs.Allocated() + st.RowBytes
 	f := s.free.last.Load()
 	st.Free, st.Kept, st.Total, st.LacksInodes = f.bytes, f.kept, f.total, f.lacksInodes
+	st.Dead, st.NearlyFull = s.maintenance.dead.Load(), f.isNearlyFull()
 	st.LogWaits, st.Failing = s.WaitingForSpace(), s.IsFailing()
 	return st
 }

@@ -143,7 +143,7 @@ func restartAfterFailedSync(t *testing.T, segments, i int) bool {
 	m := newModel()
 	s, err := Open(cfg)
 	if err == nil {
-		_ = workload(t, s, m)
+		_ = workload(s, m)
 		_ = s.Close()
 	}
 	mu.Lock()

@@ -16,6 +16,9 @@ type Calls struct {
 	updated time.Time
 	// ended is the number of calls that have ended.
 	ended int64
+	// batch identifies the calls that begin now. oldest is the number of calls in flight from the previous batch, and oldestEnded
+	// counts all that have ended after their batch was closed.
+	batch, oldest, oldestEnded int64
 	// waited is the integral of the wait since taken, the time of the last Wait.
 	waited float64
 	taken  time.Time
@@ -25,7 +28,7 @@ type Calls struct {
 func (c *Calls) Begin() (end func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	began := c.update()
+	began, batch := c.update(), c.batch
 	c.n++
 	return func() {
 		c.mu.Lock()
@@ -33,6 +36,10 @@ func (c *Calls) Begin() (end func()) {
 		c.ages -= c.update().Sub(began).Seconds()
 		c.n--
 		c.ended++
+		if batch != c.batch {
+			c.oldest--
+			c.oldestEnded++
+		}
 	}
 }
 
@@ -41,6 +48,18 @@ func (c *Calls) Ended() (n int64, busy bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.ended, c.n > 0
+}
+
+// OldestEnded is like Ended, but ignores newer calls until those that it has seen in flight have ended. So n stops growing if
+// one call hangs while the page cache serves others. It keeps growing while a disk works through a queue, however long that is.
+func (c *Calls) OldestEnded() (n int64, busy bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.oldest == 0 {
+		c.batch++
+		c.oldest = int64(c.n)
+	}
+	return c.oldestEnded, c.oldest > 0
 }
 
 // update brings ages and waited up to date, and returns the current time. The caller holds mu.

@@ -62,6 +62,7 @@ func (a *Authorizer) bucketFor(ctx context.Context, name string, caller *policy.
 		return nil, err
 	case b.Owner != caller.Canonical && a.cfg.Directory.IsFirstRoot(caller):
 		// The owner is gone if its removal raced with CreateBucket, or if the cluster's secret was lost and replaced.
+		// A damaged or duplicate account also counts as gone.
 		if _, exists := a.cfg.Directory.Account(b.Owner); !exists {
 			return a.adopt(ctx, b, caller), nil
 		}

@@ -39,8 +39,11 @@ func TestStalledRequestsRetainNoLargePolicies(t *testing.T) {
 		return heap
 	}
 	const requests = 50
-	withReplacements := stall(requests, true)
-	require.Less(t, (withReplacements-stall(requests, false))/requests, int64(25<<10))
+	// The servers of earlier tests can become garbage at any time, so the control is measured both before and after.
+	stall(1, true)
+	before, withReplacements, after := stall(requests, false), stall(requests, true), stall(requests, false)
+	t.Logf("heap: %d before, %d with replacements, %d after", before, withReplacements, after)
+	require.Less(t, (withReplacements-max(before, after))/requests, int64(25<<10))
 }
 
 func TestLargePoliciesDeny(t *testing.T) {

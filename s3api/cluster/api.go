@@ -47,8 +47,8 @@ type Chunks interface {
 	Read(ctx context.Context, e tablet.Extent, p []byte, off uint32) ([]byte, error)
 	// Clone creates a chunk h.ID that shares the bytes of e, on the same chain. h.Size must be
 	// e.Length. Clone returns when the chunk is durable on every replica. If the chain refuses,
-	// Clone retries with backoff until ctx ends. It returns RefusedGone like Read. After an
-	// error, h.ID must not be used again.
+	// Clone retries with backoff until ctx ends. It returns RefusedGone like Read, and
+	// RefusedDamaged if e is known to have no intact copy. After an error, h.ID must not be used again.
 	Clone(ctx context.Context, e tablet.Extent, h data.Header) (tablet.Extent, error)
 	// Discard removes chunks to which no row refers or ever will. It does not wait for durability, and
 	// may leave some. The scan for orphans finds those.

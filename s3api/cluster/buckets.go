@@ -282,17 +282,33 @@ const maxBucketIDs = 1000
 
 // BucketIDs returns the ids of the first buckets, by name.
 func (c *Cluster) BucketIDs(ctx context.Context) (map[string]chain.BucketID, error) {
+	ids := map[string]chain.BucketID{}
+	_, err := c.addBucketIDs(ctx, ids, "")
+	return ids, err
+}
+
+// AllBucketIDs is like BucketIDs, without a limit.
+func (c *Cluster) AllBucketIDs(ctx context.Context) (map[string]chain.BucketID, error) {
+	ids := map[string]chain.BucketID{}
+	next, err := c.addBucketIDs(ctx, ids, "")
+	for next != "" {
+		next, err = c.addBucketIDs(ctx, ids, next)
+	}
+	return ids, err
+}
+
+// addBucketIDs adds a page of buckets to ids. It returns the name after which the next page begins, or "".
+func (c *Cluster) addBucketIDs(ctx context.Context, ids map[string]chain.BucketID, after string) (next string, err error) {
 	r := c.request("list buckets", "", "")
-	res, err := r.read(ctx, tablet.Query{Key: recordName(""), Ask: tablet.AskRecords{Max: maxBucketIDs}})
+	res, err := r.read(ctx, tablet.Query{Key: recordName(""), Ask: tablet.AskRecords{After: after, Max: maxBucketIDs}})
 	if err != nil {
-		return nil, err
+		return "", err
 	}
 	if res.Status != tablet.StatusOK {
-		return nil, r.statusError(res.Status, objects.Condition{})
+		return "", r.statusError(res.Status, objects.Condition{})
 	}
-	ids := map[string]chain.BucketID{}
 	for _, rec := range res.Records.Records {
 		ids[rec.Name] = rec.Record.ID
 	}
-	return ids, nil
+	return res.Records.Next, nil
 }

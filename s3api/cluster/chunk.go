@@ -82,7 +82,8 @@ func (w *writer) open(ctx context.Context, k *chunk) error {
 func (c *Cluster) retry(ctx context.Context, create func() error) error {
 	for wait := time.Duration(0); ; wait = retryPause {
 		err := c.withRoom(ctx, create)
-		final := chain.IsRefusal(err, chain.RefusedFull) || chain.IsRefusal(err, chain.RefusedGone) || chain.IsRefusal(err, chain.RefusedDown)
+		final := chain.IsRefusal(err, chain.RefusedFull) || chain.IsRefusal(err, chain.RefusedGone) || chain.IsRefusal(err, chain.RefusedDown) ||
+			chain.IsRefusal(err, chain.RefusedDamaged)
 		if err == nil || final || err == errNoRoomYet || !pause(ctx, wait) {
 			return err
 		}

@@ -123,7 +123,7 @@ func (r *request) copyRange(ctx context.Context, bucket chain.BucketID, s *sourc
 			return nil, err
 		}
 		if len(frags) <= most && !slices.ContainsFunc(frags, func(f fragment) bool { return f.isPartial }) {
-			return r.clone(ctx, bucket, &s.turn, frags, n)
+			return r.clone(ctx, bucket, s, frags, n)
 		}
 	}
 	body, err := s.bytes(ctx, off, n)
@@ -135,7 +135,7 @@ func (r *request) copyRange(ctx context.Context, bucket chain.BucketID, s *sourc
 }
 
 // clone creates the chunks of a new blob. The copy has a turn, unless it has few pieces.
-func (r *request) clone(ctx context.Context, bucket chain.BucketID, t *turn, frags []fragment, size int64) (*blob, error) {
+func (r *request) clone(ctx context.Context, bucket chain.BucketID, s *source, frags []fragment, size int64) (*blob, error) {
 	stamp, err := r.stamp(ctx, bucket)
 	if err != nil {
 		return nil, err
@@ -152,12 +152,12 @@ func (r *request) clone(ctx context.Context, bucket chain.BucketID, t *turn, fra
 		clones, err = r.cloneFragments(ctx, h, frags[:n])
 		b.extents = append(b.extents, clones...)
 		if frags = frags[n:]; len(frags) > 0 && err == nil {
-			err = t.begin(ctx, objects.CloneChunks)
+			err = s.turn.begin(ctx, objects.CloneChunks)
 		}
 	}
 	if err != nil {
 		r.discard(ctx, b)
-		return nil, r.readError(err)
+		return nil, s.r.readError(err)
 	}
 	return b, nil
 }
@@ -198,6 +198,9 @@ func (r *request) cloneFragment(ctx context.Context, h *headers, f *fragment) (e
 		e, err = r.tryClone(ctx, h.next(int(f.size())), f)
 		return err
 	})
+	if chain.IsRefusal(err, chain.RefusedDamaged) || isRetryableDamage(err) {
+		return tablet.Extent{}, err // clone attributes it to the source
+	}
 	if err != nil {
 		return tablet.Extent{}, r.writeError(ctx, err)
 	}

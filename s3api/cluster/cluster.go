@@ -86,6 +86,8 @@ type request struct {
 	// opID is the op id of the request's command if it is derived from the client's token, and
 	// else zero. See idempotentID.
 	opID chain.OpID
+	// foundDamage is set once the request counts in MissingReads.
+	foundDamage atomic.Bool
 }
 
 func (c *Cluster) request(op, bucket, key string) *request {

@@ -37,7 +37,7 @@ func (c *Cluster) Complete(ctx context.Context, q objects.Complete) (objects.Inf
 		if err != nil {
 			return objects.Info{}, err
 		}
-		act, err := r.completion(id, &res, q)
+		act, err := r.completion(ctx, id, &res, q)
 		if err != nil {
 			return objects.Info{}, err
 		}
@@ -97,8 +97,8 @@ func (r *request) completedInfo(act *tablet.Complete, a tablet.Answer) objects.I
 }
 
 // completion checks the parts that the client listed, and returns the command.
-func (r *request) completion(id chain.ID128, res *tablet.Result, q objects.Complete) (*tablet.Complete, error) {
-	parts, err := r.listedParts(res, q)
+func (r *request) completion(ctx context.Context, id chain.ID128, res *tablet.Result, q objects.Complete) (*tablet.Complete, error) {
+	parts, err := r.listedParts(ctx, res, q)
 	if err != nil {
 		return nil, err
 	}
@@ -109,7 +109,7 @@ func (r *request) completion(id chain.ID128, res *tablet.Result, q objects.Compl
 		act.Object.Size += p.Size
 		md5s.Write(p.MD5[:])
 	}
-	act.Object.ETag = multipartETag(md5s, len(parts))
+	act.Object.ETag = tablet.MultipartETag(md5s.Sum(nil), len(parts))
 	switch {
 	case q.Size >= 0 && q.Size != act.Object.Size:
 		return nil, r.fail(objects.KindBadSize, "", nil)
@@ -129,7 +129,7 @@ func (r *request) completion(id chain.ID128, res *tablet.Result, q objects.Compl
 
 // listedParts returns the parts that the client listed. It checks for errors in the same order as
 // S3.
-func (r *request) listedParts(res *tablet.Result, q objects.Complete) ([]*tablet.Part, error) {
+func (r *request) listedParts(ctx context.Context, res *tablet.Result, q objects.Complete) ([]*tablet.Part, error) {
 	have := partsByNumber(res.Parts)
 	var parts []*tablet.Part
 	last := 0
@@ -143,6 +143,11 @@ func (r *request) listedParts(res *tablet.Result, q objects.Complete) ([]*tablet
 		p := found.Part
 		if !ok || hex.EncodeToString(p.MD5[:]) != n.ETag || !n.Checksum.IsZero() && !n.Checksum.SameSum(checksumOfRow(&p.Checksum)) {
 			return nil, r.fail(objects.KindInvalidPart, detail, nil)
+		}
+		if found.Damaged {
+			if err := r.probePart(ctx, &p); err != nil {
+				return nil, err
+			}
 		}
 		parts = append(parts, &p)
 	}

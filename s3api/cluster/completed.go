@@ -5,7 +5,6 @@ import (
 	"crypto/md5"
 	"encoding/hex"
 	"fmt"
-	"hash"
 
 	"catena/chain"
 	"catena/chain/tablet"
@@ -52,7 +51,7 @@ func (r *request) sameCompletion(o *tablet.Object, parts tablet.PartList, q obje
 		md5s.Write(sum)
 	}
 	switch {
-	case multipartETag(md5s, len(q.Parts)) != o.ETag:
+	case tablet.MultipartETag(md5s.Sum(nil), len(q.Parts)) != o.ETag:
 		return r.fail(objects.KindInvalidPart, "completed with other parts", nil)
 	case q.Size >= 0 && q.Size != o.Size:
 		return r.fail(objects.KindBadSize, "", nil)
@@ -62,6 +61,3 @@ func (r *request) sameCompletion(o *tablet.Object, parts tablet.PartList, q obje
 	}
 	return nil
 }
-
-// multipartETag returns S3's ETag for an object of n parts. md5s is the hash of the parts' MD5s.
-func multipartETag(md5s hash.Hash, n int) string { return fmt.Sprintf("%x-%d", md5s.Sum(nil), n) }

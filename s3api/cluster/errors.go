@@ -21,6 +21,9 @@ func (r *request) chainError(err error, command bool) error {
 	if chain.IsRefusal(err, chain.RefusedDamaged) {
 		return r.dataMissing(err)
 	}
+	if isRetryableDamage(err) {
+		r.countMissing(err)
+	}
 	kind := objects.KindUnavailable
 	if command {
 		kind = objects.KindUnknown
@@ -30,6 +33,12 @@ func (r *request) chainError(err error, command bool) error {
 		kind = kindOfRefusal(refusal.Kind)
 	}
 	return r.fail(kind, "", err)
+}
+
+// isRetryableDamage reports whether no member has an intact copy, but a store may be restarting with one.
+func isRetryableDamage(err error) bool {
+	r, ok := errors.AsType[*chain.Refusal](err)
+	return ok && r.Kind == chain.RefusedDown && r.Damaged
 }
 
 func kindOfRefusal(k chain.RefusalKind) objects.Kind {

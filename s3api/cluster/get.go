@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"slices"
 	"time"
 
 	"catena/chain"
@@ -57,11 +58,15 @@ func (c *Cluster) Get(ctx context.Context, bucket, key, version string) (objects
 	r := c.request("get", bucket, key)
 	r.version = version
 	res, ref, err := r.object(ctx, tablet.AskObject{Bytes: true})
+	lacksBytes := objects.KindOf(err) == objects.KindDamaged
+	if lacksBytes { // the request may need only the metadata
+		res, ref, err = r.object(ctx, tablet.AskObject{})
+	}
 	if err != nil {
 		r.reading.end()
 		return nil, err
 	}
-	return &object{req: r, ref: ref, row: res}, nil
+	return &object{req: r, ref: ref, row: res, lacksBytes: lacksBytes}, nil
 }
 
 // object is an object that is open for reading.
@@ -69,6 +74,8 @@ type object struct {
 	req *request
 	ref bucketRef
 	row *tablet.ObjectResult
+	// lacksBytes is set if row was read without AskObject.Bytes, because an inline body is damaged.
+	lacksBytes bool
 }
 
 // Info implements objects.Object.
@@ -79,17 +86,28 @@ func (o *object) Info() objects.Info {
 // Parts implements objects.Object.
 func (o *object) Parts(ctx context.Context) (iter.Seq[objects.PartInfo], error) {
 	row := o.row
-	list, err := o.req.partList(ctx, o.ref, row)
+	sizes, err := o.partSizes(ctx)
 	if err != nil {
 		return nil, err
 	}
 	return func(yield func(objects.PartInfo) bool) {
-		for p := range list.All() {
+		for p := range sizes {
 			if !yield(objects.PartInfo{Number: int(p.Number), Size: p.Size, Checksum: partChecksum(&row.Object, &p)}) {
 				return
 			}
 		}
 	}, nil
+}
+
+func (o *object) partSizes(ctx context.Context) (iter.Seq[tablet.PartSize], error) {
+	if o.lacksBytes && o.row.Object.Parts <= tablet.MaxRowParts {
+		return slices.Values(o.row.Object.PartSizes), nil
+	}
+	if err := o.loadBytes(ctx); err != nil {
+		return nil, err
+	}
+	list, err := o.req.partList(ctx, o.ref, o.row)
+	return list.All(), err
 }
 
 // partList returns all parts of an object that r.reading protects.
@@ -119,6 +137,9 @@ func (o *object) Close() error {
 func (o *object) Range(ctx context.Context, off, n int64) (io.ReadCloser, error) {
 	if off < 0 || n < 0 || off > o.row.Object.Size-n {
 		return nil, o.req.fail(objects.KindInvalidRange, "", nil)
+	}
+	if err := o.loadBytes(ctx); err != nil {
+		return nil, err
 	}
 	if b := o.row.Bytes; off+n <= int64(len(b)) {
 		return inlineReader{bytes.NewBuffer(b[off : off+n])}, nil

@@ -2,9 +2,12 @@ package cluster
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"sync"
 
+	"catena/chain"
+	"catena/chain/tablet"
 	"catena/s3api/objects"
 )
 
@@ -44,10 +47,31 @@ func (c *Cluster) MissingReads() uint64 {
 
 // dataMissing returns the error of a read whose row refers to data without an intact copy.
 func (r *request) dataMissing(cause error) error {
-	if r.c.missing.add(r.bucket, r.key) {
+	r.countMissing(cause)
+	return r.fail(objects.KindDamaged, "", cause)
+}
+
+func (r *request) countMissing(cause error) {
+	if !r.foundDamage.Swap(true) && r.c.missing.add(r.bucket, r.key) {
 		r.c.cfg.Logger.Error("object data missing", "bucket", r.bucket, "key", r.key, "err", cause)
 	}
-	return r.fail(objects.KindDamaged, "", cause)
+}
+
+// loadBytes completes a row that lacks its bytes. That usually fails, but the damage may have been repaired, or have been that of
+// an earlier revision.
+func (o *object) loadBytes(ctx context.Context) error {
+	if !o.lacksBytes {
+		return nil
+	}
+	row, ref, err := o.req.object(ctx, tablet.AskObject{Bytes: true})
+	if err != nil {
+		return err
+	}
+	if ref.id != o.ref.id || row.Object.Rev != o.row.Object.Rev {
+		return o.req.fail(objects.KindUnavailable, "", errReplaced)
+	}
+	o.row, o.lacksBytes = row, false
+	return nil
 }
 
 // probeDamaged reads the parts of a range that the tail has marked as damaged. Once a response has begun, it can only break
@@ -76,6 +100,28 @@ func (o *object) probePlace(ctx context.Context, p *Place, from, to int64) error
 		if rd.release(&piece); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// probePart reads a part that the tail has marked as damaged. Damage makes the part invalid, because the client may still have
+// the data. If the part is so large that it has a manifest, the mark alone decides.
+func (r *request) probePart(ctx context.Context, p *tablet.Part) error {
+	invalid := r.fail(objects.KindInvalidPart, fmt.Sprintf("part %d is damaged; upload it again", p.Number), nil)
+	if p.Layout.Kind != tablet.LayoutExtents {
+		return invalid
+	}
+	content, mem := extentContent{c: r.c, extents: p.Layout.Extents}, buffer{from: &r.c.buffers}
+	defer mem.release()
+	for left := p.Size; left > 0; {
+		b, err := content.read(ctx, smallPiece, &mem) // small, because this memory is not charged
+		if chain.IsRefusal(err, chain.RefusedDamaged) || chain.IsRefusal(err, chain.RefusedGone) {
+			return invalid
+		}
+		if err != nil {
+			return r.readError(err)
+		}
+		left -= int64(len(b))
 	}
 	return nil
 }

@@ -70,7 +70,7 @@ func (r *request) revive(ctx context.Context, src *source, q objects.Revive) err
 // share returns a new blob with the content of another one, which has either inline bytes or extents.
 func (r *request) share(ctx context.Context, bucket chain.BucketID, inline []byte, extents []tablet.Extent, size int64) (*blob, error) {
 	if len(extents) > 0 {
-		return r.clone(ctx, bucket, &turn{}, extentFragments(nil, extents), size)
+		return r.clone(ctx, bucket, &source{r: r}, extentFragments(nil, extents), size)
 	}
 	id, err := r.c.newID()
 	if err != nil {

@@ -7,9 +7,7 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"fmt"
-	"maps"
 	"regexp"
-	"slices"
 	"time"
 
 	"catena/s3api/policy"
@@ -41,13 +39,14 @@ func (s *Snapshot) IsFirstAccount(id string) bool { return id == s.dir.first.ID 
 // IsFirstRoot reports whether p is the root of the first account.
 func (d *Directory) IsFirstRoot(p *policy.Principal) bool { return p.Root && p.Account == d.first.ID }
 
-// Account looks up an account by canonical id in the cached snapshot, even after the grace period.
+// Account looks up an account by canonical id in the cached snapshot, even after the grace period. It ignores
+// placeholders, so the first account's root controls their buckets.
 func (d *Directory) Account(canonical string) (Account, bool) {
 	if canonical == d.first.Canonical {
 		return d.first.asAccount(), true
 	}
 	e := d.state.Load().snapshot.ByID(AccountID(canonical))
-	if e == nil || e.Canonical != canonical {
+	if e == nil || e.placeholder || e.Canonical != canonical {
 		return Account{}, false
 	}
 	return e.asAccount(), true
@@ -90,9 +89,12 @@ func (d *Directory) CreateAccount(ctx context.Context, name string) (Account, Ke
 	return account.asAccount(), key, nil
 }
 
-// DeleteAccount deletes an account and its root's keys. The account must have no other entities.
+// DeleteAccount deletes an account and its root's keys. The account must have no other entities, unless it is a placeholder.
 // The directory does not know whether it owns buckets.
 func (d *Directory) DeleteAccount(ctx context.Context, id string) error {
+	if err := d.deletePlaceholderContents(ctx, id); err != nil {
+		return err
+	}
 	return d.Update(ctx, nil, func(tx *Tx) error {
 		account := tx.ByID(id)
 		switch {
@@ -101,10 +103,8 @@ func (d *Directory) DeleteAccount(ctx context.Context, id string) error {
 		case tx.IsFirstAccount(id):
 			return Errorf(UnmodifiableEntity, "The first account cannot be deleted.")
 		}
-		for _, kind := range slices.Sorted(maps.Keys(kinds)) {
-			if kind != KindAccount && tx.Count(kind, id) > 0 {
-				return Errorf(DeleteConflict, "Cannot delete account %s, because it still has a %s.", account.Name, kind)
-			}
+		if left := tx.contents(id); len(left) > 0 {
+			return Errorf(DeleteConflict, "Cannot delete account %s, because it still has a %s.", account.Name, left[0].Kind)
 		}
 		return tx.Delete(account)
 	})

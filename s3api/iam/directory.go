@@ -133,7 +133,7 @@ func (d *Directory) registerMetrics() {
 		func() float64 { return float64(d.Damaged()) })
 }
 
-// Damaged returns the number of records that cannot be decoded, or have an invalid policy or a key that cannot be decrypted.
+// Damaged returns the number of damaged records. FORMAT.md lists the kinds of damage.
 func (d *Directory) Damaged() int { return d.state.Load().snapshot.damaged }
 
 // refresh returns a state with every change that committed before the call. Callers that wait

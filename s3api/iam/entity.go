@@ -91,7 +91,9 @@ type Entity struct {
 	size        int   // of the record
 	parsedSize  int   // of its policies in memory
 	damage      error // why the record or one of its policies is unusable
-	placeholder bool  // the record cannot be decoded
+	placeholder bool  // see IsPlaceholder
+	// original is the decoded record of a duplicate, which has lost its name to a newer entity.
+	original *Entity
 	// lostKeys has the ids of the keys that cannot be decrypted. The other keys work.
 	lostKeys []string
 }
@@ -109,9 +111,18 @@ type entityRecord struct {
 	*Entity
 }
 
+// idRandomLength is the number of base32 digits after the prefix of an id.
+const idRandomLength = 17
+
+// LooksLikeID reports whether a name has the form of the kind's ids, ignoring case as the index of names does. Accounts have other ids.
+func (k Kind) LooksLikeID(name string) bool {
+	digits, ok := strings.CutPrefix(strings.ToUpper(name), kinds[k].idPrefix)
+	return ok && len(digits) == idRandomLength && strings.Trim(digits, "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567") == ""
+}
+
 // NewEntity returns an entity with a new id.
 func NewEntity(kind Kind, account, path, name string, now time.Time) *Entity {
-	id := kinds[kind].idPrefix + rand.Text()[:17]
+	id := kinds[kind].idPrefix + rand.Text()[:idRandomLength]
 	return &Entity{Kind: kind, Account: account, ID: id, Path: path, Name: name, Created: now.UTC()}
 }
 
@@ -163,6 +174,9 @@ func (e *Entity) Clone() *Entity {
 	return &c
 }
 
+// IsPlaceholder reports whether e stands for a lost, undecodable or duplicate record. Its name is then its id.
+func (e *Entity) IsPlaceholder() bool { return e.placeholder }
+
 // TrustPolicy returns the policy that decides who may assume a role. It allows nobody if the role
 // is damaged or is not from a snapshot.
 func (e *Entity) TrustPolicy() policy.Named {
@@ -190,7 +204,7 @@ func decodeEntity(r objects.Record) *Entity {
 		err = fmt.Errorf("unknown format %d", record.Format)
 	}
 	if err != nil {
-		e = &Entity{Name: id, Path: "/", Generation: damagedGeneration, damage: err, placeholder: true, policies: denyAll(id)}
+		e = &Entity{Name: id, Path: "/", Generation: damagedGeneration(r.Value), damage: err, placeholder: true, policies: denyAll(id)}
 	}
 	e.Kind, e.Account, e.ID, e.size = Kind(kind), account, id, len(r.Value)
 	if err == nil {

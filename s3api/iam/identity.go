@@ -85,7 +85,7 @@ func (s *Snapshot) IdentityOf(arn string) (*Identity, error) {
 	return id, nil
 }
 
-// accountOf returns the account of an entity, or nil if either is missing or undecodable.
+// accountOf returns the account of an entity, or nil if either is missing or a placeholder.
 func (s *Snapshot) accountOf(e *Entity) *Entity {
 	if e == nil || e.placeholder {
 		return nil

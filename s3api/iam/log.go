@@ -152,5 +152,6 @@ func (d *Directory) load(ctx context.Context, head uint64) (*Snapshot, error) {
 	for name, value := range values {
 		s.apply(objects.Record{Name: name, Value: value})
 	}
+	s.replaceLostGeneration()
 	return s, nil
 }

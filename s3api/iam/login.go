@@ -8,7 +8,6 @@ import (
 	"sync"
 	"unsafe"
 
-	"catena/s3api/iam/prefetch"
 	"catena/s3api/s3err"
 	"catena/s3api/sigv4"
 )
@@ -36,10 +35,6 @@ func (d *Directory) Lookup(accessKey, token string) (sigv4.Credential, error) {
 	l, err := s.login(accessKey, token)
 	if err != nil {
 		return sigv4.Credential{}, err
-	}
-	// The policies reach the processor's cache while the caller verifies the signature.
-	for _, p := range l.identity.fewPolicies {
-		prefetch.Value(p.Policy)
 	}
 	return l.credential, nil
 }
@@ -158,7 +153,6 @@ func (c *loginCache) get(accessKey, token string) *login {
 	c.mu.RLock()
 	l := c.logins[maphash.String(loginSeed, accessKey)]
 	c.mu.RUnlock()
-	prefetch.Value(l)
 	if !l.matches(accessKey, token) {
 		return nil
 	}

@@ -5,12 +5,14 @@ import (
 	"encoding/hex"
 	"fmt"
 	"hash/maphash"
+	"strconv"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"catena/s3api/s3err"
+	"catena/s3api/sigv4"
 )
 
 func (g *gateway) issue(parent Key) (Key, string) {
@@ -123,6 +125,24 @@ func TestSessionHasTheOriginOfItsKey(t *testing.T) {
 			require.Equal(t, key.ID, must(a.Lookup(session.ID, token)).Principal.Origin)
 		}
 	})
+}
+
+func TestLoginCacheKeepsKeysAndTokensApart(t *testing.T) {
+	var c loginCache
+	logins := make([]*login, 1000)
+	for i := range logins {
+		logins[i] = &login{credential: sigv4.Credential{Principal: sigv4.Principal{AccessKey: strconv.Itoa(i), Token: "token"}}}
+		require.Nil(t, c.get(strconv.Itoa(i), "token"))
+		c.add(logins[i])
+	}
+	for i, l := range logins {
+		require.Same(t, l, c.get(strconv.Itoa(i), "token"))
+		require.Same(t, l, c.add(&login{credential: l.credential}))
+		require.Nil(t, c.get(strconv.Itoa(i), ""))
+	}
+	c.bytes = maxCachedBytes + 1
+	c.add(new(login))
+	require.Nil(t, c.get("0", "token"), "a full cache starts over")
 }
 
 func TestLoginsWithEqualHashesAreNotConfused(t *testing.T) {

@@ -1,9 +1,17 @@
 package iam
 
-import "crypto/rand"
+import (
+	"crypto/rand"
+	"crypto/sha256"
+	"fmt"
+)
 
 // damagedGeneration replaces the generation in an undecodable record, so that damage cannot undo a revocation.
-const damagedGeneration = "damaged"
+// All gateways derive the same one, and different damage gives another.
+func damagedGeneration(record []byte) string {
+	sum := sha256.Sum256(record)
+	return fmt.Sprintf("%x", sum[:6])
+}
 
 // Generation returns the generation of an account. Its keys, roles and role sessions work only if they have the same one.
 func (s *Snapshot) Generation(account string) string {
@@ -54,11 +62,7 @@ func (tx *Tx) DisableAccountKeys(account string) error {
 	}
 	e = e.Clone()
 	e.Generation = rand.Text()[:13]
-	value, err := e.encode()
-	if err == nil {
-		tx.write(e.recordName(), value)
-	}
-	return err
+	return tx.putUnchecked(e)
 }
 
 func (s *Snapshot) findOwner(account, user string) (*Entity, error) {
@@ -68,7 +72,7 @@ func (s *Snapshot) findOwner(account, user string) (*Entity, error) {
 		}
 		return nil, Errorf(NoSuchEntity, "The account %s cannot be found.", account)
 	}
-	// The id comes first, because a thief can give a decoy any name.
+	// The id comes first, because older releases let a thief give a decoy any name.
 	if e := s.ByID(user); e != nil && e.Kind == KindUser && e.Account == account {
 		return e, nil
 	}

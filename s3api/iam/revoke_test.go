@@ -37,3 +37,20 @@ func TestDamageDoesNotUndoDisableAccountKeys(t *testing.T) {
 		require.Equal(t, s3err.Code(""), b.lookup(key.ID, ""), "the first account stays usable")
 	})
 }
+
+func TestSecondDamageDoesNotReviveKeys(t *testing.T) {
+	withGateways(t, func(t *testing.T, a, b *gateway) {
+		a.addUser("ann")
+		a.overwrite(a.first.recordName(), "garbage")
+		_, key := b.addUser("thief")
+		lookupAfterStart := func() s3err.Code {
+			g := newGateway(t, a.store, nil)
+			g.latest()
+			return g.lookup(key.ID, "")
+		}
+		require.Empty(t, lookupAfterStart(), "gateways agree on the generation")
+		b.update(func(tx *Tx) error { return tx.DisableAccountKeys(firstAccount) })
+		a.overwrite(a.first.recordName(), "other garbage")
+		require.Equal(t, s3err.InvalidAccessKeyId, lookupAfterStart())
+	})
+}

@@ -44,11 +44,22 @@ type origin struct {
 	Key string `json:"key"`
 	// Stamp changes when the key is deactivated, or when the configured key gets another secret.
 	Stamp string `json:"stamp"`
+	// Generation is that of the first account if the key is the configured one, which outlives DisableAccountKeys.
+	Generation string `json:"generation,omitempty"`
 }
 
 func newOrigin(accessKey, secret string, epoch int) origin {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%d %s", epoch, secret))
 	return origin{Key: accessKey, Stamp: tokenEncoding.EncodeToString(sum[:12])}
+}
+
+// originOf returns the origin of a session that a caller obtains in this snapshot.
+func (s *Snapshot) originOf(caller *Identity) origin {
+	o := caller.origin
+	if caller.Session == nil && s.IsConfiguredKey(o.Key) {
+		o.Generation = s.Generation(s.dir.first.ID)
+	}
+	return o
 }
 
 // originName returns the long-term key behind a caller. For a web identity it returns the id of the role.
@@ -70,8 +81,8 @@ func (d *Directory) Issue(caller *Identity, session Session) (Key, string, error
 		slices.Sort(session.Requires)
 		session.Requires = slices.Compact(session.Requires)
 	}
-	key := newKey("ASIA")
-	plaintext, err := json.Marshal(tokenContent{Format: formatVersion, Secret: key.Secret, Origin: caller.origin, Session: session})
+	key, from := newKey("ASIA"), d.state.Load().snapshot.originOf(caller)
+	plaintext, err := json.Marshal(tokenContent{Format: formatVersion, Secret: key.Secret, Origin: from, Session: session})
 	if err != nil {
 		return Key{}, "", err
 	}
@@ -126,5 +137,5 @@ func (s *Snapshot) isRevoked(content *tokenContent) bool {
 		return false
 	}
 	l, err := s.login(content.Origin.Key, "")
-	return err != nil || l.identity.origin != content.Origin
+	return err != nil || s.originOf(&l.identity) != content.Origin
 }

@@ -31,6 +31,7 @@ type Snapshot struct {
 //	key/ACCESSKEY                  the owner of this key
 //	name/KIND/ACCOUNT/NAME         the entity with this name in lower case
 //	ref/ID/ACCOUNT/KIND/NAME       a member of the group, or a holder of the policy, with this id
+//	duplicate/NAMEKEY\x00ID        an entity that has lost this name key to a newer one
 //	count/PREFIX                   the number of keys with this namePrefix or refPrefix
 //	bytes/ACCOUNT                  the size of the account's records
 //	parsed/ACCOUNT                 the size of its parsed policies
@@ -72,6 +73,15 @@ func (s *Snapshot) get(key string) indexEntry {
 
 // ByID returns the entity with the given id, or nil.
 func (s *Snapshot) ByID(id string) *Entity { return s.get("id/" + id).entity }
+
+// Lost returns a placeholder for a group or policy that has no record although the account refers to it, and otherwise nil.
+// A salvage can leave such references. The placeholder's name is its id.
+func (s *Snapshot) Lost(kind Kind, account, id string) *Entity {
+	if s.ByID(id) != nil || !strings.HasPrefix(id, kinds[kind].idPrefix) || s.CountReferrers(id, account) == 0 {
+		return nil
+	}
+	return &Entity{Kind: kind, Account: account, ID: id, Name: id, Path: "/", placeholder: true}
+}
 
 // ByName returns the entity with the given name, ignoring case, or nil.
 func (s *Snapshot) ByName(kind Kind, account, name string) *Entity {
@@ -142,14 +152,18 @@ func (s *Snapshot) apply(r objects.Record) {
 	}
 	e := decodeEntity(r)
 	if e.damage != nil {
-		s.dir.cfg.Logger.Error("identity record is damaged", "record", r.Name, "err", e.damage)
+		s.logDamage(e, e.damage)
 	}
 	if first := s.dir.first; e.ID == first.ID {
 		// The configuration defines the first account, so its root can still enable keys after damage.
 		e.Name, e.Canonical, e.placeholder, e.policies = first.Name, first.Canonical, false, nil
 	}
 	e.lostKeys = s.findLostKeys(e, old)
-	s.reindex(e, +1)
+	s.reindex(s.claimName(e), +1)
+}
+
+func (s *Snapshot) logDamage(e *Entity, err error) {
+	s.dir.cfg.Logger.Error("identity record is damaged", "record", e.recordName(), "err", err)
 }
 
 // findLostKeys returns the ids of the keys that cannot be decrypted. It logs those that are new since old, which may be nil.
@@ -171,6 +185,9 @@ func (s *Snapshot) findLostKeys(e, old *Entity) (ids []string) {
 func (s *Snapshot) reindex(e *Entity, sign int) {
 	name := strings.ToLower(e.Name)
 	keys := []string{"id/" + e.ID, namePrefix(e.Kind, e.Account) + name}
+	if e.original != nil {
+		keys = append(keys, duplicatePrefix(e.original)+e.ID)
+	}
 	for _, k := range e.Keys {
 		keys = append(keys, "key/"+k.ID)
 	}

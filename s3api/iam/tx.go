@@ -1,6 +1,10 @@
 package iam
 
-import "catena/s3api/objects"
+import (
+	"strings"
+
+	"catena/s3api/objects"
+)
 
 // Tx is a transaction. Its snapshot includes its own changes. It may change up to 900 entities of
 // 400 KiB in total.
@@ -17,6 +21,11 @@ func (tx *Tx) Put(e *Entity) error {
 	if other := tx.ByName(e.Kind, e.Account, e.Name); other != nil && other.ID != e.ID {
 		return Errorf(EntityAlreadyExists, "The %s with name %s already exists.", e.Kind, e.Name)
 	}
+	if old := tx.ByID(e.ID); old != nil && !strings.EqualFold(old.Name, e.Name) {
+		if err := tx.checkNoDuplicate(old); err != nil {
+			return err
+		}
+	}
 	value, err := e.encode()
 	if err != nil {
 		return err
@@ -28,13 +37,25 @@ func (tx *Tx) Put(e *Entity) error {
 	return nil
 }
 
+// putUnchecked is like Put, but checks neither names nor quotas.
+func (tx *Tx) putUnchecked(e *Entity) error {
+	value, err := e.encode()
+	if err == nil {
+		tx.write(e.recordName(), value)
+	}
+	return err
+}
+
 // accountBytes returns the total size of an account's records.
 func (s *Snapshot) accountBytes(account string) int { return s.get("bytes/" + account).count }
 
-// Delete deletes an entity. It fails with DeleteConflict if another entity refers to it.
+// Delete deletes an entity. It fails with DeleteConflict if another entity refers to it or has the same name.
 func (tx *Tx) Delete(e *Entity) error {
 	for _, referrer := range tx.Referrers(e.ID, e.Account, "") {
 		return Errorf(DeleteConflict, "Cannot delete %s %s, because a %s still uses it.", e.Kind, e.Name, referrer.Kind)
+	}
+	if err := tx.checkNoDuplicate(e); err != nil {
+		return err
 	}
 	tx.write(e.recordName(), nil)
 	return nil

@@ -106,7 +106,8 @@ func (c *Cache[T]) cached(bucket string) (value T, ok bool, refreshed <-chan str
 	case age < freshFor:
 		return e.value, true, nil
 	case age < c.cfg.Grace:
-		return e.value, age < usableFor || now.Sub(e.failed) < usableFor, c.refresh(bucket)
+		refreshed, failed := c.refresh(bucket)
+		return e.value, age < usableFor || now.Sub(failed) < usableFor, refreshed
 	}
 	return value, false, nil
 }
@@ -120,8 +121,9 @@ func (c *Cache[T]) lookup(bucket string) entry[T] {
 	return entry[T]{}
 }
 
-// refresh starts a background read unless there is one. The channel is closed when it has ended.
-func (c *Cache[T]) refresh(bucket string) <-chan struct{} {
+// refresh starts a background read unless there is one. The channel is closed when it has ended. refresh also returns
+// the time of the last failure, because a read may have failed since the caller's lookup.
+func (c *Cache[T]) refresh(bucket string) (refreshed <-chan struct{}, failed time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	e := c.entryOf(bucket)
@@ -142,7 +144,7 @@ func (c *Cache[T]) refresh(bucket string) <-chan struct{} {
 			e.refreshed = nil
 		}()
 	}
-	return e.refreshed
+	return e.refreshed, e.failed
 }
 
 // Load is like Get, but always reads the setting. Concurrent calls do not share a read, because each must see all earlier changes.

@@ -16,6 +16,8 @@ type FsckRequest struct {
 	Job string `json:"job"`
 	// Quick makes a new check skip the bytes of objects.
 	Quick bool `json:"quick"`
+	// FullSpeed keeps a new check from yielding to clients.
+	FullSpeed bool `json:"full_speed,omitempty"`
 }
 
 // Fsck is the state of a check, like fsck.Report.

@@ -22,6 +22,8 @@ type DamagedObject struct {
 	Key      string `json:"key"`
 	// VersionIDs lists the damaged versions. It may be incomplete.
 	VersionIDs []string `json:"version_ids,omitempty"`
+	// Resolved is set if no version or upload of the key needs the damaged data any more.
+	Resolved bool `json:"resolved,omitempty"`
 }
 
 // ObjectRequest is the body of POST /v1/buckets/object.

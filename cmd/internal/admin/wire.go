@@ -221,6 +221,10 @@ type Space struct {
 	FreeSegments int64 `json:"free_segment_bytes,omitempty"`
 	// LogWaits is set while the store accepts no writes, not even deletes, because its log waits for disk space.
 	LogWaits bool `json:"log_waits,omitempty"`
+	// NearlyFull is set while Free is less than a tenth of Total.
+	NearlyFull bool `json:"nearly_full,omitempty"`
+	// Dead is the part of Used that compaction of the log can free.
+	Dead int64 `json:"dead_bytes,omitempty"`
 	// Releasing is the part of Used that belongs to deleted objects.
 	Releasing int64 `json:"releasing_bytes"`
 	// Reserved is the part of Used that is reserved for unfinished uploads.

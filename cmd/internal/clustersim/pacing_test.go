@@ -90,10 +90,11 @@ func (f *fleetTest) chunksBelow() (chunks, bytes int64) {
 // estimates against that.
 func (f *fleetTest) followRepair(each func(repair.Below, repair.Estimate)) time.Duration {
 	began := time.Now()
-	estimates := map[time.Duration]repair.Estimate{}
+	estimates, hasYielded := map[time.Duration]repair.Estimate{}, false
 	for below, e := f.progress(); below != (repair.Below{}); below, e = f.progress() {
 		require.Less(f.t, time.Since(began), 10*time.Minute)
 		estimates[time.Since(began)] = e
+		hasYielded = hasYielded || e.Yields
 		each(below, e)
 		time.Sleep(time.Second)
 	}
@@ -104,6 +105,7 @@ func (f *fleetTest) followRepair(each func(repair.Below, repair.Estimate)) time.
 		if left := (took - at).Seconds(); at >= 5*time.Second {
 			require.Contains(f.t, []repair.Basis{repair.Measured, repair.Measuring, repair.Earlier}, e.Basis, "after %s", at)
 			if e.Basis != repair.Measured && at >= 9*time.Second {
+				require.True(f.t, hasYielded, "%s after %s, although an idle repair has no pace", e.Basis, at)
 				unsteady++
 			}
 			errs = append(errs, (math.Abs(float64(e.Seconds)-left)-2)/left) // both times are rounded to seconds

@@ -132,7 +132,7 @@ func (r Record) canSkip(d DirState) bool {
 func (d DirState) absence() string {
 	switch d.State {
 	case Missing:
-		return "the directory does not exist"
+		return "the directory did not exist at the start"
 	case Empty:
 		return "the directory is empty"
 	case Damaged:

@@ -90,3 +90,44 @@ func TestStaleSpareIsNotInstalled(t *testing.T) {
 		cfg.RebuildIdentity = d[2:]
 	}
 }
+
+func TestStaleIdentityIsRestoredUnlessTheDirectoryMayBeOld(t *testing.T) {
+	for stale, used := range map[string]int{"identity": 3, "identity and spare": 2, "backup without a spare": 2} {
+		d := dirs(t, 3)
+		id := formNode(t, d).Stores[2].ID
+		cfg := Config{Dirs: d, StoreOf: func(string) (chain.StoreID, error) { return id, nil }}
+		s := openAndRecord(t, cfg)
+		s.Close()
+		old, err := s.cfg.readSpare(d[2])
+		require.NoError(t, err)
+		openAndRecord(t, cfg).Close()
+		write := writeIdentity
+		switch stale {
+		case "identity and spare":
+			write = writeWithSpare
+		case "backup without a spare":
+			old.HasSpare = false
+		}
+		require.NoError(t, write(s.cfg.FS, d[2], old))
+		s = openAndRecord(t, cfg)
+		require.Equal(t, d[:used], s.Dirs(), stale)
+		s.Close()
+	}
+}
+
+func TestAdviceForTheOnlyDamagedIdentityWorks(t *testing.T) {
+	d := dirs(t, 1)
+	cfg, cluster := Config{Dirs: d, StateDir: t.TempDir()}, formNode(t, d).Cluster
+	openAndRecord(t, cfg).Close()
+	file, spare := filepath.Join(d[0], FileName), filepath.Join(d[0], spareName)
+	require.NoError(t, os.Truncate(file, 20))
+	_, err := Open(cfg)
+	require.ErrorContains(t, err, "copy "+spare+" to "+file)
+
+	intact, err := os.ReadFile(spare)
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(file, intact, 0o600))
+	s := openAndRecord(t, cfg)
+	defer s.Close()
+	require.Equal(t, cluster, s.Plan().Record.Cluster)
+}

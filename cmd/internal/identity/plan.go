@@ -208,7 +208,7 @@ func newNode(found []DirState, o Options) (Plan, error) {
 	}
 	for _, d := range found {
 		if d.State != Missing && d.State != Empty {
-			return Plan{}, refuse(fmt.Sprintf("no directory can be used, but %s may have a store (%s): not creating a new cluster", d.Path, d.absence()))
+			return Plan{}, refuse(fmt.Sprintf("no directory can be used, but %s may have a store (%s): not creating a new cluster%s", d.Path, d.absence(), d.spareAdvice()))
 		}
 	}
 	size := o.SegmentSize

@@ -57,7 +57,7 @@ func (c Config) rebuildIdentity(path string, found []DirState) error {
 	return c.lockAndWrite(path, found[i].File)
 }
 
-// restoreDamaged replaces damaged identities with their spares, and reports whether that changed any DIR's state.
+// restoreDamaged replaces damaged and stale identities with their spares, and reports whether that changed any DIR's state.
 // p is a plan without these DIRs. So the others have a majority, and know any change that a spare has missed.
 func (t *start) restoreDamaged(p Plan) (changed bool, err error) {
 	if t.cfg.StoreOf == nil || t.cfg.OlderState || t.cfg.Restoring || t.onlyCopies {
@@ -70,6 +70,11 @@ func (t *start) restoreDamaged(p Plan) (changed bool, err error) {
 			continue
 		}
 		old := t.found[i]
+		if old.State == Identified {
+			old.Detail = "it was stale"
+			t.locks[old.Path].release(true)
+			delete(t.locks, old.Path)
+		}
 		if err := t.cfg.restoreFromSpare(old.Path, now); err != nil {
 			t.warnings = append(t.warnings, fmt.Sprintf("cannot restore the identity file of %s: %v", old.Path, err))
 			continue
@@ -80,7 +85,7 @@ func (t *start) restoreDamaged(p Plan) (changed bool, err error) {
 		t.found[i].Added = old.Added
 		t.warnings = append(t.warnings, fmt.Sprintf("restored the identity file of %s from its spare (%s): check its disk", old.Path, old.Detail))
 		t.repaired = append(t.repaired, lost.Store.ID)
-		changed = changed || t.found[i].State != Damaged
+		changed = changed || t.found[i].State != old.State || t.found[i].File.Record.Generation > old.File.Record.Generation
 	}
 	return changed, nil
 }
@@ -100,9 +105,9 @@ func (c Config) restoreFromSpare(path string, s *Store) error {
 	return c.lockAndWrite(path, f)
 }
 
-// hasStore reports whether a DIR with a damaged identity has a store that is in use, on the disk where that was last seen.
+// hasStore reports whether a DIR with a damaged or stale identity has a store that is in use, on the disk where that was last seen.
 func (t *start) hasStore(d DirState, s *Store) bool {
-	if d.State != Damaged || d.Mount != s.Mount || !s.InUse() || s.GivenUp {
+	if d.State != Damaged && !t.cfg.hasStaleIdentity(d, s) || d.Mount != s.Mount || !s.InUse() || s.GivenUp {
 		return false
 	}
 	id, err := t.cfg.StoreOf(d.Path)

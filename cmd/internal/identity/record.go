@@ -49,8 +49,10 @@ type File struct {
 	// Incompatible has the bits of features that a release must support to use the DIR.
 	Incompatible uint64 `json:"incompatible"`
 	// Pending is set while the DIR is being added to a running node. Its store exists only if the record of other DIRs has it.
-	Pending bool   `json:"pending,omitempty"`
-	Record  Record `json:"record"`
+	Pending bool `json:"pending,omitempty"`
+	// HasSpare is set if the file was written together with its spare.
+	HasSpare bool   `json:"has_spare,omitempty"`
+	Record   Record `json:"record"`
 }
 
 // Record describes all stores of a node. Every DIR has a copy.

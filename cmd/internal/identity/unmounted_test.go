@@ -57,7 +57,7 @@ func TestDecideWithoutAMount(t *testing.T) {
 		{"one that is read-only", []DirState{one, on(bare(2), is(2, NotUsable)), three}, nil, without + "; ignored /d2", 5},
 		{"overridden", []DirState{one, on(bare(2), is(2, Empty)), three}, []string{"/d2"}, filled, 6},
 		{"overridden, but missing", []DirState{one, on(bare(2), is(2, Missing)), three}, []string{"/d2"},
-			"/d1=1; /d3=3; lost 2: the directory does not exist; ignored /d2", 5},
+			"/d1=1; /d3=3; lost 2: the directory did not exist at the start; ignored /d2", 5},
 		{"a new disk", []DirState{one, on(disk(2), is(2, Empty)), three}, nil, filled, 6},
 		{"emptied on the root file system", []DirState{on(disk(1), has(1, onRoot)), on(bare(2), is(2, Empty)), on(disk(3), has(3, onRoot))}, nil, filled, 6},
 		{"an older record", []DirState{has(1, older), on(bare(2), is(2, Empty)), has(3, older)}, nil, filled, 6},

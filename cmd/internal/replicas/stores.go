@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"catena/chain"
-	"catena/chain/index"
 	"catena/chain/tablet"
 	"catena/objectd/store"
 	"catena/objectd/vfs"
@@ -91,7 +90,7 @@ func (r *replica) applyUpTo(seq uint64) error {
 		if err != nil {
 			return err
 		}
-		after := index.Applied{Epoch: e.Epoch, Seq: e.Seq, Digest: e.DigestAfter(), Rev: e.Rev, Time: e.Time}
+		after := e.PositionAfter()
 		if err := r.Apply(r.Key, store.Committed{Entry: e, Rows: rows, After: after}); err != nil {
 			return err
 		}

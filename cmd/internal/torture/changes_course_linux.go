@@ -129,7 +129,7 @@ func (c *course) estimateErrors() (errs []float64, missing int) {
 	return errs, missing
 }
 
-// The goals are the ratio of the p99 during a change to the p99 before it, the median error of the estimates, and the ratio of a
+// The goals are the ratio of the p99 during a change to the p99 before it, the worst error of the estimates, and the ratio of a
 // rebuild's speed to that of a plain copy.
 const maxSlowdown, maxEstimateError, minRebuildRatio = 2, 0.2, 0.5
 
@@ -183,6 +183,6 @@ func (c *change) reportEstimates(course course) {
 	c.figures["estimate_error_median"], c.figures["estimate_error_worst"] = median, worst
 	within, _ := slices.BinarySearch(errs, maxEstimateError)
 	c.figures["estimates_within_goal"] = within
-	c.logf("  error of %d estimates: median %.0f %%, worst %.0f %%; %d statuses had none; %d are within %.0f %%; goal for the median: %s",
-		len(errs), 100*median, 100*worst, missing, within, 100*maxEstimateError, c.judge("estimate", median <= maxEstimateError))
+	c.logf("  error of %d estimates: median %.0f %%, worst %.0f %%; %d statuses had none; %d are within %.0f %%; goal for the worst: %s",
+		len(errs), 100*median, 100*worst, missing, within, 100*maxEstimateError, c.judge("estimate", worst <= maxEstimateError))
 }

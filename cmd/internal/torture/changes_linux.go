@@ -28,6 +28,7 @@ var changeScenarios = []changeScenario{
 	{"replace-host", 1, underLoad((*change).replaceHost)},
 	{"replace-disk", 2, underLoad((*change).replaceDisk)},
 	{"empty-directory", 2, underLoad((*change).swapDisk)},
+	{"counts-under-load", 2, (*change).auditRepairUnderLoad},
 	{"counts", 1, (*change).auditRepair},
 	{"rebuild", 1, (*change).measureRebuild},
 }
@@ -139,6 +140,9 @@ func (c *change) measure(ctx context.Context, u *users, begin func(*change, cont
 	c.report(course, p99(before), u)
 	slowdown := float64(p99(outsideStalls(u.between(c.began, course.ended), stalls))) / float64(max(p99(outsideStalls(before, stalls)), 1))
 	c.figures["disk_stalls"], c.figures["p99_ratio_outside_stalls"] = len(stalls), slowdown
+	for _, s := range stalls {
+		c.logf("  stall of %s at %+.1f s", s.to.Sub(s.from).Round(time.Millisecond), s.from.Sub(c.began).Seconds())
+	}
 	c.logf("  the machine's disk stalled %d times; outside these stalls, the ratio of the p99 is %.2f", len(stalls), slowdown)
 	return nil
 }

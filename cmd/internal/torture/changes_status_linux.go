@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"catena/chain"
 	"catena/cmd/internal/admin"
 	"catena/cmd/internal/replicas"
 	"catena/cmd/internal/testbed"
+	"catena/cmd/internal/traffic"
 )
 
 // This file checks the status against the truth.
@@ -149,6 +151,37 @@ func (c *change) auditRepair(ctx context.Context) error {
 		}
 	}
 	return c.waitSpread(ctx)
+}
+
+// auditRepairUnderLoad fails a disk, and then audits the status each time the missing bytes drop by a third.
+// The users pause only for the audits, so the joiners have received new chunks beside the old ones.
+func (c *change) auditRepairUnderLoad(ctx context.Context) error {
+	c.logf("%s (%s):", c.name, c.victim.Name)
+	c.hadLoad = true
+	return c.withUsers(ctx, []traffic.Gateway{c.gateway.Gateway()}, steadyBody, func(u *users) error {
+		testbed.Sleep(ctx, restPeriod)
+		if _, err := c.failDisk(ctx); err != nil {
+			return err
+		}
+		sawJoiner := false
+		for limit := int64(math.MaxInt64); limit > 0; {
+			if err := c.observeUntil(ctx, func(st *admin.Status) bool { return st.Uncounted == 0 && st.BytesBelow <= limit }); err != nil {
+				return err
+			}
+			u.stop()
+			a, err := c.audit(ctx, false)
+			if err != nil {
+				return err
+			}
+			u.start(ctx)
+			limit = a.Status.BytesBelow * 2 / 3
+			sawJoiner = sawJoiner || a.Census.Uncopied != a.Census.Below
+		}
+		if !sawJoiner {
+			return fmt.Errorf("%w: no audit found a chunk on a joiner", testbed.ErrNotFired)
+		}
+		return nil
+	})
 }
 
 func (c *change) observeUntil(ctx context.Context, reached goal) error {

@@ -42,7 +42,7 @@ type options struct {
 	rounds                               int
 	limit                                time.Duration
 	record                               bool
-	data                                 int64
+	data, disk                           int64
 	minutes                              float64
 }
 
@@ -56,15 +56,18 @@ func (o *options) flagSet(modes []Mode) *flag.FlagSet {
 	fs.Uint64Var(&o.cfg.Seed, "seed", uint64(time.Now().UnixNano()), "seed of the writers and the faults")
 	fs.BoolVar(&o.record, "record", false, "append a line to "+campaign.File)
 	fs.BoolVar(&o.cfg.Splits, "splits", false, "aim the kills or power cuts of a single process at splits and moves of tablets")
+	fs.BoolVar(&o.cfg.Scrub, "scrub", false, "with -mode cut or cut-one: keep scrubs running, which must find nothing, and end with fsck")
 	fs.StringVar(&o.log, "log", "", "file for the server's output")
 	fs.StringVar(&o.cfg.Mutant, "mutant", "", "build tag that disables a rule in the server; the run must detect this")
 	fs.StringVar(&o.cfg.Binary, "binary", "", "path of the catena binary (default: build it)")
 	fs.StringVar(&o.pairs, "pairs", "", "pairs for -mode cluster, separated by commas, like leader-flapping+kill (default: all)")
-	fs.StringVar(&o.scenarios, "scenarios", "", "scenarios for -mode rolling, grow and changes, separated by commas (default: all that are not recorded)")
+	fs.StringVar(&o.scenarios, "scenarios", "", "scenarios for -mode rolling, grow, changes and fill, separated by commas (default: all that are not recorded)")
 	fs.Int64Var(&o.data, "data", 1024, "`MiB` of objects that -mode grow and changes store first")
+	fs.Int64Var(&o.disk, "disk", 0, "`MiB` of each file system for -mode fill and churn (0: the default of the mode)")
+	fs.DurationVar(&o.cfg.Grace, "grace", 0, "the server's --release-grace (0: 2s for -mode fill, the server's default for churn)")
 	fs.StringVar(&o.cfg.OldBinary, "old-binary", "", "catena binary of an earlier release, from which -mode rolling upgrades")
 	fs.DurationVar(&o.cfg.RestartWithin, "restart-within", 3*time.Second, "maximum duration of a restart")
-	fs.Float64Var(&o.minutes, "minutes", 10, "duration of a siege, of full CPU load, or of an outage of the masters")
+	fs.Float64Var(&o.minutes, "minutes", 10, "duration of a siege, of churn, of full CPU load, or of an outage of the masters")
 	fs.IntVar(&o.cfg.Descriptors, "descriptors", 4096, "the server's hard limit of open files in a siege")
 	fs.StringVar(&o.attacks, "attacks", "", "turns of a siege, separated by commas; each is an attack, several joined by +, or a set: slow, fast, all or none (default: "+twoNetworks+", each attack alone, then slow, fast and all)")
 	return fs
@@ -77,6 +80,8 @@ func (o *options) validate() error {
 		return fmt.Errorf("torture: -rounds %d is negative", o.rounds)
 	case o.data < 1:
 		return fmt.Errorf("torture: -data %d is not above 0", o.data)
+	case o.disk != 0 && o.disk < 512:
+		return fmt.Errorf("torture: -disk %d is below 512", o.disk)
 	case o.record && o.cfg.Binary != "" && !harness.IsIsolated():
 		return errors.New("torture: -record names the code in this tree, so it excludes -binary")
 	}
@@ -87,7 +92,7 @@ func (o *options) validate() error {
 func (o *options) config(out io.Writer) Config {
 	cfg := o.cfg
 	cfg.Writers, cfg.Keys, cfg.Out, cfg.ServerLog = 8, 40, out, io.Discard
-	cfg.Length, cfg.Data = time.Duration(o.minutes*float64(time.Minute)), o.data<<20
+	cfg.Length, cfg.Data, cfg.Disk = time.Duration(o.minutes*float64(time.Minute)), o.data<<20, o.disk<<20
 	cfg.Scenarios, cfg.Pairs, cfg.Turns = splitList(o.scenarios), splitList(o.pairs), splitList(o.attacks)
 	return cfg
 }

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 )
 
 // faultKind is a way to corrupt bytes.
@@ -29,7 +30,10 @@ var (
 // fault is a corruption injected into a region.
 type fault struct {
 	region
-	faultKind faultKind
+	dir string
+	// faultKind is one of candidates.
+	faultKind  faultKind
+	candidates []faultKind
 	// after is the content of the region afterwards, and header the first block of its file.
 	after, header []byte
 }
@@ -37,6 +41,9 @@ type fault struct {
 func (d *fault) String() string {
 	return fmt.Sprintf("%s in %s (%s, %d to %d)", d.faultKind, d.kind, d.file, d.from, d.to)
 }
+
+// isCut reports whether the fault hits a whole segment.
+func (d *fault) isCut() bool { return d.isBody() && !slices.Contains(blockFaults, d.faultKind) }
 
 // remainsIn reports whether the damaged bytes are still in use. Damaged body bytes may stay as garbage, so they do not count.
 // A segment that was freed has a different header.
@@ -47,8 +54,8 @@ func (d *fault) remainsIn(img image) bool {
 }
 
 // inject damages the file, and reports whether that has changed the region. old is an earlier version of the file, or nil.
-func (d *fault) inject(rng *rand.Rand, dir string, old []byte) (changed bool, err error) {
-	file, err := os.OpenFile(filepath.Join(dir, d.file), os.O_RDWR, 0)
+func (d *fault) inject(rng *rand.Rand, old []byte) (changed bool, err error) {
+	file, err := os.OpenFile(filepath.Join(d.dir, d.file), os.O_RDWR, 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil // the running server has removed it
 	} else if err != nil {
@@ -63,7 +70,7 @@ func (d *fault) inject(rng *rand.Rand, dir string, old []byte) (changed bool, er
 	before := f.read(d.from, d.to)
 	d.apply(rng, f, old)
 	d.after, d.header = f.read(d.from, d.to), f.read(0, blockSize)
-	return !bytes.Equal(before, d.after), errors.Join(f.err, f.Sync())
+	return !bytes.Equal(before, d.after), f.err
 }
 
 func (d *fault) apply(rng *rand.Rand, f *targetFile, old []byte) {
@@ -101,7 +108,11 @@ func (r region) pickBlocks(rng *rand.Rand, at int) (a, b int) {
 		order := rng.Perm(n)
 		return (first + order[0]) * blockSize, (first + order[1]) * blockSize
 	}
-	return at / blockSize * blockSize, rng.IntN(r.to/blockSize+3) * blockSize
+	other := rng.IntN(r.to/blockSize + 3)
+	if wholeFiles[r.kind] == "" {
+		other = max(other, 2) // only a fault in a header may hit one
+	}
+	return at / blockSize * blockSize, other * blockSize
 }
 
 // targetFile is a file that is being damaged. It collects errors, and writes do not extend it.

@@ -92,9 +92,14 @@ func readTrimmed(path string) (b []byte, err error) {
 		return nil, err
 	}
 	defer f.Close()
-	piece, zeros := make([]byte, 256<<10), make([]byte, 256<<10)
+	info, err := f.Stat()
+	if err != nil {
+		return nil, err
+	}
+	piece, zeros := make([]byte, 32<<10), make([]byte, 32<<10)
 	for off, n := 0, 0; err == nil; off += n {
 		if n, err = f.Read(piece); !bytes.Equal(piece[:n], zeros[:n]) {
+			b = slices.Grow(b, max(int(info.Size())-len(b), 0))
 			b = append(append(b, make([]byte, off-len(b))...), piece[:n]...)
 		}
 	}
@@ -117,6 +122,14 @@ func (img image) matching(pattern string) []string {
 		ok, _ := filepath.Match(pattern, name) // the pattern is valid
 		return !ok
 	})
+}
+
+// predecessor returns the file of a region in an earlier image, or nil. If the name is new, it returns the last file of that kind.
+func (img image) predecessor(r region) []byte {
+	if names := img.matching(wholeFiles[r.kind]); img[r.file] == nil && len(names) > 0 {
+		return img[names[len(names)-1]]
+	}
+	return img[r.file]
 }
 
 // copies returns the intact copies of each object's body.

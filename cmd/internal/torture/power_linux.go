@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"sync"
 	"time"
 
 	"catena/cmd/internal/harness"
@@ -55,64 +54,6 @@ func (d *disks) close(ctx context.Context) {
 	for _, l := range d.loops {
 		_ = l.Unmount(ctx) // it has already tried a lazy unmount
 	}
-}
-
-// PowerCut cuts the power of all file systems at once in each round. Then it kills and
-// restarts the server, and verifies the data.
-func PowerCut(ctx context.Context, cfg Config, rounds int) (Result, error) {
-	d, err := newDisks(ctx, &cfg)
-	if err != nil {
-		return Result{}, err
-	}
-	defer d.close(context.WithoutCancel(ctx))
-	r, err := newRun(cfg, d.dirs())
-	if err != nil {
-		return Result{}, err
-	}
-	if err := r.begin(ctx); err != nil {
-		return r.res, err
-	}
-	defer func() { r.srv.Kill() }()
-	for n := 1; n <= rounds && r.hasTime(ctx); n++ {
-		if err := r.work(ctx, 50*time.Millisecond, 900*time.Millisecond, func() error { return r.cutAll(d) }); err != nil {
-			return r.res, err
-		}
-		for _, l := range d.loops {
-			if err := l.Unmount(ctx); err != nil {
-				return r.res, err
-			}
-			if err := l.Remount(ctx); err != nil {
-				return r.res, err
-			}
-		}
-		if err := r.start(ctx); err != nil {
-			return r.res, fmt.Errorf("round %d: %w", n, err)
-		}
-		if err := r.verify(ctx, fmt.Sprintf("power cut %d", n)); err != nil {
-			return r.res, err
-		}
-		r.res.Rounds = n
-		r.logf("power cut %d of %d: %d acked, %d keys, restart %s",
-			n, rounds, r.res.Acked, r.res.Keys, r.srv.Ready.Round(time.Millisecond))
-	}
-	return r.finish(ctx, nil)
-}
-
-// cutAll cuts the power of the file systems concurrently, then kills the process.
-func (r *run) cutAll(d *disks) error {
-	errs := make([]error, len(d.loops))
-	var wg sync.WaitGroup
-	for i, l := range d.loops {
-		wg.Go(func() { errs[i] = l.PowerCut() })
-	}
-	wg.Wait()
-	r.srv.Kill()
-	for _, err := range errs {
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // truncated reports whether the n-th loss, counted from 1, truncates the backing file and drops the

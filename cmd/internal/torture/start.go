@@ -6,8 +6,22 @@ import (
 	"io"
 	"strings"
 
+	"catena/chain"
 	"catena/cmd/internal/harness"
+	"catena/cmd/internal/identity"
 )
+
+// minSegmentSize has room for the headers and one chunk.
+const minSegmentSize = chain.MaxChunk + identity.DefaultSegmentSize%chain.MaxChunk
+
+// createCluster prepares the directories for the first start. The server has no flag for the size of segments.
+func (r *run) createCluster(segmentSize int64) error {
+	set, err := identity.Open(identity.Config{Dirs: r.dirs, StateDir: r.options.StateDir, SegmentSize: segmentSize})
+	if err == nil {
+		set.Close()
+	}
+	return err
+}
 
 // start starts the server. If that fails or takes too long, it kills the server. The error then has the responses of
 // /readyz and the server's log, because such a failure may not happen again in hundreds of rounds.

@@ -31,19 +31,25 @@ type Config struct {
 	Keys    int
 	// Splits makes small tablets split, and aims each fault at a split or a move.
 	Splits bool
+	// Scrub keeps scrubs running during power cuts, and checks all copies at the end.
+	Scrub bool
 	// Until is the time after which no new round begins. Zero means no limit. A round in progress
 	// is completed.
 	Until time.Time
 	// RestartWithin is the maximum duration of a restart. 0 means no limit.
 	RestartWithin time.Duration
-	// Length is the duration of a siege, of full CPU load, or of an outage of the masters.
+	// Length is the duration of a siege, of churn, of full CPU load, or of an outage of the masters.
 	Length time.Duration
 	// Pairs selects the pairs of a partition and a fault for a cluster. The default is all.
 	Pairs []string
-	// Scenarios selects those of a rolling restart, of growth or of changes. The default is all that Recorded lacks.
+	// Scenarios selects those of a rolling restart, of growth, of changes or of fills. The default is all that Recorded lacks.
 	Scenarios []string
 	// Data is the size of the objects that these scenarios store before they begin.
 	Data int64
+	// Disk is the size of each file system for Fill and Churn. 0 means the default of the mode.
+	Disk int64
+	// Grace is the server's release grace in Fill and Churn. 0 means the default of the mode.
+	Grace time.Duration
 	// OldBinary is a release from which a rolling restart upgrades. It may be empty.
 	OldBinary string
 	// Recorded has the earlier slices of the campaign that have tested the same code.

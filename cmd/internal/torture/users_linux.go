@@ -27,6 +27,8 @@ type users struct {
 	transports []*http.Transport
 	// retries counts the attempts that got no response, or an error of the server.
 	retries atomic.Int64
+	// stop stops the workloads and waits for the requests in flight.
+	stop func()
 
 	mu  sync.Mutex
 	ops []workload.Operation
@@ -42,14 +44,9 @@ func (t *trial) withUsers(ctx context.Context, gateways []traffic.Gateway, maxSi
 			return err
 		}
 	}
-	running, stop := context.WithCancel(ctx)
-	var wg sync.WaitGroup
-	for _, l := range u.loads {
-		wg.Go(func() { l.Run(running) })
-	}
+	u.start(ctx)
 	err := f(u)
-	stop()
-	wg.Wait()
+	u.stop()
 	if err := errors.Join(err, ctx.Err(), u.failure()); err != nil {
 		return err
 	}
@@ -60,6 +57,18 @@ func (t *trial) withUsers(ctx context.Context, gateways []traffic.Gateway, maxSi
 		t.verdict.Acked += l.Acked()
 	}
 	return nil
+}
+
+func (u *users) start(ctx context.Context) {
+	ctx, cancel := context.WithCancel(ctx)
+	var wg sync.WaitGroup
+	for _, l := range u.loads {
+		wg.Go(func() { l.Run(ctx) })
+	}
+	u.stop = func() {
+		cancel()
+		wg.Wait()
+	}
 }
 
 func (u *users) add(ctx context.Context, gateways []traffic.Gateway, maxSize int64, seed uint64) error {

@@ -41,13 +41,19 @@ func hasCode(err error, code string) bool {
 	return ok && e.Code == code
 }
 
-// hadNoEffect reports whether a failed write was certainly not applied.
-func hadNoEffect(err error) bool {
+// HadNoEffect reports whether a failed write was certainly not applied.
+func HadNoEffect(err error) bool {
 	if e, ok := errors.AsType[*statusError](err); ok {
 		return e.status == http.StatusServiceUnavailable || e.status == http.StatusInsufficientStorage
 	}
 	op, ok := errors.AsType[*net.OpError](err)
 	return ok && op.Op == "dial"
+}
+
+// IsFull reports whether a write was refused for lack of space.
+func IsFull(err error) bool {
+	e, ok := errors.AsType[*statusError](err)
+	return ok && e.status == http.StatusInsufficientStorage
 }
 
 // isRejection reports whether err is a response that blames the request. No fault explains that,
@@ -107,6 +113,12 @@ func (g Gateway) MakeBucket(ctx context.Context, bucket string) error {
 // Put writes an object. Its path is "BUCKET/KEY".
 func (g Gateway) Put(ctx context.Context, path string, body []byte) error {
 	_, _, err := g.do(ctx, http.MethodPut, "/"+path, nil, body)
+	return err
+}
+
+// Delete deletes an object.
+func (g Gateway) Delete(ctx context.Context, path string) error {
+	_, _, err := g.do(ctx, http.MethodDelete, "/"+path, nil, nil)
 	return err
 }
 

@@ -58,7 +58,7 @@ func (c *client) writeLedger(ctx context.Context, size int64) {
 		if size > chain.MaxChunk {
 			c.count(&c.verdict.MultiChunk)
 		}
-	case hadNoEffect(err):
+	case HadNoEffect(err):
 		c.settle(c.gateway, bucket, path, fateRefused)
 		fallthrough
 	default:

@@ -70,7 +70,7 @@ func (c *client) writeRegister(ctx context.Context) {
 	case history.Unknown:
 		c.fail(c.gateway, call.Do.String()+" "+h.path(call.Key), err)
 	}
-	if !hadNoEffect(err) {
+	if !HadNoEffect(err) {
 		h.Add(c.id, call, from, history.Result{Out: out}, to)
 	}
 }

@@ -49,7 +49,7 @@ func (g Gateway) Versions() versions.Store { return versionStore{g} }
 func kindOf(err error) objects.Kind {
 	e, isStatus := errors.AsType[*statusError](err)
 	switch {
-	case hadNoEffect(err):
+	case HadNoEffect(err):
 		return objects.KindUnavailable
 	case !isStatus || !isRejection(err) || e.Code == "": // the connection may have ended before the code
 		return objects.KindUnknown

@@ -1,6 +1,7 @@
 package wiring
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -22,7 +23,9 @@ func (s *System) NewFsck(cfg fsck.Config) (*fsck.Checker, error) {
 func (s *System) compareReplicas(ctx context.Context, store chain.StoreID, pace scrub.Pace) (res scrub.Result, err error) {
 	check, err := s.NewFsck(fsck.Config{})
 	if err == nil {
-		res.Repaired, res.Damaged, err = check.Reconcile(ctx, store, pace)
+		status := s.Node.ScrubStatus()[store]
+		since := cmp.Or(status.Began, status.LastBegan, time.Now()) // a retry belongs to the last pass
+		res.Repaired, res.Damaged, err = check.Reconcile(ctx, store, since, pace)
 	}
 	return res, err
 }

@@ -22,7 +22,7 @@ func (s *System) newRemoval(inUse *cluster.InUse) (*gc.Worker, error) {
 	if s.cfg.Network == nil { // inUse does not know the requests of other gateways
 		c.InUse, c.NearlyFull = inUse, s.Node.NearlyFull
 	}
-	c.AnyNearlyFull = s.Node.AnyNearlyFull
+	c.NearlyFullChains = s.Node.NearlyFullChains
 	c.Logger, c.Registry = s.cfg.Logger, s.cfg.Registerer
 	return gc.New(c)
 }

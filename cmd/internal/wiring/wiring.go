@@ -160,6 +160,8 @@ func (s *System) StartStores() (err error) {
 	if s.Client, err = client.New(client.Config{Node: s.replicas, Admit: s.cfg.Admit, ConfirmReads: s.cfg.ConfirmReads}); err != nil {
 		return err
 	}
+	stopFollowing, stopObserving := s.unsubscribe, s.Subscribe(s.Client.ObserveMap)
+	s.unsubscribe = func() { stopFollowing(); stopObserving() }
 	s.index.Store(s.Client)
 	s.startRestore()
 	inUse := &cluster.InUse{}

@@ -47,6 +47,16 @@ func resolveKeyOwner(r *request) error {
 	return nil
 }
 
+// resolveGroupToLeave is like resolveName, but also accepts the id of a lost group.
+func resolveGroupToLeave(r *request) error {
+	lost := r.snapshot.Lost(iam.KindGroup, r.account(), r.params.Get("GroupName"))
+	if lost == nil {
+		return resolveName(r)
+	}
+	r.setTarget(lost, nil)
+	return nil
+}
+
 // resolveARN resolves an ARN in any account.
 func resolveARN(r *request) error {
 	named, err := r.parseTargetARN()
@@ -122,6 +132,14 @@ func (r *request) refuse(reason string) error {
 func (r *request) requireUnrestricted() error {
 	if len(r.caller.SessionPolicies) > 0 {
 		return r.refuse("a session with session policies cannot obtain other credentials")
+	}
+	return nil
+}
+
+// requireRootForPlaceholder guards the removal of e or of a reference to it. A Deny that names e does not match the ARN of its placeholder.
+func (r *request) requireRootForPlaceholder(e *iam.Entity) error {
+	if e.IsPlaceholder() && !r.caller.Principal.Root {
+		return r.refuse("only the root can remove a lost or damaged " + string(e.Kind) + ", or a reference to it")
 	}
 	return nil
 }

@@ -41,6 +41,14 @@ func (r *request) create() error {
 			return err
 		}
 	}
+	return r.saveWithNewName()
+}
+
+// saveWithNewName refuses a name that could select another entity where both names and ids are accepted.
+func (r *request) saveWithNewName() error {
+	if e := r.target; e.Kind.LooksLikeID(e.Name) {
+		return invalid("The name %s has the form of a %s id. Choose another one.", e.Name, e.Kind)
+	}
 	return r.save()
 }
 
@@ -70,10 +78,13 @@ func renameEntity(r *request) error {
 	if err := r.require(r.result.Action); err != nil {
 		return err
 	}
-	return r.save()
+	return r.saveWithNewName()
 }
 
 func deleteEntity(r *request) error {
+	if err := r.requireRootForPlaceholder(r.target); err != nil {
+		return err
+	}
 	var first string
 	switch e := r.target; {
 	case len(e.Keys) > 0:
@@ -110,12 +121,17 @@ func getGroup(r *request) error {
 }
 
 func listGroupsForUser(r *request) error {
-	return writePage(r, "Groups", r.entitiesWithIDs(r.target.Groups), r.entityMember)
+	return writePage(r, "Groups", r.entitiesWithIDs(iam.KindGroup, r.target.Groups), r.entityMember)
 }
 
 func addUserToGroup(r *request) error { return r.changeMembership(with) }
 
-func removeUserFromGroup(r *request) error { return r.changeMembership(without) }
+func removeUserFromGroup(r *request) error {
+	if err := r.requireRootForPlaceholder(r.target); err != nil {
+		return err
+	}
+	return r.changeMembership(without)
+}
 
 // changeMembership changes the user's record, so its cost does not depend on the size of the group.
 func (r *request) changeMembership(change func([]string, string) []string) error {

@@ -64,14 +64,20 @@ func withRoot(t *testing.T, f func(t *testing.T, root client)) {
 	synctest.Test(t, func(t *testing.T) {
 		root := sigv4.Principal{AccessKey: "root-key", ID: "canonical", DisplayName: "root"}
 		c := client{t: t, store: model.New(model.Config{}), issuer: newFakeIssuer(t), call: Call{Principal: root}}
-		dir, err := iam.New(iam.Config{Records: c.store, MasterKey: [32]byte{1}, Root: sigv4.Credential{SecretKey: "root-secret", Principal: root}})
-		require.NoError(t, err)
-		go dir.Run(t.Context())
-		synctest.Wait()
-		c.service, err = New(Config{Directory: dir, HTTPClient: &http.Client{Transport: c.issuer}})
-		require.NoError(t, err)
+		c.startService()
 		f(t, c)
 	})
+}
+
+// startService replaces the service of the root's client by one that has loaded all records.
+func (c *client) startService() {
+	root := sigv4.Credential{SecretKey: "root-secret", Principal: c.call.Principal}
+	dir, err := iam.New(iam.Config{Records: c.store, MasterKey: [32]byte{1}, Root: root})
+	require.NoError(c.t, err)
+	go dir.Run(c.t.Context())
+	synctest.Wait()
+	c.service, err = New(Config{Directory: dir, HTTPClient: &http.Client{Transport: c.issuer}})
+	require.NoError(c.t, err)
 }
 
 // reply is the body of a response.

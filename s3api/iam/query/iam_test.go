@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/s3api/iam"
+	"catena/s3api/objects"
 	"catena/s3api/policy"
 	"catena/s3api/s3err"
 )
@@ -225,5 +226,53 @@ func TestRootRevokesAKeyWithoutItsUsersName(t *testing.T) {
 		root.ok("UpdateAccessKey", thief.keyParam(), "Status=Inactive")
 		thief.fails(s3err.InvalidAccessKeyId, "GetUser")
 		root.ok("DeleteAccessKey", thief.keyParam())
+	})
+}
+
+// Regression: after a salvage, a user was denied everything and could be neither repaired nor deleted.
+func TestReferencesToLostRecordsCanBeRemoved(t *testing.T) {
+	withRoot(t, func(t *testing.T, root client) {
+		const group, managed = "AGPALOST", "ANPALOST"
+		ann := root.addUser("ann", allow("*", "*"))
+		require.NoError(t, root.service.dir.Update(t.Context(), nil, func(tx *iam.Tx) error {
+			e := tx.ByName(iam.KindUser, firstAccount, "ann").Clone()
+			e.Groups, e.Attached = []string{group}, []string{managed}
+			return tx.Put(e)
+		}))
+		require.Equal(t, arn("policy/"+managed), root.ok("ListAttachedUserPolicies", "UserName=ann").get("PolicyArn"))
+		require.Equal(t, group, root.ok("ListGroupsForUser", "UserName=ann").get("GroupName"))
+		root.fails(iam.NoSuchEntity, "AddUserToGroup", "UserName=ann", "GroupName="+group)
+		root.fails(iam.NoSuchEntity, "RemoveUserFromGroup", "UserName=ann", "GroupName="+managed)
+		ann.fails(s3err.AccessDenied, "RemoveUserFromGroup", "UserName=ann", "GroupName="+group)
+
+		root.ok("DetachUserPolicy", "UserName=ann", "PolicyArn="+arn("policy/"+managed))
+		require.False(t, ann.may("s3:GetObject"))
+		root.ok("RemoveUserFromGroup", "UserName=ann", "GroupName="+group)
+		require.True(t, ann.may("s3:GetObject"))
+		root.fails(iam.NoSuchEntity, "RemoveUserFromGroup", "UserName=ann", "GroupName="+group)
+	})
+}
+
+// Regression: a Deny with the name of a group or policy did not match its placeholder.
+func TestOnlyARootRemovesReferencesToPlaceholders(t *testing.T) {
+	withRoot(t, func(t *testing.T, root client) {
+		admin := root.addUser("admin", allow("*", "*"))
+		ann := iam.Entity{Kind: iam.KindUser, Account: firstAccount, ID: "AIDAANN", Path: "/", Name: "ann"}
+		ann.Groups, ann.Attached = []string{"AGPALOST"}, []string{"ANPALOST"}
+		require.NoError(t, root.service.dir.Update(t.Context(), nil, func(tx *iam.Tx) error { return tx.Put(&ann) }))
+		admin.fails(s3err.AccessDenied, "RemoveUserFromGroup", "UserName=ann", "GroupName=AGPALOST")
+		admin.fails(s3err.AccessDenied, "DetachUserPolicy", "UserName=ann", "PolicyArn="+arn("policy/ANPALOST"))
+	})
+}
+
+func TestOnlyARootDeletesAPlaceholder(t *testing.T) {
+	withRoot(t, func(t *testing.T, root client) {
+		admin := root.addUser("admin", allow("*", "*"))
+		damaged := objects.Record{Name: "user/" + firstAccount + "/AIDAANN", Value: []byte("{")}
+		require.NoError(t, root.store.CommitRecords(t.Context(), objects.Record{Name: "absent"}, []objects.Record{damaged}))
+		root.startService()
+		admin.service = root.service
+		admin.fails(s3err.AccessDenied, "DeleteUser", "UserName=AIDAANN")
+		root.ok("DeleteUser", "UserName=AIDAANN")
 	})
 }

@@ -51,7 +51,7 @@ var groupActions = []iamAction{
 	{"GetGroup", reads, resolveName, getGroup, "GroupName" + paged},
 	{"UpdateGroup", writes, resolveName, renameEntity, "GroupName NewGroupName? NewPath?"},
 	{"AddUserToGroup", writes, resolveName, addUserToGroup, "GroupName UserName"},
-	{"RemoveUserFromGroup", writes, resolveName, removeUserFromGroup, "GroupName UserName"},
+	{"RemoveUserFromGroup", writes, resolveGroupToLeave, removeUserFromGroup, "GroupName UserName"},
 	{"ListGroups", reads, noTarget, listEntities, "PathPrefix?" + paged},
 	{"DeleteGroup", writes, resolveName, deleteEntity, "GroupName"},
 	{"PutGroupPolicy", writes, resolveName, putInlinePolicy, "GroupName PolicyName PolicyDocument"},

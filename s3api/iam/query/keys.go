@@ -25,14 +25,13 @@ func createAccessKey(r *request) error {
 	if err := r.requireUnrestricted(); err != nil {
 		return err
 	}
-	now := r.now()
-	key, err := r.tx.CreateKey(r.target, now)
+	key, err := r.tx.CreateKey(r.target, r.now())
 	if err != nil {
 		return err
 	}
 	r.issued = key.ID
-	stored := iam.AccessKey{ID: key.ID, Active: true, Generation: r.generation(), Created: now}
-	r.out = element("AccessKey", r.describeKey(stored), text("SecretAccessKey", key.Secret))
+	owner := r.tx.ByKey(key.ID)
+	r.out = element("AccessKey", r.describeKey(owner.Keys[owner.KeyIndex(key.ID)]), text("SecretAccessKey", key.Secret))
 	return nil
 }
 

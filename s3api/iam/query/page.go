@@ -1,6 +1,7 @@
 package query
 
 import (
+	"cmp"
 	"iter"
 	"slices"
 	"strings"
@@ -66,11 +67,11 @@ func sortedBy[T any](items iter.Seq[T], marker func(T) string) iter.Seq2[string,
 // entityMarker orders entities by name. A built-in policy can have the same name as another.
 func entityMarker(e *iam.Entity) string { return strings.ToLower(e.Name) + "!" + e.Account }
 
-// entitiesWithIDs returns the entities that exist, in order of name.
-func (r *request) entitiesWithIDs(ids []string) iter.Seq2[string, *iam.Entity] {
+// entitiesWithIDs returns the groups or policies that the target refers to, in order of name. It includes lost ones.
+func (r *request) entitiesWithIDs(kind iam.Kind, ids []string) iter.Seq2[string, *iam.Entity] {
 	var entities []*iam.Entity
 	for _, id := range ids {
-		if e := r.snapshot.ByID(id); e != nil {
+		if e := cmp.Or(r.snapshot.ByID(id), r.snapshot.Lost(kind, r.account(), id)); e != nil {
 			entities = append(entities, e)
 		}
 	}

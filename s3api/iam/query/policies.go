@@ -2,7 +2,6 @@ package query
 
 import (
 	"maps"
-	"slices"
 	"strings"
 
 	"catena/s3api/iam"
@@ -107,16 +106,20 @@ func attachPolicy(r *request) error {
 
 func detachPolicy(r *request) error {
 	arn := r.params.Get("PolicyArn")
-	id, err := r.findManagedPolicy(arn)
-	if err != nil || !slices.Contains(r.target.Attached, id) {
-		return notFound("attached policy", arn)
+	for _, e := range r.entitiesWithIDs(iam.KindPolicy, r.target.Attached) {
+		if e.ARN() == arn {
+			if err := r.requireRootForPlaceholder(e); err != nil {
+				return err
+			}
+			r.target.Attached = without(r.target.Attached, e.ID)
+			return r.save()
+		}
 	}
-	r.target.Attached = without(r.target.Attached, id)
-	return r.save()
+	return notFound("attached policy", arn)
 }
 
 func listAttachedPolicies(r *request) error {
-	return writePage(r, "AttachedPolicies", r.filtered(r.entitiesWithIDs(r.target.Attached)), func(e *iam.Entity) fragment {
+	return writePage(r, "AttachedPolicies", r.filtered(r.entitiesWithIDs(iam.KindPolicy, r.target.Attached)), func(e *iam.Entity) fragment {
 		return member(text("PolicyName", e.Name), text("PolicyArn", e.ARN()))
 	})
 }

@@ -1,6 +1,7 @@
 package query
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -18,7 +19,12 @@ func TestDisableKeysStopsARotatedAndRenamedUser(t *testing.T) {
 	withRoot(t, func(t *testing.T, root client) {
 		thief := root.addUser("thief", allow("*", "*"))
 		id := thief.ok("GetUser").get("UserId")
-		rotated, decoy := thief.using(thief.ok("CreateAccessKey")), thief.addUser(id)
+		rotated, decoy := thief.using(thief.ok("CreateAccessKey")), thief.addUser("decoy")
+		require.NoError(t, root.service.dir.Update(t.Context(), nil, func(tx *iam.Tx) error {
+			e := tx.ByName(iam.KindUser, firstAccount, "decoy").Clone()
+			e.Name = id // older releases allowed this name
+			return tx.Put(e)
+		}))
 		session := rotated.using(rotated.ok("GetSessionToken"))
 		thief.ok("UpdateUser", "UserName=thief", "NewUserName=other")
 		require.NoError(t, root.service.dir.Update(t.Context(), nil, func(tx *iam.Tx) error {
@@ -59,5 +65,31 @@ func TestDisableAccountKeysDisablesRoles(t *testing.T) {
 		root.ok("UpdateAssumeRolePolicy", "RoleName=web", "PolicyDocument="+doc(trust("Federated", arn("oidc-provider/id.example/Realm"), "sts:*")))
 		root.login(token).ok("GetCallerIdentity")
 		session.fails(s3err.InvalidToken, "GetCallerIdentity")
+	})
+}
+
+// Regression: a thief took a victim's id as its name, so disabling it by name disabled the victim.
+func TestNamesCannotLookLikeIDs(t *testing.T) {
+	withRoot(t, func(t *testing.T, root client) {
+		id := root.ok("CreateUser", "UserName=victim").get("UserId")
+		root.ok("CreateUser", "UserName=AIDAN")
+		root.fails(iam.ValidationError, "UpdateUser", "UserName=AIDAN", "NewUserName="+id)
+		root.fails(iam.ValidationError, "CreateUser", "UserName="+id)
+		root.fails(iam.ValidationError, "CreateUser", "UserName="+strings.ToLower(id))
+	})
+}
+
+func TestDisableAccountKeysEndsSessionsOfTheConfiguredKey(t *testing.T) {
+	withRoot(t, func(t *testing.T, root client) {
+		tenant := root.addAccount()
+		role := "RoleArn=" + tenant.ok("CreateRole", "RoleName=guest", "AssumeRolePolicyDocument="+trustAccount).get("Arn")
+		for range 2 {
+			session := root.using(root.ok("GetSessionToken"))
+			guest := session.using(session.ok("AssumeRole", role, "RoleSessionName=test"))
+			guest.ok("GetCallerIdentity")
+			root.disableAccountKeys()
+			session.fails(s3err.InvalidToken, "GetCallerIdentity")
+			guest.fails(s3err.InvalidToken, "GetCallerIdentity")
+		}
 	})
 }

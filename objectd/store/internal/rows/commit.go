@@ -76,6 +76,12 @@ func (d *DB) Commit(b *pebble.Batch, after func()) error {
 	return nil
 }
 
+// AwaitCallbacks waits for the after callbacks of all batches that are visible. Commit holds d.mu until its callback returns.
+func (d *DB) AwaitCallbacks() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+}
+
 // beginFlush begins a flush, and returns a channel that is closed at its end.
 func (d *DB) beginFlush() (flushed <-chan struct{}, err error) {
 	err = d.guard("flush rows", func() (err error) { flushed, err = d.AsyncFlush(); return err })
@@ -91,7 +97,11 @@ func (d *DB) Load(b *pebble.Batch) error {
 		}
 	default:
 	}
-	return d.guard("rebuild rows", func() error { return d.Apply(b, pebble.NoSync) })
+	if err := d.guard("rebuild rows", func() error { return d.Apply(b, pebble.NoSync) }); err != nil {
+		return err
+	}
+	d.shared.drop()
+	return nil
 }
 
 // Flush makes all applied changes durable. It returns an error if the store fails, or if the disk is full

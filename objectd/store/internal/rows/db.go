@@ -92,6 +92,14 @@ func (c *Config) l0Threshold() int {
 	return 8
 }
 
+// blockSize is about four times Pebble's default. Without cgo, the garbage collector marks three objects for each cached block, which
+// takes seconds in a large cache of small blocks. With its metadata, a block fits an allocation of 16 KiB.
+const blockSize = 16<<10 - 512
+
+// privateCacheBytes is the capacity for blocks if Config.Cache is nil. The memtables alone would fill Pebble's default cache, and a
+// rebuild would then read filters and indexes again for each row.
+const privateCacheBytes = 128 << 20
+
 // open opens Pebble in dir. It disables Pebble's write stalls, which never end if Pebble
 // has failed. gate replaces them.
 func (d *DB) open(dir string) (*pebble.DB, error) {
@@ -108,6 +116,7 @@ func (d *DB) open(dir string) (*pebble.DB, error) {
 		LBaseMaxBytes:               4 * d.cfg.MemTableBytes,
 		MaxOpenFiles:                d.cfg.OpenFiles,
 		Cache:                       d.cfg.Cache,
+		CacheSize:                   2*d.cfg.MemTableBytes + privateCacheBytes,
 		EventListener: &pebble.EventListener{
 			BackgroundError: d.backgroundError,
 			// The default handler calls Fatalf in the middle of a compaction, whose
@@ -129,6 +138,7 @@ func (d *DB) open(dir string) (*pebble.DB, error) {
 	opts.Experimental.DisableIngestAsFlushable = func() bool { return true }
 	for i := range opts.Levels {
 		opts.Levels[i].FilterPolicy = bloom.FilterPolicy(10)
+		opts.Levels[i].BlockSize = blockSize
 	}
 	compactions := holdCompactions()
 	opts.Experimental.CompactionScheduler = compactions

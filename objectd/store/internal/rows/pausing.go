@@ -37,6 +37,9 @@ func (f pausingFS) Create(name string) (vfs.File, error) {
 			return nil, err
 		}
 	}
+	if isManifestMarker(name) {
+		return createMarker(f.FS, name)
+	}
 	return f.FS.Create(name)
 }
 

@@ -89,3 +89,6 @@ func parseName(name string) (uint32, bool) {
 	n, err := strconv.ParseUint(base, 10, 32)
 	return uint32(n), err == nil && n <= math.MaxUint32
 }
+
+// Floor returns a replay position that the rows had durably reached before the current use began.
+func (f *File) Floor() uint64 { return f.floor }

@@ -25,14 +25,15 @@ func (d *Dir) RewriteHeader(slot uint32, inc uint64) (Kind, error) {
 	return h.Kind, d.putHeader(g.File, h.Encode())
 }
 
-// RestoreHeader durably writes a header to a file in path that has no valid one.
+// RestoreHeader durably writes a header to a file in path that has no valid one. It leaves the second copy to Open,
+// which takes equal copies as proof that the first was synced.
 func RestoreHeader(fs vfs.FS, path string, h Header) error {
 	f, err := fs.OpenRW(vfs.Join(path, Name(h.Slot)))
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	if _, err := f.WriteAt(append(h.Encode(), h.Encode()...), 0); err != nil {
+	if _, err := f.WriteAt(h.Encode(), 0); err != nil {
 		return err
 	}
 	return f.SyncData()

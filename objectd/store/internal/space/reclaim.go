@@ -57,7 +57,23 @@ func (s *Space) takeFreeable(position uint64) []Extent {
 	}
 	clear(s.freeing[len(keep):])
 	s.freeing = keep
-	return slices.DeleteFunc(out, func(e Extent) bool { return s.segs[e.Slot].live <= 0 })
+	out = slices.DeleteFunc(out, func(e Extent) bool { return s.segs[e.Slot].live <= 0 })
+	return append(out, s.takeShortEnds(out)...)
+}
+
+// takeShortEnds closes the segments of the holes that have less than an eighth left, and returns their unused ends. If all
+// chunks are too large for such an end, it would keep its blocks as long as one chunk of the segment lives. The caller holds mu.
+func (s *Space) takeShortEnds(holes []Extent) (ends []Extent) {
+	size := s.cfg.Segments.SegmentSize()
+	for _, e := range holes {
+		c := s.segs[e.Slot]
+		if room := size - c.next; room > 0 && room < (size-segment.HeaderBytes)/8 && c.reservations == 0 && c.Length() == size {
+			ends = append(ends, Extent{Slot: c.Slot, Inc: c.Inc, Off: c.next, N: uint32(room)})
+			s.removeFromRoomList(c)
+			c.next = size
+		}
+	}
+	return ends
 }
 
 // takeEmpty removes the segments without live extents from segs and returns them. An empty

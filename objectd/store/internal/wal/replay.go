@@ -57,7 +57,7 @@ func (l *Log) Replay(from uint64, visit func(Record) error) (last uint64, err er
 // segment replays one segment and reports whether the log continues after it.
 func (rp *replay) segment(g *logSegment) (marked bool, err error) {
 	sc := newScanner(g, segment.HeaderBytes)
-	sc.synced = rp.from - 1
+	sc.synced = max(rp.from-1, rp.l.cfg.Synced)
 	g.index, g.end, g.marked = nil, segment.HeaderBytes, false
 	for {
 		b, err := rp.nextBatch(sc)

@@ -28,6 +28,8 @@ type Survey struct {
 	Gaps                []Gap
 	// HasBothEnds is set if no absent segment can hold earlier or later records. Later ones would follow an end mark.
 	HasBothEnds bool
+	// HasEnd is set if nothing suggests records after Last.
+	HasEnd bool
 }
 
 // walker is the state of Walk.
@@ -68,6 +70,7 @@ func Walk(d *segment.Dir, synced uint64, visit func(Record) error) (Survey, erro
 	if end.From = w.Last + 1; lacksEnd || w.Last < w.Synced {
 		w.Gaps = append(w.Gaps, end)
 	}
+	w.HasEnd = isOpen && !lacksEnd && w.Last >= w.Synced
 	w.HasBothEnds = isOpen && (w.First == 1 || d.HasBeginning())
 	return w.Survey, nil
 }

@@ -33,8 +33,7 @@ type Log struct {
 	bulk, ready *queue
 	tail        tail
 	supply      supply
-	// written is the number of bytes written since Open, and copied the part of it in groups that begin with an item
-	// of maintenance.
+	// written is the number of bytes written since Open, and copied the share of maintenance in it.
 	written, copied atomic.Int64
 	// calls measures the writes and syncs of the log. On a frozen file system, writes hang. Chunk syncs
 	// are left out, because their duration depends on the size of the chunks.
@@ -131,19 +130,32 @@ func (l *Log) Written() int64 { return l.written.Load() }
 // Grown returns the number of bytes written since Open, except by maintenance.
 func (l *Log) Grown() int64 { return l.written.Load() - l.copied.Load() }
 
+// Copied returns the number of bytes that maintenance has written since Open.
+func (l *Log) Copied() int64 { return l.copied.Load() }
+
 // DiskWait returns the average wait for writes and syncs of the log since its last call: see vfs.Calls.
 func (l *Log) DiskWait() time.Duration { return l.calls.Wait() }
 
 // Abandoned reports whether the log has ended because the disk was full while the store closed.
 func (l *Log) Abandoned() bool { return l.abandoned.Load() }
 
+// urgentShare returns the part of a group's written bytes that belongs to items of maintenance.
+func urgentShare(items []Item, written int64) int64 {
+	var urgent, all int64
+	for i := range items {
+		all += items[i].size
+		if items[i].urgent {
+			urgent += items[i].size
+		}
+	}
+	return written * urgent / max(all, 1)
+}
+
 // commit makes a group durable and visible, and calls its Done functions.
 func (l *Log) commit(items []Item) {
 	before := l.written.Load()
 	n, err := l.writeAndPublish(items)
-	if items[0].urgent {
-		l.copied.Add(l.written.Load() - before)
-	}
+	l.copied.Add(urgentShare(items, l.written.Load()-before))
 	for i := range items {
 		it := &items[i]
 		switch {

@@ -1,0 +1,23 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"catena/cmd/internal/admin"
+	"catena/objectd/store"
+)
+
+func TestStatusWarnsAtTheSoftLimit(t *testing.T) {
+	text := func(nearlyFull, full bool) string {
+		var b strings.Builder
+		sp := spaceFor(store.Stats{NearlyFull: nearlyFull, Free: 10 << 20, Kept: 20 << 20, Dead: 30 << 20}, device{}, 0)
+		printStores(&b, admin.Status{Stores: []admin.Store{{ID: "0123456789", State: "live", Alive: true, Full: full, Space: sp}}})
+		return b.String()
+	}
+	require.Regexp(t, `01234567 is nearly full: 10\S+ is free, 20\S+ more is reserved .* can free 30`, text(true, false))
+	require.NotContains(t, text(false, false), "nearly full")
+	require.NotContains(t, text(true, true), "nearly full")
+}

@@ -1,0 +1,52 @@
+package harness
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+// Usage returns the used and the available bytes of the file system, as df does.
+func (l *Loop) Usage() (used, available int64, err error) {
+	var st unix.Statfs_t
+	if err := unix.Statfs(l.Mount, &st); err != nil {
+		return 0, 0, fmt.Errorf("harness: usage of %s: %w", l.Mount, err)
+	}
+	return int64(st.Blocks-st.Bfree) * int64(st.Bsize), int64(st.Bavail) * int64(st.Bsize), nil
+}
+
+// Written returns the kernel's count of the bytes written to the device, which includes the journal. It need not start at 0.
+func (l *Loop) Written() (int64, error) {
+	const sectorsField, sectorSize = 6, 512
+	var st unix.Stat_t
+	if err := unix.Stat(l.Mount, &st); err != nil {
+		return 0, fmt.Errorf("harness: device of %s: %w", l.Mount, err)
+	}
+	b, err := os.ReadFile(fmt.Sprintf("/sys/dev/block/%d:%d/stat", unix.Major(uint64(st.Dev)), unix.Minor(uint64(st.Dev))))
+	if err != nil {
+		return 0, err
+	}
+	sectors, err := strconv.ParseInt(strings.Fields(string(b))[sectorsField], 10, 64)
+	return sectors * sectorSize, err
+}
+
+// Exhaust takes all available blocks with a file. Closing the file frees them.
+func (l *Loop) Exhaust() (*os.File, error) {
+	f, err := os.Create(filepath.Join(l.Mount, "ballast"))
+	if err != nil {
+		return nil, err
+	}
+	// ext4 keeps what a failed call has allocated.
+	if err = unix.Fallocate(int(f.Fd()), 0, 0, 1<<40); errors.Is(err, unix.ENOSPC) {
+		err = nil
+	}
+	if err = errors.Join(err, os.Remove(f.Name())); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
+}

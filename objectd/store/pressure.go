@@ -1,0 +1,80 @@
+package store
+
+import (
+	"time"
+
+	"catena/objectd/store/internal/segment"
+)
+
+// While space is plentiful, compaction saves writes, and half of the log may be dead. Two states trade more writes for space:
+//   - A store is crowded if it uses more than two thirds of its room. Dead records alone should not make it nearly full, because
+//     that limits writes and ends long reads. They still can if small objects fill 70 % of the disk: see maxCrowdedCost.
+//   - A store is settling if it was nearly full recently and has few writes now. An operator who has deleted objects expects
+//     their space back.
+const (
+	// deadBytesDivisor divides the live bytes. The result is what dead records may add in both states.
+	deadBytesDivisor = 12
+	// maxCrowdedCost limits the bytes that a crowded store copies for each byte that it frees, because clients need the disk too.
+	maxCrowdedCost = 7
+	// settleFor is how long a store can be settling after it was nearly full.
+	settleFor = 24 * time.Hour
+	// idleGrowthDivisor divides the segment size. The result is what the log of a settling store may grow by in flushEvery.
+	idleGrowthDivisor = 64
+	// scanPauseFactor is the pause after a scan of the rows, as a multiple of its duration. Urgent scans ignore it.
+	scanPauseFactor = 100
+)
+
+// compactionDivisors sets the size of compaction's steps. Each field is a divisor of the log's size.
+type compactionDivisors struct {
+	// scan is the growth after which the rows are scanned again.
+	scan int
+	// step is the part whose live records are copied together. They take space twice until the step ends.
+	step int
+	// growth is what other writes may add during a step.
+	growth int64
+}
+
+// compactionDivisors returns long steps if there is room, because each one scans all rows. In a crowded store, the three
+// parts add up to about 5 % of the log, because they take space in addition to its dead records.
+func (s *Store) compactionDivisors() compactionDivisors {
+	if s.isCrowded() {
+		return compactionDivisors{scan: 64, step: 32, growth: 128}
+	}
+	return compactionDivisors{scan: 4, step: 4, growth: 2}
+}
+
+// isCrowded ignores the size of the file system: a small store among other files has little to free.
+func (s *Store) isCrowded() bool {
+	n, _ := s.segs.Count()
+	return int64(n[segment.Record])*s.cfg.SegmentSize+s.space.Stats().Bytes > 2*s.LastFree()
+}
+
+// updateSettling is called every flushEvery. It reports whether the store is settling.
+func (m *maintenance) updateSettling() bool {
+	grown, nearlyFullAt := m.s.log.Grown(), m.s.free.last.Load().nearlyFullAt
+	isQuiet := grown-m.grown <= m.s.cfg.SegmentSize/idleGrowthDivisor
+	m.grown = grown
+	isSettling := isQuiet && !nearlyFullAt.IsZero() && m.s.cfg.Now().Sub(nearlyFullAt) < settleFor
+	if was := m.settling.Swap(isSettling); isSettling && !was {
+		m.seen = 0 // the last scan allowed more dead records
+	}
+	return isSettling
+}
+
+// exceedsDeadLimit reports whether a crowded or settling store must compact its n ended segments. Chunks count
+// as live bytes, so a store of large objects rarely does.
+func (m *maintenance) exceedsDeadLimit(n int, live liveness) bool {
+	cfg := &m.s.cfg
+	copies, dead := sizeOfCopies(cfg, live), reclaimable(n, cfg, live)
+	if dead < max(cfg.SegmentSize, (copies+m.s.space.Stats().Bytes)/deadBytesDivisor) {
+		return false
+	}
+	return m.settling.Load() || m.s.isCrowded() && copies <= maxCrowdedCost*dead
+}
+
+// scanPauseElapsed reports whether the pause after the last scan has ended.
+func (m *maintenance) scanPauseElapsed() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return !time.Now().Before(m.scanPauseEnd)
+}

@@ -1,0 +1,70 @@
+package store
+
+import (
+	"errors"
+	"io"
+
+	"catena/objectd/vfs"
+)
+
+// previewDir returns the directory for the rows of a dry run. Nothing reads what a crash leaves there.
+func (s *Store) previewDir() string { return vfs.Join(s.cfg.Dir, rowsDir+".tmp") }
+
+// previewSalvage sets in.Objects in a dry run, and returns ErrUncertain if there are any. The operator may then still put a file back.
+func previewSalvage(cfg Config, in *inspection) error {
+	cfg.readOnly = true
+	return offline(cfg, func(s *Store) error {
+		v := newSalvager(s, in, RebuildOptions{Uncertain: ListUncertain})
+		err := v.run(v.findBounds, s.openSegments, v.openPreviewRows, v.mergeRecords, v.findCopies, v.listObjects)
+		if s.rows != nil && s.Failed() == nil {
+			err = errors.Join(err, s.closeRows())
+		}
+		return errors.Join(err, s.cfg.FS.RemoveAll(s.previewDir()))
+	})
+}
+
+// openPreviewRows opens a copy of the rows, or rebuilt ones.
+func (v *salvager) openPreviewRows() (err error) {
+	s := v.s
+	if v.in.rowsUsable {
+		err = copyDir(s.cfg.FS, vfs.Join(s.cfg.Dir, rowsDir), s.previewDir())
+	} else {
+		err = s.build(v.newRebuilder(), s.previewDir())
+	}
+	if err == nil {
+		s.rows, err = s.openRows(s.previewDir())
+	}
+	return err
+}
+
+// copyDir replaces a directory by a copy of the files in another. It syncs nothing.
+func copyDir(fs vfs.FS, from, to string) error {
+	names, err := fs.List(from)
+	if err := errors.Join(err, fs.RemoveAll(to), fs.MkdirAll(to)); err != nil {
+		return err
+	}
+	for _, name := range names {
+		if err := copyFileContent(fs, vfs.Join(from, name), vfs.Join(to, name)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func copyFileContent(fs vfs.FS, from, to string) error {
+	src, err := fs.Open(from)
+	if err != nil {
+		return err
+	}
+	defer src.Close()
+	size, err := src.Size()
+	if err != nil {
+		return err
+	}
+	dst, err := fs.Create(to)
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(io.NewOffsetWriter(dst, 0), io.NewSectionReader(src, 0, size))
+	return errors.Join(err, dst.Close())
+}

@@ -1,7 +1,0 @@
-#include "textflag.h"
-
-// func line(address uintptr)
-TEXT ·line(SB), NOSPLIT, $0-8
-	MOVQ       address+0(FP), AX
-	PREFETCHT0 (AX)
-	RET
