@@ -248,16 +248,16 @@ func (d *disk) use(work func() error) error {
 	return work()
 }
 
-// close closes the store once all its users are done. It does not wait for a disk that
-// fails (see endHang), since calls to that may never return. BeginClose makes the store refuse writes
-// that wait for space, so that close does not wait for them either.
+// close closes the store once all its users are done. The failure of a disk is no error, because the store has logged it.
+// close does not wait for a disk that fails (see endHang), since calls to that may never return.
+// BeginClose makes the store refuse writes that wait for space, so that close does not wait for them either.
 func (d *disk) close() error {
 	if d.st == nil {
 		return nil
 	}
 	select {
 	case <-d.beginClose():
-		if d.failure() != nil || errors.Is(d.closeErr, errLeftBehind) { // OnFail may not have been called yet
+		if d.hasFailed() {
 			return nil
 		}
 		return d.closeErr

@@ -2,6 +2,7 @@ package objectd
 
 import (
 	"context"
+	"log/slog"
 	"strings"
 	"sync"
 	"syscall"
@@ -186,6 +187,22 @@ func TestStopWithAHangingDisk(t *testing.T) {
 		require.Less(t, time.Since(began), 20*time.Second)
 		close(release)
 		synctest.Wait()
+	})
+}
+
+// Regression: if a store failed while it closed, the stop returned an error unless OnFail had run by then.
+func TestStoreThatFailsWhileClosingDoesNotFailTheStop(t *testing.T) {
+	bubbletest.Run(t, func(t *testing.T) {
+		h := newHost(t, 1)
+		cfg := h.config()
+		cfg.Logger = slog.New(slog.DiscardHandler)
+		d := newDisk(cfg.Disks[0])
+		var err error
+		d.st, err = store.Open(cfg.storeConfig(cfg.Disks[0], nil, nil)) // OnFail never runs
+		require.NoError(t, err)
+		h.disks[0].Fail(vfs.OpMutating, nil, 0, true, syscall.EIO)
+		require.NoError(t, d.close())
+		require.ErrorIs(t, d.closeErr, store.ErrFailed)
 	})
 }
 
