@@ -35,15 +35,16 @@ var errBacklog = errors.New("too many uploads are waiting for the disks")
 type backlog struct {
 	total, old, starved int
 	networks            map[netip.Prefix]int
+	credentials         map[credential]int
 	// countAt is the time of the next count.
 	countAt time.Duration
 }
 
-// refuses reports whether the backlog is too long, and a network has at least an average part of it.
-func (b *backlog) refuses(from netip.Prefix) bool {
+// refuses reports whether the backlog is too long, and both a network and a credential have at least an average part of it.
+func (b *backlog) refuses(from netip.Prefix, with credential) bool {
 	own := b.networks[from]
 	tooLong := b.total >= maxBacklog && b.old >= minBacklog || b.starved >= minBacklog
-	return tooLong && own >= minBacklog && own*len(b.networks) >= b.total
+	return tooLong && own >= minBacklog && own*len(b.networks) >= b.total && b.credentials[with]*len(b.credentials) >= b.total
 }
 
 // checkBacklog returns SlowDown for a long upload that would only add to the backlog.
@@ -52,7 +53,7 @@ func (ex *exchange) checkBacklog() error {
 		return nil
 	}
 	from := ex.party()
-	uploads, refused := ex.srv.slots.backlogOf(from, ex.srv.clock())
+	uploads, refused := ex.srv.slots.backlogOf(from, ex.signedWith(), ex.srv.clock())
 	if !refused {
 		return nil
 	}
@@ -63,14 +64,14 @@ func (ex *exchange) checkBacklog() error {
 }
 
 // backlogOf returns the number of uploads that a network has in the backlog, and whether it may add no more.
-func (s *slots) backlogOf(from netip.Prefix, now time.Duration) (uploads int, refused bool) {
+func (s *slots) backlogOf(from netip.Prefix, with credential, now time.Duration) (uploads int, refused bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if now >= s.backlog.countAt {
 		s.backlog = s.countBacklog()
 		s.backlog.countAt = now + searchInterval
 	}
-	return s.backlog.networks[from], s.backlog.refuses(from)
+	return s.backlog.networks[from], s.backlog.refuses(from, with)
 }
 
 // isInBacklog reports whether the request waits for data chains, or for a turn to hash its body. Other goroutines may call it.
@@ -78,13 +79,14 @@ func (ex *exchange) isInBacklog() bool { return ex.space.IsWriting() || ex.await
 
 // countBacklog counts the uploads in the backlog. The caller holds mu.
 func (s *slots) countBacklog() backlog {
-	b, now := backlog{networks: map[netip.Prefix]int{}}, time.Now()
+	b, now := backlog{networks: map[netip.Prefix]int{}, credentials: map[credential]int{}}, time.Now()
 	for ex := range s.holders {
 		if !ex.isInBacklog() {
 			continue
 		}
 		b.total++
 		b.networks[ex.party()]++
+		b.credentials[ex.signedWith()]++
 		// The age is without the waits for the client. A copy receives nothing, so its rate is unknown.
 		age, received := now.Sub(ex.start)-time.Duration(ex.clientWait.Load()), ex.c.wire.received.Load()
 		if age >= backlogAge {

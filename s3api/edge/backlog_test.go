@@ -128,7 +128,7 @@ func TestUploadsThatWaitForAProcessorAreInTheBacklog(t *testing.T) {
 		}
 		u.begin(minBacklog, heavy, putOf("quick", longBody))
 		time.Sleep(starvedAge)
-		_, refused := u.srv.slots.backlogOf(clientNetwork(netip.MustParseAddr(heavy)), u.srv.clock())
+		_, refused := u.srv.slots.backlogOf(clientNetwork(netip.MustParseAddr(heavy)), credential{isKnown: true, origin: testKey}, u.srv.clock())
 		require.True(u.t, refused)
 	})
 }

@@ -36,6 +36,7 @@ type budget struct {
 	networks map[netip.Prefix]*network // those with claims
 	granted  map[*claim]struct{}
 	turns    []*network // those with waiting claims, in the order of their turns
+	spare    []*network // saves endTurnOf an allocation
 	// smallestNext is set if the smallest claim has the next turn.
 	smallestNext bool
 	// lastRange is like network.lastRange, for all networks.
@@ -71,6 +72,8 @@ type claim struct {
 	gone func() bool
 	// listed is zero unless the claim is for a listing.
 	listed keyRange
+	// credential is only set if the claim has to wait.
+	credential credential
 }
 
 // noWait is the ready of claims that need not wait.
@@ -100,7 +103,7 @@ func (b *budget) add(c *claim, from netip.Prefix) *claim {
 		b.accept(c)
 		return c
 	}
-	c.since, c.ready = time.Now(), make(chan struct{})
+	c.since, c.ready, c.credential = time.Now(), make(chan struct{}), c.ex.signedWith()
 	if len(c.from.waiting) == 0 {
 		b.turns = append(b.turns, c.from)
 	}
@@ -209,6 +212,7 @@ func (b *budget) grant() {
 		if len(n.waiting) > 0 { // its next turn is after those of the others
 			b.turns = append(slices.Delete(b.turns, i, i+1), n)
 		}
+		b.endTurnOf(c.credential)
 		b.accept(c)
 		close(c.ready)
 	}

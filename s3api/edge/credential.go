@@ -1,0 +1,41 @@
+package edge
+
+import "catena/s3api/sigv4"
+
+// One key can be used from hundreds of addresses, and each would get its own turn. So credentials take turns first, and the
+// networks of each credential share its turns. A client then waits for one claim of such a crowd, not for one of each address.
+// Shares still belong to networks, so a client with many keys gains nothing on one address.
+
+// credential is what a request was authenticated with. All anonymous requests have the same one. It is zero before authentication.
+type credential struct {
+	isKnown bool
+	origin  string
+	// isDelegated separates the URLs and forms that a key has signed for others from the requests of its owner.
+	isDelegated bool
+}
+
+// signedWith returns the credential of the request. ex may be nil.
+func (ex *exchange) signedWith() credential {
+	if ex == nil || ex.req == nil {
+		return credential{}
+	}
+	return credential{isKnown: true, origin: ex.req.Principal.Origin, isDelegated: ex.req.Auth != sigv4.AuthHeader}
+}
+
+// endTurnOf moves all networks that wait with a credential behind the others, and keeps the order otherwise. The caller holds mu.
+func (b *budget) endTurnOf(used credential) {
+	if !used.isKnown {
+		return
+	}
+	first, last := b.turns[:0], b.spare[:0]
+	for _, n := range b.turns {
+		if n.waiting[0].credential == used {
+			last = append(last, n)
+		} else {
+			first = append(first, n)
+		}
+	}
+	b.turns = append(first, last...)
+	clear(last)
+	b.spare = last
+}
