@@ -9,6 +9,7 @@ import (
 	"catena/s3api/edge"
 	"catena/s3api/iam/query"
 	"catena/s3api/objects"
+	"catena/s3api/quota"
 	"catena/s3api/route"
 )
 
@@ -18,6 +19,7 @@ type API struct {
 	backend    objects.Backend
 	authorizer *access.Authorizer
 	query      *query.Service
+	quotas     *quota.Enforcer
 	ops        map[route.Operation]edge.Handler
 	frames     sync.Pool // of *[]byte, each of cfg.FrameSize
 	metrics    *metrics
@@ -59,6 +61,9 @@ func New(cfg Config) (*API, error) {
 		return nil, err
 	}
 	if a.query, err = query.New(query.Config{Directory: cfg.Directory, Now: cfg.Clock, Logger: cfg.Logger}); err != nil {
+		return nil, err
+	}
+	if a.quotas, err = newEnforcer(cfg); err != nil {
 		return nil, err
 	}
 	a.metrics, err = newMetrics(cfg.Registerer)
@@ -154,6 +159,10 @@ func (a *API) handle(ctx context.Context, req *edge.Request) (*edge.Response, er
 	}
 	if err := a.checkHost(ctx, req); err != nil {
 		return nil, err
+	}
+	if claim := a.beginClaim(req); claim != nil {
+		defer claim.End()
+		ctx = quota.With(ctx, claim)
 	}
 	res, err := a.ops[req.Op](objects.WithGuard(ctx, permit), req)
 	if err != nil {

@@ -30,6 +30,8 @@ type Config struct {
 	Ownership access.Ownership
 	// Grace is how long cached settings of buckets are used while they cannot be read. Default settings.DefaultGrace.
 	Grace time.Duration
+	// ReleaseGrace is that of quota.Config.
+	ReleaseGrace time.Duration
 	// TokenKey authenticates continuation tokens. It must be the same in all gateways of a
 	// cluster. Otherwise a client gets InvalidArgument if another gateway serves its next page.
 	// The default is a constant. That only detects mistakes, but a forged token reveals nothing

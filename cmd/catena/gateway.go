@@ -49,6 +49,7 @@ func (g *gateway) start(ctx context.Context) error {
 	api, err := s3api.New(s3api.Config{
 		Backend: g.srv.Backend, Region: g.srv.Config.Region, Logger: requestLog(g.srv.Log), Registerer: g.srv.Metrics, TokenKey: g.srv.Keys.ClusterSecret[:],
 		Capacity: g.srv.capacity, Directory: directory, Grace: g.srv.Config.AccessGrace, Ownership: access.Ownership(g.srv.Config.ObjectOwnership),
+		ReleaseGrace: g.srv.Config.ReleaseGrace,
 	})
 	if err != nil {
 		return err

@@ -102,7 +102,7 @@ func newRoot(env environment) *cobra.Command {
 	addGroup(root, "Find and repair damage:", scrubCommand(env), fsckCommand(env))
 	addGroup(root, "Grow and shrink a cluster:", storeCommand(env), nodeCommand(env), planCommand(env))
 	addGroup(root, "Protect the masters' state:", backupCommand(env), restoreCommand(env))
-	addGroup(root, "Work with buckets:", duCommand(env), bucketCommand(env), objectCommand(env))
+	addGroup(root, "Work with buckets:", duCommand(env), quotaCommand(env), bucketCommand(env), objectCommand(env))
 	addGroup(root, "Control access:", accountCommand(env), userCommand(env), groupCommand(env), policyCommand(env), keyCommand(env))
 	root.AddCommand(benchCommand(env), versionCommand(env), probeCommand())
 	return root

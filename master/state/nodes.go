@@ -22,8 +22,11 @@ var ErrNeedsUpgrade = errors.New("the cluster's feature level is too low; run `c
 // generation, and drop it when they rewrite the record.
 const FeatureDisableKeys = 12
 
+// FeatureQuotas is the feature level that allows quotas. Older gateways would ignore them, and drop them when they rewrite the account.
+const FeatureQuotas = 13
+
 // NewestFeature is the highest feature level that this release supports.
-const NewestFeature = FeatureDisableKeys
+const NewestFeature = FeatureQuotas
 
 // maxNodes keeps invalid commands from exhausting the memory of every voter.
 const maxNodes = 1 << 12

@@ -11,6 +11,7 @@ import (
 	"catena/chain/data"
 	"catena/chain/tablet"
 	"catena/s3api/objects"
+	"catena/s3api/quota"
 )
 
 // headers creates the headers of a blob's chunks. Each has a new id.
@@ -128,6 +129,9 @@ func (r *request) store(ctx context.Context, bucket chain.BucketID, body io.Read
 			return nil, err
 		}
 		return &blob{id: id, size: size, bytes: b}, nil
+	}
+	if err := quota.ClaimOf(ctx).Check(ctx, max(size, 0)); err != nil {
+		return nil, err
 	}
 	stamp, err := r.stamp(ctx, bucket) // only chunks need one
 	if err != nil {
@@ -259,7 +263,11 @@ func (w *writer) finish(total int64, err error) (*blob, error) {
 // commit discards the blob. Otherwise repeated refused writes would fill the disks for a day. If that is
 // unknown, a row may refer to the blob.
 func (r *request) commit(ctx context.Context, ref bucketRef, b *blob, act tablet.Action) (tablet.Answer, error) {
-	if err := r.awaitOverwrite(ctx, ref.id, len(b.bytes)); err != nil {
+	err := r.awaitOverwrite(ctx, ref.id, len(b.bytes))
+	if err == nil {
+		err = quota.ClaimOf(ctx).Commit(ctx, b.size, len(b.extents) > 0)
+	}
+	if err != nil {
 		r.discard(ctx, b)
 		return tablet.Answer{}, err
 	}

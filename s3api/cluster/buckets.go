@@ -9,6 +9,7 @@ import (
 	"catena/chain"
 	"catena/chain/tablet"
 	"catena/s3api/objects"
+	"catena/s3api/quota"
 )
 
 // maxRanges limits the number of tablets of a bucket.
@@ -76,15 +77,14 @@ func (c *Cluster) CreateBucket(ctx context.Context, b objects.Bucket) (objects.B
 	if !b.Created.IsZero() {
 		rec.Created = b.Created.UnixMilli()
 	}
+	if err := quota.ClaimOf(ctx).CommitBucket(ctx); err != nil {
+		return r.existingOr(ctx, b, err)
+	}
 	for range maxBucketTries {
 		now, changed, err := r.compareAndSet(ctx, nil, rec)
-		if objects.KindOf(err) == objects.KindFull {
-			// A full store refuses the command even if it would change nothing.
-			if old, oerr := c.Bucket(objects.WithGuard(ctx, nil), b.Name); oerr == nil {
-				return old, r.fail(objects.KindBucketExists, "", nil)
-			}
-		}
 		switch {
+		case objects.KindOf(err) == objects.KindFull:
+			return r.existingOr(ctx, b, err)
 		case err != nil:
 			return b, err
 		case changed:
@@ -99,6 +99,14 @@ func (c *Cluster) CreateBucket(ctx context.Context, b objects.Bucket) (objects.B
 		}
 	}
 	return b, r.fail(objects.KindUnavailable, "", errBucketChanges)
+}
+
+// existingOr returns the result of a CreateBucket that was refused for lack of space. A bucket that exists needs none.
+func (r *request) existingOr(ctx context.Context, b objects.Bucket, refusal error) (objects.Bucket, error) {
+	if old, err := r.c.Bucket(objects.WithGuard(ctx, nil), b.Name); err == nil {
+		return old, r.fail(objects.KindBucketExists, "", nil)
+	}
+	return b, refusal
 }
 
 // publish sends the row of a new or changed record to the bucket's tablets. If it fails, later operations on the bucket complete

@@ -8,6 +8,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/tablet"
+	"catena/s3api/quota"
 	"catena/s3api/stage"
 )
 
@@ -25,6 +26,10 @@ func (w *writer) slot() (*chunk, error) {
 
 // start opens a chunk and writes the frames that it already has. After an error it drops the chunk.
 func (w *writer) start(k *chunk, size int) error {
+	if err := quota.ClaimOf(w.ctx).Reserve(w.ctx, int64(size)); err != nil {
+		w.drop(k)
+		return err
+	}
 	defer beginDataWrite(w.ctx)()
 	k.size, k.used = size, size
 	w.chunks = append(w.chunks, k)

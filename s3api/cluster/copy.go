@@ -13,6 +13,7 @@ import (
 	"catena/chain/tablet"
 	"catena/s3api/checksum"
 	"catena/s3api/objects"
+	"catena/s3api/quota"
 )
 
 // maxCopies is how often a copy is restarted because a chunk of its source is gone.
@@ -141,6 +142,9 @@ func (r *request) copyFrom(ctx context.Context, src *source, q objects.Copy) (ob
 	if ref, err = r.precheck(ctx, ref, q.If, "", src.row.Object.Size); err != nil {
 		return objects.Info{}, err
 	}
+	if err := quota.ClaimOf(ctx).Check(ctx, src.row.Object.Size); err != nil {
+		return objects.Info{}, err
+	}
 	act, parts, err := r.copyRow(ctx, src, q)
 	if err != nil {
 		return objects.Info{}, err
@@ -251,6 +255,9 @@ func (r *request) copyPart(ctx context.Context, ref bucketRef, id chain.ID128, u
 		return objects.Part{}, src.r.fail(objects.KindInvalidRange, "", nil)
 	case q.MaxSize > 0 && n > q.MaxSize:
 		return objects.Part{}, src.r.fail(objects.KindTooLarge, "", nil)
+	}
+	if err := quota.ClaimOf(ctx).Check(ctx, n); err != nil {
+		return objects.Part{}, err
 	}
 	want := checksum.Algorithm(up.Algorithm)
 	if want == checksum.None {

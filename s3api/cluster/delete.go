@@ -5,6 +5,7 @@ import (
 
 	"catena/chain/tablet"
 	"catena/s3api/objects"
+	"catena/s3api/quota"
 	"catena/s3api/s3err"
 )
 
@@ -16,12 +17,26 @@ func (c *Cluster) Delete(ctx context.Context, d objects.Delete) (objects.Deleted
 	if err != nil {
 		return objects.Deleted{}, err
 	}
+	if err := claimMarkers(ctx, ref, d); err != nil {
+		return objects.Deleted{}, err
+	}
 	a, err := r.command(ctx, ref, 0, &tablet.DeleteObject{If: conditionToRow(d.If), Version: d.Version, Bypass: d.Bypass})
 	if err != nil {
 		return objects.Deleted{}, err
 	}
 	out := r.deleted(&d, tablet.KeyAnswer{Status: a.Status, Existed: a.Existed, Marker: a.Marker}, a.VersionID)
 	return out, out.Err
+}
+
+// claimMarkers charges the request's quotas for the delete markers that it adds.
+func claimMarkers(ctx context.Context, ref bucketRef, keys ...objects.Delete) error {
+	n := 0
+	for i := range keys {
+		if ref.versioned && keys[i].Version == "" {
+			n++
+		}
+	}
+	return quota.ClaimOf(ctx).CommitMarkers(ctx, n)
 }
 
 // deleted returns the result of a delete. markerID is the id of the markers that its entry added.
@@ -39,6 +54,9 @@ func (c *Cluster) DeleteMany(ctx context.Context, bucket string, keys []objects.
 	r := c.request("delete many", bucket, "")
 	ref, err := r.lookup(ctx)
 	if err != nil {
+		return nil, err
+	}
+	if err := claimMarkers(ctx, ref, keys...); err != nil {
 		return nil, err
 	}
 	results := make([]objects.Deleted, len(keys))

@@ -8,6 +8,7 @@ import (
 	"catena/chain/tablet"
 	"catena/s3api/checksum"
 	"catena/s3api/objects"
+	"catena/s3api/quota"
 )
 
 func uploadOfRow(bucket, key string, id chain.ID128, u *tablet.Upload) objects.Upload {
@@ -52,6 +53,9 @@ func (c *Cluster) CreateUpload(ctx context.Context, u objects.CreateUpload) (obj
 		if err := r.requireUpgrade(); err != nil {
 			return objects.Upload{}, err
 		}
+	}
+	if err := quota.ClaimOf(ctx).Commit(ctx, 0, false); err != nil {
+		return objects.Upload{}, err
 	}
 	id, err := c.newUploadID()
 	if err != nil {

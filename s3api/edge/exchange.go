@@ -14,6 +14,7 @@ import (
 
 	"catena/s3api/body"
 	"catena/s3api/edge/head"
+	"catena/s3api/quota"
 	"catena/s3api/route"
 	"catena/s3api/s3err"
 	"catena/s3api/sigv4"
@@ -419,6 +420,8 @@ func (ex *exchange) refusal() Overload {
 	switch {
 	case errors.Is(ex.err, errBacklog):
 		return UploadRefused
+	case errors.Is(ex.err, quota.ErrBusy):
+		return QuotaBusy
 	case ex.lacksSpace():
 		return SpaceAwaited
 	}

@@ -19,7 +19,7 @@ const (
 	// ConnEvicted counts connections without a running request that were closed because there were
 	// too many.
 	ConnEvicted
-	// RequestRefused counts requests that got 503 SlowDown for other reasons than the two at the end. Usually no slot
+	// RequestRefused counts requests that got 503 SlowDown for other reasons than the three at the end. Usually no slot
 	// became free.
 	RequestRefused
 	// SlowRequestEnded counts requests that were ended because their client was slow, or because
@@ -35,13 +35,15 @@ const (
 	UploadRefused
 	// SpaceAwaited counts writes that got 503 SlowDown because a disk was full, but was about to have space.
 	SpaceAwaited
+	// QuotaBusy counts writes that got 503 SlowDown because other writes, or recently deleted data, were using a quota.
+	QuotaBusy
 
 	overloadKinds // must be last
 )
 
 var overloadNames = [overloadKinds]string{
 	"accept_failed", "connection_refused", "connection_evicted", "request_refused", "slow_request_ended",
-	"request_preempted", "handshake_abandoned", "upload_refused", "space_awaited",
+	"request_preempted", "handshake_abandoned", "upload_refused", "space_awaited", "quota_busy",
 }
 
 // String returns the name used in metrics and log lines.

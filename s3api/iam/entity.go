@@ -68,6 +68,10 @@ type Entity struct {
 	// Generation changes when all keys of an account are disabled. A role has that of its account when its trust policy was set.
 	Generation string `json:"generation,omitempty"`
 
+	// An account can have quotas in bytes: for all its buckets together, and for single ones by name.
+	SpaceQuota   int64            `json:"space_quota,omitempty"`
+	BucketQuotas map[string]int64 `json:"bucket_quotas,omitempty"`
+
 	// Users, groups and roles have policy documents by name, and ids of managed policies.
 	Inline   map[string]string `json:"inline,omitempty"`
 	Attached []string          `json:"attached,omitempty"`
@@ -166,9 +170,10 @@ func ParseARN(arn string) *Entity {
 // Clone returns a copy that may be changed. Its maps are not nil.
 func (e *Entity) Clone() *Entity {
 	c := *e
-	c.Tags, c.Inline = map[string]string{}, map[string]string{}
+	c.Tags, c.Inline, c.BucketQuotas = map[string]string{}, map[string]string{}, map[string]int64{}
 	maps.Copy(c.Tags, e.Tags)
 	maps.Copy(c.Inline, e.Inline)
+	maps.Copy(c.BucketQuotas, e.BucketQuotas)
 	c.Keys, c.Groups, c.Attached = slices.Clone(e.Keys), slices.Clone(e.Groups), slices.Clone(e.Attached)
 	c.Versions, c.ClientIDs, c.Thumbprints = slices.Clone(e.Versions), slices.Clone(e.ClientIDs), slices.Clone(e.Thumbprints)
 	return &c

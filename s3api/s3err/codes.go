@@ -81,6 +81,7 @@ const (
 	OperationAborted                               Code = "OperationAborted"
 	OwnershipControlsNotFoundError                 Code = "OwnershipControlsNotFoundError"
 	PreconditionFailed                             Code = "PreconditionFailed"
+	QuotaExceeded                                  Code = "QuotaExceeded"
 	ReplicationConfigurationNotFoundError          Code = "ReplicationConfigurationNotFoundError"
 	RequestHeaderSectionTooLarge                   Code = "RequestHeaderSectionTooLarge"
 	RequestTimeout                                 Code = "RequestTimeout"

@@ -20,6 +20,8 @@ const (
 type Access interface {
 	// Accounts adds, removes or lists accounts.
 	Accounts(context.Context, Caller, AccountsRequest) (AccountsResponse, error)
+	// Quotas sets, removes or lists the quotas of accounts and buckets.
+	Quotas(context.Context, Caller, QuotasRequest) (QuotasResponse, error)
 	// IAM calls Amazon's IAM API as the root of an account.
 	IAM(context.Context, Caller, IAMRequest) (IAMResponse, error)
 	// Simulate returns the decision that a request to S3 would get.

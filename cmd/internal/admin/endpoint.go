@@ -48,6 +48,7 @@ func (a *API) endpoints() []endpoint {
 		{PathRewind, []string{"POST"}, a.rewind, make(chan struct{}, 4)},
 		{PathFsck, []string{"POST"}, a.fsck, make(chan struct{}, 4)},
 		{PathAccounts, []string{"POST"}, a.accounts, one()},
+		{PathQuotas, []string{"POST"}, a.quotas, make(chan struct{}, 4)},
 		{PathIAM, []string{"POST"}, a.iam, make(chan struct{}, 4)},
 		{PathSimulate, []string{"POST"}, a.simulate, make(chan struct{}, 4)},
 	}

@@ -36,6 +36,7 @@ func wireTypes() map[string]reflect.Type {
 		"Scrub": reflect.TypeFor[Scrub](), "ScrubRequest": reflect.TypeFor[ScrubRequest](), "ScrubResponse": reflect.TypeFor[ScrubResponse](),
 		"AccountsRequest": reflect.TypeFor[AccountsRequest](), "AccountsResponse": reflect.TypeFor[AccountsResponse](),
 		"Account": reflect.TypeFor[Account](), "IAMRequest": reflect.TypeFor[IAMRequest](), "IAMResponse": reflect.TypeFor[IAMResponse](),
+		"QuotasRequest": reflect.TypeFor[QuotasRequest](), "QuotasResponse": reflect.TypeFor[QuotasResponse](), "Quota": reflect.TypeFor[Quota](),
 		"SimulateRequest": reflect.TypeFor[SimulateRequest](), "Decision": reflect.TypeFor[Decision](),
 		"UsageRequest": reflect.TypeFor[UsageRequest](), "UsageResponse": reflect.TypeFor[UsageResponse](),
 		"BucketUsage": reflect.TypeFor[BucketUsage](), "Usage": reflect.TypeFor[Usage](),

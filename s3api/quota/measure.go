@@ -1,0 +1,124 @@
+package quota
+
+import (
+	"context"
+
+	"catena/s3api/objects"
+)
+
+// Rows and settings take space too, so empty objects and buckets are not free.
+const (
+	// RowBytes is added for each object, version, delete marker, unfinished upload and part.
+	RowBytes = 4 << 10
+	// BucketBytes is added to an account for each of its buckets.
+	BucketBytes = 1 << 20
+)
+
+const pageSize = 1000
+
+// Store has the buckets. Its methods are those of objects.Backend.
+type Store interface {
+	ListBuckets(ctx context.Context, r objects.ListBuckets) (objects.BucketPage, error)
+	Usage(ctx context.Context, bucket string) (objects.Usage, error)
+	ListUploads(ctx context.Context, r objects.ListUploads) (objects.UploadPage, error)
+	ListParts(ctx context.Context, r objects.ListParts) (objects.PartPage, error)
+}
+
+// Scope is what a quota applies to: a bucket, or all buckets of an account if Bucket is empty.
+type Scope struct {
+	// Owner is the canonical id of the account.
+	Owner  string
+	Bucket string
+}
+
+// Size is the result of a measurement, in bytes.
+type Size struct {
+	// Stored counts nothing twice.
+	Stored int64
+	// Missed is at least the size of the uploads that Stored lacks because they were completed during the measurement.
+	Missed int64
+}
+
+// Measure returns the size of a scope. It reads one row of each tablet, and all rows of unfinished uploads.
+func Measure(ctx context.Context, s Store, of Scope) (sum Size, err error) {
+	if of.Bucket != "" {
+		return measureBucket(ctx, s, of.Bucket)
+	}
+	for list := (objects.ListBuckets{Owner: of.Owner, Max: pageSize}); ; {
+		page, err := s.ListBuckets(ctx, list)
+		if err != nil {
+			return Size{}, err
+		}
+		for _, b := range page.Buckets {
+			size, err := measureBucket(ctx, s, b.Name)
+			if err != nil {
+				return Size{}, err
+			}
+			sum.Stored += BucketBytes + size.Stored
+			sum.Missed += size.Missed
+		}
+		if list.After = page.Next; page.Next == "" {
+			return sum, nil
+		}
+	}
+}
+
+// measureBucket reads the versions before and after the uploads, because a completion moves bytes from the uploads to the versions.
+// A missing bucket is empty.
+func measureBucket(ctx context.Context, s Store, bucket string) (Size, error) {
+	var uploads, after int64
+	before, err := versionBytes(ctx, s, bucket)
+	if err == nil {
+		uploads, err = uploadBytes(ctx, s, bucket)
+	}
+	if err == nil {
+		after, err = versionBytes(ctx, s, bucket)
+	}
+	if objects.KindOf(err) == objects.KindNoSuchBucket {
+		return Size{}, nil
+	}
+	return Size{Stored: before + uploads, Missed: max(after-before, 0)}, err
+}
+
+func versionBytes(ctx context.Context, s Store, bucket string) (int64, error) {
+	u, err := s.Usage(ctx, bucket)
+	return u.Bytes + u.VersionBytes + RowBytes*(u.Objects+u.Versions+u.Markers), err
+}
+
+func uploadBytes(ctx context.Context, s Store, bucket string) (sum int64, err error) {
+	for list := (objects.ListUploads{Bucket: bucket, Max: pageSize}); ; {
+		page, err := s.ListUploads(ctx, list)
+		if err != nil {
+			return 0, err
+		}
+		for _, u := range page.Uploads {
+			n, err := partBytes(ctx, s, objects.ListParts{Bucket: bucket, Key: u.Key, UploadID: u.ID, Max: pageSize})
+			if err != nil {
+				return 0, err
+			}
+			sum += RowBytes + n
+		}
+		if list.AfterKey, list.AfterUpload = page.NextKey, page.NextUpload; !page.Truncated {
+			return sum, nil
+		}
+	}
+}
+
+// partBytes returns the size of an upload's parts, or 0 if the upload has ended.
+func partBytes(ctx context.Context, s Store, list objects.ListParts) (sum int64, err error) {
+	for {
+		page, err := s.ListParts(ctx, list)
+		if objects.KindOf(err) == objects.KindNoSuchUpload {
+			return 0, nil
+		}
+		if err != nil {
+			return 0, err
+		}
+		for _, p := range page.Parts {
+			sum += RowBytes + p.Size
+		}
+		if list.After = page.Next; page.Next == 0 {
+			return sum, nil
+		}
+	}
+}

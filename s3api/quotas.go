@@ -1,0 +1,30 @@
+package s3api
+
+import (
+	"catena/s3api/edge"
+	"catena/s3api/quota"
+	"catena/s3api/route"
+)
+
+func newEnforcer(cfg Config) (*quota.Enforcer, error) {
+	return quota.New(quota.Config{
+		Store: cfg.Backend, Limits: cfg.Directory.SpaceLimits, ReleaseGrace: cfg.ReleaseGrace, Logger: cfg.Logger,
+		AccountName: func(owner string) string {
+			account, _ := cfg.Directory.Account(owner) // it has a quota, so it exists
+			return account.Name
+		},
+	})
+}
+
+// beginClaim returns the claim of a request that can add to its bucket, or nil if no quota applies. A write counts for the owner of
+// the bucket, not for the writer.
+func (a *API) beginClaim(req *edge.Request) *quota.Claim {
+	switch req.Op {
+	case route.CreateBucket:
+		return a.quotas.Begin(req.Principal.ID, "")
+	case route.PutObject, route.PostObject, route.CopyObject, route.CreateMultipartUpload, route.UploadPart, route.UploadPartCopy,
+		route.DeleteObject, route.DeleteObjects:
+		return a.quotas.Begin(permitOf(req).Bucket().Owner, req.Bucket)
+	}
+	return nil
+}
