@@ -192,6 +192,8 @@ func (d DirState) checkMount(r Record) error {
 	case d.State == Unmounted || d.State == Covering:
 	case !d.MissingDisk.Cluster.IsZero():
 		d.Detail = fmt.Sprintf("no file system is mounted at %s, where this host has had one", d.MissingDisk.Mount.Point)
+	case d.lacksOwnDisk(r) && d.Mount.InMemory:
+		d.Detail = "its file system keeps its files only in memory"
 	case d.lacksOwnDisk(r):
 		d.Detail = "only the other directories have file systems of their own"
 	default:

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sys/unix"
 
 	"catena/cmd/internal/harness"
 )
@@ -166,4 +167,13 @@ func TestPowerCutAfterAFirstStart(t *testing.T) {
 	require.False(t, s.Plan().Fresh)
 	require.NotContains(t, strings.Join(s.Plan().Notes, " "), "missing")
 	s.Close()
+}
+
+// Regression: a tmpfs in the place of a lost disk got a copy of all objects, and a vote.
+func TestMemoryIsNoReplacement(t *testing.T) {
+	d, ls := loops(t)
+	require.NoError(t, ls[1].Unmount(t.Context()))
+	require.NoError(t, unix.Mount("tmpfs", d[1], "tmpfs", 0, ""))
+	t.Cleanup(func() { _ = unix.Unmount(d[1], unix.MNT_DETACH) })
+	startsWithout(t, d, d[1], "keeps its files only in memory")
 }

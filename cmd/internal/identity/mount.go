@@ -25,6 +25,8 @@ type Mount struct {
 	FS string `json:"fs,omitempty"`
 	// System is set if this file system also has the root directory or the state directory. It is always mounted.
 	System bool `json:"system,omitempty"`
+	// InMemory is set if the file system loses its contents at a reboot.
+	InMemory bool `json:"in_memory,omitempty"`
 }
 
 // isUnmounted reports whether the file system of a directory is no longer mounted, given the
@@ -39,15 +41,16 @@ func isUnmounted(was, now Mount) bool {
 	return below || lacksDisk(was, now)
 }
 
-// lacksDisk reports whether a directory has no file system of its own, given the Mount of one that has. Either its
-// mount point is a parent of the other one, or it is on the host's own file system.
+// lacksDisk reports whether a directory has no file system of its own, given the Mount of one that has. Its
+// mount point is then a parent of the other one, or it is on the host's own file system, or in memory.
 func lacksDisk(other, m Mount) bool {
 	if other.Point == "" || m.Point == "" {
 		return false
 	}
 	onParent := m.Point != other.Point && m.Inner != other.Inner && inside(m.Point, other.Point)
 	onSystem := m.FS != other.FS && m.System && other.FS != "" && !other.System
-	return onParent || onSystem
+	inMemory := m.FS != other.FS && m.InMemory && !other.InMemory
+	return onParent || onSystem || inMemory
 }
 
 // isSystem reports whether a file system also has the root directory or the state directory.
@@ -84,7 +87,7 @@ func mountOf(path string) (Mount, error) {
 		switch {
 		case err == nil:
 			m.Inner = filepath.Join(m.Inner, strings.TrimPrefix(path, p))
-			m.FS = fileSystemID(p)
+			m.FS, m.InMemory = fileSystemID(p), isInMemory(p)
 			return m, nil
 		case !errors.Is(err, fs.ErrNotExist) || p == filepath.Dir(p):
 			return Mount{}, err

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"unsafe"
 
@@ -76,6 +77,12 @@ func fileSystemID(path string) string {
 		return ""
 	}
 	return fmt.Sprintf("%08x%08x", uint32(st.Fsid.Val[0]), uint32(st.Fsid.Val[1]))
+}
+
+// isInMemory reports whether a path is on a file system without a disk.
+func isInMemory(path string) bool {
+	var st unix.Statfs_t
+	return unix.Statfs(path, &st) == nil && slices.Contains([]uint32{unix.TMPFS_MAGIC, unix.RAMFS_MAGIC}, uint32(st.Type))
 }
 
 // These are XFS_IOC_FSGEOMETRY_V1 and BTRFS_IOC_FS_INFO. Both fill a struct that contains the UUID.

@@ -90,7 +90,9 @@ func (d *DirState) compareMount(was Mount) {
 		return
 	}
 	detail := fmt.Sprintf("its file system is not mounted at %s", was.Point)
-	if d.Mount.Point == was.Point {
+	if d.Mount.InMemory {
+		detail += ", and the file system that is there instead keeps its files only in memory"
+	} else if d.Mount.Point == was.Point {
 		detail += fmt.Sprintf(", which leads to %s on another file system instead", d.Mount.Inner)
 	}
 	switch {
