@@ -165,7 +165,8 @@ func (c *absence) restoreAdvice(path string, broken bool) string {
 		return fmt.Sprintf("to bring it back, restart the server with %s as it is when its disk responds again; "+
 			"the server no longer tests that, but `touch -a %[1]s && sync %[1]s` returns once it does; if it does not, or the disk hangs again, repair or replace the disk", path)
 	case c.gone:
-		return fmt.Sprintf("to bring it back, mount its disk again or move the directory back to %s, and restart; "+
+		return fmt.Sprintf("to bring it back, undo what has changed at %s, and restart: unmount a disk that was mounted over it, mount its own disk again, "+
+			"or move the directory back; `findmnt -T %[1]s` shows which disk is there now; "+
 			"if it was deleted, a restart does not bring it back, and frees the files that the server still has open in /proc/PID/fd", path)
 	case broken && !c.starved:
 		return fmt.Sprintf("to bring it back, repair or remount its disk and restart with %s as it is", path)
