@@ -64,7 +64,7 @@ func (w *storeWatch) check(ctx context.Context) (isDeleted bool) {
 	s, _ := rec.Find(w.id)
 	switch {
 	case s.Removed || isRemoved(w.srv.Map(), w.id):
-		return w.delete(s.Path)
+		return w.delete(ctx, s.Path)
 	case s.Replaced() || !w.srv.isDown(w.id):
 		w.backoff.pause /= 2
 		w.countRepairedFiles()
@@ -146,7 +146,7 @@ func (srv *server) checkReplaceable(ctx context.Context, id chain.StoreID) (mast
 }
 
 // delete closes a removed store, records its removal, and deletes its files. It reports whether the node has given up the directory.
-func (w *storeWatch) delete(dir string) (done bool) {
+func (w *storeWatch) delete(ctx context.Context, dir string) (done bool) {
 	srv := w.srv
 	if !w.closed {
 		srv.closeDir(w.id)
@@ -162,6 +162,9 @@ func (w *storeWatch) delete(dir string) (done bool) {
 	found := false
 	if err == nil {
 		srv.followDirs()
+		if !w.mayWipe(ctx, dir) {
+			return false
+		}
 		found, err = srv.Identity.Wipe(w.id)
 	}
 	srv.dirs.recordDeletion(w.id, err)
@@ -178,3 +181,21 @@ func (w *storeWatch) delete(dir string) (done bool) {
 	w.keptEmpty = isKept
 	return !isKept
 }
+
+// mayWipe reports whether the masters confirm that no chain is down. A store that was away during its removal still has its
+// replicas, and they may be the last ones by the time it returns.
+func (w *storeWatch) mayWipe(ctx context.Context, dir string) bool {
+	ctx, cancel := context.WithTimeout(ctx, lookEvery)
+	defer cancel()
+	st, err := w.srv.Operator.Status(ctx)
+	if err != nil || st.Leader.IsZero() {
+		return false
+	}
+	if slices.ContainsFunc(st.Below, func(c master.ChainStatus) bool { return c.Down }) {
+		w.report("removed store keeps its files until all chains serve", dir, errChainsDown)
+		return false
+	}
+	return true
+}
+
+var errChainsDown = errors.New("chains are down, and their last copies may be among these files")

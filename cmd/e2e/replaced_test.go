@@ -61,3 +61,47 @@ func TestReplacedDiskWithTheOnlyCopies(t *testing.T) {
 	o.c = clientOf(t, srv)
 	o.readAll()
 }
+
+// Regression: a disk that was removed while it was away was erased on its return, although chains were down.
+func TestRemovedDiskIsKeptWhileChainsAreDown(t *testing.T) {
+	bin, err := binary()
+	require.NoError(t, err)
+	root, log := t.TempDir(), &tail{}
+	opts := harness.Options{Binary: bin, Log: log, StateDir: filepath.Join(root, "state"), Args: []string{"--tablets", "3", "--data-chains", "3"}}
+	for _, name := range []string{"d1", "d2", "d3", "d4"} {
+		opts.Dirs = append(opts.Dirs, filepath.Join(root, name))
+	}
+	all, removed := opts.Dirs, opts.Dirs[3]
+	var srv *harness.Server
+	restart := func(dirs ...string) {
+		if srv != nil {
+			require.NoError(t, srv.Stop(30*time.Second))
+		}
+		opts.Dirs = dirs
+		srv, err = harness.Launch(opts)
+		require.NoError(t, err)
+		t.Cleanup(srv.Kill)
+	}
+	run := func(args ...string) {
+		require.NoError(t, srv.WaitReady(t.Context()), "%s", log)
+		out, err := operate(t, srv, args...)
+		require.NoError(t, err, out)
+	}
+	restart(all...)
+	run("plan", "wait")
+	restart(all[:3]...)
+	run("store", "remove", removed, "--wait")
+	run("factor", "1", "--i-accept-data-loss", "--wait", "1m")
+
+	restart(all[0], all[1], removed)
+	require.Eventually(t, func() bool { return strings.Contains(log.String(), "removed store keeps its files") }, time.Minute, 100*time.Millisecond, "%s", log)
+	require.DirExists(t, filepath.Join(removed, "store"))
+	restart(all...)
+	require.Eventually(t, func() bool { left, _ := os.ReadDir(removed); return len(left) == 0 }, time.Minute, 100*time.Millisecond, "%s", log)
+
+	require.NoError(t, srv.Stop(30*time.Second))
+	opts.Args = append(opts.Args, "--replaced-store", removed)
+	_, err = harness.Start(t.Context(), opts)
+	require.Error(t, err)
+	require.Contains(t, log.String(), "--replaced-store cannot use it again")
+}

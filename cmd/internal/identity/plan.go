@@ -143,6 +143,10 @@ func Decide(found []DirState, o Options) (Plan, error) {
 		if s := d.refusal(); s != "" && !record.canSkip(d) {
 			problems = append(problems, s)
 		}
+		if d.State == Removed && slices.Contains(o.ReplacedStores, d.Path) {
+			problems = append(problems, fmt.Sprintf("the store in %s was removed, so --replaced-store cannot use it again: "+
+				"to keep its files, unmount its disk; then start without the flag", d.Path))
+		}
 	}
 	if len(problems) > 0 {
 		return Plan{}, refuse(problems...)
