@@ -27,30 +27,13 @@ func (srv *server) addRemovalWatch() {
 		Start: func(context.Context) error {
 			cancel = srv.Subscribe(func(m *chain.Map) {
 				if slices.Contains(m.RemovedNodes, srv.network.Self.ID) {
-					srv.Shutdown(removalCause(m))
+					srv.Shutdown(errNodeRemoved)
 				}
 			})
 			return nil
 		},
 		Stop: func(context.Context) error { cancel(); return nil },
 	})
-}
-
-// errRemovedButKept is the shutdown cause of a removed node that keeps its files.
-var errRemovedButKept = errors.New("this node was removed from the cluster, but has kept its data: chains were down, and their last copies may be here; " +
-	"once `catena status` on another node shows that all chains serve, erase its directories")
-
-// removalCause returns the shutdown cause of a node that m lists as removed. A node that was away meanwhile still has its replicas.
-func removalCause(m *chain.Map) error {
-	isLive := func(r chain.ReplicaID) bool {
-		return slices.ContainsFunc(m.Stores, func(s chain.Store) bool { return s.ID == r.Store && s.State == chain.StoreLive })
-	}
-	for _, c := range m.Chains {
-		if !slices.ContainsFunc(c.Serving, isLive) {
-			return errRemovedButKept
-		}
-	}
-	return errNodeRemoved
 }
 
 // deleteNode deletes the files of a removed node whose parts have stopped.

@@ -111,9 +111,6 @@ func serve(ctx context.Context, env environment, l config.Loaded, overrides iden
 	if errors.Is(context.Cause(ctx), errNodeRemoved) && !group.LeftRunning() {
 		return deleteNode(log, set, signals)
 	}
-	if errors.Is(context.Cause(ctx), errRemovedButKept) {
-		return errRemovedButKept
-	}
 	if err == nil {
 		log.Info("stopped")
 	}

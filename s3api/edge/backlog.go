@@ -36,15 +36,19 @@ type backlog struct {
 	total, old, starved int
 	networks            map[netip.Prefix]int
 	credentials         map[credential]int
+	// mostOfCredential is the largest number in credentials.
+	mostOfCredential int
 	// countAt is the time of the next count.
 	countAt time.Duration
 }
 
-// refuses reports whether the backlog is too long, and both a network and a credential have at least an average part of it.
+// refuses reports whether the backlog is too long, and a network has at least an average part of it. It spares a network if both it
+// and its credential have less than half of what another credential has. That one is then spread over many addresses.
 func (b *backlog) refuses(from netip.Prefix, with credential) bool {
 	own := b.networks[from]
 	tooLong := b.total >= maxBacklog && b.old >= minBacklog || b.starved >= minBacklog
-	return tooLong && own >= minBacklog && own*len(b.networks) >= b.total && b.credentials[with]*len(b.credentials) >= b.total
+	isSpared := 2*max(own, b.credentials[with]) < b.mostOfCredential
+	return tooLong && own >= minBacklog && own*len(b.networks) >= b.total && !isSpared
 }
 
 // checkBacklog returns SlowDown for a long upload that would only add to the backlog.
@@ -86,7 +90,9 @@ func (s *slots) countBacklog() backlog {
 		}
 		b.total++
 		b.networks[ex.party()]++
-		b.credentials[ex.signedWith()]++
+		with := ex.signedWith()
+		b.credentials[with]++
+		b.mostOfCredential = max(b.mostOfCredential, b.credentials[with])
 		// The age is without the waits for the client. A copy receives nothing, so its rate is unknown.
 		age, received := now.Sub(ex.start)-time.Duration(ex.clientWait.Load()), ex.c.wire.received.Load()
 		if age >= backlogAge {

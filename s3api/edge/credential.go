@@ -1,6 +1,10 @@
 package edge
 
-import "catena/s3api/sigv4"
+import (
+	"slices"
+
+	"catena/s3api/sigv4"
+)
 
 // One key can be used from hundreds of addresses, and each would get its own turn. So credentials take turns first, and the
 // networks of each credential share its turns. A client then waits for one claim of such a crowd, not for one of each address.
@@ -29,7 +33,7 @@ func (b *budget) endTurnOf(used credential) {
 	}
 	first, last := b.turns[:0], b.spare[:0]
 	for _, n := range b.turns {
-		if n.waiting[0].credential == used {
+		if slices.ContainsFunc(n.waiting, func(c *claim) bool { return c.credential == used }) {
 			last = append(last, n)
 		} else {
 			first = append(first, n)

@@ -51,3 +51,13 @@ func TestTheBacklogSparesOtherKeys(t *testing.T) {
 		require.Equal(u.t, 200, u.status(modest, longBody))
 	})
 }
+
+// Regression: two credentials on one address took turns in being the smaller one, so the backlog grew without a limit.
+func TestTheBacklogRefusesAnAddressWithTwoCredentials(t *testing.T) {
+	withUploader(t, func(u uploader) {
+		u.begin(maxBacklog, heavy, presignedRequest("PUT", "/bkt/disk", strings.Repeat("x", longBody))[0])
+		time.Sleep(backlogAge)
+		u.begin(1, heavy, putOf("disk", longBody))
+		require.Equal(u.t, 503, u.status(heavy, longBody))
+	})
+}

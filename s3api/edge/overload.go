@@ -19,8 +19,8 @@ const (
 	// ConnEvicted counts connections without a running request that were closed because there were
 	// too many.
 	ConnEvicted
-	// RequestRefused counts requests that got 503 SlowDown for other reasons than the three at the end. Usually no slot
-	// became free.
+	// RequestRefused counts requests that got 503 SlowDown for other reasons than UploadRefused, SpaceAwaited and
+	// QuotaBusy. Usually no slot became free.
 	RequestRefused
 	// SlowRequestEnded counts requests that were ended because their client was slow, or because
 	// they were queued, while others needed a slot or memory.
