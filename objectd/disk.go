@@ -248,7 +248,7 @@ func (d *disk) use(work func() error) error {
 	return work()
 }
 
-// close closes the store once all its users are done. The failure of a disk is no error, because the store has logged it.
+// close closes the store once all its users are done. It returns nil for a failed store, which has logged its failure.
 // close does not wait for a disk that fails (see endHang), since calls to that may never return.
 // BeginClose makes the store refuse writes that wait for space, so that close does not wait for them either.
 func (d *disk) close() error {

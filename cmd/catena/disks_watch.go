@@ -129,10 +129,8 @@ func (w *storeWatch) replace(ctx context.Context, s identity.Store) error {
 
 // checkReplaceable returns the masters' status, and an error if they need the voter of a store that is down.
 func (srv *server) checkReplaceable(ctx context.Context, id chain.StoreID) (master.Status, error) {
-	ctx, cancel := context.WithTimeout(ctx, lookEvery)
-	defer cancel()
-	st, err := srv.Operator.Status(ctx)
-	if err != nil || st.Leader.IsZero() {
+	st, ok := srv.leaderStatus(ctx)
+	if !ok {
 		return st, errors.New("the masters have no leader, and may need the old directory; `catena status` says how to bring it back")
 	}
 	voters := clusterVoters(&st)
@@ -162,7 +160,8 @@ func (w *storeWatch) delete(ctx context.Context, dir string) (done bool) {
 	found := false
 	if err == nil {
 		srv.followDirs()
-		if !w.mayWipe(ctx, dir) {
+		if err := srv.checkWipe(ctx); err != nil {
+			w.report("removed store keeps its files until all chains are complete", dir, err)
 			return false
 		}
 		found, err = srv.Identity.Wipe(w.id)
@@ -182,20 +181,23 @@ func (w *storeWatch) delete(ctx context.Context, dir string) (done bool) {
 	return !isKept
 }
 
-// mayWipe reports whether the masters confirm that no chain is down. A store that was away during its removal still has its
-// replicas, and they may be the last ones by the time it returns.
-func (w *storeWatch) mayWipe(ctx context.Context, dir string) bool {
-	ctx, cancel := context.WithTimeout(ctx, lookEvery)
-	defer cancel()
-	st, err := w.srv.Operator.Status(ctx)
-	if err != nil || st.Leader.IsZero() {
-		return false
+// checkWipe returns an error unless the masters confirm that all chains have all their copies. A store that was away during its
+// removal still has its replicas, and they may be the last ones by the time it returns.
+func (srv *server) checkWipe(ctx context.Context) error {
+	st, ok := srv.leaderStatus(ctx)
+	switch {
+	case !ok:
+		return errors.New("the masters have no leader")
+	case st.BelowFactor > st.Confirming:
+		return errors.New("chains lack copies, and their last ones may be among these files")
 	}
-	if slices.ContainsFunc(st.Below, func(c master.ChainStatus) bool { return c.Down }) {
-		w.report("removed store keeps its files until all chains serve", dir, errChainsDown)
-		return false
-	}
-	return true
+	return nil
 }
 
-var errChainsDown = errors.New("chains are down, and their last copies may be among these files")
+// leaderStatus returns the masters' status, and false if they have no leader.
+func (srv *server) leaderStatus(ctx context.Context) (master.Status, bool) {
+	ctx, cancel := context.WithTimeout(ctx, lookEvery)
+	defer cancel()
+	st, err := srv.Operator.Status(ctx)
+	return st, err == nil && !st.Leader.IsZero()
+}

@@ -77,7 +77,8 @@ func TestRemovedDiskIsKeptWhileChainsAreDown(t *testing.T) {
 		if srv != nil {
 			require.NoError(t, srv.Stop(30*time.Second))
 		}
-		opts.Dirs = dirs
+		log = &tail{}
+		opts.Dirs, opts.Log = dirs, log
 		srv, err = harness.Launch(opts)
 		require.NoError(t, err)
 		t.Cleanup(srv.Kill)
@@ -94,7 +95,7 @@ func TestRemovedDiskIsKeptWhileChainsAreDown(t *testing.T) {
 	run("factor", "1", "--i-accept-data-loss", "--wait", "1m")
 
 	restart(all[0], all[1], removed)
-	require.Eventually(t, func() bool { return strings.Contains(log.String(), "removed store keeps its files") }, time.Minute, 100*time.Millisecond, "%s", log)
+	require.Eventually(t, func() bool { return strings.Contains(log.String(), "last ones may be among these files") }, time.Minute, 100*time.Millisecond, "%s", log)
 	require.DirExists(t, filepath.Join(removed, "store"))
 	restart(all...)
 	require.Eventually(t, func() bool { left, _ := os.ReadDir(removed); return len(left) == 0 }, time.Minute, 100*time.Millisecond, "%s", log)

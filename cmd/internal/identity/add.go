@@ -75,6 +75,9 @@ func (s *Set) addInKept(kept Store, class string) (Use, error) {
 	s.wiping.Lock()
 	defer s.wiping.Unlock()
 	l := s.lockOf(kept.ID)
+	if l != nil && l.has(StoreFolder) {
+		return Use{}, fmt.Errorf("directory %s still has files of the removed store %s: try again when the server has deleted them", kept.Path, kept.ID)
+	}
 	if err := l.delete(StoreFolder, RaftFolder); err != nil {
 		return Use{}, fmt.Errorf("add directory %s: %w", kept.Path, err)
 	}

@@ -74,6 +74,8 @@ func TestLastDirectoryKeepsTheRecord(t *testing.T) {
 	r.remove(0, false)
 	r.wipe(0)
 	r.remove(1, true)
+	_, err := r.Add(Addition{Path: r.cfg.Dirs[1]})
+	require.ErrorContains(t, err, "still has files of the removed store", "they may be the last copies of a chain")
 	r.wipe(1, FileName, spareName, LockName, "keys")
 	r = r.restart()
 	require.Equal(t, r.cfg.Dirs[1:], r.Dirs())
