@@ -162,7 +162,7 @@ func (a *API) handle(ctx context.Context, req *edge.Request) (*edge.Response, er
 	}
 	if claim := a.beginClaim(req); claim != nil {
 		defer claim.End()
-		ctx = quota.With(ctx, claim)
+		ctx = quota.NewContext(ctx, claim)
 	}
 	res, err := a.ops[req.Op](objects.WithGuard(ctx, permit), req)
 	if err != nil {

@@ -30,7 +30,7 @@ type Config struct {
 	Ownership access.Ownership
 	// Grace is how long cached settings of buckets are used while they cannot be read. Default settings.DefaultGrace.
 	Grace time.Duration
-	// ReleaseGrace is that of quota.Config.
+	// ReleaseGrace is how long deleted chunks keep their space. Quotas limit what is written within that time. The default is no limit.
 	ReleaseGrace time.Duration
 	// TokenKey authenticates continuation tokens. It must be the same in all gateways of a
 	// cluster. Otherwise a client gets InvalidArgument if another gateway serves its next page.

@@ -8,7 +8,7 @@ import (
 
 func newEnforcer(cfg Config) (*quota.Enforcer, error) {
 	return quota.New(quota.Config{
-		Store: cfg.Backend, Limits: cfg.Directory.SpaceLimits, ReleaseGrace: cfg.ReleaseGrace, Logger: cfg.Logger,
+		Backend: cfg.Backend, Limits: cfg.Directory.SpaceLimits, ReleaseGrace: cfg.ReleaseGrace, Logger: cfg.Logger,
 		AccountName: func(owner string) string {
 			account, _ := cfg.Directory.Account(owner) // it has a quota, so it exists
 			return account.Name

@@ -19,10 +19,10 @@ import (
 	"catena/s3api/s3err"
 )
 
-// A request measures measuredAtOnce quotas at a time, for at most measureQuotasFor.
+// A request measures measureConcurrency quotas at a time, for at most measureQuotasTimeout.
 const (
-	measuredAtOnce   = 8
-	measureQuotasFor = 5 * time.Second
+	measureConcurrency   = 8
+	measureQuotasTimeout = 5 * time.Second
 )
 
 // accountQuota is a quota with its account.
@@ -46,7 +46,7 @@ func (o *operator) Quotas(ctx context.Context, by admin.Caller, in admin.QuotasR
 		all, err = a.listQuotas(ctx)
 	case admin.SetQuota:
 		all, err = a.setQuota(ctx, in)
-	default:
+	case admin.RemoveQuota:
 		all, err = a.removeQuota(ctx, in)
 	}
 	if err == nil {
@@ -131,11 +131,11 @@ func (a accessAdmin) removeQuota(ctx context.Context, in admin.QuotasRequest) ([
 }
 
 func (a accessAdmin) describeQuotas(ctx context.Context, all []accountQuota, withUse bool) []admin.Quota {
-	ctx, cancel := context.WithTimeout(ctx, measureQuotasFor)
+	ctx, cancel := context.WithTimeout(ctx, measureQuotasTimeout)
 	defer cancel()
 	out := make([]admin.Quota, len(all))
 	var g errgroup.Group
-	g.SetLimit(measuredAtOnce)
+	g.SetLimit(measureConcurrency)
 	for i, q := range all {
 		out[i] = admin.Quota{Account: q.account.Name, Bucket: q.bucket, Limit: q.limit}
 		if withUse {

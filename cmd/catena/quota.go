@@ -55,8 +55,11 @@ func (x *iamCall) runQuotas(ctx context.Context, in admin.QuotasRequest) error {
 		out, err = cl.Quotas(ctx, in)
 		return err
 	})
-	if err != nil || in.Action == admin.RemoveQuota {
-		return x.confirm(err, "removed the quota of %s", cmp.Or(in.Bucket, in.Account))
+	if err != nil {
+		return err
+	}
+	if in.Action == admin.RemoveQuota {
+		return x.confirm(nil, "removed the quota of %s", cmp.Or(in.Bucket, in.Account))
 	}
 	return x.printList("quotas", out.Quotas, quotaRows(out.Quotas))
 }

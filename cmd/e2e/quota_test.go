@@ -87,12 +87,11 @@ func checkLeakedURLStaysWithinQuota(t *testing.T, c console) {
 	require.Contains(t, putTo(url.String(), strings.NewReader("small")), "403 Forbidden")
 	require.Empty(t, putZeros(t, s3, "other", "key", 9*mib))
 
-	c.run("quota set 4MiB --bucket leaked")
+	c.run(fmt.Sprintf("quota set %d --bucket leaked", quota.RowBytes))
 	newest, err := s3.StatObject(ctx, "leaked", "key", minio.StatObjectOptions{})
 	require.NoError(t, err)
 	require.NoError(t, s3.RemoveObject(ctx, "leaked", "key", minio.RemoveObjectOptions{}))
-	c.run("quota set 1MiB --bucket leaked")
-	require.Equal(t, quotaExceeded, codeOrText(s3.RemoveObject(ctx, "leaked", "key", minio.RemoveObjectOptions{})), "a marker")
+	require.Equal(t, quotaExceeded, codeOrText(s3.RemoveObject(ctx, "leaked", "key", minio.RemoveObjectOptions{})), "a second marker")
 	require.NoError(t, s3.RemoveObject(ctx, "leaked", "key", minio.RemoveObjectOptions{VersionID: newest.VersionID}))
 	c.run("quota remove --bucket leaked")
 	require.Empty(t, putZeros(t, s3, "leaked", "key", mib))
@@ -134,6 +133,8 @@ func checkOverwritesAreLimited(t *testing.T, c console) {
 	require.NoError(t, err)
 	require.Contains(t, putTo(url.String(), bytes.NewReader(make([]byte, 65<<10))), "limits how fast data may be replaced")
 	require.Empty(t, putZeros(t, s3, "overwritten", "small", 1))
+	_, err = s3.CopyObject(t.Context(), minio.CopyDestOptions{Bucket: "overwritten", Object: "clone"}, minio.CopySrcOptions{Bucket: "overwritten", Object: "key"})
+	require.NoError(t, err, "a clone writes no bytes")
 }
 
 func checkAccountQuota(t *testing.T, c console) {

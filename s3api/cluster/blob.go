@@ -37,6 +37,8 @@ type blob struct {
 	stamp   int64 // 0 if there are no chunks
 	bytes   []byte
 	extents []tablet.Extent
+	// written is the number of bytes in chunks that are no clones.
+	written int64
 }
 
 // layout returns the layout for the row, and the manifest if one is needed. parts are the parts
@@ -130,7 +132,7 @@ func (r *request) store(ctx context.Context, bucket chain.BucketID, body io.Read
 		}
 		return &blob{id: id, size: size, bytes: b}, nil
 	}
-	if err := quota.ClaimOf(ctx).Check(ctx, max(size, 0)); err != nil {
+	if err := quota.ClaimOf(ctx).Check(ctx, max(size, 0), max(size, 0)); err != nil {
 		return nil, err
 	}
 	stamp, err := r.stamp(ctx, bucket) // only chunks need one
@@ -237,7 +239,7 @@ func (w *writer) finish(total int64, err error) (*blob, error) {
 	end := beginDataWrite(w.ctx)
 	w.wg.Wait()
 	end()
-	b := &blob{id: w.headers.blob, size: total, stamp: w.headers.stamp}
+	b := &blob{id: w.headers.blob, size: total, written: total, stamp: w.headers.stamp}
 	orphans := &blob{}
 	for _, k := range w.chunks {
 		w.r.c.inflight.Add(-int64(k.size))
@@ -265,7 +267,7 @@ func (w *writer) finish(total int64, err error) (*blob, error) {
 func (r *request) commit(ctx context.Context, ref bucketRef, b *blob, act tablet.Action) (tablet.Answer, error) {
 	err := r.awaitOverwrite(ctx, ref.id, len(b.bytes))
 	if err == nil {
-		err = quota.ClaimOf(ctx).Commit(ctx, b.size, len(b.extents) > 0)
+		err = quota.ClaimOf(ctx).Charge(ctx, b.size, b.written)
 	}
 	if err != nil {
 		r.discard(ctx, b)
@@ -274,6 +276,7 @@ func (r *request) commit(ctx context.Context, ref bucketRef, b *blob, act tablet
 	a, err := r.command(ctx, ref, b.stamp, act)
 	if a.Unused || err != nil && objects.KindOf(err) != objects.KindUnknown {
 		r.discard(ctx, b)
+		quota.ClaimOf(ctx).Refund()
 	}
 	return a, err
 }

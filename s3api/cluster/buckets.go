@@ -77,14 +77,14 @@ func (c *Cluster) CreateBucket(ctx context.Context, b objects.Bucket) (objects.B
 	if !b.Created.IsZero() {
 		rec.Created = b.Created.UnixMilli()
 	}
-	if err := quota.ClaimOf(ctx).CommitBucket(ctx); err != nil {
-		return r.existingOr(ctx, b, err)
+	if err := quota.ClaimOf(ctx).ChargeBucket(ctx); err != nil {
+		return r.refuseUnlessExists(ctx, b, err)
 	}
 	for range maxBucketTries {
 		now, changed, err := r.compareAndSet(ctx, nil, rec)
 		switch {
 		case objects.KindOf(err) == objects.KindFull:
-			return r.existingOr(ctx, b, err)
+			return r.refuseUnlessExists(ctx, b, err)
 		case err != nil:
 			return b, err
 		case changed:
@@ -101,8 +101,8 @@ func (c *Cluster) CreateBucket(ctx context.Context, b objects.Bucket) (objects.B
 	return b, r.fail(objects.KindUnavailable, "", errBucketChanges)
 }
 
-// existingOr returns the result of a CreateBucket that was refused for lack of space. A bucket that exists needs none.
-func (r *request) existingOr(ctx context.Context, b objects.Bucket, refusal error) (objects.Bucket, error) {
+// refuseUnlessExists returns the result of a CreateBucket that was refused for lack of space. A bucket that exists needs none.
+func (r *request) refuseUnlessExists(ctx context.Context, b objects.Bucket, refusal error) (objects.Bucket, error) {
 	if old, err := r.c.Bucket(objects.WithGuard(ctx, nil), b.Name); err == nil {
 		return old, r.fail(objects.KindBucketExists, "", nil)
 	}

@@ -146,6 +146,9 @@ func (r *request) clone(ctx context.Context, bucket chain.BucketID, s *source, f
 	}
 	h := &headers{blob: id, bucket: bucket, key: r.key, stamp: stamp}
 	b := &blob{id: id, size: size, stamp: stamp}
+	for i := range frags {
+		b.written += int64(len(frags[i].bytes))
+	}
 	for len(frags) > 0 && err == nil {
 		n := min(len(frags), turnClones)
 		var clones []tablet.Extent

@@ -36,7 +36,7 @@ func claimMarkers(ctx context.Context, ref bucketRef, keys ...objects.Delete) er
 			n++
 		}
 	}
-	return quota.ClaimOf(ctx).CommitMarkers(ctx, n)
+	return quota.ClaimOf(ctx).ChargeMarkers(ctx, n)
 }
 
 // deleted returns the result of a delete. markerID is the id of the markers that its entry added.

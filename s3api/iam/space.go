@@ -30,7 +30,8 @@ func (tx *Tx) SetSpaceQuota(account, bucket string, limit int64) error {
 	if e.placeholder {
 		return Errorf(UnmodifiableEntity, "The record of account %s is damaged. It can only be deleted.", e.Name)
 	}
-	switch e = e.Clone(); {
+	e = e.Clone()
+	switch {
 	case bucket == "":
 		e.SpaceQuota = limit
 	case limit == 0:

@@ -5,21 +5,22 @@ import "context"
 // Claim is the space that one request holds in the quotas of its bucket and account. A nil Claim allows everything. Only the
 // request's goroutine may use it. Errors are *s3err.Error.
 type Claim struct {
-	quotas []quota
-	held   int64
-	// committed is what the request may have stored. chunked is the part of it that is in chunks.
-	committed, chunked int64
+	scopes []scopeLimit
+	// held is what the claim has taken from each ledger, and reserved the part of it that Reserve has taken.
+	held, reserved int64
+	// charged is what the request may have stored. written is the part of it that is in new chunks.
+	charged, written int64
 }
 
-type quota struct {
+type scopeLimit struct {
 	ledger *ledger
 	limit  int64
 }
 
 type claimKey struct{}
 
-// With returns a context whose writes are charged to c.
-func With(ctx context.Context, c *Claim) context.Context {
+// NewContext returns a context whose writes are charged to c.
+func NewContext(ctx context.Context, c *Claim) context.Context {
 	return context.WithValue(ctx, claimKey{}, c)
 }
 
@@ -29,75 +30,87 @@ func ClaimOf(ctx context.Context) *Claim {
 	return c
 }
 
-// Check returns an error if an object of the announced size would be refused now. It holds nothing, because a client could announce
-// the whole quota and send nothing.
-func (c *Claim) Check(ctx context.Context, size int64) error {
+// Check returns an error if Charge would refuse an object now. It holds nothing, because a client could announce the whole
+// quota and send nothing.
+func (c *Claim) Check(ctx context.Context, size, written int64) error {
 	if c == nil {
 		return nil
 	}
-	probe := Claim{quotas: c.quotas}
-	defer probe.End()
-	return probe.Reserve(ctx, size+RowBytes)
+	for _, s := range c.scopes {
+		if err := s.ledger.probe(ctx, s.limit, demand{extra: size + RowBytes, written: written}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
-// Reserve holds n more bytes for a chunk.
+// Reserve holds n more bytes for a new chunk.
 func (c *Claim) Reserve(ctx context.Context, n int64) error {
 	if c == nil {
 		return nil
 	}
-	return c.take(ctx, demand{more: n, isChunked: true}, 1)
-}
-
-// Commit must precede the command that adds an object, an upload or a part. size includes the chunks that were reserved.
-func (c *Claim) Commit(ctx context.Context, size int64, isChunked bool) error {
-	if c == nil {
-		return nil
-	}
-	err := c.commit(ctx, demand{more: max(size+RowBytes-c.held, 0), isChunked: isChunked}, 1)
-	if err == nil && isChunked {
-		c.chunked = size
+	err := c.take(ctx, demand{held: c.held, extra: n, written: n})
+	if err == nil {
+		c.reserved += n
 	}
 	return err
 }
 
-// CommitMarkers must precede the commands that add n delete markers. They may use twice the quota, because lifecycle rules free
-// versions only after they were deleted.
-func (c *Claim) CommitMarkers(ctx context.Context, n int) error {
+// Charge counts an object, an upload or a part as stored. written is the part of its size that is in new chunks, reserved or not.
+// Call it before the command that adds the row, because the outcome of that can be unknown.
+func (c *Claim) Charge(ctx context.Context, size, written int64) error {
+	if c == nil {
+		return nil
+	}
+	err := c.charge(ctx, demand{held: c.held, extra: max(size+RowBytes-c.held, 0), written: max(written-c.reserved, 0)})
+	if err == nil {
+		c.written = written
+	}
+	return err
+}
+
+// ChargeMarkers is like Charge for n delete markers. Only other markers count against them, so that a full bucket accepts deletes.
+func (c *Claim) ChargeMarkers(ctx context.Context, n int) error {
 	if c == nil || n == 0 {
 		return nil
 	}
-	return c.commit(ctx, demand{more: int64(n) * RowBytes}, 2)
+	return c.charge(ctx, demand{held: c.held, extra: int64(n) * RowBytes, isMarkers: true})
 }
 
-// CommitBucket must precede the creation of a bucket. The claim must have no quota of a bucket.
-func (c *Claim) CommitBucket(ctx context.Context) error {
+// ChargeBucket is like Charge for a new bucket. The claim must cover only an account.
+func (c *Claim) ChargeBucket(ctx context.Context) error {
 	if c == nil {
 		return nil
 	}
-	return c.commit(ctx, demand{more: BucketBytes}, 1)
+	return c.charge(ctx, demand{held: c.held, extra: BucketBytes})
 }
 
-// commit is like take. All that the claim then holds counts as stored, because the outcome of a command can be unknown.
-func (c *Claim) commit(ctx context.Context, d demand, factor int64) error {
-	err := c.take(ctx, d, factor)
+// Refund undoes Charge after a command that has had no effect.
+func (c *Claim) Refund() {
+	if c != nil {
+		c.charged, c.written = 0, 0
+	}
+}
+
+func (c *Claim) charge(ctx context.Context, d demand) error {
+	err := c.take(ctx, d)
 	if err == nil {
-		c.committed = c.held
+		c.charged = c.held
 	}
 	return err
 }
 
-// take takes a demand from all quotas or from none. factor multiplies their limits.
-func (c *Claim) take(ctx context.Context, d demand, factor int64) error {
-	for i, q := range c.quotas {
-		d.limit, d.held = factor*q.limit, c.held
-		if err := q.ledger.take(ctx, d); err != nil {
-			for _, taken := range c.quotas[:i] {
-				taken.ledger.settle(d.more, 0, 0)
+// take takes a demand from all ledgers or from none.
+func (c *Claim) take(ctx context.Context, d demand) error {
+	for i, s := range c.scopes {
+		if err := s.ledger.take(ctx, s.limit, d); err != nil {
+			for _, taken := range c.scopes[:i] {
+				taken.ledger.release(d.extra)
 			}
 			return err
 		}
 	}
-	c.held += d.more
+	c.held += d.extra
 	return nil
 }
 
@@ -106,7 +119,8 @@ func (c *Claim) End() {
 	if c == nil {
 		return
 	}
-	for _, q := range c.quotas {
-		q.ledger.settle(c.held, c.committed, c.chunked)
+	for _, s := range c.scopes {
+		s.ledger.add(c.charged, c.written) // first, so that the bytes always count
+		s.ledger.release(c.held)
 	}
 }

@@ -3,9 +3,9 @@
 // The gateway enforces quotas, not the head of a tablet. An upload writes its chunks before the head sees its command, so a head
 // could not limit uploads in progress. And keys in ascending order all go to one tablet, which would soon use up any fixed share.
 //
-// A gateway measures what is stored (measure.go), and adds what it has admitted since (ledger.go). That sum is never less than what
-// is stored, unless other gateways write too. So a measurement that is late or fails can refuse a write, but cannot admit too much.
+// A gateway measures what is stored (measure.go), and adds what it has admitted since (ledger.go). After the first measurement, that sum is never
+// less than what is stored, unless other gateways write too. So later measurements that fail can refuse a write, but not admit too much.
 // Each request has a Claim, which the backend raises before it writes.
 //
-// Deleted chunks keep their space for the release grace. So the bytes that are written within that time have a limit too (turnover.go).
+// Deleted chunks keep their space for the release grace. So the bytes that are written within that time have a limit too (written.go).
 package quota

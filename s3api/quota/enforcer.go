@@ -15,12 +15,12 @@ const Max = 1 << 60
 
 // Config configures an Enforcer. Fields are required unless a default is given.
 type Config struct {
-	Store Store
+	Backend Backend
 	// Limits returns the quotas of an account and of one of its buckets in bytes, or 0 where there is none. It must not block.
 	Limits func(owner, bucket string) (ofAccount, ofBucket int64)
 	// AccountName returns the name of an account for the log. It must not block.
 	AccountName func(owner string) string
-	// ReleaseGrace is how long deleted chunks keep their space. Default 15 minutes.
+	// ReleaseGrace is how long deleted chunks keep their space.
 	ReleaseGrace time.Duration
 	Logger       *slog.Logger // may be nil
 }
@@ -28,8 +28,8 @@ type Config struct {
 // Validate returns an error if a field is missing or out of range.
 func (c Config) Validate() error {
 	switch {
-	case c.Store == nil || c.Limits == nil || c.AccountName == nil:
-		return errors.New("quota: Store, Limits and AccountName are required")
+	case c.Backend == nil || c.Limits == nil || c.AccountName == nil:
+		return errors.New("quota: Backend, Limits and AccountName are required")
 	case c.ReleaseGrace < 0:
 		return errors.New("quota: ReleaseGrace is negative")
 	}
@@ -50,7 +50,6 @@ func New(cfg Config) (*Enforcer, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	cfg.ReleaseGrace = cmp.Or(cfg.ReleaseGrace, 15*time.Minute)
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	return &Enforcer{cfg: cfg, ledgers: map[Scope]*ledger{}}, nil
 }
@@ -63,10 +62,10 @@ func (e *Enforcer) Begin(owner, bucket string) *Claim {
 	}
 	c := &Claim{}
 	if ofBucket > 0 {
-		c.quotas = append(c.quotas, quota{e.ledgerOf(Scope{owner, bucket}), ofBucket})
+		c.scopes = append(c.scopes, scopeLimit{e.ledgerOf(Scope{owner, bucket}), ofBucket})
 	}
 	if ofAccount > 0 {
-		c.quotas = append(c.quotas, quota{e.ledgerOf(Scope{Owner: owner}), ofAccount})
+		c.scopes = append(c.scopes, scopeLimit{e.ledgerOf(Scope{Owner: owner}), ofAccount})
 	}
 	return c
 }
@@ -81,7 +80,7 @@ func (e *Enforcer) ledgerOf(s Scope) *ledger {
 }
 
 // ErrBusy is the cause of each SlowDown that is due to a quota.
-var ErrBusy = errors.New("quota is in use")
+var ErrBusy = errors.New("no room in the quota at the moment")
 
 // The messages have no figures, because the client may have nothing but a presigned URL.
 

@@ -16,8 +16,8 @@ const (
 
 const pageSize = 1000
 
-// Store has the buckets. Its methods are those of objects.Backend.
-type Store interface {
+// Backend is the part of objects.Backend that measurements read.
+type Backend interface {
 	ListBuckets(ctx context.Context, r objects.ListBuckets) (objects.BucketPage, error)
 	Usage(ctx context.Context, bucket string) (objects.Usage, error)
 	ListUploads(ctx context.Context, r objects.ListUploads) (objects.UploadPage, error)
@@ -33,81 +33,86 @@ type Scope struct {
 
 // Size is the result of a measurement, in bytes.
 type Size struct {
-	// Stored counts nothing twice.
-	Stored int64
+	// Stored counts nothing twice. Markers is the part of it that delete markers take.
+	Stored, Markers int64
 	// Missed is at least the size of the uploads that Stored lacks because they were completed during the measurement.
 	Missed int64
 }
 
 // Measure returns the size of a scope. It reads one row of each tablet, and all rows of unfinished uploads.
-func Measure(ctx context.Context, s Store, of Scope) (sum Size, err error) {
+func Measure(ctx context.Context, b Backend, of Scope) (sum Size, err error) {
 	if of.Bucket != "" {
-		return measureBucket(ctx, s, of.Bucket)
+		return measureBucket(ctx, b, of.Bucket)
 	}
 	for list := (objects.ListBuckets{Owner: of.Owner, Max: pageSize}); ; {
-		page, err := s.ListBuckets(ctx, list)
+		page, err := b.ListBuckets(ctx, list)
 		if err != nil {
 			return Size{}, err
 		}
-		for _, b := range page.Buckets {
-			size, err := measureBucket(ctx, s, b.Name)
+		for _, bucket := range page.Buckets {
+			size, err := measureBucket(ctx, b, bucket.Name)
 			if err != nil {
 				return Size{}, err
 			}
 			sum.Stored += BucketBytes + size.Stored
+			sum.Markers += size.Markers
 			sum.Missed += size.Missed
 		}
-		if list.After = page.Next; page.Next == "" {
+		if page.Next == "" {
 			return sum, nil
 		}
+		list.After = page.Next
 	}
 }
 
 // measureBucket reads the versions before and after the uploads, because a completion moves bytes from the uploads to the versions.
 // A missing bucket is empty.
-func measureBucket(ctx context.Context, s Store, bucket string) (Size, error) {
-	var uploads, after int64
-	before, err := versionBytes(ctx, s, bucket)
+func measureBucket(ctx context.Context, b Backend, bucket string) (Size, error) {
+	var uploads int64
+	var after objects.Usage
+	before, err := b.Usage(ctx, bucket)
 	if err == nil {
-		uploads, err = uploadBytes(ctx, s, bucket)
+		uploads, err = uploadBytes(ctx, b, bucket)
 	}
 	if err == nil {
-		after, err = versionBytes(ctx, s, bucket)
+		after, err = b.Usage(ctx, bucket)
 	}
 	if objects.KindOf(err) == objects.KindNoSuchBucket {
 		return Size{}, nil
 	}
-	return Size{Stored: before + uploads, Missed: max(after-before, 0)}, err
+	return Size{
+		Stored: versionBytes(before) + uploads, Markers: RowBytes * before.Markers, Missed: max(versionBytes(after)-versionBytes(before), 0),
+	}, err
 }
 
-func versionBytes(ctx context.Context, s Store, bucket string) (int64, error) {
-	u, err := s.Usage(ctx, bucket)
-	return u.Bytes + u.VersionBytes + RowBytes*(u.Objects+u.Versions+u.Markers), err
+func versionBytes(u objects.Usage) int64 {
+	return u.Bytes + u.VersionBytes + RowBytes*(u.Objects+u.Versions+u.Markers)
 }
 
-func uploadBytes(ctx context.Context, s Store, bucket string) (sum int64, err error) {
+func uploadBytes(ctx context.Context, b Backend, bucket string) (sum int64, err error) {
 	for list := (objects.ListUploads{Bucket: bucket, Max: pageSize}); ; {
-		page, err := s.ListUploads(ctx, list)
+		page, err := b.ListUploads(ctx, list)
 		if err != nil {
 			return 0, err
 		}
 		for _, u := range page.Uploads {
-			n, err := partBytes(ctx, s, objects.ListParts{Bucket: bucket, Key: u.Key, UploadID: u.ID, Max: pageSize})
+			n, err := partBytes(ctx, b, objects.ListParts{Bucket: bucket, Key: u.Key, UploadID: u.ID, Max: pageSize})
 			if err != nil {
 				return 0, err
 			}
 			sum += RowBytes + n
 		}
-		if list.AfterKey, list.AfterUpload = page.NextKey, page.NextUpload; !page.Truncated {
+		if !page.Truncated {
 			return sum, nil
 		}
+		list.AfterKey, list.AfterUpload = page.NextKey, page.NextUpload
 	}
 }
 
 // partBytes returns the size of an upload's parts, or 0 if the upload has ended.
-func partBytes(ctx context.Context, s Store, list objects.ListParts) (sum int64, err error) {
+func partBytes(ctx context.Context, b Backend, list objects.ListParts) (sum int64, err error) {
 	for {
-		page, err := s.ListParts(ctx, list)
+		page, err := b.ListParts(ctx, list)
 		if objects.KindOf(err) == objects.KindNoSuchUpload {
 			return 0, nil
 		}
@@ -117,8 +122,9 @@ func partBytes(ctx context.Context, s Store, list objects.ListParts) (sum int64,
 		for _, p := range page.Parts {
 			sum += RowBytes + p.Size
 		}
-		if list.After = page.Next; page.Next == 0 {
+		if page.Next == 0 {
 			return sum, nil
 		}
+		list.After = page.Next
 	}
 }

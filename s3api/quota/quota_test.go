@@ -17,36 +17,36 @@ import (
 
 const mib = 1 << 20
 
-// fakeStore has one bucket "b". Its measurements can be slow or fail.
-type fakeStore struct {
+// fakeBackend has one bucket "b". Its measurements can be slow or fail.
+type fakeBackend struct {
 	mu sync.Mutex
 	// bytes includes those of the rows. parts is the size of the only part of the only upload, or 0.
-	bytes, parts int64
-	delay        time.Duration
-	err          error
-	reads        int
+	bytes, parts, markers int64
+	delay                 time.Duration
+	err                   error
+	reads                 int
 	// beforeUploads is called once, between the reads of a measurement.
 	beforeUploads func()
 }
 
-func (s *fakeStore) change(f func()) {
+func (s *fakeBackend) change(f func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	f()
 }
 
-func (s *fakeStore) ListBuckets(context.Context, objects.ListBuckets) (objects.BucketPage, error) {
+func (s *fakeBackend) ListBuckets(context.Context, objects.ListBuckets) (objects.BucketPage, error) {
 	return objects.BucketPage{Buckets: []objects.Bucket{{Name: "b"}}}, nil
 }
 
-func (s *fakeStore) Usage(context.Context, string) (u objects.Usage, err error) {
+func (s *fakeBackend) Usage(context.Context, string) (u objects.Usage, err error) {
 	var delay time.Duration
-	s.change(func() { u.Bytes, err, delay = s.bytes, s.err, s.delay; s.reads++ })
+	s.change(func() { u.Bytes, u.Markers, err, delay = s.bytes, s.markers, s.err, s.delay; s.reads++ })
 	time.Sleep(delay)
 	return u, err
 }
 
-func (s *fakeStore) ListUploads(context.Context, objects.ListUploads) (page objects.UploadPage, err error) {
+func (s *fakeBackend) ListUploads(context.Context, objects.ListUploads) (page objects.UploadPage, err error) {
 	s.change(func() {
 		if s.beforeUploads != nil {
 			s.beforeUploads()
@@ -59,19 +59,20 @@ func (s *fakeStore) ListUploads(context.Context, objects.ListUploads) (page obje
 	return page, nil
 }
 
-func (s *fakeStore) ListParts(context.Context, objects.ListParts) (page objects.PartPage, err error) {
+func (s *fakeBackend) ListParts(context.Context, objects.ListParts) (page objects.PartPage, err error) {
 	s.change(func() { page.Parts = []objects.Part{{Size: s.parts}} })
 	return page, nil
 }
 
 type gateway struct {
 	*Enforcer
-	store *fakeStore
+	store *fakeBackend
 }
 
-func newGateway(t *testing.T, s *fakeStore, ofAccount, ofBucket int64) gateway {
+func newGateway(t *testing.T, s *fakeBackend, ofAccount, ofBucket int64) gateway {
 	e, err := New(Config{
-		Store: s, Limits: func(_, _ string) (int64, int64) { return ofAccount, ofBucket }, AccountName: func(owner string) string { return owner },
+		Backend: s, ReleaseGrace: 15 * time.Minute,
+		Limits: func(_, _ string) (int64, int64) { return ofAccount, ofBucket }, AccountName: func(owner string) string { return owner },
 	})
 	require.NoError(t, err)
 	return gateway{e, s}
@@ -89,7 +90,7 @@ func inBubble(t *testing.T, test func(*testing.T)) {
 func (g gateway) put(n int64) s3err.Code {
 	c := g.Begin("me", "b")
 	defer c.End()
-	if err := c.Commit(context.Background(), n-RowBytes, true); err != nil {
+	if err := c.Charge(context.Background(), n-RowBytes, n); err != nil {
 		return s3err.From(err).Code
 	}
 	g.store.change(func() { g.store.bytes += n })
@@ -98,7 +99,7 @@ func (g gateway) put(n int64) s3err.Code {
 
 func TestAQuotaCanBeFilledExactly(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		g := newGateway(t, &fakeStore{bytes: mib}, 0, 4*mib)
+		g := newGateway(t, &fakeBackend{bytes: mib}, 0, 4*mib)
 		require.Equal(t, s3err.QuotaExceeded, g.put(3*mib+1))
 		require.Empty(t, g.put(2*mib))
 		require.Empty(t, g.put(mib))
@@ -109,14 +110,14 @@ func TestAQuotaCanBeFilledExactly(t *testing.T) {
 }
 
 func TestNoQuotaHasNoClaim(t *testing.T) {
-	require.Nil(t, newGateway(t, &fakeStore{}, 0, 0).Begin("me", "b"))
+	require.Nil(t, newGateway(t, &fakeBackend{}, 0, 0).Begin("me", "b"))
 }
 
 func TestConcurrentWritesNeverExceedAQuota(t *testing.T) {
 	for _, delay := range []time.Duration{0, 3 * time.Millisecond, 400 * time.Millisecond} {
 		inBubble(t, func(t *testing.T) {
 			const limit = 20 * mib
-			s := &fakeStore{delay: delay}
+			s := &fakeBackend{delay: delay}
 			g, most := newGateway(t, s, 0, limit), int64(0)
 			var wg sync.WaitGroup
 			for seed := range uint64(16) {
@@ -138,9 +139,9 @@ func TestConcurrentWritesNeverExceedAQuota(t *testing.T) {
 
 func TestUploadsInProgressCount(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		g := newGateway(t, &fakeStore{}, 0, 10*mib)
+		g := newGateway(t, &fakeBackend{}, 0, 10*mib)
 		held := g.Begin("me", "b")
-		require.NoError(t, held.Check(t.Context(), 9*mib))
+		require.NoError(t, held.Check(t.Context(), 9*mib, 9*mib))
 		require.Empty(t, g.put(2*mib), "an announced size holds nothing")
 		require.NoError(t, held.Reserve(t.Context(), 7*mib))
 		require.Equal(t, s3err.SlowDown, g.put(2*mib), "the other upload may fail, so this one should be retried")
@@ -152,7 +153,7 @@ func TestUploadsInProgressCount(t *testing.T) {
 
 func TestARefusalByTheAccountHoldsNothingOfTheBucket(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		g := newGateway(t, &fakeStore{}, BucketBytes+2*mib, 3*mib)
+		g := newGateway(t, &fakeBackend{}, BucketBytes+2*mib, 3*mib)
 		require.Equal(t, s3err.QuotaExceeded, g.put(3*mib))
 		require.Empty(t, g.put(2*mib))
 	})
@@ -160,7 +161,7 @@ func TestARefusalByTheAccountHoldsNothingOfTheBucket(t *testing.T) {
 
 func TestAnUploadThatIsCompletedDuringAMeasurementCounts(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		s := &fakeStore{parts: 6 * mib}
+		s := &fakeBackend{parts: 6 * mib}
 		s.beforeUploads = func() { s.bytes, s.parts = s.parts, 0 }
 		require.Equal(t, s3err.QuotaExceeded, newGateway(t, s, 0, 10*mib).put(6*mib))
 	})
@@ -168,7 +169,7 @@ func TestAnUploadThatIsCompletedDuringAMeasurementCounts(t *testing.T) {
 
 func TestWritesOfOtherGatewaysCountSoon(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		s := &fakeStore{}
+		s := &fakeBackend{}
 		a, b := newGateway(t, s, 0, 10*mib), newGateway(t, s, 0, 10*mib)
 		require.Empty(t, a.put(mib))
 		require.Empty(t, b.put(9*mib))
@@ -181,7 +182,7 @@ func TestWritesOfOtherGatewaysCountSoon(t *testing.T) {
 
 func TestWritesGoOnWithinTheQuotaIfItCannotBeMeasured(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		g := newGateway(t, &fakeStore{delay: 10 * time.Second, err: errors.New("tablet is down")}, 0, 10*mib)
+		g := newGateway(t, &fakeBackend{delay: 10 * time.Second, err: errors.New("tablet is down")}, 0, 10*mib)
 		began := time.Now()
 		for range 10 {
 			require.Empty(t, g.put(mib))
@@ -194,7 +195,7 @@ func TestWritesGoOnWithinTheQuotaIfItCannotBeMeasured(t *testing.T) {
 
 func TestAFloodOfRefusalsCausesFewMeasurements(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		s := &fakeStore{bytes: mib, delay: 10 * time.Millisecond}
+		s := &fakeBackend{bytes: mib, delay: 10 * time.Millisecond}
 		g, began := newGateway(t, s, 0, mib), time.Now()
 		var wg sync.WaitGroup
 		for range 100 {
@@ -205,7 +206,7 @@ func TestAFloodOfRefusalsCausesFewMeasurements(t *testing.T) {
 			})
 		}
 		wg.Wait()
-		s.change(func() { require.LessOrEqual(t, time.Duration(s.reads)*s.delay, time.Since(began)/restFactor) })
+		s.change(func() { require.LessOrEqual(t, time.Duration(s.reads)*s.delay, time.Since(began)/backoffFactor) })
 	})
 }
 
@@ -213,7 +214,7 @@ func TestAFloodOfRefusalsCausesFewMeasurements(t *testing.T) {
 func TestOverwritesAreLimitedWithinTheGrace(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		const limit = 1 << 30
-		g := newGateway(t, &fakeStore{}, 0, limit)
+		g := newGateway(t, &fakeBackend{}, 0, limit)
 		overwrite := func() s3err.Code {
 			g.store.change(func() { g.store.bytes = 0 })
 			return g.put(limit)
@@ -223,18 +224,55 @@ func TestOverwritesAreLimitedWithinTheGrace(t *testing.T) {
 		time.Sleep(g.cfg.ReleaseGrace - time.Second)
 		require.Equal(t, s3err.SlowDown, overwrite())
 		small := g.Begin("me", "b")
-		require.NoError(t, small.Commit(t.Context(), 64<<10, false), "compaction frees the space of small objects without a grace")
+		require.NoError(t, small.Charge(t.Context(), mib, 0), "clones and small objects have no new chunks")
 		small.End()
 		time.Sleep(g.cfg.ReleaseGrace / 8)
 		require.Empty(t, overwrite())
 	})
 }
 
-func TestMarkersMayUseTwiceTheQuota(t *testing.T) {
+func TestAFailedWriteKeepsNoSpaceForTheGrace(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		c := newGateway(t, &fakeStore{bytes: mib}, 0, mib).Begin("me", "b")
+		g := newGateway(t, &fakeBackend{}, 0, 1<<30)
+		for range 10 {
+			c := g.Begin("me", "b")
+			require.NoError(t, c.Reserve(t.Context(), 1<<29))
+			require.NoError(t, c.Charge(t.Context(), 1<<29, 1<<29))
+			c.Refund()
+			c.End()
+		}
+	})
+}
+
+func TestOnlyMarkersCountAgainstMarkers(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newGateway(t, &fakeBackend{bytes: 10 * mib, markers: 1}, 0, mib).Begin("me", "b")
 		defer c.End()
-		require.NoError(t, c.CommitMarkers(t.Context(), mib/RowBytes))
-		require.True(t, s3err.Is(c.CommitMarkers(t.Context(), 1), s3err.QuotaExceeded))
+		require.NoError(t, c.ChargeMarkers(t.Context(), mib/RowBytes-1))
+		require.True(t, s3err.Is(c.ChargeMarkers(t.Context(), 1), s3err.QuotaExceeded))
+	})
+}
+
+// Regression: after a delete, clients got a final refusal until the next slow measurement had ended.
+func TestAnOldMeasurementCausesNoFinalRefusal(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		g := newGateway(t, &fakeBackend{bytes: 2 * mib, delay: 400 * time.Millisecond}, 0, 2*mib)
+		require.Equal(t, s3err.SlowDown, g.put(mib))
+		g.store.change(func() { g.store.bytes = 0 })
+		require.Equal(t, s3err.SlowDown, g.put(mib))
+		require.Equal(t, s3err.QuotaExceeded, g.put(3*mib), "it can never fit")
+		time.Sleep(5 * time.Second)
+		require.Empty(t, g.put(mib))
+	})
+}
+
+// Regression: a gateway that had been idle used a measurement of any age.
+func TestAnIdleGatewayMeasuresBeforeItAdmits(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		g := newGateway(t, &fakeBackend{delay: time.Millisecond}, 0, 10*mib)
+		require.Empty(t, g.put(mib))
+		g.store.change(func() { g.store.bytes = 10 * mib })
+		time.Sleep(staleAfter)
+		require.Equal(t, s3err.QuotaExceeded, g.put(mib))
 	})
 }

@@ -42,24 +42,22 @@ type Quota struct {
 
 // Validate returns an error if the request is malformed.
 func (r QuotasRequest) Validate() error {
-	problem := ""
+	invalid := func(problem string) error { return fail(http.StatusBadRequest, "bad_request", "%s", problem) }
 	switch {
 	case r.Action != ListQuotas && r.Action != SetQuota && r.Action != RemoveQuota:
-		problem = "unknown action: want list, set or remove"
+		return invalid("unknown action: want list, set or remove")
 	case r.Action == ListQuotas && r != QuotasRequest{Action: ListQuotas}:
-		problem = "list takes no other fields"
+		return invalid("list takes no other fields")
 	case r.Action != ListQuotas && (r.Account == "") == (r.Bucket == ""):
-		problem = "name either a bucket or an account"
+		return invalid("name either a bucket or an account")
 	case r.Action == RemoveQuota && r.Limit != 0:
-		problem = "remove takes no limit"
+		return invalid("remove takes no limit")
 	case r.Action == SetQuota && (r.Limit < 1 || r.Limit > quota.Max):
-		problem = "a quota must be between 1 byte and 1 EiB; to allow any size, remove the quota"
+		return invalid("a quota must be between 1 byte and 1 EiB; to allow any size, remove the quota")
 	case r.Bucket != "":
 		return CheckBucketNames(r.Bucket)
-	default:
-		return nil
 	}
-	return fail(http.StatusBadRequest, "bad_request", "%s", problem)
+	return nil
 }
 
 // Quotas sets, removes or lists quotas.
