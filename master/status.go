@@ -64,6 +64,11 @@ type Status struct {
 	Leftovers map[chain.StoreID]Leftover
 }
 
+// HasAllCopies reports whether a master leads, and each chain has all its copies on stores that answer.
+func (s *Status) HasAllCopies() bool {
+	return !s.Leader.IsZero() && s.Chains > 0 && s.BelowFactor == s.Confirming
+}
+
 // StoreStatus combines the log's record of a store with its observed health. A replaced store that is in use
 // again is not replaced here, although the log says so until it is alive.
 type StoreStatus struct {

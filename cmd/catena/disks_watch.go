@@ -188,7 +188,7 @@ func (srv *server) checkWipe(ctx context.Context) error {
 	switch {
 	case !ok:
 		return errors.New("the masters have no leader")
-	case st.BelowFactor > st.Confirming:
+	case !st.HasAllCopies():
 		return errors.New("chains lack copies, and their last ones may be among these files")
 	}
 	return nil

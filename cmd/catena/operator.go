@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math"
 	"slices"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"catena/cmd/internal/admin"
 	"catena/cmd/internal/network"
 	"catena/master"
+	masterclient "catena/master/client"
 	"catena/master/state"
 	"catena/s3api/rewind"
 )
@@ -37,6 +39,9 @@ func (o *operator) Status(ctx context.Context) (admin.Status, error) {
 	st, views, err := srv.masterStatus(ctx)
 	if srv.isRemoved() {
 		err = admin.ErrRemoved
+	} else if srv.IsRemovalWithheld() {
+		err = admin.Temporary(fmt.Errorf("%w; keep its disks while chains are down, because they may have the last copies; "+
+			"`catena status` on another node shows the cluster", masterclient.ErrRemovalWithheld))
 	}
 	if err != nil {
 		return admin.Status{}, err

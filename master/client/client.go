@@ -74,6 +74,8 @@ type Client struct {
 	seq   atomic.Uint64
 	// leader is the last reply of a leader.
 	leader atomic.Pointer[leaderReply]
+	// removalWithheld is never cleared, because a removal is final.
+	removalWithheld atomic.Bool
 
 	// mu guards stores, links, and what each link has yet to send.
 	mu     sync.Mutex

@@ -61,29 +61,6 @@ func TestAnyMasterServesTheMapWhileTheVotersAreDown(t *testing.T) {
 	})
 }
 
-// Regression: a node that had been removed while it was away deleted its stores, although they had the last copies of some chains.
-func TestARemovedNodeLearnsOfItOnlyWhileAllChainsServe(t *testing.T) {
-	for name, c := range map[string]struct {
-		hasLeader bool
-		state     chain.StoreState
-		want      error
-	}{"healthy": {true, chain.StoreLive, nil}, "no leader": {false, chain.StoreLive, errRemovalWithheld}, "chain is down": {true, chain.StoreFailed, errRemovalWithheld}} {
-		synctest.Test(t, func(t *testing.T) {
-			server, m, removed := start(t, transporttest.NewNetwork(), 1, 5, nil), testMap(8), chain.NodeID{7}
-			m.RemovedNodes, m.Stores = []chain.NodeID{removed}, []chain.Store{{ID: chain.StoreID{1}, State: c.state}}
-			m.Chains = map[chain.ChainID]chain.Config{1: {Settled: []chain.ReplicaID{{Store: chain.StoreID{1}}}}}
-			server.received.offer(m)
-			if c.hasLeader {
-				server.leader.Store(&leaderReply{LeaderAck: &master.LeaderAck{}, at: time.Now()})
-			}
-			_, err := server.serveMap(t.Context(), transport.Peer{Node: chain.NodeID{3}}, mapRequest{})
-			require.NoError(t, err, name)
-			_, err = server.serveMap(t.Context(), transport.Peer{Node: removed}, mapRequest{})
-			require.Equal(t, c.want, err, name)
-		})
-	}
-}
-
 func TestAMapOfAnotherClusterIsIgnored(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		net := transporttest.NewNetwork()

@@ -141,34 +141,16 @@ func (c *Client) use(m *chain.Map) {
 }
 
 func (c *Client) serveMap(ctx context.Context, from transport.Peer, r mapRequest) (json.RawMessage, error) {
-	ctx, cancel := context.WithTimeout(ctx, watchTimeout)
+	wait, cancel := context.WithTimeout(ctx, watchTimeout)
 	defer cancel()
 	if !r.Wait {
 		cancel() // the reply is a newer map or nil, without waiting
 	}
-	m := c.received.after(ctx, r.After)
-	if m != nil && slices.Contains(m.RemovedNodes, from.Node) && (c.CheckLeader() != nil || !allChainsServe(m)) {
-		return nil, errRemovalWithheld
+	m := c.received.after(wait, r.After)
+	if c.withholds(ctx, m, from) {
+		return nil, ErrRemovalWithheld
 	}
 	return c.encoder.encode(m)
-}
-
-// errRemovalWithheld keeps a removed node from learning of its removal, at which it deletes its stores. If it was away, it still
-// has its replicas, and they may be the last ones. Only a leader keeps the states of the stores in the map current.
-var errRemovalWithheld = errors.New("this node was removed, but keeps its files until the masters have a leader and all chains serve")
-
-// allChainsServe reports whether each chain has a settled member on a live store.
-func allChainsServe(m *chain.Map) bool {
-	live := map[chain.StoreID]bool{}
-	for _, s := range m.Stores {
-		live[s.ID] = s.State == chain.StoreLive
-	}
-	for id, c := range m.Chains {
-		if !m.Pending[id] && !slices.ContainsFunc(c.Settled, func(r chain.ReplicaID) bool { return live[r.Store] }) {
-			return false
-		}
-	}
-	return true
 }
 
 // fetchMap asks a node for a newer map. A map can make stores delete their replicas, so the node must have the master
@@ -182,6 +164,7 @@ func (c *Client) fetchMap(ctx context.Context, from chain.NodeID, wait bool) err
 	defer cancel()
 	reply, err := transport.CallJSON[json.RawMessage](ctx, c.cfg.Endpoint, from, chain.RoleMaster, MapService, mapRequest{After: c.received.version(), Wait: wait})
 	if err != nil {
+		c.noteRefusal(err)
 		return err
 	}
 	m, err := c.decodeMap(reply)

@@ -197,6 +197,10 @@ func setAsideRemoved(found []DirState, r Record, o Options) {
 		if isOwn && own.isDropped() || !isOwn && last.isDropped() && !slices.Contains(o.NewStores, d.Path) {
 			d.State, d.File = Removed, File{Store: d.File.Store}
 			d.Detail = "its store was removed: take it off the command line, or use it again with `catena store add`"
+			if isOwn {
+				d.Detail = "its store was removed, and is deleted when all chains have all their copies: keep the disk while chains are down, " +
+					"because it may have their last copies; afterwards take it off the command line, or use it again with `catena store add`"
+			}
 		}
 	}
 }

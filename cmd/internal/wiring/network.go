@@ -85,6 +85,9 @@ func (s *System) Map() *chain.Map {
 	return s.Masters.Map()
 }
 
+// IsRemovalWithheld reports whether this node was removed, but may not delete its files yet.
+func (s *System) IsRemovalWithheld() bool { return s.link != nil && s.link.IsRemovalWithheld() }
+
 // Subscribe calls back with the current map and then with newer ones; see master.Server.Subscribe.
 func (s *System) Subscribe(call func(*chain.Map)) (cancel func()) {
 	if s.link != nil {

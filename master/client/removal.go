@@ -1,0 +1,37 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"catena/chain"
+	"catena/chain/transport"
+)
+
+// A node deletes its stores when a map lists it as removed. If it was away during its removal, it still has its replicas, and they
+// may be the last ones. So it gets such a map only while all chains have all their copies.
+
+// ErrRemovalWithheld is the refusal of that map. Nodes match this text, so it must not change.
+var ErrRemovalWithheld = errors.New("this node was removed from the cluster, but keeps its files until all chains have all their copies")
+
+// withholds reports whether a node must not get a map yet. It asks the leader, because the map shows lost stores as live until a
+// leader has missed them.
+func (c *Client) withholds(ctx context.Context, m *chain.Map, from transport.Peer) bool {
+	if m == nil || !from.Roles.HasAny(chain.RoleStore) || !slices.Contains(m.RemovedNodes, from.Node) {
+		return false
+	}
+	st, err := Operator{Masters: c.cfg.Masters, Client: c}.Status(ctx)
+	return err != nil || !st.HasAllCopies()
+}
+
+// noteRefusal records whether a master has withheld this node's removal.
+func (c *Client) noteRefusal(err error) {
+	if strings.Contains(err.Error(), ErrRemovalWithheld.Error()) && !c.removalWithheld.Swap(true) {
+		c.cfg.Logger.Warn("this node was removed, but keeps its files until all chains are complete; see `catena status` on another node")
+	}
+}
+
+// IsRemovalWithheld reports whether a master has refused this node with ErrRemovalWithheld.
+func (c *Client) IsRemovalWithheld() bool { return c.removalWithheld.Load() }
