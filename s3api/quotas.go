@@ -16,14 +16,15 @@ func newEnforcer(cfg Config) (*quota.Enforcer, error) {
 	})
 }
 
-// beginClaim returns the claim of a request that can add to its bucket, or nil if no quota applies. A write counts for the owner of
+// beginClaim returns the claim of a request that writes objects, or nil if no quota applies. A write counts for the owner of
 // the bucket, not for the writer.
 func (a *API) beginClaim(req *edge.Request) *quota.Claim {
 	switch req.Op {
 	case route.CreateBucket:
 		return a.quotas.Begin(req.Principal.ID, "")
 	case route.PutObject, route.PostObject, route.CopyObject, route.CreateMultipartUpload, route.UploadPart, route.UploadPartCopy,
-		route.DeleteObject, route.DeleteObjects:
+		route.DeleteObject, route.DeleteObjects,
+		route.PutObjectTagging, route.DeleteObjectTagging, route.PutObjectAcl, route.PutObjectRetention, route.PutObjectLegalHold:
 		return a.quotas.Begin(permitOf(req).Bucket().Owner, req.Bucket)
 	}
 	return nil

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -22,7 +23,10 @@ func quotaCommand(env environment) *cobra.Command {
 		quotaChangeCommand(env, admin.RemoveQuota, &cobra.Command{
 			Use: "remove (--bucket NAME | --account NAME)", Short: "Remove a quota", Args: noArgs,
 		}),
-		accessCommand(env, &cobra.Command{Use: "list", Short: "List the quotas, and how much of each is used", Args: noArgs},
+		accessCommand(env, &cobra.Command{
+			Use: "list", Short: "List the quotas, and how much of each is used", Args: noArgs,
+			Long: "Unlike `catena du`, it counts unfinished multipart uploads. `aws s3api list-multipart-uploads` finds them.",
+		},
 			func(ctx context.Context, x *iamCall, _ []string) error {
 				return x.runQuotas(ctx, admin.QuotasRequest{Action: admin.ListQuotas})
 			}),
@@ -36,8 +40,9 @@ func quotaChangeCommand(env environment, action string, c *cobra.Command) *cobra
 	return accessCommand(env, c, func(ctx context.Context, x *iamCall, args []string) error {
 		var limit config.Size
 		if action == admin.SetQuota {
-			if err := limit.Set(args[0]); err != nil {
-				return usage(fmt.Errorf("quota %.30q: %w", args[0], err))
+			// A forgotten unit would stop all writes.
+			if limit.Set(args[0]) != nil || !strings.HasSuffix(args[0], "B") {
+				return usage(fmt.Errorf("quota %.30q: want a size with its unit, like 500MiB, 20GiB or 2TiB", args[0]))
 			}
 		}
 		in := admin.QuotasRequest{Action: action, Account: x.account, Bucket: *bucket, Limit: int64(limit)}

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -21,10 +22,10 @@ import (
 const quotaExceeded = "QuotaExceeded"
 
 func TestQuotas(t *testing.T) {
-	srv := newConsole(t, "--buckets", "other,leaked,every-write,overwritten").srv
+	srv := newConsole(t, "--buckets", "other,leaked,every-write,overwritten,small").srv
 	for name, check := range map[string]func(*testing.T, console){
 		"leaked URL": checkLeakedURLStaysWithinQuota, "every write": checkEveryWriteIsCharged, "overwrites": checkOverwritesAreLimited,
-		"account": checkAccountQuota, "mistakes": checkQuotaMistakes,
+		"small overwrites": checkSmallOverwritesAreLimited, "account": checkAccountQuota, "mistakes": checkQuotaMistakes,
 	} {
 		t.Run(name, func(t *testing.T) { check(t, console{t, srv}) })
 	}
@@ -87,7 +88,7 @@ func checkLeakedURLStaysWithinQuota(t *testing.T, c console) {
 	require.Contains(t, putTo(url.String(), strings.NewReader("small")), "403 Forbidden")
 	require.Empty(t, putZeros(t, s3, "other", "key", 9*mib))
 
-	c.run(fmt.Sprintf("quota set %d --bucket leaked", quota.RowBytes))
+	c.run(fmt.Sprintf("quota set %dB --bucket leaked", quota.RowBytes))
 	newest, err := s3.StatObject(ctx, "leaked", "key", minio.StatObjectOptions{})
 	require.NoError(t, err)
 	require.NoError(t, s3.RemoveObject(ctx, "leaked", "key", minio.RemoveObjectOptions{}))
@@ -108,7 +109,7 @@ func checkEveryWriteIsCharged(t *testing.T, c console) {
 		return err
 	}
 	require.NoError(t, putPart(1))
-	c.run(fmt.Sprintf("quota set %d --bucket %s", size+2*quota.RowBytes, bucket))
+	c.run(fmt.Sprintf("quota set %dB --bucket %s", size+2*quota.RowBytes, bucket))
 	require.EqualValues(t, size+2*quota.RowBytes, c.usedOf(bucket), "an unfinished upload counts")
 
 	_, createErr := s3.NewMultipartUpload(ctx, bucket, "key", minio.PutObjectOptions{})
@@ -137,6 +138,26 @@ func checkOverwritesAreLimited(t *testing.T, c console) {
 	require.NoError(t, err, "a clone writes no bytes")
 }
 
+// Regression: overwrites of small objects filled the disks with dead records faster than compaction freed them.
+func checkSmallOverwritesAreLimited(t *testing.T, c console) {
+	c.run("quota set 4MiB --bucket small")
+	url, err := clientOf(t, c.srv).PresignedPutObject(t.Context(), "small", "key", time.Hour)
+	require.NoError(t, err)
+	var refused atomic.Bool
+	var wg sync.WaitGroup
+	for range 8 {
+		wg.Go(func() {
+			for i := 0; i < 1000 && !refused.Load(); i++ {
+				if strings.Contains(putTo(url.String(), bytes.NewReader(make([]byte, 64<<10))), "limits how fast data may be replaced") {
+					refused.Store(true)
+				}
+			}
+		})
+	}
+	wg.Wait()
+	require.True(t, refused.Load())
+}
+
 func checkAccountQuota(t *testing.T, c console) {
 	s3, ctx := c.client(c.pair("account add tenant")), t.Context()
 	require.NoError(t, s3.MakeBucket(ctx, "tenant-a", minio.MakeBucketOptions{}))
@@ -162,8 +183,9 @@ func checkAccountQuota(t *testing.T, c console) {
 func checkQuotaMistakes(_ *testing.T, c console) {
 	c.fails(2, "quota set 1GiB", "either a bucket or an account")
 	c.fails(2, "quota set 1GiB --bucket other --account root", "either a bucket or an account")
+	c.fails(2, "quota set 500 --bucket other", "want a size with its unit")
 	c.fails(2, "quota set 1G --bucket other", "want a size")
-	c.fails(2, "quota set 0 --bucket other", "remove the quota")
+	c.fails(2, "quota set 0B --bucket other", "remove the quota")
 	c.fails(1, "quota set 1GiB --bucket missing", "no bucket missing")
 	c.fails(1, "quota set 1GiB --account nobody", "no account")
 	c.fails(1, "quota remove --bucket other", "no such quota")

@@ -132,7 +132,7 @@ func (r *request) store(ctx context.Context, bucket chain.BucketID, body io.Read
 		}
 		return &blob{id: id, size: size, bytes: b}, nil
 	}
-	if err := quota.ClaimOf(ctx).Check(ctx, max(size, 0), max(size, 0)); err != nil {
+	if err := quota.ClaimOf(ctx).Check(ctx, quota.Write{Size: max(size, 0), Chunks: max(size, 0)}); err != nil {
 		return nil, err
 	}
 	stamp, err := r.stamp(ctx, bucket) // only chunks need one
@@ -267,7 +267,7 @@ func (w *writer) finish(total int64, err error) (*blob, error) {
 func (r *request) commit(ctx context.Context, ref bucketRef, b *blob, act tablet.Action) (tablet.Answer, error) {
 	err := r.awaitOverwrite(ctx, ref.id, len(b.bytes))
 	if err == nil {
-		err = quota.ClaimOf(ctx).Charge(ctx, b.size, b.written)
+		err = quota.ClaimOf(ctx).Charge(ctx, quota.Write{Size: b.size, Chunks: b.written, Inline: int64(len(b.bytes))})
 	}
 	if err != nil {
 		r.discard(ctx, b)

@@ -5,6 +5,7 @@ import (
 
 	"catena/chain/tablet"
 	"catena/s3api/objects"
+	"catena/s3api/quota"
 )
 
 // Update implements objects.Backend.
@@ -22,6 +23,9 @@ func (c *Cluster) Update(ctx context.Context, u objects.Update) (string, error) 
 	act.ACL, act.IfOwner = u.ACL, u.IfOwner
 	if u.Retention != nil {
 		act.Retention = new(retentionToRow(*u.Retention))
+	}
+	if err := quota.ClaimOf(ctx).ChargeRewrite(); err != nil {
+		return "", err
 	}
 	if err := r.awaitOverwrite(ctx, ref.id, 0); err != nil {
 		return "", err

@@ -10,11 +10,20 @@ type Claim struct {
 	held, reserved int64
 	// charged is what the request may have stored. written is the part of it that is in new chunks.
 	charged, written int64
+	// logged is what it may have added to the logs of stores.
+	logged int64
 }
 
 type scopeLimit struct {
 	ledger *ledger
 	limit  int64
+}
+
+// Write describes a new object, upload or part, in bytes. Clones count only in Size.
+type Write struct {
+	Size int64
+	// Chunks is the part of Size in new chunks, and Inline the part in the row.
+	Chunks, Inline int64
 }
 
 type claimKey struct{}
@@ -32,12 +41,12 @@ func ClaimOf(ctx context.Context) *Claim {
 
 // Check returns an error if Charge would refuse an object now. It holds nothing, because a client could announce the whole
 // quota and send nothing.
-func (c *Claim) Check(ctx context.Context, size, written int64) error {
+func (c *Claim) Check(ctx context.Context, w Write) error {
 	if c == nil {
 		return nil
 	}
 	for _, s := range c.scopes {
-		if err := s.ledger.probe(ctx, s.limit, demand{extra: size + RowBytes, written: written}); err != nil {
+		if err := s.ledger.probe(ctx, s.limit, demand{extra: w.Size + RowBytes, written: w.Chunks}); err != nil {
 			return err
 		}
 	}
@@ -56,15 +65,15 @@ func (c *Claim) Reserve(ctx context.Context, n int64) error {
 	return err
 }
 
-// Charge counts an object, an upload or a part as stored. written is the part of its size that is in new chunks, reserved or not.
-// Call it before the command that adds the row, because the outcome of that can be unknown.
-func (c *Claim) Charge(ctx context.Context, size, written int64) error {
+// Charge counts an object, an upload or a part as stored, including the chunks that were reserved. Call it before the command that
+// adds the row, because the outcome of that can be unknown.
+func (c *Claim) Charge(ctx context.Context, w Write) error {
 	if c == nil {
 		return nil
 	}
-	err := c.charge(ctx, demand{held: c.held, extra: max(size+RowBytes-c.held, 0), written: max(written-c.reserved, 0)})
+	err := c.charge(ctx, demand{held: c.held, extra: max(w.Size+RowBytes-c.held, 0), written: max(w.Chunks-c.reserved, 0)}, RowBytes+w.Inline)
 	if err == nil {
-		c.written = written
+		c.written = w.Chunks
 	}
 	return err
 }
@@ -74,7 +83,7 @@ func (c *Claim) ChargeMarkers(ctx context.Context, n int) error {
 	if c == nil || n == 0 {
 		return nil
 	}
-	return c.charge(ctx, demand{held: c.held, extra: int64(n) * RowBytes, isMarkers: true})
+	return c.charge(ctx, demand{held: c.held, extra: int64(n) * RowBytes, isMarkers: true}, int64(n)*RowBytes)
 }
 
 // ChargeBucket is like Charge for a new bucket. The claim must cover only an account.
@@ -82,20 +91,34 @@ func (c *Claim) ChargeBucket(ctx context.Context) error {
 	if c == nil {
 		return nil
 	}
-	return c.charge(ctx, demand{held: c.held, extra: BucketBytes})
+	return c.charge(ctx, demand{held: c.held, extra: BucketBytes}, RowBytes)
+}
+
+// ChargeRewrite is like Charge for a change of an existing row. It needs no room in the quota.
+func (c *Claim) ChargeRewrite() error {
+	if c == nil {
+		return nil
+	}
+	for _, s := range c.scopes {
+		if err := s.ledger.admitRewrite(s.limit); err != nil {
+			return err
+		}
+	}
+	c.logged += RowBytes
+	return nil
 }
 
 // Refund undoes Charge after a command that has had no effect.
 func (c *Claim) Refund() {
 	if c != nil {
-		c.charged, c.written = 0, 0
+		c.charged, c.written, c.logged = 0, 0, 0
 	}
 }
 
-func (c *Claim) charge(ctx context.Context, d demand) error {
+func (c *Claim) charge(ctx context.Context, d demand, logged int64) error {
 	err := c.take(ctx, d)
 	if err == nil {
-		c.charged = c.held
+		c.charged, c.logged = c.held, logged
 	}
 	return err
 }
@@ -119,8 +142,9 @@ func (c *Claim) End() {
 	if c == nil {
 		return
 	}
+	discarded := max(c.reserved-c.written, 0)
 	for _, s := range c.scopes {
-		s.ledger.add(c.charged, c.written) // first, so that the bytes always count
+		s.ledger.add(c.charged, c.written, c.logged+discarded) // first, so that the bytes always count
 		s.ledger.release(c.held)
 	}
 }

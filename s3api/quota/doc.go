@@ -7,5 +7,5 @@
 // less than what is stored, unless other gateways write too. So later measurements that fail can refuse a write, but not admit too much.
 // Each request has a Claim, which the backend raises before it writes.
 //
-// Deleted chunks keep their space for the release grace. So the bytes that are written within that time have a limit too (written.go).
+// Replaced data keeps its space for a while. So the bytes that are written within that time have a limit too (written.go).
 package quota

@@ -35,19 +35,21 @@ type ledger struct {
 	measuredAt time.Time
 	// added is what requests have stored since measuredAt, and pending what those in progress hold.
 	added, pending int64
-	// written has the bytes of new chunks within the release grace.
-	written windowSum
+	// written and logged have the bytes that count for maxWritten and maxLogged.
+	written, logged windowSum
 	// measured is closed at the end of the measurement that is running or scheduled. It is nil if there is none.
 	measured      chan struct{}
 	nextMeasureAt time.Time
 	// staleWaitEnd is the time until which writes wait for a stale size to be replaced. Later ones go on without it. Otherwise
 	// a tablet that is down would stop the writes to all buckets of its account.
 	staleWaitEnd time.Time
-	loggedAt     map[string]time.Time
+	warnedAt     map[string]time.Time
 }
 
 func newLedger(cfg *Config, scope Scope) *ledger {
-	return &ledger{cfg: cfg, scope: scope, written: windowSum{window: cfg.ReleaseGrace}, loggedAt: map[string]time.Time{}}
+	return &ledger{
+		cfg: cfg, scope: scope, written: windowSum{window: cfg.ReleaseGrace}, logged: windowSum{window: compactionWindow}, warnedAt: map[string]time.Time{},
+	}
 }
 
 // demand is a request for space.
@@ -85,13 +87,13 @@ func (l *ledger) release(n int64) {
 }
 
 // add records what a request may have stored.
-func (l *ledger) add(charged, written int64) {
+func (l *ledger) add(charged, written, logged int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.added += charged
-	if written > 0 {
-		l.written.add(written, time.Now())
-	}
+	now := time.Now()
+	l.written.add(written, now)
+	l.logged.add(logged, now)
 }
 
 // admit returns the refusal of a demand, or nil. If the demand does not fit, admit waits for a measurement, because objects may
@@ -115,10 +117,30 @@ func (l *ledger) admit(ctx context.Context, limit int64, d demand) error {
 	case !l.fits(limit, d):
 		return busy("Other writes are using the rest of the quota.")
 	case d.written > 0 && l.written.sum(time.Now())+l.pending+d.written > maxWritten(limit):
-		l.warn("quota limits the rate of writes", "max_bytes", maxWritten(limit), "within", l.cfg.ReleaseGrace.String())
-		return busy("The quota limits how fast data may be replaced, because deleted data keeps its space for some minutes.")
+		return l.tooFast(maxWritten(limit), l.written.window)
+	}
+	return l.checkLogged(limit)
+}
+
+// admitRewrite returns the refusal of a write that adds no row, or nil.
+func (l *ledger) admitRewrite(limit int64) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.checkLogged(limit)
+}
+
+// checkLogged returns a refusal if maxLogged is reached. The caller holds l.mu.
+func (l *ledger) checkLogged(limit int64) error {
+	if l.logged.sum(time.Now()) >= maxLogged(limit) {
+		return l.tooFast(maxLogged(limit), l.logged.window)
 	}
 	return nil
+}
+
+// tooFast returns the refusal for a limit on the bytes within a time. The caller holds l.mu.
+func (l *ledger) tooFast(maxBytes int64, within time.Duration) error {
+	l.warn("quota limits the rate of writes", "max_bytes", maxBytes, "within", within.String())
+	return busy("The quota limits how fast data may be replaced, because deleted data keeps its space for some minutes.")
 }
 
 // stored returns the measured bytes that count against a demand. The caller holds l.mu.
@@ -195,10 +217,10 @@ func (l *ledger) measure() {
 
 // warn logs a message unless the ledger has logged it recently. The caller holds l.mu.
 func (l *ledger) warn(msg string, args ...any) {
-	if time.Since(l.loggedAt[msg]) < logInterval {
+	if time.Since(l.warnedAt[msg]) < logInterval {
 		return
 	}
-	l.loggedAt[msg] = time.Now()
+	l.warnedAt[msg] = time.Now()
 	log := l.cfg.Logger.With("account", l.cfg.AccountName(l.scope.Owner))
 	if l.scope.Bucket != "" {
 		log = log.With("bucket", l.scope.Bucket)

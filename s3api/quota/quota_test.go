@@ -90,7 +90,7 @@ func inBubble(t *testing.T, test func(*testing.T)) {
 func (g gateway) put(n int64) s3err.Code {
 	c := g.Begin("me", "b")
 	defer c.End()
-	if err := c.Charge(context.Background(), n-RowBytes, n); err != nil {
+	if err := c.Charge(context.Background(), Write{Size: n - RowBytes, Chunks: n - RowBytes}); err != nil {
 		return s3err.From(err).Code
 	}
 	g.store.change(func() { g.store.bytes += n })
@@ -141,7 +141,7 @@ func TestUploadsInProgressCount(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		g := newGateway(t, &fakeBackend{}, 0, 10*mib)
 		held := g.Begin("me", "b")
-		require.NoError(t, held.Check(t.Context(), 9*mib, 9*mib))
+		require.NoError(t, held.Check(t.Context(), Write{Size: 9 * mib}))
 		require.Empty(t, g.put(2*mib), "an announced size holds nothing")
 		require.NoError(t, held.Reserve(t.Context(), 7*mib))
 		require.Equal(t, s3err.SlowDown, g.put(2*mib), "the other upload may fail, so this one should be retried")
@@ -224,7 +224,7 @@ func TestOverwritesAreLimitedWithinTheGrace(t *testing.T) {
 		time.Sleep(g.cfg.ReleaseGrace - time.Second)
 		require.Equal(t, s3err.SlowDown, overwrite())
 		small := g.Begin("me", "b")
-		require.NoError(t, small.Charge(t.Context(), mib, 0), "clones and small objects have no new chunks")
+		require.NoError(t, small.Charge(t.Context(), Write{Size: mib}), "clones and small objects have no new chunks")
 		small.End()
 		time.Sleep(g.cfg.ReleaseGrace / 8)
 		require.Empty(t, overwrite())
@@ -237,9 +237,10 @@ func TestAFailedWriteKeepsNoSpaceForTheGrace(t *testing.T) {
 		for range 10 {
 			c := g.Begin("me", "b")
 			require.NoError(t, c.Reserve(t.Context(), 1<<29))
-			require.NoError(t, c.Charge(t.Context(), 1<<29, 1<<29))
+			require.NoError(t, c.Charge(t.Context(), Write{Size: 1 << 29, Chunks: 1 << 29}))
 			c.Refund()
 			c.End()
+			time.Sleep(compactionWindow / 2)
 		}
 	})
 }
@@ -275,4 +276,31 @@ func TestAnIdleGatewayMeasuresBeforeItAdmits(t *testing.T) {
 		time.Sleep(staleAfter)
 		require.Equal(t, s3err.QuotaExceeded, g.put(mib))
 	})
+}
+
+// Regression: clients within their quota filled the disks with dead records, or with the chunks of uploads that failed.
+func TestWritesThatLeaveDeadBytesAreLimited(t *testing.T) {
+	for name, c := range map[string]struct {
+		write func(*Claim) error
+		bytes int64
+	}{
+		"small object": {func(c *Claim) error { return c.Charge(context.Background(), Write{Size: 60 << 10, Inline: 60 << 10}) }, 64 << 10},
+		"failed chunk": {func(c *Claim) error { return c.Reserve(context.Background(), 8*mib) }, 8 * mib},
+		"tags":         {(*Claim).ChargeRewrite, RowBytes},
+	} {
+		inBubble(t, func(t *testing.T) {
+			g := newGateway(t, &fakeBackend{}, 0, 40*mib)
+			write := func() error {
+				claim := g.Begin("me", "b")
+				defer claim.End()
+				return c.write(claim)
+			}
+			for range 80 * mib / c.bytes {
+				require.NoError(t, write(), name)
+			}
+			require.ErrorIs(t, write(), ErrBusy, name)
+			time.Sleep(2 * compactionWindow)
+			require.NoError(t, write(), name)
+		})
+	}
 }

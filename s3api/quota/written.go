@@ -2,12 +2,17 @@ package quota
 
 import "time"
 
-// minWritten keeps a small quota from limiting the rate of a client that overwrites a few objects.
-const minWritten = 256 << 20
+// Replaced data keeps its space for a while, so a client that stays within its quota could still fill the disks by overwriting.
+// A scope may therefore write only twice its quota within that time. It can fill the quota, delete everything, and fill it again at once.
 
-// maxWritten returns how many bytes of chunks a scope may write within the release grace. A client can fill its quota, delete
-// everything, and fill it again at once.
-func maxWritten(limit int64) int64 { return max(2*limit, minWritten) }
+// maxWritten returns the limit for stored chunks within the release grace. Small quotas get more, so that they can overwrite a few objects.
+func maxWritten(limit int64) int64 { return max(2*limit, 256<<20) }
+
+// maxLogged is like maxWritten for the bytes that a store frees without a grace: records in its log, and the chunks of failed writes.
+func maxLogged(limit int64) int64 { return max(2*limit, 64<<20) }
+
+// compactionWindow is the time for maxLogged. A store that lacks room finds dead records within half of it.
+const compactionWindow = time.Minute
 
 const windowSlots = 16
 
