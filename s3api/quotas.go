@@ -16,7 +16,7 @@ func newEnforcer(cfg Config) (*quota.Enforcer, error) {
 	})
 }
 
-// beginClaim returns the claim of a request that writes objects, or nil if no quota applies. A write counts for the owner of
+// beginClaim returns the claim of a request that writes, or nil if no quota applies. A write counts for the owner of
 // the bucket, not for the writer.
 func (a *API) beginClaim(req *edge.Request) *quota.Claim {
 	switch req.Op {
@@ -24,7 +24,8 @@ func (a *API) beginClaim(req *edge.Request) *quota.Claim {
 		return a.quotas.Begin(req.Principal.ID, "")
 	case route.PutObject, route.PostObject, route.CopyObject, route.CreateMultipartUpload, route.UploadPart, route.UploadPartCopy,
 		route.DeleteObject, route.DeleteObjects,
-		route.PutObjectTagging, route.DeleteObjectTagging, route.PutObjectAcl, route.PutObjectRetention, route.PutObjectLegalHold:
+		route.PutObjectTagging, route.DeleteObjectTagging, route.PutObjectAcl, route.PutObjectRetention, route.PutObjectLegalHold,
+		route.PutBucketLifecycleConfiguration, route.PutBucketCors: // not a policy, which may be a revocation
 		return a.quotas.Begin(permitOf(req).Bucket().Owner, req.Bucket)
 	}
 	return nil

@@ -8,6 +8,7 @@ import (
 
 	"catena/chain"
 	"catena/s3api/objects"
+	"catena/s3api/quota"
 	"catena/s3api/stage"
 )
 
@@ -87,6 +88,9 @@ func (r *request) awaitOverwrite(ctx context.Context, bucket chain.BucketID, siz
 func (r *request) awaitSetting(ctx context.Context, p *objects.PutSetting) error {
 	if len(p.Value) == 0 {
 		return nil
+	}
+	if err := quota.ClaimOf(ctx).ChargeRewrite(len(p.Value)); err != nil {
+		return err
 	}
 	return r.c.request(r.op, r.bucket, recordName(r.bucket)+"/"+p.Name).awaitOverwrite(ctx, chain.BucketID{}, len(p.Value))
 }

@@ -94,8 +94,8 @@ func (c *Claim) ChargeBucket(ctx context.Context) error {
 	return c.charge(ctx, demand{held: c.held, extra: BucketBytes}, RowBytes)
 }
 
-// ChargeRewrite is like Charge for a change of an existing row. It needs no room in the quota.
-func (c *Claim) ChargeRewrite() error {
+// ChargeRewrite is like Charge for a change of an existing row, or of a setting of n bytes. It needs no room in the quota.
+func (c *Claim) ChargeRewrite(n int) error {
 	if c == nil {
 		return nil
 	}
@@ -104,7 +104,7 @@ func (c *Claim) ChargeRewrite() error {
 			return err
 		}
 	}
-	c.logged += RowBytes
+	c.logged += RowBytes + int64(n)
 	return nil
 }
 

@@ -286,7 +286,7 @@ func TestWritesThatLeaveDeadBytesAreLimited(t *testing.T) {
 	}{
 		"small object": {func(c *Claim) error { return c.Charge(context.Background(), Write{Size: 60 << 10, Inline: 60 << 10}) }, 64 << 10},
 		"failed chunk": {func(c *Claim) error { return c.Reserve(context.Background(), 8*mib) }, 8 * mib},
-		"tags":         {(*Claim).ChargeRewrite, RowBytes},
+		"setting":      {func(c *Claim) error { return c.ChargeRewrite(RowBytes) }, 2 * RowBytes},
 	} {
 		inBubble(t, func(t *testing.T) {
 			g := newGateway(t, &fakeBackend{}, 0, 40*mib)
