@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math"
 	"slices"
 	"strings"
@@ -40,8 +39,8 @@ func (o *operator) Status(ctx context.Context) (admin.Status, error) {
 	if srv.isRemoved() {
 		err = admin.ErrRemoved
 	} else if srv.IsRemovalWithheld() {
-		err = admin.Temporary(fmt.Errorf("%w; keep its disks while chains are down, because they may have the last copies; "+
-			"`catena status` on another node shows the cluster", masterclient.ErrRemovalWithheld))
+		err = &admin.Refusal{Reason: masterclient.ErrRemovalWithheld.Error() + "; keep its disks while chains are down, because they may have the last copies; " +
+			"`catena status` on another node shows the cluster"}
 	}
 	if err != nil {
 		return admin.Status{}, err

@@ -103,7 +103,11 @@ func printCauses(b *strings.Builder, st admin.Status, now time.Time) {
 			named = true
 		}
 	}
-	if !named && isDegraded(st) {
+	switch {
+	case named || !isDegraded(st):
+	case countDown(st) > 0:
+		b.WriteString("  the stores of these chains work, but lack their data; see the advice about stores and chains below\n")
+	default:
 		b.WriteString("  chains lack a member although their stores work: a store has returned, a replica was evicted, or the factor was raised\n")
 	}
 }

@@ -76,7 +76,7 @@ func (s *Set) addInKept(kept Store, class string) (Use, error) {
 	defer s.wiping.Unlock()
 	l := s.lockOf(kept.ID)
 	if l != nil && l.has(StoreFolder) {
-		return Use{}, fmt.Errorf("directory %s still has files of the removed store %s: try again when the server has deleted them", kept.Path, kept.ID)
+		return Use{}, errors.New(notDeletedYet(kept.Path, kept.ID, "its folder "+StoreFolder))
 	}
 	if err := l.delete(StoreFolder, RaftFolder); err != nil {
 		return Use{}, fmt.Errorf("add directory %s: %w", kept.Path, err)
@@ -211,7 +211,7 @@ func (d DirState) whyNotNew(r Record) string {
 	st, isOwn := r.Find(d.File.Store)
 	switch {
 	case isOwn && st.Removed:
-		return fmt.Sprintf("directory %s still has files of the removed store %s: try again when the server has deleted them", d.Path, st.ID)
+		return notDeletedYet(d.Path, st.ID, "everything in it")
 	case isOwn && st.InUse():
 		return fmt.Sprintf("directory %s has store %s of this node: %s; to use that store again, restart the server with it", d.Path, st.ID, rule)
 	case isOwn:
@@ -222,6 +222,12 @@ func (d DirState) whyNotNew(r Record) string {
 		return fmt.Sprintf("directory %s is not writable (%s): give it to the server's user, and mount it read-write", d.Path, d.Detail)
 	}
 	return cmp.Or(d.refusal(), fmt.Sprintf("directory %s cannot be used: %s", d.Path, d.absence()))
+}
+
+// notDeletedYet returns why the DIR of a removed store cannot get a new one. files names what the operator may delete instead.
+func notDeletedYet(path string, id chain.StoreID, files string) string {
+	return fmt.Sprintf("directory %s still has files of the removed store %s: the server deletes them when all chains have all their copies; "+
+		"if the chains need this disk for that, and `catena status` shows none without a member that serves, delete %s yourself and try again", path, id, files)
 }
 
 // IsEmpty reports whether a path leads to an empty directory. It takes no lock and does not touch a hung disk.

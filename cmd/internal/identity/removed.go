@@ -198,8 +198,8 @@ func setAsideRemoved(found []DirState, r Record, o Options) {
 			d.State, d.File = Removed, File{Store: d.File.Store}
 			d.Detail = "its store was removed: take it off the command line, or use it again with `catena store add`"
 			if isOwn {
-				d.Detail = "its store was removed, and is deleted when all chains have all their copies: keep the disk while chains are down, " +
-					"because it may have their last copies; afterwards take it off the command line, or use it again with `catena store add`"
+				d.Detail = "its store was removed, and any files of it are deleted when all chains have all their copies: keep the disk while chains are down, " +
+					"because it may have their last copies; otherwise take it off the command line, or use it again with `catena store add`"
 			}
 		}
 	}

@@ -125,3 +125,10 @@ func TestMovesWaitForRepairs(t *testing.T) {
 	move.Running = true
 	require.EqualValues(t, 200, c.Estimate([]state.Move{repair, move}).Seconds)
 }
+
+// Regression: a tablet counted as complete if its stores worked, although all had lost its replicas.
+func TestATabletThatIsDownIsBelowTheFactor(t *testing.T) {
+	cfg := chain.Config{Chain: 7, Kind: chain.KindIndex, Factor: 1, Serving: []chain.ReplicaID{replica(1)}}
+	st := &master.Status{Factor: 1, Below: []master.ChainStatus{{Chain: state.Chain{Config: cfg}, Down: true}}}
+	require.Equal(t, 1, New(st, &chain.Map{Chains: map[chain.ChainID]chain.Config{7: cfg}}, nil).BelowFactor().Tablets)
+}
