@@ -359,6 +359,16 @@ func lastCopyAdvice(s *master.StoreStatus, factor uint8, hasDamagedObjects bool)
 	return joinAdvice(working, down)
 }
 
+// stuckWithout is like stuckChains, but returns "" if the return of a store would not help: only chains that are down are stuck,
+// and it has no copy of them.
+func stuckWithout(st *master.Status, s *master.StoreStatus) string {
+	lacksMember := func(c master.ChainStatus) bool { return c.Unwritable && !c.Down }
+	if !st.Leader.IsZero() && s.OnlyCopy == 0 && !slices.ContainsFunc(st.Below, lacksMember) {
+		return ""
+	}
+	return stuckChains(st)
+}
+
 // stuckChains describes what is down because too few copies work, or returns "".
 // A tablet without enough copies serves no reads either.
 func stuckChains(st *master.Status) string {

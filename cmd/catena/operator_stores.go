@@ -135,7 +135,9 @@ func (d *adviser) adviseReplaced(s *master.StoreStatus, a *admin.Store, v storeV
 	if v.Hidden {
 		hiddenAt = a.Path
 	}
-	othersAway := slices.ContainsFunc(d.st.Stores, func(o master.StoreStatus) bool { return o.Away != nil })
+	othersAway := slices.ContainsFunc(d.st.Stores, func(o master.StoreStatus) bool {
+		return o.Away != nil && o.OnlyCopy > 0 && o.State != chain.StoreReplaced
+	})
 	a.Next, a.Reason = replacedAdvice(s.OnlyCopy, othersAway, hiddenAt), ""
 }
 
@@ -193,7 +195,7 @@ func (d *adviser) absenceOf(i int, plan *replacements) absence {
 		}
 	}
 	c := absence{
-		now: time.Now(), complete: st.BelowFactor == 0, leaderless: st.Leader.IsZero(), tooFewStores: serving < int(st.Factor), stuck: stuckChains(st), onlyCopy: s.OnlyCopy, givenUpWrites: s.GivenUp,
+		now: time.Now(), complete: st.BelowFactor == 0, leaderless: st.Leader.IsZero(), tooFewStores: serving < int(st.Factor), stuck: stuckWithout(st, s), onlyCopy: s.OnlyCopy, givenUpWrites: s.GivenUp,
 		used: v.Used, full: s.Full, starved: f.Starved, hung: f.Hung, removed: f.Removed, truncated: f.Truncated, gone: f.Gone, rebuilt: f.Rebuilt, denied: f.Denied,
 		damaged:    f.Damaged || lost.State == identity.Damaged,
 		unmounted:  lost.State == identity.Unmounted,

@@ -42,7 +42,7 @@ func quotaChangeCommand(env environment, action string, c *cobra.Command) *cobra
 		if action == admin.SetQuota {
 			// A forgotten unit would stop all writes.
 			if limit.Set(args[0]) != nil || !strings.HasSuffix(args[0], "B") {
-				return usage(fmt.Errorf("quota %.30q: want a size with its unit, up to 1 EiB, like 500MiB, 20GiB or 2TiB", args[0]))
+				return usage(fmt.Errorf("quota %.30q: want a size in KiB, MiB, GiB or TiB, like 20GiB, and at most 1 EiB", args[0]))
 			}
 		}
 		in := admin.QuotasRequest{Action: action, Account: x.account, Bucket: *bucket, Limit: int64(limit)}

@@ -128,11 +128,13 @@ func storeCause(st admin.Status, s admin.Store, now time.Time) string {
 		return "has failed"
 	case s.State != "absent":
 		return "does not respond"
+	case s.OnlyCopy > 0:
+		return "is absent, and may have the only copy of " + countOf(s.OnlyCopy, "chain") + ": waiting does not help, so bring it back"
 	case !s.WaitedUntil.After(now) || countServing(st.Stores) < st.Factor:
 		return "is absent"
 	}
 	text := "is absent: its copies are created elsewhere unless it returns within " + aboutTime(int64(s.WaitedUntil.Sub(now)/time.Second)+1)
-	if st.Unwritable > 0 {
+	if st.Unwritable > countDown(st) { // a chain that is down has no source for a copy
 		text += ", or sooner for chains that accept no writes"
 	}
 	return text

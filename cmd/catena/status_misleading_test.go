@@ -105,3 +105,26 @@ func TestARepairedStoreIsNoCause(t *testing.T) {
 	st.Stores = slices.Repeat([]admin.Store{{State: "live", Alive: true}}, st.Factor)
 	require.Contains(t, storeCause(st, admin.Store{ID: fullID("04"), State: "absent", WaitedUntil: time.Unix(60, 0)}, time.Unix(0, 0)), "unless it returns")
 }
+
+// Regression: the summary promised new copies of chains that had no copy left.
+func TestNoRepairIsPromisedWithoutASource(t *testing.T) {
+	now := time.Now()
+	absent := admin.Store{State: "absent", OnlyCopy: 4, WaitedUntil: now.Add(time.Minute)}
+	st := admin.Status{Factor: 1, Unwritable: 4, Stores: []admin.Store{absent, {State: "live", Alive: true}}}
+	require.Equal(t, "is absent, and may have the only copy of 4 chains: waiting does not help, so bring it back", storeCause(st, absent, now))
+}
+
+// Regression: the empty successors of replaced stores were blamed for chains that they had never had.
+func TestOnlyAStoreThatCanHelpIsAskedBack(t *testing.T) {
+	st := &master.Status{Leader: chain.StoreID{1}, Unwritable: 1, Below: []master.ChainStatus{{Unwritable: true, Down: true}}}
+	successor, old := master.StoreStatus{Away: &master.Away{}}, master.StoreStatus{OnlyCopy: 1}
+	old.State = chain.StoreReplaced
+	st.Stores = []master.StoreStatus{successor, old}
+	require.Empty(t, stuckWithout(st, &successor))
+	var advised admin.Store
+	(&adviser{st: st, views: &clusterView{}}).adviseReplaced(&old, &advised, storeView{})
+	require.Contains(t, advised.Next, "but this one may have; to use it again")
+
+	st.Below[0].Down = false
+	require.Contains(t, stuckWithout(st, &successor), "accept no writes")
+}
