@@ -235,17 +235,24 @@ func (s *siegeRun) restart(ctx context.Context) error {
 	return s.verify(ctx, "a restart")
 }
 
-// figures returns the measurements for the result.
+// figures returns the measurements for the result. The verdict rests on p99_alone_ms, which omits the turns with several attacks.
 func (s *siegeRun) figures() map[string]any {
-	all := newPhase("")
+	all, alone := newPhase(""), newPhase("all single attacks")
 	for _, a := range s.attacks {
 		all.merge(a)
+		if !a.combined {
+			alone.merge(a)
+		}
 	}
-	p99 := map[string]string{}
-	for _, op := range workload.Operations {
-		p99[op] = fmt.Sprintf("%s (%s)", millis(all.percentile(op, 99)), millis(s.quiet.percentile(op, 99)))
+	s.logf("%s", alone.line(s.quiet))
+	p99 := func(p *phase) map[string]string {
+		out := map[string]string{}
+		for _, op := range workload.Operations {
+			out[op] = fmt.Sprintf("%s (%s)", millis(p.percentile(op, 99)), millis(s.quiet.percentile(op, 99)))
+		}
+		return out
 	}
-	return map[string]any{"p99_ms": p99, "failed": all.failed, "memory_mib": all.memory >> 20, "descriptors": s.Descriptors}
+	return map[string]any{"p99_ms": p99(all), "p99_alone_ms": p99(alone), "failed": all.failed, "memory_mib": all.memory >> 20, "descriptors": s.Descriptors}
 }
 
 // processorTime returns the processor time that this process, with its clients, has used.
