@@ -207,8 +207,8 @@ func TestStalledUploadsWithoutLengthTakeLittleMemory(t *testing.T) {
 	noErrors(t, srv.Log.(*tail))
 }
 
-// TestListenerSurvivesWithoutDescriptors lets the process run out of descriptors.
-func TestListenerSurvivesWithoutDescriptors(t *testing.T) {
+// With a low limit of open files, the server must evict connections before it runs out of descriptors.
+func TestFewDescriptorsLimitTheConnections(t *testing.T) {
 	srv, log := withFiles(t, 600, threeDirs(t))
 	t.Cleanup(func() {
 		if t.Failed() {

@@ -87,6 +87,29 @@ func TestAcceptContinuesAfterErrors(t *testing.T) {
 	})
 }
 
+func TestARefusedConnectionIsCountedAndLogged(t *testing.T) {
+	var log logBuffer
+	seen := &turnedAway{}
+	inBubble(t, Config{MaxConns: 2, Observer: seen, Logger: slog.New(slog.NewTextHandler(&log, nil))}, func(t *testing.T, p *pipes, srv *Server) {
+		for range 2 {
+			p.dial(t)
+			synctest.Wait()
+			var all []*conn
+			srv.conns.each(func(c *conn) { all = append(all, c) })
+			for _, c := range all {
+				srv.conns.protect(c) // as if its request had a slot
+			}
+		}
+		for range 3 {
+			response, _ := io.ReadAll(p.dial(t))
+			require.Contains(t, string(response), "503 Service Unavailable")
+		}
+		time.Sleep(2 * overloadLogInterval)
+		require.Equal(t, 3, seen.get(ConnRefused))
+		require.Equal(t, 1, strings.Count(log.String(), "connection_refused=3"), log.String())
+	})
+}
+
 func TestANewConnectionTakesThePlaceOfAnIdleOne(t *testing.T) {
 	seen := &turnedAway{}
 	inBubble(t, Config{MaxConns: 5, Observer: seen}, func(t *testing.T, p *pipes, _ *Server) {
