@@ -338,7 +338,8 @@ func replacedAdvice(chains int, othersAway bool, hiddenAt string) string {
 // refilledAdvice returns the advice about a store that was created empty, for the time in which chains are down.
 func refilledAdvice(path string) string {
 	return fmt.Sprintf("%s was missing at a start, so it was created empty; the old one may have the data of the chains that are down; "+
-		"if it still exists, do not use `catena force`: stop the server, move the new one elsewhere, put the old one back, and restart", filepath.Join(path, storeFolder))
+		"if it still exists, do not use `catena force`: stop the server, move the new one elsewhere, put the old one back, and restart; "+
+		"keep the new one until no chain is below its factor, because it may have later writes", filepath.Join(path, storeFolder))
 }
 
 // lastCopyAdvice returns the advice about a live store that has the only working copy of some chains, or one of the last

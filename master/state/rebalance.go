@@ -40,13 +40,30 @@ func (p *planner) rebalance() {
 	slices.SortStableFunc(chains, func(a, b *Chain) int {
 		return cmp.Compare(p.room.sizes[b.Config.Chain], p.room.sizes[a.Config.Chain])
 	})
-	for _, rule := range []moveRule{p.whyDrain, p.whyMakeRoom, p.whyPlace, p.whyRelieve, p.whyBalance} {
-		if queued := p.planMoves(chains, rule); queued {
-			return
-		}
+	if queued := p.planRules(chains, p.whyDrain, p.whyMakeRoom); queued {
+		return
+	}
+	if i := slices.IndexFunc(p.st.Chains, p.awaitsOldFiles); i >= 0 {
+		p.movesWaitFor = p.st.Chains[i]
+		return
+	}
+	if queued := p.planRules(chains, p.whyPlace, p.whyRelieve, p.whyBalance); queued {
+		return
 	}
 	p.planRotation(chains)
 	p.balanced = len(p.cmds) == 0 && !slices.ContainsFunc(p.st.Chains, p.blocksBalance)
+}
+
+// planRules plans the moves of one rule after the other. It stops at a rule with queued moves, and reports whether there was one.
+func (p *planner) planRules(chains []*Chain, rules ...moveRule) (queued bool) {
+	return slices.ContainsFunc(rules, func(rule moveRule) bool { return p.planMoves(chains, rule) })
+}
+
+// awaitsOldFiles reports whether a chain is down because stores that work have lost its replicas. The operator may put their
+// old files back. That discards what they have received since, so no chain should move onto them entirely.
+func (p *planner) awaitsOldFiles(c *Chain) bool {
+	isUp := func(r chain.ReplicaID) bool { return p.obs.up(p.st, r.Store) }
+	return !p.hasWorkingMember(c) && slices.ContainsFunc(c.Config.Settled, isUp)
 }
 
 // blocksBalance reports whether a chain may still need a move that cannot be planned yet.

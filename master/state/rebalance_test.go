@@ -54,6 +54,32 @@ func TestChainsThatAreDownStopNoMoves(t *testing.T) {
 	require.InDelta(t, s.on(1), s.on(4), 2)
 }
 
+// Regression: stores that had lost their files were the emptiest, so healthy chains moved onto them. These chains were down once
+// the operator had put the old files back.
+func TestNoChainMovesForBalanceWhileOldFilesAreAwaited(t *testing.T) {
+	s := manyChains(t)
+	for i := 1; i <= 3; i++ {
+		s.set(i, Health{Alive: true, Incarnation: 1})
+	}
+	s.settleDown()
+	s.offer = []Offer{{Store: newStores(1, 4)[0]}}
+	s.set(4, Health{Alive: true, Incarnation: 1})
+	s.useOneHost()
+	for range 20 {
+		var lost []chain.Report
+		for _, r := range s.cfg(1).Serving {
+			lost = append(lost, chain.Report{Kind: chain.ReportDiverged, Chain: 1, Epoch: s.cfg(1).Epoch, From: r, Replica: r, Detail: "files gone"})
+		}
+		s.pass(1_000_000)
+		s.round(append(s.reports(), lost...), 1<<20)
+		s.work()
+	}
+	require.NotNil(t, s.st.Store(sid(4)))
+	for _, c := range s.st.Chains[1:44] {
+		require.False(t, slices.ContainsFunc(c.Config.Serving, func(r chain.ReplicaID) bool { return r.Store == sid(4) }), "chain %d", c.Config.Chain)
+	}
+}
+
 // A chain that lacks a member and has no room for it anywhere kept all others from moving.
 func TestAChainWithoutRoomForAMemberStopsNoMoves(t *testing.T) {
 	s := smallDisk(t, 4<<30)
