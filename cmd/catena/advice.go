@@ -67,6 +67,8 @@ type absence struct {
 	damagedElsewhere bool
 	// otherCluster is set if its directory has a store of another cluster.
 	otherCluster bool
+	// otherFolder is set if the folder "store" in its directory is that of another store.
+	otherFolder bool
 	// silentNode is its node if that does not respond, and otherwise nil.
 	silentNode *master.NodeStatus
 	// successor is the node that runs in the place of silentNode, or nil.
@@ -136,6 +138,9 @@ func (c *absence) restoreAdvice(path string, broken bool) string {
 		return fmt.Sprintf("to bring it back, start with its own directory: %s has store %.8s", path, c.found)
 	case c.otherCluster:
 		return fmt.Sprintf("%s has a store of another cluster: keep its contents; to bring this store back, start with its own disk there", path)
+	case c.otherFolder:
+		return fmt.Sprintf("%s belongs to another store, so keep it; to bring this one back, stop the server, move each such folder to the directory of its own store, and restart",
+			filepath.Join(path, storeFolder))
 	case c.unmounted:
 		return fmt.Sprintf("to bring it back, mount its disk and restart with %s", path)
 	case c.readOnly:
@@ -187,6 +192,8 @@ const seeChains = "the list of chains says whether `catena force` can start them
 func (c *absence) replaceAdvice(path string, broken bool) string {
 	const never = "do not empty or replace its directory"
 	switch {
+	case c.otherFolder:
+		return never
 	case c.onlyCopy > 0:
 		return never + "; if it is lost for good, " + seeChains
 	case c.whyKeep != "":

@@ -112,10 +112,11 @@ func (d *adviser) advise(plan *replacements) {
 		if s.Alive {
 			addDiskAdvice(plan, i, node)
 			a.Next = joinAdvice(masterAdvice(plan, i), a.Next)
-			a.Next = joinAdvice(lastCopyAdvice(s, d.st.Factor, d.views.hasDamagedObjects()), a.Next)
 		}
-		if down && v.Refilled {
+		if down && v.Refilled { // lastCopyAdvice would forbid this step
 			a.Next = joinAdvice(refilledAdvice(a.Path), a.Next)
+		} else if s.Alive {
+			a.Next = joinAdvice(lastCopyAdvice(s, d.st.Factor, d.views.hasDamagedObjects()), a.Next)
 		}
 		if len(d.st.Nodes) > 1 && (s.Away == nil || d.silentNode(s) == nil) {
 			a.Next = withHost(a.Next, a.Host, v.NeedsJoin)
@@ -209,7 +210,7 @@ func (d *adviser) absenceOf(i int, plan *replacements) absence {
 		whyKeep:    plan.whyKeep(i),
 		otherFiles: otherFilesAdvice(a.Space, fullnessOf(onHost(d.stores, a.Host), a.Space, 0, nil).others),
 
-		otherCluster: lost.State == identity.OtherCluster, id: s.ID, unwatched: v.Unwatched,
+		otherCluster: lost.State == identity.OtherCluster, otherFolder: f.OtherFolder, id: s.ID, unwatched: v.Unwatched,
 	}
 	c.damagedElsewhere = mostDamaged(d.stores) >= 0 || slices.ContainsFunc(d.stores, func(o admin.Store) bool { return o.Space != nil && o.Space.Damaged > 0 })
 	if c.silentNode = d.silentNode(s); c.silentNode != nil {

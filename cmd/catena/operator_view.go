@@ -77,14 +77,21 @@ type storeView struct {
 
 // failure classifies the error that has stopped a store. See absence for the meanings.
 type failure struct {
-	Starved, Hung, Removed, Truncated, Gone, Damaged, Rebuilt, Denied bool
+	Starved, Hung, Removed, Truncated, Gone, Damaged, Rebuilt, Denied, OtherFolder bool
 }
 
 func failureOf(err error) failure {
 	return failure{
 		Starved: vfs.IsNoSpace(err), Hung: errors.Is(err, objectd.ErrHung), Removed: store.IsRemoved(err), Truncated: store.IsTruncated(err),
 		Gone: errors.Is(err, vfs.ErrMoved), Damaged: store.IsDamage(err), Rebuilt: store.IsRebuilt(err), Denied: errors.Is(err, fs.ErrPermission),
+		OtherFolder: isOtherFolder(err),
 	}
+}
+
+// isOtherFolder reports whether a store has found the identity of another one. A missing identity has a cause.
+func isOtherFolder(err error) bool {
+	e, ok := errors.AsType[*store.Error](err)
+	return ok && e.Kind == store.ErrIdentity && e.Err == nil
 }
 
 // diskSpace is the space on the disks, and how they respond.

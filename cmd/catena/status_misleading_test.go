@@ -11,6 +11,7 @@ import (
 	"catena/chain"
 	"catena/cmd/internal/admin"
 	"catena/master"
+	"catena/objectd/store"
 )
 
 // Three full stores each referred to the advice about the others, although deleting was the remedy.
@@ -127,4 +128,22 @@ func TestOnlyAStoreThatCanHelpIsAskedBack(t *testing.T) {
 
 	st.Below[0].Down = false
 	require.Contains(t, stuckWithout(st, &successor), "accept no writes")
+}
+
+// Regression: after two folders were swapped, the advice was to restart without a change, or to empty the directory.
+func TestAdviceForTheFolderOfAnotherStore(t *testing.T) {
+	require.False(t, failureOf(&store.Error{Kind: store.ErrIdentity, Err: store.ErrDamaged}).OtherFolder)
+	a := admin.Store{Path: "/d1"}
+	describeAbsence(&a, master.Away{Broken: true}, absence{otherFolder: failureOf(&store.Error{Kind: store.ErrIdentity}).OtherFolder})
+	require.Contains(t, a.Next, "/d1/store belongs to another store, so keep it")
+	require.NotContains(t, a.Next, "empty directory")
+}
+
+// Regression: the operator was told both to put the old folder back and not to touch the directory.
+func TestARefilledStoreMayGetItsOldFolderBack(t *testing.T) {
+	st := &master.Status{Factor: 2, Below: []master.ChainStatus{{Down: true}}, Stores: []master.StoreStatus{{Alive: true, OnlyCopy: 1, DownCopies: 1}}}
+	views := &clusterView{nodes: map[chain.NodeID]*nodeView{{}: {Stores: map[chain.StoreID]storeView{{}: {Refilled: true}}}}}
+	d := &adviser{st: st, views: views, stores: []admin.Store{{Path: "/d1"}}}
+	d.advise(&replacements{st: st, stores: d.stores})
+	require.Equal(t, refilledAdvice("/d1"), d.stores[0].Next)
 }
