@@ -30,12 +30,22 @@ func (d *DB) Tables() (numbers []uint64, err error) {
 }
 
 // VerifyTable reads a table in dir from the disk, and returns its size. Damage is returned as pebble.ErrCorruption.
+// It also compares the size with the manifest, because another table in its place has valid checksums.
 func (d *DB) VerifyTable(dir string, number uint64) (int64, error) {
+	levels, err := d.SSTables()
+	if err != nil {
+		return 0, err
+	}
+	tables := slices.Concat(levels...)
+	i := slices.IndexFunc(tables, func(t pebble.SSTableInfo) bool { return !t.Virtual && uint64(t.BackingSSTNum) == number })
 	isLive := func() bool {
 		live, err := d.Tables()
 		return err != nil || slices.Contains(live, number)
 	}
 	return d.verifyFile(vfs.Join(dir, fmt.Sprintf("%06d.sst", number)), isLive, func(f *diskReader) error {
+		if i >= 0 && uint64(f.size) != tables[i].Size {
+			return fmt.Errorf("it has %d bytes instead of %d", f.size, tables[i].Size)
+		}
 		r, err := sstable.NewReader(context.Background(), f, sstable.ReaderOptions{})
 		if err != nil {
 			return err
