@@ -61,6 +61,8 @@ func TestDefaultCacheHasRoomBesideTheMemtables(t *testing.T) {
 		commit(t, s, ix, entryOf(seq, tablet.Rows{Puts: []tablet.Put{row}}, nil))
 	}
 	require.NoError(t, s.Maintain())
+	// A compaction evicts the blocks of its inputs, so none may be left to run during the read.
+	require.NoError(t, s.rows.Compact(t.Context(), nil, []byte{0xff}, false))
 	readRows(t, s, ix)
 	require.Greater(t, s.rows.Metrics().BlockCache.Size, int64(4<<20))
 }
