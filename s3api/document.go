@@ -51,10 +51,18 @@ func (r *documentReader) endTurn() {
 	}
 }
 
-// decodeBody decodes an XML body while it arrives. It checks the client's digests even if the document is malformed. A
-// body that was damaged in transit is a BadDigest, not MalformedXML.
+// maxMalformedRest is how much more of a body is hashed after the decoder has refused it.
+const maxMalformedRest = 128 << 10
+
+// decodeBody decodes an XML body while it arrives. A body that was damaged in transit is a BadDigest, not MalformedXML,
+// unless it continues for maxMalformedRest bytes after the decoder's error.
 func decodeBody[T any](ctx context.Context, a *API, req *edge.Request, decode func(io.Reader) (T, error)) (doc T, err error) {
 	doc, err = decodeInTurns(&documentReader{ctx: ctx, req: req, turns: a.turns}, decode)
+	if err != nil {
+		if n, _ := io.CopyN(io.Discard, req.Body, maxMalformedRest); n == maxMalformedRest { // Finish reports read errors
+			return doc, err
+		}
+	}
 	if _, damaged := req.Body.Finish(); damaged != nil {
 		return doc, damaged
 	}

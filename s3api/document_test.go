@@ -16,6 +16,7 @@ import (
 	"catena/s3api/edge"
 	"catena/s3api/objects"
 	"catena/s3api/route"
+	"catena/s3api/s3err"
 	"catena/s3api/s3xml"
 
 	"github.com/stretchr/testify/require"
@@ -114,6 +115,18 @@ func TestAShortListingNeedsNoTurn(t *testing.T) {
 	}
 	require.NoError(t, list(strings.Repeat("x", 1000)))
 	require.ErrorIs(t, list(strings.Repeat(`"`, 1000)), context.Canceled, "escaping makes it long")
+}
+
+// Regression: the server hashed all 4 MiB of each document that it had refused at its first element.
+func TestALongMalformedDocumentIsNotHashed(t *testing.T) {
+	a := &API{turns: newDocumentTurns(2)}
+	for size, want := range map[int]s3err.Code{100 << 10: s3err.BadDigest, 4 << 20: s3err.MalformedXML} {
+		in := strings.NewReader(`<Tagging a="">` + strings.Repeat(" ", size))
+		req := &edge.Request{Body: body.New(in, body.Spec{Length: in.Size(), MD5: make([]byte, 16)})}
+		_, err := decodeBody(t.Context(), a, req, s3xml.DecodeTagging)
+		require.Equal(t, want, s3err.From(err).Code)
+		require.Less(t, int(in.Size())-in.Len(), 256<<10)
+	}
 }
 
 type countedReader struct {
