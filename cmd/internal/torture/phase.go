@@ -22,8 +22,8 @@ const clientTimeout = 30 * time.Second
 type phase struct {
 	// name is the attacks of the phase, or "quiet".
 	name string
-	// combined marks a phase with several attacks at once.
-	combined bool
+	// saturated marks a phase whose attacks may keep all processors busy.
+	saturated bool
 	// latency is in microseconds, by operation, and includes failed operations.
 	latency map[string]*hdrhistogram.Histogram
 	// failed counts the operations that failed with all their retries.

@@ -119,7 +119,7 @@ func (s *siegeRun) turn(ctx context.Context, n int, t turn, length time.Duration
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	p.combined = len(t.attacks) > 1
+	p.saturated = t.saturates()
 	p.recoveryErr = s.awaitRecovery(ctx)
 	s.attacks = append(s.attacks, p)
 	for _, err := range violations(p, s.quiet) {
@@ -235,16 +235,16 @@ func (s *siegeRun) restart(ctx context.Context) error {
 	return s.verify(ctx, "a restart")
 }
 
-// figures returns the measurements for the result. The verdict rests on p99_alone_ms, which omits the turns with several attacks.
+// figures returns the measurements for the result. The verdict rests on p99_judged_ms, which omits the saturated phases.
 func (s *siegeRun) figures() map[string]any {
-	all, alone := newPhase(""), newPhase("all single attacks")
+	all, judged := newPhase(""), newPhase("all turns with a limit on p99")
 	for _, a := range s.attacks {
 		all.merge(a)
-		if !a.combined {
-			alone.merge(a)
+		if !a.saturated {
+			judged.merge(a)
 		}
 	}
-	s.logf("%s", alone.line(s.quiet))
+	s.logf("%s", judged.line(s.quiet))
 	p99 := func(p *phase) map[string]string {
 		out := map[string]string{}
 		for _, op := range workload.Operations {
@@ -252,7 +252,10 @@ func (s *siegeRun) figures() map[string]any {
 		}
 		return out
 	}
-	return map[string]any{"p99_ms": p99(all), "p99_alone_ms": p99(alone), "failed": all.failed, "memory_mib": all.memory >> 20, "descriptors": s.Descriptors}
+	return map[string]any{
+		"p99_ms": p99(all), "p99_judged_ms": p99(judged), "failed": all.failed, "memory_mib": all.memory >> 20,
+		"descriptors": s.Descriptors, "turns": s.Turns,
+	}
 }
 
 // processorTime returns the processor time that this process, with its clients, has used.

@@ -51,11 +51,11 @@ func TestSiegeVerdict(t *testing.T) {
 			observe(one, 8, workload.Operation{Name: "put", Took: 9 * time.Second})
 		}, "one: put: p95"},
 		"slow beside many attacks": {func(_, one, _ *phase) {
-			one.combined = true
+			one.saturated = true
 			observe(one, 60, workload.Operation{Name: "list", Took: 900 * ms})
 		}, ""},
 		"standstill beside many attacks": {func(_, one, _ *phase) {
-			one.combined = true
+			one.saturated = true
 			observe(one, 600, workload.Operation{Name: "list", Took: 1100 * ms})
 		}, "one: list: the median"},
 		"a failed operation": {func(_, _, other *phase) {
@@ -112,6 +112,14 @@ func TestSiegeTurnsHaveEveryAttack(t *testing.T) {
 	require.Len(t, turns, 3)
 	require.Len(t, turns[0].attacks, 2)
 	require.Empty(t, turns[2].attacks)
+}
+
+func TestTheExhaustSetHasALimitOnP99(t *testing.T) {
+	turns, err := siegeTurns([]string{"exhaust", "all"})
+	require.NoError(t, err)
+	require.Len(t, turns[0].attacks, 6)
+	require.False(t, turns[0].saturates())
+	require.True(t, turns[1].saturates())
 }
 
 type transportFunc func(*http.Request) (*http.Response, error)

@@ -10,9 +10,9 @@ import (
 
 const (
 	// siegeSlowdown is the maximum ratio of an operation's p99 to that in the quiet phases, while
-	// one attack runs.
+	// one attack or exhaustSet runs.
 	siegeSlowdown = 3
-	// siegeMedian is the maximum median of an operation in ms while several attacks run at once.
+	// siegeMedian is the maximum median of an operation in ms in a saturated phase.
 	// Latencies are corrected for coordinated omission (phase.observe). So if each operation takes a
 	// second, the median is half a second.
 	siegeMedian = 500
@@ -25,12 +25,12 @@ const (
 // siegeVerdict returns an error for every violated limit. It compares the attacks with all quiet
 // phases together.
 //
-// There are two checks of latency. Over all attacks that ran alone, the p99 of an operation may at
+// There are two checks of latency. Over all single attacks and exhaustSet, the p99 of an operation may at
 // most triple. During each of them, the p95 must stay below the same bound. Otherwise, an attack
 // that slows down every tenth operation could go unnoticed among the others. A p95 needs fewer
 // samples than a p99.
 //
-// Several attacks at once keep all processors of a small machine busy, and the attackers use up to
+// The other sets keep all processors of a small machine busy, and the attackers use up to
 // half of them. Then tail latencies measure the machine, and only the medians are limited.
 //
 // Quiet phases and attacks alternate, so other load on the machine affects both.
@@ -39,7 +39,7 @@ func siegeVerdict(quiet *phase, attacks []*phase) error {
 	errs := violations(quiet, quiet)
 	var culprits []string
 	for _, a := range attacks {
-		if !a.combined {
+		if !a.saturated {
 			all.merge(a)
 		}
 		if found := violations(a, quiet); len(found) > 0 {
@@ -79,7 +79,7 @@ func violations(p, quiet *phase) (errs []error) {
 	if p.recoveryErr != nil {
 		errs = append(errs, fmt.Errorf("%s: afterwards: %w", p.name, p.recoveryErr))
 	}
-	if p.combined {
+	if p.saturated {
 		return append(errs, standstills(p)...)
 	}
 	return append(errs, slowdowns(p, quiet, 95)...)
