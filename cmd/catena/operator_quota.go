@@ -140,7 +140,10 @@ func (a accessAdmin) describeQuotas(ctx context.Context, all []accountQuota, wit
 		out[i] = admin.Quota{Account: q.account.Name, Bucket: q.bucket, Limit: q.limit}
 		if withUse {
 			g.Go(func() error {
-				out[i].Used, out[i].Error = a.measureQuota(ctx, q)
+				var size *quota.Size
+				if size, out[i].Error = a.measureQuota(ctx, q); size != nil {
+					out[i].Used, out[i].Uploads = &size.Stored, size.Uploads
+				}
 				return nil
 			})
 		}
@@ -150,7 +153,7 @@ func (a accessAdmin) describeQuotas(ctx context.Context, all []accountQuota, wit
 }
 
 // measureQuota returns the bytes that count for a quota, or the reason why there is no figure.
-func (a accessAdmin) measureQuota(ctx context.Context, q accountQuota) (used *int64, reason string) {
+func (a accessAdmin) measureQuota(ctx context.Context, q accountQuota) (used *quota.Size, reason string) {
 	if q.bucket != "" {
 		if owner, err := a.ownerOf(ctx, q.bucket); s3err.Is(err, s3err.NoSuchBucket) || err == nil && owner != q.account.ID {
 			return nil, "the account has no such bucket; the quota applies if it creates one"
@@ -159,7 +162,7 @@ func (a accessAdmin) measureQuota(ctx context.Context, q accountQuota) (used *in
 	size, err := quota.Measure(ctx, a.srv.Backend, quota.Scope{Owner: q.account.Canonical, Bucket: q.bucket})
 	switch {
 	case err == nil:
-		return &size.Stored, ""
+		return &size, ""
 	case ctx.Err() != nil:
 		return nil, "not measured in time; `catena du` counts the buckets, or says why it cannot"
 	}

@@ -76,6 +76,9 @@ func quotaRows(all []admin.Quota) [][]string {
 		if q.Used != nil {
 			used = fmt.Sprintf("%s (%d %%)", formatSize(*q.Used), int64(100*float64(*q.Used)/float64(q.Limit)))
 		}
+		if q.Uploads > 0 {
+			used += fmt.Sprintf(", including %s of unfinished uploads", formatSize(q.Uploads))
+		}
 		rows = append(rows, []string{q.Account, cmp.Or(q.Bucket, "(all)"), formatSize(q.Limit), used})
 	}
 	return rows

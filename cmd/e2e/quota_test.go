@@ -111,6 +111,7 @@ func checkEveryWriteIsCharged(t *testing.T, c console) {
 	require.NoError(t, putPart(1))
 	c.run(fmt.Sprintf("quota set %dB --bucket %s", size+2*quota.RowBytes, bucket))
 	require.EqualValues(t, size+2*quota.RowBytes, c.usedOf(bucket), "an unfinished upload counts")
+	require.Contains(t, c.run("quota list"), "including 108.0KiB of unfinished uploads")
 
 	_, createErr := s3.NewMultipartUpload(ctx, bucket, "key", minio.PutObjectOptions{})
 	_, copyErr := s3.Client.CopyObject(ctx, minio.CopyDestOptions{Bucket: bucket, Object: "key"}, minio.CopySrcOptions{Bucket: "other", Object: "source"})

@@ -33,8 +33,8 @@ type Scope struct {
 
 // Size is the result of a measurement, in bytes.
 type Size struct {
-	// Stored counts nothing twice. Markers is the part of it that delete markers take.
-	Stored, Markers int64
+	// Stored counts nothing twice. Markers and Uploads are the parts of it that delete markers and unfinished uploads take.
+	Stored, Markers, Uploads int64
 	// Missed is at least the size of the uploads that Stored lacks because they were completed during the measurement.
 	Missed int64
 }
@@ -56,6 +56,7 @@ func Measure(ctx context.Context, b Backend, of Scope) (sum Size, err error) {
 			}
 			sum.Stored += BucketBytes + size.Stored
 			sum.Markers += size.Markers
+			sum.Uploads += size.Uploads
 			sum.Missed += size.Missed
 		}
 		if page.Next == "" {
@@ -81,7 +82,8 @@ func measureBucket(ctx context.Context, b Backend, bucket string) (Size, error) 
 		return Size{}, nil
 	}
 	return Size{
-		Stored: versionBytes(before) + uploads, Markers: RowBytes * before.Markers, Missed: max(versionBytes(after)-versionBytes(before), 0),
+		Stored: versionBytes(before) + uploads, Markers: RowBytes * before.Markers, Uploads: uploads,
+		Missed: max(versionBytes(after)-versionBytes(before), 0),
 	}, err
 }
 

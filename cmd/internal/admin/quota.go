@@ -36,8 +36,10 @@ type Quota struct {
 	Bucket  string `json:"bucket,omitempty"`
 	Limit   int64  `json:"limit_bytes"`
 	// Used is nil after RemoveQuota, and if there is an Error.
-	Used  *int64 `json:"used_bytes,omitempty"`
-	Error string `json:"error,omitempty"`
+	Used *int64 `json:"used_bytes,omitempty"`
+	// Uploads is the part of Used that unfinished multipart uploads take.
+	Uploads int64  `json:"upload_bytes,omitempty"`
+	Error   string `json:"error,omitempty"`
 }
 
 // Validate returns an error if the request is malformed.
