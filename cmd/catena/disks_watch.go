@@ -65,6 +65,8 @@ func (w *storeWatch) check(ctx context.Context) (isDeleted bool) {
 	switch {
 	case s.Removed || isRemoved(w.srv.Map(), w.id):
 		return w.delete(ctx, s.Path)
+	case w.srv.IsRemovalWithheld():
+		w.close() // its replicas have left their chains, and would report their silent peers
 	case s.Replaced() || !w.srv.isDown(w.id):
 		w.backoff.pause /= 2
 		w.countRepairedFiles()
@@ -143,13 +145,18 @@ func (srv *server) checkReplaceable(ctx context.Context, id chain.StoreID) (mast
 	return st, nil
 }
 
+// close closes the store permanently. Later calls do nothing.
+func (w *storeWatch) close() {
+	if !w.closed {
+		w.srv.closeDir(w.id)
+		w.closed, w.next = true, time.Time{}
+	}
+}
+
 // delete closes a removed store, records its removal, and deletes its files. It reports whether the node has given up the directory.
 func (w *storeWatch) delete(ctx context.Context, dir string) (done bool) {
 	srv := w.srv
-	if !w.closed {
-		srv.closeDir(w.id)
-		w.closed, w.next = true, time.Time{}
-	}
+	w.close()
 	if time.Now().Before(w.next) {
 		return false
 	}
@@ -162,6 +169,7 @@ func (w *storeWatch) delete(ctx context.Context, dir string) (done bool) {
 		srv.followDirs()
 		if err := srv.checkWipe(ctx); err != nil {
 			w.report("removed store keeps its files until all chains are complete", dir, err)
+			w.next = time.Now().Add(lookEvery)
 			return false
 		}
 		found, err = srv.Identity.Wipe(w.id)

@@ -311,6 +311,9 @@ func (srv *server) ready(ctx context.Context) error {
 	if err := srv.checkRecorded(); err != nil {
 		return err
 	}
+	if srv.IsRemovalWithheld() {
+		return errNodeRemoved
+	}
 	if srv.Config.Roles == chain.RoleStore && !srv.awaitsDisks() {
 		return nil // it must not wait for chains, which a new cluster creates only when more stores have joined
 	}

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -58,11 +59,7 @@ func TestDisksChangeWithoutARestart(t *testing.T) {
 	require.NoError(t, os.Mkdir(b1, 0o700))
 	a.await(func(st admin.Status) bool { return len(st.Stores) == 5 })
 	a.awaitDirs("b", b1)
-	open, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", b.Pid()))
-	for _, fd := range open {
-		target, _ := os.Readlink(fd)
-		require.NotContains(t, target, b1+".lost", "the old disk could not be unmounted")
-	}
+	require.False(t, b.hasOpenFileIn(b1+".lost"), "the old disk could not be unmounted")
 
 	// A working disk is replaced and deleted. The command line still names it, and lacks its successor.
 	require.Contains(t, a.must("store", "replace", b1, b2), "is drained")
@@ -73,15 +70,60 @@ func TestDisksChangeWithoutARestart(t *testing.T) {
 
 	// The node is removed.
 	a.must("node", "remove", "b", "--wait")
-	select {
-	case <-b.Done():
-	case <-time.After(time.Minute):
-		t.Fatal("the removed node does not end")
-	}
-	require.NoError(t, b.Stop(time.Minute), "exit code")
+	b.awaitExit()
 	require.NoDirExists(t, filepath.Join(b2, "store"))
 	require.NoFileExists(t, filepath.Join(b2, "credentials"))
 	b.refuses("was removed from cluster")
 	objects.writeSome(a)
 	objects.readThrough(a)
+}
+
+// Regression: a removed host that had to keep its files was ready, and its replicas blamed the network.
+func TestARemovedHostThatKeepsItsFilesDoesNotServe(t *testing.T) {
+	root := t.TempDir()
+	a := newNode(t, root, "server", "a").start()
+	b := newNode(t, root, "objectd", "b").start("--join", a.invite())
+	c := newNode(t, root, "objectd", "c").start("--join", a.invite())
+	a.await(func(st admin.Status) bool { return len(liveDirs(st, "b"))+len(liveDirs(st, "c")) == 2 })
+	a.must("factor", "2", "--wait", "1m")
+	a.must("plan", "wait")
+	require.NoError(t, b.Stop(30*time.Second))
+	a.must("node", "remove", "b", "--wait")
+	c.Kill()
+	a.await(func(st admin.Status) bool { return st.Below > st.Confirming })
+
+	b.launch()
+	store := filepath.Join(b.Dirs[0], "store")
+	a.await(func(admin.Status) bool {
+		return strings.Contains(b.log.String(), "keeps its files") && !b.hasOpenFileIn(store)
+	})
+	a.await(func(admin.Status) bool {
+		out, err := operate(t, b.Server, "healthcheck")
+		return err != nil && strings.Contains(out, "this node was removed")
+	})
+	require.DirExists(t, store)
+
+	c.start()
+	b.awaitExit()
+	require.NoDirExists(t, store)
+}
+
+// hasOpenFileIn reports whether the process has a file open below dir. It is always false without /proc.
+func (n *clusterNode) hasOpenFileIn(dir string) bool {
+	open, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", n.Pid()))
+	return slices.ContainsFunc(open, func(fd string) bool {
+		target, _ := os.Readlink(fd)
+		return strings.Contains(target, dir)
+	})
+}
+
+// awaitExit waits until the process ends by itself, without an error.
+func (n *clusterNode) awaitExit() {
+	n.t.Helper()
+	select {
+	case <-n.Done():
+	case <-time.After(time.Minute):
+		n.t.Fatal("the node does not end")
+	}
+	require.NoError(n.t, n.Stop(time.Minute), "exit code")
 }

@@ -89,17 +89,16 @@ func (c *Client) sendHeartbeats(ctx context.Context, l *link) {
 	}
 }
 
-// isNodeRemoved reports whether a master has refused this node because it was removed. The next map makes the node report that.
-func isNodeRemoved(refusal error) bool {
-	return strings.Contains(refusal.Error(), master.ErrNodeRemoved.Error())
-}
+// isRemote is like errors.Is for an error from another node, of which only the text arrives.
+func isRemote(err, target error) bool { return strings.Contains(err.Error(), target.Error()) }
 
 func (c *Client) sendHeartbeat(ctx context.Context, l *link) error {
 	h, versions := c.nextHeartbeat(l)
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	ack, err := transport.CallJSON[master.Ack](ctx, c.cfg.Endpoint, l.to, chain.RoleMaster, master.HeartbeatService, h)
-	if refusal, ok := errors.AsType[*transport.RemoteError](err); ok && refusal.Error() != l.lastRefusal && !isNodeRemoved(refusal) {
+	// A removed node reports its removal when it asks for the next map.
+	if refusal, ok := errors.AsType[*transport.RemoteError](err); ok && refusal.Error() != l.lastRefusal && !isRemote(refusal, master.ErrNodeRemoved) {
 		l.lastRefusal = refusal.Error()
 		c.cfg.Logger.Error("a master refuses the heartbeats of this node", "node", l.to.String(), "err", err)
 	}

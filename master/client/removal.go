@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 
 	"catena/chain"
 	"catena/chain/transport"
@@ -28,7 +27,7 @@ func (c *Client) withholds(ctx context.Context, m *chain.Map, from transport.Pee
 
 // noteRefusal records whether a master has withheld this node's removal.
 func (c *Client) noteRefusal(err error) {
-	if strings.Contains(err.Error(), ErrRemovalWithheld.Error()) && !c.removalWithheld.Swap(true) {
+	if isRemote(err, ErrRemovalWithheld) && !c.removalWithheld.Swap(true) {
 		c.cfg.Logger.Warn("this node was removed, but keeps its files until all chains are complete; see `catena status` on another node")
 	}
 }
