@@ -343,10 +343,15 @@ func replacedAdvice(chains int, othersAway bool, hiddenAt string) string {
 }
 
 // refilledAdvice returns the advice about a store that was created empty, for the time in which chains are down.
-func refilledAdvice(path string) string {
-	return fmt.Sprintf("%s was missing at a start, so it was created empty; the old one may have the data of the chains that are down; "+
+// onlyCopies is the number of working chains that have no other copy.
+func refilledAdvice(path string, onlyCopies int) string {
+	text := fmt.Sprintf("%s was missing at a start, so it was created empty; the old one may have the data of the chains that are down; "+
 		"if it still exists, do not use `catena force`: stop the server, move the new one elsewhere, put the old one back, and restart; "+
 		"keep the new one until no chain is below its factor, because it may have later writes", filepath.Join(path, storeFolder))
+	if onlyCopies > 0 {
+		text += fmt.Sprintf("; the new one has the only working copy of %s, so first let other stores copy them, or download their objects", countOf(onlyCopies, "chain"))
+	}
+	return text
 }
 
 // lastCopyAdvice returns the advice about a live store that has the only working copy of some chains, or one of the last

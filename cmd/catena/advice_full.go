@@ -122,8 +122,8 @@ func fullAdvice(s *admin.Store, f fullness) string {
 		}
 		parts = append(parts, fmt.Sprintf("quarantined copies take up to %s: %s", formatSize(s.Space.QuarantinedBytes), how))
 	}
-	if f.hasNoObjects && f.short > 0 {
-		parts = append(parts, fmt.Sprintf("deleting objects frees nothing here: it needs %s more for its reserve, or a larger disk", formatSize(f.short)))
+	if f.hasNoObjects {
+		parts = append(parts, fmt.Sprintf("deleting objects frees nothing here: it needs up to %s more free space, or a larger disk", formatSize(f.short+enoughRoom)))
 	} else if !noReserve {
 		parts = append(parts, f.deleteAdvice()...)
 		if f.allowsVersions {

@@ -34,6 +34,7 @@ func forceCommand(env environment) *cobra.Command {
 			"that only the lost replicas had are lost permanently. If no other replica is left, the chain cannot be started, and\n" +
 			"`catena status` says what is lost. The server refuses while a complete or newer replica can serve.\n" + forceWarning +
 			"The chain's other replicas are soon replaced by copies of this one. If there is room, first stop the server and copy all directories.\n" +
+			"Removed disks and hosts that have kept their files delete them once all chains are complete. To keep them, take them offline first.\n" +
 			"`catena status --chains` shows CHAIN and REPLICA. Members that serve are the newest replicas, then come the \"former\" ones, newest first.\n" +
 			"`catena force all STORE`, with the same flags, restarts every chain that is down from its replica on that store, for example\n" +
 			"after a salvage. It takes the store's id or directory.\n" +

@@ -40,6 +40,7 @@ func (o *operator) Status(ctx context.Context) (admin.Status, error) {
 		err = admin.ErrRemoved
 	} else if srv.IsRemovalWithheld() {
 		err = &admin.Refusal{Reason: masterclient.ErrRemovalWithheld.Error() + "; keep its disks while chains are down, because they may have the last copies; " +
+			"stop it before you use `catena force`, or it deletes them; " +
 			"`catena status` on another node shows the cluster"}
 	}
 	if err != nil {

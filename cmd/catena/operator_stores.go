@@ -114,7 +114,7 @@ func (d *adviser) advise(plan *replacements) {
 			a.Next = joinAdvice(masterAdvice(plan, i), a.Next)
 		}
 		if down && v.Refilled { // lastCopyAdvice would forbid this step
-			a.Next = joinAdvice(refilledAdvice(a.Path), a.Next)
+			a.Next = joinAdvice(refilledAdvice(a.Path, s.OnlyCopy-s.DownCopies), a.Next)
 		} else if s.Alive {
 			a.Next = joinAdvice(lastCopyAdvice(s, d.st.Factor, d.views.hasDamagedObjects()), a.Next)
 		}
@@ -189,14 +189,8 @@ func (d *adviser) absenceOf(i int, plan *replacements) absence {
 	st, s, a := d.st, &d.st.Stores[i], &d.stores[i]
 	v, _ := d.views.store(s.ID)
 	f, lost := v.Failure, v.Lost
-	serving := 0
-	for i := range st.Stores {
-		if st.Stores[i].Alive && st.Stores[i].State != chain.StoreReplaced {
-			serving++
-		}
-	}
 	c := absence{
-		now: time.Now(), complete: st.BelowFactor == 0, leaderless: st.Leader.IsZero(), tooFewStores: serving < int(st.Factor), stuck: stuckWithout(st, s), onlyCopy: s.OnlyCopy, givenUpWrites: s.GivenUp,
+		now: time.Now(), complete: st.BelowFactor == 0, leaderless: st.Leader.IsZero(), tooFewStores: countServing(d.stores) < int(st.Factor), stuck: stuckWithout(st, s), onlyCopy: s.OnlyCopy, givenUpWrites: s.GivenUp,
 		used: v.Used, full: s.Full, starved: f.Starved, hung: f.Hung, removed: f.Removed, truncated: f.Truncated, gone: f.Gone, rebuilt: f.Rebuilt, denied: f.Denied,
 		damaged:    f.Damaged || lost.State == identity.Damaged,
 		unmounted:  lost.State == identity.Unmounted,

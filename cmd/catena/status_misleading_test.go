@@ -81,7 +81,7 @@ func TestAFullStorePromisesOnlyWhatDeletesAchieve(t *testing.T) {
 		return fullAdvice(&s, fullnessOf([]admin.Store{s, other}, s.Space, -50<<20, nil))
 	}
 	require.NotContains(t, beside("8:2"), "delete objects")
-	require.Contains(t, beside("8:2"), "needs 50.0MiB more")
+	require.Contains(t, beside("8:2"), "needs up to 122.0MiB more", "the reserve, a segment and a chunk")
 	require.Contains(t, beside("8:1"), "delete objects")
 	s.Replicas = 45
 	require.Contains(t, fullAdvice(&s, fullness{}), "within seconds")
@@ -145,5 +145,25 @@ func TestARefilledStoreMayGetItsOldFolderBack(t *testing.T) {
 	views := &clusterView{nodes: map[chain.NodeID]*nodeView{{}: {Stores: map[chain.StoreID]storeView{{}: {Refilled: true}}}}}
 	d := &adviser{st: st, views: views, stores: []admin.Store{{Path: "/d1"}}}
 	d.advise(&replacements{st: st, stores: d.stores})
-	require.Equal(t, refilledAdvice("/d1"), d.stores[0].Next)
+	require.Equal(t, refilledAdvice("/d1", 0), d.stores[0].Next)
+
+	st.Stores[0].OnlyCopy, d.stores[0].Next = 3, ""
+	d.advise(&replacements{st: st, stores: d.stores})
+	require.Contains(t, d.stores[0].Next, "the only working copy of 2 chains")
+}
+
+func TestAFullStoreWithoutChainsIsNotToldToDeleteObjects(t *testing.T) {
+	for _, short := range []int64{0, 10 << 20} {
+		advice := fullAdvice(&admin.Store{}, fullness{hasNoObjects: true, short: short})
+		require.Contains(t, advice, "deleting objects frees nothing here")
+		require.NotContains(t, advice, "delete objects")
+	}
+}
+
+// Regression: nothing warned that a forced start lets a removed store delete the files that it has kept.
+func TestStatusNamesRemovedStoresThatMayHaveTheLastCopies(t *testing.T) {
+	st := admin.Status{Stores: []admin.Store{{ID: "1111000000", Path: "/d4", Removed: true, Deleting: true}}}
+	require.NotContains(t, statusText(t, st), "/d4")
+	st.Trouble = []admin.Chain{{Down: true}}
+	require.Regexp(t, "removed store 11110000.*/d4.*before you use `catena force`", statusText(t, st))
 }

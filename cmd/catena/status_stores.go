@@ -48,6 +48,7 @@ func printStores(b *strings.Builder, st admin.Status) {
 	if replaced && mayHelp {
 		b.WriteString("  chains are down, and a replaced store may still have their data: to use it again, start once with its directory and --replaced-store DIR\n")
 	}
+	printKeptStores(b, st)
 	printDirs(b, st.Ignored, st.StateDirError)
 	printSpace(b, st)
 	printAdvice(b, st.Stores)
@@ -55,6 +56,20 @@ func printStores(b *strings.Builder, st admin.Status) {
 		printSoftLimit(b, s)
 		printReclaimable(b, st, s)
 	}
+}
+
+// printKeptStores names the removed stores that may have the last copies of chains that are down.
+func printKeptStores(b *strings.Builder, st admin.Status) {
+	for _, s := range st.Stores {
+		if s.Deleting && hasDownChains(st) {
+			fmt.Fprintf(b, "  removed store %.8s (%s) may still have data of the chains that are down, and deletes it once all chains are complete; "+
+				"no command can use it again; to keep it, unmount or copy it before you use `catena force`\n", s.ID, location(st, s))
+		}
+	}
+}
+
+func hasDownChains(st admin.Status) bool {
+	return slices.ContainsFunc(st.Trouble, func(c admin.Chain) bool { return c.Down })
 }
 
 // printDirs prints the directories that the server cannot use.
@@ -77,7 +92,7 @@ func printDirs(b *strings.Builder, ignored []admin.IgnoredDir, stateDirError str
 // they are being filled need none. If stores in use are away, their advice comes first: often, a restart is enough.
 func replacedMayHelp(st admin.Status) bool {
 	away := func(s admin.Store) bool { return s.State == "absent" || s.State == "failed" }
-	return slices.ContainsFunc(st.Trouble, func(c admin.Chain) bool { return c.Down }) && !slices.ContainsFunc(st.Stores, away)
+	return hasDownChains(st) && !slices.ContainsFunc(st.Stores, away)
 }
 
 // beingReplaced reports whether the store in the place of a replaced one is still syncing.
