@@ -25,6 +25,7 @@ func (a *API) beginClaim(req *edge.Request) *quota.Claim {
 	case route.PutObject, route.PostObject, route.CopyObject, route.CreateMultipartUpload, route.UploadPart, route.UploadPartCopy,
 		route.DeleteObject, route.DeleteObjects,
 		route.PutObjectTagging, route.DeleteObjectTagging, route.PutObjectAcl, route.PutObjectRetention, route.PutObjectLegalHold,
+		route.PutBucketTagging, route.TagResource, route.UntagResource,
 		route.PutBucketLifecycleConfiguration, route.PutBucketCors: // not a policy, which may be a revocation
 		return a.quotas.Begin(permitOf(req).Bucket().Owner, req.Bucket)
 	}

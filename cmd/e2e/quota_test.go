@@ -22,10 +22,11 @@ import (
 const quotaExceeded = "QuotaExceeded"
 
 func TestQuotas(t *testing.T) {
-	srv := newConsole(t, "--buckets", "other,leaked,every-write,overwritten,small").srv
+	srv := newConsole(t, "--buckets", "other,leaked,every-write,overwritten,small,metadata,tagged").srv
 	for name, check := range map[string]func(*testing.T, console){
 		"leaked URL": checkLeakedURLStaysWithinQuota, "every write": checkEveryWriteIsCharged, "overwrites": checkOverwritesAreLimited,
 		"small overwrites": checkSmallOverwritesAreLimited, "account": checkAccountQuota, "mistakes": checkQuotaMistakes,
+		"metadata": checkMetadataStaysWithinQuota, "bucket tags": checkBucketTagsAreLimited,
 	} {
 		t.Run(name, func(t *testing.T) { check(t, console{t, srv}) })
 	}
@@ -111,7 +112,7 @@ func checkEveryWriteIsCharged(t *testing.T, c console) {
 	require.NoError(t, putPart(1))
 	c.run(fmt.Sprintf("quota set %dB --bucket %s", size+2*quota.RowBytes, bucket))
 	require.EqualValues(t, size+2*quota.RowBytes, c.usedOf(bucket), "an unfinished upload counts")
-	require.Contains(t, c.run("quota list"), "including 108.0KiB of unfinished uploads")
+	require.Contains(t, c.run("quota list"), "including 148.0KiB of unfinished uploads")
 
 	_, createErr := s3.NewMultipartUpload(ctx, bucket, "key", minio.PutObjectOptions{})
 	_, copyErr := s3.Client.CopyObject(ctx, minio.CopyDestOptions{Bucket: bucket, Object: "key"}, minio.CopySrcOptions{Bucket: "other", Object: "source"})
@@ -133,7 +134,7 @@ func checkOverwritesAreLimited(t *testing.T, c console) {
 	}
 	url, err := s3.PresignedPutObject(t.Context(), "overwritten", "key", time.Hour)
 	require.NoError(t, err)
-	require.Contains(t, putTo(url.String(), bytes.NewReader(make([]byte, 65<<10))), "limits how fast data may be replaced")
+	require.Contains(t, putTo(url.String(), bytes.NewReader(make([]byte, 9*quota.RowBytes))), "limits how fast data may be replaced")
 	require.Empty(t, putZeros(t, s3, "overwritten", "small", 1))
 	_, err = s3.CopyObject(t.Context(), minio.CopyDestOptions{Bucket: "overwritten", Object: "clone"}, minio.CopySrcOptions{Bucket: "overwritten", Object: "key"})
 	require.NoError(t, err, "a clone writes no bytes")
@@ -176,7 +177,7 @@ func checkAccountQuota(t *testing.T, c console) {
 	require.NoError(t, s3.MakeBucket(ctx, "tenant-b", minio.MakeBucketOptions{}), "it exists already")
 
 	c.run("key add --root --account tenant") // rewrites the record with the quotas
-	require.Contains(t, strings.Join(strings.Fields(c.run("quota list")), " "), "tenant (all) 4.0MiB 3.5MiB (87 %) tenant tenant-a 1.0MiB 0B (0 %)")
+	require.Contains(t, strings.Join(strings.Fields(c.run("quota list")), " "), "tenant (all) 4.0MiB 3.5MiB (88 %) tenant tenant-a 1.0MiB 0B (0 %)")
 	c.run("quota remove --account tenant")
 	require.Empty(t, putZeros(t, s3, "tenant-a", "key", mib/2))
 }
@@ -190,4 +191,32 @@ func checkQuotaMistakes(_ *testing.T, c console) {
 	c.fails(1, "quota set 1GiB --bucket missing", "no bucket missing")
 	c.fails(1, "quota set 1GiB --account nobody", "no account")
 	c.fails(1, "quota remove --bucket other", "no such quota")
+}
+
+// Regression: empty objects with large metadata took twelve times their quota on disk.
+func checkMetadataStaysWithinQuota(t *testing.T, c console) {
+	const rowSize = 20_000 // the attack's key, headers and tags
+	c.run("quota set 1MiB --bucket metadata")
+	s3, n := clientOf(t, c.srv), 0
+	for putZeros(t, s3, "metadata", fmt.Sprint(n), 0) == "" {
+		n++
+		require.LessOrEqual(t, n*rowSize, mib, "tags can be added later without room in the quota")
+	}
+	require.Equal(t, mib/quota.RowBytes, n)
+}
+
+// Regression: bucket tags could be rewritten without limit.
+func checkBucketTagsAreLimited(t *testing.T, c console) {
+	c.run("quota set 1MiB --bucket tagged")
+	target, err := clientOf(t, c.srv).Presign(t.Context(), http.MethodPut, "tagged", "", time.Hour, map[string][]string{"tagging": {""}})
+	require.NoError(t, err)
+	var tags string
+	for i := range 50 {
+		tags += fmt.Sprintf("<Tag><Key>%d</Key><Value>%s</Value></Tag>", i, strings.Repeat("漢", 256))
+	}
+	response := "204"
+	for i := 0; i < 2000 && strings.HasPrefix(response, "204"); i++ {
+		response = putTo(target.String(), strings.NewReader("<Tagging><TagSet>"+tags+"</TagSet></Tagging>"))
+	}
+	require.Contains(t, response, "limits how fast data may be replaced")
 }

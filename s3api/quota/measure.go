@@ -8,8 +8,9 @@ import (
 
 // Rows and settings take space too, so empty objects and buckets are not free.
 const (
-	// RowBytes is added for each object, version, delete marker, unfinished upload and part.
-	RowBytes = 4 << 10
+	// RowBytes is added for each object, version, delete marker, unfinished upload and part. Tablets do not sum the sizes of rows,
+	// so it covers the largest one: 1 KiB of key, 8 KiB of headers and 15 KiB of tags.
+	RowBytes = 24 << 10
 	// BucketBytes is added to an account for each of its buckets.
 	BucketBytes = 1 << 20
 )

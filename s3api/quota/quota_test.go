@@ -284,9 +284,9 @@ func TestWritesThatLeaveDeadBytesAreLimited(t *testing.T) {
 		write func(*Claim) error
 		bytes int64
 	}{
-		"small object": {func(c *Claim) error { return c.Charge(context.Background(), Write{Size: 60 << 10, Inline: 60 << 10}) }, 64 << 10},
+		"small object": {func(c *Claim) error { return c.Charge(context.Background(), Write{Size: 40 << 10, Inline: 40 << 10}) }, 40<<10 + RowBytes},
 		"failed chunk": {func(c *Claim) error { return c.Reserve(context.Background(), 8*mib) }, 8 * mib},
-		"setting":      {func(c *Claim) error { return c.ChargeRewrite(RowBytes) }, 2 * RowBytes},
+		"setting":      {func(c *Claim) error { return c.ChargeRewrite(8 << 10) }, 8<<10 + RowBytes},
 	} {
 		inBubble(t, func(t *testing.T) {
 			g := newGateway(t, &fakeBackend{}, 0, 40*mib)
