@@ -160,6 +160,28 @@ func TestSpaceIsFreedInAnIdleStore(t *testing.T) {
 	})
 }
 
+// Regression: holes counted as both used and free, so a store reported a capacity above the size of its disk.
+func TestHolesAreNotInUse(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const size = 32 << 10
+		s := open(t, vfs.NewMem())
+		defer s.Close()
+		require.NoError(t, appendAll(s, CreateReplica(dt, chain.KindData)))
+		var everyOther []chain.ChunkID
+		for i := 1; i <= 40; i++ {
+			require.NoError(t, writeChunk(s, dt, i, size))
+			if i%2 == 0 {
+				everyOther = append(everyOther, chunkID(i))
+			}
+		}
+		before := s.SegmentsInUse()
+		require.Equal(t, s.segs.Allocated(), before)
+		require.NoError(t, appendAll(s, Remove(dt, everyOther)))
+		time.Sleep(time.Minute)
+		require.InDelta(t, 20*size, before-s.SegmentsInUse(), 5*size, "the short ends of segments are freed too")
+	})
+}
+
 // An image that is copied forward never replaces a newer state.
 func TestImageIsNotOlderThanTheState(t *testing.T) {
 	mem := vfs.NewMem()

@@ -110,6 +110,20 @@ func (s *Space) Stats() Stats {
 	return s.stats
 }
 
+// Occupied returns about how much of the disk the chunk segments take, without their holes. It does no I/O.
+func (s *Space) Occupied() int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	sum := s.stats.Bytes + s.stats.Reserved
+	for _, c := range s.segs {
+		sum += segment.HeaderBytes + s.cfg.Segments.SegmentSize() - c.next
+	}
+	for _, f := range s.freeing {
+		sum += int64(f.N)
+	}
+	return sum
+}
+
 // Release cancels a reservation. If it is the last one in its segment, the space can be reserved
 // again at once, because nothing in it was sealed. Otherwise its blocks are returned to the file
 // system, like those of a removed chunk.
