@@ -307,6 +307,8 @@ func printPlan(b *strings.Builder, st admin.Status) {
 			b.WriteString(" at this moment; `catena plan` shows the remaining moves")
 		} else if st.Below > 0 {
 			b.WriteString(" now; the chains above say what they wait for")
+		} else if slices.ContainsFunc(st.Stores, func(s admin.Store) bool { return s.Intent != "" && s.Replicas > 0 }) {
+			b.WriteString(" now, but a drain is unfinished; `catena plan` says what it waits for")
 		}
 		b.WriteByte('\n')
 		for _, note := range st.PlanNotes {

@@ -167,3 +167,8 @@ func TestStatusNamesRemovedStoresThatMayHaveTheLastCopies(t *testing.T) {
 	st.Trouble = []admin.Chain{{Down: true}}
 	require.Regexp(t, "removed store 11110000.*/d4.*before you use `catena force`", statusText(t, st))
 }
+
+func TestStatusMentionsABlockedDrain(t *testing.T) {
+	st := admin.Status{Leader: "1111000000", Stores: []admin.Store{{ID: "1111000000", Intent: admin.ActionRemove, Replicas: 2}}}
+	require.Contains(t, statusText(t, st), "a drain is unfinished")
+}

@@ -58,7 +58,8 @@ func printStores(b *strings.Builder, st admin.Status) {
 	}
 }
 
-// printKeptStores names the removed stores that may have the last copies of chains that are down.
+// printKeptStores names the removed stores that may have the last copies of chains that are down. Those that were
+// already removed when their node started are among the directories of printDirs.
 func printKeptStores(b *strings.Builder, st admin.Status) {
 	for _, s := range st.Stores {
 		if s.Deleting && hasDownChains(st) {

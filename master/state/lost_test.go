@@ -39,7 +39,7 @@ func TestAChainWithoutReplicasIsExplained(t *testing.T) {
 	why := Explain(s.st, s.observed(nil)).Waits[1]
 	require.Contains(t, why, mayReturn, "they may return")
 	require.Contains(t, why, absent+kinds[1])
-	require.Equal(t, members[0].String()+" cannot serve: its store failed: unplugged. "+absent+kinds[1], force())
+	require.Equal(t, members[0].String()+" cannot serve: its store is absent: unplugged. "+absent+kinds[1], force())
 
 	for i, r := range members {
 		s.offer = append(s.offer, Offer{Store: newStores(1, 10+i)[0], Replaces: r.Store})

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
@@ -372,10 +373,10 @@ func (p *planner) whyDown(id chain.StoreID) string {
 		return "its store is not known"
 	case p.obs.IsReplaced(s):
 		return "its store was replaced"
-	case h.Reason != "":
-		return "its store failed: " + h.Reason
-	case s.Reason != "":
-		return "its store failed: " + s.Reason
+	case h.Broken || s.Broken:
+		return "its store failed: " + cmp.Or(h.Reason, s.Reason)
+	case h.Reason != "" || s.Reason != "":
+		return "its store is absent: " + cmp.Or(h.Reason, s.Reason)
 	}
 	return "its store is silent"
 }

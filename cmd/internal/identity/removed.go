@@ -199,7 +199,8 @@ func setAsideRemoved(found []DirState, r Record, o Options) {
 			d.Detail = "its store was removed: take it off the command line, or use it again with `catena store add`"
 			if isOwn {
 				d.Detail = "its store was removed, and any files of it are deleted when all chains have all their copies: keep the disk while chains are down, " +
-					"because it may have their last copies; otherwise take it off the command line, or use it again with `catena store add`"
+					"because it may have their last copies, and unmount or copy it before you use `catena force`; " +
+					"otherwise take it off the command line, or use it again with `catena store add`"
 			}
 		}
 	}
