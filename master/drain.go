@@ -32,6 +32,9 @@ func (s *Server) moveDrainedVoter(leader *voter, servers []raft.Server) bool {
 	}
 	i := slices.IndexFunc(servers, func(sv raft.Server) bool { return isDrained(sv) && !s.runs(s.seatOf(sv)) })
 	if i < 0 {
+		if s.keepsThirdHost(st, servers) {
+			return false
+		}
 		if spares := s.spares(servers); len(servers) <= s.maxVoters() && len(spares) > 0 {
 			s.addSpare(leader, spares[0].seat)
 			return true
@@ -49,6 +52,26 @@ func (s *Server) moveDrainedVoter(leader *voter, servers []raft.Server) bool {
 	err := s.removeServer(leader, servers[i])
 	s.logChange(err, "removed the voter of a drained store or node", "failed to remove a drained voter; will retry", servers[i].ID)
 	return true
+}
+
+// keepsThirdHost reports whether drained voters must wait for their replicas, because their move would leave the voters on fewer
+// than three hosts. The masters then survive the loss of any host for as long as the drain takes, even if it is blocked.
+func (s *Server) keepsThirdHost(st *state.State, servers []raft.Server) bool {
+	hostOf := func(at seat) string { return cmp.Or(st.Node(cmp.Or(at.node, s.self())), &chain.Node{}).Host }
+	now, after, hasReplicas := map[string]bool{}, map[string]bool{}, false
+	for _, sv := range servers {
+		at := s.seatOf(sv)
+		now[hostOf(at)] = true
+		if !s.isDrained(st, at) {
+			after[hostOf(at)] = true
+		} else if st.IsNeeded(at.store) {
+			hasReplicas = true
+		}
+	}
+	for _, sp := range s.spares(servers) {
+		after[hostOf(sp.seat)] = true
+	}
+	return hasReplicas && len(servers) == MaxVoters && len(now) == MaxVoters && len(after) < MaxVoters
 }
 
 // handOverLeadership transfers leadership to another voter, which can then remove this one. It reports whether it

@@ -159,7 +159,8 @@ func (c *Chain) needs(id chain.StoreID) bool {
 	return c.HasMember(id) || slices.ContainsFunc(c.Config.Recoverable, func(r chain.ReplicaID) bool { return r.Store == id })
 }
 
-func (st *State) isNeeded(id chain.StoreID) bool {
+// IsNeeded reports whether any chain has a member or a recoverable replica on a store.
+func (st *State) IsNeeded(id chain.StoreID) bool {
 	return slices.ContainsFunc(st.Chains, func(c *Chain) bool { return c.needs(id) })
 }
 
@@ -168,7 +169,7 @@ func (st *State) removeStore(id chain.StoreID) error {
 	switch {
 	case s == nil || s.Removed || s.Intent != chain.IntentRemove:
 		return fmt.Errorf("store %s is not being removed", id)
-	case st.isNeeded(id):
+	case st.IsNeeded(id):
 		return fmt.Errorf("a chain still needs store %s", id)
 	}
 	next := &Store{Store: s.Store, Incarnation: s.Incarnation}

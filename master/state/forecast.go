@@ -249,8 +249,30 @@ func (r *simulation) notes(before *State) (notes []string) {
 		slices.ContainsFunc(r.st.Nodes, func(n chain.Node) bool { return n.Intent != "" })
 	if n := r.st.Seats(); drains && n < 3 {
 		notes = append(notes, fmt.Sprintf("only %d masters will vote, so the loss of one stops all repairs; add a directory or a master to get three voters", n))
+	} else if drains && r.st.seatHosts() < 3 && before.voterHosts() >= 3 {
+		notes = append(notes, "after the drain, one host will have most voters, and its loss can stop all chains; a master on a third host prevents that")
 	}
 	return notes
+}
+
+// seatHosts returns the number of hosts that stay and can hold a voter.
+func (st *State) seatHosts() int {
+	hosts := map[string]bool{}
+	for _, d := range st.seatDomains((*Store).Stays) {
+		hosts[d[2]] = true
+	}
+	return len(hosts)
+}
+
+// voterHosts returns the number of hosts that have a voter.
+func (st *State) voterHosts() int {
+	hosts := map[string]bool{}
+	for _, n := range st.Nodes {
+		if n.Voter {
+			hosts[n.Host] = true
+		}
+	}
+	return len(hosts)
 }
 
 // drainNotes describes what blocks the drain or the removal of a store, and what it may lose. See GivenUpOn for givenUp.

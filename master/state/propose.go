@@ -56,7 +56,7 @@ func (st *State) rememberAddition(s *Store) {
 	}
 	undo := &SetIntent{Intent: chain.IntentDrain}
 	if u := st.Undo; u != nil && u.Intent != nil && u.Intent.Intent == chain.IntentDrain {
-		isSameChange := func(id chain.StoreID) bool { return st.Store(id).Node == s.Node && !st.isNeeded(id) }
+		isSameChange := func(id chain.StoreID) bool { return st.Store(id).Node == s.Node && !st.IsNeeded(id) }
 		undo.Stores = slices.DeleteFunc(slices.Clone(u.Intent.Stores), func(id chain.StoreID) bool { return !isSameChange(id) })
 	}
 	undo.Stores = append(undo.Stores, s.ID)

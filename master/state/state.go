@@ -304,7 +304,7 @@ func (st *State) Check() error {
 		if s.State < chain.StoreLive || s.State > chain.StoreReplaced {
 			bad("store %s in state %d", s.ID, s.State)
 		}
-		if s.Removed && (s.State != chain.StoreReplaced || st.isNeeded(s.ID)) {
+		if s.Removed && (s.State != chain.StoreReplaced || st.IsNeeded(s.ID)) {
 			bad("removed store %s is in use", s.ID)
 		}
 		seen[s.ID] = true

@@ -61,6 +61,27 @@ func TestALostHostIsRemovedAtOnce(t *testing.T) {
 	})
 }
 
+// Regression: a drain that could move no replica moved the voter to a host that already had one. The loss of that host then
+// stopped all chains.
+func TestADrainKeepsTheThirdVoterHostUntilItEnds(t *testing.T) {
+	inFleet(t, Config{}, func(f *fleetTest) {
+		p := f.add(chain.AllRoles, 3).Process()
+		f.prepare(p)
+		drained := f.add(chain.AllRoles, 1)
+		f.add(chain.AllRoles, 1)
+		f.voterHosts(3)
+		f.settle()
+		id, store := drained.Node().ID, drained.disks[0].ID
+		forecast, err := p.Operator.Propose(f.within(time.Minute), state.Proposal{Intent: &state.SetIntent{Node: id, Intent: chain.IntentDrain}}, false)
+		require.NoError(f.t, err)
+		require.Contains(f.t, fmt.Sprint(forecast), "one host will have most voters")
+		require.Eventually(f.t, func() bool { return !p.Map().Node(id).Voter }, 2*time.Minute, 10*time.Millisecond)
+		for _, c := range p.Map().Chains {
+			require.False(f.t, slices.ContainsFunc(c.Serving, func(r chain.ReplicaID) bool { return r.Store == store }), "chain %d", c.Chain)
+		}
+	})
+}
+
 // With two hosts, the first one has all voters.
 func TestAClusterMovesToItsSecondHost(t *testing.T) {
 	inFleet(t, Config{}, func(f *fleetTest) {
