@@ -267,7 +267,8 @@ func (w *writer) finish(total int64, err error) (*blob, error) {
 func (r *request) commit(ctx context.Context, ref bucketRef, b *blob, act tablet.Action) (tablet.Answer, error) {
 	err := r.awaitOverwrite(ctx, ref.id, len(b.bytes))
 	if err == nil {
-		err = quota.ClaimOf(ctx).Charge(ctx, quota.Write{Size: b.size, Chunks: b.written, Inline: int64(len(b.bytes))})
+		_, isPart := act.(*tablet.PutPart)
+		err = quota.ClaimOf(ctx).Charge(ctx, quota.Write{Size: b.size, Chunks: b.written, Inline: int64(len(b.bytes)), IsPart: isPart})
 	}
 	if err != nil {
 		r.discard(ctx, b)

@@ -24,6 +24,8 @@ type Write struct {
 	Size int64
 	// Chunks is the part of Size in new chunks, and Inline the part in the row.
 	Chunks, Inline int64
+	// IsPart is set for a part. After an abort, its row keeps its space as long as a chunk does.
+	IsPart bool
 }
 
 type claimKey struct{}
@@ -70,6 +72,9 @@ func (c *Claim) Reserve(ctx context.Context, n int64) error {
 func (c *Claim) Charge(ctx context.Context, w Write) error {
 	if c == nil {
 		return nil
+	}
+	if w.IsPart {
+		w.Chunks += RowBytes + w.Inline
 	}
 	err := c.charge(ctx, demand{held: c.held, extra: max(w.Size+RowBytes-c.held, 0), written: max(w.Chunks-c.reserved, 0)}, RowBytes+w.Inline)
 	if err == nil {

@@ -304,3 +304,20 @@ func TestWritesThatLeaveDeadBytesAreLimited(t *testing.T) {
 		})
 	}
 }
+
+// Regression: small parts of aborted uploads counted for a minute, but kept their space for the whole release grace.
+func TestSmallPartsCountForTheReleaseGrace(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		g := newGateway(t, &fakeBackend{}, 0, 128*mib)
+		write := func() error {
+			claim := g.Begin("me", "b")
+			defer claim.End()
+			return claim.Charge(t.Context(), Write{Size: 40 << 10, Inline: 40 << 10, IsPart: true})
+		}
+		for range 256 * mib / (40<<10 + RowBytes) {
+			require.NoError(t, write())
+		}
+		time.Sleep(2 * compactionWindow)
+		require.ErrorIs(t, write(), ErrBusy)
+	})
+}
