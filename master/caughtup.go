@@ -34,19 +34,7 @@ func (s *Server) votersWanted() int {
 	if st == nil {
 		return min(max(len(s.cfg.Recorded), 1), MaxVoters)
 	}
-	n, spread := 0, canSpread(st)
-	mayVote := func(node *chain.Node) bool { return node.Voter || spread && node.Roles.HasAny(chain.RoleMaster) }
-	for _, r := range st.Stores {
-		if node := st.Node(r.Node); r.Stays() && (node == nil || mayVote(node)) {
-			n++
-		}
-	}
-	for _, node := range st.Nodes {
-		if mayVote(&node) && node.Intent == "" && !node.Roles.HasAny(chain.RoleStore) {
-			n++
-		}
-	}
-	return min(n, s.maxVoters())
+	return min(st.VotingSeats(), s.maxVoters())
 }
 
 // votersReady returns the number of voters that can make up for the loss of another one.

@@ -66,10 +66,10 @@ func (s *Server) usableSeats(st *state.State) (seats []seat) {
 			seats = append(seats, seat{store: d.Store})
 		}
 	}
-	if !canSpread(st) {
-		return seats
-	}
 	for _, n := range s.nodes.alive() {
+		if node := st.Node(n.record.ID); node == nil || !st.MayVote(node) {
+			continue
+		}
 		for _, d := range n.dirs {
 			if d.Role != RoleDead {
 				seats = append(seats, seat{store: d.Store, node: n.record.ID})
@@ -77,18 +77,6 @@ func (s *Server) usableSeats(st *state.State) (seats []seat) {
 		}
 	}
 	return seats
-}
-
-// canSpread reports whether there are enough nodes to spread the voters. With voters on two nodes, the loss of
-// either could stop the masters. With all voters on the first, only its loss does. The voters of a drained node must move anyway.
-func canSpread(st *state.State) bool {
-	n := 0
-	for _, node := range st.Nodes {
-		if node.Roles.HasAny(chain.RoleMaster) {
-			n++
-		}
-	}
-	return n >= MaxVoters || slices.ContainsFunc(st.Nodes, func(n chain.Node) bool { return n.Voter && n.Intent != "" })
 }
 
 // isUnusable reports whether the directory of a store cannot hold a voter until the next start or reset.

@@ -68,7 +68,7 @@ func printClusterMasters(b *strings.Builder, st admin.Status) {
 	switch {
 	case st.Leader == "":
 		b.WriteString("masters: NO LEADER: chains cannot change their members until this node reaches most voters; a chain serves only if all its members run\n" +
-			"  bring the absent nodes back; only if most voters are lost for good, and no restore runs on another node, see `catena restore --help`\n")
+			"  bring the absent nodes and failed disks back; only if most voters are lost for good, and no restore runs on another node, see `catena restore --help`\n")
 	case st.VotersReady < st.VotersWanted:
 		fmt.Fprintf(b, "masters: %d of %d voters ready; do not stop a node with a working voter until all are ready\n", st.VotersReady, st.VotersWanted)
 		if slices.ContainsFunc(st.Nodes, func(n admin.Node) bool { return !n.Alive && slices.Contains(n.Roles, chain.RoleMaster.String()) }) {

@@ -247,32 +247,13 @@ func (r *simulation) notes(before *State) (notes []string) {
 	notes = append(notes, r.st.spreadLossNotes(before)...)
 	drains := slices.ContainsFunc(r.st.Stores, func(s *Store) bool { return s.Intent != "" && !s.Removed }) ||
 		slices.ContainsFunc(r.st.Nodes, func(n chain.Node) bool { return n.Intent != "" })
-	if n := r.st.Seats(); drains && n < 3 {
-		notes = append(notes, fmt.Sprintf("only %d masters will vote, so the loss of one stops all repairs; add a directory or a master to get three voters", n))
+	if n := r.st.VotingSeats(); drains && n < 3 {
+		notes = append(notes, fmt.Sprintf("only %d masters will vote, so the loss of one stops all repairs and can stop all chains; "+
+			"to get three voters, add a directory on a host that has one, or run masters on three hosts", n))
 	} else if drains && r.st.seatHosts() < 3 && before.voterHosts() >= 3 {
 		notes = append(notes, "after the drain, one host will have most voters, and its loss can stop all chains; a master on a third host prevents that")
 	}
 	return notes
-}
-
-// seatHosts returns the number of hosts that stay and can hold a voter.
-func (st *State) seatHosts() int {
-	hosts := map[string]bool{}
-	for _, d := range st.seatDomains((*Store).Stays) {
-		hosts[d[2]] = true
-	}
-	return len(hosts)
-}
-
-// voterHosts returns the number of hosts that have a voter.
-func (st *State) voterHosts() int {
-	hosts := map[string]bool{}
-	for _, n := range st.Nodes {
-		if n.Voter {
-			hosts[n.Host] = true
-		}
-	}
-	return len(hosts)
 }
 
 // drainNotes describes what blocks the drain or the removal of a store, and what it may lose. See GivenUpOn for givenUp.

@@ -64,21 +64,63 @@ func TestALostHostIsRemovedAtOnce(t *testing.T) {
 // Regression: a drain that could move no replica moved the voter to a host that already had one. The loss of that host then
 // stopped all chains.
 func TestADrainKeepsTheThirdVoterHostUntilItEnds(t *testing.T) {
-	inFleet(t, Config{}, func(f *fleetTest) {
+	inFleet(t, Config{DataChains: 30}, func(f *fleetTest) { // so that the replicas need longer than a voter
 		p := f.add(chain.AllRoles, 3).Process()
 		f.prepare(p)
 		drained := f.add(chain.AllRoles, 1)
 		f.add(chain.AllRoles, 1)
 		f.voterHosts(3)
+		time.Sleep(2 * time.Minute)
 		f.settle()
 		id, store := drained.Node().ID, drained.disks[0].ID
+		hasReplicas := func() bool {
+			for _, c := range p.Map().Chains {
+				if slices.ContainsFunc(c.Serving, func(r chain.ReplicaID) bool { return r.Store == store }) {
+					return true
+				}
+			}
+			return false
+		}
+		require.True(f.t, hasReplicas())
 		forecast, err := p.Operator.Propose(f.within(time.Minute), state.Proposal{Intent: &state.SetIntent{Node: id, Intent: chain.IntentDrain}}, false)
 		require.NoError(f.t, err)
 		require.Contains(f.t, fmt.Sprint(forecast), "one host will have most voters")
 		require.Eventually(f.t, func() bool { return !p.Map().Node(id).Voter }, 2*time.Minute, 10*time.Millisecond)
-		for _, c := range p.Map().Chains {
-			require.False(f.t, slices.ContainsFunc(c.Serving, func(r chain.ReplicaID) bool { return r.Store == store }), "chain %d", c.Chain)
-		}
+		require.False(f.t, hasReplicas())
+	})
+}
+
+// Regression: the forecast counted the directories of the second host, which get no voter.
+func TestTwoHostsAreWarnedOfLosingTheThirdVoter(t *testing.T) {
+	inFleet(t, Config{}, func(f *fleetTest) {
+		first := f.add(chain.AllRoles, 3)
+		f.prepare(first.Process())
+		f.add(chain.AllRoles, 3)
+		f.settle()
+		removal := &state.SetIntent{Stores: []chain.StoreID{first.disks[2].ID}, Intent: chain.IntentRemove}
+		forecast, err := first.Process().Operator.Propose(f.within(time.Minute), state.Proposal{Intent: removal}, true)
+		require.NoError(f.t, err)
+		require.Contains(f.t, fmt.Sprint(forecast), "only 2 masters will vote")
+	})
+}
+
+// Regression: with voters on two hosts, only the leader's directories could get one, so a removal never ended.
+func TestAVoterMovesWithinTheHostThatDoesNotLead(t *testing.T) {
+	inFleet(t, Config{}, func(f *fleetTest) {
+		p := f.add(chain.AllRoles, 1).Process()
+		f.prepare(p)
+		second, third := f.add(chain.AllRoles, 3), f.add(chain.AllRoles, 1)
+		f.voterHosts(3)
+		f.removeNode(p, third)
+		require.NoError(f.t, third.Kill())
+		f.settle()
+		id := second.disks[0].ID
+		_, err := p.Operator.Propose(f.within(time.Minute), state.Proposal{Intent: &state.SetIntent{Stores: []chain.StoreID{id}, Intent: chain.IntentRemove}}, false)
+		require.NoError(f.t, err)
+		require.Eventually(f.t, func() bool {
+			return slices.ContainsFunc(p.Map().Stores, func(s chain.Store) bool { return s.ID == id && s.Removed })
+		}, 2*time.Minute, time.Second)
+		require.Equal(f.t, 3, f.settle().VotersReady)
 	})
 }
 
