@@ -64,8 +64,9 @@ func TestALostHostIsRemovedAtOnce(t *testing.T) {
 // Regression: a drain that could move no replica moved the voter to a host that already had one. The loss of that host then
 // stopped all chains.
 func TestADrainKeepsTheThirdVoterHostUntilItEnds(t *testing.T) {
-	inFleet(t, Config{DataChains: 30}, func(f *fleetTest) { // so that the replicas need longer than a voter
-		p := f.add(chain.AllRoles, 3).Process()
+	inFleet(t, Config{}, func(f *fleetTest) {
+		first := f.add(chain.AllRoles, 3)
+		p := first.Process()
 		f.prepare(p)
 		drained := f.add(chain.AllRoles, 1)
 		f.add(chain.AllRoles, 1)
@@ -81,10 +82,20 @@ func TestADrainKeepsTheThirdVoterHostUntilItEnds(t *testing.T) {
 			}
 			return false
 		}
-		require.True(f.t, hasReplicas())
+		leaveRoom := func(bytes int64) {
+			for _, d := range first.disks {
+				d.Fill(bytes)
+			}
+			time.Sleep(time.Minute)
+		}
+		leaveRoom(2 << 20)
 		forecast, err := p.Operator.Propose(f.within(time.Minute), state.Proposal{Intent: &state.SetIntent{Node: id, Intent: chain.IntentDrain}}, false)
 		require.NoError(f.t, err)
 		require.Contains(f.t, fmt.Sprint(forecast), "one host will have most voters")
+		time.Sleep(time.Minute)
+		require.True(f.t, hasReplicas(), "the drain is blocked")
+		require.True(f.t, p.Map().Node(id).Voter)
+		leaveRoom(-1)
 		require.Eventually(f.t, func() bool { return !p.Map().Node(id).Voter }, 2*time.Minute, 10*time.Millisecond)
 		require.False(f.t, hasReplicas())
 	})
