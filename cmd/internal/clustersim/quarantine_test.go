@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/master"
+	"catena/master/state"
 	"catena/objectd"
 	"catena/s3api/objects"
 
@@ -266,9 +268,12 @@ func setFactor(t *testing.T, ctx context.Context, p *Process, factor uint8) {
 	}))
 }
 
-// lowerFactor changes the factor from three to two and returns the replicas that left their chains.
+// lowerFactor changes the factor from three to two and returns the replicas that left their chains. It stops all moves
+// first, because a move between stores of unequal size can make one of these replicas a member again.
 func lowerFactor(t *testing.T, ctx context.Context, p *Process) map[chain.ChainID][]chain.ReplicaID {
 	t.Helper()
+	_, err := p.Masters.Execute(ctx, master.Order{Apply: &state.Proposal{Pause: new(true)}})
+	require.NoError(t, err)
 	setFactor(t, ctx, p, 2)
 	left := listFormer(p)
 	require.Len(t, left, len(p.Node.Map().Chains))
