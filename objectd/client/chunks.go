@@ -228,7 +228,11 @@ func (c *Client) Clone(ctx context.Context, e tablet.Extent, h data.Header) (tab
 }
 
 // clone makes one attempt to clone a chunk. If the chain is down, a short one shows whether it serves again.
+//
+// It waits for the answer even after a cancellation. Otherwise the caller's removal of the clone could overtake it.
 func (c *Client) clone(ctx context.Context, cfg chain.Config, e tablet.Extent, h data.Header) error {
+	ctx, stop := delayCancel(ctx, c.tryFor)
+	defer stop()
 	if c.outages.find(service{e.Chain, true}).down {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, c.tryFor)
@@ -237,6 +241,14 @@ func (c *Client) clone(ctx context.Context, cfg chain.Config, e tablet.Extent, h
 	return c.try(ctx, e.Chain, func() error {
 		return c.node.CloneChunk(ctx, e.Chain, cfg.Head(), cfg.Epoch, h, e.Chunk, e.Offset)
 	})
+}
+
+// delayCancel returns a context with the deadline of parent. If parent is canceled, it ends only after the delay.
+func delayCancel(parent context.Context, delay time.Duration) (context.Context, context.CancelFunc) {
+	deadline, _ := parent.Deadline() // withDeadline has set one
+	ctx, cancel := context.WithDeadline(context.WithoutCancel(parent), deadline)
+	stop := context.AfterFunc(parent, func() { time.AfterFunc(delay, cancel) })
+	return ctx, func() { stop(); cancel() }
 }
 
 // Remove removes chunks from a chain and returns when that is durable on every replica. Ids

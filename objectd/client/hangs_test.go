@@ -128,3 +128,36 @@ func TestClonesOnAChainThatHangsEndSoon(t *testing.T) {
 		require.NoError(t, err)
 	})
 }
+
+// Regression: a client disconnected while its clones were in flight. Nobody learned that they existed, so they kept the space of
+// their source for a day.
+func TestACloneGetsItsAnswerAfterACancellation(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		clone := func(takes time.Duration) (time.Duration, error) {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			time.AfterFunc(time.Second, cancel)
+			began := time.Now()
+			_, err := newClient(t, &slowClones{fakeNode{m: cmap()}, takes}).Clone(ctx, tablet.Extent{Chain: 10}, header(1))
+			return time.Since(began), err
+		}
+		_, err := clone(2 * time.Second)
+		require.NoError(t, err)
+		took, err := clone(time.Hour)
+		require.Equal(t, chain.RefusedUnknown, kindOf(t, err))
+		require.Less(t, took, 5*time.Second, "it does not wait for a chain that hangs")
+	})
+}
+
+type slowClones struct {
+	fakeNode
+	takes time.Duration
+}
+
+func (n *slowClones) CloneChunk(ctx context.Context, _ chain.ChainID, _ chain.ReplicaID, _ chain.Epoch, _ data.Header, _ chain.ChunkID, _ uint32) error {
+	select {
+	case <-time.After(n.takes):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}

@@ -210,8 +210,17 @@ func (r *request) cloneFragment(ctx context.Context, h *headers, f *fragment) (e
 	return e, nil
 }
 
-func (r *request) tryClone(ctx context.Context, h data.Header, f *fragment) (tablet.Extent, error) {
+// tryClone makes one attempt to create the chunk of a fragment. A failed attempt may have created it nevertheless, so
+// tryClone discards it then. It would otherwise keep its space for a day, and count for no quota.
+func (r *request) tryClone(ctx context.Context, h data.Header, f *fragment) (e tablet.Extent, err error) {
+	var on chain.ChainID // zero while the chunk cannot exist
+	defer func() {
+		if err != nil && on != 0 {
+			r.discard(ctx, &blob{extents: []tablet.Extent{{Chain: on, Chunk: h.ID, Length: h.Size}}})
+		}
+	}()
 	if f.bytes == nil {
+		on = f.extent.Chain
 		return r.c.chunks.Clone(ctx, f.extent, h)
 	}
 	w, err := r.c.create(ctx, h, nil)
@@ -222,5 +231,6 @@ func (r *request) tryClone(ctx context.Context, h data.Header, f *fragment) (tab
 	if err := w.Write(ctx, f.bytes); err != nil {
 		return tablet.Extent{}, err
 	}
+	on = w.Chain()
 	return w.Seal(ctx)
 }

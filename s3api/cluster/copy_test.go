@@ -114,6 +114,30 @@ func TestCopiesOfCopiesHaveFewPieces(t *testing.T) {
 	f.same("a", want)
 }
 
+// Regression: the chunks of attempts with an unknown outcome stayed for a day. They counted for no quota, so a client could
+// fill the disks by canceling copies.
+func TestFailedAttemptsOfACopyLeaveNoChunks(t *testing.T) {
+	for name, step := range map[string]clustertest.Step{"clone": clustertest.StepClone, "inline part": clustertest.StepSeal} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t)
+			f.put("a", noise(1, fiveMiB))
+			f.assemble("src", piece{"a", 0, fiveMiB}, piece{"a", 0, 100})
+			before := f.mem.ChunkIDs()
+			ctx, cancel := context.WithCancel(ctx)
+			f.mem.SetFault(func(s clustertest.Step, _ chain.ChainID, _ data.Header) (error, bool) {
+				if s != step {
+					return nil, false
+				}
+				cancel()
+				return &chain.Refusal{Kind: chain.RefusedUnknown}, true
+			})
+			_, err := f.Copy(ctx, objects.Copy{SourceBucket: "b", SourceKey: "src", Bucket: "b", Key: "dst"})
+			require.Error(t, err)
+			require.ElementsMatch(t, before, f.mem.ChunkIDs())
+		})
+	}
+}
+
 // piece is a range of an object.
 type piece struct {
 	key    string

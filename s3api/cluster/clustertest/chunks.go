@@ -24,8 +24,8 @@ const (
 	StepClone
 )
 
-// Fault returns an error to make a step on a chain fail, or nil. For an error at StepSeal, sealed
-// determines whether the chunk was sealed nevertheless.
+// Fault returns an error to make a step on a chain fail, or nil. For an error at StepSeal or StepClone, sealed
+// determines whether the chunk exists nevertheless.
 type Fault func(s Step, on chain.ChainID, h data.Header) (err error, sealed bool)
 
 type chunkStore struct {
@@ -185,8 +185,9 @@ func (m *Memory) Clone(ctx context.Context, e tablet.Extent, h data.Header) (tab
 	s.mu.Lock()
 	s.claim(h.ID)
 	s.mu.Unlock()
-	if err, _ := s.check(StepClone, e.Chain, h); err != nil {
-		return tablet.Extent{}, err
+	fault, sealed := s.check(StepClone, e.Chain, h)
+	if fault != nil && !sealed {
+		return tablet.Extent{}, fault
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -198,6 +199,9 @@ func (m *Memory) Clone(ctx context.Context, e tablet.Extent, h data.Header) (tab
 		return tablet.Extent{}, &chain.Refusal{Kind: chain.RefusedInvalid, Detail: "clone"}
 	}
 	s.chunks[h.ID] = &storedChunk{chain: e.Chain, header: h, bytes: c.bytes[e.Offset : e.Offset+e.Length]}
+	if fault != nil {
+		return tablet.Extent{}, fault
+	}
 	return tablet.Extent{Chain: e.Chain, Chunk: h.ID, Length: h.Size}, ctx.Err()
 }
 
