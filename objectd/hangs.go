@@ -129,10 +129,10 @@ var ErrHung = errors.New("a call to the disk has not finished")
 
 func hangError(checks int) error { return fmt.Errorf("%w for %d s", ErrHung, checks) }
 
-// canSpare reports whether the others can go on without d. Usually half of the disks must work, and every chain of d must
-// accept writes with them. A chain that does not would wait for a restart if d were given up. That is accepted only if
-// most disks of this node work, and others of d's chains can go on. A disk works if it has been without progress for
-// fewer checks than limit.
+// canSpare reports whether the others can go on without d. Usually every chain of d must accept writes with the disks that
+// work. These must be half of all disks, unless the disks of the other nodes all work: a large host may fail like a small one.
+// A chain that accepts no writes would wait for a restart if d were given up. That is accepted only if most disks of
+// this node work, and others of d's chains can go on. A disk works if it has been without progress for fewer checks than limit.
 func (n *Node) canSpare(d *disk, limit int64) bool {
 	working, hanging := map[chain.StoreID]bool{}, map[chain.StoreID]bool{}
 	for id, o := range n.disks() {
@@ -152,7 +152,7 @@ func (n *Node) canSpare(d *disk, limit int64) bool {
 		return 2*len(working) >= len(n.disks())+n.cfg.Missing
 	}
 	mostWorkHere := len(working) > len(hanging)
-	n.addRemoteDisks(m, working, hanging)
+	othersWork := n.addRemoteDisks(m, working, hanging)
 	if n.cfg.CanReplace != nil && !n.cfg.CanReplace(hanging) {
 		return false
 	}
@@ -160,7 +160,7 @@ func (n *Node) canSpare(d *disk, limit int64) bool {
 	if stuck > 0 {
 		return continuing > 0 && mostWorkHere
 	}
-	return len(working) >= len(hanging)
+	return othersWork || len(working) >= len(hanging)
 }
 
 // countChains returns how many chains of a store can accept writes with only the working ones, and how many cannot.

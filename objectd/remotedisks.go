@@ -68,14 +68,14 @@ func (n *Node) refreshRemoteDisks(needed bool) {
 }
 
 // addRemoteDisks adds the live stores of other nodes to the disks of this node that work or hang. A store whose node does
-// not answer is neither.
+// not answer is neither. It reports whether some of them work and none hangs.
 //
 // During Start, the node cannot ask yet, and trusts the map. But it does so only if one of its own disks works: without
 // one, the start would fail, so it may as well wait.
-func (n *Node) addRemoteDisks(m *chain.Map, working, hanging map[chain.StoreID]bool) {
-	replies, hasOwn := n.remoteDisks.Load(), len(working) > 0
+func (n *Node) addRemoteDisks(m *chain.Map, working, hanging map[chain.StoreID]bool) (allWork bool) {
+	replies, ownWorking, ownHanging := n.remoteDisks.Load(), len(working), len(hanging)
 	for _, s := range n.remoteStores(m) {
-		works, known := true, hasOwn
+		works, known := true, ownWorking > 0
 		if replies != nil {
 			works, known = (*replies)[s.ID]
 		}
@@ -86,4 +86,5 @@ func (n *Node) addRemoteDisks(m *chain.Map, working, hanging map[chain.StoreID]b
 			hanging[s.ID] = true
 		}
 	}
+	return len(working) > ownWorking && len(hanging) == ownHanging
 }

@@ -57,6 +57,27 @@ func TestPauseOfTheDisksOfMostHostsEndsByItself(t *testing.T) {
 	})
 }
 
+// Regression: a host with most disks of the cluster waited for them, as for storage that all hosts share. No chain accepted writes,
+// although each had two members elsewhere.
+func TestChainsContinueWithoutAHostWhoseManyDisksHang(t *testing.T) {
+	inFleet(t, Config{}, func(f *fleetTest) {
+		large := f.add(chain.AllRoles, 3)
+		f.add(chain.AllRoles, 1)
+		other := f.add(chain.AllRoles, 1).Process()
+		f.prepare(other)
+		f.voterHosts(3)
+		time.Sleep(time.Minute) // the copies spread over the hosts
+		require.Zero(f.t, f.settle().SharingHost)
+		for _, d := range large.Disks() {
+			defer d.Freeze()()
+		}
+		stop := f.load(other)
+		time.Sleep(30 * time.Second)
+		stop()
+		require.Less(f.t, f.timeToServe(other), time.Second)
+	})
+}
+
 // Two of five voters are down when the only node that has asked for five restarts without that setting.
 func TestAbsentVotersAreTheFirstSurplus(t *testing.T) {
 	inFleet(t, Config{Voters: 5}, func(f *fleetTest) {
