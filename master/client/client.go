@@ -77,10 +77,12 @@ type Client struct {
 	// removalWithheld is never cleared, because a removal is final.
 	removalWithheld atomic.Bool
 
-	// mu guards stores, links, and what each link has yet to send.
+	// mu guards stores, watchers, links, and what each link has yet to send.
 	mu     sync.Mutex
 	stores []*versionedReport
 	links  map[chain.NodeID]*link
+	// watchers has the nodes that have watched the map of this process, with the version that each had when it last asked.
+	watchers map[chain.NodeID]uint64
 }
 
 // leaderReply is a leader's reply with the time of its arrival.
@@ -102,7 +104,7 @@ func Start(cfg Config) (*Client, error) {
 	if cfg.Save == nil {
 		cfg.Save = func(*chain.Map) error { return nil }
 	}
-	c := &Client{cfg: cfg, start: rand.Uint64(), links: map[chain.NodeID]*link{}, savesDone: make(chan struct{})}
+	c := &Client{cfg: cfg, start: rand.Uint64(), links: map[chain.NodeID]*link{}, watchers: map[chain.NodeID]uint64{}, savesDone: make(chan struct{})}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	if cfg.Map != nil {
 		c.saved.offer(cfg.Map)

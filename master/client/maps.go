@@ -143,7 +143,9 @@ func (c *Client) use(m *chain.Map) {
 func (c *Client) serveMap(ctx context.Context, from transport.Peer, r mapRequest) (json.RawMessage, error) {
 	wait, cancel := context.WithTimeout(ctx, watchTimeout)
 	defer cancel()
-	if !r.Wait {
+	if r.Wait {
+		c.noteWatcher(from.Node, r.After)
+	} else {
 		cancel() // the reply is a newer map or nil, without waiting
 	}
 	m := c.received.after(wait, r.After)

@@ -45,3 +45,26 @@ func (c *Client) WaitMap(ctx context.Context, done func(*chain.Map) bool) {
 		m = c.current.after(ctx, m.Version)
 	}
 }
+
+// WaitDelivered waits until the nodes that watch this process have its present map, or until the context ends. A watcher
+// acknowledges a map by asking for the next one.
+func (c *Client) WaitDelivered(ctx context.Context) {
+	m := c.Map()
+	for !c.isDelivered(m) && pause(ctx, minPause) {
+	}
+}
+
+func (c *Client) isDelivered(m *chain.Map) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return !slices.ContainsFunc(m.Nodes, func(n chain.Node) bool {
+		has, watches := c.watchers[n.ID]
+		return watches && has < m.Version
+	})
+}
+
+func (c *Client) noteWatcher(id chain.NodeID, has uint64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.watchers[id] = has
+}

@@ -38,15 +38,39 @@ func TestPlannedRestartsWaitForNoTimeout(t *testing.T) {
 // The first host runs all voters, so nobody else can take its replicas out of their chains.
 func TestChainsOutliveThePlannedStopOfTheOnlyMasters(t *testing.T) {
 	inFleet(t, Config{}, func(f *fleetTest) {
-		first := f.add(chain.AllRoles, 1)
-		f.add(chain.RoleStore, 1)
-		f.add(chain.RoleStore, 1)
-		gateway := f.add(chain.RoleGateway, 1).Process()
-		require.NoError(t, gateway.Operator.SetFactor(f.within(time.Minute), 3))
-		f.prepare(gateway)
+		first, gateway := f.formWithOneMaster()
 		require.NoError(t, first.Stop())
 		f.timeToServe(gateway)
 		require.NoError(t, first.Boot())
 		f.check(gateway)
 	})
+}
+
+// Regression: the only masters stopped as soon as they had the last map themselves. A node that lacked it kept sending to them.
+func TestTheOnlyMastersDeliverTheirLastMap(t *testing.T) {
+	inFleet(t, Config{}, func(f *fleetTest) {
+		first, gateway := f.formWithOneMaster()
+		f.Cut([]*Cluster{first}, f.Machines[3:]) // delays the map on its way to the gateway
+		time.AfterFunc(500*time.Millisecond, f.Net.Heal)
+		require.NoError(t, first.Stop())
+		time.Sleep(time.Second) // the nodes save the map before they use it
+		for _, m := range f.without(first) {
+			for _, c := range m.Process().Map().Chains {
+				require.Len(t, c.Serving, 2, "chain %d on %s", c.Chain, m.Node().Host)
+			}
+		}
+		f.timeToServe(gateway)
+	})
+}
+
+// formWithOneMaster starts a host with all roles, two that only have a store, and a gateway.
+func (f *fleetTest) formWithOneMaster() (first *Cluster, gateway *Process) {
+	f.t.Helper()
+	first = f.add(chain.AllRoles, 1)
+	f.add(chain.RoleStore, 1)
+	f.add(chain.RoleStore, 1)
+	gateway = f.add(chain.RoleGateway, 1).Process()
+	require.NoError(f.t, gateway.Operator.SetFactor(f.within(time.Minute), 3))
+	f.prepare(gateway)
+	return first, gateway
 }

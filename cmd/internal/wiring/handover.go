@@ -32,6 +32,9 @@ func (s *System) HandOver(ctx context.Context) {
 	if leaderKnows {
 		s.link.WaitMap(ctx, s.hasLeftChains)
 	}
+	if s.stopping.Load() { // no other master can tell the nodes that this one has left its chains
+		s.link.WaitDelivered(ctx)
+	}
 }
 
 func (s *System) resign(ctx context.Context) {
