@@ -183,11 +183,12 @@ func (f *fullness) deleteAdvice() []string {
 		more = "if it stays full: " + more
 	}
 	if f.releasing == 0 {
-		when := "within seconds, or within a minute if they are still being read"
+		when, orphans := "within seconds, or within a minute if they are still being read", ", or until the next restart"
 		if f.hasNetwork {
-			when = "only after --release-grace, so adding a disk may be faster"
+			when, orphans = "only after --release-grace, so adding a disk may be faster", ""
 		}
-		return []string{more, "the space of deleted objects is freed " + when, "objects of up to 64KiB free space once about an eighth of them is deleted"}
+		return []string{more, "the space of deleted objects is freed " + when, "objects of up to 64KiB free space once about an eighth of them is deleted",
+			"uploads that failed during an outage can keep their space for about 30 hours" + orphans}
 	}
 	back, until := formatSize(f.releasing), f.until.Format(time.RFC3339)
 	if f.freeing {

@@ -152,7 +152,7 @@ func (r *replacements) damageElsewhere(i int) string {
 
 // anyHangs reports whether the disk of a store other than id hangs or is inaccessible.
 func anyHangs(stores []admin.Store, id chain.StoreID) bool {
-	return slices.ContainsFunc(stores, func(s admin.Store) bool { return s.ID != id.String() && (s.Inaccessible || !s.HangingSince.IsZero()) })
+	return slices.ContainsFunc(stores, func(s admin.Store) bool { return s.ID != id.String() && s.IsStalled() })
 }
 
 // workingVoters returns the recorded voters that work now.

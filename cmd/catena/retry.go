@@ -99,8 +99,8 @@ func checkMembers(st admin.Status) error {
 		}
 	}
 	for _, s := range st.Stores {
-		if s.State != "live" && s.State != "replaced" {
-			return problem("store %.8s in %s is %s", s.ID, location(st, s), s.State)
+		if s.State != "replaced" && (!s.Serves() || s.IsStalled()) {
+			return problem("store %.8s in %s is %s", s.ID, location(st, s), healthText(s))
 		}
 	}
 	switch {

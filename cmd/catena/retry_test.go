@@ -2,6 +2,7 @@ package main
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -12,7 +13,7 @@ func statusWithoutProblems() admin.Status {
 	return admin.Status{
 		Leader: "a", MapVersion: 7, Chains: 2, VotersWanted: 3, VotersReady: 3,
 		Nodes:  []admin.Node{{ID: "n1", Host: "h1", Alive: true}},
-		Stores: []admin.Store{{ID: "s1", Path: "/d1", State: "live"}, {ID: "s2", State: "replaced"}},
+		Stores: []admin.Store{{ID: "s1", Path: "/d1", State: "live", Alive: true}, {ID: "s2", State: "replaced"}},
 	}
 }
 
@@ -22,6 +23,9 @@ func TestHealthNamesWhatIsMissing(t *testing.T) {
 		"no leader":                 func(st *admin.Status) { st.Leader = "" },
 		"host h1 does not respond":  func(st *admin.Status) { st.Nodes[0].Alive = false },
 		"store s1 in /d1 is absent": func(st *admin.Status) { st.Stores[0].State = "absent" },
+		"/d1 is silent":             func(st *admin.Status) { st.Stores[0].Alive = false },
+		"/d1 is not responding":     func(st *admin.Status) { st.Stores[0].HangingSince = time.Now() },
+		"/d1 is inaccessible":       func(st *admin.Status) { st.Stores[0].Inaccessible = true },
 		"2 voters are ready":        func(st *admin.Status) { st.VotersReady = 2 },
 		"no intact copy":            func(st *admin.Status) { st.DamagedObjects = []admin.DamagedObject{{Key: "k"}} },
 		"has damaged chunks":        func(st *admin.Status) { st.Stores[0].Space = &admin.Space{Damaged: 1} },

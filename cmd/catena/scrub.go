@@ -169,7 +169,7 @@ func (r *scrubReport) addProblem(s admin.Store, problem string) {
 func (r *scrubReport) addPass(s admin.Store, id, dir string) {
 	read, found := "?", "?"
 	switch sc := s.Scrub; {
-	case !s.Alive || s.Inaccessible || !s.HangingSince.IsZero():
+	case !s.Alive || s.IsStalled():
 		r.addProblem(s, "not verified: it is "+healthText(s))
 	case sc == nil:
 		r.addProblem(s, "not verified: its node is not responding or runs an older release")

@@ -31,10 +31,19 @@ func printSummary(b *strings.Builder, st admin.Status, now time.Time) {
 		fmt.Fprintf(b, "data: %s\n", belowText(st))
 		printCauses(b, st, now)
 	}
+	printStalledDisks(b, st.Stores)
 	if st.Full > 0 {
 		fmt.Fprintf(b, "space: FULL: %d of %d chains refuse new objects, so uploads can fail; see the advice about the full stores\n", st.Full, st.Chains)
 	}
 	printCopies(b, st)
+}
+
+// printStalledDisks reports the stores that hold up writes. The masters count them as working until their node gives them up.
+func printStalledDisks(b *strings.Builder, stores []admin.Store) {
+	stalled := slices.DeleteFunc(slices.Clone(stores), func(s admin.Store) bool { return !s.IsStalled() })
+	if len(stalled) > 0 {
+		fmt.Fprintf(b, "disks: NOT RESPONDING: writes to the chains of %s can wait; see the advice about stores below\n", countOf(len(stalled), "store"))
+	}
 }
 
 func copiesText(n int) string { return countText(int64(n), "copy", "copies") }

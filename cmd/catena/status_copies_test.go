@@ -95,3 +95,13 @@ func TestDegradedAlwaysHasACause(t *testing.T) {
 	require.NotContains(t, summary("replaced"), "/d4", "its place was filled long ago")
 	require.Contains(t, summary("live"), "  store 03000000 (/d3) does not respond\n")
 }
+
+// Regression: while no write succeeded, the summary said only that all objects had their copies.
+func TestSummaryNamesDisksThatHang(t *testing.T) {
+	st := statusWithoutProblems()
+	st.Factor, st.Stores[0].HangingSince = 3, time.Now()
+	var b strings.Builder
+	printSummary(&b, st, time.Now())
+	require.Equal(t, "data: all objects have 3 copies\n"+
+		"disks: NOT RESPONDING: writes to the chains of 1 store can wait; see the advice about stores below\n", b.String())
+}

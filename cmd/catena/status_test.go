@@ -491,7 +491,8 @@ func TestAdviceForFullStores(t *testing.T) {
 	const goOn = refuses + ", reads and deletes still work; "
 	const toDo = "to free space, delete objects, abort unfinished multipart uploads, add a directory, or lower the factor; "
 	const later = "the space of deleted objects is freed within seconds, or within a minute if they are still being read; " +
-		"objects of up to 64KiB free space once about an eighth of them is deleted"
+		"objects of up to 64KiB free space once about an eighth of them is deleted; " +
+		"uploads that failed during an outage can keep their space for about 30 hours, or until the next restart"
 	require.Equal(t, goOn+toDo+later, advice(0, nil))
 	sp.Releasing = 300 << 20
 	require.Equal(t, goOn+toDo+"deleted objects free up to 300.0MiB by 2026-11-25T12:00:00Z; "+

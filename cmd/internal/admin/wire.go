@@ -208,6 +208,9 @@ type Store struct {
 // Serves reports whether the store is in use and responds.
 func (s *Store) Serves() bool { return s.State == "live" && s.Alive }
 
+// IsStalled reports whether the store's disk hangs or its directory is inaccessible.
+func (s *Store) IsStalled() bool { return s.Inaccessible || !s.HangingSince.IsZero() }
+
 // Space is the space that a store uses and has, and the number of its chunks.
 type Space struct {
 	Used int64 `json:"used_bytes"`
