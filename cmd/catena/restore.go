@@ -25,6 +25,7 @@ const restoreHelp = "Use this when the logs of most masters are lost for good. I
 	"DIR... is one of these:\n" +
 	"  all directories of a `catena server` or `catena master` of the cluster, or those that are left of them\n" +
 	"  an empty directory, which becomes a new `catena master`, or with --server a new `catena server`\n\n" +
+	"If the directories that are left missed the last start, add --older-state, both here and to the next start.\n\n" +
 	"If no directory has a readable file keys, the command restores that file with the master key, even if the masters work.\n" +
 	"The keys in the backup are encrypted. Without --passphrase-file, the command tries the root's secret key from DIR..., from the\n" +
 	"settings (CATENA_ACCESS_KEY and CATENA_SECRET_KEY), and from AWS_SECRET_ACCESS_KEY.\n\n" +
@@ -58,7 +59,7 @@ func restoreCommand(env environment) *cobra.Command {
 	s := addSettings(c, env, "state-dir")
 	c.Flags().StringVar(&r.passphraseFile, "passphrase-file", "", "`file` with the passphrase of the backup")
 	c.Flags().BoolVar(&r.asServer, "server", false, "make empty directories a node for catena server, instead of catena master")
-	c.Flags().StringArrayVar(&r.overrides.NewStores, "new-store", nil, "use the empty `DIR` although the disk that it was on is not mounted; several allowed")
+	addRestoreOverrides(c, &r.overrides)
 	c.Flags().BoolVar(&asJSON, "json", false, "describe the result as JSON")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		l, err := s.load(args[1:])
@@ -78,6 +79,25 @@ func restoreCommand(env environment) *cobra.Command {
 	}
 	c.AddCommand(giveUpCommand(env))
 	return c
+}
+
+// addRestoreOverrides adds the flags of addOverrides that decide which directories are used.
+func addRestoreOverrides(c *cobra.Command, o *identity.Overrides) {
+	c.Flags().StringArrayVar(&o.NewStores, "new-store", nil, "use the empty `DIR` although the disk that it was on is not mounted; several allowed")
+	c.Flags().BoolVar(&o.OlderState, "older-state", false, "use directories that missed the last start or are older copies; "+
+		"what was written since is lost, revoked keys may work again, and directories that are missing now cannot return with their data")
+	c.Flags().StringArrayVar(&o.ReplacedStores, "replaced-store", nil, "use the store in `DIR` again although another one has replaced it; several allowed")
+	c.Flags().StringArrayVar(&o.RebuildIdentity, "rebuild-identity", nil, "write the damaged or missing identity file of `DIR` again; not for an older copy; several allowed")
+}
+
+// explainOverrides extends an error of identity.Open, whose advice about flags is worded for a start of the server.
+func explainOverrides(err error) error {
+	for _, flag := range []string{"--new-store", "--older-state", "--replaced-store", "--rebuild-identity"} {
+		if strings.Contains(err.Error(), flag) {
+			err = errors.Join(err, fmt.Errorf("to follow that advice, give %s to `catena restore` first: it prints the command that starts the node", flag))
+		}
+	}
+	return err
 }
 
 // restoreResult is the result of `catena restore`.
@@ -126,10 +146,10 @@ func (r *restoreRequest) run(ctx context.Context, env environment) (out restoreR
 	cfg.Probe, cfg.Restoring = env.probe, cfg.Restoring && leader == nil
 	set, err := identity.Open(cfg)
 	if err != nil {
-		return out, err
+		return out, explainOverrides(err)
 	}
 	defer set.Close()
-	out = restoreResult{backupSummary: summarize(r.file, b), Node: set.Record().Node, Start: startCommand(b, set.Record(), r.settings.Dirs)}
+	out = restoreResult{backupSummary: summarize(r.file, b), Node: set.Record().Node, Start: r.startCommand(b, set.Record())}
 	out.Keys, out.Masters = findLosses(set, before, leader != nil)
 	return out, out.install(b, set)
 }
@@ -167,7 +187,7 @@ func (r restoreResult) install(b *backup.Backup, set *identity.Set) error {
 // identityConfig returns the configuration for opening the directories, or an error if the backup does not match them. rec is
 // their record, if they have one.
 func (r *restoreRequest) identityConfig(b *backup.Backup, rec identity.Record, exists bool) (identity.Config, error) {
-	cfg := identity.Config{Dirs: r.settings.Dirs, StateDir: r.settings.StateDir, Roles: rec.NodeRoles(), Overrides: r.overrides}
+	cfg := identity.Config{Dirs: r.settings.Dirs, StateDir: r.settings.StateDir, Roles: rec.NodeRoles(), Overrides: r.overrides, StoreOf: storeOf}
 	switch {
 	case !exists && !b.HasNetwork:
 		return cfg, errors.New("the directories have no store, and the backup is of a server without other nodes. " +
@@ -200,7 +220,7 @@ func hasMasters(set *identity.Set, rec identity.Record) bool {
 }
 
 // startCommand returns the command that starts a node.
-func startCommand(b *backup.Backup, rec identity.Record, dirs []string) string {
+func (r *restoreRequest) startCommand(b *backup.Backup, rec identity.Record) string {
 	words := []string{"catena", "server"}
 	if rec.NodeRoles() == chain.RoleMaster {
 		words[1] = "master"
@@ -211,7 +231,10 @@ func startCommand(b *backup.Backup, rec identity.Record, dirs []string) string {
 	if b.HasNetwork && b.CA == nil {
 		words = append(words, "--insecure-dev")
 	}
-	for _, d := range dirs {
+	if r.overrides.OlderState { // the host remembers the newer directories until a start has completed
+		words = append(words, "--older-state")
+	}
+	for _, d := range r.settings.Dirs {
 		words = append(words, shellQuote(d))
 	}
 	return strings.Join(words, " ")

@@ -165,3 +165,36 @@ func TestGiveUpResolvesNames(t *testing.T) {
 		require.Equal(t, want == 0, err != nil, name)
 	}
 }
+
+// Regression: restore advised --older-state but lacked the flag, and the server with that flag advised a restore.
+func TestRestoreFromADirectoryThatMissedTheLastStart(t *testing.T) {
+	set := formedDirs(t)
+	set.Close()
+	dirs, stateDir, file := set.Dirs(), t.TempDir(), filepath.Join(t.TempDir(), "backup")
+	require.NoError(t, os.WriteFile(file, backupFor(t, set.Record().Cluster), 0o600))
+	start := func(o identity.Overrides, dirs ...string) {
+		t.Helper()
+		set, err := identity.Open(identity.Config{Dirs: dirs, StateDir: stateDir, Overrides: o})
+		require.NoError(t, err)
+		defer set.Close()
+		require.NoError(t, set.RecordStart())
+	}
+	start(identity.Overrides{}, dirs...)
+	start(identity.Overrides{}, dirs[:2]...)
+
+	env, args := operatorEnv("127.0.0.1:1"), []string{"restore", file, dirs[2], "--state-dir", stateDir}
+	code, _, stderr := command(t, env, args...)
+	require.Equal(t, exitFailed, code)
+	require.Contains(t, stderr, "give --older-state to `catena restore` first")
+	code, stdout, stderr := command(t, env, append(args, "--older-state")...)
+	require.Equal(t, exitOK, code, stderr)
+	require.Contains(t, stdout, "catena server --older-state "+shellQuote(dirs[2]))
+	start(identity.Overrides{OlderState: true}, dirs[2])
+	start(identity.Overrides{}, dirs[2])
+}
+
+func TestRestoreHasTheFlagsThatSelectDirectories(t *testing.T) {
+	for _, name := range []string{"new-store", "older-state", "replaced-store", "rebuild-identity"} {
+		require.NotNil(t, restoreCommand(environment{}).Flag(name), name)
+	}
+}

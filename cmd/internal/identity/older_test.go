@@ -273,3 +273,13 @@ func TestAnErrorInRecordProgressKeepsTheDirectory(t *testing.T) {
 	require.Empty(t, failing)
 	require.Equal(t, d, s.Dirs())
 }
+
+// Regression: the advice during a restore was to join the masters, which are lost.
+func TestRestoreOfAnOlderSharedNodeDoesNotAdviseAJoin(t *testing.T) {
+	old := with(record(3), func(r *Record) { r.Generation, r.Shared = 3, true })
+	o := opts()
+	o.Seen, o.Restoring = map[chain.ClusterID]hostGeneration{old.hostKey(): {Generation: 6}}, true
+	_, err := Decide([]DirState{has(3, old)}, o)
+	require.ErrorContains(t, err, "restore to an empty directory")
+	require.NotContains(t, err.Error(), "--join")
+}

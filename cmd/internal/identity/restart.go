@@ -64,7 +64,11 @@ func useCopies(found []DirState, record Record, o Options, refused error) (Plan,
 	}
 	err = p.checkCopies(found)
 	if !o.OlderState && record.Shared {
-		return Plan{}, errors.Join(refused, refuse("if they are lost for good, join as a new node with --join TOKEN@HOST and empty directories: the other nodes refill it; "+
+		next := "join as a new node with --join TOKEN@HOST and empty directories: the other nodes refill it"
+		if o.Restoring { // no master can admit a new node
+			next = "restore to an empty directory, or on another node"
+		}
+		return Plan{}, errors.Join(refused, refuse("if they are lost for good, "+next+"; "+
 			"use --older-state only if all nodes were restored from copies"))
 	}
 	if !o.OlderState {
