@@ -63,6 +63,8 @@ type absence struct {
 	whyKeep  string
 	// givenUpWrites is the number of chains of which it may have the only copies of writes that `catena force` gave up.
 	givenUpWrites int
+	// givenUpByRestore is set if a restore of the masters went on without the store.
+	givenUpByRestore bool
 	// damagedElsewhere is set if stores in use have or had damaged data, which may be intact here.
 	damagedElsewhere bool
 	// otherCluster is set if its directory has a store of another cluster.
@@ -87,11 +89,7 @@ func describeAbsence(a *admin.Store, away master.Away, c absence) {
 		a.Next = fmt.Sprintf("its data cannot be used any more; %s", emptyAdvice(path))
 		return
 	}
-	var parts []string
-	if c.givenUpWrites > 0 {
-		parts = append(parts, fmt.Sprintf("it may have the only copies of writes that `catena force` gave up in %d chains, and the server removes them when it is back: "+
-			"first copy its directory to another disk", c.givenUpWrites))
-	}
+	parts := c.returnWarnings()
 	if c.silentNode != nil {
 		a.Next = strings.Join(append(parts, c.meaning(a.WaitedUntil), c.unreachableAdvice(c.silentNode)), "; ")
 		return
@@ -101,6 +99,18 @@ func describeAbsence(a *admin.Store, away master.Away, c absence) {
 		parts = append(parts, s)
 	}
 	a.Next = strings.Join(parts, "; ")
+}
+
+// returnWarnings returns a warning for each kind of writes that the return of the store would erase.
+func (c *absence) returnWarnings() (warnings []string) {
+	const format = "it may have the only copies of writes that %s, and the server removes them when it is back: first copy its directory to another disk"
+	if c.givenUpWrites > 0 {
+		warnings = append(warnings, fmt.Sprintf(format, fmt.Sprintf("`catena force` gave up in %d chains", c.givenUpWrites)))
+	}
+	if c.givenUpByRestore {
+		warnings = append(warnings, fmt.Sprintf(format, "`catena restore give-up` gave up"))
+	}
+	return warnings
 }
 
 // afterWait ends the sentence about the time until which chains wait for an absent store.

@@ -23,7 +23,7 @@ func giveUpCommand(env environment) *cobra.Command {
 		Long: "A restore waits for every store that may know of writes which no other store has. Use this if such a store cannot come back.\n" +
 			"If the other stores were in their chains until the masters were lost, they have every acknowledged write. If they were away\n" +
 			"then, the writes since are lost. The node must be off for good or stay off until the restore has ended. If it returns later, its\n" +
-			"replicas are replaced by copies of the others.\n\n" +
+			"replicas are replaced by copies of the others, so first copy its directories if they may have newer writes.\n\n" +
 			"NAME is a host, or at least the first 4 digits of a node or a store. Ask the node that restores the masters." + adminHelp,
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) == 0 {

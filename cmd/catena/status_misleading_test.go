@@ -11,6 +11,7 @@ import (
 	"catena/chain"
 	"catena/cmd/internal/admin"
 	"catena/master"
+	"catena/master/state"
 	"catena/objectd/store"
 )
 
@@ -171,4 +172,20 @@ func TestStatusNamesRemovedStoresThatMayHaveTheLastCopies(t *testing.T) {
 func TestStatusMentionsABlockedDrain(t *testing.T) {
 	st := admin.Status{Leader: "1111000000", Stores: []admin.Store{{ID: "1111000000", Intent: admin.ActionRemove, Replicas: 2}}}
 	require.Contains(t, statusText(t, st), "a drain is unfinished")
+}
+
+// adviceWhileAway returns the advice about an absent store that has no voter.
+func adviceWhileAway(s master.StoreStatus) string {
+	s.ID, s.Away = chain.StoreID{4}, &master.Away{}
+	st := &master.Status{Leader: chain.StoreID{1}, Chains: 45, Stores: []master.StoreStatus{s}}
+	st.Voters = []master.VoterStatus{{Store: st.Leader, Role: master.RoleLeader}}
+	return storesOf(st, &clusterView{}, nil, []chain.StoreID{st.Leader})[0].Next
+}
+
+// Regression: status advised bringing back a store that a restore had given up, which erased the writes that only it had.
+func TestAStoreThatARestoreGaveUpIsCopiedFirst(t *testing.T) {
+	var s master.StoreStatus
+	require.NotContains(t, adviceWhileAway(s), "first copy")
+	s.Reason = state.ReasonGivenUp
+	require.Regexp(t, "`catena restore give-up`.*first copy its directory.*to bring it back", adviceWhileAway(s))
 }

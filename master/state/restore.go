@@ -133,10 +133,13 @@ func (f *Findings) adoptStores(st *State) {
 	}
 }
 
+// ReasonGivenUp is the Reason of a store that a restore has given up, until the store returns.
+const ReasonGivenUp = "given up when the masters were restored"
+
 // giveUp marks a store as broken. Its replicas may have advanced without the others, so they must not stay if it returns.
 func (st *State) giveUp(id chain.StoreID) {
 	s := st.Store(id) // not shared yet
-	s.State, s.Broken, s.Reason = chain.StoreFailed, true, "given up when the masters were restored"
+	s.State, s.Broken, s.Reason = chain.StoreFailed, true, ReasonGivenUp
 	st.markSuspect(id)
 }
 
