@@ -54,6 +54,9 @@ func (o *operator) Status(ctx context.Context) (admin.Status, error) {
 		Masters: mastersOf(&st), Trouble: []admin.Chain{}, Plan: planLines(st.Plan), PlanNotes: st.Notes, Forced: []admin.Forced{},
 		Host: network.HostName(srv.Config), Node: optionalID(views.self), Nodes: nodesOf(&st, views), Feature: st.Feature, Leader: optionalID(st.Leader),
 	}
+	if rec := srv.Identity.Record(); !rec.Shared { // otherwise the recorded voters are not those of the masters
+		out.VotersRecorded = len(rec.Voters())
+	}
 	local, total := views.nodes[views.self], views.total()
 	out.Stores, out.Ignored = srv.storesFor(&st, views), local.Ignored
 	out.Space, out.StateDirError = admin.Total(out.Stores), local.StateDirError

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -169,6 +170,12 @@ func mastersWithFiles(st admin.Status) (stores []string) {
 	return stores
 }
 
+// canStartWith reports whether that many masters are a majority at the next start. After a restore, fewer voters are
+// recorded than wanted.
+func canStartWith(st admin.Status, masters int) bool {
+	return 2*masters > cmp.Or(st.VotersRecorded, st.VotersWanted)
+}
+
 func printMasters(b *strings.Builder, st admin.Status) {
 	paths := map[string]string{}
 	for _, s := range st.Stores {
@@ -195,7 +202,7 @@ func printMasters(b *strings.Builder, st admin.Status) {
 	if st.VotersWanted == 2 {
 		b.WriteString("  the server cannot start without either of them: add a directory on a third disk before you remove or replace one\n")
 	}
-	if knowsChains(st) && 2*len(mastersWithFiles(st)) <= st.VotersWanted {
+	if knowsChains(st) && !canStartWith(st, len(mastersWithFiles(st))) {
 		b.WriteString("  THE SERVER CANNOT START AGAIN unless the files of most masters are in place")
 		if st.Unwritable < st.Chains {
 			b.WriteString("; if those may be lost for good, " +

@@ -167,7 +167,7 @@ func printSharedDevice(b *strings.Builder, st admin.Status, stores []admin.Store
 		}
 	}
 	fmt.Fprintf(b, "  %s share %s if it fails, all of them fail\n", shortList(paths), shared)
-	return 2*masters > st.VotersWanted
+	return canStartWith(st, masters)
 }
 
 // shortList joins the names of stores, and omits most of a long list.

@@ -702,6 +702,17 @@ func TestStatusBeginsWithAnOutage(t *testing.T) {
 	require.Equal(t, "nothing can be read or written until the masters have a leader", stuckChains(&master.Status{}))
 }
 
+// Regression: a restore left one voter, which could start alone. Status said that the server could not start again.
+func TestStatusComparesTheMastersWithTheRecordedVoters(t *testing.T) {
+	srv, stop := startStores(t, quiet(), t.TempDir())
+	defer stop()
+	st := statusOnce(t, srv, knowsChains)
+	st.VotersWanted = 3
+	var b bytes.Buffer
+	require.NoError(t, printStatus(&b, st, false))
+	require.NotContains(t, b.String(), "CANNOT START AGAIN")
+}
+
 // Regression: two masters had lost their logs. Everything could still be read, and status advised a restart for another disk.
 func TestStatusWarnsOfAStartThatWouldFail(t *testing.T) {
 	for roles, want := range map[[3]string]bool{{"dead", "dead", "candidate"}: true, {"dead", "follower", "candidate"}: false} {

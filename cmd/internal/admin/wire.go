@@ -34,9 +34,11 @@ type Status struct {
 	// Restore is nil unless the node that responds is restoring the masters.
 	Restore *Restore `json:"restore,omitempty"`
 	// A disk may be removed only if VotersWanted and VotersReady are equal.
-	VotersWanted int    `json:"voters_wanted"`
-	VotersReady  int    `json:"voters_ready"`
-	MapVersion   uint64 `json:"map_version"`
+	VotersWanted int `json:"voters_wanted"`
+	VotersReady  int `json:"voters_ready"`
+	// VotersRecorded is the number of voters of which the next start needs a majority. It is 0 on a node with a network.
+	VotersRecorded int    `json:"voters_recorded,omitempty"`
+	MapVersion     uint64 `json:"map_version"`
 	// Factor is the number of members that each chain should have.
 	Factor int     `json:"factor"`
 	Stores []Store `json:"stores"`
