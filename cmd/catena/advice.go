@@ -65,6 +65,8 @@ type absence struct {
 	givenUpWrites int
 	// givenUpByRestore is set if a restore of the masters went on without the store.
 	givenUpByRestore bool
+	// drained is set if a drain has moved all its replicas away.
+	drained bool
 	// damagedElsewhere is set if stores in use have or had damaged data, which may be intact here.
 	damagedElsewhere bool
 	// otherCluster is set if its directory has a store of another cluster.
@@ -94,11 +96,20 @@ func describeAbsence(a *admin.Store, away master.Away, c absence) {
 		a.Next = strings.Join(append(parts, c.meaning(a.WaitedUntil), c.unreachableAdvice(c.silentNode)), "; ")
 		return
 	}
+	if len(parts) == 0 && c.isRemovable() {
+		a.Next = "it is drained, and every chain has all its copies without it; " + removeAdvice(a.ID)
+		return
+	}
 	parts = append(parts, c.meaning(a.WaitedUntil), c.restoreAdvice(path, away.Broken || c.dead))
 	if s := c.replaceAdvice(path, away.Broken); s != "" {
 		parts = append(parts, s)
 	}
 	a.Next = strings.Join(parts, "; ")
+}
+
+// isRemovable reports whether the store is drained, and neither chains nor masters need it back.
+func (c *absence) isRemovable() bool {
+	return c.drained && c.complete && !c.leaderless && c.onlyCopy == 0 && c.whyKeep == "" && !c.damagedElsewhere
 }
 
 // returnWarnings returns a warning for each kind of writes that the return of the store would erase.

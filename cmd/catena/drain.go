@@ -171,7 +171,7 @@ func (s subject) storesOutcome(before, st admin.Status, remove bool) (out outcom
 		case st.Stores[i].Intent == "":
 			return out, errCancelled
 		case st.Stores[i].Drained && !remove:
-			out.result += fmt.Sprintf("%s is drained: %s\n  to take it out of the cluster: catena store remove %.8s\n", name, unplugAdvice(st, old), old.ID)
+			out.result += name + " " + drainedText(st, old)
 		case out.pending == "":
 			out.pending = fmt.Sprintf("store %.8s %s", old.ID, cmp.Or(storeNeededFor(st, st.Stores[i]), "is about to be removed"))
 		}
@@ -228,6 +228,16 @@ func removedNodeText(st admin.Status, n admin.Node) string {
 		return text // its service now runs the new node
 	}
 	return text + "  if it runs, it deletes its data and stops; disable its service\n"
+}
+
+// drainedText returns the lines that follow the name of a drained store.
+func drainedText(st admin.Status, s admin.Store) string {
+	return fmt.Sprintf("is drained: %s\n  %s\n", unplugAdvice(st, s), removeAdvice(s.ID))
+}
+
+// removeAdvice returns the step that follows the drain of a store.
+func removeAdvice(id string) string {
+	return fmt.Sprintf("to take it out of the cluster: catena store remove %.8s", id)
 }
 
 // unplugAdvice returns advice on unplugging the disk of a drained or removed store. Other stores may share the disk.

@@ -206,7 +206,7 @@ func (d *adviser) absenceOf(i int, plan *replacements) absence {
 		otherFiles: otherFilesAdvice(a.Space, fullnessOf(onHost(d.stores, a.Host), a.Space, 0, nil).others),
 
 		otherCluster: lost.State == identity.OtherCluster, otherFolder: f.OtherFolder, id: s.ID, unwatched: v.Unwatched,
-		givenUpByRestore: s.Reason == state.ReasonGivenUp,
+		givenUpByRestore: s.Reason == state.ReasonGivenUp, drained: s.Intent == chain.IntentDrain && s.Replicas == 0,
 	}
 	c.damagedElsewhere = mostDamaged(d.stores) >= 0 || slices.ContainsFunc(d.stores, func(o admin.Store) bool { return o.Space != nil && o.Space.Damaged > 0 })
 	if c.silentNode = d.silentNode(s); c.silentNode != nil {

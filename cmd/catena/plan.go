@@ -290,7 +290,7 @@ func planFinished(st admin.Status) (out outcome, err error) {
 			out.result += fmt.Sprintf("store %s %s\n", storeName(st, s), deletionProblem(s))
 		case s.Intent == "" || s.State == "replaced":
 		case s.Intent == admin.ActionDrain && s.Drained:
-			out.result += fmt.Sprintf("store %s is drained: %s\n", storeName(st, s), unplugAdvice(st, s))
+			out.result += fmt.Sprintf("store %s %s", storeName(st, s), drainedText(st, s))
 		default:
 			out.pending = fmt.Sprintf("store %.8s %s", s.ID, cmp.Or(storeNeededFor(st, s), "is about to be removed"))
 		}

@@ -189,3 +189,18 @@ func TestAStoreThatARestoreGaveUpIsCopiedFirst(t *testing.T) {
 	s.Reason = state.ReasonGivenUp
 	require.Regexp(t, "`catena restore give-up`.*first copy its directory.*to bring it back", adviceWhileAway(s))
 }
+
+// Regression: after a drained disk was unplugged as advised, status asked for it back and did not name the removal.
+func TestAnUnpluggedDrainedStoreIsToBeRemoved(t *testing.T) {
+	var s master.StoreStatus
+	s.Intent = chain.IntentDrain
+	require.Contains(t, adviceWhileAway(s), "catena store remove 04000000")
+	require.NotContains(t, adviceWhileAway(s), "empty")
+	for _, needed := range []master.StoreStatus{{Replicas: 1}, {OnlyCopy: 1}, {GivenUp: 1}} {
+		needed.Intent = chain.IntentDrain
+		require.NotContains(t, adviceWhileAway(needed), "store remove")
+	}
+
+	out, _ := planFinished(admin.Status{Leader: "01", Chains: 45, Stores: []admin.Store{{ID: fullID("04"), State: "live", Intent: admin.ActionDrain, Drained: true}}})
+	require.Contains(t, out.result, "catena store remove 04000000")
+}

@@ -83,7 +83,7 @@ func storeList(st admin.Status, stores []admin.Store) string {
 	text := formatTable("", rows)
 	for _, s := range stores {
 		if s.Drained {
-			text += fmt.Sprintf("store %.8s is drained: %s\n", s.ID, unplugAdvice(st, s))
+			text += fmt.Sprintf("store %.8s %s", s.ID, drainedText(st, s))
 		}
 	}
 	return text + listFooter(st)
