@@ -35,8 +35,8 @@ func TestSettingsDescribeTheStores(t *testing.T) {
 	}
 }
 
-// The directory may have been moved by mistake, and an operator must decide to go on without it.
-func TestOnlyCopyIsNotReplacedAutomatically(t *testing.T) {
+// startWithoutOnlyCopies returns a server of factor 1 whose third directory is missing, and the store of that directory.
+func startWithoutOnlyCopies(t *testing.T) (*server, identity.Store) {
 	root := t.TempDir()
 	dirs := []string{filepath.Join(root, "d1"), filepath.Join(root, "d2"), filepath.Join(root, "d3")}
 	srv, stop := startStores(t, quiet(), dirs...)
@@ -46,10 +46,33 @@ func TestOnlyCopyIsNotReplacedAutomatically(t *testing.T) {
 	stop()
 	require.NoError(t, os.Rename(dirs[2], dirs[2]+".away"))
 	srv, stop = startStores(t, quiet(), dirs...)
-	defer stop()
+	t.Cleanup(stop)
 	statusOnce(t, srv, func(st admin.Status) bool { return st.Leader != "" && st.Stores[2].OnlyCopy > 0 })
-	require.NoError(t, os.Mkdir(dirs[2], 0o700))
-	lost := srv.Identity.Record().Stores[2]
+	return srv, srv.Identity.Record().Stores[2]
+}
+
+// The directory may have been moved by mistake, and an operator must decide to go on without it.
+func TestOnlyCopyIsNotReplacedAutomatically(t *testing.T) {
+	srv, lost := startWithoutOnlyCopies(t)
+	require.NoError(t, os.Mkdir(lost.Path, 0o700))
 	require.ErrorContains(t, (&storeWatch{srv: srv, id: lost.ID}).replace(t.Context(), lost), "only copy")
-	require.NoFileExists(t, filepath.Join(dirs[2], identity.FileName))
+	require.NoFileExists(t, filepath.Join(lost.Path, identity.FileName))
+}
+
+// Regression: `store replace` accepted a store with the only copies, and said that the others would fill the new one.
+func TestReplaceRefusesAStoreWithTheOnlyCopies(t *testing.T) {
+	srv, lost := startWithoutOnlyCopies(t)
+	_, err := srv.storeToReplace(t.Context(), t.TempDir(), lost.ID)
+	require.ErrorContains(t, err, "only copy")
+	id, err := srv.storeToReplace(t.Context(), lost.Path, chain.StoreID{})
+	require.NoError(t, err, "`store add` at its path is the way to go on without it")
+	require.Equal(t, lost.ID, id)
+}
+
+func TestAddDoesNotPromiseToRefillTheOnlyCopies(t *testing.T) {
+	added := admin.AddStoreResponse{Replaced: chain.StoreID{1}}
+	before := admin.Status{Stores: []admin.Store{{ID: added.Replaced.String()}}}
+	require.Contains(t, describeAdded(before, added), "filled from the others")
+	before.Stores[0].OnlyCopy = 12
+	require.NotContains(t, describeAdded(before, added), "filled from the others")
 }

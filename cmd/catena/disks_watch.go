@@ -122,11 +122,21 @@ func (w *storeWatch) replace(ctx context.Context, s identity.Store) error {
 	if err != nil {
 		return err
 	}
-	if i := slices.IndexFunc(st.Stores, func(o master.StoreStatus) bool { return o.ID == s.ID }); i >= 0 && st.Stores[i].OnlyCopy > 0 {
-		return fmt.Errorf("the store may have the only copy of %d chains; if it is lost for good, run `catena store add %s`", st.Stores[i].OnlyCopy, s.Path)
+	if err := checkOtherCopies(&st, s.ID, s.Path); err != nil {
+		return err
 	}
 	_, err = srv.addDir(ctx, identity.Addition{Path: s.Path, Replaces: s.ID})
 	return err
+}
+
+// checkOtherCopies returns an error if the other stores cannot fill a replacement for a store. dir is the directory of the replacement.
+func checkOtherCopies(st *master.Status, id chain.StoreID, dir string) error {
+	i := slices.IndexFunc(st.Stores, func(s master.StoreStatus) bool { return s.ID == id })
+	if i < 0 || st.Stores[i].OnlyCopy == 0 {
+		return nil
+	}
+	return fmt.Errorf("the store may have the only copy of %d chains, so other stores cannot fill a new one; "+
+		"`catena status` says how to bring it back; if it is lost for good, run `catena store add %s`", st.Stores[i].OnlyCopy, dir)
 }
 
 // checkReplaceable returns the masters' status, and an error if they need the voter of a store that is down.

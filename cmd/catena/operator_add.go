@@ -128,7 +128,10 @@ func (srv *server) storeToReplace(ctx context.Context, dir string, named chain.S
 		return id, nil
 	}
 	srv.releaseFailed(old.ID) // its directory may have been emptied just now
-	_, err = srv.checkReplaceable(ctx, old.ID)
+	st, err := srv.checkReplaceable(ctx, old.ID)
+	if err == nil && !named.IsZero() { // `store add` is how an operator goes on without the only copies
+		err = checkOtherCopies(&st, old.ID, dir)
+	}
 	return old.ID, err
 }
 

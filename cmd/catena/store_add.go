@@ -101,7 +101,8 @@ func storeReplaceCommand(env environment) *cobra.Command {
 		Use: "replace STORE DIR", Short: "Replace a store by an empty directory on the same node",
 		Long: "Create a store in DIR that takes the place of STORE, without a restart. If STORE has failed or is absent, the new one is\n" +
 			"filled from the others at once. If it works, the masters first copy its replicas, so no chain has fewer copies meanwhile.\n" +
-			"Then they remove it, and its node deletes its files." + newDirHelp + storeNameHelp + adminHelp,
+			"Then they remove it, and its node deletes its files. The command refuses a failed or absent store that may have the\n" +
+			"only copy of a chain." + newDirHelp + storeNameHelp + adminHelp,
 		Args: wantArgs(2, 2),
 	}
 	o := newAddOptions(c, env)
@@ -141,10 +142,11 @@ func (o *addOptions) run(ctx context.Context, dir string, resolve func(admin.Sta
 	if err != nil {
 		return err
 	}
+	text := describeAdded(before, added)
 	if !o.wait {
-		return o.out.print(added, describeAdded(added)+"`catena plan wait` shows the progress.\n")
+		return o.out.print(added, text+"`catena plan wait` shows the progress.\n")
 	}
-	if err := o.out.print(added, describeAdded(added)); err != nil {
+	if err := o.out.print(added, text); err != nil {
 		return err
 	}
 	_, err = o.flags.await(ctx, o.out, additionFinished(before, added, !o.in.Replaces.IsZero()))
@@ -184,9 +186,12 @@ func absoluteDir(dir string, isLocal bool) (string, error) {
 	return filepath.Abs(dir)
 }
 
-func describeAdded(r admin.AddStoreResponse) string {
+func describeAdded(before admin.Status, r admin.AddStoreResponse) string {
 	text := fmt.Sprintf("Added %s on host %s as store %.8s.\n", r.Dir, r.Host, r.Store)
 	switch {
+	case slices.ContainsFunc(before.Stores, func(s admin.Store) bool { return s.ID == r.Replaced.String() && s.OnlyCopy > 0 }):
+		text += fmt.Sprintf("It replaces store %.8s, which may have the only copy of some chains. These stay down.\n"+
+			"Keep the old disk: `catena status` says how to use it again.\n", r.Replaced)
 	case !r.Replaced.IsZero():
 		text += fmt.Sprintf("It replaces store %.8s, and is filled from the others. Keep the old disk until no chain is below its factor.\n", r.Replaced)
 	case !r.Removing.IsZero():
