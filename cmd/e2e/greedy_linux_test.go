@@ -36,5 +36,5 @@ func TestUploadsThatSendLittleFillNoDisk(t *testing.T) {
 		<-pause.C
 	}
 	cancel()
-	require.True(t, attack.Complete(<-attacked))
+	require.NoError(t, attack.CheckTested(<-attacked))
 }

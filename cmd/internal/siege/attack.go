@@ -2,6 +2,7 @@ package siege
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -25,6 +26,8 @@ type Attack struct {
 	Pause time.Duration
 	// Fast attacks continuously cause work on both sides. Others only hold connections.
 	Fast bool
+	// Holds marks attacks whose requests the server must accept, so that they occupy it.
+	Holds bool
 	// Admin aims at the admin listener instead of the S3 listener.
 	Admin bool
 	// misuse uses a connection until it ends. The end of ctx closes it. misuse returns the status
@@ -60,9 +63,19 @@ type Report struct {
 	Processor time.Duration
 }
 
-// Complete reports whether the attack has tried to open all its connections at least once.
-// Otherwise, it was too short to test the server.
-func (a Attack) Complete(r Report) bool { return r.Tried >= a.Connections }
+// CheckTested returns an error if the attack has not tested the server. Either it had no time to try all its
+// connections, or the server refused requests as invalid that the attack should hold.
+func (a Attack) CheckTested(r Report) error {
+	if r.Tried < a.Connections {
+		return fmt.Errorf("%s was too short: tried %d of %d connections", a.Name, r.Tried, a.Connections)
+	}
+	for status, n := range r.Answers {
+		if a.Holds && status/100 == 4 && status != http.StatusRequestTimeout {
+			return fmt.Errorf("%s should hold requests, but %d were refused with %d", a.Name, n, status)
+		}
+	}
+	return nil
+}
 
 // String describes the report on one line.
 func (r Report) String() string {
@@ -171,13 +184,18 @@ func send(c net.Conn, request ...[]byte) int {
 	return status
 }
 
-// readStatus reads a response with its body and returns the status, or 0 if there is none.
+// readStatus reads a response with its body and returns the status, or 0 if there is none. S3 sends
+// RequestTimeout with status 400. readStatus returns 408 for it, to tell it from the refusal of an invalid request.
 func readStatus(c net.Conn) int {
 	resp, err := http.ReadResponse(bufio.NewReaderSize(c, 1<<10), nil)
 	if err != nil {
 		return 0
 	}
 	defer resp.Body.Close()
-	_, _ = io.Copy(io.Discard, resp.Body) // the status is what counts
+	start, _ := io.ReadAll(io.LimitReader(resp.Body, 256)) // the status counts even if the body is incomplete
+	_, _ = io.Copy(io.Discard, resp.Body)
+	if bytes.Contains(start, []byte("<Code>RequestTimeout</Code>")) {
+		return http.StatusRequestTimeout
+	}
 	return resp.StatusCode
 }

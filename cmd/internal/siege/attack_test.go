@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/xml"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -79,9 +80,32 @@ func TestAClosedConnectionIsReplaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := run(t, "silent", 25*time.Second, func(c net.Conn, _ *bufio.Reader) { c.Close() })
 		require.Equal(t, 9, r.Opened)
-		require.True(t, Attack{Connections: 9}.Complete(r))
-		require.False(t, Attack{Connections: 10}.Complete(r))
+		require.NoError(t, Attack{Connections: 9}.CheckTested(r))
+		require.ErrorContains(t, Attack{Connections: 10}.CheckTested(r), "too short")
 	})
+}
+
+func TestRefusedAttacksTestNothing(t *testing.T) {
+	// check runs an attack against a server that answers each request head with an error.
+	check := func(a Attack, status int, code string) (err error) {
+		synctest.Test(t, func(t *testing.T) {
+			a.Connections = 3
+			err = a.CheckTested(run(t, a.Name, 5*time.Second, func(c net.Conn, r *bufio.Reader) {
+				_, _ = http.ReadRequest(r)
+				body := "<Error><Code>" + code + "</Code></Error>"
+				_, _ = fmt.Fprintf(c, "HTTP/1.1 %d Error\r\nContent-Length: %d\r\n\r\n%s", status, len(body), body)
+			}))
+		})
+		return err
+	}
+	for _, a := range append(uploads(), readers()[0], listings()[0]) {
+		require.ErrorContains(t, check(a, 400, "InvalidRequest"), "refused with 400", a.Name)
+		require.NoError(t, check(a, 503, "SlowDown"))
+	}
+	for _, a := range uploads() {
+		require.NoError(t, check(a, 400, "RequestTimeout"))
+	}
+	require.NoError(t, check(documents()[0], 400, "MalformedXML"))
 }
 
 func TestSlowHeadNeverEnds(t *testing.T) {
@@ -124,10 +148,10 @@ func TestSteadyUploadKeepsItsPace(t *testing.T) {
 func TestBriskUploadIsNotSlow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		run(t, "brisk-upload", 10050*time.Millisecond, func(_ net.Conn, r *bufio.Reader) {
-			_, err := http.ReadRequest(r)
+			req, err := http.ReadRequest(r)
 			require.NoError(t, err)
-			n, _ := io.Copy(io.Discard, r)
-			require.EqualValues(t, 101*15<<10, n)
+			n, _ := io.Copy(io.Discard, req.Body)
+			require.EqualValues(t, 100*14<<10, n, "bytes of payload")
 		})
 	})
 }
@@ -157,7 +181,7 @@ func TestHeldUploadNeverSendsTheLastBytes(t *testing.T) {
 	})
 }
 
-func TestStuckReaderReadsNothing(t *testing.T) {
+func TestStuckReaderReadsOnlyTheStatus(t *testing.T) {
 	for _, name := range []string{"stuck-reader", "unread-listing"} {
 		synctest.Test(t, func(t *testing.T) {
 			run(t, name, time.Minute, func(c net.Conn, r *bufio.Reader) {
@@ -165,7 +189,7 @@ func TestStuckReaderReadsNothing(t *testing.T) {
 				require.NoError(t, err)
 				n, err := c.Write([]byte("HTTP/1.1 200 OK\r\n"))
 				require.Error(t, err)
-				require.Zero(t, n)
+				require.Equal(t, len("HTTP/1.1 200"), n)
 			})
 		})
 	}

@@ -19,7 +19,7 @@ import (
 // 6 MB.
 func listings() []Attack {
 	return []Attack{
-		{Name: "unread-listing", Connections: 500, PerSecond: 200, Pause: 5 * time.Second, misuse: unreadListing},
+		{Name: "unread-listing", Connections: 500, PerSecond: 200, Pause: 5 * time.Second, Holds: true, misuse: unreadListing},
 		{Name: "listing", Connections: 32, PerSecond: 100, Fast: true, misuse: readListing},
 	}
 }

@@ -35,7 +35,7 @@ type phase struct {
 	// duration is the length of the phase. clients and attackers are the processor time that
 	// they used in it.
 	duration, clients, attackers time.Duration
-	// incomplete is not nil if the phase was too short for its attacks.
+	// incomplete is not nil if an attack has not tested the server.
 	incomplete error
 	// recoveryErr is not nil if, after the attack, the server had ended, did not recover,
 	// or had lost an object.

@@ -184,7 +184,7 @@ type attackReport struct {
 
 // attack runs each attack in its own process, all at once, and returns their reports. Every fourth
 // uses the address of the clients, and all others have their own addresses. It fails if an attack
-// had no time to open all its connections.
+// has not tested the server.
 func (s *siegeRun) attack(ctx context.Context, turn int, attacks []siege.Attack) (attackReport, error) {
 	did, used, errs := make([]string, len(attacks)), make([]time.Duration, len(attacks)), make([]error, len(attacks))
 	var wg sync.WaitGroup
@@ -196,8 +196,8 @@ func (s *siegeRun) attack(ctx context.Context, turn int, attacks []siege.Attack)
 		wg.Go(func() {
 			r, err := siege.Crowd{Target: s.target, Attack: a.Name, Source: source}.Run(ctx, s.Attackers...)
 			did[i], used[i] = fmt.Sprintf("%s from %s: %s", a.Name, source, r), r.Processor
-			if err == nil && !a.Complete(r) {
-				err = fmt.Errorf("%s has %d connections, and tried %d", a.Name, a.Connections, r.Tried)
+			if err == nil {
+				err = a.CheckTested(r)
 			}
 			errs[i] = err
 		})

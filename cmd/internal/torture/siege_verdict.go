@@ -74,7 +74,7 @@ func violations(p, quiet *phase) (errs []error) {
 	}
 	// If the attack brought the server down, it could not open all its connections.
 	if p.incomplete != nil && p.recoveryErr == nil {
-		errs = append(errs, fmt.Errorf("%s: too short to test anything: %w", p.name, p.incomplete))
+		errs = append(errs, fmt.Errorf("%s: tested nothing: %w", p.name, p.incomplete))
 	}
 	if p.recoveryErr != nil {
 		errs = append(errs, fmt.Errorf("%s: afterwards: %w", p.name, p.recoveryErr))
