@@ -69,6 +69,7 @@ func (o *options) flagSet(modes []Mode) *flag.FlagSet {
 	fs.DurationVar(&o.cfg.RestartWithin, "restart-within", 3*time.Second, "maximum duration of a restart")
 	fs.Float64Var(&o.minutes, "minutes", 10, "duration of a siege, of churn, of full CPU load, or of an outage of the masters")
 	fs.IntVar(&o.cfg.Descriptors, "descriptors", 4096, "the server's hard limit of open files in a siege")
+	fs.IntVar(&o.cfg.MaxRequests, "max-requests", siegeRequests, "the server's --max-requests in a siege (0: the server's default)")
 	fs.StringVar(&o.attacks, "attacks", "", "turns of a siege, separated by commas; each is an attack, several joined by +, or a set: exhaust, slow, fast, all or none (default: "+twoNetworks+", each attack alone, then the sets)")
 	return fs
 }

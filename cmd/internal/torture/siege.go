@@ -19,9 +19,9 @@ import (
 // recoveryTime bounds how long the server may take to recover from an attack.
 const recoveryTime = 20 * time.Second
 
-// siegeRequests is the server's --max-requests, a third of the default. Attacks that occupy all requests would
+// siegeRequests is the default of -max-requests, a third of the server's default. Attacks that occupy all requests would
 // need too much processor time otherwise.
-const siegeRequests = "500"
+const siegeRequests = 500
 
 // siegeRun is a run with the measurements of its phases.
 type siegeRun struct {
@@ -82,7 +82,9 @@ func newSiege(cfg Config) (*siegeRun, error) {
 		return nil, err
 	}
 	r.options.Wrap = harness.LimitFiles(cfg.Descriptors)
-	r.options.Args = append(r.options.Args, "--max-requests", siegeRequests)
+	if cfg.MaxRequests != 0 {
+		r.options.Args = append(r.options.Args, "--max-requests", fmt.Sprint(cfg.MaxRequests))
+	}
 	s := &siegeRun{run: r, quiet: newPhase("quiet")}
 	return s, r.newLoad(workload.Config{
 		MaxSize:   2 << 20,
@@ -254,7 +256,7 @@ func (s *siegeRun) figures() map[string]any {
 	}
 	return map[string]any{
 		"p99_ms": p99(all), "p99_judged_ms": p99(judged), "failed": all.failed, "memory_mib": all.memory >> 20,
-		"descriptors": s.Descriptors, "turns": s.Turns,
+		"descriptors": s.Descriptors, "max_requests": s.MaxRequests, "turns": s.Turns,
 	}
 }
 

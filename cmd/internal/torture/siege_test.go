@@ -122,6 +122,15 @@ func TestTheExhaustSetHasALimitOnP99(t *testing.T) {
 	require.True(t, turns[1].saturates())
 }
 
+func TestSiegePassesOnAndRecordsMaxRequests(t *testing.T) {
+	for limit, want := range map[int][]string{0: nil, 70: {"--max-requests", "70"}} {
+		s, err := newSiege(Config{Work: t.TempDir(), Writers: 1, Keys: 1, MaxRequests: limit})
+		require.NoError(t, err)
+		require.Equal(t, want, s.options.Args)
+		require.Equal(t, limit, s.figures()["max_requests"])
+	}
+}
+
 type transportFunc func(*http.Request) (*http.Response, error)
 
 func (f transportFunc) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }

@@ -58,6 +58,8 @@ type Config struct {
 	// the attacks of each turn.
 	Descriptors int
 	Turns       []string
+	// MaxRequests is the server's --max-requests in a siege. 0 means the server's default.
+	MaxRequests int
 	// Attackers is the command of a program that calls siege.Follow.
 	Attackers []string
 	// Out receives a line for each round, and ServerLog the server's output.
