@@ -204,11 +204,14 @@ func sameFile(t *testing.T, want, got string) {
 type tail struct {
 	mu sync.Mutex
 	b  []byte
+	// elections sees the whole log.
+	elections harness.Elections
 }
 
 func (l *tail) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	_, _ = l.elections.Write(p)
 	l.b = append(l.b, p...)
 	if over := len(l.b) - 32<<10; over > 0 {
 		l.b = append(l.b[:0], l.b[over:]...)

@@ -28,6 +28,7 @@ import (
 func TestDocumentsTakeLittleMemory(t *testing.T) {
 	srv := serve(t, false)
 	require.NoError(t, clientOf(t, srv).MakeBucket(t.Context(), "bucket", minio.MakeBucketOptions{}))
+	checkLeaderStayed := watchLeader(t, srv)
 	idle, err := srv.Metric(t.Context(), "process_resident_memory_bytes")
 	require.NoError(t, err)
 	for _, c := range []struct {
@@ -67,7 +68,19 @@ func TestDocumentsTakeLittleMemory(t *testing.T) {
 		t.Logf("%s: %s, %.0f MiB above the %.0f of the idle server", c.name, time.Since(began).Round(time.Millisecond), (peak-idle)/mib, idle/mib)
 		require.Less(t, peak-idle, c.most, c.name)
 	}
+	checkLeaderStayed()
 	noErrors(t, srv.Log.(*tail))
+}
+
+// watchLeader returns a function that checks that the current leader has not stepped down.
+func watchLeader(t *testing.T, srv *harness.Server) (check func()) {
+	elections := &srv.Log.(*tail).elections
+	require.Eventually(t, func() bool { return elections.Count() > 0 }, time.Minute, 10*time.Millisecond)
+	before := elections.Count()
+	return func() {
+		require.NotEmpty(t, status(t, srv).Leader)
+		require.Equal(t, before, elections.Count(), "the leader has stepped down")
+	}
 }
 
 // manyKeys returns a document with 1,000 keys of 1 KiB. Escaping makes them longer in the response.

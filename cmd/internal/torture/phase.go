@@ -37,6 +37,8 @@ type phase struct {
 	duration, clients, attackers time.Duration
 	// incomplete is not nil if an attack has not tested the server.
 	incomplete error
+	// leadersLost counts the elections in the turn of an attack, including its quiet part and the recovery.
+	leadersLost int
 	// recoveryErr is not nil if, after the attack, the server had ended, did not recover,
 	// or had lost an object.
 	recoveryErr error

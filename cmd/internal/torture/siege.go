@@ -1,9 +1,11 @@
 package torture
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"strings"
 	"sync"
@@ -29,6 +31,8 @@ type siegeRun struct {
 	target  siege.Target
 	quiet   *phase
 	attacks []*phase
+	// elections reads the server's log.
+	elections harness.Elections
 
 	mu      sync.Mutex
 	current *phase
@@ -86,6 +90,7 @@ func newSiege(cfg Config) (*siegeRun, error) {
 		r.options.Args = append(r.options.Args, "--max-requests", fmt.Sprint(cfg.MaxRequests))
 	}
 	s := &siegeRun{run: r, quiet: newPhase("quiet")}
+	r.options.Log = io.MultiWriter(&s.elections, cmp.Or(cfg.ServerLog, io.Discard))
 	return s, r.newLoad(workload.Config{
 		MaxSize:   2 << 20,
 		Transport: &reconnecting{next: newTransport()},
@@ -116,6 +121,10 @@ func (s *siegeRun) observe(op workload.Operation) {
 
 // turn measures the clients alone and then during the attacks.
 func (s *siegeRun) turn(ctx context.Context, n int, t turn, length time.Duration) error {
+	elections := s.elections.Count()
+	if elections == 0 {
+		return errors.New("siege: no election in the server's log: cannot count lost leaders")
+	}
 	s.quiet.merge(s.phase(ctx, "quiet", length/3, nil))
 	p := s.phase(ctx, t.name, length*2/3, func(ctx context.Context) (attackReport, error) { return s.attack(ctx, n, t.attacks) })
 	if ctx.Err() != nil {
@@ -123,6 +132,8 @@ func (s *siegeRun) turn(ctx context.Context, n int, t turn, length time.Duration
 	}
 	p.saturated = t.saturates()
 	p.recoveryErr = s.awaitRecovery(ctx)
+	p.leadersLost = s.elections.Count() - elections
+	s.res.Leaders += p.leadersLost
 	s.attacks = append(s.attacks, p)
 	for _, err := range violations(p, s.quiet) {
 		s.logf("  BROKEN: %v", err)

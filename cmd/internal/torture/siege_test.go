@@ -72,6 +72,7 @@ func TestSiegeVerdict(t *testing.T) {
 		"memory not measured":  {func(_, one, _ *phase) { one.memory = 0 }, "one: the server's memory was not measured"},
 		"lost, or down":        {func(_, one, _ *phase) { one.recoveryErr = workload.ErrContradiction }, "one: afterwards: workload: contradicts"},
 		"an incomplete attack": {func(_, one, _ *phase) { one.incomplete = errors.New("3 of 4") }, "one: tested nothing: 3 of 4"},
+		"a lost leader":        {func(_, one, _ *phase) { one.leadersLost = 1 }, "one: the masters lost their leader"},
 		"too few samples": {func(quiet, _, _ *phase) {
 			*quiet = *phaseOf("quiet", 10*ms, siegeSamples-1)
 		}, "99 samples are too few"},

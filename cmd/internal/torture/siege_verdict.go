@@ -72,6 +72,9 @@ func violations(p, quiet *phase) (errs []error) {
 	if p.memory > siegeMemory {
 		errs = append(errs, fmt.Errorf("%s: the server took %d MiB of memory, the limit is %d", p.name, p.memory>>20, siegeMemory>>20))
 	}
+	if p.leadersLost > 0 {
+		errs = append(errs, fmt.Errorf("%s: the masters lost their leader %d times", p.name, p.leadersLost))
+	}
 	// If the attack brought the server down, it could not open all its connections.
 	if p.incomplete != nil && p.recoveryErr == nil {
 		errs = append(errs, fmt.Errorf("%s: tested nothing: %w", p.name, p.incomplete))

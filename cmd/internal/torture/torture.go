@@ -78,7 +78,8 @@ type Result struct {
 	Rounds, Acked, Unacked, Keys int
 	// Splits and Moves are the numbers of faults that were aimed at a split, and at a move of a tablet.
 	Splits, Moves int
-	// Leaders is the number of lost directories that had the leading master.
+	// Leaders is the number of lost directories that had the leading master. In a siege, it is the number of
+	// leaders that stepped down.
 	Leaders        int
 	SlowestRestart time.Duration
 	// Versions has the figures of the load on versioned buckets, if the mode has it.
