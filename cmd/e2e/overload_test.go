@@ -142,18 +142,24 @@ func turnedAway(t *testing.T, srv *harness.Server, reason string) float64 {
 	return n
 }
 
+// TestManyConnectionsDoNotBlockOthers sets its own limits, so that each crowd exceeds them whatever the
+// defaults are. They have the same ratio as the defaults.
 func TestManyConnectionsDoNotBlockOthers(t *testing.T) {
-	srv := serve(t, false)
+	const limit = 2000
+	srv := serve(t, false, "--max-connections", fmt.Sprint(limit), "--max-requests", "600")
 	n := newNeighbour(t, srv)
 	get := "GET /calm/1000 HTTP/1.1\r\nHost: " + srv.S3 + "\r\n\r\n"
 	for name, request := range map[string]string{
 		"anonymous GET": get, "half a head": get[:20], "unread responses": strings.Repeat(get, 200),
 	} {
 		t.Run(name, func(t *testing.T) {
-			fromEachAddress(t, func(t *testing.T, from string) { n.works(t, true, crowd(t, srv, from, 4200, request)) })
+			fromEachAddress(t, func(t *testing.T, from string) {
+				before := turnedAway(t, srv, "connection_evicted")
+				n.works(t, true, crowd(t, srv, from, limit*3/2, request))
+				require.Greater(t, turnedAway(t, srv, "connection_evicted"), before)
+			})
 		})
 	}
-	require.NotZero(t, turnedAway(t, srv, "connection_evicted"))
 	require.Zero(t, turnedAway(t, srv, "connection_refused"))
 	logged := func() bool { return strings.Contains(srv.Log.(*tail).String(), "S3 overload") }
 	require.Eventually(t, logged, 10*time.Second, 10*time.Millisecond, "a line follows within a second")
@@ -184,10 +190,10 @@ func TestStuckReadersDoNotBlockOthers(t *testing.T) {
 	require.Eventually(t, func() bool { // on a busy machine, the readers may lose their slots before they count as slow
 		return turnedAway(t, srv, "slow_request_ended")+turnedAway(t, srv, "request_preempted") > 0
 	}, 10*time.Second, 50*time.Millisecond)
-	memory, err := srv.Metric(t.Context(), "process_resident_memory_bytes")
+	memory, err := srv.PeakMemory()
 	require.NoError(t, err)
-	t.Logf("%.0f MiB", memory/mib)
-	require.Less(t, memory, 800.0*mib)
+	t.Logf("%d MiB", memory/mib)
+	require.Less(t, memory, int64(800*mib))
 	noErrors(t, srv.Log.(*tail))
 }
 

@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// thousands exceeds the server's default limits of connections and descriptors (4,096 each).
+// thousands exceeds the 4,096 descriptors that a siege gives the server by default, and so its limit of connections.
+// It is below the default of --max-connections, which applies with more descriptors.
 const thousands = 4200
 
 // holders returns attacks that occupy connections with almost no requests.
