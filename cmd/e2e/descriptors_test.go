@@ -32,8 +32,15 @@ func withFiles(t *testing.T, limit int, dirs []string) (*harness.Server, *tail) 
 	return srv, log
 }
 
-// healthy checks that every store and every voter works, and that the log has no errors.
+// healthy is like checkNoFailure, and also checks that no disk operation had to wait for a descriptor.
 func healthy(t *testing.T, srv *harness.Server, log *tail) {
+	t.Helper()
+	checkNoFailure(t, srv, log)
+	require.NotContains(t, log.String(), "no free file descriptor", "the reserve is too small")
+}
+
+// checkNoFailure checks that every store and every voter works, and that the log has no errors.
+func checkNoFailure(t *testing.T, srv *harness.Server, log *tail) {
 	t.Helper()
 	st := status(t, srv)
 	require.Equal(t, 3, st.VotersReady, "%s", log)
@@ -43,7 +50,6 @@ func healthy(t *testing.T, srv *harness.Server, log *tail) {
 	}
 	require.NotContains(t, log.String(), "store failed")
 	require.NotContains(t, log.String(), `"level":"ERROR"`)
-	require.NotContains(t, log.String(), "no free file descriptor", "the reserve is too small")
 }
 
 // each calls do for 0 to n-1, with 8 concurrent calls.
@@ -106,6 +112,18 @@ func threeDirs(t testing.TB) []string {
 	return []string{filepath.Join(root, "d1"), filepath.Join(root, "d2"), filepath.Join(root, "d3")}
 }
 
+// segmentFiller is the size of an object that fills a segment in smallSegmentDirs.
+const segmentFiller = 200_000
+
+// smallSegmentDirs returns three directories whose stores have segments of 256 KiB.
+func smallSegmentDirs(t *testing.T) []string {
+	dirs := threeDirs(t)
+	set, err := identity.Open(identity.Config{Dirs: dirs, SegmentSize: 256 << 10})
+	require.NoError(t, err)
+	set.Close()
+	return dirs
+}
+
 // TestIdleConnectionsLeaveFilesForTheDisks opens more idle connections than the process may have
 // files, and writes objects at the same time. Disks, voters and the operator's commands must not be
 // affected.
@@ -130,12 +148,9 @@ func TestIdleConnectionsLeaveFilesForTheDisks(t *testing.T) {
 // reads all of them before and after a restart.
 func TestMoreSegmentsThanFiles(t *testing.T) {
 	const limit, objects = 580, 200
-	dirs := threeDirs(t)
-	set, err := identity.Open(identity.Config{Dirs: dirs, SegmentSize: 256 << 10}) // each object fills a segment
-	require.NoError(t, err)
-	set.Close()
+	dirs := smallSegmentDirs(t)
 	srv, log := withFiles(t, limit, dirs)
-	putAndRead(t, srv, objects, 200_000)
+	putAndRead(t, srv, objects, segmentFiller)
 	segments, err := srv.MetricSum(t.Context(), "catena_store_chunk_segments")
 	require.NoError(t, err)
 	require.Greater(t, segments, float64(limit))
@@ -143,7 +158,7 @@ func TestMoreSegmentsThanFiles(t *testing.T) {
 	require.NoError(t, srv.Stop(30*time.Second), "%s", log)
 
 	srv, log = withFiles(t, limit, dirs)
-	readBack(t.Context(), t, srv, objects, 200_000)
+	readBack(t.Context(), t, srv, objects, segmentFiller)
 	healthy(t, srv, log)
 }
 
