@@ -16,9 +16,7 @@ import (
 // Regression: on btrfs, a full disk refused to overwrite allocated blocks, which failed stores that
 // reused a segment. And the holes of removed chunks freed no space.
 func TestPreallocatedSpaceOnBtrfs(t *testing.T) {
-	if why := harness.MountProblem(); why != "" {
-		t.Skip(why)
-	}
+	needMounts(t)
 	if _, err := exec.LookPath("mkfs.btrfs"); err != nil {
 		t.Skip("needs mkfs.btrfs")
 	}

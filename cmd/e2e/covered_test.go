@@ -16,9 +16,7 @@ import (
 // onDisks returns a server with one disk for each name. The disks are mounted, but the server is not started.
 func onDisks(t *testing.T, names ...string) *mounted {
 	t.Helper()
-	if why := harness.MountProblem(); why != "" {
-		t.Skip(why)
-	}
+	needMounts(t)
 	bin, err := binary()
 	require.NoError(t, err)
 	root := t.TempDir()

@@ -7,5 +7,8 @@
 // gate sets it. OpenTofu needs micromamba. kopia, PyIceberg and the AWS provider take minutes to install, so only
 // `install.sh FOLDER all` adds them. Tests of these four are skipped without them, also in the gate.
 //
+// Tests that mount file systems are skipped without root. With root and CATENA_E2E_REQUIRED, they fail if a tool for
+// ext4 loop mounts is missing.
+//
 // Tests with minio-go and the suites of s3api/s3test need no installed clients and always run.
 package e2e

@@ -34,9 +34,7 @@ func mounts(disks []*harness.Loop) (dirs []string) {
 // TestStartWithAFrozenDisk freezes one of three file systems, so that every write to it hangs. The
 // server must start without it, and must be able to end.
 func TestStartWithAFrozenDisk(t *testing.T) {
-	if why := harness.MountProblem(); why != "" {
-		t.Skip(why)
-	}
+	needMounts(t)
 	bin, err := binary()
 	require.NoError(t, err)
 	log, disks := &tail{}, threeLoops(t)
@@ -69,9 +67,7 @@ func TestStartWithAFrozenDisk(t *testing.T) {
 // Regression: if all file systems were frozen for more than 15 seconds, for example for a snapshot, the server
 // answered 503 until a restart.
 func TestPauseOfAllDisksEndsByItself(t *testing.T) {
-	if why := harness.MountProblem(); why != "" {
-		t.Skip(why)
-	}
+	needMounts(t)
 	bin, err := binary()
 	require.NoError(t, err)
 	log, disks := &tail{}, threeLoops(t)

@@ -119,9 +119,7 @@ func TestRemovedSegmentsCanBeCopiedBack(t *testing.T) {
 
 // Regression: two of the three masters and two replicas of some chains were on one disk, although there were three disks.
 func TestDirectoriesThatShareADisk(t *testing.T) {
-	if why := harness.MountProblem(); why != "" {
-		t.Skip(why)
-	}
+	needMounts(t)
 	bin, err := binary()
 	require.NoError(t, err)
 	f, disks := &filledServer{goneObjects: &goneObjects{t: t}, log: &tail{}}, threeLoops(t)

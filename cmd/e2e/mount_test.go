@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"context"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -86,30 +85,36 @@ func (m *mounted) waitReplicated() {
 	m.objs.readAll()
 }
 
-// TestUnmountedDisks starts a server without any mounted disk, without one of them, and with a
-// read-only one. The server must not mistake a mount point for an empty disk.
-func TestUnmountedDisks(t *testing.T) {
-	if why := harness.MountProblem(); why != "" {
-		t.Skip(why)
+// needMounts skips the test if loop mounts are not possible. For root, required turns the skip into a failure.
+func needMounts(t testing.TB) {
+	t.Helper()
+	why := harness.MountProblem()
+	if why == "" {
+		return
 	}
-	bin, err := binary()
-	require.NoError(t, err)
-	root := t.TempDir()
-	m := &mounted{t: t, opts: harness.Options{Binary: bin}, objs: &goneObjects{t: t}}
-	for _, name := range []string{"d1", "d2", "d3"} {
-		l, err := harness.NewLoop(t.Context(), root, name, 512<<20)
-		require.NoError(t, err)
-		t.Cleanup(func() { _ = l.Unmount(context.Background()) }) // t.Context() is canceled by then
-		m.disks, m.opts.Dirs = append(m.disks, l), append(m.opts.Dirs, l.Mount)
+	if required && os.Geteuid() == 0 {
+		t.Fatal(why)
 	}
+	t.Skip(why)
+}
+
+// stoppedOnThreeDisks returns a stopped server that has stored objects on three file systems.
+func stoppedOnThreeDisks(t *testing.T) *mounted {
+	m := onDisks(t, "d1", "d2", "d3")
 	m.start()
-	defer func() { m.srv.Kill() }()
 	require.NoError(t, m.objs.c.MakeBucket(t.Context(), "bucket", minio.MakeBucketOptions{}))
 	for range 10 {
 		require.NoError(t, m.objs.put())
 	}
+	m.waitReplicated()
 	m.stop()
+	return m
+}
 
+// TestUnmountedDisks starts a server without any mounted disk, and without one of them. The server must
+// not mistake a mount point for an empty disk.
+func TestUnmountedDisks(t *testing.T) {
+	m := stoppedOnThreeDisks(t)
 	for _, d := range m.disks {
 		require.NoError(t, d.Unmount(t.Context()))
 	}
@@ -131,7 +136,11 @@ func TestUnmountedDisks(t *testing.T) {
 	m.start()
 	m.waitReplicated()
 	m.stop()
+}
 
+// Regression: a read-only disk prevented the start, although two good ones were there.
+func TestStartWithAReadOnlyDisk(t *testing.T) {
+	m := stoppedOnThreeDisks(t)
 	require.NoError(t, exec.Command("mount", "-o", "remount,ro", m.disks[2].Mount).Run())
 	m.start()
 	m.checkServesWithout(m.disks[2], "cannot be written: read-only file system")

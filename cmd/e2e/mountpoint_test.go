@@ -16,9 +16,7 @@ import (
 // them. The old copies remain below the mount points. A start without some disks must not use them,
 // because objects would be missing, and new ones would be lost when the disks are back.
 func TestOldStoresBelowMountPoints(t *testing.T) {
-	if why := harness.MountProblem(); why != "" {
-		t.Skip(why)
-	}
+	needMounts(t)
 	bin, err := binary()
 	require.NoError(t, err)
 	root := t.TempDir()

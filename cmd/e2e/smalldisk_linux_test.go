@@ -32,9 +32,7 @@ func serveOnDisk(t *testing.T, size int64, args ...string) (*harness.Server, *mi
 // mountDisk mounts a new disk of the given size in a folder, and returns its mount point.
 func mountDisk(t *testing.T, in, name string, size int64) string {
 	t.Helper()
-	if why := harness.MountProblem(); why != "" {
-		t.Skip(why)
-	}
+	needMounts(t)
 	disk, err := harness.NewLoop(t.Context(), in, name, size)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, disk.Unmount(context.Background())) }) // t.Context() is canceled by then
