@@ -43,6 +43,10 @@ func Explain(st *State, obs Observed) Explanation {
 	}
 	out.Notes = append(out.Notes, st.spreadNotes()...)
 	for _, s := range st.Stores {
+		if c := p.awaitsOldFiles[s.ID]; c != nil {
+			out.Notes = append(out.Notes, fmt.Sprintf("store %s gets no replicas for balance or placement while chain %d is down, "+
+				"because its old files may be put back", shortID(s.ID), c.Config.Chain))
+		}
 		if p.noRoom[s.ID] && len(p.cmds) == 0 {
 			out.Notes = append(out.Notes, fmt.Sprintf("store %s gets no more replicas, so that some of its space stays free for writes", s.ID.String()[:8]))
 		}

@@ -75,6 +75,8 @@ type planner struct {
 	room    room
 	// noRoom has the stores that would get a replica if they had room for it.
 	noRoom map[chain.StoreID]bool
+	// awaitsOldFiles is the result of storesAwaitingOldFiles. Only rebalance sets it.
+	awaitsOldFiles map[chain.StoreID]*Chain
 	// balanced is Explanation.Balanced.
 	balanced bool
 	// movesWaitFor is a chain that is being repaired, or nil. No replicas move until the repair ends.
