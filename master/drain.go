@@ -57,7 +57,12 @@ func (s *Server) moveDrainedVoter(leader *voter, servers []raft.Server) bool {
 // keepsThirdHost reports whether drained voters must wait for their replicas, because their move would leave the voters on fewer
 // than three hosts. The masters then survive the loss of any host for as long as the drain takes, even if it is blocked.
 func (s *Server) keepsThirdHost(st *state.State, servers []raft.Server) bool {
-	hostOf := func(at seat) string { return cmp.Or(st.Node(cmp.Or(at.node, s.self())), &chain.Node{}).Host }
+	hostOf := func(at seat) string {
+		if node := st.Node(cmp.Or(at.node, s.self())); node != nil {
+			return node.Host
+		}
+		return ""
+	}
 	now, after, hasReplicas := map[string]bool{}, map[string]bool{}, false
 	for _, sv := range servers {
 		at := s.seatOf(sv)

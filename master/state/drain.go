@@ -136,24 +136,6 @@ func (st *State) hasNewLeaver(before *State) bool {
 	return slices.ContainsFunc(st.Stores, func(s *Store) bool { return !s.Stays() && before.Store(s.ID).Stays() })
 }
 
-// Seats returns the number of directories that stay and can hold a voter.
-func (st *State) Seats() int { return len(st.seatDomains((*Store).Stays)) }
-
-// seatDomains returns the failure domains of the directories that can hold a voter. It skips stores that are not usable.
-func (st *State) seatDomains(isUsable func(*Store) bool) (domains [][4]string) {
-	for _, s := range st.Stores {
-		if node := st.Node(s.Node); isUsable(s) && (node == nil || node.Roles.HasAny(chain.RoleMaster)) {
-			domains = append(domains, s.Domain)
-		}
-	}
-	for _, node := range st.Nodes {
-		if node.Intent == "" && node.Roles.HasAny(chain.RoleMaster) && !node.Roles.HasAny(chain.RoleStore) {
-			domains = append(domains, [4]string{2: node.Host, 3: node.ID.String()})
-		}
-	}
-	return domains
-}
-
 // needs reports whether a store has a member of the chain, or a replica of its recoverable set.
 func (c *Chain) needs(id chain.StoreID) bool {
 	return c.HasMember(id) || slices.ContainsFunc(c.Config.Recoverable, func(r chain.ReplicaID) bool { return r.Store == id })

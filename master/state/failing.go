@@ -6,9 +6,6 @@ import (
 	"catena/chain"
 )
 
-// voterSpread is the number of failure domains in which the masters survive the loss of one.
-const voterSpread = 3
-
 // DrainFailing returns the command that drains a store whose disk is failing, if that costs no fault tolerance.
 // Otherwise the store stays in use, because most of its copies are intact. There is at most one command, so that each
 // forecast includes the earlier drains.
@@ -31,7 +28,7 @@ func DrainFailing(st *State, obs Observed) []Command {
 func isSafeDrain(st *State, obs Observed, drain *SetIntent) bool {
 	r := newSimulation(st, obs)
 	isUsable := func(s *Store) bool { return s.Stays() && obs.up(st, s.ID) }
-	if r.st.execute(Command{Intent: drain}) != nil || losesSpread(st.seatDomains(isUsable), r.st.seatDomains(isUsable), voterSpread) {
+	if r.st.execute(Command{Intent: drain}) != nil || losesSpread(st.seatDomains(isUsable, hasMasterRole), r.st.seatDomains(isUsable, hasMasterRole), voterSpread) {
 		return false
 	}
 	r.run()

@@ -247,10 +247,10 @@ func (r *simulation) notes(before *State) (notes []string) {
 	notes = append(notes, r.st.spreadLossNotes(before)...)
 	drains := slices.ContainsFunc(r.st.Stores, func(s *Store) bool { return s.Intent != "" && !s.Removed }) ||
 		slices.ContainsFunc(r.st.Nodes, func(n chain.Node) bool { return n.Intent != "" })
-	if n := r.st.VotingSeats(); drains && n < 3 {
+	if n := r.st.VotingSeats(); drains && n < voterSpread {
 		notes = append(notes, fmt.Sprintf("only %d masters will vote, so the loss of one stops all repairs and can stop all chains; "+
 			"to get three voters, add a directory on a host that has one, or run masters on three hosts", n))
-	} else if drains && r.st.seatHosts() < 3 && before.voterHosts() >= 3 {
+	} else if drains && r.st.seatHosts() < voterSpread && before.voterHosts() >= voterSpread {
 		notes = append(notes, "after the drain, one host will have most voters, and its loss can stop all chains; a master on a third host prevents that")
 	}
 	return notes

@@ -8,9 +8,15 @@ import (
 
 // This file decides where voters may run. The leader and the forecast must agree on that.
 
+// voterSpread is the fewest voters, each in its own failure domain, with which the masters survive the loss of one.
+const voterSpread = 3
+
+// hostLevel and diskLevel are indexes into a store's Domain.
+const hostLevel, diskLevel = 2, 3
+
 // MayVote reports whether the directories of a node may get a voter.
 func (st *State) MayVote(n *chain.Node) bool {
-	return n.Voter || n.Roles.HasAny(chain.RoleMaster) && st.canSpreadVoters()
+	return n.Voter || hasMasterRole(n) && st.canSpreadVoters()
 }
 
 // canSpreadVoters reports whether there are enough nodes to spread the voters. With voters on two nodes, the loss of
@@ -18,33 +24,42 @@ func (st *State) MayVote(n *chain.Node) bool {
 func (st *State) canSpreadVoters() bool {
 	n := 0
 	for _, node := range st.Nodes {
-		if node.Roles.HasAny(chain.RoleMaster) {
+		if hasMasterRole(&node) {
 			n++
 		}
 	}
-	return n >= 3 || slices.ContainsFunc(st.Nodes, func(n chain.Node) bool { return n.Voter && n.Intent != "" })
+	return n >= voterSpread || slices.ContainsFunc(st.Nodes, func(n chain.Node) bool { return n.Voter && n.Intent != "" })
 }
 
+// Seats returns the number of directories that stay and can hold a voter.
+func (st *State) Seats() int { return len(st.seatDomains((*Store).Stays, hasMasterRole)) }
+
 // VotingSeats is like Seats, but counts only the nodes for which MayVote is true.
-func (st *State) VotingSeats() (n int) {
+func (st *State) VotingSeats() int { return len(st.seatDomains((*Store).Stays, st.MayVote)) }
+
+// seatDomains returns the failure domains of the directories that can hold a voter. It skips stores that are not usable, and
+// nodes that are not eligible.
+func (st *State) seatDomains(isUsable func(*Store) bool, isEligible func(*chain.Node) bool) (domains [][4]string) {
 	for _, s := range st.Stores {
-		if node := st.Node(s.Node); s.Stays() && (node == nil || st.MayVote(node)) {
-			n++
+		if node := st.Node(s.Node); isUsable(s) && (node == nil || isEligible(node)) {
+			domains = append(domains, s.Domain)
 		}
 	}
 	for _, node := range st.Nodes {
-		if st.MayVote(&node) && node.Intent == "" && !node.Roles.HasAny(chain.RoleStore) {
-			n++
+		if node.Intent == "" && isEligible(&node) && !node.Roles.HasAny(chain.RoleStore) {
+			domains = append(domains, [4]string{hostLevel: node.Host, diskLevel: node.ID.String()})
 		}
 	}
-	return n
+	return domains
 }
+
+func hasMasterRole(n *chain.Node) bool { return n.Roles.HasAny(chain.RoleMaster) }
 
 // seatHosts returns the number of hosts that stay and can hold a voter.
 func (st *State) seatHosts() int {
 	hosts := map[string]bool{}
-	for _, d := range st.seatDomains((*Store).Stays) {
-		hosts[d[2]] = true
+	for _, d := range st.seatDomains((*Store).Stays, hasMasterRole) {
+		hosts[d[hostLevel]] = true
 	}
 	return len(hosts)
 }

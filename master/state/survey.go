@@ -208,7 +208,7 @@ func (f *Findings) Awaited() (out []Awaited) {
 	}
 	for _, id := range sortedIDs(needed) {
 		if s := records[id]; f.answered[id] == nil && !f.replaced[id] {
-			out = append(out, Awaited{Store: id, Node: s.Node, Host: s.Domain[2], NodeAnswers: f.hasAnswered(s.Node), Chains: needed[id]})
+			out = append(out, Awaited{Store: id, Node: s.Node, Host: s.Domain[hostLevel], NodeAnswers: f.hasAnswered(s.Node), Chains: needed[id]})
 		}
 	}
 	return out
