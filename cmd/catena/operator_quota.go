@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -40,6 +41,7 @@ func (o *operator) Quotas(ctx context.Context, by admin.Caller, in admin.QuotasR
 	}
 	e := a.newEntry(by, "AdminQuotas")
 	e.Verdict = audit.NewVerdict("quota:"+in.Action, "", policy.Decision{Effect: policy.Allow, Reason: "the first root manages all quotas"})
+	e.Resource = a.quotaResource(ctx, in)
 	var all []accountQuota
 	switch in.Action {
 	case admin.ListQuotas:
@@ -52,12 +54,22 @@ func (o *operator) Quotas(ctx context.Context, by admin.Caller, in admin.QuotasR
 	if err == nil {
 		out.Quotas = a.describeQuotas(ctx, all, in.Action != admin.RemoveQuota)
 	}
-	if in.Bucket != "" {
-		e.Resource = "arn:aws:s3:::" + in.Bucket
-	} else if in.Account != "" && err == nil {
-		e.Resource = iam.RootARN(all[0].account.ID)
-	}
 	return out, a.finish(e, err)
+}
+
+// quotaResource returns the resource of a request for the audit log. An account that cannot be found appears as the request names it.
+func (a accessAdmin) quotaResource(ctx context.Context, in admin.QuotasRequest) string {
+	switch {
+	case in.Bucket != "":
+		return "arn:aws:s3:::" + in.Bucket
+	case in.Account == "":
+		return ""
+	}
+	account, err := a.findAccount(ctx, in.Account)
+	if err != nil {
+		return in.Account
+	}
+	return iam.RootARN(account.ID)
 }
 
 // listQuotas returns all quotas. That of an account precedes those of its buckets.
@@ -130,7 +142,7 @@ func (a accessAdmin) removeQuota(ctx context.Context, in admin.QuotasRequest) ([
 	})
 }
 
-func (a accessAdmin) describeQuotas(ctx context.Context, all []accountQuota, withUse bool) []admin.Quota {
+func (a accessAdmin) describeQuotas(ctx context.Context, all []accountQuota, measure bool) []admin.Quota {
 	ctx, cancel := context.WithTimeout(ctx, measureQuotasTimeout)
 	defer cancel()
 	out := make([]admin.Quota, len(all))
@@ -138,10 +150,11 @@ func (a accessAdmin) describeQuotas(ctx context.Context, all []accountQuota, wit
 	g.SetLimit(measureConcurrency)
 	for i, q := range all {
 		out[i] = admin.Quota{Account: q.account.Name, Bucket: q.bucket, Limit: q.limit}
-		if withUse {
+		if measure {
 			g.Go(func() error {
-				var size *quota.Size
-				if size, out[i].Error = a.measureQuota(ctx, q); size != nil {
+				if size, err := a.measureQuota(ctx, q); err != nil {
+					out[i].Error = err.Error()
+				} else {
 					out[i].Used, out[i].Uploads = &size.Stored, size.Uploads
 				}
 				return nil
@@ -152,19 +165,19 @@ func (a accessAdmin) describeQuotas(ctx context.Context, all []accountQuota, wit
 	return out
 }
 
-// measureQuota returns the bytes that count for a quota, or the reason why there is no figure.
-func (a accessAdmin) measureQuota(ctx context.Context, q accountQuota) (used *quota.Size, reason string) {
+// measureQuota returns the bytes that count for a quota. Its error is a message for the operator.
+func (a accessAdmin) measureQuota(ctx context.Context, q accountQuota) (quota.Size, error) {
 	if q.bucket != "" {
 		if owner, err := a.ownerOf(ctx, q.bucket); s3err.Is(err, s3err.NoSuchBucket) || err == nil && owner != q.account.ID {
-			return nil, "the account has no such bucket; the quota applies if it creates one"
+			return quota.Size{}, errors.New("the account has no such bucket; the quota applies if it creates one")
 		}
 	}
 	size, err := quota.Measure(ctx, a.srv.Backend, quota.Scope{Owner: q.account.Canonical, Bucket: q.bucket})
 	switch {
 	case err == nil:
-		return &size, ""
+		return size, nil
 	case ctx.Err() != nil:
-		return nil, "not measured in time; `catena du` counts the buckets, or says why it cannot"
+		return quota.Size{}, errors.New("not measured in time; `catena du` counts the buckets, or says why it cannot")
 	}
-	return nil, fmt.Sprintf("%v; see `catena status`", err)
+	return quota.Size{}, fmt.Errorf("%w; see `catena status`", err)
 }

@@ -17,7 +17,7 @@ func quotaCommand(env environment) *cobra.Command {
 		quotaChangeCommand(env, admin.SetQuota, &cobra.Command{
 			Use: "set SIZE (--bucket NAME | --account NAME)", Short: "Set the quota of a bucket, or of all buckets of an account", Args: wantArgs(1, 1),
 			Long: "SIZE is like 500GiB, and counts one copy. All versions and unfinished uploads count, with 24 KiB more for each object and part.\n" +
-				"Writes above the quota get 403 QuotaExceeded within 5 s. Nothing is deleted, and reads and deletes continue.\n" +
+				"A new quota takes effect within 5 s. Writes above it get 403 QuotaExceeded. Nothing is deleted, and reads and deletes continue.\n" +
 				"Only the quota of an account limits a client that may create buckets.",
 		}),
 		quotaChangeCommand(env, admin.RemoveQuota, &cobra.Command{

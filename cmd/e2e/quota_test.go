@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -22,14 +24,29 @@ import (
 const quotaExceeded = "QuotaExceeded"
 
 func TestQuotas(t *testing.T) {
-	srv := newConsole(t, "--buckets", "other,leaked,every-write,overwritten,small,metadata,tagged").srv
+	srv := newConsole(t, "--buckets", "other,leaked,every-write,overwritten,small,empty,tagged").srv
 	for name, check := range map[string]func(*testing.T, console){
 		"leaked URL": checkLeakedURLStaysWithinQuota, "every write": checkEveryWriteIsCharged, "overwrites": checkOverwritesAreLimited,
 		"small overwrites": checkSmallOverwritesAreLimited, "account": checkAccountQuota, "mistakes": checkQuotaMistakes,
-		"metadata": checkMetadataStaysWithinQuota, "bucket tags": checkBucketTagsAreLimited,
+		"empty objects": checkEmptyObjectsAreCharged, "bucket tags": checkBucketTagsAreLimited,
 	} {
 		t.Run(name, func(t *testing.T) { check(t, console{t, srv}) })
 	}
+}
+
+// Regression: the audit log did not name the account of a change that failed.
+func TestAFailedQuotaChangeIsAuditedWithItsAccount(t *testing.T) {
+	log := filepath.Join(t.TempDir(), "audit.log")
+	c := newConsole(t, "--audit-log", log)
+	c.fails(1, "quota remove --account root", "no such quota")
+	c.fails(1, "quota set 1GiB --account nobody", "no account")
+	var lines []byte
+	require.Eventually(t, func() bool {
+		lines, _ = os.ReadFile(log)
+		return bytes.Contains(lines, []byte("quota:set")) && bytes.HasSuffix(lines, []byte("\n"))
+	}, time.Minute, 20*time.Millisecond)
+	require.Regexp(t, `"AdminQuotas".*"resource":"arn:aws:iam::\d{12}:root".*"status":404`, string(lines))
+	require.Contains(t, string(lines), `"resource":"nobody"`)
 }
 
 // putZeros stores n bytes with a single PUT, and returns the code of the error, if any.
@@ -193,12 +210,13 @@ func checkQuotaMistakes(_ *testing.T, c console) {
 	c.fails(1, "quota remove --bucket other", "no such quota")
 }
 
-// Regression: empty objects with large metadata took twelve times their quota on disk.
-func checkMetadataStaysWithinQuota(t *testing.T, c console) {
+// Regression: empty objects with large metadata took twelve times their quota on disk. So each object counts as the
+// largest row, even without metadata. TestRowBytesCoverTheLargestRow in s3api checks that size.
+func checkEmptyObjectsAreCharged(t *testing.T, c console) {
 	const rowSize = 20_000 // the attack's key, headers and tags
-	c.run("quota set 1MiB --bucket metadata")
+	c.run("quota set 1MiB --bucket empty")
 	s3, n := clientOf(t, c.srv), 0
-	for putZeros(t, s3, "metadata", fmt.Sprint(n), 0) == "" {
+	for putZeros(t, s3, "empty", fmt.Sprint(n), 0) == "" {
 		n++
 		require.LessOrEqual(t, n*rowSize, mib, "tags can be added later without room in the quota")
 	}
