@@ -55,8 +55,9 @@ func TestUsersGuide(t *testing.T) {
 	}
 	cmd := exec.CommandContext(t.Context(), "bash", "-euo", "pipefail", "-c", script)
 	cmd.Dir = t.TempDir()
-	srv := newConsole(t, "--audit-log", filepath.Join(cmd.Dir, "audit.log")).srv
-	cmd.Env = append(front{srv: srv}.env(t), "binary="+srv.Binary, "CATENA_ADMIN="+srv.Admin, "AWS_ENDPOINT_URL="+srv.Endpoint())
+	log := filepath.Join(cmd.Dir, "audit.log")
+	srv := newConsole(t, "--audit-log", log).srv
+	cmd.Env = append(front{srv: srv}.env(t), "binary="+srv.Binary, "audit_log="+log, "CATENA_ADMIN="+srv.Admin, "AWS_ENDPOINT_URL="+srv.Endpoint())
 	out, err := cmd.CombinedOutput()
 	t.Logf("%s", out)
 	require.NoError(t, err)
