@@ -17,7 +17,7 @@ func (c *Cluster) Delete(ctx context.Context, d objects.Delete) (objects.Deleted
 	if err != nil {
 		return objects.Deleted{}, err
 	}
-	if err := claimMarkers(ctx, ref, d); err != nil {
+	if err := chargeMarkers(ctx, ref, d); err != nil {
 		return objects.Deleted{}, err
 	}
 	a, err := r.command(ctx, ref, 0, &tablet.DeleteObject{If: conditionToRow(d.If), Version: d.Version, Bypass: d.Bypass})
@@ -28,8 +28,8 @@ func (c *Cluster) Delete(ctx context.Context, d objects.Delete) (objects.Deleted
 	return out, out.Err
 }
 
-// claimMarkers charges the request's quotas for the delete markers that it adds.
-func claimMarkers(ctx context.Context, ref bucketRef, keys ...objects.Delete) error {
+// chargeMarkers charges the request's quotas for the delete markers that it adds.
+func chargeMarkers(ctx context.Context, ref bucketRef, keys ...objects.Delete) error {
 	n := 0
 	for i := range keys {
 		if ref.versioned && keys[i].Version == "" {
@@ -56,7 +56,7 @@ func (c *Cluster) DeleteMany(ctx context.Context, bucket string, keys []objects.
 	if err != nil {
 		return nil, err
 	}
-	if err := claimMarkers(ctx, ref, keys...); err != nil {
+	if err := chargeMarkers(ctx, ref, keys...); err != nil {
 		return nil, err
 	}
 	results := make([]objects.Deleted, len(keys))

@@ -36,18 +36,18 @@ type backlog struct {
 	total, old, starved int
 	networks            map[netip.Prefix]int
 	credentials         map[credential]int
-	// mostOfCredential is the largest number in credentials.
-	mostOfCredential int
+	// maxPerCredential is the largest number in credentials.
+	maxPerCredential int
 	// countAt is the time of the next count.
 	countAt time.Duration
 }
 
 // refuses reports whether the backlog is too long, and a network has at least an average part of it. It spares a network if both it
-// and its credential have less than half of what another credential has. That one is then spread over many addresses.
-func (b *backlog) refuses(from netip.Prefix, with credential) bool {
+// and its credential have less than half of what another credential has. The larger credential must then be spread over many addresses.
+func (b *backlog) refuses(from netip.Prefix, cred credential) bool {
 	own := b.networks[from]
 	tooLong := b.total >= maxBacklog && b.old >= minBacklog || b.starved >= minBacklog
-	isSpared := 2*max(own, b.credentials[with]) < b.mostOfCredential
+	isSpared := 2*max(own, b.credentials[cred]) < b.maxPerCredential
 	return tooLong && own >= minBacklog && own*len(b.networks) >= b.total && !isSpared
 }
 
@@ -57,7 +57,7 @@ func (ex *exchange) checkBacklog() error {
 		return nil
 	}
 	from := ex.party()
-	uploads, refused := ex.srv.slots.backlogOf(from, ex.signedWith(), ex.srv.clock())
+	uploads, refused := ex.srv.slots.backlogOf(from, ex.credential(), ex.srv.clock())
 	if !refused {
 		return nil
 	}
@@ -68,14 +68,14 @@ func (ex *exchange) checkBacklog() error {
 }
 
 // backlogOf returns the number of uploads that a network has in the backlog, and whether it may add no more.
-func (s *slots) backlogOf(from netip.Prefix, with credential, now time.Duration) (uploads int, refused bool) {
+func (s *slots) backlogOf(from netip.Prefix, cred credential, now time.Duration) (uploads int, refused bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if now >= s.backlog.countAt {
 		s.backlog = s.countBacklog()
 		s.backlog.countAt = now + searchInterval
 	}
-	return s.backlog.networks[from], s.backlog.refuses(from, with)
+	return s.backlog.networks[from], s.backlog.refuses(from, cred)
 }
 
 // isInBacklog reports whether the request waits for data chains, or for a turn to hash its body. Other goroutines may call it.
@@ -90,9 +90,9 @@ func (s *slots) countBacklog() backlog {
 		}
 		b.total++
 		b.networks[ex.party()]++
-		with := ex.signedWith()
-		b.credentials[with]++
-		b.mostOfCredential = max(b.mostOfCredential, b.credentials[with])
+		cred := ex.credential()
+		b.credentials[cred]++
+		b.maxPerCredential = max(b.maxPerCredential, b.credentials[cred])
 		// The age is without the waits for the client. A copy receives nothing, so its rate is unknown.
 		age, received := now.Sub(ex.start)-time.Duration(ex.clientWait.Load()), ex.c.wire.received.Load()
 		if age >= backlogAge {

@@ -103,7 +103,7 @@ func (b *budget) add(c *claim, from netip.Prefix) *claim {
 		b.accept(c)
 		return c
 	}
-	c.since, c.ready, c.credential = time.Now(), make(chan struct{}), c.ex.signedWith()
+	c.since, c.ready, c.credential = time.Now(), make(chan struct{}), c.ex.credential()
 	if len(c.from.waiting) == 0 {
 		b.turns = append(b.turns, c.from)
 	}

@@ -7,7 +7,7 @@ import (
 )
 
 // One key can be used from hundreds of addresses, and each would get its own turn. So credentials take turns first, and the
-// networks of each credential share its turns. A client then waits for one claim of such a crowd, not for one of each address.
+// networks of each credential share its turns. A client then waits for one claim per credential, not one per address.
 // Shares still belong to networks, so a client with many keys gains nothing on one address.
 
 // credential is what a request was authenticated with. All anonymous requests have the same one. It is zero before authentication.
@@ -18,8 +18,8 @@ type credential struct {
 	isDelegated bool
 }
 
-// signedWith returns the credential of the request. ex may be nil.
-func (ex *exchange) signedWith() credential {
+// credential returns the credential of the request. ex may be nil.
+func (ex *exchange) credential() credential {
 	if ex == nil || ex.req == nil {
 		return credential{}
 	}

@@ -67,7 +67,7 @@ func (ex *exchange) audit(ev Event) {
 	}
 	e := &audit.Entry{
 		Time: ex.start.UTC(), RequestID: ex.id, Principal: audit.Unknown, Operation: ev.Op.String(), Verdict: audit.Verdict{Decision: audit.NoDecision},
-		Credential: ex.credential(), Status: ev.Status, Error: ev.Code, Received: ev.Received, Sent: ev.Sent,
+		Credential: ex.auditCredential(), Status: ev.Status, Error: ev.Code, Received: ev.Received, Sent: ev.Sent,
 	}
 	if ex.peer.ip.IsValid() {
 		e.Remote = ex.peer.ip.String()
@@ -84,8 +84,8 @@ func (ex *exchange) audit(ev Event) {
 	ex.srv.cfg.Audit.Add(e)
 }
 
-// credential describes the request's key for the audit log.
-func (ex *exchange) credential() audit.Credential {
+// auditCredential describes the request's key for the audit log.
+func (ex *exchange) auditCredential() audit.Credential {
 	claim, verified := ex.claim, audit.Credential{}
 	if p := ex.principal; p != nil {
 		claim, verified.AccessKey = sigv4.Claim{AccessKey: p.AccessKey, Token: p.Token}, p.AccessKey

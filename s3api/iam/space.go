@@ -1,15 +1,15 @@
 package iam
 
-// Quotas of space are fields of the account's record, so gateways learn of them as they do of keys. A bucket's quota is kept by its
-// name. Its owner therefore cannot escape it by deleting the bucket and creating it again.
+// Space quotas are fields of the account's record, so gateways learn of them as they do of keys. A bucket's quota is keyed by
+// bucket name. Its owner therefore cannot escape it by deleting the bucket and creating it again.
 
 // maxBucketQuotas keeps an account's record below maxRecordBytes.
 const maxBucketQuotas = 2000
 
 // SpaceLimits returns the quotas of the account with a canonical id and of one of its buckets, or 0 where there is none. It uses the
 // cached snapshot, even after the grace period.
-func (d *Directory) SpaceLimits(canonical, bucket string) (ofAccount, ofBucket int64) {
-	id := d.first.ID
+func (d *Directory) SpaceLimits(canonical, bucket string) (accountLimit, bucketLimit int64) {
+	id := d.first.ID // saves each write of the first account the hash in AccountID
 	if canonical != d.first.Canonical {
 		id = AccountID(canonical)
 	}

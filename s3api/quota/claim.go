@@ -8,10 +8,10 @@ type Claim struct {
 	scopes []scopeLimit
 	// held is what the claim has taken from each ledger, and reserved the part of it that Reserve has taken.
 	held, reserved int64
-	// charged is what the request may have stored. written is the part of it that is in new chunks.
-	charged, written int64
-	// logged is what it may have added to the logs of stores.
-	logged int64
+	// charged is what the request may have stored. chunkBytes is the part of it that is in new chunks.
+	charged, chunkBytes int64
+	// logBytes is what it may have added to the logs of stores.
+	logBytes int64
 }
 
 type scopeLimit struct {
@@ -48,7 +48,7 @@ func (c *Claim) Check(ctx context.Context, w Write) error {
 		return nil
 	}
 	for _, s := range c.scopes {
-		if err := s.ledger.probe(ctx, s.limit, demand{extra: w.Size + RowBytes, written: w.Chunks}); err != nil {
+		if err := s.ledger.probe(ctx, s.limit, demand{extra: w.Size + RowBytes, chunkBytes: w.Chunks}); err != nil {
 			return err
 		}
 	}
@@ -60,7 +60,7 @@ func (c *Claim) Reserve(ctx context.Context, n int64) error {
 	if c == nil {
 		return nil
 	}
-	err := c.take(ctx, demand{held: c.held, extra: n, written: n})
+	err := c.take(ctx, demand{held: c.held, extra: n, chunkBytes: n})
 	if err == nil {
 		c.reserved += n
 	}
@@ -68,7 +68,7 @@ func (c *Claim) Reserve(ctx context.Context, n int64) error {
 }
 
 // Charge counts an object, an upload or a part as stored, including the chunks that were reserved. Call it before the command that
-// adds the row, because the outcome of that can be unknown.
+// adds the row, because the command may commit even if it returns an error.
 func (c *Claim) Charge(ctx context.Context, w Write) error {
 	if c == nil {
 		return nil
@@ -76,14 +76,15 @@ func (c *Claim) Charge(ctx context.Context, w Write) error {
 	if w.IsPart {
 		w.Chunks += RowBytes + w.Inline
 	}
-	err := c.charge(ctx, demand{held: c.held, extra: max(w.Size+RowBytes-c.held, 0), written: max(w.Chunks-c.reserved, 0)}, RowBytes+w.Inline)
+	err := c.charge(ctx, demand{held: c.held, extra: max(w.Size+RowBytes-c.held, 0), chunkBytes: max(w.Chunks-c.reserved, 0)}, RowBytes+w.Inline)
 	if err == nil {
-		c.written = w.Chunks
+		c.chunkBytes = w.Chunks
 	}
 	return err
 }
 
-// ChargeMarkers is like Charge for n delete markers. Only other markers count against them, so that a full bucket accepts deletes.
+// ChargeMarkers is like Charge for n delete markers. Of the measured bytes, only other markers count against them, so that a full
+// bucket accepts deletes. Like any write, they get SlowDown if recent writes hold the room, or if the scope has reached maxLogged.
 func (c *Claim) ChargeMarkers(ctx context.Context, n int) error {
 	if c == nil || n == 0 {
 		return nil
@@ -109,21 +110,21 @@ func (c *Claim) ChargeRewrite(n int) error {
 			return err
 		}
 	}
-	c.logged += RowBytes + int64(n)
+	c.logBytes += RowBytes + int64(n)
 	return nil
 }
 
 // Refund undoes Charge after a command that has had no effect.
 func (c *Claim) Refund() {
 	if c != nil {
-		c.charged, c.written, c.logged = 0, 0, 0
+		c.charged, c.chunkBytes, c.logBytes = 0, 0, 0
 	}
 }
 
-func (c *Claim) charge(ctx context.Context, d demand, logged int64) error {
+func (c *Claim) charge(ctx context.Context, d demand, logBytes int64) error {
 	err := c.take(ctx, d)
 	if err == nil {
-		c.charged, c.logged = c.held, logged
+		c.charged, c.logBytes = c.held, logBytes
 	}
 	return err
 }
@@ -147,9 +148,9 @@ func (c *Claim) End() {
 	if c == nil {
 		return
 	}
-	discarded := max(c.reserved-c.written, 0)
+	discarded := max(c.reserved-c.chunkBytes, 0)
 	for _, s := range c.scopes {
-		s.ledger.add(c.charged, c.written, c.logged+discarded) // first, so that the bytes always count
+		s.ledger.add(c.charged, c.chunkBytes, c.logBytes+discarded) // first, so that the bytes always count
 		s.ledger.release(c.held)
 	}
 }

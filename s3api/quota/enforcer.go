@@ -17,7 +17,7 @@ const Max = 1 << 60
 type Config struct {
 	Backend Backend
 	// Limits returns the quotas of an account and of one of its buckets in bytes, or 0 where there is none. It must not block.
-	Limits func(owner, bucket string) (ofAccount, ofBucket int64)
+	Limits func(owner, bucket string) (accountLimit, bucketLimit int64)
 	// AccountName returns the name of an account for the log. It must not block.
 	AccountName func(owner string) string
 	// ReleaseGrace is how long deleted chunks keep their space.
@@ -56,16 +56,16 @@ func New(cfg Config) (*Enforcer, error) {
 
 // Begin returns the claim of a request that writes to a bucket, or nil if no quota applies. The caller must end it.
 func (e *Enforcer) Begin(owner, bucket string) *Claim {
-	ofAccount, ofBucket := e.cfg.Limits(owner, bucket)
-	if ofAccount == 0 && ofBucket == 0 {
+	accountLimit, bucketLimit := e.cfg.Limits(owner, bucket)
+	if accountLimit == 0 && bucketLimit == 0 {
 		return nil
 	}
 	c := &Claim{}
-	if ofBucket > 0 {
-		c.scopes = append(c.scopes, scopeLimit{e.ledgerOf(Scope{owner, bucket}), ofBucket})
+	if bucketLimit > 0 {
+		c.scopes = append(c.scopes, scopeLimit{e.ledgerOf(Scope{owner, bucket}), bucketLimit})
 	}
-	if ofAccount > 0 {
-		c.scopes = append(c.scopes, scopeLimit{e.ledgerOf(Scope{Owner: owner}), ofAccount})
+	if accountLimit > 0 {
+		c.scopes = append(c.scopes, scopeLimit{e.ledgerOf(Scope{Owner: owner}), accountLimit})
 	}
 	return c
 }

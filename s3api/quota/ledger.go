@@ -30,15 +30,15 @@ type ledger struct {
 	scope Scope
 
 	mu sync.Mutex
-	// size is the result of the last measurement that succeeded. That began at measuredAt, which is zero if there was none.
+	// size is the result of the last measurement that succeeded. measuredAt is its start time, or zero.
 	size       Size
 	measuredAt time.Time
 	// added is what requests have stored since measuredAt, and pending what those in progress hold.
 	added, pending int64
-	// written and logged have the bytes that count for maxWritten and maxLogged.
-	written, logged windowSum
-	// measured is closed at the end of the measurement that is running or scheduled. It is nil if there is none.
-	measured      chan struct{}
+	// chunkBytes and logBytes sum the bytes limited by maxWritten and maxLogged.
+	chunkBytes, logBytes windowSum
+	// measureDone is closed at the end of the measurement that is running or scheduled. It is nil if there is none.
+	measureDone   chan struct{}
 	nextMeasureAt time.Time
 	// staleWaitEnd is the time until which writes wait for a stale size to be replaced. Later ones go on without it. Otherwise
 	// a tablet that is down would stop the writes to all buckets of its account.
@@ -48,7 +48,8 @@ type ledger struct {
 
 func newLedger(cfg *Config, scope Scope) *ledger {
 	return &ledger{
-		cfg: cfg, scope: scope, written: windowSum{window: cfg.ReleaseGrace}, logged: windowSum{window: compactionWindow}, warnedAt: map[string]time.Time{},
+		cfg: cfg, scope: scope, warnedAt: map[string]time.Time{},
+		chunkBytes: windowSum{window: cfg.ReleaseGrace}, logBytes: windowSum{window: compactionWindow},
 	}
 }
 
@@ -56,12 +57,12 @@ func newLedger(cfg *Config, scope Scope) *ledger {
 type demand struct {
 	// held is what the request holds already, and extra what it needs in addition.
 	held, extra int64
-	// written is the number of bytes that it is about to write to new chunks.
-	written   int64
-	isMarkers bool
+	// chunkBytes is the number of bytes that it is about to write to new chunks.
+	chunkBytes int64
+	isMarkers  bool
 }
 
-// take adds a demand to pending, or returns its refusal.
+// take adds a demand to pending. It returns an error if admit refuses the demand.
 func (l *ledger) take(ctx context.Context, limit int64, d demand) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -87,17 +88,23 @@ func (l *ledger) release(n int64) {
 }
 
 // add records what a request may have stored.
-func (l *ledger) add(charged, written, logged int64) {
+func (l *ledger) add(charged, chunkBytes, logBytes int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.added += charged
 	now := time.Now()
-	l.written.add(written, now)
-	l.logged.add(logged, now)
+	l.chunkBytes.add(chunkBytes, now)
+	l.logBytes.add(logBytes, now)
 }
 
-// admit returns the refusal of a demand, or nil. If the demand does not fit, admit waits for a measurement, because objects may
-// just have been deleted. The caller holds l.mu, which is released during a wait.
+// admit returns an error if a demand must be refused. The caller holds l.mu, which is released during a wait. The steps are:
+//
+//  1. Start a measurement if one is due, and wait for it if the last one is stale.
+//  2. If the demand does not fit, wait up to maxWait for a new measurement, because objects may just have been deleted.
+//  3. Return QuotaExceeded if the measured bytes and the request's own exceed the limit. Return SlowDown instead if a newer
+//     measurement could change that.
+//  4. Return SlowDown if the bytes in added and pending take the remaining room.
+//  5. Return SlowDown if the demand would exceed maxWritten, or if maxLogged is reached.
 func (l *ledger) admit(ctx context.Context, limit int64, d demand) error {
 	began := time.Now()
 	l.refresh(ctx, began)
@@ -116,29 +123,29 @@ func (l *ledger) admit(ctx context.Context, limit int64, d demand) error {
 		return exceeded(l.scope)
 	case !l.fits(limit, d):
 		return busy("Other writes are using the rest of the quota.")
-	case d.written > 0 && l.written.sum(time.Now())+l.pending+d.written > maxWritten(limit):
-		return l.tooFast(maxWritten(limit), l.written.window)
+	case d.chunkBytes > 0 && l.chunkBytes.sum(time.Now())+l.pending+d.chunkBytes > maxWritten(limit):
+		return l.rateLimitError(maxWritten(limit), l.chunkBytes.window)
 	}
 	return l.checkLogged(limit)
 }
 
-// admitRewrite returns the refusal of a write that adds no row, or nil.
+// admitRewrite returns an error if a write that adds no row must be refused.
 func (l *ledger) admitRewrite(limit int64) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.checkLogged(limit)
 }
 
-// checkLogged returns a refusal if maxLogged is reached. The caller holds l.mu.
+// checkLogged returns an error if maxLogged is reached. The caller holds l.mu.
 func (l *ledger) checkLogged(limit int64) error {
-	if l.logged.sum(time.Now()) >= maxLogged(limit) {
-		return l.tooFast(maxLogged(limit), l.logged.window)
+	if l.logBytes.sum(time.Now()) >= maxLogged(limit) {
+		return l.rateLimitError(maxLogged(limit), l.logBytes.window)
 	}
 	return nil
 }
 
-// tooFast returns the refusal for a limit on the bytes within a time. The caller holds l.mu.
-func (l *ledger) tooFast(maxBytes int64, within time.Duration) error {
+// rateLimitError logs that a limit on the bytes within a window is reached, and returns SlowDown. The caller holds l.mu.
+func (l *ledger) rateLimitError(maxBytes int64, within time.Duration) error {
 	l.warn("quota limits the rate of writes", "max_bytes", maxBytes, "within", within.String())
 	return busy("The quota limits how fast data may be replaced, because deleted data keeps its space for some minutes.")
 }
@@ -159,7 +166,7 @@ func (l *ledger) fits(limit int64, d demand) bool {
 // refresh starts a measurement if one is due, and waits for it if the last one is stale. The caller holds l.mu.
 func (l *ledger) refresh(ctx context.Context, now time.Time) {
 	age := now.Sub(l.measuredAt)
-	if age >= refreshAfter && l.measured == nil {
+	if age >= refreshAfter && l.measureDone == nil {
 		l.staleWaitEnd = now.Add(maxWait)
 		l.schedule()
 	}
@@ -171,13 +178,13 @@ func (l *ledger) refresh(ctx context.Context, now time.Time) {
 // await waits for the end of a measurement, and reports whether that came before the deadline. The caller holds l.mu, which
 // is released meanwhile.
 func (l *ledger) await(ctx context.Context, deadline time.Time) (isDone bool) {
-	measured, now := l.schedule(), time.Now()
+	done, now := l.schedule(), time.Now()
 	if !now.Before(deadline) || l.nextMeasureAt.After(deadline) {
 		return false
 	}
 	l.mu.Unlock()
 	select {
-	case <-measured:
+	case <-done:
 		isDone = true
 	case <-time.After(deadline.Sub(now)):
 	case <-ctx.Done():
@@ -187,13 +194,13 @@ func (l *ledger) await(ctx context.Context, deadline time.Time) (isDone bool) {
 	return isDone
 }
 
-// schedule makes sure that a measurement is running or scheduled, and returns l.measured. The caller holds l.mu.
+// schedule makes sure that a measurement is running or scheduled, and returns l.measureDone. The caller holds l.mu.
 func (l *ledger) schedule() <-chan struct{} {
-	if l.measured == nil {
-		l.measured = make(chan struct{})
+	if l.measureDone == nil {
+		l.measureDone = make(chan struct{})
 		time.AfterFunc(time.Until(l.nextMeasureAt), l.measure)
 	}
-	return l.measured
+	return l.measureDone
 }
 
 // measure needs no timeout, because each call of the backend has one.
@@ -211,8 +218,8 @@ func (l *ledger) measure() {
 		l.size, l.measuredAt, l.added = size, began, l.added-addedBefore+size.Missed
 	}
 	l.nextMeasureAt = time.Now().Add(min(max(backoffFactor*time.Since(began), minBackoff), maxBackoff))
-	close(l.measured)
-	l.measured = nil
+	close(l.measureDone)
+	l.measureDone = nil
 }
 
 // warn logs a message unless the ledger has logged it recently. The caller holds l.mu.

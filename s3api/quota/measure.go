@@ -41,11 +41,11 @@ type Size struct {
 }
 
 // Measure returns the size of a scope. It reads one row of each tablet, and all rows of unfinished uploads.
-func Measure(ctx context.Context, b Backend, of Scope) (sum Size, err error) {
-	if of.Bucket != "" {
-		return measureBucket(ctx, b, of.Bucket)
+func Measure(ctx context.Context, b Backend, scope Scope) (sum Size, err error) {
+	if scope.Bucket != "" {
+		return measureBucket(ctx, b, scope.Bucket)
 	}
-	for list := (objects.ListBuckets{Owner: of.Owner, Max: pageSize}); ; {
+	for list := (objects.ListBuckets{Owner: scope.Owner, Max: pageSize}); ; {
 		page, err := b.ListBuckets(ctx, list)
 		if err != nil {
 			return Size{}, err

@@ -69,10 +69,10 @@ type gateway struct {
 	store *fakeBackend
 }
 
-func newGateway(t *testing.T, s *fakeBackend, ofAccount, ofBucket int64) gateway {
+func newGateway(t *testing.T, s *fakeBackend, accountLimit, bucketLimit int64) gateway {
 	e, err := New(Config{
 		Backend: s, ReleaseGrace: 15 * time.Minute,
-		Limits: func(_, _ string) (int64, int64) { return ofAccount, ofBucket }, AccountName: func(owner string) string { return owner },
+		Limits: func(_, _ string) (int64, int64) { return accountLimit, bucketLimit }, AccountName: func(owner string) string { return owner },
 	})
 	require.NoError(t, err)
 	return gateway{e, s}

@@ -17,6 +17,7 @@ const compactionWindow = time.Minute
 const windowSlots = 16
 
 // windowSum sums bytes over a sliding window of time. It keeps them in slots, so they count for up to one slot longer.
+// A zero window disables it: the sum is always 0. It has no lock, so the caller must hold one.
 type windowSum struct {
 	window time.Duration
 	slots  []windowSlot // oldest first

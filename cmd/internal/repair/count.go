@@ -17,10 +17,10 @@ type Cluster struct {
 	chains map[chain.ChainID]chain.Config
 	// isDown has the stores that do not work, according to the masters.
 	isDown map[chain.StoreID]bool
-	// noneServes has the chains that are down. Their stores may work, but have lost the replicas.
-	noneServes map[chain.ChainID]bool
-	contents   map[replicaKey]objectd.Contents
-	rates      map[chain.StoreID]objectd.CopyRate
+	// isChainDown has the chains that are down. Their stores may work, but have lost the replicas.
+	isChainDown map[chain.ChainID]bool
+	contents    map[replicaKey]objectd.Contents
+	rates       map[chain.StoreID]objectd.CopyRate
 }
 
 type replicaKey struct {
@@ -32,13 +32,13 @@ type replicaKey struct {
 func New(st *master.Status, m *chain.Map, reports []objectd.CopyReport) *Cluster {
 	c := &Cluster{
 		factor: int(st.Factor), chains: map[chain.ChainID]chain.Config{}, isDown: map[chain.StoreID]bool{},
-		noneServes: map[chain.ChainID]bool{}, contents: map[replicaKey]objectd.Contents{}, rates: map[chain.StoreID]objectd.CopyRate{},
+		isChainDown: map[chain.ChainID]bool{}, contents: map[replicaKey]objectd.Contents{}, rates: map[chain.StoreID]objectd.CopyRate{},
 	}
 	if m != nil {
 		maps.Copy(c.chains, m.Chains)
 	}
 	for i := range st.Below {
-		c.noneServes[st.Below[i].Config.Chain] = st.Below[i].Down
+		c.isChainDown[st.Below[i].Config.Chain] = st.Below[i].Down
 		if cfg := st.Below[i].Config; c.chains[cfg.Chain].Epoch.Less(cfg.Epoch) {
 			c.chains[cfg.Chain] = cfg
 		}
@@ -77,7 +77,7 @@ func (c *Cluster) BelowFactor() (out Below) {
 			if !isExact {
 				out.Uncounted++
 			}
-		case missing > 0 || c.noneServes[cfg.Chain]:
+		case missing > 0 || c.isChainDown[cfg.Chain]:
 			source, _ := c.source(&cfg)
 			out.Tablets, out.TabletBytes = out.Tablets+1, out.TabletBytes+source.Size
 		}
