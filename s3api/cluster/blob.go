@@ -37,7 +37,7 @@ type blob struct {
 	stamp   int64 // 0 if there are no chunks
 	bytes   []byte
 	extents []tablet.Extent
-	// written is the number of bytes in chunks that are no clones.
+	// written is the number of bytes in chunks that are not clones.
 	written int64
 }
 
@@ -132,7 +132,7 @@ func (r *request) store(ctx context.Context, bucket chain.BucketID, body io.Read
 		}
 		return &blob{id: id, size: size, bytes: b}, nil
 	}
-	if err := quota.ClaimOf(ctx).Check(ctx, quota.Write{Size: max(size, 0), Chunks: max(size, 0)}); err != nil {
+	if err := quota.FromContext(ctx).Check(ctx, quota.Write{Size: max(size, 0), Chunks: max(size, 0)}); err != nil {
 		return nil, err
 	}
 	stamp, err := r.stamp(ctx, bucket) // only chunks need one
@@ -268,7 +268,7 @@ func (r *request) commit(ctx context.Context, ref bucketRef, b *blob, act tablet
 	err := r.awaitOverwrite(ctx, ref.id, len(b.bytes))
 	if err == nil {
 		_, isPart := act.(*tablet.PutPart)
-		err = quota.ClaimOf(ctx).Charge(ctx, quota.Write{Size: b.size, Chunks: b.written, Inline: int64(len(b.bytes)), IsPart: isPart})
+		err = quota.FromContext(ctx).Charge(ctx, quota.Write{Size: b.size, Chunks: b.written, Inline: int64(len(b.bytes)), IsPart: isPart})
 	}
 	if err != nil {
 		r.discard(ctx, b)
@@ -277,7 +277,7 @@ func (r *request) commit(ctx context.Context, ref bucketRef, b *blob, act tablet
 	a, err := r.command(ctx, ref, b.stamp, act)
 	if a.Unused || err != nil && objects.KindOf(err) != objects.KindUnknown {
 		r.discard(ctx, b)
-		quota.ClaimOf(ctx).Refund()
+		quota.FromContext(ctx).Refund()
 	}
 	return a, err
 }

@@ -77,7 +77,7 @@ func (c *Cluster) CreateBucket(ctx context.Context, b objects.Bucket) (objects.B
 	if !b.Created.IsZero() {
 		rec.Created = b.Created.UnixMilli()
 	}
-	if err := quota.ClaimOf(ctx).ChargeBucket(ctx); err != nil {
+	if err := quota.FromContext(ctx).ChargeBucket(ctx); err != nil {
 		return r.refuseUnlessExists(ctx, b, err)
 	}
 	for range maxBucketTries {

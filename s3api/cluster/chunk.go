@@ -26,7 +26,7 @@ func (w *writer) slot() (*chunk, error) {
 
 // start opens a chunk and writes the frames that it already has. After an error it drops the chunk.
 func (w *writer) start(k *chunk, size int) error {
-	if err := quota.ClaimOf(w.ctx).Reserve(w.ctx, int64(size)); err != nil {
+	if err := quota.FromContext(w.ctx).Reserve(w.ctx, int64(size)); err != nil {
 		w.drop(k)
 		return err
 	}

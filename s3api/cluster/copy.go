@@ -142,7 +142,7 @@ func (r *request) copyFrom(ctx context.Context, src *source, q objects.Copy) (ob
 	if ref, err = r.precheck(ctx, ref, q.If, "", src.row.Object.Size); err != nil {
 		return objects.Info{}, err
 	}
-	if err := quota.ClaimOf(ctx).Check(ctx, quota.Write{Size: src.row.Object.Size}); err != nil {
+	if err := quota.FromContext(ctx).Check(ctx, quota.Write{Size: src.row.Object.Size}); err != nil {
 		return objects.Info{}, err
 	}
 	act, parts, err := r.copyRow(ctx, src, q)
@@ -256,7 +256,7 @@ func (r *request) copyPart(ctx context.Context, ref bucketRef, id chain.ID128, u
 	case q.MaxSize > 0 && n > q.MaxSize:
 		return objects.Part{}, src.r.fail(objects.KindTooLarge, "", nil)
 	}
-	if err := quota.ClaimOf(ctx).Check(ctx, quota.Write{Size: n}); err != nil {
+	if err := quota.FromContext(ctx).Check(ctx, quota.Write{Size: n}); err != nil {
 		return objects.Part{}, err
 	}
 	want := checksum.Algorithm(up.Algorithm)

@@ -36,7 +36,7 @@ func chargeMarkers(ctx context.Context, ref bucketRef, keys ...objects.Delete) e
 			n++
 		}
 	}
-	return quota.ClaimOf(ctx).ChargeMarkers(ctx, n)
+	return quota.FromContext(ctx).ChargeMarkers(ctx, n)
 }
 
 // deleted returns the result of a delete. markerID is the id of the markers that its entry added.

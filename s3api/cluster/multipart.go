@@ -54,7 +54,7 @@ func (c *Cluster) CreateUpload(ctx context.Context, u objects.CreateUpload) (obj
 			return objects.Upload{}, err
 		}
 	}
-	if err := quota.ClaimOf(ctx).Charge(ctx, quota.Write{}); err != nil {
+	if err := quota.FromContext(ctx).Charge(ctx, quota.Write{}); err != nil {
 		return objects.Upload{}, err
 	}
 	id, err := c.newUploadID()

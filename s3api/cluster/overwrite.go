@@ -89,7 +89,7 @@ func (r *request) awaitSetting(ctx context.Context, p *objects.PutSetting) error
 	if len(p.Value) == 0 {
 		return nil
 	}
-	if err := quota.ClaimOf(ctx).ChargeRewrite(len(p.Value)); err != nil {
+	if err := quota.FromContext(ctx).ChargeRewrite(len(p.Value)); err != nil {
 		return err
 	}
 	return r.c.request(r.op, r.bucket, recordName(r.bucket)+"/"+p.Name).awaitOverwrite(ctx, chain.BucketID{}, len(p.Value))

@@ -24,7 +24,7 @@ func (c *Cluster) Update(ctx context.Context, u objects.Update) (string, error) 
 	if u.Retention != nil {
 		act.Retention = new(retentionToRow(*u.Retention))
 	}
-	if err := quota.ClaimOf(ctx).ChargeRewrite(0); err != nil {
+	if err := quota.FromContext(ctx).ChargeRewrite(0); err != nil {
 		return "", err
 	}
 	if err := r.awaitOverwrite(ctx, ref.id, 0); err != nil {

@@ -35,8 +35,8 @@ func NewContext(ctx context.Context, c *Claim) context.Context {
 	return context.WithValue(ctx, claimKey{}, c)
 }
 
-// ClaimOf returns the claim of ctx, or nil.
-func ClaimOf(ctx context.Context) *Claim {
+// FromContext returns the claim of ctx, or nil.
+func FromContext(ctx context.Context) *Claim {
 	c, _ := ctx.Value(claimKey{}).(*Claim)
 	return c
 }
