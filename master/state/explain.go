@@ -38,15 +38,15 @@ func Explain(st *State, obs Observed) Explanation {
 		why := cmp.Or(out.Waits[c.Config.Chain], "its stores must report their space")
 		out.Notes = append(out.Notes, fmt.Sprintf("no other replicas move until the repairs have ended; waiting for chain %d: %s", c.Config.Chain, why))
 	}
+	if c := p.balanceWaitsFor; c != nil {
+		out.Notes = append(out.Notes, fmt.Sprintf("no replicas move for balance or placement while chain %d is down, "+
+			"because the old files of its stores may be put back; repairs and drains continue", c.Config.Chain))
+	}
 	if st.Feature < FeatureGrowth && len(st.LiveStores()) > int(st.Factor) {
 		out.Notes = append(out.Notes, "no replicas move for balance until `catena upgrade` has raised the feature level")
 	}
 	out.Notes = append(out.Notes, st.spreadNotes()...)
 	for _, s := range st.Stores {
-		if c := p.awaitsOldFiles[s.ID]; c != nil {
-			out.Notes = append(out.Notes, fmt.Sprintf("store %s gets no replicas for balance or placement while chain %d is down, "+
-				"because its old files may be put back", shortID(s.ID), c.Config.Chain))
-		}
 		if p.noRoom[s.ID] && len(p.cmds) == 0 {
 			out.Notes = append(out.Notes, fmt.Sprintf("store %s gets no more replicas, so that some of its space stays free for writes", s.ID.String()[:8]))
 		}

@@ -75,13 +75,13 @@ type planner struct {
 	room    room
 	// noRoom has the stores that would get a replica if they had room for it.
 	noRoom map[chain.StoreID]bool
-	// awaitsOldFiles is the result of storesAwaitingOldFiles. Only rebalance sets it.
-	awaitsOldFiles map[chain.StoreID]*Chain
 	// balanced is Explanation.Balanced.
 	balanced bool
 	// movesWaitFor is a chain that is being repaired, or nil. No replicas move until the repair ends.
 	movesWaitFor *Chain
-	cmds         []Command
+	// balanceWaitsFor is a chain that awaits its old files, or nil. Only drains and full stores cause moves meanwhile.
+	balanceWaitsFor *Chain
+	cmds            []Command
 }
 
 func newPlanner(st *State, obs Observed) *planner {

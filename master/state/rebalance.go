@@ -40,34 +40,35 @@ func (p *planner) rebalance() {
 	slices.SortStableFunc(chains, func(a, b *Chain) int {
 		return cmp.Compare(p.room.sizes[b.Config.Chain], p.room.sizes[a.Config.Chain])
 	})
-	p.awaitsOldFiles = p.storesAwaitingOldFiles()
-	for _, rule := range []moveRule{p.whyDrain, p.whyMakeRoom, p.whyPlace, p.whyRelieve, p.whyBalance} {
-		if queued := p.planMoves(chains, rule); queued {
-			return
-		}
+	if queued := p.planRules(chains, p.whyDrain, p.whyMakeRoom); queued {
+		return
+	}
+	if i := slices.IndexFunc(p.st.Chains, p.awaitsOldFiles); i >= 0 {
+		p.balanceWaitsFor = p.st.Chains[i]
+		return
+	}
+	if queued := p.planRules(chains, p.whyPlace, p.whyRelieve, p.whyBalance); queued {
+		return
 	}
 	p.planRotation(chains)
 	p.balanced = len(p.cmds) == 0 && !slices.ContainsFunc(p.st.Chains, p.blocksBalance)
 }
 
-// storesAwaitingOldFiles returns the working stores that have lost a replica of a chain that is down, each with one such chain.
-// The operator may put their old files back. That discards what they have received since, so no chain should move onto them entirely.
-// The files may also be lost for good, so moves to other stores must not wait.
-func (p *planner) storesAwaitingOldFiles() map[chain.StoreID]*Chain {
-	stores := map[chain.StoreID]*Chain{}
-	isUp := func(r chain.ReplicaID) bool { return p.obs.up(p.st, r.Store) }
-	for _, c := range p.st.Chains {
-		if p.hasWorkingMember(c) || !slices.ContainsFunc(c.Config.Settled, isUp) {
-			continue
-		}
-		// Former members count too: the first to report its loss has left the chain.
-		for _, r := range c.filledReplicas() {
-			if isUp(r) && stores[r.Store] == nil {
-				stores[r.Store] = c
-			}
+// planRules plans the moves of one rule after the other. It stops at a rule with queued moves, and reports whether there was one.
+func (p *planner) planRules(chains []*Chain, rules ...moveRule) (queued bool) {
+	for _, rule := range rules {
+		if p.planMoves(chains, rule) {
+			return true
 		}
 	}
-	return stores
+	return false
+}
+
+// awaitsOldFiles reports whether a chain is down because stores that work have lost its replicas. The operator may put their
+// old files back. That discards what they have received since, so no chain should move onto them entirely.
+func (p *planner) awaitsOldFiles(c *Chain) bool {
+	isUp := func(r chain.ReplicaID) bool { return p.obs.up(p.st, r.Store) }
+	return !p.hasWorkingMember(c) && slices.ContainsFunc(c.Config.Settled, isUp)
 }
 
 // blocksBalance reports whether a chain may still need a move that cannot be planned yet.
@@ -94,13 +95,12 @@ func (p *planner) keepsSurplus(c *Chain) bool {
 }
 
 // canMove reports whether a chain has exactly Factor members, all settled, and neither a joiner nor a split. Their stores must be
-// stable and must have reported on the chain's newest epoch. A chain that is down cannot fill a joiner, so it cannot move.
+// stable and must have reported on the chain's newest epoch.
 func (p *planner) canMove(c *Chain) bool {
 	cfg := &c.Config
 	_, known := p.obs.Sizes[cfg.Chain]
 	unstable := slices.ContainsFunc(cfg.Serving, func(r chain.ReplicaID) bool { return !p.obs.isStable(p.st, r.Store) })
-	isComplete := len(cfg.Serving) == int(cfg.Factor) && len(cfg.Syncing) == 0 && len(cfg.Settled) == len(cfg.Serving)
-	return known && !unstable && c.Child == nil && isComplete && p.hasWorkingMember(c)
+	return known && !unstable && c.Child == nil && len(cfg.Serving) == int(cfg.Factor) && len(cfg.Syncing) == 0 && len(cfg.Settled) == len(cfg.Serving)
 }
 
 // planMoves plans the moves of one rule. It reports whether some have to wait for the limits on joiners.
@@ -187,7 +187,7 @@ func (p *planner) whyMakeRoom(_ *Chain, m move) string {
 // whyPlace spreads a chain over more failure domains, or moves it to its preferred class.
 func (p *planner) whyPlace(c *Chain, m move) string {
 	switch gain := m.spreadGain(); {
-	case gain > 0 && p.awaitsOldFiles[m.to.ID] == nil:
+	case gain > 0:
 		return "shares a failure domain with another member"
 	case gain == 0 && m.classGain(c) > 0 && p.allowsOptionalMove(c, m):
 		return "is not of class " + chain.ClassSSD
@@ -206,14 +206,10 @@ func (p *planner) whyBalance(c *Chain, m move) string {
 	return "is fuller than others"
 }
 
-// allowsOptionalMove reports whether a move for class or balance is allowed. A store receives no such move if it has had damage
-// or awaits its old files. A sole copy stays on its host. Otherwise the cluster would depend on every host that joins before the
-// factor is raised.
+// allowsOptionalMove reports whether a move for class or balance is allowed. A store that has had damage receives no such move.
+// A sole copy stays on its host. Otherwise the cluster would depend on every host that joins before the factor is raised.
 func (p *planner) allowsOptionalMove(c *Chain, m move) bool {
-	if p.obs.Stores[m.to.ID].HadDamage || p.awaitsOldFiles[m.to.ID] != nil {
-		return false
-	}
-	return c.Config.Factor > 1 || hostPath(m.from.Domain[:3]) == hostPath(m.to.Domain[:3])
+	return !p.obs.Stores[m.to.ID].HadDamage && (c.Config.Factor > 1 || hostPath(m.from.Domain[:3]) == hostPath(m.to.Domain[:3]))
 }
 
 // AdvancesMove reports whether a planned command promotes or settles the new member of a move. That is not urgent, because the

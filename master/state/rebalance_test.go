@@ -58,34 +58,6 @@ func TestChainsThatAreDownStopNoMoves(t *testing.T) {
 // Regression: stores that had lost their files were the emptiest, so healthy chains moved onto them. These chains were down once
 // the operator had put the old files back.
 func TestNoChainMovesForBalanceWhileOldFilesAreAwaited(t *testing.T) {
-	s := loseChainAndAddStore(t, []Former{{Replica: chain.ReplicaID{Store: sid(4), Incarnation: 1}, Void: true}})
-	require.NotNil(t, s.st.Store(sid(4)))
-	for _, c := range s.st.Chains[1:44] {
-		require.False(t, slices.ContainsFunc(c.Config.Serving, func(r chain.ReplicaID) bool { return r.Store == sid(4) }), "chain %d", c.Config.Chain)
-	}
-}
-
-// Regression: a chain that was lost for good on stores that work stopped all moves for balance, even to new stores.
-func TestALostChainStopsNoMovesToOtherStores(t *testing.T) {
-	s := loseChainAndAddStore(t, nil)
-	require.InDelta(t, s.on(1), s.on(4), 2)
-	notes := Explain(s.st, s.observed(s.filesGone(1))).Notes
-	require.Contains(t, notes, "store 01000000 gets no replicas for balance or placement while chain 1 is down, because its old files may be put back")
-	require.NotContains(t, strings.Join(notes, "\n"), "repairs")
-}
-
-// filesGone returns the reports of a chain's members after their stores have lost their files.
-func (s *sim) filesGone(id chain.ChainID) (lost []chain.Report) {
-	cfg := s.st.Chain(id).Config
-	for _, r := range cfg.Serving {
-		lost = append(lost, chain.Report{Kind: chain.ReportDiverged, Chain: id, Epoch: cfg.Epoch, From: r, Replica: r, Detail: "files gone"})
-	}
-	return lost
-}
-
-// loseChainAndAddStore runs the planner while all members of chain 1 have lost their files, and store 4 is empty. former are the
-// former members of chain 1.
-func loseChainAndAddStore(t *testing.T, former []Former) *sim {
 	s := manyChains(t)
 	for i := 1; i <= 3; i++ {
 		s.set(i, Health{Alive: true, Incarnation: 1})
@@ -94,14 +66,21 @@ func loseChainAndAddStore(t *testing.T, former []Former) *sim {
 	s.offer = []Offer{{Store: newStores(1, 4)[0]}}
 	s.set(4, Health{Alive: true, Incarnation: 1})
 	s.useOneHost()
-	s.round(append(s.reports(), s.filesGone(1)...), 1<<20)
-	s.st.Chain(1).Former = former
-	for range 100 {
+	var lost []chain.Report
+	for range 20 {
+		lost = nil
+		for _, r := range s.cfg(1).Serving {
+			lost = append(lost, chain.Report{Kind: chain.ReportDiverged, Chain: 1, Epoch: s.cfg(1).Epoch, From: r, Replica: r, Detail: "files gone"})
+		}
 		s.pass(1_000_000)
-		s.round(append(s.reports(), s.filesGone(1)...), 1<<20)
+		s.round(append(s.reports(), lost...), 1<<20)
 		s.work()
 	}
-	return s
+	require.NotNil(t, s.st.Store(sid(4)))
+	for _, c := range s.st.Chains[1:44] {
+		require.False(t, slices.ContainsFunc(c.Config.Serving, func(r chain.ReplicaID) bool { return r.Store == sid(4) }), "chain %d", c.Config.Chain)
+	}
+	require.Contains(t, strings.Join(Explain(s.st, s.observed(lost)).Notes, "\n"), "no replicas move for balance or placement while chain 1 is down")
 }
 
 // A chain that lacks a member and has no room for it anywhere kept all others from moving.
