@@ -68,13 +68,13 @@ func (n *Node) refreshRemoteDisks(needed bool) {
 }
 
 // addRemoteDisks adds the live stores of other nodes to the disks of this node that work or hang. A store whose node does
-// not answer is neither. It reports whether some of them work and none hangs.
+// not answer is neither. It reports whether there are such stores, and all have answered that they work.
 //
 // During Start, the node cannot ask yet, and trusts the map. But it does so only if one of its own disks works: without
 // one, the start would fail, so it may as well wait.
 func (n *Node) addRemoteDisks(m *chain.Map, working, hanging map[chain.StoreID]bool) (allWork bool) {
-	replies, ownWorking, ownHanging := n.remoteDisks.Load(), len(working), len(hanging)
-	for _, s := range n.remoteStores(m) {
+	replies, remote, ownWorking := n.remoteDisks.Load(), n.remoteStores(m), len(working)
+	for _, s := range remote {
 		works, known := true, ownWorking > 0
 		if replies != nil {
 			works, known = (*replies)[s.ID]
@@ -86,5 +86,5 @@ func (n *Node) addRemoteDisks(m *chain.Map, working, hanging map[chain.StoreID]b
 			hanging[s.ID] = true
 		}
 	}
-	return len(working) > ownWorking && len(hanging) == ownHanging
+	return replies != nil && len(remote) > 0 && len(working) == ownWorking+len(remote)
 }
