@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"sync"
+	"time"
 
 	"catena/chain"
 	"catena/chain/tablet"
@@ -11,6 +12,9 @@ import (
 // maxDiscard is the number of chunks that are discarded at once. A store removes them in a few milliseconds, while all
 // other writes to it wait.
 const maxDiscard = 256
+
+// maxWaitingDiscards limits the chunks that wait for one chain, which may be down for good.
+const maxWaitingDiscards = 1 << 16
 
 // discards has the chunks that are to be removed. There is at most one removal at a time for each chain: thousands of
 // copies that were aborted together stopped all writes for 20 s.
@@ -22,7 +26,7 @@ type discards struct {
 }
 
 // Discard removes chunks that no command refers to. It works in the background, even after ctx
-// ends, and ignores errors: the orphan scan finds the chunks that are left.
+// ends, and retries until the chain serves. The orphan scan finds the chunks that are left.
 func (c *Client) Discard(_ context.Context, es []tablet.Extent) {
 	d := &c.discards
 	d.mu.Lock()
@@ -35,6 +39,9 @@ func (c *Client) Discard(_ context.Context, es []tablet.Extent) {
 	}
 	for _, e := range es {
 		ids, running := d.waiting[e.Chain]
+		if len(ids) >= maxWaitingDiscards {
+			continue
+		}
 		d.waiting[e.Chain] = append(ids, e.Chunk)
 		if !running {
 			d.running.Go(func() { c.discardFrom(e.Chain) })
@@ -45,7 +52,21 @@ func (c *Client) Discard(_ context.Context, es []tablet.Extent) {
 // discardFrom removes the waiting chunks of a chain until there are none.
 func (c *Client) discardFrom(on chain.ChainID) {
 	for ids := c.discards.next(on); len(ids) > 0; ids = c.discards.next(on) {
-		_ = c.Remove(c.background, on, ids)
+		c.removeEventually(on, ids)
+	}
+}
+
+// removeEventually removes chunks, unless the chain refuses that for good or the client is closed first.
+func (c *Client) removeEventually(on chain.ChainID, ids []chain.ChunkID) {
+	for {
+		if err := c.Remove(c.background, on, ids); err == nil || isFinal(err) {
+			return
+		}
+		select {
+		case <-time.After(c.tryFor):
+		case <-c.background.Done():
+			return
+		}
 	}
 }
 

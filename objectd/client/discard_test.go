@@ -54,3 +54,21 @@ func TestDiscardsOfAChainRunOneAtATime(t *testing.T) {
 		require.InDelta(t, 10, calls.Load(), 1)
 	})
 }
+
+// Regression: chunks that were discarded during an outage of their chain stayed for a day.
+func TestDiscardsOutlastAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, back := &fakeNode{m: cmap()}, time.Now().Add(time.Minute)
+		var removed atomic.Int32
+		n.remove = func(context.Context) error {
+			if time.Now().Before(back) {
+				return refusal(chain.RefusedNotReady)
+			}
+			removed.Add(1)
+			return nil
+		}
+		newClient(t, n).Discard(t.Context(), []tablet.Extent{{Chain: 10}})
+		time.Sleep(2 * time.Minute)
+		require.EqualValues(t, 1, removed.Load())
+	})
+}

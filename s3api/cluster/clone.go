@@ -215,7 +215,7 @@ func (r *request) cloneFragment(ctx context.Context, h *headers, f *fragment) (e
 func (r *request) tryClone(ctx context.Context, h data.Header, f *fragment) (e tablet.Extent, err error) {
 	var on chain.ChainID // zero while the chunk cannot exist
 	defer func() {
-		if err != nil && on != 0 {
+		if err != nil && on != 0 && !chain.IsRefusal(err, chain.RefusedFull) && !chain.IsRefusal(err, chain.RefusedGone) {
 			r.discard(ctx, &blob{extents: []tablet.Extent{{Chain: on, Chunk: h.ID, Length: h.Size}}})
 		}
 	}()
