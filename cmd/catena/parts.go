@@ -398,8 +398,10 @@ func lostStores(fs vfs.FS, p identity.Plan) (map[chain.StoreID]bool, error) {
 			folders = append(folders, filepath.Join(u.Path, storeFolder))
 		}
 	}
+	// A record that gives up stores forgets its earlier starts.
+	hasServed := p.Record.HasServed() || slices.ContainsFunc(p.Record.Stores, func(s identity.Store) bool { return s.GivenUp })
 	switch {
-	case !anyFiles && !p.Record.HasServed():
+	case !anyFiles && !hasServed:
 		return nil, nil
 	case !anyFiles && !p.Record.Shared:
 		return nil, noDataError(folders, p)

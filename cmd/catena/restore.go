@@ -203,9 +203,17 @@ func (r *restoreRequest) identityConfig(b *backup.Backup, rec identity.Record, e
 	case !cfg.Roles.HasAny(chain.RoleMaster):
 		return cfg, fmt.Errorf("the directories belong to a node with only the role %s, which cannot run a master: restore to an empty directory", cfg.Roles)
 	default:
-		cfg.Restoring = true
+		cfg.Restoring, cfg.CheckPlan = true, checkRestorePlan
 	}
 	return cfg, nil
+}
+
+// checkRestorePlan keeps a restore from giving up stores if the ones that are left have no data. Unlike a start, it needs no masters.
+func checkRestorePlan(p identity.Plan, _ func(string) error) error {
+	if _, err := lostStores(newFS(), p); err != nil {
+		return errors.Join(err, errNotReplaced)
+	}
+	return nil
 }
 
 // hasMasters reports whether a majority of the voters in a record can run.

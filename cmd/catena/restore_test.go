@@ -168,10 +168,10 @@ func TestGiveUpResolvesNames(t *testing.T) {
 
 // Regression: restore advised --older-state but lacked the flag, and the server with that flag advised a restore.
 func TestRestoreFromADirectoryThatMissedTheLastStart(t *testing.T) {
-	set := formedDirs(t)
-	set.Close()
-	dirs, stateDir, file := set.Dirs(), t.TempDir(), filepath.Join(t.TempDir(), "backup")
-	require.NoError(t, os.WriteFile(file, backupFor(t, set.Record().Cluster), 0o600))
+	dirs, stateDir, file := []string{t.TempDir(), t.TempDir(), t.TempDir()}, t.TempDir(), filepath.Join(t.TempDir(), "backup")
+	srv, stop := startStores(t, quiet(), dirs...)
+	require.NoError(t, os.WriteFile(file, backupFor(t, srv.Identity.Record().Cluster), 0o600))
+	stop()
 	start := func(o identity.Overrides, dirs ...string) {
 		t.Helper()
 		set, err := identity.Open(identity.Config{Dirs: dirs, StateDir: stateDir, Overrides: o})
@@ -186,6 +186,14 @@ func TestRestoreFromADirectoryThatMissedTheLastStart(t *testing.T) {
 	code, _, stderr := command(t, env, args...)
 	require.Equal(t, exitFailed, code)
 	require.Contains(t, stderr, "give --older-state to `catena restore` first")
+
+	files := filepath.Join(dirs[2], storeFolder)
+	require.NoError(t, os.Rename(files, files+".away"))
+	code, _, stderr = command(t, env, append(args, "--older-state")...)
+	require.Equal(t, exitFailed, code, "it must not give up the only stores with data")
+	require.Contains(t, stderr, errNotReplaced.Error())
+	require.NoError(t, os.Rename(files+".away", files))
+
 	code, stdout, stderr := command(t, env, append(args, "--older-state")...)
 	require.Equal(t, exitOK, code, stderr)
 	require.Contains(t, stdout, "catena server --older-state "+shellQuote(dirs[2]))
