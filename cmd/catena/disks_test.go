@@ -64,6 +64,7 @@ func TestReplaceRefusesAStoreWithTheOnlyCopies(t *testing.T) {
 	srv, lost := startWithoutOnlyCopies(t)
 	_, err := srv.storeToReplace(t.Context(), t.TempDir(), lost.ID)
 	require.ErrorContains(t, err, "only copy")
+	require.ErrorContains(t, err, "`catena store add "+lost.Path+"`")
 	id, err := srv.storeToReplace(t.Context(), lost.Path, chain.StoreID{})
 	require.NoError(t, err, "`store add` at its path is the way to go on without it")
 	require.Equal(t, lost.ID, id)

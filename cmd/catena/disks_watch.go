@@ -129,11 +129,14 @@ func (w *storeWatch) replace(ctx context.Context, s identity.Store) error {
 	return err
 }
 
-// checkOtherCopies returns an error if the other stores cannot fill a replacement for a store. dir is the directory of the replacement.
+// checkOtherCopies returns an error if the other stores cannot fill a replacement for a store. dir is the directory of that store.
 func checkOtherCopies(st *master.Status, id chain.StoreID, dir string) error {
 	i := slices.IndexFunc(st.Stores, func(s master.StoreStatus) bool { return s.ID == id })
 	if i < 0 || st.Stores[i].OnlyCopy == 0 {
 		return nil
+	}
+	if len(st.Nodes) > 1 {
+		dir += fmt.Sprintf(" --node %.8s", st.Stores[i].Node)
 	}
 	return fmt.Errorf("the store may have the only copy of %d chains, so other stores cannot fill a new one; "+
 		"`catena status` says how to bring it back; if it is lost for good, run `catena store add %s`", st.Stores[i].OnlyCopy, dir)

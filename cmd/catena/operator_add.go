@@ -130,7 +130,7 @@ func (srv *server) storeToReplace(ctx context.Context, dir string, named chain.S
 	srv.releaseFailed(old.ID) // its directory may have been emptied just now
 	st, err := srv.checkReplaceable(ctx, old.ID)
 	if err == nil && !named.IsZero() { // `store add` is how an operator goes on without the only copies
-		err = checkOtherCopies(&st, old.ID, dir)
+		err = checkOtherCopies(&st, old.ID, old.Path)
 	}
 	return old.ID, err
 }
