@@ -36,8 +36,9 @@ func scrubAndRepair(t *testing.T, ctx context.Context, c *Cluster) map[chain.Sto
 func TestScrubRepairsEachStoreInTurn(t *testing.T) {
 	for _, size := range []int{15 << 10, 100 << 10} { // a payload and a chunk
 		damageTest(t, size, func(t *testing.T, ctx context.Context, c *Cluster, content []byte) {
-			time.Sleep(time.Second) // all members apply the entry
 			for _, d := range c.Disks() {
+				// All members apply the entry. The last repair finishes its reads, which could find the next damage before the scrub.
+				time.Sleep(time.Second)
 				require.Equal(t, 1, flipByte(t, d, content))
 				for id, found := range scrubAndRepair(t, ctx, c) {
 					require.Equal(t, id == d.ID, found > 0)
