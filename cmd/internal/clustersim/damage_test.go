@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"catena/chain"
@@ -47,9 +48,11 @@ func flipByte(t *testing.T, d *Disk, content []byte) (places int) {
 
 var errNotYet = errors.New("not yet")
 
-// waitUntil repeats a check until it succeeds.
+// waitUntil repeats a check until it succeeds. It wakes at the same instants as the server's tickers, so it lets the server
+// finish that work first. Otherwise the check and the test's next steps would race with it.
 func waitUntil(ctx context.Context, what string, check func() error) error {
 	for {
+		synctest.Wait()
 		err := check()
 		if err == nil {
 			return nil
