@@ -50,8 +50,7 @@ func TestChainsOutliveThePlannedStopOfTheOnlyMasters(t *testing.T) {
 func TestTheOnlyMastersDeliverTheirLastMap(t *testing.T) {
 	inFleet(t, Config{}, func(f *fleetTest) {
 		first, gateway := f.formWithOneMaster()
-		f.Cut([]*Cluster{first}, f.Machines[3:]) // delays the map on its way to the gateway
-		time.AfterFunc(500*time.Millisecond, f.Net.Heal)
+		f.Net.Reset(first.host.self.Address, f.Machines[3].host.self.Address) // the gateway pauses before it asks for the next map
 		require.NoError(t, first.Stop())
 		time.Sleep(time.Second) // the nodes save the map before they use it
 		for _, m := range f.without(first) {
