@@ -111,8 +111,8 @@ func checkPlan(p identity.Plan, intact func(dir string) error) error {
 	if p.Record.Shared { // masters and stores of other nodes may have what this one lacks
 		return nil
 	}
-	if _, err := lostStores(newFS(), p); err != nil {
-		return errors.Join(err, errNotReplaced)
+	if err := checkStoreData(p, intact); err != nil {
+		return err
 	}
 	cfg := master.Config{Cluster: p.Record.Cluster, Recorded: p.Record.Voters(), HasServed: p.Record.HasServed()}
 	for _, u := range p.Use {
@@ -126,6 +126,14 @@ func checkPlan(p identity.Plan, intact func(dir string) error) error {
 		cfg.Dirs = append(cfg.Dirs, d)
 	}
 	if err := explainQuorum(master.Check(cfg), p); err != nil {
+		return errors.Join(err, errNotReplaced)
+	}
+	return nil
+}
+
+// checkStoreData returns an error if the stores of a plan have no data. It is the part of checkPlan that needs no masters.
+func checkStoreData(p identity.Plan, _ func(dir string) error) error {
+	if _, err := lostStores(newFS(), p); err != nil {
 		return errors.Join(err, errNotReplaced)
 	}
 	return nil
@@ -398,10 +406,8 @@ func lostStores(fs vfs.FS, p identity.Plan) (map[chain.StoreID]bool, error) {
 			folders = append(folders, filepath.Join(u.Path, storeFolder))
 		}
 	}
-	// A record that gives up stores forgets its earlier starts.
-	hasServed := p.Record.HasServed() || slices.ContainsFunc(p.Record.Stores, func(s identity.Store) bool { return s.GivenUp })
 	switch {
-	case !anyFiles && !hasServed:
+	case !anyFiles && !p.Record.HasServed():
 		return nil, nil
 	case !anyFiles && !p.Record.Shared:
 		return nil, noDataError(folders, p)

@@ -81,23 +81,33 @@ func restoreCommand(env environment) *cobra.Command {
 	return c
 }
 
-// addRestoreOverrides adds the flags of addOverrides that decide which directories are used.
+// restoreOverrides are the flags of addOverrides that decide which directories are used.
+var restoreOverrides = []string{"new-store", "older-state", "replaced-store", "rebuild-identity"}
+
 func addRestoreOverrides(c *cobra.Command, o *identity.Overrides) {
-	c.Flags().StringArrayVar(&o.NewStores, "new-store", nil, "use the empty `DIR` although the disk that it was on is not mounted; several allowed")
-	c.Flags().BoolVar(&o.OlderState, "older-state", false, "use directories that missed the last start or are older copies; "+
-		"what was written since is lost, revoked keys may work again, and directories that are missing now cannot return with their data")
-	c.Flags().StringArrayVar(&o.ReplacedStores, "replaced-store", nil, "use the store in `DIR` again although another one has replaced it; several allowed")
-	c.Flags().StringArrayVar(&o.RebuildIdentity, "rebuild-identity", nil, "write the damaged or missing identity file of `DIR` again; not for an older copy; several allowed")
+	var server cobra.Command
+	addOverrides(&server, o)
+	for _, name := range restoreOverrides {
+		flag := server.Flag(name)
+		flag.Usage = strings.TrimPrefix(flag.Usage, "for one start: ")
+		c.Flags().AddFlag(flag)
+	}
 }
 
 // explainOverrides extends an error of identity.Open, whose advice about flags is worded for a start of the server.
 func explainOverrides(err error) error {
-	for _, flag := range []string{"--new-store", "--older-state", "--replaced-store", "--rebuild-identity"} {
-		if strings.Contains(err.Error(), flag) {
-			err = errors.Join(err, fmt.Errorf("to follow that advice, give %s to `catena restore` first: it prints the command that starts the node", flag))
+	advises := func(flag string) bool { return strings.Contains(err.Error(), "--"+flag) }
+	errs := []error{err}
+	for _, flag := range restoreOverrides {
+		if advises(flag) {
+			errs = append(errs, fmt.Errorf("to follow that advice, give --%s to `catena restore` first: it prints the command that starts the node", flag))
 		}
 	}
-	return err
+	if advises("join") || advises("new-cluster") {
+		errs = append(errs, errors.New("--join and --new-cluster are for `catena server`, and restore no masters: "+
+			"to restore without these directories, keep them as they are, and give `catena restore` an empty one"))
+	}
+	return errors.Join(errs...)
 }
 
 // restoreResult is the result of `catena restore`.
@@ -203,17 +213,9 @@ func (r *restoreRequest) identityConfig(b *backup.Backup, rec identity.Record, e
 	case !cfg.Roles.HasAny(chain.RoleMaster):
 		return cfg, fmt.Errorf("the directories belong to a node with only the role %s, which cannot run a master: restore to an empty directory", cfg.Roles)
 	default:
-		cfg.Restoring, cfg.CheckPlan = true, checkRestorePlan
+		cfg.Restoring, cfg.CheckPlan = true, checkStoreData
 	}
 	return cfg, nil
-}
-
-// checkRestorePlan keeps a restore from giving up stores if the ones that are left have no data. Unlike a start, it needs no masters.
-func checkRestorePlan(p identity.Plan, _ func(string) error) error {
-	if _, err := lostStores(newFS(), p); err != nil {
-		return errors.Join(err, errNotReplaced)
-	}
-	return nil
 }
 
 // hasMasters reports whether a majority of the voters in a record can run.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -205,4 +206,10 @@ func TestRestoreHasTheFlagsThatSelectDirectories(t *testing.T) {
 	for _, name := range []string{"new-store", "older-state", "replaced-store", "rebuild-identity"} {
 		require.NotNil(t, restoreCommand(environment{}).Flag(name), name)
 	}
+}
+
+func TestRestoreExplainsFlagsThatItLacks(t *testing.T) {
+	err := explainOverrides(errors.New("join as a new node with --join TOKEN@HOST"))
+	require.ErrorContains(t, err, "give `catena restore` an empty one")
+	require.EqualError(t, explainOverrides(errors.New("no data directory")), "no data directory")
 }

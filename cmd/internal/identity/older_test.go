@@ -283,3 +283,12 @@ func TestRestoreOfAnOlderSharedNodeDoesNotAdviseAJoin(t *testing.T) {
 	require.ErrorContains(t, err, "restore to an empty directory")
 	require.NotContains(t, err.Error(), "--join")
 }
+
+// Otherwise masters without logs would bootstrap a new cluster over the stores of the old one.
+func TestOlderStateRemembersThatTheNodeHasServed(t *testing.T) {
+	old, o := with(record(3), func(r *Record) { r.Generation = 3 }), opts()
+	o.Seen, o.OlderState = map[chain.ClusterID]hostGeneration{old.Cluster: {Generation: 6}}, true
+	p, err := Decide([]DirState{has(1, old), has(2, old), has(3, old)}, o)
+	require.NoError(t, err)
+	require.True(t, p.Record.HasServed())
+}

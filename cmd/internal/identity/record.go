@@ -146,9 +146,10 @@ func (r *Record) Voters() []chain.StoreID {
 	return ids
 }
 
-// HasServed reports whether a start of this node was complete. Then a DIR without data has lost it.
+// HasServed reports whether a start of this node was complete. Then a DIR without data has lost it. Neither field
+// is enough alone: records of older releases lack Starts, and Overrides.OlderState clears Written.
 func (r *Record) HasServed() bool {
-	return slices.ContainsFunc(r.Stores, func(s Store) bool { return s.Written > 0 })
+	return len(r.Starts) > 0 || slices.ContainsFunc(r.Stores, func(s Store) bool { return s.Written > 0 })
 }
 
 // Clone returns a deep copy.
