@@ -13,6 +13,10 @@ import (
 // maxUserMeta is the maximum total size of the names and values of x-amz-meta-*, as at Amazon.
 const maxUserMeta = 2048
 
+// maxStoredHeaders is the maximum total size of all headers that are stored with an object. The limit of a request's
+// header lines does not ensure it, because a presigned URL can have headers in its query.
+const maxStoredHeaders = 8 << 10
+
 const metaPrefix = "x-amz-meta-"
 
 // metaOf returns the metadata of the object that a request creates.
@@ -45,8 +49,27 @@ func headerMeta(req *edge.Request) (objects.Meta, error) {
 	if m.Headers.WebsiteRedirect, err = redirectOf(req); err != nil {
 		return m, err
 	}
-	err = userMeta(req, &m)
-	return m, err
+	if err := userMeta(req, &m); err != nil {
+		return m, err
+	}
+	if size := storedHeaderSize(m); size > maxStoredHeaders {
+		return m, metadataTooLarge(size, maxStoredHeaders)
+	}
+	return m, nil
+}
+
+func storedHeaderSize(m objects.Meta) int {
+	h := m.Headers
+	size := len(h.ContentType) + len(h.ContentEncoding) + len(h.ContentDisposition) + len(h.ContentLanguage) +
+		len(h.CacheControl) + len(h.Expires) + len(h.WebsiteRedirect)
+	for name, value := range m.User {
+		size += len(name) + len(value)
+	}
+	return size
+}
+
+func metadataTooLarge(size, limit int) error {
+	return s3err.New(s3err.MetadataTooLarge).With("MaxSizeAllowed", itoa(int64(limit))).With("Size", itoa(int64(size)))
 }
 
 // redirectOf returns the website redirect of a request, or "" if it has none.
@@ -81,7 +104,7 @@ func userMeta(req *edge.Request, m *objects.Meta) error {
 		return s3err.InvalidArg(metaPrefix, "", "A metadata header has no name.")
 	}
 	if size > maxUserMeta {
-		return s3err.New(s3err.MetadataTooLarge).With("MaxSizeAllowed", itoa(maxUserMeta)).With("Size", itoa(int64(size)))
+		return metadataTooLarge(size, maxUserMeta)
 	}
 	return nil
 }
