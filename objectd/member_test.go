@@ -205,6 +205,26 @@ func TestStartTrustsTheMapIfADiskOfTheNodeWorks(t *testing.T) {
 	require.True(t, n.canSpare(n.disks()[disk1(0)], hangChecks))
 }
 
+// A node that does not answer may have the same pause as this one, for example of shared storage.
+func TestMostDisksAreSparedOnlyIfAllOtherNodesWork(t *testing.T) {
+	const local = 4
+	m := withNodes(chainsOn(1, 1, on(0), on(local), on(local+1)), local+3)
+	n := &Node{cfg: Config{FirstMap: func() *chain.Map { return m }}}
+	for i := range local {
+		m.Stores[i].Node = nodeID(0)
+		d := &disk{id: disk1(i)}
+		d.stalledFor.Store(hangChecks)
+		n.putDisk(d)
+	}
+	works := map[chain.StoreID]bool{disk1(local): true, disk1(local + 1): true}
+	n.remoteDisks.Store(&works)
+	require.False(t, n.canSpare(n.disks()[disk1(0)], hangChecks), "the last node is silent")
+	works[disk1(local+2)] = false
+	require.False(t, n.canSpare(n.disks()[disk1(0)], hangChecks), "its disk hangs")
+	works[disk1(local+2)] = true
+	require.True(t, n.canSpare(n.disks()[disk1(0)], hangChecks))
+}
+
 // The server would end the uploads on a local store because a store of another node is full.
 func TestStoresOfASpreadChainAreUnknown(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
