@@ -25,7 +25,7 @@ const (
 	// SlowRequestEnded counts requests that were ended because their client was slow, or because
 	// they were queued, while others needed a slot or memory.
 	SlowRequestEnded
-	// RequestPreempted counts requests that were ended because their network had the most slots while others
+	// RequestPreempted counts requests that were ended because their network or key had the most slots while others
 	// needed one, or because their uploads held the most space on a full disk.
 	RequestPreempted
 	// HandshakeAbandoned counts TLS connections whose handshake or later input waited for that of other clients, until it

@@ -43,9 +43,8 @@ func isBusyReader(waiter, holder *exchange, now time.Duration) bool {
 	if behind, _ := holder.c.pace.lag(now); behind >= slowAfter || waiter.listed == (keyRange{}) {
 		return false
 	}
-	a, ok := waiter.signer()
-	b, _ := holder.signer()
-	return ok && a == b
+	by := waiter.signer()
+	return by.key != "" && by == holder.signer()
 }
 
 // nextWaiters returns the next claim of every network, and then a few of the others.

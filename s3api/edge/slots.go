@@ -34,16 +34,17 @@ const (
 // slots limits the number of requests in progress. When no slot is free, requests wait for one, and
 // client networks take turns. Meanwhile the slowest requests lose theirs. So slow requests may hold
 // every slot while no other request needs one. If no request is slow, a network with many slots loses
-// some to others (fairness).
+// some to others (fairness), and so does a signer with many slots within its network (neighbors).
 type slots struct {
 	total int
 	queue *budget
 
 	mu      sync.Mutex
 	holders map[*exchange]*claim
-	// slow and ranked have the remaining results of the last search. searchAt is the time of the
+	// slow, ranked and neighbors have the remaining results of the last search. searchAt is the time of the
 	// next one.
 	slow, ranked []slowRequest
+	neighbors    neighbors
 	searchAt     time.Duration
 	// noVictim caches the kinds of writes that may end no request in slow, until the next search.
 	noVictim map[writeKind]bool
@@ -64,7 +65,8 @@ func newSlots(n int) *slots {
 
 // take gets a slot for ex. It reports whether it got one within wait.
 func (s *slots) take(ex *exchange, wait time.Duration) bool {
-	c := s.queue.claim(ex, ex.client(), 1)
+	by := ex.signer()
+	c := s.queue.add(&claim{ex: ex, size: 1, signer: by}, by.from)
 	if !c.isReady() && !s.wait(c, wait) {
 		c.release()
 		return false
@@ -87,7 +89,7 @@ func (s *slots) wait(c *claim, limit time.Duration) bool {
 	for waited := time.Duration(0); waited < limit; waited = ex.srv.clock() - began {
 		if s.endSlowest(c) {
 			ex.srv.overload.note(SlowRequestEnded, nil)
-		} else if waited >= preemptAfter && s.preempt(c) {
+		} else if waited >= preemptAfter && (s.preempt(c) || s.preemptNeighbor(c)) {
 			ex.srv.overload.note(RequestPreempted, nil)
 		}
 		timer.Reset(min(s.searchDelay(c), limit-waited))
@@ -168,6 +170,7 @@ func (s *slots) endSlowest(c *claim) bool {
 	now := c.ex.srv.clock()
 	if now >= s.searchAt {
 		s.slow, s.ranked, s.searchAt = s.search(now), s.rank(now), now+searchInterval
+		s.neighbors = groupBySigner(s.ranked)
 		s.queue.shrinkReserve(now)
 		clear(s.noVictim)
 	}
