@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"fmt"
@@ -224,4 +225,36 @@ func TestFewDescriptorsLimitTheConnections(t *testing.T) {
 	n := newNeighbour(t, srv)
 	n.works(t, false, crowd(t, srv, "127.0.0.2", 1200, ""))
 	require.NotZero(t, turnedAway(t, srv, "connection_evicted"))
+}
+
+// The minimum rate applies after the first minute, so only the gate runs this test.
+func TestOnlyBodiesBelowTheMinimumRateAreEnded(t *testing.T) {
+	if !required {
+		t.Skip("takes more than a minute; set CATENA_E2E_REQUIRED")
+	}
+	t.Parallel()
+	srv := serve(t, false)
+	newNeighbour(t, srv)
+	const seconds = 65
+	upload := func(rate int) <-chan string {
+		c, err := net.Dial("tcp", srv.S3)
+		require.NoError(t, err)
+		t.Cleanup(func() { c.Close() })
+		go func() {
+			_, err := fmt.Fprintf(c, "%sContent-Length: %d\r\n\r\n", presigned(srv, http.MethodPut, "/calm/mobile"), seconds*rate)
+			for i := 0; i < seconds && err == nil; i++ {
+				time.Sleep(time.Second)
+				_, err = c.Write(make([]byte, rate))
+			}
+		}()
+		line := make(chan string, 1)
+		go func() {
+			text, _ := bufio.NewReader(c).ReadString('\n') // empty after an error
+			line <- strings.TrimSpace(text)
+		}()
+		return line
+	}
+	trickle, mobile := upload(100), upload(2<<10)
+	require.Equal(t, "HTTP/1.1 400 Bad Request", <-trickle)
+	require.Equal(t, "HTTP/1.1 200 OK", <-mobile)
 }
