@@ -74,8 +74,6 @@ type claim struct {
 	listed keyRange
 	// credential is only set if the claim has to wait.
 	credential credential
-	// signer is only set for slots.
-	signer signer
 }
 
 // noWait is the ready of claims that need not wait.

@@ -281,7 +281,7 @@ var (
 // request's. cause becomes its response. If it is nil, the response depends on the wait.
 func (c *conn) interrupt(cancel context.CancelCauseFunc, cause *s3err.Error) bool {
 	w := waitKind(c.pace.wait.Load())
-	if w == waitNone || w == waitProcessor && cause == nil {
+	if w == waitNone || w == waitTurn && cause == nil {
 		return false
 	}
 	if w == waitQueue && cause == nil {
@@ -331,7 +331,7 @@ func (c *conn) fail(err error) {
 
 // writeTimeout returns the time in which the client must receive a piece.
 func (c *conn) writeTimeout() time.Duration {
-	if c.interruptedIn(waitRead) || c.interruptedIn(waitQueue) || c.interruptedIn(waitProcessor) {
+	if c.interruptedIn(waitRead) || c.interruptedIn(waitQueue) || c.interruptedIn(waitTurn) {
 		return c.srv.cfg.LingerTimeout // the request has lost its slot
 	}
 	return c.srv.cfg.WriteTimeout

@@ -60,6 +60,8 @@ type exchange struct {
 	writeErr   error
 	stages     stage.Times
 	space      space.Usage
+	// isAuthenticated is set after req, so that other goroutines may read that.
+	isAuthenticated atomic.Bool
 	// awaitsHashing is set while the body waits for a turn to be hashed.
 	awaitsHashing atomic.Bool
 	// clientWait is the total of the finished waits for the client, for other goroutines.
@@ -79,7 +81,7 @@ func (s *Server) serve(ctx *fasthttp.RequestCtx) {
 	c.pace.reset()
 	c.wire = newWire(c, c.head)
 	s.cfg.Observer.RequestStarted()
-	base := context.WithValue(s.ctx, exchangeKey{}, ex)
+	base := stage.WithWaiter(context.WithValue(s.ctx, exchangeKey{}, ex), ex)
 	ex.ctx, ex.cancel = context.WithCancelCause(space.With(stage.With(base, &ex.stages), &ex.space))
 	c.disconnect.begin(ex)
 	defer c.disconnect.end()
@@ -271,6 +273,7 @@ func (ex *exchange) createRequest(res *sigv4.Result) (err error) {
 		Service: res.Service, SignedAt: res.SignedAt, Params: ex.call.params,
 	}
 	ex.publish(func() { ex.req = req })
+	ex.isAuthenticated.Store(true)
 	if ex.req.Permit, err = ex.srv.cfg.Authorize(ex.ctx, ex.req); err != nil {
 		return err
 	}

@@ -41,14 +41,20 @@ func (ex *exchange) awaitProcessor(b *budget) *claim {
 		return c
 	}
 	defer ex.stages.Record(stage.Queue, time.Now())
-	ex.c.pace.wait.Store(int32(waitProcessor))
-	defer ex.c.pace.wait.Store(int32(waitNone))
+	ex.BeginWait()
+	defer ex.EndWait()
 	select {
 	case <-c.ready:
 	case <-ex.ctx.Done():
 	}
 	return c
 }
+
+// BeginWait implements stage.Waiter. Until EndWait, another request can preempt ex.
+func (ex *exchange) BeginWait() { ex.c.pace.wait.Store(int32(waitTurn)) }
+
+// EndWait implements stage.Waiter.
+func (ex *exchange) EndWait() { ex.c.pace.wait.Store(int32(waitNone)) }
 
 // bodyLength returns the announced length of the body, or the largest number if the client has announced none.
 func (ex *exchange) bodyLength() int64 {

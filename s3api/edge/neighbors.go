@@ -6,56 +6,79 @@ import (
 	"slices"
 )
 
-// Many clients can share a network, as behind NAT. If one of them holds the network's slots with requests that are fast enough, neither
-// slots nor fairness ends any, and its neighbors would be refused. So a request that has waited for preemptAfter takes the slot of the
-// signer with the most requests in its own network. It gets that slot directly, because the same signer also fills the network's queue.
+// Many clients can share a network, as behind NAT. If one of them holds the network's slots with requests that are not slow, neither
+// slots nor fairness ends any, and its neighbors would be refused. So a request that has waited for preemptAfter takes a slot of the
+// credential with the most requests in its own network. It gets that slot directly, because the same client also fills the network's queue.
 //
-// The signer of a waiting request is not verified yet. So an anonymous neighbor can end requests too, but only of a signer with more
-// than an eighth of all slots, and only while no slot is free.
+// A waiting request is not authenticated yet. So an anonymous neighbor can end requests too, but only while no slot is free and the
+// network has more than an eighth of them.
 
-// signerShare is the inverse of the share of all slots that a signer never loses to its neighbors.
-const signerShare = 8
+// safeNetworkShare is the inverse of the share of all slots up to which the clients of a network do not preempt each other.
+const safeNetworkShare = 8
 
-var errNeighbor = errors.New("access key or presigned URLs had the most slots of their network while others there needed one")
+var errNeighbor = errors.New("credential had the most slots of its network while others there needed one")
 
-// neighbors has the slots of each signer at the last search.
+// neighbors describes who had the slots of one network at the last search.
 type neighbors struct {
-	slots   map[signer][]*claim // the slowest request is the last
-	largest map[netip.Prefix]signer
+	total int
+	// slots has the slots of each credential. The slowest request is the last.
+	slots   map[credential][]*claim
+	largest credential
+	// byKey has the credential that a waiting request probably has, by signer.key. If several match, it is the one with the most slots.
+	byKey map[string]credential
 }
 
-// groupBySigner groups the result of slots.rank.
-func groupBySigner(ranked []slowRequest) neighbors {
-	n := neighbors{slots: map[signer][]*claim{}, largest: map[netip.Prefix]signer{}}
+// groupNeighbors groups the result of slots.rank by network. It omits requests that are not authenticated yet.
+func groupNeighbors(ranked []slowRequest) map[netip.Prefix]*neighbors {
+	all := map[netip.Prefix]*neighbors{}
 	for _, r := range ranked {
-		by := r.slot.signer
-		n.slots[by] = append(n.slots[by], r.slot)
-		if largest, ok := n.largest[by.from]; !ok || len(n.slots[by]) > len(n.slots[largest]) {
-			n.largest[by.from] = by
+		if !r.slot.ex.isAuthenticated.Load() {
+			continue
 		}
+		from := r.slot.from.prefix
+		if all[from] == nil {
+			all[from] = &neighbors{slots: map[credential][]*claim{}, byKey: map[string]credential{}}
+		}
+		all[from].add(r.slot)
 	}
-	return n
+	return all
 }
 
-// nextVictim removes and returns the next slot that a signer may take from a neighbor, or nil. safe is the number of slots that the
-// neighbor keeps.
-func (n neighbors) nextVictim(of signer, safe int) *claim {
-	largest := n.largest[of.from]
-	slots := n.slots[largest]
-	if len(slots) <= safe || !clearlyFewer(int64(len(n.slots[of])), int64(len(slots))) {
+func (n *neighbors) add(slot *claim) {
+	cred, key := slot.ex.credential(), slot.ex.req.Principal.AccessKey
+	if cred.isDelegated {
+		key = ""
+	}
+	n.total++
+	n.slots[cred] = append(n.slots[cred], slot)
+	if n.held(cred) > n.held(n.largest) {
+		n.largest = cred
+	}
+	if n.held(cred) > n.held(n.byKey[key]) {
+		n.byKey[key] = cred
+	}
+}
+
+func (n *neighbors) held(cred credential) int64 { return int64(len(n.slots[cred])) }
+
+// nextVictim removes and returns the next slot that a request with this signer.key may take, or nil. n may be nil.
+func (n *neighbors) nextVictim(key string, f fairness) *claim {
+	if n == nil || int64(n.total) <= f.total/safeNetworkShare || !f.mayPreempt(n.held(n.byKey[key]), n.held(n.largest)) {
 		return nil
 	}
-	n.slots[largest] = slots[:len(slots)-1]
+	slots := n.slots[n.largest]
+	n.slots[n.largest], n.total = slots[:len(slots)-1], n.total-1
 	return slots[len(slots)-1]
 }
 
-// preemptNeighbor ends a request of another signer in the network of c, and gives its slot to c. It reports whether it ended one.
+// preemptNeighbor ends a request of another credential in the network of c, and gives its slot to c. It reports whether it ended one.
 func (s *slots) preemptNeighbor(c *claim) bool {
+	by := c.ex.signer()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	handOver := func(slot *claim) { s.queue.handOver(slot, c) }
 	for !c.isReady() {
-		slot := s.neighbors.nextVictim(c.signer, max(s.total/signerShare, 1))
+		slot := s.neighbors[by.from].nextVictim(by.key, fairness{total: int64(s.total)})
 		if slot == nil {
 			break
 		}

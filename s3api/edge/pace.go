@@ -17,8 +17,8 @@ const (
 	waitRead           // for data from the client
 	waitWrite          // for the client to accept data
 	waitQueue          // for other requests (Request.beginQueue)
-	// waitProcessor is a short wait for a processor, or for the turn of a frame. It is no reason to end a request, but preempt may.
-	waitProcessor
+	// waitTurn is a wait for a processor, for the turn of a frame, or in stage.Wait. It is no reason to end a request, but preempt may.
+	waitTurn
 )
 
 // rate is a speed in bytes per second, against which clients are measured.
@@ -100,7 +100,7 @@ func (p *pace) lag(now time.Duration) (slow, crowded time.Duration) {
 // isWaiting reports whether the request is waiting for its client or in a queue.
 func (p *pace) isWaiting() bool {
 	w := waitKind(p.wait.Load())
-	return w != waitNone && w != waitProcessor
+	return w != waitNone && w != waitTurn
 }
 
 // isSlow reports whether the request is so far behind that another one may take its place.

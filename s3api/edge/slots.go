@@ -34,7 +34,7 @@ const (
 // slots limits the number of requests in progress. When no slot is free, requests wait for one, and
 // client networks take turns. Meanwhile the slowest requests lose theirs. So slow requests may hold
 // every slot while no other request needs one. If no request is slow, a network with many slots loses
-// some to others (fairness), and so does a signer with many slots within its network (neighbors).
+// some to others (fairness), and so does a credential with many slots within its network (neighbors).
 type slots struct {
 	total int
 	queue *budget
@@ -44,7 +44,7 @@ type slots struct {
 	// slow, ranked and neighbors have the remaining results of the last search. searchAt is the time of the
 	// next one.
 	slow, ranked []slowRequest
-	neighbors    neighbors
+	neighbors    map[netip.Prefix]*neighbors
 	searchAt     time.Duration
 	// noVictim caches the kinds of writes that may end no request in slow, until the next search.
 	noVictim map[writeKind]bool
@@ -65,8 +65,7 @@ func newSlots(n int) *slots {
 
 // take gets a slot for ex. It reports whether it got one within wait.
 func (s *slots) take(ex *exchange, wait time.Duration) bool {
-	by := ex.signer()
-	c := s.queue.add(&claim{ex: ex, size: 1, signer: by}, by.from)
+	c := s.queue.claim(ex, ex.client(), 1)
 	if !c.isReady() && !s.wait(c, wait) {
 		c.release()
 		return false
@@ -170,7 +169,7 @@ func (s *slots) endSlowest(c *claim) bool {
 	now := c.ex.srv.clock()
 	if now >= s.searchAt {
 		s.slow, s.ranked, s.searchAt = s.search(now), s.rank(now), now+searchInterval
-		s.neighbors = groupBySigner(s.ranked)
+		s.neighbors = groupNeighbors(s.ranked)
 		s.queue.shrinkReserve(now)
 		clear(s.noVictim)
 	}

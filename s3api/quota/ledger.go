@@ -183,13 +183,14 @@ func (l *ledger) await(ctx context.Context, deadline time.Time) (isDone bool) {
 		return false
 	}
 	l.mu.Unlock()
+	end := stage.Wait(ctx)
 	select {
 	case <-done:
 		isDone = true
 	case <-time.After(deadline.Sub(now)):
 	case <-ctx.Done():
 	}
-	stage.Record(ctx, stage.Queue, now)
+	end()
 	l.mu.Lock()
 	return isDone
 }

@@ -109,3 +109,32 @@ func Queued(ctx context.Context) time.Duration {
 	}
 	return 0
 }
+
+// Waiter is told when its request waits in Wait.
+type Waiter interface {
+	BeginWait()
+	EndWait()
+}
+
+type waiterKey struct{}
+
+// WithWaiter returns a context whose request reports its waits to w.
+func WithWaiter(ctx context.Context, w Waiter) context.Context {
+	return context.WithValue(ctx, waiterKey{}, w)
+}
+
+// Wait begins a wait for other requests, and end records it as Queue. Meanwhile an overloaded server may cancel ctx to take
+// the request's slot. A client that can make its requests wait elsewhere could hold all slots with them.
+func Wait(ctx context.Context) (end func()) {
+	t, _ := ctx.Value(key{}).(*Times)
+	w, _ := ctx.Value(waiterKey{}).(Waiter)
+	began := time.Now()
+	if t == nil || w == nil {
+		return func() { t.Record(Queue, began) }
+	}
+	w.BeginWait()
+	return func() {
+		w.EndWait()
+		t.Record(Queue, began)
+	}
+}
