@@ -80,8 +80,11 @@ type Directory struct {
 	reloading     *semaphore.Weighted // guards nextReload
 	nextReload    time.Time
 
-	writers     queues
-	reserveUsed map[allowance]int // guarded by the gateway's queue in writers
+	writers  queues
+	throttle throttle
+	// gatewayQueue guards the following fields.
+	reserveUsed map[allowance]int
+	large       largeEntries
 }
 
 // state is the newest snapshot, and the last refresh that succeeded.

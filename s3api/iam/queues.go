@@ -5,6 +5,8 @@ import (
 	"sync"
 
 	"golang.org/x/sync/semaphore"
+
+	"catena/s3api/stage"
 )
 
 // maxQueued is how many transactions may wait in one queue.
@@ -21,18 +23,21 @@ type queue struct {
 	users int
 }
 
-// queueNames returns the queues that a caller's transaction passes: its own, its account's and the
-// gateway's. So a flood takes only one place in the next queue, and cannot starve the transaction
-// that revokes its key. Roots skip the account's queue, and the operator waits only in the last.
-func queueNames(caller *Identity) []string {
+// gatewayQueue is the last queue of every transaction.
+const gatewayQueue = "gateway"
+
+// callerQueues returns the queues that a caller's transaction passes before gatewayQueue: its own and its account's. So a flood
+// takes only one place in the next queue, and cannot starve the transaction that revokes its key. Roots skip the account's queue,
+// and the operator skips both.
+func callerQueues(caller *Identity) []string {
 	if caller == nil {
-		return []string{"gateway"}
+		return nil
 	}
 	own := "caller/" + caller.originName()
 	if caller.Principal.Root {
-		return []string{own, "gateway"}
+		return []string{own}
 	}
-	return []string{own, "account/" + caller.Entity.Account, "gateway"}
+	return []string{own, "account/" + caller.Entity.Account}
 }
 
 // run takes the named locks in order and calls f.
@@ -42,11 +47,20 @@ func (qs *queues) run(ctx context.Context, names []string, f func() error) error
 	}
 	q, position := qs.join(names[0])
 	defer qs.leave(names[0])
-	if position > maxQueued || q.lock.Acquire(ctx, 1) != nil {
-		return Errorf(Throttling, "Too many changes are waiting. Please reduce your request rate.")
+	if position > maxQueued || q.acquire(ctx) != nil {
+		return errThrottled()
 	}
 	defer q.lock.Release(1)
 	return qs.run(ctx, names[1:], f)
+}
+
+func (q *queue) acquire(ctx context.Context) error {
+	defer stage.Wait(ctx)()
+	return q.lock.Acquire(ctx, 1)
+}
+
+func errThrottled() error {
+	return Errorf(Throttling, "Too many changes are waiting. Please reduce your request rate.")
 }
 
 func (qs *queues) join(name string) (q *queue, position int) {

@@ -2,6 +2,7 @@ package iam
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"catena/s3api/objects"
@@ -20,10 +21,14 @@ const (
 	minReservePause = 125 * time.Millisecond
 )
 
-// allowance identifies the callers that share reserveGrowth. A root has its own, so that its users cannot use it up.
+// allowance identifies the callers that share reserveGrowth and writeRate. A root has its own, so that its users cannot use it up.
 type allowance struct {
 	account string
 	isRoot  bool
+}
+
+func allowanceOf(caller *Identity) allowance {
+	return allowance{caller.Entity.Account, caller.Principal.Root}
 }
 
 // write commits the records of a transaction. It uses the reserve if the store is full.
@@ -39,7 +44,8 @@ func (u *update) write(ctx context.Context, base *Snapshot, tx *Tx, records []ob
 		return err
 	}
 	if seq := tx.seq + 1; seq > reserveLogLength {
-		records = append(records, objects.Record{Name: logName(seq - reserveLogLength)})
+		old := logName(seq - reserveLogLength) // largeEntries may delete it too, and names must be distinct
+		records = append(slices.DeleteFunc(records, func(r objects.Record) bool { return r.Name == old }), objects.Record{Name: old})
 	}
 	u.pause = reservePause(records)
 	return u.dir.cfg.Records.CommitRecordsInReserve(ctx, seqAt(tx.seq), records)
@@ -50,7 +56,7 @@ func (u *update) chargeGrowth(base *Snapshot, tx *Tx) error {
 	if u.caller == nil {
 		return nil
 	}
-	a := allowance{u.caller.Entity.Account, u.caller.Principal.Root}
+	a := allowanceOf(u.caller)
 	growth := max(tx.accountBytes(a.account)-base.accountBytes(a.account)-u.charged, 0)
 	if u.dir.reserveUsed[a]+growth > reserveGrowth {
 		return &objects.Error{Kind: objects.KindFull}
@@ -61,9 +67,5 @@ func (u *update) chargeGrowth(base *Snapshot, tx *Tx) error {
 }
 
 func reservePause(records []objects.Record) time.Duration {
-	size := 0
-	for _, r := range records {
-		size += len(r.Value)
-	}
-	return max(time.Duration(size)*time.Second/reserveRate, minReservePause)
+	return max(time.Duration(sizeOf(records))*time.Second/reserveRate, minReservePause)
 }

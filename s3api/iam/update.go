@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	mathrand "math/rand/v2"
+	"slices"
 	"time"
 
 	"catena/s3api/objects"
@@ -27,15 +28,23 @@ const (
 func (d *Directory) Update(ctx context.Context, caller *Identity, f func(*Tx) error) error {
 	ctx, cancel := context.WithTimeout(ctx, updateTimeout)
 	defer cancel()
-	return d.writers.run(ctx, queueNames(caller), func() error {
-		u := &update{dir: d, caller: caller, nonce: rand.Text()}
-		err := u.run(ctx, f)
-		if u.reserved {
-			u.swapReservation(ctx, u.nonce, "")
+	return d.writers.run(ctx, callerQueues(caller), func() error {
+		if err := d.throttle.wait(ctx, caller); err != nil {
+			return err
 		}
-		time.Sleep(u.pause) // ignores ctx, or a client could skip it by disconnecting
-		return err
+		return d.writers.run(ctx, []string{gatewayQueue}, func() error { return d.transact(ctx, caller, f) })
 	})
+}
+
+// transact is Update for a transaction that has passed all queues.
+func (d *Directory) transact(ctx context.Context, caller *Identity, f func(*Tx) error) error {
+	u := &update{dir: d, caller: caller, nonce: rand.Text()}
+	err := u.run(ctx, f)
+	if u.reserved {
+		u.swapReservation(ctx, u.nonce, "")
+	}
+	time.Sleep(u.pause) // ignores ctx, or a client could skip it by disconnecting
+	return err
 }
 
 // update holds the state of one call of Update across its attempts.
@@ -110,18 +119,33 @@ func (u *update) commit(ctx context.Context, base *Snapshot, tx *Tx) error {
 	if err != nil {
 		return err
 	}
-	store, seq := u.dir.cfg.Records, tx.seq+1
+	seq := tx.seq + 1
 	records := append(tx.records(), seqAt(seq), objects.Record{Name: logName(seq), Value: entry})
 	if seq > logLength {
 		records = append(records, objects.Record{Name: logName(seq - logLength)})
 	}
-	err = u.write(ctx, base, tx, records)
+	large := u.dir.large.with(seq, len(entry))
+	deletions := large.deletions()
+	err = u.checkOutcome(ctx, u.write(ctx, base, tx, slices.Concat(records, deletions)), seq, entry)
+	switch kind := objects.KindOf(err); {
+	case err == nil:
+		large = large[len(deletions):]
+	case kind == objects.KindConflict || kind == objects.KindFull:
+		return err
+	}
+	// A client can cause an unknown outcome by disconnecting. So that counts as a write, but not as a deletion.
+	u.dir.large = large
+	u.dir.throttle.charge(u.caller, records)
+	return err
+}
+
+// checkOutcome returns the error of a commit, or nil if its log entry was written nevertheless. A commit that is resent after a
+// lost reply conflicts with itself. Running the transaction again would, for example, create a second key.
+func (u *update) checkOutcome(ctx context.Context, err error, seq uint64, entry []byte) error {
 	if kind := objects.KindOf(err); kind != objects.KindConflict && kind != objects.KindUnknown {
 		return err
 	}
-	// A commit that is resent after a lost reply conflicts with itself. Running the transaction
-	// again would, for example, create a second key.
-	page, _, scanErr := store.ScanRecords(ctx, logName(seq), "")
+	page, _, scanErr := u.dir.cfg.Records.ScanRecords(ctx, logName(seq), "")
 	if scanErr != nil || len(page) == 1 && bytes.Equal(page[0].Value, entry) {
 		return scanErr
 	}
