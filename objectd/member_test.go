@@ -135,6 +135,27 @@ func TestDamagedChunkIsRepairedFromOtherNodes(t *testing.T) {
 	}
 }
 
+// Regression: nothing repairs a former member. Its damage kept the alert on for a day, and status said that no copy was intact.
+func TestDamageOfAFormerMemberCountsOnlyIfItsChainLacksACopy(t *testing.T) {
+	bubbletest.Run(t, func(t *testing.T) {
+		s, id := spreadWithChunk(t, 3)
+		s.setMap(mapWithoutFirst(2))
+		time.Sleep(time.Second)
+		replaceContent(t, s.mems[0], spreadContent, damage(spreadContent))
+		st, key := s.nodes[0].disks()[disk1(0)].st, store.Key{Chain: dataChain, Incarnation: 1}
+		require.ErrorIs(t, st.ReadChunk(key, id, make([]byte, len(spreadContent)), 0), store.ErrDamaged)
+		require.Zero(t, st.Stats().Damaged)
+		require.NotZero(t, st.Stats().DamagedReads, "the disk is still suspect")
+
+		m := mapWithoutFirst(3)
+		short := m.Chains[dataChain]
+		short.Factor = 3
+		m.Chains[dataChain] = short
+		s.setMap(m)
+		require.Equal(t, 1, st.Stats().Damaged)
+	})
+}
+
 func TestDamagedPayloadIsRepairedFromAnotherNode(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		s := startSpread(newHost(t, 3))

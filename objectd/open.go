@@ -55,6 +55,7 @@ func (n *Node) openStore(d *disk, dc DiskConfig, cache *store.Cache) (*store.Sto
 	n.opening.Go(func() {
 		sc := n.cfg.storeConfig(dc, cache, func(err error) { n.diskFailed(d, err) })
 		sc.OnDamage = func(k store.Key, err error) { n.reportRowDamage(d, k, err) }
+		sc.IsNeeded = func(k store.Key) bool { return n.isNeeded(d, k) }
 		st, err := store.Open(sc)
 		select {
 		case opened <- result{st, err}:

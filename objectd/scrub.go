@@ -100,15 +100,17 @@ func (t scrubTarget) addressOf(k store.Key) address {
 	return address{k.Chain, chain.ReplicaID{Store: t.disk.id, Incarnation: k.Incarnation}}
 }
 
-// isNeeded reports whether a replica is a member, or its chain lacks one. Any other replica awaits its removal, and nothing
-// would repair it.
-func (t scrubTarget) isNeeded(k store.Key) bool {
-	m := t.node.Map()
+func (t scrubTarget) isNeeded(k store.Key) bool { return t.node.isNeeded(t.disk, k) }
+
+// isNeeded reports whether a replica on a disk is a member, or its chain lacks one. Any other replica awaits its removal, and
+// nothing would repair it.
+func (n *Node) isNeeded(d *disk, k store.Key) bool {
+	m := n.Map()
 	if m == nil {
 		return true
 	}
 	c, ok := m.Chains[k.Chain]
-	return !ok || c.Member(t.addressOf(k).replica) || len(c.Serving) < int(c.Factor)
+	return !ok || c.Member(chain.ReplicaID{Store: d.id, Incarnation: k.Incarnation}) || len(c.Serving) < int(c.Factor)
 }
 
 // repairPayload repairs a payload in place. The masters learn of the damage only if that fails, because they would replace the

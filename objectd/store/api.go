@@ -121,7 +121,7 @@ type Stats struct {
 	RecordSegments, ChunkSegments, FreeSegments int
 	Bytes                                       int64
 	// Chunks includes Damaged chunks but not Quarantined ones. ChunkBytes is the size of
-	// them all; content that clones share counts once.
+	// them all; content that clones share counts once. Damaged omits the replicas that Config.IsNeeded rejects.
 	Chunks, Quarantined, Damaged int
 	ChunkBytes                   int64
 	// DamagedReads counts the reads that found damaged data since the store was created.

@@ -68,6 +68,8 @@ type Config struct {
 	// OnDamage is called when compaction finds that the payload of a replica's row is damaged. The row should
 	// then be repaired: see RepairPayload. OnDamage must not wait for the store. May be nil.
 	OnDamage func(Key, error)
+	// IsNeeded reports whether the damaged chunks of a replica count in Stats and metrics. It must not block. If it is nil, all count.
+	IsNeeded func(Key) bool
 	// Logger and Registerer may be nil. Metrics have the label store. The Logger should
 	// already carry the store's id: the store adds no such attribute.
 	Logger     *slog.Logger

@@ -85,10 +85,16 @@ func (d *damaged) get(k Key, id chain.ChunkID) (why string, ok bool) {
 	return why, ok
 }
 
-func (d *damaged) count() int {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return len(d.why)
+// countDamaged returns the number of damaged chunks in the replicas that Config.IsNeeded accepts.
+func (s *Store) countDamaged() (n int) {
+	s.damaged.mu.Lock()
+	defer s.damaged.mu.Unlock()
+	for k := range s.damaged.why {
+		if s.cfg.IsNeeded == nil || s.cfg.IsNeeded(k.key) {
+			n++
+		}
+	}
+	return n
 }
 
 // IsDamaged reports whether Damaged would return a chunk.

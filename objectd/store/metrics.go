@@ -99,7 +99,7 @@ func (m *metrics) addChunkGauges(s *Store) {
 	add("reserved_bytes", "Space reserved for chunks that are being written.", func(st space.Stats) float64 { return float64(st.Reserved) })
 	add("quarantined_chunks", "Quarantined copies. They are no longer used and are dropped after the grace period.", func(st space.Stats) float64 { return float64(st.Quarantined) })
 	add("quarantined_bytes", "Size of the quarantined copies.", func(st space.Stats) float64 { return float64(st.QuarantinedBytes) })
-	m.addGauge("damaged_chunks", "Chunks that a read found damaged and that are not repaired yet.", func() float64 { return float64(s.damaged.count()) })
+	m.addGauge("damaged_chunks", "Chunks that a read found damaged and that are not repaired yet.", func() float64 { return float64(s.countDamaged()) })
 	m.addGauge("failing", "1 if the disk has damaged a copy that a repair had just written.", func() float64 {
 		if s.IsFailing() {
 			return 1

@@ -234,7 +234,7 @@ func (s *Store) Stats() Stats {
 	n, bytes := s.segs.Count()
 	st := Stats{
 		Failed: s.Failed(), RecordSegments: n[segment.Record], ChunkSegments: n[segment.Chunk], FreeSegments: n[segment.Free], Bytes: bytes,
-		LastRecord: s.completed.Load(), Replay: s.floor.Load(), Damaged: s.damaged.count(), DamagedReads: s.damagedReads.n.Load(),
+		LastRecord: s.completed.Load(), Replay: s.floor.Load(), Damaged: s.countDamaged(), DamagedReads: s.damagedReads.n.Load(),
 	}
 	sp := s.space.Stats()
 	st.Chunks, st.Quarantined, st.ChunkBytes, st.ReservedBytes = sp.Chunks, sp.Quarantined, sp.Bytes, sp.Reserved
