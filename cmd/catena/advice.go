@@ -44,8 +44,9 @@ type absence struct {
 	// rebuilt is set if the next start repairs the damage. full is set if the disk was full when the store
 	// was last in use.
 	rebuilt, full bool
-	// found is the other store that the start found in its directory; zero if none.
-	found chain.StoreID
+	// found is the other store that the start found in its directory; zero if none. foundLive is set if that one is in use.
+	found     chain.StoreID
+	foundLive bool
 	// hung is set if this process stopped using the store because its disk hung.
 	hung bool
 	// removed is set if this process stopped using the store because one of its files was removed, and truncated if
@@ -219,6 +220,8 @@ func (c *absence) replaceAdvice(path string, broken bool) string {
 		return never + "; if it is lost for good, " + seeChains
 	case c.whyKeep != "":
 		return never + " yet: " + c.whyKeep
+	case c.foundLive:
+		return fmt.Sprintf("store %.8s at %s is in use, so do not empty it; if the absent store is lost for good, %s", c.found, path, replaceCommand(c.id.String()))
 	case c.hidden && !c.found.IsZero():
 		return "keep the contents of that disk until catena_master_chains_below_factor is 0; after that, you can empty it, copy the store to it, and mount it again"
 	case !c.found.IsZero() && !c.complete:

@@ -82,6 +82,9 @@ func printDirs(b *strings.Builder, ignored []admin.IgnoredDir, stateDirError str
 		}
 		fmt.Fprintf(b, "  directory %s%s is not used: %s\n", below, d.Path, d.Reason)
 	}
+	if len(ignored) > 0 {
+		b.WriteString("    (as the server found when it started)\n")
+	}
 	if stateDirError != "" {
 		fmt.Fprintf(b, "  the state directory cannot be written: %s\n"+
 			"    a later start may create a new cluster if no disk is mounted, or use older copies of the directories\n"+

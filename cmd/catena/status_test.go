@@ -299,6 +299,9 @@ func TestAdviceForAbsentStores(t *testing.T) {
 		"its old disk is mounted over it": {hour, absence{found: chain.StoreID{0xab}, hidden: true, tooFewStores: true}, isFull +
 			"to bring it back, stop the server, unmount the disk at /d2, and restart; keep the contents of that disk until catena_master_chains_below_factor is 0; " +
 			"after that, you can empty it, copy the store to it, and mount it again"},
+		"a live store is mounted over it": {hour, absence{found: chain.StoreID{0xab}, foundLive: true, hidden: true, tooFewStores: true}, isFull +
+			"to bring it back, stop the server, unmount the disk at /d2, and restart; store ab000000 at /d2 is in use, so do not empty it; " +
+			"if the absent store is lost for good, " + command},
 		"an empty disk is mounted over it": {hour, absence{hidden: true}, noLonger +
 			"to bring it back, stop the server, unmount the disk at /d2, and restart; " +
 			"if its data is lost for good, run `catena store replace 00000000 /d2 --ignore-mounts`: the mounted disk is filled from the other stores"},
