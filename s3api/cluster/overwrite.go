@@ -76,7 +76,7 @@ func (r *request) awaitOverwrite(ctx context.Context, bucket chain.BucketID, siz
 	if wait == 0 {
 		return nil
 	}
-	defer stage.Wait(ctx)()
+	defer stage.BeginWait(ctx)()
 	if !pause(ctx, wait) {
 		return r.chainError(ctx.Err(), false)
 	}

@@ -45,7 +45,7 @@ func (c *Cluster) commandWithRoom(ctx context.Context, a tablet.Action, write fu
 
 // awaitRoom waits a moment for space that is being freed. It returns false if there is none, or if ctx ends.
 func (c *Cluster) awaitRoom(ctx context.Context) bool {
-	defer stage.Wait(ctx)()
+	defer stage.BeginWait(ctx)()
 	return c.cfg.MakeRoom(ctx) && pause(ctx, retryPause)
 }
 

@@ -12,8 +12,8 @@ import (
 
 // credential is what a request was authenticated with. All anonymous requests have the same one. It is zero before authentication.
 type credential struct {
-	isKnown bool
-	origin  string
+	isKnown, isAnonymous bool
+	origin               string
 	// isDelegated separates the URLs and forms that a key has signed for others from the requests of its owner.
 	isDelegated bool
 }
@@ -23,7 +23,17 @@ func (ex *exchange) credential() credential {
 	if ex == nil || ex.req == nil {
 		return credential{}
 	}
-	return credential{isKnown: true, origin: ex.req.Principal.Origin, isDelegated: ex.req.Auth != sigv4.AuthHeader}
+	return credentialOf(&ex.req.Principal, ex.req.Auth)
+}
+
+func credentialOf(p *sigv4.Principal, kind sigv4.AuthKind) credential {
+	return credential{isKnown: true, isAnonymous: p.Anonymous, origin: p.Origin, isDelegated: kind != sigv4.AuthHeader}
+}
+
+// noteVerified makes the credential of the request visible to other goroutines.
+func (ex *exchange) noteVerified(res *sigv4.Result) {
+	cred := credentialOf(&res.Principal, res.Kind)
+	ex.verified.Store(&cred)
 }
 
 // endTurnOf moves all networks that wait with a credential behind the others, and keeps the order otherwise. The caller holds mu.

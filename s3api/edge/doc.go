@@ -48,7 +48,7 @@
 //     use all slots (slots).
 //   - While slots are scarce, an upload takes one only after the start of its body has arrived (awaitBody).
 //   - A request that waits longer preempts one of the network with the most slots, so that a few
-//     networks cannot use all slots either (fairness). Within a network, it preempts one of the credential with the most (neighbors).
+//     networks cannot use all slots either (fairness). Within a network, it preempts one of the credential with the most (neighbors.go).
 //   - A request ends when its client has received almost all of the response, not when the kernel
 //     has buffered it. If the client is disconnected, the kernel discards the rest (awaitReader,
 //     conn.reset).

@@ -60,8 +60,10 @@ type exchange struct {
 	writeErr   error
 	stages     stage.Times
 	space      space.Usage
-	// isAuthenticated is set after req, so that other goroutines may read that.
-	isAuthenticated atomic.Bool
+	// verified is the credential once the signature has been checked. That can be before the request has a slot, and
+	// triedEarly is set after such an attempt.
+	verified   atomic.Pointer[credential]
+	triedEarly bool
 	// awaitsHashing is set while the body waits for a turn to be hashed.
 	awaitsHashing atomic.Bool
 	// clientWait is the total of the finished waits for the client, for other goroutines.
@@ -143,6 +145,7 @@ func (ex *exchange) run() (resp *Response, err error) {
 		ex.c.authenticated = true
 	}
 	ex.principal = &res.Principal
+	ex.noteVerified(res)
 	ex.joinParty(res.URLSignature)
 	if err := ex.createRequest(res); err != nil {
 		return nil, err
@@ -273,7 +276,6 @@ func (ex *exchange) createRequest(res *sigv4.Result) (err error) {
 		Service: res.Service, SignedAt: res.SignedAt, Params: ex.call.params,
 	}
 	ex.publish(func() { ex.req = req })
-	ex.isAuthenticated.Store(true)
 	if ex.req.Permit, err = ex.srv.cfg.Authorize(ex.ctx, ex.req); err != nil {
 		return err
 	}

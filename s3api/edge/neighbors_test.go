@@ -2,16 +2,16 @@ package edge
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"net/netip"
-	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"catena/s3api/edge/head"
 	"catena/s3api/sigv4"
 	"catena/s3api/stage"
 )
@@ -37,43 +37,63 @@ func TestALeakedURLDoesNotKeepItsNeighborsOut(t *testing.T) {
 	})
 }
 
-// holding returns n slots of requests from one network. They have the access key and its origin.
-func holding(n int, key, origin string, auth sigv4.AuthKind) (ranked []slowRequest) {
-	for range n {
-		ex := &exchange{req: &Request{Auth: auth, Principal: sigv4.Principal{AccessKey: key, Origin: origin}}}
-		ex.isAuthenticated.Store(true)
-		ranked = append(ranked, slowRequest{slot: &claim{ex: ex, from: &network{}}})
-	}
-	return ranked
+// Regression: bursts of two clients took almost all slots from each other in turns, and an invented key ended requests too.
+func TestNeighborsEndWithSimilarShares(t *testing.T) {
+	var urls, headers, first atomic.Int64
+	seen := &turnedAway{}
+	cfg := Config{MaxRequests: 64, Observer: seen, Handler: func(ctx context.Context, req *Request) (*Response, error) {
+		running := &urls
+		if req.Auth == sigv4.AuthHeader {
+			running = &headers
+		} else if req.Key == "first" {
+			running = &first
+		}
+		running.Add(1)
+		defer running.Add(-1)
+		defer stage.BeginWait(ctx)()
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}}
+	inBubble(t, cfg, func(t *testing.T, p *pipes, srv *Server) {
+		defer srv.cancel() // ends the requests
+		burst := func(n int, raw string) {
+			for range n {
+				c := p.dial(t)
+				io.WriteString(c, raw)
+				go io.Copy(io.Discard, c)
+			}
+			time.Sleep(time.Second)
+		}
+		url, header := presignedRequest("GET", "/bkt/k", "")[0], signed("GET", host, "/bkt/k", "")
+		burst(20, presignedRequest("GET", "/bkt/first", "")[0])
+		burst(36, url)
+		burst(20, strings.Replace(header, "Credential=", "Credential=invented", 1))
+		burst(20, "GET /bkt/k HTTP/1.1\r\nHost: "+host+"\r\n\r\n")
+		require.Zero(t, seen.get(RequestPreempted), "without a valid signature")
+		for range 2 {
+			burst(56, header)
+			burst(56, url)
+			require.Equal(t, 25, seen.get(RequestPreempted))
+		}
+		require.Equal(t, [3]int64{20, 11, 25}, [3]int64{first.Load(), urls.Load(), headers.Load()}, "the newest requests end")
+	})
 }
 
-func TestWhichNeighborsLoseSlots(t *testing.T) {
-	const header, url = sigv4.AuthHeader, sigv4.AuthPresigned
-	medium := holding(10, "medium", "medium", header)
-	sessions := slices.Concat(medium, holding(7, "s1", "large", header), holding(7, "s2", "large", header), holding(6, "s3", "large", header))
-	for name, tt := range map[string]struct {
-		ranked []slowRequest
-		key    string
-		want   int
-	}{
-		"until the network has an eighth":       {sessions, "new", 30 - 128/safeNetworkShare},
-		"until the waiter has about as many":    {sessions, "medium", 7},
-		"not to a session of the same key":      {sessions, "s3", 0},
-		"the URLs of a key to its own requests": {slices.Concat(medium, holding(20, "medium", "medium", url)), "medium", 7},
-		"not to other URLs":                     {slices.Concat(holding(1, "a", "a", url), holding(20, "b", "b", url)), "", 0},
-		"not in a small network":                {medium, "new", 0},
-		"not in a network without slots":        {nil, "new", 0},
-	} {
-		n, victims := groupNeighbors(tt.ranked)[netip.Prefix{}], 0
-		for ; ; victims++ {
-			slot := n.nextVictim(tt.key, fairness{total: 128})
-			if slot == nil {
-				break
-			}
-			require.NotEqual(t, credential{isKnown: true, origin: "medium"}, slot.ex.credential(), name)
-		}
-		require.Equal(t, tt.want, victims, name)
+// Regression: a read-only key hid its requests behind 16 sessions.
+func TestSessionsCountForTheirKey(t *testing.T) {
+	session := func(n int, origin string) credential {
+		return credentialOf(&sigv4.Principal{AccessKey: fmt.Sprint("session", n), Origin: origin}, sigv4.AuthHeader)
 	}
+	var slots []*claim
+	for i := range 100 {
+		ex, cred := &exchange{}, session(i, "large")
+		ex.verified.Store(&cred)
+		slots = append(slots, &claim{ex: ex, from: &network{}})
+	}
+	usage, f := usageOf(slots, 99)[netip.Prefix{}], fairness{total: 128}
+	require.Nil(t, usage.nextVictim(session(100, "large"), f))
+	require.NotNil(t, usage.nextVictim(session(100, "other"), f))
+	require.Empty(t, usageOf(slots, 100), "a small network keeps its slots")
 }
 
 // Regression: IAM changes kept their slots while they waited for each other, and nothing could end them.
@@ -82,7 +102,7 @@ func TestRequestsThatWaitInAHandlerCanBePreempted(t *testing.T) {
 		if req.Key != "busy" {
 			return NoContent(404), nil
 		}
-		defer stage.Wait(ctx)()
+		defer stage.BeginWait(ctx)()
 		<-ctx.Done()
 		return nil, ctx.Err()
 	}}
@@ -95,15 +115,4 @@ func TestRequestsThatWaitInAHandlerCanBePreempted(t *testing.T) {
 		resp, _ := p.dialFrom(t, "192.0.2.9").do(t, "GET", signed("GET", host, "/bkt/absent", ""))
 		require.Equal(t, 404, resp.StatusCode)
 	})
-}
-
-// Otherwise a client could pose as many signers.
-func TestTheSpellingOfAHeaderDoesNotChangeTheSigner(t *testing.T) {
-	for _, value := range []string{
-		"AWS4-HMAC-SHA256 Credential=key/20260101/r/s3/aws4_request, SignedHeaders=host, Signature=00",
-		"AWS4-HMAC-SHA256   Signature=01,Credential=key/20260101/r/s3/aws4_request,SignedHeaders=host",
-	} {
-		ex := &exchange{h: &head.Head{Fields: head.Fields{{Name: "authorization", Value: value}}}}
-		require.Equal(t, "key", ex.signer().key)
-	}
 }

@@ -17,7 +17,7 @@ const (
 	waitRead           // for data from the client
 	waitWrite          // for the client to accept data
 	waitQueue          // for other requests (Request.beginQueue)
-	// waitTurn is a wait for a processor, for the turn of a frame, or in stage.Wait. It is no reason to end a request, but preempt may.
+	// waitTurn is a wait for a processor, for the turn of a frame, or in stage.BeginWait. It is no reason to end a request, but preempt may.
 	waitTurn
 )
 

@@ -43,8 +43,9 @@ func isBusyReader(waiter, holder *exchange, now time.Duration) bool {
 	if behind, _ := holder.c.pace.lag(now); behind >= slowAfter || waiter.listed == (keyRange{}) {
 		return false
 	}
-	by := waiter.signer()
-	return by.key != "" && by == holder.signer()
+	a, ok := waiter.signer()
+	b, _ := holder.signer()
+	return ok && a == b
 }
 
 // nextWaiters returns the next claim of every network, and then a few of the others.

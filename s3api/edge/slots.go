@@ -2,6 +2,7 @@ package edge
 
 import (
 	"cmp"
+	"maps"
 	"net/netip"
 	"slices"
 	"sync"
@@ -34,17 +35,17 @@ const (
 // slots limits the number of requests in progress. When no slot is free, requests wait for one, and
 // client networks take turns. Meanwhile the slowest requests lose theirs. So slow requests may hold
 // every slot while no other request needs one. If no request is slow, a network with many slots loses
-// some to others (fairness), and so does a credential with many slots within its network (neighbors).
+// some to others (fairness), and so does a credential with many slots within its network (preemptNeighbor).
 type slots struct {
 	total int
 	queue *budget
 
 	mu      sync.Mutex
 	holders map[*exchange]*claim
-	// slow, ranked and neighbors have the remaining results of the last search. searchAt is the time of the
+	// slow, ranked and usage have the remaining results of the last search. searchAt is the time of the
 	// next one.
 	slow, ranked []slowRequest
-	neighbors    map[netip.Prefix]*neighbors
+	usage        map[netip.Prefix]*networkUsage
 	searchAt     time.Duration
 	// noVictim caches the kinds of writes that may end no request in slow, until the next search.
 	noVictim map[writeKind]bool
@@ -169,7 +170,7 @@ func (s *slots) endSlowest(c *claim) bool {
 	now := c.ex.srv.clock()
 	if now >= s.searchAt {
 		s.slow, s.ranked, s.searchAt = s.search(now), s.rank(now), now+searchInterval
-		s.neighbors = groupNeighbors(s.ranked)
+		s.usage = usageOf(slices.Collect(maps.Values(s.holders)), s.total/safeNetworkShare)
 		s.queue.shrinkReserve(now)
 		clear(s.noVictim)
 	}

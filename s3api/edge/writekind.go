@@ -3,8 +3,7 @@ package edge
 import (
 	"math/bits"
 	"net/netip"
-
-	"catena/s3api/sigv4"
+	"strings"
 )
 
 // A queued request loses its slot to a new one, which may be quick. But if one client sends more writes than the disks
@@ -12,17 +11,18 @@ import (
 // a queued one of its own kind. It waits for a slot, or is refused before it has cost anything. After
 // slowAfter, the queue may be stuck, and the new write may need another one. So the rule then ends.
 
-// signer is an access key in a client network. The network's presigned and anonymous requests have one signer together.
+// signer is an access key in a client network.
 type signer struct {
 	from netip.Prefix
-	// key is the access key in the Authorization header, or empty.
-	key string
+	// credential is the start of the Authorization header, which ends with the access key.
+	credential string
 }
 
 // signer returns who has sent the request. It needs only the headers, because a request is authenticated after it has
-// got its slot.
-func (ex *exchange) signer() signer {
-	return signer{ex.client(), sigv4.ClaimOf(ex.h.Fields, nil).AccessKey}
+// got its slot. ok is false for presigned requests: others in their network must not wait for a flood with a leaked URL.
+func (ex *exchange) signer() (s signer, ok bool) {
+	credential, _, ok := strings.Cut(ex.h.Fields.Get("authorization"), "/")
+	return signer{ex.client(), credential}, ok
 }
 
 // writeKind groups writes that probably wait for the same resources.
@@ -33,13 +33,12 @@ type writeKind struct {
 	sizeClass int
 }
 
-// writeKind returns the kind of an upload or a delete, and zero for other requests. Presigned requests have no kind, because others in
-// their network must not wait for a flood with a leaked URL.
+// writeKind returns the kind of an upload or a delete with a signer, and zero for other requests.
 func (ex *exchange) writeKind() writeKind {
 	h := ex.h
 	isWrite := h.Method == "PUT" && h.ContentLength > 0 || h.Method == "DELETE"
-	signer := ex.signer()
-	if !isWrite || signer.key == "" {
+	signer, ok := ex.signer()
+	if !isWrite || !ok {
 		return writeKind{}
 	}
 	return writeKind{signer: signer, method: h.Method, sizeClass: bits.Len64(uint64(h.ContentLength))}

@@ -82,7 +82,7 @@ type Directory struct {
 
 	writers  queues
 	throttle throttle
-	// gatewayQueue guards the following fields.
+	// The gatewayQueue lock in writers guards the following fields.
 	reserveUsed map[allowance]int
 	large       largeEntries
 }

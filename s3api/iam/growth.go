@@ -16,10 +16,12 @@ const (
 	// writeRate, in bytes per second, applies to the callers of one allowance once they have written writeBurst bytes.
 	writeRate  = 1 << 20
 	writeBurst = 16 << 20
-	// A gateway keeps at most largeLogBytes in its entries of more than largeEntry bytes. It deletes the oldest ones before they are
-	// logLength transactions old. At writeRate, the other gateways have 16 s to read an entry, and otherwise load all records.
-	largeEntry    = 16 << 10
-	largeLogBytes = 16 << 20
+	// If a gateway's entries of more than largeEntryBytes exceed largeLogBytes, it deletes the oldest ones before they are logLength
+	// transactions old. Gateways that have missed one load all records. A load needs the entries that are added meanwhile, so
+	// each is kept for minLogAge.
+	minLogAge       = 15 * time.Second
+	largeEntryBytes = 16 << 10
+	largeLogBytes   = 16 << 20
 	// maxLogDeletions keeps a transaction below the store's limit of records.
 	maxLogDeletions = 64
 )
@@ -27,8 +29,8 @@ const (
 // throttle delays the transactions of callers that exceed writeRate. The zero value is ready to use.
 type throttle struct {
 	mu sync.Mutex
-	// paidAt has the time at which all writes so far would have ended at writeRate.
-	paidAt map[allowance]time.Time
+	// busyUntil has the time at which all writes so far would end at writeRate.
+	busyUntil map[allowance]time.Time
 }
 
 func timeToWrite(bytes int) time.Duration { return time.Duration(bytes) * time.Second / writeRate }
@@ -39,12 +41,12 @@ func (t *throttle) wait(ctx context.Context, caller *Identity) error {
 		return nil
 	}
 	t.mu.Lock()
-	delay := time.Until(t.paidAt[allowanceOf(caller)].Add(-timeToWrite(writeBurst)))
+	delay := time.Until(t.busyUntil[allowanceOf(caller)].Add(-timeToWrite(writeBurst)))
 	t.mu.Unlock()
 	if delay <= 0 {
 		return nil
 	}
-	defer stage.Wait(ctx)()
+	defer stage.BeginWait(ctx)()
 	if sleep(ctx, delay) != nil {
 		return errThrottled()
 	}
@@ -58,11 +60,11 @@ func (t *throttle) charge(caller *Identity, records []objects.Record) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.paidAt == nil {
-		t.paidAt = map[allowance]time.Time{}
+	if t.busyUntil == nil {
+		t.busyUntil = map[allowance]time.Time{}
 	}
 	a, now := allowanceOf(caller), time.Now()
-	t.paidAt[a] = now.Add(max(t.paidAt[a].Sub(now), 0) + timeToWrite(sizeOf(records)))
+	t.busyUntil[a] = now.Add(max(t.busyUntil[a].Sub(now), 0) + timeToWrite(sizeOf(records)))
 }
 
 func sizeOf(records []objects.Record) (size int) {
@@ -73,30 +75,31 @@ func sizeOf(records []objects.Record) (size int) {
 }
 
 // largeEntries lists the large log entries that this gateway may have written, oldest first.
-type largeEntries []entrySize
+type largeEntries []loggedEntry
 
-type entrySize struct {
-	seq   uint64
-	bytes int
+type loggedEntry struct {
+	seq     uint64
+	bytes   int
+	written time.Time
 }
 
 // with returns a copy of the list for the transaction seq, whose entry has that many bytes. It omits the entries that logLength
 // removes, and those of failed attempts.
 func (l largeEntries) with(seq uint64, bytes int) largeEntries {
-	l = slices.DeleteFunc(slices.Clone(l), func(e entrySize) bool { return e.seq >= seq || e.seq+logLength <= seq })
-	if bytes > largeEntry {
-		l = append(l, entrySize{seq, bytes})
+	l = slices.DeleteFunc(slices.Clone(l), func(e loggedEntry) bool { return e.seq >= seq || e.seq+logLength <= seq })
+	if bytes > largeEntryBytes {
+		l = append(l, loggedEntry{seq, bytes, time.Now()})
 	}
 	return l
 }
 
-// deletions returns the records that delete the first entries of the list, so that the rest fits into largeLogBytes.
+// deletions returns the records that delete the first entries of the list, so that the rest fits into largeLogBytes or is recent.
 func (l largeEntries) deletions() (records []objects.Record) {
 	excess := -largeLogBytes
 	for _, e := range l {
 		excess += e.bytes
 	}
-	for i := 0; excess > 0 && i < maxLogDeletions; i++ {
+	for i := 0; excess > 0 && i < maxLogDeletions && time.Since(l[i].written) >= minLogAge; i++ {
 		records = append(records, objects.Record{Name: logName(l[i].seq)})
 		excess -= l[i].bytes
 	}

@@ -35,15 +35,18 @@ func TestRepeatedChangesOfALargeUserTakeLittleSpace(t *testing.T) {
 	})
 }
 
-// An attempt with an unknown outcome may not have deleted anything.
-func TestLargeEntriesSurviveAnUnknownOutcome(t *testing.T) {
-	const half = largeLogBytes / 2
-	l := largeEntries{}.with(1, half).with(2, largeEntry).with(3, half)
-	require.Empty(t, l.deletions())
-	first := []objects.Record{{Name: logName(1)}}
-	require.Equal(t, first, l.with(4, half).deletions())
-	require.Equal(t, first, l.with(4, half).with(4, half).deletions(), "the retry replaces the attempt")
-	require.Empty(t, l.with(1+logLength, half).deletions(), "that transaction deletes it anyway")
+func TestWhichLargeEntriesAreDeleted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const half = largeLogBytes / 2
+		l := largeEntries{}.with(1, half).with(2, largeEntryBytes).with(3, half)
+		require.Empty(t, l.with(4, half).deletions(), "another gateway may still need it")
+		time.Sleep(minLogAge)
+		require.Empty(t, l.deletions())
+		first := []objects.Record{{Name: logName(1)}}
+		require.Equal(t, first, l.with(4, half).deletions())
+		require.Equal(t, first, l.with(4, half).with(4, half).deletions(), "the retry replaces the attempt")
+		require.Empty(t, l.with(1+logLength, half).deletions(), "that transaction deletes it anyway")
+	})
 }
 
 type waitCounter struct{ waiting atomic.Int64 }

@@ -27,8 +27,8 @@ type queue struct {
 const gatewayQueue = "gateway"
 
 // callerQueues returns the queues that a caller's transaction passes before gatewayQueue: its own and its account's. So a flood
-// takes only one place in the next queue, and cannot starve the transaction that revokes its key. Roots skip the account's queue,
-// and the operator skips both.
+// takes only one place in the next queue. Roots skip the account's queue and the operator skips both, so they can always revoke
+// the keys of a flood.
 func callerQueues(caller *Identity) []string {
 	if caller == nil {
 		return nil
@@ -55,7 +55,7 @@ func (qs *queues) run(ctx context.Context, names []string, f func() error) error
 }
 
 func (q *queue) acquire(ctx context.Context) error {
-	defer stage.Wait(ctx)()
+	defer stage.BeginWait(ctx)()
 	return q.lock.Acquire(ctx, 1)
 }
 

@@ -133,7 +133,7 @@ func (u *update) commit(ctx context.Context, base *Snapshot, tx *Tx) error {
 	case kind == objects.KindConflict || kind == objects.KindFull:
 		return err
 	}
-	// A client can cause an unknown outcome by disconnecting. So that counts as a write, but not as a deletion.
+	// A client can cause an unknown outcome by disconnecting. It counts as a write, but its deletions are repeated.
 	u.dir.large = large
 	u.dir.throttle.charge(u.caller, records)
 	return err

@@ -183,7 +183,7 @@ func (l *ledger) await(ctx context.Context, deadline time.Time) (isDone bool) {
 		return false
 	}
 	l.mu.Unlock()
-	end := stage.Wait(ctx)
+	end := stage.BeginWait(ctx)
 	select {
 	case <-done:
 		isDone = true

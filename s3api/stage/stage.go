@@ -110,7 +110,7 @@ func Queued(ctx context.Context) time.Duration {
 	return 0
 }
 
-// Waiter is told when its request waits in Wait.
+// Waiter is notified when a request starts and stops waiting.
 type Waiter interface {
 	BeginWait()
 	EndWait()
@@ -123,9 +123,9 @@ func WithWaiter(ctx context.Context, w Waiter) context.Context {
 	return context.WithValue(ctx, waiterKey{}, w)
 }
 
-// Wait begins a wait for other requests, and end records it as Queue. Meanwhile an overloaded server may cancel ctx to take
-// the request's slot. A client that can make its requests wait elsewhere could hold all slots with them.
-func Wait(ctx context.Context) (end func()) {
+// BeginWait begins a wait for other requests, and end records it as Queue. Meanwhile an overloaded server may cancel ctx to take
+// the request's slot. Handlers must use it for any wait that a client can prolong, or that client could hold all slots.
+func BeginWait(ctx context.Context) (end func()) {
 	t, _ := ctx.Value(key{}).(*Times)
 	w, _ := ctx.Value(waiterKey{}).(Waiter)
 	began := time.Now()
