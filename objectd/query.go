@@ -38,7 +38,7 @@ func await[T any](ctx context.Context, a *actor, query func() (T, error)) (T, er
 	case <-a.disk.failedCh:
 		return none, a.refusal(chain.RefusedFailed, "store failed")
 	case <-ctx.Done():
-		return none, a.refusal(chain.RefusedNotReady, "the request ended before the query had finished")
+		return none, a.refusal(chain.RefusedNotReady, "the request ended before the query finished")
 	}
 }
 

@@ -75,7 +75,7 @@ func TestListOfChunksEndsAlthoughTheDiskHangs(t *testing.T) {
 		hang()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		require.ErrorContains(t, list(ctx), "before the query had finished")
+		require.ErrorContains(t, list(ctx), "before the query finished")
 		require.ErrorContains(t, list(t.Context()), "store failed")
 		release()
 		h.stop()

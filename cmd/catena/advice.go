@@ -221,7 +221,11 @@ func (c *absence) replaceAdvice(path string, broken bool) string {
 	case c.whyKeep != "":
 		return never + " yet: " + c.whyKeep
 	case c.foundLive:
-		return fmt.Sprintf("store %.8s at %s is in use, so do not empty it; if the absent store is lost for good, %s", c.found, path, replaceCommand(c.id.String()))
+		keep := fmt.Sprintf("store %.8s at %s is in use: do not empty it, and if you mount it elsewhere, start with that path too", c.found, path)
+		if c.damagedElsewhere {
+			keep += "; the absent store may have the only intact copies of data that is damaged on other stores"
+		}
+		return keep + "; if the absent store is lost for good, " + replaceCommand(c.id.String())
 	case c.hidden && !c.found.IsZero():
 		return "keep the contents of that disk until catena_master_chains_below_factor is 0; after that, you can empty it, copy the store to it, and mount it again"
 	case !c.found.IsZero() && !c.complete:

@@ -232,7 +232,7 @@ func removedNodeText(st admin.Status, n admin.Node) string {
 
 // drainedText returns the lines that follow the name of a drained store.
 func drainedText(st admin.Status, s admin.Store) string {
-	return fmt.Sprintf("is drained: %s\n  %s\n  until then, it gets copies again if another store fails and no other can take them\n", unplugAdvice(st, s), removeAdvice(s.ID))
+	return fmt.Sprintf("is drained: %s\n  %s\n  until you remove it, it may get copies again if another store fails: check `catena store list` just before you unplug it\n", unplugAdvice(st, s), removeAdvice(s.ID))
 }
 
 // removeAdvice returns the step that follows the drain of a store.

@@ -111,7 +111,7 @@ func checkPlan(p identity.Plan, intact func(dir string) error) error {
 	if p.Record.Shared { // masters and stores of other nodes may have what this one lacks
 		return nil
 	}
-	if err := checkStoreData(p, intact); err != nil {
+	if err := checkStoreData(p); err != nil {
 		return err
 	}
 	cfg := master.Config{Cluster: p.Record.Cluster, Recorded: p.Record.Voters(), HasServed: p.Record.HasServed()}
@@ -132,7 +132,7 @@ func checkPlan(p identity.Plan, intact func(dir string) error) error {
 }
 
 // checkStoreData returns an error if the stores of a plan have no data. It is the part of checkPlan that needs no masters.
-func checkStoreData(p identity.Plan, _ func(dir string) error) error {
+func checkStoreData(p identity.Plan) error {
 	if _, err := lostStores(newFS(), p); err != nil {
 		return errors.Join(err, errNotReplaced)
 	}

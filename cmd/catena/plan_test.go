@@ -200,7 +200,7 @@ aaaa2000  z-h1  h1:/d2     100.0GiB  0B       0%   0         no     drained
 d1bb0000  z-h2  h2:/d1     100.0GiB  30.0GiB  30%  30        no     removing, absent
 store aaaa2000 is drained: it is safe to unplug its disk
   to take it out of the cluster: catena store remove aaaa2000
-  until then, it gets copies again if another store fails and no other can take them
+  until you remove it, it may get copies again if another store fails: check `+"`catena store list`"+` just before you unplug it
 `+pausedNote, succeed("store list"))
 	require.Regexp(t, `cccc0000 .* removed\n`, succeed("store list --all"))
 	require.Regexp(t, `22220000 +h2 +h2:9002 +objectd,s3api +1 +30.0GiB +30 +no +removing\n`, succeed("node list"))

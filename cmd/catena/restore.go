@@ -104,7 +104,7 @@ func explainOverrides(err error) error {
 		}
 	}
 	if advises("join") || advises("new-cluster") {
-		errs = append(errs, errors.New("--join and --new-cluster are for `catena server`, and restore no masters: "+
+		errs = append(errs, errors.New("--join and --new-cluster apply only to `catena server`, and do not restore masters: "+
 			"to restore without these directories, keep them as they are, and give `catena restore` an empty one"))
 	}
 	return errors.Join(errs...)
@@ -213,7 +213,8 @@ func (r *restoreRequest) identityConfig(b *backup.Backup, rec identity.Record, e
 	case !cfg.Roles.HasAny(chain.RoleMaster):
 		return cfg, fmt.Errorf("the directories belong to a node with only the role %s, which cannot run a master: restore to an empty directory", cfg.Roles)
 	default:
-		cfg.Restoring, cfg.CheckPlan = true, checkStoreData
+		cfg.Restoring = true
+		cfg.CheckPlan = func(p identity.Plan, _ func(string) error) error { return checkStoreData(p) }
 	}
 	return cfg, nil
 }

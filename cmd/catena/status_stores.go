@@ -83,7 +83,7 @@ func printDirs(b *strings.Builder, ignored []admin.IgnoredDir, stateDirError str
 		fmt.Fprintf(b, "  directory %s%s is not used: %s\n", below, d.Path, d.Reason)
 	}
 	if len(ignored) > 0 {
-		b.WriteString("    (as the server found when it started)\n")
+		b.WriteString("    (checked at startup)\n")
 	}
 	if stateDirError != "" {
 		fmt.Fprintf(b, "  the state directory cannot be written: %s\n"+

@@ -300,7 +300,8 @@ func TestAdviceForAbsentStores(t *testing.T) {
 			"to bring it back, stop the server, unmount the disk at /d2, and restart; keep the contents of that disk until catena_master_chains_below_factor is 0; " +
 			"after that, you can empty it, copy the store to it, and mount it again"},
 		"a live store is mounted over it": {hour, absence{found: chain.StoreID{0xab}, foundLive: true, hidden: true, tooFewStores: true}, isFull +
-			"to bring it back, stop the server, unmount the disk at /d2, and restart; store ab000000 at /d2 is in use, so do not empty it; " +
+			"to bring it back, stop the server, unmount the disk at /d2, and restart; store ab000000 at /d2 is in use: do not empty it, " +
+			"and if you mount it elsewhere, start with that path too; " +
 			"if the absent store is lost for good, " + command},
 		"an empty disk is mounted over it": {hour, absence{hidden: true}, noLonger +
 			"to bring it back, stop the server, unmount the disk at /d2, and restart; " +
