@@ -1,6 +1,7 @@
 package access
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -117,7 +118,7 @@ func (a *Authorizer) tryEdit(ctx context.Context, name string, edit func(*Settin
 	if err := edit(&s); err != nil || s == b.Settings {
 		return err
 	}
-	value, err := json.Marshal(storedSettings{settingsVersion, s})
+	value, err := encodeSettings(s)
 	if err != nil {
 		return err
 	}
@@ -125,6 +126,15 @@ func (a *Authorizer) tryEdit(ctx context.Context, name string, edit func(*Settin
 	a.Forget(name)
 	defer a.Forget(name)
 	return a.cfg.Backend.PutSetting(ctx, objects.PutSetting{Bucket: name, Name: objects.AccessSetting, Value: value, Compare: true, IfRev: b.rev})
+}
+
+// encodeSettings does not escape HTML. That could make a policy six times as large, and a full store would refuse its bucket's revocations.
+func encodeSettings(s Settings) ([]byte, error) {
+	var b bytes.Buffer
+	enc := json.NewEncoder(&b)
+	enc.SetEscapeHTML(false)
+	err := enc.Encode(storedSettings{settingsVersion, s})
+	return bytes.TrimSpace(b.Bytes()), err
 }
 
 // Forget drops what is cached about a bucket. Call it after a bucket was deleted.

@@ -28,8 +28,7 @@ type Cluster struct {
 	missing missing
 	// inflight is the result of InflightBytes.
 	inflight atomic.Int64
-	// overwrites is only used while a disk is nearly full.
-	overwrites overwriteLimiter
+	limits   writeLimits
 	// rewriteLogged is the Unix time of the last warning about a retried chunk. It limits them to one a second.
 	rewriteLogged atomic.Int64
 }

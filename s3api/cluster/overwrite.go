@@ -2,11 +2,10 @@ package cluster
 
 import (
 	"context"
-	"maps"
-	"sync"
 	"time"
 
 	"catena/chain"
+	"catena/chain/tablet"
 	"catena/s3api/objects"
 	"catena/s3api/quota"
 	"catena/s3api/stage"
@@ -15,28 +14,36 @@ import (
 // Each write of a key leaves a dead record in the log. On a nearly full disk, compaction copies up to seven bytes to free
 // one, so a client that overwrites one key could use up the space faster than it returns. While a disk is nearly full, the
 // writes of each key therefore take turns. Writes of different keys never wait for each other.
+//
+// Changes of buckets always have a limit. They may revoke access, so no quota refuses them, and a full store accepts most.
+// One bucket gets a quarter of its account's rate, so that it cannot delay the changes of the others.
 
-const (
-	// overwriteRate is the number of bytes per second that the writes of one key may add to the log.
-	overwriteRate = 512 << 10
-	// minOverwriteSize is the least that a write counts for.
-	minOverwriteSize = 4 << 10
-	// maxOverwriteWait limits the wait for a turn, because a waiting request keeps its slot from other clients. A client
-	// that writes a key one request at a time never waits that long.
-	maxOverwriteWait = 250 * time.Millisecond
-	// minSweepSize is the number of keys below which none is forgotten.
-	minSweepSize = 1024
+var (
+	// A client that writes a key one request at a time never waits as long as maxWait.
+	keyRate     = rate{bytesPerSecond: 512 << 10, maxWait: 250 * time.Millisecond}
+	bucketRate  = rate{bytesPerSecond: 128 << 10, burst: 16 * time.Second, maxWait: 5 * time.Second}
+	accountRate = rate{bytesPerSecond: 512 << 10, burst: 16 * time.Second, maxWait: 5 * time.Second}
 )
 
-var errOverwrittenTooOften = &chain.Refusal{Kind: chain.RefusedBusy, Detail: "the key is written too often for a nearly full disk"}
+const (
+	// minOverwriteSize is the least that a write counts for.
+	minOverwriteSize = 4 << 10
+	// generationSize is what a new generation of a bucket counts for, because all its tablets store it.
+	generationSize = 16 << 10
+	// nearlyFullWeight multiplies the size of a bucket's change while a disk is nearly full.
+	nearlyFullWeight = 4
+)
 
-// overwriteLimiter limits the rate of writes to each key. The zero value is ready to use.
-type overwriteLimiter struct {
-	mu sync.Mutex
-	// next has the earliest time of the next write of each key. A time in the past means the same as no entry.
-	next map[objectID]time.Time
-	// sweepSize is the size of next at which such entries are removed.
-	sweepSize int
+var (
+	errOverwrittenTooOften = &chain.Refusal{Kind: chain.RefusedBusy, Detail: "the key is written too often for a nearly full disk"}
+	errChangedTooOften     = &chain.Refusal{Kind: chain.RefusedBusy, Detail: "the bucket, or the buckets of its account, are changed too often"}
+)
+
+// writeLimits has the limiters for keyRate, bucketRate and accountRate.
+type writeLimits struct {
+	keys     limiter[objectID]
+	buckets  limiter[chain.BucketID]
+	accounts limiter[string]
 }
 
 type objectID struct {
@@ -44,35 +51,46 @@ type objectID struct {
 	key    string
 }
 
-// reserve returns how long a write of size bytes must wait. If that exceeds maxOverwriteWait, it reserves nothing and
-// returns false.
-func (l *overwriteLimiter) reserve(id objectID, size int, now time.Time) (wait time.Duration, ok bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.next == nil {
-		l.next = map[objectID]time.Time{}
-	}
-	if len(l.next) >= l.sweepSize {
-		maps.DeleteFunc(l.next, func(_ objectID, next time.Time) bool { return !next.After(now) })
-		l.sweepSize = max(2*len(l.next), minSweepSize)
-	}
-	if wait = max(l.next[id].Sub(now), 0); wait > maxOverwriteWait {
-		return 0, false
-	}
-	l.next[id] = now.Add(wait + time.Duration(max(size, minOverwriteSize))*time.Second/overwriteRate)
-	return wait, true
-}
-
 // awaitOverwrite waits until the request may add a row with size bytes of content.
 func (r *request) awaitOverwrite(ctx context.Context, bucket chain.BucketID, size int) error {
 	if !r.c.cfg.NearlyFull() {
 		return nil
 	}
-	now := time.Now()
-	wait, ok := r.c.overwrites.reserve(objectID{bucket, r.key}, size, now)
+	wait, ok := r.c.limits.keys.reserve(objectID{bucket, r.key}, max(size, minOverwriteSize), keyRate)
 	if !ok {
 		return r.chainError(errOverwrittenTooOften, false)
 	}
+	return r.awaitLimit(ctx, wait)
+}
+
+// awaitSetting waits until the request may write a setting. A removal never waits, so that rules can always be stopped.
+func (r *request) awaitSetting(ctx context.Context, rec *tablet.Record, p *objects.PutSetting) error {
+	if len(p.Value) == 0 {
+		return nil
+	}
+	if err := quota.FromContext(ctx).ChargeRewrite(len(p.Value)); err != nil {
+		return err
+	}
+	return r.awaitChange(ctx, rec, max(len(p.Value), minOverwriteSize))
+}
+
+// awaitChange waits until the request may write size bytes for the bucket itself.
+func (r *request) awaitChange(ctx context.Context, rec *tablet.Record, size int) error {
+	if r.c.cfg.NearlyFull() {
+		size *= nearlyFullWeight
+	}
+	bucketWait, ok := r.c.limits.buckets.reserve(rec.ID, size, bucketRate)
+	if !ok {
+		return r.chainError(errChangedTooOften, false)
+	}
+	accountWait, ok := r.c.limits.accounts.reserve(rec.Owner, size, accountRate)
+	if !ok {
+		return r.chainError(errChangedTooOften, false)
+	}
+	return r.awaitLimit(ctx, max(bucketWait, accountWait))
+}
+
+func (r *request) awaitLimit(ctx context.Context, wait time.Duration) error {
 	if wait == 0 {
 		return nil
 	}
@@ -81,16 +99,4 @@ func (r *request) awaitOverwrite(ctx context.Context, bucket chain.BucketID, siz
 		return r.chainError(ctx.Err(), false)
 	}
 	return nil
-}
-
-// awaitSetting is like awaitOverwrite for a setting, which counts as a key of the system bucket. A removal never waits, so that
-// rules can always be stopped.
-func (r *request) awaitSetting(ctx context.Context, p *objects.PutSetting) error {
-	if len(p.Value) == 0 {
-		return nil
-	}
-	if err := quota.FromContext(ctx).ChargeRewrite(len(p.Value)); err != nil {
-		return err
-	}
-	return r.c.request(r.op, r.bucket, recordName(r.bucket)+"/"+p.Name).awaitOverwrite(ctx, chain.BucketID{}, len(p.Value))
 }

@@ -62,22 +62,55 @@ func TestOverwritesAreLimitedOnANearlyFullDisk(t *testing.T) {
 	})
 }
 
-// Regression: a client could overwrite the rules or tags of a bucket at any rate, even on a full disk.
-func TestSettingsAreLimitedOnANearlyFullDisk(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := newFixture(t, func(c *cluster.Config) { c.NearlyFull = func() bool { return true } })
-		put := func(name string, size int) error {
-			return f.PutSetting(ctx, objects.PutSetting{Bucket: "b", Name: name, Value: make([]byte, size)})
-		}
-		began := time.Now()
-		for range 33 {
-			require.NoError(t, put("rules", 16<<10))
-		}
-		require.Equal(t, time.Second, time.Since(began))
+// Regression: an account with a small quota toggled the public access blocks of 14 buckets with large policies. That filled the
+// disks, and then used up the reserve, so that nobody could delete any more.
+func TestChangesOfBucketsAreLimitedForEachAccount(t *testing.T) {
+	for nearlyFull, want := range map[bool]int64{false: 512 << 10, true: 128 << 10} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFixture(t, func(c *cluster.Config) { c.NearlyFull = func() bool { return nearlyFull } })
+			put := func(bucket string, size int) error {
+				return f.PutSetting(ctx, objects.PutSetting{Bucket: bucket, Name: objects.AccessSetting, Value: make([]byte, size)})
+			}
+			create := func(bucket, owner string) {
+				_, err := f.CreateBucket(ctx, objects.Bucket{Name: bucket, Owner: owner})
+				require.NoError(t, err)
+			}
+			var written atomic.Int64
+			var wg sync.WaitGroup
+			end := time.Now().Add(time.Minute)
+			flood := func(bucket, owner string) {
+				create(bucket, owner)
+				wg.Go(func() {
+					for ; time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
+						if put(bucket, 60<<10) == nil && owner == "hostile" {
+							written.Add(60 << 10)
+						}
+					}
+				})
+			}
+			for i := range 14 {
+				flood(fmt.Sprint("hostile-", i), "hostile")
+			}
+			flood("single", "shared")
+			create("sibling", "shared")
+			time.Sleep(30 * time.Second)
+			began := time.Now()
+			require.NoError(t, put("b", 1), "another account")
+			require.NoError(t, put("sibling", 1), "another bucket of an account with one flood")
+			require.NoError(t, put("hostile-0", 0), "a removal")
+			require.Zero(t, time.Since(began))
+			wg.Wait()
+			require.InEpsilon(t, (60+16)*want, written.Load(), 0.1, "a minute and the burst")
+		})
+	}
+}
 
-		require.NoError(t, put("rules", objects.MaxSetting))
-		f.kind(objects.KindSlowDown, put("rules", 1))
-		require.NoError(t, put("tags", 1), "other settings do not wait")
-		require.NoError(t, put("rules", 0), "a removal does not wait")
+func TestVersioningCannotBeToggledAtAnyRate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, began := newFixture(t), time.Now()
+		for range 200 {
+			require.NoError(t, f.SetVersioning(ctx, "b", objects.VersioningEnabled))
+		}
+		require.InDelta(t, 200/8-16, time.Since(began).Seconds(), 0.2)
 	})
 }

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
+
+	"catena/s3api/stage"
 )
 
 const (
@@ -66,6 +68,7 @@ func (v *Verifier) refresh(ctx context.Context, issuer Issuer) {
 	if done == nil || waiters > maxWaiters {
 		return
 	}
+	defer stage.BeginWait(ctx)()
 	select {
 	case <-done:
 	case <-ctx.Done():
