@@ -225,7 +225,7 @@ func (c *absence) replaceAdvice(path string, broken bool) string {
 		if c.damagedElsewhere {
 			keep += "; the absent store may have the only intact copies of data that is damaged on other stores"
 		}
-		return keep + "; if the absent store is lost for good, " + replaceCommand(c.id.String())
+		return keep + "; if the absent store is lost for good, " + c.replaceOrRemove()
 	case c.hidden && !c.found.IsZero():
 		return "keep the contents of that disk until catena_master_chains_below_factor is 0; after that, you can empty it, copy the store to it, and mount it again"
 	case !c.found.IsZero() && !c.complete:
@@ -246,9 +246,7 @@ func (c *absence) replaceAdvice(path string, broken bool) string {
 // replacement returns how to replace a store that no chain needs, or "" if it should not be replaced.
 func (c *absence) replacement(path string, broken bool) string {
 	switch {
-	case !c.found.IsZero():
-		return "if it is lost for good, " + replaceCommand(c.id.String())
-	case c.otherCluster:
+	case !c.found.IsZero(), c.otherCluster:
 		return "if it is lost for good, " + replaceCommand(c.id.String())
 	case c.hidden:
 		return fmt.Sprintf("if its data is lost for good, run `catena store replace %.8s %s --ignore-mounts`: the mounted disk is filled from the other stores", c.id, path)
@@ -268,6 +266,14 @@ func (c *absence) replacement(path string, broken bool) string {
 		return "if it is lost for good, " + replaceCommand(c.id.String())
 	}
 	return fmt.Sprintf("if it is lost for good, put an empty directory in its place: %s; or %s", filledAtOnce, replaceCommand(c.id.String()))
+}
+
+// replaceOrRemove returns the commands for a lost store. It offers a removal if no chain needs the store.
+func (c *absence) replaceOrRemove() string {
+	if !c.complete {
+		return replaceCommand(c.id.String())
+	}
+	return fmt.Sprintf("%s, or `catena store remove %.8s` to go on without it", replaceCommand(c.id.String()), c.id)
 }
 
 // filledAtOnce ends the advice about an empty directory in the place of a store that is down.

@@ -176,6 +176,20 @@ func canStartWith(st admin.Status, masters int) bool {
 	return 2*masters > cmp.Or(st.VotersRecorded, st.VotersWanted)
 }
 
+// drainedVoterAdvice returns a line about a working store that would fill a vacancy among the voters but for its drain, or "".
+func drainedVoterAdvice(st admin.Status) string {
+	isSpare := func(s admin.Store) bool {
+		return s.Serves() && slices.ContainsFunc(st.Masters, func(m admin.Master) bool { return m.Store == s.ID && m.Role == master.RoleSpare })
+	}
+	spares := slices.DeleteFunc(slices.Clone(st.Stores), func(s admin.Store) bool { return !isSpare(s) })
+	if st.Leader == "" || st.VotersReady >= st.VotersWanted || len(spares) == 0 ||
+		slices.ContainsFunc(spares, func(s admin.Store) bool { return s.Intent == "" }) {
+		return ""
+	}
+	return fmt.Sprintf("  store %.8[1]s does not vote because of its drain, so one more failure can stop everything: "+
+		"add a store, or run `catena store drain --cancel %.8[1]s`\n", spares[0].ID)
+}
+
 func printMasters(b *strings.Builder, st admin.Status) {
 	paths := map[string]string{}
 	for _, s := range st.Stores {
@@ -199,6 +213,7 @@ func printMasters(b *strings.Builder, st admin.Status) {
 			st.Stores[mostDamaged(st.Stores)].ID)
 	}
 	b.WriteByte('\n')
+	b.WriteString(drainedVoterAdvice(st))
 	if st.VotersWanted == 2 {
 		b.WriteString("  the server cannot start without either of them: add a directory on a third disk before you remove or replace one\n")
 	}

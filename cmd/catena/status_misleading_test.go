@@ -204,3 +204,14 @@ func TestAnUnpluggedDrainedStoreIsToBeRemoved(t *testing.T) {
 	out, _ := planFinished(admin.Status{Leader: "01", Chains: 45, Stores: []admin.Store{{ID: fullID("04"), State: "live", Intent: admin.ActionDrain, Drained: true}}})
 	require.Contains(t, out.result, "catena store remove 04000000")
 }
+
+// Regression: after a disk had failed, a drained store took its copies but not its vote, and nothing said why.
+func TestStatusSaysThatADrainKeepsAVoteVacant(t *testing.T) {
+	spare := admin.Store{ID: "aaaa2000ffff", State: "live", Alive: true, Intent: admin.ActionDrain}
+	st := admin.Status{Leader: "bbbb", VotersReady: 2, VotersWanted: 3, Stores: []admin.Store{spare}, Masters: []admin.Master{{Store: spare.ID, Role: master.RoleSpare}}}
+	require.Contains(t, drainedVoterAdvice(st), "`catena store drain --cancel aaaa2000`")
+	st.VotersReady = 3
+	require.Empty(t, drainedVoterAdvice(st))
+	st.VotersReady, st.Stores[0].Intent = 2, ""
+	require.Empty(t, drainedVoterAdvice(st), "it is about to vote")
+}

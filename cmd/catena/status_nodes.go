@@ -71,6 +71,7 @@ func printClusterMasters(b *strings.Builder, st admin.Status) {
 			"  bring the absent nodes and failed disks back; only if most voters are lost for good, and no restore runs on another node, see `catena restore --help`\n")
 	case st.VotersReady < st.VotersWanted:
 		fmt.Fprintf(b, "masters: %d of %d voters ready; do not stop a node with a working voter until all are ready\n", st.VotersReady, st.VotersWanted)
+		b.WriteString(drainedVoterAdvice(st))
 		if slices.ContainsFunc(st.Nodes, func(n admin.Node) bool { return !n.Alive && slices.Contains(n.Roles, chain.RoleMaster.String()) }) {
 			b.WriteString("  start the absent nodes with the role master; if they are lost for good, join new ones, and run `catena node remove` for each old one\n")
 		}

@@ -3,6 +3,7 @@ package state
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"catena/chain"
@@ -299,7 +300,21 @@ func TestTheForecastNamesADrainWithoutRoom(t *testing.T) {
 	f, err := Preview(s.st, s.observed(nil), intent(chain.IntentDrain, 1))
 	require.NoError(t, err)
 	require.Len(t, f.Notes, 1)
-	require.Contains(t, f.Notes[0], "no other store is up and has room for it")
+	require.Contains(t, f.Notes[0], "no other store has room for it")
+}
+
+// Regression: the note advised to delete objects, although the stores were almost empty.
+func TestTheForecastNamesADrainWithoutAnotherStore(t *testing.T) {
+	s := balanced(t, 4)
+	obs := s.observed(nil)
+	health := obs.Stores[sid(4)]
+	health.Alive = false
+	obs.Stores[sid(4)] = health
+	f, err := Preview(s.st, obs, intent(chain.IntentDrain, 1))
+	require.NoError(t, err)
+	require.NotContains(t, strings.Join(f.Notes, "\n"), "delete objects")
+	c := s.st.chainsWhere(func(c *Chain) bool { return !c.HasMember(sid(4)) })[0]
+	require.Contains(t, newPlanner(s.st, obs).whyNotMoved(c), "every other working store already has a copy")
 }
 
 // A store that was missing when its process got a network has never been offered with a node. The node would delete it with its other files.

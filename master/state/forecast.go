@@ -281,5 +281,20 @@ func (p *planner) whyNotMoved(c *Chain) string {
 	if why := p.waitReason(c); why != "" {
 		return why
 	}
-	return "no other store is up and has room for it; add a store, or delete objects"
+	var others, roomy int
+	for _, s := range p.st.Stores {
+		if s.Intent == "" && !c.HasMember(s.ID) && p.obs.up(p.st, s.ID) {
+			others++
+			if !p.obs.Stores[s.ID].Full && p.room.fits(c.Config.Chain, s.ID) {
+				roomy++
+			}
+		}
+	}
+	switch {
+	case others == 0:
+		return "every other working store already has a copy, or is drained too; bring back a lost store, add one, or cancel the drain"
+	case roomy == 0:
+		return "no other store has room for it; add a store, or delete objects"
+	}
+	return "another store has room, but cannot take it now; if that lasts, add a store, or cancel the drain"
 }
