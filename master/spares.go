@@ -59,6 +59,44 @@ func (s *Server) spares(servers []raft.Server) (found []spare) {
 	return found
 }
 
+// canReplace reports whether a spare should take the place of the i-th server, which is lost. As long as that one may return, no
+// spare may give a disk the majority. The loss of that disk would be final, although the returning voter could have made up for it.
+func (s *Server) canReplace(servers []raft.Server, i int) bool {
+	spares, st := s.spares(servers), s.newest()
+	if len(spares) == 0 {
+		return false
+	}
+	var disks [][4]string
+	for _, sv := range servers {
+		disks = append(disks, s.domainOf(st, s.seatOf(sv)))
+	}
+	if hasMajority(disks) || !s.mayReturn(st, s.seatOf(servers[i])) {
+		return true
+	}
+	return slices.ContainsFunc(spares, func(sp spare) bool {
+		disks[i] = s.domainOf(st, sp.seat)
+		return !hasMajority(disks)
+	})
+}
+
+// hasMajority reports whether more than half of the voters are on one disk.
+func hasMajority(disks [][4]string) bool {
+	voters := map[[4]string]int{}
+	for _, d := range disks {
+		if voters[d]++; 2*voters[d] > len(disks) {
+			return true
+		}
+	}
+	return false
+}
+
+// mayReturn reports whether the directory of a lost voter is only absent: it had no I/O error, and no operator has given it up.
+func (s *Server) mayReturn(st *state.State, at seat) bool {
+	rec := st.Store(at.store)
+	isReplaced := slices.ContainsFunc(st.Stores, func(o *state.Store) bool { return o.Replaces == at.store })
+	return rec != nil && !rec.Broken && !rec.Removed && !isReplaced && !s.isDrained(st, at)
+}
+
 // usableSeats returns the directories of all live nodes in which a voter can run.
 func (s *Server) usableSeats(st *state.State) (seats []seat) {
 	for _, d := range s.dirs() {

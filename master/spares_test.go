@@ -1,6 +1,7 @@
 package master
 
 import (
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -44,6 +45,30 @@ func TestVotersMoveToDifferentDisks(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Regression: a disk was not mounted at one start, and its vote moved to the disk of another voter. When that disk failed, the
+// two others could not start any more, although they had all data.
+func TestAnAbsentVoterIsNotReplacedOnTheDiskOfAnother(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 4)
+		for i, d := range w.disks {
+			d.device = "abcb"[i : i+1]
+		}
+		w.start()
+		w.stop()
+		absent := w.disks[2].id
+		w.disks, w.lost[absent] = slices.Delete(w.disks, 2, 3), true
+		w.start()
+		defer w.stop()
+		time.Sleep(time.Hour)
+		require.Contains(t, w.voted(), absent)
+		require.EqualValues(t, 1, w.metric("catena_master_voters_missing"))
+
+		w.srv.StoreFailed(absent, errDisk)
+		time.Sleep(time.Minute)
+		require.ElementsMatch(t, []chain.StoreID{storeID(1), storeID(2), storeID(4)}, w.voted(), "a broken disk will not return")
+	})
 }
 
 // The replicas of a cluster that began on one disk must spread over the disks that are added, even if the other stores

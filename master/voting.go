@@ -61,7 +61,7 @@ func (s *Server) removeLost(v *voter, servers []raft.Server) bool {
 	if lost < 0 {
 		return false
 	}
-	if len(servers) <= s.maxVoters() && len(s.spares(servers)) == 0 && servers[lost].Suffrage == raft.Voter {
+	if len(servers) <= s.maxVoters() && servers[lost].Suffrage == raft.Voter && !s.canReplace(servers, lost) {
 		return false
 	}
 	if !s.canRemove(servers, lost) {
