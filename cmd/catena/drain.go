@@ -232,7 +232,11 @@ func removedNodeText(st admin.Status, n admin.Node) string {
 
 // drainedText returns the lines that follow the name of a drained store.
 func drainedText(st admin.Status, s admin.Store) string {
-	return fmt.Sprintf("is drained: %s\n  %s\n  until you remove it, it may get copies again if another store fails: check `catena store list` just before you unplug it\n", unplugAdvice(st, s), removeAdvice(s.ID))
+	text := fmt.Sprintf("is drained: %s\n  %s\n", unplugAdvice(st, s), removeAdvice(s.ID))
+	if s.Serves() {
+		text += "  until you remove it, it may get copies again if another store fails: check `catena store list` just before you unplug it\n"
+	}
+	return text
 }
 
 // removeAdvice returns the step that follows the drain of a store.
@@ -244,8 +248,13 @@ func removeAdvice(id string) string {
 func unplugAdvice(st admin.Status, s admin.Store) string {
 	var others []string
 	for _, o := range st.Stores {
-		isNeeded := o.ID != s.ID && o.State != "replaced" && !o.Drained
-		if isNeeded && o.Machine() == s.Machine() && o.Space != nil && s.Space != nil && o.Space.Device != "" && wholeDisk(o.Space) == wholeDisk(s.Space) {
+		if o.ID == s.ID || o.State == "replaced" || o.Removed {
+			continue
+		}
+		if o.Host == s.Host && o.Path == s.Path && o.Serves() && !s.Serves() {
+			return fmt.Sprintf("its old disk is no longer needed, but keep the one that is at %s now, which has store %.8s", o.Path, o.ID)
+		}
+		if !o.Drained && o.Machine() == s.Machine() && o.Space != nil && s.Space != nil && o.Space.Device != "" && wholeDisk(o.Space) == wholeDisk(s.Space) {
 			others = append(others, o.Path)
 		}
 	}

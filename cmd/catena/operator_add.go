@@ -103,7 +103,22 @@ func (srv *server) addHere(ctx context.Context, in admin.AddStoreRequest) addRep
 	case err != nil:
 		return addReply{Refused: fmt.Sprintf("on host %s, %v", out.Host, err)}
 	}
+	if others := srv.dirsOnDiskOf(out.Store, in.Replaces); len(others) > 0 {
+		out.Notes = append(out.Notes, fmt.Sprintf("It shares its disk with %s: if that disk fails, all of them fail. "+
+			"`catena status` says what depends on it.", shortList(others)))
+	}
 	return addReply{AddStoreResponse: out}
+}
+
+// dirsOnDiskOf returns the other directories in use on the disk of a store, without that of the store leaving.
+func (srv *server) dirsOnDiskOf(id, leaving chain.StoreID) (paths []string) {
+	disk := srv.dirs.get(id).device.disk
+	for _, o := range storeDirs(srv.Identity.Plan()) {
+		if disk != "" && o.Store != id && o.Store != leaving && srv.Identity.IsLive(o.Store) && srv.dirs.get(o.Store).device.disk == disk {
+			paths = append(paths, o.Path)
+		}
+	}
+	return paths
 }
 
 // storeToReplace returns the store that a new store in dir replaces immediately, or zero. This is the named store or, as at

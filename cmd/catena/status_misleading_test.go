@@ -215,3 +215,12 @@ func TestStatusSaysThatADrainKeepsAVoteVacant(t *testing.T) {
 	st.VotersReady, st.Stores[0].Intent = 2, ""
 	require.Empty(t, drainedVoterAdvice(st), "it is about to vote")
 }
+
+// Regression: a new disk was mounted in the place of a drained one. The advice to unplug and erase the old one named only that path.
+func TestAdviceAboutAnOldDiskProtectsTheOneInItsPlace(t *testing.T) {
+	old := admin.Store{ID: "aaaa1000ffff", Path: "/d1", State: "replaced", Intent: admin.ActionDrain, Drained: true}
+	st := admin.Status{Stores: []admin.Store{old, {ID: "bbbb2000ffff", Path: "/d1", State: "live", Alive: true, Space: &admin.Space{Machine: "boot"}}}}
+	text := drainedText(st, old)
+	require.Contains(t, text, "keep the one that is at /d1 now, which has store bbbb2000")
+	require.NotContains(t, text, "unplug")
+}
