@@ -19,7 +19,7 @@ import (
 type budget struct {
 	// share is the most that the clients of one network can use.
 	share int64
-	// inOrder grants the claims of a network in the order in which they arrive.
+	// inOrder grants the claims of each credential in a network in the order in which they arrive.
 	inOrder bool
 	// shortFirst alternates between the oldest claim of a network and the one with the shortest announced body. Among
 	// equal bodies the oldest request wins, so that some finish and free their memory.
@@ -36,7 +36,6 @@ type budget struct {
 	networks map[netip.Prefix]*network // those with claims
 	granted  map[*claim]struct{}
 	turns    []*network // those with waiting claims, in the order of their turns
-	spare    []*network // saves endTurnOf an allocation
 	// smallestNext is set if the smallest claim has the next turn.
 	smallestNext bool
 	// lastRange is like network.lastRange, for all networks.
@@ -53,7 +52,10 @@ type network struct {
 	prefix  netip.Prefix
 	claims  int // granted or waiting
 	held    int64
-	waiting []*claim // in the order in which they arrived
+	waiting []*claim // in the order in which they arrived, unless endTurnOf has changed it
+	overlap int      // only used by endTurnOf
+	// isMixed is clear if all waiting claims have the same credential. That saves endTurnOf a scan.
+	isMixed bool
 	// oldestNext reports whether the last grant went to another claim than the oldest.
 	oldestNext bool
 	// lastRange is the key range of the last claim that was granted after a wait.
@@ -107,6 +109,7 @@ func (b *budget) add(c *claim, from netip.Prefix) *claim {
 	if len(c.from.waiting) == 0 {
 		b.turns = append(b.turns, c.from)
 	}
+	c.from.isMixed = len(c.from.waiting) > 0 && (c.from.isMixed || c.from.waiting[0].credential != c.credential)
 	c.from.waiting = append(c.from.waiting, c)
 	b.grant()
 	return c

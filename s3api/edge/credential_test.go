@@ -40,6 +40,27 @@ func TestAKeyWithManyAddressesHasOneTurn(t *testing.T) {
 	require.Equal(t, strings.Fields("a0 a1 b0 url0 a2 b1 url1 a3 a4"), order)
 }
 
+// Regression: an account queued 600 slow DeleteObjects on the address of another, or 80 with a user and an address for each. The
+// other account waited for all of them.
+func TestAnotherAccountWaitsForOneTurn(t *testing.T) {
+	for name, addresses := range map[string]int{"one address": 1, "many addresses": 80} {
+		b := newBudget(1, 1)
+		b.inOrder = true
+		add := func(account, key string, address int) *claim {
+			ex := &exchange{req: &Request{Principal: sigv4.Principal{ID: account, Origin: key}, Auth: sigv4.AuthHeader}}
+			return b.claim(ex, clientNetwork(netip.MustParseAddr(floodAddress(address))), 1)
+		}
+		var flood []*claim
+		for i := range 160 {
+			flood = append(flood, add("hostile", floodAddress(i%80), i%addresses))
+		}
+		other := add("other", "key", 0)
+		flood[0].release()
+		flood[1].release()
+		require.True(t, other.isReady(), name)
+	}
+}
+
 // Regression: hundreds of addresses with one key made the backlog too long, and only a client with another key was refused.
 func TestTheBacklogSparesOtherKeys(t *testing.T) {
 	withUploader(t, func(u uploader) {

@@ -42,7 +42,7 @@
 //   - Networks take turns to send frames to data chains (FrameTurns). While too many uploads wait for the disks, the
 //     networks that cause it get SlowDown for new ones (backlog.go).
 //   - After authentication, networks that share presigned URLs with others count as one, except for downloads (party.go).
-//   - Networks that use the same key share its turns (credential.go).
+//   - Networks that use the same key or account share its turns (credential.go).
 //   - Bytes that nobody needs, and chunks of a few bytes, are read at a rate of which networks get equal shares (surplus).
 //   - Requests wait for a slot in a queue, in which client networks take turns. One network cannot
 //     use all slots (slots).

@@ -8,8 +8,8 @@ import (
 )
 
 // Semaphore limits how many expensive jobs run at once. Client networks take turns, and each can run
-// only some of the jobs, so that it cannot block the others. The jobs of a network start in the order
-// in which they arrive.
+// only some of the jobs, so that it cannot block the others. Within a network, accounts and credentials take
+// turns, and the jobs of each start in the order in which they arrive.
 type Semaphore struct{ budget *budget }
 
 // NewSemaphore returns a Semaphore for total jobs, of which one network can run at most share.
