@@ -83,6 +83,13 @@ func (p *Permit) Bucket() *Bucket {
 	return p.target.bucket
 }
 
+// Caller implements objects.Guard.
+func (p *Permit) Caller() *objects.Caller {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return &objects.Caller{Account: p.req.Principal.ID, Key: p.req.Principal.Origin, IsRoot: p.identity != nil && p.identity.Principal.Root}
+}
+
 // IsFirstRoot reports whether the caller is the root of the first account, who runs the cluster.
 func (p *Permit) IsFirstRoot() bool {
 	p.mu.Lock()

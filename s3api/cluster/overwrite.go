@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"catena/chain"
-	"catena/chain/tablet"
 	"catena/s3api/objects"
 	"catena/s3api/quota"
 	"catena/s3api/stage"
@@ -16,13 +15,14 @@ import (
 // writes of each key therefore take turns. Writes of different keys never wait for each other.
 //
 // Changes of buckets always have a limit. They may revoke access, so no quota refuses them, and a full store accepts most.
-// One bucket gets a quarter of its account's rate, so that it cannot delay the changes of the others.
+// The limit belongs to the caller, so that nobody can use up that of the one who revokes. The root of an account has its own. The
+// other identities share one, of which each key gets a quarter.
 
 var (
 	// A client that writes a key one request at a time never waits as long as maxWait.
-	keyRate     = rate{bytesPerSecond: 512 << 10, maxWait: 250 * time.Millisecond}
-	bucketRate  = rate{bytesPerSecond: 128 << 10, burst: 16 * time.Second, maxWait: 5 * time.Second}
-	accountRate = rate{bytesPerSecond: 512 << 10, burst: 16 * time.Second, maxWait: 5 * time.Second}
+	objectRate    = rate{bytesPerSecond: 512 << 10, maxWait: 250 * time.Millisecond}
+	accessKeyRate = rate{bytesPerSecond: 128 << 10, burst: 16 * time.Second, maxWait: 5 * time.Second}
+	accountRate   = rate{bytesPerSecond: 512 << 10, burst: 16 * time.Second, maxWait: 5 * time.Second}
 )
 
 const (
@@ -36,14 +36,13 @@ const (
 
 var (
 	errOverwrittenTooOften = &chain.Refusal{Kind: chain.RefusedBusy, Detail: "the key is written too often for a nearly full disk"}
-	errChangedTooOften     = &chain.Refusal{Kind: chain.RefusedBusy, Detail: "the bucket, or the buckets of its account, are changed too often"}
+	errChangedTooOften     = &chain.Refusal{Kind: chain.RefusedBusy, Detail: "the caller or its account changes buckets too often"}
 )
 
-// writeLimits has the limiters for keyRate, bucketRate and accountRate.
+// writeLimits has the limiters for objectRate, accessKeyRate and accountRate.
 type writeLimits struct {
-	keys     limiter[objectID]
-	buckets  limiter[chain.BucketID]
-	accounts limiter[string]
+	objects              limiter[objectID]
+	accessKeys, accounts limiter[objects.Caller]
 }
 
 type objectID struct {
@@ -56,7 +55,7 @@ func (r *request) awaitOverwrite(ctx context.Context, bucket chain.BucketID, siz
 	if !r.c.cfg.NearlyFull() {
 		return nil
 	}
-	wait, ok := r.c.limits.keys.reserve(objectID{bucket, r.key}, max(size, minOverwriteSize), keyRate)
+	wait, ok := r.c.limits.objects.reserve(objectID{bucket, r.key}, max(size, minOverwriteSize), objectRate)
 	if !ok {
 		return r.chainError(errOverwrittenTooOften, false)
 	}
@@ -64,30 +63,42 @@ func (r *request) awaitOverwrite(ctx context.Context, bucket chain.BucketID, siz
 }
 
 // awaitSetting waits until the request may write a setting. A removal never waits, so that rules can always be stopped.
-func (r *request) awaitSetting(ctx context.Context, rec *tablet.Record, p *objects.PutSetting) error {
+func (r *request) awaitSetting(ctx context.Context, p *objects.PutSetting) error {
 	if len(p.Value) == 0 {
 		return nil
 	}
-	if err := quota.FromContext(ctx).ChargeRewrite(len(p.Value)); err != nil {
+	if err := r.awaitChange(ctx, max(len(p.Value), minOverwriteSize)); err != nil {
 		return err
 	}
-	return r.awaitChange(ctx, rec, max(len(p.Value), minOverwriteSize))
+	return quota.FromContext(ctx).ChargeRewrite(len(p.Value))
 }
 
-// awaitChange waits until the request may write size bytes for the bucket itself.
-func (r *request) awaitChange(ctx context.Context, rec *tablet.Record, size int) error {
+// awaitChange waits until the request may write size bytes for a bucket itself.
+func (r *request) awaitChange(ctx context.Context, size int) error {
+	caller := objects.GuardOf(ctx).Caller()
+	if caller == nil {
+		return nil
+	}
 	if r.c.cfg.NearlyFull() {
 		size *= nearlyFullWeight
 	}
-	bucketWait, ok := r.c.limits.buckets.reserve(rec.ID, size, bucketRate)
+	wait, ok := r.c.limits.reserveChange(*caller, size)
 	if !ok {
 		return r.chainError(errChangedTooOften, false)
 	}
-	accountWait, ok := r.c.limits.accounts.reserve(rec.Owner, size, accountRate)
-	if !ok {
-		return r.chainError(errChangedTooOften, false)
+	return r.awaitLimit(ctx, wait)
+}
+
+// reserveChange is like limiter.reserve, for both limits of a caller.
+func (l *writeLimits) reserveChange(caller objects.Caller, size int) (wait time.Duration, ok bool) {
+	if !caller.IsRoot {
+		if wait, ok = l.accessKeys.reserve(caller, size, accessKeyRate); !ok {
+			return 0, false
+		}
 	}
-	return r.awaitLimit(ctx, max(bucketWait, accountWait))
+	caller.Key = ""
+	accountWait, ok := l.accounts.reserve(caller, size, accountRate)
+	return max(wait, accountWait), ok
 }
 
 func (r *request) awaitLimit(ctx context.Context, wait time.Duration) error {

@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"context"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -62,42 +63,49 @@ func TestOverwritesAreLimitedOnANearlyFullDisk(t *testing.T) {
 	})
 }
 
+// callerGuard allows everything for a caller.
+type callerGuard struct {
+	objects.Guard
+	caller objects.Caller
+}
+
+func (g callerGuard) Caller() *objects.Caller { return &g.caller }
+
+func from(caller objects.Caller) context.Context {
+	return objects.WithGuard(ctx, callerGuard{objects.GuardOf(ctx), caller})
+}
+
 // Regression: an account with a small quota toggled the public access blocks of 14 buckets with large policies. That filled the
-// disks, and then used up the reserve, so that nobody could delete any more.
-func TestChangesOfBucketsAreLimitedForEachAccount(t *testing.T) {
+// disks, and then used up the reserve, so that nobody could delete any more. With a limit for each bucket, a grantee then
+// kept the owner from revoking its grant.
+func TestChangesOfBucketsAreLimitedForEachCaller(t *testing.T) {
 	for nearlyFull, want := range map[bool]int64{false: 512 << 10, true: 128 << 10} {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFixture(t, func(c *cluster.Config) { c.NearlyFull = func() bool { return nearlyFull } })
-			put := func(bucket string, size int) error {
-				return f.PutSetting(ctx, objects.PutSetting{Bucket: bucket, Name: objects.AccessSetting, Value: make([]byte, size)})
-			}
-			create := func(bucket, owner string) {
-				_, err := f.CreateBucket(ctx, objects.Bucket{Name: bucket, Owner: owner})
-				require.NoError(t, err)
+			put := func(ctx context.Context, size int) error {
+				return f.PutSetting(ctx, objects.PutSetting{Bucket: "b", Name: objects.AccessSetting, Value: make([]byte, size)})
 			}
 			var written atomic.Int64
 			var wg sync.WaitGroup
 			end := time.Now().Add(time.Minute)
-			flood := func(bucket, owner string) {
-				create(bucket, owner)
-				wg.Go(func() {
-					for ; time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
-						if put(bucket, 60<<10) == nil && owner == "hostile" {
-							written.Add(60 << 10)
-						}
+			flood := func(account, key string) {
+				for ; time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
+					if put(from(objects.Caller{Account: account, Key: key}), 60<<10) == nil && account == "hostile" {
+						written.Add(60 << 10)
 					}
-				})
+				}
 			}
 			for i := range 14 {
-				flood(fmt.Sprint("hostile-", i), "hostile")
+				wg.Go(func() { flood("hostile", fmt.Sprint(i)) })
+				wg.Go(func() { flood("shared", "tenant") })
 			}
-			flood("single", "shared")
-			create("sibling", "shared")
 			time.Sleep(30 * time.Second)
 			began := time.Now()
-			require.NoError(t, put("b", 1), "another account")
-			require.NoError(t, put("sibling", 1), "another bucket of an account with one flood")
-			require.NoError(t, put("hostile-0", 0), "a removal")
+			require.NoError(t, put(from(objects.Caller{Account: "owner"}), 1), "another account")
+			require.NoError(t, put(from(objects.Caller{Account: "shared", Key: "admin"}), 1), "another key beside one that floods")
+			require.NoError(t, put(from(objects.Caller{Account: "hostile", IsRoot: true}), 1), "the root beside many")
+			require.NoError(t, put(from(objects.Caller{Account: "hostile", Key: "0"}), 0), "a removal")
+			require.NoError(t, put(ctx, 1), "the server itself")
 			require.Zero(t, time.Since(began))
 			wg.Wait()
 			require.InEpsilon(t, (60+16)*want, written.Load(), 0.1, "a minute and the burst")
@@ -109,7 +117,7 @@ func TestVersioningCannotBeToggledAtAnyRate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, began := newFixture(t), time.Now()
 		for range 200 {
-			require.NoError(t, f.SetVersioning(ctx, "b", objects.VersioningEnabled))
+			require.NoError(t, f.SetVersioning(from(objects.Caller{Key: "user"}), "b", objects.VersioningEnabled))
 		}
 		require.InDelta(t, 200/8-16, time.Since(began).Seconds(), 0.2)
 	})

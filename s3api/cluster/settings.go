@@ -50,7 +50,7 @@ func (r *request) changeRecord(ctx context.Context, change func(*tablet.Record) 
 		if err := r.requireUpgrade(); err != nil {
 			return err
 		}
-		if err := r.awaitChange(ctx, rec, generationSize); err != nil {
+		if err := r.awaitChange(ctx, generationSize); err != nil {
 			return err
 		}
 		if err := objects.GuardOf(ctx).CheckWrite(ctx, r.bucket, rec.ID); err != nil {
@@ -131,7 +131,7 @@ func (c *Cluster) PutSetting(ctx context.Context, p objects.PutSetting) error {
 			return err
 		}
 	}
-	if err := r.awaitSetting(ctx, rec, &p); err != nil {
+	if err := r.awaitSetting(ctx, &p); err != nil {
 		return err
 	}
 	if err := objects.GuardOf(ctx).CheckWrite(ctx, r.bucket, rec.ID); err != nil {

@@ -19,6 +19,15 @@ type Guard interface {
 	CheckObject(ctx context.Context, bucket, key string, m Meta) error
 	// CheckWrite is called before a change is sent to a bucket. The body has arrived by then.
 	CheckWrite(ctx context.Context, bucket string, id BucketID) error
+	// Caller returns who has sent the request, or nil for the server's own work.
+	Caller() *Caller
+}
+
+// Caller identifies the sender of a request, for limits that clients must not use up for each other. It is zero for anonymous requests.
+type Caller struct {
+	// Account is the canonical id of the caller's account. Key is the same for an access key and all its sessions.
+	Account, Key string
+	IsRoot       bool
 }
 
 type guardKey struct{}
@@ -41,3 +50,4 @@ type noGuard struct{}
 func (noGuard) CheckRead(context.Context, string, BucketID) error       { return nil }
 func (noGuard) CheckObject(context.Context, string, string, Meta) error { return nil }
 func (noGuard) CheckWrite(context.Context, string, BucketID) error      { return nil }
+func (noGuard) Caller() *Caller                                         { return nil }
