@@ -259,7 +259,7 @@ func (c *absence) replacement(path string, broken bool) string {
 	case c.damaged:
 		return "if the repair fails, " + emptyAdvice(path)
 	case c.unmounted:
-		return fmt.Sprintf("if it is lost for good, mount an empty disk in its place, so that %s is an empty directory: %s", path, filledAtOnce)
+		return fmt.Sprintf("if it is lost for good, mount an empty disk in its place, and create the empty directory %s if it is missing: %s", path, filledAtOnce)
 	case c.used && !broken, c.denied:
 		return ""
 	case c.unwatched:

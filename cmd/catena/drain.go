@@ -166,7 +166,7 @@ func (s subject) storesOutcome(before, st admin.Status, remove bool) (out outcom
 		case st.Stores[i].Removed:
 			out.result += fmt.Sprintf("%s is removed: %s\n", name, unplugAdvice(st, old))
 			if !old.Serves() { // its node cannot tell a deleted store from one on an unmounted disk
-				out.result += "  it was not in use, so its files may still exist: erase the disk before you give it away\n"
+				out.result += "  it was not in use, so its files may still exist: delete them before you give their disk away\n"
 			}
 		case st.Stores[i].Intent == "":
 			return out, errCancelled
@@ -196,7 +196,7 @@ func deletionPending(st admin.Status, s admin.Store) string {
 
 // deletionProblem returns why the files of a removed store may still exist, as the end of a sentence, or "".
 func deletionProblem(s admin.Store) string {
-	const advice = "; the cluster no longer needs them, but erase the disk before you give it away"
+	const advice = "; the cluster no longer needs them, but delete them before you give their disk away"
 	switch {
 	case s.DeleteError != "":
 		return "is removed, but its files were not deleted: " + s.DeleteError + advice
@@ -260,6 +260,10 @@ func unplugAdvice(st admin.Status, s admin.Store) string {
 	}
 	if len(others) > 0 {
 		return "its directory is no longer needed, but keep its disk, which also has " + shortList(others)
+	}
+	if s.Space == nil || s.Space.Device == "" {
+		return "its directory is no longer needed, but the server cannot tell which disk it is on: before you unplug or erase a disk, " +
+			"check that it has no other store, also of another cluster"
 	}
 	return "it is safe to unplug its disk"
 }

@@ -20,7 +20,7 @@ func twoHosts() admin.Status {
 	store := func(id, node, host, path string, replicas int) admin.Store {
 		return admin.Store{
 			ID: fullID(id), Node: fullID(node), Host: host, Zone: "z-" + host, Path: path, State: "live", Alive: true,
-			Replicas: replicas, Capacity: 100 << 30, ReplicaBytes: int64(replicas) << 30,
+			Replicas: replicas, Capacity: 100 << 30, ReplicaBytes: int64(replicas) << 30, Space: &admin.Space{Device: id},
 		}
 	}
 	node := func(id, host string) admin.Node {

@@ -224,3 +224,10 @@ func TestAdviceAboutAnOldDiskProtectsTheOneInItsPlace(t *testing.T) {
 	require.Contains(t, text, "keep the one that is at /d1 now, which has store bbbb2000")
 	require.NotContains(t, text, "unplug")
 }
+
+// Regression: a deleted directory shared its disk with two voters. Its removal advised to unplug and erase that disk.
+func TestAnUnknownDiskIsNotCalledSafeToUnplug(t *testing.T) {
+	down := admin.Store{ID: "aaaa1000ffff", Path: "/a/3", State: "failed"}
+	st := admin.Status{Stores: []admin.Store{down, {ID: "bbbb2000ffff", Path: "/a/1", State: "live", Alive: true, Space: &admin.Space{Device: "7:1"}}}}
+	require.Contains(t, unplugAdvice(st, down), "cannot tell which disk it is on")
+}

@@ -150,7 +150,7 @@ func printSharedDevices(b *strings.Builder, st admin.Status) {
 	}
 	for _, disk := range order {
 		if len(on[disk]) > 1 && printSharedDevice(b, st, on[disk]) && len(order) > 1 && !hasSeveralNodes(st) {
-			b.WriteString("    most masters are on it, so the server cannot start without it: add directories on other disks until there are three\n")
+			b.WriteString("    most masters are on it, so the server cannot start without it: bring back or add directories on other disks until there are three\n")
 		}
 	}
 }

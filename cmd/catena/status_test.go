@@ -286,7 +286,7 @@ func TestAdviceForAbsentStores(t *testing.T) {
 	}{
 		"waited for": {minute, absence{}, "its chains run with one copy fewer and wait for it until 2026-11-25T12:09:00Z" + afterWait + "; " + asItWas + replace},
 		"not mounted": {hour, absence{unmounted: true}, noLonger + "to bring it back, mount its disk and restart with /d2; " +
-			"if it is lost for good, mount an empty disk in its place, so that /d2 is an empty directory: " + filledAtOnce},
+			"if it is lost for good, mount an empty disk in its place, and create the empty directory /d2 if it is missing: " + filledAtOnce},
 		"failed at the start":                           {minute, absence{dead: true}, "its disk may still have all its data, so its chains wait until 2026-11-25T12:09:00Z for a restart that can use it" + afterWait + "; " + repair + replace},
 		"waited for, and no other could take its place": {minute, absence{tooFewStores: true}, isFull + asItWas + replace},
 		"read-only": {hour, absence{readOnly: true}, noLonger + "to bring it back, make /d2 writable and restart; if its files belong to another user, give them to the server's user with chown -R; " +

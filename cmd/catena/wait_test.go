@@ -228,6 +228,6 @@ func TestWaitWarnsThatALostStoreMayKeepItsFiles(t *testing.T) {
 		st.Stores[0].State, st.Stores[0].Removed = "replaced", true
 		out, err := subject{stores: []admin.Store{old}}.goal(st, true)(st)
 		require.NoError(t, err)
-		require.Equal(t, isLost, strings.Contains(out.result, "erase the disk"), out.result)
+		require.Equal(t, isLost, strings.Contains(out.result, "delete them before"), out.result)
 	}
 }
