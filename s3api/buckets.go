@@ -183,11 +183,12 @@ func (a *API) headBucket(ctx context.Context, req *edge.Request) (*edge.Response
 }
 
 func (a *API) deleteBucket(ctx context.Context, req *edge.Request) (*edge.Response, error) {
-	end, err := a.deletes.Acquire(ctx, req)
+	job, err := a.deletes.Begin(ctx, req)
 	if err != nil {
 		return nil, backendError(req, err)
 	}
-	defer end()
+	defer job.End()
+	ctx = objects.WithYield(ctx, job.Yield)
 	if err := a.backend.DeleteBucket(ctx, req.Bucket); err != nil {
 		return nil, backendError(req, err)
 	}

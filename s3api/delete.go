@@ -54,11 +54,12 @@ func (a *API) deleteObjects(ctx context.Context, req *edge.Request) (*edge.Respo
 // deleteAll deletes what can be deleted, and returns the results in the order of the request. A
 // temporary error fails the whole request. The client then retries, which can only add more delete markers.
 func (a *API) deleteAll(ctx context.Context, req *edge.Request, doc *s3xml.Delete, bypass bool) (*s3xml.DeleteResult, error) {
-	end, err := a.deletes.Acquire(ctx, req)
+	job, err := a.deletes.Begin(ctx, req)
 	if err != nil {
 		return nil, err
 	}
-	defer end()
+	defer job.End()
+	ctx = objects.WithYield(ctx, job.Yield)
 	permit, results := permitOf(req), make([]objects.Deleted, len(doc.Objects))
 	if err := permit.Reload(ctx); err != nil {
 		return nil, err

@@ -38,6 +38,9 @@ func (r *request) abortUploads(ctx context.Context) error {
 func (r *request) requireNoVersions(ctx context.Context) error {
 	list := objects.ListVersions{Bucket: r.bucket, Max: 1}
 	for {
+		if err := r.yield(ctx); err != nil {
+			return err
+		}
 		page, err := r.c.ListVersions(ctx, list)
 		switch {
 		case err != nil:

@@ -65,6 +65,9 @@ func (c *Cluster) DeleteMany(ctx context.Context, bucket string, keys []objects.
 		left[i] = i
 	}
 	for len(left) > 0 {
+		if err := r.yield(ctx); err != nil {
+			return nil, err
+		}
 		n := min(len(left), tablet.MaxDeleteKeys)
 		if r.versioned { // known after the first command
 			n = beforeSecondMarker(keys, left[:n])

@@ -15,8 +15,8 @@ import (
 // writes of each key therefore take turns. Writes of different keys never wait for each other.
 //
 // Changes of buckets always have a limit. They may revoke access, so no quota refuses them, and a full store accepts most.
-// The limit belongs to the caller, so that nobody can use up that of the one who revokes. The root of an account has its own. The
-// other identities share one, of which each key gets a quarter.
+// The limit belongs to the caller. The root of an account has its own, so that it can always revoke. The other identities share one, of
+// which each key gets a quarter.
 
 var (
 	// A client that writes a key one request at a time never waits as long as maxWait.

@@ -32,6 +32,14 @@ func (t *turn) end() {
 	}
 }
 
+// yield lets other requests run between the steps of a long deletion.
+func (r *request) yield(ctx context.Context) error {
+	if err := objects.Yield(ctx); err != nil {
+		return r.chainError(err, false)
+	}
+	return nil
+}
+
 // awaitClones waits until the copy may look up and clone the pieces of n bytes. Copies of at most one
 // chunk do not wait, because they have few pieces (maxPieces).
 func (s *source) awaitClones(ctx context.Context, n int64) error {

@@ -76,6 +76,8 @@ type claim struct {
 	listed keyRange
 	// credential is only set if the claim has to wait.
 	credential credential
+	// resumes is set for a job that has yielded.
+	resumes bool
 }
 
 // noWait is the ready of claims that need not wait.
@@ -110,9 +112,19 @@ func (b *budget) add(c *claim, from netip.Prefix) *claim {
 		b.turns = append(b.turns, c.from)
 	}
 	c.from.isMixed = len(c.from.waiting) > 0 && (c.from.isMixed || c.from.waiting[0].credential != c.credential)
-	c.from.waiting = append(c.from.waiting, c)
+	c.from.waiting = slices.Insert(c.from.waiting, c.placeInQueue(), c)
 	b.grant()
 	return c
+}
+
+// placeInQueue returns the index for a new claim among the waiting ones of its network.
+func (c *claim) placeInQueue() int {
+	if c.resumes {
+		if i := slices.IndexFunc(c.from.waiting, func(o *claim) bool { return o.credential == c.credential && !o.resumes }); i >= 0 {
+			return i
+		}
+	}
+	return len(c.from.waiting)
 }
 
 // isReady reports whether the claim has been granted.

@@ -29,8 +29,16 @@ func (s *Semaphore) Acquire(ctx context.Context, req *Request) (release func(), 
 // acquire is Acquire for a job that counts like n of them, but at most like the share of a network.
 func (s *Semaphore) acquire(ctx context.Context, req *Request, n int64) (release func(), err error) {
 	c := s.budget.claim(req.ex, req.party(), n)
+	if err := awaitJob(ctx, req, c); err != nil {
+		return nil, err
+	}
+	return c.release, nil
+}
+
+// awaitJob waits until c is granted. After an error, c has been released.
+func awaitJob(ctx context.Context, req *Request, c *claim) error {
 	if c.isReady() {
-		return c.release, nil
+		return nil
 	}
 	defer stage.Record(ctx, stage.Queue, time.Now())
 	req.beginQueue()
@@ -42,7 +50,43 @@ func (s *Semaphore) acquire(ctx context.Context, req *Request, n int64) (release
 	// The request may have lost its slot after the grant. If its job began, its outcome would be unknown.
 	if err := ctx.Err(); err != nil {
 		c.release()
+		return err
+	}
+	return nil
+}
+
+// turnLength is how long a Job runs before Yield lets others run.
+const turnLength = 100 * time.Millisecond
+
+// Job is a job of a Semaphore that may be long. Its methods must be called in the handler's goroutine.
+type Job struct {
+	req   *Request
+	claim *claim
+	began time.Time
+}
+
+// Begin is like Acquire, for a job that calls Yield between its steps.
+func (s *Semaphore) Begin(ctx context.Context, req *Request) (*Job, error) {
+	c := s.budget.claim(req.ex, req.party(), 1)
+	if err := awaitJob(ctx, req, c); err != nil {
 		return nil, err
 	}
-	return c.release, nil
+	return &Job{req: req, claim: c, began: time.Now()}, nil
 }
+
+// Yield lets the jobs of other clients run if this one has had its turn. It stays ahead of the jobs of its own client that have not
+// begun, because each job that has begun holds memory.
+func (j *Job) Yield(ctx context.Context) error {
+	if time.Since(j.began) < turnLength {
+		return nil
+	}
+	last := j.claim
+	j.claim = last.of.add(&claim{ex: last.ex, size: last.size, resumes: true}, last.from.prefix)
+	last.release()
+	err := awaitJob(ctx, j.req, j.claim)
+	j.began = time.Now()
+	return err
+}
+
+// End ends the job.
+func (j *Job) End() { j.claim.release() }

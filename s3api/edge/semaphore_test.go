@@ -6,8 +6,11 @@ import (
 	"net/netip"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"catena/s3api/sigv4"
 )
 
 func TestSemaphore(t *testing.T) {
@@ -78,4 +81,31 @@ func TestNetworksTakeTurns(t *testing.T) {
 		}
 	}
 	require.Equal(t, []string{"a0", "b0", "a1", "c0", "b1", "a2", "c1", "b2", "a3", "b3", "a4"}, order)
+}
+
+// Regression: four deletions of a bucket with 100,000 uploads held all places for a minute, and no other account could delete.
+func TestALongJobYieldsToOthersButNotToItsOwnClient(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, began := NewSemaphore(1, 1), time.Now()
+		run := func(account string, steps int) <-chan time.Duration {
+			ex := &exchange{srv: &Server{}, c: &conn{}}
+			ex.req = &Request{Principal: sigv4.Principal{ID: account, Origin: account}, ex: ex}
+			started := make(chan time.Duration, 1)
+			go func() {
+				job, err := s.Begin(t.Context(), ex.req)
+				started <- time.Since(began)
+				for i := 0; i < steps && err == nil; i++ {
+					time.Sleep(time.Second)
+					err = job.Yield(t.Context())
+				}
+				job.End()
+			}()
+			synctest.Wait()
+			return started
+		}
+		run("hostile", 60)
+		second, other := run("hostile", 0), run("other", 0)
+		require.Equal(t, 2*time.Second, <-other)
+		require.Equal(t, time.Minute, <-second)
+	})
 }
