@@ -244,29 +244,36 @@ func removeAdvice(id string) string {
 	return fmt.Sprintf("to take it out of the cluster: catena store remove %.8s", id)
 }
 
-// unplugAdvice returns advice on unplugging the disk of a drained or removed store. Other stores may share the disk.
+// unplugAdvice returns advice on unplugging the disk of a drained or removed store. Other stores may share the disk. A store that is
+// down reports no disk, so it may share any of its host.
 func unplugAdvice(st admin.Status, s admin.Store) string {
-	var others []string
+	const unneeded = "its directory is no longer needed, but "
+	var sharing, unknown []string
 	for _, o := range st.Stores {
-		if o.ID == s.ID || o.State == "replaced" || o.Removed {
-			continue
-		}
-		if o.Host == s.Host && o.Path == s.Path && o.Serves() && !s.Serves() {
+		switch {
+		case o.ID == s.ID || o.State == "replaced" || o.Removed:
+		case o.Host == s.Host && o.Path == s.Path && o.Serves() && !s.Serves():
 			return fmt.Sprintf("its old disk is no longer needed, but keep the one that is at %s now, which has store %.8s", o.Path, o.ID)
-		}
-		if !o.Drained && o.Machine() == s.Machine() && o.Space != nil && s.Space != nil && o.Space.Device != "" && wholeDisk(o.Space) == wholeDisk(s.Space) {
-			others = append(others, o.Path)
+		case o.Drained:
+		case !hasKnownDisk(o) && o.Host == s.Host:
+			unknown = append(unknown, cmp.Or(o.Path, fmt.Sprintf("%.8s", o.ID)))
+		case hasKnownDisk(o) && hasKnownDisk(s) && o.Machine() == s.Machine() && wholeDisk(o.Space) == wholeDisk(s.Space):
+			sharing = append(sharing, o.Path)
 		}
 	}
-	if len(others) > 0 {
-		return "its directory is no longer needed, but keep its disk, which also has " + shortList(others)
-	}
-	if s.Space == nil || s.Space.Device == "" {
-		return "its directory is no longer needed, but the server cannot tell which disk it is on: before you unplug or erase a disk, " +
+	switch {
+	case len(sharing) > 0:
+		return unneeded + "keep its disk, which also has " + shortList(sharing)
+	case !hasKnownDisk(s):
+		return unneeded + "the server cannot tell which disk it is on: before you unplug or erase a disk, " +
 			"check that it has no other store, also of another cluster"
+	case len(unknown) > 0:
+		return unneeded + "the server cannot tell whether its disk also has " + shortList(unknown) + ": check that before you unplug it"
 	}
 	return "it is safe to unplug its disk"
 }
+
+func hasKnownDisk(s admin.Store) bool { return s.Space != nil && s.Space.Device != "" }
 
 // switchOffAdvice returns advice on switching off the host of a drained or removed node. Other nodes may share the host.
 func switchOffAdvice(st admin.Status, n admin.Node) string {

@@ -230,4 +230,5 @@ func TestAnUnknownDiskIsNotCalledSafeToUnplug(t *testing.T) {
 	down := admin.Store{ID: "aaaa1000ffff", Path: "/a/3", State: "failed"}
 	st := admin.Status{Stores: []admin.Store{down, {ID: "bbbb2000ffff", Path: "/a/1", State: "live", Alive: true, Space: &admin.Space{Device: "7:1"}}}}
 	require.Contains(t, unplugAdvice(st, down), "cannot tell which disk it is on")
+	require.Contains(t, unplugAdvice(st, st.Stores[1]), "cannot tell whether its disk also has /a/3", "the one that is down may have the only copies")
 }

@@ -79,7 +79,7 @@ func Identify(f vfs.FS, path string) (store chain.StoreID, size int64, err error
 		}
 	}
 	if size == 0 {
-		err = &storeerr.Error{Kind: storeerr.Identity, Op: "identify", Detail: path + " has no readable segment"}
+		err = &storeerr.Error{Kind: storeerr.Identity, Op: "identify", Detail: path + " has no readable segment", Err: storeerr.Damaged}
 	}
 	return store, size, err
 }
