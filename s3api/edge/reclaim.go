@@ -2,6 +2,7 @@ package edge
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"time"
 )
@@ -76,4 +77,23 @@ func (b *budget) endable(now time.Duration) (claims []*claim) {
 	}
 	slices.SortFunc(claims, func(a, b *claim) int { return cmp.Compare(b.size, a.size) })
 	return claims
+}
+
+var errHeldMemory = errors.New("long request held memory for documents while other clients needed it")
+
+// blocksDocuments reports whether the request holds memory for its response, and another credential waits for one of its budgets. ex may be nil.
+func (ex *exchange) blocksDocuments() bool {
+	if ex == nil || ex.memory == nil {
+		return false
+	}
+	bodies, unread := ex.srv.documentBudgets(ex.route.Op)
+	return bodies.hasWaiterBesides(ex.credential()) || unread.hasWaiterBesides(ex.credential())
+}
+
+func (b *budget) hasWaiterBesides(own credential) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return slices.ContainsFunc(b.turns, func(n *network) bool {
+		return slices.ContainsFunc(n.waiting, func(c *claim) bool { return c.credential != own })
+	})
 }

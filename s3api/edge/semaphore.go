@@ -62,7 +62,8 @@ const turnLength = 100 * time.Millisecond
 type Job struct {
 	req   *Request
 	claim *claim
-	began time.Time
+	// began is the start of the job, and turnBegan that of its current turn.
+	began, turnBegan time.Time
 }
 
 // Begin is like Acquire, for a job that calls Yield between its steps.
@@ -71,20 +72,25 @@ func (s *Semaphore) Begin(ctx context.Context, req *Request) (*Job, error) {
 	if err := awaitJob(ctx, req, c); err != nil {
 		return nil, err
 	}
-	return &Job{req: req, claim: c, began: time.Now()}, nil
+	return &Job{req: req, claim: c, began: time.Now(), turnBegan: time.Now()}, nil
 }
 
 // Yield lets the jobs of other clients run if this one has had its turn. It stays ahead of the jobs of its own client that have not
-// begun, because each job that has begun holds memory.
+// begun, because each job that has begun holds memory. After slowAfter, Yield fails if other clients wait for its documents' memory.
 func (j *Job) Yield(ctx context.Context) error {
-	if time.Since(j.began) < turnLength {
+	if time.Since(j.turnBegan) < turnLength {
 		return nil
+	}
+	if ex := j.req.ex; time.Since(j.began) >= slowAfter && ex.blocksDocuments() {
+		ex.srv.overload.note(SlowRequestEnded, nil)
+		ex.cancel(slowDown().WithCause(errHeldMemory))
+		return ctx.Err()
 	}
 	last := j.claim
 	j.claim = last.of.add(&claim{ex: last.ex, size: last.size, resumes: true}, last.from.prefix)
 	last.release()
 	err := awaitJob(ctx, j.req, j.claim)
-	j.began = time.Now()
+	j.turnBegan = time.Now()
 	return err
 }
 

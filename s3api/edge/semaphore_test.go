@@ -3,7 +3,9 @@ package edge
 import (
 	"context"
 	"fmt"
+	"io"
 	"net/netip"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -107,5 +109,39 @@ func TestALongJobYieldsToOthersButNotToItsOwnClient(t *testing.T) {
 		second, other := run("hostile", 0), run("other", 0)
 		require.Equal(t, 2*time.Second, <-other)
 		require.Equal(t, time.Minute, <-second)
+	})
+}
+
+// Regression: one padded DeleteObjects held all memory for such responses, and prolonged itself with a repeated key.
+func TestALongJobGivesUpMemoryThatOthersNeed(t *testing.T) {
+	jobs := NewSemaphore(4, 2)
+	cfg := Config{Handler: func(ctx context.Context, req *Request) (*Response, error) {
+		if _, err := req.Body.Finish(); err != nil {
+			return nil, err
+		}
+		job, err := jobs.Begin(ctx, req)
+		if err != nil {
+			return nil, err
+		}
+		defer job.End()
+		for i := 0; i < 50 && err == nil && req.Bucket == "long"; i++ {
+			time.Sleep(turnLength)
+			err = job.Yield(ctx)
+		}
+		return NoContent(204), err
+	}}
+	inBubble(t, cfg, func(t *testing.T, p *pipes, _ *Server) {
+		padded := signed("POST", host, "/long?delete", strings.Repeat(" ", 3<<20))
+		resp, _ := p.dial(t).do(t, "POST", padded)
+		require.Equal(t, 204, resp.StatusCode, "nobody needs its memory")
+
+		long, began := p.dial(t), time.Now()
+		io.WriteString(long, padded)
+		synctest.Wait()
+		resp, _ = p.dialFrom(t, "192.0.2.9").do(t, "POST", presignedRequest("POST", "/other?delete", strings.Repeat(" ", 20<<10))[0])
+		require.Equal(t, 204, resp.StatusCode)
+		require.Equal(t, slowAfter, time.Since(began))
+		resp, _ = long.read(t, "POST")
+		require.Equal(t, 503, resp.StatusCode)
 	})
 }
