@@ -87,7 +87,10 @@ func (p *Permit) Bucket() *Bucket {
 func (p *Permit) Caller() *objects.Caller {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return &objects.Caller{Account: p.req.Principal.ID, Key: p.req.Principal.Origin, IsRoot: p.identity != nil && p.identity.Principal.Root}
+	if p.req.Principal.Anonymous {
+		return &objects.Caller{}
+	}
+	return &objects.Caller{Account: p.req.Principal.ID, Identity: p.identity.Entity.ID, IsRoot: p.identity.Principal.Root}
 }
 
 // IsFirstRoot reports whether the caller is the root of the first account, who runs the cluster.

@@ -16,13 +16,13 @@ import (
 //
 // Changes of buckets always have a limit. They may revoke access, so no quota refuses them, and a full store accepts most.
 // The limit belongs to the caller. The root of an account has its own, so that it can always revoke. The other identities share one, of
-// which each key gets a quarter.
+// which each user or role gets a quarter.
 
 var (
 	// A client that writes a key one request at a time never waits as long as maxWait.
-	objectRate    = rate{bytesPerSecond: 512 << 10, maxWait: 250 * time.Millisecond}
-	accessKeyRate = rate{bytesPerSecond: 128 << 10, burst: 16 * time.Second, maxWait: 5 * time.Second}
-	accountRate   = rate{bytesPerSecond: 512 << 10, burst: 16 * time.Second, maxWait: 5 * time.Second}
+	objectRate   = rate{bytesPerSecond: 512 << 10, maxWait: 250 * time.Millisecond}
+	identityRate = rate{bytesPerSecond: 128 << 10, burst: 16 * time.Second, maxWait: 5 * time.Second}
+	accountRate  = rate{bytesPerSecond: 512 << 10, burst: 16 * time.Second, maxWait: 5 * time.Second}
 )
 
 const (
@@ -39,10 +39,10 @@ var (
 	errChangedTooOften     = &chain.Refusal{Kind: chain.RefusedBusy, Detail: "the caller or its account changes buckets too often"}
 )
 
-// writeLimits has the limiters for objectRate, accessKeyRate and accountRate.
+// writeLimits has the limiters for objectRate, identityRate and accountRate.
 type writeLimits struct {
 	objects              limiter[objectID]
-	accessKeys, accounts limiter[objects.Caller]
+	identities, accounts limiter[objects.Caller]
 }
 
 type objectID struct {
@@ -92,11 +92,11 @@ func (r *request) awaitChange(ctx context.Context, size int) error {
 // reserveChange is like limiter.reserve, for both limits of a caller.
 func (l *writeLimits) reserveChange(caller objects.Caller, size int) (wait time.Duration, ok bool) {
 	if !caller.IsRoot {
-		if wait, ok = l.accessKeys.reserve(caller, size, accessKeyRate); !ok {
+		if wait, ok = l.identities.reserve(caller, size, identityRate); !ok {
 			return 0, false
 		}
 	}
-	caller.Key = ""
+	caller.Identity = ""
 	accountWait, ok := l.accounts.reserve(caller, size, accountRate)
 	return max(wait, accountWait), ok
 }

@@ -90,7 +90,7 @@ func TestChangesOfBucketsAreLimitedForEachCaller(t *testing.T) {
 			end := time.Now().Add(time.Minute)
 			flood := func(account, key string) {
 				for ; time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
-					if put(from(objects.Caller{Account: account, Key: key}), 60<<10) == nil && account == "hostile" {
+					if put(from(objects.Caller{Account: account, Identity: key}), 60<<10) == nil && account == "hostile" {
 						written.Add(60 << 10)
 					}
 				}
@@ -102,9 +102,9 @@ func TestChangesOfBucketsAreLimitedForEachCaller(t *testing.T) {
 			time.Sleep(30 * time.Second)
 			began := time.Now()
 			require.NoError(t, put(from(objects.Caller{Account: "owner"}), 1), "another account")
-			require.NoError(t, put(from(objects.Caller{Account: "shared", Key: "admin"}), 1), "another key beside one that floods")
+			require.NoError(t, put(from(objects.Caller{Account: "shared", Identity: "admin"}), 1), "another user beside one that floods")
 			require.NoError(t, put(from(objects.Caller{Account: "hostile", IsRoot: true}), 1), "the root beside many")
-			require.NoError(t, put(from(objects.Caller{Account: "hostile", Key: "0"}), 0), "a removal")
+			require.NoError(t, put(from(objects.Caller{Account: "hostile", Identity: "0"}), 0), "a removal")
 			require.NoError(t, put(ctx, 1), "the server itself")
 			require.Zero(t, time.Since(began))
 			wg.Wait()
@@ -117,7 +117,7 @@ func TestVersioningCannotBeToggledAtAnyRate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, began := newFixture(t), time.Now()
 		for range 200 {
-			require.NoError(t, f.SetVersioning(from(objects.Caller{Key: "user"}), "b", objects.VersioningEnabled))
+			require.NoError(t, f.SetVersioning(from(objects.Caller{Identity: "user"}), "b", objects.VersioningEnabled))
 		}
 		require.InDelta(t, 200/8-16, time.Since(began).Seconds(), 0.2)
 	})

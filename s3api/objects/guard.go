@@ -25,9 +25,9 @@ type Guard interface {
 
 // Caller identifies the sender of a request, for limits that clients must not use up for each other. It is zero for anonymous requests.
 type Caller struct {
-	// Account is the canonical id of the caller's account. Key is the same for an access key and all its sessions.
-	Account, Key string
-	IsRoot       bool
+	// Account is the canonical id of the caller's account. Identity is the id of its user or role, which may have many keys.
+	Account, Identity string
+	IsRoot            bool
 }
 
 type guardKey struct{}
