@@ -228,12 +228,10 @@ func checkBucketTagsAreLimited(t *testing.T, c console) {
 	c.run("quota set 1MiB --bucket tagged")
 	target, err := clientOf(t, c.srv).Presign(t.Context(), http.MethodPut, "tagged", "", time.Hour, map[string][]string{"tagging": {""}})
 	require.NoError(t, err)
-	var tags string
-	for i := range 50 {
-		tags += fmt.Sprintf("<Tag><Key>%d</Key><Value>%s</Value></Tag>", i, strings.Repeat("漢", 256))
-	}
+	// With larger tags, the caller's own rate would slow the requests down before they reach the quota's limit.
+	tags := "<Tag><Key>key</Key><Value>" + strings.Repeat("漢", 256) + "</Value></Tag>"
 	response := "204"
-	for i := 0; i < 2000 && strings.HasPrefix(response, "204"); i++ {
+	for i := 0; i < 5000 && strings.HasPrefix(response, "204"); i++ {
 		response = putTo(target.String(), strings.NewReader("<Tagging><TagSet>"+tags+"</TagSet></Tagging>"))
 	}
 	require.Contains(t, response, "limits how fast data may be replaced")
