@@ -8,6 +8,7 @@ import (
 	"catena/s3api/objects"
 	"catena/s3api/quota"
 	"catena/s3api/stage"
+	"catena/s3api/throttle"
 )
 
 // Each write of a key leaves a dead record in the log. On a nearly full disk, compaction copies up to seven bytes to free
@@ -19,10 +20,10 @@ import (
 // which each user or role gets a quarter.
 
 var (
-	// A client that writes a key one request at a time never waits as long as maxWait.
-	objectRate   = rate{bytesPerSecond: 512 << 10, maxWait: 250 * time.Millisecond}
-	identityRate = rate{bytesPerSecond: 128 << 10, burst: 16 * time.Second, maxWait: 5 * time.Second}
-	accountRate  = rate{bytesPerSecond: 512 << 10, burst: 16 * time.Second, maxWait: 5 * time.Second}
+	// A client that writes a key one request at a time never waits as long as MaxWait.
+	objectRate   = throttle.Rate{BytesPerSecond: 512 << 10, MaxWait: 250 * time.Millisecond}
+	identityRate = throttle.Rate{BytesPerSecond: 128 << 10, Burst: 16 * time.Second, MaxWait: 5 * time.Second}
+	accountRate  = throttle.Rate{BytesPerSecond: 512 << 10, Burst: 16 * time.Second, MaxWait: 5 * time.Second}
 )
 
 const (
@@ -41,8 +42,8 @@ var (
 
 // writeLimits has the limiters for objectRate, identityRate and accountRate.
 type writeLimits struct {
-	objects              limiter[objectID]
-	identities, accounts limiter[objects.Caller]
+	objects              throttle.Limiter[objectID]
+	identities, accounts throttle.Limiter[objects.Caller]
 }
 
 type objectID struct {
@@ -55,7 +56,7 @@ func (r *request) awaitOverwrite(ctx context.Context, bucket chain.BucketID, siz
 	if !r.c.cfg.NearlyFull() {
 		return nil
 	}
-	wait, ok := r.c.limits.objects.reserve(objectID{bucket, r.key}, max(size, minOverwriteSize), objectRate)
+	wait, ok := r.c.limits.objects.Reserve(objectID{bucket, r.key}, max(size, minOverwriteSize), objectRate)
 	if !ok {
 		return r.chainError(errOverwrittenTooOften, false)
 	}
@@ -89,25 +90,21 @@ func (r *request) awaitChange(ctx context.Context, size int) error {
 	return r.awaitLimit(ctx, wait)
 }
 
-// reserveChange is like limiter.reserve, for both limits of a caller.
+// reserveChange is like Limiter.Reserve, for both limits of a caller.
 func (l *writeLimits) reserveChange(caller objects.Caller, size int) (wait time.Duration, ok bool) {
 	if !caller.IsRoot {
-		if wait, ok = l.identities.reserve(caller, size, identityRate); !ok {
+		if wait, ok = l.identities.Reserve(caller, size, identityRate); !ok {
 			return 0, false
 		}
 	}
 	caller.Identity = ""
-	accountWait, ok := l.accounts.reserve(caller, size, accountRate)
+	accountWait, ok := l.accounts.Reserve(caller, size, accountRate)
 	return max(wait, accountWait), ok
 }
 
 func (r *request) awaitLimit(ctx context.Context, wait time.Duration) error {
-	if wait == 0 {
-		return nil
-	}
-	defer stage.BeginWait(ctx)()
-	if !pause(ctx, wait) {
-		return r.chainError(ctx.Err(), false)
+	if err := stage.Sleep(ctx, wait); err != nil {
+		return r.chainError(err, false)
 	}
 	return nil
 }

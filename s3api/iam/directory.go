@@ -17,6 +17,7 @@ import (
 	"catena/s3api/objects"
 	"catena/s3api/settings"
 	"catena/s3api/sigv4"
+	"catena/s3api/throttle"
 )
 
 const (
@@ -80,8 +81,8 @@ type Directory struct {
 	reloading     *semaphore.Weighted // guards nextReload
 	nextReload    time.Time
 
-	writers  queues
-	throttle throttle
+	writers queues
+	writes  throttle.Limiter[allowance]
 	// The gatewayQueue lock in writers guards the following fields.
 	reserveUsed map[allowance]int
 	large       largeEntries

@@ -2,12 +2,13 @@ package iam
 
 import (
 	"context"
+	"math"
 	"slices"
-	"sync"
 	"time"
 
 	"catena/s3api/objects"
 	"catena/s3api/stage"
+	"catena/s3api/throttle"
 )
 
 // Each transaction writes its entities twice, as records and as a log entry, however small its change is. No quota covers that, because
@@ -26,45 +27,23 @@ const (
 	maxLogDeletions = 64
 )
 
-// throttle delays the transactions of callers that exceed writeRate. The zero value is ready to use.
-type throttle struct {
-	mu sync.Mutex
-	// busyUntil has the time at which all writes so far would end at writeRate.
-	busyUntil map[allowance]time.Time
+// callerRate never refuses, because a transaction is charged after its write. Its size is unknown before.
+var callerRate = throttle.Rate{BytesPerSecond: writeRate, Burst: writeBurst / writeRate * time.Second, MaxWait: math.MaxInt64}
+
+// chargeWrite records that the caller has written size bytes, and returns how long it had to wait before. The operator has no limit.
+func (d *Directory) chargeWrite(caller *Identity, size int) (wait time.Duration) {
+	if caller != nil {
+		wait, _ = d.writes.Reserve(allowanceOf(caller), size, callerRate)
+	}
+	return wait
 }
 
-func timeToWrite(bytes int) time.Duration { return time.Duration(bytes) * time.Second / writeRate }
-
-// wait waits until the caller may write again. The operator never waits.
-func (t *throttle) wait(ctx context.Context, caller *Identity) error {
-	if caller == nil {
-		return nil
-	}
-	t.mu.Lock()
-	delay := time.Until(t.busyUntil[allowanceOf(caller)].Add(-timeToWrite(writeBurst)))
-	t.mu.Unlock()
-	if delay <= 0 {
-		return nil
-	}
-	defer stage.BeginWait(ctx)()
-	if sleep(ctx, delay) != nil {
+// awaitRate waits until the caller may write again.
+func (d *Directory) awaitRate(ctx context.Context, caller *Identity) error {
+	if stage.Sleep(ctx, d.chargeWrite(caller, 0)) != nil {
 		return errThrottled()
 	}
 	return nil
-}
-
-// charge records that the caller has written records.
-func (t *throttle) charge(caller *Identity, records []objects.Record) {
-	if caller == nil {
-		return
-	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.busyUntil == nil {
-		t.busyUntil = map[allowance]time.Time{}
-	}
-	a, now := allowanceOf(caller), time.Now()
-	t.busyUntil[a] = now.Add(max(t.busyUntil[a].Sub(now), 0) + timeToWrite(sizeOf(records)))
 }
 
 func sizeOf(records []objects.Record) (size int) {

@@ -29,7 +29,7 @@ func (d *Directory) Update(ctx context.Context, caller *Identity, f func(*Tx) er
 	ctx, cancel := context.WithTimeout(ctx, updateTimeout)
 	defer cancel()
 	return d.writers.run(ctx, callerQueues(caller), func() error {
-		if err := d.throttle.wait(ctx, caller); err != nil {
+		if err := d.awaitRate(ctx, caller); err != nil {
 			return err
 		}
 		return d.writers.run(ctx, []string{gatewayQueue}, func() error { return d.transact(ctx, caller, f) })
@@ -135,7 +135,7 @@ func (u *update) commit(ctx context.Context, base *Snapshot, tx *Tx) error {
 	}
 	// A client can cause an unknown outcome by disconnecting. It counts as a write, but its deletions are repeated.
 	u.dir.large = large
-	u.dir.throttle.charge(u.caller, records)
+	u.dir.chargeWrite(u.caller, sizeOf(records))
 	return err
 }
 

@@ -138,3 +138,16 @@ func BeginWait(ctx context.Context) (end func()) {
 		t.Record(Queue, began)
 	}
 }
+
+// Sleep waits for d as BeginWait describes. It returns the error of ctx if that ends during the wait.
+func Sleep(ctx context.Context, d time.Duration) error {
+	if d <= 0 {
+		return nil
+	}
+	defer BeginWait(ctx)()
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+	return ctx.Err()
+}
