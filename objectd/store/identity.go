@@ -92,7 +92,7 @@ func readIdentity(f vfs.FS, dir string) (*identity, bool, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, false, nil
 	}
-	if err != nil {
+	if err != nil && !errors.Is(err, vfs.ErrTooLong) { // decodeIdentity reports that as damage
 		return nil, false, err
 	}
 	id, err := decodeIdentity(b)

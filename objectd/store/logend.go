@@ -60,7 +60,7 @@ func (s *Store) readLogEndFile() (uint64, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, nil
 	}
-	if err != nil {
+	if err != nil && !errors.Is(err, vfs.ErrTooLong) { // that is damage, like any other text
 		return 0, err
 	}
 	end, err := strconv.ParseUint(string(b), 10, 64)

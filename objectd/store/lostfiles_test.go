@@ -190,6 +190,20 @@ func TestAStoreRestoresItsIdentity(t *testing.T) {
 	require.NoError(t, open(t, mem).Close())
 }
 
+// Regression: the error for a file with appended garbage was not ErrDamaged, so the advice for a damaged store was missing.
+func TestAnOverlongFileIsDamage(t *testing.T) {
+	mem := vfs.NewMem()
+	s := open(t, mem)
+	require.NoError(t, s.Close())
+	for _, name := range []string{identityFile, logEndFile} {
+		require.NoError(t, vfs.WriteFile(mem, "d", name, make([]byte, 1<<20)))
+	}
+	_, _, err := Identity(mem, "d")
+	require.ErrorIs(t, err, ErrDamaged)
+	_, err = s.readLogEndFile()
+	require.ErrorIs(t, err, ErrDamaged)
+}
+
 // Regression: after an interrupted copy of a directory, nothing showed that a segment was too short.
 func TestChunksOfATruncatedSegmentAreDamaged(t *testing.T) {
 	mem := vfs.NewMem()

@@ -35,7 +35,7 @@ type logRepair struct {
 func (s *Store) loadLogRepair() {
 	b, err := vfs.ReadFile(s.cfg.FS, vfs.Join(s.cfg.Dir, damagedLogFile), 64)
 	until, _ := strconv.ParseUint(string(b), 10, 64)
-	if errors.Is(err, vfs.ErrIO) {
+	if errors.Is(err, vfs.ErrIO) || errors.Is(err, vfs.ErrTooLong) {
 		until = s.segs.Newest()
 	}
 	s.logRepair.begin(min(until, s.segs.Newest()), s.opened)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"encoding/json"
+	"errors"
 	"math"
 	"slices"
 
@@ -211,7 +212,7 @@ func (v *salvager) findBounds() error {
 		b, err := vfs.ReadFile(v.s.cfg.FS, vfs.Join(v.s.cfg.Dir, salvageFile), maxSalvageFile)
 		text := b[:max(len(b)-4, 0)]
 		switch {
-		case err != nil:
+		case err != nil && !errors.Is(err, vfs.ErrTooLong):
 			return err
 		case !bytes.Equal(b, withChecksum(text)) || json.Unmarshal(text, &earlier) != nil: // damaged, or from an older release
 			v.in.losses.gap = noneCertain

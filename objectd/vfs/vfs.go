@@ -2,6 +2,7 @@ package vfs
 
 import (
 	"errors"
+	"fmt"
 	"io"
 )
 
@@ -12,6 +13,9 @@ const BlockSize = 4096
 // ErrUnsupported is returned for operations that the file system does not support. Callers
 // must have a fallback.
 var ErrUnsupported = errors.New("vfs: not supported by this file system")
+
+// ErrTooLong is returned by ReadFile for a file that exceeds the limit.
+var ErrTooLong = errors.New("file is too long")
 
 // FS is a file system. Names are paths with the separator of the host. All methods are safe
 // for concurrent use. If a name does not exist, the error wraps fs.ErrNotExist. If the disk
@@ -152,7 +156,7 @@ func ReadFile(fs FS, name string, limit int64) ([]byte, error) {
 		return nil, err
 	}
 	if size > limit {
-		return nil, errors.New("vfs: " + name + " is too long")
+		return nil, fmt.Errorf("read %s: %w", name, ErrTooLong)
 	}
 	b := make([]byte, size)
 	n, err := f.ReadAt(b, 0)
