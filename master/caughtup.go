@@ -74,3 +74,16 @@ func (s *Server) votersMissing() float64 {
 	n, _ := s.votersReady()
 	return float64(max(s.votersWanted()-n, 0))
 }
+
+// votersShareDisk returns 1 if most of several voters are on one disk. It returns 0 without a leader, which votersMissing reports.
+func (s *Server) votersShareDisk() float64 {
+	led, st := s.ledVoter(), s.newest()
+	if led == nil || st == nil {
+		return 0
+	}
+	voters := slices.DeleteFunc(slices.Clone(led.servers()), func(sv raft.Server) bool { return sv.Suffrage != raft.Voter })
+	if len(voters) > 1 && hasMajority(s.disksOf(st, voters)) {
+		return 1
+	}
+	return 0
+}

@@ -132,6 +132,9 @@ func (m *metrics) addMemberGauges(s *Server) {
 	gauge("catena_master_voters_missing",
 		"Voters that are missing or not ready. One is wanted in each directory, up to three. A voter is ready when it has a vote, "+
 			"has all committed entries, and is recorded for the next start. Without a leader no voter is ready.", s.votersMissing)
+	gauge("catena_master_voters_sharing_disk",
+		"1 if most voters are on one disk, so that its loss stops the masters until they are restored from a backup. "+
+			"0 with a single voter or without a leader.", s.votersShareDisk)
 	gauge("catena_master_map_version", "Version of the newest published map; 0 before the first one.", func() float64 {
 		if cm := s.Map(); cm != nil {
 			return float64(cm.Version)

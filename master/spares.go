@@ -66,10 +66,7 @@ func (s *Server) canReplace(servers []raft.Server, i int) bool {
 	if len(spares) == 0 {
 		return false
 	}
-	var disks [][4]string
-	for _, sv := range servers {
-		disks = append(disks, s.domainOf(st, s.seatOf(sv)))
-	}
+	disks := s.disksOf(st, servers)
 	if hasMajority(disks) || !s.mayReturn(st, s.seatOf(servers[i])) {
 		return true
 	}
@@ -77,6 +74,14 @@ func (s *Server) canReplace(servers []raft.Server, i int) bool {
 		disks[i] = s.domainOf(st, sp.seat)
 		return !hasMajority(disks)
 	})
+}
+
+// disksOf returns the disk of each server.
+func (s *Server) disksOf(st *state.State, servers []raft.Server) (disks [][4]string) {
+	for _, sv := range servers {
+		disks = append(disks, s.domainOf(st, s.seatOf(sv)))
+	}
+	return disks
 }
 
 // hasMajority reports whether more than half of the voters are on one disk.

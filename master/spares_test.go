@@ -38,6 +38,7 @@ func TestVotersMoveToDifferentDisks(t *testing.T) {
 				require.Len(t, w.voted(), 3)
 				require.Equal(t, want.disks, w.devices(w.voted()))
 				require.Zero(t, w.metric("catena_master_voters_missing"))
+				require.Equal(t, want.disks < 3, w.metric("catena_master_voters_sharing_disk") == 1)
 				require.EqualValues(t, 3, w.metric("catena_master_voters"), "removed voters have stopped")
 				w.mu.Lock()
 				defer w.mu.Unlock()
