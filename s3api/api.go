@@ -31,7 +31,7 @@ type API struct {
 	deletes, parts *edge.Semaphore
 	// documents has *[]byte buffers for building large documents.
 	documents sync.Pool
-	// turns limits how many documents are decoded or built at once.
+	// turns limits how many requests at once decode or build a document, evaluate a costly policy, or execute an IAM call.
 	turns     *edge.Semaphore
 	endpoints endpointList
 	rules     ruleCache
@@ -56,7 +56,9 @@ func New(cfg Config) (*API, error) {
 		a.ops[op] = h
 	}
 	var err error
-	a.authorizer, err = access.New(access.Config{Backend: cfg.Backend, Directory: cfg.Directory, Region: cfg.Region, Grace: cfg.Grace, Now: cfg.Clock})
+	a.authorizer, err = access.New(access.Config{
+		Backend: cfg.Backend, Directory: cfg.Directory, Region: cfg.Region, Grace: cfg.Grace, Now: cfg.Clock, Turns: a.turns,
+	})
 	if err != nil {
 		return nil, err
 	}

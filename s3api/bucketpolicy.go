@@ -29,16 +29,18 @@ func (a *API) getBucketPolicy(ctx context.Context, req *edge.Request) (*edge.Res
 }
 
 func (a *API) putBucketPolicy(ctx context.Context, req *edge.Request) (*edge.Response, error) {
-	text, err := decodeBody(ctx, a, req, readPolicy)
+	body, err := decodeBody(ctx, a, req, readPolicy)
 	if err != nil {
 		return nil, err
 	}
-	p, err := policy.Parse(text, policy.BucketPolicy)
-	if err == nil {
-		err = p.CheckBucket(req.Bucket)
-	}
+	var text string
+	var p *policy.Policy
+	err = a.turns.TurnOf(req).Do(ctx, func() (err error) {
+		text, p, err = parseBucketPolicy(body, req.Bucket)
+		return err
+	})
 	if err != nil {
-		return nil, s3err.NewMessage(s3err.MalformedPolicy, err.Error())
+		return nil, err
 	}
 	if err := a.authorizer.CheckPrincipals(ctx, p, iam.AccountID(req.Principal.ID)); err != nil {
 		return nil, err
@@ -52,17 +54,35 @@ func (a *API) putBucketPolicy(ctx context.Context, req *edge.Request) (*edge.Res
 	})
 }
 
-// readPolicy keeps the white space of a policy unless that makes it too large.
-func readPolicy(r io.Reader) (string, error) {
-	text, err := io.ReadAll(io.LimitReader(r, maxPolicyText+1))
+func errLargePolicy() error {
+	return s3err.NewMessage(s3err.MalformedPolicy, "The policy is larger than 20 KiB.")
+}
+
+func readPolicy(r io.Reader) ([]byte, error) {
+	body, err := io.ReadAll(io.LimitReader(r, maxPolicyText+1))
+	if len(body) > maxPolicyText {
+		return nil, errLargePolicy()
+	}
+	return body, err
+}
+
+// parseBucketPolicy returns a policy and the text to store. That keeps its white space unless it would be too large.
+func parseBucketPolicy(body []byte, bucket string) (text string, p *policy.Policy, err error) {
 	var compact bytes.Buffer
-	if len(text) > maxBucketPolicy && len(text) <= maxPolicyText && json.Compact(&compact, text) == nil {
-		text = compact.Bytes()
+	if len(body) > maxBucketPolicy && json.Compact(&compact, body) == nil {
+		body = compact.Bytes()
 	}
-	if len(text) > maxBucketPolicy {
-		return "", s3err.NewMessage(s3err.MalformedPolicy, "The policy is larger than 20 KiB.")
+	if len(body) > maxBucketPolicy {
+		return "", nil, errLargePolicy()
 	}
-	return string(text), err
+	text = string(body)
+	if p, err = policy.Parse(text, policy.BucketPolicy); err == nil {
+		err = p.CheckBucket(bucket)
+	}
+	if err != nil {
+		return "", nil, s3err.NewMessage(s3err.MalformedPolicy, err.Error())
+	}
+	return text, p, nil
 }
 
 func (a *API) deleteBucketPolicy(ctx context.Context, req *edge.Request) (*edge.Response, error) {

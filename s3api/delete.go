@@ -71,6 +71,9 @@ func (a *API) deleteAll(ctx context.Context, req *edge.Request, doc *s3xml.Delet
 		if results[i].Err = refuseKey(o); results[i].Err != nil {
 			continue
 		}
+		if err := job.Yield(ctx); err != nil { // with a costly policy, each key waits for a turn
+			return nil, err
+		}
 		if results[i].Err = permit.AuthorizeDelete(ctx, &d); results[i].Err == nil {
 			keys, at = append(keys, d), append(at, i)
 		} else if !s3err.Is(results[i].Err, s3err.AccessDenied) {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"catena/s3api/edge"
 	"catena/s3api/iam"
 	"catena/s3api/objects"
 	"catena/s3api/policy"
@@ -24,6 +25,8 @@ type Config struct {
 	// Grace is how long a bucket's settings are used while the system tablet is unreachable. Default settings.DefaultGrace.
 	Grace time.Duration
 	Now   func() time.Time // defaults to time.Now
+	// Turns limits how many costly evaluations run at once. The default is one.
+	Turns *edge.Semaphore
 }
 
 // Validate returns an error if a required field is missing.
@@ -47,6 +50,9 @@ func New(cfg Config) (*Authorizer, error) {
 	}
 	if cfg.Now == nil {
 		cfg.Now = time.Now
+	}
+	if cfg.Turns == nil {
+		cfg.Turns = edge.NewSemaphore(1, 1)
 	}
 	return &Authorizer{cfg: cfg, buckets: settings.NewCache(settings.Config[*Bucket]{
 		Backend: cfg.Backend, Name: objects.AccessSetting, Parse: parseBucket, Size: (*Bucket).policySize, Grace: cfg.Grace, Now: cfg.Now,

@@ -70,7 +70,7 @@ func (e *evaluation) release() {
 	evaluations.Put(e)
 }
 
-// evaluate decides one check. It returns errNeedsBody if that has to wait for the body. The caller must hold p.mu.
+// evaluate decides one check. It returns errNeedsBody if that has to wait for the body. The caller must hold p.mu, and call endTurn.
 func (p *Permit) evaluate(ctx context.Context, c check) (policy.Decision, error) {
 	e := evaluations.Get().(*evaluation)
 	defer e.release()
@@ -125,7 +125,7 @@ func (e *evaluation) inStages() policy.Decision {
 }
 
 func (e *evaluation) run() policy.Decision {
-	d := policy.Evaluate(&e.request, &e.set)
+	d := e.evaluateInTurn()
 	if e.action.isImplied && d.Effect == policy.ImplicitDeny {
 		return policy.Decision{Effect: policy.Allow, Reason: "no policy denies it"}
 	}
@@ -153,6 +153,7 @@ func (e *evaluation) object(r *resource) *objects.Meta {
 	if r.isLoaded || e.err != nil || r.bucket.id.IsZero() {
 		return r.object
 	}
+	defer e.pauseTurn()()
 	info, err := e.p.a.cfg.Backend.Head(objects.WithGuard(e.ctx, nil), r.name, r.key, r.version)
 	switch {
 	case err == nil:
@@ -177,6 +178,7 @@ func (e *evaluation) upload() *objects.Meta {
 		if e.err != nil {
 			return &objects.Meta{}
 		}
+		defer e.pauseTurn()()
 		up, err := p.a.cfg.Backend.Upload(objects.WithGuard(e.ctx, nil), p.req.Bucket, p.req.Key, p.req.UploadID)
 		if kind := objects.KindOf(err); err != nil && kind != objects.KindNoSuchUpload && kind != objects.KindNoSuchBucket {
 			e.err = err

@@ -27,6 +27,7 @@ func (p *Permit) deferToKeys() error {
 func (p *Permit) AuthorizeDelete(ctx context.Context, d *objects.Delete) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	defer p.endTurn()
 	r := &resource{scope: p.target.scope, key: d.Key, version: d.Version}
 	needed := deleteChecks(r, d.If)
 	var last outcome

@@ -42,6 +42,7 @@ type Permit struct {
 	owner string
 	// steps is the work of the evaluations since the last reauthorization, and earlierSteps that of the others.
 	steps, earlierSteps int
+	turn                turn
 	// body is nil until the handler has decoded the body. upload is nil until a decision has needed it.
 	body   *Body
 	upload *objects.Meta
@@ -166,6 +167,7 @@ func (p *Permit) loadBuckets(ctx context.Context) (changed bool, err error) {
 
 // decide evaluates all checks. The caller must hold p.mu, or be the only user of p.
 func (p *Permit) decide(ctx context.Context) error {
+	defer p.endTurn()
 	p.isAllowed = false
 	needsBody := false
 	for _, c := range p.checks {
@@ -251,6 +253,7 @@ func (p *Permit) denied() error {
 
 // allows reports whether c is allowed, without adding it to the required checks. The caller must hold p.mu.
 func (p *Permit) allows(ctx context.Context, c check) bool {
+	defer p.endTurn()
 	d, err := p.evaluate(ctx, c)
 	return err == nil && d.Effect == policy.Allow
 }

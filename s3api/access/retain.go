@@ -32,6 +32,9 @@ func (b *Bucket) retainable() *Bucket {
 func (e *evaluation) loadPolicies() (err error) {
 	p := e.p
 	e.identity, e.bucket = p.identity, e.on.bucket
+	if e.identity.IsSummary || e.bucket.isSummary {
+		p.endTurn() // loading them may wait
+	}
 	if e.identity.IsSummary {
 		if e.identity, err = p.a.cfg.Directory.Identify(e.ctx, p.req.Principal); err != nil {
 			return err

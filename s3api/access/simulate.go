@@ -37,6 +37,7 @@ func (a *Authorizer) Simulate(ctx context.Context, s Simulation) (policy.Decisio
 	if _, err := p.loadBuckets(ctx); err != nil {
 		return policy.Decision{}, err
 	}
+	defer p.endTurn()
 	return p.evaluate(ctx, check{action: needed, on: &p.target, keys: s.Keys})
 }
 

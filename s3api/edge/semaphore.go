@@ -21,9 +21,19 @@ func NewSemaphore(total, share int) *Semaphore {
 
 // Acquire waits until a job of req may run. The job must call release at its end. If ctx ends
 // first, Acquire returns the error of ctx. While req waits, another request can take its slot.
-// Acquire must be called in the handler's goroutine.
+// Other goroutines than the handler's need a context from stage.Detach.
 func (s *Semaphore) Acquire(ctx context.Context, req *Request) (release func(), err error) {
 	return s.acquire(ctx, req, 1)
+}
+
+// TurnOf returns Acquire as the Turn of a request. Its error is SlowDown.
+func (s *Semaphore) TurnOf(req *Request) stage.Turn {
+	return func(ctx context.Context) (release func(), err error) {
+		if release, err = s.Acquire(ctx, req); err != nil {
+			return nil, slowDown().WithCause(err)
+		}
+		return release, nil
+	}
 }
 
 // acquire is Acquire for a job that counts like n of them, but at most like the share of a network.
@@ -41,6 +51,9 @@ func awaitJob(ctx context.Context, req *Request, c *claim) error {
 		return nil
 	}
 	defer stage.Record(ctx, stage.Queue, time.Now())
+	if stage.IsDetached(ctx) {
+		req = &Request{} // the handler may be waiting for something else
+	}
 	req.beginQueue()
 	select {
 	case <-c.ready:

@@ -14,17 +14,23 @@ import "strings"
 // A root always has its own account's permission. Session policies limit every permission, except one
 // that a resource in the same account grants to the session itself or to everyone.
 func Evaluate(r *Request, s *Set) Decision {
+	d, _ := Try(r, s, maxSteps)
+	return d
+}
+
+// Try is like Evaluate, but denies the request and returns false once it has done more than limit steps.
+func Try(r *Request, s *Set, limit int) (d Decision, ok bool) {
 	e := evaluation{
-		matcher:   matcher{context: r.Context, sourceIP: r.SourceIP},
+		matcher:   matcher{context: r.Context, sourceIP: r.SourceIP, withheld: max(maxSteps-limit, 0)},
 		principal: r.Principal,
 		action:    foldedSubject(r.Action),
 		resource:  arnSubject(r.Resource),
 	}
-	d := e.decide(r, s)
+	d = e.decide(r, s)
 	if r.Steps != nil {
 		*r.Steps += e.steps
 	}
-	return d
+	return d, !e.exhausted()
 }
 
 func (e *evaluation) decide(r *Request, s *Set) Decision {

@@ -23,10 +23,11 @@ const (
 type matcher struct {
 	context  Context
 	sourceIP netip.Addr
-	steps    int
+	// steps is the work so far. withheld is the part of maxSteps that it must not use.
+	steps, withheld int
 }
 
-func (m *matcher) exhausted() bool { return m.steps > maxSteps }
+func (m *matcher) exhausted() bool { return m.steps > maxSteps-m.withheld }
 
 // charge accounts for an operation on n bytes, and reports whether work may continue.
 func (m *matcher) charge(n int) bool {

@@ -92,6 +92,12 @@ func With(ctx context.Context, t *Times) context.Context { return context.WithVa
 // recorded with it.
 func Detach(ctx context.Context) context.Context { return With(ctx, nil) }
 
+// IsDetached reports whether ctx is from Detach.
+func IsDetached(ctx context.Context) bool {
+	t, ok := ctx.Value(key{}).(*Times)
+	return ok && t == nil
+}
+
 // Record adds the time since began to a stage of the request that ctx belongs to, if any.
 func Record(ctx context.Context, s Stage, began time.Time) { Add(ctx, s, time.Since(began)) }
 
@@ -150,4 +156,19 @@ func Sleep(ctx context.Context, d time.Duration) error {
 	case <-ctx.Done():
 	}
 	return ctx.Err()
+}
+
+// Turn waits until a request may do work that keeps a processor busy for milliseconds. A nil Turn never waits.
+type Turn func(context.Context) (end func(), err error)
+
+// Do calls f in a turn. f must not wait for anything.
+func (t Turn) Do(ctx context.Context, f func() error) error {
+	if t != nil {
+		end, err := t(ctx)
+		if err != nil {
+			return err
+		}
+		defer end()
+	}
+	return f()
 }

@@ -119,7 +119,7 @@ func (c client) fails(want s3err.Code, action string, params ...string) error {
 }
 
 func (c client) as(p sigv4.Principal) client {
-	c.call = Call{Principal: p}
+	c.call = Call{Principal: p, Turn: c.call.Turn}
 	return c
 }
 

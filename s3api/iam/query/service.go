@@ -14,6 +14,7 @@ import (
 	"catena/s3api/policy"
 	"catena/s3api/s3err"
 	"catena/s3api/sigv4"
+	"catena/s3api/stage"
 )
 
 const callTimeout = 20 * time.Second
@@ -66,6 +67,8 @@ type Call struct {
 	// Context supplies the condition keys of the connection, such as aws:SourceIp. It may be nil.
 	Context   policy.Context
 	RequestID string
+	// Turn is optional. A call can take milliseconds, also without a key, so it works in turns. Transactions run one at a time anyway.
+	Turn stage.Turn
 }
 
 // Result is the response to a call, and what the audit log records about it. After an error, Body
@@ -129,10 +132,9 @@ func (r *request) serve() error {
 	if err != nil {
 		return err
 	}
-	if r.params, err = parseParams(r.action, r.call.Params); err != nil {
+	if err := r.inTurn(r.readParams); err != nil {
 		return err
 	}
-	r.result.params = r.params.audited()
 	if r.action.mode == writes {
 		return r.dir.Update(r.ctx, caller, func(tx *iam.Tx) error { return r.run(tx.Snapshot, tx) })
 	}
@@ -141,6 +143,15 @@ func (r *request) serve() error {
 		return err
 	}
 	return r.run(snapshot, nil)
+}
+
+func (r *request) inTurn(f func() error) error { return r.call.Turn.Do(r.ctx, f) }
+
+func (r *request) readParams() (err error) {
+	if r.params, err = parseParams(r.action, r.call.Params); err == nil {
+		r.result.params = r.params.audited()
+	}
+	return err
 }
 
 // authenticate refuses invalid callers before they cost a read. It returns nil if the call needs no key.
@@ -173,6 +184,14 @@ func (r *request) run(snapshot *iam.Snapshot, tx *iam.Tx) error {
 	if err := r.identify(); err != nil {
 		return err
 	}
+	if tx != nil {
+		return r.execute()
+	}
+	return r.inTurn(r.execute)
+}
+
+// execute is run for a caller that has been identified.
+func (r *request) execute() error {
 	if err := r.action.resolve(r); err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 	"catena/s3api/iam"
 	"catena/s3api/iam/webid"
 	"catena/s3api/policy"
+	"catena/s3api/s3err"
 )
 
 // amazonClaims is the prefix of the claims in which a provider passes attributes of the session.
@@ -28,6 +29,16 @@ func (r *request) identifyByWebToken() error {
 	if err != nil {
 		return err
 	}
+	if err := r.inTurn(func() error { return r.acceptClaims(provider, token) }); err != nil {
+		return err
+	}
+	// The trust policy may have changed while the provider's keys were fetched.
+	r.snapshot, err = r.dir.Current(r.ctx)
+	return err
+}
+
+// acceptClaims sets the caller and the attributes of the session from a verified token.
+func (r *request) acceptClaims(provider *iam.Entity, token *oidc.IDToken) error {
 	var claims claims
 	if token.Claims(&claims) != nil || token.Subject == "" {
 		return iam.Errorf(iam.InvalidIdentityToken, "The token has no subject.")
@@ -46,9 +57,7 @@ func (r *request) identifyByWebToken() error {
 	r.caller = &iam.Identity{Principal: policy.Principal{Federated: provider.ARN()}}
 	r.result.Principal = fmt.Sprintf("%s:%.255s", provider.ARN(), token.Subject)
 	r.out = text("SubjectFromWebIdentityToken", token.Subject) + text("Audience", audience) + text("Provider", provider.URL)
-	// The trust policy may have changed while the provider's keys were fetched.
-	r.snapshot, err = r.dir.Current(r.ctx)
-	return err
+	return nil
 }
 
 // verifyWebToken verifies the token and returns it with its provider. It contacts only providers that
@@ -58,14 +67,22 @@ func (r *request) verifyWebToken() (*iam.Entity, *oidc.IDToken, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	// SDKs send a token file as it is, with its final newline.
-	token, err := webid.Parse(strings.TrimSpace(r.params.Get("WebIdentityToken")))
-	provider := r.snapshot.ByName(iam.KindProvider, role.Account, providerName(token.Issuer))
-	if err != nil || provider == nil {
-		return nil, nil, errUnverified
+	var token webid.Token
+	var provider *iam.Entity
+	err = r.inTurn(func() (err error) {
+		// SDKs send a token file as it is, with its final newline.
+		token, err = webid.Parse(strings.TrimSpace(r.params.Get("WebIdentityToken")))
+		if provider = r.snapshot.ByName(iam.KindProvider, role.Account, providerName(token.Issuer)); err != nil || provider == nil {
+			return errUnverified
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, nil, err
 	}
-	verified, err := r.verifier.Verify(r.ctx, r.issuer(provider), token)
+	verified, err := r.verifier.Verify(r.ctx, r.issuer(provider), token, r.call.Turn)
 	switch {
+	case s3err.Is(err, s3err.SlowDown):
 	case errors.Is(err, webid.ErrExpired):
 		err = iam.Errorf(iam.ExpiredIdentityToken, "The web identity token has expired.")
 	case errors.Is(err, webid.ErrUnreachable):

@@ -1,6 +1,7 @@
 package query
 
 import (
+	"context"
 	"crypto/ed25519"
 	"crypto/rand"
 	"encoding/base64"
@@ -195,5 +196,29 @@ func TestCVE_2024_48916_AlgorithmNone(t *testing.T) {
 			root.loginFails(iam.InvalidIdentityToken, unsigned)
 			root.loginFails(iam.InvalidIdentityToken, unsigned+parts[2])
 		}
+	})
+}
+
+// Regression: a flood of junk tokens needed no key, and kept all processors busy.
+func TestCallsWorkInTurns(t *testing.T) {
+	withProvider(t, func(t *testing.T, root client, issuer *fakeIssuer) {
+		var turns, granted, held int
+		root.call.Turn = func(context.Context) (func(), error) {
+			if turns++; turns > granted {
+				return nil, s3err.New(s3err.SlowDown)
+			}
+			require.Zero(t, held, "two turns at once would deadlock")
+			held++
+			return func() { held-- }, nil
+		}
+		// Parameters, parsing, two attempts to verify, claims, and the action.
+		for granted = range 6 {
+			turns = 0
+			root.startService() // forgets the issuer's keys
+			root.loginFails(s3err.SlowDown, issuer.token(nil))
+		}
+		turns, granted = 0, 6
+		root.login(issuer.token(nil))
+		require.Zero(t, held)
 	})
 }

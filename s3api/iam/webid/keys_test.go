@@ -25,7 +25,7 @@ func TestFewRequestsWaitForASilentProvider(t *testing.T) {
 		errs := make(chan error, 1000)
 		for i := range cap(errs) {
 			go func() {
-				_, err := v.Verify(t.Context(), Issuer{Account: fmt.Sprint(i % 2), URL: "https://idp.example", Trusted: true}, Token{})
+				_, err := v.Verify(t.Context(), Issuer{Account: fmt.Sprint(i % 2), URL: "https://idp.example", Trusted: true}, Token{}, nil)
 				errs <- err
 			}()
 		}

@@ -33,12 +33,12 @@ func TestOnlyTrustedIssuersReachPrivateAddresses(t *testing.T) {
 	defer server.Close()
 	v := NewVerifier(server.Client(), time.Now, slog.New(slog.DiscardHandler))
 	for _, location := range []string{server.URL, strings.Replace(server.URL, "127.0.0.1", "localhost", 1)} {
-		_, err := v.Verify(t.Context(), Issuer{Account: "tenant", URL: location}, Token{})
+		_, err := v.Verify(t.Context(), Issuer{Account: "tenant", URL: location}, Token{}, nil)
 		require.ErrorIs(t, err, ErrUnreachable)
 	}
 	require.Zero(t, requests.Load())
 
-	_, err := v.Verify(t.Context(), Issuer{Account: "first", URL: server.URL, Trusted: true}, Token{})
+	_, err := v.Verify(t.Context(), Issuer{Account: "first", URL: server.URL, Trusted: true}, Token{}, nil)
 	require.ErrorIs(t, err, ErrUnreachable)
 	require.EqualValues(t, 1, requests.Load(), "the redirect is not followed")
 }

@@ -13,6 +13,8 @@ import (
 
 	"github.com/coreos/go-oidc/v3/oidc"
 	"github.com/go-jose/go-jose/v4"
+
+	"catena/s3api/stage"
 )
 
 // The errors of Verify that do not mean a forged or malformed token.
@@ -84,13 +86,20 @@ func NewVerifier(client *http.Client, now func() time.Time, log *slog.Logger) *V
 }
 
 // Verify checks a token's signature, issuer and period of validity. The caller must check its audience.
-func (v *Verifier) Verify(ctx context.Context, issuer Issuer, token Token) (*oidc.IDToken, error) {
-	verified, err := v.verifyCached(ctx, issuer, token, refreshAge)
-	if err == nil || errors.Is(err, ErrExpired) {
+// It takes a turn for each attempt, and has none while it fetches keys.
+func (v *Verifier) Verify(ctx context.Context, issuer Issuer, token Token, turn stage.Turn) (verified *oidc.IDToken, err error) {
+	attempt := func(age time.Duration) error {
+		return turn.Do(ctx, func() (err error) {
+			verified, err = v.verifyCached(ctx, issuer, token, age)
+			return err
+		})
+	}
+	if err = attempt(refreshAge); err == nil || errors.Is(err, ErrExpired) {
 		return verified, err
 	}
 	v.refresh(ctx, issuer) // the issuer may have rotated its keys
-	return v.verifyCached(ctx, issuer, token, maxAge)
+	err = attempt(maxAge)
+	return verified, err
 }
 
 func (v *Verifier) verifyCached(ctx context.Context, issuer Issuer, token Token, age time.Duration) (*oidc.IDToken, error) {
