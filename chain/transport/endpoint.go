@@ -16,13 +16,14 @@ import (
 //
 // No lock of this package is held during I/O or while a handler or callback runs.
 type Endpoint struct {
-	cfg      Config
-	log      *limitedLog
-	metrics  *metrics
-	services services
-	sockets  socketSet
-	boot     uint64
-	serial   atomic.Uint64 // of the last hello
+	cfg        Config
+	log        *limitedLog
+	metrics    *metrics
+	services   services
+	sockets    socketSet
+	handshakes *handshakeTurns
+	boot       uint64
+	serial     atomic.Uint64 // of the last hello
 
 	ctx        context.Context // ends with Close
 	cancel     context.CancelCauseFunc
@@ -49,12 +50,13 @@ func New(cfg Config) (*Endpoint, error) {
 		return nil, fmt.Errorf("transport: register metrics: %w", err)
 	}
 	e := &Endpoint{
-		cfg:     cfg,
-		log:     &limitedLog{logger: cfg.Logger},
-		metrics: m,
-		sockets: socketSet{all: map[*socket]struct{}{}},
-		boot:    rand.Uint64(),
-		peers:   map[chain.NodeID]*peerState{},
+		cfg:        cfg,
+		log:        &limitedLog{logger: cfg.Logger},
+		metrics:    m,
+		sockets:    socketSet{all: map[*socket]struct{}{}},
+		handshakes: newHandshakeTurns(),
+		boot:       rand.Uint64(),
+		peers:      map[chain.NodeID]*peerState{},
 	}
 	e.ctx, e.cancel = context.WithCancelCause(context.Background())
 	e.handlers = workers.New(e.ctx.Done())

@@ -107,6 +107,11 @@ func (e *Endpoint) clientSession(sock *socket, protocol string) (*session, error
 func (e *Endpoint) serverSession(sock *socket) (*session, error) {
 	if !e.cfg.Insecure {
 		cfg := adaptTLS(e.cfg.Security.ServerTLS(), e.services.protocols())
+		sock.handshake = e.handshakes.begin(sock.network)
+		defer func() {
+			sock.handshake.endTurn()
+			sock.handshake = nil
+		}()
 		return e.handshakeTLS(tls.Server(sock, cfg), sock, cfg)
 	}
 	var b [maxName]byte

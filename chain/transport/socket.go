@@ -27,6 +27,9 @@ type socket struct {
 	// source and network are the peer's host and its network. They are set by restrict, and guarded by set.mu.
 	source, network string
 	hasSpoken       atomic.Bool // the peer has sent at least one byte
+	// handshake is nil except during the TLS handshake of an accepted socket.
+	handshake *handshake
+	closed    chan struct{} // closed by Close, under set.mu
 
 	// writeMu guards batch and orders the writes. TLS also writes while it reads, such as an alert.
 	writeMu sync.Mutex
@@ -44,6 +47,7 @@ var batches = sync.Pool{New: func() any {
 
 // Write writes to the connection, or adds to the open batch.
 func (s *socket) Write(p []byte) (int, error) {
+	s.handshake.endTurn()
 	s.writeMu.Lock()
 	defer s.writeMu.Unlock()
 	if s.batch == nil {
@@ -71,8 +75,16 @@ func (s *socket) endBatch() error {
 	return err
 }
 
-// Read reads from the connection and notes that the peer has sent something.
+// Read implements net.Conn.
 func (s *socket) Read(p []byte) (int, error) {
+	if s.handshake != nil {
+		return s.handshake.read(s, p)
+	}
+	return s.readRaw(p)
+}
+
+// readRaw reads from the connection and notes that the peer has sent something.
+func (s *socket) readRaw(p []byte) (int, error) {
 	n, err := s.Conn.Read(p)
 	if n > 0 {
 		s.hasSpoken.Store(true)
@@ -89,7 +101,7 @@ func (t *socketSet) add(c net.Conn) (*socket, error) {
 		return nil, errClosed
 	}
 	defer t.mu.Unlock()
-	s := &socket{Conn: withRawIO(c), set: t}
+	s := &socket{Conn: withRawIO(c), set: t, closed: make(chan struct{})}
 	t.all[s] = struct{}{}
 	return s, nil
 }
@@ -176,7 +188,10 @@ func (s *socket) closeAfter(d time.Duration) {
 // Close closes the connection. It may be called more than once.
 func (s *socket) Close() error {
 	s.set.mu.Lock()
-	delete(s.set.all, s)
+	if _, open := s.set.all[s]; open {
+		delete(s.set.all, s)
+		close(s.closed)
+	}
 	s.set.mu.Unlock()
 	s.release()
 	return s.Conn.Close()
