@@ -39,7 +39,10 @@ func (s *Server) drive() {
 			s.pruneAsFollower()
 			continue
 		}
-		s.recordNodes(v)
+		s.recordNodes(v) // nodes send heartbeats only to the recorded voters
+		if s.yieldIfUnheard(v, isTick) {
+			continue
+		}
 		s.reconcile(v, isTick)
 		s.markStarted(v)
 		if isTick {
@@ -71,7 +74,7 @@ func (s *Server) prepare(v *voter) bool {
 	}
 	s.prepared.Store(nil)
 	s.leaving.Store(nil) // the barrier may need its vote, and commits the configuration
-	s.newcomer = newcomer{}
+	s.newcomer, s.unheard.ticks = newcomer{}, 0
 	s.preparedTerm = v.raft.CurrentTerm()
 	if err := s.wait(context.Background(), v, func() future { return v.raft.Barrier(s.cfg.Timing.Apply) }); err != nil {
 		s.cfg.Logger.Debug("leader is not ready", "store", shortID(v.store), "err", err)

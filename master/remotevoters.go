@@ -43,7 +43,7 @@ func (s *Server) address(at seat) raft.ServerAddress {
 const maxLag = 32
 
 // hasReached reports whether the voter of a seat runs and has applied a log index. One on another node does not
-// count while its disk hangs.
+// count while its disk hangs. A candidate has reached no index, because the leader's entries do not arrive there.
 func (s *Server) hasReached(at seat, index uint64) bool {
 	if at.node.IsZero() {
 		v := s.runningVoter(serverID(at.store))
@@ -51,7 +51,10 @@ func (s *Server) hasReached(at seat, index uint64) bool {
 	}
 	o, _ := s.nodes.get(at.node)
 	d := findDir(o.dirs, at.store)
-	return o.lost == "" && d != nil && d.runs() && !d.Hangs && (index == 0 || d.Applied > 0 && d.Applied+maxLag >= index)
+	if o.lost != "" || d == nil || !d.runs() || d.Hangs {
+		return false
+	}
+	return index == 0 || d.Role != RoleCandidate && d.Applied > 0 && d.Applied+maxLag >= index
 }
 
 // runs reports whether the voter of a seat runs. As in hasReached, one on another node does not while its disk hangs.

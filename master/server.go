@@ -94,6 +94,7 @@ type Server struct {
 	// newcomer tracks the progress of the server without a vote. stalledNodes has the nodes whose new voter made
 	// none, the most recent one last. Only the driver uses them.
 	newcomer     newcomer
+	unheard      unheardTracker
 	stalledNodes []chain.NodeID
 	gathering    gathering
 	// committedNow is the commit index at the driver's last run, committedBefore the

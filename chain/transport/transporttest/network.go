@@ -16,6 +16,7 @@ type Network struct {
 	listeners map[string]*listener
 	conns     map[*conn]struct{} // the ends that are open or have something left to deliver
 	blocked   map[route]bool
+	firewalls map[string]bool
 	killed    map[string]bool
 	damaging  map[route]bool
 	delay     time.Duration
@@ -27,7 +28,7 @@ type route struct{ from, to string }
 func NewNetwork() *Network {
 	n := &Network{
 		listeners: map[string]*listener{}, conns: map[*conn]struct{}{},
-		blocked: map[route]bool{}, killed: map[string]bool{}, damaging: map[route]bool{},
+		blocked: map[route]bool{}, firewalls: map[string]bool{}, killed: map[string]bool{}, damaging: map[route]bool{},
 	}
 	n.changed.L = &n.mu
 	return n
@@ -60,7 +61,7 @@ func (n *Network) dial(ctx context.Context, from, to string) (*conn, error) {
 	defer context.AfterFunc(ctx, func() { broadcast(&n.changed) })()
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for ctx.Err() == nil && (n.blocked[route{from, to}] || n.blocked[route{to, from}]) {
+	for ctx.Err() == nil && (n.blocked[route{from, to}] || n.blocked[route{to, from}] || n.firewalls[to]) {
 		n.changed.Wait()
 	}
 	l := n.listeners[to]
@@ -86,6 +87,14 @@ func (n *Network) Block(from, to string) {
 	n.blocked[route{from, to}] = true
 }
 
+// Firewall resets all connections of a host, and lets dials to it wait until Heal. Its own dials still succeed.
+func (n *Network) Firewall(address string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.firewalls[address] = true
+	n.reset(func(r route) bool { return r.from == address || r.to == address })
+}
+
 // SetDelay makes bytes take up to d to arrive. Without a delay, nothing is in flight while the time of a bubble passes.
 func (n *Network) SetDelay(d time.Duration) {
 	n.mu.Lock()
@@ -97,8 +106,13 @@ func (n *Network) SetDelay(d time.Duration) {
 func (n *Network) Reset(a, b string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	n.reset(func(r route) bool { return r == route{a, b} || r == route{b, a} })
+}
+
+// reset resets the connections on some routes. The caller holds mu.
+func (n *Network) reset(matches func(route) bool) {
 	for c := range n.conns {
-		if c.route == (route{a, b}) || c.route == (route{b, a}) {
+		if matches(c.route) {
 			c.held.Reset()
 			c.peerErr = syscall.ECONNRESET
 			c.changed.Broadcast()
@@ -122,6 +136,7 @@ func (n *Network) Heal() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	clear(n.blocked)
+	clear(n.firewalls)
 	clear(n.damaging)
 	for c := range n.conns {
 		c.deliver()

@@ -67,3 +67,25 @@ func TestUndialableVoterIsRetriedOncePerPatience(t *testing.T) {
 		f.voterHosts(3)
 	})
 }
+
+// Regression: behind a firewall, the leader got no heartbeats but kept its quorum. It removed the healthy hosts from all chains.
+func TestAnUndialableLeaderGivesWay(t *testing.T) {
+	inFleet(t, Config{}, func(f *fleetTest) {
+		f.form(3)
+		leader := f.MachineOf(f.settle().Leader)
+		others := f.without(leader)
+		f.Net.Firewall(leader.Node().Address)
+		time.Sleep(20 * time.Second)
+		p := others[0].Process()
+		st, err := p.Operator.Status(f.within(time.Second))
+		require.NoError(f.t, err)
+		require.Contains(f.t, others, f.MachineOf(st.Leader))
+		require.Equal(f.t, 2, st.VotersReady, "the leader's entries do not reach the third")
+		require.Zero(f.t, st.Unwritable)
+		require.Less(f.t, f.timeToServe(p), time.Second)
+
+		f.Net.Heal()
+		f.settle()
+		f.check(p)
+	})
+}
