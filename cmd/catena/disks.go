@@ -31,8 +31,10 @@ type dataDir struct {
 // dataDirs holds the data directories by store, including closed ones. The zero value is ready for use.
 type dataDirs struct {
 	byStore sync.Map
-	// deletions maps each removed store that this process has tried to delete to the last error text, or "" after a success.
-	deletions sync.Map
+	// deletions has the attempts to delete removed stores.
+	deletions attempts
+	// replacements has the attempts to replace a lost store by an empty directory at its path.
+	replacements attempts
 }
 
 // open records the device of a directory, and creates its file system.
@@ -54,12 +56,14 @@ func (d *dataDirs) awaitsDeletion(id chain.StoreID) bool {
 	return isOpened && !isTried
 }
 
-// recordDeletion records the result of an attempt to delete a removed store.
-func (d *dataDirs) recordDeletion(id chain.StoreID, err error) { d.deletions.Store(id, firstLine(err)) }
+// attempts has the result of the last attempt of some kind for each store.
+type attempts struct{ sync.Map }
 
-// deleteError returns why the last attempt to delete a store failed, or "".
-func (d *dataDirs) deleteError(id chain.StoreID) string {
-	v, _ := d.deletions.Load(id)
+func (a *attempts) set(id chain.StoreID, err error) { a.Store(id, firstLine(err)) }
+
+// get returns why the last attempt failed, or "".
+func (a *attempts) get(id chain.StoreID) string {
+	v, _ := a.Load(id)
 	text, _ := v.(string)
 	return text
 }

@@ -75,7 +75,9 @@ func (w *storeWatch) check(ctx context.Context) (isDeleted bool) {
 	default:
 		w.released = w.released || w.srv.releaseFailed(w.id)
 		if w.released && time.Now().After(w.next) {
-			w.report("empty directory cannot replace its store yet", s.Path, w.replace(ctx, *s))
+			err := w.replace(ctx, *s)
+			w.srv.dirs.replacements.set(w.id, err)
+			w.report("empty directory cannot replace its store yet", s.Path, err)
 			w.next = time.Now().Add(lookEvery - checkStoreEvery)
 		}
 	}
@@ -187,7 +189,7 @@ func (w *storeWatch) delete(ctx context.Context, dir string) (done bool) {
 		}
 		found, err = srv.Identity.Wipe(w.id)
 	}
-	srv.dirs.recordDeletion(w.id, err)
+	srv.dirs.deletions.set(w.id, err)
 	w.report("cannot delete the files of a removed store; will retry", dir, err)
 	switch {
 	case err != nil:

@@ -171,8 +171,11 @@ func nodesOf(st *master.Status, views *clusterView) (out []admin.Node) {
 			ID: n.ID.String(), Host: n.Host, Address: n.Address, Roles: strings.Split(n.Roles.String(), ","), Feature: n.Feature,
 			Voter: n.Voter, Intent: string(n.Intent), Alive: n.Alive, Reason: n.Seen, Error: firstLine(views.errs[n.ID]),
 		}
-		if v := views.nodes[n.ID]; v != nil && n.ID != views.self {
-			a.Ignored, a.StateDirError = v.Ignored, v.StateDirError
+		if v := views.nodes[n.ID]; v != nil {
+			a.HasLeader, a.Unheard = v.HasLeader, !n.Alive && !st.Leader.IsZero()
+			if n.ID != views.self {
+				a.Ignored, a.StateDirError = v.Ignored, v.StateDirError
+			}
 		}
 		out = append(out, a)
 	}

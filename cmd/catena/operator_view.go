@@ -28,6 +28,8 @@ type nodeView struct {
 	Stores        map[chain.StoreID]storeView
 	Ignored       []admin.IgnoredDir
 	StateDirError string
+	// HasLeader is set if the node is in contact with a leader of the masters.
+	HasLeader bool
 	// Awaited is set if so many disks hang that the node waits for them.
 	Awaited bool
 	// Release is the space of the deleted objects that the node removes, or nil if it removes none. Freeing is set if it
@@ -62,6 +64,8 @@ type storeView struct {
 	// AwaitsDeletion is set until the node has tried to delete the store after its removal. DeleteError is why the last attempt failed.
 	AwaitsDeletion bool
 	DeleteError    string
+	// ReplaceError is why the empty directory at its path has not replaced it.
+	ReplaceError string
 	// Space is nil if the disk does not respond. Free is like Space.Free, but negative if the reserve is short.
 	Space       *admin.Space
 	Free        int64
@@ -141,7 +145,7 @@ func (srv *server) pendingRelease(ctx context.Context) *gc.PendingRelease {
 func (srv *server) viewOf(m diskSpace) *nodeView {
 	v := &nodeView{
 		Stores: map[chain.StoreID]storeView{}, Ignored: ignoredDirs(srv.Identity.Plan()), StateDirError: firstLine(srv.Identity.StateDirError()),
-		Awaited: m.awaited, Release: m.pendingRelease,
+		Awaited: m.awaited, Release: m.pendingRelease, HasLeader: srv.HasLeader(),
 	}
 	if srv.Backend != nil {
 		v.Inflight, v.MissingReads = srv.Backend.InflightBytes(), srv.Backend.MissingReads()
@@ -170,7 +174,7 @@ func (srv *server) storeViewOf(rec *identity.Record, s identity.Store, m diskSpa
 		Path: s.Path, Used: slices.ContainsFunc(plan.Use, func(u identity.Use) bool { return u.Store == s.ID }),
 		Hidden: rec.IsHidden(s.ID), Refilled: srv.Node.Refilled(s.ID), NeedsJoin: rec.Shared && !srv.Identity.StartsWithout(s.ID),
 		Failure: failureOf(srv.Node.Failure(s.ID)), Unwatched: !srv.Identity.LooksAt(s.ID),
-		AwaitsDeletion: srv.dirs.awaitsDeletion(s.ID), DeleteError: srv.dirs.deleteError(s.ID),
+		AwaitsDeletion: srv.dirs.awaitsDeletion(s.ID), DeleteError: srv.dirs.deletions.get(s.ID), ReplaceError: srv.dirs.replacements.get(s.ID),
 	}
 	if lost, ok := plan.FindLost(s.ID); ok {
 		v.Lost, v.Path = lost, lost.Store.Path // another store may be at the recorded path now

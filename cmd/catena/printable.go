@@ -29,7 +29,7 @@ func (v *nodeView) cleanTexts() {
 		clean(&v.Ignored[i].Path, &v.Ignored[i].Reason)
 	}
 	for id, s := range v.Stores {
-		clean(&s.Path, &s.Inaccessible, &s.DeleteError)
+		clean(&s.Path, &s.Inaccessible, &s.DeleteError, &s.ReplaceError)
 		if s.Space != nil {
 			clean(&s.Space.Device, &s.Space.Disk, &s.Space.Machine)
 		}

@@ -84,6 +84,12 @@ func printStatus(w io.Writer, st admin.Status, all bool) error {
 		_, err := io.WriteString(w, printable(b.String(), "\n"))
 		return err
 	}
+	if other := nodeWithLeader(st); other != nil {
+		printCutOff(&b, st, other)
+		_, err := io.WriteString(w, printable(b.String(), "\n"))
+		return err
+	}
+	printOneWayLinks(&b, st)
 	printSummary(&b, st, time.Now())
 	if hasSeveralNodes(st) {
 		printClusterMasters(&b, st)

@@ -50,6 +50,8 @@ func nodeState(n admin.Node) string { return withIntent(nodeHealth(n), n.Intent,
 
 func nodeHealth(n admin.Node) string {
 	switch {
+	case n.Unheard:
+		return "responds to this node, but is absent for the masters: " + n.Reason
 	case !n.Alive:
 		return "absent: " + cmp.Or(n.Reason, "no response")
 	case n.Error != "":

@@ -75,7 +75,7 @@ func storeList(st admin.Status, stores []admin.Store) string {
 	rows := [][]string{{"store", "zone", "rack", "directory", "class", "capacity", "data", "use", "replicas", "voter", "state"}}
 	for _, s := range byLocation(st, stores) {
 		figures := []string{capacityText(s.Capacity), formatSize(s.ReplicaBytes), useText(s.ReplicaBytes, s.Capacity), fmt.Sprint(s.Replicas)}
-		if st.Leader == "" {
+		if st.Leader == "" || !s.Serves() && s.Replicas == 0 { // "0B" would suggest that its disk is empty
 			figures = []string{"", "", "", ""}
 		}
 		rows = append(rows, slices.Concat([]string{s.ID[:8], s.Zone, s.Rack, location(st, s), s.Class}, figures, []string{yesNo(hasVoter(st, s)), stateText(s)}))

@@ -192,8 +192,8 @@ func TestWaitReportsFilesThatWereNotDeleted(t *testing.T) {
 		return s
 	}
 	var dirs dataDirs
-	dirs.recordDeletion(old.ID, errors.New("read-only file system"))
-	views.nodes[old.Node].Stores[old.ID] = storeView{DeleteError: dirs.deleteError(old.ID)}
+	dirs.deletions.set(old.ID, errors.New("read-only file system"))
+	views.nodes[old.Node].Stores[old.ID] = storeView{DeleteError: dirs.deletions.get(old.ID)}
 	failed := removed()
 	delete(views.nodes, old.Node)
 	silent := removed()
@@ -213,8 +213,8 @@ func TestWaitReportsFilesThatWereNotDeleted(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, out.pending, "has not confirmed", "a live node may answer the next poll")
 
-	dirs.recordDeletion(old.ID, nil)
-	require.Empty(t, dirs.deleteError(old.ID), "a retry has succeeded")
+	dirs.deletions.set(old.ID, nil)
+	require.Empty(t, dirs.deletions.get(old.ID), "a retry has succeeded")
 }
 
 // Regression: the removal of a store on an unmounted disk looked like a deletion.

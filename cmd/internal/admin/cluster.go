@@ -45,6 +45,10 @@ type Node struct {
 	Reason string `json:"reason,omitempty"`
 	// Error is why the server could not ask the node about its stores.
 	Error string `json:"error,omitempty"`
+	// HasLeader is set if the node has responded, and is in contact with a leader of the masters.
+	HasLeader bool `json:"has_leader,omitempty"`
+	// Unheard is set if the node has responded, although the masters miss its heartbeats.
+	Unheard bool `json:"unheard,omitempty"`
 	// Ignored and StateDirError are as in Status, for the other nodes.
 	Ignored       []IgnoredDir `json:"ignored_dirs,omitempty"`
 	StateDirError string       `json:"state_dir_error,omitempty"`

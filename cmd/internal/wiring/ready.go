@@ -33,6 +33,9 @@ func (s *System) Ready(ctx context.Context) error {
 	return s.askTails(ctx, 1)
 }
 
+// HasLeader reports whether this node has a network, and is in contact with a leader of the masters.
+func (s *System) HasLeader() bool { return s.link != nil && s.link.CheckLeader() == nil }
+
 // AllReady returns nil if the tail of every tablet responds.
 func (s *System) AllReady(ctx context.Context) error { return s.askTails(ctx, math.MaxInt) }
 
