@@ -182,7 +182,7 @@ func (w *storeWatch) delete(ctx context.Context, dir string) (done bool) {
 	found := false
 	if err == nil {
 		srv.followDirs()
-		if err := srv.checkWipe(ctx); err != nil {
+		if err := srv.checkWipe(ctx, dir); err != nil {
 			w.report("removed store keeps its files until all chains are complete", dir, err)
 			w.next = time.Now().Add(lookEvery)
 			return false
@@ -205,8 +205,11 @@ func (w *storeWatch) delete(ctx context.Context, dir string) (done bool) {
 }
 
 // checkWipe returns an error unless the masters confirm that all chains have all their copies. A store that was away during its
-// removal still has its replicas, and they may be the last ones by the time it returns.
-func (srv *server) checkWipe(ctx context.Context) error {
+// removal still has its replicas, and they may be the last ones by the time it returns. An empty directory has nothing to lose.
+func (srv *server) checkWipe(ctx context.Context, dir string) error {
+	if srv.Identity.IsEmpty(dir) {
+		return nil
+	}
 	st, ok := srv.leaderStatus(ctx)
 	switch {
 	case !ok:

@@ -68,6 +68,8 @@ func (v *planView) summary() string {
 		text = "nothing to copy; surplus replicas are removed"
 	case blocked > 0:
 		text = "nothing can move now"
+	case v.change.title == "" && isDegraded(v.status):
+		text = "nothing moves now, although copies are missing; `catena status` says what the masters wait for"
 	}
 	if p.NewChains > 0 {
 		text += "; " + countOf(p.NewChains, "new data chain")

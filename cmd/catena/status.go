@@ -316,6 +316,25 @@ func chainNames(chains []admin.Chain) string {
 	return out
 }
 
+// idlePlanText returns why the masters have no next step.
+func idlePlanText(st admin.Status) string {
+	switch {
+	case st.Full > 0:
+		return "nothing to change; see the advice about the full stores"
+	case slices.ContainsFunc(st.Trouble, func(c admin.Chain) bool { return len(c.Syncing) > 0 && !c.Down }):
+		return "waiting for the copies in progress"
+	case st.Paused:
+		return "waiting for `catena plan resume`"
+	case movesLeft(st) > 0:
+		return "between two steps; `catena plan` shows the remaining moves"
+	case st.Below > 0:
+		return "waiting; the chains above say for what"
+	case slices.ContainsFunc(st.Stores, func(s admin.Store) bool { return s.Intent != "" && s.Replicas > 0 }):
+		return "a drain is unfinished; `catena plan` says what it waits for"
+	}
+	return "nothing to change"
+}
+
 func printPlan(b *strings.Builder, st admin.Status) {
 	const most = 10
 	plan := st.Plan
@@ -324,21 +343,7 @@ func printPlan(b *strings.Builder, st admin.Status) {
 		return
 	}
 	if len(plan) == 0 {
-		b.WriteString("plan: nothing to change")
-		if st.Full > 0 {
-			b.WriteString("; see the advice about the full stores")
-		} else if slices.ContainsFunc(st.Trouble, func(c admin.Chain) bool { return len(c.Syncing) > 0 && !c.Down }) {
-			b.WriteString(" until the copies in progress are complete")
-		} else if st.Paused {
-			b.WriteString(" while the moves are stopped")
-		} else if movesLeft(st) > 0 {
-			b.WriteString(" at this moment; `catena plan` shows the remaining moves")
-		} else if st.Below > 0 {
-			b.WriteString(" now; the chains above say what they wait for")
-		} else if slices.ContainsFunc(st.Stores, func(s admin.Store) bool { return s.Intent != "" && s.Replicas > 0 }) {
-			b.WriteString(" now, but a drain is unfinished; `catena plan` says what it waits for")
-		}
-		b.WriteByte('\n')
+		fmt.Fprintf(b, "plan: %s\n", idlePlanText(st))
 		for _, note := range st.PlanNotes {
 			fmt.Fprintf(b, "  %s\n", note)
 		}

@@ -531,7 +531,7 @@ func TestAdviceForFullStores(t *testing.T) {
 	require.Contains(t, b.String(), "plan: nothing to change\n  store 01234567 gets no more replicas\n")
 	b.Reset()
 	require.NoError(t, printStatus(&b, admin.Status{Leader: s.ID, Trouble: []admin.Chain{{Syncing: make([]admin.Replica, 1)}}}, false))
-	require.Contains(t, b.String(), "plan: nothing to change until the copies in progress are complete\n")
+	require.Contains(t, b.String(), "plan: waiting for the copies in progress\n")
 }
 
 // A slow disk was named nowhere. It can be replaced while it still works, unless its data is needed or

@@ -195,7 +195,7 @@ func describeAdded(before admin.Status, r admin.AddStoreResponse) string {
 	case !r.Replaced.IsZero():
 		text += fmt.Sprintf("It replaces store %.8s, and is filled from the others. Keep the old disk until no chain is below its factor.\n", r.Replaced)
 	case !r.Removing.IsZero():
-		text += fmt.Sprintf("Store %.8s is drained, and then removed and deleted. Leave its disk in place until then.\n", r.Removing)
+		text += fmt.Sprintf("Store %.8s will be drained, removed and deleted. Leave its disk in place until then.\n", r.Removing)
 	}
 	for _, note := range r.Notes {
 		text += note + "\n"

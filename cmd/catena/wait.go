@@ -213,8 +213,12 @@ func (w *waiter) show() {
 	if st.CopySeconds > 0 {
 		eta = "about " + aboutTime(st.CopySeconds)
 	}
+	amount := formatSize(st.Copies.BytesLeft)
+	if st.Copies.BytesLeft == 0 {
+		amount = countOf(st.Copies.Repairs+st.Copies.Moves, "move")
+	}
 	w.mostWork = max(w.mostWork, left)
-	w.progress.showBar(1-float64(left)/float64(w.mostWork), fmt.Sprintf("%s left, %s; %s", formatSize(st.Copies.BytesLeft), eta, text))
+	w.progress.showBar(1-float64(left)/float64(w.mostWork), fmt.Sprintf("%s left, %s; %s", amount, eta, text))
 }
 
 // copiesIn returns the copies that the masters will make, or the zero value if there are none.
