@@ -31,7 +31,7 @@ type API struct {
 	deletes, parts *edge.Semaphore
 	// documents has *[]byte buffers for building large documents.
 	documents sync.Pool
-	// turns limits how many requests at once decode or build a document, evaluate a costly policy, or execute an IAM call.
+	// turns limits how many requests at once decode or build a document, parse or evaluate costly rules, or execute an IAM call.
 	turns     *edge.Semaphore
 	endpoints endpointList
 	rules     ruleCache
@@ -47,8 +47,8 @@ func New(cfg Config) (*API, error) {
 	a := &API{cfg: cfg, backend: cfg.Backend, copies: copyLimits(runtime.GOMAXPROCS(0)),
 		deletes: edge.NewSemaphore(4, 2), parts: edge.NewSemaphore(2, 1),
 		turns: newDocumentTurns(runtime.GOMAXPROCS(0))}
-	a.rules.backend, a.rules.now = cfg.Backend, cfg.Clock
-	a.cors = newCORSCache(cfg)
+	a.rules.backend, a.rules.now, a.rules.turn = cfg.Backend, cfg.Clock, a.turns.Turn
+	a.cors = newCORSCache(cfg, a.turns.Turn)
 	a.frames.New = func() any { b := make([]byte, cfg.FrameSize); return &b }
 	a.documents.New = func() any { return new([]byte) }
 	a.ops = a.operations()
@@ -146,7 +146,8 @@ func (a *API) operations() map[route.Operation]edge.Handler {
 func (a *API) Attach(c edge.Config) edge.Config {
 	c.IsQueryRead = query.IsRead
 	c.Credentials, c.ReloadKeys, c.TraceKey = a.cfg.Directory, a.cfg.Directory.Reload, a.cfg.Directory.Trace
-	c.Authorize, c.Handler, c.CORS, c.Observer = a.authorize, a.handle, a.cors, a.Observer()
+	c.Authorize, c.Handler, c.Observer = a.authorize, a.handle, a.Observer()
+	c.CORS, c.CORSTurn = a.cors, a.turns.Turn
 	return c
 }
 

@@ -41,7 +41,7 @@ func (p *queryPermit) Describe(e *audit.Entry) {
 func (a *API) callQuery(ctx context.Context, req *edge.Request) (*edge.Response, error) {
 	res, err := a.query.Do(ctx, query.Call{
 		Principal: req.Principal, Service: req.Service, Params: req.Params, Context: a.authorizer.RequestKeys(req), RequestID: req.RequestID,
-		Turn: a.turns.TurnOf(req),
+		Turn: a.turns.Turn,
 	})
 	req.Permit.(*queryPermit).Result = res
 	if err != nil {

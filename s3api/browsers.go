@@ -12,6 +12,7 @@ import (
 	"catena/s3api/s3err"
 	"catena/s3api/s3xml"
 	"catena/s3api/settings"
+	"catena/s3api/stage"
 )
 
 // corsSetting is the name of a bucket setting. Its value is the response to GetBucketCors.
@@ -20,8 +21,10 @@ const corsSetting = "cors"
 // corsCache implements edge.CORSSource.
 type corsCache struct{ *settings.Cache[cors.Rules] }
 
-func newCORSCache(cfg Config) corsCache {
-	return corsCache{settings.NewCache(settings.Config[cors.Rules]{Backend: cfg.Backend, Name: corsSetting, Parse: parseCORS, Grace: cfg.Grace, Now: cfg.Clock})}
+func newCORSCache(cfg Config, turn stage.Turn) corsCache {
+	return corsCache{settings.NewCache(settings.Config[cors.Rules]{
+		Backend: cfg.Backend, Name: corsSetting, Parse: parseCORS, Grace: cfg.Grace, Now: cfg.Clock, Turn: turn,
+	})}
 }
 
 func parseCORS(s objects.Setting) (cors.Rules, error) {

@@ -12,6 +12,7 @@ import (
 	"catena/s3api/policy"
 	"catena/s3api/s3err"
 	"catena/s3api/s3xml"
+	"catena/s3api/stage"
 )
 
 // maxBucketPolicy is the maximum size of a bucket's policy, as at Amazon. With white space it may have maxPolicyText.
@@ -35,7 +36,7 @@ func (a *API) putBucketPolicy(ctx context.Context, req *edge.Request) (*edge.Res
 	}
 	var text string
 	var p *policy.Policy
-	err = a.turns.TurnOf(req).Do(ctx, func() (err error) {
+	err = stage.Turn(a.turns.Turn).Do(ctx, func() (err error) {
 		text, p, err = parseBucketPolicy(body, req.Bucket)
 		return err
 	})

@@ -81,6 +81,9 @@ func (a *API) setLifecycle(ctx context.Context, req *edge.Request, value []byte,
 	return nil
 }
 
+// escapedSize is the most bytes of XML that a byte of a rule takes.
+const escapedSize = len("&quot;")
+
 func (a *API) getLifecycle(ctx context.Context, req *edge.Request) (*edge.Response, error) {
 	s, err := a.backend.Setting(ctx, req.Bucket, lifecycle.SettingName)
 	if err != nil {
@@ -93,7 +96,7 @@ func (a *API) getLifecycle(ctx context.Context, req *edge.Request) (*edge.Respon
 	if err != nil {
 		return nil, backendError(req, err)
 	}
-	r, err := a.listingXML(ctx, req, &s3xml.Lifecycle{Rules: config.Rules}, len(s.Value)+len(config.Rules)*entrySize)
+	r, err := a.listingXML(ctx, req, &s3xml.Lifecycle{Rules: config.Rules}, escapedSize*len(s.Value)+len(config.Rules)*entrySize)
 	if err != nil {
 		return nil, err
 	}

@@ -7,6 +7,7 @@ import (
 
 	"catena/chain/lifecycle"
 	"catena/s3api/objects"
+	"catena/s3api/stage"
 )
 
 const (
@@ -20,6 +21,8 @@ const (
 	rulesTimeout = 5 * time.Second
 	// maxRuleBytes limits the encoded size of all cached rules. Each bucket adds entryOverhead. A full cache is cleared.
 	maxRuleBytes, entryOverhead = 16 << 20, 256
+	// maxRuleReads limits the concurrent reads, each of which can take a megabyte. Further requests get the cached rules, if any.
+	maxRuleReads = 64
 )
 
 // ruleCache caches lifecycle rules for x-amz-expiration. That header is advisory, so it must not make object requests depend
@@ -27,10 +30,13 @@ const (
 type ruleCache struct {
 	backend objects.Backend
 	now     func() time.Time
+	// turn is for decoding more than maxPiece bytes.
+	turn stage.Turn
 
 	mu      sync.RWMutex
 	buckets map[string]*cachedRules
 	bytes   int
+	reads   int
 }
 
 // cachedRules is a cache entry. Entries are immutable, so a read detects a concurrent change by comparing pointers.
@@ -76,9 +82,10 @@ func (c *ruleCache) refresh(bucket string, now time.Time) cachedRules {
 		e = *old
 	}
 	age := now.Sub(e.checked).Abs()
-	if e.reading || age < rulesFreshFor {
+	if e.reading || age < rulesFreshFor || c.reads == maxRuleReads {
 		return e
 	}
+	c.reads++
 	wait, endWait := context.WithTimeout(context.Background(), rulesWait)
 	if e.reading, e.checked = true, now; age >= rulesUsableFor && !e.failed {
 		e.ready = wait.Done()
@@ -99,14 +106,25 @@ func (c *ruleCache) read(bucket string, old *cachedRules) {
 	e := &cachedRules{checked: old.checked}
 	if err != nil && objects.KindOf(err) != objects.KindNoSuchBucket {
 		e = &cachedRules{rules: old.rules, size: old.size, checked: c.now(), failed: true}
-	} else if config, err := lifecycle.Decode(s.Value); err == nil {
+	} else if config, err := c.decode(ctx, s.Value); err == nil {
 		e.rules, e.size = config.Rules, len(s.Value)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.buckets[bucket] == old {
+	if c.reads--; c.buckets[bucket] == old {
 		c.store(bucket, e)
 	}
+}
+
+func (c *ruleCache) decode(ctx context.Context, value []byte) (config *lifecycle.Config, err error) {
+	if len(value) <= maxPiece {
+		return lifecycle.Decode(value)
+	}
+	err = c.turn.Do(ctx, func() (err error) {
+		config, err = lifecycle.Decode(value)
+		return err
+	})
+	return config, err
 }
 
 // set records rules that this gateway has stored. size is their encoded size.

@@ -107,3 +107,16 @@ func TestRuleCacheIsBounded(t *testing.T) {
 		require.Equal(t, len(c.buckets)*(objects.MaxSetting+entryOverhead), c.bytes)
 	}
 }
+
+func TestOnlySomeRulesAreReadAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		source := &ruleSource{id: "rule", delay: time.Second}
+		c := &ruleCache{backend: source, now: time.Now}
+		for i := range 2 * maxRuleReads {
+			go c.get(fmt.Sprint(i))
+		}
+		time.Sleep(2 * time.Second)
+		require.Equal(t, maxRuleReads, source.change("rule", 0))
+		requireRule(t, c, "rule", 0)
+	})
+}

@@ -25,7 +25,7 @@ type Config struct {
 	// Grace is how long a bucket's settings are used while the system tablet is unreachable. Default settings.DefaultGrace.
 	Grace time.Duration
 	Now   func() time.Time // defaults to time.Now
-	// Turns limits how many costly evaluations run at once. The default is one.
+	// Turns limits how many costly policies are parsed or evaluated at once. The default is one.
 	Turns *edge.Semaphore
 }
 
@@ -56,6 +56,7 @@ func New(cfg Config) (*Authorizer, error) {
 	}
 	return &Authorizer{cfg: cfg, buckets: settings.NewCache(settings.Config[*Bucket]{
 		Backend: cfg.Backend, Name: objects.AccessSetting, Parse: parseBucket, Size: (*Bucket).policySize, Grace: cfg.Grace, Now: cfg.Now,
+		Turn: cfg.Turns.Turn,
 	})}, nil
 }
 

@@ -25,7 +25,7 @@ type turn struct {
 }
 
 func (p *Permit) beginTurn(ctx context.Context) error {
-	end, err := p.a.cfg.Turns.TurnOf(p.req)(ctx)
+	end, err := p.a.cfg.Turns.Turn(ctx)
 	p.turn = turn{end: end}
 	return err
 }

@@ -58,6 +58,14 @@ func (rs Rules) Match(req Request) []head.Field {
 	return nil
 }
 
+// Cost returns the most comparisons that Match makes for a request.
+func (rs Rules) Cost(req Request) (n int) {
+	for i := range rs {
+		n += len(rs[i].Origins) + len(rs[i].Headers)*len(req.Headers)
+	}
+	return n
+}
+
 func (r *Rule) allowsHeaders(names []string) bool {
 	missing := slices.Clone(names)
 	for i := 0; i < len(r.Headers) && len(missing) > 0; i++ {

@@ -76,7 +76,7 @@ type claim struct {
 	listed keyRange
 	// credential is only set if the claim has to wait.
 	credential credential
-	// resumes is set for a job that has yielded.
+	// resumes is set for a job that has yielded, and for the further turns of a request.
 	resumes bool
 }
 

@@ -41,6 +41,8 @@ type Config struct {
 
 	// CORS has the rules for requests with an Origin. Without it, no bucket has any.
 	CORS CORSSource
+	// CORSTurn limits how many requests compare themselves with costly rules at once. It is optional.
+	CORSTurn stage.Turn
 
 	// Domains are the base domains for virtual-host style. localhost is always included: names
 	// below it resolve to this machine (RFC 6761), and SDKs use them for http://localhost.

@@ -19,6 +19,8 @@ const (
 	maxCORSReads = 16
 	// corsTimeout limits the wait for a turn and the read together.
 	corsTimeout = 3 * time.Second
+	// cheapCORS is the number of comparisons that need no turn. The costliest rules take a millisecond.
+	cheapCORS = 2000
 )
 
 var errNoSlot = errors.New("edge: request has no slot")
@@ -38,12 +40,12 @@ func (ex *exchange) preflight() (*Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	rules, err := ex.corsRules()
+	headers, err := ex.matchCORS(req)
 	if err != nil {
 		return nil, s3err.New(s3err.ServiceUnavailable).WithCause(err)
 	}
 	resp := &Response{}
-	for _, h := range rules.Match(req) {
+	for _, h := range headers {
 		resp.Set(h.Name, h.Value)
 	}
 	if resp.Header == nil {
@@ -61,11 +63,37 @@ func (ex *exchange) corsHeaders() []head.Field {
 	if err != nil {
 		return nil
 	}
-	rules, err := ex.corsRules()
+	headers, err := ex.matchCORS(req)
 	if err != nil { // a cache would keep blocking the page after the rules are available again
 		return []head.Field{{Name: "Cache-Control", Value: "no-store"}}
 	}
-	return rules.Match(req)
+	return headers
+}
+
+// matchCORS returns the headers that the rules of the request's bucket give it, or nil.
+func (ex *exchange) matchCORS(req cors.Request) (headers []head.Field, err error) {
+	rules, err := ex.corsRules()
+	switch {
+	case err != nil:
+		return nil, err
+	case rules.Cost(req) <= cheapCORS:
+		return rules.Match(req), nil
+	case !ex.srv.slots.has(ex):
+		return nil, errNoSlot
+	}
+	ctx, cancel := ex.corsContext()
+	defer cancel()
+	err = ex.srv.cfg.CORSTurn.Do(ctx, func() error {
+		headers = rules.Match(req)
+		return nil
+	})
+	return headers, err
+}
+
+// corsContext returns the context for a wait that concerns the rules. That is not recorded as a stage of the request. Only existing
+// buckets have rules, so Server-Timing would reveal them.
+func (ex *exchange) corsContext() (context.Context, context.CancelFunc) {
+	return context.WithTimeout(stage.With(ex.ctx, new(stage.Times)), corsTimeout)
 }
 
 // vary returns the Vary header, or "". A response that can be cached needs one even if its request had no Origin. Otherwise
@@ -92,10 +120,9 @@ func (ex *exchange) corsRules() (cors.Rules, error) {
 	if !ex.srv.slots.has(ex) {
 		return nil, errNoSlot
 	}
-	// The read is not recorded as a stage of the request. Only existing buckets are cached, so Server-Timing would reveal them.
-	ctx, cancel := context.WithTimeout(stage.With(ex.ctx, new(stage.Times)), corsTimeout)
+	ctx, cancel := ex.corsContext()
 	defer cancel()
-	waiter := &Request{ex: ex} // ex.req is nil if authentication failed
+	waiter := requestOf(ctx)
 	release, err := ex.srv.corsReads.Acquire(ctx, waiter)
 	if err != nil {
 		return nil, err

@@ -2,6 +2,8 @@ package edge
 
 import (
 	"context"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -81,5 +83,30 @@ func TestRequestWithoutSlotGetsOnlyCachedCORSRules(t *testing.T) {
 			require.Equal(t, want, resp.Header.Get("Access-Control-Allow-Origin"))
 		}
 		require.Zero(t, rules.reads.Load())
+	})
+}
+
+// fixedRules has the same rules for all buckets.
+type fixedRules struct{ rules cors.Rules }
+
+func (f fixedRules) Cached(string) (cors.Rules, bool)                { return f.rules, true }
+func (f fixedRules) Get(context.Context, string) (cors.Rules, error) { return f.rules, nil }
+
+// Regression: preflights with 64 headers against 1,900 patterns needed no key, and stalled all other clients.
+func TestCostlyCORSRulesAreMatchedInTurns(t *testing.T) {
+	turns := NewSemaphore(1, 1)
+	rules := fixedRules{cors.Rules{{Origins: []string{"*"}, Methods: []string{"GET"}, Headers: slices.Repeat([]string{"*"}, cheapCORS/2)}}}
+	inBubble(t, Config{CORS: rules, CORSTurn: turns.Turn}, func(t *testing.T, p *pipes, _ *Server) {
+		preflight := func(headers string) int {
+			text := strings.Replace(fromPage("OPTIONS", "bucket"), "Origin:", "Access-Control-Request-Headers: "+headers+"\r\nOrigin:", 1)
+			resp, _ := p.dial(t).do(t, "OPTIONS", text)
+			return resp.StatusCode
+		}
+		release, err := turns.Turn(t.Context())
+		require.NoError(t, err)
+		require.Equal(t, 200, preflight("a"))
+		require.Equal(t, 503, preflight("a,b"))
+		release()
+		require.Equal(t, 200, preflight("a,b"))
 	})
 }

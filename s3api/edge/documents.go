@@ -72,6 +72,8 @@ func listingMemory(r *route.Request) int64 {
 		return int64(max(r.MaxKeys, minPage)) * largestKey
 	case route.ListParts, route.ListBuckets:
 		return max(int64(r.MaxKeys)*largestPart, minPage*largestKey)
+	case route.GetBucketLifecycleConfiguration:
+		return 1000 * largestKey // each rule can have a key as its prefix
 	case route.GetObjectAttributes:
 		return 10_000 * largestPart // the row contains all parts, even if the response does not
 	}
@@ -95,7 +97,11 @@ func (ex *exchange) handle() (*Response, error) {
 		defer body.release()
 	}
 	resp, err := ex.srv.cfg.Handler(ex.ctx, ex.req)
-	if n := documentSize(resp); n > 0 || ex.memory != nil {
+	n := documentSize(resp)
+	if n > 0 && ex.h.Method == "GET" && !ex.reserve(n) { // a read can be repeated when there is room
+		return ex.list(n)
+	}
+	if n > 0 || ex.memory != nil {
 		if ex.memory == nil {
 			ex.memory = unread.claim(ex, ex.party(), 0)
 		}

@@ -476,3 +476,19 @@ func TestAFloodOfOneListingFromManyNetworksDoesNotBuryOthers(t *testing.T) {
 		c.release()
 	}
 }
+
+// Regression: unread lifecycle configurations overdrew the budget by 2 GiB, because the operation did not count as a listing.
+func TestUnreadResponsesOfAnyReadAreBounded(t *testing.T) {
+	for _, query := range []string{"lifecycle", "tagging"} {
+		cfg := Config{Handler: only(&Response{Body: make([]byte, 256<<10)}, nil), DocumentMemory: 2 << 20}
+		inBubble(t, cfg, func(t *testing.T, p *pipes, srv *Server) {
+			for range 32 {
+				c := p.dial(t)
+				defer c.Close()
+				io.WriteString(c, signed("GET", host, "/bucket?"+query, ""))
+				synctest.Wait()
+			}
+			require.EqualValues(t, 1<<20, freeOf(srv.documents), "one network has half")
+		})
+	}
+}

@@ -64,6 +64,8 @@ type exchange struct {
 	// triedEarly is set after such an attempt.
 	verified   atomic.Pointer[credential]
 	triedEarly bool
+	// hadTurn is set once the request has called Semaphore.Turn.
+	hadTurn atomic.Bool
 	// awaitsHashing is set while the body waits for a turn to be hashed.
 	awaitsHashing atomic.Bool
 	// clientWait is the total of the finished waits for the client, for other goroutines.

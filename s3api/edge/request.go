@@ -96,10 +96,11 @@ func RequestID(ctx context.Context) string {
 	return ""
 }
 
-// requestOf returns the request that ctx belongs to, or an empty one.
+// requestOf returns the request that ctx belongs to. It is empty if there is none, or before authentication.
 func requestOf(ctx context.Context) *Request {
-	if ex, ok := ctx.Value(exchangeKey{}).(*exchange); ok && ex.req != nil {
+	ex, _ := ctx.Value(exchangeKey{}).(*exchange)
+	if ex != nil && ex.req != nil {
 		return ex.req
 	}
-	return &Request{}
+	return &Request{ex: ex}
 }

@@ -26,14 +26,15 @@ func (s *Semaphore) Acquire(ctx context.Context, req *Request) (release func(), 
 	return s.acquire(ctx, req, 1)
 }
 
-// TurnOf returns Acquire as the Turn of a request. Its error is SlowDown.
-func (s *Semaphore) TurnOf(req *Request) stage.Turn {
-	return func(ctx context.Context) (release func(), err error) {
-		if release, err = s.Acquire(ctx, req); err != nil {
-			return nil, slowDown().WithCause(err)
-		}
-		return release, nil
+// Turn is Acquire for the request that ctx belongs to, if any. It is a stage.Turn, and its error is SlowDown. A request's further turns
+// come before the first ones of its own client, because it keeps the results of the earlier ones in memory.
+func (s *Semaphore) Turn(ctx context.Context) (release func(), err error) {
+	req := requestOf(ctx)
+	c := s.budget.add(&claim{ex: req.ex, size: 1, resumes: req.ex != nil && req.ex.hadTurn.Swap(true)}, req.party())
+	if err := awaitJob(ctx, req, c); err != nil {
+		return nil, slowDown().WithCause(err)
 	}
+	return c.release, nil
 }
 
 // acquire is Acquire for a job that counts like n of them, but at most like the share of a network.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"catena/s3api/objects"
+	"catena/s3api/stage"
 )
 
 const (
@@ -18,6 +19,8 @@ const (
 	refreshTimeout = 2 * time.Second
 	// maxBytes limits the memory of all settings. Each bucket adds entryOverhead.
 	maxBytes, entryOverhead = 32 << 20, 512
+	// smallSetting is the size up to which a setting is parsed without a turn.
+	smallSetting = 1 << 10
 )
 
 // DefaultGrace is the default of Config.Grace.
@@ -35,6 +38,8 @@ type Config[T any] struct {
 	// Grace is how long a setting is used after it was last read. Default DefaultGrace.
 	Grace time.Duration
 	Now   func() time.Time // defaults to time.Now
+	// Turn is optional. A tenant whose settings overflow the cache could otherwise keep all processors busy with Parse.
+	Turn stage.Turn
 }
 
 // Cache holds the parsed value of one setting for each bucket. It is safe for concurrent use.
@@ -73,7 +78,7 @@ func NewCache[T any](cfg Config[T]) *Cache[T] {
 }
 
 // Get returns the setting of a bucket. It returns the same value for as long as the cached setting is unchanged. Errors are
-// those of the Backend and of Parse.
+// those of the Backend, of Parse and of Turn.
 func (c *Cache[T]) Get(ctx context.Context, bucket string) (T, error) {
 	value, ok, refreshed := c.cached(bucket)
 	if ok {
@@ -158,7 +163,8 @@ func (c *Cache[T]) Load(ctx context.Context, bucket string) (T, error) {
 	s, err := c.cfg.Backend.Setting(objects.WithGuard(ctx, nil), bucket, c.cfg.Name)
 	isUnreachable := err != nil && objects.KindOf(err) != objects.KindNoSuchBucket
 	if err == nil && (old.read.IsZero() || s.Bucket.ID != old.bucket || s.Rev != old.rev) {
-		if value, err = c.cfg.Parse(s); err == nil {
+		// After an error, even for lack of a turn, the old value is dropped, because it is known to be outdated.
+		if value, err = c.parse(ctx, s); err == nil {
 			size = len(s.Value) + c.cfg.Size(value)
 		}
 	}
@@ -175,6 +181,17 @@ func (c *Cache[T]) Load(ctx context.Context, bucket string) (T, error) {
 		*e = entry[T]{value: value, bucket: s.Bucket.ID, rev: s.Rev, size: size, share: e.share, read: began, refreshed: e.refreshed}
 		c.evict()
 	}
+	return value, err
+}
+
+func (c *Cache[T]) parse(ctx context.Context, s objects.Setting) (value T, err error) {
+	if len(s.Value) <= smallSetting {
+		return c.cfg.Parse(s)
+	}
+	err = c.cfg.Turn.Do(ctx, func() (err error) {
+		value, err = c.cfg.Parse(s)
+		return err
+	})
 	return value, err
 }
 

@@ -130,3 +130,15 @@ func TestATenantEvictsOnlyItsOwnSettings(t *testing.T) {
 		require.NotNil(t, f.cache.entries[fmt.Sprint("late", i)])
 	}
 }
+
+// Regression: anonymous requests for more large policies than the cache holds kept all processors busy with parsing.
+func TestLargeSettingsAreParsedInTurns(t *testing.T) {
+	f := newFixture(t)
+	f.cache.cfg.Turn = func(context.Context) (func(), error) { return nil, context.Canceled }
+	require.Equal(t, "old", f.get())
+	f.set(string(make([]byte, smallSetting+1)))
+	_, err := f.cache.Load(t.Context(), "b")
+	require.ErrorIs(t, err, context.Canceled)
+	_, ok := f.cache.Cached("b")
+	require.False(t, ok, "the old value is outdated")
+}
