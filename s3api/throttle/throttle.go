@@ -1,4 +1,3 @@
-// Package throttle limits the rate at which each of many keys is written, or at which each of many callers writes.
 package throttle
 
 import (
