@@ -25,8 +25,9 @@ type peerState struct {
 	conns     [2][laneCount]*conn // by direction and lane
 	backoff   time.Duration       // zero unless the last dial failed
 	retryAt   time.Time
-	dialErr   error // what requests fail with until retryAt
-	reported  bool  // OnRefused has reported the node since its last hello
+	dialErr   error     // what requests fail with until retryAt
+	failedAt  time.Time // when the last dial failed; zero after a hello
+	reported  bool      // OnRefused has reported the node since its last hello
 }
 
 // peer returns the state of a node, which it creates if necessary. The caller holds e.mu.
@@ -83,7 +84,22 @@ func (e *Endpoint) reached(node chain.NodeID, addresses ...string) {
 		p.learn(a)
 	}
 	p.resetBackoff()
-	p.reported = false
+	p.reported, p.failedAt = false, time.Time{}
+}
+
+// unreachableFor is how long a failed dial counts. While there are messages for a node, dials follow each other more closely.
+const unreachableFor = 5 * time.Second
+
+// Unreachable returns the nodes that this endpoint has just failed to connect to, in no particular order.
+func (e *Endpoint) Unreachable() (nodes []chain.NodeID) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for id, p := range e.peers {
+		if time.Since(p.failedAt) < unreachableFor {
+			nodes = append(nodes, id)
+		}
+	}
+	return nodes
 }
 
 // connTo returns the outbound connection of a lane, which may still be dialing.
@@ -145,7 +161,7 @@ func (e *Endpoint) dialFailed(c *conn, err error, refused bool) []func(chain.Nod
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	p := e.peers[c.peer.Node]
-	p.conns[outbound][c.lane] = nil
+	p.conns[outbound][c.lane], p.failedAt = nil, time.Now()
 	// Lanes that fail together count once.
 	if now := time.Now(); !now.Before(p.retryAt) {
 		p.backoff = nextBackoff(p.backoff)

@@ -84,7 +84,7 @@ type absence struct {
 // means, and what to do.
 func describeAbsence(a *admin.Store, away master.Away, c absence) {
 	a.AwaySince, a.AwayOrLonger = c.now.Add(-away.For).UTC().Truncate(time.Second), away.OrLonger
-	if away.WaitLeft > 0 {
+	if away.WaitLeft > 0 && !c.leaderless { // only a leader ends the wait
 		a.WaitedUntil = c.now.Add(away.WaitLeft).UTC().Truncate(time.Second)
 	}
 	path := cmp.Or(a.Path, "its directory")

@@ -89,6 +89,17 @@ func (c *clusterView) store(id chain.StoreID) (storeView, *nodeView) {
 	return storeView{}, &nodeView{}
 }
 
+// responding returns the ids of those nodes that have responded, in ascending order.
+func (c *clusterView) responding(nodes []chain.NodeID) (ids []string) {
+	for _, id := range nodes {
+		if c.nodes[id] != nil {
+			ids = append(ids, id.String())
+		}
+	}
+	slices.Sort(ids)
+	return ids
+}
+
 // total adds up the fields of all views that are not about single stores or directories.
 func (c *clusterView) total() nodeView {
 	var sum nodeView
@@ -173,6 +184,7 @@ func nodesOf(st *master.Status, views *clusterView) (out []admin.Node) {
 		}
 		if v := views.nodes[n.ID]; v != nil {
 			a.HasLeader, a.Unheard = v.HasLeader, !n.Alive && !st.Leader.IsZero()
+			a.CannotReach = views.responding(v.Unreachable)
 			if n.ID != views.self {
 				a.Ignored, a.StateDirError = v.Ignored, v.StateDirError
 			}

@@ -30,6 +30,8 @@ type nodeView struct {
 	StateDirError string
 	// HasLeader is set if the node is in contact with a leader of the masters.
 	HasLeader bool
+	// Unreachable has the nodes that it has just failed to connect to.
+	Unreachable []chain.NodeID
 	// Awaited is set if so many disks hang that the node waits for them.
 	Awaited bool
 	// Release is the space of the deleted objects that the node removes, or nil if it removes none. Freeing is set if it
@@ -146,6 +148,9 @@ func (srv *server) viewOf(m diskSpace) *nodeView {
 	v := &nodeView{
 		Stores: map[chain.StoreID]storeView{}, Ignored: ignoredDirs(srv.Identity.Plan()), StateDirError: firstLine(srv.Identity.StateDirError()),
 		Awaited: m.awaited, Release: m.pendingRelease, HasLeader: srv.HasLeader(),
+	}
+	if srv.network != nil {
+		v.Unreachable = srv.network.Endpoint.Unreachable()
 	}
 	if srv.Backend != nil {
 		v.Inflight, v.MissingReads = srv.Backend.InflightBytes(), srv.Backend.MissingReads()

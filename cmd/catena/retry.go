@@ -62,8 +62,17 @@ func (f *adminFlags) awaitHealth(ctx context.Context, limit time.Duration, ignor
 
 // checkAwaited returns an unhealthyError while `catena status --wait` must wait.
 func checkAwaited(st admin.Status, ignoreDamage bool) error {
-	if err := checkMembers(st); err != nil || ignoreDamage {
+	if err := checkMembers(st); err != nil {
 		return err
+	}
+	if links := brokenLinks(st); len(links) > 0 {
+		return unhealthyError(links[0])
+	}
+	if st.Full > 0 { // a server whose disks are all full does not start again
+		return unhealthyError(fmt.Sprintf("%d of %d chains refuse new objects, because disks are full", st.Full, st.Chains))
+	}
+	if ignoreDamage {
+		return nil
 	}
 	if err := checkDamage(st); err != nil {
 		return unhealthyError(err.Error() + "; add --ignore-damaged to continue without a repair")

@@ -50,7 +50,7 @@ func statusCommand(env environment) *cobra.Command {
 	flags = addAdminFlags(c, env)
 	c.Flags().BoolVar(&asJSON, "json", false, "print the complete status as JSON")
 	c.Flags().BoolVar(&all, "chains", false, "list every chain with a problem, with its replicas")
-	c.Flags().DurationVar(&wait, "wait", 0, "first wait up to this long until all nodes and stores work, and all voters and copies are in place; the exit code is 1 if they do not")
+	c.Flags().DurationVar(&wait, "wait", 0, "first wait up to this long until all nodes and stores work and have room, and all voters and copies are in place; the exit code is 1 if they do not")
 	c.Flags().BoolVar(&ignoreDamage, "ignore-damaged", false, "with --wait: do not wait for the repair of damaged objects and chunks")
 	return c
 }
@@ -89,7 +89,7 @@ func printStatus(w io.Writer, st admin.Status, all bool) error {
 		_, err := io.WriteString(w, printable(b.String(), "\n"))
 		return err
 	}
-	printOneWayLinks(&b, st)
+	printBrokenLinks(&b, st)
 	printSummary(&b, st, time.Now())
 	if hasSeveralNodes(st) {
 		printClusterMasters(&b, st)
@@ -143,7 +143,7 @@ func printChains(b *strings.Builder, st admin.Status) {
 	}
 	printTablets(b, st.Notable)
 	if st.SharingHost > 0 {
-		fmt.Fprintf(b, "  %d chains have two copies on one host, and stop if it does: stop no host until they have moved\n", st.SharingHost)
+		fmt.Fprintf(b, "  %d chains have two copies on one host, and stop if it does: stop no host that has copies; they move once another host has room\n", st.SharingHost)
 	}
 	if n := storageHosts(st); hasSeveralNodes(st) && n > 0 && n < st.Factor {
 		fmt.Fprintf(b, "  %d copies need %d hosts with stores, but the cluster has %d: chains can stop if one host does; add hosts, cancel a drain, or check their --host\n", st.Factor, st.Factor, n)

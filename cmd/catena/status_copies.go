@@ -93,7 +93,7 @@ func belowText(st admin.Status) string {
 // printCauses prints the consequences and the causes of missing copies.
 func printCauses(b *strings.Builder, st admin.Status, now time.Time) {
 	if st.Unwritable > 0 {
-		fmt.Fprintf(b, "  %d of %d chains accept no writes, so some requests fail\n", st.Unwritable, st.Chains)
+		fmt.Fprintf(b, "  %d of %d chains accept no writes, so requests that need them fail, including most reads\n", st.Unwritable, st.Chains)
 	}
 	if n := countDown(st); n > 0 {
 		fmt.Fprintf(b, "  %d of %d chains have no member that serves, so their objects cannot be read\n", n, st.Chains)
@@ -116,6 +116,8 @@ func printCauses(b *strings.Builder, st admin.Status, now time.Time) {
 	case named || !isDegraded(st):
 	case countDown(st) > 0:
 		b.WriteString("  the stores of these chains work, but lack their data; see the advice about stores and chains below\n")
+	case len(brokenLinks(st)) > 0:
+		b.WriteString("  chains lack a member although their stores work: see the network above\n")
 	default:
 		b.WriteString("  chains lack a member although their stores work: a store has returned, a replica was evicted, or the factor was raised\n")
 	}

@@ -232,3 +232,20 @@ func TestAnUnknownDiskIsNotCalledSafeToUnplug(t *testing.T) {
 	require.Contains(t, unplugAdvice(st, down), "cannot tell which disk it is on")
 	require.Contains(t, unplugAdvice(st, st.Stores[1]), "cannot tell whether its disk also has /a/3", "the one that is down may have the only copies")
 }
+
+// Regression: without a leader, status counted down to a repair that could not begin.
+func TestNoRepairIsPromisedWithoutALeader(t *testing.T) {
+	for _, leaderless := range []bool{false, true} {
+		var s admin.Store
+		describeAbsence(&s, master.Away{WaitLeft: time.Minute}, absence{now: time.Now(), leaderless: leaderless})
+		require.Equal(t, leaderless, s.WaitedUntil.IsZero())
+	}
+}
+
+// Regression: `status --wait` succeeded with all disks full. The runbook then restarts the server, which does not start.
+func TestAFullClusterIsNotReadyForARestart(t *testing.T) {
+	st := admin.Status{Leader: "leader", Chains: 45, Factor: 3, MapVersion: 1}
+	require.NoError(t, checkAwaited(st, true))
+	st.Full = 45
+	require.ErrorContains(t, checkAwaited(st, true), "disks are full")
+}

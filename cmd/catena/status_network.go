@@ -28,16 +28,37 @@ func printCutOff(b *strings.Builder, st admin.Status, other *admin.Node) {
 	printNodes(b, st)
 }
 
-// printOneWayLinks names the nodes that run, but whose connections work in only one direction.
-func printOneWayLinks(b *strings.Builder, st admin.Status) {
+// printBrokenLinks names the nodes that run, but cannot connect to each other.
+func printBrokenLinks(b *strings.Builder, st admin.Status) {
+	links := brokenLinks(st)
+	if len(links) == 0 {
+		return
+	}
+	for _, link := range links {
+		fmt.Fprintf(b, "network: %s\n", link)
+	}
+	b.WriteString("  requests through a node that cannot reach another one can fail, and copies between them do not finish, whatever the estimate\n" +
+		"  unless a node is starting or stopping, check the firewalls and --advertise, and send clients elsewhere; do not remove these nodes\n")
+}
+
+// brokenLinks describes each connection that fails although both nodes run.
+func brokenLinks(st admin.Status) (links []string) {
 	for _, n := range st.Nodes {
 		switch {
 		case n.Unheard:
-			fmt.Fprintf(b, "network: node %s runs, but its heartbeats do not reach the leader of the masters\n"+
-				"  unless it is starting or stopping, check the network from it to the leader, and the leader's firewall; do not remove it\n", nodeName(n))
+			links = append(links, fmt.Sprintf("node %s runs, but its heartbeats do not reach the leader of the masters", nodeName(n)))
 		case n.Alive && n.Error != "":
-			fmt.Fprintf(b, "network: node %s sends heartbeats, but does not respond to this node\n"+
-				"  if this lasts, check its --advertise and its firewall: copies to it may not finish in the time that is estimated below\n", nodeName(n))
+			links = append(links, fmt.Sprintf("node %s sends heartbeats, but does not respond to this node", nodeName(n)))
+		}
+		var others []string
+		for _, o := range st.Nodes {
+			if slices.Contains(n.CannotReach, o.ID) {
+				others = append(others, nodeName(o))
+			}
+		}
+		if len(others) > 0 {
+			links = append(links, fmt.Sprintf("node %s cannot connect to %s", nodeName(n), shortList(others)))
 		}
 	}
+	return links
 }

@@ -1,37 +1,49 @@
 package main
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"catena/chain"
 	"catena/cmd/internal/admin"
+	"catena/master"
 )
-
-func textOfStatus(t *testing.T, st admin.Status) string {
-	var b strings.Builder
-	require.NoError(t, printStatus(&b, st, false))
-	return b.String()
-}
 
 // Regression: a gateway that could not reach the leader reported an outage of the cluster, and pointed to a restore.
 func TestANodeThatIsCutOffDoesNotReportAnOutage(t *testing.T) {
 	st := admin.Status{Node: fullID("aa"), Unwritable: 53, Nodes: []admin.Node{
 		{ID: fullID("aa"), Host: "gw", Alive: true}, {ID: fullID("bb"), Host: "h0"}, {ID: fullID("cc"), Host: "h1", Alive: true},
 	}}
-	require.Contains(t, textOfStatus(t, st), "OUTAGE")
+	require.Contains(t, statusText(t, st), "OUTAGE")
 	st.Nodes[2].HasLeader = true
-	text := textOfStatus(t, st)
+	text := statusText(t, st)
 	require.Regexp(t, `CUT OFF.*cc000000 \(h1\)`, text)
 	require.NotRegexp(t, "OUTAGE|NO LEADER|restore", text)
 }
 
 func TestStatusNamesOneWayLinks(t *testing.T) {
 	st := twoHosts()
-	require.NotContains(t, textOfStatus(t, st), "network:")
+	require.NotContains(t, statusText(t, st), "network:")
 	st.Nodes[1].Error = "i/o timeout"
-	require.Contains(t, textOfStatus(t, st), "(h2) sends heartbeats, but does not respond")
+	require.Contains(t, statusText(t, st), "(h2) sends heartbeats, but does not respond")
 	st.Nodes[1].Error, st.Nodes[1].Alive, st.Nodes[1].Unheard = "", false, true
-	require.Contains(t, textOfStatus(t, st), "(h2) runs, but its heartbeats do not reach the leader")
+	require.Contains(t, statusText(t, st), "(h2) runs, but its heartbeats do not reach the leader")
+}
+
+// Regression: a gateway could not connect to one storage host, and failed every read. Status on the other nodes showed no fault.
+func TestStatusNamesBrokenLinksOfOtherNodes(t *testing.T) {
+	gateway, host, down := chain.NodeID{1}, chain.NodeID{2}, chain.NodeID{3}
+	ms := master.Status{Leader: chain.StoreID{1}, Nodes: []master.NodeStatus{
+		{Node: chain.Node{ID: gateway, Host: "gw"}, Alive: true}, {Node: chain.Node{ID: host, Host: "h1"}, Alive: true},
+	}}
+	views := &clusterView{self: host, nodes: map[chain.NodeID]*nodeView{gateway: {Unreachable: []chain.NodeID{down}}, host: {}}}
+	st := admin.Status{Leader: "leader", Chains: 45, Factor: 3, MapVersion: 1, Nodes: nodesOf(&ms, views)}
+	require.NoError(t, checkAwaited(st, false))
+
+	views.nodes[gateway].Unreachable = []chain.NodeID{down, host}
+	st.Nodes = nodesOf(&ms, views)
+	const link = "node 01000000 (gw) cannot connect to 02000000 (h1)"
+	require.Contains(t, statusText(t, st), link+"\n  requests through")
+	require.EqualError(t, checkAwaited(st, false), link)
 }

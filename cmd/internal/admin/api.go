@@ -47,7 +47,7 @@ type Cluster interface {
 }
 
 // ErrUnavailable is returned if the masters have no leader. A retry may succeed.
-var ErrUnavailable = errors.New("the masters have no leader: try again in a moment")
+var ErrUnavailable = errors.New("the masters have no leader: try again in a moment, or see `catena status`")
 
 // ErrRemoved is returned instead of the status by a node that has left the cluster.
 var ErrRemoved = errors.New("this node was removed from the cluster: ask another one")

@@ -49,6 +49,8 @@ type Node struct {
 	HasLeader bool `json:"has_leader,omitempty"`
 	// Unheard is set if the node has responded, although the masters miss its heartbeats.
 	Unheard bool `json:"unheard,omitempty"`
+	// CannotReach has the ids of the nodes that run, but that it has just failed to connect to.
+	CannotReach []string `json:"cannot_reach,omitempty"`
 	// Ignored and StateDirError are as in Status, for the other nodes.
 	Ignored       []IgnoredDir `json:"ignored_dirs,omitempty"`
 	StateDirError string       `json:"state_dir_error,omitempty"`
