@@ -6,13 +6,13 @@ import (
 )
 
 // InitialPace is the rate, in bytes per second, at which a disk first receives copies while there are clients. A turn reads, sends
-// and writes its bytes one after the other. With hard disks and a gigabit link, this rate takes about an eighth of the time.
-const InitialPace = 6 << 20
+// and writes its bytes one after the other. With hard disks and a gigabit link, this rate takes about a twelfth of the time.
+const InitialPace = 4 << 20
 
 // Turns should take a tenth of the time. Their duration varies by a factor of three within a minute, and a rate that followed it
 // could not be predicted. So the rate changes only if their share of a whole window is far from that.
 const (
-	targetShare, minShare, maxShare = 0.1, 0.02, 0.2
+	targetShare, minShare, maxShare = 0.1, 0.015, 0.2
 	paceWindow                      = 10 * time.Second
 	// maxCounted limits the duration that one turn adds to a window, so that a single stall does not change the rate.
 	maxCounted = maxRest / restFactor
