@@ -38,6 +38,9 @@ func (p *queryPermit) Describe(e *audit.Entry) {
 	p.Result.Describe(e)
 }
 
+// IsAllowed implements edge.Permit. Calls use a snapshot in memory, so their stages reveal nothing.
+func (p *queryPermit) IsAllowed() bool { return true }
+
 func (a *API) callQuery(ctx context.Context, req *edge.Request) (*edge.Response, error) {
 	res, err := a.query.Do(ctx, query.Call{
 		Principal: req.Principal, Service: req.Service, Params: req.Params, Context: a.authorizer.RequestKeys(req), RequestID: req.RequestID,

@@ -211,3 +211,14 @@ func TestTheErrorOfACopyDoesNotRevealTags(t *testing.T) {
 		user.want("200", "PUT /bkt/copy", "", "x-amz-copy-source", "bkt/key")
 	}
 }
+
+// Regression: a malformed body is refused before the decision. Server-Timing then had an index read only for a missing bucket.
+func TestAMalformedBodyDoesNotRevealABucket(t *testing.T) {
+	w := newWorldWithBucket(t)
+	user := w.root.user("user")
+	for _, bucket := range []string{"bkt", "missing"} {
+		got := user.want("400 MalformedXML", "PUT /"+bucket+"/key?tagging", "<")
+		require.Empty(t, got.Header.Get("Server-Timing"))
+	}
+	require.NotEmpty(t, w.root.want("404 NoSuchKey", "GET /bkt/absent", "").Header.Get("Server-Timing"))
+}

@@ -263,6 +263,13 @@ func (p *Permit) mayList(ctx context.Context, r *resource) bool {
 	return p.allows(ctx, check{action: listBucket, on: &resource{scope: r.scope}, keys: policy.Keys{"s3:prefix": {r.key}}})
 }
 
+// IsAllowed implements edge.Permit.
+func (p *Permit) IsAllowed() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.isAllowed
+}
+
 // Describe implements edge.Permit.
 func (p *Permit) Describe(e *audit.Entry) {
 	p.mu.Lock()

@@ -59,6 +59,8 @@ type Request struct {
 type Permit interface {
 	// Describe adds the principal and the decision to the request's entry in the audit log.
 	Describe(*audit.Entry)
+	// IsAllowed reports whether the caller may learn what the request has looked up.
+	IsAllowed() bool
 }
 
 // TLSVersion returns the version of TLS that the connection to this server uses, or 0.

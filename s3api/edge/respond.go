@@ -109,13 +109,13 @@ func (ex *exchange) setHeader(out *fasthttp.ResponseHeader, resp *Response) {
 	}
 }
 
-// hidesStages reports whether access was refused. The stages would then show whether the bucket or object exists.
+// hidesStages reports whether access was refused, or is undecided. The stages would then show whether the bucket or object exists.
 func (ex *exchange) hidesStages() bool {
 	if ex.req == nil || ex.req.Permit == nil { // nothing was looked up
 		return false
 	}
 	deletedNothing := ex.req.Op == route.DeleteObjects && ex.stages[stage.IndexWrite] == 0
-	return ex.code == string(s3err.AccessDenied) || deletedNothing
+	return ex.code == string(s3err.AccessDenied) || deletedNothing || !ex.req.Permit.IsAllowed()
 }
 
 func (ex *exchange) setBody(out *fasthttp.Response, resp *Response, stream *frames) {
