@@ -22,8 +22,8 @@ type jobID struct {
 type job struct {
 	jobID
 	w *Worker
-	// name is the bucket's name. firstKey routes queries to the tablet.
-	name, firstKey string
+	// name is the bucket's name, and owner its account. firstKey routes queries to the tablet.
+	name, owner, firstKey string
 	// at is the state of the last pass. began is when it was scheduled, or zero once it is done.
 	at      progress
 	began   time.Time

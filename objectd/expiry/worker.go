@@ -17,9 +17,10 @@ import (
 type Worker struct {
 	cfg Config
 	day lifecycle.Day
-	// jobs has all jobs of the last poll. queue has those with a pass under way, in the order of their next turns.
+	// jobs has all jobs of the last poll. queue has those with a pass under way, in the order in which those of one account take turns.
 	jobs   map[jobID]*job
 	queue  []*job
+	shares shares
 	report reporter
 }
 
@@ -100,7 +101,7 @@ func (w *Worker) poll(ctx context.Context, restart bool) error {
 				id := jobID{bucket: b.Record.ID, tablet: t.ID, generation: t.Generation}
 				j := w.jobs[id]
 				if j == nil {
-					j = &job{w: w, jobID: id, name: b.Name, firstKey: key}
+					j = &job{w: w, jobID: id, name: b.Name, owner: b.Record.Owner, firstKey: key}
 				}
 				jobs[id] = j
 				w.schedule(j, b.SettingRev, now, restart)
@@ -155,11 +156,13 @@ func firstKey(t *chain.Tablet, bucket chain.BucketID) (key string, ok bool) {
 	return "", t.Contains(bucket[:])
 }
 
-// turn lets the first job of the queue handle one page. A job that fails leaves the queue until the next poll.
+// turn lets the next job handle one page. A job that fails leaves the queue until the next poll.
 func (w *Worker) turn(ctx context.Context) error {
-	j := w.queue[0]
-	w.queue = w.queue[1:]
+	i, began := w.shares.next(w.queue), time.Now()
+	j := w.queue[i]
+	w.queue = slices.Delete(w.queue, i, i+1)
 	err := j.step(ctx)
+	w.shares.charge(j.owner, time.Since(began))
 	if j.queued = err == nil && !j.at.Done; j.queued {
 		w.queue = append(w.queue, j)
 	}

@@ -361,3 +361,32 @@ func TestValidate(t *testing.T) {
 		require.ErrorContains(t, err, want)
 	}
 }
+
+// Regression: each bucket had a turn, and one with costly rules a long one. An account with 36 of them slowed the others 500 times.
+func TestAccountsGetEqualTime(t *testing.T) {
+	inBubble(t, tablet.Unversioned, func(t *testing.T, f *fixture) {
+		const costly = 200 * time.Millisecond
+		f.put("k", 4*pageItems)
+		f.setRule(lifecycle.Rule{Date: longAgo})
+		rules := lifecycle.Encode(&lifecycle.Config{Rules: []lifecycle.Rule{{ID: "r", Enabled: true, Days: 9}}})
+		for i := range byte(20) {
+			rec := tablet.Record{ID: chain.BucketID{8, i}, State: tablet.RecordActive, Generation: 1, Owner: "greedy"}
+			key := fmt.Sprint(tablet.BucketRecordPrefix, "a", i)
+			f.send(tablet.Command{Key: key, Action: &tablet.SetRecord{New: &rec}})
+			f.send(tablet.Command{Bucket: rec.ID, BucketGen: 1, Action: &tablet.SetBucket{Row: rec.Row()}})
+			f.send(tablet.Command{Key: key, Action: &tablet.SetSetting{Bucket: rec.ID, Name: lifecycle.SettingName, Value: rules}})
+		}
+		f.mem.OnQuery = func(q tablet.Query) error {
+			if _, ok := q.Ask.(tablet.AskExpired); ok && q.Bucket != f.rec.ID {
+				time.Sleep(costly)
+			}
+			return nil
+		}
+		w, _ := f.start(Config{Every: time.Minute})
+		wait(time.Minute + 3*(restFactor+1)*costly)
+		require.Empty(t, f.versions())
+		require.Greater(t, w.Status().Pending, 15)
+		wait(time.Minute)
+		require.Zero(t, w.Status().Pending)
+	})
+}
