@@ -21,8 +21,10 @@ func (c *absence) unreachableAdvice(n *master.NodeStatus) string {
 	case c.successor != nil && !c.leaderless && c.stuck == "":
 		return fmt.Sprintf("host %s has joined again as node %.8s; `catena node remove %.8s` takes the old node out, and starts the repair if it still waits; "+
 			"keep the old directories, if they still exist, until catena_master_chains_below_factor is 0", n.Host, c.successor.ID, n.ID)
-	case c.complete || c.leaderless:
+	case c.complete || c.leaderless || c.drained:
 		return back
+	case c.tooFewStores:
+		return fmt.Sprintf("%s; if the host is lost for good, add another with --join TOKEN@HOST, and then run `catena node remove %.8s`", back, n.ID)
 	}
 	return fmt.Sprintf("%s; if the host is lost for good, `catena node remove %.8s` starts the repair now; "+
 		"if too few hosts remain, first add one with --join TOKEN@HOST", back, n.ID)

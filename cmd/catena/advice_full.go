@@ -99,7 +99,7 @@ func fullAdvice(s *admin.Store, f fullness) string {
 	if hasRoomAgain(*s) {
 		return "it has room again: it accepts new objects, and is shown as full until it has had room for 10 seconds"
 	}
-	noReserve := s.Space != nil && s.Space.Total > 0 && (s.Space.Kept < minReserve || s.Space.LogWaits)
+	noReserve := lacksReserve(s.Space)
 	parts := []string{f.effect(s.Replicas, noReserve)}
 	if f.lacksInodes {
 		return parts[0]
@@ -200,4 +200,9 @@ func (f *fullness) deleteAdvice() []string {
 	}
 	return []string{more, fmt.Sprintf("deleted objects free up to %s by %s", back, until),
 		"that does not include deleted and overwritten objects of up to 64KiB, so read the status again after a minute"}
+}
+
+// lacksReserve reports whether a disk has almost no space left, even for deletes and small files. sp may be nil.
+func lacksReserve(sp *admin.Space) bool {
+	return sp != nil && sp.Total > 0 && (sp.Kept < minReserve || sp.LogWaits)
 }

@@ -190,3 +190,21 @@ func votersWithout(id chain.StoreID, recorded []chain.StoreID, now []master.Vote
 	}
 	return fmt.Sprintf("a start needs %d of the %d recorded masters, and %d would be left; %s", need, len(recorded), left, instead)
 }
+
+// replaceObstacles returns what keeps a node from replacing its lost store, or "". It records a new store in most of its directories,
+// which takes a little space.
+func replaceObstacles(id chain.StoreID, node *nodeView) (advice string) {
+	var full []string
+	for other, v := range node.Stores {
+		if other != id && (v.Failure.Starved || lacksReserve(v.Space)) {
+			full = append(full, v.Path)
+		}
+	}
+	if slices.Sort(full); len(full) > 0 && !node.Stores[id].Failure.Starved {
+		advice = fmt.Sprintf("FIRST FREE SPACE on the disk of %s, because until then the server may be unable to replace this store, or to start again", shortList(full))
+	}
+	if err := node.Stores[id].ReplaceError; err != "" {
+		advice = joinAdvice(advice, "the empty directory at its path is not used yet: "+err)
+	}
+	return advice
+}

@@ -107,9 +107,7 @@ func (d *adviser) advise(plan *replacements) {
 			d.adviseReplaced(s, a, v)
 		case s.Away != nil:
 			describeAbsence(a, *s.Away, d.absenceOf(i, plan))
-			if v.ReplaceError != "" {
-				a.Next = joinAdvice("the empty directory at its path is not used yet: "+v.ReplaceError, a.Next)
-			}
+			a.Next = joinAdvice(replaceObstacles(s.ID, node), a.Next)
 		case s.Full && s.Alive:
 			a.Next = fullAdvice(a, d.fullnessOf(a, v))
 		}

@@ -205,7 +205,13 @@ func printCopies(b *strings.Builder, st admin.Status) {
 		}
 		return
 	}
-	if c.Repairs+c.Moves > 0 {
+	switch {
+	case c.Repairs+c.Moves == 0:
+	case len(brokenLinks(st)) > 0:
+		fmt.Fprintf(b, "copies: %s; no estimate while nodes cannot reach each other\n", workText(c))
+	case c.BytesLeft == 0: // a store with an older replica lacks only what has changed, which is known once its copy begins
+		fmt.Fprintf(b, "copies: %s, with nothing to copy as far as is known; the list of chains below says what they do\n", workText(c))
+	default:
 		fmt.Fprintf(b, "copies: %s, %s left: %s\n", workText(c), formatSize(c.BytesLeft), estimateText(st.CopySeconds, c))
 	}
 	// Status.Below also counts chains that have all members, but await their confirmation.

@@ -44,7 +44,7 @@ func TestSummarySaysWhatIsDegradedAndWhenThatEnds(t *testing.T) {
 		},
 		"data: DEGRADED: fewer than 3 copies of 1 tablet (names and small objects)\n" +
 			"  chains lack a member although their stores work: a store has returned, a replica was evicted, or the factor was raised\n" +
-			"copies: 1 repair, 0B left: about a second\n": {
+			"copies: 1 repair, with nothing to copy as far as is known; the list of chains below says what they do\n": {
 			Chains: 45, Factor: 3, TabletsBelow: 1, CopySeconds: 1, Copies: &admin.Copies{Repairs: 1, Basis: "measured"},
 		},
 		"data: some objects may have fewer than 3 copies\n" +

@@ -249,3 +249,13 @@ func TestAFullClusterIsNotReadyForARestart(t *testing.T) {
 	st.Full = 45
 	require.ErrorContains(t, checkAwaited(st, true), "disks are full")
 }
+
+// Regression: with one disk lost and another full, status kept advising an empty directory, which the server could not record.
+func TestAFullDiskIsNamedAsTheObstacleToAReplacement(t *testing.T) {
+	lost, other := chain.StoreID{1}, chain.StoreID{2}
+	node := &nodeView{Stores: map[chain.StoreID]storeView{lost: {}, other: {Path: "/d2", Space: &admin.Space{Total: 1 << 30, Kept: minReserve}}}}
+	require.Empty(t, replaceObstacles(lost, node))
+	node.Stores[other].Space.Kept = 0
+	node.Stores[lost] = storeView{ReplaceError: "no majority"}
+	require.Regexp(t, "^FIRST FREE SPACE on the disk of /d2.*not used yet: no majority$", replaceObstacles(lost, node))
+}

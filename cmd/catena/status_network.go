@@ -37,7 +37,7 @@ func printBrokenLinks(b *strings.Builder, st admin.Status) {
 	for _, link := range links {
 		fmt.Fprintf(b, "network: %s\n", link)
 	}
-	b.WriteString("  requests through a node that cannot reach another one can fail, and copies between them do not finish, whatever the estimate\n" +
+	b.WriteString("  requests through a node that cannot reach another one can fail, and copies between them do not finish\n" +
 		"  unless a node is starting or stopping, check the firewalls and --advertise, and send clients elsewhere; do not remove these nodes\n")
 }
 
