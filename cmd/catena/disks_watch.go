@@ -141,7 +141,7 @@ func checkOtherCopies(st *master.Status, id chain.StoreID, dir string) error {
 		dir += fmt.Sprintf(" --node %.8s", st.Stores[i].Node)
 	}
 	return fmt.Errorf("the store may have the only copy of %d chains, so other stores cannot fill a new one; "+
-		"`catena status` says how to bring it back; if it is lost for good, run `catena store add %s`", st.Stores[i].OnlyCopy, dir)
+		"bring it back if you can; if it is lost for good, run `catena store add %s`", st.Stores[i].OnlyCopy, dir)
 }
 
 // checkReplaceable returns the masters' status, and an error if they need the voter of a store that is down.

@@ -323,7 +323,7 @@ func idlePlanText(st admin.Status) string {
 		return "nothing to change; see the advice about the full stores"
 	case slices.ContainsFunc(st.Trouble, func(c admin.Chain) bool { return len(c.Syncing) > 0 && !c.Down }):
 		return "waiting for the copies in progress"
-	case st.Paused:
+	case st.Paused && movesLeft(st) > 0:
 		return "waiting for `catena plan resume`"
 	case movesLeft(st) > 0:
 		return "between two steps; `catena plan` shows the remaining moves"

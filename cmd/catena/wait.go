@@ -181,6 +181,9 @@ func (w *waiter) checkBlocked() error {
 // waitReasons returns the masters' notes, and what the first chain with a problem waits for.
 func waitReasons(st admin.Status) []string {
 	reasons := slices.Clone(st.PlanNotes)
+	if len(st.DamagedObjects) > 0 {
+		reasons = slices.Insert(reasons, 0, "some objects have no intact copy, and their chains keep all their stores: `catena status` names them")
+	}
 	if len(st.Trouble) > 0 {
 		reasons = append(reasons, fmt.Sprintf("chain %d: %s", st.Trouble[0].ID, st.Trouble[0].Next))
 	}

@@ -378,3 +378,25 @@ func TestOnlyAChainWithAllCopiesIsConfirming(t *testing.T) {
 	s.round(nil, 1000)
 	require.False(t, s.st.IsConfirming(s.st.Chains[0], &obs, s.confirm()))
 }
+
+// Regression: a drain skipped a host that had just crashed, against its preview, and put two copies of each chain on another.
+func TestADrainWaitsForAHeldStoreOnAnotherHost(t *testing.T) {
+	s := growing(t, slices.Concat(disksOn("a", 2), disksOn("b", 1), disksOn("c", 1), disksOn("d", 1))...)
+	s.run()
+	require.NoError(t, s.propose(intent(chain.IntentDrain, 5)))
+	s.run()
+	s.set(5, Health{Alive: true, Flaps: 4, Free: 100 * gib})
+	require.NoError(t, s.propose(intent("", 5)))
+	require.NoError(t, s.propose(intent(chain.IntentDrain, 3)))
+
+	f := Predict(s.st, s.observed(nil))
+	require.EqualValues(t, 40, f.Moves[0].WaitSeconds)
+	require.Contains(t, f.Notes, "store 05000000 is back, but was lost recently: it gets copies once it has stayed up for 40 s more")
+	s.round(nil, 1000)
+	require.Zero(t, s.joiners())
+
+	s.now = s.now.Add(40 * chain.Second)
+	s.run()
+	require.Zero(t, s.on(3))
+	require.Empty(t, s.st.chainsWhere(s.st.sharesHost))
+}

@@ -210,14 +210,17 @@ func (p *planner) noCandidate(c *Chain) string {
 		case p.obs.isStable(p.st, s.ID):
 			ready = append(ready, s.ID.String()[:8])
 		default:
-			held = append(held, s.ID.String()[:8])
+			held = append(held, p.obs.holdNote(p.st, s.ID))
 		}
 	}
+	isAway := func(f Former) bool { return !p.obs.up(p.st, f.Replica.Store) && p.isAwaited(c, f.Replica) }
 	switch {
+	case len(held) > 0 && !slices.ContainsFunc(c.Former, isAway):
+		return held[0]
 	case len(held)+len(ready) > 0 && len(c.Config.Serving) >= int(c.Config.MinAck) && p.countAwaited(c, nil, p.wanted(c)-len(c.Config.Serving)) > 0:
 		return fmt.Sprintf("the store of a former member is absent without an I/O error; after %d s its copy is created elsewhere", p.obs.Limits.ReplaceAfter/chain.Second)
 	case len(held) > 0:
-		return "store " + strings.Join(held, ", ") + " was lost recently and must stay up for a while before it is filled"
+		return held[0]
 	case len(ready) > 0:
 		return "the chain has no vacancy for another copy; store " + strings.Join(ready, ", ") + " can take one as soon as it has"
 	case len(small) > 0:
@@ -227,6 +230,11 @@ func (p *planner) noCandidate(c *Chain) string {
 		return "store " + strings.Join(full, ", ") + " is full and accepts no copies"
 	}
 	return "every live store already has a copy: bring back a lost store or add a new one, unless the server is repairing one"
+}
+
+// holdNote describes the hold of a store.
+func (o *Observed) holdNote(st *State, id chain.StoreID) string {
+	return fmt.Sprintf("store %s is back, but was lost recently: it gets copies once it has stayed up for %d s more", shortID(id), o.holdLeft(st, id))
 }
 
 // filledReplicas returns the known replicas that have served, or were filled completely.

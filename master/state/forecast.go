@@ -40,6 +40,8 @@ type Move struct {
 	Reason string `json:"reason"`
 	// Running is set if the copy has begun.
 	Running bool `json:"running,omitempty"`
+	// WaitSeconds is how long it cannot begin, because its target or a member was lost recently.
+	WaitSeconds int64 `json:"wait_seconds,omitempty"`
 }
 
 // StoreForecast compares the serving replicas of a store now and after all moves.
@@ -66,6 +68,7 @@ func Predict(st *State, obs Observed) Forecast {
 	}
 	f.NewChains, f.Paused = len(r.st.Chains)-len(st.Chains)-(len(r.st.Tablets)-len(st.Tablets)), st.Paused
 	f.Stores, f.Notes = r.compareStores(st, &obs), r.notes(st)
+	f.addHolds(st, &obs)
 	if !finished {
 		f.Notes = append(f.Notes, "the plan is too long to show completely")
 	}
@@ -73,6 +76,23 @@ func Predict(st *State, obs Observed) Forecast {
 		f.Reverts = cmd.String()
 	}
 	return f
+}
+
+// addHolds adds the waits for stores that were lost recently, which the simulation skips.
+func (f *Forecast) addHolds(st *State, obs *Observed) {
+	for _, s := range st.Stores {
+		left, isAwaited := obs.holdLeft(st, s.ID), false
+		for i := 0; i < len(f.Moves) && left > 0; i++ {
+			m := &f.Moves[i]
+			c := st.Chain(m.Chain)
+			if !m.Running && (m.To == s.ID || !m.From.IsZero() && c != nil && c.HasMember(s.ID)) {
+				m.WaitSeconds, isAwaited = max(m.WaitSeconds, left), true
+			}
+		}
+		if isAwaited {
+			f.Notes = append(f.Notes, obs.holdNote(st, s.ID))
+		}
+	}
 }
 
 // simulation is a model of the cluster in which every copy succeeds immediately.

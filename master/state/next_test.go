@@ -473,6 +473,7 @@ func TestAFlappingStoreGetsJoinersLater(t *testing.T) {
 	require.Equal(t, chain.StoreLive, s.st.Store(sid(1)).State)
 	s.now = s.now.Add(19 * chain.Second)
 	require.Equal(t, "nothing to change\n", s.plan(), "three losses: 5 s doubled twice")
+	require.Contains(t, s.waitReason()[0], "once it has stayed up for 1 s more", "it is not absent")
 	s.now = s.now.Add(2 * chain.Second)
 	require.Contains(t, s.plan(), "is back")
 }

@@ -143,15 +143,17 @@ func (o *Observed) canRejoin(st *State, c *Chain, id chain.StoreID) bool {
 
 // isStable reports whether a store is up and was not lost recently.
 func (o *Observed) isStable(st *State, id chain.StoreID) bool {
+	return o.up(st, id) && o.holdLeft(st, id) == 0
+}
+
+// holdLeft returns the seconds, rounded up, for which a store that is up must stay so before it gets joiners. It is 0 for any other store.
+func (o *Observed) holdLeft(st *State, id chain.StoreID) int64 {
 	h := o.Stores[id]
-	if !o.up(st, id) {
-		return false
+	if h.Flaps == 0 || !o.up(st, id) {
+		return 0
 	}
-	if h.Flaps == 0 {
-		return true
-	}
-	hold := o.Limits.Hold << min(h.Flaps-1, 6)
-	return int64(o.Now-h.Since) >= hold
+	left := o.Limits.Hold<<min(h.Flaps-1, 6) - int64(o.Now-h.Since)
+	return max(left+chain.Second-1, 0) / chain.Second
 }
 
 // Confirm is what replicas and stores have confirmed themselves.

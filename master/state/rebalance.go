@@ -103,15 +103,18 @@ func (p *planner) canMove(c *Chain) bool {
 	return known && !unstable && c.Child == nil && len(cfg.Serving) == int(cfg.Factor) && len(cfg.Syncing) == 0 && len(cfg.Settled) == len(cfg.Serving)
 }
 
-// planMoves plans the moves of one rule. It reports whether some have to wait for the limits on joiners.
+// planMoves plans the moves of one rule. It reports whether some have to wait for the limits on joiners, or for the end of a hold.
 func (p *planner) planMoves(chains []*Chain, rule moveRule) (queued bool) {
 	targets := slices.DeleteFunc(slices.Clone(p.st.Stores), func(s *Store) bool { return !s.Stays() || !p.obs.canJoin(p.st, s.ID) })
+	held := slices.DeleteFunc(slices.Clone(p.st.Stores), func(s *Store) bool { return !s.Stays() || p.obs.holdLeft(p.st, s.ID) == 0 })
 	for _, c := range chains {
 		if p.changed[c.Config.Chain] {
 			continue
 		}
 		switch m, why := p.bestMove(c, targets, rule); {
 		case why == "":
+		case p.awaitsBetterTarget(c, m, held, rule):
+			queued = true
 		case p.targets[m.to.ID] >= p.obs.Limits.JoinsPerTarget || p.sources[c.Config.Tail().Store] >= p.obs.Limits.JoinsPerSource:
 			queued = true
 		default:
@@ -119,6 +122,15 @@ func (p *planner) planMoves(chains []*Chain, rule moveRule) (queued bool) {
 		}
 	}
 	return queued
+}
+
+// awaitsBetterTarget reports whether a move would put a chain into fewer failure domains, although a store that is only held would not.
+func (p *planner) awaitsBetterTarget(c *Chain, m move, held []*Store, rule moveRule) bool {
+	if m.spreadGain() >= 0 {
+		return false
+	}
+	later, why := p.bestMove(c, held, rule)
+	return why != "" && later.spreadGain() > m.spreadGain()
 }
 
 // bestMove returns the best move that a rule requests for a chain, and the reason. The reason is empty if there is

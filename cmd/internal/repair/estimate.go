@@ -76,15 +76,16 @@ func (c *Cluster) concurrent(moves []state.Move) (e Estimate) {
 	if len(moves) == 0 {
 		return e
 	}
-	left := map[chain.StoreID]int64{}
+	left, waits := map[chain.StoreID]int64{}, map[chain.StoreID]int64{}
 	for _, m := range moves {
 		bytes := c.bytesLeft(m)
+		waits[m.To] = max(waits[m.To], m.WaitSeconds)
 		left[m.To] += bytes
 		e.Bytes += bytes
 	}
 	usual := c.usualRate(left)
 	e.Basis, e.Yields = usual.basis, usual.yields
-	var longest, together float64
+	var longest, together, afterWait float64
 	for id, bytes := range left {
 		r := c.rates[id]
 		if r.Stalled && bytes > 0 {
@@ -92,12 +93,15 @@ func (c *Cluster) concurrent(moves []state.Move) (e Estimate) {
 		}
 		rate := usual.expectedRate(r)
 		longest, together = max(longest, float64(bytes)/rate), together+rate
+		if waits[id] > 0 {
+			afterWait = max(afterWait, float64(waits[id])+float64(bytes)/rate)
+		}
 	}
 	seconds := longest
 	if !e.Yields {
 		seconds = math.Sqrt(longest * float64(e.Bytes) / together)
 	}
-	e.Seconds = max(int64(math.Round(seconds)), 1)
+	e.Seconds = max(int64(math.Round(max(seconds, afterWait))), 1)
 	if seconds > 0 {
 		e.Rate = int64(float64(e.Bytes) / seconds)
 	}

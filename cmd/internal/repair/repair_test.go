@@ -132,3 +132,9 @@ func TestATabletThatIsDownIsBelowTheFactor(t *testing.T) {
 	st := &master.Status{Factor: 1, Below: []master.ChainStatus{{Chain: state.Chain{Config: cfg}, Down: true}}}
 	require.Equal(t, 1, New(st, &chain.Map{Chains: map[chain.ChainID]chain.Config{7: cfg}}, nil).BelowFactor().Tablets)
 }
+
+// Regression: the repair of a store that had to stay up for another minute was estimated at a second.
+func TestEstimateIncludesTheHoldOfAStore(t *testing.T) {
+	c := New(&master.Status{}, nil, nil)
+	require.EqualValues(t, 62, c.Estimate([]state.Move{{To: chain.StoreID{1}, Bytes: 2 * assumedRate, WaitSeconds: 60}}).Seconds)
+}
