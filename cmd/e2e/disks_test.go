@@ -62,7 +62,7 @@ func TestDisksChangeWithoutARestart(t *testing.T) {
 	require.False(t, b.hasOpenFileIn(b1+".lost"), "the old disk could not be unmounted")
 
 	// A working disk is replaced and deleted. The command line still names it, and lacks its successor.
-	require.Contains(t, a.must("store", "replace", b1, b2), "is drained")
+	require.Contains(t, a.must("store", "replace", b1, b2), "will be drained")
 	a.await(func(admin.Status) bool { left, _ := os.ReadDir(b1); return len(left) == 0 })
 	require.NoError(t, b.Stop(30*time.Second))
 	b.start()
