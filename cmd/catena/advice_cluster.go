@@ -15,13 +15,16 @@ func (c *absence) unreachableAdvice(n *master.NodeStatus) string {
 		return fmt.Sprintf("its node at %s does not respond to this one; `catena status` on host %s, or its log, says how to bring the store back", n.Address, n.Host)
 	}
 	back := fmt.Sprintf("to bring it back, start catena on host %s with its directories as they are, or repair the network to %s", n.Host, n.Address)
+	if c.damagedElsewhere {
+		back += "; keep its disks: they may have the only intact copies of data that is damaged on other stores"
+	}
 	switch {
 	case c.onlyCopy > 0:
 		return back + "; do not empty or replace its directory; if it is lost for good, " + seeChains
 	case c.successor != nil && !c.leaderless && c.stuck == "":
 		return fmt.Sprintf("host %s has joined again as node %.8s; `catena node remove %.8s` takes the old node out, and starts the repair if it still waits; "+
 			"keep the old directories, if they still exist, until catena_master_chains_below_factor is 0", n.Host, c.successor.ID, n.ID)
-	case c.complete || c.leaderless || c.drained:
+	case c.complete || c.leaderless || c.drained || n.Intent != "":
 		return back
 	case c.tooFewStores:
 		return fmt.Sprintf("%s; if the host is lost for good, add another with --join TOKEN@HOST, and then run `catena node remove %.8s`", back, n.ID)

@@ -41,6 +41,8 @@ type fullness struct {
 	lacksAPI bool
 	// stuck is set if other stores have room, but no more of its replicas can move there.
 	stuck bool
+	// drainedWithRoom is a store that has room, but gets no replicas because it is drained or being removed. It may be nil.
+	drainedWithRoom *admin.Store
 	// outage is set if chains accept no writes. Removals in them wait.
 	outage bool
 	// othersAway is set if another store is absent or has failed.
@@ -107,6 +109,10 @@ func fullAdvice(s *admin.Store, f fullness) string {
 	if text := otherFilesAdvice(s.Space, f.others); text != "" {
 		parts = append(parts, text)
 	}
+	if o := f.drainedWithRoom; o != nil {
+		parts = append(parts, fmt.Sprintf("store %.8s has room, but takes no replicas because it is drained or being removed: "+
+			"`catena store drain --cancel %.8[1]s`, or the same for its node, lets them move there; or add a larger disk", o.ID))
+	}
 	if f.inflight > enoughRoom {
 		parts = append(parts, fmt.Sprintf("uploads in progress take %s for each copy, and the server ends the largest while a disk is full: "+
 			"read the status again before you delete objects", formatSize(f.inflight)))
@@ -170,7 +176,8 @@ func (f *fullness) deleteAdvice() []string {
 	more := "to free space, delete objects, abort unfinished multipart uploads, add a directory, or lower the factor"
 	if f.stuck {
 		more = "no more of its replicas can move to the stores with room: they do not fit there, or their chains already have a copy on the same disk; " +
-			"to free space, delete objects, abort unfinished multipart uploads, or stop the server and copy its directory to a larger disk"
+			"to free space, delete objects, abort unfinished multipart uploads, replace it by a larger disk with `catena store replace`, " +
+			"or stop the server and copy its directory to a larger disk"
 	}
 	const deletesFail = "deletes fail or free no space in chains that accept no writes"
 	switch {

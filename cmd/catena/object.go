@@ -140,13 +140,14 @@ func printDamagedObjects(b *strings.Builder, damaged []admin.DamagedObject) {
 	}
 }
 
-// resolvedText lists the keys whose damaged data only awaits removal.
+// resolvedText lists the keys whose damaged data only awaits its repair or removal. Stores cannot tell which.
 func resolvedText(damaged []admin.DamagedObject) string {
 	list := damagedKeysText(damaged, true)
 	if list == "" {
 		return ""
 	}
-	return "already replaced or deleted: these keys need nothing more; their old data counts as damaged until --release-grace has passed\n" + list
+	return "readable again, or already replaced or deleted: these keys need nothing more\n" +
+		"  their damaged copies count until they are repaired, or until --release-grace has passed\n" + list
 }
 
 func damagedKeysText(damaged []admin.DamagedObject, resolved bool) string {

@@ -245,9 +245,11 @@ func planRevertCommand(env environment) *cobra.Command {
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		return f.run(c.Context(), func(ctx context.Context, cl admin.Client, _ admin.Status) (planChange, error) {
 			now, err := cl.Plan(ctx, admin.PlanRequest{})
-			return planChange{
-				request: admin.PlanRequest{Action: admin.ActionRevert}, title: "reverting the last change; the masters will " + now.Reverts, command: "catena plan revert", goal: planFinished,
-			}, err
+			title := "reverting the last change; the masters will " + now.Reverts
+			if now.Paused {
+				title += ", and resume all moves"
+			}
+			return planChange{request: admin.PlanRequest{Action: admin.ActionRevert}, title: title, command: "catena plan revert", goal: planFinished}, err
 		})
 	}
 	return c

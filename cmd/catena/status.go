@@ -318,7 +318,12 @@ func chainNames(chains []admin.Chain) string {
 
 // idlePlanText returns why the masters have no next step.
 func idlePlanText(st admin.Status) string {
+	isDraining := slices.ContainsFunc(st.Stores, func(s admin.Store) bool { return s.Intent != "" && s.Replicas > 0 })
 	switch {
+	case st.Full > 0 && isDraining:
+		return "a drain is unfinished; see `catena plan`, and the advice about the full stores"
+	case st.Full > 0 && st.Below > 0:
+		return "waiting; see the advice about the full stores, and the chains above"
 	case st.Full > 0:
 		return "nothing to change; see the advice about the full stores"
 	case slices.ContainsFunc(st.Trouble, func(c admin.Chain) bool { return len(c.Syncing) > 0 && !c.Down }):
@@ -329,7 +334,7 @@ func idlePlanText(st admin.Status) string {
 		return "between two steps; `catena plan` shows the remaining moves"
 	case st.Below > 0:
 		return "waiting; the chains above say for what"
-	case slices.ContainsFunc(st.Stores, func(s admin.Store) bool { return s.Intent != "" && s.Replicas > 0 }):
+	case isDraining:
 		return "a drain is unfinished; `catena plan` says what it waits for"
 	}
 	return "nothing to change"

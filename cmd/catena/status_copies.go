@@ -79,7 +79,7 @@ func belowText(st admin.Status) string {
 	case len(parts) > 0:
 		return fmt.Sprintf("DEGRADED: fewer than %s of %s", copiesText(st.Factor), strings.Join(parts, " and "))
 	case st.Uncounted > 0 && len(st.DamagedObjects) > 0 && damagedKeysText(st.DamagedObjects, false) == "":
-		return "some copies cannot be counted; the only known damage is in replaced or deleted data"
+		return "some copies cannot be counted; the only known damage is in data that is being repaired, or in replaced or deleted data"
 	case st.Uncounted > 0 && st.Factor == 1:
 		return "some objects may have no working copy"
 	case st.Uncounted > 0:

@@ -259,3 +259,16 @@ func TestAFullDiskIsNamedAsTheObstacleToAReplacement(t *testing.T) {
 	node.Stores[lost] = storeView{ReplaceError: "no majority"}
 	require.Regexp(t, "^FIRST FREE SPACE on the disk of /d2.*not used yet: no majority$", replaceObstacles(lost, node))
 }
+
+// Regression: a replacement disk was too small and filled up. Status said that nothing fits on the old one, and advised to delete objects.
+func TestAFullStoreNamesTheDrainThatKeepsItFull(t *testing.T) {
+	stores := []admin.Store{
+		{ID: fullID("aa"), State: "live", Alive: true, Full: true, Replicas: 8},
+		{ID: fullID("bb"), State: "live", Alive: true, Intent: admin.ActionRemove, Replicas: 37},
+	}
+	d := adviser{st: &master.Status{Balanced: true}, views: &clusterView{}, stores: stores}
+	advice := fullAdvice(&stores[0], d.fullnessOf(&stores[0], storeView{}))
+	require.Contains(t, advice, "`catena store drain --cancel bb000000`")
+	require.NotContains(t, advice, "they do not fit")
+	require.Contains(t, idlePlanText(admin.Status{Full: 8, Stores: stores}), "a drain is unfinished")
+}
