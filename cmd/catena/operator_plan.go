@@ -10,6 +10,7 @@ import (
 	"catena/cmd/internal/admin"
 	"catena/master"
 	"catena/master/state"
+	"catena/objectd/store"
 )
 
 // This file connects the plan of the admin API to the masters' forecast.
@@ -55,7 +56,7 @@ func proposalOf(in admin.PlanRequest) (p state.Proposal, err error) {
 			if s.Class == chain.ClassHDD {
 				s.Class = "" // the masters have no name for this class
 			}
-			p.Add = append(p.Add, state.ProposedStore{Domain: domain, Class: s.Class, Capacity: s.Capacity})
+			p.Add = append(p.Add, state.ProposedStore{Domain: domain, Class: s.Class, Capacity: max(store.Capacity(s.Capacity), 1)})
 		}
 	case admin.ActionFactor:
 		p.Factor = uint8(min(in.Factor, math.MaxUint8)) // the masters refuse the largest one

@@ -318,6 +318,9 @@ func planFinished(st admin.Status) (out outcome, err error) {
 		out.pending = fmt.Sprintf("%d of %d voters are ready", st.VotersReady, st.VotersWanted)
 	}
 	out.result = fmt.Sprintf("nothing is left to move, and all %d chains have all their copies\n", st.Chains) + out.result
+	if st.SharingHost > 0 {
+		out.result += fmt.Sprintf("but %d chains have two copies on one host; see `catena status`\n", st.SharingHost)
+	}
 	return out, nil
 }
 

@@ -143,7 +143,7 @@ func printChains(b *strings.Builder, st admin.Status) {
 	}
 	printTablets(b, st.Notable)
 	if st.SharingHost > 0 {
-		fmt.Fprintf(b, "  %d chains have two copies on one host, and stop if it does: stop no host that has copies; they move once another host has room\n", st.SharingHost)
+		fmt.Fprintf(b, "  %d chains have two copies on one host, and stop if it does: stop no host that has copies; they move once enough hosts work, have room and are not drained\n", st.SharingHost)
 	}
 	if n := storageHosts(st); hasSeveralNodes(st) && n > 0 && n < st.Factor {
 		fmt.Fprintf(b, "  %d copies need %d hosts with stores, but the cluster has %d: chains can stop if one host does; add hosts, cancel a drain, or check their --host\n", st.Factor, st.Factor, n)

@@ -37,7 +37,7 @@ func TestVerifiedStoreIsNotSaidToHaveMoreDamage(t *testing.T) {
 
 func TestScrubNamesResolvedKeys(t *testing.T) {
 	r := scrubReportOf(admin.Status{DamagedObjects: []admin.DamagedObject{{Key: "done", Resolved: true}, {Key: "lost"}}}, "")
-	require.Regexp(t, `already replaced.*\n.*"done"\n$`, r.text())
+	require.Regexp(t, `already replaced.*\n.*\n.*"done"\n$`, r.text())
 }
 
 func TestObjectExplainsACopyThatIsNewerThanTheScrub(t *testing.T) {

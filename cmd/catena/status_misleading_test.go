@@ -272,3 +272,10 @@ func TestAFullStoreNamesTheDrainThatKeepsItFull(t *testing.T) {
 	require.NotContains(t, advice, "they do not fit")
 	require.Contains(t, idlePlanText(admin.Status{Full: 8, Stores: stores}), "a drain is unfinished")
 }
+
+// Regression: `plan add` counted the reserve of a new disk as room, and promised moves that never happened.
+func TestAProposedDiskHasAReserve(t *testing.T) {
+	p, err := proposalOf(admin.PlanRequest{Action: admin.ActionAdd, Add: []admin.ProposedStore{{Capacity: 500 << 20}}})
+	require.NoError(t, err)
+	require.InDelta(t, 316<<20, p.Add[0].Capacity, 1<<20, "as `store list` shows for such a disk")
+}

@@ -182,7 +182,7 @@ func (w *waiter) checkBlocked() error {
 func waitReasons(st admin.Status) []string {
 	reasons := slices.Clone(st.PlanNotes)
 	if len(st.DamagedObjects) > 0 {
-		reasons = slices.Insert(reasons, 0, "some objects have no intact copy, and their chains keep all their stores: `catena status` names them")
+		reasons = slices.Insert(reasons, 0, "chains with damaged data keep all their stores until it is repaired, or --release-grace after its deletion: see `catena status`")
 	}
 	if len(st.Trouble) > 0 {
 		reasons = append(reasons, fmt.Sprintf("chain %d: %s", st.Trouble[0].ID, st.Trouble[0].Next))

@@ -170,6 +170,12 @@ func (s *Store) LacksInodes() bool { return s.free.last.Load().lacksInodes }
 // compaction can free any, and the longer the log, the more must be dead: see worthCopying.
 const reservedPart = 16
 
+// Capacity returns about how much of an empty file system of this size a store with default settings offers to creates.
+func Capacity(diskBytes int64) int64 {
+	reserve := max(new(Config).reserve(vfs.Usage{Total: uint64(diskBytes)}), 2*DefaultSegmentSize-chain.MaxChunk)
+	return max(diskBytes-reserve-DefaultSegmentSize, 0)
+}
+
 // splitFree splits the free space, including free segments, into the part available to creates
 // and the reserved part. If the largest chunk does not fit, free is negative and shows how much
 // space is missing: the store is then full for all creates alike. Without inodes, no space is
