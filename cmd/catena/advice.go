@@ -141,7 +141,7 @@ func (c *absence) meaning(until time.Time) string {
 	case c.complete:
 		return "every chain has all its copies without it"
 	case c.tooFewStores:
-		return "its chains lack a copy until it is back or a new store is added: there are too few other stores"
+		return "its chains lack a copy until it is back or another store takes them: there are too few other stores that have room and are not drained"
 	case !until.IsZero() && c.dead:
 		// The disk failed before this process wrote to it, so the store can return with its data.
 		return fmt.Sprintf("its disk may still have all its data, so its chains wait until %s for a restart that can use it%s", until.Format(time.RFC3339), afterWait)

@@ -27,7 +27,8 @@ func (c *absence) unreachableAdvice(n *master.NodeStatus) string {
 	case c.complete || c.leaderless || c.drained || n.Intent != "":
 		return back
 	case c.tooFewStores:
-		return fmt.Sprintf("%s; if the host is lost for good, add another with --join TOKEN@HOST, and then run `catena node remove %.8s`", back, n.ID)
+		return fmt.Sprintf("%s; if the host is lost for good, add another with --join TOKEN@HOST, make room on a full one, or cancel a drain; "+
+			"then run `catena node remove %.8s`", back, n.ID)
 	}
 	return fmt.Sprintf("%s; if the host is lost for good, `catena node remove %.8s` starts the repair now; "+
 		"if too few hosts remain, first add one with --join TOKEN@HOST", back, n.ID)

@@ -148,7 +148,7 @@ func checkOtherCopies(st *master.Status, id chain.StoreID, dir string) error {
 func (srv *server) checkReplaceable(ctx context.Context, id chain.StoreID) (master.Status, error) {
 	st, ok := srv.leaderStatus(ctx)
 	if !ok {
-		return st, errors.New("the masters have no leader, and may need the old directory; `catena status` says how to bring it back")
+		return st, errors.New("the masters have no leader, and may need the old directory: bring it back if you can")
 	}
 	voters := clusterVoters(&st)
 	if rec := srv.Identity.Record(); !rec.Shared {

@@ -32,11 +32,11 @@ func (srv *server) addCopies(out *admin.Status, st *master.Status, views *cluste
 
 	planned, repairs := state.Forecast{}, state.Forecast{}
 	for _, m := range st.Forecast.Moves {
-		if m.From.IsZero() {
-			repairs.Moves = append(repairs.Moves, m)
+		if m.Stopped || st.Forecast.Paused && !m.From.IsZero() { // the leader may have a release without Stopped
+			continue
 		}
-		if m.From.IsZero() || !st.Forecast.Paused {
-			planned.Moves = append(planned.Moves, m)
+		if planned.Moves = append(planned.Moves, m); m.From.IsZero() {
+			repairs.Moves = append(repairs.Moves, m)
 		}
 	}
 	if len(st.Forecast.Moves) == 0 {

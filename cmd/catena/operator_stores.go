@@ -195,7 +195,7 @@ func (d *adviser) absenceOf(i int, plan *replacements) absence {
 	v, _ := d.views.store(s.ID)
 	f, lost := v.Failure, v.Lost
 	c := absence{
-		now: time.Now(), complete: st.BelowFactor == 0, leaderless: st.Leader.IsZero(), tooFewStores: countServing(d.stores) < int(st.Factor), stuck: stuckWithout(st, s), onlyCopy: s.OnlyCopy, givenUpWrites: s.GivenUp,
+		now: time.Now(), complete: st.BelowFactor == 0, leaderless: st.Leader.IsZero(), tooFewStores: countUsable(d.stores) < int(st.Factor), stuck: stuckWithout(st, s), onlyCopy: s.OnlyCopy, givenUpWrites: s.GivenUp,
 		used: v.Used, full: s.Full, starved: f.Starved, hung: f.Hung, removed: f.Removed, truncated: f.Truncated, gone: f.Gone, rebuilt: f.Rebuilt, denied: f.Denied,
 		damaged:    f.Damaged || lost.State == identity.Damaged,
 		unmounted:  lost.State == identity.Unmounted,

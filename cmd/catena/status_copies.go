@@ -141,7 +141,7 @@ func storeCause(st admin.Status, s admin.Store, now time.Time) string {
 		return "does not respond"
 	case s.OnlyCopy > 0:
 		return "is absent, and may have the only copy of " + countOf(s.OnlyCopy, "chain") + ": waiting does not help, so bring it back"
-	case !s.WaitedUntil.After(now) || countServing(st.Stores) < st.Factor:
+	case !s.WaitedUntil.After(now) || countUsable(st.Stores) < st.Factor:
 		return "is absent"
 	}
 	text := "is absent: its copies are created elsewhere unless it returns within " + aboutTime(int64(s.WaitedUntil.Sub(now)/time.Second)+1)
@@ -151,9 +151,10 @@ func storeCause(st admin.Status, s admin.Store, now time.Time) string {
 	return text
 }
 
-func countServing(stores []admin.Store) (n int) {
+// countUsable returns the number of stores that chains can count on for their copies.
+func countUsable(stores []admin.Store) (n int) {
 	for _, s := range stores {
-		if s.Serves() {
+		if s.Serves() && s.Intent == "" && (!s.Full || s.Replicas > 0) {
 			n++
 		}
 	}

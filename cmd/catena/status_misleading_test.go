@@ -279,3 +279,16 @@ func TestAProposedDiskHasAReserve(t *testing.T) {
 	require.NoError(t, err)
 	require.InDelta(t, 316<<20, p.Add[0].Capacity, 1<<20, "as `store list` shows for such a disk")
 }
+
+// Regression: status promised new copies within ten minutes, although the only other store was full or drained.
+func TestNoRepairIsPromisedWithoutAStoreForIt(t *testing.T) {
+	now := time.Now()
+	absent, live := admin.Store{State: "absent", WaitedUntil: now.Add(time.Minute)}, admin.Store{State: "live", Alive: true, Replicas: 45}
+	causeWith := func(spare admin.Store) string {
+		spare.State, spare.Alive = "live", true
+		return storeCause(admin.Status{Factor: 3, Stores: []admin.Store{absent, live, live, spare}}, absent, now)
+	}
+	require.Contains(t, causeWith(admin.Store{}), "created elsewhere")
+	require.Equal(t, "is absent", causeWith(admin.Store{Full: true}))
+	require.Equal(t, "is absent", causeWith(admin.Store{Intent: admin.ActionDrain}))
+}

@@ -115,7 +115,7 @@ func TestStatusOfARealServer(t *testing.T) {
 	require.True(t, gone.AwayOrLonger)
 	require.WithinDuration(t, time.Now(), gone.AwaySince, 30*time.Second)
 	require.WithinDuration(t, gone.AwaySince.Add(10*time.Minute), gone.WaitedUntil, 2*time.Second)
-	require.Contains(t, gone.Next, "its chains lack a copy until it is back or a new store is added", "the factor is 3, and no other store can take the chains")
+	require.Contains(t, gone.Next, "its chains lack a copy until it is back or another store takes them", "the factor is 3, and no other store can take the chains")
 	require.Contains(t, gone.Next, "to bring it back, start with "+dirs[2]+" as it was; if it is lost for good, "+replaceCommand(gone.ID))
 	require.Nil(t, gone.Space)
 
@@ -272,7 +272,7 @@ func TestAdviceForAbsentStores(t *testing.T) {
 		notMissed = "every chain has all its copies without it; "
 		asItWas   = "to bring it back, start with /d2 as it was; "
 		repair    = "to bring it back, repair or remount its disk and restart with /d2 as it is; "
-		isFull    = "its chains lack a copy until it is back or a new store is added: there are too few other stores; "
+		isFull    = "its chains lack a copy until it is back or another store takes them: there are too few other stores that have room and are not drained; "
 		command   = "run `catena store replace 00000000 DIR` with an empty directory on another disk"
 		replace   = "if it is lost for good, put an empty directory in its place: it is filled from the other stores, without a restart; or " + command
 		never     = "do not empty or replace its directory"

@@ -400,3 +400,21 @@ func TestADrainWaitsForAHeldStoreOnAnotherHost(t *testing.T) {
 	require.Zero(t, s.on(3))
 	require.Empty(t, s.st.chainsWhere(s.st.sharesHost))
 }
+
+// Regression: status estimated a second for repairs that only a running drain would have begun before the end of their wait.
+func TestAForecastMarksTheRepairsThatAPauseHoldsUp(t *testing.T) {
+	s := balanced(t, 5)
+	require.NoError(t, s.propose(Proposal{Pause: new(true)}))
+	require.NoError(t, s.propose(intent(chain.IntentDrain, 2)))
+	s.set(3, Health{Reason: "silent"})
+	s.run()
+	isRepair := func(m Move) bool { return m.From.IsZero() }
+	moves := Predict(s.st, s.observed(nil)).Moves
+	require.True(t, slices.ContainsFunc(moves, isRepair))
+	require.False(t, slices.ContainsFunc(moves, func(m Move) bool { return !m.Stopped }))
+
+	s.now = s.now.Add(DefaultLimits().ReplaceAfter)
+	for _, m := range Predict(s.st, s.observed(nil)).Moves {
+		require.Equal(t, !isRepair(m), m.Stopped)
+	}
+}

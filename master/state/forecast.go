@@ -40,6 +40,8 @@ type Move struct {
 	Reason string `json:"reason"`
 	// Running is set if the copy has begun.
 	Running bool `json:"running,omitempty"`
+	// Stopped is set if it waits for the moves to be resumed. So does a repair that begins early only to let a drain proceed.
+	Stopped bool `json:"stopped,omitempty"`
 	// WaitSeconds is how long it cannot begin, because its target or a member was lost recently.
 	WaitSeconds int64 `json:"wait_seconds,omitempty"`
 }
@@ -69,6 +71,9 @@ func Predict(st *State, obs Observed) Forecast {
 	f.NewChains, f.Paused = len(r.st.Chains)-len(st.Chains)-(len(r.st.Tablets)-len(st.Tablets)), st.Paused
 	f.Stores, f.Notes = r.compareStores(st, &obs), r.notes(st)
 	f.addHolds(st, &obs)
+	if st.Paused {
+		f.markStopped(st, obs)
+	}
 	if !finished {
 		f.Notes = append(f.Notes, "the plan is too long to show completely")
 	}
@@ -76,6 +81,16 @@ func Predict(st *State, obs Observed) Forecast {
 		f.Reverts = cmd.String()
 	}
 	return f
+}
+
+// markStopped sets Move.Stopped in a state whose moves are stopped.
+func (f *Forecast) markStopped(st *State, obs Observed) {
+	paused := newSimulation(st, obs)
+	paused.st.Paused = true
+	paused.run()
+	for i, m := range f.Moves {
+		f.Moves[i].Stopped = !m.From.IsZero() || !slices.ContainsFunc(paused.out.Moves, func(o Move) bool { return o.Chain == m.Chain })
+	}
 }
 
 // addHolds adds the waits for stores that were lost recently, which the simulation skips.

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// shares gives each account with work an equal part of the worker's time. An account gets no credit for time without work. The zero
+// shares divides the time of the worker equally among the accounts with work. An account gets no credit for time without work. The zero
 // value is ready to use.
 type shares struct {
 	// ahead has the accounts that have had more time than the one that is served now, and by how much.
