@@ -146,7 +146,7 @@ func TestIdleDiskFails(t *testing.T) {
 		time.Sleep(10 * time.Second) // the stores write images
 		h.disks[1].Fail(vfs.OpRead, func(op vfs.Op) bool { return strings.HasSuffix(op.Name, "/STORE") }, 0, true, vfs.ErrIO)
 		h.disks[2].Fail(vfs.OpMutating, nil, 1<<30, false, nil)
-		time.Sleep(time.Minute)
+		time.Sleep(50 * time.Second) // after a minute, the rows are flushed
 		require.ErrorContains(t, h.master.failure(disk1(1)), "input/output error")
 		require.NoError(t, h.master.failure(disk1(2)))
 		require.Zero(t, h.disks[2].Seen(), "the probe writes nothing")
