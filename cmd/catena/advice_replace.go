@@ -201,7 +201,8 @@ func replaceObstacles(id chain.StoreID, node *nodeView) (advice string) {
 		}
 	}
 	if slices.Sort(full); len(full) > 0 && !node.Stores[id].Failure.Starved {
-		advice = fmt.Sprintf("FIRST FREE SPACE on the disk of %s, because until then the server may be unable to replace this store, or to start again", shortList(full))
+		advice = fmt.Sprintf("FIRST FREE SPACE on the disk of %s, unless you have done so, because while it is full the server may be unable to "+
+			"replace this store, or to start again", shortList(full))
 	}
 	if err := node.Stores[id].ReplaceError; err != "" {
 		advice = joinAdvice(advice, "the empty directory at its path is not used yet: "+err)

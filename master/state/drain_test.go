@@ -418,3 +418,11 @@ func TestAForecastMarksTheRepairsThatAPauseHoldsUp(t *testing.T) {
 		require.Equal(t, !isRepair(m), m.Stopped)
 	}
 }
+
+// Regression: after `catena factor 3`, the plan offered a revert that the masters refuse.
+func TestAForecastOffersNoRevertThatIsRefused(t *testing.T) {
+	s := balanced(t, 4)
+	require.NoError(t, s.propose(Proposal{Factor: 4}))
+	require.ErrorContains(t, s.propose(Proposal{Revert: true}), "would lower the factor")
+	require.Empty(t, Predict(s.st, s.observed(nil)).Reverts)
+}

@@ -77,7 +77,7 @@ func Predict(st *State, obs Observed) Forecast {
 	if !finished {
 		f.Notes = append(f.Notes, "the plan is too long to show completely")
 	}
-	if cmd, ok := st.undo(); ok {
+	if cmd, ok := st.undo(); ok && !st.lowersFactor(cmd) {
 		f.Reverts = cmd.String()
 	}
 	return f

@@ -120,13 +120,18 @@ func (p *Proposal) CheckRemoval(st *State) error {
 	return nil
 }
 
+// lowersFactor reports whether a command lowers the factor. A revert never does, because that deletes copies, and needs the checks of `catena factor`.
+func (st *State) lowersFactor(cmd Command) bool {
+	return cmd.Factor != nil && cmd.Factor.Factor < st.Factor
+}
+
 func revert(st *State, obs Observed) ([]Command, error) {
 	cmd, ok := st.undo()
 	if !ok {
 		return nil, errors.New("there is no change to revert")
 	}
 	if f := cmd.Factor; f != nil {
-		if f.Factor < st.Factor { // it deletes copies, so it needs the checks of that command
+		if st.lowersFactor(cmd) {
 			return nil, fmt.Errorf("a revert would lower the factor; run `catena factor %d` instead", f.Factor)
 		}
 		if _, err := PreviewFactor(st, obs, f.Factor); err != nil {
