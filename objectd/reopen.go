@@ -37,7 +37,11 @@ func (n *Node) goOnWithout(id chain.StoreID) bool {
 	defer n.mapMu.Unlock()
 	m := n.Map()
 	isOnStore := func(r chain.ReplicaID) bool { return r.Store == id }
-	isLive := func(r chain.ReplicaID) bool { return hasState(m, r.Store, chain.StoreLive) }
+	disks := n.disks()
+	isLive := func(r chain.ReplicaID) bool {
+		d := disks[r.Store] // this node knows that one of its stores has failed before the map shows it
+		return hasState(m, r.Store, chain.StoreLive) && (d == nil || d.failure() == nil)
+	}
 	for _, c := range m.Chains {
 		if slices.ContainsFunc(slices.Concat(c.Serving, c.Syncing, c.Recoverable), isOnStore) || !slices.ContainsFunc(c.Settled, isLive) {
 			return false

@@ -11,6 +11,7 @@ import (
 	"catena/cmd/internal/harness"
 
 	"github.com/minio/minio-go/v7"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -88,17 +89,14 @@ func TestSmallFilesAreWrittenAgain(t *testing.T) {
 func TestRemovedSegmentsCanBeCopiedBack(t *testing.T) {
 	f := serveObjects(t)
 	removed := f.removeEverywhere("store/seg/00000001.seg")
-	// The store that fails first may be repaired before the others have failed.
-	repaired := func() int { return strings.Count(f.log.String(), "store repaired") }
-	require.Eventually(t, func() bool {
-		failed, err := f.MetricSum(t.Context(), "catena_store_failed")
-		return err == nil && int(failed)+repaired() == removed
-	}, 30*time.Second, 100*time.Millisecond, "%s", f.log)
+	// The repair of the store that fails first may begin before the others have failed. It closes the store's files.
+	repairs := func() int { return strings.Count(f.log.String(), "repairing damaged store") }
 	var out string
-	require.Eventually(t, func() bool {
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
 		out, _ = operate(t, f.Server, "status")
-		return strings.Count(out, "do not stop the server yet")+repaired() == removed
+		assert.Equal(c, removed, strings.Count(out, "do not stop the server yet")+repairs(), "%s\n%s", out, f.log)
 	}, 30*time.Second, 100*time.Millisecond)
+	require.Less(t, repairs(), removed-1, "two complete copies stay open\n%s", f.log)
 	require.NotContains(t, f.log.String(), "the restart uses its data")
 
 	open, err := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", f.Pid()))
