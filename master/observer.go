@@ -87,6 +87,8 @@ type observer struct {
 	evictions  []state.Eviction
 	// inUse is state.Observed.InUse.
 	inUse map[chain.StoreID]bool
+	// weights provides state.Observed.Weights.
+	weights weights
 	// epochs has the newest epoch of each index chain that is moving.
 	epochs map[chain.ChainID]seenEpoch
 	// loads is the last result of tabletLoads.
@@ -346,6 +348,7 @@ func (o *observer) observed(st *state.State) state.Observed {
 	}
 	o.addDisputes(&obs)
 	obs.Offers, obs.InUse, obs.Estimates = slices.Clone(o.offers), maps.Clone(o.inUse), o.estimates(st)
+	obs.Weights = o.weights.update(st, obs.Estimates, obs.Now)
 	obs.Sizes, obs.LackChunks = o.chainSizes(st)
 	obs.OldLeases, obs.Tablets, obs.OverdueSplits = o.oldLeases(st, obs.Now), o.tabletLoads(st), o.overdueSplits(obs.Now)
 	for id, h := range obs.Stores {

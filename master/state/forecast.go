@@ -127,7 +127,7 @@ func newSimulation(st *State, obs Observed) *simulation {
 	})
 	r.obs.Complaints, r.obs.OldLeases = nil, nil
 	r.obs.Sizes, r.obs.Stores = map[chain.ChainID]int64{}, maps.Clone(obs.Stores)
-	r.obs.Estimates, r.obs.Tablets = maps.Clone(obs.Estimates), maps.Clone(obs.Tablets)
+	r.obs.Estimates, r.obs.Weights, r.obs.Tablets = maps.Clone(obs.Estimates), maps.Clone(obs.Weights), maps.Clone(obs.Tablets)
 	for id, h := range r.obs.Stores {
 		h.Flaps, h.Measuring = 0, false
 		r.obs.Stores[id] = h
@@ -214,6 +214,9 @@ func (r *simulation) halve(parent, child chain.ChainID) {
 	for _, id := range []chain.ChainID{parent, child} {
 		put(&r.obs.Tablets, id, half)
 		put(&r.obs.Estimates, id, size)
+		if r.obs.Weights != nil {
+			r.obs.Weights[id] = size
+		}
 	}
 }
 
@@ -254,7 +257,9 @@ func (r *simulation) compareStores(before *State, obs *Observed) (out []StoreFor
 			replicas[m.Store]++
 		}
 	}
-	after := newUsage(r.st, &r.obs)
+	final := r.obs
+	final.Weights = nil // both columns show the current sizes
+	after := newUsage(r.st, &final)
 	for _, s := range r.st.Stores {
 		if !obs.IsReplaced(s) {
 			out = append(out, StoreForecast{

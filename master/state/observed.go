@@ -30,6 +30,9 @@ type Observed struct {
 	LackChunks map[chain.ChainID]bool
 	// Estimates is like Sizes, but has every chain that was ever measured.
 	Estimates map[chain.ChainID]int64
+	// Weights replaces Estimates as the measure of balance. It has the same chains, but keeps the sizes of data chains
+	// steady while they are copied. If it is nil, Estimates is used.
+	Weights map[chain.ChainID]int64
 	// OldLeases has the index chains in which a lease of an earlier epoch may not have expired.
 	OldLeases map[chain.ChainID]bool
 	// OverdueSplits has the chains in which a member has reported its child for a long time.

@@ -37,10 +37,14 @@ const (
 )
 
 func newUsage(st *State, obs *Observed) usage {
+	sizes := obs.Weights
+	if sizes == nil {
+		sizes = obs.Estimates
+	}
 	u := usage{
-		sizes: obs.Estimates, capacity: capacities(st, obs),
+		sizes: sizes, capacity: capacities(st, obs),
 		small: newKindUsage(minIndexBase), large: newKindUsage(0), largeFrom: cmp.Or(obs.Limits.SplitBytes/4, minIndexBase),
-		data: newKindUsage(max(meanDataSize(st, obs)/8, minDataBase)),
+		data: newKindUsage(max(meanDataSize(st, sizes)/8, minDataBase)),
 	}
 	for _, c := range st.Chains {
 		for _, r := range slices.Concat(c.Config.Serving, c.Config.Syncing) {
@@ -56,11 +60,11 @@ func newKindUsage(base int64) kindUsage {
 	return kindUsage{base: base, bytes: map[chain.StoreID]int64{}, replicas: map[chain.StoreID]int64{}}
 }
 
-func meanDataSize(st *State, obs *Observed) int64 {
+func meanDataSize(st *State, sizes map[chain.ChainID]int64) int64 {
 	var sum, n int64
 	for _, c := range st.Chains {
 		if c.Config.Kind == chain.KindData {
-			sum, n = sum+obs.Estimates[c.Config.Chain], n+1
+			sum, n = sum+sizes[c.Config.Chain], n+1
 		}
 	}
 	return sum / max(n, 1)
