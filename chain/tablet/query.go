@@ -273,8 +273,9 @@ type VersionsResult struct {
 
 // UploadItem is an upload, or a common prefix if Upload is nil.
 type UploadItem struct {
-	Key    string
-	ID     chain.ID128
+	Key string
+	ID  chain.ID128
+	// Upload has only the owner and the storage class in its Meta.
 	Upload *Upload
 }
 

@@ -224,7 +224,11 @@ func (x *queryRun) uploads(a AskUploads) {
 	w.run(func(cp string) bool { return add(UploadItem{Key: cp}) }, func(k *rowKey, value []byte) bool {
 		u, err := decUpload(value)
 		x.fail(err)
-		return err == nil && add(UploadItem{Key: k.key, ID: k.id, Upload: u})
+		if err != nil {
+			return false
+		}
+		u.Meta = Meta{Owner: u.Meta.Owner, StorageClass: u.Meta.StorageClass} // the rest can take 24 MiB in a page
+		return add(UploadItem{Key: k.key, ID: k.id, Upload: u})
 	})
 	out.More = w.more
 	if !out.More {

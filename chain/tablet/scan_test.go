@@ -288,3 +288,12 @@ func TestLongKeysEndPagesEarly(t *testing.T) {
 	require.Equal(t, n, listed)
 	require.Equal(t, n, uploads)
 }
+
+// Regression: concurrent listings of uploads with large metadata took almost a gigabyte.
+func TestListedUploadsLackTheirMetadata(t *testing.T) {
+	w := newWorld(t)
+	meta := Meta{Owner: "me", StorageClass: "COLD", User: []Pair{{"a", "b"}}, Tags: []Pair{{"c", "d"}}}
+	w.mustOK(w.cmd("k", &CreateUpload{ID: id(1), Upload: Upload{Meta: meta}}))
+	page := w.ask("", AskUploads{Max: MaxPage}).Uploads
+	require.Equal(t, Meta{Owner: "me", StorageClass: "COLD"}, page.Items[0].Upload.Meta)
+}
