@@ -102,12 +102,13 @@ func (c *ruleCache) refresh(bucket string, now time.Time) cachedRules {
 func (c *ruleCache) read(bucket string, old *cachedRules) {
 	ctx, cancel := context.WithTimeout(context.Background(), rulesTimeout)
 	defer cancel()
-	s, err := c.backend.Setting(ctx, bucket, lifecycle.SettingName)
 	e := &cachedRules{checked: old.checked}
+	s, err := c.backend.Setting(ctx, bucket, lifecycle.SettingName)
+	if err == nil {
+		err = c.decode(ctx, s.Value, e)
+	}
 	if err != nil && objects.KindOf(err) != objects.KindNoSuchBucket {
 		e = &cachedRules{rules: old.rules, size: old.size, checked: c.now(), failed: true}
-	} else if config, err := c.decode(ctx, s.Value); err == nil {
-		e.rules, e.size = config.Rules, len(s.Value)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -116,15 +117,18 @@ func (c *ruleCache) read(bucket string, old *cachedRules) {
 	}
 }
 
-func (c *ruleCache) decode(ctx context.Context, value []byte) (config *lifecycle.Config, err error) {
+// decode sets the rules of an entry. A damaged setting has none. It returns an error if it gets no turn.
+func (c *ruleCache) decode(ctx context.Context, value []byte, e *cachedRules) error {
+	turn := c.turn
 	if len(value) <= maxPiece {
-		return lifecycle.Decode(value)
+		turn = nil
 	}
-	err = c.turn.Do(ctx, func() (err error) {
-		config, err = lifecycle.Decode(value)
-		return err
+	return turn.Do(ctx, func() error {
+		if config, err := lifecycle.Decode(value); err == nil {
+			e.rules, e.size = config.Rules, len(value)
+		}
+		return nil
 	})
-	return config, err
 }
 
 // set records rules that this gateway has stored. size is their encoded size.

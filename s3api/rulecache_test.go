@@ -3,6 +3,7 @@ package s3api
 import (
 	"context"
 	"fmt"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -118,5 +119,17 @@ func TestOnlySomeRulesAreReadAtOnce(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		require.Equal(t, maxRuleReads, source.change("rule", 0))
 		requireRule(t, c, "rule", 0)
+	})
+}
+
+// Regression: a refused turn counted as a bucket without rules.
+func TestRulesSurviveARefusedTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		refuse := func(context.Context) (func(), error) { return nil, context.DeadlineExceeded }
+		c := &ruleCache{backend: &ruleSource{id: strings.Repeat("x", maxPiece)}, now: time.Now, turn: refuse}
+		c.set("b", []lifecycle.Rule{{ID: "known"}}, 0)
+		time.Sleep(rulesFreshFor)
+		requireRule(t, c, "known", 0)
+		requireRule(t, c, "known", 0)
 	})
 }
