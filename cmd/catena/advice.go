@@ -198,7 +198,7 @@ func (c *absence) restoreAdvice(path string, broken bool) string {
 	case broken && !c.starved:
 		return fmt.Sprintf("to bring it back, repair or remount its disk and restart with %s as it is", path)
 	case c.starved:
-		return "to bring it back, free space on its disk and restart"
+		return "to bring it back, free space on its disk and restart; the server does not check that disk again, so see `df` for its free space"
 	case c.used:
 		return joinAdvice(c.otherFiles, "it rejoins them as soon as its log has room; if that takes minutes, restart the server")
 	}
@@ -264,6 +264,8 @@ func (c *absence) replacement(path string, broken bool) string {
 		return ""
 	case c.unwatched:
 		return "if it is lost for good, " + replaceCommand(c.id.String())
+	case c.gone:
+		return fmt.Sprintf("if it is lost for good, put an empty directory in its place, on a new disk if it had its own: %s; or %s", filledAtOnce, replaceCommand(c.id.String()))
 	}
 	return fmt.Sprintf("if it is lost for good, put an empty directory in its place: %s; or %s", filledAtOnce, replaceCommand(c.id.String()))
 }

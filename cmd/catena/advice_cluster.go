@@ -14,7 +14,7 @@ func (c *absence) unreachableAdvice(n *master.NodeStatus) string {
 	if n.Alive {
 		return fmt.Sprintf("its node at %s does not respond to this one; `catena status` on host %s, or its log, says how to bring the store back", n.Address, n.Host)
 	}
-	back := fmt.Sprintf("to bring it back, start catena on host %s with its directories as they are, or repair the network to %s", n.Host, n.Address)
+	back := fmt.Sprintf("to bring it back, start catena on host %s with its directories as they are, or repair the network to %s; if its process runs but hangs, restart it", n.Host, n.Address)
 	if c.damagedElsewhere {
 		back += "; keep its disks: they may have the only intact copies of data that is damaged on other stores"
 	}

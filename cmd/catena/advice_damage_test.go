@@ -30,9 +30,10 @@ func TestStatusNamesAStoreThatReturnedDamagedData(t *testing.T) {
 	setReads := func(i int, n uint64) { m.space[st.Stores[i].ID] = store.Stats{Free: 1, DamagedReads: n} }
 	setReads(1, 24)
 	told := srv.storesWith(&st, m)
-	const found = " reads found damaged data on its disk, and more may be damaged: `catena scrub --wait` verifies all stores now; "
+	const found = " reads found damaged data on its disk, and more may be damaged: `catena scrub --wait` verifies all stores now; " +
+		"replace the disk if damage recurs, or if dmesg or smartctl show errors; "
 	const first = "before this one is replaced, do not remove, empty or replace any other disk unless the advice about it says so: the others may have the only intact copies; "
-	replace := replaceCommand(told[1].ID) + ", or stop the server, mount an empty disk at " + told[1].Path + ", and start: it is filled from the others; keep the old disk for a while: they may have damage too"
+	replace := "to replace it, " + replaceCommand(told[1].ID) + ", or stop the server, mount an empty disk at " + told[1].Path + ", and start: it is filled from the others; keep the old disk for a while: they may have damage too"
 	require.Equal(t, "24"+found+first+replace, told[1].Next)
 	require.Empty(t, told[0].Next+told[2].Next)
 	var b bytes.Buffer

@@ -106,6 +106,11 @@ func (s subject) has(store admin.Store) bool {
 	return s.node != nil && store.Node == s.node.ID || slices.ContainsFunc(s.stores, func(o admin.Store) bool { return o.ID == store.ID })
 }
 
+// hasIntent reports whether a part of the subject is drained or being removed.
+func (s subject) hasIntent(st admin.Status) bool {
+	return s.node != nil && s.node.Intent != "" || slices.ContainsFunc(st.Stores, func(o admin.Store) bool { return s.has(o) && o.Intent != "" })
+}
+
 // change returns the change that applies an action to the subject.
 func (s subject) change(st admin.Status, action string) planChange {
 	c := planChange{request: admin.PlanRequest{Action: action}, goal: planFinished}
@@ -129,6 +134,9 @@ func (s subject) change(st admin.Status, action string) planChange {
 	switch action {
 	case admin.ActionCancel:
 		c.title, c.command = "using "+name+" again", "catena "+noun+" drain --cancel"+args
+		if !s.hasIntent(st) {
+			c.title = name + " has no drain or removal to cancel"
+		}
 	case admin.ActionDrain:
 		c.title, c.command, c.goal = "draining "+name, "catena "+noun+" drain"+args, s.goal(st, false)
 	case admin.ActionRemove:

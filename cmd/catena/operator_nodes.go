@@ -184,7 +184,7 @@ func nodesOf(st *master.Status, views *clusterView) (out []admin.Node) {
 		}
 		if v := views.nodes[n.ID]; v != nil {
 			a.HasLeader, a.Unheard = v.HasLeader, !n.Alive && !st.Leader.IsZero()
-			a.CannotReach = views.responding(v.Unreachable)
+			a.CannotReach, a.MasterDiskFull = views.responding(v.Unreachable), v.MasterDiskFull
 			if n.ID != views.self {
 				a.Ignored, a.StateDirError = v.Ignored, v.StateDirError
 			}

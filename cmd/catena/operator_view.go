@@ -32,6 +32,8 @@ type nodeView struct {
 	HasLeader bool
 	// Unreachable has the nodes that it has just failed to connect to.
 	Unreachable []chain.NodeID
+	// MasterDiskFull is set if it has a master but no stores, and a directory has less than minMasterSpace.
+	MasterDiskFull bool
 	// Awaited is set if so many disks hang that the node waits for them.
 	Awaited bool
 	// Release is the space of the deleted objects that the node removes, or nil if it removes none. Freeing is set if it
@@ -114,20 +116,42 @@ type diskSpace struct {
 	inaccessible map[chain.StoreID]error
 	// awaited is set if so many disks hang that the server waits for them.
 	awaited bool
+	// masterDiskFull is nodeView.MasterDiskFull.
+	masterDiskFull bool
 }
 
 // measure returns the space on the disks that respond within measureTimeout.
 func (srv *server) measure(ctx context.Context) diskSpace {
-	if srv.Node == nil {
-		return diskSpace{}
-	}
 	ctx, cancel := context.WithTimeout(ctx, measureTimeout)
 	defer cancel()
+	if srv.Node == nil {
+		return diskSpace{masterDiskFull: srv.Masters != nil && lacksSpace(ctx, srv.fs, srv.Identity.Dirs())}
+	}
 	// The release rows are read first, because a disk that hangs takes Stats the whole time.
 	released := srv.pendingRelease(ctx)
 	return diskSpace{
 		space: srv.Node.Stats(ctx), pendingRelease: released, slow: srv.Node.Slow(),
 		hanging: srv.Node.Hanging(), awaited: srv.Node.AwaitsDisks(), inaccessible: srv.Node.Inaccessible(),
+	}
+}
+
+// minMasterSpace is the free space below which the log and the snapshots of a master may soon fail.
+const minMasterSpace = 16 << 20
+
+// lacksSpace reports whether a directory has less than minMasterSpace. It returns false if ctx ends first.
+func lacksSpace(ctx context.Context, files vfs.FS, dirs []string) bool {
+	found := make(chan bool, 1)
+	go func() {
+		found <- slices.ContainsFunc(dirs, func(dir string) bool {
+			u, err := files.Usage(dir)
+			return err == nil && u.Total > 0 && u.Available < minMasterSpace
+		})
+	}()
+	select {
+	case lacks := <-found:
+		return lacks
+	case <-ctx.Done():
+		return false
 	}
 }
 
@@ -147,7 +171,7 @@ func (srv *server) pendingRelease(ctx context.Context) *gc.PendingRelease {
 func (srv *server) viewOf(m diskSpace) *nodeView {
 	v := &nodeView{
 		Stores: map[chain.StoreID]storeView{}, Ignored: ignoredDirs(srv.Identity.Plan()), StateDirError: firstLine(srv.Identity.StateDirError()),
-		Awaited: m.awaited, Release: m.pendingRelease, HasLeader: srv.HasLeader(),
+		Awaited: m.awaited, Release: m.pendingRelease, HasLeader: srv.HasLeader(), MasterDiskFull: m.masterDiskFull,
 	}
 	if srv.network != nil {
 		v.Unreachable = srv.network.Endpoint.Unreachable()

@@ -64,6 +64,9 @@ func (v *planView) summary() string {
 		if p.Basis != "" {
 			text += ": " + estimateText(p.Seconds, &admin.Copies{Rate: p.Rate, Basis: p.Basis})
 		}
+		if len(v.status.DamagedObjects) > 0 {
+			text += "\nit may take much longer: " + damageDelays
+		}
 	case slices.ContainsFunc(p.Stores, func(s admin.PlannedStore) bool { return s.ReplicasAfter < s.ReplicasNow }):
 		text = "nothing to copy; surplus replicas are removed"
 	case blocked > 0:

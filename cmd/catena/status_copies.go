@@ -33,7 +33,7 @@ func printSummary(b *strings.Builder, st admin.Status, now time.Time) {
 	}
 	printStalledDisks(b, st.Stores)
 	if st.Full > 0 {
-		fmt.Fprintf(b, "space: FULL: %d of %d chains refuse new objects, so uploads can fail; see the advice about the full stores\n", st.Full, st.Chains)
+		fmt.Fprintf(b, "space: FULL: %d of %d chains refuse new objects, so uploads can fail, although small ones may fit; see the advice about the full stores\n", st.Full, st.Chains)
 	}
 	printCopies(b, st)
 }
@@ -93,7 +93,7 @@ func belowText(st admin.Status) string {
 // printCauses prints the consequences and the causes of missing copies.
 func printCauses(b *strings.Builder, st admin.Status, now time.Time) {
 	if st.Unwritable > 0 {
-		fmt.Fprintf(b, "  %d of %d chains accept no writes, so requests that need them fail, including most reads\n", st.Unwritable, st.Chains)
+		fmt.Fprintf(b, "  OUTAGE: %d of %d chains accept no writes, so requests that need them fail, including most reads\n", st.Unwritable, st.Chains)
 	}
 	if n := countDown(st); n > 0 {
 		fmt.Fprintf(b, "  %d of %d chains have no member that serves, so their objects cannot be read\n", n, st.Chains)
@@ -197,6 +197,9 @@ func countChainsBelow(st admin.Status, members int) (n int64) {
 	return n
 }
 
+// damageDelays explains why copies may not end while objects are damaged.
+const damageDelays = "chains with damaged data keep all their stores until it is repaired, or --release-grace after its deletion"
+
 // printCopies prints the work that the masters have planned, and when it ends.
 func printCopies(b *strings.Builder, st admin.Status) {
 	c := st.Copies
@@ -210,6 +213,8 @@ func printCopies(b *strings.Builder, st admin.Status) {
 	case c.Repairs+c.Moves == 0:
 	case len(brokenLinks(st)) > 0:
 		fmt.Fprintf(b, "copies: %s; no estimate while nodes cannot reach each other\n", workText(c))
+	case len(st.DamagedObjects) > 0:
+		fmt.Fprintf(b, "copies: %s, %s left; no estimate: %s\n", workText(c), formatSize(c.BytesLeft), damageDelays)
 	case c.BytesLeft == 0: // a store with an older replica lacks only what has changed, which is known once its copy begins
 		fmt.Fprintf(b, "copies: %s, with nothing to copy as far as is known; the list of chains below says what they do\n", workText(c))
 	default:

@@ -13,6 +13,7 @@ import (
 	"catena/master"
 	"catena/master/state"
 	"catena/objectd/store"
+	"catena/objectd/vfs"
 )
 
 // Three full stores each referred to the advice about the others, although deleting was the remedy.
@@ -291,4 +292,40 @@ func TestNoRepairIsPromisedWithoutAStoreForIt(t *testing.T) {
 	require.Contains(t, causeWith(admin.Store{}), "created elsewhere")
 	require.Equal(t, "is absent", causeWith(admin.Store{Full: true}))
 	require.Equal(t, "is absent", causeWith(admin.Store{Intent: admin.ActionDrain}))
+}
+
+// A drain showed "about a second" for as long as a chunk had no intact copy.
+func TestCopiesHaveNoEstimateWhileObjectsAreDamaged(t *testing.T) {
+	st := admin.Status{CopySeconds: 1, Copies: &admin.Copies{Moves: 1, BytesLeft: 1}, DamagedObjects: make([]admin.DamagedObject, 1)}
+	var b strings.Builder
+	printCopies(&b, st)
+	require.Contains(t, b.String(), "no estimate: chains with damaged data")
+	require.NotContains(t, b.String(), "a second")
+}
+
+func TestCancelReportsThatNothingWasDrained(t *testing.T) {
+	st := admin.Status{Stores: []admin.Store{{ID: "aaaaaaaa", Intent: admin.ActionDrain}, {ID: "bbbbbbbb"}}}
+	require.Contains(t, subject{stores: st.Stores[:1]}.change(st, admin.ActionCancel).title, "using store aaaaaaaa")
+	require.Contains(t, subject{stores: st.Stores[1:]}.change(st, admin.ActionCancel).title, "no drain or removal to cancel")
+}
+
+// fixedUsage is a file system with this many free bytes.
+type fixedUsage struct {
+	vfs.FS
+	free uint64
+}
+
+func (f fixedUsage) Usage(string) (vfs.Usage, error) {
+	return vfs.Usage{Total: 1 << 30, Available: f.free}, nil
+}
+
+// Only stores reported their space, so the status was silent until the master had stopped.
+func TestStatusNamesTheFullDiskOfAMaster(t *testing.T) {
+	require.False(t, lacksSpace(t.Context(), fixedUsage{free: minMasterSpace}, []string{"d"}))
+	require.True(t, lacksSpace(t.Context(), fixedUsage{free: minMasterSpace - 1}, []string{"d"}))
+	id := chain.NodeID{1}
+	st := &master.Status{Nodes: []master.NodeStatus{{Node: chain.Node{ID: id, Host: "m1"}}}}
+	var b strings.Builder
+	printNodes(&b, admin.Status{Nodes: nodesOf(st, &clusterView{nodes: map[chain.NodeID]*nodeView{id: {MasterDiskFull: true}}})})
+	require.Contains(t, b.String(), "on host m1 is FULL")
 }

@@ -36,6 +36,9 @@ func printNodes(b *strings.Builder, st admin.Status) {
 		if n.Error != "" {
 			fmt.Fprintf(b, "  cannot reach node %.8s on host %s: %s\n", n.ID, n.Host, n.Error)
 		}
+		if n.MasterDiskFull {
+			fmt.Fprintf(b, "  the disk of node %.8s on host %s is FULL: its master stops once it cannot write its log; free some space there\n", n.ID, n.Host)
+		}
 		if len(n.Ignored) > 0 || n.StateDirError != "" {
 			fmt.Fprintf(b, "  on host %s:\n", n.Host)
 			printDirs(b, n.Ignored, n.StateDirError)

@@ -182,7 +182,7 @@ func (w *waiter) checkBlocked() error {
 func waitReasons(st admin.Status) []string {
 	reasons := slices.Clone(st.PlanNotes)
 	if len(st.DamagedObjects) > 0 {
-		reasons = slices.Insert(reasons, 0, "chains with damaged data keep all their stores until it is repaired, or --release-grace after its deletion: see `catena status`")
+		reasons = slices.Insert(reasons, 0, damageDelays+": see `catena status`")
 	}
 	if len(st.Trouble) > 0 {
 		reasons = append(reasons, fmt.Sprintf("chain %d: %s", st.Trouble[0].ID, st.Trouble[0].Next))
@@ -213,7 +213,10 @@ func (w *waiter) show() {
 		return
 	}
 	eta := "stalled"
-	if st.CopySeconds > 0 {
+	switch {
+	case len(st.DamagedObjects) > 0:
+		eta = "no estimate while objects are damaged"
+	case st.CopySeconds > 0:
 		eta = "about " + aboutTime(st.CopySeconds)
 	}
 	amount := formatSize(st.Copies.BytesLeft)

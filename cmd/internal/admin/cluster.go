@@ -51,6 +51,8 @@ type Node struct {
 	Unheard bool `json:"unheard,omitempty"`
 	// CannotReach has the ids of the nodes that run, but that it has just failed to connect to.
 	CannotReach []string `json:"cannot_reach,omitempty"`
+	// MasterDiskFull is set if the node has a master but no stores, and its disk is almost full.
+	MasterDiskFull bool `json:"master_disk_full,omitempty"`
 	// Ignored and StateDirError are as in Status, for the other nodes.
 	Ignored       []IgnoredDir `json:"ignored_dirs,omitempty"`
 	StateDirError string       `json:"state_dir_error,omitempty"`
