@@ -89,7 +89,7 @@ func (c *Cluster) retry(ctx context.Context, create func() error) error {
 		err := c.withRoom(ctx, create)
 		final := chain.IsRefusal(err, chain.RefusedFull) || chain.IsRefusal(err, chain.RefusedGone) || chain.IsRefusal(err, chain.RefusedDown) ||
 			chain.IsRefusal(err, chain.RefusedDamaged)
-		if err == nil || final || err == errNoRoomYet || !pause(ctx, wait) {
+		if err == nil || final || err == errNoRoomYet || stage.Pause(ctx, wait) != nil {
 			return err
 		}
 	}
@@ -98,18 +98,6 @@ func (c *Cluster) retry(ctx context.Context, create func() error) error {
 // retryPause is the time between two attempts to write the same bytes. It limits the load if they
 // all fail immediately. The first retry does not wait, because every new epoch of a chain fails its open chunks.
 const retryPause = 20 * time.Millisecond
-
-// pause waits for d. It returns false if ctx ends first.
-func pause(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return ctx.Err() == nil
-	case <-ctx.Done():
-		return false
-	}
-}
 
 // write writes the next bytes of a chunk. A held chunk keeps collecting frames after a failure.
 func (w *writer) write(k *chunk, p []byte) error {
@@ -149,7 +137,7 @@ func (w *writer) seal(k *chunk, end int64) {
 		ctx, cancel := context.WithTimeout(stage.Detach(w.ctx), w.r.c.cfg.WriteTimeout)
 		defer cancel()
 		for wait := time.Duration(0); !w.trySeal(ctx, k); wait = retryPause {
-			if !k.held || !pause(ctx, wait) || !w.rewrite(ctx, k) {
+			if !k.held || stage.Pause(ctx, wait) != nil || !w.rewrite(ctx, k) {
 				break
 			}
 		}

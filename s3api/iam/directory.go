@@ -17,6 +17,7 @@ import (
 	"catena/s3api/objects"
 	"catena/s3api/settings"
 	"catena/s3api/sigv4"
+	"catena/s3api/stage"
 	"catena/s3api/throttle"
 )
 
@@ -185,7 +186,7 @@ func (d *Directory) Reload(ctx context.Context) bool {
 	if d.state.Load().refresh > before {
 		return true
 	}
-	if sleep(ctx, time.Until(d.nextReload)) != nil {
+	if stage.Pause(ctx, time.Until(d.nextReload)) != nil {
 		return false
 	}
 	d.nextReload = time.Now().Add(d.cfg.ReloadInterval)
@@ -200,12 +201,4 @@ func (d *Directory) Latest(ctx context.Context) (*Snapshot, error) {
 		return nil, storeError(err)
 	}
 	return st.snapshot, nil
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-	return ctx.Err()
 }

@@ -14,6 +14,7 @@ import (
 	"catena/s3api/s3err"
 	"catena/s3api/s3test/model"
 	"catena/s3api/sigv4"
+	"catena/s3api/stage"
 )
 
 var (
@@ -63,7 +64,7 @@ func (g *gateway) ScanRecords(ctx context.Context, prefix, after string) ([]obje
 	if g.scansToLose.Add(-1) >= 0 {
 		<-ctx.Done()
 	}
-	if err := sleep(ctx, g.latency); err != nil {
+	if err := stage.Pause(ctx, g.latency); err != nil {
 		return nil, false, err
 	}
 	if g.down.Load() {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"catena/s3api/objects"
+	"catena/s3api/stage"
 )
 
 const (
@@ -75,7 +76,7 @@ func (u *update) run(ctx context.Context, f func(*Tx) error) error {
 			u.publish(ctx, base, tx)
 			return nil
 		}
-		if objects.KindOf(err) != objects.KindConflict || sleep(ctx, mathrand.N(maxJitter)) != nil {
+		if objects.KindOf(err) != objects.KindConflict || stage.Pause(ctx, mathrand.N(maxJitter)) != nil {
 			return storeError(err)
 		}
 	}
@@ -102,7 +103,7 @@ func (u *update) awaitTurn(ctx context.Context) (*Snapshot, error) {
 		case time.Since(since) > reservationLifetime:
 			u.swapReservation(ctx, seen, "")
 		}
-		if err := sleep(ctx, mathrand.N(maxJitter)); err != nil {
+		if err := stage.Pause(ctx, mathrand.N(maxJitter)); err != nil {
 			return nil, err
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/s3api/objects"
+	"catena/s3api/stage"
 )
 
 func TestConflictingUpdatesAreSerialized(t *testing.T) {
@@ -53,7 +54,7 @@ func TestFloodDoesNotStarveARevocation(t *testing.T) {
 		defer cancel()
 		for range 2 * maxQueued {
 			wg.Go(func() {
-				for sleep(ctx, 50*time.Millisecond) == nil {
+				for stage.Pause(ctx, 50*time.Millisecond) == nil {
 					_ = a.Update(ctx, flooder, edit(user, touch))
 				}
 			})
