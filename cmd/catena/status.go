@@ -74,43 +74,45 @@ func printStatusJSON(ctx context.Context, w io.Writer, cl admin.Client) error {
 // printStatus prints the status as text. all lists every chain with a problem.
 func printStatus(w io.Writer, st admin.Status, all bool) error {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s\ncluster %s, %s\n", st.Software, st.Cluster, mapText(st))
+	printSections(&b, st, all)
+	_, err := io.WriteString(w, printable(b.String(), "\n"))
+	return err
+}
+
+func printSections(b *strings.Builder, st admin.Status, all bool) {
+	fmt.Fprintf(b, "%s\ncluster %s, %s\n", st.Software, st.Cluster, mapText(st))
 	if n := liveStores(st); st.Factor == 1 && n > 1 {
-		fmt.Fprintf(&b, "EACH OBJECT HAS ONLY ONE COPY: the loss of a disk loses its objects. `catena factor %d` creates more copies\n", min(n, 3))
+		fmt.Fprintf(b, "EACH OBJECT HAS ONLY ONE COPY: the loss of a disk loses its objects. `catena factor %d` creates more copies\n", min(n, 3))
 	}
 	if st.Restore != nil { // the nodes, stores and chains are those of the backup, and may no longer exist
-		printRestore(&b, st.Restore)
+		printRestore(b, st.Restore)
 		b.WriteString("data, nodes and stores: unknown until the restore has ended\n")
-		_, err := io.WriteString(w, printable(b.String(), "\n"))
-		return err
+		return
 	}
 	if other := nodeWithLeader(st); other != nil {
-		printCutOff(&b, st, other)
-		_, err := io.WriteString(w, printable(b.String(), "\n"))
-		return err
+		printCutOff(b, st, other)
+		return
 	}
-	printBrokenLinks(&b, st)
-	printSummary(&b, st, time.Now())
+	printBrokenLinks(b, st)
+	printSummary(b, st, time.Now())
 	if hasSeveralNodes(st) {
-		printClusterMasters(&b, st)
+		printClusterMasters(b, st)
 	} else {
-		printMasters(&b, st)
+		printMasters(b, st)
 	}
-	printNodes(&b, st)
-	printStores(&b, st)
-	printScrub(&b, st.Stores)
-	printChains(&b, st)
-	printTrouble(&b, st.Trouble, all)
+	printNodes(b, st)
+	printStores(b, st)
+	printScrub(b, st.Stores)
+	printChains(b, st)
+	printTrouble(b, st.Trouble, all)
 	b.WriteString(missingDataAdvice(st))
-	printAccessProblems(&b, st)
-	printExpiry(&b, st.Expiry)
-	printPlan(&b, st)
+	printAccessProblems(b, st)
+	printExpiry(b, st.Expiry)
+	printPlan(b, st)
 	if st.Paused && copiesIn(st).Stopped == 0 { // otherwise the summary says so
 		b.WriteString(pausedNote)
 	}
-	printForced(&b, st.Forced, all)
-	_, err := io.WriteString(w, printable(b.String(), "\n"))
-	return err
+	printForced(b, st.Forced, all)
 }
 
 // liveStores returns how many stores work.
