@@ -14,14 +14,20 @@ import (
 type unheardTracker struct {
 	// ticks is for how long that has lasted, or the time since the last hand-over. handOvers counts those.
 	ticks, handOvers int
+	// graceTicks is how much longer the leader waits once it hears a majority again. Other nodes may still be redialing.
+	graceTicks int
 }
 
 // unheardVoters returns the voters whose nodes have missed several heartbeats, if the others are no majority. It notices them well
-// before the first counts as lost. A node that has announced its stop is silent on purpose.
+// before the first counts as lost. A node that has announced its stop is silent on purpose, and may still vote for a moment.
 func (s *Server) unheardVoters(servers []raft.Server) []raft.Server {
 	unheard := slices.DeleteFunc(slices.Clone(servers), func(sv raft.Server) bool {
 		o, _ := s.nodes.get(s.seatOf(sv).node)
-		return sv.Suffrage != raft.Voter || o.lost == stoppedReason || s.silence(&o) < s.cfg.Timing.SilentAfter/4
+		limit := s.cfg.Timing.SilentAfter / 4
+		if o.lost == stoppedReason {
+			limit = 2 * s.cfg.Timing.SilentAfter
+		}
+		return sv.Suffrage != raft.Voter || s.silence(&o) < limit
 	})
 	if 2*len(unheard) < voters(servers) {
 		return nil
@@ -33,13 +39,16 @@ func (s *Server) unheardVoters(servers []raft.Server) []raft.Server {
 func (s *Server) yieldIfUnheard(leader *voter, isTick bool) bool {
 	unheard, t := s.unheardVoters(leader.servers()), &s.unheard
 	if len(unheard) == 0 {
-		t.ticks = 0
-		return false
+		if t.ticks = 0; isTick && t.graceTicks > 0 {
+			t.graceTicks--
+		}
+		return t.graceTicks > 0
 	}
+	limit := int(s.cfg.Timing.SilentAfter / s.cfg.Timing.Tick)
 	if isTick {
-		t.ticks++
+		t.ticks, t.graceTicks = t.ticks+1, min(t.graceTicks+1, limit)
 	}
-	if t.ticks < int(s.cfg.Timing.SilentAfter/s.cfg.Timing.Tick) {
+	if t.ticks < limit {
 		return true
 	}
 	to := unheard[t.handOvers%len(unheard)] // one of them may really be down

@@ -29,6 +29,8 @@ type dispute struct {
 	pred, succ chain.ReplicaID
 	// stalls is set if the fault has held up the chain for Limits.DisputeAfter.
 	stalls bool
+	// persists is set if the two have not reached each other for Limits.Patience.
+	persists bool
 }
 
 // disputes returns the disputes of a chain that complaints of one kind show, at most one for each link. Within a host,
@@ -61,6 +63,7 @@ func (p *planner) judge(c *Chain, kind chain.ReportKind, d *dispute) bool {
 	fromPred, predLasted := p.complaint(c, kind, d.pred, d.succ)
 	fromSucc, succLasted := p.complaint(c, kind, d.succ, d.pred)
 	d.stalls = max(predLasted, succLasted) >= p.obs.Limits.DisputeAfter
+	d.persists = max(predLasted, succLasted) >= p.obs.Limits.Patience
 	return fromPred || fromSucc
 }
 
@@ -89,7 +92,35 @@ func (p *planner) complaint(c *Chain, kind chain.ReportKind, from, about chain.R
 
 // evictUnreachable ends a stall between neighbours that cannot reach each other.
 func (p *planner) evictUnreachable(c *Chain) *ChangeChain {
-	return p.evict(c, chain.ReportUnreachable, "it and %s cannot reach each other")
+	const reason = "it and %s cannot reach each other"
+	if ch := p.evict(c, chain.ReportUnreachable, reason); ch != nil {
+		return ch
+	}
+	for _, d := range p.disputes(c, chain.ReportUnreachable) {
+		if r, other := p.blame(c, d); !r.IsZero() && d.persists && p.canSpare(c, []chain.ReplicaID{r}) {
+			return &ChangeChain{Kind: ChangeRemove, Replicas: []chain.ReplicaID{r}, Evicts: true, Reason: fmt.Sprintf(reason, other)}
+		}
+	}
+	return nil
+}
+
+// blame returns the side of a dispute that should leave although the chain then falls below min_ack, or zero. A stalled chain
+// cannot promote a joiner, so waiting would never end. The joiner shows whether the tail can reach a third host: evict has
+// dropped it otherwise.
+func (p *planner) blame(c *Chain, d dispute) (r, other chain.ReplicaID) {
+	isThird := func(id chain.StoreID) bool {
+		host := p.st.hostOf(id)
+		return host != p.st.hostOf(d.pred.Store) && host != p.st.hostOf(d.succ.Store)
+	}
+	wasDropped := func(e Eviction) bool { return e.Chain == c.Config.Chain && isThird(e.Store) }
+	switch joiners := c.Config.Syncing; {
+	case d.succ != c.Config.Tail():
+	case len(joiners) > 0 && isThird(joiners[0].Store):
+		return d.pred, d.succ
+	case len(joiners) == 0 && slices.ContainsFunc(p.obs.Evictions, wasDropped):
+		return d.succ, d.pred
+	}
+	return r, other
 }
 
 // evictSkewed ends a stall between neighbours whose clocks differ.

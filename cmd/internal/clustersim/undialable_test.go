@@ -89,3 +89,48 @@ func TestAnUndialableLeaderGivesWay(t *testing.T) {
 		f.check(p)
 	})
 }
+
+// Regression: after the restart of another host, the leader behind a firewall either kept its office, or stayed in chains that
+// had only one other member. Both stalled writes for good.
+func TestAnUndialableLeaderGivesWayAfterARestart(t *testing.T) {
+	for name, stop := range map[string]func(*Cluster) error{"stop": (*Cluster).Stop, "kill": (*Cluster).Kill} {
+		t.Run(name, func(t *testing.T) {
+			inFleet(t, Config{}, func(f *fleetTest) {
+				f.form(3)
+				leader := f.MachineOf(f.settle().Leader)
+				others := f.without(leader)
+				require.NoError(f.t, stop(others[0]))
+				f.Net.Firewall(leader.Node().Address)
+				require.NoError(f.t, others[0].Boot())
+				time.Sleep(2 * time.Minute)
+				require.False(f.t, leader.Process().Masters.Leads())
+				p := others[1].Process()
+				for id, c := range p.Map().Chains {
+					var members []*Cluster
+					for _, r := range c.Serving {
+						members = append(members, f.MachineOf(r.Store))
+					}
+					require.ElementsMatch(f.t, others, members, "chain %d", id)
+				}
+				require.Less(f.t, f.timeToServe(p), time.Second)
+				f.Net.Heal()
+				f.check(p)
+			})
+		})
+	}
+}
+
+// Regression: with the first heartbeat of a voter, the leader removed the hosts that had not redialed yet.
+func TestALeaderThatIsHeardAgainWaitsForAllNodes(t *testing.T) {
+	inFleet(t, Config{}, func(f *fleetTest) {
+		_, _, gateway := f.formWithSeparateMasters()
+		require.NoError(f.t, gateway.Operator.SetFactor(f.within(time.Minute), 3))
+		leader := f.MachineOf(f.settle().Leader)
+		before := leader.Process().Masters.Status().Version
+		f.Net.Firewall(leader.Node().Address)
+		time.Sleep(3 * time.Second)
+		f.Net.Heal()
+		time.Sleep(5 * time.Second)
+		require.Equal(f.t, before, leader.Process().Masters.Status().Version)
+	})
+}
