@@ -319,3 +319,19 @@ func TestAtMostOnceAndInOrderUnderFaults(t *testing.T) {
 		}
 	})
 }
+
+// Regression: the peer seemed reachable while the next dial tried its addresses.
+func TestAPeerWithManyAddressesStaysUnreachable(t *testing.T) {
+	withTLS(t, func(f *fixture) {
+		a, b := f.pair()
+		for _, address := range []string{"b", "x", "y", "z"} {
+			f.Block("a", address)
+			a.Learn(b.cfg.Self.Node, address)
+		}
+		for i := range 400 {
+			goCall(f.Context(), a, to("b", "echo"))
+			sleep(100 * time.Millisecond)
+			require.True(f, i < 200 || len(a.Unreachable()) == 1, "sample %d", i)
+		}
+	})
+}

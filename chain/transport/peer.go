@@ -95,7 +95,8 @@ func (e *Endpoint) Unreachable() (nodes []chain.NodeID) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for id, p := range e.peers {
-		if time.Since(p.failedAt) < unreachableFor {
+		// A dial fails only after its last address.
+		if time.Since(p.failedAt) < unreachableFor+time.Duration(len(p.addresses)-1)*e.cfg.DialTimeout {
 			nodes = append(nodes, id)
 		}
 	}
