@@ -42,6 +42,9 @@ func (w *storeWatch) heal(ctx context.Context, dir string) error {
 	srv := w.srv
 	srv.addingDir.Lock() // an operator may replace the store meanwhile
 	defer srv.addingDir.Unlock()
+	if !srv.Node.CanReopen(w.id) { // other stores may have failed during the wait
+		return nil
+	}
 	defer func() { w.backoff.record(time.Now()) }()
 	if err := srv.Identity.Revive(w.id); err != nil {
 		return err
