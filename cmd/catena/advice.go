@@ -62,6 +62,8 @@ type absence struct {
 	// directory cannot take its place now; empty if it can.
 	onlyCopy int
 	whyKeep  string
+	// outdated is admin.Store.Outdated.
+	outdated bool
 	// givenUpWrites is the number of chains of which it may have the only copies of writes that `catena force` gave up.
 	givenUpWrites int
 	// givenUpByRestore is set if a restore of the masters went on without the store.
@@ -132,6 +134,8 @@ const afterWait = ", unless another store has an older copy to update; after tha
 // the given time, or not at all if it is zero.
 func (c *absence) meaning(until time.Time) string {
 	switch {
+	case c.outdated:
+		return fmt.Sprintf("it has older copies of %d chains that are down: its return does not start them, but they may need it if the newer ones are lost", c.onlyCopy)
 	case c.onlyCopy > 0:
 		return fmt.Sprintf("it may have the only copy of %d chains, which are down without it", c.onlyCopy)
 	case c.stuck != "":

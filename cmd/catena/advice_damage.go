@@ -51,7 +51,7 @@ func damagedReadsAdvice(r *replacements, i int) string {
 	advice := countText(int64(s.Space.DamagedReads), "read", "reads") + " found damaged data on its disk"
 	order := "before this one is replaced, do not remove, empty or replace any other disk unless the advice about it says so: the others may have the only intact copies; "
 	if isVerifiedSinceDamage(s) {
-		advice += fmt.Sprintf("; all of it is repaired, and a scrub verified the whole store at %s; ", s.Scrub.LastEnded.Format(time.RFC3339))
+		advice += fmt.Sprintf("; all of it is repaired or deleted, and a scrub verified the whole store at %s; ", s.Scrub.LastEnded.Format(time.RFC3339))
 		order = "if you replace or remove any disk, begin with this one; "
 	} else {
 		advice += ", and more may be damaged: `catena scrub --wait` verifies all stores now; "

@@ -8,6 +8,7 @@ import (
 
 	"catena/chain"
 	"catena/cmd/internal/admin"
+	"catena/master/state"
 	"catena/objectd/store"
 )
 
@@ -129,7 +130,8 @@ func fullAdvice(s *admin.Store, f fullness) string {
 		parts = append(parts, fmt.Sprintf("quarantined copies take up to %s: %s", formatSize(s.Space.QuarantinedBytes), how))
 	}
 	if f.hasNoObjects {
-		parts = append(parts, fmt.Sprintf("deleting objects frees nothing here: it needs up to %s more free space, or a larger disk", formatSize(f.short+enoughRoom)))
+		parts = append(parts, fmt.Sprintf("deleting objects frees nothing here: it needs up to %s more free space, or a larger disk; "+
+			"to get copies, it also needs room for them, and at least %s to spare", formatSize(f.short+enoughRoom), formatSize(state.MinKept)))
 	} else if !noReserve {
 		parts = append(parts, f.deleteAdvice()...)
 		if f.allowsVersions {
@@ -162,6 +164,8 @@ func (f *fullness) effect(chains int, noReserve bool) string {
 	case f.lacksInodes:
 		return refuses + ", because its file system has too few free inodes, and deletes may stop soon: " +
 			"delete other files on its disk, or move them elsewhere; `df -i` counts inodes"
+	case noReserve && chains == 0:
+		return refuses + ", and its disk has almost no space left, so a master on it may stop: free some at once"
 	case noReserve:
 		return refuses + ", and its disk has almost no space left, so deletes, the masters, and after a restart also reads may stop: free some at once"
 	}

@@ -61,11 +61,10 @@ func (v *planView) summary() string {
 			text += fmt.Sprintf(" (%d running)", n)
 		}
 		text += fmt.Sprintf(", %s to copy", formatSize(p.Bytes))
-		if p.Basis != "" {
+		if obstacle := whyNoEstimate(v.status); obstacle != "" {
+			text += "; " + obstacle
+		} else if p.Basis != "" {
 			text += ": " + estimateText(p.Seconds, &admin.Copies{Rate: p.Rate, Basis: p.Basis})
-		}
-		if len(v.status.DamagedObjects) > 0 {
-			text += "\nit may take much longer: " + damageDelays
 		}
 	case slices.ContainsFunc(p.Stores, func(s admin.PlannedStore) bool { return s.ReplicasAfter < s.ReplicasNow }):
 		text = "nothing to copy; surplus replicas are removed"

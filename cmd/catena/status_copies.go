@@ -18,6 +18,8 @@ func printSummary(b *strings.Builder, st admin.Status, now time.Time) {
 	if !knowsChains(st) {
 		if st.Unwritable > 0 {
 			fmt.Fprintf(b, "data: OUTAGE: %s no writes until their members or the masters are back\n", countText(int64(st.Unwritable), "chain accepts", "chains accept"))
+		} else if st.Leader == "" {
+			b.WriteString("data: the copies cannot be counted until the masters have a leader\n")
 		}
 		return
 	}
@@ -68,7 +70,7 @@ func belowText(st admin.Status) string {
 	}
 	if st.TabletsBelow > 0 {
 		text := "names and small objects"
-		if st.TabletBytesBelow > 0 { // new tablets are not measured yet
+		if st.TabletBytesBelow > 0 && countDown(st) == 0 { // tablets that are new or down are not measured
 			text = fmt.Sprintf("about %s of %s", formatSize(st.TabletBytesBelow), text)
 		}
 		parts = append(parts, fmt.Sprintf("%s (%s)", countText(int64(st.TabletsBelow), "tablet", "tablets"), text))
@@ -97,6 +99,7 @@ func printCauses(b *strings.Builder, st admin.Status, now time.Time) {
 	}
 	if n := countDown(st); n > 0 {
 		fmt.Fprintf(b, "  %d of %d chains have no member that serves, so their objects cannot be read\n", n, st.Chains)
+		printNeededStores(b, st)
 	}
 	if n := countChainsBelow(st, 2); n > 0 && st.Factor > 1 {
 		fmt.Fprintf(b, "  AT RISK: %s at most one working copy; stop no other host or disk\n", countText(n, "chain has", "chains have"))
@@ -123,6 +126,19 @@ func printCauses(b *strings.Builder, st admin.Status, now time.Time) {
 	}
 }
 
+// printNeededStores names the stores that are away and have all writes of a chain that is down.
+func printNeededStores(b *strings.Builder, st admin.Status) {
+	var names []string
+	for _, s := range st.Stores {
+		if !s.Serves() && s.State != "replaced" && s.OnlyCopy > 0 && !s.Outdated {
+			names = append(names, fmt.Sprintf("%.8s (%s)", s.ID, location(st, s)))
+		}
+	}
+	if len(names) > 0 && slices.ContainsFunc(st.Stores, func(s admin.Store) bool { return s.Outdated }) {
+		fmt.Fprintf(b, "  first bring back store %s: these chains need their newest copies\n", strings.Join(names, ", "))
+	}
+}
+
 // isDegraded reports whether some data is known to have fewer copies than the factor.
 func isDegraded(st admin.Status) bool { return st.ChunksBelow > 0 || st.TabletsBelow > 0 }
 
@@ -139,6 +155,8 @@ func storeCause(st admin.Status, s admin.Store, now time.Time) string {
 		return "has failed"
 	case s.State != "absent":
 		return "does not respond"
+	case s.Outdated:
+		return "is absent; it has only older copies of the chains that are down, so its return does not start them"
 	case s.OnlyCopy > 0:
 		return "is absent, and may have the only copy of " + countOf(s.OnlyCopy, "chain") + ": waiting does not help, so bring it back"
 	case !s.WaitedUntil.After(now) || countUsable(st.Stores) < st.Factor:
@@ -197,6 +215,17 @@ func countChainsBelow(st admin.Status, members int) (n int64) {
 	return n
 }
 
+// whyNoEstimate returns why the copies may take much longer than their bytes need, or "".
+func whyNoEstimate(st admin.Status) string {
+	switch {
+	case len(brokenLinks(st)) > 0:
+		return "no estimate while nodes cannot reach each other"
+	case len(st.DamagedObjects) > 0:
+		return "no estimate while objects are damaged: " + damageDelays
+	}
+	return ""
+}
+
 // damageDelays explains why copies may not end while objects are damaged.
 const damageDelays = "chains with damaged data keep all their stores until it is repaired, or --release-grace after its deletion"
 
@@ -209,12 +238,11 @@ func printCopies(b *strings.Builder, st admin.Status) {
 		}
 		return
 	}
+	obstacle := whyNoEstimate(st)
 	switch {
 	case c.Repairs+c.Moves == 0:
-	case len(brokenLinks(st)) > 0:
-		fmt.Fprintf(b, "copies: %s; no estimate while nodes cannot reach each other\n", workText(c))
-	case len(st.DamagedObjects) > 0:
-		fmt.Fprintf(b, "copies: %s, %s left; no estimate: %s\n", workText(c), formatSize(c.BytesLeft), damageDelays)
+	case obstacle != "":
+		fmt.Fprintf(b, "copies: %s; %s\n", workText(c), obstacle)
 	case c.BytesLeft == 0: // a store with an older replica lacks only what has changed, which is known once its copy begins
 		fmt.Fprintf(b, "copies: %s, with nothing to copy as far as is known; the list of chains below says what they do\n", workText(c))
 	default:
@@ -224,7 +252,7 @@ func printCopies(b *strings.Builder, st admin.Status) {
 	if n := countChainsBelow(st, st.Factor) - int64(c.Repairs+c.Moves); n > 0 && c.Repairs > 0 && isDegraded(st) {
 		fmt.Fprintf(b, "  that leaves at least %s below the factor; the list of chains below says why\n", countText(n, "chain", "chains"))
 	}
-	if c.Repairs > 0 && c.Moves > 0 && c.RepairSeconds > 0 && repair.Basis(c.Basis) != repair.Measuring {
+	if obstacle == "" && c.Repairs > 0 && c.Moves > 0 && c.RepairSeconds > 0 && repair.Basis(c.Basis) != repair.Measuring {
 		fmt.Fprintf(b, "  the repairs come first, and take about %s\n", aboutTime(c.RepairSeconds))
 	}
 	if c.Stopped > 0 {

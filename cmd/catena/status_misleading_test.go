@@ -296,11 +296,13 @@ func TestNoRepairIsPromisedWithoutAStoreForIt(t *testing.T) {
 
 // A drain showed "about a second" for as long as a chunk had no intact copy.
 func TestCopiesHaveNoEstimateWhileObjectsAreDamaged(t *testing.T) {
-	st := admin.Status{CopySeconds: 1, Copies: &admin.Copies{Moves: 1, BytesLeft: 1}, DamagedObjects: make([]admin.DamagedObject, 1)}
+	st := admin.Status{CopySeconds: 1, Copies: &admin.Copies{Repairs: 1, RepairSeconds: 1, Moves: 1, BytesLeft: 1}, DamagedObjects: make([]admin.DamagedObject, 1)}
 	var b strings.Builder
 	printCopies(&b, st)
-	require.Contains(t, b.String(), "no estimate: chains with damaged data")
+	require.Contains(t, b.String(), "no estimate while objects are damaged")
 	require.NotContains(t, b.String(), "a second")
+	plan := planView{status: st, plan: admin.Plan{Moves: make([]admin.Move, 1), Seconds: 1, Basis: "measured"}}
+	require.NotContains(t, plan.summary(), "a second")
 }
 
 func TestCancelReportsThatNothingWasDrained(t *testing.T) {
@@ -328,4 +330,21 @@ func TestStatusNamesTheFullDiskOfAMaster(t *testing.T) {
 	var b strings.Builder
 	printNodes(&b, admin.Status{Nodes: nodesOf(st, &clusterView{nodes: map[chain.NodeID]*nodeView{id: {MasterDiskFull: true}}})})
 	require.Contains(t, b.String(), "on host m1 is FULL")
+}
+
+// The operator was sent to the host that had left its chains first, although its return changed nothing.
+func TestStatusNamesTheStoresThatEndAnOutage(t *testing.T) {
+	st := &master.Status{Leader: chain.StoreID{9}, Stores: make([]master.StoreStatus, 2), Below: []master.ChainStatus{{Down: true}}}
+	for i := range st.Stores {
+		s := &st.Stores[i]
+		s.ID, s.State, s.OnlyCopy, s.Away = chain.StoreID{byte(i + 1)}, chain.StoreFailed, 1, &master.Away{}
+	}
+	st.Below[0].Config.Recoverable = []chain.ReplicaID{{Store: st.Stores[1].ID}}
+	out := admin.Status{Stores: storesOf(st, &clusterView{}, nil, nil), Trouble: []admin.Chain{{Down: true}}}
+	require.Contains(t, out.Stores[0].Next, "its return does not start them")
+	require.Contains(t, out.Stores[0].Next, "do not empty or replace its directory")
+	require.Contains(t, out.Stores[1].Next, "which are down without it")
+	var b strings.Builder
+	printCauses(&b, out, time.Now())
+	require.Contains(t, b.String(), "first bring back store 02000000 ():")
 }

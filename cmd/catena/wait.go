@@ -214,8 +214,8 @@ func (w *waiter) show() {
 	}
 	eta := "stalled"
 	switch {
-	case len(st.DamagedObjects) > 0:
-		eta = "no estimate while objects are damaged"
+	case whyNoEstimate(st) != "":
+		eta, _, _ = strings.Cut(whyNoEstimate(st), ":")
 	case st.CopySeconds > 0:
 		eta = "about " + aboutTime(st.CopySeconds)
 	}

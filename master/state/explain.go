@@ -197,6 +197,7 @@ func (p *planner) noCandidate(c *Chain) string {
 		return fmt.Sprintf("waiting for other chains to be filled: at most %d at a time to one store and %d from one store", p.obs.Limits.JoinsPerTarget, p.obs.Limits.JoinsPerSource)
 	}
 	var full, held, small, ready []string
+	roomAdvice := "deleting objects cannot make enough room there: add a larger disk, or move other files off that one"
 	for _, s := range p.st.Stores {
 		member := slices.ContainsFunc(c.Config.Serving, func(r chain.ReplicaID) bool { return r.Store == s.ID })
 		switch h := p.obs.Stores[s.ID]; {
@@ -207,6 +208,9 @@ func (p *planner) noCandidate(c *Chain) string {
 			full = append(full, s.ID.String()[:8])
 		case !p.room.mayHold(&p.obs, c, s):
 			small = append(small, s.ID.String()[:8])
+			if p.roomWithoutObjects(s) > MinKept {
+				roomAdvice = "add a disk, or delete objects"
+			}
 		case p.obs.isStable(p.st, s.ID):
 			ready = append(ready, s.ID.String()[:8])
 		default:
@@ -224,12 +228,23 @@ func (p *planner) noCandidate(c *Chain) string {
 	case len(ready) > 0:
 		return "the chain has no vacancy for another copy; store " + strings.Join(ready, ", ") + " can take one as soon as it has"
 	case len(small) > 0:
-		return fmt.Sprintf("its copy of %d MiB would nearly fill store %s, which keeps at least %d MiB free for writes; add a disk, or delete objects",
-			(p.obs.Estimates[c.Config.Chain]+1<<20-1)>>20, strings.Join(small, ", "), minSpare/2>>20)
+		return fmt.Sprintf("its copy of %d MiB would nearly fill store %s, which keeps at least %d MiB free for writes; %s",
+			(p.obs.Estimates[c.Config.Chain]+1<<20-1)>>20, strings.Join(small, ", "), MinKept>>20, roomAdvice)
 	case len(full) > 0:
 		return "store " + strings.Join(full, ", ") + " is full and accepts no copies"
 	}
 	return "every live store already has a copy: bring back a lost store or add a new one, unless the server is repairing one"
+}
+
+// roomWithoutObjects returns the free space of a store if all replicas on its disk were empty.
+func (p *planner) roomWithoutObjects(s *Store) int64 {
+	free := p.room.free[s.ID]
+	for _, o := range p.st.Stores {
+		if o.Domain == s.Domain {
+			free += p.room.total[o.ID] - p.room.free[o.ID]
+		}
+	}
+	return free
 }
 
 // holdNote describes the hold of a store.

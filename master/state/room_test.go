@@ -319,3 +319,17 @@ func TestUnneededCopiesMakeRoom(t *testing.T) {
 	}
 	require.Positive(t, discards())
 }
+
+// Regression: an operator deleted all objects, although the new disk was too small even for empty chains.
+func TestDeletingIsNotAdvisedForADiskThatIsTooSmall(t *testing.T) {
+	s := scene(t, 3, 3)
+	c, members := s.cfg(1), []chain.ReplicaID{rep(1, 1), rep(2, 1)}
+	c.Serving, c.Settled, c.Recoverable = members, members, members
+	why := func(free int64) string {
+		obs := s.observed(nil)
+		obs.Stores[sid(3)], obs.Sizes, obs.Estimates = Health{Alive: true, Free: free}, nil, map[chain.ChainID]int64{1: 100 * mib}
+		return newPlanner(s.st, obs).noCandidate(s.st.Chain(1))
+	}
+	require.Contains(t, why(MinKept+mib), "or delete objects")
+	require.Contains(t, why(MinKept-mib), "deleting objects cannot make enough room")
+}
