@@ -174,3 +174,11 @@ func TestAnotherPathOnAMissingDiskPreventsANewCluster(t *testing.T) {
 		s.Close()
 	}
 }
+
+// Regression: a directory in memory was refused because "no file system is mounted at /".
+func TestAMountBelowADiskDoesNotMakeThatDiskMissing(t *testing.T) {
+	cfg := Config{StateDir: t.TempDir()}.withDefaults()
+	was := HostRecord{Path: "/data", Cluster: id(1000), Mount: onDisk("/", "/data")}
+	require.NoError(t, cfg.writeHostFile(hostFolder, hostFile(was.Path), hostKind(), was))
+	require.Zero(t, cfg.findMissingDisk("/memory/d", Mount{Point: "/memory", FS: "tmpfs", Inner: "/d", InMemory: true}))
+}
