@@ -702,7 +702,8 @@ func TestStatusBeginsWithAnOutage(t *testing.T) {
 	require.Contains(t, b.String(), "masters: 0 of 3 voters ready, NO LEADER: reads and writes are down in 45 of 45 chains until ")
 	b.Reset()
 	require.NoError(t, printStatus(&b, admin.Status{Cluster: "c1", VotersWanted: 3}, false)) // there never was a leader
-	require.Contains(t, b.String(), "cluster c1, no map yet\nmasters: 0 of 3 voters ready, NO LEADER: nothing can be read or written until ")
+	require.Contains(t, b.String(), "cluster c1, no map yet\ndata: the copies cannot be counted until the masters have a leader\n"+
+		"masters: 0 of 3 voters ready, NO LEADER: nothing can be read or written until ")
 	require.Equal(t, "nothing can be read or written until the masters have a leader", stuckChains(&master.Status{}))
 }
 
