@@ -31,9 +31,9 @@ func (r *dataReplica) do(effect data.Effect) {
 		r.reserve(e.Header)
 		end()
 	case data.WriteFrame:
-		r.disk.begin()
+		end := r.disk.frames.Begin()
 		r.writeFrame(e)
-		r.disk.end()
+		end()
 	case data.PersistSeal:
 		seal := st.SealCold
 		if cfg := r.config(); cfg.Reader(e.Header.ID) == r.addr.replica {

@@ -56,9 +56,9 @@ type disk struct {
 	closeErr  error
 	// begun and finished count the calls that change or probe the disk: see watch.
 	begun, finished atomic.Int64
-	// reserves measures reservations of space. They usually need no call to the disk, and would hide that
-	// writes hang.
-	reserves vfs.Calls
+	// reserves measures reservations of space, and frames the calls of WriteFrame. Both usually return without a call
+	// to the disk, and would hide that writes hang.
+	reserves, frames vfs.Calls
 	// queries is the number of queries in progress.
 	queries atomic.Int64
 	// starvedRounds counts the full rounds since the log last had space. Only the disk's

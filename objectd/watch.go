@@ -36,7 +36,7 @@ func (s *stall) check(finished int64, busy bool) int {
 // stalls tracks the calls that change or probe a disk, its reads, and the queries of its free space. A
 // disk may hang for only one of them.
 type stalls struct {
-	changes, reserves, reads, queries stall
+	changes, reserves, frames, directWrites, reads, queries stall
 	// inaccessible is the number of checks in a row during which the directory was inaccessible.
 	inaccessible int
 }
@@ -58,9 +58,13 @@ func (s *stalls) check(d *disk) int {
 		*s = stalls{}
 		return 0
 	}
-	finished := d.finished.Load()
-	changes := s.changes.check(finished, d.begun.Load() != finished && !d.st.WaitingForSpace())
-	return max(changes, s.reserves.check(d.reserves.Ended()), s.reads.check(d.st.ReadsEnded()), s.queries.check(d.st.QueriesEnded()))
+	finished, hasSpace := d.finished.Load(), !d.st.WaitingForSpace()
+	frames, isWriting := d.frames.Ended()
+	return max(
+		s.changes.check(finished, d.begun.Load() != finished && hasSpace), s.frames.check(frames, isWriting && hasSpace),
+		s.reserves.check(d.reserves.Ended()), s.directWrites.check(d.st.DirectWritesEnded()),
+		s.reads.check(d.st.ReadsEnded()), s.queries.check(d.st.QueriesEnded()),
+	)
 }
 
 // watch fails disks that hang. It keeps running until Stop is done, so that a disk which

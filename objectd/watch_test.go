@@ -138,6 +138,39 @@ func TestReservationsDoNotHideThatADiskHangs(t *testing.T) {
 	})
 }
 
+// Frames are only queued for their writes. Each counted as progress, so a disk that hung stayed in use while uploads arrived.
+func TestFramesDoNotHideThatADiskHangs(t *testing.T) {
+	bubbletest.Run(t, func(t *testing.T) {
+		h := newHost(t, 3)
+		h.segmentSize = 16 << 20
+		begin, end := h.hangIn(1, vfs.OpWrite)
+		n := h.start()
+		n.SetMap(chainsOn(1, 1, on(0), on(1), on(2)))
+		waitForDataChain(t, n, on(0))
+		const size, frame = chain.LargeChunk, chain.MaxFrame
+		upload := func(i byte) {
+			hdr := data.Header{ID: chain.ChunkID{Blob: chain.BlobID{i}}, Size: size}
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			if n.OpenChunk(ctx, dataChain, on(0), chain.Epoch{N: 1}, hdr) == nil {
+				_ = n.WriteChunk(ctx, dataChain, on(0), hdr.ID, 0, make([]byte, frame))
+			}
+		}
+		upload(1) // creates a segment
+		time.Sleep(time.Second)
+		begin()
+		for i := range byte(10) {
+			upload(i + 2)
+			time.Sleep(2 * time.Second)
+		}
+		failure := h.master.failure(disk1(1))
+		end()
+		h.stop()
+		synctest.Wait()
+		require.ErrorIs(t, failure, ErrHung)
+	})
+}
+
 // Without requests, a dead disk used to count as live.
 func TestIdleDiskFails(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 
 	"catena/objectd/store/internal/format"
 	"catena/objectd/store/internal/storeerr"
+	"catena/objectd/vfs"
 )
 
 // Writes of large chunks bypass the page cache. That takes less CPU time, and a backup does not evict the index or the
@@ -34,6 +35,8 @@ type directWrites struct {
 	// queued holds a token for each frame that is not written yet, and inFlight one for each write.
 	queued, inFlight chan struct{}
 	running          sync.WaitGroup
+	// calls measures the writes.
+	calls vfs.Calls
 }
 
 func (d *directWrites) init() {
@@ -124,7 +127,10 @@ func (s *Store) writeLoop(oc *openChunk) {
 
 // writeQueued writes frames and releases their bytes.
 func (s *Store) writeQueued(oc *openChunk, frames []queuedFrame) {
-	if err := oc.writeDirect(frames); err != nil {
+	end := s.direct.calls.Begin()
+	err := oc.writeDirect(frames)
+	end()
+	if err != nil {
 		s.failure.Fail("write chunk", err)
 		return
 	}

@@ -43,6 +43,9 @@ func (s *Store) DiskWait() time.Duration { return max(s.log.DiskWait(), s.reads.
 // ReadsEnded returns the progress of the disk's oldest reads: see vfs.Calls.OldestEnded.
 func (s *Store) ReadsEnded() (n int64, busy bool) { return s.reads.OldestEnded() }
 
+// DirectWritesEnded returns the progress of the writes that WriteFrame has only queued: see vfs.Calls.Ended.
+func (s *Store) DirectWritesEnded() (n int64, busy bool) { return s.direct.calls.Ended() }
+
 // SetSlow sets the metric that tells whether the disk is slow. Only the caller can judge that, because
 // it depends on the other disks.
 func (s *Store) SetSlow(slow bool) {
