@@ -97,6 +97,9 @@ func onDevice(stores []admin.Store, sp *admin.Space) (sum admin.Space) {
 // hasRoomAgain reports whether a store that counts as full accepts new objects.
 func hasRoomAgain(s admin.Store) bool { return s.Space != nil && s.Space.Free > enoughRoom }
 
+// lacksRoom reports whether a store that is up refuses new objects.
+func lacksRoom(s admin.Store) bool { return s.Full && s.Alive && !hasRoomAgain(s) }
+
 // fullAdvice returns what a full store means and how to make room.
 func fullAdvice(s *admin.Store, f fullness) string {
 	if hasRoomAgain(*s) {

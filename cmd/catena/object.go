@@ -157,6 +157,9 @@ func damagedKeysText(damaged []admin.DamagedObject, resolved bool) string {
 			continue
 		}
 		fmt.Fprintf(&b, "  %s %q\n", cmp.Or(o.Bucket, "bucket with id "+o.BucketID), o.Key)
+		if slices.Equal(o.VersionIDs, []string{"null"}) { // as in most buckets, and it would double the list
+			continue
+		}
 		for _, id := range o.VersionIDs {
 			fmt.Fprintf(&b, "    version %s\n", printable(id, ""))
 		}

@@ -72,6 +72,8 @@ func (v *planView) summary() string {
 		text = "nothing can move now"
 	case v.change.title == "" && isDegraded(v.status):
 		text = "nothing moves now, although copies are missing; `catena status` says what the masters wait for"
+	case v.change.title == "" && v.status.Below > v.status.Confirming:
+		text += ", although chains are below the factor; `catena status` says what they wait for"
 	}
 	if p.NewChains > 0 {
 		text += "; " + countOf(p.NewChains, "new data chain")

@@ -34,7 +34,11 @@ func printSummary(b *strings.Builder, st admin.Status, now time.Time) {
 		printCauses(b, st, now)
 	}
 	printStalledDisks(b, st.Stores)
-	if st.Full > 0 {
+	switch {
+	case st.Full == 0:
+	case !slices.ContainsFunc(st.Stores, lacksRoom) && slices.ContainsFunc(st.Stores, func(s admin.Store) bool { return s.Full && s.Alive }):
+		b.WriteString("space: the full stores have room again; they count as full for up to 10 seconds more\n")
+	default:
 		fmt.Fprintf(b, "space: FULL: %d of %d chains refuse new objects, so uploads can fail, although small ones may fit; see the advice about the full stores\n", st.Full, st.Chains)
 	}
 	printCopies(b, st)

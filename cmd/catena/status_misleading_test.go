@@ -348,3 +348,15 @@ func TestStatusNamesTheStoresThatEndAnOutage(t *testing.T) {
 	printCauses(&b, out, time.Now())
 	require.Contains(t, b.String(), "first bring back store 02000000 ():")
 }
+
+// The summary said that chains refuse new objects, and the advice about their store that it accepts them.
+func TestTheSummaryAgreesThatAStoreHasRoomAgain(t *testing.T) {
+	summary := func(free int64) string {
+		var b strings.Builder
+		store := admin.Store{State: "live", Alive: true, Full: true, Space: &admin.Space{Free: free}}
+		printSummary(&b, admin.Status{Chains: 45, Full: 45, Stores: []admin.Store{store}}, time.Now())
+		return b.String()
+	}
+	require.Contains(t, summary(0), "FULL")
+	require.Contains(t, summary(enoughRoom+1), "have room again")
+}

@@ -121,7 +121,6 @@ func printSpace(b *strings.Builder, st admin.Status) {
 		devices = "1 device"
 	}
 	note := "each replica of an object takes its full size"
-	lacksRoom := func(s admin.Store) bool { return s.Full && s.Alive && !hasRoomAgain(s) }
 	if st.Full > 0 && slices.ContainsFunc(st.Stores, lacksRoom) {
 		note = fmt.Sprintf("%d of %d chains cannot use it while a store is full", st.Full, st.Chains)
 	}
