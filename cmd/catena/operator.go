@@ -51,7 +51,7 @@ func (o *operator) Status(ctx context.Context) (admin.Status, error) {
 		MapVersion: st.Version, Factor: int(st.Factor), Tablets: st.Tablets, DataChains: st.DataChains,
 		Chains: st.Chains, Below: st.BelowFactor, Confirming: st.Confirming, Above: st.AboveFactor,
 		Unwritable: st.Unwritable, Full: st.Refusing, SharingHost: st.SharingHost,
-		Masters: mastersOf(&st), Trouble: []admin.Chain{}, Plan: planLines(st.Plan), PlanNotes: st.Notes, Forced: []admin.Forced{},
+		Masters: mastersOf(&st, views), Trouble: []admin.Chain{}, Plan: planLines(st.Plan), PlanNotes: st.Notes, Forced: []admin.Forced{},
 		Host: network.HostName(srv.Config), Node: optionalID(views.self), Nodes: nodesOf(&st, views), Feature: st.Feature, Leader: optionalID(st.Leader),
 	}
 	if rec := srv.Identity.Record(); !rec.Shared { // otherwise the recorded voters are not those of the masters
@@ -84,9 +84,9 @@ func (o *operator) Status(ctx context.Context) (admin.Status, error) {
 }
 
 // mastersOf returns the voters, and the stores that could become one.
-func mastersOf(st *master.Status) []admin.Master {
+func mastersOf(st *master.Status, views *clusterView) []admin.Master {
 	out := []admin.Master{}
-	for _, v := range st.Voters {
+	for _, v := range withDeadVoters(st, views) {
 		works := slices.ContainsFunc(st.Stores, func(s master.StoreStatus) bool { return s.ID == v.Store && storeState(&s) == "live" })
 		if v.Role != master.RoleSpare || works || st.Leader.IsZero() { // only a leader knows which stores work
 			out = append(out, admin.Master{Store: v.Store.String(), Node: optionalID(v.Node), Role: v.Role, Reason: v.Reason})

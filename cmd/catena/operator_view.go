@@ -11,6 +11,7 @@ import (
 	"catena/chain"
 	"catena/cmd/internal/admin"
 	"catena/cmd/internal/identity"
+	"catena/master"
 	"catena/objectd"
 	"catena/objectd/expiry"
 	"catena/objectd/gc"
@@ -34,6 +35,8 @@ type nodeView struct {
 	Unreachable []chain.NodeID
 	// MasterDiskFull is set if it has a master but no stores, and a directory has less than minMasterSpace.
 	MasterDiskFull bool
+	// DeadVoters has its voters that have stopped. Without a leader, other nodes may not know of them.
+	DeadVoters []master.VoterStatus
 	// Awaited is set if so many disks hang that the node waits for them.
 	Awaited bool
 	// Release is the space of the deleted objects that the node removes, or nil if it removes none. Freeing is set if it
@@ -122,36 +125,16 @@ type diskSpace struct {
 
 // measure returns the space on the disks that respond within measureTimeout.
 func (srv *server) measure(ctx context.Context) diskSpace {
+	if srv.Node == nil {
+		return diskSpace{masterDiskFull: srv.isMasterDiskFull(ctx)}
+	}
 	ctx, cancel := context.WithTimeout(ctx, measureTimeout)
 	defer cancel()
-	if srv.Node == nil {
-		return diskSpace{masterDiskFull: srv.Masters != nil && lacksSpace(ctx, srv.fs, srv.Identity.Dirs())}
-	}
 	// The release rows are read first, because a disk that hangs takes Stats the whole time.
 	released := srv.pendingRelease(ctx)
 	return diskSpace{
 		space: srv.Node.Stats(ctx), pendingRelease: released, slow: srv.Node.Slow(),
 		hanging: srv.Node.Hanging(), awaited: srv.Node.AwaitsDisks(), inaccessible: srv.Node.Inaccessible(),
-	}
-}
-
-// minMasterSpace is the free space below which the log and the snapshots of a master may soon fail.
-const minMasterSpace = 16 << 20
-
-// lacksSpace reports whether a directory has less than minMasterSpace. It returns false if ctx ends first.
-func lacksSpace(ctx context.Context, files vfs.FS, dirs []string) bool {
-	found := make(chan bool, 1)
-	go func() {
-		found <- slices.ContainsFunc(dirs, func(dir string) bool {
-			u, err := files.Usage(dir)
-			return err == nil && u.Total > 0 && u.Available < minMasterSpace
-		})
-	}()
-	select {
-	case lacks := <-found:
-		return lacks
-	case <-ctx.Done():
-		return false
 	}
 }
 
@@ -173,6 +156,7 @@ func (srv *server) viewOf(m diskSpace) *nodeView {
 		Stores: map[chain.StoreID]storeView{}, Ignored: ignoredDirs(srv.Identity.Plan()), StateDirError: firstLine(srv.Identity.StateDirError()),
 		Awaited: m.awaited, Release: m.pendingRelease, HasLeader: srv.HasLeader(), MasterDiskFull: m.masterDiskFull,
 	}
+	v.DeadVoters = srv.deadVoters()
 	if srv.network != nil {
 		v.Unreachable = srv.network.Endpoint.Unreachable()
 	}

@@ -284,6 +284,16 @@ func (srv *server) addStores(cfg *wiring.Config) error {
 	return nil
 }
 
+// flagGauge returns a gauge that is 1 while a condition holds, and 0 otherwise.
+func flagGauge(name, help string, holds func() bool) prometheus.GaugeFunc {
+	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 {
+		if holds() {
+			return 1
+		}
+		return 0
+	})
+}
+
 // startStores opens the stores and makes the server ready.
 func (srv *server) startStores(context.Context) error {
 	if srv.has(chain.RoleStore) {
@@ -292,14 +302,11 @@ func (srv *server) startStores(context.Context) error {
 	if err := srv.StartStores(); err != nil {
 		return err
 	}
-	srv.Metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "catena_node_disks_awaited", Help: "1 while so many disks hang or are inaccessible that requests wait for them.",
-	}, func() float64 {
-		if srv.awaitsDisks() {
-			return 1
-		}
-		return 0
-	}))
+	srv.Metrics.MustRegister(
+		flagGauge("catena_node_disks_awaited", "1 while so many disks hang or are inaccessible that requests wait for them.", srv.awaitsDisks),
+		flagGauge("catena_node_master_disk_full", "1 if the node has a master but no stores, and less than 16 MiB are free on its disk.",
+			func() bool { return srv.isMasterDiskFull(context.Background()) }),
+	)
 	if srv.network != nil {
 		srv.serveView()
 		srv.serveAdd()

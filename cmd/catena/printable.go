@@ -25,6 +25,9 @@ func (v *nodeView) cleanTexts() {
 		}
 	}
 	clean(&v.StateDirError, &v.Expiry.Error, &v.AuditLogError)
+	for i := range v.DeadVoters {
+		clean(&v.DeadVoters[i].Reason)
+	}
 	for i := range v.Ignored {
 		clean(&v.Ignored[i].Path, &v.Ignored[i].Reason)
 	}

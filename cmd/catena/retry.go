@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"catena/cmd/internal/admin"
@@ -67,6 +68,9 @@ func checkAwaited(st admin.Status, ignoreDamage bool) error {
 	}
 	if links := brokenLinks(st); len(links) > 0 {
 		return unhealthyError(links[0])
+	}
+	if i := slices.IndexFunc(st.Nodes, func(n admin.Node) bool { return n.MasterDiskFull }); i >= 0 {
+		return unhealthyError("the disk of the master on host " + st.Nodes[i].Host + " is full")
 	}
 	if st.Full > 0 { // a server whose disks are all full does not start again
 		return unhealthyError(fmt.Sprintf("%d of %d chains refuse new objects, because disks are full", st.Full, st.Chains))

@@ -224,6 +224,8 @@ func whyNoEstimate(st admin.Status) string {
 	switch {
 	case len(brokenLinks(st)) > 0:
 		return "no estimate while nodes cannot reach each other"
+	case countDown(st) > 0:
+		return "no estimate while chains are down"
 	case len(st.DamagedObjects) > 0:
 		return "no estimate while objects are damaged: " + damageDelays
 	}
@@ -254,7 +256,7 @@ func printCopies(b *strings.Builder, st admin.Status) {
 	}
 	// Status.Below also counts chains that have all members, but await their confirmation.
 	if n := countChainsBelow(st, st.Factor) - int64(c.Repairs+c.Moves); n > 0 && c.Repairs > 0 && isDegraded(st) {
-		fmt.Fprintf(b, "  that leaves at least %s below the factor; the list of chains below says why\n", countText(n, "chain", "chains"))
+		fmt.Fprintf(b, "  with the present stores and free space, that leaves at least %s below the factor\n", countText(n, "chain", "chains"))
 	}
 	if obstacle == "" && c.Repairs > 0 && c.Moves > 0 && c.RepairSeconds > 0 && repair.Basis(c.Basis) != repair.Measuring {
 		fmt.Fprintf(b, "  the repairs come first, and take about %s\n", aboutTime(c.RepairSeconds))

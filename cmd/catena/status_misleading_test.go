@@ -62,9 +62,9 @@ func TestAFailedStoreIsNoSpareMaster(t *testing.T) {
 		st.Stores[i].ID, st.Stores[i].State = id, chain.StoreLive
 		st.Voters = append(st.Voters, master.VoterStatus{Store: id, Role: role})
 	}
-	require.Len(t, mastersOf(&st), 3)
+	require.Len(t, mastersOf(&st, &clusterView{}), 3)
 	st.Stores[2].Broken = true
-	require.Len(t, mastersOf(&st), 2)
+	require.Len(t, mastersOf(&st, &clusterView{}), 2)
 }
 
 // The summary looked healthy while every upload failed.
@@ -359,4 +359,16 @@ func TestTheSummaryAgreesThatAStoreHasRoomAgain(t *testing.T) {
 	}
 	require.Contains(t, summary(0), "FULL")
 	require.Contains(t, summary(enoughRoom+1), "have room again")
+}
+
+// Two voters had died of full disks. A gateway showed all nodes as alive, and only the advice to restore a backup was left.
+func TestAGatewayShowsDeadVotersWithoutALeader(t *testing.T) {
+	id := chain.NodeID{1}
+	dead := master.VoterStatus{Store: chain.StoreID{2}, Role: master.RoleDead, Reason: "no space left on device"}
+	st := &master.Status{Nodes: []master.NodeStatus{{Node: chain.Node{ID: id, Host: "m1"}}}}
+	views := &clusterView{nodes: map[chain.NodeID]*nodeView{id: {DeadVoters: []master.VoterStatus{dead}}}}
+	var b strings.Builder
+	printClusterMasters(&b, admin.Status{Nodes: nodesOf(st, views), Masters: mastersOf(st, views)})
+	require.Contains(t, b.String(), "dead      02000000 on m1 (no space left on device)")
+	require.Contains(t, b.String(), "fix this error and restart its node")
 }

@@ -37,7 +37,7 @@ func printNodes(b *strings.Builder, st admin.Status) {
 			fmt.Fprintf(b, "  cannot reach node %.8s on host %s: %s\n", n.ID, n.Host, n.Error)
 		}
 		if n.MasterDiskFull {
-			fmt.Fprintf(b, "  the disk of node %.8s on host %s is FULL: its master stops once it cannot write its log; free some space there\n", n.ID, n.Host)
+			fmt.Fprintf(b, "  the disk of node %.8s on host %s is FULL: its master stops once it cannot write its log; free some space there, and restart it if it is dead\n", n.ID, n.Host)
 		}
 		if len(n.Ignored) > 0 || n.StateDirError != "" {
 			fmt.Fprintf(b, "  on host %s:\n", n.Host)
@@ -73,7 +73,7 @@ func printClusterMasters(b *strings.Builder, st admin.Status) {
 	switch {
 	case st.Leader == "":
 		b.WriteString("masters: NO LEADER: chains cannot change their members until this node reaches most voters; a chain serves only if all its members run\n" +
-			"  bring the absent nodes and failed disks back; only if most voters are lost for good, and no restore runs on another node, see `catena restore --help`\n")
+			"  bring the absent nodes, failed disks and dead voters back; only if most voters are lost for good, and no restore runs on another node, see `catena restore --help`\n")
 	case st.VotersReady < st.VotersWanted:
 		fmt.Fprintf(b, "masters: %d of %d voters ready; do not stop a node with a working voter until all are ready\n", st.VotersReady, st.VotersWanted)
 		b.WriteString(drainedVoterAdvice(st))
