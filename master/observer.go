@@ -87,7 +87,7 @@ type observer struct {
 	evictions  []state.Eviction
 	// inUse is state.Observed.InUse.
 	inUse map[chain.StoreID]bool
-	// weights provides state.Observed.Weights.
+	// weights holds the sizes of data chains steady during a change.
 	weights weights
 	// epochs has the newest epoch of each index chain that is moving.
 	epochs map[chain.ChainID]seenEpoch

@@ -39,16 +39,17 @@ func (s *Server) unheardVoters(servers []raft.Server) []raft.Server {
 func (s *Server) yieldIfUnheard(leader *voter, isTick bool) bool {
 	unheard, t := s.unheardVoters(leader.servers()), &s.unheard
 	if len(unheard) == 0 {
-		if t.ticks = 0; isTick && t.graceTicks > 0 {
+		t.ticks = 0
+		if isTick && t.graceTicks > 0 {
 			t.graceTicks--
 		}
 		return t.graceTicks > 0
 	}
-	limit := int(s.cfg.Timing.SilentAfter / s.cfg.Timing.Tick)
+	maxTicks := int(s.cfg.Timing.SilentAfter / s.cfg.Timing.Tick)
 	if isTick {
-		t.ticks, t.graceTicks = t.ticks+1, min(t.graceTicks+1, limit)
+		t.ticks, t.graceTicks = t.ticks+1, min(t.graceTicks+1, maxTicks)
 	}
-	if t.ticks < limit {
+	if t.ticks < maxTicks {
 		return true
 	}
 	to := unheard[t.handOvers%len(unheard)] // one of them may really be down

@@ -20,14 +20,14 @@ type weights struct {
 	until chain.Instant
 }
 
-// update returns state.Observed.Weights, given the current sizes.
+// update returns the current sizes, with those of data chains replaced by the held ones.
 func (w *weights) update(st *state.State, sizes map[chain.ChainID]int64, now chain.Instant) map[chain.ChainID]int64 {
 	for _, c := range st.Chains {
 		if c.Config.Kind == chain.KindData && len(c.Config.Syncing) > 0 {
 			w.until = now + chain.Instant(weightsHold)
 		}
 	}
-	if w.held == nil || now >= w.until || w.isOutdated(sizes) {
+	if w.held == nil || now >= w.until || w.hasDrifted(sizes) {
 		w.held = map[chain.ChainID]int64{}
 	}
 	for _, c := range st.Chains {
@@ -42,8 +42,8 @@ func (w *weights) update(st *state.State, sizes map[chain.ChainID]int64, now cha
 	return out
 }
 
-// isOutdated reports whether the chains have changed by more than a quarter of their size.
-func (w *weights) isOutdated(sizes map[chain.ChainID]int64) bool {
+// hasDrifted reports whether the chains have changed by more than a quarter of their size.
+func (w *weights) hasDrifted(sizes map[chain.ChainID]int64) bool {
 	var total, changed int64
 	for id, held := range w.held {
 		total += held

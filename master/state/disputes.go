@@ -22,6 +22,8 @@ type Eviction struct {
 	Chain chain.ChainID
 	Store chain.StoreID
 	At    chain.Instant
+	// WasJoiner is set if a joiner was dropped.
+	WasJoiner bool
 }
 
 // dispute is a fault of the link between two neighbours. succ is the successor or joiner of pred.
@@ -29,8 +31,8 @@ type dispute struct {
 	pred, succ chain.ReplicaID
 	// stalls is set if the fault has held up the chain for Limits.DisputeAfter.
 	stalls bool
-	// persists is set if the two have not reached each other for Limits.Patience.
-	persists bool
+	// lasted is for how many nanoseconds the two have not reached each other. It is 0 in a dispute about clocks.
+	lasted int64
 }
 
 // disputes returns the disputes of a chain that complaints of one kind show, at most one for each link. Within a host,
@@ -55,15 +57,15 @@ func (p *planner) disputes(c *Chain, kind chain.ReportKind) (out []dispute) {
 	return out
 }
 
-// judge reports whether a link has a fault, and sets d.stalls.
+// judge reports whether a link has a fault, and sets d.stalls and d.lasted.
 func (p *planner) judge(c *Chain, kind chain.ReportKind, d *dispute) bool {
 	if kind == chain.ReportClockSkew {
 		return p.judgeClocks(c, d)
 	}
 	fromPred, predLasted := p.complaint(c, kind, d.pred, d.succ)
 	fromSucc, succLasted := p.complaint(c, kind, d.succ, d.pred)
-	d.stalls = max(predLasted, succLasted) >= p.obs.Limits.DisputeAfter
-	d.persists = max(predLasted, succLasted) >= p.obs.Limits.Patience
+	d.lasted = max(predLasted, succLasted)
+	d.stalls = d.lasted >= p.obs.Limits.DisputeAfter
 	return fromPred || fromSucc
 }
 
@@ -97,30 +99,39 @@ func (p *planner) evictUnreachable(c *Chain) *ChangeChain {
 		return ch
 	}
 	for _, d := range p.disputes(c, chain.ReportUnreachable) {
-		if r, other := p.blame(c, d); !r.IsZero() && d.persists && p.canSpare(c, []chain.ReplicaID{r}) {
-			return &ChangeChain{Kind: ChangeRemove, Replicas: []chain.ReplicaID{r}, Evicts: true, Reason: fmt.Sprintf(reason, other)}
+		if victim, peer := p.victimBelowMinAck(c, d); !victim.IsZero() && p.canSpare(c, []chain.ReplicaID{victim}) {
+			return eviction(victim, fmt.Sprintf(reason, peer))
 		}
 	}
 	return nil
 }
 
-// blame returns the side of a dispute that should leave although the chain then falls below min_ack, or zero. A stalled chain
-// cannot promote a joiner, so waiting would never end. The joiner shows whether the tail can reach a third host: evict has
-// dropped it otherwise.
-func (p *planner) blame(c *Chain, d dispute) (r, other chain.ReplicaID) {
-	isThird := func(id chain.StoreID) bool {
+// victimBelowMinAck returns the member to evict although the chain then falls below min_ack, and its peer in the dispute. Both are
+// zero if the chain should wait. A stalled chain cannot promote a joiner, so the wait ends after Limits.Patience.
+//
+// A remaining joiner shows that the tail reaches a third host, because evict drops unreachable joiners.
+func (p *planner) victimBelowMinAck(c *Chain, d dispute) (victim, peer chain.ReplicaID) {
+	patience := p.obs.Limits.Patience
+	onThirdHost := func(id chain.StoreID) bool {
 		host := p.st.hostOf(id)
 		return host != p.st.hostOf(d.pred.Store) && host != p.st.hostOf(d.succ.Store)
 	}
-	wasDropped := func(e Eviction) bool { return e.Chain == c.Config.Chain && isThird(e.Store) }
+	isRecentDrop := func(e Eviction) bool {
+		return e.Chain == c.Config.Chain && e.WasJoiner && onThirdHost(e.Store) && int64(p.obs.Now-e.At) < 2*patience
+	}
 	switch joiners := c.Config.Syncing; {
-	case d.succ != c.Config.Tail():
-	case len(joiners) > 0 && isThird(joiners[0].Store):
+	case d.lasted < patience || d.succ != c.Config.Tail():
+	case len(joiners) > 0 && onThirdHost(joiners[0].Store):
 		return d.pred, d.succ
-	case len(joiners) == 0 && slices.ContainsFunc(p.obs.Evictions, wasDropped):
+	case len(joiners) == 0 && slices.ContainsFunc(p.obs.Evictions, isRecentDrop):
 		return d.succ, d.pred
 	}
-	return r, other
+	return chain.ReplicaID{}, chain.ReplicaID{}
+}
+
+// eviction returns the change that evicts a member.
+func eviction(r chain.ReplicaID, reason string) *ChangeChain {
+	return &ChangeChain{Kind: ChangeRemove, Replicas: []chain.ReplicaID{r}, Evicts: true, Reason: reason}
 }
 
 // evictSkewed ends a stall between neighbours whose clocks differ.
@@ -149,8 +160,7 @@ func (p *planner) evictDeferredHead(c *Chain) *ChangeChain {
 	if !slices.ContainsFunc(p.complaints[cfg.Chain], isFarBehind) {
 		return nil
 	}
-	reason := fmt.Sprintf("it has an entry whose time is too far ahead for %s", succ)
-	return &ChangeChain{Kind: ChangeRemove, Replicas: []chain.ReplicaID{cfg.Head()}, Evicts: true, Reason: reason}
+	return eviction(cfg.Head(), fmt.Sprintf("it has an entry whose time is too far ahead for %s", succ))
 }
 
 // evict removes one side of a dispute that stalls the chain. reason has a %s for the other side. A joiner always
@@ -161,7 +171,7 @@ func (p *planner) evict(c *Chain, kind chain.ReportKind, reason string) *ChangeC
 	var cost []int
 	consider := func(r, other chain.ReplicaID) {
 		if cs := p.evictionCost(c, kind, all, r); p.mayEvict(c, r) && (best == nil || slices.Compare(cs, cost) < 0) {
-			best, cost = &ChangeChain{Kind: ChangeRemove, Replicas: []chain.ReplicaID{r}, Evicts: true, Reason: fmt.Sprintf(reason, other)}, cs
+			best, cost = eviction(r, fmt.Sprintf(reason, other)), cs
 		}
 	}
 	for _, d := range all { // the joiner's comes last

@@ -56,5 +56,7 @@ func TestOneOfTheLastTwoMembersIsEvictedAfterPatience(t *testing.T) {
 	require.Contains(t, plan(obs.Limits.Patience), "remove 01000000/1")
 
 	c.Syncing, obs.Evictions = nil, []Eviction{{Chain: 1, Store: rep(3, 2).Store, At: s.now}}
+	require.NotContains(t, plan(obs.Limits.Patience), "remove", "an evicted member shows nothing about the tail")
+	obs.Evictions[0].WasJoiner = true
 	require.Contains(t, plan(obs.Limits.Patience), "remove 02000000/1")
 }

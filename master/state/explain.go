@@ -208,7 +208,7 @@ func (p *planner) noCandidate(c *Chain) string {
 			full = append(full, s.ID.String()[:8])
 		case !p.room.mayHold(&p.obs, c, s):
 			small = append(small, s.ID.String()[:8])
-			if p.roomWithoutObjects(s) > MinKept {
+			if p.roomWithoutObjects(s) > MinFreeAfterCopy {
 				roomAdvice = "add a disk, or delete objects"
 			}
 		case p.obs.isStable(p.st, s.ID):
@@ -229,7 +229,7 @@ func (p *planner) noCandidate(c *Chain) string {
 		return "the chain has no vacancy for another copy; store " + strings.Join(ready, ", ") + " can take one as soon as it has"
 	case len(small) > 0:
 		return fmt.Sprintf("its copy of %d MiB would nearly fill store %s, which keeps at least %d MiB free for writes; %s",
-			(p.obs.Estimates[c.Config.Chain]+1<<20-1)>>20, strings.Join(small, ", "), MinKept>>20, roomAdvice)
+			(p.obs.Estimates[c.Config.Chain]+1<<20-1)>>20, strings.Join(small, ", "), MinFreeAfterCopy>>20, roomAdvice)
 	case len(full) > 0:
 		return "store " + strings.Join(full, ", ") + " is full and accepts no copies"
 	}

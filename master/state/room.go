@@ -48,8 +48,8 @@ func newRoom(chains []*Chain, obs *Observed) room {
 // minSpare is some segments of the log and of chunks, which stores take as a whole.
 const minSpare = 256 << 20
 
-// MinKept is the least space that a store must have left after it gets a missing copy.
-const MinKept = minSpare / 2
+// MinFreeAfterCopy is the least space that a store must have left after it gets a missing copy.
+const MinFreeAfterCopy = minSpare / 2
 
 // spare returns the space that stays free on a store for writes.
 func (r *room) spare(id chain.StoreID) int64 { return max(r.total[id]/8, minSpare) }
@@ -77,7 +77,7 @@ func (r *room) fits(c chain.ChainID, id chain.StoreID) bool {
 func (r *room) mayHold(obs *Observed, c *Chain, s *Store) bool {
 	h, keep, left := obs.Stores[s.ID], r.spare(s.ID)/2, r.left(s.ID)
 	if !s.Replaces.IsZero() {
-		keep = MinKept
+		keep = MinFreeAfterCopy
 	}
 	if f, was := c.former(s.ID); was && f.Void && slices.Contains(c.Unfilled, f.Replica) {
 		left = r.leftIfShared(s.ID)

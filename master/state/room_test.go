@@ -330,6 +330,6 @@ func TestDeletingIsNotAdvisedForADiskThatIsTooSmall(t *testing.T) {
 		obs.Stores[sid(3)], obs.Sizes, obs.Estimates = Health{Alive: true, Free: free}, nil, map[chain.ChainID]int64{1: 100 * mib}
 		return newPlanner(s.st, obs).noCandidate(s.st.Chain(1))
 	}
-	require.Contains(t, why(MinKept+mib), "or delete objects")
-	require.Contains(t, why(MinKept-mib), "deleting objects cannot make enough room")
+	require.Contains(t, why(MinFreeAfterCopy+mib), "or delete objects")
+	require.Contains(t, why(MinFreeAfterCopy-mib), "deleting objects cannot make enough room")
 }

@@ -90,7 +90,7 @@ func TestAnUndialableLeaderGivesWay(t *testing.T) {
 	})
 }
 
-// Regression: after the restart of another host, the leader behind a firewall either kept its office, or stayed in chains that
+// Regression: after the restart of another host, the leader behind a firewall either remained leader, or stayed in chains that
 // had only one other member. Both stalled writes for good.
 func TestAnUndialableLeaderGivesWayAfterARestart(t *testing.T) {
 	for name, stop := range map[string]func(*Cluster) error{"stop": (*Cluster).Stop, "kill": (*Cluster).Kill} {
