@@ -62,8 +62,8 @@ type absence struct {
 	// directory cannot take its place now; empty if it can.
 	onlyCopy int
 	whyKeep  string
-	// outdated is admin.Store.Outdated.
-	outdated bool
+	// stale is set if those chains are down, and cannot restart from it.
+	stale bool
 	// givenUpWrites is the number of chains of which it may have the only copies of writes that `catena force` gave up.
 	givenUpWrites int
 	// givenUpByRestore is set if a restore of the masters went on without the store.
@@ -134,8 +134,8 @@ const afterWait = ", unless another store has an older copy to update; after tha
 // the given time, or not at all if it is zero.
 func (c *absence) meaning(until time.Time) string {
 	switch {
-	case c.outdated:
-		return fmt.Sprintf("it has older copies of %d chains that are down: its return does not start them, but they may need it if the newer ones are lost", c.onlyCopy)
+	case c.stale:
+		return fmt.Sprintf("its copies of %d chains that are down are stale, and cannot restart them; keep it in case the newer copies are lost", c.onlyCopy)
 	case c.onlyCopy > 0:
 		return fmt.Sprintf("it may have the only copy of %d chains, which are down without it", c.onlyCopy)
 	case c.stuck != "":
@@ -202,7 +202,7 @@ func (c *absence) restoreAdvice(path string, broken bool) string {
 	case broken && !c.starved:
 		return fmt.Sprintf("to bring it back, repair or remount its disk and restart with %s as it is", path)
 	case c.starved:
-		return "to bring it back, free space on its disk and restart; the server does not check that disk again, so see `df` for its free space"
+		return "to bring it back, free space on its disk and restart; the server does not check that disk again, so check its free space with `df`"
 	case c.used:
 		return joinAdvice(c.otherFiles, "it rejoins them as soon as its log has room; if that takes minutes, restart the server")
 	}
@@ -268,10 +268,12 @@ func (c *absence) replacement(path string, broken bool) string {
 		return ""
 	case c.unwatched:
 		return "if it is lost for good, " + replaceCommand(c.id.String())
-	case c.gone:
-		return fmt.Sprintf("if it is lost for good, put an empty directory in its place, on a new disk if it had its own: %s; or %s", filledAtOnce, replaceCommand(c.id.String()))
 	}
-	return fmt.Sprintf("if it is lost for good, put an empty directory in its place: %s; or %s", filledAtOnce, replaceCommand(c.id.String()))
+	where := "in its place"
+	if c.gone {
+		where += ", on a new disk if it had its own"
+	}
+	return fmt.Sprintf("if it is lost for good, put an empty directory %s: %s; or %s", where, filledAtOnce, replaceCommand(c.id.String()))
 }
 
 // replaceOrRemove returns the commands for a lost store. It offers a removal if no chain needs the store.

@@ -134,7 +134,7 @@ func fullAdvice(s *admin.Store, f fullness) string {
 	}
 	if f.hasNoObjects {
 		parts = append(parts, fmt.Sprintf("deleting objects frees nothing here: it needs up to %s more free space, or a larger disk; "+
-			"to get copies, it also needs room for them, and at least %s to spare", formatSize(f.short+enoughRoom), formatSize(state.MinKept)))
+			"to receive replicas, it also needs their size plus at least %s", formatSize(f.short+enoughRoom), formatSize(state.MinFreeAfterCopy)))
 	} else if !noReserve {
 		parts = append(parts, f.deleteAdvice()...)
 		if f.allowsVersions {

@@ -135,7 +135,7 @@ func (s subject) change(st admin.Status, action string) planChange {
 	case admin.ActionCancel:
 		c.title, c.command = "using "+name+" again", "catena "+noun+" drain --cancel"+args
 		if !s.hasIntent(st) {
-			c.title = name + " has no drain or removal to cancel"
+			c.title = "cancelling nothing: " + name + " is not being drained or removed"
 		}
 	case admin.ActionDrain:
 		c.title, c.command, c.goal = "draining "+name, "catena "+noun+" drain"+args, s.goal(st, false)

@@ -157,7 +157,7 @@ func damagedKeysText(damaged []admin.DamagedObject, resolved bool) string {
 			continue
 		}
 		fmt.Fprintf(&b, "  %s %q\n", cmp.Or(o.Bucket, "bucket with id "+o.BucketID), o.Key)
-		if slices.Equal(o.VersionIDs, []string{"null"}) { // as in most buckets, and it would double the list
+		if slices.Equal(o.VersionIDs, []string{"null"}) { // it would double the list for a bucket without versions
 			continue
 		}
 		for _, id := range o.VersionIDs {

@@ -11,7 +11,7 @@ import (
 
 // This file collects what only a node itself knows about its masters.
 
-// deadVoters returns nodeView.DeadVoters.
+// deadVoters returns the voters of this node that have stopped.
 func (srv *server) deadVoters() (dead []master.VoterStatus) {
 	if srv.Masters == nil {
 		return nil
@@ -26,9 +26,12 @@ func (srv *server) deadVoters() (dead []master.VoterStatus) {
 
 // withDeadVoters returns the voters of a status. If there is no leader, it adds those that their own nodes report as dead.
 func withDeadVoters(st *master.Status, views *clusterView) []master.VoterStatus {
+	if !st.Leader.IsZero() {
+		return st.Voters
+	}
 	voters := slices.Clone(st.Voters)
 	for _, n := range st.Nodes {
-		if v := views.nodes[n.ID]; v != nil && st.Leader.IsZero() {
+		if v := views.nodes[n.ID]; v != nil {
 			for _, dead := range v.DeadVoters {
 				dead.Node = n.ID
 				voters = append(slices.DeleteFunc(voters, func(o master.VoterStatus) bool { return o.Store == dead.Store }), dead)
@@ -38,29 +41,29 @@ func withDeadVoters(st *master.Status, views *clusterView) []master.VoterStatus 
 	return voters
 }
 
-// isMasterDiskFull returns nodeView.MasterDiskFull.
+// isMasterDiskFull reports whether the node has a master but no stores, and a directory with less than minMasterSpace. It
+// returns false if the disk does not respond. Concurrent calls share one query, so that a disk that hangs blocks only one thread.
 func (srv *server) isMasterDiskFull(ctx context.Context) bool {
+	if !srv.has(chain.RoleMaster) || srv.has(chain.RoleStore) {
+		return false
+	}
 	ctx, cancel := context.WithTimeout(ctx, measureTimeout)
 	defer cancel()
-	return srv.has(chain.RoleMaster) && !srv.has(chain.RoleStore) && lacksSpace(ctx, srv.fs, srv.Identity.Dirs())
+	query := func() (any, error) { return anyDirNearlyFull(srv.fs, srv.Identity.Dirs()), nil }
+	select {
+	case r := <-srv.masterSpace.DoChan("", query):
+		return r.Val.(bool)
+	case <-ctx.Done():
+		return false
+	}
 }
 
 // minMasterSpace is the free space below which the log and the snapshots of a master may soon fail.
 const minMasterSpace = 16 << 20
 
-// lacksSpace reports whether a directory has less than minMasterSpace. It returns false if ctx ends first.
-func lacksSpace(ctx context.Context, files vfs.FS, dirs []string) bool {
-	found := make(chan bool, 1)
-	go func() {
-		found <- slices.ContainsFunc(dirs, func(dir string) bool {
-			u, err := files.Usage(dir)
-			return err == nil && u.Total > 0 && u.Available < minMasterSpace
-		})
-	}()
-	select {
-	case lacks := <-found:
-		return lacks
-	case <-ctx.Done():
-		return false
-	}
+func anyDirNearlyFull(files vfs.FS, dirs []string) bool {
+	return slices.ContainsFunc(dirs, func(dir string) bool {
+		u, err := files.Usage(dir)
+		return err == nil && u.Total > 0 && u.Available < minMasterSpace
+	})
 }

@@ -69,7 +69,7 @@ func storeFor(st *master.Status, s *master.StoreStatus, v storeView) admin.Store
 	if n := findNode(st, s.Node); n != nil {
 		a.Host = n.Host
 	}
-	a.Outdated = isOutdated(st, s)
+	a.Stale = isStale(st, s)
 	if a.State == "absent" && v.Lost.State == identity.Dead {
 		a.State = "failed" // the masters know only that it is missing
 	}
@@ -88,12 +88,11 @@ func storeFor(st *master.Status, s *master.StoreStatus, v storeView) admin.Store
 	return a
 }
 
-// isOutdated returns admin.Store.Outdated.
-func isOutdated(st *master.Status, s *master.StoreStatus) bool {
+// isStale reports whether a store is away, and is needed only by chains that are down and cannot restart from it.
+func isStale(st *master.Status, s *master.StoreStatus) bool {
 	isHere := func(r chain.ReplicaID) bool { return r.Store == s.ID }
-	isDown := func(c master.ChainStatus) bool { return c.Down }
 	needsStore := func(c master.ChainStatus) bool { return c.Down && slices.ContainsFunc(c.Config.Recoverable, isHere) }
-	return s.Away != nil && s.OnlyCopy > 0 && slices.ContainsFunc(st.Below, isDown) && !slices.ContainsFunc(st.Below, needsStore)
+	return s.Away != nil && s.OnlyCopy > 0 && s.DownCopies == s.OnlyCopy && !slices.ContainsFunc(st.Below, needsStore)
 }
 
 // adviser has the facts for the advice about the stores. stores is in the order of st.Stores.
@@ -219,7 +218,7 @@ func (d *adviser) absenceOf(i int, plan *replacements) absence {
 		otherFiles: otherFilesAdvice(a.Space, fullnessOf(onHost(d.stores, a.Host), a.Space, 0, nil).others),
 
 		otherCluster: lost.State == identity.OtherCluster, otherFolder: f.OtherFolder, id: s.ID, unwatched: v.Unwatched,
-		outdated: a.Outdated, givenUpByRestore: s.Reason == state.ReasonGivenUp, drained: s.Intent == chain.IntentDrain && s.Replicas == 0,
+		stale: a.Stale, givenUpByRestore: s.Reason == state.ReasonGivenUp, drained: s.Intent == chain.IntentDrain && s.Replicas == 0,
 	}
 	c.damagedElsewhere = mostDamaged(d.stores) >= 0 || slices.ContainsFunc(d.stores, func(o admin.Store) bool { return o.Space != nil && o.Space.Damaged > 0 })
 	c.foundLive = !c.found.IsZero() && slices.ContainsFunc(st.Stores, func(o master.StoreStatus) bool { return o.ID == c.found && o.Alive })

@@ -119,7 +119,7 @@ type diskSpace struct {
 	inaccessible map[chain.StoreID]error
 	// awaited is set if so many disks hang that the server waits for them.
 	awaited bool
-	// masterDiskFull is nodeView.MasterDiskFull.
+	// masterDiskFull is the result of isMasterDiskFull.
 	masterDiskFull bool
 }
 

@@ -32,6 +32,7 @@ import (
 	"catena/s3api/edge"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/sync/singleflight"
 )
 
 // Subdirectories of a data directory. The identity, the keys and the certificates are beside
@@ -87,6 +88,8 @@ type server struct {
 	dirs    dataDirs
 	// addingDir serializes addDir.
 	addingDir sync.Mutex
+	// masterSpace runs the queries of isMasterDiskFull.
+	masterSpace singleflight.Group
 	// watchers runs the goroutines that look after the directories.
 	watchers dirWatchers
 	// gatewayStarting is set until the gateway listens and has tried to create the buckets of the settings.

@@ -240,6 +240,6 @@ func (w *scrubWaiter) show(r *scrubReport) {
 		done := min(max(float64(r.bytes)/float64(max(r.bytes+r.bytesLeft, 1)), 0), 1) // the numbers come from other nodes
 		w.progress.showBar(done, fmt.Sprintf("%s verified, running on %s", formatSize(r.bytes), countOf(r.running, "store")))
 	} else if len(r.Problems) > 0 {
-		w.progress.show(fmt.Sprintf("waiting for repairs, until nothing has changed for %s: %s", w.repairTimeout, r.Problems[0]))
+		w.progress.show(fmt.Sprintf("waiting for repairs (gives up after %s without progress): %s", w.repairTimeout, r.Problems[0]))
 	}
 }

@@ -57,7 +57,7 @@ func TestScrubWaitsForThePassAndItsRepairs(t *testing.T) {
 			r, err := w.run(t.Context())
 			require.NoError(t, err)
 			require.Equal(t, healthy, r.Healthy)
-			require.Regexp(t, `(?s)0%  .* verified, running on 1 store\n.*waiting for repairs, until nothing has changed for 1m0s: .*damaged chunks: 1\n`, shown.String())
+			require.Regexp(t, `(?s)0%  .* verified, running on 1 store\n.*waiting for repairs \(gives up after 1m0s without progress\): .*damaged chunks: 1\n`, shown.String())
 		})
 	}
 }

@@ -134,12 +134,12 @@ func printCauses(b *strings.Builder, st admin.Status, now time.Time) {
 func printNeededStores(b *strings.Builder, st admin.Status) {
 	var names []string
 	for _, s := range st.Stores {
-		if !s.Serves() && s.State != "replaced" && s.OnlyCopy > 0 && !s.Outdated {
+		if !s.Serves() && s.State != "replaced" && s.OnlyCopy > 0 && !s.Stale {
 			names = append(names, fmt.Sprintf("%.8s (%s)", s.ID, location(st, s)))
 		}
 	}
-	if len(names) > 0 && slices.ContainsFunc(st.Stores, func(s admin.Store) bool { return s.Outdated }) {
-		fmt.Fprintf(b, "  first bring back store %s: these chains need their newest copies\n", strings.Join(names, ", "))
+	if len(names) > 0 && slices.ContainsFunc(st.Stores, func(s admin.Store) bool { return s.Stale }) {
+		fmt.Fprintf(b, "  bring back these stores first; they have the newest copies: %s\n", strings.Join(names, ", "))
 	}
 }
 
@@ -159,8 +159,8 @@ func storeCause(st admin.Status, s admin.Store, now time.Time) string {
 		return "has failed"
 	case s.State != "absent":
 		return "does not respond"
-	case s.Outdated:
-		return "is absent; it has only older copies of the chains that are down, so its return does not start them"
+	case s.Stale:
+		return "is absent; its copies of the chains that are down are stale, and cannot restart them"
 	case s.OnlyCopy > 0:
 		return "is absent, and may have the only copy of " + countOf(s.OnlyCopy, "chain") + ": waiting does not help, so bring it back"
 	case !s.WaitedUntil.After(now) || countUsable(st.Stores) < st.Factor:
@@ -219,7 +219,7 @@ func countChainsBelow(st admin.Status, members int) (n int64) {
 	return n
 }
 
-// whyNoEstimate returns why the copies may take much longer than their bytes need, or "".
+// whyNoEstimate returns the reason why no estimate is shown, or "".
 func whyNoEstimate(st admin.Status) string {
 	switch {
 	case len(brokenLinks(st)) > 0:
@@ -227,13 +227,10 @@ func whyNoEstimate(st admin.Status) string {
 	case countDown(st) > 0:
 		return "no estimate while chains are down"
 	case len(st.DamagedObjects) > 0:
-		return "no estimate while objects are damaged: " + damageDelays
+		return "no estimate while objects are damaged"
 	}
 	return ""
 }
-
-// damageDelays explains why copies may not end while objects are damaged.
-const damageDelays = "chains with damaged data keep all their stores until it is repaired, or --release-grace after its deletion"
 
 // printCopies prints the work that the masters have planned, and when it ends.
 func printCopies(b *strings.Builder, st admin.Status) {

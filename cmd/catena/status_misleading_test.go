@@ -308,7 +308,7 @@ func TestCopiesHaveNoEstimateWhileObjectsAreDamaged(t *testing.T) {
 func TestCancelReportsThatNothingWasDrained(t *testing.T) {
 	st := admin.Status{Stores: []admin.Store{{ID: "aaaaaaaa", Intent: admin.ActionDrain}, {ID: "bbbbbbbb"}}}
 	require.Contains(t, subject{stores: st.Stores[:1]}.change(st, admin.ActionCancel).title, "using store aaaaaaaa")
-	require.Contains(t, subject{stores: st.Stores[1:]}.change(st, admin.ActionCancel).title, "no drain or removal to cancel")
+	require.Contains(t, subject{stores: st.Stores[1:]}.change(st, admin.ActionCancel).title, "cancelling nothing")
 }
 
 // fixedUsage is a file system with this many free bytes.
@@ -323,8 +323,8 @@ func (f fixedUsage) Usage(string) (vfs.Usage, error) {
 
 // Only stores reported their space, so the status was silent until the master had stopped.
 func TestStatusNamesTheFullDiskOfAMaster(t *testing.T) {
-	require.False(t, lacksSpace(t.Context(), fixedUsage{free: minMasterSpace}, []string{"d"}))
-	require.True(t, lacksSpace(t.Context(), fixedUsage{free: minMasterSpace - 1}, []string{"d"}))
+	require.False(t, anyDirNearlyFull(fixedUsage{free: minMasterSpace}, []string{"d"}))
+	require.True(t, anyDirNearlyFull(fixedUsage{free: minMasterSpace - 1}, []string{"d"}))
 	id := chain.NodeID{1}
 	st := &master.Status{Nodes: []master.NodeStatus{{Node: chain.Node{ID: id, Host: "m1"}}}}
 	var b strings.Builder
@@ -337,16 +337,19 @@ func TestStatusNamesTheStoresThatEndAnOutage(t *testing.T) {
 	st := &master.Status{Leader: chain.StoreID{9}, Stores: make([]master.StoreStatus, 2), Below: []master.ChainStatus{{Down: true}}}
 	for i := range st.Stores {
 		s := &st.Stores[i]
-		s.ID, s.State, s.OnlyCopy, s.Away = chain.StoreID{byte(i + 1)}, chain.StoreFailed, 1, &master.Away{}
+		s.ID, s.State, s.OnlyCopy, s.DownCopies, s.Away = chain.StoreID{byte(i + 1)}, chain.StoreFailed, 1, 1, &master.Away{}
 	}
 	st.Below[0].Config.Recoverable = []chain.ReplicaID{{Store: st.Stores[1].ID}}
 	out := admin.Status{Stores: storesOf(st, &clusterView{}, nil, nil), Trouble: []admin.Chain{{Down: true}}}
-	require.Contains(t, out.Stores[0].Next, "its return does not start them")
+	require.Contains(t, out.Stores[0].Next, "cannot restart them")
 	require.Contains(t, out.Stores[0].Next, "do not empty or replace its directory")
 	require.Contains(t, out.Stores[1].Next, "which are down without it")
 	var b strings.Builder
 	printCauses(&b, out, time.Now())
-	require.Contains(t, b.String(), "first bring back store 02000000 ():")
+	require.Contains(t, b.String(), "they have the newest copies: 02000000 ()\n")
+
+	st.Stores[0].OnlyCopy++ // of a chain that serves from a damaged member
+	require.False(t, isStale(st, &st.Stores[0]))
 }
 
 // The summary said that chains refuse new objects, and the advice about their store that it accepts them.

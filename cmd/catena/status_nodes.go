@@ -37,7 +37,7 @@ func printNodes(b *strings.Builder, st admin.Status) {
 			fmt.Fprintf(b, "  cannot reach node %.8s on host %s: %s\n", n.ID, n.Host, n.Error)
 		}
 		if n.MasterDiskFull {
-			fmt.Fprintf(b, "  the disk of node %.8s on host %s is FULL: its master stops once it cannot write its log; free some space there, and restart it if it is dead\n", n.ID, n.Host)
+			fmt.Fprintf(b, "  the disk of node %.8s on host %s is FULL: its master stops once it cannot write its log; free some space there, and restart the node if its voter is dead\n", n.ID, n.Host)
 		}
 		if len(n.Ignored) > 0 || n.StateDirError != "" {
 			fmt.Fprintf(b, "  on host %s:\n", n.Host)

@@ -316,7 +316,7 @@ func TestAdviceForAbsentStores(t *testing.T) {
 		"not missed":                {hour, absence{complete: true}, notMissed + asItWas + replace},
 		"no room":                   {hour, absence{complete: true, used: true}, notMissed + "it rejoins them as soon as its log has room; if that takes minutes, restart the server"},
 		"no room because of others": {hour, absence{complete: true, used: true, otherFiles: "other files"}, notMissed + "other files; it rejoins them as soon as its log has room; if that takes minutes, restart the server"},
-		"ended for room":            {hour, absence{complete: true, used: true, starved: true}, notMissed + "to bring it back, free space on its disk and restart; the server does not check that disk again, so see `df` for its free space"},
+		"ended for room":            {hour, absence{complete: true, used: true, starved: true}, notMissed + "to bring it back, free space on its disk and restart; the server does not check that disk again, so check its free space with `df`"},
 		"broken":                    {broken, absence{used: true}, noLonger + repair + replace},
 		"broken, nearly full":       {broken, absence{used: true, full: true}, noLonger + repair + replace},
 		"damaged": {broken, absence{used: true, damaged: true}, noLonger + "its data is damaged; the server repairs it once all its chains go on without it; if they cannot, see `catena store rebuild --help`; " +

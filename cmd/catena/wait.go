@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -182,7 +183,7 @@ func (w *waiter) checkBlocked() error {
 func waitReasons(st admin.Status) []string {
 	reasons := slices.Clone(st.PlanNotes)
 	if len(st.DamagedObjects) > 0 {
-		reasons = slices.Insert(reasons, 0, damageDelays+": see `catena status`")
+		reasons = slices.Insert(reasons, 0, "chains with damaged data keep all their stores until it is repaired, or --release-grace after its deletion: see `catena status`")
 	}
 	if len(st.Trouble) > 0 {
 		reasons = append(reasons, fmt.Sprintf("chain %d: %s", st.Trouble[0].ID, st.Trouble[0].Next))
@@ -213,12 +214,10 @@ func (w *waiter) show() {
 		return
 	}
 	eta := "stalled"
-	switch {
-	case whyNoEstimate(st) != "":
-		eta, _, _ = strings.Cut(whyNoEstimate(st), ":")
-	case st.CopySeconds > 0:
+	if st.CopySeconds > 0 {
 		eta = "about " + aboutTime(st.CopySeconds)
 	}
+	eta = cmp.Or(whyNoEstimate(st), eta)
 	amount := formatSize(st.Copies.BytesLeft)
 	if st.Copies.BytesLeft == 0 {
 		amount = countOf(st.Copies.Repairs+st.Copies.Moves, "move")

@@ -201,8 +201,8 @@ type Store struct {
 	// OnlyCopy is the number of chains that have a replica on the store and no complete member
 	// elsewhere that can serve. Emptying the directory may destroy them.
 	OnlyCopy int `json:"only_copy_of,omitempty"`
-	// Outdated is set if the store is away and has copies of chains that are down, but none with every acknowledged write.
-	Outdated bool `json:"outdated,omitempty"`
+	// Stale is set if the store is away and has copies of chains that are down, but none with every acknowledged write.
+	Stale bool `json:"stale,omitempty"`
 	// GivenUp is the number of forced chains of which the store may have the only copies of some writes.
 	GivenUp int `json:"given_up_chains,omitempty"`
 	// Space is null if it is unknown, because the disk does not respond or is gone.
