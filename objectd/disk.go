@@ -56,7 +56,7 @@ type disk struct {
 	closeErr  error
 	// begun and finished count the calls that change or probe the disk: see watch.
 	begun, finished atomic.Int64
-	// reserves measures reservations of space, and frames the calls of WriteFrame. Both usually return without a call
+	// reserves tracks reservations of space; frames tracks calls of WriteFrame. Both usually return without a call
 	// to the disk, and would hide that writes hang.
 	reserves, frames vfs.Calls
 	// queries is the number of queries in progress.

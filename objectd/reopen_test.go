@@ -10,7 +10,7 @@ import (
 )
 
 // Regression: the repair of a store began after the other stores of its node had failed, because the map still showed them as live.
-func TestNoSalvageCountsOnAStoreThatHasJustFailed(t *testing.T) {
+func TestSalvageDoesNotRelyOnAStoreThatHasJustFailed(t *testing.T) {
 	damaged, other := chain.StoreID{1}, chain.StoreID{2}
 	members := []chain.ReplicaID{{Store: other, Incarnation: 1}}
 	n, d := &Node{isCurrent: true}, newDisk(DiskConfig{ID: other})

@@ -117,7 +117,7 @@ func (c *ruleCache) read(bucket string, old *cachedRules) {
 	}
 }
 
-// decode sets the rules of an entry. A damaged setting has none. It returns an error if it gets no turn.
+// decode stores the rules in e, or none if value is damaged. It fails only if it cannot acquire a turn.
 func (c *ruleCache) decode(ctx context.Context, value []byte, e *cachedRules) error {
 	turn := c.turn
 	if len(value) <= maxPiece {

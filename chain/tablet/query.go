@@ -275,7 +275,7 @@ type VersionsResult struct {
 type UploadItem struct {
 	Key string
 	ID  chain.ID128
-	// Upload has only the owner and the storage class in its Meta.
+	// Upload.Meta contains only Owner and StorageClass.
 	Upload *Upload
 }
 

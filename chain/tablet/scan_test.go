@@ -290,7 +290,7 @@ func TestLongKeysEndPagesEarly(t *testing.T) {
 }
 
 // Regression: concurrent listings of uploads with large metadata took almost a gigabyte.
-func TestListedUploadsLackTheirMetadata(t *testing.T) {
+func TestListUploadsOmitsMetadata(t *testing.T) {
 	w := newWorld(t)
 	meta := Meta{Owner: "me", StorageClass: "COLD", User: []Pair{{"a", "b"}}, Tags: []Pair{{"c", "d"}}}
 	w.mustOK(w.cmd("k", &CreateUpload{ID: id(1), Upload: Upload{Meta: meta}}))

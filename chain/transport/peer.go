@@ -95,7 +95,7 @@ func (e *Endpoint) Unreachable() (nodes []chain.NodeID) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for id, p := range e.peers {
-		// A dial fails only after its last address.
+		// A dial tries every address before it fails.
 		if time.Since(p.failedAt) < unreachableFor+time.Duration(len(p.addresses)-1)*e.cfg.DialTimeout {
 			nodes = append(nodes, id)
 		}

@@ -89,7 +89,7 @@ func (c *Cluster) retry(ctx context.Context, create func() error) error {
 		err := c.withRoom(ctx, create)
 		final := chain.IsRefusal(err, chain.RefusedFull) || chain.IsRefusal(err, chain.RefusedGone) || chain.IsRefusal(err, chain.RefusedDown) ||
 			chain.IsRefusal(err, chain.RefusedDamaged)
-		if err == nil || final || err == errNoRoomYet || stage.Pause(ctx, wait) != nil {
+		if err == nil || final || err == errNoRoomYet || stage.SleepInSlot(ctx, wait) != nil {
 			return err
 		}
 	}
@@ -137,7 +137,7 @@ func (w *writer) seal(k *chunk, end int64) {
 		ctx, cancel := context.WithTimeout(stage.Detach(w.ctx), w.r.c.cfg.WriteTimeout)
 		defer cancel()
 		for wait := time.Duration(0); !w.trySeal(ctx, k); wait = retryPause {
-			if !k.held || stage.Pause(ctx, wait) != nil || !w.rewrite(ctx, k) {
+			if !k.held || stage.SleepInSlot(ctx, wait) != nil || !w.rewrite(ctx, k) {
 				break
 			}
 		}

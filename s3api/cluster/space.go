@@ -46,7 +46,7 @@ func (c *Cluster) commandWithRoom(ctx context.Context, a tablet.Action, write fu
 // awaitRoom waits a moment for space that is being freed. It returns false if there is none, or if ctx ends.
 func (c *Cluster) awaitRoom(ctx context.Context) bool {
 	defer stage.BeginWait(ctx)()
-	return c.cfg.MakeRoom(ctx) && stage.Pause(ctx, retryPause) == nil
+	return c.cfg.MakeRoom(ctx) && stage.SleepInSlot(ctx, retryPause) == nil
 }
 
 // beginWrite begins a stage that can include waits for a turn or for space. end records it without them, because they

@@ -186,7 +186,7 @@ func (d *Directory) Reload(ctx context.Context) bool {
 	if d.state.Load().refresh > before {
 		return true
 	}
-	if stage.Pause(ctx, time.Until(d.nextReload)) != nil {
+	if stage.SleepInSlot(ctx, time.Until(d.nextReload)) != nil {
 		return false
 	}
 	d.nextReload = time.Now().Add(d.cfg.ReloadInterval)

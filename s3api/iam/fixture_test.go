@@ -64,7 +64,7 @@ func (g *gateway) ScanRecords(ctx context.Context, prefix, after string) ([]obje
 	if g.scansToLose.Add(-1) >= 0 {
 		<-ctx.Done()
 	}
-	if err := stage.Pause(ctx, g.latency); err != nil {
+	if err := stage.SleepInSlot(ctx, g.latency); err != nil {
 		return nil, false, err
 	}
 	if g.down.Load() {

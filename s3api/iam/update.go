@@ -76,7 +76,7 @@ func (u *update) run(ctx context.Context, f func(*Tx) error) error {
 			u.publish(ctx, base, tx)
 			return nil
 		}
-		if objects.KindOf(err) != objects.KindConflict || stage.Pause(ctx, mathrand.N(maxJitter)) != nil {
+		if objects.KindOf(err) != objects.KindConflict || stage.SleepInSlot(ctx, mathrand.N(maxJitter)) != nil {
 			return storeError(err)
 		}
 	}
@@ -103,7 +103,7 @@ func (u *update) awaitTurn(ctx context.Context) (*Snapshot, error) {
 		case time.Since(since) > reservationLifetime:
 			u.swapReservation(ctx, seen, "")
 		}
-		if err := stage.Pause(ctx, mathrand.N(maxJitter)); err != nil {
+		if err := stage.SleepInSlot(ctx, mathrand.N(maxJitter)); err != nil {
 			return nil, err
 		}
 	}

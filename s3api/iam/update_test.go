@@ -54,7 +54,7 @@ func TestFloodDoesNotStarveARevocation(t *testing.T) {
 		defer cancel()
 		for range 2 * maxQueued {
 			wg.Go(func() {
-				for stage.Pause(ctx, 50*time.Millisecond) == nil {
+				for stage.SleepInSlot(ctx, 50*time.Millisecond) == nil {
 					_ = a.Update(ctx, flooder, edit(user, touch))
 				}
 			})

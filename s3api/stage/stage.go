@@ -151,11 +151,11 @@ func Sleep(ctx context.Context, d time.Duration) error {
 		return nil
 	}
 	defer BeginWait(ctx)()
-	return Pause(ctx, d)
+	return SleepInSlot(ctx, d)
 }
 
-// Pause is like Sleep, but the request keeps its slot, and the time counts for the current stage.
-func Pause(ctx context.Context, d time.Duration) error {
+// SleepInSlot is like Sleep, but the request keeps its slot, and the time counts for the current stage.
+func SleepInSlot(ctx context.Context, d time.Duration) error {
 	select {
 	case <-time.After(d):
 	case <-ctx.Done():

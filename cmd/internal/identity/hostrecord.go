@@ -93,9 +93,9 @@ func (c Config) findMissingDisk(path string, now Mount) HostRecord {
 	for _, f := range files {
 		var h HostRecord
 		found, _ := c.readHostFile(hostFolder, f.Name(), hostKind(), &h)
-		isBelow := resolved == h.Mount.Point || inside(h.Mount.Point, resolved)
-		hasOwnMount := now.Point != h.Mount.Point && inside(h.Mount.Point, now.Point) // it shows nothing about the disk above
-		if found && isBelow && !hasOwnMount && isUnmounted(h.Mount, now) {
+		isWithin := resolved == h.Mount.Point || inside(h.Mount.Point, resolved)
+		hasOwnMount := now.Point != h.Mount.Point && inside(h.Mount.Point, now.Point) // a nested mount is no evidence about its parent
+		if found && isWithin && !hasOwnMount && isUnmounted(h.Mount, now) {
 			return h
 		}
 	}

@@ -76,10 +76,10 @@ func (c *Cluster) concurrent(moves []state.Move) (e Estimate) {
 	if len(moves) == 0 {
 		return e
 	}
-	left, waits, begun := map[chain.StoreID]int64{}, map[chain.StoreID]int64{}, map[chain.StoreID]int64{}
+	left, waits, unreported := map[chain.StoreID]int64{}, map[chain.StoreID]int64{}, map[chain.StoreID]int64{}
 	for _, m := range moves {
 		bytes := c.bytesLeft(m)
-		begun[m.To] = max(begun[m.To], min(c.bytesBegun(m), bytes))
+		unreported[m.To] = max(unreported[m.To], min(c.unreportedBytes(m), bytes))
 		waits[m.To] = max(waits[m.To], m.WaitSeconds)
 		left[m.To] += bytes
 		e.Bytes += bytes
@@ -93,7 +93,7 @@ func (c *Cluster) concurrent(moves []state.Move) (e Estimate) {
 			return Estimate{Bytes: e.Bytes, Basis: Stalled}
 		}
 		rate := usual.expectedRate(r)
-		bytes -= begun[id]
+		bytes -= unreported[id]
 		longest, together = max(longest, float64(bytes)/rate), together+rate
 		if waits[id] > 0 {
 			afterWait = max(afterWait, float64(waits[id])+float64(bytes)/rate)
@@ -110,9 +110,9 @@ func (c *Cluster) concurrent(moves []state.Move) (e Estimate) {
 	return e
 }
 
-// bytesBegun returns the expected progress of a running move that its target has not reported. Only whole chunks count, so that
-// is half a chunk on average. At the pace of copies under load, it takes about a second.
-func (c *Cluster) bytesBegun(m state.Move) int64 {
+// unreportedBytes returns the expected progress of a running move that its target has not reported. Targets report only whole
+// chunks, so half a chunk is unreported on average.
+func (c *Cluster) unreportedBytes(m state.Move) int64 {
 	cfg := c.chains[m.Chain]
 	source, known := c.source(&cfg)
 	if !m.Running || !known || source.Chunks == 0 {
