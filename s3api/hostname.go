@@ -8,7 +8,6 @@ import (
 	"sync"
 
 	"catena/s3api/edge"
-	"catena/s3api/objects"
 	"catena/s3api/s3err"
 	"catena/s3api/sigv4"
 )
@@ -19,52 +18,36 @@ import (
 // bucket duck.
 //
 // The absence of a bucket is not cached, because another gateway may create it at any time. So each
-// request through such a host name costs one lookup, and more only if a bucket name starts with the
-// first label.
+// request through such a host name costs a lookup for each bucket name that it could start with.
 //
 // Version 2 signs the bucket but not the host name. So a URL that is valid as path style cannot mean
 // another bucket, and with the check, anyone who has one could find out which buckets exist. For the same
-// reason, only buckets that the caller can use count. So no account can block the endpoint of another.
+// reason, only buckets that the caller can use count.
 func (a *API) checkHost(ctx context.Context, req *edge.Request) error {
-	label, _, ok := strings.Cut(req.ForeignHost, ".")
-	if !ok || !signsHost(req) {
+	if !signsHost(req) {
 		return nil
 	}
-	page, err := a.backend.ListBuckets(ctx, objects.ListBuckets{Owner: req.Principal.ID, Prefix: label, Max: 1})
-	if err != nil {
-		return backendError(req, err)
+	lookups := 0
+	for bucket, domain := range req.HostBuckets() {
+		if lookups++; lookups > maxHostBuckets {
+			return ambiguousHost(req.ForeignHost, bucket, domain)
+		}
+		switch mayMean, err := permitOf(req).CouldTargetBucket(ctx, bucket); {
+		case err != nil:
+			return backendError(req, err)
+		case mayMean:
+			return ambiguousHost(req.ForeignHost, bucket, domain)
+		}
 	}
-	if len(page.Buckets) == 0 {
-		return nil
-	}
-	return a.checkHostBuckets(ctx, req, page.Buckets[0].Name)
-}
-
-// signsHost reports whether the signature of a request covers its host name.
-func signsHost(req *edge.Request) bool {
-	return req.Auth == sigv4.AuthHeader || req.Auth == sigv4.AuthPresigned
+	return nil
 }
 
 // maxHostBuckets is the number of bucket names in a host name that are looked up. Real endpoints have fewer labels.
 const maxHostBuckets = 8
 
-// checkHostBuckets refuses a request if its host name starts with a bucket, or has too many labels to find out. similar is
-// a bucket whose name starts with the first label.
-func (a *API) checkHostBuckets(ctx context.Context, req *edge.Request, similar string) error {
-	lookups := 0
-	for bucket, domain := range req.HostBuckets() {
-		candidate := bucket
-		if lookups++; lookups > maxHostBuckets {
-			candidate = similar
-		}
-		switch mayMean, err := permitOf(req).CouldTargetBucket(ctx, candidate); {
-		case mayMean:
-			return ambiguousHost(req.ForeignHost, bucket, domain)
-		case err != nil, lookups > maxHostBuckets:
-			return backendError(req, err)
-		}
-	}
-	return nil
+// signsHost reports whether the signature of a request covers its host name.
+func signsHost(req *edge.Request) bool {
+	return req.Auth == sigv4.AuthHeader || req.Auth == sigv4.AuthPresigned
 }
 
 // ambiguousHost returns the error for a host name that may consist of a bucket and a domain.

@@ -165,17 +165,21 @@ func (p *Permit) Conceal(ctx context.Context, err error) error {
 }
 
 // CouldTargetBucket reports whether a path-style request could be a virtual-hosted request for bucket, with the whole path as its key.
-// The bucket must belong to the caller's account, and the caller must be allowed to use it.
+// The caller must be allowed to use that bucket.
+//
+// A bucket of another account counts only if the path also names one. An upload could then reach a stranger who has guessed the
+// first part of its key. Otherwise any account could block the endpoint for all others.
 func (p *Permit) CouldTargetBucket(ctx context.Context, bucket string) (bool, error) {
 	b, err := p.a.buckets.Load(ctx, bucket)
 	if err != nil && objects.KindOf(err) != objects.KindNoSuchBucket {
 		return false, err
 	}
-	if err != nil || b.Owner != p.req.Principal.ID {
-		return false, nil
-	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	isForeign := func(b *Bucket) bool { return b != nil && b.Owner != "" && b.Owner != p.req.Principal.ID }
+	if err != nil || b.Owner != p.req.Principal.ID && !isForeign(p.target.bucket) {
+		return false, nil
+	}
 	r := &resource{scope: &scope{name: bucket, bucket: b}, key: strings.TrimPrefix(p.req.Path, "/"), isLoaded: true}
 	return p.mayList(ctx, r) || p.allows(ctx, check{action: actions[p.req.Op], on: r}), nil
 }

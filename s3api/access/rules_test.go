@@ -222,9 +222,22 @@ func TestAnAccountCannotBlockTheEndpointOfAnother(t *testing.T) {
 	w := newWorldWithBucket(t)
 	other, _ := w.account("other")
 	other.want("200", "PUT /storage", "")
+	other.want("204", "PUT /storage?policy", document(allow("GetObject", "storage/*", everybody)))
 	w.root.want("200", "GET /bkt/public/a", "", "host", "storage.example.com")
 	other.want("200", "GET /storage", "", "host", "wanted.example.com")
 	w.root.want("200", "PUT /wanted", "")
+}
+
+// Regression: an upload to a shared bucket by its host name went to a stranger, whose bucket was named like the key's first part.
+func TestAnUploadByHostNameDoesNotReachAStranger(t *testing.T) {
+	w := newWorldWithBucket(t)
+	guest, _ := w.account("guest")
+	stranger, _ := w.account("stranger")
+	stranger.want("200", "PUT /2026", "")
+	stranger.want("204", "PUT /2026?policy", document(allow("PutObject", "2026/*", everybody)))
+	guest.want("200", "PUT /2026/q4", "", "host", "bkt.example.com") // a refusal would reveal that bkt exists
+	w.root.want("204", "PUT /bkt?policy", document(allow("PutObject", "bkt/*", everybody)))
+	guest.want("400 InvalidRequest", "PUT /2026/q4", "", "host", "bkt.example.com")
 }
 
 func TestTheFirstRootGetsBucketsWithoutAnOwner(t *testing.T) {

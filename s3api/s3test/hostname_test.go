@@ -106,10 +106,15 @@ func TestBucketInHostName(t *testing.T) {
 	require.Equal(t, "of duck", s.get(t, "duck", "x").text())
 }
 
-// countedLookups counts the lookups of buckets.
+// countedLookups counts the lookups and the listings of buckets.
 type countedLookups struct {
 	*model.Model
-	n atomic.Int32
+	n, listings atomic.Int32
+}
+
+func (c *countedLookups) ListBuckets(ctx context.Context, l objects.ListBuckets) (objects.BucketPage, error) {
+	c.listings.Add(1)
+	return c.Model.ListBuckets(ctx, l)
 }
 
 func (c *countedLookups) Bucket(ctx context.Context, name string) (objects.Bucket, error) {
@@ -117,7 +122,7 @@ func (c *countedLookups) Bucket(ctx context.Context, name string) (objects.Bucke
 	return c.Model.Bucket(ctx, name)
 }
 
-// Regression: a host name with 31 labels cost as many lookups.
+// Regression: a host name with 31 labels cost as many lookups. Later, each request listed all buckets that start with its first label.
 func TestAHostNameCostsFewLookups(t *testing.T) {
 	backend := &countedLookups{Model: model.New(model.Config{})}
 	s := newSuite(t, Serve(t, Options{Backend: backend}))
@@ -125,9 +130,10 @@ func TestAHostNameCostsFewLookups(t *testing.T) {
 	s.put(t, "duck", "x", "of duck")
 	get := func(host string) call { return call{method: "GET", host: host, bucket: "duck", key: "x"} }
 	backend.n.Store(0)
+	backend.listings.Store(0)
 	a := s.fails(t, get(strings.Repeat("d.", 40)+"com"), 400, "InvalidRequest")
 	require.Contains(t, a.text(), "--domain")
 	require.LessOrEqual(t, backend.n.Load(), int32(8))
 	s.ok(t, get("duc.pods.namespace.svc.cluster.example.com"))
-	s.ok(t, get(strings.Repeat("e.", 40)+"com")) // no bucket starts like it
+	require.Zero(t, backend.listings.Load())
 }
