@@ -97,7 +97,7 @@ func (c *Claim) ChargeBucket(ctx context.Context) error {
 	if c == nil {
 		return nil
 	}
-	return c.charge(ctx, demand{held: c.held, extra: BucketBytes}, RowBytes)
+	return c.charge(ctx, demand{held: c.held, extra: BucketBytes, isBucket: true}, RowBytes)
 }
 
 // ChargeRewrite is like Charge for a change of an existing row, or of a setting of n bytes. It needs no room in the quota.

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"catena/s3api/s3err"
 	"catena/s3api/stage"
 )
 
@@ -58,8 +59,8 @@ type demand struct {
 	// held is what the request holds already, and extra what it needs in addition.
 	held, extra int64
 	// chunkBytes is the number of bytes that it is about to write to new chunks.
-	chunkBytes int64
-	isMarkers  bool
+	chunkBytes          int64
+	isMarkers, isBucket bool
 }
 
 // take adds a demand to pending. It returns an error if admit refuses the demand.
@@ -103,7 +104,7 @@ func (l *ledger) add(charged, chunkBytes, logBytes int64) {
 //  2. If the demand does not fit, wait up to maxWait for a new measurement, because objects may just have been deleted.
 //  3. Return QuotaExceeded if the measured bytes and the request's own exceed the limit. Return SlowDown instead if a newer
 //     measurement could change that.
-//  4. Return SlowDown if the bytes in added and pending take the remaining room.
+//  4. Return TooManyBuckets if that applies, or SlowDown if the bytes in added and pending take the remaining room.
 //  5. Return SlowDown if the demand would exceed maxWritten, or if maxLogged is reached.
 func (l *ledger) admit(ctx context.Context, limit int64, d demand) error {
 	began := time.Now()
@@ -121,6 +122,9 @@ func (l *ledger) admit(ctx context.Context, limit int64, d demand) error {
 			return busy("The quota was used up when it was last measured.")
 		}
 		return exceeded(l.scope)
+	case l.hasTooManyBuckets(d):
+		l.warn("account has too many buckets", "max_buckets", MaxBuckets)
+		return s3err.New(s3err.TooManyBuckets)
 	case !l.fits(limit, d):
 		return busy("Other writes are using the rest of the quota.")
 	case d.chunkBytes > 0 && l.chunkBytes.sum(time.Now())+l.pending+d.chunkBytes > maxWritten(limit):
@@ -160,8 +164,11 @@ func (l *ledger) stored(d demand) int64 {
 
 // fits reports whether there is room for a demand. The caller holds l.mu.
 func (l *ledger) fits(limit int64, d demand) bool {
-	return l.stored(d)+l.added+l.pending+d.extra <= limit
+	return l.stored(d)+l.added+l.pending+d.extra <= limit && !l.hasTooManyBuckets(d)
 }
+
+// hasTooManyBuckets reports whether a demand is for a bucket, and the last measurement has found MaxBuckets. The caller holds l.mu.
+func (l *ledger) hasTooManyBuckets(d demand) bool { return d.isBucket && l.size.Buckets >= MaxBuckets }
 
 // refresh starts a measurement if one is due, and waits for it if the last one is stale. The caller holds l.mu.
 func (l *ledger) refresh(ctx context.Context, now time.Time) {

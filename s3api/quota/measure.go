@@ -15,6 +15,10 @@ const (
 	BucketBytes = 1 << 20
 )
 
+// MaxBuckets limits the buckets of an account with a quota. A listing reads the records of all accounts, so many buckets would
+// slow down everybody.
+const MaxBuckets = 1000
+
 const pageSize = 1000
 
 // Backend is the part of objects.Backend that measurements read.
@@ -38,6 +42,8 @@ type Size struct {
 	Stored, Markers, Uploads int64
 	// Missed is at least the size of the uploads that Stored lacks because they were completed during the measurement.
 	Missed int64
+	// Buckets is the number of buckets of an account.
+	Buckets int
 }
 
 // Measure returns the size of a scope. It reads one row of each tablet, and all rows of unfinished uploads.
@@ -59,6 +65,7 @@ func Measure(ctx context.Context, b Backend, scope Scope) (sum Size, err error) 
 			sum.Markers += size.Markers
 			sum.Uploads += size.Uploads
 			sum.Missed += size.Missed
+			sum.Buckets++
 		}
 		if page.Next == "" {
 			return sum, nil

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -25,6 +26,8 @@ type fakeBackend struct {
 	delay                 time.Duration
 	err                   error
 	reads                 int
+	// buckets is how often listings repeat the bucket, if more than once.
+	buckets int
 	// beforeUploads is called once, between the reads of a measurement.
 	beforeUploads func()
 }
@@ -36,7 +39,9 @@ func (s *fakeBackend) change(f func()) {
 }
 
 func (s *fakeBackend) ListBuckets(context.Context, objects.ListBuckets) (objects.BucketPage, error) {
-	return objects.BucketPage{Buckets: []objects.Bucket{{Name: "b"}}}, nil
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return objects.BucketPage{Buckets: slices.Repeat([]objects.Bucket{{Name: "b"}}, max(s.buckets, 1))}, nil
 }
 
 func (s *fakeBackend) Usage(context.Context, string) (u objects.Usage, err error) {
@@ -319,5 +324,23 @@ func TestSmallPartsCountForTheReleaseGrace(t *testing.T) {
 		}
 		time.Sleep(2 * compactionWindow)
 		require.ErrorIs(t, write(), ErrBusy)
+	})
+}
+
+// Regression: 45,000 empty buckets fitted into a quota, and slowed down the listings of all accounts.
+func TestAnAccountWithAQuotaHasLimitedBuckets(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		s := &fakeBackend{buckets: MaxBuckets}
+		g := newGateway(t, s, Max, 0)
+		create := func() error {
+			c := g.Begin("me", "")
+			defer c.End()
+			return c.ChargeBucket(t.Context())
+		}
+		require.Equal(t, s3err.TooManyBuckets, s3err.From(create()).Code)
+		require.Empty(t, g.put(mib))
+		time.Sleep(time.Millisecond)
+		s.change(func() { s.buckets-- })
+		require.NoError(t, create())
 	})
 }
