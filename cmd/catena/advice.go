@@ -62,6 +62,8 @@ type absence struct {
 	// directory cannot take its place now; empty if it can.
 	onlyCopy int
 	whyKeep  string
+	// unused is set if no chain with a problem has had a replica on it. nodeHasOnlyCopy is set if a store of its node has onlyCopy.
+	unused, nodeHasOnlyCopy bool
 	// stale is set if those chains are down, and cannot restart from it.
 	stale bool
 	// givenUpWrites is the number of chains of which it may have the only copies of writes that `catena force` gave up.
@@ -144,6 +146,8 @@ func (c *absence) meaning(until time.Time) string {
 		return "its chains get no new copies: the masters have no leader until most of them are back"
 	case c.complete:
 		return "every chain has all its copies without it"
+	case c.unused:
+		return "no chain that lacks a copy has had one on it"
 	case c.tooFewStores:
 		return "its chains lack a copy until it is back or another store takes them: there are too few other stores that have room and are not drained"
 	case !until.IsZero() && c.dead:

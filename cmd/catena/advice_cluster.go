@@ -21,6 +21,8 @@ func (c *absence) unreachableAdvice(n *master.NodeStatus) string {
 	switch {
 	case c.onlyCopy > 0:
 		return back + "; do not empty or replace its directory; if it is lost for good, " + seeChains
+	case c.nodeHasOnlyCopy:
+		return back + "; do not remove its node: see the advice about its other stores"
 	case c.successor != nil && !c.leaderless && c.stuck == "":
 		return fmt.Sprintf("host %s has joined again as node %.8s; `catena node remove %.8s` takes the old node out, and starts the repair if it still waits; "+
 			"keep the old directories, if they still exist, until catena_master_chains_below_factor is 0", n.Host, c.successor.ID, n.ID)

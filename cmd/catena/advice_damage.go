@@ -2,9 +2,12 @@ package main
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"catena/cmd/internal/admin"
+	"catena/master/state"
 )
 
 // This file has the advice of `catena status` about damaged and missing data. Data can decay between two passes
@@ -101,4 +104,16 @@ func missingDataAdvice(st admin.Status) string {
 		"    bring back every store that is absent; to use a replaced one again, start once with its directory and --replaced-store DIR\n" +
 		"    data that is in quarantine, or on a replica that has left its chain, is restored automatically\n" +
 		"    if none has the data, upload these objects again from a backup, or delete them\n"
+}
+
+// omitOldDiskRemedy replaces the advice to bring back old disks if all damaged objects are repaired, replaced or deleted.
+func omitOldDiskRemedy(st *admin.Status) {
+	damaged := st.DamagedObjects
+	if len(damaged) == 0 || len(damaged) == admin.MaxDamagedObjects || slices.ContainsFunc(damaged, func(o admin.DamagedObject) bool { return !o.Resolved }) {
+		return
+	}
+	const wait = ". The known ones belong to objects that need nothing more, so this ends after --release-grace at the latest"
+	for i := range st.Trouble {
+		st.Trouble[i].Next = strings.Replace(st.Trouble[i].Next, state.OldDiskRemedy, wait, 1)
+	}
 }

@@ -77,6 +77,7 @@ func (o *operator) Status(ctx context.Context) (admin.Status, error) {
 	for i := range st.Below {
 		out.Trouble = append(out.Trouble, chainFor(&st.Below[i]))
 	}
+	omitOldDiskRemedy(&out)
 	for _, f := range st.Forced {
 		out.Forced = append(out.Forced, admin.Forced{Chain: f.Chain, Epoch: f.Epoch, Replica: admin.Replica(f.Replica), Reason: f.Reason})
 	}

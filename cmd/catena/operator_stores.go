@@ -221,6 +221,8 @@ func (d *adviser) absenceOf(i int, plan *replacements) absence {
 		stale: a.Stale, givenUpByRestore: s.Reason == state.ReasonGivenUp, drained: s.Intent == chain.IntentDrain && s.Replicas == 0,
 	}
 	c.damagedElsewhere = mostDamaged(d.stores) >= 0 || slices.ContainsFunc(d.stores, func(o admin.Store) bool { return o.Space != nil && o.Space.Damaged > 0 })
+	c.unused = len(st.Below) > 0 && !slices.ContainsFunc(st.Below, func(ch master.ChainStatus) bool { return ch.KnowsStore(s.ID) })
+	c.nodeHasOnlyCopy = slices.ContainsFunc(st.Stores, func(o master.StoreStatus) bool { return o.Node == s.Node && o.OnlyCopy > 0 })
 	c.foundLive = !c.found.IsZero() && slices.ContainsFunc(st.Stores, func(o master.StoreStatus) bool { return o.ID == c.found && o.Alive })
 	if c.silentNode = d.silentNode(s); c.silentNode != nil {
 		c.successor = successorOf(st, c.silentNode)

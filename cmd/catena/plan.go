@@ -132,6 +132,9 @@ func planDrainCommand(env environment) *cobra.Command {
 		}
 		return f.run(c.Context(), func(_ context.Context, _ admin.Client, st admin.Status) (planChange, error) {
 			s, err := resolve(st, args)
+			if c.CalledAs() == "remove" {
+				return s.change(st, admin.ActionRemove), err
+			}
 			return s.change(st, admin.ActionDrain), err
 		})
 	}

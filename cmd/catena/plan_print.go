@@ -10,7 +10,7 @@ import (
 )
 
 // pausedNote is shown wherever an operator may wonder why nothing moves.
-const pausedNote = "MOVES ARE STOPPED, except for repairs: `catena plan resume` continues them\n"
+const pausedNote = "MOVES ARE STOPPED, except for repairs: `catena plan resume` continues them, and any drains and removals\n"
 
 // planView renders a plan as text.
 type planView struct {

@@ -272,8 +272,12 @@ func printTrouble(b *strings.Builder, chains []admin.Chain, all bool) {
 		byNext[next] = append(byNext[next], c)
 	}
 	slices.SortStableFunc(order, func(a, b string) int { return len(byNext[b]) - len(byNext[a]) })
-	for _, next := range order {
+	const most = 10
+	for _, next := range order[:min(len(order), most)] {
 		fmt.Fprintf(b, "  %s: %s\n", chainNames(byNext[next]), next)
+	}
+	if n := len(order) - most; n > 0 {
+		fmt.Fprintf(b, "  and %d more lines: `catena status --chains` lists every chain\n", n)
 	}
 }
 

@@ -375,3 +375,31 @@ func TestAGatewayShowsDeadVotersWithoutALeader(t *testing.T) {
 	require.Contains(t, b.String(), "dead      02000000 on m1 (no space left on device)")
 	require.Contains(t, b.String(), "fix this error and restart its node")
 }
+
+// The advice about an empty store was to remove its node, although another store of that node had the only copy of most chains.
+func TestNoRemovalIsAdvisedForANodeWithAnOnlyCopy(t *testing.T) {
+	node := chain.NodeID{7}
+	st := &master.Status{
+		Leader: chain.StoreID{9}, Factor: 3, BelowFactor: 1, Stores: make([]master.StoreStatus, 2), Below: []master.ChainStatus{{Down: true}},
+		Nodes: []master.NodeStatus{{Node: chain.Node{ID: node}}, {Alive: true}},
+	}
+	for i := range st.Stores {
+		s := &st.Stores[i]
+		s.ID, s.Node, s.State, s.OnlyCopy, s.Away = chain.StoreID{byte(i + 1)}, node, chain.StoreFailed, i, &master.Away{}
+	}
+	advice := storesOf(st, &clusterView{}, nil, nil)[0].Next
+	require.Contains(t, advice, "do not remove its node")
+	require.NotContains(t, advice, "catena node remove")
+	require.NotContains(t, advice, "its chains lack")
+}
+
+// A chain lacked only the chunk of a deleted object, and the advice was to put the failed disk back.
+func TestNoOldDiskIsNeededForADeletedObject(t *testing.T) {
+	text := func(resolved bool) string {
+		st := admin.Status{Trouble: []admin.Chain{{Next: state.OldDiskRemedy}}, DamagedObjects: []admin.DamagedObject{{Resolved: resolved}}}
+		omitOldDiskRemedy(&st)
+		return st.Trouble[0].Next
+	}
+	require.Contains(t, text(true), "this ends after --release-grace")
+	require.Contains(t, text(false), "put it back")
+}

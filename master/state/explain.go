@@ -111,13 +111,16 @@ func (p *planner) waitReason(c *Chain) string {
 	case p.whyUnaudited(c) != "":
 		return p.whyUnaudited(c)
 	case p.obs.LackChunks[cfg.Chain]:
-		return "members may lack chunks; the server restores those that have an intact copy, once their tablets answer and the stores have room" + p.remedy(c, ". If that lasts and a disk was removed, put it back; if it was replaced, "+
-			"start once with its directory and --replaced-store DIR. Only if no such disk is left, delete the objects that the log names, or upload them again")
+		return "members may lack chunks; the server restores those that have an intact copy, once their tablets answer and the stores have room" + p.remedy(c, OldDiskRemedy)
 	case slices.ContainsFunc(cfg.Serving, c.isSuspect):
 		return "a member's store has failed before, and there is no other copy to replace it with; a higher factor creates one"
 	}
 	return ""
 }
+
+// OldDiskRemedy ends the explanation of a chain that lacks chunks. The masters cannot tell whether any object still needs them.
+const OldDiskRemedy = ". If that lasts and a disk was removed, put it back; if it was replaced, start once with its directory and --replaced-store DIR. " +
+	"Only if no such disk is left, delete the objects that the log names, or upload them again"
 
 // whyStalled describes a dispute that stalls a chain; empty if there is none.
 func (p *planner) whyStalled(c *Chain) string {
@@ -259,6 +262,11 @@ func (c *Chain) filledReplicas() []chain.ReplicaID {
 
 // Knows reports whether a replica may have some of the chain's data.
 func (c *Chain) Knows(r chain.ReplicaID) bool { return slices.Contains(c.knownReplicas(), r) }
+
+// KnowsStore is like Knows, for any replica on a store.
+func (c *Chain) KnowsStore(id chain.StoreID) bool {
+	return slices.ContainsFunc(c.knownReplicas(), func(r chain.ReplicaID) bool { return r.Store == id })
+}
 
 // knownReplicas returns all replicas of a chain that may have some of its data.
 func (c *Chain) knownReplicas() []chain.ReplicaID {
