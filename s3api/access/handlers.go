@@ -176,10 +176,16 @@ func (p *Permit) CouldTargetBucket(ctx context.Context, bucket string) (bool, er
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	isForeign := func(b *Bucket) bool { return b != nil && b.Owner != "" && b.Owner != p.req.Principal.ID }
-	if err != nil || b.Owner != p.req.Principal.ID && !isForeign(p.target.bucket) {
+	if err != nil || b.Owner != p.req.Principal.ID && !p.isAllowedInAnotherAccount() {
 		return false, nil
 	}
 	r := &resource{scope: &scope{name: bucket, bucket: b}, key: strings.TrimPrefix(p.req.Path, "/"), isLoaded: true}
 	return p.mayList(ctx, r) || p.allows(ctx, check{action: actions[p.req.Op], on: r}), nil
+}
+
+// isAllowedInAnotherAccount reports whether the request has been allowed on a bucket of another account. While the decision waits
+// for the body, it returns false, so that the answer does not reveal that bucket. The caller holds p.mu.
+func (p *Permit) isAllowedInAnotherAccount() bool {
+	b := p.target.bucket
+	return p.isAllowed && p.req.Op != route.DeleteObjects && b != nil && b.Owner != "" && b.Owner != p.req.Principal.ID
 }

@@ -240,6 +240,19 @@ func TestAnUploadByHostNameDoesNotReachAStranger(t *testing.T) {
 	guest.want("400 InvalidRequest", "PUT /2026/q4", "", "host", "bkt.example.com")
 }
 
+// Regression: the host name was refused only if the bucket in the path existed, although the caller had no right to that.
+func TestAHostNameRevealsNoBucket(t *testing.T) {
+	w := newWorldWithBucket(t)
+	w.root.want("204", "PUT /bkt?policy", document(allow("ListBucket", "bkt", everybody)))
+	w.root.want("200", "PUT /private", "")
+	guest, _ := w.account("guest")
+	user := guest.user("user", allow("ListBucket", "bkt"))
+	for _, name := range []string{"private", "missing"} {
+		user.want("200 AccessDenied", "POST /"+name+"?delete", deletion("k"), "host", "bkt.example.com")
+		user.want(denied, "PUT /"+name+"/k?tagging", tagging("a", "b"), "host", "bkt.example.com")
+	}
+}
+
 func TestTheFirstRootGetsBucketsWithoutAnOwner(t *testing.T) {
 	w := newWorld(t)
 	other, account := w.account("other")
