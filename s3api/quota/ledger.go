@@ -36,6 +36,8 @@ type ledger struct {
 	measuredAt time.Time
 	// added is what requests have stored since measuredAt, and pending what those in progress hold.
 	added, pending int64
+	// addedBuckets counts the creations of buckets since measuredAt, whether or not they have succeeded.
+	addedBuckets int
 	// chunkBytes and logBytes sum the bytes limited by maxWritten and maxLogged.
 	chunkBytes, logBytes windowSum
 	// measureDone is closed at the end of the measurement that is running or scheduled. It is nil if there is none.
@@ -70,6 +72,9 @@ func (l *ledger) take(ctx context.Context, limit int64, d demand) error {
 	err := l.admit(ctx, limit, d)
 	if err == nil {
 		l.pending += d.extra
+	}
+	if err == nil && d.isBucket {
+		l.addedBuckets++
 	}
 	return err
 }
@@ -122,7 +127,7 @@ func (l *ledger) admit(ctx context.Context, limit int64, d demand) error {
 			return busy("The quota was used up when it was last measured.")
 		}
 		return exceeded(l.scope)
-	case l.hasTooManyBuckets(d):
+	case d.isBucket && l.size.Buckets >= MaxBuckets:
 		l.warn("account has too many buckets", "max_buckets", MaxBuckets)
 		return s3err.New(s3err.TooManyBuckets)
 	case !l.fits(limit, d):
@@ -164,11 +169,11 @@ func (l *ledger) stored(d demand) int64 {
 
 // fits reports whether there is room for a demand. The caller holds l.mu.
 func (l *ledger) fits(limit int64, d demand) bool {
-	return l.stored(d)+l.added+l.pending+d.extra <= limit && !l.hasTooManyBuckets(d)
+	if d.isBucket && l.size.Buckets+l.addedBuckets >= MaxBuckets {
+		return false
+	}
+	return l.stored(d)+l.added+l.pending+d.extra <= limit
 }
-
-// hasTooManyBuckets reports whether a demand is for a bucket, and the last measurement has found MaxBuckets. The caller holds l.mu.
-func (l *ledger) hasTooManyBuckets(d demand) bool { return d.isBucket && l.size.Buckets >= MaxBuckets }
 
 // refresh starts a measurement if one is due, and waits for it if the last one is stale. The caller holds l.mu.
 func (l *ledger) refresh(ctx context.Context, now time.Time) {
@@ -214,7 +219,7 @@ func (l *ledger) schedule() <-chan struct{} {
 // measure needs no timeout, because each call of the backend has one.
 func (l *ledger) measure() {
 	l.mu.Lock()
-	began, addedBefore := time.Now(), l.added
+	began, addedBefore, bucketsBefore := time.Now(), l.added, l.addedBuckets
 	l.mu.Unlock()
 	size, err := Measure(context.Background(), l.cfg.Backend, l.scope)
 
@@ -224,6 +229,7 @@ func (l *ledger) measure() {
 		l.warn("cannot measure quota usage", "err", err)
 	} else {
 		l.size, l.measuredAt, l.added = size, began, l.added-addedBefore+size.Missed
+		l.addedBuckets -= bucketsBefore
 	}
 	l.nextMeasureAt = time.Now().Add(min(max(backoffFactor*time.Since(began), minBackoff), maxBackoff))
 	close(l.measureDone)

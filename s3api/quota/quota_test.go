@@ -344,3 +344,18 @@ func TestAnAccountWithAQuotaHasLimitedBuckets(t *testing.T) {
 		require.NoError(t, create())
 	})
 }
+
+// Regression: an account slowed down its own measurement, and created 26,000 buckets meanwhile.
+func TestBucketsAreLimitedDuringASlowMeasurement(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		g, created := newGateway(t, &fakeBackend{delay: 20 * time.Minute}, Max, 0), 0
+		for range MaxBuckets + 10 {
+			c := g.Begin("me", "")
+			if c.ChargeBucket(t.Context()) == nil {
+				created++
+			}
+			c.End()
+		}
+		require.Equal(t, MaxBuckets, created)
+	})
+}
