@@ -176,10 +176,10 @@ func TestIdleDiskFails(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		h, n := onThree(t)
 		order(t, n, on(0), 1)
-		time.Sleep(10 * time.Second) // the stores write images
+		time.Sleep(15 * time.Second) // the stores write images, and record the end of their logs at 10 s
 		h.disks[1].Fail(vfs.OpRead, func(op vfs.Op) bool { return strings.HasSuffix(op.Name, "/STORE") }, 0, true, vfs.ErrIO)
 		h.disks[2].Fail(vfs.OpMutating, nil, 1<<30, false, nil)
-		time.Sleep(50 * time.Second) // after a minute, the rows are flushed
+		time.Sleep(40 * time.Second) // the rows are flushed at 60 s
 		require.ErrorContains(t, h.master.failure(disk1(1)), "input/output error")
 		require.NoError(t, h.master.failure(disk1(2)))
 		require.Zero(t, h.disks[2].Seen(), "the probe writes nothing")
