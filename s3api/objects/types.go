@@ -309,6 +309,7 @@ type ListUploads struct {
 
 // UploadPage is a page of uploads.
 type UploadPage struct {
+	// The Meta of each upload contains only Owner and StorageClass.
 	Uploads             []Upload
 	Prefixes            []string
 	NextKey, NextUpload string

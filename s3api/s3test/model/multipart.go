@@ -299,7 +299,9 @@ func (m *Model) ListUploads(_ context.Context, r objects.ListUploads) (objects.U
 			page.Prefixes, last = append(page.Prefixes, cp), cp
 			page.NextKey, page.NextUpload = cp, ""
 		} else {
-			page.Uploads, last = append(page.Uploads, u.Upload), u.Key
+			listed := u.Upload
+			listed.Meta = objects.Meta{Owner: u.Meta.Owner, StorageClass: u.Meta.StorageClass}
+			page.Uploads, last = append(page.Uploads, listed), u.Key
 			page.NextKey, page.NextUpload = u.Key, u.ID
 		}
 	}
