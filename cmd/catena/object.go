@@ -128,8 +128,11 @@ func printObject(to io.Writer, obj *admin.Object, dirs map[string]string) error 
 // printDamagedObjects prints the section of `catena status` about objects without an intact copy.
 func printDamagedObjects(b *strings.Builder, damaged []admin.DamagedObject) {
 	if list := damagedKeysText(damaged, false); list != "" {
-		b.WriteString("DAMAGED OBJECTS: no store in use has an intact copy of some of their data, so reads fail with ObjectDamaged\n" + list +
-			"  they heal when a store with an intact copy returns; `catena object BUCKET KEY --version-id ID` shows the copies\n" +
+		b.WriteString("DAMAGED OBJECTS: no store in use has an intact copy of some of their data, so reads fail with ObjectDamaged\n" + list)
+		if slices.ContainsFunc(damaged, func(o admin.DamagedObject) bool { return o.Unchecked }) {
+			b.WriteString("  some of these keys cannot be checked now, and may already be replaced or deleted: first end any outage, then ask a gateway again\n")
+		}
+		b.WriteString("  they heal when a store with an intact copy returns; `catena object BUCKET KEY --version-id ID` shows the copies\n" +
 			"  to use a replaced disk again, start once with its directory and --replaced-store DIR; if the log names a missing segment, put it back\n" +
 			"  otherwise upload them again, or delete them; they leave this list after --release-grace at the latest\n" +
 			"  in a bucket with versioning, both keep the damaged version: also delete it by its id\n")

@@ -119,27 +119,31 @@ func (o *operator) damagedObjects(ctx context.Context, views *clusterView) (out 
 	return out
 }
 
-// addDamagedVersions sets VersionIDs and Resolved. Stores know only the key of damaged data, so it checks the copies of each version.
+// addDamagedVersions sets VersionIDs, Resolved and Unchecked. Stores know only the key of damaged data, so it checks the copies of each version.
 func (o *operator) addDamagedVersions(ctx context.Context, damaged []admin.DamagedObject) {
 	ctx, cancel := context.WithTimeout(ctx, versionSearchTime)
 	defer cancel()
-	for i, d := range damaged {
+	for i := range damaged {
+		d := &damaged[i]
+		d.Unchecked = true
 		if d.Bucket != "" && o.server.Load().has(chain.RoleGateway) && ctx.Err() == nil {
-			damaged[i].VersionIDs, damaged[i].Resolved = o.checkVersions(ctx, d.Bucket, d.Key)
+			var err error
+			d.VersionIDs, d.Resolved, err = o.checkVersions(ctx, d.Bucket, d.Key)
+			d.Unchecked = err != nil
 		}
 	}
 }
 
 // checkVersions returns the damaged versions of a key. isResolved is set if all versions are known to have their data, and no
 // unfinished upload may need the damaged data.
-func (o *operator) checkVersions(ctx context.Context, bucket, key string) (damaged []string, isResolved bool) {
+func (o *operator) checkVersions(ctx context.Context, bucket, key string) (damaged []string, isResolved bool, err error) {
 	backend := o.server.Load().Backend
 	// Uploads are listed first, so that one that completes meanwhile is not missed.
 	uploads, err := backend.ListUploads(ctx, objects.ListUploads{Bucket: bucket, Prefix: key, Max: 1})
 	isResolved = err == nil && (len(uploads.Uploads) == 0 && !uploads.Truncated || len(uploads.Uploads) > 0 && uploads.Uploads[0].Key != key)
 	page, err := backend.ListVersions(ctx, objects.ListVersions{Bucket: bucket, Prefix: key, Max: versionSearchLimit})
 	if err != nil {
-		return nil, false
+		return nil, false, err
 	}
 	for _, v := range page.Versions {
 		if v.Key != key || v.IsMarker {
@@ -151,7 +155,7 @@ func (o *operator) checkVersions(ctx context.Context, bucket, key string) (damag
 		}
 		isResolved = isResolved && state == admin.CopyPresent
 	}
-	return damaged, isResolved && page.NextKey != key
+	return damaged, isResolved && page.NextKey != key, nil
 }
 
 // versionState returns the worst pieceState of a version.

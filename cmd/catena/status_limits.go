@@ -13,7 +13,7 @@ func printSoftLimit(b *strings.Builder, s admin.Store) {
 	if sp == nil || !sp.NearlyFull || s.Full || !s.Serves() {
 		return
 	}
-	fmt.Fprintf(b, "  store %s is nearly full: %s is free, %s more is reserved for deletes, and compaction can free %s\n"+
+	fmt.Fprintf(b, "  store %s is nearly full: %s is free, and %s more is reserved for deletes\n"+
 		"    overwrites may be throttled, and long reads of deleted objects may break off; delete objects or add a disk\n",
-		s.ID[:8], formatSize(sp.Free), formatSize(sp.Kept), formatSize(sp.Dead))
+		s.ID[:8], formatSize(sp.Free), formatSize(sp.Kept))
 }

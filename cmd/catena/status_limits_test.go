@@ -17,7 +17,7 @@ func TestStatusWarnsAtTheSoftLimit(t *testing.T) {
 		printStores(&b, admin.Status{Stores: []admin.Store{{ID: "0123456789", State: "live", Alive: true, Full: full, Space: sp}}})
 		return b.String()
 	}
-	require.Regexp(t, `01234567 is nearly full: 10\S+ is free, 20\S+ more is reserved .* can free 30`, text(true, false))
+	require.Regexp(t, `01234567 is nearly full: 10\S+ is free, and 20\S+ more is reserved for deletes\n`, text(true, false))
 	require.NotContains(t, text(false, false), "nearly full")
 	require.NotContains(t, text(true, true), "nearly full")
 }

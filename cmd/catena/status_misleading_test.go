@@ -403,3 +403,12 @@ func TestNoOldDiskIsNeededForADeletedObject(t *testing.T) {
 	require.Contains(t, text(true), "this ends after --release-grace")
 	require.Contains(t, text(false), "put it back")
 }
+
+// During an outage, a deleted object was reported as damaged again.
+func TestDamageThatCannotBeCheckedIsMarked(t *testing.T) {
+	var b strings.Builder
+	printDamagedObjects(&b, []admin.DamagedObject{{Key: "k"}})
+	require.NotContains(t, b.String(), "cannot be checked")
+	printDamagedObjects(&b, []admin.DamagedObject{{Key: "k", Unchecked: true}})
+	require.Contains(t, b.String(), "may already be replaced or deleted")
+}

@@ -231,7 +231,7 @@ func (p *planner) noCandidate(c *Chain) string {
 	case len(ready) > 0:
 		return "the chain has no vacancy for another copy; store " + strings.Join(ready, ", ") + " can take one as soon as it has"
 	case len(small) > 0:
-		return fmt.Sprintf("its copy of %d MiB would nearly fill store %s, which keeps at least %d MiB free for writes; %s",
+		return fmt.Sprintf("its copy of %d MiB would nearly fill store %s, which keeps up to a sixteenth of its space free for writes, and at least %d MiB; %s",
 			(p.obs.Estimates[c.Config.Chain]+1<<20-1)>>20, strings.Join(small, ", "), MinFreeAfterCopy>>20, roomAdvice)
 	case len(full) > 0:
 		return "store " + strings.Join(full, ", ") + " is full and accepts no copies"

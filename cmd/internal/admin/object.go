@@ -24,6 +24,8 @@ type DamagedObject struct {
 	VersionIDs []string `json:"version_ids,omitempty"`
 	// Resolved is set if no version or upload of the key needs the damaged data any more.
 	Resolved bool `json:"resolved,omitempty"`
+	// Unchecked is set if the node could not read the key's rows. The object may no longer exist.
+	Unchecked bool `json:"unchecked,omitempty"`
 }
 
 // ObjectRequest is the body of POST /v1/buckets/object.
