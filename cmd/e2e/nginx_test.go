@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -39,6 +40,8 @@ func TestBehindNginx(t *testing.T) {
 	f.aws(t, "s3", "cp", "--only-show-errors", "s3://proxied/with space+plus/big", filepath.Join(down, "big"))
 	sameTree(t, tree, filepath.Join(down, "net"))
 	sameFile(t, big, filepath.Join(down, "big"))
+	// Regression: nginx took large headers for a failure of the server.
+	f.aws(t, "s3api", "get-object", "--bucket", "proxied", "--key", "net/net.go", "--response-content-disposition", strings.Repeat("a", 6000), filepath.Join(down, "one"))
 	f.aws(t, "s3", "rb", "--force", "s3://proxied")
 }
 
@@ -67,6 +70,8 @@ http {
       proxy_set_header Connection "";
       proxy_request_buffering off;
       proxy_buffering off;
+      proxy_buffer_size 64k;
+      proxy_buffers 4 64k;
     }
   }
 }

@@ -79,3 +79,15 @@ func TestValidate(t *testing.T) {
 		require.ErrorContains(t, Rules{valid, r}.Validate(), want)
 	}
 }
+
+// Regression: anybody could get 62 KB of headers, which nginx took for a failure of the server.
+func TestResponseHeadersAreLimited(t *testing.T) {
+	rules := Rules{{Origins: []string{"*"}, Methods: []string{"GET"}, Headers: []string{"*"}}}
+	request := func(n int) Request {
+		return Request{Origin: "x", Method: "GET", Headers: []string{strings.Repeat("a", n)}}
+	}
+	require.NotNil(t, rules.Match(request(maxResponse/2)))
+	require.Nil(t, rules.Match(request(maxResponse)))
+	rules[0].Expose = slices.Repeat([]string{strings.Repeat("a", maxValue)}, 2)
+	require.ErrorContains(t, rules.Validate(), "2048 bytes in total")
+}

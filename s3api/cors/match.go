@@ -46,7 +46,7 @@ func ParseRequest(method string, h head.Fields) (Request, error) {
 	return r, nil
 }
 
-// Match returns the response headers that allow a request, or nil if no rule does.
+// Match returns the response headers that allow a request, or nil if no rule does or they would exceed maxResponse.
 func (rs Rules) Match(req Request) []head.Field {
 	for i := range rs {
 		r := &rs[i]
@@ -88,9 +88,11 @@ func matches(pattern, s string) bool {
 // response returns the headers for a matching request. A rule for all origins does not allow credentials. Otherwise any
 // page could use the cookies that its visitor has for a proxy in front of the store.
 func (r *Rule) response(req Request, anyOrigin bool) (h []head.Field) {
+	size := 0
 	add := func(name string, values ...string) {
 		if len(values) > 0 {
-			h = append(h, head.Field{Name: name, Value: strings.Join(values, ", ")})
+			value := strings.Join(values, ", ")
+			h, size = append(h, head.Field{Name: name, Value: value}), size+len(value)
 		}
 	}
 	if anyOrigin {
@@ -104,6 +106,9 @@ func (r *Rule) response(req Request, anyOrigin bool) (h []head.Field) {
 	add("Access-Control-Expose-Headers", r.Expose...)
 	if r.MaxAge != nil {
 		add("Access-Control-Max-Age", strconv.FormatInt(*r.MaxAge, 10))
+	}
+	if size > maxResponse {
+		return nil
 	}
 	return h
 }

@@ -14,6 +14,9 @@ const (
 	maxRules = 100
 	maxID    = 255
 	maxValue = 1024 // an origin or the name of a header
+	// maxResponse limits the values of the headers for one response, and maxExpose those in Rule.Expose. A proxy may take a
+	// response with large headers for a failure of the server.
+	maxResponse, maxExpose = 4 << 10, 2 << 10
 )
 
 // Rules is the configuration of a bucket. The first rule that matches a request applies.
@@ -60,6 +63,9 @@ func (r *Rule) validate() error {
 	}
 	if err := checkValues("AllowedHeader", r.Headers, head.ValidName, 1); err != nil {
 		return err
+	}
+	if len(strings.Join(r.Expose, ", ")) > maxExpose {
+		return s3err.NewMessage(s3err.InvalidRequest, "The ExposeHeader elements of a CORS rule are longer than 2048 bytes in total.")
 	}
 	return checkValues("ExposeHeader", r.Expose, head.ValidName, 0)
 }
