@@ -149,7 +149,7 @@ func (c *absence) meaning(until time.Time) string {
 	case c.unused:
 		return "no chain that lacks a copy has had one on it"
 	case c.tooFewStores:
-		return "its chains lack a copy until it is back or another store takes them: there are too few other stores that have room and are not drained"
+		return "its chains lack a copy until it is back or another store takes them: there are too few other stores that have room and are not drained, and a drained one gets copies only as a last resort"
 	case !until.IsZero() && c.dead:
 		// The disk failed before this process wrote to it, so the store can return with its data.
 		return fmt.Sprintf("its disk may still have all its data, so its chains wait until %s for a restart that can use it%s", until.Format(time.RFC3339), afterWait)
@@ -408,7 +408,7 @@ func lastCopyAdvice(s *master.StoreStatus, factor uint8, hasDamagedObjects bool)
 		working = fmt.Sprintf("it has the only working copy of %s: do not touch its disk or its directory until other stores have them too (copies that were on a failing store, or are damaged, do not count)", countOf(n, "chain"))
 		if hasDamagedObjects { // if no member of a chain is intact, OnlyCopy counts it for each
 			working = fmt.Sprintf("no other store has an intact copy of all data of %s: do not touch its disk or its directory; "+
-				"first follow the advice about the damaged objects, because waiting does not repair them", countOf(n, "chain"))
+				"first follow the advice about the damaged objects, if they need any: waiting does not repair them", countOf(n, "chain"))
 		}
 	}
 	if s.DownCopies > 0 {

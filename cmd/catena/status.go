@@ -226,12 +226,12 @@ func printMasters(b *strings.Builder, st admin.Status) {
 		b.WriteString("  the server cannot start without either of them: add a directory on a third disk before you remove or replace one\n")
 	}
 	if knowsChains(st) && !canStartWith(st, len(mastersWithFiles(st))) {
-		b.WriteString("  THE SERVER CANNOT START AGAIN unless the files of most masters are in place")
+		b.WriteString("  THE SERVER CANNOT START AGAIN unless the files of most masters are in place\n" +
+			"    run `catena backup FILE` before you stop it, whatever the advice below says: if those files are lost for good, " +
+			"`catena restore` needs that backup to use the other disks\n")
 		if st.Unwritable < st.Chains {
-			b.WriteString("; if those may be lost for good, " +
-				"run `catena backup` and copy the objects that can still be read to another cluster before you stop it, whatever the advice below says")
+			b.WriteString("    if they may be lost for good, also copy the objects that can still be read to another cluster first\n")
 		}
-		b.WriteByte('\n')
 	}
 	for _, m := range st.Masters {
 		fmt.Fprintf(b, "  %-9s %s %s%s\n", m.Role, m.Store[:8], paths[m.Store], masterReason(m))

@@ -99,7 +99,7 @@ func belowText(st admin.Status) string {
 // printCauses prints the consequences and the causes of missing copies.
 func printCauses(b *strings.Builder, st admin.Status, now time.Time) {
 	if st.Unwritable > 0 {
-		fmt.Fprintf(b, "  OUTAGE: %d of %d chains accept no writes, so requests that need them fail, including most reads\n", st.Unwritable, st.Chains)
+		fmt.Fprintf(b, "  OUTAGE: %d of %d chains accept no writes, so requests that need them fail, and some reads too\n", st.Unwritable, st.Chains)
 	}
 	if n := countDown(st); n > 0 {
 		fmt.Fprintf(b, "  %d of %d chains have no member that serves, so their objects cannot be read\n", n, st.Chains)

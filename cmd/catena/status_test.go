@@ -272,7 +272,8 @@ func TestAdviceForAbsentStores(t *testing.T) {
 		notMissed = "every chain has all its copies without it; "
 		asItWas   = "to bring it back, start with /d2 as it was; "
 		repair    = "to bring it back, repair or remount its disk and restart with /d2 as it is; "
-		isFull    = "its chains lack a copy until it is back or another store takes them: there are too few other stores that have room and are not drained; "
+		isFull    = "its chains lack a copy until it is back or another store takes them: there are too few other stores that have room and are not drained, " +
+			"and a drained one gets copies only as a last resort; "
 		command   = "run `catena store replace 00000000 DIR` with an empty directory on another disk"
 		replace   = "if it is lost for good, put an empty directory in its place: it is filled from the other stores, without a restart; or " + command
 		never     = "do not empty or replace its directory"
@@ -733,6 +734,7 @@ func TestStatusWarnsOfAStartThatWouldFail(t *testing.T) {
 		st.Unwritable = st.Chains
 		require.NoError(t, printStatus(&b, st, false))
 		require.NotContains(t, b.String(), "copy the objects", "none can be read")
+		require.Equal(t, want, strings.Contains(b.String(), "run `catena backup FILE` before you stop it"), "only a running server can make one")
 	}
 }
 
