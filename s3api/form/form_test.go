@@ -185,3 +185,13 @@ func FuzzForm(f *testing.F) {
 		require.Equal(t, content, whole)
 	})
 }
+
+// Regression: a field of 30 KB became a Location of 90 KB, which nginx took for a failure of the server.
+func TestALongRedirectIsIgnored(t *testing.T) {
+	status := func(path string) int {
+		f := Form{Fields: head.Fields{{Name: "success_action_redirect", Value: "http://a/" + path}}}
+		return f.Success().Status
+	}
+	require.Equal(t, 303, status(strings.Repeat("a", maxRedirect/2)))
+	require.Equal(t, 204, status(strings.Repeat("^", maxRedirect/2)))
+}

@@ -83,10 +83,14 @@ type Success struct {
 	Redirect *url.URL // set if Status is 303
 }
 
+// maxRedirect limits the encoded URL of a redirect, which can be three times as long as its field. A proxy may take a response
+// with large headers for a failure of the server.
+const maxRedirect = 8 << 10
+
 // Success returns the response that the form asks for. As at Amazon, invalid values are ignored.
 func (f *Form) Success() *Success {
 	u, err := url.Parse(cmp.Or(f.Fields.Get("success_action_redirect"), f.Fields.Get("redirect")))
-	if err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Host != "" {
+	if err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Host != "" && len(u.String()) <= maxRedirect {
 		return &Success{Status: 303, Redirect: u}
 	}
 	switch f.Fields.Get("success_action_status") {
