@@ -59,23 +59,11 @@ http {
   fastcgi_temp_path %[1]s/f; uwsgi_temp_path %[1]s/u; scgi_temp_path %[1]s/s;
   server {
     listen %[2]s;
-    client_max_body_size 0;
-    ignore_invalid_headers off;
-    location / {
-      proxy_pass http://%[3]s;
-      proxy_http_version 1.1;
-      proxy_set_header Host $http_host;
-      proxy_set_header X-Forwarded-For $remote_addr;
-      proxy_set_header X-Forwarded-Proto $scheme;
-      proxy_set_header Connection "";
-      proxy_request_buffering off;
-      proxy_buffering off;
-      proxy_buffer_size 64k;
-      proxy_buffers 4 64k;
-    }
+    %[4]s
+    location / { proxy_pass http://%[3]s; }
   }
 }
-`, dir, addr, upstream)
+`, dir, addr, upstream, documentedNginxSettings(t))
 	path := filepath.Join(dir, "nginx.conf")
 	require.NoError(t, os.WriteFile(path, []byte(conf), 0o644))
 	cmd := exec.Command(nginx, "-c", path, "-e", filepath.Join(dir, "error.log"))
@@ -88,4 +76,14 @@ http {
 		return exec.Command("curl", "-s", "-o", "/dev/null", "http://"+addr+"/").Run() == nil
 	}, 10*time.Second, 20*time.Millisecond)
 	return addr
+}
+
+// documentedNginxSettings returns the block for nginx in deploy/README.md.
+func documentedNginxSettings(t *testing.T) string {
+	text, err := os.ReadFile("../../deploy/README.md")
+	require.NoError(t, err)
+	_, rest, found := strings.Cut(string(text), "```nginx\n")
+	require.True(t, found)
+	settings, _, _ := strings.Cut(rest, "```")
+	return settings
 }
