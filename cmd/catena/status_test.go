@@ -274,9 +274,9 @@ func TestAdviceForAbsentStores(t *testing.T) {
 		repair    = "to bring it back, repair or remount its disk and restart with /d2 as it is; "
 		isFull    = "its chains lack a copy until it is back or another store takes them: there are too few other stores that have room and are not drained, " +
 			"and a drained one gets copies only as a last resort; "
-		command   = "run `catena store replace 00000000 DIR` with an empty directory on another disk"
-		replace   = "if it is lost for good, put an empty directory in its place: it is filled from the other stores, without a restart; or " + command
-		never     = "do not empty or replace its directory"
+		command = "run `catena store replace 00000000 DIR` with an empty directory on another disk"
+		replace = "if it is lost for good, put an empty directory in its place: it is filled from the other stores, without a restart; or " + command
+		never   = "do not empty or replace its directory"
 	)
 	minute, hour := master.Away{For: time.Minute, WaitLeft: 9 * time.Minute}, master.Away{For: time.Hour}
 	broken := master.Away{Broken: true, For: time.Hour}
