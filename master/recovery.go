@@ -68,9 +68,9 @@ func (s *Server) dropOutdated() {
 // eraseOutdated erases the files of a directory if they belong to a lower recovery number. No voter may use them.
 func (s *Server) eraseOutdated(d Dir, recovery uint32) error {
 	s.mu.Lock()
-	hasDrifted := s.filesOf[d.Store] < recovery
+	isOutdated := s.filesOf[d.Store] < recovery
 	s.mu.Unlock()
-	if !hasDrifted {
+	if !isOutdated {
 		return nil
 	}
 	if err := raftlog.Erase(d.FS); err != nil {
