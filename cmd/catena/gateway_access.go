@@ -59,14 +59,8 @@ func (g *gateway) addAuditMetrics() error {
 	lost := prometheus.NewCounterFunc(prometheus.CounterOpts{
 		Name: "catena_s3_audit_lost_entries_total", Help: "Entries that are missing from the audit log because writing it failed or hung.",
 	}, func() float64 { return float64(g.audit.Lost()) })
-	failing := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "catena_s3_audit_failing", Help: "1 if the last write to the audit log has failed, or the current one hangs.",
-	}, func() float64 {
-		if g.audit.Err() != nil {
-			return 1
-		}
-		return 0
-	})
+	failing := flagGauge("catena_s3_audit_failing", "1 if the last write to the audit log has failed, or the current one hangs.",
+		func() bool { return g.audit.Err() != nil })
 	return errors.Join(g.srv.Metrics.Register(lost), g.srv.Metrics.Register(failing))
 }
 
