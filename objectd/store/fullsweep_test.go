@@ -108,3 +108,18 @@ func fillAfter(t *testing.T, n int) (refused string) {
 	require.NoError(t, s.Close())
 	return refused
 }
+
+// Regression: a full store flushed its unchanged rows again and again. Each flush wrote to Pebble's manifest, until the space
+// that was allocated for it ran out, and the store failed.
+func TestFlushesWithoutChangesNeedNoSpace(t *testing.T) {
+	mem := vfs.NewMem()
+	s := open(t, mem)
+	require.NoError(t, appendAll(s, created(), mark(1)))
+	commit(t, s, ix, entryOf(1, putRow("k", "v"), nil))
+	require.NoError(t, s.Maintain())
+	mem.SetCapacity(mem.Used())
+	for range 10_000 {
+		require.NoError(t, s.rows.Flush())
+	}
+	require.NoError(t, s.Close())
+}

@@ -65,10 +65,9 @@ func (d *DB) Commit(b *pebble.Batch, after func()) error {
 			return d.cfg.Failure.Fail("apply rows", err)
 		}
 	}
-	if err := d.guard("apply rows", func() error { return d.Apply(b, pebble.NoSync) }); err != nil {
+	if err := d.apply("apply rows", b); err != nil {
 		return err
 	}
-	d.shared.drop()
 	d.gate.wrote(int64(b.Len()))
 	if after != nil {
 		after()
@@ -97,16 +96,32 @@ func (d *DB) Load(b *pebble.Batch) error {
 		}
 	default:
 	}
-	if err := d.guard("rebuild rows", func() error { return d.Apply(b, pebble.NoSync) }); err != nil {
+	return d.apply("rebuild rows", b)
+}
+
+// apply writes a batch to the memtable. It counts the batch first, so that a Flush covers whatever its caller has read.
+func (d *DB) apply(op string, b *pebble.Batch) error {
+	if b.Empty() {
+		return nil
+	}
+	d.begun.Add(1)
+	if err := d.guard(op, func() error { return d.Apply(b, pebble.NoSync) }); err != nil {
 		return err
 	}
+	d.applied.Add(1)
 	d.shared.drop()
 	return nil
 }
 
 // Flush makes all applied changes durable. It returns an error if the store fails, or if the disk is full
 // and the store closes or MakeRoom gives up.
+//
+// Without changes, Flush does nothing. An empty flush would write to the manifest without allocating space in it.
 func (d *DB) Flush() error {
+	if d.begun.Load() == d.durable.Load() {
+		return d.cfg.Failure.Err()
+	}
+	applied := d.applied.Load()
 	flushed, err := d.beginFlush()
 	if err != nil {
 		return err
@@ -114,6 +129,7 @@ func (d *DB) Flush() error {
 	for {
 		select {
 		case <-flushed:
+			d.durable.Store(applied)
 			return nil
 		case <-d.noSpace:
 			return storeerr.ClosedFull("flush rows")

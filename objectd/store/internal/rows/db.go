@@ -53,6 +53,9 @@ type DB struct {
 	// the newest batch, never decreases.
 	mu  sync.Mutex
 	pos uint64
+	// begun and applied count the batches whose write to the memtable has begun and ended. The first durable batches
+	// are flushed. Concurrent flushes may lower durable, which only costs another flush.
+	begun, applied, durable atomic.Uint64
 
 	// noSpace is closed if the rows cannot be flushed while the store closes, because the disk
 	// is full. Nothing is lost: the next Open replays the log.
