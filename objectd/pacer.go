@@ -59,8 +59,8 @@ type copier interface {
 type pacedCopy struct {
 	of copier
 	id uint64
-	// left is the number of bytes that it still needs.
-	left int
+	// left is the number of bytes that it still needs, and size the number that it needed at first.
+	left, size int
 	// granted is the size of its turn, or 0 while it waits. needsRest is set if a rest follows the turn.
 	granted   int
 	began     time.Time
@@ -98,6 +98,18 @@ func (p *pacer) currentPace() float64 {
 	return p.pace.current()
 }
 
+// received returns the number of bytes that a joiner has received for its unfinished chunks.
+func (p *pacer) received(of copier) (bytes int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, c := range p.copies {
+		if c.of == of {
+			bytes += int64(max(c.size-c.left, 0))
+		}
+	}
+	return bytes
+}
+
 // ask ends the previous turn of a copy, if any, and requests the next one.
 func (p *pacer) ask(of copier, id uint64, left int) {
 	p.mu.Lock()
@@ -105,7 +117,7 @@ func (p *pacer) ask(of copier, id uint64, left int) {
 	i := slices.IndexFunc(p.copies, func(c *pacedCopy) bool { return c.of == of && c.id == id })
 	if i < 0 {
 		i = p.insertionIndex(of, id)
-		p.copies = slices.Insert(p.copies, i, &pacedCopy{of: of, id: id})
+		p.copies = slices.Insert(p.copies, i, &pacedCopy{of: of, id: id, size: left})
 	}
 	p.finishTurn(p.copies[i])
 	p.copies[i].left = left

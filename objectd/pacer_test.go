@@ -170,3 +170,19 @@ func TestSnapshotStopsYieldingBeforeItsLogIsFull(t *testing.T) {
 	r.pace.noteAttempt()
 	require.Equal(t, urgencyBlocked, r.urgency(), "the second attempt never yields")
 }
+
+// Regression: progress was known only in whole chunks, so estimates were wrong by up to two seconds.
+func TestUnfinishedChunksCountAsProgress(t *testing.T) {
+	var p pacer
+	j, other := &fakeJoiner{}, &fakeJoiner{}
+	p.ask(j, 1, 1000)
+	p.ask(j, 2, 500)
+	p.ask(other, 1, 900)
+	require.Zero(t, p.received(j))
+	p.ask(j, 1, 700)
+	p.ask(j, 2, 450)
+	p.ask(other, 1, 100)
+	require.EqualValues(t, 350, p.received(j))
+	p.end(j, 1)
+	require.EqualValues(t, 50, p.received(j), "the store counts a finished chunk")
+}

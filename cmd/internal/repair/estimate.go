@@ -76,10 +76,9 @@ func (c *Cluster) concurrent(moves []state.Move) (e Estimate) {
 	if len(moves) == 0 {
 		return e
 	}
-	left, waits, unreported := map[chain.StoreID]int64{}, map[chain.StoreID]int64{}, map[chain.StoreID]int64{}
+	left, waits := map[chain.StoreID]int64{}, map[chain.StoreID]int64{}
 	for _, m := range moves {
 		bytes := c.bytesLeft(m)
-		unreported[m.To] = max(unreported[m.To], min(c.unreportedBytes(m), bytes))
 		waits[m.To] = max(waits[m.To], m.WaitSeconds)
 		left[m.To] += bytes
 		e.Bytes += bytes
@@ -93,7 +92,6 @@ func (c *Cluster) concurrent(moves []state.Move) (e Estimate) {
 			return Estimate{Bytes: e.Bytes, Basis: Stalled}
 		}
 		rate := usual.expectedRate(r)
-		bytes -= unreported[id]
 		longest, together = max(longest, float64(bytes)/rate), together+rate
 		if waits[id] > 0 {
 			afterWait = max(afterWait, float64(waits[id])+float64(bytes)/rate)
@@ -108,17 +106,6 @@ func (c *Cluster) concurrent(moves []state.Move) (e Estimate) {
 		e.Rate = int64(float64(e.Bytes) / seconds)
 	}
 	return e
-}
-
-// unreportedBytes returns the expected progress of a running move that its target has not reported. Targets report only whole
-// chunks, so half a chunk is unreported on average.
-func (c *Cluster) unreportedBytes(m state.Move) int64 {
-	cfg := c.chains[m.Chain]
-	source, known := c.source(&cfg)
-	if !m.Running || !known || source.Chunks == 0 {
-		return 0
-	}
-	return source.Bytes / source.Chunks / 2
 }
 
 // bytesLeft returns the number of bytes that a move still has to copy. It prefers the sizes that the replicas report, which are

@@ -89,7 +89,7 @@ func TestEstimate(t *testing.T) {
 		return objectd.CopyRate{Bytes: bytes, Current: true, Tentative: true, Yields: true}
 	}
 	moves := []state.Move{
-		{Chain: 7, To: replica(4).Store, Bytes: 5, Running: true}, // the size is outdated; half a chunk counts as copied
+		{Chain: 7, To: replica(4).Store, Bytes: 5, Running: true}, // the size is outdated
 		{Chain: 8, To: replica(5).Store, Bytes: 20_000},
 	}
 	for name, c := range map[string]struct {
@@ -98,12 +98,12 @@ func TestEstimate(t *testing.T) {
 		basis   Basis
 	}{
 		"the slowest store ends last":  {rates{4: {Bytes: 100, Current: true, Yields: true}, 5: {Bytes: 10, Current: true, Yields: true}}, 2000, Measured},
-		"a store has not begun":        {rates{4: {Bytes: 100, Current: true, Yields: true}, 5: {Bytes: 1}}, 595, Measured},
-		"the stores may share a limit": {rates{4: {Bytes: 100, Current: true}, 5: {Bytes: 100, Current: true}}, 488, Measured},
-		"another store has copied":     {rates{1: {Bytes: 100, Current: true, Yields: true}}, 595, Earlier},
-		"a store has just begun":       {rates{4: {Bytes: 100, Current: true, Yields: true}, 5: tentative(10)}, 595, Measured},
-		"a store follows another":      {rates{1: {Bytes: 100, Yields: true}, 4: tentative(20)}, 992, Earlier},
-		"all stores have just begun":   {rates{4: tentative(50), 5: tentative(150)}, 793, Measuring},
+		"a store has not begun":        {rates{4: {Bytes: 100, Current: true, Yields: true}, 5: {Bytes: 1}}, 600, Measured},
+		"the stores may share a limit": {rates{4: {Bytes: 100, Current: true}, 5: {Bytes: 100, Current: true}}, 490, Measured},
+		"another store has copied":     {rates{1: {Bytes: 100, Current: true, Yields: true}}, 600, Earlier},
+		"a store has just begun":       {rates{4: {Bytes: 100, Current: true, Yields: true}, 5: tentative(10)}, 600, Measured},
+		"a store follows another":      {rates{1: {Bytes: 100, Yields: true}, 4: tentative(20)}, 1000, Earlier},
+		"all stores have just begun":   {rates{4: tentative(50), 5: tentative(150)}, 800, Measuring},
 		"an earlier copy was short":    {rates{4: {Bytes: 1, Tentative: true}}, 1, Assumed},
 		"nothing was copied":           {nil, 1, Assumed},
 		"blocked":                      {rates{4: {Bytes: 100, Stalled: true}}, 0, Stalled},
