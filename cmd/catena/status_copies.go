@@ -81,9 +81,9 @@ func belowText(st admin.Status) string {
 	}
 	switch {
 	case len(parts) > 0 && st.Factor == 1:
-		return "DEGRADED: no working copy of " + strings.Join(parts, " and ")
+		return fmt.Sprintf("%s: no working copy of %s", severityOf(st), strings.Join(parts, " and "))
 	case len(parts) > 0:
-		return fmt.Sprintf("DEGRADED: fewer than %s of %s", copiesText(st.Factor), strings.Join(parts, " and "))
+		return fmt.Sprintf("%s: fewer than %s of %s", severityOf(st), copiesText(st.Factor), strings.Join(parts, " and "))
 	case st.Uncounted > 0 && len(st.DamagedObjects) > 0 && damagedKeysText(st.DamagedObjects, false) == "":
 		return "some copies cannot be counted; the only known damage is in data that is being repaired, or in replaced or deleted data"
 	case st.Uncounted > 0 && st.Factor == 1:
@@ -94,6 +94,14 @@ func belowText(st admin.Status) string {
 		return "only the damaged objects are known to lack copies; their chains stay incomplete until these heal or are deleted"
 	}
 	return fmt.Sprintf("no copy is known to be missing, but %s yet to confirm that; see chains below", countText(int64(st.Below), "chain has", "chains have"))
+}
+
+// severityOf returns the first word for missing copies. "DEGRADED" suggests that some requests still succeed.
+func severityOf(st admin.Status) string {
+	if st.Chains > 0 && st.Unwritable == st.Chains {
+		return "UNAVAILABLE"
+	}
+	return "DEGRADED"
 }
 
 // printCauses prints the consequences and the causes of missing copies.

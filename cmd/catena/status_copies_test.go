@@ -105,3 +105,9 @@ func TestSummaryNamesDisksThatHang(t *testing.T) {
 	require.Equal(t, "data: all objects have 3 copies\n"+
 		"disks: NOT RESPONDING: writes to the chains of 1 store can wait; see the advice about stores below\n", b.String())
 }
+
+// Regression: while no chain accepted writes, the summary began with DEGRADED.
+func TestATotalOutageIsNotCalledDegraded(t *testing.T) {
+	require.Regexp(t, "^UNAVAILABLE: ", belowText(admin.Status{Chains: 45, Factor: 3, TabletsBelow: 13, Unwritable: 45}))
+	require.Regexp(t, "^DEGRADED: ", belowText(admin.Status{Chains: 45, Factor: 3, TabletsBelow: 13, Unwritable: 44}))
+}
