@@ -3,7 +3,8 @@ package transport
 import (
 	"errors"
 	"hash/maphash"
-	"runtime"
+
+	"catena/chain/transport/workers"
 )
 
 // Anybody who reaches the port can begin TLS handshakes. Hundreds at once would keep the processors from the node's work. So an
@@ -24,7 +25,7 @@ type handshakeTurns struct {
 }
 
 func newHandshakeTurns() *handshakeTurns {
-	t := &handshakeTurns{seed: maphash.MakeSeed(), all: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))}
+	t := &handshakeTurns{seed: maphash.MakeSeed(), all: make(chan struct{}, max(1, workers.Processors()/2))}
 	for i := range t.byNetwork {
 		t.byNetwork[i] = make(chan struct{}, 1)
 	}

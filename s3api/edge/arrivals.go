@@ -1,6 +1,6 @@
 package edge
 
-import "runtime"
+import "catena/chain/transport/workers"
 
 // A client with a thousand connections can keep as many goroutines runnable. Each step of any other request then waits
 // for all of them, and a PUT of 1 MiB has about a hundred steps. So only a few requests are authenticated at the same
@@ -10,7 +10,7 @@ import "runtime"
 // newArrivalBudget returns the budget for requests that are being authenticated, and for input of TLS connections that is
 // being decrypted. One network can use half of it, which is still enough to keep all processors busy.
 func newArrivalBudget() *budget {
-	n := int64(4 * runtime.GOMAXPROCS(0))
+	n := int64(4 * workers.Processors())
 	b := newBudget(n, n/2)
 	b.inOrder = true
 	return b

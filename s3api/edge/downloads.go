@@ -1,6 +1,10 @@
 package edge
 
-import "runtime"
+import (
+	"runtime"
+
+	"catena/chain/transport/workers"
+)
 
 // A client with hundreds of fast downloads keeps as many goroutines runnable, and each step of any other request waits for
 // all of them. So a download takes a turn before its first frame and after each MiB, and client networks alternate.
@@ -17,7 +21,7 @@ const (
 
 // newDownloadBudget returns the budget for downloads that begin a frame.
 func newDownloadBudget() *budget {
-	processors := int64(runtime.GOMAXPROCS(0))
+	processors := int64(workers.Processors())
 	b := newBudget(processors, max(1, processors/2))
 	b.inOrder = true
 	return b

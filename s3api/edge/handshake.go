@@ -5,8 +5,9 @@ import (
 	"crypto/tls"
 	"errors"
 	"net"
-	"runtime"
 	"time"
+
+	"catena/chain/transport/workers"
 )
 
 // maxHandshake bounds what a client may send before its TLS handshake is complete, and later without
@@ -88,7 +89,7 @@ func (c *handshakeConn) Write(p []byte) (int, error) {
 // newHandshakeBudget returns the budget for handshakes that use a processor. The clients of one
 // network can use half of the processors.
 func newHandshakeBudget() *budget {
-	processors := int64(runtime.GOMAXPROCS(0))
+	processors := int64(workers.Processors())
 	b := newBudget(processors, max(1, processors/2))
 	b.inOrder = true
 	return b

@@ -2,9 +2,9 @@ package edge
 
 import (
 	"math"
-	"runtime"
 	"time"
 
+	"catena/chain/transport/workers"
 	"catena/s3api/stage"
 )
 
@@ -18,7 +18,7 @@ import (
 // newHashBudget returns the budget for uploads that use a processor. A single client can use all
 // of them, because its PUT of 16 MiB was a fifth slower with half of them.
 func newHashBudget() *budget {
-	processors := int64(runtime.GOMAXPROCS(0))
+	processors := int64(workers.Processors())
 	b := newBudget(processors, processors)
 	b.shortFirst = true
 	return b

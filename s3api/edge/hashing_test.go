@@ -5,12 +5,12 @@ import (
 	"errors"
 	"io"
 	"net/netip"
-	"runtime"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"catena/chain/transport/workers"
 	"catena/s3api/body"
 
 	"github.com/stretchr/testify/require"
@@ -27,7 +27,7 @@ func TestUploadsWaitForAProcessor(t *testing.T) {
 		for srv.hashing.free > 0 {
 			others = append(others, srv.hashing.claim(nil, netip.Prefix{}, 1))
 		}
-		require.Len(t, others, runtime.GOMAXPROCS(0))
+		require.Len(t, others, workers.Processors())
 		status := make(chan int, 1)
 		put := func(size int) {
 			c := p.dial(t)

@@ -5,13 +5,13 @@ import (
 	"context"
 	"io"
 	"net/http"
-	"runtime"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"catena/chain/transport/workers"
 	"catena/s3api/edge"
 	"catena/s3api/objects"
 	"catena/s3api/s3test/model"
@@ -55,7 +55,7 @@ func TestQueuesKeepNobodyOut(t *testing.T) {
 		"copies":    {method: "PUT", bucket: "bkt", key: "copy", header: h("x-amz-copy-source", "/bkt/k")},
 	} {
 		t.Run(name, func(t *testing.T) {
-			slots := runtime.GOMAXPROCS(0) + 2
+			slots := workers.Processors() + 2
 			seen := &arrivals{arrived: make(chan struct{}, 100)}
 			s := newSuite(t, Serve(t, Options{
 				Backend: endless{model.New(model.Config{})},
