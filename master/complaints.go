@@ -34,7 +34,7 @@ func (o *observer) noteEviction(cmd state.Command) {
 	if c := cmd.Change; c != nil && c.Evicts {
 		o.mu.Lock()
 		defer o.mu.Unlock()
-		o.evictions = append(o.evictions, state.Eviction{Chain: c.Chain, Store: c.Replicas[0].Store, At: o.cfg.Now(), WasJoiner: c.Kind == state.ChangeDrop})
+		o.evictions = append(o.evictions, state.Eviction{Chain: c.Chain, Store: c.Replicas[0].Store, At: o.cfg.Now()})
 	}
 }
 

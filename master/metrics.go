@@ -80,9 +80,11 @@ func (m *metrics) addChainGauges(s *Server) {
 	gauge("catena_master_factor", "The replication factor. If it is 1, the loss of a disk loses the objects on it. 0 until it is known.", func() float64 {
 		return s.count(func(st *state.State) int { return int(st.Factor) })
 	})
-	gauge("catena_master_chains_unwritable", "Chains in which fewer than min_ack members can serve, or any is down while there is no leader. They accept no writes; tablets among them serve no reads either.", func() float64 {
+	gauge("catena_master_chains_unwritable", "Chains in which fewer than min_ack members can serve and reach each other, or any is down while there is no leader. They accept no writes; tablets among them serve no reads either.", func() float64 {
 		led := s.ledVoter() != nil
-		return s.count(func(st *state.State) int { return len(st.Unwritable(s.obs.confirm(), led)) })
+		return s.count(func(st *state.State) int {
+			return len(st.Unwritable(s.obs.confirm(), led, state.Partitioned(st, s.obs.observed(st))))
+		})
 	})
 	gauge("catena_master_chains_full", "Chains that refuse new objects because a member's store is full. See catena_store_free_bytes.", func() float64 {
 		return s.count(func(st *state.State) int { return len(st.Refusing(s.obs.full)) })

@@ -108,6 +108,8 @@ type ChainStatus struct {
 	Next string
 	// Unwritable reports whether the chain takes no writes, and Down whether no complete member can serve.
 	Unwritable, Down bool
+	// Partitioned is set if the chain is unwritable because its members cannot reach each other.
+	Partitioned bool `json:",omitempty"`
 }
 
 // VoterStatus describes the voter of one directory.
@@ -162,10 +164,11 @@ func (s *Server) Status() Status {
 	out.Notes, out.Balanced, out.Notable = plan.Notes, plan.Balanced, plan.Tablets
 	out.Feature, out.Nodes, out.Stores, out.Leftovers = st.Feature, s.nodeStatus(st), s.storeStatus(st, obs), s.Leftovers()
 	out.Tablets, out.DataChains = len(st.Tablets), len(st.Chains)-len(st.Tablets)
-	out.Chains, out.Unwritable = len(st.Chains), len(st.Unwritable(s.obs.confirm(), led))
+	partitioned := state.Partitioned(st, obs)
+	out.Chains, out.Unwritable = len(st.Chains), len(st.Unwritable(s.obs.confirm(), led, partitioned))
 	out.Refusing, out.SharingHost = len(st.Refusing(s.obs.full)), st.SharingHost()
 	for _, c := range st.BelowFactor(s.obs.confirm()) {
-		out.Below = append(out.Below, s.chainStatus(c, plan, led))
+		out.Below = append(out.Below, s.chainStatus(c, plan, led, partitioned[c.Config.Chain]))
 		if st.IsConfirming(c, &obs, s.obs.confirm()) {
 			out.Confirming++
 		}
@@ -255,9 +258,9 @@ func (s *Server) away(r *state.Store, obs state.Observed) *Away {
 	return out
 }
 
-func (s *Server) chainStatus(c *state.Chain, plan state.Explanation, led bool) ChainStatus {
+func (s *Server) chainStatus(c *state.Chain, plan state.Explanation, led, partitioned bool) ChainStatus {
 	by := s.obs.confirm()
-	out := ChainStatus{Chain: *c, Unwritable: !c.Writable(by, led), Down: c.Down(by), Next: plan.Waits[c.Config.Chain]}
+	out := ChainStatus{Chain: *c, Unwritable: !c.Writable(by, led) || partitioned, Down: c.Down(by), Partitioned: partitioned, Next: plan.Waits[c.Config.Chain]}
 	for _, cmd := range plan.Commands {
 		if cmd.Change != nil && cmd.Change.Chain == c.Config.Chain {
 			out.Next = "next: " + cmd.String()

@@ -444,6 +444,9 @@ func stuckChains(st *master.Status) string {
 		}
 	}
 	why := "have too few working copies until enough lost stores are back or other stores have copied them"
+	if slices.ContainsFunc(st.Below, func(c master.ChainStatus) bool { return c.Partitioned }) {
+		why = "have too few working copies that reach each other; check the network between the hosts too"
+	}
 	if st.Leader.IsZero() {
 		why = "cannot continue without their lost stores while the masters have no leader"
 	}

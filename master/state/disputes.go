@@ -22,8 +22,6 @@ type Eviction struct {
 	Chain chain.ChainID
 	Store chain.StoreID
 	At    chain.Instant
-	// WasJoiner is set if a joiner was dropped.
-	WasJoiner bool
 }
 
 // dispute is a fault of the link between two neighbours. succ is the successor or joiner of pred.
@@ -31,8 +29,6 @@ type dispute struct {
 	pred, succ chain.ReplicaID
 	// stalls is set if the fault has held up the chain for Limits.DisputeAfter.
 	stalls bool
-	// lasted is for how many nanoseconds the two have not reached each other. It is 0 in a dispute about clocks.
-	lasted int64
 }
 
 // disputes returns the disputes of a chain that complaints of one kind show, at most one for each link. Within a host,
@@ -57,15 +53,14 @@ func (p *planner) disputes(c *Chain, kind chain.ReportKind) (out []dispute) {
 	return out
 }
 
-// judge reports whether a link has a fault, and sets d.stalls and d.lasted.
+// judge reports whether a link has a fault, and sets d.stalls.
 func (p *planner) judge(c *Chain, kind chain.ReportKind, d *dispute) bool {
 	if kind == chain.ReportClockSkew {
 		return p.judgeClocks(c, d)
 	}
 	fromPred, predLasted := p.complaint(c, kind, d.pred, d.succ)
 	fromSucc, succLasted := p.complaint(c, kind, d.succ, d.pred)
-	d.lasted = max(predLasted, succLasted)
-	d.stalls = d.lasted >= p.obs.Limits.DisputeAfter
+	d.stalls = max(predLasted, succLasted) >= p.obs.Limits.DisputeAfter
 	return fromPred || fromSucc
 }
 
@@ -94,44 +89,24 @@ func (p *planner) complaint(c *Chain, kind chain.ReportKind, from, about chain.R
 
 // evictUnreachable ends a stall between neighbours that cannot reach each other.
 func (p *planner) evictUnreachable(c *Chain) *ChangeChain {
-	const reason = "it and %s cannot reach each other"
-	if ch := p.evict(c, chain.ReportUnreachable, reason); ch != nil {
-		return ch
+	return p.evict(c, chain.ReportUnreachable, "it and %s cannot reach each other")
+}
+
+// Partitioned returns the chains in which two members cannot reach each other, although neither may be evicted. They accept
+// no writes until the network heals.
+func Partitioned(st *State, obs Observed) map[chain.ChainID]bool {
+	if len(obs.Complaints) == 0 {
+		return nil
 	}
-	for _, d := range p.disputes(c, chain.ReportUnreachable) {
-		if victim, peer := p.victimBelowMinAck(c, d); !victim.IsZero() && p.canSpare(c, []chain.ReplicaID{victim}) {
-			return eviction(victim, fmt.Sprintf(reason, peer))
+	p, out := newPlanner(st, obs), map[chain.ChainID]bool{}
+	for _, c := range st.Chains {
+		for _, d := range p.disputes(c, chain.ReportUnreachable) {
+			if d.stalls && !c.Config.IsSyncing(d.succ) && !p.mayEvict(c, d.pred) && !p.mayEvict(c, d.succ) {
+				out[c.Config.Chain] = true
+			}
 		}
 	}
-	return nil
-}
-
-// victimBelowMinAck returns the member to evict although the chain then falls below min_ack, and its peer in the dispute. Both are
-// zero if the chain should wait. A stalled chain cannot promote a joiner, so the wait ends after Limits.Patience.
-//
-// A remaining joiner shows that the tail reaches a third host, because evict drops unreachable joiners.
-func (p *planner) victimBelowMinAck(c *Chain, d dispute) (victim, peer chain.ReplicaID) {
-	patience := p.obs.Limits.Patience
-	onThirdHost := func(id chain.StoreID) bool {
-		host := p.st.hostOf(id)
-		return host != p.st.hostOf(d.pred.Store) && host != p.st.hostOf(d.succ.Store)
-	}
-	isRecentDrop := func(e Eviction) bool {
-		return e.Chain == c.Config.Chain && e.WasJoiner && onThirdHost(e.Store) && int64(p.obs.Now-e.At) < 2*patience
-	}
-	switch joiners := c.Config.Syncing; {
-	case d.lasted < patience || d.succ != c.Config.Tail():
-	case len(joiners) > 0 && onThirdHost(joiners[0].Store):
-		return d.pred, d.succ
-	case len(joiners) == 0 && slices.ContainsFunc(p.obs.Evictions, isRecentDrop):
-		return d.succ, d.pred
-	}
-	return chain.ReplicaID{}, chain.ReplicaID{}
-}
-
-// eviction returns the change that evicts a member.
-func eviction(r chain.ReplicaID, reason string) *ChangeChain {
-	return &ChangeChain{Kind: ChangeRemove, Replicas: []chain.ReplicaID{r}, Evicts: true, Reason: reason}
+	return out
 }
 
 // evictSkewed ends a stall between neighbours whose clocks differ.
@@ -160,7 +135,8 @@ func (p *planner) evictDeferredHead(c *Chain) *ChangeChain {
 	if !slices.ContainsFunc(p.complaints[cfg.Chain], isFarBehind) {
 		return nil
 	}
-	return eviction(cfg.Head(), fmt.Sprintf("it has an entry whose time is too far ahead for %s", succ))
+	reason := fmt.Sprintf("it has an entry whose time is too far ahead for %s", succ)
+	return &ChangeChain{Kind: ChangeRemove, Replicas: []chain.ReplicaID{cfg.Head()}, Evicts: true, Reason: reason}
 }
 
 // evict removes one side of a dispute that stalls the chain. reason has a %s for the other side. A joiner always
@@ -171,7 +147,7 @@ func (p *planner) evict(c *Chain, kind chain.ReportKind, reason string) *ChangeC
 	var cost []int
 	consider := func(r, other chain.ReplicaID) {
 		if cs := p.evictionCost(c, kind, all, r); p.mayEvict(c, r) && (best == nil || slices.Compare(cs, cost) < 0) {
-			best, cost = eviction(r, fmt.Sprintf(reason, other)), cs
+			best, cost = &ChangeChain{Kind: ChangeRemove, Replicas: []chain.ReplicaID{r}, Evicts: true, Reason: fmt.Sprintf(reason, other)}, cs
 		}
 	}
 	for _, d := range all { // the joiner's comes last

@@ -30,33 +30,3 @@ func TestTheHostWithMoreOpponentsIsEvicted(t *testing.T) {
 	complain(2, 0)
 	require.Equal(t, "chain 1 after epoch 0.1: remove 02000000/1 (it and 01000000/1 cannot reach each other)\n", Describe(Next(s.st, obs)))
 }
-
-// Regression: the last two members stalled their chain for good, although one of them reached a third host.
-func TestOneOfTheLastTwoMembersIsEvictedAfterPatience(t *testing.T) {
-	s := scene(t, 3, 3)
-	for i, store := range s.st.Stores {
-		store.Domain[2] = fmt.Sprint(i)
-	}
-	c, members := s.cfg(1), []chain.ReplicaID{rep(1, 1), rep(2, 1)}
-	c.Serving, c.Settled, c.Recoverable = members, members, members
-	obs := s.observed(nil)
-	plan := func(lasted int64) string {
-		r := chain.Report{Kind: chain.ReportUnreachable, Chain: 1, Epoch: c.Epoch, From: rep(1, 1), Replica: rep(2, 1)}
-		obs.Complaints = []Complaint{{Report: r, First: s.now.Add(-lasted), Last: s.now}}
-		for id, h := range obs.Stores {
-			h.Since = s.now.Add(-lasted)
-			obs.Stores[id] = h
-		}
-		return Describe(Next(s.st, obs))
-	}
-	require.NotContains(t, plan(obs.Limits.Patience), "remove", "no third host was tried")
-
-	c.Syncing = []chain.ReplicaID{rep(3, 2)}
-	require.NotContains(t, plan(obs.Limits.Patience-1), "remove")
-	require.Contains(t, plan(obs.Limits.Patience), "remove 01000000/1")
-
-	c.Syncing, obs.Evictions = nil, []Eviction{{Chain: 1, Store: rep(3, 2).Store, At: s.now}}
-	require.NotContains(t, plan(obs.Limits.Patience), "remove", "an evicted member shows nothing about the tail")
-	obs.Evictions[0].WasJoiner = true
-	require.Contains(t, plan(obs.Limits.Patience), "remove 02000000/1")
-}

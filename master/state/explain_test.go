@@ -216,7 +216,7 @@ func TestAStoppedReplicaIsNoCopy(t *testing.T) {
 	by.Stopped = func(_ chain.ChainID, r chain.ReplicaID) bool { return r.Store == sid(2) }
 	require.Len(t, s.st.OnlyOn(sid(1), by), len(s.st.Chains))
 	require.Empty(t, s.st.OnlyOn(sid(2), by))
-	require.Len(t, s.st.Unwritable(by, true), len(s.st.Chains))
+	require.Len(t, s.st.Unwritable(by, true, nil), len(s.st.Chains))
 	by.Stopped = func(chain.ChainID, chain.ReplicaID) bool { return true }
 	require.Len(t, s.st.OnlyOn(sid(2), by), len(s.st.Chains), "its data may be all that is left")
 }

@@ -181,10 +181,11 @@ func (by Confirm) confirms(c *Chain) bool {
 	})
 }
 
-// Unwritable returns the chains that take no writes. led reports whether the masters have a leader.
-func (st *State) Unwritable(by Confirm, led bool) (out []*Chain) {
+// Unwritable returns the chains that take no writes. led reports whether the masters have a leader, and
+// partitioned is the result of Partitioned.
+func (st *State) Unwritable(by Confirm, led bool, partitioned map[chain.ChainID]bool) (out []*Chain) {
 	for _, c := range st.Chains {
-		if !c.Writable(by, led) {
+		if !c.Writable(by, led) || partitioned[c.Config.Chain] {
 			out = append(out, c)
 		}
 	}

@@ -125,19 +125,21 @@ func TestChainsSpreadOverHostsWhateverTheirSize(t *testing.T) {
 	}
 }
 
-func TestChainsFollowAChangeOfZones(t *testing.T) {
+func TestChainsFollowAChangeOfZonesOrRacks(t *testing.T) {
 	var disks []disk
 	for i := range 6 {
 		disks = append(disks, disksOn(fmt.Sprint("h", i), 1)...)
 	}
-	s := growing(t, disks...)
-	s.run()
-	for i := range s.offer {
-		s.offer[i].Store.Domain[0] = fmt.Sprint("zone", i/2)
-	}
-	require.Positive(t, s.run())
-	for _, c := range s.st.Chains {
-		require.Equal(t, 3, s.domains(c, 0), "chain %d", c.Config.Chain)
+	for level, name := range []string{"zone", "rack"} {
+		s := growing(t, disks...)
+		s.run()
+		for i := range s.offer {
+			s.offer[i].Store.Domain[level] = fmt.Sprint(name, i/2)
+		}
+		require.Positive(t, s.run(), name)
+		for _, c := range s.st.Chains {
+			require.Equal(t, 3, s.domains(c, level), "%ss of chain %d", name, c.Config.Chain)
+		}
 	}
 }
 
