@@ -92,8 +92,8 @@ func (m *maintenance) stop() {
 // full one also scans large rows every scanEvery, because it has no writes that make the log grow.
 // After a replica was dropped, the next flush and scan free its space and measure the others.
 //
-// A full store refuses creates until a flush frees the space of removed chunks. So after new records it flushes
-// every flushFullEvery.
+// A full store refuses creates until a flush frees the space of removed chunks. So it flushes every flushFullEvery.
+// That costs nothing if the rows are unchanged, and frees what readers have released meanwhile.
 const (
 	flushEvery     = 5 * time.Second
 	flushFullEvery = 500 * time.Millisecond
@@ -106,7 +106,6 @@ func (m *maintenance) run() {
 	defer scan.Stop()
 	flushFull := time.NewTicker(flushFullEvery)
 	defer flushFull.Stop()
-	var flushed uint64 // the newest record at the last tick of flushFull that was due
 	m.measure()
 	for {
 		var due duty
@@ -120,11 +119,10 @@ func (m *maintenance) run() {
 			if m.canShortenReplay() {
 				break
 			}
-			newest := m.s.completed.Load()
-			if newest == flushed || m.s.free.last.Load().bytes > 0 || !m.s.space.CanReclaim() {
+			if m.s.free.last.Load().bytes > 0 || !m.s.space.CanReclaim() {
 				continue
 			}
-			flushed, due.flush = newest, true
+			due.flush = true
 		case <-flush.C:
 			unmeasured := !m.measureSplits()
 			due.images = true

@@ -99,7 +99,7 @@ func (d *DB) Load(b *pebble.Batch) error {
 	return d.apply("rebuild rows", b)
 }
 
-// apply writes a batch to the memtable. It counts the batch first, so that a Flush covers whatever its caller has read.
+// apply writes a batch to the memtable. It increments begun first, so Flush never skips a visible batch.
 func (d *DB) apply(op string, b *pebble.Batch) error {
 	if b.Empty() {
 		return nil

@@ -53,8 +53,8 @@ type DB struct {
 	// the newest batch, never decreases.
 	mu  sync.Mutex
 	pos uint64
-	// begun and applied count the batches whose write to the memtable has begun and ended. The first durable batches
-	// are flushed. Concurrent flushes may lower durable, which only costs another flush.
+	// begun and applied count the batches whose write to the memtable has begun and ended. durable is the number of
+	// batches known to be flushed. Concurrent flushes may lower it, which only costs another flush.
 	begun, applied, durable atomic.Uint64
 
 	// noSpace is closed if the rows cannot be flushed while the store closes, because the disk
