@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"catena/chain"
@@ -73,5 +74,21 @@ func TestCopiedBytesOfJoinersAreCounted(t *testing.T) {
 		require.EqualValues(t, len(content), copied())
 		putChunk(t, n, on(0), 2, 8, content)
 		require.EqualValues(t, len(content), copied(), "a new object is not copied")
+
+		for _, r := range n.replicasOn(n.disks()[disk1(2)]) {
+			if joiner, ok := r.(*dataReplica); ok {
+				size := func() int64 {
+					all := n.CopyReport().Replicas
+					return all[slices.IndexFunc(all, func(c Contents) bool { return c.Chain == want.Chain && c.Replica == want.Replica })].Size
+				}
+				synctest.Wait()
+				before := size()
+				joiner.disk.pacer.ask(joiner, 99, 1000)
+				joiner.disk.pacer.ask(joiner, 99, 400)
+				require.Equal(t, before+600, size(), "an unfinished chunk counts")
+				return
+			}
+		}
+		t.Fatal("no joiner")
 	})
 }

@@ -59,8 +59,8 @@ type copier interface {
 type pacedCopy struct {
 	of copier
 	id uint64
-	// left is the number of bytes that it still needs, and size the number that it needed at first.
-	left, size int
+	// left is the number of bytes that it still needs, and initial the number that it needed at first.
+	left, initial int
 	// granted is the size of its turn, or 0 while it waits. needsRest is set if a rest follows the turn.
 	granted   int
 	began     time.Time
@@ -104,7 +104,7 @@ func (p *pacer) received(of copier) (bytes int64) {
 	defer p.mu.Unlock()
 	for _, c := range p.copies {
 		if c.of == of {
-			bytes += int64(max(c.size-c.left, 0))
+			bytes += int64(max(c.initial-c.left, 0))
 		}
 	}
 	return bytes
@@ -117,7 +117,7 @@ func (p *pacer) ask(of copier, id uint64, left int) {
 	i := slices.IndexFunc(p.copies, func(c *pacedCopy) bool { return c.of == of && c.id == id })
 	if i < 0 {
 		i = p.insertionIndex(of, id)
-		p.copies = slices.Insert(p.copies, i, &pacedCopy{of: of, id: id, size: left})
+		p.copies = slices.Insert(p.copies, i, &pacedCopy{of: of, id: id, initial: left})
 	}
 	p.finishTurn(p.copies[i])
 	p.copies[i].left = left

@@ -171,7 +171,7 @@ func TestSnapshotStopsYieldingBeforeItsLogIsFull(t *testing.T) {
 	require.Equal(t, urgencyBlocked, r.urgency(), "the second attempt never yields")
 }
 
-// Regression: progress was known only in whole chunks, so estimates were wrong by up to two seconds.
+// Regression: progress was known only in whole chunks, so estimates were wrong by a second in either direction.
 func TestUnfinishedChunksCountAsProgress(t *testing.T) {
 	var p pacer
 	j, other := &fakeJoiner{}, &fakeJoiner{}
