@@ -4,7 +4,6 @@ import (
 	"context"
 	"sync"
 
-	"catena/chain/transport/workers"
 	"catena/s3api/access"
 	"catena/s3api/edge"
 	"catena/s3api/iam/query"
@@ -44,9 +43,9 @@ func New(cfg Config) (*API, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	a := &API{cfg: cfg, backend: cfg.Backend, copies: copyLimits(workers.Processors()),
+	a := &API{cfg: cfg, backend: cfg.Backend, copies: copyLimits(edge.Processors()),
 		deletes: edge.NewSemaphore(4, 2), parts: edge.NewSemaphore(2, 1),
-		turns: newDocumentTurns(workers.Processors())}
+		turns: newDocumentTurns(edge.Processors())}
 	a.rules.backend, a.rules.now, a.rules.turn = cfg.Backend, cfg.Clock, a.turns.Turn
 	a.cors = newCORSCache(cfg, a.turns.Turn)
 	a.frames.New = func() any { b := make([]byte, cfg.FrameSize); return &b }

@@ -3,8 +3,7 @@ package transport
 import (
 	"errors"
 	"hash/maphash"
-
-	"catena/chain/transport/workers"
+	"runtime"
 )
 
 // Anybody who reaches the port can begin TLS handshakes. Hundreds at once would keep the processors from the node's work. So an
@@ -25,7 +24,8 @@ type handshakeTurns struct {
 }
 
 func newHandshakeTurns() *handshakeTurns {
-	t := &handshakeTurns{seed: maphash.MakeSeed(), all: make(chan struct{}, max(1, workers.Processors()/2))}
+	processors := min(runtime.GOMAXPROCS(0), runtime.NumCPU())
+	t := &handshakeTurns{seed: maphash.MakeSeed(), all: make(chan struct{}, max(1, processors/2))}
 	for i := range t.byNetwork {
 		t.byNetwork[i] = make(chan struct{}, 1)
 	}

@@ -96,10 +96,10 @@ func belowText(st admin.Status) string {
 	return fmt.Sprintf("no copy is known to be missing, but %s yet to confirm that; see chains below", countText(int64(st.Below), "chain has", "chains have"))
 }
 
-// severityOf returns the first word for missing copies. "DEGRADED" suggests that some requests still succeed.
+// severityOf returns the severity label of the summary. "DEGRADED" suggests that some requests still succeed.
 func severityOf(st admin.Status) string {
 	if st.Chains > 0 && st.Unwritable == st.Chains {
-		return "UNAVAILABLE"
+		return "OUTAGE"
 	}
 	return "DEGRADED"
 }

@@ -108,6 +108,6 @@ func TestSummaryNamesDisksThatHang(t *testing.T) {
 
 // Regression: while no chain accepted writes, the summary began with DEGRADED.
 func TestATotalOutageIsNotCalledDegraded(t *testing.T) {
-	require.Regexp(t, "^UNAVAILABLE: ", belowText(admin.Status{Chains: 45, Factor: 3, TabletsBelow: 13, Unwritable: 45}))
+	require.Regexp(t, "^OUTAGE: ", belowText(admin.Status{Chains: 45, Factor: 3, TabletsBelow: 13, Unwritable: 45}))
 	require.Regexp(t, "^DEGRADED: ", belowText(admin.Status{Chains: 45, Factor: 3, TabletsBelow: 13, Unwritable: 44}))
 }

@@ -5,24 +5,24 @@ import (
 	"runtime"
 )
 
-// minThreads is the least GOMAXPROCS of a server. Go lets a goroutine run for 10 ms, while those in its thread's queue wait.
-// On two cores, one large upload and the garbage collector would so delay each step of a small request. With spare threads,
+// minProcs is the minimum GOMAXPROCS of a server. Go lets a goroutine run for 10 ms, while those in its queue wait.
+// On two cores, one large upload and the garbage collector can delay each step of a small request. With spare threads,
 // the kernel shares the cores instead, and it prefers threads that have just woken up.
-const minThreads = 4
+const minProcs = 4
 
-// addSpareThreads raises GOMAXPROCS on a small machine, unless the environment sets it.
-func addSpareThreads() {
+// raiseMaxProcs raises GOMAXPROCS on a small machine.
+func raiseMaxProcs() {
 	current := runtime.GOMAXPROCS(0)
-	if n := threadsFor(current, runtime.NumCPU()); n != current && os.Getenv("GOMAXPROCS") == "" {
+	if n := maxProcsFor(current, runtime.NumCPU(), os.Getenv("GOMAXPROCS")); n != current {
 		runtime.GOMAXPROCS(n)
 	}
 }
 
-// threadsFor returns the GOMAXPROCS to use instead of Go's default. A default below the number of cores comes from the CPU
-// limit of a container. More threads would use that up early in each period, and then all of them would be paused.
-func threadsFor(byDefault, cores int) int {
-	if byDefault < cores {
-		return byDefault
+// maxProcsFor returns the GOMAXPROCS to use. It obeys the environment variable. Without that, a value below the number of cores
+// comes from the CPU limit of a container. More threads would exhaust the quota early, and the kernel would throttle the process.
+func maxProcsFor(current, cores int, variable string) int {
+	if variable != "" || current < cores {
+		return current
 	}
-	return max(byDefault, minThreads)
+	return max(current, minProcs)
 }

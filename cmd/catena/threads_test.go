@@ -7,7 +7,8 @@ import (
 )
 
 func TestOnlySmallMachinesGetSpareThreads(t *testing.T) {
-	require.Equal(t, minThreads, threadsFor(2, 2))
-	require.Equal(t, 16, threadsFor(16, 16))
-	require.Equal(t, 2, threadsFor(2, 16), "a container with a CPU limit")
+	require.Equal(t, minProcs, maxProcsFor(2, 2, ""))
+	require.Equal(t, 16, maxProcsFor(16, 16, ""))
+	require.Equal(t, 2, maxProcsFor(2, 2, "2"))
+	require.Equal(t, 2, maxProcsFor(2, 16, ""), "a container with a CPU limit")
 }

@@ -1,10 +1,6 @@
 package edge
 
-import (
-	"runtime"
-
-	"catena/chain/transport/workers"
-)
+import "runtime"
 
 // A client with hundreds of fast downloads keeps as many goroutines runnable, and each step of any other request waits for
 // all of them. So a download takes a turn before its first frame and after each MiB, and client networks alternate.
@@ -21,7 +17,7 @@ const (
 
 // newDownloadBudget returns the budget for downloads that begin a frame.
 func newDownloadBudget() *budget {
-	processors := int64(workers.Processors())
+	processors := int64(Processors())
 	b := newBudget(processors, max(1, processors/2))
 	b.inOrder = true
 	return b

@@ -6,8 +6,6 @@ import (
 	"errors"
 	"net"
 	"time"
-
-	"catena/chain/transport/workers"
 )
 
 // maxHandshake bounds what a client may send before its TLS handshake is complete, and later without
@@ -89,7 +87,7 @@ func (c *handshakeConn) Write(p []byte) (int, error) {
 // newHandshakeBudget returns the budget for handshakes that use a processor. The clients of one
 // network can use half of the processors.
 func newHandshakeBudget() *budget {
-	processors := int64(workers.Processors())
+	processors := int64(Processors())
 	b := newBudget(processors, max(1, processors/2))
 	b.inOrder = true
 	return b

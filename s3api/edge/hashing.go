@@ -4,7 +4,6 @@ import (
 	"math"
 	"time"
 
-	"catena/chain/transport/workers"
 	"catena/s3api/stage"
 )
 
@@ -18,7 +17,7 @@ import (
 // newHashBudget returns the budget for uploads that use a processor. A single client can use all
 // of them, because its PUT of 16 MiB was a fifth slower with half of them.
 func newHashBudget() *budget {
-	processors := int64(workers.Processors())
+	processors := int64(Processors())
 	b := newBudget(processors, processors)
 	b.shortFirst = true
 	return b

@@ -10,7 +10,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"catena/chain/transport/workers"
 	"catena/s3api/body"
 
 	"github.com/stretchr/testify/require"
@@ -27,7 +26,7 @@ func TestUploadsWaitForAProcessor(t *testing.T) {
 		for srv.hashing.free > 0 {
 			others = append(others, srv.hashing.claim(nil, netip.Prefix{}, 1))
 		}
-		require.Len(t, others, workers.Processors())
+		require.Len(t, others, Processors())
 		status := make(chan int, 1)
 		put := func(size int) {
 			c := p.dial(t)

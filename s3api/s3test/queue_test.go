@@ -11,7 +11,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"catena/chain/transport/workers"
 	"catena/s3api/edge"
 	"catena/s3api/objects"
 	"catena/s3api/s3test/model"
@@ -55,7 +54,7 @@ func TestQueuesKeepNobodyOut(t *testing.T) {
 		"copies":    {method: "PUT", bucket: "bkt", key: "copy", header: h("x-amz-copy-source", "/bkt/k")},
 	} {
 		t.Run(name, func(t *testing.T) {
-			slots := workers.Processors() + 2
+			slots := edge.Processors() + 2
 			seen := &arrivals{arrived: make(chan struct{}, 100)}
 			s := newSuite(t, Serve(t, Options{
 				Backend: endless{model.New(model.Config{})},
