@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"slices"
+	"time"
 
 	"catena/chain"
 	"catena/cmd/internal/identity"
@@ -33,6 +34,24 @@ func (srv *server) addRemovalWatch() {
 			return nil
 		},
 		Stop: func(context.Context) error { cancel(); return nil },
+	})
+}
+
+// addRemovalNotice adds a part that delays the stop of the admin listener of a removed node. A command that waits for the removal
+// polls the status, and would otherwise only find the port closed.
+func addRemovalNotice(group *lifecycle.Group, api *operator) {
+	group.Add(lifecycle.Part{
+		Name:  "removal notice",
+		Start: func(context.Context) error { return nil },
+		Stop: func(ctx context.Context) error {
+			if srv := api.server.Load(); srv != nil && srv.isRemoved() {
+				select {
+				case <-time.After(4 * pollEvery):
+				case <-ctx.Done():
+				}
+			}
+			return nil
+		},
 	})
 }
 

@@ -35,6 +35,9 @@ func (o *operator) Status(ctx context.Context) (admin.Status, error) {
 	if srv == nil {
 		return admin.Status{}, admin.ErrUnavailable
 	}
+	if srv.isRemoved() { // its other parts may have stopped
+		return admin.Status{}, admin.ErrRemoved
+	}
 	st, views, err := srv.masterStatus(ctx)
 	if srv.isRemoved() {
 		err = admin.ErrRemoved

@@ -161,6 +161,7 @@ func addParts(cfg serverConfig, reg *prometheus.Registry, ready func(context.Con
 	if err != nil {
 		return err
 	}
+	addRemovalNotice(cfg.Group, cfg.API)
 	addServer(cfg)
 	return nil
 }

@@ -127,3 +127,13 @@ func (n *clusterNode) awaitExit() {
 	}
 	require.NoError(n.t, n.Stop(time.Minute), "exit code")
 }
+
+// Regression: the node stopped between two polls, and the command retried for two minutes.
+func TestANodeReportsItsOwnRemoval(t *testing.T) {
+	root := t.TempDir()
+	a := newNode(t, root, "server", "a").start()
+	b := newNode(t, root, "server", "b").start("--join", a.invite())
+	b.await(func(st admin.Status) bool { return len(liveDirs(st, "b")) == 1 })
+	require.Contains(t, b.must("node", "remove", "b", "--wait"), "is removed")
+	b.awaitExit()
+}
