@@ -323,6 +323,8 @@ func planFinished(st admin.Status) (out outcome, err error) {
 	out.result = fmt.Sprintf("nothing is left to move, and all %d chains have all their copies\n", st.Chains) + out.result
 	if st.SharingHost > 0 {
 		out.result += fmt.Sprintf("but %d chains have two copies on one host; see `catena status`\n", st.SharingHost)
+	} else if hosts := storageHosts(st); hasSeveralNodes(st) && hosts < st.Factor {
+		out.result += fmt.Sprintf("but the %d copies are on only %s, so chains can stop if a host does; see `catena status`\n", st.Factor, countOf(hosts, "host"))
 	}
 	return out, nil
 }

@@ -333,3 +333,15 @@ func TestStoreAddDoesNotGuessTheNode(t *testing.T) {
 	_, err := resolveStoreNode(st, "h2")
 	require.ErrorContains(t, err, "cannot have stores")
 }
+
+// Regression: with too few hosts, `plan wait` reported complete chains, although one host could stop them.
+func TestAFinishedPlanWarnsOfTooFewHosts(t *testing.T) {
+	st := twoHosts()
+	out, err := planFinished(st)
+	require.NoError(t, err)
+	require.NotContains(t, out.result, "but")
+	st.Factor = 3
+	out, err = planFinished(st)
+	require.NoError(t, err)
+	require.Contains(t, out.result, "but the 3 copies are on only 2 hosts")
+}
