@@ -334,7 +334,7 @@ func (p *planner) whyNotMoved(c *Chain) string {
 	case others == 0:
 		return "every other working store already has a copy, or is drained too; bring back a lost store, add one, or cancel the drain"
 	case roomy == 0:
-		return "no other store has room for it; add a store, or delete objects"
+		return "no other store has room for it, since an eighth of its space and at least 256 MiB must stay free; add a larger store, or delete objects"
 	}
 	return "another store has room, but cannot take it now; if that lasts, add a store, or cancel the drain"
 }
