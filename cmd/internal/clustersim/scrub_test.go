@@ -72,7 +72,9 @@ func TestFailingDiskIsDrainedOnceThereIsRoom(t *testing.T) {
 		time.Sleep(15 * time.Second)
 		stats := c.Process().Node.Stats(ctx)[d.ID]
 		require.True(t, stats.Failing)
-		require.Equal(t, 2, stats.Quarantined, "the repairs end")
+		time.Sleep(time.Minute)
+		require.Equal(t, stats.Quarantined, c.Process().Node.Stats(ctx)[d.ID].Quarantined, "the repairs end")
+		require.InDelta(t, 3, stats.Quarantined, 1, "a check of a suspect can find a repaired copy damaged before its read-back does")
 		require.Len(t, c.Process().Map().Chains, members())
 
 		require.NoError(t, c.Stop())

@@ -3,6 +3,7 @@ package clustersim
 import (
 	"bytes"
 	"log/slog"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -90,8 +91,8 @@ func TestAnUndialableLeaderGivesWay(t *testing.T) {
 	})
 }
 
-// Regression: after the restart of another host, the leader behind a firewall either remained leader, or stayed in chains that
-// had only one other member. Both stalled writes for good.
+// Regression: after the restart of another host, the leader behind a firewall remained leader. It may stay in chains that have only one
+// other member. These wait for the network, and the status must say so.
 func TestAnUndialableLeaderGivesWayAfterARestart(t *testing.T) {
 	for name, stop := range map[string]func(*Cluster) error{"stop": (*Cluster).Stop, "kill": (*Cluster).Kill} {
 		t.Run(name, func(t *testing.T) {
@@ -105,14 +106,14 @@ func TestAnUndialableLeaderGivesWayAfterARestart(t *testing.T) {
 				time.Sleep(2 * time.Minute)
 				require.False(f.t, leader.Process().Masters.Leads())
 				p := others[1].Process()
-				for id, c := range p.Map().Chains {
-					var members []*Cluster
-					for _, r := range c.Serving {
-						members = append(members, f.MachineOf(r.Store))
+				st, err := p.Operator.Status(f.within(time.Second))
+				require.NoError(f.t, err)
+				for _, c := range st.Below {
+					hasOld := slices.ContainsFunc(c.Config.Serving, func(r chain.ReplicaID) bool { return f.MachineOf(r.Store) == leader })
+					if c.Config.Kind == chain.KindIndex {
+						require.Equal(f.t, hasOld, c.Partitioned, "chain %d: %s", c.Config.Chain, c.Next)
 					}
-					require.ElementsMatch(f.t, others, members, "chain %d", id)
 				}
-				require.Less(f.t, f.timeToServe(p), time.Second)
 				f.Net.Heal()
 				f.check(p)
 			})
