@@ -325,6 +325,7 @@ func TestTheLastTwoMembersWaitForTheNetwork(t *testing.T) {
 
 		st := masters.Masters.Status()
 		require.GreaterOrEqual(f.t, st.Unwritable, st.Tablets)
+		require.Len(f.t, st.Below, st.Chains)
 		for _, c := range st.Below {
 			require.GreaterOrEqual(f.t, len(c.Config.Serving), 2, "chain %d", c.Config.Chain)
 			require.True(f.t, c.Config.Kind != chain.KindIndex || c.Unwritable && c.Partitioned, "chain %d", c.Config.Chain)

@@ -108,6 +108,7 @@ func TestAnUndialableLeaderGivesWayAfterARestart(t *testing.T) {
 				p := others[1].Process()
 				st, err := p.Operator.Status(f.within(time.Second))
 				require.NoError(f.t, err)
+				require.Len(f.t, st.Below, st.Chains, "no chain can have all three hosts")
 				for _, c := range st.Below {
 					hasOld := slices.ContainsFunc(c.Config.Serving, func(r chain.ReplicaID) bool { return f.MachineOf(r.Store) == leader })
 					if c.Config.Kind == chain.KindIndex {
