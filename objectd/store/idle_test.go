@@ -174,6 +174,7 @@ func TestHolesAreNotInUse(t *testing.T) {
 				everyOther = append(everyOther, chunkID(i))
 			}
 		}
+		synctest.Wait() // maintenance may take another segment between the two measurements
 		before := s.SegmentsInUse()
 		require.Equal(t, s.segs.Allocated(), before)
 		require.NoError(t, appendAll(s, Remove(dt, everyOther)))
