@@ -24,6 +24,7 @@ func TestCallReturnsTheReply(t *testing.T) {
 			r.Into = make([]byte, bufferSize)
 			reply, err := a.Call(f.Context(), r)
 			require.NoError(f, err)
+			r.Checked = r.Checked || f.ca != nil
 			require.Equal(f, r.Message, reply)
 			require.Equal(f, size <= len(r.Into), &reply.Payload[0] == &r.Into[0])
 		}
@@ -292,5 +293,14 @@ func TestReplyFromChecksTheCertificate(t *testing.T) {
 		err := f.call(a, r)
 		require.ErrorIs(f, err, errRole)
 		requireUnknown(f, err)
+	})
+}
+
+func TestOnlyPlainTextNeedsTheChecksumOfAPayload(t *testing.T) {
+	inBothModes(t, func(f *fixture) {
+		a, b := f.pair()
+		notes := receiveNotes(b)
+		a.Send(to("b", "note").with([]byte("payload")))
+		require.Equal(f, f.ca != nil, (<-notes).Checked)
 	})
 }

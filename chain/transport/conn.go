@@ -43,6 +43,7 @@ type conn struct {
 	done   chan struct{}           // closed after the last frame was delivered
 	wake   chan struct{}           // signals the writer
 	heard  atomic.Bool             // bytes have arrived since the last tick
+	spoke  atomic.Bool             // a frame other than a ping was written since the last tick
 	proven atomic.Bool             // the connection has carried a request or lasted a tick
 
 	mu          sync.Mutex
@@ -97,7 +98,7 @@ func (c *conn) run(s *session) {
 // time, because a ticker drops the ticks that a paused process misses.
 //
 // The inbound side pings only after it has heard something. So a cut in the direction of the
-// requests silences both sides at the same time.
+// requests silences both sides at the same time. A reply replaces its ping.
 func (c *conn) watch() error {
 	ticker := time.NewTicker(c.e.cfg.DeadAfter / deadTicks)
 	defer ticker.Stop()
@@ -115,7 +116,7 @@ func (c *conn) watch() error {
 		if c.heard.Swap(false) {
 			silent = 0
 		}
-		if c.direction == outbound || silent == 0 {
+		if spoke := c.spoke.Swap(false); c.direction == outbound || silent == 0 && !spoke {
 			c.sendUrgent(frame{kind: kindPing})
 		}
 	}
@@ -175,11 +176,8 @@ func (c *conn) writeLoop() error {
 			f, ok = c.next()
 		}
 		if ok {
-			if err := w.write(&f); err != nil {
+			if err := c.writeFrame(w, &f); err != nil {
 				return err
-			}
-			if f.OnWritten != nil {
-				f.OnWritten()
 			}
 			continue
 		}
@@ -192,6 +190,20 @@ func (c *conn) writeLoop() error {
 		}
 	}
 	return context.Cause(c.ctx)
+}
+
+func (c *conn) writeFrame(w *frameWriter, f *frame) error {
+	f.Checked = f.Checked || c.session.isTLS() // TLS authenticates each byte
+	if err := w.write(f); err != nil {
+		return err
+	}
+	if f.kind != kindPing {
+		c.spoke.Store(true)
+	}
+	if f.OnWritten != nil {
+		f.OnWritten()
+	}
+	return nil
 }
 
 // drop discards the queue and fails the calls. Neither the reader nor the writer is running.

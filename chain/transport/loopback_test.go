@@ -45,7 +45,7 @@ func TestTLSOverLoopback(t *testing.T) {
 			r := to("b", "echo").on(Lane(i % laneCount)).with(randomBytes(1 << i))
 			reply, err := a.Call(t.Context(), r)
 			assert.NoError(t, err)
-			assert.Equal(t, r.Message, reply)
+			assert.Equal(t, r.Payload, reply.Payload)
 		})
 	}
 	callers.Wait()

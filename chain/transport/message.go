@@ -47,7 +47,7 @@ type Peer struct {
 type Message struct {
 	Head    []byte
 	Payload []byte
-	// Checked is set if the payload has an end-to-end checksum. The frame's checksum then omits it.
+	// Checked is set if the payload has an end-to-end checksum. The frame's checksum then omits it, as it does with TLS.
 	Checked bool
 	// OnWritten is optional. The connection's writer calls it once it no longer uses Head and Payload, so
 	// they may be reused. It is not called for a message that is dropped. It must not block.

@@ -43,7 +43,7 @@ func (s *session) writeFrame(f frame) error {
 // writeBatched is like Write, but passes many TLS records to the socket at once. TLS alone makes a system
 // call for each record of 16 KiB. Only one goroutine may call it, and an error must end the session.
 func (s *session) writeBatched(p []byte) (written int, err error) {
-	if _, isTLS := s.Conn.(*tls.Conn); !isTLS || len(p) <= bufferSize {
+	if !s.isTLS() || len(p) <= bufferSize {
 		return s.Write(p)
 	}
 	for part := range slices.Chunk(p, batchSize) {
@@ -55,6 +55,11 @@ func (s *session) writeBatched(p []byte) (written int, err error) {
 		written += len(part)
 	}
 	return written, nil
+}
+
+func (s *session) isTLS() bool {
+	_, ok := s.Conn.(*tls.Conn)
+	return ok
 }
 
 func (s *session) expired() bool { return !s.notAfter.IsZero() && s.now().After(s.notAfter) }
