@@ -65,6 +65,8 @@ type actor struct {
 	// ticking is set while a tick is in the mailbox, so that ticks do not pile up in
 	// front of a blocked actor.
 	ticking atomic.Bool
+	// idle is set while the machine needs only one tick a second.
+	idle atomic.Bool
 	// conf is the newest configuration sent to the machine, or adopted by it. Refusals carry it.
 	conf atomic.Pointer[chain.Config]
 	// mayLackChunks is set while a data replica is not complete, for example because its disk was

@@ -17,6 +17,10 @@ import (
 // plus the minute for which a client may stall.
 const abandonAfter = 2 * time.Minute
 
+// keepAliveAfter is well below a second, so that an idle replica tests its links at each of its ticks. The tests of a disk's
+// replicas then share one write for each peer.
+const keepAliveAfter = 700 * time.Millisecond
+
 // dataReplica is the actor of one replica of a data chain.
 type dataReplica struct {
 	actor
@@ -61,7 +65,7 @@ func newDataReplica(n *Node, d *disk, rec store.Recovered) (*dataReplica, error)
 	}
 	core, err := data.New(data.Config{
 		Self: r.addr.replica, Chain: r.addr.chain, Recovered: recovered, TickEvery: int64(n.cfg.TickEvery),
-		AbandonAfter: int64(abandonAfter), Paced: true,
+		AbandonAfter: int64(abandonAfter), KeepAliveAfter: int64(keepAliveAfter), Paced: true,
 	})
 	if err != nil {
 		return nil, err
@@ -149,6 +153,7 @@ func (r *dataReplica) step(ev data.Event) {
 	r.frames.releaseAcked(r.core.Acked)
 	lacks, reviewing := r.core.MayLackChunks(), r.core.IsReviewing()
 	r.hasExtra.Store(r.core.MayHaveExtraChunks())
+	r.idle.Store(r.core.IsIdle())
 	if !r.wasComplete.Load() && (!lacks || isJoining(r)) {
 		r.wasComplete.Store(true)
 	}

@@ -30,7 +30,7 @@ func (n *Node) ticker(d *disk) {
 	}
 }
 
-// round sends a tick to the disk's replicas. If everySecond is set, it also sends them the free
+// round sends a tick to the disk's busy replicas. If everySecond is set, it sends all replicas a tick and the free
 // space, starts repairs, and repeats all reports to the master.
 //
 // While the disk may be full, every round sends the free space. Otherwise small objects could use up the
@@ -50,7 +50,9 @@ func (n *Node) round(d *disk, everySecond bool) {
 		a := r.base()
 		switch {
 		case !a.ended.Load():
-			r.tick()
+			if everySecond || !a.idle.Load() {
+				r.tick()
+			}
 			if sendFree {
 				r.free(free)
 			}

@@ -189,7 +189,8 @@ type (
 	}
 	// Free reports the store's free space in bytes above its limit.
 	Free struct{ Bytes int64 }
-	// Tick reports that time has passed. The driver sends it at least every Config.TickEvery.
+	// Tick reports that time has passed. The driver sends it at least every Config.TickEvery, or every
+	// Config.ReportEvery while the replica is idle.
 	Tick struct{}
 )
 

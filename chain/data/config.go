@@ -37,9 +37,10 @@ type Config struct {
 	// ResendAfter is the time after which an unacknowledged message is resent if it is lost, and
 	// the neighbour is polled if that is unknown. Default 200 ms.
 	ResendAfter int64
-	// ReportEvery is the interval at which a report is repeated while it holds, and at which an
-	// idle link is tested. Default 1 s.
+	// ReportEvery is the interval at which a report is repeated while it holds. Default 1 s.
 	ReportEvery int64
+	// KeepAliveAfter is the time after which a tick tests an idle link. Default ReportEvery.
+	KeepAliveAfter int64
 	// UnreachableAfter is the time after which a silent neighbour is reported. Default 3 s.
 	UnreachableAfter int64
 	// TickEvery is the interval at which the driver sends Tick. Default 50 ms.
@@ -68,6 +69,7 @@ func (c *Config) setDefaults() {
 	c.FinishWithin = cmp.Or(c.FinishWithin, 10*chain.Second)
 	c.ResendAfter = cmp.Or(c.ResendAfter, 200*chain.Millisecond)
 	c.ReportEvery = cmp.Or(c.ReportEvery, chain.Second)
+	c.KeepAliveAfter = cmp.Or(c.KeepAliveAfter, c.ReportEvery)
 	c.UnreachableAfter = cmp.Or(c.UnreachableAfter, 3*chain.Second)
 	c.TickEvery = cmp.Or(c.TickEvery, 50*chain.Millisecond)
 	c.PageSize = cmp.Or(c.PageSize, 128)
@@ -101,7 +103,7 @@ func (c *Config) Validate() error {
 		{"MaxOpen", int64(c.MaxOpen)}, {"MaxRequests", int64(c.MaxRequests)}, {"MaxRemove", int64(c.MaxRemove)},
 		{"ChunkInflight", int64(c.ChunkInflight)}, {"ReplicaInflight", int64(c.ReplicaInflight)},
 		{"AbandonAfter", c.AbandonAfter}, {"FinishWithin", c.FinishWithin}, {"ResendAfter", c.ResendAfter},
-		{"ReportEvery", c.ReportEvery}, {"UnreachableAfter", c.UnreachableAfter}, {"TickEvery", c.TickEvery},
+		{"ReportEvery", c.ReportEvery}, {"KeepAliveAfter", c.KeepAliveAfter}, {"UnreachableAfter", c.UnreachableAfter}, {"TickEvery", c.TickEvery},
 		{"PageSize", int64(c.PageSize)}, {"Copies", int64(c.Copies)}, {"MaxReads", int64(c.MaxReads)}, {"MaxBacklog", int64(c.MaxBacklog)},
 	} {
 		if f.value < 0 {

@@ -327,7 +327,7 @@ func (r *Replica) sendAck(l *link) {
 // keepAlive sends an Ack on an idle link. It shows that the link works, and keeps the previous
 // replica's view of the free space current.
 func (r *Replica) keepAlive(l *link) {
-	if l.boot != 0 && r.now >= l.ackSentAt.Add(r.cfg.ReportEvery) {
+	if l.boot != 0 && r.now >= l.ackSentAt.Add(r.cfg.KeepAliveAfter) {
 		r.sendAck(l)
 	}
 }

@@ -67,3 +67,14 @@ func (r *Replica) isStuck(l *link) bool {
 func (r *Replica) isSilent(l *link) bool {
 	return l != nil && r.now >= l.heardAt.Add(max(r.cfg.UnreachableAfter, 2*r.cfg.ReportEvery))
 }
+
+// IsIdle reports whether the replica has no deadline within ReportEvery, apart from testing its links.
+func (r *Replica) IsIdle() bool {
+	hasWork := len(r.ops) > 0 || len(r.copies) > 0 || len(r.lost) > 0 || r.lostChanged || r.feed != nil
+	return r.active && r.review.done && !r.isJoiner() && !hasWork && r.isQuiet(r.up) && r.isQuiet(r.down)
+}
+
+// isQuiet reports whether the neighbour has confirmed everything, and has not missed a test of the link.
+func (r *Replica) isQuiet(l *link) bool {
+	return l == nil || l.boot != 0 && len(l.queue) == 0 && l.echoed == l.mark && r.now < l.heardAt.Add(r.cfg.ReportEvery*3/2)
+}

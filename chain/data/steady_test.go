@@ -526,3 +526,21 @@ func TestRepairDoesNotUndoARemoval(t *testing.T) {
 	require.NoError(t, g.replies[900])
 	require.Empty(t, g.has(1, 100))
 }
+
+func TestOnlyAReplicaWithoutDeadlinesIsIdle(t *testing.T) {
+	g := three(t)
+	g.pass(2 * chain.Second)
+	head := g.nodes[0].r
+	require.True(t, head.IsIdle())
+
+	g.open(0, 1, header(1, 1000))
+	g.pump()
+	require.False(t, head.IsIdle(), "an open chunk can expire")
+	g.step(g.nodes[0], Abort{Chunk: cid(1)})
+	g.pass(2 * chain.Second)
+	require.True(t, head.IsIdle())
+
+	g.lose = func(e chain.Envelope) bool { return e.To == rid(1) }
+	g.pass(2 * chain.Second)
+	require.False(t, head.IsIdle(), "a silent neighbour must be reported in time")
+}
