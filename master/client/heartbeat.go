@@ -77,13 +77,25 @@ func (c *Client) sendHeartbeats(ctx context.Context, l *link) {
 			wake = nil // after an error, wait for the next interval
 		}
 		sent := time.Now()
+		c.awaitHeartbeat(ctx, l, t, wake)
+		if left := minPause - time.Since(sent); ctx.Err() != nil || left > 0 && !pause(ctx, left) {
+			return
+		}
+	}
+}
+
+// awaitHeartbeat returns when the next heartbeat is due. A follower acts on heartbeats only after an election, so it gets half
+// as many while the leader replies.
+func (c *Client) awaitHeartbeat(ctx context.Context, l *link, t *time.Ticker, wake <-chan struct{}) {
+	for range 2 {
 		select {
 		case <-t.C:
 		case <-wake:
-		case <-ctx.Done():
+			t.Reset(c.cfg.Every) // this heartbeat replaces a regular one
 			return
+		case <-ctx.Done():
 		}
-		if left := minPause - time.Since(sent); left > 0 && !pause(ctx, left) {
+		if leader := c.leader.Load(); leader == nil || leader.node == l.to || time.Since(leader.at) > 2*c.cfg.Every {
 			return
 		}
 	}

@@ -84,6 +84,7 @@ func (m *Member) serfConfig(network *network, events chan<- serf.Event) *serf.Co
 	list.Transport, list.Logger = network, logger
 	list.SecretKey = m.cfg.Key[:]
 	list.RequireNodeNames = true
+	list.EnableCompression = false // it allocates 64 KiB for each probe of a few dozen bytes
 	list.PushPullInterval = syncInterval
 
 	c := serf.DefaultConfig()
