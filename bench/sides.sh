@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2034
-# What distance and split share. A side is a named server or cluster. All sides are stopped and deleted when the script ends.
+# What costs, distance and split share. A side is a named server or cluster. All sides are stopped and deleted when the script ends.
 
 root=$(dirname -- "${BASH_SOURCE[0]}")/..
 port=${CATENA_LOCAL_PORT:-19500}
