@@ -81,6 +81,7 @@ type Map struct {
 	Version uint64 `json:"version"`
 	// Feature is the active feature level. Nothing that needs a higher one may be sent or written.
 	Feature uint32 `json:"feature"`
+	Coding  Coding `json:"coding,omitzero"`
 	// Nodes is empty until the cluster has a network.
 	Nodes  []Node             `json:"nodes,omitempty"`
 	Stores []Store            `json:"stores"`
@@ -97,7 +98,7 @@ type Map struct {
 	// start, and report when none is damaged any more.
 	Damaged map[ChainID][]ReplicaID `json:"damaged,omitempty"`
 	// Pending holds the chains that were added to a running cluster and have not started. They receive no chunks, so
-	// any of their members may start empty.
+	// any of their members may start empty. A position of a coding group is pending again while it is rebuilt.
 	Pending map[ChainID]bool `json:"pending,omitempty"`
 	// HandBack maps each index chain whose tail is about to be removed to the epoch in which the tail must hand back its lease.
 	HandBack map[ChainID]Epoch `json:"hand_back,omitempty"`

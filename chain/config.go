@@ -43,12 +43,15 @@ func (e Epoch) String() string { return fmt.Sprintf("%d.%d", e.Recovery, e.N) }
 // Kind is what a chain replicates.
 type Kind uint8
 
-// The kinds of chain. KindCoded is reserved for erasure-coded groups.
+// The kinds of chain. KindCoded is a position of a coding group: see Shard.
 const (
 	KindIndex Kind = 1
 	KindData  Kind = 2
 	KindCoded Kind = 3
 )
+
+// HasChunks reports whether a chain of this kind follows the protocol of chain/data.
+func (k Kind) HasChunks() bool { return k == KindData || k == KindCoded }
 
 // String returns the name used in logs and metrics.
 func (k Kind) String() string {
@@ -87,6 +90,8 @@ type Config struct {
 	// nothing. MinAck is 2, or 1 if Factor is 1.
 	Factor uint8 `json:"factor"`
 	MinAck uint8 `json:"min_ack"`
+	// Shard is set only for KindCoded.
+	Shard Shard `json:"shard,omitzero"`
 }
 
 // Head returns the first Serving replica; zero if there is none.
@@ -169,8 +174,11 @@ func (c *Config) Validate() error {
 	if c.Chain == 0 {
 		bad("no chain id")
 	}
-	if c.Kind != KindIndex && c.Kind != KindData {
+	if c.Kind != KindIndex && !c.Kind.HasChunks() {
 		bad("unknown kind %d", c.Kind)
+	}
+	if err := c.validateShard(); err != nil {
+		bad("%w", err)
 	}
 	if !c.Prev.Less(c.Epoch) {
 		bad("does not follow its predecessor %s", c.Prev)

@@ -78,6 +78,8 @@ type Config struct {
 	// Tablets and DataChains are the numbers of chains in a new cluster; defaults 12 and 32. With the default Limits,
 	// a cluster of more than four stores gets DataChains for every four.
 	Tablets, DataChains int
+	// Code, if set, makes coded storage the default of a new cluster.
+	Code chain.Code
 	// Factor is the replication factor of a new cluster; default min(3, number of stores).
 	Factor uint8
 	// Limits are the planner's limits; nil means state.DefaultLimits.

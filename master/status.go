@@ -163,7 +163,7 @@ func (s *Server) Status() Status {
 	out.Cluster, out.Factor, out.Forced, out.Plan = st.Cluster, st.Factor, st.Forced, state.Describe(plan.Commands)
 	out.Notes, out.Balanced, out.Notable = plan.Notes, plan.Balanced, plan.Tablets
 	out.Feature, out.Nodes, out.Stores, out.Leftovers = st.Feature, s.nodeStatus(st), s.storeStatus(st, obs), s.Leftovers()
-	out.Tablets, out.DataChains = len(st.Tablets), len(st.Chains)-len(st.Tablets)
+	out.Tablets, out.DataChains = len(st.Tablets), st.CountChains(chain.KindData)
 	partitioned := state.Partitioned(st, obs)
 	out.Chains, out.Unwritable = len(st.Chains), len(st.Unwritable(s.obs.confirm(), led, partitioned))
 	out.Refusing, out.SharingHost = len(st.Refusing(s.obs.full)), st.SharingHost()
@@ -175,7 +175,7 @@ func (s *Server) Status() Status {
 	}
 	out.BelowFactor = len(out.Below)
 	for _, c := range st.Chains {
-		if len(c.Config.Serving) > int(st.Factor) {
+		if len(c.Config.Serving) > int(st.FactorOf(c.Config.Kind)) {
 			out.AboveFactor++
 		}
 	}

@@ -23,7 +23,7 @@ type weights struct {
 // update returns the current sizes, with those of data chains replaced by the held ones.
 func (w *weights) update(st *state.State, sizes map[chain.ChainID]int64, now chain.Instant) map[chain.ChainID]int64 {
 	for _, c := range st.Chains {
-		if c.Config.Kind == chain.KindData && len(c.Config.Syncing) > 0 {
+		if c.Config.Kind.HasChunks() && len(c.Config.Syncing) > 0 {
 			w.until = now + chain.Instant(weightsHold)
 		}
 	}
@@ -33,7 +33,7 @@ func (w *weights) update(st *state.State, sizes map[chain.ChainID]int64, now cha
 	for _, c := range st.Chains {
 		id := c.Config.Chain
 		size, isMeasured := sizes[id]
-		if _, isHeld := w.held[id]; isMeasured && !isHeld && c.Config.Kind == chain.KindData {
+		if _, isHeld := w.held[id]; isMeasured && !isHeld && c.Config.Kind.HasChunks() {
 			w.held[id] = size
 		}
 	}

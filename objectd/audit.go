@@ -106,6 +106,8 @@ func (a *auditor) attempt() (took time.Duration, complete bool) {
 		complete = a.audit(&c)
 		a.lacksChunks.Store(!complete)
 		a.passedOnce = a.passedOnce || complete
+	} else if c.Kind == chain.KindCoded {
+		a.lacksChunks.Store(true) // its member may be about to start empty
 	}
 	a.audited.Store(&c.Epoch)
 	a.report(&c)
@@ -182,6 +184,7 @@ func (a *auditor) audit(c *chain.Config) (complete bool) {
 	p := &auditPass{auditor: a, config: c, survey: a.node.newSurvey()}
 	listed := (!a.comparesReplicas(c) || p.checkReplicas() == nil) && p.checkQuarantine() == nil
 	p.restore()
+	listed = p.checkShards() == nil && listed
 	p.log()
 	return listed && p.failed == 0 && !p.hasUnknown
 }

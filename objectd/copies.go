@@ -49,7 +49,8 @@ type copies struct {
 func (d *disk) checkCopies(all []replica) {
 	c := &d.copies
 	c.meter.setPace(d.pacer.currentPace())
-	rate := c.meter.add(c.bytes.Load(), slices.ContainsFunc(all, isJoining), d.pacer.isYielding())
+	isFilling := func(r replica) bool { return isJoining(r) || r.base().isRebuilding() }
+	rate := c.meter.add(c.bytes.Load(), slices.ContainsFunc(all, isFilling), d.pacer.isYielding())
 	c.rate.Store(&rate)
 }
 
@@ -114,7 +115,7 @@ func (m *rateMeter) countIdle(bytes int64, hasJoiners bool) {
 
 // countCopied counts bytes that were copied from another member. Repairs do not count.
 func (a *actor) countCopied(bytes int) {
-	if c := a.config(); c.IsSyncing(a.addr.replica) {
+	if c := a.config(); c.IsSyncing(a.addr.replica) || a.isRebuilding() {
 		a.copied.Add(int64(bytes))
 		a.disk.copies.bytes.Add(int64(bytes))
 	}

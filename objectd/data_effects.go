@@ -89,7 +89,7 @@ func (r *dataReplica) writeFrame(e data.WriteFrame) {
 		r.fail(err)
 		return
 	}
-	if r.core.IsCopying(e.Chunk) {
+	if rebuilt := r.rebuilt.Load(); r.core.IsCopying(e.Chunk) || rebuilt != nil && *rebuilt == e.Chunk {
 		r.countCopied(len(e.Bytes))
 	} else {
 		r.node.load.requests.Add(1)
@@ -141,6 +141,8 @@ func (r *dataReplica) read(e data.ReadChunk) {
 		if c, ok := r.node.fetchChunk(r.addr.chain, info.Chunk); ok {
 			info.Sums, b, offset, err = c.Chunk.Sums, c.Bytes, 0, nil
 		} else if whole, ok := r.node.assembleChunk(r.addr.chain, info.Chunk); ok {
+			info.Sums, b, offset, err = store.Sums(whole), whole, 0, nil
+		} else if whole, ok := r.node.decodeShard(r.config(), info.Header); ok {
 			info.Sums, b, offset, err = store.Sums(whole), whole, 0, nil
 		}
 	}

@@ -28,6 +28,8 @@ type dataReplica struct {
 	// hasExtra is data.Replica.MayHaveExtraChunks. wasComplete is set once the replica has had all chunks, or has
 	// been a joiner, since the node started.
 	hasExtra, wasComplete atomic.Bool
+	// rebuilt is the shard that the audit is writing, or nil. Its frames are no client load.
+	rebuilt atomic.Pointer[chain.ChunkID]
 
 	// Only the actor's goroutine uses the fields below.
 	waiting map[uint64]chan<- error

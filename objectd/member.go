@@ -135,7 +135,7 @@ func (n *Node) isDown(m *chain.Map, c chain.ChainID, id chain.ReplicaID) bool {
 	if !n.isRemote(m, id.Store) {
 		return n.runningMember(c, id) == nil
 	}
-	return !slices.ContainsFunc(m.Stores, func(s chain.Store) bool { return s.ID == id.Store && s.State == chain.StoreLive })
+	return !m.IsLive(id.Store)
 }
 
 func (n *Node) askMember(m *chain.Map, c chain.ChainID, id chain.ReplicaID, q wire.MemberRequest) (wire.MemberReply, error) {

@@ -188,7 +188,7 @@ func (n *Node) SetMap(m *chain.Map) {
 	}
 	n.applyMap(m)
 	for id, c := range m.Chains {
-		if c.Kind == chain.KindData && (old == nil || old.Chains[id].Epoch != c.Epoch) {
+		if c.Kind.HasChunks() && (old == nil || old.Chains[id].Epoch != c.Epoch) {
 			n.startAudit(id)
 		}
 	}
@@ -255,13 +255,21 @@ func (n *Node) ensure(d *disk, c *chain.Config, id chain.ReplicaID) {
 		return
 	}
 	key := store.Key{Chain: c.Chain, Incarnation: id.Incarnation}
-	d.st.Append(func(error) {}, store.CreateReplica(key, c.Kind))
-	r, err := n.newReplica(d, store.Recovered{Key: key, Kind: c.Kind})
+	d.st.Append(func(error) {}, store.CreateReplica(key, storedKind(c)))
+	r, err := n.newReplica(d, store.Recovered{Key: key, Kind: storedKind(c)})
 	if err != nil {
 		n.cfg.Logger.Error("cannot create replica", "chain", c.Chain, "replica", id.String(), "err", err)
 		return
 	}
 	n.launch(r)
+}
+
+// storedKind returns the kind of a chain's replicas for the store, to which a shard is a chunk like any other.
+func storedKind(c *chain.Config) chain.Kind {
+	if c.Kind.HasChunks() {
+		return chain.KindData
+	}
+	return c.Kind
 }
 
 var errMissing = errors.New("replica is missing from its disk")

@@ -30,8 +30,10 @@ func (n *Node) ReadCopy(on chain.ChainID, q wire.CopyRequest) (Copy, error) {
 		found.Bytes, ok = n.findPayload(on, q.Row)
 	case q.Length > 0:
 		found, ok = n.findCopy(on, q.Chunk, true)
-		found.Bytes = make([]byte, min(q.Length, data.BlockSize))
-		ok = ok && n.readCopy(on, found.Chunk, found.Bytes, q.Offset)
+		if ok = ok && uint64(q.Offset)+uint64(q.Length) <= uint64(found.Chunk.Header.Size); ok && !q.NoBytes {
+			found.Bytes = make([]byte, q.Length)
+			ok = n.readCopy(on, found.Chunk, found.Bytes, q.Offset)
+		}
 	default:
 		found, ok = n.findCopy(on, q.Chunk, q.NoBytes)
 	}

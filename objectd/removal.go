@@ -52,7 +52,9 @@ func (n *Node) removeLost(m *chain.Map) {
 			continue
 		}
 		delete(n.lost, a)
-		d.running.Go(func() { n.removeReplica(d, store.Key{Chain: a.chain, Incarnation: a.replica.Incarnation}, c.Kind) })
+		d.running.Go(func() {
+			n.removeReplica(d, store.Key{Chain: a.chain, Incarnation: a.replica.Incarnation}, storedKind(&c))
+		})
 	}
 }
 

@@ -127,7 +127,9 @@ func (p *auditPass) requestCopies(chunks []data.Header, ask bool) (left []data.H
 }
 
 func (p *auditPass) log() {
-	if p.restored > 0 {
+	if p.restored > 0 && p.config.Kind == chain.KindCoded {
+		p.node.cfg.Logger.Info("restored shards", "chain", p.chain, "shards", p.restored, "failed", p.failed)
+	} else if p.restored > 0 {
 		p.node.cfg.Logger.Warn("restored chunks that replicas had lost", "chain", p.chain, "chunks", p.restored, "failed", p.failed)
 	}
 }

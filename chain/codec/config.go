@@ -26,6 +26,10 @@ const (
 	fieldRecoverable
 	fieldFactor
 	fieldMinAck
+	fieldDataShards
+	fieldParityShards
+	fieldShard
+	fieldGeneration
 )
 
 // Marshal encodes a configuration.
@@ -42,6 +46,10 @@ func (m *ConfigFormat) Marshal(c *chain.Config) []byte {
 	}
 	e.Uint(fieldFactor, uint64(c.Factor))
 	e.Uint(fieldMinAck, uint64(c.MinAck))
+	e.Uint(fieldDataShards, uint64(c.Shard.Code.K))
+	e.Uint(fieldParityShards, uint64(c.Shard.Code.M))
+	e.Uint(fieldShard, uint64(c.Shard.Number))
+	e.Uint(fieldGeneration, c.Shard.Generation)
 	return e.B
 }
 
@@ -70,6 +78,14 @@ func (m *ConfigFormat) Decode(c *chain.Config, f Field) error {
 			return f.Uint8(&c.Factor)
 		case fieldMinAck:
 			return f.Uint8(&c.MinAck)
+		case fieldDataShards:
+			return f.Uint8(&c.Shard.Code.K)
+		case fieldParityShards:
+			return f.Uint8(&c.Shard.Code.M)
+		case fieldShard:
+			return f.Uint8(&c.Shard.Number)
+		case fieldGeneration:
+			return f.Uint(&c.Shard.Generation)
 		}
 		return nil
 	})

@@ -5,7 +5,7 @@ import "catena/chain"
 // configure installs a newer configuration. From now on nothing is done under the old one, and
 // nothing under the new one until it is durable.
 func (r *Replica) configure(c chain.Config) {
-	if c.Chain != r.chain || c.Kind != chain.KindData || c.Validate() != nil || !r.newest().Epoch.Less(c.Epoch) {
+	if c.Chain != r.chain || !c.Kind.HasChunks() || c.Validate() != nil || !r.newest().Epoch.Less(c.Epoch) {
 		return
 	}
 	c = c.Clone()

@@ -175,7 +175,7 @@ func (c *Command) checkExtents(es []Extent, size int64) string {
 	}
 	var sum int64
 	for i := range es {
-		if es[i].Chain == 0 || es[i].Length == 0 || es[i].Chunk.Blob.IsZero() {
+		if es[i].Chain == 0 || es[i].Length == 0 || es[i].Chunk.Blob.IsZero() || !es[i].hasValidCode() {
 			return "malformed extent"
 		}
 		sum += int64(es[i].Length)

@@ -14,8 +14,11 @@ const formatVersion = 1
 // flagVersions is the incompatible flag of a value that depends on versions, object lock or the rows that came with them.
 const flagVersions = 1 << 0
 
+// flagCoded is the incompatible flag of a value that depends on erasure coding.
+const flagCoded = 1 << 1
+
 // knownIncompatible are the incompatible flags that this release supports.
-const knownIncompatible uint64 = flagVersions
+const knownIncompatible uint64 = flagVersions | flagCoded
 
 // enc appends the fields of a value.
 type enc struct {

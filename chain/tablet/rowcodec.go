@@ -105,6 +105,12 @@ func (e *enc) extents(n codec.Number, es []Extent) {
 			e.Uint(3, uint64(x.Chunk.Ordinal))
 			e.Uint(4, uint64(x.Offset))
 			e.Uint(5, uint64(x.Length))
+			if !x.Code.IsZero() {
+				e.require(flagCoded)
+			}
+			e.Uint(6, uint64(x.Code.K))
+			e.Uint(7, uint64(x.Code.M))
+			e.Uint(8, uint64(x.ShardSize))
 		})
 	}
 }
@@ -125,6 +131,12 @@ func decExtent(list *[]Extent, max int, f codec.Field) error {
 			return f.Uint32(&x.Offset)
 		case 5:
 			return f.Uint32(&x.Length)
+		case 6:
+			return f.Uint8(&x.Code.K)
+		case 7:
+			return f.Uint8(&x.Code.M)
+		case 8:
+			return f.Uint32(&x.ShardSize)
 		}
 		return nil
 	})

@@ -39,12 +39,43 @@ type Extent struct {
 	Chunk  chain.ChunkID
 	Offset uint32
 	Length uint32
+	// Code and ShardSize are set if the chunk is coded. Chain is then its group, and each shard has the id Chunk.
+	Code      chain.Code `json:",omitzero"`
+	ShardSize uint32     `json:",omitempty"`
+}
+
+// Stored returns the extents that hold the bytes on chains: the whole shard at each position if the chunk is coded, or else e.
+func (e Extent) Stored() []Extent {
+	if e.Code.IsZero() {
+		return []Extent{e}
+	}
+	shards := make([]Extent, e.Code.Width())
+	for i := range shards {
+		shards[i] = Extent{Chain: e.Chain + chain.ChainID(i), Chunk: e.Chunk, Length: e.ShardSize}
+	}
+	return shards
+}
+
+// Stored returns the results of Extent.Stored for a list.
+func Stored(es []Extent) (all []Extent) {
+	for _, e := range es {
+		all = append(all, e.Stored()...)
+	}
+	return all
+}
+
+// hasValidCode reports whether the extent is replicated, or lies within the data shards of a valid code.
+func (e *Extent) hasValidCode() bool {
+	if e.Code.IsZero() {
+		return e.ShardSize == 0
+	}
+	return e.Code.Validate() == nil && e.ShardSize <= chain.MaxChunk && uint64(e.Offset)+uint64(e.Length) <= uint64(e.Code.K)*uint64(e.ShardSize)
 }
 
 // LayoutKind describes where the bytes of a blob are stored.
 type LayoutKind uint8
 
-// The layouts. Older releases treat a row with LayoutCoded as incompatible.
+// The layouts.
 const (
 	// LayoutEmpty means that there are no bytes.
 	LayoutEmpty LayoutKind = 0
@@ -58,8 +89,6 @@ const (
 	// LayoutUpload means that the bytes are in those part rows of Upload that its manifest row
 	// lists, in order.
 	LayoutUpload LayoutKind = 4
-	// LayoutCoded is reserved for erasure-coded groups.
-	LayoutCoded LayoutKind = 5
 )
 
 // Layout describes where the bytes of an object or part are stored. The rows and chunks that it

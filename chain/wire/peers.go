@@ -79,7 +79,8 @@ type CopyRequest struct {
 	Row   []byte
 	// NoBytes only asks whether the node has a copy. A chunk's copy may then turn out to be damaged.
 	NoBytes bool
-	// Offset and Length select at most one block of a chunk, unless Length is 0. The rest of the copy may be damaged.
+	// Offset and Length select a range of a chunk, unless Length is 0. The rest of the copy may be damaged. Below
+	// chain.FeatureCoding, the range is at most one block.
 	Offset, Length uint32
 }
 

@@ -78,7 +78,7 @@ func (p *planner) addChains() {
 		return
 	}
 	stores := slices.DeleteFunc(slices.Clone(p.st.Stores), func(s *Store) bool { return !s.Stays() || !p.obs.canJoin(p.st, s.ID) })
-	lacking := min(p.obs.Limits.DataChains*len(stores)/4, maxAddedChains) - (len(p.st.Chains) - len(p.st.Tablets))
+	lacking := min(p.obs.Limits.DataChains*len(stores)/4, maxAddedChains) - p.st.CountChains(chain.KindData)
 	stores = slices.DeleteFunc(stores, func(s *Store) bool { return !p.room.hasSpare(s.ID) })
 	if lacking <= 0 || len(stores) < int(p.st.Factor) {
 		return

@@ -109,6 +109,10 @@ func (st *State) executeGrowth(cmd Command) error {
 		return st.removeNode(*cmd.RemoveNode)
 	case cmd.AddChains != nil:
 		return st.addChains(cmd.AddChains)
+	case cmd.Coding != nil:
+		return st.setCoding(cmd.Coding)
+	case cmd.AddGroups != nil:
+		return st.addGroups(cmd.AddGroups)
 	case cmd.HandBack != nil:
 		return st.askHandBack(cmd.HandBack)
 	}
@@ -248,6 +252,9 @@ func (st *State) setFactor(c *SetFactor) error {
 	}
 	if c.Factor < 1 || c.Factor > MaxFactor {
 		return fmt.Errorf("factor %d, want 1 to %d", c.Factor, MaxFactor)
+	}
+	if err := checkFactor(c.Factor, st.Coding.Parity()); err != nil {
+		return err
 	}
 	if c.Factor != st.Factor {
 		st.remember(&Undo{Factor: st.Factor})

@@ -29,6 +29,9 @@ func (st *State) change(c *ChangeChain) error {
 		st.Forced = append(st.Forced, Forced{Chain: c.Chain, Epoch: next.Config.Epoch, Replica: c.Replicas[0], Reason: c.Reason})
 		st.suspendRemovals(next)
 	}
+	if c.Kind == ChangeRebuild {
+		st.fenceSiblings(next)
+	}
 	st.Chains[i] = next
 	return nil
 }
@@ -66,6 +69,8 @@ func (st *State) derive(old *Chain, c *ChangeChain) (*Chain, error) {
 		err = n.resize(c)
 	case ChangeForce:
 		err = n.force(c)
+	case ChangeRebuild:
+		err = n.rebuild(st, c.Replicas[0])
 	default:
 		err = errors.New("is not known")
 	}
@@ -134,6 +139,9 @@ func (n *Chain) join(st *State, r chain.ReplicaID) error {
 	if slices.ContainsFunc(cfg.Serving, func(m chain.ReplicaID) bool { return m.Store == r.Store }) {
 		return fmt.Errorf("store %s serves already", r.Store)
 	}
+	if st.hasSiblingOn(n, r.Store) {
+		return fmt.Errorf("store %s has another position of the group", r.Store)
+	}
 	if want := n.joiner(r.Store); r.Incarnation != want.Incarnation {
 		return fmt.Errorf("%s would have to be incarnation %d", r, want.Incarnation)
 	}
@@ -184,7 +192,7 @@ func (n *Chain) promote(c *ChangeChain) error {
 	n.Unfilled = slices.DeleteFunc(n.Unfilled, func(u chain.ReplicaID) bool { return u == r })
 	cfg.Serving = append(cfg.Serving, r)
 	n.Promoted = append(n.Promoted, Promotion{Replica: r, Epoch: cfg.Epoch})
-	if cfg.Kind == chain.KindData {
+	if cfg.Kind.HasChunks() {
 		// Members of data chains need no lease, and a joiner on the commit path has every
 		// acknowledged chunk.
 		cfg.Settled = append(cfg.Settled, r)
@@ -227,6 +235,9 @@ func (n *Chain) force(c *ChangeChain) error {
 	f, ok := n.former(r.Store)
 	if !n.Config.Member(r) && !slices.Contains(n.Config.Recoverable, r) && !(ok && f.Replica == r && !f.Discarded) {
 		return fmt.Errorf("the chain knows no replica %s", r)
+	}
+	if n.isCoded() {
+		return errors.New("a position of a coding group is rebuilt from the others, and from what its former members have")
 	}
 	if c.Reason == "" {
 		return errors.New("needs a reason")
@@ -324,10 +335,11 @@ func checkStep(old, next *Chain, kind ChangeKind) error {
 	if b.Chain != a.Chain || b.Kind != a.Kind || b.Prev != a.Epoch || b.Epoch != a.Epoch.Next() {
 		bad("does not follow %s", a.Epoch)
 	}
-	restart := kind == ChangeRestart || kind == ChangeForce
+	fromScratch := kind == ChangeForce || kind == ChangeRebuild
+	restart := kind == ChangeRestart || fromScratch
 	for _, r := range b.Serving {
 		from := a.Position(r) >= 0 || kind == ChangePromote && a.IsSyncing(r) ||
-			kind == ChangeRestart && slices.Contains(a.Recoverable, r) || kind == ChangeForce
+			kind == ChangeRestart && slices.Contains(a.Recoverable, r) || fromScratch
 		if !from {
 			bad("%s serves without having joined", r)
 		}
@@ -347,7 +359,7 @@ func checkStep(old, next *Chain, kind ChangeKind) error {
 		bad("a dead chain starts from one member")
 	}
 	if !slices.ContainsFunc(b.Settled, func(r chain.ReplicaID) bool {
-		return a.IsSettled(r) || kind == ChangeForce || kind == ChangeRestart && slices.Contains(a.Recoverable, r)
+		return a.IsSettled(r) || fromScratch || kind == ChangeRestart && slices.Contains(a.Recoverable, r)
 	}) {
 		bad("no member was settled before")
 	}

@@ -65,6 +65,10 @@ type Command struct {
 	// These need chain.FeatureSplit.
 	BeginSplit  *BeginSplit  `json:"begin_split,omitempty"`
 	FinishSplit *FinishSplit `json:"finish_split,omitempty"`
+
+	// These need chain.FeatureCoding.
+	Coding    *SetCoding `json:"set_coding,omitempty"`
+	AddGroups *AddGroups `json:"add_groups,omitempty"`
 }
 
 // NewStore describes a store that is added to the cluster.
@@ -90,6 +94,8 @@ type Init struct {
 	Factor uint8 `json:"factor"`
 	// Feature is the initial feature level.
 	Feature uint32 `json:"feature"`
+	// Code, if set, makes coded storage the default. Stores must then be enough for it.
+	Code chain.Code `json:"code,omitzero"`
 }
 
 // AddStore adds a store.
@@ -185,6 +191,8 @@ const (
 	// ChangeForce restarts a chain with a replica that may lack acknowledged writes. An
 	// operator has ordered it, and it is recorded permanently.
 	ChangeForce ChangeKind = "force"
+	// ChangeRebuild restarts a position of a coding group with an empty member. It also starts a new epoch at the other positions.
+	ChangeRebuild ChangeKind = "rebuild"
 )
 
 // ChangeChain replaces the configuration of a chain with the next one.
@@ -274,7 +282,7 @@ func (c *Command) validate() error {
 		c.Init != nil, c.AddStore != nil, c.SetStore != nil, c.Replace != nil, c.Change != nil, c.Factor != nil, c.Feature != nil,
 		c.Unneeded != nil, c.Discard != nil, c.Domain != nil, c.Started != nil, c.Node != nil, c.Chains != nil,
 		c.Intent != nil, c.Pause != nil, c.RemoveStore != nil, c.RemoveNode != nil, c.AddChains != nil, c.HandBack != nil,
-		c.BeginSplit != nil, c.FinishSplit != nil,
+		c.BeginSplit != nil, c.FinishSplit != nil, c.Coding != nil, c.AddGroups != nil,
 	} {
 		if set {
 			n++
@@ -291,7 +299,7 @@ func (c *Command) validate() error {
 
 func (k ChangeKind) known() bool {
 	switch k {
-	case ChangeRemove, ChangeJoin, ChangeDrop, ChangePromote, ChangeSettle, ChangeRestart, ChangeRotate, ChangeDamage, ChangeResize, ChangeForce:
+	case ChangeRemove, ChangeJoin, ChangeDrop, ChangePromote, ChangeSettle, ChangeRestart, ChangeRotate, ChangeDamage, ChangeResize, ChangeForce, ChangeRebuild:
 		return true
 	}
 	return false

@@ -48,6 +48,10 @@ func (c Command) String() string {
 		return fmt.Sprintf("remove node %s", c.RemoveNode)
 	case c.AddChains != nil:
 		return fmt.Sprintf("add %d data chains", len(c.AddChains.Members))
+	case c.Coding != nil:
+		return fmt.Sprintf("enable the code %s", c.Coding.Code)
+	case c.AddGroups != nil:
+		return fmt.Sprintf("add %d coding groups of %s", len(c.AddGroups.Members), c.AddGroups.Code)
 	case c.BeginSplit != nil:
 		return because(fmt.Sprintf("chain %d: split its tablet", c.BeginSplit.Chain), c.BeginSplit.Reason)
 	case c.FinishSplit != nil:
@@ -94,6 +98,8 @@ func (c *ChangeChain) String() string {
 		what = "restart with " + who
 	case ChangeForce:
 		what = "FORCE a restart with " + who + ", which may lack acknowledged writes"
+	case ChangeRebuild:
+		what = "decode its shards on " + who
 	case ChangeRotate:
 		what = "move " + who + " from tail to head"
 	case ChangeDamage:

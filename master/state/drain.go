@@ -117,6 +117,9 @@ func (st *State) checkRemaining(before *State) error {
 	if n := st.countStaying(); n < int(st.Factor) && st.hasNewLeaver(before) {
 		return fmt.Errorf("%d working stores would remain, but each object needs %d; add a store first, or lower the factor", n, st.Factor)
 	}
+	if n := st.countStaying(); n < st.storesNeeded() && st.hasNewLeaver(before) {
+		return fmt.Errorf("%d working stores would remain, but erasure coding needs %d; add a store first", n, st.storesNeeded())
+	}
 	if st.Seats() == 0 {
 		return errors.New("no directory for a master would remain; add a node with the role master first")
 	}

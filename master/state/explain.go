@@ -82,6 +82,8 @@ func (p *planner) waitReason(c *Chain) string {
 	down := slices.DeleteFunc(slices.Clone(cfg.Serving), func(r chain.ReplicaID) bool { return p.works(c, r) })
 	stalled := p.whyStalled(c)
 	switch {
+	case p.waitReasonCoded(c) != "":
+		return p.waitReasonCoded(c)
 	case len(down) == len(cfg.Serving):
 		return p.waitReasonDead(c)
 	case p.patienceLeft(c, down) > 0 && p.candidate(c, down) != nil:

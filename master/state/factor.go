@@ -22,11 +22,12 @@ func PreviewFactor(st *State, obs Observed, to uint8) (FactorChange, error) {
 			f.Live++
 		}
 	}
+	after := State{Factor: to, Coding: st.Coding}
 	for _, c := range st.Chains {
-		switch n := len(c.Config.Serving); {
-		case n < int(to):
+		switch n, want := len(c.Config.Serving), int(after.FactorOf(c.Config.Kind)); {
+		case n < want:
 			f.Grow++
-		case n > int(to):
+		case n > want:
 			f.Shrink++
 		}
 	}
@@ -36,5 +37,5 @@ func PreviewFactor(st *State, obs Observed, to uint8) (FactorChange, error) {
 	case int(to) > f.Live && to > st.Factor:
 		return f, fmt.Errorf("a factor of %d needs %d stores that live, and there are %d: first add directories, or replace lost ones with empty ones", to, to, f.Live)
 	}
-	return f, nil
+	return f, checkFactor(to, st.Coding.Parity())
 }

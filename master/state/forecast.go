@@ -68,7 +68,7 @@ func Predict(st *State, obs Observed) Forecast {
 	for _, m := range f.Moves {
 		f.Bytes += m.Bytes
 	}
-	f.NewChains, f.Paused = len(r.st.Chains)-len(st.Chains)-(len(r.st.Tablets)-len(st.Tablets)), st.Paused
+	f.NewChains, f.Paused = r.st.CountChains(chain.KindData)-st.CountChains(chain.KindData), st.Paused
 	f.Stores, f.Notes = r.compareStores(st, &obs), r.notes(st)
 	f.addHolds(st, &obs)
 	if st.Paused {
@@ -136,6 +136,9 @@ func newSimulation(st *State, obs Observed) *simulation {
 		if len(c.Config.Syncing) > 0 {
 			r.record(c, "")
 		}
+		if c.IsRebuilding() {
+			r.recordRebuild(c, "its shards are being decoded")
+		}
 	}
 	for i := range r.out.Moves {
 		r.out.Moves[i].Running = true
@@ -169,6 +172,8 @@ func (r *simulation) step() (changed bool) {
 		case ch == nil:
 		case ch.Kind == ChangeJoin:
 			r.record(r.st.Chain(ch.Chain), ch.Reason)
+		case ch.Kind == ChangeRebuild:
+			r.recordRebuild(r.st.Chain(ch.Chain), ch.Reason)
 		case ch.Kind == ChangeDrop:
 			r.out.Moves = slices.DeleteFunc(r.out.Moves, func(m Move) bool { return m.Chain == ch.Chain && m.To == ch.Replicas[0].Store })
 		case ch.Kind == ChangePromote:
@@ -237,6 +242,21 @@ func (r *simulation) record(c *Chain, reason string) {
 	r.out.Moves = append(r.out.Moves, m)
 }
 
+// recordRebuild adds a Move for a position that is decoding its shards, and ends that if the siblings allow it.
+func (r *simulation) recordRebuild(c *Chain, reason string) {
+	cfg, p := &c.Config, planner{st: r.st, obs: r.obs}
+	if !p.hasWorkingMember(c) || p.completeSiblings(c) < int(cfg.Shard.Code.K) {
+		return
+	}
+	m := Move{Chain: cfg.Chain, Kind: cfg.Kind, To: cfg.Head().Store, Reason: reason}
+	for _, id := range cfg.Siblings() { // all positions have the same size
+		m.Bytes = max(m.Bytes, r.obs.Estimates[id])
+	}
+	r.out.Moves = append(r.out.Moves, m)
+	r.addBytes(m.To, m.Bytes)
+	_ = r.st.markStarted(&MarkStarted{Chains: []chain.ChainID{cfg.Chain}}) // the chain exists
+}
+
 // addBytes adds bytes to a store, and takes them from the free space of all stores on its disk.
 func (r *simulation) addBytes(id chain.StoreID, bytes int64) {
 	for _, s := range r.st.Stores {
@@ -274,7 +294,9 @@ func (r *simulation) compareStores(before *State, obs *Observed) (out []StoreFor
 // notes describes what is left to do at the end, and what is worse than before.
 func (r *simulation) notes(before *State) (notes []string) {
 	p := newPlanner(r.st, r.obs)
-	isShort := func(c *Chain) bool { return len(c.Config.Serving) < int(r.st.Factor) || p.obs.hasMemberDown(p.st, c) }
+	isShort := func(c *Chain) bool {
+		return len(c.Config.Serving) < int(r.st.FactorOf(c.Config.Kind)) || p.obs.hasMemberDown(p.st, c)
+	}
 	if short := r.st.chainsWhere(isShort); len(short) > 0 {
 		notes = append(notes, fmt.Sprintf("%d chains cannot get all their copies yet; chain %d: %s", len(short), short[0].Config.Chain, p.waitReason(short[0])))
 	}
@@ -323,7 +345,7 @@ func (p *planner) whyNotMoved(c *Chain) string {
 	}
 	var others, roomy int
 	for _, s := range p.st.Stores {
-		if s.Intent == "" && !c.HasMember(s.ID) && p.obs.up(p.st, s.ID) {
+		if s.Intent == "" && !c.HasMember(s.ID) && !p.st.hasSiblingOn(c, s.ID) && p.obs.up(p.st, s.ID) {
 			others++
 			if !p.obs.Stores[s.ID].Full && p.room.fits(c.Config.Chain, s.ID) {
 				roomy++

@@ -79,7 +79,7 @@ func (st *State) complete(c *Chain) bool { return st.hasAllMembers(c) && len(c.C
 
 // hasAllMembers is like complete, but allows a joiner.
 func (st *State) hasAllMembers(c *Chain) bool {
-	return len(c.Config.Serving) >= int(max(c.Config.Factor, st.Factor)) && st.hasSoundMembers(c)
+	return len(c.Config.Serving) >= int(max(c.Config.Factor, st.FactorOf(c.Config.Kind))) && st.hasSoundMembers(c)
 }
 
 // hasSoundMembers reports whether, according to the log, all members are settled and sound and on live stores.

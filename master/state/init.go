@@ -42,6 +42,11 @@ func (st *State) init(c *Init) error {
 			return err
 		}
 	}
+	if !c.Code.IsZero() {
+		if err := next.setCoding(&SetCoding{Code: c.Code, IsDefault: true}); err != nil {
+			return err
+		}
+	}
 	if len(c.Stores) > 0 {
 		next.createChains(c.Tablets, c.DataChains)
 	}
@@ -69,7 +74,7 @@ func (st *State) createChains(tablets, dataChains int) {
 	id := chain.ChainID(1)
 	l := newLoad(nil)
 	for i := 0; i <= tablets; i++ {
-		st.Chains = append(st.Chains, st.newChain(id, chain.KindIndex, l.place(st.Stores, int(st.Factor))))
+		st.Chains = append(st.Chains, st.newChain(id, chain.KindIndex, l.place(st.Stores, int(st.FactorOf(chain.KindIndex)))))
 		st.Tablets = append(st.Tablets, chain.Tablet{
 			ID: chain.TabletID(i + 1), Chain: id, Generation: 1,
 			Start: tabletStart(i, tablets), End: tabletStart(i+1, tablets),
@@ -85,7 +90,7 @@ func (st *State) createChains(tablets, dataChains int) {
 
 // newChain returns a new chain. All its members are settled.
 func (st *State) newChain(id chain.ChainID, kind chain.Kind, members []chain.StoreID) *Chain {
-	c := chain.Config{Chain: id, Kind: kind, Epoch: chain.Epoch{N: 1}, Factor: st.Factor, MinAck: minAck(st.Factor)}
+	c := chain.Config{Chain: id, Kind: kind, Epoch: chain.Epoch{N: 1}, Factor: st.FactorOf(kind), MinAck: minAck(st.FactorOf(kind))}
 	for _, s := range members {
 		c.Serving = append(c.Serving, chain.ReplicaID{Store: s, Incarnation: 1})
 	}

@@ -22,6 +22,9 @@ func (p *planner) planJoins() {
 		return cmp.Or(cmp.Compare(len(a.Config.Serving), len(b.Config.Serving)), cmp.Compare(a.Config.Kind, b.Config.Kind), cmp.Compare(a.Next, b.Next))
 	})
 	for _, c := range need {
+		if p.hasChanged(c) {
+			continue
+		}
 		why := ""
 		if len(c.Config.Serving) >= int(c.Config.Factor) {
 			why = "a member has damaged rows"
@@ -111,12 +114,13 @@ func (p *planner) candidate(c *Chain, gone []chain.ReplicaID) *Store {
 	if p.leavesRoom(c, members) {
 		cands = slices.DeleteFunc(cands, func(s *Store) bool { return !c.hasRows(s.ID) && !p.room.mayHold(&p.obs, c, s) })
 	}
+	cands = slices.DeleteFunc(cands, func(s *Store) bool { return p.st.hasSiblingOn(c, s.ID) })
 	// A chain that cannot commit tries a banned store rather than none.
 	allowed := slices.DeleteFunc(slices.Clone(cands), func(s *Store) bool { return p.isBanned(c, s.ID) })
 	if len(allowed) > 0 || len(members) >= int(cfg.MinAck) {
 		cands = allowed
 	}
-	return p.choose(c, cands, members)
+	return p.choose(c, cands, slices.Concat(members, p.st.siblingStores(c)))
 }
 
 // takesPlaceOfHost reports whether a store would be the second member on its host while the chain awaits a host without
@@ -185,7 +189,7 @@ func (p *planner) choose(c *Chain, cands, members []*Store) *Store {
 		shared, beyond := p.load().shared(s.ID, members)
 		f, was := c.former(s.ID)
 		cs := []int{
-			oneIf(p.obs.Stores[s.ID].Full), oneIf(!s.Stays()), conflict(s, members), oneIf(!was || f.Void), oneIf(s.Replaces.IsZero()),
+			oneIf(p.obs.Stores[s.ID].Full), oneIf(!s.Stays()), c.closeness(s, members), oneIf(!was || f.Void), oneIf(s.Replaces.IsZero()),
 			wrongClass(c, s), oneIf(p.targets[s.ID] >= p.obs.Limits.JoinsPerTarget), beyond, p.usage.level(c, s.ID, 1), shared,
 		}
 		if best == nil || slices.Compare(cs, cost) < 0 {

@@ -32,9 +32,13 @@ func plan(st *State, obs Observed) *planner {
 		}
 	}
 	p.finishSplits()
+	p.planRebuilds()
 	p.planJoins()
 	if len(p.cmds) == 0 {
 		p.addChains()
+	}
+	if len(p.cmds) == 0 {
+		p.addGroups()
 	}
 	if len(p.cmds) == 0 {
 		p.beginSplit()
@@ -468,13 +472,14 @@ func (p *planner) settle(c *Chain) *ChangeChain {
 // are enough members.
 func (p *planner) resize(c *Chain) *ChangeChain {
 	cfg := &c.Config
-	want := minAck(p.st.Factor)
+	factor := p.st.FactorOf(cfg.Kind)
+	want := minAck(factor)
 	ack := want
 	if want > cfg.MinAck && len(cfg.Serving) < int(want) {
 		ack = cfg.MinAck
 	}
-	if cfg.Factor == p.st.Factor && cfg.MinAck == ack {
+	if cfg.Factor == factor && cfg.MinAck == ack {
 		return nil
 	}
-	return &ChangeChain{Kind: ChangeResize, Factor: p.st.Factor, MinAck: ack, Reason: fmt.Sprintf("the factor of the cluster is %d", p.st.Factor)}
+	return &ChangeChain{Kind: ChangeResize, Factor: factor, MinAck: ack, Reason: fmt.Sprintf("the factor of the cluster is %d", factor)}
 }

@@ -26,7 +26,7 @@ const FeatureDisableKeys = 12
 const FeatureQuotas = 13
 
 // NewestFeature is the highest feature level that this release supports.
-const NewestFeature = FeatureQuotas
+const NewestFeature = chain.FeatureCoding
 
 // maxNodes keeps invalid commands from exhausting the memory of every voter.
 const maxNodes = 1 << 12
@@ -141,8 +141,8 @@ func (st *State) createFirstChains(c *CreateChains) error {
 	if err := checkChainCounts(c.Tablets, c.DataChains); err != nil {
 		return err
 	}
-	live := &State{Factor: st.Factor, Stores: st.LiveStores()}
-	if len(live.Stores) < int(st.Factor) {
+	live := &State{Factor: st.Factor, Coding: st.Coding, Stores: st.LiveStores()}
+	if len(live.Stores) < int(st.FactorOf(chain.KindIndex)) {
 		return fmt.Errorf("factor %d with %d live stores", st.Factor, len(live.Stores))
 	}
 	live.createChains(c.Tablets, c.DataChains)

@@ -182,10 +182,10 @@ func (by Confirm) confirms(c *Chain) bool {
 }
 
 // Unwritable returns the chains that take no writes. led reports whether the masters have a leader, and
-// partitioned is the result of Partitioned.
+// partitioned is the result of Partitioned. A position counts only if its group cannot be read, because data chains take its writes.
 func (st *State) Unwritable(by Confirm, led bool, partitioned map[chain.ChainID]bool) (out []*Chain) {
 	for _, c := range st.Chains {
-		if !c.Writable(by, led) || partitioned[c.Config.Chain] {
+		if (!c.Writable(by, led) || partitioned[c.Config.Chain]) && !st.CanDecode(c, by) {
 			out = append(out, c)
 		}
 	}
@@ -242,7 +242,7 @@ func (st *State) hasItsOnlyCopy(c *Chain, by Confirm) bool {
 // IsConfirming reports whether a chain of BelowFactor only waits for its members to confirm its newest epoch.
 func (st *State) IsConfirming(c *Chain, obs *Observed, by Confirm) bool {
 	isFaulty := func(r chain.ReplicaID) bool { return !by.serves(c, r) || !c.isSound(r) }
-	return len(c.Config.Settled) >= int(st.Factor) && !obs.LackChunks[c.Config.Chain] && !slices.ContainsFunc(c.Config.Serving, isFaulty)
+	return len(c.Config.Settled) >= int(st.FactorOf(c.Config.Kind)) && !c.IsRebuilding() && !obs.LackChunks[c.Config.Chain] && !slices.ContainsFunc(c.Config.Serving, isFaulty)
 }
 
 // Refusing returns the chains that refuse new objects because the store of a
@@ -262,6 +262,9 @@ func (st *State) Refusing(full func(chain.StoreID) bool) (out []*Chain) {
 // not even on a store that is down, may be better.
 func (st *State) OnlyOn(id chain.StoreID, by Confirm) (out []*Chain) {
 	for _, c := range st.Chains {
+		if st.canDecodeWithout(c, id, by) {
+			continue
+		}
 		filled := c.filledReplicas()
 		works := func(r chain.ReplicaID) bool { return !by.Stopped(c.Config.Chain, r) }
 		better := func(r chain.ReplicaID) bool { return r.Store != id && c.isSound(r) && works(r) }

@@ -12,13 +12,16 @@ import (
 
 // move is a replacement of one member of a chain.
 type move struct {
+	of       *Chain
 	from, to *Store
 	// others are the members that stay.
 	others []*Store
 }
 
 // spreadGain is positive if the move puts the chain into more failure domains, and negative for the opposite.
-func (m move) spreadGain() int { return conflict(m.from, m.others) - conflict(m.to, m.others) }
+func (m move) spreadGain() int {
+	return m.of.closeness(m.from, m.others) - m.of.closeness(m.to, m.others)
+}
 
 // classGain is positive if the chain prefers the class of the target, and negative for the opposite.
 func (m move) classGain(c *Chain) int { return wrongClass(c, m.from) - wrongClass(c, m.to) }
@@ -68,7 +71,7 @@ func (p *planner) planRules(chains []*Chain, rules ...moveRule) (queued bool) {
 // old files back. That discards what they have received since, so no chain should move onto them entirely.
 func (p *planner) awaitsOldFiles(c *Chain) bool {
 	isUp := func(r chain.ReplicaID) bool { return p.obs.up(p.st, r.Store) }
-	return !p.hasWorkingMember(c) && slices.ContainsFunc(c.Config.Settled, isUp)
+	return !c.isCoded() && !p.hasWorkingMember(c) && slices.ContainsFunc(c.Config.Settled, isUp)
 }
 
 // blocksBalance reports whether a chain may still need a move that cannot be planned yet.
@@ -83,6 +86,8 @@ func (p *planner) isBeingRepaired(c *Chain) bool {
 	switch {
 	case !c.Leaver.Store.IsZero() || p.obs.hasMemberDown(p.st, c):
 		return false
+	case c.IsRebuilding():
+		return p.completeSiblings(c) >= int(cfg.Shard.Code.K)
 	case len(cfg.Serving) > int(cfg.Factor):
 		return !p.keepsSurplus(c)
 	}
@@ -95,11 +100,14 @@ func (p *planner) keepsSurplus(c *Chain) bool {
 }
 
 // canMove reports whether a chain has exactly Factor members, all settled, and neither a joiner nor a split. Their stores must be
-// stable and must have reported on the chain's newest epoch.
+// stable and must have reported on the chain's newest epoch. The positions of a group move one at a time.
 func (p *planner) canMove(c *Chain) bool {
 	cfg := &c.Config
 	_, known := p.obs.Sizes[cfg.Chain]
 	unstable := slices.ContainsFunc(cfg.Serving, func(r chain.ReplicaID) bool { return !p.obs.isStable(p.st, r.Store) })
+	if slices.ContainsFunc(p.st.Siblings(c), func(s *Chain) bool { return !s.Leaver.Store.IsZero() }) || c.IsRebuilding() {
+		return false
+	}
 	return known && !unstable && c.Child == nil && len(cfg.Serving) == int(cfg.Factor) && len(cfg.Syncing) == 0 && len(cfg.Settled) == len(cfg.Serving)
 }
 
@@ -108,7 +116,7 @@ func (p *planner) planMoves(chains []*Chain, rule moveRule) (queued bool) {
 	targets := slices.DeleteFunc(slices.Clone(p.st.Stores), func(s *Store) bool { return !s.Stays() || !p.obs.canJoin(p.st, s.ID) })
 	held := slices.DeleteFunc(slices.Clone(p.st.Stores), func(s *Store) bool { return !s.Stays() || p.obs.holdLeft(p.st, s.ID) == 0 })
 	for _, c := range chains {
-		if p.changed[c.Config.Chain] {
+		if p.hasChanged(c) {
 			continue
 		}
 		switch m, why := p.bestMove(c, targets, rule); {
@@ -139,7 +147,7 @@ func (p *planner) awaitsBetterTarget(c *Chain, m move, held []*Store, rule moveR
 func (p *planner) bestMove(c *Chain, targets []*Store, rule moveRule) (best move, reason string) {
 	var cost []int
 	for _, r := range slices.Backward(c.Config.Serving) {
-		m := move{from: p.st.Store(r.Store), others: p.membersWithout(c, r.Store)}
+		m := move{of: c, from: p.st.Store(r.Store), others: p.membersWithout(c, r.Store)}
 		if !p.mayLeave(c, r.Store) {
 			continue
 		}
@@ -161,7 +169,7 @@ func (p *planner) bestMove(c *Chain, targets []*Store, rule moveRule) (best move
 // canTake reports whether a store can be the target of a move. It records in noRoom the stores that are rejected
 // only for lack of space.
 func (p *planner) canTake(c *Chain, s *Store) bool {
-	if c.HasMember(s.ID) || p.isBanned(c, s.ID) {
+	if c.HasMember(s.ID) || p.st.hasSiblingOn(c, s.ID) || p.isBanned(c, s.ID) {
 		return false
 	}
 	fits := p.room.fits(c.Config.Chain, s.ID)
@@ -221,7 +229,7 @@ func (p *planner) whyBalance(c *Chain, m move) string {
 // allowsOptionalMove reports whether a move for class or balance is allowed. A store that has had damage receives no such move.
 // A sole copy stays on its host. Otherwise the cluster would depend on every host that joins before the factor is raised.
 func (p *planner) allowsOptionalMove(c *Chain, m move) bool {
-	return !p.obs.Stores[m.to.ID].HadDamage && (c.Config.Factor > 1 || hostPath(m.from.Domain[:3]) == hostPath(m.to.Domain[:3]))
+	return !p.obs.Stores[m.to.ID].HadDamage && (c.Config.Factor > 1 || c.isCoded() || hostPath(m.from.Domain[:3]) == hostPath(m.to.Domain[:3]))
 }
 
 // AdvancesMove reports whether a planned command promotes or settles the new member of a move. That is not urgent, because the

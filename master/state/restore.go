@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -28,6 +29,9 @@ func (f *Findings) Adopt(recovery uint32, self chain.Node) (*State, error) {
 		Cluster: f.backup.Cluster, Version: chain.FirstOfRecovery(recovery), Feature: max(f.backup.Feature, f.newest.Feature),
 		Factor: f.factor(), Tablets: f.tablets(), Forced: f.backup.Forced, RemovedNodes: f.newest.RemovedNodes, Paused: f.backup.Paused,
 	}
+	if st.Coding = f.coding(); !st.Coding.IsZero() {
+		st.Feature = max(st.Feature, chain.FeatureCoding)
+	}
 	if slices.Contains(st.RemovedNodes, self.ID) {
 		return nil, errors.New("this node was removed from the cluster: restore the masters on another one")
 	}
@@ -40,6 +44,7 @@ func (f *Findings) Adopt(recovery uint32, self chain.Node) (*State, error) {
 		st.Chains = append(st.Chains, f.adoptChain(st, id))
 	}
 	st.coverLostTablets()
+	st.coverLostPositions()
 	for _, a := range f.Awaited() {
 		st.giveUp(a.Store)
 	}
@@ -74,13 +79,27 @@ func (st *State) coverLostTablets() {
 // factor derives the cluster's factor from the chains, because maps do not record it. If the chains differ, a change was in
 // progress. factor then returns the highest, so that no copies are removed.
 func (f *Findings) factor() (factor uint8) {
+	isCoded := !f.coding().IsZero()
 	for _, c := range f.configs {
-		factor = max(factor, c.Factor)
+		if c.Kind == chain.KindData || !isCoded { // the other kinds then have factors of their own
+			factor = max(factor, c.Factor)
+		}
 	}
 	if factor == 0 {
 		return f.backup.Factor
 	}
 	return factor
+}
+
+// coding returns the settings of the newest map, with the code of every known group. A single process stores no map.
+func (f *Findings) coding() chain.Coding {
+	c := f.newest.Coding
+	for _, id := range slices.Sorted(maps.Keys(f.configs)) {
+		if code := f.configs[id].Shard.Code; !code.IsZero() && !c.Has(code) {
+			c.Code, c.Codes = cmp.Or(c.Code, code), append(slices.Clone(c.Codes), code)
+		}
+	}
+	return c
 }
 
 // adoptNodes records the nodes, with self as the only voter.

@@ -50,7 +50,7 @@ func (p *planner) surplus(c *Chain) (out chain.ReplicaID) {
 	for i, r := range c.Config.Serving {
 		s := p.st.Store(r.Store)
 		cs := []int{
-			oneIf(s.Stays()), -conflict(s, p.membersWithout(c, s.ID)), oneIf(s.ID != c.Leaver.Store), -p.room.shortage(s.ID),
+			oneIf(s.Stays()), -c.closeness(s, p.membersWithout(c, s.ID)), oneIf(s.ID != c.Leaver.Store), -p.room.shortage(s.ID),
 			oneIf(!p.obs.Stores[s.ID].HadDamage), -wrongClass(c, s), -p.usage.level(c, s.ID, 0), oneIf(r == c.Config.Tail()), -i,
 		}
 		if cost == nil || slices.Compare(cs, cost) < 0 {
@@ -60,8 +60,11 @@ func (p *planner) surplus(c *Chain) (out chain.ReplicaID) {
 	return out
 }
 
-// membersWithout returns the stores of a chain's serving members, except for one.
+// membersWithout returns the stores of a chain's serving members, except for one. For a position, it returns those of the siblings.
 func (p *planner) membersWithout(c *Chain, id chain.StoreID) (out []*Store) {
+	if c.isCoded() {
+		return p.st.siblingStores(c)
+	}
 	for _, r := range c.Config.Serving {
 		if r.Store != id {
 			out = append(out, p.st.Store(r.Store))

@@ -46,6 +46,9 @@ type State struct {
 	Paused bool `json:"paused,omitempty"`
 	// Undo reverts the last change that moves data; nil if there is none.
 	Undo *Undo `json:"undo,omitempty"`
+
+	// Coding needs chain.FeatureCoding. Its list is immutable.
+	Coding chain.Coding `json:"coding,omitzero"`
 }
 
 // Store is a store and the master's own data about it.
@@ -84,7 +87,7 @@ type Chain struct {
 
 	// The remaining fields need FeatureGrowth.
 
-	// Pending is set on a chain that was added to a running cluster, until it has started.
+	// Pending is set on a chain that was added to a running cluster or is being rebuilt, until it has started.
 	Pending bool `json:"pending,omitempty"`
 	// Leaver is set from the start of a move until the chain has no surplus member.
 	Leaver Leaver `json:"leaver,omitzero"`
@@ -188,6 +191,8 @@ func (st *State) Map() *chain.Map {
 		Cluster: st.Cluster, Version: st.Version, Feature: st.Feature, Nodes: slices.Clone(st.Nodes),
 		RemovedNodes: slices.Clone(st.RemovedNodes), Chains: make(map[chain.ChainID]chain.Config, len(st.Chains)),
 	}
+	m.Coding = st.Coding
+	m.Coding.Codes = slices.Clone(st.Coding.Codes)
 	for _, s := range st.Stores {
 		m.Stores = append(m.Stores, s.Store)
 	}
@@ -318,9 +323,7 @@ func (st *State) Check() error {
 			bad("chain %d after %d", c.Config.Chain, last)
 		}
 		last = c.Config.Chain
-		if err := c.check(seen); err != nil {
-			errs = append(errs, err)
-		}
+		errs = append(errs, c.check(seen), st.checkGroup(c))
 	}
 	errs = append(errs, st.checkTablets())
 	return errors.Join(errs...)

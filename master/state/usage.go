@@ -63,7 +63,7 @@ func newKindUsage(base int64) kindUsage {
 func meanDataSize(st *State, sizes map[chain.ChainID]int64) int64 {
 	var sum, n int64
 	for _, c := range st.Chains {
-		if c.Config.Kind == chain.KindData {
+		if c.Config.Kind.HasChunks() {
 			sum, n = sum+sizes[c.Config.Chain], n+1
 		}
 	}

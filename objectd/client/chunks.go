@@ -194,10 +194,13 @@ func (w *Writer) Abort() {
 // Clone creates a chunk with header h that shares the content of e, on the same chain. It
 // returns when the chunk is durable on every replica. If the chain refuses, Clone retries with
 // backoff until the context ends. If the error is RefusedUnknown or RefusedDown, the chunk may
-// exist, so its id must not be reused.
+// exist, so its id must not be reused. For a coded extent, Clone makes one attempt, and its error is RefusedBelowMinAck.
 func (c *Client) Clone(ctx context.Context, e tablet.Extent, h data.Header) (tablet.Extent, error) {
 	ctx, cancel := c.withDeadline(ctx)
 	defer cancel()
+	if !e.Code.IsZero() {
+		return c.cloneCoded(ctx, e, h)
+	}
 	retry := c.retries(true)
 	for {
 		cfg, err := c.configOf(e.Chain)
@@ -259,6 +262,9 @@ func (c *Client) Remove(ctx context.Context, on chain.ChainID, ids []chain.Chunk
 	retry := c.retries(true)
 	for {
 		cfg, err := c.configOf(on)
+		if err == nil && cfg.Kind == chain.KindCoded && !c.node.Map().IsLive(cfg.Head().Store) { // no failover will follow
+			return &chain.Refusal{Kind: chain.RefusedDown, Chain: on, Detail: "the store of this position is absent"}
+		}
 		if err == nil {
 			err = c.node.RemoveChunks(ctx, on, cfg.Head(), ids)
 		}

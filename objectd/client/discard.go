@@ -37,7 +37,7 @@ func (c *Client) Discard(_ context.Context, es []tablet.Extent) {
 	if d.waiting == nil {
 		d.waiting = map[chain.ChainID][]chain.ChunkID{}
 	}
-	for _, e := range es {
+	for _, e := range tablet.Stored(es) {
 		ids, running := d.waiting[e.Chain]
 		if len(ids) >= maxWaitingDiscards {
 			continue

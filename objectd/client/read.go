@@ -40,6 +40,9 @@ func (l *lateReads) of(id chain.StoreID) *atomic.Int64 {
 func (c *Client) Read(ctx context.Context, e tablet.Extent, p []byte, off uint32) ([]byte, error) {
 	ctx, cancel := c.withDeadline(ctx)
 	defer cancel()
+	if !e.Code.IsZero() {
+		return c.readCoded(ctx, e, p, off)
+	}
 	retry := c.retries(false)
 	for {
 		r := reading{c: c, e: e, off: off, size: len(p), free: p}
@@ -157,8 +160,7 @@ func (r *reading) hedge(ctx context.Context) <-chan time.Time {
 	return nil
 }
 
-// ask starts a read from the next replica, if there is one. The read outlives ctx, so that a silent store
-// counts as late after another replica has served the caller.
+// ask starts a read from the next replica, if there is one.
 func (r *reading) ask(ctx context.Context) {
 	if len(r.order) == 0 {
 		return
@@ -169,19 +171,26 @@ func (r *reading) ask(ctx context.Context) {
 		b = make([]byte, r.size)
 	}
 	r.asked++
-	c, e, off, news := r.c, r.e, r.off, r.news
+	e, news := r.e, r.news
+	e.Offset += r.off
+	r.c.startRead(ctx, from, e, b, func(n readNews) { news <- n })
+}
+
+// startRead reads the first bytes of an extent from a replica, in the background. It calls notify with the result, and also if the
+// read is late. The read outlives ctx, so that a silent store counts as late after another replica has served the caller.
+func (c *Client) startRead(ctx context.Context, from chain.ReplicaID, e tablet.Extent, b []byte, notify func(readNews)) {
 	c.readers.Run(func() {
 		ctx := context.WithoutCancel(ctx)
 		late := c.late.of(from.Store)
 		timer := time.AfterFunc(lateAfter, func() {
 			late.Add(1)
-			news <- readNews{late: true}
+			notify(readNews{late: true})
 		})
-		err := c.node.ReadChunk(ctx, e.Chain, from, e.Chunk, b, e.Offset+off)
+		err := c.node.ReadChunk(ctx, e.Chain, from, e.Chunk, b, e.Offset)
 		if !timer.Stop() {
 			late.Add(-1)
 		}
-		news <- readNews{bytes: b, err: err}
+		notify(readNews{bytes: b, err: err})
 	})
 }
 

@@ -81,8 +81,8 @@ func (w *Worker) addExtents(ctx context.Context, item *tablet.ReleaseItem, to *P
 		extents = j.work.Extents
 		to.Partial = to.Partial || !j.work.Last
 	}
-	for i := range extents {
-		to.Bytes[extents[i].Chain] += int64(extents[i].Length)
+	for _, e := range tablet.Stored(extents) {
+		to.Bytes[e.Chain] += int64(e.Length)
 	}
 	return nil
 }

@@ -280,7 +280,7 @@ func (p *pass) remove(ctx context.Context, jobs []*job) {
 		if j.err != nil || j.work == nil {
 			continue
 		}
-		for _, e := range j.work.Extents {
+		for _, e := range tablet.Stored(j.work.Extents) {
 			byChain[e.Chain] = append(byChain[e.Chain], e.Chunk)
 		}
 	}
@@ -298,14 +298,26 @@ func (p *pass) remove(ctx context.Context, jobs []*job) {
 		}
 	}
 	for _, j := range jobs {
-		if j.err != nil || j.work == nil {
-			continue
+		if j.err == nil && j.work != nil {
+			p.noteRemoval(j, failed)
 		}
-		for _, e := range j.work.Extents {
-			if err := failed[e.Chain]; err != nil {
+	}
+}
+
+// abandonShardsAfter is how long a release row that is due waits for an absent position. A group can lack one for days, and each
+// pass would repeat all rows since then. The orphan scan removes the shards of a store that returns later.
+const abandonShardsAfter = time.Hour
+
+// noteRemoval records the result of a job, given the chains on which the removal has failed.
+func (p *pass) noteRemoval(j *job, failed map[chain.ChainID]error) {
+	isOverdue := j.item.Release.Time < p.before-abandonShardsAfter.Milliseconds()
+	for _, e := range j.work.Extents {
+		for _, stored := range e.Stored() {
+			switch err := failed[stored.Chain]; {
+			case err == nil:
+				p.w.room.noteFreeing(p.w.cfg.Now(), int64(stored.Length))
+			case e.Code.IsZero() || !isOverdue:
 				j.err = err
-			} else {
-				p.w.room.noteFreeing(p.w.cfg.Now(), int64(e.Length))
 			}
 		}
 	}

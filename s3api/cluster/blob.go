@@ -206,6 +206,8 @@ type chunk struct {
 	id      chain.ChunkID
 	extent  tablet.Extent
 	done    bool
+	// isCoded is set while the chunk is meant to be coded.
+	isCoded bool
 	// orphans has the chunks of failed tries, which may have been sealed nevertheless. No command
 	// will refer to them.
 	orphans []tablet.Extent
@@ -218,7 +220,7 @@ func (w *writer) copy(body io.Reader, size int64) (*blob, error) {
 	for err == nil && (size < 0 || total < size) {
 		var n int
 		if size >= 0 {
-			n, err = w.writeSized(body, total, int(min(size-total, int64(w.r.c.cfg.ChunkSize))))
+			n, err = w.writeSized(body, total, size)
 		} else {
 			n, err = w.writeUnsized(body, total)
 		}

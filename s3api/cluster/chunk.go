@@ -136,7 +136,8 @@ func (w *writer) seal(k *chunk, end int64) {
 		defer w.wg.Done()
 		ctx, cancel := context.WithTimeout(stage.Detach(w.ctx), w.r.c.cfg.WriteTimeout)
 		defer cancel()
-		for wait := time.Duration(0); !w.trySeal(ctx, k); wait = retryPause {
+		isCoded := k.isCoded && w.tryCoded(ctx, k)
+		for wait := time.Duration(0); !isCoded && !w.trySeal(ctx, k); wait = retryPause {
 			if !k.held || stage.SleepInSlot(ctx, wait) != nil || !w.rewrite(ctx, k) {
 				break
 			}

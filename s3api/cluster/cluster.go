@@ -29,6 +29,8 @@ type Cluster struct {
 	// inflight is the result of InflightBytes.
 	inflight atomic.Int64
 	limits   writeLimits
+	// codedChunks counts the coded chunks that were written.
+	codedChunks atomic.Int64
 	// rewriteLogged is the Unix time of the last warning about a retried chunk. It limits them to one a second.
 	rewriteLogged atomic.Int64
 }
@@ -78,6 +80,8 @@ type request struct {
 	account string
 	// versioned reports whether the bucket had versions in the generation of the last command or query.
 	versioned bool
+	// code is that of the chunks that it writes, or zero if they are replicated.
+	code chain.Code
 	// addOnly makes its commands fail unless versioning is enabled in the generation that executes them.
 	addOnly bool
 	// reading tracks the read that the method object begins. Its caller must end it.

@@ -18,6 +18,10 @@ import (
 type Config struct {
 	Index  Index
 	Chunks Chunks
+	// Coder is required if objects are coded.
+	Coder Coder
+	// Coding returns the cluster's settings for erasure coding. It must not block. The default returns none.
+	Coding func() chain.Coding
 	// StoresOf returns the stores of a chain's members. The one with the least free space comes first, because it is
 	// the one that refuses requests when the chain is full. The default returns none. Then uploads end to make room
 	// only if all data chains are full.

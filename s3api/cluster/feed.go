@@ -34,19 +34,22 @@ import (
 // would need five chunks, each with syncs of its own.
 const minReserve = 512 << 10
 
-// writeSized stores the next chunk of a body of known size. The chunk has the given size, or less
-// if the budget is exhausted. before is the number of bytes in earlier chunks.
-func (w *writer) writeSized(body io.Reader, before int64, size int) (n int, err error) {
+// writeSized stores the next chunk of a body of known size. The chunk is smaller than usual if the budget is exhausted. before is
+// the number of bytes in earlier chunks.
+func (w *writer) writeSized(body io.Reader, before, bodySize int64) (n int, err error) {
 	k, err := w.slot()
 	if err != nil {
 		return 0, err
 	}
-	half := (int64(size) - before + 1) / 2 // of all chunks together, this one included
-	k.size = size
-	n, err = w.gather(k, body, int(max(half, 1)), size)
+	size := int(min(bodySize-before, int64(w.r.c.cfg.ChunkSize)))
+	enough := int(max((int64(size)-before+1)/2, 1)) // half of all chunks together, this one included
+	if k.size, k.isCoded = size, w.codes(bodySize); k.isCoded {
+		enough = size
+	}
+	n, err = w.gather(k, body, enough, size)
 	switch {
 	case err == errBudgetSpent:
-		size = max(doubled(before, n, size), min(minReserve, size))
+		k.isCoded, size = false, max(doubled(before, n, size), min(minReserve, size))
 	case err == io.EOF:
 		w.dropUnsent(k)
 		return n, w.r.fail(objects.KindInternal, "", errBodySize)
@@ -54,7 +57,12 @@ func (w *writer) writeSized(body io.Reader, before int64, size int) (n int, err 
 		w.dropUnsent(k)
 		return n, err
 	}
-	if n, err = w.stream(k, body, n, size); err == nil {
+	if k.isCoded {
+		err = w.startCoded(k, size)
+	} else {
+		n, err = w.stream(k, body, n, size)
+	}
+	if err == nil {
 		w.seal(k, before+int64(n))
 	}
 	return n, err
@@ -80,6 +88,10 @@ func (w *writer) writeUnsized(body io.Reader, before int64) (n int, err error) {
 	case err != nil && err != io.EOF, n == 0:
 		w.drop(k)
 		return n, err
+	case w.codes(before + int64(n)):
+		if err := w.startCoded(k, n); err != nil {
+			return n, err
+		}
 	default:
 		if err := w.start(k, n); err != nil {
 			return n, err
@@ -122,9 +134,10 @@ func (w *writer) gather(k *chunk, body io.Reader, enough, size int) (n int, err 
 // whole chunk and coalesces it, so that later frames need no copy.
 func (w *writer) reserve(k *chunk, n int) bool {
 	hold := &w.r.c.hold
+	takeAll := func() bool { return hold.takeAbove(int64(k.size)-k.charged, w.r.c.cfg.HoldBudget/2) }
 	switch {
 	case k.memory != nil:
-	case w.fast && k.size >= chain.LargeChunk && hold.takeAbove(int64(k.size)-k.charged, w.r.c.cfg.HoldBudget/2):
+	case w.fast && k.size >= chain.LargeChunk && (takeAll() || k.isCoded && k.charged == 0 && w.awaitMemory(takeAll)):
 		k.charged = int64(k.size)
 		w.coalesce(k)
 	case hold.take(int64(n) - k.charged):

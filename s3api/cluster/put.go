@@ -25,6 +25,7 @@ func (c *Cluster) Put(ctx context.Context, p objects.Put, body objects.Body) (ob
 	if ref, err = r.precheck(ctx, ref, p.If, p.Token, body.Size()); err != nil {
 		return objects.Info{}, err
 	}
+	r.code = c.codeFor(p.Meta.StorageClass)
 	b, digests, err := r.receive(ctx, ref.id, body)
 	if err != nil {
 		return objects.Info{}, err

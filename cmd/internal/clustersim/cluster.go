@@ -27,6 +27,8 @@ type Config struct {
 	Tablets, DataChains int
 	// Factor is the factor of the chains. The default is min(3, Disks).
 	Factor uint8
+	// Code, if set, makes coded storage the default.
+	Code chain.Code
 	// SegmentSize is the segment size of the stores in bytes. The default is 1 MiB.
 	SegmentSize int64
 	// ChunkSize and Inline are limits of the gateway in bytes. Larger objects than ChunkSize are

@@ -91,7 +91,7 @@ func (p *Process) wiring() (wiring.Config, error) {
 		Clock: clock{time.Now(), p.c.wallClock}, QuarantineGrace: c.QuarantineGrace, Logger: c.Logger,
 		Replaces: map[chain.StoreID]chain.StoreID{}, OnStoreFailed: p.recordFailure,
 		Masters: master.Config{
-			Cluster: p.c.id, Tablets: c.Tablets, DataChains: c.DataChains, Factor: c.Factor, Limits: c.Limits, Timing: c.Timing, Voters: c.Voters,
+			Cluster: p.c.id, Tablets: c.Tablets, DataChains: c.DataChains, Factor: c.Factor, Code: c.Code, Limits: c.Limits, Timing: c.Timing, Voters: c.Voters,
 			OnVoters: func(ids []chain.StoreID) error { p.withRecord(func() { p.c.voters = ids }); return nil },
 		},
 		Stores: objectd.Config{SegmentSize: c.SegmentSize},

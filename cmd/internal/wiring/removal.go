@@ -93,7 +93,7 @@ func (s *System) dataChains() []chain.ChainID {
 	}
 	var out []chain.ChainID
 	for _, id := range slices.Sorted(maps.Keys(m.Chains)) {
-		if c := m.Chains[id]; c.Kind == chain.KindData && s.replicas.IsLocal(c.Head().Store) {
+		if c := m.Chains[id]; c.Kind.HasChunks() && s.replicas.IsLocal(c.Head().Store) {
 			out = append(out, id)
 		}
 	}

@@ -213,10 +213,18 @@ func (s *System) AccountsAllowed() bool {
 	return m != nil && m.Feature >= chain.FeatureAccounts
 }
 
+// Coding returns the settings for erasure coding in the newest map. It does not block.
+func (s *System) Coding() chain.Coding {
+	if m := s.Map(); m != nil {
+		return m.Coding
+	}
+	return chain.Coding{}
+}
+
 func (s *System) newBackend(inUse *cluster.InUse) (*cluster.Cluster, error) {
 	c := s.cfg.Backend
-	c.Index, c.Chunks, c.InUse = s.Client, chunks{s.Client}, inUse
-	c.VersionsAllowed, c.AccountsAllowed = s.VersionsAllowed, s.AccountsAllowed
+	c.Index, c.Chunks, c.Coder, c.InUse = s.Client, chunks{s.Client}, s.Client, inUse
+	c.VersionsAllowed, c.AccountsAllowed, c.Coding = s.VersionsAllowed, s.AccountsAllowed, s.Coding
 	if s.cfg.Network != nil { // otherwise the removal worker reads inUse
 		c.HoldEvery = s.cfg.Removal.HoldFor() / 2
 	}

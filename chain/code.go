@@ -1,0 +1,166 @@
+package chain
+
+import (
+	"fmt"
+	"slices"
+)
+
+// FeatureCoding is the feature level that allows coding groups and coded extents. Older releases can read neither.
+const FeatureCoding = 14
+
+// MinCoded is the size of the smallest object or part that is coded. Smaller ones would save little, and cost K+M syncs.
+const MinCoded = 1 << 20
+
+// Limits of a code. The masters survive the loss of at most two stores, so more parity would promise too much.
+const (
+	MinDataShards, MaxDataShards = 2, 16
+	MaxParityShards              = 2
+)
+
+// Code is a Reed-Solomon code with K data shards and M parity shards. The zero value means replication.
+type Code struct{ K, M uint8 }
+
+// DefaultCode is the code of a cluster whose operator names none.
+var DefaultCode = Code{K: 4, M: 2}
+
+// IsZero reports whether the code is unset.
+func (c Code) IsZero() bool { return c == Code{} }
+
+// Width returns the number of shards.
+func (c Code) Width() int { return int(c.K) + int(c.M) }
+
+// String returns K+M, such as "4+2".
+func (c Code) String() string { return fmt.Sprintf("%d+%d", c.K, c.M) }
+
+// Validate returns an error unless the code is within the limits.
+func (c Code) Validate() error {
+	if c.K < MinDataShards || c.K > MaxDataShards || c.M < 1 || c.M > MaxParityShards {
+		return fmt.Errorf("code %s: want %d to %d data shards and 1 to %d parity shards", c, MinDataShards, MaxDataShards, MaxParityShards)
+	}
+	return nil
+}
+
+// ParseCode parses the result of String, and validates it.
+func ParseCode(s string) (Code, error) {
+	var c Code
+	if _, err := fmt.Sscanf(s, "%d+%d", &c.K, &c.M); err != nil || c.String() != s {
+		return Code{}, fmt.Errorf("code %q: want the numbers of data and parity shards, such as %s", s, DefaultCode)
+	}
+	if err := c.Validate(); err != nil {
+		return Code{}, err
+	}
+	return c, nil
+}
+
+// MarshalText implements encoding.TextMarshaler. The zero value is empty.
+func (c Code) MarshalText() ([]byte, error) {
+	if c.IsZero() {
+		return nil, nil
+	}
+	return []byte(c.String()), nil
+}
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (c *Code) UnmarshalText(b []byte) (err error) {
+	if *c = (Code{}); len(b) > 0 {
+		*c, err = ParseCode(string(b))
+	}
+	return err
+}
+
+// shardAlign is the unit of a shard's size. Stores can write aligned shards without a copy.
+const shardAlign = 4 << 10
+
+// ShardSize returns the size of each shard of a chunk.
+func (c Code) ShardSize(chunkSize int) uint32 {
+	unit := int(c.K) * shardAlign
+	return uint32((chunkSize + unit - 1) / unit * shardAlign)
+}
+
+// Coding holds the cluster's settings for erasure coding. It is zero until an operator enables that.
+type Coding struct {
+	// Code applies to buckets without a code of their own.
+	Code Code `json:"code"`
+	// IsDefault is set if objects are coded unless their request or their bucket names another class.
+	IsDefault bool `json:"default,omitempty"`
+	// Codes has all codes with groups, including Code. None is ever removed, because objects may use it.
+	Codes []Code `json:"codes"`
+}
+
+// IsZero reports whether erasure coding was never enabled.
+func (c Coding) IsZero() bool { return len(c.Codes) == 0 }
+
+// Has reports whether a code is enabled.
+func (c Coding) Has(code Code) bool { return slices.Contains(c.Codes, code) }
+
+// Parity returns the number of stores that the strongest code can lose, or 0.
+func (c Coding) Parity() (m uint8) {
+	for _, code := range c.Codes {
+		m = max(m, code.M)
+	}
+	return m
+}
+
+// Width returns the number of stores that the widest code needs, or 0.
+func (c Coding) Width() (n int) {
+	for _, code := range c.Codes {
+		n = max(n, code.Width())
+	}
+	return n
+}
+
+// Shard describes a position of a coding group. Each position is a chain of KindCoded with a factor of 1. The chains
+// of a group have consecutive ids, and the first one names the group. See CODING.md.
+type Shard struct {
+	Code Code `json:"code"`
+	// Number is that of the shards at this position. The first K are data shards.
+	Number uint8 `json:"number"`
+	// Generation is the same at all positions. It grows whenever one of them restarts empty.
+	Generation uint64 `json:"generation"`
+}
+
+// Group returns the id of a position's group.
+func (c *Config) Group() ChainID { return c.Chain - ChainID(c.Shard.Number) }
+
+// Siblings returns the ids of the other positions of a chain's group. It is empty for a chain of another kind.
+func (c *Config) Siblings() (ids []ChainID) {
+	for i := range c.Shard.Code.Width() {
+		if i != int(c.Shard.Number) {
+			ids = append(ids, c.Group()+ChainID(i))
+		}
+	}
+	return ids
+}
+
+// validateShard returns an error unless Shard suits the chain's kind.
+func (c *Config) validateShard() error {
+	switch s := c.Shard; {
+	case c.Kind != KindCoded && s == Shard{}:
+		return nil
+	case c.Kind != KindCoded || int(s.Number) >= s.Code.Width() || ChainID(s.Number) >= c.Chain:
+		return fmt.Errorf("shard %d of %s in a chain of kind %s", s.Number, s.Code, c.Kind)
+	}
+	return c.Shard.Code.Validate()
+}
+
+// IsLive reports whether the masters count a store as live.
+func (m *Map) IsLive(id StoreID) bool {
+	return slices.ContainsFunc(m.Stores, func(s Store) bool { return s.ID == id && s.State == StoreLive })
+}
+
+// Positions returns the configurations of a group in order, if it can take new chunks. All positions must then be complete
+// and on live stores. They must also be of one generation: a router mixes configurations from maps and from refusals.
+func (m *Map) Positions(group ChainID) (positions []Config, ok bool) {
+	first := m.Chains[group]
+	if first.Kind != KindCoded || first.Shard.Number != 0 {
+		return nil, false
+	}
+	for i := range first.Shard.Code.Width() {
+		c := m.Chains[group+ChainID(i)]
+		if c.Shard.Generation != first.Shard.Generation || m.Pending[c.Chain] || !m.IsLive(c.Head().Store) {
+			return nil, false
+		}
+		positions = append(positions, c)
+	}
+	return positions, true
+}

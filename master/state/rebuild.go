@@ -1,0 +1,166 @@
+package state
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"catena/chain"
+)
+
+// A position whose only member is lost restarts with an empty one, which decodes its shards from the siblings. The position is
+// pending until that is done.
+//
+// Invariant: a rebuild starts a new generation and a new epoch at all positions, in one command. A sibling in that epoch refuses
+// writers that still count on the old member. So its list has every chunk that was acknowledged without the new one.
+
+// rebuild replaces the members of a position with an empty one. The old ones keep their shards as former members.
+func (n *Chain) rebuild(st *State, r chain.ReplicaID) error {
+	switch s := st.Store(r.Store); {
+	case !n.isCoded():
+		return errors.New("is not a position of a coding group")
+	case s == nil || s.State != chain.StoreLive:
+		return fmt.Errorf("store %s is not live", r.Store)
+	case st.hasSiblingOn(n, r.Store):
+		return fmt.Errorf("store %s has another position of the group", r.Store)
+	case r.Incarnation != n.Next:
+		return fmt.Errorf("%s would have to be incarnation %d", r, n.Next)
+	}
+	n.startFrom(r)
+	for i := range n.Former {
+		n.Former[i].Void = true // the position takes writes without it
+	}
+	n.Next++
+	n.Config.Shard.Generation++
+	n.Started, n.Pending = false, true
+	return nil
+}
+
+// fenceSiblings starts the generation of a rebuilt position at the other positions of its group.
+func (st *State) fenceSiblings(c *Chain) {
+	for _, s := range st.Siblings(c) {
+		next := s.clone()
+		next.Config.Prev, next.Config.Epoch = s.Config.Epoch, s.Config.Epoch.Next()
+		next.Config.Shard.Generation = c.Config.Shard.Generation
+		st.Chains[st.chainIndex(s.Config.Chain)] = next
+	}
+}
+
+// IsRebuilding reports whether a position is decoding its shards.
+func (c *Chain) IsRebuilding() bool { return c.isCoded() && c.Pending && c.Next > 2 }
+
+// planRebuilds plans at most one rebuild for each group, because it changes the epochs of all positions.
+func (p *planner) planRebuilds() {
+	for _, c := range p.st.Chains {
+		if !c.isCoded() || p.hasChanged(c) {
+			continue
+		}
+		why := p.whyRebuild(c)
+		if why == "" {
+			continue
+		}
+		if s := p.rebuildTarget(c); s != nil {
+			p.usage.add(c, s.ID, 1)
+			p.room.joining[s.ID] += p.obs.Estimates[c.Config.Chain]
+			p.change(c, ChangeChain{Kind: ChangeRebuild, Replicas: []chain.ReplicaID{{Store: s.ID, Incarnation: c.Next}}, Reason: why})
+		}
+	}
+}
+
+// hasChanged reports whether there is already a command for a chain or for one of its siblings. Each command for a position is
+// planned as if the others stayed where they are.
+func (p *planner) hasChanged(c *Chain) bool {
+	return p.changed[c.Config.Chain] || slices.ContainsFunc(c.Config.Siblings(), func(id chain.ChainID) bool { return p.changed[id] })
+}
+
+// whyRebuild returns why a position needs an empty member now, or "" if it does not. While its member may still have the
+// shards, the position keeps it unless the siblings can replace them.
+func (p *planner) whyRebuild(c *Chain) string {
+	r := c.Config.Head()
+	switch {
+	case slices.ContainsFunc(c.Config.Serving, func(r chain.ReplicaID) bool { return p.works(c, r) && !c.isSuspect(r) }):
+		return ""
+	case p.isDiverged(c, r):
+		return "its shards are lost: " + p.whyDiverged(c, r)
+	case p.obs.IsReplaced(p.st.Store(r.Store)):
+		return p.whyDown(r.Store)
+	case p.completeSiblings(c) < int(c.Config.Shard.Code.K):
+		return ""
+	case p.works(c, r):
+		return "its store failed"
+	case p.isAwaited(c, r):
+		return ""
+	}
+	return p.whyDown(r.Store)
+}
+
+// completeSiblings returns the number of other positions that work and are not pending.
+func (p *planner) completeSiblings(c *Chain) (n int) {
+	for _, s := range p.st.Siblings(c) {
+		n += oneIf(!s.Pending && p.hasWorkingMember(s))
+	}
+	return n
+}
+
+// rebuildTarget returns the store for the empty member of a position, or nil if none can take it.
+func (p *planner) rebuildTarget(c *Chain) *Store {
+	cands := slices.DeleteFunc(slices.Clone(p.st.Stores), func(s *Store) bool {
+		return !p.obs.canJoin(p.st, s.ID) || p.failing[s.ID] || p.st.hasSiblingOn(c, s.ID) || !p.room.mayHold(&p.obs, c, s)
+	})
+	return p.choose(c, cands, p.st.siblingStores(c))
+}
+
+// waitReasonCoded describes what a position is waiting for. It is empty if the reasons for other chains apply.
+func (p *planner) waitReasonCoded(c *Chain) string {
+	r, code := c.Config.Head(), c.Config.Shard.Code
+	const lacking = "only %d other positions of its group are complete, and %d are needed to read its objects. Bring back a lost store"
+	switch complete := p.completeSiblings(c); {
+	case !c.isCoded() || p.hasWorkingMember(c) && !c.IsRebuilding() && !c.isSuspect(r):
+		return ""
+	case complete < int(code.K):
+		return fmt.Sprintf(lacking, complete, code.K)
+	case p.hasWorkingMember(c) && c.IsRebuilding():
+		return fmt.Sprintf("%s is decoding its shards from the other positions", r)
+	case p.rebuildTarget(c) == nil:
+		return "its shards need a store with room and without another position of its group: bring back or replace the lost store, or add one"
+	}
+	return fmt.Sprintf("its store is absent without an I/O error; after %d s its shards are decoded elsewhere", p.obs.Limits.ReplaceAfter/chain.Second)
+}
+
+// CanDecode reports whether a chain is a position whose group has K complete positions that serve.
+func (st *State) CanDecode(c *Chain, by Confirm) bool {
+	complete := 0
+	for _, s := range append(st.Siblings(c), c) {
+		complete += oneIf(!s.IsRebuilding() && !s.Down(by))
+	}
+	return c.isCoded() && complete >= int(c.Config.Shard.Code.K)
+}
+
+// canDecodeWithout is like CanDecode if a store were lost too.
+func (st *State) canDecodeWithout(c *Chain, id chain.StoreID, by Confirm) bool {
+	without := by
+	without.Down = func(s chain.StoreID) bool { return s == id || by.Down(s) }
+	return st.CanDecode(c, without)
+}
+
+// coverLostPositions completes the groups of restored masters. A position that no node knows gets a member that does not
+// exist, so that it is rebuilt. All groups begin a generation that no earlier master has used.
+func (st *State) coverLostPositions() {
+	for _, c := range st.chainsWhere((*Chain).isCoded) {
+		c.Config.Shard.Generation = st.firstID() // not shared yet
+		for _, id := range c.Config.Siblings() {
+			if st.Chain(id) != nil {
+				continue
+			}
+			nowhere := &Store{Store: chain.Store{ID: chain.StoreID{0: 0xff, 15: byte(id - c.Config.Group())}, State: chain.StoreReplaced}, Incarnation: 1}
+			if st.Store(nowhere.ID) == nil {
+				st.Stores = append(st.Stores, nowhere)
+			}
+			lost := st.newChain(id, chain.KindCoded, []chain.StoreID{nowhere.ID})
+			lost.Config.Epoch, lost.Config.Shard, lost.Next, lost.Started = c.Config.Epoch, c.Config.Shard, st.firstID(), true
+			lost.Config.Shard.Number = uint8(id - c.Config.Group())
+			at := slices.IndexFunc(append(st.Chains, lost), func(o *Chain) bool { return o.Config.Chain >= id })
+			st.Chains = slices.Insert(st.Chains, at, lost)
+		}
+	}
+}

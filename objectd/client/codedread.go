@@ -1,0 +1,232 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+
+	"catena/chain"
+	"catena/chain/data"
+	"catena/chain/tablet"
+	"catena/chain/transport"
+	"catena/objectd/erasure"
+)
+
+// readCoded is Read for a coded extent. It reads each data shard that the range touches.
+func (c *Client) readCoded(ctx context.Context, e tablet.Extent, p []byte, off uint32) ([]byte, error) {
+	if end := uint64(e.Offset) + uint64(off) + uint64(len(p)); e.Code.Validate() != nil || end > uint64(e.Code.K)*uint64(e.ShardSize) {
+		return nil, &chain.Refusal{Kind: chain.RefusedInvalid, Chain: e.Chain, Detail: "read beyond the data shards of chunk " + e.Chunk.String()}
+	}
+	for done := 0; done < len(p); {
+		at := e.Offset + off + uint32(done)
+		part := p[done:min(len(p), done+int(e.ShardSize-at%e.ShardSize))]
+		b, err := c.readShard(ctx, shardRange{e: e, number: int(at / e.ShardSize), off: at % e.ShardSize, size: len(part)}, part)
+		if err != nil {
+			return nil, err
+		}
+		if &b[0] != &part[0] { // a late read may still write to p
+			p = slices.Concat(p[:done], b, make([]byte, len(p)-done-len(b)))
+		}
+		done += len(b)
+	}
+	return p, nil
+}
+
+// shardRange is a range of one shard of a coded extent.
+type shardRange struct {
+	e      tablet.Extent
+	number int
+	off    uint32
+	size   int
+}
+
+// readShard reads or decodes a range of a shard, with retries. The result is p or other memory, as for Read.
+func (c *Client) readShard(ctx context.Context, want shardRange, p []byte) ([]byte, error) {
+	retry := c.retries(false)
+	for {
+		d := decoding{c: c, shardRange: want, free: p}
+		b, err := d.run(ctx)
+		if err == nil || isFinal(err) {
+			retry.served(want.e.Chain)
+			return b, err
+		}
+		isDamaged := d.gone+d.damaged > int(want.e.Code.M)
+		switch {
+		case isDamaged && blockRest(want.off) < want.size:
+			return c.decodeBlocks(ctx, want)
+		case isDamaged && !retry.retryUnreadable(ctx):
+			return nil, c.errDamaged(want.e.Chain, err)
+		case !isDamaged && !retry.next(ctx, want.e.Chain):
+			return nil, retry.notDone(want.e.Chain, err)
+		}
+		p = d.free
+	}
+}
+
+// decodeBlocks reads a range one block at a time, because the shards may be damaged in different blocks.
+func (c *Client) decodeBlocks(ctx context.Context, want shardRange) ([]byte, error) {
+	out := make([]byte, 0, want.size)
+	for block := want; len(out) < want.size; block.off += uint32(block.size) {
+		block.size = min(want.size-len(out), data.BlockSize-int(block.off%data.BlockSize))
+		b, err := c.readShard(ctx, block, nil)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, b...)
+	}
+	return out, nil
+}
+
+// decoding is one attempt to read a range of a shard. It asks the shard's own position first. If that is down, fails or is
+// late, it reads the same range from K others.
+type decoding struct {
+	c *Client
+	shardRange
+	m *chain.Map
+	// free is the caller's memory, or nil while a read uses it.
+	free []byte
+	// order has the positions that were not asked yet.
+	order []int
+	// running counts the reads in progress. awaited has the positions of those that are not late.
+	running int
+	awaited []int
+	// news has room for everything that the reads send, because they may end after run.
+	news chan shardNews
+	// shards has the results of the other positions, and have counts them.
+	shards [][]byte
+	have   int
+	// gone and damaged count the complete positions that lack the shard, and those whose shard is damaged.
+	gone, damaged int
+	last          error
+}
+
+// shardNews is readNews from a position.
+type shardNews struct {
+	readNews
+	number int
+}
+
+func (d *decoding) run(ctx context.Context) ([]byte, error) {
+	if d.m = d.c.node.Map(); d.m == nil {
+		return nil, errNoMap()
+	}
+	width := d.e.Code.Width()
+	d.order, d.shards, d.news = d.readOrder(), make([][]byte, width), make(chan shardNews, 2*width)
+	defer d.release()
+	for d.askEnough(ctx); d.running > 0; d.askEnough(ctx) {
+		select {
+		case n := <-d.news:
+			if n.number == d.number && !n.late && n.err == nil {
+				return n.bytes, nil
+			}
+			if d.note(n); d.have == int(d.e.Code.K) {
+				return d.decode()
+			}
+		case <-ctx.Done():
+			return nil, errNotDone(d.e.Chain, ctx.Err())
+		}
+	}
+	return nil, d.failure()
+}
+
+func (d *decoding) position(number int) chain.Config {
+	return d.m.Chains[d.e.Chain+chain.ChainID(number)]
+}
+
+// readOrder returns the positions in the order in which they are asked. The others are shuffled, so that they share the load.
+func (d *decoding) readOrder() []int {
+	order := rand.Perm(d.e.Code.Width())
+	costs := make([]int, len(order))
+	for number := range costs {
+		cfg := d.position(number)
+		switch store := cfg.Tail().Store; {
+		case !d.m.IsLive(store):
+			costs[number] = 4
+		case d.c.late.of(store).Load() > 0:
+			costs[number] = 3
+		case number == d.number:
+		case d.m.Pending[cfg.Chain]:
+			costs[number] = 2
+		default:
+			costs[number] = 1
+		}
+	}
+	slices.SortStableFunc(order, func(a, b int) int { return costs[a] - costs[b] })
+	return order
+}
+
+// askEnough starts reads until those that are not late can produce the result.
+func (d *decoding) askEnough(ctx context.Context) {
+	for len(d.order) > 0 && !slices.Contains(d.awaited, d.number) && d.have+len(d.awaited) < int(d.e.Code.K) {
+		number, news := d.order[0], d.news
+		d.order, d.awaited, d.running = d.order[1:], append(d.awaited, number), d.running+1
+		var b []byte
+		if number == d.number {
+			b, d.free = d.free, nil
+		}
+		if b == nil {
+			b = transport.GetBuffer(d.size)
+		}
+		cfg := d.position(number)
+		shard := tablet.Extent{Chain: d.e.Chain + chain.ChainID(number), Chunk: d.e.Chunk, Offset: d.off}
+		d.c.startRead(ctx, cfg.Tail(), shard, b, func(n readNews) { news <- shardNews{n, number} })
+	}
+}
+
+// note records news other than the result.
+func (d *decoding) note(n shardNews) {
+	if d.awaited = slices.DeleteFunc(d.awaited, func(number int) bool { return number == n.number }); n.late {
+		return
+	}
+	d.running--
+	if n.number == d.number {
+		d.free = n.bytes
+	}
+	switch {
+	case n.err == nil:
+		d.shards[n.number] = n.bytes
+		d.have++
+		return
+	case isDamage(n.err):
+		d.damaged++
+	case chain.IsRefusal(n.err, chain.RefusedGone) && d.isComplete(n.number, n.err):
+		d.gone++
+	}
+	d.last = n.err
+}
+
+// isComplete reports whether a position that has refused a read should have every shard of its group.
+func (d *decoding) isComplete(number int, err error) bool {
+	cfg := d.position(number)
+	refusal, ok := err.(*chain.Refusal)
+	return ok && refusal.Newest.Epoch == cfg.Epoch && !d.m.Pending[cfg.Chain]
+}
+
+func (d *decoding) decode() ([]byte, error) {
+	p := d.free
+	if p == nil {
+		p = make([]byte, d.size)
+	}
+	if err := erasure.Decode(d.e.Code, d.shards, d.number, p); err != nil {
+		return nil, &chain.Refusal{Kind: chain.RefusedInvalid, Chain: d.e.Chain, Detail: err.Error()}
+	}
+	return p, nil
+}
+
+func (d *decoding) release() {
+	for _, b := range d.shards {
+		transport.PutBuffer(b)
+	}
+}
+
+// failure returns the error of an attempt that got too few shards. An acknowledged chunk was at every position, so it is gone
+// if more than M complete ones lack it.
+func (d *decoding) failure() error {
+	kind := chain.RefusedNotReady
+	if d.gone > int(d.e.Code.M) {
+		kind = chain.RefusedGone
+	}
+	detail := fmt.Sprintf("only %d shards of chunk %s can be read, and the code %s needs %d: %v", d.have, d.e.Chunk, d.e.Code, d.e.Code.K, d.last)
+	return &chain.Refusal{Kind: kind, Chain: d.e.Chain, Detail: detail}
+}

@@ -1,0 +1,276 @@
+package objectd
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"slices"
+	"time"
+
+	"catena/chain"
+	"catena/chain/data"
+	"catena/chain/wire"
+	"catena/objectd/store"
+)
+
+// The audit of a position compares its list with those of its siblings, and decodes the shards that it lacks. For an empty member,
+// that is the rebuild. For any other, it finds what a disk has lost. chain/CODING.md has the rules.
+
+// maxShared limits the contents that a pass remembers for clones.
+const maxShared = 1 << 14
+
+var errTooFewSiblings = errors.New("too few positions of the group have listed their shards")
+
+// shardPass is the state of one comparison of a position with its siblings.
+type shardPass struct {
+	*auditPass
+	member *dataReplica
+	// sources has the siblings that are listed, with their members.
+	sources map[chain.ChainID]chain.ReplicaID
+	// shared has a restored shard for each content that several chunks share.
+	shared map[sharedContent]chain.ChunkID
+	turns  rebuildTurns
+}
+
+// sharedContent identifies bytes that several chunks of a sibling share. Clones are clones at all positions.
+type sharedContent struct {
+	sibling chain.ChainID
+	extent  [3]uint64
+	sums    string
+}
+
+// checkShards restores the shards that the head of a position lacks. It does nothing for other chains, or on another node.
+func (p *auditPass) checkShards() error {
+	if p.config.Kind != chain.KindCoded || p.node.isRemote(p.node.Map(), p.config.Head().Store) {
+		return nil
+	}
+	member := p.node.runningMember(p.chain, p.config.Head())
+	if member == nil {
+		return errMemberDown
+	}
+	s := &shardPass{auditPass: p, member: member, shared: map[sharedContent]chain.ChunkID{}}
+	s.turns = rebuildTurns{of: member, granted: make(chan int, 1)}
+	if err := s.chooseSources(); err != nil {
+		return err
+	}
+	for after := (chain.ChunkID{}); ; {
+		end, err := s.checkPage(after)
+		if err != nil || end == (chain.ChunkID{}) {
+			return err
+		}
+		after = end
+	}
+}
+
+// chooseSources finds the siblings that have persisted their newest epoch, and so take no chunk of an earlier generation. A chunk
+// that can be decoded is at K of them, so the lists of any M complete ones name it.
+func (s *shardPass) chooseSources() error {
+	m, siblings, complete := s.node.Map(), s.config.Siblings(), 0
+	s.sources = map[chain.ChainID]chain.ReplicaID{}
+	for _, id := range siblings {
+		cfg := m.Chains[id]
+		if review, err := s.node.reviewOf(&cfg); err != nil || !review.Done {
+			continue
+		}
+		if s.sources[id] = cfg.Head(); !m.Pending[id] {
+			complete++
+		}
+	}
+	if complete < int(s.config.Shard.Code.M) && len(s.sources) < len(siblings) {
+		return errTooFewSiblings
+	}
+	return nil
+}
+
+// checkPage handles the chunks after an id. end is the last id of the page, or zero for the last page.
+func (s *shardPass) checkPage(after chain.ChunkID) (end chain.ChunkID, err error) {
+	holders := map[data.Header][]chain.ChainID{}
+	for id, r := range s.sources {
+		page, more, err := s.node.listChunksOf(id, r, after, auditPage)
+		if err != nil {
+			return end, err
+		}
+		for _, h := range page {
+			holders[h] = append(holders[h], id)
+		}
+		if more && (end == chain.ChunkID{} || page[len(page)-1].ID.Compare(end) < 0) {
+			end = page[len(page)-1].ID
+		}
+	}
+	var page []data.Header
+	for h := range holders {
+		if end == (chain.ChunkID{}) || h.ID.Compare(end) <= 0 {
+			page = append(page, h)
+		}
+	}
+	slices.SortFunc(page, func(a, b data.Header) int { return a.ID.Compare(b.ID) })
+	states, err := s.member.copyStates(s.node.background, idsOf(page))
+	for i, state := range states {
+		if state == wire.CopyAbsent && err == nil {
+			err = s.checkAbsent(page[i], holders[page[i]])
+		}
+	}
+	return end, err
+}
+
+// checkAbsent restores a shard if an object needs it, or may need it. An upload commits its row long after its first chunks, so the
+// tablet decides only about chunks that too few positions have.
+func (s *shardPass) checkAbsent(h data.Header, holders []chain.ChainID) error {
+	code := s.config.Shard.Code
+	if unlisted := code.Width() - 1 - len(s.sources); len(holders) < int(code.K) {
+		mayBeComplete := len(holders)+unlisted >= int(code.K) && s.node.Map().Pending[s.chain]
+		if referenced, ok := s.survey.isReferenced(h); ok && !referenced && !mayBeComplete {
+			return nil
+		}
+	}
+	s.lacksChunks.Store(true)
+	err := s.restoreShard(h, slices.Min(holders))
+	switch {
+	case err == nil:
+		s.restored++
+	case s.node.background.Err() != nil || s.node.runningMember(s.chain, s.member.addr.replica) == nil:
+		return errMemberDown
+	case s.hasSettled(h, holders):
+	default:
+		if s.failed++; s.failed <= maxLogged {
+			s.node.cfg.Logger.Warn("shard restore failed; will retry", "object", h.Key, "bucket_id", h.Bucket.String(), "chunk", h.ID.String(), "err", err)
+		}
+	}
+	return nil
+}
+
+// settleTime is how long a write or a removal usually takes to reach all positions.
+const settleTime = 200 * time.Millisecond
+
+// hasSettled reports whether a shard that could not be restored was only being written or removed.
+func (s *shardPass) hasSettled(h data.Header, holders []chain.ChainID) bool {
+	if s.failed >= maxLogged || !s.node.pause(settleTime) {
+		return false
+	}
+	hasState := func(on chain.ChainID, want wire.CopyState) bool {
+		states, err := s.node.worstCopies(on, wire.MemberRequest{Chunks: []chain.ChunkID{h.ID}})
+		return err == nil && states[0] == want
+	}
+	return hasState(s.chain, wire.CopyPresent) || !slices.ContainsFunc(holders, func(id chain.ChainID) bool { return !hasState(id, wire.CopyAbsent) })
+}
+
+// restoreShard creates a shard. If a sibling shares its bytes with a chunk that was restored before, that is a clone. Otherwise
+// the copies of an object would fit on every disk but its replacement.
+func (s *shardPass) restoreShard(h data.Header, holder chain.ChainID) error {
+	found, _ := s.node.readSibling(holder, wire.CopyRequest{Chunk: h.ID, NoBytes: true}, false)
+	content := sharedContent{holder, found.Chunk.Content.Extent, sumsKey(found.Chunk.Sums)}
+	if old, ok := s.shared[content]; ok {
+		err := s.ask(func(id uint64) data.Event { return data.Clone{ID: id, Epoch: s.epoch(), Header: h, Old: old} })
+		if err == nil {
+			return nil
+		}
+	}
+	err := s.decode(h)
+	if err == nil && content.extent != [3]uint64{} && len(s.shared) < maxShared {
+		s.shared[content] = h.ID
+	}
+	return err
+}
+
+func sumsKey(sums data.Sums) string {
+	var b []byte
+	for _, sum := range sums {
+		b = binary.LittleEndian.AppendUint32(b, sum)
+	}
+	return string(b)
+}
+
+// decode decodes a shard in the turns of its disk, and writes it. The last turn ends when the shard is durable.
+func (s *shardPass) decode(h data.Header) error {
+	defer s.turns.end()
+	b := make([]byte, h.Size)
+	for done := 0; done < len(b); {
+		size, err := s.turns.await(len(b) - done)
+		if err == nil {
+			err = s.node.decodeRange(s.config, h, b[done:done+size], uint32(done))
+		}
+		if err != nil {
+			return err
+		}
+		done += size
+	}
+	return s.write(h, b)
+}
+
+func (s *shardPass) write(h data.Header, b []byte) error {
+	s.member.rebuilt.Store(&h.ID)
+	defer s.member.rebuilt.Store(nil)
+	if err := s.ask(func(id uint64) data.Event { return data.Open{ID: id, Epoch: s.epoch(), Header: h} }); err != nil {
+		return err
+	}
+	defer s.member.box.post(data.Abort{Chunk: h.ID}) // has no effect after the seal
+	for off := 0; off < len(b); off += chain.MaxFrame {
+		frame := b[off:min(off+chain.MaxFrame, len(b))]
+		if err := s.ask(func(id uint64) data.Event { return data.Frame{ID: id, Chunk: h.ID, Offset: uint32(off), Bytes: frame} }); err != nil {
+			return err
+		}
+	}
+	sums := store.Sums(b)
+	return s.ask(func(id uint64) data.Event { return data.Seal{ID: id, Chunk: h.ID, Sums: sums} })
+}
+
+// epoch returns the member's newest epoch. A shard never changes, so a pass can continue in a later one.
+func (s *shardPass) epoch() chain.Epoch { return s.member.config().Epoch }
+
+func (s *shardPass) ask(newEvent func(id uint64) data.Event) error {
+	return s.node.request(context.WithoutCancel(s.node.background), s.chain, s.member.addr.replica, newEvent)
+}
+
+// rebuildTurns takes the turns of a pass, which decodes one shard at a time.
+type rebuildTurns struct {
+	of *dataReplica
+	// granted has the size of a turn that has begun.
+	granted chan int
+}
+
+// urgency implements copier. A group with only K complete positions cannot lose another one.
+func (t *rebuildTurns) urgency() urgency {
+	m, c := t.of.node.Map(), t.of.config()
+	complete := 0
+	for _, id := range c.Siblings() {
+		if cfg := m.Chains[id]; !m.Pending[id] && m.IsLive(cfg.Tail().Store) {
+			complete++
+		}
+	}
+	if complete <= int(c.Shard.Code.K) {
+		return urgencyLastCopy
+	}
+	return urgencyRepair
+}
+
+// beginTurn implements copier.
+func (t *rebuildTurns) beginTurn(_ uint64, bytes int) { t.granted <- bytes }
+
+// rebuildID identifies the shard in progress to the pacer.
+const rebuildID = snapshotID + 1
+
+// await ends the previous turn, and returns the size of the next one.
+func (t *rebuildTurns) await(left int) (int, error) {
+	t.of.disk.pacer.ask(t, rebuildID, left)
+	select {
+	case size := <-t.granted:
+		return size, nil
+	case <-t.of.disk.failedCh:
+	case <-t.of.node.stop:
+	}
+	return 0, errMemberDown
+}
+
+func (t *rebuildTurns) end() {
+	t.of.disk.pacer.end(t, rebuildID)
+	select {
+	case <-t.granted: // await has given up
+	default:
+	}
+}
+
+// isRebuilding reports whether a replica is the member of a pending position.
+func (a *actor) isRebuilding() bool {
+	c := a.config()
+	return c.Kind == chain.KindCoded && c.Position(a.addr.replica) >= 0 && a.node.Map().Pending[c.Chain] && !a.ended.Load()
+}

@@ -1,0 +1,104 @@
+package cluster
+
+import (
+	"context"
+	"time"
+
+	"catena/chain"
+	"catena/chain/data"
+	"catena/chain/tablet"
+	"catena/s3api/quota"
+	"catena/s3api/space"
+	"catena/s3api/stage"
+)
+
+// A coded chunk is collected in memory, and then encoded and written in the background while the next one arrives. So a slow
+// client reserves no space on disks. A chunk is replicated instead if no group can take it, or if there is no memory for it.
+
+// Coder writes coded chunks. Chunks reads, clones and discards them. It is safe for concurrent use.
+type Coder interface {
+	// CanCode reports whether some group of a code can take a chunk now.
+	CanCode(chain.Code) bool
+	// WriteCoded makes one attempt to store p, and returns when all its shards are durable. It sets h.Size. admit is
+	// Config.AdmitFrame. After an error, h.ID must not be used again, and p must not be changed.
+	WriteCoded(ctx context.Context, code chain.Code, h data.Header, p []byte, admit func(context.Context) func()) (tablet.Extent, error)
+	// CanClone reports whether an extent can be cloned now.
+	CanClone(tablet.Extent) bool
+}
+
+// codedAttempts is the number of groups that are tried for a chunk.
+const codedAttempts = 3
+
+// codes reports whether the next chunk is to be coded, in a body of at least this size.
+func (w *writer) codes(bodySize int64) bool {
+	return !w.r.code.IsZero() && bodySize >= chain.MinCoded && w.r.c.cfg.Coder.CanCode(w.r.code)
+}
+
+// A fast client waits for the memory of a coded chunk, because a replicated one has to be written again later. Stalled clients may
+// hold all memory, so it waits only while other coded chunks finish.
+const (
+	maxMemoryWait  = 10 * time.Second
+	maxMemoryStall = time.Second
+)
+
+// awaitMemory calls take until it succeeds, or until waiting makes no more sense.
+func (w *writer) awaitMemory(take func() bool) bool {
+	began := time.Now()
+	for progress, finished := began, w.r.c.codedChunks.Load(); !take(); {
+		if n := w.r.c.codedChunks.Load(); n != finished {
+			progress, finished = time.Now(), n
+		}
+		if time.Since(progress) > maxMemoryStall || time.Since(began) > maxMemoryWait || stage.SleepInSlot(w.ctx, retryPause) != nil {
+			return false
+		}
+	}
+	return true
+}
+
+// startCoded is like start for a chunk that has all its bytes. It opens nothing: seal writes the shards.
+func (w *writer) startCoded(k *chunk, size int) error {
+	if err := quota.FromContext(w.ctx).Reserve(w.ctx, int64(size)); err != nil {
+		w.dropUnsent(k)
+		return err
+	}
+	k.size, k.used, k.isCoded = size, size, true
+	w.chunks = append(w.chunks, k)
+	w.r.c.inflight.Add(int64(size))
+	if k.memory == nil {
+		w.coalesce(k)
+	}
+	return nil
+}
+
+// tryCoded writes the shards of a chunk, and reports whether it has succeeded.
+func (w *writer) tryCoded(ctx context.Context, k *chunk) bool {
+	c := w.r.c
+	ctx, cancel := context.WithTimeout(ctx, c.cfg.WriteTimeout/2) // the rest is for a data chain
+	defer cancel()
+	for range codedAttempts {
+		extent, err := c.cfg.Coder.WriteCoded(ctx, w.r.code, w.headers.next(k.size), k.memory[:k.size], c.cfg.AdmitFrame)
+		if err == nil {
+			for _, shard := range extent.Stored() {
+				space.Hold(ctx, c.storesOf(shard.Chain)...)
+			}
+			c.codedChunks.Add(1)
+			k.extent, k.done = extent, true
+			return true
+		}
+		if k.err = err; ctx.Err() != nil {
+			break
+		}
+	}
+	return false
+}
+
+// codeFor returns the code for a new object of a storage class, or zero if it is replicated.
+func (c *Cluster) codeFor(class string) chain.Code {
+	if c.cfg.Coding == nil {
+		return chain.Code{}
+	}
+	if coding := c.cfg.Coding(); class == "STANDARD_IA" || class == "" && coding.IsDefault {
+		return coding.Code
+	}
+	return chain.Code{}
+}
