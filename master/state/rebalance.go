@@ -229,7 +229,13 @@ func (p *planner) whyBalance(c *Chain, m move) string {
 // allowsOptionalMove reports whether a move for class or balance is allowed. A store that has had damage receives no such move.
 // A sole copy stays on its host. Otherwise the cluster would depend on every host that joins before the factor is raised.
 func (p *planner) allowsOptionalMove(c *Chain, m move) bool {
-	return !p.obs.Stores[m.to.ID].HadDamage && (c.Config.Factor > 1 || c.isCoded() || hostPath(m.from.Domain[:3]) == hostPath(m.to.Domain[:3]))
+	switch {
+	case p.obs.Stores[m.to.ID].HadDamage:
+		return false
+	case c.isCoded(): // a group that lacks a position may need the target for its rebuild
+		return p.completeSiblings(c) == c.Config.Shard.Code.Width()-1
+	}
+	return c.Config.Factor > 1 || hostPath(m.from.Domain[:3]) == hostPath(m.to.Domain[:3])
 }
 
 // AdvancesMove reports whether a planned command promotes or settles the new member of a move. That is not urgent, because the
