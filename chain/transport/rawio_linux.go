@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"sync"
 	"syscall"
 	"unsafe"
 )
@@ -20,14 +21,17 @@ const maxTransfer = batchSize + bufferSize
 // maxTransfer limits the work of one call. Waiting, deadlines and Close still go through the runtime's poller.
 type rawConn struct {
 	net.Conn
-	raw syscall.RawConn
+	raw     syscall.RawConn
+	in, out transfer
 }
 
 // withRawIO returns a rawConn for a TCP connection, and any other connection unchanged.
 func withRawIO(c net.Conn) net.Conn {
 	if tcp, ok := c.(*net.TCPConn); ok {
 		if raw, err := tcp.SyscallConn(); err == nil {
-			return &rawConn{c, raw}
+			r := &rawConn{Conn: c, raw: raw}
+			r.in.step, r.out.step = r.in.read, r.out.write
+			return r
 		}
 	}
 	return c
@@ -38,8 +42,9 @@ func (c *rawConn) Read(p []byte) (int, error) {
 	if len(p) == 0 {
 		return 0, nil
 	}
-	t := transfer{buf: p}
-	if err := c.raw.Read(t.read); err != nil {
+	t := c.in.begin(p)
+	defer t.end()
+	if err := c.raw.Read(t.step); err != nil {
 		return 0, err
 	}
 	if t.done == 0 && t.errno == 0 {
@@ -50,8 +55,9 @@ func (c *rawConn) Read(p []byte) (int, error) {
 
 // Write implements net.Conn.
 func (c *rawConn) Write(p []byte) (int, error) {
-	t := transfer{buf: p}
-	if err := c.raw.Write(t.write); err != nil {
+	t := c.out.begin(p)
+	defer t.end()
+	if err := c.raw.Write(t.step); err != nil {
 		return t.done, err
 	}
 	return t.done, c.opError("write", t.errno)
@@ -65,11 +71,25 @@ func (c *rawConn) opError(op string, errno syscall.Errno) error {
 	return &net.OpError{Op: op, Net: "tcp", Source: c.LocalAddr(), Addr: c.RemoteAddr(), Err: os.NewSyscallError(op, errno)}
 }
 
-// transfer is the progress of one Read or Write.
+// transfer is the progress of one Read or Write. A connection reuses its two, so that neither call allocates.
 type transfer struct {
+	step func(fd uintptr) bool // read or write
+
+	mu    sync.Mutex // held from begin to end
 	buf   []byte
 	done  int
 	errno syscall.Errno // of the last system call
+}
+
+func (t *transfer) begin(buf []byte) *transfer {
+	t.mu.Lock()
+	t.buf, t.done, t.errno = buf, 0, 0
+	return t
+}
+
+func (t *transfer) end() {
+	t.buf = nil
+	t.mu.Unlock()
 }
 
 // read reads once. It returns false if it has to wait for the socket.

@@ -65,3 +65,15 @@ func TestRawErrorsMatchPackageNet(t *testing.T) {
 	require.NoError(t, s.Close())
 	require.ErrorIs(t, errorOf(s.Write), net.ErrClosed)
 }
+
+func TestRawIODoesNotAllocate(t *testing.T) {
+	s, peer := rawPair(t)
+	sender, p := withRawIO(peer), []byte{1}
+	var errWrite, errRead error
+	require.Zero(t, testing.AllocsPerRun(100, func() {
+		_, errWrite = sender.Write(p)
+		_, errRead = s.Read(p)
+	}))
+	require.NoError(t, errWrite)
+	require.NoError(t, errRead)
+}
