@@ -146,7 +146,7 @@ func addParts(cfg serverConfig, reg *prometheus.Registry, ready func(context.Con
 	reg.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	cfg.Metrics, cfg.SelfSigned = reg, &atomic.Pointer[tlsconf.Made]{}
 	cfg.LogQueue.register(reg)
-	raiseMaxProcs()
+	raiseMaxProcs(cfg.Config.Roles)
 	addMemoryLimit(cfg.Group, cfg.Config)
 	addFileWatch(cfg.Group, cfg.Log, reg)
 	var err error
