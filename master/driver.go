@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/transport/ticks"
 	"catena/master/state"
 
 	"github.com/hashicorp/raft"
@@ -21,16 +22,15 @@ const discardTicks = 4
 // drive plans and applies changes while a voter of this process is the leader. That voter may die at any step, and
 // newest may then return nil.
 func (s *Server) drive() {
-	t := time.NewTicker(s.cfg.Timing.Tick)
-	defer t.Stop()
-	for ticks := 0; ; {
+	tick := ticks.Next(s.cfg.Timing.Tick)
+	for count := 0; ; {
 		isTick := false
 		select {
 		case <-s.stopping:
 			return
-		case <-t.C:
-			isTick = true
-			ticks++
+		case <-tick:
+			tick, isTick = ticks.Next(s.cfg.Timing.Tick), true
+			count++
 			s.idle.ticks++
 		case <-s.wakeup:
 		}
@@ -49,10 +49,10 @@ func (s *Server) drive() {
 			s.watchNewcomer(v.servers())
 		}
 		s.maintainVoters(v)
-		if isTick && ticks%discardTicks == 0 {
+		if isTick && count%discardTicks == 0 {
 			s.discardFormer(v)
 		}
-		if isTick && ticks%failingTicks == 0 {
+		if isTick && count%failingTicks == 0 {
 			s.drainFailing(v)
 		}
 		s.removeDrained(v)

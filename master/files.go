@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/transport/ticks"
 	"catena/master/raftlog"
 )
 
@@ -28,14 +29,12 @@ type fileChecks struct{ failed, missed int }
 // watchFiles makes sure that the next start finds the files of a voter. Otherwise the voter must not count for a
 // majority, so watchFiles kills it.
 func (s *Server) watchFiles(v *voter) {
-	t := time.NewTicker(checkFilesEvery)
-	defer t.Stop()
 	var checks fileChecks
 	for {
 		select {
 		case <-v.dead:
 			return
-		case <-t.C:
+		case <-ticks.After(checkFilesEvery):
 		}
 		if err := s.checkFiles(v, &checks); err != nil {
 			v.log.Kill(err)

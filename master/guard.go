@@ -1,9 +1,9 @@
 package master
 
 import (
-	"time"
-
 	"github.com/hashicorp/raft"
+
+	"catena/chain/transport/ticks"
 )
 
 // guard stops voters whose disk hangs, shuts down dead ones, and starts an election
@@ -11,13 +11,13 @@ import (
 // failures without Raft's timeouts. These can then be so long that a leader with a
 // slow disk stays the leader. It also notices nodes that are silent.
 func (s *Server) guard() {
-	t := time.NewTicker(s.cfg.Timing.Tick)
-	defer t.Stop()
+	tick := ticks.Next(s.cfg.Timing.Tick)
 	for {
 		select {
 		case <-s.stopping:
 			return
-		case <-t.C:
+		case <-tick:
+			tick = ticks.Next(s.cfg.Timing.Tick)
 			s.countSilence()
 			s.killStalled()
 			s.endLostElection()

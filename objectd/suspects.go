@@ -8,6 +8,7 @@ import (
 	"catena/chain"
 	"catena/chain/data"
 	"catena/chain/tablet"
+	"catena/chain/transport/ticks"
 	"catena/chain/wire"
 )
 
@@ -100,8 +101,7 @@ func (s *suspectSet) pruneAndList() map[suspectKey]suspect {
 
 // checkSuspects checks the suspects of a disk, one at a time, until the disk fails or the node stops.
 func (n *Node) checkSuspects(d *disk) {
-	ticks := time.NewTicker(time.Second)
-	defer ticks.Stop()
+	tick := ticks.Next(time.Second)
 	for {
 		select {
 		case <-n.stop:
@@ -109,7 +109,8 @@ func (n *Node) checkSuspects(d *disk) {
 		case <-d.failedCh:
 			return
 		case <-d.suspects.added:
-		case <-ticks.C:
+		case <-tick:
+			tick = ticks.Next(time.Second)
 			d.addDamagedSuspects()
 		}
 		all := d.suspects.pruneAndList()

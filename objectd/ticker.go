@@ -3,16 +3,15 @@ package objectd
 import (
 	"fmt"
 	"time"
+
+	"catena/chain/transport/ticks"
 )
 
 // ticker sends ticks and the free space to the disk's replicas, and reports the disk to
 // the master. Each disk has its own ticker, so that a disk that hangs does not delay the
 // others.
 func (n *Node) ticker(d *disk) {
-	t := time.NewTicker(n.cfg.TickEvery)
-	defer t.Stop()
-	second := time.NewTicker(time.Second)
-	defer second.Stop()
+	tick, second := ticks.Next(n.cfg.TickEvery), ticks.Next(time.Second)
 	everySecond := true
 	for {
 		if d.hasFailed() {
@@ -23,9 +22,10 @@ func (n *Node) ticker(d *disk) {
 		select {
 		case <-n.stop:
 			return
-		case <-second.C:
-			everySecond = true
-		case <-t.C:
+		case <-second:
+			second, everySecond = ticks.Next(time.Second), true
+		case <-tick:
+			tick = ticks.Next(n.cfg.TickEvery)
 		}
 	}
 }

@@ -3,6 +3,7 @@ package objectd
 import (
 	"time"
 
+	"catena/chain/transport/ticks"
 	"catena/objectd/store"
 	"catena/objectd/vfs"
 )
@@ -70,15 +71,15 @@ func (s *stalls) check(d *disk) int {
 // watch fails disks that hang. It keeps running until Stop is done, so that a disk which
 // hangs cannot block Stop.
 func (n *Node) watch() {
-	t := time.NewTicker(time.Second)
-	defer t.Stop()
+	tick := ticks.Next(time.Second)
 	h := hangs{stalls: map[*disk]*stalls{}, logs: map[*disk]*hangLog{}}
 	var peers peerSpeeds
 	for {
 		select {
 		case <-n.stopped:
 			return
-		case <-t.C:
+		case <-tick:
+			tick = ticks.Next(time.Second)
 		}
 		n.watchSpeed(&peers)
 		n.load.check()

@@ -9,7 +9,8 @@ import (
 	"runtime"
 	"sync"
 	"sync/atomic"
-	"time"
+
+	"catena/chain/transport/ticks"
 )
 
 const (
@@ -95,18 +96,19 @@ func (c *conn) run(s *session) {
 }
 
 // watch sends pings and returns when the connection must end. It counts ticks instead of measuring
-// time, because a ticker drops the ticks that a paused process misses.
+// time, because the ticks that a paused process misses are dropped.
 //
 // The inbound side pings only after it has heard something. So a cut in the direction of the
 // requests silences both sides at the same time. A reply replaces its ping.
 func (c *conn) watch() error {
-	ticker := time.NewTicker(c.e.cfg.DeadAfter / deadTicks)
-	defer ticker.Stop()
+	period := c.e.cfg.DeadAfter / deadTicks
+	tick := ticks.After(period)
 	for silent := 0; silent < deadTicks; {
 		select {
 		case <-c.ctx.Done():
 			return context.Cause(c.ctx)
-		case <-ticker.C:
+		case <-tick:
+			tick = ticks.Next(period)
 		}
 		if c.session.expired() {
 			return errExpired

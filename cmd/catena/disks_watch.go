@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/transport/ticks"
 	"catena/cmd/internal/identity"
 	"catena/master"
 	"catena/objectd/store"
@@ -47,13 +48,11 @@ type storeWatch struct {
 // watchStore runs until ctx ends, or until nothing is left of the store.
 func (srv *server) watchStore(ctx context.Context, id chain.StoreID) {
 	w := &storeWatch{srv: srv, id: id}
-	t := time.NewTicker(checkStoreEvery)
-	defer t.Stop()
 	for !w.check(ctx) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-t.C:
+		case <-ticks.After(checkStoreEvery):
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"catena/chain"
+	"catena/chain/transport/ticks"
 	"catena/cmd/internal/admin"
 	"catena/cmd/internal/config"
 	"catena/cmd/internal/lifecycle"
@@ -113,14 +114,12 @@ func addFileWatch(group *lifecycle.Group, log *slog.Logger, reg prometheus.Regis
 }
 
 func watchFiles(ctx context.Context, log *slog.Logger) {
-	t := time.NewTicker(time.Second)
-	defer t.Stop()
 	seen, _ := vfs.DescriptorWaits()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-t.C:
+		case <-ticks.After(time.Second):
 		}
 		total, now := vfs.DescriptorWaits()
 		if total > seen || now > 0 {

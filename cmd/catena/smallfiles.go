@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/transport/ticks"
 	"catena/cmd/internal/identity"
 	"catena/cmd/internal/keys"
 	"catena/cmd/internal/lifecycle"
@@ -126,13 +127,11 @@ func (srv *server) smallFiles(u identity.Use) []smallFile {
 // watchSmallFile restores a file until its directory fails, and for the last time when stop is closed. Before that, it
 // waits for a second check, so that a directory that is being emptied gets no new files.
 func (srv *server) watchSmallFile(id chain.StoreID, f smallFile, stop <-chan struct{}) {
-	t := time.NewTicker(checkSmallFilesEvery)
-	defer t.Stop()
 	for missed, last := 0, false; !last; {
 		select {
 		case <-stop:
 			last = true
-		case <-t.C:
+		case <-ticks.After(checkSmallFilesEvery):
 		}
 		if !srv.Identity.IsLive(id) {
 			return

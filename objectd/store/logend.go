@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"catena/chain/transport/ticks"
 	"catena/objectd/store/internal/rows"
 	"catena/objectd/store/internal/storeerr"
 	"catena/objectd/vfs"
@@ -75,7 +76,7 @@ func (s *Store) trackLogEnd(quit <-chan struct{}) {
 	var saved uint64
 	for {
 		select {
-		case <-time.After(saveLogEndEvery):
+		case <-ticks.Next(saveLogEndEvery):
 			if end := s.completed.Load(); end > saved && s.saveLogEnd() {
 				saved = end
 			}

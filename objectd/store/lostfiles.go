@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"catena/chain/transport/ticks"
 	"catena/objectd/store/internal/segment"
 	"catena/objectd/vfs"
 )
@@ -39,7 +40,7 @@ type fileChecks struct {
 func (s *Store) watchFiles(quit <-chan struct{}) {
 	for {
 		select {
-		case <-time.After(checkFilesEvery):
+		case <-ticks.After(checkFilesEvery):
 			s.checkFiles(false)
 		case <-s.failure.Done():
 			return

@@ -119,22 +119,25 @@ func TestPurePackagesImportOnlyPurePackages(t *testing.T) {
 
 // TestOnlyTheTransportIsImpureBelowChain also keeps the transport ignorant of what it carries.
 func TestOnlyTheTransportIsImpureBelowChain(t *testing.T) {
-	const transport = "chain/transport"
+	const (
+		transport = "chain/transport"
+		ticks     = transport + "/ticks"
+		workers   = transport + "/workers"
+	)
 	all := imports(t)
 	for pkg, imps := range all {
 		// The names of packages for tests end in "test".
-		if top(pkg) != "chain" || pkg == transport || strings.HasSuffix(pkg, "test") || strings.Contains(pkg, "test/") {
+		if top(pkg) != "chain" || pkg == transport || pkg == ticks || strings.HasSuffix(pkg, "test") || strings.Contains(pkg, "test/") {
 			continue
 		}
 		for _, imp := range imps {
-			if slices.Contains(impure, imp) || imp == "catena/"+transport {
+			if slices.Contains(impure, imp) || imp == "catena/"+transport || imp == "catena/"+ticks {
 				t.Errorf("%s imports %s: below chain, only %s may do I/O", pkg, imp, transport)
 			}
 		}
 	}
-	const workers = transport + "/workers"
-	for _, imp := range slices.Concat(all[transport], all[workers]) {
-		if strings.HasPrefix(imp, "catena/") && imp != "catena/chain" && imp != "catena/"+workers {
+	for _, imp := range slices.Concat(all[transport], all[ticks], all[workers]) {
+		if strings.HasPrefix(imp, "catena/") && imp != "catena/chain" && imp != "catena/"+ticks && imp != "catena/"+workers {
 			t.Errorf("%s imports %s: it must not know what it carries", transport, imp)
 		}
 	}
