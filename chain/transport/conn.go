@@ -44,7 +44,6 @@ type conn struct {
 	done   chan struct{}           // closed after the last frame was delivered
 	wake   chan struct{}           // signals the writer
 	heard  atomic.Bool             // bytes have arrived since the last tick
-	spoke  atomic.Bool             // a frame other than a ping was written since the last tick
 	proven atomic.Bool             // the connection has carried a request or lasted a tick
 
 	mu          sync.Mutex
@@ -99,7 +98,7 @@ func (c *conn) run(s *session) {
 // time, because the ticks that a paused process misses are dropped.
 //
 // The inbound side pings only after it has heard something. So a cut in the direction of the
-// requests silences both sides at the same time. A reply replaces its ping.
+// requests silences both sides at the same time.
 func (c *conn) watch() error {
 	period := c.e.cfg.DeadAfter / deadTicks
 	tick := ticks.After(period)
@@ -118,7 +117,7 @@ func (c *conn) watch() error {
 		if c.heard.Swap(false) {
 			silent = 0
 		}
-		if spoke := c.spoke.Swap(false); c.direction == outbound || silent == 0 && !spoke {
+		if c.direction == outbound || silent == 0 {
 			c.sendUrgent(frame{kind: kindPing})
 		}
 	}
@@ -198,9 +197,6 @@ func (c *conn) writeFrame(w *frameWriter, f *frame) error {
 	f.Checked = f.Checked || c.session.isTLS() // TLS authenticates each byte
 	if err := w.write(f); err != nil {
 		return err
-	}
-	if f.kind != kindPing {
-		c.spoke.Store(true)
 	}
 	if f.OnWritten != nil {
 		f.OnWritten()
