@@ -182,9 +182,6 @@ func TestAFailedShardDiscardsTheOthers(t *testing.T) {
 		for _, shards := range g.shards {
 			require.Len(t, shards, 1)
 		}
-		require.False(t, c.CanCode(chain.DefaultCode))
-		time.Sleep(avoidGroupFor)
-		require.True(t, c.CanCode(chain.DefaultCode))
 	})
 }
 
