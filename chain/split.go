@@ -36,6 +36,14 @@ func (t *Tablet) BeforeSplit(child *Tablet) Tablet {
 // FirstKey returns the lowest bucket and user key of the tablet.
 func (t *Tablet) FirstKey() (BucketID, string) { return ParseOwnerKey(t.Start) }
 
+// FirstKeyOf returns the lowest key of a bucket that the tablet owns. ok is false if it owns none.
+func (t *Tablet) FirstKeyOf(bucket BucketID) (key string, ok bool) {
+	if rest, within := bytes.CutPrefix(t.Start, bucket[:]); within {
+		return string(rest), true
+	}
+	return "", t.Contains(bucket[:])
+}
+
 // ParseOwnerKey reverses OwnerKey. It pads an owner key that is shorter than a bucketID with zeros.
 func ParseOwnerKey(owner []byte) (bucket BucketID, key string) {
 	n := copy(bucket[:], owner)

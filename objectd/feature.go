@@ -3,7 +3,6 @@ package objectd
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"catena/chain"
@@ -13,7 +12,7 @@ import (
 	"catena/objectd/vfs"
 )
 
-// Older releases cannot read rows that need chain.FeatureVersions. Two rules protect them:
+// Older releases cannot read rows that need chain.FeatureVersions or chain.FeatureCoding. Two rules protect them:
 //
 //   - A head orders no entry with such rows while its map has a lower level.
 //   - No replica stores such rows before Config.MarkFeature has succeeded for its disk. This depends on the rows and not on the
@@ -30,12 +29,16 @@ var errFeatureLevel = errors.New("the command needs a higher feature level than 
 // Evaluate implements index.Machine.
 func (m reloader) Evaluate(cmd index.Command, read index.ReadSet, at index.Position) index.Evaluation {
 	v := m.Machine.Evaluate(cmd, read, at)
-	if v.Entry == nil || !tablet.NeedsVersions(v.Entry.Body) {
+	if v.Entry == nil {
+		return v
+	}
+	needed := tablet.NeededFeature(v.Entry.Body)
+	if needed == 0 {
 		return v
 	}
 	err := errFeatureLevel
-	if n := m.r.node; n.Map().Feature >= chain.FeatureVersions {
-		err = n.markFeature(m.r.disk, levelToMark(cmd, n.Map().Feature))
+	if n := m.r.node; n.Map().Feature >= needed {
+		err = n.markFeature(m.r.disk, levelToMark(cmd, needed, n.Map().Feature))
 	}
 	if err != nil {
 		return index.Evaluation{Answer: withheld{err}}
@@ -45,11 +48,11 @@ func (m reloader) Evaluate(cmd index.Command, read index.ReadSet, at index.Posit
 
 // levelToMark returns the level that the head's disk must have before it orders a command with such rows. System keys hold accounts
 // and policies, which an older release would ignore. Other keys do not wait for a second mark, so that a full disk can delete them.
-func levelToMark(cmd index.Command, active uint32) uint32 {
+func levelToMark(cmd index.Command, needed, active uint32) uint32 {
 	if c, ok := cmd.(*tablet.Command); ok && c.Bucket.IsZero() && active >= chain.FeatureAccounts {
 		return active
 	}
-	return chain.FeatureVersions
+	return needed
 }
 
 // markFeature calls Config.MarkFeature unless that has succeeded before. A permanent error fails the disk.
@@ -74,22 +77,24 @@ func isTemporary(err error) bool {
 	return errors.Is(err, store.ErrFull) || vfs.IsNoSpace(err) || vfs.IsNoDescriptor(err) || vfs.IsInaccessible(err)
 }
 
-// storesVersions reports whether an effect writes rows that need chain.FeatureVersions.
-func storesVersions(effect index.Effect) bool {
+// neededFeature returns the feature level of the rows that an effect writes, or 0.
+func neededFeature(effect index.Effect) (level uint32) {
 	switch e := effect.(type) {
 	case index.PersistEntry:
-		return tablet.NeedsVersions(e.Entry.Body)
+		return tablet.NeededFeature(e.Entry.Body)
 	case index.InstallPage:
-		return slices.ContainsFunc(e.Page.Rows, func(r index.Row) bool { return tablet.NeedsVersions(r.Value) })
+		for _, r := range e.Page.Rows {
+			level = max(level, tablet.NeededFeature(r.Value))
+		}
 	}
-	return false
+	return level
 }
 
 // awaitMark waits until the disk is marked, as a write waits for space. If the disk fails or the node stops first, it ends the
 // replica and returns false.
-func (r *indexReplica) awaitMark() bool {
+func (r *indexReplica) awaitMark(level uint32) bool {
 	for first := true; ; first = false {
-		err := r.node.markFeature(r.disk, chain.FeatureVersions)
+		err := r.node.markFeature(r.disk, level)
 		if err == nil {
 			return true
 		}

@@ -66,6 +66,21 @@ func setBucket(t *testing.T, n *Node, generation uint64, v tablet.Versioning) er
 	return err
 }
 
+func TestHeadOrdersCodedRowsOnlyAtTheirLevel(t *testing.T) {
+	for _, level := range []uint32{chain.FeatureCoding - 1, chain.FeatureCoding} {
+		synctest.Test(t, func(t *testing.T) {
+			h, marks := twoAtLevel(t, level)
+			require.NoError(t, setBucket(t, h.node, 1, tablet.Unversioned))
+			_, err := h.node.Propose(t.Context(), indexChain, on(0), &tablet.Command{
+				Op: chain.OpID{3}, Tablet: 1, Generation: 1, Bucket: chain.BucketID{1}, BucketGen: 1, Key: "k", ObservedTime: order(t, h.node, on(0), 1).Time,
+				Action: &tablet.PutObject{Object: tablet.Object{Meta: tablet.Meta{Code: chain.DefaultCode}}},
+			})
+			require.Equal(t, level < chain.FeatureCoding, chain.IsRefusal(err, chain.RefusedNotReady), "%v", err)
+			require.Equal(t, level == chain.FeatureCoding, len(marks.disks()) == 2)
+		})
+	}
+}
+
 func TestHeadStaysWithinTheLevelOfItsMap(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h, marks := twoAtLevel(t, chain.FeatureVersions-1)
@@ -122,9 +137,9 @@ func TestSnapshotWithVersionsNeedsTheMark(t *testing.T) {
 			return index.InstallPage{Page: page}
 		}
 		require.NoError(t, setBucket(t, h.node, 1, tablet.Unversioned))
-		require.False(t, storesVersions(install()))
+		require.Zero(t, neededFeature(install()))
 		require.NoError(t, setBucket(t, h.node, 2, tablet.VersioningEnabled))
-		require.True(t, storesVersions(install()))
+		require.EqualValues(t, chain.FeatureVersions, neededFeature(install()))
 	})
 }
 

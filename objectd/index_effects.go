@@ -51,7 +51,7 @@ func leadingApplies(effects []index.Effect) (applies []index.Apply) {
 
 // do executes any effect but Apply.
 func (r *indexReplica) do(effect index.Effect) {
-	if storesVersions(effect) && !r.awaitMark() {
+	if level := neededFeature(effect); level > 0 && !r.awaitMark(level) {
 		return
 	}
 	st := r.disk.st

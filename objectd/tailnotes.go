@@ -84,7 +84,7 @@ func (t *tailNotes) expire(before chain.Instant) {
 
 func (t *tailNotes) setHeld(items []tablet.ReleaseItem, since chain.Instant) {
 	for i := range items {
-		renewed, ok := t.holds[items[i].Release.Layout.Content()]
+		renewed, ok := t.holds[items[i].Release.Content()]
 		items[i].Held = t.tailSince > since || ok && renewed > since
 	}
 }

@@ -60,7 +60,8 @@ func copyOf(req *edge.Request) (c objects.Copy, err error) {
 			return c, err
 		}
 	}
-	c.Meta.ACL, c.ReplaceRedirect = string(permitOf(req).ACL()), true // neither is ever copied
+	c.Meta.ACL, c.ReplaceRedirect = string(permitOf(req).ACL()), true // these and the class are never copied
+	c.Meta.StorageClass = req.Header.Get("x-amz-storage-class")
 	if c.Meta.Headers.WebsiteRedirect, err = redirectOf(req); err != nil {
 		return c, err
 	}

@@ -65,9 +65,9 @@ func checkValue(name, value string, defaults, unimplemented []string) error {
 
 func checkStorageClass(value string) error {
 	switch value {
-	case "STANDARD":
+	case "STANDARD", "STANDARD_IA":
 		return nil
-	case "REDUCED_REDUNDANCY", "STANDARD_IA", "ONEZONE_IA", "INTELLIGENT_TIERING", "GLACIER", "DEEP_ARCHIVE",
+	case "REDUCED_REDUNDANCY", "ONEZONE_IA", "INTELLIGENT_TIERING", "GLACIER", "DEEP_ARCHIVE",
 		"OUTPOSTS", "GLACIER_IR", "SNOW", "EXPRESS_ONEZONE", "FSX_OPENZFS", "FSX_ONTAP":
 		return unimplementedHeader("x-amz-storage-class")
 	}

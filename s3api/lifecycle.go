@@ -17,7 +17,7 @@ import (
 	"catena/s3api/s3xml"
 )
 
-// transitionMinimumHeader has no effect without transitions. It is stored because Terraform waits until it reads it back.
+// transitionMinimumHeader has no effect, because no object below chain.MinCoded is moved. It is stored because Terraform waits until it reads it back.
 const (
 	transitionMinimumHeader  = "x-amz-transition-default-minimum-object-size"
 	defaultTransitionMinimum = "all_storage_classes_128K"
@@ -73,7 +73,8 @@ func (a *API) deleteLifecycle(ctx context.Context, req *edge.Request) (*edge.Res
 
 // setLifecycle stores value, which encodes rules, and updates the cache.
 func (a *API) setLifecycle(ctx context.Context, req *edge.Request, value []byte, rules []lifecycle.Rule) error {
-	if err := a.backend.PutSetting(ctx, objects.PutSetting{Bucket: req.Bucket, Name: lifecycle.SettingName, Value: value}); err != nil {
+	put := objects.PutSetting{Bucket: req.Bucket, Name: lifecycle.SettingName, Value: value, NeedsCode: lifecycle.HasTransitions(rules)}
+	if err := a.backend.PutSetting(ctx, put); err != nil {
 		a.rules.forget(req.Bucket) // the outcome may be unknown
 		return backendError(req, err)
 	}

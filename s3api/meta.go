@@ -36,6 +36,7 @@ func (a *API) metaOf(req *edge.Request) (objects.Meta, error) {
 // headerMeta is like metaOf, but leaves out owner, ACL, tags and lock.
 func headerMeta(req *edge.Request) (objects.Meta, error) {
 	m := objects.Meta{
+		StorageClass: req.Header.Get("x-amz-storage-class"),
 		Headers: objects.Headers{
 			ContentType:        req.Header.Joined("content-type"),
 			ContentEncoding:    body.StripAWSChunked(req.Header.Joined("content-encoding")),

@@ -60,6 +60,14 @@ func ruleSchema(v *codec.Visitor, r *Rule) {
 	codec.Int(v, 9, &r.NoncurrentDays)
 	codec.Int(v, 10, &r.NewerNoncurrent)
 	codec.Int(v, 11, &r.AbortDays)
+	codec.Optional(v, 12, &r.Transition, transitionSchema)
+	codec.Optional(v, 13, &r.NoncurrentTransition, transitionSchema)
+}
+
+func transitionSchema(v *codec.Visitor, t *Transition) {
+	codec.Int(v, 1, &t.Days)
+	codec.Int(v, 2, &t.Date)
+	codec.Int(v, 3, &t.NewerNoncurrent)
 }
 
 func filterSchema(v *codec.Visitor, f *Filter) {

@@ -53,3 +53,25 @@ func (r *Rule) due(v *Version, day Day) (t int64, ok bool) {
 	}
 	return r.Date, true
 }
+
+// IsTransitionDue reports whether a rule has moved a version to the coded class by now. Its target is Current or Noncurrent.
+func IsTransitionDue(rules []Rule, v *Version, day Day, now int64) bool {
+	for i := range rules {
+		r := &rules[i]
+		t := r.Transition
+		if v.Target == Noncurrent {
+			t = r.NoncurrentTransition
+		}
+		if r.Enabled && t != nil && t.isDue(v, day, now) && r.Filter.matches(v) && r.And.matches(v) {
+			return true
+		}
+	}
+	return false
+}
+
+func (t *Transition) isDue(v *Version, day Day, now int64) bool {
+	if t.Date > 0 {
+		return t.Date <= now
+	}
+	return day.after(v.Since, t.Days) <= now && v.Newer >= t.NewerNoncurrent
+}

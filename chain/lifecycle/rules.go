@@ -36,6 +36,19 @@ type Rule struct {
 	NoncurrentDays, NewerNoncurrent int64
 	// AbortDays aborts an upload at that age.
 	AbortDays int64
+	// Transition moves the current version to the coded storage class, and NoncurrentTransition the others.
+	Transition, NoncurrentTransition *Transition
+}
+
+// Transition defines when a version moves to the coded storage class. Its fields work like those of an expiry, but Days may be 0.
+type Transition struct {
+	// Date is only for the current version, and NewerNoncurrent only for the others.
+	Days, Date, NewerNoncurrent int64
+}
+
+// HasTransitions reports whether any rule has a transition.
+func HasTransitions(rules []Rule) bool {
+	return slices.ContainsFunc(rules, func(r Rule) bool { return r.Transition != nil || r.NoncurrentTransition != nil })
 }
 
 // Filter is a set of conditions that must all hold. Nil fields are absent.
@@ -117,25 +130,37 @@ func (r *Rule) targets() (t Target) {
 	return t
 }
 
+// concerns returns what the rule can expire or move to another class.
+func (r *Rule) concerns() Target {
+	t := r.targets()
+	if r.Enabled && r.Transition != nil {
+		t |= Current
+	}
+	if r.Enabled && r.NoncurrentTransition != nil {
+		t |= Noncurrent
+	}
+	return t
+}
+
 // Scope is a range of keys with the rules that can apply to them.
 type Scope struct {
 	Prefix string
 	Rules  []Rule
-	// Targets is what the rules can expire. UsesTags reports whether any of them depends on tags.
+	// Targets is what the rules can expire or move. UsesTags reports whether any of them depends on tags.
 	Targets  Target
 	UsesTags bool
 }
 
-// Scopes returns the ranges in which an enabled rule can expire one of the targets. They are disjoint and in the order of keys.
+// Scopes returns the ranges in which an enabled rule can expire or move one of the targets. They are disjoint and in the order of keys.
 func Scopes(rules []Rule, targets Target) (scopes []Scope) {
-	rules = slices.DeleteFunc(slices.Clone(rules), func(r Rule) bool { return r.targets()&targets == 0 })
+	rules = slices.DeleteFunc(slices.Clone(rules), func(r Rule) bool { return r.concerns()&targets == 0 })
 	slices.SortStableFunc(rules, func(a, b Rule) int { return strings.Compare(a.prefix(), b.prefix()) })
 	for _, r := range rules {
 		if len(scopes) == 0 || !strings.HasPrefix(r.prefix(), scopes[len(scopes)-1].Prefix) {
 			scopes = append(scopes, Scope{Prefix: r.prefix()})
 		}
 		s := &scopes[len(scopes)-1]
-		s.Rules, s.Targets, s.UsesTags = append(s.Rules, r), s.Targets|r.targets(), s.UsesTags || r.hasTags()
+		s.Rules, s.Targets, s.UsesTags = append(s.Rules, r), s.Targets|r.concerns(), s.UsesTags || r.hasTags()
 	}
 	return scopes
 }

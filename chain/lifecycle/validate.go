@@ -60,7 +60,8 @@ func (c *Config) Validate() error {
 	ids := map[string]bool{}
 	for i := range c.Rules {
 		r := &c.Rules[i]
-		for _, err := range []*Error{checkID(r.ID, ids), r.Filter.check(), r.And.check(), r.checkActions(), r.checkCombination()} {
+		for _, err := range []*Error{checkID(r.ID, ids), r.Filter.check(), r.And.check(), r.checkActions(), r.checkCombination(),
+			r.Transition.check(Current), r.NoncurrentTransition.check(Noncurrent)} {
 			if err != nil {
 				err.Rule = i + 1
 				return err
@@ -117,8 +118,24 @@ func (r *Rule) checkActions() *Error {
 		return invalid(Malformed, "Expiration can have only one of Days, Date and ExpiredObjectDeleteMarker")
 	case r.NewerNoncurrent > 0 && r.NoncurrentDays == 0:
 		return invalid(Malformed, "NewerNoncurrentVersions needs NoncurrentDays")
-	case max(r.Days, r.Date, r.NoncurrentDays, r.AbortDays) == 0 && r.ExpiredMarkers == nil:
+	case max(r.Days, r.Date, r.NoncurrentDays, r.AbortDays) == 0 && r.ExpiredMarkers == nil && r.Transition == nil && r.NoncurrentTransition == nil:
 		return invalid(BadCombination, "a rule needs at least one action")
+	}
+	return nil
+}
+
+func (t *Transition) check(of Target) *Error {
+	switch {
+	case t == nil:
+		return nil
+	case t.Days < 0 || t.Days > maxDays:
+		return invalid(BadValue, "the days of a transition must be a 32-bit integer that is not negative")
+	case t.Date < 0 || t.Date != RealDay.Start(t.Date):
+		return invalid(BadValue, "Date must be at midnight UTC")
+	case t.NewerNoncurrent < 0 || t.NewerNoncurrent > MaxNewerNoncurrent:
+		return invalid(BadValue, "NewerNoncurrentVersions must be between 1 and 100")
+	case t.Date > 0 && (t.Days > 0 || of == Noncurrent), t.NewerNoncurrent > 0 && of == Current:
+		return invalid(Malformed, "a transition has elements that exclude each other")
 	}
 	return nil
 }

@@ -281,8 +281,8 @@ func (x *auditor) checkUsage(value []byte) error {
 		}
 		x.scan(lo, hi, func(_, value []byte) bool {
 			x.budget--
-			if o, err := dec.decode(value); err == nil {
-				sum.Add(usageOf(version{&Object{Size: o.Size, DeleteMarker: o.DeleteMarker}, kind == kindCurrent}, 1))
+			if _, err := dec.decode(value); err == nil {
+				sum.Add(usageOf(version{&dec.last, kind == kindCurrent}, 1))
 			}
 			return true
 		})

@@ -28,6 +28,10 @@ func (c *Command) checkAction() string {
 		return first(c.checkUserKey(), checkVersionID(a.Version))
 	case *UpdateObject:
 		return first(c.checkUserKey(), a.check())
+	case *SetCode:
+		return first(c.checkUserKey(), checkVersionID(a.Version), checkCode(a.Code))
+	case *Convert:
+		return first(c.checkUserKey(), a.check(c))
 	case *SetSetting:
 		return first(c.checkSystemKey(), a.check())
 	case *SetIdentities:
@@ -106,7 +110,7 @@ func (m *Meta) check() string {
 	if len(m.Encryption) > maxBlob || len(m.ACL) > maxBlob {
 		return "encryption or ACL is too long"
 	}
-	return first(m.Lock.check(), checkLen(m.Owner, maxName), checkLen(m.StorageClass, maxName), checkPairs(m.Headers), checkPairs(m.User), checkPairs(m.Tags))
+	return first(m.Lock.check(), checkCode(m.Code), checkLen(m.Owner, maxName), checkLen(m.StorageClass, maxName), checkPairs(m.Headers), checkPairs(m.User), checkPairs(m.Tags))
 }
 
 func (o *Object) check() string {
@@ -188,14 +192,18 @@ func (c *Command) checkExtents(es []Extent, size int64) string {
 
 // checkParts checks that a copied multipart object lists each part once.
 func (a *PutObject) checkParts() string {
-	n := len(a.Object.PartSizes)
-	if a.Manifest != nil {
-		n += len(a.Manifest.Parts)
-	}
-	if n != int(a.Object.Parts) {
+	if countParts(a.Object.PartSizes, a.Manifest) != int(a.Object.Parts) {
 		return "wrong number of parts"
 	}
 	return ""
+}
+
+// countParts returns the number of parts in a row and its manifest, which may be nil.
+func countParts(inRow []PartSize, m *Manifest) int {
+	if m == nil {
+		return len(inRow)
+	}
+	return len(inRow) + len(m.Parts)
 }
 
 func (a *DeleteMany) check(key string) string {
@@ -273,7 +281,7 @@ func (a *SetRecord) check() string {
 	if r.ID.IsZero() || r.State != RecordActive && r.State != RecordDeleting || r.Generation <= a.Old.Generation || len(r.Settings) > maxBlob {
 		return "invalid record"
 	}
-	return first(checkLen(r.Owner, maxName), checkLen(r.Region, maxName), r.Lock.check(r.Versioning))
+	return first(checkLen(r.Owner, maxName), checkLen(r.Region, maxName), r.Lock.check(r.Versioning), r.Coding.check())
 }
 
 func (a *SetBucket) check(c *Command) string {

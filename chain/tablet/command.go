@@ -59,7 +59,7 @@ func (c *Command) Owner() []byte { return chain.OwnerKey(c.Bucket, c.Key) }
 // deletes that add no marker, aborts, releases, locks and small settings.
 func (c *Command) Creates() bool {
 	switch a := c.Action.(type) {
-	case *PutObject, *PutPart, *CreateUpload:
+	case *PutObject, *PutPart, *CreateUpload, *Convert:
 		return true
 	case *SetRecord:
 		return a.New != nil && a.Old == RecordVersion{}
@@ -93,7 +93,7 @@ const smallAccessSetting = 64 << 10
 // smallACL is the size of the largest ACL that a full store accepts. It must be possible to make an object private.
 const smallACL = 128
 
-// Action is the operation of a command: one of the pointer types below.
+// Action is the operation of a command: one of the pointer types below, or in convert.go.
 type Action interface{ isAction() }
 
 // Condition is a precondition, evaluated when the write is ordered. The zero value always holds.
@@ -118,7 +118,7 @@ type Condition struct {
 type (
 	// PutObject writes the current version. Object.Layout describes where the bytes are. For an inline
 	// layout, they are in Bytes, and Layout.Blob is a new blob. For a manifest layout, the extents
-	// are in Manifest. The head sets Rev, VersionID and, if it is zero, Modified.
+	// are in Manifest. The head sets Rev, VersionID, Unconverted and, if it is zero, Modified.
 	PutObject struct {
 		Object Object
 		// Manifest contains the extents of a manifest layout, and the parts of an object with more

@@ -21,9 +21,7 @@ const fullEntry = maxBody / 2
 func encodeRows(r *Rows) []byte {
 	e := newValue()
 	e.B = slices.Grow(e.B, r.sizeHint())
-	if r.needsVersions() {
-		e.require(flagVersions)
-	}
+	e.require(r.incompatibleFlags())
 	for i := range r.Puts {
 		p := &r.Puts[i]
 		e.msg(1, func(e *enc) {

@@ -13,6 +13,9 @@ func (x *eval) putObject(a *PutObject) Answer {
 		return Answer{Status: s}
 	}
 	o := a.Object
+	if o.Unconverted = 0; !blobConforms(o.Meta.Code, &o.Layout, a.Manifest, o.PartSizes) {
+		o.Unconverted = o.Size
+	}
 	ans := x.write(&o, old)
 	if ans.Status == StatusOK {
 		x.writeBytes(&o.Layout, a.Manifest, a.Bytes)
@@ -75,7 +78,8 @@ func (x *eval) createUpload(a *CreateUpload) Answer {
 }
 
 func (x *eval) putPart(a *PutPart) Answer {
-	if x.get(uploadKey(x.c.Bucket, x.c.Key, a.Upload)) == nil {
+	up := load(x, uploadKey(x.c.Bucket, x.c.Key, a.Upload), decUpload)
+	if up == nil {
 		return Answer{Status: NoSuchUpload}
 	}
 	key := partKey(x.c.Bucket, x.c.Key, a.Upload, a.Part.Number)
@@ -83,6 +87,7 @@ func (x *eval) putPart(a *PutPart) Answer {
 		x.drop(x.c.Key, &old.Layout)
 	}
 	p := a.Part
+	p.Unconverted = !blobConforms(up.Meta.Code, &p.Layout, a.Manifest, nil)
 	if p.Modified == 0 {
 		p.Modified = x.wall
 	}
@@ -150,6 +155,7 @@ func (x *eval) complete(a *Complete) Answer {
 		o.PartSizes = manifest.Parts
 	}
 	o.Layout = Layout{Kind: LayoutUpload, Upload: a.Upload}
+	o.Meta.Code, o.Unconverted = up.Meta.Code, unconvertedBytes(manifest, have)
 	ans := x.write(&o, old)
 	if ans.Status != StatusOK {
 		return ans
@@ -202,6 +208,16 @@ func listParts(up *Upload, named []NamedPart, have map[uint32]*Part) (m *Manifes
 		size += p.Size
 	}
 	return m, size, 0
+}
+
+// unconvertedBytes returns Object.Unconverted for the parts that a manifest lists.
+func unconvertedBytes(m *Manifest, have map[uint32]*Part) (n int64) {
+	for _, p := range m.Parts {
+		if n > 0 || have[p.Number].Unconverted {
+			n += p.Size
+		}
+	}
+	return n
 }
 
 func (x *eval) abort(a *Abort) Answer {

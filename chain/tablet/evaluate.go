@@ -164,6 +164,10 @@ func (x *eval) action() Answer {
 		return x.deleteObject(a)
 	case *UpdateObject:
 		return x.updateObject(a)
+	case *SetCode:
+		return x.setCode(a)
+	case *Convert:
+		return x.convert(a)
 	case *CountUsage:
 		return x.countUsage()
 	case *SetIdentities:

@@ -201,15 +201,29 @@ func (x *eval) roleOf(key string, v version) Role {
 	return RoleLatestMarker
 }
 
+// versionToUpdate returns the version of the command's key with an id, or the current one if id is empty.
+func (x *eval) versionToUpdate(id string) version {
+	if id == "" {
+		return version{x.current(x.c.Key), true}
+	}
+	return findVersion(x, x.c.Bucket, x.c.Key, id)
+}
+
+// changeStorage replaces v with next, which differs only in how it is stored.
+func (x *eval) changeStorage(v version, next *Object) {
+	row := x.rowOf(x.c.Key, v)
+	next.LayoutGen++
+	x.account(row, v, -1)
+	x.account(row, version{next, v.isCurrent}, 1)
+	x.put(row, encObject(next))
+}
+
 // updateObject changes the tags or the lock of a version in place.
 func (x *eval) updateObject(a *UpdateObject) Answer {
 	if (a.Retention != nil || a.Hold != HoldUnset) && !x.bucket.Lock.Enabled {
 		return Answer{Status: NoObjectLock}
 	}
-	v := version{x.current(x.c.Key), true}
-	if a.Version != "" {
-		v = findVersion(x, x.c.Bucket, x.c.Key, a.Version)
-	}
+	v := x.versionToUpdate(a.Version)
 	switch {
 	case v.Object == nil:
 		return Answer{Status: NotFound}

@@ -40,6 +40,8 @@ type ExpiredResult struct {
 	// Deletes must be applied in order.
 	Deletes []DeleteKey
 	Uploads []ExpiredUpload
+	// Transitions has the versions that are due for a SetCode.
+	Transitions []NamedVersion
 	// Scanned is the number of rows that were examined, and Locked the number of versions that are due but locked.
 	Scanned, Locked int64
 	More            bool
@@ -185,12 +187,15 @@ func (s *expiryScan) version(scope *lifecycle.Scope, h *history, row *historyRow
 	switch {
 	case isCurrent:
 		v.Target = lifecycle.Current
-		s.expire(scope, &v, RoleCurrent, value)
+		if !s.expire(scope, &v, RoleCurrent, value) {
+			s.transition(scope, &v, value)
+		}
 	case newer.Key == key && newer.Rev != 0:
 		v.Target, v.Since, v.Newer = lifecycle.Noncurrent, newer.Modified, newer.Kept
 		s.at.Kept = newer.Kept
 		if !s.expire(scope, &v, RoleNoncurrent, value) && !o.DeleteMarker {
 			s.at.Kept++
+			s.transition(scope, &v, value)
 		}
 	default:
 		if value = bytes.Clone(value); !s.hasOlder(h) {
@@ -249,6 +254,18 @@ func (s *expiryScan) expire(scope *lifecycle.Scope, v *lifecycle.Version, role R
 	s.room.take(v.Key)
 	s.out.Deletes = append(s.out.Deletes, d)
 	return true
+}
+
+// transition adds a replicated version to the page if it is due to be coded. It leaves out small ones, which would stay replicated.
+func (s *expiryScan) transition(scope *lifecycle.Scope, v *lifecycle.Version, row []byte) {
+	if v.Size < chain.MinCoded || !lifecycle.IsTransitionDue(scope.Rules, v, s.day, s.now) {
+		return
+	}
+	o, err := decObject(row)
+	if s.x.fail(err); o.Meta.Code.IsZero() {
+		s.room.take(v.Key)
+		s.out.Transitions = append(s.out.Transitions, NamedVersion{Key: v.Key, VersionID: o.VersionID, Rev: o.Rev})
+	}
 }
 
 // uploads scans the uploads of a scope from the cursor.

@@ -1,17 +1,41 @@
 package tablet
 
-import "slices"
+import (
+	"slices"
 
-// NeedsVersions reports whether the value of a row, or the body of an entry, needs chain.FeatureVersions. It reads only the header.
-func NeedsVersions(value []byte) bool {
-	// No compatible flag is defined, so the incompatible ones begin at the third byte.
-	return len(value) > 2 && value[2]&flagVersions != 0
+	"catena/chain"
+)
+
+// NeededFeature returns the feature level that the value of a row, or the body of an entry, needs. It returns 0 if every release can
+// read it. It reads only the header.
+func NeededFeature(value []byte) uint32 {
+	switch flags := incompatibleFlags(value); {
+	case flags&flagCoded != 0:
+		return chain.FeatureCoding
+	case flags&flagVersions != 0:
+		return chain.FeatureVersions
+	}
+	return 0
 }
 
-// needsVersions reports whether a release without versions could not apply the rows.
-func (r *Rows) needsVersions() bool {
-	return slices.ContainsFunc(r.Puts, func(p Put) bool { return NeedsVersions(p.Value) || isVersionsKind(p.Key) }) ||
-		slices.ContainsFunc(r.Deletes, isVersionsKind)
+func incompatibleFlags(value []byte) byte {
+	if len(value) <= 2 {
+		return 0
+	}
+	return value[2] // no compatible flag is defined, so the incompatible ones begin at the third byte
+}
+
+// incompatibleFlags returns the flags that a release must know to apply the rows.
+func (r *Rows) incompatibleFlags() (flags byte) {
+	for _, p := range r.Puts {
+		if flags |= incompatibleFlags(p.Value); isVersionsKind(p.Key) {
+			flags |= flagVersions
+		}
+	}
+	if slices.ContainsFunc(r.Deletes, isVersionsKind) {
+		flags |= flagVersions
+	}
+	return flags
 }
 
 // isVersionsKind reports whether a row is of a kind that a release without versions never writes.

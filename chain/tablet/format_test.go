@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -157,7 +158,33 @@ func goldens() (out []goldenLine) {
 	add("lookup key", lookupKey(tid(5), key, NullVersion))
 	add("usage key", usageKey(tid(5)))
 	add("setting key", settingKey("bucket/name", "tags"))
-	return append(out, flaggedGoldens()...)
+	return slices.Concat(out, flaggedGoldens(), codedGoldens())
+}
+
+// codedGoldens returns a sample of each value that a release without erasure coding must refuse. Each has one reason for that.
+func codedGoldens() []goldenLine {
+	code := chain.DefaultCode
+	extents := []Extent{{Chain: 1, Chunk: chain.ChunkID{Blob: tid(1)}, Length: 8 << 20, Code: code, ShardSize: 2 << 20}}
+	layout, m := Layout{Kind: LayoutExtents, Extents: extents}, Manifest{Extents: extents}
+	usage := Usage{Coding: CodingUsage{Tally{1, 2}, Tally{3, 4}, Tally{5, 6}, Tally{7, 8}}}
+	convert := &Convert{Version: NullVersion, Rev: 1, LayoutGen: 2, Part: 3, Size: 8 << 20, Layout: Layout{Kind: LayoutManifest, Blob: tid(1)}, Manifest: &m}
+	return []goldenLine{
+		{"object with a code", encObject(&Object{Meta: Meta{Code: code}})},
+		{"object with coded extents", encObject(&Object{Layout: layout})},
+		{"unconverted object", encObject(&Object{Unconverted: 1 << 20})},
+		{"upload with a code", encUpload(&Upload{Meta: Meta{Code: code}})},
+		{"coded part", encPart(&Part{Layout: layout})},
+		{"unconverted part", encPart(&Part{Unconverted: true})},
+		{"coded manifest", encManifest(&m)},
+		{"coded release", encRelease(&Release{Layout: layout})},
+		{"release of a part", encRelease(&Release{PartOf: tid(6)})},
+		{"record with coding", encRecord(&Record{Coding: BucketCoding{Code: code, Default: DefaultReplicated}})},
+		{"usage with coding", encUsageRow(&usageRow{Usage: usage})},
+		{"entry with a coded row", encodeRows(&Rows{Puts: []Put{{Key: manifestKey(tid(5), "k", tid(1)), Value: encManifest(&m)}}})},
+		{"command with coded extents", EncodeCommand(sampleCommand(&PutPart{Manifest: &m}))},
+		{"command to set a code", EncodeCommand(sampleCommand(&SetCode{Version: NullVersion, IfRev: 1, Code: code}))},
+		{"command to convert", EncodeCommand(sampleCommand(convert))},
+	}
 }
 
 // flaggedGoldens returns a sample of each value that a release without versions must refuse.
@@ -171,7 +198,7 @@ func flaggedGoldens() []goldenLine {
 		{"locked null value", encObject(&Object{VersionID: NullVersion, Meta: Meta{Lock: lock}})},
 		{"locked upload value", encUpload(&Upload{Meta: Meta{Lock: lock}})},
 		{"lookup value", encLookup(lookup{300})},
-		{"usage value", encUsageRow(&usageRow{Usage: Usage{1, 2, 3, 4, 5}, next: []byte("n"), tablet: 6, generation: 7})},
+		{"usage value", encUsageRow(&usageRow{Usage: Usage{1, 2, 3, 4, 5, CodingUsage{}}, next: []byte("n"), tablet: 6, generation: 7})},
 		{"setting value", encSetting(&Setting{Rev: 300, Value: []byte("v")})},
 		{"versioned record value", encRecord(&rec)},
 		{"versioned bucket value", encBucketRow(&row)},
@@ -180,11 +207,16 @@ func flaggedGoldens() []goldenLine {
 	}
 }
 
-func TestOnlyValuesWithVersionsAreFlagged(t *testing.T) {
-	all := goldens()
-	for i, g := range all {
+func TestValuesNeedOnlyTheFeaturesThatTheyUse(t *testing.T) {
+	needed := map[string]uint32{}
+	for level, samples := range map[uint32][]goldenLine{chain.FeatureVersions: flaggedGoldens(), chain.FeatureCoding: codedGoldens()} {
+		for _, g := range samples {
+			needed[g.name] = level
+		}
+	}
+	for _, g := range goldens() {
 		if !strings.HasSuffix(g.name, " key") {
-			require.Equal(t, i >= len(all)-len(flaggedGoldens()), g.bytes[2] == flagVersions, g.name)
+			require.Equal(t, needed[g.name], NeededFeature(g.bytes), g.name)
 		}
 	}
 }
@@ -280,7 +312,7 @@ func TestETagForms(t *testing.T) {
 func TestUnknownFormatsStopTheReplica(t *testing.T) {
 	o := sampleObject()
 	good := encObject(&o)
-	flagged := append([]byte{formatVersion, 0, 2}, good[3:]...)
+	flagged := append([]byte{formatVersion, 0, 0x40}, good[3:]...)
 	body := func(key, value []byte) []byte {
 		return encodeRows(&Rows{Puts: []Put{{Key: key, Value: value}}})
 	}
@@ -292,7 +324,7 @@ func TestUnknownFormatsStopTheReplica(t *testing.T) {
 		"unknown kind":                  body([]byte{0x60, 1, 2, 3}, good),
 		"payload in another row":        encodeRows(&Rows{Puts: []Put{{Key: currentKey(tid(5), "k"), Payload: true}}}),
 		"body without payload":          body(bodyKey(tid(5), "k", tid(1)), good),
-		"entry with a flag":             append([]byte{formatVersion, 0, 2}, body(currentKey(tid(5), "k"), good)[3:]...),
+		"entry with a flag":             append([]byte{formatVersion, 0, 0x40}, body(currentKey(tid(5), "k"), good)[3:]...),
 		"delete of an unknown kind":     encodeRows(&Rows{Deletes: [][]byte{{0xEE}}}),
 		"nothing":                       {},
 	} {
@@ -308,9 +340,9 @@ func TestUnknownFormatsStopTheReplica(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, o.ETag, got.ETag)
 	layout := newValue()
-	layout.msg(9, func(e *enc) { e.Uint(1, uint64(LayoutCoded)) })
+	layout.msg(9, func(e *enc) { e.Uint(1, uint64(LayoutUpload+1)) })
 	_, err = decObject(layout.B)
-	require.Error(t, err, "a reserved layout")
+	require.Error(t, err, "an unknown layout")
 }
 
 func TestKeyOrder(t *testing.T) {

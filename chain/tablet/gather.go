@@ -100,10 +100,11 @@ func (x *gatherer) readFor(c *Command) {
 	case *DeleteMany:
 		x.readForDeletes(c.Bucket, a.Keys)
 	case *UpdateObject:
-		x.get(currentKey(c.Bucket, c.Key))
-		if a.Version != "" {
-			x.readVersion(c.Bucket, c.Key, a.Version)
-		}
+		x.readForUpdate(c, a.Version)
+	case *SetCode:
+		x.readForUpdate(c, a.Version)
+	case *Convert:
+		x.readForConvert(c, a)
 	case *CountUsage:
 		x.read.counted = x.count(c.Bucket)
 	case *CreateUpload:

@@ -3,6 +3,7 @@ package tablet
 import (
 	"strings"
 
+	"catena/chain"
 	"catena/chain/codec"
 )
 
@@ -26,6 +27,8 @@ type listDecoder struct {
 	owner string
 	// versionID is the id in the last row, if it has one.
 	versionID []byte
+	// last has the rev of the last row, and the fields on which its usage and its storage class depend.
+	last Object
 }
 
 // listBlock is the number of objects that a listDecoder allocates at once.
@@ -39,7 +42,12 @@ func (d *listDecoder) decode(row []byte) (*ListedObject, error) {
 	}
 	o := &d.free[0]
 	d.free = d.free[1:]
-	return o, decodeValue("object row", row, MaxValue, func(f codec.Field) error { return d.field(o, &f) })
+	last := &d.last
+	last.Rev, last.Unconverted, last.Meta.Code = 0, 0, chain.Code{}
+	err := decodeValue("object row", row, MaxValue, func(f codec.Field) error { return d.field(o, &f) })
+	last.Size, last.DeleteMarker, last.Meta.StorageClass = o.Size, o.DeleteMarker, o.StorageClass
+	o.StorageClass = last.StorageClass()
+	return o, err
 }
 
 // decodeVersion is like decode, and also returns the version id.
@@ -54,6 +62,8 @@ func (d *listDecoder) decodeVersion(row []byte) (o *ListedObject, id string, err
 // field is like Object.field.
 func (d *listDecoder) field(o *ListedObject, f *codec.Field) error {
 	switch f.Num {
+	case 1:
+		return f.Uint(&d.last.Rev)
 	case 2:
 		return f.Raw(&d.versionID, maxName)
 	case 3:
@@ -73,6 +83,8 @@ func (d *listDecoder) field(o *ListedObject, f *codec.Field) error {
 		}
 	case 8:
 		return f.Fields(func(f codec.Field) error { return d.metaField(o, &f) })
+	case 15:
+		return f.Size(&d.last.Unconverted)
 	}
 	return nil
 }
@@ -98,6 +110,8 @@ func (d *listDecoder) metaField(o *ListedObject, f *codec.Field) (err error) {
 		o.Owner = d.owner
 	case 2:
 		err = f.String(&o.StorageClass, maxName)
+	case 10:
+		err = decCode(&d.last.Meta.Code, *f)
 	}
 	return err
 }

@@ -39,7 +39,7 @@ type View struct {
 	Stop func() bool
 }
 
-// Ask is the subject of a query: one of the types below, or AskExpired.
+// Ask is the subject of a query: one of the types below, AskExpired or AskUnconverted.
 type Ask interface{ isAsk() }
 
 type (
@@ -203,6 +203,7 @@ type Result struct {
 	Usage        *Usage
 	Setting      *Setting
 	Expired      *ExpiredResult
+	Unconverted  *UnconvertedResult
 	Identities   []NamedValue
 	Detail       string
 }
@@ -275,7 +276,7 @@ type VersionsResult struct {
 type UploadItem struct {
 	Key string
 	ID  chain.ID128
-	// Upload.Meta contains only Owner and StorageClass.
+	// Upload.Meta contains only Owner, StorageClass and Code.
 	Upload *Upload
 }
 

@@ -30,6 +30,7 @@ func QuerySchema(v *codec.Visitor, q *Query) {
 	codec.Case(v, 33, &q.Ask, askIdentitiesSchema)
 	codec.Case(v, 34, &q.Ask, askHoldSchema)
 	codec.Case(v, 35, &q.Ask, askMarkDamagedSchema)
+	codec.Case(v, 36, &q.Ask, askUnconvertedSchema)
 }
 
 func askObjectSchema(v *codec.Visitor, a *AskObject) {

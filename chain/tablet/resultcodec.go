@@ -27,6 +27,7 @@ func ResultSchema(v *codec.Visitor, r *Result) {
 	visitOptionalRow(v, 21, &r.Setting)
 	codec.Optional(v, 22, &r.Expired, expiredResultSchema)
 	codec.List(v, 23, &r.Identities, namedValueSchema)
+	codec.Optional(v, 24, &r.Unconverted, unconvertedResultSchema)
 }
 
 func responseHeaderSchema(v *codec.Visitor, r *ResponseHeader) {

@@ -43,6 +43,7 @@ func (e *enc) meta(m *Meta) {
 	e.Bytes(7, m.Encryption)
 	e.lock(8, &m.Lock)
 	e.String(9, m.ACL)
+	e.code(10, m.Code)
 }
 
 func decMeta(m *Meta, f codec.Field) error {
@@ -63,6 +64,8 @@ func decMeta(m *Meta, f codec.Field) error {
 		return f.Fields(m.Lock.field)
 	case 9:
 		return f.String(&m.ACL, maxBlob)
+	case 10:
+		return decCode(&m.Code, f)
 	}
 	return nil
 }
@@ -105,9 +108,7 @@ func (e *enc) extents(n codec.Number, es []Extent) {
 			e.Uint(3, uint64(x.Chunk.Ordinal))
 			e.Uint(4, uint64(x.Offset))
 			e.Uint(5, uint64(x.Length))
-			if !x.Code.IsZero() {
-				e.require(flagCoded)
-			}
+			e.requireCodedIf(!x.Code.IsZero())
 			e.Uint(6, uint64(x.Code.K))
 			e.Uint(7, uint64(x.Code.M))
 			e.Uint(8, uint64(x.ShardSize))

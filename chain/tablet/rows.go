@@ -1,6 +1,10 @@
 package tablet
 
-import "catena/chain"
+import (
+	"cmp"
+
+	"catena/chain"
+)
 
 // Limits of rows. Encoders never exceed them, and decoders reject rows that do.
 const (
@@ -132,11 +136,13 @@ type Pair struct{ Name, Value string }
 // Meta is the metadata that the writer sets.
 type Meta struct {
 	Owner        string // the account that owns the object
-	StorageClass string // empty for the default
+	StorageClass string // reserved for classes that are only a name
 	Headers      []Pair // standard headers, canonical names
 	User         []Pair // user metadata, names without prefix
 	Tags         []Pair
 	Lock         Lock
+	// Code is the code that the bytes should have. It is zero for replication.
+	Code chain.Code `json:",omitzero"`
 	// ACL is interpreted by gateways only.
 	ACL string
 	// Encryption is reserved and preserved unchanged.
@@ -168,8 +174,11 @@ type Object struct {
 	Checksums []Checksum
 	Meta      Meta
 	Layout    Layout
-	// LayoutGen increases with each change that affects only the layout.
+	// LayoutGen increases with each change that affects only the layout, a part's layout, or Meta.Code.
 	LayoutGen uint64
+	// Unconverted is the number of bytes at the end of the object that may not be stored in Meta.Code. They begin with a blob. The
+	// head sets it.
+	Unconverted int64 `json:",omitempty"`
 	// Updates is the number of times that the tags or the lock have changed, or that the version has become current again.
 	Updates uint64
 	// Parts is the number of parts of a multipart object; 0 for a single body.
@@ -201,6 +210,8 @@ type Part struct {
 	Checksum Checksum
 	Modified int64
 	Layout   Layout // empty, inline, extents or manifest
+	// Unconverted reports that the part is not stored in the code of its upload. The head sets it, for Complete.
+	Unconverted bool
 }
 
 // Manifest contains lists that are too long for an object or part row: the parts of a completed
@@ -218,7 +229,12 @@ type Release struct {
 	Layout Layout
 	// KeepListed means that the parts listed in the upload's manifest are kept.
 	KeepListed bool
+	// PartOf is the upload of the object whose part had the layout before a conversion, or zero.
+	PartOf chain.ID128
 }
+
+// Content returns the Layout.Content that a reader of the released bytes holds.
+func (r *Release) Content() chain.ID128 { return cmp.Or(r.PartOf, r.Layout.Content()) }
 
 // BucketRow is a tablet's copy of the bucket settings that apply to its keys. The row of a given
 // generation never changes.
@@ -253,6 +269,8 @@ type Record struct {
 	Versioning Versioning
 	Lock       BucketLock
 	Settings   []byte
+	// Only gateways evaluate Coding. A change takes a new generation, so that they notice it.
+	Coding BucketCoding
 }
 
 // Row returns the bucket row for this record's generation.

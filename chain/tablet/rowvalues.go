@@ -24,6 +24,8 @@ func (o *Object) fields(e *enc) {
 	e.partSizes(12, o.PartSizes)
 	e.Bytes(13, o.Origin)
 	e.Uint(14, o.Updates)
+	e.requireCodedIf(o.Unconverted != 0)
+	e.Sint(15, o.Unconverted)
 }
 
 func (o *Object) field(f codec.Field) error {
@@ -56,6 +58,8 @@ func (o *Object) field(f codec.Field) error {
 		return f.Bytes(&o.Origin, maxBlob)
 	case 14:
 		return f.Uint(&o.Updates)
+	case 15:
+		return f.Size(&o.Unconverted)
 	}
 	return nil
 }
@@ -111,6 +115,8 @@ func (p *Part) fields(e *enc) {
 	e.Sint(5, p.Modified)
 	e.layout(6, &p.Layout)
 	e.Uint(7, uint64(p.Number))
+	e.requireCodedIf(p.Unconverted)
+	e.Bool(8, p.Unconverted)
 }
 
 func (p *Part) field(f codec.Field) error {
@@ -133,6 +139,8 @@ func (p *Part) field(f codec.Field) error {
 		return decLayout(&p.Layout, f)
 	case 7:
 		return f.Uint32(&p.Number)
+	case 8:
+		return f.Bool(&p.Unconverted)
 	}
 	return nil
 }
@@ -178,6 +186,8 @@ func (r *Release) fields(e *enc) {
 	e.Sint(1, r.Time)
 	e.layout(2, &r.Layout)
 	e.Bool(3, r.KeepListed)
+	e.requireCodedIf(!r.PartOf.IsZero())
+	e.ID(4, r.PartOf)
 }
 
 func (r *Release) field(f codec.Field) error {
@@ -188,6 +198,8 @@ func (r *Release) field(f codec.Field) error {
 		return decLayout(&r.Layout, f)
 	case 3:
 		return f.Bool(&r.KeepListed)
+	case 4:
+		return f.ID(&r.PartOf)
 	}
 	return nil
 }
@@ -248,6 +260,7 @@ func (r *Record) fields(e *enc) {
 	e.versioning(7, r.Versioning)
 	e.Bytes(8, r.Settings)
 	e.bucketLock(9, &r.Lock)
+	e.bucketCoding(10, r.Coding)
 }
 
 func (r *Record) field(f codec.Field) error {
@@ -270,6 +283,8 @@ func (r *Record) field(f codec.Field) error {
 		return f.Bytes(&r.Settings, maxBlob)
 	case 9:
 		return f.Fields(r.Lock.field)
+	case 10:
+		return f.Fields(r.Coding.field)
 	}
 	return nil
 }

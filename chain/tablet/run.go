@@ -41,7 +41,7 @@ type queryRun struct {
 // queries of gateways about keys.
 func (x *queryRun) needsBucket() bool {
 	switch x.q.Ask.(type) {
-	case AskObject, AskParts, AskPartList, AskUpload, AskList, AskVersions, AskUploads, AskUsage:
+	case AskObject, AskParts, AskPartList, AskUpload, AskList, AskVersions, AskUploads, AskUsage, AskUnconverted:
 		return true
 	}
 	return false
@@ -81,6 +81,8 @@ func (x *queryRun) ask() {
 		x.expired(a)
 	case AskUsage:
 		x.usage()
+	case AskUnconverted:
+		x.unconverted(a)
 	case AskIdentities:
 		x.identities(a)
 	case AskSetting:

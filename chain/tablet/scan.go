@@ -227,7 +227,7 @@ func (x *queryRun) uploads(a AskUploads) {
 		if err != nil {
 			return false
 		}
-		u.Meta = Meta{Owner: u.Meta.Owner, StorageClass: u.Meta.StorageClass} // the rest can take 24 MiB in a page
+		u.Meta = Meta{Owner: u.Meta.Owner, StorageClass: u.Meta.StorageClass, Code: u.Meta.Code} // the rest can take 24 MiB in a page
 		return add(UploadItem{Key: k.key, ID: k.id, Upload: u})
 	})
 	out.More = w.more

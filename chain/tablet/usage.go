@@ -13,6 +13,7 @@ type Usage struct {
 	// Versions and VersionBytes are the number and size of noncurrent versions, without delete markers.
 	Versions, VersionBytes int64
 	Markers                int64
+	Coding                 CodingUsage `json:",omitzero"`
 }
 
 // Add adds v to u.
@@ -22,17 +23,18 @@ func (u *Usage) Add(v Usage) {
 	u.Versions += v.Versions
 	u.VersionBytes += v.VersionBytes
 	u.Markers += v.Markers
+	u.Coding.Add(v.Coding)
 }
 
 // usageOf returns the usage of v, multiplied by n.
 func usageOf(v version, n int64) Usage {
 	switch {
 	case v.isCurrent:
-		return Usage{Objects: n, Bytes: n * v.Size}
+		return Usage{Objects: n, Bytes: n * v.Size, Coding: codingUsageOf(v.Object, n)}
 	case v.DeleteMarker:
 		return Usage{Markers: n}
 	}
-	return Usage{Versions: n, VersionBytes: n * v.Size}
+	return Usage{Versions: n, VersionBytes: n * v.Size, Coding: codingUsageOf(v.Object, n)}
 }
 
 // usageRow is a tablet's count of a bucket. Invariant: Usage is the sum over the bucket's current and version rows with keys
@@ -140,9 +142,9 @@ func (x *gatherer) count(bucket chain.BucketID) *usageRow {
 				return false
 			}
 			left--
-			o, err := dec.decode(value)
+			_, err := dec.decode(value)
 			x.fail(err)
-			u.Add(usageOf(version{&Object{Size: o.Size, DeleteMarker: o.DeleteMarker}, kind == kindCurrent}, 1))
+			u.Add(usageOf(version{&dec.last, kind == kindCurrent}, 1))
 			return err == nil
 		})
 		if u.next != nil {

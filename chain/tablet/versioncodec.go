@@ -28,6 +28,9 @@ func (u *Usage) fields(e *enc) {
 	e.Sint(3, u.Versions)
 	e.Sint(4, u.VersionBytes)
 	e.Sint(5, u.Markers)
+	if u.Coding != (CodingUsage{}) {
+		e.msg(9, u.Coding.fields) // a usage row has 6 to 8
+	}
 }
 
 func (u *Usage) field(f codec.Field) error {
@@ -42,6 +45,8 @@ func (u *Usage) field(f codec.Field) error {
 		return f.Sint(&u.VersionBytes)
 	case 5:
 		return f.Sint(&u.Markers)
+	case 9:
+		return f.Fields(u.Coding.field)
 	}
 	return nil
 }

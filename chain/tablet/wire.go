@@ -24,6 +24,8 @@ const (
 	fieldSetSetting
 	fieldCountUsage
 	fieldSetIdentities
+	fieldSetCode
+	fieldConvert
 )
 
 // maxCommand limits the size of a command. It has room for 10,000 named parts, or for a manifest
@@ -151,6 +153,10 @@ func newAction(n codec.Number) wireAction {
 		return &SetSetting{}
 	case fieldCountUsage:
 		return &CountUsage{}
+	case fieldSetCode:
+		return &SetCode{}
+	case fieldConvert:
+		return &Convert{}
 	}
 	return nil
 }
@@ -187,6 +193,10 @@ func (e *enc) action(a Action) {
 		e.msg(fieldSetSetting, a.fields)
 	case *CountUsage:
 		e.msg(fieldCountUsage, a.fields)
+	case *SetCode:
+		e.msg(fieldSetCode, a.fields)
+	case *Convert:
+		e.msg(fieldConvert, a.fields)
 	}
 }
 

@@ -33,6 +33,8 @@ type Config struct {
 	// Tablets returns the tablets that this worker handles. If two workers handle the same tablet, that is harmless but
 	// wastes work. While it returns none, the worker sends nothing.
 	Tablets func() []chain.Tablet
+	// Coding returns the settings of the cluster, for transitions. It must not block. The default returns none.
+	Coding func() chain.Coding
 	// Day is the length of a day of the rules. The default is RealDay.
 	Day time.Duration
 	// Every is the interval at which the worker looks for changed rules and retries failed work. The default is 1 min, or a
@@ -55,6 +57,9 @@ func (c Config) withDefaults() Config {
 	c.Every = cmp.Or(c.Every, min(time.Minute, c.Day/20))
 	c.SaveEvery = cmp.Or(c.SaveEvery, 30*time.Second)
 	c.PageRows = cmp.Or(c.PageRows, tablet.DefaultSteps)
+	if c.Coding == nil {
+		c.Coding = func() chain.Coding { return chain.Coding{} }
+	}
 	if c.Now == nil {
 		c.Now = time.Now
 	}

@@ -42,7 +42,7 @@ var (
 	errEarly = errors.New("a clock of the tablet has not reached the time")
 )
 
-// pageItems is the maximum number of deletes and aborts of a page. Requests wait while the head evaluates a DeleteMany.
+// pageItems is the maximum number of deletes, aborts and transitions of a page. Requests wait while the head evaluates a DeleteMany.
 const pageItems = 250
 
 // step handles the next page of the pass.
@@ -62,13 +62,16 @@ func (j *job) step(ctx context.Context) error {
 	}
 	page := res.Expired
 	j.w.report.add(Counts{Scanned: page.Scanned, Locked: page.Locked})
-	if len(page.Deletes)+len(page.Uploads) > 0 {
+	if len(page.Deletes)+len(page.Uploads)+len(page.Transitions) > 0 {
 		// The rules are read again, so that they never apply to a version that was written after they were replaced.
 		rec, latest, err := j.rules(ctx)
 		if err != nil || latest.Rev != rules.Rev {
 			return err
 		}
 		if err := j.remove(ctx, rec, page, res.Time); err != nil {
+			return err
+		}
+		if err := j.transition(ctx, rec, page.Transitions, res.Time); err != nil {
 			return err
 		}
 	}
@@ -137,6 +140,20 @@ func (j *job) remove(ctx context.Context, rec *tablet.Record, page *tablet.Expir
 		}
 		if a.Status == tablet.StatusOK {
 			j.w.report.add(Counts{Uploads: 1})
+		}
+	}
+	return nil
+}
+
+// transition sets the code of versions to that of their bucket. The worker for conversion then moves their bytes.
+func (j *job) transition(ctx context.Context, rec *tablet.Record, versions []tablet.NamedVersion, observed int64) error {
+	code := rec.Coding.CodeFor(tablet.ClassCoded, j.w.cfg.Coding())
+	for _, v := range versions {
+		if code.IsZero() {
+			return errors.New("a transition is due, but this node knows no enabled code")
+		}
+		if _, err := j.send(ctx, rec, v.Key, observed, &tablet.SetCode{Version: v.VersionID, IfRev: v.Rev, Code: code}); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -1,7 +1,6 @@
 package expiry
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -97,7 +96,7 @@ func (w *Worker) poll(ctx context.Context, restart bool) error {
 	jobs, now := map[jobID]*job{}, w.cfg.Now()
 	for _, b := range buckets {
 		for _, t := range tablets {
-			if key, ok := firstKey(&t, b.Record.ID); ok {
+			if key, ok := t.FirstKeyOf(b.Record.ID); ok {
 				id := jobID{bucket: b.Record.ID, tablet: t.ID, generation: t.Generation}
 				j := w.jobs[id]
 				if j == nil {
@@ -146,14 +145,6 @@ func (w *Worker) bucketsWithRules(ctx context.Context) (out []tablet.NamedRecord
 		}
 		ask.After = res.Records.Next
 	}
-}
-
-// firstKey returns the lowest key of a bucket that a tablet owns. ok is false if it owns none.
-func firstKey(t *chain.Tablet, bucket chain.BucketID) (key string, ok bool) {
-	if rest, within := bytes.CutPrefix(t.Start, bucket[:]); within {
-		return string(rest), true
-	}
-	return "", t.Contains(bucket[:])
 }
 
 // turn lets the next job handle one page. A job that fails leaves the queue until the next poll.

@@ -19,7 +19,7 @@ func (p *pass) isHeld(ctx context.Context, item tablet.ReleaseItem) bool {
 	held := item.Held
 	if u := p.w.cfg.InUse; u != nil {
 		// InUse knows all reads, so a new tail need not wait. Lookups do not count, because a hot key always has some.
-		held = u.Reading("", item.Release.Layout.Content())
+		held = u.Reading("", item.Release.Content())
 	}
 	return held && !p.needsSpaceOf(ctx, &item)
 }

@@ -158,7 +158,7 @@ func (p *pass) mayBeRead(ctx context.Context, item tablet.ReleaseItem) bool {
 	if item.Release.Time <= p.before {
 		return p.isHeld(ctx, item)
 	}
-	return p.w.cfg.InUse.Reading(item.Key, item.Release.Layout.Content())
+	return p.w.cfg.InUse.Reading(item.Key, item.Release.Content())
 }
 
 // forEachReleasePage calls page with the release rows in the range of a tablet and the tablet's time,

@@ -70,7 +70,7 @@ func (e *evaluation) s3Values(name string) []string {
 	case name == "x-amz-website-redirect-location" && continuesUpload(req.Op):
 		return single(e.upload().Headers.WebsiteRedirect)
 	case name == "x-amz-storage-class" && continuesUpload(req.Op):
-		return single("STANDARD")
+		return single(cmp.Or(e.upload().StorageClass, "STANDARD"))
 	default:
 		return append(parameterValues(name, req), signatureValues(name, req, e.p.start)...)
 	}

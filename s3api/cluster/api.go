@@ -49,6 +49,7 @@ type Chunks interface {
 	// e.Length. Clone returns when the chunk is durable on every replica. If the chain refuses,
 	// Clone retries with backoff until ctx ends. It returns RefusedGone like Read, and
 	// RefusedDamaged if e is known to have no intact copy. After an error, h.ID must not be used again.
+	// A coded extent gets one attempt, and Clone discards its shards if that fails.
 	Clone(ctx context.Context, e tablet.Extent, h data.Header) (tablet.Extent, error)
 	// Discard removes chunks to which no row refers or ever will. It does not wait for durability, and
 	// may leave some. The scan for orphans finds those.

@@ -24,12 +24,13 @@ type bucketRef struct {
 	versioned, locking bool
 	// keepsVersions reports whether versioning is enabled, so that no write replaces a version.
 	keepsVersions bool
+	coding        tablet.BucketCoding
 }
 
 func refOf(r *tablet.Record) bucketRef {
 	return bucketRef{
 		id: r.ID, gen: r.Generation, versioned: r.Versioning != tablet.Unversioned, locking: r.Lock.Enabled,
-		keepsVersions: r.Versioning == tablet.VersioningEnabled,
+		keepsVersions: r.Versioning == tablet.VersioningEnabled, coding: r.Coding,
 	}
 }
 

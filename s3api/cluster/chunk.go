@@ -26,6 +26,10 @@ func (w *writer) slot() (*chunk, error) {
 
 // start opens a chunk and writes the frames that it already has. After an error it drops the chunk.
 func (w *writer) start(k *chunk, size int) error {
+	if w.r.mustCode {
+		w.drop(k)
+		return w.r.errNoGroup()
+	}
 	if err := quota.FromContext(w.ctx).Reserve(w.ctx, int64(size)); err != nil {
 		w.drop(k)
 		return err
@@ -138,7 +142,7 @@ func (w *writer) seal(k *chunk, end int64) {
 		defer cancel()
 		isCoded := k.isCoded && w.tryCoded(ctx, k)
 		for wait := time.Duration(0); !isCoded && !w.trySeal(ctx, k); wait = retryPause {
-			if !k.held || stage.SleepInSlot(ctx, wait) != nil || !w.rewrite(ctx, k) {
+			if !k.held || w.r.mustCode || stage.SleepInSlot(ctx, wait) != nil || !w.rewrite(ctx, k) {
 				break
 			}
 		}

@@ -2,6 +2,8 @@ package cluster
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -110,7 +112,8 @@ func (c *Cluster) maxPieces(n int64) int {
 }
 
 // copyRange creates a blob from a range of the source. It clones chunks, and writes bytes only if they
-// fit inline, if there are too many pieces, or if the range cuts a chunk. The caller has called awaitClones.
+// fit inline, if there are too many pieces, if the range cuts a chunk, or if their code forbids it (mayClone). The caller has called
+// awaitClones.
 //
 // A joiner cannot share overlapping parts of a chunk. With clones of these, a new disk could need any multiple of the
 // space of the one that it replaces.
@@ -122,8 +125,10 @@ func (r *request) copyRange(ctx context.Context, bucket chain.BucketID, s *sourc
 		if err != nil {
 			return nil, err
 		}
-		if len(frags) <= most && !slices.ContainsFunc(frags, func(f fragment) bool { return f.isPartial }) {
-			return r.clone(ctx, bucket, s, frags, n)
+		if len(frags) <= most && !slices.ContainsFunc(frags, func(f fragment) bool { return f.isPartial }) && r.mayClone(frags, n) {
+			if b, err := r.clone(ctx, bucket, s, frags, n); !errors.Is(err, errCodedClone) {
+				return b, err
+			}
 		}
 	}
 	body, err := s.bytes(ctx, off, n)
@@ -133,6 +138,24 @@ func (r *request) copyRange(ctx context.Context, bucket chain.BucketID, s *sourc
 	defer body.Close()
 	return r.store(ctx, bucket, body, n)
 }
+
+// mayClone reports whether the codes of the fragments suit a blob of the request. Replicated ones suit a coded blob if they are few,
+// or if their bytes would have to be replicated anyway.
+func (r *request) mayClone(frags []fragment, size int64) bool {
+	var replicated int64
+	for i := range frags {
+		if e := frags[i].extent; e.Code.IsZero() {
+			replicated += frags[i].size()
+		} else if e.Code != r.code || size < chain.MinCoded || !r.c.cfg.Coder.CanClone(e) {
+			return false
+		}
+	}
+	return r.code.IsZero() || replicated < chain.MinCoded || !r.c.cfg.Coder.CanCode(r.code)
+}
+
+// errCodedClone is the cause of a failed clone of a coded chunk. That needs all positions of its group, but a read needs only K. So
+// the caller writes the bytes instead of retrying.
+var errCodedClone = errors.New("cannot clone a coded chunk")
 
 // clone creates the chunks of a new blob. The copy has a turn, unless it has few pieces.
 func (r *request) clone(ctx context.Context, bucket chain.BucketID, s *source, frags []fragment, size int64) (*blob, error) {
@@ -197,6 +220,12 @@ func (r *request) cloneFragments(ctx context.Context, h *headers, frags []fragme
 func (r *request) cloneFragment(ctx context.Context, h *headers, f *fragment) (e tablet.Extent, err error) {
 	ctx, cancel := context.WithTimeout(ctx, r.c.cfg.WriteTimeout)
 	defer cancel()
+	if !f.extent.Code.IsZero() {
+		if e, err = r.c.chunks.Clone(ctx, f.extent, h.next(int(f.size()))); err != nil {
+			return tablet.Extent{}, r.fail(objects.KindUnavailable, "", fmt.Errorf("%w: %w", errCodedClone, err))
+		}
+		return e, nil
+	}
 	err = r.c.retry(ctx, func() (err error) {
 		e, err = r.tryClone(ctx, h.next(int(f.size())), f)
 		return err

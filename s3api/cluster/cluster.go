@@ -82,6 +82,11 @@ type request struct {
 	versioned bool
 	// code is that of the chunks that it writes, or zero if they are replicated.
 	code chain.Code
+	// mustCode makes a write fail rather than replicate a chunk.
+	mustCode bool
+	// class is the storage class that the request names, if any. classified is the metadata in its command whose code depends on that.
+	class      string
+	classified *tablet.Meta
 	// addOnly makes its commands fail unless versioning is enabled in the generation that executes them.
 	addOnly bool
 	// reading tracks the read that the method object begins. Its caller must end it.
@@ -129,6 +134,7 @@ func (r *request) command(ctx context.Context, ref bucketRef, stamp int64, a tab
 			return ans, r.fail(objects.KindUnavailable, "", fmt.Errorf("bucket %s was deleted, and its name now belongs to %s", ref.id, next.id))
 		}
 		ref = next
+		r.reclassify(ref)
 	}
 	return tablet.Answer{}, r.fail(objects.KindUnavailable, "", errBucketChanges)
 }

@@ -91,14 +91,3 @@ func (w *writer) tryCoded(ctx context.Context, k *chunk) bool {
 	}
 	return false
 }
-
-// codeFor returns the code for a new object of a storage class, or zero if it is replicated.
-func (c *Cluster) codeFor(class string) chain.Code {
-	if c.cfg.Coding == nil {
-		return chain.Code{}
-	}
-	if coding := c.cfg.Coding(); class == "STANDARD_IA" || class == "" && coding.IsDefault {
-		return coding.Code
-	}
-	return chain.Code{}
-}

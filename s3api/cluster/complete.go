@@ -93,7 +93,7 @@ func (r *request) namedParts(ctx context.Context, id chain.ID128, named []object
 func (r *request) completedInfo(act *tablet.Complete, a tablet.Answer) objects.Info {
 	o := act.Object
 	o.Rev, o.Modified, o.VersionID, o.Parts = a.Rev, a.Modified, a.VersionID, uint32(len(act.Parts))
-	return r.info(&o)
+	return r.writtenInfo(o)
 }
 
 // completion checks the parts that the client listed, and returns the command.

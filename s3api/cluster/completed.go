@@ -29,7 +29,7 @@ func (r *request) repeatedCompletion(ctx context.Context, id chain.ID128, q obje
 	if err := r.sameCompletion(&row.Object, parts, q); err != nil {
 		return objects.Info{}, err
 	}
-	return r.info(&row.Object), nil
+	return r.writtenInfo(row.Object), nil
 }
 
 // sameCompletion checks that a repeated completion matches the object. The part rows may be gone.

@@ -88,6 +88,9 @@ func (c Config) withDefaults() Config {
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
+	if c.Coding == nil {
+		c.Coding = func() chain.Coding { return chain.Coding{} }
+	}
 	if c.StoresOf == nil {
 		c.StoresOf = func(chain.ChainID) []chain.StoreID { return nil }
 	}

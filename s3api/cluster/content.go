@@ -63,10 +63,7 @@ func (p *extentContent) read(ctx context.Context, max int64, mem *buffer) ([]byt
 		return nil, io.ErrUnexpectedEOF
 	}
 	e := p.extents[0]
-	n := min(max, int64(e.Length)-p.skip, int64(p.c.cfg.ReadPiece))
-	if rest := (int64(e.Offset) + p.skip + n) % smallPiece; rest < n && n < int64(e.Length)-p.skip {
-		n -= rest // otherwise the store would read that block twice
-	}
+	n := pieceSize(&e, p.skip, min(max, int64(p.c.cfg.ReadPiece)))
 	own := mem.take(int(n))
 	began := time.Now()
 	b, err := p.c.chunks.Read(ctx, e, own, uint32(p.skip))
@@ -79,6 +76,20 @@ func (p *extentContent) read(ctx context.Context, max int64, mem *buffer) ([]byt
 	}
 	p.skip += n
 	return b, nil
+}
+
+// pieceSize returns how many bytes to read at an offset of an extent, at most limit. They come from one chunk or shard.
+func pieceSize(e *tablet.Extent, off, limit int64) int64 {
+	at, left := int64(e.Offset)+off, int64(e.Length)-off
+	if shard := int64(e.ShardSize); shard > 0 {
+		at %= shard
+		left = min(left, shard-at)
+	}
+	n := min(limit, left)
+	if rest := (at + n) % smallPiece; rest < n && n < left {
+		n -= rest // otherwise the store would read that block twice
+	}
+	return n
 }
 
 // partContent reads the parts of a completed upload. Part rows that were not returned with the

@@ -145,10 +145,14 @@ func (r *request) copyFrom(ctx context.Context, src *source, q objects.Copy) (ob
 	if err := quota.FromContext(ctx).Check(ctx, quota.Write{Size: src.row.Object.Size}); err != nil {
 		return objects.Info{}, err
 	}
+	if err := r.chooseCode(ref, q.Meta.StorageClass); err != nil {
+		return objects.Info{}, err
+	}
 	act, parts, err := r.copyRow(ctx, src, q)
 	if err != nil {
 		return objects.Info{}, err
 	}
+	r.classify(&act.Object.Meta)
 	b, err := r.copyRange(ctx, ref.id, src, 0, src.row.Object.Size)
 	if err != nil {
 		return objects.Info{}, err
@@ -277,6 +281,7 @@ func (r *request) copyPart(ctx context.Context, ref bucketRef, id chain.ID128, u
 	if err := src.awaitClones(ctx, n); err != nil {
 		return objects.Part{}, err
 	}
+	r.code = up.Meta.Code
 	b, err := r.copyRange(ctx, ref.id, src, q.Offset, n)
 	if err != nil {
 		return objects.Part{}, err

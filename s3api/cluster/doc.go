@@ -14,7 +14,7 @@
 //   - The chunks of a failed request are removed at once, unless a row refers to them or still may.
 //   - The bytes of an object are verified before they are returned.
 //   - A copy reads the bytes of its source only if it needs a digest of them, if they fit inline, or if
-//     they are in too many pieces to clone (maxPieces). Revive never writes the bytes of a chunk again.
+//     it cannot clone them (maxPieces, mayClone). Revive writes them again only if a coding group cannot clone them.
 //
 // The package declares the interfaces that it needs, Index and Chunks. objectd/client implements
 // them, and clustertest has implementations in memory.

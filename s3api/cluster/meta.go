@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"catena/chain"
 	"catena/chain/tablet"
 	"catena/s3api/checksum"
 	"catena/s3api/objects"
@@ -38,7 +39,7 @@ func headerFields(h *objects.Headers) []struct {
 }
 
 func metaToRow(m objects.Meta) tablet.Meta {
-	out := tablet.Meta{Owner: m.Owner, StorageClass: m.StorageClass, Tags: tagsToRow(m.Tags), ACL: m.ACL}
+	out := tablet.Meta{Owner: m.Owner, Tags: tagsToRow(m.Tags), ACL: m.ACL}
 	out.Lock = tablet.Lock{Retention: retentionToRow(m.Lock.Retention), Hold: tablet.LegalHold(m.Lock.Hold)}
 	for _, f := range headerFields(&m.Headers) {
 		if *f.value != "" {
@@ -60,7 +61,7 @@ func tagsOfRow(pairs []tablet.Pair) (tags []objects.Tag) {
 }
 
 func metaOfRow(m *tablet.Meta) objects.Meta {
-	out := objects.Meta{Owner: m.Owner, StorageClass: m.StorageClass, Tags: tagsOfRow(m.Tags), Lock: lockOfRow(m.Lock), ACL: m.ACL}
+	out := objects.Meta{Owner: m.Owner, Tags: tagsOfRow(m.Tags), Lock: lockOfRow(m.Lock), ACL: m.ACL}
 	for _, p := range m.Headers {
 		for _, f := range headerFields(&out.Headers) {
 			if f.name == p.Name {
@@ -150,10 +151,18 @@ func millis(ms int64) time.Time { return time.UnixMilli(ms).UTC() }
 
 // info returns the Info of a version of the request's key.
 func (r *request) info(o *tablet.Object) objects.Info {
-	return objects.Info{
+	info := objects.Info{
 		Bucket: r.bucket, Key: r.key, VersionID: o.VersionID, Versioned: r.versioned, Size: o.Size, ETag: o.ETag, Modified: millis(o.Modified),
 		Meta: metaOfRow(&o.Meta), Checksum: objectChecksum(o), Parts: int(o.Parts),
 	}
+	info.Meta.StorageClass = o.StorageClass()
+	return info
+}
+
+// writtenInfo is like info for the object in a command. It leaves out the storage class, which the head derives.
+func (r *request) writtenInfo(o tablet.Object) objects.Info {
+	o.Meta.Code = chain.Code{}
+	return r.info(&o)
 }
 
 // listedOfRow returns an object of a listing. As in checksumOfRow, an invalid checksum counts as none.

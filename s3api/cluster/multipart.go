@@ -12,10 +12,14 @@ import (
 )
 
 func uploadOfRow(bucket, key string, id chain.ID128, u *tablet.Upload) objects.Upload {
-	return objects.Upload{
+	up := objects.Upload{
 		Bucket: bucket, Key: key, ID: idText(id), Initiated: millis(u.Initiated), Meta: metaOfRow(&u.Meta),
 		Algorithm: checksum.Algorithm(u.Algorithm), ChecksumType: checksum.Type(u.ChecksumType),
 	}
+	if !u.Meta.Code.IsZero() {
+		up.Meta.StorageClass = tablet.ClassCoded
+	}
+	return up
 }
 
 func partOfRow(p *tablet.Part) objects.Part {
@@ -48,6 +52,9 @@ func (c *Cluster) CreateUpload(ctx context.Context, u objects.CreateUpload) (obj
 	if ref, err = r.checkLock(ctx, ref, u.Meta.Lock); err != nil {
 		return objects.Upload{}, err
 	}
+	if err := r.chooseCode(ref, u.Meta.StorageClass); err != nil {
+		return objects.Upload{}, err
+	}
 	if u.Algorithm > checksum.SHA256 {
 		// A release of an earlier level can read objects with such a checksum, but cannot continue their uploads.
 		if err := r.requireUpgrade(); err != nil {
@@ -64,11 +71,13 @@ func (c *Cluster) CreateUpload(ctx context.Context, u objects.CreateUpload) (obj
 	if u.ChecksumType == checksum.Unset {
 		u.ChecksumType = u.Algorithm.DefaultType()
 	}
-	row := tablet.Upload{Meta: metaToRow(u.Meta), Algorithm: uint8(u.Algorithm), ChecksumType: uint8(u.ChecksumType)}
-	a, err := r.command(ctx, ref, 0, &tablet.CreateUpload{ID: id, Upload: row})
+	act := &tablet.CreateUpload{ID: id, Upload: tablet.Upload{Meta: metaToRow(u.Meta), Algorithm: uint8(u.Algorithm), ChecksumType: uint8(u.ChecksumType)}}
+	r.classify(&act.Upload.Meta)
+	a, err := r.command(ctx, ref, 0, act)
 	if err != nil {
 		return objects.Upload{}, err
 	}
+	row := act.Upload
 	row.Initiated = a.Modified
 	return uploadOfRow(u.Bucket, u.Key, id, &row), r.statusError(a.Status, objects.Condition{})
 }
@@ -104,9 +113,11 @@ func (c *Cluster) PutPart(ctx context.Context, p objects.PutPart, body objects.B
 		return objects.Part{}, err
 	}
 	// This check avoids reading the body in vain. The command checks again.
-	if _, ref, err = r.upload(ctx, id, 0, 0); err != nil {
+	var res tablet.Result
+	if res, ref, err = r.upload(ctx, id, 0, 0); err != nil {
 		return objects.Part{}, err
 	}
+	r.code = res.Upload.Meta.Code
 	b, digests, err := r.receive(ctx, ref.id, body)
 	if err != nil {
 		return objects.Part{}, err

@@ -247,9 +247,9 @@ func TestCopyMovesNoBytes(t *testing.T) {
 	require.Equal(t, map[string]int{"src": 4, "dst": 4}, homes, "a clone belongs to the destination")
 
 	// Copy the object onto itself with other metadata.
-	info, err = f.Copy(ctx, objects.Copy{SourceBucket: "b", SourceKey: "src", Bucket: "b", Key: "src", ReplaceMeta: true, Meta: objects.Meta{StorageClass: "X"}})
+	info, err = f.Copy(ctx, objects.Copy{SourceBucket: "b", SourceKey: "src", Bucket: "b", Key: "src", ReplaceMeta: true, Meta: objects.Meta{Headers: objects.Headers{Expires: "X"}}})
 	require.NoError(t, err)
-	require.Equal(t, "X", info.Meta.StorageClass)
+	require.Equal(t, "X", info.Meta.Headers.Expires)
 	require.Empty(t, info.Meta.User)
 	require.Equal(t, written, f.mem.Written())
 	f.same("src", want)

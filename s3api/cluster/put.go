@@ -25,7 +25,9 @@ func (c *Cluster) Put(ctx context.Context, p objects.Put, body objects.Body) (ob
 	if ref, err = r.precheck(ctx, ref, p.If, p.Token, body.Size()); err != nil {
 		return objects.Info{}, err
 	}
-	r.code = c.codeFor(p.Meta.StorageClass)
+	if err := r.chooseCode(ref, p.Meta.StorageClass); err != nil {
+		return objects.Info{}, err
+	}
 	b, digests, err := r.receive(ctx, ref.id, body)
 	if err != nil {
 		return objects.Info{}, err
@@ -37,6 +39,7 @@ func (c *Cluster) Put(ctx context.Context, p objects.Put, body objects.Body) (ob
 		},
 		Bytes: b.bytes, If: conditionToRow(p.If),
 	}
+	r.classify(&act.Object.Meta)
 	act.Object.Layout, act.Manifest = b.layout(nil)
 	if r.opID, err = r.idempotentID(ctx, ref, p, &digests); err != nil {
 		r.discard(ctx, b)
@@ -84,7 +87,7 @@ func (r *request) put(ctx context.Context, ref bucketRef, b *blob, act *tablet.P
 	}
 	o := act.Object
 	o.Rev, o.Modified, o.VersionID = a.Rev, a.Modified, a.VersionID
-	return r.info(&o), nil
+	return r.writtenInfo(o), nil
 }
 
 // receive stores a body and verifies it. No row may refer to the body before receive has returned

@@ -146,7 +146,7 @@ func (d *duel) copy() {
 	from, key := d.key(), d.key()
 	q := objects.Copy{
 		SourceBucket: "b", SourceKey: from, SourceVersion: d.version(from), Bucket: "b", Key: key, If: d.condition(key, ""), Owner: "you",
-		ReplaceMeta: d.oneIn(2), ReplaceTags: d.oneIn(2), Meta: objects.Meta{StorageClass: "X", Tags: d.tags(), Lock: d.lock()},
+		ReplaceMeta: d.oneIn(2), ReplaceTags: d.oneIn(2), Meta: objects.Meta{Headers: objects.Headers{Expires: "X"}, Tags: d.tags(), Lock: d.lock()},
 		Algorithm: pick(d, checksum.None, checksum.SHA256),
 	}
 	both(d, fmt.Sprintf("copy %+v", q), func(b objects.Backend, id idFunc) (objects.Info, error) {

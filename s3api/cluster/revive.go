@@ -4,13 +4,14 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io"
 
 	"catena/chain"
 	"catena/chain/tablet"
 	"catena/s3api/objects"
 )
 
-// Revive writes a version again, and shares its chunks. Unlike Copy, it keeps the layout of the source. So it needs no limit
+// Revive writes a version again, and shares its chunks. Unlike Copy, it keeps the layout and code of the source. So it needs no limit
 // on size or pieces: the result has as many as the source. If it is interrupted in a multipart object, the next call for the
 // same version continues after the finished parts.
 func (c *Cluster) Revive(ctx context.Context, q objects.Revive) error {
@@ -43,6 +44,7 @@ func (r *request) revive(ctx context.Context, src *source, q objects.Revive) err
 	from := &src.row.Object
 	o := tablet.Object{VersionID: tablet.NullVersion, Size: from.Size, ETag: from.ETag, Checksums: from.Checksums, Meta: from.Meta}
 	o.Meta.Lock = tablet.Lock{}
+	r.code = o.Meta.Code
 	if q.Into != "" {
 		o.Modified = from.Modified
 	}
@@ -56,7 +58,7 @@ func (r *request) revive(ctx context.Context, src *source, q objects.Revive) err
 	if ref, err = r.precheck(ctx, ref, q.If, "", o.Size); err != nil {
 		return err
 	}
-	b, err := r.share(ctx, ref.id, src.row.Bytes, src.row.Extents, o.Size)
+	b, err := r.share(ctx, ref.id, src.r, src.row.Bytes, src.row.Extents, o.Size)
 	if err != nil {
 		return err
 	}
@@ -67,16 +69,47 @@ func (r *request) revive(ctx context.Context, src *source, q objects.Revive) err
 	return err
 }
 
-// share returns a new blob with the content of another one, which has either inline bytes or extents.
-func (r *request) share(ctx context.Context, bucket chain.BucketID, inline []byte, extents []tablet.Extent, size int64) (*blob, error) {
+// share returns a new blob with the content of another one, which has either inline bytes or extents. from has read them.
+func (r *request) share(ctx context.Context, bucket chain.BucketID, from *request, inline []byte, extents []tablet.Extent, size int64) (*blob, error) {
 	if len(extents) > 0 {
-		return r.clone(ctx, bucket, &source{r: r}, extentFragments(nil, extents), size)
+		b, err := r.clone(ctx, bucket, &source{r: r}, extentFragments(nil, extents), size)
+		if !errors.Is(err, errCodedClone) {
+			return b, err
+		}
+		body := &extentReader{ctx: ctx, r: from, content: extentContent{c: r.c, extents: extents}, left: size, mem: buffer{from: &r.c.buffers}}
+		defer body.mem.release()
+		return r.store(ctx, bucket, body, size)
 	}
 	id, err := r.c.newID()
 	if err != nil {
 		return nil, r.fail(objects.KindInternal, "", err)
 	}
 	return &blob{id: id, size: size, bytes: inline}, nil
+}
+
+// extentReader reads extents without their row. If one is gone, the caller must read the row again.
+type extentReader struct {
+	ctx     context.Context
+	r       *request
+	content extentContent
+	left    int64
+	mem     buffer
+}
+
+// Read implements io.Reader.
+func (x *extentReader) Read(p []byte) (int, error) {
+	switch {
+	case x.left == 0:
+		return 0, io.EOF
+	case len(p) == 0:
+		return 0, nil
+	}
+	b, err := x.content.read(x.ctx, int64(len(p)), &x.mem)
+	if err != nil {
+		return 0, x.r.readError(err)
+	}
+	x.left -= int64(len(b))
+	return copy(p, b), nil
 }
 
 // AddMarker is like Delete without a version, but never removes one: it fails with KindBucketState unless versioning is enabled.

@@ -60,7 +60,7 @@ func (r *request) changeRecord(ctx context.Context, change func(*tablet.Record) 
 		if err := change(next); err != nil {
 			return err
 		}
-		if next.Versioning != rec.Versioning || next.Lock != rec.Lock {
+		if next.Versioning != rec.Versioning || next.Lock != rec.Lock || next.Coding != rec.Coding {
 			if err := r.probeTablets(ctx, refOf(rec)); err != nil {
 				return err
 			}
@@ -131,6 +131,9 @@ func (c *Cluster) PutSetting(ctx context.Context, p objects.PutSetting) error {
 			return err
 		}
 	}
+	if p.NeedsCode && c.cfg.Coding().IsZero() {
+		return r.errNoCode()
+	}
 	if err := r.awaitSetting(ctx, &p); err != nil {
 		return err
 	}
@@ -154,24 +157,34 @@ func (c *Cluster) PutSetting(ctx context.Context, p objects.PutSetting) error {
 // Usage implements objects.Backend. It adds up the counts of the tablets. If a tablet has no count yet, Usage asks
 // it to build one. From then on, each entry updates the count.
 func (c *Cluster) Usage(ctx context.Context, bucket string) (objects.Usage, error) {
-	r := c.request("usage", bucket, "")
+	u, err := c.request("usage", bucket, "").usage(ctx)
+	return objects.Usage{Objects: u.Objects, Bytes: u.Bytes, Versions: u.Versions, VersionBytes: u.VersionBytes, Markers: u.Markers}, err
+}
+
+func (r *request) usage(ctx context.Context) (sum tablet.Usage, err error) {
 	if err := r.requireUpgrade(); err != nil {
-		return objects.Usage{}, err
+		return sum, err
 	}
-	var sum tablet.Usage
 	for w := (&listing{r: r}); ; {
-		res, err := w.query(ctx, tablet.AskUsage{})
+		res, err := w.queryCounted(ctx, tablet.AskUsage{})
 		if err != nil {
-			return objects.Usage{}, err
-		}
-		if res.Usage == nil {
-			if err := w.count(ctx); err != nil {
-				return objects.Usage{}, err
-			}
-			continue
+			return tablet.Usage{}, err
 		}
 		if sum.Add(*res.Usage); !w.next(&res) {
-			return objects.Usage(sum), nil
+			return sum, nil
+		}
+	}
+}
+
+// queryCounted is like query, for a query that needs the tablet's count of the bucket.
+func (w *listing) queryCounted(ctx context.Context, a tablet.Ask) (tablet.Result, error) {
+	for {
+		res, err := w.query(ctx, a)
+		if err != nil || res.Usage != nil {
+			return res, err
+		}
+		if err := w.count(ctx); err != nil {
+			return res, err
 		}
 	}
 }

@@ -38,6 +38,7 @@ const (
 	KindBucketState                  // the bucket's versioning state or object lock forbids the change
 	KindNeedsUpgrade                 // the cluster's feature level is too low
 	KindDamaged                      // data of the object has no intact copy; a retry does not help
+	KindNoCode                       // the request needs a code that the cluster has not enabled
 )
 
 var kindNames = map[Kind]string{
@@ -48,7 +49,7 @@ var kindNames = map[Kind]string{
 	KindUnknown: "outcome unknown", KindFull: "full", KindNotModified: "not modified",
 	KindBadSize: "bad size", KindTooManyUploads: "too many uploads", KindNoSuchVersion: "no such version",
 	KindDeleteMarker: "delete marker", KindLocked: "locked", KindNoObjectLock: "no object lock", KindBucketState: "wrong bucket state",
-	KindNeedsUpgrade: "needs upgrade", KindDamaged: "damaged",
+	KindNeedsUpgrade: "needs upgrade", KindDamaged: "damaged", KindNoCode: "code not enabled",
 }
 
 // String returns the name of the kind.

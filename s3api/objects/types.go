@@ -41,8 +41,10 @@ type Headers struct {
 type Meta struct {
 	Headers Headers
 	// User has the x-amz-meta-* headers by their lower-case names without the prefix.
-	User         map[string]string
-	StorageClass string // as requested; empty for STANDARD
+	User map[string]string
+	// StorageClass is the requested class in a write, and empty for the bucket's default. In a result it is the class in which the
+	// object is stored, and empty for STANDARD.
+	StorageClass string
 	Owner        string
 	Tags         []Tag
 	Lock         Lock
@@ -57,7 +59,7 @@ type PartInfo struct {
 	Checksum checksum.Value
 }
 
-// Info describes an object. The Info that a write returns lacks the default retention that the bucket has added.
+// Info describes an object. The Info that a write returns lacks the storage class, and the default retention that the bucket has added.
 type Info struct {
 	Bucket, Key string
 	VersionID   string // NullVersion unless it was written with versioning enabled
@@ -161,7 +163,7 @@ type Copy struct {
 	Source                  SourceCondition
 	Bucket, Key             string
 	// ReplaceMeta uses Meta instead of the source's metadata (x-amz-metadata-directive), and ReplaceTags its tags
-	// (x-amz-tagging-directive). The lock and the ACL are always those of Meta.
+	// (x-amz-tagging-directive). The lock, the ACL and the storage class are always those of Meta.
 	ReplaceMeta, ReplaceTags bool
 	Meta                     Meta
 	If                       Condition

@@ -159,6 +159,8 @@ const MaxSetting = tablet.MaxSetting
 
 // PutSetting requests a change of a setting. An empty Value removes it.
 type PutSetting struct {
+	// NeedsCode makes the write fail with KindNoCode unless erasure coding is enabled.
+	NeedsCode    bool
 	Bucket, Name string
 	Value        []byte
 	// If Compare is set and the setting's Rev is not IfRev, the request fails with KindConflict.

@@ -11,7 +11,8 @@ import (
 )
 
 // DecodeLifecycle decodes the body of PutBucketLifecycleConfiguration. The caller must give each rule an ID and validate the
-// result. Errors are those of DecodeDelete, InvalidArgument for a number or date out of range, and NotImplemented for a transition.
+// result. Errors are those of DecodeDelete, InvalidArgument for a number or date out of range, and NotImplemented for a transition
+// to another class than STANDARD_IA.
 func DecodeLifecycle(r io.Reader) (*lifecycle.Config, error) {
 	c := &lifecycle.Config{}
 	err := document(r, "LifecycleConfiguration", func(s *scanner) error {
@@ -35,11 +36,11 @@ func DecodeLifecycle(r io.Reader) (*lifecycle.Config, error) {
 // elementReaders maps each allowed child of an element to a function that consumes it.
 type elementReaders map[string]func() error
 
-// readAll reads the children of the current element, and returns their names. Only Tag may be repeated.
+// readAll reads the children of the current element, and returns their names. Only tags and transitions may be repeated.
 func (e elementReaders) readAll(s *scanner) (seen map[string]bool, err error) {
 	seen = map[string]bool{}
 	return seen, s.children(func(name string) error {
-		if e[name] == nil || seen[name] && name != "Tag" {
+		if e[name] == nil || seen[name] && name != "Tag" && !strings.HasSuffix(name, "Transition") {
 			return malformed("unknown or repeated element " + name)
 		}
 		seen[name] = true
@@ -66,7 +67,6 @@ func decodeRule(s *scanner, r *lifecycle.Rule) error {
 		r.And = &lifecycle.Filter{}
 		return filterReaders(s, r.And).reader(s)()
 	}
-	transition := func() error { return refuseTransition(s) }
 	var status string
 	seen, err := elementReaders{
 		"ID": s.textInto(&r.ID), "Status": s.textInto(&status), "Prefix": filter["Prefix"], "Filter": filter.reader(s),
@@ -80,7 +80,8 @@ func decodeRule(s *scanner, r *lifecycle.Rule) error {
 		"AbortIncompleteMultipartUpload": elementReaders{
 			"DaysAfterInitiation": s.countInto("DaysAfterInitiation", &r.AbortDays),
 		}.reader(s, "DaysAfterInitiation"),
-		"Transition": transition, "NoncurrentVersionTransition": transition,
+		"Transition":                  s.transitionInto("Days", &r.Transition),
+		"NoncurrentVersionTransition": s.transitionInto("NoncurrentDays", &r.NoncurrentTransition),
 	}.readAll(s)
 	r.Enabled, r.Legacy = status == "Enabled", seen["Prefix"]
 	switch {
@@ -113,15 +114,33 @@ func filterReaders(s *scanner, f *lifecycle.Filter) elementReaders {
 	}
 }
 
-// refuseTransition returns the error for a transition. A malformed transition gets the error that Amazon returns.
-func refuseTransition(s *scanner) error {
-	var date int64
-	ignore := s.textInto(new(string))
-	err := elementReaders{"Date": s.dateInto(&date), "Days": ignore, "NoncurrentDays": ignore, "NewerNoncurrentVersions": ignore, "StorageClass": ignore}.reader(s)()
-	if err != nil {
-		return err
+// transitionClass is the only class to which a rule can move versions.
+const transitionClass = "STANDARD_IA"
+
+// transitionInto returns a function that reads a transition whose age is in the element daysName. Validation refuses the elements
+// of the other kind of transition.
+func (s *scanner) transitionInto(daysName string, dst **lifecycle.Transition) func() error {
+	return func() error {
+		t := &lifecycle.Transition{}
+		var class string
+		seen, err := elementReaders{
+			"StorageClass": s.textInto(&class), "Date": s.dateInto(&t.Date),
+			"NewerNoncurrentVersions": s.countInto("NewerNoncurrentVersions", &t.NewerNoncurrent),
+			daysName:                  s.numberInto(daysName, &t.Days),
+		}.readAll(s)
+		switch {
+		case err != nil:
+			return err
+		case seen["StorageClass"] && class != transitionClass:
+			return s3err.NewMessage(s3err.NotImplemented, "Lifecycle transitions are implemented only to the storage class "+transitionClass+".")
+		case !seen["StorageClass"] || seen[daysName] == seen["Date"]:
+			return malformed("a transition needs a StorageClass, and either " + daysName + " or a Date")
+		case *dst != nil:
+			return s3err.NewMessage(s3err.InvalidRequest, "The transitions of a rule must have different storage classes.")
+		}
+		*dst = t
+		return nil
 	}
-	return s3err.NewMessage(s3err.NotImplemented, "Lifecycle transitions are not implemented, because there is only one storage class.")
 }
 
 func (s *scanner) textInto(dst *string) func() error {
@@ -142,17 +161,25 @@ func (s *scanner) textParser(parse func(text string) error) func() error {
 	}
 }
 
-// countInto returns a function that reads a positive number.
-func (s *scanner) countInto(name string, dst *int64) func() error {
+// numberInto returns a function that reads a number of 32 bits.
+func (s *scanner) numberInto(name string, dst *int64) func() error {
 	return s.textParser(func(text string) (err error) {
 		if *dst, err = strconv.ParseInt(text, 10, 32); err != nil {
 			return malformed(name + " is not a number")
 		}
-		if *dst <= 0 {
-			return s3err.InvalidArg(name, text, "'"+name+"' must be a positive integer")
-		}
 		return nil
 	})
+}
+
+// countInto is like numberInto for a positive number.
+func (s *scanner) countInto(name string, dst *int64) func() error {
+	return func() error {
+		err := s.numberInto(name, dst)()
+		if err == nil && *dst <= 0 {
+			return s3err.InvalidArg(name, strconv.FormatInt(*dst, 10), "'"+name+"' must be a positive integer")
+		}
+		return err
+	}
 }
 
 func (s *scanner) sizeInto(dst **int64) func() error {
@@ -256,6 +283,8 @@ func (d *doc) ruleActions(r *lifecycle.Rule) {
 		}
 		d.close("Expiration")
 	}
+	d.transition("Transition", "Days", r.Transition)
+	d.transition("NoncurrentVersionTransition", "NoncurrentDays", r.NoncurrentTransition)
 	if r.NoncurrentDays > 0 {
 		d.open("NoncurrentVersionExpiration")
 		d.num("NoncurrentDays", r.NoncurrentDays)
@@ -267,6 +296,21 @@ func (d *doc) ruleActions(r *lifecycle.Rule) {
 		d.num("DaysAfterInitiation", r.AbortDays)
 		d.close("AbortIncompleteMultipartUpload")
 	}
+}
+
+func (d *doc) transition(name, daysName string, t *lifecycle.Transition) {
+	if t == nil {
+		return
+	}
+	d.open(name)
+	if t.Date > 0 {
+		d.time("Date", time.UnixMilli(t.Date))
+	} else {
+		d.num(daysName, t.Days)
+	}
+	d.text("StorageClass", transitionClass)
+	d.numIfPositive("NewerNoncurrentVersions", t.NewerNoncurrent)
+	d.close(name)
 }
 
 // numIfPositive writes a number unless it is zero.

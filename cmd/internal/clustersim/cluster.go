@@ -43,6 +43,8 @@ type Config struct {
 	ReleaseGrace time.Duration
 	// LifecycleDay is the length of a day in lifecycle rules. The default is 24 h.
 	LifecycleDay time.Duration
+	// ConvertEvery is the interval at which an idle worker for conversion looks for work. The default is 3 s.
+	ConvertEvery time.Duration
 	// Timing and Limits configure the masters and their planner. The defaults are those of the
 	// server.
 	Timing master.Timing

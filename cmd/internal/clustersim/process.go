@@ -20,6 +20,7 @@ import (
 	"catena/objectd/expiry"
 	"catena/objectd/gc"
 	"catena/s3api/cluster"
+	"catena/s3api/conversion"
 )
 
 // Process simulates a server process.
@@ -99,8 +100,9 @@ func (p *Process) wiring() (wiring.Config, error) {
 			ChunkSize: c.ChunkSize, Inline: c.Inline, CommandTimeout: c.CommandTimeout, WriteTimeout: c.WriteTimeout, Logger: c.Logger,
 			Now: p.c.wallClock,
 		},
-		Removal: gc.Config{Grace: c.ReleaseGrace, Every: c.ReleaseGrace / 4, Now: p.c.wallClock},
-		Expiry:  expiry.Config{Day: c.LifecycleDay, Every: c.LifecycleDay / 4, Now: p.c.wallClock},
+		Removal:    gc.Config{Grace: c.ReleaseGrace, Every: c.ReleaseGrace / 4, Now: p.c.wallClock},
+		Expiry:     expiry.Config{Day: c.LifecycleDay, Every: c.LifecycleDay / 4, Now: p.c.wallClock},
+		Conversion: conversion.Config{Every: c.ConvertEvery},
 	}
 	p.withRecord(func() { cfg.Masters.Recorded, cfg.Missing = slices.Clone(p.c.voters), maps.Clone(p.c.missing) })
 	cfg.Recovery = p.recovery()

@@ -14,6 +14,7 @@ import (
 	"catena/objectd/expiry"
 	"catena/objectd/gc"
 	"catena/s3api/cluster"
+	"catena/s3api/conversion"
 )
 
 func (s *System) newRemoval(inUse *cluster.InUse) (*gc.Worker, error) {
@@ -29,7 +30,7 @@ func (s *System) newRemoval(inUse *cluster.InUse) (*gc.Worker, error) {
 
 func (s *System) newExpiry() (*expiry.Worker, error) {
 	c := s.cfg.Expiry
-	c.Index, c.Logger, c.Registry = s.Client, s.cfg.Logger, s.cfg.Registerer
+	c.Index, c.Coding, c.Logger, c.Registry = s.Client, s.Coding, s.cfg.Logger, s.cfg.Registerer
 	c.Tablets = func() []chain.Tablet {
 		if !s.VersionsAllowed() { // the tails of an older release do not know the queries
 			return nil
@@ -37,6 +38,25 @@ func (s *System) newExpiry() (*expiry.Worker, error) {
 		return s.tablets()
 	}
 	return expiry.New(c)
+}
+
+// newConversion returns a worker with a backend of its own. A node may have no gateway, and clients must not use up the worker's memory.
+func (s *System) newConversion(inUse *cluster.InUse) (*conversion.Worker, error) {
+	own := s.cfg.Backend
+	own.AdmitFrame, own.Logger = nil, s.cfg.Logger
+	backend, err := s.newBackend(own, inUse)
+	if err != nil {
+		return nil, err
+	}
+	c := s.cfg.Conversion
+	c.Backend, c.Logger, c.Registry = backend, s.cfg.Logger, s.cfg.Registerer
+	c.Tablets = func() []chain.Tablet {
+		if s.Coding().IsZero() {
+			return nil
+		}
+		return s.tablets()
+	}
+	return conversion.New(c)
 }
 
 // askOwnerFor limits the time for a question of a store, which cannot stop meanwhile.
@@ -58,7 +78,7 @@ func (s *System) isReferenced(h data.Header) (bool, error) {
 	return len(res.Unreferenced) == 0, err
 }
 
-// StartRemoval starts the workers for removal and expiry, if this process has stores.
+// StartRemoval starts the workers for removal, expiry and conversion, if this process has stores.
 func (s *System) StartRemoval() {
 	if s.Removal == nil {
 		return
@@ -67,6 +87,7 @@ func (s *System) StartRemoval() {
 	var workers sync.WaitGroup
 	workers.Go(func() { s.Removal.Run(ctx) })
 	workers.Go(func() { s.Expiry.Run(ctx) })
+	workers.Go(func() { s.Conversion.Run(ctx) })
 	s.stopRemoval = func() { cancel(); workers.Wait() }
 }
 

@@ -22,6 +22,7 @@ import (
 	"catena/objectd/remote"
 	"catena/objectd/scrub"
 	"catena/s3api/cluster"
+	"catena/s3api/conversion"
 
 	"github.com/prometheus/client_golang/prometheus"
 )
@@ -29,11 +30,12 @@ import (
 // Config configures a System. The configurations of the parts need neither the fields that connect
 // the parts nor those that are repeated here.
 type Config struct {
-	Masters master.Config
-	Stores  objectd.Config
-	Backend cluster.Config
-	Removal gc.Config
-	Expiry  expiry.Config
+	Masters    master.Config
+	Stores     objectd.Config
+	Backend    cluster.Config
+	Removal    gc.Config
+	Expiry     expiry.Config
+	Conversion conversion.Config
 	// Network is nil if this process is the whole cluster.
 	Network  *Network
 	Recovery Recovery
@@ -74,6 +76,8 @@ type System struct {
 	Removal *gc.Worker
 	// Expiry applies lifecycle rules. It starts and stops with Removal.
 	Expiry *expiry.Worker
+	// Conversion converts versions to and from erasure coding. It starts and stops with Removal too.
+	Conversion *conversion.Worker
 
 	// link and router reach the masters and the stores of other nodes. They are nil without a network.
 	link   *masterclient.Client
@@ -141,7 +145,7 @@ func (s *System) masterConfig() master.Config {
 }
 
 // StartStores opens the stores, offers them to the masters, and subscribes them to the masters'
-// map. It also creates Client, Backend, Removal and Expiry.
+// map. It also creates Client, Backend, Removal, Expiry and Conversion.
 func (s *System) StartStores() (err error) {
 	exchange := objectd.NewSwitch()
 	if s.has(chain.RoleStore) {
@@ -172,9 +176,12 @@ func (s *System) StartStores() (err error) {
 		if s.Expiry, err = s.newExpiry(); err != nil {
 			return err
 		}
+		if s.Conversion, err = s.newConversion(inUse); err != nil {
+			return err
+		}
 	}
 	if s.has(chain.RoleGateway) {
-		s.Backend, err = s.newBackend(inUse)
+		s.Backend, err = s.newBackend(s.cfg.Backend, inUse)
 	}
 	return err
 }
@@ -221,8 +228,7 @@ func (s *System) Coding() chain.Coding {
 	return chain.Coding{}
 }
 
-func (s *System) newBackend(inUse *cluster.InUse) (*cluster.Cluster, error) {
-	c := s.cfg.Backend
+func (s *System) newBackend(c cluster.Config, inUse *cluster.InUse) (*cluster.Cluster, error) {
 	c.Index, c.Chunks, c.Coder, c.InUse = s.Client, chunks{s.Client}, s.Client, inUse
 	c.VersionsAllowed, c.AccountsAllowed, c.Coding = s.VersionsAllowed, s.AccountsAllowed, s.Coding
 	if s.cfg.Network != nil { // otherwise the removal worker reads inUse

@@ -198,11 +198,15 @@ func (m *Memory) Clone(ctx context.Context, e tablet.Extent, h data.Header) (tab
 	if c.chain != e.Chain || h.Size != e.Length || uint64(e.Offset)+uint64(e.Length) > uint64(len(c.bytes)) || h.Stamp == 0 {
 		return tablet.Extent{}, &chain.Refusal{Kind: chain.RefusedInvalid, Detail: "clone"}
 	}
+	canceled := ctx.Err()
+	if !e.Code.IsZero() && canceled != nil {
+		return tablet.Extent{}, canceled // the shards are discarded
+	}
 	s.chunks[h.ID] = &storedChunk{chain: e.Chain, header: h, bytes: c.bytes[e.Offset : e.Offset+e.Length]}
 	if fault != nil {
 		return tablet.Extent{}, fault
 	}
-	return tablet.Extent{Chain: e.Chain, Chunk: h.ID, Length: h.Size}, ctx.Err()
+	return tablet.Extent{Chain: e.Chain, Chunk: h.ID, Length: h.Size, Code: e.Code, ShardSize: e.ShardSize}, canceled
 }
 
 // Discard implements cluster.Chunks.

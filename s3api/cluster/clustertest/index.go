@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"catena/chain"
@@ -56,7 +57,8 @@ type Memory struct {
 	// inline is the result of InlineWritten.
 	inline int
 
-	chunks chunkStore
+	chunks    chunkStore
+	groupDown atomic.Bool
 }
 
 var _ cluster.Index = (*Memory)(nil)
@@ -89,7 +91,7 @@ func New(cfg Config) *Memory {
 // NewBackend returns a backend on a new Memory.
 func NewBackend(cfg Config, opts ...func(*cluster.Config)) (*cluster.Cluster, *Memory) {
 	m := New(cfg)
-	c := cluster.Config{Index: m, Chunks: m, Now: m.cfg.Now}
+	c := cluster.Config{Index: m, Chunks: m, Coder: m, Now: m.cfg.Now}
 	for _, o := range opts {
 		o(&c)
 	}

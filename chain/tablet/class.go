@@ -1,0 +1,142 @@
+package tablet
+
+import (
+	"cmp"
+
+	"catena/chain"
+)
+
+// A version records the code that it should have in Meta.Code, and how much of it may lack that in Object.Unconverted. Only the head
+// sets the latter, from the extents that it writes. So a row never claims more than is true.
+
+// The storage classes of S3.
+const (
+	ClassReplicated = "STANDARD"
+	ClassCoded      = "STANDARD_IA"
+)
+
+// Conforms reports whether the extents of a blob are stored in a code, which is zero for replication. A blob below chain.MinCoded may
+// be replicated anyway. So may such a last part, if the blob is a copy of a multipart object with these parts.
+func Conforms(code chain.Code, extents []Extent, parts []PartSize) bool {
+	var left, small int64
+	for i := range extents {
+		left += int64(extents[i].Length)
+	}
+	if n := len(parts); left < chain.MinCoded {
+		small = left
+	} else if n > 0 && parts[n-1].Size < chain.MinCoded {
+		small = parts[n-1].Size
+	}
+	for _, e := range extents {
+		if e.Code != code && (!e.Code.IsZero() || left > small) {
+			return false
+		}
+		left -= int64(e.Length)
+	}
+	return true
+}
+
+// blobConforms is Conforms for a layout with its manifest, which may be nil. parts are those in the row.
+func blobConforms(code chain.Code, l *Layout, m *Manifest, parts []PartSize) bool {
+	if m == nil {
+		return Conforms(code, l.Extents, parts)
+	}
+	if len(m.Parts) > 0 {
+		parts = m.Parts
+	}
+	return Conforms(code, m.Extents, parts)
+}
+
+// StorageClass returns ClassCoded if the version is stored in its code, and otherwise Meta.StorageClass.
+func (o *Object) StorageClass() string {
+	if codingUsageOf(o, 1).Coded.Objects > 0 {
+		return ClassCoded
+	}
+	return o.Meta.StorageClass
+}
+
+// Tally is a number of versions with their total size.
+type Tally struct{ Objects, Bytes int64 }
+
+// CodingUsage counts the current and noncurrent versions that erasure coding concerns. Each is in at most one tally, with its
+// whole size.
+type CodingUsage struct {
+	// Coded has those that are stored in their code.
+	Coded Tally
+	// ToCode and ToReplicate have those that wait for conversion.
+	ToCode, ToReplicate Tally
+	// Small has those that should be coded, but stay replicated because they are below chain.MinCoded.
+	Small Tally
+}
+
+// tallies returns the fields in the order of their encoding.
+func (u *CodingUsage) tallies() [4]*Tally {
+	return [...]*Tally{&u.Coded, &u.ToCode, &u.ToReplicate, &u.Small}
+}
+
+// Add adds v to u.
+func (u *CodingUsage) Add(v CodingUsage) {
+	to := u.tallies()
+	for i, t := range v.tallies() {
+		to[i].Objects += t.Objects
+		to[i].Bytes += t.Bytes
+	}
+}
+
+// codingUsageOf returns the usage of o, multiplied by n.
+func codingUsageOf(o *Object, n int64) (u CodingUsage) {
+	switch t := (Tally{n, n * o.Size}); {
+	case o.Unconverted > 0 && o.Meta.Code.IsZero():
+		u.ToReplicate = t
+	case o.Unconverted > 0:
+		u.ToCode = t
+	case o.Meta.Code.IsZero():
+	case o.Size < chain.MinCoded:
+		u.Small = t
+	default:
+		u.Coded = t
+	}
+	return u
+}
+
+// DefaultClass selects the storage class of objects whose request names none.
+type DefaultClass uint8
+
+// The defaults of a bucket. The numbers are stored.
+const (
+	DefaultOfCluster  DefaultClass = 0
+	DefaultCoded      DefaultClass = 1
+	DefaultReplicated DefaultClass = 2
+)
+
+// BucketCoding holds a bucket's settings for erasure coding. The zero value follows the cluster.
+type BucketCoding struct {
+	// Code replaces the cluster's code, unless it is zero.
+	Code    chain.Code
+	Default DefaultClass
+}
+
+// CodeFor returns the code for a storage class, which is empty for the default. The result is zero if objects of the class are
+// replicated, or if no code is enabled.
+func (b BucketCoding) CodeFor(class string, cluster chain.Coding) chain.Code {
+	codesByDefault := b.Default == DefaultCoded || b.Default == DefaultOfCluster && cluster.IsDefault
+	if class == ClassCoded || class == "" && codesByDefault {
+		return cmp.Or(b.Code, cluster.Code)
+	}
+	return chain.Code{}
+}
+
+func (b BucketCoding) check() string {
+	if b.Default > DefaultReplicated {
+		return "unknown default class"
+	}
+	return checkCode(b.Code)
+}
+
+// checkCode accepts the zero code.
+func checkCode(c chain.Code) string {
+	if !c.IsZero() && c.Validate() != nil {
+		return "invalid code"
+	}
+	return ""
+}

@@ -1,0 +1,234 @@
+package tablet
+
+import (
+	"bytes"
+
+	"catena/chain"
+)
+
+// This file changes how a version is stored. The version keeps its rev and all that a client sees, except for its storage class.
+// See "Conversion" in ../CODING.md.
+
+type (
+	// SetCode changes the code that a version should have. It moves no bytes, but makes the version wait for conversion.
+	SetCode struct {
+		// Version is the id of the version; empty for the current one.
+		Version string
+		// IfRev is the required rev of the version; 0 for any.
+		IfRev uint64
+		// Code is zero for replication.
+		Code chain.Code
+	}
+	// Convert replaces the layout of the first blob in Object.Unconverted, and releases the old one. The status is CompareFailed
+	// unless the version still has Rev and LayoutGen.
+	Convert struct {
+		Version        string
+		Rev, LayoutGen uint64
+		// Part is the number of the part if the version has an upload layout, and otherwise 0.
+		Part uint32
+		// Size is that of the blob.
+		Size int64
+		// Layout and Manifest are as in PutObject. If Layout is empty, the blob conforms already and stays.
+		Layout   Layout
+		Manifest *Manifest
+	}
+)
+
+func (*SetCode) isAction() {}
+func (*Convert) isAction() {}
+
+func (a *Convert) check(c *Command) string {
+	switch {
+	case a.Version == "" || a.Size <= 0 || a.Part > MaxParts:
+		return "invalid conversion"
+	case a.Layout.Kind == LayoutEmpty:
+		return first(checkVersionID(a.Version), c.checkData(&a.Layout, 0, a.Manifest, nil))
+	}
+	return first(checkVersionID(a.Version), c.checkData(&a.Layout, a.Size, a.Manifest, nil))
+}
+
+// readForUpdate reads the rows that a change of a version in place needs.
+func (x *gatherer) readForUpdate(c *Command, id string) {
+	x.get(usageKey(c.Bucket))
+	x.get(currentKey(c.Bucket, c.Key))
+	if id != "" {
+		x.readVersion(c.Bucket, c.Key, id)
+	}
+}
+
+// readForConvert also reads the rows that describe the blob.
+func (x *gatherer) readForConvert(c *Command, a *Convert) {
+	x.readForUpdate(c, a.Version)
+	v := findVersion(x, c.Bucket, c.Key, a.Version)
+	if v.Object == nil {
+		return
+	}
+	l := &v.Layout
+	if l.Kind == LayoutUpload {
+		x.get(manifestKey(c.Bucket, c.Key, l.Upload))
+		if p := load(x, partKey(c.Bucket, c.Key, l.Upload, a.Part), decPart); p != nil {
+			l = &p.Layout
+		}
+	}
+	if l.Kind == LayoutManifest {
+		x.get(manifestKey(c.Bucket, c.Key, l.Blob))
+	}
+}
+
+// setCode raises LayoutGen, so that a conversion to the former code fails.
+func (x *eval) setCode(a *SetCode) Answer {
+	v := x.versionToUpdate(a.Version)
+	switch {
+	case v.Object == nil:
+		return Answer{Status: NotFound}
+	case v.DeleteMarker:
+		return Answer{Status: IsDeleteMarker, VersionID: v.VersionID, Modified: v.Modified}
+	case a.IfRev != 0 && a.IfRev != v.Rev:
+		return Answer{Status: CompareFailed}
+	case v.Meta.Code != a.Code:
+		next := *v.Object
+		if next.Meta.Code = a.Code; next.Size >= chain.MinCoded {
+			next.Unconverted = next.Size
+		}
+		x.changeStorage(v, &next)
+	}
+	return Answer{Status: StatusOK}
+}
+
+func (x *eval) convert(a *Convert) Answer {
+	v := x.versionToUpdate(a.Version)
+	switch {
+	case v.Object == nil:
+		return Answer{Status: NotFound}
+	case v.Rev != a.Rev || v.LayoutGen != a.LayoutGen || v.Unconverted == 0:
+		return Answer{Status: CompareFailed}
+	}
+	next := *v.Object
+	var detail string
+	switch {
+	case next.Layout.Kind == LayoutUpload:
+		detail = x.convertPart(a, &next)
+	case a.Part != 0 || a.Size != next.Size:
+		detail = "not the blob of the version"
+	default:
+		detail = x.replaceBlob(a, &next, &next.Layout)
+	}
+	if detail != "" {
+		return Answer{Status: RefusedInvalid, Detail: detail}
+	}
+	next.Unconverted -= a.Size
+	x.changeStorage(v, &next)
+	return Answer{Status: StatusOK}
+}
+
+// convertPart converts a part of o. It returns what is wrong with the command, or "".
+func (x *eval) convertPart(a *Convert, o *Object) string {
+	row := partKey(x.c.Bucket, x.c.Key, o.Layout.Upload, a.Part)
+	p, list := load(x, row, decPart), load(x, manifestKey(x.c.Bucket, x.c.Key, o.Layout.Upload), decPartList)
+	if p == nil || list == nil {
+		return "no such part"
+	}
+	list.skip(o.Size - o.Unconverted)
+	if next, _ := list.Next(); next.Number != a.Part || next.Size != a.Size {
+		return "not the next part"
+	}
+	detail := x.replaceBlob(a, o, &p.Layout)
+	p.Unconverted = false
+	x.put(row, encPart(p))
+	return detail
+}
+
+// replaceBlob replaces l, which is the layout of o or of one of its parts. It returns what is wrong with the command, or "".
+func (x *eval) replaceBlob(a *Convert, o *Object, l *Layout) string {
+	parts, wantParts := o.PartSizes, int(o.Parts)
+	if o.Layout.Kind == LayoutUpload {
+		parts, wantParts = nil, 0
+	}
+	result, m := &a.Layout, a.Manifest
+	if a.Layout.Kind == LayoutEmpty {
+		if result = l; l.Kind == LayoutManifest {
+			m = load(x, manifestKey(x.c.Bucket, x.c.Key, l.Blob), decManifest)
+		}
+	}
+	switch {
+	case countParts(parts, m) != wantParts:
+		return "wrong number of parts"
+	case !blobConforms(o.Meta.Code, result, m, parts):
+		return "the blob is not stored in the code of the version"
+	case result == l:
+		return ""
+	case result.Content() == l.Content():
+		return "the new blob has the id of the old one"
+	}
+	if l.Kind == LayoutInline {
+		x.drop(x.c.Key, l)
+	} else {
+		x.release(x.c.Key, &Release{Layout: *l, PartOf: o.Layout.Upload})
+	}
+	x.writeBytes(result, m, nil)
+	*l = *result
+	return ""
+}
+
+// AskUnconverted requests a page of the versions of a bucket that wait for conversion in this tablet, in Result.Unconverted. It scans
+// no rows if the usage row counts none. The status is NotFound as for AskUsage.
+type AskUnconverted struct {
+	// From is UnconvertedResult.Next of the previous page, or nil.
+	From []byte
+	// OnlyToReplicate leaves out the versions that wait to be coded.
+	OnlyToReplicate bool
+	// Max and MaxSteps are as in AskList.
+	Max, MaxSteps int
+}
+
+func (AskUnconverted) isAsk() {}
+
+// wants reports whether u counts a version that the query asks for.
+func (a *AskUnconverted) wants(u CodingUsage) bool {
+	return u.ToReplicate.Objects > 0 || u.ToCode.Objects > 0 && !a.OnlyToReplicate
+}
+
+// UnconvertedResult is a page of versions. It may be empty although there is more. Next is nil after the last page.
+type UnconvertedResult struct {
+	Versions []NamedVersion
+	Next     []byte
+}
+
+// NamedVersion identifies a version in a bucket.
+type NamedVersion struct {
+	Key, VersionID string
+	Rev            uint64
+}
+
+// unconverted answers AskUnconverted. It scans all current rows and then all version rows, so it can miss a version that moves
+// between them. The usage row still counts that one.
+func (x *queryRun) unconverted(a AskUnconverted) {
+	if x.usage(); x.res.Usage == nil {
+		return
+	}
+	out := &UnconvertedResult{}
+	if x.res.Unconverted = out; !a.wants(x.res.Usage.Coding) {
+		return
+	}
+	left, steps := newRoom(a.Max), x.budget(a.MaxSteps)
+	var dec listDecoder
+	visit := func(row, value []byte) bool {
+		_, id, err := dec.decodeVersion(value)
+		if x.fail(err); a.wants(codingUsageOf(&dec.last, 1)) {
+			k, err := parseRowKey(row)
+			x.fail(err)
+			left.take(k.key)
+			out.Versions = append(out.Versions, NamedVersion{Key: k.key, VersionID: id, Rev: dec.last.Rev})
+		}
+		if steps.spend() || left.items <= 0 || left.bytes <= 0 {
+			out.Next = append(bytes.Clone(row), 0)
+		}
+		return out.Next == nil && x.err == nil
+	}
+	for _, kind := range []rowKind{kindCurrent, kindVersion} {
+		lo, hi, _ := x.keySpan(kind, "", "")
+		if lo = laterKey(lo, a.From); out.Next == nil && bytes.Compare(lo, hi) < 0 {
+			x.fail(x.r.Scan(lo, hi, visit))
+		}
+	}
+}

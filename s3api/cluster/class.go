@@ -1,0 +1,108 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"catena/chain/tablet"
+	"catena/s3api/objects"
+)
+
+// A bucket's settings for erasure coding are part of its record. So they are cached with it, and a write needs no query for them.
+
+// chooseCode sets the code for the chunks of a new object. class is empty for the bucket's default.
+func (r *request) chooseCode(ref bucketRef, class string) error {
+	r.class, r.code = class, ref.coding.CodeFor(class, r.c.cfg.Coding())
+	if class == tablet.ClassCoded && r.code.IsZero() {
+		return r.errNoCode()
+	}
+	return nil
+}
+
+// classify records the chosen code in the metadata of the request's command.
+func (r *request) classify(m *tablet.Meta) { m.Code, r.classified = r.code, m }
+
+// reclassify updates that code after the cached record has proved stale. If the chunks have another one, they are converted later.
+func (r *request) reclassify(ref bucketRef) {
+	if r.classified != nil && r.chooseCode(ref, r.class) == nil {
+		r.classified.Code = r.code
+	}
+}
+
+func (r *request) errNoCode() error {
+	return r.fail(objects.KindNoCode, "erasure coding is not enabled; run `catena coding enable`", nil)
+}
+
+// BucketCoding returns a bucket's settings for erasure coding.
+func (c *Cluster) BucketCoding(ctx context.Context, bucket string) (tablet.BucketCoding, error) {
+	rec, err := c.request("bucket coding", bucket, "").activeRecord(ctx)
+	if err != nil {
+		return tablet.BucketCoding{}, err
+	}
+	return rec.Coding, nil
+}
+
+// SetBucketCoding replaces a bucket's settings for erasure coding. They apply to all writes that begin afterwards, on any
+// gateway. Existing objects and uploads keep their code.
+func (c *Cluster) SetBucketCoding(ctx context.Context, bucket string, b tablet.BucketCoding) error {
+	r := c.request("set bucket coding", bucket, "")
+	switch coding := c.cfg.Coding(); {
+	case coding.IsZero() && b != tablet.BucketCoding{}:
+		return r.errNoCode()
+	case !b.Code.IsZero() && !coding.Has(b.Code):
+		return r.fail(objects.KindNoCode, fmt.Sprintf("the cluster has %v; run `catena coding enable` for %s first", coding.Codes, b.Code), nil)
+	}
+	return r.changeRecord(ctx, func(rec *tablet.Record) error {
+		rec.Coding = b
+		return nil
+	})
+}
+
+// SetStorageClass requests a class for a version, or for the current one if version is empty. The version keeps its id, times, ETag
+// and locks. Its bytes are converted in the background.
+func (c *Cluster) SetStorageClass(ctx context.Context, bucket, key, version, class string) error {
+	r := c.request("set storage class", bucket, key)
+	r.version = version
+	if c.cfg.Coding().IsZero() {
+		return r.errNoCode()
+	}
+	rec, err := r.activeRecord(ctx)
+	if err != nil {
+		return err
+	}
+	a, err := r.command(ctx, refOf(rec), 0, &tablet.SetCode{Version: version, Code: rec.Coding.CodeFor(class, c.cfg.Coding())})
+	switch {
+	case err != nil:
+		return err
+	case a.Status == tablet.IsDeleteMarker:
+		return r.markerError(&tablet.Marker{VersionID: a.VersionID, Modified: a.Modified})
+	}
+	return r.statusError(a.Status, objects.Condition{})
+}
+
+// CodingUsage returns the exact counts of a bucket's versions that erasure coding concerns. It costs as much as Usage.
+func (c *Cluster) CodingUsage(ctx context.Context, bucket string) (tablet.CodingUsage, error) {
+	u, err := c.request("coding usage", bucket, "").usage(ctx)
+	return u.Coding, err
+}
+
+// TotalCodingUsage returns the sum of CodingUsage over all buckets. It sends no query unless erasure coding is enabled.
+func (c *Cluster) TotalCodingUsage(ctx context.Context) (sum tablet.CodingUsage, err error) {
+	if c.cfg.Coding().IsZero() {
+		return sum, nil
+	}
+	ids, err := c.AllBucketIDs(ctx)
+	if err != nil {
+		return sum, err
+	}
+	for _, name := range slices.Sorted(maps.Keys(ids)) {
+		u, err := c.CodingUsage(ctx, name)
+		if err != nil && objects.KindOf(err) != objects.KindNoSuchBucket {
+			return tablet.CodingUsage{}, err
+		}
+		sum.Add(u)
+	}
+	return sum, nil
+}

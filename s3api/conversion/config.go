@@ -1,0 +1,59 @@
+package conversion
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"time"
+
+	"catena/chain"
+	"catena/chain/tablet"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+// Backend finds and converts versions. cluster.Cluster implements it, and documents the methods.
+type Backend interface {
+	AllBucketIDs(ctx context.Context) (map[string]chain.BucketID, error)
+	Unconverted(ctx context.Context, bucket, firstKey string, from []byte) (tablet.UnconvertedResult, error)
+	Convert(ctx context.Context, bucket string, v tablet.NamedVersion, pace func(n int) error) (done bool, err error)
+}
+
+// Config configures a Worker. Backend and Tablets are required.
+type Config struct {
+	Backend Backend
+	// Tablets returns the tablets that this worker handles. If two workers handle the same tablet, that is harmless but
+	// wastes work. While it returns none, the worker sends nothing.
+	Tablets func() []chain.Tablet
+	// Every is the interval at which an idle worker looks for work. The default is 3 s.
+	Every time.Duration
+	// BytesPerSecond limits what the worker reads. The default is 32 MiB.
+	BytesPerSecond int64
+	// Logger and Registry may be nil.
+	Logger   *slog.Logger
+	Registry prometheus.Registerer
+}
+
+func (c Config) withDefaults() Config {
+	c.Every = cmp.Or(c.Every, 3*time.Second)
+	c.BytesPerSecond = cmp.Or(c.BytesPerSecond, 32<<20)
+	if c.Logger == nil {
+		c.Logger = slog.New(slog.DiscardHandler)
+	}
+	return c
+}
+
+// Validate returns all errors in the configuration, joined.
+func (c Config) Validate() error {
+	var errs []error
+	must := func(ok bool, text string) {
+		if !ok {
+			errs = append(errs, errors.New("conversion: "+text))
+		}
+	}
+	must(c.Backend != nil, "no Backend")
+	must(c.Tablets != nil, "no Tablets")
+	must(c.Every >= 0 && c.BytesPerSecond >= 0, "Every and BytesPerSecond must not be negative")
+	return errors.Join(errs...)
+}

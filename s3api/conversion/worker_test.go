@@ -1,0 +1,85 @@
+package conversion
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"catena/chain"
+	"catena/chain/tablet"
+	"catena/s3api/cluster"
+)
+
+// fakeBackend has one bucket with versions of 1 MiB, and returns one of them in each page.
+type fakeBackend struct {
+	mu      sync.Mutex
+	waiting []string
+	errs    map[string]error
+}
+
+func (b *fakeBackend) AllBucketIDs(context.Context) (map[string]chain.BucketID, error) {
+	return map[string]chain.BucketID{"b": {1}}, nil
+}
+
+func (b *fakeBackend) Unconverted(_ context.Context, _, _ string, from []byte) (page tablet.UnconvertedResult, err error) {
+	if i := slices.IndexFunc(b.waiting, func(key string) bool { return key > string(from) }); i >= 0 {
+		page.Versions, page.Next = []tablet.NamedVersion{{Key: b.waiting[i]}}, []byte(b.waiting[i])
+	}
+	return page, nil
+}
+
+func (b *fakeBackend) Convert(_ context.Context, _ string, v tablet.NamedVersion, pace func(int) error) (bool, error) {
+	b.mu.Lock()
+	err := b.errs[v.Key]
+	b.mu.Unlock()
+	if err != nil {
+		return false, err
+	}
+	b.waiting = slices.DeleteFunc(b.waiting, func(key string) bool { return key == v.Key })
+	return true, pace(1 << 20)
+}
+
+func start(t *testing.T, errs map[string]error, keys ...string) (*Worker, *fakeBackend) {
+	b := &fakeBackend{waiting: keys, errs: errs}
+	w, err := New(Config{Backend: b, Tablets: func() []chain.Tablet { return []chain.Tablet{{}} }, BytesPerSecond: 1 << 20})
+	require.NoError(t, err)
+	go w.Run(t.Context())
+	return w, b
+}
+
+func TestRateIsBounded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, _ := start(t, nil, "a", "b", "c", "d")
+		time.Sleep(w.cfg.Every + 2500*time.Millisecond)
+		require.EqualValues(t, 2, w.Counts().Versions)
+		time.Sleep(2 * time.Second)
+		require.Equal(t, Counts{Versions: 4, Bytes: 4 << 20}, w.Counts())
+	})
+}
+
+func TestFailingVersionBacksOffAndBlocksNoOther(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, _ := start(t, map[string]error{"a": errors.New("damaged")}, "a", "b")
+		time.Sleep(10 * time.Minute)
+		require.EqualValues(t, 1, w.Counts().Versions)
+		require.InDelta(t, 8, w.Counts().Failures, 1)
+	})
+}
+
+func TestWorkResumesSoonAfterGroupsReturn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, b := start(t, map[string]error{"a": cluster.ErrNoGroup}, "a")
+		time.Sleep(10 * time.Minute)
+		b.mu.Lock()
+		clear(b.errs)
+		b.mu.Unlock()
+		time.Sleep(5 * time.Second)
+		require.Equal(t, Counts{Versions: 1, Bytes: 1 << 20}, w.Counts())
+	})
+}

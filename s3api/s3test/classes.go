@@ -1,0 +1,56 @@
+package s3test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+const (
+	classHeader = "x-amz-storage-class"
+	codedClass  = "STANDARD_IA"
+
+	transitionRules = `<Rule><ID>a</ID><Filter></Filter><Status>Enabled</Status><Transition><Days>0</Days><StorageClass>STANDARD_IA</StorageClass></Transition>` +
+		`<NoncurrentVersionTransition><NoncurrentDays>2</NoncurrentDays><StorageClass>STANDARD_IA</StorageClass>` +
+		`<NewerNoncurrentVersions>3</NewerNoncurrentVersions></NoncurrentVersionTransition></Rule>` +
+		`<Rule><ID>b</ID><Filter></Filter><Status>Enabled</Status>` +
+		`<Transition><Date>2099-01-01T00:00:00.000Z</Date><StorageClass>STANDARD_IA</StorageClass></Transition></Rule>`
+)
+
+// RunWithoutCoding tests the storage classes of an endpoint that has not enabled erasure coding.
+func RunWithoutCoding(t *testing.T, target Target) {
+	s := newSuite(t, target)
+	b := s.bucket(t)
+	for _, c := range []call{{method: "PUT", bucket: b, key: "k", header: h(classHeader, codedClass)}, lifecycleCall(b, transitionRules)} {
+		require.Contains(t, s.fails(t, c, 400, "InvalidStorageClass").text(), "catena coding enable")
+	}
+}
+
+// RunWithCoding tests the storage classes of an endpoint with erasure coding. Its default class must be STANDARD.
+func RunWithCoding(t *testing.T, target Target) {
+	s := newSuite(t, target)
+	b, large := s.bucket(t), strings.Repeat("x", 1<<20)
+	s.put(t, b, "put", large, classHeader, codedClass)
+	s.put(t, b, "small", large[1:], classHeader, codedClass)
+	s.put(t, b, "changed", large)
+	s.ok(t, copyCall(b, "changed", b+"/changed", classHeader, codedClass))
+	s.ok(t, copyCall(b, "copy", b+"/put"))
+	s.ok(t, formCall(b, s.signForm(b, h("key", "form", classHeader, codedClass)), large))
+	for key, isCoded := range map[string]bool{"put": true, "small": false, "changed": true, "copy": false, "form": true} {
+		header, element := "", "STANDARD"
+		if isCoded {
+			header, element = codedClass, codedClass
+		}
+		require.Equal(t, header, s.head(t, b, key).header.Get(classHeader), key)
+		require.Equal(t, header, s.get(t, b, key).header.Get(classHeader), key)
+		require.Equal(t, element, s.attributes(t, b, key, "StorageClass").StorageClass, key)
+		for _, listing := range []string{"list-type=2", "versions"} {
+			require.Contains(t, s.ok(t, call{method: "GET", bucket: b, query: listing + "&prefix=" + key}).text(), ">"+element+"</StorageClass>", key)
+		}
+	}
+	s.ok(t, call{method: "POST", bucket: b, key: "upload", query: "uploads", header: h(classHeader, codedClass)})
+	require.Contains(t, s.ok(t, call{method: "GET", bucket: b, query: "uploads"}).text(), codedClass)
+	s.ok(t, lifecycleCall(b, transitionRules))
+	require.Contains(t, s.ok(t, call{method: "GET", bucket: b, query: "lifecycle"}).text(), transitionRules)
+}
