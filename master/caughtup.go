@@ -8,11 +8,15 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// maxVoters returns the number of voters to have if there are enough directories. Five voters need five hosts.
+// maxVoters returns the number of voters to have if there are enough directories. Five voters need five hosts, unless a code
+// needs them. Four survive no more losses than three.
 func (s *Server) maxVoters() int {
 	st := s.newest()
 	if st == nil {
 		return MaxVoters
+	}
+	if needed := st.VotersForCoding(); needed > MaxVoters && st.VotingSeats() >= needed {
+		return needed
 	}
 	asked, hosts := 0, map[string]bool{}
 	for _, n := range st.Nodes {
@@ -32,7 +36,7 @@ func (s *Server) maxVoters() int {
 func (s *Server) votersWanted() int {
 	st := s.newest()
 	if st == nil {
-		return min(max(len(s.cfg.Recorded), 1), MaxVoters)
+		return max(len(s.cfg.Recorded), 1)
 	}
 	return min(st.VotingSeats(), s.maxVoters())
 }

@@ -14,11 +14,19 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// MaxVoters is the default number of voters. Config.Voters can raise it to five.
+// MaxVoters is the default number of voters. Config.Voters or a code with two parity shards can raise it to five.
 const (
 	MaxVoters  = 3
 	manyVoters = 5
 )
+
+// FirstVoters returns the number of voters with which a single process founds a cluster. code may be zero.
+func FirstVoters(dirs int, code chain.Code) int {
+	if needed := 2*int(code.M) + 1; needed > MaxVoters && dirs >= needed {
+		return needed
+	}
+	return min(dirs, MaxVoters)
+}
 
 // Dir is a directory of this process that holds, or can hold, a voter.
 type Dir struct {
@@ -118,7 +126,7 @@ func (c *Config) Validate() error {
 	must(len(c.Dirs) > 0 || c.Network != nil, "no directories")
 	must(c.Voters == 0 || c.Voters == MaxVoters || c.Voters == manyVoters, "%d voters, want %d or %d", c.Voters, MaxVoters, manyVoters)
 	must(c.Network == nil || c.Network.Endpoint != nil && !c.Network.Self.ID.IsZero(), "network without an endpoint or a node id")
-	must((len(c.Recorded) > 0 || c.Network != nil) && len(c.Recorded) <= MaxVoters, "%d recorded voters, want 1 to %d", len(c.Recorded), MaxVoters)
+	must((len(c.Recorded) > 0 || c.Network != nil) && len(c.Recorded) <= manyVoters, "%d recorded voters, want 1 to %d", len(c.Recorded), manyVoters)
 	seen := map[chain.StoreID]bool{}
 	for _, d := range c.Dirs {
 		must(!d.Store.IsZero() && d.FS != nil, "directory without a store id or file system")

@@ -76,7 +76,7 @@ func (s *Server) keepsThirdHost(st *state.State, servers []raft.Server) bool {
 	for _, sp := range s.spares(servers) {
 		after[hostOf(sp.seat)] = true
 	}
-	return hasReplicas && len(servers) == MaxVoters && len(now) == MaxVoters && len(after) < MaxVoters
+	return hasReplicas && len(servers) == s.maxVoters() && len(now) == MaxVoters && len(after) < MaxVoters
 }
 
 // handOverLeadership transfers leadership to another voter, which can then remove this one. It reports whether it

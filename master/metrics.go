@@ -24,6 +24,7 @@ func newMetrics(s *Server) (*metrics, error) {
 	m := &metrics{reg: s.cfg.Registerer}
 	m.addChainGauges(s)
 	m.addTabletGauges(s)
+	m.addGroupGauges(s)
 	m.addMemberGauges(s)
 	m.addCounters()
 	if m.reg == nil {
@@ -132,7 +133,7 @@ func (m *metrics) addMemberGauges(s *Server) {
 	})
 	gauge("catena_master_voters", "Live voters in this process.", func() float64 { return float64(len(s.liveVoters())) })
 	gauge("catena_master_voters_missing",
-		"Voters that are missing or not ready. One is wanted in each directory, up to three. A voter is ready when it has a vote, "+
+		"Voters that are missing or not ready. One is wanted in each directory, up to three, or five if a code needs them. A voter is ready when it has a vote, "+
 			"has all committed entries, and is recorded for the next start. Without a leader no voter is ready.", s.votersMissing)
 	gauge("catena_master_voters_sharing_disk",
 		"1 if most voters are on one disk, so that its loss stops the masters until they are restored from a backup. "+
@@ -177,6 +178,8 @@ func (m *metrics) change(c state.Command) {
 		kind = "node"
 	case c.AddChains != nil:
 		kind = "add_chains"
+	case c.AddGroups != nil:
+		kind = "add_groups"
 	case c.BeginSplit != nil:
 		kind = "begin_split"
 	case c.FinishSplit != nil:

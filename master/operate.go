@@ -28,6 +28,8 @@ func (s *Server) Execute(ctx context.Context, o Order) (out Outcome, err error) 
 		out.Forecast, err = s.preview(*o.Preview)
 	case o.Apply != nil:
 		out.Forecast, err = s.applyProposal(ctx, *o.Apply)
+	case o.Coding != nil:
+		out.Coding, err = s.setCoding(ctx, *o.Coding)
 	default:
 		out.Status = new(s.Status())
 	}

@@ -96,6 +96,7 @@ type Order struct {
 	// Preview only returns the forecast after a proposal. Apply also carries it out.
 	Preview *state.Proposal `json:"preview,omitempty"`
 	Apply   *state.Proposal `json:"apply,omitempty"`
+	Coding  *CodingOrder    `json:"coding,omitempty"`
 
 	// Without is state.SetFeature.Without, for Upgrade.
 	Without []chain.NodeID `json:"without,omitempty"`
@@ -115,7 +116,8 @@ type Outcome struct {
 	Status *Status            `json:"status,omitempty"`
 	Factor state.FactorChange `json:"factor,omitzero"`
 	// Forecast is the result of Preview and Apply.
-	Forecast *state.Forecast `json:"forecast,omitempty"`
+	Forecast *state.Forecast     `json:"forecast,omitempty"`
+	Coding   *state.CodingChange `json:"coding,omitempty"`
 	// From and To are the feature levels before and after an upgrade.
 	From uint32 `json:"from,omitempty"`
 	To   uint32 `json:"to,omitempty"`

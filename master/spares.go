@@ -15,6 +15,7 @@ import (
 // cannot work without it, however many copies of the objects are left.
 
 // sharing is the number of failure domain levels that a seat shares with the closest other server: see state.SharedLevels.
+// With erasure coding, voters must share hosts, so it is the sum of state.Crowding with all other servers.
 type sharing int
 
 // spare is a directory that can take a new voter.
@@ -235,24 +236,29 @@ func (s *Server) domainOf(st *state.State, at seat) [4]string {
 }
 
 // sharingOf returns what a seat shares with the other servers that stay.
-func (s *Server) sharingOf(st *state.State, at seat, servers []raft.Server) (most sharing) {
+func (s *Server) sharingOf(st *state.State, at seat, servers []raft.Server) (shares sharing) {
 	own := s.domainOf(st, at)
 	for _, sv := range servers {
-		if other := s.seatOf(sv); other.store != at.store && !s.isDrained(st, other) {
-			most = max(most, sharing(state.SharedLevels(&own, new(s.domainOf(st, other)))))
+		switch other := s.seatOf(sv); {
+		case other.store == at.store || s.isDrained(st, other):
+		case st.Coding.IsZero():
+			shares = max(shares, sharing(state.SharedLevels(&own, new(s.domainOf(st, other)))))
+		default:
+			shares += sharing(state.Crowding(&own, new(s.domainOf(st, other))))
 		}
 	}
-	return most
+	return shares
 }
 
 // spreadVoters adds a server if it would share less with the others than a follower does. Once it has a vote,
 // removeSurplus removes that follower. In this order, the masters survive the loss of any other disk during the move.
 func (s *Server) spreadVoters(leader *voter, servers []raft.Server) bool {
-	_, shares := s.mostSharing(leader, servers)
+	i, shares := s.mostSharing(leader, servers)
 	if shares == 0 {
 		return false
 	}
-	spares := slices.DeleteFunc(s.spares(servers), func(sp spare) bool { return sp.shares >= shares })
+	st, others := leader.fsm.state(), slices.Delete(slices.Clone(servers), i, i+1)
+	spares := slices.DeleteFunc(s.spares(servers), func(sp spare) bool { return s.sharingOf(st, sp.seat, others) >= shares })
 	if ready, _ := s.votersReady(); ready < s.maxVoters() || len(spares) == 0 {
 		return false
 	}

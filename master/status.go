@@ -32,11 +32,13 @@ type Status struct {
 	Version uint64
 	// Factor is the replication factor.
 	Factor uint8
+	// Coding is nil unless a code is enabled.
+	Coding *CodingStatus `json:",omitempty"`
 	Stores []StoreStatus
 	// Tablets and DataChains count the chains of each type. Tablets includes the
 	// system tablet.
 	Tablets, DataChains int
-	// Chains counts all chains. BelowFactor counts the chains that are not fully
+	// Chains counts all chains, also the positions of coding groups. BelowFactor counts the chains that are not fully
 	// replicated, AboveFactor those with more members than Factor.
 	// Unwritable counts the chains that take no writes; see state.Chain.Writable.
 	Chains, BelowFactor, AboveFactor, Unwritable int
@@ -81,6 +83,8 @@ type StoreStatus struct {
 	// with a replica on it for which no complete member on another store can serve.
 	// DownCopies counts those of them that are down. Several stores can have replicas of such a chain.
 	Replicas, OnlyCopy, DownCopies int
+	// NeededShards counts the positions in OnlyCopy: their groups cannot be read without the store. DownCopies omits them.
+	NeededShards int `json:",omitempty"`
 	// GivenUp counts the forced chains of which the store may have the only copies of some writes.
 	GivenUp int
 	// Away describes the store's absence; nil if it is alive or nothing is known yet.
@@ -107,7 +111,10 @@ type ChainStatus struct {
 	// Next is the next change to the chain, or what it is waiting for.
 	Next string
 	// Unwritable reports whether the chain takes no writes, and Down whether no complete member can serve.
+	// Neither is set for a position whose group can be read.
 	Unwritable, Down bool
+	// Confirming is set if Status.Confirming counts the chain.
+	Confirming bool `json:",omitempty"`
 	// Partitioned is set if the chain is unwritable because its members cannot reach each other.
 	Partitioned bool `json:",omitempty"`
 }
@@ -164,14 +171,16 @@ func (s *Server) Status() Status {
 	out.Notes, out.Balanced, out.Notable = plan.Notes, plan.Balanced, plan.Tablets
 	out.Feature, out.Nodes, out.Stores, out.Leftovers = st.Feature, s.nodeStatus(st), s.storeStatus(st, obs), s.Leftovers()
 	out.Tablets, out.DataChains = len(st.Tablets), st.CountChains(chain.KindData)
+	out.Coding = s.codingStatus(st)
 	partitioned := state.Partitioned(st, obs)
 	out.Chains, out.Unwritable = len(st.Chains), len(st.Unwritable(s.obs.confirm(), led, partitioned))
 	out.Refusing, out.SharingHost = len(st.Refusing(s.obs.full)), st.SharingHost()
 	for _, c := range st.BelowFactor(s.obs.confirm()) {
-		out.Below = append(out.Below, s.chainStatus(c, plan, led, partitioned[c.Config.Chain]))
-		if st.IsConfirming(c, &obs, s.obs.confirm()) {
+		below := s.chainStatus(st, c, plan, led, partitioned[c.Config.Chain])
+		if below.Confirming = st.IsConfirming(c, &obs, s.obs.confirm()); below.Confirming {
 			out.Confirming++
 		}
+		out.Below = append(out.Below, below)
 	}
 	out.BelowFactor = len(out.Below)
 	for _, c := range st.Chains {
@@ -221,7 +230,9 @@ func (s *Server) storeStatus(st *state.State, obs state.Observed) (out []StoreSt
 		o.GivenUp = st.GivenUpOn(r.ID)
 		for _, c := range st.OnlyOn(r.ID, by) {
 			o.OnlyCopy++
-			if c.Down(by) {
+			if c.Config.Kind == chain.KindCoded {
+				o.NeededShards++
+			} else if c.Down(by) {
 				o.DownCopies++
 			}
 		}
@@ -258,9 +269,12 @@ func (s *Server) away(r *state.Store, obs state.Observed) *Away {
 	return out
 }
 
-func (s *Server) chainStatus(c *state.Chain, plan state.Explanation, led, partitioned bool) ChainStatus {
+func (s *Server) chainStatus(st *state.State, c *state.Chain, plan state.Explanation, led, partitioned bool) ChainStatus {
 	by := s.obs.confirm()
 	out := ChainStatus{Chain: *c, Unwritable: !c.Writable(by, led) || partitioned, Down: c.Down(by), Partitioned: partitioned, Next: plan.Waits[c.Config.Chain]}
+	if st.CanDecode(c, by) {
+		out.Unwritable, out.Down = false, false
+	}
 	for _, cmd := range plan.Commands {
 		if cmd.Change != nil && cmd.Change.Chain == c.Config.Chain {
 			out.Next = "next: " + cmd.String()

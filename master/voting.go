@@ -182,7 +182,7 @@ func (s *Server) recordsVoters() bool {
 }
 
 // announceVoters sends the list of voters to recordVoters if it has changed. While a voter moves, there is one more than
-// MaxVoters. That list is not recorded: any majority of it contains a majority of the list before.
+// maxVoters. That list is not recorded: any majority of it contains a majority of the list before.
 func (s *Server) announceVoters(servers []raft.Server) {
 	var ids []chain.StoreID
 	for _, sv := range servers {
@@ -191,7 +191,7 @@ func (s *Server) announceVoters(servers []raft.Server) {
 		}
 	}
 	slices.SortFunc(ids, func(a, b chain.StoreID) int { return strings.Compare(a.String(), b.String()) })
-	if len(ids) > MaxVoters || slices.Equal(ids, s.announced) && (s.recorded.Load() != nil || !s.recordFailed.Swap(false)) {
+	if len(ids) > s.maxVoters() || slices.Equal(ids, s.announced) && (s.recorded.Load() != nil || !s.recordFailed.Swap(false)) {
 		return
 	}
 	s.announced = ids

@@ -23,6 +23,7 @@ import (
 // fakeCluster is a cluster of three stores, two of which are permanently lost.
 type fakeCluster struct {
 	admin.Membership
+	admin.Coder
 	admin.Planner
 	admin.Disks
 	admin.Backups

@@ -62,6 +62,9 @@ type absence struct {
 	// directory cannot take its place now; empty if it can.
 	onlyCopy int
 	whyKeep  string
+	// neededShards is the part of onlyCopy that are positions of coding groups. hasPositions is set if it has any position.
+	neededShards int
+	hasPositions bool
 	// unused is set if no chain with a problem has had a replica on it. nodeHasOnlyCopy is set if a store of its node has onlyCopy.
 	unused, nodeHasOnlyCopy bool
 	// stale is set if those chains are down, and cannot restart from it.
@@ -139,7 +142,7 @@ func (c *absence) meaning(until time.Time) string {
 	case c.stale:
 		return fmt.Sprintf("its copies of %d chains that are down are stale, and cannot restart them; keep it in case the newer copies are lost", c.onlyCopy)
 	case c.onlyCopy > 0:
-		return fmt.Sprintf("it may have the only copy of %d chains, which are down without it", c.onlyCopy)
+		return joinAdvice(onlyCopyMeaning(c.onlyCopy-c.neededShards), neededShardsMeaning(c.neededShards))
 	case c.stuck != "":
 		return c.stuck
 	case c.leaderless:
@@ -148,6 +151,8 @@ func (c *absence) meaning(until time.Time) string {
 		return "every chain has all its copies without it"
 	case c.unused:
 		return "no chain that lacks a copy has had one on it"
+	case c.tooFewStores && c.hasPositions:
+		return "its coding groups lack a position until it is back or replaced, or a store is added: no store may have two positions of a group"
 	case c.tooFewStores:
 		return "its chains lack a copy until it is back or another store takes them: there are too few other stores that have room and are not drained, and a drained one gets copies only as a last resort"
 	case !until.IsZero() && c.dead:
@@ -225,7 +230,7 @@ func (c *absence) replaceAdvice(path string, broken bool) string {
 	case c.otherFolder:
 		return never
 	case c.onlyCopy > 0:
-		return never + "; if it is lost for good, " + seeChains
+		return never + "; if it is lost for good, " + lossAdvice(c.onlyCopy-c.neededShards)
 	case c.whyKeep != "":
 		return never + " yet: " + c.whyKeep
 	case c.foundLive:
@@ -375,8 +380,11 @@ func joinAdvice(first, other string) string { return strings.Trim(first+"; "+oth
 // replacedAdvice returns the advice about a store that was replaced, although some chains have no other
 // copy that works. othersAway is set if other stores are away, which may have such a copy. hiddenAt is the path
 // whose disk hides the store, or empty.
-func replacedAdvice(chains int, othersAway bool, hiddenAt string) string {
+func replacedAdvice(chains, groups int, othersAway bool, hiddenAt string) string {
 	advice := fmt.Sprintf("no store in use has a complete copy of %d chains, but this one may have; ", chains)
+	if chains == 0 {
+		advice = fmt.Sprintf("the stores in use have too few shards of %s, but this one may have more; ", countOf(groups, "coding group"))
+	}
 	if othersAway {
 		advice += "first bring back the stores that are away; if that is not enough, use this one again; "
 	}
@@ -385,7 +393,7 @@ func replacedAdvice(chains int, othersAway bool, hiddenAt string) string {
 		find = fmt.Sprintf("unmount the disk at %s, move the directory below it to a path of its own, mount the disk again", hiddenAt)
 	}
 	return advice + "to use it again, stop the server, " + find + ", and start once with --replaced-store DIR, " +
-		"where DIR is its directory there, and DIR added to the other directories; if that disk is lost for good, " + seeChains
+		"where DIR is its directory there, and DIR added to the other directories; if that disk is lost for good, " + lossAdvice(chains)
 }
 
 // refilledAdvice returns the advice about a store that was created empty, for the time in which chains are down.
@@ -404,7 +412,7 @@ func refilledAdvice(path string, onlyCopies int) string {
 // copies of chains that are down. It is empty if there are none. With a factor of 1, each copy is the only one.
 func lastCopyAdvice(s *master.StoreStatus, factor uint8, hasDamagedObjects bool) string {
 	var working, down string
-	if n := s.OnlyCopy - s.DownCopies; n > 0 && factor > 1 {
+	if n := onlyChains(s) - s.DownCopies; n > 0 && factor > 1 {
 		working = fmt.Sprintf("it has the only working copy of %s: do not touch its disk or its directory until other stores have them too (copies that were on a failing store, or are damaged, do not count)", countOf(n, "chain"))
 		if hasDamagedObjects { // if no member of a chain is intact, OnlyCopy counts it for each
 			working = fmt.Sprintf("no other store has an intact copy of all data of %s: do not touch its disk or its directory; "+
@@ -415,7 +423,7 @@ func lastCopyAdvice(s *master.StoreStatus, factor uint8, hasDamagedObjects bool)
 		down = fmt.Sprintf("%s down, and it may have the newest copy that is left of them: do not touch its disk or its directory until they work again; "+
 			"the list of chains says what they need", countText(int64(s.DownCopies), "chain is", "chains are"))
 	}
-	return joinAdvice(working, down)
+	return joinAdvice(joinAdvice(working, down), lastShardsAdvice(s.NeededShards))
 }
 
 // stuckWithout is like stuckChains, but returns "" if the return of a store would not help: only chains that are down are stuck,
@@ -434,14 +442,9 @@ func stuckChains(st *master.Status) string {
 	if st.Tablets == 0 && st.Leader.IsZero() && len(st.Nodes) <= 1 {
 		return "nothing can be read or written until the masters have a leader"
 	}
-	if st.Unwritable == 0 {
+	unwritable, tablets := st.Unwritable-countUnwritable(st, chain.KindCoded), countUnwritable(st, chain.KindIndex)
+	if unwritable <= 0 {
 		return ""
-	}
-	tablets := 0
-	for i := range st.Below {
-		if c := &st.Below[i]; c.Unwritable && c.Config.Kind == chain.KindIndex {
-			tablets++
-		}
 	}
 	why := "have too few working copies until enough lost stores are back or other stores have copied them"
 	if slices.ContainsFunc(st.Below, func(c master.ChainStatus) bool { return c.Partitioned }) {
@@ -451,7 +454,17 @@ func stuckChains(st *master.Status) string {
 		why = "cannot continue without their lost stores while the masters have no leader"
 	}
 	if tablets == 0 {
-		return fmt.Sprintf("%d chains accept no writes: they %s", st.Unwritable, why)
+		return fmt.Sprintf("%d chains accept no writes: they %s", unwritable, why)
 	}
-	return fmt.Sprintf("reads and writes of the objects in %d of %d tablets are down: %d chains %s", tablets, st.Tablets, st.Unwritable, why)
+	return fmt.Sprintf("reads and writes of the objects in %d of %d tablets are down: %d chains %s", tablets, st.Tablets, unwritable, why)
+}
+
+// countUnwritable returns the number of chains of a kind that take no writes.
+func countUnwritable(st *master.Status, kind chain.Kind) (n int) {
+	for i := range st.Below {
+		if c := &st.Below[i]; c.Unwritable && c.Config.Kind == kind {
+			n++
+		}
+	}
+	return n
 }

@@ -20,7 +20,7 @@ func (c *absence) unreachableAdvice(n *master.NodeStatus) string {
 	}
 	switch {
 	case c.onlyCopy > 0:
-		return back + "; do not empty or replace its directory; if it is lost for good, " + seeChains
+		return back + "; do not empty or replace its directory; if it is lost for good, " + lossAdvice(c.onlyCopy-c.neededShards)
 	case c.nodeHasOnlyCopy:
 		return back + "; do not remove its node: see the advice about its other stores"
 	case c.successor != nil && !c.leaderless && c.stuck == "":

@@ -103,6 +103,8 @@ func (r *replacements) obstacle(i int) string {
 	switch {
 	case s.OnlyCopy > 0 && r.st.Factor == 1:
 		return fmt.Sprintf("it has the only copy of %d chains; first run `catena factor 2`, and wait until they have another", s.OnlyCopy)
+	case s.NeededShards > 0:
+		return fmt.Sprintf("wait until %s can be read without it", countOf(s.NeededShards, "coding group"))
 	case s.OnlyCopy > 0:
 		return fmt.Sprintf("wait until %d of its chains have complete copies on other stores", s.OnlyCopy)
 	case noQuorum != "":

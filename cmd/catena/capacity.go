@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 
+	"catena/chain"
 	"catena/cmd/internal/admin"
 	"catena/master"
 	"catena/s3api"
@@ -17,6 +18,14 @@ func (srv *server) capacity(ctx context.Context) (s3api.Capacity, error) {
 	if st.Factor == 0 {
 		return s3api.Capacity{}, master.ErrNoLeader // only the masters know the factor
 	}
-	space, replicas := admin.Total(srv.storesFor(&st, views)), int64(st.Factor)
-	return s3api.Capacity{Total: (space.Used + space.Free) / replicas, Available: space.Free / replicas}, nil
+	space, coding := admin.Total(srv.storesFor(&st, views)), codingSettings(&st)
+	return s3api.Capacity{Total: objectBytes(space.Used+space.Free, st.Factor, coding), Available: objectBytes(space.Free, st.Factor, coding)}, nil
+}
+
+// objectBytes returns the size of the objects of the default class that fit in some disk space.
+func objectBytes(space int64, factor uint8, c chain.Coding) int64 {
+	if c.IsDefault {
+		return space / int64(c.Code.Width()) * int64(c.Code.K)
+	}
+	return space / int64(factor)
 }

@@ -26,6 +26,7 @@ func serverCommand(env environment) *cobra.Command {
 			"The first start creates those that do not exist. Later starts leave out missing ones, and fill empty ones from the others.\n" +
 			"With three or more directories at the first start, losing any one of them loses nothing. To get as many copies in a\n" +
 			"cluster that started with fewer, use `catena factor`.\n\n" +
+			"With --coded 4+2 and six or more directories, large objects take 1.5 times their size, and survive the loss of any two.\n\n" +
 			"To use several hosts, start the first one with --listen, run `catena token create` there, and start the others with\n" +
 			"--join TOKEN@HOST.",
 	})

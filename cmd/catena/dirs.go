@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"log/slog"
 	"path/filepath"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"catena/cmd/internal/keys"
 	"catena/cmd/internal/network"
 	"catena/cmd/internal/tlsconf"
+	"catena/master"
 )
 
 // gatewayFolder is the subdirectory of the state directory that a gateway has instead of data directories.
@@ -53,7 +55,8 @@ func identityConfig(c config.Config, joiner *network.Joiner) identity.Config {
 	cfg := identity.Config{
 		Dirs: c.Dirs, StateDir: c.StateDir, Roles: c.Roles, CheckPlan: checkPlan, StoreOf: storeOf,
 		OtherFiles:    slices.Concat([]string{keys.FileName, keys.OldFileName}, network.FileNames(), tlsconf.FileNames()),
-		CheckFounding: func() error { return network.CheckFounding(c) },
+		CheckFounding: func() error { return cmp.Or(network.CheckFounding(c), checkFirstCode(c)) },
+		Voters:        master.FirstVoters(len(c.Dirs), c.Coded),
 	}
 	if c.Roles == chain.RoleGateway { // it has no disks that the host would have to remember
 		cfg.Dirs, cfg.StateDir = []string{filepath.Join(c.StateDir, gatewayFolder)}, ""

@@ -139,8 +139,11 @@ func checkOtherCopies(st *master.Status, id chain.StoreID, dir string) error {
 	if len(st.Nodes) > 1 {
 		dir += fmt.Sprintf(" --node %.8s", st.Stores[i].Node)
 	}
-	return fmt.Errorf("the store may have the only copy of %d chains, so other stores cannot fill a new one; "+
-		"bring it back if you can; if it is lost for good, run `catena store add %s`", st.Stores[i].OnlyCopy, dir)
+	why := fmt.Sprintf("the store may have the only copy of %d chains", onlyChains(&st.Stores[i]))
+	if n := st.Stores[i].NeededShards; n > 0 {
+		why = fmt.Sprintf("%s cannot be read without the store", countOf(n, "coding group"))
+	}
+	return fmt.Errorf("%s, so other stores cannot fill a new one; bring it back if you can; if it is lost for good, run `catena store add %s`", why, dir)
 }
 
 // checkReplaceable returns the masters' status, and an error if they need the voter of a store that is down.

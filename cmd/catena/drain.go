@@ -302,6 +302,8 @@ func storeNeededFor(st admin.Status, s admin.Store) string {
 		return "waits for a leader of the masters"
 	case s.Replicas > 0:
 		return "still has " + countOf(s.Replicas, "replica")
+	case s.NeededShards > 0:
+		return "is still needed to read " + countOf(s.NeededShards, "coding group")
 	case s.OnlyCopy > 0:
 		return "still has the only copy of " + countOf(s.OnlyCopy, "chain")
 	case hasVoter(st, s):

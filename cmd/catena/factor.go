@@ -18,7 +18,8 @@ func factorCommand(env environment) *cobra.Command {
 		Use: "factor [N]", Short: "Show or change the number of copies",
 		Long: "Without N, print the replication factor. With N, describe the effects and change it. The chains then gain or lose\n" +
 			"members one at a time, while reads and writes continue. N must be between 1 and the number of live stores, and at\n" +
-			"most 9. The factor is kept in the masters' log; a new cluster starts with min(3, number of directories)." + adminHelp,
+			"most 9. The factor is kept in the masters' log; a new cluster starts with min(3, number of directories).\n" +
+			"Coded objects keep their shards. With a code of M parity shards, N must be above M, and tablets keep at least M+2 copies." + adminHelp,
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) > 1 {
 				return usage(fmt.Errorf("factor: want one number; see %s --help", c.CommandPath()))
@@ -100,6 +101,8 @@ func hasFactor(to int) goal {
 			return outcome{}, fmt.Errorf("the factor was changed again meanwhile, to %d", st.Factor)
 		case st.Below+st.Above > 0:
 			return outcome{pending: fmt.Sprintf("%d chains still have too few members and %d too many", st.Below, st.Above)}, nil
+		case st.Coding != nil:
+			return outcome{result: fmt.Sprintf("all %d data chains have %d members, and all tablets have %d\n", st.DataChains, to, tabletFactor(st))}, nil
 		}
 		return outcome{result: fmt.Sprintf("all %d chains have %d members\n", st.Chains, to)}, nil
 	}

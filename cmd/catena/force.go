@@ -96,6 +96,9 @@ func force(ctx context.Context, out *output, cl admin.Client, in admin.ForceRequ
 	if err != nil {
 		return err
 	}
+	if isPosition(*c) {
+		return &admin.Refusal{Reason: fmt.Sprintf("chain %d is a position of coding group %d, which cannot be forced: it is rebuilt once enough other positions work", c.ID, c.Group)}
+	}
 	if in.Replica, err = findReplica(c, replica); err != nil {
 		return err
 	}
@@ -146,7 +149,7 @@ func forceRequestsFor(st admin.Status, in admin.ForceRequest, store string) (req
 	isOnStore := func(r admin.Replica) bool { return r.Store.String() == store }
 	for _, c := range st.Trouble {
 		known := c.Known()
-		if i := slices.IndexFunc(known, isOnStore); i >= 0 && c.Down {
+		if i := slices.IndexFunc(known, isOnStore); i >= 0 && c.Down && !isPosition(c) {
 			in.Chain, in.Epoch, in.Replica = c.ID, c.Epoch, known[i]
 			requests = append(requests, in)
 		}

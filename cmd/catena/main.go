@@ -98,7 +98,7 @@ func newRoot(env environment) *cobra.Command {
 	})
 	addGroup(root, "Run a server:", serverCommand(env), configCommand(env), keysCommand(env), healthcheckCommand(env))
 	addGroup(root, "Run a single role in a cluster:", masterCommand(env), objectdCommand(env), s3apiCommand(env))
-	addGroup(root, "Operate a running server:", statusCommand(env), tokenCommand(env), factorCommand(env), upgradeCommand(env), quarantineCommand(env), forceCommand(env))
+	addGroup(root, "Operate a running server:", statusCommand(env), tokenCommand(env), factorCommand(env), codingCommand(env), upgradeCommand(env), quarantineCommand(env), forceCommand(env))
 	addGroup(root, "Find and repair damage:", scrubCommand(env), fsckCommand(env))
 	addGroup(root, "Grow and shrink a cluster:", storeCommand(env), nodeCommand(env), planCommand(env))
 	addGroup(root, "Protect the masters' state:", backupCommand(env), restoreCommand(env))

@@ -73,6 +73,7 @@ func (o *operator) Status(ctx context.Context) (admin.Status, error) {
 	addPlacement(&out, &st)
 	out.MissingReads, out.Expiry = total.MissingReads, expiryOf(total.Expiry)
 	srv.addCopies(&out, &st, views)
+	out.IgnoredSettings = codedConflicts(&st, views)
 	addAccessProblems(&out, views)
 	addRestore(&out, srv.Restore())
 	out.Notable = o.notableTablets(ctx, st.Notable)
@@ -113,6 +114,10 @@ func chainFor(c *master.ChainStatus) admin.Chain {
 		ID: cfg.Chain, Kind: cfg.Kind.String(), Epoch: cfg.Epoch, Factor: int(cfg.Factor), MinAck: int(cfg.MinAck),
 		Serving: replicas(cfg.Serving), Settled: replicas(cfg.Settled), Syncing: replicas(cfg.Syncing),
 		Recoverable: replicas(cfg.Recoverable), Former: []admin.Replica{}, FormerUntil: []chain.Epoch{}, Unwritable: c.Unwritable, Down: c.Down, Next: c.Next,
+		Confirming: c.Confirming,
+	}
+	if cfg.Kind == chain.KindCoded {
+		out.Group = cfg.Group()
 	}
 	for _, f := range c.LastServed() {
 		if !cfg.Member(f.Replica) {

@@ -26,7 +26,9 @@ func (srv *server) copySeconds(f *state.Forecast, st *master.Status, views *clus
 
 // addCopies sets the counts below the factor, and the estimate for the work that the masters will do.
 func (srv *server) addCopies(out *admin.Status, st *master.Status, views *clusterView) {
-	below := srv.replicasOf(st, views).BelowFactor()
+	replicas := srv.replicasOf(st, views)
+	below := replicas.BelowFactor()
+	out.Coding = codingOf(st, replicas.LackingShards())
 	out.ChunksBelow, out.BytesBelow, out.Uncounted = below.Chunks, below.Bytes, below.Uncounted
 	out.TabletsBelow, out.TabletBytesBelow = below.Tablets, below.TabletBytes
 

@@ -169,7 +169,7 @@ func fillFromViews(st *master.Status, m *chain.Map, views *clusterView) {
 		return v.Space == nil
 	}
 	for _, c := range m.Chains {
-		if len(c.Serving) < int(c.MinAck) || slices.ContainsFunc(c.Serving, isSilent) {
+		if c.Kind != chain.KindCoded && (len(c.Serving) < int(c.MinAck) || slices.ContainsFunc(c.Serving, isSilent)) {
 			st.Unwritable++
 		}
 	}

@@ -62,7 +62,7 @@ func clusterVoters(st *master.Status) (ids []chain.StoreID) {
 // storeFor returns a store without advice.
 func storeFor(st *master.Status, s *master.StoreStatus, v storeView) admin.Store {
 	a := admin.Store{
-		ID: s.ID.String(), Node: optionalID(s.Node), Path: v.Path, State: storeState(s), Alive: s.Alive, Full: s.Full, Replicas: s.Replicas, OnlyCopy: s.OnlyCopy,
+		ID: s.ID.String(), Node: optionalID(s.Node), Path: v.Path, State: storeState(s), Alive: s.Alive, Full: s.Full, Replicas: s.Replicas, OnlyCopy: s.OnlyCopy, NeededShards: s.NeededShards,
 		Reason: cmp.Or(s.Seen, s.Reason), Replaces: optionalID(s.Replaces), Space: v.Space, Leftover: st.Leftovers[s.ID].Replicas,
 		Deleting: s.Removed && v.AwaitsDeletion, DeleteError: v.DeleteError, GivenUp: s.GivenUp, Scrub: v.Scrub, Intent: string(s.Intent),
 	}
@@ -124,7 +124,7 @@ func (d *adviser) advise(plan *replacements) {
 			a.Next = joinAdvice(masterAdvice(plan, i), a.Next)
 		}
 		if down && v.Refilled { // lastCopyAdvice would forbid this step
-			a.Next = joinAdvice(refilledAdvice(a.Path, s.OnlyCopy-s.DownCopies), a.Next)
+			a.Next = joinAdvice(refilledAdvice(a.Path, onlyChains(s)-s.DownCopies), a.Next)
 		} else if s.Alive {
 			a.Next = joinAdvice(lastCopyAdvice(s, d.st.Factor, d.views.hasDamagedObjects()), a.Next)
 		}
@@ -149,7 +149,7 @@ func (d *adviser) adviseReplaced(s *master.StoreStatus, a *admin.Store, v storeV
 	othersAway := slices.ContainsFunc(d.st.Stores, func(o master.StoreStatus) bool {
 		return o.Away != nil && o.OnlyCopy > 0 && o.State != chain.StoreReplaced
 	})
-	a.Next, a.Reason = replacedAdvice(s.OnlyCopy, othersAway, hiddenAt), ""
+	a.Next, a.Reason = replacedAdvice(onlyChains(s), s.NeededShards, othersAway, hiddenAt), ""
 }
 
 // fullnessOf returns the facts for the advice about a full store.
@@ -203,7 +203,7 @@ func (d *adviser) absenceOf(i int, plan *replacements) absence {
 	v, _ := d.views.store(s.ID)
 	f, lost := v.Failure, v.Lost
 	c := absence{
-		now: time.Now(), complete: st.BelowFactor == 0, leaderless: st.Leader.IsZero(), tooFewStores: countUsable(d.stores) < int(st.Factor), stuck: stuckWithout(st, s), onlyCopy: s.OnlyCopy, givenUpWrites: s.GivenUp,
+		now: time.Now(), complete: st.BelowFactor == 0, leaderless: st.Leader.IsZero(), tooFewStores: countUsable(d.stores) < storesNeeded(st), stuck: stuckWithout(st, s), onlyCopy: s.OnlyCopy, neededShards: s.NeededShards, givenUpWrites: s.GivenUp,
 		used: v.Used, full: s.Full, starved: f.Starved, hung: f.Hung, removed: f.Removed, truncated: f.Truncated, gone: f.Gone, rebuilt: f.Rebuilt, denied: f.Denied,
 		damaged:    f.Damaged || lost.State == identity.Damaged,
 		unmounted:  lost.State == identity.Unmounted,
@@ -220,6 +220,7 @@ func (d *adviser) absenceOf(i int, plan *replacements) absence {
 		otherCluster: lost.State == identity.OtherCluster, otherFolder: f.OtherFolder, id: s.ID, unwatched: v.Unwatched,
 		stale: a.Stale, givenUpByRestore: s.Reason == state.ReasonGivenUp, drained: s.Intent == chain.IntentDrain && s.Replicas == 0,
 	}
+	c.hasPositions = slices.ContainsFunc(st.Below, func(ch master.ChainStatus) bool { return ch.Config.Kind == chain.KindCoded && ch.HasMember(s.ID) })
 	c.damagedElsewhere = mostDamaged(d.stores) >= 0 || slices.ContainsFunc(d.stores, func(o admin.Store) bool { return o.Space != nil && o.Space.Damaged > 0 })
 	c.unused = len(st.Below) > 0 && !slices.ContainsFunc(st.Below, func(ch master.ChainStatus) bool { return ch.KnowsStore(s.ID) })
 	c.nodeHasOnlyCopy = slices.ContainsFunc(st.Stores, func(o master.StoreStatus) bool { return o.Node == s.Node && o.OnlyCopy > 0 })

@@ -29,6 +29,8 @@ type nodeView struct {
 	Stores        map[chain.StoreID]storeView
 	Ignored       []admin.IgnoredDir
 	StateDirError string
+	// Coded is its setting --coded.
+	Coded chain.Code `json:",omitzero"`
 	// HasLeader is set if the node is in contact with a leader of the masters.
 	HasLeader bool
 	// Unreachable has the nodes that it has just failed to connect to.
@@ -156,7 +158,7 @@ func (srv *server) viewOf(m diskSpace) *nodeView {
 		Stores: map[chain.StoreID]storeView{}, Ignored: ignoredDirs(srv.Identity.Plan()), StateDirError: firstLine(srv.Identity.StateDirError()),
 		Awaited: m.awaited, Release: m.pendingRelease, HasLeader: srv.HasLeader(), MasterDiskFull: m.masterDiskFull,
 	}
-	v.DeadVoters = srv.deadVoters()
+	v.DeadVoters, v.Coded = srv.deadVoters(), srv.Config.Coded
 	if srv.network != nil {
 		v.Unreachable = srv.network.Endpoint.Unreachable()
 	}

@@ -55,6 +55,9 @@ func addServer(cfg serverConfig) {
 	}
 	cfg.Group.Add(lifecycle.Part{Name: "masters", Start: srv.startMasters, Stop: func(context.Context) error { return srv.StopMasters() }})
 	srv.addFeatureMark()
+	if !cfg.Config.Coded.IsZero() {
+		srv.addCodedCheck()
+	}
 	if cfg.Config.HasNetwork() {
 		srv.addRemovalWatch()
 		srv.addMembership()
@@ -198,7 +201,7 @@ func (srv *server) wiring() (wiring.Config, error) {
 		Replaces: map[chain.StoreID]chain.StoreID{}, Missing: map[chain.StoreID]string{}, OnStoreFailed: srv.recordFailure,
 		Masters: master.Config{
 			Cluster: rec.Cluster, Recorded: rec.Voters(), HasServed: rec.HasServed(), Tablets: c.Tablets, DataChains: c.DataChains, OnVoters: srv.Identity.SetVoters,
-			Limits: &limits, Voters: c.Masters, Wall: clock.Wall, FilesShort: func() bool { _, waiting := vfs.DescriptorWaits(); return waiting > 0 },
+			Limits: &limits, Voters: c.Masters, Code: c.Coded, Wall: clock.Wall, FilesShort: func() bool { _, waiting := vfs.DescriptorWaits(); return waiting > 0 },
 		},
 		Stores: objectd.Config{
 			CacheBytes: cacheMemory(c), ExtraCacheBytes: extraCache(c, availableMemory()),

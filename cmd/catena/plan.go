@@ -320,7 +320,7 @@ func planFinished(st admin.Status) (out outcome, err error) {
 	case st.VotersReady != st.VotersWanted:
 		out.pending = fmt.Sprintf("%d of %d voters are ready", st.VotersReady, st.VotersWanted)
 	}
-	out.result = fmt.Sprintf("nothing is left to move, and all %d chains have all their copies\n", st.Chains) + out.result
+	out.result = fmt.Sprintf("nothing is left to move, and %s\n", allCompleteText(st)) + out.result
 	if st.SharingHost > 0 {
 		out.result += fmt.Sprintf("but %d chains have two copies on one host; see `catena status`\n", st.SharingHost)
 	} else if hosts := storageHosts(st); hasSeveralNodes(st) && hosts < st.Factor {
@@ -331,6 +331,9 @@ func planFinished(st admin.Status) (out outcome, err error) {
 
 // missingCopies returns a message with the number of chains below the factor.
 func missingCopies(st admin.Status) string {
+	if c := st.Coding; c != nil && c.Degraded > 0 {
+		return fmt.Sprintf("%d of %d coding groups lack a position", c.Degraded, c.Groups)
+	}
 	if st.Below == st.Confirming {
 		return fmt.Sprintf("%d of %d chains are confirming a change", st.Confirming, st.Chains)
 	}

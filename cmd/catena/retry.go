@@ -73,7 +73,7 @@ func checkAwaited(st admin.Status, ignoreDamage bool) error {
 		return unhealthyError("the disk of the master on host " + st.Nodes[i].Host + " is full")
 	}
 	if st.Full > 0 { // a server whose disks are all full does not start again
-		return unhealthyError(fmt.Sprintf("%d of %d chains refuse new objects, because disks are full", st.Full, st.Chains))
+		return unhealthyError(fmt.Sprintf("%d of %d chains refuse new objects, because disks are full", st.Full, withoutPositions(st).Chains))
 	}
 	if ignoreDamage {
 		return nil
@@ -121,6 +121,10 @@ func checkMembers(st admin.Status) error {
 		return problem("%d voters are ready instead of %d", st.VotersReady, st.VotersWanted)
 	case !knowsChains(st):
 		return problem("the cluster has no chains yet")
+	case st.Coding != nil && st.Coding.Degraded > 0:
+		return problem("%d of %d coding groups lack a position", st.Coding.Degraded, st.Coding.Groups)
+	case st.Coding != nil && len(st.Coding.Unwritable) > 0:
+		return problem("the code %s has no groups yet", st.Coding.Unwritable[0])
 	case st.Below > 0:
 		return problem("%d of %d chains are below their factor", st.Below, st.Chains)
 	case st.SharingHost > 0:

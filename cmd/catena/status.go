@@ -26,7 +26,7 @@ func statusCommand(env environment) *cobra.Command {
 		Long: "Show the masters, the nodes, the stores with their space, the chains with a problem, and the changes that the server plans.\n" +
 			"For each problem, it says what to do.\n\n" +
 			"--json prints the complete response to GET /v1/status. Fields keep their names and meanings; new ones may be added.\n" +
-			"You can remove a disk when factor is at least 2, voters_ready is 3, no two of them are on that disk,\n" +
+			"You can remove a disk when factor is at least 2, voters_ready is 3 or 5, no two of them are on that disk,\n" +
 			"chains_below_factor is 0, and stores[].space.damaged_reads is 0 for all other disks.\n" +
 			"stores[].state is live, absent, failed or replaced. space.free_bytes counts each device once.\n" +
 			"cmd/internal/admin/API.md in the source describes all fields. The exit code is 0 if the server responded, even if it reports problems, and 1 if not." + adminHelp,
@@ -95,16 +95,21 @@ func printSections(b *strings.Builder, st admin.Status, all bool) {
 	}
 	printBrokenLinks(b, st)
 	printSummary(b, st, time.Now())
+	for _, line := range st.IgnoredSettings {
+		fmt.Fprintf(b, "settings: %s\n", line)
+	}
+	chains := withoutPositions(st)
 	if hasSeveralNodes(st) {
 		printClusterMasters(b, st)
 	} else {
-		printMasters(b, st)
+		printMasters(b, chains)
 	}
 	printNodes(b, st)
 	printStores(b, st)
 	printScrub(b, st.Stores)
-	printChains(b, st)
-	printTrouble(b, st.Trouble, all)
+	printChains(b, chains)
+	printTrouble(b, chains.Trouble, all)
+	printTrouble(b, troubledPositions(st), all)
 	b.WriteString(missingDataAdvice(st))
 	printAccessProblems(b, st)
 	printExpiry(b, st.Expiry)
@@ -308,15 +313,20 @@ func aboutTime(seconds int64) string {
 	}
 }
 
-// chainNames lists the first chains and the number of the others.
+// chainNames lists the first chains and the number of the others. For positions, it lists their groups.
 func chainNames(chains []admin.Chain) string {
 	const most = 8
 	var names []string
-	for _, c := range chains[:min(len(chains), most)] {
-		names = append(names, fmt.Sprint(c.ID))
+	for _, c := range chains {
+		names = append(names, fmt.Sprint(cmp.Or(c.Group, c.ID)))
 	}
-	out := "chain " + strings.Join(names, ", ")
-	if n := len(chains) - most; n > 0 {
+	names = slices.Compact(names)
+	out := "chain "
+	if slices.ContainsFunc(chains, isPosition) {
+		out = "positions in coding group "
+	}
+	out += strings.Join(names[:min(len(names), most)], ", ")
+	if n := len(names) - most; n > 0 {
 		out += fmt.Sprintf(" and %d more", n)
 	}
 	return out
@@ -334,6 +344,8 @@ func idlePlanText(st admin.Status) string {
 		return "nothing to change; see the advice about the full stores"
 	case slices.ContainsFunc(st.Trouble, func(c admin.Chain) bool { return len(c.Syncing) > 0 && !c.Down }):
 		return "waiting for the copies in progress"
+	case st.Coding != nil && st.Coding.Rebuilding > 0 && st.Coding.Unreadable == 0:
+		return "waiting for the rebuilds in progress"
 	case st.Paused && movesLeft(st) > 0:
 		return "waiting for `catena plan resume`"
 	case movesLeft(st) > 0:

@@ -23,25 +23,35 @@ func printSummary(b *strings.Builder, st admin.Status, now time.Time) {
 		}
 		return
 	}
-	if st.Below == 0 && st.Uncounted == 0 && st.ChunksBelow == 0 && st.TabletsBelow == 0 {
-		which := "all"
-		if len(st.DamagedObjects) > 0 {
-			which = "all other"
-		}
-		fmt.Fprintf(b, "data: %s objects have %s\n", which, copiesText(st.Factor))
-	} else {
-		fmt.Fprintf(b, "data: %s\n", belowText(st))
-		printCauses(b, st, now)
-	}
+	chains := withoutPositions(st)
+	printReplicated(b, chains, now)
+	printCoding(b, st)
 	printStalledDisks(b, st.Stores)
 	switch {
 	case st.Full == 0:
 	case !slices.ContainsFunc(st.Stores, lacksRoom) && slices.ContainsFunc(st.Stores, func(s admin.Store) bool { return s.Full && s.Alive }):
 		b.WriteString("space: the full stores have room again; they count as full for up to 10 seconds more\n")
 	default:
-		fmt.Fprintf(b, "space: FULL: %d of %d chains refuse new objects, so uploads can fail, although small ones may fit; see the advice about the full stores\n", st.Full, st.Chains)
+		fmt.Fprintf(b, "space: FULL: %d of %d chains refuse new objects, so uploads can fail, although small ones may fit; see the advice about the full stores\n", st.Full, chains.Chains)
 	}
-	printCopies(b, st)
+	printCopies(b, chains)
+}
+
+// printReplicated prints the state of the tablets and the data chains.
+func printReplicated(b *strings.Builder, st admin.Status, now time.Time) {
+	if st.Below > 0 || st.Uncounted > 0 || isDegraded(st) {
+		fmt.Fprintf(b, "data: %s\n", belowText(st))
+		printCauses(b, st, now)
+		return
+	}
+	which := "all"
+	if len(st.DamagedObjects) > 0 {
+		which = "all other"
+	}
+	if st.Coding != nil {
+		which += " replicated"
+	}
+	fmt.Fprintf(b, "data: %s objects have %s\n", which, copiesText(st.Factor))
 }
 
 // printStalledDisks reports the stores that hold up writes. The masters count them as working until their node gives them up.
@@ -82,6 +92,11 @@ func belowText(st admin.Status) string {
 	switch {
 	case len(parts) > 0 && st.Factor == 1:
 		return fmt.Sprintf("%s: no working copy of %s", severityOf(st), strings.Join(parts, " and "))
+	case st.TabletsBelow > 0 && tabletFactor(st) != st.Factor:
+		if parts[len(parts)-1] = fmt.Sprintf("fewer than %s of %s", copiesText(tabletFactor(st)), parts[len(parts)-1]); st.ChunksBelow > 0 {
+			parts[0] = fmt.Sprintf("fewer than %s of %s", copiesText(st.Factor), parts[0])
+		}
+		return fmt.Sprintf("%s: %s", severityOf(st), strings.Join(parts, " and "))
 	case len(parts) > 0:
 		return fmt.Sprintf("%s: fewer than %s of %s", severityOf(st), copiesText(st.Factor), strings.Join(parts, " and "))
 	case st.Uncounted > 0 && len(st.DamagedObjects) > 0 && damagedKeysText(st.DamagedObjects, false) == "":
@@ -142,7 +157,7 @@ func printCauses(b *strings.Builder, st admin.Status, now time.Time) {
 func printNeededStores(b *strings.Builder, st admin.Status) {
 	var names []string
 	for _, s := range st.Stores {
-		if !s.Serves() && s.State != "replaced" && s.OnlyCopy > 0 && !s.Stale {
+		if !s.Serves() && s.State != "replaced" && s.OnlyCopy > s.NeededShards && !s.Stale {
 			names = append(names, fmt.Sprintf("%.8s (%s)", s.ID, location(st, s)))
 		}
 	}
@@ -169,9 +184,9 @@ func storeCause(st admin.Status, s admin.Store, now time.Time) string {
 		return "does not respond"
 	case s.Stale:
 		return "is absent; its copies of the chains that are down are stale, and cannot restart them"
-	case s.OnlyCopy > 0:
-		return "is absent, and may have the only copy of " + countOf(s.OnlyCopy, "chain") + ": waiting does not help, so bring it back"
-	case !s.WaitedUntil.After(now) || countUsable(st.Stores) < st.Factor:
+	case s.OnlyCopy > s.NeededShards:
+		return "is absent, and may have the only copy of " + countOf(s.OnlyCopy-s.NeededShards, "chain") + ": waiting does not help, so bring it back"
+	case !s.WaitedUntil.After(now) || countUsable(st.Stores) < tabletFactor(st):
 		return "is absent"
 	}
 	text := "is absent: its copies are created elsewhere unless it returns within " + aboutTime(int64(s.WaitedUntil.Sub(now)/time.Second)+1)
@@ -203,7 +218,7 @@ func replacedCause(st admin.Status, old admin.Store) string {
 func causesDegradation(st admin.Status, s admin.Store) bool {
 	isHere := func(r admin.Replica) bool { return r.Store.String() == s.ID }
 	return slices.ContainsFunc(st.Trouble, func(c admin.Chain) bool {
-		vacancies := min(max(st.Factor-len(c.Serving), 0), len(c.Former))
+		vacancies := min(max(factorOf(st, c)-len(c.Serving), 0), len(c.Former))
 		return slices.ContainsFunc(slices.Concat(c.Serving, c.Former[:vacancies]), isHere)
 	})
 }
@@ -244,7 +259,7 @@ func whyNoEstimate(st admin.Status) string {
 func printCopies(b *strings.Builder, st admin.Status) {
 	c := st.Copies
 	if c == nil {
-		if isDegraded(st) {
+		if isDegraded(st) || st.Coding != nil && st.Coding.Degraded > 0 {
 			b.WriteString("copies: none can start now; the list of chains below says what they wait for\n")
 		}
 		return

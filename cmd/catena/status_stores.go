@@ -8,6 +8,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"catena/chain"
 	"catena/cmd/internal/admin"
 )
 
@@ -121,8 +122,12 @@ func printSpace(b *strings.Builder, st admin.Status) {
 		devices = "1 device"
 	}
 	note := "each replica of an object takes its full size"
+	if c := st.Coding; c != nil && c.IsDefault {
+		room := objectBytes(st.Space.Free, uint8(st.Factor), chain.Coding{Code: c.Code, IsDefault: true})
+		note = fmt.Sprintf("that is room for up to %s of coded objects", formatSize(room))
+	}
 	if st.Full > 0 && slices.ContainsFunc(st.Stores, lacksRoom) {
-		note = fmt.Sprintf("%d of %d chains cannot use it while a store is full", st.Full, st.Chains)
+		note = fmt.Sprintf("%d of %d chains cannot use it while a store is full", st.Full, withoutPositions(st).Chains)
 	}
 	fmt.Fprintf(b, "  total: %s used, %s free on %s; %s\n", formatSize(st.Space.Used), formatSize(st.Space.Free), devices, note)
 	b.WriteString("  \"used\" includes logs and deleted data; \"size\" is that of the file system; " +

@@ -607,8 +607,8 @@ func TestStoreWithoutRoomForItsLogNamesOtherFiles(t *testing.T) {
 
 // The replaced store was below the mount point of its replacement, so there was no old disk to mount.
 func TestReplacedStoreBelowADiskIsMovedFirst(t *testing.T) {
-	require.Contains(t, replacedAdvice(3, false, ""), "stop the server, mount its old disk at a path of its own, and start once with --replaced-store DIR")
-	require.Contains(t, replacedAdvice(3, false, "/d4"), "stop the server, unmount the disk at /d4, move the directory below it to a path of its own, "+
+	require.Contains(t, replacedAdvice(3, 0, false, ""), "stop the server, mount its old disk at a path of its own, and start once with --replaced-store DIR")
+	require.Contains(t, replacedAdvice(3, 0, false, "/d4"), "stop the server, unmount the disk at /d4, move the directory below it to a path of its own, "+
 		"mount the disk again, and start once with --replaced-store DIR")
 }
 

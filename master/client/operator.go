@@ -15,6 +15,9 @@ import (
 // findLeaderTimeout is how long an order waits for a leader. An election takes less.
 const findLeaderTimeout = 3 * time.Second
 
+// errOlderLeader is returned if the leader has taken an order that it does not know for a request for its status.
+var errOlderLeader = &state.RefusedError{Reason: "the leading master runs an older release; upgrade all nodes first"}
+
 // Operator passes operators' orders to the leader, wherever it is. Its errors are those of master.Server.
 type Operator struct {
 	// Masters are those of this process; nil if it has none. Client is nil without a network.
@@ -70,9 +73,21 @@ func (o Operator) Propose(ctx context.Context, p state.Proposal, dryRun bool) (s
 	case err != nil:
 		return state.Forecast{}, err
 	case out.Forecast == nil:
-		return state.Forecast{}, &state.RefusedError{Reason: "the leading master runs an older release; upgrade all nodes first"}
+		return state.Forecast{}, errOlderLeader
 	}
 	return *out.Forecast, nil
+}
+
+// SetCoding enables a code, and returns what that changes.
+func (o Operator) SetCoding(ctx context.Context, order master.CodingOrder) (state.CodingChange, error) {
+	out, err := o.execute(ctx, master.Order{Coding: &order})
+	switch {
+	case err != nil:
+		return state.CodingChange{}, err
+	case out.Coding == nil:
+		return state.CodingChange{}, errOlderLeader
+	}
+	return *out.Coding, nil
 }
 
 // execute sends an order to the leader. It repeats the order only if that has had no effect.

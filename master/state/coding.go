@@ -70,7 +70,10 @@ func CheckCode(code chain.Code, stores int, factor uint8) error {
 	if stores < code.Width() {
 		return fmt.Errorf("the code %s needs %d stores, and there are %d; add stores, or choose a smaller code", code, code.Width(), stores)
 	}
-	return checkFactor(factor, code.M)
+	if err := checkFactor(factor, code.M); err != nil {
+		return fmt.Errorf("%w; first run `catena factor %d`", err, code.M+1)
+	}
+	return nil
 }
 
 func (st *State) setCoding(c *SetCoding) error {
@@ -179,8 +182,8 @@ func (p *planner) addGroups() {
 	usable := slices.DeleteFunc(slices.Clone(p.st.Stores), func(s *Store) bool { return !s.Stays() || !p.obs.canJoin(p.st, s.ID) })
 	for _, code := range p.st.Coding.Codes {
 		add := AddGroups{After: p.st.lastChain(), Code: code}
-		lacking := min(positionsPerStore*len(usable)/code.Width(), maxGroups) - len(p.st.Groups(code))
-		if lacking <= 0 || len(usable) < code.Width() {
+		lacking := groupsFor(code, len(usable)) - len(p.st.Groups(code))
+		if lacking <= 0 {
 			continue
 		}
 		for i := range lacking {
@@ -189,6 +192,14 @@ func (p *planner) addGroups() {
 		p.emit(Command{AddGroups: &add})
 		return
 	}
+}
+
+// groupsFor returns the number of groups that a code should have on this many stores.
+func groupsFor(code chain.Code, stores int) int {
+	if stores < code.Width() {
+		return 0
+	}
+	return min(positionsPerStore*stores/code.Width(), maxGroups)
 }
 
 // placeGroup chooses the stores of a new group. Only data shards serve reads, so the order is rotated by turn.
@@ -208,12 +219,18 @@ func (p *planner) placeGroup(stores []*Store, width, turn int) (ids []chain.Stor
 // crowding measures how many of the others share a failure domain with a store: first the zone, then the rack, the host and
 // the disk. Unlike conflict, it tells two positions on a host from three.
 func crowding(s *Store, others []*Store) (cost int) {
+	for _, o := range others {
+		cost += Crowding(&s.Domain, &o.Domain)
+	}
+	return cost
+}
+
+// Crowding is what one other member of a group adds to crowding. Each level outweighs all members at the levels below.
+func Crowding(a, b *[4]string) (cost int) {
 	const base = chain.MaxDataShards + chain.MaxParityShards + 1
-	for level := range s.Domain {
-		cost *= base
-		for _, o := range others {
-			cost += oneIf(SharedLevels(&s.Domain, &o.Domain) > level)
-		}
+	shared := SharedLevels(a, b)
+	for level := range a {
+		cost = cost*base + oneIf(shared > level)
 	}
 	return cost
 }

@@ -225,7 +225,7 @@ func (st *State) BelowFactor(by Confirm) (below []*Chain) {
 // hasAllCopies is like FullyReplicated, but ignores the joiner of a move.
 func (st *State) hasAllCopies(c *Chain, by Confirm) bool {
 	isMoving := !c.Leaver.Store.IsZero()
-	return (isMoving || len(c.Config.Syncing) == 0) && st.hasAllMembers(c) && by.confirms(c)
+	return (isMoving || len(c.Config.Syncing) == 0) && st.hasAllMembers(c) && !c.IsRebuilding() && by.confirms(c)
 }
 
 // hasItsOnlyCopy reports whether a chain of factor 1 has a working member without known damage. That member may be suspect:
@@ -246,10 +246,10 @@ func (st *State) IsConfirming(c *Chain, obs *Observed, by Confirm) bool {
 }
 
 // Refusing returns the chains that refuse new objects because the store of a
-// member, or of a joiner, is full.
+// member, or of a joiner, is full. Positions do not count, because data chains take their writes.
 func (st *State) Refusing(full func(chain.StoreID) bool) (out []*Chain) {
 	for _, c := range st.Chains {
-		if slices.ContainsFunc(slices.Concat(c.Config.Serving, c.Config.Syncing), func(r chain.ReplicaID) bool { return full(r.Store) }) {
+		if !c.isCoded() && slices.ContainsFunc(slices.Concat(c.Config.Serving, c.Config.Syncing), func(r chain.ReplicaID) bool { return full(r.Store) }) {
 			out = append(out, c)
 		}
 	}

@@ -21,7 +21,11 @@ func (st *State) MayVote(n *chain.Node) bool {
 
 // canSpreadVoters reports whether there are enough nodes to spread the voters. With voters on two nodes, the loss of
 // either could stop the masters. With all voters on the first, only its loss does. The voters of a drained node must move anyway.
+// Five voters on two nodes depend on only one of them.
 func (st *State) canSpreadVoters() bool {
+	if needed := st.VotersForCoding(); needed > voterSpread && st.Seats() >= needed {
+		return true
+	}
 	n := 0
 	for _, node := range st.Nodes {
 		if hasMasterRole(&node) {
@@ -30,6 +34,9 @@ func (st *State) canSpreadVoters() bool {
 	}
 	return n >= voterSpread || slices.ContainsFunc(st.Nodes, func(n chain.Node) bool { return n.Voter && n.Intent != "" })
 }
+
+// VotersForCoding returns the number of voters with which the masters survive as many lost stores as the strongest code.
+func (st *State) VotersForCoding() int { return 2*int(st.Coding.Parity()) + 1 }
 
 // Seats returns the number of directories that stay and can hold a voter.
 func (st *State) Seats() int { return len(st.seatDomains((*Store).Stays, hasMasterRole)) }

@@ -39,6 +39,7 @@ type Cluster interface {
 	Quarantined
 	Scrubber
 	Membership
+	Coder
 	Planner
 	Disks
 	Backups

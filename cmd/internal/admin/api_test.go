@@ -27,6 +27,7 @@ import (
 type fakeCluster struct {
 	Disks
 	Buckets
+	Coder
 	Planner
 	Backups
 	Access

@@ -33,6 +33,7 @@ func (a *API) endpoints() []endpoint {
 	return []endpoint{
 		{PathStatus, []string{"GET"}, a.status, make(chan struct{}, 4)},
 		{PathFactor, []string{"POST", "PUT"}, a.factor, one()},
+		{PathCoding, []string{"POST"}, a.coding, one()},
 		{PathPlan, []string{"POST"}, a.plan, one()},
 		{PathForce, []string{"POST"}, a.force, one()},
 		{PathQuarantine, []string{"POST"}, a.quarantine, one()},

@@ -40,8 +40,12 @@ type Status struct {
 	VotersRecorded int    `json:"voters_recorded,omitempty"`
 	MapVersion     uint64 `json:"map_version"`
 	// Factor is the number of members that each chain should have.
-	Factor int     `json:"factor"`
-	Stores []Store `json:"stores"`
+	Factor int `json:"factor"`
+	// Coding is nil unless a code is enabled.
+	Coding *Coding `json:"coding,omitempty"`
+	// IgnoredSettings has a line for each node whose --coded differs from the cluster.
+	IgnoredSettings []string `json:"ignored_settings,omitempty"`
+	Stores          []Store  `json:"stores"`
 	// Ignored has the directories that the server was started with but does not use, except for
 	// those of absent stores.
 	Ignored []IgnoredDir `json:"ignored_dirs,omitempty"`
@@ -201,6 +205,8 @@ type Store struct {
 	// OnlyCopy is the number of chains that have a replica on the store and no complete member
 	// elsewhere that can serve. Emptying the directory may destroy them.
 	OnlyCopy int `json:"only_copy_of,omitempty"`
+	// NeededShards is the part of OnlyCopy that are positions of coding groups. These cannot be read without the store.
+	NeededShards int `json:"needed_by_groups,omitempty"`
 	// Stale is set if the store is away and has copies of chains that are down, but none with every acknowledged write.
 	Stale bool `json:"stale,omitempty"`
 	// GivenUp is the number of forced chains of which the store may have the only copies of some writes.
@@ -360,6 +366,7 @@ type Tablet struct {
 type Chain struct {
 	ID          chain.ChainID `json:"id"`
 	Kind        string        `json:"kind"`
+	Group       chain.ChainID `json:"group,omitempty"` // only for a position
 	Epoch       chain.Epoch   `json:"epoch"`
 	Factor      int           `json:"factor"`
 	MinAck      int           `json:"min_ack"`
@@ -375,6 +382,8 @@ type Chain struct {
 	Unwritable bool `json:"unwritable"`
 	// Down is set if no complete member can serve.
 	Down bool `json:"down"`
+	// Confirming is set if Status.Confirming counts the chain.
+	Confirming bool `json:"confirming,omitempty"`
 	// Next is what the masters do about the chain, or what they wait for.
 	Next string `json:"next"`
 }

@@ -42,6 +42,7 @@ func wireTypes() map[string]reflect.Type {
 		"BucketUsage": reflect.TypeFor[BucketUsage](), "Usage": reflect.TypeFor[Usage](),
 		"RewindRequest": reflect.TypeFor[RewindRequest](), "Rewind": reflect.TypeFor[Rewind](), "FailedKey": reflect.TypeFor[FailedKey](),
 		"DamagedObject": reflect.TypeFor[DamagedObject](), "ObjectRequest": reflect.TypeFor[ObjectRequest](), "Object": reflect.TypeFor[Object](),
+		"Coding": reflect.TypeFor[Coding](), "CodingRequest": reflect.TypeFor[CodingRequest](), "CodingChange": reflect.TypeFor[CodingChange](),
 		"Piece": reflect.TypeFor[Piece](), "PieceCopy": reflect.TypeFor[PieceCopy](),
 	}
 }

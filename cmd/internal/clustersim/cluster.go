@@ -127,7 +127,7 @@ func newCluster(cfg Config, h *host) (*Cluster, error) {
 	for range cfg.Disks {
 		c.disks = append(c.disks, c.newDisk(""))
 	}
-	for _, d := range c.disks[:min(len(c.disks), master.MaxVoters)] {
+	for _, d := range c.disks[:master.FirstVoters(len(c.disks), cfg.Code)] {
 		c.voters = append(c.voters, d.ID)
 	}
 	return c, nil

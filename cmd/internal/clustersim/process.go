@@ -222,7 +222,7 @@ func (p *Process) WaitReplicated(ctx context.Context) error {
 				}
 			}
 		})
-		if want := min(len(p.used), master.MaxVoters); voting < want {
+		if want := min(len(p.used), max(master.MaxVoters, s.VotersWanted)); voting < want {
 			return fmt.Errorf("%d of %d voters: %+v", voting, want, s.Voters)
 		}
 		return nil

@@ -92,6 +92,8 @@ type Config struct {
 	// Tablets and DataChains are the numbers for a new cluster. An existing cluster has them
 	// in the masters' log.
 	Tablets, DataChains int
+	// Coded, if set, makes coded storage the default of a new cluster.
+	Coded chain.Code
 	// SplitSize is the least size at which a tablet splits, and SplitRate the least number of requests per second. 0 means never.
 	SplitSize Size
 	SplitRate int
@@ -210,6 +212,7 @@ func settings() []setting {
 		{name: "split-rate", usage: "minimum requests per second at which a tablet splits, or 0 for never; set it on all masters", value: func(c *Config) value { return (*integer)(&c.SplitRate) }},
 		{name: "tablets", usage: "number of index tablets in a new cluster", value: func(c *Config) value { return (*integer)(&c.Tablets) }},
 		{name: "data-chains", usage: "number of data chains in a new cluster", value: func(c *Config) value { return (*integer)(&c.DataChains) }},
+		{name: "coded", usage: "code the objects of a new cluster with `K+M` data and parity shards, such as 4+2; it needs K+M directories", value: func(c *Config) value { return (*code)(&c.Coded) }},
 		{name: "body-timeout", usage: "maximum `time` that the body of an S3 request may stall", value: func(c *Config) value { return (*duration)(&c.BodyTimeout) }},
 		{name: "max-connections", usage: "maximum number of S3 connections", value: func(c *Config) value { return (*integer)(&c.MaxConnections) }},
 		{name: "max-requests", usage: "maximum number of concurrent S3 requests, at most half of max-connections", value: func(c *Config) value { return (*integer)(&c.MaxRequests) }},

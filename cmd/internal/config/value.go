@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"catena/chain"
 )
 
 // value is a field of a Config with the methods of pflag.Value. Set replaces the old value. Its
@@ -29,6 +31,7 @@ type (
 	duration time.Duration
 	list     []string
 	prefixes []netip.Prefix
+	code     chain.Code
 )
 
 func (v *text) Set(s string) error { *v = text(s); return nil }
@@ -67,6 +70,19 @@ func (v *duration) Set(s string) error {
 }
 func (v *duration) String() string { return time.Duration(*v).String() }
 func (v *duration) Type() string   { return "duration" }
+
+func (v *code) Set(s string) error {
+	if (*chain.Code)(v).UnmarshalText([]byte(s)) != nil {
+		return fmt.Errorf("want %d to %d data shards and 1 to %d parity shards, like %s", chain.MinDataShards, chain.MaxDataShards, chain.MaxParityShards, chain.DefaultCode)
+	}
+	return nil
+}
+
+func (v *code) String() string {
+	text, _ := chain.Code(*v).MarshalText() // never fails
+	return string(text)
+}
+func (v *code) Type() string { return "code" }
 
 func (v *list) Set(s string) error {
 	*v = split(s)

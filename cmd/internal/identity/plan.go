@@ -23,6 +23,8 @@ type Options struct {
 	Roles chain.Roles
 	// Joins is set if a new node joins a cluster. The caller then replaces the ids of cluster and node in the plan.
 	Joins bool
+	// Voters is Config.Voters.
+	Voters int
 	// OnlyCopies is set if the start has not looked at added DIRs, because the given ones may be copies.
 	OnlyCopies bool
 	Overrides
@@ -224,7 +226,7 @@ func newNode(found []DirState, o Options) (Plan, error) {
 		p.Record.Roles = o.Roles
 	}
 	for i, d := range found {
-		s := Store{ID: o.NewID(), Path: d.Path, Mount: d.Mount, Voter: i < MaxVoters, Incarnation: 1}
+		s := Store{ID: o.NewID(), Path: d.Path, Mount: d.Mount, Voter: i < max(MaxVoters, o.Voters), Incarnation: 1}
 		p.Record.Stores = append(p.Record.Stores, s)
 		p.Use = append(p.Use, Use{Path: d.Path, Store: s.ID, Create: true})
 	}

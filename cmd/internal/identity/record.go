@@ -20,7 +20,7 @@ const (
 	LockName = "LOCK"
 	// DefaultSegmentSize is the segment size of a new node, in bytes.
 	DefaultSegmentSize = 64<<20 + 8<<10
-	// MaxVoters is the maximum number of DIRs with a voter of the masters.
+	// MaxVoters is the number of DIRs with a voter, unless Config.Voters or the masters choose more.
 	MaxVoters = 3
 	// maxStores is the maximum number of stores in a record, including replaced ones.
 	maxStores = 1024

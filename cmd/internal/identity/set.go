@@ -41,6 +41,8 @@ type Config struct {
 	// Join asks a cluster to admit a new node. If it is set, Open never founds a cluster: it calls Join if the DIRs have
 	// no formed identity, when they are locked and known to be writable.
 	Join func() (Membership, error)
+	// Voters is the number of voters in a new cluster. Less than MaxVoters means MaxVoters.
+	Voters int
 	// CheckFounding returns an error if the node may not found a cluster. Open calls it before it writes. Optional.
 	CheckFounding func() error
 	Overrides

@@ -92,7 +92,7 @@ func (t *start) run() (*Set, error) {
 	for {
 		plan, err := Decide(t.found, Options{
 			NewID: t.cfg.NewID, SegmentSize: t.cfg.SegmentSize, Seen: seen, Roles: t.cfg.Roles, Joins: t.cfg.Join != nil, Overrides: t.cfg.Overrides,
-			OnlyCopies: t.onlyCopies,
+			OnlyCopies: t.onlyCopies, Voters: t.cfg.Voters,
 		})
 		if err != nil {
 			return nil, err

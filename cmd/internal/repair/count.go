@@ -7,14 +7,16 @@ import (
 
 	"catena/chain"
 	"catena/master"
+	"catena/master/state"
 	"catena/objectd"
 )
 
 // Cluster is what is known about the replicas at one time.
 type Cluster struct {
-	// factor is 0 if no master has responded.
-	factor int
-	chains map[chain.ChainID]chain.Config
+	// factor and tabletFactor are 0 if no master has responded.
+	factor, tabletFactor int
+	groups               []state.GroupStatus
+	chains               map[chain.ChainID]chain.Config
 	// isDown has the stores that do not work, according to the masters.
 	isDown map[chain.StoreID]bool
 	// isChainDown has the chains that are down. Their stores may work, but have lost the replicas.
@@ -31,8 +33,11 @@ type replicaKey struct {
 // New combines the masters' status with the reports of the nodes that have responded. m may be nil, or older than st.
 func New(st *master.Status, m *chain.Map, reports []objectd.CopyReport) *Cluster {
 	c := &Cluster{
-		factor: int(st.Factor), chains: map[chain.ChainID]chain.Config{}, isDown: map[chain.StoreID]bool{},
+		factor: int(st.Factor), tabletFactor: int(st.Factor), chains: map[chain.ChainID]chain.Config{}, isDown: map[chain.StoreID]bool{},
 		isChainDown: map[chain.ChainID]bool{}, contents: map[replicaKey]objectd.Contents{}, rates: map[chain.StoreID]objectd.CopyRate{},
+	}
+	if st.Coding != nil {
+		c.tabletFactor, c.groups = int(st.Coding.TabletFactor), st.Coding.Groups
 	}
 	if m != nil {
 		maps.Copy(c.chains, m.Chains)
@@ -66,18 +71,19 @@ type Below struct {
 	TabletBytes int64
 }
 
-// BelowFactor counts what has fewer copies than the factor on working members and joiners.
+// BelowFactor counts what has fewer copies than the factor on working members and joiners. LackingShards counts the coded chunks.
 func (c *Cluster) BelowFactor() (out Below) {
 	for _, cfg := range c.chains {
-		missing := cmp.Or(c.factor, int(cfg.Factor)) - len(c.working(cfg.Serving))
+		working := len(c.working(cfg.Serving))
 		switch {
+		case cfg.Kind == chain.KindCoded:
 		case cfg.Kind == chain.KindData:
-			chunks, bytes, isExact := c.countChunks(&cfg, missing)
+			chunks, bytes, isExact := c.countChunks(&cfg, cmp.Or(c.factor, int(cfg.Factor))-working)
 			out.Chunks, out.Bytes = out.Chunks+chunks, out.Bytes+bytes
 			if !isExact {
 				out.Uncounted++
 			}
-		case missing > 0 || c.isChainDown[cfg.Chain]:
+		case working < cmp.Or(c.tabletFactor, int(cfg.Factor)) || c.isChainDown[cfg.Chain]:
 			source, _ := c.source(&cfg)
 			out.Tablets, out.TabletBytes = out.Tablets+1, out.TabletBytes+source.Size
 		}

@@ -116,12 +116,15 @@ func (c *Cluster) bytesLeft(m state.Move) int64 {
 	if source, known := c.source(&cfg); known {
 		size = source.Size
 	}
+	if rebuilt, known := c.rebuiltSize(&cfg); known && m.From.IsZero() { // its only member is the target
+		size = rebuilt
+	}
 	for _, r := range slices.Concat(cfg.Serving, cfg.Syncing) {
 		if has, known := c.contents[replicaKey{m.Chain, r}]; known && r.Store == m.To {
 			return max(size-has.Size, 0)
 		}
 	}
-	if m.Bytes == 0 { // the store has an older replica, and lacks only what has changed
+	if m.Bytes == 0 && cfg.Kind != chain.KindCoded { // the store has an older replica, and lacks only what has changed
 		return 0
 	}
 	return size

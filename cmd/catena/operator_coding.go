@@ -1,0 +1,171 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"reflect"
+	"slices"
+	"sync"
+
+	"catena/chain"
+	"catena/cmd/internal/admin"
+	"catena/cmd/internal/config"
+	"catena/cmd/internal/lifecycle"
+	"catena/cmd/internal/repair"
+	"catena/master"
+	"catena/master/state"
+)
+
+// This file has the server's side of --coded and `catena coding`, and collects the status of the coding groups.
+
+// checkFirstCode returns an error if a node cannot found a cluster with its --coded.
+func checkFirstCode(c config.Config) error {
+	stores := 0
+	if c.Roles.HasAny(chain.RoleStore) {
+		stores = len(c.Dirs)
+	}
+	if c.Coded.IsZero() || stores >= c.Coded.Width() {
+		return nil
+	}
+	return fmt.Errorf("--coded %[1]s needs %[2]d stores at the first start, and this node has %[3]d: give it %[2]d data directories, or choose a smaller code\n"+
+		"if other hosts bring the stores, start without --coded, and run `catena coding enable %[1]s --default` once they have joined",
+		c.Coded, c.Coded.Width(), stores)
+}
+
+// codedConflict returns a warning if the code of --coded is not the cluster's default, or "".
+func codedConflict(flag chain.Code, has chain.Coding) string {
+	if flag.IsZero() || has.IsDefault && has.Code == flag {
+		return ""
+	}
+	current := "replication"
+	if has.IsDefault {
+		current = "the code " + has.Code.String()
+	}
+	return fmt.Sprintf("--coded %[1]s has no effect, because the cluster exists and its default is %[2]s; "+
+		"remove the setting, or run `catena coding enable %[1]s --default`", flag, current)
+}
+
+// addCodedCheck adds the part that compares --coded with the first map. A conflict does not stop the server, because an
+// operator may have changed the cluster's settings since the last start.
+func (srv *server) addCodedCheck() {
+	var once sync.Once
+	check := func(m *chain.Map) {
+		once.Do(func() {
+			if why := codedConflict(srv.Config.Coded, m.Coding); why != "" {
+				srv.Log.Warn("setting differs from the cluster", "reason", why)
+			}
+		})
+	}
+	var cancel func()
+	srv.Group.Add(lifecycle.Part{
+		Name:  "coding",
+		Start: func(context.Context) error { cancel = srv.Subscribe(check); return nil },
+		Stop:  func(context.Context) error { cancel(); return nil },
+	})
+}
+
+// codedConflicts returns a warning for each node whose --coded has no effect.
+func codedConflicts(st *master.Status, views *clusterView) (out []string) {
+	if st.Factor == 0 { // the settings are unknown
+		return nil
+	}
+	for id, v := range views.nodes {
+		why := codedConflict(v.Coded, codingSettings(st))
+		if n := findNode(st, id); n != nil && why != "" {
+			why = fmt.Sprintf("on host %s, %s", n.Host, why)
+		}
+		if why != "" {
+			out = append(out, why)
+		}
+	}
+	slices.Sort(out)
+	return out
+}
+
+// codingSettings returns the cluster's settings. They are zero if no code is enabled.
+func codingSettings(st *master.Status) chain.Coding {
+	if st.Coding == nil {
+		return chain.Coding{}
+	}
+	return st.Coding.Settings
+}
+
+// SetCoding implements admin.Cluster.
+func (o *operator) SetCoding(ctx context.Context, in admin.CodingRequest) (admin.CodingChange, error) {
+	srv := o.server.Load()
+	if srv == nil {
+		return admin.CodingChange{}, admin.ErrUnavailable
+	}
+	c, err := srv.Operator.SetCoding(ctx, master.CodingOrder{Code: in.Code, IsDefault: in.IsDefault, AcceptCrowding: in.AcceptHostRisk, DryRun: in.DryRun})
+	if err != nil {
+		return admin.CodingChange{}, operatorError(err)
+	}
+	return admin.CodingChange{
+		Code: c.Code, IsDefault: c.To.IsDefault, NewGroups: c.NewGroups, TabletFactor: int(c.TabletFactor), Voters: c.Voters,
+		Effects: codingEffects(c), Changed: !in.DryRun && !reflect.DeepEqual(c.From, c.To),
+	}, nil
+}
+
+// codingEffects describes a change of the settings.
+func codingEffects(c state.CodingChange) (out []string) {
+	add := func(format string, args ...any) { out = append(out, fmt.Sprintf(format, args...)) }
+	if c.From.Has(c.Code) {
+		add("The code %s is already enabled.", c.Code)
+	} else {
+		add("The code %s gets %s of %d stores each. A coded object takes %.3g times its size, and survives the loss of %s. A code cannot be disabled again.",
+			c.Code, countOf(c.NewGroups, "group"), c.Code.Width(), float64(c.Code.Width())/float64(c.Code.K), countOf(int(c.Code.M), "store"))
+	}
+	add("In the cluster, %s.", classText(c.To.Code, c.To.IsDefault))
+	if c.Grow > 0 {
+		add("%s grow to %d copies, so that writes continue after the loss of %s.", countOf(c.Grow, "tablet"), c.TabletFactor, countOf(int(c.To.Parity()), "store"))
+	}
+	if c.Seats < c.Voters {
+		add("Warning: %s.", voterShortage(c.Voters, c.Seats))
+	} else if c.To.Parity() > c.From.Parity() {
+		add("The masters get %d voters, several on one host if hosts are fewer.", c.Voters)
+	}
+	for _, d := range c.Crowded {
+		add("Warning: %s.", crowdedText(d))
+	}
+	return out
+}
+
+func voterShortage(needed, have int) string {
+	return fmt.Sprintf("the masters need %d voters to survive the loss of %s, but can have only %d; "+
+		"add stores on nodes with the role master, or join more masters", needed, countOf(needed/2, "store"), have)
+}
+
+func crowdedText(d state.CrowdedDomain) string {
+	return fmt.Sprintf("%s, whose loss makes their objects unreadable; add stores elsewhere", d)
+}
+
+// codingOf returns the status of erasure coding, or nil if no code is enabled.
+func codingOf(st *master.Status, lacking repair.Lacking) *admin.Coding {
+	c := st.Coding
+	if c == nil {
+		return nil
+	}
+	out := &admin.Coding{
+		Code: c.Settings.Code, Codes: c.Settings.Codes, IsDefault: c.Settings.IsDefault, TabletFactor: int(c.TabletFactor), Groups: len(c.Groups),
+		Margin: int(c.Settings.Parity()), ChunksBelow: lacking.Chunks, BytesBelow: lacking.Bytes, Uncounted: lacking.Uncounted,
+	}
+	out.Unwritable = slices.Clone(out.Codes)
+	for _, g := range c.Groups {
+		out.Margin, out.Rebuilding = min(out.Margin, g.Margin()), out.Rebuilding+len(g.Rebuilding)
+		if g.IsComplete() {
+			out.Unwritable = slices.DeleteFunc(out.Unwritable, func(code chain.Code) bool { return code == g.Code })
+		} else {
+			out.Degraded++
+		}
+		if g.Margin() < 0 {
+			out.Unreadable++
+		}
+	}
+	if st.VotersWanted < c.Voters {
+		out.Warnings = append(out.Warnings, voterShortage(c.Voters, st.VotersWanted))
+	}
+	for _, d := range c.Crowded {
+		out.Warnings = append(out.Warnings, crowdedText(d))
+	}
+	return out
+}

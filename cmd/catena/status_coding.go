@@ -1,0 +1,143 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"catena/chain"
+	"catena/cmd/internal/admin"
+)
+
+// This file prints the part of `catena status` about erasure coding. Positions are chains for the masters, but operators
+// see only their groups.
+
+func isPosition(c admin.Chain) bool { return c.Group != 0 }
+
+// troubledPositions returns the positions with a problem.
+func troubledPositions(st admin.Status) []admin.Chain {
+	return slices.DeleteFunc(slices.Clone(st.Trouble), func(c admin.Chain) bool { return !isPosition(c) })
+}
+
+// withoutPositions returns a status whose chains are only tablets and data chains.
+func withoutPositions(st admin.Status) admin.Status {
+	if st.Coding == nil {
+		return st
+	}
+	for _, c := range troubledPositions(st) {
+		st.Below--
+		if c.Unwritable {
+			st.Unwritable--
+		}
+		if c.Confirming {
+			st.Confirming--
+		}
+	}
+	st.Chains, st.Trouble = st.Tablets+st.DataChains, slices.DeleteFunc(slices.Clone(st.Trouble), isPosition)
+	return st
+}
+
+// tabletFactor returns the number of members that tablets should have.
+func tabletFactor(st admin.Status) int {
+	if st.Coding == nil {
+		return st.Factor
+	}
+	return st.Coding.TabletFactor
+}
+
+// factorOf returns the number of members that a tablet or a data chain should have.
+func factorOf(st admin.Status, c admin.Chain) int {
+	if c.Kind == chain.KindIndex.String() {
+		return tabletFactor(st)
+	}
+	return st.Factor
+}
+
+// allCompleteText describes a cluster in which nothing lacks a copy or a shard.
+func allCompleteText(st admin.Status) string {
+	text := fmt.Sprintf("all %d chains have all their copies", withoutPositions(st).Chains)
+	if st.Coding != nil {
+		text += fmt.Sprintf(", and all %d coding groups are complete", st.Coding.Groups)
+	}
+	return text
+}
+
+// classText describes which objects are coded.
+func classText(code chain.Code, isDefault bool) string {
+	if isDefault {
+		return fmt.Sprintf("new objects of %s or more are coded with %s by default", formatSize(chain.MinCoded), code)
+	}
+	return fmt.Sprintf("objects are replicated by default, and those of the class STANDARD_IA are coded with %s from %s on", code, formatSize(chain.MinCoded))
+}
+
+// printCoding prints the state of the groups, the settings and the warnings.
+func printCoding(b *strings.Builder, st admin.Status) {
+	c := st.Coding
+	if c == nil {
+		return
+	}
+	fmt.Fprintf(b, "coding: %s\n", groupsText(c))
+	printLackingShards(b, st)
+	for _, code := range c.Unwritable {
+		fmt.Fprintf(b, "  no group of %s is complete, so new objects are stored in %s and converted later\n", code, copiesText(st.Factor))
+	}
+	fmt.Fprintf(b, "  %s; tablets have %s\n", classText(c.Code, c.IsDefault), copiesText(c.TabletFactor))
+	if len(c.Codes) > 1 {
+		fmt.Fprintf(b, "  enabled codes: %s\n", strings.Trim(fmt.Sprint(c.Codes), "[]"))
+	}
+	for _, w := range c.Warnings {
+		fmt.Fprintf(b, "  WARNING: %s\n", w)
+	}
+}
+
+// groupsText summarizes the groups in one line.
+func groupsText(c *admin.Coding) string {
+	switch {
+	case c.Groups == 0:
+		return "no groups yet; the masters create them once enough stores work and have room, unless `catena plan stop` is in effect"
+	case c.Unreadable > 0:
+		return fmt.Sprintf("OUTAGE: %d of %d groups have too few positions, so their objects cannot be read until a store returns", c.Unreadable, c.Groups)
+	case c.Degraded == 0:
+		return fmt.Sprintf("all %d groups are complete; coded objects survive the loss of %s", c.Groups, countOf(c.Margin, "store"))
+	case c.Margin == 0:
+		return fmt.Sprintf("AT RISK: %d of %d groups are complete; coded objects can be read, but NO MORE STORES may be lost", c.Groups-c.Degraded, c.Groups)
+	}
+	return fmt.Sprintf("DEGRADED: %d of %d groups are complete; coded objects can be read, and survive the loss of %s",
+		c.Groups-c.Degraded, c.Groups, countOf(c.Margin, "more store"))
+}
+
+// printLackingShards prints how much lacks shards, and on which stores.
+func printLackingShards(b *strings.Builder, st admin.Status) {
+	c := st.Coding
+	if c.Degraded > 0 && (c.ChunksBelow > 0 || c.Uncounted == 0) {
+		bound := ""
+		if c.Uncounted > 0 {
+			bound = "at least "
+		}
+		fmt.Fprintf(b, "  shards are missing from %s%s (%s)\n", bound, countText(c.ChunksBelow, "chunk", "chunks"), formatSize(c.BytesBelow))
+	}
+	if c.Uncounted > 0 {
+		fmt.Fprintf(b, "  the chunks of %s cannot be counted exactly now: positions do not respond, are being compared, or are damaged\n", countOf(c.Uncounted, "group"))
+	}
+	if c.Rebuilding > 0 {
+		fmt.Fprintf(b, "  %s being rebuilt\n", countText(int64(c.Rebuilding), "position is", "positions are"))
+	}
+	var away, needed []string
+	positions := troubledPositions(st)
+	for _, s := range st.Stores {
+		isHere := func(c admin.Chain) bool { return c.Serving[0].Store.String() == s.ID }
+		switch name := fmt.Sprintf("%.8s (%s)", s.ID, location(st, s)); {
+		case s.Serves():
+		case s.NeededShards > 0 && c.Unreadable > 0:
+			needed = append(needed, name)
+		case slices.ContainsFunc(positions, isHere):
+			away = append(away, name)
+		}
+	}
+	if len(needed) > 0 {
+		fmt.Fprintf(b, "  bring back at least %d of these stores with their data, and empty none: %s\n", min(-c.Margin, len(needed)), strings.Join(needed, ", "))
+	}
+	if len(away) > 0 {
+		fmt.Fprintf(b, "  these stores have positions, but do not serve: %s\n", strings.Join(away, ", "))
+	}
+}

@@ -1,0 +1,95 @@
+package clustersim
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"testing"
+	"time"
+
+	"catena/chain"
+	"catena/master"
+
+	"github.com/stretchr/testify/require"
+)
+
+// Two of the first three disks are gone right after the first start. Three voters would have lost their majority.
+func TestACodedProcessStartsWithFiveVoters(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		ctx := testContext(t)
+		c := build(t, Config{Disks: 6, Code: chain.DefaultCode, Tablets: 1, DataChains: 1})
+		require.Len(t, c.voters, 5)
+		require.NoError(t, c.Start(ctx))
+		require.NoError(t, c.Process().WaitReplicated(ctx))
+		require.Equal(t, 5, c.Process().Masters.Status().VotersWanted)
+		require.NoError(t, c.Stop())
+		for _, d := range c.Disks()[:2] {
+			require.NoError(t, c.PullOut(d))
+		}
+		require.NoError(t, c.Start(ctx))
+		s := c.Process().Masters.Status()
+		require.False(t, s.Leader.IsZero())
+		require.Len(t, s.Coding.Groups, 8)
+		require.Zero(t, s.Coding.Groups[0].Margin())
+		for _, below := range s.Below {
+			require.False(t, below.Down, "chain %d", below.Config.Chain)
+		}
+		require.NoError(t, c.Stop())
+	})
+}
+
+// The founder has enough disks for all five voters, so only an even spread gives 2+2+1.
+func TestCodingSpreadsFiveVotersOverThreeHosts(t *testing.T) {
+	inFleet(t, Config{}, func(f *fleetTest) {
+		p := f.add(chain.AllRoles, 3).Process()
+		f.add(chain.AllRoles, 3)
+		_, err := p.Operator.SetCoding(f.within(time.Minute), master.CodingOrder{})
+		require.ErrorContains(t, err, "would hold 3 positions of a group")
+
+		_, err = p.Operator.SetCoding(f.within(time.Minute), master.CodingOrder{AcceptCrowding: true})
+		require.NoError(t, err)
+		require.True(t, f.awaitVoters(2, 3).Coding.Crowded[0].IsHost())
+		f.add(chain.AllRoles, 2)
+		f.awaitVoters(1, 2, 2)
+	})
+}
+
+func TestThreeHostsWithTwoDisksSurviveTheLossOfOne(t *testing.T) {
+	inFleet(t, Config{}, func(f *fleetTest) {
+		for range 3 {
+			f.add(chain.AllRoles, 2)
+		}
+		p := f.Machines[2].Process()
+		_, err := p.Operator.SetCoding(f.within(time.Minute), master.CodingOrder{})
+		require.ErrorContains(t, err, "first run `catena factor 3`")
+		require.NoError(t, p.Operator.SetFactor(f.within(time.Minute), 3))
+		change, err := p.Operator.SetCoding(f.within(time.Minute), master.CodingOrder{})
+		require.NoError(t, err)
+		require.Equal(t, 8, change.NewGroups)
+		s := f.awaitVoters(1, 2, 2)
+		require.Empty(t, s.Coding.Crowded)
+
+		require.NoError(t, f.MachineOf(s.Leader).Kill())
+		_, err = f.WaitStatus(f.within(time.Minute), "another host leads", func(*master.Status) error { return nil })
+		require.NoError(t, err)
+	})
+}
+
+// awaitVoters waits until all voters are ready, and the hosts have these numbers of them, in ascending order.
+func (f *fleetTest) awaitVoters(want ...int) master.Status {
+	f.t.Helper()
+	s, err := f.WaitStatus(f.within(time.Minute), "the voters are spread", func(s *master.Status) error {
+		perNode := map[chain.NodeID]int{}
+		for _, v := range s.Voters {
+			if v.Role != master.RoleSpare {
+				perNode[v.Node]++
+			}
+		}
+		if got := slices.Sorted(maps.Values(perNode)); !slices.Equal(got, want) || s.VotersReady != s.VotersWanted || len(s.Coding.Groups) == 0 {
+			return fmt.Errorf("%v voters on the hosts, %d of %d ready", got, s.VotersReady, s.VotersWanted)
+		}
+		return nil
+	})
+	require.NoError(f.t, err)
+	return s
+}

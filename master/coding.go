@@ -1,0 +1,101 @@
+package master
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"catena/chain"
+	"catena/master/state"
+)
+
+// This file has the operators' view of erasure coding, and their order to enable it.
+
+// CodingOrder enables a code.
+type CodingOrder struct {
+	// Code defaults to the cluster's code, or to chain.DefaultCode if it has none.
+	Code chain.Code `json:"code,omitzero"`
+	// IsDefault is nil to keep the default class.
+	IsDefault *bool `json:"default,omitempty"`
+	// ForBuckets is as in state.SetCoding.
+	ForBuckets bool `json:"for_buckets,omitempty"`
+	// AcceptCrowding allows a code that does not survive the loss of every host.
+	AcceptCrowding bool `json:"accept_crowding,omitempty"`
+	// DryRun only returns the change. It needs no AcceptCrowding.
+	DryRun bool `json:"dry_run,omitempty"`
+}
+
+// setCoding carries out an order. The preview also keeps the command from voters of an older release, which would stop at it.
+func (s *Server) setCoding(ctx context.Context, o CodingOrder) (*state.CodingChange, error) {
+	if err := s.checkMajority(); err != nil {
+		return nil, err
+	}
+	st, obs, err := s.plannerInput()
+	if err != nil {
+		return nil, err
+	}
+	cmd := state.SetCoding{
+		Code: cmp.Or(o.Code, st.Coding.Code, chain.DefaultCode), ForBuckets: o.ForBuckets, IsDefault: *cmp.Or(o.IsDefault, &st.Coding.IsDefault),
+	}
+	change, err := state.PreviewCoding(st, obs, cmd)
+	if err != nil {
+		return nil, &state.RefusedError{Reason: err.Error()}
+	}
+	if o.DryRun {
+		return &change, nil
+	}
+	if i := slices.IndexFunc(change.Crowded, state.CrowdedDomain.IsHost); i >= 0 && !o.AcceptCrowding {
+		d := change.Crowded[i]
+		return nil, &state.RefusedError{Reason: fmt.Sprintf("host %q would hold %d positions of a group, but %s survives the loss of only %d; "+
+			"add hosts, choose a smaller code, or confirm with --accept-host-risk", d.Name, d.Positions, d.Code, d.Code.M)}
+	}
+	defer s.wake()
+	return &change, s.do(ctx, state.Command{Coding: &cmd})
+}
+
+// CodingStatus describes erasure coding in a cluster that has enabled it.
+type CodingStatus struct {
+	Settings chain.Coding
+	// TabletFactor is the number of members that tablets should have, and Voters is state.State.VotersForCoding.
+	TabletFactor uint8
+	Voters       int
+	Groups       []state.GroupStatus
+	Crowded      []state.CrowdedDomain
+}
+
+// codingStatus returns nil if no code is enabled.
+func (s *Server) codingStatus(st *state.State) *CodingStatus {
+	if st.Coding.IsZero() {
+		return nil
+	}
+	return &CodingStatus{
+		Settings: st.Coding, TabletFactor: st.FactorOf(chain.KindIndex), Voters: st.VotersForCoding(),
+		Groups: st.GroupStatus(s.obs.confirm()), Crowded: st.CrowdedDomains(),
+	}
+}
+
+func (m *metrics) addGroupGauges(s *Server) {
+	gauge := m.gaugeAdder(s)
+	groups := func(name, help string, counts func(state.GroupStatus) bool) {
+		gauge(name, help, func() float64 {
+			return s.count(func(st *state.State) int {
+				return len(slices.DeleteFunc(st.GroupStatus(s.obs.confirm()), func(g state.GroupStatus) bool { return !counts(g) }))
+			})
+		})
+	}
+	groups("catena_master_groups", "Coding groups in the cluster.", func(state.GroupStatus) bool { return true })
+	groups("catena_master_groups_degraded", "Coding groups with a position that is down or is being rebuilt. They take no new objects.",
+		func(g state.GroupStatus) bool { return !g.IsComplete() })
+	groups("catena_master_groups_unreadable", "Coding groups with fewer than K complete positions. Their objects cannot be read.",
+		func(g state.GroupStatus) bool { return g.Margin() < 0 })
+	gauge("catena_master_groups_crowded", "Coding groups with more than M positions on one disk, or in one of several hosts, racks or zones. "+
+		"It counts the level with the most such groups.", func() float64 {
+		return s.count(func(st *state.State) (n int) {
+			for _, d := range st.CrowdedDomains() {
+				n = max(n, d.Groups)
+			}
+			return n
+		})
+	})
+}

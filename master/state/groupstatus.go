@@ -1,0 +1,175 @@
+package state
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"catena/chain"
+)
+
+// This file tells operators what a code needs, and how many losses its groups survive.
+
+// CodingChange describes what a SetCoding does.
+type CodingChange struct {
+	From, To chain.Coding
+	// Code is the code of the command, and NewGroups the number of groups that it gets.
+	Code      chain.Code
+	NewGroups int
+	// TabletFactor is the factor of the tablets afterwards. Grow counts those that need more members.
+	TabletFactor uint8
+	Grow         int
+	// Voters is VotersForCoding afterwards, and Seats is VotingSeats.
+	Voters, Seats int
+	// Crowded has the domains that would hold too many positions of the new groups.
+	Crowded []CrowdedDomain
+}
+
+// PreviewCoding returns what a command would do, or why the log would refuse it. It changes nothing.
+func PreviewCoding(st *State, obs Observed, c SetCoding) (CodingChange, error) {
+	after := st.Clone()
+	if err := after.setCoding(&c); err != nil {
+		return CodingChange{}, err
+	}
+	out := CodingChange{
+		From: st.Coding, To: after.Coding, Code: c.Code, TabletFactor: after.FactorOf(chain.KindIndex),
+		Voters: after.VotersForCoding(), Seats: after.VotingSeats(),
+	}
+	if out.TabletFactor > st.FactorOf(chain.KindIndex) {
+		out.Grow = len(st.Tablets)
+	}
+	if st.Coding.Has(c.Code) {
+		return out, nil
+	}
+	stores := slices.DeleteFunc(slices.Clone(st.LiveStores()), func(s *Store) bool { return !s.Stays() })
+	out.NewGroups = groupsFor(c.Code, len(stores))
+	p, groups := newPlanner(after, obs), []placedGroup{}
+	for i := range out.NewGroups {
+		groups = append(groups, placedGroup{c.Code, p.placeGroup(stores, c.Code.Width(), i)})
+	}
+	out.Crowded = st.crowdedBy(groups)
+	return out, nil
+}
+
+// CrowdedDomain is a failure domain with more than M positions of a group. Its loss makes the group unreadable.
+type CrowdedDomain struct {
+	// Level is zone, rack, host or disk.
+	Level, Name string
+	Code        chain.Code
+	// Positions is the largest number of positions of one group in the domain.
+	Positions int
+	// Groups counts the groups with too many positions in any domain of the level.
+	Groups int
+}
+
+// IsHost reports whether the domain is a host.
+func (d CrowdedDomain) IsHost() bool { return d.Level == domainLevels[hostLevel] }
+
+// String describes the domain and the risk for operators.
+func (d CrowdedDomain) String() string {
+	return fmt.Sprintf("%s %q holds %d positions of a group, but %s survives the loss of only %d; %d groups depend on one %s",
+		d.Level, d.Name, d.Positions, d.Code, d.Code.M, d.Groups, d.Level)
+}
+
+// domainLevels names the levels of a store's Domain.
+var domainLevels = [4]string{"zone", "rack", "host", "disk"}
+
+// placedGroup has the store of each position of a group.
+type placedGroup struct {
+	code   chain.Code
+	stores []chain.StoreID
+}
+
+// CrowdedDomains returns the worst CrowdedDomain of each level that has one.
+func (st *State) CrowdedDomains() []CrowdedDomain {
+	var groups []placedGroup
+	for _, positions := range st.allGroups() {
+		g := placedGroup{code: positions[0].Config.Shard.Code}
+		for _, c := range positions {
+			g.stores = append(g.stores, c.Config.Head().Store)
+		}
+		groups = append(groups, g)
+	}
+	return st.crowdedBy(groups)
+}
+
+// crowdedBy is CrowdedDomains for some groups. It ignores a level above the disks with only one name, because nobody expects to
+// survive the loss of the only host.
+func (st *State) crowdedBy(groups []placedGroup) (out []CrowdedDomain) {
+	for level, name := range domainLevels {
+		isNamed := slices.ContainsFunc(st.Stores, func(s *Store) bool { return s.Domain[level] != "" })
+		if !isNamed || level != diskLevel && !st.spansDomains(level) {
+			continue
+		}
+		worst := CrowdedDomain{Level: name}
+		for _, g := range groups {
+			domain, n := st.fullestDomain(g.stores, level)
+			if n <= int(g.code.M) {
+				continue
+			}
+			if worst.Groups++; n > worst.Positions {
+				worst.Name, worst.Code, worst.Positions = domain[level], g.code, n
+			}
+		}
+		if worst.Groups > 0 {
+			out = append(out, worst)
+		}
+	}
+	return out
+}
+
+// fullestDomain returns the domain of a level that has the most of some stores, and their number. Replaced stores do not count.
+func (st *State) fullestDomain(stores []chain.StoreID, level int) (fullest [4]string, n int) {
+	counts := map[[4]string]int{}
+	for _, id := range stores {
+		if s := st.Store(id); s.State != chain.StoreReplaced {
+			counts[domainOf(s, level)]++
+		}
+	}
+	for _, d := range slices.SortedFunc(maps.Keys(counts), func(a, b [4]string) int { return slices.Compare(a[:], b[:]) }) {
+		if counts[d] > n {
+			fullest, n = d, counts[d]
+		}
+	}
+	return fullest, n
+}
+
+// allGroups returns the positions of each group of all codes.
+func (st *State) allGroups() (groups [][]*Chain) {
+	for _, code := range st.Coding.Codes {
+		for _, first := range st.Groups(code) {
+			groups = append(groups, append([]*Chain{first}, st.Siblings(first)...))
+		}
+	}
+	return groups
+}
+
+// GroupStatus describes the health of a coding group. A position is complete unless it is Down or Rebuilding.
+type GroupStatus struct {
+	ID   chain.ChainID
+	Code chain.Code
+	// Down has the positions whose member cannot serve, and Rebuilding those whose member is decoding its shards.
+	Down, Rebuilding []chain.ChainID `json:",omitempty"`
+}
+
+// IsComplete reports whether all positions are complete.
+func (g GroupStatus) IsComplete() bool { return len(g.Down)+len(g.Rebuilding) == 0 }
+
+// Margin returns how many more positions the group can lose. It is negative if the group cannot be read.
+func (g GroupStatus) Margin() int { return int(g.Code.M) - len(g.Down) - len(g.Rebuilding) }
+
+// GroupStatus returns the health of all groups.
+func (st *State) GroupStatus(by Confirm) (out []GroupStatus) {
+	for _, positions := range st.allGroups() {
+		g := GroupStatus{ID: positions[0].Config.Chain, Code: positions[0].Config.Shard.Code}
+		for _, c := range positions {
+			if c.Down(by) {
+				g.Down = append(g.Down, c.Config.Chain)
+			} else if c.IsRebuilding() {
+				g.Rebuilding = append(g.Rebuilding, c.Config.Chain)
+			}
+		}
+		out = append(out, g)
+	}
+	return out
+}
