@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"strings"
 
@@ -21,7 +22,7 @@ func codingCommand(env environment) *cobra.Command {
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		return flags.call(c.Context(), func(ctx context.Context, cl admin.Client) error { return showCoding(ctx, out, cl) })
 	}
-	c.AddCommand(codingEnableCommand(env))
+	c.AddCommand(codingEnableCommand(env), codingBucketCommand(env))
 	return c
 }
 
@@ -52,7 +53,7 @@ func codingEnableCommand(env environment) *cobra.Command {
 	var in admin.CodingRequest
 	flags, out := addAdminFlags(c, env), addOutput(c, env)
 	isDefault := c.Flags().Bool("default", false, "code the objects that name no storage class; without this flag, the default class stays as it is")
-	addCodingFlags(c, &in)
+	addCodingFlags(c, &in.DryRun, &in.AcceptHostRisk)
 	c.RunE = func(c *cobra.Command, args []string) (err error) {
 		if in.Code, err = optionalCode(args); err != nil {
 			return err
@@ -65,10 +66,49 @@ func codingEnableCommand(env environment) *cobra.Command {
 	return c
 }
 
+func codingBucketCommand(env environment) *cobra.Command {
+	c := &cobra.Command{
+		Use: "bucket NAME [K+M|cluster]", Short: "Show or change the code and the default class of a bucket",
+		Long: "Give a bucket its own code, which is enabled if necessary, or make it use the cluster's again. Without a code or --default,\n" +
+			"show its settings and its coded objects. The settings apply to new objects; existing ones keep their code." + adminHelp,
+		Args: wantArgs(1, 2),
+	}
+	var in admin.BucketCodingRequest
+	flags, out := addAdminFlags(c, env), addOutput(c, env)
+	c.Flags().StringVar(&in.Default, "default", "", "`class` of the objects that name none: coded, replicated, or cluster to follow the cluster's default")
+	addCodingFlags(c, &in.DryRun, &in.AcceptHostRisk)
+	c.RunE = func(c *cobra.Command, args []string) (err error) {
+		in.Bucket, in.UseClusterCode = args[0], len(args) > 1 && args[1] == "cluster"
+		if !in.UseClusterCode {
+			in.Code, err = optionalCode(args[1:])
+		}
+		if err := cmp.Or(err, usage(in.Validate())); err != nil {
+			return err
+		}
+		return flags.call(c.Context(), func(ctx context.Context, cl admin.Client) error { return setBucketCoding(ctx, out, cl, in) })
+	}
+	return c
+}
+
+func setBucketCoding(ctx context.Context, out *output, cl admin.Client, in admin.BucketCodingRequest) error {
+	res, err := cl.BucketCoding(ctx, in)
+	if err != nil {
+		return err
+	}
+	text := strings.Join(res.Effects, "\n") + "\n"
+	if res.Objects != nil {
+		text += codedObjectsText(res.Objects) + "\n"
+	}
+	if res.Changed {
+		text += "settings changed; existing objects keep their code\n"
+	}
+	return out.print(res, text)
+}
+
 // addCodingFlags adds the flags of every command that may enable a code.
-func addCodingFlags(c *cobra.Command, in *admin.CodingRequest) {
-	c.Flags().BoolVar(&in.DryRun, "dry-run", false, "only print the effects")
-	c.Flags().BoolVar(&in.AcceptHostRisk, "accept-host-risk", false, "allow more than M positions of a group on one host, whose loss then makes objects unreadable")
+func addCodingFlags(c *cobra.Command, dryRun, acceptHostRisk *bool) {
+	c.Flags().BoolVar(dryRun, "dry-run", false, "only print the effects")
+	c.Flags().BoolVar(acceptHostRisk, "accept-host-risk", false, "allow more than M positions of a group on one host, whose loss then makes objects unreadable")
 }
 
 // optionalCode parses the first argument, if there is one.

@@ -76,6 +76,7 @@ func (o *operator) Status(ctx context.Context) (admin.Status, error) {
 	out.IgnoredSettings = codedConflicts(&st, views)
 	addAccessProblems(&out, views)
 	addRestore(&out, srv.Restore())
+	o.addCodedObjects(ctx, &out)
 	out.Notable = o.notableTablets(ctx, st.Notable)
 	out.DamagedObjects = o.damagedObjects(ctx, views)
 	for i := range st.Below {

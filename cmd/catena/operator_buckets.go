@@ -144,7 +144,7 @@ func bucketError(err error) error {
 		return admin.Temporary(err)
 	case objects.KindFull:
 		return &admin.Refusal{Reason: "a disk is full: make room as `catena status` says"}
-	case objects.KindNoSuchBucket:
+	case objects.KindNoSuchBucket, objects.KindNoCode:
 		return &admin.Refusal{Reason: err.Error()}
 	}
 	return err

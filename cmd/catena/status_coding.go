@@ -82,12 +82,29 @@ func printCoding(b *strings.Builder, st admin.Status) {
 		fmt.Fprintf(b, "  no group of %s is complete, so new objects are stored in %s and converted later\n", code, copiesText(st.Factor))
 	}
 	fmt.Fprintf(b, "  %s; tablets have %s\n", classText(c.Code, c.IsDefault), copiesText(c.TabletFactor))
+	if c.Objects != nil {
+		fmt.Fprintf(b, "  %s\n", codedObjectsText(c.Objects))
+	}
 	if len(c.Codes) > 1 {
 		fmt.Fprintf(b, "  enabled codes: %s\n", strings.Trim(fmt.Sprint(c.Codes), "[]"))
 	}
 	for _, w := range c.Warnings {
 		fmt.Fprintf(b, "  WARNING: %s\n", w)
 	}
+}
+
+// codedObjectsText lists the counts in one line. Apart from the coded objects, it omits those that are 0.
+func codedObjectsText(o *admin.CodedObjects) string {
+	text := fmt.Sprintf("objects: %d coded (%s)", o.Coded.Objects, formatSize(o.Coded.Bytes))
+	add := func(t admin.Tally, what string) {
+		if t.Objects > 0 {
+			text += fmt.Sprintf(", %d %s (%s)", t.Objects, what, formatSize(t.Bytes))
+		}
+	}
+	add(o.ToCode, "waiting to be coded")
+	add(o.ToReplicate, "waiting to be replicated")
+	add(o.Small, "too small to code and kept in copies")
+	return text
 }
 
 // groupsText summarizes the groups in one line.

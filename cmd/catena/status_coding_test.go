@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
+	"catena/chain/tablet"
 	"catena/cmd/internal/admin"
 	"catena/cmd/internal/config"
 	"catena/cmd/internal/repair"
@@ -100,4 +101,25 @@ func TestTooFewVotersAreAWarning(t *testing.T) {
 	c := codingOf(&master.Status{VotersWanted: 3, Coding: &master.CodingStatus{Voters: 5}}, repair.Lacking{})
 	require.Len(t, c.Warnings, 1)
 	require.Contains(t, c.Warnings[0], "need 5 voters to survive the loss of 2 stores, but can have only 3")
+}
+
+func TestStatusCountsObjectsThatAreNotCoded(t *testing.T) {
+	var b strings.Builder
+	st := codedStatus(0)
+	st.Coding.Objects = &admin.CodedObjects{ToCode: admin.Tally{Objects: 2, Bytes: 4 << 20}, Small: admin.Tally{Objects: 3, Bytes: 30}}
+	printCoding(&b, st)
+	require.Contains(t, b.String(), "objects: 0 coded (0B), 2 waiting to be coded (4.0MiB), 3 too small to code and kept in copies (30B)\n")
+}
+
+func TestABucketKeepsTheSettingsThatARequestOmits(t *testing.T) {
+	own, other := chain.Code{K: 2, M: 1}, chain.DefaultCode
+	for in, want := range map[admin.BucketCodingRequest]tablet.BucketCoding{
+		{}:                                       {Code: own, Default: tablet.DefaultCoded},
+		{Code: other}:                            {Code: other, Default: tablet.DefaultCoded},
+		{UseClusterCode: true, Default: "coded"}: {Default: tablet.DefaultCoded},
+		{Default: "replicated"}:                  {Code: own, Default: tablet.DefaultReplicated},
+		{Default: "cluster"}:                     {Code: own, Default: tablet.DefaultOfCluster},
+	} {
+		require.Equal(t, want, withBucketRequest(tablet.BucketCoding{Code: own, Default: tablet.DefaultCoded}, in), in)
+	}
 }

@@ -124,7 +124,7 @@ func responseError(path string, status int, response []byte) error {
 	case "removed":
 		return ErrRemoved
 	case "unavailable":
-		if slices.Contains([]string{PathUsage, PathRewind, PathAccounts, PathQuotas, PathIAM, PathSimulate}, path) { // these need chains, not masters
+		if slices.Contains([]string{PathUsage, PathBucketCoding, PathRewind, PathAccounts, PathQuotas, PathIAM, PathSimulate}, path) { // these need chains, not masters
 			return Temporary(errors.New(p.Message))
 		}
 		if p.Message == ErrUnavailable.Error() {

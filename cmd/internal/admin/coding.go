@@ -3,19 +3,26 @@ package admin
 import (
 	"context"
 	"net/http"
+	"slices"
+	"strings"
 
 	"catena/chain"
 )
 
 // This file has the part of the API that concerns erasure coding.
 
-// PathCoding enables a code.
-const PathCoding = "/v1/coding"
+// Paths of the API.
+const (
+	PathCoding       = "/v1/coding"
+	PathBucketCoding = "/v1/buckets/coding"
+)
 
 // Coder is the part of Cluster that concerns erasure coding.
 type Coder interface {
 	// SetCoding enables a code, or only returns the effects.
 	SetCoding(context.Context, CodingRequest) (CodingChange, error)
+	// BucketCoding returns the settings of a bucket after the changes of a valid request, if it has any.
+	BucketCoding(context.Context, BucketCodingRequest) (BucketCoding, error)
 }
 
 // Coding describes erasure coding in a cluster that has enabled it.
@@ -44,6 +51,24 @@ type Coding struct {
 	Unwritable []chain.Code `json:"codes_without_complete_group,omitempty"`
 	// Warnings explain where the cluster survives less than its codes promise.
 	Warnings []string `json:"warnings,omitempty"`
+	// Objects is nil if the node has no gateway, or could not count them in time.
+	Objects *CodedObjects `json:"objects,omitempty"`
+}
+
+// CodedObjects counts the current and noncurrent versions that are coded, or should be.
+type CodedObjects struct {
+	Coded Tally `json:"coded"`
+	// ToCode and ToReplicate wait for conversion.
+	ToCode      Tally `json:"to_code"`
+	ToReplicate Tally `json:"to_replicate"`
+	// Small stay replicated, because they are below chain.MinCoded.
+	Small Tally `json:"small"`
+}
+
+// Tally is a number of versions with their total size.
+type Tally struct {
+	Objects int64 `json:"objects"`
+	Bytes   int64 `json:"bytes"`
 }
 
 // CodingRequest is the body of POST /v1/coding.
@@ -86,6 +111,68 @@ func (a *API) coding(ctx context.Context, access string, body []byte) (any, erro
 	out, err := a.cfg.Cluster.SetCoding(ctx, in)
 	if err == nil && out.Changed {
 		a.cfg.Log.Warn("erasure coding changed", "code", out.Code.String(), "default", out.IsDefault, "access_key", access)
+	}
+	return out, err
+}
+
+// BucketDefaults names the default classes of a bucket, in the order of their numbers in its record.
+var BucketDefaults = []string{"cluster", "coded", "replicated"}
+
+// BucketCodingRequest is the body of POST /v1/buckets/coding. Settings that it omits stay as they are.
+type BucketCodingRequest struct {
+	Bucket string `json:"bucket"`
+	// Code becomes the bucket's own, and is enabled if necessary. UseClusterCode removes the bucket's own code instead.
+	Code           chain.Code `json:"code,omitzero"`
+	UseClusterCode bool       `json:"use_cluster_code,omitempty"`
+	// Default is one of BucketDefaults.
+	Default string `json:"default,omitempty"`
+	// AcceptHostRisk and DryRun are as in CodingRequest.
+	AcceptHostRisk bool `json:"accept_host_risk"`
+	DryRun         bool `json:"dry_run"`
+}
+
+// Validate returns an error if the request is malformed.
+func (r BucketCodingRequest) Validate() error {
+	switch {
+	case r.Bucket == "":
+		return fail(http.StatusBadRequest, "bad_request", "the bucket is required")
+	case r.UseClusterCode && !r.Code.IsZero():
+		return fail(http.StatusBadRequest, "bad_request", "code and use_cluster_code are mutually exclusive")
+	case r.Default != "" && !slices.Contains(BucketDefaults, r.Default):
+		return fail(http.StatusBadRequest, "bad_request", "unknown default %.20q: want one of %s", r.Default, strings.Join(BucketDefaults, ", "))
+	}
+	return nil
+}
+
+// BucketCoding is the response to a BucketCodingRequest.
+type BucketCoding struct {
+	Bucket string `json:"bucket"`
+	// Code is zero if the bucket uses the cluster's.
+	Code    chain.Code `json:"code,omitzero"`
+	Default string     `json:"default"`
+	// Effects and Changed are as in CodingChange, and Objects as in Coding.
+	Effects []string      `json:"effects"`
+	Changed bool          `json:"changed"`
+	Objects *CodedObjects `json:"objects,omitempty"`
+}
+
+// BucketCoding returns or changes the settings of a bucket.
+func (c Client) BucketCoding(ctx context.Context, in BucketCodingRequest) (out BucketCoding, err error) {
+	err = c.call(ctx, http.MethodPost, PathBucketCoding, in, &out)
+	return out, err
+}
+
+func (a *API) bucketCoding(ctx context.Context, access string, body []byte) (any, error) {
+	var in BucketCodingRequest
+	if err := decodeStrict(body, &in); err != nil {
+		return nil, err
+	}
+	if err := in.Validate(); err != nil {
+		return nil, err
+	}
+	out, err := a.cfg.Cluster.BucketCoding(ctx, in)
+	if err == nil && out.Changed {
+		a.cfg.Log.Info("erasure coding of a bucket changed", "bucket", in.Bucket, "code", out.Code, "default", out.Default, "access_key", access)
 	}
 	return out, err
 }

@@ -34,6 +34,7 @@ func (a *API) endpoints() []endpoint {
 		{PathStatus, []string{"GET"}, a.status, make(chan struct{}, 4)},
 		{PathFactor, []string{"POST", "PUT"}, a.factor, one()},
 		{PathCoding, []string{"POST"}, a.coding, one()},
+		{PathBucketCoding, []string{"POST"}, a.bucketCoding, one()},
 		{PathPlan, []string{"POST"}, a.plan, one()},
 		{PathForce, []string{"POST"}, a.force, one()},
 		{PathQuarantine, []string{"POST"}, a.quarantine, one()},
