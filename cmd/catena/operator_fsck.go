@@ -111,8 +111,10 @@ func (js *fsckJobs) end(id string) {
 
 // fsckFor converts a report without its list of findings.
 func fsckFor(r *fsck.Report) admin.Fsck {
+	u := r.Usage
 	out := admin.Fsck{
-		Phase: r.Phase, Usage: admin.Usage(r.Usage), Rows: r.Rows, Chunks: r.Chunks, ChunkBytes: r.ChunkBytes, Unreferenced: r.Unreferenced,
+		Usage: admin.Usage{Objects: u.Objects, Bytes: u.Bytes, Versions: u.Versions, VersionBytes: u.VersionBytes, Markers: u.Markers},
+		Phase: r.Phase, Rows: r.Rows, Chunks: r.Chunks, ChunkBytes: r.ChunkBytes, Unreferenced: r.Unreferenced,
 		Counts: map[string]int64{}, Findings: []admin.FsckFinding{}, Unchecked: append([]string{}, r.Unchecked...),
 	}
 	for kind, n := range r.Counts {
