@@ -78,6 +78,9 @@ func (f *factorFlags) change(ctx context.Context, cl admin.Client, to int) error
 	if err != nil {
 		return err
 	}
+	if st.Coding != nil && preview.From != preview.To {
+		preview.Effects = append(preview.Effects, "This applies only to replicated objects. Coded ones keep their shards, and tablets keep the copies that the codes need.")
+	}
 	effects := fmt.Sprintf("factor %d to %d\n%s\n", preview.From, preview.To, strings.Join(preview.Effects, "\n"))
 	if f.dryRun || preview.From == preview.To {
 		return f.out.print(preview, effects)
