@@ -38,8 +38,20 @@ func TestACodedProcessStartsWithFiveVoters(t *testing.T) {
 	})
 }
 
-// The founder has enough disks for all five voters, so only an even spread gives 2+2+1.
-func TestCodingSpreadsFiveVotersOverThreeHosts(t *testing.T) {
+// Each host has one voter, and the founder has spare disks for both new ones.
+func TestCodingSpreadsNewVotersEvenly(t *testing.T) {
+	inFleet(t, Config{}, func(f *fleetTest) {
+		p := f.add(chain.AllRoles, 3).Process()
+		f.add(chain.AllRoles, 2)
+		f.add(chain.AllRoles, 2)
+		f.settle()
+		_, err := p.Operator.SetCoding(f.within(time.Minute), master.CodingOrder{})
+		require.NoError(t, err)
+		f.awaitVoters(1, 2, 2)
+	})
+}
+
+func TestACodeOnTwoHostsNeedsConfirmation(t *testing.T) {
 	inFleet(t, Config{}, func(f *fleetTest) {
 		p := f.add(chain.AllRoles, 3).Process()
 		f.add(chain.AllRoles, 3)
