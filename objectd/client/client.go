@@ -78,6 +78,7 @@ type Client struct {
 	absences   absences
 	splitWaits splitWaits
 	probes     probes
+	unreadable unreadableCache
 	// readers runs the reads from replicas.
 	readers *workers.Pool
 }

@@ -43,12 +43,13 @@ type shardRange struct {
 
 // readShard reads or decodes a range of a shard, with retries. The result is p or other memory, as for Read.
 func (c *Client) readShard(ctx context.Context, want shardRange, p []byte) ([]byte, error) {
-	retry := c.retries(false)
+	// An outage belongs to the position. Reads of the group's other shards may succeed, and must not end it.
+	retry, position := c.retries(false), want.e.Chain+chain.ChainID(want.number)
 	for {
 		d := decoding{c: c, shardRange: want, free: p}
 		b, err := d.run(ctx)
 		if err == nil || isFinal(err) {
-			retry.served(want.e.Chain)
+			retry.served(position)
 			return b, err
 		}
 		isDamaged := d.gone+d.damaged > int(want.e.Code.M)
@@ -57,7 +58,7 @@ func (c *Client) readShard(ctx context.Context, want shardRange, p []byte) ([]by
 			return c.decodeBlocks(ctx, want)
 		case isDamaged && !retry.retryUnreadable(ctx):
 			return nil, c.errDamaged(want.e.Chain, err)
-		case !isDamaged && !retry.next(ctx, want.e.Chain):
+		case !isDamaged && !retry.next(ctx, position):
 			return nil, retry.notDone(want.e.Chain, err)
 		}
 		p = d.free

@@ -24,6 +24,8 @@ type Coder interface {
 	WriteCoded(ctx context.Context, code chain.Code, h data.Header, p []byte, admit func(context.Context) func()) (tablet.Extent, error)
 	// CanClone reports whether an extent can be cloned now.
 	CanClone(tablet.Extent) bool
+	// UnreadableGroups returns the groups that lack more than M positions. It must not block.
+	UnreadableGroups() []chain.ChainID
 }
 
 // codedAttempts is the number of groups that are tried for a chunk.

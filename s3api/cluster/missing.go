@@ -74,15 +74,19 @@ func (o *object) loadBytes(ctx context.Context) error {
 	return nil
 }
 
-// probeDamaged reads the parts of a range that the tail has marked as damaged. Once a response has begun, it can only break
-// off. The reads decide, so a stale mark does no harm.
+// probeDamaged reads the parts of a range that the tail has marked as damaged, or whose group lacks too many positions. Once a response
+// has begun, it can only break off. The reads decide, so a stale mark or map does no harm.
 func (o *object) probeDamaged(ctx context.Context, off, n int64) error {
-	if len(o.row.Damaged) == 0 {
+	var unreadable []chain.ChainID
+	if coder := o.req.c.cfg.Coder; coder != nil {
+		unreadable = coder.UnreadableGroups()
+	}
+	if len(o.row.Damaged) == 0 && len(unreadable) == 0 {
 		return nil
 	}
 	var damage error
 	_ = o.eachPlace(ctx, off, func(p Place) bool { // the read itself handles other errors
-		if slices.Contains(o.row.Damaged, p.Extent.Chunk) {
+		if slices.Contains(o.row.Damaged, p.Extent.Chunk) || slices.Contains(unreadable, p.Extent.Chain) {
 			damage = o.probePlace(ctx, &p, max(off-p.Offset, 0), min(off+n-p.Offset, p.Size))
 		}
 		return damage == nil && p.Offset+p.Size < off+n

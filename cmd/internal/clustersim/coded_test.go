@@ -184,9 +184,15 @@ func TestThreeMissingDisksGiveAnErrorUntilOneReturns(t *testing.T) {
 		x.verify()
 		time.Sleep(15 * time.Second) // the tablets get their members back
 		x.restart(x.c.PullOut, 5)
-		_, _, err := x.p().Get(x.ctx, codedBucket, "first0")
-		require.Equal(x, objects.KindUnavailable, objects.KindOf(err))
-		require.ErrorContains(x, err, "only 3 shards")
+		time.Sleep(15 * time.Second) // the masters count the store as absent
+		for key, content := range x.contents {
+			o, err := x.p().Backend.Get(x.ctx, codedBucket, key, "")
+			require.NoError(x, err)
+			_, err = o.Range(x.ctx, 0, int64(len(content)))
+			require.NoError(x, o.Close())
+			require.Equal(x, objects.KindUnavailable, objects.KindOf(err), "the error must come before the first byte")
+			require.ErrorContains(x, err, "only 3 shards")
+		}
 		time.Sleep(2 * replaceAfter)
 		x.restart(x.c.PutBack, 4)
 		x.verify()

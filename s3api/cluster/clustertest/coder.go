@@ -24,6 +24,9 @@ func (m *Memory) CanCode(chain.Code) bool { return !m.groupDown.Load() }
 // CanClone implements cluster.Coder.
 func (m *Memory) CanClone(e tablet.Extent) bool { return e.Code.IsZero() || m.CanCode(e.Code) }
 
+// UnreadableGroups implements cluster.Coder.
+func (m *Memory) UnreadableGroups() []chain.ChainID { return nil }
+
 // WriteCoded implements cluster.Coder. Its step is StepSeal.
 func (m *Memory) WriteCoded(ctx context.Context, code chain.Code, h data.Header, p []byte, _ func(context.Context) func()) (tablet.Extent, error) {
 	s := &m.chunks
