@@ -121,6 +121,7 @@ func (f *fixture) convertAndRemove() {
 
 func TestReaderContinuesInConvertedParts(t *testing.T) {
 	f := newFixture(t, withCoding(false))
+	require.NoError(t, f.SetVersioning(ctx, "b", objects.VersioningEnabled))
 	f.putParts("k", fullPart, large)
 	o, err := f.Get(ctx, "b", "k", "")
 	require.NoError(t, err)
@@ -129,6 +130,7 @@ func TestReaderContinuesInConvertedParts(t *testing.T) {
 	require.NoError(t, err)
 	defer r.Close()
 	f.convertAndRemove()
+	f.put("k", nil)
 	got, err := io.ReadAll(r)
 	require.NoError(t, err)
 	require.True(t, bytes.Equal(slices.Concat(fullPart, large), got))

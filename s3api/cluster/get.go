@@ -322,6 +322,9 @@ var (
 // reading continues at the same position. Another revision is another object, and reading fails
 // so that the two are not mixed.
 func (r *reader) reread(ctx context.Context, cause error) error {
+	if r.o.ref.versioned { // the version may have become noncurrent
+		r.o.req.version = r.o.row.Object.VersionID
+	}
 	row, ref, err := r.o.req.object(ctx, tablet.AskObject{Bytes: true})
 	switch kind := objects.KindOf(err); {
 	case kind == objects.KindNoSuchKey, kind == objects.KindNoSuchVersion, kind == objects.KindDeleteMarker,
