@@ -1,14 +1,17 @@
 package clustersim
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"catena/chain"
 	"catena/chain/index"
 	"catena/chain/tablet"
 	"catena/objectd"
+	"catena/objectd/erasure"
 )
 
 // contents is all data of a replica.
@@ -19,38 +22,51 @@ type contents struct {
 }
 
 // Same checks that the Serving replicas of each chain have the same data: all rows of a tablet, and
-// all chunks to which objects in the given buckets refer. Only some replicas may have a chunk of an
-// unacknowledged write, which is removed later. Same waits for entries in flight. There must be no
-// concurrent writes.
+// all chunks to which objects in the given buckets refer. A coded chunk must have all its shards, with
+// matching parity. Only some replicas may have a chunk of an unacknowledged write, which is removed
+// later. Same waits for entries in flight. There must be no concurrent writes.
 func (p *Process) Same(ctx context.Context, buckets ...string) error {
 	// Only the repeats are limited. Over a network, one comparison can take longer.
 	repeats, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	return p.poll(repeats, "replicas are the same", 250*time.Millisecond, func() error {
+		extents, err := p.referenced(ctx, buckets)
+		if err != nil {
+			return err
+		}
 		need := map[chain.ChainID][]string{}
-		for _, b := range buckets {
-			if err := p.referenced(ctx, b, need); err != nil {
-				return err
-			}
+		for _, e := range tablet.Stored(extents) {
+			need[e.Chain] = append(need[e.Chain], e.Chunk.String())
 		}
 		for id, cfg := range p.Map().Chains {
 			if err := p.sameChain(&cfg, need[id]); err != nil {
 				return fmt.Errorf("%s chain %d: %w", cfg.Kind, id, err)
 			}
 		}
-		return nil
+		return p.checkParity(ctx, extents)
 	})
 }
 
-// referenced adds the chunks of all versions in a bucket to need.
-func (p *Process) referenced(ctx context.Context, bucket string, need map[chain.ChainID][]string) error {
+// referenced returns the extents of all versions in some buckets.
+func (p *Process) referenced(ctx context.Context, buckets []string) (all []tablet.Extent, err error) {
+	for _, b := range buckets {
+		extents, err := p.extentsOf(ctx, b)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, extents...)
+	}
+	return all, nil
+}
+
+func (p *Process) extentsOf(ctx context.Context, bucket string) (extents []tablet.Extent, err error) {
 	rec, err := p.recordOf(ctx, bucket)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	all, err := p.listVersions(ctx, bucket)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	for _, o := range all {
 		if o.IsMarker {
@@ -60,13 +76,44 @@ func (p *Process) referenced(ctx context.Context, bucket string, need map[chain.
 		q := tablet.Query{Bucket: rec.ID, BucketGen: rec.Generation, Key: o.Key, Ask: ask}
 		res, err := p.Client.Query(ctx, q.Owner(), q)
 		if err != nil || res.Object == nil {
-			return fmt.Errorf("object %s: %s: %w", o.Key, res.Status, err)
+			return nil, fmt.Errorf("object %s: %s: %w", o.Key, res.Status, err)
 		}
-		for _, e := range res.Object.Extents {
-			need[e.Chain] = append(need[e.Chain], e.Chunk.String())
+		extents = append(extents, res.Object.Extents...)
+	}
+	return extents, nil
+}
+
+// checkParity encodes the data shards of each coded extent again, and compares the result with all stored shards.
+func (p *Process) checkParity(ctx context.Context, extents []tablet.Extent) error {
+	for _, e := range extents {
+		if e.Code.IsZero() {
+			continue
+		}
+		stored, err := p.readShards(ctx, e)
+		if err != nil {
+			return err
+		}
+		want, err := erasure.Encode(e.Code, slices.Concat(stored[:e.Code.K]...), func(size int) []byte { return make([]byte, size) })
+		if err != nil {
+			return err
+		}
+		if !slices.EqualFunc(stored, want, bytes.Equal) {
+			return fmt.Errorf("group %d: the parity of chunk %s does not match its data", e.Chain, e.Chunk)
 		}
 	}
 	return nil
+}
+
+// readShards reads the shards of a coded extent from the tails of their positions, without decoding.
+func (p *Process) readShards(ctx context.Context, e tablet.Extent) (shards [][]byte, err error) {
+	for number, shard := range e.Stored() {
+		cfg, b := p.Map().Chains[shard.Chain], make([]byte, shard.Length)
+		if err := p.nodeOf(cfg.Tail().Store).ReadChunk(ctx, shard.Chain, cfg.Tail(), e.Chunk, b, 0); err != nil {
+			return nil, fmt.Errorf("group %d: shard %d of chunk %s: %w", e.Chain, number, e.Chunk, err)
+		}
+		shards = append(shards, b)
+	}
+	return shards, nil
 }
 
 func (p *Process) sameChain(cfg *chain.Config, need []string) error {
@@ -85,7 +132,7 @@ func (p *Process) sameChain(cfg *chain.Config, need []string) error {
 	}
 	for i := range all[1:] {
 		diff := diffTablets
-		if cfg.Kind == chain.KindData {
+		if cfg.Kind.HasChunks() {
 			diff = diffChunks
 		}
 		if d := diff(&all[0], &all[1+i]); d != "" {

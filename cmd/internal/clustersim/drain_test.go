@@ -203,8 +203,12 @@ func TestAddedDataChainsGetChunks(t *testing.T) {
 		for range 40 {
 			require.True(f.t, f.l.Write(f.within(time.Minute), p))
 		}
-		used := map[chain.ChainID][]string{}
-		require.NoError(f.t, p.referenced(f.within(time.Minute), f.l.Bucket(), used))
+		extents, err := p.extentsOf(f.within(time.Minute), f.l.Bucket())
+		require.NoError(f.t, err)
+		used := map[chain.ChainID]bool{}
+		for _, e := range extents {
+			used[e.Chain] = true
+		}
 		require.Greater(f.t, len(used), before)
 		f.check(p)
 	})

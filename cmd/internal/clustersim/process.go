@@ -164,7 +164,7 @@ func (p *Process) WaitServing(ctx context.Context) error {
 	return p.poll(ctx, "every tail responds", pace, func() error { return p.AllReady(ctx) })
 }
 
-// WaitWriting waits until every tablet and every data chain accepts writes.
+// WaitWriting waits until every tablet and every data chain accepts writes, and every coding group whose stores are all live.
 func (p *Process) WaitWriting(ctx context.Context) error {
 	if err := p.WaitServing(ctx); err != nil {
 		return err
@@ -172,7 +172,10 @@ func (p *Process) WaitWriting(ctx context.Context) error {
 	if err := p.poll(ctx, "every tablet accepts writes", pace, func() error { return p.probeTablets(ctx) }); err != nil {
 		return err
 	}
-	return p.poll(ctx, "every data chain accepts writes", pace, func() error { return p.probeDataChains(ctx) })
+	if err := p.poll(ctx, "every data chain accepts writes", pace, func() error { return p.probeDataChains(ctx) }); err != nil {
+		return err
+	}
+	return p.poll(ctx, "every coding group accepts writes", pace, func() error { return p.probeGroups(ctx) })
 }
 
 // probeTablets sends each tablet a command without an observed time. The head refuses it, but only after every replica
@@ -197,6 +200,30 @@ func (p *Process) probeDataChains(ctx context.Context) error {
 		}
 		if err := p.Node.ProbeChain(ctx, id, cfg.Head(), cfg.Epoch); err != nil {
 			return err
+		}
+	}
+	return nil
+}
+
+// probeGroups skips the groups that lack a store. The cluster takes writes without them.
+func (p *Process) probeGroups(ctx context.Context) error {
+	m := p.Node.Map()
+	isAbsent := func(id chain.ChainID) bool { cfg := m.Chains[id]; return !m.IsLive(cfg.Head().Store) }
+	hasGroup := map[chain.Code]bool{}
+	for id, cfg := range m.Chains {
+		if hasGroup[cfg.Shard.Code] = true; cfg.Kind != chain.KindCoded || isAbsent(id) || slices.ContainsFunc(cfg.Siblings(), isAbsent) {
+			continue
+		}
+		if m.Pending[id] || !p.Client.CanCode(cfg.Shard.Code) {
+			return fmt.Errorf("group %d is pending, or the gateway avoids it", cfg.Group())
+		}
+		if err := p.Node.ProbeChain(ctx, id, cfg.Head(), cfg.Epoch); err != nil {
+			return err
+		}
+	}
+	for _, code := range m.Coding.Codes {
+		if !hasGroup[code] && len(p.used) >= code.Width() {
+			return fmt.Errorf("code %s has no group yet", code)
 		}
 	}
 	return nil
