@@ -17,7 +17,7 @@ import (
 // goroutine of the failed one can reach it.
 
 // CanReopen reports whether ReopenDisk may be called for a store now. The masters must have committed its failure. Unless only
-// its rows are damaged, they must also have removed it from all chains: its files may be the last copy, and a salvage changes them.
+// its rows are damaged, all chains must also go on without it: its files may be the last copy, and a salvage changes them.
 func (n *Node) CanReopen(id chain.StoreID) bool {
 	d, m := n.disks()[id], n.Map()
 	if d == nil || m == nil || !d.isReported.Load() || !store.IsRepairable(d.failure()) {
@@ -31,7 +31,8 @@ func hasState(m *chain.Map, id chain.StoreID, state chain.StoreState) bool {
 }
 
 // goOnWithout reports whether no chain counts on a store, and each has a complete replica on a live one.
-// A replica leaves the recoverable set only when its chain can commit without it.
+// A replica leaves the recoverable set only when its chain can commit without it. A position may have no other store to go to,
+// so it is enough that its group can decode its shards.
 func (n *Node) goOnWithout(id chain.StoreID) bool {
 	n.mapMu.Lock()
 	defer n.mapMu.Unlock()
@@ -43,11 +44,26 @@ func (n *Node) goOnWithout(id chain.StoreID) bool {
 		return hasState(m, r.Store, chain.StoreLive) && (d == nil || d.failure() == nil)
 	}
 	for _, c := range m.Chains {
-		if slices.ContainsFunc(slices.Concat(c.Serving, c.Syncing, c.Recoverable), isOnStore) || !slices.ContainsFunc(c.Settled, isLive) {
+		if c.Kind == chain.KindCoded {
+			if !canDecode(m, &c, func(r chain.ReplicaID) bool { return !isOnStore(r) && isLive(r) }) {
+				return false
+			}
+		} else if slices.ContainsFunc(slices.Concat(c.Serving, c.Syncing, c.Recoverable), isOnStore) || !slices.ContainsFunc(c.Settled, isLive) {
 			return false
 		}
 	}
 	return n.isCurrent
+}
+
+// canDecode reports whether K positions of a chain's group are complete, and have a member that works.
+func canDecode(m *chain.Map, c *chain.Config, works func(chain.ReplicaID) bool) bool {
+	complete := 0
+	for _, id := range append(c.Siblings(), c.Chain) {
+		if !m.Pending[id] && slices.ContainsFunc(m.Chains[id].Settled, works) {
+			complete++
+		}
+	}
+	return complete >= int(c.Shard.Code.K)
 }
 
 // ReopenDisk repairs a failed store and opens it again: see CanReopen. dc must have a higher incarnation. If the repair fails,

@@ -23,3 +23,19 @@ func TestSalvageDoesNotRelyOnAStoreThatHasJustFailed(t *testing.T) {
 	d.err.Store(new(error(store.ErrDamaged)))
 	require.False(t, n.goOnWithout(damaged))
 }
+
+func TestSalvageNeedsKOtherPositions(t *testing.T) {
+	damaged, n := chain.StoreID{0}, &Node{isCurrent: true}
+	m := &chain.Map{Chains: map[chain.ChainID]chain.Config{}}
+	for i, state := range []chain.StoreState{chain.StoreFailed, chain.StoreLive, chain.StoreLive} {
+		id, members := chain.ChainID(1+i), []chain.ReplicaID{{Store: chain.StoreID{byte(i)}, Incarnation: 1}}
+		shard := chain.Shard{Code: chain.Code{K: 2, M: 1}, Number: uint8(i)}
+		m.Stores = append(m.Stores, chain.Store{ID: members[0].Store, State: state})
+		m.Chains[id] = chain.Config{Chain: id, Kind: chain.KindCoded, Serving: members, Settled: members, Shard: shard}
+	}
+	n.putDisk(newDisk(DiskConfig{ID: damaged}))
+	n.cmap.Store(m)
+	require.True(t, n.goOnWithout(damaged))
+	m.Pending = map[chain.ChainID]bool{3: true}
+	require.False(t, n.goOnWithout(damaged))
+}
