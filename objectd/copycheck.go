@@ -59,10 +59,10 @@ func (a anyMember) AskMember(ctx context.Context, c chain.ChainID, id chain.Repl
 }
 
 // bestCopy returns the best state of a copy among the members of a chain. known is false if a member that did not answer
-// may have a better one.
+// may have a better one, or if a silent position of its group may help to decode it.
 func (n *Node) bestCopy(chainID chain.ChainID, q wire.CopyCheck) (best wire.CopyState, known bool) {
 	cfg := n.chainConfig(chainID)
-	best, known = wire.CopyAbsent, len(cfg.Serving) > 0
+	best, known = wire.CopyAbsent, len(cfg.Serving) > 0 && n.checkSiblings(&cfg, q)
 	for _, c := range CheckCopies(n.background, anyMember{n}, &cfg, q) {
 		if c.Err != nil {
 			known = false

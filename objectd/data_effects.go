@@ -142,8 +142,6 @@ func (r *dataReplica) read(e data.ReadChunk) {
 			info.Sums, b, offset, err = c.Chunk.Sums, c.Bytes, 0, nil
 		} else if whole, ok := r.node.assembleChunk(r.addr.chain, info.Chunk); ok {
 			info.Sums, b, offset, err = store.Sums(whole), whole, 0, nil
-		} else if whole, ok := r.node.decodeShard(r.config(), info.Header); ok {
-			info.Sums, b, offset, err = store.Sums(whole), whole, 0, nil
 		}
 	}
 	r.box.post(data.ChunkRead{ID: e.ID, Chunk: info.Chunk, Offset: offset, Bytes: b, Err: r.asRefusal(err)})

@@ -104,12 +104,3 @@ func (n *Node) decodeRange(c *chain.Config, h data.Header, p []byte, off uint32)
 	}
 	return nil
 }
-
-// decodeShard returns the bytes of a damaged shard. ok is false for a chain that is not a position.
-func (n *Node) decodeShard(c chain.Config, h data.Header) (b []byte, ok bool) {
-	if c.Kind != chain.KindCoded {
-		return nil, false
-	}
-	b = make([]byte, h.Size)
-	return b, n.decodeRange(&c, h, b, 0) == nil
-}

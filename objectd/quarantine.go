@@ -119,8 +119,11 @@ func (c *sweepCheck) mayDrop(q *store.QuarantinedChunk) bool {
 }
 
 // isComplete reports whether a chain is complete, apart from missing chunks. Restoring those may need the space of the
-// quarantine.
+// quarantine. A position is complete only together with its group.
 func (n *Node) isComplete(id chain.ChainID) bool {
+	if n.lacksPosition(id) {
+		return false
+	}
 	if m := n.Map(); m != nil && len(m.Nodes) > 1 {
 		return n.isCompleteInCluster(m, id)
 	}

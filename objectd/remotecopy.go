@@ -76,7 +76,7 @@ func (n *Node) fetchChunk(on chain.ChainID, want data.Chunk) (Copy, bool) {
 	return found, ok
 }
 
-// assembleChunk returns the bytes of a chunk, with each block from any copy on any node that has it intact.
+// assembleChunk returns the bytes of a chunk, with each block from readAnyBlock.
 func (n *Node) assembleChunk(on chain.ChainID, c data.Chunk) ([]byte, bool) {
 	b := make([]byte, c.Header.Size)
 	for off := uint32(0); off < c.Header.Size; off += data.BlockSize {
@@ -88,9 +88,9 @@ func (n *Node) assembleChunk(on chain.ChainID, c data.Chunk) ([]byte, bool) {
 	return b, true
 }
 
-// readAnyBlock reads a block of a chunk from this node or another one.
+// readAnyBlock reads a block of a chunk from this node or another one. It decodes a block of a shard that this node lacks.
 func (n *Node) readAnyBlock(on chain.ChainID, c data.Chunk, p []byte, off uint32) bool {
-	return n.readCopy(on, c, p, off) || n.fetchBlock(on, c, p, off)
+	return n.readCopy(on, c, p, off) || n.decodeBlock(on, c, p, off) || n.fetchBlock(on, c, p, off)
 }
 
 // fetchBlock reads a block of a chunk from another node. It fails if the block's checksum is unknown.

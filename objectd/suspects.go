@@ -173,7 +173,7 @@ func (n *Node) isUnrecoverable(k suspectKey, s *suspect, best wire.CopyState) bo
 	return n.lacksBlock(k.chain, s)
 }
 
-// lacksBlock reports whether a block of a suspect's chunk is intact on no node.
+// lacksBlock reports whether a block of a suspect's chunk is intact on no node, and cannot be decoded.
 func (n *Node) lacksBlock(on chain.ChainID, s *suspect) bool {
 	return s.findBadBlock(func(p []byte, off uint32) bool { return n.readAnyBlock(on, s.chunk, p, off) })
 }

@@ -1,0 +1,73 @@
+package objectd
+
+import (
+	"slices"
+
+	"catena/chain"
+	"catena/chain/data"
+	"catena/chain/wire"
+	"catena/objectd/erasure"
+	"catena/objectd/store"
+)
+
+// A shard has no second copy, so the other positions of its group replace the other members of a data chain. A repair keeps the
+// intact blocks of a damaged shard, and decodes only the others. The check of a suspect uses the same reads. So a shard counts as
+// unrecoverable exactly if its repair fails.
+
+// decodeBlock restores a block of a shard into p. The result matches the block's checksum, if that is known. It returns false for
+// a chain that is not a position.
+func (n *Node) decodeBlock(on chain.ChainID, c data.Chunk, p []byte, off uint32) bool {
+	cfg := n.chainConfig(on)
+	if cfg.Kind != chain.KindCoded || n.decodeRange(&cfg, c.Header, p, off) != nil {
+		return false
+	}
+	i := int(off / data.BlockSize)
+	isRight := func() bool { return i >= len(c.Sums) || store.Sums(p)[0] == c.Sums[i] }
+	if isRight() {
+		return true
+	}
+	// A sibling has wrong bytes with valid checksums. There is at most one sibling to spare, so this tries every set of K.
+	shards := n.readAllSiblings(&cfg, c.Header, off, uint32(len(p)))
+	for omitted := range shards {
+		others := slices.Clone(shards)
+		others[omitted] = nil
+		if erasure.Decode(cfg.Shard.Code, others, int(cfg.Shard.Number), p) == nil && isRight() {
+			return true
+		}
+	}
+	return false
+}
+
+// readAllSiblings is like readStripe, but returns every other shard that can be read.
+func (n *Node) readAllSiblings(c *chain.Config, h data.Header, off, length uint32) [][]byte {
+	shards := make([][]byte, c.Shard.Code.Width())
+	for _, id := range c.Siblings() {
+		if found, ok := n.readSibling(id, wire.CopyRequest{Chunk: h.ID, Offset: off, Length: length}, true); ok && found.Chunk.Header == h {
+			shards[id-c.Group()] = found.Bytes
+		}
+	}
+	return shards
+}
+
+// checkSiblings checks the other shards of a chunk, and reports whether all on live stores have answered. An absent store stays a
+// member of its position, but like one that has left a data chain, it counts as having no copy.
+func (n *Node) checkSiblings(c *chain.Config, q wire.CopyCheck) (haveAnswered bool) {
+	haveAnswered = true
+	for _, id := range c.Siblings() {
+		m := n.Map()
+		for _, found := range CheckCopies(n.background, anyMember{n}, new(m.Chains[id]), q) {
+			haveAnswered = haveAnswered && (found.Err == nil || !m.IsLive(found.Store))
+		}
+	}
+	return haveAnswered
+}
+
+// lacksPosition reports whether a chain belongs to a coding group with an absent or pending position.
+func (n *Node) lacksPosition(id chain.ChainID) bool {
+	c := n.chainConfig(id)
+	if c.Kind != chain.KindCoded {
+		return false
+	}
+	_, isComplete := n.Map().Positions(c.Group())
+	return !isComplete
+}
