@@ -132,6 +132,7 @@ func (s *shardPass) checkAbsent(h data.Header, holders []chain.ChainID) error {
 		return errMemberDown
 	case s.hasSettled(h, holders):
 	default:
+		s.member.disk.suspects.addChunk(s.chain, data.Chunk{Header: h})
 		if s.failed++; s.failed <= maxLogged {
 			s.node.cfg.Logger.Warn("shard restore failed; will retry", "object", h.Key, "bucket_id", h.Bucket.String(), "chunk", h.ID.String(), "err", err)
 		}
