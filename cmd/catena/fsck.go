@@ -19,7 +19,7 @@ func fsckCommand(env environment) *cobra.Command {
 	c := &cobra.Command{
 		Use: "fsck", Short: "Check that the index, the chunks and all replicas agree",
 		Long: "Check the whole cluster while it serves: the index against the chunks in both directions, the replicas against each other,\n" +
-			"and the counts of references, objects and bytes. It reads every copy of every object, unless you give --quick.\n" +
+			"and the counts of references, objects and bytes. It reads every copy and shard and checks parity, unless you give --quick.\n" +
 			"While clients use a node, it works there about a quarter of the time, unless you give --full-speed.\n" +
 			"It changes nothing itself, but as after any read, stores may repair the damaged copies that it finds.\n\n" +
 			"The exit code is 1 if it finds something, or if it could not check a chain or a store. deploy/DAMAGE.md explains the\n" +

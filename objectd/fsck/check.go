@@ -18,7 +18,7 @@ type Config struct {
 	Cluster Cluster
 	// Buckets returns the ids of all buckets, in any state. If it is nil, objects without a bucket are not reported.
 	Buckets func(context.Context) (map[string]chain.BucketID, error)
-	// Quick compares only the recorded checksums of chunks and payloads, and does not read their bytes.
+	// Quick compares only the recorded checksums of chunks and payloads, and does not read their bytes. It cannot check parity.
 	Quick bool
 	// Yield makes the check rest after each request to a node that clients are using.
 	Yield bool
@@ -74,8 +74,11 @@ func (c *Checker) Run(ctx context.Context) Report {
 	c.setPhase("checking chunks")
 	m := c.cfg.Cluster.Map()
 	for _, id := range slices.Sorted(maps.Keys(m.Chains)) {
-		if m.Chains[id].Kind == chain.KindData && !m.Pending[id] {
+		switch cfg := m.Chains[id]; {
+		case cfg.Kind == chain.KindData && !m.Pending[id]:
 			c.checkChunks(ctx, id)
+		case cfg.Kind == chain.KindCoded && cfg.Shard.Number == 0:
+			c.checkGroup(ctx, m, &cfg)
 		}
 	}
 	c.setPhase("checking the counts of stores")

@@ -17,30 +17,40 @@ import (
 const orphanAge = tablet.StampAge*time.Millisecond + 12*time.Hour
 
 func (c *Checker) checkChunks(ctx context.Context, chainID chain.ChainID) {
-	for after, more := (chain.ChunkID{}), true; more; {
-		var page []Copy
-		if page, more = c.listChunks(ctx, chainID, after); len(page) == 0 {
-			return
-		}
-		after = page[len(page)-1].ID
+	chains := []chain.ChainID{chainID}
+	c.eachPage(ctx, chains, func(page []Copy) {
 		for rest := page; len(rest) > 0; {
 			rest = rest[c.checkCopies(ctx, chainID, rest):]
 		}
-		c.checkOwners(ctx, chainID, page)
+		c.checkOwners(ctx, chainID, chains, page)
+	})
+}
+
+// eachPage visits the chunks of a data chain, or of the positions of a coding group.
+func (c *Checker) eachPage(ctx context.Context, chains []chain.ChainID, visit func([]Copy)) {
+	for after, more := (chain.ChunkID{}), true; more; {
+		var page []Copy
+		if page, more = c.listChunks(ctx, chains, after); len(page) == 0 {
+			return
+		}
+		after = page[len(page)-1].ID
+		visit(page)
 	}
 }
 
-// listChunks returns the next chunks that any member has, and whether there are more.
-func (c *Checker) listChunks(ctx context.Context, chainID chain.ChainID, after chain.ChunkID) (page []Copy, more bool) {
-	var replies []Reply
-	if !c.retry(ctx, chainName(chainID), func(m *chain.Map) (err error) {
-		replies, err = c.askAll(ctx, new(m.Chains[chainID]), Request{Op: OpList, After: after})
-		return err
-	}) {
-		return nil, false
-	}
-	for _, r := range replies {
-		page, more = append(page, r.Copies...), more || r.More
+// listChunks returns the next chunks that any member of some chains has, and whether there are more. It omits unchecked chains.
+func (c *Checker) listChunks(ctx context.Context, chains []chain.ChainID, after chain.ChunkID) (page []Copy, more bool) {
+	for _, id := range chains {
+		c.retry(ctx, chainName(id), func(m *chain.Map) error {
+			replies, err := c.askAll(ctx, new(m.Chains[id]), Request{Op: OpList, After: after})
+			if err != nil {
+				return err
+			}
+			for _, r := range replies {
+				page, more = append(page, r.Copies...), more || r.More
+			}
+			return nil
+		})
 	}
 	slices.SortStableFunc(page, func(a, b Copy) int { return a.ID.Compare(b.ID) })
 	page = slices.CompactFunc(page, func(a, b Copy) bool { return a.ID == b.ID })
@@ -67,11 +77,14 @@ func (c *Checker) checkCopies(ctx context.Context, chainID chain.ChainID, listed
 	return n
 }
 
+// awaitsRemoval ends the description of damage in a released chunk.
+const awaitsRemoval = ", but was already replaced or deleted, and only awaits removal"
+
 // describeDamage points out a released chunk, because its key may have an intact object by now.
 func (c *Checker) describeDamage(ctx context.Context, chunk Chunk) string {
 	const problem = "does not match its checksums"
 	if c.claimsOf(ctx, []Chunk{chunk})[chunk.key()] == tablet.ClaimReleased {
-		return problem + ", but was already replaced or deleted, and only awaits removal"
+		return problem + awaitsRemoval
 	}
 	return problem
 }
@@ -95,13 +108,19 @@ func (s copySet) altered() []chain.StoreID {
 	}
 }
 
-func (c *Checker) checkOwners(ctx context.Context, chainID chain.ChainID, listed []Copy) {
+// checkOwners reports the listed chunks without a row. chainID is a data chain or a group, and holders are its chains.
+func (c *Checker) checkOwners(ctx context.Context, chainID chain.ChainID, holders []chain.ChainID, listed []Copy) {
 	claims := c.claimsOf(ctx, chunksOf(listed))
 	unclaimed := slices.DeleteFunc(listed, func(c Copy) bool {
 		claim, isKnown := claims[c.key()]
 		return !isKnown || claim != tablet.ClaimNone
 	})
-	sets := c.copiesOf(ctx, chainID, chunksOf(unclaimed), false)
+	sets := map[chain.ChunkID]copySet{}
+	for _, holder := range holders {
+		for id, set := range c.copiesOf(ctx, holder, chunksOf(unclaimed), false) {
+			sets[id] = append(sets[id], set...)
+		}
+	}
 	for _, chunk := range unclaimed {
 		if stores := sets[chunk.ID].storesWith(Copy.exists); c.cfg.Now().Sub(time.UnixMilli(chunk.Stamp)) > orphanAge {
 			c.addChunk(ExtraChunk, chainID, chunk.Chunk, stores, "belongs to no row")

@@ -5,6 +5,7 @@
 //
 //	compare.go     the members of each index chain have the same rows
 //	references.go  the rows of each tablet agree with each other, and each member has the chunks that they name
+//	shards.go      in the same phase, each coded chunk has all its shards, and they agree
 //	chunks.go      the copies of each chunk are equal and intact, and a row refers to them
 //	check.go       the counts of each store match its rows
 //

@@ -117,16 +117,20 @@ func (f *fixture) append(i int, r store.Record) {
 
 // setChunk replaces the chunk of a key on some stores. If b is nil, it removes the chunk.
 func (f *fixture) setChunk(key string, b []byte, stores ...int) {
+	f.setChunkOf(dataKey, key, b, stores...)
+}
+
+func (f *fixture) setChunkOf(k store.Key, key string, b []byte, stores ...int) {
 	h := data.Header{ID: chunkOf(key), Bucket: bucket, Key: key, Stamp: f.tablet.WallMs, Size: uint32(len(b))}
 	for _, i := range stores {
-		f.append(i, store.Remove(dataKey, []chain.ChunkID{h.ID}))
+		f.append(i, store.Remove(k, []chain.ChunkID{h.ID}))
 		if b == nil {
 			continue
 		}
-		require.NoError(f.t, f.stores[i].Reserve(dataKey, h))
-		sums, err := f.stores[i].WriteFrame(dataKey, h.ID, 0, b, func() {})
+		require.NoError(f.t, f.stores[i].Reserve(k, h))
+		sums, err := f.stores[i].WriteFrame(k, h.ID, 0, b, func() {})
 		require.NoError(f.t, err)
-		f.wait(func(done func(error)) { f.stores[i].Seal(dataKey, h, sums, done) })
+		f.wait(func(done func(error)) { f.stores[i].Seal(k, h, sums, done) })
 	}
 }
 
@@ -193,8 +197,8 @@ func (f *fixture) Examine(ctx context.Context, q Request) (reply Reply, err erro
 		cfg.Serving = slices.DeleteFunc(slices.Clone(cfg.Serving), func(r chain.ReplicaID) bool { return r == q.Replica })
 		f.m.Chains[q.Chain] = cfg
 		return reply, nil
-	case q.Chain == dataKey.Chain:
-		return ServeChunks(ctx, st, dataKey, &q)
+	case q.Chain != indexKey.Chain:
+		return ServeChunks(ctx, st, store.Key{Chain: q.Chain, Incarnation: 1}, &q)
 	}
 	rd, err := st.Reader(indexKey)
 	if err != nil {

@@ -13,6 +13,8 @@ import (
 type placedCopy struct {
 	Copy
 	store chain.StoreID
+	// isPending is set if its chain was pending before the request, and so may lack any chunk.
+	isPending bool
 }
 
 // copySet has the answers of all Serving members about a chunk. It is empty if the chain is unchecked.
@@ -28,20 +30,20 @@ func (s copySet) storesWith(matches func(Copy) bool) (stores []chain.StoreID) {
 	return stores
 }
 
-// copiesOf looks up chunks on all members of a data chain.
+// copiesOf looks up chunks on all members of a data chain or a position.
 func (c *Checker) copiesOf(ctx context.Context, chainID chain.ChainID, chunks []Chunk, verify bool) map[chain.ChunkID]copySet {
 	sets := map[chain.ChunkID]copySet{}
 	for page := range slices.Chunk(chunks, c.cfg.PageSize) {
 		c.retry(ctx, chainName(chainID), func(m *chain.Map) error {
 			cfg := m.Chains[chainID]
-			replies, err := c.askAll(ctx, &cfg, Request{Op: OpCopies, Chunks: page, Verify: verify})
+			replies, err := c.askAll(ctx, &cfg, Request{Op: OpCopies, Chunks: page, Verify: verify, Shards: cfg.Kind == chain.KindCoded})
 			if err != nil {
 				return err
 			}
 			for i, chunk := range page {
 				set := make(copySet, len(replies))
 				for j := range replies {
-					set[j] = placedCopy{replies[j].Copies[i], cfg.Serving[j].Store}
+					set[j] = placedCopy{replies[j].Copies[i], cfg.Serving[j].Store, m.Pending[chainID]}
 				}
 				sets[chunk.ID] = set
 			}

@@ -33,6 +33,8 @@ type Request struct {
 	Limit int
 	// Verify makes OpDigest read the payloads, and OpCopies the chunks.
 	Verify bool
+	// Shards makes OpCopies set BadBlocks, and with Verify also Signature.
+	Shards bool `json:",omitempty"`
 	// Verdict, if set, makes OpVerdict replace that of the replica. Only its own node may set it.
 	Verdict *Verdict `json:",omitempty"`
 }
@@ -97,6 +99,10 @@ type Copy struct {
 	// Sum covers the header and the recorded checksums of the content.
 	Sum     uint64
 	Damaged bool
+	// BadBlocks has the numbers of the blocks of a damaged shard that cannot be read.
+	BadBlocks []int `json:",omitempty"`
+	// Signature is the erasure.Signature of an intact shard.
+	Signature []byte `json:",omitempty"`
 }
 
 func (c Copy) exists() bool { return c.Size > 0 || c.Damaged }

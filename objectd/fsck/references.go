@@ -54,16 +54,26 @@ func (c *Checker) checkRows(ctx context.Context) {
 		for _, row := range page.Buckets {
 			samples[bucketOf(row)] = row
 		}
-		var refs []reference
-		for _, row := range page.References {
-			for _, e := range row.Extents {
-				refs = append(refs, reference{Chunk: Chunk{e.Chunk, row.Owner}, chain: e.Chain, end: e.Offset + e.Length})
-			}
-		}
+		refs, stripes := referencesOf(page)
+		c.checkStripes(ctx, stripes)
 		c.checkReferences(ctx, refs)
 		return page.Next, nil
 	})
 	c.checkBuckets(ctx, samples)
+}
+
+// referencesOf returns the replicated and the coded extents in a page.
+func referencesOf(page *tablet.AuditPage) (refs []reference, stripes []*stripe) {
+	for _, row := range page.References {
+		for _, e := range row.Extents {
+			if chunk := (Chunk{e.Chunk, row.Owner}); e.Code.IsZero() {
+				refs = append(refs, reference{Chunk: chunk, chain: e.Chain, end: e.Offset + e.Length})
+			} else {
+				stripes = append(stripes, &stripe{Chunk: chunk, extent: e})
+			}
+		}
+	}
+	return refs, stripes
 }
 
 func (c *Checker) checkReferences(ctx context.Context, refs []reference) {

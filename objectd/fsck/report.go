@@ -24,6 +24,11 @@ const (
 	AlteredChunk         = Kind("altered_chunk")
 	ShortChunk           = Kind("short_chunk")
 	DamagedChunk         = Kind("damaged_chunk")
+	MissingShard         = Kind("missing_shard")
+	DamagedShard         = Kind("damaged_shard")
+	AlteredShard         = Kind("altered_shard")
+	WrongParity          = Kind("wrong_parity")
+	UnreadableChunk      = Kind("unreadable_chunk")
 	ReleaseWithoutChunks = Kind("release_without_chunks")
 	NoBucket             = Kind("no_bucket")
 	WrongCount           = Kind("wrong_count")
@@ -43,7 +48,7 @@ type Finding struct {
 // maxListed limits the findings of each kind in a Report.
 const maxListed = 200
 
-// Report is the state of a Checker. Each row and chunk counts once, however many copies it has.
+// Report is the state of a Checker. Each row and chunk counts once, however many copies or shards it has.
 type Report struct {
 	// Phase is what the check is doing, or empty.
 	Phase string

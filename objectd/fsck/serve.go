@@ -12,6 +12,7 @@ import (
 	"catena/chain"
 	"catena/chain/data"
 	"catena/chain/tablet"
+	"catena/objectd/erasure"
 	"catena/objectd/store"
 )
 
@@ -141,7 +142,12 @@ func readCopies(ctx context.Context, st *store.Store, k store.Key, q *Request) (
 	copies := make([]Copy, len(q.Chunks))
 	for i, c := range q.Chunks {
 		info, err := st.Chunk(k, c.ID)
-		if err == nil && q.Verify {
+		var shard Copy
+		switch {
+		case err != nil:
+		case q.Shards && (q.Verify || st.IsDamaged(k, c.ID)):
+			shard, err = readShard(st, k, &info.Header)
+		case q.Verify:
 			_, err = st.CheckChunk(k, c.ID, true)
 		}
 		switch {
@@ -150,12 +156,33 @@ func readCopies(ctx context.Context, st *store.Store, k store.Key, q *Request) (
 		case err == nil || isCopyDamaged(err):
 			copies[i] = describeCopy(&info.Chunk)
 			copies[i].Damaged = err != nil || st.IsDamaged(k, c.ID)
+			copies[i].BadBlocks, copies[i].Signature = shard.BadBlocks, shard.Signature
 		case !errors.Is(err, store.ErrGone):
 			return nil, err
 		}
 	}
 	return copies, nil
 }
+
+// readShard reads a shard from the disk, and returns its Signature, or its BadBlocks and their error.
+func readShard(st *store.Store, k store.Key, h *data.Header) (shard Copy, damage error) {
+	b := make([]byte, h.Size)
+	if damage = st.ReadChunkDirect(k, h.ID, b, 0); damage == nil {
+		return Copy{Signature: erasure.Signature(b)}, nil
+	}
+	for block := range blockCount(h.Size) {
+		off := block * data.BlockSize
+		switch err := st.ReadChunkDirect(k, h.ID, b[off:min(off+data.BlockSize, len(b))], uint32(off)); {
+		case isCopyDamaged(err):
+			shard.BadBlocks = append(shard.BadBlocks, block)
+		case err != nil:
+			return Copy{}, err
+		}
+	}
+	return shard, damage
+}
+
+func blockCount(size uint32) int { return (int(size) + data.BlockSize - 1) / data.BlockSize }
 
 func describeCopy(c *data.Chunk) Copy {
 	h := &c.Header

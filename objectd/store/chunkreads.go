@@ -88,6 +88,18 @@ func (s *Store) sealedChunk(op string, k Key, id chain.ChunkID) (*sealedChunk, e
 // 64 KiB, so aligned reads are more efficient. It returns ErrGone, ErrDamaged, or ErrInvalid if
 // the range is outside the chunk. After an error, p may have been changed.
 func (s *Store) ReadChunk(k Key, id chain.ChunkID, p []byte, off uint32) error {
+	return s.readChunkWith(k, id, p, off, vfs.File.ReadAt)
+}
+
+// ReadChunkDirect is like ReadChunk, but bypasses the page cache.
+func (s *Store) ReadChunkDirect(k Key, id chain.ChunkID, p []byte, off uint32) error {
+	return s.readChunkWith(k, id, p, off, vfs.File.ReadDirect)
+}
+
+// readFunc is vfs.File.ReadAt or vfs.File.ReadDirect.
+type readFunc func(vfs.File, []byte, int64) (int, error)
+
+func (s *Store) readChunkWith(k Key, id chain.ChunkID, p []byte, off uint32, read readFunc) error {
 	defer s.pins.unpin(s.pins.pin())
 	c, err := s.sealedChunk("read chunk", k, id)
 	if err != nil {
@@ -96,9 +108,9 @@ func (s *Store) ReadChunk(k Key, id chain.ChunkID, p []byte, off uint32) error {
 	if uint64(off)+uint64(len(p)) > uint64(c.header.Size) {
 		return &Error{Kind: ErrInvalid, Op: "read chunk", Key: k, Chunk: id, Detail: "range is outside the chunk"}
 	}
-	err = s.readChunk(k, c, p, off)
+	err = s.readChunk(k, c, p, off, read)
 	if errors.Is(err, ErrDamaged) && s.isReplaced(k, c) {
-		return s.ReadChunk(k, id, p, off)
+		return s.readChunkWith(k, id, p, off, read)
 	}
 	return err
 }
@@ -165,17 +177,17 @@ func isCopyOf(found, want data.Chunk) bool {
 
 // readChunk reads and verifies the blocks that contain a range, and copies the range to p. It reads
 // whole blocks directly into p.
-func (s *Store) readChunk(k Key, c *sealedChunk, p []byte, off uint32) error {
+func (s *Store) readChunk(k Key, c *sealedChunk, p []byte, off uint32, read readFunc) error {
 	if len(p) == 0 {
 		return nil
 	}
 	begin, end := c.offset+off, c.offset+off+uint32(len(p))
 	from, to := begin/sumBlock*sumBlock, min((end+sumBlock-1)/sumBlock*sumBlock, c.extent.N)
 	if from == begin && to == end {
-		return s.readBlocks(k, c, p, from, vfs.File.ReadAt)
+		return s.readBlocks(k, c, p, from, read)
 	}
 	b := make([]byte, to-from)
-	if err := s.readBlocks(k, c, b, from, vfs.File.ReadAt); err != nil {
+	if err := s.readBlocks(k, c, b, from, read); err != nil {
 		return err
 	}
 	copy(p, b[begin-from:])
@@ -183,7 +195,7 @@ func (s *Store) readChunk(k Key, c *sealedChunk, p []byte, off uint32) error {
 }
 
 // readBlocks reads and verifies the blocks of an extent that begin at from.
-func (s *Store) readBlocks(k Key, c *sealedChunk, b []byte, from uint32, read func(vfs.File, []byte, int64) (int, error)) error {
+func (s *Store) readBlocks(k Key, c *sealedChunk, b []byte, from uint32, read readFunc) error {
 	damaged := func(why string, err error) error {
 		if failed := s.Failed(); failed != nil {
 			return failed // the data itself may be intact

@@ -7,6 +7,7 @@ import (
 	"catena/chain/data"
 	"catena/objectd/store/internal/format"
 	"catena/objectd/store/internal/space"
+	"catena/objectd/vfs"
 )
 
 // Sums returns the checksums of a chunk with this content.
@@ -30,7 +31,7 @@ func (s *Store) ownSums(k Key, c *sealedChunk) (data.Sums, error) {
 		return sums, nil
 	}
 	b := make([]byte, c.header.Size)
-	if err := s.readChunk(k, c, b, 0); err != nil {
+	if err := s.readChunk(k, c, b, 0, vfs.File.ReadAt); err != nil {
 		return nil, err
 	}
 	sums := Sums(b)
