@@ -10,6 +10,8 @@ import (
 
 	"catena/chain"
 	"catena/chain/index"
+	"catena/chain/tablet"
+	"catena/objectd/erasure"
 )
 
 // ErrDiffer is wrapped by the errors of Compare if replicas contradict each other.
@@ -24,34 +26,73 @@ type contents struct {
 }
 
 // Compare checks that the serving replicas of each tablet have the same rows, and that those of each
-// data chain have the same chunks for the objects in the given buckets. It returns the number of rows
-// and chunks in all replicas. It may be called once, and it changes the stores.
+// data chain have the same chunks for the objects in the given buckets. Coded chunks must have all shards,
+// with matching parity. It returns the number of rows, chunks and shards in all replicas. It may be called
+// once, and it changes the stores.
 func (s *Stores) Compare(buckets ...string) (items int, err error) {
-	need := map[chain.ChainID][]string{}
 	// The tablets come first, because comparing them applies their last entries.
-	for _, kind := range []chain.Kind{chain.KindIndex, chain.KindData} {
-		if kind == chain.KindData {
-			for _, b := range buckets {
-				if err := s.addChunks(b, need); err != nil {
-					return 0, err
-				}
-			}
-			if len(need) == 0 {
-				return 0, errors.New("replicas: no object has a chunk, so the data chains cannot be compared")
-			}
-		}
-		for id, cfg := range s.m.Chains {
-			if cfg.Kind != kind {
-				continue
-			}
-			n, err := s.compareChain(id, kind, need[id])
-			if err != nil {
-				return 0, fmt.Errorf("replicas: %s chain %d: %w", kind, id, err)
-			}
-			items += n
+	rows, err := s.compareChains(func(k chain.Kind) bool { return k == chain.KindIndex }, nil)
+	if err != nil {
+		return 0, err
+	}
+	var extents []tablet.Extent
+	for _, b := range buckets {
+		if extents, err = s.appendExtents(extents, b); err != nil {
+			return 0, err
 		}
 	}
+	if len(extents) == 0 {
+		return 0, errors.New("replicas: no object has a chunk, so the data chains cannot be compared")
+	}
+	chunks, err := s.compareChains(chain.Kind.HasChunks, extents)
+	if err != nil {
+		return 0, err
+	}
+	return rows + chunks, s.checkParity(extents)
+}
+
+// compareChains compares the chains of some kinds. They must have the chunks of extents.
+func (s *Stores) compareChains(isWanted func(chain.Kind) bool, extents []tablet.Extent) (items int, err error) {
+	need := map[chain.ChainID][]string{}
+	for _, e := range tablet.Stored(extents) {
+		need[e.Chain] = append(need[e.Chain], e.Chunk.String())
+	}
+	for id, cfg := range s.m.Chains {
+		if !isWanted(cfg.Kind) {
+			continue
+		}
+		n, err := s.compareChain(id, cfg.Kind, need[id])
+		if err != nil {
+			return 0, fmt.Errorf("replicas: %s chain %d: %w", cfg.Kind, id, err)
+		}
+		items += n
+	}
 	return items, nil
+}
+
+// checkParity checks that the shards of each coded extent agree.
+func (s *Stores) checkParity(extents []tablet.Extent) error {
+	for _, e := range extents {
+		if e.Code.IsZero() {
+			continue
+		}
+		var shards [][]byte
+		for _, shard := range e.Stored() {
+			serving, err := s.serving(shard.Chain)
+			b := make([]byte, shard.Length)
+			if err == nil {
+				err = serving[0].ReadChunk(serving[0].Key, e.Chunk, b, 0)
+			}
+			if err != nil {
+				return fmt.Errorf("replicas: group %d: shard %d of chunk %s: %w", e.Chain, len(shards), e.Chunk, err)
+			}
+			shards = append(shards, b)
+		}
+		if !erasure.Agree(e.Code, shards) {
+			return fmt.Errorf("replicas: group %d: %w: the parity of chunk %s does not match its data", e.Chain, ErrDiffer, e.Chunk)
+		}
+	}
+	return nil
 }
 
 func (s *Stores) compareChain(id chain.ChainID, kind chain.Kind, need []string) (items int, err error) {
@@ -62,7 +103,7 @@ func (s *Stores) compareChain(id chain.ChainID, kind chain.Kind, need []string) 
 	committed := committedSeq(serving)
 	all := make([]contents, len(serving))
 	for i, r := range serving {
-		if kind == chain.KindData {
+		if kind.HasChunks() {
 			all[i], err = r.readChunks()
 		} else {
 			all[i], err = r.readRows(committed)
@@ -72,7 +113,7 @@ func (s *Stores) compareChain(id chain.ChainID, kind chain.Kind, need []string) 
 		}
 		items += len(all[i].sums)
 	}
-	if kind == chain.KindData {
+	if kind.HasChunks() {
 		return items, sameChunks(all, need)
 	}
 	return items, sameRows(all)

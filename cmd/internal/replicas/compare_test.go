@@ -1,13 +1,18 @@
 package replicas
 
 import (
+	"errors"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
+	"catena/chain/data"
 	"catena/chain/index"
+	"catena/chain/tablet"
+	"catena/objectd/erasure"
 	"catena/objectd/store"
+	"catena/objectd/vfs"
 )
 
 func TestDifferencesAreFound(t *testing.T) {
@@ -47,4 +52,38 @@ func TestAComparisonWithoutChunksFails(t *testing.T) {
 	require.NoError(t, err)
 	_, err = stores.Compare()
 	require.ErrorContains(t, err, "no object has a chunk")
+}
+
+// storesWithShards returns open stores with a group of the code 2+1, and the extent of its only chunk.
+func storesWithShards(t *testing.T, shards [][]byte) (*Stores, tablet.Extent) {
+	id := chain.ReplicaID{Store: chain.StoreID{1}, Incarnation: 1}
+	st, err := store.Open(store.Config{FS: vfs.NewMem(), Dir: "/s", StoreID: id.Store, SegmentSize: 1 << 20, DecodeRows: tablet.DecodeRows})
+	require.NoError(t, err)
+	s := &Stores{m: &chain.Map{Chains: map[chain.ChainID]chain.Config{}}, stores: map[chain.StoreID]*store.Store{id.Store: st}, found: map[address]store.Recovered{}}
+	t.Cleanup(func() { require.NoError(t, s.Close()) })
+	h, done := data.Header{ID: chain.ChunkID{Blob: chain.BlobID{1}}, Key: "k", Size: uint32(len(shards[0]))}, make(chan error, 1)
+	for i, shard := range shards {
+		k := store.Key{Chain: chain.ChainID(1 + i), Incarnation: 1}
+		s.m.Chains[k.Chain], s.found[address{id.Store, k}] = chain.Config{Kind: chain.KindCoded, Serving: []chain.ReplicaID{id}}, store.Recovered{Key: k}
+		st.Append(func(err error) { done <- err }, store.CreateReplica(k, chain.KindData))
+		require.NoError(t, errors.Join(<-done, st.Reserve(k, h)))
+		sums, err := st.WriteFrame(k, h.ID, 0, shard, func() {})
+		require.NoError(t, err)
+		st.Seal(k, h, sums, func(err error) { done <- err })
+		require.NoError(t, <-done)
+	}
+	return s, tablet.Extent{Chain: 1, Chunk: h.ID, Code: chain.Code{K: 2, M: 1}, ShardSize: h.Size}
+}
+
+func TestShardsAreCompared(t *testing.T) {
+	shards, err := erasure.Encode(chain.Code{K: 2, M: 1}, []byte("a chunk"), func(size int) []byte { return make([]byte, size) })
+	require.NoError(t, err)
+	s, e := storesWithShards(t, shards)
+	items, err := s.compareChains(chain.Kind.HasChunks, []tablet.Extent{e})
+	require.NoError(t, errors.Join(err, s.checkParity([]tablet.Extent{e})))
+	require.Equal(t, 3, items)
+
+	shards[2][0]++
+	s, e = storesWithShards(t, shards)
+	require.ErrorIs(t, s.checkParity([]tablet.Extent{e}), ErrDiffer)
 }

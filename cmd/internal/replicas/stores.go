@@ -131,17 +131,17 @@ func (s *Stores) Bucket(name string) (*tablet.Record, error) {
 	return res.Record, nil
 }
 
-// addChunks adds the chunks of all versions in a bucket to need. The bucket must be in one tablet.
-func (s *Stores) addChunks(bucket string, need map[chain.ChainID][]string) error {
+// appendExtents appends the extents of all versions in a bucket. The bucket must be in one tablet.
+func (s *Stores) appendExtents(extents []tablet.Extent, bucket string) ([]tablet.Extent, error) {
 	rec, err := s.Bucket(bucket)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	ask := tablet.AskVersions{Max: 1000}
 	for page := (&tablet.VersionsResult{More: true}); page.More; {
 		res, err := s.query(tablet.Query{Bucket: rec.ID, BucketGen: rec.Generation, Ask: ask})
 		if err != nil {
-			return fmt.Errorf("replicas: list %s: %w", bucket, err)
+			return nil, fmt.Errorf("replicas: list %s: %w", bucket, err)
 		}
 		page = res.Versions
 		for _, item := range page.Items {
@@ -151,12 +151,10 @@ func (s *Stores) addChunks(bucket string, need map[chain.ChainID][]string) error
 			version := tablet.AskObject{Bytes: true, Version: item.VersionID}
 			res, err := s.query(tablet.Query{Bucket: rec.ID, BucketGen: rec.Generation, Key: item.Key, Ask: version})
 			if err != nil {
-				return fmt.Errorf("replicas: object %s/%s: %w", bucket, item.Key, err)
+				return nil, fmt.Errorf("replicas: object %s/%s: %w", bucket, item.Key, err)
 			}
-			for _, e := range res.Object.Extents {
-				need[e.Chain] = append(need[e.Chain], e.Chunk.String())
-			}
+			extents = append(extents, res.Object.Extents...)
 		}
 	}
-	return nil
+	return extents, nil
 }
