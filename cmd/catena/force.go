@@ -108,7 +108,7 @@ func force(ctx context.Context, out *output, cl admin.Client, in admin.ForceRequ
 		return err
 	}
 	text := fmt.Sprintf("chain %d restarts from %s after epoch %s\nrecorded: %s\n", in.Chain, in.Replica, in.Epoch, res.Recorded)
-	if c.Kind != chain.KindData.String() {
+	if c.Kind != chain.KindData.String() && c.Kind != chain.KindCoded.String() {
 		text += forceWarning
 	}
 	return out.print(res, text)

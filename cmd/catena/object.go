@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"catena/chain"
 	"catena/cmd/internal/admin"
 )
 
@@ -21,9 +22,10 @@ func objectCommand(env environment) *cobra.Command {
 	c := &cobra.Command{
 		Use: "object BUCKET KEY", Short: "Show where the copies of an object are, and when they were verified",
 		Long: "Show the stores and hosts that have the row of an object and each of its chunks. A copy is present, damaged, missing, or\n" +
-			"unknown if its store did not answer. VERIFIED is the start of the store's last complete scrub, if the copy existed then.\n\n" +
+			"unknown if its store did not answer. VERIFIED is the start of the store's last complete scrub, if the copy existed then.\n" +
+			"A coded chunk has a line for each shard, with its number and the code. Only `catena fsck` checks that the parity matches.\n\n" +
 			"--verify reads all copies from the disks now, and damaged ones are then repaired. Rows, and bodies of up to 512 bytes, are\n" +
-			"verified only by a scrub. The exit code is 1 unless all copies that the factor requires are present." + adminHelp,
+			"verified only by a scrub. The exit code is 1 unless all shards, and all copies that the factor requires, are present." + adminHelp,
 		RunE: f.run,
 	}
 	f.flags = addAdminFlags(c, env)
@@ -115,7 +117,11 @@ func printObject(to io.Writer, obj *admin.Object, dirs map[string]string) error 
 				note = "new: no complete scrub has begun since this copy was written or repaired; --verify reads bodies and chunks now\n"
 			}
 			state := strings.TrimSuffix(c.State+": "+c.Error, ": ")
-			fmt.Fprintln(w, printable(fmt.Sprintf("%s\t%d\t%.8s\t%s\t%s\t%s\t%s", name, p.Chain, c.Store, c.Host, cmp.Or(dirs[c.Store], "-"), verified, state), "\t"))
+			label, on := name, p.Chain
+			if c.Shard != nil {
+				label, on = name+", "+shardName(p.Code, *c.Shard), on+chain.ChainID(*c.Shard)
+			}
+			fmt.Fprintln(w, printable(fmt.Sprintf("%s\t%d\t%.8s\t%s\t%s\t%s\t%s", label, on, c.Store, c.Host, cmp.Or(dirs[c.Store], "-"), verified, state), "\t"))
 		}
 		for range p.Factor - len(p.Copies) {
 			fmt.Fprintf(w, "%s\t%d\t-\t-\t-\t-\tmissing: the chain lacks a member; `catena status` names the absent stores\n", name, p.Chain)
@@ -123,6 +129,13 @@ func printObject(to io.Writer, obj *admin.Object, dirs map[string]string) error 
 	}
 	fmt.Fprint(w, note)
 	return w.Flush()
+}
+
+func shardName(code chain.Code, number int) string {
+	if number < int(code.K) {
+		return fmt.Sprintf("%s shard %d (data)", code, number)
+	}
+	return fmt.Sprintf("%s shard %d (parity)", code, number)
 }
 
 // printDamagedObjects prints the section of `catena status` about objects without an intact copy.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"catena/chain"
@@ -56,7 +57,7 @@ func (srv *server) checkLocation(ctx context.Context, loc *cluster.Location, in 
 	for _, p := range loc.Places {
 		piece := admin.Piece{Kind: "body", Chain: index, Offset: p.Offset, Size: p.Size}
 		if p.Row == nil {
-			piece.Kind, piece.Chain, piece.Chunk = "chunk", p.Extent.Chain, p.Extent.Chunk.String()
+			piece.Kind, piece.Chain, piece.Chunk, piece.Code = "chunk", p.Extent.Chain, p.Extent.Chunk.String(), p.Extent.Code
 		}
 		out.Pieces = append(out.Pieces, srv.checkPiece(ctx, piece, wire.CopyCheck{Chunk: p.Extent.Chunk, Row: p.Row, Verify: in.Verify}))
 		if out.Next = p.Offset + p.Size; time.Since(began) > objectPageTime {
@@ -73,12 +74,30 @@ var copyStateNames = map[wire.CopyState]string{
 	wire.CopyPresent: admin.CopyPresent, wire.CopyDamaged: admin.CopyDamaged, wire.CopyAbsent: admin.CopyMissing,
 }
 
-// checkPiece returns a piece with its copies.
+// checkPiece returns a piece with its copies, or with its shards.
 func (srv *server) checkPiece(ctx context.Context, p admin.Piece, q wire.CopyCheck) admin.Piece {
 	m := srv.Map()
-	cfg := m.Chains[p.Chain]
-	p.Factor, p.Copies = int(cfg.Factor), []admin.PieceCopy{}
-	for _, c := range srv.CheckCopies(ctx, &cfg, q) {
+	if p.Code.IsZero() {
+		p.Factor, p.Copies = int(m.Chains[p.Chain].Factor), srv.checkMembers(ctx, m, p.Chain, q)
+		return p
+	}
+	shards := make([][]admin.PieceCopy, p.Code.Width())
+	var calls sync.WaitGroup
+	for number := range shards {
+		calls.Go(func() {
+			position := p.Chain + chain.ChainID(number)
+			shards[number] = asShards(m, position, srv.checkMembers(ctx, m, position, q))
+		})
+	}
+	calls.Wait()
+	p.Factor, p.Copies = len(shards), slices.Concat(shards...)
+	return p
+}
+
+// checkMembers returns the copies on the serving members of a chain, in their order.
+func (srv *server) checkMembers(ctx context.Context, m *chain.Map, id chain.ChainID, q wire.CopyCheck) []admin.PieceCopy {
+	copies := []admin.PieceCopy{}
+	for _, c := range srv.CheckCopies(ctx, new(m.Chains[id]), q) {
 		out := admin.PieceCopy{
 			Store: c.Store.String(), Host: network.HostName(srv.Config), State: cmp.Or(copyStateNames[c.State], admin.CopyUnknown), Error: firstLine(c.Err),
 		}
@@ -88,9 +107,25 @@ func (srv *server) checkPiece(ctx context.Context, p admin.Piece, q wire.CopyChe
 		if c.VerifiedMs != 0 {
 			out.Verified = time.UnixMilli(c.VerifiedMs).UTC()
 		}
-		p.Copies = append(p.Copies, out)
+		copies = append(copies, out)
 	}
-	return p
+	return copies
+}
+
+// asShards adds the number of a position to the copies of its members, and explains those that are missing. An absent store stays
+// a member of its position, but its shard is as missing as the copy of one that has left a data chain.
+func asShards(m *chain.Map, position chain.ChainID, copies []admin.PieceCopy) []admin.PieceCopy {
+	cfg := m.Chains[position]
+	for i := range copies {
+		c := &copies[i]
+		switch c.Shard = new(int(cfg.Shard.Number)); {
+		case c.State == admin.CopyUnknown && !m.IsLive(cfg.Serving[i].Store):
+			c.State, c.Error = admin.CopyMissing, "its store is absent"
+		case c.State == admin.CopyMissing && m.Pending[position]:
+			c.Error = "its position is being rebuilt"
+		}
+	}
+	return copies
 }
 
 // damagedObjects returns the damaged objects of all nodes, in order.
@@ -178,15 +213,22 @@ func (o *operator) versionState(ctx context.Context, in admin.ObjectRequest) str
 	return admin.CopyUnknown
 }
 
-// pieceState returns CopyPresent if any copy is present, CopyDamaged if all are damaged or missing, and otherwise CopyUnknown.
+// pieceState returns CopyPresent if a copy or K shards are present, CopyDamaged if too many are damaged or missing for that, and
+// otherwise CopyUnknown.
 func pieceState(p admin.Piece) string {
-	has := func(state string) bool {
-		return slices.ContainsFunc(p.Copies, func(c admin.PieceCopy) bool { return c.State == state })
+	hasEnough := func(states ...string) bool {
+		shards := map[int]bool{} // a position has two members during a move
+		for _, c := range p.Copies {
+			if slices.Contains(states, c.State) {
+				shards[*cmp.Or(c.Shard, new(0))] = true
+			}
+		}
+		return len(shards) >= max(int(p.Code.K), 1)
 	}
 	switch {
-	case has(admin.CopyPresent):
+	case hasEnough(admin.CopyPresent):
 		return admin.CopyPresent
-	case has(admin.CopyUnknown) || len(p.Copies) == 0:
+	case hasEnough(admin.CopyPresent, admin.CopyUnknown) || len(p.Copies) == 0:
 		return admin.CopyUnknown
 	}
 	return admin.CopyDamaged

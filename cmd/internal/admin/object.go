@@ -56,8 +56,10 @@ type Piece struct {
 	Offset int64         `json:"offset"`
 	Size   int64         `json:"size"`
 	Chain  chain.ChainID `json:"chain"`
-	Factor int           `json:"factor"`
-	Copies []PieceCopy   `json:"copies"`
+	// Code is set for a coded chunk. Chain is then its group, and Factor the number of its shards.
+	Code   chain.Code  `json:"code,omitzero"`
+	Factor int         `json:"factor"`
+	Copies []PieceCopy `json:"copies"`
 }
 
 // The states of a PieceCopy.
@@ -70,6 +72,8 @@ const (
 
 // PieceCopy is the copy of a piece on one store.
 type PieceCopy struct {
+	// Shard is the number of the shard, if the piece is coded.
+	Shard    *int      `json:"shard,omitempty"`
 	Store    string    `json:"store"`
 	Host     string    `json:"host"`
 	State    string    `json:"state"`
