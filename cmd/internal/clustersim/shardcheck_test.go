@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -25,10 +26,14 @@ type shardTest struct {
 	shards  [][]byte
 }
 
-func withShards(t *testing.T, run func(*shardTest)) {
+func withShards(t *testing.T, run func(*shardTest)) { withShardsAndGrace(t, grace, run) }
+
+func withShardsAndGrace(t *testing.T, grace time.Duration, run func(*shardTest)) {
 	bubble(t, func(t *testing.T) {
 		cfg := Config{Disks: 6, Tablets: 1, DataChains: 1, Code: chain.DefaultCode, ChunkSize: chain.MinCoded, SegmentSize: 2 << 20, QuarantineGrace: grace}
-		s := &shardTest{Cluster: build(t, cfg), t: t, ctx: testContext(t), content: Content(4711, chain.MinCoded)}
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+		defer cancel()
+		s := &shardTest{Cluster: build(t, cfg), t: t, ctx: ctx, content: Content(4711, chain.MinCoded)}
 		require.NoError(t, s.Start(s.ctx))
 		require.NoError(t, NewLedger().Prepare(s.ctx, s.Process()))
 		require.NoError(t, s.Process().WaitWriting(s.ctx))
