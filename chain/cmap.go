@@ -2,6 +2,7 @@ package chain
 
 import (
 	"bytes"
+	"maps"
 	"sort"
 )
 
@@ -129,6 +130,23 @@ func (m *Map) Find(owner []byte) *Tablet {
 func (m *Map) Config(id ChainID) (Config, bool) {
 	c, ok := m.Chains[id]
 	return c, ok
+}
+
+// WithConfig returns a copy of m with a newer configuration of one of its chains, or else m. The result suits only routing. A
+// configuration does not show whether a rebuild has ended, so a position with a head that may have started empty counts as pending.
+func (m *Map) WithConfig(c Config) *Map {
+	old, ok := m.Chains[c.Chain]
+	if !ok || !old.Epoch.Less(c.Epoch) {
+		return m
+	}
+	next := *m
+	next.Chains = maps.Clone(m.Chains)
+	next.Chains[c.Chain] = c
+	if c.Shard.Generation != old.Shard.Generation && !old.Member(c.Head()) {
+		next.Pending = map[ChainID]bool{c.Chain: true}
+		maps.Insert(next.Pending, maps.All(m.Pending))
+	}
+	return &next
 }
 
 // OwnerKey returns the key by which tablets are partitioned: the bucketID followed by the user key.

@@ -73,10 +73,12 @@ func (a *auditor) request() {
 	}
 }
 
-// isPending reports whether the result for an epoch is still unknown.
-func (a *auditor) isPending(e chain.Epoch) bool {
+// result reports whether the chain may lack chunks in an epoch. isKnown is false until an attempt has shown either. An attempt
+// sets audited last, so the result of an earlier epoch cannot pass for this one.
+func (a *auditor) result(e chain.Epoch) (lacksChunks, isKnown bool) {
 	audited := a.audited.Load()
-	return (audited == nil || *audited != e) && !a.lacksChunks.Load()
+	lacksChunks = a.lacksChunks.Load()
+	return lacksChunks, lacksChunks || audited != nil && *audited == e
 }
 
 // run audits the chain until the node stops.

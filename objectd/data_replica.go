@@ -280,6 +280,8 @@ func (n *Node) ReadChunk(ctx context.Context, c chain.ChainID, id chain.ReplicaI
 	switch {
 	case err == nil:
 		return nil
+	case errors.Is(err, store.ErrGone) && r.ended.Load() && r.config().Kind == chain.KindCoded:
+		return n.noReplica(c) // its store is deleting its shards, so it is no witness of a removal
 	case errors.Is(err, store.ErrGone):
 		return r.refusal(chain.RefusedGone, chunk.String())
 	}

@@ -64,7 +64,7 @@ func (r *dataReplica) review(ctx context.Context, e chain.Epoch) (wire.Review, e
 	info, reported := r.node.replicaInfo(&r.actor)
 	a := r.node.auditorOf(r.addr.chain)
 	out := wire.Review{
-		Done:        s.Reviewed && s.Config.Epoch == e,
+		Done:        s.IsReviewedIn(e),
 		Stalled:     r.reviewing.Load() && r.disk.st.LastFree() <= 0,
 		Complete:    reported && info.Epoch == e && !info.LacksChunks,
 		AuditFailed: a != nil && a.lacksChunks.Load(),

@@ -3,11 +3,11 @@ package objectd
 import (
 	"context"
 	"encoding/binary"
-	"errors"
 	"slices"
 	"time"
 
 	"catena/chain"
+	"catena/chain/coded"
 	"catena/chain/data"
 	"catena/chain/wire"
 	"catena/objectd/store"
@@ -19,14 +19,10 @@ import (
 // maxShared limits the contents that a pass remembers for clones.
 const maxShared = 1 << 14
 
-var errTooFewSiblings = errors.New("too few positions of the group have listed their shards")
-
 // shardPass is the state of one comparison of a position with its siblings.
 type shardPass struct {
 	*auditPass
 	member *dataReplica
-	// sources has the siblings that are listed, with their members.
-	sources map[chain.ChainID]chain.ReplicaID
 	// shared has a restored shard for each content that several chunks share.
 	shared map[sharedContent]chain.ChunkID
 	turns  rebuildTurns
@@ -50,79 +46,51 @@ func (p *auditPass) checkShards() error {
 	}
 	s := &shardPass{auditPass: p, member: member, shared: map[sharedContent]chain.ChunkID{}}
 	s.turns = rebuildTurns{of: member, granted: make(chan int, 1)}
-	if err := s.chooseSources(); err != nil {
+	comparison, err := coded.Compare(p.node.Map(), p.chain, siblings{p.node})
+	for err == nil && !comparison.Done() {
+		err = s.checkPage(comparison)
+	}
+	return err
+}
+
+// siblings implements coded.Siblings.
+type siblings struct{ node *Node }
+
+func (s siblings) IsFenced(c *chain.Config) bool {
+	review, err := s.node.reviewOf(c)
+	return err == nil && review.Done
+}
+
+func (s siblings) List(c *chain.Config, after chain.ChunkID) ([]data.Header, bool, error) {
+	return s.node.listChunksOf(c.Chain, c.Head(), after, auditPage)
+}
+
+// checkPage restores the absent shards of the next page that an object needs, or may need.
+func (s *shardPass) checkPage(comparison *coded.Comparison) error {
+	page, err := comparison.Next()
+	if err != nil {
 		return err
 	}
-	for after := (chain.ChunkID{}); ; {
-		end, err := s.checkPage(after)
-		if err != nil || end == (chain.ChunkID{}) {
-			return err
-		}
-		after = end
+	ids := make([]chain.ChunkID, len(page))
+	for i := range page {
+		ids[i] = page[i].Header.ID
 	}
-}
-
-// chooseSources finds the siblings that have persisted their newest epoch, and so take no chunk of an earlier generation. A chunk
-// that can be decoded is at K of them, so the lists of any M complete ones name it.
-func (s *shardPass) chooseSources() error {
-	m, siblings, complete := s.node.Map(), s.config.Siblings(), 0
-	s.sources = map[chain.ChainID]chain.ReplicaID{}
-	for _, id := range siblings {
-		cfg := m.Chains[id]
-		if review, err := s.node.reviewOf(&cfg); err != nil || !review.Done {
-			continue
-		}
-		if s.sources[id] = cfg.Head(); !m.Pending[id] {
-			complete++
-		}
-	}
-	if complete < int(s.config.Shard.Code.M) && len(s.sources) < len(siblings) {
-		return errTooFewSiblings
-	}
-	return nil
-}
-
-// checkPage handles the chunks after an id. end is the last id of the page, or zero for the last page.
-func (s *shardPass) checkPage(after chain.ChunkID) (end chain.ChunkID, err error) {
-	holders := map[data.Header][]chain.ChainID{}
-	for id, r := range s.sources {
-		page, more, err := s.node.listChunksOf(id, r, after, auditPage)
-		if err != nil {
-			return end, err
-		}
-		for _, h := range page {
-			holders[h] = append(holders[h], id)
-		}
-		if more && (end == chain.ChunkID{} || page[len(page)-1].ID.Compare(end) < 0) {
-			end = page[len(page)-1].ID
-		}
-	}
-	var page []data.Header
-	for h := range holders {
-		if end == (chain.ChunkID{}) || h.ID.Compare(end) <= 0 {
-			page = append(page, h)
-		}
-	}
-	slices.SortFunc(page, func(a, b data.Header) int { return a.ID.Compare(b.ID) })
-	states, err := s.member.copyStates(s.node.background, idsOf(page))
+	states, err := s.member.copyStates(s.node.background, ids)
 	for i, state := range states {
-		if state == wire.CopyAbsent && err == nil {
-			err = s.checkAbsent(page[i], holders[page[i]])
+		if state == wire.CopyAbsent && err == nil && comparison.Needs(page[i], s.mayBeReferenced) {
+			err = s.restoreAbsent(page[i].Header, page[i].Holders)
 		}
 	}
-	return end, err
+	return err
 }
 
-// checkAbsent restores a shard if an object needs it, or may need it. An upload commits its row long after its first chunks, so the
-// tablet decides only about chunks that too few positions have.
-func (s *shardPass) checkAbsent(h data.Header, holders []chain.ChainID) error {
-	code := s.config.Shard.Code
-	if unlisted := code.Width() - 1 - len(s.sources); len(holders) < int(code.K) {
-		mayBeComplete := len(holders)+unlisted >= int(code.K) && s.node.Map().Pending[s.chain]
-		if referenced, ok := s.survey.isReferenced(h); ok && !referenced && !mayBeComplete {
-			return nil
-		}
-	}
+func (s *shardPass) mayBeReferenced(h data.Header) bool {
+	referenced, ok := s.survey.isReferenced(h)
+	return referenced || !ok
+}
+
+// restoreAbsent restores a shard, and counts the result. It returns an error only if the pass cannot continue.
+func (s *shardPass) restoreAbsent(h data.Header, holders []chain.ChainID) error {
 	s.lacksChunks.Store(true)
 	err := s.restoreShard(h, slices.Min(holders))
 	switch {

@@ -130,12 +130,13 @@ func (n *Node) replicaInfo(a *actor) (info ReplicaInfo, ok bool) {
 		return info, true
 	}
 	audit := n.auditorOf(a.key.Chain)
-	if audit == nil || audit.isPending(*e) {
+	if audit == nil {
 		return info, false
 	}
-	if a.reviewing.Load() && !audit.lacksChunks.Load() { // a stalled review must be reported: see awaitReviews
+	lacksChunks, isKnown := audit.result(*e)
+	if !isKnown || a.reviewing.Load() && !lacksChunks { // a stalled review must be reported: see awaitReviews
 		return info, false
 	}
-	info.LacksChunks = info.LacksChunks || audit.lacksChunks.Load()
+	info.LacksChunks = info.LacksChunks || lacksChunks
 	return info, true
 }

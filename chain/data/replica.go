@@ -359,6 +359,10 @@ type Status struct {
 	CommitPath chain.ReplicaID
 }
 
+// IsReviewedIn reports whether the replica has persisted an epoch, knows no newer one, and has ended its review. It then
+// acknowledges nothing of an earlier epoch.
+func (s *Status) IsReviewedIn(e chain.Epoch) bool { return s.Reviewed && s.Config.Epoch == e }
+
 // IsReviewing reports whether this replica has not yet compared its chunks with a neighbour's in this epoch.
 func (r *Replica) IsReviewing() bool { return !r.review.done }
 

@@ -112,6 +112,7 @@ func (e *enc) extents(n codec.Number, es []Extent) {
 			e.Uint(6, uint64(x.Code.K))
 			e.Uint(7, uint64(x.Code.M))
 			e.Uint(8, uint64(x.ShardSize))
+			e.Uint(9, x.Generation)
 		})
 	}
 }
@@ -138,6 +139,8 @@ func decExtent(list *[]Extent, max int, f codec.Field) error {
 			return f.Uint8(&x.Code.M)
 		case 8:
 			return f.Uint32(&x.ShardSize)
+		case 9:
+			return f.Uint(&x.Generation)
 		}
 		return nil
 	})

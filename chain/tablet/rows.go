@@ -46,6 +46,8 @@ type Extent struct {
 	// Code and ShardSize are set if the chunk is coded. Chain is then its group, and each shard has the id Chunk.
 	Code      chain.Code `json:",omitzero"`
 	ShardSize uint32     `json:",omitempty"`
+	// Generation is that of the group when the chunk was written. Members of earlier ones may never have had it.
+	Generation uint64 `json:",omitempty"`
 }
 
 // Stored returns the extents that hold the bytes on chains: the whole shard at each position if the chunk is coded, or else e.
@@ -71,7 +73,7 @@ func Stored(es []Extent) (all []Extent) {
 // hasValidCode reports whether the extent is replicated, or lies within the data shards of a valid code.
 func (e *Extent) hasValidCode() bool {
 	if e.Code.IsZero() {
-		return e.ShardSize == 0
+		return e.ShardSize == 0 && e.Generation == 0
 	}
 	return e.Code.Validate() == nil && e.ShardSize <= chain.MaxChunk && uint64(e.Offset)+uint64(e.Length) <= uint64(e.Code.K)*uint64(e.ShardSize)
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"catena/chain"
+	"catena/chain/coded"
 	"catena/chain/data"
 	"catena/chain/tablet"
 	"catena/chain/transport"
@@ -191,17 +192,10 @@ func (d *decoding) note(n shardNews) {
 		return
 	case isDamage(n.err):
 		d.damaged++
-	case chain.IsRefusal(n.err, chain.RefusedGone) && d.isComplete(n.number, n.err):
+	case coded.IsWitness(d.m, d.e, n.number, n.err):
 		d.gone++
 	}
 	d.last = n.err
-}
-
-// isComplete reports whether a position that has refused a read should have every shard of its group.
-func (d *decoding) isComplete(number int, err error) bool {
-	cfg := d.position(number)
-	refusal, ok := err.(*chain.Refusal)
-	return ok && refusal.Newest.Epoch == cfg.Epoch && !d.m.Pending[cfg.Chain]
 }
 
 func (d *decoding) decode() ([]byte, error) {
@@ -225,7 +219,7 @@ func (d *decoding) release() {
 // if more than M complete ones lack it.
 func (d *decoding) failure() error {
 	kind := chain.RefusedNotReady
-	if d.gone > int(d.e.Code.M) {
+	if coded.IsGone(d.e.Code, d.gone) {
 		kind = chain.RefusedGone
 	}
 	detail := fmt.Sprintf("only %d shards of chunk %s can be read, and the code %s needs %d: %v", d.have, d.e.Chunk, d.e.Code, d.e.Code.K, d.last)

@@ -76,7 +76,7 @@ func (c *Client) WriteCoded(ctx context.Context, code chain.Code, h data.Header,
 		return tablet.Extent{}, &chain.Refusal{Kind: chain.RefusedInvalid, Detail: err.Error()}
 	}
 	h.Size = uint32(len(shards[0]))
-	e := tablet.Extent{Chain: positions[0].Chain, Chunk: h.ID, Length: uint32(len(p)), Code: code, ShardSize: h.Size}
+	e := tablet.Extent{Chain: positions[0].Chain, Chunk: h.ID, Length: uint32(len(p)), Code: code, ShardSize: h.Size, Generation: positions[0].Shard.Generation}
 	err = eachPosition(ctx, positions, func(ctx context.Context, cfg chain.Config) error {
 		return c.writeShard(ctx, cfg, h, shards[cfg.Shard.Number], admit)
 	})
@@ -136,7 +136,7 @@ func (c *Client) cloneCoded(ctx context.Context, e tablet.Extent, h data.Header)
 	err := eachPosition(ctx, positions, func(ctx context.Context, cfg chain.Config) error {
 		return c.clone(ctx, cfg, tablet.Extent{Chain: cfg.Chain, Chunk: e.Chunk}, h)
 	})
-	e.Chunk = h.ID
+	e.Chunk, e.Generation = h.ID, positions[0].Shard.Generation
 	if err != nil {
 		c.Discard(ctx, []tablet.Extent{e})
 		return tablet.Extent{}, &chain.Refusal{Kind: chain.RefusedBelowMinAck, Chain: e.Chain, Detail: err.Error()}

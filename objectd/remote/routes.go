@@ -2,7 +2,6 @@ package remote
 
 import (
 	"errors"
-	"maps"
 
 	"catena/chain"
 )
@@ -39,7 +38,7 @@ func (r *Router) SetMap(m *chain.Map) {
 			return
 		}
 		for _, c := range old.Chains {
-			m = withConfig(m, c)
+			m = m.WithConfig(c)
 		}
 	}
 	nodes := make(map[chain.StoreID]chain.NodeID, len(m.Stores))
@@ -61,7 +60,7 @@ func (r *Router) learn(err error) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	old := r.routes.Load()
-	r.install(&routes{withConfig(old.cmap, refusal.Newest), old.nodes})
+	r.install(&routes{old.cmap.WithConfig(refusal.Newest), old.nodes})
 	return err
 }
 
@@ -72,17 +71,6 @@ func isNewer(c *chain.Config, m *chain.Map) bool {
 	}
 	old, ok := m.Config(c.Chain)
 	return ok && old.Epoch.Less(c.Epoch)
-}
-
-// withConfig returns a copy of m with the configuration c if that is newer, and otherwise m.
-func withConfig(m *chain.Map, c chain.Config) *chain.Map {
-	if !isNewer(&c, m) {
-		return m
-	}
-	next := *m
-	next.Chains = maps.Clone(m.Chains)
-	next.Chains[c.Chain] = c
-	return &next
 }
 
 // install replaces the routes, and ends the calls to replicas that have lost their role. The caller
