@@ -105,7 +105,7 @@ func (p *planner) canMove(c *Chain) bool {
 	cfg := &c.Config
 	_, known := p.obs.Sizes[cfg.Chain]
 	unstable := slices.ContainsFunc(cfg.Serving, func(r chain.ReplicaID) bool { return !p.obs.isStable(p.st, r.Store) })
-	if slices.ContainsFunc(p.st.Siblings(c), func(s *Chain) bool { return !s.Leaver.Store.IsZero() }) || c.IsRebuilding() {
+	if slices.ContainsFunc(p.st.Siblings(c), func(s *Chain) bool { return !s.Leaver.Store.IsZero() }) || c.isCoded() && c.Pending {
 		return false
 	}
 	return known && !unstable && c.Child == nil && len(cfg.Serving) == int(cfg.Factor) && len(cfg.Syncing) == 0 && len(cfg.Settled) == len(cfg.Serving)

@@ -84,7 +84,7 @@ func (p *planner) whyRebuild(c *Chain) string {
 		return "its shards are lost: " + p.whyDiverged(c, r)
 	case p.obs.IsReplaced(p.st.Store(r.Store)):
 		return p.whyDown(r.Store)
-	case p.completeSiblings(c) < int(c.Config.Shard.Code.K):
+	case p.completeSiblings(c) < int(c.Config.Shard.Code.K) && !p.st.isUnused(c):
 		return ""
 	case p.works(c, r):
 		return "its store failed"
@@ -92,6 +92,12 @@ func (p *planner) whyRebuild(c *Chain) string {
 		return ""
 	}
 	return p.whyDown(r.Store)
+}
+
+// isUnused reports whether a position's group has never taken a write, because one of its first members has yet to start. Its
+// positions wait for each other's lists, so they would never be complete without an absent one.
+func (st *State) isUnused(c *Chain) bool {
+	return slices.ContainsFunc(append(st.Siblings(c), c), func(s *Chain) bool { return s.Pending && !s.IsRebuilding() })
 }
 
 // completeSiblings returns the number of other positions that work and are not pending.

@@ -174,6 +174,10 @@ func (f *Findings) adoptChain(st *State, id chain.ChainID) *Chain {
 		Next: max(old.Next, st.firstID()), Served: old.Served, Suspect: old.Suspect, Unfilled: old.Unfilled,
 	}).clone()
 	c.Pending = f.newest.Pending[id] && !c.Started
+	if c.isCoded() {
+		c.Started = f.isComplete(&newest)
+		c.Pending = !c.Started
+	}
 	cfg := &c.Config
 	cfg.Epoch = chain.Epoch{Recovery: chain.RecoveryOf(st.Version), N: newest.Epoch.N + 1}
 	if c.Started || !newest.Prev.IsZero() { // otherwise its members must still be able to begin empty
@@ -197,6 +201,21 @@ func (f *Findings) adoptChain(st *State, id chain.ChainID) *Chain {
 		c.recordServed(&old.Config)
 	}
 	return c
+}
+
+// isComplete reports whether a position is known to have all shards. Otherwise it is pending until it has compared them. That its member
+// has run proves nothing after a rebuild. A position that lags behind its siblings may have been rebuilt on a store that did not answer.
+func (f *Findings) isComplete(c *chain.Config) bool {
+	isNewer := func(id chain.ChainID) bool { return f.configs[id].Shard.Generation > c.Shard.Generation }
+	inMap := f.newest.Chains[c.Chain]
+	switch {
+	case slices.ContainsFunc(c.Siblings(), isNewer):
+		return false
+	case f.newest.Started[c.Chain] && (inMap.Shard.Generation == c.Shard.Generation || inMap.Member(c.Head())):
+		return true
+	}
+	wasNeverRebuilt := c.Shard.Generation == 0 || c.Head().Incarnation == 1
+	return wasNeverRebuilt && f.hasRun(c.Chain)
 }
 
 // adoptFormer returns the record of a replica that is not a member. The reason it left is unknown, so its rows are void unless it

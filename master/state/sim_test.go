@@ -50,6 +50,8 @@ type sim struct {
 	seemsLike int64
 	// dataChains is Limits.DataChains.
 	dataChains int
+	// compared has the members of pending positions that have decoded their shards.
+	compared map[holding]bool
 }
 
 type holding struct {
@@ -144,12 +146,17 @@ func (s *sim) propose(p Proposal) error {
 
 func noneStopped(chain.ChainID, chain.ReplicaID) bool { return false }
 
-// confirm returns a Confirm according to which all members have installed the newest epoch.
+// confirm returns a Confirm according to which all members have installed the newest epoch, unless they have yet to decode their shards.
 func (s *sim) confirm() Confirm {
 	return Confirm{
-		Installed: func(id chain.ChainID, _ chain.ReplicaID) chain.Epoch { return s.st.Chain(id).Config.Epoch },
-		Down:      func(id chain.StoreID) bool { return !s.up(id) },
-		Stopped:   noneStopped,
+		Installed: func(id chain.ChainID, r chain.ReplicaID) chain.Epoch {
+			if c := s.st.Chain(id); c.isCoded() && c.Pending && !s.compared[holding{id, r}] {
+				return chain.Epoch{}
+			}
+			return s.cfg(id).Epoch
+		},
+		Down:    func(id chain.StoreID) bool { return !s.up(id) },
+		Stopped: noneStopped,
 	}
 }
 
@@ -174,7 +181,7 @@ func (s *sim) allUp(c *chain.Config) bool {
 func (s *sim) work() {
 	for _, c := range s.st.Chains {
 		cfg := &c.Config
-		if !cfg.Writable() || !s.allUp(cfg) {
+		if !cfg.Writable() || !s.allUp(cfg) || c.isCoded() && c.Pending {
 			continue
 		}
 		p := s.path[cfg.Chain]
@@ -190,6 +197,30 @@ func (s *sim) work() {
 			s.has[holding{cfg.Chain, p.replica}] = s.acked[cfg.Chain]
 		}
 	}
+}
+
+// canDecode reports whether a pending position can get all its shards now.
+func (s *sim) canDecode(c *Chain) bool {
+	up := slices.DeleteFunc(s.st.Siblings(c), func(o *Chain) bool { return !s.allUp(&o.Config) })
+	complete := slices.DeleteFunc(slices.Clone(up), func(o *Chain) bool { return o.Pending })
+	code := c.Config.Shard.Code
+	return s.allUp(&c.Config) && (len(complete) >= int(code.K) || len(up) == code.Width()-1 && s.acked[c.Config.Chain] == 0)
+}
+
+// decode completes the pending positions that can be decoded, and returns their number.
+func (s *sim) decode() (n int) {
+	s.compared = map[holding]bool{}
+	for _, c := range s.st.chainsWhere(func(c *Chain) bool { return c.isCoded() && c.Pending && s.canDecode(c) }) {
+		for _, r := range c.Config.Serving {
+			k := holding{c.Config.Chain, r}
+			s.has[k], s.compared[k] = s.acked[k.chain], true
+		}
+		n++
+	}
+	if n > 0 {
+		s.applyAll(Started(s.st, s.confirm()))
+	}
+	return n
 }
 
 // reports returns the reports that the replicas would send now. Joiners have been filled.
@@ -311,12 +342,12 @@ func (s *sim) checkRecoverable(before *Chain, cmd Command) {
 }
 
 // check verifies the main guarantee: all members of the recoverable set, and all settled members,
-// have every acknowledged write.
+// have every acknowledged write. A pending position is exempt.
 func (s *sim) check() {
 	for _, c := range s.st.Chains {
 		cfg := &c.Config
 		for _, r := range slices.Concat(cfg.Recoverable, cfg.Settled) {
-			if s.has[holding{cfg.Chain, r}] < s.acked[cfg.Chain] {
+			if s.has[holding{cfg.Chain, r}] < s.acked[cfg.Chain] && !(c.isCoded() && c.Pending) {
 				require.Fail(s.t, "acknowledged writes are lost", "chain %d: %s\n%s", cfg.Chain, r, dump(s.st))
 			}
 		}
@@ -330,7 +361,7 @@ func (s *sim) settleDown() {
 			require.Fail(s.t, "the planner does not finish", dump(s.st))
 		}
 		s.now = s.now.Add(1000 * chain.Second)
-		n := s.round(append(s.reports(), s.repairs()...), 1<<20)
+		n := s.round(append(s.reports(), s.repairs()...), 1<<20) + s.decode()
 		s.work()
 		if n == 0 {
 			return
@@ -362,6 +393,9 @@ func TestPlannerKeepsEveryInvariantAndConverges(t *testing.T) {
 		factor := rapid.IntRange(1, min(3, stores)).Draw(t, "factor")
 		s := newSim(t, stores, uint8(factor))
 		s.st.Feature, s.dataChains = rapid.SampledFrom([]uint32{FeatureServed, FeatureGrowth, FeatureGrowth}).Draw(t, "feature"), 2
+		if stores >= 3 && stores <= 4 && factor >= 2 && rapid.Bool().Draw(t, "coded") { // more stores get many groups, and take too long
+			s.enable(chain.Code{K: 2, M: 1})
+		}
 		s.lose = func(most int) int { return rapid.IntRange(0, most).Draw(t, "cut") }
 		pick := func() chain.StoreID {
 			return rapid.SampledFrom(s.st.Stores).Draw(t, "store").ID
@@ -438,7 +472,7 @@ func TestPlannerKeepsEveryInvariantAndConverges(t *testing.T) {
 			},
 			"diverge": func(t *rapid.T) {
 				c := rapid.SampledFrom(s.st.Chains).Draw(t, "chain")
-				if len(c.Config.Settled) < 2 {
+				if len(c.Config.Settled) < 2 && !c.isCoded() {
 					t.Skip("the last one")
 				}
 				r := rapid.SampledFrom(c.Config.Serving).Draw(t, "replica")
@@ -469,6 +503,7 @@ func TestPlannerKeepsEveryInvariantAndConverges(t *testing.T) {
 			},
 			"remove": func(t *rapid.T) { s.applyAll(s.removals()) },
 			"report": func(t *rapid.T) { reports = append(reports, s.reports()...) },
+			"decode": func(t *rapid.T) { s.decode() },
 			"work":   func(t *rapid.T) { s.work() },
 			"time": func(t *rapid.T) {
 				s.now = s.now.Add(int64(rapid.SampledFrom([]int{1, 30, 700, 4000}).Draw(t, "seconds")) * chain.Second)
@@ -490,10 +525,14 @@ func TestPlannerKeepsEveryInvariantAndConverges(t *testing.T) {
 		s.settleDown()
 		for _, c := range s.st.Chains {
 			cfg := &c.Config
-			if s.lostForGood(c) {
+			if c.isCoded() && s.gone[cfg.Head().Store] {
+				isFree := func(x *Store) bool { return s.up(x.ID) && x.State == chain.StoreLive && !s.st.hasSiblingOn(c, x.ID) }
+				require.False(t, slices.ContainsFunc(s.st.Stores, isFree), "position %d is not rebuilt\n%s", cfg.Chain, dump(s.st))
+			}
+			if s.lostForGood(c) || c.isCoded() && c.Pending && !s.canDecode(c) {
 				continue
 			}
-			require.Len(t, cfg.Serving, min(s.live(), int(s.st.Factor)), "chain %d\n%s", cfg.Chain, dump(s.st))
+			require.Len(t, cfg.Serving, min(s.live(), int(s.st.FactorOf(cfg.Kind))), "chain %d\n%s", cfg.Chain, dump(s.st))
 			require.Equal(t, cfg.Serving, cfg.Settled)
 			require.Empty(t, cfg.Syncing)
 			for _, r := range cfg.Serving {

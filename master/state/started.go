@@ -16,15 +16,23 @@ const FeatureStarted = 5
 // MarkStarted records that all members of these chains have run. It starts no new epoch.
 type MarkStarted struct {
 	Chains []chain.ChainID `json:"chains"`
+	// Epochs has the epoch that each position among them has reported. A position is skipped in another epoch, because it may have been
+	// rebuilt since. Epochs needs chain.FeatureCoding.
+	Epochs map[chain.ChainID]chain.Epoch `json:"epochs,omitempty"`
 }
 
-// Started returns the command that marks the chains whose members have all persisted an epoch; nil if there is none.
+// Started returns the command that marks the chains whose members have all persisted an epoch; nil if there is none. A position
+// must report its newest epoch: only the head compares its shards, and it may not have been the head in an earlier one.
 func Started(st *State, by Confirm) []Command {
 	var mark MarkStarted
 	for _, c := range st.Chains {
 		hasNotRun := func(r chain.ReplicaID) bool { return by.Installed(c.Config.Chain, r).IsZero() }
-		if !c.Started && !slices.ContainsFunc(c.Config.Serving, hasNotRun) {
-			mark.Chains = append(mark.Chains, c.Config.Chain)
+		if c.Started || slices.ContainsFunc(c.Config.Serving, hasNotRun) || c.isCoded() && !by.confirms(c) {
+			continue
+		}
+		mark.Chains = append(mark.Chains, c.Config.Chain)
+		if c.isCoded() {
+			put(&mark.Epochs, c.Config.Chain, c.Config.Epoch)
 		}
 	}
 	if st.Feature < FeatureStarted || len(mark.Chains) == 0 {
@@ -44,6 +52,9 @@ func (st *State) markStarted(c *MarkStarted) error {
 	}
 	for _, id := range c.Chains {
 		next := st.Chain(id).clone()
+		if e, ok := c.Epochs[id]; ok && e != next.Config.Epoch {
+			continue
+		}
 		next.Started, next.Pending = true, false
 		st.Chains[st.chainIndex(id)] = next
 	}
