@@ -87,7 +87,7 @@ func (p *planner) isBeingRepaired(c *Chain) bool {
 	case !c.Leaver.Store.IsZero() || p.obs.hasMemberDown(p.st, c):
 		return false
 	case c.IsRebuilding():
-		return p.completeSiblings(c) >= int(cfg.Shard.Code.K)
+		return p.completeSiblings(c) >= int(cfg.Shard.Code.K) && !p.obs.Stores[cfg.Head().Store].Full
 	case len(cfg.Serving) > int(cfg.Factor):
 		return !p.keepsSurplus(c)
 	}

@@ -27,7 +27,7 @@ func (s *sim) replace(store int) {
 
 func (s *sim) awaitReplacement() { s.now = s.now.Add(DefaultLimits().ReplaceAfter) }
 
-// rebuildInPlace gives a position of the first group an empty member on the same store.
+// rebuildInPlace rebuilds a position of the first group on the same store.
 func (s *sim) rebuildInPlace(position int) {
 	c := s.positions()[position]
 	require.NoError(s.t, s.change(c, ChangeRebuild, chain.ReplicaID{Store: c.Config.Head().Store, Incarnation: c.Next}))
@@ -160,6 +160,15 @@ func TestAReportOfAnEarlierEpochDoesNotCompleteAPosition(t *testing.T) {
 	by := s.confirm()
 	by.Installed = func(id chain.ChainID, _ chain.ReplicaID) chain.Epoch { return s.cfg(id).Prev }
 	require.Empty(t, Started(s.st, by))
+}
+
+// All moves waited for the rebuild, also those that would have made room for it.
+func TestMovesDoNotWaitForARebuildOnAFullStore(t *testing.T) {
+	s := withGroups(t, code21, 4)
+	s.rebuildInPlace(0)
+	require.Equal(t, s.positions()[0], plan(s.st, s.observed(nil)).movesWaitFor)
+	s.set(s.storeOf(0), Health{Alive: true, Full: true})
+	require.Nil(t, plan(s.st, s.observed(nil)).movesWaitFor)
 }
 
 func TestTheForecastHasRebuilds(t *testing.T) {

@@ -199,12 +199,16 @@ func (s *sim) work() {
 	}
 }
 
-// canDecode reports whether a pending position can get all its shards now.
+// hasKSiblings reports whether K other positions of a group are complete and up.
+func (s *sim) hasKSiblings(c *Chain) bool {
+	complete := slices.DeleteFunc(s.st.Siblings(c), func(o *Chain) bool { return o.Pending || !s.allUp(&o.Config) })
+	return len(complete) >= int(c.Config.Shard.Code.K)
+}
+
+// canDecode reports whether a pending position can get all its shards now. An empty one needs only the lists of all siblings.
 func (s *sim) canDecode(c *Chain) bool {
-	up := slices.DeleteFunc(s.st.Siblings(c), func(o *Chain) bool { return !s.allUp(&o.Config) })
-	complete := slices.DeleteFunc(slices.Clone(up), func(o *Chain) bool { return o.Pending })
-	code := c.Config.Shard.Code
-	return s.allUp(&c.Config) && (len(complete) >= int(code.K) || len(up) == code.Width()-1 && s.acked[c.Config.Chain] == 0)
+	areAllUp := !slices.ContainsFunc(s.st.Siblings(c), func(o *Chain) bool { return !s.allUp(&o.Config) })
+	return s.allUp(&c.Config) && (s.hasKSiblings(c) || areAllUp && s.acked[c.Config.Chain] == 0)
 }
 
 // decode completes the pending positions that can be decoded, and returns their number.
@@ -525,7 +529,7 @@ func TestPlannerKeepsEveryInvariantAndConverges(t *testing.T) {
 		s.settleDown()
 		for _, c := range s.st.Chains {
 			cfg := &c.Config
-			if c.isCoded() && s.gone[cfg.Head().Store] {
+			if c.isCoded() && s.gone[cfg.Head().Store] && s.hasKSiblings(c) {
 				isFree := func(x *Store) bool { return s.up(x.ID) && x.State == chain.StoreLive && !s.st.hasSiblingOn(c, x.ID) }
 				require.False(t, slices.ContainsFunc(s.st.Stores, isFree), "position %d is not rebuilt\n%s", cfg.Chain, dump(s.st))
 			}
