@@ -17,7 +17,7 @@ var code = chain.DefaultCode
 // coded marks extents as coded, and returns them.
 func coded(es []Extent) []Extent {
 	for i := range es {
-		es[i].Code, es[i].ShardSize = code, code.ShardSize(int(es[i].Length))
+		es[i].Code, es[i].ShardSize, es[i].Generation = code, code.ShardSize(int(es[i].Length)), 7
 	}
 	return es
 }

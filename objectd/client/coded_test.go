@@ -3,6 +3,7 @@ package client
 import (
 	"bytes"
 	"context"
+	"maps"
 	"math/rand/v2"
 	"sync"
 	"testing"
@@ -162,6 +163,27 @@ func TestOnlyCompletePositionsProveThatAChunkIsGone(t *testing.T) {
 		_, err := c.Read(t.Context(), e, make([]byte, 1), 0)
 		require.True(t, chain.IsRefusal(err, chain.RefusedGone), err)
 		g.m.Pending = map[chain.ChainID]bool{firstPosition: true}
+		_, err = c.Read(t.Context(), e, make([]byte, 1), 0)
+		require.ErrorContains(t, err, "only 3 shards")
+		require.False(t, chain.IsRefusal(err, chain.RefusedGone))
+	})
+}
+
+// A reader with an old map asked members that were replaced before the chunk was written.
+func TestMembersOfAnEarlierGenerationDoNotProveThatAChunkIsGone(t *testing.T) {
+	withCodedChunk(t, func(t *testing.T, g *groupNode, c *Client, _ tablet.Extent, content []byte) {
+		old := maps.Clone(g.m.Chains)
+		for i := range g.shards {
+			cfg := old[firstPosition+chain.ChainID(i)]
+			cfg.Shard.Generation++
+			g.m.Chains[cfg.Chain] = cfg
+		}
+		e, err := c.WriteCoded(t.Context(), chain.DefaultCode, data.Header{ID: chain.ChunkID{Ordinal: 2}}, content, admitAll)
+		require.NoError(t, err)
+		g.m.Chains = old
+		for _, shards := range g.shards[:3] {
+			clear(shards)
+		}
 		_, err = c.Read(t.Context(), e, make([]byte, 1), 0)
 		require.ErrorContains(t, err, "only 3 shards")
 		require.False(t, chain.IsRefusal(err, chain.RefusedGone))
