@@ -173,7 +173,7 @@ func (p *dataPut) giveUp() {
 
 func (p *dataPut) seal() {
 	s := p.client.sim
-	sums := dataSums(p.bytes)
+	sums := Sums(p.bytes)
 	content := p.bytes
 	if s.w.Chance(0.02) {
 		// A caller with wrong checksums must never get a success.

@@ -1,6 +1,8 @@
 package chaintest
 
 import (
+	"fmt"
+
 	"catena/chain"
 	"catena/chain/data"
 )
@@ -11,7 +13,7 @@ type dataNode struct {
 	n     int
 	id    chain.ReplicaID
 	clock *Clock
-	store *dataStore
+	store *ChunkStore
 	r     *data.Replica
 	// gen grows with every start and crash. Callbacks of earlier starts are ignored.
 	gen int
@@ -30,6 +32,14 @@ func newDataNode(s *dataSim, n int) *dataNode {
 	node.store = newDataStore(node)
 	node.start()
 	return node
+}
+
+func newDataStore(n *dataNode) *ChunkStore {
+	return NewChunkStore(n.sim.w, fmt.Sprint("node ", n.n), n.sim.opt.Disk, ChunkHooks{
+		After:   n.after,
+		Sealed:  func(c data.Chunk, b []byte) { n.sim.onSealed(n, dataSealed{c, b}) },
+		Dropped: func(id chain.ChunkID) { n.sim.onDropped(n, id) },
+	})
 }
 
 // start starts the process from what is on disk.
@@ -62,7 +72,7 @@ func (n *dataNode) crash() {
 	n.up = false
 	n.downAt = n.sim.w.Now()
 	n.gen++
-	n.store.crash()
+	n.store.Crash()
 	n.sim.w.Trace.Logf("%s node %d crashes", n.sim.w.Now(), n.n)
 }
 
@@ -112,29 +122,7 @@ func (n *dataNode) step(ev data.Event) {
 
 // do carries out an effect.
 func (n *dataNode) do(effect data.Effect) {
-	s := n.store
 	switch e := effect.(type) {
-	case data.PersistState:
-		state := e.State
-		s.append(dataRecord{token: e.Token, state: &state})
-	case data.Reserve:
-		n.soon(s.reserve(e))
-	case data.WriteFrame:
-		s.write(e)
-	case data.PersistSeal:
-		s.seal(e)
-	case data.Release:
-		delete(s.open, e.Chunk)
-	case data.MakeClone:
-		s.clone(e)
-	case data.PersistRemove:
-		s.append(dataRecord{token: e.Token, removed: e.Chunks})
-	case data.Quarantine:
-		s.append(dataRecord{token: e.Token, quarantined: e.Chunks})
-	case data.List:
-		n.after(n.sim.w.Between(0, chain.Millisecond), s.list(e))
-	case data.ReadChunk:
-		n.after(n.sim.w.Between(0, 2*chain.Millisecond), s.read(e))
 	case data.AskTurn:
 		n.after(chain.Millisecond/2, data.Turn{ID: e.ID, Bytes: e.Bytes/2 + 64})
 	case data.Send:
@@ -145,6 +133,8 @@ func (n *dataNode) do(effect data.Effect) {
 		n.sim.report(n, e.Report)
 	case data.Stop:
 		n.sim.w.Fail("node %d stops: %s", n.n, e.Reason)
+	default:
+		n.store.Do(effect)
 	}
 }
 

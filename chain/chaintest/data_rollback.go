@@ -25,7 +25,7 @@ func (s *dataSim) rollBack(n *dataNode) {
 	epoch := n.store.state.Config.Epoch
 	n.crash()
 	n.store.disk.Rollback(keep)
-	n.store.crash()
+	n.store.Crash()
 	n.rolledBack, n.rolledEpoch = true, epoch
 	s.res.Rollbacks++
 	s.w.Trace.Logf("%s node %d is rolled back to %d of %d records", s.w.Now(), n.n, keep, len(recs))

@@ -24,10 +24,21 @@ type dataSealed struct {
 	bytes []byte
 }
 
-// dataStore is a simulated store. Its disk survives a crash; the space of open chunks does not.
-type dataStore struct {
-	node *dataNode
-	disk *Disk[dataRecord]
+// ChunkHooks connects a ChunkStore to its process.
+type ChunkHooks struct {
+	// After delivers an event to the replica after a delay, unless the process crashes first.
+	After func(d int64, ev data.Event)
+	// Sealed is called when a chunk has become readable, and Dropped when it no longer is.
+	Sealed  func(data.Chunk, []byte)
+	Dropped func(chain.ChunkID)
+}
+
+// ChunkStore is the simulated store of a data.Replica. Its disk survives a crash; the space of open chunks does not.
+type ChunkStore struct {
+	w     *World
+	name  string
+	hooks ChunkHooks
+	disk  *Disk[dataRecord]
 	// state, sealed and quarantined are derived from the durable records.
 	state       *data.State
 	sealed      map[chain.ChunkID]dataSealed
@@ -47,15 +58,49 @@ type dataOpen struct {
 	bytes []byte
 }
 
-func newDataStore(n *dataNode) *dataStore {
-	s := &dataStore{node: n, sealed: map[chain.ChunkID]dataSealed{}, quarantined: map[chain.ChunkID]dataSealed{}}
-	s.disk = NewDisk[dataRecord](n.sim.w, n.sim.opt.Disk, s.durable)
+// NewChunkStore returns an empty store. The name appears in violations.
+func NewChunkStore(w *World, name string, opt DiskOptions, hooks ChunkHooks) *ChunkStore {
+	s := &ChunkStore{w: w, name: name, hooks: hooks, sealed: map[chain.ChunkID]dataSealed{}, quarantined: map[chain.ChunkID]dataSealed{}}
+	s.disk = NewDisk[dataRecord](w, opt, s.durable)
 	s.boot()
 	return s
 }
 
+// State returns the replica's durable state, or nil.
+func (s *ChunkStore) State() *data.State { return s.state }
+
+// Bytes returns the content of a durable chunk, or nil.
+func (s *ChunkStore) Bytes(id chain.ChunkID) []byte { return s.sealed[id].bytes }
+
+// Do carries out an effect on the store. It ignores the others.
+func (s *ChunkStore) Do(effect data.Effect) {
+	switch e := effect.(type) {
+	case data.PersistState:
+		state := e.State
+		s.append(dataRecord{token: e.Token, state: &state})
+	case data.Reserve:
+		s.hooks.After(0, s.reserve(e))
+	case data.WriteFrame:
+		s.write(e)
+	case data.PersistSeal:
+		s.seal(e)
+	case data.Release:
+		delete(s.open, e.Chunk)
+	case data.MakeClone:
+		s.clone(e)
+	case data.PersistRemove:
+		s.append(dataRecord{token: e.Token, removed: e.Chunks})
+	case data.Quarantine:
+		s.append(dataRecord{token: e.Token, quarantined: e.Chunks})
+	case data.List:
+		s.hooks.After(s.w.Between(0, chain.Millisecond), s.List(e))
+	case data.ReadChunk:
+		s.hooks.After(s.w.Between(0, 2*chain.Millisecond), s.read(e))
+	}
+}
+
 // boot resets the state that only a running process has.
-func (s *dataStore) boot() {
+func (s *ChunkStore) boot() {
 	s.open = map[chain.ChunkID]*dataOpen{}
 	s.going, s.coming = map[chain.ChunkID]int{}, map[chain.ChunkID]int{}
 	s.token = 0
@@ -63,7 +108,8 @@ func (s *dataStore) boot() {
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-func dataSums(b []byte) data.Sums {
+// Sums returns the checksums of a chunk.
+func Sums(b []byte) data.Sums {
 	var sums data.Sums
 	for block := range slices.Chunk(b, data.BlockSize) {
 		sums = append(sums, crc32.Checksum(block, castagnoli))
@@ -72,25 +118,25 @@ func dataSums(b []byte) data.Sums {
 }
 
 // durable applies the records that have just reached the disk.
-func (s *dataStore) durable(from, to int) {
+func (s *ChunkStore) durable(from, to int) {
 	for i := from; i < to; i++ {
 		rec := s.disk.Records()[i]
 		if c := rec.seal; c != nil {
 			if _, twice := s.sealed[c.info.Header.ID]; twice {
-				s.node.sim.w.Fail("chunk %s is sealed twice on node %d", c.info.Header.ID, s.node.n)
+				s.w.Fail("chunk %s is sealed twice on %s", c.info.Header.ID, s.name)
 			}
 		}
 		s.apply(rec)
 		for _, id := range slices.Concat(rec.removed, rec.quarantined) {
-			s.node.sim.onDropped(s.node, id)
+			s.hooks.Dropped(id)
 		}
 		if c := rec.seal; c != nil {
-			s.node.sim.onSealed(s.node, *c)
+			s.hooks.Sealed(c.info, c.bytes)
 		}
 	}
 }
 
-func (s *dataStore) apply(rec dataRecord) {
+func (s *ChunkStore) apply(rec dataRecord) {
 	if rec.state != nil {
 		s.state = rec.state
 	}
@@ -104,7 +150,7 @@ func (s *dataStore) apply(rec dataRecord) {
 	}
 }
 
-func (s *dataStore) quarantine(ids []chain.ChunkID) {
+func (s *ChunkStore) quarantine(ids []chain.ChunkID) {
 	for _, id := range ids {
 		if c, ok := s.sealed[id]; ok {
 			s.quarantined[id] = c
@@ -114,12 +160,11 @@ func (s *dataStore) quarantine(ids []chain.ChunkID) {
 }
 
 // append queues a record. The replica is notified once the record is durable.
-func (s *dataStore) append(rec dataRecord) {
+func (s *ChunkStore) append(rec dataRecord) {
 	if rec.token != s.token+1 {
-		s.node.sim.w.Fail("token %d follows %d", rec.token, s.token)
+		s.w.Fail("token %d follows %d", rec.token, s.token)
 	}
 	s.token = rec.token
-	gen := s.node.gen
 	for _, id := range rec.removed {
 		s.going[id]++
 	}
@@ -127,20 +172,17 @@ func (s *dataStore) append(rec dataRecord) {
 		s.coming[rec.seal.info.Header.ID]++
 	}
 	s.disk.Append(rec, func() {
-		if gen != s.node.gen {
-			return
-		}
 		for _, id := range rec.removed {
 			s.going[id]--
 		}
 		if rec.seal != nil {
 			s.coming[rec.seal.info.Header.ID]--
 		}
-		s.node.soon(data.Durable{Token: rec.token})
+		s.hooks.After(0, data.Durable{Token: rec.token})
 	})
 }
 
-func (s *dataStore) reserve(e data.Reserve) data.Reserved {
+func (s *ChunkStore) reserve(e data.Reserve) data.Reserved {
 	id := e.Header.ID
 	ev := data.Reserved{Chunk: id}
 	held, sealed := s.sealed[id]
@@ -157,22 +199,22 @@ func (s *dataStore) reserve(e data.Reserve) data.Reserved {
 	return ev
 }
 
-func (s *dataStore) write(e data.WriteFrame) {
+func (s *ChunkStore) write(e data.WriteFrame) {
 	o := s.open[e.Chunk]
 	if o == nil || len(o.bytes) != int(e.Offset) || len(o.bytes)+len(e.Bytes) > int(o.hdr.Size) {
-		s.node.sim.w.Fail("node %d: frame of %s at unexpected offset %d", s.node.n, e.Chunk, e.Offset)
+		s.w.Fail("%s: frame of %s at unexpected offset %d", s.name, e.Chunk, e.Offset)
 		return
 	}
 	o.bytes = append(o.bytes, e.Bytes...)
 	if len(o.bytes) == int(o.hdr.Size) {
-		s.node.soon(data.Computed{Chunk: e.Chunk, Sums: dataSums(o.bytes)})
+		s.hooks.After(0, data.Computed{Chunk: e.Chunk, Sums: Sums(o.bytes)})
 	}
 }
 
-func (s *dataStore) seal(e data.PersistSeal) {
+func (s *ChunkStore) seal(e data.PersistSeal) {
 	o := s.open[e.Header.ID]
-	if o == nil || o.hdr != e.Header || len(o.bytes) != int(e.Header.Size) || !slices.Equal(dataSums(o.bytes), e.Sums) {
-		s.node.sim.w.Fail("node %d seals %s, but its bytes were not written", s.node.n, e.Header.ID)
+	if o == nil || o.hdr != e.Header || len(o.bytes) != int(e.Header.Size) || !slices.Equal(Sums(o.bytes), e.Sums) {
+		s.w.Fail("%s seals %s, but its bytes were not written", s.name, e.Header.ID)
 		return
 	}
 	delete(s.open, e.Header.ID)
@@ -182,7 +224,7 @@ func (s *dataStore) seal(e data.PersistSeal) {
 }
 
 // clone usually responds before the record is durable, but sometimes afterwards.
-func (s *dataStore) clone(e data.MakeClone) {
+func (s *ChunkStore) clone(e data.MakeClone) {
 	old, ok := s.sealed[e.Old]
 	ev := data.Cloned{Token: e.Token}
 	_, exists := s.sealed[e.Header.ID]
@@ -192,21 +234,22 @@ func (s *dataStore) clone(e data.MakeClone) {
 	case exists || s.coming[e.Header.ID] > 0 || s.open[e.Header.ID] != nil || int(e.Offset+e.Header.Size) > len(old.bytes):
 		ev.Err = &chain.Refusal{Kind: chain.RefusedInvalid}
 	}
-	if s.node.sim.w.Chance(0.1) {
-		s.node.after(s.node.sim.w.Between(0, 5*chain.Millisecond), ev)
+	if s.w.Chance(0.1) {
+		s.hooks.After(s.w.Between(0, 5*chain.Millisecond), ev)
 	} else {
-		s.node.soon(ev)
+		s.hooks.After(0, ev)
 	}
 	if ev.Err != nil {
 		s.token = e.Token
 		return
 	}
 	b := bytes.Clone(old.bytes[e.Offset : e.Offset+e.Header.Size])
-	info := data.Chunk{Header: e.Header, Sums: dataSums(b), Content: old.info.Content, Offset: old.info.Offset + e.Offset}
+	info := data.Chunk{Header: e.Header, Sums: Sums(b), Content: old.info.Content, Offset: old.info.Offset + e.Offset}
 	s.append(dataRecord{token: e.Token, seal: &dataSealed{info, b}})
 }
 
-func (s *dataStore) list(e data.List) data.Listed {
+// List returns a page of the durable chunks.
+func (s *ChunkStore) List(e data.List) data.Listed {
 	var all []data.Chunk
 	for id, c := range s.sealed {
 		if id.Compare(e.After) > 0 {
@@ -217,7 +260,7 @@ func (s *dataStore) list(e data.List) data.Listed {
 	return data.Listed{ID: e.ID, Chunks: all[:min(len(all), e.Max)], More: len(all) > e.Max}
 }
 
-func (s *dataStore) read(e data.ReadChunk) data.ChunkRead {
+func (s *ChunkStore) read(e data.ReadChunk) data.ChunkRead {
 	c, ok := s.sealed[e.Chunk]
 	if !ok {
 		return data.ChunkRead{ID: e.ID, Err: &chain.Refusal{Kind: chain.RefusedGone}}
@@ -232,8 +275,8 @@ func (s *dataStore) read(e data.ReadChunk) data.ChunkRead {
 	return data.ChunkRead{ID: e.ID, Chunk: c.info, Offset: from, Bytes: c.bytes[from:until]}
 }
 
-// crash keeps what is on disk and reads it again.
-func (s *dataStore) crash() {
+// Crash keeps what is on disk and reads it again.
+func (s *ChunkStore) Crash() {
 	s.disk.Crash()
 	s.boot()
 	s.sealed, s.quarantined = map[chain.ChunkID]dataSealed{}, map[chain.ChunkID]dataSealed{}

@@ -13,6 +13,11 @@
 //	go run ./cmd/sim -kind explore -states 10000000 -minutes 60 -record
 //	go run ./cmd/sim -kind explore -scope ab-join
 //
+// The kinds coded and explore-coded do the same for a coding group under the real planner. Its scopes are small, so none is skipped.
+//
+//	go run ./cmd/sim -kind coded -minutes 20 -record
+//	go run ./cmd/sim -kind explore-coded -record
+//
 // With -kind store, it compares one store with its model, in random sequences of operations, scrubs and
 // power cuts. A seed does not determine how goroutines interleave, so a failure may need many repetitions.
 //

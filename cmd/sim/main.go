@@ -11,6 +11,7 @@ import (
 
 	"catena/chain/chaintest"
 	"catena/cmd/internal/campaign"
+	"catena/cmd/internal/codedsim"
 	"catena/cmd/internal/harness"
 )
 
@@ -50,6 +51,10 @@ var kinds = map[string]simulation{
 		r := chaintest.RunData(seed, chaintest.DataOptions{TraceLines: lines})
 		return fmt.Sprintf("seed %d: %v", seed, r.Err), r.Trace, r.Err
 	}},
+	"coded": {"sim-coded", codedSources, func(seed uint64, lines int) (string, string, error) {
+		r := codedsim.Run(seed, codedsim.Options{TraceLines: lines})
+		return r.String(), r.Trace, r.Err
+	}},
 }
 
 func indexSimulation(name string, splits bool) simulation {
@@ -66,7 +71,7 @@ func run(args []string, out, errOut io.Writer) int {
 	var o options
 	fs := flag.NewFlagSet("sim", flag.ContinueOnError)
 	fs.SetOutput(errOut)
-	fs.StringVar(&o.kind, "kind", "index", "chains to simulate: index, split or data; explore, for all states of small index chains; "+
+	fs.StringVar(&o.kind, "kind", "index", "chains to simulate: index, split, data or coded; explore or explore-coded, for all states of small index chains or coding groups; "+
 		"store, for one store with crashes; cluster, for several hosts; or bugs, for the seeded bugs of a cluster")
 	fs.Uint64Var(&o.seed, "seed", 0, "run only this seed")
 	fs.Uint64Var(&o.seeds, "seeds", 0, "number of seeds (0: until -minutes are over)")
@@ -74,8 +79,8 @@ func run(args []string, out, errOut io.Writer) int {
 	fs.IntVar(&o.workers, "workers", 2, "number of concurrent simulations")
 	fs.BoolVar(&o.record, "record", false, "append a line to "+campaign.File)
 	fs.BoolVar(&o.trace, "trace", false, "with -seed: print the trace")
-	fs.StringVar(&o.scope, "scope", "", "with -kind explore: only this scope")
-	fs.IntVar(&o.states, "states", 10_000_000, "with -kind explore: maximum number of states of a scope")
+	fs.StringVar(&o.scope, "scope", "", "with -kind explore or explore-coded: only this scope")
+	fs.IntVar(&o.states, "states", 10_000_000, "with -kind explore or explore-coded: maximum number of states of a scope")
 	fs.StringVar(&o.bug, "bug", "", "with -kind bugs: only these bugs, separated by commas")
 	if err := fs.Parse(args); err != nil {
 		return 2
@@ -84,6 +89,8 @@ func run(args []string, out, errOut io.Writer) int {
 	case o.workers < 1 || o.minutes <= 0 || o.states <= 0:
 	case o.kind == "explore":
 		return exitCode(explore(o, out), errOut)
+	case o.kind == "explore-coded":
+		return exitCode(exploreCoded(o, out), errOut)
 	case o.kind == "store":
 		return exitCode(simulateStore(o, out), errOut)
 	case o.kind == "cluster":
@@ -93,7 +100,7 @@ func run(args []string, out, errOut io.Writer) int {
 	case ok:
 		return exitCode(simulate(k, o, out), errOut)
 	}
-	fmt.Fprintln(errOut, "sim: -kind must be index, split, data, explore, store, cluster or bugs; -workers, -minutes and -states must be positive")
+	fmt.Fprintln(errOut, "sim: -kind must be index, split, data, coded, explore, explore-coded, store, cluster or bugs; -workers, -minutes and -states must be positive")
 	return 2
 }
 

@@ -8,7 +8,7 @@ import (
 )
 
 func TestTraceOfOneSeed(t *testing.T) {
-	for kind, text := range map[string]string{"index": "epoch 0.1", "data": "epoch 0.1 serving"} {
+	for kind, text := range map[string]string{"index": "epoch 0.1", "data": "epoch 0.1 serving", "coded": "the faults end"} {
 		t.Run(kind, func(t *testing.T) {
 			var out, errOut bytes.Buffer
 			require.Zero(t, run([]string{"-kind", kind, "-seed", "1", "-trace"}, &out, &errOut), errOut.String())
