@@ -171,6 +171,13 @@ func TestMovesDoNotWaitForARebuildOnAFullStore(t *testing.T) {
 	require.Nil(t, plan(s.st, s.observed(nil)).movesWaitFor)
 }
 
+func TestADrainDoesNotWaitForARebuild(t *testing.T) {
+	s := withGroups(t, chain.DefaultCode, 8)
+	s.rebuildInPlace(0)
+	require.NoError(t, s.propose(intent(chain.IntentDrain, s.storeOf(1))))
+	require.Positive(t, s.round(s.reports(), 1<<20))
+}
+
 func TestTheForecastHasRebuilds(t *testing.T) {
 	s := withGroups(t, code21, 3)
 	s.sizes = map[chain.ChainID]int64{}

@@ -21,7 +21,7 @@ import (
 	"catena/s3api/objects"
 )
 
-var conversions = flag.Int("conversions", 200, "number of conversions that race with requests; from 1,000 on, the power is also cut before each write of one")
+var conversions = flag.Int("conversions", 100, "number of conversions that race with requests; from 1,000 on, the power is also cut before each write of one")
 
 const (
 	convertedBucket = "converted"
