@@ -20,7 +20,7 @@ const (
 // Code is a Reed-Solomon code with K data shards and M parity shards. The zero value means replication.
 type Code struct{ K, M uint8 }
 
-// DefaultCode is the code of a cluster whose operator names none.
+// DefaultCode is the code that applies if the operator specifies none.
 var DefaultCode = Code{K: 4, M: 2}
 
 // IsZero reports whether the code is unset.
@@ -77,13 +77,13 @@ func (c Code) ShardSize(chunkSize int) uint32 {
 	return uint32((chunkSize + unit - 1) / unit * shardAlign)
 }
 
-// Coding holds the cluster's settings for erasure coding. It is zero until an operator enables that.
+// Coding holds the cluster's settings for erasure coding. It is zero until an operator enables a code.
 type Coding struct {
 	// Code applies to buckets without a code of their own.
 	Code Code `json:"code"`
 	// IsDefault is set if objects are coded unless their request or their bucket names another class.
 	IsDefault bool `json:"default,omitempty"`
-	// Codes has all codes with groups, including Code. None is ever removed, because objects may use it.
+	// Codes lists all codes with groups, including Code. None is ever removed, because objects may use it.
 	Codes []Code `json:"codes"`
 }
 
@@ -93,7 +93,7 @@ func (c Coding) IsZero() bool { return len(c.Codes) == 0 }
 // Has reports whether a code is enabled.
 func (c Coding) Has(code Code) bool { return slices.Contains(c.Codes, code) }
 
-// Parity returns the number of stores that the strongest code can lose, or 0.
+// Parity returns the largest M of the enabled codes, or 0.
 func (c Coding) Parity() (m uint8) {
 	for _, code := range c.Codes {
 		m = max(m, code.M)
@@ -113,7 +113,7 @@ func (c Coding) Width() (n int) {
 // of a group have consecutive ids, and the first one names the group. See CODING.md.
 type Shard struct {
 	Code Code `json:"code"`
-	// Number is that of the shards at this position. The first K are data shards.
+	// Number is the index of the shard that this position stores. The first K are data shards.
 	Number uint8 `json:"number"`
 	// Generation is the same at all positions. It grows whenever one of them restarts empty.
 	Generation uint64 `json:"generation"`

@@ -10,7 +10,7 @@ import (
 	"catena/master/state"
 )
 
-// This file has the operators' view of erasure coding, and their order to enable it.
+// This file enables erasure coding on an operator's request, and reports its status and metrics.
 
 // CodingOrder enables a code.
 type CodingOrder struct {
@@ -26,7 +26,7 @@ type CodingOrder struct {
 	DryRun bool `json:"dry_run,omitempty"`
 }
 
-// setCoding carries out an order. The preview also keeps the command from voters of an older release, which would stop at it.
+// setCoding carries out an order. The preview checks the feature level first, because an unknown command stops a voter of an older release.
 func (s *Server) setCoding(ctx context.Context, o CodingOrder) (*state.CodingChange, error) {
 	if err := s.checkMajority(); err != nil {
 		return nil, err

@@ -83,7 +83,7 @@ func (n *Node) readStripe(c *chain.Config, h data.Header, off, length uint32) (s
 }
 
 // decodeRange restores a range of a position's shard into p. If that fails, it tries each block alone, because the other shards
-// may be damaged in different places. A block of any copy of the shard itself is as good.
+// may be damaged in different places. As a last resort, it reads the block from any copy of the shard itself.
 func (n *Node) decodeRange(c *chain.Config, h data.Header, p []byte, off uint32) error {
 	if shards, ok := n.readStripe(c, h, off, uint32(len(p))); ok {
 		return erasure.Decode(c.Shard.Code, shards, int(c.Shard.Number), p)

@@ -16,6 +16,9 @@
 // rowrepair.go). Each epoch of a data chain is audited for chunks that its members
 // have lost (audit.go). A sole member salvages a log with damaged payloads (salvage.go).
 //
+// Coding groups: the audit of a position restores missing shards (rebuild.go) by decoding them from the other
+// positions (decode.go). A repair decodes only the damaged blocks (shardrepair.go).
+//
 // Joiners: each disk hands out turns to copy, and slows them down while clients use the cluster (pacer.go,
 // DESIGN.md). copies.go reports what the replicas hold, and how fast they are filled.
 //
@@ -29,7 +32,7 @@
 //   - A store that fails or hangs affects only its own replicas.
 //   - A replica that cannot continue asks the master to remove it from its chain.
 //   - Every request to a replica gets a reply, even if the replica stops.
-//   - A replica that is missing from its disk is never replaced by an empty one.
+//   - A replica that is missing from its disk is never replaced by an empty one, unless the masters order a rebuild.
 //   - No copy is deleted because another node did not answer.
 //   - The package does not interpret protocol messages.
 package objectd

@@ -16,19 +16,19 @@ import (
 // The audit of a position compares its list with those of its siblings, and decodes the shards that it lacks. For an empty member,
 // that is the rebuild. For any other, it finds what a disk has lost. chain/CODING.md has the rules.
 
-// maxShared limits the contents that a pass remembers for clones.
+// maxShared limits the size of shardPass.shared.
 const maxShared = 1 << 14
 
 // shardPass is the state of one comparison of a position with its siblings.
 type shardPass struct {
 	*auditPass
 	member *dataReplica
-	// shared has a restored shard for each content that several chunks share.
+	// shared maps content that several chunks share to a restored shard with that content.
 	shared map[sharedContent]chain.ChunkID
 	turns  rebuildTurns
 }
 
-// sharedContent identifies bytes that several chunks of a sibling share. Clones are clones at all positions.
+// sharedContent identifies bytes that several chunks of a sibling share. A clone shares its bytes at every position.
 type sharedContent struct {
 	sibling chain.ChainID
 	extent  [3]uint64
@@ -123,8 +123,8 @@ func (s *shardPass) hasSettled(h data.Header, holders []chain.ChainID) bool {
 	return hasState(s.chain, wire.CopyPresent) || !slices.ContainsFunc(holders, func(id chain.ChainID) bool { return !hasState(id, wire.CopyAbsent) })
 }
 
-// restoreShard creates a shard. If a sibling shares its bytes with a chunk that was restored before, that is a clone. Otherwise
-// the copies of an object would fit on every disk but its replacement.
+// restoreShard creates a shard. If a sibling shares the bytes with a chunk that was already restored, it clones that chunk.
+// Decoding each clone would need more space than the lost disk used.
 func (s *shardPass) restoreShard(h data.Header, holder chain.ChainID) error {
 	found, _ := s.node.readSibling(holder, wire.CopyRequest{Chunk: h.ID, NoBytes: true}, false)
 	content := sharedContent{holder, found.Chunk.Content.Extent, sumsKey(found.Chunk.Sums)}
@@ -149,7 +149,7 @@ func sumsKey(sums data.Sums) string {
 	return string(b)
 }
 
-// decode decodes a shard in the turns of its disk, and writes it. The last turn ends when the shard is durable.
+// decode decodes a shard at the rate that the disk's pacer allows, and writes it. The last turn ends when the shard is durable.
 func (s *shardPass) decode(h data.Header) error {
 	defer s.turns.end()
 	b := make([]byte, h.Size)
@@ -193,7 +193,7 @@ func (s *shardPass) ask(newEvent func(id uint64) data.Event) error {
 // rebuildTurns takes the turns of a pass, which decodes one shard at a time.
 type rebuildTurns struct {
 	of *dataReplica
-	// granted has the size of a turn that has begun.
+	// granted receives the size of a turn that has begun.
 	granted chan int
 }
 

@@ -10,9 +10,9 @@ import (
 	"catena/objectd/store"
 )
 
-// A shard has no second copy, so the other positions of its group replace the other members of a data chain. A repair keeps the
+// A shard has no second copy, so its repair reads from the other positions of its group. A repair keeps the
 // intact blocks of a damaged shard, and decodes only the others. The check of a suspect uses the same reads. So a shard counts as
-// unrecoverable exactly if its repair fails.
+// unrecoverable if and only if its repair fails.
 
 // decodeBlock restores a block of a shard into p. The result matches the block's checksum, if that is known. It returns false for
 // a chain that is not a position.
@@ -49,7 +49,7 @@ func (n *Node) readAllSiblings(c *chain.Config, h data.Header, off, length uint3
 	return shards
 }
 
-// checkSiblings checks the other shards of a chunk, and reports whether all on live stores have answered. An absent store stays a
+// checkSiblings checks the other shards of a chunk, and reports whether all live stores have answered. An absent store stays a
 // member of its position, but like one that has left a data chain, it counts as having no copy.
 func (n *Node) checkSiblings(c *chain.Config, q wire.CopyCheck) (haveAnswered bool) {
 	haveAnswered = true

@@ -12,7 +12,7 @@ import (
 // ErrTooFewSiblings means that the lists of the siblings that have answered may omit a chunk.
 var ErrTooFewSiblings = errors.New("too few positions of the group have listed their shards")
 
-// Siblings asks the other positions of a group.
+// Siblings queries the other positions of a group.
 type Siblings interface {
 	// IsFenced reports whether all members of a configuration run, and data.Status.IsReviewedIn holds for its epoch.
 	IsFenced(*chain.Config) bool
@@ -25,7 +25,7 @@ type Comparison struct {
 	siblings  Siblings
 	code      chain.Code
 	isPending bool
-	// sources are the siblings that are listed. complete has those that are not pending.
+	// sources are the siblings whose shards the pass lists. complete holds the ids of those that are not pending.
 	sources  []chain.Config
 	complete []chain.ChainID
 	after    chain.ChunkID
@@ -39,8 +39,8 @@ type Chunk struct {
 	Holders []chain.ChainID
 }
 
-// Compare begins a pass. It uses only siblings that are fenced, and so take no chunk of an earlier generation. A chunk that can be
-// decoded is at K of them, so the lists of any M complete ones name it. m must not have configurations from refusals.
+// Compare begins a pass. It uses only siblings that are fenced, which accept no chunk of an earlier generation. A decodable chunk
+// is at K siblings, so the lists of any M complete ones include it. m must not contain configurations from refusals.
 func Compare(m *chain.Map, position chain.ChainID, siblings Siblings) (*Comparison, error) {
 	own := m.Chains[position]
 	c := &Comparison{siblings: siblings, code: own.Shard.Code, isPending: m.Pending[position]}
@@ -92,7 +92,7 @@ func (c *Comparison) Next() ([]Chunk, error) {
 	return chunks, nil
 }
 
-// list returns a page of a sibling. A member that has left its position still lists while its store deletes its shards, so the
+// list returns a page of a sibling's shards. A member that has left its position still lists while its store deletes its shards, so the
 // page counts only if the configuration is still in force afterwards.
 func (c *Comparison) list(source *chain.Config) (page []data.Header, more bool, err error) {
 	page, more, err = c.siblings.List(source, c.after)

@@ -7,8 +7,8 @@ import (
 	"catena/chain/tablet"
 )
 
-// IsWitness reports whether the error of a read shows that a position lacks a shard that it would have, unless the chunk was removed.
-// The read went to the position's tail in m.
+// IsWitness reports whether a failed read is evidence that the chunk was removed: the position lacks a shard that it should have.
+// err is the result of a read from the position's tail in m.
 //
 // A member that was replaced behind a partition still answers in its old epoch, and lacks what was written since. A rebuild starts a
 // generation, so the extent reveals that. A move does not, but the only member of a position knows of a move before it can end.

@@ -6,8 +6,8 @@ import (
 	"catena/chain"
 )
 
-// A version records the code that it should have in Meta.Code, and how much of it may lack that in Object.Unconverted. Only the head
-// sets the latter, from the extents that it writes. So a row never claims more than is true.
+// A version records the code that it should have in Meta.Code, and Object.Unconverted counts the bytes that may differ. Only the
+// head sets that count, from the extents that it writes. So a row never overstates what is converted.
 
 // The storage classes of S3.
 const (
@@ -16,7 +16,7 @@ const (
 )
 
 // Conforms reports whether the extents of a blob are stored in a code, which is zero for replication. A blob below chain.MinCoded may
-// be replicated anyway. So may such a last part, if the blob is a copy of a multipart object with these parts.
+// be replicated anyway. In a copy of a multipart object with these parts, the same applies to a small last part.
 func Conforms(code chain.Code, extents []Extent, parts []PartSize) bool {
 	var left, small int64
 	for i := range extents {
@@ -58,8 +58,8 @@ func (o *Object) StorageClass() string {
 // Tally is a number of versions with their total size.
 type Tally struct{ Objects, Bytes int64 }
 
-// CodingUsage counts the current and noncurrent versions that erasure coding concerns. Each is in at most one tally, with its
-// whole size.
+// CodingUsage counts the current and noncurrent versions that are coded, should be, or wait for conversion. Each is in at
+// most one tally, with its whole size.
 type CodingUsage struct {
 	// Coded has those that are stored in their code.
 	Coded Tally

@@ -26,7 +26,7 @@ type (
 		Rev, LayoutGen uint64
 		// Part is the number of the part if the version has an upload layout, and otherwise 0.
 		Part uint32
-		// Size is that of the blob.
+		// Size is the size of the blob.
 		Size int64
 		// Layout and Manifest are as in PutObject. If Layout is empty, the blob conforms already and stays.
 		Layout   Layout
@@ -47,7 +47,7 @@ func (a *Convert) check(c *Command) string {
 	return first(checkVersionID(a.Version), c.checkData(&a.Layout, a.Size, a.Manifest, nil))
 }
 
-// readForUpdate reads the rows that a change of a version in place needs.
+// readForUpdate reads the rows needed to update a version in place.
 func (x *gatherer) readForUpdate(c *Command, id string) {
 	x.get(usageKey(c.Bucket))
 	x.get(currentKey(c.Bucket, c.Key))

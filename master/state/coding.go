@@ -21,7 +21,7 @@ const (
 // SetCoding enables a code. It needs chain.FeatureCoding.
 type SetCoding struct {
 	Code chain.Code `json:"code"`
-	// ForBuckets leaves the cluster's own settings as they are, unless this is its first code.
+	// ForBuckets enables the code without changing the cluster's defaults, unless it is the first code.
 	ForBuckets bool `json:"for_buckets,omitempty"`
 	// IsDefault replaces chain.Coding.IsDefault.
 	IsDefault bool `json:"default,omitempty"`
@@ -53,8 +53,8 @@ func (st *State) storesNeeded() int {
 	return max(int(st.FactorOf(chain.KindIndex)), st.Coding.Width())
 }
 
-// checkFactor returns an error if replicated objects would survive fewer losses than coded ones. They take their place while a
-// group lacks positions.
+// checkFactor returns an error if replicated objects would survive fewer losses than coded ones. New objects are replicated
+// instead of coded while no group is complete.
 func checkFactor(factor, parity uint8) error {
 	if factor <= parity {
 		return fmt.Errorf("a code with %d parity shards needs a factor of at least %d, not %d", parity, parity+1, factor)
@@ -62,7 +62,7 @@ func checkFactor(factor, parity uint8) error {
 	return nil
 }
 
-// CheckCode returns why a cluster with this many stores and this factor cannot use a code, or nil if it can.
+// CheckCode returns an error if a cluster with this many stores and this factor cannot use a code.
 func CheckCode(code chain.Code, stores int, factor uint8) error {
 	if err := code.Validate(); err != nil {
 		return err
@@ -202,7 +202,7 @@ func groupsFor(code chain.Code, stores int) int {
 	return min(positionsPerStore*stores/code.Width(), maxGroups)
 }
 
-// placeGroup chooses the stores of a new group. Only data shards serve reads, so the order is rotated by turn.
+// placeGroup chooses the stores of a new group. Only data shards serve reads, so it rotates the order by turn places.
 func (p *planner) placeGroup(stores []*Store, width, turn int) (ids []chain.StoreID) {
 	var members []*Store
 	for range width {
@@ -217,7 +217,7 @@ func (p *planner) placeGroup(stores []*Store, width, turn int) (ids []chain.Stor
 }
 
 // crowding measures how many of the others share a failure domain with a store: first the zone, then the rack, the host and
-// the disk. Unlike conflict, it tells two positions on a host from three.
+// the disk. Unlike conflict, it distinguishes two positions on a host from three.
 func crowding(s *Store, others []*Store) (cost int) {
 	for _, o := range others {
 		cost += Crowding(&s.Domain, &o.Domain)
@@ -225,7 +225,7 @@ func crowding(s *Store, others []*Store) (cost int) {
 	return cost
 }
 
-// Crowding is what one other member of a group adds to crowding. Each level outweighs all members at the levels below.
+// Crowding returns the cost of two members of a group in domains a and b. Each level outweighs all members at the levels below.
 func Crowding(a, b *[4]string) (cost int) {
 	const base = chain.MaxDataShards + chain.MaxParityShards + 1
 	shared := SharedLevels(a, b)
@@ -235,7 +235,7 @@ func Crowding(a, b *[4]string) (cost int) {
 	return cost
 }
 
-// closeness is the cost of placing a member of a chain on a store, beside the other members or the other positions.
+// closeness returns the cost of placing a member of a chain on a store, beside the other members or the other positions.
 func (c *Chain) closeness(s *Store, others []*Store) int {
 	if c.isCoded() {
 		return crowding(s, others)

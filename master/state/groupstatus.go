@@ -93,8 +93,8 @@ func (st *State) CrowdedDomains() []CrowdedDomain {
 	return st.crowdedBy(groups)
 }
 
-// crowdedBy is CrowdedDomains for some groups. It ignores a level above the disks with only one name, because nobody expects to
-// survive the loss of the only host.
+// crowdedBy is CrowdedDomains for some groups. It ignores a level above the disks with only one name, because a cluster cannot
+// survive the loss of its only host anyway.
 func (st *State) crowdedBy(groups []placedGroup) (out []CrowdedDomain) {
 	for level, name := range domainLevels {
 		isNamed := slices.ContainsFunc(st.Stores, func(s *Store) bool { return s.Domain[level] != "" })
@@ -118,7 +118,7 @@ func (st *State) crowdedBy(groups []placedGroup) (out []CrowdedDomain) {
 	return out
 }
 
-// fullestDomain returns the domain of a level that has the most of some stores, and their number. Replaced stores do not count.
+// fullestDomain returns the domain of a level that contains the largest share of the given stores, and their number. Replaced stores do not count.
 func (st *State) fullestDomain(stores []chain.StoreID, level int) (fullest [4]string, n int) {
 	counts := map[[4]string]int{}
 	for _, id := range stores {

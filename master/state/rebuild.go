@@ -12,7 +12,7 @@ import (
 // pending until that is done.
 //
 // Invariant: a rebuild starts a new generation and a new epoch at all positions, in one command. A sibling in that epoch refuses
-// writers that still count on the old member. So its list has every chunk that was acknowledged without the new one.
+// writers that still use the old member. So its list has every chunk that was acknowledged without the new one.
 
 // rebuild replaces the members of a position with an empty one. The old ones keep their shards as former members.
 func (n *Chain) rebuild(st *State, r chain.ReplicaID) error {
@@ -94,8 +94,8 @@ func (p *planner) whyRebuild(c *Chain) string {
 	return p.whyDown(r.Store)
 }
 
-// isUnused reports whether a position's group has never taken a write, because one of its first members has yet to start. Its
-// positions wait for each other's lists, so they would never be complete without an absent one.
+// isUnused reports whether a position's group has never taken a write, because one of its first members has not started. Its
+// positions wait for each other's lists, so one absent member would keep them pending indefinitely.
 func (st *State) isUnused(c *Chain) bool {
 	return slices.ContainsFunc(append(st.Siblings(c), c), func(s *Chain) bool { return s.Pending && !s.IsRebuilding() })
 }
@@ -142,7 +142,7 @@ func (st *State) CanDecode(c *Chain, by Confirm) bool {
 	return c.isCoded() && complete >= int(c.Config.Shard.Code.K)
 }
 
-// canDecodeWithout is like CanDecode if a store were lost too.
+// canDecodeWithout is like CanDecode, but also treats the given store as lost.
 func (st *State) canDecodeWithout(c *Chain, id chain.StoreID, by Confirm) bool {
 	without := by
 	without.Down = func(s chain.StoreID) bool { return s == id || by.Down(s) }

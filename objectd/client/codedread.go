@@ -88,14 +88,14 @@ type decoding struct {
 	m *chain.Map
 	// free is the caller's memory, or nil while a read uses it.
 	free []byte
-	// order has the positions that were not asked yet.
+	// order lists the positions that have not been asked yet.
 	order []int
-	// running counts the reads in progress. awaited has the positions of those that are not late.
+	// running counts the reads in progress. awaited lists the positions of those that are not late.
 	running int
 	awaited []int
-	// news has room for everything that the reads send, because they may end after run.
+	// news is buffered for everything that the reads send, because they may outlive run.
 	news chan shardNews
-	// shards has the results of the other positions, and have counts them.
+	// shards holds the results of the other positions, and have counts them.
 	shards [][]byte
 	have   int
 	// gone and damaged count the complete positions that lack the shard, and those whose shard is damaged.
@@ -136,7 +136,7 @@ func (d *decoding) position(number int) chain.Config {
 	return d.m.Chains[d.e.Chain+chain.ChainID(number)]
 }
 
-// readOrder returns the positions in the order in which they are asked. The others are shuffled, so that they share the load.
+// readOrder returns the positions in the order in which they are asked. Positions of equal cost are shuffled, so that they share the load.
 func (d *decoding) readOrder() []int {
 	order := rand.Perm(d.e.Code.Width())
 	costs := make([]int, len(order))
@@ -176,7 +176,7 @@ func (d *decoding) askEnough(ctx context.Context) {
 	}
 }
 
-// note records news other than the result.
+// note records a late read, a failed read, or the shard of another position.
 func (d *decoding) note(n shardNews) {
 	if d.awaited = slices.DeleteFunc(d.awaited, func(number int) bool { return number == n.number }); n.late {
 		return

@@ -48,7 +48,7 @@ func (c *Client) pickGroup(code chain.Code) ([]chain.Config, bool) {
 	return nil, false
 }
 
-// positions is like Map.Positions, but also fails for a group that has just failed.
+// positions is like Map.Positions, but also rejects a group with a recent failure.
 func (c *Client) positions(m *chain.Map, group chain.ChainID) ([]chain.Config, bool) {
 	positions, ok := m.Positions(group)
 	return positions, ok && !slices.ContainsFunc(positions, func(p chain.Config) bool {
@@ -60,8 +60,8 @@ func errNoGroup(group chain.ChainID) error {
 	return &chain.Refusal{Kind: chain.RefusedBelowMinAck, Chain: group, Detail: "a position of the coding group does not serve"}
 }
 
-// WriteCoded stores p as a coded chunk, and returns when all shards are durable. It calls admit before it sends a frame, and the
-// result afterwards. After an error it discards the shards, h.ID must not be used again, and replicas may still read p.
+// WriteCoded stores p as a coded chunk, and returns when all shards are durable. It calls admit before each frame, and the
+// function that admit returns after it. After an error it discards the shards, h.ID must not be used again, and replicas may still read p.
 func (c *Client) WriteCoded(ctx context.Context, code chain.Code, h data.Header, p []byte, admit func(context.Context) func()) (tablet.Extent, error) {
 	positions, ok := c.pickGroup(code)
 	if !ok {

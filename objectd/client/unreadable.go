@@ -7,7 +7,7 @@ import (
 	"catena/chain"
 )
 
-// unreadableCache has the result of UnreadableGroups for the last map.
+// unreadableCache holds the result of UnreadableGroups for the last map.
 type unreadableCache struct {
 	last atomic.Pointer[unreadableGroups]
 }
@@ -17,7 +17,7 @@ type unreadableGroups struct {
 	ids []chain.ChainID
 }
 
-// UnreadableGroups returns the groups that have fewer than K complete positions on live stores. The result is shared.
+// UnreadableGroups returns the groups that have fewer than K complete positions on live stores. The caller must not modify the result.
 func (c *Client) UnreadableGroups() []chain.ChainID {
 	m := c.node.Map()
 	if m == nil || m.Coding.IsZero() {

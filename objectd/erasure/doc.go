@@ -3,5 +3,5 @@
 // Data shard j holds the bytes of the chunk from j times the shard size on, and zeros after the chunk's end. So a range of a chunk
 // is a range of one or two shards. The same range of any K other shards restores it.
 //
-// The parity is that of github.com/klauspost/reedsolomon with its default matrix. It is on disks, so it must never change.
+// The parity is that of github.com/klauspost/reedsolomon with its default matrix. It is part of the on-disk format, so it must never change.
 package erasure

@@ -9,7 +9,7 @@ import (
 	"catena/chain"
 )
 
-// encoders has a reedsolomon.Encoder for each chain.Code. An encoder caches its inverted matrices.
+// encoders holds a reedsolomon.Encoder for each chain.Code. An encoder caches its inverted matrices.
 var encoders sync.Map
 
 func encoderOf(code chain.Code) (reedsolomon.Encoder, error) {
@@ -28,7 +28,7 @@ func encoderOf(code chain.Code) (reedsolomon.Encoder, error) {
 	return e, nil
 }
 
-// Encode returns the shards of a chunk. The full data shards are parts of chunk. The others are in memory from alloc.
+// Encode returns the shards of a chunk. Full data shards alias chunk. Encode calls alloc for the others.
 func Encode(code chain.Code, chunk []byte, alloc func(size int) []byte) ([][]byte, error) {
 	e, err := encoderOf(code)
 	if err != nil {
@@ -49,7 +49,7 @@ func Encode(code chain.Code, chunk []byte, alloc func(size int) []byte) ([][]byt
 	return shards, e.Encode(shards)
 }
 
-// Decode restores a range of one shard into p. shards has the same range of at least K others, and nil for the rest.
+// Decode restores a range of one shard into p. shards holds the same range of at least K others, and nil for the rest.
 func Decode(code chain.Code, shards [][]byte, number int, p []byte) error {
 	e, err := encoderOf(code)
 	if err != nil {

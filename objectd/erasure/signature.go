@@ -26,7 +26,7 @@ func Signature(shard []byte) []byte {
 	return sum
 }
 
-// Agree reports whether the shards or signatures of a chunk satisfy its code. Those that are nil are left out. Any K agree.
+// Agree reports whether the shards or signatures of a chunk satisfy its code. It ignores nil entries, and any K shards agree.
 func Agree(code chain.Code, shards [][]byte) bool {
 	base, have := make([][]byte, len(shards)), 0
 	for number, shard := range shards {
@@ -45,8 +45,8 @@ func Agree(code chain.Code, shards [][]byte) bool {
 	return true
 }
 
-// Suspects returns the numbers of the shards that may be wrong, or nil if all agree. If the others agree without a single one, and
-// are more than K, it returns only that one.
+// Suspects returns the numbers of the shards that may be wrong, or nil if all agree. If omitting one shard leaves more than K
+// that agree, it returns only that shard.
 func Suspects(code chain.Code, shards [][]byte) (numbers []int) {
 	if Agree(code, shards) {
 		return nil

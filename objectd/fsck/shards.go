@@ -15,7 +15,7 @@ import (
 )
 
 // A coded chunk is judged as a whole, because the number of its intact shards decides whether it can be read. The argument of
-// references.go applies to each position. So its shards are also read in that phase: later, a missing one could be on its way.
+// references.go applies to each position. So its shards are also read in that phase: later, a missing one could still be in transit.
 
 var errRebuilding = errors.New("the position is still being rebuilt")
 

@@ -24,7 +24,7 @@ func (r *request) chooseCode(ref bucketRef, class string) error {
 // classify records the chosen code in the metadata of the request's command.
 func (r *request) classify(m *tablet.Meta) { m.Code, r.classified = r.code, m }
 
-// reclassify updates that code after the cached record has proved stale. If the chunks have another one, they are converted later.
+// reclassify updates that code after the cached record has proved stale. If the chunks have a different code, they are converted later.
 func (r *request) reclassify(ref bucketRef) {
 	if r.classified != nil && r.chooseCode(ref, r.class) == nil {
 		r.classified.Code = r.code
@@ -82,7 +82,7 @@ func (c *Cluster) SetStorageClass(ctx context.Context, bucket, key, version, cla
 	return r.statusError(a.Status, objects.Condition{})
 }
 
-// CodingUsage returns the exact counts of a bucket's versions that erasure coding concerns. It costs as much as Usage.
+// CodingUsage returns the exact counts of a bucket's versions that are coded, should be, or wait for conversion. It costs as much as Usage.
 func (c *Cluster) CodingUsage(ctx context.Context, bucket string) (tablet.CodingUsage, error) {
 	u, err := c.request("coding usage", bucket, "").usage(ctx)
 	return u.Coding, err

@@ -15,7 +15,7 @@ import (
 // A coded chunk is collected in memory, and then encoded and written in the background while the next one arrives. So a slow
 // client reserves no space on disks. A chunk is replicated instead if no group can take it, or if there is no memory for it.
 
-// Coder writes coded chunks. Chunks reads, clones and discards them. It is safe for concurrent use.
+// Coder writes coded chunks. The Chunks interface reads, clones and discards them. It is safe for concurrent use.
 type Coder interface {
 	// CanCode reports whether some group of a code can take a chunk now.
 	CanCode(chain.Code) bool
@@ -43,7 +43,7 @@ const (
 	maxMemoryStall = time.Second
 )
 
-// awaitMemory calls take until it succeeds, or until waiting makes no more sense.
+// awaitMemory retries take, and reports whether it has succeeded. It gives up after maxMemoryWait, or maxMemoryStall without progress.
 func (w *writer) awaitMemory(take func() bool) bool {
 	began := time.Now()
 	for progress, finished := began, w.r.c.codedChunks.Load(); !take(); {

@@ -15,7 +15,7 @@ import (
 
 // This file has the steps of a conversion, which s3api/conversion schedules. See "Conversion" in chain/CODING.md.
 
-// The causes of a conversion that has not failed, but has had no effect.
+// These errors mean that a conversion had no effect. They do not count as failures.
 var (
 	// ErrNoGroup means that no coding group can take the chunks now.
 	ErrNoGroup = errors.New("no coding group takes chunks")
@@ -28,8 +28,8 @@ func (r *request) errNoGroup() error { return r.fail(objects.KindUnavailable, ""
 // unconvertedPage is the maximum number of versions that Unconverted returns.
 const unconvertedPage = 100
 
-// Unconverted returns a page of the versions of a bucket that wait for conversion, in the tablet whose first key of the bucket is
-// firstKey. from is Next of the previous page, or nil. While no group takes chunks, it returns only versions that are to be replicated.
+// Unconverted returns a page of a bucket's versions that wait for conversion. It queries the tablet that owns firstKey.
+// from is Next of the previous page, or nil. While no group takes chunks, it returns only versions that are to be replicated.
 func (c *Cluster) Unconverted(ctx context.Context, bucket, firstKey string, from []byte) (tablet.UnconvertedResult, error) {
 	ask := tablet.AskUnconverted{From: from, OnlyToReplicate: true, Max: unconvertedPage}
 	for _, code := range c.cfg.Coding().Codes {
@@ -60,7 +60,7 @@ func (c *Cluster) Convert(ctx context.Context, bucket string, v tablet.NamedVers
 
 // oldBlob is the blob that a conversion replaces.
 type oldBlob struct {
-	// offset is its position in the object. number is that of its part, or 0 if it is the whole object.
+	// offset is its position in the object. number is its part number, or 0 if it is the whole object.
 	offset, size int64
 	number       uint32
 	extents      []tablet.Extent
@@ -138,7 +138,7 @@ func (r *request) rewrite(ctx context.Context, src *source, old *oldBlob, pace f
 type etagReader struct {
 	from io.Reader
 	pace func(int) error
-	// parts is empty for a single body. The first next of them are in sums, and part has inPart bytes of the following one.
+	// parts is empty for a single body. sums covers parts[:next], and part has hashed inPart bytes of parts[next].
 	parts      []tablet.PartSize
 	next       int
 	inPart     int64

@@ -1,5 +1,5 @@
 // Package conversion schedules the conversion of versions that are not stored in the code that they should have. s3api/cluster has
 // the steps, and chain/CODING.md the rules.
 //
-// A worker saves nothing, because the rows record what is left. So it can be killed at any time.
+// A worker keeps no durable state, because the rows record what is left. So it can be killed at any time.
 package conversion

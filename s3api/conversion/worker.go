@@ -20,7 +20,7 @@ type Worker struct {
 	cursors map[scanID][]byte
 	// backoffs has the versions whose last conversion failed.
 	backoffs map[versionID]backoff
-	// nextRead is the time at which the bytes that were read so far are within Config.BytesPerSecond.
+	// nextRead is the earliest time at which Config.BytesPerSecond allows another read.
 	nextRead time.Time
 	counters counters
 }
@@ -47,7 +47,7 @@ const (
 	maxRest = 10 * time.Second
 	// maxBackoff limits the pause for a version that keeps failing, such as a damaged one.
 	maxBackoff = time.Hour
-	// stepBytes is what each step counts for besides the bytes that it reads. A step for a part that conforms already reads none.
+	// stepBytes is charged to the rate limit for each step, because a step for a conforming part reads no bytes.
 	stepBytes = 64 << 10
 )
 
@@ -166,8 +166,7 @@ func (w *Worker) convert(ctx context.Context, v versionID) (err error) {
 	return err
 }
 
-// maxCredit is how much of the time that it has spent on other work the worker may use for reads. Without it, every late timer would
-// lower the rate.
+// maxCredit limits the unused time that the rate limit carries over. Without any credit, every late timer would lower the rate.
 const maxCredit = 10 * time.Millisecond
 
 // pace waits until n more bytes are within the rate.

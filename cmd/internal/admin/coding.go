@@ -34,7 +34,7 @@ type Coding struct {
 	IsDefault bool `json:"default"`
 	// TabletFactor replaces Status.Factor for tablets.
 	TabletFactor int `json:"tablet_factor"`
-	// Groups counts all groups. Degraded counts those that lack a complete position, and Unreadable those of them with fewer than K.
+	// Groups counts all groups. Degraded counts those with an incomplete position, and Unreadable those of them with fewer than K.
 	Groups     int `json:"groups"`
 	Degraded   int `json:"groups_degraded"`
 	Unreadable int `json:"groups_unreadable"`

@@ -143,7 +143,7 @@ func (x *explorer) commitMark(w world, visit visitor) {
 	visit(w, action{verb: verbCommitMark})
 }
 
-// write visits the next steps of a chunk's writer. A refusal is none, because the writer then stops.
+// write visits the next steps of a chunk's writer. A refusal is not a step, because the writer then stops.
 func (x *explorer) write(w world, k int, visit visitor) {
 	if w.writes[k].view == 0 {
 		for _, w.writes[k].view = range x.logs[w.log].views {
@@ -228,7 +228,7 @@ func (p pass) List(c *chain.Config, _ chain.ChunkID) (page []data.Header, more b
 	return page, false, nil
 }
 
-// describe returns the words for an action that has led to a state.
+// describe returns a description of an action that has led to a state.
 func (x *explorer) describe(after *world, a action) string {
 	switch a.verb {
 	case verbRebuild:
