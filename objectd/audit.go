@@ -46,6 +46,8 @@ type auditor struct {
 	lacksChunks atomic.Bool
 	// passedOnce is set once an audit was complete. Only run uses it.
 	passedOnce bool
+	// hasDecoded is set if the last attempt restored a shard. Only run uses it.
+	hasDecoded bool
 }
 
 // startAudit starts the audit of a chain's new epoch. The caller holds mapMu.
@@ -92,8 +94,11 @@ func (a *auditor) run() {
 		case <-a.node.stop:
 			return
 		}
-		retry = nil
+		retry, a.hasDecoded = nil, false
 		if took, complete := a.attempt(); !complete {
+			if a.hasDecoded { // a rebuild that has run for hours must not pause for as long
+				took, failures = 0, 0
+			}
 			failures++
 			retry = time.After(max(took, time.Second) * time.Duration(min(failures, maxAuditBackoff)))
 		}

@@ -2,7 +2,8 @@ package objectd
 
 import (
 	"context"
-	"encoding/binary"
+	"crypto/sha256"
+	"fmt"
 	"slices"
 	"time"
 
@@ -24,15 +25,8 @@ type shardPass struct {
 	*auditPass
 	member *dataReplica
 	// shared maps content that several chunks share to a restored shard with that content.
-	shared map[sharedContent]chain.ChunkID
+	shared map[string]chain.ChunkID
 	turns  rebuildTurns
-}
-
-// sharedContent identifies bytes that several chunks of a sibling share. A clone shares its bytes at every position.
-type sharedContent struct {
-	sibling chain.ChainID
-	extent  [3]uint64
-	sums    string
 }
 
 // checkShards restores the shards that the head of a position lacks. It does nothing for other chains, or on another node.
@@ -44,8 +38,8 @@ func (p *auditPass) checkShards() error {
 	if member == nil {
 		return errMemberDown
 	}
-	s := &shardPass{auditPass: p, member: member, shared: map[sharedContent]chain.ChunkID{}}
-	s.turns = rebuildTurns{of: member, granted: make(chan int, 1)}
+	s := &shardPass{auditPass: p, member: member, shared: map[string]chain.ChunkID{}}
+	s.turns = rebuildTurns{member: member, granted: make(chan int, 1)}
 	comparison, err := coded.Compare(p.node.Map(), p.chain, siblings{p.node})
 	for err == nil && !comparison.Done() {
 		err = s.checkPage(comparison)
@@ -92,10 +86,11 @@ func (s *shardPass) mayBeReferenced(h data.Header) bool {
 // restoreAbsent restores a shard, and counts the result. It returns an error only if the pass cannot continue.
 func (s *shardPass) restoreAbsent(h data.Header, holders []chain.ChainID) error {
 	s.lacksChunks.Store(true)
-	err := s.restoreShard(h, slices.Min(holders))
+	err := s.restoreShard(h, holders)
 	switch {
 	case err == nil:
 		s.restored++
+		s.hasDecoded = true
 	case s.node.background.Err() != nil || s.node.runningMember(s.chain, s.member.addr.replica) == nil:
 		return errMemberDown
 	case s.hasSettled(h, holders):
@@ -125,9 +120,11 @@ func (s *shardPass) hasSettled(h data.Header, holders []chain.ChainID) bool {
 
 // restoreShard creates a shard. If a sibling shares the bytes with a chunk that was already restored, it clones that chunk.
 // Decoding each clone would need more space than the lost disk used.
-func (s *shardPass) restoreShard(h data.Header, holder chain.ChainID) error {
-	found, _ := s.node.readSibling(holder, wire.CopyRequest{Chunk: h.ID, NoBytes: true}, false)
-	content := sharedContent{holder, found.Chunk.Content.Extent, sumsKey(found.Chunk.Sums)}
+func (s *shardPass) restoreShard(h data.Header, holders []chain.ChainID) error {
+	content := sharedContent(s.config.Shard.Code, holders, func(id chain.ChainID) data.Chunk {
+		found, _ := s.node.readSibling(id, wire.CopyRequest{Chunk: h.ID, NoBytes: true}, false)
+		return found.Chunk
+	})
 	if old, ok := s.shared[content]; ok {
 		err := s.ask(func(id uint64) data.Event { return data.Clone{ID: id, Epoch: s.epoch(), Header: h, Old: old} })
 		if err == nil {
@@ -135,18 +132,27 @@ func (s *shardPass) restoreShard(h data.Header, holder chain.ChainID) error {
 		}
 	}
 	err := s.decode(h)
-	if err == nil && content.extent != [3]uint64{} && len(s.shared) < maxShared {
+	if err == nil && content != "" && len(s.shared) < maxShared {
 		s.shared[content] = h.ID
 	}
 	return err
 }
 
-func sumsKey(sums data.Sums) string {
-	var b []byte
-	for _, sum := range sums {
-		b = binary.LittleEndian.AppendUint32(b, sum)
+// sharedContent identifies the bytes of a chunk if other chunks share them, and otherwise returns "". A store's name for the bytes
+// is not enough, because another store may answer for the next chunk. The checksums of K shards cover the whole chunk.
+func sharedContent(code chain.Code, holders []chain.ChainID, describe func(chain.ChainID) data.Chunk) string {
+	if len(holders) < int(code.K) {
+		return ""
 	}
-	return string(b)
+	digest := sha256.New()
+	for _, id := range slices.Sorted(slices.Values(holders))[:code.K] {
+		shard := describe(id)
+		if shard.Content.Extent == [3]uint64{} || len(shard.Sums) == 0 {
+			return ""
+		}
+		fmt.Fprintln(digest, id, shard.Content.Extent, shard.Sums)
+	}
+	return string(digest.Sum(nil))
 }
 
 // decode decodes a shard at the rate that the disk's pacer allows, and writes it. The last turn ends when the shard is durable.
@@ -192,14 +198,14 @@ func (s *shardPass) ask(newEvent func(id uint64) data.Event) error {
 
 // rebuildTurns takes the turns of a pass, which decodes one shard at a time.
 type rebuildTurns struct {
-	of *dataReplica
+	member *dataReplica
 	// granted receives the size of a turn that has begun.
 	granted chan int
 }
 
 // urgency implements copier. A group with only K complete positions cannot lose another one.
 func (t *rebuildTurns) urgency() urgency {
-	m, c := t.of.node.Map(), t.of.config()
+	m, c := t.member.node.Map(), t.member.config()
 	complete := 0
 	for _, id := range c.Siblings() {
 		if cfg := m.Chains[id]; !m.Pending[id] && m.IsLive(cfg.Tail().Store) {
@@ -220,18 +226,18 @@ const rebuildID = snapshotID + 1
 
 // await ends the previous turn, and returns the size of the next one.
 func (t *rebuildTurns) await(left int) (int, error) {
-	t.of.disk.pacer.ask(t, rebuildID, left)
+	t.member.disk.pacer.ask(t, rebuildID, left)
 	select {
 	case size := <-t.granted:
 		return size, nil
-	case <-t.of.disk.failedCh:
-	case <-t.of.node.stop:
+	case <-t.member.disk.failedCh:
+	case <-t.member.node.stop:
 	}
 	return 0, errMemberDown
 }
 
 func (t *rebuildTurns) end() {
-	t.of.disk.pacer.end(t, rebuildID)
+	t.member.disk.pacer.end(t, rebuildID)
 	select {
 	case <-t.granted: // await has given up
 	default:

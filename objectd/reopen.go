@@ -45,7 +45,7 @@ func (n *Node) goOnWithout(id chain.StoreID) bool {
 	}
 	for _, c := range m.Chains {
 		if c.Kind == chain.KindCoded {
-			if !canDecode(m, &c, func(r chain.ReplicaID) bool { return !isOnStore(r) && isLive(r) }) {
+			if !isUnused(m, &c) && !canDecode(m, &c, func(r chain.ReplicaID) bool { return !isOnStore(r) && isLive(r) }) {
 				return false
 			}
 		} else if slices.ContainsFunc(slices.Concat(c.Serving, c.Syncing, c.Recoverable), isOnStore) || !slices.ContainsFunc(c.Settled, isLive) {
@@ -53,6 +53,15 @@ func (n *Node) goOnWithout(id chain.StoreID) bool {
 		}
 	}
 	return n.isCurrent
+}
+
+// isUnused reports whether a position's group has never taken a write, because one of its first members has yet to start. That
+// member may be waiting for this store.
+func isUnused(m *chain.Map, c *chain.Config) bool {
+	return slices.ContainsFunc(append(c.Siblings(), c.Chain), func(id chain.ChainID) bool {
+		position := m.Chains[id]
+		return m.Pending[id] && position.Shard.Generation == 0
+	})
 }
 
 // canDecode reports whether K positions of a chain's group are complete, and have a member that works.

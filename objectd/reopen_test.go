@@ -37,5 +37,10 @@ func TestSalvageNeedsKOtherPositions(t *testing.T) {
 	n.cmap.Store(m)
 	require.True(t, n.goOnWithout(damaged))
 	m.Pending = map[chain.ChainID]bool{3: true}
+	require.True(t, n.goOnWithout(damaged), "a group that has not started has no shards")
+	for id, c := range m.Chains {
+		c.Shard.Generation++
+		m.Chains[id] = c
+	}
 	require.False(t, n.goOnWithout(damaged))
 }

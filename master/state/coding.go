@@ -235,8 +235,8 @@ func Crowding(a, b *[4]string) (cost int) {
 	return cost
 }
 
-// closeness returns the cost of placing a member of a chain on a store, beside the other members or the other positions.
-func (c *Chain) closeness(s *Store, others []*Store) int {
+// placementCost returns the cost of placing a member of a chain on a store, beside the other members or the other positions.
+func (c *Chain) placementCost(s *Store, others []*Store) int {
 	if c.isCoded() {
 		return crowding(s, others)
 	}

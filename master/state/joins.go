@@ -189,7 +189,7 @@ func (p *planner) choose(c *Chain, cands, members []*Store) *Store {
 		shared, beyond := p.load().shared(s.ID, members)
 		f, was := c.former(s.ID)
 		cs := []int{
-			oneIf(p.obs.Stores[s.ID].Full), oneIf(!s.Stays()), c.closeness(s, members), oneIf(!was || f.Void), oneIf(s.Replaces.IsZero()),
+			oneIf(p.obs.Stores[s.ID].Full), oneIf(!s.Stays()), c.placementCost(s, members), oneIf(!was || f.Void), oneIf(s.Replaces.IsZero()),
 			wrongClass(c, s), oneIf(p.targets[s.ID] >= p.obs.Limits.JoinsPerTarget), beyond, p.usage.level(c, s.ID, 1), shared,
 		}
 		if best == nil || slices.Compare(cs, cost) < 0 {

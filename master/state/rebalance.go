@@ -20,7 +20,7 @@ type move struct {
 
 // spreadGain is positive if the move puts the chain into more failure domains, and negative for the opposite.
 func (m move) spreadGain() int {
-	return m.of.closeness(m.from, m.others) - m.of.closeness(m.to, m.others)
+	return m.of.placementCost(m.from, m.others) - m.of.placementCost(m.to, m.others)
 }
 
 // classGain is positive if the chain prefers the class of the target, and negative for the opposite.

@@ -47,7 +47,10 @@ func (st *State) fenceSiblings(c *Chain) {
 }
 
 // IsRebuilding reports whether a position is decoding its shards.
-func (c *Chain) IsRebuilding() bool { return c.isCoded() && c.Pending && c.Next > 2 }
+func (c *Chain) IsRebuilding() bool {
+	const afterFirstMember = 2 // a new position is pending too
+	return c.isCoded() && c.Pending && c.Next > afterFirstMember
+}
 
 // planRebuilds plans at most one rebuild for each group, because it changes the epochs of all positions.
 func (p *planner) planRebuilds() {

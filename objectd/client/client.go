@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"sync/atomic"
 	"time"
 
 	"catena/chain"
@@ -78,7 +79,7 @@ type Client struct {
 	absences   absences
 	splitWaits splitWaits
 	probes     probes
-	unreadable unreadableCache
+	unreadable atomic.Pointer[unreadableGroups]
 	// readers runs the reads from replicas.
 	readers *workers.Pool
 }

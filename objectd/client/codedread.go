@@ -47,7 +47,7 @@ func (c *Client) readShard(ctx context.Context, want shardRange, p []byte) ([]by
 	// An outage belongs to the position. Reads of the group's other shards may succeed, and must not end it.
 	retry, position := c.retries(false), want.e.Chain+chain.ChainID(want.number)
 	for {
-		d := decoding{c: c, shardRange: want, free: p}
+		d := shardRead{c: c, shardRange: want, free: p}
 		b, err := d.run(ctx)
 		if err == nil || isFinal(err) {
 			retry.served(position)
@@ -80,9 +80,9 @@ func (c *Client) decodeBlocks(ctx context.Context, want shardRange) ([]byte, err
 	return out, nil
 }
 
-// decoding is one attempt to read a range of a shard. It asks the shard's own position first. If that is down, fails or is
+// shardRead is one attempt to read a range of a shard. It asks the shard's own position first. If that is down, fails or is
 // late, it reads the same range from K others.
-type decoding struct {
+type shardRead struct {
 	c *Client
 	shardRange
 	m *chain.Map
@@ -94,7 +94,7 @@ type decoding struct {
 	running int
 	awaited []int
 	// news is buffered for everything that the reads send, because they may outlive run.
-	news chan shardNews
+	news chan shardResult
 	// shards holds the results of the other positions, and have counts them.
 	shards [][]byte
 	have   int
@@ -103,18 +103,18 @@ type decoding struct {
 	last          error
 }
 
-// shardNews is readNews from a position.
-type shardNews struct {
+// shardResult is readNews from a position.
+type shardResult struct {
 	readNews
 	number int
 }
 
-func (d *decoding) run(ctx context.Context) ([]byte, error) {
+func (d *shardRead) run(ctx context.Context) ([]byte, error) {
 	if d.m = d.c.node.Map(); d.m == nil {
 		return nil, errNoMap()
 	}
 	width := d.e.Code.Width()
-	d.order, d.shards, d.news = d.readOrder(), make([][]byte, width), make(chan shardNews, 2*width)
+	d.order, d.shards, d.news = d.readOrder(), make([][]byte, width), make(chan shardResult, 2*width)
 	defer d.release()
 	for d.askEnough(ctx); d.running > 0; d.askEnough(ctx) {
 		select {
@@ -122,7 +122,7 @@ func (d *decoding) run(ctx context.Context) ([]byte, error) {
 			if n.number == d.number && !n.late && n.err == nil {
 				return n.bytes, nil
 			}
-			if d.note(n); d.have == int(d.e.Code.K) {
+			if d.record(n); d.have == int(d.e.Code.K) {
 				return d.decode()
 			}
 		case <-ctx.Done():
@@ -132,26 +132,28 @@ func (d *decoding) run(ctx context.Context) ([]byte, error) {
 	return nil, d.failure()
 }
 
-func (d *decoding) position(number int) chain.Config {
+func (d *shardRead) position(number int) chain.Config {
 	return d.m.Chains[d.e.Chain+chain.ChainID(number)]
 }
 
 // readOrder returns the positions in the order in which they are asked. Positions of equal cost are shuffled, so that they share the load.
-func (d *decoding) readOrder() []int {
+func (d *shardRead) readOrder() []int {
+	const own, complete, pending, late, absent = 0, 1, 2, 3, 4
 	order := rand.Perm(d.e.Code.Width())
 	costs := make([]int, len(order))
 	for number := range costs {
 		cfg := d.position(number)
 		switch store := cfg.Tail().Store; {
 		case !d.m.IsLive(store):
-			costs[number] = 4
+			costs[number] = absent
 		case d.c.late.of(store).Load() > 0:
-			costs[number] = 3
+			costs[number] = late
 		case number == d.number:
+			costs[number] = own
 		case d.m.Pending[cfg.Chain]:
-			costs[number] = 2
+			costs[number] = pending
 		default:
-			costs[number] = 1
+			costs[number] = complete
 		}
 	}
 	slices.SortStableFunc(order, func(a, b int) int { return costs[a] - costs[b] })
@@ -159,7 +161,7 @@ func (d *decoding) readOrder() []int {
 }
 
 // askEnough starts reads until those that are not late can produce the result.
-func (d *decoding) askEnough(ctx context.Context) {
+func (d *shardRead) askEnough(ctx context.Context) {
 	for len(d.order) > 0 && !slices.Contains(d.awaited, d.number) && d.have+len(d.awaited) < int(d.e.Code.K) {
 		number, news := d.order[0], d.news
 		d.order, d.awaited, d.running = d.order[1:], append(d.awaited, number), d.running+1
@@ -172,13 +174,14 @@ func (d *decoding) askEnough(ctx context.Context) {
 		}
 		cfg := d.position(number)
 		shard := tablet.Extent{Chain: d.e.Chain + chain.ChainID(number), Chunk: d.e.Chunk, Offset: d.off}
-		d.c.startRead(ctx, cfg.Tail(), shard, b, func(n readNews) { news <- shardNews{n, number} })
+		d.c.startRead(ctx, cfg.Tail(), shard, b, func(n readNews) { news <- shardResult{n, number} })
 	}
 }
 
-// note records a late read, a failed read, or the shard of another position.
-func (d *decoding) note(n shardNews) {
-	if d.awaited = slices.DeleteFunc(d.awaited, func(number int) bool { return number == n.number }); n.late {
+// record records a late read, a failed read, or the shard of another position.
+func (d *shardRead) record(n shardResult) {
+	d.awaited = slices.DeleteFunc(d.awaited, func(number int) bool { return number == n.number })
+	if n.late {
 		return
 	}
 	d.running--
@@ -198,7 +201,7 @@ func (d *decoding) note(n shardNews) {
 	d.last = n.err
 }
 
-func (d *decoding) decode() ([]byte, error) {
+func (d *shardRead) decode() ([]byte, error) {
 	p := d.free
 	if p == nil {
 		p = make([]byte, d.size)
@@ -209,7 +212,7 @@ func (d *decoding) decode() ([]byte, error) {
 	return p, nil
 }
 
-func (d *decoding) release() {
+func (d *shardRead) release() {
 	for _, b := range d.shards {
 		transport.PutBuffer(b)
 	}
@@ -217,7 +220,7 @@ func (d *decoding) release() {
 
 // failure returns the error of an attempt that got too few shards. An acknowledged chunk was at every position, so it is gone
 // if more than M complete ones lack it.
-func (d *decoding) failure() error {
+func (d *shardRead) failure() error {
 	kind := chain.RefusedNotReady
 	if coded.IsGone(d.e.Code, d.gone) {
 		kind = chain.RefusedGone

@@ -2,19 +2,14 @@ package client
 
 import (
 	"slices"
-	"sync/atomic"
 
 	"catena/chain"
 )
 
-// unreadableCache holds the result of UnreadableGroups for the last map.
-type unreadableCache struct {
-	last atomic.Pointer[unreadableGroups]
-}
-
+// unreadableGroups is the result of UnreadableGroups for one map.
 type unreadableGroups struct {
-	of  *chain.Map
-	ids []chain.ChainID
+	cmap *chain.Map
+	ids  []chain.ChainID
 }
 
 // UnreadableGroups returns the groups that have fewer than K complete positions on live stores. The caller must not modify the result.
@@ -23,10 +18,10 @@ func (c *Client) UnreadableGroups() []chain.ChainID {
 	if m == nil || m.Coding.IsZero() {
 		return nil
 	}
-	if last := c.unreadable.last.Load(); last != nil && last.of == m {
+	if last := c.unreadable.Load(); last != nil && last.cmap == m {
 		return last.ids
 	}
-	missing, next := map[chain.ChainID]uint8{}, &unreadableGroups{of: m}
+	missing, next := map[chain.ChainID]uint8{}, &unreadableGroups{cmap: m}
 	for id, cfg := range m.Chains {
 		isLive := func(r chain.ReplicaID) bool { return m.IsLive(r.Store) }
 		if cfg.Kind != chain.KindCoded || !m.Pending[id] && slices.ContainsFunc(cfg.Serving, isLive) {
@@ -36,6 +31,6 @@ func (c *Client) UnreadableGroups() []chain.ChainID {
 			next.ids = append(next.ids, cfg.Group())
 		}
 	}
-	c.unreadable.last.Store(next)
+	c.unreadable.Store(next)
 	return next.ids
 }

@@ -41,7 +41,8 @@ func Encode(code chain.Code, chunk []byte, alloc func(size int) []byte) ([][]byt
 			shards[i], chunk = chunk[:size:size], chunk[size:]
 			continue
 		}
-		if shards[i] = alloc(size); i < int(code.K) {
+		shards[i] = alloc(size)
+		if i < int(code.K) {
 			clear(shards[i][copy(shards[i], chunk):])
 			chunk = nil
 		}

@@ -312,11 +312,14 @@ const abandonShardsAfter = time.Hour
 func (p *pass) noteRemoval(j *job, failed map[chain.ChainID]error) {
 	isOverdue := j.item.Release.Time < p.before-abandonShardsAfter.Milliseconds()
 	for _, e := range j.work.Extents {
+		spare := e.Code.M // of positions that may keep their shards
 		for _, stored := range e.Stored() {
 			switch err := failed[stored.Chain]; {
 			case err == nil:
 				p.w.room.noteFreeing(p.w.cfg.Now(), int64(stored.Length))
-			case e.Code.IsZero() || !isOverdue:
+			case isOverdue && spare > 0 && chain.IsRefusal(err, chain.RefusedDown):
+				spare--
+			default:
 				j.err = err
 			}
 		}

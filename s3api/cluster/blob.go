@@ -188,6 +188,8 @@ type writer struct {
 	release func(end int64)
 	// fast reports whether the client has sent the last frame at fastRate.
 	fast bool
+	// hasWaitedInVain is set once awaitMemory has given up.
+	hasWaitedInVain bool
 }
 
 // chunk is a chunk that is being written.

@@ -117,7 +117,7 @@ func (c *Cluster) maxPieces(n int64) int {
 //
 // A joiner cannot share overlapping parts of a chunk. With clones of these, a new disk could need any multiple of the
 // space of the one that it replaces.
-func (r *request) copyRange(ctx context.Context, bucket chain.BucketID, s *source, off, n int64) (*blob, error) {
+func (r *request) copyRange(ctx context.Context, bucket chain.BucketID, s *source, off, n int64, parts []tablet.PartSize) (*blob, error) {
 	defer s.turn.end()
 	if n > int64(r.c.cfg.Inline) {
 		most := r.c.maxPieces(n)
@@ -125,8 +125,12 @@ func (r *request) copyRange(ctx context.Context, bucket chain.BucketID, s *sourc
 		if err != nil {
 			return nil, err
 		}
-		if len(frags) <= most && !slices.ContainsFunc(frags, func(f fragment) bool { return f.isPartial }) && r.mayClone(frags, n) {
-			if b, err := r.clone(ctx, bucket, s, frags, n); !errors.Is(err, errCodedClone) {
+		if len(frags) <= most && !slices.ContainsFunc(frags, func(f fragment) bool { return f.isPartial }) && r.mayClone(frags, n, parts) {
+			b, err := r.clone(ctx, bucket, s, frags, n)
+			if err == nil && !tablet.Conforms(r.code, b.extents, parts) {
+				b.written = n // the conversion writes them, and no quota limits that
+			}
+			if !errors.Is(err, errCodedClone) {
 				return b, err
 			}
 		}
@@ -139,18 +143,18 @@ func (r *request) copyRange(ctx context.Context, bucket chain.BucketID, s *sourc
 	return r.store(ctx, bucket, body, n)
 }
 
-// mayClone reports whether the codes of the fragments suit a blob of the request. Replicated ones suit a coded blob if they are few,
-// or if their bytes would have to be replicated anyway.
-func (r *request) mayClone(frags []fragment, size int64) bool {
-	var replicated int64
+// mayClone reports whether clones of the fragments would suit a blob of the request, with these parts. Replicated ones also suit a
+// coded blob while its bytes would have to be replicated anyway.
+func (r *request) mayClone(frags []fragment, size int64, parts []tablet.PartSize) bool {
+	extents := make([]tablet.Extent, len(frags))
 	for i := range frags {
-		if e := frags[i].extent; e.Code.IsZero() {
-			replicated += frags[i].size()
-		} else if e.Code != r.code || size < chain.MinCoded || !r.c.cfg.Coder.CanClone(e) {
+		e := frags[i].extent
+		if !e.Code.IsZero() && (e.Code != r.code || size < chain.MinCoded || !r.c.cfg.Coder.CanClone(e)) {
 			return false
 		}
+		extents[i] = tablet.Extent{Code: e.Code, Length: uint32(frags[i].size())}
 	}
-	return r.code.IsZero() || replicated < chain.MinCoded || !r.c.cfg.Coder.CanCode(r.code)
+	return tablet.Conforms(r.code, extents, parts) || !r.c.cfg.Coder.CanCode(r.code)
 }
 
 // errCodedClone is the cause of a failed clone of a coded chunk. That needs all positions of its group, but a read needs only K. So

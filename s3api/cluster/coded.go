@@ -31,30 +31,31 @@ type Coder interface {
 // codedAttempts is the number of groups that are tried for a chunk.
 const codedAttempts = 3
 
-// codes reports whether the next chunk is to be coded, in a body of at least this size.
-func (w *writer) codes(bodySize int64) bool {
+// shouldCode reports whether the next chunk is to be coded, in a body of at least this size.
+func (w *writer) shouldCode(bodySize int64) bool {
 	return !w.r.code.IsZero() && bodySize >= chain.MinCoded && w.r.c.cfg.Coder.CanCode(w.r.code)
 }
 
-// A fast client waits for the memory of a coded chunk, because a replicated one has to be written again later. Stalled clients may
-// hold all memory, so it waits only while other coded chunks finish.
+// If the budget is exhausted, a coded chunk waits for memory, because a replicated one has to be written again later. Stalled clients
+// may hold all of it, so the chunk waits only while others finish.
 const (
 	maxMemoryWait  = 10 * time.Second
 	maxMemoryStall = time.Second
 )
 
-// awaitMemory retries take, and reports whether it has succeeded. It gives up after maxMemoryWait, or maxMemoryStall without progress.
-func (w *writer) awaitMemory(take func() bool) bool {
-	began := time.Now()
-	for progress, finished := began, w.r.c.codedChunks.Load(); !take(); {
-		if n := w.r.c.codedChunks.Load(); n != finished {
-			progress, finished = time.Now(), n
+// awaitMemory takes n bytes of the budget, and reports whether it has. After one wait in vain, the request waits no more.
+func (w *writer) awaitMemory(n int64) bool {
+	c, began := w.r.c, time.Now()
+	for progress, finished := began, c.codedChunks.Load(); !w.hasWaitedInVain; {
+		if c.hold.take(n) {
+			return true
 		}
-		if time.Since(progress) > maxMemoryStall || time.Since(began) > maxMemoryWait || stage.SleepInSlot(w.ctx, retryPause) != nil {
-			return false
+		if now := c.codedChunks.Load(); now != finished {
+			progress, finished = time.Now(), now
 		}
+		w.hasWaitedInVain = time.Since(progress) > maxMemoryStall || time.Since(began) > maxMemoryWait || stage.SleepInSlot(w.ctx, retryPause) != nil
 	}
-	return true
+	return false
 }
 
 // startCoded is like start for a chunk that has all its bytes. It opens nothing: seal writes the shards.

@@ -153,7 +153,7 @@ func (r *request) copyFrom(ctx context.Context, src *source, q objects.Copy) (ob
 		return objects.Info{}, err
 	}
 	r.classify(&act.Object.Meta)
-	b, err := r.copyRange(ctx, ref.id, src, 0, src.row.Object.Size)
+	b, err := r.copyRange(ctx, ref.id, src, 0, src.row.Object.Size, parts)
 	if err != nil {
 		return objects.Info{}, err
 	}
@@ -282,7 +282,7 @@ func (r *request) copyPart(ctx context.Context, ref bucketRef, id chain.ID128, u
 		return objects.Part{}, err
 	}
 	r.code = up.Meta.Code
-	b, err := r.copyRange(ctx, ref.id, src, q.Offset, n)
+	b, err := r.copyRange(ctx, ref.id, src, q.Offset, n, nil)
 	if err != nil {
 		return objects.Part{}, err
 	}

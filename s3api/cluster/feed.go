@@ -16,7 +16,7 @@ import (
 // An open chunk reserves its full size on every replica, and this size cannot change. A client that
 // announces much but sends little must not reserve much. So a chunk is opened only when the bytes
 // that have arrived are at least half of all that the body then reserves. Until then they are held
-// in memory and charged to Config.HoldBudget. A request does not wait for the budget, because
+// in memory and charged to Config.HoldBudget. Only a coded chunk waits for the budget, and only briefly, because
 // stalled clients may hold all of it. If the budget is exhausted, the chunk is opened with room to
 // double the body, up to Config.ChunkSize, and the rest is streamed into it.
 //
@@ -43,7 +43,7 @@ func (w *writer) writeSized(body io.Reader, before, bodySize int64) (n int, err 
 	}
 	size := int(min(bodySize-before, int64(w.r.c.cfg.ChunkSize)))
 	enough := int(max((int64(size)-before+1)/2, 1)) // half of all chunks together, this one included
-	if k.size, k.isCoded = size, w.codes(bodySize); k.isCoded {
+	if k.size, k.isCoded = size, w.shouldCode(bodySize); k.isCoded {
 		enough = size
 	}
 	n, err = w.gather(k, body, enough, size)
@@ -88,7 +88,7 @@ func (w *writer) writeUnsized(body io.Reader, before int64) (n int, err error) {
 	case err != nil && err != io.EOF, n == 0:
 		w.drop(k)
 		return n, err
-	case w.codes(before + int64(n)):
+	case w.shouldCode(before + int64(n)):
 		if err := w.startCoded(k, n); err != nil {
 			return n, err
 		}
@@ -134,13 +134,12 @@ func (w *writer) gather(k *chunk, body io.Reader, enough, size int) (n int, err 
 // whole chunk and coalesces it, so that later frames need no copy.
 func (w *writer) reserve(k *chunk, n int) bool {
 	hold := &w.r.c.hold
-	takeAll := func() bool { return hold.takeAbove(int64(k.size)-k.charged, w.r.c.cfg.HoldBudget/2) }
 	switch {
 	case k.memory != nil:
-	case w.fast && k.size >= chain.LargeChunk && (takeAll() || k.isCoded && k.charged == 0 && w.awaitMemory(takeAll)):
+	case w.fast && k.size >= chain.LargeChunk && hold.takeAbove(int64(k.size)-k.charged, w.r.c.cfg.HoldBudget/2):
 		k.charged = int64(k.size)
 		w.coalesce(k)
-	case hold.take(int64(n) - k.charged):
+	case hold.take(int64(n) - k.charged), k.isCoded && w.awaitMemory(int64(n)-k.charged):
 		k.charged = int64(n)
 	default:
 		return false
