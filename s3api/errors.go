@@ -66,6 +66,9 @@ func errorOf(req *edge.Request, e *objects.Error) *s3err.Error {
 	case objects.KindTooLarge:
 		return tooLarge(req)
 	case objects.KindUnavailable:
+		if e.Detail != "" {
+			return s3err.NewMessage(s3err.ServiceUnavailable, "Service is unable to handle request: "+e.Detail+".")
+		}
 		return s3err.New(s3err.ServiceUnavailable)
 	case objects.KindSlowDown:
 		return s3err.New(s3err.SlowDown)

@@ -139,12 +139,20 @@ func printLackingShards(b *strings.Builder, st admin.Status) {
 	if c.Rebuilding > 0 {
 		fmt.Fprintf(b, "  %s being rebuilt\n", countText(int64(c.Rebuilding), "position is", "positions are"))
 	}
-	var away, needed []string
+	printMissingStores(b, st)
+}
+
+// printMissingStores names the stores whose positions are missing. A replaced store lacks what was written since, so it is a last resort.
+func printMissingStores(b *strings.Builder, st admin.Status) {
+	c := st.Coding
+	var away, needed, replaced []string
 	positions := troubledPositions(st)
 	for _, s := range st.Stores {
 		isHere := func(c admin.Chain) bool { return c.Serving[0].Store.String() == s.ID }
 		switch name := fmt.Sprintf("%.8s (%s)", s.ID, location(st, s)); {
 		case s.Serves():
+		case s.NeededShards > 0 && c.Unreadable > 0 && s.State == "replaced":
+			replaced = append(replaced, name)
 		case s.NeededShards > 0 && c.Unreadable > 0:
 			needed = append(needed, name)
 		case slices.ContainsFunc(positions, isHere):
@@ -153,6 +161,9 @@ func printLackingShards(b *strings.Builder, st admin.Status) {
 	}
 	if len(needed) > 0 {
 		fmt.Fprintf(b, "  bring back at least %d of these stores with their data, and empty none: %s\n", min(-c.Margin, len(needed)), strings.Join(needed, ", "))
+	}
+	if len(replaced) > 0 {
+		fmt.Fprintf(b, "  the old disks of these replaced stores may have shards of earlier objects (--replaced-store): %s\n", strings.Join(replaced, ", "))
 	}
 	if len(away) > 0 {
 		fmt.Fprintf(b, "  these stores have positions, but do not serve: %s\n", strings.Join(away, ", "))

@@ -124,12 +124,17 @@ func (p *planner) waitReasonCoded(c *Chain) string {
 	r, code := c.Config.Head(), c.Config.Shard.Code
 	const lacking = "only %d other positions of its group are complete, and %d are needed to read its objects. Bring back a lost store"
 	switch complete := p.completeSiblings(c); {
-	case !c.isCoded() || p.hasWorkingMember(c) && !c.IsRebuilding() && !c.isSuspect(r):
+	case !c.isCoded():
+		return ""
+	case p.hasWorkingMember(c) && !c.IsRebuilding() && !c.isSuspect(r):
+		if p.obs.LackChunks[c.Config.Chain] && len(c.Config.Syncing) == 0 {
+			return "it is comparing its shards with the other positions, and decodes any that it lacks"
+		}
 		return ""
 	case complete < int(code.K):
 		return fmt.Sprintf(lacking, complete, code.K)
 	case p.hasWorkingMember(c) && c.IsRebuilding():
-		return fmt.Sprintf("%s is decoding its shards from the other positions", r)
+		return fmt.Sprintf("%s is decoding its shards from the other positions; it cannot finish while a damaged object lacks too many", r)
 	case p.rebuildTarget(c) == nil:
 		return "its shards need a store with room and without another position of its group: bring back or replace the lost store, or add one"
 	}

@@ -89,6 +89,9 @@ func (o *object) probeDamaged(ctx context.Context, off, n int64) error {
 		if slices.Contains(o.row.Damaged, p.Extent.Chunk) || slices.Contains(unreadable, p.Extent.Chain) {
 			damage = o.probePlace(ctx, &p, max(off-p.Offset, 0), min(off+n-p.Offset, p.Size))
 		}
+		if damage != nil && objects.KindOf(damage) == objects.KindUnavailable && slices.Contains(unreadable, p.Extent.Chain) {
+			damage = o.req.fail(objects.KindUnavailable, "too many stores with shards of this object are missing; see `catena status`", damage)
+		}
 		return damage == nil && p.Offset+p.Size < off+n
 	})
 	return damage

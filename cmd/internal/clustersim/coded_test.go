@@ -191,7 +191,7 @@ func TestThreeMissingDisksGiveAnErrorUntilOneReturns(t *testing.T) {
 			_, err = o.Range(x.ctx, 0, int64(len(content)))
 			require.NoError(x, o.Close())
 			require.Equal(x, objects.KindUnavailable, objects.KindOf(err), "the error must come before the first byte")
-			require.ErrorContains(x, err, "only 3 shards")
+			require.ErrorContains(x, err, "too many stores with shards")
 		}
 		time.Sleep(2 * replaceAfter)
 		x.restart(x.c.PutBack, 4)
