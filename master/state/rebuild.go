@@ -131,6 +131,8 @@ func (p *planner) waitReasonCoded(c *Chain) string {
 			return "it is comparing its shards with the other positions, and decodes any that it lacks"
 		}
 		return ""
+	case complete < int(code.K) && p.hasWorkingMember(c) && !c.IsRebuilding():
+		return fmt.Sprintf("its store has had an I/O error, but serves; it is rebuilt once %d other positions of its group are complete", code.K)
 	case complete < int(code.K):
 		return fmt.Sprintf(lacking, complete, code.K)
 	case p.hasWorkingMember(c) && c.IsRebuilding():

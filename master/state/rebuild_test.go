@@ -127,6 +127,15 @@ func TestAPositionWithoutAFreeStoreWaitsForItsOwn(t *testing.T) {
 	require.Zero(t, s.positions()[0].Config.Shard.Generation)
 }
 
+// Regression: the status said that the objects could not be read, because it did not count the position itself.
+func TestAPositionThatIsBackAfterAnErrorIsNotShownAsAnOutage(t *testing.T) {
+	s := withGroups(t, code21, 3)
+	s.set(s.storeOf(1), Health{})
+	s.st.markSuspect(sid(s.storeOf(0)))
+	s.planAll()
+	require.Contains(t, newPlanner(s.st, s.observed(nil)).waitReason(s.positions()[0]), "but serves")
+}
+
 // The others waited for the list of the absent position, and that waited for K complete siblings.
 func TestANewGroupDoesNotWaitForAStoreThatDiedBeforeItsStart(t *testing.T) {
 	s := scene(t, 4, 3)
