@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2034
-# What costs, distance and split share. A side is a named server or cluster. All sides are stopped and deleted when the script ends.
+# What coded, costs, distance and split share. A side is a named server or cluster. All sides are stopped and deleted when the script ends.
 
 root=$(dirname -- "${BASH_SOURCE[0]}")/..
 port=${CATENA_LOCAL_PORT:-19500}
@@ -45,12 +45,19 @@ start_cluster() {
 
 # start_process SIDE PORT DIRECTORIES [FLAG...] starts a single process, which takes two ports.
 start_process() {
-  local side=$1 dirs=() i deadline=$((SECONDS + 60))
+  local side=$1 dirs=() i
   for i in $(seq "$3"); do dirs+=("$work/$side/d$i"); done
   s3[$side]=127.0.0.1:$2 admin[$side]=127.0.0.1:$(($2 + 1))
   "$catena" server "${dirs[@]}" --state-dir "$work/$side/state" --s3 "${s3[$side]}" --admin "${admin[$side]}" "${@:4}" >"$work/$side.log" 2>&1 &
   pids[$side]=$! store_admins[$side]=${admin[$side]}
-  until "$catena" healthcheck --admin "${admin[$side]}" >/dev/null 2>&1; do
+  await_start "$side" "$catena" healthcheck --admin "${admin[$side]}"
+  keys[$side]=$("$catena" keys "${dirs[0]}")
+}
+
+# await_start SIDE COMMAND... waits until a command succeeds. It ends the script if the process of the side does not start.
+await_start() {
+  local side=$1 deadline=$((SECONDS + 60))
+  until "${@:2}" >/dev/null 2>&1; do
     if ! kill -0 "${pids[$side]}" 2>/dev/null || [ "$SECONDS" -ge "$deadline" ]; then
       echo "The $side process did not start. The end of its log:" >&2
       tail -n 8 "$work/$side.log" >&2
@@ -58,13 +65,23 @@ start_process() {
     fi
     sleep 0.2
   done
-  keys[$side]=$("$catena" keys "${dirs[0]}")
+}
+
+# start_minio SIDE PORT DIRECTORIES starts the binary $MINIO with two parity shards, which takes one port.
+start_minio() {
+  local side=$1 user=catena-bench password=catena-bench-secret
+  s3[$side]=127.0.0.1:$2 keys[$side]="export AWS_ACCESS_KEY_ID=$user AWS_SECRET_ACCESS_KEY=$password"
+  # Without MINIO_CI_CD, it refuses directories on the root file system.
+  MINIO_CI_CD=1 MINIO_STORAGE_CLASS_STANDARD=EC:2 MINIO_ROOT_USER=$user MINIO_ROOT_PASSWORD=$password MINIO_BROWSER=off MINIO_UPDATE=off \
+    "$MINIO" server "$work/$side/d{1...$3}" --certs-dir "$work/$side/certs" --address "${s3[$side]}" >"$work/$side.log" 2>&1 &
+  pids[$side]=$!
+  await_start "$side" curl -fs --noproxy '*' "http://${s3[$side]}/minio/health/cluster"
 }
 
 # catena_on SIDE COMMAND... runs a command of catena with the keys and the admin address of a side.
 catena_on() (
   eval "${keys[$1]}"
-  CATENA_ADMIN=${admin[$1]} exec "$catena" "${@:2}"
+  CATENA_ADMIN=${admin[$1]:-} exec "$catena" "${@:2}"
 )
 
 # alternate SIDE SIDE [FLAG...] runs catena bench against two sides.
