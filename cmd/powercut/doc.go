@@ -3,6 +3,7 @@
 // verifies every acknowledged object after each round. It needs Linux and root.
 //
 //	go run ./cmd/powercut -mode cut -scrub -rounds 100 -record
+//	go run ./cmd/powercut -mode cut -coded 4+2 -scrub -rounds 100 -record
 //	go run ./cmd/powercut -mode cut-one -scrub -rounds 300 -record
 //	go run ./cmd/powercut -mode running -record
 //

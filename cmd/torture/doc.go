@@ -4,6 +4,7 @@
 // normal clients.
 //
 //	go run ./cmd/torture -mode kill -rounds 200 -record
+//	go run ./cmd/torture -mode kill -coded 4+2 -rounds 200 -record
 //	go run ./cmd/torture -mode stopped -record
 //	go run ./cmd/torture -mode damage -record
 //	go run ./cmd/torture -mode siege -minutes 10 -record
@@ -20,4 +21,5 @@
 //	go run ./cmd/torture -mode failover -record
 //	go run ./cmd/torture -mode rolling -old-binary /path/to/catena -record
 //	go run ./cmd/torture -mode changes -scenarios add-host,rebuild -data 4096
+//	go run ./cmd/torture -mode shards -data 256 -record
 package main

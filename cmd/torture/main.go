@@ -21,7 +21,7 @@ func main() {
 		return
 	}
 	os.Exit(torture.Main(os.Args[1:], os.Stdout, os.Stderr, append([]torture.Mode{
-		{Name: "kill", Campaign: "torture", Rounds: 200, Run: torture.Kill},
+		{Name: "kill", Campaign: "torture", Rounds: 200, CanCode: true, Run: torture.Kill},
 		{Name: "stopped", Campaign: "lost-stopped", Rounds: 2, Run: torture.RemoveStopped},
 		{Name: "damage", Campaign: "damage", Rounds: 1000, Run: torture.Damage},
 		{Name: "siege", Campaign: "siege", Run: besiege},

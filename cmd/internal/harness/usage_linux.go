@@ -35,6 +35,15 @@ func (l *Loop) Written() (int64, error) {
 	return sectors * sectorSize, err
 }
 
+// BytesRead returns the bytes that the process has read since its start, from cached files, disks and sockets.
+func (s *Server) BytesRead() (n int64, err error) {
+	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", s.Pid()))
+	if err == nil {
+		_, err = fmt.Sscanf(string(b), "rchar: %d", &n)
+	}
+	return n, err
+}
+
 // Exhaust takes all available blocks with a file. Closing the file frees them.
 func (l *Loop) Exhaust() (*os.File, error) {
 	f, err := os.Create(filepath.Join(l.Mount, "ballast"))

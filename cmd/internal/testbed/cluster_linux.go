@@ -161,7 +161,7 @@ func (c *Cluster) Grow(ctx context.Context) error {
 func (c *Cluster) setFactor(ctx context.Context) error {
 	st, n, err := c.status(ctx)
 	if err == nil && st.Factor != factor {
-		_, err = n.admin().Factor(ctx, admin.FactorRequest{From: st.Factor, To: factor})
+		_, err = n.Admin().Factor(ctx, admin.FactorRequest{From: st.Factor, To: factor})
 	}
 	return err
 }

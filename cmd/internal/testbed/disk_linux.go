@@ -32,6 +32,7 @@ type Disk struct {
 func (d *Disk) Dir() string { return filepath.Join(d.Mount, "data") }
 
 // AddDisk mounts an empty disk, which the daemon gets at its next start. If mount is empty, the disk gets a new place.
+// Otherwise it replaces the disk that was there.
 func (n *Node) AddDisk(ctx context.Context, mount string) (d *Disk, err error) {
 	name := n.path(fmt.Sprint("disk", len(n.c.disks)+1))
 	d = &Disk{Mount: cmp.Or(mount, name)}
@@ -40,6 +41,7 @@ func (n *Node) AddDisk(ctx context.Context, mount string) (d *Disk, err error) {
 			return nil, err
 		}
 	}
+	n.Disks = slices.DeleteFunc(n.Disks, func(o *Disk) bool { return o.Mount == d.Mount })
 	n.Disks, n.c.disks = append(n.Disks, d), append(n.c.disks, d)
 	n.c.Logf("mount an empty disk at %s", d.Mount)
 	if d.loop != nil && n.c.cfg.DirectIO {
@@ -50,11 +52,29 @@ func (n *Node) AddDisk(ctx context.Context, mount string) (d *Disk, err error) {
 	return d, os.MkdirAll(d.Dir(), 0o700)
 }
 
-// FailDisk makes every call to a disk return an error, for good. The daemon's next start omits the disk.
+// FailDisk is like BreakDisk, but for good. The daemon's next start omits the disk.
 func (n *Node) FailDisk(d *Disk) error {
-	n.c.Logf("fail the disk at %s", d.Mount)
 	n.Disks = slices.DeleteFunc(n.Disks, func(o *Disk) bool { return o == d })
+	return n.BreakDisk(d)
+}
+
+// BreakDisk makes every call to a disk return an error.
+func (n *Node) BreakDisk(d *Disk) error {
+	n.c.Logf("fail the disk at %s", d.Mount)
 	return d.cutPower()
+}
+
+// ReturnDisk undoes BreakDisk. The disk has all that was synced. The daemon must be down.
+func (n *Node) ReturnDisk(ctx context.Context, d *Disk) error {
+	n.c.Logf("return the disk at %s", d.Mount)
+	return d.remount(ctx)
+}
+
+func (d *Disk) remount(ctx context.Context) error {
+	if err := d.loop.Unmount(ctx); err != nil {
+		return err
+	}
+	return d.loop.Remount(ctx)
 }
 
 func (d *Disk) cutPower() error {

@@ -54,10 +54,7 @@ func (n *Node) CutPower(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := d.loop.Unmount(ctx); err != nil {
-		return err
-	}
-	return d.loop.Remount(ctx)
+	return d.remount(ctx)
 }
 
 // Pause suspends the daemon with SIGSTOP for the given time.

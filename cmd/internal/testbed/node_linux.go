@@ -42,7 +42,7 @@ type Node struct {
 	*harness.Host
 	// Command is the subcommand of the daemon.
 	Command string
-	// Disks has the data directories that work. A gateway has none.
+	// Disks has the data directories of the next start. A gateway has none.
 	Disks []*Disk
 	// Binary is the program of the next start. If Alone is set, that start has no --listen.
 	Binary string
@@ -75,7 +75,8 @@ func (n *Node) Gateway() traffic.Gateway {
 	}
 }
 
-func (n *Node) admin() admin.Client {
+// Admin returns a client for the node's admin listener.
+func (n *Node) Admin() admin.Client {
 	return admin.Client{Addr: n.address(adminPort), Access: accessKey, Secret: secretKey, Now: time.Now}
 }
 
@@ -158,6 +159,15 @@ func (n *Node) WaitReady(ctx context.Context) error {
 		return fmt.Errorf("testbed: start %s: %w", n.Name, err)
 	}
 	return nil
+}
+
+// BytesRead returns the daemon's harness.Server.BytesRead.
+func (n *Node) BytesRead() (int64, error) {
+	p, err := n.running()
+	if err != nil {
+		return 0, err
+	}
+	return p.BytesRead()
 }
 
 func (n *Node) checkReady(ctx context.Context) error {

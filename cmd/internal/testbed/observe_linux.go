@@ -53,7 +53,7 @@ func (c *Cluster) status(ctx context.Context) (admin.Status, *Node, error) {
 	var errs []error
 	for _, n := range c.Nodes {
 		nctx, cancel := context.WithTimeout(ctx, 2*time.Second)
-		st, err := n.admin().Status(nctx)
+		st, err := n.Admin().Status(nctx)
 		cancel()
 		if err == nil && st.Leader != "" && st.Factor > 0 {
 			return st, n, nil

@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"catena/chain"
 	"catena/cmd/internal/campaign"
 	"catena/cmd/internal/harness"
 )
@@ -23,7 +24,9 @@ type Mode struct {
 	Name, Campaign string
 	// Rounds is the default number of rounds.
 	Rounds int
-	Run    func(ctx context.Context, cfg Config, rounds int) (Result, error)
+	// CanCode is set if the mode supports Config.Code.
+	CanCode bool
+	Run     func(ctx context.Context, cfg Config, rounds int) (Result, error)
 	// Launch is set if Run needs a process of its own. Main calls it first, with the command line. If it
 	// reports that it has done the run, Main returns its exit code.
 	Launch func(ctx context.Context, cfg Config, args []string, errOut io.Writer) (code int, done bool)
@@ -32,7 +35,7 @@ type Mode struct {
 // underTest has the directories under test. A change in them invalidates earlier slices.
 var underTest = []string{
 	"chain", "master", "objectd", "s3api", "cmd/catena", "cmd/internal/dirfile", "cmd/internal/identity", "cmd/internal/wiring",
-	"cmd/internal/network", "cmd/internal/pki", "cmd/internal/clock", "cmd/internal/keys",
+	"cmd/internal/network", "cmd/internal/pki", "cmd/internal/clock", "cmd/internal/keys", "cmd/internal/repair",
 }
 
 // options holds the command line. The flags that need no conversion are in cfg.
@@ -56,13 +59,14 @@ func (o *options) flagSet(modes []Mode) *flag.FlagSet {
 	fs.Uint64Var(&o.cfg.Seed, "seed", uint64(time.Now().UnixNano()), "seed of the writers and the faults")
 	fs.BoolVar(&o.record, "record", false, "append a line to "+campaign.File)
 	fs.BoolVar(&o.cfg.Splits, "splits", false, "aim the kills or power cuts of a single process at splits and moves of tablets")
+	fs.TextVar(&o.cfg.Code, "coded", chain.Code{}, "with -mode kill, cut or cut-one: code large objects with `K+M`, such as 4+2, on as many directories")
 	fs.BoolVar(&o.cfg.Scrub, "scrub", false, "with -mode cut or cut-one: keep scrubs running, which must find nothing, and end with fsck")
 	fs.StringVar(&o.log, "log", "", "file for the server's output")
 	fs.StringVar(&o.cfg.Mutant, "mutant", "", "build tag that disables a rule in the server; the run must detect this")
 	fs.StringVar(&o.cfg.Binary, "binary", "", "path of the catena binary (default: build it)")
 	fs.StringVar(&o.pairs, "pairs", "", "pairs for -mode cluster, separated by commas, like leader-flapping+kill (default: all)")
-	fs.StringVar(&o.scenarios, "scenarios", "", "scenarios for -mode rolling, grow, changes and fill, separated by commas (default: all that are not recorded)")
-	fs.Int64Var(&o.data, "data", 1024, "`MiB` of objects that -mode grow and changes store first")
+	fs.StringVar(&o.scenarios, "scenarios", "", "scenarios for -mode rolling, grow, changes, shards and fill, separated by commas (default: all that are not recorded)")
+	fs.Int64Var(&o.data, "data", 1024, "`MiB` of objects that -mode grow, changes and shards store first")
 	fs.Int64Var(&o.disk, "disk", 0, "`MiB` of each file system for -mode fill and churn (0: the default of the mode)")
 	fs.DurationVar(&o.cfg.Grace, "grace", 0, "the server's --release-grace (0: 2s for -mode fill, the server's default for churn)")
 	fs.StringVar(&o.cfg.OldBinary, "old-binary", "", "catena binary of an earlier release, from which -mode rolling upgrades")
@@ -75,8 +79,10 @@ func (o *options) flagSet(modes []Mode) *flag.FlagSet {
 }
 
 // validate returns an error if a flag is out of range, or excludes another one.
-func (o *options) validate() error {
+func (o *options) validate(m Mode) error {
 	switch {
+	case !o.cfg.Code.IsZero() && !m.CanCode:
+		return fmt.Errorf("torture: -mode %s does not take -coded", m.Name)
 	case o.rounds < 0:
 		return fmt.Errorf("torture: -rounds %d is negative", o.rounds)
 	case o.data < 1:
@@ -116,7 +122,7 @@ func Main(args []string, out, errOut io.Writer, modes []Mode) int {
 		return 2
 	}
 	m, err := find(modes, o.mode)
-	if err = cmp.Or(err, o.validate()); err != nil {
+	if err = cmp.Or(err, o.validate(m)); err != nil {
 		fmt.Fprintln(errOut, err)
 		return 2
 	}
@@ -176,6 +182,9 @@ func runSlice(ctx context.Context, m Mode, cfg Config, rounds int, limit time.Du
 	if cfg.Splits {
 		m.Campaign += "-splits"
 	}
+	if !cfg.Code.IsZero() {
+		m.Campaign += "-coded-" + cfg.Code.String()
+	}
 	s, err := campaign.Begin(root, m.Campaign, underTest...)
 	if err != nil {
 		return Result{}, err
@@ -192,6 +201,9 @@ func runSlice(ctx context.Context, m Mode, cfg Config, rounds int, limit time.Du
 	}
 	if err == nil && cfg.Splits && min(res.Splits, res.Moves) == 0 {
 		err = errNoSplit
+	}
+	if err == nil && !cfg.Code.IsZero() && res.Coded == 0 {
+		err = errNotCoded
 	}
 	// Do not record an interrupted run.
 	if record && ctx.Err() == nil {

@@ -6,5 +6,5 @@
 //
 // ClusterModes run several processes with package testbed, under the load of package traffic.
 //
-// All runs but sieges and the measurements of failover and of changes also have the load of package versions.
+// All runs also have the load of package versions, except sieges and the modes failover, changes and shards.
 package torture

@@ -27,6 +27,7 @@ func ClusterModes() []Mode {
 		{Name: "rolling", Rounds: len(rollingClusters), Run: runRolling},
 		{Name: "grow", Rounds: len(growVictims), Run: runGrow},
 		{Name: "changes", Rounds: len(changeScenarios), Run: runChanges},
+		{Name: "shards", Rounds: len(shardScenarios()), Run: runShards},
 	}
 	for i := range modes {
 		modes[i].Campaign, modes[i].Launch = modes[i].Name, isolate

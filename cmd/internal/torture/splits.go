@@ -25,9 +25,9 @@ var errNoSplit = errors.New("torture: the faults did not hit both a split and a 
 // stores returns the number of directories of a single process. The children of splits need spare ones to move to.
 func (c *Config) stores() int {
 	if c.Splits {
-		return 5
+		return max(5, c.Code.Width())
 	}
-	return 3
+	return max(3, c.Code.Width())
 }
 
 // awaitSplitOrMove blocks until a tablet is splitting or moving. Both become rare as tablets multiply, so the run ends with the first

@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"catena/chain"
 	"catena/cmd/internal/campaign"
 	"catena/cmd/internal/harness"
 	"catena/cmd/internal/versions"
@@ -31,6 +32,8 @@ type Config struct {
 	Keys    int
 	// Splits makes small tablets split, and aims each fault at a split or a move.
 	Splits bool
+	// Code, if set, is the default for the objects of a single process. The load then has more large ones.
+	Code chain.Code
 	// Scrub keeps scrubs running during power cuts, and checks all copies at the end.
 	Scrub bool
 	// Until is the time after which no new round begins. Zero means no limit. A round in progress
@@ -42,7 +45,7 @@ type Config struct {
 	Length time.Duration
 	// Pairs selects the pairs of a partition and a fault for a cluster. The default is all.
 	Pairs []string
-	// Scenarios selects those of a rolling restart, of growth, of changes or of fills. The default is all that Recorded lacks.
+	// Scenarios selects those of a rolling restart, of growth, of changes, of lost shards or of fills. The default is all that Recorded lacks.
 	Scenarios []string
 	// Data is the size of the objects that these scenarios store before they begin.
 	Data int64
@@ -78,6 +81,8 @@ type Result struct {
 	Rounds, Acked, Unacked, Keys int
 	// Splits and Moves are the numbers of faults that were aimed at a split, and at a move of a tablet.
 	Splits, Moves int
+	// Coded is the number of objects that were found coded after a fault.
+	Coded int
 	// Leaders is the number of lost directories that had the leading master. In a siege, it is the number of
 	// leaders that stepped down.
 	Leaders        int
@@ -94,6 +99,9 @@ func (r Result) summary() string {
 	s := cmp.Or(r.Summary, fmt.Sprintf("%d keys, slowest restart %s", r.Keys, r.SlowestRestart.Round(time.Millisecond)))
 	if r.Splits > 0 {
 		s += fmt.Sprintf(", %d faults in splits and %d in moves", r.Splits, r.Moves)
+	}
+	if r.Coded > 0 {
+		s += fmt.Sprintf(", %d coded objects", r.Coded)
 	}
 	if r.Versions.Added > 0 {
 		s += "; " + r.Versions.String()
@@ -113,6 +121,9 @@ func (r Result) Detail() map[string]any {
 	if r.Splits > 0 {
 		detail["splits"], detail["moves"] = r.Splits, r.Moves
 	}
+	if r.Coded > 0 {
+		detail["coded_objects"] = r.Coded
+	}
 	maps.Copy(detail, r.Figures)
 	return detail
 }
@@ -130,6 +141,8 @@ type run struct {
 	// versions is nil in a siege. Its clients use transport.
 	versions  *versions.Load
 	transport *http.Transport
+	// coded has the objects that res.Coded counts.
+	coded codedSet
 }
 
 // newRun returns a run whose writers can be interrupted at any time.
@@ -143,11 +156,13 @@ func newRun(cfg Config, dirs []string) (*run, error) {
 	if cfg.Splits {
 		r.options.Args = append(r.options.Args, "--split-size", "16KiB")
 	}
-	r.versions, r.transport = newVersions(cfg.Seed, 40*time.Millisecond), newTransport()
-	return r, r.newLoad(workload.Config{
-		MaxSize:   12 << 20,
-		Transport: newTransport(),
-	})
+	load, moreSizes := workload.Config{MaxSize: 12 << 20, Transport: newTransport()}, []int(nil)
+	if !cfg.Code.IsZero() {
+		r.options.Args = append(r.options.Args, "--coded", cfg.Code.String())
+		r.coded, load.LargePercent, moreSizes = codedSet{}, codedPercent, []int{chain.MinCoded}
+	}
+	r.versions, r.transport = newVersions(cfg.Seed, 40*time.Millisecond, moreSizes...), newTransport()
+	return r, r.newLoad(load)
 }
 
 // newRunWithoutLoad returns a run without a load.
@@ -212,6 +227,15 @@ func (r *run) begin(ctx context.Context) error {
 
 // work runs the writers for a random time and calls then while they are working.
 func (r *run) work(ctx context.Context, shortest, longest time.Duration, then func() error) error {
+	if !r.Code.IsZero() {
+		longest *= 2 // large bodies take longer
+		// Every fourth fault may hit groups that still recover from the previous one.
+		if r.res.Rounds%4 != 3 {
+			if err := r.awaitGroups(ctx); err != nil {
+				return err
+			}
+		}
+	}
 	wctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var clients sync.WaitGroup
@@ -240,7 +264,7 @@ func (r *run) verify(ctx context.Context, what string) error {
 		return fmt.Errorf("torture: after %s: %w", what, err)
 	}
 	r.res.Acked, r.res.Unacked, r.res.Keys = r.load.Acked(), r.load.Unacked(), r.load.Keys()
-	return nil
+	return r.countCoded(vctx)
 }
 
 func (r *run) logf(format string, args ...any) {

@@ -38,6 +38,8 @@ type trial struct {
 	directIO    bool
 	firstBinary string
 	beginsAlone bool
+	// largePercent is that of the users' workload.Config.
+	largePercent int
 	// cluster is the current one, and loads has all loads that ran on it.
 	cluster *testbed.Cluster
 	loads   []*traffic.Load
@@ -126,6 +128,9 @@ func (t *trial) finish(ctx context.Context) error {
 			return err
 		}
 		versioned = versions.Buckets()
+	}
+	if t.cluster.Nodes[0].Alone {
+		return nil // it stores no map, which the comparison needs
 	}
 	items, err := t.cluster.Compare(ctx, versioned...)
 	if errors.Is(err, replicas.ErrDiffer) {

@@ -23,8 +23,9 @@ const userCount = 4
 
 // users are clients with a real SDK and its default retries. They reach the gateways as through one host name with several addresses.
 type users struct {
-	loads      []*workload.Load
-	transports []*http.Transport
+	largePercent int
+	loads        []*workload.Load
+	transports   []*http.Transport
 	// retries counts the attempts that got no response, or an error of the server.
 	retries atomic.Int64
 	// stop stops the workloads and waits for the requests in flight.
@@ -36,7 +37,7 @@ type users struct {
 
 // withUsers calls f while users send requests to the gateways. No error may reach them. Afterwards it reads their objects back.
 func (t *trial) withUsers(ctx context.Context, gateways []traffic.Gateway, maxSize int64, f func(*users) error) error {
-	u := &users{}
+	u := &users{largePercent: t.largePercent}
 	defer u.close()
 	for i := range userCount {
 		first := i % len(gateways)
@@ -51,12 +52,48 @@ func (t *trial) withUsers(ctx context.Context, gateways []traffic.Gateway, maxSi
 		return err
 	}
 	for _, l := range u.loads {
+		t.verdict.Acked += l.Acked()
+	}
+	return u.verify(ctx)
+}
+
+// verify reads all objects back. The users must have stopped.
+func (u *users) verify(ctx context.Context) error {
+	for _, l := range u.loads {
 		if err := l.Verify(ctx); err != nil {
 			return err
 		}
-		t.verdict.Acked += l.Acked()
 	}
 	return nil
+}
+
+// pauseAndVerify stops the users, reads their objects back, and starts them again.
+func (u *users) pauseAndVerify(ctx context.Context) error {
+	u.stop()
+	defer u.start(ctx)
+	return u.verify(ctx)
+}
+
+// tolerate calls f, during which operations may fail. Then it reads all objects back.
+func (u *users) tolerate(ctx context.Context, f func() error) error {
+	began := time.Now()
+	if err := f(); err != nil {
+		return err
+	}
+	u.stop()
+	u.excuse(began)
+	return u.pauseAndVerify(ctx)
+}
+
+// excuse forgets the errors of the operations that ended after a moment. Wrong responses still count.
+func (u *users) excuse(since time.Time) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	for i, op := range u.ops {
+		if !op.Start.Add(op.Took).Before(since) && !errors.Is(op.Err, workload.ErrContradiction) {
+			u.ops[i].Err = nil
+		}
+	}
 }
 
 func (u *users) start(ctx context.Context) {
@@ -84,7 +121,7 @@ func (u *users) add(ctx context.Context, gateways []traffic.Gateway, maxSize int
 	g := gateways[0]
 	l, err := workload.New(workload.Config{
 		Endpoint: g.Address, AccessKey: g.AccessKey, SecretKey: g.SecretKey, Transport: retryCounter{tr, &u.retries},
-		Bucket: fmt.Sprint("user", len(u.loads)), Writers: 1, KeysPerWriter: 40, MaxSize: maxSize, Seed: seed,
+		Bucket: fmt.Sprint("user", len(u.loads)), Writers: 1, KeysPerWriter: 40, MaxSize: maxSize, LargePercent: u.largePercent, Seed: seed,
 		Client: &workload.Client{Interval: clientInterval, Timeout: clientTimeout, Observe: u.observe},
 		Idle:   func(context.Context) error { return nil }, // every request has had its response
 	})

@@ -14,10 +14,10 @@ import (
 // lifecycleDay is the length of a day in the lifecycle rules of the servers.
 const lifecycleDay = 3 * time.Second
 
-// newVersions returns the load on versioned and locked buckets. One body in six needs a chunk.
-func newVersions(seed uint64, pause time.Duration) *versions.Load {
+// newVersions returns the load on versioned and locked buckets. Without moreSizes, one body in six needs a chunk.
+func newVersions(seed uint64, pause time.Duration, moreSizes ...int) *versions.Load {
 	return versions.New(versions.Config{
-		Seed: seed, Sizes: []int{8, 100, 1000, 4000, 20_000, 70_000}, Pause: pause, Timeout: 2 * time.Second, Day: lifecycleDay,
+		Seed: seed, Sizes: append([]int{8, 100, 1000, 4000, 20_000, 70_000}, moreSizes...), Pause: pause, Timeout: 2 * time.Second, Day: lifecycleDay,
 	})
 }
 

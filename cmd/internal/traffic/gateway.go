@@ -33,7 +33,7 @@ type statusError struct {
 	Code, Message string
 }
 
-func (e *statusError) Error() string { return fmt.Sprintf("%d %s", e.status, e.Code) }
+func (e *statusError) Error() string { return fmt.Sprintf("%d %s %q", e.status, e.Code, e.Message) }
 
 // hasCode reports whether err is a response with the given S3 error code.
 func hasCode(err error, code string) bool {

@@ -73,7 +73,7 @@ func (l *Load) operate(ctx context.Context, w *writer) (name string, err error) 
 			return "copy", err
 		}
 	}
-	v := w.version(l.cfg.MaxSize)
+	v := w.version(&l.cfg)
 	if n >= 94 {
 		err = l.stream(ctx, key, v)
 		name = "multipart"

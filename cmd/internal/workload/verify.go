@@ -98,6 +98,24 @@ func (l *Load) Keys() int {
 	return n
 }
 
+// Object is an object that is certain to exist.
+type Object struct {
+	Bucket, Key string
+	Version
+}
+
+// Objects returns the objects of at least minSize bytes. After a successful Verify, these are all that exist.
+func (l *Load) Objects(minSize int64) (all []Object) {
+	for _, w := range l.writers {
+		for key, states := range w.keys {
+			if v := states[0]; len(states) == 1 && !v.Absent() && v.Size >= minSize {
+				all = append(all, Object{l.cfg.Bucket, key, v})
+			}
+		}
+	}
+	return all
+}
+
 func (l *Load) list(ctx context.Context, prefix string) (map[string]int64, error) {
 	got := map[string]int64{}
 	for o := range l.client.ListObjects(ctx, l.cfg.Bucket, minio.ListObjectsOptions{Prefix: prefix, Recursive: true}) {

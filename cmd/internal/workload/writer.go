@@ -28,7 +28,9 @@ type Config struct {
 	KeysPerWriter int
 	// MaxSize is the maximum size of a body. Most are small. Above 5 MiB, uploads are multipart.
 	MaxSize int64
-	Seed    uint64
+	// LargePercent is the share of the bodies that have 1 to 2 MiB instead of a small size. It may be at most 85.
+	LargePercent int
+	Seed         uint64
 	// Client turns the writers into clients of a service that keeps running. It is nil if the
 	// server may be killed at any time.
 	Client *Client
@@ -156,7 +158,7 @@ func (l *Load) step(ctx context.Context, w *writer) {
 	case n < 25:
 		_, _ = l.copy(ctx, w, key) // records the outcome
 	default:
-		v := w.version(l.cfg.MaxSize)
+		v := w.version(&l.cfg)
 		err := l.put(ctx, key, v)
 		w.note(key, v, err)
 	}
@@ -164,14 +166,16 @@ func (l *Load) step(ctx context.Context, w *writer) {
 
 // version returns a new body. Most are small enough to be stored inline, and some have several
 // chunks.
-func (w *writer) version(maxSize int64) Version {
+func (w *writer) version(cfg *Config) Version {
 	w.lastSeed++
 	size := int64(w.rng.IntN(16 << 10))
 	switch n := w.rng.IntN(100); {
 	case n < 3:
-		size = w.rng.Int64N(maxSize)
+		size = w.rng.Int64N(cfg.MaxSize)
 	case n < 15:
-		size = w.rng.Int64N(min(maxSize, 512<<10))
+		size = w.rng.Int64N(min(cfg.MaxSize, 512<<10))
+	case n < 15+cfg.LargePercent:
+		size = 1<<20 + w.rng.Int64N(1<<20)
 	}
 	return Version{Seed: w.lastSeed, Size: max(size, 8)}
 }
