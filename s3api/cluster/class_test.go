@@ -207,11 +207,10 @@ func TestCopiedPartsGetTheCodeOfTheirUpload(t *testing.T) {
 // A clone of its small last part would leave the whole new part to the conversion, which no quota limits.
 func TestAPartIsNotClonedUnlessItConforms(t *testing.T) {
 	f := newFixture(t, withCoding(true))
-	f.bucket("b")
 	f.putParts("source", fullPart, noise(3, 100_000))
 	up, err := f.CreateUpload(ctx, objects.CreateUpload{Bucket: "b", Key: "copy"})
 	require.NoError(t, err)
-	part, err := f.CopyPart(ctx, objects.CopyPart{SourceBucket: "b", SourceKey: "source", Bucket: "b", Key: "copy", UploadID: up.ID, Number: 1, Length: -1})
+	part, err := f.CopyPart(ctx, objects.CopyPart{SourceBucket: "b", SourceKey: "source", PutPart: objects.PutPart{Bucket: "b", Key: "copy", UploadID: up.ID, Number: 1}, Length: -1})
 	require.NoError(t, err)
 	_, err = f.complete("copy", up.ID, []objects.CompletePart{{Number: 1, ETag: part.ETag}})
 	require.NoError(t, err)
