@@ -158,13 +158,15 @@ func checkOverwritesAreLimited(t *testing.T, c console) {
 }
 
 // Regression: overwrites of small objects filled the disks with dead records faster than compaction freed them.
+// Each client has its own key, because a nearly full disk also limits the rate of each key.
 func checkSmallOverwritesAreLimited(t *testing.T, c console) {
-	c.run("quota set 4MiB --bucket small")
-	url, err := clientOf(t, c.srv).PresignedPutObject(t.Context(), "small", "key", time.Hour)
-	require.NoError(t, err)
+	c.run("quota set 8MiB --bucket small")
+	s3 := clientOf(t, c.srv)
 	var refused atomic.Bool
 	var wg sync.WaitGroup
-	for range 8 {
+	for key := range 32 {
+		url, err := s3.PresignedPutObject(t.Context(), "small", fmt.Sprint(key), time.Hour)
+		require.NoError(t, err)
 		wg.Go(func() {
 			for i := 0; i < 1000 && !refused.Load(); i++ {
 				if strings.Contains(putTo(url.String(), bytes.NewReader(make([]byte, 64<<10))), "limits how fast data may be replaced") {
