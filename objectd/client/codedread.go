@@ -93,8 +93,8 @@ type shardRead struct {
 	// running counts the reads in progress. awaited lists the positions of those that are not late.
 	running int
 	awaited []int
-	// news is buffered for everything that the reads send, because they may outlive run.
-	news chan shardResult
+	// results is buffered for everything that the reads send, because they may outlive run.
+	results chan shardResult
 	// shards holds the results of the other positions, and have counts them.
 	shards [][]byte
 	have   int
@@ -103,9 +103,9 @@ type shardRead struct {
 	last          error
 }
 
-// shardResult is readNews from a position.
+// shardResult is a readResult from a position.
 type shardResult struct {
-	readNews
+	readResult
 	number int
 }
 
@@ -114,11 +114,11 @@ func (d *shardRead) run(ctx context.Context) ([]byte, error) {
 		return nil, errNoMap()
 	}
 	width := d.e.Code.Width()
-	d.order, d.shards, d.news = d.readOrder(), make([][]byte, width), make(chan shardResult, 2*width)
+	d.order, d.shards, d.results = d.readOrder(), make([][]byte, width), make(chan shardResult, 2*width)
 	defer d.release()
 	for d.askEnough(ctx); d.running > 0; d.askEnough(ctx) {
 		select {
-		case n := <-d.news:
+		case n := <-d.results:
 			if n.number == d.number && !n.late && n.err == nil {
 				return n.bytes, nil
 			}
@@ -163,7 +163,7 @@ func (d *shardRead) readOrder() []int {
 // askEnough starts reads until those that are not late can produce the result.
 func (d *shardRead) askEnough(ctx context.Context) {
 	for len(d.order) > 0 && !slices.Contains(d.awaited, d.number) && d.have+len(d.awaited) < int(d.e.Code.K) {
-		number, news := d.order[0], d.news
+		number, results := d.order[0], d.results
 		d.order, d.awaited, d.running = d.order[1:], append(d.awaited, number), d.running+1
 		var b []byte
 		if number == d.number {
@@ -174,7 +174,7 @@ func (d *shardRead) askEnough(ctx context.Context) {
 		}
 		cfg := d.position(number)
 		shard := tablet.Extent{Chain: d.e.Chain + chain.ChainID(number), Chunk: d.e.Chunk, Offset: d.off}
-		d.c.startRead(ctx, cfg.Tail(), shard, b, func(n readNews) { news <- shardResult{n, number} })
+		d.c.startRead(ctx, cfg.Tail(), shard, b, func(n readResult) { results <- shardResult{n, number} })
 	}
 }
 

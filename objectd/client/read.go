@@ -84,16 +84,16 @@ type reading struct {
 	// order has the replicas that were not asked yet. asked is the number of reads in progress.
 	order []chain.ReplicaID
 	asked int
-	// news has room for everything that the reads send, because they may end after run.
-	news chan readNews
+	// results has room for everything that the reads send, because they may end after run.
+	results chan readResult
 	// unreadable is set if every member of the newest configuration has failed to read the chunk.
 	unreadable bool
 	// damaged is set if, in addition, each has a damaged copy or none.
 	damaged bool
 }
 
-// readNews is the result of a read, or the news that it is late.
-type readNews struct {
+// readResult is the result of a read, or a notice that it is late.
+type readResult struct {
 	late  bool
 	bytes []byte
 	err   error
@@ -109,7 +109,7 @@ func (r *reading) run(ctx context.Context) ([]byte, error) {
 		return nil, &chain.Refusal{Kind: chain.RefusedNotReady, Chain: r.e.Chain, Newest: cfg, Detail: "chain has no serving replica"}
 	}
 	r.order = r.c.readOrder(&cfg, r.e.Chunk)
-	r.news = make(chan readNews, 2*len(r.order))
+	r.results = make(chan readResult, 2*len(r.order))
 	var last error
 	gone, failed, damaged := 0, 0, 0
 	var again <-chan time.Time
@@ -117,7 +117,7 @@ func (r *reading) run(ctx context.Context) ([]byte, error) {
 		select {
 		case <-again:
 			again = r.hedge(ctx)
-		case n := <-r.news:
+		case n := <-r.results:
 			switch {
 			case n.late:
 				again = r.hedge(ctx)
@@ -171,26 +171,26 @@ func (r *reading) ask(ctx context.Context) {
 		b = make([]byte, r.size)
 	}
 	r.asked++
-	e, news := r.e, r.news
+	e, results := r.e, r.results
 	e.Offset += r.off
-	r.c.startRead(ctx, from, e, b, func(n readNews) { news <- n })
+	r.c.startRead(ctx, from, e, b, func(n readResult) { results <- n })
 }
 
 // startRead reads the first bytes of an extent from a replica, in the background. It calls notify with the result, and also if the
 // read is late. The read outlives ctx, so that a silent store counts as late after another replica has served the caller.
-func (c *Client) startRead(ctx context.Context, from chain.ReplicaID, e tablet.Extent, b []byte, notify func(readNews)) {
+func (c *Client) startRead(ctx context.Context, from chain.ReplicaID, e tablet.Extent, b []byte, notify func(readResult)) {
 	c.readers.Run(func() {
 		ctx := context.WithoutCancel(ctx)
 		late := c.late.of(from.Store)
 		timer := time.AfterFunc(lateAfter, func() {
 			late.Add(1)
-			notify(readNews{late: true})
+			notify(readResult{late: true})
 		})
 		err := c.node.ReadChunk(ctx, e.Chain, from, e.Chunk, b, e.Offset)
 		if !timer.Stop() {
 			late.Add(-1)
 		}
-		notify(readNews{bytes: b, err: err})
+		notify(readResult{bytes: b, err: err})
 	})
 }
 
