@@ -89,6 +89,8 @@ func TestValidate(t *testing.T) {
 			{ID: "first", Days: 1}, {ID: strings.Repeat("a", 256), Days: 1}, {Days: -1}, {AbortDays: 1 << 31}, {Date: day + 1},
 			{NoncurrentDays: 1, NewerNoncurrent: 101}, {Days: 1, And: &Filter{SmallerThan: ptr[int64](0)}},
 			{Days: 1, Filter: Filter{Tags: []Tag{{}}}}, {Days: 1, Filter: Filter{Prefix: ptr(strings.Repeat("a", 1025))}},
+			{Days: 2, Transition: &Transition{Days: 2}}, {Date: day, Transition: &Transition{Date: day}},
+			{NoncurrentDays: 2, NoncurrentTransition: &Transition{Days: 2}},
 		},
 		BadCombination: {
 			{}, {AbortDays: 1, Filter: Filter{Tags: tag}}, {AbortDays: 1, And: &Filter{LargerThan: size}},
@@ -107,6 +109,11 @@ func TestValidate(t *testing.T) {
 		}
 	}
 	require.ErrorContains(t, (&Config{}).Validate(), "1 to 1000 rules")
+	require.NoError(t, (&Config{Rules: []Rule{
+		{ID: "days", Days: 2, Transition: &Transition{Days: 1}, NoncurrentDays: 6, NoncurrentTransition: &Transition{Days: 5}},
+		{ID: "dates", Date: 2 * day, Transition: &Transition{Date: day}},
+		{ID: "mixed", Date: day, Transition: &Transition{Days: 9}},
+	}}).Validate())
 }
 
 // full has every field of the format.

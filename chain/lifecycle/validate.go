@@ -61,7 +61,7 @@ func (c *Config) Validate() error {
 	for i := range c.Rules {
 		r := &c.Rules[i]
 		for _, err := range []*Error{checkID(r.ID, ids), r.Filter.check(), r.And.check(), r.checkActions(), r.checkCombination(),
-			r.Transition.check(Current), r.NoncurrentTransition.check(Noncurrent)} {
+			r.Transition.check(Current), r.NoncurrentTransition.check(Noncurrent), r.checkOrder()} {
 			if err != nil {
 				err.Rule = i + 1
 				return err
@@ -136,6 +136,20 @@ func (t *Transition) check(of Target) *Error {
 		return invalid(BadValue, "NewerNoncurrentVersions must be between 1 and 100")
 	case t.Date > 0 && (t.Days > 0 || of == Noncurrent), t.NewerNoncurrent > 0 && of == Current:
 		return invalid(Malformed, "a transition has elements that exclude each other")
+	}
+	return nil
+}
+
+// checkOrder refuses a transition that is not earlier than the expiry of the same rule. A date cannot be compared with days.
+func (r *Rule) checkOrder() *Error {
+	switch t, n := r.Transition, r.NoncurrentTransition; {
+	case t != nil && r.Days > 0 && t.Days >= r.Days:
+		return invalid(BadValue, "'Days' in the Expiration action must be greater than 'Days' in the Transition action")
+	case t != nil && r.Date > 0 && t.Date >= r.Date:
+		return invalid(BadValue, "'Date' in the Expiration action must be later than 'Date' in the Transition action")
+	case n != nil && r.NoncurrentDays > 0 && n.Days >= r.NoncurrentDays:
+		return invalid(BadValue, "'NoncurrentDays' in the NoncurrentVersionExpiration action must be greater than "+
+			"'NoncurrentDays' in the NoncurrentVersionTransition action")
 	}
 	return nil
 }

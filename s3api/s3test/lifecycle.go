@@ -73,8 +73,9 @@ func invalidRules() map[string]string {
 		all + "<Transition><StorageClass>STANDARD_IA</StorageClass></Transition>":                "MalformedXML",
 		all + "<Transition><Days>-1</Days><StorageClass>STANDARD_IA</StorageClass></Transition>": "InvalidArgument",
 		all: "InvalidRequest",
-		"<Filter><Tag><Key>k</Key></Tag></Filter><Status>Enabled</Status>" + abort:   "InvalidRequest",
-		all + days + "<Transition><StorageClass>GLACIER</StorageClass></Transition>": "NotImplemented",
+		"<Filter><Tag><Key>k</Key></Tag></Filter><Status>Enabled</Status>" + abort:                     "InvalidRequest",
+		all + days + "<Transition><Days>1</Days><StorageClass>STANDARD_IA</StorageClass></Transition>": "InvalidArgument",
+		all + days + "<Transition><StorageClass>GLACIER</StorageClass></Transition>":                   "NotImplemented",
 	}
 }
 
