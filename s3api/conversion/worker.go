@@ -18,6 +18,8 @@ type Worker struct {
 	cfg Config
 	// cursors has the position of each unfinished scan.
 	cursors map[scanID][]byte
+	// queues has the versions that scans have found in each bucket, and that are not converted yet. No queue is empty.
+	queues map[string][]tablet.NamedVersion
 	// backoffs has the versions whose last conversion failed.
 	backoffs map[versionID]backoff
 	// nextRead is the earliest time at which Config.BytesPerSecond allows another read.
@@ -41,6 +43,8 @@ type backoff struct {
 }
 
 const (
+	// turnTime is how long the worker converts for one bucket before it serves the others. It finishes the blob that it has begun.
+	turnTime = 10 * time.Second
 	// restFactor is how much longer the worker rests than it has scanned. A busy tablet answers slowly, so the worker then yields more.
 	restFactor = 10
 	// maxRest limits the rest after a scan that has waited for a failover.
@@ -66,7 +70,7 @@ func New(cfg Config) (*Worker, error) {
 // Run works until ctx ends. It logs errors and retries the work later.
 func (w *Worker) Run(ctx context.Context) {
 	for rest := w.cfg.Every; sleep(ctx, rest) == nil; {
-		if rest = min(restFactor*w.round(ctx), maxRest); len(w.cursors) == 0 {
+		if rest = min(restFactor*w.round(ctx), maxRest); len(w.cursors)+len(w.queues) == 0 {
 			rest = max(rest, w.cfg.Every)
 		}
 	}
@@ -82,11 +86,10 @@ func sleep(ctx context.Context, d time.Duration) error {
 	return ctx.Err()
 }
 
-// round handles one page of each bucket in each tablet, so that a large backlog does not starve the others. It returns the time
-// that it has spent on scans.
+// round runs one turn of each bucket, so that a large backlog does not starve the others. It returns the time that it has spent on scans.
 func (w *Worker) round(ctx context.Context) (scanned time.Duration) {
-	cursors, tablets := w.cursors, w.cfg.Tablets()
-	if w.cursors = map[scanID][]byte{}; len(tablets) == 0 {
+	cursors, queues, tablets := w.cursors, w.queues, w.cfg.Tablets()
+	if w.cursors, w.queues = map[scanID][]byte{}, map[string][]tablet.NamedVersion{}; len(tablets) == 0 {
 		return 0
 	}
 	maps.DeleteFunc(w.backoffs, func(_ versionID, b backoff) bool { return time.Since(b.until) > maxBackoff })
@@ -95,8 +98,13 @@ func (w *Worker) round(ctx context.Context) (scanned time.Duration) {
 		w.fail(ctx, err)
 		return 0
 	}
+	began := time.Now()
 	for _, t := range tablets {
-		scanned += w.handleTablet(ctx, scansOf(&t, buckets), cursors)
+		w.scanTablet(ctx, scansOf(&t, buckets), cursors, queues)
+	}
+	scanned = time.Since(began)
+	for _, bucket := range slices.Sorted(maps.Keys(w.queues)) {
+		w.takeTurn(ctx, bucket)
 	}
 	return scanned
 }
@@ -111,36 +119,54 @@ func scansOf(t *chain.Tablet, buckets map[string]chain.BucketID) (scans []scanID
 	return scans
 }
 
-// handleTablet handles the next page of each scan of a tablet, and returns the time that the queries took.
-func (w *Worker) handleTablet(ctx context.Context, scans []scanID, cursors map[scanID][]byte) (scanned time.Duration) {
+// scanTablet queues the next page of each scan of a tablet. cursors and queues are those of the previous round. A bucket that has
+// versions left keeps both instead, which limits its queue to one page for each tablet.
+func (w *Worker) scanTablet(ctx context.Context, scans []scanID, cursors map[scanID][]byte, queues map[string][]tablet.NamedVersion) {
 	for _, s := range scans {
-		began := time.Now()
-		page, err := w.cfg.Backend.Unconverted(ctx, s.bucket, s.firstKey, cursors[s])
-		scanned += time.Since(began)
-		if err != nil && objects.KindOf(err) != objects.KindNoSuchBucket {
-			w.fail(ctx, err)
+		page := tablet.UnconvertedResult{Next: cursors[s]}
+		if left := queues[s.bucket]; left != nil {
+			w.queues[s.bucket] = left
+		} else {
+			var err error
+			if page, err = w.cfg.Backend.Unconverted(ctx, s.bucket, s.firstKey, cursors[s]); err != nil && objects.KindOf(err) != objects.KindNoSuchBucket {
+				w.fail(ctx, err)
+			}
+			if objects.KindOf(err) == objects.KindUnavailable || ctx.Err() != nil {
+				return // each other bucket would wait for a timeout too
+			}
 		}
-		if objects.KindOf(err) == objects.KindUnavailable || ctx.Err() != nil {
-			break // each other bucket would wait for a timeout too
-		}
-		for _, v := range page.Versions {
-			w.handleVersion(ctx, versionID{s.bucket, v})
+		if len(page.Versions) > 0 {
+			w.queues[s.bucket] = append(w.queues[s.bucket], page.Versions...)
 		}
 		if page.Next != nil {
 			w.cursors[s] = page.Next
 		}
 	}
-	return scanned
 }
 
-// handleVersion converts a version unless it has failed recently.
-func (w *Worker) handleVersion(ctx context.Context, v versionID) {
+// takeTurn converts the queued versions of a bucket for turnTime.
+func (w *Worker) takeTurn(ctx context.Context, bucket string) {
+	left := w.queues[bucket]
+	for began := time.Now(); len(left) > 0 && time.Since(began) < turnTime && ctx.Err() == nil; {
+		if !w.step(ctx, versionID{bucket, left[0]}) {
+			left = left[1:]
+		}
+	}
+	if w.queues[bucket] = left; len(left) == 0 {
+		delete(w.queues, bucket)
+	}
+}
+
+// step converts the next blob of a version, unless the version has failed recently. It reports whether another step should follow.
+func (w *Worker) step(ctx context.Context, v versionID) (more bool) {
 	last := w.backoffs[v]
 	if time.Now().Before(last.until) {
-		return
+		return false
 	}
 	delete(w.backoffs, v)
-	switch err := w.convert(ctx, v); {
+	switch done, err := w.convertBlob(ctx, v); {
+	case err == nil && !done:
+		return true
 	case err == nil:
 		w.counters.versions.Add(1)
 	case errors.Is(err, cluster.ErrSuperseded):
@@ -150,20 +176,18 @@ func (w *Worker) handleVersion(ctx context.Context, v versionID) {
 		w.backoffs[v] = backoff{pause, time.Now().Add(pause)}
 		w.fail(ctx, err)
 	}
+	return false
 }
 
-// convert converts the remaining blobs of a version.
-func (w *Worker) convert(ctx context.Context, v versionID) (err error) {
-	pace := func(n int) error {
+// convertBlob calls Backend.Convert within the rate limit.
+func (w *Worker) convertBlob(ctx context.Context, v versionID) (done bool, err error) {
+	if err := w.pace(ctx, stepBytes); err != nil {
+		return false, err
+	}
+	return w.cfg.Backend.Convert(ctx, v.bucket, v.NamedVersion, func(n int) error {
 		w.counters.bytes.Add(int64(n))
 		return w.pace(ctx, n)
-	}
-	for done := false; !done && err == nil; {
-		if err = w.pace(ctx, stepBytes); err == nil {
-			done, err = w.cfg.Backend.Convert(ctx, v.bucket, v.NamedVersion, pace)
-		}
-	}
-	return err
+	})
 }
 
 // maxCredit limits the unused time that the rate limit carries over. Without any credit, every late timer would lower the rate.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -82,4 +83,42 @@ func TestWorkResumesSoonAfterGroupsReturn(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		require.Equal(t, Counts{Versions: 1, Bytes: 1 << 20}, w.Counts())
 	})
+}
+
+// endlessBackend has two buckets whose backlogs never end. Each blob has 1 MiB.
+type endlessBackend struct {
+	// pageSize and blobs are the number of versions in a page of the bucket "big", and the number of blobs in each of them.
+	pageSize, blobs int64
+	// big and small count the converted blobs. A page of the bucket "small" has ten versions of one blob.
+	big, small atomic.Int64
+}
+
+func (b *endlessBackend) AllBucketIDs(context.Context) (map[string]chain.BucketID, error) {
+	return map[string]chain.BucketID{"big": {1}, "small": {2}}, nil
+}
+
+func (b *endlessBackend) Unconverted(_ context.Context, bucket, _ string, _ []byte) (tablet.UnconvertedResult, error) {
+	n := map[string]int64{"big": b.pageSize, "small": 10}[bucket]
+	return tablet.UnconvertedResult{Versions: make([]tablet.NamedVersion, n), Next: []byte{1}}, nil
+}
+
+func (b *endlessBackend) Convert(_ context.Context, bucket string, _ tablet.NamedVersion, pace func(int) error) (bool, error) {
+	if bucket == "big" {
+		return b.big.Add(1)%b.blobs == 0, pace(1 << 20)
+	}
+	b.small.Add(1)
+	return true, pace(1 << 20)
+}
+
+func TestBucketsShareTheRate(t *testing.T) {
+	for name, b := range map[string]*endlessBackend{"long pages": {pageSize: 100, blobs: 1}, "a huge version": {pageSize: 1, blobs: 10_000}} {
+		synctest.Test(t, func(t *testing.T) {
+			w, err := New(Config{Backend: b, Tablets: func() []chain.Tablet { return []chain.Tablet{{}} }, BytesPerSecond: 1 << 20})
+			require.NoError(t, err)
+			go w.Run(t.Context())
+			time.Sleep(10 * time.Minute)
+			require.InDelta(t, 280, b.big.Load(), 15, name)
+			require.InDelta(t, 280, b.small.Load(), 15, name)
+		})
+	}
 }
