@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -13,6 +15,7 @@ import (
 	"catena/s3api/cluster"
 	"catena/s3api/cluster/clustertest"
 	"catena/s3api/objects"
+	"catena/s3api/quota"
 	"catena/s3api/s3test"
 )
 
@@ -215,6 +218,41 @@ func TestAPartIsNotClonedUnlessItConforms(t *testing.T) {
 	_, err = f.complete("copy", up.ID, []objects.CompletePart{{Number: 1, ETag: part.ETag}})
 	require.NoError(t, err)
 	f.stored("copy", ia, chain.DefaultCode)
+}
+
+// A client could otherwise repeat a copy, a transition and a delete, and each round would leave new shards for the release grace.
+func TestQuotaLimitsClonesThatATransitionCanConvert(t *testing.T) {
+	const limit, maxWritten = 32 << 20, 256 << 20
+	body := bytes.Repeat(large, 8)
+	for name, tc := range map[string]struct {
+		option    func(*cluster.Config)
+		isLimited bool
+	}{
+		"replicated": {withCoding(false), true},
+		"coded":      {withCoding(true), false},
+		"no code":    {func(c *cluster.Config) { c.ChunkSize = 400_000 }, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			defer time.Sleep(time.Hour) // lets the last measurement end
+			f := newFixture(t, tc.option)
+			f.put("k", body)
+			quotas, err := quota.New(quota.Config{
+				Backend: f.Cluster, ReleaseGrace: time.Hour,
+				Limits: func(_, _ string) (int64, int64) { return 0, limit }, AccountName: func(owner string) string { return owner },
+			})
+			require.NoError(t, err)
+			for copied := 0; err == nil && copied <= maxWritten; copied += len(body) {
+				claim := quotas.Begin("me", "b")
+				_, err = f.Copy(quota.NewContext(ctx, claim), objects.Copy{SourceBucket: "b", SourceKey: "k", Bucket: "b", Key: "twin"})
+				claim.End()
+			}
+			if tc.isLimited {
+				require.ErrorContains(t, err, "limits how fast data may be replaced", name)
+			} else {
+				require.NoError(t, err, name)
+			}
+		})
+	}
 }
 
 func TestFailedCloneOfCodedChunksWritesTheBytes(t *testing.T) {

@@ -127,8 +127,8 @@ func (r *request) copyRange(ctx context.Context, bucket chain.BucketID, s *sourc
 		}
 		if len(frags) <= most && !slices.ContainsFunc(frags, func(f fragment) bool { return f.isPartial }) && r.mayClone(frags, n, parts) {
 			b, err := r.clone(ctx, bucket, s, frags, n)
-			if err == nil && !tablet.Conforms(r.code, b.extents, parts) {
-				b.written = n // the conversion writes them, and no quota limits that
+			if err == nil && r.mayBeConverted(b, parts) {
+				b.written = n // no quota limits the conversion, so the copy pays for it
 			}
 			if !errors.Is(err, errCodedClone) {
 				return b, err
@@ -155,6 +155,13 @@ func (r *request) mayClone(frags []fragment, size int64, parts []tablet.PartSize
 		extents[i] = tablet.Extent{Code: e.Code, Length: uint32(frags[i].size())}
 	}
 	return tablet.Conforms(r.code, extents, parts) || !r.c.cfg.Coder.CanCode(r.code)
+}
+
+// mayBeConverted reports whether a cloned blob waits for conversion, or whether a client can cause one with a lifecycle rule.
+// The bucket's present rules do not matter, because the client can add one after the copy.
+func (r *request) mayBeConverted(b *blob, parts []tablet.PartSize) bool {
+	mayTransition := r.code.IsZero() && b.size >= chain.MinCoded && !r.c.cfg.Coding().IsZero()
+	return mayTransition || !tablet.Conforms(r.code, b.extents, parts)
 }
 
 // errCodedClone is the cause of a failed clone of a coded chunk. That needs all positions of its group, but a read needs only K. So

@@ -19,7 +19,7 @@ type scopeLimit struct {
 	limit  int64
 }
 
-// Write describes a new object, upload or part, in bytes. Clones count only in Size.
+// Write describes a new object, upload or part, in bytes. Clones count only in Size, unless a conversion may write their bytes later.
 type Write struct {
 	Size int64
 	// Chunks is the part of Size in new chunks, and Inline the part in the row.
