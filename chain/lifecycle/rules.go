@@ -51,6 +51,17 @@ func HasTransitions(rules []Rule) bool {
 	return slices.ContainsFunc(rules, func(r Rule) bool { return r.Transition != nil || r.NoncurrentTransition != nil })
 }
 
+// TransitionsUnder returns the IDs of the enabled rules whose transitions may apply to keys with a prefix.
+func TransitionsUnder(rules []Rule, prefix string) (ids []string) {
+	for i, r := range rules {
+		overlaps := strings.HasPrefix(prefix, r.prefix()) || strings.HasPrefix(r.prefix(), prefix)
+		if r.Enabled && overlaps && HasTransitions(rules[i:i+1]) {
+			ids = append(ids, r.ID)
+		}
+	}
+	return ids
+}
+
 // Filter is a set of conditions that must all hold. Nil fields are absent.
 type Filter struct {
 	Prefix *string

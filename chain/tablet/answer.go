@@ -104,7 +104,7 @@ type Answer struct {
 	Modified  int64
 	VersionID string
 	// Existed reports whether the command found the object, version or row that it acts on. For CountUsage, it reports whether
-	// the count is complete.
+	// the count is complete. For SetCode, it reports whether the version had that code already.
 	Existed bool
 	// Marker reports whether a delete added or removed a delete marker.
 	Marker bool

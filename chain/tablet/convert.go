@@ -77,29 +77,28 @@ func (x *gatherer) readForConvert(c *Command, a *Convert) {
 
 // setCode raises LayoutGen, so that a conversion to the former code fails.
 func (x *eval) setCode(a *SetCode) Answer {
-	v := x.versionToUpdate(a.Version)
+	v, absent := x.versionToUpdate(a.Version)
 	switch {
-	case v.Object == nil:
-		return Answer{Status: NotFound}
-	case v.DeleteMarker:
-		return Answer{Status: IsDeleteMarker, VersionID: v.VersionID, Modified: v.Modified}
+	case absent != nil:
+		return *absent
 	case a.IfRev != 0 && a.IfRev != v.Rev:
 		return Answer{Status: CompareFailed}
-	case v.Meta.Code != a.Code:
-		next := *v.Object
-		if next.Meta.Code = a.Code; next.Size >= chain.MinCoded {
-			next.Unconverted = next.Size
-		}
-		x.changeStorage(v, &next)
+	case v.Meta.Code == a.Code:
+		return Answer{Status: StatusOK, Existed: true}
 	}
+	next := *v.Object
+	if next.Meta.Code = a.Code; next.Size >= chain.MinCoded {
+		next.Unconverted = next.Size
+	}
+	x.changeStorage(v, &next)
 	return Answer{Status: StatusOK}
 }
 
 func (x *eval) convert(a *Convert) Answer {
-	v := x.versionToUpdate(a.Version)
+	v, absent := x.versionToUpdate(a.Version)
 	switch {
-	case v.Object == nil:
-		return Answer{Status: NotFound}
+	case absent != nil:
+		return *absent
 	case v.Rev != a.Rev || v.LayoutGen != a.LayoutGen || v.Unconverted == 0:
 		return Answer{Status: CompareFailed}
 	}

@@ -201,12 +201,21 @@ func (x *eval) roleOf(key string, v version) Role {
 	return RoleLatestMarker
 }
 
-// versionToUpdate returns the version of the command's key with an id, or the current one if id is empty.
-func (x *eval) versionToUpdate(id string) version {
+// versionToUpdate returns the version of the command's key with an id, or the current one if id is empty. If that is missing or
+// a delete marker, the answer for the command is not nil.
+func (x *eval) versionToUpdate(id string) (v version, _ *Answer) {
 	if id == "" {
-		return version{x.current(x.c.Key), true}
+		v = version{x.current(x.c.Key), true}
+	} else {
+		v = findVersion(x, x.c.Bucket, x.c.Key, id)
 	}
-	return findVersion(x, x.c.Bucket, x.c.Key, id)
+	switch {
+	case v.Object == nil:
+		return v, &Answer{Status: NotFound}
+	case v.DeleteMarker:
+		return v, &Answer{Status: IsDeleteMarker, VersionID: v.VersionID, Modified: v.Modified}
+	}
+	return v, nil
 }
 
 // changeStorage replaces v with next, which differs only in how it is stored.
@@ -223,12 +232,10 @@ func (x *eval) updateObject(a *UpdateObject) Answer {
 	if (a.Retention != nil || a.Hold != HoldUnset) && !x.bucket.Lock.Enabled {
 		return Answer{Status: NoObjectLock}
 	}
-	v := x.versionToUpdate(a.Version)
+	v, absent := x.versionToUpdate(a.Version)
 	switch {
-	case v.Object == nil:
-		return Answer{Status: NotFound}
-	case v.DeleteMarker:
-		return Answer{Status: IsDeleteMarker, VersionID: v.VersionID, Modified: v.Modified}
+	case absent != nil:
+		return *absent
 	case a.Retention != nil && !v.Meta.Lock.Retention.mayBecome(*a.Retention, x.timeFor(v.Meta.Lock.Retention), a.Bypass):
 		return Answer{Status: Locked}
 	case a.ACL != "" && v.Meta.Owner != a.IfOwner:

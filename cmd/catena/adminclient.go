@@ -144,3 +144,26 @@ func (f *adminFlags) call(ctx context.Context, request func(context.Context, adm
 	}
 	return fmt.Errorf("admin listener %s: %w", c.Addr, err)
 }
+
+// While chains are unavailable, a request is retried for about as long as a failover can take.
+const (
+	failoverAttempts   = 10
+	failoverRetryDelay = 2 * time.Second
+)
+
+// callThroughFailover is like call, for a step of long work that may be repeated. It clears p before it reports a retry.
+func (f *adminFlags) callThroughFailover(ctx context.Context, p *progress, request func(context.Context, admin.Client) error) error {
+	for try := 1; ; try++ {
+		err := f.call(ctx, request)
+		if !errors.Is(err, admin.ErrUnavailable) || try == failoverAttempts {
+			return err
+		}
+		p.clear()
+		fmt.Fprintf(f.env.stderr, "retrying: %s\n", printable(err.Error(), ""))
+		select {
+		case <-ctx.Done():
+			return err
+		case <-time.After(failoverRetryDelay):
+		}
+	}
+}

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -107,26 +106,12 @@ func (f *rewindFlags) run(ctx context.Context) error {
 	return err
 }
 
-// While chains are unavailable, a request is retried for about as long as a failover can take.
-const (
-	rewindAttempts   = 10
-	rewindRetryDelay = 2 * time.Second
-)
-
 func (f *rewindFlags) send(ctx context.Context, in admin.RewindRequest) (out admin.Rewind, err error) {
-	for try := 1; ; try++ {
-		err = f.flags.call(ctx, func(ctx context.Context, cl admin.Client) (err error) { out, err = cl.Rewind(ctx, in); return err })
-		if !errors.Is(err, admin.ErrUnavailable) || try == rewindAttempts {
-			return out, err
-		}
-		f.progress.clear()
-		fmt.Fprintf(f.env.stderr, "retrying: %s\n", printable(err.Error(), ""))
-		select {
-		case <-ctx.Done():
-			return out, err
-		case <-time.After(rewindRetryDelay):
-		}
-	}
+	err = f.flags.callThroughFailover(ctx, f.progress, func(ctx context.Context, cl admin.Client) (err error) {
+		out, err = cl.Rewind(ctx, in)
+		return err
+	})
+	return out, err
 }
 
 // runJob starts or resumes the job and runs it to completion.

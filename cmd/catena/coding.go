@@ -22,7 +22,7 @@ func codingCommand(env environment) *cobra.Command {
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		return flags.call(c.Context(), func(ctx context.Context, cl admin.Client) error { return showCoding(ctx, out, cl) })
 	}
-	c.AddCommand(codingEnableCommand(env), codingBucketCommand(env))
+	c.AddCommand(codingEnableCommand(env), codingBucketCommand(env), codingConvertCommand(env))
 	return c
 }
 
@@ -70,7 +70,8 @@ func codingBucketCommand(env environment) *cobra.Command {
 	c := &cobra.Command{
 		Use: "bucket NAME [K+M|cluster]", Short: "Show or change the code and the default class of a bucket",
 		Long: "Give a bucket its own code, which is enabled if necessary, or make it use the cluster's again. Without a code or --default,\n" +
-			"show its settings and its coded objects. The settings apply to new objects; existing ones keep their code." + adminHelp,
+			"show its settings and its coded objects. The settings apply to new objects; existing ones keep their code until\n" +
+			"`catena coding convert`." + adminHelp,
 		Args: wantArgs(1, 2),
 	}
 	var in admin.BucketCodingRequest

@@ -1,12 +1,17 @@
 package e2e
 
 import (
+	"bytes"
+	"crypto/rand"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/minio/minio-go/v7"
 	"github.com/stretchr/testify/require"
 )
 
@@ -43,4 +48,28 @@ func TestAWSCLIStorageClass(t *testing.T) {
 	got, err := os.ReadFile(back)
 	require.NoError(t, err)
 	require.True(t, string(want[from:to]) == string(got))
+}
+
+func TestConvertCommandReplicatesACodedObject(t *testing.T) {
+	srv := serveDirs(t, threeDirs(t), false, "--coded", "2+1", "--buckets", "cold")
+	out, err := operate(t, srv, "status", "--wait", "1m")
+	require.NoError(t, err, out)
+	s3, want := clientOf(t, srv), make([]byte, mib)
+	rand.Read(want)
+	_, err = s3.PutObject(t.Context(), "cold", "k", bytes.NewReader(want), mib, minio.PutObjectOptions{})
+	require.NoError(t, err)
+
+	out, err = operate(t, srv, "coding", "convert", "cold", "--to", "STANDARD")
+	require.NoError(t, err, out)
+	require.Contains(t, out, "to STANDARD: 1 version (1.0MiB)")
+	require.Eventually(t, func() bool {
+		out, _ := operate(t, srv, "coding", "bucket", "cold")
+		return strings.Contains(out, "objects: 0 coded (0B)\n")
+	}, time.Minute, 500*time.Millisecond)
+	o, err := s3.GetObject(t.Context(), "cold", "k", minio.GetObjectOptions{})
+	require.NoError(t, err)
+	defer o.Close()
+	got, err := io.ReadAll(o)
+	require.NoError(t, err)
+	require.True(t, bytes.Equal(want, got))
 }

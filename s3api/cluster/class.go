@@ -60,28 +60,6 @@ func (c *Cluster) SetBucketCoding(ctx context.Context, bucket string, b tablet.B
 	})
 }
 
-// SetStorageClass requests a class for a version, or for the current one if version is empty. The version keeps its id, times, ETag
-// and locks. Its bytes are converted in the background.
-func (c *Cluster) SetStorageClass(ctx context.Context, bucket, key, version, class string) error {
-	r := c.request("set storage class", bucket, key)
-	r.version = version
-	if c.cfg.Coding().IsZero() {
-		return r.errNoCode()
-	}
-	rec, err := r.activeRecord(ctx)
-	if err != nil {
-		return err
-	}
-	a, err := r.command(ctx, refOf(rec), 0, &tablet.SetCode{Version: version, Code: rec.Coding.CodeFor(class, c.cfg.Coding())})
-	switch {
-	case err != nil:
-		return err
-	case a.Status == tablet.IsDeleteMarker:
-		return r.markerError(&tablet.Marker{VersionID: a.VersionID, Modified: a.Modified})
-	}
-	return r.statusError(a.Status, objects.Condition{})
-}
-
 // CodingUsage returns the exact counts of a bucket's versions that are coded, should be, or wait for conversion. It costs as much as Usage.
 func (c *Cluster) CodingUsage(ctx context.Context, bucket string) (tablet.CodingUsage, error) {
 	u, err := c.request("coding usage", bucket, "").usage(ctx)

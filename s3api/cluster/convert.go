@@ -104,7 +104,7 @@ func (r *request) convert(ctx context.Context, src *source, pace func(int) error
 	switch a, err := r.commit(ctx, src.ref, b, act); {
 	case err != nil:
 		return false, err
-	case a.Status == tablet.NotFound, a.Status == tablet.CompareFailed:
+	case a.Status == tablet.NotFound, a.Status == tablet.IsDeleteMarker, a.Status == tablet.CompareFailed:
 		return false, r.fail(objects.KindConflict, "", ErrSuperseded)
 	default:
 		return o.Unconverted == old.size, r.statusError(a.Status, objects.Condition{})

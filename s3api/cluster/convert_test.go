@@ -26,6 +26,13 @@ func (f *fixture) unconverted() []tablet.NamedVersion {
 	return page.Versions
 }
 
+func (f *fixture) setClass(key, class string) {
+	f.t.Helper()
+	changed, err := f.SetStorageClass(ctx, "b", key, "", class)
+	require.NoError(f.t, err)
+	require.True(f.t, changed)
+}
+
 // convertDuring converts a blob of the first waiting version, and calls race once it has read some bytes.
 func (f *fixture) convertDuring(race func()) error {
 	f.t.Helper()
@@ -50,13 +57,13 @@ func TestConversionInBothDirections(t *testing.T) {
 		before, err := f.Head(ctx, "b", key, "")
 		require.NoError(t, err)
 		parts := f.parts(key)
-		require.NoError(t, f.SetStorageClass(ctx, "b", key, "", ia))
+		f.setClass(key, ia)
 		f.stored(key, "", chain.Code{})
 		f.convertAll()
 		f.stored(key, ia, chain.DefaultCode)
 		f.same(key, want)
 
-		require.NoError(t, f.SetStorageClass(ctx, "b", key, "", standard))
+		f.setClass(key, standard)
 		f.mem.SetGroupDown(true)
 		f.convertAll()
 		f.mem.SetGroupDown(false)
@@ -80,6 +87,13 @@ func TestConversionRewritesOnlyPartsThatNeedIt(t *testing.T) {
 	f.stored("k", ia, chain.DefaultCode)
 }
 
+// replaceWithMarker replaces the null version of k with a delete marker of the same id.
+func (f *fixture) replaceWithMarker() {
+	require.NoError(f.t, f.SetVersioning(ctx, "b", objects.VersioningSuspended))
+	_, err := f.Delete(ctx, objects.Delete{Bucket: "b", Key: "k"})
+	require.NoError(f.t, err)
+}
+
 func TestConversionThatLosesLeavesNoChunks(t *testing.T) {
 	for name, tc := range map[string]struct {
 		race func(*fixture)
@@ -87,12 +101,13 @@ func TestConversionThatLosesLeavesNoChunks(t *testing.T) {
 	}{
 		"overwrite":   {func(f *fixture) { f.put("k", nil) }, cluster.ErrSuperseded},
 		"delete":      {func(f *fixture) { _, _ = f.Delete(ctx, objects.Delete{Bucket: "b", Key: "k"}) }, cluster.ErrSuperseded},
-		"other class": {func(f *fixture) { _ = f.SetStorageClass(ctx, "b", "k", "", standard) }, cluster.ErrSuperseded},
+		"null marker": {(*fixture).replaceWithMarker, cluster.ErrSuperseded},
+		"other class": {func(f *fixture) { f.setClass("k", standard) }, cluster.ErrSuperseded},
 		"no group":    {func(f *fixture) { f.mem.SetGroupDown(true) }, cluster.ErrNoGroup},
 	} {
 		f := newFixture(t, withCoding(false))
 		f.put("k", large)
-		require.NoError(t, f.SetStorageClass(ctx, "b", "k", "", ia))
+		f.setClass("k", ia)
 		chunks := f.mem.ChunkIDs()
 		require.ErrorIs(t, f.convertDuring(func() { tc.race(f) }), tc.want, name)
 		require.Equal(t, chunks, f.mem.ChunkIDs(), name)
@@ -105,7 +120,7 @@ func TestConversionVerifiesTheBytes(t *testing.T) {
 	wrong.r = bytes.NewReader(fullPart[:len(large)])
 	_, err := f.Put(ctx, objects.Put{Bucket: "b", Key: "k"}, wrong)
 	require.NoError(t, err)
-	require.NoError(t, f.SetStorageClass(ctx, "b", "k", "", ia))
+	f.setClass("k", ia)
 	chunks := f.mem.ChunkIDs()
 	f.kind(objects.KindDamaged, f.convertDuring(func() {}))
 	require.Equal(t, chunks, f.mem.ChunkIDs())
@@ -114,7 +129,7 @@ func TestConversionVerifiesTheBytes(t *testing.T) {
 // convertAndRemove converts k, and removes its old chunks as if their grace had ended.
 func (f *fixture) convertAndRemove() {
 	old := f.mem.ChunkIDs()
-	require.NoError(f.t, f.SetStorageClass(ctx, "b", "k", "", ia))
+	f.setClass("k", ia)
 	f.convertAll()
 	require.NoError(f.t, f.mem.Remove(ctx, 0, old))
 }

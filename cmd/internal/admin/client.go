@@ -124,7 +124,8 @@ func responseError(path string, status int, response []byte) error {
 	case "removed":
 		return ErrRemoved
 	case "unavailable":
-		if slices.Contains([]string{PathUsage, PathBucketCoding, PathRewind, PathAccounts, PathQuotas, PathIAM, PathSimulate}, path) { // these need chains, not masters
+		needChains := []string{PathUsage, PathBucketCoding, PathConvert, PathRewind, PathAccounts, PathQuotas, PathIAM, PathSimulate}
+		if slices.Contains(needChains, path) { // the others need the masters
 			return Temporary(errors.New(p.Message))
 		}
 		if p.Message == ErrUnavailable.Error() {

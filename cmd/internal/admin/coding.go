@@ -15,6 +15,7 @@ import (
 const (
 	PathCoding       = "/v1/coding"
 	PathBucketCoding = "/v1/buckets/coding"
+	PathConvert      = "/v1/buckets/convert"
 )
 
 // Coder is the part of Cluster that concerns erasure coding.
@@ -23,6 +24,8 @@ type Coder interface {
 	SetCoding(context.Context, CodingRequest) (CodingChange, error)
 	// BucketCoding returns the settings of a bucket after the changes of a valid request, if it has any.
 	BucketCoding(context.Context, BucketCodingRequest) (BucketCoding, error)
+	// Convert marks the next versions of a valid request for conversion. It returns after a few seconds.
+	Convert(context.Context, ConvertRequest) (Conversion, error)
 }
 
 // Coding describes erasure coding in a cluster that has enabled it.
@@ -70,6 +73,9 @@ type Tally struct {
 	Objects int64 `json:"objects"`
 	Bytes   int64 `json:"bytes"`
 }
+
+// Add adds u to t.
+func (t *Tally) Add(u Tally) { t.Objects, t.Bytes = t.Objects+u.Objects, t.Bytes+u.Bytes }
 
 // CodingRequest is the body of POST /v1/coding.
 type CodingRequest struct {

@@ -35,6 +35,7 @@ func (a *API) endpoints() []endpoint {
 		{PathFactor, []string{"POST", "PUT"}, a.factor, one()},
 		{PathCoding, []string{"POST"}, a.coding, one()},
 		{PathBucketCoding, []string{"POST"}, a.bucketCoding, one()},
+		{PathConvert, []string{"POST"}, a.convert, make(chan struct{}, 4)},
 		{PathPlan, []string{"POST"}, a.plan, one()},
 		{PathForce, []string{"POST"}, a.force, one()},
 		{PathQuarantine, []string{"POST"}, a.quarantine, one()},

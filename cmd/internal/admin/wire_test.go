@@ -43,6 +43,7 @@ func wireTypes() map[string]reflect.Type {
 		"RewindRequest": reflect.TypeFor[RewindRequest](), "Rewind": reflect.TypeFor[Rewind](), "FailedKey": reflect.TypeFor[FailedKey](),
 		"DamagedObject": reflect.TypeFor[DamagedObject](), "ObjectRequest": reflect.TypeFor[ObjectRequest](), "Object": reflect.TypeFor[Object](),
 		"BucketCodingRequest": reflect.TypeFor[BucketCodingRequest](), "BucketCoding": reflect.TypeFor[BucketCoding](),
+		"ConvertRequest": reflect.TypeFor[ConvertRequest](), "Conversion": reflect.TypeFor[Conversion](),
 		"CodedObjects": reflect.TypeFor[CodedObjects](), "Tally": reflect.TypeFor[Tally](),
 		"Coding": reflect.TypeFor[Coding](), "CodingRequest": reflect.TypeFor[CodingRequest](), "CodingChange": reflect.TypeFor[CodingChange](),
 		"Piece": reflect.TypeFor[Piece](), "PieceCopy": reflect.TypeFor[PieceCopy](),

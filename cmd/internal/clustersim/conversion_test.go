@@ -144,7 +144,8 @@ func (x *conversionTest) flip(p *Process, k int) error {
 	if info.Meta.StorageClass == class {
 		class = tablet.ClassReplicated
 	}
-	return p.Backend.SetStorageClass(p.Context(), convertedBucket, convertedKey(k), "", class)
+	_, err = p.Backend.SetStorageClass(p.Context(), convertedBucket, convertedKey(k), "", class)
+	return err
 }
 
 // step starts a conversion of a key, and sends a random request at about the time when the worker handles it.

@@ -1,0 +1,106 @@
+package main
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"catena/cmd/internal/admin"
+)
+
+func codingConvertCommand(env environment) *cobra.Command {
+	c := &cobra.Command{
+		Use: "convert NAME --to STANDARD|STANDARD_IA", Short: "Convert the existing objects of a bucket to another storage class",
+		Long: "Mark all versions of at least 1 MiB for conversion, including noncurrent and locked ones. The stores then convert them in\n" +
+			"the background. They keep their ids, times and ETags. STANDARD_IA selects the bucket's present code.\n\n" +
+			"STANDARD takes more space: three copies are twice as large as the shards of 4+2. In both directions, the old chunks stay\n" +
+			"for the release grace. The command does not change the class of new objects; `catena coding bucket --default` does.\n\n" +
+			"If it is interrupted, run it again. It leaves alone the versions that it has marked." + adminHelp,
+		Args: wantArgs(1, 1),
+	}
+	var in admin.ConvertRequest
+	flags, out := addAdminFlags(c, env), addOutput(c, env)
+	c.Flags().StringVar(&in.To, "to", "", "the storage `class`: STANDARD for copies, or STANDARD_IA for shards")
+	c.Flags().StringVar(&in.Prefix, "prefix", "", "only keys with this `prefix`")
+	c.Flags().StringVar(&in.After, "after", "", "continue after this `key`")
+	c.Flags().StringVar(&in.AfterVersion, "after-version", "", "with --after, continue after the version with this `id`")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if in.Bucket = args[0]; in.To == "" {
+			return wrongArgs(c)
+		}
+		if err := in.Validate(); err != nil {
+			return usage(err)
+		}
+		sum, err := markAll(c.Context(), flags, in)
+		if err != nil {
+			return err
+		}
+		return out.print(sum, conversionText(in, sum))
+	}
+	return c
+}
+
+// markAll repeats a request until no version is left, and adds up the responses.
+func markAll(ctx context.Context, flags *adminFlags, in admin.ConvertRequest) (sum admin.Conversion, err error) {
+	progress := newProgress(flags.env)
+	defer progress.clear()
+	for isFirst := true; ; isFirst = false {
+		var step admin.Conversion
+		err := flags.callThroughFailover(ctx, progress, func(ctx context.Context, cl admin.Client) (err error) {
+			step, err = cl.Convert(ctx, in)
+			return err
+		})
+		if err != nil {
+			return sum, withContinuation(err, in)
+		}
+		if isFirst { // the operator can still stop the command
+			sum.OpposingRules = step.OpposingRules
+			fmt.Fprint(flags.env.stderr, opposingRulesText(step.OpposingRules))
+		}
+		sum.Marked.Add(step.Marked)
+		sum.Unchanged.Add(step.Unchanged)
+		sum.Small.Add(step.Small)
+		if in.After, in.AfterVersion = step.After, step.AfterVersion; in.After == "" {
+			return sum, nil
+		}
+		progress.show(fmt.Sprintf("keys up to %.80q: %s marked", in.After, versionsText(sum.Marked)))
+	}
+}
+
+// withContinuation adds the flags that repeat a failed request to its error, unless it was the first one.
+func withContinuation(err error, in admin.ConvertRequest) error {
+	if in.After == "" {
+		return err
+	}
+	return fmt.Errorf("%w\nThe work is unfinished. To continue it, run the command again with --after %s --after-version %s",
+		err, shellQuote(in.After), shellQuote(in.AfterVersion))
+}
+
+func opposingRulesText(ids []string) (text string) {
+	for _, id := range ids {
+		text += fmt.Sprintf("WARNING: the lifecycle rule %q may code these versions again. Remove its transitions, and then repeat this command.\n", id)
+	}
+	return text
+}
+
+func versionsText(t admin.Tally) string {
+	return fmt.Sprintf("%s (%s)", countText(t.Objects, "version", "versions"), formatSize(t.Bytes))
+}
+
+func conversionText(in admin.ConvertRequest, sum admin.Conversion) string {
+	text := fmt.Sprintf("marked for conversion to %s: %s\n", in.To, versionsText(sum.Marked))
+	if sum.Unchanged.Objects > 0 {
+		text += fmt.Sprintf("converted or marked before: %s\n", versionsText(sum.Unchanged))
+	}
+	if sum.Small.Objects > 0 {
+		text += fmt.Sprintf("below 1 MiB, and always replicated: %s\n", versionsText(sum.Small))
+	}
+	if sum.Marked.Objects > 0 && in.To == admin.ClassReplicated {
+		text += "Copies take more space than shards. Check the free space in `catena status`.\n"
+	}
+	if sum.Marked.Objects+sum.Unchanged.Objects > 0 {
+		text += fmt.Sprintf("The conversion runs in the background. `catena coding bucket %s` counts the versions that still wait.\n", in.Bucket)
+	}
+	return text
+}

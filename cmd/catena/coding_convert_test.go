@@ -1,0 +1,118 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"regexp"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"catena/chain"
+	"catena/chain/lifecycle"
+	"catena/chain/tablet"
+	"catena/cmd/internal/admin"
+	"catena/s3api/cluster"
+	"catena/s3api/cluster/clustertest"
+	"catena/s3api/objects"
+)
+
+// convertingCluster marks one version of a backend in memory for each request. The request with the number failAt fails.
+type convertingCluster struct {
+	admin.Cluster
+	backend          *cluster.Cluster
+	requests, failAt atomic.Int64
+}
+
+func (c *convertingCluster) Convert(ctx context.Context, in admin.ConvertRequest) (admin.Conversion, error) {
+	if c.requests.Add(1) == c.failAt.Load() {
+		return admin.Conversion{}, errors.New("the server stops")
+	}
+	return markVersions(ctx, c.backend, in, 1, 0)
+}
+
+// listenWithCodedVersions serves the bucket "cold". It has two coded versions of a/1, a small one of a/2 below a marker, and a coded b.
+func listenWithCodedVersions(t *testing.T) (c *convertingCluster, env []string) {
+	c = &convertingCluster{}
+	c.backend, _ = clustertest.NewBackend(clustertest.Config{}, func(cfg *cluster.Config) {
+		cfg.Coding = func() chain.Coding {
+			return chain.Coding{Code: chain.DefaultCode, IsDefault: true, Codes: []chain.Code{chain.DefaultCode}}
+		}
+	})
+	_, err := c.backend.CreateBucket(t.Context(), objects.Bucket{Name: "cold", Versioning: objects.VersioningEnabled})
+	require.NoError(t, err)
+	for key, sizes := range map[string][]int{"a/1": {chain.MinCoded, chain.MinCoded}, "a/2": {10}, "b": {chain.MinCoded}} {
+		for _, size := range sizes {
+			_, err := c.backend.Put(t.Context(), objects.Put{Bucket: "cold", Key: key}, body{bytes.NewReader(make([]byte, size))})
+			require.NoError(t, err)
+		}
+	}
+	_, err = c.backend.Delete(t.Context(), objects.Delete{Bucket: "cold", Key: "a/2"})
+	require.NoError(t, err)
+	return c, operatorEnv(listen(t, c, operatorKeys(), ""))
+}
+
+func TestConvertCommandMarksAllVersionsUnderAPrefix(t *testing.T) {
+	c, env := listenWithCodedVersions(t)
+	rules := lifecycle.Encode(&lifecycle.Config{Rules: []lifecycle.Rule{
+		{ID: "wider", Enabled: true, Transition: &lifecycle.Transition{}},
+		{ID: "narrower", Enabled: true, Filter: lifecycle.Filter{Prefix: new("a/1")}, NoncurrentTransition: &lifecycle.Transition{}},
+		{ID: "elsewhere", Enabled: true, Filter: lifecycle.Filter{Prefix: new("b")}, Transition: &lifecycle.Transition{}},
+		{ID: "disabled", Transition: &lifecycle.Transition{}},
+		{ID: "expiry", Enabled: true, Days: 1},
+	}})
+	require.NoError(t, c.backend.PutSetting(t.Context(), objects.PutSetting{Bucket: "cold", Name: lifecycle.SettingName, Value: rules}))
+
+	code, out, errOut := command(t, env, "coding", "convert", "cold", "--prefix", "a/", "--to", "STANDARD")
+	require.Equal(t, exitOK, code, errOut)
+	require.Regexp(t, `(?s)to STANDARD: 2 versions \(2.0MiB\)\n.*replicated: 1 version \(10B\).*more space.*catena coding bucket cold`, out)
+	require.Regexp(t, `WARNING.*"wider".*\nWARNING.*"narrower"`, errOut)
+	require.Equal(t, 2, strings.Count(errOut, "WARNING"))
+	u, err := c.backend.CodingUsage(t.Context(), "cold")
+	require.NoError(t, err)
+	require.Equal(t, tablet.Tally{Objects: 2, Bytes: 2 * chain.MinCoded}, u.ToReplicate)
+
+	code, out, errOut = command(t, env, "coding", "convert", "cold", "--to", "STANDARD_IA", "--json")
+	require.Equal(t, exitOK, code, errOut)
+	var got admin.Conversion
+	require.NoError(t, json.Unmarshal([]byte(out), &got))
+	require.Equal(t, admin.Conversion{
+		Marked: admin.Tally(u.ToReplicate), Unchanged: admin.Tally{Objects: 1, Bytes: chain.MinCoded}, Small: admin.Tally{Objects: 1, Bytes: 10},
+	}, got)
+}
+
+func TestConvertCommandContinuesBetweenTheVersionsOfAKey(t *testing.T) {
+	c, env := listenWithCodedVersions(t)
+	c.failAt.Store(2)
+	args := []string{"coding", "convert", "cold", "--to", "STANDARD"}
+	code, _, errOut := command(t, env, args...)
+	require.Equal(t, exitFailed, code)
+	more := regexp.MustCompile(`--after .*`).FindString(strings.ReplaceAll(errOut, "'", ""))
+
+	code, out, errOut := command(t, env, append(args, strings.Fields(more)...)...)
+	require.Equal(t, exitOK, code, errOut)
+	require.Contains(t, out, "to STANDARD: 2 versions")
+	require.NotContains(t, out, "marked before")
+}
+
+func TestConvertCommandRefusesBadInput(t *testing.T) {
+	_, env := listenWithCodedVersions(t)
+	for args, want := range map[string]struct {
+		code int
+		text string
+	}{
+		"cold":                                 {exitUsage, "convert NAME --to"},
+		"cold --to GLACIER":                    {exitUsage, "want STANDARD or STANDARD_IA"},
+		"A --to STANDARD":                      {exitUsage, "invalid bucket name"},
+		"cold --to STANDARD --after-version v": {exitUsage, "needs its key"},
+		"missing --to STANDARD_IA":             {exitFailed, "refused"},
+	} {
+		code, _, errOut := command(t, env, strings.Fields("coding convert "+args)...)
+		require.Equal(t, want.code, code, args)
+		require.Contains(t, errOut, want.text)
+	}
+}

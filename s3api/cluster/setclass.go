@@ -1,0 +1,89 @@
+package cluster
+
+import (
+	"context"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+
+	"catena/chain"
+	"catena/chain/tablet"
+	"catena/s3api/objects"
+)
+
+// This file marks existing versions for conversion. s3api/conversion then moves their bytes.
+
+// SetStorageClass requests a class for a version, or for the current one if version is empty. It reports whether that has changed
+// the code that the version should have. The version keeps its id, times, ETag and locks.
+func (c *Cluster) SetStorageClass(ctx context.Context, bucket, key, version, class string) (changed bool, err error) {
+	r := c.request("set storage class", bucket, key)
+	r.version = version
+	if c.cfg.Coding().IsZero() {
+		return false, r.errNoCode()
+	}
+	rec, err := r.activeRecord(ctx)
+	if err != nil {
+		return false, err
+	}
+	switch a, err := r.command(ctx, refOf(rec), 0, &tablet.SetCode{Version: version, Code: rec.Coding.CodeFor(class, c.cfg.Coding())}); {
+	case err != nil:
+		return false, err
+	case a.Status == tablet.IsDeleteMarker:
+		return false, r.markerError(&tablet.Marker{VersionID: a.VersionID, Modified: a.Modified})
+	default:
+		return a.Status == tablet.StatusOK && !a.Existed, r.statusError(a.Status, objects.Condition{})
+	}
+}
+
+// ClassPage is the result of SetStorageClasses. It counts no delete markers, and no versions that were deleted meanwhile.
+type ClassPage struct {
+	// Marked now wait for conversion. Unchanged had the code already, or were waiting for it. Small are below chain.MinCoded.
+	Marked, Unchanged, Small tablet.Tally
+	// NextKey and NextVersion are as in objects.VersionPage.
+	NextKey, NextVersion string
+}
+
+// parallelSetCodes limits the commands of a page that are in progress. They share syncs, but also delay the writes of clients.
+const parallelSetCodes = 16
+
+// SetStorageClasses calls SetStorageClass for a page of versions. It skips small ones, which are replicated in any class.
+// After an error, some versions may be marked, and the page can be repeated.
+func (c *Cluster) SetStorageClasses(ctx context.Context, l objects.ListVersions, class string) (ClassPage, error) {
+	if c.cfg.Coding().IsZero() {
+		return ClassPage{}, c.request("set storage classes", l.Bucket, "").errNoCode()
+	}
+	page, err := c.ListVersions(ctx, l)
+	if err != nil {
+		return ClassPage{}, err
+	}
+	out := ClassPage{NextKey: page.NextKey, NextVersion: page.NextVersion}
+	var mu sync.Mutex
+	count := func(t *tablet.Tally, size int64) {
+		mu.Lock()
+		defer mu.Unlock()
+		t.Objects, t.Bytes = t.Objects+1, t.Bytes+size
+	}
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(parallelSetCodes)
+	for _, v := range page.Versions {
+		switch {
+		case v.IsMarker:
+		case v.Size < chain.MinCoded:
+			count(&out.Small, v.Size)
+		default:
+			g.Go(func() error {
+				switch changed, err := c.SetStorageClass(ctx, l.Bucket, v.Key, v.VersionID, class); {
+				case changed:
+					count(&out.Marked, v.Size)
+				case err == nil:
+					count(&out.Unchanged, v.Size)
+				case objects.KindOf(err) != objects.KindNoSuchVersion && objects.KindOf(err) != objects.KindDeleteMarker:
+					return err
+				}
+				return nil
+			})
+		}
+	}
+	err = g.Wait()
+	return out, err
+}
