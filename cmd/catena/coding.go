@@ -109,7 +109,11 @@ func setBucketCoding(ctx context.Context, out *output, cl admin.Client, in admin
 // addCodingFlags adds the flags of every command that may enable a code.
 func addCodingFlags(c *cobra.Command, dryRun, acceptHostRisk *bool) {
 	c.Flags().BoolVar(dryRun, "dry-run", false, "only print the effects")
-	c.Flags().BoolVar(acceptHostRisk, "accept-host-risk", false, "allow more than M positions of a group on one host, whose loss then makes objects unreadable")
+	addHostRiskFlag(c, acceptHostRisk)
+}
+
+func addHostRiskFlag(c *cobra.Command, accept *bool) {
+	c.Flags().BoolVar(accept, "accept-host-risk", false, "allow more than M positions of a coding group on one host, whose loss then makes objects unreadable")
 }
 
 // optionalCode parses the first argument, if there is one.

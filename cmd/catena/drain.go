@@ -57,7 +57,8 @@ func nodeRemoveCommand(env environment) *cobra.Command {
 func intentCommand(env environment, action string, resolve func(admin.Status, []string) (subject, error), c *cobra.Command) *cobra.Command {
 	f := addPlanFlags(c, env)
 	f.addChangeFlags(c)
-	var cancel, accept bool
+	var cancel, accept, acceptHostRisk bool
+	addHostRiskFlag(c, &acceptHostRisk)
 	if action == admin.ActionDrain {
 		c.Flags().BoolVar(&cancel, "cancel", false, "end a drain or an unfinished removal, so that replicas return")
 	} else {
@@ -70,7 +71,7 @@ func intentCommand(env environment, action string, resolve func(admin.Status, []
 				return s.change(st, admin.ActionCancel), err
 			}
 			change := s.change(st, action)
-			change.request.AcceptDataLoss = accept
+			change.request.AcceptDataLoss, change.request.AcceptHostRisk = accept, acceptHostRisk
 			return change, err
 		})
 	}

@@ -245,6 +245,8 @@ func planRevertCommand(env environment) *cobra.Command {
 	}
 	f := addPlanFlags(c, env)
 	f.addChangeFlags(c)
+	request := admin.PlanRequest{Action: admin.ActionRevert}
+	addHostRiskFlag(c, &request.AcceptHostRisk)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		return f.run(c.Context(), func(ctx context.Context, cl admin.Client, _ admin.Status) (planChange, error) {
 			now, err := cl.Plan(ctx, admin.PlanRequest{})
@@ -252,7 +254,7 @@ func planRevertCommand(env environment) *cobra.Command {
 			if now.Paused {
 				title += ", and resume all moves"
 			}
-			return planChange{request: admin.PlanRequest{Action: admin.ActionRevert}, title: title, command: "catena plan revert", goal: planFinished}, err
+			return planChange{request: request, title: title, command: "catena plan revert", goal: planFinished}, err
 		})
 	}
 	return c

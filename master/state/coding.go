@@ -186,8 +186,12 @@ func (p *planner) addGroups() {
 		if lacking <= 0 {
 			continue
 		}
+		if spreadLimitOn(usable, code) != p.limitOf(code) {
+			p.groupsWait = code
+			continue
+		}
 		for i := range lacking {
-			add.Members = append(add.Members, p.placeGroup(usable, code.Width(), i))
+			add.Members = append(add.Members, p.placeGroup(usable, code, i))
 		}
 		p.emit(Command{AddGroups: &add})
 		return
@@ -203,42 +207,16 @@ func groupsFor(code chain.Code, stores int) int {
 }
 
 // placeGroup chooses the stores of a new group. Only data shards serve reads, so it rotates the order by turn places.
-func (p *planner) placeGroup(stores []*Store, width, turn int) (ids []chain.StoreID) {
+func (p *planner) placeGroup(stores []*Store, code chain.Code, turn int) (ids []chain.StoreID) {
 	var members []*Store
+	width, limit := code.Width(), p.limitOf(code)
 	for range width {
 		cands := slices.DeleteFunc(slices.Clone(stores), func(s *Store) bool { return slices.Contains(members, s) })
-		cost := func(s *Store) []int { return []int{crowding(s, members), p.load().replicas[s.ID]} }
+		cost := func(s *Store) []int { return []int{limit.crowding(s, members), p.load().replicas[s.ID]} }
 		s := slices.MinFunc(cands, func(a, b *Store) int { return slices.Compare(cost(a), cost(b)) })
 		p.load().replicas[s.ID]++
 		members, ids = append(members, s), append(ids, s.ID)
 	}
 	slices.SortFunc(ids, func(a, b chain.StoreID) int { return p.st.storeIndex(a) - p.st.storeIndex(b) })
 	return slices.Concat(ids[turn%width:], ids[:turn%width])
-}
-
-// crowding measures how many of the others share a failure domain with a store: first the zone, then the rack, the host and
-// the disk. Unlike conflict, it distinguishes two positions on a host from three.
-func crowding(s *Store, others []*Store) (cost int) {
-	for _, o := range others {
-		cost += Crowding(&s.Domain, &o.Domain)
-	}
-	return cost
-}
-
-// Crowding returns the cost of two members of a group in domains a and b. Each level outweighs all members at the levels below.
-func Crowding(a, b *[4]string) (cost int) {
-	const base = chain.MaxDataShards + chain.MaxParityShards + 1
-	shared := SharedLevels(a, b)
-	for level := range a {
-		cost = cost*base + oneIf(shared > level)
-	}
-	return cost
-}
-
-// placementCost returns the cost of placing a member of a chain on a store, beside the other members or the other positions.
-func (c *Chain) placementCost(s *Store, others []*Store) int {
-	if c.isCoded() {
-		return crowding(s, others)
-	}
-	return conflict(s, others)
 }

@@ -24,11 +24,14 @@ func DrainFailing(st *State, obs Observed) []Command {
 	return p.cmds
 }
 
-// isSafeDrain reports whether a drain would finish, and leave each chain and the voters in as many failure domains as before.
+// isSafeDrain reports whether a drain would finish, and leave each chain, the groups and the voters in as many failure domains as before.
 func isSafeDrain(st *State, obs Observed, drain *SetIntent) bool {
 	r := newSimulation(st, obs)
 	isUsable := func(s *Store) bool { return s.Stays() && obs.up(st, s.ID) }
 	if r.st.execute(Command{Intent: drain}) != nil || losesSpread(st.seatDomains(isUsable, hasMasterRole), r.st.seatDomains(isUsable, hasMasterRole), voterSpread) {
+		return false
+	}
+	if st.whyLessSpread(r.st) != "" {
 		return false
 	}
 	r.run()

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -343,20 +344,21 @@ func (p *planner) whyNotMoved(c *Chain) string {
 	if why := p.waitReason(c); why != "" {
 		return why
 	}
-	var others, roomy int
+	var others int
+	var roomy []*Store
 	for _, s := range p.st.Stores {
 		if s.Intent == "" && !c.HasMember(s.ID) && !p.st.hasSiblingOn(c, s.ID) && p.obs.up(p.st, s.ID) {
 			others++
 			if !p.obs.Stores[s.ID].Full && p.room.fits(c.Config.Chain, s.ID) {
-				roomy++
+				roomy = append(roomy, s)
 			}
 		}
 	}
 	switch {
 	case others == 0:
 		return "every other working store already has a copy, or is drained too; bring back a lost store, add one, or cancel the drain"
-	case roomy == 0:
+	case len(roomy) == 0:
 		return "no other store has room for it, since an eighth of its space and at least 256 MiB must stay free; add a larger store, or delete objects"
 	}
-	return "another store has room, but cannot take it now; if that lasts, add a store, or cancel the drain"
+	return cmp.Or(p.whyCrowded(c, roomy), "another store has room, but cannot take it now; if that lasts, add a store, or cancel the drain")
 }

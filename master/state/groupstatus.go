@@ -41,11 +41,11 @@ func PreviewCoding(st *State, obs Observed, c SetCoding) (CodingChange, error) {
 	if st.Coding.Has(c.Code) {
 		return out, nil
 	}
-	stores := slices.DeleteFunc(slices.Clone(st.LiveStores()), func(s *Store) bool { return !s.Stays() })
+	stores := st.stayingStores()
 	out.NewGroups = groupsFor(c.Code, len(stores))
 	p, groups := newPlanner(after, obs), []placedGroup{}
 	for i := range out.NewGroups {
-		groups = append(groups, placedGroup{c.Code, p.placeGroup(stores, c.Code.Width(), i)})
+		groups = append(groups, placedGroup{c.Code, p.placeGroup(stores, c.Code, i)})
 	}
 	out.Crowded = st.crowdedBy(groups)
 	return out, nil

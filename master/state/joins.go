@@ -114,7 +114,7 @@ func (p *planner) candidate(c *Chain, gone []chain.ReplicaID) *Store {
 	if p.leavesRoom(c, members) {
 		cands = slices.DeleteFunc(cands, func(s *Store) bool { return !c.hasRows(s.ID) && !p.room.mayHold(&p.obs, c, s) })
 	}
-	cands = slices.DeleteFunc(cands, func(s *Store) bool { return p.st.hasSiblingOn(c, s.ID) })
+	cands = slices.DeleteFunc(cands, func(s *Store) bool { return !p.fitsGroup(c, s) })
 	// A chain that cannot commit tries a banned store rather than none.
 	allowed := slices.DeleteFunc(slices.Clone(cands), func(s *Store) bool { return p.isBanned(c, s.ID) })
 	if len(allowed) > 0 || len(members) >= int(cfg.MinAck) {
@@ -189,7 +189,7 @@ func (p *planner) choose(c *Chain, cands, members []*Store) *Store {
 		shared, beyond := p.load().shared(s.ID, members)
 		f, was := c.former(s.ID)
 		cs := []int{
-			oneIf(p.obs.Stores[s.ID].Full), oneIf(!s.Stays()), c.placementCost(s, members), oneIf(!was || f.Void), oneIf(s.Replaces.IsZero()),
+			oneIf(p.obs.Stores[s.ID].Full), oneIf(!s.Stays()), p.placementCost(c, s, members), oneIf(!was || f.Void), oneIf(s.Replaces.IsZero()),
 			wrongClass(c, s), oneIf(p.targets[s.ID] >= p.obs.Limits.JoinsPerTarget), beyond, p.usage.level(c, s.ID, 1), shared,
 		}
 		if best == nil || slices.Compare(cs, cost) < 0 {

@@ -85,7 +85,11 @@ type planner struct {
 	movesWaitFor *Chain
 	// balanceWaitsFor is a chain that awaits its old files, or nil. Only drains and full stores cause moves meanwhile.
 	balanceWaitsFor *Chain
-	cmds            []Command
+	// spreadLimits caches the results of limitOf.
+	spreadLimits map[chain.Code]spreadLimit
+	// groupsWait is a code that gets no new groups because the usable stores cannot meet its limit, or zero.
+	groupsWait chain.Code
+	cmds       []Command
 }
 
 func newPlanner(st *State, obs Observed) *planner {

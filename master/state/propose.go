@@ -22,6 +22,8 @@ type Proposal struct {
 	Add    []ProposedStore `json:"add,omitempty"`
 	// AcceptDataLoss confirms a removal that CheckRemoval would refuse.
 	AcceptDataLoss bool `json:"accept_data_loss,omitempty"`
+	// AcceptCrowding confirms a drain, a removal or a revert that CheckSpread would refuse.
+	AcceptCrowding bool `json:"accept_crowding,omitempty"`
 }
 
 // ProposedStore is an empty store that does not exist yet.
@@ -147,6 +149,7 @@ func Preview(st *State, obs Observed, p Proposal) (Forecast, error) {
 	if err != nil {
 		return Forecast{}, err
 	}
+	before := st
 	st, obs.Stores = st.Clone(), maps.Clone(obs.Stores)
 	for _, cmd := range cmds {
 		if err := st.execute(cmd); err != nil {
@@ -156,5 +159,9 @@ func Preview(st *State, obs Observed, p Proposal) (Forecast, error) {
 	for i, s := range p.Add {
 		obs.Stores[ProposedID(i)] = Health{Alive: true, Incarnation: 1, Free: s.Capacity}
 	}
-	return Predict(st, obs), nil
+	f := Predict(st, obs)
+	if why := before.whyLessSpread(st); why != "" {
+		f.Notes = append(f.Notes, why+"; the change needs --accept-host-risk")
+	}
+	return f, nil
 }

@@ -12,15 +12,11 @@ import (
 
 // move is a replacement of one member of a chain.
 type move struct {
-	of       *Chain
 	from, to *Store
 	// others are the members that stay.
 	others []*Store
-}
-
-// spreadGain is positive if the move puts the chain into more failure domains, and negative for the opposite.
-func (m move) spreadGain() int {
-	return m.of.placementCost(m.from, m.others) - m.of.placementCost(m.to, m.others)
+	// spreadGain is positive if the move puts the chain into more failure domains, and negative for the opposite.
+	spreadGain int
 }
 
 // classGain is positive if the chain prefers the class of the target, and negative for the opposite.
@@ -143,11 +139,11 @@ func (p *planner) planMoves(chains []*Chain, rule moveRule) (queued bool) {
 
 // awaitsBetterTarget reports whether a move would put a chain into fewer failure domains, although a store that is only held would not.
 func (p *planner) awaitsBetterTarget(c *Chain, m move, held []*Store, rule moveRule) bool {
-	if m.spreadGain() >= 0 {
+	if m.spreadGain >= 0 {
 		return false
 	}
 	later, why := p.bestMove(c, held, rule)
-	return why != "" && later.spreadGain() > m.spreadGain()
+	return why != "" && later.spreadGain > m.spreadGain
 }
 
 // bestMove returns the best move that a rule requests for a chain, and the reason. The reason is empty if there is
@@ -156,17 +152,19 @@ func (p *planner) awaitsBetterTarget(c *Chain, m move, held []*Store, rule moveR
 func (p *planner) bestMove(c *Chain, targets []*Store, rule moveRule) (best move, reason string) {
 	var cost []int
 	for _, r := range slices.Backward(c.Config.Serving) {
-		m := move{of: c, from: p.st.Store(r.Store), others: p.membersWithout(c, r.Store)}
+		m := move{from: p.st.Store(r.Store), others: p.membersWithout(c, r.Store)}
 		if !p.mayLeave(c, r.Store) {
 			continue
 		}
+		fromCost := p.placementCost(c, m.from, m.others)
 		for _, m.to = range targets {
+			m.spreadGain = fromCost - p.placementCost(c, m.to, m.others)
 			why := rule(c, m)
 			if why == "" || !p.canTake(c, m.to) {
 				continue
 			}
 			_, beyond := p.load().shared(m.to.ID, m.others)
-			cs := []int{-m.spreadGain(), -m.classGain(c), p.usage.level(c, m.to.ID, 1), -p.usage.level(c, m.from.ID, 0), beyond}
+			cs := []int{-m.spreadGain, -m.classGain(c), p.usage.level(c, m.to.ID, 1), -p.usage.level(c, m.from.ID, 0), beyond}
 			if cost == nil || slices.Compare(cs, cost) < 0 {
 				best, reason, cost = m, why, cs
 			}
@@ -178,7 +176,7 @@ func (p *planner) bestMove(c *Chain, targets []*Store, rule moveRule) (best move
 // canTake reports whether a store can be the target of a move. It records in noRoom the stores that are rejected
 // only for lack of space.
 func (p *planner) canTake(c *Chain, s *Store) bool {
-	if c.HasMember(s.ID) || p.st.hasSiblingOn(c, s.ID) || p.isBanned(c, s.ID) {
+	if c.HasMember(s.ID) || !p.fitsGroup(c, s) || p.isBanned(c, s.ID) {
 		return false
 	}
 	fits := p.room.fits(c.Config.Chain, s.ID)
@@ -207,7 +205,7 @@ func (p *planner) whyDrain(_ *Chain, m move) string {
 
 // whyMakeRoom moves replicas off a store that is nearly full.
 func (p *planner) whyMakeRoom(_ *Chain, m move) string {
-	if p.room.shortage(m.from.ID) == 0 || p.obs.Stores[m.from.ID].Measuring || m.spreadGain() < 0 {
+	if p.room.shortage(m.from.ID) == 0 || p.obs.Stores[m.from.ID].Measuring || m.spreadGain < 0 {
 		return ""
 	}
 	return "is nearly full"
@@ -215,7 +213,7 @@ func (p *planner) whyMakeRoom(_ *Chain, m move) string {
 
 // whyPlace spreads a chain over more failure domains, or moves it to its preferred class.
 func (p *planner) whyPlace(c *Chain, m move) string {
-	switch gain := m.spreadGain(); {
+	switch gain := m.spreadGain; {
 	case gain > 0:
 		return "shares a failure domain with another member"
 	case gain == 0 && m.classGain(c) > 0 && p.allowsOptionalMove(c, m):
@@ -229,7 +227,7 @@ func (p *planner) whyBalance(c *Chain, m move) string {
 	if p.st.Feature < FeatureGrowth || m.classGain(c) < 0 || !p.usage.improvesBalance(c, m.from.ID, m.to.ID) {
 		return ""
 	}
-	if m.spreadGain() < 0 || !p.allowsOptionalMove(c, m) || p.worsensTraffic(c, m) {
+	if m.spreadGain < 0 || !p.allowsOptionalMove(c, m) || p.worsensTraffic(c, m) {
 		return ""
 	}
 	return "is fuller than others"

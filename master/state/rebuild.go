@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -113,10 +114,15 @@ func (p *planner) completeSiblings(c *Chain) (n int) {
 
 // rebuildTarget returns the store for the empty member of a position, or nil if none can take it.
 func (p *planner) rebuildTarget(c *Chain) *Store {
-	cands := slices.DeleteFunc(slices.Clone(p.st.Stores), func(s *Store) bool {
+	cands := slices.DeleteFunc(p.freeStores(c), func(s *Store) bool { return !p.fitsGroup(c, s) })
+	return p.choose(c, cands, p.st.siblingStores(c))
+}
+
+// freeStores returns the stores that could take the empty member of a position, regardless of their failure domains.
+func (p *planner) freeStores(c *Chain) []*Store {
+	return slices.DeleteFunc(slices.Clone(p.st.Stores), func(s *Store) bool {
 		return !p.obs.canJoin(p.st, s.ID) || p.failing[s.ID] || p.st.hasSiblingOn(c, s.ID) || !p.room.mayHold(&p.obs, c, s)
 	})
-	return p.choose(c, cands, p.st.siblingStores(c))
 }
 
 // waitReasonCoded describes what a position is waiting for. It is empty if the reasons for other chains apply.
@@ -138,7 +144,8 @@ func (p *planner) waitReasonCoded(c *Chain) string {
 	case p.hasWorkingMember(c) && c.IsRebuilding():
 		return fmt.Sprintf("%s is decoding its shards from the other positions; it cannot finish while a damaged object lacks too many", r)
 	case p.rebuildTarget(c) == nil:
-		return "its shards need a store with room and without another position of its group: bring back or replace the lost store, or add one"
+		return cmp.Or(p.whyCrowded(c, p.freeStores(c)),
+			"its shards need a store with room and without another position of its group: bring back or replace the lost store, or add one")
 	}
 	return fmt.Sprintf("its store is absent without an I/O error; after %d s its shards are decoded elsewhere", p.obs.Limits.ReplaceAfter/chain.Second)
 }

@@ -50,7 +50,7 @@ func (p *planner) surplus(c *Chain) (out chain.ReplicaID) {
 	for i, r := range c.Config.Serving {
 		s := p.st.Store(r.Store)
 		cs := []int{
-			oneIf(s.Stays()), -c.placementCost(s, p.membersWithout(c, s.ID)), oneIf(s.ID != c.Leaver.Store), -p.room.shortage(s.ID),
+			oneIf(s.Stays()), -p.placementCost(c, s, p.membersWithout(c, s.ID)), oneIf(s.ID != c.Leaver.Store), -p.room.shortage(s.ID),
 			oneIf(!p.obs.Stores[s.ID].HadDamage), -wrongClass(c, s), -p.usage.level(c, s.ID, 0), oneIf(r == c.Config.Tail()), -i,
 		}
 		if cost == nil || slices.Compare(cs, cost) < 0 {

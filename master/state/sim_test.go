@@ -530,7 +530,9 @@ func TestPlannerKeepsEveryInvariantAndConverges(t *testing.T) {
 		for _, c := range s.st.Chains {
 			cfg := &c.Config
 			if c.isCoded() && s.gone[cfg.Head().Store] && s.hasKSiblings(c) {
-				isFree := func(x *Store) bool { return s.up(x.ID) && x.State == chain.StoreLive && !s.st.hasSiblingOn(c, x.ID) }
+				isFree := func(x *Store) bool {
+					return s.up(x.ID) && x.State == chain.StoreLive && (&planner{st: s.st}).fitsGroup(c, x)
+				}
 				require.False(t, slices.ContainsFunc(s.st.Stores, isFree), "position %d is not rebuilt\n%s", cfg.Chain, dump(s.st))
 			}
 			if s.lostForGood(c) || c.isCoded() && c.Pending && !s.canDecode(c) {

@@ -158,15 +158,7 @@ type splitLimits struct {
 
 // TabletLimit returns the number of tablets at which splits stop.
 func (st *State) TabletLimit() int {
-	return min(st.stayingStores()*maxTabletsPerStore/max(int(st.Factor), 1), maxSplitTablets)
-}
-
-// stayingStores returns the number of stores that are not drained, and at least 1.
-func (st *State) stayingStores() (n int) {
-	for _, s := range st.Stores {
-		n += oneIf(s.Stays())
-	}
-	return max(n, 1)
+	return min(max(len(st.stayingStores()), 1)*maxTabletsPerStore/max(int(st.Factor), 1), maxSplitTablets)
 }
 
 // Splitting returns the chains whose children are not published yet.
@@ -179,7 +171,7 @@ func (p *planner) splitLimits() splitLimits {
 	for _, t := range p.st.Tablets {
 		bytes, requests = bytes+p.obs.Estimates[t.Chain], requests+p.obs.Tablets[t.Chain].Requests()
 	}
-	stores, factor := int64(p.st.stayingStores()), int64(p.st.Factor)
+	stores, factor := int64(max(len(p.st.stayingStores()), 1)), int64(p.st.Factor)
 	out := splitLimits{tablets: p.st.TabletLimit()}
 	out.sizeOnly = len(p.st.Tablets) >= out.tablets/2
 	if least := p.obs.Limits.SplitBytes; least > 0 {

@@ -238,9 +238,9 @@ func (c *Chain) addTo(m *chain.Map) {
 }
 
 // put adds an entry to a map that may be nil.
-func put[V any](m *map[chain.ChainID]V, id chain.ChainID, v V) {
+func put[K comparable, V any](m *map[K]V, id K, v V) {
 	if *m == nil {
-		*m = map[chain.ChainID]V{}
+		*m = map[K]V{}
 	}
 	(*m)[id] = v
 }

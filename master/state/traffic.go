@@ -76,7 +76,7 @@ func (p *planner) whyRelieve(c *Chain, m move) string {
 	if rate == 0 || !p.traffic.isSteady || p.traffic.gap(m) < max(int64(hysteresis*float64(rate)), p.traffic.replicas[m.from.ID]/4) {
 		return ""
 	}
-	if m.classGain(c) < 0 || m.spreadGain() < 0 || !p.allowsOptionalMove(c, m) {
+	if m.classGain(c) < 0 || m.spreadGain < 0 || !p.allowsOptionalMove(c, m) {
 		return ""
 	}
 	return "is busier than others"

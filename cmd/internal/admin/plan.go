@@ -45,6 +45,8 @@ type PlanRequest struct {
 	DryRun bool            `json:"dry_run"`
 	// AcceptDataLoss confirms ActionRemove for stores that may have writes which a forced start gave up.
 	AcceptDataLoss bool `json:"accept_data_loss,omitempty"`
+	// AcceptHostRisk confirms a drain, removal or revert after which a host, rack or zone must hold more than M positions of a group.
+	AcceptHostRisk bool `json:"accept_host_risk,omitempty"`
 }
 
 // ProposedStore is a store that does not exist yet.

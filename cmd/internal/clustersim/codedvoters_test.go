@@ -9,6 +9,7 @@ import (
 
 	"catena/chain"
 	"catena/master"
+	"catena/master/state"
 
 	"github.com/stretchr/testify/require"
 )
@@ -63,6 +64,14 @@ func TestACodeOnTwoHostsNeedsConfirmation(t *testing.T) {
 		require.True(t, f.awaitVoters(2, 3).Coding.Crowded[0].IsHost())
 		f.add(chain.AllRoles, 2)
 		f.awaitVoters(1, 2, 2)
+
+		drain := state.Proposal{Intent: &state.SetIntent{Node: f.Machines[2].Node().ID, Intent: chain.IntentDrain}}
+		f.settle()
+		_, err = p.Operator.Propose(f.within(time.Minute), drain, false)
+		require.ErrorContains(t, err, "confirm with --accept-host-risk")
+		drain.AcceptCrowding = true
+		_, err = p.Operator.Propose(f.within(time.Minute), drain, false)
+		require.NoError(t, err)
 	})
 }
 

@@ -1,0 +1,150 @@
+package state
+
+import (
+	"fmt"
+	"slices"
+
+	"catena/chain"
+)
+
+// This file spreads the positions of a group over failure domains.
+//
+// Invariant: the planner takes no zone, rack or host above M positions of a group, at a level at which the stores that stay allow
+// that. Absent stores count too, so a position waits for a lost host. Only an operator's drain or removal lifts the limit.
+
+// spreadLimit is the limit on the positions of a group in one failure domain. The zero value limits nothing.
+type spreadLimit struct {
+	// levels is the number of levels with a limit: 1 for hosts, 2 for racks too, and 3 for zones too.
+	levels int
+	// most is the M of the code.
+	most int
+}
+
+// top returns the highest level with a limit. It is diskLevel if there is none.
+func (l spreadLimit) top() int { return diskLevel - l.levels }
+
+// spreadLimitOn returns the strictest limit that a group can meet on some stores.
+func spreadLimitOn(stores []*Store, code chain.Code) spreadLimit {
+	for level := range diskLevel {
+		counts, places := map[[4]string]int{}, 0
+		for _, s := range stores {
+			d := domainOf(s, level)
+			counts[d]++
+			places += oneIf(counts[d] <= int(code.M))
+		}
+		if places >= code.Width() {
+			return spreadLimit{levels: diskLevel - level, most: int(code.M)}
+		}
+	}
+	return spreadLimit{}
+}
+
+// stayingStores returns the stores that stay, including absent and broken ones.
+func (st *State) stayingStores() []*Store {
+	return slices.DeleteFunc(slices.Clone(st.Stores), func(s *Store) bool { return !s.Stays() })
+}
+
+// limitOf returns the limit for the groups of a code. It is zero for the code of a replicated chain.
+func (p *planner) limitOf(code chain.Code) spreadLimit {
+	limit, known := p.spreadLimits[code]
+	if !known && !code.IsZero() {
+		limit = spreadLimitOn(p.st.stayingStores(), code)
+		put(&p.spreadLimits, code, limit)
+	}
+	return limit
+}
+
+// crowdedLevel returns the highest level at which a position on a store would break the limit. A position may stay in a domain
+// that has too many, because that makes nothing worse. A moving sibling counts at both ends, because its move may be cancelled.
+func (p *planner) crowdedLevel(c *Chain, s *Store) (level int, isCrowded bool) {
+	limit := p.limitOf(c.Config.Shard.Code)
+	for level = limit.top(); level < diskLevel; level++ {
+		isInside := func(r chain.ReplicaID) bool { return SharedLevels(&p.st.Store(r.Store).Domain, &s.Domain) > level }
+		siblings := 0
+		for _, o := range p.st.Siblings(c) {
+			siblings += oneIf(slices.ContainsFunc(o.Config.Serving, isInside) || slices.ContainsFunc(o.Config.Syncing, isInside))
+		}
+		if siblings >= limit.most && !slices.ContainsFunc(c.Config.Serving, isInside) {
+			return level, true
+		}
+	}
+	return 0, false
+}
+
+// fitsGroup reports whether the siblings of a position allow it on a store. It is true for a chain of another kind.
+func (p *planner) fitsGroup(c *Chain, s *Store) bool {
+	_, isCrowded := p.crowdedLevel(c, s)
+	return !isCrowded && !p.st.hasSiblingOn(c, s.ID)
+}
+
+// whyCrowded describes what a position waits for if the limit keeps it from all of some stores. Otherwise it returns "".
+func (p *planner) whyCrowded(c *Chain, stores []*Store) string {
+	if len(stores) == 0 || slices.ContainsFunc(stores, func(s *Store) bool { return p.fitsGroup(c, s) }) {
+		return ""
+	}
+	level, _ := p.crowdedLevel(c, stores[0])
+	return fmt.Sprintf("it waits for a store with room in %[1]s %[2]q, because any other %[1]s would hold more than %[3]d positions of its group. "+
+		"Bring back or replace what is lost there, add a store there, or add a %[1]s",
+		domainLevels[level], p.st.Store(c.Config.Head().Store).Domain[level], c.Config.Shard.Code.M)
+}
+
+// CheckSpread refuses the commands of an unconfirmed proposal if they lift a limit. A preview only warns about that.
+func (p *Proposal) CheckSpread(st *State, cmds []Command) error {
+	after := st.Clone()
+	for _, cmd := range cmds {
+		if after.execute(cmd) != nil {
+			return nil // the log refuses it, with a better reason
+		}
+	}
+	if why := st.whyLessSpread(after); why != "" && !p.AcceptCrowding {
+		return &RefusedError{Reason: why + "; first add stores elsewhere, or confirm with --accept-host-risk"}
+	}
+	return nil
+}
+
+// whyLessSpread describes the limit that a change lifts. It returns "" if there is none.
+func (st *State) whyLessSpread(after *State) string {
+	for _, code := range st.Coding.Codes {
+		if old := spreadLimitOn(st.stayingStores(), code); spreadLimitOn(after.stayingStores(), code).levels < old.levels {
+			return fmt.Sprintf("with the remaining stores, one %[1]s would hold more than %[2]d positions of each group of %[3]s, "+
+				"and its loss would make coded objects unreadable", domainLevels[old.top()], code.M, code)
+		}
+	}
+	return ""
+}
+
+// crowdingBase exceeds the number of positions in a group.
+const crowdingBase = chain.MaxDataShards + chain.MaxParityShards + 1
+
+// crowding measures how many of the others share a failure domain with a store: first the zone, then the rack, the host and
+// the disk. Unlike conflict, it distinguishes two positions on a host from three. A domain above the limit outweighs all that.
+func (l spreadLimit) crowding(s *Store, others []*Store) (cost int) {
+	var inside [4]int
+	for _, o := range others {
+		cost += Crowding(&s.Domain, &o.Domain)
+		for level := range SharedLevels(&s.Domain, &o.Domain) {
+			inside[level]++
+		}
+	}
+	for _, n := range inside[l.top():diskLevel] {
+		cost += oneIf(n >= l.most) * crowdingBase * crowdingBase * crowdingBase * crowdingBase
+	}
+	return cost
+}
+
+// Crowding returns the cost of two members of a group in domains a and b. Each level outweighs all members at the levels below.
+func Crowding(a, b *[4]string) (cost int) {
+	shared := SharedLevels(a, b)
+	for level := range a {
+		cost = cost*crowdingBase + oneIf(shared > level)
+	}
+	return cost
+}
+
+// placementCost returns the cost of placing a member of a chain on a store, beside the other members or the other positions.
+func (p *planner) placementCost(c *Chain, s *Store, others []*Store) int {
+	if c.isCoded() {
+		return p.limitOf(c.Config.Shard.Code).crowding(s, others)
+	}
+	return conflict(s, others)
+}

@@ -1,0 +1,101 @@
+package state
+
+import (
+	"testing"
+
+	"catena/chain"
+
+	"github.com/stretchr/testify/require"
+)
+
+// setRange sets the health of the stores from first to last.
+func (s *sim) setRange(first, last int, h Health) {
+	for id := first; id <= last; id++ {
+		s.set(id, h)
+	}
+}
+
+// checkSpread returns the result of CheckSpread for a proposal.
+func (s *sim) checkSpread(p Proposal) error {
+	cmds, err := p.Commands(s.st, s.observed(nil))
+	require.NoError(s.t, err)
+	return p.CheckSpread(s.st, cmds)
+}
+
+func TestPositionsWaitForALostHost(t *testing.T) {
+	s := withGroups(t, chain.DefaultCode, 3, 3, 2)
+	s.setRange(7, 8, Health{})
+	s.settleDown()
+	require.Empty(t, s.st.CrowdedDomains())
+	require.Contains(t, Explain(s.st, s.observed(nil)).Waits[s.positions()[5].Config.Chain],
+		`in host "h2", because any other host would hold more than 2 positions`)
+
+	s.addDisk("h3")
+	s.addDisk("h3")
+	s.settleDown()
+	s.requireSpread(2, 2, 2)
+}
+
+func TestNewGroupsWaitForALostHost(t *testing.T) {
+	s := scene(t, 8, 3)
+	for i, store := range s.st.Stores {
+		store.Domain[2] = string("aaabbbcc"[i])
+	}
+	s.setRange(7, 8, Health{})
+	s.enable(chain.DefaultCode)
+	require.Empty(t, s.st.Groups(chain.DefaultCode))
+	require.Contains(t, Explain(s.st, s.observed(nil)).Notes,
+		"no groups of 4+2 are added while stores are absent or full, because one host would hold more than 2 positions of each")
+	s.setRange(7, 8, Health{Alive: true})
+	s.settleDown()
+	require.NotEmpty(t, s.st.Groups(chain.DefaultCode))
+	s.requireSpread(2, 2, 2)
+}
+
+func TestADrainWaitsRatherThanCrowdAHost(t *testing.T) {
+	s := withGroups(t, code21, 2, 1, 2)
+	s.set(5, Health{})
+	s.settleDown()
+	require.NoError(t, s.checkSpread(intent(chain.IntentDrain, 4)))
+	require.NoError(t, s.propose(intent(chain.IntentDrain, 4)))
+	s.settleDown()
+	s.requireSpread(1, 1, 1)
+	require.Contains(t, newPlanner(s.st, s.observed(nil)).whyNotMoved(s.positions()[2]), `in host "h2"`)
+}
+
+// An even spread over the two zones would put three positions on the only host of one.
+func TestTheLimitOnHostsComesBeforeTheSpreadOverZones(t *testing.T) {
+	s := withGroups(t, chain.DefaultCode, 6)
+	for _, host := range []string{"h1", "h1", "h2", "h2"} {
+		s.addDisk(host)
+		s.offer[len(s.offer)-1].Store.Domain[0] = "other"
+		s.settleDown()
+	}
+	s.requireSpread(2, 2, 2)
+}
+
+func TestADrainThatLiftsTheLimitNeedsConfirmation(t *testing.T) {
+	s := withGroups(t, chain.DefaultCode, 3, 3, 2)
+	require.NoError(t, s.checkSpread(intent(chain.IntentDrain, 1)))
+	removal := intent(chain.IntentRemove, 7, 8)
+	require.ErrorContains(t, s.checkSpread(removal), "one host would hold more than 2 positions of each group of 4+2")
+	f, err := Preview(s.st, s.observed(nil), removal)
+	require.NoError(t, err)
+	require.Contains(t, f.Notes[len(f.Notes)-1], "needs --accept-host-risk")
+
+	s.setRange(7, 8, Health{})
+	removal.AcceptCrowding = true
+	require.NoError(t, s.checkSpread(removal))
+	require.NoError(t, s.propose(removal))
+	s.settleDown()
+	s.requireSpread(3, 3)
+	require.True(t, s.st.CrowdedDomains()[0].IsHost())
+}
+
+func TestAFailingDiskIsNotDrainedIfThatLiftsTheLimit(t *testing.T) {
+	for store, drains := range map[int]int{1: 1, 7: 0} {
+		s := withGroups(t, chain.DefaultCode, 3, 2, 2)
+		s.set(store, Health{Alive: true, Failing: true})
+		require.Len(t, DrainFailing(s.st, s.observed(nil)), drains, "store %d", store)
+	}
+}
