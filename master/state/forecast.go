@@ -243,10 +243,10 @@ func (r *simulation) record(c *Chain, reason string) {
 	r.out.Moves = append(r.out.Moves, m)
 }
 
-// recordRebuild adds a Move for a position that is decoding its shards, and ends that if the siblings allow it.
+// recordRebuild adds a Move for a position that is decoding its shards, and ends that if its store and the siblings allow it.
 func (r *simulation) recordRebuild(c *Chain, reason string) {
 	cfg, p := &c.Config, planner{st: r.st, obs: r.obs}
-	if !p.hasWorkingMember(c) || p.completeSiblings(c) < int(cfg.Shard.Code.K) {
+	if !p.hasWorkingMember(c) || r.obs.Stores[cfg.Head().Store].Full || p.completeSiblings(c) < int(cfg.Shard.Code.K) {
 		return
 	}
 	m := Move{Chain: cfg.Chain, Kind: cfg.Kind, To: cfg.Head().Store, Reason: reason}

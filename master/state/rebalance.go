@@ -42,10 +42,6 @@ func (p *planner) rebalance() {
 	if queued := p.planRules(chains, p.whyDrain, p.whyMakeRoom); queued {
 		return
 	}
-	if i := slices.IndexFunc(p.st.Chains, p.isDecoding); i >= 0 {
-		p.movesWaitFor = p.st.Chains[i]
-		return
-	}
 	if i := slices.IndexFunc(p.st.Chains, p.awaitsOldFiles); i >= 0 {
 		p.balanceWaitsFor = p.st.Chains[i]
 		return
@@ -67,13 +63,6 @@ func (p *planner) planRules(chains []*Chain, rules ...moveRule) (queued bool) {
 	return false
 }
 
-// isDecoding reports whether a position is being rebuilt, and has what it needs. Its store looks emptier than it will be, so balance
-// waits. Drains and full stores do not, because one chunk with too few shards can keep a rebuild from ending.
-func (p *planner) isDecoding(c *Chain) bool {
-	cfg := &c.Config
-	return c.IsRebuilding() && p.hasWorkingMember(c) && p.completeSiblings(c) >= int(cfg.Shard.Code.K) && !p.obs.Stores[cfg.Head().Store].Full
-}
-
 // awaitsOldFiles reports whether a chain is down because stores that work have lost its replicas. The operator may put their
 // old files back. That discards what they have received since, so no chain should move onto them entirely.
 func (p *planner) awaitsOldFiles(c *Chain) bool {
@@ -81,9 +70,10 @@ func (p *planner) awaitsOldFiles(c *Chain) bool {
 	return !c.isCoded() && !p.hasWorkingMember(c) && slices.ContainsFunc(c.Config.Settled, isUp)
 }
 
-// blocksBalance reports whether a chain may still need a move that cannot be planned yet.
+// blocksBalance reports whether a chain may still need a move that cannot be planned yet. A rebuild does not count, because
+// one chunk with too few shards keeps it from ending.
 func (p *planner) blocksBalance(c *Chain) bool {
-	return !p.canMove(c) && !p.keepsSurplus(c) || p.isMeasuring(c)
+	return !p.canMove(c) && !p.keepsSurplus(c) && !c.IsRebuilding() || p.isMeasuring(c)
 }
 
 // isBeingRepaired reports whether a chain is gaining or losing a member for a reason other than a move. Moves wait for such a

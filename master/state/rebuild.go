@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"catena/chain"
@@ -53,6 +54,28 @@ func (c *Chain) IsRebuilding() bool {
 	return c.isCoded() && c.Pending && c.Next > afterFirstMember
 }
 
+// withFinalSizes returns the observations with the size that each rebuilding position will have: that of its largest sibling.
+// Its store then looks as full as it will be, so moves need not wait for a rebuild, which may never end.
+func (o Observed) withFinalSizes(st *State) Observed {
+	if !slices.ContainsFunc(st.Chains, (*Chain).IsRebuilding) {
+		return o
+	}
+	rebuilding := st.chainsWhere((*Chain).IsRebuilding)
+	raise := func(sizes map[chain.ChainID]int64) map[chain.ChainID]int64 {
+		out := maps.Clone(sizes)
+		for _, c := range rebuilding {
+			for _, id := range c.Config.Siblings() {
+				if sizes[id] > out[c.Config.Chain] {
+					out[c.Config.Chain] = sizes[id]
+				}
+			}
+		}
+		return out
+	}
+	o.Estimates, o.Weights = raise(o.Estimates), raise(o.Weights)
+	return o
+}
+
 // planRebuilds plans at most one rebuild for each group, because it changes the epochs of all positions.
 func (p *planner) planRebuilds() {
 	for _, c := range p.st.Chains {
@@ -82,7 +105,7 @@ func (p *planner) hasChanged(c *Chain) bool {
 func (p *planner) whyRebuild(c *Chain) string {
 	r := c.Config.Head()
 	switch {
-	case slices.ContainsFunc(c.Config.Serving, func(r chain.ReplicaID) bool { return p.works(c, r) && !c.isSuspect(r) }):
+	case slices.ContainsFunc(c.Config.Serving, func(r chain.ReplicaID) bool { return p.works(c, r) && p.whyUnsound(c, r) == "" }):
 		return ""
 	case p.isDiverged(c, r):
 		return "its shards are lost: " + p.whyDiverged(c, r)
@@ -91,11 +114,26 @@ func (p *planner) whyRebuild(c *Chain) string {
 	case p.completeSiblings(c) < int(c.Config.Shard.Code.K) && !p.st.isUnused(c):
 		return ""
 	case p.works(c, r):
-		return "its store failed"
+		return p.whyUnsound(c, r)
 	case p.isAwaited(c, r):
 		return ""
 	}
 	return p.whyDown(r.Store)
+}
+
+// whyUnsound returns why an empty member should replace one that works, or "" if it should not. Siblings with damaged rows
+// may be unable to replace a damaged member.
+func (p *planner) whyUnsound(c *Chain, r chain.ReplicaID) string {
+	isUnfit := func(s *Chain) bool { return s.Pending || !p.hasIntact(s) }
+	switch {
+	case c.isSuspect(r):
+		return "its store failed"
+	case p.isStillDamaged(c, r) && len(slices.DeleteFunc(p.st.Siblings(c), isUnfit)) >= int(c.Config.Shard.Code.K):
+		return p.whyDamaged(c, r)
+	case c.IsRebuilding() && p.obs.Stores[r.Store].Full:
+		return "its store is full"
+	}
+	return ""
 }
 
 // isUnused reports whether a position's group has never taken a write, because one of its first members has not started. Its
@@ -132,7 +170,7 @@ func (p *planner) waitReasonCoded(c *Chain) string {
 	switch complete := p.completeSiblings(c); {
 	case !c.isCoded():
 		return ""
-	case p.hasWorkingMember(c) && !c.IsRebuilding() && !c.isSuspect(r):
+	case p.hasWorkingMember(c) && !c.IsRebuilding() && p.whyUnsound(c, r) == "":
 		if p.obs.LackChunks[c.Config.Chain] && len(c.Config.Syncing) == 0 {
 			return "it is comparing its shards with the other positions, and decodes any that it lacks"
 		}
@@ -141,6 +179,8 @@ func (p *planner) waitReasonCoded(c *Chain) string {
 		return fmt.Sprintf("its store has had an I/O error, but serves; it is rebuilt once %d other positions of its group are complete", code.K)
 	case complete < int(code.K):
 		return fmt.Sprintf(lacking, complete, code.K)
+	case p.hasWorkingMember(c) && p.whyUnsound(c, r) != "" && p.rebuildTarget(c) == nil:
+		return p.whyUnsound(c, r) + "; " + cmp.Or(p.whyCrowded(c, p.freeStores(c)), "no other store can take its shards: make room, or add a store")
 	case p.hasWorkingMember(c) && c.IsRebuilding():
 		return fmt.Sprintf("%s is decoding its shards from the other positions; it cannot finish while a damaged object lacks too many", r)
 	case p.rebuildTarget(c) == nil:

@@ -171,13 +171,76 @@ func TestAReportOfAnEarlierEpochDoesNotCompleteAPosition(t *testing.T) {
 	require.Empty(t, Started(s.st, by))
 }
 
-// All moves waited for the rebuild, also those that would have made room for it.
-func TestMovesDoNotWaitForARebuildOnAFullStore(t *testing.T) {
+func TestARebuildLeavesAFullStore(t *testing.T) {
+	for stores, moves := range map[int]bool{3: false, 4: true} {
+		s := withGroups(t, code21, stores)
+		s.rebuildInPlace(0)
+		full := s.storeOf(0)
+		s.set(full, Health{Alive: true, Full: true})
+		s.planAll()
+		require.Equal(t, moves, s.storeOf(0) != full)
+		if !moves {
+			require.Contains(t, newPlanner(s.st, s.observed(nil)).waitReason(s.positions()[0]), "its store is full; no other store")
+		}
+	}
+}
+
+// The part that the position has decoded so far would fit.
+func TestARebuildDoesNotMoveToAStoreThatIsTooSmall(t *testing.T) {
 	s := withGroups(t, code21, 4)
 	s.rebuildInPlace(0)
-	require.Equal(t, s.positions()[0], plan(s.st, s.observed(nil)).movesWaitFor)
-	s.set(s.storeOf(0), Health{Alive: true, Full: true})
-	require.Nil(t, plan(s.st, s.observed(nil)).movesWaitFor)
+	full := s.storeOf(0)
+	s.sizes = map[chain.ChainID]int64{s.positions()[1].Config.Chain: 1 << 40}
+	s.set(full, Health{Alive: true, Full: true})
+	s.planAll()
+	require.Equal(t, full, s.storeOf(0))
+}
+
+func TestAPositionWithDamagedRowsIsRebuiltFromIntactSiblings(t *testing.T) {
+	for name, c := range map[string]struct {
+		isRebuilding bool
+		damaged      []int
+		want         bool
+	}{
+		"complete":        {false, []int{0}, true},
+		"rebuilding":      {true, []int{0}, true},
+		"damaged sibling": {false, []int{0, 1}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := withGroups(t, code21, 4)
+			if c.isRebuilding {
+				s.rebuildInPlace(0)
+			}
+			var reports []chain.Report
+			for _, i := range c.damaged {
+				cfg := &s.positions()[i].Config
+				reports = append(reports, damage(cfg, cfg.Head()))
+			}
+			s.planAll(reports...)
+			require.Equal(t, c.want, s.positions()[0].Config.Head() != reports[0].Replica)
+		})
+	}
+}
+
+// One chunk with too few shards keeps a rebuild from ending.
+func TestBalanceDoesNotWaitForARebuild(t *testing.T) {
+	s := withGroups(t, code21, 4)
+	s.rebuildInPlace(0)
+	s.lackChunks = map[chain.ChainID]bool{s.positions()[0].Config.Chain: true}
+	s.addDisk("h0")
+	s.planAll()
+	hasMoved := func(c *Chain) bool { return c.HasMember(sid(5)) && c.Next > 2 }
+	require.NotEmpty(t, s.st.chainsWhere(hasMoved))
+	require.True(t, s.positions()[0].IsRebuilding())
+}
+
+func TestARebuildReservesTheSizeOfItsSiblings(t *testing.T) {
+	s := withGroups(t, code21, 3)
+	s.rebuildInPlace(0)
+	s.sizes = map[chain.ChainID]int64{s.positions()[0].Config.Chain: gib, s.positions()[1].Config.Chain: 3 * gib}
+	p, store := newPlanner(s.st, s.observed(nil)), sid(s.storeOf(0))
+	require.EqualValues(t, 3*gib, p.usage.bytes(store))
+	require.EqualValues(t, 2*gib, p.room.free[store]-p.room.left(store))
 }
 
 func TestADrainDoesNotWaitForARebuild(t *testing.T) {

@@ -18,12 +18,14 @@ type room struct {
 	// be replaced by joiners. It becomes free later. total is the sum of free, leaving and the other
 	// replicas.
 	free, joining, leaving, total map[chain.StoreID]int64
+	// decoding is the space that rebuilding positions have yet to take.
+	decoding map[chain.StoreID]int64
 }
 
 func newRoom(chains []*Chain, obs *Observed) room {
 	r := room{
-		sizes: obs.Sizes,
-		free:  map[chain.StoreID]int64{}, joining: map[chain.StoreID]int64{}, leaving: map[chain.StoreID]int64{}, total: map[chain.StoreID]int64{},
+		sizes: obs.Sizes, decoding: map[chain.StoreID]int64{},
+		free: map[chain.StoreID]int64{}, joining: map[chain.StoreID]int64{}, leaving: map[chain.StoreID]int64{}, total: map[chain.StoreID]int64{},
 	}
 	for id, h := range obs.Stores {
 		r.free[id], r.leaving[id], r.total[id] = h.Free, h.Leaving, h.Free+h.Leaving
@@ -34,6 +36,9 @@ func newRoom(chains []*Chain, obs *Observed) room {
 		}
 		for _, m := range c.Config.Syncing {
 			r.joining[m.Store] += obs.Estimates[c.Config.Chain]
+		}
+		if id := c.Config.Chain; c.IsRebuilding() {
+			r.decoding[c.Config.Head().Store] += max(0, obs.Estimates[id]-obs.Sizes[id])
 		}
 		if from := c.Leaver.Store; !from.IsZero() {
 			r.leaving[from] += obs.Estimates[c.Config.Chain]
@@ -54,12 +59,12 @@ const MinFreeAfterCopy = minSpare / 2
 // spare returns the space that stays free on a store for writes.
 func (r *room) spare(id chain.StoreID) int64 { return max(r.total[id]/8, minSpare) }
 
-// left returns the space that is free on a store after its joiners are filled, or less.
-func (r *room) left(id chain.StoreID) int64 { return r.free[id] - r.joining[id] }
+// left returns the space that is free on a store after its joiners and positions are filled, or less.
+func (r *room) left(id chain.StoreID) int64 { return r.free[id] - r.joining[id] - r.decoding[id] }
 
 // leftIfShared is like left, but subtracts the joiners of all stores, because they may share a disk.
 func (r *room) leftIfShared(id chain.StoreID) int64 {
-	free := r.free[id]
+	free := r.free[id] - r.decoding[id]
 	for _, n := range r.joining {
 		free -= n
 	}
