@@ -8,6 +8,8 @@ import (
 
 	"catena/chain"
 	"catena/master/state"
+
+	"github.com/prometheus/client_golang/prometheus"
 )
 
 // This file enables erasure coding on an operator's request, and reports its status and metrics.
@@ -75,27 +77,52 @@ func (s *Server) codingStatus(st *state.State) *CodingStatus {
 	}
 }
 
+// groupGauges is like a clusterGauge for each count of groups. All counts of a scrape come from one status.
+type groupGauges struct {
+	s                                  *Server
+	all, degraded, unreadable, crowded *prometheus.Desc
+}
+
 func (m *metrics) addGroupGauges(s *Server) {
-	gauge := m.gaugeAdder(s)
-	groups := func(name, help string, counts func(state.GroupStatus) bool) {
-		gauge(name, help, func() float64 {
-			return s.count(func(st *state.State) int {
-				return len(slices.DeleteFunc(st.GroupStatus(s.obs.confirm()), func(g state.GroupStatus) bool { return !counts(g) }))
-			})
-		})
-	}
-	groups("catena_master_groups", "Coding groups in the cluster.", func(state.GroupStatus) bool { return true })
-	groups("catena_master_groups_degraded", "Coding groups with a position that is down or is being rebuilt. They take no new objects.",
-		func(g state.GroupStatus) bool { return !g.IsComplete() })
-	groups("catena_master_groups_unreadable", "Coding groups with fewer than K complete positions. Their objects cannot be read.",
-		func(g state.GroupStatus) bool { return g.Margin() < 0 })
-	gauge("catena_master_groups_crowded", "Coding groups with more than M positions on one disk, or in one of several hosts, racks or zones. "+
-		"It counts the level with the most such groups.", func() float64 {
-		return s.count(func(st *state.State) (n int) {
-			for _, d := range st.CrowdedDomains() {
-				n = max(n, d.Groups)
-			}
-			return n
-		})
+	desc := func(name, help string) *prometheus.Desc { return prometheus.NewDesc(name, help, nil, nil) }
+	m.all = append(m.all, groupGauges{
+		s:          s,
+		all:        desc("catena_master_groups", "Coding groups in the cluster."),
+		degraded:   desc("catena_master_groups_degraded", "Coding groups with a position that is down or is being rebuilt. They take no new objects."),
+		unreadable: desc("catena_master_groups_unreadable", "Coding groups with fewer than K complete positions. Their objects cannot be read."),
+		crowded: desc("catena_master_groups_crowded", "Coding groups with more than M positions on one disk, or in one of several hosts, racks or zones. "+
+			"It counts the level with the most such groups."),
 	})
+}
+
+// Describe implements prometheus.Collector.
+func (g groupGauges) Describe(c chan<- *prometheus.Desc) {
+	for _, d := range []*prometheus.Desc{g.all, g.degraded, g.unreadable, g.crowded} {
+		c <- d
+	}
+}
+
+// Collect implements prometheus.Collector.
+func (g groupGauges) Collect(c chan<- prometheus.Metric) {
+	if !g.s.observesCluster() {
+		return
+	}
+	counts := map[*prometheus.Desc]int{g.all: 0, g.degraded: 0, g.unreadable: 0, g.crowded: 0}
+	if st := g.s.newest(); st != nil {
+		for _, group := range st.GroupStatus(g.s.obs.confirm()) {
+			counts[g.all]++
+			if !group.IsComplete() {
+				counts[g.degraded]++
+			}
+			if group.Margin() < 0 {
+				counts[g.unreadable]++
+			}
+		}
+		for _, d := range st.CrowdedDomains() {
+			counts[g.crowded] = max(counts[g.crowded], d.Groups)
+		}
+	}
+	for desc, n := range counts {
+		c <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, float64(n))
+	}
 }

@@ -22,7 +22,7 @@ const (
 
 // FirstVoters returns the number of voters with which a single process founds a cluster. code may be zero.
 func FirstVoters(dirs int, code chain.Code) int {
-	if needed := 2*int(code.M) + 1; needed > MaxVoters && dirs >= needed {
+	if needed := state.VotersFor(code.M); needed > MaxVoters && dirs >= needed {
 		return needed
 	}
 	return min(dirs, MaxVoters)

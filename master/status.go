@@ -271,9 +271,9 @@ func (s *Server) away(r *state.Store, obs state.Observed) *Away {
 
 func (s *Server) chainStatus(st *state.State, c *state.Chain, plan state.Explanation, led, partitioned bool) ChainStatus {
 	by := s.obs.confirm()
-	out := ChainStatus{Chain: *c, Unwritable: !c.Writable(by, led) || partitioned, Down: c.Down(by), Partitioned: partitioned, Next: plan.Waits[c.Config.Chain]}
-	if st.CanDecode(c, by) {
-		out.Unwritable, out.Down = false, false
+	out := ChainStatus{
+		Chain: *c, Unwritable: st.IsUnwritable(c, by, led, partitioned), Down: st.IsUnreadable(c, by),
+		Partitioned: partitioned, Next: plan.Waits[c.Config.Chain],
 	}
 	for _, cmd := range plan.Commands {
 		if cmd.Change != nil && cmd.Change.Chain == c.Config.Chain {

@@ -23,11 +23,8 @@ func (n *Node) CanReopen(id chain.StoreID) bool {
 	if d == nil || m == nil || !d.isReported.Load() || !store.IsRepairable(d.failure()) {
 		return false
 	}
-	return hasState(m, id, chain.StoreFailed) && (store.IsRebuilt(d.failure()) || n.goOnWithout(id))
-}
-
-func hasState(m *chain.Map, id chain.StoreID, state chain.StoreState) bool {
-	return slices.ContainsFunc(m.Stores, func(s chain.Store) bool { return s.ID == id && s.State == state })
+	hasFailed := func(s chain.Store) bool { return s.ID == id && s.State == chain.StoreFailed }
+	return slices.ContainsFunc(m.Stores, hasFailed) && (store.IsRebuilt(d.failure()) || n.goOnWithout(id))
 }
 
 // goOnWithout reports whether no chain counts on a store, and each has a complete replica on a live one.
@@ -41,7 +38,7 @@ func (n *Node) goOnWithout(id chain.StoreID) bool {
 	disks := n.disks()
 	isLive := func(r chain.ReplicaID) bool {
 		d := disks[r.Store] // this node knows that one of its stores has failed before the map shows it
-		return hasState(m, r.Store, chain.StoreLive) && (d == nil || d.failure() == nil)
+		return m.IsLive(r.Store) && (d == nil || d.failure() == nil)
 	}
 	for _, c := range m.Chains {
 		if c.Kind == chain.KindCoded {

@@ -182,15 +182,24 @@ func (by Confirm) confirms(c *Chain) bool {
 }
 
 // Unwritable returns the chains that take no writes. led reports whether the masters have a leader, and
-// partitioned is the result of Partitioned. A position counts only if its group cannot be read, because data chains take its writes.
+// partitioned is the result of Partitioned.
 func (st *State) Unwritable(by Confirm, led bool, partitioned map[chain.ChainID]bool) (out []*Chain) {
 	for _, c := range st.Chains {
-		if (!c.Writable(by, led) || partitioned[c.Config.Chain]) && !st.CanDecode(c, by) {
+		if st.IsUnwritable(c, by, led, partitioned[c.Config.Chain]) {
 			out = append(out, c)
 		}
 	}
 	return out
 }
+
+// IsUnwritable reports whether Unwritable returns a chain. A position counts only if its group cannot be read, because data
+// chains take its writes.
+func (st *State) IsUnwritable(c *Chain, by Confirm, led, isPartitioned bool) bool {
+	return (!c.Writable(by, led) || isPartitioned) && !st.canDecode(c, by)
+}
+
+// IsUnreadable reports whether a chain is Down, and no siblings can stand in for it.
+func (st *State) IsUnreadable(c *Chain, by Confirm) bool { return c.Down(by) && !st.canDecode(c, by) }
 
 // Writable reports whether enough members can serve for the chain to take writes. With a leader,
 // min_ack members are enough, because it removes those that are down. Without one, every member

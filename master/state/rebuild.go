@@ -190,8 +190,8 @@ func (p *planner) waitReasonCoded(c *Chain) string {
 	return fmt.Sprintf("its store is absent without an I/O error; after %d s its shards are decoded elsewhere", p.obs.Limits.ReplaceAfter/chain.Second)
 }
 
-// CanDecode reports whether a chain is a position whose group has K complete positions that serve.
-func (st *State) CanDecode(c *Chain, by Confirm) bool {
+// canDecode reports whether a chain is a position whose group has K complete positions that serve.
+func (st *State) canDecode(c *Chain, by Confirm) bool {
 	complete := 0
 	for _, s := range append(st.Siblings(c), c) {
 		complete += oneIf(!s.IsRebuilding() && !s.Down(by))
@@ -199,11 +199,11 @@ func (st *State) CanDecode(c *Chain, by Confirm) bool {
 	return c.isCoded() && complete >= int(c.Config.Shard.Code.K)
 }
 
-// canDecodeWithout is like CanDecode, but also treats the given store as lost.
+// canDecodeWithout is like canDecode, but also treats the given store as lost.
 func (st *State) canDecodeWithout(c *Chain, id chain.StoreID, by Confirm) bool {
 	without := by
 	without.Down = func(s chain.StoreID) bool { return s == id || by.Down(s) }
-	return st.CanDecode(c, without)
+	return st.canDecode(c, without)
 }
 
 // coverLostPositions completes the groups of restored masters. A position that no node knows gets a member that does not

@@ -36,7 +36,10 @@ func (st *State) canSpreadVoters() bool {
 }
 
 // VotersForCoding returns the number of voters with which the masters survive as many lost stores as the strongest code.
-func (st *State) VotersForCoding() int { return 2*int(st.Coding.Parity()) + 1 }
+func (st *State) VotersForCoding() int { return VotersFor(st.Coding.Parity()) }
+
+// VotersFor returns the number of voters that keep a majority after some losses.
+func VotersFor(losses uint8) int { return 2*int(losses) + 1 }
 
 // Seats returns the number of directories that stay and can hold a voter.
 func (st *State) Seats() int { return len(st.seatDomains((*Store).Stays, hasMasterRole)) }
