@@ -24,7 +24,9 @@ type CodingOrder struct {
 	ForBuckets bool `json:"for_buckets,omitempty"`
 	// AcceptCrowding allows a code that does not survive the loss of every host.
 	AcceptCrowding bool `json:"accept_crowding,omitempty"`
-	// DryRun only returns the change. It needs no AcceptCrowding.
+	// AcceptWeaker allows a code with fewer parity shards than the cluster's to replace it.
+	AcceptWeaker bool `json:"accept_weaker,omitempty"`
+	// DryRun only returns the change. It needs no confirmation.
 	DryRun bool `json:"dry_run,omitempty"`
 }
 
@@ -46,6 +48,9 @@ func (s *Server) setCoding(ctx context.Context, o CodingOrder) (*state.CodingCha
 	}
 	if o.DryRun {
 		return &change, nil
+	}
+	if why := change.Weakening(); why != "" && !o.AcceptWeaker {
+		return nil, &state.RefusedError{Reason: why + "; set it only for some buckets with `catena coding bucket`, or confirm with --accept-weaker-code"}
 	}
 	if i := slices.IndexFunc(change.Crowded, state.CrowdedDomain.IsHost); i >= 0 && !o.AcceptCrowding {
 		d := change.Crowded[i]

@@ -53,6 +53,7 @@ func codingEnableCommand(env environment) *cobra.Command {
 	var in admin.CodingRequest
 	flags, out := addAdminFlags(c, env), addOutput(c, env)
 	isDefault := c.Flags().Bool("default", false, "code the objects that name no storage class; without this flag, the default class stays as it is")
+	c.Flags().BoolVar(&in.AcceptWeakerCode, "accept-weaker-code", false, "allow a code with fewer parity shards than the cluster's")
 	addCodingFlags(c, &in.DryRun, &in.AcceptHostRisk)
 	c.RunE = func(c *cobra.Command, args []string) (err error) {
 		if in.Code, err = optionalCode(args); err != nil {

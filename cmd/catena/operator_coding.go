@@ -96,7 +96,9 @@ func (o *operator) SetCoding(ctx context.Context, in admin.CodingRequest) (admin
 	if srv == nil {
 		return admin.CodingChange{}, admin.ErrUnavailable
 	}
-	c, err := srv.Operator.SetCoding(ctx, master.CodingOrder{Code: in.Code, IsDefault: in.IsDefault, AcceptCrowding: in.AcceptHostRisk, DryRun: in.DryRun})
+	c, err := srv.Operator.SetCoding(ctx, master.CodingOrder{
+		Code: in.Code, IsDefault: in.IsDefault, AcceptCrowding: in.AcceptHostRisk, AcceptWeaker: in.AcceptWeakerCode, DryRun: in.DryRun,
+	})
 	if err != nil {
 		return admin.CodingChange{}, operatorError(err)
 	}
@@ -116,6 +118,9 @@ func codingEffects(c state.CodingChange) (out []string) {
 			c.Code, countOf(c.NewGroups, "group"), c.Code.Width(), float64(c.Code.Width())/float64(c.Code.K), countOf(int(c.Code.M), "store"))
 	}
 	add("In the cluster, %s.", classText(c.To.Code, c.To.IsDefault))
+	if why := c.Weakening(); why != "" {
+		add("Warning: %s.", why)
+	}
 	if c.Grow > 0 {
 		add("%s grow to %d copies, so that writes continue after the loss of %s.", countOf(c.Grow, "tablet"), c.TabletFactor, countOf(int(c.To.Parity()), "store"))
 	}

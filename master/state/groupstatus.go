@@ -25,6 +25,15 @@ type CodingChange struct {
 	Crowded []CrowdedDomain
 }
 
+// Weakening describes the loss of parity in the cluster's code. It is empty if there is none.
+func (c CodingChange) Weakening() string {
+	if c.To.Code.M >= c.From.Code.M {
+		return ""
+	}
+	return fmt.Sprintf("the code %s is weaker than the cluster's %s: new coded objects survive the loss of only %d store instead of %d",
+		c.To.Code, c.From.Code, c.To.Code.M, c.From.Code.M)
+}
+
 // PreviewCoding returns what a command would do, or why the log would refuse it. It changes nothing.
 func PreviewCoding(st *State, obs Observed, c SetCoding) (CodingChange, error) {
 	after := st.Clone()

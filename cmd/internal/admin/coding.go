@@ -85,6 +85,8 @@ type CodingRequest struct {
 	IsDefault *bool `json:"default,omitempty"`
 	// AcceptHostRisk is required if one of several hosts would hold more than M positions of a group.
 	AcceptHostRisk bool `json:"accept_host_risk"`
+	// AcceptWeakerCode is required if Code has fewer parity shards than the cluster's code.
+	AcceptWeakerCode bool `json:"accept_weaker_code"`
 	// DryRun requests the effects without the change.
 	DryRun bool `json:"dry_run"`
 }

@@ -75,6 +75,22 @@ func TestACodeOnTwoHostsNeedsConfirmation(t *testing.T) {
 	})
 }
 
+func TestAWeakerCodeNeedsConfirmation(t *testing.T) {
+	inFleet(t, Config{}, func(f *fleetTest) {
+		p := f.add(chain.AllRoles, 4).Process()
+		enable := func(o master.CodingOrder) error {
+			_, err := p.Operator.SetCoding(f.within(time.Minute), o)
+			return err
+		}
+		weaker := chain.Code{K: 3, M: 1}
+		require.NoError(t, enable(master.CodingOrder{Code: chain.Code{K: 2, M: 2}}))
+		require.ErrorContains(t, enable(master.CodingOrder{Code: weaker}), "3+1 is weaker than the cluster's 2+2")
+		require.NoError(t, enable(master.CodingOrder{Code: weaker, ForBuckets: true}))
+		require.ErrorContains(t, enable(master.CodingOrder{Code: weaker}), "--accept-weaker-code")
+		require.NoError(t, enable(master.CodingOrder{Code: weaker, AcceptWeaker: true}))
+	})
+}
+
 func TestThreeHostsWithTwoDisksSurviveTheLossOfOne(t *testing.T) {
 	inFleet(t, Config{}, func(f *fleetTest) {
 		for range 3 {
