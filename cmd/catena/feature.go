@@ -8,7 +8,7 @@ import (
 	"catena/cmd/internal/lifecycle"
 )
 
-// addFeatureMark adds the part that records the feature level of each map in all identity files. The stores do
+// addFeatureMark adds the part that records the feature level and the parity of each map in all identity files. The stores do
 // not rely on it: see objectd.Config.MarkFeature.
 func (srv *server) addFeatureMark() {
 	var cancel func()
@@ -22,6 +22,9 @@ func (srv *server) addFeatureMark() {
 func (srv *server) markFeature(m *chain.Map) {
 	if err := srv.Identity.MarkFeature(m.Feature); err != nil {
 		srv.Log.Warn("cannot record the feature level in most directories; retrying every minute", "err", err)
+	}
+	if err := srv.Identity.MarkParity(m.Coding.Parity()); err != nil {
+		srv.Log.Warn("cannot record the parity of the code in most directories; retrying every minute", "err", err)
 	}
 }
 

@@ -75,15 +75,19 @@ func (s *Set) updatePlan(path string) {
 // A start with only the dead DIRs would miss the change. The state directory shows that they are older, and the masters know
 // what their stores lack.
 func (s *Set) writeWithVoters(next Record) error {
-	var usable []chain.StoreID
-	for _, st := range next.Stores {
-		if st.InUse() && s.IsLive(st.ID) {
-			usable = append(usable, st.ID)
-		}
-	}
-	if next.Shared && len(usable) > 0 {
+	if usable := s.usableStores(next); next.Shared && len(usable) > 0 {
 		next.moveVoters(usable)
 		s.bases = [][]chain.StoreID{next.Voters()}
 	}
 	return s.write(next)
+}
+
+// usableStores returns the stores that are in use according to a record, and whose DIRs are live.
+func (s *Set) usableStores(r Record) (ids []chain.StoreID) {
+	for _, st := range r.Stores {
+		if st.InUse() && s.IsLive(st.ID) {
+			ids = append(ids, st.ID)
+		}
+	}
+	return ids
 }

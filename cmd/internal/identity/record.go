@@ -20,7 +20,7 @@ const (
 	LockName = "LOCK"
 	// DefaultSegmentSize is the segment size of a new node, in bytes.
 	DefaultSegmentSize = 64<<20 + 8<<10
-	// MaxVoters is the number of DIRs with a voter, unless Config.Voters or the masters choose more.
+	// MaxVoters is the number of DIRs with a voter, unless Config.Voters, Record.Parity or the masters require more.
 	MaxVoters = 3
 	// maxStores is the maximum number of stores in a record, including replaced ones.
 	maxStores = 1024
@@ -69,6 +69,8 @@ type Record struct {
 	Versions bool `json:"versions,omitempty"`
 	// Feature is the feature level. Releases before chain.FeatureAccounts keep only Versions, so use FeatureLevel to read it.
 	Feature uint32 `json:"feature,omitempty"`
+	// Parity is the number of lost disks that the cluster's strongest code survives. Only a shared node records it.
+	Parity uint8 `json:"parity,omitempty"`
 	// FirstAccount is the canonical id of the first account, for Overrides.NewMasterKey. Older releases drop it.
 	FirstAccount string `json:"first_account,omitempty"`
 	// Removed is set once the masters have removed the node. It never starts again.

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"catena/chain"
+	"catena/master/state"
 )
 
 // This file has the rules for a node that shares its cluster with other nodes.
@@ -80,7 +81,7 @@ func (s *Set) StartsWithout(id chain.StoreID) bool {
 	return len(left) >= s.record.startQuorum()
 }
 
-// keepRecord makes up to MaxVoters of the DIRs in use the voters of a shared node, and reports whether that is a change.
+// keepRecord makes some of the DIRs in use the voters of a shared node, and reports whether that is a change.
 func (p *Plan) keepRecord() (changed bool) {
 	if !p.Record.Shared {
 		return false
@@ -94,15 +95,29 @@ func (p *Plan) keepRecord() (changed bool) {
 	return !slices.Equal(p.formerVoters, p.Record.Voters())
 }
 
-// moveVoters makes up to MaxVoters of the usable stores the voters. It prefers the previous ones.
+// moveVoters chooses the voters among the usable stores: MaxVoters, or more if Parity needs them. It prefers the previous ones.
 func (r *Record) moveVoters(usable []chain.StoreID) {
 	voters := slices.DeleteFunc(r.Voters(), func(id chain.StoreID) bool { return !slices.Contains(usable, id) })
 	for _, id := range usable {
-		if len(voters) < MaxVoters && !slices.Contains(voters, id) {
+		if len(voters) < max(MaxVoters, state.VotersFor(r.Parity)) && !slices.Contains(voters, id) {
 			voters = append(voters, id)
 		}
 	}
 	r.setVoters(voters)
+}
+
+// MarkParity adds voters to a shared node, so that it starts after the loss of as many disks as the code survives. It removes
+// none, and needs a majority of the previous ones, so no start can miss the change.
+func (s *Set) MarkParity(parity uint8) error {
+	if r := s.Record(); !r.Shared || parity <= r.Parity {
+		return nil
+	}
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	next := s.Record()
+	next.Parity = max(next.Parity, parity)
+	next.moveVoters(append(next.Voters(), s.usableStores(next)...))
+	return s.writeExcluding(next, s.hasFailed)
 }
 
 func (r *Record) setVoters(ids []chain.StoreID) {

@@ -159,6 +159,20 @@ func TestSharedNodeChoosesItsVoters(t *testing.T) {
 	require.ErrorContains(t, err, "join as a new node")
 }
 
+func TestSharedNodeStartsAfterAsManyLossesAsTheCodeSurvives(t *testing.T) {
+	for dirs, starts := range map[int]bool{3: false, 4: true, 6: true} {
+		c := joining(t, dirs)
+		s, err := Open(c)
+		require.NoError(t, err)
+		require.NoError(t, s.Form())
+		require.NoError(t, s.MarkParity(2))
+		s.Close()
+		require.NoError(t, errors.Join(os.RemoveAll(c.Dirs[0]), os.RemoveAll(c.Dirs[1])))
+		_, err = runOnce(c)
+		require.Equal(t, starts, err == nil, "%d directories: %v", dirs, err)
+	}
+}
+
 // Regression: two hosts joined at once, and the status then claimed that the state directory could not be written.
 func TestHostRecordsMayBeWrittenConcurrently(t *testing.T) {
 	s, err := Open(joining(t, 3))
