@@ -103,8 +103,11 @@ func (l *shardLoss) replaceHost(ctx context.Context, old *testbed.Node, disks in
 	if err := l.cluster.Join(ctx, n); err != nil {
 		return err
 	}
-	_, err = l.gateway.Run(ctx, "node", "remove", old.Name)
-	return err
+	// The masters refuse until they know the new stores, because two hosts would hold too many positions.
+	return l.cluster.Poll(ctx, "the masters accept the removal", time.Minute, func(ctx context.Context) error {
+		_, err := l.gateway.Run(ctx, "node", "remove", old.Name)
+		return err
+	})
 }
 
 // minDegradedBytes is the least size of the objects that are written while disks are missing. Their conversion must last long enough for a kill.
