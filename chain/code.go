@@ -148,8 +148,14 @@ func (m *Map) IsLive(id StoreID) bool {
 	return slices.ContainsFunc(m.Stores, func(s Store) bool { return s.ID == id && s.State == StoreLive })
 }
 
-// Positions returns the configurations of a group in order, if it can take new chunks. All positions must then be complete
-// and on live stores. They must also be of one generation: a router mixes configurations from maps and from refusals.
+// IsAvailable reports whether a position is complete and on live stores. It has two members at the end of a move.
+func (m *Map) IsAvailable(position ChainID) bool {
+	c := m.Chains[position]
+	return !m.Pending[position] && m.IsLive(c.Head().Store) && m.IsLive(c.Tail().Store)
+}
+
+// Positions returns the configurations of a group in order, if it can take new chunks. All positions must then be available.
+// They must also be of one generation: a router mixes configurations from maps and from refusals.
 func (m *Map) Positions(group ChainID) (positions []Config, ok bool) {
 	first := m.Chains[group]
 	if first.Kind != KindCoded || first.Shard.Number != 0 {
@@ -157,7 +163,7 @@ func (m *Map) Positions(group ChainID) (positions []Config, ok bool) {
 	}
 	for i := range first.Shard.Code.Width() {
 		c := m.Chains[group+ChainID(i)]
-		if c.Shard.Generation != first.Shard.Generation || m.Pending[c.Chain] || !m.IsLive(c.Head().Store) {
+		if c.Shard.Generation != first.Shard.Generation || !m.IsAvailable(c.Chain) {
 			return nil, false
 		}
 		positions = append(positions, c)

@@ -46,8 +46,6 @@ type auditor struct {
 	lacksChunks atomic.Bool
 	// passedOnce is set once an audit was complete. Only run uses it.
 	passedOnce bool
-	// hasDecoded is set if the last attempt restored a shard. Only run uses it.
-	hasDecoded bool
 }
 
 // startAudit starts the audit of a chain's new epoch. The caller holds mapMu.
@@ -94,9 +92,9 @@ func (a *auditor) run() {
 		case <-a.node.stop:
 			return
 		}
-		retry, a.hasDecoded = nil, false
-		if took, complete := a.attempt(); !complete {
-			if a.hasDecoded { // a rebuild that has run for hours must not pause for as long
+		retry = nil
+		if took, decoded, complete := a.attempt(); !complete {
+			if decoded > 0 { // a rebuild that has run for hours must not pause for as long
 				took, failures = 0, 0
 			}
 			failures++
@@ -106,11 +104,12 @@ func (a *auditor) run() {
 }
 
 // attempt audits the newest epoch. If a member is down, it changes no result: the masters know that the chain is incomplete.
-func (a *auditor) attempt() (took time.Duration, complete bool) {
+// decoded is the number of shards that it has restored.
+func (a *auditor) attempt() (took time.Duration, decoded int, complete bool) {
 	c, ok := a.awaitReviews()
 	began := time.Now()
 	if ok {
-		complete = a.audit(&c)
+		decoded, complete = a.audit(&c)
 		a.lacksChunks.Store(!complete)
 		a.passedOnce = a.passedOnce || complete
 	} else if c.Kind == chain.KindCoded {
@@ -118,7 +117,7 @@ func (a *auditor) attempt() (took time.Duration, complete bool) {
 	}
 	a.audited.Store(&c.Epoch)
 	a.report(&c)
-	return time.Since(began), complete
+	return time.Since(began), decoded, complete
 }
 
 // comparesReplicas reports whether this node compares the lists of the chain's replicas.
@@ -186,14 +185,15 @@ func (a *auditor) awaitReviews() (c chain.Config, ok bool) {
 	}
 }
 
-// audit restores the missing chunks. It reports whether every chunk was checked and every restore succeeded.
-func (a *auditor) audit(c *chain.Config) (complete bool) {
+// audit restores the missing chunks. complete is set if every chunk was checked and every restore succeeded.
+func (a *auditor) audit(c *chain.Config) (decoded int, complete bool) {
 	p := &auditPass{auditor: a, config: c, survey: a.node.newSurvey()}
 	listed := (!a.comparesReplicas(c) || p.checkReplicas() == nil) && p.checkQuarantine() == nil
 	p.restore()
+	copied := p.restored
 	listed = p.checkShards() == nil && listed
 	p.log()
-	return listed && p.failed == 0 && !p.hasUnknown
+	return p.restored - copied, listed && p.failed == 0 && !p.hasUnknown
 }
 
 // auditPass is the state of one audit.
@@ -211,49 +211,27 @@ type auditPass struct {
 // checkReplicas checks the chunks of the chain's members and former members, page by page.
 func (p *auditPass) checkReplicas() error {
 	replicas := slices.Concat(p.config.Serving, p.formerMembers(p.config))
+	isFormer := func(r chain.ReplicaID) bool { return p.config.Position(r) < 0 }
 	for after := (chain.ChunkID{}); ; {
-		copyCounts, end, err := p.listPage(replicas, after)
-		if err != nil {
-			return err
+		var union data.Union[chain.ReplicaID]
+		for _, r := range replicas {
+			page, more, err := p.node.listChunksOf(p.chain, r, after, auditPage)
+			if err != nil { // also if a former member was removed meanwhile; the next attempt leaves it out
+				return err
+			}
+			union.Add(r, page, more)
 		}
-		for h, count := range copyCounts {
-			if count < len(p.config.Serving) {
-				p.check(h, count > 0)
+		chunks, more := union.Page()
+		for _, c := range chunks {
+			if members := len(slices.DeleteFunc(c.Holders, isFormer)); members < len(p.config.Serving) {
+				p.check(c.Header, members > 0)
 			}
 		}
-		if end == (chain.ChunkID{}) {
+		if !more {
 			return nil
 		}
-		after = end
+		after = chunks[len(chunks)-1].Header.ID
 	}
-}
-
-// listPage returns the next chunks of some replicas, with the number of members that have each. end is the last id of the
-// page, or zero for the last page.
-func (p *auditPass) listPage(replicas []chain.ReplicaID, after chain.ChunkID) (copyCounts map[data.Header]int, end chain.ChunkID, err error) {
-	copyCounts = map[data.Header]int{}
-	for _, r := range replicas {
-		page, more, err := p.node.listChunksOf(p.chain, r, after, auditPage)
-		weight := 0
-		if p.config.Position(r) >= 0 {
-			weight = 1
-		}
-		if err != nil { // also if a former member was removed meanwhile; the next attempt leaves it out
-			return nil, end, err
-		}
-		for _, h := range page {
-			copyCounts[h] += weight
-		}
-		if more && (end == chain.ChunkID{} || page[len(page)-1].ID.Compare(end) < 0) {
-			end = page[len(page)-1].ID
-		}
-	}
-	for h := range copyCounts {
-		if (end != chain.ChunkID{}) && h.ID.Compare(end) > 0 {
-			delete(copyCounts, h)
-		}
-	}
-	return copyCounts, end, nil
 }
 
 // checkQuarantine checks the chain's copies in quarantine, page by page. It must not use a disk during a check: the

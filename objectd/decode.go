@@ -43,15 +43,13 @@ func (n *Node) readSibling(position chain.ChainID, q wire.CopyRequest, everywher
 // siblingsInOrder returns the other positions of a group. Those that should have all shards come first, in random order.
 func (n *Node) siblingsInOrder(c *chain.Config) []chain.ChainID {
 	m, ids := n.Map(), c.Siblings()
-	cost := func(id chain.ChainID) int {
-		if cfg := m.Chains[id]; m.Pending[id] || !m.IsLive(cfg.Tail().Store) {
-			return 1
-		}
-		return 0
-	}
 	rand.Shuffle(len(ids), func(i, j int) { ids[i], ids[j] = ids[j], ids[i] })
-	slices.SortStableFunc(ids, func(a, b chain.ChainID) int { return cost(a) - cost(b) })
-	return ids
+	return slices.Concat(availableOf(m, ids), slices.DeleteFunc(ids, m.IsAvailable))
+}
+
+// availableOf returns those of some positions that are available.
+func availableOf(m *chain.Map, positions []chain.ChainID) []chain.ChainID {
+	return slices.DeleteFunc(slices.Clone(positions), func(id chain.ChainID) bool { return !m.IsAvailable(id) })
 }
 
 // readStripe returns the same range of K other shards of a chunk, indexed by their numbers. It reads more only after a failure.

@@ -90,7 +90,6 @@ func (s *shardPass) restoreAbsent(h data.Header, holders []chain.ChainID) error 
 	switch {
 	case err == nil:
 		s.restored++
-		s.hasDecoded = true
 	case s.node.background.Err() != nil || s.node.runningMember(s.chain, s.member.addr.replica) == nil:
 		return errMemberDown
 	case s.hasSettled(h, holders):
@@ -205,14 +204,7 @@ type rebuildTurns struct {
 
 // urgency implements copier. A group with only K complete positions cannot lose another one.
 func (t *rebuildTurns) urgency() urgency {
-	m, c := t.member.node.Map(), t.member.config()
-	complete := 0
-	for _, id := range c.Siblings() {
-		if cfg := m.Chains[id]; !m.Pending[id] && m.IsLive(cfg.Tail().Store) {
-			complete++
-		}
-	}
-	if complete <= int(c.Shard.Code.K) {
+	if c := t.member.config(); len(availableOf(t.member.node.Map(), c.Siblings())) <= int(c.Shard.Code.K) {
 		return urgencyLastCopy
 	}
 	return urgencyRepair

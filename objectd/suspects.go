@@ -182,7 +182,7 @@ func (n *Node) lacksBlock(on chain.ChainID, s *suspect) bool {
 // lasting damage costs one block per check.
 func (s *suspect) findBadBlock(read func(p []byte, off uint32) bool) bool {
 	size, p := s.chunk.Header.Size, make([]byte, data.BlockSize)
-	blocks := (size + data.BlockSize - 1) / data.BlockSize
+	blocks := uint32(data.Blocks(size))
 	for range blocks {
 		if off := s.badBlock * data.BlockSize; !read(p[:min(data.BlockSize, size-off)], off) {
 			return true

@@ -32,12 +32,8 @@ type Comparison struct {
 	isDone   bool
 }
 
-// Chunk is a chunk that some siblings have listed.
-type Chunk struct {
-	Header data.Header
-	// Holders are those siblings, in order.
-	Holders []chain.ChainID
-}
+// Chunk is a chunk with the siblings that have listed it, in order.
+type Chunk = data.Held[chain.ChainID]
 
 // Compare begins a pass. It uses only siblings that are fenced, which accept no chunk of an earlier generation. A decodable chunk
 // is at K siblings, so the lists of any M complete ones include it. m must not contain configurations from refusals.
@@ -63,31 +59,19 @@ func Compare(m *chain.Map, position chain.ChainID, siblings Siblings) (*Comparis
 // Done reports whether Next has returned the last page.
 func (c *Comparison) Done() bool { return c.isDone }
 
-// Next returns the next chunks, ordered by id. A page ends where the shortest unfinished list does, so each chunk has all its holders.
+// Next returns the next chunks, ordered by id. Each has all its holders.
 func (c *Comparison) Next() ([]Chunk, error) {
-	holders := map[data.Header][]chain.ChainID{}
-	var end *chain.ChunkID
+	var union data.Union[chain.ChainID]
 	for i := range c.sources {
 		page, more, err := c.list(&c.sources[i])
 		if err != nil {
 			return nil, err
 		}
-		for _, h := range page {
-			holders[h] = append(holders[h], c.sources[i].Chain)
-		}
-		if more && (end == nil || page[len(page)-1].ID.Compare(*end) < 0) {
-			end = &page[len(page)-1].ID
-		}
+		union.Add(c.sources[i].Chain, page, more)
 	}
-	var chunks []Chunk
-	for h, ids := range holders {
-		if end == nil || h.ID.Compare(*end) <= 0 {
-			chunks = append(chunks, Chunk{h, ids})
-		}
-	}
-	slices.SortFunc(chunks, func(a, b Chunk) int { return a.Header.ID.Compare(b.Header.ID) })
-	if c.isDone = end == nil; !c.isDone {
-		c.after = *end
+	chunks, more := union.Page()
+	if c.isDone = !more; more {
+		c.after = chunks[len(chunks)-1].Header.ID
 	}
 	return chunks, nil
 }

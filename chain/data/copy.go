@@ -229,7 +229,7 @@ func (r *Replica) handlePiece(l *link, m MsgPiece) {
 		r.release(c)
 		r.endCopy(c, false)
 		return
-	case m.Kind != 0 || len(m.Bytes) > chain.MaxFrame || len(m.Info.Sums) != blocks(m.Info.Header.Size):
+	case m.Kind != 0 || len(m.Bytes) > chain.MaxFrame || len(m.Info.Sums) != Blocks(m.Info.Header.Size):
 		r.retryCopy(c)
 		return
 	case c.state == copyAsking || !sameChunk(&m.Info, &c.want):

@@ -6,8 +6,8 @@ import (
 	"catena/chain"
 )
 
-// blocks returns the number of checksums for a chunk of this size.
-func blocks(size uint32) int { return int((uint64(size) + BlockSize - 1) / BlockSize) }
+// Blocks returns the number of checksums for a chunk of this size.
+func Blocks(size uint32) int { return int((uint64(size) + BlockSize - 1) / BlockSize) }
 
 // onSeal handles a caller's request to seal a chunk, at the head.
 func (r *Replica) onSeal(ev Seal) {
@@ -16,8 +16,8 @@ func (r *Replica) onSeal(ev Seal) {
 	case ref != nil:
 	case o.got != o.hdr.Size:
 		ref = r.refusal(chain.RefusedInvalid, "only %d of %d bytes were sent", o.got, o.hdr.Size)
-	case len(ev.Sums) != blocks(o.hdr.Size):
-		ref = r.refusal(chain.RefusedInvalid, "%d checksums for %d blocks", len(ev.Sums), blocks(o.hdr.Size))
+	case len(ev.Sums) != Blocks(o.hdr.Size):
+		ref = r.refusal(chain.RefusedInvalid, "%d checksums for %d blocks", len(ev.Sums), Blocks(o.hdr.Size))
 	}
 	if ref != nil {
 		r.reply(ev.ID, ref)
@@ -34,7 +34,7 @@ func (r *Replica) handleSeal(m MsgSeal) {
 	if o == nil || o.kind != opChunk || o.sums != nil {
 		return
 	}
-	if o.got != o.hdr.Size || len(m.Sums) != blocks(o.hdr.Size) {
+	if o.got != o.hdr.Size || len(m.Sums) != Blocks(o.hdr.Size) {
 		r.fail(o, chain.RefusedInvalid, "seal before all bytes were sent", notifyBoth)
 		return
 	}

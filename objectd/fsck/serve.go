@@ -170,7 +170,7 @@ func readShard(st *store.Store, k store.Key, h *data.Header) (shard Copy, damage
 	if damage = st.ReadChunkDirect(k, h.ID, b, 0); damage == nil {
 		return Copy{Signature: erasure.Signature(b)}, nil
 	}
-	for block := range blockCount(h.Size) {
+	for block := range data.Blocks(h.Size) {
 		off := block * data.BlockSize
 		switch err := st.ReadChunkDirect(k, h.ID, b[off:min(off+data.BlockSize, len(b))], uint32(off)); {
 		case isCopyDamaged(err):
@@ -181,8 +181,6 @@ func readShard(st *store.Store, k store.Key, h *data.Header) (shard Copy, damage
 	}
 	return shard, damage
 }
-
-func blockCount(size uint32) int { return (int(size) + data.BlockSize - 1) / data.BlockSize }
 
 func describeCopy(c *data.Chunk) Copy {
 	h := &c.Header

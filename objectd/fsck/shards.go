@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"catena/chain"
+	"catena/chain/data"
 	"catena/chain/tablet"
 	"catena/objectd/erasure"
 )
@@ -173,7 +174,7 @@ func (s *stripe) storesWith(matches func(placedCopy) bool) (stores []chain.Store
 
 // countLost returns the number of shards that lack the worst block of the chunk, and the number of positions that have not answered.
 func (s *stripe) countLost() (worst, unchecked int) {
-	lost := make([]int, blockCount(s.extent.ShardSize))
+	lost := make([]int, data.Blocks(s.extent.ShardSize))
 	for _, set := range s.shards {
 		if len(set) == 0 {
 			unchecked++

@@ -133,31 +133,20 @@ func (l lister) ListChunks(ctx context.Context, c chain.ChainID, after chain.Chu
 	if m == nil {
 		return nil, false, errNoMap
 	}
-	var pages [][]data.Header
-	var ends []chain.ChunkID // last chunk of each page that is not the last one
+	var union data.Union[chain.ReplicaID]
 	for _, id := range m.Chains[c].Serving {
 		for _, list := range [...]listFunc{l.node.ListChunks, l.node.LostChunks} {
 			page, more, err := list(ctx, c, id, after, max)
 			if err != nil {
 				return nil, false, err
 			}
-			pages = append(pages, page)
-			if more && len(page) > 0 {
-				ends = append(ends, page[len(page)-1].ID)
-			}
+			union.Add(id, page, more)
 		}
 	}
-	return mergeHeaders(pages, ends), len(ends) > 0, nil
-}
-
-// mergeHeaders returns the union of the pages, up to the smallest of ends. Beyond it, some
-// replica has not listed its chunks yet.
-func mergeHeaders(pages [][]data.Header, ends []chain.ChunkID) []data.Header {
-	all := slices.Concat(pages...)
-	if len(ends) > 0 {
-		end := slices.MinFunc(ends, chain.ChunkID.Compare)
-		all = slices.DeleteFunc(all, func(h data.Header) bool { return h.ID.Compare(end) > 0 })
+	chunks, more := union.Page()
+	all := make([]data.Header, len(chunks))
+	for i := range chunks {
+		all[i] = chunks[i].Header
 	}
-	slices.SortFunc(all, func(a, b data.Header) int { return a.ID.Compare(b.ID) })
-	return slices.CompactFunc(all, func(a, b data.Header) bool { return a.ID == b.ID })
+	return slices.CompactFunc(all, func(a, b data.Header) bool { return a.ID == b.ID }), more, nil
 }
