@@ -22,7 +22,7 @@ const (
 	maxIdleChecks = 30
 )
 
-// CopyRate is how many bytes per second the joiners of a disk copy together.
+// CopyRate is how many bytes per second the joiners of a disk copy together. Decoded bytes count with their DecodeCost.
 type CopyRate struct {
 	// Bytes is 0 if the disk has not copied for long enough under a similar load since the start.
 	Bytes int64
@@ -146,7 +146,7 @@ type Contents struct {
 	Replica chain.ReplicaID
 	// Chunks counts its sealed chunks, and Bytes is their total length. A clone counts in full.
 	Chunks, Bytes int64
-	// Size is the approximate size of the replica on disk. For a joiner, it includes the received parts of unfinished chunks.
+	// Size is the approximate size of the replica on disk. It includes the parts of unfinished chunks that were copied or decoded.
 	Size int64
 	// Uncertain is set if the counts may not reflect what the replica is missing. A member may then have missing or damaged chunks,
 	// and a joiner may have chunks that its chain has removed.
@@ -165,7 +165,7 @@ func (n *Node) contentsOf(d *disk) (out []Contents) {
 		c := Contents{Chain: a.addr.chain, Replica: a.addr.replica, Chunks: has.Chunks, Bytes: has.Bytes, Size: has.Size}
 		if dr, isData := r.(*dataReplica); isData {
 			c.Uncertain = has.Damaged > 0 || dr.isUncertain(has.Chunks)
-			c.Size += d.pacer.received(dr)
+			c.Size += d.pacer.received(dr) + dr.decoded.Load()
 		} else if isJoining(r) {
 			c.Size = max(c.Size, a.copied.Load()) // the last scan may be older than its pages
 		}

@@ -89,9 +89,9 @@ func (r *dataReplica) writeFrame(e data.WriteFrame) {
 		r.fail(err)
 		return
 	}
-	if rebuilt := r.rebuilt.Load(); r.core.IsCopying(e.Chunk) || rebuilt != nil && *rebuilt == e.Chunk {
+	if r.core.IsCopying(e.Chunk) {
 		r.countCopied(len(e.Bytes))
-	} else {
+	} else if rebuilt := r.rebuilt.Load(); rebuilt == nil || *rebuilt != e.Chunk {
 		r.node.load.requests.Add(1)
 	}
 	if sums != nil {

@@ -189,8 +189,13 @@ func (p *pacer) remove(matches func(*pacedCopy) bool) {
 // finishTurn starts the rest after a turn. The caller holds mu.
 func (p *pacer) finishTurn(c *pacedCopy) {
 	if c.needsRest {
-		rest := min(restFactor*time.Since(c.began), maxRest)
-		if c.id != snapshotID {
+		var rest time.Duration
+		switch c.id {
+		case snapshotID:
+			rest = min(restFactor*time.Since(c.began), maxRest)
+		case rebuildID:
+			rest = p.pace.restAfter(int(DecodeCost(int64(c.granted))), c.began, time.Now())
+		default:
 			rest = p.pace.restAfter(c.granted, c.began, time.Now())
 		}
 		p.restUntil = time.Now().Add(rest)

@@ -186,3 +186,23 @@ func TestUnfinishedChunksCountAsProgress(t *testing.T) {
 	p.end(j, 1)
 	require.EqualValues(t, 50, p.received(j), "the store counts a finished chunk")
 }
+
+// Regression: a rebuild began at the pace of copies, whose turns are shorter. The pace was halved after ten seconds, so all earlier
+// estimates were wrong. The turns here are as long as those of a rebuild on two busy cores.
+func TestARebuildKeepsItsFirstPace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var p pacer
+		j, turns := &fakeJoiner{is: urgencyRepair}, 0
+		for began := time.Now(); time.Since(began) < 3*paceWindow; turns++ {
+			p.yield()
+			p.ask(j, rebuildID, slowTurn)
+			for len(j.take()) == 0 {
+				time.Sleep(ms)
+			}
+			time.Sleep(15 * ms)
+			p.end(j, rebuildID)
+		}
+		require.EqualValues(t, InitialPace, p.currentPace())
+		require.InEpsilon(t, InitialPace*3*paceWindow.Seconds(), DecodeCost(int64(turns*slowTurn)), 0.02)
+	})
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -157,6 +158,7 @@ func sharedContent(code chain.Code, holders []chain.ChainID, describe func(chain
 // decode decodes a shard at the rate that the disk's pacer allows, and writes it. The last turn ends when the shard is durable.
 func (s *shardPass) decode(h data.Header) error {
 	defer s.turns.end()
+	defer s.member.decoded.Store(0)
 	b := make([]byte, h.Size)
 	for done := 0; done < len(b); {
 		size, err := s.turns.await(len(b) - done)
@@ -167,6 +169,8 @@ func (s *shardPass) decode(h data.Header) error {
 			return err
 		}
 		done += size
+		s.member.decoded.Store(int64(done))
+		s.member.countCopied(int(DecodeCost(int64(size))))
 	}
 	return s.write(h, b)
 }
@@ -213,8 +217,8 @@ func (t *rebuildTurns) urgency() urgency {
 // beginTurn implements copier.
 func (t *rebuildTurns) beginTurn(_ uint64, bytes int) { t.granted <- bytes }
 
-// rebuildID identifies the shard in progress to the pacer.
-const rebuildID = snapshotID + 1
+// rebuildID identifies the shard in progress to the pacer. No chunk of a joiner has this id.
+const rebuildID = math.MaxUint64
 
 // await ends the previous turn, and returns the size of the next one.
 func (t *rebuildTurns) await(left int) (int, error) {

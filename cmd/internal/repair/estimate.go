@@ -76,12 +76,15 @@ func (c *Cluster) concurrent(moves []state.Move) (e Estimate) {
 	if len(moves) == 0 {
 		return e
 	}
-	left, waits := map[chain.StoreID]int64{}, map[chain.StoreID]int64{}
+	// left and total count decoded bytes with their cost, as the rates do.
+	left, waits, total := map[chain.StoreID]int64{}, map[chain.StoreID]int64{}, int64(0)
 	for _, m := range moves {
 		bytes := c.bytesLeft(m)
+		if e.Bytes += bytes; isRebuild(m) {
+			bytes = objectd.DecodeCost(bytes)
+		}
 		waits[m.To] = max(waits[m.To], m.WaitSeconds)
-		left[m.To] += bytes
-		e.Bytes += bytes
+		left[m.To], total = left[m.To]+bytes, total+bytes
 	}
 	usual := c.usualRate(left)
 	e.Basis, e.Yields = usual.basis, usual.yields
@@ -99,7 +102,7 @@ func (c *Cluster) concurrent(moves []state.Move) (e Estimate) {
 	}
 	seconds := longest
 	if !e.Yields {
-		seconds = math.Sqrt(longest * float64(e.Bytes) / together)
+		seconds = math.Sqrt(longest * float64(total) / together)
 	}
 	e.Seconds = max(int64(math.Round(max(seconds, afterWait))), 1)
 	if seconds > 0 {
@@ -107,6 +110,9 @@ func (c *Cluster) concurrent(moves []state.Move) (e Estimate) {
 	}
 	return e
 }
+
+// isRebuild reports whether a move decodes the shards of a position.
+func isRebuild(m state.Move) bool { return m.Kind == chain.KindCoded && m.From.IsZero() }
 
 // bytesLeft returns the number of bytes that a move still has to copy. It prefers the sizes that the replicas report, which are
 // newer than the size in the move.
@@ -116,7 +122,7 @@ func (c *Cluster) bytesLeft(m state.Move) int64 {
 	if source, known := c.source(&cfg); known {
 		size = source.Size
 	}
-	if rebuilt, known := c.rebuiltSize(&cfg); known && m.From.IsZero() { // its only member is the target
+	if rebuilt, known := c.rebuiltSize(&cfg); known && isRebuild(m) { // its only member is the target
 		size = rebuilt
 	}
 	for _, r := range slices.Concat(cfg.Serving, cfg.Syncing) {

@@ -95,6 +95,9 @@ func (l *shardLoss) perform(ctx context.Context) error {
 	if l.args, l.beginsAlone = nil, l.hosts == 1; l.beginsAlone {
 		l.args = []string{"--coded", shardCode.String()}
 	}
+	if len(l.lost) == 0 { // it judges estimates, and none can foresee that the users' shards are removed before their turn
+		l.args = append(l.args, "--release-grace", "1h")
+	}
 	return l.withCluster(ctx, hosts(l.hosts, testbed.Server, shardCode.Width()/l.hosts), func() error {
 		l.logf("%s:", l.name)
 		steps := []func(context.Context) error{

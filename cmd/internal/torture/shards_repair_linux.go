@@ -182,7 +182,11 @@ func (r *storeRepair) note(st *admin.Status, lost string) bool {
 	if r.ended, r.restored = time.Now(), st.Stores[i].Space.ChunkBytes; r.began.IsZero() {
 		r.began = r.ended
 	}
-	r.estimates = append(r.estimates, estimate{r.ended, time.Duration(st.CopySeconds) * time.Second})
+	e := estimate{at: r.ended}
+	if st.Copies != nil { // CopySeconds includes the moves that fill the new store after the repair
+		e.left = time.Duration(st.Copies.RepairSeconds) * time.Second
+	}
+	r.estimates = append(r.estimates, e)
 	return st.Coding.Degraded == 0
 }
 
@@ -203,4 +207,7 @@ func (l *shardLoss) reportRepair(r *storeRepair, name string) {
 	median, worst := errs[len(errs)/2], errs[len(errs)-1]
 	f["estimate_error_median"], f["estimate_error_worst"], f["estimates_missing"] = median, worst, missing
 	l.logf("  error of %d estimates: median %.0f %%, worst %.0f %%; %d statuses had none", len(errs), 100*median, 100*worst, missing)
+	for _, e := range r.estimates {
+		l.cluster.Logf("estimate %s, real %s", e.left, r.ended.Sub(e.at).Round(100*time.Millisecond))
+	}
 }
