@@ -28,6 +28,8 @@ type shardPass struct {
 	// shared maps content that several chunks share to a restored shard with that content.
 	shared map[string]chain.ChunkID
 	turns  rebuildTurns
+	// unrestored counts the restores that did not succeed. Unlike failed, it includes those that no object may need.
+	unrestored int
 }
 
 // checkShards restores the shards that the head of a position lacks. It does nothing for other chains, or on another node.
@@ -86,6 +88,9 @@ func (s *shardPass) mayBeReferenced(h data.Header) bool {
 
 // restoreAbsent restores a shard, and counts the result. It returns an error only if the pass cannot continue.
 func (s *shardPass) restoreAbsent(h data.Header, holders []chain.ChainID) error {
+	if s.isRemovedFrom(holders, h) { // the page may be minutes old, and a failed attempt would waste a turn
+		return nil
+	}
 	s.lacksChunks.Store(true)
 	err := s.restoreShard(h, holders)
 	switch {
@@ -93,14 +98,23 @@ func (s *shardPass) restoreAbsent(h data.Header, holders []chain.ChainID) error 
 		s.restored++
 	case s.node.background.Err() != nil || s.node.runningMember(s.chain, s.member.addr.replica) == nil:
 		return errMemberDown
-	case s.hasSettled(h, holders):
-	default:
-		s.member.disk.suspects.addChunk(s.chain, data.Chunk{Header: h})
-		if s.failed++; s.failed <= maxLogged {
-			s.node.cfg.Logger.Warn("shard restore failed; will retry", "object", h.Key, "bucket_id", h.Bucket.String(), "chunk", h.ID.String(), "err", err)
-		}
+	case !s.hasSettled(h, holders):
+		s.recordUnrestored(h, err)
 	}
 	return nil
+}
+
+// recordUnrestored makes the pass incomplete. It logs a failure only if an object is known to need the shard.
+func (s *shardPass) recordUnrestored(h data.Header, err error) {
+	s.unrestored++
+	s.member.disk.suspects.addChunk(s.chain, data.Chunk{Header: h})
+	if referenced, _ := s.survey.isReferenced(h); !referenced || s.isGone(h) {
+		s.hasUnknown = true // an upload may still commit its row; otherwise the removal ends the wait
+		return
+	}
+	if s.failed++; s.failed <= maxLogged {
+		s.node.cfg.Logger.Warn("shard restore failed; will retry", "object", h.Key, "bucket_id", h.Bucket.String(), "chunk", h.ID.String(), "err", err)
+	}
 }
 
 // settleTime is how long a write or a removal usually takes to reach all positions.
@@ -108,14 +122,24 @@ const settleTime = 200 * time.Millisecond
 
 // hasSettled reports whether a shard that could not be restored was only being written or removed.
 func (s *shardPass) hasSettled(h data.Header, holders []chain.ChainID) bool {
-	if s.failed >= maxLogged || !s.node.pause(settleTime) {
-		return false
-	}
-	hasState := func(on chain.ChainID, want wire.CopyState) bool {
-		states, err := s.node.worstCopies(on, wire.MemberRequest{Chunks: []chain.ChunkID{h.ID}})
-		return err == nil && states[0] == want
-	}
-	return hasState(s.chain, wire.CopyPresent) || !slices.ContainsFunc(holders, func(id chain.ChainID) bool { return !hasState(id, wire.CopyAbsent) })
+	return s.unrestored < maxLogged && s.node.pause(settleTime) && (s.hasState(s.chain, h, wire.CopyPresent) || s.isRemovedFrom(holders, h))
+}
+
+// isRemovedFrom reports whether all these positions lack their shards of a chunk.
+func (s *shardPass) isRemovedFrom(positions []chain.ChainID, h data.Header) bool {
+	return !slices.ContainsFunc(positions, func(id chain.ChainID) bool { return !s.hasState(id, h, wire.CopyAbsent) })
+}
+
+// isGone reports whether so many complete siblings lack a chunk that its removal must have begun. Its release row still
+// refers to it until a store that was away has removed its shard too.
+func (s *shardPass) isGone(h data.Header) bool {
+	mayHave := func(id chain.ChainID) bool { return !s.hasState(id, h, wire.CopyAbsent) }
+	return coded.IsGone(s.config.Shard.Code, len(slices.DeleteFunc(availableOf(s.node.Map(), s.config.Siblings()), mayHave)))
+}
+
+func (s *shardPass) hasState(position chain.ChainID, h data.Header, want wire.CopyState) bool {
+	states, err := s.node.worstCopies(position, wire.MemberRequest{Chunks: []chain.ChunkID{h.ID}})
+	return err == nil && states[0] == want
 }
 
 // restoreShard creates a shard. If a sibling shares the bytes with a chunk that was already restored, it clones that chunk.

@@ -179,11 +179,19 @@ func (c *Cluster) Start(ctx context.Context) error {
 }
 
 // Boot is like Start, but does not wait.
-func (c *Cluster) Boot() (err error) {
+func (c *Cluster) Boot() error { return c.boot(func(*Process) {}) }
+
+// BootWithPowerCut is like Boot followed by PowerCutAfter, but it also counts the calls during the start.
+func (c *Cluster) BootWithPowerCut(n, percent int, seed uint64) error {
+	return c.boot(func(p *Process) { c.scheduleCut(p, n, percent, seed) })
+}
+
+// boot starts a process. It calls prepare before that uses a disk.
+func (c *Cluster) boot(prepare func(*Process)) (err error) {
 	if c.proc != nil {
 		return errRuns
 	}
-	c.proc, err = c.start()
+	c.proc, err = c.start(prepare)
 	return err
 }
 
@@ -229,9 +237,13 @@ func (c *Cluster) PowerCutAfter(n, percent int, seed uint64) error {
 	if p == nil {
 		return errStopped
 	}
+	c.scheduleCut(p, n, percent, seed)
+	return nil
+}
+
+func (c *Cluster) scheduleCut(p *Process, n, percent int, seed uint64) {
 	c.power.cut = func() { c.cut(p, percent, seed) }
 	c.power.left.Store(int64(n))
-	return nil
 }
 
 // cut saves an image of all disks, which the next process will use. It does not contain what the

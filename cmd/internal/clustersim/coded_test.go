@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"math/rand/v2"
 	"testing"
 	"time"
@@ -36,11 +37,15 @@ type codedTest struct {
 
 // withSixDisks runs f on one machine that codes its objects with 4+2.
 func withSixDisks(t *testing.T, f func(*codedTest)) {
+	withSixDisksAndLog(t, nil, f)
+}
+
+func withSixDisksAndLog(t *testing.T, log *slog.Logger, f func(*codedTest)) {
 	bubble(t, func(t *testing.T) {
 		limits := state.DefaultLimits()
 		limits.ReplaceAfter, limits.Patience = int64(replaceAfter), 5*chain.Second
 		c := build(t, Config{
-			Disks: 6, Code: chain.DefaultCode, Tablets: 1, DataChains: 6, ChunkSize: 600 << 10, ReleaseGrace: releaseGrace, Limits: &limits,
+			Disks: 6, Code: chain.DefaultCode, Tablets: 1, DataChains: 6, ChunkSize: 600 << 10, ReleaseGrace: releaseGrace, Limits: &limits, Logger: log,
 		})
 		x := &codedTest{T: t, ctx: testContext(t), c: c, p: c.Process, contents: map[string][]byte{}}
 		require.NoError(t, c.Start(x.ctx))
@@ -212,29 +217,6 @@ func TestAFormerMemberCompletesARebuild(t *testing.T) {
 		require.NotEmpty(x, x.p().Map().Pending, "three positions lack their shards")
 		x.restart(x.c.PutBack, 5)
 		x.heal()
-		x.verify()
-	})
-}
-
-func TestARebuildSurvivesAPowerCutAtAnyStep(t *testing.T) {
-	withSixDisks(t, func(x *codedTest) {
-		rng := rand.New(rand.NewPCG(seed(t), 22))
-		for range rounds(t, 2) {
-			require.NoError(x, x.c.Stop())
-			require.NoError(x, x.replace(x.c.disks[rng.IntN(6)]))
-			for calls := 0; ; {
-				require.NoError(x, x.c.Boot())
-				calls += 1 + rng.IntN(150)
-				require.NoError(x, x.c.PowerCutAfter(calls, 50*rng.IntN(3), rng.Uint64()))
-				if time.Sleep(5 * time.Second); x.p().Alive() {
-					break
-				}
-				require.NoError(x, x.c.Reap())
-			}
-			require.NoError(x, x.c.Kill())
-			require.NoError(x, x.c.Start(x.ctx))
-			x.heal()
-		}
 		x.verify()
 	})
 }

@@ -62,10 +62,11 @@ func (c *Cluster) SetClock(offset time.Duration) { c.clockOffset.Store(int64(off
 
 func (c *Cluster) wallClock() time.Time { return time.Now().Add(time.Duration(c.clockOffset.Load())) }
 
-func (c *Cluster) start() (*Process, error) {
+func (c *Cluster) start(prepare func(*Process)) (*Process, error) {
 	p := &Process{c: c, used: c.Disks()}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	p.alive.Store(true)
+	prepare(p)
 	cfg, err := p.wiring()
 	if err == nil && c.host != nil {
 		cfg.Network, err = c.host.connect(p)

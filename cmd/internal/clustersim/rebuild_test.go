@@ -1,0 +1,107 @@
+package clustersim
+
+import (
+	"bytes"
+	"flag"
+	"fmt"
+	"log/slog"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"catena/chain"
+	"catena/s3api/objects"
+)
+
+var everyRebuildStep = flag.Bool("every-rebuild-step", false, "cut the power before each write of a rebuild, not only before a sample")
+
+// isRebuilt reports whether each group has had a rebuild, and is complete again. m may be nil.
+func isRebuilt(m *chain.Map) bool {
+	if m == nil {
+		return false
+	}
+	for id, c := range m.Chains {
+		if c.Kind == chain.KindCoded && (m.Pending[id] || c.Shard.Generation == 0) {
+			return false
+		}
+	}
+	return true
+}
+
+// cutRebuild replaces a disk, and cuts the power before the n-th write of the next process. It returns false if the rebuild needs
+// fewer writes. The writes of the start count too, because the masters already plan meanwhile.
+func (x *codedTest) cutRebuild(n int) (crashed bool) {
+	require.NoError(x, x.c.Stop())
+	require.NoError(x, x.replace(x.c.disks[5]))
+	require.NoError(x, x.c.BootWithPowerCut(n, []int{100, 0, 50}[n%3], seed(x.T)+uint64(n)))
+	for x.p().Alive() && !isRebuilt(x.p().Map()) {
+		require.NoError(x, x.ctx.Err())
+		time.Sleep(pace)
+	}
+	crashed = !x.p().Alive()
+	require.NoError(x, x.c.Kill())
+	return crashed
+}
+
+// Each step has a new cluster, so that the writes come in about the same order. Its writes are the masters' commands, the new epochs
+// of the siblings, the shards and clones, and the commands that end Pending.
+func TestARebuildSurvivesACrashAtEachStep(t *testing.T) {
+	stride, crashes := 131, 0
+	if *everyRebuildStep {
+		stride = 1
+	}
+	for n, crashed := stride, true; crashed && !t.Failed(); n += stride {
+		withSixDisks(t, func(x *codedTest) {
+			defer func() {
+				if x.Failed() {
+					x.Logf("the power was cut before write %d", n)
+				}
+			}()
+			_, err := x.p().Backend.Copy(x.ctx, objects.Copy{Bucket: codedBucket, Key: "copy", SourceBucket: codedBucket, SourceKey: "first0"})
+			require.NoError(x, err)
+			x.contents["copy"] = x.contents["first0"]
+			if crashed = x.cutRebuild(n); crashed {
+				crashes++
+			}
+			require.NoError(x, x.c.Start(x.ctx))
+			x.heal()
+			x.restart(x.c.PullOut, 3, 4) // every read now needs the new disk
+			x.verify()
+		})
+	}
+	t.Logf("%d crashes", crashes)
+	require.Greater(t, crashes, 2)
+}
+
+// restoreFailures is a log destination that counts the shards whose restore has failed.
+type restoreFailures struct{ atomic.Int64 }
+
+func (c *restoreFailures) Write(line []byte) (int, error) {
+	if bytes.Contains(line, []byte("shard restore failed")) {
+		c.Add(1)
+	}
+	return len(line), nil
+}
+
+// The third disk returns with the last shards of deleted objects. Their release rows still refer to them.
+func TestDeletedShardsAreNoFailuresOfARebuild(t *testing.T) {
+	var failures restoreFailures
+	withSixDisksAndLog(t, slog.New(slog.NewTextHandler(&failures, nil)), func(x *codedTest) {
+		x.restart(x.c.PullOut, 5)
+		time.Sleep(15 * time.Second) // the tablets get their members back
+		x.restart(x.replace, 3, 4)
+		time.Sleep(15 * time.Second)
+		require.Positive(x, failures.Load(), "objects need these shards")
+		for i := range len(x.contents) {
+			_, err := x.p().Backend.Delete(x.ctx, objects.Delete{Bucket: codedBucket, Key: fmt.Sprint("first", i)})
+			require.NoError(x, err)
+		}
+		time.Sleep(2 * releaseGrace)
+		failures.Store(0)
+		x.restart(x.c.PutBack, 5)
+		x.awaitGroups()
+		require.Zero(x, failures.Load())
+	})
+}
