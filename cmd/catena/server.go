@@ -147,6 +147,7 @@ func addParts(cfg serverConfig, reg *prometheus.Registry, ready func(context.Con
 	cfg.Metrics, cfg.SelfSigned = reg, &atomic.Pointer[tlsconf.Made]{}
 	cfg.LogQueue.register(reg)
 	raiseMaxProcs(cfg.Config.Roles)
+	raiseTimerSlack()
 	addMemoryLimit(cfg.Group, cfg.Config)
 	addFileWatch(cfg.Group, cfg.Log, reg)
 	var err error
