@@ -148,7 +148,7 @@ func (m *Map) IsLive(id StoreID) bool {
 	return slices.ContainsFunc(m.Stores, func(s Store) bool { return s.ID == id && s.State == StoreLive })
 }
 
-// IsAvailable reports whether a position is complete and on live stores. It has two members at the end of a move.
+// IsAvailable reports whether a position is complete and on live stores. A position has two members at the end of a move.
 func (m *Map) IsAvailable(position ChainID) bool {
 	c := m.Chains[position]
 	return !m.Pending[position] && m.IsLive(c.Head().Store) && m.IsLive(c.Tail().Store)

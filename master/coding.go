@@ -24,7 +24,7 @@ type CodingOrder struct {
 	ForBuckets bool `json:"for_buckets,omitempty"`
 	// AcceptCrowding allows a code that does not survive the loss of every host.
 	AcceptCrowding bool `json:"accept_crowding,omitempty"`
-	// AcceptWeaker allows a code with fewer parity shards than the cluster's to replace it.
+	// AcceptWeaker allows replacing the cluster's code with one that has fewer parity shards.
 	AcceptWeaker bool `json:"accept_weaker,omitempty"`
 	// DryRun only returns the change. It needs no confirmation.
 	DryRun bool `json:"dry_run,omitempty"`
@@ -82,7 +82,7 @@ func (s *Server) codingStatus(st *state.State) *CodingStatus {
 	}
 }
 
-// groupGauges is like a clusterGauge for each count of groups. All counts of a scrape come from one status.
+// groupGauges collects the gauges that count groups, under the same condition as a clusterGauge. A scrape computes the status only once.
 type groupGauges struct {
 	s                                  *Server
 	all, degraded, unreadable, crowded *prometheus.Desc

@@ -204,7 +204,8 @@ type auditPass struct {
 	// missing has the chunks that restore has yet to handle. restored and failed count the others.
 	missing          []data.Header
 	restored, failed int
-	// hasUnknown is set once a member or tablet has not answered for a chunk, or a missing shard may not be needed.
+	// hasUnknown is set once a member or tablet has not answered for a chunk, or once a shard is missing that
+	// no object is known to need.
 	hasUnknown bool
 }
 

@@ -22,7 +22,7 @@ const (
 	maxIdleChecks = 30
 )
 
-// CopyRate is how many bytes per second the joiners of a disk copy together. Decoded bytes count with their DecodeCost.
+// CopyRate is how many bytes per second the joiners of a disk copy together. Decoded bytes are weighted by DecodeCost.
 type CopyRate struct {
 	// Bytes is 0 if the disk has not copied for long enough under a similar load since the start.
 	Bytes int64

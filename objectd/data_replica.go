@@ -30,7 +30,7 @@ type dataReplica struct {
 	hasExtra, wasComplete atomic.Bool
 	// rebuilt is the shard that the audit is writing, or nil. Its frames are no client load.
 	rebuilt atomic.Pointer[chain.ChunkID]
-	// decoded is the number of bytes that the audit has decoded of its unfinished shard.
+	// decoded is the number of bytes of the current shard that the audit has decoded.
 	decoded atomic.Int64
 
 	// Only the actor's goroutine uses the fields below.

@@ -47,7 +47,7 @@ func (n *Node) siblingsInOrder(c *chain.Config) []chain.ChainID {
 	return slices.Concat(availableOf(m, ids), slices.DeleteFunc(ids, m.IsAvailable))
 }
 
-// availableOf returns those of some positions that are available.
+// availableOf returns the given positions that are available.
 func availableOf(m *chain.Map, positions []chain.ChainID) []chain.ChainID {
 	return slices.DeleteFunc(slices.Clone(positions), func(id chain.ChainID) bool { return !m.IsAvailable(id) })
 }

@@ -9,8 +9,8 @@ import (
 // and writes its bytes one after the other. With hard disks and a gigabit link, this rate takes about a twelfth of the time.
 const InitialPace = 4 << 20
 
-// DecodeCost returns the number of copied bytes that count as much as these decoded ones. A turn of a rebuild reads from K stores,
-// and shards are smaller than chunks, so they need more syncs. At the pace of copies, its turns would exceed maxShare.
+// DecodeCost converts a number of decoded bytes to the equivalent number of copied bytes. A turn of a rebuild reads from K stores,
+// and shards are smaller than chunks, so they need more syncs. At the pace of copies, a rebuild's turns would exceed maxShare.
 func DecodeCost(bytes int64) int64 { return bytes * 3 / 2 }
 
 // Turns should take a tenth of the time. Their duration varies by a factor of three within a minute, and a rate that followed it

@@ -28,7 +28,7 @@ type shardPass struct {
 	// shared maps content that several chunks share to a restored shard with that content.
 	shared map[string]chain.ChunkID
 	turns  rebuildTurns
-	// unrestored counts the restores that did not succeed. Unlike failed, it includes those that no object may need.
+	// unrestored counts the restores that did not succeed. Unlike failed, it includes shards that no object is known to need.
 	unrestored int
 }
 
@@ -131,7 +131,7 @@ func (s *shardPass) isRemovedFrom(positions []chain.ChainID, h data.Header) bool
 }
 
 // isGone reports whether so many complete siblings lack a chunk that its removal must have begun. Its release row still
-// refers to it until a store that was away has removed its shard too.
+// refers to it until a store that was absent has removed its shard too.
 func (s *shardPass) isGone(h data.Header) bool {
 	mayHave := func(id chain.ChainID) bool { return !s.hasState(id, h, wire.CopyAbsent) }
 	return coded.IsGone(s.config.Shard.Code, len(slices.DeleteFunc(availableOf(s.node.Map(), s.config.Siblings()), mayHave)))

@@ -6,15 +6,15 @@ import (
 	"catena/chain"
 )
 
-// Union merges one page each of several lists of chunks. The pages must be ordered, and begin after the same id. S identifies a list.
-// The zero value is empty.
+// Union merges one page from each of several lists of chunks. The pages must be ordered by id, and begin after the same id.
+// S identifies a list. The zero value is empty.
 type Union[S any] struct {
 	holders map[Header][]S
 	// end is the smallest last id of the pages that have a successor, or nil.
 	end *chain.ChunkID
 }
 
-// Held is a chunk with the lists that contain it, in the order of their pages.
+// Held is a chunk with the lists that contain it, in the order in which they were added.
 type Held[S any] struct {
 	Header  Header
 	Holders []S
@@ -33,7 +33,7 @@ func (u *Union[S]) Add(list S, page []Header, more bool) {
 	}
 }
 
-// Page returns the chunks, ordered by id. It ends where the shortest unfinished page does, so each chunk has all its holders.
+// Page returns the chunks, ordered by id. It stops at the smallest last id of any unfinished list, so each chunk has all its holders.
 // If more is set, the page is not empty, and the next pages begin after its last chunk.
 func (u *Union[S]) Page() (chunks []Held[S], more bool) {
 	for h, holders := range u.holders {

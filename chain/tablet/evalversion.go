@@ -201,8 +201,8 @@ func (x *eval) roleOf(key string, v version) Role {
 	return RoleLatestMarker
 }
 
-// versionToUpdate returns the version of the command's key with an id, or the current one if id is empty. If that is missing or
-// a delete marker, the answer for the command is not nil.
+// versionToUpdate returns the version of the command's key with an id, or the current one if id is empty. If the version is missing
+// or is a delete marker, it also returns the answer with which the command fails.
 func (x *eval) versionToUpdate(id string) (v version, _ *Answer) {
 	if id == "" {
 		v = version{x.current(x.c.Key), true}

@@ -151,7 +151,8 @@ const (
 	failoverRetryDelay = 2 * time.Second
 )
 
-// callThroughFailover is like call, for a step of long work that may be repeated. It clears p before it reports a retry.
+// callThroughFailover is like call, but retries while chains are unavailable, so request must be safe to repeat.
+// It clears p before it reports a retry.
 func (f *adminFlags) callThroughFailover(ctx context.Context, p *progress, request func(context.Context, admin.Client) error) error {
 	for try := 1; ; try++ {
 		err := f.call(ctx, request)

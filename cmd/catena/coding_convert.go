@@ -68,7 +68,7 @@ func markAll(ctx context.Context, flags *adminFlags, in admin.ConvertRequest) (s
 	}
 }
 
-// withContinuation adds the flags that repeat a failed request to its error, unless it was the first one.
+// withContinuation extends the error of a request with the flags that resume the work there. The first request needs none.
 func withContinuation(err error, in admin.ConvertRequest) error {
 	if in.After == "" {
 		return err

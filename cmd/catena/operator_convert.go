@@ -11,7 +11,7 @@ import (
 )
 
 // A request marks pages of convertPage versions until convertStep has passed. One page must fit into the time limit of a request,
-// even on slow disks. Shorter steps would exceed the number of changes that the API remembers against replays.
+// even on slow disks. Shorter steps would send more requests than the API's replay protection can remember.
 const (
 	convertPage = 256
 	convertStep = 2 * time.Second
@@ -26,7 +26,7 @@ func (o *operator) Convert(ctx context.Context, in admin.ConvertRequest) (admin.
 	return markVersions(ctx, srv.Backend, in, convertPage, convertStep)
 }
 
-// markVersions handles at least one page. After an error, the result counts the versions that are known to be marked.
+// markVersions marks pages until step has passed, and at least one. After an error, the result counts the versions that are known to be marked.
 func markVersions(ctx context.Context, b *cluster.Cluster, in admin.ConvertRequest, pageSize int, step time.Duration) (out admin.Conversion, err error) {
 	if out.OpposingRules, err = opposingRules(ctx, b, in); err != nil {
 		return out, bucketError(err)

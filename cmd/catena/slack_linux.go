@@ -7,10 +7,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// timerSlack is how long the kernel may delay the end of a thread's sleep. Go's timers are only exact to a millisecond anyway.
+// timerSlack is how long the kernel may delay the end of a thread's sleep. Go's timers are only accurate to a millisecond anyway.
 //
 // The slack is meant for the runtime's monitor thread. While a server uses its disks, that thread sleeps for only 20 µs at a time,
-// plus the default slack of 50 µs. Its wake-ups took up to a tenth of a cluster's CPU time. The price is that it takes longer
+// plus the default slack of 50 µs. Its wake-ups took up to a tenth of a cluster's CPU time. The price is that the thread takes longer
 // to notice a blocked system call, and to pass the caller's processor to another thread.
 const timerSlack = 400 * time.Microsecond
 

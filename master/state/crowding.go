@@ -9,8 +9,9 @@ import (
 
 // This file spreads the positions of a group over failure domains.
 //
-// Invariant: the planner takes no zone, rack or host above M positions of a group, at a level at which the stores that stay allow
-// that. Absent stores count too, so a position waits for a lost host. Only an operator's drain or removal lifts the limit.
+// Invariant: the planner never raises the number of a group's positions in a zone, rack or host above M. This limit applies at each
+// level at which the stores that stay can meet it. Absent stores count too, so a position waits for a lost host. Only an operator's
+// drain, removal or revert lifts the limit.
 
 // spreadLimit is the limit on the positions of a group in one failure domain. The zero value limits nothing.
 type spreadLimit struct {
@@ -23,7 +24,7 @@ type spreadLimit struct {
 // top returns the highest level with a limit. It is diskLevel if there is none.
 func (l spreadLimit) top() int { return diskLevel - l.levels }
 
-// spreadLimitOn returns the strictest limit that a group can meet on some stores.
+// spreadLimitOn returns the strictest limit that a group can meet on the given stores.
 func spreadLimitOn(stores []*Store, code chain.Code) spreadLimit {
 	for level := range diskLevel {
 		counts, places := map[[4]string]int{}, 0
@@ -77,7 +78,7 @@ func (p *planner) fitsGroup(c *Chain, s *Store) bool {
 	return !isCrowded && !p.st.hasSiblingOn(c, s.ID)
 }
 
-// whyCrowded describes what a position waits for if the limit keeps it from all of some stores. Otherwise it returns "".
+// whyCrowded describes what a position waits for if the limit rules out all the given stores. Otherwise it returns "".
 func (p *planner) whyCrowded(c *Chain, stores []*Store) string {
 	if len(stores) == 0 || slices.ContainsFunc(stores, func(s *Store) bool { return p.fitsGroup(c, s) }) {
 		return ""
@@ -88,7 +89,7 @@ func (p *planner) whyCrowded(c *Chain, stores []*Store) string {
 		domainLevels[level], p.st.Store(c.Config.Head().Store).Domain[level], c.Config.Shard.Code.M)
 }
 
-// CheckSpread refuses the commands of an unconfirmed proposal if they lift a limit. A preview only warns about that.
+// CheckSpread refuses the commands of a proposal if they lift a spread limit, unless AcceptCrowding is set. Preview only warns.
 func (p *Proposal) CheckSpread(st *State, cmds []Command) error {
 	after := st.Clone()
 	for _, cmd := range cmds {
@@ -117,7 +118,7 @@ func (st *State) whyLessSpread(after *State) string {
 const crowdingBase = chain.MaxDataShards + chain.MaxParityShards + 1
 
 // crowding measures how many of the others share a failure domain with a store: first the zone, then the rack, the host and
-// the disk. Unlike conflict, it distinguishes two positions on a host from three. A domain above the limit outweighs all that.
+// the disk. Unlike conflict, it distinguishes two positions on a host from three. Exceeding the limit costs more than all of these.
 func (l spreadLimit) crowding(s *Store, others []*Store) (cost int) {
 	var inside [4]int
 	for _, o := range others {

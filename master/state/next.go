@@ -87,7 +87,7 @@ type planner struct {
 	balanceWaitsFor *Chain
 	// spreadLimits caches the results of limitOf.
 	spreadLimits map[chain.Code]spreadLimit
-	// groupsWait is a code that gets no new groups because the usable stores cannot meet its limit, or zero.
+	// groupsWait is a code that gets no new groups because the usable stores cannot meet its spread limit. It is zero if there is none.
 	groupsWait chain.Code
 	cmds       []Command
 }

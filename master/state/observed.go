@@ -192,7 +192,7 @@ func (st *State) Unwritable(by Confirm, led bool, partitioned map[chain.ChainID]
 	return out
 }
 
-// IsUnwritable reports whether Unwritable returns a chain. A position counts only if its group cannot be read, because data
+// IsUnwritable reports whether a chain takes no writes. A position counts only if its group cannot be read, because data
 // chains take its writes.
 func (st *State) IsUnwritable(c *Chain, by Confirm, led, isPartitioned bool) bool {
 	return (!c.Writable(by, led) || isPartitioned) && !st.canDecode(c, by)

@@ -121,8 +121,8 @@ func (p *planner) whyRebuild(c *Chain) string {
 	return p.whyDown(r.Store)
 }
 
-// whyUnsound returns why an empty member should replace one that works, or "" if it should not. Siblings with damaged rows
-// may be unable to replace a damaged member.
+// whyUnsound returns why an empty member should replace one that works, or "" if it should not. A damaged member stays until
+// K siblings are intact, because damaged siblings may be unable to restore its shards.
 func (p *planner) whyUnsound(c *Chain, r chain.ReplicaID) string {
 	isUnfit := func(s *Chain) bool { return s.Pending || !p.hasIntact(s) }
 	switch {

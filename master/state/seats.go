@@ -38,7 +38,7 @@ func (st *State) canSpreadVoters() bool {
 // VotersForCoding returns the number of voters with which the masters survive as many lost stores as the strongest code.
 func (st *State) VotersForCoding() int { return VotersFor(st.Coding.Parity()) }
 
-// VotersFor returns the number of voters that keep a majority after some losses.
+// VotersFor returns the number of voters that is needed to keep a majority after the given number of losses.
 func VotersFor(losses uint8) int { return 2*int(losses) + 1 }
 
 // Seats returns the number of directories that stay and can hold a voter.

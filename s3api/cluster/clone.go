@@ -157,8 +157,8 @@ func (r *request) mayClone(frags []fragment, size int64, parts []tablet.PartSize
 	return tablet.Conforms(r.code, extents, parts) || !r.c.cfg.Coder.CanCode(r.code)
 }
 
-// mayBeConverted reports whether a cloned blob waits for conversion, or whether a client can cause one with a lifecycle rule.
-// The bucket's present rules do not matter, because the client can add one after the copy.
+// mayBeConverted reports whether a cloned blob waits for conversion, or whether a lifecycle rule could convert it.
+// The bucket's current rules do not matter, because the client can add one after the copy.
 func (r *request) mayBeConverted(b *blob, parts []tablet.PartSize) bool {
 	mayTransition := r.code.IsZero() && b.size >= chain.MinCoded && !r.c.cfg.Coding().IsZero()
 	return mayTransition || !tablet.Conforms(r.code, b.extents, parts)

@@ -35,15 +35,16 @@ func (c *Cluster) SetStorageClass(ctx context.Context, bucket, key, version, cla
 	}
 }
 
-// ClassPage is the result of SetStorageClasses. It counts no delete markers, and no versions that were deleted meanwhile.
+// ClassPage is the result of SetStorageClasses. It does not count delete markers, or versions that were deleted meanwhile.
 type ClassPage struct {
-	// Marked now wait for conversion. Unchanged had the code already, or were waiting for it. Small are below chain.MinCoded.
+	// Marked counts the versions that now wait for conversion. Unchanged counts those that already had the code, or were
+	// waiting for it. Small counts those below chain.MinCoded.
 	Marked, Unchanged, Small tablet.Tally
 	// NextKey and NextVersion are as in objects.VersionPage.
 	NextKey, NextVersion string
 }
 
-// parallelSetCodes limits the commands of a page that are in progress. They share syncs, but also delay the writes of clients.
+// parallelSetCodes limits the number of concurrent commands for one page. They share syncs, but also delay the writes of clients.
 const parallelSetCodes = 16
 
 // SetStorageClasses calls SetStorageClass for a page of versions. It skips small ones, which are replicated in any class.

@@ -18,7 +18,7 @@ type Worker struct {
 	cfg Config
 	// cursors has the position of each unfinished scan.
 	cursors map[scanID][]byte
-	// queues has the versions that scans have found in each bucket, and that are not converted yet. No queue is empty.
+	// queues maps each bucket to the unconverted versions that its scans have found. No queue is empty.
 	queues map[string][]tablet.NamedVersion
 	// backoffs has the versions whose last conversion failed.
 	backoffs map[versionID]backoff
@@ -43,7 +43,7 @@ type backoff struct {
 }
 
 const (
-	// turnTime is how long the worker converts for one bucket before it serves the others. It finishes the blob that it has begun.
+	// turnTime is how long the worker spends on one bucket before it serves the others. It finishes the blob that it has begun.
 	turnTime = 10 * time.Second
 	// restFactor is how much longer the worker rests than it has scanned. A busy tablet answers slowly, so the worker then yields more.
 	restFactor = 10
@@ -119,8 +119,8 @@ func scansOf(t *chain.Tablet, buckets map[string]chain.BucketID) (scans []scanID
 	return scans
 }
 
-// scanTablet queues the next page of each scan of a tablet. cursors and queues are those of the previous round. A bucket that has
-// versions left keeps both instead, which limits its queue to one page for each tablet.
+// scanTablet queues the next page of each scan of a tablet. cursors and queues are those of the previous round. A bucket that still
+// has queued versions is not scanned, and keeps its queue and cursor. So a queue holds at most one page for each tablet.
 func (w *Worker) scanTablet(ctx context.Context, scans []scanID, cursors map[scanID][]byte, queues map[string][]tablet.NamedVersion) {
 	for _, s := range scans {
 		page := tablet.UnconvertedResult{Next: cursors[s]}

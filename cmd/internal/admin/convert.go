@@ -39,7 +39,8 @@ func (r ConvertRequest) Validate() error {
 
 // Conversion is the response to a ConvertRequest. It counts only the versions that this request has visited.
 type Conversion struct {
-	// Marked now wait for conversion. Unchanged had the code already, or were waiting for it. Small are replicated in any class.
+	// Marked counts the versions that now wait for conversion. Unchanged counts those that already had the code, or were
+	// waiting for it. Small counts those below 1 MiB, which are replicated in any class.
 	Marked    Tally `json:"marked"`
 	Unchanged Tally `json:"unchanged"`
 	Small     Tally `json:"small"`

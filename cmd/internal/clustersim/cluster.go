@@ -181,12 +181,12 @@ func (c *Cluster) Start(ctx context.Context) error {
 // Boot is like Start, but does not wait.
 func (c *Cluster) Boot() error { return c.boot(func(*Process) {}) }
 
-// BootWithPowerCut is like Boot followed by PowerCutAfter, but it also counts the calls during the start.
+// BootWithPowerCut is like Boot followed by PowerCutAfter, but it also counts the calls that the process makes while it starts.
 func (c *Cluster) BootWithPowerCut(n, percent int, seed uint64) error {
 	return c.boot(func(p *Process) { c.scheduleCut(p, n, percent, seed) })
 }
 
-// boot starts a process. It calls prepare before that uses a disk.
+// boot starts a process. It calls prepare before the process uses a disk.
 func (c *Cluster) boot(prepare func(*Process)) (err error) {
 	if c.proc != nil {
 		return errRuns

@@ -107,7 +107,7 @@ func (r *Record) moveVoters(usable []chain.StoreID) {
 }
 
 // MarkParity adds voters to a shared node, so that it starts after the loss of as many disks as the code survives. It removes
-// none, and needs a majority of the previous ones, so no start can miss the change.
+// no voter, and needs a majority of the previous voters, so no start can miss the change.
 func (s *Set) MarkParity(parity uint8) error {
 	if r := s.Record(); !r.Shared || parity <= r.Parity {
 		return nil

@@ -76,7 +76,7 @@ func (c *Cluster) concurrent(moves []state.Move) (e Estimate) {
 	if len(moves) == 0 {
 		return e
 	}
-	// left and total count decoded bytes with their cost, as the rates do.
+	// left and total weight decoded bytes by objectd.DecodeCost, as the rates do.
 	left, waits, total := map[chain.StoreID]int64{}, map[chain.StoreID]int64{}, int64(0)
 	for _, m := range moves {
 		bytes := c.bytesLeft(m)

@@ -95,7 +95,7 @@ func (l *shardLoss) perform(ctx context.Context) error {
 	if l.args, l.beginsAlone = nil, l.hosts == 1; l.beginsAlone {
 		l.args = []string{"--coded", shardCode.String()}
 	}
-	if len(l.lost) == 0 { // it judges estimates, and none can foresee that the users' shards are removed before their turn
+	if len(l.lost) == 0 { // this scenario judges estimates, which cannot foresee that shards are removed before they are rebuilt
 		l.args = append(l.args, "--release-grace", "1h")
 	}
 	return l.withCluster(ctx, hosts(l.hosts, testbed.Server, shardCode.Width()/l.hosts), func() error {
