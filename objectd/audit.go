@@ -193,7 +193,7 @@ func (a *auditor) audit(c *chain.Config) (decoded int, complete bool) {
 	copied := p.restored
 	listed = p.checkShards() == nil && listed
 	p.log()
-	return p.restored - copied, listed && p.failed == 0 && !p.hasUnknown
+	return p.restored - copied, listed && p.failed == 0 && !p.isInconclusive
 }
 
 // auditPass is the state of one audit.
@@ -204,9 +204,9 @@ type auditPass struct {
 	// missing has the chunks that restore has yet to handle. restored and failed count the others.
 	missing          []data.Header
 	restored, failed int
-	// hasUnknown is set once a member or tablet has not answered for a chunk, or once a shard is missing that
+	// isInconclusive is set once a member or tablet has not answered for a chunk, or once a shard is missing that
 	// no object is known to need.
-	hasUnknown bool
+	isInconclusive bool
 }
 
 // checkReplicas checks the chunks of the chain's members and former members, page by page.
@@ -217,6 +217,9 @@ func (p *auditPass) checkReplicas() error {
 		var union data.Union[chain.ReplicaID]
 		for _, r := range replicas {
 			page, more, err := p.node.listChunksOf(p.chain, r, after, auditPage)
+			if chain.IsRefusal(err, chain.RefusedFailed) && isFormer(r) && p.config.Kind == chain.KindCoded {
+				continue // damaged rows may have caused the rebuild, and the siblings list all that it needs
+			}
 			if err != nil { // also if a former member was removed meanwhile; the next attempt leaves it out
 				return err
 			}
@@ -274,7 +277,7 @@ func (a *auditor) listQuarantine(d *disk, after *store.QuarantinedChunk, max int
 // needs it. At worst, it becomes an orphan.
 func (p *auditPass) check(h data.Header, memberHasIt bool) {
 	need := p.survey.lookUp(p.chain, h)
-	p.hasUnknown = p.hasUnknown || need == needUnknown
+	p.isInconclusive = p.isInconclusive || need == needUnknown
 	if need != needRestore && (need != needUnknown || !memberHasIt) {
 		return
 	}

@@ -109,7 +109,7 @@ func (s *shardPass) recordUnrestored(h data.Header, err error) {
 	s.unrestored++
 	s.member.disk.suspects.addChunk(s.chain, data.Chunk{Header: h})
 	if referenced, _ := s.survey.isReferenced(h); !referenced || s.isGone(h) {
-		s.hasUnknown = true // an upload may still commit its row; otherwise the removal ends the wait
+		s.isInconclusive = true // an upload may still commit its row; otherwise the removal ends the wait
 		return
 	}
 	if s.failed++; s.failed <= maxLogged {
@@ -133,8 +133,13 @@ func (s *shardPass) isRemovedFrom(positions []chain.ChainID, h data.Header) bool
 // isGone reports whether so many complete siblings lack a chunk that its removal must have begun. Its release row still
 // refers to it until a store that was absent has removed its shard too.
 func (s *shardPass) isGone(h data.Header) bool {
-	mayHave := func(id chain.ChainID) bool { return !s.hasState(id, h, wire.CopyAbsent) }
-	return coded.IsGone(s.config.Shard.Code, len(slices.DeleteFunc(availableOf(s.node.Map(), s.config.Siblings()), mayHave)))
+	lacking := 0
+	for _, id := range availableOf(s.node.Map(), s.config.Siblings()) {
+		if s.hasState(id, h, wire.CopyAbsent) {
+			lacking++
+		}
+	}
+	return coded.IsGone(s.config.Shard.Code, lacking)
 }
 
 func (s *shardPass) hasState(position chain.ChainID, h data.Header, want wire.CopyState) bool {

@@ -1,12 +1,15 @@
 package clustersim
 
 import (
+	"encoding/binary"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2"
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
@@ -319,5 +322,37 @@ func TestShardsAreCheckedAndRepairedAcrossHosts(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		require.Empty(f.t, runFsck(f.t, p).Findings)
 		require.NoError(f.t, p.Same(ctx, "ledger"))
+	})
+}
+
+// garbleRow makes the row of a shard undecodable. objectd/store/rowformat.go describes the key. A start would replay the row or fail the store,
+// so garbleRow has to reach the database of a running store, which no API exposes.
+func garbleRow(n *objectd.Node, position *chain.Config, id chain.ChunkID) error {
+	key := binary.BigEndian.AppendUint64([]byte{2}, uint64(position.Chain))
+	key = append(binary.BigEndian.AppendUint64(key, position.Head().Incarnation), 2)
+	key = binary.BigEndian.AppendUint32(append(key, id.Blob[:]...), id.Ordinal)
+	field := reflect.ValueOf(n).Elem().FieldByName("diskSet").Addr()
+	disks := reflect.NewAt(field.Type().Elem(), field.UnsafePointer()).MethodByName("Load").Call(nil)[0].Elem()
+	v := disks.MapIndex(reflect.ValueOf(position.Head().Store))
+	for _, name := range []string{"st", "rows", "DB"} {
+		v = v.Elem().FieldByName(name)
+	}
+	return (*pebble.DB)(v.UnsafePointer()).Set(key, []byte{1, 1, 0xff}, pebble.NoSync)
+}
+
+// Regression: the old member could not list its shards, so the comparison of the new one never ended.
+func TestAPositionWithADamagedRowIsRebuilt(t *testing.T) {
+	withSixDisks(t, func(x *codedTest) {
+		at, err := x.p().Backend.Locate(x.ctx, codedBucket, "first0", "", 0, 100)
+		require.NoError(x, err)
+		e := at.Places[0].Extent
+		old := x.p().Map().Chains[e.Chain]
+		require.NoError(x, garbleRow(x.p().Node, &old, e.Chunk))
+		x.verify()
+		time.Sleep(30 * time.Second)
+		m := x.p().Map()
+		require.Greater(x, m.Chains[e.Chain].Shard.Generation, old.Shard.Generation)
+		require.False(x, m.Pending[e.Chain])
+		x.verify()
 	})
 }
