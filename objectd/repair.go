@@ -5,6 +5,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/data"
+	"catena/chain/transport"
 	"catena/objectd/store"
 )
 
@@ -72,8 +73,19 @@ func (n *Node) readCopy(on chain.ChainID, c data.Chunk, p []byte, off uint32) bo
 
 // readCopyOn is readCopy for one disk.
 func (n *Node) readCopyOn(d *disk, on chain.ChainID, c data.Chunk, p []byte, off uint32) bool {
-	b := make([]byte, len(p)) // a read that is left behind still writes to it
-	return n.tryOn(d, func() bool { return d.st.ReadCopy(on, c, b, off) == nil }) && copy(p, b) == len(p)
+	var b []byte // a read that is left behind still writes to it
+	ok := n.tryOn(d, func() bool {
+		if _, found := d.st.FindChunk(on, c.Header.ID); !found {
+			return false
+		}
+		b = transport.GetBuffer(len(p))
+		return d.st.ReadCopy(on, c, b, off) == nil
+	})
+	if ok {
+		copy(p, b)
+		transport.PutBuffer(b)
+	}
+	return ok
 }
 
 // tryOn runs a read of another disk. It returns false if the disk fails meanwhile, because a read from a disk
