@@ -187,7 +187,7 @@ func (p *planner) addGroups() {
 			continue
 		}
 		if spreadLimitOn(usable, code) != p.limitOf(code) {
-			p.groupsWait = code
+			p.blockedCode = code
 			continue
 		}
 		for i := range lacking {

@@ -17,8 +17,8 @@ import (
 type spreadLimit struct {
 	// levels is the number of levels with a limit: 1 for hosts, 2 for racks too, and 3 for zones too.
 	levels int
-	// most is the M of the code.
-	most int
+	// maxPositions is the M of the code.
+	maxPositions int
 }
 
 // top returns the highest level with a limit. It is diskLevel if there is none.
@@ -34,7 +34,7 @@ func spreadLimitOn(stores []*Store, code chain.Code) spreadLimit {
 			places += oneIf(counts[d] <= int(code.M))
 		}
 		if places >= code.Width() {
-			return spreadLimit{levels: diskLevel - level, most: int(code.M)}
+			return spreadLimit{levels: diskLevel - level, maxPositions: int(code.M)}
 		}
 	}
 	return spreadLimit{}
@@ -65,7 +65,7 @@ func (p *planner) crowdedLevel(c *Chain, s *Store) (level int, isCrowded bool) {
 		for _, o := range p.st.Siblings(c) {
 			siblings += oneIf(slices.ContainsFunc(o.Config.Serving, isInside) || slices.ContainsFunc(o.Config.Syncing, isInside))
 		}
-		if siblings >= limit.most && !slices.ContainsFunc(c.Config.Serving, isInside) {
+		if siblings >= limit.maxPositions && !slices.ContainsFunc(c.Config.Serving, isInside) {
 			return level, true
 		}
 	}
@@ -97,14 +97,14 @@ func (p *Proposal) CheckSpread(st *State, cmds []Command) error {
 			return nil // the log refuses it, with a better reason
 		}
 	}
-	if why := st.whyLessSpread(after); why != "" && !p.AcceptCrowding {
+	if why := st.whyLimitLifted(after); why != "" && !p.AcceptCrowding {
 		return &RefusedError{Reason: why + "; first add stores elsewhere, or confirm with --accept-host-risk"}
 	}
 	return nil
 }
 
-// whyLessSpread describes the limit that a change lifts. It returns "" if there is none.
-func (st *State) whyLessSpread(after *State) string {
+// whyLimitLifted describes the limit that a change lifts. It returns "" if there is none.
+func (st *State) whyLimitLifted(after *State) string {
 	for _, code := range st.Coding.Codes {
 		if old := spreadLimitOn(st.stayingStores(), code); spreadLimitOn(after.stayingStores(), code).levels < old.levels {
 			return fmt.Sprintf("with the remaining stores, one %[1]s would hold more than %[2]d positions of each group of %[3]s, "+
@@ -128,7 +128,7 @@ func (l spreadLimit) crowding(s *Store, others []*Store) (cost int) {
 		}
 	}
 	for _, n := range inside[l.top():diskLevel] {
-		cost += oneIf(n >= l.most) * crowdingBase * crowdingBase * crowdingBase * crowdingBase
+		cost += oneIf(n >= l.maxPositions) * crowdingBase * crowdingBase * crowdingBase * crowdingBase
 	}
 	return cost
 }

@@ -99,3 +99,16 @@ func TestAFailingDiskIsNotDrainedIfThatLiftsTheLimit(t *testing.T) {
 		require.Len(t, DrainFailing(s.st, s.observed(nil)), drains, "store %d", store)
 	}
 }
+
+// Regression: a sibling moved to the new disk, and the limit kept the lost position from the store that it had left.
+func TestAMoveLeavesTheOnlyTargetToARebuild(t *testing.T) {
+	s := withGroups(t, chain.DefaultCode, 3, 2, 1)
+	s.addDisk("h2")
+	s.set(6, Health{})
+	s.planAll()
+	s.settleDown()
+	for _, g := range s.st.Groups(chain.DefaultCode) {
+		_, isWritable := s.st.Map().Positions(g.Config.Chain)
+		require.True(t, isWritable, "group %d", g.Config.Chain)
+	}
+}

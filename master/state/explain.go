@@ -42,7 +42,7 @@ func Explain(st *State, obs Observed) Explanation {
 		out.Notes = append(out.Notes, fmt.Sprintf("no replicas move for balance or placement while chain %d is down, "+
 			"because the old files of its stores may be put back; repairs and drains continue", c.Config.Chain))
 	}
-	if code := p.groupsWait; !code.IsZero() {
+	if code := p.blockedCode; !code.IsZero() {
 		out.Notes = append(out.Notes, fmt.Sprintf("no groups of %s are added while stores are absent or full, because one %s would hold more than %d positions of each",
 			code, domainLevels[p.limitOf(code).top()], code.M))
 	}

@@ -31,7 +31,7 @@ func isSafeDrain(st *State, obs Observed, drain *SetIntent) bool {
 	if r.st.execute(Command{Intent: drain}) != nil || losesSpread(st.seatDomains(isUsable, hasMasterRole), r.st.seatDomains(isUsable, hasMasterRole), voterSpread) {
 		return false
 	}
-	if st.whyLessSpread(r.st) != "" {
+	if st.whyLimitLifted(r.st) != "" {
 		return false
 	}
 	r.run()

@@ -87,9 +87,9 @@ type planner struct {
 	balanceWaitsFor *Chain
 	// spreadLimits caches the results of limitOf.
 	spreadLimits map[chain.Code]spreadLimit
-	// groupsWait is a code that gets no new groups because the usable stores cannot meet its spread limit. It is zero if there is none.
-	groupsWait chain.Code
-	cmds       []Command
+	// blockedCode is a code that gets no new groups because the usable stores cannot meet its spread limit. It is zero if there is none.
+	blockedCode chain.Code
+	cmds        []Command
 }
 
 func newPlanner(st *State, obs Observed) *planner {

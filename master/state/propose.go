@@ -160,7 +160,7 @@ func Preview(st *State, obs Observed, p Proposal) (Forecast, error) {
 		obs.Stores[ProposedID(i)] = Health{Alive: true, Incarnation: 1, Free: s.Capacity}
 	}
 	f := Predict(st, obs)
-	if why := before.whyLessSpread(st); why != "" {
+	if why := before.whyLimitLifted(st); why != "" {
 		f.Notes = append(f.Notes, why+"; the change needs --accept-host-risk")
 	}
 	return f, nil

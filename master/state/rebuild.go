@@ -152,39 +152,50 @@ func (p *planner) completeSiblings(c *Chain) (n int) {
 
 // rebuildTarget returns the store for the empty member of a position, or nil if none can take it.
 func (p *planner) rebuildTarget(c *Chain) *Store {
-	cands := slices.DeleteFunc(p.freeStores(c), func(s *Store) bool { return !p.fitsGroup(c, s) })
+	cands := slices.DeleteFunc(p.rebuildCandidates(c), func(s *Store) bool { return !p.fitsGroup(c, s) })
 	return p.choose(c, cands, p.st.siblingStores(c))
 }
 
-// freeStores returns the stores that could take the empty member of a position, regardless of their failure domains.
-func (p *planner) freeStores(c *Chain) []*Store {
-	return slices.DeleteFunc(slices.Clone(p.st.Stores), func(s *Store) bool {
-		return !p.obs.canJoin(p.st, s.ID) || p.failing[s.ID] || p.st.hasSiblingOn(c, s.ID) || !p.room.mayHold(&p.obs, c, s)
+// rebuildCandidates returns the stores that could take the empty member of a position, regardless of their failure domains.
+func (p *planner) rebuildCandidates(c *Chain) []*Store {
+	return slices.DeleteFunc(slices.Clone(p.st.Stores), func(s *Store) bool { return !p.isRebuildCandidate(c, s) })
+}
+
+func (p *planner) isRebuildCandidate(c *Chain, s *Store) bool {
+	return p.obs.canJoin(p.st, s.ID) && !p.failing[s.ID] && !p.st.hasSiblingOn(c, s.ID) && p.room.mayHold(&p.obs, c, s)
+}
+
+// isKeptForSibling reports whether a sibling without a working member could be rebuilt on a store. A move must not take that
+// store, because the limit on failure domains may allow no other.
+func (p *planner) isKeptForSibling(c *Chain, s *Store) bool {
+	return slices.ContainsFunc(p.st.Siblings(c), func(o *Chain) bool {
+		return !p.hasWorkingMember(o) && p.isRebuildCandidate(o, s) && p.fitsGroup(o, s)
 	})
 }
 
 // waitReasonCoded describes what a position is waiting for. It is empty if the reasons for other chains apply.
 func (p *planner) waitReasonCoded(c *Chain) string {
-	r, code := c.Config.Head(), c.Config.Shard.Code
-	const lacking = "only %d other positions of its group are complete, and %d are needed to read its objects. Bring back a lost store"
-	switch complete := p.completeSiblings(c); {
-	case !c.isCoded():
+	if !c.isCoded() {
 		return ""
-	case p.hasWorkingMember(c) && !c.IsRebuilding() && p.whyUnsound(c, r) == "":
+	}
+	r, k := c.Config.Head(), int(c.Config.Shard.Code.K)
+	works, unsound, complete := p.hasWorkingMember(c), p.whyUnsound(c, r), p.completeSiblings(c)
+	switch {
+	case works && !c.IsRebuilding() && unsound == "":
 		if p.obs.LackChunks[c.Config.Chain] && len(c.Config.Syncing) == 0 {
 			return "it is comparing its shards with the other positions, and decodes any that it lacks"
 		}
 		return ""
-	case complete < int(code.K) && p.hasWorkingMember(c) && !c.IsRebuilding():
-		return fmt.Sprintf("its store has had an I/O error, but serves; it is rebuilt once %d other positions of its group are complete", code.K)
-	case complete < int(code.K):
-		return fmt.Sprintf(lacking, complete, code.K)
-	case p.hasWorkingMember(c) && p.whyUnsound(c, r) != "" && p.rebuildTarget(c) == nil:
-		return p.whyUnsound(c, r) + "; " + cmp.Or(p.whyCrowded(c, p.freeStores(c)), "no other store can take its shards: make room, or add a store")
-	case p.hasWorkingMember(c) && c.IsRebuilding():
-		return fmt.Sprintf("%s is decoding its shards from the other positions; it cannot finish while a damaged object lacks too many", r)
+	case complete < k && works && !c.IsRebuilding():
+		return fmt.Sprintf("its store has had an I/O error, but serves; it is rebuilt once %d other positions of its group are complete", k)
+	case complete < k:
+		return fmt.Sprintf("only %d other positions of its group are complete, and %d are needed to read its objects. Bring back a lost store", complete, k)
+	case works && unsound != "" && p.rebuildTarget(c) == nil:
+		return unsound + "; " + cmp.Or(p.whyCrowded(c, p.rebuildCandidates(c)), "no other store can take its shards: make room, or add a store")
+	case works && c.IsRebuilding():
+		return fmt.Sprintf("%s is decoding its shards from the other positions", r)
 	case p.rebuildTarget(c) == nil:
-		return cmp.Or(p.whyCrowded(c, p.freeStores(c)),
+		return cmp.Or(p.whyCrowded(c, p.rebuildCandidates(c)),
 			"its shards need a store with room and without another position of its group: bring back or replace the lost store, or add one")
 	}
 	return fmt.Sprintf("its store is absent without an I/O error; after %d s its shards are decoded elsewhere", p.obs.Limits.ReplaceAfter/chain.Second)

@@ -352,3 +352,21 @@ func TestRestoredMastersDoNotCompleteARebuild(t *testing.T) {
 		})
 	}
 }
+
+// Regression: the space that the lost member had reserved counted against its successor.
+func TestALostRebuildStartsAgainOnItsStore(t *testing.T) {
+	s := withGroups(t, chain.DefaultCode, 6)
+	s.sizes = map[chain.ChainID]int64{}
+	for _, c := range s.st.chainsWhere((*Chain).isCoded) {
+		s.sizes[c.Config.Chain] = 100 * gib
+	}
+	id := sid(s.storeOf(0))
+	s.rebuildInPlace(0)
+	cfg := s.positions()[0].Config
+	s.sizes[cfg.Chain] = 0
+	obs := s.observed([]chain.Report{{Kind: chain.ReportDiverged, Chain: cfg.Chain, Epoch: cfg.Epoch, From: cfg.Head(), Replica: cfg.Head()}})
+	health := obs.Stores[id]
+	health.Free = 200 * gib
+	obs.Stores[id] = health
+	require.NotNil(t, newPlanner(s.st, obs).rebuildTarget(s.positions()[0]))
+}

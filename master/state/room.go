@@ -37,8 +37,8 @@ func newRoom(chains []*Chain, obs *Observed) room {
 		for _, m := range c.Config.Syncing {
 			r.joining[m.Store] += obs.Estimates[c.Config.Chain]
 		}
-		if id := c.Config.Chain; c.IsRebuilding() {
-			r.decoding[c.Config.Head().Store] += max(0, obs.Estimates[id]-obs.Sizes[id])
+		if c.IsRebuilding() {
+			r.decoding[c.Config.Head().Store] += leftToDecode(obs, c)
 		}
 		if from := c.Leaver.Store; !from.IsZero() {
 			r.leaving[from] += obs.Estimates[c.Config.Chain]
@@ -48,6 +48,10 @@ func newRoom(chains []*Chain, obs *Observed) room {
 		}
 	}
 	return r
+}
+
+func leftToDecode(obs *Observed, c *Chain) int64 {
+	return max(0, obs.Estimates[c.Config.Chain]-obs.Sizes[c.Config.Chain])
 }
 
 // minSpare is some segments of the log and of chunks, which stores take as a whole.
@@ -86,6 +90,9 @@ func (r *room) mayHold(obs *Observed, c *Chain, s *Store) bool {
 	}
 	if f, was := c.former(s.ID); was && f.Void && slices.Contains(c.Unfilled, f.Replica) {
 		left = r.leftIfShared(s.ID)
+	}
+	if c.IsRebuilding() && c.HasMember(s.ID) { // the new member takes over the reservation of the old one
+		left += leftToDecode(obs, c)
 	}
 	unknown := h.Free == 0 && !h.Full
 	return unknown || left-obs.Estimates[c.Config.Chain] > keep
