@@ -133,16 +133,6 @@ func (c *course) estimateErrors() (errs []float64, missing int) {
 // rebuild's speed to that of a plain copy.
 const maxSlowdown, maxEstimateError, minRebuildRatio = 2, 0.2, 0.5
 
-// judge records a missed goal, and returns the verdict as a word.
-func (c *change) judge(goal string, met bool) string {
-	if met {
-		return "met"
-	}
-	missed, _ := c.figures[missedGoals].([]string)
-	c.figures[missedGoals] = append(missed, goal)
-	return "MISSED"
-}
-
 // report prints and records the figures of a change under load.
 func (c *change) report(course course, before time.Duration, u *users) {
 	seconds := func(until time.Time) float64 { return until.Sub(c.began).Round(100 * time.Millisecond).Seconds() }
@@ -154,7 +144,7 @@ func (c *change) report(course course, before time.Duration, u *users) {
 	c.logf("%s (%s): fully redundant after %.1f s, ended after %.1f s; %d statuses checked, %d of them for missing chunks; %s",
 		c.name, c.victim.Name, seconds(course.redundant), seconds(course.ended), c.statuses, c.counted, text)
 	c.logf("  p99 %s before, %s during: %.2f times; goal at most %d: %s",
-		before.Round(100*time.Microsecond), during.Round(100*time.Microsecond), slowdown, maxSlowdown, c.judge("p99", slowdown <= maxSlowdown))
+		before.Round(100*time.Microsecond), during.Round(100*time.Microsecond), slowdown, maxSlowdown, c.figures.judge("p99", slowdown <= maxSlowdown))
 	if !c.faulted.IsZero() {
 		whole := p99(u.between(c.faulted, course.ended))
 		c.figures["p99_with_failover_us"] = whole.Microseconds()
@@ -176,7 +166,7 @@ func (c *change) reportEstimates(course course) {
 	c.figures["estimates"], c.figures["estimates_missing"] = len(errs), missing
 	if len(errs) == 0 {
 		c.logf("  the change was too short to judge estimates: raise -data")
-		c.judge("estimate", !c.hadLoad)
+		c.figures.judge("estimate", !c.hadLoad)
 		return
 	}
 	median, worst := errs[len(errs)/2], errs[len(errs)-1]
@@ -184,5 +174,5 @@ func (c *change) reportEstimates(course course) {
 	within, _ := slices.BinarySearch(errs, maxEstimateError)
 	c.figures["estimates_within_goal"] = within
 	c.logf("  error of %d estimates: median %.0f %%, worst %.0f %%; %d statuses had none; %d are within %.0f %%; goal for the worst: %s",
-		len(errs), 100*median, 100*worst, missing, within, 100*maxEstimateError, c.judge("estimate", worst <= maxEstimateError))
+		len(errs), 100*median, 100*worst, missing, within, 100*maxEstimateError, c.figures.judge("estimate", worst <= maxEstimateError))
 }

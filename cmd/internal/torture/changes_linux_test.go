@@ -42,7 +42,7 @@ func TestAMissedGoalFailsTheRunButDoesNotEndIt(t *testing.T) {
 	tr := newTrial(Config{Scenarios: []string{"a", "b"}})
 	res, err := tr.runScenarios(t.Context(), 2, tr.Scenarios, func(name string) (figures, error) {
 		c := &change{figures: figures{}}
-		c.judge("p99", name == "b")
+		c.figures.judge("p99", name == "b")
 		return c.figures, nil
 	})
 	require.EqualError(t, err, "a: missed the goals [p99]")

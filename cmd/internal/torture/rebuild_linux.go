@@ -58,7 +58,7 @@ func (c *change) measureRebuild(ctx context.Context) error {
 	ratio := plain.Seconds() / took.Seconds()
 	c.figures["bytes"], c.figures["rebuild_ms"], c.figures["plain_copy_ms"] = bytes, took.Milliseconds(), plain.Milliseconds()
 	c.logf("%s (%s): %.0f MiB in %.1f s, %.0f MiB/s; a plain copy has %.0f MiB/s: %.2f times; goal at least %.1f: %s",
-		c.name, c.victim.Name, mib, took.Seconds(), mib/took.Seconds(), mib/plain.Seconds(), ratio, minRebuildRatio, c.judge("rebuild", ratio >= minRebuildRatio))
+		c.name, c.victim.Name, mib, took.Seconds(), mib/took.Seconds(), mib/plain.Seconds(), ratio, minRebuildRatio, c.figures.judge("rebuild", ratio >= minRebuildRatio))
 	c.reportEstimates(course)
 	return c.waitSpread(ctx)
 }

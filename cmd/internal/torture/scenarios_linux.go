@@ -42,6 +42,16 @@ func pendingScenarios(cfg Config, all []string) ([]string, error) {
 // missedGoals is the key in a scenario's figures for the names of the goals that it has missed.
 const missedGoals = "missed_goals"
 
+// judge records a missed goal, and returns the verdict as a word.
+func (f figures) judge(goal string, met bool) string {
+	if met {
+		return "met"
+	}
+	missed, _ := f[missedGoals].([]string)
+	f[missedGoals] = append(missed, goal)
+	return "MISSED"
+}
+
 // runScenarios runs the pending scenarios. Each is a round. A missed goal fails the run, but does not end it.
 func (t *trial) runScenarios(ctx context.Context, rounds int, all []string, run func(name string) (figures, error)) (Result, error) {
 	pending, err := pendingScenarios(t.Config, all)

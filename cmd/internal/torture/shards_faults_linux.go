@@ -20,7 +20,7 @@ import (
 
 // This file loses the disks of a coded cluster, replaces them, and interrupts the repair.
 
-// survive loses two disks under load, and replaces them. The users may see errors only while more are gone, or processes are killed.
+// survive loses two disks under load, and replaces them. The users may see errors only while more are gone, or a killed process is not ready.
 func (l *shardLoss) survive(ctx context.Context) error {
 	return l.underLoad(ctx, func(u *users) error {
 		testbed.Sleep(ctx, 2*restPeriod)
@@ -36,7 +36,14 @@ func (l *shardLoss) survive(ctx context.Context) error {
 				return err
 			}
 		}
-		return u.tolerate(ctx, func() error { return l.repairWithKills(ctx, replicated) })
+		if err := l.repairWithKills(ctx, replicated); err != nil {
+			return err
+		}
+		u.stop()
+		for _, o := range l.outages {
+			u.excuse(o.killed, o.ready)
+		}
+		return errors.Join(u.pauseAndVerify(ctx), u.failure())
 	})
 }
 
@@ -180,7 +187,7 @@ func restart(ctx context.Context, n *testbed.Node) error {
 
 // awaitOutage waits until the status shows that no group can be read, or that the masters have lost their quorum.
 func (l *shardLoss) awaitOutage(ctx context.Context, d hostDisk) error {
-	outage := shardTruth{append(slices.Clone(l.truth.gone), d.Store.String()), l.truth.missing + 1, l.truth.codedBytes}
+	truth := shardTruth{append(slices.Clone(l.truth.gone), d.Store.String()), l.truth.missing + 1, l.truth.codedBytes}
 	return l.cluster.Poll(ctx, "the status shows the outage", probePatience, func(ctx context.Context) error {
 		st, err := l.gateway.Admin().Status(ctx)
 		switch {
@@ -189,7 +196,7 @@ func (l *shardLoss) awaitOutage(ctx context.Context, d hostDisk) error {
 		case st.Coding == nil:
 			return errNoLeader
 		}
-		return outage.check(&st)
+		return truth.check(&st)
 	})
 }
 

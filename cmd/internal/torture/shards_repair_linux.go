@@ -85,11 +85,13 @@ func (l *shardLoss) restoredBytes(st *admin.Status) (n int64) {
 
 // killOne kills a random process, and starts it again.
 func (l *shardLoss) killOne(ctx context.Context) error {
-	n := l.cluster.Nodes[l.rng.IntN(len(l.cluster.Nodes))]
+	n, killed := l.cluster.Nodes[l.rng.IntN(len(l.cluster.Nodes))], time.Now()
 	if err := n.Kill(); err != nil {
 		return err
 	}
-	return restart(ctx, n)
+	err := restart(ctx, n)
+	l.outages = append(l.outages, outage{killed, time.Now()})
+	return err
 }
 
 func (l *shardLoss) reportKills(inRebuild, inConversion int, took time.Duration) error {
@@ -119,8 +121,9 @@ func (l *shardLoss) measureRepairs(ctx context.Context) error {
 		}
 		during := p99(u.between(r.began, r.ended))
 		l.figures["p99_before_us"], l.figures["p99_during_us"] = before.Microseconds(), during.Microseconds()
-		l.logf("  p99 %s before, %s during the repair: %.2f times",
-			before.Round(100*time.Microsecond), during.Round(100*time.Microsecond), float64(during)/float64(before))
+		slowdown := float64(during) / float64(before)
+		l.logf("  p99 %s before, %s during the repair: %.2f times; goal at most %d: %s",
+			before.Round(100*time.Microsecond), during.Round(100*time.Microsecond), slowdown, maxSlowdown, l.figures.judge("p99", slowdown <= maxSlowdown))
 		return nil
 	})
 }
@@ -135,10 +138,8 @@ func (l *shardLoss) measureIdleRepair(ctx context.Context) error {
 	}
 	ratio := float64(r.read) / float64(r.restored)
 	l.figures["read_per_restored"] = ratio
-	l.logf("  the process has read %.2f bytes for each that it has restored", ratio)
-	if ratio > float64(shardCode.K)*(1+maxExtraReads) {
-		l.figures[missedGoals] = []string{"reads"}
-	}
+	l.logf("  the process has read %.2f bytes for each that it has restored; goal %d: %s",
+		ratio, shardCode.K, l.figures.judge("reads", ratio <= float64(shardCode.K)*(1+maxExtraReads)))
 	return nil
 }
 
@@ -206,7 +207,8 @@ func (l *shardLoss) reportRepair(r *storeRepair, name string) {
 	}
 	median, worst := errs[len(errs)/2], errs[len(errs)-1]
 	f["estimate_error_median"], f["estimate_error_worst"], f["estimates_missing"] = median, worst, missing
-	l.logf("  error of %d estimates: median %.0f %%, worst %.0f %%; %d statuses had none", len(errs), 100*median, 100*worst, missing)
+	l.logf("  error of %d estimates: median %.0f %%, worst %.0f %%; %d statuses had none; goal for the worst: %s",
+		len(errs), 100*median, 100*worst, missing, l.figures.judge("estimate", worst <= maxEstimateError))
 	for _, e := range r.estimates {
 		l.cluster.Logf("estimate %s, real %s", e.left, r.ended.Sub(e.at).Round(100*time.Millisecond))
 	}

@@ -31,7 +31,7 @@ func (t *shardTruth) check(st *admin.Status) error {
 		case !s.Serves():
 		case slices.Contains(t.gone, s.ID):
 			return fmt.Errorf("%w: it shows the lost store %s as working", errStatus, s.ID)
-		case c.Degraded == 0 && s.Space != nil && s.Space.ChunkBytes < t.shardBytes():
+		case (c.Degraded == 0 || c.Margin >= int(shardCode.M)) && s.Space != nil && s.Space.ChunkBytes < t.shardBytes():
 			return fmt.Errorf("%w: it shows all groups as complete, but store %s has %d of %d bytes", errStatus, s.ID, s.Space.ChunkBytes, t.shardBytes())
 		}
 	}

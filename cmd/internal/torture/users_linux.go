@@ -81,16 +81,16 @@ func (u *users) tolerate(ctx context.Context, f func() error) error {
 		return err
 	}
 	u.stop()
-	u.excuse(began)
+	u.excuse(began, time.Now())
 	return u.pauseAndVerify(ctx)
 }
 
-// excuse forgets the errors of the operations that ended after a moment. Wrong responses still count.
-func (u *users) excuse(since time.Time) {
+// excuse forgets the errors of the finished operations that overlap a period. Wrong responses still count.
+func (u *users) excuse(from, to time.Time) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	for i, op := range u.ops {
-		if !op.Start.Add(op.Took).Before(since) && !errors.Is(op.Err, workload.ErrContradiction) {
+		if !op.Start.Add(op.Took).Before(from) && !op.Start.After(to) && !errors.Is(op.Err, workload.ErrContradiction) {
 			u.ops[i].Err = nil
 		}
 	}
