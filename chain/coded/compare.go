@@ -33,7 +33,7 @@ type Comparison struct {
 }
 
 // Chunk is a chunk with the siblings that have listed it, in order.
-type Chunk = data.Held[chain.ChainID]
+type Chunk = data.ListedChunk[chain.ChainID]
 
 // Compare begins a pass. It uses only siblings that are fenced, which accept no chunk of an earlier generation. A decodable chunk
 // is at K siblings, so the lists of any M complete ones include it. m must not contain configurations from refusals.

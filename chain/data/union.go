@@ -14,8 +14,8 @@ type Union[S any] struct {
 	end *chain.ChunkID
 }
 
-// Held is a chunk with the lists that contain it, in the order in which they were added.
-type Held[S any] struct {
+// ListedChunk is a chunk with the lists that contain it, in the order in which they were added.
+type ListedChunk[S any] struct {
 	Header  Header
 	Holders []S
 }
@@ -28,19 +28,22 @@ func (u *Union[S]) Add(list S, page []Header, more bool) {
 	for _, h := range page {
 		u.holders[h] = append(u.holders[h], list)
 	}
-	if last := len(page) - 1; more && last >= 0 && (u.end == nil || page[last].ID.Compare(*u.end) < 0) {
-		u.end = &page[last].ID
+	if !more || len(page) == 0 {
+		return
+	}
+	if last := page[len(page)-1].ID; u.end == nil || last.Compare(*u.end) < 0 {
+		u.end = &last
 	}
 }
 
 // Page returns the chunks, ordered by id. It stops at the smallest last id of any unfinished list, so each chunk has all its holders.
 // If more is set, the page is not empty, and the next pages begin after its last chunk.
-func (u *Union[S]) Page() (chunks []Held[S], more bool) {
+func (u *Union[S]) Page() (chunks []ListedChunk[S], more bool) {
 	for h, holders := range u.holders {
 		if u.end == nil || h.ID.Compare(*u.end) <= 0 {
-			chunks = append(chunks, Held[S]{h, holders})
+			chunks = append(chunks, ListedChunk[S]{h, holders})
 		}
 	}
-	slices.SortFunc(chunks, func(a, b Held[S]) int { return a.Header.ID.Compare(b.Header.ID) })
+	slices.SortFunc(chunks, func(a, b ListedChunk[S]) int { return a.Header.ID.Compare(b.Header.ID) })
 	return chunks, u.end != nil
 }

@@ -13,7 +13,7 @@ func codingConvertCommand(env environment) *cobra.Command {
 	c := &cobra.Command{
 		Use: "convert NAME --to STANDARD|STANDARD_IA", Short: "Convert the existing objects of a bucket to another storage class",
 		Long: "Mark all versions of at least 1 MiB for conversion, including noncurrent and locked ones. The stores then convert them in\n" +
-			"the background. They keep their ids, times and ETags. STANDARD_IA selects the bucket's present code.\n\n" +
+			"the background. Each version keeps its id, time and ETag. STANDARD_IA selects the bucket's current code.\n\n" +
 			"STANDARD takes more space: three copies are twice as large as the shards of 4+2. In both directions, the old chunks stay\n" +
 			"for the release grace. The command does not change the class of new objects; `catena coding bucket --default` does.\n\n" +
 			"If it is interrupted, run it again. It leaves alone the versions that it has marked." + adminHelp,

@@ -33,7 +33,7 @@ func markVersions(ctx context.Context, b *cluster.Cluster, in admin.ConvertReque
 	}
 	list := objects.ListVersions{Bucket: in.Bucket, Prefix: in.Prefix, AfterKey: in.After, AfterVersion: in.AfterVersion, Max: pageSize}
 	for began := time.Now(); ; list.AfterKey, list.AfterVersion = out.After, out.AfterVersion {
-		page, err := b.SetStorageClasses(ctx, list, in.To)
+		page, err := b.MarkVersions(ctx, list, in.To)
 		out.Marked.Add(admin.Tally(page.Marked))
 		out.Unchanged.Add(admin.Tally(page.Unchanged))
 		out.Small.Add(admin.Tally(page.Small))

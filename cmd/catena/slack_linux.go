@@ -11,7 +11,8 @@ import (
 //
 // The slack is meant for the runtime's monitor thread. While a server uses its disks, that thread sleeps for only 20 µs at a time,
 // plus the default slack of 50 µs. Its wake-ups took up to a tenth of a cluster's CPU time. The price is that the thread takes longer
-// to notice a blocked system call, and to pass the caller's processor to another thread.
+// to notice a blocked system call, and to pass the caller's processor to another thread. An idle thread also waits longer before it
+// steals a goroutine that a busy one has just woken.
 const timerSlack = 400 * time.Microsecond
 
 // defaultTimerSlack is the kernel's default. Any other value is the operator's choice, such as TimerSlackNSec of systemd.

@@ -128,7 +128,7 @@ func TestCodesMustBeEnabled(t *testing.T) {
 	f.kind(objects.KindNoCode, err)
 	_, err = f.SetStorageClass(ctx, "b", "k", "", ia)
 	f.kind(objects.KindNoCode, err)
-	_, err = f.SetStorageClasses(ctx, objects.ListVersions{Bucket: "b", Prefix: "none", Max: 1}, ia)
+	_, err = f.MarkVersions(ctx, objects.ListVersions{Bucket: "b", Prefix: "none", Max: 1}, ia)
 	f.kind(objects.KindNoCode, err)
 	f.kind(objects.KindNoCode, f.SetBucketCoding(ctx, "b", tablet.BucketCoding{Default: tablet.DefaultCoded}))
 	f.kind(objects.KindNoCode, newFixture(t, withCoding(false)).SetBucketCoding(ctx, "b", tablet.BucketCoding{Code: chain.Code{K: 8, M: 2}}))

@@ -35,7 +35,7 @@ func (c *Cluster) SetStorageClass(ctx context.Context, bucket, key, version, cla
 	}
 }
 
-// ClassPage is the result of SetStorageClasses. It does not count delete markers, or versions that were deleted meanwhile.
+// ClassPage is the result of MarkVersions. It does not count delete markers, or versions that were deleted meanwhile.
 type ClassPage struct {
 	// Marked counts the versions that now wait for conversion. Unchanged counts those that already had the code, or were
 	// waiting for it. Small counts those below chain.MinCoded.
@@ -47,9 +47,9 @@ type ClassPage struct {
 // parallelSetCodes limits the number of concurrent commands for one page. They share syncs, but also delay the writes of clients.
 const parallelSetCodes = 16
 
-// SetStorageClasses calls SetStorageClass for a page of versions. It skips small ones, which are replicated in any class.
+// MarkVersions calls SetStorageClass for a page of versions. It skips small ones, which are replicated in any class.
 // After an error, some versions may be marked, and the page can be repeated.
-func (c *Cluster) SetStorageClasses(ctx context.Context, l objects.ListVersions, class string) (ClassPage, error) {
+func (c *Cluster) MarkVersions(ctx context.Context, l objects.ListVersions, class string) (ClassPage, error) {
 	if c.cfg.Coding().IsZero() {
 		return ClassPage{}, c.request("set storage classes", l.Bucket, "").errNoCode()
 	}

@@ -119,21 +119,20 @@ func scansOf(t *chain.Tablet, buckets map[string]chain.BucketID) (scans []scanID
 	return scans
 }
 
-// scanTablet queues the next page of each scan of a tablet. cursors and queues are those of the previous round. A bucket that still
+// scanTablet queues the next page of each scan of a tablet. The old cursors and queues are from the previous round. A bucket that still
 // has queued versions is not scanned, and keeps its queue and cursor. So a queue holds at most one page for each tablet.
-func (w *Worker) scanTablet(ctx context.Context, scans []scanID, cursors map[scanID][]byte, queues map[string][]tablet.NamedVersion) {
+func (w *Worker) scanTablet(ctx context.Context, scans []scanID, oldCursors map[scanID][]byte, oldQueues map[string][]tablet.NamedVersion) {
 	for _, s := range scans {
-		page := tablet.UnconvertedResult{Next: cursors[s]}
-		if left := queues[s.bucket]; left != nil {
-			w.queues[s.bucket] = left
-		} else {
-			var err error
-			if page, err = w.cfg.Backend.Unconverted(ctx, s.bucket, s.firstKey, cursors[s]); err != nil && objects.KindOf(err) != objects.KindNoSuchBucket {
-				w.fail(ctx, err)
-			}
-			if objects.KindOf(err) == objects.KindUnavailable || ctx.Err() != nil {
-				return // each other bucket would wait for a timeout too
-			}
+		if left := oldQueues[s.bucket]; left != nil {
+			w.queues[s.bucket], w.cursors[s] = left, oldCursors[s]
+			continue
+		}
+		page, err := w.cfg.Backend.Unconverted(ctx, s.bucket, s.firstKey, oldCursors[s])
+		if err != nil && objects.KindOf(err) != objects.KindNoSuchBucket {
+			w.fail(ctx, err)
+		}
+		if objects.KindOf(err) == objects.KindUnavailable || ctx.Err() != nil {
+			return // each other bucket would wait for a timeout too
 		}
 		if len(page.Versions) > 0 {
 			w.queues[s.bucket] = append(w.queues[s.bucket], page.Versions...)

@@ -3,14 +3,16 @@ package admin
 import (
 	"context"
 	"net/http"
+
+	"catena/chain/tablet"
 )
 
 // This file has the part of the API that changes the storage class of existing versions.
 
 // The storage classes of S3.
 const (
-	ClassReplicated = "STANDARD"
-	ClassCoded      = "STANDARD_IA"
+	ClassReplicated = tablet.ClassReplicated
+	ClassCoded      = tablet.ClassCoded
 )
 
 // ConvertRequest is the body of POST /v1/buckets/convert.
@@ -32,7 +34,7 @@ func (r ConvertRequest) Validate() error {
 	case len(r.Prefix) > maxKey || len(r.After) > maxKey:
 		return fail(http.StatusBadRequest, "bad_request", "a key or a prefix has at most 1024 bytes")
 	case r.After == "" && r.AfterVersion != "":
-		return fail(http.StatusBadRequest, "bad_request", "the version after which to continue needs its key")
+		return fail(http.StatusBadRequest, "bad_request", "after_version requires after")
 	}
 	return CheckBucketNames(r.Bucket)
 }
