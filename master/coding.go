@@ -12,7 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// This file enables erasure coding on an operator's request, and reports its status and metrics.
+// This file enables erasure coding on an operator's request, and reports its status in responses, the log and metrics.
 
 // CodingOrder enables a code.
 type CodingOrder struct {
@@ -80,6 +80,34 @@ func (s *Server) codingStatus(st *state.State) *CodingStatus {
 		Settings: st.Coding, TabletFactor: st.FactorOf(chain.KindIndex), Voters: st.VotersForCoding(),
 		Groups: st.GroupStatus(s.obs.confirm()), Crowded: st.CrowdedDomains(),
 	}
+}
+
+// logUnreadableGroups logs when the number of unreadable groups changes from or to zero. It waits for the end of the
+// start grace, because stores count as down until a new leader has heard from them.
+func (s *Server) logUnreadableGroups(st *state.State) {
+	if st.Coding.IsZero() || !s.obs.isPastGrace() {
+		return
+	}
+	groups, unreadable := st.GroupStatus(s.obs.confirm()), 0
+	for _, g := range groups {
+		if g.Margin() < 0 {
+			unreadable++
+		}
+	}
+	switch {
+	case unreadable > 0 && !s.hasUnreadableGroups:
+		s.cfg.Logger.Error("coded objects cannot be read until stores return", "unreadable_groups", unreadable, "groups", len(groups))
+	case unreadable == 0 && s.hasUnreadableGroups:
+		s.cfg.Logger.Info("all coding groups can be read again", "groups", len(groups))
+	}
+	s.hasUnreadableGroups = unreadable > 0
+}
+
+// isPastGrace is graceIsOver for a caller that does not hold mu.
+func (o *observer) isPastGrace() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.graceIsOver(o.cfg.Now())
 }
 
 // groupGauges collects the gauges that count groups, under the same condition as a clusterGauge. A scrape computes the status only once.

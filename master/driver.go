@@ -47,6 +47,7 @@ func (s *Server) drive() {
 		s.markStarted(v)
 		if isTick {
 			s.watchNewcomer(v.servers())
+			s.logUnreadableGroups(v.fsm.state())
 		}
 		s.maintainVoters(v)
 		if isTick && count%discardTicks == 0 {
