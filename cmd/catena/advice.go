@@ -75,6 +75,8 @@ type absence struct {
 	givenUpByRestore bool
 	// drained is set if a drain has moved all its replicas away.
 	drained bool
+	// hasCoding is set if the cluster has enabled a code. tooFewStores then also counts the stores that groups need.
+	hasCoding bool
 	// damagedElsewhere is set if stores in use have or had damaged data, which may be intact here.
 	damagedElsewhere bool
 	// otherCluster is set if its directory has a store of another cluster.
@@ -151,6 +153,8 @@ func (c *absence) meaning(until time.Time) string {
 		return "every chain has all its copies without it"
 	case c.unused:
 		return "no chain that lacks a copy has had one on it"
+	case c.drained && c.hasCoding:
+		return "it is drained, and holds no copies or positions"
 	case c.tooFewStores && c.hasPositions:
 		return "its coding groups lack a position until it is back or replaced, or a store is added: no store may have two positions of a group"
 	case c.tooFewStores:

@@ -137,7 +137,8 @@ func codingEffects(c state.CodingChange) (out []string) {
 
 func voterShortage(needed, have int) string {
 	return fmt.Sprintf("the masters need %d voters to survive the loss of %s, but can have only %d; "+
-		"add stores on nodes with the role master, or join more masters", needed, countOf(needed/2, "store"), have)
+		"add %d more: join new nodes with the role master, or add stores to nodes that have both the roles master and objectd",
+		needed, countOf(needed/2, "store"), have, needed-have)
 }
 
 func crowdedText(d state.CrowdedDomain) string {
@@ -154,7 +155,7 @@ func codingOf(st *master.Status, lacking repair.Lacking) *admin.Coding {
 		Code: c.Settings.Code, Codes: c.Settings.Codes, IsDefault: c.Settings.IsDefault, TabletFactor: int(c.TabletFactor), Groups: len(c.Groups),
 		Margin: int(c.Settings.Parity()), ChunksBelow: lacking.Chunks, BytesBelow: lacking.Bytes, Uncounted: lacking.Uncounted,
 	}
-	out.Unwritable = slices.Clone(out.Codes)
+	out.Unwritable, out.Margins = slices.Clone(out.Codes), codeMargins(c)
 	for _, g := range c.Groups {
 		out.Margin, out.Rebuilding = min(out.Margin, g.Margin()), out.Rebuilding+len(g.Rebuilding)
 		if g.IsComplete() {
@@ -173,4 +174,16 @@ func codingOf(st *master.Status, lacking repair.Lacking) *admin.Coding {
 		out.Warnings = append(out.Warnings, crowdedText(d))
 	}
 	return out
+}
+
+// codeMargins returns the least margin among the groups of each code.
+func codeMargins(c *master.CodingStatus) map[string]int {
+	margins := map[string]int{}
+	for _, code := range c.Settings.Codes {
+		margins[code.String()] = int(code.M)
+	}
+	for _, g := range c.Groups {
+		margins[g.Code.String()] = min(margins[g.Code.String()], g.Margin())
+	}
+	return margins
 }

@@ -11,6 +11,7 @@ import (
 	"catena/chain/tablet"
 	"catena/cmd/internal/admin"
 	"catena/master"
+	"catena/s3api/objects"
 )
 
 // This file has the settings of buckets for erasure coding, and the counts of their objects. Only a gateway can read them.
@@ -66,8 +67,32 @@ func (o *operator) BucketCoding(ctx context.Context, in admin.BucketCodingReques
 			return admin.BucketCoding{}, bucketError(err)
 		}
 	}
-	out.Objects = countCoded(ctx, func(ctx context.Context) (tablet.CodingUsage, error) { return srv.Backend.CodingUsage(ctx, in.Bucket) })
+	out.Objects = srv.countBucket(ctx, in.Bucket)
 	return out, nil
+}
+
+// countBucket is like countCoded for one bucket, and also counts its replicated versions.
+func (srv *server) countBucket(ctx context.Context, bucket string) *admin.CodedObjects {
+	var all objects.Usage
+	out := countCoded(ctx, func(ctx context.Context) (_ tablet.CodingUsage, err error) {
+		if all, err = srv.Backend.Usage(ctx, bucket); err != nil {
+			return tablet.CodingUsage{}, err
+		}
+		return srv.Backend.CodingUsage(ctx, bucket)
+	})
+	if out != nil {
+		out.Replicated = replicatedTally(all, out)
+	}
+	return out
+}
+
+// replicatedTally returns the versions of a bucket that are in no tally for coding. Writes between the two counts can make it inexact.
+func replicatedTally(all objects.Usage, o *admin.CodedObjects) admin.Tally {
+	var sum admin.Tally
+	for _, t := range []admin.Tally{o.Coded, o.ToCode, o.ToReplicate, o.Small} {
+		sum.Add(t)
+	}
+	return admin.Tally{Objects: max(all.Objects+all.Versions-sum.Objects, 0), Bytes: max(all.Bytes+all.VersionBytes-sum.Bytes, 0)}
 }
 
 // withBucketRequest returns the settings of a bucket after a valid request.

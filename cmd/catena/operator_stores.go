@@ -220,6 +220,7 @@ func (d *adviser) absenceOf(i int, plan *replacements) absence {
 		otherCluster: lost.State == identity.OtherCluster, otherFolder: f.OtherFolder, id: s.ID, unwatched: v.Unwatched,
 		stale: a.Stale, givenUpByRestore: s.Reason == state.ReasonGivenUp, drained: s.Intent == chain.IntentDrain && s.Replicas == 0,
 	}
+	c.hasCoding = st.Coding != nil
 	c.hasPositions = slices.ContainsFunc(st.Below, func(ch master.ChainStatus) bool { return ch.Config.Kind == chain.KindCoded && ch.HasMember(s.ID) })
 	c.damagedElsewhere = mostDamaged(d.stores) >= 0 || slices.ContainsFunc(d.stores, func(o admin.Store) bool { return o.Space != nil && o.Space.Damaged > 0 })
 	c.unused = len(st.Below) > 0 && !slices.ContainsFunc(st.Below, func(ch master.ChainStatus) bool { return ch.KnowsStore(s.ID) })

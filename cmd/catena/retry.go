@@ -64,6 +64,9 @@ func (f *adminFlags) awaitHealth(ctx context.Context, limit time.Duration, ignor
 // checkAwaited returns an unhealthyError while `catena status --wait` must wait.
 func checkAwaited(st admin.Status, ignoreDamage bool) error {
 	if err := checkMembers(st); err != nil {
+		if worst := worstCondition(st); worst != "" {
+			return unhealthyError(worst + "; " + err.Error())
+		}
 		return err
 	}
 	if links := brokenLinks(st); len(links) > 0 {
@@ -116,7 +119,7 @@ func checkMembers(st admin.Status) error {
 			return problem("store %.8s in %s is %s", s.ID, location(st, s), healthText(s))
 		}
 	}
-	switch {
+	switch chains := withoutPositions(st); {
 	case st.VotersReady != st.VotersWanted:
 		return problem("%d voters are ready instead of %d", st.VotersReady, st.VotersWanted)
 	case !knowsChains(st):
@@ -125,8 +128,10 @@ func checkMembers(st admin.Status) error {
 		return problem("%d of %d coding groups lack a position", st.Coding.Degraded, st.Coding.Groups)
 	case st.Coding != nil && len(st.Coding.Unwritable) > 0:
 		return problem("the code %s has no groups yet", st.Coding.Unwritable[0])
+	case chains.Below > 0:
+		return problem("%d of %d chains are below their factor", chains.Below, chains.Chains)
 	case st.Below > 0:
-		return problem("%d of %d chains are below their factor", st.Below, st.Chains)
+		return problem("%d of %d positions are incomplete", st.Below, countPositions(st))
 	case st.SharingHost > 0:
 		return problem("%d chains have two copies on one host", st.SharingHost)
 	}

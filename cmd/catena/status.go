@@ -109,7 +109,7 @@ func printSections(b *strings.Builder, st admin.Status, all bool) {
 	printScrub(b, st.Stores)
 	printChains(b, chains)
 	printTrouble(b, chains.Trouble, all)
-	printTrouble(b, troubledPositions(st), all)
+	printPositions(b, st, all)
 	b.WriteString(missingDataAdvice(st))
 	printAccessProblems(b, st)
 	printExpiry(b, st.Expiry)

@@ -19,6 +19,50 @@ func troubledPositions(st admin.Status) []admin.Chain {
 	return slices.DeleteFunc(slices.Clone(st.Trouble), func(c admin.Chain) bool { return !isPosition(c) })
 }
 
+// printPositions prints how many positions there are, and those with a problem.
+func printPositions(b *strings.Builder, st admin.Status, all bool) {
+	if st.Coding == nil || !knowsChains(st) {
+		return
+	}
+	troubled := troubledPositions(st)
+	fmt.Fprintf(b, "positions: %d, incomplete %d", countPositions(st), len(troubled))
+	if len(troubled) > 0 {
+		b.WriteString("; catena_master_chains_below_factor counts these too")
+	}
+	b.WriteByte('\n')
+	printTrouble(b, troubled, all)
+}
+
+func countPositions(st admin.Status) int { return st.Chains - st.Tablets - st.DataChains }
+
+// isCodingWorst reports whether groups have a problem, and no tablet or data chain has a worse one.
+func isCodingWorst(st admin.Status) bool {
+	c, chains := st.Coding, withoutPositions(st)
+	switch {
+	case c == nil || c.Degraded == 0:
+		return false
+	case c.Unreadable > 0:
+		return true
+	case chains.Unwritable > 0 || countDown(chains) > 0:
+		return false
+	}
+	return c.Margin == 0 || countChainsBelow(chains, 2) == 0
+}
+
+// worstCondition describes an outage or a risk of one in a cluster with coding. It is empty if there is none.
+func worstCondition(st admin.Status) string {
+	switch c, chains := st.Coding, withoutPositions(st); {
+	case c == nil:
+	case c.Unreadable > 0:
+		return fmt.Sprintf("OUTAGE: the objects of %d of %d coding groups cannot be read", c.Unreadable, c.Groups)
+	case chains.Unwritable > 0:
+		return fmt.Sprintf("OUTAGE: %d of %d chains accept no writes", chains.Unwritable, chains.Chains)
+	case c.Degraded > 0 && c.Margin == 0:
+		return "AT RISK: some coding groups cannot lose another store"
+	}
+	return ""
+}
+
 // withoutPositions returns a status whose chains are only tablets and data chains.
 func withoutPositions(st admin.Status) admin.Status {
 	if st.Coding == nil {
@@ -77,6 +121,7 @@ func printCoding(b *strings.Builder, st admin.Status) {
 		return
 	}
 	fmt.Fprintf(b, "coding: %s\n", groupsText(c))
+	printMargins(b, c)
 	printLackingShards(b, st)
 	for _, code := range c.Unwritable {
 		fmt.Fprintf(b, "  no group of %s is complete, so new objects are stored in %s and converted later\n", code, copiesText(st.Factor))
@@ -84,9 +129,6 @@ func printCoding(b *strings.Builder, st admin.Status) {
 	fmt.Fprintf(b, "  %s; tablets have %s\n", classText(c.Code, c.IsDefault), copiesText(c.TabletFactor))
 	if c.Objects != nil {
 		fmt.Fprintf(b, "  %s\n", codedObjectsText(c.Objects))
-	}
-	if len(c.Codes) > 1 {
-		fmt.Fprintf(b, "  enabled codes: %s\n", strings.Trim(fmt.Sprint(c.Codes), "[]"))
 	}
 	for _, w := range c.Warnings {
 		fmt.Fprintf(b, "  WARNING: %s\n", w)
@@ -104,16 +146,19 @@ func codedObjectsText(o *admin.CodedObjects) string {
 	add(o.ToCode, "waiting to be coded")
 	add(o.ToReplicate, "waiting to be replicated")
 	add(o.Small, "too small to code and kept in copies")
+	add(o.Replicated, "replicated")
 	return text
 }
 
-// groupsText summarizes the groups in one line.
+// groupsText summarizes the groups in one line. With several codes, printMargins adds what each survives.
 func groupsText(c *admin.Coding) string {
 	switch {
 	case c.Groups == 0:
 		return "no groups yet; the masters create them once enough stores work and have room, unless `catena plan stop` is in effect"
 	case c.Unreadable > 0:
 		return fmt.Sprintf("OUTAGE: %d of %d groups have too few positions, so their objects cannot be read until a store returns", c.Unreadable, c.Groups)
+	case len(c.Codes) > 1:
+		return severalCodesText(c)
 	case c.Degraded == 0:
 		return fmt.Sprintf("all %d groups are complete; coded objects survive the loss of %s", c.Groups, countOf(c.Margin, "store"))
 	case c.Margin == 0:
@@ -121,6 +166,37 @@ func groupsText(c *admin.Coding) string {
 	}
 	return fmt.Sprintf("DEGRADED: %d of %d groups are complete; coded objects can be read, and survive the loss of %s",
 		c.Groups-c.Degraded, c.Groups, countOf(c.Margin, "more store"))
+}
+
+// severalCodesText is groupsText for several codes whose groups can all be read.
+func severalCodesText(c *admin.Coding) string {
+	if c.Degraded == 0 {
+		return fmt.Sprintf("all %d groups are complete", c.Groups)
+	}
+	severity := "DEGRADED"
+	if c.Margin == 0 {
+		severity = "AT RISK"
+	}
+	return fmt.Sprintf("%s: %d of %d groups are complete; coded objects can be read", severity, c.Groups-c.Degraded, c.Groups)
+}
+
+// printMargins prints how many losses each code survives, if there are several. The weakest may have no objects.
+func printMargins(b *strings.Builder, c *admin.Coding) {
+	if len(c.Codes) < 2 {
+		return
+	}
+	for _, code := range c.Codes {
+		switch margin := c.Margins[code.String()]; {
+		case margin < 0:
+			fmt.Fprintf(b, "  some groups of %s cannot be read\n", code)
+		case margin == 0:
+			fmt.Fprintf(b, "  objects coded with %s can be read, but NO MORE STORES may be lost\n", code)
+		case margin < int(code.M):
+			fmt.Fprintf(b, "  objects coded with %s survive the loss of %s\n", code, countOf(margin, "more store"))
+		default:
+			fmt.Fprintf(b, "  objects coded with %s survive the loss of %s\n", code, countOf(margin, "store"))
+		}
+	}
 }
 
 // printLackingShards prints how much lacks shards, and on which stores.
@@ -131,7 +207,8 @@ func printLackingShards(b *strings.Builder, st admin.Status) {
 		if c.Uncounted > 0 {
 			bound = "at least "
 		}
-		fmt.Fprintf(b, "  shards are missing from %s%s (%s)\n", bound, countText(c.ChunksBelow, "chunk", "chunks"), formatSize(c.BytesBelow))
+		fmt.Fprintf(b, "  shards are missing from %s%s (%s), including any of deleted objects within the release grace\n",
+			bound, countText(c.ChunksBelow, "chunk", "chunks"), formatSize(c.BytesBelow))
 	}
 	if c.Uncounted > 0 {
 		fmt.Fprintf(b, "  the chunks of %s cannot be counted exactly now: positions do not respond, are being compared, or are damaged\n", countOf(c.Uncounted, "group"))

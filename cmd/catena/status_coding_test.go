@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -14,6 +15,7 @@ import (
 	"catena/cmd/internal/repair"
 	"catena/master"
 	"catena/master/state"
+	"catena/s3api/objects"
 )
 
 // codedStatus returns the status of six stores with one group of 4+2, of which the first are lost. Only positions have a problem.
@@ -43,7 +45,7 @@ func codedStatus(lost int) admin.Status {
 func TestStatusSpeaksOfGroups(t *testing.T) {
 	for lost, want := range [][]string{
 		{"coding: all 1 groups are complete; coded objects survive the loss of 2 stores", "coded with 4+2 by default; tablets have 4 copies"},
-		{"DEGRADED: 0 of 1 groups are complete", "the loss of 1 more store\n", "missing from 7 chunks (14.0MiB)", "stored in 3 copies and converted later"},
+		{"DEGRADED: 0 of 1 groups are complete", "the loss of 1 more store\n", "missing from 7 chunks (14.0MiB), including any of deleted", "stored in 3 copies and converted later"},
 		{"NO MORE STORES may be lost", "do not serve: 01000000 (/d1), 02000000 (/d2)\n", "positions in coding group 10: wait"},
 		{"cannot be read until a store returns", "at least 1 of these stores with their data, and empty none: 01000000 (/d1), 02000000 (/d2), 03000000 (/d3)\n"},
 	} {
@@ -53,10 +55,63 @@ func TestStatusSpeaksOfGroups(t *testing.T) {
 		for _, text := range append(want, "data: all replicated objects have 3 copies", "chains: 5 (2 tablets, 3 data), below factor 0, above factor 0, unwritable 0") {
 			require.Contains(t, b.String(), text)
 		}
+		require.Contains(t, b.String(), fmt.Sprint("\npositions: 6, incomplete ", lost))
+		require.Equal(t, lost > 0, strings.Index(b.String(), "\ncoding: ") < strings.Index(b.String(), "\ndata: "), "the worst state comes first")
 		require.Equal(t, lost > 0, strings.Contains(b.String(), "converted later"))
 		require.Equal(t, lost == 0, checkMembers(st) == nil)
 		require.Empty(t, forceRequestsFor(st, admin.ForceRequest{}, st.Stores[0].ID))
 	}
+}
+
+func TestAnOutageOfChainsComesBeforeDegradedGroups(t *testing.T) {
+	st := codedStatus(2)
+	st.Unwritable++
+	require.False(t, isCodingWorst(st))
+	require.ErrorContains(t, checkAwaited(st, false), "OUTAGE: 1 of 5 chains accept no writes; store")
+}
+
+func TestWaitNamesTheWorstCondition(t *testing.T) {
+	const cause = "store 01000000 in /d1 is absent"
+	require.EqualError(t, checkAwaited(codedStatus(1), false), cause)
+	require.EqualError(t, checkAwaited(codedStatus(2), false), "AT RISK: some coding groups cannot lose another store; "+cause)
+	require.EqualError(t, checkAwaited(codedStatus(3), false), "OUTAGE: the objects of 1 of 1 coding groups cannot be read; "+cause)
+
+	st := codedStatus(0)
+	st.Below, st.Trouble = 1, []admin.Chain{{ID: 10, Group: 10}}
+	require.EqualError(t, checkAwaited(st, false), "1 of 6 positions are incomplete")
+	st.Below++
+	require.EqualError(t, checkAwaited(st, false), "1 of 5 chains are below their factor")
+}
+
+func TestStatusSaysWhatEachCodeSurvives(t *testing.T) {
+	weak := chain.Code{K: 2, M: 1}
+	for lost, want := range []string{
+		"all 2 groups are complete\n  objects coded with 4+2 survive the loss of 2 stores\n  objects coded with 2+1 survive the loss of 1 store\n",
+		"AT RISK: 0 of 2 groups are complete; coded objects can be read\n  objects coded with 4+2 survive the loss of 1 more store\n" +
+			"  objects coded with 2+1 can be read, but NO MORE STORES may be lost\n",
+		"  objects coded with 4+2 can be read, but NO MORE STORES may be lost\n  some groups of 2+1 cannot be read\n",
+	} {
+		down := make([]chain.ChainID, lost)
+		coding := &master.CodingStatus{
+			Settings: chain.Coding{Code: chain.DefaultCode, Codes: []chain.Code{chain.DefaultCode, weak}},
+			Groups:   []state.GroupStatus{{Code: chain.DefaultCode, Down: down}, {Code: weak, Down: down}},
+		}
+		var b strings.Builder
+		printCoding(&b, admin.Status{Coding: codingOf(&master.Status{Coding: coding}, repair.Lacking{})})
+		require.Contains(t, b.String(), want)
+	}
+}
+
+func TestNothingLacksADrainedStore(t *testing.T) {
+	away := absence{drained: true, hasCoding: true, tooFewStores: true}
+	require.Equal(t, "it is drained, and holds no copies or positions", away.meaning(time.Time{}))
+}
+
+func TestABucketCountsItsReplicatedVersions(t *testing.T) {
+	o := &admin.CodedObjects{Coded: admin.Tally{Objects: 1, Bytes: 10}, Small: admin.Tally{Objects: 2, Bytes: 20}}
+	require.Zero(t, replicatedTally(objects.Usage{}, o), "the objects were written between the two counts")
+	o.Replicated = replicatedTally(objects.Usage{Objects: 5, Bytes: 100, Versions: 2, VersionBytes: 30, Markers: 9}, o)
+	require.Contains(t, codedObjectsText(o), ", 4 replicated (100B)")
 }
 
 func TestTabletsOfACodedClusterHaveTheirOwnFactor(t *testing.T) {
@@ -100,7 +155,7 @@ func TestCapacityFollowsTheDefaultClass(t *testing.T) {
 func TestTooFewVotersAreAWarning(t *testing.T) {
 	c := codingOf(&master.Status{VotersWanted: 3, Coding: &master.CodingStatus{Voters: 5}}, repair.Lacking{})
 	require.Len(t, c.Warnings, 1)
-	require.Contains(t, c.Warnings[0], "need 5 voters to survive the loss of 2 stores, but can have only 3")
+	require.Contains(t, c.Warnings[0], "need 5 voters to survive the loss of 2 stores, but can have only 3; add 2 more: join")
 }
 
 func TestStatusCountsObjectsThatAreNotCoded(t *testing.T) {

@@ -24,8 +24,13 @@ func printSummary(b *strings.Builder, st admin.Status, now time.Time) {
 		return
 	}
 	chains := withoutPositions(st)
-	printReplicated(b, chains, now)
-	printCoding(b, st)
+	if isCodingWorst(st) {
+		printCoding(b, st)
+		printReplicated(b, chains, now)
+	} else {
+		printReplicated(b, chains, now)
+		printCoding(b, st)
+	}
 	printStalledDisks(b, st.Stores)
 	switch {
 	case st.Full == 0:

@@ -45,6 +45,8 @@ type Coding struct {
 	Rebuilding int `json:"positions_rebuilding"`
 	// Margin is how many more stores may be lost before some group is unreadable. It is negative if one is.
 	Margin int `json:"stores_to_spare"`
+	// Margins has the Margin of each code.
+	Margins map[string]int `json:"stores_to_spare_by_code,omitempty"`
 	// ChunksBelow counts the chunks that lack a shard, and BytesBelow is their length with padding. Both are exact if
 	// Uncounted is 0. Otherwise that many groups may have more.
 	ChunksBelow int64 `json:"chunks_lacking_shards"`
@@ -66,6 +68,8 @@ type CodedObjects struct {
 	ToReplicate Tally `json:"to_replicate"`
 	// Small stay replicated, because they are below chain.MinCoded.
 	Small Tally `json:"small"`
+	// Replicated has all other versions. It is counted only for a single bucket.
+	Replicated Tally `json:"replicated,omitzero"`
 }
 
 // Tally is a number of versions with their total size.
