@@ -40,7 +40,7 @@ func (l *shardLoss) survive(ctx context.Context) error {
 			return err
 		}
 		u.stop()
-		for _, o := range l.outages {
+		for _, o := range l.downtimes {
 			u.excuse(o.killed, o.ready)
 		}
 		return errors.Join(u.pauseAndVerify(ctx), u.failure())

@@ -62,12 +62,12 @@ type shardLoss struct {
 	// truth is what each status is compared with. statuses counts these comparisons.
 	truth    shardTruth
 	statuses int
-	// outages has the kills during the repair.
-	outages []outage
+	// downtimes has the kills during the repair.
+	downtimes []downtime
 }
 
-// outage is the time from the kill of a process until it is ready again.
-type outage struct{ killed, ready time.Time }
+// downtime is the time from the kill of a process until it is ready again.
+type downtime struct{ killed, ready time.Time }
 
 // hostDisk is a disk with its node.
 type hostDisk struct {

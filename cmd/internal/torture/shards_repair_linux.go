@@ -90,7 +90,7 @@ func (l *shardLoss) killOne(ctx context.Context) error {
 		return err
 	}
 	err := restart(ctx, n)
-	l.outages = append(l.outages, outage{killed, time.Now()})
+	l.downtimes = append(l.downtimes, downtime{killed, time.Now()})
 	return err
 }
 
