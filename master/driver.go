@@ -76,7 +76,7 @@ func (s *Server) prepare(v *voter) bool {
 	s.prepared.Store(nil)
 	s.leaving.Store(nil) // the barrier may need its vote, and commits the configuration
 	s.newcomer, s.unheard = newcomer{}, unheardTracker{handOvers: s.unheard.handOvers}
-	s.preparedTerm = v.raft.CurrentTerm()
+	s.preparedTerm, s.hasUnreadableGroups = v.raft.CurrentTerm(), false
 	if err := s.wait(context.Background(), v, func() future { return v.raft.Barrier(s.cfg.Timing.Apply) }); err != nil {
 		s.cfg.Logger.Debug("leader is not ready", "store", shortID(v.store), "err", err)
 		return false

@@ -103,7 +103,7 @@ type Server struct {
 	// promoting is the server whose vote the leader has proposed but not yet committed, or nil.
 	promoting atomic.Pointer[raft.ServerID]
 
-	// hasUnreadableGroups is what logUnreadableGroups last found. Only the driver uses it.
+	// hasUnreadableGroups is what logUnreadableGroups last found in this term. Only the driver uses it.
 	hasUnreadableGroups bool
 
 	// announced is the list of voters last sent to toRecord. Only the driver uses it.

@@ -107,8 +107,36 @@ func TestAMoveLeavesTheOnlyTargetToARebuild(t *testing.T) {
 	s.set(6, Health{})
 	s.planAll()
 	s.settleDown()
+	s.requireWritableGroups(t)
+}
+
+// Regression: one rebuild took the new disk, although it had a replacement. The limit kept the other from that.
+func TestARebuildLeavesTheOnlyTargetToAnother(t *testing.T) {
+	s := withGroups(t, chain.DefaultCode, 3, 2, 1)
+	s.set(6, Health{})
+	s.replace(1)
+	s.addDisk("h2")
+	s.planAll()
+	s.settleDown()
+	s.requireWritableGroups(t)
+}
+
+func (s *sim) requireWritableGroups(t *testing.T) {
 	for _, g := range s.st.Groups(chain.DefaultCode) {
 		_, isWritable := s.st.Map().Positions(g.Config.Chain)
 		require.True(t, isWritable, "group %d", g.Config.Chain)
 	}
+}
+
+// Regression: all new stores were kept for positions that could not be rebuilt, so irreplaceable shards could not leave a disk.
+func TestAStoreOfUnreadableGroupsCanBeDrained(t *testing.T) {
+	s := withGroups(t, chain.DefaultCode, 6)
+	s.setRange(4, 6, Health{})
+	for range 4 {
+		s.addDisk("h0")
+	}
+	s.settleDown()
+	require.NoError(t, s.propose(intent(chain.IntentDrain, 1)))
+	s.settleDown()
+	require.Empty(t, s.st.chainsWhere(func(c *Chain) bool { return c.isCoded() && c.HasMember(sid(1)) }))
 }

@@ -152,24 +152,32 @@ func (p *planner) completeSiblings(c *Chain) (n int) {
 
 // rebuildTarget returns the store for the empty member of a position, or nil if none can take it.
 func (p *planner) rebuildTarget(c *Chain) *Store {
-	cands := slices.DeleteFunc(p.rebuildCandidates(c), func(s *Store) bool { return !p.fitsGroup(c, s) })
+	cands := p.rebuildTargets(c)
+	if spare := slices.DeleteFunc(slices.Clone(cands), func(s *Store) bool { return p.isKeptForSibling(c, s) }); len(spare) > 0 {
+		cands = spare
+	}
 	return p.choose(c, cands, p.st.siblingStores(c))
 }
 
-// rebuildCandidates returns the stores that could take the empty member of a position, regardless of their failure domains.
+// rebuildTargets returns the stores that can take the empty member of a position.
+func (p *planner) rebuildTargets(c *Chain) []*Store {
+	return slices.DeleteFunc(p.rebuildCandidates(c), func(s *Store) bool { return !p.fitsGroup(c, s) })
+}
+
+// rebuildCandidates is like rebuildTargets, but ignores failure domains.
 func (p *planner) rebuildCandidates(c *Chain) []*Store {
-	return slices.DeleteFunc(slices.Clone(p.st.Stores), func(s *Store) bool { return !p.isRebuildCandidate(c, s) })
+	return slices.DeleteFunc(slices.Clone(p.st.Stores), func(s *Store) bool {
+		return !p.obs.canJoin(p.st, s.ID) || p.failing[s.ID] || p.st.hasSiblingOn(c, s.ID) || !p.room.mayHold(&p.obs, c, s)
+	})
 }
 
-func (p *planner) isRebuildCandidate(c *Chain, s *Store) bool {
-	return p.obs.canJoin(p.st, s.ID) && !p.failing[s.ID] && !p.st.hasSiblingOn(c, s.ID) && p.room.mayHold(&p.obs, c, s)
-}
-
-// isKeptForSibling reports whether a sibling without a working member could be rebuilt on a store. A move must not take that
-// store, because the limit on failure domains may allow no other.
+// isKeptForSibling reports whether a store is one of the last targets of a lost sibling that can be rebuilt. The limit on failure
+// domains may keep that sibling from the store that a move frees.
 func (p *planner) isKeptForSibling(c *Chain, s *Store) bool {
-	return slices.ContainsFunc(p.st.Siblings(c), func(o *Chain) bool {
-		return !p.hasWorkingMember(o) && p.isRebuildCandidate(o, s) && p.fitsGroup(o, s)
+	lost := slices.DeleteFunc(p.st.Siblings(c), p.hasWorkingMember)
+	return slices.ContainsFunc(lost, func(o *Chain) bool {
+		targets := p.rebuildTargets(o)
+		return len(targets) <= len(lost) && slices.Contains(targets, s) && p.completeSiblings(o) >= int(o.Config.Shard.Code.K)
 	})
 }
 
