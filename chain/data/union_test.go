@@ -24,7 +24,7 @@ func TestUnionEndsWithTheShortestUnfinishedPage(t *testing.T) {
 	u.Add("c", []Header{header(2), header(3), header(4)}, true)
 	chunks, more = u.Page()
 	require.True(t, more)
-	require.Equal(t, []Held[string]{
+	require.Equal(t, []ListedChunk[string]{
 		{header(1), []string{"a", "b"}}, {header(2), []string{"c"}}, {header(3), []string{"a", "b", "c"}}, {header(4), []string{"c"}},
 	}, chunks)
 }
