@@ -108,7 +108,7 @@ func TestConvertCommandRefusesBadInput(t *testing.T) {
 		"cold":                                 {exitUsage, "convert NAME --to"},
 		"cold --to GLACIER":                    {exitUsage, "want STANDARD or STANDARD_IA"},
 		"A --to STANDARD":                      {exitUsage, "invalid bucket name"},
-		"cold --to STANDARD --after-version v": {exitUsage, "needs its key"},
+		"cold --to STANDARD --after-version v": {exitUsage, "after_version requires after"},
 		"missing --to STANDARD_IA":             {exitFailed, "refused"},
 	} {
 		code, _, errOut := command(t, env, strings.Fields("coding convert "+args)...)
