@@ -130,11 +130,11 @@ func (s *shardPass) isRemovedFrom(positions []chain.ChainID, h data.Header) bool
 	return !slices.ContainsFunc(positions, func(id chain.ChainID) bool { return !s.hasState(id, h, wire.CopyAbsent) })
 }
 
-// isGone reports whether so many complete siblings lack a chunk that its removal must have begun. Its release row still
+// isGone reports whether so many complete positions lack a chunk that its removal must have begun. Its release row still
 // refers to it until a store that was absent has removed its shard too.
 func (s *shardPass) isGone(h data.Header) bool {
 	lacking := 0
-	for _, id := range availableOf(s.node.Map(), s.config.Siblings()) {
+	for _, id := range availableOf(s.node.Map(), append(s.config.Siblings(), s.chain)) {
 		if s.hasState(id, h, wire.CopyAbsent) {
 			lacking++
 		}
