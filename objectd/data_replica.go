@@ -316,6 +316,7 @@ func (r *dataReplica) listChunks(after chain.ChunkID, max int) (p chunkPage, err
 	defer r.disk.leave()
 	chunks, more, err := r.disk.st.List(r.key, after, max)
 	if err != nil {
+		r.reportDamage(err)
 		return p, r.refusal(chain.RefusedFailed, err.Error())
 	}
 	p = chunkPage{make([]data.Header, len(chunks)), more}

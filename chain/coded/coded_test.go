@@ -19,6 +19,8 @@ type group struct {
 	m *chain.Map
 	// shards has the chunks of each position that is fenced.
 	shards map[int][]uint32
+	// damaged has the positions that cannot list their shards.
+	damaged []int
 	// afterList is called between a list and its reply.
 	afterList func()
 }
@@ -42,6 +44,9 @@ func (g *group) IsFenced(c *chain.Config) bool { return g.shards[int(c.Shard.Num
 
 func (g *group) List(c *chain.Config, after chain.ChunkID) (page []data.Header, more bool, err error) {
 	defer g.afterList()
+	if slices.Contains(g.damaged, int(c.Shard.Number)) {
+		return nil, false, &chain.Refusal{Kind: chain.RefusedFailed}
+	}
 	for _, n := range g.shards[int(c.Shard.Number)] {
 		if n > after.Ordinal {
 			page = append(page, data.Header{ID: chain.ChunkID{Ordinal: n}})
@@ -101,6 +106,18 @@ func TestTheListOfAMemberThatHasLeftDoesNotCount(t *testing.T) {
 	g.afterList = func() { delete(g.shards, 1) }
 	_, err := g.needed()
 	require.ErrorContains(t, err, "list position 11: epoch 0.2 is no longer in force")
+}
+
+func TestAPassDropsDamagedSiblingsWhileEnoughListsRemain(t *testing.T) {
+	g := newGroup(chain.Code{K: 2, M: 2}, map[int][]uint32{1: {1, 2, 3}, 2: {1, 2, 3}, 3: {1, 2, 3}}, 0)
+	g.damaged = []int{1}
+	got, err := g.needed()
+	require.NoError(t, err)
+	require.Equal(t, []uint32{1, 2, 3}, got)
+
+	g.damaged = []int{1, 3}
+	_, err = g.needed()
+	require.True(t, chain.IsRefusal(err, chain.RefusedFailed), "one list is not enough: %v", err)
 }
 
 func TestWhoWitnessesARemoval(t *testing.T) {

@@ -59,21 +59,32 @@ func Compare(m *chain.Map, position chain.ChainID, siblings Siblings) (*Comparis
 // Done reports whether Next has returned the last page.
 func (c *Comparison) Done() bool { return c.isDone }
 
-// Next returns the next chunks, ordered by id. Each has all its holders.
+// Next returns the next chunks, ordered by id. Each has all its holders among the sources. An error ends the pass.
 func (c *Comparison) Next() ([]Chunk, error) {
 	var union data.Union[chain.ChainID]
-	for i := range c.sources {
-		page, more, err := c.list(&c.sources[i])
+	for _, source := range slices.Clone(c.sources) {
+		page, more, err := c.list(&source)
+		if chain.IsRefusal(err, chain.RefusedFailed) && c.drop(source.Chain) {
+			continue
+		}
 		if err != nil {
 			return nil, err
 		}
-		union.Add(c.sources[i].Chain, page, more)
+		union.Add(source.Chain, page, more)
 	}
 	chunks, more := union.Page()
 	if c.isDone = !more; more {
 		c.after = chunks[len(chunks)-1].Header.ID
 	}
 	return chunks, nil
+}
+
+// drop removes a sibling that cannot list its shards, and reports whether enough lists remain. Waiting for it could deadlock,
+// because a sibling with damaged rows is replaced only after this position is complete.
+func (c *Comparison) drop(id chain.ChainID) bool {
+	c.sources = slices.DeleteFunc(c.sources, func(s chain.Config) bool { return s.Chain == id })
+	c.complete = slices.DeleteFunc(c.complete, func(s chain.ChainID) bool { return s == id })
+	return len(c.complete) >= int(c.code.M)
 }
 
 // list returns a page of a sibling's shards. A member that has left its position still lists while its store deletes its shards, so the

@@ -356,3 +356,34 @@ func TestAPositionWithADamagedRowIsRebuilt(t *testing.T) {
 		x.verify()
 	})
 }
+
+// Regression: a sibling that could not list its shards ended each comparison. It was replaced only after the rebuilds that waited
+// for it, so a chunk with five intact shards became unreadable.
+func TestARebuildContinuesWithoutTheListOfADamagedSibling(t *testing.T) {
+	withSixDisks(t, func(x *codedTest) {
+		damaged := []chain.ChainID{0, 1, 5}
+		keys, chunks, group := map[chain.ChainID][]string{}, map[string]chain.ChunkID{}, chain.ChainID(0)
+		for i := 0; len(keys[group]) < len(damaged); i++ {
+			key := x.put(fmt.Sprint("k", i))
+			at, err := x.p().Backend.Locate(x.ctx, codedBucket, key, "", 0, 100)
+			require.NoError(x, err)
+			group, chunks[key] = at.Places[0].Extent.Chain, at.Places[0].Extent.Chunk
+			keys[group] = append(keys[group], key)
+		}
+		for i, number := range damaged {
+			c := x.p().Map().Chains[group+number]
+			require.NoError(x, garbleRow(x.p().Node, &c, chunks[keys[group][i]]))
+		}
+		for _, key := range keys[group][:2] { // reads find only the damage of data shards
+			_, _, err := x.p().Get(x.ctx, codedBucket, key)
+			require.NoError(x, err)
+		}
+		time.Sleep(time.Minute)
+		x.verify()
+		_, isWritable := x.p().Map().Positions(group)
+		require.True(x, isWritable)
+		for _, number := range damaged {
+			require.NotEqualValues(x, 1, x.p().Map().Chains[group+number].Serving[0].Incarnation, "position %d was not rebuilt", number)
+		}
+	})
+}
