@@ -56,20 +56,45 @@ func (p *planner) limitOf(code chain.Code) spreadLimit {
 }
 
 // crowdedLevel returns the highest level at which a position on a store would break the limit. A position may stay in a domain
-// that has too many, because that makes nothing worse. A moving sibling counts at both ends, because its move may be cancelled.
+// that has too many, because that makes nothing worse.
 func (p *planner) crowdedLevel(c *Chain, s *Store) (level int, isCrowded bool) {
 	limit := p.limitOf(c.Config.Shard.Code)
 	for level = limit.top(); level < diskLevel; level++ {
-		isInside := func(r chain.ReplicaID) bool { return SharedLevels(&p.st.Store(r.Store).Domain, &s.Domain) > level }
-		siblings := 0
-		for _, o := range p.st.Siblings(c) {
-			siblings += oneIf(slices.ContainsFunc(o.Config.Serving, isInside) || slices.ContainsFunc(o.Config.Syncing, isInside))
-		}
-		if siblings >= limit.maxPositions && !slices.ContainsFunc(c.Config.Serving, isInside) {
+		if p.siblingsNear(c, s, level) >= limit.maxPositions && !p.isNear(c.Config.Serving, s, level) {
 			return level, true
 		}
 	}
 	return 0, false
+}
+
+// isNear reports whether one of the replicas is in a store's domain at a level.
+func (p *planner) isNear(replicas []chain.ReplicaID, s *Store, level int) bool {
+	return slices.ContainsFunc(replicas, func(r chain.ReplicaID) bool { return SharedLevels(&p.st.Store(r.Store).Domain, &s.Domain) > level })
+}
+
+// siblingsNear counts the siblings of a position in a store's domain at a level. A moving sibling counts at both ends, because its
+// move may be cancelled.
+func (p *planner) siblingsNear(c *Chain, s *Store, level int) (n int) {
+	for _, o := range p.st.Siblings(c) {
+		n += oneIf(p.isNear(o.Config.Serving, s, level) || p.isNear(o.Config.Syncing, s, level))
+	}
+	return n
+}
+
+// placesOn returns how many positions of a group the targets of one position can take within the limit. Two disks are only one place
+// if their host has room for one more position.
+func (p *planner) placesOn(c *Chain, targets []*Store) int {
+	limit, least := p.limitOf(c.Config.Shard.Code), len(targets)
+	for level := limit.top(); level < diskLevel; level++ {
+		counts, places := map[[4]string]int{}, 0
+		for _, s := range targets {
+			d := domainOf(s, level)
+			counts[d]++
+			places += oneIf(counts[d] <= max(limit.maxPositions-p.siblingsNear(c, s, level), 1))
+		}
+		least = min(least, places)
+	}
+	return least
 }
 
 // fitsGroup reports whether the siblings of a position allow it on a store. It is true for a chain of another kind.
@@ -91,11 +116,9 @@ func (p *planner) whyCrowded(c *Chain, stores []*Store) string {
 
 // CheckSpread refuses the commands of a proposal if they lift a spread limit, unless AcceptCrowding is set. Preview only warns.
 func (p *Proposal) CheckSpread(st *State, cmds []Command) error {
-	after := st.Clone()
-	for _, cmd := range cmds {
-		if after.execute(cmd) != nil {
-			return nil // the log refuses it, with a better reason
-		}
+	after, err := st.after(cmds)
+	if err != nil {
+		return nil // the log refuses it, with a better reason
 	}
 	if why := st.whyLimitLifted(after); why != "" && !p.AcceptCrowding {
 		return &RefusedError{Reason: why + "; first add stores elsewhere, or confirm with --accept-host-risk"}

@@ -121,6 +121,41 @@ func TestARebuildLeavesTheOnlyTargetToAnother(t *testing.T) {
 	s.requireWritableGroups(t)
 }
 
+// Regression: two new disks counted as two targets, although their host had room for one position. A sibling moved there.
+func TestAMoveLeavesTheLastPlaceOfAHostToARebuild(t *testing.T) {
+	s := withGroups(t, chain.DefaultCode, 3, 1, 1, 1)
+	s.set(6, Health{})
+	s.addDisk("h1")
+	s.addDisk("h1")
+	s.planAll()
+	s.settleDown()
+	s.requireWritableGroups(t)
+}
+
+// Regression: the same happened with a rebuild that had a replacement of its own.
+func TestARebuildLeavesTheLastPlaceOfAHostToAnother(t *testing.T) {
+	s := withGroups(t, chain.DefaultCode, 3, 1, 1, 1)
+	s.st.Paused = true
+	s.set(6, Health{})
+	s.replace(1)
+	s.addDisk("h1")
+	s.addDisk("h1")
+	s.planAll()
+	s.settleDown()
+	s.requireWritableGroups(t)
+}
+
+// Regression: no store was kept while the group was unreadable, so a sibling moved to the new disk during a reboot.
+func TestATargetIsKeptWhileAnotherHostRestarts(t *testing.T) {
+	s := withGroups(t, chain.DefaultCode, 3, 2, 1)
+	s.setRange(4, 6, Health{})
+	s.addDisk("h2")
+	s.planAll()
+	s.setRange(4, 5, Health{Alive: true, Incarnation: 1})
+	s.settleDown()
+	s.requireWritableGroups(t)
+}
+
 func (s *sim) requireWritableGroups(t *testing.T) {
 	for _, g := range s.st.Groups(chain.DefaultCode) {
 		_, isWritable := s.st.Map().Positions(g.Config.Chain)

@@ -149,19 +149,28 @@ func Preview(st *State, obs Observed, p Proposal) (Forecast, error) {
 	if err != nil {
 		return Forecast{}, err
 	}
-	before := st
-	st, obs.Stores = st.Clone(), maps.Clone(obs.Stores)
-	for _, cmd := range cmds {
-		if err := st.execute(cmd); err != nil {
-			return Forecast{}, err
-		}
+	after, err := st.after(cmds)
+	if err != nil {
+		return Forecast{}, err
 	}
+	obs.Stores = maps.Clone(obs.Stores)
 	for i, s := range p.Add {
 		obs.Stores[ProposedID(i)] = Health{Alive: true, Incarnation: 1, Free: s.Capacity}
 	}
-	f := Predict(st, obs)
-	if why := before.whyLimitLifted(st); why != "" {
+	f := Predict(after, obs)
+	if why := st.whyLimitLifted(after); why != "" {
 		f.Notes = append(f.Notes, why+"; the change needs --accept-host-risk")
 	}
 	return f, nil
+}
+
+// after returns a copy of the state that has executed the commands.
+func (st *State) after(cmds []Command) (*State, error) {
+	next := st.Clone()
+	for _, cmd := range cmds {
+		if err := next.execute(cmd); err != nil {
+			return nil, err
+		}
+	}
+	return next, nil
 }

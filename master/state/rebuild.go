@@ -171,14 +171,20 @@ func (p *planner) rebuildCandidates(c *Chain) []*Store {
 	})
 }
 
-// isKeptForSibling reports whether a store is one of the last targets of a lost sibling that can be rebuilt. The limit on failure
-// domains may keep that sibling from the store that a move frees.
+// isKeptForSibling reports whether a store is one of the last targets of a lost sibling. The limit on failure domains may keep
+// that sibling from the store that a move frees.
 func (p *planner) isKeptForSibling(c *Chain, s *Store) bool {
 	lost := slices.DeleteFunc(p.st.Siblings(c), p.hasWorkingMember)
 	return slices.ContainsFunc(lost, func(o *Chain) bool {
 		targets := p.rebuildTargets(o)
-		return len(targets) <= len(lost) && slices.Contains(targets, s) && p.completeSiblings(o) >= int(o.Config.Shard.Code.K)
+		return slices.Contains(targets, s) && p.placesOn(o, targets) <= len(lost)
 	})
+}
+
+// outranksRebuilds reports whether a position may take a store that is kept for a sibling. That holds during a drain while
+// the group is unreadable, because no rebuild can start, and nothing could replace the position's shards.
+func (p *planner) outranksRebuilds(c *Chain) bool {
+	return !p.st.Store(c.Config.Head().Store).Stays() && p.completeSiblings(c)+1 < int(c.Config.Shard.Code.K)
 }
 
 // waitReasonCoded describes what a position is waiting for. It is empty if the reasons for other chains apply.
