@@ -190,10 +190,10 @@ func (a *auditor) audit(c *chain.Config) (decoded int, complete bool) {
 	p := &auditPass{auditor: a, config: c, survey: a.node.newSurvey()}
 	listed := (!a.comparesReplicas(c) || p.checkReplicas() == nil) && p.checkQuarantine() == nil
 	p.restore()
-	copied := p.restored
-	listed = p.checkShards() == nil && listed
+	decoded, err := p.checkShards()
+	p.restored += decoded
 	p.log()
-	return p.restored - copied, listed && p.failed == 0 && !p.isInconclusive
+	return decoded, listed && err == nil && p.failed == 0 && !p.isInconclusive
 }
 
 // auditPass is the state of one audit.

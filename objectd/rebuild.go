@@ -28,18 +28,19 @@ type shardPass struct {
 	// shared maps content that several chunks share to a restored shard with that content.
 	shared map[string]chain.ChunkID
 	turns  rebuildTurns
-	// unrestored counts the restores that did not succeed. Unlike failed, it includes shards that no object is known to need.
-	unrestored int
+	// decoded counts the restores that succeeded, and unrestored the others. Unlike failed, it includes shards that no object is known to need.
+	decoded, unrestored int
 }
 
-// checkShards restores the shards that the head of a position lacks. It does nothing for other chains, or on another node.
-func (p *auditPass) checkShards() error {
+// checkShards restores the shards that the head of a position lacks, and returns their number. It does nothing for other chains,
+// or on another node.
+func (p *auditPass) checkShards() (int, error) {
 	if p.config.Kind != chain.KindCoded || p.node.isRemote(p.node.Map(), p.config.Head().Store) {
-		return nil
+		return 0, nil
 	}
 	member := p.node.runningMember(p.chain, p.config.Head())
 	if member == nil {
-		return errMemberDown
+		return 0, errMemberDown
 	}
 	s := &shardPass{auditPass: p, member: member, shared: map[string]chain.ChunkID{}}
 	s.turns = rebuildTurns{member: member, granted: make(chan int, 1)}
@@ -47,7 +48,7 @@ func (p *auditPass) checkShards() error {
 	for err == nil && !comparison.Done() {
 		err = s.checkPage(comparison)
 	}
-	return err
+	return s.decoded, err
 }
 
 // siblings implements coded.Siblings.
@@ -95,7 +96,7 @@ func (s *shardPass) restoreAbsent(h data.Header, holders []chain.ChainID) error 
 	err := s.restoreShard(h, holders)
 	switch {
 	case err == nil:
-		s.restored++
+		s.decoded++
 	case s.node.background.Err() != nil || s.node.runningMember(s.chain, s.member.addr.replica) == nil:
 		return errMemberDown
 	case !s.hasSettled(h, holders):

@@ -75,11 +75,9 @@ func (n *Node) readCopy(on chain.ChainID, c data.Chunk, p []byte, off uint32) bo
 func (n *Node) readCopyOn(d *disk, on chain.ChainID, c data.Chunk, p []byte, off uint32) bool {
 	var b []byte // a read that is left behind still writes to it
 	ok := n.tryOn(d, func() bool {
-		if _, found := d.st.FindChunk(on, c.Header.ID); !found {
-			return false
-		}
-		b = transport.GetBuffer(len(p))
-		return d.st.ReadCopy(on, c, b, off) == nil
+		var err error
+		b, err = d.st.ReadCopy(on, c, off, len(p), transport.GetBuffer)
+		return err == nil
 	})
 	if ok {
 		copy(p, b)

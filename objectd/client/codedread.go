@@ -93,7 +93,7 @@ type shardRead struct {
 	// running counts the reads in progress. awaited lists the positions of those that are not late.
 	running int
 	awaited []int
-	// results is buffered for everything that the reads send, because they may outlive run.
+	// results is buffered, so that a read that outlives run never blocks.
 	results chan shardResult
 	// shards holds the results of the other positions, and have counts them.
 	shards [][]byte

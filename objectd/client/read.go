@@ -84,7 +84,7 @@ type reading struct {
 	// order has the replicas that were not asked yet. asked is the number of reads in progress.
 	order []chain.ReplicaID
 	asked int
-	// results has room for everything that the reads send, because they may end after run.
+	// results is buffered, so that a read that outlives run never blocks.
 	results chan readResult
 	// unreadable is set if every member of the newest configuration has failed to read the chunk.
 	unreadable bool

@@ -146,28 +146,29 @@ func (s *Store) FindChunk(on chain.ChainID, id chain.ChunkID) (data.Chunk, bool)
 
 // ReadCopy is like ReadChunk, for any intact copy on this store, in a replica of its chain or in
 // quarantine. A copy has the same header, and the same checksums if they are known. ReadCopy returns
-// ErrGone if there is none.
-func (s *Store) ReadCopy(on chain.ChainID, c data.Chunk, p []byte, off uint32) error {
+// ErrGone if there is none. Most stores have none, so it calls alloc only once it has found a copy.
+func (s *Store) ReadCopy(on chain.ChainID, c data.Chunk, off uint32, size int, alloc func(size int) []byte) ([]byte, error) {
 	for _, r := range s.replicaList() {
 		if r.key.Chain != on || r.kind != chain.KindData {
 			continue
 		}
-		if _, damaged := s.damaged.get(r.key, c.Header.ID); damaged && len(p) > sumBlock {
+		if _, damaged := s.damaged.get(r.key, c.Header.ID); damaged && size > sumBlock {
 			continue // it may be damaged in this range; the caller then tries single blocks
 		}
 		info, err := s.Chunk(r.key, c.Header.ID)
 		if err != nil || !isCopyOf(info.Chunk, c) {
 			continue
 		}
-		if s.ReadChunk(r.key, c.Header.ID, p, off) == nil {
-			return nil
+		if p := alloc(size); s.ReadChunk(r.key, c.Header.ID, p, off) == nil {
+			return p, nil
 		}
 	}
-	if q, b, ok := s.findQuarantined(on, c.Header.ID); ok && isCopyOf(q, c) && int(off)+len(p) <= len(b) {
+	if q, b, ok := s.findQuarantined(on, c.Header.ID); ok && isCopyOf(q, c) && int(off)+size <= len(b) {
+		p := alloc(size)
 		copy(p, b[off:])
-		return nil
+		return p, nil
 	}
-	return &Error{Kind: ErrGone, Op: "read copy", Chunk: c.Header.ID}
+	return nil, &Error{Kind: ErrGone, Op: "read copy", Chunk: c.Header.ID}
 }
 
 // isCopyOf reports whether found has the header of want, and its checksums if they are known.

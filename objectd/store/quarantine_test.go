@@ -347,11 +347,13 @@ func TestCopiesAreFoundInQuarantine(t *testing.T) {
 		c, found := s.FindChunk(dt.Chain, chunkID(n))
 		require.Equal(t, slices.Contains([]int{1, 2, 3, 4, 5, 9}, n), found, n)
 		if found {
-			b := make([]byte, 1000*n)
-			require.NoError(t, s.ReadCopy(dt.Chain, c, b, 0))
+			b, err := s.ReadCopy(dt.Chain, c, 0, 1000*n, func(size int) []byte { return make([]byte, size) })
+			require.NoError(t, err)
 			require.Equal(t, c.Sums, Sums(b))
 		}
 		_, found = s.FindChunk(dt.Chain-1, chunkID(n))
 		require.False(t, found)
+		_, err = s.ReadCopy(dt.Chain-1, c, 0, 1, func(int) []byte { panic("allocated without a copy") })
+		require.ErrorIs(t, err, ErrGone)
 	}
 }
