@@ -290,23 +290,37 @@ const maxBucketIDs = 1000
 
 // BucketIDs returns the ids of the first buckets, by name.
 func (c *Cluster) BucketIDs(ctx context.Context) (map[string]chain.BucketID, error) {
-	ids := map[string]chain.BucketID{}
-	_, err := c.addBucketIDs(ctx, ids, "")
-	return ids, err
+	records := map[string]tablet.Record{}
+	_, err := c.addBuckets(ctx, records, "")
+	return idsOf(records), err
 }
 
 // AllBucketIDs is like BucketIDs, without a limit.
 func (c *Cluster) AllBucketIDs(ctx context.Context) (map[string]chain.BucketID, error) {
-	ids := map[string]chain.BucketID{}
-	next, err := c.addBucketIDs(ctx, ids, "")
-	for next != "" {
-		next, err = c.addBucketIDs(ctx, ids, next)
-	}
-	return ids, err
+	records, err := c.AllBuckets(ctx)
+	return idsOf(records), err
 }
 
-// addBucketIDs adds a page of buckets to ids. It returns the name after which the next page begins, or "".
-func (c *Cluster) addBucketIDs(ctx context.Context, ids map[string]chain.BucketID, after string) (next string, err error) {
+// AllBuckets returns the records of all buckets, by name.
+func (c *Cluster) AllBuckets(ctx context.Context) (map[string]tablet.Record, error) {
+	records := map[string]tablet.Record{}
+	next, err := c.addBuckets(ctx, records, "")
+	for next != "" {
+		next, err = c.addBuckets(ctx, records, next)
+	}
+	return records, err
+}
+
+func idsOf(records map[string]tablet.Record) map[string]chain.BucketID {
+	ids := make(map[string]chain.BucketID, len(records))
+	for name, rec := range records {
+		ids[name] = rec.ID
+	}
+	return ids
+}
+
+// addBuckets adds a page of buckets to records. It returns the name after which the next page begins, or "".
+func (c *Cluster) addBuckets(ctx context.Context, records map[string]tablet.Record, after string) (next string, err error) {
 	r := c.request("list buckets", "", "")
 	res, err := r.read(ctx, tablet.Query{Key: recordName(""), Ask: tablet.AskRecords{After: after, Max: maxBucketIDs}})
 	if err != nil {
@@ -316,7 +330,7 @@ func (c *Cluster) addBucketIDs(ctx context.Context, ids map[string]chain.BucketI
 		return "", r.statusError(res.Status, objects.Condition{})
 	}
 	for _, rec := range res.Records.Records {
-		ids[rec.Name] = rec.Record.ID
+		records[rec.Name] = rec.Record
 	}
 	return res.Records.Next, nil
 }

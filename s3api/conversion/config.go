@@ -15,7 +15,7 @@ import (
 
 // Backend finds and converts versions. cluster.Cluster implements it, and documents the methods.
 type Backend interface {
-	AllBucketIDs(ctx context.Context) (map[string]chain.BucketID, error)
+	AllBuckets(ctx context.Context) (map[string]tablet.Record, error)
 	Unconverted(ctx context.Context, bucket, firstKey string, from []byte) (tablet.UnconvertedResult, error)
 	Convert(ctx context.Context, bucket string, v tablet.NamedVersion, pace func(n int) error) (done bool, err error)
 }

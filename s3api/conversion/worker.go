@@ -20,6 +20,8 @@ type Worker struct {
 	cursors map[scanID][]byte
 	// queues maps each bucket to the unconverted versions that its scans have found. No queue is empty.
 	queues map[string][]tablet.NamedVersion
+	// lastServed maps each owner to its bucket that the worker has served last.
+	lastServed map[string]string
 	// backoffs has the versions whose last conversion failed.
 	backoffs map[versionID]backoff
 	// nextRead is the earliest time at which Config.BytesPerSecond allows another read.
@@ -43,7 +45,7 @@ type backoff struct {
 }
 
 const (
-	// turnTime is how long the worker spends on one bucket before it serves the others. It finishes the blob that it has begun.
+	// turnTime is how long the worker spends on the buckets of one owner before it serves the others. It finishes the blob that it has begun.
 	turnTime = 10 * time.Second
 	// restFactor is how much longer the worker rests than it has scanned. A busy tablet answers slowly, so the worker then yields more.
 	restFactor = 10
@@ -86,14 +88,15 @@ func sleep(ctx context.Context, d time.Duration) error {
 	return ctx.Err()
 }
 
-// round runs one turn of each bucket, so that a large backlog does not starve the others. It returns the time that it has spent on scans.
+// round runs one turn for each owner, so that neither a large backlog nor many buckets starve the others. It returns the time that it
+// has spent on scans.
 func (w *Worker) round(ctx context.Context) (scanned time.Duration) {
 	cursors, queues, tablets := w.cursors, w.queues, w.cfg.Tablets()
 	if w.cursors, w.queues = map[scanID][]byte{}, map[string][]tablet.NamedVersion{}; len(tablets) == 0 {
 		return 0
 	}
 	maps.DeleteFunc(w.backoffs, func(_ versionID, b backoff) bool { return time.Since(b.until) > maxBackoff })
-	buckets, err := w.cfg.Backend.AllBucketIDs(ctx)
+	buckets, err := w.cfg.Backend.AllBuckets(ctx)
 	if err != nil {
 		w.fail(ctx, err)
 		return 0
@@ -103,16 +106,21 @@ func (w *Worker) round(ctx context.Context) (scanned time.Duration) {
 		w.scanTablet(ctx, scansOf(&t, buckets), cursors, queues)
 	}
 	scanned = time.Since(began)
-	for _, bucket := range slices.Sorted(maps.Keys(w.queues)) {
-		w.takeTurn(ctx, bucket)
+	waiting, served := map[string][]string{}, map[string]string{}
+	for _, name := range slices.Sorted(maps.Keys(w.queues)) {
+		waiting[buckets[name].Owner] = append(waiting[buckets[name].Owner], name)
 	}
+	for _, owner := range slices.Sorted(maps.Keys(waiting)) {
+		served[owner] = w.takeTurn(ctx, waiting[owner], w.lastServed[owner])
+	}
+	w.lastServed = served
 	return scanned
 }
 
 // scansOf returns the parts of buckets that a tablet owns, ordered by name.
-func scansOf(t *chain.Tablet, buckets map[string]chain.BucketID) (scans []scanID) {
+func scansOf(t *chain.Tablet, buckets map[string]tablet.Record) (scans []scanID) {
 	for _, name := range slices.Sorted(maps.Keys(buckets)) {
-		if key, ok := t.FirstKeyOf(buckets[name]); ok {
+		if key, ok := t.FirstKeyOf(buckets[name].ID); ok {
 			scans = append(scans, scanID{name, key})
 		}
 	}
@@ -143,10 +151,24 @@ func (w *Worker) scanTablet(ctx context.Context, scans []scanID, oldCursors map[
 	}
 }
 
-// takeTurn converts the queued versions of a bucket for turnTime.
-func (w *Worker) takeTurn(ctx context.Context, bucket string) {
+// takeTurn serves some sorted buckets for turnTime. It begins after last, wraps around, and returns the bucket that it has served last.
+func (w *Worker) takeTurn(ctx context.Context, buckets []string, last string) string {
+	first, found := slices.BinarySearch(buckets, last)
+	if found {
+		first++
+	}
+	deadline := time.Now().Add(turnTime)
+	for i := 0; i < len(buckets) && time.Now().Before(deadline); i++ {
+		last = buckets[(first+i)%len(buckets)]
+		w.serve(ctx, last, deadline)
+	}
+	return last
+}
+
+// serve converts the queued versions of a bucket until the deadline.
+func (w *Worker) serve(ctx context.Context, bucket string, deadline time.Time) {
 	left := w.queues[bucket]
-	for began := time.Now(); len(left) > 0 && time.Since(began) < turnTime && ctx.Err() == nil; {
+	for len(left) > 0 && time.Now().Before(deadline) && ctx.Err() == nil {
 		if !w.step(ctx, versionID{bucket, left[0]}) {
 			left = left[1:]
 		}

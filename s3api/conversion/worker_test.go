@@ -1,8 +1,10 @@
 package conversion
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -24,8 +26,8 @@ type fakeBackend struct {
 	errs    map[string]error
 }
 
-func (b *fakeBackend) AllBucketIDs(context.Context) (map[string]chain.BucketID, error) {
-	return map[string]chain.BucketID{"b": {1}}, nil
+func (b *fakeBackend) AllBuckets(context.Context) (map[string]tablet.Record, error) {
+	return map[string]tablet.Record{"b": {ID: chain.BucketID{1}}}, nil
 }
 
 func (b *fakeBackend) Unconverted(_ context.Context, _, _ string, from []byte) (page tablet.UnconvertedResult, err error) {
@@ -85,20 +87,27 @@ func TestWorkResumesSoonAfterGroupsReturn(t *testing.T) {
 	})
 }
 
-// endlessBackend has two buckets whose backlogs never end. Each blob has 1 MiB.
+// endlessBackend has one big bucket and some small ones, whose backlogs never end. Each blob has 1 MiB.
 type endlessBackend struct {
 	// pageSize and blobs are the number of versions in a page of the bucket "big", and the number of blobs in each of them.
 	pageSize, blobs int64
-	// big and small count the converted blobs. A page of the bucket "small" has ten versions of one blob.
+	// smallBuckets is the number of small buckets. Their owner is "".
+	smallBuckets int
+	bigOwner     string
+	// big and small count the converted blobs. A page of a small bucket has ten versions of one blob.
 	big, small atomic.Int64
 }
 
-func (b *endlessBackend) AllBucketIDs(context.Context) (map[string]chain.BucketID, error) {
-	return map[string]chain.BucketID{"big": {1}, "small": {2}}, nil
+func (b *endlessBackend) AllBuckets(context.Context) (map[string]tablet.Record, error) {
+	buckets := map[string]tablet.Record{"big": {ID: chain.BucketID{1}, Owner: b.bigOwner}}
+	for i := range b.smallBuckets {
+		buckets[fmt.Sprint("small", i)] = tablet.Record{ID: chain.BucketID{2, byte(i)}}
+	}
+	return buckets, nil
 }
 
 func (b *endlessBackend) Unconverted(_ context.Context, bucket, _ string, _ []byte) (tablet.UnconvertedResult, error) {
-	n := map[string]int64{"big": b.pageSize, "small": 10}[bucket]
+	n := cmp.Or(map[string]int64{"big": b.pageSize}[bucket], 10)
 	return tablet.UnconvertedResult{Versions: make([]tablet.NamedVersion, n), Next: []byte{1}}, nil
 }
 
@@ -110,15 +119,19 @@ func (b *endlessBackend) Convert(_ context.Context, bucket string, _ tablet.Name
 	return true, pace(1 << 20)
 }
 
-func TestBucketsShareTheRate(t *testing.T) {
-	for name, b := range map[string]*endlessBackend{"long pages": {pageSize: 100, blobs: 1}, "a huge version": {pageSize: 1, blobs: 10_000}} {
+func TestOwnersAndTheirBucketsShareTheRate(t *testing.T) {
+	for name, b := range map[string]*endlessBackend{
+		"long pages":                 {pageSize: 100, blobs: 1, smallBuckets: 1},
+		"a huge version":             {pageSize: 1, blobs: 10_000, smallBuckets: 1},
+		"an owner with many buckets": {pageSize: 100, blobs: 1, smallBuckets: 30, bigOwner: "other"},
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			w, err := New(Config{Backend: b, Tablets: func() []chain.Tablet { return []chain.Tablet{{}} }, BytesPerSecond: 1 << 20})
 			require.NoError(t, err)
 			go w.Run(t.Context())
 			time.Sleep(10 * time.Minute)
-			require.InDelta(t, 280, b.big.Load(), 15, name)
-			require.InDelta(t, 280, b.small.Load(), 15, name)
+			require.InDelta(t, 290, b.big.Load(), 20, name)
+			require.InDelta(t, 290, b.small.Load(), 20, name)
 		})
 	}
 }
