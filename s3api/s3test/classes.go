@@ -53,4 +53,6 @@ func RunWithCoding(t *testing.T, target Target) {
 	require.Contains(t, s.ok(t, call{method: "GET", bucket: b, query: "uploads"}).text(), codedClass)
 	s.ok(t, lifecycleCall(b, transitionRules))
 	require.Contains(t, s.ok(t, call{method: "GET", bucket: b, query: "lifecycle"}).text(), transitionRules)
+	s.ok(t, lifecycleCall(b, strings.Replace(transitionRules, "<Days>0</Days>", "", 1))) // as minio-go sends it
+	require.Contains(t, s.ok(t, call{method: "GET", bucket: b, query: "lifecycle"}).text(), transitionRules)
 }

@@ -70,7 +70,7 @@ func invalidRules() map[string]string {
 		all + "<Expiration><Date>2099-01-01T00:00:00+01:00</Date></Expiration>":                  "InvalidArgument",
 		all + days + "<Transition><Date>2099-01-01T00:00:01Z</Date></Transition>":                "InvalidArgument",
 		all + days + "<ID>" + strings.Repeat("a", 256) + "</ID>":                                 "InvalidArgument",
-		all + "<Transition><StorageClass>STANDARD_IA</StorageClass></Transition>":                "MalformedXML",
+		all + "<Transition><Days>1</Days></Transition>":                                          "MalformedXML",
 		all + "<Transition><Days>-1</Days><StorageClass>STANDARD_IA</StorageClass></Transition>": "InvalidArgument",
 		all: "InvalidRequest",
 		"<Filter><Tag><Key>k</Key></Tag></Filter><Status>Enabled</Status>" + abort:                     "InvalidRequest",

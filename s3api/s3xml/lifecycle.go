@@ -118,7 +118,7 @@ func filterReaders(s *scanner, f *lifecycle.Filter) elementReaders {
 const transitionClass = "STANDARD_IA"
 
 // transitionInto returns a function that reads a transition whose age is in the element daysName. Validation refuses the elements
-// of the other kind of transition.
+// of the other kind of transition. The age defaults to 0 days, because minio-go omits a zero.
 func (s *scanner) transitionInto(daysName string, dst **lifecycle.Transition) func() error {
 	return func() error {
 		t := &lifecycle.Transition{}
@@ -133,8 +133,8 @@ func (s *scanner) transitionInto(daysName string, dst **lifecycle.Transition) fu
 			return err
 		case seen["StorageClass"] && class != transitionClass:
 			return s3err.NewMessage(s3err.NotImplemented, "Lifecycle transitions are implemented only to the storage class "+transitionClass+".")
-		case !seen["StorageClass"] || seen[daysName] == seen["Date"]:
-			return malformed("a transition needs a StorageClass, and either " + daysName + " or a Date")
+		case !seen["StorageClass"] || seen[daysName] && seen["Date"]:
+			return malformed("a transition needs a StorageClass, and cannot have both " + daysName + " and a Date")
 		case *dst != nil:
 			return s3err.NewMessage(s3err.InvalidRequest, "The transitions of a rule must have different storage classes.")
 		}
