@@ -183,11 +183,12 @@ func (r *reader) p90() time.Duration {
 	return times[len(times)*9/10]
 }
 
-// The clients only read, so the new host learns of them from its sources.
+// The clients only read, so the new host learns of them from its sources. The links are too slow for the first pace, so the estimates
+// of the first ten seconds are too low. The repair must last long enough that they do not decide the median.
 func TestRepairYieldsToClients(t *testing.T) {
 	var r *reader
 	var usual time.Duration
-	replaceHost(t, 16, func(f *fleetTest) {
+	replaceHost(t, 26, func(f *fleetTest) {
 		r = f.startReader(f.add(chain.RoleGateway, 0).Process())
 		time.Sleep(3 * time.Second)
 		usual = r.p90()
