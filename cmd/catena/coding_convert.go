@@ -69,9 +69,13 @@ func markAll(ctx context.Context, flags *adminFlags, in admin.ConvertRequest) (s
 }
 
 // withContinuation extends the error of a request with the flags that resume the work there. The first request needs none.
+// Any user can choose a key, so one with control characters is not printed.
 func withContinuation(err error, in admin.ConvertRequest) error {
 	if in.After == "" {
 		return err
+	}
+	if printable(in.After, "") != in.After {
+		return fmt.Errorf("%w\nThe work is unfinished. Run the command again", err)
 	}
 	return fmt.Errorf("%w\nThe work is unfinished. To continue it, run the command again with --after %s --after-version %s",
 		err, shellQuote(in.After), shellQuote(in.AfterVersion))

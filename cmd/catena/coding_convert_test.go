@@ -72,16 +72,16 @@ func TestConvertCommandMarksAllVersionsUnderAPrefix(t *testing.T) {
 	require.Regexp(t, `(?s)to STANDARD: 2 versions \(2.0MiB\)\n.*replicated: 1 version \(10B\).*more space.*catena coding bucket cold`, out)
 	require.Regexp(t, `WARNING.*"wider".*\nWARNING.*"narrower"`, errOut)
 	require.Equal(t, 2, strings.Count(errOut, "WARNING"))
-	u, err := c.backend.CodingUsage(t.Context(), "cold")
+	u, err := c.backend.UsageWithCoding(t.Context(), "cold")
 	require.NoError(t, err)
-	require.Equal(t, tablet.Tally{Objects: 2, Bytes: 2 * chain.MinCoded}, u.ToReplicate)
+	require.Equal(t, tablet.Tally{Objects: 2, Bytes: 2 * chain.MinCoded}, u.Coding.ToReplicate)
 
 	code, out, errOut = command(t, env, "coding", "convert", "cold", "--to", "STANDARD_IA", "--json")
 	require.Equal(t, exitOK, code, errOut)
 	var got admin.Conversion
 	require.NoError(t, json.Unmarshal([]byte(out), &got))
 	require.Equal(t, admin.Conversion{
-		Marked: admin.Tally(u.ToReplicate), Unchanged: admin.Tally{Objects: 1, Bytes: chain.MinCoded}, Small: admin.Tally{Objects: 1, Bytes: 10},
+		Marked: admin.Tally(u.Coding.ToReplicate), Unchanged: admin.Tally{Objects: 1, Bytes: chain.MinCoded}, Small: admin.Tally{Objects: 1, Bytes: 10},
 	}, got)
 }
 
@@ -115,4 +115,9 @@ func TestConvertCommandRefusesBadInput(t *testing.T) {
 		require.Equal(t, want.code, code, args)
 		require.Contains(t, errOut, want.text)
 	}
+}
+
+func TestAKeyCannotAddLinesToTheErrorOfAConversion(t *testing.T) {
+	err := withContinuation(errors.New("failed"), admin.ConvertRequest{After: "a\nTo repair, run this"})
+	require.EqualError(t, err, "failed\nThe work is unfinished. Run the command again")
 }

@@ -11,7 +11,6 @@ import (
 	"catena/chain/tablet"
 	"catena/cmd/internal/admin"
 	"catena/master"
-	"catena/s3api/objects"
 )
 
 // This file has the settings of buckets for erasure coding, and the counts of their objects. Only a gateway can read them.
@@ -73,12 +72,10 @@ func (o *operator) BucketCoding(ctx context.Context, in admin.BucketCodingReques
 
 // countBucket is like countCoded for one bucket, and also counts its replicated versions.
 func (srv *server) countBucket(ctx context.Context, bucket string) *admin.CodedObjects {
-	var all objects.Usage
+	var all tablet.Usage
 	out := countCoded(ctx, func(ctx context.Context) (_ tablet.CodingUsage, err error) {
-		if all, err = srv.Backend.Usage(ctx, bucket); err != nil {
-			return tablet.CodingUsage{}, err
-		}
-		return srv.Backend.CodingUsage(ctx, bucket)
+		all, err = srv.Backend.UsageWithCoding(ctx, bucket)
+		return all.Coding, err
 	})
 	if out != nil {
 		out.Replicated = replicatedTally(all, out)
@@ -86,13 +83,13 @@ func (srv *server) countBucket(ctx context.Context, bucket string) *admin.CodedO
 	return out
 }
 
-// replicatedTally returns the versions of a bucket that are in no tally for coding. Writes between the two counts can make it inexact.
-func replicatedTally(all objects.Usage, o *admin.CodedObjects) admin.Tally {
+// replicatedTally returns the versions of a bucket that are in no tally for coding.
+func replicatedTally(all tablet.Usage, o *admin.CodedObjects) admin.Tally {
 	var sum admin.Tally
 	for _, t := range []admin.Tally{o.Coded, o.ToCode, o.ToReplicate, o.Small} {
 		sum.Add(t)
 	}
-	return admin.Tally{Objects: max(all.Objects+all.Versions-sum.Objects, 0), Bytes: max(all.Bytes+all.VersionBytes-sum.Bytes, 0)}
+	return admin.Tally{Objects: all.Objects + all.Versions - sum.Objects, Bytes: all.Bytes + all.VersionBytes - sum.Bytes}
 }
 
 // withBucketRequest returns the settings of a bucket after a valid request.

@@ -15,7 +15,6 @@ import (
 	"catena/cmd/internal/repair"
 	"catena/master"
 	"catena/master/state"
-	"catena/s3api/objects"
 )
 
 // codedStatus returns the status of six stores with one group of 4+2, of which the first are lost. Only positions have a problem.
@@ -109,8 +108,7 @@ func TestNothingLacksADrainedStore(t *testing.T) {
 
 func TestABucketCountsItsReplicatedVersions(t *testing.T) {
 	o := &admin.CodedObjects{Coded: admin.Tally{Objects: 1, Bytes: 10}, Small: admin.Tally{Objects: 2, Bytes: 20}}
-	require.Zero(t, replicatedTally(objects.Usage{}, o), "the objects were written between the two counts")
-	o.Replicated = replicatedTally(objects.Usage{Objects: 5, Bytes: 100, Versions: 2, VersionBytes: 30, Markers: 9}, o)
+	o.Replicated = replicatedTally(tablet.Usage{Objects: 5, Bytes: 100, Versions: 2, VersionBytes: 30, Markers: 9}, o)
 	require.Contains(t, codedObjectsText(o), ", 4 replicated (100B)")
 }
 

@@ -60,13 +60,12 @@ func (c *Cluster) SetBucketCoding(ctx context.Context, bucket string, b tablet.B
 	})
 }
 
-// CodingUsage returns the exact counts of a bucket's versions that are coded, should be, or wait for conversion. It costs as much as Usage.
-func (c *Cluster) CodingUsage(ctx context.Context, bucket string) (tablet.CodingUsage, error) {
-	u, err := c.request("coding usage", bucket, "").usage(ctx)
-	return u.Coding, err
+// UsageWithCoding is like Usage, but also counts the versions that are coded, should be, or wait for conversion.
+func (c *Cluster) UsageWithCoding(ctx context.Context, bucket string) (tablet.Usage, error) {
+	return c.request("coding usage", bucket, "").usage(ctx)
 }
 
-// TotalCodingUsage returns the sum of CodingUsage over all buckets. It sends no query unless erasure coding is enabled.
+// TotalCodingUsage returns the counts for erasure coding over all buckets. It sends no query unless erasure coding is enabled.
 func (c *Cluster) TotalCodingUsage(ctx context.Context) (sum tablet.CodingUsage, err error) {
 	if c.cfg.Coding().IsZero() {
 		return sum, nil
@@ -76,11 +75,11 @@ func (c *Cluster) TotalCodingUsage(ctx context.Context) (sum tablet.CodingUsage,
 		return sum, err
 	}
 	for _, name := range slices.Sorted(maps.Keys(ids)) {
-		u, err := c.CodingUsage(ctx, name)
+		u, err := c.UsageWithCoding(ctx, name)
 		if err != nil && objects.KindOf(err) != objects.KindNoSuchBucket {
 			return tablet.CodingUsage{}, err
 		}
-		sum.Add(u)
+		sum.Add(u.Coding)
 	}
 	return sum, nil
 }
