@@ -11,7 +11,7 @@ const InitialPace = 4 << 20
 
 // DecodeCost converts a number of decoded bytes to the equivalent number of copied bytes. A turn of a rebuild reads from K stores,
 // and shards are smaller than chunks, so they need more syncs. At the pace of copies, a rebuild's turns would exceed maxShare.
-func DecodeCost(bytes int64) int64 { return bytes * 3 / 2 }
+func DecodeCost(bytes int64) int64 { return 2 * bytes }
 
 // Turns should take a tenth of the time. Their duration varies by a factor of three within a minute, and a rate that followed it
 // could not be predicted. So the rate changes only if their share of a whole window is far from that.

@@ -199,7 +199,7 @@ func TestARebuildKeepsItsFirstPace(t *testing.T) {
 			for len(j.take()) == 0 {
 				time.Sleep(ms)
 			}
-			time.Sleep(15 * ms)
+			time.Sleep(22 * ms)
 			p.end(j, rebuildID)
 		}
 		require.EqualValues(t, InitialPace, p.currentPace())

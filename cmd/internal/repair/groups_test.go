@@ -53,6 +53,6 @@ func TestARebuildHasTheSizeOfItsSiblings(t *testing.T) {
 func TestARebuildTakesLongerThanACopy(t *testing.T) {
 	c, to := codedCluster(nil, []chain.ChainID{1}, 4, 10, 10, 10, 10, 10), chain.StoreID{1}
 	c.rates[to] = objectd.CopyRate{Bytes: 30, Current: true, Yields: true}
-	want := Estimate{Bytes: 600, Seconds: 30, Rate: 20, Basis: Measured, Yields: true}
+	want := Estimate{Bytes: 600, Seconds: 40, Rate: 15, Basis: Measured, Yields: true}
 	require.Equal(t, want, c.Estimate([]state.Move{{Chain: 1, Kind: chain.KindCoded, To: to}}))
 }
