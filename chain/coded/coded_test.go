@@ -108,7 +108,7 @@ func TestTheListOfAMemberThatHasLeftDoesNotCount(t *testing.T) {
 	require.ErrorContains(t, err, "list position 11: epoch 0.2 is no longer in force")
 }
 
-func TestAPassDropsDamagedSiblingsWhileEnoughListsRemain(t *testing.T) {
+func TestAPassContinuesWithoutDamagedSiblings(t *testing.T) {
 	g := newGroup(chain.Code{K: 2, M: 2}, map[int][]uint32{1: {1, 2, 3}, 2: {1, 2, 3}, 3: {1, 2, 3}}, 0)
 	g.damaged = []int{1}
 	got, err := g.needed()
@@ -116,8 +116,9 @@ func TestAPassDropsDamagedSiblingsWhileEnoughListsRemain(t *testing.T) {
 	require.Equal(t, []uint32{1, 2, 3}, got)
 
 	g.damaged = []int{1, 3}
-	_, err = g.needed()
-	require.True(t, chain.IsRefusal(err, chain.RefusedFailed), "one list is not enough: %v", err)
+	got, err = g.needed()
+	require.ErrorIs(t, err, ErrTooFewSiblings)
+	require.Equal(t, []uint32{1, 2, 3}, got, "a pass that cannot succeed still restores what it finds")
 }
 
 func TestWhoWitnessesARemoval(t *testing.T) {

@@ -30,6 +30,8 @@ type Comparison struct {
 	complete []chain.ChainID
 	after    chain.ChunkID
 	isDone   bool
+	// hasTooFewLists is set once so many siblings were dropped that the pass cannot succeed.
+	hasTooFewLists bool
 }
 
 // Chunk is a chunk with the siblings that have listed it, in order.
@@ -56,15 +58,19 @@ func Compare(m *chain.Map, position chain.ChainID, siblings Siblings) (*Comparis
 	return c, nil
 }
 
-// Done reports whether Next has returned the last page.
-func (c *Comparison) Done() bool { return c.isDone }
+// Done reports whether Next has returned the last page, and the pages have included every chunk that can be decoded.
+func (c *Comparison) Done() bool { return c.isDone && !c.hasTooFewLists }
 
 // Next returns the next chunks, ordered by id. Each has all its holders among the sources. An error ends the pass.
 func (c *Comparison) Next() ([]Chunk, error) {
+	if c.isDone && c.hasTooFewLists {
+		return nil, ErrTooFewSiblings
+	}
 	var union data.Union[chain.ChainID]
 	for _, source := range slices.Clone(c.sources) {
 		page, more, err := c.list(&source)
-		if chain.IsRefusal(err, chain.RefusedFailed) && c.drop(source.Chain) {
+		if chain.IsRefusal(err, chain.RefusedFailed) {
+			c.drop(source.Chain)
 			continue
 		}
 		if err != nil {
@@ -79,12 +85,12 @@ func (c *Comparison) Next() ([]Chunk, error) {
 	return chunks, nil
 }
 
-// drop removes a sibling that cannot list its shards, and reports whether enough lists remain. Waiting for it could deadlock,
-// because a sibling with damaged rows is replaced only after this position is complete.
-func (c *Comparison) drop(id chain.ChainID) bool {
+// drop removes a sibling that cannot list its shards. Waiting for it could deadlock, because a sibling with damaged rows is replaced
+// only after this position is complete. Even with too few lists, the pass continues, so that the chunks it finds become readable.
+func (c *Comparison) drop(id chain.ChainID) {
 	c.sources = slices.DeleteFunc(c.sources, func(s chain.Config) bool { return s.Chain == id })
 	c.complete = slices.DeleteFunc(c.complete, func(s chain.ChainID) bool { return s == id })
-	return len(c.complete) >= int(c.code.M)
+	c.hasTooFewLists = len(c.complete) < int(c.code.M)
 }
 
 // list returns a page of a sibling's shards. A member that has left its position still lists while its store deletes its shards, so the

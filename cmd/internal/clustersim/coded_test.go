@@ -37,15 +37,15 @@ type codedTest struct {
 
 // withSixDisks runs f on one machine that codes its objects with 4+2.
 func withSixDisks(t *testing.T, f func(*codedTest)) {
-	withSixDisksAndLog(t, nil, f)
+	withCode(t, chain.DefaultCode, nil, f)
 }
 
-func withSixDisksAndLog(t *testing.T, log *slog.Logger, f func(*codedTest)) {
+func withCode(t *testing.T, code chain.Code, log *slog.Logger, f func(*codedTest)) {
 	bubble(t, func(t *testing.T) {
 		limits := state.DefaultLimits()
 		limits.ReplaceAfter, limits.Patience = int64(replaceAfter), 5*chain.Second
 		c := build(t, Config{
-			Disks: 6, Code: chain.DefaultCode, Tablets: 1, DataChains: 6, ChunkSize: 600 << 10, ReleaseGrace: releaseGrace, Limits: &limits, Logger: log,
+			Disks: 6, Code: code, Tablets: 1, DataChains: 6, ChunkSize: 600 << 10, ReleaseGrace: releaseGrace, Limits: &limits, Logger: log,
 		})
 		x := &codedTest{T: t, ctx: testContext(t), c: c, p: c.Process, contents: map[string][]byte{}}
 		require.NoError(t, c.Start(x.ctx))
@@ -77,7 +77,7 @@ func (x *codedTest) awaitGroups() {
 				return fmt.Errorf("group %d is not", c.Group())
 			}
 		}
-		if !x.p().Client.CanCode(chain.DefaultCode) {
+		if !x.p().Client.CanCode(x.c.cfg.Code) {
 			return errors.New("there is none")
 		}
 		return nil

@@ -88,7 +88,7 @@ func (c *restoreFailures) Write(line []byte) (int, error) {
 // The third disk returns with the last shards of deleted objects. Their release rows still refer to them.
 func TestDeletedShardsAreNoFailuresOfARebuild(t *testing.T) {
 	var failures restoreFailures
-	withSixDisksAndLog(t, slog.New(slog.NewTextHandler(&failures, nil)), func(x *codedTest) {
+	withCode(t, chain.DefaultCode, slog.New(slog.NewTextHandler(&failures, nil)), func(x *codedTest) {
 		x.restart(x.c.PullOut, 5)
 		time.Sleep(15 * time.Second) // the tablets get their members back
 		x.restart(x.replace, 3, 4)

@@ -19,6 +19,7 @@ import (
 	"catena/master/state"
 	"catena/objectd"
 	"catena/objectd/fsck"
+	"catena/objectd/store"
 	"catena/objectd/vfs"
 	"catena/s3api/objects"
 )
@@ -357,33 +358,54 @@ func TestAPositionWithADamagedRowIsRebuilt(t *testing.T) {
 	})
 }
 
+// garbleRows damages the row of a different chunk at each of three positions of one group, which it returns. Reads then find the
+// damage at the first two, which must hold data shards.
+func (x *codedTest) garbleRows(positions [3]chain.ChainID) (group chain.ChainID) {
+	keys, chunks := map[chain.ChainID][]string{}, map[string]chain.ChunkID{}
+	for i := 0; len(keys[group]) < len(positions); i++ {
+		key := x.put(fmt.Sprint("k", i))
+		at, err := x.p().Backend.Locate(x.ctx, codedBucket, key, "", 0, 100)
+		require.NoError(x, err)
+		group, chunks[key] = at.Places[0].Extent.Chain, at.Places[0].Extent.Chunk
+		keys[group] = append(keys[group], key)
+	}
+	for i, number := range positions {
+		c := x.p().Map().Chains[group+number]
+		require.NoError(x, garbleRow(x.p().Node, &c, chunks[keys[group][i]]))
+	}
+	for _, key := range keys[group][:2] {
+		_, _, err := x.p().Get(x.ctx, codedBucket, key)
+		require.NoError(x, err)
+	}
+	return group
+}
+
 // Regression: a sibling that could not list its shards ended each comparison. It was replaced only after the rebuilds that waited
 // for it, so a chunk with five intact shards became unreadable.
 func TestARebuildContinuesWithoutTheListOfADamagedSibling(t *testing.T) {
 	withSixDisks(t, func(x *codedTest) {
-		damaged := []chain.ChainID{0, 1, 5}
-		keys, chunks, group := map[chain.ChainID][]string{}, map[string]chain.ChunkID{}, chain.ChainID(0)
-		for i := 0; len(keys[group]) < len(damaged); i++ {
-			key := x.put(fmt.Sprint("k", i))
-			at, err := x.p().Backend.Locate(x.ctx, codedBucket, key, "", 0, 100)
-			require.NoError(x, err)
-			group, chunks[key] = at.Places[0].Extent.Chain, at.Places[0].Extent.Chunk
-			keys[group] = append(keys[group], key)
-		}
-		for i, number := range damaged {
-			c := x.p().Map().Chains[group+number]
-			require.NoError(x, garbleRow(x.p().Node, &c, chunks[keys[group][i]]))
-		}
-		for _, key := range keys[group][:2] { // reads find only the damage of data shards
-			_, _, err := x.p().Get(x.ctx, codedBucket, key)
-			require.NoError(x, err)
-		}
+		damaged := [3]chain.ChainID{0, 1, 5}
+		group := x.garbleRows(damaged)
 		time.Sleep(time.Minute)
 		x.verify()
-		_, isWritable := x.p().Map().Positions(group)
-		require.True(x, isWritable)
+		x.awaitGroups()
 		for _, number := range damaged {
 			require.NotEqualValues(x, 1, x.p().Map().Chains[group+number].Serving[0].Incarnation, "position %d was not rebuilt", number)
 		}
+	})
+}
+
+// With 2+2, only one list remains, so the rebuilds may not end. `catena store rebuild` restores the rows from the log.
+func TestARebuildWithTooFewListsKeepsObjectsReadable(t *testing.T) {
+	withCode(t, chain.Code{K: 2, M: 2}, nil, func(x *codedTest) {
+		x.garbleRows([3]chain.ChainID{0, 1, 3})
+		time.Sleep(time.Minute)
+		x.verify()
+		x.restart(func(d *Disk) error {
+			_, err := store.Rebuild(store.Config{FS: d.mem, Dir: d.Name + "/store", DecodeRows: tablet.DecodeRows}, store.RebuildOptions{})
+			return err
+		}, 0, 1, 2, 3, 4, 5)
+		x.awaitGroups()
+		x.verify()
 	})
 }
