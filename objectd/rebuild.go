@@ -28,7 +28,8 @@ type shardPass struct {
 	// shared maps content that several chunks share to a restored shard with that content.
 	shared map[string]chain.ChunkID
 	turns  rebuildTurns
-	// decoded counts the restores that succeeded, and unrestored the others. Unlike failed, it includes shards that no object is known to need.
+	// decoded and unrestored count successful and unsuccessful restores. Unlike failed, unrestored includes shards that no object is
+	// known to need.
 	decoded, unrestored int
 }
 

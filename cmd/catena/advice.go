@@ -26,8 +26,7 @@ type absence struct {
 	unwatched bool
 	// complete is set if every chain has all its copies without the store.
 	// leaderless is set if no master leads, so that no chain can get a new copy.
-	// tooFewStores is set if fewer stores than the factor are left, so that no chain can have
-	// all its copies on them.
+	// tooFewStores is set if too few stores remain for the factor or for a code.
 	complete, leaderless, tooFewStores bool
 	// stuck describes what is down because too few copies work. It is empty if nothing is down.
 	stuck string
@@ -75,7 +74,7 @@ type absence struct {
 	givenUpByRestore bool
 	// drained is set if a drain has moved all its replicas away.
 	drained bool
-	// hasCoding is set if the cluster has enabled a code. tooFewStores then also counts the stores that groups need.
+	// hasCoding is set if the cluster has enabled a code.
 	hasCoding bool
 	// damagedElsewhere is set if stores in use have or had damaged data, which may be intact here.
 	damagedElsewhere bool

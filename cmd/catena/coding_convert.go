@@ -95,7 +95,7 @@ func versionsText(t admin.Tally) string {
 func conversionText(in admin.ConvertRequest, sum admin.Conversion) string {
 	text := fmt.Sprintf("marked for conversion to %s: %s\n", in.To, versionsText(sum.Marked))
 	if sum.Unchanged.Objects > 0 {
-		text += fmt.Sprintf("converted or marked before: %s\n", versionsText(sum.Unchanged))
+		text += fmt.Sprintf("already in that class, or marked before: %s\n", versionsText(sum.Unchanged))
 	}
 	if sum.Small.Objects > 0 {
 		text += fmt.Sprintf("below 1 MiB, and always replicated: %s\n", versionsText(sum.Small))
@@ -104,7 +104,7 @@ func conversionText(in admin.ConvertRequest, sum admin.Conversion) string {
 		text += "Copies take more space than shards. Check the free space in `catena status`.\n"
 	}
 	if sum.Marked.Objects+sum.Unchanged.Objects > 0 {
-		text += fmt.Sprintf("The conversion runs in the background. `catena coding bucket %s` counts the versions that still wait.\n", in.Bucket)
+		text += fmt.Sprintf("Marked versions are converted in the background. `catena coding bucket %s` counts the versions that still wait.\n", in.Bucket)
 	}
 	return text
 }

@@ -18,21 +18,20 @@ import (
 // codedCountTimeout is how long a response waits for the counts. It must also arrive while tablets are down.
 const codedCountTimeout = time.Second
 
-// countCoded calls count with a time limit. It returns nil if that fails, because the counts are optional.
-func countCoded(ctx context.Context, count func(context.Context) (tablet.CodingUsage, error)) *admin.CodedObjects {
-	ctx, cancel := context.WithTimeout(ctx, codedCountTimeout)
-	defer cancel()
-	u, err := count(ctx)
-	if err != nil {
-		return nil
-	}
+func codedObjectsOf(u tablet.CodingUsage) *admin.CodedObjects {
 	return &admin.CodedObjects{Coded: admin.Tally(u.Coded), ToCode: admin.Tally(u.ToCode), ToReplicate: admin.Tally(u.ToReplicate), Small: admin.Tally(u.Small)}
 }
 
-// addCodedObjects adds the counts of all buckets to a status.
+// addCodedObjects adds the counts of all buckets to a status. It ignores errors, because the counts are optional.
 func (o *operator) addCodedObjects(ctx context.Context, st *admin.Status) {
-	if srv, err := o.bucketGateway(); err == nil && st.Coding != nil {
-		st.Coding.Objects = countCoded(ctx, srv.Backend.TotalCodingUsage)
+	srv, err := o.bucketGateway()
+	if err != nil || st.Coding == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, codedCountTimeout)
+	defer cancel()
+	if u, err := srv.Backend.TotalCodingUsage(ctx); err == nil {
+		st.Coding.Objects = codedObjectsOf(u)
 	}
 }
 
@@ -70,16 +69,16 @@ func (o *operator) BucketCoding(ctx context.Context, in admin.BucketCodingReques
 	return out, nil
 }
 
-// countBucket is like countCoded for one bucket, and also counts its replicated versions.
+// countBucket counts the versions of a bucket, including the replicated ones. It returns nil after an error.
 func (srv *server) countBucket(ctx context.Context, bucket string) *admin.CodedObjects {
-	var all tablet.Usage
-	out := countCoded(ctx, func(ctx context.Context) (_ tablet.CodingUsage, err error) {
-		all, err = srv.Backend.UsageWithCoding(ctx, bucket)
-		return all.Coding, err
-	})
-	if out != nil {
-		out.Replicated = replicatedTally(all, out)
+	ctx, cancel := context.WithTimeout(ctx, codedCountTimeout)
+	defer cancel()
+	all, err := srv.Backend.UsageWithCoding(ctx, bucket)
+	if err != nil {
+		return nil
 	}
+	out := codedObjectsOf(all.Coding)
+	out.Replicated = replicatedTally(all, out)
 	return out
 }
 

@@ -180,7 +180,7 @@ func severalCodesText(c *admin.Coding) string {
 	return fmt.Sprintf("%s: %d of %d groups are complete; coded objects can be read", severity, c.Groups-c.Degraded, c.Groups)
 }
 
-// printMargins prints how many losses each code survives, if there are several. The weakest may have no objects.
+// printMargins prints how many losses each code survives, if there are several. The overall margin would mislead if no object uses the weakest code.
 func printMargins(b *strings.Builder, c *admin.Coding) {
 	if len(c.Codes) < 2 {
 		return
@@ -207,7 +207,7 @@ func printLackingShards(b *strings.Builder, st admin.Status) {
 		if c.Uncounted > 0 {
 			bound = "at least "
 		}
-		fmt.Fprintf(b, "  shards are missing from %s%s (%s), including any of deleted objects within the release grace\n",
+		fmt.Fprintf(b, "  shards are missing from %s%s (%s), including chunks of recently deleted objects\n",
 			bound, countText(c.ChunksBelow, "chunk", "chunks"), formatSize(c.BytesBelow))
 	}
 	if c.Uncounted > 0 {

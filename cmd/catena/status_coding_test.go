@@ -44,7 +44,7 @@ func codedStatus(lost int) admin.Status {
 func TestStatusSpeaksOfGroups(t *testing.T) {
 	for lost, want := range [][]string{
 		{"coding: all 1 groups are complete; coded objects survive the loss of 2 stores", "coded with 4+2 by default; tablets have 4 copies"},
-		{"DEGRADED: 0 of 1 groups are complete", "the loss of 1 more store\n", "missing from 7 chunks (14.0MiB), including any of deleted", "stored in 3 copies and converted later"},
+		{"DEGRADED: 0 of 1 groups are complete", "the loss of 1 more store\n", "missing from 7 chunks (14.0MiB), including chunks of recently deleted", "stored in 3 copies and converted later"},
 		{"NO MORE STORES may be lost", "do not serve: 01000000 (/d1), 02000000 (/d2)\n", "positions in coding group 10: wait"},
 		{"cannot be read until a store returns", "at least 1 of these stores with their data, and empty none: 01000000 (/d1), 02000000 (/d2), 03000000 (/d3)\n"},
 	} {
@@ -101,7 +101,7 @@ func TestStatusSaysWhatEachCodeSurvives(t *testing.T) {
 	}
 }
 
-func TestNothingLacksADrainedStore(t *testing.T) {
+func TestADrainedStoreHoldsNoPositions(t *testing.T) {
 	away := absence{drained: true, hasCoding: true, tooFewStores: true}
 	require.Equal(t, "it is drained, and holds no copies or positions", away.meaning(time.Time{}))
 }

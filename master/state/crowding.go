@@ -27,17 +27,22 @@ func (l spreadLimit) top() int { return diskLevel - l.levels }
 // spreadLimitOn returns the strictest limit that a group can meet on the given stores.
 func spreadLimitOn(stores []*Store, code chain.Code) spreadLimit {
 	for level := range diskLevel {
-		counts, places := map[[4]string]int{}, 0
-		for _, s := range stores {
-			d := domainOf(s, level)
-			counts[d]++
-			places += oneIf(counts[d] <= int(code.M))
-		}
-		if places >= code.Width() {
+		if placesAt(level, stores, func(*Store) int { return int(code.M) }) >= code.Width() {
 			return spreadLimit{levels: diskLevel - level, maxPositions: int(code.M)}
 		}
 	}
 	return spreadLimit{}
+}
+
+// placesAt returns how many positions fit on the stores. room returns the number that a store's domain at this level may take.
+func placesAt(level int, stores []*Store, room func(*Store) int) (places int) {
+	counts := map[[4]string]int{}
+	for _, s := range stores {
+		d := domainOf(s, level)
+		counts[d]++
+		places += oneIf(counts[d] <= room(s))
+	}
+	return places
 }
 
 // stayingStores returns the stores that stay, including absent and broken ones.
@@ -60,39 +65,34 @@ func (p *planner) limitOf(code chain.Code) spreadLimit {
 func (p *planner) crowdedLevel(c *Chain, s *Store) (level int, isCrowded bool) {
 	limit := p.limitOf(c.Config.Shard.Code)
 	for level = limit.top(); level < diskLevel; level++ {
-		if p.siblingsNear(c, s, level) >= limit.maxPositions && !p.isNear(c.Config.Serving, s, level) {
+		if p.siblingsInDomain(c, s, level) >= limit.maxPositions && !p.anyInDomain(c.Config.Serving, s, level) {
 			return level, true
 		}
 	}
 	return 0, false
 }
 
-// isNear reports whether one of the replicas is in a store's domain at a level.
-func (p *planner) isNear(replicas []chain.ReplicaID, s *Store, level int) bool {
+// anyInDomain reports whether one of the replicas is in a store's domain at a level.
+func (p *planner) anyInDomain(replicas []chain.ReplicaID, s *Store, level int) bool {
 	return slices.ContainsFunc(replicas, func(r chain.ReplicaID) bool { return SharedLevels(&p.st.Store(r.Store).Domain, &s.Domain) > level })
 }
 
-// siblingsNear counts the siblings of a position in a store's domain at a level. A moving sibling counts at both ends, because its
+// siblingsInDomain counts the siblings of a position in a store's domain at a level. A moving sibling counts at both ends, because its
 // move may be cancelled.
-func (p *planner) siblingsNear(c *Chain, s *Store, level int) (n int) {
+func (p *planner) siblingsInDomain(c *Chain, s *Store, level int) (n int) {
 	for _, o := range p.st.Siblings(c) {
-		n += oneIf(p.isNear(o.Config.Serving, s, level) || p.isNear(o.Config.Syncing, s, level))
+		n += oneIf(p.anyInDomain(o.Config.Serving, s, level) || p.anyInDomain(o.Config.Syncing, s, level))
 	}
 	return n
 }
 
-// placesOn returns how many positions of a group the targets of one position can take within the limit. Two disks are only one place
+// countPlaces returns how many more positions of c's group fit on c's targets within the limit. Two disks are only one place
 // if their host has room for one more position.
-func (p *planner) placesOn(c *Chain, targets []*Store) int {
+func (p *planner) countPlaces(c *Chain, targets []*Store) int {
 	limit, least := p.limitOf(c.Config.Shard.Code), len(targets)
 	for level := limit.top(); level < diskLevel; level++ {
-		counts, places := map[[4]string]int{}, 0
-		for _, s := range targets {
-			d := domainOf(s, level)
-			counts[d]++
-			places += oneIf(counts[d] <= max(limit.maxPositions-p.siblingsNear(c, s, level), 1))
-		}
-		least = min(least, places)
+		room := func(s *Store) int { return max(limit.maxPositions-p.siblingsInDomain(c, s, level), 1) }
+		least = min(least, placesAt(level, targets, room))
 	}
 	return least
 }
@@ -116,7 +116,7 @@ func (p *planner) whyCrowded(c *Chain, stores []*Store) string {
 
 // CheckSpread refuses the commands of a proposal if they lift a spread limit, unless AcceptCrowding is set. Preview only warns.
 func (p *Proposal) CheckSpread(st *State, cmds []Command) error {
-	after, err := st.after(cmds)
+	after, err := st.cloneAndExecute(cmds)
 	if err != nil {
 		return nil // the log refuses it, with a better reason
 	}

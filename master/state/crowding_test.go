@@ -110,7 +110,7 @@ func TestAMoveLeavesTheOnlyTargetToARebuild(t *testing.T) {
 	s.requireWritableGroups(t)
 }
 
-// Regression: one rebuild took the new disk, although it had a replacement. The limit kept the other from that.
+// Regression: one rebuild took the new disk, although it had a replacement. The spread limit barred the other rebuild from that replacement.
 func TestARebuildLeavesTheOnlyTargetToAnother(t *testing.T) {
 	s := withGroups(t, chain.DefaultCode, 3, 2, 1)
 	s.set(6, Health{})

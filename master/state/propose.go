@@ -149,7 +149,7 @@ func Preview(st *State, obs Observed, p Proposal) (Forecast, error) {
 	if err != nil {
 		return Forecast{}, err
 	}
-	after, err := st.after(cmds)
+	after, err := st.cloneAndExecute(cmds)
 	if err != nil {
 		return Forecast{}, err
 	}
@@ -164,8 +164,8 @@ func Preview(st *State, obs Observed, p Proposal) (Forecast, error) {
 	return f, nil
 }
 
-// after returns a copy of the state that has executed the commands.
-func (st *State) after(cmds []Command) (*State, error) {
+// cloneAndExecute returns a copy of the state that has executed the commands.
+func (st *State) cloneAndExecute(cmds []Command) (*State, error) {
 	next := st.Clone()
 	for _, cmd := range cmds {
 		if err := next.execute(cmd); err != nil {

@@ -153,7 +153,7 @@ func (p *planner) completeSiblings(c *Chain) (n int) {
 // rebuildTarget returns the store for the empty member of a position, or nil if none can take it.
 func (p *planner) rebuildTarget(c *Chain) *Store {
 	cands := p.rebuildTargets(c)
-	if spare := slices.DeleteFunc(slices.Clone(cands), func(s *Store) bool { return p.isKeptForSibling(c, s) }); len(spare) > 0 {
+	if spare := slices.DeleteFunc(slices.Clone(cands), func(s *Store) bool { return p.isReservedForSibling(c, s) }); len(spare) > 0 {
 		cands = spare
 	}
 	return p.choose(c, cands, p.st.siblingStores(c))
@@ -171,17 +171,17 @@ func (p *planner) rebuildCandidates(c *Chain) []*Store {
 	})
 }
 
-// isKeptForSibling reports whether a store is one of the last targets of a lost sibling. The limit on failure domains may keep
+// isReservedForSibling reports whether a store is one of the last targets of a lost sibling. The limit on failure domains may keep
 // that sibling from the store that a move frees.
-func (p *planner) isKeptForSibling(c *Chain, s *Store) bool {
+func (p *planner) isReservedForSibling(c *Chain, s *Store) bool {
 	lost := slices.DeleteFunc(p.st.Siblings(c), p.hasWorkingMember)
 	return slices.ContainsFunc(lost, func(o *Chain) bool {
 		targets := p.rebuildTargets(o)
-		return slices.Contains(targets, s) && p.placesOn(o, targets) <= len(lost)
+		return slices.Contains(targets, s) && p.countPlaces(o, targets) <= len(lost)
 	})
 }
 
-// outranksRebuilds reports whether a position may take a store that is kept for a sibling. That holds during a drain while
+// outranksRebuilds reports whether a position may take a store that is reserved for a sibling. That holds during a drain while
 // the group is unreadable, because no rebuild can start, and nothing could replace the position's shards.
 func (p *planner) outranksRebuilds(c *Chain) bool {
 	return !p.st.Store(c.Config.Head().Store).Stays() && p.completeSiblings(c)+1 < int(c.Config.Shard.Code.K)

@@ -51,7 +51,7 @@ const parallelSetCodes = 16
 // After an error, some versions may be marked, and the page can be repeated.
 func (c *Cluster) MarkVersions(ctx context.Context, l objects.ListVersions, class string) (ClassPage, error) {
 	if c.cfg.Coding().IsZero() {
-		return ClassPage{}, c.request("set storage classes", l.Bucket, "").errNoCode()
+		return ClassPage{}, c.request("mark versions", l.Bucket, "").errNoCode()
 	}
 	page, err := c.ListVersions(ctx, l)
 	if err != nil {

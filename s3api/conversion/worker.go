@@ -20,7 +20,7 @@ type Worker struct {
 	cursors map[scanID][]byte
 	// queues maps each bucket to the unconverted versions that its scans have found. No queue is empty.
 	queues map[string][]tablet.NamedVersion
-	// lastServed maps each owner to its bucket that the worker has served last.
+	// lastServed maps each owner to its most recently served bucket.
 	lastServed map[string]string
 	// backoffs has the versions whose last conversion failed.
 	backoffs map[versionID]backoff
@@ -132,7 +132,9 @@ func scansOf(t *chain.Tablet, buckets map[string]tablet.Record) (scans []scanID)
 func (w *Worker) scanTablet(ctx context.Context, scans []scanID, oldCursors map[scanID][]byte, oldQueues map[string][]tablet.NamedVersion) {
 	for _, s := range scans {
 		if left := oldQueues[s.bucket]; left != nil {
-			w.queues[s.bucket], w.cursors[s] = left, oldCursors[s]
+			if w.queues[s.bucket] = left; oldCursors[s] != nil {
+				w.cursors[s] = oldCursors[s]
+			}
 			continue
 		}
 		page, err := w.cfg.Backend.Unconverted(ctx, s.bucket, s.firstKey, oldCursors[s])
@@ -151,7 +153,7 @@ func (w *Worker) scanTablet(ctx context.Context, scans []scanID, oldCursors map[
 	}
 }
 
-// takeTurn serves some sorted buckets for turnTime. It begins after last, wraps around, and returns the bucket that it has served last.
+// takeTurn serves buckets, which must be sorted, for turnTime. It begins after last, wraps around, and returns the bucket that it has served last.
 func (w *Worker) takeTurn(ctx context.Context, buckets []string, last string) string {
 	first, found := slices.BinarySearch(buckets, last)
 	if found {

@@ -62,7 +62,7 @@ type shardLoss struct {
 	// truth is what each status is compared with. statuses counts these comparisons.
 	truth    shardTruth
 	statuses int
-	// downtimes has the kills during the repair.
+	// downtimes records when killed processes were down.
 	downtimes []downtime
 }
 

@@ -136,10 +136,10 @@ func (l *shardLoss) measureIdleRepair(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	ratio := float64(r.read) / float64(r.restored)
+	ratio, goal := float64(r.read)/float64(r.restored), float64(shardCode.K)*(1+maxExtraReads)
 	l.figures["read_per_restored"] = ratio
-	l.logf("  the process has read %.2f bytes for each that it has restored; goal %d: %s",
-		ratio, shardCode.K, l.figures.judge("reads", ratio <= float64(shardCode.K)*(1+maxExtraReads)))
+	l.logf("  the process has read %.2f bytes for each that it has restored; goal at most %.1f: %s",
+		ratio, goal, l.figures.judge("reads", ratio <= goal))
 	return nil
 }
 
