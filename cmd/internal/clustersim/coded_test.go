@@ -77,7 +77,7 @@ func (x *codedTest) awaitGroups() {
 				return fmt.Errorf("group %d is not", c.Group())
 			}
 		}
-		if !x.p().Client.CanCode(x.c.cfg.Code) {
+		if !x.p().Client.CanCode(m.Coding.Code) {
 			return errors.New("there is none")
 		}
 		return nil
