@@ -28,8 +28,8 @@ type shardPass struct {
 	// shared maps content that several chunks share to a restored shard with that content.
 	shared map[string]chain.ChunkID
 	turns  rebuildTurns
-	// decoded and unrestored count successful and unsuccessful restores. Unlike failed, unrestored includes shards that no object is
-	// known to need.
+	// decoded and unrestored count successful and unsuccessful restores. Unlike auditPass.failed, unrestored includes shards that
+	// no object is known to need.
 	decoded, unrestored int
 }
 

@@ -62,6 +62,7 @@ func Compare(m *chain.Map, position chain.ChainID, siblings Siblings) (*Comparis
 func (c *Comparison) Done() bool { return c.isDone && !c.hasTooFewLists }
 
 // Next returns the next chunks, ordered by id. Each has all its holders among the sources. An error ends the pass.
+// With too few lists, the call after the last page returns ErrTooFewSiblings.
 func (c *Comparison) Next() ([]Chunk, error) {
 	if c.isDone && c.hasTooFewLists {
 		return nil, ErrTooFewSiblings

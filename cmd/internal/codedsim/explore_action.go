@@ -196,7 +196,7 @@ func (x *explorer) restore(w world, own *chain.Config, visit visitor) {
 		return
 	}
 	page, err := c.Next()
-	isComplete := err == nil
+	isComplete := err == nil && c.Done()
 	for _, chunk := range page {
 		k, holders := int(chunk.Header.ID.Ordinal), 0
 		if x.disk(&w, headOf(own)).sealed&(1<<k) != 0 || !c.Needs(chunk, func(data.Header) bool { return false }) {
