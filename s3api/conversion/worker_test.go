@@ -130,8 +130,8 @@ func TestOwnersAndTheirBucketsShareTheRate(t *testing.T) {
 			require.NoError(t, err)
 			go w.Run(t.Context())
 			time.Sleep(10 * time.Minute)
-			require.InDelta(t, 290, b.big.Load(), 20, name)
-			require.InDelta(t, 290, b.small.Load(), 20, name)
+			require.InDelta(t, 280, b.big.Load(), 15, name)
+			require.InDelta(t, 280, b.small.Load(), 15, name)
 		})
 	}
 }
