@@ -194,9 +194,9 @@ func (x *conversionTest) race(n int64) {
 	require.NoError(x.t, clients.Wait())
 }
 
-// cutAfter schedules a crash before the n-th write to any disk. One in three is a kill, which loses nothing that was written.
+// cutAfter schedules a crash before the n-th write to any disk.
 func (x *conversionTest) cutAfter(n int) {
-	require.NoError(x.t, x.c.PowerCutAfter(n, []int{100, 0, 50}[x.crashes%3], x.rng.Uint64()))
+	require.NoError(x.t, x.c.PowerCutAfter(n, keptPercent(x.crashes), x.rng.Uint64()))
 }
 
 // restart replaces a dead process, and checks all keys.

@@ -17,6 +17,16 @@ import (
 
 var everyRebuildStep = flag.Bool("every-rebuild-step", false, "cut the power before each write of a rebuild, not only before a sample")
 
+var onlyKills = flag.Bool("only-kills", false, "make each crash of a conversion or rebuild a kill, not one in three")
+
+// keptPercent returns the share of the unsynced writes that survive the n-th crash. A kill loses nothing that was written.
+func keptPercent(n int64) int {
+	if *onlyKills {
+		return 100
+	}
+	return []int{100, 0, 50}[n%3]
+}
+
 // isRebuilt reports whether each group has had a rebuild, and is complete again. m may be nil.
 func isRebuilt(m *chain.Map) bool {
 	if m == nil {
@@ -35,7 +45,7 @@ func isRebuilt(m *chain.Map) bool {
 func (x *codedTest) cutRebuild(n int) (crashed bool) {
 	require.NoError(x, x.c.Stop())
 	require.NoError(x, x.replace(x.c.disks[5]))
-	require.NoError(x, x.c.BootWithPowerCut(n, []int{100, 0, 50}[n%3], seed(x.T)+uint64(n)))
+	require.NoError(x, x.c.BootWithPowerCut(n, keptPercent(int64(n)), seed(x.T)+uint64(n)))
 	for x.p().Alive() && !isRebuilt(x.p().Map()) {
 		require.NoError(x, x.ctx.Err())
 		time.Sleep(pace)
