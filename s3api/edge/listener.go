@@ -7,6 +7,8 @@ import (
 	"net"
 	"time"
 
+	"catena/chain/transport/rawio"
+
 	"catena/s3api/s3err"
 	"catena/s3api/s3xml"
 )
@@ -36,7 +38,7 @@ func (l *listener) Accept() (net.Conn, error) {
 		raw, err := l.Listener.Accept()
 		if err == nil {
 			wait = minAcceptWait
-			if c := l.srv.admit(raw); c != nil {
+			if c := l.srv.admit(rawio.Wrap(raw)); c != nil {
 				return c, nil
 			}
 			continue

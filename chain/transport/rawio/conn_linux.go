@@ -1,6 +1,6 @@
 //go:build !race
 
-package transport
+package rawio
 
 import (
 	"io"
@@ -11,25 +11,21 @@ import (
 	"unsafe"
 )
 
-// maxTransfer is the most bytes in one system call. It fits a batch with the overhead of TLS.
-const maxTransfer = batchSize + bufferSize
+// maxTransfer is the most bytes in one system call. It fits 256 KiB with the overhead of TLS.
+const maxTransfer = 272 << 10
 
-// rawConn is a TCP connection whose system calls bypass Go's scheduler.
-//
-// An ordinary system call wakes the runtime's monitor thread, which then polls every 20 µs and hands the caller's processor
-// to another thread. That costs more than a small message does. It is not needed here: the socket never blocks, and
-// maxTransfer limits the work of one call. Waiting, deadlines and Close still go through the runtime's poller.
-type rawConn struct {
-	net.Conn
+// conn is a TCP connection whose Read and Write bypass the scheduler.
+type conn struct {
+	*net.TCPConn
 	raw     syscall.RawConn
 	in, out transfer
 }
 
-// withRawIO returns a rawConn for a TCP connection, and any other connection unchanged.
-func withRawIO(c net.Conn) net.Conn {
+// Wrap returns a TCP connection with a raw Read and Write, and all its other methods. It returns any other connection unchanged.
+func Wrap(c net.Conn) net.Conn {
 	if tcp, ok := c.(*net.TCPConn); ok {
 		if raw, err := tcp.SyscallConn(); err == nil {
-			r := &rawConn{Conn: c, raw: raw}
+			r := &conn{TCPConn: tcp, raw: raw}
 			r.in.step, r.out.step = r.in.read, r.out.write
 			return r
 		}
@@ -38,7 +34,7 @@ func withRawIO(c net.Conn) net.Conn {
 }
 
 // Read implements net.Conn.
-func (c *rawConn) Read(p []byte) (int, error) {
+func (c *conn) Read(p []byte) (int, error) {
 	if len(p) == 0 {
 		return 0, nil
 	}
@@ -54,7 +50,7 @@ func (c *rawConn) Read(p []byte) (int, error) {
 }
 
 // Write implements net.Conn.
-func (c *rawConn) Write(p []byte) (int, error) {
+func (c *conn) Write(p []byte) (int, error) {
 	t := c.out.begin(p)
 	defer t.end()
 	if err := c.raw.Write(t.step); err != nil {
@@ -64,7 +60,7 @@ func (c *rawConn) Write(p []byte) (int, error) {
 }
 
 // opError returns the error that package net would return, or nil if errno is 0.
-func (c *rawConn) opError(op string, errno syscall.Errno) error {
+func (c *conn) opError(op string, errno syscall.Errno) error {
 	if errno == 0 {
 		return nil
 	}

@@ -1,9 +1,10 @@
 //go:build !race
 
-package transport
+package rawio
 
 import (
 	"bytes"
+	"crypto/rand"
 	"io"
 	"net"
 	"os"
@@ -16,7 +17,7 @@ import (
 )
 
 // rawPair returns a socket on loopback, and its peer.
-func rawPair(t *testing.T) (*socket, *net.TCPConn) {
+func rawPair(t *testing.T) (net.Conn, *net.TCPConn) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	defer l.Close()
@@ -25,19 +26,19 @@ func rawPair(t *testing.T) (*socket, *net.TCPConn) {
 	peer, err := l.Accept()
 	require.NoError(t, err)
 	t.Cleanup(func() { c.Close(); peer.Close() })
-	s, err := (&socketSet{all: map[*socket]struct{}{}}).add(c)
-	require.NoError(t, err)
-	require.IsType(t, &rawConn{}, s.Conn)
+	s := Wrap(c)
+	require.IsType(t, &conn{}, s)
 	return s, peer.(*net.TCPConn)
 }
 
 func TestRawWriteWaitsForRoom(t *testing.T) {
 	s, peer := rawPair(t)
 	require.NoError(t, peer.SetWriteBuffer(64<<10))
-	sent := randomBytes(8 << 20)
+	sent := make([]byte, 8<<20)
+	rand.Read(sent)
 	go func() {
 		defer peer.Close()
-		n, err := withRawIO(peer).Write(sent)
+		n, err := Wrap(peer).Write(sent)
 		assert.NoError(t, err)
 		assert.Equal(t, len(sent), n)
 	}()
@@ -68,7 +69,7 @@ func TestRawErrorsMatchPackageNet(t *testing.T) {
 
 func TestRawIODoesNotAllocate(t *testing.T) {
 	s, peer := rawPair(t)
-	sender, p := withRawIO(peer), []byte{1}
+	sender, p := Wrap(peer), []byte{1}
 	var errWrite, errRead error
 	require.Zero(t, testing.AllocsPerRun(100, func() {
 		_, errWrite = sender.Write(p)
