@@ -55,8 +55,10 @@ func (o *openChunk) abandon(sp *space.Space) {
 	defer o.mu.Unlock()
 	if !o.gone && !o.sealing {
 		o.gone = true
-		if o.direct == nil || !o.direct.writing { // otherwise its writer releases it
+		if o.direct == nil || !o.direct.writing {
 			sp.Release(o.extent)
+		} else {
+			o.direct.endBatch() // its writer releases the extent
 		}
 	}
 }
@@ -123,7 +125,7 @@ func (s *Store) Reserve(k Key, h data.Header) error {
 func (s *Store) allocate(h data.Header) (oc *openChunk, err error) {
 	oc = &openChunk{header: h}
 	if s.useDirect(h.Size) {
-		oc.direct = &directChunk{done: make(chan struct{})}
+		oc.direct = newDirectChunk()
 	}
 	oc.seg, oc.extent, err = s.space.Reserve(h.Size, oc.direct != nil)
 	return oc, err

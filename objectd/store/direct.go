@@ -3,6 +3,7 @@ package store
 import (
 	"slices"
 	"sync"
+	"time"
 
 	"catena/objectd/store/internal/format"
 	"catena/objectd/store/internal/storeerr"
@@ -12,8 +13,9 @@ import (
 // Writes of large chunks bypass the page cache. That takes less CPU time, and a backup does not evict the index or the
 // objects that are being read. The price is that the first read of such a chunk goes to the disk.
 //
-// A direct write waits for the disk, so each chunk has a goroutine for it. Frames that arrive during one write form the
-// next one. So a slow disk gets few large writes, and a slow client holds no memory.
+// A direct write waits for the disk, so each chunk has a goroutine for it. Most of a write's CPU time does not depend on its
+// length, and frames from the network arrive one by one. So the goroutine collects a batch of them first. Frames that arrive
+// during a write join the next one, so a slow disk gets even larger writes. A slow client holds memory only for maxBatchDelay.
 
 const (
 	// minFreeSegments is the free space that direct writes need. They use a separate segment, which a nearly full disk
@@ -21,6 +23,9 @@ const (
 	minFreeSegments = 8
 	// maxQueuedFrames limits the frames of a store that wait for direct writes, to 16 MiB.
 	maxQueuedFrames = 64
+	// batchBytes is the amount of a chunk that is worth a write. Less is written after maxBatchDelay.
+	batchBytes    = 2 << 20
+	maxBatchDelay = 250 * time.Millisecond
 	// MaxDirectWrites is the number of concurrent direct writes of a store. Each needs a file descriptor.
 	MaxDirectWrites = 4
 )
@@ -42,6 +47,9 @@ type directWrites struct {
 func (d *directWrites) init() {
 	d.queued, d.inFlight = make(chan struct{}, maxQueuedFrames), make(chan struct{}, MaxDirectWrites)
 }
+
+// isCrowded reports whether half of the queue is in use. Further frames then wait for no batch, so the other half waits only for the disk.
+func (d *directWrites) isCrowded() bool { return len(d.queued) > maxQueuedFrames/2 }
 
 // acquireFrame waits until one more frame may be queued. It waits only for the disk, never for a client.
 func (d *directWrites) acquireFrame(failure *storeerr.Failure) error {
@@ -74,9 +82,13 @@ func (d *directWrites) wait(failure *storeerr.Failure) {
 
 // directChunk is the part of an openChunk for direct writes.
 type directChunk struct {
-	// frames are queued. writing is set while a goroutine writes them. openChunk.mu guards both.
-	frames  []queuedFrame
-	writing bool
+	// frames are queued, and have frameBytes in total. writing is set while a goroutine is responsible for them.
+	// openChunk.mu guards all three.
+	frames     []queuedFrame
+	frameBytes int
+	writing    bool
+	// due has an element if the queued frames should wait for no further ones.
+	due chan struct{}
 	// done is closed when the whole chunk is written.
 	done chan struct{}
 
@@ -84,6 +96,18 @@ type directChunk struct {
 	// goroutine uses them.
 	written int64
 	rest    []byte
+}
+
+func newDirectChunk() *directChunk {
+	return &directChunk{due: make(chan struct{}, 1), done: make(chan struct{})}
+}
+
+// endBatch ends the wait for further frames. The caller holds openChunk.mu.
+func (d *directChunk) endBatch() {
+	select {
+	case d.due <- struct{}{}:
+	default:
+	}
 }
 
 // queuedFrame holds arguments of WriteFrame.
@@ -104,9 +128,13 @@ func (s *Store) queueDirect(k Key, oc *openChunk, offset uint32, bytes []byte, r
 		return err
 	}
 	oc.add(bytes)
-	oc.direct.frames = append(oc.direct.frames, queuedFrame{bytes, release})
-	if !oc.direct.writing {
-		oc.direct.writing = true
+	d := oc.direct
+	d.frames, d.frameBytes = append(d.frames, queuedFrame{bytes, release}), d.frameBytes+len(bytes)
+	if d.frameBytes >= batchBytes || oc.accepted == oc.header.Size || s.direct.isCrowded() {
+		d.endBatch()
+	}
+	if !d.writing {
+		d.writing = true
 		s.direct.running.Go(func() { s.writeLoop(oc) })
 	}
 	return nil
@@ -115,6 +143,11 @@ func (s *Store) queueDirect(k Key, oc *openChunk, offset uint32, bytes []byte, r
 // writeLoop writes the frames of a chunk until none is queued.
 func (s *Store) writeLoop(oc *openChunk) {
 	for more := true; more; more = s.continueWriting(oc) {
+		select {
+		case <-oc.direct.due:
+		case <-time.After(maxBatchDelay):
+		case <-s.closingSoon:
+		}
 		s.direct.inFlight <- struct{}{}
 		frames, gone := oc.takeQueued()
 		if !gone && s.Failed() == nil {
@@ -143,7 +176,12 @@ func (s *Store) writeQueued(oc *openChunk, frames []queuedFrame) {
 func (o *openChunk) takeQueued() (frames []queuedFrame, gone bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	frames, o.direct.frames = o.direct.frames, nil
+	d := o.direct
+	frames, d.frames, d.frameBytes = d.frames, nil, 0
+	select {
+	case <-d.due: // it was meant for these frames
+	default:
+	}
 	return frames, o.gone
 }
 

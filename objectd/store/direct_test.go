@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -39,6 +40,14 @@ func writeFrames(t *testing.T, s *Store, id chain.ChunkID, b []byte, next func()
 		off += n
 	}
 	return sums
+}
+
+// slowly returns the frame sizes of a client that is too slow for batches.
+func slowly(size int) func() int {
+	return func() int {
+		time.Sleep(2 * maxBatchDelay)
+		return size
+	}
 }
 
 func requireChunk(t *testing.T, s *Store, n, size int) {
@@ -93,7 +102,7 @@ func TestASealWaitsForTheDirectWrites(t *testing.T) {
 		disk := newSlowDirect(mem)
 		s, h := openDirect(t, disk, "d"), headerOf(1, 200_000)
 		require.NoError(t, s.Reserve(dt, h))
-		sums := writeFrames(t, s, h.ID, chunkBytes(1, 200_000), func() int { synctest.Wait(); return 10_000 })
+		sums := writeFrames(t, s, h.ID, chunkBytes(1, 200_000), slowly(10_000))
 		sealed := make(chan error, 1)
 		s.Seal(dt, h, sums, func(err error) { sealed <- err })
 		for range 2 {
@@ -111,13 +120,75 @@ func TestASealWaitsForTheDirectWrites(t *testing.T) {
 	})
 }
 
+// openFastDirect is openDirect with a disk that only counts its direct writes.
+func openFastDirect(t *testing.T) (*Store, *atomic.Int32) {
+	disk := newSlowDirect(vfs.NewMem())
+	close(disk.tokens)
+	return openDirect(t, disk, "d"), &disk.writes
+}
+
+// beginChunk reserves a chunk, and writes some of its frames.
+func beginChunk(t *testing.T, s *Store, n, frames int) {
+	require.NoError(t, s.Reserve(dt, headerOf(n, 200_000)))
+	writeFrames(t, s, chunkID(n), chunkBytes(n, frames*vfs.BlockSize), func() int { synctest.Wait(); return vfs.BlockSize })
+	synctest.Wait()
+}
+
+// Regression: a store wrote each frame from the network separately, at six times the CPU time of a single process.
+func TestFramesThatArriveOneByOneShareAWrite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const size = 2*batchBytes + 300_000
+		s, writes := openFastDirect(t)
+		h, began := headerOf(1, size), time.Now()
+		require.NoError(t, s.Reserve(dt, h))
+		sums := writeFrames(t, s, h.ID, chunkBytes(1, size), func() int { synctest.Wait(); return chain.MaxFrame })
+		require.NoError(t, wait(func(done func(error)) { s.Seal(dt, h, sums, done) }))
+		require.EqualValues(t, 3, writes.Load())
+		require.Zero(t, time.Since(began), "the last frame waits for no others")
+		requireChunk(t, s, 1, size)
+		require.NoError(t, s.Close())
+	})
+}
+
+func TestAStalledChunkIsWrittenAfterTheBatchDelay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, writes := openFastDirect(t)
+		beginChunk(t, s, 1, 2)
+		require.Zero(t, writes.Load())
+		time.Sleep(maxBatchDelay)
+		synctest.Wait()
+		require.EqualValues(t, 1, writes.Load())
+		require.Empty(t, s.direct.queued)
+		require.NoError(t, s.Close())
+	})
+}
+
+func TestStalledChunksDelayNobodyElse(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := openFastDirect(t)
+		began := time.Now()
+		for n := range maxQueuedFrames {
+			beginChunk(t, s, n, 2)
+		}
+		require.NoError(t, writeChunk(s, dt, maxQueuedFrames, 200_000))
+		for n := range maxQueuedFrames - 1 {
+			s.Release(dt, chunkID(n))
+		}
+		synctest.Wait()
+		require.EqualValues(t, 200_000, s.Stats().ReservedBytes)
+		beginChunk(t, s, maxQueuedFrames+1, 1)
+		require.NoError(t, s.Close())
+		require.Zero(t, time.Since(began))
+	})
+}
+
 // A late write of a released chunk must not overwrite the next one.
 func TestSpaceIsReleasedOnlyAfterItsDirectWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := newSlowDirect(vfs.NewMem())
 		s, h := openDirect(t, disk, "d"), headerOf(1, 200_000)
 		require.NoError(t, s.Reserve(dt, h))
-		writeFrames(t, s, h.ID, chunkBytes(1, 100_000), func() int { synctest.Wait(); return 50_000 })
+		writeFrames(t, s, h.ID, chunkBytes(1, 100_000), slowly(50_000))
 		s.Release(dt, h.ID)
 		require.EqualValues(t, 200_000, s.Stats().ReservedBytes)
 		require.NoError(t, writeChunk(s, dt, 2, 5000))
@@ -160,7 +231,7 @@ func TestAFailureEndsTheWaitForADirectWrite(t *testing.T) {
 	defer close(disk.tokens)
 	s, h := openDirect(t, disk, "d"), headerOf(1, 200_000)
 	require.NoError(t, s.Reserve(dt, h))
-	writeFrames(t, s, h.ID, chunkBytes(1, 100_000), func() int { return 100_000 })
+	writeFrames(t, s, h.ID, chunkBytes(1, 200_000), func() int { return 200_000 })
 	for disk.writes.Load() == 0 {
 		runtime.Gosched()
 	}

@@ -23,13 +23,9 @@ func (f *osFile) WriteDirect(bufs [][]byte, off int64) error {
 	}
 	defer unix.Close(fd)
 	for rest := joinAdjacent(bufs); len(rest) > 0; {
-		var n int
-		if b := rest[0]; isAligned(b) && (len(b) >= minZeroCopy || len(rest) == 1) {
-			n = len(b) / BlockSize * BlockSize
-			if rest[0] = b[n:]; n == len(b) {
-				rest = rest[1:]
-			}
-			err = f.writeAligned(fd, b[:n], off)
+		blocks, after, n := cutAligned(rest)
+		if n >= minZeroCopy || len(after) == 0 {
+			rest, err = after, f.writeAligned(fd, blocks, off)
 		} else {
 			n, err = f.writeCopy(fd, &rest, off)
 		}
@@ -74,8 +70,27 @@ func (f *osFile) readEvicted(p []byte, off int64) (int, error) {
 	return f.ReadAt(p, off)
 }
 
-// minZeroCopy is the length from which a buffer gets a write of its own. Shorter ones are copied to form a longer write.
-const minZeroCopy = 512 << 10
+const (
+	// minZeroCopy is the length from which aligned buffers get a write of their own. Shorter runs are copied to form a longer write.
+	minZeroCopy = 512 << 10
+	// maxVector is the most buffers that one system call accepts.
+	maxVector = 1024
+)
+
+// cutAligned splits bufs after the first n bytes, which a direct write accepts as they are.
+func cutAligned(bufs [][]byte) (blocks, after [][]byte, n int) {
+	for _, b := range bufs[:min(len(bufs), maxVector)] {
+		if !isAligned(b) {
+			break
+		}
+		whole := len(b) / BlockSize * BlockSize
+		blocks, n = append(blocks, b[:whole]), n+whole
+		if whole < len(b) {
+			break
+		}
+	}
+	return blocks, skipBytes(bufs, n), n
+}
 
 // joinAdjacent returns bufs without empty ones, and with one buffer for each run of slices that follow each other in the
 // same array.
@@ -105,25 +120,35 @@ func (f *osFile) writeCopy(fd int, rest *net.Buffers, off int64) (int, error) {
 	page := hugePages.Get().(*hugePage)
 	defer hugePages.Put(page)
 	n, _ := io.ReadFull(rest, page.bytes) // fails only at the end of rest
-	return n, f.writeAligned(fd, page.bytes[:n], off)
+	return n, f.writeAligned(fd, [][]byte{page.bytes[:n]}, off)
 }
 
-// writeAligned writes b to the direct descriptor fd. If that refuses the alignment, it falls back to a buffered write.
-func (f *osFile) writeAligned(fd int, b []byte, off int64) error {
-	for len(b) > 0 {
-		n, err := unix.Pwrite(fd, b, off)
+// writeAligned writes bufs to the direct descriptor fd. If that refuses the alignment, it falls back to buffered writes.
+func (f *osFile) writeAligned(fd int, bufs [][]byte, off int64) error {
+	for len(bufs) > 0 {
+		n, err := unix.Pwritev(fd, bufs, off)
 		switch {
 		case err == syscall.EINTR:
 		case err == syscall.EINVAL || err == nil && n == 0:
-			_, err := f.WriteAt(b, off)
-			return err
+			return writeEach(f, bufs, off)
 		case err != nil:
 			return &os.PathError{Op: "write", Path: f.f.Name(), Err: err}
 		default:
-			b, off = b[n:], off+int64(n)
+			bufs, off = skipBytes(bufs, n), off+int64(n)
 		}
 	}
 	return nil
+}
+
+// skipBytes returns bufs without their first n bytes. It does not modify bufs.
+func skipBytes(bufs [][]byte, n int) [][]byte {
+	for len(bufs) > 0 && n >= len(bufs[0]) {
+		bufs, n = bufs[1:], n-len(bufs[0])
+	}
+	if n > 0 {
+		return append([][]byte{bufs[0][n:]}, bufs[1:]...)
+	}
+	return bufs
 }
 
 // hugePage is the memory for direct reads, and writes of short or unaligned buffers. The disk gets one contiguous range instead of
