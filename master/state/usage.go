@@ -127,19 +127,30 @@ const hysteresis = 1.5
 // improvesBalance reports whether a move evens out the usage of two stores. They must differ by more than toleratedGap, and by
 // the hysteresis, half of which applies to each store.
 func (u *usage) improvesBalance(c *Chain, from, to chain.StoreID) bool {
-	margin, tolerance := hysteresis/2*u.weight(c), toleratedGap(float64(u.kindOf(c).bytes[from]))
-	if u.kindOf(c) == &u.large { // rows are too small to deviate by chance
-		tolerance = float64(u.large.bytes[from]) / 10
-	}
+	margin, tolerance := hysteresis/2*u.weight(c), u.toleratedGap(u.kindOf(c), from, to)
 	return u.fraction(c, from, -margin) >= u.fraction(c, to, margin) && u.fraction(c, from, -tolerance) > u.fraction(c, to, 0)
 }
 
 // toleratedGap returns the largest difference in bytes that causes no move: a tenth of the source's bytes or four standard
-// deviations, whichever is larger, but at most half. Chunks go to random chains, so a store with n of them deviates by about √n.
-func toleratedGap(bytes float64) float64 {
+// deviations, whichever is larger. Chunks go to random chains, so a store with n of them deviates by about √n.
+//
+// Chance does not explain the gap to a target that lacks chains, such as a new store. At most half is tolerated then.
+func (u *usage) toleratedGap(k *kindUsage, from, to chain.StoreID) float64 {
 	const deviations = 4
+	bytes := float64(k.bytes[from])
 	byChance := deviations * math.Sqrt(max(bytes, 0)*chain.MaxChunk)
-	return max(bytes/10, min(bytes/2, byChance))
+	switch {
+	case k == &u.large: // rows are too small to deviate by chance
+		byChance = 0
+	case k == &u.small || u.chainsPerByte(to) < u.chainsPerByte(from)*3/4:
+		byChance = min(byChance, bytes/2)
+	}
+	return max(bytes/10, byChance)
+}
+
+// chainsPerByte returns the number of a store's data chains, relative to its capacity.
+func (u *usage) chainsPerByte(id chain.StoreID) float64 {
+	return float64(u.data.replicas[id]) / float64(max(u.capacity[id], minDataBase))
 }
 
 // bytes returns the size of the replicas that a store keeps.

@@ -207,3 +207,29 @@ func TestMoreStoresGetMoreDataChains(t *testing.T) {
 		require.Len(t, s.st.Chains, 77)
 	}
 }
+
+// Regression: while the stores held a few chunks each, one had twice as many as another, and replicas moved.
+func TestTheFirstChunksCauseNoMoves(t *testing.T) {
+	s := growing(t, disksOn("h", 8)...)
+	clear(s.sizes)
+	s.run()
+	chains := s.st.chainsWhere(func(c *Chain) bool { return c.Config.Kind == chain.KindData })
+	for seed := range uint64(5) {
+		clear(s.sizes)
+		rng := rand.New(rand.NewPCG(seed, 2))
+		for n := range 64 {
+			s.sizes[chains[rng.IntN(len(chains))].Config.Chain] += chain.MaxChunk
+			require.Zero(t, s.run(), "seed %d, chunk %d", seed, n)
+		}
+	}
+}
+
+// Chance does not explain why a new store is empty.
+func TestANewStoreGetsSomeOfTheFirstChunks(t *testing.T) {
+	s := growing(t, disksOn("h", 4)...)
+	for id := range s.sizes {
+		s.sizes[id] = min(s.sizes[id], chain.MaxChunk/4)
+	}
+	s.run()
+	require.GreaterOrEqual(t, s.bytesOn(4), s.bytesOn(1)/2)
+}
