@@ -181,6 +181,11 @@ func (p *planner) isReservedForSibling(c *Chain, s *Store) bool {
 	})
 }
 
+// mustLeaveToSibling reports whether a position may not move to a store, because the rebuild of a sibling needs it.
+func (p *planner) mustLeaveToSibling(c *Chain, s *Store) bool {
+	return p.isReservedForSibling(c, s) && !p.outranksRebuilds(c)
+}
+
 // outranksRebuilds reports whether a position may take a store that is reserved for a sibling. That holds during a drain while
 // the group is unreadable, because no rebuild can start, and nothing could replace the position's shards.
 func (p *planner) outranksRebuilds(c *Chain) bool {

@@ -132,7 +132,8 @@ func scansOf(t *chain.Tablet, buckets map[string]tablet.Record) (scans []scanID)
 func (w *Worker) scanTablet(ctx context.Context, scans []scanID, oldCursors map[scanID][]byte, oldQueues map[string][]tablet.NamedVersion) {
 	for _, s := range scans {
 		if left := oldQueues[s.bucket]; left != nil {
-			if w.queues[s.bucket] = left; oldCursors[s] != nil {
+			w.queues[s.bucket] = left
+			if oldCursors[s] != nil {
 				w.cursors[s] = oldCursors[s]
 			}
 			continue
