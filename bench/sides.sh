@@ -54,6 +54,19 @@ start_process() {
   keys[$side]=$("$catena" keys "${dirs[0]}")
 }
 
+# start_base_and_cluster starts the side "cluster", and the one to compare it with, whose name it puts into base.
+# That is a single process, or a cluster of the binary $BEFORE.
+start_base_and_cluster() {
+  start_cluster cluster "$port"
+  if [ -n "${BEFORE:-}" ]; then
+    base=before
+    catena=$BEFORE start_cluster before $((port + 100))
+  else
+    base=single
+    start_process single $((port + 90)) 3
+  fi
+}
+
 # await_start SIDE COMMAND... waits until a command succeeds. It ends the script if the process of the side does not start.
 await_start() {
   local side=$1 deadline=$((SECONDS + 60))
