@@ -9,8 +9,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"catena/chain/transport/rawio"
 )
 
 // socketSet tracks the open sockets of an endpoint, so that Close can end all I/O.
@@ -103,7 +101,7 @@ func (t *socketSet) add(c net.Conn) (*socket, error) {
 		return nil, errClosed
 	}
 	defer t.mu.Unlock()
-	s := &socket{Conn: rawio.Wrap(c), set: t, closed: make(chan struct{})}
+	s := &socket{Conn: withRawIO(c), set: t, closed: make(chan struct{})}
 	t.all[s] = struct{}{}
 	return s, nil
 }

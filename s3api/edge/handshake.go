@@ -6,8 +6,6 @@ import (
 	"errors"
 	"net"
 	"time"
-
-	"catena/chain/transport/rawio"
 )
 
 // maxHandshake bounds what a client may send before its TLS handshake is complete, and later without
@@ -39,7 +37,7 @@ func (l handshakeListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &handshakeConn{Conn: rawio.Wrap(c), srv: l.srv, left: maxHandshake, turns: l.srv.handshakes, waiting: l.srv.ctx}, nil
+	return &handshakeConn{Conn: c, srv: l.srv, left: maxHandshake, turns: l.srv.handshakes, waiting: l.srv.ctx}, nil
 }
 
 // handshakeConn is the connection below TLS. Its last read may return more than left: that can

@@ -7,8 +7,6 @@ import (
 	"net"
 	"time"
 
-	"catena/chain/transport/rawio"
-
 	"catena/s3api/s3err"
 	"catena/s3api/s3xml"
 )
@@ -38,7 +36,7 @@ func (l *listener) Accept() (net.Conn, error) {
 		raw, err := l.Listener.Accept()
 		if err == nil {
 			wait = minAcceptWait
-			if c := l.srv.admit(rawio.Wrap(raw)); c != nil {
+			if c := l.srv.admit(raw); c != nil {
 				return c, nil
 			}
 			continue

@@ -3,7 +3,6 @@ package edge
 import (
 	"net"
 	"syscall"
-	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -42,7 +41,7 @@ func poll(c net.Conn, events int16) bool {
 // them. A count above limit is reported as 0 if the connection has ended. Smaller counts skip that check.
 func unreadBytes(c net.Conn, limit int) (n int) {
 	_ = control(c, func(fd int) { // a closed connection keeps nothing
-		if n = queuedBytes(fd); n <= limit {
+		if n, _ = unix.IoctlGetInt(fd, unix.SIOCOUTQ); n <= limit {
 			return
 		}
 		// After a reset, the kernel has discarded the bytes but still counts them.
@@ -51,11 +50,4 @@ func unreadBytes(c net.Conn, limit int) (n int) {
 		}
 	})
 	return n
-}
-
-// queuedBytes returns the length of a socket's send queue, or 0 after an error. Like package rawio, it bypasses the scheduler.
-func queuedBytes(fd int) int {
-	var n int32
-	_, _, _ = unix.RawSyscall(unix.SYS_IOCTL, uintptr(fd), unix.SIOCOUTQ, uintptr(unsafe.Pointer(&n)))
-	return int(n)
 }

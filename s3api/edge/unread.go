@@ -2,6 +2,7 @@ package edge
 
 import (
 	"errors"
+	"net"
 	"os"
 	"time"
 )
@@ -84,7 +85,7 @@ func (c *conn) pause(d time.Duration, open bool) bool {
 // reset closes the connection from any goroutine. The kernel discards what the client has not
 // received. After a normal close it would keep that for minutes.
 func (c *conn) reset() {
-	if tcp, ok := socketOf(c.raw).(interface{ SetLinger(int) error }); ok && unreadBytes(c.raw, 0) > 0 {
+	if tcp, ok := socketOf(c.raw).(*net.TCPConn); ok && unreadBytes(c.raw, 0) > 0 {
 		_ = tcp.SetLinger(0) // fails only if the connection is already closed
 	}
 	c.closeHard()

@@ -1,10 +1,9 @@
 //go:build !race
 
-package rawio
+package transport
 
 import (
 	"bytes"
-	"crypto/rand"
 	"io"
 	"net"
 	"os"
@@ -17,7 +16,7 @@ import (
 )
 
 // rawPair returns a socket on loopback, and its peer.
-func rawPair(t *testing.T) (net.Conn, *net.TCPConn) {
+func rawPair(t *testing.T) (*socket, *net.TCPConn) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	defer l.Close()
@@ -26,19 +25,19 @@ func rawPair(t *testing.T) (net.Conn, *net.TCPConn) {
 	peer, err := l.Accept()
 	require.NoError(t, err)
 	t.Cleanup(func() { c.Close(); peer.Close() })
-	s := Wrap(c)
-	require.IsType(t, &conn{}, s)
+	s, err := (&socketSet{all: map[*socket]struct{}{}}).add(c)
+	require.NoError(t, err)
+	require.IsType(t, &rawConn{}, s.Conn)
 	return s, peer.(*net.TCPConn)
 }
 
 func TestRawWriteWaitsForRoom(t *testing.T) {
 	s, peer := rawPair(t)
 	require.NoError(t, peer.SetWriteBuffer(64<<10))
-	sent := make([]byte, 8<<20)
-	rand.Read(sent)
+	sent := randomBytes(8 << 20)
 	go func() {
 		defer peer.Close()
-		n, err := Wrap(peer).Write(sent)
+		n, err := withRawIO(peer).Write(sent)
 		assert.NoError(t, err)
 		assert.Equal(t, len(sent), n)
 	}()
@@ -69,7 +68,7 @@ func TestRawErrorsMatchPackageNet(t *testing.T) {
 
 func TestRawIODoesNotAllocate(t *testing.T) {
 	s, peer := rawPair(t)
-	sender, p := Wrap(peer), []byte{1}
+	sender, p := withRawIO(peer), []byte{1}
 	var errWrite, errRead error
 	require.Zero(t, testing.AllocsPerRun(100, func() {
 		_, errWrite = sender.Write(p)

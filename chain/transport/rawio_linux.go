@@ -1,6 +1,6 @@
 //go:build !race
 
-package rawio
+package transport
 
 import (
 	"io"
@@ -11,21 +11,28 @@ import (
 	"unsafe"
 )
 
-// maxTransfer is the most bytes in one system call. It fits 256 KiB with the overhead of TLS.
-const maxTransfer = 272 << 10
+// maxTransfer is the most bytes in one system call. It fits a batch with the overhead of TLS.
+const maxTransfer = batchSize + bufferSize
 
-// conn is a TCP connection whose Read and Write bypass the scheduler.
-type conn struct {
-	*net.TCPConn
+// rawConn is a TCP connection whose system calls bypass Go's scheduler.
+//
+// An ordinary system call wakes the runtime's monitor thread, which then polls every 20 µs and hands the caller's processor
+// to another thread. That costs more than a small message does. It is not needed here: the socket never blocks, and
+// maxTransfer limits the work of one call. Waiting, deadlines and Close still go through the runtime's poller.
+//
+// The monitor also preempts goroutines. After an idle period, it sleeps until the process's next timer or ordinary system call,
+// so a request from a peer may run unpreempted for up to 250 ms. For that reason, the sockets of S3 clients do not use rawConn.
+type rawConn struct {
+	net.Conn
 	raw     syscall.RawConn
 	in, out transfer
 }
 
-// Wrap returns a TCP connection with a raw Read and Write, and all its other methods. It returns any other connection unchanged.
-func Wrap(c net.Conn) net.Conn {
+// withRawIO returns a rawConn for a TCP connection, and any other connection unchanged.
+func withRawIO(c net.Conn) net.Conn {
 	if tcp, ok := c.(*net.TCPConn); ok {
 		if raw, err := tcp.SyscallConn(); err == nil {
-			r := &conn{TCPConn: tcp, raw: raw}
+			r := &rawConn{Conn: c, raw: raw}
 			r.in.step, r.out.step = r.in.read, r.out.write
 			return r
 		}
@@ -34,7 +41,7 @@ func Wrap(c net.Conn) net.Conn {
 }
 
 // Read implements net.Conn.
-func (c *conn) Read(p []byte) (int, error) {
+func (c *rawConn) Read(p []byte) (int, error) {
 	if len(p) == 0 {
 		return 0, nil
 	}
@@ -50,7 +57,7 @@ func (c *conn) Read(p []byte) (int, error) {
 }
 
 // Write implements net.Conn.
-func (c *conn) Write(p []byte) (int, error) {
+func (c *rawConn) Write(p []byte) (int, error) {
 	t := c.out.begin(p)
 	defer t.end()
 	if err := c.raw.Write(t.step); err != nil {
@@ -60,7 +67,7 @@ func (c *conn) Write(p []byte) (int, error) {
 }
 
 // opError returns the error that package net would return, or nil if errno is 0.
-func (c *conn) opError(op string, errno syscall.Errno) error {
+func (c *rawConn) opError(op string, errno syscall.Errno) error {
 	if errno == 0 {
 		return nil
 	}
