@@ -58,7 +58,7 @@ func (o *openChunk) abandon(sp *space.Space) {
 		if o.direct == nil || !o.direct.writing {
 			sp.Release(o.extent)
 		} else {
-			o.direct.endBatch() // its writer releases the extent
+			o.direct.requestFlush() // its writer releases the extent
 		}
 	}
 }

@@ -23,8 +23,9 @@ const (
 	minFreeSegments = 8
 	// maxQueuedFrames limits the frames of a store that wait for direct writes, to 16 MiB.
 	maxQueuedFrames = 64
-	// batchBytes is the amount of a chunk that is worth a write. Less is written after maxBatchDelay.
-	batchBytes    = 2 << 20
+	// batchBytes is the number of a chunk's queued bytes that triggers a write.
+	batchBytes = 2 << 20
+	// maxBatchDelay is the longest time that a writer waits for more frames.
 	maxBatchDelay = 250 * time.Millisecond
 	// MaxDirectWrites is the number of concurrent direct writes of a store. Each needs a file descriptor.
 	MaxDirectWrites = 4
@@ -39,17 +40,30 @@ func (s *Store) useDirect(size uint32) bool {
 type directWrites struct {
 	// queued holds a token for each frame that is not written yet, and inFlight one for each write.
 	queued, inFlight chan struct{}
-	running          sync.WaitGroup
+	// evictions is unbuffered. The writers that wait for more frames receive from it, the oldest first.
+	evictions chan struct{}
+	running   sync.WaitGroup
 	// calls measures the writes.
 	calls vfs.Calls
 }
 
 func (d *directWrites) init() {
 	d.queued, d.inFlight = make(chan struct{}, maxQueuedFrames), make(chan struct{}, MaxDirectWrites)
+	d.evictions = make(chan struct{})
 }
 
-// isCrowded reports whether half of the queue is in use. Further frames then wait for no batch, so the other half waits only for the disk.
-func (d *directWrites) isCrowded() bool { return len(d.queued) > maxQueuedFrames/2 }
+// limitBatches ends one batch if the queue is more than half full: the oldest, or else that of the given chunk. It is called for
+// each new frame. So stalled clients can neither fill the queue, nor keep others from forming batches.
+func (d *directWrites) limitBatches(c *directChunk) {
+	if len(d.queued) <= maxQueuedFrames/2 {
+		return
+	}
+	select {
+	case d.evictions <- struct{}{}:
+	default:
+		c.requestFlush()
+	}
+}
 
 // acquireFrame waits until one more frame may be queued. It waits only for the disk, never for a client.
 func (d *directWrites) acquireFrame(failure *storeerr.Failure) error {
@@ -82,13 +96,13 @@ func (d *directWrites) wait(failure *storeerr.Failure) {
 
 // directChunk is the part of an openChunk for direct writes.
 type directChunk struct {
-	// frames are queued, and have frameBytes in total. writing is set while a goroutine is responsible for them.
+	// frames holds the queued frames, and frameBytes is their total size. writing is set while the chunk has a writer.
 	// openChunk.mu guards all three.
 	frames     []queuedFrame
 	frameBytes int
 	writing    bool
-	// due has an element if the queued frames should wait for no further ones.
-	due chan struct{}
+	// flush signals the writer to stop waiting for more frames.
+	flush chan struct{}
 	// done is closed when the whole chunk is written.
 	done chan struct{}
 
@@ -99,13 +113,13 @@ type directChunk struct {
 }
 
 func newDirectChunk() *directChunk {
-	return &directChunk{due: make(chan struct{}, 1), done: make(chan struct{})}
+	return &directChunk{flush: make(chan struct{}, 1), done: make(chan struct{})}
 }
 
-// endBatch ends the wait for further frames. The caller holds openChunk.mu.
-func (d *directChunk) endBatch() {
+// requestFlush ends the current batch. The caller holds openChunk.mu.
+func (d *directChunk) requestFlush() {
 	select {
-	case d.due <- struct{}{}:
+	case d.flush <- struct{}{}:
 	default:
 	}
 }
@@ -129,9 +143,12 @@ func (s *Store) queueDirect(k Key, oc *openChunk, offset uint32, bytes []byte, r
 	}
 	oc.add(bytes)
 	d := oc.direct
-	d.frames, d.frameBytes = append(d.frames, queuedFrame{bytes, release}), d.frameBytes+len(bytes)
-	if d.frameBytes >= batchBytes || oc.accepted == oc.header.Size || s.direct.isCrowded() {
-		d.endBatch()
+	d.frames = append(d.frames, queuedFrame{bytes, release})
+	d.frameBytes += len(bytes)
+	if d.frameBytes >= batchBytes || oc.accepted == oc.header.Size {
+		d.requestFlush()
+	} else {
+		s.direct.limitBatches(d)
 	}
 	if !d.writing {
 		d.writing = true
@@ -144,7 +161,8 @@ func (s *Store) queueDirect(k Key, oc *openChunk, offset uint32, bytes []byte, r
 func (s *Store) writeLoop(oc *openChunk) {
 	for more := true; more; more = s.continueWriting(oc) {
 		select {
-		case <-oc.direct.due:
+		case <-oc.direct.flush:
+		case <-s.direct.evictions:
 		case <-time.After(maxBatchDelay):
 		case <-s.closingSoon:
 		}
@@ -179,7 +197,7 @@ func (o *openChunk) takeQueued() (frames []queuedFrame, gone bool) {
 	d := o.direct
 	frames, d.frames, d.frameBytes = d.frames, nil, 0
 	select {
-	case <-d.due: // it was meant for these frames
+	case <-d.flush: // drop a stale signal
 	default:
 	}
 	return frames, o.gone

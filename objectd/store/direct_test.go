@@ -42,8 +42,8 @@ func writeFrames(t *testing.T, s *Store, id chain.ChunkID, b []byte, next func()
 	return sums
 }
 
-// slowly returns the frame sizes of a client that is too slow for batches.
-func slowly(size int) func() int {
+// slowFrames returns the frame sizes of a client that is too slow for batches.
+func slowFrames(size int) func() int {
 	return func() int {
 		time.Sleep(2 * maxBatchDelay)
 		return size
@@ -102,7 +102,7 @@ func TestASealWaitsForTheDirectWrites(t *testing.T) {
 		disk := newSlowDirect(mem)
 		s, h := openDirect(t, disk, "d"), headerOf(1, 200_000)
 		require.NoError(t, s.Reserve(dt, h))
-		sums := writeFrames(t, s, h.ID, chunkBytes(1, 200_000), slowly(10_000))
+		sums := writeFrames(t, s, h.ID, chunkBytes(1, 200_000), slowFrames(10_000))
 		sealed := make(chan error, 1)
 		s.Seal(dt, h, sums, func(err error) { sealed <- err })
 		for range 2 {
@@ -163,7 +163,7 @@ func TestAStalledChunkIsWrittenAfterTheBatchDelay(t *testing.T) {
 	})
 }
 
-func TestStalledChunksDelayNobodyElse(t *testing.T) {
+func TestStalledChunksDoNotBlockWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, _ := openFastDirect(t)
 		began := time.Now()
@@ -182,13 +182,30 @@ func TestStalledChunksDelayNobodyElse(t *testing.T) {
 	})
 }
 
+// Regression: while stalled chunks held half of the queue, each frame of another chunk was written separately.
+func TestStalledChunksDoNotPreventBatches(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, writes := openFastDirect(t)
+		for n := range maxQueuedFrames / 2 {
+			beginChunk(t, s, n, 1)
+		}
+		const frames = 10
+		beginChunk(t, s, maxQueuedFrames, frames)
+		require.EqualValues(t, frames, writes.Load(), "each frame evicts a stalled chunk")
+		time.Sleep(maxBatchDelay)
+		synctest.Wait()
+		require.EqualValues(t, maxQueuedFrames/2+1, writes.Load(), "one write for each chunk")
+		require.NoError(t, s.Close())
+	})
+}
+
 // A late write of a released chunk must not overwrite the next one.
 func TestSpaceIsReleasedOnlyAfterItsDirectWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := newSlowDirect(vfs.NewMem())
 		s, h := openDirect(t, disk, "d"), headerOf(1, 200_000)
 		require.NoError(t, s.Reserve(dt, h))
-		writeFrames(t, s, h.ID, chunkBytes(1, 100_000), slowly(50_000))
+		writeFrames(t, s, h.ID, chunkBytes(1, 100_000), slowFrames(50_000))
 		s.Release(dt, h.ID)
 		require.EqualValues(t, 200_000, s.Stats().ReservedBytes)
 		require.NoError(t, writeChunk(s, dt, 2, 5000))

@@ -25,7 +25,8 @@ func (f *osFile) WriteDirect(bufs [][]byte, off int64) error {
 	for rest := joinAdjacent(bufs); len(rest) > 0; {
 		blocks, after, n := cutAligned(rest)
 		if n >= minZeroCopy || len(after) == 0 {
-			rest, err = after, f.writeAligned(fd, blocks, off)
+			err = f.writeAligned(fd, blocks, off)
+			rest = after
 		} else {
 			n, err = f.writeCopy(fd, &rest, off)
 		}
@@ -73,13 +74,13 @@ func (f *osFile) readEvicted(p []byte, off int64) (int, error) {
 const (
 	// minZeroCopy is the length from which aligned buffers get a write of their own. Shorter runs are copied to form a longer write.
 	minZeroCopy = 512 << 10
-	// maxVector is the most buffers that one system call accepts.
-	maxVector = 1024
+	// maxIovecs is the most buffers that one system call accepts (IOV_MAX).
+	maxIovecs = 1024
 )
 
-// cutAligned splits bufs after the first n bytes, which a direct write accepts as they are.
+// cutAligned returns the prefix of bufs that a direct write accepts without a copy, the remainder, and the prefix's length.
 func cutAligned(bufs [][]byte) (blocks, after [][]byte, n int) {
-	for _, b := range bufs[:min(len(bufs), maxVector)] {
+	for _, b := range bufs[:min(len(bufs), maxIovecs)] {
 		if !isAligned(b) {
 			break
 		}

@@ -38,7 +38,7 @@ func TestWriteDirectAcceptsMoreBuffersThanASystemCall(t *testing.T) {
 	f, err := NewOS().Create(name)
 	require.NoError(t, err)
 	defer f.Close()
-	bufs := scattered(maxVector+3, BlockSize)
+	bufs := scattered(maxIovecs+3, BlockSize)
 	require.NoError(t, f.WriteDirect(bufs, 0))
 	got, err := os.ReadFile(name)
 	require.NoError(t, err)
