@@ -72,7 +72,7 @@ func cpuTime(b *testing.B) int64 {
 	return usage.Utime.Nano() + usage.Stime.Nano()
 }
 
-// callFetchers returns a source of fetchers that share one endpoint.
+// callFetchers returns a function that creates fetchers. They share one endpoint.
 func callFetchers(b *testing.B, content []byte) func() fetcher {
 	caller, server := loopbackPair(b)
 	server.Handle("get", chain.AllRoles, func(context.Context, Peer, Message) (Message, error) {
@@ -89,7 +89,7 @@ func callFetchers(b *testing.B, content []byte) func() fetcher {
 	}
 }
 
-// bareFetchers returns a source of fetchers with a connection each. They use TLS unless security is nil.
+// bareFetchers returns a function that creates fetchers with a connection each. They use TLS unless security is nil.
 func bareFetchers(b *testing.B, content []byte, security Security) func() fetcher {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(b, err)

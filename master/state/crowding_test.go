@@ -175,3 +175,16 @@ func TestAStoreOfUnreadableGroupsCanBeDrained(t *testing.T) {
 	s.settleDown()
 	require.Empty(t, s.st.chainsWhere(func(c *Chain) bool { return c.isCoded() && c.HasMember(sid(1)) }))
 }
+
+// Regression: the explanation blamed a reservation that the planner ignores in this case.
+func TestTheDrainOfAnUnreadableGroupDoesNotWaitForReservations(t *testing.T) {
+	s := withGroups(t, chain.DefaultCode, 6)
+	s.setRange(4, 6, Health{})
+	s.addDisk("h0")
+	s.settleDown()
+	require.NoError(t, s.propose(intent(chain.IntentDrain, 1)))
+	p := newPlanner(s.st, s.observed(nil))
+	c := s.st.chainsWhere(func(c *Chain) bool { return c.isCoded() && c.HasMember(sid(1)) })[0]
+	require.True(t, p.isReservedForSibling(c, s.st.Store(sid(7))))
+	require.NotContains(t, p.whyNotMoved(c), "reserved")
+}

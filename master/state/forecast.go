@@ -357,7 +357,7 @@ func (p *planner) whyNotMoved(c *Chain) string {
 	switch {
 	case others == 0:
 		return "every other working store already has a copy, or is drained too; bring back a lost store, add one, or cancel the drain"
-	case slices.ContainsFunc(roomy, func(s *Store) bool { return p.mustLeaveToSibling(c, s) }):
+	case slices.ContainsFunc(roomy, func(s *Store) bool { return p.mustYieldToSibling(c, s) }):
 		return "the stores that could take it are reserved for a lost position of its group; bring back the lost store, or add one"
 	case len(roomy) == 0:
 		return "no other store has room for it, since an eighth of its space and at least 256 MiB must stay free; add a larger store, or delete objects"

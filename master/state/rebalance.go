@@ -166,7 +166,7 @@ func (p *planner) bestMove(c *Chain, targets []*Store, rule moveRule) (best move
 // canTake reports whether a store can be the target of a move. It records in noRoom the stores that are rejected
 // only for lack of space.
 func (p *planner) canTake(c *Chain, s *Store) bool {
-	if c.HasMember(s.ID) || !p.fitsGroup(c, s) || p.mustLeaveToSibling(c, s) || p.isBanned(c, s.ID) {
+	if c.HasMember(s.ID) || !p.fitsGroup(c, s) || p.mustYieldToSibling(c, s) || p.isBanned(c, s.ID) {
 		return false
 	}
 	fits := p.room.fits(c.Config.Chain, s.ID)

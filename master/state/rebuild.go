@@ -181,8 +181,8 @@ func (p *planner) isReservedForSibling(c *Chain, s *Store) bool {
 	})
 }
 
-// mustLeaveToSibling reports whether a position may not move to a store, because the rebuild of a sibling needs it.
-func (p *planner) mustLeaveToSibling(c *Chain, s *Store) bool {
+// mustYieldToSibling reports whether a position may not move to a store, because the rebuild of a sibling needs it.
+func (p *planner) mustYieldToSibling(c *Chain, s *Store) bool {
 	return p.isReservedForSibling(c, s) && !p.outranksRebuilds(c)
 }
 

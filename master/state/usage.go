@@ -134,7 +134,8 @@ func (u *usage) improvesBalance(c *Chain, from, to chain.StoreID) bool {
 // toleratedGap returns the largest difference in bytes that causes no move: a tenth of the source's bytes or four standard
 // deviations, whichever is larger. Chunks go to random chains, so a store with n of them deviates by about √n.
 //
-// Chance does not explain the gap to a target that lacks chains, such as a new store. At most half is tolerated then.
+// Chance does not explain the gap to a target with few data chains, such as a new store. The result is then capped at half
+// of the source's bytes, as it is for small tablets. Large tablets tolerate only the tenth.
 func (u *usage) toleratedGap(k *kindUsage, from, to chain.StoreID) float64 {
 	const deviations = 4
 	bytes := float64(k.bytes[from])
