@@ -54,8 +54,8 @@ start_process() {
   keys[$side]=$("$catena" keys "${dirs[0]}")
 }
 
-# start_base_and_cluster starts the side "cluster", and the one to compare it with, whose name it puts into base.
-# That is a single process, or a cluster of the binary $BEFORE.
+# start_base_and_cluster starts the side "cluster" and a baseline, and sets $base to the baseline's name.
+# The baseline is a single process, or a cluster of the binary $BEFORE.
 start_base_and_cluster() {
   start_cluster cluster "$port"
   if [ -n "${BEFORE:-}" ]; then
