@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"catena/chain"
+	"catena/cmd/internal/backup"
 	"catena/cmd/internal/config"
 	"catena/cmd/internal/identity"
 	"catena/cmd/internal/keys"
@@ -54,7 +55,7 @@ func openDirs(log *slog.Logger, c config.Config, overrides identity.Overrides, p
 func identityConfig(c config.Config, joiner *network.Joiner) identity.Config {
 	cfg := identity.Config{
 		Dirs: c.Dirs, StateDir: c.StateDir, Roles: c.Roles, CheckPlan: checkPlan, StoreOf: storeOf,
-		OtherFiles:    slices.Concat([]string{keys.FileName, keys.OldFileName}, network.FileNames(), tlsconf.FileNames()),
+		OtherFiles:    otherFiles(),
 		CheckFounding: func() error { return cmp.Or(network.CheckFounding(c), checkFirstCode(c)) },
 		Voters:        master.FirstVoters(len(c.Dirs), c.Coded),
 	}
@@ -123,4 +124,9 @@ func warnOfOverrides(log *slog.Logger, o identity.Overrides) {
 	if len(o.Replace) > 0 || len(o.ReplacedStores) > 0 || len(o.RebuildIdentity) > 0 || o.OlderState {
 		log.Warn("--replace, --replaced-store, --rebuild-identity and --older-state are for one start only: remove them now")
 	}
+}
+
+// otherFiles returns the names of the small files beside a directory's identity.
+func otherFiles() []string {
+	return slices.Concat([]string{keys.FileName, keys.OldFileName}, network.FileNames(), tlsconf.FileNames(), backup.FileNames())
 }

@@ -40,6 +40,8 @@ type restoreRequest struct {
 	overrides identity.Overrides
 	// asServer is set if a new node takes all roles.
 	asServer bool
+	// namesStateDir is set if the command line has --state-dir, which the start needs too.
+	namesStateDir bool
 	// passphraseFile is optional.
 	passphraseFile string
 }
@@ -67,6 +69,7 @@ func restoreCommand(env environment) *cobra.Command {
 			return usage(err)
 		}
 		r.file, r.settings = args[0], l.Config
+		r.namesStateDir = c.Flags().Changed("state-dir")
 		out, err := r.run(c.Context(), env)
 		if err != nil {
 			return err
@@ -244,6 +247,9 @@ func (r *restoreRequest) startCommand(b *backup.Backup, rec identity.Record) str
 	}
 	if r.overrides.OlderState { // the host remembers the newer directories until a start has completed
 		words = append(words, "--older-state")
+	}
+	if r.namesStateDir {
+		words = append(words, "--state-dir", shellQuote(r.settings.StateDir))
 	}
 	for _, d := range r.settings.Dirs {
 		words = append(words, shellQuote(d))

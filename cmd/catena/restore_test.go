@@ -197,7 +197,7 @@ func TestRestoreFromADirectoryThatMissedTheLastStart(t *testing.T) {
 
 	code, stdout, stderr := command(t, env, append(args, "--older-state")...)
 	require.Equal(t, exitOK, code, stderr)
-	require.Contains(t, stdout, "catena server --older-state "+shellQuote(dirs[2]))
+	require.Contains(t, stdout, "catena server --older-state --state-dir "+shellQuote(stateDir)+" "+shellQuote(dirs[2]))
 	start(identity.Overrides{OlderState: true}, dirs[2])
 	start(identity.Overrides{}, dirs[2])
 }
@@ -212,4 +212,9 @@ func TestRestoreExplainsFlagsThatItLacks(t *testing.T) {
 	err := explainOverrides(errors.New("join as a new node with --join TOKEN@HOST"))
 	require.ErrorContains(t, err, "give `catena restore` an empty one")
 	require.EqualError(t, explainOverrides(errors.New("no data directory")), "no data directory")
+}
+
+// Regression: after a restore, a removed store kept the file recovery. The runbook waited for its directory to become empty.
+func TestRemovalDeletesEveryFileThatANodeWrites(t *testing.T) {
+	require.Subset(t, append(otherFiles(), identity.FileName, "identity.spare"), checkedFiles)
 }

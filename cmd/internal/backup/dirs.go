@@ -22,6 +22,9 @@ const (
 	recoveryFile = "recovery"
 )
 
+// FileNames returns the names of the files that this package writes to a data directory.
+func FileNames() []string { return []string{pendingFile, recoveryFile} }
+
 func pendingKind() dirfile.Kind  { return dirfile.Kind{Name: "restore", Version: 1} }
 func recoveryKind() dirfile.Kind { return dirfile.Kind{Name: "recovery", Version: 1} }
 
