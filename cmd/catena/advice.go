@@ -210,7 +210,7 @@ func (c *absence) restoreAdvice(path string, broken bool) string {
 	case c.gone:
 		return fmt.Sprintf("to bring it back, undo what has changed at %s, and restart: unmount a disk that was mounted over it, mount its own disk again, "+
 			"or move the directory back; `findmnt -T %[1]s` shows which disk is there now; "+
-			"the server does not look there again before that restart; if it was deleted, a restart does not bring it back, and frees the files that the server still has open in /proc/PID/fd", path)
+			"the server does not reopen the old store before that restart; if it was deleted, a restart does not bring it back, and frees the files that the server still has open in /proc/PID/fd", path)
 	case broken && !c.starved:
 		return fmt.Sprintf("to bring it back, repair or remount its disk and restart with %s as it is", path)
 	case c.starved:
