@@ -97,6 +97,12 @@ catena_on() (
   CATENA_ADMIN=${admin[$1]:-} exec "$catena" "${@:2}"
 )
 
+# scrape SIDE prints the metrics of the processes with stores, each after the address of its process.
+scrape() {
+  local address
+  for address in ${store_admins[$1]}; do curl -fsS --noproxy '*' "http://$address/metrics" | sed "s/^/$address /"; done
+}
+
 # alternate SIDE SIDE [FLAG...] runs catena bench against two sides.
 alternate() (
   eval "${keys[$2]}"
