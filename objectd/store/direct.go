@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"catena/chain"
 	"catena/objectd/store/internal/format"
 	"catena/objectd/store/internal/storeerr"
 	"catena/objectd/vfs"
@@ -121,6 +122,21 @@ func (d *directChunk) requestFlush() {
 	select {
 	case d.flush <- struct{}{}:
 	default:
+	}
+}
+
+// EndBatch makes the store write the queued frames of a chunk without waiting for more. It does not wait for the write.
+func (s *Store) EndBatch(k Key, id chain.ChunkID) {
+	r, err := s.replica("end batch", k, chain.KindData)
+	if err != nil {
+		return // the next WriteFrame or Seal reports it
+	}
+	if oc := r.openChunk(id); oc != nil && oc.direct != nil {
+		oc.mu.Lock()
+		defer oc.mu.Unlock()
+		if len(oc.direct.frames) > 0 {
+			oc.direct.requestFlush()
+		}
 	}
 }
 
