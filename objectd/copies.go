@@ -48,7 +48,7 @@ type copies struct {
 // checkCopies updates the rate, once a second. all has the replicas of the disk.
 func (d *disk) checkCopies(all []replica) {
 	c := &d.copies
-	c.meter.setPace(d.pacer.currentPace())
+	c.meter.setPace(d.pacer.limitingPace())
 	isFilling := func(r replica) bool { return isJoining(r) || r.base().isRebuilding() }
 	rate := c.meter.add(c.bytes.Load(), slices.ContainsFunc(all, isFilling), d.pacer.isYielding())
 	c.rate.Store(&rate)
@@ -66,7 +66,8 @@ type rateMeter struct {
 	idle, stalled int
 	// wasCopying and yielded are the state at the last check.
 	wasCopying, yielded bool
-	pace                float64
+	// pace is the rate that the pacer aims at while the copies yield, or 0 if they take no rests.
+	pace float64
 }
 
 // setPace restarts the average if the pace has changed. The earlier checks no longer predict the rate.
@@ -95,12 +96,22 @@ func (m *rateMeter) add(total int64, hasJoiners, yields bool) CopyRate {
 	}
 	isCurrent := len(m.recent) >= minCopyChecks && sum >= int64(len(m.recent))
 	if isCurrent {
-		rate := CopyRate{Bytes: sum / int64(len(m.recent)), Tentative: len(m.recent) < steadyChecks}
+		rate := CopyRate{Bytes: m.average(sum), Tentative: len(m.recent) < steadyChecks}
 		m.last = map[bool]CopyRate{yields: rate, !yields: m.last[!yields]}
 	}
 	rate := m.last[yields]
 	rate.Current, rate.Stalled, rate.Yields = isCurrent, m.stalled >= maxIdleChecks, yields
 	return rate
+}
+
+// average returns the rate for the sum of the recent checks. While the copies are paced, the pace stands in for the checks that
+// are still missing. It predicts the rate better than a few seconds do, in which one stall can halve the sum.
+func (m *rateMeter) average(sum int64) int64 {
+	checks := int64(len(m.recent))
+	if !m.yielded || m.pace == 0 {
+		return sum / checks
+	}
+	return (sum + (rateChecks-checks)*int64(m.pace)) / rateChecks
 }
 
 func (m *rateMeter) countIdle(bytes int64, hasJoiners bool) {

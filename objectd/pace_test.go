@@ -66,3 +66,19 @@ func TestRateFollowsAChangeOfPace(t *testing.T) {
 	require.EqualValues(t, 100, run(100, rateChecks).Bytes)
 	require.EqualValues(t, 400, run(400, minCopyChecks).Bytes)
 }
+
+// Regression: two slow seconds at the start of a drain made the estimate 48 % too long.
+func TestPaceStandsInForMissingChecks(t *testing.T) {
+	const pace = 1000
+	rateAfter := func(limit float64, yields bool, checks int) (bytes int64) {
+		m := rateMeter{pace: limit, wasCopying: true, yielded: yields}
+		for range checks {
+			bytes = m.add(m.total+pace/2, true, yields).Bytes
+		}
+		return bytes
+	}
+	require.EqualValues(t, 950, rateAfter(pace, true, minCopyChecks))
+	require.EqualValues(t, pace/2, rateAfter(pace, true, rateChecks), "a lasting difference counts in full")
+	require.EqualValues(t, pace/2, rateAfter(pace, false, minCopyChecks), "without clients, there is no pace")
+	require.EqualValues(t, pace/2, rateAfter(0, true, minCopyChecks), "nor is there for a last copy")
+}

@@ -75,6 +75,8 @@ type pacer struct {
 	// busyUntil is when the pacer stops yielding to clients. restUntil is when the current rest ends.
 	busyUntil, restUntil time.Time
 	pace                 pace
+	// skipsRests is set if the last turn needed no rest, so that the pace does not limit the copies.
+	skipsRests bool
 }
 
 // yield makes the copies yield to clients for the next busyFor.
@@ -91,10 +93,13 @@ func (p *pacer) isYielding() bool {
 	return time.Now().Before(p.busyUntil)
 }
 
-// currentPace returns the rate of the copies while they yield, in bytes per second.
-func (p *pacer) currentPace() float64 {
+// limitingPace returns the rate of the copies while they yield, in bytes per second. It returns 0 while they take no rests.
+func (p *pacer) limitingPace() float64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if p.skipsRests {
+		return 0
+	}
 	return p.pace.current()
 }
 
@@ -220,7 +225,7 @@ func (p *pacer) grant() {
 		default:
 			return
 		}
-		c.began = now
+		c.began, p.skipsRests = now, !c.needsRest
 		c.of.beginTurn(c.id, c.granted)
 	}
 }

@@ -86,11 +86,13 @@ func TestUrgentJoinersDoNotRest(t *testing.T) {
 		p.yield()
 		p.ask(repair, 1, chain.MaxChunk)
 		p.ask(last, 1, chain.MaxChunk)
+		require.EqualValues(t, InitialPace, p.limitingPace())
 		time.Sleep(10 * time.Millisecond)
 		p.ask(repair, 1, chain.MaxChunk)
 		time.Sleep(10 * time.Millisecond)
 		p.ask(last, 1, chain.MaxChunk)
 		require.Equal(t, []int{slowTurn, slowTurn}, last.take())
+		require.Zero(t, p.limitingPace())
 		p.ask(blocked, 1, chain.MaxChunk)
 		p.ask(blocked, 2, chain.MaxChunk)
 		require.Equal(t, []int{fastTurn, fastTurn}, blocked.take())
@@ -202,7 +204,7 @@ func TestARebuildKeepsItsFirstPace(t *testing.T) {
 			time.Sleep(22 * ms)
 			p.end(j, rebuildID)
 		}
-		require.EqualValues(t, InitialPace, p.currentPace())
+		require.EqualValues(t, InitialPace, p.limitingPace())
 		require.InEpsilon(t, InitialPace*3*paceWindow.Seconds(), DecodeCost(int64(turns*slowTurn)), 0.02)
 	})
 }
