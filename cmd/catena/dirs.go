@@ -128,5 +128,10 @@ func warnOfOverrides(log *slog.Logger, o identity.Overrides) {
 
 // otherFiles returns the names of the small files beside a directory's identity.
 func otherFiles() []string {
-	return slices.Concat([]string{keys.FileName, keys.OldFileName}, network.FileNames(), tlsconf.FileNames(), backup.FileNames())
+	return slices.Concat(checksummedFiles(), []string{keys.OldFileName}, tlsconf.FileNames())
+}
+
+// checksummedFiles returns those of otherFiles that are named after their dirfile.Kind.
+func checksummedFiles() []string {
+	return slices.Concat([]string{keys.FileName}, network.FileNames(), backup.FileNames())
 }

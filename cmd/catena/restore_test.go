@@ -216,5 +216,5 @@ func TestRestoreExplainsFlagsThatItLacks(t *testing.T) {
 
 // Regression: after a restore, a removed store kept the file recovery. The runbook waited for its directory to become empty.
 func TestRemovalDeletesEveryFileThatANodeWrites(t *testing.T) {
-	require.Subset(t, append(otherFiles(), identity.FileName, "identity.spare"), checkedFiles)
+	require.Subset(t, otherFiles(), []string{"keys", "credentials", "gossip", "map", "recovery", "restore"})
 }

@@ -22,9 +22,6 @@ import (
 
 // This file checks the parts of a stopped server's directory that are outside its store.
 
-// checkedFiles are the files with a checksum that a data directory may have. Each is named after its dirfile.Kind.
-var checkedFiles = []string{identity.FileName, "identity.spare", "keys", "credentials", "gossip", "map", "recovery", "restore"}
-
 // partBesideStore is the Part of a finding outside the store.
 const partBesideStore = "file"
 
@@ -40,7 +37,7 @@ func checkDirectory(cfg store.Config) (store.Report, error) {
 		}
 	}
 	dir := filepath.Dir(cfg.Dir)
-	for _, name := range checkedFiles {
+	for _, name := range append([]string{identity.FileName, "identity.spare"}, checksummedFiles()...) {
 		add(name, checkSmallFile(dir, name))
 	}
 	add(raftFolder, checkMasterFiles(cfg.FS, filepath.Join(dir, raftFolder), r.Store))
