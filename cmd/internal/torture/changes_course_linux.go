@@ -10,6 +10,7 @@ import (
 
 	"catena/chain"
 	"catena/cmd/internal/admin"
+	"catena/cmd/internal/repair"
 	"catena/cmd/internal/testbed"
 )
 
@@ -48,6 +49,17 @@ func (c *change) isIntact(id string) bool { return !slices.Contains(c.lost, id) 
 type estimate struct {
 	at   time.Time
 	left time.Duration
+	// isGuess is set if no rate has been measured for long enough.
+	isGuess bool
+}
+
+func estimateOf(st *admin.Status, now time.Time) estimate {
+	e := estimate{at: now, left: time.Duration(st.CopySeconds) * time.Second}
+	if st.Copies != nil {
+		basis := repair.Basis(st.Copies.Basis)
+		e.isGuess = basis == repair.Assumed || basis == repair.Measuring
+	}
+	return e
 }
 
 // course describes a finished change.
@@ -69,7 +81,7 @@ func (c *change) follow(ctx context.Context, reached goal) (course, error) {
 			return out, err
 		}
 		now := time.Now()
-		out.estimates = append(out.estimates, estimate{now, time.Duration(st.CopySeconds) * time.Second})
+		out.estimates = append(out.estimates, estimateOf(&st, now))
 		if st.ChunksBelow > 0 || lacksMember(m) {
 			out.redundant = now
 		}

@@ -103,7 +103,9 @@ func TestADirectoryWithASegmentIsNotEmpty(t *testing.T) {
 
 func TestEstimatesAreJudgedAgainstTheRealEnd(t *testing.T) {
 	at := func(s int64) time.Time { return time.Unix(s, 0) }
-	c := course{ended: at(100), estimates: []estimate{{at(0), 0}, {at(50), 75 * time.Second}, {at(80), 15 * time.Second}, {at(98), time.Minute}}}
+	c := course{ended: at(100), estimates: []estimate{
+		{at: at(0)}, {at: at(50), left: 75 * time.Second}, {at: at(80), left: 15 * time.Second}, {at: at(98), left: time.Minute},
+	}}
 	errs, missing := c.estimateErrors()
 	require.Equal(t, []float64{0.25, 0.5, 1}, errs)
 	require.Equal(t, 1, missing)
