@@ -28,7 +28,7 @@ type CopyRate struct {
 	Bytes int64
 	// Current is set if Bytes is the rate of the copies in progress. Otherwise it is that of earlier ones.
 	Current bool
-	// Tentative is set if Bytes is the average of fewer than steadyChecks.
+	// Tentative is set if Bytes rests on fewer than steadyChecks, or on a pace that the copies are far from.
 	Tentative bool `json:",omitempty"`
 	// Stalled is set if the disk has joiners, but they have copied nothing for maxIdleChecks.
 	Stalled bool
@@ -48,7 +48,7 @@ type copies struct {
 // checkCopies updates the rate, once a second. all has the replicas of the disk.
 func (d *disk) checkCopies(all []replica) {
 	c := &d.copies
-	c.meter.setPace(d.pacer.limitingPace())
+	c.meter.setPace(d.pacer.currentPace())
 	isFilling := func(r replica) bool { return isJoining(r) || r.base().isRebuilding() }
 	rate := c.meter.add(c.bytes.Load(), slices.ContainsFunc(all, isFilling), d.pacer.isYielding())
 	c.rate.Store(&rate)
@@ -66,15 +66,17 @@ type rateMeter struct {
 	idle, stalled int
 	// wasCopying and yielded are the state at the last check.
 	wasCopying, yielded bool
-	// pace is the rate that the pacer aims at while the copies yield, or 0 if they take no rests.
-	pace float64
+	// pace and isPaced are the last results of pacer.currentPace.
+	pace    float64
+	isPaced bool
 }
 
 // setPace restarts the average if the pace has changed. The earlier checks no longer predict the rate.
-func (m *rateMeter) setPace(pace float64) {
+func (m *rateMeter) setPace(pace float64, isPaced bool) {
 	if pace != m.pace {
-		m.pace, m.recent = pace, nil
+		m.recent = nil
 	}
+	m.pace, m.isPaced = pace, isPaced
 }
 
 // add records a check and returns the rate.
@@ -96,22 +98,26 @@ func (m *rateMeter) add(total int64, hasJoiners, yields bool) CopyRate {
 	}
 	isCurrent := len(m.recent) >= minCopyChecks && sum >= int64(len(m.recent))
 	if isCurrent {
-		rate := CopyRate{Bytes: m.average(sum), Tentative: len(m.recent) < steadyChecks}
-		m.last = map[bool]CopyRate{yields: rate, !yields: m.last[!yields]}
+		m.last = map[bool]CopyRate{yields: m.average(sum), !yields: m.last[!yields]}
 	}
 	rate := m.last[yields]
 	rate.Current, rate.Stalled, rate.Yields = isCurrent, m.stalled >= maxIdleChecks, yields
 	return rate
 }
 
-// average returns the rate for the sum of the recent checks. While the copies are paced, the pace stands in for the checks that
-// are still missing. It predicts the rate better than a few seconds do, in which one stall can halve the sum.
-func (m *rateMeter) average(sum int64) int64 {
-	checks := int64(len(m.recent))
-	if !m.yielded || m.pace == 0 {
-		return sum / checks
+// average returns the rate for the sum of the recent checks.
+//
+// One stall can halve the sum of a few seconds, so the pace predicts the rate of paced copies better. Until there are rateChecks
+// samples, the missing ones are assumed to equal the pace, unless the copies clearly cannot keep up with it.
+func (m *rateMeter) average(sum int64) CopyRate {
+	checks, pace := int64(len(m.recent)), int64(m.pace)
+	measured := sum / checks
+	if !m.yielded || !m.isPaced || measured < pace/3 {
+		return CopyRate{Bytes: measured, Tentative: checks < steadyChecks}
 	}
-	return (sum + (rateChecks-checks)*int64(m.pace)) / rateChecks
+	expected := (sum + (rateChecks-checks)*pace) / rateChecks
+	isFar := max(expected-measured, measured-expected) > expected/5
+	return CopyRate{Bytes: expected, Tentative: checks < steadyChecks || isFar}
 }
 
 func (m *rateMeter) countIdle(bytes int64, hasJoiners bool) {

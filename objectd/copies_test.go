@@ -3,12 +3,16 @@ package objectd
 import (
 	"bytes"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"catena/chain"
+	"catena/chain/data"
 	"catena/objectd/bubbletest"
+	"catena/objectd/store"
+	"catena/objectd/vfs"
 
 	"github.com/stretchr/testify/require"
 )
@@ -91,4 +95,45 @@ func TestCopiedBytesOfJoinersAreCounted(t *testing.T) {
 		}
 		t.Fatal("no joiner")
 	})
+}
+
+// Regression: the store collected the frames of a paced copy, and wrote them in bursts of 1 MiB.
+func TestPacedCopyReachesTheDiskFrameByFrame(t *testing.T) {
+	bubbletest.Run(t, func(t *testing.T) {
+		const frames = 4
+		h := newHost(t, 3)
+		h.segmentSize = 4 << 20
+		var writes atomic.Int32
+		h.disks[2] = vfs.NewFault(&vfs.Hook{FS: h.mems[2], Before: func(op vfs.Op) error {
+			if op.Direct {
+				writes.Add(1)
+			}
+			return nil
+		}})
+		n := h.start()
+		defer h.stop()
+		n.SetMap(chainsOn(1, 1, on(0), on(1)))
+		putFrames(t, n, frames)
+
+		m := chainsOn(2, 2, on(0), on(1))
+		c := m.Chains[dataChain]
+		c.Factor, c.Syncing = 3, []chain.ReplicaID{{Store: disk1(2), Incarnation: 2}}
+		m.Chains[dataChain] = c
+		joiner := n.disks()[disk1(2)]
+		joiner.pacer.yield()
+		n.SetMap(m)
+		waitFor(t, time.Minute, func() bool { joiner.pacer.yield(); return joiner.st.Stats().Chunks == 1 })
+		require.EqualValues(t, frames, writes.Load())
+	})
+}
+
+// putFrames writes a chunk of full frames to the head on disk 0, in epoch 1.
+func putFrames(t *testing.T, n *Node, frames int) {
+	ctx, content := t.Context(), make([]byte, frames*chain.MaxFrame)
+	h := data.Header{ID: chain.ChunkID{Blob: chain.BlobID{1}}, Size: uint32(len(content))}
+	waitFor(t, time.Minute, func() bool { return n.OpenChunk(ctx, dataChain, on(0), chain.Epoch{N: 1}, h) == nil })
+	for at := 0; at < len(content); at += chain.MaxFrame {
+		require.NoError(t, n.WriteChunk(ctx, dataChain, on(0), h.ID, uint32(at), content[at:at+chain.MaxFrame]))
+	}
+	require.NoError(t, n.SealChunk(ctx, dataChain, on(0), h.ID, store.Sums(content)))
 }

@@ -91,8 +91,8 @@ func (r *dataReplica) writeFrame(e data.WriteFrame) {
 	}
 	if r.core.IsCopying(e.Chunk) {
 		r.countCopied(len(e.Bytes))
-		if r.disk.pacer.isYielding() { // a batch would undo the short turns
-			r.disk.st.EndBatch(r.key, e.Chunk)
+		if r.disk.pacer.isYielding() && r.urgency() != urgencyBlocked { // a batch would undo the short turns
+			r.disk.st.RequestFlush(r.key, e.Chunk)
 		}
 	} else if rebuilt := r.rebuilt.Load(); rebuilt == nil || *rebuilt != e.Chunk {
 		r.node.load.requests.Add(1)

@@ -58,7 +58,7 @@ func TestRateFollowsAChangeOfPace(t *testing.T) {
 	var m rateMeter
 	run := func(pace int64, checks int) (rate CopyRate) {
 		for range checks {
-			m.setPace(float64(pace))
+			m.setPace(float64(pace), true)
 			rate = m.add(m.total+pace, true, true)
 		}
 		return rate
@@ -68,17 +68,28 @@ func TestRateFollowsAChangeOfPace(t *testing.T) {
 }
 
 // Regression: two slow seconds at the start of a drain made the estimate 48 % too long.
-func TestPaceStandsInForMissingChecks(t *testing.T) {
+func TestEarlyRateLeansOnThePace(t *testing.T) {
 	const pace = 1000
-	rateAfter := func(limit float64, yields bool, checks int) (bytes int64) {
-		m := rateMeter{pace: limit, wasCopying: true, yielded: yields}
-		for range checks {
-			bytes = m.add(m.total+pace/2, true, yields).Bytes
+	for name, c := range map[string]struct {
+		isPaced, yields bool
+		bytes           int64
+		checks          int
+		want            CopyRate
+	}{
+		"a slow start":         {true, true, 500, minCopyChecks, CopyRate{Bytes: 950, Tentative: true}},
+		"close to the pace":    {true, true, 900, steadyChecks, CopyRate{Bytes: 970}},
+		"far from the pace":    {true, true, 500, steadyChecks, CopyRate{Bytes: 850, Tentative: true}},
+		"a lasting difference": {true, true, 500, rateChecks, CopyRate{Bytes: 500}},
+		"a much slower disk":   {true, true, 125, steadyChecks, CopyRate{Bytes: 125}},
+		"no clients":           {true, false, 500, steadyChecks, CopyRate{Bytes: 500}},
+		"a last copy":          {false, true, 5000, steadyChecks, CopyRate{Bytes: 5000}},
+	} {
+		m := rateMeter{pace: pace, isPaced: c.isPaced, wasCopying: true, yielded: c.yields}
+		var rate CopyRate
+		for range c.checks {
+			rate = m.add(m.total+c.bytes, true, c.yields)
 		}
-		return bytes
+		c.want.Current, c.want.Yields = true, c.yields
+		require.Equal(t, c.want, rate, name)
 	}
-	require.EqualValues(t, 950, rateAfter(pace, true, minCopyChecks))
-	require.EqualValues(t, pace/2, rateAfter(pace, true, rateChecks), "a lasting difference counts in full")
-	require.EqualValues(t, pace/2, rateAfter(pace, false, minCopyChecks), "without clients, there is no pace")
-	require.EqualValues(t, pace/2, rateAfter(0, true, minCopyChecks), "nor is there for a last copy")
 }

@@ -75,8 +75,8 @@ type pacer struct {
 	// busyUntil is when the pacer stops yielding to clients. restUntil is when the current rest ends.
 	busyUntil, restUntil time.Time
 	pace                 pace
-	// skipsRests is set if the last turn needed no rest, so that the pace does not limit the copies.
-	skipsRests bool
+	// isPaced is set if a chunk has asked for a turn, and all copies then took rests. Snapshots ignore the pace.
+	isPaced bool
 }
 
 // yield makes the copies yield to clients for the next busyFor.
@@ -93,14 +93,11 @@ func (p *pacer) isYielding() bool {
 	return time.Now().Before(p.busyUntil)
 }
 
-// limitingPace returns the rate of the copies while they yield, in bytes per second. It returns 0 while they take no rests.
-func (p *pacer) limitingPace() float64 {
+// currentPace returns the rate of chunks while they yield, in bytes per second, and whether it applies to the present copies.
+func (p *pacer) currentPace() (rate float64, applies bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.skipsRests {
-		return 0
-	}
-	return p.pace.current()
+	return p.pace.current(), p.isPaced
 }
 
 // received returns the number of bytes that a joiner has received for its unfinished chunks.
@@ -126,6 +123,9 @@ func (p *pacer) ask(of copier, id uint64, left int) {
 	}
 	p.finishTurn(p.copies[i])
 	p.copies[i].left = left
+	if id != snapshotID {
+		p.isPaced = !slices.ContainsFunc(p.copies, func(c *pacedCopy) bool { return c.of.urgency() <= urgencyLastCopy })
+	}
 	p.grant()
 }
 
@@ -225,7 +225,7 @@ func (p *pacer) grant() {
 		default:
 			return
 		}
-		c.began, p.skipsRests = now, !c.needsRest
+		c.began = now
 		c.of.beginTurn(c.id, c.granted)
 	}
 }

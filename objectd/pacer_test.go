@@ -86,18 +86,29 @@ func TestUrgentJoinersDoNotRest(t *testing.T) {
 		p.yield()
 		p.ask(repair, 1, chain.MaxChunk)
 		p.ask(last, 1, chain.MaxChunk)
-		require.EqualValues(t, InitialPace, p.limitingPace())
 		time.Sleep(10 * time.Millisecond)
 		p.ask(repair, 1, chain.MaxChunk)
 		time.Sleep(10 * time.Millisecond)
 		p.ask(last, 1, chain.MaxChunk)
 		require.Equal(t, []int{slowTurn, slowTurn}, last.take())
-		require.Zero(t, p.limitingPace())
 		p.ask(blocked, 1, chain.MaxChunk)
 		p.ask(blocked, 2, chain.MaxChunk)
 		require.Equal(t, []int{fastTurn, fastTurn}, blocked.take())
 		require.Len(t, repair.take(), 1)
 	})
+}
+
+func TestPaceAppliesOnlyToChunksThatRest(t *testing.T) {
+	var p pacer
+	applies := func() bool { _, ok := p.currentPace(); return ok }
+	move := &fakeJoiner{is: urgencyMove}
+	p.ask(move, snapshotID, 100)
+	require.False(t, applies())
+	p.ask(move, 1, 100)
+	require.True(t, applies())
+	p.ask(&fakeJoiner{is: urgencyLastCopy}, 1, 100)
+	p.ask(move, 1, 50)
+	require.False(t, applies())
 }
 
 // Regression: the joiners of a disk alternated, so all their chains changed epochs in the same second.
@@ -204,7 +215,8 @@ func TestARebuildKeepsItsFirstPace(t *testing.T) {
 			time.Sleep(22 * ms)
 			p.end(j, rebuildID)
 		}
-		require.EqualValues(t, InitialPace, p.limitingPace())
+		rate, _ := p.currentPace()
+		require.EqualValues(t, InitialPace, rate)
 		require.InEpsilon(t, InitialPace*3*paceWindow.Seconds(), DecodeCost(int64(turns*slowTurn)), 0.02)
 	})
 }

@@ -131,7 +131,7 @@ func otherFiles() []string {
 	return slices.Concat(checksummedFiles(), []string{keys.OldFileName}, tlsconf.FileNames())
 }
 
-// checksummedFiles returns those of otherFiles that are named after their dirfile.Kind.
+// checksummedFiles returns the files that package dirfile writes, with a checksum. Each is named after its dirfile.Kind.
 func checksummedFiles() []string {
 	return slices.Concat([]string{keys.FileName}, network.FileNames(), backup.FileNames())
 }

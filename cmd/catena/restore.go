@@ -40,8 +40,8 @@ type restoreRequest struct {
 	overrides identity.Overrides
 	// asServer is set if a new node takes all roles.
 	asServer bool
-	// namesStateDir is set if the command line has --state-dir, which the start needs too.
-	namesStateDir bool
+	// hasStateDirFlag is set if the command line has --state-dir, which the start needs too.
+	hasStateDirFlag bool
 	// passphraseFile is optional.
 	passphraseFile string
 }
@@ -69,7 +69,7 @@ func restoreCommand(env environment) *cobra.Command {
 			return usage(err)
 		}
 		r.file, r.settings = args[0], l.Config
-		r.namesStateDir = c.Flags().Changed("state-dir")
+		r.hasStateDirFlag = c.Flags().Changed("state-dir")
 		out, err := r.run(c.Context(), env)
 		if err != nil {
 			return err
@@ -248,7 +248,7 @@ func (r *restoreRequest) startCommand(b *backup.Backup, rec identity.Record) str
 	if r.overrides.OlderState { // the host remembers the newer directories until a start has completed
 		words = append(words, "--older-state")
 	}
-	if r.namesStateDir {
+	if r.hasStateDirFlag {
 		words = append(words, "--state-dir", shellQuote(r.settings.StateDir))
 	}
 	for _, d := range r.settings.Dirs {

@@ -215,6 +215,6 @@ func TestRestoreExplainsFlagsThatItLacks(t *testing.T) {
 }
 
 // Regression: after a restore, a removed store kept the file recovery. The runbook waited for its directory to become empty.
-func TestRemovalDeletesEveryFileThatANodeWrites(t *testing.T) {
+func TestOtherFilesIncludeThoseOfARestore(t *testing.T) {
 	require.Subset(t, otherFiles(), []string{"keys", "credentials", "gossip", "map", "recovery", "restore"})
 }

@@ -41,7 +41,8 @@ func (s *Store) useDirect(size uint32) bool {
 type directWrites struct {
 	// queued holds a token for each frame that is not written yet, and inFlight one for each write.
 	queued, inFlight chan struct{}
-	// evictions is unbuffered. The writers that wait for more frames receive from it, the oldest first.
+	// evictions is unbuffered. The writers that wait for more frames receive from it. The runtime wakes the oldest first,
+	// but only the size of the batches depends on that.
 	evictions chan struct{}
 	running   sync.WaitGroup
 	// calls measures the writes.
@@ -125,9 +126,9 @@ func (d *directChunk) requestFlush() {
 	}
 }
 
-// EndBatch makes the store write the queued frames of a chunk without waiting for more. It does not wait for the write.
-func (s *Store) EndBatch(k Key, id chain.ChunkID) {
-	r, err := s.replica("end batch", k, chain.KindData)
+// RequestFlush makes the store write the queued frames of a chunk without waiting for more. It does not wait for the write.
+func (s *Store) RequestFlush(k Key, id chain.ChunkID) {
+	r, err := s.replica("request flush", k, chain.KindData)
 	if err != nil {
 		return // the next WriteFrame or Seal reports it
 	}

@@ -163,15 +163,14 @@ func TestAStalledChunkIsWrittenAfterTheBatchDelay(t *testing.T) {
 	})
 }
 
-// Regression: the frames of a paced copy reached the disk in bursts of 1 MiB.
-func TestEndBatchWritesWithoutDelay(t *testing.T) {
+func TestRequestFlushWritesWithoutDelay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, writes := openFastDirect(t)
 		beginChunk(t, s, 1, 1)
-		s.EndBatch(dt, chunkID(2))
+		s.RequestFlush(dt, chunkID(2))
 		synctest.Wait()
 		require.Zero(t, writes.Load())
-		s.EndBatch(dt, chunkID(1))
+		s.RequestFlush(dt, chunkID(1))
 		synctest.Wait()
 		require.EqualValues(t, 1, writes.Load())
 		require.NoError(t, s.Close())
