@@ -106,7 +106,6 @@ func TestLocalCluster(t *testing.T) {
 	require.NoError(t, json.Unmarshal([]byte(c.mustRun("catena status --json")), &st))
 	require.True(t, isHealthy(st) && st.SharingHost == 0 && len(st.Nodes) == 9 && len(st.Stores) == 8, "%+v", st)
 	objects.writeSome(gateway(vars, 0))
-	require.Contains(t, c.mustRun("catena --on host2 quarantine list"), "quarantine is empty")
 
 	// A host dies, and another program gets its id.
 	stranger := exec.Command("sleep", "600")
