@@ -56,6 +56,9 @@ func withHost(advice, host string, needsJoin bool) string {
 		advice += "; prefer `catena store replace`, because this node has too few other working directories to restart without the damaged or failed one: " +
 			"such a start must join as a new node, with only empty directories and --join TOKEN@HOST"
 	}
+	if !strings.Contains(advice, "server") && !strings.ContainsAny(advice, `/\`) {
+		return fmt.Sprintf("it is on host %s; %s", host, advice)
+	}
 	return fmt.Sprintf("it is on host %s, to which \"the server\" and all paths refer; %s", host, advice)
 }
 

@@ -115,7 +115,7 @@ func fullAdvice(s *admin.Store, f fullness) string {
 	}
 	if o := f.drainedWithRoom; o != nil {
 		parts = append(parts, fmt.Sprintf("store %.8s has room, but takes no replicas because it is drained or being removed: "+
-			"`catena store drain --cancel %.8[1]s`, or the same for its node, lets them move there; or add a larger disk", o.ID))
+			"`catena store drain --cancel %.8[1]s` lets them move there, or `catena node drain --cancel NODE` if its whole node is drained; or add a larger disk", o.ID))
 	}
 	if f.inflight > enoughRoom {
 		parts = append(parts, fmt.Sprintf("uploads in progress take %s for each copy, and the server ends the largest while a disk is full: "+

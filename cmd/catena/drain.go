@@ -289,6 +289,8 @@ func switchOffAdvice(st admin.Status, n admin.Node) string {
 	text := "it is safe to switch off its host"
 	if i := slices.IndexFunc(st.Nodes, func(o admin.Node) bool { return o.ID != n.ID && o.Host == n.Host && o.Alive && !o.Drained }); i >= 0 {
 		text = fmt.Sprintf("it is no longer needed, but keep its host, which also runs node %.8s", st.Nodes[i].ID)
+	} else if st.SharingHost > 0 {
+		text = fmt.Sprintf("it is no longer needed, but %s, so the loss of one more host can cause an outage; see `catena status`", sharingText(st))
 	}
 	if n.Alive && slices.Contains(n.Roles, "s3api") {
 		text += "; it still serves S3, so first send its clients elsewhere"

@@ -324,7 +324,7 @@ func planFinished(st admin.Status) (out outcome, err error) {
 	}
 	out.result = fmt.Sprintf("nothing is left to move, and %s\n", allCompleteText(st)) + out.result
 	if st.SharingHost > 0 {
-		out.result += fmt.Sprintf("but %d chains have two copies on one host; see `catena status`\n", st.SharingHost)
+		out.result += fmt.Sprintf("but %s; see `catena status`\n", sharingText(st))
 	} else if hosts := storageHosts(st); hasSeveralNodes(st) && hosts < st.Factor {
 		out.result += fmt.Sprintf("but the %d copies are on only %s, so chains can stop if a host does; see `catena status`\n", st.Factor, countOf(hosts, "host"))
 	}

@@ -150,7 +150,8 @@ func printChains(b *strings.Builder, st admin.Status) {
 	}
 	printTablets(b, st.Notable)
 	if st.SharingHost > 0 {
-		fmt.Fprintf(b, "  %d chains have two copies on one host, and stop if it does: stop no host that has copies; they move once enough hosts work, have room and are not drained\n", st.SharingHost)
+		fmt.Fprintf(b, "  %s: stop no host that has copies; the copies move once enough hosts work, are not drained, and have room\n"+
+			"  a store has room while an eighth of its space, and at least 256 MiB, stays free\n", sharingText(st))
 	}
 	if n := storageHosts(st); hasSeveralNodes(st) && n > 0 && n < st.Factor {
 		fmt.Fprintf(b, "  %d copies need %d hosts with stores, but the cluster has %d: chains can stop if one host does; add hosts, cancel a drain, or check their --host\n", st.Factor, st.Factor, n)
@@ -276,7 +277,13 @@ func printTrouble(b *strings.Builder, chains []admin.Chain, all bool) {
 		}
 		byNext[next] = append(byNext[next], c)
 	}
-	slices.SortStableFunc(order, func(a, b string) int { return len(byNext[b]) - len(byNext[a]) })
+	rank := func(next string) int { // chains that are down come first, and then the largest groups
+		if byNext[next][0].Down {
+			return len(chains) + len(byNext[next])
+		}
+		return len(byNext[next])
+	}
+	slices.SortStableFunc(order, func(a, b string) int { return rank(b) - rank(a) })
 	const most = 10
 	for _, next := range order[:min(len(order), most)] {
 		fmt.Fprintf(b, "  %s: %s\n", chainNames(byNext[next]), next)

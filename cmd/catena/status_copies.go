@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"catena/chain"
 	"catena/cmd/internal/admin"
 	"catena/cmd/internal/repair"
 )
@@ -57,6 +58,13 @@ func printReplicated(b *strings.Builder, st admin.Status, now time.Time) {
 		which += " replicated"
 	}
 	fmt.Fprintf(b, "data: %s objects have %s\n", which, copiesText(st.Factor))
+	if st.SharingHost > 0 {
+		fmt.Fprintf(b, "  but %s, so the loss of one host can cause an outage; see chains below\n", sharingText(st))
+	}
+}
+
+func sharingText(st admin.Status) string {
+	return countText(int64(st.SharingHost), "chain has", "chains have") + " two copies on one host"
 }
 
 // printStalledDisks reports the stores that hold up writes. The masters count them as working until their node gives them up.
@@ -86,6 +94,8 @@ func belowText(st admin.Status) string {
 			text = "at least " + text
 		}
 		parts = append(parts, text)
+	} else if st.TabletsBelow > 0 && slices.ContainsFunc(st.Trouble, isDownDataChain) {
+		parts = append(parts, "an unknown number of chunks")
 	}
 	if st.TabletsBelow > 0 {
 		text := "names and small objects"
@@ -98,7 +108,7 @@ func belowText(st admin.Status) string {
 	case len(parts) > 0 && st.Factor == 1:
 		return fmt.Sprintf("%s: no working copy of %s", severityOf(st), strings.Join(parts, " and "))
 	case st.TabletsBelow > 0 && tabletFactor(st) != st.Factor:
-		if parts[len(parts)-1] = fmt.Sprintf("fewer than %s of %s", copiesText(tabletFactor(st)), parts[len(parts)-1]); st.ChunksBelow > 0 {
+		if parts[len(parts)-1] = fmt.Sprintf("fewer than %s of %s", copiesText(tabletFactor(st)), parts[len(parts)-1]); len(parts) > 1 {
 			parts[0] = fmt.Sprintf("fewer than %s of %s", copiesText(st.Factor), parts[0])
 		}
 		return fmt.Sprintf("%s: %s", severityOf(st), strings.Join(parts, " and "))
@@ -116,10 +126,15 @@ func belowText(st admin.Status) string {
 	return fmt.Sprintf("no copy is known to be missing, but %s yet to confirm that; see chains below", countText(int64(st.Below), "chain has", "chains have"))
 }
 
-// severityOf returns the severity label of the summary. "DEGRADED" suggests that some requests still succeed.
+func isDownDataChain(c admin.Chain) bool { return c.Down && c.Kind == chain.KindData.String() }
+
+// severityOf returns the severity label of the summary. "DEGRADED" implies that every chain still accepts writes.
 func severityOf(st admin.Status) string {
-	if st.Chains > 0 && st.Unwritable == st.Chains {
+	switch {
+	case st.Chains > 0 && st.Unwritable == st.Chains:
 		return "OUTAGE"
+	case st.Unwritable > 0:
+		return "PARTIAL OUTAGE"
 	}
 	return "DEGRADED"
 }
@@ -311,7 +326,7 @@ func estimateText(seconds int64, c *admin.Copies) string {
 	case c.Rate == 0: // there is almost nothing to copy
 		return text
 	case basis == repair.Measuring:
-		text = fmt.Sprintf("still measuring, %s/s so far", formatSize(c.Rate))
+		text += fmt.Sprintf(" at %s/s, a first guess while the rate is measured", formatSize(c.Rate))
 	case basis == repair.Earlier:
 		text += fmt.Sprintf(" at %s/s, the rate of earlier copies", formatSize(c.Rate))
 	case basis == repair.Assumed:

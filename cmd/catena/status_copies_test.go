@@ -36,7 +36,7 @@ func TestSummarySaysWhatIsDegradedAndWhenThatEnds(t *testing.T) {
 		"data: all objects have 3 copies\ncopies: 1 move, 800.0MiB left: about 10 seconds, a guess until the first copies are measured\n": {
 			Chains: 45, Factor: 3, CopySeconds: 10, Copies: &admin.Copies{Moves: 1, BytesLeft: 800 << 20, Rate: 80 << 20, Basis: "assumed"},
 		},
-		"data: all objects have 3 copies\ncopies: 1 move, 800.0MiB left: still measuring, 80.0MiB/s so far\n": {
+		"data: all objects have 3 copies\ncopies: 1 move, 800.0MiB left: about 10 seconds at 80.0MiB/s, a first guess while the rate is measured\n": {
 			Chains: 45, Factor: 3, CopySeconds: 10, Copies: &admin.Copies{Moves: 1, BytesLeft: 800 << 20, Rate: 80 << 20, Basis: "measuring"},
 		},
 		"data: all objects have 3 copies\ncopies: 2 moves are stopped; `catena plan resume` continues\n": {
@@ -106,8 +106,39 @@ func TestSummaryNamesDisksThatHang(t *testing.T) {
 		"disks: NOT RESPONDING: writes to the chains of 1 store can wait; see the advice about stores below\n", b.String())
 }
 
-// Regression: while no chain accepted writes, the summary began with DEGRADED.
-func TestATotalOutageIsNotCalledDegraded(t *testing.T) {
+// Regression: while chains accepted no writes, the summary began with DEGRADED.
+func TestAnOutageIsNotCalledDegraded(t *testing.T) {
 	require.Regexp(t, "^OUTAGE: ", belowText(admin.Status{Chains: 45, Factor: 3, TabletsBelow: 13, Unwritable: 45}))
-	require.Regexp(t, "^DEGRADED: ", belowText(admin.Status{Chains: 45, Factor: 3, TabletsBelow: 13, Unwritable: 44}))
+	require.Regexp(t, "^PARTIAL OUTAGE: ", belowText(admin.Status{Chains: 45, Factor: 3, TabletsBelow: 13, Unwritable: 1}))
+	require.Regexp(t, "^DEGRADED: ", belowText(admin.Status{Chains: 45, Factor: 3, TabletsBelow: 13}))
+}
+
+// Regression: the summary named only tablets while data chains had no working copy.
+func TestSummaryMentionsChunksThatCannotBeCounted(t *testing.T) {
+	st := admin.Status{Chains: 45, Factor: 3, TabletsBelow: 1, Uncounted: 1, Trouble: []admin.Chain{{Kind: "data", Down: true}}}
+	require.Contains(t, belowText(st), "of an unknown number of chunks and 1 tablet")
+}
+
+// Regression: after a drain had put two copies on one host, only a line near the end of the status said so.
+func TestCopiesOnOneHostAreNotCalledSafe(t *testing.T) {
+	st := admin.Status{Chains: 45, Factor: 3, SharingHost: 45}
+	var b strings.Builder
+	printSummary(&b, st, time.Time{})
+	require.Contains(t, b.String(), "all objects have 3 copies\n  but 45 chains have two copies on one host")
+	require.NotContains(t, switchOffAdvice(st, admin.Node{}), "safe")
+}
+
+// Regression: ten lines about harmless waits hid the chains that were down.
+func TestChainsThatAreDownAreListedFirst(t *testing.T) {
+	var b strings.Builder
+	printTrouble(&b, []admin.Chain{{ID: 1, Next: "waits"}, {ID: 2, Next: "waits"}, {ID: 3, Next: "is down", Down: true}}, false)
+	require.Regexp(t, "is down\n.*waits\n$", b.String())
+}
+
+// Regression: the removal of a lost host with the only copies began with "nothing to move".
+func TestPlanBeginsWithTheOnlyCopiesOfALostStore(t *testing.T) {
+	v := planView{status: admin.Status{Stores: []admin.Store{{ID: "aaaa0000", State: "absent", OnlyCopy: 12}}}}
+	require.NotContains(t, v.summary(), "BLOCKED")
+	v.change.drainingStores = []string{"aaaa0000"}
+	require.Contains(t, v.summary(), "BLOCKED: store aaaa0000 is down, and may have the only copy of 12 chains")
 }

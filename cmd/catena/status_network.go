@@ -38,7 +38,7 @@ func printBrokenLinks(b *strings.Builder, st admin.Status) {
 		fmt.Fprintf(b, "network: %s\n", link)
 	}
 	b.WriteString("  requests through a node that cannot reach another one can fail, and copies between them do not finish\n" +
-		"  unless a node is starting or stopping, check the firewalls and --advertise, and send clients elsewhere; do not remove these nodes\n")
+		"  unless a node is starting, stopping or hanging, check the firewalls and --advertise, and send clients elsewhere; do not remove these nodes\n")
 }
 
 // brokenLinks describes each connection that fails although both nodes run.
@@ -48,7 +48,7 @@ func brokenLinks(st admin.Status) (links []string) {
 		case n.Unheard:
 			links = append(links, fmt.Sprintf("node %s runs, but its heartbeats do not reach the leader of the masters", nodeName(n)))
 		case n.Alive && n.Error != "":
-			links = append(links, fmt.Sprintf("node %s sends heartbeats, but does not respond to this node", nodeName(n)))
+			links = append(links, fmt.Sprintf("node %s has sent heartbeats recently, but does not respond to this node", nodeName(n)))
 		}
 		var others []string
 		for _, o := range st.Nodes {

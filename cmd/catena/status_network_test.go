@@ -26,7 +26,7 @@ func TestStatusNamesOneWayLinks(t *testing.T) {
 	st := twoHosts()
 	require.NotContains(t, statusText(t, st), "network:")
 	st.Nodes[1].Error = "i/o timeout"
-	require.Contains(t, statusText(t, st), "(h2) sends heartbeats, but does not respond")
+	require.Contains(t, statusText(t, st), "(h2) has sent heartbeats recently, but does not respond")
 	st.Nodes[1].Error, st.Nodes[1].Alive, st.Nodes[1].Unheard = "", false, true
 	require.Contains(t, statusText(t, st), "(h2) runs, but its heartbeats do not reach the leader")
 }

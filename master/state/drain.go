@@ -105,7 +105,7 @@ func (st *State) checkIntent(c *SetIntent) error {
 			return fmt.Errorf("store %s is not in the cluster", shortID(id))
 		}
 		if n := st.Node(st.OwnerOf(s)); n != nil && n.Intent != "" && c.Intent != n.Intent && c.Intent != chain.IntentRemove {
-			return fmt.Errorf("store %s is drained with its node on %s; cancel that first", shortID(id), n.Host)
+			return fmt.Errorf("store %s is drained with its node on %s; run `catena node drain --cancel %.8s` instead", shortID(id), n.Host, n.ID)
 		}
 	}
 	return nil

@@ -60,7 +60,7 @@ func (c *change) measureRebuild(ctx context.Context) error {
 	c.figures["bytes"], c.figures["rebuild_ms"], c.figures["plain_copy_ms"] = bytes, took.Milliseconds(), plain.Milliseconds()
 	c.logf("%s (%s): %.0f MiB in %.1f s, %.0f MiB/s; a plain copy has %.0f MiB/s: %.2f times; goal at least %.1f: %s",
 		c.name, c.victim.Name, mib, took.Seconds(), mib/took.Seconds(), mib/plain.Seconds(), ratio, minRebuildRatio, c.figures.judge("rebuild", ratio >= minRebuildRatio))
-	// Without clients, there is no pace. Until a rate is measured, the status calls its time a guess or omits it.
+	// Without clients, there is no pace. Until a rate is measured, the status calls its time a guess.
 	course.estimates = slices.DeleteFunc(course.estimates, func(e estimate) bool { return e.isGuess })
 	c.reportEstimates(course)
 	return c.waitSpread(ctx)
