@@ -1,6 +1,7 @@
 package objectd
 
 import (
+	"math"
 	"slices"
 	"sync/atomic"
 
@@ -20,6 +21,10 @@ const (
 	// maxIdleChecks is how many checks in a row may find no new bytes. After that, copying has ended or
 	// is blocked, and the old rate no longer applies.
 	maxIdleChecks = 30
+	// minPaceShare is the share of the pace below which only the measured rate counts.
+	minPaceShare = 1.0 / 3
+	// maxDeviation is how far a reliable rate may be from the mean of its checks.
+	maxDeviation = 0.2
 )
 
 // CopyRate is how many bytes per second the joiners of a disk copy together. Decoded bytes are weighted by DecodeCost.
@@ -28,7 +33,7 @@ type CopyRate struct {
 	Bytes int64
 	// Current is set if Bytes is the rate of the copies in progress. Otherwise it is that of earlier ones.
 	Current bool
-	// Tentative is set if Bytes rests on fewer than steadyChecks, or on a pace that the copies are far from.
+	// Tentative is set if there were fewer than steadyChecks checks, or their mean is far from Bytes.
 	Tentative bool `json:",omitempty"`
 	// Stalled is set if the disk has joiners, but they have copied nothing for maxIdleChecks.
 	Stalled bool
@@ -108,15 +113,15 @@ func (m *rateMeter) add(total int64, hasJoiners, yields bool) CopyRate {
 // average returns the rate for the sum of the recent checks.
 //
 // One stall can halve the sum of a few seconds, so the pace predicts the rate of paced copies better. Until there are rateChecks
-// samples, the missing ones are assumed to equal the pace, unless the copies clearly cannot keep up with it.
+// checks, the missing ones are assumed to equal the pace, unless the copies clearly cannot keep up with it.
 func (m *rateMeter) average(sum int64) CopyRate {
 	checks, pace := int64(len(m.recent)), int64(m.pace)
 	measured := sum / checks
-	if !m.yielded || !m.isPaced || measured < pace/3 {
+	if !m.yielded || !m.isPaced || float64(measured) < minPaceShare*m.pace {
 		return CopyRate{Bytes: measured, Tentative: checks < steadyChecks}
 	}
 	expected := (sum + (rateChecks-checks)*pace) / rateChecks
-	isFar := max(expected-measured, measured-expected) > expected/5
+	isFar := math.Abs(float64(expected-measured)) > maxDeviation*float64(expected)
 	return CopyRate{Bytes: expected, Tentative: checks < steadyChecks || isFar}
 }
 

@@ -68,7 +68,7 @@ func TestRateFollowsAChangeOfPace(t *testing.T) {
 }
 
 // Regression: two slow seconds at the start of a drain made the estimate 48 % too long.
-func TestEarlyRateLeansOnThePace(t *testing.T) {
+func TestEarlyRateIsBlendedWithThePace(t *testing.T) {
 	const pace = 1000
 	for name, c := range map[string]struct {
 		isPaced, yields bool

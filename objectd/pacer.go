@@ -75,7 +75,7 @@ type pacer struct {
 	// busyUntil is when the pacer stops yielding to clients. restUntil is when the current rest ends.
 	busyUntil, restUntil time.Time
 	pace                 pace
-	// isPaced is set if a chunk has asked for a turn, and all copies then took rests. Snapshots ignore the pace.
+	// isPaced is set if no copy was exempt from the pace at the last request of a chunk. A snapshot never sets it.
 	isPaced bool
 }
 
@@ -93,7 +93,7 @@ func (p *pacer) isYielding() bool {
 	return time.Now().Before(p.busyUntil)
 }
 
-// currentPace returns the rate of chunks while they yield, in bytes per second, and whether it applies to the present copies.
+// currentPace returns the target rate of copies that yield, in bytes per second, and whether it limits the current ones.
 func (p *pacer) currentPace() (rate float64, applies bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -41,8 +41,8 @@ func (s *Store) useDirect(size uint32) bool {
 type directWrites struct {
 	// queued holds a token for each frame that is not written yet, and inFlight one for each write.
 	queued, inFlight chan struct{}
-	// evictions is unbuffered. The writers that wait for more frames receive from it. The runtime wakes the oldest first,
-	// but only the size of the batches depends on that.
+	// evictions is unbuffered. The writers that wait for more frames receive from it. The runtime wakes the oldest first.
+	// That order affects only the sizes of batches.
 	evictions chan struct{}
 	running   sync.WaitGroup
 	// calls measures the writes.

@@ -16,7 +16,7 @@ type Basis string
 const (
 	// Measured means that copies are running at these rates.
 	Measured Basis = "measured"
-	// Measuring means that copies have run for only a few seconds, and no store has a better rate.
+	// Measuring means that copies have not yet settled on a rate, and no store has a better one.
 	Measuring Basis = "measuring"
 	// Earlier means that no copy has run for long enough. The rates are those of the last ones under a similar load.
 	Earlier Basis = "earlier"

@@ -60,10 +60,20 @@ func (c *change) measureRebuild(ctx context.Context) error {
 	c.figures["bytes"], c.figures["rebuild_ms"], c.figures["plain_copy_ms"] = bytes, took.Milliseconds(), plain.Milliseconds()
 	c.logf("%s (%s): %.0f MiB in %.1f s, %.0f MiB/s; a plain copy has %.0f MiB/s: %.2f times; goal at least %.1f: %s",
 		c.name, c.victim.Name, mib, took.Seconds(), mib/took.Seconds(), mib/plain.Seconds(), ratio, minRebuildRatio, c.figures.judge("rebuild", ratio >= minRebuildRatio))
-	// Without clients, there is no pace. Until a rate is measured, the status calls its time a guess.
-	course.estimates = slices.DeleteFunc(course.estimates, func(e estimate) bool { return e.isGuess })
+	c.dropFirstGuesses(&course)
 	c.reportEstimates(course)
 	return c.waitSpread(ctx)
+}
+
+// guessPeriod is how long the status may need to measure the rate of a rebuild.
+const guessPeriod = 10 * time.Second
+
+// dropFirstGuesses removes the estimates that precede the first measurement. Copies without a pace have no predictable rate.
+func (c *change) dropFirstGuesses(course *course) {
+	all := len(course.estimates)
+	course.estimates = slices.DeleteFunc(course.estimates, func(e estimate) bool { return e.isGuess && e.at.Sub(c.began) < guessPeriod })
+	c.figures["guesses_not_judged"] = all - len(course.estimates)
+	c.logf("  %d early estimates were labelled as guesses, and are not judged", all-len(course.estimates))
 }
 
 // copyBuffer is the size of the reads and writes of a plain copy.
