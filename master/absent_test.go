@@ -45,7 +45,7 @@ func TestAChainWaitsForAbsentHostsAsLongAsACopyWouldTake(t *testing.T) {
 		b.Crash(2)
 		b.pass(48)
 		require.False(t, b.wentBelowMinAck())
-		require.Contains(t, b.waitReason(), "to return before starting a copy")
+		require.Contains(t, b.waitReason(), "before starting a copy")
 		b.pass(12)
 		require.ElementsMatch(t, []int{3, 4}, b.serving()[:2])
 		require.NotZero(t, b.pass(2))

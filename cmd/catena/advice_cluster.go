@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"catena/chain"
 	"catena/master"
 )
 
@@ -15,6 +16,9 @@ func (c *absence) unreachableAdvice(n *master.NodeStatus) string {
 		return fmt.Sprintf("its node at %s does not respond to this one; `catena status` on host %s, or its log, says how to bring the store back", n.Address, n.Host)
 	}
 	back := fmt.Sprintf("to bring it back, start catena on host %s with its directories as they are, or repair the network to %s; if its process runs but hangs, restart it", n.Host, n.Address)
+	if n.Intent == chain.IntentRemove {
+		back += fmt.Sprintf("; it is being removed, so it deletes its data once that is copied: to keep it, first run `catena node drain --cancel %.8s`", n.ID)
+	}
 	if c.damagedElsewhere {
 		back += "; keep its disks: they may have the only intact copies of data that is damaged on other stores"
 	}
@@ -56,10 +60,15 @@ func withHost(advice, host string, needsJoin bool) string {
 		advice += "; prefer `catena store replace`, because this node has too few other working directories to restart without the damaged or failed one: " +
 			"such a start must join as a new node, with only empty directories and --join TOKEN@HOST"
 	}
-	if !strings.Contains(advice, "server") && !strings.ContainsAny(advice, `/\`) {
+	if !mentionsServerOrPath(advice) {
 		return fmt.Sprintf("it is on host %s; %s", host, advice)
 	}
 	return fmt.Sprintf("it is on host %s, to which \"the server\" and all paths refer; %s", host, advice)
+}
+
+// mentionsServerOrPath reports whether advice refers to something that depends on the host.
+func mentionsServerOrPath(advice string) bool {
+	return strings.Contains(advice, "server") || strings.ContainsAny(advice, `/\`)
 }
 
 // mentionsEmptyDir reports whether advice is about starting with an empty directory. It depends on the wording of the

@@ -127,8 +127,12 @@ func (s subject) change(st admin.Status, action string) planChange {
 		noun, names, args = "node", []string{nodeName(*s.node)}, fmt.Sprintf(" %.8s", s.node.ID)
 	}
 	for _, store := range st.Stores {
-		if s.has(store) && store.Serves() && action != admin.ActionCancel {
+		switch {
+		case !s.has(store) || action == admin.ActionCancel:
+		case store.Serves():
 			c.drainingStores = append(c.drainingStores, store.ID)
+		case store.OnlyChains() > 0:
+			c.neededStores = append(c.neededStores, store)
 		}
 	}
 	name := noun + " " + strings.Join(names, ", ")
@@ -287,10 +291,15 @@ func hasKnownDisk(s admin.Store) bool { return s.Space != nil && s.Space.Device 
 // switchOffAdvice returns advice on switching off the host of a drained or removed node. Other nodes may share the host.
 func switchOffAdvice(st admin.Status, n admin.Node) string {
 	text := "it is safe to switch off its host"
-	if i := slices.IndexFunc(st.Nodes, func(o admin.Node) bool { return o.ID != n.ID && o.Host == n.Host && o.Alive && !o.Drained }); i >= 0 {
-		text = fmt.Sprintf("it is no longer needed, but keep its host, which also runs node %.8s", st.Nodes[i].ID)
-	} else if st.SharingHost > 0 {
-		text = fmt.Sprintf("it is no longer needed, but %s, so the loss of one more host can cause an outage; see `catena status`", sharingText(st))
+	other := slices.IndexFunc(st.Nodes, func(o admin.Node) bool { return o.ID != n.ID && o.Host == n.Host && o.Alive && !o.Drained })
+	hasStores := slices.ContainsFunc(st.Stores, func(s admin.Store) bool { return s.Node == n.ID && s.Serves() })
+	switch {
+	case n.Alive && hasStores && isDegraded(st):
+		text = fmt.Sprintf("keep it running while chains lack copies; `catena node drain --cancel %.8s` lets them use it", n.ID)
+	case other >= 0:
+		text = fmt.Sprintf("it is no longer needed, but keep its host, which also runs node %.8s", st.Nodes[other].ID)
+	case hostRisk(st) != "":
+		text = fmt.Sprintf("it has no data left, but %s; see `catena status`", hostRisk(st))
 	}
 	if n.Alive && slices.Contains(n.Roles, "s3api") {
 		text += "; it still serves S3, so first send its clients elsewhere"

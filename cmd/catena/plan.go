@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -47,6 +48,8 @@ type planChange struct {
 	isLost bool
 	// drainingStores has the ids of the working stores that the change drains or removes.
 	drainingStores []string
+	// neededStores has those that are down, and may have the only copy of a chain.
+	neededStores []admin.Store
 }
 
 // planFlags holds the flags of a command that prints a plan.
@@ -323,10 +326,8 @@ func planFinished(st admin.Status) (out outcome, err error) {
 		out.pending = fmt.Sprintf("%d of %d voters are ready", st.VotersReady, st.VotersWanted)
 	}
 	out.result = fmt.Sprintf("nothing is left to move, and %s\n", allCompleteText(st)) + out.result
-	if st.SharingHost > 0 {
-		out.result += fmt.Sprintf("but %s; see `catena status`\n", sharingText(st))
-	} else if hosts := storageHosts(st); hasSeveralNodes(st) && hosts < st.Factor {
-		out.result += fmt.Sprintf("but the %d copies are on only %s, so chains can stop if a host does; see `catena status`\n", st.Factor, countOf(hosts, "host"))
+	if risk := hostRisk(st); risk != "" && !strings.Contains(out.result, risk) {
+		out.result += fmt.Sprintf("but %s; see `catena status`\n", risk)
 	}
 	return out, nil
 }

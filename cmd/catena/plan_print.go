@@ -84,15 +84,9 @@ func (v *planView) summary() string {
 	if blocked > 0 {
 		text += fmt.Sprintf("\nBLOCKED: %s cannot move now; keep the hardware running", countOf(blocked, "replica"))
 	}
-	return text + v.onlyCopyWarnings()
-}
-
-// onlyCopyWarnings returns a line for each store that the change drains or removes, and that is down with data that no other has.
-func (v *planView) onlyCopyWarnings() (text string) {
-	for _, s := range v.status.Stores {
-		if n := s.OnlyCopy - s.NeededShards; n > 0 && !s.Serves() && slices.Contains(v.change.drainingStores, s.ID) {
-			text += fmt.Sprintf("\nBLOCKED: store %.8s is down, and may have the only copy of %s; keep its disk, and bring it back", s.ID, countOf(n, "chain"))
-		}
+	for _, s := range v.change.neededStores {
+		text += fmt.Sprintf("\nBLOCKED: store %.8s is down, and may have the only copy of %s; this change cannot repair that, so bring it back",
+			s.ID, countOf(s.OnlyChains(), "chain"))
 	}
 	return text
 }

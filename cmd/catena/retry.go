@@ -133,7 +133,7 @@ func checkMembers(st admin.Status) error {
 	case st.Below > 0:
 		return problem("%d of %d positions are incomplete", st.Below, countPositions(st))
 	case st.SharingHost > 0:
-		return problem("%d chains have two copies on one host", st.SharingHost)
+		return problem("%s", sharingText(st))
 	}
 	return nil
 }

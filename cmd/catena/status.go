@@ -150,7 +150,7 @@ func printChains(b *strings.Builder, st admin.Status) {
 	}
 	printTablets(b, st.Notable)
 	if st.SharingHost > 0 {
-		fmt.Fprintf(b, "  %s: stop no host that has copies; the copies move once enough hosts work, are not drained, and have room\n"+
+		fmt.Fprintf(b, "  %s, and can stop if it fails: stop no host that has copies; the copies move once enough hosts work, are not drained, and have room\n"+
 			"  a store has room while an eighth of its space, and at least 256 MiB, stays free\n", sharingText(st))
 	}
 	if n := storageHosts(st); hasSeveralNodes(st) && n > 0 && n < st.Factor {
@@ -278,7 +278,7 @@ func printTrouble(b *strings.Builder, chains []admin.Chain, all bool) {
 		byNext[next] = append(byNext[next], c)
 	}
 	rank := func(next string) int { // chains that are down come first, and then the largest groups
-		if byNext[next][0].Down {
+		if slices.ContainsFunc(byNext[next], func(c admin.Chain) bool { return c.Down }) {
 			return len(chains) + len(byNext[next])
 		}
 		return len(byNext[next])

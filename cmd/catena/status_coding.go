@@ -56,7 +56,7 @@ func worstCondition(st admin.Status) string {
 	case c.Unreadable > 0:
 		return fmt.Sprintf("OUTAGE: the objects of %d of %d coding groups cannot be read", c.Unreadable, c.Groups)
 	case chains.Unwritable > 0:
-		return fmt.Sprintf("OUTAGE: %d of %d chains accept no writes", chains.Unwritable, chains.Chains)
+		return fmt.Sprintf("%s: %d of %d chains accept no writes", severityOf(chains), chains.Unwritable, chains.Chains)
 	case c.Degraded > 0 && c.Margin == 0:
 		return "AT RISK: some coding groups cannot lose another store"
 	}

@@ -46,7 +46,11 @@ func printSummary(b *strings.Builder, st admin.Status, now time.Time) {
 // printReplicated prints the state of the tablets and the data chains.
 func printReplicated(b *strings.Builder, st admin.Status, now time.Time) {
 	if st.Below > 0 || st.Uncounted > 0 || isDegraded(st) {
-		fmt.Fprintf(b, "data: %s\n", belowText(st))
+		text := belowText(st)
+		if st.Unwritable > 0 && !isDegraded(st) { // belowText has a label only if it can name what is missing
+			text = severityOf(st) + ": " + text
+		}
+		fmt.Fprintf(b, "data: %s\n", text)
 		printCauses(b, st, now)
 		return
 	}
@@ -58,9 +62,20 @@ func printReplicated(b *strings.Builder, st admin.Status, now time.Time) {
 		which += " replicated"
 	}
 	fmt.Fprintf(b, "data: %s objects have %s\n", which, copiesText(st.Factor))
-	if st.SharingHost > 0 {
-		fmt.Fprintf(b, "  but %s, so the loss of one host can cause an outage; see chains below\n", sharingText(st))
+	if risk := hostRisk(st); risk != "" {
+		fmt.Fprintf(b, "  but %s; see chains below\n", risk)
 	}
+}
+
+// hostRisk describes why the loss of one host can stop a cluster of several nodes. It returns "" if the copies are spread over enough hosts.
+func hostRisk(st admin.Status) string {
+	if st.SharingHost > 0 {
+		return sharingText(st) + ", so chains can stop if a host does"
+	}
+	if hosts := storageHosts(st); hasSeveralNodes(st) && hosts > 0 && hosts < st.Factor {
+		return fmt.Sprintf("the %d copies are on only %s, so chains can stop if a host does", st.Factor, countOf(hosts, "host"))
+	}
+	return ""
 }
 
 func sharingText(st admin.Status) string {
@@ -142,7 +157,7 @@ func severityOf(st admin.Status) string {
 // printCauses prints the consequences and the causes of missing copies.
 func printCauses(b *strings.Builder, st admin.Status, now time.Time) {
 	if st.Unwritable > 0 {
-		fmt.Fprintf(b, "  OUTAGE: %d of %d chains accept no writes, so requests that need them fail, and some reads too\n", st.Unwritable, st.Chains)
+		fmt.Fprintf(b, "  %d of %d chains accept no writes, so requests that need them fail, and some reads too\n", st.Unwritable, st.Chains)
 	}
 	if n := countDown(st); n > 0 {
 		fmt.Fprintf(b, "  %d of %d chains have no member that serves, so their objects cannot be read\n", n, st.Chains)
@@ -177,7 +192,7 @@ func printCauses(b *strings.Builder, st admin.Status, now time.Time) {
 func printNeededStores(b *strings.Builder, st admin.Status) {
 	var names []string
 	for _, s := range st.Stores {
-		if !s.Serves() && s.State != "replaced" && s.OnlyCopy > s.NeededShards && !s.Stale {
+		if !s.Serves() && s.State != "replaced" && s.OnlyChains() > 0 && !s.Stale {
 			names = append(names, fmt.Sprintf("%.8s (%s)", s.ID, location(st, s)))
 		}
 	}
@@ -204,8 +219,8 @@ func storeCause(st admin.Status, s admin.Store, now time.Time) string {
 		return "does not respond"
 	case s.Stale:
 		return "is absent; its copies of the chains that are down are stale, and cannot restart them"
-	case s.OnlyCopy > s.NeededShards:
-		return "is absent, and may have the only copy of " + countOf(s.OnlyCopy-s.NeededShards, "chain") + ": waiting does not help, so bring it back"
+	case s.OnlyChains() > 0:
+		return "is absent, and may have the only copy of " + countOf(s.OnlyChains(), "chain") + ": waiting does not help, so bring it back"
 	case !s.WaitedUntil.After(now) || countUsable(st.Stores) < tabletFactor(st):
 		return "is absent"
 	}

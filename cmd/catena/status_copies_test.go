@@ -126,6 +126,14 @@ func TestCopiesOnOneHostAreNotCalledSafe(t *testing.T) {
 	printSummary(&b, st, time.Time{})
 	require.Contains(t, b.String(), "all objects have 3 copies\n  but 45 chains have two copies on one host")
 	require.NotContains(t, switchOffAdvice(st, admin.Node{}), "safe")
+
+	drained := admin.Node{ID: "cccc0000", Host: "h3", Alive: true}
+	st = admin.Status{Chains: 45, Factor: 3, Nodes: []admin.Node{{Host: "h1"}, {Host: "h2"}, drained}, Stores: []admin.Store{
+		{Host: "h1"}, {Host: "h2"}, {Host: "h3", Node: drained.ID, State: "live", Alive: true, Intent: "drain"},
+	}}
+	require.Contains(t, switchOffAdvice(st, drained), "the 3 copies are on only 2 hosts")
+	st.ChunksBelow = 1
+	require.Contains(t, switchOffAdvice(st, drained), "keep it running")
 }
 
 // Regression: ten lines about harmless waits hid the chains that were down.
@@ -137,8 +145,9 @@ func TestChainsThatAreDownAreListedFirst(t *testing.T) {
 
 // Regression: the removal of a lost host with the only copies began with "nothing to move".
 func TestPlanBeginsWithTheOnlyCopiesOfALostStore(t *testing.T) {
-	v := planView{status: admin.Status{Stores: []admin.Store{{ID: "aaaa0000", State: "absent", OnlyCopy: 12}}}}
+	st := admin.Status{Stores: []admin.Store{{ID: "aaaa0000", State: "absent", OnlyCopy: 12}}}
+	v := planView{status: st, change: subject{stores: st.Stores}.change(st, admin.ActionCancel)}
 	require.NotContains(t, v.summary(), "BLOCKED")
-	v.change.drainingStores = []string{"aaaa0000"}
+	v.change = subject{stores: st.Stores}.change(st, admin.ActionRemove)
 	require.Contains(t, v.summary(), "BLOCKED: store aaaa0000 is down, and may have the only copy of 12 chains")
 }

@@ -105,7 +105,7 @@ func (st *State) checkIntent(c *SetIntent) error {
 			return fmt.Errorf("store %s is not in the cluster", shortID(id))
 		}
 		if n := st.Node(st.OwnerOf(s)); n != nil && n.Intent != "" && c.Intent != n.Intent && c.Intent != chain.IntentRemove {
-			return fmt.Errorf("store %s is drained with its node on %s; run `catena node drain --cancel %.8s` instead", shortID(id), n.Host, n.ID)
+			return fmt.Errorf("store %s follows its node on %s, which is drained or being removed; `catena node drain --cancel %.8s` ends that", shortID(id), n.Host, n.ID)
 		}
 	}
 	return nil
@@ -115,10 +115,10 @@ func (st *State) checkIntent(c *SetIntent) error {
 // before is the state without the change.
 func (st *State) checkRemaining(before *State) error {
 	if n := st.countStaying(); n < int(st.Factor) && st.hasNewLeaver(before) {
-		return fmt.Errorf("%d working stores would remain, but each object needs %d; add a store first, or lower the factor", n, st.Factor)
+		return fmt.Errorf("%d stores would remain, but each object needs %d; first add a store or cancel a drain, or lower the factor", n, st.Factor)
 	}
 	if n := st.countStaying(); n < st.storesNeeded() && st.hasNewLeaver(before) {
-		return fmt.Errorf("%d working stores would remain, but erasure coding needs %d; add a store first", n, st.storesNeeded())
+		return fmt.Errorf("%d stores would remain, but erasure coding needs %d; add a store first", n, st.storesNeeded())
 	}
 	if st.Seats() == 0 {
 		return errors.New("no directory for a master would remain; add a node with the role master first")

@@ -153,12 +153,12 @@ func TestADrainedStoreTakesACopyOnlyIfNoOtherCan(t *testing.T) {
 func TestIntentsThatAreRefused(t *testing.T) {
 	s := balanced(t, 4)
 	for why, p := range map[string]Proposal{
-		"2 working stores would remain, but each object needs 3": intent(chain.IntentDrain, 1, 2),
-		"store 09000000 is not in the cluster":                   intent(chain.IntentDrain, 9),
-		"node 09000000 is not in the cluster":                    {Intent: &SetIntent{Node: chain.NodeID{9}}},
-		"either stores or a node":                                intent(chain.IntentDrain),
-		"unknown intent":                                         intent("burn", 1),
-		"more than one change":                                   {Revert: true, Factor: 2},
+		"2 stores would remain, but each object needs 3": intent(chain.IntentDrain, 1, 2),
+		"store 09000000 is not in the cluster":           intent(chain.IntentDrain, 9),
+		"node 09000000 is not in the cluster":            {Intent: &SetIntent{Node: chain.NodeID{9}}},
+		"either stores or a node":                        intent(chain.IntentDrain),
+		"unknown intent":                                 intent("burn", 1),
+		"more than one change":                           {Revert: true, Factor: 2},
 	} {
 		require.ErrorContains(t, s.propose(p), why)
 		_, err := Preview(s.st, s.observed(nil), p)
@@ -175,7 +175,7 @@ func TestANodeIsRemovedWithItsStores(t *testing.T) {
 	s.withNodes()
 	b := s.st.Nodes[1]
 	require.NoError(t, s.propose(Proposal{Intent: &SetIntent{Node: b.ID, Intent: chain.IntentRemove}}))
-	require.ErrorContains(t, s.propose(intent("", 4)), "drained with its node")
+	require.ErrorContains(t, s.propose(intent("", 4)), "follows its node")
 	b.Voter = true
 	s.apply(Command{Op: chain.OpID{4}, Node: &b})
 	require.Equal(t, chain.IntentRemove, s.st.Node(b.ID).Intent, "heartbeats do not change it")

@@ -91,7 +91,7 @@ func (p *planner) waitReason(c *Chain) string {
 	case len(down) == len(cfg.Serving):
 		return p.waitReasonDead(c)
 	case p.patienceLeft(c, down) > 0 && p.candidate(c, down) != nil:
-		return fmt.Sprintf("%s cannot serve. Waiting another %d s for it to return before starting a copy", replicaList(down), p.patienceLeft(c, down)/chain.Second+1)
+		return fmt.Sprintf("%s cannot serve. Waiting another %d s before starting a copy", replicaList(down), p.patienceLeft(c, down)/chain.Second+1)
 	case len(down) > 0:
 		return fmt.Sprintf("%s cannot serve, and without it the chain could not commit. Waiting until its store is back or another store can replace it (%s)", replicaList(down), p.noCandidate(c))
 	case stalled != "":

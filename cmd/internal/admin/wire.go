@@ -215,6 +215,9 @@ type Store struct {
 	Space *Space `json:"space"`
 }
 
+// OnlyChains returns the part of OnlyCopy that are tablets and data chains.
+func (s Store) OnlyChains() int { return s.OnlyCopy - s.NeededShards }
+
 // Serves reports whether the store is in use and responds.
 func (s *Store) Serves() bool { return s.State == "live" && s.Alive }
 
