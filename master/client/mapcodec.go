@@ -3,6 +3,7 @@ package client
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"sync"
 
 	"catena/chain"
@@ -17,6 +18,8 @@ type mapCodec struct {
 	mu      sync.Mutex
 	last    *chain.Map
 	encoded []byte
+	// chains has the JSON of each chain of last, if that was decoded.
+	chains map[chain.ChainID]json.RawMessage
 }
 
 // encode returns the JSON of a map, which may be nil. The caller must not change the result.
@@ -31,9 +34,15 @@ func (c *mapCodec) encode(m *chain.Map) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		c.last, c.encoded = m, b
+		c.last, c.encoded, c.chains = m, b, nil
 	}
 	return c.encoded, nil
+}
+
+// splitMap is a map whose chains are still encoded.
+type splitMap struct {
+	chain.Map
+	Chains map[chain.ChainID]json.RawMessage `json:"chains"`
 }
 
 // decode is the inverse of encode. It may keep b.
@@ -43,9 +52,33 @@ func (c *mapCodec) decode(b []byte) (m *chain.Map, err error) {
 	if c.last != nil && bytes.Equal(b, c.encoded) {
 		return c.last, nil
 	}
-	if err := json.Unmarshal(b, &m); err != nil || m == nil {
+	var split *splitMap
+	if err := json.Unmarshal(b, &split); err != nil || split == nil {
 		return nil, err
 	}
-	c.last, c.encoded = m, b
+	m = &split.Map
+	if m.Chains, err = c.decodeChains(split.Chains); err != nil {
+		return nil, err
+	}
+	c.last, c.encoded, c.chains = m, b, split.Chains
 	return m, nil
+}
+
+// decodeChains decodes the chains that differ from the last map, and shares the others with it. Chains are most of a map,
+// and a new version changes few of them.
+func (c *mapCodec) decodeChains(encoded map[chain.ChainID]json.RawMessage) (map[chain.ChainID]chain.Config, error) {
+	if encoded == nil {
+		return nil, nil
+	}
+	chains := make(map[chain.ChainID]chain.Config, len(encoded))
+	for id, b := range encoded {
+		var cfg chain.Config
+		if old, ok := c.chains[id]; ok && bytes.Equal(b, old) {
+			cfg = c.last.Chains[id]
+		} else if err := json.Unmarshal(b, &cfg); err != nil {
+			return nil, fmt.Errorf("chain %d: %w", id, err)
+		}
+		chains[id] = cfg
+	}
+	return chains, nil
 }
