@@ -17,7 +17,7 @@ func (c *absence) unreachableAdvice(n *master.NodeStatus) string {
 	}
 	back := fmt.Sprintf("to bring it back, start catena on host %s with its directories as they are, or repair the network to %s; if its process runs but hangs, restart it", n.Host, n.Address)
 	if n.Intent == chain.IntentRemove {
-		back += fmt.Sprintf("; it is being removed, so it deletes its data once that is copied: to keep it, first run `catena node drain --cancel %.8s`", n.ID)
+		back += fmt.Sprintf("; it is being removed, so it deletes its data once that is copied: to keep the node, first run `catena node drain --cancel %.8s`", n.ID)
 	}
 	if c.damagedElsewhere {
 		back += "; keep its disks: they may have the only intact copies of data that is damaged on other stores"

@@ -131,7 +131,7 @@ func (s subject) change(st admin.Status, action string) planChange {
 		case !s.has(store) || action == admin.ActionCancel:
 		case store.Serves():
 			c.drainingStores = append(c.drainingStores, store.ID)
-		case store.OnlyChains() > 0:
+		case hasNewestCopy(store):
 			c.neededStores = append(c.neededStores, store)
 		}
 	}
@@ -294,12 +294,12 @@ func switchOffAdvice(st admin.Status, n admin.Node) string {
 	other := slices.IndexFunc(st.Nodes, func(o admin.Node) bool { return o.ID != n.ID && o.Host == n.Host && o.Alive && !o.Drained })
 	hasStores := slices.ContainsFunc(st.Stores, func(s admin.Store) bool { return s.Node == n.ID && s.Serves() })
 	switch {
-	case n.Alive && hasStores && isDegraded(st):
+	case n.Alive && hasStores && (isDegraded(st) || st.Unwritable > 0):
 		text = fmt.Sprintf("keep it running while chains lack copies; `catena node drain --cancel %.8s` lets them use it", n.ID)
 	case other >= 0:
 		text = fmt.Sprintf("it is no longer needed, but keep its host, which also runs node %.8s", st.Nodes[other].ID)
 	case hostRisk(st) != "":
-		text = fmt.Sprintf("it has no data left, but %s; see `catena status`", hostRisk(st))
+		text = fmt.Sprintf("it is no longer needed, but %s; see `catena status`", hostRisk(st))
 	}
 	if n.Alive && slices.Contains(n.Roles, "s3api") {
 		text += "; it still serves S3, so first send its clients elsewhere"

@@ -62,7 +62,9 @@ func printReplicated(b *strings.Builder, st admin.Status, now time.Time) {
 		which += " replicated"
 	}
 	fmt.Fprintf(b, "data: %s objects have %s\n", which, copiesText(st.Factor))
-	if risk := hostRisk(st); risk != "" {
+	// hostRisk does not count the hosts that are being drained, although they may still have copies.
+	isDraining := slices.ContainsFunc(st.Stores, func(s admin.Store) bool { return s.Intent != "" && s.Replicas > 0 })
+	if risk := hostRisk(st); risk != "" && (st.SharingHost > 0 || !isDraining) {
 		fmt.Fprintf(b, "  but %s; see chains below\n", risk)
 	}
 }
@@ -192,13 +194,18 @@ func printCauses(b *strings.Builder, st admin.Status, now time.Time) {
 func printNeededStores(b *strings.Builder, st admin.Status) {
 	var names []string
 	for _, s := range st.Stores {
-		if !s.Serves() && s.State != "replaced" && s.OnlyChains() > 0 && !s.Stale {
+		if !s.Serves() && hasNewestCopy(s) {
 			names = append(names, fmt.Sprintf("%.8s (%s)", s.ID, location(st, s)))
 		}
 	}
 	if len(names) > 0 && slices.ContainsFunc(st.Stores, func(s admin.Store) bool { return s.Stale }) {
 		fmt.Fprintf(b, "  bring back these stores first; they have the newest copies: %s\n", strings.Join(names, ", "))
 	}
+}
+
+// hasNewestCopy reports whether the return of a store may restart a chain.
+func hasNewestCopy(s admin.Store) bool {
+	return s.State != "replaced" && s.OnlyChains() > 0 && !s.Stale
 }
 
 // isDegraded reports whether some data is known to have fewer copies than the factor.

@@ -132,6 +132,10 @@ func TestCopiesOnOneHostAreNotCalledSafe(t *testing.T) {
 		{Host: "h1"}, {Host: "h2"}, {Host: "h3", Node: drained.ID, State: "live", Alive: true, Intent: "drain"},
 	}}
 	require.Contains(t, switchOffAdvice(st, drained), "the 3 copies are on only 2 hosts")
+	b.Reset()
+	st.Stores[2].Replicas = 45
+	printSummary(&b, st, time.Time{})
+	require.NotContains(t, b.String(), "only 2 hosts", "the drain has not moved the copies yet")
 	st.ChunksBelow = 1
 	require.Contains(t, switchOffAdvice(st, drained), "keep it running")
 }
@@ -150,4 +154,7 @@ func TestPlanBeginsWithTheOnlyCopiesOfALostStore(t *testing.T) {
 	require.NotContains(t, v.summary(), "BLOCKED")
 	v.change = subject{stores: st.Stores}.change(st, admin.ActionRemove)
 	require.Contains(t, v.summary(), "BLOCKED: store aaaa0000 is down, and may have the only copy of 12 chains")
+	st.Stores[0].Stale = true
+	v.change = subject{stores: st.Stores}.change(st, admin.ActionRemove)
+	require.NotContains(t, v.summary(), "bring it back", "a stale copy restarts no chain")
 }
