@@ -9,9 +9,7 @@ import (
 	"time"
 
 	"catena/chain"
-	"catena/chain/data"
 	"catena/objectd/bubbletest"
-	"catena/objectd/store"
 	"catena/objectd/vfs"
 
 	"github.com/stretchr/testify/require"
@@ -113,7 +111,7 @@ func TestPacedCopyReachesTheDiskFrameByFrame(t *testing.T) {
 		n := h.start()
 		defer h.stop()
 		n.SetMap(chainsOn(1, 1, on(0), on(1)))
-		putFrames(t, n, frames)
+		putChunk(t, n, on(0), 1, 1, make([]byte, frames*chain.MaxFrame))
 
 		m := chainsOn(2, 2, on(0), on(1))
 		c := m.Chains[dataChain]
@@ -125,15 +123,4 @@ func TestPacedCopyReachesTheDiskFrameByFrame(t *testing.T) {
 		waitFor(t, time.Minute, func() bool { joiner.pacer.yield(); return joiner.st.Stats().Chunks == 1 })
 		require.EqualValues(t, frames, writes.Load())
 	})
-}
-
-// putFrames writes a chunk of full frames to the head on disk 0, in epoch 1.
-func putFrames(t *testing.T, n *Node, frames int) {
-	ctx, content := t.Context(), make([]byte, frames*chain.MaxFrame)
-	h := data.Header{ID: chain.ChunkID{Blob: chain.BlobID{1}}, Size: uint32(len(content))}
-	waitFor(t, time.Minute, func() bool { return n.OpenChunk(ctx, dataChain, on(0), chain.Epoch{N: 1}, h) == nil })
-	for at := 0; at < len(content); at += chain.MaxFrame {
-		require.NoError(t, n.WriteChunk(ctx, dataChain, on(0), h.ID, uint32(at), content[at:at+chain.MaxFrame]))
-	}
-	require.NoError(t, n.SealChunk(ctx, dataChain, on(0), h.ID, store.Sums(content)))
 }

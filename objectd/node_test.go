@@ -71,8 +71,10 @@ func putChunkAs(t *testing.T, n *Node, head chain.ReplicaID, e uint64, id chain.
 		}
 		time.Sleep(100 * time.Millisecond)
 	}
-	require.NoError(t, n.WriteChunk(ctx, dataChain, head, h.ID, 0, content))
-	require.NoError(t, n.SealChunk(ctx, dataChain, head, h.ID, data.Sums{crc(content)}))
+	for at := 0; at < len(content); at += chain.MaxFrame {
+		require.NoError(t, n.WriteChunk(ctx, dataChain, head, h.ID, uint32(at), content[at:min(at+chain.MaxFrame, len(content))]))
+	}
+	require.NoError(t, n.SealChunk(ctx, dataChain, head, h.ID, store.Sums(content)))
 	return h.ID
 }
 
