@@ -74,8 +74,8 @@ func hostRisk(st admin.Status) string {
 	if st.SharingHost > 0 {
 		return sharingText(st) + ", so chains can stop if a host does"
 	}
-	if hosts := storageHosts(st); hasSeveralNodes(st) && hosts > 0 && hosts < st.Factor {
-		return fmt.Sprintf("the %d copies are on only %s, so chains can stop if a host does", st.Factor, countOf(hosts, "host"))
+	if hasTooFewHosts(st) {
+		return fmt.Sprintf("the %d copies are on only %s, so chains can stop if a host does", st.Factor, countOf(storageHosts(st), "host"))
 	}
 	return ""
 }

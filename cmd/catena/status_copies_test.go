@@ -109,6 +109,7 @@ func TestSummaryNamesDisksThatHang(t *testing.T) {
 // Regression: while chains accepted no writes, the summary began with DEGRADED.
 func TestAnOutageIsNotCalledDegraded(t *testing.T) {
 	require.Regexp(t, "^OUTAGE: ", belowText(admin.Status{Chains: 45, Factor: 3, TabletsBelow: 13, Unwritable: 45}))
+	require.Regexp(t, "^PARTIAL OUTAGE: ", belowText(admin.Status{Chains: 45, Factor: 3, TabletsBelow: 13, Unwritable: 44}))
 	require.Regexp(t, "^PARTIAL OUTAGE: ", belowText(admin.Status{Chains: 45, Factor: 3, TabletsBelow: 13, Unwritable: 1}))
 	require.Regexp(t, "^DEGRADED: ", belowText(admin.Status{Chains: 45, Factor: 3, TabletsBelow: 13}))
 }

@@ -116,6 +116,12 @@ func storageHosts(st admin.Status) int {
 	return len(hosts)
 }
 
+// hasTooFewHosts reports whether a cluster of several nodes has stores on fewer hosts than it has copies.
+func hasTooFewHosts(st admin.Status) bool {
+	n := storageHosts(st)
+	return hasSeveralNodes(st) && n > 0 && n < st.Factor
+}
+
 // hostOf returns the host of a node.
 func hostOf(st admin.Status, node string) string {
 	if i := slices.IndexFunc(st.Nodes, func(n admin.Node) bool { return n.ID == node }); i >= 0 {

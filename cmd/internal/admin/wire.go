@@ -216,7 +216,7 @@ type Store struct {
 }
 
 // OnlyChains returns the part of OnlyCopy that are tablets and data chains.
-func (s Store) OnlyChains() int { return s.OnlyCopy - s.NeededShards }
+func (s *Store) OnlyChains() int { return s.OnlyCopy - s.NeededShards }
 
 // Serves reports whether the store is in use and responds.
 func (s *Store) Serves() bool { return s.State == "live" && s.Alive }
