@@ -33,6 +33,7 @@ type chains struct {
 	on      map[chain.ChunkID]chain.ChainID
 	op      int
 	removes int
+	queries int
 	// fail holds errors for removals, by chain. doErr is the error for commands.
 	fail  map[chain.ChainID]error
 	doErr error
@@ -70,6 +71,7 @@ func (c *chains) Query(_ context.Context, owner []byte, q tablet.Query) (tablet.
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	r := c.find(owner)
+	c.queries++
 	q.Tablet, q.Generation = r.Tablet.ID, r.Tablet.Generation
 	return r.Query(q)
 }
@@ -334,6 +336,28 @@ func TestPendingRelease(t *testing.T) {
 	got, err = w.PendingRelease(ctx)
 	require.NoError(t, err)
 	require.Empty(t, got.Bytes)
+}
+
+// Regression: each status sent a query for each deleted large object. Polling it made tablets look busy, and the masters moved them.
+func TestPendingReleaseAsksForEachRowOnce(t *testing.T) {
+	c := newChains(t)
+	w := c.worker()
+	for i := range byte(10) {
+		c.put(i+1, "k", 42)
+		c.delete("k")
+		c.queries = 0
+		got, err := w.PendingRelease(ctx)
+		require.NoError(t, err)
+		require.Equal(t, 14*int64(i+1), got.Bytes[1])
+		require.Equal(t, 2, c.queries, "one for the page of rows, and one for the new row")
+	}
+	c.now = c.now.Add(time.Hour)
+	_, err := w.Pass(ctx)
+	require.NoError(t, err)
+	got, err := w.PendingRelease(ctx)
+	require.NoError(t, err)
+	require.Empty(t, got.Bytes)
+	require.Empty(t, w.rowSizes.Load())
 }
 
 func TestLargeUploadsAreReleasedInSteps(t *testing.T) {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"catena/chain"
 	"catena/chain/tablet"
 )
 
@@ -29,14 +28,14 @@ func (p *pass) needsSpaceOf(ctx context.Context, item *tablet.ReleaseItem) bool 
 	if len(p.fullChains()) == 0 {
 		return p.early // an early pass needs space, but does not know where
 	}
-	found := PendingRelease{Bytes: map[chain.ChainID]int64{}}
-	if err := p.w.addExtents(ctx, item, &found); err != nil {
+	size, err := p.w.sizeOf(ctx, item)
+	if err != nil {
 		return false // the next pass asks again
 	}
-	for id := range found.Bytes {
+	for id := range size.bytes {
 		if p.fullChains()[id] {
 			return true
 		}
 	}
-	return found.Partial
+	return size.isPartial
 }

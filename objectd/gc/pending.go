@@ -29,10 +29,23 @@ type PendingRelease struct {
 	Partial bool
 }
 
+// rowSizes maps the keys of release rows to their sizes.
+type rowSizes map[string]rowSize
+
+// pendingCount is a call of PendingRelease.
+type pendingCount struct {
+	w   *Worker
+	out PendingRelease
+	// known has the sizes for which earlier counts needed a query, so that a status does not repeat those. It never changes.
+	// kept has the sizes for the next count.
+	known, kept rowSizes
+}
+
 // PendingRelease computes the space of deleted and replaced objects from the release rows. If there
 // is an error, it also returns the incomplete result. It is safe for concurrent use.
 func (w *Worker) PendingRelease(ctx context.Context) (PendingRelease, error) {
-	out := PendingRelease{Bytes: map[chain.ChainID]int64{}}
+	c := pendingCount{w: w, out: PendingRelease{Bytes: map[chain.ChainID]int64{}}, kept: rowSizes{}}
+	c.known, _ = w.rowSizes.Load().(rowSizes)
 	var errs []error
 	var first, last int64
 	rows := 0
@@ -45,7 +58,7 @@ func (w *Worker) PendingRelease(ctx context.Context) (PendingRelease, error) {
 					first = at
 				}
 				last = max(last, at)
-				if err := w.addExtents(ctx, &items[i], &out); err != nil {
+				if err := c.add(ctx, &items[i]); err != nil {
 					errs = append(errs, err)
 				}
 			}
@@ -56,6 +69,8 @@ func (w *Worker) PendingRelease(ctx context.Context) (PendingRelease, error) {
 			errs = append(errs, err)
 		}
 	}
+	w.rowSizes.Store(c.kept)
+	out := c.out
 	if last != 0 {
 		grace := w.grace()
 		out.From = time.UnixMilli(first).Add(grace)
@@ -66,23 +81,48 @@ func (w *Worker) PendingRelease(ctx context.Context) (PendingRelease, error) {
 	return out, err
 }
 
-// addExtents adds the extents of a release row. The row lists them if the object is small.
-// Otherwise addExtents has to query them.
-func (w *Worker) addExtents(ctx context.Context, item *tablet.ReleaseItem, to *PendingRelease) error {
-	extents := item.Release.Layout.Extents
-	if k := item.Release.Layout.Kind; k == tablet.LayoutManifest || k == tablet.LayoutUpload {
-		j := &job{item: *item}
-		if err := w.ask(ctx, j); err != nil {
+// add counts a release row.
+func (c *pendingCount) add(ctx context.Context, item *tablet.ReleaseItem) (err error) {
+	size, isKnown := c.known[string(item.Row)]
+	if !isKnown {
+		if size, err = c.w.sizeOf(ctx, item); err != nil {
 			return err
 		}
-		if j.work == nil {
-			return nil // already released
+	}
+	if !listsExtents(item) && !size.isPartial {
+		c.kept[string(item.Row)] = size
+	}
+	for id, n := range size.bytes {
+		c.out.Bytes[id] += n
+	}
+	c.out.Partial = c.out.Partial || size.isPartial
+	return nil
+}
+
+// rowSize is the space that a release row will free.
+type rowSize struct {
+	bytes map[chain.ChainID]int64
+	// isPartial is set if the row has more parts than one query returns.
+	isPartial bool
+}
+
+// listsExtents reports whether a release row has its extents. Those of large objects and of uploads need a query.
+func listsExtents(item *tablet.ReleaseItem) bool {
+	kind := item.Release.Layout.Kind
+	return kind != tablet.LayoutManifest && kind != tablet.LayoutUpload
+}
+
+func (w *Worker) sizeOf(ctx context.Context, item *tablet.ReleaseItem) (rowSize, error) {
+	size, extents := rowSize{bytes: map[chain.ChainID]int64{}}, item.Release.Layout.Extents
+	if !listsExtents(item) {
+		j := &job{item: *item}
+		if err := w.ask(ctx, j); err != nil || j.work == nil { // without work, it is already released
+			return rowSize{}, err
 		}
-		extents = j.work.Extents
-		to.Partial = to.Partial || !j.work.Last
+		extents, size.isPartial = j.work.Extents, !j.work.Last
 	}
 	for _, e := range tablet.Stored(extents) {
-		to.Bytes[e.Chain] += int64(e.Length)
+		size.bytes[e.Chain] += int64(e.Length)
 	}
-	return nil
+	return size, nil
 }

@@ -127,9 +127,8 @@ func (w *Worker) passForRoom(ctx context.Context) (s Stats, err error) {
 
 // countKept adds the chunks of a release row to p.kept.
 func (p *pass) countKept(ctx context.Context, item *tablet.ReleaseItem) error {
-	found := PendingRelease{Bytes: map[chain.ChainID]int64{}}
-	err := p.w.addExtents(ctx, item, &found)
-	for _, n := range found.Bytes {
+	size, err := p.w.sizeOf(ctx, item)
+	for _, n := range size.bytes {
 		p.kept += n
 	}
 	return err

@@ -9,6 +9,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"catena/chain"
@@ -26,6 +27,8 @@ type Worker struct {
 	nextEarlierScan time.Time
 	earlierBackoff  time.Duration
 	room            room
+	// rowSizes holds the rowSizes of the last PendingRelease.
+	rowSizes atomic.Value
 }
 
 // New returns a Worker. Use Run to start it.
