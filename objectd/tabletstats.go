@@ -48,7 +48,12 @@ func (m *requestMeter) addWrite(c *tablet.Command) {
 	m.sample(c.Bucket, c.Key)
 }
 
+// addRead ignores the queries of the cluster's own workers. They come in bursts, which would be over before a move or a split.
 func (m *requestMeter) addRead(q *tablet.Query, res *tablet.Result) {
+	switch q.Ask.(type) {
+	case tablet.AskReleases, tablet.AskRelease, tablet.AskUnreferenced, tablet.AskExpired, tablet.AskUnconverted:
+		return
+	}
 	m.reads.Add(1)
 	if res.Object != nil {
 		m.sample(q.Bucket, q.Key)
