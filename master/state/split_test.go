@@ -157,6 +157,26 @@ func TestRotationsEnd(t *testing.T) {
 	}
 }
 
+// Regression: a tablet moved for its load in one measurement, and back for balance in the next.
+func TestALoadAroundTheThresholdCausesNoEndlessMoves(t *testing.T) {
+	for seed := range uint64(10) {
+		s, rng := balanced(t, 8), rand.New(rand.NewPCG(seed, 2))
+		tablets := rng.Perm(len(s.st.Tablets))[:4]
+		for measurement := range 40 {
+			loads := map[int]chain.TabletStats{}
+			for _, i := range tablets {
+				loads[i] = chain.TabletStats{Writes: busyRate - 10 + rng.Int64N(20)}
+			}
+			r := newSimulation(s.st, s.withLoads(loads))
+			require.True(t, r.run())
+			s.st = r.st
+			if measurement >= 20 {
+				require.Empty(t, r.out.Moves, "seed %d", seed)
+			}
+		}
+	}
+}
+
 // splitUpTo splits the second tablet until there are n.
 func splitUpTo(t *testing.T, st *State, n, keyLen int) {
 	for len(st.Tablets) < n {

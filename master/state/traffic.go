@@ -22,14 +22,21 @@ type TabletLoad struct {
 // Requests returns the requests per second.
 func (t TabletLoad) Requests() int64 { return t.Writes + t.Reads }
 
-// busyRate is the minimum number of requests per second for placement by load.
-const busyRate = 100
+const (
+	// busyRate is the number of requests per second from which a tablet moves or rotates for its load.
+	busyRate = 100
+	// countedRate is the number from which its load counts for its stores. If the two were equal, a load that hovers around
+	// them would cause a move in one measurement, and a move for balance would undo it in the next.
+	countedRate = busyRate / 2
+)
 
-// traffic has the requests per second that busy tablets cause on each store.
+func (o *Observed) isBusy(c *Chain) bool { return o.Tablets[c.Config.Chain].Requests() >= busyRate }
+
+// traffic has the requests per second that tablets cause on each store.
 type traffic struct {
 	// replicas sums replicaRate. ends sums the writes of heads and the reads of tails.
 	replicas, ends map[chain.StoreID]int64
-	// isSteady is set if all busy tablets were measured since their last change. That allows one change for each measurement.
+	// isSteady is set if all counted tablets were measured since their last change. That allows one change for each measurement.
 	isSteady bool
 }
 
@@ -37,7 +44,7 @@ func newTraffic(st *State, obs *Observed) traffic {
 	t := traffic{replicas: map[chain.StoreID]int64{}, ends: map[chain.StoreID]int64{}, isSteady: true}
 	for _, c := range st.Chains {
 		cfg, load := &c.Config, obs.Tablets[c.Config.Chain]
-		if load.Requests() < busyRate || obs.hasMemberDown(st, c) { // its last load may never be replaced
+		if load.Requests() < countedRate || obs.hasMemberDown(st, c) { // its last load may never be replaced
 			continue
 		}
 		t.isSteady = t.isSteady && load.Current && c.Leaver.Store.IsZero()
@@ -52,9 +59,9 @@ func newTraffic(st *State, obs *Observed) traffic {
 	return t
 }
 
-// replicaRate returns the load of a replica of a busy tablet, averaged over its positions. It is 0 for other chains.
+// replicaRate returns the load of a replica of a tablet, averaged over its positions. It is 0 below countedRate.
 func (o *Observed) replicaRate(c *Chain) int64 {
-	if load := o.Tablets[c.Config.Chain]; load.Requests() >= busyRate {
+	if load := o.Tablets[c.Config.Chain]; load.Requests() >= countedRate {
 		return load.Writes + load.Reads/int64(c.Config.Factor)
 	}
 	return 0
@@ -73,7 +80,7 @@ func (t *traffic) gap(m move) int64 { return t.replicas[m.from.ID] - t.replicas[
 // whyRelieve is the rule for moving a replica of a busy tablet to a store with fewer requests.
 func (p *planner) whyRelieve(c *Chain, m move) string {
 	rate := p.obs.replicaRate(c)
-	if rate == 0 || !p.traffic.isSteady || p.traffic.gap(m) < max(int64(hysteresis*float64(rate)), p.traffic.replicas[m.from.ID]/4) {
+	if !p.obs.isBusy(c) || !p.traffic.isSteady || p.traffic.gap(m) < max(int64(hysteresis*float64(rate)), p.traffic.replicas[m.from.ID]/4) {
 		return ""
 	}
 	if m.classGain(c) < 0 || m.spreadGain < 0 || !p.allowsOptionalMove(c, m) {
@@ -91,7 +98,7 @@ func (p *planner) worsensTraffic(c *Chain, m move) bool {
 // planRotation makes the tail of at most one busy tablet its head.
 func (p *planner) planRotation(chains []*Chain) {
 	for _, c := range chains {
-		if p.traffic.isSteady && p.obs.replicaRate(c) > 0 && !p.changed[c.Config.Chain] && p.st.hasSoundMembers(c) && p.gainsByRotation(c) {
+		if p.traffic.isSteady && p.obs.isBusy(c) && !p.changed[c.Config.Chain] && p.st.hasSoundMembers(c) && p.gainsByRotation(c) {
 			p.change(c, ChangeChain{Kind: ChangeRotate, Replicas: []chain.ReplicaID{c.Config.Tail()}, Choice: true, Reason: "it spreads busy heads and tails"})
 			return
 		}
