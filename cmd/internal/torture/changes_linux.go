@@ -123,11 +123,13 @@ func underLoad(begin func(*change, context.Context) (goal, error)) func(*change,
 func (c *change) measure(ctx context.Context, u *users, begin func(*change, context.Context) (goal, error)) error {
 	var before []workload.Operation
 	var course course
+	var cpuAtChange cpuTimes
+	cpuAtStart := readCPUTimes()
 	stalls, err := recordStalls(ctx, c.Work, func() (err error) {
 		if before, err = c.baseline(ctx, u); err != nil {
 			return err
 		}
-		c.began = time.Now()
+		c.began, cpuAtChange = time.Now(), readCPUTimes()
 		reached, err := begin(c, ctx)
 		if err == nil {
 			course, err = c.follow(ctx, reached)
@@ -138,13 +140,20 @@ func (c *change) measure(ctx context.Context, u *users, begin func(*change, cont
 		return err
 	}
 	c.report(course, p99(before), u)
-	slowdown := float64(p99(outsideStalls(u.between(c.began, course.ended), stalls))) / float64(max(p99(outsideStalls(before, stalls)), 1))
+	c.reportStalls(stalls, before, u.between(c.began, course.ended))
+	stolenBefore, stolenDuring := cpuAtChange.stolenSince(cpuAtStart), readCPUTimes().stolenSince(cpuAtChange)
+	c.figures["cpu_stolen_before_percent"], c.figures["cpu_stolen_during_percent"] = stolenBefore, stolenDuring
+	c.logf("  the machine's host took %.1f %% of the processor time before the change, and %.1f %% during it", stolenBefore, stolenDuring)
+	return nil
+}
+
+func (c *change) reportStalls(stalls []stall, before, during []workload.Operation) {
+	slowdown := float64(p99(outsideStalls(during, stalls))) / float64(max(p99(outsideStalls(before, stalls)), 1))
 	c.figures["disk_stalls"], c.figures["p99_ratio_outside_stalls"] = len(stalls), slowdown
 	for _, s := range stalls {
 		c.logf("  stall of %s at %+.1f s", s.to.Sub(s.from).Round(time.Millisecond), s.from.Sub(c.began).Seconds())
 	}
 	c.logf("  the machine's disk stalled %d times; outside these stalls, the ratio of the p99 is %.2f", len(stalls), slowdown)
-	return nil
 }
 
 // baseline returns the users' operations in a period without a change. It asks for the status as often as follow does, because that takes processor time too.

@@ -136,3 +136,10 @@ func TestOnlyOperationsInAStallAreRemoved(t *testing.T) {
 	got := outsideStalls([]workload.Operation{op(7), op(9), op(11), op(13)}, []stall{{time.Unix(10, 0), time.Unix(12, 0)}})
 	require.Equal(t, []workload.Operation{op(7), op(13)}, got)
 }
+
+func TestStolenProcessorTime(t *testing.T) {
+	earlier := parseCPUTimes("cpu  100 0 50 800 20 0 10 20 7 0\ncpu0 1 2 3 4 5 6 7 8 9 0\n")
+	later := parseCPUTimes("cpu  150 0 70 900 25 0 15 40 9 0\n")
+	require.InDelta(t, 10, later.stolenSince(earlier), 1e-9)
+	require.Zero(t, parseCPUTimes("").stolenSince(cpuTimes{}))
+}

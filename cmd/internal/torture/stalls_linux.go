@@ -3,6 +3,7 @@ package torture
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"slices"
 	"syscall"
@@ -64,4 +65,27 @@ func outsideStalls(ops []workload.Operation, stalls []stall) []workload.Operatio
 	return slices.DeleteFunc(ops, func(op workload.Operation) bool {
 		return slices.ContainsFunc(stalls, func(s stall) bool { return op.Start.Before(s.to) && op.Start.Add(op.Took).After(s.from) })
 	})
+}
+
+// cpuTimes has the ticks of all processors since the boot. The host of a virtual machine has used the stolen ones for other guests.
+// That delays requests too, so a report shows it.
+type cpuTimes struct{ total, stolen int64 }
+
+// readCPUTimes returns zero if the kernel does not report the times.
+func readCPUTimes() cpuTimes {
+	stat, _ := os.ReadFile("/proc/stat")
+	return parseCPUTimes(string(stat))
+}
+
+func parseCPUTimes(stat string) cpuTimes {
+	var user, nice, system, idle, ioWait, irq, softIRQ, stolen int64
+	if _, err := fmt.Sscanf(stat, "cpu %d %d %d %d %d %d %d %d", &user, &nice, &system, &idle, &ioWait, &irq, &softIRQ, &stolen); err != nil {
+		return cpuTimes{}
+	}
+	return cpuTimes{total: user + nice + system + idle + ioWait + irq + softIRQ + stolen, stolen: stolen}
+}
+
+// stolenSince returns the percentage of the processor time that was stolen.
+func (t cpuTimes) stolenSince(earlier cpuTimes) float64 {
+	return 100 * float64(t.stolen-earlier.stolen) / float64(max(t.total-earlier.total, 1))
 }
