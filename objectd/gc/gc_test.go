@@ -338,7 +338,7 @@ func TestPendingRelease(t *testing.T) {
 	require.Empty(t, got.Bytes)
 }
 
-// Regression: each status sent a query for each deleted large object. Polling it made tablets look busy, and the masters moved them.
+// Regression: PendingRelease queried every deleted large object on each call, so polling the status made tablets look busy.
 func TestPendingReleaseAsksForEachRowOnce(t *testing.T) {
 	c := newChains(t)
 	w := c.worker()
@@ -351,20 +351,45 @@ func TestPendingReleaseAsksForEachRowOnce(t *testing.T) {
 		require.Equal(t, 14*int64(i+1), got.Bytes[1])
 		require.Equal(t, 2, c.queries, "one for the page of rows, and one for the new row")
 	}
+	cancelled, cancel := context.WithCancel(ctx)
+	cancel()
+	_, err := w.PendingRelease(cancelled)
+	require.Error(t, err)
+	require.Len(t, *w.sizes.Load(), 10, "an incomplete count evicts nothing")
+
 	c.now = c.now.Add(time.Hour)
-	_, err := w.Pass(ctx)
+	_, err = w.Pass(ctx)
 	require.NoError(t, err)
 	got, err := w.PendingRelease(ctx)
 	require.NoError(t, err)
 	require.Empty(t, got.Bytes)
-	require.Empty(t, w.rowSizes.Load())
+	require.Empty(t, *w.sizes.Load())
 }
 
-func TestLargeUploadsAreReleasedInSteps(t *testing.T) {
+// Regression: the cached size of a deleted upload included unlisted parts that were already released.
+func TestPendingReleaseForgetsUnlistedParts(t *testing.T) {
 	c := newChains(t)
-	up := chain.ID128{7}
+	w, up := c.worker(), chain.ID128{7}
+	c.upload(up, 100)
+	c.do("k", &tablet.Complete{
+		Upload: up, Parts: []tablet.NamedPart{{Number: 1, Blob: chain.BlobID{9}}}, Object: tablet.Object{Size: 1, VersionID: tablet.NullVersion},
+	})
+	c.now = c.now.Add(14 * time.Minute)
+	c.delete("k")
+	_, err := w.PendingRelease(ctx)
+	require.NoError(t, err)
+	c.now = c.now.Add(2 * time.Minute)
+	_, err = w.Pass(ctx)
+	require.NoError(t, err)
+	got, err := w.PendingRelease(ctx)
+	require.NoError(t, err)
+	require.Equal(t, map[chain.ChainID]int64{1: 1}, got.Bytes)
+}
+
+// upload creates an upload of the key "k" with parts of one byte.
+func (c *chains) upload(up chain.ID128, parts int) {
 	c.do("k", &tablet.CreateUpload{ID: up})
-	for i := range 1100 {
+	for i := range parts {
 		id := chain.ChunkID{Blob: chain.BlobID{9, byte(i >> 8), byte(i)}}
 		c.chunks[id], c.on[id] = data.Header{ID: id, Bucket: bucket, Key: "k"}, 1
 		c.do("k", &tablet.PutPart{Upload: up, Part: tablet.Part{
@@ -372,6 +397,12 @@ func TestLargeUploadsAreReleasedInSteps(t *testing.T) {
 			Layout: tablet.Layout{Kind: tablet.LayoutExtents, Extents: []tablet.Extent{{Chain: 1, Chunk: id, Length: 1}}},
 		}})
 	}
+}
+
+func TestLargeUploadsAreReleasedInSteps(t *testing.T) {
+	c := newChains(t)
+	up := chain.ID128{7}
+	c.upload(up, 1100)
 	c.do("k", &tablet.Abort{Upload: up})
 	c.now = c.now.Add(time.Hour)
 	s, err := c.worker().Pass(ctx)

@@ -29,23 +29,10 @@ type PendingRelease struct {
 	Partial bool
 }
 
-// rowSizes maps the keys of release rows to their sizes.
-type rowSizes map[string]rowSize
-
-// pendingCount is a call of PendingRelease.
-type pendingCount struct {
-	w   *Worker
-	out PendingRelease
-	// known has the sizes for which earlier counts needed a query, so that a status does not repeat those. It never changes.
-	// kept has the sizes for the next count.
-	known, kept rowSizes
-}
-
 // PendingRelease computes the space of deleted and replaced objects from the release rows. If there
 // is an error, it also returns the incomplete result. It is safe for concurrent use.
 func (w *Worker) PendingRelease(ctx context.Context) (PendingRelease, error) {
-	c := pendingCount{w: w, out: PendingRelease{Bytes: map[chain.ChainID]int64{}}, kept: rowSizes{}}
-	c.known, _ = w.rowSizes.Load().(rowSizes)
+	out, sizes := PendingRelease{Bytes: map[chain.ChainID]int64{}}, w.beginSizeScan()
 	var errs []error
 	var first, last int64
 	rows := 0
@@ -58,9 +45,11 @@ func (w *Worker) PendingRelease(ctx context.Context) (PendingRelease, error) {
 					first = at
 				}
 				last = max(last, at)
-				if err := c.add(ctx, &items[i]); err != nil {
+				size, err := sizes.get(ctx, &items[i])
+				if err != nil {
 					errs = append(errs, err)
 				}
+				out.add(size)
 			}
 			rows += len(items)
 			return rows < maxPending
@@ -69,8 +58,7 @@ func (w *Worker) PendingRelease(ctx context.Context) (PendingRelease, error) {
 			errs = append(errs, err)
 		}
 	}
-	w.rowSizes.Store(c.kept)
-	out := c.out
+	sizes.end(len(errs) == 0)
 	if last != 0 {
 		grace := w.grace()
 		out.From = time.UnixMilli(first).Add(grace)
@@ -81,48 +69,9 @@ func (w *Worker) PendingRelease(ctx context.Context) (PendingRelease, error) {
 	return out, err
 }
 
-// add counts a release row.
-func (c *pendingCount) add(ctx context.Context, item *tablet.ReleaseItem) (err error) {
-	size, isKnown := c.known[string(item.Row)]
-	if !isKnown {
-		if size, err = c.w.sizeOf(ctx, item); err != nil {
-			return err
-		}
-	}
-	if !listsExtents(item) && !size.isPartial {
-		c.kept[string(item.Row)] = size
-	}
+func (r *PendingRelease) add(size rowSize) {
 	for id, n := range size.bytes {
-		c.out.Bytes[id] += n
+		r.Bytes[id] += n
 	}
-	c.out.Partial = c.out.Partial || size.isPartial
-	return nil
-}
-
-// rowSize is the space that a release row will free.
-type rowSize struct {
-	bytes map[chain.ChainID]int64
-	// isPartial is set if the row has more parts than one query returns.
-	isPartial bool
-}
-
-// listsExtents reports whether a release row has its extents. Those of large objects and of uploads need a query.
-func listsExtents(item *tablet.ReleaseItem) bool {
-	kind := item.Release.Layout.Kind
-	return kind != tablet.LayoutManifest && kind != tablet.LayoutUpload
-}
-
-func (w *Worker) sizeOf(ctx context.Context, item *tablet.ReleaseItem) (rowSize, error) {
-	size, extents := rowSize{bytes: map[chain.ChainID]int64{}}, item.Release.Layout.Extents
-	if !listsExtents(item) {
-		j := &job{item: *item}
-		if err := w.ask(ctx, j); err != nil || j.work == nil { // without work, it is already released
-			return rowSize{}, err
-		}
-		extents, size.isPartial = j.work.Extents, !j.work.Last
-	}
-	for _, e := range tablet.Stored(extents) {
-		size.bytes[e.Chain] += int64(e.Length)
-	}
-	return size, nil
+	r.Partial = r.Partial || size.isPartial
 }

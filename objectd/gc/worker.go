@@ -27,8 +27,7 @@ type Worker struct {
 	nextEarlierScan time.Time
 	earlierBackoff  time.Duration
 	room            room
-	// rowSizes holds the rowSizes of the last PendingRelease.
-	rowSizes atomic.Value
+	sizes           atomic.Pointer[sizeCache]
 }
 
 // New returns a Worker. Use Run to start it.
