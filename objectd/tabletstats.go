@@ -19,7 +19,8 @@ const measurePeriod = 5 * chain.Second
 const loadSampleSize = 64
 
 // requestMeter counts the requests to a replica. It samples the keys of writes, and of reads that have found an object.
-// Sampling misses would let a read-only client split off empty tablets.
+// Sampling misses would let a read-only client split off empty tablets. It ignores background workers, whose bursts end before a
+// move or a split could help.
 type requestMeter struct {
 	reads, writes atomic.Int64
 	// sampled is the number of requests that keys stands for.
@@ -43,15 +44,36 @@ func (m *requestMeter) sample(bucket chain.BucketID, key string) {
 	}
 }
 
+// isBackgroundQuery reports whether only background workers send queries of this kind.
+func isBackgroundQuery(q *tablet.Query) bool {
+	switch q.Ask.(type) {
+	case tablet.AskReleases, tablet.AskRelease, tablet.AskUnreferenced, tablet.AskExpired, tablet.AskUnconverted:
+		return true
+	}
+	return false
+}
+
+// isBackgroundCommand reports whether a background worker has sent a command.
+func isBackgroundCommand(c *tablet.Command) bool {
+	switch a := c.Action.(type) {
+	case *tablet.ReleaseDone, *tablet.Convert, *tablet.CountUsage:
+		return true
+	case *tablet.DeleteMany:
+		return len(a.Keys) > 0 && a.Keys[0].Expiry != nil
+	}
+	return false
+}
+
 func (m *requestMeter) addWrite(c *tablet.Command) {
+	if isBackgroundCommand(c) {
+		return
+	}
 	m.writes.Add(1)
 	m.sample(c.Bucket, c.Key)
 }
 
-// addRead ignores the queries of the cluster's own workers. They come in bursts, which would be over before a move or a split.
 func (m *requestMeter) addRead(q *tablet.Query, res *tablet.Result) {
-	switch q.Ask.(type) {
-	case tablet.AskReleases, tablet.AskRelease, tablet.AskUnreferenced, tablet.AskExpired, tablet.AskUnconverted:
+	if isBackgroundQuery(q) {
 		return
 	}
 	m.reads.Add(1)

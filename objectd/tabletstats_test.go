@@ -8,16 +8,22 @@ import (
 	"catena/chain/tablet"
 )
 
-// Regression: tablets with ten requests of clients a second moved for their load.
-func TestQueriesOfWorkersAreNoLoad(t *testing.T) {
-	reads := func(asks ...tablet.Ask) int64 {
+// Regression: the requests of background workers made nearly idle tablets move.
+func TestBackgroundRequestsDoNotCountAsLoad(t *testing.T) {
+	count := func(asks []tablet.Ask, actions []tablet.Action) []int64 {
 		var m requestMeter
 		for _, ask := range asks {
 			m.addRead(&tablet.Query{Ask: ask}, &tablet.Result{})
 		}
-		_, n, _ := m.take()
-		return n
+		for _, action := range actions {
+			m.addWrite(&tablet.Command{Action: action})
+		}
+		writes, reads, _ := m.take()
+		return []int64{reads, writes}
 	}
-	require.Zero(t, reads(tablet.AskReleases{}, tablet.AskRelease{}, tablet.AskUnreferenced{}, tablet.AskExpired{}, tablet.AskUnconverted{}))
-	require.EqualValues(t, 3, reads(tablet.AskObject{}, tablet.AskList{}, tablet.AskUpload{}))
+	require.Equal(t, []int64{0, 0}, count(
+		[]tablet.Ask{tablet.AskReleases{}, tablet.AskRelease{}, tablet.AskUnreferenced{}, tablet.AskExpired{}, tablet.AskUnconverted{}},
+		[]tablet.Action{&tablet.ReleaseDone{}, &tablet.Convert{}, &tablet.CountUsage{}, &tablet.DeleteMany{Keys: []tablet.DeleteKey{{Expiry: &tablet.Expiry{}}}}}))
+	require.Equal(t, []int64{3, 2}, count(
+		[]tablet.Ask{tablet.AskObject{}, tablet.AskList{}, tablet.AskUpload{}}, []tablet.Action{&tablet.PutObject{}, &tablet.DeleteMany{Keys: []tablet.DeleteKey{{}}}}))
 }
