@@ -158,20 +158,22 @@ func TestRotationsEnd(t *testing.T) {
 }
 
 // Regression: a tablet moved for its load in one measurement, and back for balance in the next.
-func TestALoadAroundTheThresholdCausesNoEndlessMoves(t *testing.T) {
-	for seed := range uint64(10) {
-		s, rng := balanced(t, 8), rand.New(rand.NewPCG(seed, 2))
-		tablets := rng.Perm(len(s.st.Tablets))[:4]
-		for measurement := range 40 {
-			loads := map[int]chain.TabletStats{}
-			for _, i := range tablets {
-				loads[i] = chain.TabletStats{Writes: busyRate - 10 + rng.Int64N(20)}
-			}
-			r := newSimulation(s.st, s.withLoads(loads))
-			require.True(t, r.run())
-			s.st = r.st
-			if measurement >= 20 {
-				require.Empty(t, r.out.Moves, "seed %d", seed)
+func TestNoisyLoadsDoNotFlap(t *testing.T) {
+	for _, rates := range [][]int64{{100, 100, 100, 100}, {110, 110, 50, 50, 50, 50, 50, 50}, {200, 120, 30, 30, 30, 15, 15, 15}} {
+		for seed := range uint64(3) {
+			s, rng := balanced(t, 8), rand.New(rand.NewPCG(seed, 2))
+			tablets := rng.Perm(len(s.st.Tablets))
+			for measurement := range 40 {
+				loads := map[int]chain.TabletStats{}
+				for i, rate := range rates {
+					loads[tablets[i]] = chain.TabletStats{Writes: rate * (95 + rng.Int64N(10)) / 100}
+				}
+				r := newSimulation(s.st, s.withLoads(loads))
+				require.True(t, r.run())
+				s.st = r.st
+				if measurement >= 25 {
+					require.Empty(t, r.out.Moves, "rates %v, seed %d", rates, seed)
+				}
 			}
 		}
 	}

@@ -9,8 +9,9 @@ import (
 // This file spreads the requests to tablets over the stores. Moves even out the replicas of busy tablets, and rotations their
 // heads and tails.
 //
-// Invariant: each such change lowers a sum of squares over the stores, and no move for balance raises that of the replicas. So
-// the changes end unless the load shifts.
+// Invariant: each such change lowers a sum of squares over the stores. No move for balance raises that of the replicas, except
+// among stores with a light load. So the changes end unless the load shifts. All tablets count, because a load that hovers around
+// a threshold would look like a shift.
 
 // TabletLoad is the last measurement of a tablet. Writes are from its head and reads from its tail.
 type TabletLoad struct {
@@ -23,11 +24,10 @@ type TabletLoad struct {
 func (t TabletLoad) Requests() int64 { return t.Writes + t.Reads }
 
 const (
-	// busyRate is the number of requests per second from which a tablet moves or rotates for its load.
+	// busyRate is the minimum number of requests per second for moving or rotating a tablet.
 	busyRate = 100
-	// countedRate is the number from which its load counts for its stores. If the two were equal, a load that hovers around
-	// them would cause a move in one measurement, and a move for balance would undo it in the next.
-	countedRate = busyRate / 2
+	// lightLoad is the sum of replicaRate up to which a store may get any tablet for balance. It is too little to cause another move.
+	lightLoad = busyRate / 2
 )
 
 func (o *Observed) isBusy(c *Chain) bool { return o.Tablets[c.Config.Chain].Requests() >= busyRate }
@@ -36,7 +36,7 @@ func (o *Observed) isBusy(c *Chain) bool { return o.Tablets[c.Config.Chain].Requ
 type traffic struct {
 	// replicas sums replicaRate. ends sums the writes of heads and the reads of tails.
 	replicas, ends map[chain.StoreID]int64
-	// isSteady is set if all counted tablets were measured since their last change. That allows one change for each measurement.
+	// isSteady is set if all busy tablets were measured since their last change. That allows one change for each measurement.
 	isSteady bool
 }
 
@@ -44,10 +44,10 @@ func newTraffic(st *State, obs *Observed) traffic {
 	t := traffic{replicas: map[chain.StoreID]int64{}, ends: map[chain.StoreID]int64{}, isSteady: true}
 	for _, c := range st.Chains {
 		cfg, load := &c.Config, obs.Tablets[c.Config.Chain]
-		if load.Requests() < countedRate || obs.hasMemberDown(st, c) { // its last load may never be replaced
+		if load.Requests() == 0 || obs.hasMemberDown(st, c) { // its last load may never be replaced
 			continue
 		}
-		t.isSteady = t.isSteady && load.Current && c.Leaver.Store.IsZero()
+		t.isSteady = t.isSteady && (!obs.isBusy(c) || load.Current && c.Leaver.Store.IsZero())
 		t.ends[cfg.Head().Store] += load.Writes
 		t.ends[cfg.Tail().Store] += load.Reads
 		for _, r := range slices.Concat(cfg.Serving, cfg.Syncing) {
@@ -59,12 +59,10 @@ func newTraffic(st *State, obs *Observed) traffic {
 	return t
 }
 
-// replicaRate returns the load of a replica of a tablet, averaged over its positions. It is 0 below countedRate.
+// replicaRate returns the load of a replica of a tablet, averaged over its positions. It is 0 for other chains.
 func (o *Observed) replicaRate(c *Chain) int64 {
-	if load := o.Tablets[c.Config.Chain]; load.Requests() >= countedRate {
-		return load.Writes + load.Reads/int64(c.Config.Factor)
-	}
-	return 0
+	load := o.Tablets[c.Config.Chain]
+	return load.Writes + load.Reads/int64(c.Config.Factor)
 }
 
 // noteMove records a planned move of a replica with this rate.
@@ -89,10 +87,10 @@ func (p *planner) whyRelieve(c *Chain, m move) string {
 	return "is busier than others"
 }
 
-// worsensTraffic reports whether a move would spread the requests less evenly.
+// worsensTraffic reports whether a move would spread the requests less evenly, and give its target more than a light load.
 func (p *planner) worsensTraffic(c *Chain, m move) bool {
 	rate := p.obs.replicaRate(c)
-	return rate > 0 && p.traffic.gap(m) < rate
+	return rate > 0 && p.traffic.gap(m) < rate && p.traffic.replicas[m.to.ID]+rate > lightLoad
 }
 
 // planRotation makes the tail of at most one busy tablet its head.
