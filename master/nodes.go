@@ -138,8 +138,9 @@ func (s *Server) loseNodeLocked(id chain.NodeID, reason string) {
 		return
 	}
 	o.lost = reason
-	stores, host := maps.Clone(o.stores), o.record.Host
+	stores, host, isRemoved := maps.Clone(o.stores), o.record.Host, false
 	if st := s.newest(); st != nil {
+		isRemoved = slices.Contains(st.RemovedNodes, id)
 		for _, r := range st.Stores {
 			if r.Node == id && r.State != chain.StoreReplaced {
 				stores[r.ID] = true
@@ -152,7 +153,7 @@ func (s *Server) loseNodeLocked(id chain.NodeID, reason string) {
 	isPlanned := reason == stoppedReason
 	switch {
 	case s.prepared.Load() == nil:
-	case isPlanned:
+	case isPlanned || isRemoved:
 		s.cfg.Logger.Info("node stops", "node", id.String(), "host", host)
 	default:
 		s.cfg.Logger.Warn("node lost", "node", id.String(), "host", host, "reason", reason)
