@@ -141,10 +141,13 @@ func (c *change) measure(ctx context.Context, u *users, begin func(*change, cont
 	}
 	c.report(course, p99(before), u)
 	c.reportStalls(stalls, before, u.between(c.began, course.ended))
-	stolenBefore, stolenDuring := cpuAtChange.stolenSince(cpuAtStart), readCPUTimes().stolenSince(cpuAtChange)
-	c.figures["cpu_stolen_before_percent"], c.figures["cpu_stolen_during_percent"] = stolenBefore, stolenDuring
-	c.logf("  the machine's host took %.1f %% of the processor time before the change, and %.1f %% during it", stolenBefore, stolenDuring)
+	c.reportSteal(cpuAtChange.stealPercentSince(cpuAtStart), readCPUTimes().stealPercentSince(cpuAtChange))
 	return nil
+}
+
+func (c *change) reportSteal(before, during float64) {
+	c.figures["steal_before_percent"], c.figures["steal_during_percent"] = before, during
+	c.logf("  CPU steal time: %.1f %% before the change, %.1f %% during it", before, during)
 }
 
 func (c *change) reportStalls(stalls []stall, before, during []workload.Operation) {

@@ -137,9 +137,9 @@ func TestOnlyOperationsInAStallAreRemoved(t *testing.T) {
 	require.Equal(t, []workload.Operation{op(7), op(13)}, got)
 }
 
-func TestStolenProcessorTime(t *testing.T) {
+func TestStealTime(t *testing.T) {
 	earlier := parseCPUTimes("cpu  100 0 50 800 20 0 10 20 7 0\ncpu0 1 2 3 4 5 6 7 8 9 0\n")
 	later := parseCPUTimes("cpu  150 0 70 900 25 0 15 40 9 0\n")
-	require.InDelta(t, 10, later.stolenSince(earlier), 1e-9)
-	require.Zero(t, parseCPUTimes("").stolenSince(cpuTimes{}))
+	require.InDelta(t, 10, later.stealPercentSince(earlier), 1e-9)
+	require.Zero(t, parseCPUTimes("").stealPercentSince(cpuTimes{}))
 }

@@ -67,9 +67,8 @@ func outsideStalls(ops []workload.Operation, stalls []stall) []workload.Operatio
 	})
 }
 
-// cpuTimes has the ticks of all processors since the boot. The host of a virtual machine has used the stolen ones for other guests.
-// That delays requests too, so a report shows it.
-type cpuTimes struct{ total, stolen int64 }
+// cpuTimes holds CPU ticks since boot. Steal time is time that the hypervisor gave to other guests. It delays requests too.
+type cpuTimes struct{ total, steal int64 }
 
 // readCPUTimes returns zero if the kernel does not report the times.
 func readCPUTimes() cpuTimes {
@@ -78,14 +77,14 @@ func readCPUTimes() cpuTimes {
 }
 
 func parseCPUTimes(stat string) cpuTimes {
-	var user, nice, system, idle, ioWait, irq, softIRQ, stolen int64
-	if _, err := fmt.Sscanf(stat, "cpu %d %d %d %d %d %d %d %d", &user, &nice, &system, &idle, &ioWait, &irq, &softIRQ, &stolen); err != nil {
+	var user, nice, system, idle, ioWait, irq, softIRQ, steal int64
+	if _, err := fmt.Sscanf(stat, "cpu %d %d %d %d %d %d %d %d", &user, &nice, &system, &idle, &ioWait, &irq, &softIRQ, &steal); err != nil {
 		return cpuTimes{}
 	}
-	return cpuTimes{total: user + nice + system + idle + ioWait + irq + softIRQ + stolen, stolen: stolen}
+	return cpuTimes{total: user + nice + system + idle + ioWait + irq + softIRQ + steal, steal: steal}
 }
 
-// stolenSince returns the percentage of the processor time that was stolen.
-func (t cpuTimes) stolenSince(earlier cpuTimes) float64 {
-	return 100 * float64(t.stolen-earlier.stolen) / float64(max(t.total-earlier.total, 1))
+// stealPercentSince returns the share of steal time.
+func (t cpuTimes) stealPercentSince(earlier cpuTimes) float64 {
+	return 100 * float64(t.steal-earlier.steal) / float64(max(t.total-earlier.total, 1))
 }
