@@ -17,7 +17,7 @@ import (
 
 // newDirHelp is a paragraph in the help of the commands that take a new directory.
 const newDirHelp = "\n\n" +
-	"DIR must be empty; the server creates it if it is missing. A relative path needs a store on the host that runs this command.\n" +
+	"DIR must be empty; the server creates it if its parent exists. A relative path needs a store on the host that runs this command.\n" +
 	"The node remembers DIR, and uses it at later starts even if their command line lacks it."
 
 // addOptions has the flags of `store add` and `store replace`.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 
@@ -156,6 +157,9 @@ func (s *Set) lockNew(t *start, a Addition) error {
 	}
 	if d.State != Empty && d.State != Missing {
 		return errors.New(d.whyNotNew(r))
+	}
+	if _, err := os.Stat(filepath.Dir(a.Path)); errors.Is(err, os.ErrNotExist) && !a.IgnoreMounts { // most likely a typo
+		return fmt.Errorf("directory %s: %w: its parent does not exist", a.Path, ErrMount)
 	}
 	_, err = t.prepare(Plan{Use: []Use{{Path: a.Path}}})
 	return err

@@ -142,6 +142,14 @@ func TestAddRefuses(t *testing.T) {
 	require.Equal(t, before, r.Record())
 }
 
+// Regression: a mistyped path got a store on the root file system.
+func TestAddCreatesNoParents(t *testing.T) {
+	r := run(t, alone(t, 3))
+	_, err := r.tryAdd(r.path("typo/new"), chain.StoreID{})
+	require.ErrorIs(t, err, ErrMount)
+	require.NoDirExists(t, r.path("typo"))
+}
+
 func TestAddTakesNoMountPointForADisk(t *testing.T) {
 	r := onDisks(3)
 	require.ErrorIs(t, on(bare(1), is(1, Empty)).checkMount(r), ErrMount, "the disk of a store is not mounted")
