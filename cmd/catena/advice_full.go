@@ -35,6 +35,8 @@ type fullness struct {
 	inflight int64
 	// freeing is set if chunks were removed in the last seconds. releasing does not include them.
 	freeing bool
+	// canDrain is set if enough other stores have room for a copy of each chain.
+	canDrain bool
 	// complete is set if every chain has all its copies. Otherwise the server refuses to drop
 	// quarantined copies.
 	complete bool
@@ -185,6 +187,9 @@ func (f *fullness) deleteAdvice() []string {
 		more = "no more of its replicas can move to the stores with room: they do not fit there, or their chains already have a copy on the same disk; " +
 			"to free space, delete objects, abort unfinished multipart uploads, replace it by a larger disk with `catena store replace`, " +
 			"or stop the server and copy its directory to a larger disk"
+		if f.canDrain {
+			more += "; `catena store drain` moves the replicas that fit elsewhere, even if more copies then share a disk or host"
+		}
 	}
 	const deletesFail = "deletes fail or free no space in chains that accept no writes"
 	switch {

@@ -114,7 +114,7 @@ func addCodingFlags(c *cobra.Command, dryRun, acceptHostRisk *bool) {
 }
 
 func addHostRiskFlag(c *cobra.Command, accept *bool) {
-	c.Flags().BoolVar(accept, "accept-host-risk", false, "allow more than M positions of a coding group in one host, rack or zone, whose loss then makes objects unreadable")
+	c.Flags().BoolVar(accept, "accept-host-risk", false, "allow a placement in which the loss of one host, rack or zone makes objects unavailable")
 }
 
 // optionalCode parses the first argument, if there is one.

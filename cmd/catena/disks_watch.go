@@ -215,7 +215,7 @@ func (srv *server) checkWipe(ctx context.Context, dir string) error {
 	st, ok := srv.leaderStatus(ctx)
 	switch {
 	case !ok:
-		return errors.New("the masters have no leader")
+		return errors.New("this node has no status from a leader of the masters")
 	case !st.HasAllCopies():
 		return errors.New("chains lack copies, and their last ones may be among these files")
 	}

@@ -22,7 +22,8 @@ const (
 		"stores than the factor would remain.\n\n" +
 		"The command returns at once, and the cluster does the work. --wait follows it, and says when the hardware may go."
 	removeHelp = "\n\nA removal is a drain, after which the masters take the stores out of the cluster for good, and their node deletes\n" +
-		"their files. Until then, `catena plan revert` or `drain --cancel` undoes it."
+		"their files. Until then, `catena plan revert` or `drain --cancel` undoes it. To remove a working host although fewer\n" +
+		"than the factor would remain, drain it first, or use --accept-host-risk."
 )
 
 func storeDrainCommand(env environment) *cobra.Command {
@@ -70,6 +71,9 @@ func intentCommand(env environment, action string, resolve func(admin.Status, []
 			if cancel {
 				return s.change(st, admin.ActionCancel), err
 			}
+			if err == nil && action == admin.ActionRemove && !acceptHostRisk && !f.dryRun {
+				err = s.checkRemainingHosts(st)
+			}
 			change := s.change(st, action)
 			change.request.AcceptDataLoss, change.request.AcceptHostRisk = accept, acceptHostRisk
 			return change, err
@@ -112,6 +116,18 @@ func (s subject) hasIntent(st admin.Status) bool {
 	return s.node != nil && s.node.Intent != "" || slices.ContainsFunc(st.Stores, func(o admin.Store) bool { return s.has(o) && o.Intent != "" })
 }
 
+// checkRemainingHosts returns an error if removing the subject would take a working host, and leave fewer than the factor.
+// A removal can be final within seconds, so a warning in its plan would come too late.
+func (s subject) checkRemainingHosts(st admin.Status) error {
+	works := func(o admin.Store) bool { return o.Serves() && o.Intent == "" }
+	left := countHosts(st, func(o admin.Store) bool { return works(o) && !s.has(o) })
+	if left == countHosts(st, works) || !areTooFewHosts(st, left) {
+		return nil
+	}
+	return &admin.Refusal{Reason: fmt.Sprintf("only %s would work for %d copies, so chains could stop if one fails; a finished removal cannot be undone; "+
+		"first bring back or add a host, or use --accept-host-risk", countOf(left, "host"), st.Factor)}
+}
+
 // change returns the change that applies an action to the subject.
 func (s subject) change(st admin.Status, action string) planChange {
 	c := planChange{request: admin.PlanRequest{Action: action}, goal: planFinished}
@@ -131,7 +147,7 @@ func (s subject) change(st admin.Status, action string) planChange {
 		case !s.has(store) || action == admin.ActionCancel:
 		case store.Serves():
 			c.drainingStores = append(c.drainingStores, store.ID)
-		case hasNewestCopy(store):
+		case store.State != "replaced" && store.OnlyChains() > 0:
 			c.neededStores = append(c.neededStores, store)
 		}
 	}
@@ -295,11 +311,11 @@ func switchOffAdvice(st admin.Status, n admin.Node) string {
 	hasStores := slices.ContainsFunc(st.Stores, func(s admin.Store) bool { return s.Node == n.ID && s.Serves() })
 	switch {
 	case n.Alive && hasStores && (isDegraded(st) || st.Unwritable > 0):
-		text = fmt.Sprintf("keep it running while chains lack copies; `catena node drain --cancel %.8s` lets them use it", n.ID)
+		text = fmt.Sprintf("keep it running while chains lack copies or accept no writes; `catena node drain --cancel %.8s` lets them use it", n.ID)
 	case other >= 0:
 		text = fmt.Sprintf("it is no longer needed, but keep its host, which also runs node %.8s", st.Nodes[other].ID)
 	case hostRisk(st) != "":
-		text = fmt.Sprintf("it is no longer needed, but %s; see `catena status`", hostRisk(st))
+		text = fmt.Sprintf("it holds no replicas, but %s; see `catena status`", hostRisk(st))
 	}
 	if n.Alive && slices.Contains(n.Roles, "s3api") {
 		text += "; it still serves S3, so first send its clients elsewhere"

@@ -71,6 +71,7 @@ func (o *operator) Status(ctx context.Context) (admin.Status, error) {
 		}
 	}
 	addPlacement(&out, &st)
+	out.StorageHosts = storageHosts(out)
 	out.MissingReads, out.Expiry = total.MissingReads, expiryOf(total.Expiry)
 	srv.addCopies(&out, &st, views)
 	out.IgnoredSettings = codedConflicts(&st, views)

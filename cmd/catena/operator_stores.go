@@ -161,10 +161,18 @@ func (d *adviser) fullnessOf(a *admin.Store, v storeView) fullness {
 	f.othersAway = slices.ContainsFunc(st.Stores, func(o master.StoreStatus) bool { return o.Away != nil && o.State != chain.StoreReplaced })
 	f.lacksAPI = slices.ContainsFunc(st.Nodes, func(n master.NodeStatus) bool { return n.ID.String() == a.Node && lacksAPI(n.Roles.String()) })
 	f.inflight, f.freeing = d.total.Inflight, d.total.Freeing
-	f.stuck = st.Balanced && a.Leftover == 0 && slices.ContainsFunc(d.stores, func(o admin.Store) bool { return o.Alive && !o.Full && o.Intent == "" })
-	if i := slices.IndexFunc(d.stores, func(o admin.Store) bool { return o.Alive && !o.Full && o.Intent != "" }); i >= 0 && a.Intent == "" {
-		f.drainedWithRoom = &d.stores[i]
+	withRoom := 0
+	for i, o := range d.stores {
+		switch {
+		case !o.Alive || o.Full || o.State == "replaced":
+		case o.Intent == "":
+			withRoom++
+		case a.Intent == "" && f.drainedWithRoom == nil:
+			f.drainedWithRoom = &d.stores[i]
+		}
 	}
+	f.stuck = st.Balanced && a.Leftover == 0 && withRoom > 0
+	f.canDrain = a.Intent == "" && withRoom >= storesNeeded(st)
 	return f
 }
 

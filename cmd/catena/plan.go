@@ -184,7 +184,10 @@ func addition(st admin.Status, place admin.ProposedStore, sizes []config.Size) p
 	if i := slices.IndexFunc(st.Stores, func(s admin.Store) bool { return cmp.Or(s.Host, st.Host) == place.Host && s.State != "replaced" }); i >= 0 {
 		place.Zone, place.Rack = cmp.Or(place.Zone, st.Stores[i].Zone), cmp.Or(place.Rack, st.Stores[i].Rack)
 	} else {
-		place.Host, where = cmp.Or(place.Host, "new"), "a new host"
+		if where = "a new host"; place.Host != "" {
+			where += " (no store is on a host named " + place.Host + ")"
+		}
+		place.Host = cmp.Or(place.Host, "new")
 		c.command = "catena token create, then catena server --join on the new host"
 	}
 	for _, size := range sizes {
@@ -327,7 +330,7 @@ func planFinished(st admin.Status) (out outcome, err error) {
 	}
 	out.result = fmt.Sprintf("nothing is left to move, and %s\n", allCompleteText(st)) + out.result
 	if risk := hostRisk(st); risk != "" && !strings.Contains(out.result, risk) {
-		out.result += fmt.Sprintf("but %s; see `catena status`\n", risk)
+		out.result += fmt.Sprintf("warning: %s; see `catena status`\n", risk)
 	}
 	return out, nil
 }

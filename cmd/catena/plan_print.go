@@ -85,8 +85,11 @@ func (v *planView) summary() string {
 		text += fmt.Sprintf("\nBLOCKED: %s cannot move now; keep the hardware running", countOf(blocked, "replica"))
 	}
 	for _, s := range v.change.neededStores {
-		text += fmt.Sprintf("\nBLOCKED: store %.8s is down, and may have the only copy of %s; this change cannot repair that, so bring it back",
-			s.ID, countOf(s.OnlyChains(), "chain"))
+		format := "\nBLOCKED: store %.8s is down, and may have the only copy of %s; this change cannot repair that, so bring it back"
+		if s.Stale {
+			format = "\nBLOCKED: store %.8s is kept while %s cannot serve; `catena status` names the stores with newer copies"
+		}
+		text += fmt.Sprintf(format, s.ID, countOf(s.OnlyChains(), "chain"))
 	}
 	return text
 }

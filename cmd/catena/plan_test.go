@@ -119,20 +119,20 @@ func TestPlanCommandsSendTheirRequests(t *testing.T) {
 	c, _, succeed := listenPlanned(t)
 	d2, h2 := []string{fullID("aaaa2")}, fullID("2222")
 	for args, want := range map[string]admin.PlanRequest{
-		"plan":                              {},
-		"plan drain /d2":                    {Action: "drain", Stores: d2, DryRun: true},
-		"plan drain --node h2":              {Action: "drain", Node: h2, DryRun: true},
-		"plan factor 3":                     {Action: "factor", Factor: 3, DryRun: true},
-		"plan add 1TiB --host h2":           {Action: "add", Add: []admin.ProposedStore{{Capacity: 1 << 40, Host: "h2", Zone: "z-h2"}}, DryRun: true},
-		"plan add 1GiB --class ssd":         {Action: "add", Add: []admin.ProposedStore{{Capacity: 1 << 30, Host: "new", Class: "ssd"}}, DryRun: true},
-		"plan stop":                         {Action: "stop"},
-		"plan resume":                       {Action: "resume"},
-		"plan revert":                       {Action: "revert"},
-		"store drain /d2 aaaa2":             {Action: "drain", Stores: d2},
-		"store drain --cancel /d2":          {Action: "cancel", Stores: d2},
-		"store remove /d2 --dry-run --wait": {Action: "remove", Stores: d2, DryRun: true},
-		"node drain h2":                     {Action: "drain", Node: h2},
-		"node remove 2222":                  {Action: "remove", Node: h2},
+		"plan":                                {},
+		"plan drain /d2":                      {Action: "drain", Stores: d2, DryRun: true},
+		"plan drain --node h2":                {Action: "drain", Node: h2, DryRun: true},
+		"plan factor 3":                       {Action: "factor", Factor: 3, DryRun: true},
+		"plan add 1TiB --host h2":             {Action: "add", Add: []admin.ProposedStore{{Capacity: 1 << 40, Host: "h2", Zone: "z-h2"}}, DryRun: true},
+		"plan add 1GiB --class ssd":           {Action: "add", Add: []admin.ProposedStore{{Capacity: 1 << 30, Host: "new", Class: "ssd"}}, DryRun: true},
+		"plan stop":                           {Action: "stop"},
+		"plan resume":                         {Action: "resume"},
+		"plan revert":                         {Action: "revert"},
+		"store drain /d2 aaaa2":               {Action: "drain", Stores: d2},
+		"store drain --cancel /d2":            {Action: "cancel", Stores: d2},
+		"store remove /d2 --dry-run --wait":   {Action: "remove", Stores: d2, DryRun: true},
+		"node drain h2":                       {Action: "drain", Node: h2},
+		"node remove 2222 --accept-host-risk": {Action: "remove", Node: h2, AcceptHostRisk: true},
 	} {
 		out := succeed(args)
 		require.Equal(t, want, c.requests[len(c.requests)-1], args)
@@ -221,12 +221,20 @@ func TestRemoveWaitsAndSaysThatTheDiskMayGo(t *testing.T) {
 	require.True(t, json.Valid([]byte(succeed("store remove aaaa2 --wait --json"))))
 }
 
+func TestARefusedRemovalSendsNothing(t *testing.T) {
+	c, env, _ := listenPlanned(t)
+	code, _, errOut := command(t, env, "node", "remove", "h2")
+	require.Equal(t, exitFailed, code)
+	require.Contains(t, errOut, "refused: only 1 host would work for 2 copies")
+	require.Empty(t, c.requests)
+}
+
 func TestConfirmationOfARemovalReachesTheMasters(t *testing.T) {
 	c, _, succeed := listenPlanned(t)
 	for _, args := range []string{"store remove d1bb", "node remove h2"} {
 		for flag, want := range map[string]bool{"": false, " --i-accept-data-loss": true} {
 			c.requests = nil
-			succeed(args + flag)
+			succeed(args + " --accept-host-risk" + flag)
 			p, err := proposalOf(c.requests[0])
 			require.NoError(t, err)
 			require.Equal(t, want, p.AcceptDataLoss, args+flag)
@@ -272,10 +280,10 @@ func TestARemovedNodeLeavesItsServiceToItsSuccessor(t *testing.T) {
 func TestWaitSurvivesTheRemovalOfItsNode(t *testing.T) {
 	c, env, succeed := listenPlanned(t)
 	c.after = func(*admin.Status) { c.isRemoved = true }
-	require.Contains(t, succeed("node remove h1 --wait"), "node 11110000 (h1) is removed: it is safe to switch off its host\n")
+	require.Contains(t, succeed("node remove h1 --wait --accept-host-risk"), "node 11110000 (h1) is removed: it is safe to switch off its host\n")
 
 	c.isRemoved = false
-	code, out, errOut := command(t, env, "node", "remove", "h2", "--wait")
+	code, out, errOut := command(t, env, "node", "remove", "h2", "--wait", "--accept-host-risk")
 	require.Equal(t, exitFailed, code)
 	require.NotContains(t, out, "safe", "another node was removed")
 	require.Contains(t, errOut, "ask another one")
@@ -343,5 +351,5 @@ func TestAFinishedPlanWarnsOfTooFewHosts(t *testing.T) {
 	st.Factor = 3
 	out, err = planFinished(st)
 	require.NoError(t, err)
-	require.Contains(t, out.result, "but the 3 copies are on only 2 hosts")
+	require.Contains(t, out.result, "warning: the 3 copies are on only 2 hosts")
 }

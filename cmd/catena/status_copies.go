@@ -62,20 +62,18 @@ func printReplicated(b *strings.Builder, st admin.Status, now time.Time) {
 		which += " replicated"
 	}
 	fmt.Fprintf(b, "data: %s objects have %s\n", which, copiesText(st.Factor))
-	// hostRisk does not count the hosts that are being drained, although they may still have copies.
-	isDraining := slices.ContainsFunc(st.Stores, func(s admin.Store) bool { return s.Intent != "" && s.Replicas > 0 })
-	if risk := hostRisk(st); risk != "" && (st.SharingHost > 0 || !isDraining) {
+	if risk := hostRisk(st); risk != "" {
 		fmt.Fprintf(b, "  but %s; see chains below\n", risk)
 	}
 }
 
-// hostRisk describes why the loss of one host can stop a cluster of several nodes. It returns "" if the copies are spread over enough hosts.
+// hostRisk describes why the loss of one host can stop chains now. It returns "" if the copies are spread over enough hosts.
 func hostRisk(st admin.Status) string {
 	if st.SharingHost > 0 {
 		return sharingText(st) + ", so chains can stop if a host does"
 	}
-	if hasTooFewHosts(st) {
-		return fmt.Sprintf("the %d copies are on only %s, so chains can stop if a host does", st.Factor, countOf(storageHosts(st), "host"))
+	if hosts := hostsInUse(st); areTooFewHosts(st, hosts) {
+		return fmt.Sprintf("the %d copies are on only %s, so chains can stop if a host does", st.Factor, countOf(hosts, "host"))
 	}
 	return ""
 }
@@ -203,7 +201,7 @@ func printNeededStores(b *strings.Builder, st admin.Status) {
 	}
 }
 
-// hasNewestCopy reports whether the return of a store may restart a chain.
+// hasNewestCopy reports whether a store may hold the only up-to-date replica of a chain.
 func hasNewestCopy(s admin.Store) bool {
 	return s.State != "replaced" && s.OnlyChains() > 0 && !s.Stale
 }

@@ -99,7 +99,7 @@ func TestDegradedAlwaysHasACause(t *testing.T) {
 // Regression: while no write succeeded, the summary said only that all objects had their copies.
 func TestSummaryNamesDisksThatHang(t *testing.T) {
 	st := statusWithoutProblems()
-	st.Factor, st.Stores[0].HangingSince = 3, time.Now()
+	st.Factor, st.Nodes, st.Stores[0].HangingSince = 3, nil, time.Now()
 	var b strings.Builder
 	printSummary(&b, st, time.Now())
 	require.Equal(t, "data: all objects have 3 copies\n"+
@@ -158,4 +158,5 @@ func TestPlanBeginsWithTheOnlyCopiesOfALostStore(t *testing.T) {
 	st.Stores[0].Stale = true
 	v.change = subject{stores: st.Stores}.change(st, admin.ActionRemove)
 	require.NotContains(t, v.summary(), "bring it back", "a stale copy restarts no chain")
+	require.Contains(t, v.summary(), "BLOCKED: store aaaa0000 is kept while 12 chains cannot serve")
 }

@@ -104,22 +104,31 @@ func printClusterMasters(b *strings.Builder, st admin.Status) {
 	}
 }
 
-// storageHosts returns the number of hosts with a store that is neither replaced nor drained. With fewer than the factor, chains must
-// share hosts, and Status.SharingHost does not count them.
-func storageHosts(st admin.Status) int {
+// countHosts returns the number of hosts with a store that is not replaced, and for which counts returns true.
+func countHosts(st admin.Status, counts func(admin.Store) bool) int {
 	hosts := map[string]bool{}
 	for _, s := range st.Stores {
-		if s.State != "replaced" && s.Intent == "" {
+		if s.State != "replaced" && counts(s) {
 			hosts[s.Host] = true
 		}
 	}
 	return len(hosts)
 }
 
-// hasTooFewHosts reports whether a cluster of several nodes has stores on fewer hosts than it has copies.
-func hasTooFewHosts(st admin.Status) bool {
-	n := storageHosts(st)
-	return hasSeveralNodes(st) && n > 0 && n < st.Factor
+// storageHosts returns the number of hosts with a store that is neither replaced nor drained. With fewer than the factor, chains must
+// share hosts, and Status.SharingHost does not count them.
+func storageHosts(st admin.Status) int {
+	return countHosts(st, func(s admin.Store) bool { return s.Intent == "" })
+}
+
+// hostsInUse is like storageHosts, but includes the hosts that still have replicas to drain.
+func hostsInUse(st admin.Status) int {
+	return countHosts(st, func(s admin.Store) bool { return s.Intent == "" || s.Replicas > 0 })
+}
+
+// areTooFewHosts reports whether a number of hosts is below the factor. A server without a network is meant to run alone.
+func areTooFewHosts(st admin.Status, hosts int) bool {
+	return len(st.Nodes) > 0 && hosts > 0 && hosts < st.Factor
 }
 
 // hostOf returns the host of a node.

@@ -2,6 +2,8 @@ package main
 
 import (
 	"errors"
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -34,6 +36,57 @@ func TestStatusWarnsOfFewerHostsThanCopies(t *testing.T) {
 	require.Contains(t, clusterText(t, st, views), "3 copies need 3 hosts with stores, but the cluster has 2: "+warning)
 	st.Factor = 2
 	require.NotContains(t, clusterText(t, st, views), warning)
+}
+
+// onHosts returns the status of a cluster with factor 3, and a live store on each of the hosts. A host may be named twice.
+func onHosts(hosts ...string) admin.Status {
+	st := admin.Status{Leader: "1", Chains: 45, Factor: 3}
+	for i, host := range hosts {
+		st.Stores = append(st.Stores, admin.Store{ID: fmt.Sprint(i), Node: host, Host: host, State: "live", Alive: true, Replicas: 30})
+	}
+	for _, host := range slices.Compact(hosts) {
+		st.Nodes = append(st.Nodes, admin.Node{ID: host, Host: host, Alive: true})
+	}
+	return st
+}
+
+// Regression: `plan wait` did not warn if no host had joined, and the drain of any disk hid the warning of the status.
+func TestHostRiskCountsTheHostsWithCopies(t *testing.T) {
+	out, err := planFinished(onHosts("a", "a", "a"))
+	require.NoError(t, err)
+	require.Contains(t, out.result, "warning: the 3 copies are on only 1 host")
+	two, three := onHosts("a", "a", "b", "b"), onHosts("a", "b", "c", "c")
+	two.Stores[0].Intent, three.Stores[0].Intent = admin.ActionDrain, admin.ActionDrain
+	require.Contains(t, hostRisk(two), "on only 2 hosts")
+	require.Empty(t, hostRisk(three), "the drained host still has its copies")
+	three.Stores[0].Replicas = 0
+	require.Contains(t, hostRisk(three), "on only 2 hosts")
+}
+
+// Regression: an operator removed a working host instead of the lost one, and that was final after six seconds.
+func TestARemovalMustLeaveEnoughWorkingHosts(t *testing.T) {
+	st := onHosts("a", "b", "c", "d", "d")
+	check := func(i int) error { return subject{node: &st.Nodes[i]}.checkRemainingHosts(st) }
+	require.NoError(t, check(1))
+	st.Stores[0].State, st.Stores[0].Alive = "absent", false
+	require.NoError(t, check(0), "the lost host")
+	require.ErrorContains(t, check(1), "only 2 hosts would work for 3 copies")
+	require.NoError(t, subject{stores: st.Stores[4:]}.checkRemainingHosts(st), "its host has another store")
+	st.Stores[1].Intent = admin.ActionDrain
+	require.NoError(t, check(1), "it was drained first")
+}
+
+// Regression: the advice for a full store was to cancel the drain of a removed one, and never named the drain that helped.
+func TestAFullStoreIsToldOnlyWhatCanWork(t *testing.T) {
+	st := onHosts("a", "a", "b", "b", "c")
+	st.Stores[0].Full, st.Stores[4].State, st.Stores[4].Intent = true, "replaced", admin.ActionRemove
+	d := adviser{st: &master.Status{Factor: 3, Balanced: true}, stores: st.Stores}
+	f := d.fullnessOf(&st.Stores[0], storeView{})
+	require.Nil(t, f.drainedWithRoom)
+	require.Contains(t, f.deleteAdvice()[0], "`catena store drain`")
+	st.Stores[1].Full = true
+	f = d.fullnessOf(&st.Stores[0], storeView{})
+	require.NotContains(t, f.deleteAdvice()[0], "`catena store drain`")
 }
 
 func TestStatusShowsWhyANodeCannotBeReached(t *testing.T) {

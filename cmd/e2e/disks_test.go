@@ -69,7 +69,7 @@ func TestDisksChangeWithoutARestart(t *testing.T) {
 	a.awaitDirs("b", b2)
 
 	// The node is removed.
-	a.must("node", "remove", "b", "--wait")
+	a.must("node", "remove", "b", "--wait", "--accept-host-risk")
 	b.awaitExit()
 	require.NoDirExists(t, filepath.Join(b2, "store"))
 	require.NoFileExists(t, filepath.Join(b2, "credentials"))
@@ -88,7 +88,7 @@ func TestARemovedHostThatKeepsItsFilesDoesNotServe(t *testing.T) {
 	a.must("factor", "2", "--wait", "1m")
 	a.must("plan", "wait")
 	require.NoError(t, b.Stop(30*time.Second))
-	a.must("node", "remove", "b", "--wait")
+	a.must("node", "remove", "b", "--wait", "--accept-host-risk")
 	c.Kill()
 	a.await(func(st admin.Status) bool { return st.Below > st.Confirming })
 
@@ -134,6 +134,6 @@ func TestANodeReportsItsOwnRemoval(t *testing.T) {
 	a := newNode(t, root, "server", "a").start()
 	b := newNode(t, root, "server", "b").start("--join", a.invite())
 	b.await(func(st admin.Status) bool { return len(liveDirs(st, "b")) == 1 })
-	require.Contains(t, b.must("node", "remove", "b", "--wait"), "is removed")
+	require.Contains(t, b.must("node", "remove", "b", "--wait", "--accept-host-risk"), "is removed")
 	b.awaitExit()
 }
