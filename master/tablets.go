@@ -16,12 +16,13 @@ func (o *observer) tabletLoads(st *state.State) map[chain.ChainID]state.TabletLo
 		isCurrent := func(s *chain.TabletStats) bool {
 			return s != nil && s.Epoch == cfg.Epoch && s.Generation == t.Generation
 		}
+		last := o.loads[t.Chain]
 		head, tail := o.installed[replicaKey{t.Chain, cfg.Head()}].Tablet, o.installed[replicaKey{t.Chain, cfg.Tail()}].Tablet
 		if !isCurrent(head) || !isCurrent(tail) {
-			loads[t.Chain] = state.TabletLoad{TabletStats: o.loads[t.Chain].TabletStats}
+			loads[t.Chain] = state.TabletLoad{TabletStats: last.TabletStats, WasBusy: last.IsBusy()}
 			continue
 		}
-		load := state.TabletLoad{TabletStats: *head, Current: true}
+		load := state.TabletLoad{TabletStats: *head, Current: true, WasBusy: last.IsBusy()}
 		if load.Reads = tail.Reads; load.Reads > load.Writes {
 			load.LoadKey = tail.LoadKey
 		}

@@ -162,15 +162,20 @@ func TestNoisyLoadsDoNotFlap(t *testing.T) {
 	for _, rates := range [][]int64{{100, 100, 100, 100}, {110, 110, 50, 50, 50, 50, 50, 50}, {200, 120, 30, 30, 30, 15, 15, 15}} {
 		for seed := range uint64(3) {
 			s, rng := balanced(t, 8), rand.New(rand.NewPCG(seed, 2))
-			tablets := rng.Perm(len(s.st.Tablets))
+			tablets, last := rng.Perm(len(s.st.Tablets)), Observed{}
 			for measurement := range 40 {
 				loads := map[int]chain.TabletStats{}
 				for i, rate := range rates {
 					loads[tablets[i]] = chain.TabletStats{Writes: rate * (95 + rng.Int64N(10)) / 100}
 				}
-				r := newSimulation(s.st, s.withLoads(loads))
+				obs := s.withLoads(loads)
+				for id, load := range obs.Tablets {
+					load.WasBusy = last.Tablets[id].IsBusy()
+					obs.Tablets[id] = load
+				}
+				r := newSimulation(s.st, obs)
 				require.True(t, r.run())
-				s.st = r.st
+				s.st, last = r.st, obs
 				if measurement >= 25 {
 					require.Empty(t, r.out.Moves, "rates %v, seed %d", rates, seed)
 				}

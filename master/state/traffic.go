@@ -9,30 +9,31 @@ import (
 // This file spreads the requests to tablets over the stores. Moves even out the replicas of busy tablets, and rotations their
 // heads and tails.
 //
-// Invariant: each such change lowers a sum of squares over the stores. No move for balance raises that of the replicas, except
-// among stores with a light load. So the changes end unless the load shifts. All tablets count, because a load that hovers around
-// a threshold would look like a shift.
+// Invariant: each such change lowers a sum of squares over the stores, and no move for balance raises that of the replicas. So
+// the changes end unless the load shifts.
 
 // TabletLoad is the last measurement of a tablet. Writes are from its head and reads from its tail.
 type TabletLoad struct {
 	chain.TabletStats
 	// Current is set if the tablet's epoch and range have not changed since.
 	Current bool
+	// WasBusy is the result of IsBusy for the previous measurement.
+	WasBusy bool
 }
 
 // Requests returns the requests per second.
 func (t TabletLoad) Requests() int64 { return t.Writes + t.Reads }
 
-const (
-	// busyRate is the minimum number of requests per second for moving or rotating a tablet.
-	busyRate = 100
-	// lightLoad is the sum of replicaRate up to which a store may get any tablet for balance. It is too little to cause another move.
-	lightLoad = busyRate / 2
-)
+// busyRate is the minimum number of requests per second at which placement by load begins.
+const busyRate = 100
 
-func (o *Observed) isBusy(c *Chain) bool { return o.Tablets[c.Config.Chain].Requests() >= busyRate }
+// IsBusy reports whether a tablet is placed by its load. A busy tablet stays so down to half of busyRate. Otherwise a load near
+// that rate would cause a move in one measurement, and a move for balance would undo it in the next.
+func (t TabletLoad) IsBusy() bool {
+	return t.Requests() >= busyRate || t.WasBusy && t.Requests() >= busyRate/2
+}
 
-// traffic has the requests per second that tablets cause on each store.
+// traffic has the requests per second that busy tablets cause on each store.
 type traffic struct {
 	// replicas sums replicaRate. ends sums the writes of heads and the reads of tails.
 	replicas, ends map[chain.StoreID]int64
@@ -44,10 +45,10 @@ func newTraffic(st *State, obs *Observed) traffic {
 	t := traffic{replicas: map[chain.StoreID]int64{}, ends: map[chain.StoreID]int64{}, isSteady: true}
 	for _, c := range st.Chains {
 		cfg, load := &c.Config, obs.Tablets[c.Config.Chain]
-		if load.Requests() == 0 || obs.hasMemberDown(st, c) { // its last load may never be replaced
+		if !load.IsBusy() || obs.hasMemberDown(st, c) { // its last load may never be replaced
 			continue
 		}
-		t.isSteady = t.isSteady && (!obs.isBusy(c) || load.Current && c.Leaver.Store.IsZero())
+		t.isSteady = t.isSteady && load.Current && c.Leaver.Store.IsZero()
 		t.ends[cfg.Head().Store] += load.Writes
 		t.ends[cfg.Tail().Store] += load.Reads
 		for _, r := range slices.Concat(cfg.Serving, cfg.Syncing) {
@@ -59,10 +60,12 @@ func newTraffic(st *State, obs *Observed) traffic {
 	return t
 }
 
-// replicaRate returns the load of a replica of a tablet, averaged over its positions. It is 0 for other chains.
+// replicaRate returns the load of a replica of a busy tablet, averaged over its positions. It is 0 for other chains.
 func (o *Observed) replicaRate(c *Chain) int64 {
-	load := o.Tablets[c.Config.Chain]
-	return load.Writes + load.Reads/int64(c.Config.Factor)
+	if load := o.Tablets[c.Config.Chain]; load.IsBusy() {
+		return load.Writes + load.Reads/int64(c.Config.Factor)
+	}
+	return 0
 }
 
 // noteMove records a planned move of a replica with this rate.
@@ -78,7 +81,7 @@ func (t *traffic) gap(m move) int64 { return t.replicas[m.from.ID] - t.replicas[
 // whyRelieve is the rule for moving a replica of a busy tablet to a store with fewer requests.
 func (p *planner) whyRelieve(c *Chain, m move) string {
 	rate := p.obs.replicaRate(c)
-	if !p.obs.isBusy(c) || !p.traffic.isSteady || p.traffic.gap(m) < max(int64(hysteresis*float64(rate)), p.traffic.replicas[m.from.ID]/4) {
+	if rate == 0 || !p.traffic.isSteady || p.traffic.gap(m) < max(int64(hysteresis*float64(rate)), p.traffic.replicas[m.from.ID]/4) {
 		return ""
 	}
 	if m.classGain(c) < 0 || m.spreadGain < 0 || !p.allowsOptionalMove(c, m) {
@@ -87,16 +90,16 @@ func (p *planner) whyRelieve(c *Chain, m move) string {
 	return "is busier than others"
 }
 
-// worsensTraffic reports whether a move would spread the requests less evenly, and give its target more than a light load.
+// worsensTraffic reports whether a move would spread the requests less evenly.
 func (p *planner) worsensTraffic(c *Chain, m move) bool {
 	rate := p.obs.replicaRate(c)
-	return rate > 0 && p.traffic.gap(m) < rate && p.traffic.replicas[m.to.ID]+rate > lightLoad
+	return rate > 0 && p.traffic.gap(m) < rate
 }
 
 // planRotation makes the tail of at most one busy tablet its head.
 func (p *planner) planRotation(chains []*Chain) {
 	for _, c := range chains {
-		if p.traffic.isSteady && p.obs.isBusy(c) && !p.changed[c.Config.Chain] && p.st.hasSoundMembers(c) && p.gainsByRotation(c) {
+		if p.traffic.isSteady && p.obs.replicaRate(c) > 0 && !p.changed[c.Config.Chain] && p.st.hasSoundMembers(c) && p.gainsByRotation(c) {
 			p.change(c, ChangeChain{Kind: ChangeRotate, Replicas: []chain.ReplicaID{c.Config.Tail()}, Choice: true, Reason: "it spreads busy heads and tails"})
 			return
 		}
