@@ -19,8 +19,8 @@ const measurePeriod = 5 * chain.Second
 const loadSampleSize = 64
 
 // requestMeter counts the requests to a replica. It samples the keys of writes, and of reads that have found an object.
-// Sampling misses would let a read-only client split off empty tablets. It ignores background workers, whose bursts end before a
-// move or a split could help.
+// Sampling misses would let a read-only client split off empty tablets. It ignores the requests that only background workers
+// send, because their bursts end before a move or a split could help.
 type requestMeter struct {
 	reads, writes atomic.Int64
 	// sampled is the number of requests that keys stands for.
@@ -53,7 +53,7 @@ func isBackgroundQuery(q *tablet.Query) bool {
 	return false
 }
 
-// isBackgroundCommand reports whether a background worker has sent a command.
+// isBackgroundCommand reports whether only background workers send such a command.
 func isBackgroundCommand(c *tablet.Command) bool {
 	switch a := c.Action.(type) {
 	case *tablet.ReleaseDone, *tablet.Convert, *tablet.CountUsage:

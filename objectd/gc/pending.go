@@ -45,7 +45,7 @@ func (w *Worker) PendingRelease(ctx context.Context) (PendingRelease, error) {
 					first = at
 				}
 				last = max(last, at)
-				size, err := sizes.get(ctx, &items[i])
+				size, err := sizes.visit(ctx, &items[i])
 				if err != nil {
 					errs = append(errs, err)
 				}

@@ -8,7 +8,7 @@ import (
 	"catena/chain/tablet"
 )
 
-// The size of a deleted upload or large object takes a query of its own. Each status needs the sizes of all release rows, so
+// Computing the size of a deleted upload or large object requires a query. Each status needs the sizes of all release rows, so
 // the worker caches them. Each scan of the rows publishes a new cache, without the rows that no longer exist.
 
 // rowSize is the space that a release row will free.
@@ -40,54 +40,38 @@ func (w *Worker) sizeOf(ctx context.Context, item *tablet.ReleaseItem) (rowSize,
 	return size, nil
 }
 
-// sizeCache is immutable once it is published.
-type sizeCache map[sizeKey]rowSize
+// sizeCache maps the keys of release rows to their sizes. It is immutable once it is published.
+type sizeCache map[string]rowSize
 
-type sizeKey struct {
-	row string
-	// hasUnlisted is set while an earlier row has yet to release the unlisted parts of the same upload. That will shrink this row.
-	hasUnlisted bool
-}
+// forgetSizes empties the cache. Scans in progress then publish nothing.
+func (w *Worker) forgetSizes() { w.sizes.Store(&sizeCache{}) }
 
-// sizeScan provides the sizes of release rows, which must come in the order of their keys.
+// sizeScan provides the sizes of the release rows for one count.
 type sizeScan struct {
 	w            *Worker
-	cached, next sizeCache
-	// unlisted has the uploads with a row for their unlisted parts.
-	unlisted map[chain.ID128]bool
+	cached, next *sizeCache
 }
 
-func (w *Worker) beginSizeScan() *sizeScan {
-	s := &sizeScan{w: w, next: sizeCache{}, unlisted: map[chain.ID128]bool{}}
-	if cached := w.sizes.Load(); cached != nil {
-		s.cached = *cached
-	}
-	return s
+func (w *Worker) beginSizeScan() sizeScan {
+	return sizeScan{w: w, cached: w.sizes.Load(), next: &sizeCache{}}
 }
 
-func (s *sizeScan) get(ctx context.Context, item *tablet.ReleaseItem) (size rowSize, err error) {
-	if !needsQuery(item) {
-		return s.w.sizeOf(ctx, item)
-	}
-	key := sizeKey{row: string(item.Row), hasUnlisted: s.unlisted[item.Release.Layout.Content()]}
-	if item.Release.KeepListed {
-		s.unlisted[item.Release.Layout.Content()] = true
-	}
-	size, isCached := s.cached[key]
+// visit returns the size of a row, and keeps it for the next scan.
+func (s sizeScan) visit(ctx context.Context, item *tablet.ReleaseItem) (size rowSize, err error) {
+	size, isCached := (*s.cached)[string(item.Row)]
 	if !isCached {
-		if size, err = s.w.sizeOf(ctx, item); err != nil {
-			return size, err
-		}
+		size, err = s.w.sizeOf(ctx, item)
 	}
-	s.next[key] = size
-	return size, nil
+	if err == nil && needsQuery(item) {
+		(*s.next)[string(item.Row)] = size
+	}
+	return size, err
 }
 
 // end publishes the cache. An incomplete scan evicts nothing, unless the cache has reached its limit.
-func (s *sizeScan) end(isComplete bool) {
-	if !isComplete && len(s.cached) < maxPending {
-		maps.Copy(s.next, s.cached)
+func (s sizeScan) end(isComplete bool) {
+	if !isComplete && len(*s.cached) < maxPending {
+		maps.Copy(*s.next, *s.cached)
 	}
-	next := s.next // a pointer into s would keep the old cache alive
-	s.w.sizes.Store(&next)
+	s.w.sizes.CompareAndSwap(s.cached, s.next)
 }

@@ -36,7 +36,9 @@ func New(cfg Config) (*Worker, error) {
 		return nil, err
 	}
 	cfg = cfg.withDefaults()
-	return &Worker{cfg: cfg, m: newMetrics(cfg.Registry), room: room{requested: make(chan struct{}, 1), passDone: make(chan struct{})}}, nil
+	w := &Worker{cfg: cfg, m: newMetrics(cfg.Registry), room: room{requested: make(chan struct{}, 1), passDone: make(chan struct{})}}
+	w.forgetSizes()
+	return w, nil
 }
 
 // Run works until ctx ends. It logs errors and retries the work in the next pass.
@@ -333,6 +335,9 @@ const maxRemove = 1000
 
 // finish reports to the tablet that the chunks are removed.
 func (w *Worker) finish(ctx context.Context, j *job) error {
+	if !j.work.Last || j.item.Release.KeepListed { // the upload stays with fewer parts, so rows that refer to it shrink
+		defer w.forgetSizes()
+	}
 	_, err := w.command(ctx, tablet.Command{
 		Bucket: j.item.Bucket, Key: j.item.Key, ObservedTime: j.time,
 		Action: &tablet.ReleaseDone{Release: j.item.Row, Parts: j.work.Parts, Last: j.work.Last},
