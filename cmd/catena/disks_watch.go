@@ -222,7 +222,7 @@ func (srv *server) checkWipe(ctx context.Context, dir string) error {
 	return nil
 }
 
-// leaderStatus returns the masters' status, and false if they have no leader.
+// leaderStatus returns the masters' status, and false if no leader responds.
 func (srv *server) leaderStatus(ctx context.Context) (master.Status, bool) {
 	ctx, cancel := context.WithTimeout(ctx, lookEvery)
 	defer cancel()

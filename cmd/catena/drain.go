@@ -22,8 +22,8 @@ const (
 		"stores than the factor would remain.\n\n" +
 		"The command returns at once, and the cluster does the work. --wait follows it, and says when the hardware may go."
 	removeHelp = "\n\nA removal is a drain, after which the masters take the stores out of the cluster for good, and their node deletes\n" +
-		"their files. Until then, `catena plan revert` or `drain --cancel` undoes it. To remove a working host although fewer\n" +
-		"than the factor would remain, drain it first, or use --accept-host-risk."
+		"their files. Until then, `catena plan revert` or `drain --cancel` undoes it. If fewer working hosts than the factor\n" +
+		"would remain, finish a drain first, or use --accept-host-risk."
 )
 
 func storeDrainCommand(env environment) *cobra.Command {
@@ -119,13 +119,16 @@ func (s subject) hasIntent(st admin.Status) bool {
 // checkRemainingHosts returns an error if removing the subject would take a working host, and leave fewer than the factor.
 // A removal can be final within seconds, so a warning in its plan would come too late.
 func (s subject) checkRemainingHosts(st admin.Status) error {
-	works := func(o admin.Store) bool { return o.Serves() && o.Intent == "" }
-	left := countHosts(st, func(o admin.Store) bool { return works(o) && !s.has(o) })
-	if left == countHosts(st, works) || !areTooFewHosts(st, left) {
+	stays := func(o admin.Store) bool { return o.Serves() && o.Intent == "" && !s.has(o) }
+	goes := func(o admin.Store) bool {
+		return o.Serves() && o.Intent != admin.ActionRemove && !o.Drained && s.has(o)
+	}
+	left := countHosts(st, stays)
+	if len(st.Nodes) == 0 || left >= st.Factor || left == countHosts(st, func(o admin.Store) bool { return stays(o) || goes(o) }) {
 		return nil
 	}
-	return &admin.Refusal{Reason: fmt.Sprintf("only %s would work for %d copies, so chains could stop if one fails; a finished removal cannot be undone; "+
-		"first bring back or add a host, or use --accept-host-risk", countOf(left, "host"), st.Factor)}
+	return &admin.Refusal{Reason: fmt.Sprintf("only %s would remain for %d copies, so chains could stop if one fails; a finished removal cannot be undone; "+
+		"first bring back or add a host, or use --accept-host-risk", countOf(left, "working host"), st.Factor)}
 }
 
 // change returns the change that applies an action to the subject.
@@ -162,6 +165,9 @@ func (s subject) change(st admin.Status, action string) planChange {
 		c.title, c.command, c.goal = "draining "+name, "catena "+noun+" drain"+args, s.goal(st, false)
 	case admin.ActionRemove:
 		c.title, c.command, c.goal = "removing "+name, "catena "+noun+" remove"+args, s.goal(st, true)
+		if err := s.checkRemainingHosts(st); err != nil {
+			c.command += "\nthat will be refused: " + err.Error()
+		}
 	}
 	return c
 }

@@ -48,7 +48,7 @@ type planChange struct {
 	isLost bool
 	// drainingStores has the ids of the working stores that the change drains or removes.
 	drainingStores []string
-	// neededStores has those that are down, and may have the only copy of a chain.
+	// neededStores has those that are down, and that a chain without a working copy keeps.
 	neededStores []admin.Store
 }
 
@@ -184,7 +184,8 @@ func addition(st admin.Status, place admin.ProposedStore, sizes []config.Size) p
 	if i := slices.IndexFunc(st.Stores, func(s admin.Store) bool { return cmp.Or(s.Host, st.Host) == place.Host && s.State != "replaced" }); i >= 0 {
 		place.Zone, place.Rack = cmp.Or(place.Zone, st.Stores[i].Zone), cmp.Or(place.Rack, st.Stores[i].Rack)
 	} else {
-		if where = "a new host"; place.Host != "" {
+		where = "a new host"
+		if place.Host != "" {
 			where += " (no store is on a host named " + place.Host + ")"
 		}
 		place.Host = cmp.Or(place.Host, "new")

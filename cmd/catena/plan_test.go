@@ -225,7 +225,7 @@ func TestARefusedRemovalSendsNothing(t *testing.T) {
 	c, env, _ := listenPlanned(t)
 	code, _, errOut := command(t, env, "node", "remove", "h2")
 	require.Equal(t, exitFailed, code)
-	require.Contains(t, errOut, "refused: only 1 host would work for 2 copies")
+	require.Contains(t, errOut, "refused: only 1 working host would remain for 2 copies")
 	require.Empty(t, c.requests)
 }
 

@@ -153,7 +153,7 @@ func printChains(b *strings.Builder, st admin.Status) {
 		fmt.Fprintf(b, "  %s, and can stop if it fails: stop no host that has copies; the copies move once enough hosts work, are not drained, and have room\n"+
 			"  a store has room while an eighth of its space, and at least 256 MiB, stays free\n", sharingText(st))
 	}
-	if areTooFewHosts(st, storageHosts(st)) {
+	if hasTooFewHosts(st) {
 		fmt.Fprintf(b, "  %d copies need %d hosts with stores, but the cluster has %d: chains can stop if one host does; add hosts, cancel a drain, or check their --host\n", st.Factor, st.Factor, storageHosts(st))
 	}
 }

@@ -67,15 +67,19 @@ func printReplicated(b *strings.Builder, st admin.Status, now time.Time) {
 	}
 }
 
-// hostRisk describes why the loss of one host can stop chains now. It returns "" if the copies are spread over enough hosts.
+// hostRisk describes why the loss of one host can stop chains. It returns "" if the copies are spread over enough hosts.
 func hostRisk(st admin.Status) string {
 	if st.SharingHost > 0 {
 		return sharingText(st) + ", so chains can stop if a host does"
 	}
-	if hosts := hostsInUse(st); areTooFewHosts(st, hosts) {
-		return fmt.Sprintf("the %d copies are on only %s, so chains can stop if a host does", st.Factor, countOf(hosts, "host"))
+	if !hasTooFewHosts(st) {
+		return ""
 	}
-	return ""
+	format, hosts := "the %d copies are on only %s, so chains can stop if a host does", storageHosts(st)
+	if countHosts(st, func(s admin.Store) bool { return s.Intent == "" || s.Replicas > 0 }) > hosts {
+		format = "a drain moves the %d copies to only %s, so chains can stop if a host does"
+	}
+	return fmt.Sprintf(format, st.Factor, countOf(hosts, "host"))
 }
 
 func sharingText(st admin.Status) string {

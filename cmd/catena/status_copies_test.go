@@ -136,7 +136,7 @@ func TestCopiesOnOneHostAreNotCalledSafe(t *testing.T) {
 	b.Reset()
 	st.Stores[2].Replicas = 45
 	printSummary(&b, st, time.Time{})
-	require.NotContains(t, b.String(), "only 2 hosts", "the drain has not moved the copies yet")
+	require.NotContains(t, b.String(), "are on only 2 hosts", "the drain has not moved the copies yet")
 	st.ChunksBelow = 1
 	require.Contains(t, switchOffAdvice(st, drained), "keep it running")
 }

@@ -121,14 +121,10 @@ func storageHosts(st admin.Status) int {
 	return countHosts(st, func(s admin.Store) bool { return s.Intent == "" })
 }
 
-// hostsInUse is like storageHosts, but includes the hosts that still have replicas to drain.
-func hostsInUse(st admin.Status) int {
-	return countHosts(st, func(s admin.Store) bool { return s.Intent == "" || s.Replicas > 0 })
-}
-
-// areTooFewHosts reports whether a number of hosts is below the factor. A server without a network is meant to run alone.
-func areTooFewHosts(st admin.Status, hosts int) bool {
-	return len(st.Nodes) > 0 && hosts > 0 && hosts < st.Factor
+// hasTooFewHosts reports whether a cluster keeps stores on fewer hosts than the factor. A server without a network is meant to run alone.
+func hasTooFewHosts(st admin.Status) bool {
+	n := storageHosts(st)
+	return len(st.Nodes) > 0 && n > 0 && n < st.Factor
 }
 
 // hostOf returns the host of a node.

@@ -58,7 +58,7 @@ func TestHostRiskCountsTheHostsWithCopies(t *testing.T) {
 	two, three := onHosts("a", "a", "b", "b"), onHosts("a", "b", "c", "c")
 	two.Stores[0].Intent, three.Stores[0].Intent = admin.ActionDrain, admin.ActionDrain
 	require.Contains(t, hostRisk(two), "on only 2 hosts")
-	require.Empty(t, hostRisk(three), "the drained host still has its copies")
+	require.Contains(t, hostRisk(three), "a drain moves the 3 copies to only 2 hosts")
 	three.Stores[0].Replicas = 0
 	require.Contains(t, hostRisk(three), "on only 2 hosts")
 }
@@ -70,14 +70,18 @@ func TestARemovalMustLeaveEnoughWorkingHosts(t *testing.T) {
 	require.NoError(t, check(1))
 	st.Stores[0].State, st.Stores[0].Alive = "absent", false
 	require.NoError(t, check(0), "the lost host")
-	require.ErrorContains(t, check(1), "only 2 hosts would work for 3 copies")
+	require.ErrorContains(t, check(1), "only 2 working hosts would remain for 3 copies")
 	require.NoError(t, subject{stores: st.Stores[4:]}.checkRemainingHosts(st), "its host has another store")
 	st.Stores[1].Intent = admin.ActionDrain
+	require.Error(t, check(1), "its drain has only begun")
+	st.Stores[1].Drained = true
 	require.NoError(t, check(1), "it was drained first")
+	st = onHosts("a")
+	require.Error(t, check(0), "the last host")
 }
 
 // Regression: the advice for a full store was to cancel the drain of a removed one, and never named the drain that helped.
-func TestAFullStoreIsToldOnlyWhatCanWork(t *testing.T) {
+func TestFullStoreAdviceSkipsRemovedStores(t *testing.T) {
 	st := onHosts("a", "a", "b", "b", "c")
 	st.Stores[0].Full, st.Stores[4].State, st.Stores[4].Intent = true, "replaced", admin.ActionRemove
 	d := adviser{st: &master.Status{Factor: 3, Balanced: true}, stores: st.Stores}

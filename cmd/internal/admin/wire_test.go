@@ -93,7 +93,7 @@ func fullStatus() Status {
 	return Status{
 		Software: "catena test", Cluster: chain.ClusterID{9}.String(), Host: "here", Leader: id(1).String(),
 		Masters:      []Master{{Store: id(1).String(), Role: "leader"}, {Store: id(2).String(), Role: "dead", Reason: "input/output error"}},
-		VotersWanted: 2, VotersReady: 1, MapVersion: 7, Factor: 2, Tablets: 1, DataChains: 1, Chains: 2, Below: 1, Above: 1, Unwritable: 1, Full: 1, MissingReads: 3,
+		VotersWanted: 2, VotersReady: 1, MapVersion: 7, Factor: 2, Tablets: 1, DataChains: 1, Chains: 2, Below: 1, Above: 1, Unwritable: 1, Full: 1, StorageHosts: 1, MissingReads: 3,
 		Releasing: &Releasing{Bytes: 1, From: at, Until: at.Add(time.Minute), Partial: true}, CopySeconds: 700,
 		ChunksBelow: 4, BytesBelow: 5, Uncounted: 1, TabletsBelow: 1, TabletBytesBelow: 6,
 		Copies: &Copies{Repairs: 1, Moves: 2, Stopped: 3, BytesLeft: 7000, Rate: 10, Basis: "measured", Yields: true, RepairSeconds: 70},

@@ -18,7 +18,7 @@ import (
 
 // Addition describes a DIR for Add.
 type Addition struct {
-	// Path is absolute. Add creates the directory if it is missing.
+	// Path is absolute. Add creates the directory if it is missing, but not its parent.
 	Path string
 	// Replaces is a store that no longer works, or zero. It is required if a store in use has the same path.
 	Replaces chain.StoreID
@@ -158,8 +158,8 @@ func (s *Set) lockNew(t *start, a Addition) error {
 	if d.State != Empty && d.State != Missing {
 		return errors.New(d.whyNotNew(r))
 	}
-	if _, err := os.Stat(filepath.Dir(a.Path)); errors.Is(err, os.ErrNotExist) && !a.IgnoreMounts { // most likely a typo
-		return fmt.Errorf("directory %s: %w: its parent does not exist", a.Path, ErrMount)
+	if _, err := os.Stat(filepath.Dir(a.Path)); errors.Is(err, os.ErrNotExist) {
+		return fmt.Errorf("directory %s: its parent does not exist; check the path, mount the disk, or create the parent", a.Path)
 	}
 	_, err = t.prepare(Plan{Use: []Use{{Path: a.Path}}})
 	return err

@@ -146,7 +146,7 @@ func TestAddRefuses(t *testing.T) {
 func TestAddCreatesNoParents(t *testing.T) {
 	r := run(t, alone(t, 3))
 	_, err := r.tryAdd(r.path("typo/new"), chain.StoreID{})
-	require.ErrorIs(t, err, ErrMount)
+	require.ErrorContains(t, err, "its parent does not exist")
 	require.NoDirExists(t, r.path("typo"))
 }
 
