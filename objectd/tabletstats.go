@@ -56,7 +56,7 @@ func isBackgroundQuery(q *tablet.Query) bool {
 // isBackgroundCommand reports whether only background workers send such a command.
 func isBackgroundCommand(c *tablet.Command) bool {
 	switch a := c.Action.(type) {
-	case *tablet.ReleaseDone, *tablet.Convert, *tablet.CountUsage:
+	case *tablet.ReleaseDone, *tablet.Convert:
 		return true
 	case *tablet.DeleteMany:
 		return len(a.Keys) > 0 && a.Keys[0].Expiry != nil

@@ -114,7 +114,7 @@ func addCodingFlags(c *cobra.Command, dryRun, acceptHostRisk *bool) {
 }
 
 func addHostRiskFlag(c *cobra.Command, accept *bool) {
-	c.Flags().BoolVar(accept, "accept-host-risk", false, "allow a placement in which the loss of one host, rack or zone makes objects unavailable")
+	c.Flags().BoolVar(accept, "accept-host-risk", false, "allow that the loss of one host, rack or zone stops chains, or makes coded objects unreadable")
 }
 
 // optionalCode parses the first argument, if there is one.

@@ -71,10 +71,13 @@ func intentCommand(env environment, action string, resolve func(admin.Status, []
 			if cancel {
 				return s.change(st, admin.ActionCancel), err
 			}
-			if err == nil && action == admin.ActionRemove && !acceptHostRisk && !f.dryRun {
+			if err == nil && action == admin.ActionRemove && !acceptHostRisk {
 				err = s.checkRemainingHosts(st)
 			}
 			change := s.change(st, action)
+			if acceptHostRisk {
+				change.command += " --accept-host-risk"
+			}
 			change.request.AcceptDataLoss, change.request.AcceptHostRisk = accept, acceptHostRisk
 			return change, err
 		})
@@ -120,15 +123,23 @@ func (s subject) hasIntent(st admin.Status) bool {
 // A removal can be final within seconds, so a warning in its plan would come too late.
 func (s subject) checkRemainingHosts(st admin.Status) error {
 	stays := func(o admin.Store) bool { return o.Serves() && o.Intent == "" && !s.has(o) }
-	goes := func(o admin.Store) bool {
-		return o.Serves() && o.Intent != admin.ActionRemove && !o.Drained && s.has(o)
-	}
+	isInUse := func(o admin.Store) bool { return o.Intent == "" || o.Intent == admin.ActionDrain && o.Replicas > 0 }
 	left := countHosts(st, stays)
-	if len(st.Nodes) == 0 || left >= st.Factor || left == countHosts(st, func(o admin.Store) bool { return stays(o) || goes(o) }) {
+	before := countHosts(st, func(o admin.Store) bool { return stays(o) || s.has(o) && o.Serves() && isInUse(o) })
+	switch {
+	case len(st.Nodes) == 0:
+		return nil
+	case st.Leader == "": // the factor is unknown, and a leader may be elected before the request arrives
+		return &admin.Refusal{Reason: "the masters have no leader; try again in a moment, or see `catena status`"}
+	case left >= st.Factor || left == before:
 		return nil
 	}
-	return &admin.Refusal{Reason: fmt.Sprintf("only %s would remain for %d copies, so chains could stop if one fails; a finished removal cannot be undone; "+
-		"first bring back or add a host, or use --accept-host-risk", countOf(left, "working host"), st.Factor)}
+	reason := fmt.Sprintf("only %s would remain for %d copies, so chains could stop if one fails; a finished removal cannot be undone; "+
+		"first bring back or add a host, or finish a drain, or use --accept-host-risk", countOf(left, "working host"), st.Factor)
+	if st.Coding != nil {
+		reason += ", which also accepts that the loss of one host makes coded objects unreadable"
+	}
+	return &admin.Refusal{Reason: reason}
 }
 
 // change returns the change that applies an action to the subject.
@@ -165,9 +176,6 @@ func (s subject) change(st admin.Status, action string) planChange {
 		c.title, c.command, c.goal = "draining "+name, "catena "+noun+" drain"+args, s.goal(st, false)
 	case admin.ActionRemove:
 		c.title, c.command, c.goal = "removing "+name, "catena "+noun+" remove"+args, s.goal(st, true)
-		if err := s.checkRemainingHosts(st); err != nil {
-			c.command += "\nthat will be refused: " + err.Error()
-		}
 	}
 	return c
 }

@@ -222,7 +222,9 @@ func TestRemoveWaitsAndSaysThatTheDiskMayGo(t *testing.T) {
 }
 
 func TestARefusedRemovalSendsNothing(t *testing.T) {
-	c, env, _ := listenPlanned(t)
+	c, env, succeed := listenPlanned(t)
+	require.Contains(t, succeed("node remove h2 --dry-run --accept-host-risk"), "to do it: catena node remove 22220000 --accept-host-risk\n")
+	c.requests = nil
 	code, _, errOut := command(t, env, "node", "remove", "h2")
 	require.Equal(t, exitFailed, code)
 	require.Contains(t, errOut, "refused: only 1 working host would remain for 2 copies")

@@ -115,7 +115,7 @@ func countHosts(st admin.Status, counts func(admin.Store) bool) int {
 	return len(hosts)
 }
 
-// storageHosts returns the number of hosts with a store that is neither replaced nor drained. With fewer than the factor, chains must
+// storageHosts returns the number of hosts with a store that is not replaced and has no intent. With fewer than the factor, chains must
 // share hosts, and Status.SharingHost does not count them.
 func storageHosts(st admin.Status) int {
 	return countHosts(st, func(s admin.Store) bool { return s.Intent == "" })

@@ -74,10 +74,12 @@ func TestARemovalMustLeaveEnoughWorkingHosts(t *testing.T) {
 	require.NoError(t, subject{stores: st.Stores[4:]}.checkRemainingHosts(st), "its host has another store")
 	st.Stores[1].Intent = admin.ActionDrain
 	require.Error(t, check(1), "its drain has only begun")
-	st.Stores[1].Drained = true
+	st.Stores[1].Replicas = 0
 	require.NoError(t, check(1), "it was drained first")
 	st = onHosts("a")
 	require.Error(t, check(0), "the last host")
+	st.Leader, st.Factor = "", 0
+	require.ErrorContains(t, check(0), "no leader")
 }
 
 // Regression: the advice for a full store was to cancel the drain of a removed one, and never named the drain that helped.

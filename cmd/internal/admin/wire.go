@@ -75,7 +75,7 @@ type Status struct {
 	Full int `json:"chains_full"`
 	// SharingHost counts the chains with two members on one host, although there are enough hosts.
 	SharingHost int `json:"chains_sharing_host,omitempty"`
-	// StorageHosts counts the hosts with a store that is neither replaced nor drained.
+	// StorageHosts counts the hosts with a store that is not replaced and has no intent.
 	StorageHosts int `json:"storage_hosts"`
 	// MissingReads counts the reads since the start of the server that failed because data of the object no longer exists.
 	MissingReads uint64 `json:"missing_data_reads"`
