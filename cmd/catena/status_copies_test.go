@@ -137,6 +137,7 @@ func TestCopiesOnOneHostAreNotCalledSafe(t *testing.T) {
 	st.Stores[2].Replicas = 45
 	printSummary(&b, st, time.Time{})
 	require.NotContains(t, b.String(), "are on only 2 hosts", "the drain has not moved the copies yet")
+	require.Contains(t, b.String(), "a drain moves the 3 copies to only 2 hosts")
 	st.ChunksBelow = 1
 	require.Contains(t, switchOffAdvice(st, drained), "keep it running")
 }
