@@ -8,7 +8,7 @@ import (
 
 // This file starts elections and ends those that no candidate can win. Raft decides who
 // becomes the leader. This code only avoids waiting for its timeouts, and only while all
-// voters belong to this process.
+// voters belong to this process. succession.go does so for a leader on another node.
 
 // elect asks the voter with the longest log to become a candidate, unless there is a leader
 // or an equally good candidate.
@@ -23,10 +23,14 @@ func (s *Server) elect() {
 	}
 	s.tasks.Go(func() {
 		defer s.electing.Store(false)
-		if err := s.hub.StartElection(serverAddr(best.store)); err != nil {
-			s.cfg.Logger.Debug("failed to start an election", "voter", shortID(best.store), "err", err)
-		}
+		s.startElection(best)
 	})
+}
+
+func (s *Server) startElection(v *voter) {
+	if err := s.hub.StartElection(serverAddr(v.store)); err != nil {
+		s.cfg.Logger.Debug("failed to start an election", "voter", shortID(v.store), "err", err)
+	}
 }
 
 // candidate returns the voter that can win an election: the one with the longest log. Among

@@ -21,6 +21,8 @@ func (s *Server) guard() {
 			s.countSilence()
 			s.killStalled()
 			s.endLostElection()
+		case p := <-s.successions:
+			s.succeed(p)
 		case <-s.guardWake:
 		}
 		s.retireDead()
@@ -46,6 +48,7 @@ func (s *Server) retireDead() {
 	}
 	if len(dead) > 0 {
 		s.wake()
+		signal(s.voterDied)
 	}
 }
 

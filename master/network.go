@@ -45,7 +45,7 @@ func (s *Server) listen(e *transport.Endpoint) {
 	transport.HandleJSON(e, HeartbeatService, chain.AllRoles, MaxHeartbeat, s.serveHeartbeat)
 	transport.HandleJSON(e, OrderService, chain.AllRoles, maxOrder, s.serveOrder)
 	transport.HandleJSON(e, StopService, chain.AllRoles, maxStopNotice, s.serveStop)
-	e.OnRefused(func(id chain.NodeID) { s.loseNode(id, "its process has ended") })
+	e.OnRefused(s.noteEndedProcess)
 }
 
 // forwardRaft implements raftlog.Hub.Forward. A leader does not send a voter its own removal. If only that voter got the
@@ -88,6 +88,7 @@ func (s *Server) serveHeartbeat(_ context.Context, from transport.Peer, h Heartb
 		h.Dirs = nil
 	}
 	ack := Ack{Resend: s.recordHeartbeat(&h)}
+	s.noteDeadVoters(&h)
 	for _, r := range h.Reports {
 		if maySend(st, from, &r) {
 			s.Report(r)

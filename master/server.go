@@ -80,6 +80,9 @@ type Server struct {
 
 	// electing is set while a voter is asked to start or end an election.
 	electing atomic.Bool
+	// successions passes a follower's plan to the guard. voterDied is the channel of VoterDied.
+	successions chan succession
+	voterDied   chan struct{}
 	// election tracks the progress of the current election. lostElections counts the
 	// elections without a winner since the last leader. Only guard uses them.
 	election      stallCounter
@@ -130,6 +133,7 @@ func Start(cfg Config) (*Server, error) {
 		starting: map[chain.StoreID]bool{}, wakeup: make(chan struct{}, 1), guardWake: make(chan struct{}, 1), stopping: make(chan struct{}),
 		ready: make(chan struct{}), fatal: make(chan struct{}), nextReset: 1 + rand.Uint64N(1<<52),
 		toRecord: make(chan []chain.StoreID, 1), recorderDone: make(chan struct{}),
+		successions: make(chan succession, 1), voterDied: make(chan struct{}, 1),
 	}
 	s.nodes.byID = map[chain.NodeID]*observedNode{}
 	s.hub = &raftlog.Hub{Timeout: s.cfg.Timing.Election}

@@ -117,6 +117,7 @@ func Start(cfg Config) (*Client, error) {
 	if cfg.Masters != nil {
 		context.AfterFunc(c.ctx, cfg.Masters.Subscribe(c.received.offer))
 		c.tasks.Go(c.announce)
+		c.tasks.Go(c.reportDeadVoters)
 	}
 	transport.HandleJSON(cfg.Endpoint, MapService, chain.AllRoles, maxMapRequest, c.serveMap)
 	transport.HandleJSON(cfg.Endpoint, announceService, chain.RoleMaster, maxMapRequest, c.serveAnnounce)

@@ -167,6 +167,22 @@ func (l *link) signal() {
 	}
 }
 
+// reportDeadVoters sends heartbeats when a voter of this process dies. If it was the leader, they start the election.
+func (c *Client) reportDeadVoters() {
+	for {
+		select {
+		case <-c.ctx.Done():
+			return
+		case <-c.cfg.Masters.VoterDied():
+		}
+		c.mu.Lock()
+		for _, l := range c.links {
+			l.signal()
+		}
+		c.mu.Unlock()
+	}
+}
+
 // Report sends a replica's report to the masters.
 func (c *Client) Report(r chain.Report) {
 	c.mu.Lock()

@@ -226,7 +226,7 @@ func TestFailoverTimes(t *testing.T) {
 			} else {
 				require.NoError(f.t, victim.Kill())
 			}
-			if !silent && !isLeader {
+			if !silent {
 				limit = 2 * time.Second
 			}
 			took := f.timeToServe(gateway)

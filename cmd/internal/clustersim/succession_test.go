@@ -1,0 +1,82 @@
+package clustersim
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// timeToElect returns how long it takes until a machine other than the victim leads the masters.
+func (f *fleetTest) timeToElect(victim *Cluster) time.Duration {
+	began := time.Now()
+	for !slices.ContainsFunc(f.without(victim), func(c *Cluster) bool { return c.Process().Masters.Leads() }) {
+		require.Less(f.t, time.Since(began), time.Minute)
+		time.Sleep(time.Millisecond)
+	}
+	return time.Since(began)
+}
+
+// The followers waited for Raft's timeout of 750 ms or more, although they knew that the leader had ended.
+func TestAKilledLeaderIsSucceededAtOnce(t *testing.T) {
+	inFleet(t, Config{}, func(f *fleetTest) {
+		f.form(3)
+		for range 3 {
+			f.voterHosts(3)
+			victim := f.MachineOf(f.settle().Leader)
+			require.NoError(f.t, victim.Kill())
+			require.Less(f.t, f.timeToElect(victim), 100*time.Millisecond)
+			require.NoError(f.t, victim.Boot())
+		}
+	})
+}
+
+func TestALeaderWhoseDiskFailsIsSucceededAtOnce(t *testing.T) {
+	inFleet(t, Config{}, func(f *fleetTest) {
+		f.form(3)
+		f.voterHosts(3)
+		victim := f.MachineOf(f.settle().Leader)
+		victim.Disks()[0].FailAfter(0)
+		defer f.load(victim.Process())()
+		for victim.Process().Masters.Leads() {
+			time.Sleep(time.Millisecond)
+		}
+		require.Less(f.t, f.timeToElect(victim), 50*time.Millisecond)
+	})
+}
+
+// The follower that goes first may lack an entry, and then loses the election. Each follower lags once.
+func TestTheFollowerWithTheLongerLogSucceedsAKilledLeader(t *testing.T) {
+	for lagging := range 2 {
+		inFleet(t, Config{}, func(f *fleetTest) {
+			f.form(3)
+			f.voterHosts(3)
+			victim := f.MachineOf(f.settle().Leader)
+			thaw := f.without(victim)[lagging].Disks()[0].Freeze()
+			for _, factor := range []uint8{2, 3} { // the frozen follower holds the first entry, and never gets the second
+				require.NoError(f.t, victim.Process().Operator.SetFactor(f.within(time.Minute), factor))
+			}
+			require.NoError(f.t, victim.Kill())
+			thaw()
+			require.Less(f.t, f.timeToElect(victim), 400*time.Millisecond)
+		})
+	}
+}
+
+func TestTheEndOfAFollowerStartsNoElection(t *testing.T) {
+	inFleet(t, Config{}, func(f *fleetTest) {
+		f.form(4)
+		f.voterHosts(3)
+		leader := f.MachineOf(f.settle().Leader)
+		for _, c := range f.without(leader) {
+			require.NoError(f.t, c.Kill())
+			for range 100 {
+				time.Sleep(10 * time.Millisecond)
+				require.True(f.t, leader.Process().Masters.Leads())
+			}
+			require.NoError(f.t, c.Boot())
+			f.voterHosts(3)
+		}
+	})
+}

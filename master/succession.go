@@ -1,0 +1,96 @@
+package master
+
+import (
+	"slices"
+	"time"
+
+	"catena/chain"
+
+	"github.com/hashicorp/raft"
+)
+
+// This file starts an election as soon as the leader on another node is known to have ended. Raft's timeouts would delay every
+// failover on that node by about a second. An election is always safe, so a false alarm costs only a change of the leader.
+
+// succession is a follower's plan to become a candidate.
+type succession struct {
+	follower *voter
+	leader   raft.ServerID
+	// contact is the follower's last contact with the leader.
+	contact time.Time
+	// rank is the number of running voters that go first. Candidates that start together would split the votes.
+	rank int
+}
+
+// noteEndedProcess records that a node refuses connections.
+func (s *Server) noteEndedProcess(id chain.NodeID) {
+	s.loseNode(id, "its process has ended")
+	s.planSuccession(func(at seat) bool { return at.node == id })
+}
+
+// noteDeadVoters acts on the dead voters in a node's heartbeat.
+func (s *Server) noteDeadVoters(h *Heartbeat) {
+	for _, d := range h.Dirs {
+		if d.Role == RoleDead {
+			s.planSuccession(func(at seat) bool { return at == seat{store: d.Store, node: h.Node.ID} })
+		}
+	}
+}
+
+// VoterDied receives a value after a voter of this process has died. Other nodes should then get a heartbeat at once.
+func (s *Server) VoterDied() <-chan struct{} { return s.voterDied }
+
+// planSuccession passes a succession to the guard if hasEnded returns true for the leader of a local voter.
+func (s *Server) planSuccession(hasEnded func(seat) bool) {
+	led := s.ledVoter()
+	if led == nil {
+		return
+	}
+	_, leader := led.raft.LeaderWithID()
+	servers := led.servers()
+	isEndedLeader := func(sv raft.Server) bool { return sv.ID == leader && hasEnded(s.seatOf(sv)) }
+	// A voter that is cut off from the majority cannot win. Its higher term would depose the leader when it returns.
+	if !slices.ContainsFunc(servers, isEndedLeader) || !s.isMajority(led, func(*voter) bool { return true }) {
+		return
+	}
+	running := slices.DeleteFunc(slices.Clone(servers), func(sv raft.Server) bool {
+		return sv.Suffrage != raft.Voter || !s.runs(s.seatOf(sv))
+	})
+	for rank, sv := range running {
+		if v := s.runningVoter(sv.ID); v != nil {
+			select {
+			case s.successions <- succession{follower: v, leader: leader, contact: v.raft.LastContact(), rank: rank}:
+			default:
+			}
+			return
+		}
+	}
+}
+
+// succeed makes the follower a candidate when its turn comes, unless an earlier one has got its vote.
+func (s *Server) succeed(p succession) {
+	if !s.electing.CompareAndSwap(false, true) {
+		return
+	}
+	s.tasks.Go(func() {
+		defer s.electing.Store(false)
+		select {
+		case <-time.After(time.Duration(p.rank) * s.cfg.Timing.Tick):
+		case <-s.stopping:
+			return
+		}
+		if !p.isDue() {
+			return
+		}
+		s.cfg.Logger.Info("the leading master has ended; starting an election", "voter", shortID(p.follower.store))
+		s.startElection(p.follower)
+	})
+}
+
+// isDue reports whether the follower has neither a new leader nor voted for one. A candidate with a shorter log makes it forget the
+// old leader, but only a granted vote counts as a contact.
+func (p *succession) isDue() bool {
+	r := p.follower.raft
+	_, leader := r.LeaderWithID()
+	return r.State() == raft.Follower && (leader == p.leader || leader == "" && r.LastContact().Equal(p.contact))
+}
