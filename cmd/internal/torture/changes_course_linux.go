@@ -12,6 +12,7 @@ import (
 	"catena/cmd/internal/admin"
 	"catena/cmd/internal/repair"
 	"catena/cmd/internal/testbed"
+	"catena/cmd/internal/workload"
 )
 
 // This file follows a change to its end, and judges its speed.
@@ -145,10 +146,10 @@ func (c *course) estimateErrors() (errs []float64, missing int) {
 // rebuild's speed to that of a plain copy.
 const maxSlowdown, maxEstimateError, minRebuildRatio = 2, 0.2, 0.5
 
-// report prints and records the figures of a change under load.
-func (c *change) report(course course, before time.Duration, u *users) {
+// report prints and records the figures of a change under load. The change includes the failover after a loss.
+func (c *change) report(course course, baseline []workload.Operation, u *users) {
 	seconds := func(until time.Time) float64 { return until.Sub(c.began).Round(100 * time.Millisecond).Seconds() }
-	during := p99(u.between(c.began, course.ended))
+	before, during := p99(baseline), p99(u.between(c.began, course.ended))
 	slowdown := float64(during) / float64(before)
 	f, text := u.figures()
 	c.figures["users"], c.figures["redundant_after_s"], c.figures["ended_after_s"] = f, seconds(course.redundant), seconds(course.ended)
@@ -157,11 +158,10 @@ func (c *change) report(course course, before time.Duration, u *users) {
 		c.name, c.victim.Name, seconds(course.redundant), seconds(course.ended), c.statuses, c.counted, text)
 	c.logf("  p99 %s before, %s during: %.2f times; goal at most %d: %s",
 		before.Round(100*time.Microsecond), during.Round(100*time.Microsecond), slowdown, maxSlowdown, c.figures.judge("p99", slowdown <= maxSlowdown))
-	if !c.faulted.IsZero() {
-		whole := p99(u.between(c.faulted, course.ended))
-		c.figures["p99_with_failover_us"] = whole.Microseconds()
-		c.logf("  p99 including the failover: %s", whole.Round(100*time.Microsecond))
-	}
+	// A stall of the machine during the baseline flatters the ratio.
+	quieter := min(p99(baseline[:len(baseline)/2]), p99(baseline[len(baseline)/2:]))
+	c.figures["p99_quieter_half_us"] = quieter.Microseconds()
+	c.logf("  p99 %s in the quieter half of the time before: %.2f times", quieter.Round(100*time.Microsecond), float64(during)/float64(quieter))
 	for _, op := range u.all() {
 		if op.Took > before {
 			c.cluster.Logf("slow %s at %s: %s", op.Name, op.Start.UTC().Format("15:04:05.000"), op.Took.Round(time.Millisecond))

@@ -91,7 +91,7 @@ func (c *change) prepare(ctx context.Context) error {
 type goal func(*admin.Status) bool
 
 // baselinePeriod is how long the users' latency is measured before a change.
-const baselinePeriod = 30 * time.Second
+const baselinePeriod = time.Minute
 
 // steadyBody is the size of the largest bodies of the users during a change.
 const steadyBody = 512 << 10
@@ -139,7 +139,7 @@ func (c *change) measure(ctx context.Context, u *users, begin func(*change, cont
 	if err != nil {
 		return err
 	}
-	c.report(course, p99(before), u)
+	c.report(course, before, u)
 	c.reportStalls(stalls, before, u.between(c.began, course.ended))
 	c.reportSteal(cpuAtChange.stealPercentSince(cpuAtStart), readCPUTimes().stealPercentSince(cpuAtChange))
 	return nil
@@ -191,7 +191,6 @@ func (c *change) addHost(ctx context.Context) (goal, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.began = time.Now()
 	return func(st *admin.Status) bool { return replicasOn(st, onHost(n)) > 0 }, c.cluster.Join(ctx, n)
 }
 
@@ -201,7 +200,6 @@ func (c *change) drainHost(ctx context.Context) (goal, error) {
 	return func(st *admin.Status) bool { return replicasOn(st, onHost(c.victim)) == 0 }, err
 }
 
-// replaceHost measures from the start of the new host, so the pause of the failover counts only for the slowest operation.
 func (c *change) replaceHost(ctx context.Context) (goal, error) {
 	if err := c.loseHost(ctx); err != nil {
 		return nil, err
@@ -244,11 +242,7 @@ func (c *change) removeVictim(ctx context.Context) error {
 	return err
 }
 
-// leasePause is how long a tablet may wait for the lease of a tail that has failed.
-const leasePause = time.Second
-
-// failDisk makes a disk of the victim fail, and waits until the status shows that. The measurement begins after the pause of
-// the failover, as in replaceHost. It includes the repairs, which begin without waiting for a new disk.
+// failDisk makes a disk of the victim fail, and waits until the status shows that.
 func (c *change) failDisk(ctx context.Context) (*testbed.Disk, error) {
 	d := c.victim.Disks[c.rng.IntN(len(c.victim.Disks))]
 	if err := c.victim.FailDisk(d); err != nil {
@@ -263,8 +257,6 @@ func (c *change) failDisk(ctx context.Context) (*testbed.Disk, error) {
 		// If the disk held the leading master, its replicas leave their chains only after an election.
 		isShownServing := slices.ContainsFunc(st.Stores, func(s admin.Store) bool { return s.ID == d.Store.String() && s.Serves() })
 		if !isShownServing && !hasMemberOn(m, d.Store) {
-			testbed.Sleep(ctx, leasePause)
-			c.began = time.Now()
 			return d, nil
 		}
 	}
