@@ -131,7 +131,8 @@ func (r restoreResult) print(w io.Writer) {
 		fmt.Fprintf(w, "restored the master key and the root's pair of %s\nIf you have replaced that pair since, the old one works again.\n", source)
 	}
 	if r.Masters {
-		fmt.Fprintf(w, "prepared the restore of %s\nNow start this node, and `catena status` shows what it waits for:\n  %s\n", source, r.Start)
+		fmt.Fprintf(w, "prepared the restore of %s\nAfter the restore, use `catena node remove` for each old master that will not return.\n", source)
+		fmt.Fprintf(w, "Now start this node, and `catena status` shows what it waits for:\n  %s\n", r.Start)
 		return
 	}
 	fmt.Fprintf(w, "The masters were not restored. If most of them are lost too, run this command again. Otherwise start this node:\n  %s\n", r.Start)
