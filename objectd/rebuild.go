@@ -94,7 +94,7 @@ func (s *shardPass) restoreAbsent(h data.Header, holders []chain.ChainID) error 
 		return nil
 	}
 	s.lacksChunks.Store(true)
-	err := s.restoreShard(h, holders)
+	err := s.restoreShard(h)
 	switch {
 	case err == nil:
 		s.decoded++
@@ -151,8 +151,8 @@ func (s *shardPass) hasState(position chain.ChainID, h data.Header, want wire.Co
 
 // restoreShard creates a shard. If a sibling shares the bytes with a chunk that was already restored, it clones that chunk.
 // Decoding each clone would need more space than the lost disk used.
-func (s *shardPass) restoreShard(h data.Header, holders []chain.ChainID) error {
-	content := sharedContent(s.config.Shard.Code, holders, func(id chain.ChainID) data.Chunk {
+func (s *shardPass) restoreShard(h data.Header) error {
+	content := sharedContent(s.config.Shard.Code, h, s.completeSiblingsFirst(), func(id chain.ChainID) data.Chunk {
 		found, _ := s.node.readSibling(id, wire.CopyRequest{Chunk: h.ID, NoBytes: true}, false)
 		return found.Chunk
 	})
@@ -169,19 +169,28 @@ func (s *shardPass) restoreShard(h data.Header, holders []chain.ChainID) error {
 	return err
 }
 
-// sharedContent identifies the bytes of a chunk if other chunks share them, and otherwise returns "". A store's name for the bytes
-// is not enough, because another store may answer for the next chunk. The checksums of K shards cover the whole chunk.
-func sharedContent(code chain.Code, holders []chain.ChainID, describe func(chain.ChainID) data.Chunk) string {
-	if len(holders) < int(code.K) {
-		return ""
-	}
-	digest := sha256.New()
-	for _, id := range slices.Sorted(slices.Values(holders))[:code.K] {
-		shard := describe(id)
-		if shard.Content.Extent == [3]uint64{} || len(shard.Sums) == 0 {
+// completeSiblingsFirst returns all siblings, not only those that the pass lists: it may have begun before K of them were fenced.
+// Pending ones come last, because they gain shards during the pass, which would change the result of sharedContent.
+func (s *shardPass) completeSiblingsFirst() []chain.ChainID {
+	m := s.node.Map()
+	isPending := func(id chain.ChainID) bool { return m.Pending[id] }
+	isComplete := func(id chain.ChainID) bool { return !m.Pending[id] }
+	return slices.Concat(slices.DeleteFunc(s.config.Siblings(), isPending), slices.DeleteFunc(s.config.Siblings(), isComplete))
+}
+
+// sharedContent identifies the bytes of a chunk if K positions share them with other chunks, and otherwise returns "". A store's name
+// for the bytes is not enough, because another store may answer for the next chunk. The checksums of K shards cover the whole chunk.
+// A sealed shard never changes, so a position need not be fenced to describe it.
+func sharedContent(code chain.Code, h data.Header, positions []chain.ChainID, describe func(chain.ChainID) data.Chunk) string {
+	digest, lacking := sha256.New(), int(code.K)
+	for ; lacking > 0; positions = positions[1:] {
+		if len(positions) < lacking {
 			return ""
 		}
-		fmt.Fprintln(digest, id, shard.Content.Extent, shard.Sums)
+		if shard := describe(positions[0]); shard.Header == h && shard.Content.Extent != [3]uint64{} && len(shard.Sums) > 0 {
+			fmt.Fprintln(digest, positions[0], h.Size, shard.Content.Extent, shard.Sums)
+			lacking--
+		}
 	}
 	return string(digest.Sum(nil))
 }

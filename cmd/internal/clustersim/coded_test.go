@@ -221,21 +221,47 @@ func TestAFormerMemberCompletesARebuild(t *testing.T) {
 	})
 }
 
+// rebuildClones copies an object 20 times, and calls replace, which must replace disk 4 and return its successor. It then checks
+// that the rebuilt shards share their bytes.
+func (x *codedTest) rebuildClones(replace func() *Disk) {
+	for i := range 20 {
+		key := fmt.Sprint("copy", i)
+		_, err := x.p().Backend.Copy(x.ctx, objects.Copy{Bucket: codedBucket, Key: key, SourceBucket: codedBucket, SourceKey: "first0"})
+		require.NoError(x, err)
+		x.requireCoded(key, true)
+	}
+	x.contents["copy19"] = x.contents["first0"]
+	successor := replace()
+	x.heal()
+	used := successor.mem.Used()
+	require.Less(x, used, x.c.disks[3].mem.Used()+3<<20, "20 separate shards would take 5 MiB")
+	x.restart(x.c.PullOut, 3, 5)
+	x.verify()
+}
+
 func TestARebuildSharesTheBytesOfClones(t *testing.T) {
 	withSixDisks(t, func(x *codedTest) {
-		for i := range 20 {
-			key := fmt.Sprint("copy", i)
-			_, err := x.p().Backend.Copy(x.ctx, objects.Copy{Bucket: codedBucket, Key: key, SourceBucket: codedBucket, SourceKey: "first0"})
+		x.rebuildClones(func() *Disk {
+			x.restart(x.replace, 4)
+			return x.c.disks[4]
+		})
+	})
+}
+
+// Regression: a pass that began before K siblings had persisted the new epoch decoded each clone.
+func TestARebuildSharesClonesBeforeAllSiblingsAreFenced(t *testing.T) {
+	withSixDisks(t, func(x *codedTest) {
+		x.rebuildClones(func() *Disk {
+			lost := &state.SetIntent{Stores: []chain.StoreID{x.c.disks[4].ID}, Intent: chain.IntentDrain}
+			x.restart(func(d *Disk) error { _, err := x.c.AddDisk(); return errors.Join(err, x.c.PullOut(d)) }, 4)
+			time.Sleep(replaceAfter / 2)
+			defer x.c.disks[3].Freeze()()
+			defer x.c.disks[5].Freeze()()
+			_, err := x.p().Operator.Propose(x.ctx, state.Proposal{Intent: lost}, false) // the rebuild begins at once
 			require.NoError(x, err)
-			x.requireCoded(key, true)
-		}
-		x.contents["copy19"] = x.contents["first0"]
-		x.restart(x.replace, 4)
-		x.heal()
-		used := x.c.disks[4].mem.Used()
-		require.Less(x, used, x.c.disks[3].mem.Used()+3<<20, "20 separate shards would take 5 MiB")
-		x.restart(x.c.PullOut, 3, 5)
-		x.verify()
+			time.Sleep(3 * time.Second)
+			return x.c.disks[6]
+		})
 	})
 }
 
