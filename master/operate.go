@@ -95,6 +95,9 @@ func (s *Server) applyProposal(ctx context.Context, p state.Proposal) (*state.Fo
 	if len(cmds) > 0 && st.Feature < state.FeatureGrowth { // a voter of an older release would stop at the command
 		return nil, &state.RefusedError{Reason: state.ErrNeedsUpgrade.Error()}
 	}
+	if err := p.CheckHosts(st, obs, cmds); err != nil {
+		return nil, err
+	}
 	if err := p.CheckSpread(st, cmds); err != nil {
 		return nil, err
 	}

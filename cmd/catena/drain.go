@@ -71,9 +71,6 @@ func intentCommand(env environment, action string, resolve func(admin.Status, []
 			if cancel {
 				return s.change(st, admin.ActionCancel), err
 			}
-			if err == nil && action == admin.ActionRemove && !acceptHostRisk {
-				err = s.checkRemainingHosts(st)
-			}
 			change := s.change(st, action)
 			if acceptHostRisk {
 				change.command += " --accept-host-risk"
@@ -117,29 +114,6 @@ func (s subject) has(store admin.Store) bool {
 // hasIntent reports whether a part of the subject is drained or being removed.
 func (s subject) hasIntent(st admin.Status) bool {
 	return s.node != nil && s.node.Intent != "" || slices.ContainsFunc(st.Stores, func(o admin.Store) bool { return s.has(o) && o.Intent != "" })
-}
-
-// checkRemainingHosts returns an error if removing the subject would take a working host, and leave fewer than the factor.
-// A removal can be final within seconds, so a warning in its plan would come too late.
-func (s subject) checkRemainingHosts(st admin.Status) error {
-	stays := func(o admin.Store) bool { return o.Serves() && o.Intent == "" && !s.has(o) }
-	isInUse := func(o admin.Store) bool { return o.Intent == "" || o.Intent == admin.ActionDrain && o.Replicas > 0 }
-	left := countHosts(st, stays)
-	before := countHosts(st, func(o admin.Store) bool { return stays(o) || s.has(o) && o.Serves() && isInUse(o) })
-	switch {
-	case len(st.Nodes) == 0:
-		return nil
-	case st.Leader == "": // the factor is unknown, and a leader may be elected before the request arrives
-		return &admin.Refusal{Reason: "the masters have no leader; try again in a moment, or see `catena status`"}
-	case left >= st.Factor || left == before:
-		return nil
-	}
-	reason := fmt.Sprintf("only %s would remain for %d copies, so chains could stop if one fails; a finished removal cannot be undone; "+
-		"first bring back or add a host, or finish a drain, or use --accept-host-risk", countOf(left, "working host"), st.Factor)
-	if st.Coding != nil {
-		reason += ", which also accepts that the loss of one host makes coded objects unreadable"
-	}
-	return &admin.Refusal{Reason: reason}
 }
 
 // change returns the change that applies an action to the subject.

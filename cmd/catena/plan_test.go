@@ -221,14 +221,18 @@ func TestRemoveWaitsAndSaysThatTheDiskMayGo(t *testing.T) {
 	require.True(t, json.Valid([]byte(succeed("store remove aaaa2 --wait --json"))))
 }
 
-func TestARefusedRemovalSendsNothing(t *testing.T) {
-	c, env, succeed := listenPlanned(t)
+// Regression: the command refused a dry run, and refused to repeat a removal while the masters had no leader.
+func TestARemovalLeavesTheHostCheckToTheMasters(t *testing.T) {
+	c, _, succeed := listenPlanned(t)
 	require.Contains(t, succeed("node remove h2 --dry-run --accept-host-risk"), "to do it: catena node remove 22220000 --accept-host-risk\n")
-	c.requests = nil
-	code, _, errOut := command(t, env, "node", "remove", "h2")
-	require.Equal(t, exitFailed, code)
-	require.Contains(t, errOut, "refused: only 1 working host would remain for 2 copies")
-	require.Empty(t, c.requests)
+	require.Contains(t, succeed("node remove h2 --dry-run"), "to do it: catena node remove 22220000\n")
+	for flag, want := range map[string]bool{"": false, " --accept-host-risk": true} {
+		c.requests, c.st.Leader = nil, ""
+		succeed("node remove h2" + flag)
+		p, err := proposalOf(c.requests[0])
+		require.NoError(t, err)
+		require.Equal(t, want, p.AcceptCrowding, flag)
+	}
 }
 
 func TestConfirmationOfARemovalReachesTheMasters(t *testing.T) {

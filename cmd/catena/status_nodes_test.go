@@ -63,25 +63,6 @@ func TestHostRiskCountsTheHostsWithCopies(t *testing.T) {
 	require.Contains(t, hostRisk(three), "on only 2 hosts")
 }
 
-// Regression: an operator removed a working host instead of the lost one, and that was final after six seconds.
-func TestARemovalMustLeaveEnoughWorkingHosts(t *testing.T) {
-	st := onHosts("a", "b", "c", "d", "d")
-	check := func(i int) error { return subject{node: &st.Nodes[i]}.checkRemainingHosts(st) }
-	require.NoError(t, check(1))
-	st.Stores[0].State, st.Stores[0].Alive = "absent", false
-	require.NoError(t, check(0), "the lost host")
-	require.ErrorContains(t, check(1), "only 2 working hosts would remain for 3 copies")
-	require.NoError(t, subject{stores: st.Stores[4:]}.checkRemainingHosts(st), "its host has another store")
-	st.Stores[1].Intent = admin.ActionDrain
-	require.Error(t, check(1), "its drain has only begun")
-	st.Stores[1].Replicas = 0
-	require.NoError(t, check(1), "it was drained first")
-	st = onHosts("a")
-	require.Error(t, check(0), "the last host")
-	st.Leader, st.Factor = "", 0
-	require.ErrorContains(t, check(0), "no leader")
-}
-
 // Regression: the advice for a full store was to cancel the drain of a removed one, and never named the drain that helped.
 func TestFullStoreAdviceSkipsRemovedStores(t *testing.T) {
 	st := onHosts("a", "a", "b", "b", "c")

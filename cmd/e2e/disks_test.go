@@ -69,6 +69,7 @@ func TestDisksChangeWithoutARestart(t *testing.T) {
 	a.awaitDirs("b", b2)
 
 	// The node is removed.
+	require.Contains(t, a.must("node", "remove", "b", "--dry-run"), "note: only 1 working host would remain")
 	a.must("node", "remove", "b", "--wait", "--accept-host-risk")
 	b.awaitExit()
 	require.NoDirExists(t, filepath.Join(b2, "store"))

@@ -114,10 +114,13 @@ func (st *State) SharingHost() int {
 }
 
 // StorageHosts returns the number of hosts with a store that stays.
-func (st *State) StorageHosts() int {
+func (st *State) StorageHosts() int { return st.countHosts((*Store).Stays) }
+
+// countHosts returns the number of hosts with a store for which counts returns true.
+func (st *State) countHosts(counts func(*Store) bool) int {
 	hosts := map[hostPath]bool{}
 	for _, s := range st.Stores {
-		if s.Stays() {
+		if counts(s) {
 			hosts[st.hostOf(s.ID)] = true
 		}
 	}

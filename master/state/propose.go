@@ -22,7 +22,7 @@ type Proposal struct {
 	Add    []ProposedStore `json:"add,omitempty"`
 	// AcceptDataLoss confirms a removal that CheckRemoval would refuse.
 	AcceptDataLoss bool `json:"accept_data_loss,omitempty"`
-	// AcceptCrowding confirms a drain, a removal or a revert that CheckSpread would refuse.
+	// AcceptCrowding confirms a drain, a removal or a revert that CheckHosts or CheckSpread would refuse.
 	AcceptCrowding bool `json:"accept_crowding,omitempty"`
 }
 
@@ -158,8 +158,10 @@ func Preview(st *State, obs Observed, p Proposal) (Forecast, error) {
 		obs.Stores[ProposedID(i)] = Health{Alive: true, Incarnation: 1, Free: s.Capacity}
 	}
 	f := Predict(after, obs)
-	if why := st.whyLimitLifted(after); why != "" {
-		f.Notes = append(f.Notes, why+"; the change needs --accept-host-risk")
+	for _, why := range []string{st.whyTooFewHosts(obs, p.Intent), st.whyLimitLifted(after)} {
+		if why != "" {
+			f.Notes = append(f.Notes, why+"; the change needs --accept-host-risk")
+		}
 	}
 	return f, nil
 }

@@ -46,6 +46,7 @@ type PlanRequest struct {
 	// AcceptDataLoss confirms ActionRemove for stores that may have writes which a forced start gave up.
 	AcceptDataLoss bool `json:"accept_data_loss,omitempty"`
 	// AcceptHostRisk confirms a drain, removal or revert after which a host, rack or zone must hold more than M positions of a group.
+	// It also confirms a removal that leaves fewer working hosts than the factor.
 	AcceptHostRisk bool `json:"accept_host_risk,omitempty"`
 }
 

@@ -17,7 +17,22 @@ import (
 // removeNode orders the removal of a machine through another process, and waits until it is complete.
 func (f *fleetTest) removeNode(via *Process, c *Cluster) {
 	f.t.Helper()
-	_, err := via.Operator.Propose(f.within(time.Minute), state.Proposal{Intent: &state.SetIntent{Node: c.Node().ID, Intent: chain.IntentRemove}}, false)
+	f.awaitRemoval(via, c, removalOf(c, false))
+}
+
+// shrinkBy is like removeNode, but accepts that fewer hosts than the factor remain.
+func (f *fleetTest) shrinkBy(via *Process, c *Cluster) {
+	f.t.Helper()
+	f.awaitRemoval(via, c, removalOf(c, true))
+}
+
+func removalOf(c *Cluster, acceptHostRisk bool) state.Proposal {
+	return state.Proposal{Intent: &state.SetIntent{Node: c.Node().ID, Intent: chain.IntentRemove}, AcceptCrowding: acceptHostRisk}
+}
+
+func (f *fleetTest) awaitRemoval(via *Process, c *Cluster, removal state.Proposal) {
+	f.t.Helper()
+	_, err := via.Operator.Propose(f.within(time.Minute), removal, false)
 	require.NoError(f.t, err)
 	require.NoError(f.t, waitUntil(f.within(2*time.Minute), "the node is removed", func() error {
 		if !slices.Contains(via.Map().RemovedNodes, c.Node().ID) {
@@ -122,7 +137,7 @@ func TestAVoterMovesWithinTheHostThatDoesNotLead(t *testing.T) {
 		f.prepare(p)
 		second, third := f.add(chain.AllRoles, 3), f.add(chain.AllRoles, 1)
 		f.voterHosts(3)
-		f.removeNode(p, third)
+		f.shrinkBy(p, third)
 		require.NoError(f.t, third.Kill())
 		f.settle()
 		id := second.disks[0].ID
@@ -143,7 +158,7 @@ func TestAClusterMovesToItsSecondHost(t *testing.T) {
 		second := f.add(chain.AllRoles, 3).Process()
 		require.True(f.t, f.l.Write(f.within(time.Minute), second))
 		f.settle()
-		f.removeNode(second, first)
+		f.shrinkBy(second, first)
 		require.NoError(f.t, first.Kill())
 		require.Equal(f.t, 3, f.settle().VotersReady)
 		f.check(second)
@@ -159,7 +174,7 @@ func TestTheOnlyHostWithTheCAKeyIsKept(t *testing.T) {
 		second.host.lacksCAKey.Store(true)
 		p := second.Process()
 		f.settle()
-		_, err := p.Operator.Propose(f.within(time.Minute), state.Proposal{Intent: &state.SetIntent{Node: first.Node().ID, Intent: chain.IntentRemove}}, false)
+		_, err := p.Operator.Propose(f.within(time.Minute), removalOf(first, true), false)
 		require.NoError(f.t, err)
 		time.Sleep(time.Minute)
 		require.False(f.t, p.Map().Node(first.Node().ID) == nil || p.Map().Node(first.Node().ID).Voter, "it is drained, but not removed")
@@ -167,7 +182,7 @@ func TestTheOnlyHostWithTheCAKeyIsKept(t *testing.T) {
 		require.NoError(f.t, err)
 		require.Contains(f.t, fmt.Sprint(s.Notes), "removals wait until the leader of the masters has fetched the CA key")
 		second.host.lacksCAKey.Store(false)
-		f.removeNode(p, first)
+		f.shrinkBy(p, first)
 	})
 }
 

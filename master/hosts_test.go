@@ -1,0 +1,39 @@
+package master
+
+import (
+	"testing"
+
+	"catena/chain"
+	"catena/master/state"
+
+	"github.com/stretchr/testify/require"
+)
+
+// addHosts adds n nodes, each with one store on its own host.
+func (w *world) addHosts(n int) (peers []*peer) {
+	for i := range n {
+		p := w.peer(7+i, chain.RoleStore)
+		offer := state.Offer{Store: newStore(p.store)}
+		offer.Store.Node, offer.Store.Domain[2] = p.Node, p.Node.String()
+		_, err := p.send(StoreReport{ID: p.store, Offer: &offer, Alive: &StoreInfo{Incarnation: 1}})
+		require.NoError(w.t, err)
+		require.True(w.t, p.isLive())
+		peers = append(peers, p)
+	}
+	return peers
+}
+
+func (p *peer) remove() error {
+	_, err := p.w.srv.Execute(p.w.t.Context(), Order{Apply: &state.Proposal{Intent: &state.SetIntent{Node: p.Node, Intent: chain.IntentRemove}}})
+	return err
+}
+
+// Regression: only the command line checked this.
+func TestTheMastersRefuseARemovalThatLeavesTooFewHosts(t *testing.T) {
+	withNetwork(t, func(t *testing.T, w *world) {
+		peers := w.addHosts(3)
+		require.NoError(t, peers[0].remove())
+		require.ErrorContains(t, peers[1].remove(), "only 2 working hosts would remain for 3 copies")
+		require.Empty(t, w.srv.newest().Store(peers[1].store).Intent)
+	})
+}
