@@ -98,6 +98,12 @@ const failingTicks = 40
 
 // drainFailing begins to drain a store whose disk is failing.
 func (s *Server) drainFailing(leader *voter) {
+	select {
+	case s.proposing <- struct{}{}:
+		defer func() { <-s.proposing }()
+	default:
+		return // the driver must not wait for an operator, and looks again later
+	}
 	st := leader.fsm.state()
 	cmds := state.DrainFailing(st, s.obs.observed(st))
 	s.noteChanges(cmds, s.applyAll(context.Background(), leader, cmds))

@@ -2,6 +2,7 @@ package master
 
 import (
 	"testing"
+	"time"
 
 	"catena/chain"
 	"catena/master/state"
@@ -35,5 +36,26 @@ func TestTheMastersRefuseARemovalThatLeavesTooFewHosts(t *testing.T) {
 		require.NoError(t, peers[0].remove())
 		require.ErrorContains(t, peers[1].remove(), "only 2 working hosts would remain for 3 copies")
 		require.Empty(t, w.srv.newest().Store(peers[1].store).Intent)
+	})
+}
+
+// Regression: each of two proposals was checked against the state without the other.
+func TestConcurrentProposalsAreCheckedInTurn(t *testing.T) {
+	withNetwork(t, func(t *testing.T, w *world) {
+		peers, errs := w.addHosts(3), make(chan error)
+		slowDown(10*time.Millisecond, w.disks...) // all proposals arrive before the first one commits
+		defer slowDown(0, w.disks...)
+		for _, p := range peers {
+			go func() { errs <- p.remove() }()
+		}
+		accepted := 0
+		for range peers {
+			if err := <-errs; err == nil {
+				accepted++
+			} else {
+				require.ErrorContains(t, err, "only 2 working hosts would remain")
+			}
+		}
+		require.Equal(t, 1, accepted)
 	})
 }

@@ -78,6 +78,12 @@ func (s *Server) applyProposal(ctx context.Context, p state.Proposal) (*state.Fo
 	if p.Factor != 0 || len(p.Add) > 0 {
 		return nil, &state.RefusedError{Reason: "another factor and new stores can only be previewed here; use `catena factor` or `catena store add`"}
 	}
+	select {
+	case s.proposing <- struct{}{}:
+		defer func() { <-s.proposing }()
+	case <-ctx.Done():
+		return nil, fmt.Errorf("%w: an earlier change has not committed: %w", ErrNoLeader, ctx.Err())
+	}
 	if err := s.checkMajority(); err != nil {
 		return nil, err
 	}

@@ -56,6 +56,10 @@ type Server struct {
 	fatal     chan struct{}
 	fatalOnce sync.Once
 
+	// proposing has a token from the checks of a proposal or an automatic drain until its commit. The log does not repeat
+	// these checks, so each must see the changes before it.
+	proposing chan struct{}
+
 	// recovery is the highest recovery number that was accepted. It changes only under mu.
 	recovery atomic.Uint32
 
@@ -132,7 +136,7 @@ func Start(cfg Config) (*Server, error) {
 		cfg: cfg.withDefaults(), voters: map[chain.StoreID]*voter{}, unusable: map[chain.StoreID]error{},
 		starting: map[chain.StoreID]bool{}, wakeup: make(chan struct{}, 1), guardWake: make(chan struct{}, 1), stopping: make(chan struct{}),
 		ready: make(chan struct{}), fatal: make(chan struct{}), nextReset: 1 + rand.Uint64N(1<<52),
-		toRecord: make(chan []chain.StoreID, 1), recorderDone: make(chan struct{}),
+		toRecord: make(chan []chain.StoreID, 1), recorderDone: make(chan struct{}), proposing: make(chan struct{}, 1),
 		successions: make(chan succession, 1), voterDied: make(chan struct{}, 1),
 	}
 	s.nodes.byID = map[chain.NodeID]*observedNode{}
