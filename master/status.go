@@ -44,8 +44,8 @@ type Status struct {
 	Chains, BelowFactor, AboveFactor, Unwritable int
 	// Refusing counts the chains that refuse new objects because a member's store is full.
 	Refusing int
-	// SharingHost is state.State.SharingHost.
-	SharingHost int
+	// SharingHost is state.State.SharingHost, and StorageHosts is state.State.StorageHosts.
+	SharingHost, StorageHosts int
 	// Confirming counts the chains in BelowFactor that only await confirmation of the newest epoch.
 	Confirming int
 	// Notable has the tablets that are large, hot or splitting.
@@ -174,7 +174,7 @@ func (s *Server) Status() Status {
 	out.Coding = s.codingStatus(st)
 	partitioned := state.Partitioned(st, obs)
 	out.Chains, out.Unwritable = len(st.Chains), len(st.Unwritable(s.obs.confirm(), led, partitioned))
-	out.Refusing, out.SharingHost = len(st.Refusing(s.obs.full)), st.SharingHost()
+	out.Refusing, out.SharingHost, out.StorageHosts = len(st.Refusing(s.obs.full)), st.SharingHost(), st.StorageHosts()
 	for _, c := range st.BelowFactor(s.obs.confirm()) {
 		below := s.chainStatus(st, c, plan, led, partitioned[c.Config.Chain])
 		if below.Confirming = st.IsConfirming(c, &obs, s.obs.confirm()); below.Confirming {

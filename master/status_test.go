@@ -379,3 +379,12 @@ func TestStatusNamesTheFounderForAStoreWithoutANode(t *testing.T) {
 	require.Equal(t, founder, s.storeStatus(st, state.Observed{})[0].Node)
 	require.Zero(t, st.Stores[0].Node, "the state is immutable")
 }
+
+func TestStatusCountsTheHostsThatStay(t *testing.T) {
+	withNetwork(t, func(t *testing.T, w *world) {
+		peers := w.addHosts(3)
+		require.Equal(t, 4, w.srv.Status().StorageHosts)
+		require.NoError(t, peers[0].remove())
+		require.Equal(t, 3, w.srv.Status().StorageHosts)
+	})
+}

@@ -53,7 +53,7 @@ func (o *operator) Status(ctx context.Context) (admin.Status, error) {
 		Software: versionLine(), Cluster: st.Cluster.String(), VotersWanted: st.VotersWanted, VotersReady: st.VotersReady,
 		MapVersion: st.Version, Factor: int(st.Factor), Tablets: st.Tablets, DataChains: st.DataChains,
 		Chains: st.Chains, Below: st.BelowFactor, Confirming: st.Confirming, Above: st.AboveFactor,
-		Unwritable: st.Unwritable, Full: st.Refusing, SharingHost: st.SharingHost,
+		Unwritable: st.Unwritable, Full: st.Refusing, SharingHost: st.SharingHost, StorageHosts: st.StorageHosts,
 		Masters: mastersOf(&st, views), Trouble: []admin.Chain{}, Plan: planLines(st.Plan), PlanNotes: st.Notes, Forced: []admin.Forced{},
 		Host: network.HostName(srv.Config), Node: optionalID(views.self), Nodes: nodesOf(&st, views), Feature: st.Feature, Leader: optionalID(st.Leader),
 	}
@@ -71,7 +71,9 @@ func (o *operator) Status(ctx context.Context) (admin.Status, error) {
 		}
 	}
 	addPlacement(&out, &st)
-	out.StorageHosts = storageHosts(out)
+	if out.StorageHosts == 0 { // no master has answered, or the leader has a release without the count
+		out.StorageHosts = storageHosts(out)
+	}
 	out.MissingReads, out.Expiry = total.MissingReads, expiryOf(total.Expiry)
 	srv.addCopies(&out, &st, views)
 	out.IgnoredSettings = codedConflicts(&st, views)
