@@ -564,3 +564,17 @@ func TestConfigReportsAllErrors(t *testing.T) {
 		require.ErrorContains(t, err, want)
 	}
 }
+
+// Regression: each status allocated a map for each small row.
+func TestTheSizeOfASmallRowNeedsNoAllocation(t *testing.T) {
+	sizes, out := newChains(t).worker().beginSizeScan(), PendingRelease{Bytes: map[chain.ChainID]int64{}}
+	item := &tablet.ReleaseItem{Row: []byte("row")}
+	item.Release.Layout.Extents = []tablet.Extent{{Chain: 1, Length: 5}, {Chain: 2, Length: 7}, {Chain: 1, Length: 1}}
+	count := func() {
+		clear(out.Bytes)
+		size, _ := sizes.visit(ctx, item)
+		out.add(size)
+	}
+	require.Zero(t, testing.AllocsPerRun(10, count))
+	require.Equal(t, map[chain.ChainID]int64{1: 6, 2: 7}, out.Bytes)
+}

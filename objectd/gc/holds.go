@@ -32,7 +32,7 @@ func (p *pass) needsSpaceOf(ctx context.Context, item *tablet.ReleaseItem) bool 
 	if err != nil {
 		return false // the next pass asks again
 	}
-	for id := range size.bytes {
+	for id := range size.all {
 		if p.fullChains()[id] {
 			return true
 		}

@@ -70,7 +70,7 @@ func (w *Worker) PendingRelease(ctx context.Context) (PendingRelease, error) {
 }
 
 func (r *PendingRelease) add(size rowSize) {
-	for id, n := range size.bytes {
+	for id, n := range size.all {
 		r.Bytes[id] += n
 	}
 	r.Partial = r.Partial || size.isPartial

@@ -128,7 +128,7 @@ func (w *Worker) passForRoom(ctx context.Context) (s Stats, err error) {
 // countKept adds the chunks of a release row to p.kept.
 func (p *pass) countKept(ctx context.Context, item *tablet.ReleaseItem) error {
 	size, err := p.w.sizeOf(ctx, item)
-	for _, n := range size.bytes {
+	for _, n := range size.all {
 		p.kept += n
 	}
 	return err

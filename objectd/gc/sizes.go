@@ -13,9 +13,24 @@ import (
 
 // rowSize is the space that a release row will free.
 type rowSize struct {
-	bytes map[chain.ChainID]int64
+	// extents is the list in the row itself. Most rows have one, and a map for each would cost an allocation in every status.
+	extents []tablet.Extent
+	// totals sums the extents that a query has returned, because the list is too long to cache.
+	totals map[chain.ChainID]int64
 	// isPartial is set if the row has more parts than one query returns.
 	isPartial bool
+}
+
+// all yields chains with numbers of bytes on them. A chain may appear more than once.
+func (s rowSize) all(yield func(chain.ChainID, int64) bool) {
+	for _, e := range s.extents {
+		for _, stored := range e.Stored() {
+			if !yield(stored.Chain, int64(stored.Length)) {
+				return
+			}
+		}
+	}
+	maps.All(s.totals)(yield)
 }
 
 // needsQuery reports whether a release row lacks the list of its extents.
@@ -26,16 +41,16 @@ func needsQuery(item *tablet.ReleaseItem) bool {
 
 // sizeOf returns the space that a release row will free, or zero if it is already released.
 func (w *Worker) sizeOf(ctx context.Context, item *tablet.ReleaseItem) (rowSize, error) {
-	size, extents := rowSize{bytes: map[chain.ChainID]int64{}}, item.Release.Layout.Extents
-	if needsQuery(item) {
-		j := &job{item: *item}
-		if err := w.ask(ctx, j); err != nil || j.work == nil {
-			return rowSize{}, err
-		}
-		extents, size.isPartial = j.work.Extents, !j.work.Last
+	if !needsQuery(item) {
+		return rowSize{extents: item.Release.Layout.Extents}, nil
 	}
-	for _, e := range tablet.Stored(extents) {
-		size.bytes[e.Chain] += int64(e.Length)
+	j := &job{item: *item}
+	if err := w.ask(ctx, j); err != nil || j.work == nil {
+		return rowSize{}, err
+	}
+	size := rowSize{totals: map[chain.ChainID]int64{}, isPartial: !j.work.Last}
+	for _, e := range tablet.Stored(j.work.Extents) {
+		size.totals[e.Chain] += int64(e.Length)
 	}
 	return size, nil
 }
