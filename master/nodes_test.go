@@ -1,0 +1,27 @@
+package master
+
+import (
+	"bytes"
+	"log/slog"
+	"testing"
+
+	"catena/chain"
+	"catena/master/state"
+
+	"github.com/stretchr/testify/require"
+)
+
+// Regression: a removed node stops by itself, and the leader warned that it was lost.
+func TestTheLossOfARemovedNodeIsNoWarning(t *testing.T) {
+	removed, other := chain.NodeID{7}, chain.NodeID{8}
+	for id, want := range map[chain.NodeID]string{removed: `level=INFO msg="node stops"`, other: `level=WARN msg="node lost"`} {
+		var log bytes.Buffer
+		cfg := Config{Logger: slog.New(slog.NewTextHandler(&log, nil))}
+		cfg = cfg.withDefaults()
+		s := &Server{cfg: cfg, pub: &publisher{}, obs: newObserver(cfg, func() {}), nodes: nodes{byID: map[chain.NodeID]*observedNode{}}}
+		s.pub.last.Store(&state.State{RemovedNodes: []chain.NodeID{removed}})
+		s.prepared.Store(&voter{}) // only a leader logs
+		s.loseNode(id, "it is silent")
+		require.Contains(t, log.String(), want)
+	}
+}
