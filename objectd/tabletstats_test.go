@@ -24,6 +24,7 @@ func TestBackgroundRequestsDoNotCountAsLoad(t *testing.T) {
 	require.Equal(t, []int64{0, 0}, count(
 		[]tablet.Ask{tablet.AskReleases{}, tablet.AskRelease{}, tablet.AskUnreferenced{}, tablet.AskExpired{}, tablet.AskUnconverted{}},
 		[]tablet.Action{&tablet.ReleaseDone{}, &tablet.Convert{}, &tablet.DeleteMany{Keys: []tablet.DeleteKey{{Expiry: &tablet.Expiry{}}}}}))
-	require.Equal(t, []int64{3, 2}, count(
-		[]tablet.Ask{tablet.AskObject{}, tablet.AskList{}, tablet.AskUpload{}}, []tablet.Action{&tablet.PutObject{}, &tablet.DeleteMany{Keys: []tablet.DeleteKey{{}}}}))
+	require.Equal(t, []int64{3, 3}, count(
+		[]tablet.Ask{tablet.AskObject{}, tablet.AskList{}, tablet.AskUpload{}},
+		[]tablet.Action{&tablet.PutObject{}, &tablet.CountUsage{}, &tablet.DeleteMany{Keys: []tablet.DeleteKey{{}}}}))
 }
