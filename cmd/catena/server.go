@@ -158,7 +158,7 @@ func addParts(cfg serverConfig, reg *prometheus.Registry, ready func(context.Con
 	if err != nil {
 		return err
 	}
-	err = addAdmin(cfg.Group, admin.Config{Addr: cfg.Config.Admin, TLS: cfg.TLS, Log: cfg.Log, Metrics: reg, Ready: ready, API: api})
+	err = addAdmin(cfg.Group, admin.Config{Addr: cfg.Config.Admin, TLS: cfg.TLS, Log: cfg.Log, Metrics: reg, Ready: ready, API: withCensus(api, cfg.API)})
 	if err != nil {
 		return err
 	}

@@ -1,19 +1,13 @@
 package replicas
 
-import (
-	"fmt"
-	"maps"
-
-	"catena/chain"
-	"catena/objectd/store"
-)
+import "catena/chain"
 
 // Amount is a number of chunks and their size.
 type Amount struct{ Chunks, Bytes int64 }
 
 func (a *Amount) add(size uint32) { a.Chunks, a.Bytes = a.Chunks+1, a.Bytes+int64(size) }
 
-// Census has the numbers of chunks in the open stores. Stores that are not open count as lost.
+// Census has the numbers of chunks in a Snapshot.
 type Census struct {
 	// Below counts the chunks with fewer copies on serving replicas than the factor. Uncopied is the subset that stays below the
 	// factor when the copies on joiners are included.
@@ -22,82 +16,46 @@ type Census struct {
 	Partial Amount
 	// Stores has the chunks of each store, including those of joiners and former members.
 	Stores map[chain.StoreID]Amount
-	// Chains has the chunks that all serving replicas of each chain have.
-	Chains map[chain.ChainID]Amount
 }
 
-// Count counts the chunks. It does not read their contents.
-func (s *Stores) Count() (Census, error) {
-	c := Census{Stores: map[chain.StoreID]Amount{}, Chains: map[chain.ChainID]Amount{}}
-	sizes := map[address]chunkSizes{}
-	for at, found := range s.found {
-		if found.Kind != chain.KindData {
-			continue
-		}
-		chunks, err := listSizes(s.stores[at.store], at.key)
-		if err != nil {
-			return c, fmt.Errorf("replicas: list %s on store %s: %w", at.key, at.store, err)
-		}
+// Count counts the chunks.
+func (s *Snapshot) Count() Census {
+	c := Census{Stores: map[chain.StoreID]Amount{}}
+	for at, chunks := range s.chunks {
 		sum := c.Stores[at.store]
 		for _, size := range chunks {
 			sum.add(size)
 		}
-		sizes[at], c.Stores[at.store] = chunks, sum
+		c.Stores[at.store] = sum
 	}
-	for id, cfg := range s.m.Chains {
-		of := func(replicas []chain.ReplicaID) (all []chunkSizes) {
-			for _, r := range replicas {
-				if chunks, ok := sizes[address{r.Store, store.Key{Chain: id, Incarnation: r.Incarnation}}]; ok {
-					all = append(all, chunks)
-				}
-			}
-			return all
-		}
-		c.Chains[id] = c.addChain(int(cfg.Factor), of(cfg.Serving), of(cfg.Syncing))
+	for id := range s.Map.Chains {
+		c.addChain(s.copiesOf(id))
 	}
-	return c, nil
+	return c
 }
 
-// chunkSizes has the size of each chunk of a replica.
-type chunkSizes map[chain.ChunkID]uint32
-
-func listSizes(st *store.Store, key store.Key) (chunkSizes, error) {
-	sizes := chunkSizes{}
-	for after, more := (chain.ChunkID{}), true; more; {
-		chunks, next, err := st.List(key, after, 128)
-		if err != nil {
-			return nil, err
-		}
-		for _, chunk := range chunks {
-			after = chunk.Header.ID
-			sizes[after] = chunk.Header.Size
-		}
-		more = next && len(chunks) > 0
-	}
-	return sizes, nil
-}
-
-// addChain counts the chunks of a chain, and returns those that all serving replicas have.
-func (c *Census) addChain(factor int, serving, joining []chunkSizes) (common Amount) {
-	union := chunkSizes{}
-	for _, chunks := range serving {
-		maps.Copy(union, chunks)
-	}
-	for id, size := range union {
-		n := countCopies(id, serving)
-		if n < len(serving) {
+func (c *Census) addChain(of copies) {
+	for id, size := range merged(of.serving...) {
+		if !of.isOnAllMembers(id) {
 			c.Partial.add(size)
-		} else {
-			common.add(size)
 		}
-		if n < factor {
+		if countCopies(id, of.serving) < of.factor {
 			c.Below.add(size)
 		}
-		if n+countCopies(id, joining) < factor {
+		if of.isUncopied(id) {
 			c.Uncopied.add(size)
 		}
 	}
-	return common
+}
+
+func (c copies) isOnAllMembers(id chain.ChunkID) bool {
+	return len(c.serving) > 0 && countCopies(id, c.serving) == len(c.serving)
+}
+
+// isUncopied reports whether a member has a chunk, but members and joiners together have fewer copies than the factor.
+func (c copies) isUncopied(id chain.ChunkID) bool {
+	n := countCopies(id, c.serving)
+	return n > 0 && n+countCopies(id, c.joining) < c.factor
 }
 
 func countCopies(id chain.ChunkID, replicas []chunkSizes) (n int) {

@@ -52,9 +52,7 @@ func (c *Cluster) checkAlive() error {
 func (c *Cluster) status(ctx context.Context) (admin.Status, *Node, error) {
 	var errs []error
 	for _, n := range c.Nodes {
-		nctx, cancel := context.WithTimeout(ctx, 2*time.Second)
-		st, err := n.Admin().Status(nctx)
-		cancel()
+		st, err := n.status(ctx)
 		if err == nil && st.Leader != "" && st.Factor > 0 {
 			return st, n, nil
 		}
@@ -64,6 +62,25 @@ func (c *Cluster) status(ctx context.Context) (admin.Status, *Node, error) {
 		errs = append(errs, fmt.Errorf("status of %s: %w", n.Name, err))
 	}
 	return admin.Status{}, nil, errors.Join(errs...)
+}
+
+// AnyStatus returns the status from the first node that responds, even if it knows no leader.
+func (c *Cluster) AnyStatus(ctx context.Context) (admin.Status, error) {
+	var errs []error
+	for _, n := range c.Nodes {
+		st, err := n.status(ctx)
+		if err == nil {
+			return st, nil
+		}
+		errs = append(errs, fmt.Errorf("status of %s: %w", n.Name, err))
+	}
+	return admin.Status{}, errors.Join(errs...)
+}
+
+func (n *Node) status(ctx context.Context) (admin.Status, error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	return n.Admin().Status(ctx)
 }
 
 // Leader returns the node of the leading master.

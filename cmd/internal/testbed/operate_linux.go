@@ -84,15 +84,20 @@ type Audit struct {
 	// Map has the version that Status names.
 	Map    *chain.Map
 	Census replicas.Census
+	// Live is what the nodes listed just before the status. Stopped is the source of Census.
+	Live, Stopped *replicas.Snapshot
 }
 
 // Audit takes a status, kills all daemons at once, counts what their stores contain, and starts them again. No client may write
-// meanwhile.
-func (c *Cluster) Audit(ctx context.Context) (a Audit, err error) {
+// meanwhile. lost is that of Snapshot.
+func (c *Cluster) Audit(ctx context.Context, lost []string) (a Audit, err error) {
 	if err := c.waitReady(ctx); err != nil {
 		return a, err
 	}
 	err = c.Poll(ctx, "a node has stored the map of the status", time.Minute, func(ctx context.Context) (err error) {
+		if a.Live, err = c.Snapshot(ctx, nil, lost); err != nil {
+			return err
+		}
 		if a.Status, a.Map, err = c.Observe(ctx); err == nil && a.Map.Version != a.Status.MapVersion {
 			err = fmt.Errorf("it has version %d instead of %d", a.Map.Version, a.Status.MapVersion)
 		}
@@ -103,14 +108,10 @@ func (c *Cluster) Audit(ctx context.Context) (a Audit, err error) {
 	}
 	c.killAll()
 	c.Logf("killed all to count their chunks")
-	stores, err := openStores(a.Map, c.Nodes...)
-	if err != nil {
+	if a.Stopped, err = c.snapshotStopped(a.Map); err != nil {
 		return a, err
 	}
-	a.Census, err = stores.Count()
-	if err := errors.Join(err, stores.Close()); err != nil {
-		return a, err
-	}
+	a.Census = a.Stopped.Count()
 	for _, n := range c.Nodes {
 		if err := n.Start(); err != nil {
 			return a, err

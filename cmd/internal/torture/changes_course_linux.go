@@ -2,7 +2,6 @@ package torture
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -11,40 +10,10 @@ import (
 	"catena/chain"
 	"catena/cmd/internal/admin"
 	"catena/cmd/internal/repair"
-	"catena/cmd/internal/testbed"
 	"catena/cmd/internal/workload"
 )
 
 // This file follows a change to its end, and judges its speed.
-
-// observeEvery is the interval between two requests for the status.
-const observeEvery = 250 * time.Millisecond
-
-// observe pauses, and then returns a status that agrees with the map and with the disks that were lost.
-func (c *change) observe(ctx context.Context) (st admin.Status, m *chain.Map, err error) {
-	testbed.Sleep(ctx, observeEvery)
-	var asked time.Time
-	err = c.cluster.Poll(ctx, "a node reports the status", probePatience, func(ctx context.Context) (err error) {
-		asked = time.Now()
-		st, m, err = c.cluster.Observe(ctx)
-		return err
-	})
-	if err != nil || asked.Sub(c.faulted) < noticeWithin {
-		return st, m, err
-	}
-	c.statuses++
-	judged, err := checkLeastCounts(&st, m, c.census, c.isIntact)
-	if judged {
-		c.counted++
-	}
-	if len(c.lost) == 0 && st.ChunksBelow+int64(st.TabletsBelow) > 0 {
-		err = fmt.Errorf("%w: it counts %d chunks and %d tablets below the factor, but no store was lost", errStatus, st.ChunksBelow, st.TabletsBelow)
-	}
-	return st, m, errors.Join(err, checkStatus(&st, m, c.isIntact))
-}
-
-// isIntact reports whether a store was not lost. That includes new ones, whose ids may not have been read yet.
-func (c *change) isIntact(id string) bool { return !slices.Contains(c.lost, id) }
 
 // estimate is the time that a status has predicted for the remaining copies; zero if it had none.
 type estimate struct {

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"catena/cmd/internal/admin"
-	"catena/cmd/internal/replicas"
 	"catena/cmd/internal/testbed"
 	"catena/cmd/internal/traffic"
 	"catena/cmd/internal/workload"
@@ -47,9 +46,9 @@ type change struct {
 	// statuses counts the statuses checked. hadLoad is set once clients have written; some of their writes may have failed.
 	statuses int
 	hadLoad  bool
-	// census is from before the load. counted is the number of statuses that had to count some of its chunks.
-	census  replicas.Census
+	// counted is the number of statuses during which chunks were missing.
 	counted int
+	seen    observer
 }
 
 // runChanges changes the hosts and disks of clusters with data, and checks and measures the repairs.
@@ -72,6 +71,7 @@ func runChanges(ctx context.Context, cfg Config, rounds int) (Result, error) {
 			if err := s.run(c, ctx); err != nil {
 				return err
 			}
+			c.reportStatuses()
 			return t.check(ctx, t.loads[0])
 		})
 	})
@@ -99,14 +99,14 @@ const steadyBody = 512 << 10
 // underLoad returns a scenario that begins a change while users send requests, follows it to its end, and audits the result.
 func underLoad(begin func(*change, context.Context) (goal, error)) func(*change, context.Context) error {
 	return func(c *change, ctx context.Context) error {
-		first, err := c.audit(ctx, true)
+		_, err := c.audit(ctx, true)
 		if err == nil {
 			err = c.cluster.WaitSettled(ctx)
 		}
 		if err != nil {
 			return err
 		}
-		c.census, c.hadLoad = first.Census, true
+		c.hadLoad = true
 		err = c.withUsers(ctx, []traffic.Gateway{c.gateway.Gateway()}, steadyBody, func(u *users) error { return c.measure(ctx, u, begin) })
 		if err != nil {
 			return err
@@ -211,6 +211,9 @@ func (c *change) replaceHost(ctx context.Context) (goal, error) {
 	return reached, c.removeVictim(ctx)
 }
 
+// lossPeriod is how long the cluster is observed without a lost host. The failover ends well before that.
+const lossPeriod = 7 * time.Second
+
 // loseHost kills the victim for good, and waits until its chains go on without it.
 func (c *change) loseHost(ctx context.Context) error {
 	if err := c.victim.Kill(); err != nil {
@@ -218,15 +221,12 @@ func (c *change) loseHost(ctx context.Context) error {
 	}
 	c.cluster.Retire(c.victim)
 	c.noteLoss(c.victim.Disks...)
-	if err := c.cluster.WaitWithout(ctx, c.victim, probePatience); err != nil {
-		return err
-	}
-	for time.Since(c.faulted) < noticeWithin+restPeriod {
+	for time.Since(c.faulted) < lossPeriod {
 		if _, _, err := c.observe(ctx); err != nil {
 			return err
 		}
 	}
-	return nil
+	return c.cluster.WaitWithout(ctx, c.victim, probePatience)
 }
 
 func (c *change) noteLoss(disks ...*testbed.Disk) {

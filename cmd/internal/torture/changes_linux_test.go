@@ -119,16 +119,6 @@ func TestAnErrorThatReachesAUserFailsTheRun(t *testing.T) {
 	require.ErrorContains(t, u.failure(), "the first is a put")
 }
 
-func TestAStatusUnderLoadMustCountTheChunksOfIncompleteChains(t *testing.T) {
-	census := replicas.Census{Chains: map[chain.ChainID]replicas.Amount{1: {Chunks: 5, Bytes: 50}}}
-	for count, ok := range map[[2]int64]bool{{5, 50}: true, {6, 60}: true, {4, 50}: false, {5, 49}: false} {
-		st := &admin.Status{Factor: 3, MapVersion: 7, ChunksBelow: count[0], BytesBelow: count[1]}
-		judged, err := checkLeastCounts(st, mapWith(1, 2), census, func(string) bool { return true })
-		require.True(t, judged)
-		require.Equal(t, ok, err == nil, count)
-	}
-}
-
 func TestOnlyOperationsInAStallAreRemoved(t *testing.T) {
 	op := func(start int64) workload.Operation {
 		return workload.Operation{Start: time.Unix(start, 0), Took: 2 * time.Second}

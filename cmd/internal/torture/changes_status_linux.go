@@ -16,9 +16,6 @@ import (
 
 // This file checks the status against the truth.
 
-// noticeWithin is how long a status may overlook a lost store.
-const noticeWithin = 5 * time.Second
-
 // errStatus is wrapped by the errors for a status that the cluster contradicts.
 var errStatus = errors.New("torture: the status is wrong")
 
@@ -29,6 +26,9 @@ func checkStatus(st *admin.Status, m *chain.Map, isIntact func(store string) boo
 		if s.Serves() && !isIntact(s.ID) {
 			return fmt.Errorf("%w: it shows the lost store %s as working", errStatus, s.ID)
 		}
+	}
+	if st.Factor == 0 { // no master has responded, so the status has no numbers of chains
+		return nil
 	}
 	if st.Below == 0 && st.ChunksBelow > 0 {
 		return fmt.Errorf("%w: it counts %d chunks below the factor, but no chain", errStatus, st.ChunksBelow)
@@ -54,35 +54,16 @@ func countIntact(members []chain.ReplicaID, isIntact func(store string) bool) (n
 	return n
 }
 
-// checkLeastCounts compares a status under load with an earlier census, since which no chunk was removed. If a chain lacks a
-// member and has no joiner, all its chunks in the census must count as below the factor. It reports whether there were any.
-func checkLeastCounts(st *admin.Status, m *chain.Map, earlier replicas.Census, isIntact func(store string) bool) (judged bool, err error) {
-	if st.MapVersion != m.Version || st.Uncounted > 0 {
-		return false, nil
-	}
-	var least replicas.Amount
-	for id, cfg := range m.Chains {
-		if countIntact(cfg.Serving, isIntact)+len(cfg.Syncing) < st.Factor {
-			least.Chunks += earlier.Chains[id].Chunks
-			least.Bytes += earlier.Chains[id].Bytes
-		}
-	}
-	if st.ChunksBelow < least.Chunks || st.BytesBelow < least.Bytes {
-		err = fmt.Errorf("%w: it counts %d chunks with %d bytes below the factor; the stores have at least %+v", errStatus, st.ChunksBelow, st.BytesBelow, least)
-	}
-	return least.Chunks > 0, err
-}
-
 // reportsWithin is how long the masters may take to learn the size of a store that no longer changes.
 const reportsWithin = 3 * time.Second
 
 // audit restarts the cluster, and checks its last status against the contents of the stores. If atRest is set, no copy runs, so the
-// numbers must be equal.
+// numbers must be equal, and the running nodes must have listed the same chunks.
 func (c *change) audit(ctx context.Context, atRest bool) (testbed.Audit, error) {
 	if atRest {
 		testbed.Sleep(ctx, reportsWithin)
 	}
-	a, err := c.cluster.Audit(ctx)
+	a, err := c.cluster.Audit(ctx, c.lost)
 	if err != nil {
 		return a, err
 	}
@@ -95,7 +76,7 @@ func (c *change) audit(ctx context.Context, atRest bool) (testbed.Audit, error) 
 	if err := checkCounts(st, n); err != nil || !atRest {
 		return a, err
 	}
-	return a, checkStoreCounts(st, n)
+	return a, errors.Join(checkStoreCounts(st, n), a.Live.CheckEqual(a.Stopped))
 }
 
 // checkCounts returns an error unless the status counts between what joiners still lack and what the members lack. The joiners have

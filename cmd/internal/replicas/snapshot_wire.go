@@ -1,0 +1,85 @@
+package replicas
+
+import (
+	"bytes"
+	"encoding/binary"
+	"encoding/gob"
+	"encoding/json"
+	"fmt"
+
+	"catena/chain"
+	"catena/objectd/store"
+)
+
+// SnapshotPath is where the admin listener of a build with the tag census serves an encoded Snapshot. Each parameter "skip" names
+// a store to omit. The map is omitted unless its version exceeds the parameter "known".
+const SnapshotPath = "/v1/census"
+
+// wireSnapshot is an encoded Snapshot. Map is JSON, or empty.
+type wireSnapshot struct {
+	Map      []byte
+	Stores   []chain.StoreID
+	Replicas []wireReplica
+}
+
+// wireReplica packs its chunks by hand, because snapshots are taken while latency is measured.
+type wireReplica struct {
+	Store chain.StoreID
+	Key   store.Key
+	// Chunks has the blob, the ordinal and the size of each chunk.
+	Chunks []byte
+}
+
+const (
+	blobLen  = len(chain.BlobID{})
+	chunkLen = blobLen + 8
+)
+
+// Encode returns the input for Merge.
+func (s *Snapshot) Encode() (body []byte, err error) {
+	var w wireSnapshot
+	if s.Map != nil {
+		if w.Map, err = json.Marshal(s.Map); err != nil {
+			return nil, err
+		}
+	}
+	for id := range s.stores {
+		w.Stores = append(w.Stores, id)
+	}
+	for at, chunks := range s.chunks {
+		b := make([]byte, 0, len(chunks)*chunkLen)
+		for id, size := range chunks {
+			b = binary.BigEndian.AppendUint32(append(b, id.Blob[:]...), id.Ordinal)
+			b = binary.BigEndian.AppendUint32(b, size)
+		}
+		w.Replicas = append(w.Replicas, wireReplica{at.store, at.key, b})
+	}
+	var buf bytes.Buffer
+	err = gob.NewEncoder(&buf).Encode(w)
+	return buf.Bytes(), err
+}
+
+// Merge adds the stores of an encoded snapshot. Its map, if it has one, replaces s.Map.
+func (s *Snapshot) Merge(body []byte) error {
+	var w wireSnapshot
+	err := gob.NewDecoder(bytes.NewReader(body)).Decode(&w)
+	if err == nil && len(w.Map) > 0 {
+		s.Map = new(chain.Map)
+		err = json.Unmarshal(w.Map, s.Map)
+	}
+	if err != nil {
+		return fmt.Errorf("replicas: decode snapshot: %w", err)
+	}
+	for _, id := range w.Stores {
+		s.markListed(id)
+	}
+	for _, r := range w.Replicas {
+		chunks := make(chunkSizes, len(r.Chunks)/chunkLen)
+		for b := r.Chunks; len(b) >= chunkLen; b = b[chunkLen:] {
+			id := chain.ChunkID{Blob: chain.BlobID(b), Ordinal: binary.BigEndian.Uint32(b[blobLen:])}
+			chunks[id] = binary.BigEndian.Uint32(b[blobLen+4:])
+		}
+		s.chunks[address{r.Store, r.Key}] = chunks
+	}
+	return nil
+}
