@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 
 	"catena/chain"
 	"catena/objectd/store"
@@ -75,6 +76,12 @@ func (s *Snapshot) addReplica(at address, st *store.Store) error {
 		s.chunks[at] = sizes
 	}
 	return nil
+}
+
+// Lose removes the stores with the given ids.
+func (s *Snapshot) Lose(stores []string) {
+	maps.DeleteFunc(s.stores, func(id chain.StoreID, _ bool) bool { return slices.Contains(stores, id.String()) })
+	maps.DeleteFunc(s.chunks, func(at address, _ chunkSizes) bool { return !s.stores[at.store] })
 }
 
 // copies has the chunks of the members and joiners of a chain, without those on lost stores.

@@ -69,3 +69,19 @@ func TestSnapshotsOfNodesAreMerged(t *testing.T) {
 	require.Error(t, got.CheckEqual(snapshotOf(held{1: "ab", 2: "ab"})))
 	require.Error(t, got.CheckEqual(snapshotOf(held{1: "ab", 2: "ac", 3: ""})))
 }
+
+func TestAStoreInUseListsItsDataReplicas(t *testing.T) {
+	stores, _ := storesWithShards(t, [][]byte{[]byte("abc"), []byte("def")})
+	id, done := chain.StoreID{1}, make(chan error)
+	stores.stores[id].Append(func(err error) { done <- err }, store.CreateReplica(store.Key{Chain: 9, Incarnation: 1}, chain.KindIndex))
+	require.NoError(t, <-done)
+	s := Snapshot{Map: &chain.Map{}}
+	require.NoError(t, s.AddStore(id, stores.stores[id]))
+	require.Equal(t, Amount{2, 6}, s.Count().Stores[id])
+}
+
+func TestALostStoreHasNoChunks(t *testing.T) {
+	s := snapshotOf(held{1: "a", 2: "a", 3: "a"})
+	s.Lose([]string{chain.StoreID{3}.String()})
+	require.NoError(t, s.CheckEqual(snapshotOf(held{1: "a", 2: "a"})))
+}

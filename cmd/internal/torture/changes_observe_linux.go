@@ -39,18 +39,30 @@ type observer struct {
 // observe pauses, and then returns a status that has a leader. It judges that one, and all without a leader that precede it.
 func (c *change) observe(ctx context.Context) (st admin.Status, m *chain.Map, err error) {
 	for began := time.Now(); time.Since(began) < probePatience; {
-		// An old snapshot would widen the bounds.
-		if c.seen.taken.Before(c.faulted) || time.Since(c.seen.taken) > observeEvery {
-			if err := c.takeSnapshot(ctx); err != nil {
-				return st, nil, err
-			}
+		if err := c.awaitNextStatus(ctx); err != nil {
+			return st, nil, err
 		}
-		testbed.Sleep(ctx, observeEvery)
 		if st, err = c.judgeNextStatus(ctx); err != nil || st.Leader != "" && st.Factor > 0 {
 			return st, c.seen.snapshot.Map, err
 		}
 	}
 	return st, nil, fmt.Errorf("torture: the status has no leader after %s", probePatience)
+}
+
+// awaitNextStatus pauses until a status is due, and leaves the snapshot that precedes it in c.seen. The first status after a loss is
+// due at once, because it is the most likely to be wrong.
+func (c *change) awaitNextStatus(ctx context.Context) error {
+	if c.seen.snapshot != nil && c.seen.taken.Before(c.faulted) {
+		c.seen.snapshot.Lose(c.lost)
+		return nil
+	}
+	if time.Since(c.seen.taken) > observeEvery { // an old snapshot would widen the bounds
+		if err := c.takeSnapshot(ctx); err != nil {
+			return err
+		}
+	}
+	testbed.Sleep(ctx, observeEvery)
+	return nil
 }
 
 func (c *change) takeSnapshot(ctx context.Context) error {
