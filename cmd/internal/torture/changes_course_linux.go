@@ -123,8 +123,7 @@ func (c *change) report(course course, baseline []workload.Operation, u *users) 
 	f, text := u.figures()
 	c.figures["users"], c.figures["redundant_after_s"], c.figures["ended_after_s"] = f, seconds(course.redundant), seconds(course.ended)
 	c.figures["p99_before_us"], c.figures["p99_during_us"] = before.Microseconds(), during.Microseconds()
-	c.logf("%s (%s): fully redundant after %.1f s, ended after %.1f s; %d statuses checked, %d of them for missing chunks; %s",
-		c.name, c.victim.Name, seconds(course.redundant), seconds(course.ended), c.statuses, c.counted, text)
+	c.logf("%s (%s): fully redundant after %.1f s, ended after %.1f s; %s", c.name, c.victim.Name, seconds(course.redundant), seconds(course.ended), text)
 	c.logf("  p99 %s before, %s during: %.2f times; goal at most %d: %s",
 		before.Round(100*time.Microsecond), during.Round(100*time.Microsecond), slowdown, maxSlowdown, c.figures.judge("p99", slowdown <= maxSlowdown))
 	// A stall of the machine during the baseline flatters the ratio.
