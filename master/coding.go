@@ -22,8 +22,8 @@ type CodingOrder struct {
 	IsDefault *bool `json:"default,omitempty"`
 	// ForBuckets is as in state.SetCoding.
 	ForBuckets bool `json:"for_buckets,omitempty"`
-	// AcceptCrowding allows a code that does not survive the loss of every host.
-	AcceptCrowding bool `json:"accept_crowding,omitempty"`
+	// AcceptHostRisk allows a code that does not survive the loss of every host.
+	AcceptHostRisk bool `json:"accept_crowding,omitempty"`
 	// AcceptWeaker allows replacing the cluster's code with one that has fewer parity shards.
 	AcceptWeaker bool `json:"accept_weaker,omitempty"`
 	// DryRun only returns the change. It needs no confirmation.
@@ -52,7 +52,7 @@ func (s *Server) setCoding(ctx context.Context, o CodingOrder) (*state.CodingCha
 	if why := change.Weakening(); why != "" && !o.AcceptWeaker {
 		return nil, &state.RefusedError{Reason: why + "; set it only for some buckets with `catena coding bucket`, or confirm with --accept-weaker-code"}
 	}
-	if i := slices.IndexFunc(change.Crowded, state.CrowdedDomain.IsHost); i >= 0 && !o.AcceptCrowding {
+	if i := slices.IndexFunc(change.Crowded, state.CrowdedDomain.IsHost); i >= 0 && !o.AcceptHostRisk {
 		d := change.Crowded[i]
 		return nil, &state.RefusedError{Reason: fmt.Sprintf("host %q would hold %d positions of a group, but %s survives the loss of only %d; "+
 			"add hosts, choose a smaller code, or confirm with --accept-host-risk", d.Name, d.Positions, d.Code, d.Code.M)}

@@ -22,7 +22,7 @@ func (s *Server) guard() {
 			s.killStalled()
 			s.endLostElection()
 		case p := <-s.successions:
-			s.succeed(p)
+			s.campaign(p)
 		case <-s.guardWake:
 		}
 		s.retireDead()

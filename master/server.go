@@ -56,8 +56,8 @@ type Server struct {
 	fatal     chan struct{}
 	fatalOnce sync.Once
 
-	// proposing has a token from the checks of a proposal or an automatic drain until its commit. The log does not repeat
-	// these checks, so each must see the changes before it.
+	// proposing is a semaphore, held from the checks of a proposal or an automatic drain until its commit. The log does not
+	// repeat these checks, so each must see the changes before it.
 	proposing chan struct{}
 
 	// recovery is the highest recovery number that was accepted. It changes only under mu.

@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// This file starts an election as soon as the leader on another node is known to have ended. Raft's timeouts would delay every
+// This file starts an election as soon as a follower knows that the leader on another node is down. Raft's timeouts would delay every
 // failover on that node by about a second. An election is always safe, so a false alarm costs only a change of the leader.
 
 // succession is a follower's plan to become a candidate.
@@ -37,7 +37,7 @@ func (s *Server) noteDeadVoters(h *Heartbeat) {
 	}
 }
 
-// VoterDied receives a value after a voter of this process has died. Other nodes should then get a heartbeat at once.
+// VoterDied returns a channel that is signaled when a local voter dies. Other nodes should then get a heartbeat at once.
 func (s *Server) VoterDied() <-chan struct{} { return s.voterDied }
 
 // planSuccession passes a succession to the guard if hasEnded returns true for the leader of a local voter.
@@ -67,8 +67,8 @@ func (s *Server) planSuccession(hasEnded func(seat) bool) {
 	}
 }
 
-// succeed makes the follower a candidate when its turn comes, unless an earlier one has got its vote.
-func (s *Server) succeed(p succession) {
+// campaign makes the follower a candidate when its turn comes, unless an earlier one has got its vote.
+func (s *Server) campaign(p succession) {
 	if !s.electing.CompareAndSwap(false, true) {
 		return
 	}
@@ -79,17 +79,17 @@ func (s *Server) succeed(p succession) {
 		case <-s.stopping:
 			return
 		}
-		if !p.isDue() {
+		if !p.shouldCampaign() {
 			return
 		}
-		s.cfg.Logger.Info("the leading master has ended; starting an election", "voter", shortID(p.follower.store))
+		s.cfg.Logger.Info("the leading master is down; starting an election", "voter", shortID(p.follower.store))
 		s.startElection(p.follower)
 	})
 }
 
-// isDue reports whether the follower has neither a new leader nor voted for one. A candidate with a shorter log makes it forget the
-// old leader, but only a granted vote counts as a contact.
-func (p *succession) isDue() bool {
+// shouldCampaign reports whether the follower has no new leader and has granted no vote. A candidate with a shorter log makes it
+// forget the old leader, but only a granted vote counts as a contact.
+func (p *succession) shouldCampaign() bool {
 	r := p.follower.raft
 	_, leader := r.LeaderWithID()
 	return r.State() == raft.Follower && (leader == p.leader || leader == "" && r.LastContact().Equal(p.contact))

@@ -152,7 +152,7 @@ func (s *shardPass) hasState(position chain.ChainID, h data.Header, want wire.Co
 // restoreShard creates a shard. If a sibling shares the bytes with a chunk that was already restored, it clones that chunk.
 // Decoding each clone would need more space than the lost disk used.
 func (s *shardPass) restoreShard(h data.Header) error {
-	content := sharedContent(s.config.Shard.Code, h, s.completeSiblingsFirst(), func(id chain.ChainID) data.Chunk {
+	content := sharedContent(s.config.Shard.Code, h, s.siblingsPendingLast(), func(id chain.ChainID) data.Chunk {
 		found, _ := s.node.readSibling(id, wire.CopyRequest{Chunk: h.ID, NoBytes: true}, false)
 		return found.Chunk
 	})
@@ -169,9 +169,9 @@ func (s *shardPass) restoreShard(h data.Header) error {
 	return err
 }
 
-// completeSiblingsFirst returns all siblings, not only those that the pass lists: it may have begun before K of them were fenced.
+// siblingsPendingLast returns all siblings, not only those that the pass lists: it may have begun before K of them were fenced.
 // Pending ones come last, because they gain shards during the pass, which would change the result of sharedContent.
-func (s *shardPass) completeSiblingsFirst() []chain.ChainID {
+func (s *shardPass) siblingsPendingLast() []chain.ChainID {
 	m := s.node.Map()
 	isPending := func(id chain.ChainID) bool { return m.Pending[id] }
 	isComplete := func(id chain.ChainID) bool { return !m.Pending[id] }

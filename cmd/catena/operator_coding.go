@@ -97,7 +97,7 @@ func (o *operator) SetCoding(ctx context.Context, in admin.CodingRequest) (admin
 		return admin.CodingChange{}, admin.ErrUnavailable
 	}
 	c, err := srv.Operator.SetCoding(ctx, master.CodingOrder{
-		Code: in.Code, IsDefault: in.IsDefault, AcceptCrowding: in.AcceptHostRisk, AcceptWeaker: in.AcceptWeakerCode, DryRun: in.DryRun,
+		Code: in.Code, IsDefault: in.IsDefault, AcceptHostRisk: in.AcceptHostRisk, AcceptWeaker: in.AcceptWeakerCode, DryRun: in.DryRun,
 	})
 	if err != nil {
 		return admin.CodingChange{}, operatorError(err)

@@ -48,7 +48,7 @@ func (o *operator) BucketCoding(ctx context.Context, in admin.BucketCodingReques
 	next, cluster := withBucketRequest(old, in), srv.Coding()
 	var effects []string
 	if !next.Code.IsZero() && !cluster.Has(next.Code) {
-		order := master.CodingOrder{Code: next.Code, ForBuckets: true, AcceptCrowding: in.AcceptHostRisk, DryRun: in.DryRun}
+		order := master.CodingOrder{Code: next.Code, ForBuckets: true, AcceptHostRisk: in.AcceptHostRisk, DryRun: in.DryRun}
 		change, err := srv.Operator.SetCoding(ctx, order)
 		if err != nil {
 			return admin.BucketCoding{}, operatorError(err)

@@ -43,7 +43,7 @@ func (o *operator) Plan(ctx context.Context, in admin.PlanRequest) (admin.Plan, 
 
 // proposalOf converts a valid request.
 func proposalOf(in admin.PlanRequest) (p state.Proposal, err error) {
-	p.AcceptCrowding = in.AcceptHostRisk
+	p.AcceptHostRisk = in.AcceptHostRisk
 	switch in.Action {
 	case admin.ActionDrain, admin.ActionRemove, admin.ActionCancel:
 		p.Intent, p.AcceptDataLoss = &state.SetIntent{}, in.AcceptDataLoss

@@ -231,7 +231,7 @@ func TestARemovalLeavesTheHostCheckToTheMasters(t *testing.T) {
 		succeed("node remove h2" + flag)
 		p, err := proposalOf(c.requests[0])
 		require.NoError(t, err)
-		require.Equal(t, want, p.AcceptCrowding, flag)
+		require.Equal(t, want, p.AcceptHostRisk, flag)
 	}
 }
 

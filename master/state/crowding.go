@@ -114,13 +114,13 @@ func (p *planner) whyCrowded(c *Chain, stores []*Store) string {
 		domainLevels[level], p.st.Store(c.Config.Head().Store).Domain[level], c.Config.Shard.Code.M)
 }
 
-// CheckSpread refuses the commands of a proposal if they lift a spread limit, unless AcceptCrowding is set. Preview only warns.
+// CheckSpread refuses the commands of a proposal if they lift a spread limit, unless AcceptHostRisk is set. Preview only warns.
 func (p *Proposal) CheckSpread(st *State, cmds []Command) error {
 	after, err := st.cloneAndExecute(cmds)
 	if err != nil {
 		return nil // the log refuses it, with a better reason
 	}
-	if why := st.whyLimitLifted(after); why != "" && !p.AcceptCrowding {
+	if why := st.whyLimitLifted(after); why != "" && !p.AcceptHostRisk {
 		return &RefusedError{Reason: why + "; first add stores elsewhere, or confirm with --accept-host-risk"}
 	}
 	return nil

@@ -84,7 +84,7 @@ func TestADrainThatLiftsTheLimitNeedsConfirmation(t *testing.T) {
 	require.Contains(t, f.Notes[len(f.Notes)-1], "needs --accept-host-risk")
 
 	s.setRange(7, 8, Health{})
-	removal.AcceptCrowding = true
+	removal.AcceptHostRisk = true
 	require.NoError(t, s.checkSpread(removal))
 	require.NoError(t, s.propose(removal))
 	s.settleDown()

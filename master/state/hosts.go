@@ -7,11 +7,11 @@ import (
 	"catena/chain"
 )
 
-// CheckHosts refuses the commands of a removal that leaves too few working hosts, unless AcceptCrowding is set. Preview only warns.
+// CheckHosts refuses the commands of a removal that leaves too few working hosts, unless AcceptHostRisk is set. Preview only warns.
 // A removal can be final within seconds, so a warning in its plan would come too late.
 func (p *Proposal) CheckHosts(st *State, obs Observed, cmds []Command) error {
 	why := st.whyTooFewHosts(obs, p.Intent)
-	if why == "" || p.AcceptCrowding {
+	if why == "" || p.AcceptHostRisk {
 		return nil
 	}
 	if _, err := st.cloneAndExecute(cmds); err != nil {
@@ -25,7 +25,7 @@ func (p *Proposal) CheckHosts(st *State, obs Observed, cmds []Command) error {
 }
 
 // whyTooFewHosts describes the risk if c removes a working host, and leaves fewer than the factor. Otherwise it returns "".
-// A server without a network is meant to run on one host.
+// A standalone server is exempt.
 func (st *State) whyTooFewHosts(obs Observed, c *SetIntent) string {
 	if c == nil || c.Intent != chain.IntentRemove || len(st.Nodes) == 0 {
 		return ""

@@ -57,7 +57,7 @@ func TestARemovalToTooFewHostsCanBePreviewedConfirmedAndRepeated(t *testing.T) {
 	require.ErrorContains(t, s.checkHosts(removal), "or finish a drain, or use --accept-host-risk")
 	require.NoError(t, s.checkHosts(intent(chain.IntentRemove, 1, 4)), "the log refuses it, and no flag would help")
 
-	removal.AcceptCrowding = true
+	removal.AcceptHostRisk = true
 	require.NoError(t, s.checkHosts(removal))
 	require.NoError(t, s.propose(removal))
 	require.NoError(t, s.checkHosts(intent(chain.IntentRemove, 4)))

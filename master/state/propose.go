@@ -22,8 +22,8 @@ type Proposal struct {
 	Add    []ProposedStore `json:"add,omitempty"`
 	// AcceptDataLoss confirms a removal that CheckRemoval would refuse.
 	AcceptDataLoss bool `json:"accept_data_loss,omitempty"`
-	// AcceptCrowding confirms a drain, a removal or a revert that CheckHosts or CheckSpread would refuse.
-	AcceptCrowding bool `json:"accept_crowding,omitempty"`
+	// AcceptHostRisk confirms a drain, a removal or a revert that CheckHosts or CheckSpread would refuse.
+	AcceptHostRisk bool `json:"accept_crowding,omitempty"`
 }
 
 // ProposedStore is an empty store that does not exist yet.

@@ -21,7 +21,7 @@ type rowSize struct {
 	isPartial bool
 }
 
-// all yields chains with numbers of bytes on them. A chain may appear more than once.
+// all yields (chain, bytes) pairs. A chain may appear more than once.
 func (s rowSize) all(yield func(chain.ChainID, int64) bool) {
 	for _, e := range s.extents {
 		for _, stored := range e.Stored() {

@@ -59,7 +59,7 @@ func TestACodeOnTwoHostsNeedsConfirmation(t *testing.T) {
 		_, err := p.Operator.SetCoding(f.within(time.Minute), master.CodingOrder{})
 		require.ErrorContains(t, err, "would hold 3 positions of a group")
 
-		_, err = p.Operator.SetCoding(f.within(time.Minute), master.CodingOrder{AcceptCrowding: true})
+		_, err = p.Operator.SetCoding(f.within(time.Minute), master.CodingOrder{AcceptHostRisk: true})
 		require.NoError(t, err)
 		require.True(t, f.awaitVoters(2, 3).Coding.Crowded[0].IsHost())
 		f.add(chain.AllRoles, 2)
@@ -69,7 +69,7 @@ func TestACodeOnTwoHostsNeedsConfirmation(t *testing.T) {
 		f.settle()
 		_, err = p.Operator.Propose(f.within(time.Minute), drain, false)
 		require.ErrorContains(t, err, "confirm with --accept-host-risk")
-		drain.AcceptCrowding = true
+		drain.AcceptHostRisk = true
 		_, err = p.Operator.Propose(f.within(time.Minute), drain, false)
 		require.NoError(t, err)
 	})

@@ -27,7 +27,7 @@ func (f *fleetTest) shrinkBy(via *Process, c *Cluster) {
 }
 
 func removalOf(c *Cluster, acceptHostRisk bool) state.Proposal {
-	return state.Proposal{Intent: &state.SetIntent{Node: c.Node().ID, Intent: chain.IntentRemove}, AcceptCrowding: acceptHostRisk}
+	return state.Proposal{Intent: &state.SetIntent{Node: c.Node().ID, Intent: chain.IntentRemove}, AcceptHostRisk: acceptHostRisk}
 }
 
 func (f *fleetTest) awaitRemoval(via *Process, c *Cluster, removal state.Proposal) {

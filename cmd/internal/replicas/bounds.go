@@ -7,9 +7,9 @@ import (
 )
 
 // Range has the least and the greatest value of an Amount.
-type Range struct{ Least, Most Amount }
+type Range struct{ Min, Max Amount }
 
-// Bounds has what a count between two snapshots may find. Without writes and copies, each range is a single value.
+// Bounds limits the counts that are possible between two snapshots. Without writes and copies, each range is a single value.
 type Bounds struct {
 	// Uncopied has a range for each chain; see Census.Uncopied.
 	Uncopied []Range
@@ -38,13 +38,13 @@ func Between(before, after *Snapshot) Bounds {
 
 func (r *Range) addReplica(before, after chunkSizes) {
 	for _, size := range after {
-		r.Most.add(size)
+		r.Max.add(size)
 	}
 	for id, size := range before {
 		if _, stays := after[id]; stays {
-			r.Least.add(size)
+			r.Min.add(size)
 		} else {
-			r.Most.add(size)
+			r.Max.add(size)
 		}
 	}
 }
@@ -55,20 +55,20 @@ func (r *Range) addReplica(before, after chunkSizes) {
 // the result if the chain lacks a member, and can lower it once a joiner has the chunk.
 func uncopiedBetween(before, after copies) (r Range) {
 	lacksMember := len(before.serving) < before.factor || len(after.serving) < after.factor
-	var early Amount
+	var inFlightOnJoiner Amount
 	for id, size := range merged(slices.Concat(before.serving, after.serving, after.joining)...) {
 		was, is := before.isUncopied(id), after.isUncopied(id)
 		inFlight := !before.isOnAllMembers(id) || !after.isOnAllMembers(id)
 		if was || is || inFlight && lacksMember {
-			r.Most.add(size)
+			r.Max.add(size)
 		}
 		if !inFlight && was && is {
-			r.Least.add(size)
+			r.Min.add(size)
 		}
 		if inFlight && countCopies(id, after.joining) > 0 {
-			early.add(size)
+			inFlightOnJoiner.add(size)
 		}
 	}
-	r.Least = Amount{max(r.Least.Chunks-early.Chunks, 0), max(r.Least.Bytes-early.Bytes, 0)}
+	r.Min = Amount{max(r.Min.Chunks-inFlightOnJoiner.Chunks, 0), max(r.Min.Bytes-inFlightOnJoiner.Bytes, 0)}
 	return r
 }

@@ -78,8 +78,8 @@ func (s *Snapshot) addReplica(at address, st *store.Store) error {
 	return nil
 }
 
-// Lose removes the stores with the given ids.
-func (s *Snapshot) Lose(stores []string) {
+// RemoveStores removes the stores with the given ids.
+func (s *Snapshot) RemoveStores(stores []string) {
 	maps.DeleteFunc(s.stores, func(id chain.StoreID, _ bool) bool { return slices.Contains(stores, id.String()) })
 	maps.DeleteFunc(s.chunks, func(at address, _ chunkSizes) bool { return !s.stores[at.store] })
 }

@@ -82,6 +82,6 @@ func TestAStoreInUseListsItsDataReplicas(t *testing.T) {
 
 func TestALostStoreHasNoChunks(t *testing.T) {
 	s := snapshotOf(held{1: "a", 2: "a", 3: "a"})
-	s.Lose([]string{chain.StoreID{3}.String()})
+	s.RemoveStores([]string{chain.StoreID{3}.String()})
 	require.NoError(t, s.CheckEqual(snapshotOf(held{1: "a", 2: "a"})))
 }

@@ -35,7 +35,7 @@ const (
 	chunkLen = blobLen + 8
 )
 
-// Encode returns the input for Merge.
+// Encode serializes s. Merge decodes the result.
 func (s *Snapshot) Encode() (body []byte, err error) {
 	var w wireSnapshot
 	if s.Map != nil {

@@ -64,10 +64,11 @@ func (c *Cluster) status(ctx context.Context) (admin.Status, *Node, error) {
 	return admin.Status{}, nil, errors.Join(errs...)
 }
 
-// AnyStatus returns the status from the first node that responds, even if it knows no leader.
-func (c *Cluster) AnyStatus(ctx context.Context) (admin.Status, error) {
+// AnyStatus returns the status from a node that responds, even if it knows no leader. turn selects the node that is asked first.
+func (c *Cluster) AnyStatus(ctx context.Context, turn int) (admin.Status, error) {
 	var errs []error
-	for _, n := range c.Nodes {
+	for i := range c.Nodes {
+		n := c.Nodes[(turn+i)%len(c.Nodes)]
 		st, err := n.status(ctx)
 		if err == nil {
 			return st, nil

@@ -89,7 +89,7 @@ type Audit struct {
 }
 
 // Audit takes a status, kills all daemons at once, counts what their stores contain, and starts them again. No client may write
-// meanwhile. lost is that of Snapshot.
+// meanwhile. It skips the stores in lost.
 func (c *Cluster) Audit(ctx context.Context, lost []string) (a Audit, err error) {
 	if err := c.waitReady(ctx); err != nil {
 		return a, err

@@ -126,7 +126,7 @@ func (c *change) report(course course, baseline []workload.Operation, u *users) 
 	c.logf("%s (%s): fully redundant after %.1f s, ended after %.1f s; %s", c.name, c.victim.Name, seconds(course.redundant), seconds(course.ended), text)
 	c.logf("  p99 %s before, %s during: %.2f times; goal at most %d: %s",
 		before.Round(100*time.Microsecond), during.Round(100*time.Microsecond), slowdown, maxSlowdown, c.figures.judge("p99", slowdown <= maxSlowdown))
-	// A stall of the machine during the baseline flatters the ratio.
+	// A stall of the machine during the baseline lowers the ratio.
 	quieter := min(p99(baseline[:len(baseline)/2]), p99(baseline[len(baseline)/2:]))
 	c.figures["p99_quieter_half_us"] = quieter.Microseconds()
 	c.logf("  p99 %s in the quieter half of the time before: %.2f times", quieter.Round(100*time.Microsecond), float64(during)/float64(quieter))

@@ -43,12 +43,9 @@ type change struct {
 	began, faulted time.Time
 	// lost has the ids of the stores that were lost.
 	lost []string
-	// statuses counts the statuses checked. hadLoad is set once clients have written; some of their writes may have failed.
-	statuses int
+	// hadLoad is set once clients have written; some of their writes may have failed.
 	hadLoad  bool
-	// counted is the number of statuses during which chunks were missing.
-	counted int
-	seen    observer
+	observer observer
 }
 
 // runChanges changes the hosts and disks of clusters with data, and checks and measures the repairs.

@@ -58,19 +58,6 @@ func mapWith(stores ...byte) *chain.Map {
 	return &chain.Map{Version: 7, Chains: map[chain.ChainID]chain.Config{1: cfg}}
 }
 
-func TestAStatusThatClaimsTooMuchHealthFails(t *testing.T) {
-	lost := chain.StoreID{9}.String()
-	isIntact := func(id string) bool { return id != lost }
-	st := &admin.Status{Factor: 3, MapVersion: 7}
-	require.NoError(t, checkStatus(st, mapWith(1, 2, 3), isIntact))
-	require.ErrorIs(t, checkStatus(st, mapWith(1, 2), isIntact), errStatus)
-	require.ErrorIs(t, checkStatus(st, mapWith(1, 2, 9), isIntact), errStatus)
-	st.Below = 1
-	require.NoError(t, checkStatus(st, mapWith(1, 2, 9), isIntact))
-	st.Stores = []admin.Store{{ID: lost, State: "live", Alive: true}}
-	require.ErrorIs(t, checkStatus(st, mapWith(1, 2, 9), isIntact), errStatus)
-}
-
 func TestCountsMustLieWithinThoseOfTheStores(t *testing.T) {
 	n := replicas.Census{Below: replicas.Amount{Chunks: 5, Bytes: 50}, Uncopied: replicas.Amount{Chunks: 3, Bytes: 30}}
 	for count, ok := range map[[2]int64]bool{{5, 50}: true, {3, 30}: true, {6, 50}: false, {2, 30}: false, {4, 29}: false, {4, 51}: false} {

@@ -2,6 +2,7 @@ package torture
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -17,22 +18,24 @@ import (
 const observeEvery = 250 * time.Millisecond
 
 // lossLag is how long a status may show a lost store as working. The masters wait 2.5 s for a heartbeat, and check every 250 ms.
-// Nothing else may lag, because a status asks the nodes for their counts.
+// A status may also be incomplete for that long. Its counts may only be as old as the previous snapshot.
 const lossLag = 3 * time.Second
 
 // observer is the state of change.observe.
 type observer struct {
-	// snapshot is the newest one, and taken when it began.
+	// snapshot is the latest snapshot. taken is its start time.
 	snapshot *replicas.Snapshot
 	taken    time.Time
 	// snapshots counts them, and listing is their total duration.
 	snapshots int
 	listing   time.Duration
-	// unsure counts the statuses for which isUnsure is true.
-	unsure int
+	// statuses counts the statuses, degraded those during which chunks were missing, and incomplete those that lacked a count.
+	statuses, degraded, incomplete int
+	// incompleteSince is the time of the first incomplete status since the last complete one, or zero.
+	incompleteSince time.Time
 	// worstLag is the longest time after a loss at which a status had not noticed it.
 	worstLag time.Duration
-	// widest is the greatest width of the range that a sure status had to hit, in chunks.
+	// widest is the widest range allowed for a complete status, in chunks.
 	widest int64
 }
 
@@ -43,20 +46,20 @@ func (c *change) observe(ctx context.Context) (st admin.Status, m *chain.Map, er
 			return st, nil, err
 		}
 		if st, err = c.judgeNextStatus(ctx); err != nil || st.Leader != "" && st.Factor > 0 {
-			return st, c.seen.snapshot.Map, err
+			return st, c.observer.snapshot.Map, err
 		}
 	}
 	return st, nil, fmt.Errorf("torture: the status has no leader after %s", probePatience)
 }
 
-// awaitNextStatus pauses until a status is due, and leaves the snapshot that precedes it in c.seen. The first status after a loss is
+// awaitNextStatus pauses until a status is due, and leaves the snapshot that precedes it in c.observer. The first status after a loss is
 // due at once, because it is the most likely to be wrong.
 func (c *change) awaitNextStatus(ctx context.Context) error {
-	if c.seen.snapshot != nil && c.seen.taken.Before(c.faulted) {
-		c.seen.snapshot.Lose(c.lost)
+	if c.observer.snapshot != nil && c.observer.taken.Before(c.faulted) {
+		c.observer.snapshot.RemoveStores(c.lost)
 		return nil
 	}
-	if time.Since(c.seen.taken) > observeEvery { // an old snapshot would widen the bounds
+	if time.Since(c.observer.taken) > observeEvery { // an old snapshot would widen the bounds
 		if err := c.takeSnapshot(ctx); err != nil {
 			return err
 		}
@@ -66,7 +69,7 @@ func (c *change) awaitNextStatus(ctx context.Context) error {
 }
 
 func (c *change) takeSnapshot(ctx context.Context) error {
-	o := &c.seen
+	o := &c.observer
 	return c.cluster.Poll(ctx, "the nodes list their chunks", probePatience, func(ctx context.Context) error {
 		var known *chain.Map
 		if o.snapshot != nil {
@@ -83,11 +86,11 @@ func (c *change) takeSnapshot(ctx context.Context) error {
 
 // judgeNextStatus takes a status and a snapshot, and judges the status by that snapshot and the previous one.
 func (c *change) judgeNextStatus(ctx context.Context) (st admin.Status, err error) {
-	before := c.seen.snapshot
+	before := c.observer.snapshot
 	var asked time.Time
 	err = c.cluster.Poll(ctx, "a node reports the status", probePatience, func(ctx context.Context) (err error) {
 		asked = time.Now()
-		st, err = c.cluster.AnyStatus(ctx)
+		st, err = c.cluster.AnyStatus(ctx, c.observer.statuses)
 		return err
 	})
 	if err == nil {
@@ -96,41 +99,55 @@ func (c *change) judgeNextStatus(ctx context.Context) (st admin.Status, err erro
 	if err != nil {
 		return st, err
 	}
-	after, sinceLoss := c.seen.snapshot, asked.Sub(c.faulted)
-	t := truth{Bounds: replicas.Between(before, after), m: after.Map, lost: c.lost, isLossRecent: sinceLoss <= lossLag}
-	lags, err := t.judge(&st)
+	after, sinceLoss := c.observer.snapshot, asked.Sub(c.faulted)
+	e := expectation{Bounds: replicas.Between(before, after), before: before.Map, after: after.Map, lost: c.lost, isLossRecent: sinceLoss <= lossLag}
+	lags, err := e.judge(&st)
 	if lags {
-		c.seen.worstLag = max(c.seen.worstLag, sinceLoss)
+		c.observer.worstLag = max(c.observer.worstLag, sinceLoss)
 	}
-	c.countStatus(&st, t.below(0))
+	c.countStatus(&st, e.below(0))
+	err = errors.Join(err, c.observer.limitIncomplete(&st, asked))
 	if err != nil && len(c.lost) > 0 {
 		err = fmt.Errorf("%s after the loss: %w", sinceLoss.Round(time.Millisecond), err)
 	}
 	return st, err
 }
 
+// limitIncomplete returns an error once all statuses have been incomplete for lossLag. They would otherwise escape most checks.
+func (o *observer) limitIncomplete(st *admin.Status, asked time.Time) error {
+	switch {
+	case !isIncomplete(st):
+		o.incompleteSince = time.Time{}
+	case o.incompleteSince.IsZero():
+		o.incompleteSince = asked
+	case asked.Sub(o.incompleteSince) > lossLag:
+		return fmt.Errorf("%w: it has lacked a leader or a count for %s", errStatus, asked.Sub(o.incompleteSince).Round(time.Millisecond))
+	}
+	return nil
+}
+
 func (c *change) countStatus(st *admin.Status, below replicas.Range) {
-	c.statuses++
-	if below.Least.Chunks > 0 {
-		c.counted++
+	c.observer.statuses++
+	if below.Min.Chunks > 0 {
+		c.observer.degraded++
 	}
-	if isUnsure(st) {
-		c.seen.unsure++
+	if isIncomplete(st) {
+		c.observer.incomplete++
 	} else {
-		c.seen.widest = max(c.seen.widest, below.Most.Chunks-below.Least.Chunks)
+		c.observer.widest = max(c.observer.widest, below.Max.Chunks-below.Min.Chunks)
 	}
-	if below.Least.Chunks > 0 || isUnsure(st) {
+	if below.Min.Chunks > 0 || isIncomplete(st) {
 		c.cluster.Logf("status: %d chunks below the factor, %d uncounted chains, leader %q; the stores have %d to %d",
-			st.ChunksBelow, st.Uncounted, st.Leader, below.Least.Chunks, below.Most.Chunks)
+			st.ChunksBelow, st.Uncounted, st.Leader, below.Min.Chunks, below.Max.Chunks)
 	}
 }
 
 // reportStatuses prints and records how many statuses were judged, and how strictly.
 func (c *change) reportStatuses() {
-	o := &c.seen
+	o := &c.observer
 	each := o.listing / time.Duration(max(o.snapshots, 1))
-	c.figures["statuses"], c.figures["statuses_with_missing_chunks"], c.figures["statuses_unknown"] = c.statuses, c.counted, o.unsure
+	c.figures["statuses"], c.figures["statuses_with_missing_chunks"], c.figures["statuses_incomplete"] = o.statuses, o.degraded, o.incomplete
 	c.figures["status_lag_ms"], c.figures["status_range_chunks"], c.figures["census_us"] = o.worstLag.Milliseconds(), o.widest, each.Microseconds()
-	c.logf("  %d statuses judged by the stores: %d while chunks were missing, %d said \"unknown\"; worst lag %s of %s; widest range %d chunks; a census took %s",
-		c.statuses, c.counted, o.unsure, o.worstLag.Round(10*time.Millisecond), lossLag, o.widest, each.Round(100*time.Microsecond))
+	c.logf("  %d statuses judged by the stores: %d while chunks were missing, %d incomplete; worst lag %s of %s; widest range %d chunks; a census took %s",
+		o.statuses, o.degraded, o.incomplete, o.worstLag.Round(10*time.Millisecond), lossLag, o.widest, each.Round(100*time.Microsecond))
 }

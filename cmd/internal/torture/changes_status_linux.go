@@ -14,45 +14,10 @@ import (
 	"catena/cmd/internal/traffic"
 )
 
-// This file checks the status against the truth.
+// This file checks the status against the contents of stopped stores.
 
 // errStatus is wrapped by the errors for a status that the cluster contradicts.
 var errStatus = errors.New("torture: the status is wrong")
-
-// checkStatus returns an error if a status claims more health than the map and the lost stores allow. A map of another
-// version proves nothing about the chains.
-func checkStatus(st *admin.Status, m *chain.Map, isIntact func(store string) bool) error {
-	for _, s := range st.Stores {
-		if s.Serves() && !isIntact(s.ID) {
-			return fmt.Errorf("%w: it shows the lost store %s as working", errStatus, s.ID)
-		}
-	}
-	if st.Factor == 0 { // no master has responded, so the status has no numbers of chains
-		return nil
-	}
-	if st.Below == 0 && st.ChunksBelow > 0 {
-		return fmt.Errorf("%w: it counts %d chunks below the factor, but no chain", errStatus, st.ChunksBelow)
-	}
-	below := 0
-	for _, cfg := range m.Chains {
-		if countIntact(cfg.Serving, isIntact) < st.Factor {
-			below++
-		}
-	}
-	if st.MapVersion == m.Version && st.Below-st.Confirming < below {
-		return fmt.Errorf("%w: it counts %d chains below the factor, but map %d has %d", errStatus, st.Below-st.Confirming, m.Version, below)
-	}
-	return nil
-}
-
-func countIntact(members []chain.ReplicaID, isIntact func(store string) bool) (n int) {
-	for _, r := range members {
-		if isIntact(r.Store.String()) {
-			n++
-		}
-	}
-	return n
-}
 
 // reportsWithin is how long the masters may take to learn the size of a store that no longer changes.
 const reportsWithin = 3 * time.Second
@@ -82,12 +47,8 @@ func (c *change) audit(ctx context.Context, atRest bool) (testbed.Audit, error) 
 // checkCounts returns an error unless the status counts between what joiners still lack and what the members lack. The joiners have
 // continued since the status. Chunks of failed writes need not count.
 func checkCounts(st *admin.Status, n replicas.Census) error {
-	if st.ChunksBelow < n.Uncopied.Chunks-n.Partial.Chunks || st.ChunksBelow > n.Below.Chunks ||
-		st.BytesBelow < n.Uncopied.Bytes-n.Partial.Bytes || st.BytesBelow > n.Below.Bytes {
-		return fmt.Errorf("%w: it counts %d chunks with %d bytes below the factor; the stores have %+v, and %+v with the joiners",
-			errStatus, st.ChunksBelow, st.BytesBelow, n.Below, n.Uncopied)
-	}
-	return nil
+	least := replicas.Amount{Chunks: n.Uncopied.Chunks - n.Partial.Chunks, Bytes: n.Uncopied.Bytes - n.Partial.Bytes}
+	return checkBelow(st, replicas.Range{Min: least, Max: n.Below})
 }
 
 func checkStoreCounts(st *admin.Status, n replicas.Census) error {
