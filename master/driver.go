@@ -316,11 +316,19 @@ func newOp() (id chain.OpID) {
 // do commits an operator's command on the current leader. If the outcome is unknown, it
 // retries with the same op id.
 func (s *Server) do(ctx context.Context, cmd state.Command) error {
+	return s.doChecked(ctx, cmd, func(*voter) error { return nil })
+}
+
+// doChecked is like do, but calls check before each attempt, because another leader may have changed the state meanwhile.
+func (s *Server) doChecked(ctx context.Context, cmd state.Command, check func(leader *voter) error) error {
 	cmd.Op = newOp()
 	var last error
 	for {
 		if v := s.leader(); v != nil {
-			err := s.applyAll(ctx, v, []state.Command{cmd})[0]
+			err := check(v)
+			if err == nil {
+				err = s.applyAll(ctx, v, []state.Command{cmd})[0]
+			}
 			var refused *state.RefusedError
 			if err == nil || errors.As(err, &refused) {
 				return err

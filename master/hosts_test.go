@@ -1,6 +1,7 @@
 package master
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -57,5 +58,38 @@ func TestConcurrentProposalsAreCheckedInTurn(t *testing.T) {
 			}
 		}
 		require.Equal(t, 1, accepted)
+	})
+}
+
+// The caller of the first removal gave up while its entry was in flight, and the second was checked without it.
+func TestACancelledRemovalCountsForTheNext(t *testing.T) {
+	withNetwork(t, func(t *testing.T, w *world) {
+		peers := w.addHosts(3)
+		slowDown(10*time.Millisecond, w.disks...)
+		defer slowDown(0, w.disks...)
+		// The caller gives up once the entry after the barrier has reached the leader's log.
+		ctx, cancel := context.WithCancel(t.Context())
+		go func(leader *voter, before uint64) {
+			for leader.raft.LastIndex() < before+2 {
+				time.Sleep(time.Millisecond)
+			}
+			cancel()
+		}(w.srv.leader(), w.srv.leader().raft.LastIndex())
+		_, err := w.srv.Execute(ctx, Order{Apply: &state.Proposal{Intent: &state.SetIntent{Node: peers[0].Node, Intent: chain.IntentRemove}}})
+		require.ErrorContains(t, err, "the outcome is unknown")
+		require.ErrorContains(t, peers[1].remove(), "only 2 working hosts")
+	})
+}
+
+// A restarted leader took a host that had not reported yet for a lost one, whose removal needs no confirmation.
+func TestARemovalIsCheckedBeforeTheFirstHeartbeat(t *testing.T) {
+	withNetwork(t, func(t *testing.T, w *world) {
+		peers := w.addHosts(2)
+		require.ErrorContains(t, peers[0].remove(), "only 2 working hosts")
+		w.stop()
+		w.lost[peers[0].store] = true // keeps the fake from reporting it
+		w.connect(false)
+		w.start()
+		require.ErrorContains(t, peers[0].remove(), "working host")
 	})
 }

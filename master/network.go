@@ -88,7 +88,7 @@ func (s *Server) serveHeartbeat(_ context.Context, from transport.Peer, h Heartb
 		h.Dirs = nil
 	}
 	ack := Ack{Resend: s.recordHeartbeat(&h)}
-	s.noteDeadVoters(&h)
+	s.noteDeadVoters(from.Node)
 	for _, r := range h.Reports {
 		if maySend(st, from, &r) {
 			s.Report(r)

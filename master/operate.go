@@ -101,20 +101,27 @@ func (s *Server) applyProposal(ctx context.Context, p state.Proposal) (*state.Fo
 	if len(cmds) > 0 && st.Feature < state.FeatureGrowth { // a voter of an older release would stop at the command
 		return nil, &state.RefusedError{Reason: state.ErrNeedsUpgrade.Error()}
 	}
-	if err := p.CheckHosts(st, obs, cmds); err != nil {
-		return nil, err
-	}
-	if err := p.CheckSpread(st, cmds); err != nil {
-		return nil, err
-	}
-	for _, cmd := range cmds {
-		if err := s.do(ctx, cmd); err != nil {
+	for i, cmd := range cmds {
+		if err := s.doChecked(ctx, cmd, func(v *voter) error { return s.checkRisks(ctx, v, &p, cmds[i:]) }); err != nil {
 			return nil, err
 		}
 		s.cfg.Logger.Info("applied an operator's change", "change", cmd.String())
 	}
 	s.wake()
 	return s.preview(state.Proposal{})
+}
+
+// checkRisks refuses commands that need AcceptHostRisk. The barrier applies all earlier entries first, including those of
+// other leaders and of proposals whose callers gave up.
+func (s *Server) checkRisks(ctx context.Context, leader *voter, p *state.Proposal, cmds []state.Command) error {
+	if err := s.wait(ctx, leader, func() future { return leader.raft.Barrier(s.cfg.Timing.Apply) }); err != nil {
+		return err
+	}
+	st := leader.fsm.state()
+	if err := p.CheckHosts(st, s.obs.observed(st), cmds); err != nil {
+		return err
+	}
+	return p.CheckSpread(st, cmds)
 }
 
 // plannerInput returns the newest state and the current observations.

@@ -28,11 +28,12 @@ func (s *Server) noteEndedProcess(id chain.NodeID) {
 	s.planSuccession(func(at seat) bool { return at.node == id })
 }
 
-// noteDeadVoters acts on the dead voters in a node's heartbeat.
-func (s *Server) noteDeadVoters(h *Heartbeat) {
-	for _, d := range h.Dirs {
+// noteDeadVoters acts on the dead voters in a node's newest heartbeat.
+func (s *Server) noteDeadVoters(id chain.NodeID) {
+	o, _ := s.nodes.get(id)
+	for _, d := range o.dirs {
 		if d.Role == RoleDead {
-			s.planSuccession(func(at seat) bool { return at == seat{store: d.Store, node: h.Node.ID} })
+			s.planSuccession(func(at seat) bool { return at == seat{store: d.Store, node: id} })
 		}
 	}
 }

@@ -5,6 +5,10 @@ import (
 	"testing"
 	"time"
 
+	"catena/chain"
+	"catena/master"
+	"catena/master/state"
+
 	"github.com/stretchr/testify/require"
 )
 
@@ -78,5 +82,50 @@ func TestTheEndOfAFollowerStartsNoElection(t *testing.T) {
 			require.NoError(f.t, c.Boot())
 			f.voterHosts(3)
 		}
+	})
+}
+
+// leaderAmong waits until one of some machines leads the masters.
+func leaderAmong(machines []*Cluster) *Cluster {
+	for {
+		if i := slices.IndexFunc(machines, func(c *Cluster) bool { return c.Process().Masters.Leads() }); i >= 0 {
+			return machines[i]
+		}
+		time.Sleep(time.Millisecond)
+	}
+}
+
+// A deposed leader retried a removal when it led again, although another host had been removed meanwhile.
+func TestARemovalIsCheckedAgainInALaterTerm(t *testing.T) {
+	removal := func(c *Cluster) state.Proposal {
+		return state.Proposal{Intent: &state.SetIntent{Node: c.Node().ID, Intent: chain.IntentRemove}}
+	}
+	inFleet(t, Config{}, func(f *fleetTest) {
+		masters := []*Cluster{f.add(chain.AllRoles, 2), f.add(chain.AllRoles, 2), f.add(chain.AllRoles, 2)}
+		require.NoError(f.t, masters[0].Process().Operator.SetFactor(f.within(time.Minute), 3))
+		f.voterHosts(3)
+		storage := f.add(chain.RoleStore, 2)
+		first := f.MachineOf(f.settle().Leader)
+		others := slices.DeleteFunc(slices.Clone(masters), func(c *Cluster) bool { return c == first })
+		_, err := first.Process().Operator.Propose(f.within(time.Second), state.Proposal{Pause: new(true)}, false)
+		require.NoError(f.t, err)
+		f.Isolate(first)
+		done := make(chan error, 1)
+		go func() {
+			_, err := first.Process().Masters.Execute(f.within(time.Minute), master.Order{Apply: new(removal(storage))})
+			done <- err
+		}()
+		second := leaderAmong(others)
+		f.Net.Heal()
+		time.Sleep(2 * time.Second)
+		_, err = second.Process().Masters.Execute(f.within(5*time.Second), master.Order{Apply: new(removal(second))})
+		require.NoError(f.t, err)
+		for leader := second; leader != first; leader = leaderAmong(masters) {
+			require.NoError(f.t, leader.Kill())
+			time.Sleep(300 * time.Millisecond)
+			require.NoError(f.t, leader.Boot())
+			time.Sleep(time.Second)
+		}
+		require.ErrorContains(f.t, <-done, "working host")
 	})
 }
