@@ -95,19 +95,25 @@ func TestCopiedBytesOfJoinersAreCounted(t *testing.T) {
 	})
 }
 
-// Regression: the store collected the frames of a paced copy, and wrote them in bursts of 1 MiB.
+// Regression: the store collected the frames of a paced copy, and wrote them in bursts of 1 MiB. The source read them through the
+// page cache, which read ahead by megabytes.
 func TestPacedCopyReachesTheDiskFrameByFrame(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		const frames = 4
 		h := newHost(t, 3)
 		h.segmentSize = 4 << 20
-		var writes atomic.Int32
-		h.disks[2] = vfs.NewFault(&vfs.Hook{FS: h.mems[2], Before: func(op vfs.Op) error {
-			if op.Direct {
-				writes.Add(1)
-			}
-			return nil
-		}})
+		var reads, writes atomic.Int32
+		for i := range h.disks {
+			h.disks[i] = vfs.NewFault(&vfs.Hook{FS: h.mems[i], Before: func(op vfs.Op) error {
+				switch {
+				case op.Direct && i == 2:
+					writes.Add(1)
+				case op.Direct && op.Kind == vfs.OpRead && op.N == chain.MaxFrame:
+					reads.Add(1)
+				}
+				return nil
+			}})
+		}
 		n := h.start()
 		defer h.stop()
 		n.SetMap(chainsOn(1, 1, on(0), on(1)))
@@ -122,5 +128,6 @@ func TestPacedCopyReachesTheDiskFrameByFrame(t *testing.T) {
 		n.SetMap(m)
 		waitFor(t, time.Minute, func() bool { joiner.pacer.yield(); return joiner.st.Stats().Chunks == 1 })
 		require.EqualValues(t, frames, writes.Load())
+		require.EqualValues(t, frames, reads.Load())
 	})
 }

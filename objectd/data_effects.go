@@ -138,7 +138,8 @@ func (r *dataReplica) read(e data.ReadChunk) {
 	case !e.NoBytes:
 		from, until := e.Span(info.Header.Size)
 		b, offset = make([]byte, until-from), from
-		err = r.readChunk(e.Chunk, b, offset)
+		// The page cache would read ahead far more than a turn, and evict what clients read.
+		err = r.readChunk(r.disk.st.ReadChunkDirect, e.Chunk, b, offset)
 	}
 	if errors.Is(err, store.ErrDamaged) && info.Header.ID == e.Chunk {
 		if c, ok := r.node.fetchChunk(r.addr.chain, info.Chunk); ok {

@@ -278,7 +278,7 @@ func (n *Node) ReadChunk(ctx context.Context, c chain.ChainID, id chain.ReplicaI
 	}
 	defer r.disk.leave()
 	n.load.requests.Add(1)
-	err := r.readChunk(chunk, p, off)
+	err := r.readChunk(r.disk.st.ReadChunk, chunk, p, off)
 	switch {
 	case err == nil:
 		return nil

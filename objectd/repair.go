@@ -26,10 +26,13 @@ func (n *Node) repair(d *disk) {
 	}
 }
 
+// chunkReader is Store.ReadChunk or Store.ReadChunkDirect.
+type chunkReader func(store.Key, chain.ChunkID, []byte, uint32) error
+
 // readChunk reads part of a sealed chunk. If this replica's copy is damaged, readChunk starts its
 // repair and reads another copy on this node.
-func (r *dataReplica) readChunk(id chain.ChunkID, p []byte, off uint32) error {
-	err := r.disk.st.ReadChunk(r.key, id, p, off)
+func (r *dataReplica) readChunk(read chunkReader, id chain.ChunkID, p []byte, off uint32) error {
+	err := read(r.key, id, p, off)
 	r.handleReadError(id, err)
 	if !errors.Is(err, store.ErrDamaged) {
 		return err
