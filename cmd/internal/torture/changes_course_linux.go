@@ -115,15 +115,20 @@ func (c *course) estimateErrors() (errs []float64, missing int) {
 // rebuild's speed to that of a plain copy.
 const maxSlowdown, maxEstimateError, minRebuildRatio = 2, 0.2, 0.5
 
-// report prints and records the figures of a change under load. The change includes the failover after a loss.
-func (c *change) report(course course, baseline []workload.Operation, u *users) {
+// reportCourse prints and records how long a change under load took.
+func (c *change) reportCourse(course course, u *users) {
 	seconds := func(until time.Time) float64 { return until.Sub(c.began).Round(100 * time.Millisecond).Seconds() }
-	before, during := p99(baseline), p99(u.between(c.began, course.ended))
-	slowdown := float64(during) / float64(before)
 	f, text := u.figures()
 	c.figures["users"], c.figures["redundant_after_s"], c.figures["ended_after_s"] = f, seconds(course.redundant), seconds(course.ended)
-	c.figures["p99_before_us"], c.figures["p99_during_us"] = before.Microseconds(), during.Microseconds()
 	c.logf("%s (%s): fully redundant after %.1f s, ended after %.1f s; %s", c.name, c.victim.Name, seconds(course.redundant), seconds(course.ended), text)
+}
+
+// report is like reportCourse, and also judges the p99 and the estimates. The change includes the failover after a loss.
+func (c *change) report(course course, baseline []workload.Operation, u *users) {
+	c.reportCourse(course, u)
+	before, during := p99(baseline), p99(u.between(c.began, course.ended))
+	slowdown := float64(during) / float64(before)
+	c.figures["p99_before_us"], c.figures["p99_during_us"] = before.Microseconds(), during.Microseconds()
 	c.logf("  p99 %s before, %s during: %.2f times; goal at most %d: %s",
 		before.Round(100*time.Microsecond), during.Round(100*time.Microsecond), slowdown, maxSlowdown, c.figures.judge("p99", slowdown <= maxSlowdown))
 	// A stall of the machine during the baseline lowers the ratio.

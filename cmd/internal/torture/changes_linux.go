@@ -17,25 +17,33 @@ type changeScenario struct {
 	name string
 	// disks is the number of disks of each host.
 	disks int
-	run   func(*change, context.Context) error
+	// isTimed is set if it judges the speed, and otherwise it judges each status. Listing the stores for that raised the p99
+	// before a change by half, which would lower the ratio.
+	isTimed bool
+	run     func(*change, context.Context) error
 }
 
-// changeScenarios has the changes. The last two have no load.
+// changeScenarios has the changes. Only "rebuild" and "counts" have no load.
 var changeScenarios = []changeScenario{
-	{"add-host", 1, underLoad((*change).addHost)},
-	{"drain-host", 1, underLoad((*change).drainHost)},
-	{"replace-host", 1, underLoad((*change).replaceHost)},
-	{"replace-disk", 2, underLoad((*change).replaceDisk)},
-	{"empty-directory", 2, underLoad((*change).swapDisk)},
-	{"counts-under-load", 2, (*change).auditRepairUnderLoad},
-	{"counts", 1, (*change).auditRepair},
-	{"rebuild", 1, (*change).measureRebuild},
+	{"add-host", 1, true, underLoad((*change).addHost)},
+	{"drain-host", 1, true, underLoad((*change).drainHost)},
+	{"replace-host", 1, true, underLoad((*change).replaceHost)},
+	{"replace-disk", 2, true, underLoad((*change).replaceDisk)},
+	{"empty-directory", 2, true, underLoad((*change).swapDisk)},
+	{"rebuild", 1, true, (*change).measureRebuild},
+	{"add-host-status", 1, false, underLoad((*change).addHost)},
+	{"drain-host-status", 1, false, underLoad((*change).drainHost)},
+	{"replace-host-status", 1, false, underLoad((*change).replaceHost)},
+	{"replace-disk-status", 2, false, underLoad((*change).replaceDisk)},
+	{"empty-directory-status", 2, false, underLoad((*change).swapDisk)},
+	{"counts-under-load", 2, false, (*change).auditRepairUnderLoad},
+	{"counts", 1, false, (*change).auditRepair},
 }
 
 // change is a run of a changeScenario.
 type change struct {
 	*trial
-	name    string
+	changeScenario
 	figures figures
 	// victim is the host that the change concerns, and gateway the node that gets requests and commands.
 	victim, gateway *testbed.Node
@@ -60,15 +68,17 @@ func runChanges(ctx context.Context, cfg Config, rounds int) (Result, error) {
 		names = append(names, s.name)
 	}
 	return t.runScenarios(ctx, rounds, names, func(name string) (figures, error) {
-		s, c := changeScenarios[slices.Index(names, name)], &change{trial: t, name: name, figures: figures{}}
-		return c.figures, t.withCluster(ctx, slices.Concat(hosts(4, testbed.Server, s.disks), hosts(1, testbed.S3API, 0)), func() error {
+		c := &change{trial: t, changeScenario: changeScenarios[slices.Index(names, name)], figures: figures{}}
+		return c.figures, t.withCluster(ctx, slices.Concat(hosts(4, testbed.Server, c.disks), hosts(1, testbed.S3API, 0)), func() error {
 			if err := c.prepare(ctx); err != nil {
 				return err
 			}
-			if err := s.run(c, ctx); err != nil {
+			if err := c.run(c, ctx); err != nil {
 				return err
 			}
-			c.reportStatuses()
+			if !c.isTimed {
+				c.reportStatuses()
+			}
 			return t.check(ctx, t.loads[0])
 		})
 	})
@@ -104,7 +114,12 @@ func underLoad(begin func(*change, context.Context) (goal, error)) func(*change,
 			return err
 		}
 		c.hadLoad = true
-		err = c.withUsers(ctx, []traffic.Gateway{c.gateway.Gateway()}, steadyBody, func(u *users) error { return c.measure(ctx, u, begin) })
+		err = c.withUsers(ctx, []traffic.Gateway{c.gateway.Gateway()}, steadyBody, func(u *users) error {
+			if c.isTimed {
+				return c.measure(ctx, u, begin)
+			}
+			return c.watch(ctx, u, begin)
+		})
 		if err != nil {
 			return err
 		}
@@ -114,6 +129,26 @@ func underLoad(begin func(*change, context.Context) (goal, error)) func(*change,
 		_, err = c.audit(ctx, true)
 		return err
 	}
+}
+
+// perform begins a change, and follows it to its end.
+func (c *change) perform(ctx context.Context, begin func(*change, context.Context) (goal, error)) (course, error) {
+	c.began = time.Now()
+	reached, err := begin(c, ctx)
+	if err != nil {
+		return course{}, err
+	}
+	return c.follow(ctx, reached)
+}
+
+// watch performs a change without judging its speed.
+func (c *change) watch(ctx context.Context, u *users, begin func(*change, context.Context) (goal, error)) error {
+	testbed.Sleep(ctx, restPeriod)
+	course, err := c.perform(ctx, begin)
+	if err == nil {
+		c.reportCourse(course, u)
+	}
+	return err
 }
 
 // measure compares the users' latency before and during a change.
@@ -126,11 +161,8 @@ func (c *change) measure(ctx context.Context, u *users, begin func(*change, cont
 		if before, err = c.baseline(ctx, u); err != nil {
 			return err
 		}
-		c.began, cpuAtChange = time.Now(), readCPUTimes()
-		reached, err := begin(c, ctx)
-		if err == nil {
-			course, err = c.follow(ctx, reached)
-		}
+		cpuAtChange = readCPUTimes()
+		course, err = c.perform(ctx, begin)
 		return err
 	})
 	if err != nil {

@@ -39,8 +39,17 @@ type observer struct {
 	widest int64
 }
 
-// observe pauses, and then returns a status that has a leader. It judges that one, and all without a leader that precede it.
+// observe pauses, and then returns a status that has a leader. Unless the change is timed, it judges that status, and all
+// without a leader that precede it.
 func (c *change) observe(ctx context.Context) (st admin.Status, m *chain.Map, err error) {
+	if c.isTimed {
+		testbed.Sleep(ctx, observeEvery)
+		err = c.cluster.Poll(ctx, "a node reports the status", probePatience, func(ctx context.Context) (err error) {
+			st, m, err = c.cluster.Observe(ctx)
+			return err
+		})
+		return st, m, err
+	}
 	for began := time.Now(); time.Since(began) < probePatience; {
 		if err := c.awaitNextStatus(ctx); err != nil {
 			return st, nil, err
