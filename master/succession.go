@@ -41,17 +41,17 @@ func (s *Server) noteDeadVoters(id chain.NodeID) {
 // VoterDied returns a channel that is signaled when a local voter dies. Other nodes should then get a heartbeat at once.
 func (s *Server) VoterDied() <-chan struct{} { return s.voterDied }
 
-// planSuccession passes a succession to the guard if hasEnded returns true for the leader of a local voter.
-func (s *Server) planSuccession(hasEnded func(seat) bool) {
+// planSuccession passes a succession to the guard if isDown returns true for the leader of a local voter.
+func (s *Server) planSuccession(isDown func(seat) bool) {
 	led := s.ledVoter()
 	if led == nil {
 		return
 	}
 	_, leader := led.raft.LeaderWithID()
 	servers := led.servers()
-	isEndedLeader := func(sv raft.Server) bool { return sv.ID == leader && hasEnded(s.seatOf(sv)) }
+	isDownLeader := func(sv raft.Server) bool { return sv.ID == leader && isDown(s.seatOf(sv)) }
 	// A voter that is cut off from the majority cannot win. Its higher term would depose the leader when it returns.
-	if !slices.ContainsFunc(servers, isEndedLeader) || !s.isMajority(led, func(*voter) bool { return true }) {
+	if !slices.ContainsFunc(servers, isDownLeader) || !s.isMajority(led, func(*voter) bool { return true }) {
 		return
 	}
 	running := slices.DeleteFunc(slices.Clone(servers), func(sv raft.Server) bool {
@@ -68,7 +68,7 @@ func (s *Server) planSuccession(hasEnded func(seat) bool) {
 	}
 }
 
-// campaign makes the follower a candidate when its turn comes, unless an earlier one has got its vote.
+// campaign makes the follower a candidate when its turn comes, unless an earlier one has received its vote.
 func (s *Server) campaign(p succession) {
 	if !s.electing.CompareAndSwap(false, true) {
 		return

@@ -138,8 +138,7 @@ func (r *dataReplica) read(e data.ReadChunk) {
 	case !e.NoBytes:
 		from, until := e.Span(info.Header.Size)
 		b, offset = make([]byte, until-from), from
-		// The page cache would read ahead far more than a turn, and evict what clients read.
-		err = r.readChunk(r.disk.st.ReadChunkDirect, e.Chunk, b, offset)
+		err = r.readChunk(r.readerForCopy(info.Header), e.Chunk, b, offset)
 	}
 	if errors.Is(err, store.ErrDamaged) && info.Header.ID == e.Chunk {
 		if c, ok := r.node.fetchChunk(r.addr.chain, info.Chunk); ok {
@@ -149,6 +148,15 @@ func (r *dataReplica) read(e data.ReadChunk) {
 		}
 	}
 	r.box.post(data.ChunkRead{ID: e.ID, Chunk: info.Chunk, Offset: offset, Bytes: b, Err: r.asRefusal(err)})
+}
+
+// readerForCopy bypasses the page cache, which would read ahead far more than a turn, and evict what clients read. Small chunks
+// use the cache, because they would otherwise need a seek each.
+func (r *dataReplica) readerForCopy(h data.Header) chunkReader {
+	if h.Size < chain.MaxFrame {
+		return r.disk.st.ReadChunk
+	}
+	return r.disk.st.ReadChunkDirect
 }
 
 // reserve reserves space for a chunk. If a sealed chunk with this id exists, the event

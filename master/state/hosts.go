@@ -33,8 +33,8 @@ func (st *State) whyTooFewHosts(obs Observed, c *SetIntent) string {
 	stays := func(s *Store) bool { return s.Stays() && !c.names(st, s) }
 	left := st.countHosts(func(s *Store) bool { return obs.up(st, s.ID) && stays(s) })
 	// A new leader may not have heard from the store yet.
-	isTaken := func(s *Store) bool { return c.names(st, s) && !obs.down(st, s.ID) && st.isInUse(s) }
-	before := st.countHosts(func(s *Store) bool { return obs.up(st, s.ID) && stays(s) || isTaken(s) })
+	isBeingRemoved := func(s *Store) bool { return c.names(st, s) && !obs.down(st, s.ID) && st.isInUse(s) }
+	before := st.countHosts(func(s *Store) bool { return obs.up(st, s.ID) && stays(s) || isBeingRemoved(s) })
 	if left >= int(st.Factor) || left == before {
 		return ""
 	}

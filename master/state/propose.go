@@ -22,7 +22,7 @@ type Proposal struct {
 	Add    []ProposedStore `json:"add,omitempty"`
 	// AcceptDataLoss confirms a removal that CheckRemoval would refuse.
 	AcceptDataLoss bool `json:"accept_data_loss,omitempty"`
-	// AcceptHostRisk confirms a drain, a removal or a revert that CheckHosts or CheckSpread would refuse.
+	// AcceptHostRisk confirms a drain, a removal or a revert that CheckHosts or CheckSpread would refuse. Earlier releases know its key.
 	AcceptHostRisk bool `json:"accept_crowding,omitempty"`
 }
 

@@ -2,12 +2,14 @@ package clustersim
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"catena/chain"
 	"catena/master"
 	"catena/master/state"
+	"catena/objectd/vfs"
 
 	"github.com/stretchr/testify/require"
 )
@@ -36,17 +38,16 @@ func TestAKilledLeaderIsSucceededAtOnce(t *testing.T) {
 	})
 }
 
+// Only the voter's files fail, because the report of a failed store would cause a heartbeat too.
 func TestALeaderWhoseDiskFailsIsSucceededAtOnce(t *testing.T) {
 	inFleet(t, Config{}, func(f *fleetTest) {
 		f.form(3)
 		f.voterHosts(3)
 		victim := f.MachineOf(f.settle().Leader)
-		victim.Disks()[0].FailAfter(0)
-		defer f.load(victim.Process())()
-		for victim.Process().Masters.Leads() {
-			time.Sleep(time.Millisecond)
-		}
-		require.Less(f.t, f.timeToElect(victim), 50*time.Millisecond)
+		victim.Disks()[0].FailOps(vfs.OpWrite, func(op vfs.Op) bool { return strings.Contains(op.Name, "raft") }, 0, true)
+		require.Error(f.t, victim.Process().Masters.SetFactor(f.within(time.Millisecond), 2))
+		require.False(f.t, victim.Process().Masters.Leads())
+		require.Less(f.t, f.timeToElect(victim), 20*time.Millisecond)
 	})
 }
 
