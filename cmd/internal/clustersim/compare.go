@@ -26,10 +26,7 @@ type contents struct {
 // matching parity. Only some replicas may have a chunk of an unacknowledged write, which is removed
 // later. Same waits for entries in flight. There must be no concurrent writes.
 func (p *Process) Same(ctx context.Context, buckets ...string) error {
-	// Only the repeats are limited. Over a network, one comparison can take longer.
-	repeats, cancel := context.WithTimeout(ctx, 5*time.Second)
-	defer cancel()
-	return p.poll(repeats, "replicas are the same", 250*time.Millisecond, func() error {
+	compare := func() error {
 		extents, err := p.referenced(ctx, buckets)
 		if err != nil {
 			return err
@@ -44,7 +41,14 @@ func (p *Process) Same(ctx context.Context, buckets ...string) error {
 			}
 		}
 		return p.checkParity(ctx, extents)
-	})
+	}
+	// An entry in flight can fail a comparison. Over a network, one takes longer than the limit, so the limit begins after the first.
+	if compare() == nil {
+		return nil
+	}
+	repeats, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	return p.poll(repeats, "replicas are the same", 250*time.Millisecond, compare)
 }
 
 // referenced returns the extents of all versions in some buckets.
