@@ -43,6 +43,18 @@ func (f *fleetTest) awaitRemoval(via *Process, c *Cluster, removal state.Proposa
 	}))
 }
 
+// awaitStores waits until the masters know that all stores work. Until then, a new host does not count for a removal.
+func (f *fleetTest) awaitStores() {
+	f.t.Helper()
+	_, err := f.WaitStatus(f.within(time.Minute), "all stores work", func(s *master.Status) error {
+		if i := slices.IndexFunc(s.Stores, func(s master.StoreStatus) bool { return !s.Alive }); i >= 0 {
+			return fmt.Errorf("store %s is not up", s.Stores[i].ID)
+		}
+		return nil
+	})
+	require.NoError(f.t, err)
+}
+
 // The first host has the leader, and at first all voters and replicas.
 func TestTheFirstHostIsRemovedUnderLoad(t *testing.T) {
 	inFleet(t, Config{}, func(f *fleetTest) {
@@ -51,6 +63,7 @@ func TestTheFirstHostIsRemovedUnderLoad(t *testing.T) {
 		for range 3 {
 			f.add(chain.AllRoles, 1)
 		}
+		f.awaitStores()
 		last := f.Machines[3].Process()
 		stop := f.load(last)
 		f.removeNode(last, first)
