@@ -2,6 +2,7 @@ package objectd
 
 import (
 	"cmp"
+	"slices"
 	"time"
 )
 
@@ -18,6 +19,8 @@ func DecodeCost(bytes int64) int64 { return 2 * bytes }
 const (
 	targetShare, minShare, maxShare = 0.1, 0.015, 0.2
 	paceWindow                      = 10 * time.Second
+	// slowWindows is how many windows in a row must exceed maxShare before the rate drops. A busy machine often recovers sooner.
+	slowWindows = 3
 	// maxCounted limits the duration that one turn adds to a window, so that a single stall does not change the rate.
 	maxCounted = maxRest / restFactor
 	// minRestFactor protects clients at once: a rest is at least that many times as long as its turn, up to maxRest.
@@ -33,6 +36,8 @@ type pace struct {
 	due time.Time
 	// busy is how long the turns of this window took, and planned the time that the rate allows for their bytes.
 	busy, planned time.Duration
+	// slowShares has the shares of the latest windows, as long as each exceeded maxShare.
+	slowShares []float64
 }
 
 // current returns the rate in bytes per second.
@@ -55,8 +60,23 @@ func (p *pace) adapt(took, planned time.Duration) {
 	if p.planned < paceWindow && p.busy.Seconds() <= maxShare*paceWindow.Seconds() {
 		return
 	}
-	if share := float64(p.busy) / float64(max(p.planned, 1)); share < minShare || share > maxShare {
-		p.rate = p.current() * targetShare / share
-	}
+	p.endWindow(float64(p.busy) / float64(max(p.planned, 1)))
 	p.busy, p.planned = 0, 0
+}
+
+// endWindow changes the rate if turns took too much or too little of the time.
+func (p *pace) endWindow(share float64) {
+	if share > maxShare {
+		if p.slowShares = append(p.slowShares, share); len(p.slowShares) < slowWindows {
+			return
+		}
+		share = slices.Min(p.slowShares)
+	}
+	p.slowShares = nil
+	switch ideal := p.current() * targetShare / share; {
+	case share < minShare || share > maxShare:
+		p.rate = ideal
+	case p.current() < InitialPace && share < targetShare/2: // the cause of an earlier drop has passed
+		p.rate = min(ideal, InitialPace)
+	}
 }

@@ -45,6 +45,26 @@ func TestPaceAdaptsToTheHardware(t *testing.T) {
 	}
 }
 
+// Regression: ten slow seconds halved the rate of the whole repair.
+func TestPaceOutlastsAShortSlowdown(t *testing.T) {
+	var d pacedDisk
+	for range slowWindows {
+		_, share := d.run(3*paceWindow/2, 30*ms)
+		require.LessOrEqual(t, share, 0.25, "clients are protected meanwhile")
+		d.run(2*paceWindow, 5*ms)
+		require.EqualValues(t, InitialPace, d.current())
+	}
+}
+
+// Regression: a lowered rate rose only on a very fast disk, so the repair stayed slow.
+func TestPaceRecoversFromALongSlowdown(t *testing.T) {
+	var d pacedDisk
+	d.run(time.Minute, 20*ms)
+	require.Less(t, d.current(), InitialPace/2.0)
+	d.run(2*paceWindow, 5*ms)
+	require.EqualValues(t, InitialPace, d.current())
+}
+
 func TestPaceDoesNotMakeUpForIdleTime(t *testing.T) {
 	var d pacedDisk
 	d.run(time.Second, 2*ms)
