@@ -77,7 +77,7 @@ func (s *Server) prepare(v *voter) bool {
 	s.leaving.Store(nil) // the barrier may need its vote, and commits the configuration
 	s.newcomer, s.unheard = newcomer{}, unheardTracker{handOvers: s.unheard.handOvers}
 	s.preparedTerm, s.hasUnreadableGroups = v.raft.CurrentTerm(), false
-	if err := s.wait(context.Background(), v, func() future { return v.raft.Barrier(s.cfg.Timing.Apply) }); err != nil {
+	if err := s.barrier(context.Background(), v); err != nil {
 		s.cfg.Logger.Debug("leader is not ready", "store", shortID(v.store), "err", err)
 		return false
 	}
@@ -259,6 +259,11 @@ func (s *Server) wait(ctx context.Context, v *voter, start func() future) error 
 	case <-t.C:
 		return errors.New("master: timed out, the outcome is unknown")
 	}
+}
+
+// barrier commits an empty entry, and waits until the leader has applied all earlier ones.
+func (s *Server) barrier(ctx context.Context, leader *voter) error {
+	return s.wait(ctx, leader, func() future { return leader.raft.Barrier(s.cfg.Timing.Apply) })
 }
 
 // batch is the maximum number of commands in a log entry.

@@ -91,9 +91,6 @@ func (s *Server) applyProposal(ctx context.Context, p state.Proposal) (*state.Fo
 	if err != nil {
 		return nil, err
 	}
-	if err := p.CheckRemoval(st); err != nil {
-		return nil, err
-	}
 	cmds, err := p.Commands(st, obs)
 	if err != nil {
 		return nil, &state.RefusedError{Reason: err.Error()}
@@ -111,17 +108,14 @@ func (s *Server) applyProposal(ctx context.Context, p state.Proposal) (*state.Fo
 	return s.preview(state.Proposal{})
 }
 
-// checkRisks refuses commands that need AcceptHostRisk. The barrier applies all earlier entries first, including those of
+// checkRisks refuses commands that lack a confirmation. The barrier applies all earlier entries first, including those of
 // other leaders and of proposals whose callers gave up.
 func (s *Server) checkRisks(ctx context.Context, leader *voter, p *state.Proposal, cmds []state.Command) error {
-	if err := s.wait(ctx, leader, func() future { return leader.raft.Barrier(s.cfg.Timing.Apply) }); err != nil {
+	if err := s.barrier(ctx, leader); err != nil {
 		return err
 	}
 	st := leader.fsm.state()
-	if err := p.CheckHosts(st, s.obs.observed(st), cmds); err != nil {
-		return err
-	}
-	return p.CheckSpread(st, cmds)
+	return p.CheckRisks(st, s.obs.observed(st), cmds)
 }
 
 // plannerInput returns the newest state and the current observations.

@@ -76,7 +76,7 @@ func (s *Server) resetDamaged(leader *voter, servers []raft.Server) bool {
 
 // permitReset commits an entry, which proves that the configuration without the voter is committed and current.
 func (s *Server) permitReset(leader *voter, d DirReport) {
-	err := s.wait(context.Background(), leader, func() future { return leader.raft.Barrier(s.cfg.Timing.Apply) })
+	err := s.barrier(context.Background(), leader)
 	floor := raftlog.Floor{Index: leader.raft.CommitIndex(), Term: leader.raft.CurrentTerm()}
 	if err != nil || floor.Term != s.preparedTerm {
 		return // the next round tries again

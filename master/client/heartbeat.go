@@ -176,10 +176,15 @@ func (c *Client) reportDeadVoters() {
 		case <-c.cfg.Masters.VoterDied():
 		}
 		c.mu.Lock()
-		for _, l := range c.links {
-			l.signal()
-		}
+		c.signalLinks()
 		c.mu.Unlock()
+	}
+}
+
+// signalLinks makes each link send a heartbeat at once. The caller holds mu.
+func (c *Client) signalLinks() {
+	for _, l := range c.links {
+		l.signal()
 	}
 }
 
@@ -236,9 +241,7 @@ func (c *Client) updateStore(id chain.StoreID, change func(*master.StoreReport))
 	}
 	change(&c.stores[i].StoreReport)
 	c.stores[i].version++
-	for _, l := range c.links {
-		l.signal()
-	}
+	c.signalLinks()
 }
 
 // recentLeader returns the last reply of a leader on another node, or nil if it is too old.

@@ -114,18 +114,6 @@ func (p *planner) whyCrowded(c *Chain, stores []*Store) string {
 		domainLevels[level], p.st.Store(c.Config.Head().Store).Domain[level], c.Config.Shard.Code.M)
 }
 
-// CheckSpread refuses the commands of a proposal if they lift a spread limit, unless AcceptHostRisk is set. Preview only warns.
-func (p *Proposal) CheckSpread(st *State, cmds []Command) error {
-	after, err := st.cloneAndExecute(cmds)
-	if err != nil {
-		return nil // the log refuses it, with a better reason
-	}
-	if why := st.whyLimitLifted(after); why != "" && !p.AcceptHostRisk {
-		return &RefusedError{Reason: why + "; first add stores elsewhere, or confirm with --accept-host-risk"}
-	}
-	return nil
-}
-
 // whyLimitLifted describes the limit that a change lifts. It returns "" if there is none.
 func (st *State) whyLimitLifted(after *State) string {
 	for _, code := range st.Coding.Codes {

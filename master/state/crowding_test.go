@@ -15,13 +15,6 @@ func (s *sim) setRange(first, last int, h Health) {
 	}
 }
 
-// checkSpread returns the result of CheckSpread for a proposal.
-func (s *sim) checkSpread(p Proposal) error {
-	cmds, err := p.Commands(s.st, s.observed(nil))
-	require.NoError(s.t, err)
-	return p.CheckSpread(s.st, cmds)
-}
-
 func TestPositionsWaitForALostHost(t *testing.T) {
 	s := withGroups(t, chain.DefaultCode, 3, 3, 2)
 	s.setRange(7, 8, Health{})
@@ -56,7 +49,7 @@ func TestADrainWaitsRatherThanCrowdAHost(t *testing.T) {
 	s := withGroups(t, code21, 2, 1, 2)
 	s.set(5, Health{})
 	s.settleDown()
-	require.NoError(t, s.checkSpread(intent(chain.IntentDrain, 4)))
+	require.NoError(t, s.checkRisks(intent(chain.IntentDrain, 4)))
 	require.NoError(t, s.propose(intent(chain.IntentDrain, 4)))
 	s.settleDown()
 	s.requireSpread(1, 1, 1)
@@ -76,16 +69,16 @@ func TestTheLimitOnHostsComesBeforeTheSpreadOverZones(t *testing.T) {
 
 func TestADrainThatLiftsTheLimitNeedsConfirmation(t *testing.T) {
 	s := withGroups(t, chain.DefaultCode, 3, 3, 2)
-	require.NoError(t, s.checkSpread(intent(chain.IntentDrain, 1)))
+	require.NoError(t, s.checkRisks(intent(chain.IntentDrain, 1)))
 	removal := intent(chain.IntentRemove, 7, 8)
-	require.ErrorContains(t, s.checkSpread(removal), "one host would hold more than 2 positions of each group of 4+2")
+	require.ErrorContains(t, s.checkRisks(removal), "one host would hold more than 2 positions of each group of 4+2")
 	f, err := Preview(s.st, s.observed(nil), removal)
 	require.NoError(t, err)
 	require.Contains(t, f.Notes[len(f.Notes)-1], "needs --accept-host-risk")
 
 	s.setRange(7, 8, Health{})
 	removal.AcceptHostRisk = true
-	require.NoError(t, s.checkSpread(removal))
+	require.NoError(t, s.checkRisks(removal))
 	require.NoError(t, s.propose(removal))
 	s.settleDown()
 	s.requireSpread(3, 3)

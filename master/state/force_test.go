@@ -186,15 +186,15 @@ func TestAForcedStartSuspendsPendingRemovals(t *testing.T) {
 	require.Contains(t, strings.Join(Predict(s.st, s.observed(nil)).Notes, "\n"), "the removal of the node on h1 waits")
 
 	again := Proposal{Intent: &SetIntent{Stores: []chain.StoreID{newer.Store}, Intent: chain.IntentRemove}}
-	require.ErrorContains(t, again.CheckRemoval(s.st), "confirm with --i-accept-data-loss")
+	require.ErrorContains(t, again.checkDataLoss(s.st), "confirm with --i-accept-data-loss")
 	again.AcceptDataLoss = true
-	require.NoError(t, again.CheckRemoval(s.st))
+	require.NoError(t, again.checkDataLoss(s.st))
 	other := Proposal{Intent: &SetIntent{Stores: []chain.StoreID{older.Store}, Intent: chain.IntentRemove}}
-	require.NoError(t, other.CheckRemoval(s.st))
+	require.NoError(t, other.checkDataLoss(s.st))
 	owner := Proposal{Intent: &SetIntent{Node: chain.NodeID{1}, Intent: chain.IntentRemove}}
-	require.ErrorContains(t, owner.CheckRemoval(s.st), "confirm with --i-accept-data-loss")
+	require.ErrorContains(t, owner.checkDataLoss(s.st), "confirm with --i-accept-data-loss")
 	owner.Intent.Node = chain.NodeID{2}
-	require.NoError(t, owner.CheckRemoval(s.st))
+	require.NoError(t, owner.checkDataLoss(s.st))
 }
 
 // Disks that were away during a forced start had the only copies of some writes. When they were back, they were nearly full,

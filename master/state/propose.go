@@ -20,9 +20,9 @@ type Proposal struct {
 	// Factor and Add can only be previewed.
 	Factor uint8           `json:"factor,omitempty"`
 	Add    []ProposedStore `json:"add,omitempty"`
-	// AcceptDataLoss confirms a removal that CheckRemoval would refuse.
+	// AcceptDataLoss confirms a removal that CheckRisks would refuse.
 	AcceptDataLoss bool `json:"accept_data_loss,omitempty"`
-	// AcceptHostRisk confirms a drain, a removal or a revert that CheckHosts or CheckSpread would refuse. Earlier releases know its key.
+	// AcceptHostRisk confirms a drain, a removal or a revert that CheckRisks would refuse. Earlier releases know its key.
 	AcceptHostRisk bool `json:"accept_crowding,omitempty"`
 }
 
@@ -105,21 +105,6 @@ func (p *Proposal) Commands(st *State, obs Observed) ([]Command, error) {
 		cmds = append(cmds, Command{AddStore: &AddStore{Store: NewStore{ID: ProposedID(i), Domain: s.Domain, Class: s.Class}}})
 	}
 	return cmds, nil
-}
-
-// CheckRemoval refuses an unconfirmed removal that may delete the only copies of writes that a forced start gave up.
-// A preview only warns about it.
-func (p *Proposal) CheckRemoval(st *State) error {
-	if p.Intent == nil || p.Intent.Intent != chain.IntentRemove || p.AcceptDataLoss {
-		return nil
-	}
-	for _, s := range st.Stores {
-		if n := st.GivenUpOn(s.ID); n > 0 && p.Intent.names(st, s) {
-			return &RefusedError{Reason: fmt.Sprintf("store %s may have the only copies of writes that `catena force` gave up in %d chains, and a removal "+
-				"deletes them: copy its directory if it still exists, and then confirm with --i-accept-data-loss", shortID(s.ID), n)}
-		}
-	}
-	return nil
 }
 
 // lowersFactor reports whether a command lowers the factor. A revert never does, because that deletes copies, and needs the checks of `catena factor`.

@@ -7,21 +7,41 @@ import (
 	"catena/chain"
 )
 
-// CheckHosts refuses the commands of a removal that leaves too few working hosts, unless AcceptHostRisk is set. Preview only warns.
+// CheckRisks refuses the commands of a proposal that the operator has to confirm. Preview only warns.
 // A removal can be final within seconds, so a warning in its plan would come too late.
-func (p *Proposal) CheckHosts(st *State, obs Observed, cmds []Command) error {
-	why := st.whyTooFewHosts(obs, p.Intent)
-	if why == "" || p.AcceptHostRisk {
-		return nil
+func (p *Proposal) CheckRisks(st *State, obs Observed, cmds []Command) error {
+	if err := p.checkDataLoss(st); err != nil || p.AcceptHostRisk {
+		return err
 	}
-	if _, err := st.cloneAndExecute(cmds); err != nil {
+	after, err := st.cloneAndExecute(cmds)
+	if err != nil {
 		return nil // the log refuses it, with a better reason
 	}
-	why += "; a finished removal cannot be undone; first bring back or add a host, or finish a drain, or use --accept-host-risk"
-	if len(st.Coding.Codes) > 0 {
-		why += ", which also accepts that the loss of one host makes coded objects unreadable"
+	if why := st.whyTooFewHosts(obs, p.Intent); why != "" {
+		why += "; a finished removal cannot be undone; first bring back or add a host, or finish a drain, or use --accept-host-risk"
+		if len(st.Coding.Codes) > 0 {
+			why += ", which also accepts that the loss of one host makes coded objects unreadable"
+		}
+		return &RefusedError{Reason: why}
 	}
-	return &RefusedError{Reason: why}
+	if why := st.whyLimitLifted(after); why != "" {
+		return &RefusedError{Reason: why + "; first add stores elsewhere, or confirm with --accept-host-risk"}
+	}
+	return nil
+}
+
+// checkDataLoss refuses an unconfirmed removal that may delete the only copies of writes that a forced start gave up.
+func (p *Proposal) checkDataLoss(st *State) error {
+	if p.Intent == nil || p.Intent.Intent != chain.IntentRemove || p.AcceptDataLoss {
+		return nil
+	}
+	for _, s := range st.Stores {
+		if n := st.GivenUpOn(s.ID); n > 0 && p.Intent.names(st, s) {
+			return &RefusedError{Reason: fmt.Sprintf("store %s may have the only copies of writes that `catena force` gave up in %d chains, and a removal "+
+				"deletes them: copy its directory if it still exists, and then confirm with --i-accept-data-loss", shortID(s.ID), n)}
+		}
+	}
+	return nil
 }
 
 // whyTooFewHosts describes the risk if c removes a working host, and leaves fewer than the factor. Otherwise it returns "".

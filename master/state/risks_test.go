@@ -20,25 +20,25 @@ func onHosts(t *testing.T, hosts ...string) *sim {
 	return s
 }
 
-// checkHosts returns the result of CheckHosts for a proposal.
-func (s *sim) checkHosts(p Proposal) error {
+// checkRisks returns the result of CheckRisks for a proposal.
+func (s *sim) checkRisks(p Proposal) error {
 	cmds, err := p.Commands(s.st, s.observed(nil))
 	require.NoError(s.t, err)
-	return p.CheckHosts(s.st, s.observed(nil), cmds)
+	return p.CheckRisks(s.st, s.observed(nil), cmds)
 }
 
 // Regression: an operator removed a working host instead of the lost one, and that was final after six seconds.
 func TestARemovalMustLeaveEnoughWorkingHosts(t *testing.T) {
 	s := onHosts(t, "a", "b", "c", "d", "d")
 	check := func(node byte) error {
-		return s.checkHosts(Proposal{Intent: &SetIntent{Node: chain.NodeID{node}, Intent: chain.IntentRemove}})
+		return s.checkRisks(Proposal{Intent: &SetIntent{Node: chain.NodeID{node}, Intent: chain.IntentRemove}})
 	}
 	require.NoError(t, check(2))
 	s.set(1, Health{})
 	require.NoError(t, check(1), "the lost host")
 	require.ErrorContains(t, check(2), "only 2 working hosts would remain for 3 copies")
-	require.NoError(t, s.checkHosts(intent(chain.IntentRemove, 5)), "its host has another store")
-	require.NoError(t, s.checkHosts(intent(chain.IntentDrain, 2)), "a drain can be cancelled")
+	require.NoError(t, s.checkRisks(intent(chain.IntentRemove, 5)), "its host has another store")
+	require.NoError(t, s.checkRisks(intent(chain.IntentDrain, 2)), "a drain can be cancelled")
 
 	require.NoError(t, s.propose(intent(chain.IntentDrain, 1, 2)))
 	require.Error(t, check(2), "its drain has only begun")
@@ -54,11 +54,11 @@ func TestARemovalToTooFewHostsCanBePreviewedConfirmedAndRepeated(t *testing.T) {
 	require.NoError(t, err)
 	require.NotEmpty(t, f.Moves)
 	require.Contains(t, f.Notes, "only 1 working host would remain for 3 copies, so chains could stop if one fails; the change needs --accept-host-risk")
-	require.ErrorContains(t, s.checkHosts(removal), "or finish a drain, or use --accept-host-risk")
-	require.NoError(t, s.checkHosts(intent(chain.IntentRemove, 1, 4)), "the log refuses it, and no flag would help")
+	require.ErrorContains(t, s.checkRisks(removal), "or finish a drain, or use --accept-host-risk")
+	require.NoError(t, s.checkRisks(intent(chain.IntentRemove, 1, 4)), "the log refuses it, and no flag would help")
 
 	removal.AcceptHostRisk = true
-	require.NoError(t, s.checkHosts(removal))
+	require.NoError(t, s.checkRisks(removal))
 	require.NoError(t, s.propose(removal))
-	require.NoError(t, s.checkHosts(intent(chain.IntentRemove, 4)))
+	require.NoError(t, s.checkRisks(intent(chain.IntentRemove, 4)))
 }
