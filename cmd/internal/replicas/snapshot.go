@@ -27,14 +27,8 @@ type chunkSizes map[chain.ChunkID]uint32
 func (s *Stores) Snapshot() (*Snapshot, error) {
 	out := &Snapshot{Map: s.m}
 	for id, st := range s.stores {
-		out.markListed(id)
-		for at, found := range s.found {
-			if at.store != id || found.Kind != chain.KindData {
-				continue
-			}
-			if err := out.addReplica(at, st); err != nil {
-				return nil, err
-			}
+		if err := out.AddStore(id, st); err != nil {
+			return nil, err
 		}
 	}
 	return out, nil

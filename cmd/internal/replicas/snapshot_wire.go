@@ -2,7 +2,6 @@ package replicas
 
 import (
 	"bytes"
-	"encoding/binary"
 	"encoding/gob"
 	"encoding/json"
 	"fmt"
@@ -22,18 +21,11 @@ type wireSnapshot struct {
 	Replicas []wireReplica
 }
 
-// wireReplica packs its chunks by hand, because snapshots are taken while latency is measured.
 type wireReplica struct {
-	Store chain.StoreID
-	Key   store.Key
-	// Chunks has the blob, the ordinal and the size of each chunk.
-	Chunks []byte
+	Store  chain.StoreID
+	Key    store.Key
+	Chunks chunkSizes
 }
-
-const (
-	blobLen  = len(chain.BlobID{})
-	chunkLen = blobLen + 8
-)
 
 // Encode serializes s. Merge decodes the result.
 func (s *Snapshot) Encode() (body []byte, err error) {
@@ -47,12 +39,7 @@ func (s *Snapshot) Encode() (body []byte, err error) {
 		w.Stores = append(w.Stores, id)
 	}
 	for at, chunks := range s.chunks {
-		b := make([]byte, 0, len(chunks)*chunkLen)
-		for id, size := range chunks {
-			b = binary.BigEndian.AppendUint32(append(b, id.Blob[:]...), id.Ordinal)
-			b = binary.BigEndian.AppendUint32(b, size)
-		}
-		w.Replicas = append(w.Replicas, wireReplica{at.store, at.key, b})
+		w.Replicas = append(w.Replicas, wireReplica{at.store, at.key, chunks})
 	}
 	var buf bytes.Buffer
 	err = gob.NewEncoder(&buf).Encode(w)
@@ -74,12 +61,7 @@ func (s *Snapshot) Merge(body []byte) error {
 		s.markListed(id)
 	}
 	for _, r := range w.Replicas {
-		chunks := make(chunkSizes, len(r.Chunks)/chunkLen)
-		for b := r.Chunks; len(b) >= chunkLen; b = b[chunkLen:] {
-			id := chain.ChunkID{Blob: chain.BlobID(b), Ordinal: binary.BigEndian.Uint32(b[blobLen:])}
-			chunks[id] = binary.BigEndian.Uint32(b[blobLen+4:])
-		}
-		s.chunks[address{r.Store, r.Key}] = chunks
+		s.chunks[address{r.Store, r.Key}] = r.Chunks
 	}
 	return nil
 }
