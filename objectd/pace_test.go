@@ -48,11 +48,11 @@ func TestPaceAdaptsToTheHardware(t *testing.T) {
 // Regression: ten slow seconds halved the rate of the whole repair.
 func TestPaceOutlastsAShortSlowdown(t *testing.T) {
 	var d pacedDisk
-	for range slowWindows {
+	for range 4 {
 		_, share := d.run(3*paceWindow/2, 30*ms)
 		require.LessOrEqual(t, share, 0.25, "clients are protected meanwhile")
-		d.run(2*paceWindow, 5*ms)
 		require.EqualValues(t, InitialPace, d.current())
+		d.run(2*paceWindow, 5*ms)
 	}
 }
 
