@@ -19,8 +19,9 @@ func DecodeCost(bytes int64) int64 { return 2 * bytes }
 const (
 	targetShare, minShare, maxShare = 0.1, 0.015, 0.2
 	paceWindow                      = 10 * time.Second
-	// slowWindows is how many windows in a row must exceed maxShare before the rate drops. A busy machine often recovers sooner.
-	slowWindows = 3
+	// slowWindows is how many windows in a row must exceed maxShare before the rate drops below InitialPace. A busy machine
+	// often recovers sooner. Such a rate rises again in a window below recoveryShare.
+	slowWindows, recoveryShare = 3, targetShare / 2
 	// maxCounted limits the duration that one turn adds to a window, so that a single stall does not change the rate.
 	maxCounted = maxRest / restFactor
 	// minRestFactor protects clients at once: a rest is at least that many times as long as its turn, up to maxRest.
@@ -36,8 +37,8 @@ type pace struct {
 	due time.Time
 	// busy is how long the turns of this window took, and planned the time that the rate allows for their bytes.
 	busy, planned time.Duration
-	// slowShares has the shares of the latest windows, as long as each exceeded maxShare.
-	slowShares []float64
+	// slowRates holds the ideal rates of consecutive windows above maxShare.
+	slowRates []float64
 }
 
 // current returns the rate in bytes per second.
@@ -45,6 +46,9 @@ func (p *pace) current() float64 { return cmp.Or(p.rate, InitialPace) }
 
 // restAfter records a turn, and returns the rest that must follow it.
 func (p *pace) restAfter(bytes int, began, ended time.Time) time.Duration {
+	if began.Sub(p.due) > paceWindow { // the windows of earlier copies say nothing about these
+		p.busy, p.planned, p.slowRates = 0, 0, nil
+	}
 	if began.Sub(p.due) > maxLag || began.Before(p.due) {
 		p.due = began
 	}
@@ -66,17 +70,18 @@ func (p *pace) adapt(took, planned time.Duration) {
 
 // endWindow changes the rate if turns took too much or too little of the time.
 func (p *pace) endWindow(share float64) {
-	if share > maxShare {
-		if p.slowShares = append(p.slowShares, share); len(p.slowShares) < slowWindows {
+	switch ideal := p.current() * targetShare / share; {
+	case share > maxShare && p.current() > InitialPace:
+		p.rate = max(ideal, InitialPace)
+	case share > maxShare:
+		if p.slowRates = append(p.slowRates, ideal); len(p.slowRates) < slowWindows {
 			return
 		}
-		share = slices.Min(p.slowShares)
-	}
-	p.slowShares = nil
-	switch ideal := p.current() * targetShare / share; {
-	case share < minShare || share > maxShare:
+		p.rate = slices.Max(p.slowRates) // the best window has the fewest stalls
+	case share < minShare:
 		p.rate = ideal
-	case p.current() < InitialPace && share < targetShare/2: // the cause of an earlier drop has passed
+	case share < recoveryShare && p.current() < InitialPace:
 		p.rate = min(ideal, InitialPace)
 	}
+	p.slowRates = nil
 }

@@ -65,6 +65,25 @@ func TestPaceRecoversFromALongSlowdown(t *testing.T) {
 	require.EqualValues(t, InitialPace, d.current())
 }
 
+// Regression: two slow windows at the end of a repair counted for the next one, a day later.
+func TestPaceForgetsTheSlowWindowsOfEarlierCopies(t *testing.T) {
+	var d pacedDisk
+	for range 2 {
+		d.run(2*paceWindow, 30*ms)
+		d.now = d.now.Add(24 * time.Hour)
+	}
+	require.EqualValues(t, InitialPace, d.current())
+}
+
+// Regression: the estimate used a raised pace that the disk had long been unable to keep.
+func TestARaisedPaceDropsAfterOneWindow(t *testing.T) {
+	var d pacedDisk
+	d.run(2*paceWindow, ms/5)
+	require.Greater(t, d.current(), 10.0*InitialPace)
+	d.run(paceWindow, 30*ms)
+	require.EqualValues(t, InitialPace, d.current())
+}
+
 func TestPaceDoesNotMakeUpForIdleTime(t *testing.T) {
 	var d pacedDisk
 	d.run(time.Second, 2*ms)
