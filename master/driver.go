@@ -327,13 +327,20 @@ func (s *Server) do(ctx context.Context, cmd state.Command) error {
 // doChecked is like do, but calls check before each attempt, because another leader may have changed the state meanwhile.
 func (s *Server) doChecked(ctx context.Context, cmd state.Command, check func(leader *voter) error) error {
 	cmd.Op = newOp()
+	return s.withLeader(ctx, func(v *voter) error {
+		if err := check(v); err != nil {
+			return err
+		}
+		return s.applyAll(ctx, v, []state.Command{cmd})[0]
+	})
+}
+
+// withLeader calls attempt with the local leader until it succeeds or is refused.
+func (s *Server) withLeader(ctx context.Context, attempt func(leader *voter) error) error {
 	var last error
 	for {
 		if v := s.leader(); v != nil {
-			err := check(v)
-			if err == nil {
-				err = s.applyAll(ctx, v, []state.Command{cmd})[0]
-			}
+			err := attempt(v)
 			var refused *state.RefusedError
 			if err == nil || errors.As(err, &refused) {
 				return err

@@ -87,16 +87,9 @@ func (s *Server) applyProposal(ctx context.Context, p state.Proposal) (*state.Fo
 	if err := s.checkMajority(); err != nil {
 		return nil, err
 	}
-	st, obs, err := s.plannerInput()
+	cmds, err := s.commandsFor(ctx, &p)
 	if err != nil {
 		return nil, err
-	}
-	cmds, err := p.Commands(st, obs)
-	if err != nil {
-		return nil, &state.RefusedError{Reason: err.Error()}
-	}
-	if len(cmds) > 0 && st.Feature < state.FeatureGrowth { // a voter of an older release would stop at the command
-		return nil, &state.RefusedError{Reason: state.ErrNeedsUpgrade.Error()}
 	}
 	for i, cmd := range cmds {
 		if err := s.doChecked(ctx, cmd, func(v *voter) error { return s.checkRisks(ctx, v, &p, cmds[i:]) }); err != nil {
@@ -108,7 +101,28 @@ func (s *Server) applyProposal(ctx context.Context, p state.Proposal) (*state.Fo
 	return s.preview(state.Proposal{})
 }
 
-// checkRisks refuses commands that lack a confirmation. The barrier applies all earlier entries first, including those of
+// commandsFor returns the commands of a proposal.
+func (s *Server) commandsFor(ctx context.Context, p *state.Proposal) ([]state.Command, error) {
+	if p.Revert { // the latest change may still be in the log
+		if err := s.withLeader(ctx, func(v *voter) error { return s.barrier(ctx, v) }); err != nil {
+			return nil, err
+		}
+	}
+	st, obs, err := s.plannerInput()
+	if err != nil {
+		return nil, err
+	}
+	cmds, err := p.Commands(st, obs)
+	if err != nil {
+		return nil, &state.RefusedError{Reason: err.Error()}
+	}
+	if len(cmds) > 0 && st.Feature < state.FeatureGrowth { // a voter of an older release would stop at the command
+		return nil, &state.RefusedError{Reason: state.ErrNeedsUpgrade.Error()}
+	}
+	return cmds, nil
+}
+
+// checkRisks refuses risky commands that the operator has not confirmed. The barrier applies all earlier entries first, including those of
 // other leaders and of proposals whose callers gave up.
 func (s *Server) checkRisks(ctx context.Context, leader *voter, p *state.Proposal, cmds []state.Command) error {
 	if err := s.barrier(ctx, leader); err != nil {

@@ -185,16 +185,17 @@ func TestAForcedStartSuspendsPendingRemovals(t *testing.T) {
 	s.st.Nodes = []chain.Node{{ID: chain.NodeID{1}, Host: "h1", Intent: chain.IntentRemove}}
 	require.Contains(t, strings.Join(Predict(s.st, s.observed(nil)).Notes, "\n"), "the removal of the node on h1 waits")
 
-	again := Proposal{Intent: &SetIntent{Stores: []chain.StoreID{newer.Store}, Intent: chain.IntentRemove}}
-	require.ErrorContains(t, again.checkDataLoss(s.st), "confirm with --i-accept-data-loss")
+	// Accepting one risk does not accept the other.
+	again := Proposal{Intent: &SetIntent{Stores: []chain.StoreID{newer.Store}, Intent: chain.IntentRemove}, AcceptHostRisk: true}
+	require.ErrorContains(t, s.checkRisks(again), "confirm with --i-accept-data-loss")
 	again.AcceptDataLoss = true
-	require.NoError(t, again.checkDataLoss(s.st))
-	other := Proposal{Intent: &SetIntent{Stores: []chain.StoreID{older.Store}, Intent: chain.IntentRemove}}
-	require.NoError(t, other.checkDataLoss(s.st))
+	require.NoError(t, s.checkRisks(again))
+	other := Proposal{Intent: &SetIntent{Stores: []chain.StoreID{older.Store}, Intent: chain.IntentRemove}, AcceptHostRisk: true}
+	require.NoError(t, s.checkRisks(other))
 	owner := Proposal{Intent: &SetIntent{Node: chain.NodeID{1}, Intent: chain.IntentRemove}}
-	require.ErrorContains(t, owner.checkDataLoss(s.st), "confirm with --i-accept-data-loss")
+	require.ErrorContains(t, s.checkRisks(owner), "confirm with --i-accept-data-loss")
 	owner.Intent.Node = chain.NodeID{2}
-	require.NoError(t, owner.checkDataLoss(s.st))
+	require.NoError(t, s.checkRisks(owner))
 }
 
 // Disks that were away during a forced start had the only copies of some writes. When they were back, they were nearly full,

@@ -20,9 +20,9 @@ type Proposal struct {
 	// Factor and Add can only be previewed.
 	Factor uint8           `json:"factor,omitempty"`
 	Add    []ProposedStore `json:"add,omitempty"`
-	// AcceptDataLoss confirms a removal that CheckRisks would refuse.
+	// AcceptDataLoss confirms a removal that may delete the only copies of writes that a forced start gave up.
 	AcceptDataLoss bool `json:"accept_data_loss,omitempty"`
-	// AcceptHostRisk confirms a drain, a removal or a revert that CheckRisks would refuse. Earlier releases know its key.
+	// AcceptHostRisk confirms a drain, a removal or a revert after which the loss of one host can stop chains. Earlier releases know its key.
 	AcceptHostRisk bool `json:"accept_crowding,omitempty"`
 }
 

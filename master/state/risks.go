@@ -10,8 +10,11 @@ import (
 // CheckRisks refuses the commands of a proposal that the operator has to confirm. Preview only warns.
 // A removal can be final within seconds, so a warning in its plan would come too late.
 func (p *Proposal) CheckRisks(st *State, obs Observed, cmds []Command) error {
-	if err := p.checkDataLoss(st); err != nil || p.AcceptHostRisk {
+	if err := p.checkDataLoss(st); err != nil {
 		return err
+	}
+	if p.AcceptHostRisk {
+		return nil
 	}
 	after, err := st.cloneAndExecute(cmds)
 	if err != nil {

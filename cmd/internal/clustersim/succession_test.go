@@ -130,3 +130,26 @@ func TestARemovalIsCheckedAgainInALaterTerm(t *testing.T) {
 		require.ErrorContains(f.t, <-done, "working host")
 	})
 }
+
+// Regression: a revert undid the change before a drain, because the drain had not yet committed.
+func TestARevertWaitsForTheChangeBeforeIt(t *testing.T) {
+	inFleet(t, Config{}, func(f *fleetTest) {
+		f.form(4)
+		f.voterHosts(3)
+		leader := f.MachineOf(f.settle().Leader).Process()
+		apply := func(within time.Duration, p state.Proposal) error {
+			_, err := leader.Masters.Execute(f.within(within), master.Order{Apply: &p})
+			return err
+		}
+		require.NoError(f.t, apply(time.Minute, state.Proposal{Pause: new(true)}))
+		const delay = 20 * time.Millisecond
+		f.Net.SetDelay(delay)
+		drain := &state.SetIntent{Stores: []chain.StoreID{f.Machines[3].disks[0].ID}, Intent: chain.IntentDrain}
+		// The barrier takes one round trip, and the drain another.
+		require.ErrorContains(f.t, apply(3*delay, state.Proposal{Intent: drain}), "the outcome is unknown")
+		require.NoError(f.t, apply(time.Minute, state.Proposal{Revert: true}))
+		for _, s := range f.settle().Stores {
+			require.Zero(f.t, s.Intent, s.ID)
+		}
+	})
+}

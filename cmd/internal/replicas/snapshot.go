@@ -34,7 +34,7 @@ func (s *Stores) Snapshot() (*Snapshot, error) {
 	return out, nil
 }
 
-// AddStore lists the chunks of a store that is in use. It reads the store's index, not the counters behind the status.
+// AddStore lists the chunks of an open store, which may be in use. It reads the store's index, not the counters behind the status.
 func (s *Snapshot) AddStore(id chain.StoreID, st *store.Store) error {
 	s.markListed(id)
 	for key := range st.Contents() {
