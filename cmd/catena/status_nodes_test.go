@@ -98,14 +98,15 @@ func TestStatusWithoutMastersCountsTheChainsOfAbsentStores(t *testing.T) {
 		var st master.Status
 		fillFromViews(&st, m, views)
 		var b strings.Builder
-		printSummary(&b, admin.Status{Unwritable: st.Unwritable}, time.Time{})
+		printSummary(&b, admin.Status{Unwritable: st.Unwritable, Nodes: make([]admin.Node, len(known.Nodes))}, time.Time{})
 		printChains(&b, admin.Status{Unwritable: st.Unwritable})
 		return b.String()
 	}
-	require.NotContains(t, text(), "accept no writes")
+	require.NotRegexp(t, "OUTAGE|accept no writes", text())
+	require.Contains(t, text(), "stop no other host or disk")
 	delete(views.nodes, known.Nodes[2].ID)
 	require.Contains(t, text(), "1 chains in this node's map have a member that is absent")
-	require.Contains(t, text(), "data: OUTAGE: 1 chain accepts no writes")
+	require.Contains(t, text(), "data: OUTAGE: reads and writes fail in 1 chain until")
 }
 
 // A node with only stores has no admin API, and no other node sees its quarantine.

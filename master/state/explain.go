@@ -231,7 +231,7 @@ func (p *planner) noCandidate(c *Chain) string {
 	case len(held) > 0 && !slices.ContainsFunc(c.Former, isAway):
 		return held[0]
 	case len(held)+len(ready) > 0 && len(c.Config.Serving) >= int(c.Config.MinAck) && p.countAwaited(c, nil, p.wanted(c)-len(c.Config.Serving)) > 0:
-		return fmt.Sprintf("the store of a former member is absent without an I/O error; after %d s its copy is created elsewhere", p.obs.Limits.ReplaceAfter/chain.Second)
+		return fmt.Sprintf("the store of a former member is absent without an I/O error; after an absence of %d s, its copy is created elsewhere", p.obs.Limits.ReplaceAfter/chain.Second)
 	case len(held) > 0:
 		return held[0]
 	case len(ready) > 0:

@@ -41,7 +41,7 @@ func TestWhatTheChainsWaitFor(t *testing.T) {
 		s.set(1, Health{Reason: "silent"})
 		s.round(nil, 100)
 		require.Len(t, s.waitReason(), 1)
-		require.Contains(t, s.waitReason()[0], "after 600 s its copy is created elsewhere")
+		require.Contains(t, s.waitReason()[0], "after an absence of 600 s, its copy is created elsewhere")
 	})
 	t.Run("a surplus member that failed", func(t *testing.T) {
 		s := scene(t, 3, 3)
