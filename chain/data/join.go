@@ -16,6 +16,8 @@ type join struct {
 	// lowSpace is set once the store had no room for a copy. From then on, the joiner copies one
 	// chunk at a time, because all joiners on the store continue when it has room.
 	lowSpace bool
+	// comparedAll is set once the scan has compared all chunks that this replica had before the feed. Later pages only add chunks.
+	comparedAll bool
 	// reportedAt is when reportJoining last ran.
 	reportedAt chain.Instant
 	scan
@@ -66,9 +68,13 @@ func (r *Replica) startPage() { r.startScan(&r.join.scan, r.state.SyncedTo) }
 
 // handlePage compares the two lists in the range that they share.
 func (r *Replica) handlePage(m MsgPage) {
+	listed := len(r.join.local)
 	theirs, ours, ok := r.join.matchPage(m)
 	if !ok {
 		return
+	}
+	if !r.join.more && len(ours) == listed {
+		r.join.comparedAll = true
 	}
 	have := byID(ours)
 	unlisted := r.unlisted(&r.join.scan, &m, have)

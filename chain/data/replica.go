@@ -371,7 +371,7 @@ func (r *Replica) MayLackChunks() bool { return r.IsReviewing() || len(r.lost) >
 
 // MayHaveExtraChunks reports whether this joiner may have chunks that the chain has removed.
 func (r *Replica) MayHaveExtraChunks() bool {
-	return r.newest().IsSyncing(r.self) && r.mayHaveRemoved && !(r.join.feeding && r.state.SyncDone)
+	return r.newest().IsSyncing(r.self) && r.mayHaveRemoved && !(r.join.feeding && (r.join.comparedAll || r.state.SyncDone))
 }
 
 // mayLack reports whether a chunk may exist although this replica does not have it.

@@ -1,6 +1,8 @@
 package data
 
 import (
+	"maps"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -107,13 +109,20 @@ func TestJoinerStopsAskingForABacklogChunkThatIsGone(t *testing.T) {
 }
 
 func TestOnlyAJoinerThatIsOlderThanItsFeedMayHaveExtraChunks(t *testing.T) {
-	g := joining(t, 2)
+	g := joining(t, 4)
 	asked := pacedJoiner(g)
 	g.configure(config(2, []int{1, 2}, 3))
+	require.NoError(t, g.put(0, 2, 50, 1000)) // on the second page
 	require.False(t, g.nodes[2].r.MayHaveExtraChunks())
 	g.restart(1)
 	g.pass(chain.Second)
 	require.True(t, g.nodes[2].r.MayHaveExtraChunks(), "it may have missed removals between the feeds")
-	g.giveTurns(asked, 1000)
-	require.False(t, g.nodes[2].r.MayHaveExtraChunks())
+	for len(g.has(12, 1000)) < 3 {
+		require.True(t, g.nodes[2].r.MayHaveExtraChunks())
+		g.step(g.nodes[2], Turn{ID: slices.Min(slices.Collect(maps.Keys(asked))), Bytes: 1000})
+		g.pump()
+	}
+	// Regression: after a restart, the status could not count the chain until its last chunk was copied.
+	require.Equal(t, []int{0, 1}, g.has(13, 1000))
+	require.False(t, g.nodes[2].r.MayHaveExtraChunks(), "it has compared all its chunks")
 }
