@@ -104,7 +104,8 @@ func (c *Cluster) concurrent(moves []state.Move) (e Estimate) {
 	if !e.Yields {
 		seconds = math.Sqrt(longest * float64(total) / together)
 	}
-	e.Seconds = max(int64(math.Round(max(seconds, afterWait))), 1)
+	// Rounding up allows for the changes of members after the last copy, which take about half a second.
+	e.Seconds = max(int64(math.Ceil(max(seconds, afterWait))), 1)
 	if seconds > 0 {
 		e.Rate = int64(float64(e.Bytes) / seconds)
 	}
