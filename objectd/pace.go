@@ -20,7 +20,7 @@ const (
 	targetShare, minShare, maxShare = 0.1, 0.015, 0.2
 	paceWindow                      = 10 * time.Second
 	// slowWindows is how many windows in a row must exceed maxShare before the rate drops below InitialPace. A busy machine
-	// often recovers sooner. Such a rate rises again in a window below recoveryShare.
+	// often recovers sooner. A rate below InitialPace rises again in a window below recoveryShare.
 	slowWindows, recoveryShare = 3, targetShare / 2
 	// maxCounted limits the duration that one turn adds to a window, so that a single stall does not change the rate.
 	maxCounted = maxRest / restFactor
@@ -46,7 +46,7 @@ func (p *pace) current() float64 { return cmp.Or(p.rate, InitialPace) }
 
 // restAfter records a turn, and returns the rest that must follow it.
 func (p *pace) restAfter(bytes int, began, ended time.Time) time.Duration {
-	if began.Sub(p.due) > paceWindow { // the windows of earlier copies say nothing about these
+	if began.Sub(p.due) > paceWindow { // discard the windows from before an idle period
 		p.busy, p.planned, p.slowRates = 0, 0, nil
 	}
 	if began.Sub(p.due) > maxLag || began.Before(p.due) {

@@ -139,7 +139,7 @@ func TestEstimateIncludesTheHoldOfAStore(t *testing.T) {
 	require.EqualValues(t, 62, c.Estimate([]state.Move{{To: chain.StoreID{1}, Bytes: 2 * assumedRate, WaitSeconds: 60}}).Seconds)
 }
 
-// Regression: the last estimates of a change were up to 1.4 s too short.
+// Regression: the last estimates of a change were too short by more than half a second on average.
 func TestEstimateIsRoundedUp(t *testing.T) {
 	c := New(&master.Status{}, nil, nil)
 	require.EqualValues(t, 5, c.Estimate([]state.Move{{To: chain.StoreID{1}, Bytes: 4*assumedRate + 1<<20}}).Seconds)
