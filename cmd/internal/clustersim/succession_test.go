@@ -98,9 +98,6 @@ func leaderAmong(machines []*Cluster) *Cluster {
 
 // A deposed leader retried a removal when it led again, although another host had been removed meanwhile.
 func TestARemovalIsCheckedAgainInALaterTerm(t *testing.T) {
-	removal := func(c *Cluster) state.Proposal {
-		return state.Proposal{Intent: &state.SetIntent{Node: c.Node().ID, Intent: chain.IntentRemove}}
-	}
 	inFleet(t, Config{}, func(f *fleetTest) {
 		masters := []*Cluster{f.add(chain.AllRoles, 2), f.add(chain.AllRoles, 2), f.add(chain.AllRoles, 2)}
 		require.NoError(f.t, masters[0].Process().Operator.SetFactor(f.within(time.Minute), 3))
@@ -113,13 +110,13 @@ func TestARemovalIsCheckedAgainInALaterTerm(t *testing.T) {
 		f.Isolate(first)
 		done := make(chan error, 1)
 		go func() {
-			_, err := first.Process().Masters.Execute(f.within(time.Minute), master.Order{Apply: new(removal(storage))})
+			_, err := first.Process().Masters.Execute(f.within(time.Minute), master.Order{Apply: new(removalOf(storage, false))})
 			done <- err
 		}()
 		second := leaderAmong(others)
 		f.Net.Heal()
 		time.Sleep(2 * time.Second)
-		_, err = second.Process().Masters.Execute(f.within(5*time.Second), master.Order{Apply: new(removal(second))})
+		_, err = second.Process().Masters.Execute(f.within(5*time.Second), master.Order{Apply: new(removalOf(second, false))})
 		require.NoError(f.t, err)
 		for leader := second; leader != first; leader = leaderAmong(masters) {
 			require.NoError(f.t, leader.Kill())
