@@ -125,4 +125,6 @@ func TestOnlyAJoinerThatIsOlderThanItsFeedMayHaveExtraChunks(t *testing.T) {
 	// Regression: after a restart, the status could not count the chain until its last chunk was copied.
 	require.Equal(t, []int{0, 1}, g.has(13, 1000))
 	require.False(t, g.nodes[2].r.MayHaveExtraChunks(), "it has compared all its chunks")
+	g.giveTurns(asked, 1000)
+	require.False(t, g.nodes[2].r.MayHaveExtraChunks())
 }
