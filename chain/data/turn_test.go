@@ -128,3 +128,16 @@ func TestOnlyAJoinerThatIsOlderThanItsFeedMayHaveExtraChunks(t *testing.T) {
 	g.giveTurns(asked, 1000)
 	require.False(t, g.nodes[2].r.MayHaveExtraChunks())
 }
+
+func TestAJoinerMayHaveExtraChunksUntilItsLastPage(t *testing.T) {
+	g := joining(t, 7)
+	g.configure(config(2, []int{1, 2}, 3))
+	g.pass(chain.Second)
+	require.Equal(t, []int{0, 1, 2}, g.has(16, 1000))
+	stopAfterPages(g, 1)
+	loseLaterPages := g.lose
+	g.lose = func(e chain.Envelope) bool { return e.To == g.nodes[2].r.self && loseLaterPages(e) } // the source's review needs its pages
+	g.restart(1)
+	g.pass(chain.Second)
+	require.True(t, g.nodes[2].r.MayHaveExtraChunks(), "it has compared three of its seven chunks")
+}

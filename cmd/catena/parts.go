@@ -376,7 +376,7 @@ func (srv *server) recordFailure(id chain.StoreID, cause error) {
 		srv.Log.Error("last working directory failed, so nothing is served: check its disk, then restart with the directory as it is; the restart uses its data",
 			"store", id.String())
 	case err != nil:
-		srv.Log.Error("cannot record new incarnation of failed store", "store", id.String(), "err", err)
+		srv.Log.Error("cannot record the failure of a store in the other directories: check their disks, and read `catena status`", "store", id.String(), "err", err)
 	}
 }
 

@@ -217,7 +217,7 @@ func printMasters(b *strings.Builder, st admin.Status) {
 		case !knowsChains(st):
 			down = "nothing can be read or written"
 		case st.Unwritable > 0:
-			down = fmt.Sprintf("reads and writes are down in %d of %d chains", st.Unwritable, st.Chains)
+			down = fmt.Sprintf("%d of %d chains accept no writes", st.Unwritable, st.Chains)
 		}
 		fmt.Fprintf(b, ", NO LEADER: %s until most voters are back; the advice about the stores says how", down)
 	case st.VotersReady < st.VotersWanted:

@@ -18,11 +18,12 @@ func printSummary(b *strings.Builder, st admin.Status, now time.Time) {
 	printDamagedObjects(b, st.DamagedObjects)
 	if !knowsChains(st) {
 		if st.Unwritable > 0 {
-			fmt.Fprintf(b, "data: OUTAGE: reads and writes fail in %s until all members or the masters are back\n", countText(int64(st.Unwritable), "chain", "chains"))
+			fmt.Fprintf(b, "data: OUTAGE: %s no writes until all members or the masters are back; reads can fail too\n",
+				countText(int64(st.Unwritable), "chain accepts", "chains accept"))
 		} else if st.Leader == "" {
 			b.WriteString("data: the copies cannot be counted until the masters have a leader\n")
 			if len(st.Nodes) > 1 {
-				b.WriteString("  AT RISK: no chain can continue without one of its members now; stop no other host or disk\n")
+				b.WriteString("  AT RISK: if a host or disk fails now, its chains stop; stop no other host or disk\n")
 			}
 		}
 		return

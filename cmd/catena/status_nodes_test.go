@@ -106,7 +106,7 @@ func TestStatusWithoutMastersCountsTheChainsOfAbsentStores(t *testing.T) {
 	require.Contains(t, text(), "stop no other host or disk")
 	delete(views.nodes, known.Nodes[2].ID)
 	require.Contains(t, text(), "1 chains in this node's map have a member that is absent")
-	require.Contains(t, text(), "data: OUTAGE: reads and writes fail in 1 chain until")
+	require.Contains(t, text(), "data: OUTAGE: 1 chain accepts no writes until")
 }
 
 // A node with only stores has no admin API, and no other node sees its quarantine.

@@ -700,7 +700,7 @@ func TestStatusBeginsWithAnOutage(t *testing.T) {
 	b.Reset()
 	st.Unwritable = 45
 	require.NoError(t, printStatus(&b, st, false))
-	require.Contains(t, b.String(), "masters: 0 of 3 voters ready, NO LEADER: reads and writes are down in 45 of 45 chains until ")
+	require.Contains(t, b.String(), "masters: 0 of 3 voters ready, NO LEADER: 45 of 45 chains accept no writes until ")
 	b.Reset()
 	require.NoError(t, printStatus(&b, admin.Status{Cluster: "c1", VotersWanted: 3}, false)) // there never was a leader
 	require.Contains(t, b.String(), "cluster c1, no map yet\ndata: the copies cannot be counted until the masters have a leader\n"+
