@@ -6,12 +6,14 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/longtest"
 
 	"github.com/stretchr/testify/require"
 )
 
 // The offer of a replaced store was forgotten before the store had opened, so that it stayed replaced.
 func TestReplacedStoreIsUsedAgainOnceItIsAlive(t *testing.T) {
+	longtest.Skip(t)
 	for name, c := range map[string]struct {
 		domain string
 		slow   bool

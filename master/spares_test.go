@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/longtest"
 
 	"github.com/stretchr/testify/require"
 )
@@ -51,6 +52,7 @@ func TestVotersMoveToDifferentDisks(t *testing.T) {
 // Regression: a disk was not mounted at one start, and its vote moved to the disk of another voter. When that disk failed, the
 // two others could not start any more, although they had all data.
 func TestAnAbsentVoterIsNotReplacedOnTheDiskOfAnother(t *testing.T) {
+	longtest.Skip(t)
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 4)
 		for i, d := range w.disks {

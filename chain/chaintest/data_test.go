@@ -15,7 +15,7 @@ import (
 
 var (
 	dataSeed  = flag.Uint64("data.seed", 0, "run only this seed of the data chain and print its trace")
-	dataSeeds = flag.Uint64("data.seeds", 2000, "number of seeds of the data chain")
+	dataSeeds = flag.Uint64("data.seeds", 0, "like -seeds, for the data chain")
 )
 
 // dataShapes returns the chain configuration for a seed.
@@ -85,10 +85,7 @@ func TestDataSeeds(t *testing.T) {
 		require.NoError(t, res.Err)
 		return
 	}
-	seeds := *dataSeeds
-	if testing.Short() {
-		seeds = min(seeds, 200)
-	}
+	seeds := seedCount(dataSeeds)
 	sum, failed := sweepData(seeds, dataShapes)
 	if failed != nil {
 		t.Fatalf("seed %d: %v; run with -data.seed=%d to print its trace", failed.Seed, failed.Err, failed.Seed)

@@ -6,11 +6,14 @@ import (
 	"strings"
 	"testing"
 
+	"catena/chain/longtest"
+
 	"github.com/stretchr/testify/require"
 )
 
 // TestExplore visits every state of the quick scopes.
 func TestExplore(t *testing.T) {
+	longtest.Skip(t)
 	for _, s := range quickScopes() {
 		t.Run(s.Name, func(t *testing.T) {
 			t.Parallel()

@@ -1,21 +1,32 @@
 package chaintest
 
 import (
+	"cmp"
 	"flag"
 	"runtime"
 	"sync"
 	"sync/atomic"
 	"testing"
 
+	"catena/chain/longtest"
+
 	"github.com/stretchr/testify/require"
 )
 
 var (
 	seedFlag  = flag.Uint64("seed", 0, "run only this seed and print its trace")
-	seedsFlag = flag.Uint64("seeds", 2000, "number of seeds to run")
+	seedsFlag = flag.Uint64("seeds", 0, "number of seeds to run (default: 2000 in long tests, otherwise 200)")
 	rollFlag  = flag.Bool("rollback", false, "with -seed: allow disks to be restored from older images")
 	ruleFlag  = flag.String("rule", "", "with -seed: remove this rule of chain/testdata/rules")
 )
+
+// seedCount returns the value of a flag that sets a number of seeds, or its default.
+func seedCount(value *uint64) uint64 {
+	if longtest.Short() {
+		return cmp.Or(*value, 200)
+	}
+	return cmp.Or(*value, 2000)
+}
 
 // forSeeds runs fn for the seeds 1 to n on all cores, until fn returns false.
 func forSeeds(n uint64, fn func(seed uint64) bool) {
@@ -53,7 +64,7 @@ func runSeeds(t *testing.T, o IndexOptions, kinds Fault) {
 	var failed []Result
 	var steps, commits, epochs atomic.Int64
 	faultCounts := map[Fault]int{}
-	forSeeds(*seedsFlag, func(seed uint64) bool {
+	forSeeds(seedCount(seedsFlag), func(seed uint64) bool {
 		res := RunIndex(seed, o)
 		steps.Add(int64(res.Steps))
 		commits.Add(int64(res.Commits))
@@ -68,9 +79,9 @@ func runSeeds(t *testing.T, o IndexOptions, kinds Fault) {
 		}
 		return true
 	})
-	t.Logf("%d seeds: %d steps, %d entries, %d epochs, faults %v", *seedsFlag, steps.Load(), commits.Load(), epochs.Load(), faultCounts)
+	t.Logf("%d seeds: %d steps, %d entries, %d epochs, faults %v", seedCount(seedsFlag), steps.Load(), commits.Load(), epochs.Load(), faultCounts)
 	for f := range kinds {
-		if *seedsFlag >= 200 {
+		if seedCount(seedsFlag) >= 200 {
 			require.NotZero(t, faultCounts[f], "fault %d never happened: %v", f, faultCounts)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"catena/chain/chaintest/mutant"
+	"catena/chain/longtest"
 
 	"github.com/stretchr/testify/require"
 )
@@ -35,6 +36,7 @@ func removed(t *testing.T, name string) bool {
 	if mutant.Active() != "" {
 		return true
 	}
+	longtest.Skip(t)
 	bin, err := removalBinary()
 	require.NoError(t, err)
 	var pattern []string

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
+	"catena/chain/longtest"
 	"catena/cmd/internal/admin"
 	"catena/cmd/internal/identity"
 	"catena/master"
@@ -23,6 +24,7 @@ import (
 // recommended the same flag again. Its old disk may have the only intact copies. After a start without its directory, an
 // alert went on, and status said nothing.
 func TestStatusShowsAReplacedStoreThatFailsToOpen(t *testing.T) {
+	longtest.Skip(t)
 	root := t.TempDir()
 	dirs := []string{filepath.Join(root, "d1"), filepath.Join(root, "d2"), filepath.Join(root, "d3"), filepath.Join(root, "old")}
 	complete := func(st admin.Status) bool { return st.VotersReady == 3 && st.Chains > 0 && st.Below == 0 }

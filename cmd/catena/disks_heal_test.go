@@ -11,6 +11,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/data"
+	"catena/chain/longtest"
 	"catena/cmd/internal/admin"
 	"catena/cmd/internal/identity"
 	"catena/objectd/store"
@@ -19,6 +20,7 @@ import (
 
 // The only store is never salvaged, and a failed write ends any store.
 func TestTheOnlyStoreIsReopenedOnlyForDamagedRows(t *testing.T) {
+	longtest.Skip(t)
 	for _, cause := range []error{pebble.ErrCorruption, store.ErrDamaged, vfs.ErrIO} {
 		dir, fs := t.TempDir(), vfs.NewFault(vfs.NewOS())
 		srv, stop := startOn(t, quiet(), identity.Config{Dirs: []string{dir}}, fs)

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
+	"catena/chain/longtest"
 	"catena/cmd/internal/admin"
 	"catena/cmd/internal/backup"
 	"catena/cmd/internal/dirfile"
@@ -50,6 +51,7 @@ func formedDirs(t *testing.T) *identity.Set {
 }
 
 func TestRestoreRefusesMistakes(t *testing.T) {
+	longtest.Skip(t)
 	set := formedDirs(t)
 	dirs, file, good := set.Dirs(), filepath.Join(t.TempDir(), "backup"), backupFor(t, set.Record().Cluster)
 	restore := func(data []byte, dirs ...string) (code int, stderr string) {
@@ -91,6 +93,7 @@ func TestRestoreRefusesMistakes(t *testing.T) {
 
 // Regression: only empty directories got the keys from a backup.
 func TestRestoreWritesLostKeys(t *testing.T) {
+	longtest.Skip(t)
 	set := formedDirs(t)
 	set.Close()
 	dirs, cluster, file := set.Dirs(), set.Record().Cluster, filepath.Join(t.TempDir(), "backup")
@@ -125,6 +128,7 @@ func TestLostKeysOfASharedNodeDoNotRestoreTheMasters(t *testing.T) {
 }
 
 func TestBackupReplacesOnlyABackupOfTheSameCluster(t *testing.T) {
+	longtest.Skip(t)
 	file := filepath.Join(t.TempDir(), "backup")
 	for _, passphrase := range []string{"the first", "the second"} {
 		require.NoError(t, saveBackup(file, backupOf(chain.ClusterID{1}), passphrase))
@@ -135,6 +139,7 @@ func TestBackupReplacesOnlyABackupOfTheSameCluster(t *testing.T) {
 }
 
 func TestRestoreFindsThePassphrase(t *testing.T) {
+	longtest.Skip(t)
 	dir, b := t.TempDir(), backupOf(chain.ClusterID{1})
 	r := restoreRequest{file: filepath.Join(dir, "backup")}
 	open := func() error { _, err := r.openBackup(environment{}); return err }
@@ -169,6 +174,7 @@ func TestGiveUpResolvesNames(t *testing.T) {
 
 // Regression: restore advised --older-state but lacked the flag, and the server with that flag advised a restore.
 func TestRestoreFromADirectoryThatMissedTheLastStart(t *testing.T) {
+	longtest.Skip(t)
 	dirs, stateDir, file := []string{t.TempDir(), t.TempDir(), t.TempDir()}, t.TempDir(), filepath.Join(t.TempDir(), "backup")
 	srv, stop := startStores(t, quiet(), dirs...)
 	require.NoError(t, os.WriteFile(file, backupFor(t, srv.Identity.Record().Cluster), 0o600))

@@ -16,8 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// These tests run the suites of s3api/s3test against a complete server. They need no installed
-// clients, so they always run.
+// These tests run the suites of s3api/s3test against a complete server. They need no installed clients.
 
 // stall is the --body-timeout of these servers, for row 18 of the catalogue.
 const stall = 700 * time.Millisecond

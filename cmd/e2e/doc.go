@@ -10,5 +10,5 @@
 // Tests that mount file systems are skipped without root. With root and CATENA_E2E_REQUIRED, they fail if a tool for
 // ext4 loop mounts is missing.
 //
-// Tests with minio-go and the suites of s3api/s3test need no installed clients and always run.
+// Many tests need no installed clients, but wait for real time. Without CATENA_E2E, LONG_TESTS or -run, only a sample runs.
 package e2e

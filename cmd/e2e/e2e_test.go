@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"catena/chain/longtest"
 	"catena/cmd/internal/harness"
 
 	"github.com/stretchr/testify/require"
@@ -27,12 +28,27 @@ var required = os.Getenv("CATENA_E2E_REQUIRED") != ""
 // binDir is the directory of the binary. TestMain creates and removes it.
 var binDir string
 
+// isSample is set if only a few quick tests run.
+var isSample bool
+
 // binary builds the server once for all tests and returns its path.
-var binary = sync.OnceValues(func() (string, error) { return harness.Build(context.Background(), binDir) })
+var binary = sync.OnceValues(func() (string, error) {
+	if !isSample {
+		return harness.Build(context.Background(), binDir)
+	}
+	// harness.Build disables cgo. On a machine with a C compiler, it would compile most packages a second time.
+	bin := filepath.Join(binDir, "catena")
+	if out, err := exec.Command("go", "build", "-o", bin, "catena/cmd/catena").CombinedOutput(); err != nil {
+		return "", fmt.Errorf("build catena: %w\n%s", err, out)
+	}
+	return bin, nil
+})
 
 func TestMain(m *testing.M) { os.Exit(run(m)) }
 
 func run(m *testing.M) int {
+	isSample = clients == "" && longtest.Sample("TestBadInputOnServer", "TestMinioGo", "TestClusterOfSeparateRoles", "TestClusterRefusals",
+		"TestOpenPathsRevealNoSecret", "TestStatusOverTLS")
 	var err error
 	if binDir, err = os.MkdirTemp("", "catena-e2e-bin"); err != nil {
 		fmt.Fprintln(os.Stderr, err)

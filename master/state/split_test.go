@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
+	"catena/chain/longtest"
 	"catena/chain/transport"
 )
 
@@ -159,6 +160,7 @@ func TestRotationsEnd(t *testing.T) {
 
 // Regression: a tablet moved for its load in one measurement, and back for balance in the next.
 func TestNoisyLoadsDoNotFlap(t *testing.T) {
+	longtest.Skip(t)
 	for _, rates := range [][]int64{{100, 100, 100, 100}, {110, 110, 50, 50, 50, 50, 50, 50}, {200, 120, 30, 30, 30, 15, 15, 15}} {
 		for seed := range uint64(3) {
 			s, rng := balanced(t, 8), rand.New(rand.NewPCG(seed, 2))

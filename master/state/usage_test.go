@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"catena/chain"
+	"catena/chain/longtest"
 
 	"github.com/stretchr/testify/require"
 )
@@ -210,6 +211,7 @@ func TestMoreStoresGetMoreDataChains(t *testing.T) {
 
 // Regression: while the stores held a few chunks each, one had twice as many as another, and replicas moved.
 func TestTheFirstChunksCauseNoMoves(t *testing.T) {
+	longtest.Skip(t)
 	s := growing(t, disksOn("h", 8)...)
 	clear(s.sizes)
 	s.run()

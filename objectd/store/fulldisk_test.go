@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
+	"catena/chain/longtest"
 	"catena/chain/tablet"
 	"catena/objectd/store/internal/segment"
 	"catena/objectd/vfs"
@@ -92,6 +93,7 @@ func deleteUntilTheLogWaits(t *testing.T, s *Store, objects int) (finish func(*t
 // Regression: on a full disk of small objects, deletes used up the space that is reserved for them before compaction
 // freed any. After that, the store accepted no writes.
 func TestDeletesMakeRoomOnADiskFullOfSmallObjects(t *testing.T) {
+	longtest.Skip(t)
 	for _, pause := range []time.Duration{time.Second / 2, time.Second / 100} {
 		synctest.Test(t, func(t *testing.T) {
 			s, objects := fillWithSmallObjects(t, newDisk(32<<20))

@@ -10,6 +10,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/data"
+	"catena/chain/longtest"
 	"catena/chain/tablet"
 	"catena/objectd/store/internal/segment"
 	"catena/objectd/vfs"
@@ -32,6 +33,7 @@ func diskUsage(t *testing.T, f vfs.FS, dir string) (bytes int64) {
 // A new idle store needs at most 256 MiB, even after fifty restarts. Each restart writes the
 // state of the replicas, as a server does.
 func TestIdleStoreStaysSmall(t *testing.T) {
+	longtest.Skip(t)
 	cfg := testConfig(vfs.NewMem())
 	cfg.SegmentSize = DefaultSegmentSize
 	var keys []Key

@@ -14,6 +14,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/index"
+	"catena/chain/longtest"
 	"catena/chain/tablet"
 	"catena/objectd/vfs"
 )
@@ -187,7 +188,7 @@ func (f *family) step(rng *rand.Rand) {
 
 func TestRelativesKeepTheirRows(t *testing.T) {
 	seeds := uint64(20)
-	if testing.Short() {
+	if longtest.Short() {
 		seeds = 4
 	}
 	for seed := range seeds {

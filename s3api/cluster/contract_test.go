@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"catena/chain/longtest"
 	"catena/objectd/expiry"
 	"catena/s3api/cluster/clustertest"
 	"catena/s3api/s3test"
@@ -16,7 +17,7 @@ import (
 func TestContract(t *testing.T) {
 	b, mem := clustertest.NewBackend(clustertest.Config{})
 	target := s3test.Serve(t, s3test.Options{Backend: b})
-	target.Small = testing.Short()
+	target.Small = longtest.Short()
 	s3test.Run(t, target)
 	if n := mem.Open(); n != 0 {
 		t.Errorf("%d chunks are still open", n)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"catena/chain/longtest"
 	"catena/s3api/cluster"
 	"catena/s3api/objects"
 )
@@ -79,6 +80,7 @@ func from(caller objects.Caller) context.Context {
 // disks, and then used up the reserve, so that nobody could delete any more. With a limit for each bucket, a grantee then
 // kept the owner from revoking its grant.
 func TestChangesOfBucketsAreLimitedForEachCaller(t *testing.T) {
+	longtest.Skip(t)
 	for nearlyFull, want := range map[bool]int64{false: 512 << 10, true: 128 << 10} {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFixture(t, func(c *cluster.Config) { c.NearlyFull = func() bool { return nearlyFull } })

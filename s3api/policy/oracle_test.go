@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"catena/chain/longtest"
 	"catena/s3api/policy"
 
 	"github.com/stretchr/testify/require"
@@ -19,7 +20,7 @@ import (
 func TestAgainstOracle(t *testing.T) {
 	const pairsPerPool = 10_000
 	pairs := 1_000_000
-	if testing.Short() {
+	if longtest.Short() {
 		pairs /= 20
 	}
 	effects, outcomes := map[policy.Effect]int{}, map[oracleOutcome]int{}
@@ -39,7 +40,7 @@ func TestAgainstOracle(t *testing.T) {
 			effects[want]++
 		}
 	}
-	if !testing.Short() {
+	if !longtest.Short() {
 		requireOracleCoverage(t, effects, outcomes)
 	}
 }

@@ -8,11 +8,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"catena/chain/longtest"
 	"catena/s3api/s3test/model"
 )
 
 // TestContract runs the suite against the handlers with the model.
 func TestContract(t *testing.T) {
+	longtest.Skip(t)
 	target := Serve(t, Options{Backend: model.New(model.Config{})})
 	target.Small = testing.Short()
 	Run(t, target)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"catena/chain/longtest"
 	"catena/s3api/objects"
 	"catena/s3api/s3test/model"
 )
@@ -193,6 +194,7 @@ func (b *wrong) PutPart(ctx context.Context, r objects.PutPart, body objects.Bod
 
 // TestRandomNoticesMistakes checks that the random test fails for every incorrect store.
 func TestRandomNoticesMistakes(t *testing.T) {
+	longtest.Skip(t)
 	for _, mistake := range []string{"forgets If-Match", "forgets If-None-Match", "forgets metadata", "reads stale", "flips a bit", "never deletes",
 		"copies old metadata", "lists inclusively", "lists without prefixes", "completes without a condition",
 		"completes again with any parts", "mixes up parts", "forgets tags", "forgets locks", "reads only the current version",

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"catena/chain/chaintest/mutant"
+	"catena/chain/longtest"
 
 	"github.com/stretchr/testify/require"
 )
@@ -87,6 +88,7 @@ const mutantSeeds = 500
 
 // TestMutantsAreCaught runs itself in a binary with all patches, once for each.
 func TestMutantsAreCaught(t *testing.T) {
+	longtest.Skip(t)
 	if name := mutant.Active(); name != "" {
 		requireCaught(t, name)
 		return

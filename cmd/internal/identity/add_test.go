@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"catena/chain"
+	"catena/chain/longtest"
 	"catena/cmd/internal/dirfile"
 )
 
@@ -162,6 +163,7 @@ func TestAddTakesNoMountPointForADisk(t *testing.T) {
 
 // After a crash at any write, the next start has a store in place of the lost one, and no trace of another.
 func TestReplacementSurvivesACrashAtEveryWrite(t *testing.T) {
+	longtest.Skip(t)
 	for name, config := range map[string]func() Config{"alone": func() Config { return alone(t, 3) }, "shared": func() Config { return joining(t, 2) }} {
 		for n, done := 1, false; !done; n++ {
 			c, fsys := config(), &faultFS{err: unix.EIO}

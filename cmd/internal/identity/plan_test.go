@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
+	"catena/chain/longtest"
 )
 
 // id returns an id that ends in n.
@@ -387,6 +388,7 @@ func TestDifferentRecordsOfOneGeneration(t *testing.T) {
 // TestDecideExhaustively tries all states of up to five recorded DIRs and up to two empty ones
 // elsewhere, and checks the result against an independent implementation of the rules.
 func TestDecideExhaustively(t *testing.T) {
+	longtest.Skip(t)
 	states := []State{Identified, Missing, Empty, Dead, Damaged, NotUsable, 0} // 0: not given
 	runs := 0
 	for n := 1; n <= 5; n++ {

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"catena/chain"
+	"catena/chain/longtest"
 	"catena/cmd/internal/dirfile"
 )
 
@@ -39,6 +40,7 @@ func runOnce(c Config) (Record, error) {
 }
 
 func TestJoinSurvivesACrashAtEveryWrite(t *testing.T) {
+	longtest.Skip(t)
 	for n := 1; ; n++ {
 		c := joining(t, 3)
 		crashing := c
