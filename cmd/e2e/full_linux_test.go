@@ -14,7 +14,8 @@ import (
 // TestFullDiskIsReported fills a small disk. PUTs are refused with 507, and status, log and metrics
 // report the full disk. Deletes free space again.
 func TestFullDiskIsReported(t *testing.T) {
-	srv, c, log := serveOnDisk(t, 720<<20, "--release-grace", "1s")
+	// Each store keeps one free segment after the deletes. The disk must have room for an upload beside these three.
+	srv, c, log := serveOnDisk(t, 860<<20, "--release-grace", "1s")
 	body := bytes.Repeat([]byte("catena fills"), 4<<20/12)
 	put := func(i int) error {
 		_, err := c.PutObject(t.Context(), "bucket", fmt.Sprint(i), bytes.NewReader(body), int64(len(body)), minio.PutObjectOptions{DisableMultipart: true})
