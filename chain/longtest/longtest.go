@@ -7,9 +7,12 @@ import (
 	"testing"
 )
 
+// isSample is set once Sample has selected the tests.
+var isSample bool
+
 // Enabled reports whether long tests run. The flags must have been parsed.
 func Enabled() bool {
-	return os.Getenv("LONG_TESTS") != "" || flag.Lookup("test.run").Value.String() != ""
+	return os.Getenv("LONG_TESTS") != "" || !isSample && flag.Lookup("test.run").Value.String() != ""
 }
 
 // Skip skips a test unless long tests run.
@@ -20,11 +23,13 @@ func Skip(t testing.TB) {
 	}
 }
 
-// Short reports whether a test should use its small size. That is the case with -short, and unless long tests run.
+// Short reports whether a test should use its small size. It returns true with -short, or if long tests are disabled.
 func Short() bool { return testing.Short() || !Enabled() }
 
-// Sample is for the TestMain of a package in which most tests are long. Unless long tests run, it selects only the named tests, and
-// returns true. Enabled then returns true as well.
+// Sample selects only the named tests and returns true, unless long tests run. Call it from TestMain.
+//
+// One of the named tests must call Skip. Go's test cache sees only the variables that running tests read, so it
+// would otherwise take the sample for a full run.
 func Sample(names ...string) bool {
 	if flag.Parse(); Enabled() {
 		return false
@@ -32,5 +37,6 @@ func Sample(names ...string) bool {
 	if err := flag.Set("test.run", "^("+strings.Join(names, "|")+")$"); err != nil {
 		panic(err) // the flag accepts any string
 	}
+	isSample = true
 	return true
 }

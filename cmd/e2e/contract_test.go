@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"catena/chain/longtest"
 	"catena/s3api/s3test"
 	"catena/s3api/s3test/badinput"
 
@@ -25,6 +26,7 @@ const stall = 700 * time.Millisecond
 func loopback() *tls.Config { return &tls.Config{InsecureSkipVerify: true} }
 
 func TestContractOnServer(t *testing.T) {
+	longtest.Skip(t)
 	srv := serve(t, false)
 	s3test.Run(t, s3test.Target{
 		Endpoint: srv.Endpoint(), AccessKey: srv.AccessKey, SecretKey: srv.SecretKey,

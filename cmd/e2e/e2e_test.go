@@ -47,8 +47,8 @@ var binary = sync.OnceValues(func() (string, error) {
 func TestMain(m *testing.M) { os.Exit(run(m)) }
 
 func run(m *testing.M) int {
-	isSample = clients == "" && longtest.Sample("TestBadInputOnServer", "TestMinioGo", "TestClusterOfSeparateRoles", "TestClusterRefusals",
-		"TestOpenPathsRevealNoSecret", "TestStatusOverTLS")
+	isSample = clients == "" && !required && longtest.Sample("TestBadInputOnServer", "TestMinioGo", "TestClusterOfSeparateRoles", "TestClusterRefusals",
+		"TestOpenPathsRevealNoSecret", "TestStatusOverTLS", "TestContractOnServer")
 	var err error
 	if binDir, err = os.MkdirTemp("", "catena-e2e-bin"); err != nil {
 		fmt.Fprintln(os.Stderr, err)

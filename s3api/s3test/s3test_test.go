@@ -14,9 +14,8 @@ import (
 
 // TestContract runs the suite against the handlers with the model.
 func TestContract(t *testing.T) {
-	longtest.Skip(t)
 	target := Serve(t, Options{Backend: model.New(model.Config{})})
-	target.Small = testing.Short()
+	target.Small = longtest.Short()
 	Run(t, target)
 }
 

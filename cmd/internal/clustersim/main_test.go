@@ -9,6 +9,6 @@ import (
 func TestMain(m *testing.M) {
 	longtest.Sample("TestSteadyStateAndRestart", "TestPowerCuts", "TestDiskIsAwayAndReturns", "TestFailoverTimes", "TestHostsJoinUnderLoad",
 		"TestTheFirstHostIsRemovedUnderLoad", "TestAddedDiskTakesItsShare", "TestVoterOfLostHostIsReplaced", "TestBelowMinAck",
-		"TestChainsServeWhileAllMastersAreDown", "TestScrubRepairsEachStoreInTurn", "TestTwoOfSixDisksFailAndAreReplaced")
+		"TestChainsServeWhileAllMastersAreDown", "TestScrubRepairsEachStoreInTurn", "TestTwoOfSixDisksFailAndAreReplaced", "TestTrial")
 	m.Run()
 }
