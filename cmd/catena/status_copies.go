@@ -23,7 +23,7 @@ func printSummary(b *strings.Builder, st admin.Status, now time.Time) {
 		} else if st.Leader == "" {
 			b.WriteString("data: the copies cannot be counted until the masters have a leader\n")
 			if len(st.Nodes) > 1 {
-				b.WriteString("  AT RISK: if a host or disk fails now, its chains accept no writes; stop no other host or disk\n")
+				b.WriteString("  AT RISK: if a host or disk fails now, writes to its chains fail; stop no other host or disk\n")
 			}
 		}
 		return
