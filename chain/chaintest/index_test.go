@@ -64,7 +64,8 @@ func runSeeds(t *testing.T, o IndexOptions, kinds Fault) {
 	var failed []Result
 	var steps, commits, epochs atomic.Int64
 	faultCounts := map[Fault]int{}
-	forSeeds(seedCount(seedsFlag), func(seed uint64) bool {
+	seeds := seedCount(seedsFlag)
+	forSeeds(seeds, func(seed uint64) bool {
 		res := RunIndex(seed, o)
 		steps.Add(int64(res.Steps))
 		commits.Add(int64(res.Commits))
@@ -79,9 +80,9 @@ func runSeeds(t *testing.T, o IndexOptions, kinds Fault) {
 		}
 		return true
 	})
-	t.Logf("%d seeds: %d steps, %d entries, %d epochs, faults %v", seedCount(seedsFlag), steps.Load(), commits.Load(), epochs.Load(), faultCounts)
+	t.Logf("%d seeds: %d steps, %d entries, %d epochs, faults %v", seeds, steps.Load(), commits.Load(), epochs.Load(), faultCounts)
 	for f := range kinds {
-		if seedCount(seedsFlag) >= 200 {
+		if seeds >= 200 {
 			require.NotZero(t, faultCounts[f], "fault %d never happened: %v", f, faultCounts)
 		}
 	}

@@ -26,17 +26,16 @@ func Skip(t testing.TB) {
 // Short reports whether a test should use its small size. It returns true with -short, or if long tests are disabled.
 func Short() bool { return testing.Short() || !Enabled() }
 
-// Sample selects only the named tests and returns true, unless long tests run. Call it from TestMain.
+// Sample selects only the named tests, unless long tests run. Call it from TestMain.
 //
 // One of the named tests must call Skip. Go's test cache sees only the variables that running tests read, so it
 // would otherwise take the sample for a full run.
-func Sample(names ...string) bool {
+func Sample(names ...string) {
 	if flag.Parse(); Enabled() {
-		return false
+		return
 	}
 	if err := flag.Set("test.run", "^("+strings.Join(names, "|")+")$"); err != nil {
 		panic(err) // the flag accepts any string
 	}
 	isSample = true
-	return true
 }

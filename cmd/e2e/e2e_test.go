@@ -28,12 +28,9 @@ var required = os.Getenv("CATENA_E2E_REQUIRED") != ""
 // binDir is the directory of the binary. TestMain creates and removes it.
 var binDir string
 
-// isSample is set if only a few quick tests run.
-var isSample bool
-
 // binary builds the server once for all tests and returns its path.
 var binary = sync.OnceValues(func() (string, error) {
-	if !isSample {
+	if longtest.Enabled() {
 		return harness.Build(context.Background(), binDir)
 	}
 	// harness.Build disables cgo. On a machine with a C compiler, it would compile most packages a second time.
@@ -47,8 +44,11 @@ var binary = sync.OnceValues(func() (string, error) {
 func TestMain(m *testing.M) { os.Exit(run(m)) }
 
 func run(m *testing.M) int {
-	isSample = clients == "" && !required && longtest.Sample("TestBadInputOnServer", "TestMinioGo", "TestClusterOfSeparateRoles", "TestClusterRefusals",
-		"TestOpenPathsRevealNoSecret", "TestStatusOverTLS", "TestContractOnServer")
+	if clients != "" || required {
+		os.Setenv("LONG_TESTS", "1")
+	}
+	longtest.Sample("TestBadInputOnServer", "TestMinioGo", "TestClusterOfSeparateRoles", "TestClusterRefusals",
+		"TestOpenPathsRevealNoSecret", "TestStatusOverTLS", "TestContractOnServer") // the last one calls longtest.Skip
 	var err error
 	if binDir, err = os.MkdirTemp("", "catena-e2e-bin"); err != nil {
 		fmt.Fprintln(os.Stderr, err)

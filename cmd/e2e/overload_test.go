@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"catena/chain/longtest"
 	"catena/cmd/internal/harness"
 	"catena/cmd/internal/workload"
 	"catena/s3api/sigv4"
@@ -227,11 +228,9 @@ func TestFewDescriptorsLimitTheConnections(t *testing.T) {
 	require.NotZero(t, turnedAway(t, srv, "connection_evicted"))
 }
 
-// The minimum rate applies after the first minute, so only the gate runs this test.
+// The minimum rate applies after the first minute, so this test is long.
 func TestOnlyBodiesBelowTheMinimumRateAreEnded(t *testing.T) {
-	if !required {
-		t.Skip("takes more than a minute; set CATENA_E2E_REQUIRED")
-	}
+	longtest.Skip(t)
 	t.Parallel()
 	srv := serve(t, false)
 	newNeighbour(t, srv)
