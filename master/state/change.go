@@ -142,7 +142,7 @@ func (n *Chain) join(st *State, r chain.ReplicaID) error {
 	if st.hasSiblingOn(n, r.Store) {
 		return fmt.Errorf("store %s has another position of the group", r.Store)
 	}
-	if want := n.joiner(r.Store); r.Incarnation != want.Incarnation {
+	if want := n.joiner(r.Store); r != want && !st.rejoinedAfterForce(n, r) {
 		return fmt.Errorf("%s would have to be incarnation %d", r, want.Incarnation)
 	}
 	if r.Incarnation == n.Next {

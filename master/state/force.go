@@ -52,6 +52,14 @@ func (st *State) wasForced(c *Chain) bool {
 	return slices.ContainsFunc(st.Forced, func(f Forced) bool { return f.Chain == c.Config.Chain })
 }
 
+// rejoinedAfterForce reports whether a join of r comes from the log of the first release. That release ran at level 0 and let the
+// replicas that a forced start had given up join with their rows. No later planner proposes that, but the replay must accept it:
+// the replicas have the epochs that followed.
+func (st *State) rejoinedAfterForce(c *Chain, r chain.ReplicaID) bool {
+	f, was := c.former(r.Store)
+	return st.Feature == 0 && st.wasForced(c) && was && f.Replica == r
+}
+
 // IsOverruled reports whether an operator has forced a chain to start from a salvaged replica since its report.
 func (st *State) IsOverruled(r chain.Report) bool {
 	return r.Salvaged && slices.ContainsFunc(st.Forced, func(f Forced) bool { return f.Chain == r.Chain && f.Replica == r.Replica && r.Epoch.Less(f.Epoch) })
