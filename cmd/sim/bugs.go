@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"catena/chain/chaintest/mutant"
-	"catena/cmd/internal/campaign"
 )
 
 // bugSeeds is the default number of seeds within which a seeded bug must be caught.
@@ -24,7 +23,7 @@ func seededBugs(root string) mutant.Patches {
 	return mutant.Patches{Root: root, Dir: clustersimDir + "/testdata/bugs"}
 }
 
-// huntBugs checks that the cluster campaign catches each seeded bug. Each bug is a unit with its own record.
+// huntBugs checks that the cluster campaign catches each seeded bug.
 func huntBugs(o options, out io.Writer) error {
 	return inTempDir(func(root, tmp string) error {
 		names, err := bugsNamed(root, o.bug)
@@ -38,7 +37,7 @@ func huntBugs(o options, out io.Writer) error {
 		h := &hunt{o: o, out: out, binary: binary, sound: map[uint64]bool{}}
 		var errs []error
 		for _, name := range names {
-			if err := h.report(root, name); err != nil {
+			if err := h.report(name); err != nil {
 				errs = append(errs, fmt.Errorf("%s: %w", name, err))
 			}
 		}
@@ -73,27 +72,18 @@ type hunt struct {
 	sound map[uint64]bool
 }
 
-// report hunts one bug, and prints and records the result.
-func (h *hunt) report(root, bug string) error {
-	slice, err := campaign.Begin(root, "seeded-bugs", clustered...)
-	if err != nil {
-		return err
-	}
-	units, detail := 0, map[string]any{"bug": bug}
+// report hunts one bug, and prints the result.
+func (h *hunt) report(bug string) error {
 	seed, verdict, err := h.search(bug)
 	if err == nil {
 		err = h.confirm(bug, seed)
 	}
-	if err == nil {
-		units, detail["seed"], detail["reported"] = 1, seed, verdict
-		fmt.Fprintf(h.out, "%s: passes without faults, caught by seed %d: %s\n", bug, seed, verdict)
-	} else {
+	if err != nil {
 		fmt.Fprintf(h.out, "%s: %v\n", bug, err)
+		return err
 	}
-	if h.o.record {
-		return errors.Join(err, slice.End(units, detail, err))
-	}
-	return err
+	fmt.Fprintf(h.out, "%s: passes without faults, caught by seed %d: %s\n", bug, seed, verdict)
+	return nil
 }
 
 // search returns the first seed that fails with the bug, and what it has reported.

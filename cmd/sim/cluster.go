@@ -15,10 +15,6 @@ import (
 
 const clustersimDir = "cmd/internal/clustersim"
 
-// clustered has the code that a cluster's trials run, for campaign.Hash. It includes the simulator, which
-// defines what a seed means.
-var clustered = []string{"chain", "master", "objectd", "s3api/cluster", "cmd/internal/wiring", clustersimDir}
-
 // trials runs seeds of the cluster campaign. Simulated time exists only in a test binary. Each seed gets its own
 // process, so a panic or a deadlock is a verdict like any other.
 type trials struct {
@@ -31,7 +27,7 @@ type trials struct {
 // verdictLine matches what a failed trial has reported.
 var verdictLine = regexp.MustCompile(`(?m)(?:verdict: |^panic: |^fatal error: ).*`)
 
-// run implements simulation.run. The trace is always complete.
+// run is a simulation. The trace is always complete.
 func (t trials) run(seed uint64, _ int) (summary, trace string, err error) {
 	cmd := exec.Command(t.binary, "-test.run=^TestTrial$", "-test.v", "-test.timeout=5m")
 	cmd.Env = append(os.Environ(), "CLUSTERSIM_ROUNDS=1", fmt.Sprint("CLUSTERSIM_SEED=", seed), mutant.Env+"="+t.bug)
@@ -81,6 +77,6 @@ func withTestBinary(dir string, f func(binary string) error) error {
 // simulateCluster runs the cluster campaign on the code as it is.
 func simulateCluster(o options, out io.Writer) error {
 	return withTestBinary(clustersimDir, func(binary string) error {
-		return simulate(simulation{"sim-cluster", clustered, trials{binary: binary}.run}, o, out)
+		return simulate(trials{binary: binary}.run, o, out)
 	})
 }

@@ -1,32 +1,31 @@
-// Command sim simulates chains with many seeds, as a campaign. It continues after the recorded
-// slices of the same code. At the first violation, it stops and prints the seed to reproduce it.
+// Command sim simulates chains with many seeds, as a campaign. It begins at the seed -first, and prints
+// how many have passed. At the first violation, it stops and prints the seed to reproduce it.
 //
-//	go run ./cmd/sim -kind index -minutes 20 -record
-//	go run ./cmd/sim -kind split -minutes 20 -record
-//	go run ./cmd/sim -kind data -seeds 5000
+//	go run ./cmd/sim -kind index -minutes 20
+//	go run ./cmd/sim -kind split -minutes 20
+//	go run ./cmd/sim -kind data -first 20001 -seeds 5000
 //	go run ./cmd/sim -kind index -seed 4711 -trace
 //
 // With -kind explore, it explores all states of small index chains. A scope defines such a chain
-// and its faults. Each scope is a unit of the campaign and ends after -states. A scope is skipped
-// if the same code has already explored it as far, unless the scope or the explorer has changed.
+// and its faults. Each scope ends after -states.
 //
-//	go run ./cmd/sim -kind explore -states 10000000 -minutes 60 -record
+//	go run ./cmd/sim -kind explore -states 10000000 -minutes 60
 //	go run ./cmd/sim -kind explore -scope ab-join
 //
-// The kinds coded and explore-coded do the same for a coding group under the real planner. Its scopes are small, so none is skipped.
+// The kinds coded and explore-coded do the same for a coding group under the real planner.
 //
-//	go run ./cmd/sim -kind coded -minutes 20 -record
-//	go run ./cmd/sim -kind explore-coded -record
+//	go run ./cmd/sim -kind coded -minutes 20
+//	go run ./cmd/sim -kind explore-coded
 //
 // With -kind store, it compares one store with its model, in random sequences of operations, scrubs and
 // power cuts. A seed does not determine how goroutines interleave, so a failure may need many repetitions.
 //
-//	go run ./cmd/sim -kind store -seeds 50000 -minutes 60 -record
+//	go run ./cmd/sim -kind store -seeds 50000 -minutes 60
 //	go test ./objectd/store -run CrashSequences -count 100 -store.seed 4711 -store.crashes 1
 //
 // With -kind cluster, it runs several hosts with all their parts in simulated time. With -kind bugs, it checks
 // that this campaign catches seeded bugs. cmd/internal/clustersim/CAMPAIGN.md describes both.
 //
-//	go run ./cmd/sim -kind cluster -minutes 20 -record
+//	go run ./cmd/sim -kind cluster -minutes 20
 //	go run ./cmd/sim -kind bugs -bug LeaseTooLong
 package main

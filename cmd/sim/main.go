@@ -10,9 +10,7 @@ import (
 	"time"
 
 	"catena/chain/chaintest"
-	"catena/cmd/internal/campaign"
 	"catena/cmd/internal/codedsim"
-	"catena/cmd/internal/harness"
 )
 
 func main() { os.Exit(run(os.Args[1:], os.Stdout, os.Stderr)) }
@@ -21,47 +19,38 @@ func main() { os.Exit(run(os.Args[1:], os.Stdout, os.Stderr)) }
 type options struct {
 	kind    string
 	seed    uint64
+	first   uint64
 	seeds   uint64
 	minutes float64
 	workers int
-	record  bool
 	trace   bool
 	scope   string
 	states  int
 	bug     string
 }
 
-// simulated has the code under test, for campaign.Hash.
-var simulated = []string{"chain"}
-
-// simulation is a campaign of seeds.
-type simulation struct {
-	campaign string
-	// tested has the code under test, for campaign.Hash.
-	tested []string
-	// run takes a seed and the number of trace lines to keep.
-	run func(seed uint64, lines int) (summary, trace string, err error)
-}
+// simulation runs a seed, and keeps the given number of trace lines.
+type simulation func(seed uint64, lines int) (summary, trace string, err error)
 
 // kinds has the simulations that run in this process.
 var kinds = map[string]simulation{
-	"index": indexSimulation("sim", false),
-	"split": indexSimulation("sim-split", true),
-	"data": {"sim-data", simulated, func(seed uint64, lines int) (string, string, error) {
+	"index": indexSimulation(false),
+	"split": indexSimulation(true),
+	"data": func(seed uint64, lines int) (string, string, error) {
 		r := chaintest.RunData(seed, chaintest.DataOptions{TraceLines: lines})
 		return fmt.Sprintf("seed %d: %v", seed, r.Err), r.Trace, r.Err
-	}},
-	"coded": {"sim-coded", codedSources, func(seed uint64, lines int) (string, string, error) {
+	},
+	"coded": func(seed uint64, lines int) (string, string, error) {
 		r := codedsim.Run(seed, codedsim.Options{TraceLines: lines})
 		return r.String(), r.Trace, r.Err
-	}},
+	},
 }
 
-func indexSimulation(name string, splits bool) simulation {
-	return simulation{name, simulated, func(seed uint64, lines int) (string, string, error) {
+func indexSimulation(splits bool) simulation {
+	return func(seed uint64, lines int) (string, string, error) {
 		r := chaintest.RunIndex(seed, chaintest.IndexOptions{TraceLines: lines, Splits: splits})
 		return r.String(), r.Trace, r.Err
-	}}
+	}
 }
 
 // traceLines is the maximum length of a printed trace.
@@ -74,10 +63,10 @@ func run(args []string, out, errOut io.Writer) int {
 	fs.StringVar(&o.kind, "kind", "index", "chains to simulate: index, split, data or coded; explore or explore-coded, for all states of small index chains or coding groups; "+
 		"store, for one store with crashes; cluster, for several hosts; or bugs, for the seeded bugs of a cluster")
 	fs.Uint64Var(&o.seed, "seed", 0, "run only this seed")
+	fs.Uint64Var(&o.first, "first", 1, "first seed of a campaign")
 	fs.Uint64Var(&o.seeds, "seeds", 0, "number of seeds (0: until -minutes are over)")
 	fs.Float64Var(&o.minutes, "minutes", 10, "maximum duration")
 	fs.IntVar(&o.workers, "workers", 2, "number of concurrent simulations")
-	fs.BoolVar(&o.record, "record", false, "append a line to "+campaign.File)
 	fs.BoolVar(&o.trace, "trace", false, "with -seed: print the trace")
 	fs.StringVar(&o.scope, "scope", "", "with -kind explore or explore-coded: only this scope")
 	fs.IntVar(&o.states, "states", 10_000_000, "with -kind explore or explore-coded: maximum number of states of a scope")
@@ -86,7 +75,7 @@ func run(args []string, out, errOut io.Writer) int {
 		return 2
 	}
 	switch k, ok := kinds[o.kind]; {
-	case o.workers < 1 || o.minutes <= 0 || o.states <= 0:
+	case o.first < 1 || o.workers < 1 || o.minutes <= 0 || o.states <= 0:
 	case o.kind == "explore":
 		return exitCode(explore(o, out), errOut)
 	case o.kind == "explore-coded":
@@ -100,20 +89,22 @@ func run(args []string, out, errOut io.Writer) int {
 	case ok:
 		return exitCode(simulate(k, o, out), errOut)
 	}
-	fmt.Fprintln(errOut, "sim: -kind must be index, split, data, coded, explore, explore-coded, store, cluster or bugs; -workers, -minutes and -states must be positive")
+	fmt.Fprintln(errOut, "sim: -kind must be index, split, data, coded, explore, explore-coded, store, cluster or bugs; -first, -workers, -minutes and -states must be positive")
 	return 2
 }
 
-// simulate runs the seed of the options, or else a slice of the campaign.
+// simulate runs the seed of the options, or else a campaign.
 func simulate(k simulation, o options, out io.Writer) error {
 	if o.seed == 0 {
-		return runSlice(k.campaign, k.tested, o, out, func(first uint64) (uint64, error) { return runSeeds(o, first, k.run) })
+		passed, err := runSeeds(o, o.first, k)
+		printPassed(o, passed, out)
+		return err
 	}
 	lines := 0
 	if o.trace {
 		lines = traceLines
 	}
-	summary, trace, err := k.run(o.seed, lines)
+	summary, trace, err := k(o.seed, lines)
 	if o.trace {
 		fmt.Fprintln(out, trace)
 	}
@@ -133,37 +124,14 @@ func exitCode(err error, errOut io.Writer) int {
 	return 1
 }
 
-// runSlice runs seeds, starting after those that are recorded for this code. runFrom returns the same as runSeeds.
-func runSlice(name string, tested []string, o options, out io.Writer, runFrom func(first uint64) (uint64, error)) error {
-	root, err := harness.Root()
-	if err != nil {
-		return err
-	}
-	hash, err := campaign.Hash(root, tested...)
-	if err != nil {
-		return err
-	}
-	done, _, err := campaign.Sum(root, name, hash)
-	if err != nil {
-		return err
-	}
-	s, err := campaign.Begin(root, name, tested...)
-	if err != nil {
-		return err
-	}
-	n, verdict := runFrom(uint64(done) + 1)
-	fmt.Fprintf(out, "%s: seeds %d to %d\n", o.kind, done+1, uint64(done)+n)
-	if o.record {
-		if err := s.End(int(n), map[string]any{"first_seed": done + 1}, verdict); err != nil {
-			return err
-		}
-	}
-	return verdict
+// printPassed prints the result of a campaign, and how to continue it.
+func printPassed(o options, passed uint64, out io.Writer) {
+	fmt.Fprintf(out, "%s: %d seeds passed, starting at %d; continue with -first %d\n", o.kind, passed, o.first, o.first+passed)
 }
 
 // runSeeds runs seeds on several workers. It returns the number of passed seeds before the first
 // violation, and that violation.
-func runSeeds(o options, first uint64, one func(uint64, int) (string, string, error)) (uint64, error) {
+func runSeeds(o options, first uint64, one simulation) (uint64, error) {
 	end := time.Now().Add(time.Duration(o.minutes * float64(time.Minute)))
 	var next atomic.Uint64
 	next.Store(first)

@@ -20,3 +20,9 @@ func TestTraceOfOneSeed(t *testing.T) {
 		})
 	}
 }
+
+func TestACampaignPrintsWhereToContinue(t *testing.T) {
+	var out, errOut bytes.Buffer
+	require.Zero(t, run([]string{"-kind", "data", "-first", "7", "-seeds", "3"}, &out, &errOut), errOut.String())
+	require.Equal(t, "data: 3 seeds passed, starting at 7; continue with -first 10\n", out.String())
+}

@@ -15,18 +15,15 @@ const (
 	batchSeeds = 100
 )
 
-// storeSources has the code that a store's sequences run, for campaign.Hash.
-var storeSources = []string{storeDir, "objectd/vfs", "chain/codec"}
-
 // simulateStore runs random sequences of a store against its model. They need the store's internals, so they are a test.
 func simulateStore(o options, out io.Writer) error {
 	return withTestBinary(storeDir, func(binary string) error {
 		if o.seed != 0 {
 			return runSequences(binary, o.seed, 1)
 		}
-		return runSlice("sim-store", storeSources, o, out, func(first uint64) (uint64, error) {
-			return runBatches(o, first, func(first, n uint64) error { return runSequences(binary, first, n) })
-		})
+		passed, err := runBatches(o, o.first, func(first, n uint64) error { return runSequences(binary, first, n) })
+		printPassed(o, passed, out)
+		return err
 	})
 }
 

@@ -1,13 +1,13 @@
 // Command torture tests a catena process under the load of eight writers. It kills the process at
 // random moments, or removes directories while it is stopped, and verifies every acknowledged
-// object after each round. A siege attacks the process from outside, which must hardly affect eight
+// object after each round. A siege attacks the process from outside, and measures how that affects eight
 // normal clients.
 //
-//	go run ./cmd/torture -mode kill -rounds 200 -record
-//	go run ./cmd/torture -mode kill -coded 4+2 -rounds 200 -record
-//	go run ./cmd/torture -mode stopped -record
-//	go run ./cmd/torture -mode damage -record
-//	go run ./cmd/torture -mode siege -minutes 10 -record
+//	go run ./cmd/torture -mode kill -rounds 200
+//	go run ./cmd/torture -mode kill -coded 4+2 -rounds 200
+//	go run ./cmd/torture -mode stopped
+//	go run ./cmd/torture -mode damage
+//	go run ./cmd/torture -mode siege -minutes 10
 //
 // To run a single attack, here against a server with few descriptors:
 //
@@ -16,10 +16,10 @@
 // The other modes run a cluster of processes in network namespaces of their own. They need Linux, root,
 // ip and iptables, and are skipped otherwise. CONTRIBUTING.md describes them.
 //
-//	go run ./cmd/torture -mode cluster -limit 20m -record
+//	go run ./cmd/torture -mode cluster -limit 20m
 //	go run ./cmd/torture -mode cluster -pairs leader-flapping+kill -rounds 1
-//	go run ./cmd/torture -mode failover -record
-//	go run ./cmd/torture -mode rolling -old-binary /path/to/catena -record
+//	go run ./cmd/torture -mode failover
+//	go run ./cmd/torture -mode rolling -old-binary /path/to/catena
 //	go run ./cmd/torture -mode changes -scenarios add-host,rebuild -data 4096
-//	go run ./cmd/torture -mode shards -data 256 -record
+//	go run ./cmd/torture -mode shards -data 256
 package main

@@ -21,10 +21,10 @@ func main() {
 		return
 	}
 	os.Exit(torture.Main(os.Args[1:], os.Stdout, os.Stderr, append([]torture.Mode{
-		{Name: "kill", Campaign: "torture", Rounds: 200, CanCode: true, Run: torture.Kill},
-		{Name: "stopped", Campaign: "lost-stopped", Rounds: 2, Run: torture.RemoveStopped},
-		{Name: "damage", Campaign: "damage", Rounds: 1000, Run: torture.Damage},
-		{Name: "siege", Campaign: "siege", Run: besiege},
+		{Name: "kill", Rounds: 200, CanCode: true, Run: torture.Kill},
+		{Name: "stopped", Rounds: 2, Run: torture.RemoveStopped},
+		{Name: "damage", Rounds: 1000, Run: torture.Damage},
+		{Name: "siege", Run: besiege},
 	}, torture.ClusterModes()...)))
 }
 

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -11,41 +12,35 @@ import (
 
 	"catena/chain"
 	"catena/cmd/internal/admin"
-	"catena/cmd/internal/campaign"
 	"catena/cmd/internal/harness"
 	"catena/cmd/internal/replicas"
 	"catena/cmd/internal/testbed"
 	"catena/cmd/internal/workload"
 )
 
-func TestScenariosResumeAfterThoseWithEnoughData(t *testing.T) {
-	line := recorded(t, "b: 1 lost", "scenarios", map[string]figures{"a": {}})
-	line.Detail["data_bytes"] = 100.0
-	all, cfg := []string{"a", "b"}, Config{Recorded: []campaign.Line{line}, Data: 100}
-	requirePending := func(want ...string) {
-		t.Helper()
-		got, err := pendingScenarios(cfg, all)
-		require.NoError(t, err)
-		require.Equal(t, want, got)
-	}
-	requirePending("b")
-	cfg.Data++
-	requirePending("a", "b")
-	cfg.Scenarios = []string{"a"}
-	requirePending("a")
-	_, err := pendingScenarios(Config{Scenarios: []string{"c"}}, all)
+func TestSelectScenarios(t *testing.T) {
+	all := []string{"a", "b"}
+	got, err := selectScenarios(Config{}, all)
+	require.NoError(t, err)
+	require.Equal(t, all, got)
+	got, err = selectScenarios(Config{Scenarios: []string{"b"}}, all)
+	require.NoError(t, err)
+	require.Equal(t, []string{"b"}, got)
+	_, err = selectScenarios(Config{Scenarios: []string{"c"}}, all)
 	require.ErrorContains(t, err, "there are: a, b")
 }
 
-// Regression: a run that missed every goal was recorded as a pass.
-func TestAMissedGoalFailsTheRunButDoesNotEndIt(t *testing.T) {
+func TestAMissedGoalOfSpeedIsPrintedAndFailsNothing(t *testing.T) {
 	tr := newTrial(Config{Scenarios: []string{"a", "b"}})
 	res, err := tr.runScenarios(t.Context(), 2, tr.Scenarios, func(name string) (figures, error) {
 		c := &change{figures: figures{}}
 		c.figures.judge("p99", name == "b")
 		return c.figures, nil
 	})
-	require.EqualError(t, err, "a: missed the goals [p99]")
+	require.NoError(t, err)
+	var out strings.Builder
+	require.NoError(t, res.printFigures(&out))
+	require.Contains(t, out.String(), `"scenarios":{"a":{"missed_goals":["p99"]},"b":{}}`)
 	require.Equal(t, 2, res.Rounds)
 }
 

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// roundsPerPair is the number of rounds that completes the campaign for a pair.
+// roundsPerPair is the default number of rounds for a pair.
 const roundsPerPair = 3
 
 // The lengths of a round.
@@ -18,32 +18,18 @@ const pairLength, randomLength, shortLength = 30 * time.Second, time.Minute, 12 
 // store before they use it again, so an older cluster would spend most of its time waiting.
 const roundsPerCluster = 4
 
-// runPairs runs a round for the pair with the fewest rounds, including the recorded ones, and repeats that.
-// Unless pairs were selected, it ends when the campaign is complete.
+// runPairs runs a round for each pair in turn.
 func runPairs(ctx context.Context, cfg Config, rounds int) (Result, error) {
 	if err := checkPairs(cfg.Pairs); err != nil {
 		return Result{}, err
 	}
 	t, pairs := newTrial(cfg), cfg.Pairs
-	total, here := recordedPairs(cfg.Recorded), map[string]int{}
 	if pairs == nil {
 		pairs = allPairs()
-		missing := 0
-		for _, p := range pairs {
-			missing += max(roundsPerPair-total[p], 0)
-		}
-		if missing > 0 {
-			rounds = min(rounds, missing)
-		}
 	}
-	err := t.runRounds(ctx, rounds, roundsPerCluster, func() schedule {
-		pair := fewest(pairs, total)
-		total[pair]++
-		here[pair]++
-		return pairSchedule(t.rng, pair, pairLength)
-	})
-	res := t.result(map[string]any{"pairs": here})
-	res.Summary += fmt.Sprintf("; with the recorded ones, each pair has at least %d rounds", total[fewest(allPairs(), total)])
+	err := t.runRounds(ctx, rounds, roundsPerCluster, func() schedule { return pairSchedule(t.rng, pairs[t.rounds%len(pairs)], pairLength) })
+	res := t.result(nil)
+	res.Summary += fmt.Sprintf("; each of %d pairs has at least %d rounds", len(pairs), t.rounds/len(pairs))
 	return res, err
 }
 

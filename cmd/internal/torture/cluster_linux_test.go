@@ -1,7 +1,6 @@
 package torture
 
 import (
-	"encoding/json"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -13,30 +12,14 @@ import (
 
 	"catena/chain"
 	"catena/chain/tablet"
-	"catena/cmd/internal/campaign"
 	"catena/cmd/internal/traffic"
 )
 
-// recorded returns a line as it is read from the file.
-func recorded(t *testing.T, verdict, figure string, value any) (l campaign.Line) {
-	text, err := json.Marshal(campaign.Line{Verdict: verdict, Detail: map[string]any{figure: value}})
-	require.NoError(t, err)
-	require.NoError(t, json.Unmarshal(text, &l))
-	return l
-}
-
-func TestCampaignResumesWithThePairThatHasFewestRounds(t *testing.T) {
+func TestPairs(t *testing.T) {
 	pairs := allPairs()
 	require.Len(t, slices.Compact(slices.Sorted(slices.Values(pairs))), 50)
 	require.NoError(t, checkPairs(shortPairs))
 	require.Error(t, checkPairs([]string{"halves"}))
-	counts := recordedPairs([]campaign.Line{
-		recorded(t, "pass", "pairs", map[string]int{pairs[0]: 1, pairs[1]: 1}),
-		recorded(t, "pass", "pairs", map[string]int{pairs[0]: 2}),
-		recorded(t, "1 lost", "pairs", map[string]int{pairs[2]: 1}),
-	})
-	require.Equal(t, 3, counts[pairs[0]])
-	require.Equal(t, pairs[2], fewest(pairs, counts))
 }
 
 func TestSchedules(t *testing.T) {
@@ -87,12 +70,9 @@ func TestProbesNeedADataChain(t *testing.T) {
 	require.NotEqual(t, probeValue(1), probeValue(2))
 }
 
-func TestGoalsCountTheSamplesOfFailedSlices(t *testing.T) {
-	fast := recorded(t, "pass", "samples_ms", samples{killTail: {{100, 2000}, {300, 10}}, silentHost: {{5000, 1}}})
-	require.NoError(t, recordedSamples([]campaign.Line{fast}).checkGoals())
-	all := recordedSamples([]campaign.Line{fast, recorded(t, "too slow", "samples_ms", samples{killTail: {{200, 2001}}})})
-	require.EqualValues(t, 200, all.percentile(killTail, opPut, 50))
-	require.ErrorContains(t, all.checkGoals(), "kill-tail has a p99 of 2001 ms")
+func TestFailoverTableHasPercentilesAndGoals(t *testing.T) {
+	all := samples{killTail: {{100, 2000}, {300, 10}, {200, 2001}}}
+	require.Regexp(t, `kill-tail +3 +200 +300 +2000 +2001 +2000\n`, all.table())
 	require.False(t, all.complete())
 }
 

@@ -14,14 +14,13 @@ import (
 	"time"
 
 	"catena/chain"
-	"catena/cmd/internal/campaign"
 	"catena/cmd/internal/harness"
 )
 
 // Mode is a kind of run.
 type Mode struct {
-	// Name is the value of -mode. Campaign is the name under which runs are recorded.
-	Name, Campaign string
+	// Name is the value of -mode.
+	Name string
 	// Rounds is the default number of rounds.
 	Rounds int
 	// CanCode is set if the mode supports Config.Code.
@@ -32,19 +31,12 @@ type Mode struct {
 	Launch func(ctx context.Context, cfg Config, args []string, errOut io.Writer) (code int, done bool)
 }
 
-// underTest has the directories under test. A change in them invalidates earlier slices.
-var underTest = []string{
-	"chain", "master", "objectd", "s3api", "cmd/catena", "cmd/internal/dirfile", "cmd/internal/identity", "cmd/internal/wiring",
-	"cmd/internal/network", "cmd/internal/pki", "cmd/internal/clock", "cmd/internal/keys", "cmd/internal/repair",
-}
-
 // options holds the command line. The flags that need no conversion are in cfg.
 type options struct {
 	cfg                                  Config
 	mode, log, pairs, scenarios, attacks string
 	rounds                               int
 	limit                                time.Duration
-	record                               bool
 	data, disk                           int64
 	minutes                              float64
 }
@@ -57,7 +49,6 @@ func (o *options) flagSet(modes []Mode) *flag.FlagSet {
 	fs.DurationVar(&o.limit, "limit", 0, "start no new round after this time (0: no limit)")
 	fs.StringVar(&o.cfg.Work, "work", "", "directory for the data, on a real disk (default: a new temporary one)")
 	fs.Uint64Var(&o.cfg.Seed, "seed", uint64(time.Now().UnixNano()), "seed of the writers and the faults")
-	fs.BoolVar(&o.record, "record", false, "append a line to "+campaign.File)
 	fs.BoolVar(&o.cfg.Splits, "splits", false, "aim the kills or power cuts of a single process at splits and moves of tablets")
 	fs.TextVar(&o.cfg.Code, "coded", chain.Code{}, "with -mode kill, cut or cut-one: code large objects with `K+M`, such as 4+2, on as many directories")
 	fs.BoolVar(&o.cfg.Scrub, "scrub", false, "with -mode cut or cut-one: keep scrubs running, which must find nothing, and end with fsck")
@@ -65,12 +56,11 @@ func (o *options) flagSet(modes []Mode) *flag.FlagSet {
 	fs.StringVar(&o.cfg.Mutant, "mutant", "", "build tag that disables a rule in the server; the run must detect this")
 	fs.StringVar(&o.cfg.Binary, "binary", "", "path of the catena binary (default: build it)")
 	fs.StringVar(&o.pairs, "pairs", "", "pairs for -mode cluster, separated by commas, like leader-flapping+kill (default: all)")
-	fs.StringVar(&o.scenarios, "scenarios", "", "scenarios for -mode rolling, grow, changes, shards and fill, separated by commas (default: all that are not recorded)")
+	fs.StringVar(&o.scenarios, "scenarios", "", "scenarios for -mode rolling, grow, changes, shards and fill, separated by commas (default: all)")
 	fs.Int64Var(&o.data, "data", 1024, "`MiB` of objects that -mode grow, changes and shards store first")
 	fs.Int64Var(&o.disk, "disk", 0, "`MiB` of each file system for -mode fill and churn (0: the default of the mode)")
 	fs.DurationVar(&o.cfg.Grace, "grace", 0, "the server's --release-grace (0: 2s for -mode fill, the server's default for churn)")
 	fs.StringVar(&o.cfg.OldBinary, "old-binary", "", "catena binary of an earlier release, from which -mode rolling upgrades")
-	fs.DurationVar(&o.cfg.RestartWithin, "restart-within", 3*time.Second, "maximum duration of a restart")
 	fs.Float64Var(&o.minutes, "minutes", 10, "duration of a siege, of churn, of full CPU load, or of an outage of the masters")
 	fs.IntVar(&o.cfg.Descriptors, "descriptors", 4096, "the server's hard limit of open files in a siege")
 	fs.IntVar(&o.cfg.MaxRequests, "max-requests", siegeRequests, "the server's --max-requests in a siege (0: the server's default)")
@@ -89,8 +79,6 @@ func (o *options) validate(m Mode) error {
 		return fmt.Errorf("torture: -data %d is not above 0", o.data)
 	case o.disk != 0 && o.disk < 512:
 		return fmt.Errorf("torture: -disk %d is below 512", o.disk)
-	case o.record && o.cfg.Binary != "" && !harness.IsIsolated():
-		return errors.New("torture: -record names the code in this tree, so it excludes -binary")
 	}
 	return nil
 }
@@ -112,7 +100,7 @@ func splitList(list string) []string {
 	return strings.Split(list, ",")
 }
 
-// Main implements the torture commands. It parses the flags, performs a run, records it, and
+// Main implements the torture commands. It parses the flags, performs a run, prints its result, and
 // returns the exit code.
 func Main(args []string, out, errOut io.Writer, modes []Mode) int {
 	var o options
@@ -148,11 +136,11 @@ func (o *options) run(ctx context.Context, m Mode, cfg Config, errOut io.Writer)
 		defer f.Close()
 		cfg.ServerLog = f
 	}
-	res, err := runSlice(ctx, m, cfg, cmp.Or(o.rounds, m.Rounds), o.limit, o.record && cfg.Mutant == "")
+	res, err := buildAndRun(ctx, m, cfg, cmp.Or(o.rounds, m.Rounds), o.limit)
 	if cfg.Mutant != "" {
 		return mutantExitCode(m.Name, cfg.Mutant, err, cfg.Out, errOut)
 	}
-	if err != nil {
+	if err = errors.Join(err, res.printFigures(cfg.Out)); err != nil {
 		fmt.Fprintf(errOut, "%s: seed %d: %v\n", m.Name, cfg.Seed, err)
 		return 1
 	}
@@ -161,13 +149,8 @@ func (o *options) run(ctx context.Context, m Mode, cfg Config, errOut io.Writer)
 	return 0
 }
 
-// runSlice builds the server and runs one slice of a campaign. If record is set, it appends the
-// result to campaign.File.
-func runSlice(ctx context.Context, m Mode, cfg Config, rounds int, limit time.Duration, record bool) (Result, error) {
-	root, err := harness.Root()
-	if err != nil {
-		return Result{}, err
-	}
+// buildAndRun builds the server and runs the mode.
+func buildAndRun(ctx context.Context, m Mode, cfg Config, rounds int, limit time.Duration) (res Result, err error) {
 	if cfg.Work == "" {
 		if cfg.Work, err = os.MkdirTemp("", "catena-torture"); err != nil {
 			return Result{}, err
@@ -179,23 +162,10 @@ func runSlice(ctx context.Context, m Mode, cfg Config, rounds int, limit time.Du
 			return Result{}, err
 		}
 	}
-	if cfg.Splits {
-		m.Campaign += "-splits"
-	}
-	if !cfg.Code.IsZero() {
-		m.Campaign += "-coded-" + cfg.Code.String()
-	}
-	s, err := campaign.Begin(root, m.Campaign, underTest...)
-	if err != nil {
-		return Result{}, err
-	}
-	if cfg.Recorded, err = s.Earlier(); err != nil {
-		return Result{}, err
-	}
 	if limit > 0 {
 		cfg.Until = time.Now().Add(limit)
 	}
-	res, err := m.Run(ctx, cfg, rounds)
+	res, err = m.Run(ctx, cfg, rounds)
 	if err == nil {
 		err = res.checkTested()
 	}
@@ -204,12 +174,6 @@ func runSlice(ctx context.Context, m Mode, cfg Config, rounds int, limit time.Du
 	}
 	if err == nil && !cfg.Code.IsZero() && res.Coded == 0 {
 		err = errNotCoded
-	}
-	// Do not record an interrupted run.
-	if record && ctx.Err() == nil {
-		if rerr := s.End(res.Rounds, res.Detail(), err); rerr != nil {
-			return res, rerr
-		}
 	}
 	return res, err
 }

@@ -75,7 +75,6 @@ func newDamageRun(cfg Config) (r *damageRun, err error) {
 		objects: make([]workload.Version, damageObjects), earlier: map[int]image{},
 		found: coverage{}, superseded: map[string]int{}, totals: map[string]int{},
 	}
-	cfg.RestartWithin = 0 // a start may rebuild rows
 	cfg.ServerLog = io.MultiWriter(&r.log, cfg.ServerLog)
 	if r.run, err = newRunWithoutLoad(cfg, cfg.subdirs()); err != nil {
 		return nil, err

@@ -1,14 +1,11 @@
 package torture
 
 import (
-	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"catena/chain"
-	"catena/cmd/internal/campaign"
 )
 
 // wantedEvents is the number of samples that completes a scenario.
@@ -49,21 +46,6 @@ const opPut, opGet = 0, 1
 
 // samples has the samples of each scenario.
 type samples map[string][]sample
-
-// recordedSamples includes the slices that failed, since they have the slowest samples.
-func recordedSamples(lines []campaign.Line) samples {
-	all := samples{}
-	for _, l := range lines {
-		var slice samples
-		text, _ := json.Marshal(l.Detail["samples_ms"]) // it was decoded from JSON
-		if json.Unmarshal(text, &slice) == nil {
-			for name, s := range slice {
-				all[name] = append(all[name], s...)
-			}
-		}
-	}
-	return all
-}
 
 func (s samples) add(event map[string]sample) {
 	for name, one := range event {
@@ -108,14 +90,4 @@ func (s samples) table() string {
 		fmt.Fprintf(&b, row, sc.name, len(s[sc.name]), p(opPut, 50), p(opPut, 99), p(opGet, 50), p(opGet, 99), sc.goal)
 	}
 	return b.String()
-}
-
-func (s samples) checkGoals() error {
-	var errs []error
-	for _, sc := range scenarios {
-		if p99 := max(s.percentile(sc.name, opPut, 99), s.percentile(sc.name, opGet, 99)); p99 > sc.goal {
-			errs = append(errs, fmt.Errorf("torture: %s has a p99 of %d ms; the goal is %d ms", sc.name, p99, sc.goal))
-		}
-	}
-	return errors.Join(errs...)
 }

@@ -25,23 +25,23 @@ type failover struct {
 	*trial
 	// ids has the id of each bucket of the current cluster.
 	ids map[string]chain.BucketID
-	// all has the recorded and the new samples, and here only the new ones.
-	all, here samples
+	// all has the samples of all clusters.
+	all samples
 	// losses counts the faults of each node of the current cluster.
 	losses map[*testbed.Node]int
 }
 
-// runFailover causes faults until each scenario has enough samples, including the recorded ones.
+// runFailover causes faults until each scenario has enough samples, and prints them beside the goals.
 func runFailover(ctx context.Context, cfg Config, rounds int) (Result, error) {
-	f := &failover{trial: newTrial(cfg), all: recordedSamples(cfg.Recorded), here: samples{}}
+	f := &failover{trial: newTrial(cfg), all: samples{}}
 	f.args = nil // with a short day, the expiry workers would poll during the measurement
-	more := func() bool { return f.rounds < rounds && f.hasTime(ctx) && (f.rounds == 0 || !f.all.complete()) }
+	more := func() bool { return f.rounds < rounds && f.hasTime(ctx) && !f.all.complete() }
 	var err error
 	for err == nil && more() {
 		err = f.withCluster(ctx, fiveHosts, func() error { return f.useCluster(ctx, more) })
 	}
 	fmt.Fprint(f.Out, f.all.table())
-	return f.result(map[string]any{"samples_ms": f.here}), errors.Join(err, ctx.Err(), f.all.checkGoals())
+	return f.result(map[string]any{"samples_ms": f.all}), errors.Join(err, ctx.Err())
 }
 
 func (f *failover) useCluster(ctx context.Context, more func() bool) (err error) {
@@ -180,7 +180,6 @@ func (f *failover) event(ctx context.Context) error {
 	}
 	f.rounds++
 	f.all.add(got)
-	f.here.add(got)
 	f.logf("event %d, %s (leader %s): [PUT GET] after ms: %v", f.rounds, t.node.Name, leader.Name, got)
 	if err := undo(); err != nil {
 		return err

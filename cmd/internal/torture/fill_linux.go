@@ -8,8 +8,6 @@ import (
 	"math"
 	"slices"
 	"time"
-
-	"catena/cmd/internal/campaign"
 )
 
 const (
@@ -33,16 +31,20 @@ type fillOutcome struct {
 }
 
 // Fill fills the disks in each round, and deletes objects. Their space must return, and all other objects must be intact. Each
-// scenario has its own server and an equal share of the rounds. Recorded scenarios are skipped.
+// scenario has its own server and an equal share of the rounds.
 func Fill(ctx context.Context, cfg Config, rounds int) (Result, error) {
 	cfg.Disk, cfg.Grace = cmp.Or(cfg.Disk, fillDisk), cmp.Or(cfg.Grace, fillGrace)
 	share := (rounds + len(fillScenarios) - 1) / len(fillScenarios)
 	res, completed := spaceResult(cfg), map[string][]fillOutcome{}
-	res.Figures["scenarios"], res.Figures[fillsPerScenario] = completed, share
+	res.Figures["scenarios"], res.Figures["fills_per_scenario"] = completed, share
 	res.Summary = fmt.Sprint("the space has returned after each fill, in one process with a release grace of ", cfg.Grace)
-	pending, err := pendingFills(cfg, share)
+	var all []string
 	for _, s := range fillScenarios {
-		if err != nil || !slices.Contains(pending, s.name) || !cfg.hasTime(ctx) {
+		all = append(all, s.name)
+	}
+	selected, err := selectScenarios(cfg, all)
+	for _, s := range fillScenarios {
+		if err != nil || !slices.Contains(selected, s.name) || !cfg.hasTime(ctx) {
 			continue
 		}
 		err = withSpaceRun(ctx, cfg, s.quarters, &res, func(r *spaceRun) error {
@@ -56,23 +58,6 @@ func Fill(ctx context.Context, cfg Config, rounds int) (Result, error) {
 		cfg.Seed++
 	}
 	return res, cmp.Or(err, ctx.Err())
-}
-
-// fillsPerScenario is a key in the figures.
-const fillsPerScenario = "fills_per_scenario"
-
-// pendingFills is like pendingScenarios, but ignores slices with fewer fills for each scenario than share.
-func pendingFills(cfg Config, share int) ([]string, error) {
-	cfg.Data = 0
-	cfg.Recorded = slices.DeleteFunc(slices.Clone(cfg.Recorded), func(l campaign.Line) bool {
-		fills, _ := l.Detail[fillsPerScenario].(float64)
-		return int(fills) < share
-	})
-	var all []string
-	for _, s := range fillScenarios {
-		all = append(all, s.name)
-	}
-	return pendingScenarios(cfg, all)
 }
 
 func (r *spaceRun) fillRounds(ctx context.Context, s fillScenario, rounds int) (outcomes []fillOutcome, err error) {

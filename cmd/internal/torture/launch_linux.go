@@ -30,7 +30,7 @@ func ClusterModes() []Mode {
 		{Name: "shards", Rounds: len(shardScenarios()), Run: runShards},
 	}
 	for i := range modes {
-		modes[i].Campaign, modes[i].Launch = modes[i].Name, isolate
+		modes[i].Launch = isolate
 	}
 	return modes
 }

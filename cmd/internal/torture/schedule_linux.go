@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"catena/cmd/internal/campaign"
 )
 
 // A partition has a victim and a manner. Its name is "VICTIM-MANNER", or halves.
@@ -31,7 +29,7 @@ func partitions() (names []string) {
 	return append(names, halves)
 }
 
-// allPairs returns every "PARTITION+FAULT". Neighbours differ in both, so that a short slice sees all kinds.
+// allPairs returns every "PARTITION+FAULT". Neighbours differ in both, so that a short run sees all kinds.
 func allPairs() (pairs []string) {
 	all := partitions()
 	for shift := range faults {
@@ -44,25 +42,6 @@ func allPairs() (pairs []string) {
 
 // shortPairs has each victim, each manner and each fault once.
 var shortPairs = []string{"storage-two-way+clock", "leader-one-way+pause", "gateway-flapping+power", "halves+kill"}
-
-// recordedPairs returns the number of rounds that each pair has passed.
-func recordedPairs(lines []campaign.Line) map[string]int {
-	counts := map[string]int{}
-	for _, l := range lines {
-		if pairs, ok := l.Detail["pairs"].(map[string]any); ok && l.Passed() {
-			for pair, n := range pairs {
-				rounds, _ := n.(float64)
-				counts[pair] += int(rounds)
-			}
-		}
-	}
-	return counts
-}
-
-// fewest returns the first of the names with the lowest count.
-func fewest(names []string, counts map[string]int) string {
-	return slices.MinFunc(names, func(a, b string) int { return counts[a] - counts[b] })
-}
 
 // event is a partition or a fault.
 type event struct {

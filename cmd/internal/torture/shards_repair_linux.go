@@ -138,8 +138,10 @@ func (l *shardLoss) measureIdleRepair(ctx context.Context) error {
 	}
 	ratio, goal := float64(r.read)/float64(r.restored), float64(shardCode.K)*(1+maxExtraReads)
 	l.figures["read_per_restored"] = ratio
-	l.logf("  the process has read %.2f bytes for each that it has restored; goal at most %.1f: %s",
-		ratio, goal, l.figures.judge("reads", ratio <= goal))
+	l.logf("  the process has read %.2f bytes for each that it has restored", ratio)
+	if ratio > goal {
+		return fmt.Errorf("torture: the repair has read %.2f bytes for each that it has restored, the limit is %.1f", ratio, goal)
+	}
 	return nil
 }
 

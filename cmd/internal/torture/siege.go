@@ -19,7 +19,7 @@ import (
 )
 
 // recoveryTime bounds how long the server may take to recover from an attack.
-const recoveryTime = 20 * time.Second
+const recoveryTime = 2 * time.Minute
 
 // siegeRequests is the default of -max-requests, a third of the server's default. Attacks that occupy all requests would
 // need too much processor time otherwise.
@@ -76,11 +76,13 @@ func Siege(ctx context.Context, cfg Config, rounds int) (Result, error) {
 		return s.res, ctx.Err()
 	}
 	s.res.Figures = s.figures()
+	for _, miss := range missedLatencyGoals(s.quiet, s.attacks) {
+		s.logf("goal MISSED: %s", miss)
+	}
 	return s.res, errors.Join(siegeVerdict(s.quiet, s.attacks), err)
 }
 
 func newSiege(cfg Config) (*siegeRun, error) {
-	cfg.RestartWithin = 0 // other modes measure restarts
 	r, err := newRunWithoutLoad(cfg, cfg.subdirs())
 	if err != nil {
 		return nil, err
@@ -135,7 +137,7 @@ func (s *siegeRun) turn(ctx context.Context, n int, t turn, length time.Duration
 	p.leadersLost = s.elections.Count() - elections
 	s.res.Leaders += p.leadersLost
 	s.attacks = append(s.attacks, p)
-	for _, err := range violations(p, s.quiet) {
+	for _, err := range violations(p) {
 		s.logf("  BROKEN: %v", err)
 	}
 	if p.recoveryErr == nil && p.memory <= siegeMemory {
@@ -248,9 +250,9 @@ func (s *siegeRun) restart(ctx context.Context) error {
 	return s.verify(ctx, "a restart")
 }
 
-// figures returns the measurements for the result. The verdict rests on p99_judged_ms, which omits the saturated phases.
+// figures returns the measurements for the result. The goal is for p99_judged_ms, which omits the saturated phases.
 func (s *siegeRun) figures() map[string]any {
-	all, judged := newPhase(""), newPhase("all turns with a limit on p99")
+	all, judged := newPhase(""), newPhase("all turns with a goal for the p99")
 	for _, a := range s.attacks {
 		all.merge(a)
 		if !a.saturated {

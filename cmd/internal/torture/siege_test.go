@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"regexp"
+	"strings"
 	"testing"
 	"time"
 
@@ -27,6 +29,7 @@ func phaseOf(name string, took time.Duration, n int) *phase {
 
 func TestSiegeVerdict(t *testing.T) {
 	const ms = time.Millisecond
+	isLatency := regexp.MustCompile(`p9\d|median|samples`)
 	observe := func(p *phase, n int, op workload.Operation) {
 		for range n {
 			p.observe(op)
@@ -35,7 +38,7 @@ func TestSiegeVerdict(t *testing.T) {
 	for name, c := range map[string]struct {
 		// spoil changes what is otherwise a pass.
 		spoil func(quiet, one, other *phase)
-		want  string // part of the verdict; empty for a pass
+		want  string // part of the verdict or of a missed goal; empty for neither
 	}{
 		"passes":              {func(_, _, _ *phase) {}, ""},
 		"one slow in hundred": {func(_, one, _ *phase) { observe(one, 5, workload.Operation{Name: "get", Took: 70 * ms}) }, ""},
@@ -81,11 +84,17 @@ func TestSiegeVerdict(t *testing.T) {
 			quiet, one, other := phaseOf("quiet", 10*ms, 1000), phaseOf("one", 20*ms, 500), phaseOf("other", 20*ms, 500)
 			c.spoil(quiet, one, other)
 			err := siegeVerdict(quiet, []*phase{one, other})
-			if c.want == "" {
+			misses := strings.Join(missedLatencyGoals(quiet, []*phase{one, other}), "\n")
+			switch {
+			case c.want == "":
 				require.NoError(t, err)
-				return
+				require.Empty(t, misses)
+			case isLatency.MatchString(c.want):
+				require.NoError(t, err, "latency fails no run")
+				require.Contains(t, misses, c.want)
+			default:
+				require.ErrorContains(t, err, c.want)
 			}
-			require.ErrorContains(t, err, c.want)
 		})
 	}
 }
@@ -123,7 +132,7 @@ func TestTheExhaustSetHasALimitOnP99(t *testing.T) {
 	require.True(t, turns[1].saturates())
 }
 
-func TestSiegePassesOnAndRecordsMaxRequests(t *testing.T) {
+func TestSiegePassesOnAndReportsMaxRequests(t *testing.T) {
 	for limit, want := range map[int][]string{0: nil, 70: {"--max-requests", "70"}} {
 		s, err := newSiege(Config{Work: t.TempDir(), Writers: 1, Keys: 1, MaxRequests: limit})
 		require.NoError(t, err)

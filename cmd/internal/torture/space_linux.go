@@ -38,7 +38,7 @@ func segmentSizeFor(disk int64) int64 {
 	return min(minSegmentSize+max(disk>>30-1, 0)*chain.MaxChunk, identity.DefaultSegmentSize)
 }
 
-// spaceResult returns a result that records the setup.
+// spaceResult returns a result whose figures describe the setup.
 func spaceResult(cfg Config) Result {
 	segment := segmentSizeFor(cfg.Disk)
 	fmt.Fprintf(cfg.Out, "one process without --listen, disks of %d MiB, segments of %d MiB, server flags %v\n", cfg.Disk>>20, segment>>20, spaceArgs(cfg))
@@ -80,7 +80,6 @@ func withSpaceRun(ctx context.Context, cfg Config, quarters [3]int64, res *Resul
 
 // launch starts the server for the first time.
 func (r *spaceRun) launch(ctx context.Context, cfg Config) (err error) {
-	cfg.RestartWithin = 0
 	if r.run, err = newRunWithoutLoad(cfg, r.disks.dirs()); err != nil {
 		return err
 	}

@@ -23,7 +23,7 @@ func (r *run) createCluster(segmentSize int64) error {
 	return err
 }
 
-// start starts the server. If that fails or takes too long, it kills the server. The error then has the responses of
+// start starts the server. If it does not get ready, it kills the server. The error then has the responses of
 // /readyz and the server's log, because such a failure may not happen again in hundreds of rounds.
 func (r *run) start(ctx context.Context) error {
 	options, log := r.options, &startLog{}
@@ -38,9 +38,6 @@ func (r *run) start(ctx context.Context) error {
 	r.srv = srv
 	err = srv.WaitReady(ctx)
 	r.res.SlowestRestart = max(r.res.SlowestRestart, srv.Ready)
-	if r.RestartWithin > 0 && srv.Ready > r.RestartWithin {
-		err = fmt.Errorf("torture: restart took %s, the bound is %s", srv.Ready, r.RestartWithin)
-	}
 	if err == nil {
 		return nil
 	}

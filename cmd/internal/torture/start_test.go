@@ -2,11 +2,11 @@ package torture
 
 import (
 	"bytes"
+	"context"
 	"net/http"
 	"net/http/httptest"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -25,22 +25,25 @@ func (l *signalingLog) Write(b []byte) (int, error) {
 }
 
 // Regression: a campaign failed once with a restart of 16 s, and had discarded everything that could explain it.
-func TestASlowStartIsReportedWithItsLog(t *testing.T) {
+func TestAStartThatHangsIsReportedWithItsLog(t *testing.T) {
 	log := &signalingLog{written: make(chan struct{})}
+	ctx, giveUp := context.WithCancel(t.Context())
+	defer giveUp()
 	var polls atomic.Int64
 	admin := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		<-log.written
-		if polls.Add(1) <= 2 {
-			http.Error(w, "not ready: no map yet", http.StatusServiceUnavailable)
+		if polls.Add(1) > 2 {
+			giveUp()
 		}
+		http.Error(w, "not ready: no map yet", http.StatusServiceUnavailable)
 	}))
 	defer admin.Close()
-	r, err := newRunWithoutLoad(Config{Work: t.TempDir(), RestartWithin: time.Nanosecond, ServerLog: log}, nil)
+	r, err := newRunWithoutLoad(Config{Work: t.TempDir(), ServerLog: log}, nil)
 	require.NoError(t, err)
 	r.options.Admin, r.options.Wrap = admin.Listener.Addr().String(), []string{"sh", "-c", "echo disk hangs; exec sleep 60"}
 
-	err = r.start(t.Context())
+	err = r.start(ctx)
 	require.Error(t, err)
-	require.Regexp(t, `^torture: restart took .*\nresponses of /readyz:\n.*s: not ready: no map yet\nlog of this start:\ndisk hangs\n$`, err.Error())
+	require.Regexp(t, `^harness: server not ready .*\nresponses of /readyz:\n.*s: not ready: no map yet\n(.*\n)?log of this start:\ndisk hangs\n$`, err.Error())
 	require.Equal(t, "disk hangs\n", log.text.String())
 }

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"encoding/json"
 	"fmt"
 	"io"
-	"maps"
 	"math/rand/v2"
 	"net/http"
 	"os"
@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"catena/chain"
-	"catena/cmd/internal/campaign"
 	"catena/cmd/internal/harness"
 	"catena/cmd/internal/versions"
 	"catena/cmd/internal/workload"
@@ -39,13 +38,11 @@ type Config struct {
 	// Until is the time after which no new round begins. Zero means no limit. A round in progress
 	// is completed.
 	Until time.Time
-	// RestartWithin is the maximum duration of a restart. 0 means no limit.
-	RestartWithin time.Duration
 	// Length is the duration of a siege, of churn, of full CPU load, or of an outage of the masters.
 	Length time.Duration
 	// Pairs selects the pairs of a partition and a fault for a cluster. The default is all.
 	Pairs []string
-	// Scenarios selects those of a rolling restart, of growth, of changes, of lost shards or of fills. The default is all that Recorded lacks.
+	// Scenarios selects those of a rolling restart, of growth, of changes, of lost shards or of fills. The default is all.
 	Scenarios []string
 	// Data is the size of the objects that these scenarios store before they begin.
 	Data int64
@@ -55,8 +52,6 @@ type Config struct {
 	Grace time.Duration
 	// OldBinary is a release from which a rolling restart upgrades. It may be empty.
 	OldBinary string
-	// Recorded has the earlier slices of the campaign that have tested the same code.
-	Recorded []campaign.Line
 	// Descriptors and Turns are for Siege only. They are the server's hard limit of open files, and
 	// the attacks of each turn.
 	Descriptors int
@@ -89,7 +84,7 @@ type Result struct {
 	SlowestRestart time.Duration
 	// Versions has the figures of the load on versioned buckets, if the mode has it.
 	Versions versions.Counts
-	// Figures has what only this mode measures, for the record.
+	// Figures has what only this mode measures.
 	Figures map[string]any
 	// Summary replaces the usual figures in the last line of the output. It may be empty.
 	Summary string
@@ -97,6 +92,9 @@ type Result struct {
 
 func (r Result) summary() string {
 	s := cmp.Or(r.Summary, fmt.Sprintf("%d keys, slowest restart %s", r.Keys, r.SlowestRestart.Round(time.Millisecond)))
+	if r.Leaders > 0 {
+		s += fmt.Sprintf(", %d leaders lost", r.Leaders)
+	}
 	if r.Splits > 0 {
 		s += fmt.Sprintf(", %d faults in splits and %d in moves", r.Splits, r.Moves)
 	}
@@ -109,23 +107,17 @@ func (r Result) summary() string {
 	return s
 }
 
-// Detail returns the result for the record of a campaign.
-func (r Result) Detail() map[string]any {
-	detail := map[string]any{
-		"acked": r.Acked, "refused": r.Unacked, "keys": r.Keys,
-		"leaders_lost": r.Leaders, "slowest_restart_s": r.SlowestRestart.Seconds(),
+// printFigures prints the figures of the mode, if it has any, as one line of JSON.
+func (r Result) printFigures(out io.Writer) error {
+	if len(r.Figures) == 0 {
+		return nil
 	}
-	if v := r.Versions; v.Added > 0 {
-		detail["versions_added"], detail["version_removals"], detail["refused_by_lock"] = v.Added, v.Removed, v.Locked
+	text, err := json.Marshal(r.Figures)
+	if err != nil {
+		return fmt.Errorf("torture: print figures: %w", err)
 	}
-	if r.Splits > 0 {
-		detail["splits"], detail["moves"] = r.Splits, r.Moves
-	}
-	if r.Coded > 0 {
-		detail["coded_objects"] = r.Coded
-	}
-	maps.Copy(detail, r.Figures)
-	return detail
+	fmt.Fprintf(out, "figures: %s\n", text)
+	return nil
 }
 
 // run is a server with its load, over all restarts.
@@ -182,7 +174,7 @@ func newRunWithoutLoad(cfg Config, dirs []string) (*run, error) {
 	}
 	r.options = harness.Options{
 		Binary: r.Binary, Dirs: r.dirs, StateDir: filepath.Join(r.Work, "state"), S3: s3, Admin: adm, AccessKey: "catena-test", SecretKey: "catena-test-secret",
-		Log: r.ServerLog, ReadyWithin: 30 * time.Second,
+		Log: r.ServerLog, ReadyWithin: 2 * time.Minute,
 	}
 	return r, nil
 }

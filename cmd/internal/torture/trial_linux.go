@@ -212,7 +212,7 @@ func checkNoFailure(v traffic.Verdict, length time.Duration) error {
 	return checkEnough(v, length)
 }
 
-// result returns the result of the trial, with more figures for the record.
+// result returns the result of the trial, with more figures.
 func (t *trial) result(more map[string]any) Result {
 	v := t.verdict
 	figures := map[string]any{
