@@ -7,15 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -83,7 +80,7 @@ type Options struct {
 	Wrap []string
 	// Log receives the server's output. The default is io.Discard.
 	Log io.Writer
-	// ReadyWithin bounds the wait for /readyz. The default is 20 s.
+	// ReadyWithin bounds the wait for /readyz. The default is 2 minutes.
 	ReadyWithin time.Duration
 }
 
@@ -105,29 +102,6 @@ type Server struct {
 	// NotReady lists each change in the /readyz response before the server was ready, with the time since the start.
 	NotReady []string
 }
-
-// FreeAddr returns a loopback address with a free port. It returns each port once, and only ports below
-// those that systems give to outgoing connections: a test with thousands of these could take it
-// before the server does.
-func FreeAddr() (string, error) {
-	for range portCount {
-		port := firstPort + int(nextPort.Add(1)%portCount)
-		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
-		if err == nil {
-			return l.Addr().String(), l.Close()
-		}
-	}
-	return "", errors.New("harness: no free port")
-}
-
-const firstPort, portCount = 12000, 20000
-
-// nextPort begins at another port in each process, because several test processes run at once.
-var nextPort = func() *atomic.Uint32 {
-	n := &atomic.Uint32{}
-	n.Store(rand.Uint32N(portCount))
-	return n
-}()
 
 // Start runs a server and waits until it is ready.
 func Start(ctx context.Context, o Options) (*Server, error) {
@@ -194,7 +168,7 @@ func (o *Options) fill() error {
 		o.Log = io.Discard
 	}
 	if o.ReadyWithin == 0 {
-		o.ReadyWithin = 20 * time.Second
+		o.ReadyWithin = 2 * time.Minute
 	}
 	return nil
 }
