@@ -66,13 +66,6 @@ func (t *Tablet) Contains(owner []byte) bool {
 	return bytes.Compare(owner, t.Start) >= 0 && (len(t.End) == 0 || bytes.Compare(owner, t.End) < 0)
 }
 
-// FeatureVersions is the feature level that allows versions, object lock, bucket settings and usage rows. Older
-// releases cannot read their rows.
-const FeatureVersions = 8
-
-// FeatureAccounts is the feature level that allows accounts, users, policies and ACLs. Older gateways would not enforce them.
-const FeatureAccounts = 11
-
 // Map is the cluster map that the master publishes: its state at one log index. A published Map is
 // immutable and shared by its readers.
 type Map struct {

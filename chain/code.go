@@ -5,9 +5,6 @@ import (
 	"slices"
 )
 
-// FeatureCoding is the feature level that allows coding groups and coded extents. Older releases can read neither.
-const FeatureCoding = 14
-
 // MinCoded is the size of the smallest object or part that is coded. Smaller ones would save little, and cost K+M syncs.
 const MinCoded = 1 << 20
 

@@ -5,9 +5,6 @@ import (
 	"slices"
 )
 
-// FeatureSplit is the feature level that allows tablets to split. SPLIT.md describes how they do.
-const FeatureSplit = 10
-
 // MaxKey is the maximum length of a user key, in bytes. It also limits the boundaries of tablets, which are the keys of
 // commands that address a whole tablet.
 const MaxKey = 1024

@@ -123,7 +123,7 @@ func (s *Server) initCluster(v *voter) error {
 		sum := sha256.Sum256([]byte("init " + s.cfg.Cluster.String()))
 		cmd := state.Command{Init: &state.Init{
 			Cluster: s.cfg.Cluster, Stores: s.cfg.Stores, Tablets: s.cfg.Tablets, DataChains: s.cfg.DataChains, Factor: s.cfg.Factor,
-			Feature: state.NewestFeature, Code: s.cfg.Code,
+			Feature: chain.NewestFeature, Code: s.cfg.Code,
 		}}
 		copy(cmd.Op[:], sum[:])
 		if err := s.applyAll(context.Background(), v, []state.Command{cmd})[0]; err != nil {

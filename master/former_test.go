@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"catena/chain"
 	"catena/master/state"
 
 	"github.com/stretchr/testify/require"
@@ -31,7 +32,7 @@ func TestFormerMembersAreDiscardedAfterTheirTime(t *testing.T) {
 		}
 		w.waitFor("the chains without their third members", time.Minute, noted)
 		require.True(t, w.srv.FullyReplicated(1))
-		require.EqualValues(t, state.NewestFeature, w.srv.newest().Feature)
+		require.EqualValues(t, chain.NewestFeature, w.srv.newest().Feature)
 		left := w.srv.Leftovers()
 		require.Equal(t, 45, left[storeID(1)].Replicas+left[storeID(2)].Replicas+left[storeID(3)].Replicas)
 		require.WithinDuration(t, time.Now().Add(24*time.Hour), left[storeID(1)].Until, time.Minute)

@@ -16,7 +16,7 @@ import (
 
 // connect adds a network to the next process of the world. Tests call its services directly.
 func (w *world) connect(shared bool) {
-	self := chain.Node{ID: chain.NodeID{1}, Host: "host", Address: "here", Roles: chain.AllRoles, Feature: state.NewestFeature}
+	self := chain.Node{ID: chain.NodeID{1}, Host: "host", Address: "here", Roles: chain.AllRoles, Feature: chain.NewestFeature}
 	e, err := transport.New(transport.Config{
 		Self: transport.Peer{Node: self.ID, Roles: self.Roles}, Cluster: w.cluster, Insecure: true, Dial: transporttest.NewNetwork().Dialer("here"),
 	})
@@ -36,7 +36,7 @@ type peer struct {
 }
 
 func (w *world) peer(n int, roles chain.Roles) *peer {
-	return &peer{Peer: transport.Peer{Node: chain.NodeID{byte(n)}, Roles: roles}, w: w, store: storeID(n), level: state.NewestFeature}
+	return &peer{Peer: transport.Peer{Node: chain.NodeID{byte(n)}, Roles: roles}, w: w, store: storeID(n), level: chain.NewestFeature}
 }
 
 func (p *peer) send(stores ...StoreReport) (Ack, error) {

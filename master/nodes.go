@@ -227,10 +227,10 @@ func (s *Server) pruneAsFollower() {
 // enableNodes raises the feature level of a cluster that has just got a network. No other node can have joined yet,
 // so all voters run this release.
 func (s *Server) enableNodes(v *voter) error {
-	if s.cfg.Network == nil || v.fsm.state().Feature >= state.FeatureNodes {
+	if s.cfg.Network == nil || v.fsm.state().Feature >= chain.FeatureNodes {
 		return nil
 	}
-	cmd := state.Command{Op: newOp(), Feature: &state.SetFeature{Level: state.FeatureNodes}}
+	cmd := state.Command{Op: newOp(), Feature: &state.SetFeature{Level: chain.FeatureNodes}}
 	return s.applyAll(context.Background(), v, []state.Command{cmd})[0]
 }
 

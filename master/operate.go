@@ -46,10 +46,10 @@ func (s *Server) upgrade(ctx context.Context, without []chain.NodeID) (from, to 
 	switch {
 	case st == nil:
 		return 0, 0, ErrNoLeader
-	case slices.ContainsFunc(st.Nodes, func(n chain.Node) bool { return n.Feature > state.NewestFeature }):
+	case slices.ContainsFunc(st.Nodes, func(n chain.Node) bool { return n.Feature > chain.NewestFeature }):
 		return 0, 0, &state.RefusedError{Reason: fmt.Sprintf(
-			"the leading master runs a release that supports only feature level %d, and other nodes run a newer one; upgrade all nodes first", state.NewestFeature)}
-	case st.Feature >= state.NewestFeature:
+			"the leading master runs a release that supports only feature level %d, and other nodes run a newer one; upgrade all nodes first", chain.NewestFeature)}
+	case st.Feature >= chain.NewestFeature:
 		return st.Feature, st.Feature, nil
 	}
 	for _, n := range s.nodeStatus(st) {
@@ -57,7 +57,7 @@ func (s *Server) upgrade(ctx context.Context, without []chain.NodeID) (from, to 
 			return 0, 0, &state.RefusedError{Reason: fmt.Sprintf("node %s on %s is running, so it cannot be left out; upgrade it first", shortID(n.ID), n.Host)}
 		}
 	}
-	return st.Feature, state.NewestFeature, s.do(ctx, state.Command{Feature: &state.SetFeature{Level: state.NewestFeature, Without: without}})
+	return st.Feature, chain.NewestFeature, s.do(ctx, state.Command{Feature: &state.SetFeature{Level: chain.NewestFeature, Without: without}})
 }
 
 // preview returns the forecast after a proposal. It changes nothing.
@@ -116,7 +116,7 @@ func (s *Server) commandsFor(ctx context.Context, p *state.Proposal) ([]state.Co
 	if err != nil {
 		return nil, &state.RefusedError{Reason: err.Error()}
 	}
-	if len(cmds) > 0 && st.Feature < state.FeatureGrowth { // a voter of an older release would stop at the command
+	if len(cmds) > 0 && st.Feature < chain.FeatureGrowth { // a voter of an older release would stop at the command
 		return nil, &state.RefusedError{Reason: state.ErrNeedsUpgrade.Error()}
 	}
 	return cmds, nil

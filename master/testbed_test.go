@@ -31,7 +31,7 @@ type testbed struct {
 
 // newTestbed returns a chain that takes writes. hosts has a letter for the host of each node.
 func newTestbed(t *testing.T, kind chain.Kind, hosts string) *testbed {
-	b := &testbed{t: t, heard: map[chain.StoreID]time.Duration{}, st: &state.State{Cluster: chain.ClusterID{1}, Factor: 3, Feature: state.FeatureServed}}
+	b := &testbed{t: t, heard: map[chain.StoreID]time.Duration{}, st: &state.State{Cluster: chain.ClusterID{1}, Factor: 3, Feature: chain.FeatureServed}}
 	var members []chain.ReplicaID
 	for i, host := range hosts {
 		id := chain.StoreID{byte(i + 1)}

@@ -26,15 +26,15 @@ func TestUpgradeRaisesTheLevelOnce(t *testing.T) {
 		w := newWorld(t, 1)
 		w.start()
 		defer w.stop()
-		w.pretendLevel(state.FeatureServed)
+		w.pretendLevel(chain.FeatureServed)
 		time.Sleep(time.Minute)
-		for _, from := range []uint32{state.FeatureServed, state.NewestFeature} {
+		for _, from := range []uint32{chain.FeatureServed, chain.NewestFeature} {
 			out, err := w.srv.Execute(t.Context(), Order{Upgrade: true})
 			require.NoError(t, err)
-			require.Equal(t, Outcome{From: from, To: state.NewestFeature}, out)
+			require.Equal(t, Outcome{From: from, To: chain.NewestFeature}, out)
 		}
 		time.Sleep(time.Second)
-		require.EqualValues(t, state.NewestFeature, w.srv.Map().Feature)
+		require.EqualValues(t, chain.NewestFeature, w.srv.Map().Feature)
 	})
 }
 
@@ -57,10 +57,10 @@ func TestAnOlderStoreGetsTheLevelForANetwork(t *testing.T) {
 		w.connect(false)
 		w.start()
 		defer w.stop()
-		w.pretendLevel(state.FeatureServed)
-		require.EqualValues(t, state.FeatureServed, w.srv.newest().Feature)
+		w.pretendLevel(chain.FeatureServed)
+		require.EqualValues(t, chain.FeatureServed, w.srv.newest().Feature)
 		w.srv.prepared.Store(nil) // the leader prepares itself again, as after a start
 		time.Sleep(2 * time.Second)
-		require.EqualValues(t, state.FeatureNodes, w.srv.newest().Feature)
+		require.EqualValues(t, chain.FeatureNodes, w.srv.newest().Feature)
 	})
 }

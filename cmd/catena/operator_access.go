@@ -14,7 +14,6 @@ import (
 
 	"catena/chain"
 	"catena/cmd/internal/admin"
-	"catena/master/state"
 	"catena/s3api/access"
 	"catena/s3api/audit"
 	"catena/s3api/iam"
@@ -96,9 +95,9 @@ func (a accessAdmin) actOnAccount(ctx context.Context, in admin.AccountsRequest)
 }
 
 func (a accessAdmin) disableAccountKeys(ctx context.Context, account iam.Account) error {
-	if m := a.srv.Map(); m == nil || m.Feature < state.FeatureDisableKeys {
+	if m := a.srv.Map(); m == nil || m.Feature < chain.FeatureDisableKeys {
 		return s3err.NewMessage(s3err.NotImplemented, fmt.Sprintf("Nothing was disabled: this needs feature level %d. Update all servers and run "+
-			"`catena upgrade`, or run `catena key disable-all` for each user and the root.", state.FeatureDisableKeys))
+			"`catena upgrade`, or run `catena key disable-all` for each user and the root.", chain.FeatureDisableKeys))
 	}
 	return a.Directory.Update(ctx, nil, func(tx *iam.Tx) error { return tx.DisableAccountKeys(account.ID) })
 }

@@ -137,7 +137,7 @@ func (srv *server) storeToReplace(ctx context.Context, dir string, named chain.S
 		return id, nil
 	case isRemoved(m, old.ID):
 		return id, fmt.Errorf("store %.8s was removed, and is being deleted: try `catena store add` in a moment", old.ID)
-	case !srv.isDown(old.ID) && !named.IsZero() && m != nil && m.Feature < state.FeatureGrowth:
+	case !srv.isDown(old.ID) && !named.IsZero() && m != nil && m.Feature < chain.FeatureGrowth:
 		return id, fmt.Errorf("store %.8s works, and the cluster cannot drain stores yet: run `catena upgrade` first", old.ID)
 	case !srv.isDown(old.ID):
 		return id, nil

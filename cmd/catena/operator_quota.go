@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"catena/chain"
 	"catena/cmd/internal/admin"
-	"catena/master/state"
 	"catena/s3api/audit"
 	"catena/s3api/iam"
 	"catena/s3api/objects"
@@ -91,9 +91,9 @@ func (a accessAdmin) listQuotas(ctx context.Context) (all []accountQuota, err er
 }
 
 func (a accessAdmin) setQuota(ctx context.Context, in admin.QuotasRequest) (_ []accountQuota, err error) {
-	if m := a.srv.Map(); m == nil || m.Feature < state.FeatureQuotas {
+	if m := a.srv.Map(); m == nil || m.Feature < chain.FeatureQuotas {
 		return nil, s3err.NewMessage(s3err.NotImplemented,
-			fmt.Sprintf("Quotas need feature level %d. Update all servers and run `catena upgrade`.", state.FeatureQuotas))
+			fmt.Sprintf("Quotas need feature level %d. Update all servers and run `catena upgrade`.", chain.FeatureQuotas))
 	}
 	if in.Bucket != "" {
 		if in.Account, err = a.ownerOf(ctx, in.Bucket); err != nil {

@@ -10,7 +10,6 @@ import (
 	"catena/chain"
 	"catena/cmd/internal/admin"
 	"catena/master"
-	"catena/master/state"
 )
 
 // This file prints the parts of `catena status` that exist only in a cluster of several nodes.
@@ -20,7 +19,7 @@ func hasSeveralNodes(st admin.Status) bool { return len(st.Nodes) > 1 }
 
 func printNodes(b *strings.Builder, st admin.Status) {
 	if len(st.Nodes) == 0 {
-		if st.Feature != 0 && st.Feature < state.NewestFeature {
+		if knowsChains(st) && st.Feature < chain.NewestFeature { // the level is also 0 while it is unknown
 			fmt.Fprintf(b, "\nfeature level %d: some features of this release need a higher one; `catena upgrade` raises it\n", st.Feature)
 		}
 		return

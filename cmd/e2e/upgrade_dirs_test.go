@@ -12,7 +12,6 @@ import (
 	"catena/cmd/internal/admin"
 	"catena/cmd/internal/harness"
 	"catena/cmd/internal/identity"
-	"catena/master/state"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/tags"
@@ -105,7 +104,7 @@ func useOldLevel(t *testing.T, srv *harness.Server, c *minio.Client) {
 	} {
 		require.ErrorContains(t, err, "catena upgrade")
 	}
-	require.EqualValues(t, state.FeatureNodes, status(t, srv).Feature)
+	require.EqualValues(t, chain.FeatureNodes, status(t, srv).Feature)
 	out, err := operate(t, srv, "status")
 	require.NoError(t, err, out)
 	require.Contains(t, out, "`catena upgrade` raises it")

@@ -17,7 +17,6 @@ import (
 	"catena/cmd/internal/dirfile"
 	"catena/cmd/internal/harness"
 	"catena/cmd/internal/network"
-	"catena/master/state"
 
 	"github.com/stretchr/testify/require"
 )
@@ -54,7 +53,7 @@ func (n *clusterNode) restartWith(binary string, level uint32) {
 }
 
 func TestUpgradeOfACluster(t *testing.T) {
-	const older, newer = state.NewestFeature, state.NewestFeature + 1
+	const older, newer = chain.NewestFeature, chain.NewestFeature + 1
 	next, root, objects := buildNextRelease(t), t.TempDir(), &goneObjects{t: t}
 	a := newNode(t, root, "server", "a").start()
 	g := newNode(t, root, "s3api", "g").start("--join", a.invite())

@@ -74,7 +74,7 @@ func (st *State) addChains(c *AddChains) error {
 
 // addChains plans the data chains that the cluster lacks for its number of stores.
 func (p *planner) addChains() {
-	if p.st.Feature < FeatureGrowth || len(p.st.Chains) == 0 || p.st.Paused {
+	if p.st.Feature < chain.FeatureGrowth || len(p.st.Chains) == 0 || p.st.Paused {
 		return
 	}
 	stores := slices.DeleteFunc(slices.Clone(p.st.Stores), func(s *Store) bool { return !s.Stays() || !p.obs.canJoin(p.st, s.ID) })

@@ -93,10 +93,10 @@ func (st *State) execute(cmd Command) error {
 	return st.executeGrowth(cmd)
 }
 
-// executeGrowth executes the commands that need FeatureGrowth.
+// executeGrowth executes the commands that need chain.FeatureGrowth.
 func (st *State) executeGrowth(cmd Command) error {
 	switch {
-	case st.Feature < FeatureGrowth:
+	case st.Feature < chain.FeatureGrowth:
 		return ErrNeedsUpgrade
 	case cmd.Intent != nil:
 		return st.setIntent(cmd.Intent)

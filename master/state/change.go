@@ -78,7 +78,7 @@ func (st *State) derive(old *Chain, c *ChangeChain) (*Chain, error) {
 		return nil, err
 	}
 	n.finish(st)
-	if st.Feature >= FeatureServed {
+	if st.Feature >= chain.FeatureServed {
 		n.recordServed(&old.Config)
 	}
 	return n, nil

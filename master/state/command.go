@@ -44,17 +44,17 @@ type Command struct {
 	Factor   *SetFactor     `json:"set_factor,omitempty"`
 	Feature  *SetFeature    `json:"set_feature,omitempty"`
 	Started  *MarkStarted   `json:"mark_started,omitempty"`
-	// Unneeded and Discard need FeatureDiscard. They change no configuration, and so do not
+	// Unneeded and Discard need chain.FeatureDiscard. They change no configuration, and so do not
 	// start a new epoch.
 	Unneeded *MarkUnneeded `json:"mark_unneeded,omitempty"`
 	Discard  *FormerMember `json:"discard_former,omitempty"`
 
 	Domain *SetDomain `json:"set_domain,omitempty"`
-	// Node and Chains need FeatureNodes.
+	// Node and Chains need chain.FeatureNodes.
 	Node   *chain.Node   `json:"set_node,omitempty"`
 	Chains *CreateChains `json:"create_chains,omitempty"`
 
-	// These need FeatureGrowth.
+	// These need chain.FeatureGrowth.
 	Intent      *SetIntent     `json:"set_intent,omitempty"`
 	Pause       *bool          `json:"pause,omitempty"`
 	RemoveStore *chain.StoreID `json:"remove_store,omitempty"`
@@ -76,9 +76,9 @@ type NewStore struct {
 	ID          chain.StoreID `json:"id"`
 	Domain      [4]string     `json:"domain"`
 	Incarnation uint64        `json:"incarnation"`
-	// Node is zero without a network. It needs FeatureNodes.
+	// Node is zero without a network. It needs chain.FeatureNodes.
 	Node chain.NodeID `json:"node,omitzero"`
-	// Class is chain.ClassSSD or empty. The planner ignores it below FeatureGrowth.
+	// Class is chain.ClassSSD or empty. The planner ignores it below chain.FeatureGrowth.
 	Class string `json:"class,omitempty"`
 }
 
@@ -120,9 +120,9 @@ type SetStoreState struct {
 type SetDomain struct {
 	ID     chain.StoreID `json:"id"`
 	Domain [4]string     `json:"domain"`
-	// Node, unless it is zero, is the store's node. It needs FeatureNodes.
+	// Node, unless it is zero, is the store's node. It needs chain.FeatureNodes.
 	Node chain.NodeID `json:"node,omitzero"`
-	// Class needs FeatureGrowth.
+	// Class needs chain.FeatureGrowth.
 	Class string `json:"class,omitempty"`
 }
 
@@ -141,7 +141,7 @@ type SetFactor struct {
 // SetFeature raises the feature level. It cannot be lowered.
 type SetFeature struct {
 	Level uint32 `json:"level"`
-	// Without are nodes that are gone for good, so that their releases do not matter. It needs a Level of FeatureGrowth.
+	// Without are nodes that are gone for good, so that their releases do not matter. It needs a Level of chain.FeatureGrowth.
 	Without []chain.NodeID `json:"without,omitempty"`
 }
 
@@ -152,7 +152,7 @@ type FormerMember struct {
 	Expect  chain.Epoch     `json:"expect"`
 	Replica chain.ReplicaID `json:"replica"`
 	// MakeRoom is set if the chain lacks a member, for which the replica takes the space. It needs
-	// FeatureServed.
+	// chain.FeatureServed.
 	MakeRoom bool `json:"make_room,omitempty"`
 }
 
@@ -182,9 +182,9 @@ const (
 	// ChangeRestart restarts a dead chain with one member of the recoverable set.
 	ChangeRestart ChangeKind = "restart"
 	// ChangeRotate makes the tail the head, so that another member serves reads and fills joiners. It
-	// needs FeatureRotate.
+	// needs chain.FeatureRotate.
 	ChangeRotate ChangeKind = "rotate"
-	// ChangeDamage records whether a member has damaged rows. It needs FeatureDamage.
+	// ChangeDamage records whether a member has damaged rows. It needs chain.FeatureDamage.
 	ChangeDamage ChangeKind = "damage"
 	// ChangeResize sets factor and min_ack.
 	ChangeResize ChangeKind = "resize"
@@ -211,7 +211,7 @@ type ChangeChain struct {
 	Damaged bool `json:"damaged,omitempty"`
 	// Choice is set if the removal or rotation was not caused by a failure. For a rotation, it needs chain.FeatureSplit.
 	Choice bool `json:"choice,omitempty"`
-	// Leaver makes a ChangeJoin the start of a move. It needs FeatureGrowth.
+	// Leaver makes a ChangeJoin the start of a move. It needs chain.FeatureGrowth.
 	Leaver Leaver `json:"leaver,omitzero"`
 	// Evicts is set if the replica leaves because of a dispute. It is only for the driver, and not in the log.
 	Evicts bool `json:"-"`

@@ -12,20 +12,13 @@ import (
 // without it. Meanwhile, an intact member has to be the tail, because the tail serves reads and fills
 // joiners.
 
-// FeatureRotate is the feature level that allows ChangeRotate. A voter of an older release would stop
-// at it.
-const FeatureRotate = 2
-
-// FeatureDamage is the feature level that allows ChangeDamage.
-const FeatureDamage = 3
-
 // rotate makes the tail the head. All members must be settled, because a head holds no lease and could
 // never settle.
 func (n *Chain) rotate(st *State, r chain.ReplicaID, isDamaged bool) error {
 	cfg := &n.Config
 	switch last := len(cfg.Serving) - 1; {
-	case st.Feature < FeatureRotate:
-		return fmt.Errorf("the feature level is %d, not %d", st.Feature, FeatureRotate)
+	case st.Feature < chain.FeatureRotate:
+		return fmt.Errorf("the feature level is %d, not %d", st.Feature, chain.FeatureRotate)
 	case last < 1 || r != cfg.Tail():
 		return fmt.Errorf("%s is not the tail of others", r)
 	case len(cfg.Settled) < len(cfg.Serving):
@@ -42,8 +35,8 @@ func (n *Chain) rotate(st *State, r chain.ReplicaID, isDamaged bool) error {
 // markDamage records whether a member has damaged rows.
 func (n *Chain) markDamage(st *State, r chain.ReplicaID, damaged bool) error {
 	switch was := slices.Contains(n.Damaged, r); {
-	case st.Feature < FeatureDamage:
-		return fmt.Errorf("the feature level is %d, not %d", st.Feature, FeatureDamage)
+	case st.Feature < chain.FeatureDamage:
+		return fmt.Errorf("the feature level is %d, not %d", st.Feature, chain.FeatureDamage)
 	case n.Config.Position(r) < 0:
 		return fmt.Errorf("%s does not serve", r)
 	case was == damaged:
@@ -59,7 +52,7 @@ func (n *Chain) markDamage(st *State, r chain.ReplicaID, damaged bool) error {
 // markIntact records that the rows of a member were repaired.
 func (p *planner) markIntact(c *Chain) *ChangeChain {
 	for _, r := range c.Damaged {
-		if _, ok := p.repaired[reportKey{c.Config.Chain, r}]; ok && p.raiseFeature(FeatureDamage) {
+		if _, ok := p.repaired[reportKey{c.Config.Chain, r}]; ok && p.raiseFeature(chain.FeatureDamage) {
 			return &ChangeChain{Kind: ChangeDamage, Replicas: []chain.ReplicaID{r}, Reason: "it can read all its rows"}
 		}
 	}
@@ -71,7 +64,7 @@ func (p *planner) markIntact(c *Chain) *ChangeChain {
 // have them intact.
 func (p *planner) markDamaged(c *Chain) *ChangeChain {
 	for _, r := range p.damagedMembers(c) {
-		if !slices.Contains(c.Damaged, r) && p.raiseFeature(FeatureDamage) {
+		if !slices.Contains(c.Damaged, r) && p.raiseFeature(chain.FeatureDamage) {
 			return &ChangeChain{Kind: ChangeDamage, Replicas: []chain.ReplicaID{r}, Damaged: true, Reason: p.whyDamaged(c, r)}
 		}
 	}
@@ -105,7 +98,7 @@ func (p *planner) replaceDamaged(c *Chain) *ChangeChain {
 	case others >= int(cfg.MinAck):
 		return &ChangeChain{Kind: ChangeRemove, Replicas: []chain.ReplicaID{r}, Void: true, Reason: p.whyDamaged(c, r)}
 	case i == tail && len(cfg.Settled) == len(cfg.Serving) && p.isIntact(c, cfg.Serving[tail-1]):
-		if !p.raiseFeature(FeatureRotate) {
+		if !p.raiseFeature(chain.FeatureRotate) {
 			return nil
 		}
 		return &ChangeChain{Kind: ChangeRotate, Replicas: []chain.ReplicaID{r}, Reason: p.whyDamaged(c, r)}

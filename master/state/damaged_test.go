@@ -57,7 +57,7 @@ func twoMembers(t *testing.T) *sim {
 }
 
 func TestIntactMemberTakesOverFromTheDamagedTail(t *testing.T) {
-	for _, feature := range []uint32{FeatureDiscard, FeatureRotate} {
+	for _, feature := range []uint32{chain.FeatureDiscard, chain.FeatureRotate} {
 		s := twoMembers(t)
 		s.st.Feature = feature
 		before := s.cfg(1).Clone()
@@ -66,7 +66,7 @@ func TestIntactMemberTakesOverFromTheDamagedTail(t *testing.T) {
 		}
 		require.Equal(t, []chain.ReplicaID{before.Serving[1], before.Serving[0]}, s.cfg(1).Serving)
 		require.Contains(t, Explain(s.st, s.observed(report)).Waits[1], "damaged rows")
-		require.EqualValues(t, FeatureRotate, s.st.Feature)
+		require.EqualValues(t, chain.FeatureRotate, s.st.Feature)
 
 		// With another store, the chain replaces the damaged member.
 		s.obs[sid(4)] = Health{Alive: true, Incarnation: 1}
@@ -98,7 +98,7 @@ func TestDamagedMembersDoNotTakeTurns(t *testing.T) {
 func TestOnlyTheTailOfSettledMembersRotates(t *testing.T) {
 	l := newLab(t, 3, chain.KindIndex)
 	l.refused("feature level", ChangeRotate, rep(3, 1))
-	l.must(Command{Feature: &SetFeature{Level: FeatureRotate}})
+	l.must(Command{Feature: &SetFeature{Level: chain.FeatureRotate}})
 	l.refused("is not the tail", ChangeRotate, rep(2, 1))
 	l.do(ChangeRotate, rep(3, 1))
 	require.Equal(t, []chain.ReplicaID{rep(3, 1), rep(1, 1), rep(2, 1)}, l.cfg().Serving)
@@ -167,7 +167,7 @@ func TestMembersWithTheSameRepairedRowStay(t *testing.T) {
 // the new member may have copied it.
 func TestSourceStaysUntilItReportsItsDamageAgain(t *testing.T) {
 	s := scene(t, 3, 2)
-	s.st.Feature = FeatureDamage
+	s.st.Feature = chain.FeatureDamage
 	source := s.cfg(1).Head()
 	s.apply(Command{Op: chain.OpID{9}, Change: &ChangeChain{Chain: 1, Expect: s.cfg(1).Epoch, Kind: ChangeDamage, Replicas: []chain.ReplicaID{source}, Damaged: true}})
 	s.apply(Command{Op: chain.OpID{10}, Factor: &SetFactor{Expect: 2, Factor: 1}})

@@ -32,7 +32,7 @@ func (s *sim) withNodes() {
 		i := slices.IndexFunc(s.st.Nodes, func(n chain.Node) bool { return n.Host == store.Domain[2] })
 		if i < 0 {
 			i = len(s.st.Nodes)
-			s.st.Nodes = append(s.st.Nodes, chain.Node{ID: chain.NodeID{byte(i + 1)}, Host: store.Domain[2], Roles: chain.AllRoles, Feature: NewestFeature})
+			s.st.Nodes = append(s.st.Nodes, chain.Node{ID: chain.NodeID{byte(i + 1)}, Host: store.Domain[2], Roles: chain.AllRoles, Feature: chain.NewestFeature})
 		}
 		store.Node = s.st.Nodes[i].ID
 	}
@@ -165,7 +165,7 @@ func TestIntentsThatAreRefused(t *testing.T) {
 		require.ErrorContains(t, err, why)
 	}
 	require.Zero(t, s.run())
-	s.st.Feature = FeatureGrowth - 1
+	s.st.Feature = chain.FeatureGrowth - 1
 	require.ErrorContains(t, s.propose(intent(chain.IntentDrain, 1)), "catena upgrade")
 }
 
@@ -198,9 +198,9 @@ func TestANodeIsRemovedWithItsStores(t *testing.T) {
 func TestANodeThatIsGoneNeedNotBlockAnUpgrade(t *testing.T) {
 	s := balanced(t, 3)
 	s.withNodes()
-	s.st.Feature, s.st.Nodes[0].Feature = FeatureGrowth-1, FeatureGrowth-1
-	require.ErrorContains(t, s.st.setFeature(&SetFeature{Level: FeatureGrowth}), "upgrade it first")
-	require.NoError(t, s.st.setFeature(&SetFeature{Level: FeatureGrowth, Without: []chain.NodeID{s.st.Nodes[0].ID}}))
+	s.st.Feature, s.st.Nodes[0].Feature = chain.FeatureGrowth-1, chain.FeatureGrowth-1
+	require.ErrorContains(t, s.st.setFeature(&SetFeature{Level: chain.FeatureGrowth}), "upgrade it first")
+	require.NoError(t, s.st.setFeature(&SetFeature{Level: chain.FeatureGrowth, Without: []chain.NodeID{s.st.Nodes[0].ID}}))
 }
 
 func TestAPauseStopsMovesButNoRepairs(t *testing.T) {

@@ -46,7 +46,7 @@ func Explain(st *State, obs Observed) Explanation {
 		out.Notes = append(out.Notes, fmt.Sprintf("no groups of %s are added while stores are absent or full, because one %s would hold more than %d positions of each",
 			code, domainLevels[p.limitOf(code).top()], code.M))
 	}
-	if st.Feature < FeatureGrowth && len(st.LiveStores()) > int(st.Factor) {
+	if st.Feature < chain.FeatureGrowth && len(st.LiveStores()) > int(st.Factor) {
 		out.Notes = append(out.Notes, "no replicas move for balance until `catena upgrade` has raised the feature level")
 	}
 	out.Notes = append(out.Notes, st.spreadNotes()...)

@@ -51,7 +51,7 @@ func TestForceRefusesAnOlderReplica(t *testing.T) {
 // A replica that began to join again may still lack what it missed, although it was the last one to leave.
 func TestAReplicaIsNotNewerBecauseItWasJoining(t *testing.T) {
 	l := newLab(t, 3, chain.KindData)
-	l.must(Command{Feature: &SetFeature{Level: FeatureServed}})
+	l.must(Command{Feature: &SetFeature{Level: chain.FeatureServed}})
 	l.do(ChangeRemove, rep(1, 1))
 	l.do(ChangeRemove, rep(2, 1))
 	l.do(ChangeJoin, rep(1, 1))
@@ -63,7 +63,7 @@ func TestAReplicaIsNotNewerBecauseItWasJoining(t *testing.T) {
 // was accepted.
 func TestForcePrefersAMemberThatServesNow(t *testing.T) {
 	l := newLab(t, 3, chain.KindIndex)
-	l.must(Command{Feature: &SetFeature{Level: FeatureServed}})
+	l.must(Command{Feature: &SetFeature{Level: chain.FeatureServed}})
 	l.do(ChangeRemove, rep(1, 1))
 	l.do(ChangeRemove, rep(2, 1))
 	l.do(ChangeJoin, rep(4, 2))
@@ -124,7 +124,7 @@ func TestForceRefusesAnOlderReplicaWhileOneWithAFailedStoreIsBack(t *testing.T) 
 // an I/O error kept the planner from using it.
 func TestForcePrefersACompleteReplicaWithAFailedStore(t *testing.T) {
 	l := newLab(t, 3, chain.KindIndex)
-	l.must(Command{Feature: &SetFeature{Level: FeatureServed}})
+	l.must(Command{Feature: &SetFeature{Level: chain.FeatureServed}})
 	l.do(ChangeRemove, rep(1, 1))
 	l.do(ChangeRemove, rep(2, 1))
 	l.must(Command{SetStore: &SetStoreState{ID: sid(2), Expect: chain.StoreLive, State: chain.StoreFailed, Broken: true}})

@@ -15,14 +15,6 @@ import (
 // on the store joins with a new incarnation, so a partly removed replica never becomes a
 // member again.
 
-// FeatureDiscard is the feature level that allows the two commands about former members
-// and the fields that they set. A voter of an older release would stop at them.
-const FeatureDiscard = 1
-
-// FeatureServed is the feature level from which on Chain.Served is recorded. It also allows
-// FormerMember.MakeRoom.
-const FeatureServed = 4
-
 func (st *State) markUnneeded(c *MarkUnneeded) error {
 	return st.changeFormer(&c.FormerMember, func(f *Former) error {
 		if c.SinceMs <= 0 {
@@ -50,14 +42,14 @@ func (st *State) discard(c *FormerMember) error {
 func (st *State) changeFormer(c *FormerMember, change func(*Former) error) error {
 	i := st.chainIndex(c.Chain)
 	switch {
-	case st.Feature < FeatureDiscard:
-		return fmt.Errorf("the feature level is %d, not %d", st.Feature, FeatureDiscard)
+	case st.Feature < chain.FeatureDiscard:
+		return fmt.Errorf("the feature level is %d, not %d", st.Feature, chain.FeatureDiscard)
 	case i < 0:
 		return fmt.Errorf("chain %d is not known", c.Chain)
 	case st.Chains[i].Config.Epoch != c.Expect:
 		return fmt.Errorf("chain %d is at epoch %s, not %s", c.Chain, st.Chains[i].Config.Epoch, c.Expect)
-	case c.MakeRoom && st.Feature < FeatureServed:
-		return fmt.Errorf("the feature level is %d, not %d", st.Feature, FeatureServed)
+	case c.MakeRoom && st.Feature < chain.FeatureServed:
+		return fmt.Errorf("the feature level is %d, not %d", st.Feature, chain.FeatureServed)
 	case !st.complete(st.Chains[i]) && !(c.MakeRoom && st.canMakeRoom(st.Chains[i])):
 		return fmt.Errorf("chain %d lacks a member", c.Chain)
 	}
@@ -109,7 +101,7 @@ func (st *State) HasFormer() bool {
 // command raises it. nowMs is the wall clock.
 func Unneeded(st *State, obs Observed, by Confirm, nowMs, keepMs int64) []Command {
 	p := newPlanner(st, obs)
-	if st.HasFormer() && !p.raiseFeature(FeatureServed) {
+	if st.HasFormer() && !p.raiseFeature(chain.FeatureServed) {
 		return p.cmds
 	}
 	for _, c := range st.Chains {

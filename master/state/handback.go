@@ -42,7 +42,7 @@ func removalOfTail(c *Chain) *ChangeChain {
 // needsHandBack reports whether a change is the planned removal of a tail that has not yet been asked to hand back its lease.
 func (p *planner) needsHandBack(c *Chain, ch *ChangeChain) bool {
 	removesTail := ch.Kind == ChangeRemove && ch.Choice && ch.Replicas[0] == c.Config.Tail()
-	return removesTail && c.Config.Kind == chain.KindIndex && !c.HandBack && p.st.Feature >= FeatureGrowth
+	return removesTail && c.Config.Kind == chain.KindIndex && !c.HandBack && p.st.Feature >= chain.FeatureGrowth
 }
 
 func (p *planner) askHandBack(c *Chain) {

@@ -26,7 +26,7 @@ func (st *State) init(c *Init) error {
 		return fmt.Errorf("cluster %s exists already", st.Cluster)
 	case c.Cluster.IsZero():
 		return errors.New("no cluster id")
-	case len(c.Stores) == 0 && c.Feature < FeatureNodes || len(c.Stores) > maxStores:
+	case len(c.Stores) == 0 && c.Feature < chain.FeatureNodes || len(c.Stores) > maxStores:
 		return fmt.Errorf("%d stores", len(c.Stores))
 	}
 	if err := checkChainCounts(c.Tablets, c.DataChains); err != nil {

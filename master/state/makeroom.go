@@ -3,6 +3,8 @@ package state
 import (
 	"maps"
 	"slices"
+
+	"catena/chain"
 )
 
 // After an I/O error, a store keeps its replicas, but can join their chains only with new ones. If
@@ -33,7 +35,7 @@ func (st *State) canSpareOthers(c *Chain) bool {
 // without any old ones either. Not all new ones may fit, because some space stays free for writes.
 // Replicas that were never filled are of no use, so they never keep a store full.
 func MakeRoom(st *State, obs Observed, by Confirm) []Command {
-	if st.Feature < FeatureServed {
+	if st.Feature < chain.FeatureServed {
 		return nil // Unneeded raises it
 	}
 	if !slices.ContainsFunc(st.Chains, (*Chain).hasVoidFormer) {

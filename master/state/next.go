@@ -216,7 +216,7 @@ func (p *planner) planOffers() {
 		if slices.Contains(p.st.RemovedNodes, o.Store.Node) {
 			continue
 		}
-		if p.st.Feature < FeatureGrowth {
+		if p.st.Feature < chain.FeatureGrowth {
 			o.Store.Class = ""
 		}
 		if s := p.st.Store(o.Store.ID); s != nil {

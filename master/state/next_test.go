@@ -20,7 +20,7 @@ func scene(t *testing.T, stores int, factor uint8) *sim {
 // manyChains returns a sim with three stores and the chains of a new server.
 func manyChains(t *testing.T) *sim {
 	st := fresh(t, 3, 12, 32)
-	st.Feature = NewestFeature
+	st.Feature = chain.NewestFeature
 	return &sim{
 		t: t, st: st, index: 1, now: 1, obs: map[chain.StoreID]Health{}, acked: map[chain.ChainID]int{}, has: map[holding]int{},
 		path: map[chain.ChainID]onPath{}, discarded: map[holding]bool{}, lose: func(int) int { return 0 },

@@ -8,25 +8,8 @@ import (
 	"catena/chain"
 )
 
-// FeatureNodes is the feature level that allows records of nodes, and a cluster without chains.
-const FeatureNodes = 6
-
-// FeatureGrowth is the feature level that allows operators to drain and remove stores and nodes. It also allows recorded
-// moves, classes of stores, and more data chains.
-const FeatureGrowth = 9
-
-// ErrNeedsUpgrade is the reason for refusing a command that needs FeatureGrowth.
+// ErrNeedsUpgrade is the reason for refusing a command that needs chain.FeatureGrowth.
 var ErrNeedsUpgrade = errors.New("the cluster's feature level is too low; run `catena upgrade` first")
-
-// FeatureDisableKeys is the feature level that allows disabling all keys of an account. Older gateways would ignore the account's
-// generation, and drop it when they rewrite the record.
-const FeatureDisableKeys = 12
-
-// FeatureQuotas is the feature level that allows quotas. Older gateways would ignore them, and drop them when they rewrite the account.
-const FeatureQuotas = 13
-
-// NewestFeature is the highest feature level that this release supports.
-const NewestFeature = chain.FeatureCoding
 
 // maxNodes keeps invalid commands from exhausting the memory of every voter.
 const maxNodes = 1 << 12
@@ -78,8 +61,8 @@ func (st *State) checkNode(id chain.NodeID) error {
 	if slices.Contains(st.RemovedNodes, id) {
 		return fmt.Errorf("node %s was removed", id)
 	}
-	if !id.IsZero() && st.Feature < FeatureNodes {
-		return fmt.Errorf("the feature level is %d, not %d", st.Feature, FeatureNodes)
+	if !id.IsZero() && st.Feature < chain.FeatureNodes {
+		return fmt.Errorf("the feature level is %d, not %d", st.Feature, chain.FeatureNodes)
 	}
 	return nil
 }

@@ -17,9 +17,9 @@ func newWithoutStores(t *testing.T) (*State, func(Command) error) {
 		defer func() { require.NoError(t, st.Check()) }()
 		return st.Apply(index, c).Err()
 	}
-	init := Init{Cluster: chain.ClusterID{1}, Tablets: 2, DataChains: 2, Feature: FeatureNodes - 1}
+	init := Init{Cluster: chain.ClusterID{1}, Tablets: 2, DataChains: 2, Feature: chain.FeatureNodes - 1}
 	require.ErrorContains(t, apply(Command{Init: &init}), "0 stores")
-	init.Feature = FeatureNodes
+	init.Feature = chain.FeatureNodes
 	require.NoError(t, apply(Command{Init: &init}))
 	return st, apply
 }
@@ -41,20 +41,20 @@ func TestTheFeatureLevelWaitsForEveryNode(t *testing.T) {
 	node := func(id byte, level uint32) Command {
 		return Command{Node: &chain.Node{ID: chain.NodeID{id}, Host: "h" + string('0'+id), Feature: level}}
 	}
-	raise := Command{Feature: &SetFeature{Level: FeatureNodes + 1}}
-	require.NoError(t, apply(node(1, FeatureNodes+1)))
-	require.NoError(t, apply(node(2, FeatureNodes)))
+	raise := Command{Feature: &SetFeature{Level: chain.FeatureNodes + 1}}
+	require.NoError(t, apply(node(1, chain.FeatureNodes+1)))
+	require.NoError(t, apply(node(2, chain.FeatureNodes)))
 	require.ErrorContains(t, apply(raise), "on h2 runs a release")
-	require.NoError(t, apply(node(2, FeatureNodes+1)))
+	require.NoError(t, apply(node(2, chain.FeatureNodes+1)))
 	require.NoError(t, apply(raise))
-	require.EqualValues(t, FeatureNodes+1, st.Map().Feature)
-	require.ErrorContains(t, apply(node(3, FeatureNodes)), "but the cluster uses")
+	require.EqualValues(t, chain.FeatureNodes+1, st.Map().Feature)
+	require.ErrorContains(t, apply(node(3, chain.FeatureNodes)), "but the cluster uses")
 }
 
 func TestNodesNeedTheirFeatureLevel(t *testing.T) {
 	st, apply := newWithoutStores(t)
-	st.Feature = FeatureNodes - 1
-	require.ErrorContains(t, apply(Command{Node: &chain.Node{ID: chain.NodeID{1}, Feature: FeatureNodes}}), "feature level")
+	st.Feature = chain.FeatureNodes - 1
+	require.ErrorContains(t, apply(Command{Node: &chain.Node{ID: chain.NodeID{1}, Feature: chain.FeatureNodes}}), "feature level")
 	require.ErrorContains(t, apply(Command{AddStore: &AddStore{Store: NewStore{ID: chain.StoreID{1}, Node: chain.NodeID{1}}}}), "feature level")
 }
 

@@ -46,7 +46,7 @@ type Undo struct {
 }
 
 func (st *State) remember(u *Undo) {
-	if st.Feature >= FeatureGrowth && len(st.Chains) > 0 {
+	if st.Feature >= chain.FeatureGrowth && len(st.Chains) > 0 {
 		st.Undo = u
 	}
 }

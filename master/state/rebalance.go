@@ -176,7 +176,7 @@ func (p *planner) canTake(c *Chain, s *Store) bool {
 
 func (p *planner) planMove(c *Chain, m move, why string) {
 	var leaver Leaver
-	if p.st.Feature >= FeatureGrowth { // below it, shrink finds the leaver by the same measures
+	if p.st.Feature >= chain.FeatureGrowth { // below it, shrink finds the leaver by the same measures
 		leaver = Leaver{Store: m.from.ID, Drains: !m.from.Stays()}
 	}
 	p.planJoin(c, m.to, leaver, fmt.Sprintf("store %s %s", shortID(m.from.ID), why))
@@ -214,7 +214,7 @@ func (p *planner) whyPlace(c *Chain, m move) string {
 
 // whyBalance moves replicas from fuller stores to emptier ones.
 func (p *planner) whyBalance(c *Chain, m move) string {
-	if p.st.Feature < FeatureGrowth || m.classGain(c) < 0 || !p.usage.improvesBalance(c, m.from.ID, m.to.ID) {
+	if p.st.Feature < chain.FeatureGrowth || m.classGain(c) < 0 || !p.usage.improvesBalance(c, m.from.ID, m.to.ID) {
 		return ""
 	}
 	if m.spreadGain < 0 || !p.allowsOptionalMove(c, m) || p.worsensTraffic(c, m) {

@@ -26,7 +26,7 @@ func TestALostStoreThatNoChainNeedsStopsNoMoves(t *testing.T) {
 	for name, lost := range map[string]Health{"failed": {Broken: true}, "absent": {Reason: "not mounted"}} {
 		t.Run(name, func(t *testing.T) {
 			s := scene(t, 4, 3)
-			s.st.Feature = NewestFeature
+			s.st.Feature = chain.NewestFeature
 			s.set(4, lost)
 			s.settleDown()
 			require.Zero(t, s.on(4))

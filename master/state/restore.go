@@ -197,7 +197,7 @@ func (f *Findings) adoptChain(st *State, id chain.ChainID) *Chain {
 	}
 	c.Unfilled = append(slices.DeleteFunc(c.Unfilled, cfg.Member), cfg.Syncing...)
 	c.finish(st)
-	if st.Feature >= FeatureServed {
+	if st.Feature >= chain.FeatureServed {
 		c.recordServed(&old.Config)
 	}
 	return c

@@ -17,9 +17,9 @@ type restoreLab struct {
 
 func newRestoreLab(t *testing.T) *restoreLab {
 	l := newLab(t, 3, chain.KindIndex)
-	l.must(Command{Feature: &SetFeature{Level: FeatureNodes}})
+	l.must(Command{Feature: &SetFeature{Level: chain.FeatureNodes}})
 	for _, s := range l.st.Stores {
-		l.must(Command{Node: &chain.Node{ID: s.ID, Roles: chain.AllRoles, Feature: NewestFeature, Voter: true}})
+		l.must(Command{Node: &chain.Node{ID: s.ID, Roles: chain.AllRoles, Feature: chain.NewestFeature, Voter: true}})
 		l.must(Command{Domain: &SetDomain{ID: s.ID, Domain: s.Domain, Node: s.ID}})
 	}
 	l.st.Chains, l.st.Tablets = l.st.Chains[:1], []chain.Tablet{{ID: 1, Chain: 1, Generation: 1}}
@@ -57,7 +57,7 @@ func (l *restoreLab) awaited(surveys []Survey) (stores []int) {
 func (l *restoreLab) restore(surveys []Survey) *Chain {
 	l.t.Helper()
 	f := Collect(l.backup, surveys)
-	st, err := f.Adopt(f.Recovery()+1, chain.Node{ID: sid(9), Feature: NewestFeature})
+	st, err := f.Adopt(f.Recovery()+1, chain.Node{ID: sid(9), Feature: chain.NewestFeature})
 	require.NoError(l.t, err)
 	l.st, l.n = st, st.Version
 	return st.Chain(l.id)
@@ -98,7 +98,7 @@ func TestRestoreAdoptsAConfigurationThatOnlyAReplicaHas(t *testing.T) {
 	require.Equal(t, []Former{{Replica: rep(1, 1), Void: true}}, c.Former)
 	require.True(t, c.Started)
 	require.Equal(t, chain.StoreLive, l.st.Store(sid(6)).State)
-	require.Equal(t, []chain.Node{{ID: sid(9), Feature: NewestFeature, Voter: true}}, slices.DeleteFunc(slices.Clone(l.st.Nodes), func(n chain.Node) bool { return !n.Voter }))
+	require.Equal(t, []chain.Node{{ID: sid(9), Feature: chain.NewestFeature, Voter: true}}, slices.DeleteFunc(slices.Clone(l.st.Nodes), func(n chain.Node) bool { return !n.Voter }))
 	require.ErrorContains(t, l.try(ChangeChain{Kind: ChangeSettle, Replicas: []chain.ReplicaID{rep(6, 2)}, Reported: newest.Epoch}), "held a lease in")
 	l.do(ChangeSettle, rep(6, 2))
 	l.refused("would have to be incarnation 1000000", ChangeJoin, rep(1, 1))
@@ -168,7 +168,7 @@ func TestMembersOfAChainThatNeverRanMayStillBeginEmpty(t *testing.T) {
 
 func TestRestoreAdoptsGrowthAndReusesNoChainID(t *testing.T) {
 	l := newRestoreLab(t)
-	l.must(Command{Feature: &SetFeature{Level: FeatureGrowth}})
+	l.must(Command{Feature: &SetFeature{Level: chain.FeatureGrowth}})
 	members := []chain.StoreID{sid(2), sid(3), sid(4)}
 	l.must(Command{AddChains: &AddChains{After: 1, Members: [][]chain.StoreID{members, members}}})
 	l.must(Command{Intent: &SetIntent{Node: sid(1), Intent: chain.IntentDrain}})

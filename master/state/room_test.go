@@ -210,7 +210,7 @@ func TestMovesEndOnSharedDisks(t *testing.T) {
 func requireMovesEnd(t *testing.T, r *rapid.T, disks []int) {
 	s := manyChains(t)
 	s.t, s.st, s.sizes, s.capacity, s.disk = r, fresh(t, 3, 2, 6), map[chain.ChainID]int64{}, map[chain.StoreID]int64{}, map[chain.StoreID]int{}
-	s.st.Feature = rapid.SampledFrom([]uint32{FeatureServed, FeatureGrowth, FeatureGrowth}).Draw(r, "feature")
+	s.st.Feature = rapid.SampledFrom([]uint32{chain.FeatureServed, chain.FeatureGrowth, chain.FeatureGrowth}).Draw(r, "feature")
 	s.offer = []Offer{{Store: newStores(1, 4)[0]}, {Store: newStores(1, 5)[0]}}
 	capacities := map[int]int64{}
 	for disk := 1; disk <= 5; disk++ {

@@ -79,7 +79,7 @@ func newSim(t require.TestingT, stores int, factor uint8) *sim {
 		t: t, st: &State{}, obs: map[chain.StoreID]Health{}, gone: map[chain.StoreID]bool{}, next: stores + 1, now: 1,
 		acked: map[chain.ChainID]int{}, has: map[holding]int{}, path: map[chain.ChainID]onPath{}, discarded: map[holding]bool{}, lose: func(int) int { return 0 },
 	}
-	s.apply(Command{Op: chain.OpID{1}, Init: &Init{Cluster: chain.ClusterID{1}, Stores: newStores(stores, 1), Tablets: 1, DataChains: 2, Factor: factor, Feature: FeatureServed}})
+	s.apply(Command{Op: chain.OpID{1}, Init: &Init{Cluster: chain.ClusterID{1}, Stores: newStores(stores, 1), Tablets: 1, DataChains: 2, Factor: factor, Feature: chain.FeatureServed}})
 	for _, x := range s.st.Stores {
 		s.obs[x.ID] = Health{Alive: true, Incarnation: 1}
 	}
@@ -396,7 +396,7 @@ func TestPlannerKeepsEveryInvariantAndConverges(t *testing.T) {
 		stores := rapid.IntRange(1, 6).Draw(t, "stores")
 		factor := rapid.IntRange(1, min(3, stores)).Draw(t, "factor")
 		s := newSim(t, stores, uint8(factor))
-		s.st.Feature, s.dataChains = rapid.SampledFrom([]uint32{FeatureServed, FeatureGrowth, FeatureGrowth}).Draw(t, "feature"), 2
+		s.st.Feature, s.dataChains = rapid.SampledFrom([]uint32{chain.FeatureServed, chain.FeatureGrowth, chain.FeatureGrowth}).Draw(t, "feature"), 2
 		if stores >= 3 && stores <= 4 && factor >= 2 && rapid.Bool().Draw(t, "coded") { // more stores get many groups, and take too long
 			s.enable(chain.Code{K: 2, M: 1})
 		}

@@ -19,7 +19,7 @@ func TestTheSimulatedMasterMakesWhatThisOneDoes(t *testing.T) {
 	for seed := range uint64(300) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		l := newLab(t, 3, chain.KindIndex)
-		l.must(Command{Feature: &SetFeature{Level: FeatureRotate}})
+		l.must(Command{Feature: &SetFeature{Level: chain.FeatureRotate}})
 		sim := &chaintest.Master{Config: l.cfg().Clone(), History: []chain.Config{l.cfg().Clone()}}
 		for range 100 {
 			kind := []ChangeKind{ChangeRemove, ChangeJoin, ChangePromote, ChangeSettle, ChangeRotate}[rng.IntN(5)]

@@ -86,7 +86,7 @@ func TestAMemberThatLeavesDuringASplitIsDiscardedFromTheChild(t *testing.T) {
 
 func TestStatusExplainsWhyALargeTabletDoesNotSplit(t *testing.T) {
 	for want, change := range map[string]func(*sim){
-		"catena upgrade": func(s *sim) { s.st.Feature = FeatureGrowth },
+		"catena upgrade": func(s *sim) { s.st.Feature = chain.FeatureGrowth },
 		"has stopped":    func(s *sim) { s.st.Paused = true },
 		"limit of 128 tablets": func(s *sim) {
 			for last := len(s.st.Tablets) - 1; last+1 < maxTabletsPerStore; last++ {

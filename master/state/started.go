@@ -10,9 +10,6 @@ import (
 // The members of a new chain begin empty. A store cannot tell by itself whether it never had its replica or has lost
 // it, so the log records that they have all run. From then on, only a joiner may begin empty.
 
-// FeatureStarted is the feature level that allows MarkStarted and Chain.Started.
-const FeatureStarted = 5
-
 // MarkStarted records that all members of these chains have run. It starts no new epoch.
 type MarkStarted struct {
 	Chains []chain.ChainID `json:"chains"`
@@ -35,7 +32,7 @@ func Started(st *State, by Confirm) []Command {
 			put(&mark.Epochs, c.Config.Chain, c.Config.Epoch)
 		}
 	}
-	if st.Feature < FeatureStarted || len(mark.Chains) == 0 {
+	if st.Feature < chain.FeatureStarted || len(mark.Chains) == 0 {
 		return nil
 	}
 	p := planner{st: st}
@@ -44,8 +41,8 @@ func Started(st *State, by Confirm) []Command {
 }
 
 func (st *State) markStarted(c *MarkStarted) error {
-	if st.Feature < FeatureStarted {
-		return fmt.Errorf("needs feature level %d", FeatureStarted)
+	if st.Feature < chain.FeatureStarted {
+		return fmt.Errorf("needs feature level %d", chain.FeatureStarted)
 	}
 	if i := slices.IndexFunc(c.Chains, func(id chain.ChainID) bool { return st.Chain(id) == nil }); i >= 0 {
 		return fmt.Errorf("chain %d is not known", c.Chains[i])

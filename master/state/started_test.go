@@ -15,7 +15,7 @@ func TestAChainHasStartedOnceAllMembersHaveRun(t *testing.T) {
 		return s.st.Apply(99, Command{Op: chain.OpID{op}, Started: &MarkStarted{Chains: ids}}).Err()
 	}
 	require.ErrorContains(t, mark(7, 1), "feature level")
-	s.apply(Command{Op: chain.OpID{8}, Feature: &SetFeature{Level: FeatureStarted}})
+	s.apply(Command{Op: chain.OpID{8}, Feature: &SetFeature{Level: chain.FeatureStarted}})
 	require.ErrorContains(t, mark(9, 1, 77), "chain 77 is not known")
 	require.Empty(t, s.st.Map().Started)
 

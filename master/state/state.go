@@ -25,7 +25,7 @@ type State struct {
 	Version uint64 `json:"version"`
 	// Factor is the replication factor.
 	Factor uint8 `json:"factor"`
-	// Nodes are in the order in which they joined. They need FeatureNodes.
+	// Nodes are in the order in which they joined. They need chain.FeatureNodes.
 	Nodes []chain.Node `json:"nodes,omitempty"`
 	// Stores are in the order in which they were added. None is ever deleted.
 	Stores []*Store `json:"stores"`
@@ -38,7 +38,7 @@ type State struct {
 	// Forced lists all forced restarts, which may have lost writes.
 	Forced []Forced `json:"forced,omitempty"`
 
-	// The remaining fields need FeatureGrowth.
+	// The remaining fields need chain.FeatureGrowth.
 
 	// RemovedNodes have left permanently. Their ids are never accepted again.
 	RemovedNodes []chain.NodeID `json:"removed_nodes,omitempty"`
@@ -75,7 +75,7 @@ type Chain struct {
 	Promoted []Promotion `json:"promoted,omitempty"`
 	// Former has the newest former member of each store. They are not members now.
 	Former []Former `json:"former,omitempty"`
-	// Served has the replicas that do not serve now, but did after FeatureServed was active.
+	// Served has the replicas that do not serve now, but did after chain.FeatureServed was active.
 	Served []Served `json:"served,omitempty"`
 	// Suspect has the members, and the replicas of the recoverable set, whose store had an I/O
 	// error after they were placed there.
@@ -85,7 +85,7 @@ type Chain struct {
 	// Damaged has the members with damaged rows that could not be replaced at once.
 	Damaged []chain.ReplicaID `json:"damaged,omitempty"`
 
-	// The remaining fields need FeatureGrowth.
+	// The remaining fields need chain.FeatureGrowth.
 
 	// Pending is set on a chain that was added to a running cluster or is being rebuilt, until it has started.
 	Pending bool `json:"pending,omitempty"`

@@ -160,11 +160,11 @@ func TestIndexChainsPreferSSDsButNotOverHosts(t *testing.T) {
 
 func TestClassesWaitForTheFeatureLevel(t *testing.T) {
 	s := growing(t, append(disksOn("h", 3), disk{host: "h", class: chain.ClassSSD, capacity: 100 * gib})...)
-	s.st.Feature = FeatureGrowth - 1
+	s.st.Feature = chain.FeatureGrowth - 1
 	require.Zero(t, s.run())
 	require.Empty(t, s.st.Store(sid(4)).Class, "an older release cannot read it")
 	require.Contains(t, Explain(s.st, s.observed(nil)).Notes[0], "catena upgrade")
-	s.st.Feature = FeatureGrowth
+	s.st.Feature = chain.FeatureGrowth
 	require.Positive(t, s.run())
 	require.Equal(t, chain.ClassSSD, s.st.Store(sid(4)).Class)
 }

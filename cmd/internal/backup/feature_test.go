@@ -7,7 +7,6 @@ import (
 
 	"catena/chain"
 	"catena/cmd/internal/identity"
-	"catena/master/state"
 )
 
 // Regression: a backup from before an upgrade lowered the feature level, which hid all accounts.
@@ -18,7 +17,7 @@ func TestRestoreKeepsEveryFeatureLevel(t *testing.T) {
 	require.NoError(t, err)
 	defer set.Close()
 	require.NoError(t, set.Form())
-	for level := uint32(chain.FeatureVersions); level <= state.NewestFeature; level++ {
+	for level := uint32(chain.FeatureVersions); level <= chain.NewestFeature; level++ {
 		require.NoError(t, set.MarkFeature(level))
 		require.NoError(t, b.Install(set))
 		st, err := readPending(set.FS(), dir)

@@ -9,6 +9,7 @@ import (
 	"io"
 	"time"
 
+	"catena/chain"
 	"catena/cmd/internal/dirfile"
 	"catena/cmd/internal/keys"
 	"catena/cmd/internal/pki"
@@ -142,8 +143,8 @@ func decodeState(snapshot []byte) (*state.State, error) {
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("%w: %v", dirfile.ErrNewer, err)
-	case st.Feature > state.NewestFeature:
-		return nil, fmt.Errorf("%w (feature level %d, this release supports %d)", dirfile.ErrNewer, st.Feature, state.NewestFeature)
+	case st.Feature > chain.NewestFeature:
+		return nil, fmt.Errorf("%w (feature level %d, this release supports %d)", dirfile.ErrNewer, st.Feature, chain.NewestFeature)
 	}
 	return st, nil
 }

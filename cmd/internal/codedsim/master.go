@@ -28,7 +28,7 @@ func newStore(node int) state.NewStore {
 // newState returns masters with one new group on the first stores. They have no other chain and no enabled code, so their planner
 // adds no further groups.
 func newState(code chain.Code, stores int) (*state.State, error) {
-	create := state.Init{Cluster: chain.ClusterID{1}, Tablets: 1, DataChains: 1, Feature: state.NewestFeature, Code: code}
+	create := state.Init{Cluster: chain.ClusterID{1}, Tablets: 1, DataChains: 1, Feature: chain.NewestFeature, Code: code}
 	var members []chain.StoreID
 	for i := range stores {
 		create.Stores, members = append(create.Stores, newStore(i+1)), append(members, storeID(i+1))

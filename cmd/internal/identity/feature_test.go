@@ -10,7 +10,6 @@ import (
 
 	"catena/chain"
 	"catena/cmd/internal/dirfile"
-	"catena/master/state"
 )
 
 // markedDirs returns the DIRs that a release without accounts refuses.
@@ -25,7 +24,7 @@ func TestAbsentAndNewDirectoriesGetTheMark(t *testing.T) {
 	formNode(t, d[:3])
 	s := open(t, d[:2])
 	require.Empty(t, markedDirs(d))
-	require.NoError(t, s.MarkFeature(state.NewestFeature))
+	require.NoError(t, s.MarkFeature(chain.NewestFeature))
 	require.Equal(t, d[:2], markedDirs(d))
 	s.Close()
 	require.NoError(t, os.Mkdir(d[3], 0o700))
@@ -42,12 +41,12 @@ func TestMarkOfAStoreDependsOnlyOnItsDirectory(t *testing.T) {
 	defer s.Close()
 	s.MarkDead(r.Stores[2].ID)
 	fsys.only, fsys.err = d[1], unix.ENOSPC
-	require.NoError(t, s.MarkFeatureIn(r.Stores[0].ID, state.NewestFeature))
-	require.ErrorIs(t, s.MarkFeatureIn(r.Stores[1].ID, state.NewestFeature), unix.ENOSPC)
-	require.ErrorIs(t, s.MarkFeatureIn(r.Stores[2].ID, state.NewestFeature), errExcluded)
+	require.NoError(t, s.MarkFeatureIn(r.Stores[0].ID, chain.NewestFeature))
+	require.ErrorIs(t, s.MarkFeatureIn(r.Stores[1].ID, chain.NewestFeature), unix.ENOSPC)
+	require.ErrorIs(t, s.MarkFeatureIn(r.Stores[2].ID, chain.NewestFeature), errExcluded)
 	require.Equal(t, d[:1], markedDirs(d))
 	fsys.only = ""
-	require.NoError(t, s.MarkFeatureIn(r.Stores[1].ID, state.NewestFeature))
+	require.NoError(t, s.MarkFeatureIn(r.Stores[1].ID, chain.NewestFeature))
 	require.Equal(t, d[:2], markedDirs(d))
 }
 
@@ -55,12 +54,12 @@ func TestFullDirectoryNeedsNoSecondMark(t *testing.T) {
 	d := dirs(t, 1)
 	id := formNode(t, d).Stores[0].ID
 	s := open(t, d)
-	require.NoError(t, s.MarkFeature(state.NewestFeature))
+	require.NoError(t, s.MarkFeature(chain.NewestFeature))
 	s.Close()
 	s, err := Open(Config{Dirs: d, FS: &faultFS{only: d[0], err: unix.ENOSPC}})
 	require.NoError(t, err)
 	defer s.Close()
-	require.NoError(t, s.MarkFeatureIn(id, state.NewestFeature))
+	require.NoError(t, s.MarkFeatureIn(id, chain.NewestFeature))
 }
 
 func TestLaterRecordsDoNotClearTheMarkOfAMinority(t *testing.T) {
@@ -69,7 +68,7 @@ func TestLaterRecordsDoNotClearTheMarkOfAMinority(t *testing.T) {
 	s := open(t, d)
 	s.MarkDead(r.Stores[1].ID)
 	s.MarkDead(r.Stores[2].ID)
-	require.NoError(t, s.MarkFeatureIn(r.Stores[0].ID, state.NewestFeature))
+	require.NoError(t, s.MarkFeatureIn(r.Stores[0].ID, chain.NewestFeature))
 	s.Close()
 	s = open(t, d[1:])
 	require.NoError(t, s.RecordStart())
@@ -88,12 +87,12 @@ func TestReleasesBelowTheFeatureLevelAreRefused(t *testing.T) {
 		level uint32
 		bits  uint64
 	}{
-		{state.FeatureNodes, 0}, {chain.FeatureVersions, 2}, {chain.FeatureSplit, 2}, {chain.FeatureAccounts, 6}, {chain.FeatureSplit, 6},
+		{chain.FeatureNodes, 0}, {chain.FeatureVersions, 2}, {chain.FeatureSplit, 2}, {chain.FeatureAccounts, 6}, {chain.FeatureSplit, 6},
 	} {
 		require.NoError(t, s.MarkFeature(step.level))
 		require.Equal(t, step.bits, DirState{Path: d[0]}.readIdentity(dirfile.OS{}).File.Incompatible, "level %d", step.level)
 	}
-	require.NoError(t, s.MarkFeature(state.NewestFeature+1))
+	require.NoError(t, s.MarkFeature(chain.NewestFeature+1))
 	s.Close()
 	_, err := Open(Config{Dirs: d})
 	require.ErrorContains(t, err, "newer release (feature level")

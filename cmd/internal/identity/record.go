@@ -10,7 +10,6 @@ import (
 
 	"catena/chain"
 	"catena/cmd/internal/dirfile"
-	"catena/master/state"
 )
 
 const (
@@ -225,8 +224,8 @@ func Unmarshal(body []byte) (File, error) {
 	if f.Incompatible&^knownIncompatible != 0 {
 		return File{}, fmt.Errorf("%w (feature bits %#x)", dirfile.ErrNewer, f.Incompatible)
 	}
-	if f.Record.Feature > state.NewestFeature {
-		return File{}, fmt.Errorf("%w (feature level %d, this release supports %d)", dirfile.ErrNewer, f.Record.Feature, state.NewestFeature)
+	if f.Record.Feature > chain.NewestFeature {
+		return File{}, fmt.Errorf("%w (feature level %d, this release supports %d)", dirfile.ErrNewer, f.Record.Feature, chain.NewestFeature)
 	}
 	if err := f.Record.Validate(); err != nil {
 		return File{}, fmt.Errorf("%w: %v", dirfile.ErrDamaged, err)

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"catena/chain"
 	"catena/cmd/internal/testbed"
-	"catena/master/state"
 )
 
 // rollingClusters has the nodes of each scenario of a rolling restart.
@@ -102,7 +102,7 @@ func (t *trial) restart(ctx context.Context, n *testbed.Node, u *users) error {
 
 // upgrade raises the feature level, and checks that the cluster has the newest one.
 func (t *trial) upgrade(ctx context.Context, from uint32) error {
-	if from == state.NewestFeature {
+	if from == chain.NewestFeature {
 		return fmt.Errorf("torture: the old binary already has feature level %d: use an older one", from)
 	}
 	out, err := t.cluster.Nodes[0].Run(ctx, "upgrade")
@@ -112,8 +112,8 @@ func (t *trial) upgrade(ctx context.Context, from uint32) error {
 	t.logf("  %s", out)
 	testbed.Sleep(ctx, restPeriod)
 	st, _, err := t.cluster.Observe(ctx)
-	if err == nil && st.Feature != state.NewestFeature {
-		err = fmt.Errorf("torture: the feature level is %d after the upgrade, want %d", st.Feature, state.NewestFeature)
+	if err == nil && st.Feature != chain.NewestFeature {
+		err = fmt.Errorf("torture: the feature level is %d after the upgrade, want %d", st.Feature, chain.NewestFeature)
 	}
 	return err
 }

@@ -38,7 +38,7 @@ func (s *System) has(roles chain.Roles) bool {
 // self returns the record of this node.
 func (s *System) self() chain.Node {
 	n := s.cfg.Network.Self
-	n.Feature, n.Masters = state.NewestFeature, s.cfg.Masters.Voters
+	n.Feature, n.Masters = chain.NewestFeature, s.cfg.Masters.Voters
 	return n
 }
 
@@ -58,8 +58,8 @@ func (s *System) offers() []state.NewStore {
 
 func (s *System) startLink() (err error) {
 	n := s.cfg.Network
-	if n.Map != nil && n.Map.Feature > state.NewestFeature {
-		return fmt.Errorf("the cluster uses feature level %d, but this release supports only %d: install a newer one", n.Map.Feature, state.NewestFeature)
+	if n.Map != nil && n.Map.Feature > chain.NewestFeature {
+		return fmt.Errorf("the cluster uses feature level %d, but this release supports only %d: install a newer one", n.Map.Feature, chain.NewestFeature)
 	}
 	s.link, err = masterclient.Start(masterclient.Config{
 		Endpoint: n.Endpoint, Cluster: s.cfg.Masters.Cluster, Self: s.self(), Masters: s.Masters, Map: n.Map, Save: n.SaveMap, Logger: s.cfg.Logger,

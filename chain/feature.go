@@ -1,0 +1,26 @@
+package chain
+
+// The feature levels. A level allows what a release without it would misread, ignore or stop at, so nothing may be sent or written
+// above the level in the Map. Levels are stored, and never change their meaning. A new one goes at the end, and into docs/upgrading.md.
+//
+// The masters raise the level by themselves up to FeatureServed when they need it, and to FeatureNodes when a single process gets
+// a network. Only `catena upgrade` raises it further.
+const (
+	FeatureDiscard     = 1  // the commands about former members, and the fields that they set
+	FeatureRotate      = 2  // a damaged tail moves to the head of its chain
+	FeatureDamage      = 3  // the masters record members with damaged rows
+	FeatureServed      = 4  // the masters record who has served a chain, and discard former members to make room
+	FeatureStarted     = 5  // the masters record that all members of a new chain have run
+	FeatureNodes       = 6  // records of nodes, and a cluster without chains
+	_                  = 7  // allows nothing
+	FeatureVersions    = 8  // versions, object lock, bucket settings and usage rows
+	FeatureGrowth      = 9  // drains, removals, recorded moves, classes of stores, and more data chains
+	FeatureSplit       = 10 // tablets split (SPLIT.md), and entries without an opID
+	FeatureAccounts    = 11 // accounts, users, policies and ACLs, which older gateways would not enforce
+	FeatureDisableKeys = 12 // the generation of an account's keys, which older gateways would ignore and drop
+	FeatureQuotas      = 13 // quotas, which older gateways would ignore and drop
+	FeatureCoding      = 14 // coding groups and coded extents
+
+	// NewestFeature is the highest level that this release supports.
+	NewestFeature = FeatureCoding
+)
