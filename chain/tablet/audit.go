@@ -13,7 +13,7 @@ import (
 // Audit checks these invariants in one snapshot:
 //
 //   - Every row can be decoded.
-//   - A version has its bucket row, and the body, manifest and part rows of its layout.
+//   - A version has its bucket row, and the body, manifest and part rows of its layout. The manifest lists all its parts.
 //   - A noncurrent version has its lookup rows. Unless it is a delete marker, the key has a newer version.
 //   - Every lookup, body, manifest and part row belongs to a version, an upload or a release.
 //   - A usage row equals the sum of the versions it covers.
@@ -55,6 +55,8 @@ type AuditPage struct {
 	Usage Usage `json:"Usage"`
 	// Buckets has the row of a version for each bucket with versions in the page. Older releases leave it empty.
 	Buckets [][]byte `json:"Buckets,omitempty"`
+	// Bytes is the size of the rows in the page. Older releases leave it zero.
+	Bytes int64 `json:"Bytes,omitempty"`
 	// Next is the first row of the next page, or nil.
 	Next []byte `json:"Next"`
 }
@@ -63,7 +65,7 @@ type AuditPage struct {
 // a usage row ignores limit and reads all versions of that bucket in the tablet.
 func Audit(r Reader, t *chain.Tablet, from []byte, limit int) (AuditPage, error) {
 	x := &auditor{rowFinder: rowFinder{r: r}, tablet: t, budget: limit}
-	for _, s := range SpansWithin(t, Span{From: from, To: []byte{byte(kindSetting)}}) {
+	for _, s := range SpansWithin(t, Span{From: from, To: []byte{byte(kindSetting) + 1}}) {
 		x.scan(s.From, s.To, func(row, value []byte) bool {
 			if x.budget <= 0 {
 				x.page.Next = bytes.Clone(row)
@@ -71,6 +73,7 @@ func Audit(r Reader, t *chain.Tablet, from []byte, limit int) (AuditPage, error)
 			}
 			x.budget--
 			x.row = bytes.Clone(row)
+			x.page.Bytes += int64(len(row) + len(value))
 			if err := x.check(value); err != nil {
 				x.report(x.row, MalformedRow, "%v", err)
 			}
@@ -158,19 +161,10 @@ func (x *auditor) check(value []byte) error {
 		return x.checkLookup(value)
 	case kindPart, kindRelease:
 		return x.checkPartOrRelease(k, value)
-	case kindBody:
+	case kindBody, kindManifest:
 		x.addDependent()
-	case kindManifest:
-		x.addDependent()
-		_, err = decManifest(value)
-	case kindBucket:
-		_, err = decBucketRow(value)
-	case kindRecord:
-		_, err = decRecord(value)
-	case kindUpload:
-		_, err = decUpload(value)
 	}
-	return err
+	return checkRow(x.row, value)
 }
 
 func (x *auditor) checkVersion(k rowKey, value []byte) error {
@@ -182,7 +176,7 @@ func (x *auditor) checkVersion(k rowKey, value []byte) error {
 	x.requireBucket()
 	x.checkLayout(&o.Layout)
 	if o.Layout.Kind == LayoutUpload {
-		x.checkParts(o.Layout.Upload)
+		x.checkParts(o)
 	}
 	if k.kind == kindCurrent {
 		return nil
@@ -197,7 +191,8 @@ func (x *auditor) checkVersion(k rowKey, value []byte) error {
 }
 
 // checkParts checks the rows of a completed upload.
-func (x *auditor) checkParts(upload chain.ID128) {
+func (x *auditor) checkParts(o *Object) {
+	upload := o.Layout.Upload
 	row := manifestKey(x.bucket, x.key, upload)
 	x.require(row)
 	m := load(x, row, decManifest)
@@ -205,7 +200,11 @@ func (x *auditor) checkParts(upload chain.ID128) {
 		return
 	}
 	x.budget -= len(m.Parts)
-	missing := slices.DeleteFunc(m.Parts, func(p PartSize) bool { return x.has(partKey(x.bucket, x.key, upload, p.Number)) })
+	if err := (PartList{sizes: m.Parts}).Check(o); err != nil {
+		x.report(x.row, MalformedRow, "%v", err)
+	}
+	// No reader needs the row of an empty part. Release e37a88b6 removes it if it is the only part in a manifest without groups.
+	missing := slices.DeleteFunc(m.Parts, func(p PartSize) bool { return p.Size == 0 || x.has(partKey(x.bucket, x.key, upload, p.Number)) })
 	if len(missing) > 0 {
 		x.report(x.row, MissingRow, "the %s lacks %d part rows, starting with part %d", RowKindName(x.row), len(missing), missing[0].Number)
 	}

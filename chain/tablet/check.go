@@ -168,7 +168,7 @@ func (c *Command) checkData(l *Layout, size int64, m *Manifest, inline []byte) s
 		if l.Blob.IsZero() || m == nil || len(m.Extents) > MaxExtents || len(m.Parts) > MaxParts {
 			return "invalid manifest"
 		}
-		return first(checkSizes(m.Parts), c.checkExtents(m.Extents, size))
+		return first(m.check(), c.checkExtents(m.Extents, size))
 	}
 	return fmt.Sprintf("unexpected layout %d", l.Kind)
 }

@@ -71,8 +71,10 @@ func (x *rowFinder) find(row []byte) (value []byte, ok bool) {
 
 // get implements rowSource.
 func (x *rowFinder) get(row []byte) []byte {
-	value, _ := x.find(row)
-	return value
+	if value, ok := x.find(row); ok {
+		return present(value)
+	}
+	return nil
 }
 
 // fail implements rowSource. It ignores the error, so that load treats a malformed row as absent.

@@ -79,7 +79,7 @@ func (x *gatherer) get(key []byte) []byte {
 		x.err = err
 		return nil
 	}
-	if !ok {
+	if v = present(v); !ok {
 		v = nil
 	}
 	x.read.rows[string(key)] = v

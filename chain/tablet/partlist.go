@@ -2,14 +2,9 @@ package tablet
 
 import (
 	"iter"
-	"slices"
 
 	"catena/chain/codec"
 )
-
-// partGroup is the number of parts in a group of a manifest. A reader skips whole groups, so it finds a
-// position among 10,000 parts without decoding those before it.
-const partGroup = 64
 
 // PartList has the parts of a completed upload in order. There can be 10,000, and most readers need
 // few or none. So the parts in a manifest are decoded one at a time. Copies of a PartList are
@@ -21,76 +16,81 @@ type PartList struct {
 	group, fields []byte
 }
 
-// partGroups encodes parts in groups: 1 total size, 2 part.
-func (e *enc) partGroups(n codec.Number, ps []PartSize) {
-	for group := range slices.Chunk(ps, partGroup) {
-		size := int64(0)
-		for _, p := range group {
-			size += p.Size
-		}
-		e.msg(n, func(e *enc) { e.Sint(1, size); e.partSizes(2, group) })
-	}
-}
-
-func decPartGroup(to *[]PartSize, f codec.Field) error {
-	return f.Fields(func(f codec.Field) error {
-		if f.Num != 2 {
-			return nil
-		}
-		return codec.Add(to, MaxParts, f, decPartSize)
-	})
-}
-
+// decPartList decodes no part, unless the manifest has no groups. It then adds them, because gateways get the fields as they are.
 func decPartList(b []byte) (*PartList, error) {
-	fields, err := checkHeader("manifest row", b, MaxValue)
-	return &PartList{fields: fields}, err
+	fields, err := checkHeader(manifestRow, b, MaxValue)
+	if err != nil {
+		return nil, err
+	}
+	rest := fields
+	if f, ok, _ := takeField(&rest, 1); ok && isGroup(f) {
+		return &PartList{fields: fields}, nil
+	}
+	m, err := decManifest(b)
+	if err != nil {
+		return nil, err
+	}
+	var e enc
+	m.fields(&e)
+	return &PartList{fields: e.B}, nil
 }
 
 // Next removes the first part and returns it. It returns false at the end. A malformed part also
-// ends the list, so there can be fewer parts than Object.Parts.
+// ends the list, so call Check first.
 func (l *PartList) Next() (p PartSize, ok bool) {
+	p, ok, err := l.take()
+	if err != nil {
+		*l = PartList{}
+	}
+	return p, ok
+}
+
+// take is like Next, but returns the error of a malformed part.
+func (l *PartList) take() (p PartSize, ok bool, err error) {
 	if len(l.sizes) > 0 {
 		p, l.sizes = l.sizes[0], l.sizes[1:]
-		return p, true
+		return p, true, nil
 	}
 	for {
-		if f, ok := l.next(&l.group, 2); ok {
-			if p.decode(f.Data) == nil {
-				return p, true
-			}
-			*l = PartList{}
+		f, ok, err := takeField(&l.group, 2)
+		if ok {
+			err = p.decode(f.Data)
 		}
-		f, ok := l.next(&l.fields, 1)
-		if !ok {
-			return PartSize{}, false
+		if ok || err != nil {
+			return p, err == nil, err
+		}
+		if f, ok, err = takeField(&l.fields, 1); !ok {
+			return p, false, err
 		}
 		l.group = f.Data
 	}
 }
 
-// next removes fields up to the first one with this number, and returns that. It returns false at the end.
-// A malformed field ends the list.
-func (l *PartList) next(fields *[]byte, n codec.Number) (f codec.Field, ok bool) {
-	for len(*fields) > 0 {
-		rest, err := f.Next("manifest row", *fields)
-		if err != nil {
-			*l = PartList{}
-			return codec.Field{}, false
-		}
-		if *fields = rest; f.Num == n {
-			return f, true
+// Check returns an error unless the list is well formed, and has as many parts and bytes as the object.
+func (l PartList) Check(o *Object) error {
+	count, size := uint32(0), int64(0)
+	for {
+		p, ok, err := l.take()
+		switch {
+		case err != nil:
+			return err
+		case ok:
+			count, size = count+1, size+p.Size
+		case count != o.Parts || count > 0 && size != o.Size:
+			return codec.Errorf("list of parts", "%d parts with %d bytes, but the object has %d with %d", count, size, o.Parts, o.Size)
+		default:
+			return nil
 		}
 	}
-	return codec.Field{}, false
 }
 
 // skip removes the parts that end at or before an offset in the object. It returns the offset of the
-// first remaining part.
+// first remaining part. It stops at anything malformed, so that the next call of take reports it.
 func (l *PartList) skip(off int64) (start int64) {
 	for rest := *l; ; {
 		var size int64
-		group, _ := rest.next(&rest.fields, 1)
-		f, ok := rest.next(&group.Data, 1)
+		group, _, _ := takeField(&rest.fields, 1)
+		f, ok, _ := takeField(&group.Data, 1)
 		if !ok || f.Size(&size) != nil || off < start+size {
 			break
 		}
@@ -109,7 +109,7 @@ func (l *PartList) skip(off int64) (start int64) {
 func (p *PartSize) decode(b []byte) (err error) {
 	var f codec.Field
 	for len(b) > 0 {
-		if b, err = f.Next("manifest row", b); err != nil {
+		if b, err = f.Next(manifestRow, b); err != nil {
 			return err
 		}
 		if f.Num == 3 {
@@ -120,6 +120,9 @@ func (p *PartSize) decode(b []byte) (err error) {
 		if err != nil {
 			return err
 		}
+	}
+	if p.Number == 0 {
+		return codec.Errorf(manifestRow, "a part has no number")
 	}
 	return nil
 }

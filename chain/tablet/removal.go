@@ -79,9 +79,9 @@ func (x *queryRun) release(a AskRelease) {
 func (x *queryRun) releaseUpload(work *ReleaseWork, rel *Release) {
 	upload := rel.Layout.Upload
 	keep := &Manifest{}
-	if rel.KeepListed {
-		// The manifest does not exist if the object was deleted and released in the meantime. Then
-		// no parts are kept.
+	// The manifest does not exist if the object was deleted and released in the meantime. Then
+	// no parts are kept.
+	if rel.KeepListed && x.partList(upload) != nil {
 		if m := load(x, manifestKey(x.q.Bucket, x.q.Key, upload), decManifest); m != nil {
 			keep = m
 		}

@@ -156,32 +156,6 @@ func decPart(b []byte) (*Part, error) {
 	return p, decodeValue("part row", b, MaxValue, p.field)
 }
 
-func (m *Manifest) fields(e *enc) {
-	e.partGroups(1, m.Parts)
-	e.extents(2, m.Extents)
-}
-
-func (m *Manifest) field(f codec.Field) error {
-	switch f.Num {
-	case 1:
-		return decPartGroup(&m.Parts, f)
-	case 2:
-		return decExtent(&m.Extents, MaxExtents, f)
-	}
-	return nil
-}
-
-func encManifest(m *Manifest) []byte {
-	e := newValue()
-	m.fields(e)
-	return e.value()
-}
-
-func decManifest(b []byte) (*Manifest, error) {
-	m := &Manifest{}
-	return m, decodeValue("manifest row", b, MaxValue, m.field)
-}
-
 func (r *Release) fields(e *enc) {
 	e.Sint(1, r.Time)
 	e.layout(2, &r.Layout)

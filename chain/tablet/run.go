@@ -1,6 +1,7 @@
 package tablet
 
 import (
+	"cmp"
 	"fmt"
 
 	"catena/chain"
@@ -8,8 +9,16 @@ import (
 )
 
 // Run answers a query from committed rows. The driver must check the read lease afterwards. An
-// error means damage or an I/O error, never an invalid query.
+// error means damage or an I/O error, never an invalid query. It is a *RowError if a row is malformed.
 func Run(q *Query, v View, r Reader) (Result, error) {
+	res, err := run(q, v, r)
+	if err != nil {
+		return res, locate(err, q, v, r)
+	}
+	return res, nil
+}
+
+func run(q *Query, v View, r Reader) (Result, error) {
 	res := Result{Status: StatusOK, ResponseHeader: ResponseHeader{
 		Tablet: v.Tablet.ID, Generation: v.Tablet.Generation, Start: v.Tablet.Start, End: v.Tablet.End, Time: v.Applied.Time,
 	}}
@@ -70,7 +79,7 @@ func (x *queryRun) ask() {
 	case AskParts:
 		x.partsAt(a)
 	case AskPartList:
-		x.res.PartList = orNotFound(x, load(x, manifestKey(x.q.Bucket, x.q.Key, a.Upload), decPartList))
+		x.res.PartList = orNotFound(x, x.partList(a.Upload))
 	case AskUpload:
 		x.upload(a)
 	case AskList:
@@ -133,7 +142,7 @@ func (x *queryRun) get(key []byte) []byte {
 		x.fail(err)
 		return nil
 	}
-	return v
+	return present(v)
 }
 
 // owner returns the owner key of a user key in the query's bucket.
@@ -214,6 +223,20 @@ func (x *queryRun) bytes(out *ObjectResult) {
 	}
 }
 
+// partList returns the parts of a completed upload, or nil if it has no manifest. They agree with the upload's version, if that
+// still exists.
+func (x *queryRun) partList(upload chain.ID128) *PartList {
+	list := load(x, manifestKey(x.q.Bucket, x.q.Key, upload), decPartList)
+	v := findVersion(x, x.q.Bucket, x.q.Key, uploadName(upload))
+	if v.Object == nil || x.err != nil {
+		return list
+	}
+	if err := cmp.Or(list, &PartList{}).Check(v.Object); err != nil {
+		x.fail(&RowError{v.row(x.q.Bucket, x.q.Key), err})
+	}
+	return list
+}
+
 // partsAt reads the parts at an offset of the object. It does not copy the manifest, which can have
 // 800 KB.
 func (x *queryRun) partsAt(a AskParts) {
@@ -226,8 +249,9 @@ func (x *queryRun) partsAt(a AskParts) {
 			return false
 		}
 		x.res.Start = list.skip(a.Offset)
-		for p := range list.All() {
-			if len(numbers) == MaxAskParts {
+		for len(numbers) < MaxAskParts {
+			p, ok, err := list.take()
+			if bad = err; !ok {
 				break
 			}
 			numbers = append(numbers, p.Number)

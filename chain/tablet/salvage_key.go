@@ -18,6 +18,8 @@ type keySalvage struct {
 	// ids has the ids of the kept versions, and newest is the newest of them.
 	ids    map[string]bool
 	newest version
+	// isUnclear is set if a row of the key is malformed. It may need any body, part or manifest, so these all stay.
+	isUnclear bool
 }
 
 // foundVersion is a version with its row.
@@ -32,11 +34,16 @@ func (s *Salvage) correctKey(rows *rowFinder, first []byte) Correction {
 		Salvage: s, rowFinder: rows, kept: map[string]bool{}, ids: map[string]bool{},
 		result: Correction{Bucket: rows.bucket, Key: rows.key, Row: first},
 	}
+	x.eachRow(func(row, value []byte) { x.isUnclear = x.isUnclear || checkRow(row, value) != nil },
+		kindCurrent, kindVersion, kindPart, kindManifest)
 	for _, v := range x.versions() {
 		x.keepVersion(v)
 	}
 	x.addDeleteMarker()
 	x.eachRow(x.keepUpload, kindUpload, kindPart)
+	if x.isUnclear {
+		x.eachRow(func(row, _ []byte) { x.keep(row) }, kindBody, kindPart, kindManifest)
+	}
 	x.eachRow(x.deleteUnlessKept, objectKinds...)
 	return x.result
 }
@@ -74,7 +81,7 @@ func (x *keySalvage) keepVersion(v foundVersion) {
 		return
 	}
 	rows, ok := x.contentRows(v.Object)
-	if !ok || v.isCurrent && !isNewest {
+	if !ok && !x.isUnclear || v.isCurrent && !isNewest {
 		x.result.Incomplete = true
 		return
 	}

@@ -79,11 +79,27 @@ type version struct {
 	isCurrent bool
 }
 
+// row returns the key of the version's row.
+func (v version) row(bucket chain.BucketID, key string) []byte {
+	if v.isCurrent {
+		return currentKey(bucket, key)
+	}
+	return versionKey(bucket, key, v.Rev)
+}
+
 // rowSource is a state of the rows in which versions can be looked up. It records its own errors.
 type rowSource interface {
 	// get returns the value of a row, or nil.
 	get(key []byte) []byte
 	fail(errs ...error)
+}
+
+// present returns the value of an existing row for rowSource.get. An empty one must reach its decoder, not pass for absent.
+func present(value []byte) []byte {
+	if value == nil {
+		return []byte{}
+	}
+	return value
 }
 
 // load reads and decodes a row. It returns nil if there is none.
