@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"catena/chain"
+	"catena/chain/tablet"
 	"catena/objectd/fsck"
 )
 
@@ -79,7 +80,13 @@ func (r *indexReplica) examine(ctx context.Context, q *fsck.Request) (fsck.Reply
 	if err := r.checkExaminable(q); err != nil { // as in query, the conditions must hold on both sides of the snapshot
 		return fsck.Reply{}, err
 	}
-	return fsck.ServeRows(ctx, rd, q)
+	reply, err := fsck.ServeRows(ctx, rd, q)
+	for _, d := range reply.Audit.Defects {
+		if d.Kind == tablet.MalformedRow {
+			r.noteMalformed(d.Row, d.Detail)
+		}
+	}
+	return reply, err
 }
 
 // checkExaminable returns a refusal unless the replica has the role and the range that a request expects. A tail needs its lease,

@@ -36,6 +36,8 @@ type indexReplica struct {
 	lease atomic.Pointer[index.Serve]
 	notes tailNotes
 
+	malformed malformedRows
+
 	// damagedRows has the keys of the rows that were damaged at the last check. checked is set once there was
 	// one, and checking until it has read all rows: it continues at nextRow. Only repairRows uses them.
 	damagedRows       [][]byte

@@ -2,7 +2,6 @@ package objectd
 
 import (
 	"context"
-	"errors"
 	"runtime"
 	"time"
 
@@ -82,10 +81,7 @@ func (r *indexReplica) query(q tablet.Query) (tablet.Result, error) {
 	res, err := tablet.Run(&q, view, rowReader{rd, r})
 	r.meter.addRead(&q, &res)
 	if err != nil {
-		r.reportDamage(err)
-		refusal := r.refusal(chain.RefusedFailed, err.Error())
-		refusal.Damaged = errors.Is(err, errNoIntactCopy)
-		return tablet.Result{}, refusal
+		return tablet.Result{}, r.queryRefusal(err)
 	}
 	// If the lease of the same epoch is valid now, it was valid during the whole read,
 	// and nothing can have been committed without this replica. A lease of another epoch

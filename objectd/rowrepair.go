@@ -64,6 +64,7 @@ func (a *actor) reportRows(err error) {
 // repairRows repairs the damaged rows of a replica. It reads all rows only if there is new damage, or once
 // if the masters have recorded some.
 func (r *indexReplica) repairRows() {
+	r.recheckMalformed()
 	if r.newDamage.Swap(false) || !r.checked && r.isListedDamaged() {
 		r.damagedRows, r.nextRow, r.checked, r.checking = nil, nil, true, true
 	}

@@ -81,7 +81,7 @@ func (o *operator) Status(ctx context.Context) (admin.Status, error) {
 	addRestore(&out, srv.Restore())
 	o.addCodedObjects(ctx, &out)
 	out.Notable = o.notableTablets(ctx, st.Notable)
-	out.DamagedObjects = o.damagedObjects(ctx, views)
+	out.DamagedObjects, out.MalformedRows = o.damagedObjects(ctx, views), o.malformedRows(ctx, views)
 	for i := range st.Below {
 		out.Trouble = append(out.Trouble, chainFor(&st.Below[i]))
 	}

@@ -130,20 +130,14 @@ func asShards(m *chain.Map, position chain.ChainID, copies []admin.PieceCopy) []
 
 // damagedObjects returns the damaged objects of all nodes, in order.
 func (o *operator) damagedObjects(ctx context.Context, views *clusterView) (out []admin.DamagedObject) {
-	for _, v := range views.nodes {
-		for _, d := range v.DamagedObjects {
-			out = append(out, admin.DamagedObject{BucketID: d.Bucket.String(), Key: d.Key})
-		}
-	}
-	if len(out) == 0 {
+	if !views.hasDamagedObjects() {
 		return nil
 	}
-	names := map[string]string{}
-	for name, id := range o.bucketIDs(ctx) {
-		names[id.String()] = name
-	}
-	for i := range out {
-		out[i].Bucket = names[out[i].BucketID]
+	names := o.bucketNames(ctx)
+	for _, v := range views.nodes {
+		for _, d := range v.DamagedObjects {
+			out = append(out, admin.DamagedObject{Bucket: names[d.Bucket], BucketID: d.Bucket.String(), Key: d.Key})
+		}
 	}
 	slices.SortFunc(out, func(a, b admin.DamagedObject) int {
 		return cmp.Or(cmp.Compare(a.BucketID, b.BucketID), cmp.Compare(a.Key, b.Key))

@@ -24,7 +24,7 @@ func (srv *server) serveScrub() {
 	if srv.Node == nil {
 		return
 	}
-	srv.Metrics.MustRegister(scrub.Collector(srv.Node.ScrubStatus))
+	srv.Metrics.MustRegister(scrub.Collector(srv.Node.ScrubStatus), malformedRowsGauge(srv.Node))
 	if srv.network == nil {
 		return
 	}

@@ -25,6 +25,15 @@ func (o *operator) bucketIDs(ctx context.Context) map[string]chain.BucketID {
 	return buckets
 }
 
+// bucketNames is the inverse of bucketIDs.
+func (o *operator) bucketNames(ctx context.Context) map[chain.BucketID]string {
+	names := map[chain.BucketID]string{}
+	for name, id := range o.bucketIDs(ctx) {
+		names[id] = name
+	}
+	return names
+}
+
 // notableTablets converts tablets for a status. Only a gateway can name their buckets.
 func (o *operator) notableTablets(ctx context.Context, tablets []state.NotableTablet) (out []admin.Tablet) {
 	if len(tablets) == 0 {

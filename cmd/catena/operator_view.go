@@ -47,6 +47,8 @@ type nodeView struct {
 	Freeing bool
 	// DamagedObjects has the objects without an intact copy that its stores know of.
 	DamagedObjects []objectd.DamagedObject
+	// MalformedRows has the first rows that its replicas cannot decode.
+	MalformedRows []objectd.MalformedRow
 	// Expiry is the state of its worker for lifecycle rules.
 	Expiry expiry.Status
 	// Copies has the contents of its replicas, and the rates of its joiners.
@@ -171,7 +173,8 @@ func (srv *server) viewOf(m diskSpace) *nodeView {
 	if srv.Node == nil {
 		return v
 	}
-	v.DamagedObjects = srv.Node.DamagedObjects(admin.MaxDamagedObjects)
+	v.DamagedObjects, v.MalformedRows = srv.Node.DamagedObjects(admin.MaxDamagedObjects), srv.Node.MalformedRows()
+	v.MalformedRows = v.MalformedRows[:min(len(v.MalformedRows), admin.MaxMalformedRows)]
 	v.Freeing, v.Expiry = srv.Removal.IsFreeing(), srv.Expiry.Status()
 	v.Copies = srv.Node.CopyReport()
 	rec := srv.Identity.Record()

@@ -100,6 +100,9 @@ func checkDamage(st admin.Status) error {
 	if len(st.DamagedObjects) > 0 {
 		return unhealthyError("some objects have no intact copy")
 	}
+	if len(st.MalformedRows) > 0 {
+		return unhealthyError("some rows of the index cannot be decoded")
+	}
 	return nil
 }
 

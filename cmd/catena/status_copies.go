@@ -16,6 +16,7 @@ import (
 // printSummary prints the state of the data in a few lines. Later sections of the status print the details and the advice.
 func printSummary(b *strings.Builder, st admin.Status, now time.Time) {
 	printDamagedObjects(b, st.DamagedObjects)
+	printMalformedRows(b, st.MalformedRows)
 	if !knowsChains(st) {
 		if st.Unwritable > 0 {
 			fmt.Fprintf(b, "data: OUTAGE: %s no writes until all members or the masters are back; reads can fail too\n",
@@ -59,7 +60,7 @@ func printReplicated(b *strings.Builder, st admin.Status, now time.Time) {
 		return
 	}
 	which := "all"
-	if len(st.DamagedObjects) > 0 {
+	if len(st.DamagedObjects) > 0 || len(st.MalformedRows) > 0 {
 		which = "all other"
 	}
 	if st.Coding != nil {

@@ -105,6 +105,9 @@ func (c *Client) Query(ctx context.Context, owner []byte, q tablet.Query) (table
 				retry.served(at)
 				return res, nil
 			}
+			if chain.IsRefusal(err, chain.RefusedInvalid) {
+				return tablet.Result{}, err
+			}
 			if isDamage(err) || chain.IsRefusal(err, chain.RefusedFailed) && cfg.Factor == 1 && len(cfg.Serving) == 1 && c.isNewest(&cfg) {
 				if retry.retryUnreadable(ctx) {
 					continue

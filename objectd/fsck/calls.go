@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 
@@ -110,6 +111,14 @@ func (c *Checker) skip(subject string, why error) {
 	c.skipped[subject] = true
 	c.skippedAt = time.Now()
 	c.update(func(r *Report) { r.Unchecked = append(r.Unchecked, fmt.Sprintf("%s: %v", subject, why)) })
+}
+
+// uncheckedError returns an error that lists what was skipped, or nil.
+func (c *Checker) uncheckedError() error {
+	if unchecked := c.Report().Unchecked; len(unchecked) > 0 {
+		return errors.New(strings.Join(unchecked, "; "))
+	}
+	return nil
 }
 
 func chainName(id chain.ChainID) string { return fmt.Sprintf("chain %d", id) }

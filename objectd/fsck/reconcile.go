@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"catena/chain"
@@ -45,10 +44,7 @@ func (c *Checker) Reconcile(ctx context.Context, store chain.StoreID, since time
 			}
 		}
 	}
-	if unchecked := c.Report().Unchecked; len(unchecked) > 0 {
-		err = errors.New(strings.Join(unchecked, "; "))
-	}
-	return repaired, differing, err
+	return repaired, differing, c.uncheckedError()
 }
 
 // differs reports whether the members of a tablet have different rows. It leaves the verdict with the store's own member.

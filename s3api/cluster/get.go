@@ -112,18 +112,21 @@ func (o *object) partSizes(ctx context.Context) (iter.Seq[tablet.PartSize], erro
 
 // partList returns all parts of an object that r.reading protects.
 func (r *request) partList(ctx context.Context, ref bucketRef, row *tablet.ObjectResult) (tablet.PartList, error) {
-	l := &row.Object.Layout
-	if l.Kind != tablet.LayoutUpload || row.Object.Parts <= tablet.MaxRowParts {
-		return row.Parts, nil
+	list := row.Parts
+	if l := &row.Object.Layout; l.Kind == tablet.LayoutUpload && row.Object.Parts > tablet.MaxRowParts {
+		res, _, err := r.queryIn(ctx, ref, tablet.Query{Key: r.key, Ask: tablet.AskPartList{Upload: l.Upload}})
+		switch {
+		case err != nil:
+			return tablet.PartList{}, err
+		case res.PartList == nil:
+			return tablet.PartList{}, r.fail(objects.KindUnavailable, "", errRowGone)
+		}
+		list = *res.PartList
 	}
-	res, _, err := r.queryIn(ctx, ref, tablet.Query{Key: r.key, Ask: tablet.AskPartList{Upload: l.Upload}})
-	switch {
-	case err != nil:
-		return tablet.PartList{}, err
-	case res.PartList == nil:
-		return tablet.PartList{}, r.fail(objects.KindUnavailable, "", errRowGone)
+	if err := list.Check(&row.Object); err != nil { // the tail of an older release does not check
+		return tablet.PartList{}, r.fail(objects.KindInternal, "", err)
 	}
-	return *res.PartList, nil
+	return list, nil
 }
 
 // Close implements objects.Object.

@@ -28,6 +28,19 @@ type DamagedObject struct {
 	Unchecked bool `json:"unchecked,omitempty"`
 }
 
+// MaxMalformedRows limits Status.MalformedRows.
+const MaxMalformedRows = 100
+
+// MalformedRow is a row of the index that cannot be decoded.
+type MalformedRow struct {
+	Chain chain.ChainID `json:"chain"`
+	// Bucket is empty if the node cannot look up the name. BucketID is empty for a row of the system.
+	Bucket   string `json:"bucket"`
+	BucketID string `json:"bucket_id"`
+	Key      string `json:"key"`
+	Error    string `json:"error"`
+}
+
 // ObjectRequest is the body of POST /v1/buckets/object.
 type ObjectRequest struct {
 	Bucket    string `json:"bucket"`

@@ -81,6 +81,8 @@ type Status struct {
 	MissingReads uint64 `json:"missing_data_reads"`
 	// DamagedObjects has up to MaxDamagedObjects objects that are known to have no intact copy.
 	DamagedObjects []DamagedObject `json:"damaged_objects,omitempty"`
+	// MalformedRows has up to MaxMalformedRows rows of the index that are known not to decode.
+	MalformedRows []MalformedRow `json:"malformed_rows,omitempty"`
 	// AuditLogErrors has a line for each gateway whose audit log fails or hangs.
 	AuditLogErrors []string `json:"audit_log_errors,omitempty"`
 	// DamagedIdentities counts the records of accounts, users, groups, roles and policies that cannot be used.

@@ -29,3 +29,12 @@ func (s *System) compareReplicas(ctx context.Context, store chain.StoreID, pace 
 	}
 	return res, err
 }
+
+// decodeRows is the scrub's check of the tablets whose tail is on a store.
+func (s *System) decodeRows(ctx context.Context, store chain.StoreID, pace scrub.Pace) (res scrub.Result, err error) {
+	check, err := s.NewFsck(fsck.Config{})
+	if err == nil {
+		res.Damaged, err = check.FindMalformed(ctx, store, pace)
+	}
+	return res, err
+}

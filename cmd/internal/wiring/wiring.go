@@ -197,7 +197,9 @@ func (s *System) startNode(exchange *objectd.Switch) (err error) {
 	c.QuarantineGrace, c.Logger, c.Registerer = s.cfg.QuarantineGrace, s.cfg.Logger, s.cfg.Registerer
 	c.HasPeers = s.cfg.Network != nil && s.cfg.Network.Shared
 	c.IsReferenced = s.isReferenced
-	c.Scrub.Checks = slices.Concat(c.Scrub.Checks, []scrub.Check{{Name: "replicas of the index", Run: s.compareReplicas}})
+	c.Scrub.Checks = slices.Concat(c.Scrub.Checks, []scrub.Check{
+		{Name: "replicas of the index", Run: s.compareReplicas}, {Name: "rows of the index", Run: s.decodeRows},
+	})
 	c.MarkDamaged = s.markDamaged
 	s.Node, err = objectd.Start(c)
 	return err
