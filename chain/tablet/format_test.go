@@ -3,7 +3,6 @@ package tablet
 import (
 	"bytes"
 	"encoding/hex"
-	"flag"
 	"fmt"
 	"os"
 	"slices"
@@ -17,8 +16,6 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"github.com/stretchr/testify/require"
 )
-
-var update = flag.Bool("update", false, "rewrite the golden file; only for formats that were never released")
 
 func tid(n byte) (v chain.ID128) {
 	for i := range v {
@@ -232,16 +229,12 @@ func TestForeignVersionIDsGetALookupRow(t *testing.T) {
 
 const goldenFile = "testdata/golden.txt"
 
-// TestGolden checks that the bytes of released formats do not change. If a sample sets a new field,
-// its bytes may grow, but the old lines must still decode (TestGoldenDecodes).
+// TestGolden checks that the bytes of released formats do not change. A new field needs a new sample, whose line the
+// failure shows. No line of the file may change.
 func TestGolden(t *testing.T) {
 	var b strings.Builder
 	for _, g := range goldens() {
 		fmt.Fprintf(&b, "%s: %s\n", g.name, hex.EncodeToString(g.bytes))
-	}
-	if *update {
-		require.NoError(t, os.MkdirAll("testdata", 0o755))
-		require.NoError(t, os.WriteFile(goldenFile, []byte(b.String()), 0o644))
 	}
 	want, err := os.ReadFile(goldenFile)
 	require.NoError(t, err)
@@ -257,14 +250,7 @@ func decodesAs[T any](t *testing.T, name string, want T, got *T, err error) {
 }
 
 func TestGoldenDecodes(t *testing.T) {
-	file, err := os.ReadFile(goldenFile)
-	require.NoError(t, err)
-	lines := map[string][]byte{}
-	for line := range strings.Lines(string(file)) {
-		name, text, _ := strings.Cut(strings.TrimSpace(line), ": ")
-		lines[name], err = hex.DecodeString(text)
-		require.NoError(t, err)
-	}
+	lines := readGolden(t, goldenFile)
 	rec := sampleRecord()
 	o, err := decObject(lines["current value"])
 	decodesAs(t, "object", sampleObject(), o, err)

@@ -33,7 +33,10 @@ func TestMalformedPartEndsTheList(t *testing.T) {
 	b := manyParts()
 	for n := 3; n <= len(b); n++ {
 		list, err := decPartList(b[:n])
-		require.NoError(t, err)
+		if err != nil {
+			continue // the first group is cut
+		}
+		require.Equal(t, n == len(b), list.Check(&Object{Parts: 300, Size: 300 * 301 / 2}) == nil, "the first %d bytes", n)
 		want := uint32(1)
 		for p := range list.All() {
 			require.Equal(t, want, p.Number, "the first %d bytes", n)

@@ -162,3 +162,16 @@ func TestStatusSaysHowToGetMissingVotersBack(t *testing.T) {
 	printClusterMasters(&b, st)
 	require.Contains(t, b.String(), advice)
 }
+
+func TestStatusSuggestsTheUpgradeAtEveryOldLevel(t *testing.T) {
+	for level := range uint32(chain.NewestFeature + 1) {
+		for _, nodes := range [][]admin.Node{nil, {{Feature: chain.NewestFeature}}} {
+			var b strings.Builder
+			printNodes(&b, admin.Status{Chains: 1, Feature: level, Nodes: nodes})
+			require.Equal(t, level < chain.NewestFeature, strings.Contains(b.String(), "`catena upgrade`"), "level %d, %d nodes", level, len(nodes))
+		}
+	}
+	var b strings.Builder
+	printNodes(&b, admin.Status{})
+	require.Empty(t, b.String(), "the level is unknown until the masters have a leader")
+}
