@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
 # Installs the clients for the end-to-end tests into a directory outside the
 # repository, with pinned versions. Existing clients are kept.
-# With "all", it adds those that take minutes to install, which the gate omits.
-# Usage: install.sh FOLDER [all]
+# The default set is "usual". "gate" has only what the gate needs, and "all" adds those that take minutes to install.
+# Usage: install.sh FOLDER [gate | usual | all]
 set -euo pipefail
-dir=${1:?usage: install.sh FOLDER [all]}
+dir=${1:?usage: install.sh FOLDER [gate | usual | all]}
 mkdir -p "$dir/bin"
 dir=$(cd "$dir" && pwd)
 
@@ -60,7 +60,7 @@ conda() {
 
 interpreter boto3
 build restic github.com/restic/restic v0.18.1 github.com/restic/restic/cmd/restic
-conda tofu opentofu 1.11.5
+[ "${2:-}" = gate ] || conda tofu opentofu 1.11.5
 if [ "${2:-}" = all ]; then
   conda terraform-provider-aws terraform-provider-aws 6.46.0
   build kopia github.com/kopia/kopia v0.21.1 github.com/kopia/kopia
@@ -74,8 +74,10 @@ fi
 
 # These come from the distribution. buildah and docker-compose check what deploy/ offers;
 # neither needs a daemon. Without iptables and ip, the torture of a cluster is skipped.
+programs=(strace curl jq openssl)
+[ "${2:-}" = gate ] || programs+=(nginx:nginx-light iptables ip:iproute2 systemd-analyze:systemd buildah docker-compose chromium)
 missing=()
-for program in nginx:nginx-light strace curl jq openssl iptables ip:iproute2 systemd-analyze:systemd buildah docker-compose chromium; do
+for program in "${programs[@]}"; do
   command -v "${program%:*}" >/dev/null || missing+=("${program#*:}")
 done
 if [ ${#missing[@]} -gt 0 ]; then
@@ -86,5 +88,5 @@ if [ ${#missing[@]} -gt 0 ]; then
   [ -e /usr/sbin/policy-rc.d ] || mv /usr/sbin/policy-rc.d.catena /usr/sbin/policy-rc.d
   apt-get install -y -qq --no-install-recommends "${missing[@]}"
 fi
-[ -x "$dir/bin/chromium" ] || ln -sf "$(command -v chromium)" "$dir/bin/chromium"
+[ "${2:-}" = gate ] || [ -x "$dir/bin/chromium" ] || ln -sf "$(command -v chromium)" "$dir/bin/chromium"
 echo "clients in $dir/bin"

@@ -1,0 +1,89 @@
+# shellcheck shell=bash
+# What .ci/run and .ci/long share. Each defines a function step_NAME for each of its steps, and then calls main.
+
+export CGO_ENABLED=0
+
+# Go's test cache does not see the servers that tests build, so it stays off. The timeout only ends a hang.
+# Usage: set_test_timeout DURATION
+set_test_timeout() {
+  GOFLAGS="$(go env GOFLAGS) -count=1 -timeout=$1"
+  export GOFLAGS
+}
+
+# Installs Debian's packages for the programs that are missing.
+# Usage: need PROGRAM[:PACKAGE]...
+need() {
+  local program missing=()
+  for program; do
+    command -v "${program%:*}" >/dev/null || missing+=("${program#*:}")
+  done
+  if [ ${#missing[@]} -gt 0 ]; then
+    apt-get update -qq
+    DEBIAN_FRONTEND=noninteractive apt-get install -y -qq "${missing[@]}"
+  fi
+}
+
+# Installs a set of real clients, and runs tests with them. CATENA_CI_CACHE is their directory, outside the repository.
+# Usage: with_clients SET COMMAND...
+with_clients() {
+  local dir=${CATENA_CI_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/catena-e2e}
+  cmd/e2e/install.sh "$dir" "$1"
+  CATENA_E2E="$dir" CATENA_E2E_REQUIRED=1 "${@:2}"
+}
+
+# Runs the race detector on the packages with goroutines.
+#
+# The timers of a synctest bubble share one race context, which crashes the race detector of Go 1.26 if two
+# processors run them. So each package gets one processor. That tries fewer interleavings, but the detector
+# tracks synchronization, so it needs no parallel accesses.
+detect_races() {
+  need gcc
+  CGO_ENABLED=1 GOMAXPROCS=1 go test -p "$(getconf _NPROCESSORS_ONLN)" -race -short \
+    ./chain/transport/... ./objectd/... ./master ./master/{client,member,raftlog} \
+    ./s3api/{edge,body,cluster,iam}/... ./s3api/{rewind,usage,quota,access,audit,settings,conversion} \
+    ./cmd/internal/... ./cmd/catena
+}
+
+# Runs cmd/torture in a mode with several hosts. It prints a skip if it cannot create namespaces.
+torture_cluster() {
+  if [ "$(id -u)" = 0 ]; then
+    need ip:iproute2 iptables mkfs.ext4:e2fsprogs
+  fi
+  go run ./cmd/torture "$@"
+}
+
+# Runs cmd/powercut, or prints a skip.
+powercut() {
+  if [ "$(id -u)" != 0 ] || [ ! -e /dev/loop-control ]; then
+    echo "SKIP power cuts: root and loop devices are required"
+    return
+  fi
+  need mkfs.ext4:e2fsprogs
+  go run ./cmd/powercut "$@"
+}
+
+# Runs the steps that the arguments name, or else all. The first failure ends the run.
+# Usage: main "STEP..." [--list | STEP...]
+main() {
+  local all name begin
+  read -ra all <<<"$1"
+  shift
+  if [ "${1:-}" = --list ]; then
+    printf '%s\n' "${all[@]}"
+    return
+  fi
+  [ $# -gt 0 ] || set -- "${all[@]}"
+  for name; do
+    if ! declare -F "step_$name" >/dev/null; then
+      echo "no step \"$name\"; there are: ${all[*]}" >&2
+      return 2
+    fi
+  done
+  for name; do
+    echo "=== $name"
+    begin=$SECONDS
+    "step_$name"
+    echo "=== $name: $((SECONDS - begin)) s"
+  done
+  echo "=== passed in $SECONDS s"
+}
