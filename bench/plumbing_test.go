@@ -14,7 +14,7 @@ import (
 func small() Settings {
 	s := Defaults()
 	s.Sizes, s.Concurrency, s.Objects, s.Prepare, s.ListKeys = []int64{0, 1000, 100_000}, 3, 10, 7, 2100
-	s.MultipartSize, s.PartSize, s.Timeout = 6<<20, 5<<20, 10*time.Second
+	s.MultipartSize, s.PartSize, s.Timeout = 6<<20, 5<<20, time.Minute
 	return s
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/longtest"
 	"catena/chain/transport"
 	"catena/chain/transport/transporttest"
 	"catena/master/state"
@@ -198,6 +199,7 @@ func TestAnOlderReleaseCannotJoin(t *testing.T) {
 
 // The voters of a store that began without a network get addresses that other nodes can reach.
 func TestAStoreGetsANetworkLater(t *testing.T) {
+	longtest.SkipRace(t) // changing the address of a voter races inside hashicorp/raft 1.8.0: see updateAddress
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		w.start()

@@ -13,6 +13,7 @@ import (
 
 // The offer of a replaced store was forgotten before the store had opened, so that it stayed replaced.
 func TestReplacedStoreIsUsedAgainOnceItIsAlive(t *testing.T) {
+	longtest.SkipRace(t)
 	longtest.Skip(t)
 	for name, c := range map[string]struct {
 		domain string

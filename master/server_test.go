@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/longtest"
 	"catena/master/raftlog"
 
 	"github.com/stretchr/testify/require"
@@ -219,6 +220,7 @@ func TestASingleDeadVoterPublishesNothing(t *testing.T) {
 }
 
 func TestAVoterWithAHangingDiskIsKilled(t *testing.T) {
+	longtest.SkipRace(t)
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		w.start()

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/longtest"
 
 	"github.com/stretchr/testify/require"
 )
@@ -37,6 +38,7 @@ func (w *world) ballot() ballot {
 
 // TestSlowDisksKeepTheLeader sends commands for some minutes while disks are slow.
 func TestSlowDisksKeepTheLeader(t *testing.T) {
+	longtest.SkipRace(t)
 	for name, slow := range map[string]func(leader *disk, all []*disk) []*disk{
 		"all":          func(_ *disk, all []*disk) []*disk { return all },
 		"the leader's": func(leader *disk, _ []*disk) []*disk { return []*disk{leader} },
@@ -105,6 +107,7 @@ func TestAVoterThatDiesWhileDisksAreSlowIsReplacedAtOnce(t *testing.T) {
 }
 
 func TestAStartWithSlowDisksNeedsOneElection(t *testing.T) {
+	longtest.SkipRace(t)
 	for _, took := range []time.Duration{50 * time.Millisecond, 250 * time.Millisecond, time.Second, 4 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t, 3)

@@ -12,6 +12,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/data"
+	"catena/chain/longtest"
 	"catena/chain/tablet"
 	"catena/objectd/bubbletest"
 	"catena/objectd/store"
@@ -399,6 +400,7 @@ func fillLog(t *testing.T, n *Node, i int, fill func()) {
 // Such a disk is not broken, so it is reported as starved, not as failed, until it has
 // space.
 func TestDiskWithoutSpaceForItsLogIsStarved(t *testing.T) {
+	longtest.SkipRace(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		h, n := onThree(t)
 		order(t, n, on(0), 1)

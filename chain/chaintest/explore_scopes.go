@@ -11,7 +11,7 @@ func Scopes() []Scope {
 	return slices.Concat(quickScopes(), wideScopes())
 }
 
-// quickScopes returns the scopes that the gate explores completely.
+// quickScopes returns the scopes that the long tests explore completely.
 func quickScopes() []Scope {
 	return []Scope{
 		// Durability and streams in one epoch: rules 1, 3, 4, 5, cx5.

@@ -10,6 +10,7 @@ import (
 
 	"catena/chain"
 	"catena/cmd/internal/config"
+	"catena/cmd/internal/harness"
 )
 
 // A first start whose address was in use once left directories with an identity and keys
@@ -51,10 +52,8 @@ func TestFailedListenLeavesNothingOnDisk(t *testing.T) {
 }
 
 func TestCheckAddressesKeepsNoListener(t *testing.T) {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	addr, err := harness.FreeAddr()
 	require.NoError(t, err)
-	addr := ln.Addr().String()
-	require.NoError(t, ln.Close())
 	c := config.Config{Roles: chain.AllRoles, S3: []string{addr}, Admin: "127.0.0.1:0"}
 	require.NoError(t, checkAddresses(c))
 	require.NoError(t, checkAddresses(c))

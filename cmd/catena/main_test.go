@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -23,6 +22,7 @@ import (
 	"catena/chain"
 	"catena/cmd/internal/admin"
 	"catena/cmd/internal/config"
+	"catena/cmd/internal/harness"
 	"catena/cmd/internal/identity"
 	"catena/cmd/internal/keys"
 	"catena/cmd/internal/lifecycle"
@@ -331,10 +331,9 @@ func TestTLSAndAdminAreParts(t *testing.T) {
 	set, _, err := openDirs(quiet(), c, identity.Overrides{}, nil)
 	require.NoError(t, err)
 	defer set.Close()
-	ln, err := net.Listen("tcp", "127.0.0.1:0") // a free port
+	c.Admin, err = harness.FreeAddr()
 	require.NoError(t, err)
-	c.Admin, c.TLSSelfSigned = ln.Addr().String(), true
-	require.NoError(t, ln.Close())
+	c.TLSSelfSigned = true
 	group := lifecycle.NewGroup(quiet())
 	conf, err := addTLS(serverConfig{SelfSigned: &atomic.Pointer[tlsconf.Made]{}, Group: group, Log: quiet(), Config: c, Identity: set, Metrics: prometheus.NewRegistry()})
 	require.NoError(t, err)

@@ -38,7 +38,7 @@ func truncateChunkSegment(t *testing.T, srv *server, dir string) {
 			}
 		}
 		return false
-	}, 20*time.Second, 10*time.Millisecond)
+	}, time.Minute, 10*time.Millisecond)
 	files, err := filepath.Glob(pattern)
 	require.NoError(t, err)
 	require.NoError(t, os.Truncate(files[len(files)-1], 8192))

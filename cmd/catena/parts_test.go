@@ -45,7 +45,7 @@ func newServer(t *testing.T, n int, out io.Writer) (*server, *readiness) {
 // Masters and stores start in one process, and a tablet executes a command.
 func TestMastersAndStores(t *testing.T) {
 	srv, ready := newServer(t, 3, os.Stderr)
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	// The admin listener checks readiness from the beginning.
 	asked := make(chan struct{})
@@ -101,7 +101,7 @@ func TestNoStoreIsCreatedInAnUnmountedDirectory(t *testing.T) {
 // failure after the failure.
 func TestALateHeartbeatDoesNotReviveAFailedStore(t *testing.T) {
 	srv, _ := newServer(t, 3, os.Stderr)
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	require.NoError(t, srv.startMasters(ctx))
 	defer srv.Masters.Close()

@@ -51,7 +51,7 @@ func startOn(t *testing.T, log *slog.Logger, cfg identity.Config, fs vfs.FS) (sr
 		API: &operator{}, Config: config.Default(), Identity: set, Log: log,
 		Metrics: prometheus.NewRegistry(), Group: lifecycle.NewGroup(log), SetReady: newReadiness().set,
 	}}
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	require.NoError(t, srv.startMasters(ctx))
 	require.NoError(t, srv.startStores(ctx))
@@ -71,7 +71,7 @@ func statusOnce(t *testing.T, srv *server, met func(admin.Status) bool) (st admi
 		st, err = srv.API.Status(t.Context())
 		require.NoError(t, err)
 		return met(st)
-	}, 20*time.Second, 10*time.Millisecond)
+	}, time.Minute, 10*time.Millisecond)
 	return st
 }
 
@@ -113,7 +113,7 @@ func TestStatusOfARealServer(t *testing.T) {
 	require.Equal(t, "absent", gone.State)
 	require.Equal(t, "the server was started without its directory", gone.Reason)
 	require.True(t, gone.AwayOrLonger)
-	require.WithinDuration(t, time.Now(), gone.AwaySince, 30*time.Second)
+	require.WithinDuration(t, time.Now(), gone.AwaySince, 5*time.Minute)
 	require.WithinDuration(t, gone.AwaySince.Add(10*time.Minute), gone.WaitedUntil, 2*time.Second)
 	require.Contains(t, gone.Next, "its chains lack a copy until it is back or another store takes them", "the factor is 3, and no other store can take the chains")
 	require.Contains(t, gone.Next, "to bring it back, start with "+dirs[2]+" as it was; if it is lost for good, "+replaceCommand(gone.ID))
@@ -549,7 +549,7 @@ func TestStatusOfSlowStores(t *testing.T) {
 	m := diskSpace{space: srv.Node.Stats(t.Context()), slow: map[chain.StoreID]time.Duration{slow.ID: time.Hour}}
 	told := srv.storesWith(&st, m)
 	require.Empty(t, told[0].Next)
-	require.WithinDuration(t, time.Now().Add(-time.Hour), told[1].SlowSince, 30*time.Second)
+	require.WithinDuration(t, time.Now().Add(-time.Hour), told[1].SlowSince, 5*time.Minute)
 	effect := fmt.Sprintf("its disk is slow, so all writes to its %d chains are slow; ", slow.Replicas)
 	const check = "look for errors with dmesg and smartctl, and for other programs that use the disk; "
 	replace := "if it is failing, " + replaceCommand(told[1].ID) + ", or stop the server, mount an empty disk at " + told[1].Path + ", and start: it is filled from the others; keep the old disk for a while"

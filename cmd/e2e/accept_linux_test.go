@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"catena/chain/longtest"
 	"catena/cmd/internal/harness"
 	"catena/cmd/internal/workload"
 
@@ -27,6 +28,7 @@ func lowerFileLimit(t *testing.T, srv *harness.Server, limit uint64) (restore fu
 // Regression: the process ended when accept(2) found no free descriptor. A start adapts the number of connections to its
 // limit, so this test lowers the limit afterwards.
 func TestListenerSurvivesWithoutDescriptors(t *testing.T) {
+	longtest.Skip(t)
 	srv := serve(t, false)
 	n, log := newNeighbour(t, srv), srv.Log.(*tail)
 	restore := lowerFileLimit(t, srv, 200)
@@ -43,6 +45,7 @@ func TestListenerSurvivesWithoutDescriptors(t *testing.T) {
 
 // Regression: every store failed when it found no free descriptor for a new segment.
 func TestWritesWaitForDescriptors(t *testing.T) {
+	longtest.Skip(t)
 	const objects = 8
 	srv := serveDirs(t, smallSegmentDirs(t), false)
 	c, log := clientOf(t, srv), srv.Log.(*tail)

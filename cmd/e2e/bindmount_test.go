@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"catena/chain/longtest"
 	"catena/cmd/internal/harness"
 
 	"github.com/minio/minio-go/v7"
@@ -54,6 +55,7 @@ func (v volume) unmount(t *testing.T, disk *harness.Loop) {
 // TestUnmountedDisksBehindBindMounts starts a server as in a container, which sees a mounted directory even if the host
 // has not mounted its disk. The server created a new cluster on the host's own disk, or replaced the missing store.
 func TestUnmountedDisksBehindBindMounts(t *testing.T) {
+	longtest.Skip(t)
 	m := onDisks(t, "disk1", "disk2", "disk3", "blank1", "blank2", "blank3")
 	disks, blank, root := m.disks[:3], m.disks[3:], filepath.Dir(m.opts.StateDir)
 	var volumes []volume

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"catena/chain/longtest"
 )
 
 const browserReport = `upload with fetch: 200 "499411682260e00edacbe06cd283fbf4"
@@ -33,6 +35,7 @@ upload without a rule: blocked`
 // TestBrowser opens testdata/browser.html in Chromium. The page has another origin than the store, uses URLs and forms
 // that boto3 has signed, and reports what it saw.
 func TestBrowser(t *testing.T) {
+	longtest.Skip(t)
 	needClients(t, "chromium", "python-boto3")
 	f, mux, reports := plainFront(t), http.NewServeMux(), make(chan string, 1)
 	app := httptest.NewServer(mux)

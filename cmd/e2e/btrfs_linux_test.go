@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"catena/chain/longtest"
 	"catena/cmd/internal/harness"
 	"catena/objectd/vfs"
 )
@@ -16,6 +17,7 @@ import (
 // Regression: on btrfs, a full disk refused to overwrite allocated blocks, which failed stores that
 // reused a segment. And the holes of removed chunks freed no space.
 func TestPreallocatedSpaceOnBtrfs(t *testing.T) {
+	longtest.Skip(t)
 	needMounts(t)
 	if _, err := exec.LookPath("mkfs.btrfs"); err != nil {
 		t.Skip("needs mkfs.btrfs")

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"catena/chain/longtest"
 	"catena/cmd/internal/admin"
 	"catena/cmd/internal/harness"
 
@@ -90,7 +91,7 @@ func (n *clusterNode) invite(args ...string) string {
 // await waits until the node's status meets a condition.
 func (n *clusterNode) await(met func(admin.Status) bool) admin.Status {
 	n.t.Helper()
-	for end := time.Now().Add(30 * time.Second); ; time.Sleep(100 * time.Millisecond) {
+	for end := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
 		if st := status(n.t, n.Server); met(st) {
 			return st
 		}
@@ -131,6 +132,7 @@ func (o *goneObjects) readThrough(n *clusterNode) {
 }
 
 func TestClusterOfThreeHosts(t *testing.T) {
+	needGate(t)
 	root, objects := t.TempDir(), &goneObjects{t: t}
 	a := newNode(t, root, "server", "a").start()
 	objects.writeSome(a)
@@ -258,6 +260,7 @@ func TestClusterRefusals(t *testing.T) {
 }
 
 func TestInsecureCluster(t *testing.T) {
+	longtest.Skip(t)
 	root, objects := t.TempDir(), &goneObjects{t: t}
 	a := newNode(t, root, "server", "a").start("--insecure-dev")
 	g := newNode(t, root, "s3api", "a").start("--insecure-dev", "--join", a.listen)

@@ -13,10 +13,13 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/stretchr/testify/require"
+
+	"catena/chain/longtest"
 )
 
 // TestAWSCLIStorageClass stores coded objects in a cluster whose default is replication.
 func TestAWSCLIStorageClass(t *testing.T) {
+	longtest.Skip(t)
 	needClients(t, "aws")
 	srv := serveDirs(t, append(threeDirs(t), threeDirs(t)...), false, "--buckets", "cold")
 	f := front{endpoint: srv.Endpoint(), srv: srv}
@@ -51,6 +54,7 @@ func TestAWSCLIStorageClass(t *testing.T) {
 }
 
 func TestConvertCommandReplicatesACodedObject(t *testing.T) {
+	longtest.Skip(t)
 	srv := serveDirs(t, threeDirs(t), false, "--coded", "2+1", "--buckets", "cold")
 	out, err := operate(t, srv, "status", "--wait", "1m")
 	require.NoError(t, err, out)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"catena/chain/longtest"
 	"catena/cmd/internal/harness"
 
 	"github.com/goccy/go-yaml"
@@ -63,6 +64,7 @@ func localCommand(t *testing.T, root string, services map[string]*composeService
 
 // The commands of the compose file form a cluster when they start in its order.
 func TestComposeCommandsFormACluster(t *testing.T) {
+	longtest.Skip(t)
 	text, err := os.ReadFile(clusterCompose)
 	require.NoError(t, err)
 	var file struct{ Services map[string]*composeService }

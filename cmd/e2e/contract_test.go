@@ -26,7 +26,7 @@ const stall = 700 * time.Millisecond
 func loopback() *tls.Config { return &tls.Config{InsecureSkipVerify: true} }
 
 func TestContractOnServer(t *testing.T) {
-	longtest.Skip(t)
+	needGate(t)
 	srv := serve(t, false)
 	s3test.Run(t, s3test.Target{
 		Endpoint: srv.Endpoint(), AccessKey: srv.AccessKey, SecretKey: srv.SecretKey,
@@ -58,6 +58,7 @@ func TestContractOnServer(t *testing.T) {
 // TestRandomOnServer compares random sequences of operations with the model in memory. Several
 // sequences run concurrently.
 func TestRandomOnServer(t *testing.T) {
+	longtest.Skip(t)
 	srv := serve(t, false)
 	t.Run("all", func(t *testing.T) {
 		s3test.RunRandom(t, s3test.Target{Endpoint: srv.Endpoint(), AccessKey: srv.AccessKey, SecretKey: srv.SecretKey, Ops: 700}, randomSeeds()...)

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"catena/chain/longtest"
 	"catena/cmd/internal/harness"
 
 	"github.com/minio/minio-go/v7"
@@ -52,6 +53,7 @@ func (m *mounted) unmount(disks []*harness.Loop) {
 // TestNewDisksAreMountedTooLate adds directories whose disks are not mounted, although the server warns. When the
 // empty disks are mounted over the new stores, the advice in status must bring back every object.
 func TestNewDisksAreMountedTooLate(t *testing.T) {
+	longtest.Skip(t)
 	m := onDisks(t, "d1", "d2", "d3", "d4", "d5", "d6")
 	dirs, late := m.opts.Dirs, m.disks[3:]
 	m.opts.Dirs = dirs[:3]
@@ -101,6 +103,7 @@ func TestNewDisksAreMountedTooLate(t *testing.T) {
 // TestClusterBelowTheDisks creates a cluster while no disk is mounted. The disks hide it later, so the server must
 // name it, and its advice must bring it back.
 func TestClusterBelowTheDisks(t *testing.T) {
+	longtest.Skip(t)
 	m := onDisks(t, "d1", "d2", "d3")
 	m.start()
 	m.stop()

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"catena/chain/longtest"
 	"catena/cmd/internal/harness"
 
 	"github.com/minio/minio-go/v7"
@@ -37,6 +38,7 @@ func unprivileged(t *testing.T) (root string, wrap []string) {
 // Regression: after seconds without access to the directory above the data directories, all stores had failed, and
 // nothing could be written until a restart.
 func TestStoresOutlastALossOfPermissions(t *testing.T) {
+	longtest.Skip(t)
 	bin, err := binary()
 	require.NoError(t, err)
 	root, wrap := unprivileged(t)
@@ -81,5 +83,5 @@ func TestStoresOutlastALossOfPermissions(t *testing.T) {
 	}
 	require.NotContains(t, log.String(), "store failed")
 	require.Contains(t, log.String(), "directory is accessible again")
-	require.NoError(t, srv.Stop(20*time.Second))
+	require.NoError(t, srv.Stop(time.Minute))
 }

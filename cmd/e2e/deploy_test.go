@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"catena/chain/longtest"
 	"catena/cmd/internal/harness"
 
 	"github.com/stretchr/testify/require"
@@ -40,6 +41,7 @@ func output(t *testing.T, name string, args ...string) string {
 
 // The unit is valid and hardened, and its filter allows every system call of a server.
 func TestSystemdUnit(t *testing.T) {
+	longtest.Skip(t)
 	requireProgram(t, "systemd-analyze")
 	requireProgram(t, "strace")
 	bin, err := binary()
@@ -64,6 +66,7 @@ func TestSystemdUnit(t *testing.T) {
 
 // The template for clusters is valid, has the restrictions that TestSystemdUnit checks, and accepts the example of each role.
 func TestSystemdTemplate(t *testing.T) {
+	longtest.Skip(t)
 	bin, err := binary()
 	require.NoError(t, err)
 	read := func(name string) string {
@@ -125,6 +128,7 @@ func systemCalls(t *testing.T, bin string) (names []string) {
 // The last stage of the Dockerfile is built and run as it is; the binary comes from here
 // instead of the first stage, which would need a registry.
 func TestContainerImage(t *testing.T) {
+	longtest.Skip(t)
 	requireProgram(t, "buildah")
 	bin, err := binary()
 	require.NoError(t, err)
@@ -197,6 +201,7 @@ func TestContainerImage(t *testing.T) {
 }
 
 func TestComposeFile(t *testing.T) {
+	longtest.Skip(t)
 	requireProgram(t, "docker-compose")
 	out := output(t, "docker-compose", "-f", filepath.Join(deploy, "container", "compose.yaml"), "config")
 	for _, dir := range []string{"/data/1", "/data/2", "/data/3", "/state"} {

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"catena/chain/longtest"
 	"catena/cmd/internal/harness"
 	"catena/cmd/internal/identity"
 	"catena/cmd/internal/workload"
@@ -128,11 +129,12 @@ func smallSegmentDirs(t *testing.T) []string {
 // files, and writes objects at the same time. Disks, voters and the operator's commands must not be
 // affected.
 func TestIdleConnectionsLeaveFilesForTheDisks(t *testing.T) {
+	longtest.Skip(t)
 	srv, log := withFiles(t, 1024, threeDirs(t))
 	require.Contains(t, log.String(), "too low for --max-connections")
 	connect := func(addr string, n int) {
 		for range n {
-			c, err := net.DialTimeout("tcp", addr, 5*time.Second)
+			c, err := net.DialTimeout("tcp", addr, time.Minute)
 			require.NoError(t, err)
 			t.Cleanup(func() { _ = c.Close() })
 		}
@@ -147,6 +149,7 @@ func TestIdleConnectionsLeaveFilesForTheDisks(t *testing.T) {
 // TestMoreSegmentsThanFiles stores objects in more segment files than the process may open. It
 // reads all of them before and after a restart.
 func TestMoreSegmentsThanFiles(t *testing.T) {
+	longtest.Skip(t)
 	const limit, objects = 580, 200
 	dirs := smallSegmentDirs(t)
 	srv, log := withFiles(t, limit, dirs)
@@ -165,6 +168,7 @@ func TestMoreSegmentsThanFiles(t *testing.T) {
 // TestTooFewFilesRefuseTheStart checks that a failed start reports the limit and leaves no
 // directories behind.
 func TestTooFewFilesRefuseTheStart(t *testing.T) {
+	longtest.Skip(t)
 	bin, err := binary()
 	require.NoError(t, err)
 	log, dirs := &tail{}, threeDirs(t)
@@ -172,7 +176,7 @@ func TestTooFewFilesRefuseTheStart(t *testing.T) {
 	require.NoError(t, err)
 	select {
 	case <-srv.Done():
-	case <-time.After(20 * time.Second):
+	case <-time.After(time.Minute):
 		srv.Kill()
 		t.Fatalf("the server has started\n%s", log)
 	}

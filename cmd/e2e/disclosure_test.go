@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"catena/chain/longtest"
 	"catena/cmd/internal/admin"
 )
 
@@ -54,6 +55,7 @@ func fetchUnsigned(t *testing.T, method, url string) []byte {
 
 // MinIO CVE-2022-35919. Only this request of the admin API takes a path.
 func TestAnAdminPathRevealsNoFile(t *testing.T) {
+	longtest.Skip(t)
 	const content = "content of a private file"
 	dir, srv := t.TempDir(), newConsole(t).srv
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "private"), []byte(content), 0o600))

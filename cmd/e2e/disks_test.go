@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"catena/chain/longtest"
 	"catena/cmd/internal/admin"
 
 	"github.com/stretchr/testify/require"
@@ -39,6 +40,7 @@ func (n *clusterNode) must(args ...string) string {
 
 // TestDisksChangeWithoutARestart takes a server and a node without the keys through the life of their disks.
 func TestDisksChangeWithoutARestart(t *testing.T) {
+	longtest.Skip(t)
 	root, objects := t.TempDir(), &goneObjects{t: t}
 	a := newNode(t, root, "server", "a").start()
 	b := newNode(t, root, "objectd", "b").start("--join", a.invite())
@@ -81,6 +83,7 @@ func TestDisksChangeWithoutARestart(t *testing.T) {
 
 // Regression: a removed host that had to keep its files was ready, and its replicas blamed the network.
 func TestARemovedHostThatKeepsItsFilesDoesNotServe(t *testing.T) {
+	longtest.Skip(t)
 	root := t.TempDir()
 	a := newNode(t, root, "server", "a").start()
 	b := newNode(t, root, "objectd", "b").start("--join", a.invite())
@@ -131,6 +134,7 @@ func (n *clusterNode) awaitExit() {
 
 // Regression: the node stopped between two polls, and the command retried for two minutes.
 func TestANodeReportsItsOwnRemoval(t *testing.T) {
+	longtest.Skip(t)
 	root := t.TempDir()
 	a := newNode(t, root, "server", "a").start()
 	b := newNode(t, root, "server", "b").start("--join", a.invite())

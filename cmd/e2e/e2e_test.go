@@ -30,7 +30,7 @@ var binDir string
 
 // binary builds the server once for all tests and returns its path.
 var binary = sync.OnceValues(func() (string, error) {
-	if longtest.Enabled() {
+	if clients != "" || longtest.Enabled() {
 		return harness.Build(context.Background(), binDir)
 	}
 	// harness.Build disables cgo. On a machine with a C compiler, it would compile most packages a second time.
@@ -44,11 +44,6 @@ var binary = sync.OnceValues(func() (string, error) {
 func TestMain(m *testing.M) { os.Exit(run(m)) }
 
 func run(m *testing.M) int {
-	if clients != "" || required {
-		os.Setenv("LONG_TESTS", "1")
-	}
-	longtest.Sample("TestBadInputOnServer", "TestMinioGo", "TestClusterOfSeparateRoles", "TestClusterRefusals",
-		"TestOpenPathsRevealNoSecret", "TestStatusOverTLS", "TestContractOnServer") // the last one calls longtest.Skip
 	var err error
 	if binDir, err = os.MkdirTemp("", "catena-e2e-bin"); err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -83,7 +78,15 @@ func needClients(t *testing.T, names ...string) {
 	t.Skipf("real clients are not installed:%s (see install.sh)", missing)
 }
 
-// needOptionalClients skips the test, also in the gate, if clients are missing that install.sh does not always install.
+// needGate skips a long test that the gate runs together with the clients, although it needs none.
+func needGate(t *testing.T) {
+	t.Helper()
+	if clients == "" {
+		longtest.Skip(t)
+	}
+}
+
+// needOptionalClients skips the test, even if clients are required, if clients are missing that install.sh does not always install.
 func needOptionalClients(t *testing.T, names ...string) {
 	t.Helper()
 	for _, n := range names {

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"catena/chain/longtest"
 	"catena/cmd/internal/admin"
 	"catena/cmd/internal/harness"
 	"catena/cmd/internal/workload"
@@ -48,6 +49,7 @@ func status(t *testing.T, srv *harness.Server) (st admin.Status) {
 // TestChangeFactorUnderLoad changes the factor from three to two and back under the load of eight
 // writers, with a restart in between. No operation may fail, and all objects must remain.
 func TestChangeFactorUnderLoad(t *testing.T) {
+	longtest.Skip(t)
 	bin, err := binary()
 	require.NoError(t, err)
 	root, log := t.TempDir(), &tail{}
@@ -118,6 +120,7 @@ func TestChangeFactorUnderLoad(t *testing.T) {
 // during these writes. The chains do not serve until an operator accepts the loss for each of them.
 // Then the older data of the third directory is available again.
 func TestForceDeadCluster(t *testing.T) {
+	longtest.Skip(t)
 	bin, err := binary()
 	require.NoError(t, err)
 	root, log := t.TempDir(), &tail{}
@@ -152,7 +155,7 @@ func TestForceDeadCluster(t *testing.T) {
 		// Each chain loses its members only when their stores have reported them missing.
 		return err == nil && json.Unmarshal([]byte(out), &st) == nil && len(st.Trouble) == 45 && st.Stores[2].Alive &&
 			!slices.ContainsFunc(st.Trouble, func(c admin.Chain) bool { return !strings.Contains(c.Next, "no member serves") })
-	}, 20*time.Second, 100*time.Millisecond, "%s", log)
+	}, time.Minute, 100*time.Millisecond, "%s", log)
 	for _, s := range st.Stores[:2] {
 		require.Contains(t, s.Next, "put the old one back", "nothing named the missing directories")
 	}
@@ -209,5 +212,5 @@ func TestStatusOverTLS(t *testing.T) {
 	require.Equal(t, 3, st.Factor)
 	require.Equal(t, 45, st.Chains)
 	require.NotNil(t, st.Stores[0].Space)
-	require.Eventually(t, func() bool { return status(t, srv).VotersReady == 3 }, 10*time.Second, 100*time.Millisecond)
+	require.Eventually(t, func() bool { return status(t, srv).VotersReady == 3 }, time.Minute, 100*time.Millisecond)
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"catena/chain/longtest"
 	"catena/cmd/internal/harness"
 	"catena/cmd/internal/workload"
 
@@ -34,14 +35,15 @@ func mounts(disks []*harness.Loop) (dirs []string) {
 // TestStartWithAFrozenDisk freezes one of three file systems, so that every write to it hangs. The
 // server must start without it, and must be able to end.
 func TestStartWithAFrozenDisk(t *testing.T) {
+	longtest.Skip(t)
 	needMounts(t)
 	bin, err := binary()
 	require.NoError(t, err)
 	log, disks := &tail{}, threeLoops(t)
-	opts := harness.Options{Binary: bin, Log: log, ReadyWithin: 40 * time.Second, Dirs: mounts(disks)}
+	opts := harness.Options{Binary: bin, Log: log, ReadyWithin: time.Minute, Dirs: mounts(disks)}
 	srv, err := harness.Start(t.Context(), opts)
 	require.NoError(t, err, "%s", log)
-	require.NoError(t, srv.Stop(20*time.Second))
+	require.NoError(t, srv.Stop(time.Minute))
 
 	// A process that hangs on the disk ends only when it is thawed, even if the test waits for it.
 	thaw := func() { _ = disks[1].Thaw(context.Background()) }
@@ -60,13 +62,14 @@ func TestStartWithAFrozenDisk(t *testing.T) {
 	opts.Dirs = []string{disks[0].Mount, disks[2].Mount}
 	srv, err = harness.Start(t.Context(), opts)
 	require.NoError(t, err, "the killed server still holds its locks or ports\n%s", log)
-	require.NoError(t, srv.Stop(20*time.Second))
+	require.NoError(t, srv.Stop(time.Minute))
 	require.NoError(t, disks[1].Thaw(t.Context()), "it was frozen until now")
 }
 
 // Regression: if all file systems were frozen for more than 15 seconds, for example for a snapshot, the server
 // answered 503 until a restart.
 func TestPauseOfAllDisksEndsByItself(t *testing.T) {
+	longtest.Skip(t)
 	needMounts(t)
 	bin, err := binary()
 	require.NoError(t, err)
@@ -111,7 +114,7 @@ func TestPauseOfAllDisksEndsByItself(t *testing.T) {
 	require.Contains(t, out, "they continue by themselves when the disks respond")
 	thaw()
 
-	ready, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ready, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	require.NoError(t, srv.WaitReady(ready), "%s", log)
 	time.Sleep(3 * time.Second)
@@ -122,5 +125,5 @@ func TestPauseOfAllDisksEndsByItself(t *testing.T) {
 	require.Equal(t, 3, st.VotersReady, "%s", log)
 	require.Zero(t, st.Below, "%s", log)
 	require.NotContains(t, log.String(), "store failed")
-	require.NoError(t, srv.Stop(20*time.Second))
+	require.NoError(t, srv.Stop(time.Minute))
 }

@@ -13,10 +13,12 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/stretchr/testify/require"
 
+	"catena/chain/longtest"
 	"catena/cmd/internal/admin"
 )
 
 func TestFsck(t *testing.T) {
+	longtest.Skip(t)
 	// With one copy, no repair can hide the damage. A node of a cluster keeps released chunks even on a nearly full disk.
 	t.Parallel()
 	n := newNode(t, t.TempDir(), "server", "a").start()

@@ -9,11 +9,14 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/stretchr/testify/require"
+
+	"catena/chain/longtest"
 )
 
 // TestFullDiskIsReported fills a small disk. PUTs are refused with 507, and status, log and metrics
 // report the full disk. Deletes free space again.
 func TestFullDiskIsReported(t *testing.T) {
+	longtest.Skip(t)
 	// Each store keeps one free segment after the deletes. The disk must have room for an upload beside these three.
 	srv, c, log := serveOnDisk(t, 860<<20, "--release-grace", "1s")
 	body := bytes.Repeat([]byte("catena fills"), 4<<20/12)
@@ -32,7 +35,7 @@ func TestFullDiskIsReported(t *testing.T) {
 		require.Error(t, put(n))
 	}
 
-	until := time.Now().Add(10 * time.Second)
+	until := time.Now().Add(time.Minute)
 	for status(t, srv).Full == 0 {
 		require.True(t, time.Now().Before(until), "status does not report the full disk\n%s", log)
 		time.Sleep(100 * time.Millisecond)
@@ -54,7 +57,7 @@ func TestFullDiskIsReported(t *testing.T) {
 	for i := range n {
 		require.NoError(t, c.RemoveObject(t.Context(), "bucket", fmt.Sprint(i), minio.RemoveObjectOptions{}), "deletes work on a full disk")
 	}
-	until = time.Now().Add(40 * time.Second)
+	until = time.Now().Add(time.Minute)
 	for put(n) != nil {
 		require.True(t, time.Now().Before(until), "deletes free no space\n%s", log)
 		time.Sleep(200 * time.Millisecond)

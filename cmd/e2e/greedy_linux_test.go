@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"catena/chain/longtest"
 	"catena/cmd/internal/siege"
 
 	"github.com/minio/minio-go/v7"
@@ -15,6 +16,7 @@ import (
 // TestUploadsThatSendLittleFillNoDisk attacks a small disk with uploads that announce much.
 // All PUTs got 507 then, those of empty objects too.
 func TestUploadsThatSendLittleFillNoDisk(t *testing.T) {
+	longtest.Skip(t)
 	srv, c, log := serveOnDisk(t, 1<<30)
 	target, err := siege.Prepare(t.Context(), srv.S3, srv.Admin, srv.AccessKey, srv.SecretKey)
 	require.NoError(t, err)

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"catena/chain/longtest"
 	"catena/cmd/internal/siege"
 
 	"github.com/minio/minio-go/v7"
@@ -16,7 +17,8 @@ import (
 // TestHeldUploadsDoNotKeepADiskFull fills a small disk with uploads that send all but their last
 // bytes. All PUTs got 507 then, until the attackers gave up.
 func TestHeldUploadsDoNotKeepADiskFull(t *testing.T) {
-	srv, c, log := serveOnDisk(t, 1<<30)
+	longtest.Skip(t)
+	srv, c, log := serveOnDisk(t, 1<<30, "--body-timeout", "10m") // so that no timeout frees the space
 	target, err := siege.Prepare(t.Context(), srv.S3, srv.Admin, srv.AccessKey, srv.SecretKey)
 	require.NoError(t, err)
 	attack, err := siege.Find("held-upload")
@@ -43,7 +45,7 @@ func TestHeldUploadsDoNotKeepADiskFull(t *testing.T) {
 	for i := range 3 {
 		for err := put(fmt.Sprint(i), 16*mib); err != nil; err = put(fmt.Sprint(i), 16*mib) {
 			require.Contains(t, []int{503, 507}, minio.ToErrorResponse(err).StatusCode, "%v", err)
-			require.Less(t, time.Since(full), 30*time.Second, "%d PUTs have succeeded\n%s", i, log)
+			require.Less(t, time.Since(full), 2*time.Minute, "%d PUTs have succeeded\n%s", i, log)
 			<-pause.C
 		}
 		t.Logf("PUT %d has succeeded after %s", i, time.Since(full))

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"catena/chain/longtest"
 	"catena/cmd/internal/harness"
 
 	"github.com/minio/minio-go/v7"
@@ -26,6 +27,7 @@ import (
 // TestDocumentsTakeLittleMemory sends 60 concurrent DeleteObjects requests of 4 MB, first with
 // 380,000 attributes on one element, then with the maximum number of keys.
 func TestDocumentsTakeLittleMemory(t *testing.T) {
+	longtest.Skip(t)
 	srv := serve(t, false)
 	require.NoError(t, clientOf(t, srv).MakeBucket(t.Context(), "bucket", minio.MakeBucketOptions{}))
 	checkLeaderStayed := watchLeader(t, srv)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"catena/chain/longtest"
 	"catena/cmd/internal/harness"
 
 	"github.com/minio/minio-go/v7"
@@ -17,6 +18,7 @@ import (
 // TestBucketInHostNameOnServer writes duck/x to the bucket jsc with a client that puts the bucket
 // into the host name. The server must never write x to the bucket duck.
 func TestBucketInHostNameOnServer(t *testing.T) {
+	longtest.Skip(t)
 	srv := serve(t, false, "--domain", "known.example")
 	path := clientOf(t, srv)
 	for _, b := range []string{"jsc", "duck"} {

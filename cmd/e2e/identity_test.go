@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"catena/chain/longtest"
 	"catena/cmd/internal/harness"
 
 	"github.com/minio/minio-go/v7"
@@ -17,6 +18,7 @@ import (
 // restores it from the others. The start fails only
 // without a majority, and --rebuild-identity brings the directories back.
 func TestServerWithoutAnIdentityFile(t *testing.T) {
+	longtest.Skip(t)
 	bin, err := binary()
 	require.NoError(t, err)
 	for _, how := range []string{"gone", "damaged"} {
@@ -68,6 +70,7 @@ func TestServerWithoutAnIdentityFile(t *testing.T) {
 // TestMissingFoldersAreNoNewCluster moves the same folder of every data directory away, as if disks that belong there
 // were not mounted. The server must not start with an empty cluster in place of the old one.
 func TestMissingFoldersAreNoNewCluster(t *testing.T) {
+	longtest.Skip(t)
 	bin, err := binary()
 	require.NoError(t, err)
 	root := t.TempDir()
@@ -112,6 +115,7 @@ func TestMissingFoldersAreNoNewCluster(t *testing.T) {
 // TestSnapshotsOfARunningServerAreOlder restores the identities of two directories from before the server stopped. The
 // server took such snapshots for current, and its new writes replaced those that only the third directory had.
 func TestSnapshotsOfARunningServerAreOlder(t *testing.T) {
+	longtest.Skip(t)
 	bin, err := binary()
 	require.NoError(t, err)
 	root, log := t.TempDir(), &tail{}
@@ -119,7 +123,7 @@ func TestSnapshotsOfARunningServerAreOlder(t *testing.T) {
 	options := harness.Options{Binary: bin, Log: log, Dirs: dirs}
 	srv, err := harness.Start(t.Context(), options)
 	require.NoError(t, err, "%s", log)
-	require.Eventually(t, func() bool { return strings.Contains(log.String(), "serving S3") }, 30*time.Second, 10*time.Millisecond)
+	require.Eventually(t, func() bool { return strings.Contains(log.String(), "serving S3") }, time.Minute, 10*time.Millisecond)
 	snapshots := map[string][]byte{}
 	for _, d := range dirs[:2] {
 		file := filepath.Join(d, "identity")

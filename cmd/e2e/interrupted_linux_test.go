@@ -10,11 +10,14 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/stretchr/testify/require"
+
+	"catena/chain/longtest"
 )
 
 // Interrupted uploads announce several times the size of the disk. Other uploads must still
 // succeed, and the space of the interrupted ones must be freed.
 func TestInterruptedUploadsDoNotFillTheDisk(t *testing.T) {
+	longtest.Skip(t)
 	srv, c, log := serveOnDisk(t, 1280<<20)
 	body := bytes.Repeat([]byte("lasts"), 300_000)
 	const rounds, each = 8, 12 // 2.3 GB with all replicas
@@ -30,7 +33,7 @@ func TestInterruptedUploadsDoNotFillTheDisk(t *testing.T) {
 				_, err := c.PutObject(t.Context(), "bucket", fmt.Sprint(i, "-", j), bytes.NewReader(body), int64(len(body)), minio.PutObjectOptions{DisableMultipart: true})
 				return err
 			}
-			for until := time.Now().Add(15 * time.Second); put() != nil; time.Sleep(200 * time.Millisecond) {
+			for until := time.Now().Add(time.Minute); put() != nil; time.Sleep(200 * time.Millisecond) {
 				require.True(t, time.Now().Before(until), "round %d: no room\n%s", i, log) // a slow machine may not have freed the last rounds yet
 			}
 		}
@@ -38,7 +41,7 @@ func TestInterruptedUploadsDoNotFillTheDisk(t *testing.T) {
 	}
 	// Each store needs some segments of 64 MiB even without objects.
 	lasting := int64(rounds * 2 * len(body))
-	until := time.Now().Add(15 * time.Second)
+	until := time.Now().Add(time.Minute)
 	for _, s := range status(t, srv).Stores {
 		for ; int64(s.Space.Used) > lasting+300<<20; time.Sleep(200 * time.Millisecond) {
 			require.True(t, time.Now().Before(until), "%d bytes used for %d", s.Space.Used, lasting)

@@ -8,11 +8,14 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"catena/chain/longtest"
 )
 
 // TestKopiaWithRetention lets kopia lock its blobs, extend the locks, and collect a deleted snapshot. After everything was deleted,
 // kopia restores that snapshot from the versions of an earlier time.
 func TestKopiaWithRetention(t *testing.T) {
+	longtest.Skip(t)
 	needOptionalClients(t, "kopia")
 	f := plainFront(t)
 	bucket := f.newLockedBucket(t, "kopia")

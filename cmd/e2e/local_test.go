@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"catena/chain/longtest"
 	"catena/cmd/internal/admin"
 	"catena/cmd/internal/harness"
 
@@ -87,6 +88,7 @@ func gateway(vars map[string]string, i int) *clusterNode {
 }
 
 func TestLocalCluster(t *testing.T) {
+	longtest.Skip(t)
 	c, objects := newLocalCluster(t), &goneObjects{t: t}
 	if l, err := net.Listen("tcp", "127.0.0.1:19000"); err == nil { // otherwise, another program has the port
 		defer l.Close()

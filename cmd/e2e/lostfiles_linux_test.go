@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"catena/chain/longtest"
 	"catena/cmd/internal/harness"
 
 	"github.com/minio/minio-go/v7"
@@ -59,6 +60,7 @@ func (f *filledServer) removeEverywhere(pattern string) (n int) {
 
 // Regression: nothing showed that these files were gone, until the next start failed for good.
 func TestSmallFilesAreWrittenAgain(t *testing.T) {
+	longtest.Skip(t)
 	f := serveObjects(t)
 	remove := func() (n int) {
 		for _, pattern := range []string{"identity", "keys", "raft/log-*", "store/STORE"} {
@@ -69,7 +71,7 @@ func TestSmallFilesAreWrittenAgain(t *testing.T) {
 	f.removeEverywhere("LOCK")
 	f.removeEverywhere("store/LOCK")
 	removed := remove()
-	require.Eventually(t, func() bool { return strings.Count(f.log.String(), "restored missing file") == removed }, 30*time.Second, 100*time.Millisecond, "%s", f.log)
+	require.Eventually(t, func() bool { return strings.Count(f.log.String(), "restored missing file") == removed }, time.Minute, 100*time.Millisecond, "%s", f.log)
 	second, err := harness.Launch(f.opts)
 	require.NoError(t, err)
 	defer second.Kill()
@@ -80,13 +82,14 @@ func TestSmallFilesAreWrittenAgain(t *testing.T) {
 	require.NoError(t, f.put())
 
 	remove()
-	require.NoError(t, f.Stop(20*time.Second)) // before the next checks
+	require.NoError(t, f.Stop(time.Minute)) // before the next checks
 	f.start()
 	f.readAll()
 }
 
 // Regression: the server went on with removed segments, and a restart lost them. The test follows the advice of status.
 func TestRemovedSegmentsCanBeCopiedBack(t *testing.T) {
+	longtest.Skip(t)
 	f := serveObjects(t)
 	removed := f.removeEverywhere("store/seg/00000001.seg")
 	// The repair of the store that fails first may begin before the others have failed. It closes the store's files.
@@ -95,7 +98,7 @@ func TestRemovedSegmentsCanBeCopiedBack(t *testing.T) {
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
 		out, _ = operate(t, f.Server, "status")
 		assert.Equal(c, removed, strings.Count(out, "do not stop the server yet")+repairs(), "%s\n%s", out, f.log)
-	}, 30*time.Second, 100*time.Millisecond)
+	}, time.Minute, 100*time.Millisecond)
 	require.Less(t, repairs(), removed-1, "two complete copies stay open\n%s", f.log)
 	require.NotContains(t, f.log.String(), "the restart uses its data")
 
@@ -117,6 +120,7 @@ func TestRemovedSegmentsCanBeCopiedBack(t *testing.T) {
 
 // Regression: two of the three masters and two replicas of some chains were on one disk, although there were three disks.
 func TestDirectoriesThatShareADisk(t *testing.T) {
+	longtest.Skip(t)
 	needMounts(t)
 	bin, err := binary()
 	require.NoError(t, err)
@@ -128,10 +132,10 @@ func TestDirectoriesThatShareADisk(t *testing.T) {
 	require.Eventually(t, func() bool {
 		st := status(t, f.Server)
 		return st.VotersReady == 3 && (st.Masters[0].Role == "spare" || st.Masters[1].Role == "spare") && st.Masters[3].Role != "spare"
-	}, 30*time.Second, 100*time.Millisecond, "%s", f.log)
+	}, time.Minute, 100*time.Millisecond, "%s", f.log)
 	st := status(t, f.Server)
 	require.Equal(t, []int{45, 45}, []int{st.Stores[2].Replicas, st.Stores[3].Replicas})
-	require.NoError(t, f.Stop(20*time.Second))
+	require.NoError(t, f.Stop(time.Minute))
 	require.NoError(t, disks[0].Unmount(t.Context()))
 	f.start()
 	f.readAll()

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"catena/chain/longtest"
 	"catena/cmd/internal/harness"
 
 	"github.com/stretchr/testify/require"
@@ -13,6 +14,7 @@ import (
 
 // Regression: a new master key changed the id of the first account, which lost its buckets and users.
 func TestBucketsAndUsersSurviveANewMasterKey(t *testing.T) {
+	longtest.Skip(t)
 	c := newConsole(t, "--buckets", "kept")
 	c.run("user add alice --policy readwrite --bucket kept")
 	require.NoError(t, c.srv.Stop(40*time.Second))

@@ -16,6 +16,8 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/stretchr/testify/require"
+
+	"catena/chain/longtest"
 )
 
 // minioClient returns a minio-go client. If domain is set, the client puts the bucket into the host
@@ -51,6 +53,7 @@ func TestMinioGo(t *testing.T) {
 
 // TestVirtualHosts runs the same session with the bucket in the host name.
 func TestVirtualHosts(t *testing.T) {
+	longtest.Skip(t)
 	for _, tls := range []bool{false, true} {
 		t.Run(fmt.Sprintf("tls=%t", tls), func(t *testing.T) {
 			srv := serve(t, tls, "--domain", "s3.test")
@@ -172,6 +175,7 @@ func joined(t *testing.T, files ...string) string {
 
 // Regression: /readyz reported ready before the buckets of the settings existed.
 func TestAReadyServerHasTheBucketsOfItsSettings(t *testing.T) {
+	longtest.Skip(t)
 	var names []string
 	for i := range 200 {
 		names = append(names, fmt.Sprint("bucket-", i))

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"catena/chain/longtest"
 	"catena/cmd/internal/admin"
 	"catena/cmd/internal/harness"
 
@@ -114,6 +115,7 @@ func stoppedOnThreeDisks(t *testing.T) *mounted {
 // TestUnmountedDisks starts a server without any mounted disk, and without one of them. The server must
 // not mistake a mount point for an empty disk.
 func TestUnmountedDisks(t *testing.T) {
+	longtest.Skip(t)
 	m := stoppedOnThreeDisks(t)
 	for _, d := range m.disks {
 		require.NoError(t, d.Unmount(t.Context()))
@@ -140,6 +142,7 @@ func TestUnmountedDisks(t *testing.T) {
 
 // Regression: a read-only disk prevented the start, although two good ones were there.
 func TestStartWithAReadOnlyDisk(t *testing.T) {
+	longtest.Skip(t)
 	m := stoppedOnThreeDisks(t)
 	require.NoError(t, exec.Command("mount", "-o", "remount,ro", m.disks[2].Mount).Run())
 	m.start()

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"catena/chain/longtest"
 	"catena/cmd/internal/harness"
 
 	"github.com/minio/minio-go/v7"
@@ -16,6 +17,7 @@ import (
 // them. The old copies remain below the mount points. A start without some disks must not use them,
 // because objects would be missing, and new ones would be lost when the disks are back.
 func TestOldStoresBelowMountPoints(t *testing.T) {
+	longtest.Skip(t)
 	needMounts(t)
 	bin, err := binary()
 	require.NoError(t, err)

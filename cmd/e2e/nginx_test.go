@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"catena/chain/longtest"
 	"catena/cmd/internal/harness"
 
 	"github.com/stretchr/testify/require"
@@ -16,6 +17,7 @@ import (
 
 // TestBehindNginx runs a session through nginx with the settings that deploy/README.md recommends.
 func TestBehindNginx(t *testing.T) {
+	longtest.Skip(t)
 	needClients(t, "aws")
 	nginx, err := exec.LookPath("nginx")
 	if err != nil {
@@ -74,7 +76,7 @@ http {
 	})
 	require.Eventually(t, func() bool {
 		return exec.Command("curl", "-s", "-o", "/dev/null", "http://"+addr+"/").Run() == nil
-	}, 10*time.Second, 20*time.Millisecond)
+	}, time.Minute, 20*time.Millisecond)
 	return addr
 }
 

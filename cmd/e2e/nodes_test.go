@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"catena/chain/longtest"
 	"catena/cmd/internal/admin"
 
 	"github.com/minio/minio-go/v7"
@@ -18,6 +19,7 @@ func (n *clusterNode) overIPv6() *clusterNode {
 }
 
 func TestClusterOverIPv6(t *testing.T) {
+	longtest.Skip(t)
 	l, err := net.Listen("tcp", "[::1]:0")
 	if err != nil {
 		t.Skip("no IPv6:", err)
@@ -36,6 +38,7 @@ func TestClusterOverIPv6(t *testing.T) {
 
 // A load balancer may send each page of a listing to another gateway.
 func TestGatewaysShareTheOwnerAndListTokens(t *testing.T) {
+	longtest.Skip(t)
 	root, objects := t.TempDir(), &goneObjects{t: t}
 	a := newNode(t, root, "server", "a").start()
 	g := newNode(t, root, "s3api", "g").start("--join", a.invite())

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"catena/chain/longtest"
 	"catena/cmd/internal/admin"
 
 	"github.com/minio/minio-go/v7"
@@ -39,6 +40,7 @@ func replaceInSegments(t *testing.T, dir string, old, with []byte) {
 }
 
 func TestDamagedObjectIsShownRefusedAndHealed(t *testing.T) {
+	longtest.Skip(t)
 	srv := serve(t, false)
 	c, content := minio.Core{Client: clientOf(t, srv)}, make([]byte, 2*mib)
 	rand.Read(content)

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"catena/chain/longtest"
 	"catena/cmd/internal/harness"
 
 	"github.com/minio/minio-go/v7"
@@ -16,6 +17,7 @@ import (
 // that has the newest objects. The server must not serve as if these had never been written. If the operator
 // accepts that, the newest directory cannot contradict the others when it returns.
 func TestMostDirectoriesAreOlder(t *testing.T) {
+	longtest.Skip(t)
 	bin, err := binary()
 	require.NoError(t, err)
 	root, log := t.TempDir(), &tail{}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"catena/chain/longtest"
 	"catena/cmd/internal/harness"
 
 	"github.com/minio/minio-go/v7"
@@ -19,6 +20,7 @@ import (
 // TestUploadsSurviveWhileAnotherDiskIsFull has three disks and factor 2. A client that sent a byte every second to the
 // full disk ended all large uploads to the others.
 func TestUploadsSurviveWhileAnotherDiskIsFull(t *testing.T) {
+	longtest.Skip(t)
 	root := t.TempDir()
 	opts := harness.Options{StateDir: filepath.Join(root, "state")}
 	for _, name := range []string{"a", "b", "c"} {
@@ -105,6 +107,6 @@ func fillDisk(t *testing.T, srv *harness.Server, store int, left int64) {
 	defer f.Close()
 	require.NoError(t, unix.Fallocate(int(f.Fd()), 0, 0, free()-left))
 	for began := time.Now(); free() > left+1<<20; time.Sleep(100 * time.Millisecond) {
-		require.Less(t, time.Since(began), 10*time.Second)
+		require.Less(t, time.Since(began), time.Minute)
 	}
 }

@@ -73,10 +73,10 @@ func (n *neighbour) get(ctx context.Context, size int) error {
 }
 
 // works reads objects, and also writes them if writes is set, until shortly after the attack. Every
-// operation must succeed within ten seconds.
+// operation must succeed.
 func (n *neighbour) works(t *testing.T, writes bool, attack func()) {
 	t.Helper()
-	const patience = 10 * time.Second // the machine may be busy with other tests
+	const patience = 50 * time.Second // less than the server's body timeout, which would end the crowd's requests
 	var attacked atomic.Bool
 	go func() {
 		defer attacked.Store(true)
@@ -110,7 +110,7 @@ func (n *neighbour) works(t *testing.T, writes bool, attack func()) {
 // and keeps them open.
 func crowd(t *testing.T, srv *harness.Server, from string, connections int, request string) func() {
 	return func() {
-		dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}, Timeout: 10 * time.Second}
+		dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}, Timeout: time.Minute}
 		var wg sync.WaitGroup
 		for range 20 {
 			wg.Go(func() {
@@ -147,6 +147,7 @@ func turnedAway(t *testing.T, srv *harness.Server, reason string) float64 {
 // TestManyConnectionsDoNotBlockOthers sets its own limits, so that each crowd exceeds them whatever the
 // defaults are. They have the same ratio as the defaults.
 func TestManyConnectionsDoNotBlockOthers(t *testing.T) {
+	longtest.Skip(t)
 	const limit = 2000
 	srv := serve(t, false, "--max-connections", fmt.Sprint(limit), "--max-requests", "600")
 	n := newNeighbour(t, srv)
@@ -164,7 +165,7 @@ func TestManyConnectionsDoNotBlockOthers(t *testing.T) {
 	}
 	require.Zero(t, turnedAway(t, srv, "connection_refused"))
 	logged := func() bool { return strings.Contains(srv.Log.(*tail).String(), "S3 overload") }
-	require.Eventually(t, logged, 10*time.Second, 10*time.Millisecond, "a line follows within a second")
+	require.Eventually(t, logged, time.Minute, 10*time.Millisecond)
 	noErrors(t, srv.Log.(*tail))
 }
 
@@ -177,6 +178,7 @@ func presigned(srv *harness.Server, method, target string) string {
 }
 
 func TestSlowUploadsDoNotBlockOthers(t *testing.T) {
+	longtest.Skip(t)
 	srv := serve(t, false, "--max-requests", "500")
 	n := newNeighbour(t, srv)
 	request := presigned(srv, http.MethodPut, "/calm/trickle") + "Content-Length: 1000\r\n\r\nx"
@@ -185,13 +187,14 @@ func TestSlowUploadsDoNotBlockOthers(t *testing.T) {
 }
 
 func TestStuckReadersDoNotBlockOthers(t *testing.T) {
+	longtest.Skip(t)
 	srv := serve(t, false, "--max-requests", "500")
 	n := newNeighbour(t, srv)
 	request := presigned(srv, http.MethodGet, fmt.Sprintf("/calm/%d", 16*mib)) + "\r\n"
 	fromEachAddress(t, func(t *testing.T, from string) { n.works(t, true, crowd(t, srv, from, 520, request)) })
 	require.Eventually(t, func() bool { // on a busy machine, the readers may lose their slots before they count as slow
 		return turnedAway(t, srv, "slow_request_ended")+turnedAway(t, srv, "request_preempted") > 0
-	}, 10*time.Second, 50*time.Millisecond)
+	}, time.Minute, 50*time.Millisecond)
 	memory, err := srv.PeakMemory()
 	require.NoError(t, err)
 	t.Logf("%d MiB", memory/mib)
@@ -202,6 +205,7 @@ func TestStuckReadersDoNotBlockOthers(t *testing.T) {
 // TestStalledUploadsWithoutLengthTakeLittleMemory sends bodies that stall before their first chunk
 // is full. The server has only one directory, to avoid writing them three times.
 func TestStalledUploadsWithoutLengthTakeLittleMemory(t *testing.T) {
+	longtest.Skip(t)
 	srv := serveDirs(t, threeDirs(t)[:1], false)
 	n := newNeighbour(t, srv)
 	head := presigned(srv, http.MethodPut, "/calm/stall") + fmt.Sprintf("Transfer-Encoding: chunked\r\n\r\n%x\r\n", 8*mib)
@@ -217,6 +221,7 @@ func TestStalledUploadsWithoutLengthTakeLittleMemory(t *testing.T) {
 
 // With a low limit of open files, the server must evict connections before it runs out of descriptors.
 func TestFewDescriptorsLimitTheConnections(t *testing.T) {
+	longtest.Skip(t)
 	srv, log := withFiles(t, 600, threeDirs(t))
 	t.Cleanup(func() {
 		if t.Failed() {

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"catena/chain/longtest"
 	"catena/cmd/internal/workload"
 
 	"github.com/minio/minio-go/v7"
@@ -15,6 +16,7 @@ import (
 // TestOverwritingOneObjectFillsNoDisk writes several times the size of a small disk to one
 // key. After the first few PUTs, all got 507 until --release-grace was over.
 func TestOverwritingOneObjectFillsNoDisk(t *testing.T) {
+	longtest.Skip(t)
 	_, c, log := serveOnDisk(t, 1<<30)
 	body := workload.Version{Seed: 1, Size: 24 * mib}.Bytes()
 	put := func(key string) error {
@@ -32,7 +34,7 @@ func TestOverwritingOneObjectFillsNoDisk(t *testing.T) {
 
 	refused := 0
 	for i := range 25 {
-		until := time.Now().Add(20 * time.Second)
+		until := time.Now().Add(time.Minute)
 		for err := put("key"); err != nil; err = put("key") {
 			require.Equal(t, 507, minio.ToErrorResponse(err).StatusCode, "%v", err)
 			require.True(t, time.Now().Before(until), "PUT %d finds no room\n%s", i, log)
@@ -49,6 +51,7 @@ func TestOverwritingOneObjectFillsNoDisk(t *testing.T) {
 // Regression: with URLs to write and to read one key, a client began to read each version that it had written. The disk
 // stayed full for a minute at a time, and all PUTs got 507.
 func TestReadersOfReplacedObjectsFillNoDisk(t *testing.T) {
+	longtest.Skip(t)
 	_, c, log := serveOnDisk(t, 1<<30)
 	body := workload.Version{Seed: 1, Size: 24 * mib}.Bytes()
 	for i := range 20 {

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"catena/chain/longtest"
 	"catena/cmd/internal/admin"
 	"catena/cmd/internal/harness"
 
@@ -16,6 +17,7 @@ import (
 // TestQuarantineOfARealServer deletes an object while a directory is away. When the directory is
 // back, its copy goes into quarantine, and an operator lists and drops it.
 func TestQuarantineOfARealServer(t *testing.T) {
+	longtest.Skip(t)
 	bin, err := binary()
 	require.NoError(t, err)
 	root, log := t.TempDir(), &tail{}
@@ -41,7 +43,7 @@ func TestQuarantineOfARealServer(t *testing.T) {
 	require.Eventually(t, func() bool {
 		n, err := srv.MetricSum(t.Context(), "catena_store_chunks")
 		return err == nil && n == 0
-	}, 20*time.Second, 100*time.Millisecond)
+	}, time.Minute, 100*time.Millisecond)
 	stop(srv)
 
 	srv = start(dirs...)
@@ -49,7 +51,7 @@ func TestQuarantineOfARealServer(t *testing.T) {
 	require.Eventually(t, func() bool {
 		st = status(t, srv)
 		return st.Below == 0 && st.Stores[2].Space != nil
-	}, 20*time.Second, 100*time.Millisecond)
+	}, time.Minute, 100*time.Millisecond)
 	require.Equal(t, 1, st.Stores[2].Space.Quarantined)
 	require.EqualValues(t, mib, st.Stores[2].Space.QuarantinedBytes)
 	bytes, err := srv.MetricSum(t.Context(), "catena_store_quarantined_bytes")

@@ -17,6 +17,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/stretchr/testify/require"
 
+	"catena/chain/longtest"
 	"catena/cmd/internal/admin"
 	"catena/s3api/quota"
 )
@@ -24,6 +25,7 @@ import (
 const quotaExceeded = "QuotaExceeded"
 
 func TestQuotas(t *testing.T) {
+	longtest.Skip(t)
 	srv := newConsole(t, "--buckets", "other,leaked,every-write,overwritten,small,empty,tagged").srv
 	for name, check := range map[string]func(*testing.T, console){
 		"leaked URL": checkLeakedURLStaysWithinQuota, "every write": checkEveryWriteIsCharged, "overwrites": checkOverwritesAreLimited,
@@ -36,6 +38,7 @@ func TestQuotas(t *testing.T) {
 
 // Regression: the audit log did not name the account of a change that failed.
 func TestAFailedQuotaChangeIsAuditedWithItsAccount(t *testing.T) {
+	longtest.Skip(t)
 	log := filepath.Join(t.TempDir(), "audit.log")
 	c := newConsole(t, "--audit-log", log)
 	c.fails(1, "quota remove --account root", "no such quota")

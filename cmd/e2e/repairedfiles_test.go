@@ -9,10 +9,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"catena/chain/longtest"
 	"catena/cmd/internal/admin"
 )
 
 func TestFilesRepairedAtAStartCountAgainstTheDisk(t *testing.T) {
+	longtest.Skip(t)
 	for _, pattern := range []string{"identity", "raft/log-*"} {
 		t.Run(pattern, func(t *testing.T) {
 			t.Parallel()

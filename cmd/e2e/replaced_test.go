@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"catena/chain/longtest"
 	"catena/cmd/internal/harness"
 
 	"github.com/minio/minio-go/v7"
@@ -16,6 +17,7 @@ import (
 // TestReplacedDiskWithTheOnlyCopies replaces a disk that has the only copies of some chains. Status must
 // say how to use the old disk again, and doing so must bring back every object.
 func TestReplacedDiskWithTheOnlyCopies(t *testing.T) {
+	longtest.Skip(t)
 	bin, err := binary()
 	require.NoError(t, err)
 	root, log := t.TempDir(), &tail{}
@@ -41,7 +43,7 @@ func TestReplacedDiskWithTheOnlyCopies(t *testing.T) {
 	require.Eventually(t, func() bool {
 		out, _ = operate(t, srv, "status")
 		return strings.Contains(out, "--replaced-store")
-	}, 30*time.Second, 200*time.Millisecond, "%s", log)
+	}, time.Minute, 200*time.Millisecond, "%s", log)
 	t.Log(out)
 	require.NoError(t, srv.Stop(30*time.Second))
 
@@ -64,6 +66,7 @@ func TestReplacedDiskWithTheOnlyCopies(t *testing.T) {
 
 // Regression: a disk that was removed while it was away was erased on its return, although chains were down.
 func TestRemovedDiskIsKeptWhileChainsAreDown(t *testing.T) {
+	longtest.Skip(t)
 	bin, err := binary()
 	require.NoError(t, err)
 	root, log := t.TempDir(), &tail{}

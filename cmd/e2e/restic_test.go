@@ -9,6 +9,8 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/stretchr/testify/require"
+
+	"catena/chain/longtest"
 )
 
 // TestRestic backs up a tree twice, checks the repository with all its data, and restores the tree.
@@ -42,6 +44,7 @@ func TestRestic(t *testing.T) {
 // TestResticWithRetention prunes a snapshot in a locked bucket, and then deletes everything. Without the delete markers, even the
 // pruned snapshot is back.
 func TestResticWithRetention(t *testing.T) {
+	longtest.Skip(t)
 	needClients(t, "restic")
 	f := plainFront(t)
 	bucket := f.newLockedBucket(t, "restic-repo")
@@ -82,6 +85,7 @@ func (f front) addBucketUser(t *testing.T, name string) []string {
 
 // TestResticUsersAreIsolated creates a repository for each of two users. The passwords are equal, so only the server separates them.
 func TestResticUsersAreIsolated(t *testing.T) {
+	longtest.Skip(t)
 	needClients(t, "restic")
 	f := plainFront(t)
 	envs := map[string][]string{}

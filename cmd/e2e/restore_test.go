@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/longtest"
 	"catena/cmd/internal/admin"
 
 	"github.com/stretchr/testify/require"
@@ -24,6 +25,7 @@ func (n *clusterNode) restore(file string, flags ...string) (string, error) {
 
 // The only host with a master is lost, with the CA key and a store. The backup is from before the others joined.
 func TestMastersAreRestoredOnANewHost(t *testing.T) {
+	longtest.Skip(t)
 	root, objects := t.TempDir(), &goneObjects{t: t}
 	file, passphrase := filepath.Join(root, "backup"), filepath.Join(root, "passphrase")
 	require.NoError(t, os.WriteFile(passphrase, []byte("correct horse battery\n"), 0o600))
@@ -53,13 +55,13 @@ func TestMastersAreRestoredOnANewHost(t *testing.T) {
 	require.Contains(t, out, "work, with their leader")
 	require.NoDirExists(t, d.opts.Dirs[0])
 	a.Kill()
-	require.Eventually(t, func() bool { out, err = d.restore(file, withPassphrase, "--server"); return err == nil }, 10*time.Second, 100*time.Millisecond)
+	require.Eventually(t, func() bool { out, err = d.restore(file, withPassphrase, "--server"); return err == nil }, time.Minute, 100*time.Millisecond)
 
 	d.launch("--join", b.listen)
 	require.Eventually(t, func() bool {
 		out, _ = operate(t, d.Server, "status")
 		return strings.Contains(out, "until these stores have answered")
-	}, 30*time.Second, 100*time.Millisecond)
+	}, time.Minute, 100*time.Millisecond)
 	out, err = operate(t, d.Server, "restore", "give-up", "a")
 	require.Error(t, err)
 	require.Contains(t, out, "--i-accept-data-loss")

@@ -14,11 +14,13 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/stretchr/testify/require"
 
+	"catena/chain/longtest"
 	"catena/cmd/internal/admin"
 )
 
 // TestBackInTime restores and clones a bucket with the real commands, undoes the restore, and checks the sizes.
 func TestBackInTime(t *testing.T) {
+	longtest.Skip(t)
 	srv, ctx := serve(t, false), t.Context()
 	s3, err := minio.New(srv.S3, &minio.Options{Creds: credentials.NewStaticV4(srv.AccessKey, srv.SecretKey, ""), Region: "us-east-1"})
 	require.NoError(t, err)

@@ -10,10 +10,13 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"catena/chain/longtest"
 )
 
 // TestRunbook runs the commands in deploy/RUNBOOK.md. The script checks their effects and the objects.
 func TestRunbook(t *testing.T) {
+	longtest.Skip(t)
 	for _, name := range []string{"bash", "curl", "jq", "openssl"} {
 		requireProgram(t, name)
 	}

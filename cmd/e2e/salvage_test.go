@@ -12,6 +12,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/stretchr/testify/require"
 
+	"catena/chain/longtest"
 	"catena/cmd/internal/admin"
 )
 
@@ -19,6 +20,7 @@ const firstSegment = "store/seg/00000001.seg"
 
 // One node loses its log while it runs, and another one while it is down. Each has only one disk.
 func TestNodesSalvageTheirStores(t *testing.T) {
+	longtest.Skip(t)
 	t.Parallel()
 	root, objects := t.TempDir(), &goneObjects{t: t}
 	a := newNode(t, root, "server", "a").start()
@@ -45,6 +47,7 @@ func TestNodesSalvageTheirStores(t *testing.T) {
 }
 
 func TestTheOnlyStoreIsSalvagedAndForced(t *testing.T) {
+	longtest.Skip(t)
 	t.Parallel()
 	objects := &goneObjects{t: t}
 	n := newNode(t, t.TempDir(), "server", "a").start()
@@ -76,7 +79,7 @@ func salvageAndForce(t *testing.T, n *clusterNode, uncertain string) {
 	out := n.must("store", "rebuild", n.Dirs[0], "--i-accept-data-loss", "--uncertain", uncertain, "--json")
 	require.NoError(t, json.Unmarshal([]byte(out), &report))
 	n.launch()
-	require.Eventually(t, func() bool { _, err := operate(t, n.Server, "status"); return err == nil }, 30*time.Second, 50*time.Millisecond)
+	require.Eventually(t, func() bool { _, err := operate(t, n.Server, "status"); return err == nil }, time.Minute, 50*time.Millisecond)
 	st := n.await(func(st admin.Status) bool {
 		text, _ := json.Marshal(st.Trouble)
 		return bytes.Count(text, []byte("can start the chain from")) >= len(report.Replicas)
@@ -89,6 +92,7 @@ func salvageAndForce(t *testing.T, n *clusterNode, uncertain string) {
 
 // The store loses its rows and the record of a delete.
 func TestForcedTabletListsNoDeletedObject(t *testing.T) {
+	longtest.Skip(t)
 	t.Parallel()
 	const key = "deleted-in-the-gap"
 	ctx, objects := t.Context(), &goneObjects{t: t}

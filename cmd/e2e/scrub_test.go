@@ -9,6 +9,8 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/stretchr/testify/require"
+
+	"catena/chain/longtest"
 )
 
 // corruptCopies changes the first byte of each intact copy of some content at the beginning of a directory's segments. It
@@ -36,6 +38,7 @@ func corruptCopies(t *testing.T, dir string, content []byte) (n int) {
 
 // The request goes to a gateway, so it must cross the network.
 func TestScrubOfARealCluster(t *testing.T) {
+	longtest.Skip(t)
 	root := t.TempDir()
 	a := newNode(t, root, "server", "a")
 	a.opts.Dirs = []string{filepath.Join(root, "d1"), filepath.Join(root, "d2"), filepath.Join(root, "d3")}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"catena/chain/longtest"
 	"catena/cmd/internal/harness"
 
 	"github.com/stretchr/testify/require"
@@ -14,6 +15,7 @@ import (
 
 // The server has one directory, so only its memory can repair the files, and the next start needs them.
 func TestScrubRepairsFilesBesideTheStore(t *testing.T) {
+	longtest.Skip(t)
 	bin, err := binary()
 	require.NoError(t, err)
 	listen, err := harness.FreeAddr()

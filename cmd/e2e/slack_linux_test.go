@@ -8,10 +8,13 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"catena/chain/longtest"
 )
 
 // The runtime's monitor thread exists before the server's code runs, so it cannot inherit the slack.
 func TestAllThreadsGetTheTimerSlack(t *testing.T) {
+	longtest.Skip(t)
 	if own, _ := os.ReadFile("/proc/self/timerslack_ns"); string(own) != "50000\n" {
 		t.Skip("the server keeps an inherited slack that is not the default")
 	}

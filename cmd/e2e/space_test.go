@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"catena/chain/longtest"
 	"catena/cmd/internal/harness"
 	"catena/cmd/internal/workload"
 
@@ -24,6 +25,7 @@ const mib = 1 << 20
 // TestSpaceIsReused fills a server, deletes everything, and fills it again. The space of deleted
 // objects must be reused.
 func TestSpaceIsReused(t *testing.T) {
+	longtest.Skip(t)
 	srv := serve(t, false, "--release-grace", "1s")
 	client, err := minio.New(srv.S3, &minio.Options{Creds: credentials.NewStaticV4(srv.AccessKey, srv.SecretKey, ""), Region: "us-east-1"})
 	require.NoError(t, err)
@@ -153,6 +155,7 @@ func onDisk(t *testing.T, dirs []string) (total int64) {
 
 // An idle server without objects uses at most 256 MiB per directory, even after 50 restarts.
 func TestIdleServerStaysSmall(t *testing.T) {
+	longtest.Skip(t)
 	bin, err := binary()
 	require.NoError(t, err)
 	root := t.TempDir()

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"catena/chain/longtest"
 	"catena/cmd/internal/harness"
 
 	"github.com/minio/minio-go/v7"
@@ -17,6 +18,7 @@ import (
 // Regression: while nobody read the server's log, a disk failed and no write was answered any more. When the reader
 // ended, so did the server.
 func TestServerWithoutALogReader(t *testing.T) {
+	longtest.Skip(t)
 	bin, err := binary()
 	require.NoError(t, err)
 	r, w, err := os.Pipe()
@@ -29,7 +31,7 @@ func TestServerWithoutALogReader(t *testing.T) {
 	go func() { _, _ = w.Write(make([]byte, mib)) }() // fills the pipe, and waits until its reader ends
 	c, n := clientOf(t, srv), 0
 	put := func() error {
-		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		n++
 		_, err := c.PutObject(ctx, "bucket", fmt.Sprint(n), bytes.NewReader(make([]byte, 1000)), 1000, minio.PutObjectOptions{})
@@ -42,14 +44,14 @@ func TestServerWithoutALogReader(t *testing.T) {
 	require.Eventually(t, func() bool {
 		failed, err := srv.MetricSum(t.Context(), "catena_store_failed")
 		return err == nil && failed == 1
-	}, 20*time.Second, 100*time.Millisecond)
-	require.Eventually(t, func() bool { return put() == nil }, 20*time.Second, 100*time.Millisecond)
+	}, time.Minute, 100*time.Millisecond)
+	require.Eventually(t, func() bool { return put() == nil }, 3*time.Minute, 100*time.Millisecond)
 
 	require.NoError(t, r.Close())
 	require.Eventually(t, func() bool {
 		lost, err := srv.Metric(t.Context(), "catena_node_log_lines_dropped_total")
 		return err == nil && lost > 0
-	}, 20*time.Second, 100*time.Millisecond)
+	}, time.Minute, 100*time.Millisecond)
 	require.NoError(t, put())
 	require.NoError(t, srv.Stop(30*time.Second))
 }

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"catena/chain/longtest"
 	"catena/cmd/internal/harness"
 	"catena/cmd/internal/syncaudit"
 
@@ -24,6 +25,7 @@ import (
 // checks that the object was written and synced in all three directories before the response was
 // sent.
 func TestEveryAckFollowsASync(t *testing.T) {
+	needGate(t)
 	bin, err := binary()
 	require.NoError(t, err)
 	rep, err := auditedRun(t, bin)
@@ -34,6 +36,7 @@ func TestEveryAckFollowsASync(t *testing.T) {
 
 // The audit must detect a build that acknowledges before the sync.
 func TestAuditCatchesAckBeforeSync(t *testing.T) {
+	longtest.Skip(t)
 	requireProgram(t, "strace")
 	bin, err := harness.Build(t.Context(), t.TempDir(), "mutant_ack_before_sync")
 	require.NoError(t, err)

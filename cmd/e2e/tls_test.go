@@ -8,11 +8,14 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"catena/chain/longtest"
 )
 
 // TestSelfSignedCertificate connects with a client that trusts only the published CA file. The
 // server must not present a CA, because rustls refuses that.
 func TestSelfSignedCertificate(t *testing.T) {
+	longtest.Skip(t)
 	srv := serve(t, true)
 	for _, dir := range srv.Dirs {
 		pem, err := os.ReadFile(filepath.Join(dir, "tls-self-signed.crt"))

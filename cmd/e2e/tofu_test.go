@@ -13,6 +13,8 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/stretchr/testify/require"
+
+	"catena/chain/longtest"
 )
 
 // tofuProject returns a function that runs OpenTofu in a directory with a configuration from testdata.
@@ -37,6 +39,7 @@ func (f front) tofuProject(t *testing.T, name string, extraEnv ...string) func(a
 // TestOpenTofuState keeps a state in a versioned bucket. A lock file excludes a second run also if it follows delete markers, and
 // removing the newest version brings back the previous state.
 func TestOpenTofuState(t *testing.T) {
+	longtest.Skip(t)
 	needOptionalClients(t, "tofu")
 	f := plainFront(t)
 	c := clientOf(t, f.srv)
@@ -90,6 +93,7 @@ func (f front) startProvider(t *testing.T) string {
 // TestOpenTofuProvider lets the AWS provider create, change and destroy a bucket with tags, versions, a default retention and a rule
 // for expiry. After each step, the provider must read back what it wrote. It polls the new rule for about a minute.
 func TestOpenTofuProvider(t *testing.T) {
+	longtest.Skip(t)
 	needOptionalClients(t, "tofu", "terraform-provider-aws")
 	f := plainFront(t)
 	tofu := f.tofuProject(t, "provider.tf", f.startProvider(t))
@@ -119,6 +123,7 @@ func TestOpenTofuProvider(t *testing.T) {
 // TestOpenTofuAccess lets the AWS provider create, change and destroy a user, a group, a role, their policies and a bucket's access
 // settings. The provider must read back what it wrote, and the user's key must have the configured rights.
 func TestOpenTofuAccess(t *testing.T) {
+	longtest.Skip(t)
 	needOptionalClients(t, "tofu", "terraform-provider-aws")
 	f := plainFront(t)
 	tofu := f.tofuProject(t, "access.tf", f.startProvider(t))

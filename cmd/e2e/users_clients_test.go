@@ -9,10 +9,13 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"catena/chain/longtest"
 )
 
 // Each client creates its bucket, uploads a file in parts, and deletes it again.
 func TestReadWriteSufficesForRealClients(t *testing.T) {
+	longtest.Skip(t)
 	needClients(t, "aws", "rclone", "restic")
 	c := newConsole(t)
 	p := c.pair("user add backup --policy readwrite --bucket aws --bucket rclone --bucket restic")
@@ -31,6 +34,7 @@ func TestReadWriteSufficesForRealClients(t *testing.T) {
 }
 
 func TestReadWriteSufficesForS3cmd(t *testing.T) {
+	longtest.Skip(t)
 	needClients(t, "s3cmd")
 	c := newConsole(t, "--buckets", "one")
 	p := c.pair("user add backup --policy readwrite --bucket one")
@@ -43,6 +47,7 @@ func TestReadWriteSufficesForS3cmd(t *testing.T) {
 
 // TestUsersGuide runs the commands in deploy/USERS.md.
 func TestUsersGuide(t *testing.T) {
+	longtest.Skip(t)
 	needClients(t, "aws")
 	for _, name := range []string{"bash", "curl", "jq"} {
 		requireProgram(t, name)

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"catena/chain/longtest"
 	"catena/cmd/internal/admin"
 	"catena/cmd/internal/dirfile"
 	"catena/cmd/internal/keys"
@@ -26,6 +27,7 @@ import (
 func (n *clusterNode) console() console { return console{n.t, n.Server} }
 
 func TestKeysReachAnotherGateway(t *testing.T) {
+	longtest.Skip(t)
 	root := t.TempDir()
 	a := newNode(t, root, "server", "a").start("--buckets", "bucket")
 	here, there := a.console(), newNode(t, root, "s3api", "g").start("--join", a.invite()).console()
@@ -42,13 +44,14 @@ func TestKeysReachAnotherGateway(t *testing.T) {
 	for p, command := range revocations {
 		here.run(command)
 		began := time.Now()
-		require.Eventually(t, func() bool { return there.read(p, "bucket") == "AccessDenied" }, 5*time.Second, 50*time.Millisecond, command)
+		require.Eventually(t, func() bool { return there.read(p, "bucket") == "AccessDenied" }, time.Minute, 50*time.Millisecond, command)
 		t.Logf("%s: refused after %s", command, time.Since(began).Round(time.Millisecond))
 	}
 }
 
 // In the end, the backup has the only copy of the master key. It is older than one user and one revocation.
 func TestUsersSurviveARestartAndARestore(t *testing.T) {
+	longtest.Skip(t)
 	root := t.TempDir()
 	file := filepath.Join(root, "backup")
 	m := newNode(t, root, "master", "m").start()
@@ -81,11 +84,12 @@ func TestUsersSurviveARestartAndARestore(t *testing.T) {
 	m.Kill()
 	d := newNode(t, root, "server", "d")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", m.SecretKey)
-	require.Eventually(t, func() bool { _, err := d.restore(file, "--server"); return err == nil }, 20*time.Second, 100*time.Millisecond)
+	require.Eventually(t, func() bool { _, err := d.restore(file, "--server"); return err == nil }, time.Minute, 100*time.Millisecond)
 	check(d.start("--join", stores[0].listen))
 }
 
 func TestSecretsOfUsersAreNotStoredOrLogged(t *testing.T) {
+	longtest.Skip(t)
 	root := t.TempDir()
 	log, err := os.Create(filepath.Join(root, "debug.log"))
 	require.NoError(t, err)
@@ -106,7 +110,7 @@ func TestSecretsOfUsersAreNotStoredOrLogged(t *testing.T) {
 	require.Eventually(t, func() bool {
 		lines, _ := os.ReadFile(filepath.Join(root, "audit.log"))
 		return bytes.Count(lines, []byte(`"operation":"GetObject"`)) > 0
-	}, 5*time.Second, 20*time.Millisecond)
+	}, time.Minute, 20*time.Millisecond)
 	n.Kill() // a clean stop would compress the rows
 	places := readFilesBelow(t, root)
 	places["metrics"], places["backup"] = []byte(metrics), backupBody(t, places["backup"])

@@ -91,6 +91,7 @@ func (c console) policyFile(statements string) string {
 }
 
 func TestUserCommands(t *testing.T) {
+	needGate(t)
 	srv := newConsole(t, "--buckets", "one,two").srv
 	for name, check := range map[string]func(*testing.T, console){
 		"readwrite": checkReadWrite, "presets": checkPresets, "mistakes": checkUserMistakes, "groups": checkGroupsAndPolicies,

@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"catena/chain/longtest"
 	"catena/objectd/vfs"
 
 	"github.com/hashicorp/raft"
@@ -148,6 +149,7 @@ func snapshotAt(t testing.TB, s *Store, index uint64) {
 }
 
 func TestDataSurvivesEveryCrash(t *testing.T) {
+	longtest.SkipRace(t)
 	crashes := 0
 	for seed := range uint64(60) {
 		rng, chance := rand.New(rand.NewPCG(seed, 1)), rand.New(rand.NewPCG(seed, 2))

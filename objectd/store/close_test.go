@@ -20,7 +20,7 @@ func closeSoon(t *testing.T, s *Store) error {
 	select {
 	case err := <-done:
 		return err
-	case <-time.After(20 * time.Second):
+	case <-time.After(time.Minute):
 		require.FailNow(t, "Close blocks")
 		return nil
 	}
@@ -40,7 +40,7 @@ func starve(t *testing.T, s *Store, mem *vfs.Mem, group int) (dones chan error, 
 		}
 		s.Append(func(err error) { dones <- err }, recs...)
 	}
-	require.Eventually(t, func() bool { more(); return s.WaitingForSpace() }, 10*time.Second, time.Millisecond)
+	require.Eventually(t, func() bool { more(); return s.WaitingForSpace() }, time.Minute, time.Millisecond)
 	for range 20 {
 		more()
 	}

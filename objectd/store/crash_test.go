@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"catena/chain/longtest"
 	"catena/objectd/vfs"
 )
 
@@ -23,6 +24,7 @@ var (
 //
 // cmd/sim runs this test as a campaign, and reads the names of its subtests.
 func TestCrashSequences(t *testing.T) {
+	longtest.SkipRace(t)
 	for i := range uint64(*crashSeqs) {
 		seed := *crashSeed + i
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { crashSequence(t, seed) })

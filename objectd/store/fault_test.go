@@ -14,6 +14,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/data"
+	"catena/chain/longtest"
 	"catena/objectd/store/internal/format"
 	"catena/objectd/store/internal/segment"
 	"catena/objectd/store/internal/space"
@@ -48,6 +49,7 @@ func workload(s *Store, m *model) error {
 // acknowledged must survive a power cut. Nothing may panic or hang. A second run with few open
 // segments also covers files that are closed and reopened.
 func TestFaultSweep(t *testing.T) {
+	longtest.SkipRace(t)
 	for _, segments := range []int{0, 2} {
 		t.Run(fmt.Sprint(segments, " open segments"), func(t *testing.T) { faultSweep(t, segments) })
 	}
@@ -88,7 +90,7 @@ func faultSweep(t *testing.T, openSegments int) {
 				select {
 				case ferr := <-fails:
 					require.ErrorIs(t, ferr, ErrFailed)
-				case <-time.After(10 * time.Second):
+				case <-time.After(time.Minute):
 					t.Fatalf("call %d: OnFail was not called", i)
 				}
 				require.ErrorIs(t, appendAll(s, State(ix, chain.KindIndex, []byte("x"))), ErrFailed)
@@ -182,6 +184,7 @@ func TestFullDisk(t *testing.T) {
 // Checksums protect every byte of the log and of chunks, except padding. A flipped bit is
 // detected when the data is read.
 func TestBitFlips(t *testing.T) {
+	longtest.SkipRace(t)
 	mem := vfs.NewMem()
 	s := open(t, mem)
 	require.NoError(t, appendAll(s, created(), mark(1)))

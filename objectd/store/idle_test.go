@@ -33,6 +33,7 @@ func diskUsage(t *testing.T, f vfs.FS, dir string) (bytes int64) {
 // A new idle store needs at most 256 MiB, even after fifty restarts. Each restart writes the
 // state of the replicas, as a server does.
 func TestIdleStoreStaysSmall(t *testing.T) {
+	longtest.SkipRace(t)
 	longtest.Skip(t)
 	cfg := testConfig(vfs.NewMem())
 	cfg.SegmentSize = DefaultSegmentSize
@@ -140,6 +141,7 @@ func TestSpaceIsFreed(t *testing.T) {
 
 // Space is also freed if no write after the removal causes a flush.
 func TestSpaceIsFreedInAnIdleStore(t *testing.T) {
+	longtest.SkipRace(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := open(t, vfs.NewMem())
 		require.NoError(t, appendAll(s, created(), CreateReplica(dt, chain.KindData)))

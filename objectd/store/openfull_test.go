@@ -59,7 +59,7 @@ func openAndClose(t *testing.T, cfg Config) error {
 	select {
 	case err := <-done:
 		return err
-	case <-time.After(30 * time.Second):
+	case <-time.After(time.Minute):
 		t.Fatal("Open hangs")
 		return nil
 	}

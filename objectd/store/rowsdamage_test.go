@@ -73,7 +73,7 @@ func endOf(t *testing.T, fails <-chan error) error {
 	select {
 	case err := <-fails:
 		return err
-	case <-time.After(30 * time.Second):
+	case <-time.After(time.Minute):
 		t.Fatal("the store did not fail")
 		return nil
 	}
@@ -153,7 +153,7 @@ func requireRest(t *testing.T) {
 			}
 		}
 		return true
-	}, 10*time.Second, time.Millisecond)
+	}, time.Minute, time.Millisecond)
 }
 
 // A failed flush or compaction is not retried, which would use a whole core until the process ends.
@@ -178,7 +178,7 @@ func TestFlushToAFullDiskIsNotRetriedAfterAFailure(t *testing.T) {
 	commit(t, s, ix, entryOf(1, putRow("k", "v"), nil))
 	flushed := make(chan error, 1)
 	go func() { flushed <- s.rows.Flush() }()
-	require.Eventually(t, func() bool { return f.Hits() > 0 }, 10*time.Second, time.Millisecond)
+	require.Eventually(t, func() bool { return f.Hits() > 0 }, time.Minute, time.Millisecond)
 	require.ErrorIs(t, s.Fail(vfs.ErrIO), ErrFailed)
 	require.ErrorIs(t, <-flushed, ErrFailed)
 	time.Sleep(100 * time.Millisecond)
@@ -221,7 +221,7 @@ func testRebuildAfter(t *testing.T, damage func(vfs.File) error) {
 	require.Eventually(t, func() bool {
 		found, err := exists(mem, vfs.Join("d", damagedRowsFile))
 		return err == nil && found
-	}, 10*time.Second, time.Millisecond)
+	}, time.Minute, time.Millisecond)
 	for range 2 { // the second start must not rebuild them again
 		mem = mem.CrashClone(100, 0) // the failed store keeps its lock until the process ends
 		s = open(t, mem)

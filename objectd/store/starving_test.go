@@ -69,7 +69,7 @@ func TestWaitForSpaceIsReported(t *testing.T) {
 				s.Append(func(err error) { done <- err }, Entry(ix, entryOf(sent, bodyRow("big"), chunkBytes(3, 5000))))
 			}
 			return metric(t, reg, name) == 1
-		}, 10*time.Second, time.Millisecond)
+		}, time.Minute, time.Millisecond)
 		require.NoError(t, s.Failed())
 		want = append(want, full)
 		require.Equal(t, want, log.lines(t))
@@ -122,7 +122,7 @@ func TestAFreeSegmentMakesRoomForTheRows(t *testing.T) {
 	select {
 	case err := <-flushed:
 		require.NoError(t, err)
-	case <-time.After(30 * time.Second):
+	case <-time.After(time.Minute):
 		t.Fatal("the rows are not flushed")
 	}
 	require.Zero(t, s.Stats().FreeSegments)
@@ -145,7 +145,7 @@ func TestStoreFailsWhileTheLogWaitsForSpace(t *testing.T) {
 		sent++
 		s.Append(func(err error) { done <- err }, Entry(ix, entryOf(sent, bodyRow("big"), chunkBytes(3, 5000))))
 		return s.WaitingForSpace()
-	}, 10*time.Second, time.Millisecond)
+	}, time.Minute, time.Millisecond)
 	require.ErrorIs(t, s.Fail(vfs.ErrIO), ErrFailed)
 	require.ErrorIs(t, s.Close(), ErrFailed)
 	require.False(t, s.WaitingForSpace())

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"catena/chain/longtest"
 	"catena/objectd/vfs"
 )
 
@@ -124,6 +125,7 @@ type sweptOperation struct {
 // Each call fails once alone, and once with all later ones.
 // After a restart, and after a power cut, the store must match its model and have no damage.
 func TestFaultSweepOfOperations(t *testing.T) {
+	longtest.SkipRace(t)
 	for _, o := range sweptOperations {
 		t.Run(o.name, o.sweep)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
+	"catena/chain/longtest"
 	"catena/objectd/store/internal/segment"
 	"catena/objectd/vfs"
 )
@@ -109,6 +110,7 @@ func TestRestartWritesAgainWhatAFailedSyncLost(t *testing.T) {
 // the restart must exist. The syncs include those of the log, chunks, segment headers, end
 // marks and rows.
 func TestPowerCutAfterAFailedSyncAndARestart(t *testing.T) {
+	longtest.SkipRace(t)
 	for _, segments := range []int{0, 2} {
 		t.Run(fmt.Sprint(segments, " open segments"), func(t *testing.T) {
 			syncs := 0

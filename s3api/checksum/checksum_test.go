@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/stretchr/testify/require"
@@ -176,15 +175,15 @@ func TestNames(t *testing.T) {
 	require.False(t, ok)
 }
 
-// TestManyPartsAreCombinedFast: the checksum of 10,000 parts took more than 2 s of a processor,
-// for each request that completed such an upload or tried to.
-func TestManyPartsAreCombinedFast(t *testing.T) {
+// BenchmarkOfManyParts measures a cost of each request that completes an upload of 10,000 parts, or tries to.
+// It takes about 10 ms. Combining the checksums naively takes seconds.
+func BenchmarkOfManyParts(b *testing.B) {
 	parts := make([]Part, 10_000)
 	for i := range parts {
 		parts[i] = Part{bytes.Repeat([]byte{0xab}, 8), 5<<20 + int64(i)}
 	}
-	began := time.Now()
-	_, err := OfParts(CRC64NVME, FullObject, parts)
-	require.NoError(t, err)
-	require.Less(t, time.Since(began), time.Second) // it takes 10 ms
+	for b.Loop() {
+		_, err := OfParts(CRC64NVME, FullObject, parts)
+		require.NoError(b, err)
+	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
+	"catena/chain/longtest"
 	"catena/chain/tablet"
 	"catena/s3api/checksum"
 	"catena/s3api/cluster"
@@ -52,6 +53,7 @@ func (f *fixture) serve() *minio.Core {
 // TestLargestObject completes and reads an object of 10,000 parts of 5 GiB with the longest checksum. So the XML, the command
 // and the manifest have their largest sizes.
 func TestLargestObject(t *testing.T) {
+	longtest.SkipRace(t)
 	const partSize, size = 5 << 30, int64(tablet.MaxParts) * (5 << 30)
 	index := &paddingIndex{size: partSize}
 	f := newFixture(t, func(c *cluster.Config) { index.Index, c.Index, c.Inline = c.Index, index, 1 })

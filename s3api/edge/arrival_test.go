@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"catena/chain/longtest"
 	"catena/s3api/s3err"
 
 	"github.com/stretchr/testify/require"
@@ -39,6 +40,7 @@ func TestRequestsDoNotWaitBehindSlowUploadsOfTheirNetwork(t *testing.T) {
 }
 
 func TestAShortBodyOverASlowLinkArrivesWithoutASlot(t *testing.T) {
+	longtest.SkipRace(t)
 	seen := &turnedAway{}
 	inBubble(t, Config{MaxRequests: 8, Observer: seen}, func(t *testing.T, p *pipes, _ *Server) {
 		makeBucket(t, p)

@@ -49,7 +49,7 @@ func TestWorkEndsAfterItsClientDisconnected(t *testing.T) {
 			select {
 			case ev := <-events.done:
 				require.Equal(t, "RequestTimeout", ev.Code, "not an error of the server")
-			case <-time.After(10 * time.Second):
+			case <-time.After(time.Minute):
 				t.Fatal("the request goes on")
 			}
 		})

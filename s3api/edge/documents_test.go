@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"catena/chain/longtest"
 	"catena/s3api/route"
 	"catena/s3api/sigv4"
 )
@@ -100,6 +101,7 @@ func TestUnreadListingsAreBounded(t *testing.T) {
 // TestASlowLinkKeepsItsListing has a slow client with a small listing, and others that do not
 // read large ones.
 func TestASlowLinkKeepsItsListing(t *testing.T) {
+	longtest.SkipRace(t)
 	cfg := Config{Handler: listings, DocumentMemory: testMemory}
 	inBubble(t, cfg, func(t *testing.T, p *pipes, srv *Server) {
 		slow := ask(t, p, "192.0.2.1", "70")

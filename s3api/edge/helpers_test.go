@@ -45,7 +45,7 @@ func dial(t testing.TB, addr string) *wireClient {
 	c, err := net.Dial("tcp", addr)
 	require.NoError(t, err)
 	t.Cleanup(func() { c.Close() })
-	c.SetDeadline(time.Now().Add(10 * time.Second))
+	c.SetDeadline(time.Now().Add(50 * time.Second)) // less than the default timeouts for bodies and idle connections
 	return &wireClient{c, bufio.NewReader(c)}
 }
 

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"catena/chain/longtest"
 )
 
 func makeBucket(t *testing.T, p *pipes) {
@@ -177,6 +179,7 @@ func TestChunkExtensionsAreNoProgress(t *testing.T) {
 
 // TestASlowLinkIsServedWhileThereIsRoom uploads and downloads at 2 KiB/s with stalls of 25 s.
 func TestASlowLinkIsServedWhileThereIsRoom(t *testing.T) {
+	longtest.SkipRace(t)
 	const size, piece = 300 << 10, 10 << 10
 	inBubble(t, Config{MaxRequests: 2}, func(t *testing.T, p *pipes, _ *Server) {
 		makeBucket(t, p)

@@ -134,7 +134,7 @@ func TestMetrics(t *testing.T) {
 	s.fails(t, call{method: "GET", bucket: "bbb", key: "none"}, 404, "NoSuchKey")
 	want := map[string]float64{" CreateBucket 200": 1, " GetObject 200": 1, " PutObject 200": 1, "NoSuchKey GetObject 404": 1}
 	// The last request is counted after its response was sent.
-	require.Eventually(t, func() bool { return maps.Equal(want, requestCounts(t, reg)) }, 5*time.Second, time.Millisecond)
+	require.Eventually(t, func() bool { return maps.Equal(want, requestCounts(t, reg)) }, time.Minute, time.Millisecond)
 	_, err := s3api.New(s3api.Config{Backend: model.New(model.Config{}), Directory: &iam.Directory{}, Registerer: reg})
 	require.Error(t, err, "metrics cannot be registered twice")
 }

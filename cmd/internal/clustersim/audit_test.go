@@ -9,6 +9,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/data"
+	"catena/chain/longtest"
 	"catena/objectd/store"
 	"catena/objectd/vfs"
 	"catena/s3api/objects"
@@ -38,6 +39,8 @@ func writeTinyChunks(t *testing.T, ctx context.Context, p *Process, n int) {
 // Regression: two disks went back to older images. A replica compares its chunks with only one neighbour, so they
 // lacked those of the third disk while status showed all copies.
 func TestTwoDisksComeBackAsOlderImages(t *testing.T) {
+	longtest.Skip(t)
+	longtest.SkipRace(t)
 	const tiny = 1100 // more than a page of the audit
 	for newest := range 3 {
 		t.Run(fmt.Sprint(newest), func(t *testing.T) {
@@ -68,6 +71,7 @@ func loseChunk(t *testing.T, ctx context.Context, c *Cluster) func(chain.ChainID
 // Regression: the chain had lost a chunk of an object. The copy on a disk that returned was quarantined, so the object
 // stayed unreadable.
 func TestChunkThatAnObjectNeedsIsRestoredFromQuarantine(t *testing.T) {
+	longtest.Skip(t)
 	damageTest(t, 100<<10, func(t *testing.T, ctx context.Context, c *Cluster, content []byte) {
 		whileAway(t, ctx, c, loseChunk(t, ctx, c))
 		p := c.Process()
@@ -81,6 +85,8 @@ func TestChunkThatAnObjectNeedsIsRestoredFromQuarantine(t *testing.T) {
 
 // The only copy of a chunk is in quarantine, and damaged. It is kept, and status is not green, until the object is deleted.
 func TestQuarantineKeepsADamagedChunkThatAnObjectNeeds(t *testing.T) {
+	longtest.Skip(t)
+	longtest.SkipRace(t)
 	damageTest(t, 100<<10, func(t *testing.T, ctx context.Context, c *Cluster, content []byte) {
 		require.Equal(t, 1, flipByte(t, c.Disks()[2], content))
 		whileAway(t, ctx, c, loseChunk(t, ctx, c))
@@ -103,6 +109,7 @@ func TestQuarantineKeepsADamagedChunkThatAnObjectNeeds(t *testing.T) {
 
 // A chunk that cannot be restored keeps only its own copy in quarantine. Others may fill the disk.
 func TestMissingChunkKeepsNoOtherInQuarantine(t *testing.T) {
+	longtest.Skip(t)
 	bubble(t, func(t *testing.T) {
 		ctx := testContext(t)
 		c := build(t, Config{DataChains: 1, QuarantineGrace: time.Minute})
@@ -132,6 +139,7 @@ func TestMissingChunkKeepsNoOtherInQuarantine(t *testing.T) {
 
 // With a single copy, a read that fails for a moment is repeated.
 func TestTransientReadErrorOfTheOnlyCopy(t *testing.T) {
+	longtest.Skip(t)
 	bubble(t, func(t *testing.T) {
 		ctx := testContext(t)
 		c := build(t, Config{Disks: 1, Factor: 1})
@@ -149,6 +157,8 @@ func TestTransientReadErrorOfTheOnlyCopy(t *testing.T) {
 
 // Regression: two disks went back, and the only copy of a chunk was damaged. The audit skipped it, and status showed all copies.
 func TestOlderImagesAndADamagedChunk(t *testing.T) {
+	longtest.Skip(t)
+	longtest.SkipRace(t)
 	for newest := range 3 {
 		bubble(t, func(t *testing.T) {
 			ctx := testContext(t)
@@ -186,6 +196,8 @@ func putAndRollBack(t *testing.T, ctx context.Context, c *Cluster, bucket string
 // Regression: the audit found that only a damaged copy of a chunk was left. When that disk was unplugged, the next audit saw
 // nothing missing, and status was green. The operator could then have emptied the disk.
 func TestAMissingChunkIsRememberedWithoutItsDisk(t *testing.T) {
+	longtest.Skip(t)
+	longtest.SkipRace(t)
 	for newest := range 3 {
 		t.Run(fmt.Sprint(newest), func(t *testing.T) {
 			bubble(t, func(t *testing.T) {
@@ -221,6 +233,8 @@ func TestAMissingChunkIsRememberedWithoutItsDisk(t *testing.T) {
 // Regression: a member on a full disk had no room for a chunk that it lacked, and was not moved until it had the chunk. So the
 // chain refused new objects for good, although another disk was empty.
 func TestAFullMemberLeavesWhileChunksAreMissing(t *testing.T) {
+	longtest.Skip(t)
+	longtest.SkipRace(t)
 	for i := range 9 {
 		newest, full := i/3, i%3
 		t.Run(fmt.Sprint(newest, " ", full), func(t *testing.T) {
@@ -247,6 +261,7 @@ func TestAFullMemberLeavesWhileChunksAreMissing(t *testing.T) {
 
 // Regression: only a new epoch started an audit. A chunk that went missing later stayed on a former member, unreadable.
 func TestAChunkThatGoesMissingWithinAnEpochIsRestored(t *testing.T) {
+	longtest.Skip(t)
 	bubble(t, func(t *testing.T) {
 		ctx := testContext(t)
 		c := build(t, Config{DataChains: 1, QuarantineGrace: time.Minute})
@@ -266,6 +281,8 @@ func TestAChunkThatGoesMissingWithinAnEpochIsRestored(t *testing.T) {
 
 // Regression: full disks had no room for a missing chunk. When the disk with its only copy was unplugged, status was green.
 func TestAChunkWithoutRoomIsRememberedWithoutItsDisk(t *testing.T) {
+	longtest.Skip(t)
+	longtest.SkipRace(t)
 	bubble(t, func(t *testing.T) {
 		ctx := testContext(t)
 		c := build(t, Config{DataChains: 1, Tablets: 1})

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/longtest"
 
 	"github.com/stretchr/testify/require"
 )
@@ -79,6 +80,7 @@ func settle(t *testing.T, c *Cluster, l *Ledger, w *Workload) {
 }
 
 func TestSteadyStateAndRestart(t *testing.T) {
+	longtest.SkipRace(t)
 	bubble(t, func(t *testing.T) {
 		ctx := testContext(t)
 		c := build(t, Config{})
@@ -116,6 +118,7 @@ func TestSteadyStateAndRestart(t *testing.T) {
 // All disks lose their power at a random moment under load. All, some or none of the unsynced
 // writes survive.
 func TestPowerCuts(t *testing.T) {
+	longtest.SkipRace(t)
 	rng := rand.New(rand.NewPCG(seed(t), 1))
 	for _, percent := range []int{0, 50, 100} {
 		t.Run(fmt.Sprintf("keep%d", percent), func(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
+	"catena/chain/longtest"
 	"catena/master/state"
 	"catena/objectd/vfs"
 	"catena/s3api/objects"
@@ -164,6 +165,7 @@ func (x *codedTest) shardBytes() (length, size int64) {
 
 // Each round decodes from the disks that the previous one has filled.
 func TestTwoOfSixDisksFailAndAreReplaced(t *testing.T) {
+	longtest.SkipRace(t)
 	withSixDisks(t, func(x *codedTest) {
 		for round, pair := range [][]int{{3, 4}, {0, 1}, {2, 5}} {
 			for _, i := range pair {
@@ -183,6 +185,8 @@ func TestTwoOfSixDisksFailAndAreReplaced(t *testing.T) {
 }
 
 func TestThreeMissingDisksGiveAnErrorUntilOneReturns(t *testing.T) {
+	longtest.Skip(t)
+	longtest.SkipRace(t)
 	withSixDisks(t, func(x *codedTest) {
 		x.restart(x.c.PullOut, 3, 4)
 		require.NoError(x, x.p().WaitWriting(x.ctx))
@@ -208,6 +212,8 @@ func TestThreeMissingDisksGiveAnErrorUntilOneReturns(t *testing.T) {
 
 // The disk has left its positions by then, and is the only source of a fourth shard.
 func TestAFormerMemberCompletesARebuild(t *testing.T) {
+	longtest.Skip(t)
+	longtest.SkipRace(t)
 	withSixDisks(t, func(x *codedTest) {
 		x.restart(func(d *Disk) error { _, err := x.c.AddDisk(); return errors.Join(err, x.c.PullOut(d)) }, 5)
 		time.Sleep(2 * replaceAfter)
@@ -240,6 +246,7 @@ func (x *codedTest) rebuildClones(replace func() *Disk) {
 }
 
 func TestARebuildSharesTheBytesOfClones(t *testing.T) {
+	longtest.Skip(t)
 	withSixDisks(t, func(x *codedTest) {
 		x.rebuildClones(func() *Disk {
 			x.restart(x.replace, 4)
@@ -250,6 +257,7 @@ func TestARebuildSharesTheBytesOfClones(t *testing.T) {
 
 // Regression: a pass that began before K siblings had persisted the new epoch decoded each clone.
 func TestARebuildSharesClonesBeforeAllSiblingsAreFenced(t *testing.T) {
+	longtest.Skip(t)
 	withSixDisks(t, func(x *codedTest) {
 		x.rebuildClones(func() *Disk {
 			lost := &state.SetIntent{Stores: []chain.StoreID{x.c.disks[4].ID}, Intent: chain.IntentDrain}
@@ -266,6 +274,8 @@ func TestARebuildSharesClonesBeforeAllSiblingsAreFenced(t *testing.T) {
 }
 
 func TestDeletedShardsAreRemovedWhileADiskIsAway(t *testing.T) {
+	longtest.Skip(t)
+	longtest.SkipRace(t)
 	withSixDisks(t, func(x *codedTest) {
 		var sum int64
 		for _, content := range x.contents {
@@ -291,6 +301,7 @@ func TestDeletedShardsAreRemovedWhileADiskIsAway(t *testing.T) {
 }
 
 func TestADrainMovesPositionsWithoutDecoding(t *testing.T) {
+	longtest.Skip(t)
 	withSixDisks(t, func(x *codedTest) {
 		drained := x.c.disks[5].ID
 		order := state.Proposal{Intent: &state.SetIntent{Stores: []chain.StoreID{drained}, Intent: chain.IntentDrain}}

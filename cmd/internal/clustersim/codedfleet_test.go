@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
+	"catena/chain/longtest"
 	"catena/master"
 )
 
@@ -31,6 +32,8 @@ func withThreeHosts(t *testing.T, f func(*codedTest, *fleetTest)) {
 }
 
 func TestEachOfThreeHostsCanBeLost(t *testing.T) {
+	longtest.Skip(t)
+	longtest.SkipRace(t)
 	withThreeHosts(t, func(x *codedTest, f *fleetTest) {
 		for i, host := range f.Machines[:3] {
 			require.NoError(x, host.Kill())
@@ -53,6 +56,7 @@ func TestEachOfThreeHostsCanBeLost(t *testing.T) {
 
 // The masters still hear from the host, so the gateway has only the delay to go by.
 func TestSilentShardsAreDecodedFromTheOthers(t *testing.T) {
+	longtest.Skip(t)
 	withThreeHosts(t, func(x *codedTest, f *fleetTest) {
 		at, err := x.p().Backend.Locate(x.ctx, codedBucket, "first0", "", 0, 1)
 		require.NoError(x, err)

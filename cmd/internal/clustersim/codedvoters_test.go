@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/longtest"
 	"catena/master"
 	"catena/master/state"
 
@@ -16,6 +17,7 @@ import (
 
 // Two of the first three disks are gone right after the first start. Three voters would have lost their majority.
 func TestACodedProcessStartsWithFiveVoters(t *testing.T) {
+	longtest.Skip(t)
 	bubble(t, func(t *testing.T) {
 		ctx := testContext(t)
 		c := build(t, Config{Disks: 6, Code: chain.DefaultCode, Tablets: 1, DataChains: 1})
@@ -41,6 +43,7 @@ func TestACodedProcessStartsWithFiveVoters(t *testing.T) {
 
 // Each host has one voter, and the founder has spare disks for both new ones.
 func TestCodingSpreadsNewVotersEvenly(t *testing.T) {
+	longtest.Skip(t)
 	inFleet(t, Config{}, func(f *fleetTest) {
 		p := f.add(chain.AllRoles, 3).Process()
 		f.add(chain.AllRoles, 2)
@@ -53,6 +56,7 @@ func TestCodingSpreadsNewVotersEvenly(t *testing.T) {
 }
 
 func TestACodeOnTwoHostsNeedsConfirmation(t *testing.T) {
+	longtest.Skip(t)
 	inFleet(t, Config{}, func(f *fleetTest) {
 		p := f.add(chain.AllRoles, 3).Process()
 		f.add(chain.AllRoles, 3)
@@ -76,6 +80,7 @@ func TestACodeOnTwoHostsNeedsConfirmation(t *testing.T) {
 }
 
 func TestAWeakerCodeNeedsConfirmation(t *testing.T) {
+	longtest.Skip(t)
 	inFleet(t, Config{}, func(f *fleetTest) {
 		p := f.add(chain.AllRoles, 4).Process()
 		enable := func(o master.CodingOrder) error {
@@ -92,6 +97,7 @@ func TestAWeakerCodeNeedsConfirmation(t *testing.T) {
 }
 
 func TestThreeHostsWithTwoDisksSurviveTheLossOfOne(t *testing.T) {
+	longtest.Skip(t)
 	inFleet(t, Config{}, func(f *fleetTest) {
 		for range 3 {
 			f.add(chain.AllRoles, 2)

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"catena/chain"
+	"catena/chain/longtest"
 	"catena/chain/tablet"
 	"catena/objectd"
 	"catena/s3api/objects"
@@ -284,6 +285,7 @@ func (x *conversionTest) finish() {
 }
 
 func TestConversionsRaceWithRequestsAndCrashes(t *testing.T) {
+	longtest.Skip(t)
 	bubble(t, func(t *testing.T) {
 		x := startConversionTest(t, 3)
 		for x.converted < int64(*conversions) {
@@ -298,6 +300,8 @@ func TestConversionsRaceWithRequestsAndCrashes(t *testing.T) {
 }
 
 func TestConversionSurvivesACrashAtEachStep(t *testing.T) {
+	longtest.Skip(t)
+	longtest.SkipRace(t)
 	stride := 1
 	if *conversions < 1000 {
 		stride = 23

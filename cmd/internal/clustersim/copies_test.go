@@ -6,12 +6,15 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"catena/chain/longtest"
 	"catena/s3api/objects"
 )
 
 // Regression: a new disk got a full copy of each overlapping range of an object. It could need any multiple of the space
 // of the disk that it replaced, and was then filled and emptied forever.
 func TestOverlappingCopiesTakeNoMoreSpaceOnANewDisk(t *testing.T) {
+	longtest.Skip(t)
+	longtest.SkipRace(t)
 	const size, copies = 1 << 20, 30
 	bubble(t, func(t *testing.T) {
 		ctx := testContext(t)

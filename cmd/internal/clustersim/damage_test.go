@@ -11,6 +11,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/data"
+	"catena/chain/longtest"
 	"catena/objectd"
 	"catena/objectd/vfs"
 	"catena/s3api/objects"
@@ -103,6 +104,7 @@ func sumStats(p *Process) (chunks, damaged, quarantined int) {
 }
 
 func TestDamagedChunkIsReadElsewhereAndRepaired(t *testing.T) {
+	longtest.Skip(t)
 	damageTest(t, 100<<10, func(t *testing.T, ctx context.Context, c *Cluster, content []byte) {
 		p := c.Process()
 		for round, d := range c.Disks() { // they include head, middle and tail of the chunk's chain
@@ -135,6 +137,7 @@ func TestDamagedChunkIsReadElsewhereAndRepaired(t *testing.T) {
 // Every copy has damage, but each block is intact somewhere. Clients could read the object, and no copy was
 // ever repaired.
 func TestCopiesWithDifferentDamageRepairEachOther(t *testing.T) {
+	longtest.Skip(t)
 	damageTest(t, 100<<10, func(t *testing.T, ctx context.Context, c *Cluster, content []byte) {
 		second := content[data.BlockSize:]
 		for i, places := range [][][]byte{{content}, {second}, {content, second}} {
@@ -153,6 +156,7 @@ func TestCopiesWithDifferentDamageRepairEachOther(t *testing.T) {
 }
 
 func TestChunkDamagedEverywhereIsKept(t *testing.T) {
+	longtest.Skip(t)
 	damageTest(t, 100<<10, func(t *testing.T, ctx context.Context, c *Cluster, content []byte) {
 		for _, d := range c.Disks() {
 			require.Equal(t, 1, flipByte(t, d, content))
@@ -181,6 +185,7 @@ func TestChunkDamagedEverywhereIsKept(t *testing.T) {
 // fails and is repaired. Its replica has left the chain, but has the only intact copy. A clone with other
 // blocks than the chunk has no recorded checksums.
 func TestChunkIsRepairedFromAFormerMember(t *testing.T) {
+	longtest.Skip(t)
 	bubble(t, func(t *testing.T) {
 		ctx := testContext(t)
 		c := build(t, Config{Factor: 2, QuarantineGrace: grace})
@@ -231,6 +236,7 @@ func TestChunkIsRepairedFromAFormerMember(t *testing.T) {
 // A damaged payload of a row is never served. Its replica leaves the chain and is refilled from the
 // others.
 func TestDamagedRowIsReadAfterItsReplicaLeft(t *testing.T) {
+	longtest.Skip(t)
 	for _, position := range []int{0, 1, 2} {
 		damageTest(t, 9000, func(t *testing.T, ctx context.Context, c *Cluster, content []byte) {
 			p := c.Process()
@@ -262,6 +268,7 @@ func TestDamagedRowIsReadAfterItsReplicaLeft(t *testing.T) {
 }
 
 func TestRowDamagedEverywhereIsRefused(t *testing.T) {
+	longtest.Skip(t)
 	damageTest(t, 9000, func(t *testing.T, ctx context.Context, c *Cluster, content []byte) {
 		p := c.Process()
 		other := Content(99, 15000)

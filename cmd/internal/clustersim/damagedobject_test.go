@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"catena/chain/longtest"
 	"catena/chain/wire"
 	"catena/objectd"
 	"catena/s3api/objects"
@@ -39,6 +40,7 @@ func (o *objectTest) stopLastIntactCopy() *Cluster {
 }
 
 func TestReadIsRetryableWhileTheLastIntactCopyRestarts(t *testing.T) {
+	longtest.Skip(t)
 	withObject(t, 100<<10, func(o *objectTest) {
 		host := o.stopLastIntactCopy()
 		for began := time.Now(); time.Since(began) < 20*time.Second; time.Sleep(time.Second) {
@@ -55,6 +57,7 @@ func TestReadIsRetryableWhileTheLastIntactCopyRestarts(t *testing.T) {
 }
 
 func TestCopyOfADamagedObjectFailsAndTheObjectHeals(t *testing.T) {
+	longtest.Skip(t)
 	withObject(t, 100<<10, func(o *objectTest) {
 		host := o.stopLastIntactCopy()
 		require.Error(o.t, o.read(len(o.content)))
@@ -70,6 +73,7 @@ func TestCopyOfADamagedObjectFailsAndTheObjectHeals(t *testing.T) {
 }
 
 func TestCopyFindsUnnoticedDamageWhileAMemberIsAbsent(t *testing.T) {
+	longtest.Skip(t)
 	for _, absent := range []time.Duration{0, 20 * time.Second} { // before and after its removal from the chain
 		t.Run(absent.String(), func(t *testing.T) {
 			withObject(t, 100<<10, func(o *objectTest) {
@@ -86,6 +90,7 @@ func TestCopyFindsUnnoticedDamageWhileAMemberIsAbsent(t *testing.T) {
 }
 
 func TestCopyFindsDamageThatWasSeenUnderAnotherKey(t *testing.T) {
+	longtest.Skip(t)
 	withObject(t, 100<<10, func(o *objectTest) {
 		require.NoError(o.t, o.copy("k", "twin"))
 		_, cfg := o.lastPlace()
@@ -102,6 +107,7 @@ func TestCopyFindsDamageThatWasSeenUnderAnotherKey(t *testing.T) {
 }
 
 func TestIdleGatewayReportsDamageLongAfterAStoreFailed(t *testing.T) {
+	longtest.Skip(t)
 	withObject(t, 100<<10, func(o *objectTest) {
 		o.stopLastIntactCopy()
 		time.Sleep(80 * time.Second)
@@ -110,6 +116,7 @@ func TestIdleGatewayReportsDamageLongAfterAStoreFailed(t *testing.T) {
 }
 
 func TestCompleteIsRetryableWhileTheLastIntactCopyRestarts(t *testing.T) {
+	longtest.Skip(t)
 	withObject(t, 1, func(o *objectTest) {
 		b, ctx, content := o.gateway.Backend, o.within(time.Hour), Content(5, 100<<10)
 		up, err := b.CreateUpload(ctx, objects.CreateUpload{Bucket: "ledger", Key: "m"})
@@ -135,6 +142,7 @@ func TestCompleteIsRetryableWhileTheLastIntactCopyRestarts(t *testing.T) {
 }
 
 func TestCopyWaitsUntilScatteredBlocksAreRepaired(t *testing.T) {
+	longtest.Skip(t)
 	withObject(t, 128<<10, func(o *objectTest) {
 		_, cfg := o.lastPlace()
 		for i, id := range cfg.Serving {
@@ -151,8 +159,14 @@ func TestCopyWaitsUntilScatteredBlocksAreRepaired(t *testing.T) {
 	})
 }
 
-func TestCompleteRefusesAPartWithoutAnIntactCopy(t *testing.T) { completeDamagedPart(t, false) }
-func TestCompleteAcceptsAPartThatHasHealed(t *testing.T)       { completeDamagedPart(t, true) }
+func TestCompleteRefusesAPartWithoutAnIntactCopy(t *testing.T) {
+	longtest.Skip(t)
+	completeDamagedPart(t, false)
+}
+func TestCompleteAcceptsAPartThatHasHealed(t *testing.T) {
+	longtest.Skip(t)
+	completeDamagedPart(t, true)
+}
 
 func completeDamagedPart(t *testing.T, heals bool) {
 	damageTest(t, 1, func(t *testing.T, ctx context.Context, c *Cluster, _ []byte) {
@@ -184,6 +198,7 @@ func completeDamagedPart(t *testing.T, heals bool) {
 }
 
 func TestSmallObjectWithADamagedBodyOpens(t *testing.T) {
+	longtest.Skip(t)
 	damageTest(t, 9000, func(t *testing.T, ctx context.Context, c *Cluster, content []byte) {
 		p := c.Process()
 		for range 100 { // evict the entry from the replicas' memory

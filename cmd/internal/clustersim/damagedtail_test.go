@@ -5,11 +5,14 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"catena/chain/longtest"
 )
 
 // While only two members were left, a damaged row on the tail could not be read, and no new member
 // could be filled, although the other member was intact.
 func TestIntactMemberTakesOverFromADamagedTail(t *testing.T) {
+	longtest.Skip(t)
 	damageTest(t, 9000, func(t *testing.T, ctx context.Context, c *Cluster, content []byte) {
 		p := c.Process()
 		at := rowChain(t, p, content)

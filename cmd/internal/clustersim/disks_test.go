@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/longtest"
 	"catena/objectd/vfs"
 	"catena/s3api/objects"
 
@@ -55,6 +56,7 @@ func finish(t *testing.T, c *Cluster, l *Ledger, w *Workload) {
 // middle and tail of some chains. Writes continue within two seconds, and an empty replacement is
 // filled.
 func TestDiskFailsWhileRunning(t *testing.T) {
+	longtest.Skip(t)
 	rng := rand.New(rand.NewPCG(seed(t), 2))
 	for round := range rounds(t, 2) {
 		t.Run(fmt.Sprint(round), func(t *testing.T) {
@@ -105,6 +107,8 @@ func TestDiskFailsWhileRunning(t *testing.T) {
 // A random call of each kind fails, whether it is for the log, a segment, the rows, or the masters'
 // files.
 func TestEveryKindOfCallFails(t *testing.T) {
+	longtest.Skip(t)
+	longtest.SkipRace(t)
 	rng := rand.New(rand.NewPCG(seed(t), 3))
 	for _, kind := range []vfs.OpKind{vfs.OpWrite, vfs.OpSync, vfs.OpSyncData, vfs.OpSyncDir, vfs.OpCreate, vfs.OpPreallocate} {
 		t.Run(kind.String(), func(t *testing.T) {
@@ -194,6 +198,8 @@ func TestBelowMinAck(t *testing.T) {
 // Two of five disks fail at the same time. Chains with only one member left accept no writes until
 // another disk has been filled from it. They lose nothing.
 func TestTwoOfFiveDisksFailTogether(t *testing.T) {
+	longtest.Skip(t)
+	longtest.SkipRace(t)
 	rng := rand.New(rand.NewPCG(seed(t), 7))
 	bubble(t, func(t *testing.T) {
 		ctx := testContext(t)
@@ -234,6 +240,7 @@ func TestTwoOfFiveDisksFailTogether(t *testing.T) {
 
 // A disk that was away catches up, whether it left after a clean stop or a power cut.
 func TestDiskIsAwayAndReturns(t *testing.T) {
+	longtest.SkipRace(t)
 	rng := rand.New(rand.NewPCG(seed(t), 5))
 	bubble(t, func(t *testing.T) {
 		ctx := testContext(t)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/longtest"
 	"catena/master"
 	"catena/master/state"
 
@@ -76,6 +77,8 @@ func TestTheFirstHostIsRemovedUnderLoad(t *testing.T) {
 
 // Without the order, the masters would wait ten minutes for the host.
 func TestALostHostIsRemovedAtOnce(t *testing.T) {
+	longtest.Skip(t)
+	longtest.SkipRace(t)
 	inFleet(t, Config{}, func(f *fleetTest) {
 		f.form(4)
 		f.voterHosts(3)
@@ -92,6 +95,8 @@ func TestALostHostIsRemovedAtOnce(t *testing.T) {
 // Regression: a drain that could move no replica moved the voter to a host that already had one. The loss of that host then
 // stopped all chains.
 func TestADrainKeepsTheThirdVoterHostUntilItEnds(t *testing.T) {
+	longtest.Skip(t)
+	longtest.SkipRace(t)
 	inFleet(t, Config{}, func(f *fleetTest) {
 		first := f.add(chain.AllRoles, 3)
 		p := first.Process()
@@ -131,6 +136,7 @@ func TestADrainKeepsTheThirdVoterHostUntilItEnds(t *testing.T) {
 
 // Regression: the forecast counted the directories of the second host, which get no voter.
 func TestTwoHostsAreWarnedOfLosingTheThirdVoter(t *testing.T) {
+	longtest.Skip(t)
 	inFleet(t, Config{}, func(f *fleetTest) {
 		first := f.add(chain.AllRoles, 3)
 		f.prepare(first.Process())
@@ -145,6 +151,7 @@ func TestTwoHostsAreWarnedOfLosingTheThirdVoter(t *testing.T) {
 
 // Regression: with voters on two hosts, only the leader's directories could get one, so a removal never ended.
 func TestAVoterMovesWithinTheHostThatDoesNotLead(t *testing.T) {
+	longtest.Skip(t)
 	inFleet(t, Config{}, func(f *fleetTest) {
 		p := f.add(chain.AllRoles, 1).Process()
 		f.prepare(p)
@@ -165,6 +172,8 @@ func TestAVoterMovesWithinTheHostThatDoesNotLead(t *testing.T) {
 
 // With two hosts, the first one has all voters.
 func TestAClusterMovesToItsSecondHost(t *testing.T) {
+	longtest.Skip(t)
+	longtest.SkipRace(t)
 	inFleet(t, Config{}, func(f *fleetTest) {
 		first := f.add(chain.AllRoles, 3)
 		f.prepare(first.Process())
@@ -180,6 +189,8 @@ func TestAClusterMovesToItsSecondHost(t *testing.T) {
 
 // The first host was removed, and deleted the CA key, before another one had fetched it.
 func TestTheOnlyHostWithTheCAKeyIsKept(t *testing.T) {
+	longtest.Skip(t)
+	longtest.SkipRace(t)
 	inFleet(t, Config{}, func(f *fleetTest) {
 		first := f.add(chain.AllRoles, 3)
 		f.prepare(first.Process())
@@ -200,6 +211,7 @@ func TestTheOnlyHostWithTheCAKeyIsKept(t *testing.T) {
 }
 
 func TestASingleProcessGivesUpTheStoreOfItsLeader(t *testing.T) {
+	longtest.Skip(t)
 	inFleet(t, Config{}, func(f *fleetTest) {
 		p := f.add(chain.AllRoles, 4).Process()
 		f.prepare(p)
@@ -221,6 +233,7 @@ func TestASingleProcessGivesUpTheStoreOfItsLeader(t *testing.T) {
 }
 
 func TestAddedDataChainsGetChunks(t *testing.T) {
+	longtest.Skip(t)
 	inFleet(t, Config{}, func(f *fleetTest) {
 		p := f.add(chain.AllRoles, 4).Process()
 		f.prepare(p)
@@ -244,6 +257,7 @@ func TestAddedDataChainsGetChunks(t *testing.T) {
 
 // Regression: each step of each small tablet had its own map, and their burst delayed the clients.
 func TestMovesShareTheirMaps(t *testing.T) {
+	longtest.Skip(t)
 	inFleetOf(t, Config{Tablets: 12}, func(f *fleetTest) {
 		f.form(3)
 		drained, p := f.add(chain.RoleStore, 1), f.Machines[0].Process()

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/longtest"
 	"catena/master"
 	"catena/master/state"
 	"catena/s3api/objects"
@@ -150,6 +151,8 @@ func TestHostsJoinUnderLoad(t *testing.T) {
 }
 
 func TestFiveHostsRunFiveVoters(t *testing.T) {
+	longtest.Skip(t)
+	longtest.SkipRace(t)
 	inFleet(t, Config{Voters: 5}, func(f *fleetTest) {
 		f.form(4)
 		f.voterHosts(3)
@@ -165,6 +168,7 @@ func TestFiveHostsRunFiveVoters(t *testing.T) {
 
 // The leader counted a vote as soon as it had proposed it. An operator who then stopped a host left no majority.
 func TestAVoterIsNotReadyBeforeItsVoteCommits(t *testing.T) {
+	longtest.Skip(t)
 	inFleet(t, Config{}, func(f *fleetTest) {
 		first := f.add(chain.RoleMaster, 1).Process()
 		f.Net.SetDelay(20 * time.Millisecond)
@@ -215,6 +219,7 @@ func (f *fleetTest) timeToServe(p *Process) time.Duration {
 // Each of three hosts has a member of every chain, and one has the leader. The times are those of the bubble: they
 // count timeouts and leases, but no work.
 func TestFailoverTimes(t *testing.T) {
+	longtest.SkipRace(t)
 	inFleet(t, Config{}, func(f *fleetTest) {
 		f.form(3)
 		gateway := f.add(chain.RoleGateway, 1).Process()
@@ -242,6 +247,7 @@ func TestFailoverTimes(t *testing.T) {
 
 // Masters, stores and gateway are separate processes, and the first master founds the cluster without a store.
 func TestChainsServeWhileAllMastersAreDown(t *testing.T) {
+	longtest.SkipRace(t)
 	inFleet(t, Config{}, func(f *fleetTest) {
 		for _, role := range []chain.Roles{chain.RoleMaster, chain.RoleStore} {
 			for range 3 {
@@ -278,6 +284,7 @@ func TestChainsServeWhileAllMastersAreDown(t *testing.T) {
 
 // A gateway and stores that were given one host's new address learn the others from the masters.
 func TestHostsReturnWithOtherAddresses(t *testing.T) {
+	longtest.Skip(t)
 	inFleet(t, Config{}, func(f *fleetTest) {
 		f.form(4)
 		require.True(f.t, f.l.Write(f.within(time.Minute), f.Machines[0].Process()))
@@ -299,6 +306,7 @@ func TestHostsReturnWithOtherAddresses(t *testing.T) {
 
 // The disk of the leader's host fails or hangs, while its process goes on. Another host takes over its voter.
 func TestDiskOfTheLeaderFails(t *testing.T) {
+	longtest.Skip(t)
 	for _, hangs := range []bool{false, true} {
 		inFleet(t, Config{}, func(f *fleetTest) {
 			f.form(4)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/longtest"
 	"catena/master"
 	"catena/master/state"
 
@@ -26,6 +27,7 @@ func (f *fleetTest) requireLeader() {
 
 // A host's only disk fails, so the host cannot record a higher incarnation. It restarts with the disk repaired.
 func TestOnlyStoreOfAHostReturnsAfterAnIOError(t *testing.T) {
+	longtest.Skip(t)
 	inFleet(t, Config{}, func(f *fleetTest) {
 		f.form(3)
 		leader := f.MachineOf(f.settle().Leader)
@@ -43,6 +45,7 @@ func TestOnlyStoreOfAHostReturnsAfterAnIOError(t *testing.T) {
 
 // Each follower's disk hangs. Neither may conclude that the masters can do without it.
 func TestPauseOfTheDisksOfMostHostsEndsByItself(t *testing.T) {
+	longtest.Skip(t)
 	inFleet(t, Config{}, func(f *fleetTest) {
 		f.form(3)
 		leader := f.MachineOf(f.settle().Leader)
@@ -60,6 +63,7 @@ func TestPauseOfTheDisksOfMostHostsEndsByItself(t *testing.T) {
 // Regression: a host with most disks of the cluster waited for them, as for storage that all hosts share. No chain accepted writes,
 // although each had two members elsewhere.
 func TestChainsContinueWithoutAHostWhoseManyDisksHang(t *testing.T) {
+	longtest.Skip(t)
 	inFleet(t, Config{}, func(f *fleetTest) {
 		large := f.add(chain.AllRoles, 3)
 		f.add(chain.AllRoles, 1)
@@ -80,6 +84,7 @@ func TestChainsContinueWithoutAHostWhoseManyDisksHang(t *testing.T) {
 
 // Two of five voters are down when the only node that has asked for five restarts without that setting.
 func TestAbsentVotersAreTheFirstSurplus(t *testing.T) {
+	longtest.Skip(t)
 	inFleet(t, Config{Voters: 5}, func(f *fleetTest) {
 		first := f.add(chain.AllRoles, 1)
 		f.cfg.Voters = 0
@@ -98,6 +103,7 @@ func TestAbsentVotersAreTheFirstSurplus(t *testing.T) {
 // While a voter moves, the leader appends the removal of the old one, reaches only that one, and dies. The other two
 // still need its vote.
 func TestVoterRunsUntilItsRemovalIsCommitted(t *testing.T) {
+	longtest.Skip(t)
 	inFleet(t, Config{}, func(f *fleetTest) {
 		f.form(3)
 		leader := f.MachineOf(f.settle().Leader)
@@ -121,6 +127,7 @@ func TestVoterRunsUntilItsRemovalIsCommitted(t *testing.T) {
 }
 
 func TestMastersSurviveTheLossOfTheSecondOfTwoHosts(t *testing.T) {
+	longtest.Skip(t)
 	inFleet(t, Config{}, func(f *fleetTest) {
 		f.prepare(f.add(chain.AllRoles, 1).Process())
 		second := f.add(chain.AllRoles, 3)
@@ -152,6 +159,7 @@ func mapWithMostJoiners(p *Process, run func()) (best *chain.Map) {
 // A store is emptied, and starts with a stored map in which its members are still joiners. The intact members are away
 // for long enough to be replaced. The empty replicas must not be taken for complete ones.
 func TestOutdatedMapCreatesNoEmptyMember(t *testing.T) {
+	longtest.Skip(t)
 	inFleet(t, Config{}, func(f *fleetTest) {
 		masters, victim := f.add(chain.RoleMaster, 1), f.add(chain.RoleStore, 1)
 		intact := []*Cluster{f.add(chain.RoleStore, 1), f.add(chain.RoleStore, 1)}
@@ -189,6 +197,7 @@ func TestOutdatedMapCreatesNoEmptyMember(t *testing.T) {
 // The first host still has the rows of the copies that moved away from it. They took the place of a host that restarted, so the
 // restart of the first host stopped the chains.
 func TestRollingRestartKeepsTheCopiesOnDifferentHosts(t *testing.T) {
+	longtest.Skip(t)
 	inFleet(t, Config{}, func(f *fleetTest) {
 		first := f.add(chain.AllRoles, 3)
 		require.Zero(f.t, f.settle().SharingHost)
@@ -212,6 +221,7 @@ func TestRollingRestartKeepsTheCopiesOnDifferentHosts(t *testing.T) {
 }
 
 func TestOnlyCopiesStayOnTheFirstHost(t *testing.T) {
+	longtest.Skip(t)
 	inFleet(t, Config{}, func(f *fleetTest) {
 		first := f.add(chain.AllRoles, 1)
 		f.add(chain.AllRoles, 1)
@@ -223,6 +233,7 @@ func TestOnlyCopiesStayOnTheFirstHost(t *testing.T) {
 // A voter that was cut off again and again counted a flap of every other store each time. As the leader, it then kept
 // joiners away from them for minutes.
 func TestAVoterThatWasCutOffBlamesNoOtherStore(t *testing.T) {
+	longtest.Skip(t)
 	inFleet(t, Config{}, func(f *fleetTest) {
 		for _, role := range []chain.Roles{chain.RoleMaster, chain.RoleStore} {
 			for range 3 {
@@ -250,6 +261,7 @@ func TestAVoterThatWasCutOffBlamesNoOtherStore(t *testing.T) {
 // The whole network was down, and some hosts returned a few seconds before the others. The new leader had counted
 // its own time alone as their absence, so it replaced their replicas and their voter at once.
 func TestALeaderThatWasCutOffWaitsForTheOtherHosts(t *testing.T) {
+	longtest.Skip(t)
 	limits := state.DefaultLimits()
 	limits.ReplaceAfter, limits.Rebalance = 20*chain.Second, false
 	inFleet(t, Config{Limits: &limits}, func(f *fleetTest) {
@@ -280,6 +292,7 @@ func TestALeaderThatWasCutOffWaitsForTheOtherHosts(t *testing.T) {
 // A host started without its store's folder, and the operator put the folder back. The masters run on another host, so
 // they still had the reports that the replicas were lost, and their chains never got another member.
 func TestAStoreWhoseFolderIsPutBackIsUsedAgain(t *testing.T) {
+	longtest.Skip(t)
 	inFleet(t, Config{}, func(f *fleetTest) {
 		masters, victim := f.add(chain.RoleMaster, 1).Process(), f.add(chain.RoleStore, 1)
 		require.NoError(f.t, masters.Operator.SetFactor(f.within(time.Minute), 1))
@@ -309,6 +322,7 @@ func TestAStoreWhoseFolderIsPutBackIsUsedAgain(t *testing.T) {
 // Regression: chains whose last two members could not reach each other counted as writable. Evicting one of them
 // is no remedy, because the other may lack acknowledged writes.
 func TestTheLastTwoMembersWaitForTheNetwork(t *testing.T) {
+	longtest.Skip(t)
 	inFleet(t, Config{}, func(f *fleetTest) {
 		masters := f.add(chain.RoleMaster, 1).Process()
 		stores := []*Cluster{f.add(chain.RoleStore, 1), f.add(chain.RoleStore, 1), f.add(chain.RoleStore, 1)}

@@ -11,6 +11,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/index"
+	"catena/chain/longtest"
 	"catena/chain/tablet"
 	"catena/objectd/fsck"
 	"catena/objectd/store"
@@ -26,6 +27,7 @@ func runFsck(t *testing.T, p *Process) fsck.Report {
 }
 
 func TestFsckIsSilentUnderLoadWithSplits(t *testing.T) {
+	longtest.Skip(t)
 	inFleet(t, Config{ReleaseGrace: time.Second}, func(f *fleetTest) {
 		f.form(3)
 		p := f.Machines[0].Process()
@@ -57,6 +59,7 @@ func alterBody(t *testing.T, d *Disk, k store.Key) {
 }
 
 func TestScrubReplacesAContradictedMember(t *testing.T) {
+	longtest.Skip(t)
 	for _, position := range []int{0, 2} {
 		t.Run(fmt.Sprint(position), func(t *testing.T) {
 			bubble(t, func(t *testing.T) { testContradictedMember(t, position) })

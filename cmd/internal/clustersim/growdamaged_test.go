@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/longtest"
 	"catena/s3api/objects"
 
 	"github.com/stretchr/testify/require"
@@ -16,6 +17,8 @@ import (
 // A single directory with one damaged object grows to three. The damaged chunk kept all others of its
 // chain from being copied.
 func TestDamagedObjectDoesNotStopGrowth(t *testing.T) {
+	longtest.Skip(t)
+	longtest.SkipRace(t)
 	bubble(t, func(t *testing.T) {
 		ctx := testContext(t)
 		c := build(t, Config{Disks: 1, Factor: 1, DataChains: 1, QuarantineGrace: grace})
@@ -65,6 +68,7 @@ func TestDamagedObjectDoesNotStopGrowth(t *testing.T) {
 
 // The same with an object that is stored in a row. Its members copied nothing behind the damaged row.
 func TestDamagedRowDoesNotStopGrowth(t *testing.T) {
+	longtest.Skip(t)
 	bubble(t, func(t *testing.T) {
 		ctx := testContext(t)
 		c := build(t, Config{Disks: 1, Factor: 1, DataChains: 1, QuarantineGrace: grace})
@@ -100,6 +104,7 @@ func TestDamagedRowDoesNotStopGrowth(t *testing.T) {
 
 // Each member of a tablet has another damaged row. A joiner gets both rows intact.
 func TestJoinerGetsRowsFromAnyMemberThatHasThemIntact(t *testing.T) {
+	longtest.Skip(t)
 	bubble(t, func(t *testing.T) {
 		ctx := testContext(t)
 		c := build(t, Config{Disks: 2, Factor: 2, DataChains: 1, QuarantineGrace: grace})
@@ -124,6 +129,7 @@ func TestJoinerGetsRowsFromAnyMemberThatHasThemIntact(t *testing.T) {
 // One of two members has a damaged row. Then the store of the other one has an I/O error, and a third store
 // takes its place. The former member has the only intact copy, and works again after a restart.
 func TestRowIsRepairedFromAFormerMember(t *testing.T) {
+	longtest.Skip(t)
 	bubble(t, func(t *testing.T) {
 		ctx := testContext(t)
 		c := build(t, Config{Factor: 2, DataChains: 1, QuarantineGrace: grace})

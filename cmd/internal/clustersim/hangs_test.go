@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"catena/chain/longtest"
 	"catena/master"
 	"catena/s3api/objects"
 
@@ -87,6 +88,7 @@ func freezeTablet(t *testing.T, c *Cluster, others ...*Disk) (thaw func()) {
 // Three of nine disks hang, and have all replicas of a tablet. Because of that tablet, the server gave up none of them,
 // and most buckets accepted no writes. After a restart, the tablet has its data.
 func TestTabletOnDisksThatHangDoesNotStopTheOthers(t *testing.T) {
+	longtest.Skip(t)
 	bubble(t, func(t *testing.T) {
 		ctx := testContext(t)
 		c := build(t, Config{Disks: 9, Tablets: 12})
@@ -117,6 +119,7 @@ func TestTabletOnDisksThatHangDoesNotStopTheOthers(t *testing.T) {
 // While the disks of two of three masters hang, no chain can replace a member. Giving up disks would help nobody, and
 // the tablet that has all its replicas there would need a restart.
 func TestNoDiskIsGivenUpWhileTheMastersHang(t *testing.T) {
+	longtest.Skip(t)
 	bubble(t, func(t *testing.T) {
 		ctx := testContext(t)
 		c := build(t, Config{Disks: 9, Tablets: 12})

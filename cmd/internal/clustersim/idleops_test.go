@@ -6,11 +6,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"catena/chain/longtest"
 	"catena/chain/tablet"
 )
 
 // Regression: each split under ascending keys left a tablet behind that kept 90 seconds of op rows.
 func TestIdleTabletDeletesItsOpRows(t *testing.T) {
+	longtest.Skip(t)
 	bubble(t, func(t *testing.T) {
 		ctx, c := testContext(t), build(t, Config{Tablets: 1, DataChains: 1})
 		_, w := startCluster(t, c, 1)

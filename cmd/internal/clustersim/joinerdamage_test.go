@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"catena/chain/longtest"
 	"catena/objectd/vfs"
 
 	"github.com/stretchr/testify/require"
@@ -16,6 +17,7 @@ import (
 // While a tablet is copied to a second disk, one row cannot be read for a moment, and the power fails. Nobody knew
 // then that the copy was damaged. The chain counted as fully replicated, or continued without the intact row.
 func TestCopiedDamageIsKnownAfterAPowerCut(t *testing.T) {
+	longtest.Skip(t)
 	if testing.Short() {
 		t.Skip("many simulated starts")
 	}

@@ -11,6 +11,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/data"
+	"catena/chain/longtest"
 	"catena/objectd/vfs"
 	"catena/s3api/objects"
 
@@ -20,6 +21,8 @@ import (
 // A disk that returns has the only intact copy of a chunk, which the members were filled without. After a
 // restart, they no longer knew that the chunk exists, and the copy was deleted.
 func TestReturningDiskBringsBackALostChunk(t *testing.T) {
+	longtest.Skip(t)
+	longtest.SkipRace(t)
 	bubble(t, func(t *testing.T) {
 		ctx := testContext(t)
 		c := build(t, Config{Factor: 2, DataChains: 1, QuarantineGrace: grace})
@@ -65,6 +68,7 @@ func waitReplaced(t *testing.T, ctx context.Context, c *Cluster, on chain.ChainI
 // One disk has a bad sector, and another one an I/O error, so the third one is filled without a chunk. Then the
 // first one dies. The second one works again and joins as a new incarnation. Its old one was removed with the last copy.
 func TestOldIncarnationBringsBackALostChunk(t *testing.T) {
+	longtest.Skip(t)
 	bubble(t, func(t *testing.T) {
 		ctx := testContext(t)
 		c := build(t, Config{Factor: 2, DataChains: 1, QuarantineGrace: grace})
@@ -100,6 +104,8 @@ func TestOldIncarnationBringsBackALostChunk(t *testing.T) {
 // A second disk is added while reads of the first one fail for a while. Chains moved to it without the
 // chunks that could not be read then, and their only copies were deleted.
 func TestMoveKeepsWhatCannotBeReadNow(t *testing.T) {
+	longtest.Skip(t)
+	longtest.SkipRace(t)
 	bubble(t, func(t *testing.T) {
 		ctx := testContext(t)
 		c := build(t, Config{Disks: 1, Factor: 1, DataChains: 12, QuarantineGrace: grace})
@@ -148,6 +154,7 @@ func TestMoveKeepsWhatCannotBeReadNow(t *testing.T) {
 // A chunk of a failed upload was damaged, and its disk was replaced. No object refers to the chunk, so nobody deleted
 // it, and its chain stayed below its factor for good.
 func TestLossOfAnOrphanEnds(t *testing.T) {
+	longtest.Skip(t)
 	bubble(t, func(t *testing.T) {
 		ctx := testContext(t)
 		c := build(t, Config{Factor: 2, DataChains: 1, QuarantineGrace: grace})

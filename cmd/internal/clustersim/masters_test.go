@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"catena/chain/longtest"
 	"catena/objectd/vfs"
 	"catena/s3api/objects"
 
@@ -15,6 +16,7 @@ import (
 // All voters lose their files, but the stores on the same disks work. Reads and writes continue
 // without a leader as long as no other fault happens.
 func TestChainsServeWithoutALeader(t *testing.T) {
+	longtest.Skip(t)
 	bubble(t, func(t *testing.T) {
 		ctx := testContext(t)
 		c := build(t, Config{})
@@ -43,6 +45,7 @@ func TestChainsServeWithoutALeader(t *testing.T) {
 // Two of three disks fail, and no chain can get new members before the next start. Soon, requests fail after
 // one attempt: retries until the timeout would keep clients waiting for nothing.
 func TestRequestsFailSoonWithoutAMajority(t *testing.T) {
+	longtest.Skip(t)
 	bubble(t, func(t *testing.T) {
 		ctx := testContext(t)
 		c := build(t, Config{CommandTimeout: 30 * time.Second, WriteTimeout: 30 * time.Second})
@@ -73,6 +76,7 @@ func TestRequestsFailSoonWithoutAMajority(t *testing.T) {
 // Regression: after a pause of most disks for more than 15 seconds, for example for a snapshot, nothing could be
 // read or written until a restart.
 func TestPauseOfMostDisksEndsByItself(t *testing.T) {
+	longtest.Skip(t)
 	for _, frozen := range []int{2, 3} {
 		bubble(t, func(t *testing.T) {
 			ctx := testContext(t)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/longtest"
 	"catena/s3api/objects"
 
 	"github.com/stretchr/testify/assert"
@@ -17,6 +18,7 @@ import (
 // A new epoch also stopped reads until the next tick, and delayed the retry of a chunk.
 // Disks take no simulated time, so a slow request has waited for a timer.
 func TestMovesStopNoTablet(t *testing.T) {
+	longtest.Skip(t)
 	for host := range 4 {
 		t.Run(fmt.Sprint("host", host+1), func(t *testing.T) {
 			inFleet(t, Config{}, func(f *fleetTest) {

@@ -6,12 +6,16 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"catena/chain/longtest"
 )
 
 // Each of these builds lacks one rule of the protocol, and a test must detect it. Since each mutant
 // needs a compilation, the test runs only on request: CLUSTERSIM_MUTANTS=1 go test -run
 // TestMutantsAreCaught.
 func TestMutantsAreCaught(t *testing.T) {
+	longtest.Skip(t)
+	longtest.SkipRace(t)
 	if os.Getenv("CLUSTERSIM_MUTANTS") == "" {
 		t.Skip("set CLUSTERSIM_MUTANTS=1 to compile and test the mutants")
 	}

@@ -7,11 +7,15 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"catena/chain/longtest"
 )
 
 // All kinds of faults happen in random order. For a longer campaign:
 // CLUSTERSIM_ROUNDS=1000 CLUSTERSIM_SEED=7 go test -run TestNemesis.
 func TestNemesis(t *testing.T) {
+	longtest.Skip(t)
+	longtest.SkipRace(t)
 	const faults = 10
 	first := seed(t)
 	for i := range rounds(t, 4) {

@@ -12,6 +12,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/data"
+	"catena/chain/longtest"
 	"catena/cmd/internal/repair"
 	"catena/master"
 	"catena/master/state"
@@ -123,6 +124,8 @@ func (f *fleetTest) followRepair(each func(repair.Below, repair.Estimate)) time.
 }
 
 func TestIdleRepairIsFastAndCountedExactly(t *testing.T) {
+	longtest.Skip(t)
+	longtest.SkipRace(t)
 	const objects = 80
 	replaceHost(t, objects, func(*fleetTest) {}, func(f *fleetTest) {
 		seen := map[int64]bool{}
@@ -186,6 +189,7 @@ func (r *reader) p90() time.Duration {
 // The clients only read, so the new host learns of them from its sources. The links are too slow for the first pace, so the estimates
 // of the first ten seconds are too low. The repair must last long enough that they do not decide the median.
 func TestRepairYieldsToClients(t *testing.T) {
+	longtest.Skip(t)
 	var r *reader
 	var usual time.Duration
 	replaceHost(t, 26, func(f *fleetTest) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/longtest"
 	"catena/master"
 	"catena/master/state"
 	"catena/objectd"
@@ -87,6 +88,8 @@ func waitQuarantineEmpty(t *testing.T, ctx context.Context, p *Process) (took ti
 // A chunk was removed while a disk was away. When the disk rejoins, its copy goes into quarantine
 // and is neither read nor listed. It used to stay there forever.
 func TestChunkRemovedWhileAwayIsDroppedLater(t *testing.T) {
+	longtest.Skip(t)
+	longtest.SkipRace(t)
 	damageTest(t, 100<<10, func(t *testing.T, ctx context.Context, c *Cluster, content []byte) {
 		away := removedWhileAway(t, ctx, c)
 		p := c.Process()
@@ -117,6 +120,8 @@ func TestChunkRemovedWhileAwayIsDroppedLater(t *testing.T) {
 
 // While a chain lacks a member, a copy in quarantine may be the last one.
 func TestQuarantineIsKeptWhileItsChainLacksAMember(t *testing.T) {
+	longtest.Skip(t)
+	longtest.SkipRace(t)
 	damageTest(t, 100<<10, func(t *testing.T, ctx context.Context, c *Cluster, _ []byte) {
 		removedWhileAway(t, ctx, c)
 		other := c.Disks()[0]
@@ -148,6 +153,8 @@ func readUntilRepaired(t *testing.T, ctx context.Context, c *Cluster, content []
 
 // A damaged copy that was replaced by a good one no longer counts as damaged, and is dropped.
 func TestReplacedDamagedCopyIsDroppedLater(t *testing.T) {
+	longtest.Skip(t)
+	longtest.SkipRace(t)
 	damageTest(t, 100<<10, func(t *testing.T, ctx context.Context, c *Cluster, content []byte) {
 		p := c.Process()
 		require.Equal(t, 1, flipByte(t, c.Disks()[0], content))
@@ -163,6 +170,7 @@ func TestReplacedDamagedCopyIsDroppedLater(t *testing.T) {
 
 // Copies in quarantine used to fill a disk for a day, during which all uploads failed.
 func TestFullDiskDropsItsQuarantineAtOnce(t *testing.T) {
+	longtest.Skip(t)
 	damageTest(t, 100<<10, func(t *testing.T, ctx context.Context, c *Cluster, content []byte) {
 		away := removedWhileAway(t, ctx, c)
 		time.Sleep(time.Minute)
@@ -176,6 +184,8 @@ func TestFullDiskDropsItsQuarantineAtOnce(t *testing.T) {
 // Regression: a disk returned after its objects had been replaced. It had no room for the new ones beside the old ones, which
 // stayed in quarantine until it had joined. All chains refused new objects meanwhile.
 func TestAReturningDiskMakesRoomToJoin(t *testing.T) {
+	longtest.Skip(t)
+	longtest.SkipRace(t)
 	bubble(t, func(t *testing.T) {
 		ctx := testContext(t)
 		c := build(t, Config{DataChains: 1, Tablets: 1})
@@ -209,6 +219,8 @@ func TestAReturningDiskMakesRoomToJoin(t *testing.T) {
 
 // The last intact copy of a chunk may be in quarantine. A full disk keeps it while the chain lacks a member.
 func TestAFullDiskKeepsReferencedCopiesOfAnIncompleteChain(t *testing.T) {
+	longtest.Skip(t)
+	longtest.SkipRace(t)
 	damageTest(t, 100<<10, func(t *testing.T, ctx context.Context, c *Cluster, content []byte) {
 		full := c.Disks()[0]
 		require.Equal(t, 1, flipByte(t, full, content))
@@ -283,6 +295,8 @@ func lowerFactor(t *testing.T, ctx context.Context, p *Process) map[chain.ChainI
 // After a change to a lower factor, the space of the extra replicas is freed. It used to be lost.
 // When the factor rises again, their stores get new replicas.
 func TestLowerFactorFreesSpace(t *testing.T) {
+	longtest.Skip(t)
+	longtest.SkipRace(t)
 	bubble(t, func(t *testing.T) {
 		ctx := testContext(t)
 		c := build(t, Config{QuarantineGrace: grace})
@@ -312,6 +326,8 @@ func TestLowerFactorFreesSpace(t *testing.T) {
 // The power is cut while replicas are being discarded and removed. The factor rises right after the
 // next start, when some of them are already partly removed.
 func TestPowerCutWhileReplicasAreDiscarded(t *testing.T) {
+	longtest.Skip(t)
+	longtest.SkipRace(t)
 	rng := rand.New(rand.NewPCG(seed(t), 21))
 	for round := range rounds(t, 3) {
 		t.Run(fmt.Sprint(round), func(t *testing.T) {

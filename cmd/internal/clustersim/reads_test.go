@@ -10,6 +10,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/data"
+	"catena/chain/longtest"
 	"catena/chain/wire"
 	"catena/s3api/cluster"
 	"catena/s3api/objects"
@@ -114,6 +115,7 @@ func (o *objectTest) damagedKeys() (keys []string) {
 }
 
 func TestLongReadSurvivesAnOverwriteAndANewTail(t *testing.T) {
+	longtest.Skip(t)
 	withObject(t, 256<<10, func(o *objectTest) {
 		finish, err := o.open(len(o.content))
 		require.NoError(o.t, err)
@@ -129,6 +131,7 @@ func TestLongReadSurvivesAnOverwriteAndANewTail(t *testing.T) {
 }
 
 func TestLongReadDoesNotPinAFullDiskOfAnotherHost(t *testing.T) {
+	longtest.Skip(t)
 	withObject(t, 256<<10, func(o *objectTest) {
 		finish, err := o.open(len(o.content))
 		require.NoError(o.t, err)
@@ -142,6 +145,7 @@ func TestLongReadDoesNotPinAFullDiskOfAnotherHost(t *testing.T) {
 
 // The tail is repaired from the middle, so only the check can find the damage at the head.
 func TestDamagedReadChecksOtherCopies(t *testing.T) {
+	longtest.Skip(t)
 	for _, size := range []int{9000, 100 << 10} {
 		t.Run(strconv.Itoa(size), func(t *testing.T) {
 			withObject(t, size, func(o *objectTest) {
@@ -164,6 +168,7 @@ func TestDamagedReadChecksOtherCopies(t *testing.T) {
 }
 
 func TestIntactBlocksAreCombinedAcrossHosts(t *testing.T) {
+	longtest.Skip(t)
 	withObject(t, 128<<10, func(o *objectTest) {
 		_, cfg := o.lastPlace()
 		for i, id := range cfg.Serving {
@@ -177,6 +182,7 @@ func TestIntactBlocksAreCombinedAcrossHosts(t *testing.T) {
 }
 
 func TestObjectWithoutAnIntactCopyFailsAtOnceAndHeals(t *testing.T) {
+	longtest.Skip(t)
 	for _, size := range []int{9000, 256 << 10} {
 		t.Run(strconv.Itoa(size), func(t *testing.T) {
 			withObject(t, size, func(o *objectTest) {
@@ -211,6 +217,7 @@ func TestObjectWithoutAnIntactCopyFailsAtOnceAndHeals(t *testing.T) {
 }
 
 func TestStalledDiskLeavesItsChainsWithin20Seconds(t *testing.T) {
+	longtest.Skip(t)
 	for host := range 2 { // the first one has the leader
 		withObject(t, 1, func(o *objectTest) {
 			d := o.Machines[host].Disks()[0]

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
+	"catena/chain/longtest"
 	"catena/s3api/objects"
 )
 
@@ -58,6 +59,8 @@ func (x *codedTest) cutRebuild(n int) (crashed bool) {
 // Each step has a new cluster, so that the writes come in about the same order. Its writes are the masters' commands, the new epochs
 // of the siblings, the shards and clones, and the commands that end Pending.
 func TestARebuildSurvivesACrashAtEachStep(t *testing.T) {
+	longtest.Skip(t)
+	longtest.SkipRace(t)
 	stride, crashes := 131, 0
 	if *everyRebuildStep {
 		stride = 1
@@ -97,6 +100,8 @@ func (c *restoreFailures) Write(line []byte) (int, error) {
 
 // The third disk returns with the last shards of deleted objects. Their release rows still refer to them.
 func TestDeletedShardsAreNoFailuresOfARebuild(t *testing.T) {
+	longtest.Skip(t)
+	longtest.SkipRace(t)
 	var failures restoreFailures
 	withCode(t, chain.DefaultCode, slog.New(slog.NewTextHandler(&failures, nil)), func(x *codedTest) {
 		x.restart(x.c.PullOut, 5)

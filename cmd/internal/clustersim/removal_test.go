@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"catena/chain/longtest"
 	"catena/s3api/objects"
 
 	"github.com/stretchr/testify/require"
@@ -13,6 +14,8 @@ import (
 // The chunks of a deleted object are kept for readers for 15 minutes. Then every replica frees
 // them.
 func TestChunksOfADeletedObjectAreRemoved(t *testing.T) {
+	longtest.Skip(t)
+	longtest.SkipRace(t)
 	damageTest(t, 100<<10, func(t *testing.T, ctx context.Context, c *Cluster, _ []byte) {
 		p, deleted := c.Process(), time.Now()
 		_, err := p.Backend.Delete(ctx, objects.Delete{Bucket: "ledger", Key: "k"})

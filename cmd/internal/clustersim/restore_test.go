@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/longtest"
 	"catena/master"
 	"catena/master/restore"
 	"catena/master/state"
@@ -93,6 +94,8 @@ func (f *fleetTest) formWithSeparateMasters() (masters, stores []*Cluster, gatew
 
 // The backup knows neither the newest host nor the members of any chain. All hosts of masters are lost, twice.
 func TestMastersAreRestoredTwiceFromAStaleBackup(t *testing.T) {
+	longtest.Skip(t)
+	longtest.SkipRace(t)
 	limits := state.DefaultLimits()
 	limits.ReplaceAfter = 5 * chain.Second
 	inFleet(t, Config{Limits: &limits}, func(f *fleetTest) {
@@ -137,6 +140,7 @@ func TestMastersAreRestoredTwiceFromAStaleBackup(t *testing.T) {
 
 // The only store that answers was away while the others went on. A restore without them would lose their writes.
 func TestRestoreWaitsForStoresThatMayKnowMore(t *testing.T) {
+	longtest.Skip(t)
 	inFleet(t, Config{}, func(f *fleetTest) {
 		masters, stores, gateway := f.formWithSeparateMasters()
 		backup := backupOf(f.t, masters[0])
@@ -170,6 +174,8 @@ func TestRestoreWaitsForStoresThatMayKnowMore(t *testing.T) {
 
 // The old masters were only cut off. They have a majority and a leader when they return, and then become voters of the new log.
 func TestOldMastersReturnAfterARestore(t *testing.T) {
+	longtest.Skip(t)
+	longtest.SkipRace(t)
 	inFleet(t, Config{}, func(f *fleetTest) {
 		masters, stores, gateway := f.formWithSeparateMasters()
 		backup := backupOf(f.t, masters[0])
@@ -208,6 +214,7 @@ func TestOldMastersReturnAfterARestore(t *testing.T) {
 
 // Two of three hosts have lost their logs, and both get the backup. The third still runs its voter.
 func TestServersRestoreTheirMastersAtOnce(t *testing.T) {
+	longtest.Skip(t)
 	inFleet(t, Config{}, func(f *fleetTest) {
 		f.form(3)
 		f.voterHosts(3)
@@ -241,6 +248,7 @@ func TestServersRestoreTheirMastersAtOnce(t *testing.T) {
 
 // A single process stores no map, so only its replicas know that a disk was replaced since the backup.
 func TestSingleProcessIsRestoredFromItsReplicas(t *testing.T) {
+	longtest.Skip(t)
 	bubble(t, func(t *testing.T) {
 		ctx, c := testContext(t), build(t, Config{Tablets: 2, DataChains: 3})
 		l, w := startCluster(t, c, seed(t))

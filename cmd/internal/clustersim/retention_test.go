@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/longtest"
 	"catena/chain/tablet"
 	"catena/s3api/objects"
 
@@ -73,6 +74,8 @@ func (r *retentionTest) requireKept() {
 
 // The followers defer the head's entries, but they fail. The joiner that replaces them accepts all that the head has.
 func TestRetentionOutlastsAWrongClockInAChainThatShrinks(t *testing.T) {
+	longtest.Skip(t)
+	longtest.SkipRace(t)
 	inFleet(t, Config{}, func(f *fleetTest) {
 		r := newRetentionTest(f)
 		r.members[0].SetClock(year)
@@ -87,6 +90,8 @@ func TestRetentionOutlastsAWrongClockInAChainThatShrinks(t *testing.T) {
 
 // All clocks were wrong once. No follower defers an entry with the time that the tablet has kept since then.
 func TestRetentionOutlastsAWrongClockInATabletWithAFutureTime(t *testing.T) {
+	longtest.Skip(t)
+	longtest.SkipRace(t)
 	inFleet(t, Config{}, func(f *fleetTest) {
 		r := newRetentionTest(f)
 		setAll := func(offset time.Duration) {

@@ -7,12 +7,16 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"catena/chain/longtest"
 )
 
 // A disk returns with an older image. It is head, middle and tail of some chains, and the masters
 // still consider its replicas Serving. The other two disks have everything that was acknowledged,
 // so nothing may be lost, neither immediately nor after the disk has caught up.
 func TestDiskComesBackAsOlderImage(t *testing.T) {
+	longtest.Skip(t)
+	longtest.SkipRace(t)
 	rng := rand.New(rand.NewPCG(seed(t), 11))
 	for round := range rounds(t, 2) {
 		for victim := range 3 {

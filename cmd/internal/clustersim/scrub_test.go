@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
+	"catena/chain/longtest"
 	"catena/objectd/vfs"
 )
 
@@ -57,6 +58,7 @@ func TestScrubRepairsEachStoreInTurn(t *testing.T) {
 }
 
 func TestFailingDiskIsDrainedOnceThereIsRoom(t *testing.T) {
+	longtest.Skip(t)
 	damageTest(t, 100<<10, func(t *testing.T, ctx context.Context, c *Cluster, content []byte) {
 		d := c.Disks()[0]
 		d.FailOps(vfs.OpRead, func(op vfs.Op) bool {

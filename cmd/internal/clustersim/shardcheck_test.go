@@ -10,6 +10,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/data"
+	"catena/chain/longtest"
 	"catena/chain/tablet"
 	"catena/objectd/store"
 	"catena/s3api/objects"
@@ -82,6 +83,7 @@ func (s *shardTest) alter(number int) {
 func (s *shardTest) same() error { return s.Process().Same(s.ctx, "ledger") }
 
 func TestSameChecksShards(t *testing.T) {
+	longtest.Skip(t)
 	withShards(t, func(s *shardTest) {
 		require.NoError(s.t, s.same())
 		s.alter(5)

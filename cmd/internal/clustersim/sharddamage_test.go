@@ -14,6 +14,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/data"
+	"catena/chain/longtest"
 	"catena/chain/tablet"
 	"catena/master"
 	"catena/master/state"
@@ -68,6 +69,7 @@ func (s *shardTest) requireRepaired() {
 }
 
 func TestScrubRepairsShards(t *testing.T) {
+	longtest.Skip(t)
 	withShards(t, func(s *shardTest) {
 		for _, number := range []int{1, 5} { // data and parity
 			s.flip(number, 2)
@@ -84,6 +86,7 @@ func TestScrubRepairsShards(t *testing.T) {
 
 // The read does not touch the parity shard. The check of the other shards finds its damage.
 func TestShardsDamagedInDifferentBlocksAreRepaired(t *testing.T) {
+	longtest.Skip(t)
 	withShards(t, func(s *shardTest) {
 		s.flip(0, 0)
 		s.flip(1, 1)
@@ -100,6 +103,7 @@ func TestShardsDamagedInDifferentBlocksAreRepaired(t *testing.T) {
 
 // Full disks keep the damage from being repaired.
 func TestDecodableChunkIsNeverReported(t *testing.T) {
+	longtest.Skip(t)
 	withShards(t, func(s *shardTest) {
 		for number := range 3 {
 			s.diskOf(number).Fill(0)
@@ -116,6 +120,7 @@ func TestDecodableChunkIsNeverReported(t *testing.T) {
 }
 
 func TestShardsDamagedInTheSameBlockAreReportedAndHeal(t *testing.T) {
+	longtest.Skip(t)
 	withShards(t, func(s *shardTest) {
 		for _, number := range []int{0, 2, 5} {
 			s.flip(number, 1)
@@ -141,6 +146,7 @@ func TestShardsDamagedInTheSameBlockAreReportedAndHeal(t *testing.T) {
 }
 
 func TestRepairOmitsAShardThatContradictsTheChecksums(t *testing.T) {
+	longtest.Skip(t)
 	withShards(t, func(s *shardTest) {
 		s.alter(3)
 		found := runFsck(s.t, s.Process()).Findings
@@ -158,6 +164,7 @@ func TestRepairOmitsAShardThatContradictsTheChecksums(t *testing.T) {
 }
 
 func TestClonesOfADamagedShardAreRepaired(t *testing.T) {
+	longtest.Skip(t)
 	withShards(t, func(s *shardTest) {
 		require.NoError(s.t, s.copyTo("early"))
 		s.flip(2, 0)
@@ -169,6 +176,7 @@ func TestClonesOfADamagedShardAreRepaired(t *testing.T) {
 }
 
 func TestDamagedShardIsRepairedInAMove(t *testing.T) {
+	longtest.Skip(t)
 	withShards(t, func(s *shardTest) {
 		old, generation := s.diskOf(4), s.position(4).Shard.Generation
 		require.NoError(s.t, s.Stop())
@@ -210,6 +218,7 @@ func (s *shardTest) overwrite(d *Disk, dir, suffix string) {
 
 // No store is free for its positions, so the failed one stays their member. That used to prevent the repair of its log.
 func TestDamagedStoreWithPositionsIsRepaired(t *testing.T) {
+	longtest.Skip(t)
 	for dir, suffix := range map[string]string{"/store/rows": ".sst", "/store": "STORE"} {
 		withShards(t, func(s *shardTest) {
 			d := s.diskOf(0)
@@ -233,6 +242,7 @@ func TestDamagedStoreWithPositionsIsRepaired(t *testing.T) {
 }
 
 func TestChunkThatARebuildCannotDecodeIsReported(t *testing.T) {
+	longtest.Skip(t)
 	withShards(t, func(s *shardTest) {
 		lost := s.diskOf(0)
 		s.remove(1)
@@ -248,6 +258,7 @@ func TestChunkThatARebuildCannotDecodeIsReported(t *testing.T) {
 }
 
 func TestDamagedShardStaysInQuarantineWhileItsGroupLacksAPosition(t *testing.T) {
+	longtest.Skip(t)
 	withShardsAndGrace(t, 3*time.Second, func(s *shardTest) {
 		absent, quarantined := s.diskOf(1), func() int { _, _, n := sumStats(s.Process()); return n }
 		require.NoError(s.t, s.Stop())
@@ -266,6 +277,7 @@ func TestDamagedShardStaysInQuarantineWhileItsGroupLacksAPosition(t *testing.T) 
 }
 
 func TestFsckIsSilentWhileCodedObjectsChange(t *testing.T) {
+	longtest.Skip(t)
 	bubble(t, func(t *testing.T) {
 		ctx, c := testContext(t), build(t, Config{Disks: 6, Tablets: 1, DataChains: 1, Code: chain.DefaultCode, ReleaseGrace: 100 * time.Millisecond})
 		startCluster(t, c, 1)
@@ -291,6 +303,7 @@ func TestFsckIsSilentWhileCodedObjectsChange(t *testing.T) {
 }
 
 func TestShardsAreCheckedAndRepairedAcrossHosts(t *testing.T) {
+	longtest.Skip(t)
 	inFleetOf(t, Config{Tablets: 1, DataChains: 1, ChunkSize: chain.MinCoded, SegmentSize: 2 << 20}, func(f *fleetTest) {
 		for range 3 {
 			f.add(chain.AllRoles, 2)
@@ -343,6 +356,7 @@ func garbleRow(n *objectd.Node, position *chain.Config, id chain.ChunkID) error 
 
 // Regression: the old member could not list its shards, so the comparison of the new one never ended.
 func TestAPositionWithADamagedRowIsRebuilt(t *testing.T) {
+	longtest.Skip(t)
 	withSixDisks(t, func(x *codedTest) {
 		at, err := x.p().Backend.Locate(x.ctx, codedBucket, "first0", "", 0, 100)
 		require.NoError(x, err)
@@ -383,6 +397,7 @@ func (x *codedTest) garbleRows(positions [3]chain.ChainID) (group chain.ChainID)
 // Regression: a sibling that could not list its shards ended each comparison. It was replaced only after the rebuilds that waited
 // for it, so a chunk with five intact shards became unreadable.
 func TestARebuildContinuesWithoutTheListOfADamagedSibling(t *testing.T) {
+	longtest.Skip(t)
 	withSixDisks(t, func(x *codedTest) {
 		damaged := [3]chain.ChainID{0, 1, 5}
 		group := x.garbleRows(damaged)
@@ -397,6 +412,7 @@ func TestARebuildContinuesWithoutTheListOfADamagedSibling(t *testing.T) {
 
 // With 2+2, only one list remains, so the rebuilds may not end. `catena store rebuild` restores the rows from the log.
 func TestARebuildWithTooFewListsKeepsObjectsReadable(t *testing.T) {
+	longtest.Skip(t)
 	withCode(t, chain.Code{K: 2, M: 2}, nil, func(x *codedTest) {
 		x.garbleRows([3]chain.ChainID{0, 1, 3})
 		time.Sleep(time.Minute)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/longtest"
 	"catena/chain/tablet"
 	"catena/master"
 	"catena/s3api/objects"
@@ -18,6 +19,7 @@ import (
 // Regression: a gateway sent its old time of a tablet to a silent head. The next head refused the repeat, so the
 // outcome was unknown.
 func TestFailoverAfterAGatewayWasIdle(t *testing.T) {
+	longtest.Skip(t)
 	inFleetOf(t, Config{Tablets: 1, DataChains: 1}, func(f *fleetTest) {
 		f.form(3)
 		idle, other := f.add(chain.RoleGateway, 1).Process(), f.Machines[0].Process()
@@ -47,6 +49,7 @@ func (f *fleetTest) tabletOf(p *Process, key string) *chain.Config {
 // Regression: the head of a data chain could not reach its tail for the audit. No replica of any chain moved, and the
 // status gave a wrong reason.
 func TestCutBetweenHeadAndTailHoldsUpOnlyTheirChain(t *testing.T) {
+	longtest.Skip(t)
 	inFleetOf(t, Config{Tablets: 1, DataChains: 1}, func(f *fleetTest) {
 		f.add(chain.RoleMaster, 1)
 		for range 7 { // so that the head and the tail share no other chain

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/longtest"
 	"catena/s3api/objects"
 
 	"github.com/stretchr/testify/require"
@@ -58,6 +59,8 @@ func (f *fleetTest) sentAt(bytesPerSecond int, work func()) int {
 
 // The links lose nothing, but their queues hold several seconds of traffic.
 func TestSaturatedLinksCauseNoResendsOrEpochs(t *testing.T) {
+	longtest.Skip(t)
+	longtest.SkipRace(t)
 	for name, c := range map[string]struct{ objects, size, rate int }{
 		"chunks":  {12, 1 << 20, 1 << 20},
 		"entries": {45, 60 << 10, 2 << 20},
@@ -76,6 +79,8 @@ func TestSaturatedLinksCauseNoResendsOrEpochs(t *testing.T) {
 
 // A chunk or a snapshot page takes much longer to arrive than the joiner waits before it repeats its request.
 func TestJoinerBehindSlowLinkGetsEverythingOnce(t *testing.T) {
+	longtest.Skip(t)
+	longtest.SkipRace(t)
 	for name, c := range map[string]struct{ objects, size, rate int }{
 		"chunks": {12, 1 << 20, 1 << 20},
 		"pages":  {100, 60 << 10, 1 << 20},

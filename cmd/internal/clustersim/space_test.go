@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/longtest"
 	"catena/chain/tablet"
 	"catena/s3api/objects"
 
@@ -19,6 +20,8 @@ import (
 // new segment. Its chains must go on without it after a while. They used to wait for it, even for
 // reads. Once there is space, the disk rejoins them with its data.
 func TestDiskWithoutSpaceForItsLog(t *testing.T) {
+	longtest.Skip(t)
+	longtest.SkipRace(t)
 	rng := rand.New(rand.NewPCG(seed(t), 12))
 	for victim := range 3 {
 		t.Run(fmt.Sprint(victim), func(t *testing.T) {
@@ -90,6 +93,7 @@ func starve(t *testing.T, p *Process) {
 // A disk is full for a while, and creates are refused. When there is space again, they are accepted
 // within seconds, even on idle chains.
 func TestFreeSpaceIsNoticedWithoutLoad(t *testing.T) {
+	longtest.Skip(t)
 	bubble(t, func(t *testing.T) {
 		ctx := testContext(t)
 		c := build(t, Config{})
@@ -145,6 +149,8 @@ func putMany(t *testing.T, ctx context.Context, p *Process, prefix string, n int
 // A full disk was away for a while. It rejoins its chains and waits for room for what it has
 // missed. Removals reach it, and so make that room. It used to stay out, and full, forever.
 func TestFullDiskIsAwayAndReturns(t *testing.T) {
+	longtest.Skip(t)
+	longtest.SkipRace(t)
 	bubble(t, func(t *testing.T) {
 		ctx := testContext(t)
 		c := build(t, Config{})
@@ -198,6 +204,7 @@ func (b *stallingBody) Read(p []byte) (int, error) {
 // Regression: a slow client needed minutes for a frame, so the chain abandoned its chunk. That failed the upload if others
 // had taken the memory for a retry.
 func TestSlowUploadKeepsItsChunk(t *testing.T) {
+	longtest.Skip(t)
 	bubble(t, func(t *testing.T) {
 		ctx := testContext(t)
 		c := build(t, Config{DataChains: 1, Tablets: 1})

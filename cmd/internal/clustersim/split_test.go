@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"catena/chain/longtest"
 	"catena/master/state"
 	"catena/s3api/objects"
 )
@@ -26,6 +27,7 @@ func awaitTablets(t *testing.T, p *Process, n int) {
 }
 
 func TestALargeBucketSpreadsOverAllStores(t *testing.T) {
+	longtest.Skip(t)
 	bubble(t, func(t *testing.T) {
 		limits := state.DefaultLimits()
 		limits.SplitBytes = 512 << 10
@@ -56,6 +58,7 @@ func TestALargeBucketSpreadsOverAllStores(t *testing.T) {
 }
 
 func TestAHotTabletSplitsOnlyIfThatDividesItsLoad(t *testing.T) {
+	longtest.Skip(t)
 	for name, tt := range map[string]struct {
 		key    func(i int) int
 		splits bool
@@ -84,6 +87,7 @@ func TestAHotTabletSplitsOnlyIfThatDividesItsLoad(t *testing.T) {
 
 // Regression: with one presigned URL for a listing, a client could create empty tablets at any key.
 func TestOnlyReadsOfObjectsChooseTheKeyOfASplit(t *testing.T) {
+	longtest.Skip(t)
 	bubble(t, func(t *testing.T) {
 		ctx, c := testContext(t), buildWithLowSplitRate(t)
 		l, _ := startCluster(t, c, 1)
@@ -109,6 +113,7 @@ func TestOnlyReadsOfObjectsChooseTheKeyOfASplit(t *testing.T) {
 
 // A single process stores no map, so only the replicas know of the split.
 func TestMastersAreRestoredFromABackupBeforeASplit(t *testing.T) {
+	longtest.Skip(t)
 	rng := rand.New(rand.NewPCG(seed(t), 19))
 	for after := 50 * time.Millisecond; after < time.Second; after += 100 * time.Millisecond {
 		bubble(t, func(t *testing.T) {
@@ -134,6 +139,7 @@ func TestMastersAreRestoredFromABackupBeforeASplit(t *testing.T) {
 
 // Two members lose their disks while the masters are down, at each step of a split. Their successors must get the child's rows.
 func TestASplitOutlivesItsMembers(t *testing.T) {
+	longtest.Skip(t)
 	for after := time.Duration(0); after < 400*time.Millisecond; after += 100 * time.Millisecond {
 		inFleet(t, Config{}, func(f *fleetTest) {
 			masters, stores, gateway := f.formWithSeparateMasters()

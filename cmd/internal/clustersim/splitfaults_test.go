@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
+	"catena/chain/longtest"
 	"catena/s3api/objects"
 )
 
@@ -42,6 +43,7 @@ func (f *fleetTest) stallSplit(p *Process, masters, stores []*Cluster, bucket st
 
 // Regression: the bucket's new generation took down all of its keys. And each request for the child's keys held a slot for 30 s.
 func TestAStalledSplitRefusesBucketChangesAndFailsFast(t *testing.T) {
+	longtest.Skip(t)
 	inFleet(t, Config{}, func(f *fleetTest) {
 		masters, stores, p := f.formWithSeparateMasters()
 		ctx, bucket := f.within(time.Hour), f.l.Bucket()
@@ -61,6 +63,7 @@ func TestAStalledSplitRefusesBucketChangesAndFailsFast(t *testing.T) {
 
 // Regression: both halves served, so a change of the bucket began. The parent refused it, and then refused its own keys.
 func TestASplitThatStallsAfterItsChildIsPublishedSparesAllKeys(t *testing.T) {
+	longtest.Skip(t)
 	inFleet(t, Config{}, func(f *fleetTest) {
 		masters, stores, p := f.formWithSeparateMasters()
 		ctx, bucket, n := f.within(time.Hour), f.l.Bucket(), len(p.Map().Tablets)
@@ -81,6 +84,7 @@ func TestASplitThatStallsAfterItsChildIsPublishedSparesAllKeys(t *testing.T) {
 
 // Regression: the status implied that everything still served.
 func TestAStatusWithoutALeaderNamesAStalledSplit(t *testing.T) {
+	longtest.Skip(t)
 	inFleet(t, Config{}, func(f *fleetTest) {
 		masters, stores, p := f.formWithSeparateMasters()
 		f.Cut(stores, stores)
@@ -94,6 +98,7 @@ func TestAStatusWithoutALeaderNamesAStalledSplit(t *testing.T) {
 
 // Regression: requests for the child's keys made the parent look down, and a gateway could not confirm the settings of a bucket.
 func TestAStalledSplitSparesTheKeysOfTheParent(t *testing.T) {
+	longtest.Skip(t)
 	inFleet(t, Config{}, func(f *fleetTest) {
 		masters, stores, first := f.formWithSeparateMasters()
 		ctx, second := f.within(time.Hour), f.add(chain.RoleGateway, 1).Process()
@@ -119,6 +124,7 @@ func TestAStalledSplitSparesTheKeysOfTheParent(t *testing.T) {
 
 // Regression: the gateway lost both halves.
 func TestAGatewayWithoutMastersFindsTheChildOfASplit(t *testing.T) {
+	longtest.Skip(t)
 	inFleet(t, Config{}, func(f *fleetTest) {
 		masters, stores, first := f.formWithSeparateMasters()
 		ctx, cut := f.within(time.Hour), f.add(chain.RoleGateway, 1)
@@ -135,6 +141,7 @@ func TestAGatewayWithoutMastersFindsTheChildOfASplit(t *testing.T) {
 
 // Other files take all space of some disks just after the masters have asked for a split.
 func TestASplitOnFullDisks(t *testing.T) {
+	longtest.Skip(t)
 	for full, readable := range map[int][]string{1: {"a", "z"}, 3: {"a"}} {
 		t.Run(fmt.Sprint(full), func(t *testing.T) {
 			bubble(t, func(t *testing.T) {

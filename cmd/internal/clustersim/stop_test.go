@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/longtest"
 
 	"github.com/stretchr/testify/require"
 )
@@ -12,6 +13,7 @@ import (
 // Each of three hosts has a member of every chain. A host returns as the tail, so every stop hits tails, and some hit the leader. The
 // times are those of the bubble: a wait for a lease, an election or the hold after a flap would exceed them.
 func TestPlannedRestartsWaitForNoTimeout(t *testing.T) {
+	longtest.Skip(t)
 	inFleet(t, Config{}, func(f *fleetTest) {
 		f.form(3)
 		gateway := f.add(chain.RoleGateway, 1).Process()
@@ -37,6 +39,7 @@ func TestPlannedRestartsWaitForNoTimeout(t *testing.T) {
 
 // The first host runs all voters, so nobody else can take its replicas out of their chains.
 func TestChainsOutliveThePlannedStopOfTheOnlyMasters(t *testing.T) {
+	longtest.Skip(t)
 	inFleet(t, Config{}, func(f *fleetTest) {
 		first, gateway := f.formWithOneMaster()
 		require.NoError(t, first.Stop())
@@ -48,6 +51,7 @@ func TestChainsOutliveThePlannedStopOfTheOnlyMasters(t *testing.T) {
 
 // Regression: the only masters stopped as soon as they had the last map themselves. A node that lacked it kept sending to them.
 func TestTheOnlyMastersDeliverTheirLastMap(t *testing.T) {
+	longtest.Skip(t)
 	inFleet(t, Config{}, func(f *fleetTest) {
 		first, gateway := f.formWithOneMaster()
 		f.Net.Reset(first.host.self.Address, f.Machines[3].host.self.Address) // the gateway pauses before it asks for the next map

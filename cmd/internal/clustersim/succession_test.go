@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/longtest"
 	"catena/master"
 	"catena/master/state"
 	"catena/objectd/vfs"
@@ -26,6 +27,7 @@ func (f *fleetTest) timeToElect(victim *Cluster) time.Duration {
 
 // The followers waited for Raft's timeout of 750 ms or more, although they knew that the leader had ended.
 func TestAKilledLeaderIsSucceededAtOnce(t *testing.T) {
+	longtest.Skip(t)
 	inFleet(t, Config{}, func(f *fleetTest) {
 		f.form(3)
 		for range 3 {
@@ -40,6 +42,7 @@ func TestAKilledLeaderIsSucceededAtOnce(t *testing.T) {
 
 // Only the voter's files fail, because the report of a failed store would cause a heartbeat too.
 func TestALeaderWhoseDiskFailsIsSucceededAtOnce(t *testing.T) {
+	longtest.Skip(t)
 	inFleet(t, Config{}, func(f *fleetTest) {
 		f.form(3)
 		f.voterHosts(3)
@@ -53,6 +56,7 @@ func TestALeaderWhoseDiskFailsIsSucceededAtOnce(t *testing.T) {
 
 // The follower that goes first may lack an entry, and then loses the election. Each follower lags once.
 func TestTheFollowerWithTheLongerLogSucceedsAKilledLeader(t *testing.T) {
+	longtest.Skip(t)
 	for lagging := range 2 {
 		inFleet(t, Config{}, func(f *fleetTest) {
 			f.form(3)
@@ -70,6 +74,7 @@ func TestTheFollowerWithTheLongerLogSucceedsAKilledLeader(t *testing.T) {
 }
 
 func TestTheEndOfAFollowerStartsNoElection(t *testing.T) {
+	longtest.Skip(t)
 	inFleet(t, Config{}, func(f *fleetTest) {
 		f.form(4)
 		f.voterHosts(3)
@@ -98,6 +103,7 @@ func leaderAmong(machines []*Cluster) *Cluster {
 
 // A deposed leader retried a removal when it led again, although another host had been removed meanwhile.
 func TestARemovalIsCheckedAgainInALaterTerm(t *testing.T) {
+	longtest.Skip(t)
 	inFleet(t, Config{}, func(f *fleetTest) {
 		masters := []*Cluster{f.add(chain.AllRoles, 2), f.add(chain.AllRoles, 2), f.add(chain.AllRoles, 2)}
 		require.NoError(f.t, masters[0].Process().Operator.SetFactor(f.within(time.Minute), 3))
@@ -130,6 +136,7 @@ func TestARemovalIsCheckedAgainInALaterTerm(t *testing.T) {
 
 // Regression: a revert undid the change before a drain, because the drain had not yet committed.
 func TestARevertWaitsForTheChangeBeforeIt(t *testing.T) {
+	longtest.Skip(t)
 	inFleet(t, Config{}, func(f *fleetTest) {
 		f.form(4)
 		f.voterHosts(3)

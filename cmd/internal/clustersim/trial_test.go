@@ -10,7 +10,7 @@ import (
 
 // TestTrial runs seeds of the cluster campaign. cmd/sim runs it once for each seed, and reads the line with the verdict.
 func TestTrial(t *testing.T) {
-	longtest.Skip(t)
+	longtest.SkipRace(t)
 	for i := range rounds(t, 1) {
 		cfg := TrialConfig{Seed: seed(t) + uint64(i), NoFaults: os.Getenv("CLUSTERSIM_NO_FAULTS") != "", Logger: logger()}
 		t.Run(fmt.Sprint(cfg.Seed), func(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/longtest"
 	"catena/master/state"
 
 	"github.com/stretchr/testify/require"
@@ -36,6 +37,7 @@ func (f *fleetTest) addUndialable() *Cluster {
 
 // The undialable host is the first spare. It kept the masters at two votes.
 func TestUndialableVoterMakesWayForAnotherSpare(t *testing.T) {
+	longtest.Skip(t)
 	limits := state.DefaultLimits()
 	limits.ReplaceAfter, limits.Patience = 5*chain.Second, 10*chain.Second
 	inFleet(t, Config{Limits: &limits}, func(f *fleetTest) {
@@ -51,6 +53,7 @@ func TestUndialableVoterMakesWayForAnotherSpare(t *testing.T) {
 
 // The first host keeps two voters and has a spare disk, but only the undialable host would spread them further.
 func TestUndialableVoterIsRetriedOncePerPatience(t *testing.T) {
+	longtest.Skip(t)
 	limits := state.DefaultLimits()
 	limits.Patience = 10 * chain.Second
 	inFleet(t, Config{Limits: &limits}, func(f *fleetTest) {
@@ -71,6 +74,7 @@ func TestUndialableVoterIsRetriedOncePerPatience(t *testing.T) {
 
 // Regression: behind a firewall, the leader got no heartbeats but kept its quorum. It removed the healthy hosts from all chains.
 func TestAnUndialableLeaderGivesWay(t *testing.T) {
+	longtest.Skip(t)
 	inFleet(t, Config{}, func(f *fleetTest) {
 		f.form(3)
 		leader := f.MachineOf(f.settle().Leader)
@@ -94,6 +98,8 @@ func TestAnUndialableLeaderGivesWay(t *testing.T) {
 // Regression: after the restart of another host, the leader behind a firewall remained leader. It may stay in chains that have only one
 // other member. These wait for the network, and the status must say so.
 func TestAnUndialableLeaderGivesWayAfterARestart(t *testing.T) {
+	longtest.Skip(t)
+	longtest.SkipRace(t)
 	for name, stop := range map[string]func(*Cluster) error{"stop": (*Cluster).Stop, "kill": (*Cluster).Kill} {
 		t.Run(name, func(t *testing.T) {
 			inFleet(t, Config{}, func(f *fleetTest) {
@@ -124,6 +130,7 @@ func TestAnUndialableLeaderGivesWayAfterARestart(t *testing.T) {
 
 // Regression: with the first heartbeat of a voter, the leader removed the hosts that had not redialed yet.
 func TestALeaderThatIsHeardAgainWaitsForAllNodes(t *testing.T) {
+	longtest.Skip(t)
 	inFleet(t, Config{}, func(f *fleetTest) {
 		_, _, gateway := f.formWithSeparateMasters()
 		require.NoError(f.t, gateway.Operator.SetFactor(f.within(time.Minute), 3))

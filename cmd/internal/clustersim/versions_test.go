@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"catena/chain/longtest"
 	"catena/cmd/internal/versions"
 	"catena/s3api/objects"
 
@@ -22,6 +23,7 @@ func (s miscounting) Usage(ctx context.Context, bucket string) (objects.Usage, e
 
 // The servers have a day of a second. The check passes only if it knows that, so versions really expire under this load.
 func TestVersionsCheckNoticesEarlyExpiryAndWrongUsage(t *testing.T) {
+	longtest.Skip(t)
 	bubble(t, func(t *testing.T) {
 		ctx, c := testContext(t), build(t, Config{Disks: 1, Tablets: 1, DataChains: 1, LifecycleDay: time.Second})
 		require.NoError(t, c.Start(ctx))

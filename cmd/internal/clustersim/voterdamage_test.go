@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"catena/chain/longtest"
 	"catena/objectd/vfs"
 
 	"github.com/stretchr/testify/require"
@@ -11,6 +12,7 @@ import (
 
 // There is no spare directory, and each repair needs the vote that the one before has brought back.
 func TestDamagedVotersOfThreeHostsAreRefilled(t *testing.T) {
+	longtest.Skip(t)
 	inFleet(t, Config{}, func(f *fleetTest) {
 		f.form(3)
 		f.voterHosts(3)

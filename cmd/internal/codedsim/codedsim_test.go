@@ -20,6 +20,7 @@ import (
 var seeds = flag.Uint64("coded.seeds", 30, "number of seeds of TestSeeds")
 
 func TestSeeds(t *testing.T) {
+	longtest.SkipRace(t)
 	t.Parallel()
 	sums := map[string]int{}
 	for seed := uint64(1); seed <= *seeds; seed++ {
@@ -48,6 +49,7 @@ func explore(name string) Explored {
 }
 
 func TestSmallScopesAreExhausted(t *testing.T) {
+	longtest.SkipRace(t)
 	t.Parallel()
 	for _, s := range Scopes()[:4] {
 		res := explore(s.Name)
@@ -88,6 +90,7 @@ const mutantSeeds = 500
 
 // TestMutantsAreCaught runs itself in a binary with all patches, once for each.
 func TestMutantsAreCaught(t *testing.T) {
+	longtest.SkipRace(t)
 	longtest.Skip(t)
 	if name := mutant.Active(); name != "" {
 		requireCaught(t, name)

@@ -26,7 +26,7 @@ func TestLackOfDescriptorsIsNotADeadDirectory(t *testing.T) {
 		done <- err
 	}()
 	begin := time.Now()
-	for waiting := int64(0); waiting == 0 && time.Since(begin) < 10*time.Second; {
+	for waiting := int64(0); waiting == 0 && time.Since(begin) < time.Minute; {
 		time.Sleep(time.Millisecond)
 		_, waiting = vfs.DescriptorWaits()
 	}

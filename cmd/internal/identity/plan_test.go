@@ -388,6 +388,7 @@ func TestDifferentRecordsOfOneGeneration(t *testing.T) {
 // TestDecideExhaustively tries all states of up to five recorded DIRs and up to two empty ones
 // elsewhere, and checks the result against an independent implementation of the rules.
 func TestDecideExhaustively(t *testing.T) {
+	longtest.SkipRace(t)
 	longtest.Skip(t)
 	states := []State{Identified, Missing, Empty, Dead, Damaged, NotUsable, 0} // 0: not given
 	runs := 0

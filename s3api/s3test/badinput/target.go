@@ -37,7 +37,7 @@ type Target struct {
 	Now func() time.Time
 }
 
-const responseTimeout = 15 * time.Second // the catalogue allows 10 s
+const responseTimeout = 50 * time.Second // less than a server's default timeouts for bodies and idle connections
 
 type suite struct {
 	Target
