@@ -85,6 +85,9 @@ func openSnapshots(s *Store) (*Snapshots, error) {
 // checkSkipped returns ErrDamaged if only a damaged snapshot had the newest entries. That happens after the leader has sent one.
 func (sn *Snapshots) checkSkipped() error {
 	last, _ := sn.store.LastIndex() // never fails
+	if sn.logIsStale() {
+		last = 0
+	}
 	if len(sn.all) > 0 {
 		last = max(last, sn.all[0].meta.Index)
 	}
@@ -144,14 +147,16 @@ func (sn *Snapshots) Create(version raft.SnapshotVersion, index, term uint64, co
 	}}}, nil
 }
 
-// List implements raft.SnapshotStore.
+// List implements raft.SnapshotStore. The library starts from an older snapshot if the state machine refuses the newest one.
+// So List omits an older one unless the log has the entries in between. The voter would otherwise forget them.
 func (sn *Snapshots) List() ([]*raft.SnapshotMeta, error) {
 	sn.mu.Lock()
 	defer sn.mu.Unlock()
 	var out []*raft.SnapshotMeta
 	for i := range sn.all {
-		m := sn.all[i].meta
-		out = append(out, &m)
+		if m := sn.all[i].meta; i == 0 || sn.store.bridges(m.Index, sn.all[0].meta.Index) {
+			out = append(out, &m)
+		}
 	}
 	return out, nil
 }

@@ -115,8 +115,23 @@ func newestNumber(names []string) (newest uint64) {
 }
 
 // Open reads a voter's files, or creates them. It truncates an incomplete record that a crash
-// left at the end. It returns ErrDamaged if synced data is damaged.
+// left at the end, and completes an interrupted installation of a snapshot. It returns ErrDamaged if synced data is damaged.
 func Open(cfg Config) (*Store, error) {
+	s, err := openFiles(cfg)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.finishInstall(); err != nil {
+		_ = s.file.Close() // the first error matters more
+		return nil, fmt.Errorf("raftlog: clear stale log: %w", err)
+	}
+	s.noteFile()
+	s.disk.patient.Store(true)
+	return s, nil
+}
+
+// openFiles returns a Store with the log and the snapshots as they are on the disk.
+func openFiles(cfg Config) (*Store, error) {
 	if cfg.FS == nil || cfg.Voter == "" {
 		return nil, errors.New("raftlog: FS and Voter are required")
 	}
@@ -144,8 +159,6 @@ func Open(cfg Config) (*Store, error) {
 		}
 		return nil, err
 	}
-	s.noteFile()
-	disk.patient.Store(true)
 	return s, nil
 }
 
@@ -295,11 +308,19 @@ func (s *Store) change(apply func() ([]record, error)) error {
 	return err
 }
 
-// write appends records as one batch and syncs it. The caller holds writing.
+// write appends records, unless the voter is dead. An error kills it. The caller holds writing.
 func (s *Store) write(rs []record) {
 	if s.Dead() != nil {
 		return
 	}
+	if err := s.appendBatch(rs); err != nil {
+		s.kill(err)
+	}
+	s.noteFile()
+}
+
+// appendBatch appends records as one batch and syncs it.
+func (s *Store) appendBatch(rs []record) error {
 	var b []byte
 	for _, r := range rs {
 		r.synced = uint64(s.size)
@@ -318,10 +339,7 @@ func (s *Store) write(rs []record) {
 	if err == nil {
 		err = s.allocate()
 	}
-	if err != nil {
-		s.kill(err)
-	}
-	s.noteFile()
+	return err
 }
 
 // spaceAhead is the disk space that is allocated after the last record. If the disk becomes full, the

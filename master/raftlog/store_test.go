@@ -36,6 +36,15 @@ func open(t testing.TB, tree vfs.FS) *Store {
 	return s
 }
 
+// readLog returns what the log file has, also if a snapshot replaces it. Tests of the log alone use one snapshot far ahead,
+// so that they can delete any prefix.
+func readLog(t testing.TB, tree vfs.FS) contents {
+	t.Helper()
+	s, err := openFiles(Config{FS: dirOf(t, tree), Voter: voterID})
+	require.NoError(t, err)
+	return read(t, s)
+}
+
 func entry(i uint64) *raft.Log {
 	return &raft.Log{Index: i, Term: i / 10, Type: raft.LogCommand, Data: fmt.Appendf(nil, "entry %d %0*d", i, int(i%97), 0)}
 }
@@ -141,7 +150,7 @@ func sameLogs(a, b []raft.Log) bool {
 // snapshotAt creates a snapshot for the deleted prefix of the log.
 func snapshotAt(t testing.TB, s *Store, index uint64) {
 	t.Helper()
-	k, err := s.Snapshots().Create(1, index, 1, raft.Configuration{Servers: []raft.Server{{ID: voterID}}}, 1, nil)
+	k, err := s.Snapshots().Create(1, index, entry(index).Term, raft.Configuration{Servers: []raft.Server{{ID: voterID}}}, 1, nil)
 	require.NoError(t, err)
 	_, err = k.Write([]byte("state"))
 	require.NoError(t, err)
@@ -166,7 +175,7 @@ func TestDataSurvivesEveryCrash(t *testing.T) {
 			}
 			crashes++
 			clone := mem.CrashClone([]int{0, 30, 70, 100}[chance.IntN(4)], chance.Uint64())
-			r, err := Open(Config{FS: dirOf(t, clone), Voter: voterID})
+			r, err := openFiles(Config{FS: dirOf(t, clone), Voter: voterID})
 			require.NoError(t, err, "seed %d at %s", seed, op)
 			requireBetween(t, read(t, r), before, after)
 			return nil
@@ -293,9 +302,7 @@ func TestTheDiskIsNotUsedAfterAnError(t *testing.T) {
 		snapshotAt(t, s, 1<<41)
 		require.Zero(t, after.Load())
 		// The disk has everything that had returned before, and possibly the failed call.
-		r, err := Open(Config{FS: dirOf(t, mem.CrashClone(0, 1)), Voter: voterID})
-		require.NoError(t, err)
-		requireBetween(t, read(t, r), before, during)
+		requireBetween(t, readLog(t, mem.CrashClone(0, 1)), before, during)
 	}
 }
 
@@ -323,9 +330,7 @@ func TestAVoterSurvivesAFullDisk(t *testing.T) {
 	require.NoError(t, s.StoreLog(entry(501)))
 	require.Less(t, s.size, large)
 	require.NoError(t, s.Dead())
-	last, err := open(t, mem.CrashClone(0, 1)).LastIndex()
-	require.NoError(t, err)
-	require.EqualValues(t, 501, last)
+	require.Equal(t, []raft.Log{*entry(500), *entry(501)}, readLog(t, mem.CrashClone(0, 1)).logs)
 }
 
 // Regression: a voter died if it needed a new file while its directory was inaccessible.
@@ -497,7 +502,7 @@ func TestTheFileStaysSmall(t *testing.T) {
 	names, err := mem.List("raft")
 	require.NoError(t, err)
 	require.Len(t, names, 2, "one log, one snapshot: %v", names)
-	require.Equal(t, want, read(t, open(t, mem)))
+	require.Equal(t, want, readLog(t, mem))
 }
 
 func TestRefusals(t *testing.T) {
