@@ -21,6 +21,8 @@ const (
 	slowObject   = 64 << 10
 	slowPiece    = 1 << 10
 	slowInterval = 250 * time.Millisecond
+	// slowAllowance is added to the timeout of a slow upload. It is twice the time that sending the object takes.
+	slowAllowance = 2 * slowObject / slowPiece * slowInterval
 	// redial is the pause before a background connection is opened again.
 	redial = 100 * time.Millisecond
 )
@@ -37,6 +39,7 @@ type Background struct {
 // background holds the background connections of a target.
 type background struct {
 	target                           Target
+	timeout                          time.Duration
 	slow                             Store
 	idleClosed, slowDone, slowFailed atomic.Int64
 	wg                               sync.WaitGroup
@@ -62,14 +65,14 @@ func (r *runner) withBackground(ctx context.Context, rep *Report, do func() erro
 func (r *runner) startBackground(ctx context.Context, s *side) (*background, error) {
 	set := r.cfg.Settings
 	ctx, stop := context.WithCancel(ctx)
-	b := &background{target: s.target, stop: stop}
+	b := &background{target: s.target, timeout: set.Timeout, stop: stop}
 	open := make(chan error, set.IdleConnections)
 	for range set.IdleConnections {
 		b.wg.Go(func() { b.idle(ctx, open) })
 	}
 	if set.SlowConnections > 0 {
 		slow := set
-		slow.Concurrency = set.SlowConnections
+		slow.Concurrency, slow.Timeout = set.SlowConnections, set.Timeout+slowAllowance
 		var err error
 		if b.slow, err = newS3Store(s.target, slow, dialSlowly); err != nil {
 			return b, err
@@ -117,7 +120,7 @@ func (b *background) idle(ctx context.Context, open chan<- error) {
 
 // connect opens a connection and waits for the response to an anonymous request.
 func (b *background) connect(ctx context.Context) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, b.timeout)
 	defer cancel()
 	conn, err := dial(ctx, "tcp", b.target.Endpoint)
 	if err != nil {

@@ -18,7 +18,7 @@ func TestUploadsCanWaitForContinue(t *testing.T) {
 	defer srv.Close()
 	target := Target{Endpoint: strings.TrimPrefix(srv.URL, "http://"), AccessKey: "a", SecretKey: "s"}
 	for on, want := range map[bool]string{false: "", true: "100-continue"} {
-		s, err := newS3Store(target, Settings{Bucket: "bkt", Concurrency: 1, ExpectContinue: on}, dial)
+		s, err := newS3Store(target, Settings{Bucket: "bkt", Concurrency: 1, ExpectContinue: on, Timeout: Defaults().Timeout}, dial)
 		require.NoError(t, err)
 		require.Error(t, s.Put(t.Context(), Object{Key: "k", Size: 10}))
 		require.Equal(t, want, <-expected)

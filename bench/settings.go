@@ -75,7 +75,7 @@ type Settings struct {
 	Bucket string `json:"bucket"`
 	// Keep keeps the objects after the run.
 	Keep bool `json:"keep,omitempty"`
-	// Timeout bounds an operation.
+	// Timeout bounds an operation, and each request of the preparation and the clean-up, including the bodies.
 	Timeout time.Duration `json:"timeout_ns"`
 	// Seed determines the data and all random choices.
 	Seed uint64 `json:"seed"`

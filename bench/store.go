@@ -84,7 +84,7 @@ func newS3Store(t Target, s Settings, dial func(ctx context.Context, network, ad
 		DialContext: dial,
 		// Allow an idle connection per worker. Otherwise, many requests would need a new one.
 		MaxIdleConns: 2 * s.Concurrency, MaxIdleConnsPerHost: 2 * s.Concurrency,
-		IdleConnTimeout: time.Minute, TLSHandshakeTimeout: 10 * time.Second, ResponseHeaderTimeout: s.Timeout,
+		IdleConnTimeout: time.Minute, TLSHandshakeTimeout: 10 * time.Second,
 		DisableCompression: true, WriteBufferSize: 64 << 10, ReadBufferSize: 64 << 10,
 		TLSClientConfig: t.tlsConfig(),
 	}
@@ -93,7 +93,7 @@ func newS3Store(t Target, s Settings, dial func(ctx context.Context, network, ad
 		tr.ExpectContinueTimeout, transport = s.Timeout, expectContinue{tr}
 	}
 	core, err := minio.NewCore(t.Endpoint, &minio.Options{
-		Creds: credentials.NewStaticV4(t.AccessKey, t.SecretKey, ""), Secure: t.TLS, Transport: transport,
+		Creds: credentials.NewStaticV4(t.AccessKey, t.SecretKey, ""), Secure: t.TLS, Transport: timeoutTransport{transport, s.Timeout},
 		Region: "us-east-1", BucketLookup: minio.BucketLookupPath, MaxRetries: 1,
 	})
 	if err != nil {
@@ -169,7 +169,10 @@ func (s *s3Store) DeleteMany(ctx context.Context, keys []string) error {
 }
 
 // List returns a page. minio-go's call has no context, but the transport has a timeout.
-func (s *s3Store) List(_ context.Context, prefix, token string) (Page, error) {
+func (s *s3Store) List(ctx context.Context, prefix, token string) (Page, error) {
+	if err := ctx.Err(); err != nil { // ends a listing with endless pages
+		return Page{}, err
+	}
 	res, err := s.c.ListObjectsV2(s.bucket, prefix, "", token, "", 1000)
 	if err != nil {
 		return Page{}, err
