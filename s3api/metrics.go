@@ -8,6 +8,7 @@ import (
 
 	"catena/s3api/edge"
 	"catena/s3api/route"
+	"catena/s3api/s3err"
 	"catena/s3api/stage"
 )
 
@@ -23,6 +24,7 @@ type metrics struct {
 	active    prometheus.Gauge
 	conns     prometheus.Gauge
 	overload  *prometheus.CounterVec
+	aborted   *prometheus.CounterVec
 
 	series       sync.Map // of outcome to *series
 	stageSeconds [len(stage.Times{})]prometheus.Observer
@@ -46,6 +48,15 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 		conns:    prometheus.NewGauge(prometheus.GaugeOpts{Name: "catena_s3_connections", Help: "Open S3 connections."}),
 		overload: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "catena_s3_overload_total",
 			Help: "Connections and requests refused because the S3 listener was overloaded, by reason."}, []string{"reason"}),
+		aborted: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "catena_s3_aborted_responses_total",
+			Help: "Responses that ended early, by reason (server, client, overload or shutdown) and the error code of a server failure."}, []string{"reason", "code"}),
+	}
+	// An alert on an increase misses the first event of a series that did not exist before.
+	for _, reason := range []edge.Abort{edge.AbortClient, edge.AbortOverload, edge.AbortShutdown} {
+		m.aborted.WithLabelValues(string(reason), "")
+	}
+	for _, code := range []s3err.Code{s3err.InternalError, s3err.ObjectDamaged, s3err.ServiceUnavailable, s3err.SlowDown} {
+		m.aborted.WithLabelValues(string(edge.AbortServer), string(code))
 	}
 	for _, o := range edge.Overloads() {
 		m.overload.WithLabelValues(o.String())
@@ -56,7 +67,7 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 	if reg == nil {
 		return m, nil
 	}
-	for _, c := range []prometheus.Collector{m.requests, m.seconds, m.firstByte, m.stages, m.received, m.sent, m.active, m.conns, m.overload} {
+	for _, c := range []prometheus.Collector{m.requests, m.seconds, m.firstByte, m.stages, m.received, m.sent, m.active, m.conns, m.overload, m.aborted} {
 		if err := reg.Register(c); err != nil {
 			return nil, err
 		}
@@ -83,6 +94,9 @@ func (m *metrics) RequestDone(ev edge.Event) {
 	}
 	m.received.Add(float64(ev.Received))
 	m.sent.Add(float64(ev.Sent))
+	if ev.Abort != "" {
+		m.aborted.WithLabelValues(string(ev.Abort), ev.AbortCode).Inc()
+	}
 }
 
 // outcome holds the labels of a request.

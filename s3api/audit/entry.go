@@ -30,6 +30,9 @@ type Entry struct {
 	Error    string `json:"error,omitempty"`
 	Received int64  `json:"bytes_received"`
 	Sent     int64  `json:"bytes_sent"`
+	// Aborted is the reason why the client did not get the whole response. AbortError is the S3 error code if the server failed.
+	Aborted    string `json:"aborted,omitempty"`
+	AbortError string `json:"abort_error,omitempty"`
 }
 
 // Credential describes the key that a request named. The request may have been refused.

@@ -199,6 +199,10 @@ type Event struct {
 	FirstByte, Total time.Duration
 	// Stages has the parts of Total.
 	Stages stage.Times
+	// Abort is set if the client did not get the whole response. Status and Code are those with which it began.
+	Abort Abort
+	// AbortCode is the S3 error code of an AbortServer.
+	AbortCode string
 }
 
 type noObserver struct{}

@@ -325,7 +325,7 @@ func (c *conn) Write(p []byte) (n int, err error) {
 func (c *conn) fail(err error) {
 	c.closeAfterReply, c.broken = true, true
 	if c.exchange != nil {
-		c.exchange.writeErr = err
+		c.exchange.writeFailed(err)
 	}
 }
 

@@ -25,7 +25,7 @@
 //   - Every response has a Server-Timing header (package stage), unless access was refused.
 //   - A panic in a handler results in 500 InternalError and a closed connection.
 //   - The status of a streamed response is sent after its first frame has been read. If the stream
-//     fails later, the connection is closed before Content-Length is reached.
+//     fails later, the connection is closed before Content-Length is reached. Metrics, log and audit log show why (Abort).
 //   - Every read and write on a connection has a deadline.
 //
 // Overload. Clients that send or read little cannot block others:

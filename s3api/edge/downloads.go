@@ -24,14 +24,15 @@ func newDownloadBudget() *budget {
 }
 
 // next returns the next frame of the stream when it is the turn of its client.
-func (f *frames) next() ([]byte, error) {
+func (f *frames) next() (frame []byte, err error) {
+	defer recoverStream(&err)
 	if f.length > maxWithoutTurn && f.leftInTurn <= 0 {
 		turn := f.ex.awaitProcessor(f.ex.srv.downloads)
 		runtime.Gosched()
 		turn.release()
 		f.leftInTurn = bytesPerTurn
 	}
-	frame, err := f.s.Next()
+	frame, err = f.s.Next()
 	f.leftInTurn -= len(frame)
 	return frame, err
 }

@@ -57,7 +57,7 @@ type exchange struct {
 	err        error // the cause, for logging
 	sent       int64
 	firstByte  time.Duration
-	writeErr   error
+	abort      abort
 	stages     stage.Times
 	space      space.Usage
 	// verified is the credential once the signature has been checked. That can be before the request has a slot, and
@@ -93,7 +93,8 @@ func (s *Server) serve(ctx *fasthttp.RequestCtx) {
 		if v := recover(); v != nil { // from write; run recovers itself
 			s.cfg.Logger.Error("panic while writing a response", "request_id", ex.id, "panic", fmt.Sprint(v), "stack", string(debug.Stack()))
 			ctx.Response.Reset()
-			ctx.SetStatusCode(500)
+			ex.status, ex.code, ex.sent = 500, string(s3err.InternalError), 0
+			ctx.SetStatusCode(ex.status)
 			ctx.SetConnectionClose()
 			c.closeAfterReply = true
 		}
@@ -405,7 +406,7 @@ func (ex *exchange) end() {
 	ex.releaseSlot(nil)
 	ex.leaveParty()
 	ev := Event{
-		RequestID: ex.id, Status: ex.status, Code: ex.code, Sent: ex.sent,
+		RequestID: ex.id, Status: ex.status, Code: ex.code, Sent: ex.sent, Abort: ex.abort.reason, AbortCode: string(ex.abort.code),
 		FirstByte: ex.firstByte, Total: time.Since(ex.start), Stages: ex.stages,
 	}
 	if ex.route != nil {

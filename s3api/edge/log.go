@@ -20,7 +20,7 @@ func (ex *exchange) log(ev Event) {
 	level, suppressed := levelOf(ev), 0
 	if level >= slog.LevelWarn {
 		var ok bool
-		if ok, suppressed = ex.srv.logLimit.allow(ev.Op.String()+" "+ev.Code, time.Now()); !ok {
+		if ok, suppressed = ex.srv.logLimit.allow(ev.Op.String()+" "+ev.Code+" "+ev.AbortCode, time.Now()); !ok {
 			level = slog.LevelDebug
 		}
 	}
@@ -51,8 +51,11 @@ func (ex *exchange) log(ev Event) {
 	if ex.err != nil {
 		attrs = append(attrs, slog.String("err", ex.err.Error()))
 	}
-	if ex.writeErr != nil {
-		attrs = append(attrs, slog.String("write_err", ex.writeErr.Error()))
+	if ev.Abort != "" {
+		attrs = append(attrs, slog.String("aborted", string(ev.Abort)), slog.String("write_err", ex.abort.err.Error()))
+	}
+	if ev.AbortCode != "" {
+		attrs = append(attrs, slog.String("abort_code", ev.AbortCode))
 	}
 	if suppressed > 0 {
 		attrs = append(attrs, slog.Int("suppressed", suppressed))
@@ -68,6 +71,7 @@ func (ex *exchange) audit(ev Event) {
 	e := &audit.Entry{
 		Time: ex.start.UTC(), RequestID: ex.id, Principal: audit.Unknown, Operation: ev.Op.String(), Verdict: audit.Verdict{Decision: audit.NoDecision},
 		Credential: ex.auditCredential(), Status: ev.Status, Error: ev.Code, Received: ev.Received, Sent: ev.Sent,
+		Aborted: string(ev.Abort), AbortError: ev.AbortCode,
 	}
 	if ex.peer.ip.IsValid() {
 		e.Remote = ex.peer.ip.String()
@@ -100,6 +104,10 @@ func (ex *exchange) auditCredential() audit.Credential {
 // everything that depends on the client. Clients must not be able to fill the log.
 func levelOf(ev Event) slog.Level {
 	switch {
+	case ev.AbortCode == string(s3err.ServiceUnavailable), ev.AbortCode == string(s3err.SlowDown):
+		return slog.LevelWarn
+	case ev.Abort == AbortServer:
+		return slog.LevelError
 	case ev.Status < 500, ev.Status == http.StatusNotImplemented, ev.Status == http.StatusHTTPVersionNotSupported:
 		return slog.LevelDebug
 	case ev.Code == string(s3err.SlowDown): // overloadLog counts these

@@ -79,7 +79,7 @@ func (ex *exchange) checkResponse(resp *Response) (*Response, *frames) {
 	}
 	if bad := badHeader(resp); bad != "" {
 		if stream != nil {
-			stream.Close()
+			stream.release()
 		}
 		return ex.errorResponse(fmt.Errorf("edge: response header %s has an invalid name or value", bad)), nil
 	}
@@ -126,7 +126,7 @@ func (ex *exchange) setBody(out *fasthttp.Response, resp *Response, stream *fram
 			out.Header.SetContentLength(int(resp.Length))
 		}
 		if stream != nil {
-			stream.Close()
+			stream.release()
 		}
 	case stream != nil:
 		out.SetBodyStream(stream, int(resp.Length))
@@ -175,14 +175,6 @@ func (ex *exchange) openStream(resp *Response) (_ *frames, err error) {
 	if ex.h.Method == "HEAD" {
 		return f, nil
 	}
-	defer func() {
-		if v := recover(); v != nil {
-			err = s3err.New(s3err.InternalError).Closing().WithCause(fmt.Errorf("panic in a stream: %v\n%s", v, debug.Stack()))
-		}
-		if err != nil {
-			f.Close()
-		}
-	}()
 	f.first, err = f.next()
 	if err == io.EOF {
 		err = nil
@@ -190,7 +182,17 @@ func (ex *exchange) openStream(resp *Response) (_ *frames, err error) {
 			err = fmt.Errorf("edge: stream is empty, want %d bytes", f.length)
 		}
 	}
+	if err != nil {
+		f.release()
+	}
 	return f, err
+}
+
+// recoverStream turns a panic of a Stream into an error. fasthttp would report it only at debug level.
+func recoverStream(err *error) {
+	if v := recover(); v != nil {
+		*err = s3err.New(s3err.InternalError).Closing().WithCause(fmt.Errorf("panic in a stream: %v\n%s", v, debug.Stack()))
+	}
 }
 
 // frames is the body stream that fasthttp sends.
@@ -212,8 +214,8 @@ func (f *frames) SupportsBodyWriteTo() bool { return true }
 func (f *frames) WriteTo(w io.Writer) (n int64, err error) {
 	defer func() {
 		f.ex.sent = n
-		if err != nil && f.ex.writeErr == nil {
-			f.ex.writeErr = err
+		if err != nil {
+			f.ex.streamFailed(err) // conn has already recorded a failed write
 		}
 	}()
 	frame := f.first
@@ -249,11 +251,21 @@ func (f *frames) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// Close closes the stream once.
+// Close is called by fasthttp after the body. After an error, fasthttp discards the bytes that it has buffered.
 func (f *frames) Close() error {
+	err := f.release()
+	if err != nil {
+		f.ex.streamFailed(fmt.Errorf("edge: close stream: %w", err))
+	}
+	return err
+}
+
+// release closes the stream once.
+func (f *frames) release() (err error) {
 	if f.closed {
 		return nil
 	}
+	defer recoverStream(&err)
 	f.closed = true
 	return f.s.Close()
 }

@@ -103,7 +103,8 @@ func TestBackendErrors(t *testing.T) {
 func TestReadErrorsAreVisible(t *testing.T) {
 	m := model.New(model.Config{})
 	b := &broken{Model: m, kind: objects.KindUnavailable}
-	s := newSuite(t, Serve(t, Options{Backend: b}))
+	reg := prometheus.NewRegistry()
+	s := newSuite(t, Serve(t, Options{Backend: b, API: func(c *s3api.Config) { c.Registerer = reg }}))
 	s.ok(t, call{method: "PUT", bucket: "bbb"})
 	_, err := m.Put(context.Background(), objects.Put{Bucket: "bbb", Key: "big"}, bodyOf(pattern(3<<20, 1)))
 	require.NoError(t, err)
@@ -114,6 +115,10 @@ func TestReadErrorsAreVisible(t *testing.T) {
 	}
 	b.readable = 999
 	s.fails(t, call{method: "GET", bucket: "bbb", key: "small"}, 503, "ServiceUnavailable")
+	const aborted, series = "catena_s3_aborted_responses_total", "ServiceUnavailable server"
+	want := counterValues(t, reg, aborted)
+	require.Contains(t, want, series, "an alert needs the series before its first increase")
+	want[series] = 1
 	b.readable = 1 << 20
 	resp, err := s.http.Do(s.request(t, call{method: "GET", bucket: "bbb", key: "big"}))
 	require.NoError(t, err)
@@ -123,6 +128,7 @@ func TestReadErrorsAreVisible(t *testing.T) {
 	require.Error(t, err, "the client notices that the response is incomplete")
 	require.Less(t, len(got), 3<<20)
 	require.Equal(t, string(pattern(3<<20, 1)[:len(got)]), string(got))
+	require.Equal(t, want, counterValues(t, reg, aborted), "it is counted before the connection closes")
 }
 
 func TestMetrics(t *testing.T) {
@@ -134,19 +140,18 @@ func TestMetrics(t *testing.T) {
 	s.fails(t, call{method: "GET", bucket: "bbb", key: "none"}, 404, "NoSuchKey")
 	want := map[string]float64{" CreateBucket 200": 1, " GetObject 200": 1, " PutObject 200": 1, "NoSuchKey GetObject 404": 1}
 	// The last request is counted after its response was sent.
-	require.Eventually(t, func() bool { return maps.Equal(want, requestCounts(t, reg)) }, time.Minute, time.Millisecond)
+	require.Eventually(t, func() bool { return maps.Equal(want, counterValues(t, reg, "catena_s3_requests_total")) }, time.Minute, time.Millisecond)
 	_, err := s3api.New(s3api.Config{Backend: model.New(model.Config{}), Directory: &iam.Directory{}, Registerer: reg})
 	require.Error(t, err, "metrics cannot be registered twice")
 }
 
-// requestCounts returns the values of catena_s3_requests_total by code, operation and status,
-// which is the order of the label names.
-func requestCounts(t *testing.T, reg *prometheus.Registry) map[string]float64 {
+// counterValues returns the values of a counter by its labels, in the order of their names.
+func counterValues(t *testing.T, reg *prometheus.Registry, name string) map[string]float64 {
 	families, err := reg.Gather()
 	require.NoError(t, err)
 	counts := map[string]float64{}
 	for _, f := range families {
-		if f.GetName() != "catena_s3_requests_total" {
+		if f.GetName() != name {
 			continue
 		}
 		for _, m := range f.GetMetric() {
