@@ -14,76 +14,16 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
-	"catena/chain/data"
-	"catena/chain/index"
 	"catena/objectd/store/internal/format"
 	"catena/objectd/store/internal/segment"
 	"catena/objectd/store/internal/wal"
 	"catena/objectd/vfs"
 )
 
-var update = flag.Bool("update", false, "update the golden data directory and the example in FORMAT.md")
+var update = flag.Bool("update", false, "update the example in FORMAT.md")
 
+// goldenDir has the record kinds of the first release, flushed and unflushed rows, reused segments, and a log that a power cut ended.
 const goldenDir = "testdata/golden-v1"
-
-// goldenStore creates the content of the golden directory. It contains every kind of record,
-// flushed and unflushed rows, ended and recycled segments, and the end of the log after a power
-// cut.
-func goldenStore(t *testing.T) *vfs.Mem {
-	mem := vfs.NewMem()
-	s := open(t, mem)
-	other := Key{Chain: 3, Incarnation: 2}
-	require.NoError(t, appendAll(s, created(), CreateReplica(dt, chain.KindData), CreateReplica(other, chain.KindIndex)))
-	require.NoError(t, appendAll(s, State(ix, chain.KindIndex, []byte("index state")), State(dt, chain.KindData, []byte("data state"))))
-	seq := uint64(0)
-	put := func(n, size int) {
-		for range n {
-			seq++
-			rows := bodyRow(fmt.Sprintf("body%d", seq%3))
-			rows.Puts = append(rows.Puts, putRow(fmt.Sprintf("row%d", seq%5), fmt.Sprint("value ", seq)).Puts...)
-			if seq%4 == 0 {
-				rows.Deletes = append(rows.Deletes, fmt.Appendf(nil, "row%d", (seq+1)%5))
-			}
-			commit(t, s, ix, entryOf(seq, rows, chunkBytes(int(seq), size)))
-		}
-	}
-	put(6, 50_000)
-	require.NoError(t, writeChunk(s, dt, 1, 100_000))
-	require.NoError(t, writeChunk(s, dt, 2, 3_000))
-	require.NoError(t, writeChunk(s, dt, 3, 70_000))
-	h := data.Header{ID: chunkID(4), Bucket: chain.BucketID{4}, Key: "clone", Stamp: 44, Size: 66_000}
-	require.NoError(t, wait(func(done func(error)) { require.NoError(t, s.Clone(dt, h, chunkID(1), 1000, done)) }))
-	require.NoError(t, appendAll(s, Remove(dt, []chain.ChunkID{chunkID(1)})))
-	goldenQuarantine(t, s)
-	put(6, 200)
-	require.NoError(t, s.Maintain())
-	require.NoError(t, appendAll(s, BeginInstall(other)))
-	page := index.Page{Rows: []index.Row{{Key: []byte("a"), Value: []byte("snapshot")}, {Key: []byte("b"), Payload: chunkBytes(77, 300)}}}
-	require.NoError(t, wait(func(done func(error)) { s.InstallPage(other, page, done) }))
-	require.NoError(t, s.EndInstall(other, index.Applied{Epoch: chain.Epoch{N: 3}, Seq: 40, Rev: 41, Time: 42}))
-	put(2, 10)
-	require.NoError(t, appendAll(s,
-		Entry(ix, entryOf(seq+1, putRow("pending", "1"), nil)), Entry(ix, entryOf(seq+2, putRow("void", "2"), nil)), Truncate(ix, seq+1, seq+2)))
-	gone := Key{Chain: 9, Incarnation: 1}
-	require.NoError(t, appendAll(s, CreateReplica(gone, chain.KindIndex), DropReplica(gone, chain.KindIndex)))
-	crash := mem.CrashClone(0, 1)
-	require.NoError(t, s.Close())
-	return crash
-}
-
-// goldenQuarantine quarantines three chunks: one stays, one is dropped, and one was replaced by
-// a good copy.
-func goldenQuarantine(t *testing.T, s *Store) {
-	require.NoError(t, writeChunk(s, dt, 5, 9_000))
-	require.NoError(t, writeChunk(s, dt, 6, 4_000))
-	require.NoError(t, quarantineChunks(s, "its source does not have it", chunkID(5), chunkID(6)))
-	all, err := allQuarantined(s)
-	require.NoError(t, err)
-	require.NoError(t, s.DropQuarantined(all[1]))
-	s.damaged.note(dt, chunkID(2), "checksum")
-	require.NoError(t, writeChunk(s, dt, 2, 3_000))
-	s.damaged.forget(dt, chunkID(2))
-}
 
 // contents describes everything that can be read from a store.
 func contents(t *testing.T, s *Store) string {
@@ -132,30 +72,9 @@ func contents(t *testing.T, s *Store) string {
 	return string(b) + "\n"
 }
 
-// dumpTree copies a directory from memory to the host's file system.
-func dumpTree(t *testing.T, m *vfs.Mem, from, to string) {
-	require.NoError(t, os.MkdirAll(to, 0o755))
-	names, err := m.List(from)
-	require.NoError(t, err)
-	for _, n := range names {
-		p := vfs.Join(from, n)
-		if i, err := m.Stat(p); err == nil && i.Dir {
-			dumpTree(t, m, p, filepath.Join(to, n))
-			continue
-		}
-		b, err := vfs.ReadFile(m, p, 1<<30)
-		require.NoError(t, err)
-		require.NoError(t, os.WriteFile(filepath.Join(to, n), b, 0o644))
-	}
-}
-
 // TestGolden opens a data directory written by the first release with this format, with and
 // without its rows, and compares the content.
 func TestGolden(t *testing.T) {
-	if *update {
-		require.NoError(t, os.RemoveAll(goldenDir))
-		dumpTree(t, goldenStore(t), "d", goldenDir)
-	}
 	for _, lost := range []bool{false, true} {
 		dir := filepath.Join(t.TempDir(), "d")
 		require.NoError(t, os.CopyFS(dir, os.DirFS(goldenDir)))
@@ -180,9 +99,6 @@ func TestGolden(t *testing.T) {
 		name := "testdata/golden-v1.json"
 		if lost {
 			name = "testdata/golden-v1-rebuilt.json" // applied only up to the newest image
-		}
-		if *update {
-			require.NoError(t, os.WriteFile(name, []byte(got), 0o644))
 		}
 		want, err := os.ReadFile(name)
 		require.NoError(t, err)
