@@ -3,6 +3,7 @@
 //
 //   - State is the result of the committed log. Apply applies one command. Voters that have
 //     applied the same commands have identical bytes (EncodeSnapshot).
+//     A start replays the log, so Apply must accept and refuse the commands of a release as that release did.
 //   - Command is the content of a log entry. Each command has an op id, and a command about a
 //     chain names the epoch that it expects. A repeated or late command changes nothing.
 //   - Next is the planner. It returns the next commands for a State and the driver's

@@ -3,7 +3,6 @@ package state
 import (
 	"encoding/hex"
 	"errors"
-	"flag"
 	"fmt"
 	"os"
 	"testing"
@@ -12,8 +11,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 )
-
-var update = flag.Bool("update", false, "rewrite the golden files")
 
 func fresh(t testing.TB, stores, tablets, data int) *State {
 	st := &State{}
@@ -124,9 +121,6 @@ func TestGoldenSnapshot(t *testing.T) {
 	got, err := s.st.EncodeSnapshot()
 	require.NoError(t, err)
 	const name = "testdata/state-v1.golden"
-	if *update {
-		require.NoError(t, os.WriteFile(name, got, 0o644))
-	}
 	want, err := os.ReadFile(name)
 	require.NoError(t, err)
 	require.Equal(t, string(want), string(got))
@@ -153,9 +147,6 @@ func TestGoldenCommands(t *testing.T) {
 	got, err := Encode(cmds)
 	require.NoError(t, err)
 	const name = "testdata/entry-v1.golden"
-	if *update {
-		require.NoError(t, os.WriteFile(name, got, 0o644))
-	}
 	want, err := os.ReadFile(name)
 	require.NoError(t, err)
 	require.Equal(t, string(want), string(got))
