@@ -68,6 +68,8 @@ type Options struct {
 	// StateDir is the server's state directory. The default is "state" beside the first data
 	// directory.
 	StateDir string
+	// OmitStateDir is for a binary that has no flag --state-dir.
+	OmitStateDir bool
 	// S3 and Admin are loopback addresses. The default is a free port.
 	S3, Admin string
 	// AccessKey and SecretKey are passed in the environment. The defaults are fixed test values.
@@ -122,7 +124,10 @@ func Launch(o Options) (*Server, error) {
 		return nil, err
 	}
 	args := append([]string{}, o.Wrap...)
-	args = append(args, o.Binary, cmp.Or(o.Command, "server"), "--s3", o.S3, "--admin", o.Admin, "--state-dir", o.StateDir)
+	args = append(args, o.Binary, cmp.Or(o.Command, "server"), "--s3", o.S3, "--admin", o.Admin)
+	if !o.OmitStateDir {
+		args = append(args, "--state-dir", o.StateDir)
+	}
 	if o.TLS {
 		args = append(args, "--tls-self-signed")
 	}
