@@ -12,7 +12,8 @@ import (
 func upgradeCommand(env environment) *cobra.Command {
 	c := &cobra.Command{
 		Use: "upgrade", Short: "Enable the features of this release, once all nodes run it",
-		Long: "Raise the cluster's feature level to the newest one. Until then, you can return to the previous release; afterwards, you cannot.\n" +
+		Long: "Raise the cluster's feature level to the newest one. Releases without that level then refuse the directories.\n" +
+			"docs/upgrading.md in the source says to which releases you can return.\n" +
 			"The server refuses while any node runs an older release. A new cluster starts at the newest level.\n\n" +
 			"If such a node is gone for good, name it with --without. Afterwards, `catena node remove` takes it out of the cluster." + nodeNameHelp + adminHelp,
 		Args: noArgs,
