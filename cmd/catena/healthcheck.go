@@ -44,7 +44,7 @@ func healthcheckCommand(env environment) *cobra.Command {
 			return out.print(health{Ready: true}, "ready\n")
 		},
 	}
-	s, out = addSettings(c, env, "admin"), addOutput(c, env)
+	s, out = addHealthcheckSettings(c, env), addOutput(c, env)
 	c.Flags().DurationVar(&timeout, "timeout", 5*time.Second, "how long to wait for the response")
 	return c
 }

@@ -308,6 +308,11 @@ func TestHealthcheck(t *testing.T) {
 	code, stdout, _ := command(t, nil, "healthcheck", "--admin", s.Addr().String())
 	require.Equal(t, exitOK, code)
 	require.Equal(t, "ready\n", stdout)
+	for _, deprecated := range [][]string{{"--tls-self-signed"}, {"--tls-cert", "cert.pem", "--tls-key", "key.pem"}} {
+		code, stdout, stderr = command(t, env, append([]string{"healthcheck"}, deprecated...)...)
+		require.Equal(t, exitOK, code, stderr)
+		require.Equal(t, "ready\n", stdout)
+	}
 	require.NoError(t, s.Stop(t.Context()))
 	code, _, stderr = command(t, env, "healthcheck", "--timeout", "1s")
 	require.Equal(t, exitFailed, code)

@@ -39,7 +39,9 @@ func TestMetricsDocumentIsComplete(t *testing.T) {
 	for name, row := range listed {
 		_, ok := exported[name]
 		assert.True(t, ok, "%s lists %s, which no server exports", metricsDocument, name)
-		assert.Empty(t, nameProblem(name, row.typ), name)
+		if !strings.HasPrefix(row.help, "Deprecated: ") {
+			assert.Empty(t, nameProblem(name, row.typ), name)
+		}
 	}
 }
 

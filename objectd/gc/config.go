@@ -126,18 +126,20 @@ type metrics struct {
 
 func newMetrics(r prometheus.Registerer) *metrics {
 	counter := func(name, help string) prometheus.Counter {
-		return prometheus.NewCounter(prometheus.CounterOpts{Namespace: "catena", Subsystem: "store_gc", Name: name, Help: help})
+		return prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help})
 	}
 	m := &metrics{
 		chunks:   counter("chunks_removed_total", "Chunks of deleted or replaced objects that were removed."),
 		releases: counter("releases_done_total", "Release rows that were completed."),
 		failures: counter("failures_total", "Failed attempts to handle release rows or orphans. They are retried."),
 		orphans:  counter("orphans_removed_total", "Removed chunks that no object referred to, such as those of failed uploads."),
-		oldest: prometheus.NewGauge(prometheus.GaugeOpts{Namespace: "catena", Subsystem: "store_gc", Name: "release_age_seconds",
+		oldest: prometheus.NewGauge(prometheus.GaugeOpts{Name: "release_age_seconds",
 			Help: "Age of the oldest release row that failed in the last pass, or 0."}),
 	}
 	if r != nil {
-		r.MustRegister(m.chunks, m.releases, m.failures, m.orphans, m.oldest)
+		for _, prefix := range []string{"catena_store_gc_", deprecatedMetricPrefix} {
+			prometheus.WrapRegistererWithPrefix(prefix, r).MustRegister(m.chunks, m.releases, m.failures, m.orphans, m.oldest)
+		}
 	}
 	return m
 }

@@ -20,15 +20,22 @@ const (
 	profileInterval = time.Second
 )
 
+// pathSymbol looks up the addresses in its query or body. It is deprecated, because Go's profiles contain their symbols.
+const pathSymbol = "/debug/pprof/symbol"
+
 // profiles returns a handler for net/http/pprof.
 func profiles() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /debug/pprof/", pprof.Index)
 	mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)
 	mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
+	mux.HandleFunc("GET "+pathSymbol, pprof.Symbol)
+	mux.HandleFunc("POST "+pathSymbol, pprof.Symbol)
 	busy := make(chan struct{}, maxProfiles)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		r.Body = http.NoBody // pprof would also accept the seconds from a form
+		if r.URL.Path != pathSymbol {
+			r.Body = http.NoBody // pprof would also accept the seconds from a form
+		}
 		if s := r.URL.Query().Get("seconds"); s != "" {
 			if n, err := strconv.ParseUint(s, 10, 64); err != nil || n > maxProfileSeconds {
 				respond(w, http.StatusBadRequest, fmt.Sprintf("seconds must be a whole number, at most %d", maxProfileSeconds))
