@@ -40,6 +40,7 @@ func quickScope(name string) Scope {
 // states with the same fingerprint, only the first is expanded. If two of them behaved differently,
 // the order would matter.
 func TestExploreInAnyOrder(t *testing.T) {
+	longtest.Skip(t)
 	for _, name := range []string{"abc-drain", "ab-snapshot", "ab-join", "abc-removal", "ab-split"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -67,7 +67,7 @@ var removalBinary = sync.OnceValues(func() (string, error) {
 	return rules.Build("chain/chaintest", removalDir)
 })
 
-// TestEveryRuleHasAMutant checks that a simulation runs without each rule.
+// TestEveryRuleHasAMutant checks that each patch applies, and that a simulation runs with it.
 func TestEveryRuleHasAMutant(t *testing.T) {
 	tested := map[string]bool{
 		"ReviewAtStart":    true, // TestDataRollbackMutantIsCaught
@@ -79,6 +79,8 @@ func TestEveryRuleHasAMutant(t *testing.T) {
 	for _, name := range slices.Concat(indexRollbackMutants, dataMutants, splitMutants) {
 		tested[name] = true
 	}
+	_, err := rules.Sources()
+	require.NoError(t, err, "a patch no longer applies")
 	names, err := rules.Names()
 	require.NoError(t, err)
 	require.ElementsMatch(t, names, slices.Collect(maps.Keys(tested)))

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
+	"catena/chain/longtest"
 	"catena/cmd/internal/admin"
 	"catena/master"
 )
@@ -114,6 +115,7 @@ func (m *modelStatus) recordVoters(moved bool) {
 // An operator who follows all advice of one status at once never loses the last copy of a chain or the majority of the
 // masters. If only disks in use need a replacement, there is always something to do.
 func TestAllAdviceCanBeFollowedAtOnce(t *testing.T) {
+	longtest.Skip(t)
 	for _, n := range []int{2, 3, 4, 5} {
 		wrong := make([]trouble, n)
 		for code := range pow(int(troubles), n) {

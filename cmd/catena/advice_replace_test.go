@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
+	"catena/chain/longtest"
 	"catena/cmd/internal/admin"
 	"catena/cmd/internal/identity"
 	"catena/master"
@@ -72,6 +73,7 @@ func TestAdviceIsNotCircular(t *testing.T) {
 
 // The advice about a store that the masters need is followed: an added directory gets the vote of a damaged master.
 func TestAnAddedDirectoryFreesANeededStore(t *testing.T) {
+	longtest.Skip(t)
 	root := t.TempDir()
 	dirs := []string{filepath.Join(root, "d1"), filepath.Join(root, "d2"), filepath.Join(root, "d3")}
 	srv, stop := startStores(t, quiet(), dirs...)
@@ -148,6 +150,7 @@ func TestOnlyOneDamagedStoreIsEmptiedAtATime(t *testing.T) {
 // Regression: a disk of another cluster was mounted in place of a store's own one, and status said to start with an empty
 // directory there. An operator who emptied the disk lost the other cluster.
 func TestDiskOfAnotherClusterIsKept(t *testing.T) {
+	longtest.Skip(t)
 	root := t.TempDir()
 	dir := func(name string) string { return filepath.Join(root, name) }
 	dirs := []string{dir("d1"), dir("d2"), dir("d3")}

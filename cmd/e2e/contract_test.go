@@ -30,7 +30,7 @@ func TestContractOnServer(t *testing.T) {
 	srv := serve(t, false)
 	s3test.Run(t, s3test.Target{
 		Endpoint: srv.Endpoint(), AccessKey: srv.AccessKey, SecretKey: srv.SecretKey,
-		Small: testing.Short(),
+		Small: longtest.Short(),
 	})
 	// The server updates its metrics only after the client has the response.
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"catena/chain"
+	"catena/chain/longtest"
 
 	"github.com/stretchr/testify/require"
 )
@@ -139,6 +140,7 @@ func TestAStoreWithTheLastCopyIsNotRemoved(t *testing.T) {
 }
 
 func TestADrainedStoreTakesACopyOnlyIfNoOtherCan(t *testing.T) {
+	longtest.Skip(t)
 	s := balanced(t, 5)
 	require.NoError(t, s.propose(intent(chain.IntentDrain, 5)))
 	s.run()
@@ -170,6 +172,7 @@ func TestIntentsThatAreRefused(t *testing.T) {
 }
 
 func TestANodeIsRemovedWithItsStores(t *testing.T) {
+	longtest.Skip(t)
 	s := growing(t, slices.Concat(disksOn("a", 3), disksOn("b", 2), disksOn("c", 1), disksOn("d", 1))...)
 	s.run()
 	s.withNodes()
@@ -381,6 +384,7 @@ func TestOnlyAChainWithAllCopiesIsConfirming(t *testing.T) {
 
 // Regression: a drain skipped a host that had just crashed, against its preview, and put two copies of each chain on another.
 func TestADrainWaitsForAHeldStoreOnAnotherHost(t *testing.T) {
+	longtest.Skip(t)
 	s := growing(t, slices.Concat(disksOn("a", 2), disksOn("b", 1), disksOn("c", 1), disksOn("d", 1))...)
 	s.run()
 	require.NoError(t, s.propose(intent(chain.IntentDrain, 5)))

@@ -4,11 +4,13 @@ import (
 	"testing"
 
 	"catena/chain"
+	"catena/chain/longtest"
 
 	"github.com/stretchr/testify/require"
 )
 
 func TestAutomaticDrainKeepsHostTolerance(t *testing.T) {
+	longtest.Skip(t)
 	for name, tt := range map[string]struct {
 		hosts     string // a letter for each disk; the third disk is failing
 		lastRoles chain.Roles

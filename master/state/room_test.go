@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"catena/chain"
+	"catena/chain/longtest"
 
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
@@ -112,6 +113,7 @@ func TestAnAddedSmallStoreGetsWhatFits(t *testing.T) {
 // Regression: the planner subtracted joiners from the free space although they had taken theirs already. A
 // small store looked short, so each new copy was removed as soon as it was filled, and created again.
 func TestANewCopyReplacesAnOldOne(t *testing.T) {
+	longtest.Skip(t)
 	for capacity := int64(400); capacity <= 1600; capacity += 100 {
 		s := smallDisk(t, capacity*mib)
 		require.Equal(t, s.run(), s.on(4), "%d MiB", capacity)
@@ -133,6 +135,7 @@ func TestANewCopyMayTakeMoreThanItsEstimate(t *testing.T) {
 
 // When the added store filled up, all tablets on it refused new objects, although the others had room.
 func TestANearlyFullStoreGivesReplicasAway(t *testing.T) {
+	longtest.Skip(t)
 	s := smallDisk(t, 1100*mib)
 	s.run()
 	joins, written := 0, int64(0)
@@ -196,10 +199,12 @@ func TestAChainThatLacksChunksStopsNoOther(t *testing.T) {
 }
 
 func TestMovesEnd(t *testing.T) {
+	longtest.Skip(t)
 	rapid.Check(t, func(r *rapid.T) { requireMovesEnd(t, r, []int{1, 2, 3, 4, 5}) })
 }
 
 func TestMovesEndOnSharedDisks(t *testing.T) {
+	longtest.Skip(t)
 	rapid.Check(t, func(r *rapid.T) {
 		requireMovesEnd(t, r, rapid.SliceOfN(rapid.IntRange(1, 3), 5, 5).Draw(r, "disks"))
 	})
@@ -236,6 +241,7 @@ func requireMovesEnd(t *testing.T, r *rapid.T, disks []int) {
 // Regression: two stores on one disk each counted its free space as their own. Together they were filled
 // too far, so the new copies were removed, and created again, without end.
 func TestStoresThatShareADiskGetWhatFits(t *testing.T) {
+	longtest.Skip(t)
 	for capacity := int64(400); capacity <= 1600; capacity += 100 {
 		s := smallDisk(t, capacity*mib)
 		s.capacity[sid(5)], s.disk = capacity*mib, map[chain.StoreID]int{sid(4): 1, sid(5): 1}

@@ -146,6 +146,7 @@ func TestRestoreWithOneHalfOfASplit(t *testing.T) {
 
 // Regression: two tablets chased each other's heads and tails.
 func TestRotationsEnd(t *testing.T) {
+	longtest.Skip(t)
 	s, rng := balanced(t, 3), rand.New(rand.NewPCG(1, 2))
 	for range 1000 {
 		busy := map[int]chain.TabletStats{}

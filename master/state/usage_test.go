@@ -91,6 +91,7 @@ func TestSmallDifferencesCauseNoMoves(t *testing.T) {
 
 // Regression: a new cluster of equal disks moved dozens of replicas during its first gigabytes.
 func TestRandomWritesCauseNoMoves(t *testing.T) {
+	longtest.Skip(t)
 	s := growing(t, disksOn("h", 8)...)
 	s.run()
 	clear(s.sizes)
@@ -127,6 +128,7 @@ func TestChainsSpreadOverHostsWhateverTheirSize(t *testing.T) {
 }
 
 func TestChainsFollowAChangeOfZonesOrRacks(t *testing.T) {
+	longtest.Skip(t)
 	var disks []disk
 	for i := range 6 {
 		disks = append(disks, disksOn(fmt.Sprint("h", i), 1)...)
@@ -170,6 +172,7 @@ func TestClassesWaitForTheFeatureLevel(t *testing.T) {
 }
 
 func TestAFullOrAbsentStoreStopsNoMovesOfOtherChains(t *testing.T) {
+	longtest.Skip(t)
 	for name, h := range map[string]Health{"absent": {Reason: "not mounted"}, "full": {Alive: true, Full: true}} {
 		t.Run(name, func(t *testing.T) {
 			s := growing(t, disksOn("h", 7)...)
@@ -187,6 +190,7 @@ func TestAFullOrAbsentStoreStopsNoMovesOfOtherChains(t *testing.T) {
 }
 
 func TestMoreStoresGetMoreDataChains(t *testing.T) {
+	longtest.Skip(t)
 	s := growing(t, slices.Concat(disksOn("a", 3), disksOn("b", 3), disksOn("c", 2))...)
 	s.dataChains = 32
 	s.run()

@@ -118,6 +118,7 @@ func TestDeletesMakeRoomOnADiskFullOfSmallObjects(t *testing.T) {
 // Regression: the log left only a segment to compaction, and the rows got whatever was too small for another one. If
 // that was little, compaction could not begin, and the store never accepted a delete again.
 func TestDeletesMakeRoomWhateverTheSizeOfTheDisk(t *testing.T) {
+	longtest.Skip(t)
 	longtest.SkipRace(t)
 	for extra := int64(0); extra < 2*MinSegmentSize; extra += 64 << 10 {
 		synctest.Test(t, func(t *testing.T) {
@@ -185,6 +186,7 @@ func TestCompactionThatFreesNothingIsNotRepeated(t *testing.T) {
 // While an entry is pending, no later segment can be freed. Regression: if deletes had used up the disk meanwhile, it
 // stayed full for good.
 func TestAFullDiskRecoversAfterAPendingEntry(t *testing.T) {
+	longtest.Skip(t)
 	longtest.SkipRace(t)
 	synctest.Test(t, func(t *testing.T) {
 		s, objects := fillWithSmallObjects(t, newDisk(32<<20))
@@ -334,6 +336,7 @@ func TestAFullDiskAcceptsWritesAfterARestart(t *testing.T) {
 // Regression: the space for the rows was estimated at 1 KiB each, and limited to a segment. If objects had large headers,
 // deletes on a full disk left Pebble no room for its compactions, and the store stopped accepting writes.
 func TestDeletesMakeRoomOnADiskFullOfLargeRows(t *testing.T) {
+	longtest.Skip(t)
 	longtest.SkipRace(t)
 	synctest.Test(t, func(t *testing.T) {
 		mem := newDisk(24 << 20)

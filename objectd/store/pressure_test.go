@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
+	"catena/chain/longtest"
 	"catena/chain/tablet"
 	"catena/objectd/store/internal/segment"
 	"catena/objectd/vfs"
@@ -87,6 +88,7 @@ func (p *pressureTest) churn(percent int, check func()) float64 {
 
 // Regression: dead records grew until the disk was nearly full.
 func TestOverwritesDoNotFillACrowdedStore(t *testing.T) {
+	longtest.Skip(t)
 	withPressure(t, func(t *testing.T, p *pressureTest) {
 		require.Less(t, p.churn(60, func() { require.False(t, p.NearlyFull()) }), float64(maxCrowdedCost))
 	})
@@ -94,6 +96,7 @@ func TestOverwritesDoNotFillACrowdedStore(t *testing.T) {
 
 // With the reserve and the dead records that maxCrowdedCost allows, this store is nearly full at times.
 func TestOverwritesAtSeventyPercentStayWithinTheirSpace(t *testing.T) {
+	longtest.Skip(t)
 	withPressure(t, func(t *testing.T, p *pressureTest) {
 		require.Less(t, p.churn(70, func() { require.Positive(t, p.FreeNow()) }), float64(maxCrowdedCost))
 	})
@@ -101,6 +104,7 @@ func TestOverwritesAtSeventyPercentStayWithinTheirSpace(t *testing.T) {
 
 // Regression: compaction stopped as soon as a tenth of the disk was free.
 func TestSpaceReturnsAfterAStoreWasFull(t *testing.T) {
+	longtest.Skip(t)
 	withPressure(t, func(t *testing.T, p *pressureTest) {
 		objects := 0
 		for ; p.FreeNow() > 0; objects++ {

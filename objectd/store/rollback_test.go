@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
+	"catena/chain/longtest"
 	"catena/objectd/vfs"
 )
 
@@ -147,6 +148,7 @@ func TestOlderCopyOfTheRowsIsRebuilt(t *testing.T) {
 // one, and syncs the directory. Regression: a crash before the sync could keep the removal and lose the
 // creation. Without a marker, Pebble starts with an empty database and reports no error.
 func TestCrashWhileTheManifestIsReplacedLosesNoRows(t *testing.T) {
+	longtest.Skip(t)
 	mem, _, h := recycledStore(t, false)
 	var mu sync.Mutex
 	var crashes []*vfs.Mem

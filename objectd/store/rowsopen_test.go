@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"catena/chain/longtest"
 	"catena/chain/tablet"
 	"catena/objectd/vfs"
 
@@ -16,6 +17,7 @@ import (
 
 // Pebble does not report all damage as corruption. A truncated table looked like a failed disk, so nothing rebuilt the rows.
 func TestOpenRecognizesDamagedFilesOfTheRows(t *testing.T) {
+	longtest.Skip(t)
 	mem := vfs.NewMem()
 	files, err := filepath.Glob(filepath.Join(goldenDir, "*", "*"))
 	require.NoError(t, err)

@@ -38,6 +38,7 @@ func stateOf(t *testing.T, s *Store) string {
 }
 
 func TestD4CrashesDuringRecoveryKeepTheEnd(t *testing.T) {
+	longtest.Skip(t)
 	longtest.SkipRace(t)
 	// The first segment lost its end, but the second still has record 3. It must never be used,
 	// whichever call of the recovery another crash interrupts, and whatever that crash keeps.

@@ -10,6 +10,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/index"
+	"catena/chain/longtest"
 	"catena/chain/tablet"
 	"catena/objectd/store/internal/segment"
 	"catena/objectd/vfs"
@@ -81,6 +82,7 @@ func storeWithLostDelete(t *testing.T, isLast bool) *vfs.Mem {
 }
 
 func TestUncertainObjectsNeedADecision(t *testing.T) {
+	longtest.Skip(t)
 	mem := storeWithLostDelete(t, false)
 	for range 2 {
 		report, err := salvageWith(ListUncertain, mem)
@@ -207,6 +209,7 @@ func survivingRows(t *testing.T, mem *vfs.Mem, final map[string]string) map[stri
 }
 
 func TestSalvageAfterCompactionReturnsNothingDeleted(t *testing.T) {
+	longtest.Skip(t)
 	for seed := range *salvageSeeds {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		mem, s := begin(t)
@@ -230,6 +233,7 @@ func TestSalvageAfterCompactionReturnsNothingDeleted(t *testing.T) {
 }
 
 func TestSalvageOfSplitTablets(t *testing.T) {
+	longtest.Skip(t)
 	compared := 0
 	for seed := range *salvageSeeds / 2 {
 		mem, rng := vfs.NewMem(), rand.New(rand.NewPCG(seed, 2))

@@ -11,6 +11,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/index"
+	"catena/chain/longtest"
 	"catena/chain/tablet"
 	"catena/objectd/vfs"
 )
@@ -243,6 +244,7 @@ func (o salvageOutcome) check(t *testing.T, mem *vfs.Mem, counts map[string]int)
 }
 
 func TestSalvageOfRandomHistories(t *testing.T) {
+	longtest.Skip(t)
 	counts := map[UncertainPolicy]map[string]int{OmitUncertain: {}, KeepUncertain: {}}
 	for seed := range *salvageSeeds / 2 {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"catena/chain"
 	"catena/chain/data"
 	"catena/chain/index"
+	"catena/chain/longtest"
 	"catena/chain/tablet"
 	"catena/objectd/vfs"
 )
@@ -113,6 +114,7 @@ func rebuildWithCrashes(t *testing.T, mem *vfs.Mem) (crashes []*vfs.Mem) {
 }
 
 func TestSalvageSurvivesCrashes(t *testing.T) {
+	longtest.Skip(t)
 	for i, crashed := range rebuildWithCrashes(t, storeWithGaps(t)) {
 		_, err := Rebuild(testConfig(crashed), keepAll)
 		require.NoError(t, err, i)

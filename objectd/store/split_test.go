@@ -187,6 +187,7 @@ func (f *family) step(rng *rand.Rand) {
 }
 
 func TestRelativesKeepTheirRows(t *testing.T) {
+	longtest.Skip(t)
 	seeds := uint64(20)
 	if longtest.Short() {
 		seeds = 4

@@ -125,6 +125,7 @@ type sweptOperation struct {
 // Each call fails once alone, and once with all later ones.
 // After a restart, and after a power cut, the store must match its model and have no damage.
 func TestFaultSweepOfOperations(t *testing.T) {
+	longtest.Skip(t)
 	longtest.SkipRace(t)
 	for _, o := range sweptOperations {
 		t.Run(o.name, o.sweep)

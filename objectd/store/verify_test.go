@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
+	"catena/chain/longtest"
 	"catena/objectd/bubbletest"
 	"catena/objectd/store/internal/segment"
 	"catena/objectd/vfs"
@@ -181,6 +182,7 @@ func TestVerifyFindsNothingDuringWritesAndAfterACrash(t *testing.T) {
 
 // Each call of a pass and of its repairs fails in turn.
 func TestVerifyLosesNothingIfACallFails(t *testing.T) {
+	longtest.Skip(t)
 	for i, hit := 0, true; hit; i++ {
 		bubbletest.Run(t, func(t *testing.T) {
 			mem := vfs.NewMem()

@@ -110,6 +110,7 @@ func TestRestartWritesAgainWhatAFailedSyncLost(t *testing.T) {
 // the restart must exist. The syncs include those of the log, chunks, segment headers, end
 // marks and rows.
 func TestPowerCutAfterAFailedSyncAndARestart(t *testing.T) {
+	longtest.Skip(t)
 	longtest.SkipRace(t)
 	for _, segments := range []int{0, 2} {
 		t.Run(fmt.Sprint(segments, " open segments"), func(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 
 // TestContract runs the complete contract tests over HTTP, on a backend with chains in memory.
 func TestContract(t *testing.T) {
+	longtest.Skip(t)
 	b, mem := clustertest.NewBackend(clustertest.Config{})
 	target := s3test.Serve(t, s3test.Options{Backend: b})
 	target.Small = longtest.Short()
@@ -26,6 +27,7 @@ func TestContract(t *testing.T) {
 
 // TestRandomExpiryOverHTTP runs the random sequences of the contract tests with lifecycle rules, which the real worker applies.
 func TestRandomExpiryOverHTTP(t *testing.T) {
+	longtest.Skip(t)
 	for seed := range uint64(3) {
 		e := &manualExpiry{}
 		b, mem := clustertest.NewBackend(clustertest.Config{Now: e.Now})

@@ -10,6 +10,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/data"
+	"catena/chain/longtest"
 	"catena/chain/tablet"
 	"catena/s3api/cluster"
 	"catena/s3api/cluster/clustertest"
@@ -143,6 +144,7 @@ func (l *longSource) turns(n int, wait func(context.Context)) (turns int) {
 
 // Long copies read 32 MiB in each turn. Beside 200 of them from 20 addresses, copies of 6 MB took 8 s.
 func TestLongCopiesTakeShortTurnsBesideOthers(t *testing.T) {
+	longtest.Skip(t)
 	l := newLongSource(t)
 	alone := func(context.Context) {}
 	crowded := func(ctx context.Context) { stage.Record(ctx, stage.Queue, time.Now().Add(-ms)) }

@@ -15,6 +15,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/data"
+	"catena/chain/longtest"
 	"catena/s3api/cluster"
 	"catena/s3api/cluster/clustertest"
 	"catena/s3api/objects"
@@ -63,6 +64,7 @@ func unsizedBody(data []byte, between ...io.Reader) *body {
 }
 
 func TestStalledBodiesWithoutLengthHoldTheBudgetAtMost(t *testing.T) {
+	longtest.Skip(t)
 	synctest.Test(t, func(t *testing.T) {
 		meter := &writeMeter{}
 		f := newFixture(t, func(c *cluster.Config) {
@@ -107,6 +109,7 @@ func TestStalledBodiesWithoutLengthHoldTheBudgetAtMost(t *testing.T) {
 
 // TestBodiesNeedFewChunks stores bodies while the budget is exhausted.
 func TestBodiesNeedFewChunks(t *testing.T) {
+	longtest.Skip(t)
 	const frame = chain.MaxFrame
 	for _, size := range []int{1001, frame - 1, frame, frame + 1, 2 * frame, 2*frame + 1, unsizedChunk, 20*unsizedChunk + 5} {
 		f := newFixture(t, func(c *cluster.Config) { c.ChunkSize, c.HoldBudget = unsizedChunk, 1 })
@@ -132,6 +135,7 @@ func TestBodiesNeedFewChunks(t *testing.T) {
 // TestAnUploadReservesAtMostTwiceWhatArrived cuts bodies off. An open chunk has its whole size
 // reserved on every replica.
 func TestAnUploadReservesAtMostTwiceWhatArrived(t *testing.T) {
+	longtest.Skip(t)
 	const frame = chain.MaxFrame
 	for _, budget := range []int64{1, unsizedBudget} {
 		for _, arrived := range []int{1, frame - 1, frame, 3 * frame, unsizedChunk, unsizedChunk + frame, 3*unsizedChunk + 1} {

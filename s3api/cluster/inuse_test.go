@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
+	"catena/chain/longtest"
 	"catena/objectd/gc"
 	"catena/s3api/cluster"
 	"catena/s3api/objects"
@@ -16,6 +17,7 @@ import (
 // A read in progress keeps the version that it has opened, in every layout, while a nearly full disk
 // releases everything else.
 func TestReadsInProgressKeepTheirBytes(t *testing.T) {
+	longtest.Skip(t)
 	big := noise(9, fiveMiB)
 	for name, n := range map[string]int{"extents": 0, "manifest": 0, "few parts": 2, "many parts": 18} {
 		for _, how := range []string{"replace", "delete"} {

@@ -53,6 +53,7 @@ func (f *fixture) serve() *minio.Core {
 // TestLargestObject completes and reads an object of 10,000 parts of 5 GiB with the longest checksum. So the XML, the command
 // and the manifest have their largest sizes.
 func TestLargestObject(t *testing.T) {
+	longtest.Skip(t)
 	longtest.SkipRace(t)
 	const partSize, size = 5 << 30, int64(tablet.MaxParts) * (5 << 30)
 	index := &paddingIndex{size: partSize}

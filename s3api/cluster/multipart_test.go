@@ -12,6 +12,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/data"
+	"catena/chain/longtest"
 	"catena/chain/tablet"
 	"catena/s3api/checksum"
 	"catena/s3api/cluster/clustertest"
@@ -83,6 +84,7 @@ func TestManyParts(t *testing.T) {
 
 // A repeated completion is recognized by its parts, even if the row does not contain them.
 func TestCompleteAgainWithOtherParts(t *testing.T) {
+	longtest.Skip(t)
 	for _, n := range []int{2, 18} {
 		t.Run(fmt.Sprint(n, " parts"), func(t *testing.T) {
 			f := newFixture(t)

@@ -9,12 +9,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain/lifecycle"
+	"catena/chain/longtest"
 	"catena/objectd/expiry"
 	"catena/s3api/objects"
 )
 
 // TestRandomExpiryAgainstModel is like TestRandomAgainstModel, with lifecycle rules that the real worker applies.
 func TestRandomExpiryAgainstModel(t *testing.T) {
+	longtest.Skip(t)
 	changes, passes := 0, 0
 	forSeeds(t, func(d *duel, seed uint64) {
 		w, err := expiry.New(expiry.Config{

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"catena/chain/longtest"
 	"catena/chain/tablet"
 	"catena/s3api/cluster"
 	"catena/s3api/cluster/clustertest"
@@ -236,6 +237,7 @@ func TestVersionsAndTagsCopyNoBytes(t *testing.T) {
 
 // Each delete moves a row with all its headers, so that 1,000 of them need several entries.
 func TestDeleteManyWithTheLargestHeaders(t *testing.T) {
+	longtest.Skip(t)
 	f := newFixture(t)
 	require.NoError(t, f.SetVersioning(ctx, "b", objects.VersioningEnabled))
 	meta := objects.Meta{User: map[string]string{"u": strings.Repeat("u", 2000)}, Headers: objects.Headers{ContentDisposition: strings.Repeat("d", 8000)}}

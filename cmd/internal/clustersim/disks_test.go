@@ -240,6 +240,7 @@ func TestTwoOfFiveDisksFailTogether(t *testing.T) {
 
 // A disk that was away catches up, whether it left after a clean stop or a power cut.
 func TestDiskIsAwayAndReturns(t *testing.T) {
+	longtest.Skip(t)
 	longtest.SkipRace(t)
 	rng := rand.New(rand.NewPCG(seed(t), 5))
 	bubble(t, func(t *testing.T) {
