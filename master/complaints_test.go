@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"catena/chain"
+	"catena/chain/longtest"
 
 	"github.com/stretchr/testify/require"
 )
@@ -30,6 +31,7 @@ func (b *testbed) removed() int {
 
 // The chain stalled until the network healed.
 func TestOneOfTwoMembersThatCannotReachEachOtherLeaves(t *testing.T) {
+	longtest.Skip(t)
 	for _, tt := range []struct {
 		cuts   [][2]int
 		leaves int
@@ -154,6 +156,7 @@ func (b *testbed) startCopy() {
 
 // The joiner's polls for a page still arrive, so the tail of an index chain does not find it silent.
 func TestAJoinerThatStopsHearingItsSourceIsDropped(t *testing.T) {
+	longtest.Skip(t)
 	forBothKinds(t, "abcde", func(t *testing.T, b *testbed) {
 		b.startCopy()
 		b.Net.Cut(2, 4, true)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/longtest"
 	"catena/master/raftlog"
 
 	"github.com/stretchr/testify/require"
@@ -97,11 +98,13 @@ func failAtEachStep(t *testing.T, harm func(w *world, lost int)) {
 }
 
 func TestADiskThatFailsDuringAnElectionCostsNoTimeout(t *testing.T) {
+	longtest.Skip(t)
 	failAtEachStep(t, func(w *world, lost int) { w.fail(w.disks[lost].id) })
 }
 
 // TestAPowerCutDuringAnElectionCostsNoTimeout cuts the power and loses one disk.
 func TestAPowerCutDuringAnElectionCostsNoTimeout(t *testing.T) {
+	longtest.Skip(t)
 	failAtEachStep(t, func(w *world, lost int) {
 		var left []*disk
 		for i, d := range w.disks {

@@ -265,6 +265,7 @@ const enoughForSnapshots = 300
 // Regression: the first check for a snapshot came minutes after the start. A server that restarted more often took
 // none, and each start applied the whole log again.
 func TestSnapshotsAreTakenSoonAndStartedFrom(t *testing.T) {
+	longtest.Skip(t)
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		w.start()

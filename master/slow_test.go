@@ -38,6 +38,7 @@ func (w *world) ballot() ballot {
 
 // TestSlowDisksKeepTheLeader sends commands for some minutes while disks are slow.
 func TestSlowDisksKeepTheLeader(t *testing.T) {
+	longtest.Skip(t)
 	longtest.SkipRace(t)
 	for name, slow := range map[string]func(leader *disk, all []*disk) []*disk{
 		"all":          func(_ *disk, all []*disk) []*disk { return all },
@@ -107,6 +108,7 @@ func TestAVoterThatDiesWhileDisksAreSlowIsReplacedAtOnce(t *testing.T) {
 }
 
 func TestAStartWithSlowDisksNeedsOneElection(t *testing.T) {
+	longtest.Skip(t)
 	longtest.SkipRace(t)
 	for _, took := range []time.Duration{50 * time.Millisecond, 250 * time.Millisecond, time.Second, 4 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {

@@ -135,6 +135,7 @@ func TestASpareThatHangsBlocksNothing(t *testing.T) {
 
 // Regression: a voter was removed before its successor had a vote. If the third voter failed in between, no majority was left.
 func TestADiskMayFailWhileAVoterMoves(t *testing.T) {
+	longtest.Skip(t)
 	for _, lost := range []int{3, 4} {
 		for at := time.Duration(0); at < time.Second; at += 50 * time.Millisecond {
 			synctest.Test(t, func(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/longtest"
 	"catena/master/state"
 	"catena/objectd/vfs"
 
@@ -31,6 +32,7 @@ func (w *world) statusOf(id chain.StoreID) StoreStatus {
 // A directory that was left out at the start is absent, not broken. Status shows how long it has
 // been away at least, and how long its chains will wait for it.
 func TestAStoreThatWasLeftOutIsAwayAndNotBroken(t *testing.T) {
+	longtest.Skip(t)
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		w.start()

@@ -7,6 +7,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/data"
+	"catena/chain/longtest"
 	"catena/objectd/store"
 
 	"github.com/stretchr/testify/require"
@@ -26,6 +27,7 @@ func mapDiscardingFirst(version uint64) *chain.Map {
 // removed in batches, because all writes of the disk wait while the store drops those that are left.
 // A restart in between changes nothing.
 func TestDiscardedReplicaIsRemoved(t *testing.T) {
+	longtest.Skip(t)
 	synctest.Test(t, func(t *testing.T) {
 		h, n := onThree(t)
 		const chunks = removeBatch + 10

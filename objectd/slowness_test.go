@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/longtest"
 	"catena/chain/tablet"
 	"catena/objectd/bubbletest"
 
@@ -166,6 +167,7 @@ func TestSlowDiskIsReported(t *testing.T) {
 
 // A host with one disk has no local peers, so only the highest limit applied.
 func TestSlowDiskIsComparedWithOtherHosts(t *testing.T) {
+	longtest.Skip(t)
 	for others, want := range map[time.Duration]int{ms: 1, 400 * ms: 0} {
 		bubbletest.Run(t, func(t *testing.T) {
 			h := newHost(t, 3)

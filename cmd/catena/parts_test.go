@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/longtest"
 	"catena/chain/tablet"
 	"catena/cmd/internal/config"
 	"catena/cmd/internal/identity"
@@ -151,6 +152,7 @@ func TestStartWithoutMostMastersNamesTheirDirectories(t *testing.T) {
 // The master log in d3 was damaged, and the failed disk of d2 was replaced by an empty one. The start failed, but had
 // recorded the replacement, so the repaired disk was refused as well.
 func TestFailedStartReplacesNoStore(t *testing.T) {
+	longtest.Skip(t)
 	for name, c := range map[string]struct {
 		damage func(t *testing.T, dirs []string)
 		want   string

@@ -21,6 +21,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"catena/chain"
+	"catena/chain/longtest"
 	"catena/cmd/internal/admin"
 	"catena/cmd/internal/config"
 	"catena/cmd/internal/dirfile"
@@ -236,6 +237,7 @@ func TestDamagedIndexNeedsNoNewDirectory(t *testing.T) {
 // everything. Status forbade replacing the lost disk, which ends the outage. After that, the voters were
 // never recorded, and counted as missing until a restart.
 func TestALostDiskIsReplacedWhileAnotherIsDamaged(t *testing.T) {
+	longtest.Skip(t)
 	root := t.TempDir()
 	dirs := []string{filepath.Join(root, "d1"), filepath.Join(root, "d2"), filepath.Join(root, "d3")}
 	srv, stop := startStores(t, quiet(), dirs...)

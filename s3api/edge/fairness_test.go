@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"catena/chain/longtest"
 	"catena/s3api/s3err"
 
 	"github.com/stretchr/testify/require"
@@ -158,6 +159,7 @@ func TestANetworkAloneKeepsItsRequests(t *testing.T) {
 // TestABusyNetworkGetsItsShare: 11 networks with endless uploads held all slots. An application server
 // with half as many slots as each of them got no further one.
 func TestABusyNetworkGetsItsShare(t *testing.T) {
+	longtest.Skip(t)
 	memory := newMemory()
 	cfg := Config{MaxRequests: 64, Handler: func(ctx context.Context, req *Request) (*Response, error) {
 		if req.Key == "busy" {
