@@ -37,9 +37,10 @@ func scrape(t *testing.T, s server, want facts) facts {
 		}
 		var pending []string
 		for _, m := range declaration.FindAllStringSubmatch(text, -1) {
-			name := "metric " + m[2]
+			found["metric "+m[2]] = "labels {" + m[1] + "}"
+			name := "sample or type of metric " + m[2]
 			if kind := cmp.Or(sampled[m[2]], m[3]); kind != "" {
-				found[name] = kind + "{" + m[1] + "}"
+				found[name] = kind
 			} else if found[name] == "" && (want == nil || want[name] != "") {
 				pending = append(pending, m[2])
 			}
