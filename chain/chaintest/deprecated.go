@@ -1,5 +1,11 @@
 package chaintest
 
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+)
+
 // Say is a former name.
 //
 // Deprecated: use Logf.
@@ -14,3 +20,11 @@ func (t *Trace) Words() bool { return t.Verbose() }
 //
 // Deprecated: use RunIndex, or add a scenario to chain/testdata.
 func RunScenario(commands []string) []string { return runScenario(commands) }
+
+// Digest returns a hash of everything that limits the exploration, with defaults applied.
+//
+// Deprecated: campaigns keep no results that a digest could identify. Compare the scopes themselves.
+func (s Scope) Digest() string {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%+v", s.withDefaults()))
+	return hex.EncodeToString(sum[:8])
+}

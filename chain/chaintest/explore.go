@@ -2,8 +2,6 @@ package chaintest
 
 import (
 	"cmp"
-	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
 	"slices"
 	"time"
@@ -105,13 +103,6 @@ type Scope struct {
 	SlowPages bool
 	// KeepInCrash means that writes in flight may survive a crash.
 	KeepInCrash bool
-}
-
-// Digest returns a hash of everything that limits the exploration, with defaults applied. Scopes
-// with the same digest are equivalent.
-func (s Scope) Digest() string {
-	sum := sha256.Sum256(fmt.Appendf(nil, "%+v", s.withDefaults()))
-	return hex.EncodeToString(sum[:8])
 }
 
 // withDefaults returns s with zero values replaced by their defaults.

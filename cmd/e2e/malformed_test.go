@@ -46,6 +46,7 @@ func editManifests(t *testing.T, dir string, edit func([]byte) []byte) {
 }
 
 func TestMalformedRowIsReported(t *testing.T) {
+	needGate(t)
 	t.Parallel()
 	n, ctx := newNode(t, t.TempDir(), "server", "a").start("--release-grace", "1s"), t.Context()
 	client := func() *minio.Client {

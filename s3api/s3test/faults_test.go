@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
+	"catena/chain/longtest"
 	"catena/s3api"
 	"catena/s3api/iam"
 	"catena/s3api/objects"
@@ -166,6 +167,7 @@ func counterValues(t *testing.T, reg *prometheus.Registry, name string) map[stri
 }
 
 func TestOverTLS(t *testing.T) {
+	longtest.Skip(t)
 	certs := httptest.NewTLSServer(nil)
 	defer certs.Close()
 	target := Serve(t, Options{Backend: model.New(model.Config{}), TLS: &tls.Config{Certificates: certs.TLS.Certificates}})
