@@ -11,6 +11,7 @@
 //	metrics           names, types and labels in the registry, including metrics without samples
 //	JSON              the types that reach encoding/json, and what a script of commands prints
 //	Go                apidiff, for all packages that are not internal
+//	samples           the bytes of the newest release's golden samples
 //
 // The program in inspect reads the sources, and supplies a probe that shows the commands and the registry.
 //
