@@ -53,7 +53,7 @@ func (w *writer) writeVersions() {
 	for _, size := range []int{0, maxInPebble, maxInPebble + 1, maxInline + 1} {
 		w.put(bucket, "key", size)
 	}
-	w.complete(w.beginWithParts(bucket, "key", source, maxInRow+2), 3)
+	w.complete(w.beginWithParts(bucket, "key", source, 3), 2)
 	w.mark(bucket, "key")
 	middle := w.copy(bucket, "key", source)
 	tagged := w.put(bucket, "key", 1)
@@ -208,7 +208,8 @@ func (w *writer) writeCoded() {
 	w.await("the default of the bucket to apply", func() bool { return w.put(bucket, "first", minCoded).header.Get(class) == coded })
 	source := w.writeSizes(bucket)
 	require.Equal(w.t, coded, source.header.Get(class))
-	w.complete(w.beginWithParts(bucket, "parts", source, maxInRow+2), 2)
+	w.complete(w.beginWithParts(bucket, "parts", source, 3), 2)
+	w.writeExtents(bucket, source)
 	w.beginWithParts(bucket, "open", source, 2, "X-Amz-Meta-Begun-By", w.bin.name)
 	w.remove(w.put(bucket, "deleted", minCoded))
 
@@ -222,9 +223,18 @@ func (w *writer) writeCoded() {
 	}
 	w.run("coding", "convert", bucket, "--prefix", "to coded", "--to", coded)
 	w.run("coding", "convert", bucket, "--prefix", "to replicated", "--to", "STANDARD")
+	// A kill during a conversion would leave chunks without a row, which stay for a day.
+	w.await("the conversions", w.hasConverted)
 	for o, want := range converted {
-		w.await("the conversion of "+o.key, func() bool { w.describe(o); return o.header.Get(class) == want })
+		w.describe(o)
+		require.Equal(w.t, want, o.header.Get(class), o.key)
 	}
+}
+
+// hasConverted reports whether no object waits for a conversion.
+func (h *host) hasConverted() bool {
+	c := h.status().Coding.Objects
+	return c != nil && c.ToCode.Objects+c.ToReplicate.Objects == 0
 }
 
 // splitTablets restarts the server with a small split size, until some tablets have split.

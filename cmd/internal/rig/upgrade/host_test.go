@@ -77,7 +77,7 @@ func (h *host) hasEnded() bool {
 func (h *host) launch(b binary, args ...string) {
 	h.t.Helper()
 	h.kill()
-	h.t.Logf("%s: start %s %s", time.Now().Format(time.TimeOnly), b.name, args)
+	h.t.Logf("%s: start %s", time.Now().Format(time.TimeOnly), b.name)
 	log, err := os.Create(h.logPath)
 	require.NoError(h.t, err)
 	defer log.Close()

@@ -47,8 +47,8 @@ func TestFailedReturn(t *testing.T) {
 			require.False(t, isReady(), "the manual says that this return does not work")
 
 			h.start(today, shortGrace)
+			h.run("upgrade")
 			h.audit(l)
-			upgradeToToday(h, l)
 		})
 	}
 }

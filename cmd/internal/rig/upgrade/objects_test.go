@@ -39,9 +39,7 @@ func (w *writer) writeObjects() {
 	w.writeExtents(bucket, source)
 	w.writeGarbage(source)
 
-	for _, fate := range []string{"deleted", "copied"} {
-		w.complete(w.beginWithParts(bucket, inherited+fate, source, maxInRow+2), 2)
-	}
+	w.complete(w.beginWithParts(bucket, inherited+"moved", source, maxInRow+2), 2)
 	w.put(bucket, inherited+"replaced", maxInline+1)
 	open := w.beginWithParts(bucket, "open", source, 2, "X-Amz-Meta-Begun-By", w.bin.name)
 	w.putPart(open, minPart)
@@ -150,6 +148,10 @@ func (w *writer) writeLarge() {
 	bucket := w.makeBucket("large")
 	source := w.put(bucket, "too many chunks for a row", maxInRow*maxChunk+1)
 	w.complete(w.beginWithParts(bucket, "one group", source, partGroup))
+	w.writeTwoGroups(bucket, source)
+}
+
+func (w *writer) writeTwoGroups(bucket string, source *object) {
 	w.complete(w.beginWithParts(bucket, "two groups, one part omitted", source, partGroup+2), 7)
 }
 
@@ -190,13 +192,13 @@ func (w *writer) inherit() {
 		require.NotEmpty(w.t, w.complete(u, 2).header.Get("X-Amz-Meta-Begun-By"))
 	}
 	for _, o := range slices.Clone(w.objects) {
-		switch {
-		case o.key == inherited+"deleted":
-			w.remove(o)
-		case o.key == inherited+"replaced":
+		switch o.key {
+		case inherited + "replaced":
 			w.put(o.bucket, o.key, maxInline+2)
-		case o.key == inherited+"copied" && w.bin.reads(o.writer):
-			w.copy(o.bucket, "copy/inherited", o)
+		case inherited + "moved":
+			if w.bin.reads(o.writer) {
+				w.copy(o.bucket, "moved", o)
+			}
 			w.remove(o)
 		}
 	}

@@ -39,7 +39,7 @@ func (h *host) send(r request) *http.Response {
 	if r.keys == nil {
 		r.keys = &credentials.Value{AccessKeyID: h.AccessKey, SecretAccessKey: h.SecretKey}
 	}
-	for attempt := 1; ; attempt++ {
+	for end := time.Now().Add(time.Minute); ; {
 		req, err := http.NewRequestWithContext(h.t.Context(), r.method, h.Endpoint()+r.target, bytes.NewReader(r.body))
 		require.NoError(h.t, err)
 		req.Header.Set("X-Amz-Content-Sha256", "UNSIGNED-PAYLOAD")
@@ -48,7 +48,7 @@ func (h *host) send(r request) *http.Response {
 		}
 		resp, err := httpClient.Do(signer.SignV4(*req, r.keys.AccessKeyID, r.keys.SecretAccessKey, r.keys.SessionToken, region))
 		require.NoError(h.t, err, h.bin.name)
-		if resp.StatusCode != http.StatusServiceUnavailable || attempt == 20 {
+		if resp.StatusCode != http.StatusServiceUnavailable || time.Now().After(end) {
 			return resp
 		}
 		resp.Body.Close()

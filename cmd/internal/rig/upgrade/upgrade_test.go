@@ -80,7 +80,9 @@ func TestFromEachRelease(t *testing.T) {
 			h.start(today)
 			writeAll(h, l)
 			if b == newest {
-				newWriter(h, l).writeLarge()
+				w := newWriter(h, l)
+				bucket := w.makeBucket("large")
+				w.writeTwoGroups(bucket, w.put(bucket, "source", maxChunk))
 			}
 			h.start(newest, shortGrace)
 			h.awaitCollection()

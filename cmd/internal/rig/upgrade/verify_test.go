@@ -108,6 +108,11 @@ func (h *host) attributesOf(o *object) string {
 	var a minio.ObjectAttributesResponse
 	resp := h.do("GET", o.target()+"&attributes", nil, "X-Amz-Object-Attributes", "ETag,Checksum,ObjectParts,StorageClass,ObjectSize")
 	require.NoError(h.t, xml.Unmarshal([]byte(resp.text), &a))
+	if h.bin.level == 0 { // the first release shows the uploaded numbers, and later ones the positions
+		for i, p := range a.ObjectParts.Parts {
+			p.PartNumber, a.ObjectParts.NextPartNumberMarker = i+1, i+1
+		}
+	}
 	text, err := json.Marshal(a)
 	require.NoError(h.t, err)
 	return string(text)
