@@ -160,3 +160,13 @@ func TestOpenTofuAccess(t *testing.T) {
 	must("destroy", "-auto-approve")
 	requireRefusal("InvalidAccessKeyId", "second/file")
 }
+
+// versionsOf returns the version ids of each key, newest first.
+func versionsOf(t *testing.T, c *minio.Client) map[string][]string {
+	ids := map[string][]string{}
+	for o := range c.ListObjects(t.Context(), "bucket", minio.ListObjectsOptions{WithVersions: true, Recursive: true}) {
+		require.NoError(t, o.Err)
+		ids[o.Key] = append(ids[o.Key], o.VersionID)
+	}
+	return ids
+}

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"testing"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 	"catena/cmd/internal/admin"
 	"catena/cmd/internal/dirfile"
 	"catena/cmd/internal/harness"
+	"catena/cmd/internal/identity"
 	"catena/cmd/internal/network"
 
 	"github.com/stretchr/testify/require"
@@ -25,12 +27,12 @@ import (
 func buildNextRelease(t *testing.T) string {
 	root, err := harness.Root()
 	require.NoError(t, err)
-	dir, source := t.TempDir(), filepath.Join(root, "master/state/nodes.go")
+	dir, source := t.TempDir(), filepath.Join(root, "chain/feature.go")
 	text, err := os.ReadFile(source)
 	require.NoError(t, err)
-	next := regexp.MustCompile(`(?m)^const NewestFeature = .*`).ReplaceAll(text, []byte("$0 + 1"))
+	next := regexp.MustCompile(`(?m)^\tNewestFeature = .*`).ReplaceAll(text, []byte("$0 + 1"))
 	require.False(t, bytes.Equal(text, next), "%s does not declare NewestFeature", source)
-	bin, patched, overlay := filepath.Join(dir, "catena"), filepath.Join(dir, "nodes.go"), filepath.Join(dir, "overlay.json")
+	bin, patched, overlay := filepath.Join(dir, "catena"), filepath.Join(dir, "feature.go"), filepath.Join(dir, "overlay.json")
 	files, err := json.Marshal(map[string]any{"Replace": map[string]string{source: patched}})
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(patched, next, 0o600))
@@ -50,6 +52,16 @@ func (n *clusterNode) restartWith(binary string, level uint32) {
 	n.start().await(func(st admin.Status) bool {
 		return st.Leader != "" && slices.ContainsFunc(st.Nodes, func(r admin.Node) bool { return r.Host == n.host && r.Feature == level })
 	})
+}
+
+// isMarked reports whether the identity of a directory has the incompatible bit for versions.
+func isMarked(t *testing.T, dir string) bool {
+	t.Helper()
+	b, err := os.ReadFile(filepath.Join(dir, identity.FileName))
+	require.NoError(t, err)
+	bits, err := strconv.Atoi(string(regexp.MustCompile(`"incompatible":(\d+)`).FindSubmatch(b)[1]))
+	require.NoError(t, err)
+	return bits&2 != 0
 }
 
 func TestUpgradeOfACluster(t *testing.T) {
