@@ -174,7 +174,7 @@ func (x *auditor) checkVersion(k rowKey, value []byte) error {
 	}
 	x.page.Usage.Add(usageOf(version{o, k.kind == kindCurrent}, 1))
 	x.requireBucket()
-	x.checkLayout(&o.Layout)
+	x.checkLayout(&o.Layout, o.Size)
 	if o.Layout.Kind == LayoutUpload {
 		x.checkParts(o)
 	}
@@ -219,19 +219,22 @@ func (x *auditor) checkLookup(value []byte) error {
 }
 
 func (x *auditor) checkPartOrRelease(k rowKey, value []byte) error {
-	l, err := layoutOf(k.kind, value)
+	l, size, err := layoutOf(k.kind, value)
 	switch {
 	case err != nil:
 		return err
 	case x.claimOf(k) == ClaimNone:
 		x.report(x.row, ExtraRow, "the row of part %d belongs to no upload, object or release", k.number)
 	default:
-		x.checkLayout(l)
+		x.checkLayout(l, size)
 	}
 	return nil
 }
 
-func (x *auditor) checkLayout(l *Layout) {
+func (x *auditor) checkLayout(l *Layout, size int64) {
+	if err := checkManifest(x, x.bucket, x.key, l, size); err != nil {
+		x.report(x.row, MalformedRow, "%v", err)
+	}
 	if l.Kind == LayoutInline || l.Kind == LayoutManifest {
 		x.require(x.dependentOf(l))
 	}

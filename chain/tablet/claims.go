@@ -113,7 +113,7 @@ func (x *rowFinder) eachLayoutOf(kind rowKind, fn func(rowKey, *Layout) bool) bo
 	prefix, more := ownerPrefix(kind, x.bucket, x.key, 0), true
 	x.scan(prefix, prefixEnd(prefix), func(row, value []byte) bool {
 		k, _, ok := splitRowKey(row)
-		if l, err := layoutOf(kind, value); ok && err == nil {
+		if l, _, err := layoutOf(kind, value); ok && err == nil {
 			more = fn(k, l)
 		}
 		return more

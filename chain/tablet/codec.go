@@ -80,3 +80,17 @@ func decodeValue(what string, b []byte, max int, fn func(codec.Field) error) err
 	}
 	return codec.Fields(what, b, fn)
 }
+
+// decodeRequiring decodes a row that must have a field. Zero values are omitted, so a row that ends before its size would
+// otherwise pass for that of an empty object.
+func decodeRequiring(what string, b []byte, required codec.Number, fn func(codec.Field) error) error {
+	found := false
+	err := decodeValue(what, b, MaxValue, func(f codec.Field) error {
+		found = found || f.Num == required
+		return fn(f)
+	})
+	if err == nil && !found {
+		return codec.Errorf(what, "field %d is missing", required)
+	}
+	return err
+}

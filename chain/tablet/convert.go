@@ -123,12 +123,11 @@ func (x *eval) convert(a *Convert) Answer {
 // convertPart converts a part of o. It returns what is wrong with the command, or "".
 func (x *eval) convertPart(a *Convert, o *Object) string {
 	row := partKey(x.c.Bucket, x.c.Key, o.Layout.Upload, a.Part)
-	p, list := load(x, row, decPart), load(x, manifestKey(x.c.Bucket, x.c.Key, o.Layout.Upload), decPartList)
-	if p == nil || list == nil {
+	p, next := load(x, row, decPart), load(x, manifestKey(x.c.Bucket, x.c.Key, o.Layout.Upload), partsFrom(o.Size-o.Unconverted, 1))
+	if p == nil || next == nil {
 		return "no such part"
 	}
-	list.skip(o.Size - o.Unconverted)
-	if next, _ := list.Next(); next.Number != a.Part || next.Size != a.Size {
+	if len(next.parts) == 0 || next.parts[0].Number != a.Part || next.parts[0].Size != a.Size {
 		return "not the next part"
 	}
 	detail := x.replaceBlob(a, o, &p.Layout)

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"errors"
 
+	"catena/chain"
 	"catena/chain/codec"
 )
 
@@ -50,6 +51,40 @@ func checkRow(row, value []byte) error {
 		_, err = decSetting(value)
 	}
 	return err
+}
+
+// checkSize checks that a layout has the bytes of its row, as far as the row shows. Chunks that a row omits are removed, so a
+// row that was cut or misread must not pass for a valid one.
+func (l *Layout) checkSize(what string, size int64) error {
+	if l.Kind != LayoutEmpty && l.Kind != LayoutExtents {
+		return nil
+	}
+	return checkTotal(what, totalLength(l.Extents), size)
+}
+
+func checkTotal(what string, total, size int64) error {
+	if total != size {
+		return codec.Errorf(what, "locates %d of %d bytes", total, size)
+	}
+	return nil
+}
+
+func totalLength(extents []Extent) (n int64) {
+	for i := range extents {
+		n += int64(extents[i].Length)
+	}
+	return n
+}
+
+// checkManifest checks that the manifest of a LayoutManifest has the bytes of the row with that layout. It accepts a missing one.
+func checkManifest(rows rowSource, bucket chain.BucketID, key string, l *Layout, size int64) error {
+	if l.Kind != LayoutManifest || size == unknownSize {
+		return nil
+	}
+	if m := load(rows, manifestKey(bucket, key, l.Blob), decManifest); m != nil {
+		return checkTotal(manifestRow, totalLength(m.Extents), size)
+	}
+	return nil
 }
 
 // locate turns the error of a decoder into a RowError. Decoders get only values, and many skip what they do not need. So it repeats

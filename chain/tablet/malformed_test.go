@@ -160,13 +160,49 @@ func TestAManifestThatLacksPartsReleasesNone(t *testing.T) {
 		} else {
 			w.Rows.Put(row, EncodeManifest(m), false)
 		}
-		for _, a := range []Ask{AskRelease{Release: w.rowOf(kindRelease, "k")}, AskPartList{Upload: id(100)}} {
+		for _, a := range []Ask{AskRelease{Release: w.rowOf(kindRelease, "k")}, AskPartList{Upload: id(100)}, AskParts{Upload: id(100)}} {
 			_, err := w.try("k", a)
 			malformed, ok := errors.AsType[*RowError](err)
 			require.True(t, ok, "%s: %T: %v", name, a, err)
 			page, err := Audit(w.Rows, &w.Tablet, malformed.Row, 1)
 			require.NoError(t, err)
 			require.True(t, slices.ContainsFunc(page.Defects, func(d Defect) bool { return bytes.Equal(d.Row, malformed.Row) }), name)
+		}
+		require.NoError(t, (&Salvage{Rows: w.Rows, Tablet: w.Tablet, IsCertain: allCertain}).Plan(func(c Correction) error {
+			require.Equal(t, m == nil, slices.ContainsFunc(c.Deletes, func(row []byte) bool { return row[0] == kindPart }), name)
+			return nil
+		}))
+	}
+}
+
+// A row that is cut between two fields, or has a wrong size, is still a valid record.
+func TestARowThatLocatesTooFewBytesIsMalformed(t *testing.T) {
+	for key, kind := range map[string]byte{"small": kindCurrent, "large": kindManifest, "open": kindManifest, "few": kindPart, "many": kindManifest} {
+		w, asks := worldToSpoil(t)
+		w.drain()
+		asks = slices.DeleteFunc(asks, func(q Query) bool { _, ok := q.Ask.(AskRelease); return ok || q.Key != key })
+		want := map[int]Result{}
+		for i, q := range asks {
+			want[i] = w.ask(key, q.Ask)
+		}
+		row := w.rowOf(kind, key)
+		intact := w.value(row)
+		for n := range len(intact) {
+			w.Rows.Put(row, intact[:n], false)
+			if !slices.Contains(w.defects(), MalformedRow) {
+				require.Equal(t, []any{"few", len(intact) - 2}, []any{key, n}, "only the number of a part is redundant")
+				continue
+			}
+			for i, q := range asks {
+				got, err := w.try(key, q.Ask)
+				if _, readsExtents := q.Ask.(AskObject); err == nil && (!readsExtents || kind != kindManifest) { // a reader notices that they end
+					require.Equal(t, want[i], got, "%s cut to %d bytes: %+v", key, n, q.Ask)
+				}
+			}
+			require.NoError(t, (&Salvage{Rows: w.Rows, Tablet: w.Tablet, IsCertain: allCertain}).Plan(func(c Correction) error {
+				require.Empty(t, c.Deletes, "%s cut to %d bytes", key, n)
+				return nil
+			}))
 		}
 	}
 }

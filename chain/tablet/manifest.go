@@ -94,6 +94,57 @@ func (m *Manifest) check() string {
 	return checkSizes(m.Parts)
 }
 
+// partWindow has consecutive parts of a manifest.
+type partWindow struct {
+	parts []PartSize
+	// start is the offset of the first one in the object, and total the size of all parts of the manifest.
+	start, total int64
+}
+
+// partsFrom returns a decoder for at most limit parts of a manifest, from the one with the byte at an offset. Of other groups,
+// it reads only the size.
+func partsFrom(off int64, limit int) func([]byte) (*partWindow, error) {
+	return func(b []byte) (*partWindow, error) {
+		w, m := &partWindow{}, &Manifest{}
+		err := decodeValue(manifestRow, b, MaxValue, func(f codec.Field) error {
+			if f.Num != 1 {
+				return nil
+			}
+			size, err := sizeOfParts(f)
+			if w.total += size; err != nil || len(w.parts) >= limit {
+				return err
+			}
+			if w.total <= off {
+				w.start = w.total
+				return nil
+			}
+			err = m.field(f)
+			for ; len(m.Parts) > 0 && w.start+m.Parts[0].Size <= off; m.Parts = m.Parts[1:] {
+				w.start += m.Parts[0].Size
+			}
+			w.parts = m.Parts[:min(len(m.Parts), limit)]
+			return err
+		})
+		if detail := checkSizes(w.parts); err == nil && detail != "" {
+			err = codec.Errorf(manifestRow, "%s", detail)
+		}
+		return w, err
+	}
+}
+
+// sizeOfParts returns the size in either form of field 1.
+func sizeOfParts(f codec.Field) (size int64, err error) {
+	n := codec.Number(2)
+	if isGroup(f) {
+		n = 1
+	}
+	f, ok, err := takeField(&f.Data, n)
+	if ok {
+		err = f.Size(&size)
+	}
+	return size, err
+}
+
 // takeField removes the fields up to the first one with a number, and returns that one. It returns false if there is none.
 func takeField(fields *[]byte, n codec.Number) (f codec.Field, ok bool, err error) {
 	for len(*fields) > 0 {

@@ -84,27 +84,6 @@ func (l PartList) Check(o *Object) error {
 	}
 }
 
-// skip removes the parts that end at or before an offset in the object. It returns the offset of the
-// first remaining part. It stops at anything malformed, so that the next call of take reports it.
-func (l *PartList) skip(off int64) (start int64) {
-	for rest := *l; ; {
-		var size int64
-		group, _, _ := takeField(&rest.fields, 1)
-		f, ok, _ := takeField(&group.Data, 1)
-		if !ok || f.Size(&size) != nil || off < start+size {
-			break
-		}
-		*l, start = rest, start+size
-	}
-	for rest := *l; ; {
-		p, ok := rest.Next()
-		if !ok || off < start+p.Size {
-			return start
-		}
-		*l, start = rest, start+p.Size
-	}
-}
-
 // decode decodes a part. The checksum shares memory with b.
 func (p *PartSize) decode(b []byte) (err error) {
 	var f codec.Field

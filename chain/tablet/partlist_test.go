@@ -52,31 +52,33 @@ func TestMalformedPartEndsTheList(t *testing.T) {
 	}
 }
 
-func TestSkipEndsAtThePartWithTheOffset(t *testing.T) {
-	all, err := decPartList(manyParts())
-	require.NoError(t, err)
-	start := int64(0)
-	for n := int64(1); n <= 300; n++ {
-		for _, off := range []int64{start, start + n - 1} {
-			list := *all
-			require.Equal(t, start, list.skip(off))
-			p, _ := list.Next()
-			require.EqualValues(t, n, p.Number)
+func TestAWindowBeginsAtThePartWithTheOffset(t *testing.T) {
+	const total = 300 * 301 / 2
+	for _, b := range [][]byte{manyParts(), WithoutGroups(manyParts())} {
+		start := int64(0)
+		for n := int64(1); n <= 300; n++ {
+			for _, off := range []int64{start, start + n - 1} {
+				w, err := partsFrom(off, 16)(b)
+				require.NoError(t, err)
+				require.Equal(t, []int64{start, total}, []int64{w.start, w.total})
+				require.Len(t, w.parts, int(min(16, 301-n)))
+				for i, p := range w.parts {
+					require.EqualValues(t, n+int64(i), p.Number)
+				}
+			}
+			start += n
 		}
-		start += n
+		w, err := partsFrom(total, 16)(b)
+		require.NoError(t, err)
+		require.Empty(t, w.parts)
 	}
-	require.Equal(t, start, all.skip(start))
-	require.Empty(t, slices.Collect(all.All()))
 }
 
-// TestSkipDecodesFewParts: a request for the last byte of an object with 10,000 parts decoded all of them.
-func TestSkipDecodesFewParts(t *testing.T) {
+// A request for the last byte of an object with 10,000 parts must not decode all of them.
+func TestAWindowDecodesFewParts(t *testing.T) {
 	b := manyParts()
 	clear(b[15:40]) // in the first part, so decoding it fails
-	list, err := decPartList(b)
+	w, err := partsFrom(299*300/2, 16)(b)
 	require.NoError(t, err)
-	list.skip(299 * 300 / 2)
-	p, ok := list.Next()
-	require.True(t, ok)
-	require.EqualValues(t, 300, p.Number)
+	require.EqualValues(t, 300, w.parts[0].Number)
 }

@@ -73,9 +73,9 @@ func FuzzManifest(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if list, err := decPartList(b); err == nil {
-			list.skip(1 << 20)
 			_ = list.Check(&Object{})
 		}
+		_, _ = partsFrom(1<<20, MaxAskParts)(b)
 		m, err := decManifest(b)
 		if err != nil {
 			return

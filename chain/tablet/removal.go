@@ -139,46 +139,47 @@ func (x *queryRun) removeReferenced(left map[chain.ChunkID]bool) {
 			delete(left, es[i].Chunk)
 		}
 	}
+	use := func(row []byte, l *Layout, size int64) {
+		out(l.Extents)
+		x.failRow(row, checkManifest(x, b, key, l, size))
+	}
 	if o := load(x, currentKey(b, key), decObject); o != nil {
-		out(o.Layout.Extents)
+		use(currentKey(b, key), &o.Layout, o.Size)
 	}
 	for _, kind := range []rowKind{kindVersion, kindPart, kindManifest, kindRelease} {
 		if x.err != nil || len(left) == 0 {
 			return
 		}
 		prefix := ownerPrefix(kind, b, key, 0)
-		var bad error
-		err := x.r.Scan(prefix, prefixEnd(prefix), func(_, value []byte) bool {
-			var es []Extent
-			es, bad = extentsOf(kind, value)
-			out(es)
-			return bad == nil
-		})
-		x.fail(err, bad)
+		x.fail(x.r.Scan(prefix, prefixEnd(prefix), func(row, value []byte) bool {
+			if kind == kindManifest {
+				m, err := decManifest(value)
+				x.fail(err)
+				out(m.Extents)
+			} else {
+				l, size, err := layoutOf(kind, value)
+				x.fail(err)
+				use(row, l, size)
+			}
+			return x.err == nil
+		}))
 	}
 }
 
-// extentsOf returns the extents that a row refers to.
-func extentsOf(kind rowKind, value []byte) ([]Extent, error) {
-	if kind == kindManifest {
-		m, err := decManifest(value)
-		return m.Extents, err
-	}
-	l, err := layoutOf(kind, value)
-	return l.Extents, err
-}
+// unknownSize is the size of a release's layout.
+const unknownSize = -1
 
-// layoutOf returns the layout of a version, part or release row.
-func layoutOf(kind rowKind, value []byte) (*Layout, error) {
+// layoutOf returns the layout of a version, part or release row, and its size.
+func layoutOf(kind rowKind, value []byte) (l *Layout, size int64, err error) {
 	switch kind {
 	case kindVersion:
 		o, err := decObject(value)
-		return &o.Layout, err
+		return &o.Layout, o.Size, err
 	case kindPart:
 		p, err := decPart(value)
-		return &p.Layout, err
+		return &p.Layout, p.Size, err
 	default:
 		r, err := decRelease(value)
-		return &r.Layout, err
+		return &r.Layout, unknownSize, err
 	}
 }

@@ -1,6 +1,10 @@
 package tablet
 
-import "catena/chain/codec"
+import (
+	"cmp"
+
+	"catena/chain/codec"
+)
 
 func (o *Object) fields(e *enc) {
 	e.Uint(1, o.Rev)
@@ -72,7 +76,8 @@ func encObject(o *Object) []byte {
 
 func decObject(b []byte) (*Object, error) {
 	o := &Object{VersionID: NullVersion}
-	return o, decodeValue("object row", b, MaxValue, o.field)
+	err := decodeRequiring("object row", b, 8, o.field)
+	return o, cmp.Or(err, o.Layout.checkSize("object row", o.Size))
 }
 
 func (u *Upload) fields(e *enc) {
@@ -153,7 +158,8 @@ func encPart(p *Part) []byte {
 
 func decPart(b []byte) (*Part, error) {
 	p := &Part{}
-	return p, decodeValue("part row", b, MaxValue, p.field)
+	err := decodeRequiring("part row", b, 3, p.field)
+	return p, cmp.Or(err, p.Layout.checkSize("part row", p.Size))
 }
 
 func (r *Release) fields(e *enc) {

@@ -1,6 +1,7 @@
 package tablet
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 
@@ -124,6 +125,13 @@ func (x *queryRun) fail(errs ...error) {
 	}
 }
 
+// failRow records the error, if any, of a row that contradicts its manifest.
+func (x *queryRun) failRow(row []byte, err error) {
+	if err != nil {
+		x.fail(&RowError{bytes.Clone(row), err})
+	}
+}
+
 // orNotFound sets the status to NotFound if a row is missing.
 func orNotFound[T any](x *queryRun, t *T) *T {
 	if t == nil && x.err == nil {
@@ -215,11 +223,7 @@ func (x *queryRun) bytes(out *ObjectResult) {
 			}
 		}
 	case LayoutUpload:
-		numbers := make([]uint32, len(out.Object.PartSizes))
-		for i := range numbers {
-			numbers[i] = out.Object.PartSizes[i].Number
-		}
-		out.Resolved = x.readParts(l.Upload, numbers)
+		out.Resolved = x.readParts(l.Upload, out.Object.PartSizes)
 	}
 }
 
@@ -228,11 +232,8 @@ func (x *queryRun) bytes(out *ObjectResult) {
 func (x *queryRun) partList(upload chain.ID128) *PartList {
 	list := load(x, manifestKey(x.q.Bucket, x.q.Key, upload), decPartList)
 	v := findVersion(x, x.q.Bucket, x.q.Key, uploadName(upload))
-	if v.Object == nil || x.err != nil {
-		return list
-	}
-	if err := cmp.Or(list, &PartList{}).Check(v.Object); err != nil {
-		x.fail(&RowError{v.row(x.q.Bucket, x.q.Key), err})
+	if v.Object != nil {
+		x.failRow(v.row(x.q.Bucket, x.q.Key), cmp.Or(list, &PartList{}).Check(v.Object))
 	}
 	return list
 }
@@ -240,41 +241,33 @@ func (x *queryRun) partList(upload chain.ID128) *PartList {
 // partsAt reads the parts at an offset of the object. It does not copy the manifest, which can have
 // 800 KB.
 func (x *queryRun) partsAt(a AskParts) {
-	var numbers []uint32
+	w := &partWindow{}
 	var bad error
 	key := manifestKey(x.q.Bucket, x.q.Key, a.Upload)
 	err := x.r.Scan(key, prefixEnd(key), func(_, value []byte) bool {
-		var list *PartList
-		if list, bad = decPartList(value); bad != nil {
-			return false
-		}
-		x.res.Start = list.skip(a.Offset)
-		for len(numbers) < MaxAskParts {
-			p, ok, err := list.take()
-			if bad = err; !ok {
-				break
-			}
-			numbers = append(numbers, p.Number)
-		}
+		w, bad = partsFrom(a.Offset, MaxAskParts)(value)
 		return false
 	})
 	x.fail(err, bad)
-	x.res.Parts = x.readParts(a.Upload, numbers)
+	if v := findVersion(x, x.q.Bucket, x.q.Key, uploadName(a.Upload)); v.Object != nil {
+		x.failRow(v.row(x.q.Bucket, x.q.Key), checkTotal(manifestRow, w.total, v.Size))
+	}
+	x.res.Start, x.res.Parts = w.start, x.readParts(a.Upload, w.parts)
 }
 
 // readParts reads parts with their bytes or extents. It stops at a missing one, and after MaxAskExtents
 // extents, because a reader may need only the first part.
-func (x *queryRun) readParts(upload chain.ID128, numbers []uint32) (out []PartResult) {
+func (x *queryRun) readParts(upload chain.ID128, listed []PartSize) (out []PartResult) {
 	extents := 0
-	for _, n := range numbers {
+	for _, l := range listed {
 		if extents >= MaxAskExtents {
 			break
 		}
-		p := load(x, partKey(x.q.Bucket, x.q.Key, upload, n), decPart)
+		p := load(x, partKey(x.q.Bucket, x.q.Key, upload, l.Number), decPart)
 		if p == nil {
 			break
 		}
-		p.Number = n
+		p.Number = l.Number
 		part := x.resolve(p)
 		out, extents = append(out, part), extents+len(part.Extents)
 	}

@@ -18,7 +18,7 @@ type keySalvage struct {
 	// ids has the ids of the kept versions, and newest is the newest of them.
 	ids    map[string]bool
 	newest version
-	// isUnclear is set if a row of the key is malformed. It may need any body, part or manifest, so these all stay.
+	// isUnclear is set if a row of the key is malformed, or a manifest lacks parts. It may need any body, part or manifest, so these all stay.
 	isUnclear bool
 }
 
@@ -133,10 +133,14 @@ func (x *keySalvage) contentRows(o *Object) (rows [][]byte, ok bool) {
 	if m == nil {
 		return nil, false
 	}
+	x.isUnclear = x.isUnclear || PartList{sizes: m.Parts}.Check(o) != nil
 	sums, areCertain := md5.New(), true
 	for _, listed := range m.Parts {
 		row := partKey(x.bucket, x.key, o.Layout.Upload, listed.Number)
 		p, partRows := x.completePart(row)
+		if p == nil && listed.Size == 0 { // as in Audit
+			continue
+		}
 		if p == nil {
 			return nil, false
 		}
