@@ -75,14 +75,14 @@ func (m *metrics) addDiskGauges(s *Store) {
 	add("free_bytes", "Space available to new objects and copies. At 0 the store refuses them.", func() float64 { return float64(max(s.free.last.Load().bytes, 0)) })
 	add("capacity_bytes", "Size of the store's file system, which may also hold other files.", func() float64 { return float64(s.free.last.Load().total) })
 	add("kept_bytes", "Free space that is reserved for deletes and compaction.", func() float64 { return float64(s.free.last.Load().kept) })
-	add("dead_bytes", "Space in the log that compaction can free, as of the last scan of the index.", func() float64 { return float64(s.maintenance.dead.Load()) })
+	add("dead_bytes", "Space in the log that compaction can free, as of the last scan of the index. It does so only once the log has four full segments.", func() float64 { return float64(s.maintenance.dead.Load()) })
 	add("nearly_full", "1 if less than a tenth of the file system is available to new objects.", func() float64 {
 		if s.NearlyFull() {
 			return 1
 		}
 		return 0
 	})
-	m.addGauge("log_waits_for_space", "1 while the log has no disk space and the store acknowledges no writes, not even deletes. See free_bytes for an earlier warning.", func() float64 {
+	m.addGauge("log_waits_for_space", "1 while the log has no disk space and the store acknowledges no writes, not even deletes. See catena_store_free_bytes for an earlier warning.", func() float64 {
 		if s.WaitingForSpace() {
 			return 1
 		}
@@ -115,11 +115,14 @@ func (m *metrics) addChunkGauges(s *Store) {
 }
 
 func (m *metrics) addSegmentGauges(s *Store) {
+	help := map[segment.Kind]string{
+		segment.Record: "Segment files of the log.", segment.Chunk: "Segment files with chunks.", segment.Free: "Empty segment files that wait for reuse.",
+	}
 	for kind, name := range map[segment.Kind]string{segment.Record: "record", segment.Chunk: "chunk", segment.Free: "free"} {
-		m.addGauge(name+"_segments", "Segment files of this kind.", func() float64 { n, _ := s.segs.Count(); return float64(n[kind]) })
+		m.addGauge(name+"_segments", help[kind], func() float64 { n, _ := s.segs.Count(); return float64(n[kind]) })
 	}
 	m.all = append(m.all, prometheus.NewCounterFunc(
-		prometheus.CounterOpts(m.opts("compaction_bytes_total", "The part of log_bytes_total that compaction and checkpoints have written.")),
+		prometheus.CounterOpts(m.opts("compaction_bytes_total", "The part of catena_store_log_bytes_total that compaction and checkpoints have written.")),
 		func() float64 { return float64(s.log.Copied()) }))
 	m.addGauge("segment_bytes", "Total length of all segment files.", func() float64 { _, b := s.segs.Count(); return float64(b) })
 }
