@@ -26,5 +26,5 @@
 // Compare returns the ratios between two endpoints (`catena bench compare`). Plot draws one or more
 // reports as an SVG image for a web page (`catena bench plot`).
 //
-// The JSON report has a version, see result.go. results/ has the reports that the README quotes.
+// The JSON report has a version, see result.go. results/ has the reports that docs/performance.md quotes.
 package bench

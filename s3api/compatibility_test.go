@@ -15,10 +15,10 @@ import (
 	"catena/s3api/route"
 )
 
-// statusWords has the word for each kind of support in COMPATIBILITY.md.
+// statusWords has the word for each kind of support in docs/reference/s3.md.
 var statusWords = map[route.Support]string{route.Implemented: "yes", route.NotSet: "not set", route.Unimplemented: "501"}
 
-// listedOperation is an operation in the table of COMPATIBILITY.md.
+// listedOperation is an operation in the table of docs/reference/s3.md.
 type listedOperation struct {
 	name, status string
 	line         int
@@ -67,14 +67,14 @@ func corrections(document string, want map[string]string) (changes []string) {
 }
 
 func TestCompatibilityListsEveryOperation(t *testing.T) {
-	document, err := os.ReadFile("COMPATIBILITY.md")
+	document, err := os.ReadFile("../docs/reference/s3.md")
 	require.NoError(t, err)
 	want := map[string]string{}
 	for _, op := range route.Operations() {
 		want[op.String()] = statusWords[op.Support()]
 	}
 	if changes := corrections(string(document), want); len(changes) > 0 {
-		t.Errorf("the table \"Operations\" in s3api/COMPATIBILITY.md differs from s3api/route/operation.go:\n%s", strings.Join(changes, "\n"))
+		t.Errorf("the table \"Operations\" in docs/reference/s3.md differs from s3api/route/operation.go:\n%s", strings.Join(changes, "\n"))
 	}
 }
 

@@ -22,7 +22,7 @@ func fsckCommand(env environment) *cobra.Command {
 			"and the counts of references, objects and bytes. It reads every copy and shard and checks parity, unless you give --quick.\n" +
 			"While clients use a node, it works there about a quarter of the time, unless you give --full-speed.\n" +
 			"It changes nothing itself, but as after any read, stores may repair the damaged copies that it finds.\n\n" +
-			"The exit code is 1 if it finds something, or if it could not check a chain or a store. deploy/DAMAGE.md explains the\n" +
+			"The exit code is 1 if it finds something, or if it could not check a chain or a store. docs/recovery.md explains the\n" +
 			"findings. --json prints the last response to POST /v1/fsck." + adminHelp,
 		Args: noArgs, RunE: f.run,
 	}
@@ -52,7 +52,7 @@ func (f *fsckFlags) run(c *cobra.Command, _ []string) error {
 	switch {
 	case len(r.Counts) > 0:
 		return errors.New("fsck found inconsistencies: run `catena scrub --wait` and check again (stores may have repaired damaged copies already); " +
-			"data that only awaits removal needs nothing; deploy/DAMAGE.md explains the findings that stay")
+			"data that only awaits removal needs nothing; docs/recovery.md explains the findings that stay")
 	case len(r.Unchecked) > 0:
 		return errors.New("fsck could not check everything: all stores must be up and run this release; see `catena status`")
 	}

@@ -29,7 +29,7 @@ func statusCommand(env environment) *cobra.Command {
 			"You can remove a disk when factor is at least 2, voters_ready is 3 or 5, no two of them are on that disk,\n" +
 			"chains_below_factor is 0, and stores[].space.damaged_reads is 0 for all other disks.\n" +
 			"stores[].state is live, absent, failed or replaced. space.free_bytes counts each device once.\n" +
-			"cmd/internal/admin/API.md in the source describes all fields. The exit code is 0 if the server responded, even if it reports problems, and 1 if not." + adminHelp,
+			"docs/reference/admin-api.md in the source describes all fields. The exit code is 0 if the server responded, even if it reports problems, and 1 if not." + adminHelp,
 		Args: noArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if err := flags.awaitHealth(c.Context(), wait, ignoreDamage); err != nil {

@@ -51,7 +51,7 @@ func checkAdvice(r store.Report) error {
 	for _, f := range r.Findings {
 		if f.Part == partBesideStore {
 			beside = errors.New(`a start repairs files outside the store if other directories or masters have them, but needs --rebuild-identity ` +
-				`if the identity and its spare are both damaged; see "Files beside the store" in deploy/DAMAGE.md`)
+				"if the identity and its spare are both damaged; see docs/recovery.md#files-beside-the-store")
 		} else {
 			inside = errors.New("the store is damaged; if other stores have its data, start the server and run `catena scrub --wait`; " +
 				"otherwise upload objects with a damaged chunk or payload again, and see `catena store rebuild --help` for other damage")
@@ -210,5 +210,5 @@ func salvagedText(r store.Report) string {
 		fmt.Sprintf("Start the server: other stores refill this one. If chains have no other copy, restart them with\n"+
 			"`catena force all %.8s --reason salvage --i-accept-data-loss`.\n", r.Store) +
 		"Then `catena fsck` lists the objects with lost or damaged bytes.\n" +
-		"Policies and revocations may be lost too: after a force, keep clients away until you have checked them (deploy/DAMAGE.md).\n"
+		"Policies and revocations may be lost too: after a force, keep clients away until you have checked them (docs/recovery.md#salvage-a-store).\n"
 }

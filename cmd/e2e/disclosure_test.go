@@ -21,7 +21,7 @@ func TestOpenPathsRevealNoSecret(t *testing.T) {
 	log := filepath.Join(t.TempDir(), "audit.log")
 	c := newConsole(t, "--audit-log", log)
 	user := c.pair("user add ann")
-	doc, err := os.ReadFile("../internal/admin/API.md")
+	doc, err := os.ReadFile("../../docs/reference/admin-api.md")
 	require.NoError(t, err)
 	paths := append(regexp.MustCompile(`/v1/[a-z/-]+`).FindAllString(string(doc), -1),
 		"/", "/healthz", "/readyz", "/metrics", "/debug/vars", "/debug/pprof/", "/debug/pprof/cmdline",

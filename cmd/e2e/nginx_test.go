@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestBehindNginx runs a session through nginx with the settings that deploy/README.md recommends.
+// TestBehindNginx runs a session through nginx with the settings that docs/networking.md recommends.
 func TestBehindNginx(t *testing.T) {
 	longtest.Skip(t)
 	needClients(t, "aws")
@@ -80,9 +80,9 @@ http {
 	return addr
 }
 
-// documentedNginxSettings returns the block for nginx in deploy/README.md.
+// documentedNginxSettings returns the block for nginx in docs/networking.md.
 func documentedNginxSettings(t *testing.T) string {
-	text, err := os.ReadFile("../../deploy/README.md")
+	text, err := os.ReadFile("../../docs/networking.md")
 	require.NoError(t, err)
 	_, rest, found := strings.Cut(string(text), "```nginx\n")
 	require.True(t, found)

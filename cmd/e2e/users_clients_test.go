@@ -45,14 +45,14 @@ func TestReadWriteSufficesForS3cmd(t *testing.T) {
 	}
 }
 
-// TestUsersGuide runs the commands in deploy/USERS.md.
+// TestUsersGuide runs the commands in docs/access.md.
 func TestUsersGuide(t *testing.T) {
 	longtest.Skip(t)
 	needClients(t, "aws")
 	for _, name := range []string{"bash", "curl", "jq"} {
 		requireProgram(t, name)
 	}
-	guide, err := os.ReadFile(filepath.Join(deploy, "USERS.md"))
+	guide, err := os.ReadFile("../../docs/access.md")
 	require.NoError(t, err)
 	script := `catena() { "$binary" "$@"; }` + "\n"
 	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllSubmatch(guide, -1) {

@@ -7,7 +7,7 @@
 //	go run ./cmd/powercut -mode cut-one -scrub -rounds 300
 //	go run ./cmd/powercut -mode running
 //
-// Two more modes test the goals of deploy/SPACE.md on small file systems:
+// Two more modes test the goals of docs/limits.md on small file systems:
 //
 //	go run ./cmd/powercut -mode fill
 //	go run ./cmd/powercut -mode churn -minutes 30

@@ -14,7 +14,7 @@
 //	go run ./cmd/torture -mode siege -minutes 2 -attacks idle-admin -descriptors 1024
 //
 // The other modes run a cluster of processes in network namespaces of their own. They need Linux, root,
-// ip and iptables, and are skipped otherwise. CONTRIBUTING.md describes them.
+// ip and iptables, and are skipped otherwise. docs/dev/testing.md describes them.
 //
 //	go run ./cmd/torture -mode cluster -limit 20m
 //	go run ./cmd/torture -mode cluster -pairs leader-flapping+kill -rounds 1

@@ -7,7 +7,7 @@
 #   docker compose kill h2       # the others go on; `docker compose start h2` brings it back
 #   docker compose down          # with --volumes, it also deletes the data
 #
-# All containers run on one machine, so they fail together. For real hosts, see ../RUNBOOK.md.
+# All containers run on one machine, so they fail together. For real hosts, see docs/runbook.md.
 x-container: &container
   build:
     context: ../..

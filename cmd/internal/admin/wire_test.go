@@ -14,7 +14,7 @@ import (
 	"catena/chain"
 )
 
-// wireTypes returns the types of the API by their names in API.md.
+// wireTypes returns the types of the API by their names in docs/reference/admin-api.md.
 func wireTypes() map[string]reflect.Type {
 	return map[string]reflect.Type{
 		"Status": reflect.TypeFor[Status](), "Master": reflect.TypeFor[Master](), "Store": reflect.TypeFor[Store](), "IgnoredDir": reflect.TypeFor[IgnoredDir](),
@@ -50,9 +50,9 @@ func wireTypes() map[string]reflect.Type {
 	}
 }
 
-// API.md must list all fields in their order, and mark the optional ones.
+// The page must list all fields in their order, and mark the optional ones.
 func TestEveryFieldIsDocumented(t *testing.T) {
-	doc, err := os.ReadFile("API.md")
+	doc, err := os.ReadFile("../../../docs/reference/admin-api.md")
 	require.NoError(t, err)
 	documented := map[string][]string{}
 	row := regexp.MustCompile("^\\| `([a-z_]+)` \\| ?(optional: )?")

@@ -89,7 +89,7 @@ func Resolve(n Node, found []Found, given Pair, fresh bool, made func() Keys) (D
 func outdatedNote(f Found, newest Keys) string {
 	note := fmt.Sprintf("replacing the outdated keys file in directory %s (access key %s)", f.Dir, f.Keys.Access)
 	if f.Keys.ClusterSecret != newest.ClusterSecret {
-		note += ": it has another master key, and is kept as " + OldFileName + "; to go back to that key, see deploy/USERS.md"
+		note += ": it has another master key, and is kept as " + OldFileName + "; to go back to that key, see docs/access.md#a-lost-master-key"
 	}
 	return note
 }

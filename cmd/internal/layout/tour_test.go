@@ -17,9 +17,9 @@ var step = regexp.MustCompile("`([a-z0-9/_]+\\.go)`((?:,? `[A-Za-z]+`)+)")
 
 var quoted = regexp.MustCompile("`([A-Za-z]+)`")
 
-// CONTRIBUTING.md leads a reader through functions, which must exist.
+// docs/dev/architecture.md leads a reader through functions, which must exist.
 func TestTourNamesFunctionsThatExist(t *testing.T) {
-	text, err := os.ReadFile(filepath.Join(root, "CONTRIBUTING.md"))
+	text, err := os.ReadFile(filepath.Join(root, "docs/dev/architecture.md"))
 	require.NoError(t, err)
 	steps := step.FindAllStringSubmatch(string(text), -1)
 	require.Greater(t, len(steps), 15)

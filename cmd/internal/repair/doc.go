@@ -2,5 +2,5 @@
 //
 // It only computes. The masters say which replicas belong to each chain, and the nodes say what each replica holds.
 // Stores keep these counts up to date with every record, so nothing is scanned for a request. The section "Copies" of
-// cmd/internal/admin/API.md defines the results.
+// docs/reference/admin-api.md defines the results.
 package repair

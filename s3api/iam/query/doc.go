@@ -1,5 +1,5 @@
 // Package query serves Amazon's IAM and STS APIs, which use the query protocol: parameters in a
-// form, and a result in XML. ../COMPATIBILITY.md lists the actions and limits.
+// form, and a result in XML. docs/reference/iam.md lists the actions and limits.
 //
 // Each action is a row of the table in actions.go, and every call takes the same steps:
 //

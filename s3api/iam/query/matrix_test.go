@@ -229,7 +229,7 @@ func TestGHSA_3495_NoReadReturnsASecret(t *testing.T) {
 }
 
 func TestEveryActionIsDocumented(t *testing.T) {
-	text, err := os.ReadFile("../COMPATIBILITY.md")
+	text, err := os.ReadFile("../../../docs/reference/iam.md")
 	require.NoError(t, err)
 	require.Subset(t, strings.Fields(strings.ReplaceAll(string(text), ",", "")), actionNames())
 }
