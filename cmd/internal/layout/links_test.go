@@ -1,0 +1,122 @@
+package layout
+
+import (
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"regexp"
+	"strings"
+	"testing"
+	"testing/fstest"
+
+	"github.com/stretchr/testify/require"
+)
+
+var (
+	fence    = regexp.MustCompile("(?ms)^ *```.*?^ *```")
+	codeSpan = regexp.MustCompile("`[^`\n]*`")
+	// link matches the target of an inline link or image, or of a link definition.
+	link    = regexp.MustCompile(`(?m)(?:\]\(|^\[[^\]]+\]: +)([^)\s]+)`)
+	heading = regexp.MustCompile(`(?m)^#+ +(.+)$`)
+	// notInAnchor matches what GitHub drops from a heading to get its anchor: punctuation, and the targets of links.
+	notInAnchor = regexp.MustCompile(`\]\([^)]*\)|[^\pL\pN _-]`)
+	// pageName matches the path of a Markdown file, with an optional anchor.
+	pageName = regexp.MustCompile(`[\w./-]*\w\.md\b(#[\w-]+)?`)
+)
+
+func TestLinksAndNamedPagesExist(t *testing.T) {
+	for _, problem := range brokenLinks(t, os.DirFS(root)) {
+		t.Error(problem)
+	}
+}
+
+func TestBrokenLinksAreFound(t *testing.T) {
+	tree := fstest.MapFS{
+		"docs/a.md": {Data: []byte("# A disk's `size`\n## Twice\n## Twice\n```sh\n# Comment\n[x](fenced)\n```\n" +
+			"[x](#a-disks-size) [x](a.md#twice-1) [x](../cmd) [x](https://example.com/b.md) `[x](span)`\n" +
+			"[x](#comment) [`x`](b.md) [x](docs/a.md)\n[x]: c.md\n")},
+		"cmd/a.go": {Data: []byte("// See docs/a.md#twice, ../docs/a.md, docs/a.md#once and b.md.")},
+		"run":      {Data: []byte("#!/bin/sh\ncat docs/b.md")},
+	}
+	require.Equal(t, []string{
+		"cmd/a.go names docs/a.md#once, which does not exist",
+		"cmd/a.go names b.md, which does not exist",
+		"docs/a.md links to #comment, which does not exist",
+		"docs/a.md links to b.md, which does not exist",
+		"docs/a.md links to docs/a.md, which does not exist",
+		"docs/a.md links to c.md, which does not exist",
+		"run names docs/b.md, which does not exist",
+	}, brokenLinks(t, tree))
+}
+
+// brokenLinks checks the relative links in Markdown files, and the pages that all other files name.
+func brokenLinks(t *testing.T, tree fs.FS) (problems []string) {
+	require.NoError(t, fs.WalkDir(tree, ".", func(file string, d fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		if d.IsDir() {
+			// A server may run in the tree. Its files are large, and may vanish.
+			identity, err := fs.Stat(tree, path.Join(file, "identity"))
+			if err == nil && !identity.IsDir() || d.Name() == ".git" || d.Name() == "testdata" {
+				return fs.SkipDir
+			}
+			return nil
+		}
+		if !d.Type().IsRegular() || d.Name() == "links_test.go" {
+			return nil
+		}
+		text, err := fs.ReadFile(tree, file)
+		switch {
+		case path.Ext(file) == ".md":
+			prose := codeSpan.ReplaceAll(fence.ReplaceAll(text, nil), []byte("code"))
+			for _, m := range link.FindAllSubmatch(prose, -1) {
+				target, base := string(m[1]), path.Dir(file)+"/"
+				if target[0] == '#' {
+					base = file
+				}
+				if !strings.Contains(target, ":") && !exists(tree, base+target) {
+					problems = append(problems, fmt.Sprintf("%s links to %s, which does not exist", file, target))
+				}
+			}
+		case !strings.ContainsRune(string(text), 0): // not a binary
+			for _, name := range pageName.FindAllString(string(text), -1) {
+				// A name that begins with a slash ends a URL or a computed path.
+				if name[0] != '/' && !existsInOrAbove(tree, path.Dir(file), name) {
+					problems = append(problems, fmt.Sprintf("%s names %s, which does not exist", file, name))
+				}
+			}
+		}
+		return err
+	}))
+	return problems
+}
+
+// existsInOrAbove also looks above dir, because code names a page from its package, from a parent package or from the root.
+func existsInOrAbove(tree fs.FS, dir, name string) bool {
+	return exists(tree, dir+"/"+name) || dir != "." && existsInOrAbove(tree, path.Dir(dir), name)
+}
+
+// exists reports whether a file or folder exists, and has the heading that follows a # in target.
+func exists(tree fs.FS, target string) bool {
+	file, anchor, hasAnchor := strings.Cut(target, "#")
+	file = path.Clean(file)
+	if !hasAnchor || path.Ext(file) != ".md" {
+		_, err := fs.Stat(tree, file)
+		return err == nil
+	}
+	text, err := fs.ReadFile(tree, file)
+	if err != nil {
+		return false
+	}
+	seen := map[string]int{}
+	for _, m := range heading.FindAllSubmatch(fence.ReplaceAll(text, nil), -1) {
+		id := strings.ReplaceAll(notInAnchor.ReplaceAllString(strings.ToLower(string(m[1])), ""), " ", "-")
+		if n := seen[id]; n == 0 && anchor == id || n > 0 && anchor == fmt.Sprintf("%s-%d", id, n) {
+			return true
+		}
+		seen[id]++
+	}
+	return false
+}
