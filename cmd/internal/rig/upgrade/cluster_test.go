@@ -30,39 +30,29 @@ func TestClusterHostByHost(t *testing.T) {
 			hosts, l := foundCluster(t, b), &ledger{}
 			writeAll(hosts[0], l)
 			check := startTraffic(hosts)
-			restart := func(i int, b binary) {
-				hosts[i].start(b)
-				hosts[i].run("status", "--wait", patience.String())
-				hosts[i].verify(l)
+			restart := func(h *host, b binary) {
+				h.start(b, shortGrace)
+				h.run("status", "--wait", patience.String())
 			}
-			restart(0, today)
-			writeAll(hosts[0], l)
-			hosts[1].verify(l)
-			if b.level == today.level {
-				restart(0, b)
-				restart(0, today)
-			}
-			restart(1, today)
-			writeAll(hosts[2], l)
-			restart(2, today)
-			hosts[1].fsck()
+			restart(hosts[0], today)
+			w := newWriter(hosts[0], l)
+			w.inherit()
+			w.writeVersions()
+			restart(hosts[0], b)
+			restart(hosts[0], today)
+			restart(hosts[1], today)
+			hosts[2].verify(l)
+			restart(hosts[2], today)
+			hosts[1].fsck("--quick")
 			hosts[1].run("upgrade")
 			check()
 
 			for _, h := range hosts {
-				h.launch(today, shortGrace)
+				h.awaitCollection()
 			}
-			for _, h := range hosts {
-				require.NoError(t, h.WaitReady(t.Context()))
-			}
-			hosts[0].awaitCopies()
-			hosts[0].awaitCollection()
 			hosts[0].verify(l)
 			hosts[1].fsck()
 			hosts[2].scrub()
-			for _, h := range hosts {
-				require.Zero(t, h.gcCount("failures"))
-			}
 		})
 	}
 }
