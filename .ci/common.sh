@@ -31,7 +31,7 @@ with_clients() {
   CATENA_E2E="$dir" CATENA_E2E_REQUIRED=1 "${@:2}"
 }
 
-# Runs the race detector on the packages with goroutines, and on those in the arguments.
+# Runs the race detector on the packages with goroutines. The arguments are those below cmd.
 #
 # The timers of a synctest bubble share one race context, which crashes the race detector of Go 1.26 if two
 # processors run them. So each package gets one processor. That tries fewer interleavings, but the detector
@@ -40,8 +40,7 @@ detect_races() {
   need gcc
   CGO_ENABLED=1 GOMAXPROCS=1 go test -p "$(getconf _NPROCESSORS_ONLN)" -race -short \
     ./chain/transport/... ./objectd/... ./master ./master/{client,member,raftlog} \
-    ./s3api/{edge,body,cluster,iam}/... ./s3api/{rewind,usage,quota,access,audit,settings,conversion} \
-    ./cmd/internal/{admin,clustersim,lifecycle,network,pki} "$@"
+    ./s3api/{edge,body,cluster,iam}/... ./s3api/{rewind,usage,quota,access,audit,settings,conversion} "$@"
 }
 
 # Runs cmd/torture in a mode with several hosts. It prints a skip if it cannot create namespaces.

@@ -1,7 +1,6 @@
 package clustersim
 
 import (
-	"os"
 	"os/exec"
 	"testing"
 
@@ -10,22 +9,16 @@ import (
 	"catena/chain/longtest"
 )
 
-// Each of these builds lacks one rule of the protocol, and a test must detect it. Since each mutant
-// needs a compilation, the test runs only on request: CLUSTERSIM_MUTANTS=1 go test -run
-// TestMutantsAreCaught.
+// Each of these builds lacks one rule of the protocol, and a test must detect it.
 func TestMutantsAreCaught(t *testing.T) {
 	longtest.Skip(t)
 	longtest.SkipRace(t)
-	if os.Getenv("CLUSTERSIM_MUTANTS") == "" {
-		t.Skip("set CLUSTERSIM_MUTANTS=1 to compile and test the mutants")
-	}
 	for tag, run := range map[string]string{
 		"mutant_ack_before_sync":       "TestPowerCuts/keep0",
 		"mutant_joiner_copies_nothing": "TestDiskFailsWhileRunning/0",
 	} {
 		t.Run(tag, func(t *testing.T) {
 			cmd := exec.Command("go", "test", "-count=1", "-tags", tag, "-run", run, ".")
-			cmd.Env = append(os.Environ(), "CLUSTERSIM_MUTANTS=")
 			out, err := cmd.CombinedOutput()
 			require.Error(t, err, "the build with %s passes %s", tag, run)
 			require.Contains(t, string(out), "--- FAIL: "+run[:10], "the test failed for another reason:\n%s", out)
