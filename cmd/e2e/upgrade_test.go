@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/longtest"
 	"catena/cmd/internal/admin"
 	"catena/cmd/internal/dirfile"
 	"catena/cmd/internal/harness"
@@ -65,6 +66,7 @@ func isMarked(t *testing.T, dir string) bool {
 }
 
 func TestUpgradeOfACluster(t *testing.T) {
+	longtest.Skip(t)
 	const older, newer = chain.NewestFeature, chain.NewestFeature + 1
 	next, root, objects := buildNextRelease(t), t.TempDir(), &goneObjects{t: t}
 	a := newNode(t, root, "server", "a").start()
