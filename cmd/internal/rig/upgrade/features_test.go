@@ -122,9 +122,9 @@ func policy(statement string) string {
 }
 
 // newKeys runs a command that prints a pair of keys.
-func (w *writer) newKeys(args ...string) *credentials.Value {
-	m := regexp.MustCompile(`AWS_ACCESS_KEY_ID=(\S+)\nexport AWS_SECRET_ACCESS_KEY=(\S+)`).FindStringSubmatch(w.run(args...))
-	require.NotNil(w.t, m, args)
+func (h *host) newKeys(args ...string) *credentials.Value {
+	m := regexp.MustCompile(`AWS_ACCESS_KEY_ID=(\S+)\nexport AWS_SECRET_ACCESS_KEY=(\S+)`).FindStringSubmatch(h.run(args...))
+	require.NotNil(h.t, m, args)
 	return &credentials.Value{AccessKeyID: m[1], SecretAccessKey: m[2]}
 }
 

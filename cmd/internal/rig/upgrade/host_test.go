@@ -141,12 +141,12 @@ func (h *host) await(what string, met func() bool) {
 	}
 }
 
-// awaitCopies waits until everything has three copies, and all voters are ready.
+// awaitCopies waits until everything has three copies, or one on a single store, and all voters are ready.
 func (h *host) awaitCopies() {
 	h.t.Helper()
 	h.await("all copies and voters", func() bool {
 		st := h.status()
-		return st.Factor == 3 && st.Chains > 0 && st.Below == 0 && st.VotersReady == st.VotersWanted
+		return st.Factor == min(3, len(st.Stores)) && st.Chains > 0 && st.Below == 0 && st.VotersReady == st.VotersWanted
 	})
 }
 

@@ -45,6 +45,7 @@ func TestFailedReturn(t *testing.T) {
 			isReady := func() bool { code, _, _ := h.AdminGet(t.Context(), "/readyz"); return code == 200 }
 			h.await("the release to fail", func() bool { return h.hasEnded() || isReady() || strings.Contains(h.log(), "unknown field") })
 			require.False(t, isReady(), "the manual says that this return does not work")
+			require.Contains(t, h.log(), "unknown field", "the manual names this message")
 
 			h.start(today, shortGrace)
 			h.run("upgrade")
