@@ -177,14 +177,12 @@ func (c *Command) checkExtents(es []Extent, size int64) string {
 	if c.Stamp == 0 {
 		return "chunks without a stamp"
 	}
-	var sum int64
 	for i := range es {
 		if es[i].Chain == 0 || es[i].Length == 0 || es[i].Chunk.Blob.IsZero() || !es[i].hasValidCode() {
 			return "malformed extent"
 		}
-		sum += int64(es[i].Length)
 	}
-	if sum != size || len(es) == 0 {
+	if totalLength(es) != size || len(es) == 0 {
 		return "extents do not match the size"
 	}
 	return ""

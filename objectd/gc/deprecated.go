@@ -2,7 +2,7 @@ package gc
 
 import "context"
 
-// deprecatedMetricPrefix gives each metric a second name, which existing dashboards and alerts use.
+// deprecatedMetricPrefix begins the second name of each metric, which existing dashboards and alerts use.
 const deprecatedMetricPrefix = "catena_gc_"
 
 // Orphans is a former name.

@@ -1,4 +1,4 @@
-// Inspect reads source trees of Catena for package compat, and prints a JSON list with one result for each.
+// Command inspect reads source trees of Catena for package compat, and prints a JSON list with one result for each.
 //
 //	inspect OLDEST_RELEASE ... NEWEST_RELEASE WORK_TREE
 //
