@@ -16,5 +16,5 @@
 //
 // The simulated environment (world.go, net.go, clock.go, disk.go, master.go, trace.go) is independent
 // of the protocols; index_*.go and data_*.go run the replicas in it. split_*.go add a real tablet that splits.
-// cmd/internal/codedsim uses that environment and ChunkStore for coding groups.
+// cmd/internal/rig/protocol/codedsim uses that environment and ChunkStore for coding groups.
 package chaintest

@@ -8,7 +8,7 @@ import (
 	"strconv"
 
 	"catena/chain"
-	inventory "catena/cmd/internal/replicas"
+	inventory "catena/cmd/internal/rig/replicas"
 	"catena/objectd/store"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"catena/chain"
 	"catena/cmd/internal/config"
-	"catena/cmd/internal/harness"
+	"catena/cmd/internal/rig/process/harness"
 )
 
 // A first start whose address was in use once left directories with an identity and keys

@@ -22,10 +22,10 @@ import (
 	"catena/chain"
 	"catena/cmd/internal/admin"
 	"catena/cmd/internal/config"
-	"catena/cmd/internal/harness"
 	"catena/cmd/internal/identity"
 	"catena/cmd/internal/keys"
 	"catena/cmd/internal/lifecycle"
+	"catena/cmd/internal/rig/process/harness"
 	"catena/cmd/internal/tlsconf"
 )
 

@@ -17,9 +17,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/cmd/internal/config"
-	"catena/cmd/internal/harness"
 	"catena/cmd/internal/identity"
 	"catena/cmd/internal/lifecycle"
+	"catena/cmd/internal/rig/process/harness"
 )
 
 const metricsDocument = "../../docs/reference/metrics.md"

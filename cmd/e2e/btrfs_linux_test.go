@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain/longtest"
-	"catena/cmd/internal/harness"
+	"catena/cmd/internal/rig/process/harness"
 	"catena/objectd/vfs"
 )
 

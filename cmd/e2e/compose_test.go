@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"catena/chain/longtest"
-	"catena/cmd/internal/harness"
+	"catena/cmd/internal/rig/process/harness"
 
 	"github.com/goccy/go-yaml"
 	"github.com/stretchr/testify/require"

@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"catena/chain/longtest"
-	"catena/cmd/internal/harness"
 	"catena/cmd/internal/identity"
-	"catena/cmd/internal/workload"
+	"catena/cmd/internal/rig/process/harness"
+	"catena/cmd/internal/rig/workload"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/stretchr/testify/require"

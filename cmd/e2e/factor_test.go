@@ -16,8 +16,8 @@ import (
 
 	"catena/chain/longtest"
 	"catena/cmd/internal/admin"
-	"catena/cmd/internal/harness"
-	"catena/cmd/internal/workload"
+	"catena/cmd/internal/rig/process/harness"
+	"catena/cmd/internal/rig/workload"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"

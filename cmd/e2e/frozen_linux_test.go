@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"catena/chain/longtest"
-	"catena/cmd/internal/harness"
-	"catena/cmd/internal/workload"
+	"catena/cmd/internal/rig/process/harness"
+	"catena/cmd/internal/rig/workload"
 
 	"github.com/stretchr/testify/require"
 )

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"catena/chain/longtest"
-	"catena/cmd/internal/harness"
+	"catena/cmd/internal/rig/process/harness"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"

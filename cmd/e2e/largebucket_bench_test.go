@@ -25,8 +25,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/cmd/internal/admin"
-	"catena/cmd/internal/harness"
-	"catena/cmd/internal/traffic"
+	"catena/cmd/internal/rig/process/harness"
+	"catena/cmd/internal/rig/traffic"
 )
 
 var (

@@ -17,7 +17,7 @@ import (
 
 	"catena/chain/longtest"
 	"catena/cmd/internal/admin"
-	"catena/cmd/internal/harness"
+	"catena/cmd/internal/rig/process/harness"
 
 	"github.com/stretchr/testify/require"
 )

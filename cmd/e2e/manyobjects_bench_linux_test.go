@@ -18,7 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
-	"catena/cmd/internal/harness"
+	"catena/cmd/internal/rig/process/harness"
 )
 
 var manyObjects = flag.Int("objects", 5_000_000, "number of objects in BenchmarkManyObjects")

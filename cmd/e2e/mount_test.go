@@ -10,7 +10,7 @@ import (
 
 	"catena/chain/longtest"
 	"catena/cmd/internal/admin"
-	"catena/cmd/internal/harness"
+	"catena/cmd/internal/rig/process/harness"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/stretchr/testify/require"

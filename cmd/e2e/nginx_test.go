@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"catena/chain/longtest"
-	"catena/cmd/internal/harness"
+	"catena/cmd/internal/rig/process/harness"
 
 	"github.com/stretchr/testify/require"
 )

@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"catena/chain/longtest"
-	"catena/cmd/internal/harness"
-	"catena/cmd/internal/workload"
+	"catena/cmd/internal/rig/process/harness"
+	"catena/cmd/internal/rig/workload"
 	"catena/s3api/sigv4"
 
 	"github.com/minio/minio-go/v7"

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"catena/chain/longtest"
-	"catena/cmd/internal/workload"
+	"catena/cmd/internal/rig/workload"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/stretchr/testify/require"

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"catena/cmd/internal/harness"
+	"catena/cmd/internal/rig/process/harness"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"

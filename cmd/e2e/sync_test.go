@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"catena/chain/longtest"
-	"catena/cmd/internal/harness"
-	"catena/cmd/internal/syncaudit"
+	"catena/cmd/internal/rig/process/harness"
+	"catena/cmd/internal/rig/process/syncaudit"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"

@@ -17,9 +17,9 @@ import (
 	"catena/chain/longtest"
 	"catena/cmd/internal/admin"
 	"catena/cmd/internal/dirfile"
-	"catena/cmd/internal/harness"
 	"catena/cmd/internal/identity"
 	"catena/cmd/internal/network"
+	"catena/cmd/internal/rig/process/harness"
 
 	"github.com/stretchr/testify/require"
 )

@@ -21,8 +21,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
-	"catena/cmd/internal/harness"
-	"catena/cmd/internal/traffic"
+	"catena/cmd/internal/rig/process/harness"
+	"catena/cmd/internal/rig/traffic"
 	"catena/s3api/sigv4"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"catena/cmd/internal/harness"
+	"catena/cmd/internal/rig/process/harness"
 )
 
 // The cost of a GET depends on the shape of the index, which no other series of writes reproduces. So the control of

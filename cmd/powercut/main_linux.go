@@ -3,7 +3,7 @@ package main
 import (
 	"os"
 
-	"catena/cmd/internal/torture"
+	"catena/cmd/internal/rig/process/torture"
 )
 
 func main() {

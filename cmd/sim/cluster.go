@@ -10,10 +10,10 @@ import (
 	"strings"
 
 	"catena/chain/chaintest/mutant"
-	"catena/cmd/internal/harness"
+	"catena/cmd/internal/rig/process/harness"
 )
 
-const clustersimDir = "cmd/internal/clustersim"
+const clustersimDir = "cmd/internal/rig/inprocess/clustersim"
 
 // trials runs seeds of the cluster campaign. Simulated time exists only in a test binary. Each seed gets its own
 // process, so a panic or a deadlock is a verdict like any other.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"catena/cmd/internal/codedsim"
+	"catena/cmd/internal/rig/protocol/codedsim"
 )
 
 // exploreCoded explores the scopes of a coding group, or only the given one.

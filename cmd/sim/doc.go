@@ -24,7 +24,7 @@
 //	go test ./objectd/store -run CrashSequences -count 100 -store.seed 4711 -store.crashes 1
 //
 // With -kind cluster, it runs several hosts with all their parts in simulated time. With -kind bugs, it checks
-// that this campaign catches seeded bugs. cmd/internal/clustersim/CAMPAIGN.md describes both.
+// that this campaign catches seeded bugs. cmd/internal/rig/inprocess/clustersim/CAMPAIGN.md describes both.
 //
 //	go run ./cmd/sim -kind cluster -minutes 20
 //	go run ./cmd/sim -kind bugs -bug LeaseTooLong

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"catena/chain/chaintest"
-	"catena/cmd/internal/codedsim"
+	"catena/cmd/internal/rig/protocol/codedsim"
 )
 
 func main() { os.Exit(run(os.Args[1:], os.Stdout, os.Stderr)) }

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"os"
 
-	"catena/cmd/internal/siege"
-	"catena/cmd/internal/torture"
+	"catena/cmd/internal/rig/process/siege"
+	"catena/cmd/internal/rig/process/torture"
 )
 
 // attackers is the argument with which a siege starts this program to run the attacks.

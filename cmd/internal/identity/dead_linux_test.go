@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
-	"catena/cmd/internal/harness"
+	"catena/cmd/internal/rig/process/harness"
 )
 
 // loops creates a node with three directories, each on its own file system.

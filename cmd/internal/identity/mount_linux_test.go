@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"catena/cmd/internal/harness"
+	"catena/cmd/internal/rig/process/harness"
 )
 
 func TestFindMount(t *testing.T) {

@@ -1,0 +1,258 @@
+package testbed
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"catena/chain"
+	"catena/cmd/internal/admin"
+	"catena/cmd/internal/dirfile"
+	"catena/cmd/internal/network"
+	"catena/cmd/internal/rig/process/harness"
+	"catena/cmd/internal/rig/replicas"
+)
+
+// healWithin exceeds the longest time for which the masters give no joiners to a store that flaps.
+const healWithin = 7 * time.Minute
+
+// Poll repeats a check until it succeeds. It fails at once if a daemon has ended by itself.
+func (c *Cluster) Poll(ctx context.Context, what string, within time.Duration, check func(context.Context) error) error {
+	for deadline := time.Now().Add(within); ; Sleep(ctx, 200*time.Millisecond) {
+		if err := errors.Join(ctx.Err(), c.checkAlive()); err != nil {
+			return fmt.Errorf("testbed: wait until %s: %w", what, err)
+		}
+		cctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+		err := check(cctx)
+		cancel()
+		if err == nil {
+			return nil
+		}
+		if time.Now().After(deadline) {
+			return fmt.Errorf("testbed: wait %s until %s: %w", within, what, err)
+		}
+	}
+}
+
+func (c *Cluster) checkAlive() error {
+	for _, n := range c.Nodes {
+		if _, err := n.running(); errors.Is(err, harness.ErrEnded) {
+			return err
+		}
+	}
+	return nil
+}
+
+// status returns the status from the first node that knows a leader.
+func (c *Cluster) status(ctx context.Context) (admin.Status, *Node, error) {
+	var errs []error
+	for _, n := range c.Nodes {
+		st, err := n.status(ctx)
+		if err == nil && st.Leader != "" && st.Factor > 0 {
+			return st, n, nil
+		}
+		if err == nil {
+			err = errors.New("no leader")
+		}
+		errs = append(errs, fmt.Errorf("status of %s: %w", n.Name, err))
+	}
+	return admin.Status{}, nil, errors.Join(errs...)
+}
+
+// AnyStatus returns the status from a node that responds, even if it knows no leader. turn selects the node that is asked first.
+func (c *Cluster) AnyStatus(ctx context.Context, turn int) (admin.Status, error) {
+	var errs []error
+	for i := range c.Nodes {
+		n := c.Nodes[(turn+i)%len(c.Nodes)]
+		st, err := n.status(ctx)
+		if err == nil {
+			return st, nil
+		}
+		errs = append(errs, fmt.Errorf("status of %s: %w", n.Name, err))
+	}
+	return admin.Status{}, errors.Join(errs...)
+}
+
+func (n *Node) status(ctx context.Context) (admin.Status, error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	return n.Admin().Status(ctx)
+}
+
+// Leader returns the node of the leading master.
+func (c *Cluster) Leader(ctx context.Context) (*Node, error) {
+	st, _, err := c.status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, n := range c.Nodes {
+		if n.Has(st.Leader) {
+			return n, nil
+		}
+	}
+	return nil, fmt.Errorf("testbed: no node has the leader %s", st.Leader)
+}
+
+// LogStatus adds the status to harness.log.
+func (c *Cluster) LogStatus(ctx context.Context) {
+	st, _, err := c.status(ctx)
+	text, _ := json.MarshalIndent(st, "", " ") // it was decoded from JSON
+	c.Logf("status (%v): %s", err, text)
+}
+
+// Map returns the newest map that a node has stored.
+func (c *Cluster) Map() (*chain.Map, error) {
+	var newest *chain.Map
+	for _, n := range c.Select((*Node).HasStore) {
+		m, err := network.ReadMap(dirfile.OS{}, n.Disks[0].Dir(), c.id)
+		if errors.Is(err, fs.ErrNotExist) {
+			continue // it has not joined yet
+		}
+		if err != nil {
+			return nil, fmt.Errorf("testbed: map of %s: %w", n.Name, err)
+		}
+		if newest == nil || m.Version > newest.Version {
+			newest = m
+		}
+	}
+	if newest == nil {
+		return nil, errors.New("testbed: no node has stored a map")
+	}
+	return newest, nil
+}
+
+// WaitHealed waits until all nodes are ready, every chain has its members, and the masters have their
+// voters.
+func (c *Cluster) WaitHealed(ctx context.Context) error {
+	return c.Poll(ctx, "the cluster has healed", healWithin, func(ctx context.Context) error {
+		_, err := c.checkHealed(ctx)
+		return err
+	})
+}
+
+// WaitSettled is like WaitHealed, but also waits until replicas have stopped moving.
+func (c *Cluster) WaitSettled(ctx context.Context) error {
+	var version uint64
+	var since time.Time
+	return c.Poll(ctx, "the cluster has settled", healWithin, func(ctx context.Context) error {
+		st, err := c.checkHealed(ctx)
+		if err != nil {
+			return err
+		}
+		if st.MapVersion != version {
+			version, since = st.MapVersion, time.Now()
+		}
+		if st.Above > 0 || time.Since(since) < 2*time.Second {
+			return fmt.Errorf("the map still changes; %d chains are above their factor; plan: %q", st.Above, st.Plan)
+		}
+		return nil
+	})
+}
+
+func (c *Cluster) checkHealed(ctx context.Context) (admin.Status, error) {
+	st, _, err := c.status(ctx)
+	if err != nil {
+		return st, err
+	}
+	alive, wanted := 0, 0
+	for _, n := range c.Select((*Node).HasStore) {
+		wanted += len(n.Disks)
+	}
+	for _, s := range st.Stores {
+		if s.Alive {
+			alive++
+		}
+	}
+	if st.Factor != factor || st.Below > 0 || st.VotersReady < 3 || alive < wanted {
+		return st, fmt.Errorf("%d chains are below the factor of %d, %d voters are ready, %d stores are alive; plan: %q",
+			st.Below, st.Factor, st.VotersReady, alive, st.Plan)
+	}
+	for _, n := range c.Nodes {
+		if err := n.checkReady(ctx); err != nil {
+			return st, err
+		}
+	}
+	return st, nil
+}
+
+// WaitWithout waits until every chain can commit without the node.
+func (c *Cluster) WaitWithout(ctx context.Context, n *Node, within time.Duration) error {
+	return c.Poll(ctx, "the chains go on without "+n.Name, within, func(context.Context) error {
+		m, err := c.Map()
+		if err != nil {
+			return err
+		}
+		for id, cfg := range m.Chains {
+			if n.Holds(cfg.Serving...) || !cfg.Writable() {
+				return fmt.Errorf("chain %d has the members %v", id, cfg.Serving)
+			}
+		}
+		return nil
+	})
+}
+
+// openStores opens the stores of nodes that are down.
+func openStores(m *chain.Map, nodes ...*Node) (*replicas.Stores, error) {
+	var dirs []string
+	for _, n := range nodes {
+		for _, d := range n.Disks {
+			if n.HasStore() {
+				dirs = append(dirs, filepath.Join(d.Dir(), "store"))
+			}
+		}
+	}
+	return replicas.Open(m, dirs...)
+}
+
+// BucketIDs returns the id of each bucket, which selects its tablet. No API shows it, so BucketIDs stops
+// the first node, reads its store and starts it again. It must be called before Grow.
+func (c *Cluster) BucketIDs(ctx context.Context) (map[string]chain.BucketID, error) {
+	if err := errors.Join(c.Nodes[0].Stop(), c.Nodes[0].ReadIdentities()); err != nil {
+		return nil, err
+	}
+	m, err := c.Map()
+	if err != nil {
+		return nil, err
+	}
+	stores, err := openStores(m, c.Nodes[0])
+	if err != nil {
+		return nil, err
+	}
+	ids := map[string]chain.BucketID{}
+	for _, name := range c.Buckets {
+		rec, err := stores.Bucket(name)
+		if err != nil {
+			return nil, errors.Join(err, stores.Close())
+		}
+		ids[name] = rec.ID
+	}
+	if err := stores.Close(); err != nil {
+		return nil, err
+	}
+	return ids, c.Found(ctx)
+}
+
+// Compare waits until the cluster has settled, kills it, and compares its replicas. It returns the
+// number of their rows and chunks. It compares the chunks of c.Buckets and moreBuckets.
+func (c *Cluster) Compare(ctx context.Context, moreBuckets ...string) (items int, err error) {
+	if err := c.WaitSettled(ctx); err != nil {
+		return 0, err
+	}
+	c.Logf("kill all and compare the replicas")
+	c.killAll()
+	m, err := c.Map()
+	if err != nil {
+		return 0, err
+	}
+	stores, err := openStores(m, c.Nodes...)
+	if err != nil {
+		return 0, err
+	}
+	items, err = stores.Compare(slices.Concat(c.Buckets, moreBuckets)...)
+	return items, errors.Join(err, stores.Close())
+}

@@ -1,0 +1,75 @@
+package torture
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"catena/chain"
+	"catena/cmd/internal/admin"
+	"catena/cmd/internal/rig/workload"
+)
+
+// codedPercent is the workload's LargePercent in runs with a code.
+const codedPercent = 20
+
+// errNotCoded is returned by a run with Config.Code that has tested only replicated objects.
+var errNotCoded = errors.New("torture: no object was coded")
+
+// codedSet has the objects that were found coded. They stay so, because no load changes a storage class.
+type codedSet map[workload.Object]bool
+
+// update asks how the objects are stored that are not in the set yet. It returns those that are still replicated.
+func (s codedSet) update(ctx context.Context, client admin.Client, objects []workload.Object) (replicated []workload.Object, err error) {
+	for _, o := range objects {
+		if s[o] {
+			continue
+		}
+		page, err := client.Object(ctx, admin.ObjectRequest{Bucket: o.Bucket, Key: o.Key})
+		if err != nil {
+			return nil, fmt.Errorf("torture: locate %s/%s: %w", o.Bucket, o.Key, err)
+		}
+		if isCoded(page.Pieces) {
+			s[o] = true
+		} else {
+			replicated = append(replicated, o)
+		}
+	}
+	return replicated, nil
+}
+
+// isCoded reports whether an object has coded chunks, and no large replicated one. A small last part stays replicated.
+func isCoded(pieces []admin.Piece) (hasCoded bool) {
+	for _, p := range pieces {
+		switch {
+		case !p.Code.IsZero():
+			hasCoded = true
+		case p.Size >= chain.MinCoded:
+			return false
+		}
+	}
+	return hasCoded
+}
+
+// awaitGroups waits until all coding groups are complete. Until then, a server that has just started may replicate new objects.
+func (r *run) awaitGroups(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
+	defer cancel()
+	for ; ctx.Err() == nil; time.Sleep(50 * time.Millisecond) {
+		if st, err := r.status(ctx); err == nil && st.Coding != nil && st.Coding.Groups > 0 && st.Below == 0 {
+			return nil
+		}
+	}
+	return fmt.Errorf("torture: wait until the coding groups are complete: %w", ctx.Err())
+}
+
+// countCoded updates Result.Coded after the objects were verified.
+func (r *run) countCoded(ctx context.Context) error {
+	if r.Code.IsZero() {
+		return nil
+	}
+	_, err := r.coded.update(ctx, r.adminClient(), r.load.Objects(chain.MinCoded))
+	r.res.Coded = len(r.coded)
+	return err
+}

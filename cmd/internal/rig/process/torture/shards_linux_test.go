@@ -1,0 +1,76 @@
+package torture
+
+import (
+	"context"
+	"io"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"catena/chain"
+	"catena/cmd/internal/admin"
+	"catena/cmd/internal/rig/workload"
+)
+
+func TestACodedStatusMayNotClaimTooMuchHealth(t *testing.T) {
+	truth := shardTruth{gone: []string{"a", "b"}, missing: 2, codedBytes: 400}
+	newStatus := func() *admin.Status {
+		return &admin.Status{
+			Stores: []admin.Store{{ID: "a", State: "failed"}, {ID: "c", State: "live", Alive: true, Space: &admin.Space{ChunkBytes: 100}}},
+			Coding: &admin.Coding{Groups: 8, Degraded: 8, BytesBelow: 400, Unwritable: []chain.Code{shardCode}},
+		}
+	}
+	require.NoError(t, truth.check(newStatus()))
+	for name, change := range map[string]func(*admin.Status){
+		"a lost store serves": func(st *admin.Status) { st.Stores[1].ID = "b" },
+		"a complete group":    func(st *admin.Status) { st.Coding.Degraded-- },
+		"a store to spare":    func(st *admin.Status) { st.Coding.Margin++ },
+		"codes new objects":   func(st *admin.Status) { st.Coding.Unwritable = nil },
+		"too few bytes":       func(st *admin.Status) { st.Coding.BytesBelow-- },
+	} {
+		st := newStatus()
+		change(st)
+		require.ErrorIs(t, truth.check(st), errStatus, name)
+	}
+
+	truth.missing = 0
+	st := newStatus()
+	st.Coding.Degraded = 0
+	require.NoError(t, truth.check(st))
+	st.Stores[1].Space.ChunkBytes--
+	require.ErrorIs(t, truth.check(st), errStatus, "complete before the rebuild has ended")
+}
+
+func TestAReadDuringAnOutageMustFailClearly(t *testing.T) {
+	o := item{"bucket/key", workload.Version{Seed: 1, Size: 100}}
+	require.NoError(t, checkRefused(o, o.Bytes()[:50], io.ErrUnexpectedEOF))
+	require.ErrorIs(t, checkRefused(o, make([]byte, 50), io.ErrUnexpectedEOF), workload.ErrContradiction)
+	require.ErrorIs(t, checkRefused(o, nil, nil), workload.ErrContradiction, "the object is said to be absent")
+	require.Error(t, checkRefused(o, nil, context.DeadlineExceeded))
+}
+
+func TestACodedRunNeedsCodedObjects(t *testing.T) {
+	coded := 0
+	modes := []Mode{{Name: "kill", CanCode: true, Run: func(context.Context, Config, int) (Result, error) {
+		return Result{Rounds: 1, Acked: 1, Keys: 1, Coded: coded}, nil
+	}}}
+	run := func() int {
+		return Main([]string{"-coded", "4+2", "-binary", "unused", "-work", t.TempDir()}, io.Discard, io.Discard, modes)
+	}
+	require.Equal(t, 1, run())
+	coded++
+	require.Equal(t, 0, run())
+	modes[0].CanCode = false
+	require.Equal(t, 2, run())
+}
+
+// Regression: the estimate for all copies was compared with the end of the repair, although moves for balance follow it.
+func TestARepairIsJudgedByItsOwnEstimate(t *testing.T) {
+	var r storeRepair
+	r.note(&admin.Status{
+		Stores: []admin.Store{{Replaces: "a", Space: &admin.Space{}}}, Coding: &admin.Coding{Degraded: 1},
+		CopySeconds: 30, Copies: &admin.Copies{RepairSeconds: 6},
+	}, "a")
+	require.Equal(t, 6*time.Second, r.estimates[0].left)
+}

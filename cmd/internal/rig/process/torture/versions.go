@@ -1,0 +1,59 @@
+package torture
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"catena/cmd/internal/rig/traffic"
+	"catena/cmd/internal/rig/versions"
+	"catena/cmd/internal/rig/workload"
+)
+
+// lifecycleDay is the length of a day in the lifecycle rules of the servers.
+const lifecycleDay = 3 * time.Second
+
+// newVersions returns the load on versioned and locked buckets. Without moreSizes, one body in six needs a chunk.
+func newVersions(seed uint64, pause time.Duration, moreSizes ...int) *versions.Load {
+	return versions.New(versions.Config{
+		Seed: seed, Sizes: append([]int{8, 100, 1000, 4000, 20_000, 70_000}, moreSizes...), Pause: pause, Timeout: 2 * time.Second, Day: lifecycleDay,
+	})
+}
+
+// prepareVersions creates the buckets of the load. It retries, because a new cluster may still be moving replicas.
+func prepareVersions(ctx context.Context, l *versions.Load, g traffic.Gateway) error {
+	for began := time.Now(); ; time.Sleep(200 * time.Millisecond) {
+		if err := l.Prepare(ctx, g.Versions()); err == nil || ctx.Err() != nil || time.Since(began) > 30*time.Second {
+			return err
+		}
+	}
+}
+
+// checkVersions reads the versions back and checks their histories. The servers must be healthy.
+func checkVersions(ctx context.Context, l *versions.Load, gateways ...traffic.Gateway) error {
+	var stores []versions.Store
+	for _, g := range gateways {
+		stores = append(stores, g.Versions())
+	}
+	err := l.Check(ctx, stores...)
+	if errors.Is(err, versions.ErrViolation) {
+		return fmt.Errorf("%w: %w", workload.ErrContradiction, err)
+	}
+	return err
+}
+
+func (r *run) gateway() traffic.Gateway {
+	o := &r.options
+	return traffic.Gateway{Address: o.S3, Admin: o.Admin, AccessKey: o.AccessKey, SecretKey: o.SecretKey, Transport: r.transport}
+}
+
+// finish checks the versions after the last round, unless the run has already failed with err. A loss in any round
+// is still in their histories.
+func (r *run) finish(ctx context.Context, err error) (Result, error) {
+	if err = errors.Join(err, ctx.Err()); err == nil && r.res.Rounds > 0 {
+		err = checkVersions(ctx, r.versions, r.gateway())
+	}
+	r.res.Versions = r.versions.Counts()
+	return r.res, err
+}

@@ -1,0 +1,99 @@
+//go:build upgrade
+
+package upgrade
+
+import (
+	"context"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"catena/chain"
+	"catena/chain/longtest"
+	"catena/cmd/internal/rig/traffic"
+
+	"github.com/stretchr/testify/require"
+)
+
+// trafficBucket is not in the ledger.
+const trafficBucket = "traffic"
+
+// TestClusterHostByHost upgrades three hosts in turn, while clients use all of them. The first also goes back once.
+func TestClusterHostByHost(t *testing.T) {
+	longtest.Skip(t)
+	for _, b := range releases(t) {
+		if b.level < chain.FeatureNodes {
+			continue
+		}
+		t.Run(b.name, func(t *testing.T) {
+			hosts, l := foundCluster(t, b), &ledger{}
+			writeAll(hosts[0], l)
+			check := startTraffic(hosts)
+			restart := func(h *host, b binary) {
+				h.start(b, shortGrace)
+				h.run("status", "--wait", patience.String())
+			}
+			restart(hosts[0], today)
+			w := newWriter(hosts[0], l)
+			w.inherit()
+			w.writeVersions()
+			restart(hosts[0], b)
+			restart(hosts[0], today)
+			restart(hosts[1], today)
+			hosts[2].verify(l)
+			restart(hosts[2], today)
+			hosts[1].fsck("--quick")
+			hosts[1].run("upgrade")
+			check()
+
+			for _, h := range hosts {
+				h.awaitCollection()
+			}
+			hosts[0].verify(l)
+			hosts[1].fsck()
+			hosts[2].scrub()
+		})
+	}
+}
+
+func foundCluster(t *testing.T, b binary) (hosts []*host) {
+	var join []string
+	for _, name := range []string{"a", "b", "c"} {
+		listen := freeAddr(t)
+		h := newHost(t, 1, "--host", name, "--listen", listen, "--split-size=256KiB")
+		h.start(b, join...)
+		if join == nil {
+			join = []string{"--join", strings.TrimSpace(h.run("token", "create")) + "@" + listen}
+		}
+		hosts = append(hosts, h)
+	}
+	hosts[0].await("three stores", func() bool { return len(hosts[0].status().Stores) == 3 })
+	hosts[0].run("factor", "3")
+	hosts[0].awaitCopies()
+	return hosts
+}
+
+// startTraffic runs clients on all hosts. The returned function stops them, checks their history, and reads their objects back.
+func startTraffic(hosts []*host) (check func()) {
+	h := hosts[0]
+	var gateways []traffic.Gateway
+	for _, h := range hosts {
+		gateways = append(gateways, traffic.Gateway{Address: h.S3, AccessKey: h.AccessKey, SecretKey: h.SecretKey, Transport: httpClient.Transport})
+	}
+	h.do("PUT", "/"+trafficBucket, nil)
+	load := traffic.New(traffic.Config{Buckets: []string{trafficBucket}, Seed: 1, Pause: 100 * time.Millisecond, Timeout: time.Minute, ReadTimeout: time.Minute})
+	ctx, cancel := context.WithCancel(h.t.Context())
+	var running sync.WaitGroup
+	running.Go(func() { load.Run(ctx, gateways...) })
+	h.t.Cleanup(running.Wait)
+	return func() {
+		cancel()
+		running.Wait()
+		load.Check(h.t.Context(), gateways...)
+		verdict := load.Verdict()
+		h.t.Log(verdict)
+		require.NoError(h.t, verdict.Err())
+		require.Positive(h.t, verdict.ReadBack)
+	}
+}

@@ -1,0 +1,52 @@
+//go:build upgrade
+
+package upgrade
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"testing"
+
+	"catena/chain"
+	"catena/cmd/internal/rig/process/harness"
+	"catena/cmd/internal/rig/process/release"
+
+	"github.com/stretchr/testify/require"
+)
+
+// A binary is a release or the work tree, compiled.
+type binary struct {
+	name, path string
+	// level is the newest feature level that it supports.
+	level uint32
+}
+
+// today is built from the work tree.
+var today = binary{name: "today", level: chain.NewestFeature}
+
+func TestMain(m *testing.M) {
+	dir, err := os.MkdirTemp("", "catena-upgrade")
+	if err == nil {
+		defer os.RemoveAll(dir)
+		today.path, err = harness.Build(context.Background(), dir)
+	}
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+	m.Run()
+}
+
+// releases returns the binaries of all releases, oldest first.
+func releases(t *testing.T) (all []binary) {
+	for _, r := range release.All {
+		path, err := r.Binary(t.Context())
+		require.NoError(t, err)
+		all = append(all, binary{r.Commit, path, r.Level})
+	}
+	return all
+}
+
+// reads reports whether b serves all objects of another binary. Releases before today's misread some manifests of level 0.
+func (b binary) reads(writer binary) bool { return b == today || b == writer || writer.level > 0 }
