@@ -106,7 +106,7 @@ func (r *dataReplica) writeFrame(e data.WriteFrame) {
 func (r *dataReplica) list(e data.List) {
 	var chunks []data.Chunk
 	var more bool
-	if joinerCopiesNothing || r.retryRead(func() (err error) {
+	if r.retryRead(func() (err error) {
 		chunks, more, err = r.disk.st.List(r.key, e.After, e.Max)
 		return err
 	}) {

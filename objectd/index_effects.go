@@ -154,7 +154,7 @@ func (r *indexReplica) publish(s index.Serve) {
 // a megabyte from a slow disk takes time.
 func (r *indexReplica) readPage(e index.ReadPage) {
 	var page index.Page
-	if joinerCopiesNothing || r.retryRead(func() (err error) {
+	if r.retryRead(func() (err error) {
 		page, err = r.disk.st.ReadPage(r.key, e.From, pageRows, pageBytes)
 		return err
 	}) {

@@ -67,7 +67,7 @@ var removalBinary = sync.OnceValues(func() (string, error) {
 	return rules.Build("chain/chaintest", removalDir)
 })
 
-// TestEveryRuleHasAMutant checks that each patch applies, and that a simulation runs with it.
+// TestEveryRuleHasAMutant checks that a simulation runs with each patch.
 func TestEveryRuleHasAMutant(t *testing.T) {
 	tested := map[string]bool{
 		"ReviewAtStart":    true, // TestDataRollbackMutantIsCaught
@@ -79,8 +79,6 @@ func TestEveryRuleHasAMutant(t *testing.T) {
 	for _, name := range slices.Concat(indexRollbackMutants, dataMutants, splitMutants) {
 		tested[name] = true
 	}
-	_, err := rules.Sources()
-	require.NoError(t, err, "a patch no longer applies")
 	names, err := rules.Names()
 	require.NoError(t, err)
 	require.ElementsMatch(t, names, slices.Collect(maps.Keys(tested)))

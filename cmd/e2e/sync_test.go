@@ -38,7 +38,7 @@ func TestEveryAckFollowsASync(t *testing.T) {
 func TestAuditCatchesAckBeforeSync(t *testing.T) {
 	longtest.Skip(t)
 	requireProgram(t, "strace")
-	bin, err := harness.Build(t.Context(), t.TempDir(), "mutant_ack_before_sync")
+	bin, err := harness.BuildWith(t.Context(), t.TempDir(), "AckBeforeSync")
 	require.NoError(t, err)
 	_, err = auditedRun(t, bin)
 	require.ErrorContains(t, err, "before a sync of its file")

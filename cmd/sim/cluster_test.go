@@ -9,10 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestSeededBugsApplyAndAreListed(t *testing.T) {
+func TestSeededBugsAreListed(t *testing.T) {
 	const root = "../.."
-	_, err := seededBugs(root).Sources()
-	require.NoError(t, err)
 	names, err := bugsNamed(root, "")
 	require.NoError(t, err)
 	require.GreaterOrEqual(t, len(names), 10)

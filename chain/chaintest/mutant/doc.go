@@ -1,4 +1,4 @@
-// Package mutant compiles bugs into a test binary, so that tests can check that a simulation notices them.
+// Package mutant compiles bugs into a test binary or a server, so that tests can check that a rig notices them.
 //
 // A patch is a file NAME.diff with a description and the source changes. All patches of a directory are
 // compiled into one binary, because one binary for each would take minutes. There, a function that a patch
@@ -10,5 +10,5 @@
 //		the body as it is
 //	}
 //
-// These sources exist only in a temporary directory, which `go test -overlay` reads.
+// These sources exist only in a temporary directory, which the go command reads with -overlay.
 package mutant

@@ -1,11 +1,13 @@
 package mutant
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"catena/chain/internal/rule"
@@ -14,7 +16,7 @@ import (
 // Env is the environment variable that names the patch for a process of a binary from Build.
 const Env = "CATENA_MUTANT"
 
-func init() { rule.Removed = os.Getenv(Env) }
+func init() { rule.Removed = cmp.Or(os.Getenv(Env), rule.Removed) }
 
 // Active returns the name of the patch that is in effect, or "".
 func Active() string { return rule.Removed }
@@ -88,8 +90,39 @@ func (p Patches) apply(name string, sources map[string]*source) error {
 
 // Build compiles the tests of a package with all patches, and returns the binary. It writes only to the directory tmp.
 func (p Patches) Build(pkg, tmp string) (string, error) {
+	overlay, err := p.overlayFlag(tmp)
+	if err != nil {
+		return "", err
+	}
+	bin := filepath.Join(tmp, "mutants.test")
+	cmd := exec.Command("go", "test", "-C", p.Root, "-c", "-vet=off", overlay, "-o", bin, "./"+pkg)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return "", fmt.Errorf("compile %s with the patches in %s: %w\n%s", pkg, p.Dir, err, out)
+	}
+	return bin, nil
+}
+
+// BuildFlags returns the flags with which `go build`, run in Root, makes a program in which the named patch is in
+// effect without Env. It writes only to the directory tmp.
+func (p Patches) BuildFlags(name, tmp string) ([]string, error) {
+	names, err := p.Names()
+	if err != nil {
+		return nil, err
+	}
+	if !slices.Contains(names, name) {
+		return nil, fmt.Errorf("no patch %q in %s; there are %s", name, p.Dir, strings.Join(names, ", "))
+	}
+	overlay, err := p.overlayFlag(tmp)
+	return []string{overlay, "-ldflags=-X=catena/chain/internal/rule.Removed=" + name}, err
+}
+
+// overlayFlag writes the patched sources to tmp, and returns the flag with which the go command reads them.
+func (p Patches) overlayFlag(tmp string) (string, error) {
 	sources, err := p.Sources()
 	if err != nil {
+		return "", err
+	}
+	if tmp, err = filepath.Abs(tmp); err != nil {
 		return "", err
 	}
 	replace := map[string]string{}
@@ -103,13 +136,6 @@ func (p Patches) Build(pkg, tmp string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	listFile, bin := filepath.Join(tmp, "overlay.json"), filepath.Join(tmp, "mutants.test")
-	if err := os.WriteFile(listFile, list, 0o600); err != nil {
-		return "", err
-	}
-	cmd := exec.Command("go", "test", "-C", p.Root, "-c", "-vet=off", "-overlay", listFile, "-o", bin, "./"+pkg)
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("compile %s with the patches in %s: %w\n%s", pkg, p.Dir, err, out)
-	}
-	return bin, nil
+	listFile := filepath.Join(tmp, "overlay.json")
+	return "-overlay=" + listFile, os.WriteFile(listFile, list, 0o600)
 }

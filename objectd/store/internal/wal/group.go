@@ -62,9 +62,6 @@ func (l *Log) writeItems() {
 		}
 		for rest := items; len(rest) > 0; {
 			rest = rest[l.writeGroup(rest):]
-			if ackBeforeSync {
-				l.syncLate()
-			}
 		}
 		clear(items)
 		spare = items

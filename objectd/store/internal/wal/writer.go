@@ -259,10 +259,8 @@ func (l *Log) write(items []Item) error {
 	if err := l.writeBatch(); err != nil {
 		return err
 	}
-	if !ackBeforeSync {
-		if err := l.syncLog(); err != nil {
-			return err
-		}
+	if err := l.syncLog(); err != nil {
+		return err
 	}
 	m := &l.cfg.Metrics
 	m.Records.Add(float64(n))

@@ -1,27 +1,34 @@
 package clustersim
 
 import (
+	"os"
 	"os/exec"
+	"path"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"catena/chain/chaintest/mutant"
 	"catena/chain/longtest"
 )
 
-// Each of these builds lacks one rule of the protocol, and a test must detect it.
+// Each seeded bug of the durability path must fail a test.
 func TestMutantsAreCaught(t *testing.T) {
 	longtest.Skip(t)
 	longtest.SkipRace(t)
-	for tag, run := range map[string]string{
-		"mutant_ack_before_sync":       "TestPowerCuts/keep0",
-		"mutant_joiner_copies_nothing": "TestDiskFailsWhileRunning/0",
+	bugs := mutant.Patches{Root: "../../../../..", Dir: "objectd/testdata/bugs"}
+	bin, err := bugs.Build("cmd/internal/rig/inprocess/clustersim", t.TempDir())
+	require.NoError(t, err)
+	for bug, run := range map[string]string{
+		"AckBeforeSync":       "TestPowerCuts/keep0",
+		"JoinerCopiesNothing": "TestDiskFailsWhileRunning/0",
 	} {
-		t.Run(tag, func(t *testing.T) {
-			cmd := exec.Command("go", "test", "-count=1", "-tags", tag, "-run", run, ".")
+		t.Run(bug, func(t *testing.T) {
+			cmd := exec.CommandContext(t.Context(), bin, "-test.timeout=10m", "-test.run="+run)
+			cmd.Env = append(os.Environ(), mutant.Env+"="+bug)
 			out, err := cmd.CombinedOutput()
-			require.Error(t, err, "the build with %s passes %s", tag, run)
-			require.Contains(t, string(out), "--- FAIL: "+run[:10], "the test failed for another reason:\n%s", out)
+			require.Error(t, err, "the build with %s passes %s", bug, run)
+			require.Contains(t, string(out), "--- FAIL: "+path.Dir(run), "the test failed for another reason:\n%s", out)
 		})
 	}
 }

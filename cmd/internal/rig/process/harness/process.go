@@ -17,41 +17,6 @@ import (
 	"time"
 )
 
-// Root returns the root directory of the module that contains the working directory.
-func Root() (string, error) {
-	dir, err := os.Getwd()
-	if err != nil {
-		return "", err
-	}
-	for {
-		if b, err := os.ReadFile(filepath.Join(dir, "go.mod")); err == nil && strings.HasPrefix(string(b), "module catena") {
-			return dir, nil
-		}
-		up := filepath.Dir(dir)
-		if up == dir {
-			return "", errors.New("harness: not inside the module catena")
-		}
-		dir = up
-	}
-}
-
-// Build compiles the catena binary into dir and returns its path. A build tag can disable a rule of
-// the protocol, to check that the tests detect it.
-func Build(ctx context.Context, dir string, tags ...string) (string, error) {
-	root, err := Root()
-	if err != nil {
-		return "", err
-	}
-	bin := filepath.Join(dir, "catena")
-	cmd := exec.CommandContext(ctx, "go", "build", "-tags", strings.Join(tags, ","), "-o", bin, "./cmd/catena")
-	cmd.Dir = root
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("harness: build catena: %w\n%s", err, out)
-	}
-	return bin, nil
-}
-
 // isolatedVariable marks a process that RunIsolated has started.
 const isolatedVariable = "HARNESS_ISOLATED"
 

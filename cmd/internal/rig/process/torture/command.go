@@ -53,7 +53,7 @@ func (o *options) flagSet(modes []Mode) *flag.FlagSet {
 	fs.TextVar(&o.cfg.Code, "coded", chain.Code{}, "with -mode kill, cut or cut-one: code large objects with `K+M`, such as 4+2, on as many directories")
 	fs.BoolVar(&o.cfg.Scrub, "scrub", false, "with -mode cut or cut-one: keep scrubs running, which must find nothing, and end with fsck")
 	fs.StringVar(&o.log, "log", "", "file for the server's output")
-	fs.StringVar(&o.cfg.Mutant, "mutant", "", "build tag that disables a rule in the server; the run must detect this")
+	fs.StringVar(&o.cfg.Mutant, "mutant", "", "seeded bug of the server, from "+harness.ServerBugs+"; the run must detect it")
 	fs.StringVar(&o.cfg.Binary, "binary", "", "path of the catena binary (default: build it)")
 	fs.StringVar(&o.pairs, "pairs", "", "pairs for -mode cluster, separated by commas, like leader-flapping+kill (default: all)")
 	fs.StringVar(&o.scenarios, "scenarios", "", "scenarios for -mode rolling, grow, changes, shards and fill, separated by commas (default: all)")
@@ -83,9 +83,13 @@ func (o *options) validate(m Mode) error {
 	return nil
 }
 
+// mutantAliases has the names that released commands take for seeded bugs.
+var mutantAliases = map[string]string{"mutant_ack_before_sync": "AckBeforeSync", "mutant_joiner_copies_nothing": "JoinerCopiesNothing"}
+
 // config returns the configuration of a run that prints to out.
 func (o *options) config(out io.Writer) Config {
 	cfg := o.cfg
+	cfg.Mutant = cmp.Or(mutantAliases[cfg.Mutant], cfg.Mutant)
 	cfg.Writers, cfg.Keys, cfg.Out, cfg.ServerLog = 8, 40, out, io.Discard
 	cfg.Length, cfg.Data, cfg.Disk = time.Duration(o.minutes*float64(time.Minute)), o.data<<20, o.disk<<20
 	cfg.Scenarios, cfg.Pairs, cfg.Turns = splitList(o.scenarios), splitList(o.pairs), splitList(o.attacks)
@@ -158,7 +162,7 @@ func buildAndRun(ctx context.Context, m Mode, cfg Config, rounds int, limit time
 		defer os.RemoveAll(cfg.Work)
 	}
 	if cfg.Binary == "" {
-		if cfg.Binary, err = harness.Build(ctx, cfg.Work, cfg.Mutant); err != nil {
+		if cfg.Binary, err = harness.BuildWith(ctx, cfg.Work, cfg.Mutant); err != nil {
 			return Result{}, err
 		}
 	}

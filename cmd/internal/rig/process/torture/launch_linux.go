@@ -62,7 +62,7 @@ func runIsolated(ctx context.Context, cfg Config, args []string, errOut io.Write
 	}
 	defer release()
 	if cfg.Binary == "" {
-		if cfg.Binary, err = harness.Build(ctx, work, testbed.ClockTag, testbed.CensusTag, cfg.Mutant); err != nil {
+		if cfg.Binary, err = harness.BuildWith(ctx, work, cfg.Mutant, testbed.ClockTag, testbed.CensusTag); err != nil {
 			return 0, err
 		}
 	}

@@ -24,7 +24,7 @@ import (
 type Config struct {
 	// Binary is the path of the catena binary, and Work a directory for data on a real disk.
 	Binary, Work string
-	// Mutant is a build tag that disables a rule in the server. It is empty for a normal run.
+	// Mutant names a patch in harness.ServerBugs. It is empty for a normal run.
 	Mutant  string
 	Seed    uint64
 	Writers int

@@ -17,13 +17,13 @@ import (
 // it has detected lost, wrong or invented data, or a healthy server that does not respond for
 // acknowledged data (see workload.ErrUnanswered). Other errors say nothing about the rule, such as a
 // failed start, a full disk, the end of the run, or a chain that is not filled in time.
-func mutantExitCode(mode, tag string, err error, out, errOut io.Writer) int {
+func mutantExitCode(mode, bug string, err error, out, errOut io.Writer) int {
 	if !caught(err) {
-		fmt.Fprintf(errOut, "%s: the build with %s was not caught: %v\n", mode, tag, err)
+		fmt.Fprintf(errOut, "%s: the build with %s was not caught: %v\n", mode, bug, err)
 		return 1
 	}
 	first, _, _ := strings.Cut(err.Error(), "\n")
-	fmt.Fprintf(out, "%s: the build with %s is caught: %s\n", mode, tag, first)
+	fmt.Fprintf(out, "%s: the build with %s is caught: %s\n", mode, bug, first)
 	return 0
 }
 

@@ -88,11 +88,6 @@ var mutants = map[string]struct {
 // mutantSeeds is the number of seeds within which a bug must be caught.
 const mutantSeeds = 500
 
-func TestMutantsApply(t *testing.T) {
-	_, err := rules.Sources()
-	require.NoError(t, err)
-}
-
 // TestMutantsAreCaught runs itself in a binary with all patches, once for each.
 func TestMutantsAreCaught(t *testing.T) {
 	longtest.SkipRace(t)
