@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"catena/chain/longtest"
-	"catena/cmd/internal/rig/process/harness"
+	"catena/cmd/internal/rig/process/loopfs"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/stretchr/testify/require"
@@ -35,7 +35,7 @@ func unbind(t *testing.T, dir string) {
 
 // mount mounts a directory of the disk on the host, and that in the container. Without a disk, the container gets the
 // empty mount point.
-func (v volume) mount(t *testing.T, disk *harness.Loop) {
+func (v volume) mount(t *testing.T, disk *loopfs.FS) {
 	t.Helper()
 	if disk != nil {
 		bind(t, filepath.Join(disk.Mount, "@volume"), v.host)
@@ -44,7 +44,7 @@ func (v volume) mount(t *testing.T, disk *harness.Loop) {
 	bind(t, v.host, v.dir)
 }
 
-func (v volume) unmount(t *testing.T, disk *harness.Loop) {
+func (v volume) unmount(t *testing.T, disk *loopfs.FS) {
 	t.Helper()
 	unbind(t, v.dir)
 	if disk != nil {
@@ -65,7 +65,7 @@ func TestUnmountedDisksBehindBindMounts(t *testing.T) {
 		volumes, m.opts.Dirs = append(volumes, v), append(m.opts.Dirs, v.dir)
 	}
 	// with calls f while the volumes are on the given disks. nil stands for a disk that is not mounted.
-	with := func(on []*harness.Loop, f func()) {
+	with := func(on []*loopfs.FS, f func()) {
 		for i, v := range volumes {
 			v.mount(t, on[i])
 		}
@@ -82,14 +82,14 @@ func TestUnmountedDisksBehindBindMounts(t *testing.T) {
 		}
 		m.stop()
 	})
-	with(make([]*harness.Loop, 3), func() {
+	with(make([]*loopfs.FS, 3), func() {
 		m.checkStartFails()
 		require.Contains(t, m.log.String(), "its file system is not mounted at "+volumes[0].dir)
 		require.Contains(t, m.log.String(), "start once with --new-cluster")
 	})
-	with([]*harness.Loop{disks[0], nil, disks[2]}, func() {
+	with([]*loopfs.FS{disks[0], nil, disks[2]}, func() {
 		m.start()
-		missing := &harness.Loop{Mount: volumes[1].dir}
+		missing := &loopfs.FS{Mount: volumes[1].dir}
 		m.checkServesWithout(missing, "its file system is not mounted at "+missing.Mount)
 		m.stop()
 		m.checkEmpty(missing)

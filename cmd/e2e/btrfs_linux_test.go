@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain/longtest"
-	"catena/cmd/internal/rig/process/harness"
+	"catena/cmd/internal/rig/process/loopfs"
 	"catena/objectd/vfs"
 )
 
@@ -22,7 +22,7 @@ func TestPreallocatedSpaceOnBtrfs(t *testing.T) {
 	if _, err := exec.LookPath("mkfs.btrfs"); err != nil {
 		t.Skip("needs mkfs.btrfs")
 	}
-	disk, err := harness.NewBtrfs(t.Context(), t.TempDir(), "disk", 128<<20)
+	disk, err := loopfs.NewBtrfs(t.Context(), t.TempDir(), "disk", 128<<20)
 	if err != nil {
 		t.Skip("cannot mount btrfs: ", err)
 	}

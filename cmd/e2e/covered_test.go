@@ -9,6 +9,7 @@ import (
 
 	"catena/chain/longtest"
 	"catena/cmd/internal/rig/process/harness"
+	"catena/cmd/internal/rig/process/loopfs"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/stretchr/testify/require"
@@ -23,7 +24,7 @@ func onDisks(t *testing.T, names ...string) *mounted {
 	root := t.TempDir()
 	m := &mounted{t: t, opts: harness.Options{Binary: bin, StateDir: filepath.Join(root, "state")}, objs: &goneObjects{t: t}}
 	for _, name := range names {
-		l, err := harness.NewLoop(t.Context(), root, name, 512<<20)
+		l, err := loopfs.New(t.Context(), root, name, 512<<20)
 		require.NoError(t, err)
 		t.Cleanup(func() { _ = l.Unmount(context.Background()) }) // t.Context() is canceled by then
 		m.disks, m.opts.Dirs = append(m.disks, l), append(m.opts.Dirs, l.Mount)
@@ -36,14 +37,14 @@ func onDisks(t *testing.T, names ...string) *mounted {
 	return m
 }
 
-func (m *mounted) mount(disks []*harness.Loop) {
+func (m *mounted) mount(disks []*loopfs.FS) {
 	m.t.Helper()
 	for _, d := range disks {
 		require.NoError(m.t, d.Remount(m.t.Context()))
 	}
 }
 
-func (m *mounted) unmount(disks []*harness.Loop) {
+func (m *mounted) unmount(disks []*loopfs.FS) {
 	m.t.Helper()
 	for _, d := range disks {
 		require.NoError(m.t, d.Unmount(m.t.Context()))

@@ -7,17 +7,18 @@ import (
 
 	"catena/chain/longtest"
 	"catena/cmd/internal/rig/process/harness"
+	"catena/cmd/internal/rig/process/loopfs"
 	"catena/cmd/internal/rig/workload"
 
 	"github.com/stretchr/testify/require"
 )
 
 // threeLoops returns three file systems that exist until the test ends.
-func threeLoops(t *testing.T) (disks []*harness.Loop) {
+func threeLoops(t *testing.T) (disks []*loopfs.FS) {
 	t.Helper()
 	root := t.TempDir()
 	for _, name := range []string{"a", "b", "c"} {
-		disk, err := harness.NewLoop(t.Context(), root, name, 1<<30)
+		disk, err := loopfs.New(t.Context(), root, name, 1<<30)
 		require.NoError(t, err)
 		t.Cleanup(func() { _ = disk.Unmount(context.Background()) }) // t.Context() is canceled by then
 		disks = append(disks, disk)
@@ -25,7 +26,7 @@ func threeLoops(t *testing.T) (disks []*harness.Loop) {
 	return disks
 }
 
-func mounts(disks []*harness.Loop) (dirs []string) {
+func mounts(disks []*loopfs.FS) (dirs []string) {
 	for _, d := range disks {
 		dirs = append(dirs, d.Mount)
 	}

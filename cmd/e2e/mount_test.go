@@ -11,6 +11,7 @@ import (
 	"catena/chain/longtest"
 	"catena/cmd/internal/admin"
 	"catena/cmd/internal/rig/process/harness"
+	"catena/cmd/internal/rig/process/loopfs"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/stretchr/testify/require"
@@ -21,7 +22,7 @@ type mounted struct {
 	t     *testing.T
 	log   *tail
 	opts  harness.Options
-	disks []*harness.Loop
+	disks []*loopfs.FS
 	srv   *harness.Server
 	objs  *goneObjects
 }
@@ -51,7 +52,7 @@ func (m *mounted) checkStartFails() {
 }
 
 // checkEmpty checks that a mount point is empty.
-func (m *mounted) checkEmpty(d *harness.Loop) {
+func (m *mounted) checkEmpty(d *loopfs.FS) {
 	m.t.Helper()
 	left, err := os.ReadDir(d.Mount)
 	require.NoError(m.t, err)
@@ -59,7 +60,7 @@ func (m *mounted) checkEmpty(d *harness.Loop) {
 }
 
 // checkServesWithout checks that the server has all objects although a store is absent.
-func (m *mounted) checkServesWithout(d *harness.Loop, reason string) {
+func (m *mounted) checkServesWithout(d *loopfs.FS, reason string) {
 	m.t.Helper()
 	st := status(m.t, m.srv)
 	i := slices.IndexFunc(st.Stores, func(s admin.Store) bool { return s.Path == d.Mount })
@@ -89,7 +90,7 @@ func (m *mounted) waitReplicated() {
 // needMounts skips the test if loop mounts are not possible. For root, required turns the skip into a failure.
 func needMounts(t testing.TB) {
 	t.Helper()
-	why := harness.MountProblem()
+	why := loopfs.MountProblem()
 	if why == "" {
 		return
 	}

@@ -8,6 +8,7 @@ import (
 
 	"catena/chain/longtest"
 	"catena/cmd/internal/rig/process/harness"
+	"catena/cmd/internal/rig/process/loopfs"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/stretchr/testify/require"
@@ -35,7 +36,7 @@ func TestOldStoresBelowMountPoints(t *testing.T) {
 	for _, dir := range m.opts.Dirs {
 		copied := dir + ".copy"
 		require.NoError(t, exec.Command("cp", "-a", dir, copied).Run())
-		l, err := harness.NewLoopAt(t.Context(), dir+".img", dir, 512<<20)
+		l, err := loopfs.NewAt(t.Context(), dir+".img", dir, 512<<20)
 		require.NoError(t, err)
 		t.Cleanup(func() { _ = l.Unmount(context.Background()) }) // t.Context() is canceled by then
 		require.NoError(t, exec.Command("cp", "-a", copied+"/.", dir).Run())

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"catena/cmd/internal/rig/process/harness"
+	"catena/cmd/internal/rig/process/loopfs"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
@@ -33,7 +34,7 @@ func serveOnDisk(t *testing.T, size int64, args ...string) (*harness.Server, *mi
 func mountDisk(t *testing.T, in, name string, size int64) string {
 	t.Helper()
 	needMounts(t)
-	disk, err := harness.NewLoop(t.Context(), in, name, size)
+	disk, err := loopfs.New(t.Context(), in, name, size)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, disk.Unmount(context.Background())) }) // t.Context() is canceled by then
 	return disk.Mount

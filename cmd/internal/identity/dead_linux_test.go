@@ -11,18 +11,18 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
-	"catena/cmd/internal/rig/process/harness"
+	"catena/cmd/internal/rig/process/loopfs"
 )
 
 // loops creates a node with three directories, each on its own file system.
-func loops(t *testing.T) (d []string, ls []*harness.Loop) {
+func loops(t *testing.T) (d []string, ls []*loopfs.FS) {
 	t.Helper()
-	if why := harness.MountProblem(); why != "" {
+	if why := loopfs.MountProblem(); why != "" {
 		t.Skip(why)
 	}
 	dir := t.TempDir()
 	for _, name := range []string{"a", "b", "c"} {
-		l, err := harness.NewLoop(t.Context(), dir, name, 16<<20)
+		l, err := loopfs.New(t.Context(), dir, name, 16<<20)
 		require.NoError(t, err)
 		t.Cleanup(func() { _ = l.Unmount(context.Background()) }) // t.Context() is canceled by then
 		ls = append(ls, l)

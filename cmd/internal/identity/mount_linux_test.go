@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"catena/cmd/internal/rig/process/harness"
+	"catena/cmd/internal/rig/process/loopfs"
 )
 
 func TestFindMount(t *testing.T) {
@@ -43,17 +43,17 @@ func TestFindMount(t *testing.T) {
 
 // The id from statfs is the device number for XFS, which a blank disk may have after the next boot.
 func TestFileSystemIDBelongsToTheFileSystem(t *testing.T) {
-	if why := harness.MountProblem(); why != "" {
+	if why := loopfs.MountProblem(); why != "" {
 		t.Skip(why)
 	}
-	for kind, create := range map[string]func(ctx context.Context, dir, name string, size int64) (*harness.Loop, error){
-		"ext4": harness.NewLoop, "xfs": harness.NewXFS, "btrfs": harness.NewBtrfs,
+	for kind, create := range map[string]func(ctx context.Context, dir, name string, size int64) (*loopfs.FS, error){
+		"ext4": loopfs.New, "xfs": loopfs.NewXFS, "btrfs": loopfs.NewBtrfs,
 	} {
 		t.Run(kind, func(t *testing.T) {
 			if _, err := exec.LookPath("mkfs." + kind); err != nil {
 				t.Skip("needs mkfs." + kind)
 			}
-			var disks []*harness.Loop
+			var disks []*loopfs.FS
 			var ids []string
 			root := t.TempDir()
 			for _, name := range []string{"a", "b"} {

@@ -1,7 +1,8 @@
-// Package harness runs Catena processes on real file systems for tests and campaigns. It builds the
-// binary, starts it on free loopback ports, waits until it is ready, and stops or kills it. It also
-// creates loop-mounted ext4 file systems and can simulate power cuts. For clusters, it runs a program in
-// its own namespaces, where each host has a network namespace with a packet filter.
+// Package harness runs real catena processes for tests and campaigns. It ends only processes that it has started.
 //
-// It ends only processes that it has started, and unmounts only what it has mounted.
+// A Server is one process. It listens on free loopback ports by default.
+//
+// A Cluster is several on one Linux machine. Each Node has its own network namespace, and each store its own file
+// system. The caller must have been started by RunIsolated. Every fault checks that it has taken effect, so that a
+// campaign cannot pass without it.
 package harness

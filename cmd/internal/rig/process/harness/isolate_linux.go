@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"catena/cmd/internal/rig/process/loopfs"
 )
 
 // IsolationProblem returns why RunIsolated, NewNetwork or loop mounts cannot work here, or "" if they can.
@@ -30,7 +32,7 @@ func IsolationProblem() string {
 	if _, err := os.Stat("/dev/loop-control"); err != nil {
 		return "loop mounts need /dev/loop-control"
 	}
-	return MountProblem()
+	return loopfs.MountProblem()
 }
 
 // RunIsolated runs this program again with the given arguments, in new network, mount and PID

@@ -50,7 +50,7 @@ func (n *Network) AddHost(ctx context.Context, name string) (*Host, error) {
 	if err := os.WriteFile(h.file, nil, 0o600); err != nil {
 		return nil, err
 	}
-	if err := run(ctx, "unshare", "--net="+h.file, "true"); err != nil {
+	if err := feed(ctx, "", "unshare", "--net="+h.file, "true"); err != nil {
 		return nil, err
 	}
 	n.hosts = append(n.hosts, h)
@@ -74,9 +74,9 @@ func (n *Network) Close(ctx context.Context) error {
 	var errs []error
 	for _, h := range n.hosts {
 		// The kernel removes the interfaces of a namespace only later, and the next network needs their names.
-		errs = append(errs, run(ctx, "ip", "link", "delete", "to-"+h.Name), run(ctx, "umount", h.file))
+		errs = append(errs, feed(ctx, "", "ip", "link", "delete", "to-"+h.Name), feed(ctx, "", "umount", h.file))
 	}
-	return errors.Join(append(errs, run(ctx, "ip", "link", "delete", "bridge0"))...)
+	return errors.Join(append(errs, feed(ctx, "", "ip", "link", "delete", "bridge0"))...)
 }
 
 // Wrap returns a command line that runs the given one on the host, with the same process id.

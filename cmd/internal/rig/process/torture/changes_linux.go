@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"catena/cmd/internal/admin"
-	"catena/cmd/internal/rig/process/testbed"
+	"catena/cmd/internal/rig/process/harness"
 	"catena/cmd/internal/rig/traffic"
 	"catena/cmd/internal/rig/workload"
 )
@@ -46,7 +46,7 @@ type change struct {
 	changeScenario
 	figures figures
 	// victim is the host that the change concerns, and gateway the node that gets requests and commands.
-	victim, gateway *testbed.Node
+	victim, gateway *harness.Node
 	// began is when the measurement began, and faulted when stores were last lost.
 	began, faulted time.Time
 	// lost has the ids of the stores that were lost.
@@ -69,7 +69,7 @@ func runChanges(ctx context.Context, cfg Config, rounds int) (Result, error) {
 	}
 	return t.runScenarios(ctx, rounds, names, func(name string) (figures, error) {
 		c := &change{trial: t, changeScenario: changeScenarios[slices.Index(names, name)], figures: figures{}}
-		return c.figures, t.withCluster(ctx, slices.Concat(hosts(4, testbed.Server, c.disks), hosts(1, testbed.S3API, 0)), func() error {
+		return c.figures, t.withCluster(ctx, slices.Concat(hosts(4, harness.RoleServer, c.disks), hosts(1, harness.RoleS3API, 0)), func() error {
 			if err := c.prepare(ctx); err != nil {
 				return err
 			}
@@ -143,7 +143,7 @@ func (c *change) perform(ctx context.Context, begin func(*change, context.Contex
 
 // watch performs a change without judging its speed.
 func (c *change) watch(ctx context.Context, u *users, begin func(*change, context.Context) (goal, error)) error {
-	testbed.Sleep(ctx, restPeriod)
+	harness.Sleep(ctx, restPeriod)
 	course, err := c.perform(ctx, begin)
 	if err == nil {
 		c.reportCourse(course, u)
@@ -190,7 +190,7 @@ func (c *change) reportStalls(stalls []stall, before, during []workload.Operatio
 
 // baseline returns the users' operations in a period without a change. It asks for the status as often as follow does, because that takes processor time too.
 func (c *change) baseline(ctx context.Context, u *users) ([]workload.Operation, error) {
-	testbed.Sleep(ctx, restPeriod)
+	harness.Sleep(ctx, restPeriod)
 	began := time.Now()
 	for time.Since(began) < baselinePeriod {
 		if _, _, err := c.observe(ctx); err != nil {
@@ -210,13 +210,13 @@ func replicasOn(st *admin.Status, keep func(*admin.Store) bool) (n int) {
 	return n
 }
 
-func onHost(n *testbed.Node) func(*admin.Store) bool {
+func onHost(n *harness.Node) func(*admin.Store) bool {
 	return func(s *admin.Store) bool { return n.Has(s.ID) }
 }
 
 // addHost needs no command.
 func (c *change) addHost(ctx context.Context) (goal, error) {
-	n, err := c.cluster.AddNode(ctx, testbed.Spec{Command: testbed.Server})
+	n, err := c.cluster.AddNode(ctx, harness.Spec{Command: harness.RoleServer})
 	if err != nil {
 		return nil, err
 	}
@@ -258,7 +258,7 @@ func (c *change) loseHost(ctx context.Context) error {
 	return c.cluster.WaitWithout(ctx, c.victim, probePatience)
 }
 
-func (c *change) noteLoss(disks ...*testbed.Disk) {
+func (c *change) noteLoss(disks ...*harness.Disk) {
 	c.faulted = time.Now()
 	for _, d := range disks {
 		c.lost = append(c.lost, d.Store.String())
@@ -272,7 +272,7 @@ func (c *change) removeVictim(ctx context.Context) error {
 }
 
 // failDisk makes a disk of the victim fail, and waits until the status shows that.
-func (c *change) failDisk(ctx context.Context) (*testbed.Disk, error) {
+func (c *change) failDisk(ctx context.Context) (*harness.Disk, error) {
 	d := c.victim.Disks[c.rng.IntN(len(c.victim.Disks))]
 	if err := c.victim.FailDisk(d); err != nil {
 		return nil, err
@@ -326,7 +326,7 @@ func (c *change) swapDisk(ctx context.Context) (goal, error) {
 const useWithin = time.Minute
 
 // waitReplaced waits until the status shows a successor of a store.
-func (c *change) waitReplaced(ctx context.Context, old *testbed.Disk) (goal, error) {
+func (c *change) waitReplaced(ctx context.Context, old *harness.Disk) (goal, error) {
 	isSuccessor := func(s *admin.Store) bool { return s.Replaces == old.Store.String() }
 	for began := time.Now(); time.Since(began) < useWithin; {
 		st, _, err := c.observe(ctx)

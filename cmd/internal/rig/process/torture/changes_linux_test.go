@@ -13,7 +13,6 @@ import (
 	"catena/chain"
 	"catena/cmd/internal/admin"
 	"catena/cmd/internal/rig/process/harness"
-	"catena/cmd/internal/rig/process/testbed"
 	"catena/cmd/internal/rig/replicas"
 	"catena/cmd/internal/rig/workload"
 )
@@ -61,14 +60,14 @@ func TestCountsMustLieWithinThoseOfTheStores(t *testing.T) {
 }
 
 func TestSpreadIsJudgedByTheDisksOfTheHosts(t *testing.T) {
-	host := func(stores ...byte) *testbed.Node {
-		n := &testbed.Node{Host: &harness.Host{}}
+	host := func(stores ...byte) *harness.Node {
+		n := &harness.Node{Host: &harness.Host{}}
 		for _, s := range stores {
-			n.Disks = append(n.Disks, &testbed.Disk{Store: chain.StoreID{s}})
+			n.Disks = append(n.Disks, &harness.Disk{Store: chain.StoreID{s}})
 		}
 		return n
 	}
-	nodes := []*testbed.Node{host(1, 2), host(3), host(4)}
+	nodes := []*harness.Node{host(1, 2), host(3), host(4)}
 	require.NoError(t, checkSpread(mapWith(1, 3, 4), nodes))
 	require.ErrorContains(t, checkSpread(mapWith(1, 2, 3), nodes), "3 members on 2 hosts")
 	require.ErrorContains(t, checkSpread(mapWith(1, 3, 4, 9), nodes), "4 members on 3 hosts")

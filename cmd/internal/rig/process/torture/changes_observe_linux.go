@@ -8,7 +8,7 @@ import (
 
 	"catena/chain"
 	"catena/cmd/internal/admin"
-	"catena/cmd/internal/rig/process/testbed"
+	"catena/cmd/internal/rig/process/harness"
 	"catena/cmd/internal/rig/replicas"
 )
 
@@ -43,7 +43,7 @@ type observer struct {
 // without a leader that precede it.
 func (c *change) observe(ctx context.Context) (st admin.Status, m *chain.Map, err error) {
 	if c.isTimed {
-		testbed.Sleep(ctx, observeEvery)
+		harness.Sleep(ctx, observeEvery)
 		err = c.cluster.Poll(ctx, "a node reports the status", probePatience, func(ctx context.Context) (err error) {
 			st, m, err = c.cluster.Observe(ctx)
 			return err
@@ -73,7 +73,7 @@ func (c *change) awaitNextStatus(ctx context.Context) error {
 			return err
 		}
 	}
-	testbed.Sleep(ctx, observeEvery)
+	harness.Sleep(ctx, observeEvery)
 	return nil
 }
 

@@ -9,7 +9,7 @@ import (
 
 	"catena/chain"
 	"catena/cmd/internal/admin"
-	"catena/cmd/internal/rig/process/testbed"
+	"catena/cmd/internal/rig/process/harness"
 	"catena/cmd/internal/rig/replicas"
 	"catena/cmd/internal/rig/traffic"
 )
@@ -24,9 +24,9 @@ const reportsWithin = 3 * time.Second
 
 // audit restarts the cluster, and checks its last status against the contents of the stores. If atRest is set, no copy runs, so the
 // numbers must be equal, and the running nodes must have listed the same chunks.
-func (c *change) audit(ctx context.Context, atRest bool) (testbed.Audit, error) {
+func (c *change) audit(ctx context.Context, atRest bool) (harness.Audit, error) {
 	if atRest {
-		testbed.Sleep(ctx, reportsWithin)
+		harness.Sleep(ctx, reportsWithin)
 	}
 	a, err := c.cluster.Audit(ctx, c.lost)
 	if err != nil {
@@ -75,7 +75,7 @@ func (c *change) auditRepair(ctx context.Context) error {
 		return err
 	}
 	if lost.Census.Below.Chunks == 0 {
-		return fmt.Errorf("%w: the lost host had no chunk", testbed.ErrNotFired)
+		return fmt.Errorf("%w: the lost host had no chunk", harness.ErrNotFired)
 	}
 	c.figures["chunks_below"], c.figures["bytes_below"] = lost.Census.Below.Chunks, lost.Census.Below.Bytes
 	if err := c.cluster.Poll(ctx, "the lost host is to be removed", probePatience, c.removeVictim); err != nil {
@@ -101,7 +101,7 @@ func (c *change) auditRepairUnderLoad(ctx context.Context) error {
 	c.logf("%s (%s):", c.name, c.victim.Name)
 	c.hadLoad = true
 	return c.withUsers(ctx, []traffic.Gateway{c.gateway.Gateway()}, steadyBody, func(u *users) error {
-		testbed.Sleep(ctx, restPeriod)
+		harness.Sleep(ctx, restPeriod)
 		if _, err := c.failDisk(ctx); err != nil {
 			return err
 		}
@@ -120,7 +120,7 @@ func (c *change) auditRepairUnderLoad(ctx context.Context) error {
 			sawJoiner = sawJoiner || a.Census.Uncopied != a.Census.Below
 		}
 		if !sawJoiner {
-			return fmt.Errorf("%w: no audit found a chunk on a joiner", testbed.ErrNotFired)
+			return fmt.Errorf("%w: no audit found a chunk on a joiner", harness.ErrNotFired)
 		}
 		return nil
 	})

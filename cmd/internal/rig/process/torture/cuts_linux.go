@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"catena/cmd/internal/rig/process/harness"
+	"catena/cmd/internal/rig/process/loopfs"
 )
 
 // maxSurvival is how long the server may run after one of its disks has lost power. It is often enough to repair the chains.
@@ -77,7 +77,7 @@ func runCuts(ctx context.Context, cfg Config, rounds int, round func(*cutRun) er
 }
 
 // powerCycle cuts the power of file systems under load, and kills the server after survival. Then it starts both again.
-func (r *cutRun) powerCycle(ctx context.Context, loops []*harness.Loop, survival time.Duration) error {
+func (r *cutRun) powerCycle(ctx context.Context, loops []*loopfs.FS, survival time.Duration) error {
 	stopScrubs := func() error { return nil }
 	if r.Scrub {
 		stopScrubs = r.scrubs.start(ctx, r.adminClient())
@@ -109,7 +109,7 @@ func (r *cutRun) powerCycle(ctx context.Context, loops []*harness.Loop, survival
 }
 
 // cutPower cuts the power of the file systems concurrently.
-func cutPower(loops []*harness.Loop) error {
+func cutPower(loops []*loopfs.FS) error {
 	errs := make([]error, len(loops))
 	var wg sync.WaitGroup
 	for i, l := range loops {

@@ -11,7 +11,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/tablet"
-	"catena/cmd/internal/rig/process/testbed"
+	"catena/cmd/internal/rig/process/harness"
 	"catena/cmd/internal/rig/traffic"
 	"catena/cmd/internal/rig/workload"
 )
@@ -28,7 +28,7 @@ type failover struct {
 	// all has the samples of all clusters.
 	all samples
 	// losses counts the faults of each node of the current cluster.
-	losses map[*testbed.Node]int
+	losses map[*harness.Node]int
 }
 
 // runFailover causes faults until each scenario has enough samples, and prints them beside the goals.
@@ -55,7 +55,7 @@ func (f *failover) useCluster(ctx context.Context, more func() bool) (err error)
 	if err := c.Grow(ctx); err != nil {
 		return err
 	}
-	f.losses = map[*testbed.Node]int{}
+	f.losses = map[*harness.Node]int{}
 	if len(f.all[killLeader]) < len(f.all[silentHost]) {
 		if err := f.replaceLeader(ctx); err != nil {
 			return err
@@ -99,15 +99,15 @@ func (f *failover) replaceLeader(ctx context.Context) error {
 
 // target is a fault, with a bucket on each tablet that would lose a role.
 type target struct {
-	node   *testbed.Node
+	node   *harness.Node
 	silent bool
 	// buckets is keyed by scenario. One kill takes the head of some tablets and the tail of others.
 	buckets map[string][]string
 }
 
 // targets returns all faults that are possible now.
-func (f *failover) targets(m *chain.Map, leader *testbed.Node) (all []target) {
-	for _, n := range f.cluster.Select((*testbed.Node).HasStore) {
+func (f *failover) targets(m *chain.Map, leader *harness.Node) (all []target) {
+	for _, n := range f.cluster.Select((*harness.Node).HasStore) {
 		for _, silent := range []bool{false, true} {
 			t, seen := target{n, silent, map[string][]string{}}, map[chain.ChainID]bool{}
 			hasTail := false
@@ -161,14 +161,14 @@ func (f *failover) event(ctx context.Context) error {
 	}
 	t := f.choose(f.targets(m, leader))
 	f.losses[t.node]++
-	p := probe{c.WithCommand(testbed.S3API)[0].Gateway(), probeValue(f.rounds)}
+	p := probe{c.WithCommand(harness.RoleS3API)[0].Gateway(), probeValue(f.rounds)}
 	for _, bucket := range c.Buckets {
 		if err := p.prepare(ctx, bucket); err != nil {
 			return err
 		}
 	}
 	// Faults must not be in step with heartbeats and leases.
-	testbed.Sleep(ctx, between(f.rng, 0, time.Second))
+	harness.Sleep(ctx, between(f.rng, 0, time.Second))
 	begin := time.Now()
 	undo, err := f.strike(ctx, t)
 	if err != nil {
@@ -194,10 +194,10 @@ func (f *failover) strike(ctx context.Context, t target) (undo func() error, err
 	return func() error {
 		dropped, err := f.cluster.Reconnect(ctx)
 		if err == nil && dropped == 0 {
-			err = testbed.ErrNotFired
+			err = harness.ErrNotFired
 		}
 		return err
-	}, f.cluster.Partition(ctx, testbed.Cut{Side: []*testbed.Node{t.node}, In: true, Out: true})
+	}, f.cluster.Partition(ctx, harness.Cut{Side: []*harness.Node{t.node}, In: true, Out: true})
 }
 
 // probe is a client that waits for each response, and repeats a failed request at once.
@@ -241,7 +241,7 @@ func repeat(ctx context.Context, request func(context.Context) error) error {
 		if err := request(ctx); err == nil || ctx.Err() != nil {
 			return err
 		}
-		testbed.Sleep(ctx, 10*time.Millisecond)
+		harness.Sleep(ctx, 10*time.Millisecond)
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"catena/cmd/internal/rig/process/harness"
+	"catena/cmd/internal/rig/process/loopfs"
 )
 
 // fillScenario is a way to fill the disks. Clients write until they get 507, and at some point another file takes the last block.
@@ -40,7 +40,7 @@ var errNoOverlap = errors.New("torture: the fill did not overlap the background 
 // ballast has files that take all free blocks of some disks, including the reserve.
 type ballast []*os.File
 
-func (b *ballast) take(loops ...*harness.Loop) error {
+func (b *ballast) take(loops ...*loopfs.FS) error {
 	for _, l := range loops {
 		f, err := l.Exhaust()
 		if err != nil {
@@ -52,7 +52,7 @@ func (b *ballast) take(loops ...*harness.Loop) error {
 }
 
 // hold also takes the blocks that are freed within starveFor.
-func (b *ballast) hold(loops ...*harness.Loop) (err error) {
+func (b *ballast) hold(loops ...*loopfs.FS) (err error) {
 	for began := time.Now(); err == nil && time.Since(began) < starveFor; time.Sleep(5 * pollEvery) {
 		err = b.take(loops...)
 	}
@@ -166,7 +166,7 @@ func (r *spaceRun) fillDuringResync(ctx context.Context) error {
 }
 
 // starveJoiner takes the last block of a disk that has received part of the live bytes. The rest cannot fit then.
-func (r *spaceRun) starveJoiner(ctx context.Context, l *harness.Loop) (err error) {
+func (r *spaceRun) starveJoiner(ctx context.Context, l *loopfs.FS) (err error) {
 	live, used := r.objects.live.Load(), int64(0)
 	for ; used < live/3; time.Sleep(pollEvery) {
 		if used, _, err = l.Usage(); err != nil || ctx.Err() != nil {

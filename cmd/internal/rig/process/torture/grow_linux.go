@@ -12,14 +12,14 @@ import (
 
 	"catena/chain"
 	"catena/cmd/internal/identity"
-	"catena/cmd/internal/rig/process/testbed"
+	"catena/cmd/internal/rig/process/harness"
 )
 
 // growVictims has the index of the host that each scenario removes. The second host has a voter, and the first one founded the cluster.
 var growVictims = map[string]int{"remove-first": 0, "remove-second": 1}
 
 // growingHosts is a single process with three directories, and the hosts that join it.
-var growingHosts = slices.Concat(hosts(1, testbed.Server, 3), hosts(1, testbed.Server, 2), hosts(2, testbed.Server, 1))
+var growingHosts = slices.Concat(hosts(1, harness.RoleServer, 3), hosts(1, harness.RoleServer, 2), hosts(2, harness.RoleServer, 1))
 
 // changeWithin limits the wait for a change of the cluster.
 const changeWithin = 15 * time.Minute
@@ -56,7 +56,7 @@ func diskSizeFor(data int64) int64 { return 2*data + 4<<30 }
 func (t *trial) growAndShrink(ctx context.Context, name string) (f figures, err error) {
 	c := t.cluster
 	first, victim := c.Nodes[0], c.Nodes[growVictims[name]]
-	testbed.Sleep(ctx, restPeriod)
+	harness.Sleep(ctx, restPeriod)
 	if err := first.Stop(); err != nil {
 		return nil, err
 	}
@@ -94,7 +94,7 @@ func (t *trial) waitSpread(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		return checkSpread(m, t.cluster.Select(func(n *testbed.Node) bool { return n.HasStore() && n != t.drained }))
+		return checkSpread(m, t.cluster.Select(func(n *harness.Node) bool { return n.HasStore() && n != t.drained }))
 	})
 	if err != nil {
 		return err
@@ -103,10 +103,10 @@ func (t *trial) waitSpread(ctx context.Context) error {
 }
 
 // checkSpread uses the disks of the hosts, so it does not rely on the failure domains that the masters have recorded.
-func checkSpread(m *chain.Map, nodes []*testbed.Node) error {
+func checkSpread(m *chain.Map, nodes []*harness.Node) error {
 	idle := slices.Clone(nodes)
 	for id, cfg := range m.Chains {
-		holds := func(n *testbed.Node) bool { return n.Holds(cfg.Serving...) }
+		holds := func(n *harness.Node) bool { return n.Holds(cfg.Serving...) }
 		others := slices.DeleteFunc(slices.Clone(nodes), holds)
 		if holders := len(nodes) - len(others); holders != len(cfg.Serving) || holders != int(cfg.Factor) {
 			return fmt.Errorf("chain %d has %d members on %d hosts in use: %v", id, len(cfg.Serving), holders, cfg.Serving)
@@ -120,7 +120,7 @@ func checkSpread(m *chain.Map, nodes []*testbed.Node) error {
 }
 
 // removeHost removes a running host with one command, and checks that its disks are empty afterwards.
-func (t *trial) removeHost(ctx context.Context, n *testbed.Node) error {
+func (t *trial) removeHost(ctx context.Context, n *harness.Node) error {
 	c := t.cluster
 	c.Retire(n)
 	cctx, cancel := context.WithTimeout(ctx, changeWithin)

@@ -12,7 +12,6 @@ import (
 	"syscall"
 
 	"catena/cmd/internal/rig/process/harness"
-	"catena/cmd/internal/rig/process/testbed"
 )
 
 // ClusterModes returns the modes that run several processes in network namespaces.
@@ -62,7 +61,7 @@ func runIsolated(ctx context.Context, cfg Config, args []string, errOut io.Write
 	}
 	defer release()
 	if cfg.Binary == "" {
-		if cfg.Binary, err = harness.BuildWith(ctx, work, cfg.Mutant, testbed.ClockTag, testbed.CensusTag); err != nil {
+		if cfg.Binary, err = harness.BuildWith(ctx, work, cfg.Mutant, harness.ClockTag, harness.CensusTag); err != nil {
 			return 0, err
 		}
 	}

@@ -5,11 +5,11 @@ import (
 	"slices"
 	"time"
 
-	"catena/cmd/internal/rig/process/testbed"
+	"catena/cmd/internal/rig/process/harness"
 )
 
 // separateRoles is a cluster in which the masters can stop alone.
-var separateRoles = slices.Concat(hosts(3, testbed.Master, 1), hosts(4, testbed.Objectd, 1), hosts(2, testbed.S3API, 0))
+var separateRoles = slices.Concat(hosts(3, harness.RoleMaster, 1), hosts(4, harness.RoleObjectd, 1), hosts(2, harness.RoleS3API, 0))
 
 // healAfterMajority bounds the time from the start of a majority of the masters until the chains of a
 // dead node accept writes. New masters wait 10 s for a store that they have not heard from.
@@ -18,7 +18,7 @@ const healAfterMajority = 30 * time.Second
 // outage is a run in which all masters stop.
 type outage struct {
 	*trial
-	masters []*testbed.Node
+	masters []*harness.Node
 	// seconds has the measured times.
 	seconds map[string]any
 }
@@ -27,7 +27,7 @@ type outage struct {
 func runMastersDown(ctx context.Context, cfg Config, _ int) (Result, error) {
 	o := &outage{trial: newTrial(cfg), seconds: map[string]any{"masters_down_s": cfg.Length.Seconds()}}
 	err := o.withCluster(ctx, separateRoles, func() error {
-		o.masters = o.cluster.WithCommand(testbed.Master)
+		o.masters = o.cluster.WithCommand(harness.RoleMaster)
 		for _, step := range []func(context.Context) error{o.grow, o.serveWithoutMasters, o.loseStore, o.moveAll} {
 			if err := step(ctx); err != nil {
 				return err
@@ -45,7 +45,7 @@ func (o *outage) note(figure, what string, begin time.Time) {
 	o.logf("%s after %s", what, took)
 }
 
-func each(nodes []*testbed.Node, f func(*testbed.Node) error) error {
+func each(nodes []*harness.Node, f func(*harness.Node) error) error {
 	for _, n := range nodes {
 		if err := f(n); err != nil {
 			return err
@@ -58,12 +58,12 @@ func each(nodes []*testbed.Node, f func(*testbed.Node) error) error {
 // request may fail.
 func (o *outage) serveWithoutMasters(ctx context.Context) error {
 	l, gateways := o.newLoad(normalPause, true), o.cluster.Gateways()
-	restarted := o.cluster.WithCommand(testbed.S3API)[1]
-	half := func() error { testbed.Sleep(ctx, o.Length/2); return nil }
+	restarted := o.cluster.WithCommand(harness.RoleS3API)[1]
+	half := func() error { harness.Sleep(ctx, o.Length/2); return nil }
 	err := under(ctx, l, gateways[:1], func() error {
 		err := under(ctx, l, gateways[1:], func() error {
-			testbed.Sleep(ctx, 2*time.Second)
-			if err := each(o.masters, (*testbed.Node).Stop); err != nil {
+			harness.Sleep(ctx, 2*time.Second)
+			if err := each(o.masters, (*harness.Node).Stop); err != nil {
 				return err
 			}
 			return half()
@@ -83,7 +83,7 @@ func (o *outage) serveWithoutMasters(ctx context.Context) error {
 	return checkNoFailure(l.Verdict(), o.Length)
 }
 
-func (o *outage) restart(ctx context.Context, gateway *testbed.Node) error {
+func (o *outage) restart(ctx context.Context, gateway *harness.Node) error {
 	if err := gateway.Stop(); err != nil {
 		return err
 	}
@@ -101,16 +101,16 @@ func (o *outage) restart(ctx context.Context, gateway *testbed.Node) error {
 // loseStore kills a storage node while the masters are down, and then starts two of the three.
 func (o *outage) loseStore(ctx context.Context) error {
 	c, l := o.cluster, o.newLoad(normalPause, false)
-	victim := anyOf(o.rng, c.WithCommand(testbed.Objectd))
+	victim := anyOf(o.rng, c.WithCommand(harness.RoleObjectd))
 	o.rng.Shuffle(len(o.masters), func(i, j int) { o.masters[i], o.masters[j] = o.masters[j], o.masters[i] })
 	err := under(ctx, l, c.Gateways(), func() error {
-		testbed.Sleep(ctx, time.Second)
+		harness.Sleep(ctx, time.Second)
 		if err := victim.Kill(); err != nil {
 			return err
 		}
-		testbed.Sleep(ctx, 5*time.Second)
+		harness.Sleep(ctx, 5*time.Second)
 		begin := time.Now()
-		if err := each(o.masters[:2], (*testbed.Node).Start); err != nil {
+		if err := each(o.masters[:2], (*harness.Node).Start); err != nil {
 			return err
 		}
 		if err := c.WaitWithout(ctx, victim, healAfterMajority); err != nil {
@@ -120,7 +120,7 @@ func (o *outage) loseStore(ctx context.Context) error {
 			return err
 		}
 		o.note("heal_s", "with two masters, the chains of "+victim.Name+" accept writes", begin)
-		return each([]*testbed.Node{o.masters[2], victim}, (*testbed.Node).Start)
+		return each([]*harness.Node{o.masters[2], victim}, (*harness.Node).Start)
 	})
 	if err != nil {
 		return err
@@ -131,14 +131,14 @@ func (o *outage) loseStore(ctx context.Context) error {
 // moveAll stops all nodes and starts them with other addresses. No request may fail once they are ready.
 func (o *outage) moveAll(ctx context.Context) error {
 	c := o.cluster
-	if err := each(c.Nodes, (*testbed.Node).Stop); err != nil {
+	if err := each(c.Nodes, (*harness.Node).Stop); err != nil {
 		return err
 	}
 	if err := c.Readdress(ctx); err != nil {
 		return err
 	}
 	begin := time.Now()
-	if err := each(c.Nodes, (*testbed.Node).Start); err != nil {
+	if err := each(c.Nodes, (*harness.Node).Start); err != nil {
 		return err
 	}
 	if err := c.WaitHealed(ctx); err != nil {
@@ -147,7 +147,7 @@ func (o *outage) moveAll(ctx context.Context) error {
 	o.note("readdress_s", "the cluster has formed with new addresses", begin)
 	const length = 5 * time.Second
 	l := o.newLoad(normalPause, true)
-	if err := under(ctx, l, c.Gateways(), func() error { testbed.Sleep(ctx, length); return nil }); err != nil {
+	if err := under(ctx, l, c.Gateways(), func() error { harness.Sleep(ctx, length); return nil }); err != nil {
 		return err
 	}
 	if err := checkNoFailure(l.Verdict(), length); err != nil {

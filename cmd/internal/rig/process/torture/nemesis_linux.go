@@ -10,49 +10,49 @@ import (
 	"sync"
 	"time"
 
-	"catena/cmd/internal/rig/process/testbed"
+	"catena/cmd/internal/rig/process/harness"
 )
 
 // nemesis performs the events of one round.
 type nemesis struct {
-	cluster *testbed.Cluster
+	cluster *harness.Cluster
 	// leader is the last known one, and dropped counts packets. Only the partitions use them.
-	leader  *testbed.Node
+	leader  *harness.Node
 	dropped int
 
 	mu sync.Mutex
 	// busy has the nodes with a fault in progress.
-	busy map[*testbed.Node]bool
+	busy map[*harness.Node]bool
 }
 
 // perform runs a schedule on a healthy cluster. Afterwards all nodes run and can reach each other.
-func perform(ctx context.Context, c *testbed.Cluster, s schedule) error {
+func perform(ctx context.Context, c *harness.Cluster, s schedule) error {
 	leader, err := c.Leader(ctx)
 	if err != nil {
 		return err
 	}
-	n := &nemesis{cluster: c, leader: leader, busy: map[*testbed.Node]bool{}}
+	n := &nemesis{cluster: c, leader: leader, busy: map[*harness.Node]bool{}}
 	begin := time.Now()
 	errs := make([]error, len(s.faults)+1)
 	var wg sync.WaitGroup
 	for i, e := range s.faults {
 		wg.Go(func() {
-			testbed.Sleep(ctx, e.at)
+			harness.Sleep(ctx, e.at)
 			errs[i] = n.fault(ctx, e)
 		})
 	}
 	for _, e := range s.partitions {
-		testbed.Sleep(ctx, e.at-time.Since(begin))
+		harness.Sleep(ctx, e.at-time.Since(begin))
 		if err := n.partition(ctx, e); err != nil {
 			errs[len(s.faults)] = fmt.Errorf("partition %s: %w", e.name, err)
 			break
 		}
 	}
 	wg.Wait()
-	testbed.Sleep(ctx, s.length-time.Since(begin))
+	harness.Sleep(ctx, s.length-time.Since(begin))
 	// One partition of a random round may drop nothing, because its victim is down.
 	if n.dropped == 0 {
-		errs = append(errs, fmt.Errorf("%w: no packet was dropped", testbed.ErrNotFired))
+		errs = append(errs, fmt.Errorf("%w: no packet was dropped", harness.ErrNotFired))
 	}
 	return errors.Join(errs...)
 }
@@ -60,22 +60,22 @@ func perform(ctx context.Context, c *testbed.Cluster, s schedule) error {
 func anyOf[T any](rng *rand.Rand, from []T) T { return from[rng.IntN(len(from))] }
 
 // side returns the nodes that a partition separates from the others.
-func (n *nemesis) side(ctx context.Context, rng *rand.Rand, victim string) []*testbed.Node {
+func (n *nemesis) side(ctx context.Context, rng *rand.Rand, victim string) []*harness.Node {
 	lctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	// Earlier events of a random round may have left no leader.
 	if leader, err := n.cluster.Leader(lctx); err == nil {
 		n.leader = leader
 	}
-	stores := n.cluster.Select((*testbed.Node).HasStore)
+	stores := n.cluster.Select((*harness.Node).HasStore)
 	rng.Shuffle(len(stores), func(i, j int) { stores[i], stores[j] = stores[j], stores[i] })
 	switch victim {
 	case victimLeader:
-		return []*testbed.Node{n.leader}
+		return []*harness.Node{n.leader}
 	case victimGateway:
-		return n.cluster.WithCommand(testbed.S3API)
+		return n.cluster.WithCommand(harness.RoleS3API)
 	case victimStorage:
-		return slices.DeleteFunc(stores, func(s *testbed.Node) bool { return s == n.leader })[:1]
+		return slices.DeleteFunc(stores, func(s *harness.Node) bool { return s == n.leader })[:1]
 	}
 	return stores[:len(stores)/2]
 }
@@ -83,7 +83,7 @@ func (n *nemesis) side(ctx context.Context, rng *rand.Rand, victim string) []*te
 func (n *nemesis) partition(ctx context.Context, e event) error {
 	rng, end := rand.New(rand.NewPCG(e.seed, 0)), time.Now().Add(e.length)
 	victim, manner, _ := strings.Cut(e.name, "-")
-	cut := testbed.Cut{Side: n.side(ctx, rng, victim), In: true, Out: true}
+	cut := harness.Cut{Side: n.side(ctx, rng, victim), In: true, Out: true}
 	if manner == oneWay {
 		cut.In = rng.IntN(2) == 0
 		// No node needs to dial a gateway, so blocking only that may drop nothing.
@@ -97,23 +97,23 @@ func (n *nemesis) partition(ctx context.Context, e event) error {
 		if err := n.cluster.Partition(ctx, cut); err != nil {
 			return err
 		}
-		testbed.Sleep(ctx, min(closed, time.Until(end)))
+		harness.Sleep(ctx, min(closed, time.Until(end)))
 		packets, err := n.cluster.Reconnect(ctx)
 		if err != nil {
 			return err
 		}
 		n.dropped += packets
-		testbed.Sleep(ctx, min(open, time.Until(end)))
+		harness.Sleep(ctx, min(open, time.Until(end)))
 	}
 	return nil
 }
 
 // claim reserves a random node that can suffer the fault and has no other one.
-func (n *nemesis) claim(rng *rand.Rand, fault string) (node *testbed.Node, release func()) {
+func (n *nemesis) claim(rng *rand.Rand, fault string) (node *harness.Node, release func()) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	needsStore := fault == faultPower // a node that is only a gateway has no disk
-	node = anyOf(rng, n.cluster.Select(func(c *testbed.Node) bool { return !n.busy[c] && (c.HasStore() || !needsStore) }))
+	node = anyOf(rng, n.cluster.Select(func(c *harness.Node) bool { return !n.busy[c] && (c.HasStore() || !needsStore) }))
 	n.busy[node] = true
 	return node, func() {
 		n.mu.Lock()
@@ -143,6 +143,6 @@ func (n *nemesis) fault(ctx context.Context, e event) (err error) {
 	if err != nil {
 		return err
 	}
-	testbed.Sleep(ctx, e.length)
+	harness.Sleep(ctx, e.length)
 	return node.Start()
 }

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"catena/cmd/internal/rig/process/harness"
+	"catena/cmd/internal/rig/process/loopfs"
 )
 
 // diskSize is much larger than the data of the writers. The files are sparse.
@@ -15,13 +15,13 @@ const diskSize = 2 << 30
 
 // disks has the loop-mounted file systems.
 type disks struct {
-	loops []*harness.Loop
+	loops []*loopfs.FS
 	work  string
 	made  int
 }
 
 func newDisks(ctx context.Context, cfg *Config) (*disks, error) {
-	if why := harness.MountProblem(); why != "" {
+	if why := loopfs.MountProblem(); why != "" {
 		return nil, fmt.Errorf("torture: %s", why)
 	}
 	d := &disks{work: cfg.Work}
@@ -36,9 +36,9 @@ func newDisks(ctx context.Context, cfg *Config) (*disks, error) {
 	return d, nil
 }
 
-func (d *disks) fresh(ctx context.Context) (*harness.Loop, error) {
+func (d *disks) fresh(ctx context.Context) (*loopfs.FS, error) {
 	d.made++
-	return harness.NewLoop(ctx, d.work, fmt.Sprintf("disk%d", d.made), diskSize)
+	return loopfs.New(ctx, d.work, fmt.Sprintf("disk%d", d.made), diskSize)
 }
 
 // dirs returns the data directories, one on each disk.
@@ -137,7 +137,7 @@ func (r *run) replaceDisk(ctx context.Context, d *disks, i int) error {
 		return err
 	}
 	d.made++
-	fresh, err := harness.NewLoopAt(ctx, filepath.Join(d.work, fmt.Sprintf("disk%d.img", d.made)), old.Mount, diskSize)
+	fresh, err := loopfs.NewAt(ctx, filepath.Join(d.work, fmt.Sprintf("disk%d.img", d.made)), old.Mount, diskSize)
 	if err != nil {
 		return err
 	}

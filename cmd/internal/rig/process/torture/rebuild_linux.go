@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"catena/cmd/internal/admin"
-	"catena/cmd/internal/rig/process/testbed"
+	"catena/cmd/internal/rig/process/harness"
 )
 
 // measureRebuild compares the rebuild of a lost store without load with a plain copy of as many bytes between the remaining disks.
@@ -33,7 +33,7 @@ func (c *change) measureRebuild(ctx context.Context) error {
 		}
 	}
 	if bytes == 0 {
-		return fmt.Errorf("%w: %s has no chunk", testbed.ErrNotFired, c.victim.Name)
+		return fmt.Errorf("%w: %s has no chunk", harness.ErrNotFired, c.victim.Name)
 	}
 	if err := c.loseHost(ctx); err != nil {
 		return err
@@ -47,7 +47,7 @@ func (c *change) measureRebuild(ctx context.Context) error {
 		return err
 	}
 	var dirs []string
-	for _, n := range c.cluster.Select((*testbed.Node).HasStore) {
+	for _, n := range c.cluster.Select((*harness.Node).HasStore) {
 		dirs = append(dirs, n.Disks[0].Mount)
 	}
 	plain, err := timePlainCopy(dirs, bytes)

@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"catena/chain"
-	"catena/cmd/internal/rig/process/testbed"
+	"catena/cmd/internal/rig/process/harness"
 )
 
 // rollingClusters has the nodes of each scenario of a rolling restart.
-var rollingClusters = map[string][]testbed.Spec{"roles": separateRoles, "servers": hosts(4, testbed.Server, 1)}
+var rollingClusters = map[string][]harness.Spec{"roles": separateRoles, "servers": hosts(4, harness.RoleServer, 1)}
 
 // upgradeSuffix ends the names of the scenarios that begin with Config.OldBinary.
 const upgradeSuffix = "-upgrade"
@@ -56,7 +56,7 @@ func runRolling(ctx context.Context, cfg Config, rounds int) (Result, error) {
 const restPeriod = 2 * time.Second
 
 func (t *trial) restartAll(ctx context.Context, name string, u *users) (figures, error) {
-	testbed.Sleep(ctx, restPeriod)
+	harness.Sleep(ctx, restPeriod)
 	for _, n := range t.cluster.Nodes {
 		if err := t.restart(ctx, n, u); err != nil {
 			return nil, err
@@ -76,7 +76,7 @@ func (t *trial) restartAll(ctx context.Context, name string, u *users) (figures,
 }
 
 // restart stops a node with SIGTERM, starts the new binary, and waits as an operator should before the next node.
-func (t *trial) restart(ctx context.Context, n *testbed.Node, u *users) error {
+func (t *trial) restart(ctx context.Context, n *harness.Node, u *users) error {
 	leader, err := t.cluster.Leader(ctx)
 	if err != nil {
 		return err
@@ -94,7 +94,7 @@ func (t *trial) restart(ctx context.Context, n *testbed.Node, u *users) error {
 		return err
 	}
 	healed := time.Since(began)
-	testbed.Sleep(ctx, restPeriod)
+	harness.Sleep(ctx, restPeriod)
 	t.logf("  %s (leader %s): stopped after %s, healed after %s, slowest operation %s",
 		n.Name, leader.Name, stopped.Round(time.Millisecond), healed.Round(100*time.Millisecond), slowest(u.between(began, time.Now())))
 	return u.failure()
@@ -110,7 +110,7 @@ func (t *trial) upgrade(ctx context.Context, from uint32) error {
 		return err
 	}
 	t.logf("  %s", out)
-	testbed.Sleep(ctx, restPeriod)
+	harness.Sleep(ctx, restPeriod)
 	st, _, err := t.cluster.Observe(ctx)
 	if err == nil && st.Feature != chain.NewestFeature {
 		err = fmt.Errorf("torture: the feature level is %d after the upgrade, want %d", st.Feature, chain.NewestFeature)

@@ -13,7 +13,7 @@ import (
 
 	"catena/chain"
 	"catena/cmd/internal/admin"
-	"catena/cmd/internal/rig/process/testbed"
+	"catena/cmd/internal/rig/process/harness"
 	"catena/cmd/internal/rig/traffic"
 	"catena/cmd/internal/rig/workload"
 )
@@ -23,7 +23,7 @@ import (
 // survive loses two disks under load, and replaces them. The users may see errors only while more are gone, or a killed process is not ready.
 func (l *shardLoss) survive(ctx context.Context) error {
 	return l.underLoad(ctx, func(u *users) error {
-		testbed.Sleep(ctx, 2*restPeriod)
+		harness.Sleep(ctx, 2*restPeriod)
 		if err := l.lose(ctx, l.lost...); err != nil {
 			return err
 		}
@@ -102,8 +102,8 @@ func (l *shardLoss) replace(ctx context.Context, indexes ...int) error {
 	return nil
 }
 
-func (l *shardLoss) replaceHost(ctx context.Context, old *testbed.Node, disks int) error {
-	n, err := l.cluster.AddNode(ctx, testbed.Spec{Command: testbed.Server, Disks: disks})
+func (l *shardLoss) replaceHost(ctx context.Context, old *harness.Node, disks int) error {
+	n, err := l.cluster.AddNode(ctx, harness.Spec{Command: harness.RoleServer, Disks: disks})
 	if err != nil {
 		return err
 	}
@@ -178,7 +178,7 @@ func (l *shardLoss) loseOneTooMany(ctx context.Context, d hostDisk) error {
 	return l.readStock(ctx)
 }
 
-func restart(ctx context.Context, n *testbed.Node) error {
+func restart(ctx context.Context, n *harness.Node) error {
 	if err := n.Start(); err != nil {
 		return err
 	}

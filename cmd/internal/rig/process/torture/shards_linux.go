@@ -9,7 +9,7 @@ import (
 
 	"catena/chain"
 	"catena/cmd/internal/admin"
-	"catena/cmd/internal/rig/process/testbed"
+	"catena/cmd/internal/rig/process/harness"
 	"catena/cmd/internal/rig/workload"
 )
 
@@ -55,7 +55,7 @@ type shardLoss struct {
 	figures figures
 	// disks has the disks of the new cluster, host by host. gateway is a node that is never lost.
 	disks   []hostDisk
-	gateway *testbed.Node
+	gateway *harness.Node
 	// stock has objects that nothing overwrites. coded has the objects that were found coded.
 	stock *inventory
 	coded codedSet
@@ -71,8 +71,8 @@ type downtime struct{ killed, ready time.Time }
 
 // hostDisk is a disk with its node.
 type hostDisk struct {
-	*testbed.Disk
-	node *testbed.Node
+	*harness.Disk
+	node *harness.Node
 }
 
 // runShards loses disks and hosts of coded clusters under load, and checks and measures the repairs.
@@ -103,7 +103,7 @@ func (l *shardLoss) perform(ctx context.Context) error {
 	if len(l.lost) == 0 { // this scenario judges estimates, which cannot foresee that shards are removed before they are rebuilt
 		l.args = append(l.args, "--release-grace", "1h")
 	}
-	return l.withCluster(ctx, hosts(l.hosts, testbed.Server, shardCode.Width()/l.hosts), func() error {
+	return l.withCluster(ctx, hosts(l.hosts, harness.RoleServer, shardCode.Width()/l.hosts), func() error {
 		l.logf("%s:", l.name)
 		steps := []func(context.Context) error{
 			l.form, l.awaitComplete, l.cluster.MakeBuckets, l.fillStock, func(ctx context.Context) error { return l.run(l, ctx) }, l.checkRestored,

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"catena/cmd/internal/admin"
-	"catena/cmd/internal/rig/process/testbed"
+	"catena/cmd/internal/rig/process/harness"
 	"catena/cmd/internal/rig/workload"
 )
 
@@ -51,7 +51,7 @@ func (l *shardLoss) repairWithKills(ctx context.Context, replicated []workload.O
 		return err
 	}
 	rebuild, conversion, total := newKillPlan(l.rng), newKillPlan(l.rng), len(replicated)
-	for began := time.Now(); time.Since(began) < changeWithin; testbed.Sleep(ctx, aimEvery) {
+	for began := time.Now(); time.Since(began) < changeWithin; harness.Sleep(ctx, aimEvery) {
 		st, err := l.observe(ctx)
 		if err != nil {
 			return err
@@ -98,7 +98,7 @@ func (l *shardLoss) reportKills(inRebuild, inConversion int, took time.Duration)
 	l.figures["kills_in_rebuild"], l.figures["kills_in_conversion"] = inRebuild, inConversion
 	l.logf("  repaired after %s, with %d kills during the rebuild and %d during the conversions", took.Round(time.Second), inRebuild, inConversion)
 	if min(inRebuild, inConversion) == 0 {
-		return fmt.Errorf("%w: a stage of the repair was too short for a kill: raise -data", testbed.ErrNotFired)
+		return fmt.Errorf("%w: a stage of the repair was too short for a kill: raise -data", harness.ErrNotFired)
 	}
 	return nil
 }
@@ -109,9 +109,9 @@ func (l *shardLoss) measureRepairs(ctx context.Context) error {
 		return err
 	}
 	return l.underLoad(ctx, func(u *users) error {
-		testbed.Sleep(ctx, restPeriod)
+		harness.Sleep(ctx, restPeriod)
 		rested := time.Now()
-		if err := l.observeDuring(ctx, func() error { testbed.Sleep(ctx, baselinePeriod); return nil }); err != nil {
+		if err := l.observeDuring(ctx, func() error { harness.Sleep(ctx, baselinePeriod); return nil }); err != nil {
 			return err
 		}
 		before := p99(u.between(rested, time.Now()))

@@ -10,7 +10,7 @@ import (
 
 	"catena/chain"
 	"catena/cmd/internal/identity"
-	"catena/cmd/internal/rig/process/harness"
+	"catena/cmd/internal/rig/process/loopfs"
 )
 
 const compactionMetric = "catena_store_compaction_bytes_total"
@@ -28,7 +28,7 @@ type spaceRun struct {
 	*run
 	disks disks
 	// measured has the disks whose blocks count. It omits those that a fill leaves with room, which tolerate more dead records.
-	measured []*harness.Loop
+	measured []*loopfs.FS
 	objects  *inventory
 }
 
@@ -47,7 +47,7 @@ func spaceResult(cfg Config) Result {
 
 // withSpaceRun calls f with a new server, and adds its requests to res. The disks have these quarters of cfg.Disk.
 func withSpaceRun(ctx context.Context, cfg Config, quarters [3]int64, res *Result, f func(*spaceRun) error) (err error) {
-	if why := harness.MountProblem(); why != "" {
+	if why := loopfs.MountProblem(); why != "" {
 		return fmt.Errorf("torture: %s", why)
 	}
 	if cfg.Work, err = os.MkdirTemp(cfg.Work, "space"); err != nil {
@@ -58,7 +58,7 @@ func withSpaceRun(ctx context.Context, cfg Config, quarters [3]int64, res *Resul
 	r := &spaceRun{}
 	defer r.disks.close(context.WithoutCancel(ctx))
 	for i, n := range quarters {
-		l, err := harness.NewLoop(ctx, cfg.Work, fmt.Sprint("disk", i+1), cfg.Disk/4*n)
+		l, err := loopfs.New(ctx, cfg.Work, fmt.Sprint("disk", i+1), cfg.Disk/4*n)
 		if err != nil {
 			return err
 		}

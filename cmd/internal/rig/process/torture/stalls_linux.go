@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"catena/cmd/internal/rig/process/testbed"
+	"catena/cmd/internal/rig/process/harness"
 	"catena/cmd/internal/rig/workload"
 )
 
@@ -48,7 +48,7 @@ func recordStalls(ctx context.Context, dir string, f func() error) (stalls []sta
 
 func probeDisk(ctx context.Context, file *os.File) (stalls []stall, err error) {
 	for ctx.Err() == nil && err == nil {
-		testbed.Sleep(ctx, syncEvery)
+		harness.Sleep(ctx, syncEvery)
 		began := time.Now()
 		if _, err = file.WriteAt([]byte{1}, 0); err == nil {
 			err = syscall.Fdatasync(int(file.Fd()))

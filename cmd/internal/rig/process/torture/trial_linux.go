@@ -11,7 +11,7 @@ import (
 	"slices"
 	"time"
 
-	"catena/cmd/internal/rig/process/testbed"
+	"catena/cmd/internal/rig/process/harness"
 	"catena/cmd/internal/rig/replicas"
 	"catena/cmd/internal/rig/traffic"
 	"catena/cmd/internal/rig/versions"
@@ -19,11 +19,11 @@ import (
 )
 
 // fiveHosts is the usual cluster. Three of the four servers have a voter, and every node is a gateway.
-var fiveHosts = slices.Concat(hosts(4, testbed.Server, 1), hosts(1, testbed.S3API, 0))
+var fiveHosts = slices.Concat(hosts(4, harness.RoleServer, 1), hosts(1, harness.RoleS3API, 0))
 
 // hosts describes n equal nodes.
-func hosts(n int, command string, disks int) []testbed.Spec {
-	return slices.Repeat([]testbed.Spec{{Command: command, Disks: disks}}, n)
+func hosts(n int, command string, disks int) []harness.Spec {
+	return slices.Repeat([]harness.Spec{{Command: command, Disks: disks}}, n)
 }
 
 // trial is a run on a series of clusters.
@@ -32,7 +32,7 @@ type trial struct {
 	rng *rand.Rand
 	// args are further arguments of the daemons.
 	args []string
-	// diskSize and directIO are those of testbed.Config. firstBinary replaces Binary until a node is upgraded. If beginsAlone is set, the first
+	// diskSize and directIO are those of harness.ClusterConfig. firstBinary replaces Binary until a node is upgraded. If beginsAlone is set, the first
 	// node starts without a network.
 	diskSize    int64
 	directIO    bool
@@ -41,12 +41,12 @@ type trial struct {
 	// largePercent is that of the users' workload.Config.
 	largePercent int
 	// cluster is the current one, and loads has all loads that ran on it.
-	cluster *testbed.Cluster
+	cluster *harness.Cluster
 	loads   []*traffic.Load
 	// versions runs beside all loads of a cluster that grow has prepared. The measurements of failover have none.
 	versions *versions.Load
 	// drained is a node of the current cluster that must have no replicas, or nil.
-	drained *testbed.Node
+	drained *harness.Node
 
 	rounds, clusters, compared int
 	verdict                    traffic.Verdict
@@ -64,10 +64,10 @@ func (t *trial) logf(format string, args ...any) {
 
 // withCluster founds a cluster and calls use, which must let it grow. Then it reads everything back once
 // more and compares the replicas.
-func (t *trial) withCluster(ctx context.Context, nodes []testbed.Spec, use func() error) (err error) {
+func (t *trial) withCluster(ctx context.Context, nodes []harness.Spec, use func() error) (err error) {
 	t.clusters++
 	t.loads, t.versions, t.drained = nil, nil, nil
-	t.cluster, err = testbed.New(ctx, testbed.Config{
+	t.cluster, err = harness.NewCluster(ctx, harness.ClusterConfig{
 		Binary: t.Binary, Work: t.Work, Logs: filepath.Join(t.Work, "logs", fmt.Sprint("cluster", t.clusters)), Nodes: nodes,
 		Args: t.args, DiskSize: t.diskSize, DirectIO: t.directIO,
 	})

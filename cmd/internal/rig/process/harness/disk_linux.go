@@ -1,4 +1,4 @@
-package testbed
+package harness
 
 import (
 	"cmp"
@@ -12,10 +12,10 @@ import (
 
 	"catena/chain"
 	"catena/cmd/internal/dirfile"
-	"catena/cmd/internal/rig/process/harness"
+	"catena/cmd/internal/rig/process/loopfs"
 )
 
-// defaultDiskSize is the default of Config.DiskSize.
+// defaultDiskSize is the default of ClusterConfig.DiskSize.
 const defaultDiskSize = 6 << 30
 
 // Disk is a data directory of a node.
@@ -25,7 +25,7 @@ type Disk struct {
 	// Store is the id of the directory. It is zero until the cluster has read it.
 	Store chain.StoreID
 	// loop is nil on a node without stores, and after unmount.
-	loop *harness.Loop
+	loop *loopfs.FS
 }
 
 // Dir returns the data directory.
@@ -37,7 +37,7 @@ func (n *Node) AddDisk(ctx context.Context, mount string) (d *Disk, err error) {
 	name := n.path(fmt.Sprint("disk", len(n.c.disks)+1))
 	d = &Disk{Mount: cmp.Or(mount, name)}
 	if n.HasStore() {
-		if d.loop, err = harness.NewLoopAt(ctx, name+".img", d.Mount, cmp.Or(n.c.cfg.DiskSize, defaultDiskSize)); err != nil {
+		if d.loop, err = loopfs.NewAt(ctx, name+".img", d.Mount, cmp.Or(n.c.cfg.DiskSize, defaultDiskSize)); err != nil {
 			return nil, err
 		}
 	}
@@ -109,7 +109,7 @@ func (n *Node) ReadIdentities() error {
 			err = json.Unmarshal(body, &file)
 		}
 		if err != nil {
-			return fmt.Errorf("testbed: identity of %s: %w", d.Dir(), err)
+			return fmt.Errorf("harness: identity of %s: %w", d.Dir(), err)
 		}
 		d.Store, n.c.id = file.Store, file.Record.Cluster
 	}

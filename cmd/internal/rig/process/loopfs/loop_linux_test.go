@@ -1,4 +1,4 @@
-package harness
+package loopfs
 
 import (
 	"context"
@@ -15,7 +15,7 @@ func TestPowerCutLosesOnlyWhatWasNotSynced(t *testing.T) {
 		t.Skip(why)
 	}
 	ctx := context.Background()
-	l, err := NewLoop(ctx, t.TempDir(), "disk", 64<<20)
+	l, err := New(ctx, t.TempDir(), "disk", 64<<20)
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = l.Unmount(ctx) })
 	synced, lost := filepath.Join(l.Mount, "synced"), filepath.Join(l.Mount, "lost")

@@ -1,4 +1,4 @@
-package testbed
+package harness
 
 import (
 	"context"
@@ -27,7 +27,7 @@ func (n *Node) Run(ctx context.Context, args ...string) (string, error) {
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if err != nil {
-		return "", fmt.Errorf("testbed: %s: %w: %s%s", line, err, out, &stderr)
+		return "", fmt.Errorf("harness: %s: %w: %s%s", line, err, out, &stderr)
 	}
 	return strings.TrimSpace(string(out)), nil
 }

@@ -1,4 +1,4 @@
-package testbed
+package harness
 
 import (
 	"context"
@@ -23,11 +23,11 @@ func (c *Cluster) Snapshot(ctx context.Context, known *chain.Map, lost []string)
 	s := &replicas.Snapshot{Map: known}
 	for _, n := range c.Select((*Node).HasStore) {
 		if err := n.addToSnapshot(ctx, s, lost); err != nil {
-			return nil, fmt.Errorf("testbed: list the chunks of %s, which needs the build tag %s: %w", n.Name, CensusTag, err)
+			return nil, fmt.Errorf("harness: list the chunks of %s, which needs the build tag %s: %w", n.Name, CensusTag, err)
 		}
 	}
 	if s.Map == nil {
-		return nil, errors.New("testbed: no node has a map")
+		return nil, errors.New("harness: no node has a map")
 	}
 	return s, nil
 }

@@ -1,4 +1,4 @@
-package harness
+package loopfs
 
 import (
 	"context"
@@ -14,9 +14,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Loop is a file system in a file, mounted through a loop device. It is ext4 unless NewBtrfs or NewXFS created it.
+// FS is a file system in a file, mounted through a loop device. It is ext4 unless NewBtrfs or NewXFS created it.
 // Only ext4 can simulate a power cut.
-type Loop struct {
+type FS struct {
 	// File is the backing file, and Mount the mount point.
 	File, Mount  string
 	kind, device string
@@ -42,28 +42,28 @@ func MountProblem() string {
 	return ""
 }
 
-// NewLoop creates a file system of the given size in a file in dir, and mounts it.
-func NewLoop(ctx context.Context, dir, name string, size int64) (*Loop, error) {
-	return NewLoopAt(ctx, filepath.Join(dir, name+".img"), filepath.Join(dir, name), size)
+// New creates a file system of the given size in a file in dir, and mounts it.
+func New(ctx context.Context, dir, name string, size int64) (*FS, error) {
+	return NewAt(ctx, filepath.Join(dir, name+".img"), filepath.Join(dir, name), size)
 }
 
-// NewLoopAt is like NewLoop, but takes the paths of the backing file and the mount point.
-func NewLoopAt(ctx context.Context, file, mount string, size int64) (*Loop, error) {
-	return newLoop(ctx, &Loop{File: file, Mount: mount, kind: "ext4"}, size, "-F", "-E", "lazy_itable_init=0,nodiscard", "-m", "0")
+// NewAt is like New, but takes the paths of the backing file and the mount point.
+func NewAt(ctx context.Context, file, mount string, size int64) (*FS, error) {
+	return newLoop(ctx, &FS{File: file, Mount: mount, kind: "ext4"}, size, "-F", "-E", "lazy_itable_init=0,nodiscard", "-m", "0")
 }
 
-// NewBtrfs is like NewLoop, but creates a btrfs file system.
-func NewBtrfs(ctx context.Context, dir, name string, size int64) (*Loop, error) {
-	return newLoop(ctx, &Loop{File: filepath.Join(dir, name+".img"), Mount: filepath.Join(dir, name), kind: "btrfs"}, size)
+// NewBtrfs is like New, but creates a btrfs file system.
+func NewBtrfs(ctx context.Context, dir, name string, size int64) (*FS, error) {
+	return newLoop(ctx, &FS{File: filepath.Join(dir, name+".img"), Mount: filepath.Join(dir, name), kind: "btrfs"}, size)
 }
 
-// NewXFS is like NewLoop, but creates an XFS file system. The size must be at least 300 MiB.
-func NewXFS(ctx context.Context, dir, name string, size int64) (*Loop, error) {
-	return newLoop(ctx, &Loop{File: filepath.Join(dir, name+".img"), Mount: filepath.Join(dir, name), kind: "xfs"}, size)
+// NewXFS is like New, but creates an XFS file system. The size must be at least 300 MiB.
+func NewXFS(ctx context.Context, dir, name string, size int64) (*FS, error) {
+	return newLoop(ctx, &FS{File: filepath.Join(dir, name+".img"), Mount: filepath.Join(dir, name), kind: "xfs"}, size)
 }
 
 // newLoop creates and mounts the file system. options are those of mkfs.
-func newLoop(ctx context.Context, l *Loop, size int64, options ...string) (*Loop, error) {
+func newLoop(ctx context.Context, l *FS, size int64, options ...string) (*FS, error) {
 	f, err := os.Create(l.File)
 	if err != nil {
 		return nil, err
@@ -82,10 +82,10 @@ func newLoop(ctx context.Context, l *Loop, size int64, options ...string) (*Loop
 
 // Remount mounts the backing file, which replays the journal. The kernel detaches the loop device
 // when the file system is unmounted, also if that happens because its mount namespace ends.
-func (l *Loop) Remount(ctx context.Context) error {
+func (l *FS) Remount(ctx context.Context) error {
 	out, err := exec.CommandContext(ctx, "losetup", "--find", "--show", l.File).CombinedOutput()
 	if err != nil {
-		return fmt.Errorf("harness: losetup: %w: %s", err, out)
+		return fmt.Errorf("loopfs: losetup: %w: %s", err, out)
 	}
 	l.device = strings.TrimSpace(string(out))
 	err = run(ctx, "mount", "-t", l.kind, l.device, l.Mount)
@@ -95,28 +95,28 @@ func (l *Loop) Remount(ctx context.Context) error {
 
 // BypassCache makes the device read and write its backing file directly, until it is unmounted. Like a real disk, it then
 // keeps no second copy of its data in memory.
-func (l *Loop) BypassCache(ctx context.Context) error {
+func (l *FS) BypassCache(ctx context.Context) error {
 	return run(ctx, "losetup", "--direct-io=on", l.device)
 }
 
 // PowerCut drops everything that was not synced. The file system then returns only errors, until it
 // is unmounted and remounted.
-func (l *Loop) PowerCut() error {
+func (l *FS) PowerCut() error {
 	f, err := os.Open(l.Mount)
 	if err != nil {
-		return fmt.Errorf("harness: power cut: %w", err)
+		return fmt.Errorf("loopfs: power cut: %w", err)
 	}
 	defer f.Close()
 	flag := uint32(shutdownNoLogFlush)
 	if err := ioctlUint32(int(f.Fd()), ext4Shutdown, &flag); err != nil {
-		return fmt.Errorf("harness: power cut of %s: %w", l.Mount, err)
+		return fmt.Errorf("loopfs: power cut of %s: %w", l.Mount, err)
 	}
 	return nil
 }
 
 // TruncateBacking truncates the backing file and drops the page caches, as if the disk had
 // disappeared.
-func (l *Loop) TruncateBacking() error {
+func (l *FS) TruncateBacking() error {
 	if err := os.Truncate(l.File, 0); err != nil {
 		return err
 	}
@@ -125,13 +125,13 @@ func (l *Loop) TruncateBacking() error {
 
 // Freeze makes every write to the file system hang until Thaw. Not even SIGKILL ends a process
 // that hangs, so the caller must call Thaw in any case.
-func (l *Loop) Freeze(ctx context.Context) error { return run(ctx, "fsfreeze", "-f", l.Mount) }
+func (l *FS) Freeze(ctx context.Context) error { return run(ctx, "fsfreeze", "-f", l.Mount) }
 
 // Thaw ends Freeze. It fails if the file system is not frozen.
-func (l *Loop) Thaw(ctx context.Context) error { return run(ctx, "fsfreeze", "-u", l.Mount) }
+func (l *FS) Thaw(ctx context.Context) error { return run(ctx, "fsfreeze", "-u", l.Mount) }
 
 // Unmount unmounts the file system, lazily if a process still has files open in it.
-func (l *Loop) Unmount(ctx context.Context) error {
+func (l *FS) Unmount(ctx context.Context) error {
 	var err error
 	for range 20 {
 		if err = run(ctx, "umount", l.Mount); err == nil {
@@ -146,7 +146,7 @@ func (l *Loop) Unmount(ctx context.Context) error {
 }
 
 // PowerCycle simulates a power cut followed by a reboot.
-func (l *Loop) PowerCycle(ctx context.Context) error {
+func (l *FS) PowerCycle(ctx context.Context) error {
 	if err := l.PowerCut(); err != nil {
 		return err
 	}
@@ -159,7 +159,7 @@ func (l *Loop) PowerCycle(ctx context.Context) error {
 func run(ctx context.Context, name string, args ...string) error {
 	out, err := exec.CommandContext(ctx, name, args...).CombinedOutput()
 	if err != nil {
-		return fmt.Errorf("harness: %s %s: %w: %s", name, strings.Join(args, " "), err, out)
+		return fmt.Errorf("loopfs: %s %s: %w: %s", name, strings.Join(args, " "), err, out)
 	}
 	return nil
 }

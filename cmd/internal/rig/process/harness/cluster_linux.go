@@ -1,4 +1,4 @@
-package testbed
+package harness
 
 import (
 	"context"
@@ -13,12 +13,11 @@ import (
 
 	"catena/chain"
 	"catena/cmd/internal/admin"
-	"catena/cmd/internal/rig/process/harness"
 	"catena/cmd/internal/rig/traffic"
 )
 
-// Config configures a Cluster. All fields but Args, DiskSize and DirectIO are required.
-type Config struct {
+// ClusterConfig configures a Cluster. All fields but Args, DiskSize and DirectIO are required.
+type ClusterConfig struct {
 	// Binary is the path of the catena binary.
 	Binary string
 	// Work is a directory on a real disk. Close removes all that the cluster has put there.
@@ -46,10 +45,10 @@ type Cluster struct {
 	Nodes   []*Node
 	Buckets []string
 
-	cfg       Config
+	cfg       ClusterConfig
 	id        chain.ClusterID
 	dir       string
-	network   *harness.Network
+	network   *Network
 	transport *http.Transport
 	log       *os.File
 	// created and disks also have those that were retired or have failed.
@@ -59,8 +58,8 @@ type Cluster struct {
 	filtering []*Node
 }
 
-// New creates the hosts of a cluster. It starts no daemon. A process can have one cluster at a time.
-func New(ctx context.Context, cfg Config) (*Cluster, error) {
+// NewCluster creates the hosts of a cluster. It starts no daemon. A process can have one cluster at a time.
+func NewCluster(ctx context.Context, cfg ClusterConfig) (*Cluster, error) {
 	c := &Cluster{cfg: cfg, dir: filepath.Join(cfg.Work, "cluster"), transport: &http.Transport{MaxIdleConnsPerHost: 32, DisableCompression: true}}
 	if err := c.create(ctx); err != nil {
 		return nil, errors.Join(err, c.Close(ctx))
@@ -78,11 +77,11 @@ func (c *Cluster) create(ctx context.Context) (err error) {
 	if c.log, err = c.openLog("harness"); err != nil {
 		return err
 	}
-	if c.network, err = harness.NewNetwork(ctx, c.memDir()); err != nil {
+	if c.network, err = NewNetwork(ctx, c.memDir()); err != nil {
 		return err
 	}
 	if err := unix.Mount("tmpfs", c.memDir(), "tmpfs", unix.MS_STRICTATIME, ""); err != nil {
-		return fmt.Errorf("testbed: mount %s: %w", c.memDir(), err)
+		return fmt.Errorf("harness: mount %s: %w", c.memDir(), err)
 	}
 	for _, spec := range c.cfg.Nodes {
 		if _, err := c.AddNode(ctx, spec); err != nil {
@@ -139,7 +138,7 @@ func (c *Cluster) Found(ctx context.Context) error {
 	if err := first.Start(); err != nil {
 		return err
 	}
-	if first.Command != Server {
+	if first.Command != RoleServer {
 		// It is not ready before the cluster has stores.
 		return nil
 	}

@@ -1,4 +1,4 @@
-package testbed
+package harness
 
 import (
 	"context"
@@ -14,7 +14,6 @@ import (
 	"catena/cmd/internal/admin"
 	"catena/cmd/internal/dirfile"
 	"catena/cmd/internal/network"
-	"catena/cmd/internal/rig/process/harness"
 	"catena/cmd/internal/rig/replicas"
 )
 
@@ -25,7 +24,7 @@ const healWithin = 7 * time.Minute
 func (c *Cluster) Poll(ctx context.Context, what string, within time.Duration, check func(context.Context) error) error {
 	for deadline := time.Now().Add(within); ; Sleep(ctx, 200*time.Millisecond) {
 		if err := errors.Join(ctx.Err(), c.checkAlive()); err != nil {
-			return fmt.Errorf("testbed: wait until %s: %w", what, err)
+			return fmt.Errorf("harness: wait until %s: %w", what, err)
 		}
 		cctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 		err := check(cctx)
@@ -34,14 +33,14 @@ func (c *Cluster) Poll(ctx context.Context, what string, within time.Duration, c
 			return nil
 		}
 		if time.Now().After(deadline) {
-			return fmt.Errorf("testbed: wait %s until %s: %w", within, what, err)
+			return fmt.Errorf("harness: wait %s until %s: %w", within, what, err)
 		}
 	}
 }
 
 func (c *Cluster) checkAlive() error {
 	for _, n := range c.Nodes {
-		if _, err := n.running(); errors.Is(err, harness.ErrEnded) {
+		if _, err := n.running(); errors.Is(err, ErrEnded) {
 			return err
 		}
 	}
@@ -95,7 +94,7 @@ func (c *Cluster) Leader(ctx context.Context) (*Node, error) {
 			return n, nil
 		}
 	}
-	return nil, fmt.Errorf("testbed: no node has the leader %s", st.Leader)
+	return nil, fmt.Errorf("harness: no node has the leader %s", st.Leader)
 }
 
 // LogStatus adds the status to harness.log.
@@ -114,14 +113,14 @@ func (c *Cluster) Map() (*chain.Map, error) {
 			continue // it has not joined yet
 		}
 		if err != nil {
-			return nil, fmt.Errorf("testbed: map of %s: %w", n.Name, err)
+			return nil, fmt.Errorf("harness: map of %s: %w", n.Name, err)
 		}
 		if newest == nil || m.Version > newest.Version {
 			newest = m
 		}
 	}
 	if newest == nil {
-		return nil, errors.New("testbed: no node has stored a map")
+		return nil, errors.New("harness: no node has stored a map")
 	}
 	return newest, nil
 }

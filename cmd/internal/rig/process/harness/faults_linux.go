@@ -1,4 +1,4 @@
-package testbed
+package harness
 
 import (
 	"context"
@@ -11,17 +11,15 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
-
-	"catena/cmd/internal/rig/process/harness"
 )
 
 // ErrNotFired is wrapped by the error of a fault that had no effect.
-var ErrNotFired = errors.New("testbed: fault never fired")
+var ErrNotFired = errors.New("harness: fault never fired")
 
 // Kill kills the daemon with SIGKILL and waits for its end.
 func (n *Node) Kill() error {
 	if _, err := n.running(); err != nil {
-		return fmt.Errorf("testbed: kill: %w", err)
+		return fmt.Errorf("harness: kill: %w", err)
 	}
 	n.c.Logf("kill %s", n.Name)
 	n.swap(nil).Kill()
@@ -31,11 +29,11 @@ func (n *Node) Kill() error {
 // Stop stops the daemon with SIGTERM.
 func (n *Node) Stop() error {
 	if _, err := n.running(); err != nil {
-		return fmt.Errorf("testbed: stop: %w", err)
+		return fmt.Errorf("harness: stop: %w", err)
 	}
 	n.c.Logf("stop %s", n.Name)
 	if err := n.swap(nil).Stop(40 * time.Second); err != nil {
-		return fmt.Errorf("testbed: stop %s: %w", n.Name, err)
+		return fmt.Errorf("harness: stop %s: %w", n.Name, err)
 	}
 	return nil
 }
@@ -44,7 +42,7 @@ func (n *Node) Stop() error {
 // again.
 func (n *Node) CutPower(ctx context.Context) error {
 	if _, err := n.running(); err != nil {
-		return fmt.Errorf("testbed: power cut: %w", err)
+		return fmt.Errorf("harness: power cut: %w", err)
 	}
 	n.c.Logf("cut the power of %s", n.Name)
 	p, d := n.swap(nil), n.Disks[0]
@@ -61,7 +59,7 @@ func (n *Node) CutPower(ctx context.Context) error {
 func (n *Node) Pause(ctx context.Context, d time.Duration) error {
 	p, err := n.running()
 	if err != nil {
-		return fmt.Errorf("testbed: pause: %w", err)
+		return fmt.Errorf("harness: pause: %w", err)
 	}
 	n.c.Logf("pause %s for %s", n.Name, d.Round(time.Millisecond))
 	if err := syscall.Kill(p.Pid(), syscall.SIGSTOP); err != nil {
@@ -131,14 +129,14 @@ func (c Cut) String() string {
 }
 
 // drops returns the rules of one node.
-func (c Cut) drops(to *Node, all []*Node) (drops []harness.Drop) {
+func (c Cut) drops(to *Node, all []*Node) (drops []Drop) {
 	inside := map[*Node]bool{}
 	for _, n := range c.Side {
 		inside[n] = true
 	}
 	for _, from := range all {
 		if c.In && inside[to] && !inside[from] || c.Out && inside[from] && !inside[to] {
-			d := harness.Drop{From: from.Host}
+			d := Drop{From: from.Host}
 			if c.Dials {
 				d.Port = PeerPort
 			}

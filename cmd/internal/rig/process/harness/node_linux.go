@@ -1,4 +1,4 @@
-package testbed
+package harness
 
 import (
 	"context"
@@ -12,16 +12,15 @@ import (
 	"time"
 
 	"catena/cmd/internal/admin"
-	"catena/cmd/internal/rig/process/harness"
 	"catena/cmd/internal/rig/traffic"
 )
 
 // The subcommands that a node can run.
 const (
-	Server  = "server"
-	Master  = "master"
-	Objectd = "objectd"
-	S3API   = "s3api"
+	RoleServer  = "server"
+	RoleMaster  = "master"
+	RoleObjectd = "objectd"
+	RoleS3API   = "s3api"
 )
 
 // The ports of every node.
@@ -39,7 +38,7 @@ type Spec struct {
 
 // Node is a host with one daemon. Only one goroutine at a time may start it, stop it or inject a fault.
 type Node struct {
-	*harness.Host
+	*Host
 	// Command is the subcommand of the daemon.
 	Command string
 	// Disks has the data directories of the next start. A gateway has none.
@@ -55,14 +54,14 @@ type Node struct {
 
 	mu sync.Mutex
 	// process is nil while the node is meant to be down.
-	process *harness.Server
+	process *Server
 }
 
 // HasStore reports whether the node stores replicas.
-func (n *Node) HasStore() bool { return n.Command == Server || n.Command == Objectd }
+func (n *Node) HasStore() bool { return n.Command == RoleServer || n.Command == RoleObjectd }
 
 // HasGateway reports whether the node serves S3.
-func (n *Node) HasGateway() bool { return n.Command == Server || n.Command == S3API }
+func (n *Node) HasGateway() bool { return n.Command == RoleServer || n.Command == RoleS3API }
 
 func (n *Node) address(port int) string { return n.IP + ":" + strconv.Itoa(port) }
 func (n *Node) path(name string) string { return filepath.Join(n.c.dir, n.Name, name) }
@@ -93,7 +92,7 @@ func (c *Cluster) AddNode(ctx context.Context, spec Spec) (n *Node, err error) {
 	if n.log, err = c.openLog(n.Name); err != nil {
 		return nil, err
 	}
-	for n.Command != S3API && len(n.Disks) < max(spec.Disks, 1) {
+	for n.Command != RoleS3API && len(n.Disks) < max(spec.Disks, 1) {
 		if _, err := n.AddDisk(ctx, ""); err != nil {
 			return nil, err
 		}
@@ -103,7 +102,7 @@ func (c *Cluster) AddNode(ctx context.Context, spec Spec) (n *Node, err error) {
 
 // Start starts the daemon, without waiting until it is ready.
 func (n *Node) Start() error {
-	o := harness.Options{
+	o := Options{
 		Binary: n.Binary, Command: n.Command, StateDir: n.path("state"), S3: n.address(s3Port), Admin: n.address(adminPort),
 		AccessKey: accessKey, SecretKey: secretKey, Wrap: n.Wrap(), Log: n.log, ReadyWithin: time.Minute,
 		Args: []string{"--release-grace", "20s", "--log-format", "text"},
@@ -120,12 +119,12 @@ func (n *Node) Start() error {
 		o.Dirs = append(o.Dirs, d.Dir())
 	}
 	n.c.Logf("start %s at %s", n.Name, n.IP)
-	p, err := harness.Launch(o)
+	p, err := Launch(o)
 	n.swap(p)
 	return err
 }
 
-func (n *Node) swap(p *harness.Server) (old *harness.Server) {
+func (n *Node) swap(p *Server) (old *Server) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	old, n.process = n.process, p
@@ -133,7 +132,7 @@ func (n *Node) swap(p *harness.Server) (old *harness.Server) {
 }
 
 // running returns the process, or an error if it is down or has ended by itself.
-func (n *Node) running() (*harness.Server, error) {
+func (n *Node) running() (*Server, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.process == nil {
@@ -141,7 +140,7 @@ func (n *Node) running() (*harness.Server, error) {
 	}
 	select {
 	case <-n.process.Done():
-		return nil, fmt.Errorf("%w: %s", harness.ErrEnded, n.Name)
+		return nil, fmt.Errorf("%w: %s", ErrEnded, n.Name)
 	default:
 		return n.process, nil
 	}
@@ -156,12 +155,12 @@ func (n *Node) WaitReady(ctx context.Context) error {
 		err = p.WaitReady(ctx)
 	}
 	if err != nil {
-		return fmt.Errorf("testbed: start %s: %w", n.Name, err)
+		return fmt.Errorf("harness: start %s: %w", n.Name, err)
 	}
 	return nil
 }
 
-// BytesRead returns the daemon's harness.Server.BytesRead.
+// BytesRead returns the daemon's Server.BytesRead.
 func (n *Node) BytesRead() (int64, error) {
 	p, err := n.running()
 	if err != nil {

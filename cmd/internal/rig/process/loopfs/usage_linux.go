@@ -1,4 +1,4 @@
-package harness
+package loopfs
 
 import (
 	"errors"
@@ -12,20 +12,20 @@ import (
 )
 
 // Usage returns the used and the available bytes of the file system, as df does.
-func (l *Loop) Usage() (used, available int64, err error) {
+func (l *FS) Usage() (used, available int64, err error) {
 	var st unix.Statfs_t
 	if err := unix.Statfs(l.Mount, &st); err != nil {
-		return 0, 0, fmt.Errorf("harness: usage of %s: %w", l.Mount, err)
+		return 0, 0, fmt.Errorf("loopfs: usage of %s: %w", l.Mount, err)
 	}
 	return int64(st.Blocks-st.Bfree) * int64(st.Bsize), int64(st.Bavail) * int64(st.Bsize), nil
 }
 
 // Written returns the kernel's count of the bytes written to the device, which includes the journal. It need not start at 0.
-func (l *Loop) Written() (int64, error) {
+func (l *FS) Written() (int64, error) {
 	const sectorsField, sectorSize = 6, 512
 	var st unix.Stat_t
 	if err := unix.Stat(l.Mount, &st); err != nil {
-		return 0, fmt.Errorf("harness: device of %s: %w", l.Mount, err)
+		return 0, fmt.Errorf("loopfs: device of %s: %w", l.Mount, err)
 	}
 	b, err := os.ReadFile(fmt.Sprintf("/sys/dev/block/%d:%d/stat", unix.Major(uint64(st.Dev)), unix.Minor(uint64(st.Dev))))
 	if err != nil {
@@ -35,17 +35,8 @@ func (l *Loop) Written() (int64, error) {
 	return sectors * sectorSize, err
 }
 
-// BytesRead returns the bytes that the process has read since its start, from cached files, disks and sockets.
-func (s *Server) BytesRead() (n int64, err error) {
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", s.Pid()))
-	if err == nil {
-		_, err = fmt.Sscanf(string(b), "rchar: %d", &n)
-	}
-	return n, err
-}
-
 // Exhaust takes all available blocks with a file. Closing the file frees them.
-func (l *Loop) Exhaust() (*os.File, error) {
+func (l *FS) Exhaust() (*os.File, error) {
 	f, err := os.Create(filepath.Join(l.Mount, "ballast"))
 	if err != nil {
 		return nil, err

@@ -1,18 +1,16 @@
-package testbed
+package harness
 
 import (
 	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"catena/cmd/internal/rig/process/harness"
 )
 
 func TestCutDropsOnlyAcrossItsSides(t *testing.T) {
 	var all []*Node
 	for _, name := range []string{"a", "b", "c"} {
-		all = append(all, &Node{Host: &harness.Host{Name: name}})
+		all = append(all, &Node{Host: &Host{Name: name}})
 	}
 	for want, cut := range map[string]Cut{
 		"b>a:0 c>a:0 ":             {Side: all[:1], In: true},

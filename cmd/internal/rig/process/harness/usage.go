@@ -31,3 +31,12 @@ func peakMemory(status string) (int64, error) {
 func (s *Server) ResetPeakMemory() error {
 	return os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", s.Pid()), []byte("5"), 0)
 }
+
+// BytesRead returns the bytes that the process has read since its start, from cached files, disks and sockets.
+func (s *Server) BytesRead() (n int64, err error) {
+	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", s.Pid()))
+	if err == nil {
+		_, err = fmt.Sscanf(string(b), "rchar: %d", &n)
+	}
+	return n, err
+}
