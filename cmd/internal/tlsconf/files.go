@@ -8,8 +8,11 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"strings"
 	"sync/atomic"
 	"time"
+
+	"catena/cmd/internal/input"
 )
 
 // PollEvery is the interval between two checks of the files.
@@ -20,7 +23,7 @@ type Config struct {
 	// CertFile and KeyFile are PEM files. Required.
 	CertFile, KeyFile string
 	Log               *slog.Logger
-	// ReadFile reads a file. The default is os.ReadFile.
+	// ReadFile reads a file. The default is input.ReadFile.
 	ReadFile func(string) ([]byte, error)
 	// Renew returns the files to use from then on, with a new pair if the current one expires soon. Watch calls
 	// it in this case, and if it cannot read the current files. It is nil if the operator renews the files.
@@ -45,7 +48,7 @@ type Files struct {
 // Load reads certificate and key from the files.
 func Load(cfg Config) (*Files, error) {
 	if cfg.ReadFile == nil {
-		cfg.ReadFile = os.ReadFile
+		cfg.ReadFile = input.ReadFile
 	}
 	f := &Files{cfg: cfg}
 	if _, err := f.reload(); err != nil {
@@ -66,7 +69,11 @@ func (f *Files) reload() (changed bool, err error) {
 		return false, nil
 	}
 	f.cert, f.key = cert, key
-	pair, err := tls.X509KeyPair(cert, key)
+	keyText := input.Decode(key)
+	pair, err := tls.X509KeyPair([]byte(input.Decode(cert)), []byte(keyText))
+	if err != nil && strings.Contains(keyText, "ENCRYPTED") { // in the type of the block, or in its header
+		return false, fmt.Errorf("tls: key %s is encrypted: write it without its passphrase, with `openssl pkey -in %[1]s -out NEW`", f.cfg.KeyFile)
+	}
 	if err != nil {
 		return false, fmt.Errorf("tls: certificate %s and key %s: %w", f.cfg.CertFile, f.cfg.KeyFile, err)
 	}

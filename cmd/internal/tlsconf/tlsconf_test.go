@@ -333,3 +333,21 @@ func TestExpensiveCurvesAreRefused(t *testing.T) {
 		require.Equal(t, want, <-done == nil, curve)
 	}
 }
+
+func TestFilesAsEditorsSaveThem(t *testing.T) {
+	cert, key := pairFor(t, "a.example")
+	save := func(b []byte) []byte {
+		return append([]byte("\ufeff"), bytes.ReplaceAll(b, []byte("\n"), []byte(" \r\n"))...)
+	}
+	var d disk
+	d.put(append(save(cert), save(cert)...), save(key))
+	f, err := Load(Config{CertFile: "c", KeyFile: "k", ReadFile: d.read})
+	require.NoError(t, err)
+	require.Len(t, f.current.Load().Certificate, 2)
+
+	for _, block := range []pem.Block{{Type: "ENCRYPTED PRIVATE KEY"}, {Type: "EC PRIVATE KEY", Headers: map[string]string{"Proc-Type": "4,ENCRYPTED"}}} {
+		d.put(cert, pem.EncodeToMemory(&block))
+		_, err := Load(Config{CertFile: "c", KeyFile: "k", ReadFile: d.read})
+		require.ErrorContains(t, err, "key k is encrypted")
+	}
+}

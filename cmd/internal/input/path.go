@@ -1,0 +1,132 @@
+package input
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/user"
+	"regexp"
+	"strconv"
+	"strings"
+	"syscall"
+)
+
+// maxPaths bounds the paths that one text stands for.
+const maxPaths = 1024
+
+var (
+	// shorthand matches a path up to the end of the first name that is not meant literally.
+	shorthand = regexp.MustCompile(`(?s)^(?:~|(?:.*?/)??(?:\$[A-Za-z_]|[^/]*?(?:` + variable.String() + `|` + pathRange.String() + `)))[^/]*`)
+	// bareVariable matches $NAME at the start of a name.
+	bareVariable = regexp.MustCompile(`(^|/)\$([A-Za-z_]\w*)`)
+	pathRange    = regexp.MustCompile(`\{(\w+)\.{2,3}(\w+)\}`)
+)
+
+// Paths returns the paths that a text stands for. It replaces ~ and ~USER at the start, $NAME at the start of a name, the
+// variables of Expand, and ranges such as {1...4}, {01...16} and {a...d}. It refuses a word such as false, which is meant as a value.
+//
+// Earlier releases took all of that literally, and may have put a store there. So if the first such name exists, the whole text
+// is literal, and Paths calls warn. An empty directory counts, since it may be the mount point of a missing disk.
+func (e Env) Paths(text string, warn func(string)) ([]string, error) {
+	name := shorthand.FindString(text)
+	_, err := ParseBool(text)
+	isWord := err == nil && len(text) > 1 || strings.EqualFold(text, "none")
+	switch {
+	case isWord && Exists(text):
+		warn(fmt.Sprintf("%q is taken as a path, because it exists; write ./%[1]s if you mean that", text))
+	case isWord:
+		return nil, fmt.Errorf("want a path; leave the setting out to turn it off, or write ./%s if that is the name", text)
+	case name != "" && Exists(name):
+		warn(fmt.Sprintf("%q is not expanded, because %q exists under that very name", text, name))
+	case name != "":
+		return e.expandPath(text)
+	}
+	return []string{text}, nil
+}
+
+// Path is like Paths for a text that must stand for one path.
+func (e Env) Path(text string, warn func(string)) (string, error) {
+	paths, err := e.Paths(text, warn)
+	if err != nil {
+		return "", err
+	}
+	if len(paths) > 1 {
+		return "", fmt.Errorf("want one path, not a range of %d", len(paths))
+	}
+	return paths[0], nil
+}
+
+// Exists reports whether something may have this path. A failing disk does not prove the opposite.
+func Exists(path string) bool {
+	_, err := os.Lstat(path)
+	return !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ENOTDIR)
+}
+
+func (e Env) expandPath(text string) ([]string, error) {
+	text, err := e.Expand(bareVariable.ReplaceAllString(text, "$1$${$2}"))
+	if err != nil {
+		return nil, err
+	}
+	if first, _, _ := strings.Cut(text, "/"); strings.HasPrefix(first, "~") {
+		home, err := e.home(first[1:])
+		if err != nil {
+			return nil, err
+		}
+		text = home + text[len(first):]
+	}
+	return expandRanges(text)
+}
+
+// home returns the home directory of a user, or of the current one if name is empty.
+func (e Env) home(name string) (string, error) {
+	if home := e.Get("HOME"); name == "" && home != "" {
+		return home, nil
+	}
+	find := user.Current
+	if name != "" {
+		find = func() (*user.User, error) { return user.Lookup(name) }
+	}
+	u, err := find()
+	if err != nil || u.HomeDir == "" {
+		return "", fmt.Errorf("the home directory ~%s is unknown; write the full path", name)
+	}
+	return u.HomeDir, nil
+}
+
+// expandRanges returns all combinations of the ranges in a text. The last range changes fastest.
+func expandRanges(text string) ([]string, error) {
+	m := pathRange.FindStringSubmatchIndex(text)
+	if m == nil {
+		return []string{text}, nil
+	}
+	items := rangeItems(text[m[2]:m[3]], text[m[4]:m[5]])
+	tails, err := expandRanges(text[m[1]:])
+	if err != nil || len(items) == 0 || len(items)*len(tails) > maxPaths {
+		return nil, fmt.Errorf("want rising ranges like {1...4} or {a...d}, with at most %d paths", maxPaths)
+	}
+	var paths []string
+	for _, item := range items {
+		for _, tail := range tails {
+			paths = append(paths, text[:m[0]]+item+tail)
+		}
+	}
+	return paths, nil
+}
+
+// rangeItems returns the numbers or letters from first to last, or nil. Numbers have at least as many digits as first.
+func rangeItems(first, last string) (items []string) {
+	low, errLow := strconv.ParseUint(first, 10, 16)
+	high, errHigh := strconv.ParseUint(last, 10, 16)
+	switch {
+	case errLow == nil && errHigh == nil:
+		for n := low; n <= high; n++ {
+			items = append(items, fmt.Sprintf("%0*d", len(first), n))
+		}
+	case len(first+last) == 2 && (first >= "a" || first >= "A" && last <= "Z"):
+		for c := first[0]; c <= last[0]; c++ {
+			items = append(items, string(c))
+		}
+	}
+	return items
+}
