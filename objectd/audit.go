@@ -3,6 +3,7 @@ package objectd
 import (
 	"errors"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -33,9 +34,19 @@ const (
 	reviewStallTimeout = 10 * time.Second
 )
 
+// auditSet has the auditors of a node.
+type auditSet struct {
+	*nodeView
+	replicas *replicaSet
+	members  *memberClient
+	finder   *copyFinder
+	auditors sync.Map // of chain.ChainID to *auditor
+	auditing sync.WaitGroup
+}
+
 // auditor audits one data chain.
 type auditor struct {
-	node  *Node
+	*auditSet
 	chain chain.ChainID
 	// wake has an element if the chain may need an audit.
 	wake chan struct{}
@@ -49,21 +60,25 @@ type auditor struct {
 }
 
 // startAudit starts the audit of a chain's new epoch. The caller holds mapMu.
-func (n *Node) startAudit(id chain.ChainID) {
-	a := n.auditorOf(id)
+func (s *auditSet) startAudit(id chain.ChainID) {
+	a := s.auditorOf(id)
 	if a == nil {
-		a = &auditor{node: n, chain: id, wake: make(chan struct{}, 1)}
-		n.auditors.Store(id, a)
-		n.auditing.Go(a.run)
+		a = &auditor{auditSet: s, chain: id, wake: make(chan struct{}, 1)}
+		s.auditors.Store(id, a)
+		s.auditing.Go(a.run)
 	}
 	a.request()
 }
 
 // auditorOf returns the auditor of a chain, or nil if the map has no such data chain.
-func (n *Node) auditorOf(id chain.ChainID) *auditor {
-	a, _ := n.auditors.Load(id)
+func (s *auditSet) auditorOf(id chain.ChainID) *auditor {
+	a, _ := s.auditors.Load(id)
 	found, _ := a.(*auditor)
 	return found
+}
+
+func (s *auditSet) requestAll() {
+	s.auditors.Range(func(_, a any) bool { a.(*auditor).request(); return true })
 }
 
 func (a *auditor) request() {
@@ -89,7 +104,7 @@ func (a *auditor) run() {
 		case <-a.wake:
 			failures = 0
 		case <-retry:
-		case <-a.node.stop:
+		case <-a.stop:
 			return
 		}
 		retry = nil
@@ -122,14 +137,14 @@ func (a *auditor) attempt() (took time.Duration, decoded int, complete bool) {
 
 // comparesReplicas reports whether this node compares the lists of the chain's replicas.
 func (a *auditor) comparesReplicas(c *chain.Config) bool {
-	m := a.node.Map()
-	isLocal := func(r chain.ReplicaID) bool { return !a.node.isRemote(m, r.Store) }
+	m := a.Map()
+	isLocal := func(r chain.ReplicaID) bool { return !a.isRemote(m, r.Store) }
 	return isLocal(c.Head()) || !a.passedOnce && slices.ContainsFunc(c.Serving, isLocal) || len(a.formerMembers(c)) > 0
 }
 
 // formerMembers returns the replicas on this node that have left the chain.
 func (a *auditor) formerMembers(c *chain.Config) (former []chain.ReplicaID) {
-	for _, r := range a.node.allReplicas() {
+	for _, r := range a.replicas.all() {
 		if b := r.base(); b.addr.chain == a.chain && !c.Member(b.addr.replica) && !b.disk.hasFailed() {
 			former = append(former, b.addr.replica)
 		}
@@ -139,7 +154,7 @@ func (a *auditor) formerMembers(c *chain.Config) (former []chain.ReplicaID) {
 
 // hasQuarantined reports whether this node has or may have copies of the chain's chunks in quarantine.
 func (a *auditor) hasQuarantined() bool {
-	for _, d := range a.node.disks() {
+	for _, d := range a.disks() {
 		if d.hasFailed() {
 			continue
 		}
@@ -153,7 +168,7 @@ func (a *auditor) hasQuarantined() bool {
 // report makes the members' disks report to the masters soon.
 func (a *auditor) report(c *chain.Config) {
 	for _, member := range c.Serving {
-		if d := a.node.disks()[member.Store]; d != nil {
+		if d := a.disks()[member.Store]; d != nil {
 			d.reportDue.Store(true)
 		}
 	}
@@ -167,11 +182,11 @@ func (a *auditor) awaitReviews() (c chain.Config, ok bool) {
 	began, silence := time.Now(), silenceWatch{auditor: a}
 	defer silence.end()
 	for backoff := 10 * time.Millisecond; ; backoff = min(2*backoff, comparePause) {
-		c = a.node.Map().Chains[a.chain]
+		c = a.Map().Chains[a.chain]
 		if !a.comparesReplicas(&c) && !a.hasQuarantined() {
 			return c, true
 		}
-		review, err := a.node.reviewOf(&c)
+		review, err := a.members.reviewOf(&c)
 		if err != nil && !errors.Is(err, errNoAnswer) {
 			return c, false
 		}
@@ -179,7 +194,7 @@ func (a *auditor) awaitReviews() (c chain.Config, ok bool) {
 		if review.Done || review.Stalled && time.Since(began) >= reviewStallTimeout {
 			return c, true
 		}
-		if !a.node.pause(backoff) {
+		if !a.pause(backoff) {
 			return c, false
 		}
 	}
@@ -187,7 +202,7 @@ func (a *auditor) awaitReviews() (c chain.Config, ok bool) {
 
 // audit restores the missing chunks. complete is set if every chunk was checked and every restore succeeded.
 func (a *auditor) audit(c *chain.Config) (decoded int, complete bool) {
-	p := &auditPass{auditor: a, config: c, survey: a.node.newSurvey()}
+	p := &auditPass{auditor: a, config: c, survey: a.newSurvey()}
 	listed := (!a.comparesReplicas(c) || p.checkReplicas() == nil) && p.checkQuarantine() == nil
 	p.restore()
 	decoded, err := p.checkShards()
@@ -216,7 +231,7 @@ func (p *auditPass) checkReplicas() error {
 	for after := (chain.ChunkID{}); ; {
 		var union data.Union[chain.ReplicaID]
 		for _, r := range replicas {
-			page, more, err := p.node.listChunksOf(p.chain, r, after, auditPage)
+			page, more, err := p.members.listChunksOf(p.chain, r, after, auditPage)
 			if chain.IsRefusal(err, chain.RefusedFailed) && isFormer(r) && p.config.Kind == chain.KindCoded {
 				continue // damaged rows may have caused the rebuild, and the siblings list all that it needs
 			}
@@ -241,7 +256,7 @@ func (p *auditPass) checkReplicas() error {
 // checkQuarantine checks the chain's copies in quarantine, page by page. It must not use a disk during a check: the
 // check uses the disk too, and the second use would deadlock with close.
 func (p *auditPass) checkQuarantine() error {
-	for _, d := range p.node.disks() {
+	for _, d := range p.disks() {
 		for after := (*store.QuarantinedChunk)(nil); !d.hasFailed(); {
 			page, err := p.listQuarantine(d, after, auditPage)
 			if err != nil {
@@ -263,7 +278,7 @@ var errNotListed = errors.New("cannot list the quarantine")
 
 func (a *auditor) listQuarantine(d *disk, after *store.QuarantinedChunk, max int) ([]store.QuarantinedChunk, error) {
 	pages := make(chan []store.QuarantinedChunk, 1)
-	if !a.node.tryOn(d, func() bool {
+	if !a.finder.tryOn(d, func() bool {
 		page, err := d.st.ListQuarantined(a.chain, after, max)
 		pages <- page
 		return err == nil

@@ -126,7 +126,7 @@ func TestSweepEndsWhenTheLastMemberFails(t *testing.T) {
 		n.SetMap(chainsOn(2, 2, on(0)))
 		time.Sleep(time.Second)
 		quarantineOn(t, n, 1, ids...)
-		n.auditorOf(dataChain).lacksChunks.Store(true)
+		n.audits.auditorOf(dataChain).lacksChunks.Store(true)
 		left := func() int { return n.disks()[disk1(1)].st.Stats().Quarantined }
 		waitFor(t, 5*time.Minute, func() bool { return left() < len(ids) })
 		n.diskFailed(n.disks()[disk1(0)], errors.New("EIO"))
@@ -149,6 +149,6 @@ func TestAuditRestoresAChunkThatIsDamagedOnAnotherMember(t *testing.T) {
 		require.Error(t, n.disks()[disk1(2)].st.ReadChunk(store.Key{Chain: dataChain, Incarnation: 1}, id, make([]byte, len(body)), 0))
 		n.SetMap(chainsOn(2, 2, members...))
 		time.Sleep(time.Minute)
-		require.Equal(t, []need{needNone}, n.newSurvey().needsOfMembers(dataChain, id))
+		require.Equal(t, []need{needNone}, n.audits.newSurvey().needsOfMembers(dataChain, id))
 	})
 }

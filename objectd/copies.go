@@ -178,7 +178,7 @@ type Contents struct {
 // contentsOf returns the contents of the running replicas on a disk.
 func (n *Node) contentsOf(d *disk) (out []Contents) {
 	stored := d.st.Contents()
-	for _, r := range n.replicasOn(d) {
+	for _, r := range n.replicas.on(d) {
 		a := r.base()
 		if a.ended.Load() {
 			continue
@@ -202,7 +202,7 @@ func (r *dataReplica) isUncertain(chunks int64) bool {
 	if c := r.config(); c.Position(r.addr.replica) < 0 { // a former member may already be a joiner for the masters
 		return chunks > 0 && (r.hasExtra.Load() || !c.IsSyncing(r.addr.replica))
 	}
-	audit := r.node.auditorOf(r.key.Chain)
+	audit := r.node.audits.auditorOf(r.key.Chain)
 	hasLost := r.mayLackChunks.Load() && !r.reviewing.Load()
 	return !r.wasComplete.Load() || hasLost || audit != nil && audit.lacksChunks.Load()
 }

@@ -58,7 +58,7 @@ func TestCopiedBytesOfJoinersAreCounted(t *testing.T) {
 		content := bytes.Repeat([]byte("x"), 5000)
 		putChunk(t, n, on(0), 1, 7, content)
 		copied := func() (sum int64) {
-			for _, r := range n.allReplicas() {
+			for _, r := range n.replicas.all() {
 				sum += r.base().copied.Load()
 			}
 			return sum
@@ -77,7 +77,7 @@ func TestCopiedBytesOfJoinersAreCounted(t *testing.T) {
 		putChunk(t, n, on(0), 2, 8, content)
 		require.EqualValues(t, len(content), copied(), "a new object is not copied")
 
-		for _, r := range n.replicasOn(n.disks()[disk1(2)]) {
+		for _, r := range n.replicas.on(n.disks()[disk1(2)]) {
 			if joiner, ok := r.(*dataReplica); ok {
 				size := func() int64 {
 					all := n.CopyReport().Replicas

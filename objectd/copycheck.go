@@ -47,23 +47,20 @@ func CheckCopies(ctx context.Context, members MemberAsker, c *chain.Config, q wi
 	return copies
 }
 
-// anyMember is the MemberAsker of a node for members on any node.
-type anyMember struct{ n *Node }
-
 // AskMember implements MemberAsker.
-func (a anyMember) AskMember(ctx context.Context, c chain.ChainID, id chain.ReplicaID, q wire.MemberRequest) (wire.MemberReply, error) {
-	if p := a.n.peers.Load(); p != nil && !a.n.IsLocal(id.Store) {
+func (mc *memberClient) AskMember(ctx context.Context, c chain.ChainID, id chain.ReplicaID, q wire.MemberRequest) (wire.MemberReply, error) {
+	if p := mc.peers.Load(); p != nil && !mc.IsLocal(id.Store) {
 		return (*p).AskMember(ctx, c, id, q)
 	}
-	return a.n.AskMember(ctx, c, id, q)
+	return mc.local.AskMember(ctx, c, id, q)
 }
 
 // bestCopy returns the best state of a copy among the members of a chain. known is false if a member that did not answer
 // may have a better one, or if a silent position of its group may help to decode it.
-func (n *Node) bestCopy(chainID chain.ChainID, q wire.CopyCheck) (best wire.CopyState, known bool) {
-	cfg := n.chainConfig(chainID)
-	best, known = wire.CopyAbsent, len(cfg.Serving) > 0 && n.checkSiblings(&cfg, q)
-	for _, c := range CheckCopies(n.background, anyMember{n}, &cfg, q) {
+func (mc *memberClient) bestCopy(chainID chain.ChainID, q wire.CopyCheck) (best wire.CopyState, known bool) {
+	cfg := mc.chainConfig(chainID)
+	best, known = wire.CopyAbsent, len(cfg.Serving) > 0 && mc.checkSiblings(&cfg, q)
+	for _, c := range CheckCopies(mc.background, mc, &cfg, q) {
 		if c.Err != nil {
 			known = false
 		} else {
@@ -98,7 +95,7 @@ func (r *dataReplica) verifySource(ctx context.Context, id chain.ChunkID) error 
 // checkOtherCopies returns a refusal unless another member has an intact copy of a chunk that is damaged here. If only
 // scattered blocks are intact, the repair must come first: they may be on former members, which would not get the clone.
 func (r *dataReplica) checkOtherCopies(id chain.ChunkID) error {
-	best, known := r.node.bestCopy(r.addr.chain, wire.CopyCheck{Chunk: id, Verify: true})
+	best, known := r.node.members.bestCopy(r.addr.chain, wire.CopyCheck{Chunk: id, Verify: true})
 	if best == wire.CopyPresent {
 		return nil
 	}
@@ -110,7 +107,7 @@ func (r *dataReplica) checkOtherCopies(id chain.ChunkID) error {
 	if !known || info.Header.ID != id {
 		return r.refusal(chain.RefusedNotReady, "cannot check all copies of a damaged chunk")
 	}
-	if !r.node.lacksBlock(r.addr.chain, &suspect{chunk: info.Chunk}) {
+	if !r.node.finder.lacksBlock(r.addr.chain, &suspect{chunk: info.Chunk}) {
 		r.box.post(data.Repair{Chunks: []chain.ChunkID{id}})
 		return r.refusal(chain.RefusedBusy, "the source of the clone is being repaired")
 	}
@@ -121,7 +118,7 @@ func (r *dataReplica) checkOtherCopies(id chain.ChunkID) error {
 
 // checkCopy checks the copy of a local replica. The periodic repairs handle the damage that it finds.
 func (n *Node) checkCopy(ctx context.Context, at address, q wire.CopyCheck) (wire.CheckedCopy, error) {
-	r := n.lookup(at)
+	r := n.replicas.lookup(at)
 	if r == nil || r.base().ended.Load() {
 		return wire.CheckedCopy{}, n.noReplica(at.chain)
 	}

@@ -122,13 +122,13 @@ func (r *dataReplica) read(e data.ReadChunk) {
 	case errors.Is(err, store.ErrDamaged) && info.Header.ID == e.Chunk: // a clone without checksums
 		r.handleReadError(e.Chunk, err)
 		b = make([]byte, info.Header.Size)
-		if r.node.readCopy(r.addr.chain, info.Chunk, b, 0) {
+		if r.node.finder.readCopy(r.addr.chain, info.Chunk, b, 0) {
 			info.Sums, err = store.Sums(b), nil
 		}
-	case errors.Is(err, store.ErrGone) && (e.Lost || r.node.restoring.has(e.Chunk)):
-		c, ok := r.node.findCopy(r.addr.chain, e.Chunk, false)
+	case errors.Is(err, store.ErrGone) && (e.Lost || r.node.finder.restoring.has(e.Chunk)):
+		c, ok := r.node.finder.findCopy(r.addr.chain, e.Chunk, false)
 		if !ok {
-			c, ok = r.node.fetchChunk(r.addr.chain, data.Chunk{Header: data.Header{ID: e.Chunk}})
+			c, ok = r.node.finder.fetchChunk(r.addr.chain, data.Chunk{Header: data.Header{ID: e.Chunk}})
 		}
 		if ok {
 			info.Chunk, b, err = c.Chunk, c.Bytes, nil
@@ -141,9 +141,9 @@ func (r *dataReplica) read(e data.ReadChunk) {
 		err = r.readChunk(r.readerForCopy(info.Header), e.Chunk, b, offset)
 	}
 	if errors.Is(err, store.ErrDamaged) && info.Header.ID == e.Chunk {
-		if c, ok := r.node.fetchChunk(r.addr.chain, info.Chunk); ok {
+		if c, ok := r.node.finder.fetchChunk(r.addr.chain, info.Chunk); ok {
 			info.Sums, b, offset, err = c.Chunk.Sums, c.Bytes, 0, nil
-		} else if whole, ok := r.node.assembleChunk(r.addr.chain, info.Chunk); ok {
+		} else if whole, ok := r.node.finder.assembleChunk(r.addr.chain, info.Chunk); ok {
 			info.Sums, b, offset, err = store.Sums(whole), whole, 0, nil
 		}
 	}

@@ -176,10 +176,10 @@ func (r *dataReplica) failPending(why error) {
 }
 
 // request sends a request to a replica of a data chain and waits for the reply.
-func (n *Node) request(ctx context.Context, c chain.ChainID, id chain.ReplicaID, newEvent func(id uint64) data.Event) error {
-	r, ok := n.lookup(address{c, id}).(*dataReplica)
+func (s *replicaSet) request(ctx context.Context, c chain.ChainID, id chain.ReplicaID, newEvent func(id uint64) data.Event) error {
+	r, ok := s.lookup(address{c, id}).(*dataReplica)
 	if !ok {
-		return n.noReplica(c)
+		return s.noReplica(c)
 	}
 	reply := make(chan error, 1)
 	if !r.box.post(chunkRequest{newEvent: newEvent, reply: reply}) {
@@ -197,30 +197,30 @@ func (n *Node) request(ctx context.Context, c chain.ChainID, id chain.ReplicaID,
 
 // OpenChunk opens a chunk at the head of a chain and reserves space for it.
 func (n *Node) OpenChunk(ctx context.Context, c chain.ChainID, id chain.ReplicaID, epoch chain.Epoch, h data.Header) error {
-	return n.request(ctx, c, id, func(id uint64) data.Event { return data.Open{ID: id, Epoch: epoch, Header: h} })
+	return n.replicas.request(ctx, c, id, func(id uint64) data.Event { return data.Open{ID: id, Epoch: epoch, Header: h} })
 }
 
 // WriteChunk writes the next bytes of an open chunk. The caller may modify b only after SealChunk has
 // succeeded.
 func (n *Node) WriteChunk(ctx context.Context, c chain.ChainID, id chain.ReplicaID, chunk chain.ChunkID, off uint32, b []byte) error {
-	return n.request(ctx, c, id, func(id uint64) data.Event { return data.Frame{ID: id, Chunk: chunk, Offset: off, Bytes: b} })
+	return n.replicas.request(ctx, c, id, func(id uint64) data.Event { return data.Frame{ID: id, Chunk: chunk, Offset: off, Bytes: b} })
 }
 
 // WriteOwned is like WriteChunk, but takes ownership of the buffer b, even if it fails.
 func (n *Node) WriteOwned(ctx context.Context, c chain.ChainID, id chain.ReplicaID, chunk chain.ChunkID, off uint32, b []byte) error {
-	return n.request(ctx, c, id, func(id uint64) data.Event {
+	return n.replicas.request(ctx, c, id, func(id uint64) data.Event {
 		return ownedFrame{data.Frame{ID: id, Chunk: chunk, Offset: off, Bytes: b}, b}
 	})
 }
 
 // SealChunk completes a chunk. When it returns nil, the chunk is durable on every replica.
 func (n *Node) SealChunk(ctx context.Context, c chain.ChainID, id chain.ReplicaID, chunk chain.ChunkID, sums data.Sums) error {
-	return n.request(ctx, c, id, func(id uint64) data.Event { return data.Seal{ID: id, Chunk: chunk, Sums: sums} })
+	return n.replicas.request(ctx, c, id, func(id uint64) data.Event { return data.Seal{ID: id, Chunk: chunk, Sums: sums} })
 }
 
 // AbortChunk discards an open chunk. It does not wait for the result.
 func (n *Node) AbortChunk(_ context.Context, c chain.ChainID, id chain.ReplicaID, chunk chain.ChunkID) {
-	if r, ok := n.lookup(address{c, id}).(*dataReplica); ok {
+	if r, ok := n.replicas.lookup(address{c, id}).(*dataReplica); ok {
 		r.box.post(data.Abort{Chunk: chunk})
 	}
 }
@@ -228,14 +228,14 @@ func (n *Node) AbortChunk(_ context.Context, c chain.ChainID, id chain.ReplicaID
 // CloneChunk creates a chunk that shares part of the content of an existing one. It refuses if it finds that this has no
 // intact copy, because the clone could replace an intact object, or the only one that an absent store can heal.
 func (n *Node) CloneChunk(ctx context.Context, c chain.ChainID, id chain.ReplicaID, epoch chain.Epoch, h data.Header, old chain.ChunkID, off uint32) error {
-	r := n.runningMember(c, id)
+	r := n.replicas.runningMember(c, id)
 	verify := r != nil && r.acceptsWrites(epoch) && r.mustVerifySources() // retries of a refused clone must not load the disk
 	if verify {
 		if err := r.verifySource(ctx, old); err != nil {
 			return err
 		}
 	}
-	err := n.request(ctx, c, id, func(id uint64) data.Event {
+	err := n.replicas.request(ctx, c, id, func(id uint64) data.Event {
 		return data.Clone{ID: id, Epoch: epoch, Header: h, Old: old, Offset: off}
 	})
 	if err == nil && !verify && r != nil && r.mustVerifySources() { // the clone may have waited for a member to be removed
@@ -248,18 +248,18 @@ func (n *Node) CloneChunk(ctx context.Context, c chain.ChainID, id chain.Replica
 
 // RemoveChunks removes chunks. Ids that do not exist are ignored.
 func (n *Node) RemoveChunks(ctx context.Context, c chain.ChainID, id chain.ReplicaID, chunks []chain.ChunkID) error {
-	return n.request(ctx, c, id, func(id uint64) data.Event { return data.Remove{ID: id, Chunks: chunks} })
+	return n.replicas.request(ctx, c, id, func(id uint64) data.Event { return data.Remove{ID: id, Chunks: chunks} })
 }
 
 // ProbeChain asks the head to confirm its epoch with every replica of the chain. If the
 // probe succeeds, a RefusedGone from ReadChunk in that epoch is reliable. In an index chain, the tail of
 // that epoch then has every write that was acknowledged before the call, whatever its clock does.
 func (n *Node) ProbeChain(ctx context.Context, c chain.ChainID, id chain.ReplicaID, epoch chain.Epoch) error {
-	if r, ok := n.lookup(address{c, id}).(*indexReplica); ok {
+	if r, ok := n.replicas.lookup(address{c, id}).(*indexReplica); ok {
 		_, err := r.submit(proposal{ctx: ctx, epoch: epoch})
 		return err
 	}
-	return n.request(ctx, c, id, func(id uint64) data.Event { return data.Probe{ID: id, Epoch: epoch} })
+	return n.replicas.request(ctx, c, id, func(id uint64) data.Event { return data.Probe{ID: id, Epoch: epoch} })
 }
 
 // ReadChunk reads len(p) bytes of a sealed chunk at off from a replica, and verifies them.
@@ -269,7 +269,7 @@ func (n *Node) ReadChunk(ctx context.Context, c chain.ChainID, id chain.ReplicaI
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	r, ok := n.lookup(address{c, id}).(*dataReplica)
+	r, ok := n.replicas.lookup(address{c, id}).(*dataReplica)
 	if !ok {
 		return n.noReplica(c)
 	}
@@ -301,7 +301,7 @@ type chunkPage struct {
 // ListChunks returns the headers of up to max sealed chunks whose ids follow after, in
 // order, and whether there are more. The orphan scan uses it. See await for its errors.
 func (n *Node) ListChunks(ctx context.Context, c chain.ChainID, id chain.ReplicaID, after chain.ChunkID, max int) ([]data.Header, bool, error) {
-	r, ok := n.lookup(address{c, id}).(*dataReplica)
+	r, ok := n.replicas.lookup(address{c, id}).(*dataReplica)
 	if !ok {
 		return nil, false, n.noReplica(c)
 	}
@@ -328,7 +328,7 @@ func (r *dataReplica) listChunks(after chain.ChunkID, max int) (p chunkPage, err
 
 // LostChunks is like ListChunks, for the chunks that a replica lacks because no member could read them.
 func (n *Node) LostChunks(ctx context.Context, c chain.ChainID, id chain.ReplicaID, after chain.ChunkID, max int) ([]data.Header, bool, error) {
-	r, ok := n.lookup(address{c, id}).(*dataReplica)
+	r, ok := n.replicas.lookup(address{c, id}).(*dataReplica)
 	if !ok {
 		return nil, false, n.noReplica(c)
 	}

@@ -17,32 +17,32 @@ import (
 
 // readSibling returns a shard's description from a position, and a range of its bytes unless q.NoBytes is set. It asks the node of
 // the position's member. If everywhere is set, it also looks for former members on all nodes.
-func (n *Node) readSibling(position chain.ChainID, q wire.CopyRequest, everywhere bool) (Copy, bool) {
-	m := n.Map()
+func (f *copyFinder) readSibling(position chain.ChainID, q wire.CopyRequest, everywhere bool) (Copy, bool) {
+	m := f.Map()
 	cfg := m.Chains[position]
 	isWhole := func(c Copy) bool { return c.Chunk.Header.ID == q.Chunk && len(c.Bytes) == int(q.Length) }
 	at := cfg.Tail().Store
-	isRemote := n.isRemote(m, at)
+	isRemote := f.isRemote(m, at)
 	if !isRemote || everywhere {
-		if c, err := n.ReadCopy(position, q); err == nil && isWhole(c) {
+		if c, err := f.readLocal(position, q); err == nil && isWhole(c) {
 			return c, true
 		}
 	}
 	if isRemote && m.IsLive(at) {
-		c, err := callPeer(n.background, n, peerTimeout, func(ctx context.Context, p Peers) (Copy, error) { return p.ReadCopy(ctx, at, position, q) })
+		c, err := callPeer(f.background, f.nodeView, peerTimeout, func(ctx context.Context, p Peers) (Copy, error) { return p.ReadCopy(ctx, at, position, q) })
 		if err == nil && isWhole(c) {
 			return c, true
 		}
 	}
 	if everywhere {
-		return n.fetch(position, q, isWhole)
+		return f.fetch(position, q, isWhole)
 	}
 	return Copy{}, false
 }
 
 // siblingsInOrder returns the other positions of a group. Those that should have all shards come first, in random order.
-func (n *Node) siblingsInOrder(c *chain.Config) []chain.ChainID {
-	m, ids := n.Map(), c.Siblings()
+func (f *copyFinder) siblingsInOrder(c *chain.Config) []chain.ChainID {
+	m, ids := f.Map(), c.Siblings()
 	rand.Shuffle(len(ids), func(i, j int) { ids[i], ids[j] = ids[j], ids[i] })
 	return slices.Concat(availableOf(m, ids), slices.DeleteFunc(ids, m.IsAvailable))
 }
@@ -53,17 +53,17 @@ func availableOf(m *chain.Map, positions []chain.ChainID) []chain.ChainID {
 }
 
 // readStripe returns the same range of K other shards of a chunk, indexed by their numbers. It reads more only after a failure.
-func (n *Node) readStripe(c *chain.Config, h data.Header, off, length uint32) (shards [][]byte, ok bool) {
+func (f *copyFinder) readStripe(c *chain.Config, h data.Header, off, length uint32) (shards [][]byte, ok bool) {
 	shards = make([][]byte, c.Shard.Code.Width())
 	q, lacking := wire.CopyRequest{Chunk: h.ID, Offset: off, Length: length}, int(c.Shard.Code.K)
 	for _, everywhere := range []bool{false, true} {
-		left := slices.DeleteFunc(n.siblingsInOrder(c), func(id chain.ChainID) bool { return shards[id-c.Group()] != nil })
+		left := slices.DeleteFunc(f.siblingsInOrder(c), func(id chain.ChainID) bool { return shards[id-c.Group()] != nil })
 		for lacking > 0 && len(left) > 0 {
 			batch := left[:min(lacking, len(left))]
 			var reads sync.WaitGroup
 			for _, id := range batch {
 				reads.Go(func() {
-					if found, ok := n.readSibling(id, q, everywhere); ok && found.Chunk.Header == h {
+					if found, ok := f.readSibling(id, q, everywhere); ok && found.Chunk.Header == h {
 						shards[id-c.Group()] = found.Bytes
 					}
 				})
@@ -82,12 +82,12 @@ func (n *Node) readStripe(c *chain.Config, h data.Header, off, length uint32) (s
 
 // decodeRange restores a range of a position's shard into p. If that fails, it tries each block alone, because the other shards
 // may be damaged in different places. As a last resort, it reads the block from any copy of the shard itself.
-func (n *Node) decodeRange(c *chain.Config, h data.Header, p []byte, off uint32) error {
-	if shards, ok := n.readStripe(c, h, off, uint32(len(p))); ok {
+func (f *copyFinder) decodeRange(c *chain.Config, h data.Header, p []byte, off uint32) error {
+	if shards, ok := f.readStripe(c, h, off, uint32(len(p))); ok {
 		return erasure.Decode(c.Shard.Code, shards, int(c.Shard.Number), p)
 	}
 	if len(p) <= data.BlockSize {
-		own, ok := n.readSibling(c.Chain, wire.CopyRequest{Chunk: h.ID, Offset: off, Length: uint32(len(p))}, true)
+		own, ok := f.readSibling(c.Chain, wire.CopyRequest{Chunk: h.ID, Offset: off, Length: uint32(len(p))}, true)
 		if !ok || own.Chunk.Header != h {
 			return fmt.Errorf("decode chunk %s of group %d: fewer than %d shards can be read at offset %d", h.ID, c.Group(), c.Shard.Code.K, off)
 		}
@@ -95,7 +95,7 @@ func (n *Node) decodeRange(c *chain.Config, h data.Header, p []byte, off uint32)
 		return nil
 	}
 	for block := range slices.Chunk(p, data.BlockSize) {
-		if err := n.decodeRange(c, h, block, off); err != nil {
+		if err := f.decodeRange(c, h, block, off); err != nil {
 			return err
 		}
 		off += uint32(len(block))

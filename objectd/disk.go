@@ -132,8 +132,8 @@ func (n *Node) diskFailed(d *disk, err error) {
 		return
 	}
 	n.cfg.Logger.Error("store failed", "store", d.id.String(), "err", err)
-	for _, r := range n.replicasOn(d) {
-		n.retire(r.base())
+	for _, r := range n.replicas.on(d) {
+		n.replicas.retire(r.base())
 	}
 	if vfs.IsNoSpace(err) {
 		// The data is intact, so the store keeps its incarnation at the next start.

@@ -48,7 +48,7 @@ func TestOnlyJoinersStartEmptyOnceAChainHasStarted(t *testing.T) {
 		m.Started = map[chain.ChainID]bool{indexChain: true, dataChain: true}
 		n.SetMap(m)
 		for c := range m.Chains {
-			require.Nil(t, n.lookup(address{c, on(0)}))
+			require.Nil(t, n.replicas.lookup(address{c, on(0)}))
 			require.Equal(t, 1, h.master.lost(on(0), c))
 		}
 
@@ -59,7 +59,7 @@ func TestOnlyJoinersStartEmptyOnceAChainHasStarted(t *testing.T) {
 		c.Syncing = []chain.ReplicaID{joiner}
 		next.Chains[indexChain] = c
 		n.SetMap(next)
-		require.NotNil(t, n.lookup(address{indexChain, joiner}))
+		require.NotNil(t, n.replicas.lookup(address{indexChain, joiner}))
 		h.stop()
 	})
 }

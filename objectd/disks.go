@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 
 	"catena/chain"
 	"catena/objectd/store"
@@ -12,22 +11,6 @@ import (
 )
 
 // This file adds disks to a running node, and closes them.
-
-// disks returns the node's disks, including those that have failed or were closed. The caller must not change the map.
-func (n *Node) disks() map[chain.StoreID]*disk {
-	if p := n.diskSet.Load(); p != nil {
-		return *p
-	}
-	return nil
-}
-
-// putDisk adds a disk to the result of disks, or replaces it. After Start, the caller holds mapMu.
-func (n *Node) putDisk(d *disk) {
-	next := map[chain.StoreID]*disk{}
-	maps.Copy(next, n.disks())
-	next[d.id] = d
-	n.diskSet.Store(&next)
-}
 
 func newDisk(dc DiskConfig) *disk {
 	return &disk{
@@ -121,9 +104,9 @@ func (n *Node) CloseDisk(ctx context.Context, id chain.StoreID) {
 	n.mapMu.Lock() // no map may start a replica on a store that closes
 	n.diskFailed(d, errDiskClosed)
 	d.found = nil
-	for _, r := range n.replicasOn(d) {
-		n.retire(r.base())
-		n.forget(r.base().addr)
+	for _, r := range n.replicas.on(d) {
+		n.replicas.retire(r.base())
+		n.replicas.forget(r.base().addr)
 	}
 	n.mapMu.Unlock()
 	if d.st == nil {

@@ -27,7 +27,7 @@ func (n *Node) examine(ctx context.Context, q fsck.Request) (fsck.Reply, error) 
 	if q.Op == fsck.OpRecount {
 		return n.recount(ctx, q.Replica.Store)
 	}
-	r := n.lookup(address{q.Chain, q.Replica})
+	r := n.replicas.lookup(address{q.Chain, q.Replica})
 	if r == nil {
 		return fsck.Reply{}, n.noReplica(q.Chain)
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"catena/chain"
@@ -42,8 +43,13 @@ func (l *hangLog) due() bool {
 	return true
 }
 
-// hangs is the state of watchStalls.
-type hangs struct {
+// hangWatch gives up the disks that hang.
+type hangWatch struct {
+	*nodeView
+	// remoteDisks is the last result of refreshRemoteDisks. probeDue is set when another node has asked for these disks.
+	probeDue    atomic.Bool
+	remoteDisks atomic.Pointer[map[chain.StoreID]bool]
+	// Only watchStalls uses the fields below.
 	stalls map[*disk]*stalls
 	logs   map[*disk]*hangLog
 	// log is that of the node. waits is set if it has logged that too few disks respond, and not yet that
@@ -53,9 +59,9 @@ type hangs struct {
 }
 
 // watchStalls checks which disks hang, logs them, and gives up those that the others can spare.
-func (n *Node) watchStalls(h *hangs) {
-	suspicious, longest := n.probeDue.Swap(false), 0
-	for _, d := range n.disks() {
+func (h *hangWatch) watchStalls() {
+	suspicious, longest := h.probeDue.Swap(false), 0
+	for _, d := range h.disks() {
 		if d.failure() != nil {
 			continue
 		}
@@ -69,24 +75,24 @@ func (n *Node) watchStalls(h *hangs) {
 		suspicious = suspicious || checks%writeProbeEvery == hangChecks
 		longest = max(longest, checks)
 	}
-	n.refreshRemoteDisks(longest >= hangChecks-1)
-	n.logWaits(h)
+	h.refreshRemoteDisks(longest >= hangChecks-1)
+	h.logWaits()
 	for d, log := range h.logs {
 		if d.failure() != nil {
 			continue
 		}
 		if suspicious {
-			n.probeWrite(d)
+			d.probeWrite()
 		}
-		n.logHang(d, log)
-		n.endHang(d)
+		h.logHang(d, log)
+		h.endHang(d)
 	}
 }
 
 // endHang fails a disk that has hung, or been inaccessible, for too long.
-func (n *Node) endHang(d *disk) {
+func (h *hangWatch) endHang(d *disk) {
 	checks := int(d.stalledFor.Load())
-	if n.isGivenUp(d, checks) {
+	if h.isGivenUp(d, checks) {
 		err := hangError(checks)
 		if denied := d.st.Inaccessible(); denied != nil {
 			err = fmt.Errorf("its directory has been inaccessible for %d s: %w", checks, denied)
@@ -95,8 +101,8 @@ func (n *Node) endHang(d *disk) {
 		return
 	}
 	select {
-	case <-n.stop:
-		if n.isTooLong(checks) {
+	case <-h.stop:
+		if h.isTooLong(checks) {
 			_ = d.st.Fail(errLeftBehind)
 		}
 	default:
@@ -110,18 +116,18 @@ var errLeftBehind = errors.New("the node stops, and the disk hangs")
 // isGivenUp reports whether to go on without a disk. It is called at each check, with the number of checks
 // without progress. Only those count during which the others could spare the disk: after a common pause, the
 // disks do not all respond at the same moment.
-func (n *Node) isGivenUp(d *disk, checks int) bool {
-	if checks == 0 || !n.canSpare(d, hangChecks) {
+func (h *hangWatch) isGivenUp(d *disk, checks int) bool {
+	if checks == 0 || !h.canSpare(d, hangChecks) {
 		d.hungAlone = 0
 		return false
 	}
 	d.hungAlone = min(d.hungAlone+1, checks)
-	return n.isTooLong(d.hungAlone)
+	return h.isTooLong(d.hungAlone)
 }
 
 // isTooLong reports whether a disk has been without progress for too many checks.
-func (n *Node) isTooLong(checks int) bool {
-	return time.Duration(checks)*time.Second >= n.cfg.StallAfter
+func (v *nodeView) isTooLong(checks int) bool {
+	return time.Duration(checks)*time.Second >= v.cfg.StallAfter
 }
 
 // ErrHung is the cause of a failure if the disk was given up because it hung. It may work again later.
@@ -133,9 +139,9 @@ func hangError(checks int) error { return fmt.Errorf("%w for %d s", ErrHung, che
 // work. These must be half of all disks, unless the disks of the other nodes all work: a large host may fail like a small one.
 // A chain that accepts no writes would wait for a restart if d were given up. That is accepted only if most disks of
 // this node work, and others of d's chains can go on. A disk works if it has been without progress for fewer checks than limit.
-func (n *Node) canSpare(d *disk, limit int64) bool {
+func (h *hangWatch) canSpare(d *disk, limit int64) bool {
 	working, hanging := map[chain.StoreID]bool{}, map[chain.StoreID]bool{}
-	for id, o := range n.disks() {
+	for id, o := range h.disks() {
 		switch {
 		case o.failure() != nil:
 		case o == d || o.stalledFor.Load() >= limit:
@@ -144,16 +150,16 @@ func (n *Node) canSpare(d *disk, limit int64) bool {
 			working[id] = true
 		}
 	}
-	m := n.Map()
-	if m == nil && n.cfg.FirstMap != nil {
-		m = n.cfg.FirstMap()
+	m := h.Map()
+	if m == nil && h.cfg.FirstMap != nil {
+		m = h.cfg.FirstMap()
 	}
 	if m == nil { // it is not known whether the chains need the disks that failed or are missing
-		return 2*len(working) >= len(n.disks())+n.cfg.Missing
+		return 2*len(working) >= len(h.disks())+h.cfg.Missing
 	}
 	mostWorkHere := len(working) > len(hanging)
-	othersWork := n.addRemoteDisks(m, working, hanging)
-	if n.cfg.CanReplace != nil && !n.cfg.CanReplace(hanging) {
+	othersWork := h.addRemoteDisks(m, working, hanging)
+	if h.cfg.CanReplace != nil && !h.cfg.CanReplace(hanging) {
 		return false
 	}
 	continuing, stuck := countChains(m, d.id, working)
@@ -185,9 +191,11 @@ func canCommit(c *chain.Config, stores map[chain.StoreID]bool) bool {
 }
 
 // AwaitsDisks reports whether so many disks hang that the node waits for them.
-func (n *Node) AwaitsDisks() bool {
-	for _, d := range n.disks() {
-		if d.hangs() && !n.canSpare(d, hangChecks) {
+func (n *Node) AwaitsDisks() bool { return n.hangs.awaitsDisks() }
+
+func (h *hangWatch) awaitsDisks() bool {
+	for _, d := range h.disks() {
+		if d.hangs() && !h.canSpare(d, hangChecks) {
 			return true
 		}
 	}
@@ -224,25 +232,25 @@ func (n *Node) Inaccessible() map[chain.StoreID]error {
 }
 
 // logWaits logs that too few disks respond, and when enough do again.
-func (n *Node) logWaits(h *hangs) {
+func (h *hangWatch) logWaits() {
 	h.log.tick()
-	switch waits := n.AwaitsDisks(); {
+	switch waits := h.awaitsDisks(); {
 	case waits && h.log.due():
 		h.waits = true
-		n.cfg.Logger.Warn("too few disks respond, so writes wait; they continue by themselves when the disks respond; " +
+		h.cfg.Logger.Warn("too few disks respond, so writes wait; they continue by themselves when the disks respond; " +
 			"if this lasts, look for a frozen file system, storage that the disks share, and an overloaded machine")
 	case !waits && h.waits:
 		h.waits = false
-		n.cfg.Logger.Info("enough disks respond again, so writes continue")
+		h.cfg.Logger.Info("enough disks respond again, so writes continue")
 	}
 }
 
 // logHang logs a disk that hangs while the others work. Those of an overloaded machine do not all stop at the
 // same check. The store logs that its directory is inaccessible.
-func (n *Node) logHang(d *disk, log *hangLog) {
+func (h *hangWatch) logHang(d *disk, log *hangLog) {
 	log.tick()
-	if d.hungFor.Load() == hangChecks && d.st.Inaccessible() == nil && n.canSpare(d, hangChecks-1) && log.due() {
-		n.cfg.Logger.Warn("disk hangs, so writes to its chains wait; if this happens often, look for errors with dmesg and smartctl",
+	if d.hungFor.Load() == hangChecks && d.st.Inaccessible() == nil && h.canSpare(d, hangChecks-1) && log.due() {
+		h.cfg.Logger.Warn("disk hangs, so writes to its chains wait; if this happens often, look for errors with dmesg and smartctl",
 			"store", d.id.String(), "dir", d.dir)
 	}
 }
@@ -252,7 +260,7 @@ const writeProbeEvery = 10
 
 // probeWrite writes to a disk without calls in flight. It is called while another disk hangs: without a write,
 // a frozen file system looks as if it worked.
-func (n *Node) probeWrite(d *disk) {
+func (d *disk) probeWrite() {
 	if d.begun.Load() != d.finished.Load() || !d.tryEnter() {
 		return
 	}

@@ -149,7 +149,7 @@ func TestDiskIsSparedIfTheOthersCanGoOn(t *testing.T) {
 		"only half of the disks work":         {disks: 4, hanging: 1, chains: mixed},
 		"the replicas are on the other disks": {disks: 4, hanging: 1, chains: chainsOn(1, 1, on(1)), want: true},
 	} {
-		n := &Node{cfg: Config{Missing: tt.missing}}
+		n := &hangWatch{nodeView: &nodeView{cfg: Config{Missing: tt.missing}}}
 		for i := range tt.disks {
 			n.putDisk(&disk{id: disk1(i)})
 		}

@@ -40,7 +40,7 @@ func (n *Node) holdingsOf(d *disk) (out []Holding) {
 	for _, rec := range d.found {
 		add(rec.Key, storedConfig(&rec), rec.Range)
 	}
-	for _, r := range n.replicasOn(d) {
+	for _, r := range n.replicas.on(d) {
 		var keys *tablet.Range
 		if r, isIndex := r.(*indexReplica); isIndex {
 			keys = r.keys.Load()

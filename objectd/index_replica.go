@@ -262,7 +262,7 @@ func (m reloader) Reload(applied index.Applied) {
 // Propose sends a command to a replica of an index chain and waits for the answer. It
 // returns a *chain.Refusal, or the context's error if the outcome is unknown.
 func (n *Node) Propose(ctx context.Context, c chain.ChainID, id chain.ReplicaID, cmd *tablet.Command) (tablet.Answer, error) {
-	r, ok := n.lookup(address{c, id}).(*indexReplica)
+	r, ok := n.replicas.lookup(address{c, id}).(*indexReplica)
 	if !ok {
 		return tablet.Answer{}, n.noReplica(c)
 	}
@@ -284,17 +284,4 @@ func (r *indexReplica) submit(p proposal) (tablet.Answer, error) {
 	case <-p.ctx.Done():
 		return tablet.Answer{}, p.ctx.Err()
 	}
-}
-
-// chainConfig returns the configuration of a chain in the newest map.
-func (n *Node) chainConfig(c chain.ChainID) chain.Config {
-	if m := n.cmap.Load(); m != nil {
-		return m.Chains[c]
-	}
-	return chain.Config{Chain: c}
-}
-
-// noReplica returns the refusal for a replica that does not run on this node.
-func (n *Node) noReplica(c chain.ChainID) *chain.Refusal {
-	return &chain.Refusal{Kind: chain.RefusedNotReady, Chain: c, Newest: n.chainConfig(c), Detail: "no such replica on this node"}
 }

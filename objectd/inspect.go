@@ -22,7 +22,7 @@ type Item struct {
 // For a data replica, applied is zero. Inspect is meant for comparing the replicas of a
 // chain, in tests or by hand.
 func (n *Node) Inspect(c chain.ChainID, id chain.ReplicaID, visit func(Item) bool) (applied index.Applied, err error) {
-	r := n.lookup(address{c, id})
+	r := n.replicas.lookup(address{c, id})
 	if r == nil || !r.base().disk.enter() {
 		return applied, n.noReplica(c)
 	}

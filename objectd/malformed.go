@@ -91,7 +91,7 @@ func (r *indexReplica) recheckMalformed() {
 
 // MalformedRows returns the rows that the node's replicas are known to be unable to decode, in order. It never waits for a disk.
 func (n *Node) MalformedRows() (rows []MalformedRow) {
-	for _, r := range n.allReplicas() {
+	for _, r := range n.replicas.all() {
 		if r, ok := r.(*indexReplica); ok && !r.ended.Load() {
 			for row, err := range r.malformed.all() {
 				rows = append(rows, MalformedRow{r.addr.chain, []byte(row), err})

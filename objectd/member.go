@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"catena/chain"
+	"catena/chain/data"
 	"catena/chain/wire"
 )
 
@@ -22,7 +23,7 @@ func (n *Node) AskMember(ctx context.Context, c chain.ChainID, id chain.ReplicaI
 		checked, err := n.checkCopy(ctx, address{c, id}, *q.Check)
 		return wire.MemberReply{Checked: checked}, err
 	}
-	r := n.runningMember(c, id)
+	r := n.replicas.runningMember(c, id)
 	if r == nil {
 		return wire.MemberReply{}, n.noReplica(c)
 	}
@@ -30,15 +31,6 @@ func (n *Node) AskMember(ctx context.Context, c chain.ChainID, id chain.ReplicaI
 		return wire.MemberReply{}, r.refusal(chain.RefusedEpoch, "")
 	}
 	return r.answer(ctx, q)
-}
-
-// runningMember returns a replica of a data chain, or nil if it does not run on this node.
-func (n *Node) runningMember(c chain.ChainID, id chain.ReplicaID) *dataReplica {
-	r, ok := n.lookup(address{c, id}).(*dataReplica)
-	if !ok || r.ended.Load() || r.disk.hasFailed() {
-		return nil
-	}
-	return r
 }
 
 func (r *dataReplica) answer(ctx context.Context, q wire.MemberRequest) (reply wire.MemberReply, err error) {
@@ -62,7 +54,7 @@ func (r *dataReplica) review(ctx context.Context, e chain.Epoch) (wire.Review, e
 		return wire.Review{}, r.refusal(chain.RefusedFailed, "replica stopped or did not respond")
 	}
 	info, reported := r.node.replicaInfo(&r.actor)
-	a := r.node.auditorOf(r.addr.chain)
+	a := r.node.audits.auditorOf(r.addr.chain)
 	out := wire.Review{
 		Done:        s.IsReviewedIn(e),
 		Stalled:     r.reviewing.Load() && r.disk.st.LastFree() <= 0,
@@ -103,18 +95,28 @@ func (r *dataReplica) copyStates(ctx context.Context, ids []chain.ChunkID) ([]wi
 	})
 }
 
+// memberClient asks the members of chains, on this node or on others.
+type memberClient struct {
+	*nodeView
+	replicas *replicaSet
+	local    interface {
+		MemberAsker
+		ListChunks(context.Context, chain.ChainID, chain.ReplicaID, chain.ChunkID, int) ([]data.Header, bool, error)
+	}
+}
+
 // askMembers sends a request to each Serving replica of a data chain, and returns all replies or an error. The error wraps
 // errNoAnswer if the masters may still count on the member that has not answered.
-func (n *Node) askMembers(c *chain.Config, q wire.MemberRequest) ([]wire.MemberReply, error) {
-	m := n.Map()
-	if len(c.Serving) == 0 || slices.ContainsFunc(c.Serving, func(id chain.ReplicaID) bool { return n.isDown(m, c.Chain, id) }) {
+func (mc *memberClient) askMembers(c *chain.Config, q wire.MemberRequest) ([]wire.MemberReply, error) {
+	m := mc.Map()
+	if len(c.Serving) == 0 || slices.ContainsFunc(c.Serving, func(id chain.ReplicaID) bool { return mc.isDown(m, c.Chain, id) }) {
 		return nil, errMemberDown
 	}
 	q.Epoch = c.Epoch
 	replies := make([]wire.MemberReply, len(c.Serving))
 	for i, id := range c.Serving {
 		var err error
-		if replies[i], err = n.askMember(m, c.Chain, id, q); err != nil {
+		if replies[i], err = mc.askMember(m, c.Chain, id, q); err != nil {
 			return nil, &memberError{id, err}
 		}
 	}
@@ -131,16 +133,16 @@ func (e *memberError) Error() string { return fmt.Sprintf("ask replica %s: %v", 
 func (e *memberError) Unwrap() error { return e.err }
 
 // isDown reports whether a member is known not to run. The masters then know it too.
-func (n *Node) isDown(m *chain.Map, c chain.ChainID, id chain.ReplicaID) bool {
-	if !n.isRemote(m, id.Store) {
-		return n.runningMember(c, id) == nil
+func (mc *memberClient) isDown(m *chain.Map, c chain.ChainID, id chain.ReplicaID) bool {
+	if !mc.isRemote(m, id.Store) {
+		return mc.replicas.runningMember(c, id) == nil
 	}
 	return !m.IsLive(id.Store)
 }
 
-func (n *Node) askMember(m *chain.Map, c chain.ChainID, id chain.ReplicaID, q wire.MemberRequest) (wire.MemberReply, error) {
-	if n.isRemote(m, id.Store) {
-		return callPeer(n.background, n, peerTimeout, func(ctx context.Context, p Peers) (wire.MemberReply, error) {
+func (mc *memberClient) askMember(m *chain.Map, c chain.ChainID, id chain.ReplicaID, q wire.MemberRequest) (wire.MemberReply, error) {
+	if mc.isRemote(m, id.Store) {
+		return callPeer(mc.background, mc.nodeView, peerTimeout, func(ctx context.Context, p Peers) (wire.MemberReply, error) {
 			reply, err := p.AskMember(ctx, c, id, q)
 			if err == nil && (len(reply.Copies) != len(q.Chunks) || slices.ContainsFunc(reply.Copies, isUnknownState)) {
 				err = fmt.Errorf("replica %s of chain %d: no known state for some of %d chunks", id, c, len(q.Chunks))
@@ -148,7 +150,7 @@ func (n *Node) askMember(m *chain.Map, c chain.ChainID, id chain.ReplicaID, q wi
 			return reply, err
 		})
 	}
-	r := n.runningMember(c, id)
+	r := mc.replicas.runningMember(c, id)
 	if r == nil {
 		return wire.MemberReply{}, errMemberDown
 	}
@@ -158,8 +160,8 @@ func (n *Node) askMember(m *chain.Map, c chain.ChainID, id chain.ReplicaID, q wi
 func isUnknownState(s wire.CopyState) bool { return s < wire.CopyPresent || s > wire.CopyAbsent }
 
 // reviewOf returns the combined review of the members of a data chain.
-func (n *Node) reviewOf(c *chain.Config) (wire.Review, error) {
-	replies, err := n.askMembers(c, wire.MemberRequest{Review: true})
+func (mc *memberClient) reviewOf(c *chain.Config) (wire.Review, error) {
+	replies, err := mc.askMembers(c, wire.MemberRequest{Review: true})
 	if err != nil {
 		return wire.Review{}, err
 	}
@@ -174,9 +176,9 @@ func (n *Node) reviewOf(c *chain.Config) (wire.Review, error) {
 }
 
 // worstCopies sends a request to the members of a chain in the newest map. It returns the worst state of each of q.Chunks.
-func (n *Node) worstCopies(on chain.ChainID, q wire.MemberRequest) ([]wire.CopyState, error) {
-	c := n.chainConfig(on)
-	replies, err := n.askMembers(&c, q)
+func (mc *memberClient) worstCopies(on chain.ChainID, q wire.MemberRequest) ([]wire.CopyState, error) {
+	c := mc.chainConfig(on)
+	replies, err := mc.askMembers(&c, q)
 	if err != nil {
 		return nil, err
 	}
@@ -187,4 +189,19 @@ func (n *Node) worstCopies(on chain.ChainID, q wire.MemberRequest) ([]wire.CopyS
 		}
 	}
 	return worst, nil
+}
+
+// listChunksOf is ListChunks for a replica on any node.
+func (mc *memberClient) listChunksOf(c chain.ChainID, r chain.ReplicaID, after chain.ChunkID, max int) ([]data.Header, bool, error) {
+	if !mc.isRemote(mc.Map(), r.Store) {
+		return mc.local.ListChunks(context.Background(), c, r, after, max)
+	}
+	page, err := callPeer(mc.background, mc.nodeView, peerTimeout, func(ctx context.Context, p Peers) (page chunkPage, err error) {
+		page.headers, page.more, err = p.ListChunks(ctx, c, r, after, max)
+		if err == nil && page.more && len(page.headers) == 0 {
+			err = errors.New("empty page before the end of the list")
+		}
+		return page, err
+	})
+	return page.headers, page.more, err
 }

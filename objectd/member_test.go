@@ -101,9 +101,9 @@ func TestCopiesAreKeptUntilEveryMemberAnswers(t *testing.T) {
 func TestMemberAnswersOnlyInTheEpochOfTheCaller(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		s, id := spreadWithChunk(t, 3)
-		require.Equal(t, []need{needNone}, s.nodes[0].newSurvey().needsOfMembers(dataChain, id))
+		require.Equal(t, []need{needNone}, s.nodes[0].audits.newSurvey().needsOfMembers(dataChain, id))
 		s.nodes[2].SetMap(withNodes(chainsOn(2, 2, on(1), on(2)), 3))
-		require.Equal(t, []need{needUnknown}, s.nodes[0].newSurvey().needsOfMembers(dataChain, id))
+		require.Equal(t, []need{needUnknown}, s.nodes[0].audits.newSurvey().needsOfMembers(dataChain, id))
 	})
 }
 
@@ -208,7 +208,7 @@ func TestOnlyDiskOfANodeIsGivenUpIfItsChainsCanGoOn(t *testing.T) {
 			for _, i := range tt.silent {
 				s.silent[i].Store(true)
 			}
-			s.nodes[0].probeDue.Store(true) // only the first disk has a call in flight
+			s.nodes[0].hangs.probeDue.Store(true) // only the first disk has a call in flight
 			time.Sleep(time.Minute)
 			require.Equal(t, tt.fails, h.master.failure(disk1(0)) != nil, name)
 			require.Equal(t, !tt.fails, s.nodes[0].AwaitsDisks(), name)
@@ -219,7 +219,7 @@ func TestOnlyDiskOfANodeIsGivenUpIfItsChainsCanGoOn(t *testing.T) {
 // A node cannot ask the others before it has started.
 func TestStartTrustsTheMapIfADiskOfTheNodeWorks(t *testing.T) {
 	m := withNodes(chainsOn(1, 1, on(0), on(1), on(2)), 3)
-	n := &Node{cfg: Config{FirstMap: func() *chain.Map { return m }}}
+	n := &hangWatch{nodeView: &nodeView{cfg: Config{FirstMap: func() *chain.Map { return m }}}}
 	n.putDisk(&disk{id: disk1(0)})
 	require.False(t, n.canSpare(n.disks()[disk1(0)], hangChecks))
 	n.putDisk(&disk{id: disk1(3)})
@@ -230,7 +230,7 @@ func TestStartTrustsTheMapIfADiskOfTheNodeWorks(t *testing.T) {
 func TestMostDisksAreSparedOnlyIfAllOtherNodesWork(t *testing.T) {
 	const local = 4
 	m := withNodes(chainsOn(1, 1, on(0), on(local), on(local+1)), local+3)
-	n := &Node{cfg: Config{FirstMap: func() *chain.Map { return m }}}
+	n := &hangWatch{nodeView: &nodeView{cfg: Config{FirstMap: func() *chain.Map { return m }}}}
 	for i := range local {
 		m.Stores[i].Node = nodeID(0)
 		d := &disk{id: disk1(i)}

@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"sync"
-	"sync/atomic"
 
 	"catena/chain"
 	"catena/chain/transport/workers"
@@ -17,10 +15,8 @@ import (
 
 // Node runs the replicas on its disks. All methods are safe for concurrent use.
 type Node struct {
-	cfg Config
-	// diskSet is replaced as a whole, so requests read it without a lock: see disks.
-	diskSet atomic.Pointer[map[chain.StoreID]*disk]
-	cmap    atomic.Pointer[chain.Map]
+	nodeView
+
 	// mapMu serializes SetMap calls and changes of diskSet.
 	mapMu sync.Mutex
 	// caches has the cache that the first disks share, and one for each later disk. mapMu guards it.
@@ -28,35 +24,21 @@ type Node struct {
 	// isCurrent is set once replicas may be created: see Config.AwaitCurrent. mapMu guards it.
 	isCurrent bool
 
-	// mu guards replicas and lost. Invariant: every replica in the map that has not
-	// ended, and whose disk works, is attached to the switch.
-	mu       sync.RWMutex
-	replicas map[address]replica
-	// lost holds the replicas whose data is missing or unusable, with the reason. They
-	// are never replaced by empty ones: the chain would treat an empty replica as
-	// up to date.
-	lost map[address]error
-
 	closed   bool // set when Stop begins; guarded by mapMu
 	stopOnce sync.Once
 	stopErr  error
-	// stop is closed when Stop begins, stopped when it ends.
-	stop, stopped chan struct{}
-	// background is the context of calls to other nodes. It ends when Stop begins.
-	background context.Context
-	endCalls   context.CancelFunc
-	peers      atomic.Pointer[Peers]
-	// remoteDisks is the last result of refreshRemoteDisks. probeDue is set when another node has asked for these disks.
-	probeDue    atomic.Bool
-	remoteDisks atomic.Pointer[map[chain.StoreID]bool]
-	restoring   restoring
-	load        clientLoad
-	auditors    sync.Map // of chain.ChainID to *auditor
-	auditing    sync.WaitGroup
+	// stopped is closed when Stop ends.
+	stopped  chan struct{}
+	endCalls context.CancelFunc
 	// opening waits for the calls of store.Open. One that hangs may outlive Stop.
 	opening sync.WaitGroup
-	// workers runs queries.
-	workers *workers.Pool
+
+	replicas replicaSet
+	members  memberClient
+	finder   copyFinder
+	audits   auditSet
+	hangs    hangWatch
+	load     clientLoad
 }
 
 // Start opens the disks. Their replicas start with the first map (see SetMap). If a
@@ -69,12 +51,18 @@ func Start(cfg Config) (*Node, error) {
 		return nil, err
 	}
 	n := &Node{
-		cfg: cfg, caches: []*store.Cache{store.NewCache(cfg.CacheBytes + cfg.ExtraCacheBytes)},
-		replicas: map[address]replica{}, lost: map[address]error{},
-		stop: make(chan struct{}), stopped: make(chan struct{}), isCurrent: !cfg.AwaitCurrent,
+		nodeView: nodeView{cfg: cfg, stop: make(chan struct{})},
+		caches:   []*store.Cache{store.NewCache(cfg.CacheBytes + cfg.ExtraCacheBytes)},
+		stopped:  make(chan struct{}), isCurrent: !cfg.AwaitCurrent,
 	}
 	n.background, n.endCalls = context.WithCancel(context.Background())
 	n.workers = workers.New(n.stop)
+	view := &n.nodeView
+	n.replicas = replicaSet{nodeView: view, running: map[address]replica{}, lost: map[address]error{}}
+	n.members = memberClient{nodeView: view, replicas: &n.replicas, local: n}
+	n.finder = copyFinder{nodeView: view}
+	n.audits = auditSet{nodeView: view, replicas: &n.replicas, members: &n.members, finder: &n.finder}
+	n.hangs = hangWatch{nodeView: view, stalls: map[*disk]*stalls{}, logs: map[*disk]*hangLog{}}
 	if err := n.openDisks(); err != nil {
 		_ = n.Stop() // nothing was written
 		return nil, err
@@ -125,16 +113,16 @@ func (n *Node) startRecovered(d *disk, rec store.Recovered) {
 	addr := address{rec.Key.Chain, chain.ReplicaID{Store: d.id, Incarnation: rec.Key.Incarnation}}
 	if rec.Salvaged {
 		d.refilled = true // other replicas may be lost without a trace
-		n.markLost(addr, whySalvaged(rec))
+		n.replicas.markLost(addr, whySalvaged(rec))
 		return
 	}
 	r, err := n.newReplica(d, rec)
 	if err != nil {
 		n.cfg.Logger.Error("cannot restore replica", "store", d.id.String(), "replica", rec.Key.String(), "err", err)
-		n.markLost(addr, err)
+		n.replicas.markLost(addr, err)
 		return
 	}
-	n.launch(r)
+	n.replicas.launch(r)
 }
 
 func (n *Node) newReplica(d *disk, rec store.Recovered) (replica, error) {
@@ -145,31 +133,6 @@ func (n *Node) newReplica(d *disk, rec store.Recovered) (replica, error) {
 		return newIndexReplica(n, d, rec)
 	}
 	return newDataReplica(n, d, rec)
-}
-
-// launch attaches a replica to the switch and starts its goroutine. The caller
-// holds mapMu.
-func (n *Node) launch(r replica) {
-	a := r.base()
-	if !a.ended.Load() {
-		n.cfg.Switch.attach(a.addr, a.box)
-	}
-	n.mu.Lock()
-	n.replicas[a.addr] = r
-	n.mu.Unlock()
-	a.disk.running.Go(r.run)
-	if a.disk.failure() != nil {
-		// The disk failed before this replica was in n.replicas, so diskFailed may
-		// have missed it.
-		n.retire(a)
-	}
-}
-
-// retire takes a replica out of service. It receives no more messages, and its
-// pending requests are refused.
-func (n *Node) retire(a *actor) {
-	n.cfg.Switch.detach(a.addr)
-	a.box.close()
 }
 
 // SetMap installs a map if it is newer than the current one. The first map starts the
@@ -189,7 +152,7 @@ func (n *Node) SetMap(m *chain.Map) {
 	n.applyMap(m)
 	for id, c := range m.Chains {
 		if c.Kind.HasChunks() && (old == nil || old.Chains[id].Epoch != c.Epoch) {
-			n.startAudit(id)
+			n.audits.startAudit(id)
 		}
 	}
 }
@@ -203,7 +166,7 @@ func (n *Node) SetCurrentMap(m *chain.Map) {
 	if !n.closed {
 		n.isCurrent = true
 		n.applyMap(n.Map())
-		n.auditors.Range(func(_, a any) bool { a.(*auditor).request(); return true }) // of the new replicas
+		n.audits.requestAll() // of the new replicas
 	}
 }
 
@@ -221,7 +184,7 @@ func (n *Node) applyMap(m *chain.Map) {
 	for _, d := range n.disks() {
 		n.removeUnfinished(d, m)
 	}
-	for _, r := range n.allReplicas() {
+	for _, r := range n.replicas.all() {
 		c, ok := m.Chains[r.base().addr.chain]
 		switch {
 		case !ok:
@@ -233,23 +196,17 @@ func (n *Node) applyMap(m *chain.Map) {
 	}
 }
 
-// Map returns the newest map, or nil before the first SetMap.
-func (n *Node) Map() *chain.Map { return n.cmap.Load() }
-
-// IsLocal reports whether a store is one of the node's disks.
-func (n *Node) IsLocal(id chain.StoreID) bool { return n.disks()[id] != nil }
-
 // ensure creates a member of the chain that the disk does not hold. If the member must
 // not start empty, ensure reports it as lost instead.
 func (n *Node) ensure(d *disk, c *chain.Config, id chain.ReplicaID) {
 	addr := address{c.Chain, id}
-	if n.lookup(addr) != nil {
+	if n.replicas.lookup(addr) != nil {
 		return
 	}
 	if !d.mayStartEmpty(c, id, n.Map()) {
-		n.markLost(addr, errMissing)
+		n.replicas.markLost(addr, errMissing)
 	}
-	if why := n.lostReason(addr); why != nil {
+	if why := n.replicas.lostReason(addr); why != nil {
 		n.cfg.Logger.Error("replica lost; it is copied again if its chain has another member", "chain", c.Chain, "replica", id.String(), "err", why)
 		n.cfg.Master.Report(lostReport(addr, c.Epoch, why))
 		return
@@ -261,7 +218,7 @@ func (n *Node) ensure(d *disk, c *chain.Config, id chain.ReplicaID) {
 		n.cfg.Logger.Error("cannot create replica", "chain", c.Chain, "replica", id.String(), "err", err)
 		return
 	}
-	n.launch(r)
+	n.replicas.launch(r)
 }
 
 // storedKind returns the kind of a chain's replicas for the store, to which a shard is a chunk like any other.
@@ -274,32 +231,6 @@ func storedKind(c *chain.Config) chain.Kind {
 
 var errMissing = errors.New("replica is missing from its disk")
 
-func (n *Node) markLost(a address, why error) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.lost[a] == nil {
-		n.lost[a] = why
-	}
-}
-
-func (n *Node) lostReason(a address) error {
-	n.mu.RLock()
-	defer n.mu.RUnlock()
-	return n.lost[a]
-}
-
-// repeatLost reports the lost members of a disk again. Masters on other nodes may have restarted since the last map.
-func (n *Node) repeatLost(d *disk) {
-	n.mu.RLock()
-	lost, m := maps.Clone(n.lost), n.Map()
-	n.mu.RUnlock()
-	for a, why := range lost {
-		if c := m.Chains[a.chain]; a.replica.Store == d.id && c.Member(a.replica) {
-			n.cfg.Master.Report(lostReport(a, c.Epoch, why))
-		}
-	}
-}
-
 // lostReport returns the report of a replica that cannot continue although its disk
 // works. The master removes it from its chain and adds it as a new incarnation.
 func lostReport(a address, e chain.Epoch, why error) chain.Report {
@@ -308,33 +239,6 @@ func lostReport(a address, e chain.Epoch, why error) chain.Report {
 		r.Epoch, r.Salvaged = s.since, true
 	}
 	return r
-}
-
-func (n *Node) lookup(a address) replica {
-	n.mu.RLock()
-	defer n.mu.RUnlock()
-	return n.replicas[a]
-}
-
-func (n *Node) forget(a address) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	delete(n.replicas, a)
-}
-
-func (n *Node) allReplicas() []replica { return n.replicasOn(nil) }
-
-// replicasOn returns the replicas on a disk, or all replicas if d is nil.
-func (n *Node) replicasOn(d *disk) []replica {
-	n.mu.RLock()
-	defer n.mu.RUnlock()
-	out := make([]replica, 0, len(n.replicas))
-	for _, r := range n.replicas {
-		if d == nil || r.base().disk == d {
-			out = append(out, r)
-		}
-	}
-	return out
 }
 
 // Stop stops the replicas and closes the disks. Requests in flight get a reply; later
@@ -348,8 +252,8 @@ func (n *Node) doStop() error {
 	n.mapMu.Lock() // wait for a running SetMap
 	n.closed = true
 	n.mapMu.Unlock()
-	for _, r := range n.allReplicas() {
-		n.retire(r.base())
+	for _, r := range n.replicas.all() {
+		n.replicas.retire(r.base())
 	}
 	var wg sync.WaitGroup
 	errs := make(chan error, len(n.disks()))
@@ -359,7 +263,7 @@ func (n *Node) doStop() error {
 		wg.Go(func() { errs <- d.close() })
 	}
 	wg.Wait()
-	n.auditing.Wait()
+	n.audits.auditing.Wait()
 	close(n.stopped)
 	go func() {
 		n.opening.Wait()

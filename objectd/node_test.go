@@ -185,7 +185,7 @@ func TestStopIsFinalAndMayBeCalledTwice(t *testing.T) {
 		h.stop()
 		n.SetMap(chainsOn(2, 2, on(0), on(1), on(2)))
 		require.EqualValues(t, 1, n.Map().Version)
-		require.Len(t, n.allReplicas(), 4)
+		require.Len(t, n.replicas.all(), 4)
 		kind := func(err error) chain.RefusalKind {
 			var r *chain.Refusal
 			require.ErrorAs(t, err, &r)
@@ -280,8 +280,8 @@ func TestPendingRequestsGetAReply(t *testing.T) {
 				case "the disk fails":
 					n.diskFailed(n.disks()[disk1(0)], errors.New("gone"))
 				default:
-					n.lookup(address{indexChain, on(0)}).base().box.post(storeError{errors.New("cannot")})
-					n.lookup(address{dataChain, on(0)}).base().box.post(storeError{errors.New("cannot")})
+					n.replicas.lookup(address{indexChain, on(0)}).base().box.post(storeError{errors.New("cannot")})
+					n.replicas.lookup(address{dataChain, on(0)}).base().box.post(storeError{errors.New("cannot")})
 				}
 				wg.Wait()
 				close(kinds)
@@ -305,7 +305,7 @@ func TestReplicaCreatedWhileItsDiskFails(t *testing.T) {
 		require.NoError(t, err)
 		n.diskFailed(d, errors.New("gone"))
 		n.mapMu.Lock()
-		n.launch(r)
+		n.replicas.launch(r)
 		n.mapMu.Unlock()
 		require.False(t, r.box.post(data.Tick{}))
 		n.cfg.Switch.mu.RLock()
@@ -327,7 +327,7 @@ func TestFailedReplicaReportsToTheMaster(t *testing.T) {
 		n.SetMap(chainsOn(1, 1, on(0), on(1)))
 		order(t, n, on(0), 1)
 		for _, c := range []chain.ChainID{indexChain, dataChain} {
-			n.lookup(address{c, on(0)}).base().box.post(storeError{errors.New("state machine failed")})
+			n.replicas.lookup(address{c, on(0)}).base().box.post(storeError{errors.New("state machine failed")})
 			synctest.Wait()
 			require.NotZero(t, h.master.lost(on(0), c))
 			before := h.master.lost(on(0), c)
@@ -365,9 +365,9 @@ func TestReplicaThatCannotBeRestoredIsLost(t *testing.T) {
 		synctest.Wait() // the first round would repeat the reports
 		n.SetMap(chainsOn(2, 1, on(0), on(1)))
 		for _, c := range []chain.ChainID{indexChain, dataChain} {
-			require.Nil(t, n.lookup(address{c, on(0)}))
+			require.Nil(t, n.replicas.lookup(address{c, on(0)}))
 			require.Equal(t, 1, h.master.lost(on(0), c))
-			require.NotNil(t, n.lookup(address{c, on(1)}))
+			require.NotNil(t, n.replicas.lookup(address{c, on(1)}))
 		}
 		// The chain continues without it, and a new incarnation joins.
 		n.SetMap(chainsOn(3, 2, on(1)))
@@ -378,7 +378,7 @@ func TestReplicaThatCannotBeRestoredIsLost(t *testing.T) {
 			m.Chains[id] = c
 		}
 		n.SetMap(m)
-		require.NotNil(t, n.lookup(address{indexChain, rejoined}))
+		require.NotNil(t, n.replicas.lookup(address{indexChain, rejoined}))
 		h.stop()
 	})
 }
@@ -391,12 +391,12 @@ func TestWhichReplicasStartEmpty(t *testing.T) {
 		h := newHost(t, 3)
 		n := h.start()
 		n.SetMap(chainsOn(4, 2, on(0), on(1)))
-		require.NotNil(t, n.lookup(address{indexChain, on(0)}))
+		require.NotNil(t, n.replicas.lookup(address{indexChain, on(0)}))
 		require.Zero(t, h.master.lost(on(0), indexChain))
 		order(t, n, on(0), 1)
 		later := chain.ReplicaID{Store: disk1(2), Incarnation: 2}
 		n.SetMap(chainsOn(5, 3, on(0), on(1), later))
-		require.Nil(t, n.lookup(address{indexChain, later}), "a later incarnation must have joined before")
+		require.Nil(t, n.replicas.lookup(address{indexChain, later}), "a later incarnation must have joined before")
 		require.NotZero(t, h.master.lost(later, indexChain))
 		h.stop()
 		n = h.start()
@@ -405,7 +405,7 @@ func TestWhichReplicasStartEmpty(t *testing.T) {
 		c.Chain = 9
 		m.Chains[9] = c
 		n.SetMap(m)
-		require.Nil(t, n.lookup(address{9, on(0)}))
+		require.Nil(t, n.replicas.lookup(address{9, on(0)}))
 		require.NotZero(t, h.master.lost(on(0), 9))
 		h.stop()
 	})
@@ -425,9 +425,9 @@ func TestLossOfAStoreIsRememberedAcrossRestarts(t *testing.T) {
 		synctest.Wait() // the first round would repeat the reports
 		n.SetMap(chainsOn(1, 1, on(0), on(1)))
 		for _, c := range []chain.ChainID{indexChain, dataChain} {
-			require.Nil(t, n.lookup(address{c, on(0)}))
+			require.Nil(t, n.replicas.lookup(address{c, on(0)}))
 			require.Equal(t, 1, h.master.lost(on(0), c))
-			require.NotNil(t, n.lookup(address{c, on(1)}))
+			require.NotNil(t, n.replicas.lookup(address{c, on(1)}))
 		}
 		h.stop()
 	})
@@ -443,7 +443,7 @@ func TestCommandsOfCallersThatLeftAreDropped(t *testing.T) {
 		order(t, n, on(0), 1)
 		ctx, leave := context.WithCancel(context.Background())
 		leave()
-		r := n.lookup(address{indexChain, on(0)}).(*indexReplica)
+		r := n.replicas.lookup(address{indexChain, on(0)}).(*indexReplica)
 		before := r.waiting.lastID
 		_, err := n.Propose(ctx, indexChain, on(0), &tablet.Command{Op: chain.OpID{2}, Tablet: 1, Generation: 1, Action: &tablet.Empty{}})
 		require.ErrorIs(t, err, context.Canceled)
@@ -470,12 +470,12 @@ func TestSupersededIncarnationsAreRemoved(t *testing.T) {
 		}
 		n.SetMap(joining)
 		time.Sleep(10 * time.Second)
-		require.NotNil(t, n.lookup(address{indexChain, on(1)}), "the new one is still joining")
+		require.NotNil(t, n.replicas.lookup(address{indexChain, on(1)}), "the new one is still joining")
 		n.SetMap(chainsOn(4, 4, on(0), rejoined))
 		time.Sleep(keptPause + time.Second)
 		for _, c := range []chain.ChainID{indexChain, dataChain} {
-			require.Nil(t, n.lookup(address{c, on(1)}))
-			require.NotNil(t, n.lookup(address{c, rejoined}))
+			require.Nil(t, n.replicas.lookup(address{c, on(1)}))
+			require.NotNil(t, n.replicas.lookup(address{c, rejoined}))
 		}
 		require.Zero(t, h.master.lost(on(1), indexChain))
 		h.stop()

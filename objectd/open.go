@@ -77,7 +77,7 @@ func (n *Node) openStore(d *disk, dc DiskConfig, cache *store.Cache) (*store.Sto
 			if checks%logHangsEvery == hangChecks {
 				n.cfg.Logger.Warn("disk hangs, so the start waits for it", "store", d.id.String(), "dir", d.dir)
 			}
-			if n.isGivenUp(d, checks) {
+			if n.hangs.isGivenUp(d, checks) {
 				close(abandoned)
 				store.MarkMissing(n.cfg.Registerer, dc.ID)
 				return nil, hangError(checks)

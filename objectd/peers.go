@@ -34,7 +34,7 @@ var errNoAnswer = errors.New("no answer from another node")
 func (n *Node) SetPeers(p Peers) { n.peers.Store(&p) }
 
 // callPeer runs a call to another node. It ends after the timeout, or when ctx ends.
-func callPeer[T any](ctx context.Context, n *Node, timeout time.Duration, call func(context.Context, Peers) (T, error)) (T, error) {
+func callPeer[T any](ctx context.Context, n *nodeView, timeout time.Duration, call func(context.Context, Peers) (T, error)) (T, error) {
 	p := n.peers.Load()
 	if p == nil {
 		var none T
@@ -58,7 +58,7 @@ type peerReply[T any] struct {
 
 // broadcast calls all other nodes with live stores in parallel. It calls visit for each reply without error, in the order
 // of arrival, until visit returns false.
-func broadcast[T any](n *Node, call func(context.Context, Peers, chain.StoreID) (T, error), visit func(chain.StoreID, T) bool) {
+func broadcast[T any](n *nodeView, call func(context.Context, Peers, chain.StoreID) (T, error), visit func(chain.StoreID, T) bool) {
 	stores := n.storePerNode()
 	replies := make(chan peerReply[T], len(stores))
 	for _, at := range stores {
@@ -75,9 +75,9 @@ func broadcast[T any](n *Node, call func(context.Context, Peers, chain.StoreID) 
 }
 
 // selfID returns the id of this node according to a map. It is zero without a network, and until the map has a store of the node.
-func (n *Node) selfID(m *chain.Map) chain.NodeID {
+func (v *nodeView) selfID(m *chain.Map) chain.NodeID {
 	for i := range m.Stores {
-		if s := &m.Stores[i]; n.disks()[s.ID] != nil {
+		if s := &m.Stores[i]; v.disks()[s.ID] != nil {
 			return s.Node
 		}
 	}
@@ -85,18 +85,18 @@ func (n *Node) selfID(m *chain.Map) chain.NodeID {
 }
 
 // isRemote reports whether a store belongs to another node. A store of this node that is missing is not remote.
-func (n *Node) isRemote(m *chain.Map, id chain.StoreID) bool {
-	return n.disks()[id] == nil && m.NodeOf(id) != n.selfID(m)
+func (v *nodeView) isRemote(m *chain.Map, id chain.StoreID) bool {
+	return v.disks()[id] == nil && m.NodeOf(id) != v.selfID(m)
 }
 
 // remoteStores returns the live stores of other nodes. m may be nil.
-func (n *Node) remoteStores(m *chain.Map) (stores []chain.Store) {
+func (v *nodeView) remoteStores(m *chain.Map) (stores []chain.Store) {
 	if m == nil {
 		return nil
 	}
-	self := n.selfID(m)
+	self := v.selfID(m)
 	for _, s := range m.Stores {
-		if s.State == chain.StoreLive && s.Node != self && n.disks()[s.ID] == nil {
+		if s.State == chain.StoreLive && s.Node != self && v.disks()[s.ID] == nil {
 			stores = append(stores, s)
 		}
 	}
@@ -104,25 +104,10 @@ func (n *Node) remoteStores(m *chain.Map) (stores []chain.Store) {
 }
 
 // storePerNode returns a live store of each other node that has one.
-func (n *Node) storePerNode() map[chain.NodeID]chain.StoreID {
+func (v *nodeView) storePerNode() map[chain.NodeID]chain.StoreID {
 	stores := map[chain.NodeID]chain.StoreID{}
-	for _, s := range n.remoteStores(n.Map()) {
+	for _, s := range v.remoteStores(v.Map()) {
 		stores[s.Node] = s.ID
 	}
 	return stores
-}
-
-// listChunksOf is ListChunks for a replica on any node.
-func (n *Node) listChunksOf(c chain.ChainID, r chain.ReplicaID, after chain.ChunkID, max int) ([]data.Header, bool, error) {
-	if !n.isRemote(n.Map(), r.Store) {
-		return n.ListChunks(context.Background(), c, r, after, max)
-	}
-	page, err := callPeer(n.background, n, peerTimeout, func(ctx context.Context, p Peers) (page chunkPage, err error) {
-		page.headers, page.more, err = p.ListChunks(ctx, c, r, after, max)
-		if err == nil && page.more && len(page.headers) == 0 {
-			err = errors.New("empty page before the end of the list")
-		}
-		return page, err
-	})
-	return page.headers, page.more, err
 }

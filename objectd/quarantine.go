@@ -2,6 +2,7 @@ package objectd
 
 import (
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
@@ -58,9 +59,9 @@ func (n *Node) dropDue(d *disk) (copies int, bytes int64, err error) {
 		}
 		for batch := range slices.Chunk(due, dropBatch) {
 			// A chain may have lost a member since findDue checked it.
-			check := n.newSweepCheck(full)
+			check := n.audits.newSweepCheck(full)
 			batch = slices.DeleteFunc(batch, func(q store.QuarantinedChunk) bool { return !check.mayDrop(&q) })
-			if err := n.dropCopies(d, batch); err != nil {
+			if err := d.dropCopies(batch); err != nil {
 				return copies, bytes, err
 			}
 			copies, bytes = copies+len(batch), bytes+sizeOf(batch)
@@ -80,7 +81,7 @@ func (n *Node) findDue(d *disk, full bool) (due []store.QuarantinedChunk, err er
 	if !full {
 		before = before.Add(-n.cfg.QuarantineGrace)
 	}
-	check := n.newSweepCheck(full)
+	check := n.audits.newSweepCheck(full)
 	err = d.st.EachQuarantined(func(q store.QuarantinedChunk) bool {
 		if !q.Since.After(before) && check.mayDrop(&q) {
 			due = append(due, q)
@@ -97,8 +98,8 @@ type sweepCheck struct {
 	complete map[chain.ChainID]bool
 }
 
-func (n *Node) newSweepCheck(full bool) *sweepCheck {
-	return &sweepCheck{survey: n.newSurvey(), full: full, complete: map[chain.ChainID]bool{}}
+func (s *auditSet) newSweepCheck(full bool) *sweepCheck {
+	return &sweepCheck{survey: s.newSurvey(), full: full, complete: map[chain.ChainID]bool{}}
 }
 
 // mayDrop reports whether the sweep may drop q. Its chain must be complete and must not need it. A full store also drops
@@ -106,7 +107,7 @@ func (n *Node) newSweepCheck(full bool) *sweepCheck {
 func (c *sweepCheck) mayDrop(q *store.QuarantinedChunk) bool {
 	id := q.Key.Chain
 	if _, asked := c.complete[id]; !asked {
-		c.complete[id] = c.node.isComplete(id)
+		c.complete[id] = c.isComplete(id)
 	}
 	if c.complete[id] {
 		return c.classify(id, q.Header) == needNone
@@ -120,27 +121,27 @@ func (c *sweepCheck) mayDrop(q *store.QuarantinedChunk) bool {
 
 // isComplete reports whether a chain is complete, apart from missing chunks. Restoring those may need the space of the
 // quarantine. A position is complete only together with its group.
-func (n *Node) isComplete(id chain.ChainID) bool {
-	if n.lacksPosition(id) {
+func (s *auditSet) isComplete(id chain.ChainID) bool {
+	if s.lacksPosition(id) {
 		return false
 	}
-	if m := n.Map(); m != nil && len(m.Nodes) > 1 {
-		return n.isCompleteInCluster(m, id)
+	if m := s.Map(); m != nil && len(m.Nodes) > 1 {
+		return s.isCompleteInCluster(m, id)
 	}
-	if a := n.auditorOf(id); a != nil && a.lacksChunks.Load() {
-		c := n.Map().Chains[id]
+	if a := s.auditorOf(id); a != nil && a.lacksChunks.Load() {
+		c := s.Map().Chains[id]
 		return len(c.Serving) >= int(c.Factor)
 	}
-	return n.cfg.FullyReplicated(id)
+	return s.cfg.FullyReplicated(id)
 }
 
 // isCompleteInCluster is isComplete for a node that may not have the masters' leader. It asks the members what they report.
-func (n *Node) isCompleteInCluster(m *chain.Map, id chain.ChainID) bool {
+func (s *auditSet) isCompleteInCluster(m *chain.Map, id chain.ChainID) bool {
 	c := m.Chains[id]
 	if len(c.Serving) < int(c.Factor) {
 		return false
 	}
-	review, err := n.reviewOf(&c)
+	review, err := s.members.reviewOf(&c)
 	return err == nil && (review.AuditFailed || review.Complete && len(c.Syncing) == 0 && len(m.Damaged[id]) == 0)
 }
 
@@ -151,7 +152,7 @@ func sizeOf(copies []store.QuarantinedChunk) (n int64) {
 	return n
 }
 
-func (n *Node) dropCopies(d *disk, copies []store.QuarantinedChunk) error {
+func (d *disk) dropCopies(copies []store.QuarantinedChunk) error {
 	d.begin()
 	defer d.end()
 	return d.st.DropQuarantined(copies...)
@@ -161,7 +162,7 @@ func (n *Node) dropCopies(d *disk, copies []store.QuarantinedChunk) error {
 // disk, until visit returns false.
 func (n *Node) EachQuarantined(visit func(chain.StoreID, store.QuarantinedChunk) bool) error {
 	var errs []error
-	for _, d := range n.sortedDisks() {
+	for _, d := range slices.SortedFunc(maps.Values(n.disks()), func(a, b *disk) int { return slices.Compare(a.id[:], b.id[:]) }) {
 		if d.failure() != nil {
 			continue
 		}
@@ -213,7 +214,7 @@ func (n *Node) DropQuarantined(id chain.StoreID, copies []store.QuarantinedChunk
 		return nil, nil
 	}
 	var drop []store.QuarantinedChunk
-	s := n.newSurvey()
+	s := n.audits.newSurvey()
 	for _, q := range copies {
 		if need := s.classify(q.Key.Chain, q.Header); need == needNone || need == needUnknown && acceptLoss {
 			drop = append(drop, q)
@@ -221,15 +222,5 @@ func (n *Node) DropQuarantined(id chain.StoreID, copies []store.QuarantinedChunk
 			kept = append(kept, q)
 		}
 	}
-	return kept, d.use(func() error { return n.dropCopies(d, drop) })
-}
-
-// sortedDisks returns the disks sorted by id.
-func (n *Node) sortedDisks() []*disk {
-	out := make([]*disk, 0, len(n.disks()))
-	for _, d := range n.disks() {
-		out = append(out, d)
-	}
-	slices.SortFunc(out, func(a, b *disk) int { return slices.Compare(a.id[:], b.id[:]) })
-	return out
+	return kept, d.use(func() error { return d.dropCopies(drop) })
 }

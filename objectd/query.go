@@ -47,7 +47,7 @@ const yieldAfter = time.Millisecond
 
 // Query reads rows at the tail of an index chain. See await for its errors.
 func (n *Node) Query(ctx context.Context, c chain.ChainID, id chain.ReplicaID, q *tablet.Query) (tablet.Result, error) {
-	r, ok := n.lookup(address{c, id}).(*indexReplica)
+	r, ok := n.replicas.lookup(address{c, id}).(*indexReplica)
 	if !ok {
 		return tablet.Result{}, n.noReplica(c)
 	}

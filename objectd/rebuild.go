@@ -36,32 +36,30 @@ type shardPass struct {
 // checkShards restores the shards that the head of a position lacks, and returns their number. It does nothing for other chains,
 // or on another node.
 func (p *auditPass) checkShards() (int, error) {
-	if p.config.Kind != chain.KindCoded || p.node.isRemote(p.node.Map(), p.config.Head().Store) {
+	if p.config.Kind != chain.KindCoded || p.isRemote(p.Map(), p.config.Head().Store) {
 		return 0, nil
 	}
-	member := p.node.runningMember(p.chain, p.config.Head())
+	member := p.replicas.runningMember(p.chain, p.config.Head())
 	if member == nil {
 		return 0, errMemberDown
 	}
 	s := &shardPass{auditPass: p, member: member, shared: map[string]chain.ChunkID{}}
 	s.turns = rebuildTurns{member: member, granted: make(chan int, 1)}
-	comparison, err := coded.Compare(p.node.Map(), p.chain, siblings{p.node})
+	comparison, err := coded.Compare(p.Map(), p.chain, p.members)
 	for err == nil && !comparison.Done() {
 		err = s.checkPage(comparison)
 	}
 	return s.decoded, err
 }
 
-// siblings implements coded.Siblings.
-type siblings struct{ node *Node }
-
-func (s siblings) IsFenced(c *chain.Config) bool {
-	review, err := s.node.reviewOf(c)
+// IsFenced implements coded.Siblings.
+func (mc *memberClient) IsFenced(c *chain.Config) bool {
+	review, err := mc.reviewOf(c)
 	return err == nil && review.Done
 }
 
-func (s siblings) List(c *chain.Config, after chain.ChunkID) ([]data.Header, bool, error) {
-	return s.node.listChunksOf(c.Chain, c.Head(), after, auditPage)
+func (mc *memberClient) List(c *chain.Config, after chain.ChunkID) ([]data.Header, bool, error) {
+	return mc.listChunksOf(c.Chain, c.Head(), after, auditPage)
 }
 
 // checkPage restores the absent shards of the next page that an object needs, or may need.
@@ -74,7 +72,7 @@ func (s *shardPass) checkPage(comparison *coded.Comparison) error {
 	for i := range page {
 		ids[i] = page[i].Header.ID
 	}
-	states, err := s.member.copyStates(s.node.background, ids)
+	states, err := s.member.copyStates(s.background, ids)
 	for i, state := range states {
 		if state == wire.CopyAbsent && err == nil && comparison.Needs(page[i], s.mayBeReferenced) {
 			err = s.restoreAbsent(page[i].Header, page[i].Holders)
@@ -98,7 +96,7 @@ func (s *shardPass) restoreAbsent(h data.Header, holders []chain.ChainID) error 
 	switch {
 	case err == nil:
 		s.decoded++
-	case s.node.background.Err() != nil || s.node.runningMember(s.chain, s.member.addr.replica) == nil:
+	case s.background.Err() != nil || s.replicas.runningMember(s.chain, s.member.addr.replica) == nil:
 		return errMemberDown
 	case !s.hasSettled(h, holders):
 		s.recordUnrestored(h, err)
@@ -115,7 +113,7 @@ func (s *shardPass) recordUnrestored(h data.Header, err error) {
 		return
 	}
 	if s.failed++; s.failed <= maxLogged {
-		s.node.cfg.Logger.Warn("shard restore failed; will retry", "object", h.Key, "bucket_id", h.Bucket.String(), "chunk", h.ID.String(), "err", err)
+		s.cfg.Logger.Warn("shard restore failed; will retry", "object", h.Key, "bucket_id", h.Bucket.String(), "chunk", h.ID.String(), "err", err)
 	}
 }
 
@@ -124,7 +122,7 @@ const settleTime = 200 * time.Millisecond
 
 // hasSettled reports whether a shard that could not be restored was only being written or removed.
 func (s *shardPass) hasSettled(h data.Header, holders []chain.ChainID) bool {
-	return s.unrestored < maxLogged && s.node.pause(settleTime) && (s.hasState(s.chain, h, wire.CopyPresent) || s.isRemovedFrom(holders, h))
+	return s.unrestored < maxLogged && s.pause(settleTime) && (s.hasState(s.chain, h, wire.CopyPresent) || s.isRemovedFrom(holders, h))
 }
 
 // isRemovedFrom reports whether all these positions lack their shards of a chunk.
@@ -136,7 +134,7 @@ func (s *shardPass) isRemovedFrom(positions []chain.ChainID, h data.Header) bool
 // refers to it until a store that was absent has removed its shard too.
 func (s *shardPass) isGone(h data.Header) bool {
 	lacking := 0
-	for _, id := range availableOf(s.node.Map(), append(s.config.Siblings(), s.chain)) {
+	for _, id := range availableOf(s.Map(), append(s.config.Siblings(), s.chain)) {
 		if s.hasState(id, h, wire.CopyAbsent) {
 			lacking++
 		}
@@ -145,7 +143,7 @@ func (s *shardPass) isGone(h data.Header) bool {
 }
 
 func (s *shardPass) hasState(position chain.ChainID, h data.Header, want wire.CopyState) bool {
-	states, err := s.node.worstCopies(position, wire.MemberRequest{Chunks: []chain.ChunkID{h.ID}})
+	states, err := s.members.worstCopies(position, wire.MemberRequest{Chunks: []chain.ChunkID{h.ID}})
 	return err == nil && states[0] == want
 }
 
@@ -153,7 +151,7 @@ func (s *shardPass) hasState(position chain.ChainID, h data.Header, want wire.Co
 // Decoding each clone would need more space than the lost disk used.
 func (s *shardPass) restoreShard(h data.Header) error {
 	content := sharedContent(s.config.Shard.Code, h, s.siblingsPendingLast(), func(id chain.ChainID) data.Chunk {
-		found, _ := s.node.readSibling(id, wire.CopyRequest{Chunk: h.ID, NoBytes: true}, false)
+		found, _ := s.finder.readSibling(id, wire.CopyRequest{Chunk: h.ID, NoBytes: true}, false)
 		return found.Chunk
 	})
 	if old, ok := s.shared[content]; ok {
@@ -172,7 +170,7 @@ func (s *shardPass) restoreShard(h data.Header) error {
 // siblingsPendingLast returns all siblings, not only those that the pass lists: it may have begun before K of them were fenced.
 // Pending ones come last, because they gain shards during the pass, which would change the result of sharedContent.
 func (s *shardPass) siblingsPendingLast() []chain.ChainID {
-	m := s.node.Map()
+	m := s.Map()
 	isPending := func(id chain.ChainID) bool { return m.Pending[id] }
 	isComplete := func(id chain.ChainID) bool { return !m.Pending[id] }
 	return slices.Concat(slices.DeleteFunc(s.config.Siblings(), isPending), slices.DeleteFunc(s.config.Siblings(), isComplete))
@@ -203,7 +201,7 @@ func (s *shardPass) decode(h data.Header) error {
 	for done := 0; done < len(b); {
 		size, err := s.turns.await(len(b) - done)
 		if err == nil {
-			err = s.node.decodeRange(s.config, h, b[done:done+size], uint32(done))
+			err = s.finder.decodeRange(s.config, h, b[done:done+size], uint32(done))
 		}
 		if err != nil {
 			return err
@@ -236,7 +234,7 @@ func (s *shardPass) write(h data.Header, b []byte) error {
 func (s *shardPass) epoch() chain.Epoch { return s.member.config().Epoch }
 
 func (s *shardPass) ask(newEvent func(id uint64) data.Event) error {
-	return s.node.request(context.WithoutCancel(s.node.background), s.chain, s.member.addr.replica, newEvent)
+	return s.replicas.request(context.WithoutCancel(s.background), s.chain, s.member.addr.replica, newEvent)
 }
 
 // rebuildTurns takes the turns of a pass, which decodes one shard at a time.

@@ -23,19 +23,23 @@ type Copy struct {
 // ReadCopy returns a copy from any replica on this node's disks, or from quarantine. If there is none, it returns
 // RefusedGone, which says nothing about other nodes.
 func (n *Node) ReadCopy(on chain.ChainID, q wire.CopyRequest) (Copy, error) {
+	return n.finder.readLocal(on, q)
+}
+
+func (f *copyFinder) readLocal(on chain.ChainID, q wire.CopyRequest) (Copy, error) {
 	var found Copy
 	var ok bool
 	switch {
 	case len(q.Row) > 0:
-		found.Bytes, ok = n.findPayload(on, q.Row)
+		found.Bytes, ok = f.findPayload(on, q.Row)
 	case q.Length > 0:
-		found, ok = n.findCopy(on, q.Chunk, true)
+		found, ok = f.findCopy(on, q.Chunk, true)
 		if ok = ok && uint64(q.Offset)+uint64(q.Length) <= uint64(found.Chunk.Header.Size); ok && !q.NoBytes {
 			found.Bytes = make([]byte, q.Length)
-			ok = n.readCopy(on, found.Chunk, found.Bytes, q.Offset)
+			ok = f.readCopy(on, found.Chunk, found.Bytes, q.Offset)
 		}
 	default:
-		found, ok = n.findCopy(on, q.Chunk, q.NoBytes)
+		found, ok = f.findCopy(on, q.Chunk, q.NoBytes)
 	}
 	if !ok {
 		return Copy{}, &chain.Refusal{Kind: chain.RefusedGone, Chain: on, Detail: "no copy on this node"}
@@ -48,13 +52,13 @@ func (n *Node) ReadCopy(on chain.ChainID, q wire.CopyRequest) (Copy, error) {
 
 // fetch returns the first copy from another node that accept allows. It asks who has one before it asks for bytes, so a
 // node that is down delays it only briefly.
-func (n *Node) fetch(on chain.ChainID, q wire.CopyRequest, accept func(Copy) bool) (found Copy, ok bool) {
+func (f *copyFinder) fetch(on chain.ChainID, q wire.CopyRequest, accept func(Copy) bool) (found Copy, ok bool) {
 	locate := q
 	locate.NoBytes = true
-	broadcast(n, func(ctx context.Context, p Peers, at chain.StoreID) (Copy, error) {
+	broadcast(f.nodeView, func(ctx context.Context, p Peers, at chain.StoreID) (Copy, error) {
 		return p.ReadCopy(ctx, at, on, locate)
 	}, func(at chain.StoreID, _ Copy) bool {
-		c, err := callPeer(n.background, n, peerTimeout, func(ctx context.Context, p Peers) (Copy, error) { return p.ReadCopy(ctx, at, on, q) })
+		c, err := callPeer(f.background, f.nodeView, peerTimeout, func(ctx context.Context, p Peers) (Copy, error) { return p.ReadCopy(ctx, at, on, q) })
 		if ok = err == nil && accept(c); ok {
 			found = c
 		}
@@ -64,9 +68,9 @@ func (n *Node) fetch(on chain.ChainID, q wire.CopyRequest, accept func(Copy) boo
 }
 
 // fetchChunk returns an intact copy of a chunk from another node. If want has more than the id, the copy matches it.
-func (n *Node) fetchChunk(on chain.ChainID, want data.Chunk) (Copy, bool) {
+func (f *copyFinder) fetchChunk(on chain.ChainID, want data.Chunk) (Copy, bool) {
 	id := want.Header.ID
-	found, ok := n.fetch(on, wire.CopyRequest{Chunk: id}, func(c Copy) bool {
+	found, ok := f.fetch(on, wire.CopyRequest{Chunk: id}, func(c Copy) bool {
 		h := c.Chunk.Header
 		intact := h.ID == id && len(c.Bytes) == int(h.Size) && slices.Equal(store.Sums(c.Bytes), c.Chunk.Sums)
 		sameHeader := want.Header == data.Header{ID: id} || want.Header == h
@@ -77,11 +81,11 @@ func (n *Node) fetchChunk(on chain.ChainID, want data.Chunk) (Copy, bool) {
 }
 
 // assembleChunk returns the bytes of a chunk, with each block from readAnyBlock.
-func (n *Node) assembleChunk(on chain.ChainID, c data.Chunk) ([]byte, bool) {
+func (f *copyFinder) assembleChunk(on chain.ChainID, c data.Chunk) ([]byte, bool) {
 	b := make([]byte, c.Header.Size)
 	for off := uint32(0); off < c.Header.Size; off += data.BlockSize {
 		block := b[off:min(off+data.BlockSize, c.Header.Size)]
-		if !n.readAnyBlock(on, c, block, off) {
+		if !f.readAnyBlock(on, c, block, off) {
 			return nil, false
 		}
 	}
@@ -89,17 +93,17 @@ func (n *Node) assembleChunk(on chain.ChainID, c data.Chunk) ([]byte, bool) {
 }
 
 // readAnyBlock reads a block of a chunk from this node or another one. It decodes a block of a shard that this node lacks.
-func (n *Node) readAnyBlock(on chain.ChainID, c data.Chunk, p []byte, off uint32) bool {
-	return n.readCopy(on, c, p, off) || n.decodeBlock(on, c, p, off) || n.fetchBlock(on, c, p, off)
+func (f *copyFinder) readAnyBlock(on chain.ChainID, c data.Chunk, p []byte, off uint32) bool {
+	return f.readCopy(on, c, p, off) || f.decodeBlock(on, c, p, off) || f.fetchBlock(on, c, p, off)
 }
 
 // fetchBlock reads a block of a chunk from another node. It fails if the block's checksum is unknown.
-func (n *Node) fetchBlock(on chain.ChainID, c data.Chunk, p []byte, off uint32) bool {
+func (f *copyFinder) fetchBlock(on chain.ChainID, c data.Chunk, p []byte, off uint32) bool {
 	i := int(off / data.BlockSize)
 	if i >= len(c.Sums) {
 		return false
 	}
-	found, ok := n.fetch(on, wire.CopyRequest{Chunk: c.Header.ID, Offset: off, Length: uint32(len(p))}, func(found Copy) bool {
+	found, ok := f.fetch(on, wire.CopyRequest{Chunk: c.Header.ID, Offset: off, Length: uint32(len(p))}, func(found Copy) bool {
 		return found.Chunk.Header == c.Header && len(found.Bytes) == len(p) && store.Sums(found.Bytes)[0] == c.Sums[i]
 	})
 	copy(p, found.Bytes)
@@ -107,7 +111,7 @@ func (n *Node) fetchBlock(on chain.ChainID, c data.Chunk, p []byte, off uint32) 
 }
 
 // fetchPayload returns the payload of a row from another node.
-func (n *Node) fetchPayload(on chain.ChainID, row []byte) ([]byte, bool) {
-	c, ok := n.fetch(on, wire.CopyRequest{Row: row}, func(Copy) bool { return true })
+func (f *copyFinder) fetchPayload(on chain.ChainID, row []byte) ([]byte, bool) {
+	c, ok := f.fetch(on, wire.CopyRequest{Row: row}, func(Copy) bool { return true })
 	return c.Bytes, ok
 }

@@ -14,7 +14,7 @@ import (
 // CheckDisks returns the state of each disk that has not failed. It never waits for a disk. It makes the next periodic
 // check write to the idle disks, so that a later call reports a frozen file system as hanging.
 func (n *Node) CheckDisks() (states []wire.DiskState) {
-	n.probeDue.Store(true)
+	n.hangs.probeDue.Store(true)
 	for id, d := range n.disks() {
 		if !d.hasFailed() {
 			states = append(states, wire.DiskState{
@@ -26,8 +26,8 @@ func (n *Node) CheckDisks() (states []wire.DiskState) {
 }
 
 // askRemoteDisks returns the disks of the other nodes that answer.
-func (n *Node) askRemoteDisks() (all []wire.DiskState) {
-	broadcast(n, func(ctx context.Context, p Peers, at chain.StoreID) ([]wire.DiskState, error) {
+func (v *nodeView) askRemoteDisks() (all []wire.DiskState) {
+	broadcast(v, func(ctx context.Context, p Peers, at chain.StoreID) ([]wire.DiskState, error) {
 		return p.CheckDisks(ctx, at)
 	}, func(_ chain.StoreID, disks []wire.DiskState) bool {
 		all = append(all, disks...)
@@ -57,14 +57,14 @@ func (n *Node) NearlyFullChains() map[chain.ChainID]bool {
 
 // refreshRemoteDisks updates remoteDisks at each check. It asks the other nodes only if needed is set, which means that
 // a local disk is about to count as hanging.
-func (n *Node) refreshRemoteDisks(needed bool) {
+func (h *hangWatch) refreshRemoteDisks(needed bool) {
 	works := map[chain.StoreID]bool{}
 	if needed {
-		for _, d := range n.askRemoteDisks() {
+		for _, d := range h.askRemoteDisks() {
 			works[d.Store] = !d.Hangs
 		}
 	}
-	n.remoteDisks.Store(&works)
+	h.remoteDisks.Store(&works)
 }
 
 // addRemoteDisks adds the live stores of other nodes to the disks of this node that work or hang. A store whose node does
@@ -72,8 +72,8 @@ func (n *Node) refreshRemoteDisks(needed bool) {
 //
 // During Start, the node cannot ask yet, and trusts the map. But it does so only if one of its own disks works: without
 // one, the start would fail, so it may as well wait.
-func (n *Node) addRemoteDisks(m *chain.Map, working, hanging map[chain.StoreID]bool) (allWork bool) {
-	replies, remote, ownWorking := n.remoteDisks.Load(), n.remoteStores(m), len(working)
+func (h *hangWatch) addRemoteDisks(m *chain.Map, working, hanging map[chain.StoreID]bool) (allWork bool) {
+	replies, remote, ownWorking := h.remoteDisks.Load(), h.remoteStores(m), len(working)
 	for _, s := range remote {
 		works, known := true, ownWorking > 0
 		if replies != nil {

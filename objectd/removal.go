@@ -36,7 +36,7 @@ func (a *actor) remove() {
 	a.removing = true
 	a.runInBackground(func() {
 		if a.node.removeReplica(a.disk, a.key, a.self.kind()) {
-			a.node.forget(a.addr)
+			a.node.replicas.forget(a.addr)
 			a.box.close()
 		}
 	})
@@ -44,25 +44,23 @@ func (a *actor) remove() {
 
 // removeLost removes the data of lost replicas, which have no actor. The caller holds mapMu.
 func (n *Node) removeLost(m *chain.Map) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	for a := range n.lost {
+	n.replicas.deleteLost(func(a address) bool {
 		c, d := m.Chains[a.chain], n.disks()[a.replica.Store]
-		if d == nil || d.failure() != nil || !isSuperseded(&c, a.replica) && !isDiscarded(m, a) || n.awaitsRefill(&c, d.id) {
-			continue
+		if d == nil || d.failure() != nil || !isSuperseded(&c, a.replica) && !isDiscarded(m, a) || !n.isCurrent || n.replicas.awaitsRefill(&c, d.id) {
+			return false
 		}
-		delete(n.lost, a)
 		d.running.Go(func() {
 			n.removeReplica(d, store.Key{Chain: a.chain, Incarnation: a.replica.Incarnation}, storedKind(&c))
 		})
-	}
+		return true
+	})
 }
 
 // removeUnfinished removes the unfinished children that their chains do not need. The caller holds mapMu.
 func (n *Node) removeUnfinished(d *disk, m *chain.Map) {
 	d.unfinished = slices.DeleteFunc(d.unfinished, func(key store.Key) bool {
 		c, a := m.Chains[key.Chain], address{key.Chain, chain.ReplicaID{Store: d.id, Incarnation: key.Incarnation}}
-		if n.lookup(a) != nil { // its parent has finished it
+		if n.replicas.lookup(a) != nil { // its parent has finished it
 			return true
 		}
 		if d.failure() != nil || !isSuperseded(&c, a.replica) && !isDiscarded(m, a) || n.mayCreateChild(d, key.Chain) {
@@ -75,7 +73,7 @@ func (n *Node) removeUnfinished(d *disk, m *chain.Map) {
 
 // mayCreateChild reports whether a replica on a disk may still be writing the child with the given chain.
 func (n *Node) mayCreateChild(d *disk, child chain.ChainID) bool {
-	return slices.ContainsFunc(n.replicasOn(d), func(r replica) bool {
+	return slices.ContainsFunc(n.replicas.on(d), func(r replica) bool {
 		parent, ok := r.(*indexReplica)
 		if !ok {
 			return false
@@ -127,7 +125,7 @@ func (n *Node) removeChunks(d *disk, key store.Key) (wait time.Duration, err err
 	case <-n.stop:
 		return 0, store.ErrClosed
 	}
-	s := n.newSurvey()
+	s := n.audits.newSurvey()
 	for after, more := (chain.ChunkID{}), true; more; {
 		c := n.Map().Chains[key.Chain]
 		lacked, known := n.lacked(&c)
@@ -165,7 +163,7 @@ func (n *Node) removeChunks(d *disk, key store.Key) (wait time.Duration, err err
 // not needed otherwise may have the last copies. known is false while the members still compare their chunks
 // in this epoch, and if one does not answer.
 func (n *Node) lacked(c *chain.Config) (chunks map[chain.ChunkID]bool, known bool) {
-	review, err := n.reviewOf(c)
+	review, err := n.members.reviewOf(c)
 	chunks = map[chain.ChunkID]bool{}
 	for _, id := range review.Lost {
 		chunks[id] = true
@@ -185,25 +183,4 @@ func (d *disk) change(work func(done func(error))) error {
 	case <-d.failedCh: // a hanging disk may never call done
 		return d.failure()
 	}
-}
-
-// pause waits for d. It returns false if the node stops first.
-func (n *Node) pause(d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-n.stop:
-		return false
-	}
-}
-
-// pauseOn is like pause, but also returns false if a disk fails or is closed first.
-func (n *Node) pauseOn(d *disk, wait time.Duration) bool {
-	select {
-	case <-time.After(wait):
-		return true
-	case <-n.stop:
-	case <-d.failedCh:
-	}
-	return false
 }

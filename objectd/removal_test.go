@@ -50,7 +50,7 @@ func TestDiscardedReplicaIsRemoved(t *testing.T) {
 			}
 		}
 		require.LessOrEqual(t, dropped, removeBatch)
-		require.Empty(t, n.replicasOn(n.disks()[disk1(0)]))
+		require.Empty(t, n.replicas.on(n.disks()[disk1(0)]))
 		require.Zero(t, n.Stats(t.Context())[disk1(0)].Chunks)
 		require.Equal(t, chunks, n.Stats(t.Context())[disk1(1)].Chunks)
 		h.stop()
@@ -90,7 +90,7 @@ func TestReplicaThatCannotBeRestoredIsRemoved(t *testing.T) {
 		h.stop()
 		n = h.start()
 		n.SetMap(chainsOn(2, 2, on(1), on(2)))
-		require.Error(t, n.lostReason(address{dataChain, on(0)}))
+		require.Error(t, n.replicas.lostReason(address{dataChain, on(0)}))
 		time.Sleep(time.Minute)
 		require.Equal(t, 1, n.Stats(t.Context())[disk1(0)].Chunks)
 		n.SetMap(mapDiscardingFirst(3))
@@ -147,7 +147,7 @@ func TestOldIncarnationKeepsChunksThatMembersLack(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, content, b)
 		}
-		require.Nil(t, n.lookup(address{dataChain, on(1)}), "nothing needs it any more")
+		require.Nil(t, n.replicas.lookup(address{dataChain, on(1)}), "nothing needs it any more")
 		h.stop()
 	})
 }
@@ -202,7 +202,7 @@ func TestUnfinishedChildIsRemovedOnceItIsDiscarded(t *testing.T) {
 			return err == nil
 		}
 		require.True(t, existsAfterMap(2))
-		parent := n.lookup(address{indexChain, on(0)}).(*indexReplica)
+		parent := n.replicas.lookup(address{indexChain, on(0)}).(*indexReplica)
 		parent.split.running.Store(true)
 		require.True(t, existsAfterMap(3, on(0)), "the parent may be writing it")
 		parent.split.running.Store(false)

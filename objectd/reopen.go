@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -149,10 +148,8 @@ func (n *Node) rebuild(ctx context.Context, dc DiskConfig) error {
 
 // resume starts the replicas of a disk that was opened again, as the first map does after a restart. The caller holds mapMu.
 func (n *Node) resume(d *disk) {
-	n.mu.Lock()
-	maps.DeleteFunc(n.lost, func(a address, _ error) bool { return a.replica.Store == d.id })
-	n.mu.Unlock()
+	n.replicas.deleteLost(func(a address) bool { return a.replica.Store == d.id })
 	n.startFound()
 	n.applyMap(n.Map())
-	n.auditors.Range(func(_, a any) bool { a.(*auditor).request(); return true })
+	n.audits.requestAll()
 }

@@ -19,7 +19,7 @@ func (n *Node) repair(d *disk) {
 		byKey[c.Key] = append(byKey[c.Key], c.ID)
 	}
 	for k, ids := range byKey {
-		r := n.lookup(address{k.Chain, chain.ReplicaID{Store: d.id, Incarnation: k.Incarnation}})
+		r := n.replicas.lookup(address{k.Chain, chain.ReplicaID{Store: d.id, Incarnation: k.Incarnation}})
 		if r != nil && !r.base().ended.Load() {
 			r.base().box.post(data.Repair{Chunks: ids})
 		}
@@ -43,7 +43,7 @@ func (r *dataReplica) readChunk(read chunkReader, id chain.ChunkID, p []byte, of
 		return err
 	}
 	r.disk.suspects.addChunk(r.addr.chain, info.Chunk)
-	if r.node.readCopy(r.addr.chain, info.Chunk, p, off) || r.readBlocks(info.Chunk, p, off) {
+	if r.node.finder.readCopy(r.addr.chain, info.Chunk, p, off) || r.readBlocks(info.Chunk, p, off) {
 		return nil
 	}
 	return err
@@ -54,7 +54,7 @@ func (r *dataReplica) readChunk(read chunkReader, id chain.ChunkID, p []byte, of
 func (r *dataReplica) readBlocks(c data.Chunk, p []byte, off uint32) bool {
 	for len(p) > 0 {
 		n := min(len(p), data.BlockSize-int(off%data.BlockSize))
-		if r.disk.st.ReadChunk(r.key, c.Header.ID, p[:n], off) != nil && !r.node.readCopy(r.addr.chain, c, p[:n], off) {
+		if r.disk.st.ReadChunk(r.key, c.Header.ID, p[:n], off) != nil && !r.node.finder.readCopy(r.addr.chain, c, p[:n], off) {
 			return false
 		}
 		p, off = p[n:], off+uint32(n)
@@ -62,12 +62,18 @@ func (r *dataReplica) readBlocks(c data.Chunk, p []byte, off uint32) bool {
 	return true
 }
 
+// copyFinder reads the copies of chunks and payloads from the disks of any node, and decodes shards. It does not use replicas.
+type copyFinder struct {
+	*nodeView
+	restoring restoring
+}
+
 // readCopy reads part of a chunk from any copy on the node's disks, also one in quarantine. Members repair
 // each other without it. But the last intact copy may belong to a replica that has left the chain,
 // for example because its store had an I/O error. A chunk never changes, so every copy is as good.
-func (n *Node) readCopy(on chain.ChainID, c data.Chunk, p []byte, off uint32) bool {
-	for _, d := range n.disks() {
-		if d.failure() == nil && n.readCopyOn(d, on, c, p, off) {
+func (f *copyFinder) readCopy(on chain.ChainID, c data.Chunk, p []byte, off uint32) bool {
+	for _, d := range f.disks() {
+		if d.failure() == nil && f.readCopyOn(d, on, c, p, off) {
 			return true
 		}
 	}
@@ -75,9 +81,9 @@ func (n *Node) readCopy(on chain.ChainID, c data.Chunk, p []byte, off uint32) bo
 }
 
 // readCopyOn is readCopy for one disk.
-func (n *Node) readCopyOn(d *disk, on chain.ChainID, c data.Chunk, p []byte, off uint32) bool {
+func (f *copyFinder) readCopyOn(d *disk, on chain.ChainID, c data.Chunk, p []byte, off uint32) bool {
 	var b []byte // a read that is left behind still writes to it
-	ok := n.tryOn(d, func() bool {
+	ok := f.tryOn(d, func() bool {
 		var err error
 		b, err = d.st.ReadCopy(on, c, off, len(p), transport.GetBuffer)
 		return err == nil
@@ -91,9 +97,9 @@ func (n *Node) readCopyOn(d *disk, on chain.ChainID, c data.Chunk, p []byte, off
 
 // tryOn runs a read of another disk. It returns false if the disk fails meanwhile, because a read from a disk
 // that hangs may never end.
-func (n *Node) tryOn(d *disk, read func() bool) bool {
+func (f *copyFinder) tryOn(d *disk, read func() bool) bool {
 	done := make(chan bool, 1)
-	n.workers.Run(func() {
+	f.workers.Run(func() {
 		// The caller may hold another disk's lock. Waiting for this one could deadlock with close.
 		if !d.tryEnter() {
 			done <- false
@@ -112,10 +118,10 @@ func (n *Node) tryOn(d *disk, read func() bool) bool {
 
 // findCopy returns a chunk from any copy on the node's disks, with its bytes unless noBytes is set. The
 // chunk must be known to exist: a replica that has left the chain also has chunks that were removed.
-func (n *Node) findCopy(on chain.ChainID, id chain.ChunkID, noBytes bool) (Copy, bool) {
-	for _, d := range n.disks() {
+func (f *copyFinder) findCopy(on chain.ChainID, id chain.ChunkID, noBytes bool) (Copy, bool) {
+	for _, d := range f.disks() {
 		found := make(chan data.Chunk, 1)
-		if d.failure() != nil || !n.tryOn(d, func() bool {
+		if d.failure() != nil || !f.tryOn(d, func() bool {
 			c, ok := d.st.FindChunk(on, id)
 			found <- c
 			return ok
@@ -126,11 +132,26 @@ func (n *Node) findCopy(on chain.ChainID, id chain.ChunkID, noBytes bool) (Copy,
 		if noBytes {
 			return Copy{Chunk: c}, true
 		}
-		if b := make([]byte, c.Header.Size); n.readCopy(on, c, b, 0) {
+		if b := make([]byte, c.Header.Size); f.readCopy(on, c, b, 0) {
 			return Copy{c, b}, true
 		}
 	}
 	return Copy{}, false
+}
+
+// findPayload returns the payload of a row from any replica on this node that has it intact.
+func (f *copyFinder) findPayload(on chain.ChainID, row []byte) ([]byte, bool) {
+	for _, d := range f.disks() {
+		found := make(chan []byte, 1)
+		if d.failure() == nil && f.tryOn(d, func() bool {
+			b, ok := d.st.FindPayload(on, row)
+			found <- b
+			return ok
+		}) {
+			return <-found, true
+		}
+	}
+	return nil, false
 }
 
 // handleReadError starts a repair after a failed read of a chunk. If the chunk's content is

@@ -22,7 +22,7 @@ func crc(b []byte) uint32 { return crc32.Checksum(b, crc32.MakeTable(crc32.Casta
 func leasedTail(t *testing.T, h *host) *indexReplica {
 	n := h.start()
 	n.SetMap(chainsOn(1, 1, on(0), on(1)))
-	r := n.lookup(address{indexChain, on(1)}).(*indexReplica)
+	r := n.replicas.lookup(address{indexChain, on(1)}).(*indexReplica)
 	for range 100 {
 		if r.lease.Load() != nil {
 			return r
@@ -60,8 +60,8 @@ func TestQueryNeedsOneLeaseBeforeAndAfter(t *testing.T) {
 				r := leasedTail(t, h)
 				n := h.node
 				// Without ticks, only the query reads the clock.
-				for _, a := range n.allReplicas() {
-					n.retire(a.base())
+				for _, a := range n.replicas.all() {
+					n.replicas.retire(a.base())
 				}
 				synctest.Wait()
 				h.clock.now = func() chain.Now {
@@ -88,8 +88,8 @@ func TestEffectsStopAfterAFailure(t *testing.T) {
 		h := newHost(t, 2)
 		n := h.start()
 		n.SetMap(chainsOn(1, 1, on(0), on(1)))
-		n.retire(n.lookup(address{indexChain, on(0)}).base())
-		n.retire(n.lookup(address{dataChain, on(0)}).base())
+		n.replicas.retire(n.replicas.lookup(address{indexChain, on(0)}).base())
+		n.replicas.retire(n.replicas.lookup(address{dataChain, on(0)}).base())
 		synctest.Wait()
 		d := n.disks()[disk1(0)]
 		to := newMailbox()
@@ -134,8 +134,8 @@ func TestTicksDoNotPileUp(t *testing.T) {
 		n := h.start()
 		n.SetMap(chainsOn(1, 1, on(0)))
 		for _, c := range []chain.ChainID{indexChain, dataChain} {
-			r := n.lookup(address{c, on(0)})
-			n.retire(r.base())
+			r := n.replicas.lookup(address{c, on(0)})
+			n.replicas.retire(r.base())
 			synctest.Wait()
 			held := newMailbox() // has no reader
 			r.base().box = held
@@ -153,7 +153,7 @@ func TestTicksDoNotPileUp(t *testing.T) {
 func TestReadsForNeighborsAreRetried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h, n := onThree(t)
-		a := n.lookup(address{indexChain, on(0)}).base()
+		a := n.replicas.lookup(address{indexChain, on(0)}).base()
 		tries := 0
 		began := time.Now()
 		require.True(t, a.retryRead(func() error {
@@ -169,7 +169,7 @@ func TestReadsForNeighborsAreRetried(t *testing.T) {
 		time.Sleep(10 * readRetryInterval)
 		a.box.post(storeError{errors.New("ends")})
 		require.False(t, <-done)
-		b := n.lookup(address{indexChain, on(1)}).base()
+		b := n.replicas.lookup(address{indexChain, on(1)}).base()
 		b.runInBackground(func() { b.retryRead(func() error { return errors.New("never") }) })
 		h.stop()
 	})

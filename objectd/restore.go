@@ -62,7 +62,7 @@ func (r *dataReplica) restoreAbsent(ids []chain.ChunkID, states []wire.CopyState
 		}
 	}
 	if len(absent) > 0 {
-		r.node.restoring.add(absent)
+		r.node.finder.restoring.add(absent)
 		r.box.post(data.Repair{Chunks: absent})
 	}
 }
@@ -88,7 +88,7 @@ func (p *auditPass) restore() {
 		if len(left) < before {
 			idle = 0
 		}
-		if len(left) > 0 && !p.node.pause(restorePoll) {
+		if len(left) > 0 && !p.pause(restorePoll) {
 			return
 		}
 	}
@@ -97,7 +97,7 @@ func (p *auditPass) restore() {
 		p.recordLoss(h)
 		p.failed++
 		if p.failed <= maxLogged {
-			p.node.cfg.Logger.Error("chunk restore failed; will retry", "object", h.Key,
+			p.cfg.Logger.Error("chunk restore failed; will retry", "object", h.Key,
 				"bucket_id", h.Bucket.String(), "chunk", h.ID.String())
 		}
 	}
@@ -109,12 +109,12 @@ func (p *auditPass) recordLoss(h data.Header) {
 	if p.survey.lookUp(p.chain, h) != needRestore {
 		return
 	}
-	_, _ = p.node.worstCopies(p.chain, wire.MemberRequest{MarkLost: []data.Header{h}}) // after an error, the next attempt marks it
+	_, _ = p.members.worstCopies(p.chain, wire.MemberRequest{MarkLost: []data.Header{h}}) // after an error, the next attempt marks it
 }
 
 // requestCopies returns the chunks that a member lacks or may lack. If ask is set, those members are asked to copy them.
 func (p *auditPass) requestCopies(chunks []data.Header, ask bool) (left []data.Header) {
-	worst, err := p.node.worstCopies(p.chain, wire.MemberRequest{Chunks: idsOf(chunks), Restore: ask})
+	worst, err := p.members.worstCopies(p.chain, wire.MemberRequest{Chunks: idsOf(chunks), Restore: ask})
 	if err != nil {
 		return chunks
 	}
@@ -128,8 +128,8 @@ func (p *auditPass) requestCopies(chunks []data.Header, ask bool) (left []data.H
 
 func (p *auditPass) log() {
 	if p.restored > 0 && p.config.Kind == chain.KindCoded {
-		p.node.cfg.Logger.Info("restored shards", "chain", p.chain, "shards", p.restored, "failed", p.failed)
+		p.cfg.Logger.Info("restored shards", "chain", p.chain, "shards", p.restored, "failed", p.failed)
 	} else if p.restored > 0 {
-		p.node.cfg.Logger.Warn("restored chunks that replicas had lost", "chain", p.chain, "chunks", p.restored, "failed", p.failed)
+		p.cfg.Logger.Warn("restored chunks that replicas had lost", "chain", p.chain, "chunks", p.restored, "failed", p.failed)
 	}
 }

@@ -31,7 +31,7 @@ func TestReplicasUnderReviewAreNotReported(t *testing.T) {
 		waitForDataChain(t, n, on(0))
 		isReported := func() bool {
 			d := n.disks()[disk1(1)]
-			for _, r := range n.info(d, n.replicasOn(d)).Replicas {
+			for _, r := range n.info(d, n.replicas.on(d)).Replicas {
 				if r.Chain == dataChain {
 					return true
 				}
@@ -40,7 +40,7 @@ func TestReplicasUnderReviewAreNotReported(t *testing.T) {
 		}
 		waitFor(t, time.Minute, isReported)
 		synctest.Wait() // nothing runs until the time advances
-		n.lookup(address{dataChain, on(1)}).base().reviewing.Store(true)
+		n.replicas.lookup(address{dataChain, on(1)}).base().reviewing.Store(true)
 		require.False(t, isReported())
 		waitFor(t, time.Minute, isReported) // the next step of the replica knows better
 		h.stop()

@@ -26,7 +26,7 @@ const maxRepairs = 256
 // repairRows repairs the damaged rows on a disk until the node stops.
 func (n *Node) repairRows(d *disk) {
 	for n.pauseOn(d, checkRowsEvery) && !d.hasFailed() {
-		for _, r := range n.replicasOn(d) {
+		for _, r := range n.replicas.on(d) {
 			if !r.base().ended.Load() && !isJoining(r) { // a joiner does not have all rows yet
 				r.repairRows()
 			}
@@ -36,7 +36,7 @@ func (n *Node) repairRows(d *disk) {
 
 // reportRowDamage handles damage that the store of a disk found in a row of a replica.
 func (n *Node) reportRowDamage(d *disk, k store.Key, err error) {
-	if r := n.lookup(address{k.Chain, chain.ReplicaID{Store: d.id, Incarnation: k.Incarnation}}); r != nil {
+	if r := n.replicas.lookup(address{k.Chain, chain.ReplicaID{Store: d.id, Incarnation: k.Incarnation}}); r != nil {
 		r.base().reportDamage(err)
 	}
 }
@@ -161,10 +161,10 @@ func (r *indexReplica) repairRow(row []byte) error {
 // intactPayload returns a copy from any node for a payload that is damaged here. It also has all members verify theirs.
 func (r *indexReplica) intactPayload(row []byte) ([]byte, bool) {
 	r.disk.suspects.addRow(r.addr.chain, row)
-	if b, ok := r.node.findPayload(r.addr.chain, row); ok {
+	if b, ok := r.node.finder.findPayload(r.addr.chain, row); ok {
 		return b, true
 	}
-	return r.node.fetchPayload(r.addr.chain, row)
+	return r.node.finder.fetchPayload(r.addr.chain, row)
 }
 
 // rowReader reads the rows of a replica. It reads damaged payloads from another replica.
@@ -182,7 +182,7 @@ func (rd rowReader) Payload(row []byte) (b []byte, ok bool, err error) {
 	if b, ok = rd.r.intactPayload(row); ok {
 		return b, true, nil
 	}
-	if best, known := rd.r.node.bestCopy(rd.r.addr.chain, wire.CopyCheck{Row: row}); known && best == wire.CopyDamaged {
+	if best, known := rd.r.node.members.bestCopy(rd.r.addr.chain, wire.CopyCheck{Row: row}); known && best == wire.CopyDamaged {
 		err = fmt.Errorf("%w: %v", errNoIntactCopy, err) // the damage is reported already
 	}
 	return nil, false, err
@@ -198,23 +198,8 @@ func (r *indexReplica) replaceDamaged(page *index.Page) {
 			continue
 		}
 		r.reportDamage(row.Damage)
-		if b, ok := r.node.findPayload(r.addr.chain, row.Key); ok {
+		if b, ok := r.node.finder.findPayload(r.addr.chain, row.Key); ok {
 			row.Payload, row.Damage, row.Flaw = b, nil, 0
 		}
 	}
-}
-
-// findPayload returns the payload of a row from any replica on this node that has it intact.
-func (n *Node) findPayload(on chain.ChainID, row []byte) ([]byte, bool) {
-	for _, d := range n.disks() {
-		found := make(chan []byte, 1)
-		if d.failure() == nil && n.tryOn(d, func() bool {
-			b, ok := d.st.FindPayload(on, row)
-			found <- b
-			return ok
-		}) {
-			return <-found, true
-		}
-	}
-	return nil, false
 }

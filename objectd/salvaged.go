@@ -2,8 +2,6 @@ package objectd
 
 import (
 	"errors"
-	"maps"
-	"slices"
 
 	"catena/chain"
 	"catena/objectd/store"
@@ -34,35 +32,18 @@ func whySalvaged(rec store.Recovered) error {
 
 // startForced starts the salvaged replicas that an operator has forced. The caller holds mapMu.
 func (n *Node) startForced(m *chain.Map) {
-	n.mu.RLock()
-	lost := maps.Clone(n.lost)
-	n.mu.RUnlock()
+	lost, _ := n.replicas.lostAndMap()
 	for a, why := range lost {
 		s, ok := errors.AsType[*salvagedError](why)
 		c, d, forced := m.Chains[a.chain], n.disks()[a.replica.Store], m.Forced[a.chain]
 		switch {
 		case !ok || !n.isCurrent || d.failure() != nil:
 		case s.since.IsZero():
-			n.setLost(a, &salvagedError{found: s.found, since: c.Epoch})
+			n.replicas.setLost(a, &salvagedError{found: s.found, since: c.Epoch})
 		case forced.Replica == a.replica && s.since.Less(forced.Epoch):
 			n.cfg.Logger.Warn("starting salvaged replica, because its chain was forced", "chain", a.chain, "replica", a.replica.String())
-			n.setLost(a, nil)
+			n.replicas.setLost(a, nil)
 			n.startRecovered(d, s.found)
 		}
 	}
-}
-
-// setLost replaces the reason why a replica is lost, or removes it if why is nil.
-func (n *Node) setLost(a address, why error) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.lost[a] = why; why == nil {
-		delete(n.lost, a)
-	}
-}
-
-// awaitsRefill reports whether a store may have a lost member of a chain. That does not supersede older data on the store. The
-// caller holds mapMu and mu.
-func (n *Node) awaitsRefill(c *chain.Config, id chain.StoreID) bool {
-	return !n.isCurrent || slices.ContainsFunc(c.Serving, func(r chain.ReplicaID) bool { return r.Store == id && n.lost[address{c.Chain, r}] != nil })
 }

@@ -37,8 +37,8 @@ func TestScanPagesAreLimitedByTime(t *testing.T) {
 		for i := range keys {
 			propose(i+1, fmt.Sprintf("k%03d", i), &tablet.PutObject{Object: tablet.Object{ETag: fmt.Sprintf("%032x", i), VersionID: tablet.NullVersion}})
 		}
-		for _, a := range n.allReplicas() {
-			n.retire(a.base())
+		for _, a := range n.replicas.all() {
+			n.replicas.retire(a.base())
 		}
 		synctest.Wait() // from now on only the queries read the clock
 

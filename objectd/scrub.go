@@ -116,7 +116,7 @@ func (n *Node) isNeeded(d *disk, k store.Key) bool {
 // repairPayload repairs a payload in place. The masters learn of the damage only if that fails, because they would replace the
 // whole replica, whose other rows may be the last intact ones.
 func (t scrubTarget) repairPayload(p store.DamagedPayload) {
-	r, ok := t.node.lookup(t.addressOf(p.Key)).(*indexReplica)
+	r, ok := t.node.replicas.lookup(t.addressOf(p.Key)).(*indexReplica)
 	if !ok || r.ended.Load() {
 		return
 	}
@@ -142,7 +142,7 @@ func (t scrubTarget) Unrepaired() (problems []string) {
 		}
 	}
 	add("damaged chunks", len(slices.DeleteFunc(t.Damaged(), func(c store.DamagedChunk) bool { return !t.isNeeded(c.Key) })))
-	add("replicas with damaged rows", len(slices.DeleteFunc(t.node.replicasOn(t.disk), func(r replica) bool {
+	add("replicas with damaged rows", len(slices.DeleteFunc(t.node.replicas.on(t.disk), func(r replica) bool {
 		a := r.base()
 		return !t.isNeeded(a.key) || a.damageReported.Load() == 0 && !a.isListedDamaged()
 	})))

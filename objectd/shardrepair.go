@@ -16,9 +16,9 @@ import (
 
 // decodeBlock restores a block of a shard into p. The result matches the block's checksum, if that is known. It returns false for
 // a chain that is not a position.
-func (n *Node) decodeBlock(on chain.ChainID, c data.Chunk, p []byte, off uint32) bool {
-	cfg := n.chainConfig(on)
-	if cfg.Kind != chain.KindCoded || n.decodeRange(&cfg, c.Header, p, off) != nil {
+func (f *copyFinder) decodeBlock(on chain.ChainID, c data.Chunk, p []byte, off uint32) bool {
+	cfg := f.chainConfig(on)
+	if cfg.Kind != chain.KindCoded || f.decodeRange(&cfg, c.Header, p, off) != nil {
 		return false
 	}
 	i := int(off / data.BlockSize)
@@ -27,7 +27,7 @@ func (n *Node) decodeBlock(on chain.ChainID, c data.Chunk, p []byte, off uint32)
 		return true
 	}
 	// A sibling has wrong bytes with valid checksums. There is at most one sibling to spare, so this tries every set of K.
-	shards := n.readAllSiblings(&cfg, c.Header, off, uint32(len(p)))
+	shards := f.readAllSiblings(&cfg, c.Header, off, uint32(len(p)))
 	for omitted := range shards {
 		others := slices.Clone(shards)
 		others[omitted] = nil
@@ -39,10 +39,10 @@ func (n *Node) decodeBlock(on chain.ChainID, c data.Chunk, p []byte, off uint32)
 }
 
 // readAllSiblings is like readStripe, but returns every other shard that can be read.
-func (n *Node) readAllSiblings(c *chain.Config, h data.Header, off, length uint32) [][]byte {
+func (f *copyFinder) readAllSiblings(c *chain.Config, h data.Header, off, length uint32) [][]byte {
 	shards := make([][]byte, c.Shard.Code.Width())
 	for _, id := range c.Siblings() {
-		if found, ok := n.readSibling(id, wire.CopyRequest{Chunk: h.ID, Offset: off, Length: length}, true); ok && found.Chunk.Header == h {
+		if found, ok := f.readSibling(id, wire.CopyRequest{Chunk: h.ID, Offset: off, Length: length}, true); ok && found.Chunk.Header == h {
 			shards[id-c.Group()] = found.Bytes
 		}
 	}
@@ -51,11 +51,11 @@ func (n *Node) readAllSiblings(c *chain.Config, h data.Header, off, length uint3
 
 // checkSiblings checks the other shards of a chunk, and reports whether all live stores have answered. An absent store stays a
 // member of its position, but like one that has left a data chain, it counts as having no copy.
-func (n *Node) checkSiblings(c *chain.Config, q wire.CopyCheck) (haveAnswered bool) {
+func (mc *memberClient) checkSiblings(c *chain.Config, q wire.CopyCheck) (haveAnswered bool) {
 	haveAnswered = true
 	for _, id := range c.Siblings() {
-		m := n.Map()
-		for _, found := range CheckCopies(n.background, anyMember{n}, new(m.Chains[id]), q) {
+		m := mc.Map()
+		for _, found := range CheckCopies(mc.background, mc, new(m.Chains[id]), q) {
 			haveAnswered = haveAnswered && (found.Err == nil || !m.IsLive(found.Store))
 		}
 	}
@@ -63,11 +63,11 @@ func (n *Node) checkSiblings(c *chain.Config, q wire.CopyCheck) (haveAnswered bo
 }
 
 // lacksPosition reports whether a chain belongs to a coding group with an absent or pending position.
-func (n *Node) lacksPosition(id chain.ChainID) bool {
-	c := n.chainConfig(id)
+func (v *nodeView) lacksPosition(id chain.ChainID) bool {
+	c := v.chainConfig(id)
 	if c.Kind != chain.KindCoded {
 		return false
 	}
-	_, isComplete := n.Map().Positions(c.Group())
+	_, isComplete := v.Map().Positions(c.Group())
 	return !isComplete
 }

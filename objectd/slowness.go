@@ -144,7 +144,7 @@ func (n *Node) waitOf(d *disk) time.Duration {
 		return 0
 	}
 	wait := d.st.DiskWait()
-	if wait > 0 && wait < maxWait && slices.ContainsFunc(n.replicasOn(d), isJoining) {
+	if wait > 0 && wait < maxWait && slices.ContainsFunc(n.replicas.on(d), isJoining) {
 		return 0
 	}
 	return wait

@@ -91,7 +91,7 @@ func (r *indexReplica) hasPassedOn(owner []byte) bool {
 // hasChild reports whether the replica has created its child. A lost child counts: its own chain will replace it.
 func (r *indexReplica) hasChild(t *chain.Tablet) bool {
 	child := address{t.Chain, r.addr.replica}
-	return r.node.lookup(child) != nil || r.node.lostReason(child) != nil
+	return r.node.replicas.lookup(child) != nil || r.node.replicas.lostReason(child) != nil
 }
 
 func (r *indexReplica) reportChild(t *chain.Tablet) {
@@ -134,7 +134,7 @@ func (n *Node) startChild(d *disk, c *store.Child) error {
 	if err != nil {
 		return err
 	}
-	n.launch(r)
+	n.replicas.launch(r)
 	n.applyMap(n.Map()) // the split may have ended without this replica
 	return nil
 }

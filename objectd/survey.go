@@ -26,21 +26,21 @@ const (
 
 // survey finds out which copies are needed, during one pass over many of them.
 type survey struct {
-	node *Node
+	*auditSet
 	// unanswered has the buckets whose tablets did not answer. A lookup takes seconds to time out, so the pass skips them.
 	unanswered map[chain.BucketID]bool
 	// silent has the chains with a member on another node that did not answer. The pass skips them too.
 	silent map[chain.ChainID]bool
 }
 
-func (n *Node) newSurvey() *survey {
-	return &survey{node: n, unanswered: map[chain.BucketID]bool{}, silent: map[chain.ChainID]bool{}}
+func (s *auditSet) newSurvey() *survey {
+	return &survey{auditSet: s, unanswered: map[chain.BucketID]bool{}, silent: map[chain.ChainID]bool{}}
 }
 
 // classify returns whether a copy of a chunk is needed. It requests an audit if the chunk is missing.
 func (s *survey) classify(on chain.ChainID, h data.Header) need {
 	found := s.lookUp(on, h)
-	if a := s.node.auditorOf(on); found == needRestore && a != nil && !a.lacksChunks.Load() {
+	if a := s.auditorOf(on); found == needRestore && a != nil && !a.lacksChunks.Load() {
 		a.request() // the chunk can go missing within an epoch, for example if its tablet is forced to an older state
 	}
 	return found
@@ -67,7 +67,7 @@ func (s *survey) isReferenced(h data.Header) (referenced, ok bool) {
 	if s.unanswered[h.Bucket] {
 		return false, false
 	}
-	referenced, err := s.node.cfg.IsReferenced(h)
+	referenced, err := s.cfg.IsReferenced(h)
 	if err != nil {
 		s.unanswered[h.Bucket] = true
 	}
@@ -80,7 +80,7 @@ func (s *survey) needsOfMembers(on chain.ChainID, ids ...chain.ChunkID) []need {
 	if s.silent[on] {
 		return needs
 	}
-	worst, err := s.node.worstCopies(on, wire.MemberRequest{Chunks: ids})
+	worst, err := s.members.worstCopies(on, wire.MemberRequest{Chunks: ids})
 	s.silent[on] = errors.Is(err, errNoAnswer)
 	for i, state := range worst {
 		switch state {

@@ -149,7 +149,7 @@ func (r *dataReplica) addLostSuspects() {
 func (n *Node) checkSuspect(k suspectKey, s suspect, count int) suspect {
 	began := time.Now()
 	q := wire.CopyCheck{Chunk: k.chunk, Row: []byte(k.row), Verify: s.state == suspectUnchecked}
-	if best, known := n.bestCopy(k.chain, q); known {
+	if best, known := n.members.bestCopy(k.chain, q); known {
 		if !n.isUnrecoverable(k, &s, best) {
 			return suspect{state: suspectCleared, due: time.Now().Add(clearedTTL)}
 		}
@@ -170,12 +170,12 @@ func (n *Node) isUnrecoverable(k suspectKey, s *suspect, best wire.CopyState) bo
 	if referenced, err := n.cfg.IsReferenced(s.chunk.Header); err == nil && !referenced {
 		return false
 	}
-	return n.lacksBlock(k.chain, s)
+	return n.finder.lacksBlock(k.chain, s)
 }
 
 // lacksBlock reports whether a block of a suspect's chunk is intact on no node, and cannot be decoded.
-func (n *Node) lacksBlock(on chain.ChainID, s *suspect) bool {
-	return s.findBadBlock(func(p []byte, off uint32) bool { return n.readAnyBlock(on, s.chunk, p, off) })
+func (f *copyFinder) lacksBlock(on chain.ChainID, s *suspect) bool {
+	return s.findBadBlock(func(p []byte, off uint32) bool { return f.readAnyBlock(on, s.chunk, p, off) })
 }
 
 // findBadBlock reports whether read fails for a block of the chunk. It begins with the one that failed last, so that

@@ -37,7 +37,7 @@ func (n *Node) ticker(d *disk) {
 // reserve for deletes within a second, before the replicas refuse them.
 func (n *Node) round(d *disk, everySecond bool) {
 	n.paceCopies(d)
-	all := n.replicasOn(d)
+	all := n.replicas.on(d)
 	sendFree := everySecond || d.st.MayBeFull()
 	var free int64
 	if sendFree {
@@ -63,7 +63,7 @@ func (n *Node) round(d *disk, everySecond bool) {
 		}
 	}
 	if everySecond {
-		n.repeatLost(d)
+		n.replicas.repeatLost(d)
 		d.countStarved()
 		d.checkCopies(all)
 		n.repair(d)
@@ -129,7 +129,7 @@ func (n *Node) replicaInfo(a *actor) (info ReplicaInfo, ok bool) {
 		info.Tablet = r.stats.Load()
 		return info, true
 	}
-	audit := n.auditorOf(a.key.Chain)
+	audit := n.audits.auditorOf(a.key.Chain)
 	if audit == nil {
 		return info, false
 	}

@@ -42,7 +42,7 @@ func (w *silenceWatch) observe(c *chain.Config, err error) {
 		w.end()
 		w.member, w.epoch, w.since = failed.member, c.Epoch, time.Now()
 	case w.stopReports == nil && time.Since(w.since) >= silenceTimeout:
-		w.node.cfg.Logger.Warn("cannot audit a chain, because a member does not answer; check the network between their hosts",
+		w.cfg.Logger.Warn("cannot audit a chain, because a member does not answer; check the network between their hosts",
 			"chain", w.chain, "member", w.member.String(), "err", failed.err)
 		w.lacksChunks.Store(true)
 		w.report(c)
@@ -55,17 +55,17 @@ func (w *silenceWatch) observe(c *chain.Config, err error) {
 func (w *silenceWatch) startReports(c *chain.Config) {
 	ctx, cancel := context.WithCancel(context.Background())
 	w.stopReports = cancel
-	n := w.node
-	i := slices.IndexFunc(c.Serving, func(r chain.ReplicaID) bool { return n.disks()[r.Store] != nil })
+	a := w.auditor // end overwrites w
+	i := slices.IndexFunc(c.Serving, func(r chain.ReplicaID) bool { return a.disks()[r.Store] != nil })
 	if i < 0 || c.Pred(c.Serving[i]) == w.member || c.Pred(w.member) == c.Serving[i] {
 		return
 	}
 	r := chain.Report{
 		Kind: chain.ReportUnreachable, Chain: w.chain, Epoch: c.Epoch, From: c.Serving[i], Replica: w.member, Detail: "no answer to the audit",
 	}
-	n.auditing.Go(func() {
-		for ok := true; ok && ctx.Err() == nil; ok = n.pause(complainEvery) {
-			n.cfg.Master.Report(r)
+	a.auditing.Go(func() {
+		for ok := true; ok && ctx.Err() == nil; ok = a.pause(complainEvery) {
+			a.cfg.Master.Report(r)
 		}
 	})
 }

@@ -72,7 +72,6 @@ func (s *stalls) check(d *disk) int {
 // hangs cannot block Stop.
 func (n *Node) watch() {
 	tick := ticks.Next(time.Second)
-	h := hangs{stalls: map[*disk]*stalls{}, logs: map[*disk]*hangLog{}}
 	var peers peerSpeeds
 	for {
 		select {
@@ -84,7 +83,7 @@ func (n *Node) watch() {
 		n.watchSpeed(&peers)
 		n.load.check()
 		if !n.isOverloaded() {
-			n.watchStalls(&h)
+			n.hangs.watchStalls()
 		}
 	}
 }

@@ -493,7 +493,7 @@ func TestReplicaOfAClosingStoreIsNotLost(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		h, n := onThree(t)
 		order(t, n, on(0), 1)
-		r := n.lookup(address{indexChain, on(1)}).base()
+		r := n.replicas.lookup(address{indexChain, on(1)}).base()
 		r.box.post(storeError{&store.Error{Kind: store.ErrClosed, Op: "apply"}})
 		synctest.Wait()
 		require.True(t, r.ended.Load())
