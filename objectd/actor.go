@@ -8,6 +8,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/index"
+	"catena/objectd/internal/mailbox"
 	"catena/objectd/store"
 )
 
@@ -43,7 +44,7 @@ type actor struct {
 	disk *disk
 	addr address
 	key  store.Key
-	box  *mailbox
+	box  *mailbox.Mailbox
 	// persisted is the newest epoch on disk. pending holds the epochs that are being
 	// written, by token; only the actor's goroutine uses it.
 	persisted atomic.Pointer[chain.Epoch]
@@ -80,7 +81,7 @@ type actor struct {
 
 func newActor(n *Node, d *disk, key store.Key) actor {
 	id := chain.ReplicaID{Store: d.id, Incarnation: key.Incarnation}
-	return actor{node: n, disk: d, key: key, addr: address{key.Chain, id}, box: newMailbox(), pending: map[uint64]chain.Epoch{}}
+	return actor{node: n, disk: d, key: key, addr: address{key.Chain, id}, box: mailbox.New(), pending: map[uint64]chain.Epoch{}}
 }
 
 // markDurable records that everything up to a token is durable. The node then reports
@@ -188,27 +189,8 @@ type remove struct{}
 
 // run is the actor's goroutine. It returns when the mailbox is closed and empty.
 func (a *actor) run() {
-	a.loop(a.handle)
+	a.box.Loop(a.handle, supersedes)
 	a.end(a.refusal(chain.RefusedUnknown, "replica stopped"))
-}
-
-// keptItems limits the buffer that a mailbox keeps after a burst.
-const keptItems = 1024
-
-// loop calls handle for each item until the mailbox is closed and empty.
-func (a *actor) loop(handle func(any)) {
-	var buf []any
-	for items := a.box.take(nil); items != nil; items = a.box.take(buf) {
-		for i, it := range items {
-			items[i] = nil // release the memory
-			if i+1 == len(items) || !supersedes(items[i+1], it) {
-				handle(it)
-			}
-		}
-		if buf = items; cap(buf) > keptItems {
-			buf = nil
-		}
-	}
 }
 
 // supersedes reports whether next makes item redundant. A Durable acknowledges all earlier tokens. So the entries of one

@@ -108,7 +108,7 @@ func (r *dataReplica) checkOtherCopies(id chain.ChunkID) error {
 		return r.refusal(chain.RefusedNotReady, "cannot check all copies of a damaged chunk")
 	}
 	if !r.node.finder.lacksBlock(r.addr.chain, &suspect{chunk: info.Chunk}) {
-		r.box.post(data.Repair{Chunks: []chain.ChunkID{id}})
+		r.box.Post(data.Repair{Chunks: []chain.ChunkID{id}})
 		return r.refusal(chain.RefusedBusy, "the source of the clone is being repaired")
 	}
 	refusal := r.refusal(chain.RefusedFailed, errNoIntactCopy.Error())

@@ -6,6 +6,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/data"
+	"catena/objectd/internal/frames"
 	"catena/objectd/store"
 )
 
@@ -57,8 +58,8 @@ func (r *dataReplica) do(effect data.Effect) {
 	case data.ReadChunk:
 		r.runInBackground(func() { r.read(e) })
 	case data.Send:
-		if frame := frameOf(&e.Env); frame != nil {
-			r.frames.noteSend(frame, r.node.IsLocal(e.Env.To.Store))
+		if frame := frames.Of(&e.Env); frame != nil {
+			r.frames.NoteSend(frame, r.node.IsLocal(e.Env.To.Store))
 		}
 		r.send(e.Env)
 	case data.AskTurn:
@@ -84,7 +85,7 @@ func (r *dataReplica) durable(token uint64) func(error) {
 }
 
 func (r *dataReplica) writeFrame(e data.WriteFrame) {
-	sums, err := r.disk.st.WriteFrame(r.key, e.Chunk, e.Offset, e.Bytes, r.frames.noteWrite(e))
+	sums, err := r.disk.st.WriteFrame(r.key, e.Chunk, e.Offset, e.Bytes, r.frames.NoteWrite(e))
 	if err != nil {
 		r.fail(err)
 		return
@@ -110,7 +111,7 @@ func (r *dataReplica) list(e data.List) {
 		chunks, more, err = r.disk.st.List(r.key, e.After, e.Max)
 		return err
 	}) {
-		r.box.post(data.Listed{ID: e.ID, Chunks: chunks, More: more})
+		r.box.Post(data.Listed{ID: e.ID, Chunks: chunks, More: more})
 	}
 }
 
@@ -147,7 +148,7 @@ func (r *dataReplica) read(e data.ReadChunk) {
 			info.Sums, b, offset, err = store.Sums(whole), whole, 0, nil
 		}
 	}
-	r.box.post(data.ChunkRead{ID: e.ID, Chunk: info.Chunk, Offset: offset, Bytes: b, Err: r.asRefusal(err)})
+	r.box.Post(data.ChunkRead{ID: e.ID, Chunk: info.Chunk, Offset: offset, Bytes: b, Err: r.asRefusal(err)})
 }
 
 // readerForCopy bypasses the page cache, which would read ahead far more than a turn, and evict what clients read. Small chunks

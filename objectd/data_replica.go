@@ -10,6 +10,7 @@ import (
 	"catena/chain"
 	"catena/chain/data"
 	"catena/chain/transport"
+	"catena/objectd/internal/frames"
 	"catena/objectd/store"
 )
 
@@ -39,7 +40,7 @@ type dataReplica struct {
 	// local holds the results of synchronous effects. The machine is stepped with them
 	// before the next item is handled.
 	local  []data.Event
-	frames frameRecycler
+	frames frames.Recycler
 }
 
 // chunkRequest is a request to the machine. newEvent returns its event.
@@ -54,7 +55,7 @@ type statusRequest chan data.Status
 func newDataReplica(n *Node, d *disk, rec store.Recovered) (*dataReplica, error) {
 	r := &dataReplica{actor: newActor(n, d, rec.Key), waiting: map[uint64]chan<- error{}}
 	r.self = r
-	r.frames.recycle = transport.PutBuffer
+	r.frames.Recycle = transport.PutBuffer
 	r.mayLackChunks.Store(true)
 	r.reviewing.Store(true)
 	var recovered data.Recovered
@@ -80,17 +81,17 @@ func newDataReplica(n *Node, d *disk, rec store.Recovered) (*dataReplica, error)
 }
 
 func (r *dataReplica) base() *actor { return &r.actor }
-func (r *dataReplica) free(b int64) { r.box.post(data.Free{Bytes: b}) }
+func (r *dataReplica) free(b int64) { r.box.Post(data.Free{Bytes: b}) }
 
 func (r *dataReplica) tick() {
 	if !r.ticking.Swap(true) {
-		r.box.post(data.Tick{})
+		r.box.Post(data.Tick{})
 	}
 }
 
 func (r *dataReplica) configure(c chain.Config) {
 	if r.updateConfig(c) {
-		r.box.post(data.Configure{Config: c})
+		r.box.Post(data.Configure{Config: c})
 	}
 }
 
@@ -102,10 +103,10 @@ func (r *dataReplica) serve(item any) {
 		r.nextID++
 		r.waiting[r.nextID] = it.reply
 		r.serve(it.newEvent(r.nextID))
-	case ownedFrame:
-		r.frames.current = it.bytes
+	case frames.Owned:
+		r.frames.Current = it.Bytes
 		r.serve(it.Event)
-		r.frames.current = nil
+		r.frames.Current = nil
 	case statusRequest:
 		it <- r.core.Status()
 	case data.Tick:
@@ -134,7 +135,7 @@ func (r *dataReplica) refuse(item any) {
 // status returns the status of the machine. It returns false if the replica has stopped or the context ends.
 func (r *dataReplica) status(ctx context.Context) (s data.Status, ok bool) {
 	q := make(statusRequest, 1)
-	if !r.box.post(q) {
+	if !r.box.Post(q) {
 		return s, false
 	}
 	select {
@@ -154,7 +155,7 @@ func (r *dataReplica) step(ev data.Event) {
 		r.local = r.local[1:]
 		r.carryOut(r.core.Step(r.node.cfg.Clock.Now(), next))
 	}
-	r.frames.releaseAcked(r.core.Acked)
+	r.frames.ReleaseAcked(r.core.Acked)
 	lacks, reviewing := r.core.MayLackChunks(), r.core.IsReviewing()
 	r.hasExtra.Store(r.core.MayHaveExtraChunks())
 	r.idle.Store(r.core.IsIdle())
@@ -168,7 +169,8 @@ func (r *dataReplica) step(ev data.Event) {
 }
 
 func (r *dataReplica) failPending(why error) {
-	r.local, r.frames.unacked = nil, nil
+	r.local = nil
+	r.frames.Forget()
 	for id, ch := range r.waiting {
 		ch <- why
 		delete(r.waiting, id)
@@ -182,7 +184,7 @@ func (s *replicaSet) request(ctx context.Context, c chain.ChainID, id chain.Repl
 		return s.noReplica(c)
 	}
 	reply := make(chan error, 1)
-	if !r.box.post(chunkRequest{newEvent: newEvent, reply: reply}) {
+	if !r.box.Post(chunkRequest{newEvent: newEvent, reply: reply}) {
 		return r.refusal(chain.RefusedFailed, "store failed")
 	}
 	select {
@@ -209,7 +211,7 @@ func (n *Node) WriteChunk(ctx context.Context, c chain.ChainID, id chain.Replica
 // WriteOwned is like WriteChunk, but takes ownership of the buffer b, even if it fails.
 func (n *Node) WriteOwned(ctx context.Context, c chain.ChainID, id chain.ReplicaID, chunk chain.ChunkID, off uint32, b []byte) error {
 	return n.replicas.request(ctx, c, id, func(id uint64) data.Event {
-		return ownedFrame{data.Frame{ID: id, Chunk: chunk, Offset: off, Bytes: b}, b}
+		return frames.Owned{Event: data.Frame{ID: id, Chunk: chunk, Offset: off, Bytes: b}, Bytes: b}
 	})
 }
 
@@ -221,7 +223,7 @@ func (n *Node) SealChunk(ctx context.Context, c chain.ChainID, id chain.ReplicaI
 // AbortChunk discards an open chunk. It does not wait for the result.
 func (n *Node) AbortChunk(_ context.Context, c chain.ChainID, id chain.ReplicaID, chunk chain.ChunkID) {
 	if r, ok := n.replicas.lookup(address{c, id}).(*dataReplica); ok {
-		r.box.post(data.Abort{Chunk: chunk})
+		r.box.Post(data.Abort{Chunk: chunk})
 	}
 }
 

@@ -3,6 +3,9 @@
 // one goroutine (an actor) that takes events from its mailbox, steps the machine,
 // and executes the resulting effects in order.
 //
+// Node opens the disks and applies the maps. Its parts own their state, and share a nodeView: replicaSet, auditSet, hangWatch,
+// memberClient and copyFinder.
+//
 // Write path: Node.Propose puts a command into the head's mailbox. The actor reads
 // the committed rows that the command needs and steps the machine. The entry goes
 // to the store's log writer, which syncs the entries of all its chains together,

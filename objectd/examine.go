@@ -69,7 +69,7 @@ func (r *indexReplica) examine(ctx context.Context, q *fsck.Request) (fsck.Reply
 	case fsck.OpVerdict:
 		return r.verdict.Serve(q), nil
 	case fsck.OpEvict:
-		r.box.post(storeError{errDiverged})
+		r.box.Post(storeError{errDiverged})
 		return fsck.Reply{}, nil
 	}
 	rd, err := r.disk.st.Reader(r.key)

@@ -20,3 +20,13 @@ func (r *indexReplica) handBackIfAsked() {
 		r.node.cfg.Master.Report(chain.Report{Kind: chain.ReportHandedBack, Chain: r.addr.chain, Epoch: epoch, From: self, Replica: self})
 	}
 }
+
+// HandBackLeases makes all tails of this node hand back their leases. They serve no more reads in their epochs, and their chains
+// need not wait for the leases to expire. Call it only before Stop.
+func (n *Node) HandBackLeases() {
+	for _, r := range n.replicas.all() {
+		if r, ok := r.(*indexReplica); ok {
+			r.box.Post(index.Drain{})
+		}
+	}
+}

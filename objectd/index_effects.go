@@ -118,10 +118,10 @@ func (a *actor) notify(item func() any) func(error) {
 	return func(err error) {
 		a.disk.end()
 		if err != nil {
-			a.box.post(storeError{err})
+			a.box.Post(storeError{err})
 			return
 		}
-		a.box.post(item())
+		a.box.Post(item())
 	}
 }
 
@@ -159,7 +159,7 @@ func (r *indexReplica) readPage(e index.ReadPage) {
 		return err
 	}) {
 		r.replaceDamaged(&page)
-		r.box.post(index.PageRead{ID: e.ID, Page: page})
+		r.box.Post(index.PageRead{ID: e.ID, Page: page})
 	}
 }
 

@@ -124,17 +124,17 @@ func (r *indexReplica) load() (err error) {
 }
 
 func (r *indexReplica) base() *actor { return &r.actor }
-func (r *indexReplica) free(b int64) { r.box.post(index.Free{Bytes: b}) }
+func (r *indexReplica) free(b int64) { r.box.Post(index.Free{Bytes: b}) }
 
 func (r *indexReplica) tick() {
 	if !r.ticking.Swap(true) {
-		r.box.post(index.Tick{})
+		r.box.Post(index.Tick{})
 	}
 }
 
 func (r *indexReplica) configure(c chain.Config) {
 	if r.updateConfig(c) {
-		r.box.post(index.Configure{Config: c})
+		r.box.Post(index.Configure{Config: c})
 	}
 }
 
@@ -255,7 +255,7 @@ func (m reloader) Reload(applied index.Applied) {
 		_ = rd.Close() // releases a snapshot; nothing is written
 	}
 	if err != nil {
-		m.r.box.post(storeError{err})
+		m.r.box.Post(storeError{err})
 	}
 }
 
@@ -273,7 +273,7 @@ func (n *Node) Propose(ctx context.Context, c chain.ChainID, id chain.ReplicaID,
 func (r *indexReplica) submit(p proposal) (tablet.Answer, error) {
 	reply := make(chan indexReply, 1)
 	p.reply = reply
-	if !r.box.post(p) {
+	if !r.box.Post(p) {
 		return tablet.Answer{}, r.refusal(chain.RefusedFailed, "store failed")
 	}
 	select {

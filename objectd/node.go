@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 
@@ -25,8 +26,7 @@ type Node struct {
 	isCurrent bool
 
 	closed   bool // set when Stop begins; guarded by mapMu
-	stopOnce sync.Once
-	stopErr  error
+	stopOnce func() error
 	// stopped is closed when Stop ends.
 	stopped  chan struct{}
 	endCalls context.CancelFunc
@@ -56,7 +56,7 @@ func Start(cfg Config) (*Node, error) {
 		stopped:  make(chan struct{}), isCurrent: !cfg.AwaitCurrent,
 	}
 	n.background, n.endCalls = context.WithCancel(context.Background())
-	n.workers = workers.New(n.stop)
+	n.workers, n.stopOnce = workers.New(n.stop), sync.OnceValue(n.doStop)
 	view := &n.nodeView
 	n.replicas = replicaSet{nodeView: view, running: map[address]replica{}, lost: map[address]error{}}
 	n.members = memberClient{nodeView: view, replicas: &n.replicas, local: n}
@@ -189,7 +189,7 @@ func (n *Node) applyMap(m *chain.Map) {
 		switch {
 		case !ok:
 		case isSuperseded(&c, r.base().addr.replica), isDiscarded(m, r.base().addr):
-			r.base().box.post(remove{})
+			r.base().box.Post(remove{})
 		default:
 			r.configure(c)
 		}
@@ -243,10 +243,7 @@ func lostReport(a address, e chain.Epoch, why error) chain.Report {
 
 // Stop stops the replicas and closes the disks. Requests in flight get a reply; later
 // requests are refused and later maps ignored. Stop may be called more than once.
-func (n *Node) Stop() error {
-	n.stopOnce.Do(func() { n.stopErr = n.doStop() })
-	return n.stopErr
-}
+func (n *Node) Stop() error { return n.stopOnce() }
 
 func (n *Node) doStop() error {
 	n.mapMu.Lock() // wait for a running SetMap
@@ -256,11 +253,12 @@ func (n *Node) doStop() error {
 		n.replicas.retire(r.base())
 	}
 	var wg sync.WaitGroup
-	errs := make(chan error, len(n.disks()))
+	disks := slices.Collect(maps.Values(n.disks()))
+	errs := make([]error, len(disks))
 	close(n.stop)
 	n.endCalls()
-	for _, d := range n.disks() {
-		wg.Go(func() { errs <- d.close() })
+	for i, d := range disks {
+		wg.Go(func() { errs[i] = d.close() })
 	}
 	wg.Wait()
 	n.audits.auditing.Wait()
@@ -271,10 +269,5 @@ func (n *Node) doStop() error {
 			c.Close()
 		}
 	}()
-	close(errs)
-	var all []error
-	for err := range errs {
-		all = append(all, err)
-	}
-	return errors.Join(all...)
+	return errors.Join(errs...)
 }

@@ -280,8 +280,8 @@ func TestPendingRequestsGetAReply(t *testing.T) {
 				case "the disk fails":
 					n.diskFailed(n.disks()[disk1(0)], errors.New("gone"))
 				default:
-					n.replicas.lookup(address{indexChain, on(0)}).base().box.post(storeError{errors.New("cannot")})
-					n.replicas.lookup(address{dataChain, on(0)}).base().box.post(storeError{errors.New("cannot")})
+					n.replicas.lookup(address{indexChain, on(0)}).base().box.Post(storeError{errors.New("cannot")})
+					n.replicas.lookup(address{dataChain, on(0)}).base().box.Post(storeError{errors.New("cannot")})
 				}
 				wg.Wait()
 				close(kinds)
@@ -307,7 +307,7 @@ func TestReplicaCreatedWhileItsDiskFails(t *testing.T) {
 		n.mapMu.Lock()
 		n.replicas.launch(r)
 		n.mapMu.Unlock()
-		require.False(t, r.box.post(data.Tick{}))
+		require.False(t, r.box.Post(data.Tick{}))
 		n.cfg.Switch.mu.RLock()
 		require.Nil(t, n.cfg.Switch.boxes[r.addr])
 		n.cfg.Switch.mu.RUnlock()
@@ -327,7 +327,7 @@ func TestFailedReplicaReportsToTheMaster(t *testing.T) {
 		n.SetMap(chainsOn(1, 1, on(0), on(1)))
 		order(t, n, on(0), 1)
 		for _, c := range []chain.ChainID{indexChain, dataChain} {
-			n.replicas.lookup(address{c, on(0)}).base().box.post(storeError{errors.New("state machine failed")})
+			n.replicas.lookup(address{c, on(0)}).base().box.Post(storeError{errors.New("state machine failed")})
 			synctest.Wait()
 			require.NotZero(t, h.master.lost(on(0), c))
 			before := h.master.lost(on(0), c)

@@ -71,7 +71,7 @@ func (r *dataReplica) urgency() urgency {
 }
 
 func (r *dataReplica) beginTurn(id uint64, bytes int) {
-	r.box.post(data.Turn{ID: id, Bytes: uint32(bytes)})
+	r.box.Post(data.Turn{ID: id, Bytes: uint32(bytes)})
 }
 
 // A joiner of an index chain requests the next page of a snapshot once the previous page is installed. To pace it, the driver
@@ -134,7 +134,7 @@ func (r *indexReplica) urgency() urgency {
 	return urgencyOf(&c)
 }
 
-func (r *indexReplica) beginTurn(uint64, int) { r.box.post(pageTurn{}) }
+func (r *indexReplica) beginTurn(uint64, int) { r.box.Post(pageTurn{}) }
 
 // pageInstalled ends the turn of a page, and waits for the next one.
 func (r *indexReplica) pageInstalled(ev index.PageInstalled) {

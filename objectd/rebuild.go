@@ -219,7 +219,7 @@ func (s *shardPass) write(h data.Header, b []byte) error {
 	if err := s.ask(func(id uint64) data.Event { return data.Open{ID: id, Epoch: s.epoch(), Header: h} }); err != nil {
 		return err
 	}
-	defer s.member.box.post(data.Abort{Chunk: h.ID}) // has no effect after the seal
+	defer s.member.box.Post(data.Abort{Chunk: h.ID}) // has no effect after the seal
 	for off := 0; off < len(b); off += chain.MaxFrame {
 		frame := b[off:min(off+chain.MaxFrame, len(b))]
 		if err := s.ask(func(id uint64) data.Event { return data.Frame{ID: id, Chunk: h.ID, Offset: uint32(off), Bytes: frame} }); err != nil {

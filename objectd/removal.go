@@ -37,7 +37,7 @@ func (a *actor) remove() {
 	a.runInBackground(func() {
 		if a.node.removeReplica(a.disk, a.key, a.self.kind()) {
 			a.node.replicas.forget(a.addr)
-			a.box.close()
+			a.box.Close()
 		}
 	})
 }

@@ -21,7 +21,7 @@ func (n *Node) repair(d *disk) {
 	for k, ids := range byKey {
 		r := n.replicas.lookup(address{k.Chain, chain.ReplicaID{Store: d.id, Incarnation: k.Incarnation}})
 		if r != nil && !r.base().ended.Load() {
-			r.base().box.post(data.Repair{Chunks: ids})
+			r.base().box.Post(data.Repair{Chunks: ids})
 		}
 	}
 }
@@ -96,7 +96,7 @@ func (f *copyFinder) readCopyOn(d *disk, on chain.ChainID, c data.Chunk, p []byt
 }
 
 // tryOn runs a read of another disk. It returns false if the disk fails meanwhile, because a read from a disk
-// that hangs may never end.
+// that hangs may never end. The caller may use what read has set only if the result is true.
 func (f *copyFinder) tryOn(d *disk, read func() bool) bool {
 	done := make(chan bool, 1)
 	f.workers.Run(func() {
@@ -120,15 +120,10 @@ func (f *copyFinder) tryOn(d *disk, read func() bool) bool {
 // chunk must be known to exist: a replica that has left the chain also has chunks that were removed.
 func (f *copyFinder) findCopy(on chain.ChainID, id chain.ChunkID, noBytes bool) (Copy, bool) {
 	for _, d := range f.disks() {
-		found := make(chan data.Chunk, 1)
-		if d.failure() != nil || !f.tryOn(d, func() bool {
-			c, ok := d.st.FindChunk(on, id)
-			found <- c
-			return ok
-		}) {
+		var c data.Chunk
+		if d.failure() != nil || !f.tryOn(d, func() (ok bool) { c, ok = d.st.FindChunk(on, id); return ok }) {
 			continue
 		}
-		c := <-found
 		if noBytes {
 			return Copy{Chunk: c}, true
 		}
@@ -142,13 +137,9 @@ func (f *copyFinder) findCopy(on chain.ChainID, id chain.ChunkID, noBytes bool) 
 // findPayload returns the payload of a row from any replica on this node that has it intact.
 func (f *copyFinder) findPayload(on chain.ChainID, row []byte) ([]byte, bool) {
 	for _, d := range f.disks() {
-		found := make(chan []byte, 1)
-		if d.failure() == nil && f.tryOn(d, func() bool {
-			b, ok := d.st.FindPayload(on, row)
-			found <- b
-			return ok
-		}) {
-			return <-found, true
+		var b []byte
+		if d.failure() == nil && f.tryOn(d, func() (ok bool) { b, ok = d.st.FindPayload(on, row); return ok }) {
+			return b, true
 		}
 	}
 	return nil, false
@@ -161,7 +152,7 @@ func (r *dataReplica) handleReadError(id chain.ChunkID, err error) {
 	switch {
 	case !errors.Is(err, store.ErrDamaged):
 	case errors.As(err, &e) && e.Chunk == id:
-		r.box.post(data.Repair{Chunks: []chain.ChunkID{id}})
+		r.box.Post(data.Repair{Chunks: []chain.ChunkID{id}})
 	default:
 		r.reportDamage(err)
 	}

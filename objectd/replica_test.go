@@ -11,6 +11,7 @@ import (
 	"catena/chain/data"
 	"catena/chain/index"
 	"catena/chain/tablet"
+	"catena/objectd/internal/mailbox"
 	"catena/objectd/store"
 
 	"github.com/stretchr/testify/require"
@@ -92,7 +93,7 @@ func TestEffectsStopAfterAFailure(t *testing.T) {
 		n.replicas.retire(n.replicas.lookup(address{dataChain, on(0)}).base())
 		synctest.Wait()
 		d := n.disks()[disk1(0)]
-		to := newMailbox()
+		to := mailbox.New()
 		n.cfg.Switch.attach(address{77, on(5)}, to)
 		mail := chain.Envelope{Chain: 77, From: on(0), To: on(5)}
 
@@ -120,7 +121,8 @@ func TestEffectsStopAfterAFailure(t *testing.T) {
 		require.True(t, dr.ended.Load())
 		require.Equal(t, chain.RefusedUnknown, (<-sealed).(*chain.Refusal).Kind)
 
-		require.Empty(t, to.items)
+		to.Close()
+		require.Empty(t, to.Take(nil))
 		require.NotZero(t, h.master.lost(on(0), indexChain))
 		require.NotZero(t, h.master.lost(on(0), dataChain))
 		h.stop()
@@ -137,13 +139,13 @@ func TestTicksDoNotPileUp(t *testing.T) {
 			r := n.replicas.lookup(address{c, on(0)})
 			n.replicas.retire(r.base())
 			synctest.Wait()
-			held := newMailbox() // has no reader
+			held := mailbox.New() // has no reader
 			r.base().box = held
 			r.base().ticking.Store(false)
 			for range 100 {
 				r.tick()
 			}
-			require.Len(t, held.items, 1)
+			require.Len(t, held.Take(nil), 1)
 		}
 		require.NoError(t, n.Stop())
 	})
@@ -167,30 +169,10 @@ func TestReadsForNeighborsAreRetried(t *testing.T) {
 		done := make(chan bool)
 		go func() { done <- a.retryRead(func() error { return errors.New("never") }) }()
 		time.Sleep(10 * readRetryInterval)
-		a.box.post(storeError{errors.New("ends")})
+		a.box.Post(storeError{errors.New("ends")})
 		require.False(t, <-done)
 		b := n.replicas.lookup(address{indexChain, on(1)}).base()
 		b.runInBackground(func() { b.retryRead(func() error { return errors.New("never") }) })
 		h.stop()
 	})
-}
-
-func TestMailboxReleasesItsMemoryAfterABurst(t *testing.T) {
-	a := &actor{box: newMailbox()}
-	for range 10 * keptItems {
-		a.box.post(1)
-	}
-	handled := 0
-	done := make(chan struct{})
-	go func() { a.loop(func(any) { handled++ }); close(done) }()
-	for handledAll := false; !handledAll; {
-		a.box.mu.Lock()
-		handledAll = len(a.box.items) == 0
-		a.box.mu.Unlock()
-	}
-	a.box.post(1)
-	a.box.close()
-	<-done
-	require.Equal(t, 10*keptItems+1, handled)
-	require.LessOrEqual(t, cap(a.box.items), 10*keptItems)
 }

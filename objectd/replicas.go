@@ -43,7 +43,7 @@ func (s *replicaSet) launch(r replica) {
 // pending requests are refused.
 func (s *replicaSet) retire(a *actor) {
 	s.cfg.Switch.detach(a.addr)
-	a.box.close()
+	a.box.Close()
 }
 
 func (s *replicaSet) lookup(a address) replica {

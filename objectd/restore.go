@@ -63,7 +63,7 @@ func (r *dataReplica) restoreAbsent(ids []chain.ChunkID, states []wire.CopyState
 	}
 	if len(absent) > 0 {
 		r.node.finder.restoring.add(absent)
-		r.box.post(data.Repair{Chunks: absent})
+		r.box.Post(data.Repair{Chunks: absent})
 	}
 }
 
@@ -72,7 +72,7 @@ func (r *dataReplica) markLostIfAbsent(ctx context.Context, chunks []data.Header
 	states, err := r.copyStates(ctx, idsOf(chunks))
 	for i, state := range states {
 		if state == wire.CopyAbsent {
-			r.box.post(data.MarkLost{Header: chunks[i]})
+			r.box.Post(data.MarkLost{Header: chunks[i]})
 		}
 	}
 	return err

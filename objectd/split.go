@@ -64,7 +64,7 @@ func (r *indexReplica) runSplitStep(work func() error) {
 			r.split.isPostponed = true
 			r.node.pauseOn(r.disk, time.Second)
 		default:
-			r.box.post(storeError{fmt.Errorf("split tablet: %w", err)})
+			r.box.Post(storeError{fmt.Errorf("split tablet: %w", err)})
 		}
 	})
 }

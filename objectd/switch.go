@@ -6,6 +6,8 @@ import (
 	"catena/chain"
 	"catena/chain/data"
 	"catena/chain/index"
+	"catena/objectd/internal/frames"
+	"catena/objectd/internal/mailbox"
 )
 
 // address names the mailbox of one replica.
@@ -18,14 +20,14 @@ type address struct {
 // it forwards the envelope (see SetForward), or drops it as a network would.
 type Switch struct {
 	mu      sync.RWMutex
-	boxes   map[address]*mailbox
+	boxes   map[address]*mailbox.Mailbox
 	forward func(chain.Envelope)
 }
 
 // NewSwitch returns an empty switch. Nodes that share a switch can communicate.
-func NewSwitch() *Switch { return &Switch{boxes: map[address]*mailbox{}} }
+func NewSwitch() *Switch { return &Switch{boxes: map[address]*mailbox.Mailbox{}} }
 
-func (s *Switch) attach(a address, m *mailbox) {
+func (s *Switch) attach(a address, m *mailbox.Mailbox) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.boxes[a] = m
@@ -49,24 +51,24 @@ func (s *Switch) SetForward(f func(chain.Envelope)) {
 // drops the envelope if the receiver is too far behind. The receiver takes ownership of the buffer of a frame.
 func (s *Switch) Deliver(env chain.Envelope, kind chain.Kind, size int) {
 	item := deliverEvent(env, kind)
-	if frame := frameOf(&env); frame != nil {
-		item = ownedFrame{data.Deliver{Env: env}, frame}
+	if frame := frames.Of(&env); frame != nil {
+		item = frames.Owned{Event: data.Deliver{Env: env}, Bytes: frame}
 	}
 	if box, _ := s.find(env); box != nil {
-		box.postReceived(item, size)
+		box.PostReceived(item, size)
 	}
 }
 
 // send posts an envelope to its receiver, or forwards it.
 func (s *Switch) send(env chain.Envelope, kind chain.Kind) {
 	if box, forward := s.find(env); box != nil {
-		box.post(deliverEvent(env, kind))
+		box.Post(deliverEvent(env, kind))
 	} else if forward != nil {
 		forward(env)
 	}
 }
 
-func (s *Switch) find(env chain.Envelope) (receiver *mailbox, forward func(chain.Envelope)) {
+func (s *Switch) find(env chain.Envelope) (receiver *mailbox.Mailbox, forward func(chain.Envelope)) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return s.boxes[address{env.Chain, env.To}], s.forward

@@ -60,22 +60,17 @@ func (v *nodeView) putDisk(d *disk) {
 func (v *nodeView) IsLocal(id chain.StoreID) bool { return v.disks()[id] != nil }
 
 // pause waits for d. It returns false if the node stops first.
-func (v *nodeView) pause(d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-v.stop:
-		return false
-	}
-}
+func (v *nodeView) pause(d time.Duration) bool { return v.pauseUnless(nil, d) }
 
 // pauseOn is like pause, but also returns false if a disk fails or is closed first.
-func (v *nodeView) pauseOn(d *disk, wait time.Duration) bool {
+func (v *nodeView) pauseOn(d *disk, wait time.Duration) bool { return v.pauseUnless(d.failedCh, wait) }
+
+func (v *nodeView) pauseUnless(failed <-chan struct{}, wait time.Duration) bool {
 	select {
 	case <-time.After(wait):
 		return true
 	case <-v.stop:
-	case <-d.failedCh:
+	case <-failed:
 	}
 	return false
 }

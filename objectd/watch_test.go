@@ -494,7 +494,7 @@ func TestReplicaOfAClosingStoreIsNotLost(t *testing.T) {
 		h, n := onThree(t)
 		order(t, n, on(0), 1)
 		r := n.replicas.lookup(address{indexChain, on(1)}).base()
-		r.box.post(storeError{&store.Error{Kind: store.ErrClosed, Op: "apply"}})
+		r.box.Post(storeError{&store.Error{Kind: store.ErrClosed, Op: "apply"}})
 		synctest.Wait()
 		require.True(t, r.ended.Load())
 		require.Zero(t, h.master.lost(on(1), indexChain))
