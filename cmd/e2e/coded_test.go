@@ -37,7 +37,7 @@ func TestAWSCLIStorageClass(t *testing.T) {
 	f.aws(t, "s3", "cp", "--storage-class", "STANDARD_IA", file, "s3://cold/parts")
 	require.Regexp(t, `^STANDARD_IA\t"[0-9a-f]{32}-3"$`, api("head-object", "parts", "--query", "[StorageClass, ETag]"))
 	api("copy-object", "copy", "--copy-source", "cold/parts", "--storage-class", "STANDARD_IA")
-	stored, err := srv.MetricSum(t.Context(), "catena_store_chunk_live_bytes")
+	stored, err := srv.Metric(t.Context(), "catena_store_chunk_live_bytes")
 	require.NoError(t, err)
 	require.InEpsilon(t, 1.5*size, stored, 0.01, "the copy shares the shards")
 

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -108,10 +107,7 @@ func readBack(ctx context.Context, t *testing.T, srv *harness.Server, n, size in
 	}))
 }
 
-func threeDirs(t testing.TB) []string {
-	root := t.TempDir()
-	return []string{filepath.Join(root, "d1"), filepath.Join(root, "d2"), filepath.Join(root, "d3")}
-}
+func threeDirs(t testing.TB) []string { return harness.Dirs(t.TempDir(), 3) }
 
 // segmentFiller is the size of an object that fills a segment in smallSegmentDirs.
 const segmentFiller = 200_000
@@ -154,7 +150,7 @@ func TestMoreSegmentsThanFiles(t *testing.T) {
 	dirs := smallSegmentDirs(t)
 	srv, log := withFiles(t, limit, dirs)
 	putAndRead(t, srv, objects, segmentFiller)
-	segments, err := srv.MetricSum(t.Context(), "catena_store_chunk_segments")
+	segments, err := srv.Metric(t.Context(), "catena_store_chunk_segments")
 	require.NoError(t, err)
 	require.Greater(t, segments, float64(limit))
 	healthy(t, srv, log)

@@ -59,7 +59,7 @@ func TestAnAdminPathRevealsNoFile(t *testing.T) {
 	const content = "content of a private file"
 	dir, srv := t.TempDir(), newConsole(t).srv
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "private"), []byte(content), 0o600))
-	client := admin.Client{Addr: srv.Admin, Access: srv.AccessKey, Secret: srv.SecretKey, Now: time.Now}
+	client := srv.AdminClient()
 	for _, path := range []string{dir, dir + "/private", "/.." + dir + "/private", "../.." + dir + "/private", dir + "/private\x00"} {
 		_, err := client.AddStore(t.Context(), admin.AddStoreRequest{Dir: path})
 		require.ErrorContains(t, err, dir[:min(len(dir), 50)])

@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"bytes"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -165,12 +164,7 @@ func runClient(env []string, name string, args ...string) (string, error) {
 	defer cancel()
 	cmd := exec.CommandContext(ctx, filepath.Join(clients, "bin", name), args...)
 	cmd.Env = env
-	var out, errOut bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &errOut
-	if err := cmd.Run(); err != nil {
-		return "", fmt.Errorf("%s %s: %w\n%s%s", name, strings.Join(args, " "), err, last(out.String()), last(errOut.String()))
-	}
-	return out.String(), nil
+	return harness.Output(cmd)
 }
 
 func last(s string) string {
@@ -219,27 +213,5 @@ func sameFile(t *testing.T, want, got string) {
 	require.NoError(t, err, "%s", out)
 }
 
-// tail is a writer that keeps the end of a server's log.
-type tail struct {
-	mu sync.Mutex
-	b  []byte
-	// elections sees the whole log.
-	elections harness.Elections
-}
-
-func (l *tail) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	_, _ = l.elections.Write(p)
-	l.b = append(l.b, p...)
-	if over := len(l.b) - 32<<10; over > 0 {
-		l.b = append(l.b[:0], l.b[over:]...)
-	}
-	return len(p), nil
-}
-
-func (l *tail) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return string(l.b)
-}
+// tail keeps the end of a server's log.
+type tail = harness.Log

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -29,12 +28,7 @@ func operate(t *testing.T, srv *harness.Server, args ...string) (out string, err
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
 	defer cancel()
-	if srv.TLS {
-		args = append(args, "--tls-self-signed", "--dir", srv.Dirs[0])
-	}
-	cmd := exec.CommandContext(ctx, srv.Binary, args...)
-	cmd.Env = append(os.Environ(), "CATENA_ADMIN="+srv.Admin, "CATENA_ACCESS_KEY="+srv.AccessKey, "CATENA_SECRET_KEY="+srv.SecretKey)
-	b, err := cmd.CombinedOutput()
+	b, err := srv.Operator(ctx, args...).CombinedOutput()
 	return string(b), err
 }
 

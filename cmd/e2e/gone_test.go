@@ -52,7 +52,7 @@ func TestDirectoryIsRemovedWhileRunning(t *testing.T) {
 	st := status(t, srv).Stores[i]
 	require.Contains(t, st.Reason, "its directory is gone")
 	require.False(t, st.Full)
-	failed, err := srv.MetricSum(t.Context(), "catena_store_failed")
+	failed, err := srv.Metric(t.Context(), "catena_store_failed")
 	require.NoError(t, err)
 	require.Equal(t, 1.0, failed)
 	// All puts succeed again.
@@ -72,7 +72,7 @@ func TestDirectoryIsRemovedWhileRunning(t *testing.T) {
 		require.Less(t, time.Since(began), 3*time.Minute, "the new directory is not filled: %+v\n%s", st, log)
 	}
 	require.Greater(t, onDisk(t, []string{lost}), int64(mib))
-	failed, err = srv.MetricSum(t.Context(), "catena_store_failed")
+	failed, err = srv.Metric(t.Context(), "catena_store_failed")
 	require.NoError(t, err)
 	require.Zero(t, failed, "the alert ends")
 	require.NoError(t, o.put())

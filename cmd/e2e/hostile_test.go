@@ -76,12 +76,12 @@ func TestDocumentsTakeLittleMemory(t *testing.T) {
 
 // watchLeader returns a function that checks that the current leader has not stepped down.
 func watchLeader(t *testing.T, srv *harness.Server) (check func()) {
-	elections := &srv.Log.(*tail).elections
-	require.Eventually(t, func() bool { return elections.Count() > 0 }, time.Minute, 10*time.Millisecond)
-	before := elections.Count()
+	log := srv.Log.(*tail)
+	require.Eventually(t, func() bool { return log.Elections() > 0 }, time.Minute, 10*time.Millisecond)
+	before := log.Elections()
 	return func() {
 		require.NotEmpty(t, status(t, srv).Leader)
-		require.Equal(t, before, elections.Count(), "the leader has stepped down")
+		require.Equal(t, before, log.Elections(), "the leader has stepped down")
 	}
 }
 

@@ -11,7 +11,6 @@ import (
 	"io"
 	"math/rand/v2"
 	"net/http"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -203,14 +202,8 @@ func (g *growingBucket) fill(b *testing.B) {
 	b.Logf("%d keys, %d complete listings, slowest PUT %s", len(order), listings, slices.Max(slowest))
 }
 
-func (g *growingBucket) command(b *testing.B, args ...string) *exec.Cmd {
-	cmd := exec.CommandContext(b.Context(), g.srv.Binary, args...)
-	cmd.Env = []string{"CATENA_ADMIN=" + g.srv.Admin, "CATENA_ACCESS_KEY=" + g.srv.AccessKey, "CATENA_SECRET_KEY=" + g.srv.SecretKey}
-	return cmd
-}
-
 func (g *growingBucket) status(b *testing.B) (st admin.Status) {
-	out, err := g.command(b, "status", "--json").Output()
+	out, err := g.srv.Operator(b.Context(), "status", "--json").Output()
 	require.NoError(b, json.Unmarshal(out, &st), err)
 	return st
 }

@@ -140,7 +140,7 @@ func evictFiles(b *testing.B, dir string) (size int64) {
 // measureCommand logs what a command costs the server, and returns its output.
 func (g *growingBucket) measureCommand(b *testing.B, args ...string) string {
 	cost := g.beginCost(b)
-	out, err := g.command(b, args...).CombinedOutput()
+	out, err := g.srv.Operator(b.Context(), args...).CombinedOutput()
 	require.NoError(b, err, "%s", out)
 	b.Logf("%s: %s", strings.Join(args, " "), cost())
 	return string(out)

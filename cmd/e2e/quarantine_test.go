@@ -41,7 +41,7 @@ func TestQuarantineOfARealServer(t *testing.T) {
 	srv = start(dirs[:2]...)
 	require.NoError(t, clientOf(t, srv).RemoveObject(t.Context(), "aside", "k", minio.RemoveObjectOptions{}))
 	require.Eventually(t, func() bool {
-		n, err := srv.MetricSum(t.Context(), "catena_store_chunks")
+		n, err := srv.Metric(t.Context(), "catena_store_chunks")
 		return err == nil && n == 0
 	}, time.Minute, 100*time.Millisecond)
 	stop(srv)
@@ -54,7 +54,7 @@ func TestQuarantineOfARealServer(t *testing.T) {
 	}, time.Minute, 100*time.Millisecond)
 	require.Equal(t, 1, st.Stores[2].Space.Quarantined)
 	require.EqualValues(t, mib, st.Stores[2].Space.QuarantinedBytes)
-	bytes, err := srv.MetricSum(t.Context(), "catena_store_quarantined_bytes")
+	bytes, err := srv.Metric(t.Context(), "catena_store_quarantined_bytes")
 	require.NoError(t, err)
 	require.EqualValues(t, mib, bytes)
 	out, err := operate(t, srv, "status")

@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"testing"
@@ -74,11 +73,9 @@ func TestResticWithRetention(t *testing.T) {
 func (f front) addBucketUser(t *testing.T, name string) []string {
 	t.Helper()
 	require.NoError(t, clientOf(t, f.srv).MakeBucket(t.Context(), name, minio.MakeBucketOptions{}))
-	cmd := exec.CommandContext(t.Context(), f.srv.Binary, "user", "add", name, "--policy", "readwrite", "--bucket", name, "--admin", f.srv.Admin)
-	cmd.Env = f.env(t)
-	out, err := cmd.CombinedOutput()
+	out, err := operate(t, f.srv, "user", "add", name, "--policy", "readwrite", "--bucket", name)
 	require.NoError(t, err, "%s", out)
-	keys := regexp.MustCompile(`AWS_\w*ACCESS_KEY\w*=\S+`).FindAllString(string(out), -1)
+	keys := regexp.MustCompile(`AWS_\w*ACCESS_KEY\w*=\S+`).FindAllString(out, -1)
 	require.Len(t, keys, 2, "%s", out)
 	return append(f.env(t), keys...)
 }

@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
 	"time"
@@ -32,9 +31,7 @@ func TestScrubRepairsFilesBesideTheStore(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, f.Close())
 	}
-	cmd := exec.CommandContext(t.Context(), bin, "scrub", "--wait", "--admin", srv.Admin)
-	cmd.Env = append(os.Environ(), "CATENA_ACCESS_KEY="+srv.AccessKey, "CATENA_SECRET_KEY="+srv.SecretKey)
-	out, err := cmd.CombinedOutput()
+	out, err := operate(t, srv, "scrub", "--wait")
 	require.NoError(t, err, "%s\n%s", out, log)
 	require.NoError(t, srv.Stop(time.Minute))
 	restarted, err := harness.Start(t.Context(), opts)

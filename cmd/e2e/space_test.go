@@ -36,7 +36,7 @@ func TestSpaceIsReused(t *testing.T) {
 
 	first := fill(ctx, t, client, 1)
 	full := onDisk(t, srv.Dirs)
-	live, err := srv.MetricSum(ctx, "catena_store_chunk_live_bytes")
+	live, err := srv.Metric(ctx, "catena_store_chunk_live_bytes")
 	require.NoError(t, err)
 	require.Greater(t, live, 3*250.0*mib, "three copies of the large objects")
 	removeAll(ctx, t, client)
@@ -122,7 +122,7 @@ func waitRemoved(ctx context.Context, t *testing.T, srv *harness.Server) {
 		var v [4]float64
 		for i, name := range []string{"chunks", "chunk_live_bytes", "chunk_segments", "record_segments"} {
 			var err error
-			v[i], err = srv.MetricSum(ctx, "catena_store_"+name)
+			v[i], err = srv.Metric(ctx, "catena_store_"+name)
 			require.NoError(t, err)
 		}
 		if v[0] == 0 && v[1] == 0 && v[2] == 0 && v[3] <= 3*3 {

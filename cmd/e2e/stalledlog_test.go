@@ -42,7 +42,7 @@ func TestServerWithoutALogReader(t *testing.T) {
 
 	require.NoError(t, os.Rename(srv.Dirs[0], srv.Dirs[0]+".lost"))
 	require.Eventually(t, func() bool {
-		failed, err := srv.MetricSum(t.Context(), "catena_store_failed")
+		failed, err := srv.Metric(t.Context(), "catena_store_failed")
 		return err == nil && failed == 1
 	}, time.Minute, 100*time.Millisecond)
 	require.Eventually(t, func() bool { return put() == nil }, 3*time.Minute, 100*time.Millisecond)

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -38,10 +37,8 @@ func buildNextRelease(t *testing.T) string {
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(patched, next, 0o600))
 	require.NoError(t, os.WriteFile(overlay, files, 0o600))
-	cmd := exec.CommandContext(t.Context(), "go", "build", "-C", root, "-overlay", overlay, "-o", bin, "./cmd/catena")
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
-	out, err := cmd.CombinedOutput()
-	require.NoError(t, err, "%s", out)
+	_, err = harness.RunIn(t.Context(), root, "go", "build", "-overlay", overlay, "-o", bin, "./cmd/catena")
+	require.NoError(t, err)
 	return bin
 }
 

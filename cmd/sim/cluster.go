@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -67,8 +68,8 @@ func inTempDir(f func(root, tmp string) error) error {
 func withTestBinary(dir string, f func(binary string) error) error {
 	return inTempDir(func(root, tmp string) error {
 		binary := tmp + "/sim.test"
-		if text, err := exec.Command("go", "test", "-C", root, "-c", "-vet=off", "-o", binary, "./"+dir).CombinedOutput(); err != nil {
-			return fmt.Errorf("compile %s: %w\n%s", dir, err, text)
+		if _, err := harness.RunIn(context.Background(), root, "go", "test", "-c", "-vet=off", "-o", binary, "./"+dir); err != nil {
+			return err
 		}
 		return f(binary)
 	})

@@ -5,8 +5,6 @@ package compat
 import (
 	"crypto/tls"
 	"net/http"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -29,25 +27,16 @@ type server struct {
 
 // start starts the tree's server. It listens for other nodes if the release old can.
 func (t *tree) start(tb testing.TB, old *tree, useTLS bool) server {
-	dir := tb.TempDir()
-	log, err := os.Create(filepath.Join(dir, "log"))
-	require.NoError(tb, err)
-	defer log.Close()
-	o := harness.Options{Binary: t.binary, TLS: useTLS, Log: log, ReadyWithin: patience, Args: []string{"--tablets", "1", "--data-chains", "1"}}
+	dir, log := tb.TempDir(), &harness.Log{}
+	o := harness.Options{Binary: t.binary, Dirs: harness.Dirs(dir, 3), TLS: useTLS, Log: log, Args: []string{"--tablets", "1", "--data-chains", "1"}}
 	o.OmitStateDir = t.commands["catena server --state-dir"] == ""
-	for _, name := range []string{"d1", "d2", "d3"} {
-		o.Dirs = append(o.Dirs, filepath.Join(dir, name))
-	}
 	if old.commands["catena server --listen"] != "" {
 		addr, err := harness.FreeAddr()
 		require.NoError(tb, err)
 		o.Args = append(o.Args, "--listen", addr)
 	}
 	s, err := harness.Start(tb.Context(), o)
-	if err != nil {
-		text, _ := os.ReadFile(log.Name()) // only for the message
-		tb.Fatalf("server of %s: %v\n%s", t.name, err, text)
-	}
+	require.NoError(tb, err, "server of %s:\n%s", t.name, log)
 	tb.Cleanup(s.Kill)
 	c, err := minio.New(s.S3, &minio.Options{
 		Creds: credentials.NewStaticV4(s.AccessKey, s.SecretKey, ""), Region: "us-east-1", Secure: useTLS,

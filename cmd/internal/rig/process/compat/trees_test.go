@@ -3,7 +3,6 @@
 package compat
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -73,23 +72,23 @@ func prepare(ctx context.Context, scratch string) error {
 		trees, args = append(trees, &tree{name: r.Commit, dir: dir}), append(args, dir)
 	}
 	trees = append(trees, &tree{name: "today", dir: root})
-	out, err := output("inspect", "go", append(args, root)...)
+	out, err := harness.RunIn(ctx, "inspect", "go", append(args, root)...)
 	if err != nil {
 		return err
 	}
-	if err := json.Unmarshal(out, &trees); err != nil {
+	if err := json.Unmarshal([]byte(out), &trees); err != nil {
 		return err
 	}
 	releases, today = trees[:len(trees)-1], trees[len(trees)-1]
 	var g errgroup.Group
 	for _, t := range trees {
-		g.Go(func() error { return t.build(filepath.Join(scratch, t.name)) })
+		g.Go(func() error { return t.build(ctx, filepath.Join(scratch, t.name)) })
 	}
 	return g.Wait()
 }
 
 // build builds the binary with the probe in a new directory, and asks it for its commands.
-func (t *tree) build(dir string) error {
+func (t *tree) build(ctx context.Context, dir string) error {
 	if err := os.Mkdir(dir, 0o755); err != nil {
 		return err
 	}
@@ -106,25 +105,14 @@ func (t *tree) build(dir string) error {
 		return err
 	}
 	t.binary = filepath.Join(dir, "catena")
-	if _, err := output(t.dir, "go", "build", "-buildvcs=false", "-ldflags=-w", "-overlay", overlay, "-o", t.binary, "./cmd/catena"); err != nil {
+	if _, err := harness.RunIn(ctx, t.dir, "go", "build", "-buildvcs=false", "-ldflags=-w", "-overlay", overlay, "-o", t.binary, "./cmd/catena"); err != nil {
 		return err
 	}
-	out, err := output(dir, t.binary, "compat-probe")
+	out, err := harness.RunIn(ctx, dir, t.binary, "compat-probe")
 	if err != nil {
 		return err
 	}
-	return json.Unmarshal(out, &t.commands)
-}
-
-func output(dir, program string, args ...string) ([]byte, error) {
-	var stderr bytes.Buffer
-	cmd := exec.Command(program, args...)
-	cmd.Dir, cmd.Env, cmd.Stderr = dir, append(os.Environ(), "CGO_ENABLED=0"), &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		return nil, fmt.Errorf("%s %s in %s: %w\n%s", program, args[0], dir, err, &stderr)
-	}
-	return out, nil
+	return json.Unmarshal([]byte(out), &t.commands)
 }
 
 // result is the outcome of a command.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -50,11 +49,9 @@ func BuildWith(ctx context.Context, dir, bug string, tags ...string) (string, er
 		}
 	}
 	bin := filepath.Join(dir, "catena")
-	cmd := exec.CommandContext(ctx, "go", slices.Concat([]string{"build", "-tags", strings.Join(tags, ","), "-o", bin}, flags, []string{"./cmd/catena"})...)
-	cmd.Dir = root
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("harness: build catena: %w\n%s", err, out)
+	args := slices.Concat([]string{"build", "-tags", strings.Join(tags, ","), "-o", bin}, flags, []string{"./cmd/catena"})
+	if _, err := RunIn(ctx, root, "go", args...); err != nil {
+		return "", fmt.Errorf("harness: build catena: %w", err)
 	}
 	return bin, nil
 }

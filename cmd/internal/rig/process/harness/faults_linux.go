@@ -187,11 +187,3 @@ func (c *Cluster) Readdress(ctx context.Context) error {
 	}
 	return nil
 }
-
-// Sleep waits for the given time, or until ctx ends.
-func Sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-}

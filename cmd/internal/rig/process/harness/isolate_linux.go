@@ -16,6 +16,12 @@ import (
 	"catena/cmd/internal/rig/process/loopfs"
 )
 
+// isolatedVariable marks a process that RunIsolated has started.
+const isolatedVariable = "HARNESS_ISOLATED"
+
+// IsIsolated reports whether RunIsolated has started this process.
+func IsIsolated() bool { return os.Getpid() == 1 && os.Getenv(isolatedVariable) != "" }
+
 // IsolationProblem returns why RunIsolated, NewNetwork or loop mounts cannot work here, or "" if they can.
 func IsolationProblem() string {
 	if os.Geteuid() != 0 {

@@ -110,11 +110,11 @@ func (h *Host) SetDrops(ctx context.Context, drops []Drop) error {
 // Dropped returns the number of packets that the current rules have discarded.
 func (h *Host) Dropped(ctx context.Context) (packets int, err error) {
 	args := h.Wrap("iptables", "-nvxL", "INPUT")
-	out, err := exec.CommandContext(ctx, args[0], args[1:]...).Output()
+	out, err := Output(exec.CommandContext(ctx, args[0], args[1:]...))
 	if err != nil {
-		return 0, fmt.Errorf("harness: list rules of %s: %w", h.Name, err)
+		return 0, err
 	}
-	for line := range strings.Lines(string(out)) {
+	for line := range strings.Lines(out) {
 		if f := strings.Fields(line); len(f) > 2 && f[2] == "DROP" {
 			n, err := strconv.Atoi(f[0])
 			if err != nil {
@@ -130,8 +130,6 @@ func (h *Host) Dropped(ctx context.Context) (packets int, err error) {
 func feed(ctx context.Context, input string, args ...string) error {
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
 	cmd.Stdin = strings.NewReader(input)
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("harness: %s: %w: %s", strings.Join(args, " "), err, out)
-	}
-	return nil
+	_, err := Output(cmd)
+	return err
 }

@@ -2,9 +2,7 @@ package harness
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"net/http"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -25,8 +23,6 @@ const (
 
 // The ports of every node.
 const s3Port, adminPort, PeerPort = 9000, 9001, 9002
-
-const accessKey, secretKey = "catena-test", "catena-test-secret"
 
 // Spec describes a node to create.
 type Spec struct {
@@ -67,6 +63,11 @@ func (n *Node) address(port int) string { return n.IP + ":" + strconv.Itoa(port)
 func (n *Node) path(name string) string { return filepath.Join(n.c.dir, n.Name, name) }
 func (n *Node) clockFile() string       { return filepath.Join(n.c.memDir(), n.Name+".clock") }
 
+// listeners returns the options with which a client reaches the daemon.
+func (n *Node) listeners() *Options {
+	return &Options{S3: n.address(s3Port), Admin: n.address(adminPort), AccessKey: accessKey, SecretKey: secretKey}
+}
+
 // Gateway returns a client for the node's S3 listener.
 func (n *Node) Gateway() traffic.Gateway {
 	return traffic.Gateway{
@@ -75,9 +76,7 @@ func (n *Node) Gateway() traffic.Gateway {
 }
 
 // Admin returns a client for the node's admin listener.
-func (n *Node) Admin() admin.Client {
-	return admin.Client{Addr: n.address(adminPort), Access: accessKey, Secret: secretKey, Now: time.Now}
-}
+func (n *Node) Admin() admin.Client { return n.listeners().AdminClient() }
 
 // AddNode creates a host. It does not start the daemon.
 func (c *Cluster) AddNode(ctx context.Context, spec Spec) (n *Node, err error) {
@@ -104,7 +103,7 @@ func (c *Cluster) AddNode(ctx context.Context, spec Spec) (n *Node, err error) {
 func (n *Node) Start() error {
 	o := Options{
 		Binary: n.Binary, Command: n.Command, StateDir: n.path("state"), S3: n.address(s3Port), Admin: n.address(adminPort),
-		AccessKey: accessKey, SecretKey: secretKey, Wrap: n.Wrap(), Log: n.log, ReadyWithin: time.Minute,
+		Wrap: n.Wrap(), Log: n.log, ReadyWithin: time.Minute,
 		Args: []string{"--release-grace", "20s", "--log-format", "text"},
 		Env:  []string{"CATENA_CLOCK_OFFSET_FILE=" + n.clockFile()},
 	}
@@ -136,17 +135,13 @@ func (n *Node) running() (*Server, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.process == nil {
-		return nil, fmt.Errorf("%s is %w", n.Name, errDown)
+		return nil, fmt.Errorf("%s is down", n.Name)
 	}
-	select {
-	case <-n.process.Done():
-		return nil, fmt.Errorf("%w: %s", ErrEnded, n.Name)
-	default:
-		return n.process, nil
+	if err := n.process.CheckAlive(); err != nil {
+		return nil, fmt.Errorf("%s: %w", n.Name, err)
 	}
+	return n.process, nil
 }
-
-var errDown = errors.New("down")
 
 // WaitReady waits until the daemon reports that it is ready.
 func (n *Node) WaitReady(ctx context.Context) error {
@@ -167,16 +162,4 @@ func (n *Node) BytesRead() (int64, error) {
 		return 0, err
 	}
 	return p.BytesRead()
-}
-
-func (n *Node) checkReady(ctx context.Context) error {
-	p, err := n.running()
-	if err != nil {
-		return err
-	}
-	code, body, err := p.AdminGet(ctx, "/readyz")
-	if err == nil && code != http.StatusOK {
-		err = fmt.Errorf("%s is not ready: %s", n.Name, body)
-	}
-	return err
 }

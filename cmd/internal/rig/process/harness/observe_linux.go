@@ -20,31 +20,19 @@ import (
 // healWithin exceeds the longest time for which the masters give no joiners to a store that flaps.
 const healWithin = 7 * time.Minute
 
-// Poll repeats a check until it succeeds. It fails at once if a daemon has ended by itself.
+// Poll is like the function Poll. It fails at once if a daemon has ended by itself.
 func (c *Cluster) Poll(ctx context.Context, what string, within time.Duration, check func(context.Context) error) error {
-	for deadline := time.Now().Add(within); ; Sleep(ctx, 200*time.Millisecond) {
-		if err := errors.Join(ctx.Err(), c.checkAlive()); err != nil {
-			return fmt.Errorf("harness: wait until %s: %w", what, err)
+	return Poll(ctx, what, within, func(ctx context.Context) error {
+		for _, n := range c.Nodes {
+			if _, err := n.running(); errors.Is(err, ErrEnded) {
+				return err
+			}
 		}
-		cctx, cancel := context.WithTimeout(ctx, 10*time.Second)
-		err := check(cctx)
-		cancel()
-		if err == nil {
-			return nil
-		}
-		if time.Now().After(deadline) {
-			return fmt.Errorf("harness: wait %s until %s: %w", within, what, err)
-		}
-	}
-}
-
-func (c *Cluster) checkAlive() error {
-	for _, n := range c.Nodes {
-		if _, err := n.running(); errors.Is(err, ErrEnded) {
+		if err := ctx.Err(); err != nil {
 			return err
 		}
-	}
-	return nil
+		return check(ctx)
+	})
 }
 
 // status returns the status from the first node that knows a leader.
@@ -172,8 +160,12 @@ func (c *Cluster) checkHealed(ctx context.Context) (admin.Status, error) {
 			st.Below, st.Factor, st.VotersReady, alive, st.Plan)
 	}
 	for _, n := range c.Nodes {
-		if err := n.checkReady(ctx); err != nil {
+		p, err := n.running()
+		if err != nil {
 			return st, err
+		}
+		if err := p.CheckReady(ctx); err != nil {
+			return st, fmt.Errorf("%s is not ready: %w", n.Name, err)
 		}
 	}
 	return st, nil

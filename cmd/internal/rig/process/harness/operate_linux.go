@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os/exec"
 	"slices"
 	"strings"
 	"time"
@@ -18,18 +17,9 @@ import (
 
 // Run runs a command of the node's binary on its host, against its daemon, and returns the standard output.
 func (n *Node) Run(ctx context.Context, args ...string) (string, error) {
-	line := "catena " + strings.Join(args, " ")
-	n.c.Logf("run on %s: %s", n.Name, line)
-	args = n.Wrap(slices.Concat([]string{n.Binary}, args, []string{"--admin", n.address(adminPort)})...)
-	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
-	cmd.Env = []string{"CATENA_ACCESS_KEY=" + accessKey, "CATENA_SECRET_KEY=" + secretKey}
-	var stderr strings.Builder
-	cmd.Stderr = &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		return "", fmt.Errorf("harness: %s: %w: %s%s", line, err, out, &stderr)
-	}
-	return strings.TrimSpace(string(out)), nil
+	n.c.Logf("run on %s: catena %s", n.Name, strings.Join(args, " "))
+	out, err := Output(n.listeners().operator(ctx, append(n.Wrap(n.Binary), args...)))
+	return strings.TrimSpace(out), err
 }
 
 // Join starts nodes with a new token, and waits until they are ready.

@@ -8,20 +8,15 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"syscall"
 	"time"
 )
 
-// isolatedVariable marks a process that RunIsolated has started.
-const isolatedVariable = "HARNESS_ISOLATED"
-
-// IsIsolated reports whether RunIsolated has started this process.
-func IsIsolated() bool { return os.Getpid() == 1 && os.Getenv(isolatedVariable) != "" }
+// The default keys of a server.
+const accessKey, secretKey = "catena-test", "catena-test-secret"
 
 // Options configures a server.
 type Options struct {
@@ -49,6 +44,14 @@ type Options struct {
 	Log io.Writer
 	// ReadyWithin bounds the wait for /readyz. The default is 2 minutes.
 	ReadyWithin time.Duration
+}
+
+// Dirs returns the paths of n data directories below root: d1, d2 and so on.
+func Dirs(root string, n int) (dirs []string) {
+	for i := range n {
+		dirs = append(dirs, filepath.Join(root, fmt.Sprint("d", i+1)))
+	}
+	return dirs
 }
 
 // LimitFiles returns an Options.Wrap that starts the server with a hard limit of n
@@ -85,7 +88,7 @@ func Start(ctx context.Context, o Options) (*Server, error) {
 
 // Launch runs a server without waiting for it.
 func Launch(o Options) (*Server, error) {
-	if err := o.fill(); err != nil {
+	if err := o.SetDefaults(); err != nil {
 		return nil, err
 	}
 	args := append([]string{}, o.Wrap...)
@@ -99,10 +102,7 @@ func Launch(o Options) (*Server, error) {
 	args = append(args, o.Args...)
 	args = append(args, o.Dirs...)
 	cmd := exec.Command(args[0], args[1:]...)
-	// Remove settings from the environment of the test run.
-	clean := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "CATENA_") })
-	cmd.Env = append(clean, "CATENA_ACCESS_KEY="+o.AccessKey, "CATENA_SECRET_KEY="+o.SecretKey)
-	cmd.Env = append(cmd.Env, o.Env...)
+	cmd.Env = o.environ(o.Env...)
 	cmd.Stdout, cmd.Stderr = o.Log, o.Log
 	// Create a process group, so that Kill also reaches the children of a wrapper.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
@@ -117,7 +117,8 @@ func Launch(o Options) (*Server, error) {
 	return s, nil
 }
 
-func (o *Options) fill() error {
+// SetDefaults sets the fields that have a default. A caller that restarts a server uses it to keep the addresses.
+func (o *Options) SetDefaults() error {
 	for _, a := range []*string{&o.S3, &o.Admin} {
 		if *a != "" {
 			continue
@@ -129,7 +130,7 @@ func (o *Options) fill() error {
 		*a = addr
 	}
 	if o.AccessKey == "" {
-		o.AccessKey, o.SecretKey = "catena-test", "catena-test-secret"
+		o.AccessKey, o.SecretKey = accessKey, secretKey
 	}
 	if o.StateDir == "" {
 		o.StateDir = filepath.Join(filepath.Dir(o.Dirs[0]), "state")
@@ -163,26 +164,43 @@ func (s *Server) Done() <-chan struct{} { return s.done }
 // ErrEnded is returned if the server has ended while a function waits for it.
 var ErrEnded = errors.New("harness: server ended")
 
+// CheckAlive returns ErrEnded if the process has ended.
+func (s *Server) CheckAlive() error {
+	select {
+	case <-s.done:
+		return fmt.Errorf("%w: %v", ErrEnded, s.err)
+	default:
+		return nil
+	}
+}
+
+// CheckReady asks /readyz once. An error has its response.
+func (s *Server) CheckReady(ctx context.Context) error {
+	code, why, err := s.AdminGet(ctx, "/readyz")
+	if err == nil && code != http.StatusOK {
+		err = errors.New(strings.TrimSpace(why))
+	}
+	return err
+}
+
 // WaitReady polls /readyz until it returns 200.
 func (s *Server) WaitReady(ctx context.Context) error {
 	begin := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, s.ReadyWithin)
 	defer cancel()
 	for last := ""; ; {
-		code, why, err := s.AdminGet(ctx, "/readyz")
-		if err != nil {
-			why = err.Error()
-		} else if code == http.StatusOK {
+		err := s.CheckReady(ctx)
+		if err == nil {
 			s.Ready = time.Since(begin)
 			return nil
 		}
-		if why != last {
-			last = why
-			s.NotReady = append(s.NotReady, fmt.Sprintf("%s: %s", time.Since(begin).Round(time.Millisecond), strings.TrimSpace(why)))
+		if err.Error() != last {
+			last = err.Error()
+			s.NotReady = append(s.NotReady, fmt.Sprintf("%s: %s", time.Since(begin).Round(time.Millisecond), last))
 		}
 		select {
 		case <-s.done:
-			return fmt.Errorf("%w: %v", ErrEnded, s.err)
+			return s.CheckAlive()
 		case <-ctx.Done():
 			return fmt.Errorf("harness: server not ready within %s", s.ReadyWithin)
 		case <-time.After(20 * time.Millisecond):
@@ -206,24 +224,8 @@ func (s *Server) AdminGet(ctx context.Context, path string) (int, string, error)
 	return resp.StatusCode, string(b), err
 }
 
-// Metric returns the value of a metric without labels.
-func (s *Server) Metric(ctx context.Context, name string) (float64, error) {
-	_, body, err := s.AdminGet(ctx, "/metrics")
-	if err != nil {
-		return 0, err
-	}
-	for line := range strings.SplitSeq(body, "\n") {
-		if rest, ok := strings.CutPrefix(line, name+" "); ok {
-			var v float64
-			_, err := fmt.Sscan(rest, &v)
-			return v, err
-		}
-	}
-	return 0, fmt.Errorf("harness: no metric %s", name)
-}
-
-// MetricSum returns the sum of a metric over all its labels.
-func (s *Server) MetricSum(ctx context.Context, name string) (sum float64, err error) {
+// Metric returns the value of a metric. If name has no labels, it returns the sum over all of them.
+func (s *Server) Metric(ctx context.Context, name string) (sum float64, err error) {
 	_, body, err := s.AdminGet(ctx, "/metrics")
 	if err != nil {
 		return 0, err
@@ -248,21 +250,13 @@ func (s *Server) MetricSum(ctx context.Context, name string) (sum float64, err e
 
 // WaitMetric waits until a metric has the given value.
 func (s *Server) WaitMetric(ctx context.Context, name string, want float64) error {
-	var last float64
-	var lastErr error
-	for {
-		last, lastErr = s.Metric(ctx, name)
-		if lastErr == nil && last == want {
-			return nil
+	return s.Poll(ctx, fmt.Sprint(name, " is ", want), 10*time.Minute, func(ctx context.Context) error {
+		got, err := s.Metric(ctx, name)
+		if err == nil && got != want {
+			err = fmt.Errorf("it is %v", got)
 		}
-		select {
-		case <-s.done:
-			return fmt.Errorf("%w: %v", ErrEnded, s.err)
-		case <-ctx.Done():
-			return fmt.Errorf("harness: %s is %v, want %v (%v)", name, last, want, lastErr)
-		case <-time.After(50 * time.Millisecond):
-		}
-	}
+		return err
+	})
 }
 
 // WaitIdle waits until no S3 request is in progress. This includes requests whose client has
@@ -273,7 +267,9 @@ func (s *Server) WaitIdle(ctx context.Context) error {
 
 // Kill kills the process with SIGKILL and waits for its end.
 func (s *Server) Kill() {
-	_ = syscall.Kill(-s.cmd.Process.Pid, syscall.SIGKILL)
+	if s.CheckAlive() == nil { // otherwise its id may belong to another process
+		_ = syscall.Kill(-s.cmd.Process.Pid, syscall.SIGKILL)
+	}
 	<-s.done
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 
 	"catena/cmd/internal/rig/process/harness"
@@ -34,13 +33,14 @@ func (r Release) Source(ctx context.Context) (string, error) {
 			return err
 		}
 		archive := dir + ".tar"
-		if err := run(ctx, root, "git", "archive", "-o", archive, r.Commit); err != nil {
+		if _, err := harness.RunIn(ctx, root, "git", "archive", "-o", archive, r.Commit); err != nil {
 			return fmt.Errorf("read the history (a shallow clone needs `git fetch --unshallow`): %w", err)
 		}
 		if err := os.Mkdir(dir, 0o755); err != nil {
 			return err
 		}
-		return run(ctx, dir, "tar", "-xf", archive)
+		_, err = harness.RunIn(ctx, dir, "tar", "-xf", archive)
+		return err
 	})
 }
 
@@ -51,7 +51,8 @@ func (r Release) Binary(ctx context.Context) (string, error) {
 		if err != nil {
 			return err
 		}
-		return run(ctx, src, "go", "build", "-buildvcs=false", "-o", binary, "./cmd/catena")
+		_, err = harness.RunIn(ctx, src, "go", "build", "-buildvcs=false", "-o", binary, "./cmd/catena")
+		return err
 	})
 }
 
@@ -88,14 +89,4 @@ func (r Release) cached(name string, create func(path string) error) (string, er
 func exists(path string) bool {
 	_, err := os.Stat(path)
 	return err == nil
-}
-
-func run(ctx context.Context, dir, program string, args ...string) error {
-	cmd := exec.CommandContext(ctx, program, args...)
-	cmd.Dir = dir
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("%s %s: %w\n%s", program, args[0], err, out)
-	}
-	return nil
 }

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"catena/cmd/internal/rig/process/harness"
 )
 
 // Attack is a set of connections that all misuse the server in the same way.
@@ -112,7 +114,7 @@ func (a Attack) Run(until context.Context, t Target) Report {
 		if earliest := time.Now().Add(-time.Second / 10); next.Before(earliest) {
 			next = earliest
 		}
-		if !wait(ctx, time.Until(next)) {
+		if !harness.Sleep(ctx, time.Until(next)) {
 			continue
 		}
 		tried++
@@ -123,7 +125,7 @@ func (a Attack) Run(until context.Context, t Target) Report {
 				report.count(status, err)
 				mu.Unlock()
 			}
-			wait(ctx, a.Pause)
+			harness.Sleep(ctx, a.Pause)
 			<-places
 		})
 	}
@@ -157,16 +159,6 @@ func (a Attack) connect(ctx context.Context, t *Target) (status int, err error) 
 	defer c.Close()
 	defer context.AfterFunc(ctx, func() { c.Close() })()
 	return a.misuse(ctx, t, c), nil
-}
-
-// wait waits for d and returns true. If ctx ends first, it returns false.
-func wait(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
 }
 
 // send writes a complete request and returns the status of the response. It reads concurrently,

@@ -68,7 +68,7 @@ type writeCounts struct{ clients, device, compaction float64 }
 
 func (c *churn) countWrites(ctx context.Context) (writeCounts, error) {
 	copies := float64(len(c.dirs))
-	compaction, err := c.srv.MetricSum(ctx, compactionMetric)
+	compaction, err := c.srv.Metric(ctx, compactionMetric)
 	w := writeCounts{clients: float64(c.objects.written.Load()), compaction: compaction / copies}
 	for _, l := range c.disks.loops {
 		n, werr := l.Written()

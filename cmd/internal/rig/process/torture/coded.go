@@ -54,14 +54,13 @@ func isCoded(pieces []admin.Piece) (hasCoded bool) {
 
 // awaitGroups waits until all coding groups are complete. Until then, a server that has just started may replicate new objects.
 func (r *run) awaitGroups(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
-	defer cancel()
-	for ; ctx.Err() == nil; time.Sleep(50 * time.Millisecond) {
-		if st, err := r.status(ctx); err == nil && st.Coding != nil && st.Coding.Groups > 0 && st.Below == 0 {
-			return nil
+	return r.srv.Poll(ctx, "the coding groups are complete", 2*time.Minute, func(ctx context.Context) error {
+		st, err := r.status(ctx)
+		if err == nil && (st.Coding == nil || st.Coding.Groups == 0 || st.Below > 0) {
+			err = fmt.Errorf("there are none, or %d chains are below the factor", st.Below)
 		}
-	}
-	return fmt.Errorf("torture: wait until the coding groups are complete: %w", ctx.Err())
+		return err
+	})
 }
 
 // countCoded updates Result.Coded after the objects were verified.
@@ -69,7 +68,7 @@ func (r *run) countCoded(ctx context.Context) error {
 	if r.Code.IsZero() {
 		return nil
 	}
-	_, err := r.coded.update(ctx, r.adminClient(), r.load.Objects(chain.MinCoded))
+	_, err := r.coded.update(ctx, r.srv.AdminClient(), r.load.Objects(chain.MinCoded))
 	r.res.Coded = len(r.coded)
 	return err
 }

@@ -80,7 +80,7 @@ func runCuts(ctx context.Context, cfg Config, rounds int, round func(*cutRun) er
 func (r *cutRun) powerCycle(ctx context.Context, loops []*loopfs.FS, survival time.Duration) error {
 	stopScrubs := func() error { return nil }
 	if r.Scrub {
-		stopScrubs = r.scrubs.start(ctx, r.adminClient())
+		stopScrubs = r.scrubs.start(ctx, r.srv.AdminClient())
 	}
 	err := r.work(ctx, 50*time.Millisecond, 900*time.Millisecond, func() error {
 		defer r.srv.Kill()

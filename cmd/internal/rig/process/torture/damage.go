@@ -6,9 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"time"
 
+	"catena/cmd/internal/rig/process/harness"
 	"catena/cmd/internal/rig/workload"
 )
 
@@ -37,7 +39,8 @@ type damageRun struct {
 	faults []*fault
 	// recent lists the objects of the last overwrite.
 	recent []int
-	log    roundLog
+	// log has the output of the current round.
+	log harness.Log
 	// found has the faults that the server reported, and superseded those that it discarded unread.
 	found              coverage
 	superseded, totals map[string]int
@@ -75,6 +78,7 @@ func newDamageRun(cfg Config) (r *damageRun, err error) {
 		objects: make([]workload.Version, damageObjects), earlier: map[int]image{},
 		found: coverage{}, superseded: map[string]int{}, totals: map[string]int{},
 	}
+	r.log.Limit = math.MaxInt
 	cfg.ServerLog = io.MultiWriter(&r.log, cfg.ServerLog)
 	if r.run, err = newRunWithoutLoad(cfg, cfg.subdirs()); err != nil {
 		return nil, err
@@ -118,7 +122,7 @@ func (r *damageRun) unscrubbedRounds(ctx context.Context) error {
 func (r *damageRun) round(ctx context.Context, name string, damage func(context.Context) error) error {
 	began := time.Now()
 	r.faults = nil
-	r.log.reset()
+	r.log.Reset()
 	err := damage(ctx)
 	if err == nil {
 		err = errors.Join(r.writer.check(ctx), r.command(ctx, "fsck", "--full-speed"))
@@ -168,8 +172,8 @@ func (r *damageRun) damageOne(ctx context.Context, i int, plan damagePlan) error
 	if err := r.scrub(ctx); err != nil {
 		return err
 	}
-	if r.log.matches(storeRepaired) {
-		lostLogEnd := r.isDown && r.log.matches(logEndsEarly) // a start cannot tell damage in the last write from a truncation
+	if r.log.Matches(storeRepaired) {
+		lostLogEnd := r.isDown && r.log.Matches(logEndsEarly) // a start cannot tell damage in the last write from a truncation
 		if !plan.mayRefill && !lostLogEnd {
 			return errors.New("torture: the store was refilled for damage that it can repair in place")
 		}

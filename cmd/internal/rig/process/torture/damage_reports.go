@@ -3,8 +3,6 @@ package torture
 import (
 	"fmt"
 	"path/filepath"
-	"regexp"
-	"sync"
 )
 
 // Messages in the server's log.
@@ -13,32 +11,6 @@ const (
 	logEndsEarly   = `"store failed".*log ends at record`
 	replicaDamaged = `"replica damaged"`
 )
-
-// roundLog has the server's output since the last reset.
-type roundLog struct {
-	mu   sync.Mutex
-	text []byte
-}
-
-// Write implements io.Writer.
-func (l *roundLog) Write(b []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.text = append(l.text, b...)
-	return len(b), nil
-}
-
-func (l *roundLog) reset() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.text = nil
-}
-
-func (l *roundLog) matches(pattern string) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return regexp.MustCompile(pattern).Match(l.text)
-}
 
 // reportPattern matches the log line that reports this fault, and no other of its round.
 func (d *fault) reportPattern() string {
@@ -64,7 +36,7 @@ func (d *fault) reportPattern() string {
 // checkReports counts the faults that the server has reported. Each other one must have an excuse, and does not count.
 func (r *damageRun) checkReports() error {
 	for _, d := range r.faults {
-		if r.log.matches(d.reportPattern()) {
+		if r.log.Matches(d.reportPattern()) {
 			r.found.add(d, r.isDown)
 			r.res.Rounds++ // the campaign's unit is a fault
 			continue
@@ -81,9 +53,9 @@ func (r *damageRun) checkReports() error {
 // excuse returns how the server may have discarded damaged bytes before it read them, or "". checkFiles proves that they are gone.
 func (r *damageRun) excuse(d *fault) string {
 	switch {
-	case d.kind == regionPayload && r.log.matches(replicaDamaged):
+	case d.kind == regionPayload && r.log.Matches(replicaDamaged):
 		return "replica replaced"
-	case fileClasses[d.kind] == "segment" && !d.isCut() && r.log.matches(storeRepaired):
+	case fileClasses[d.kind] == "segment" && !d.isCut() && r.log.Matches(storeRepaired):
 		return "store refilled"
 	case d.isCut():
 		return ""

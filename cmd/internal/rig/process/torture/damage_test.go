@@ -1,6 +1,7 @@
 package torture
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -8,7 +9,7 @@ import (
 
 func TestEachFaultNeedsItsOwnReport(t *testing.T) {
 	r := &damageRun{run: &run{}, found: coverage{}}
-	r.log.text = []byte(`{"level":"ERROR","msg":"chunk damaged","object":"001"}`)
+	fmt.Fprint(&r.log, `{"level":"ERROR","msg":"chunk damaged","object":"001"}`)
 	for _, object := range []int{1, 2} {
 		r.faults = append(r.faults, &fault{region: region{kind: regionChunk, object: object}, faultKind: bitFlip})
 	}

@@ -26,7 +26,7 @@ func (r *damageRun) damageInTurn(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		r.log.reset()
+		r.log.Reset()
 		if err := r.damageAndRecover(ctx, func() error { return r.damageHeavily(r.dirs[i], old) }); err != nil {
 			return err
 		}
@@ -129,7 +129,7 @@ func (r *damageRun) countLastCopies() error {
 
 // awaitRefill waits until the store that got heavyPlan is back in its chains.
 func (r *damageRun) awaitRefill(ctx context.Context) error {
-	for began := time.Now(); !r.log.matches(storeRepaired); time.Sleep(200 * time.Millisecond) {
+	for began := time.Now(); !r.log.Matches(storeRepaired); time.Sleep(200 * time.Millisecond) {
 		if time.Since(began) > 2*time.Minute || ctx.Err() != nil {
 			return errors.New("torture: the server has not repaired the store")
 		}

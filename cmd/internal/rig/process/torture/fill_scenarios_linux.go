@@ -110,7 +110,7 @@ func (r *spaceRun) fillDuringCompaction(ctx context.Context) error {
 	if err := b.take(r.measured...); err != nil {
 		return err
 	}
-	before, err := r.srv.MetricSum(ctx, compactionMetric)
+	before, err := r.srv.Metric(ctx, compactionMetric)
 	if err := errors.Join(err, b.hold(r.measured...)); err != nil {
 		return err
 	}
@@ -118,7 +118,7 @@ func (r *spaceRun) fillDuringCompaction(ctx context.Context) error {
 	if err := r.objects.fill(ctx); err != nil {
 		return err
 	}
-	if after, err := r.srv.MetricSum(ctx, compactionMetric); err != nil || after > before+minCompaction {
+	if after, err := r.srv.Metric(ctx, compactionMetric); err != nil || after > before+minCompaction {
 		return err
 	}
 	return errNoOverlap
@@ -127,9 +127,9 @@ func (r *spaceRun) fillDuringCompaction(ctx context.Context) error {
 // provokeCompaction deletes up to a third of the live bytes, and returns as soon as compaction has begun.
 func (r *spaceRun) provokeCompaction(ctx context.Context) error {
 	least := r.objects.live.Load() * 2 / 3
-	before, err := r.srv.MetricSum(ctx, compactionMetric)
+	before, err := r.srv.Metric(ctx, compactionMetric)
 	for err == nil {
-		if now, err := r.srv.MetricSum(ctx, compactionMetric); err != nil || now > before+minCompaction {
+		if now, err := r.srv.Metric(ctx, compactionMetric); err != nil || now > before+minCompaction {
 			return err
 		}
 		if r.objects.live.Load() > least {

@@ -2,6 +2,7 @@ package torture
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -106,10 +107,8 @@ func (r *run) loseRunning(ctx context.Context, d *disks, i int, lose func() erro
 	if err != nil {
 		return err
 	}
-	select {
-	case <-r.srv.Done():
-		return fmt.Errorf("torture: the process ended with its disk")
-	default:
+	if r.srv.CheckAlive() != nil {
+		return errors.New("torture: the process ended with its disk")
 	}
 	if err := r.verify(ctx, "losing it while running"); err != nil {
 		return err

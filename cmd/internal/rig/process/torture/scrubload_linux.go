@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"catena/cmd/internal/admin"
+	"catena/cmd/internal/rig/process/harness"
 )
 
 // scrubLoad requests one scrub after another.
@@ -38,10 +39,7 @@ func (l *scrubLoad) run(ctx context.Context, client admin.Client) error {
 		if err == nil { // otherwise the next poll tries again
 			isRunning = !slices.ContainsFunc(st.Stores, isIdle) || l.request(ctx, client)
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(50 * time.Millisecond):
-		}
+		harness.Sleep(ctx, 50*time.Millisecond)
 	}
 	if isRunning {
 		l.interrupted++

@@ -1,7 +1,6 @@
 package torture
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -31,8 +30,7 @@ type siegeRun struct {
 	target  siege.Target
 	quiet   *phase
 	attacks []*phase
-	// elections reads the server's log.
-	elections harness.Elections
+	log     harness.Log
 
 	mu      sync.Mutex
 	current *phase
@@ -92,7 +90,7 @@ func newSiege(cfg Config) (*siegeRun, error) {
 		r.options.Args = append(r.options.Args, "--max-requests", fmt.Sprint(cfg.MaxRequests))
 	}
 	s := &siegeRun{run: r, quiet: newPhase("quiet")}
-	r.options.Log = io.MultiWriter(&s.elections, cmp.Or(cfg.ServerLog, io.Discard))
+	r.options.Log = io.MultiWriter(&s.log, r.options.Log)
 	return s, r.newLoad(workload.Config{
 		MaxSize:   2 << 20,
 		Transport: &reconnecting{next: newTransport()},
@@ -123,7 +121,7 @@ func (s *siegeRun) observe(op workload.Operation) {
 
 // turn measures the clients alone and then during the attacks.
 func (s *siegeRun) turn(ctx context.Context, n int, t turn, length time.Duration) error {
-	elections := s.elections.Count()
+	elections := s.log.Elections()
 	if elections == 0 {
 		return errors.New("siege: no election in the server's log: cannot count lost leaders")
 	}
@@ -134,7 +132,7 @@ func (s *siegeRun) turn(ctx context.Context, n int, t turn, length time.Duration
 	}
 	p.saturated = t.saturates()
 	p.recoveryErr = s.awaitRecovery(ctx)
-	p.leadersLost = s.elections.Count() - elections
+	p.leadersLost = s.log.Elections() - elections
 	s.res.Leaders += p.leadersLost
 	s.attacks = append(s.attacks, p)
 	for _, err := range violations(p) {

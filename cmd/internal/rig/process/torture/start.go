@@ -26,11 +26,8 @@ func (r *run) createCluster(segmentSize int64) error {
 // start starts the server. If it does not get ready, it kills the server. The error then has the responses of
 // /readyz and the server's log, because such a failure may not happen again in hundreds of rounds.
 func (r *run) start(ctx context.Context) error {
-	options, log := r.options, &startLog{}
-	options.Log = log
-	if r.options.Log != nil {
-		options.Log = io.MultiWriter(log, r.options.Log)
-	}
+	options, log := r.options, &harness.Log{Limit: 256 << 10}
+	options.Log = io.MultiWriter(log, r.options.Log)
 	srv, err := harness.Launch(options)
 	if err != nil {
 		return err
@@ -42,17 +39,5 @@ func (r *run) start(ctx context.Context) error {
 		return nil
 	}
 	srv.Kill() // also waits for its last output
-	return fmt.Errorf("%w\nresponses of /readyz:\n%s\nlog of this start:\n%s", err, strings.Join(srv.NotReady, "\n"), log.text)
-}
-
-// maxStartLog is the size of a startLog in bytes.
-const maxStartLog = 256 << 10
-
-// startLog keeps the beginning of a server's output.
-type startLog struct{ text []byte }
-
-// Write implements io.Writer.
-func (l *startLog) Write(b []byte) (int, error) {
-	l.text = append(l.text, b[:min(len(b), maxStartLog-len(l.text))]...)
-	return len(b), nil
+	return fmt.Errorf("%w\nresponses of /readyz:\n%s\nlog of this start:\n%s", err, strings.Join(srv.NotReady, "\n"), log)
 }

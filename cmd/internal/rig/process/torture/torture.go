@@ -163,20 +163,8 @@ func newRunWithoutLoad(cfg Config, dirs []string) (*run, error) {
 	if r.Out == nil {
 		r.Out = io.Discard
 	}
-	// Keep the addresses over restarts, like a service.
-	s3, err := harness.FreeAddr()
-	if err != nil {
-		return nil, err
-	}
-	adm, err := harness.FreeAddr()
-	if err != nil {
-		return nil, err
-	}
-	r.options = harness.Options{
-		Binary: r.Binary, Dirs: r.dirs, StateDir: filepath.Join(r.Work, "state"), S3: s3, Admin: adm, AccessKey: "catena-test", SecretKey: "catena-test-secret",
-		Log: r.ServerLog, ReadyWithin: 2 * time.Minute,
-	}
-	return r, nil
+	r.options = harness.Options{Binary: r.Binary, Dirs: r.dirs, StateDir: filepath.Join(r.Work, "state"), Log: r.ServerLog}
+	return r, r.options.SetDefaults()
 }
 
 // newLoad creates the load of the run. c has the settings in which loads differ.
@@ -194,12 +182,7 @@ func newTransport() *http.Transport {
 }
 
 // subdirs returns the data directories of a single process.
-func (c *Config) subdirs() (dirs []string) {
-	for i := range c.stores() {
-		dirs = append(dirs, filepath.Join(c.Work, fmt.Sprint("d", i+1)))
-	}
-	return dirs
-}
+func (c *Config) subdirs() []string { return harness.Dirs(c.Work, c.stores()) }
 
 // begin starts the server for the first time and creates the buckets. If that fails, it kills the
 // server.
@@ -235,11 +218,7 @@ func (r *run) work(ctx context.Context, shortest, longest time.Duration, then fu
 	for range 3 {
 		clients.Go(func() { r.versions.Run(wctx, r.gateway().Versions()) })
 	}
-	d := shortest + time.Duration(r.rng.Int64N(int64(longest-shortest)))
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
+	harness.Sleep(ctx, shortest+time.Duration(r.rng.Int64N(int64(longest-shortest))))
 	if r.Splits {
 		r.awaitSplitOrMove(ctx)
 	}

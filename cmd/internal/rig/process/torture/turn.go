@@ -3,12 +3,11 @@ package torture
 import (
 	"context"
 	"fmt"
-	"os"
-	"os/exec"
 	"slices"
 	"time"
 
 	"catena/cmd/internal/admin"
+	"catena/cmd/internal/rig/process/harness"
 )
 
 // loseEach calls lose for each directory in each round, in the order of pick, until the time of the
@@ -72,21 +71,13 @@ func (r *run) leader(ctx context.Context) (int, error) {
 }
 
 func (r *run) status(ctx context.Context) (admin.Status, error) {
-	return r.adminClient().Status(ctx)
-}
-
-func (r *run) adminClient() admin.Client {
-	return admin.Client{Addr: r.srv.Admin, Access: r.srv.AccessKey, Secret: r.srv.SecretKey, Now: time.Now}
+	return r.srv.AdminClient().Status(ctx)
 }
 
 // command runs an operator's command against the server. It returns an error unless the exit code is 0.
 func (r *run) command(ctx context.Context, args ...string) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, r.Binary, append(args, "--admin", r.options.Admin)...)
-	cmd.Env = append(os.Environ(), "CATENA_ACCESS_KEY="+r.options.AccessKey, "CATENA_SECRET_KEY="+r.options.SecretKey)
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("torture: catena %s: %w\n%s", args[0], err, out)
-	}
-	return nil
+	_, err := harness.Output(r.options.Operator(ctx, args...))
+	return err
 }

@@ -47,10 +47,8 @@ func (r Result) checkTested() error {
 func (r *run) checkHealthy(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	select {
-	case <-r.srv.Done():
+	if r.srv.CheckAlive() != nil {
 		return errors.New("the server has ended")
-	default:
 	}
 	code, _, err := r.srv.AdminGet(ctx, "/healthz")
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/longtest"
+	"catena/cmd/internal/rig/process/harness"
 	"catena/cmd/internal/rig/traffic"
 
 	"github.com/stretchr/testify/require"
@@ -60,7 +61,8 @@ func TestClusterHostByHost(t *testing.T) {
 func foundCluster(t *testing.T, b binary) (hosts []*host) {
 	var join []string
 	for _, name := range []string{"a", "b", "c"} {
-		listen := freeAddr(t)
+		listen, err := harness.FreeAddr()
+		require.NoError(t, err)
 		h := newHost(t, 1, "--host", name, "--listen", listen, "--split-size=256KiB")
 		h.start(b, join...)
 		if join == nil {

@@ -4,12 +4,8 @@ package upgrade
 
 import (
 	"encoding/json"
-	"fmt"
-	"os"
-	"os/exec"
-	"path/filepath"
+	"math"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -31,45 +27,27 @@ type host struct {
 	t    *testing.T
 	bin  binary
 	opts harness.Options
-	// logPath is the file with the output of the last process.
-	logPath string
+	// log has the output of the last process.
+	log harness.Log
 }
 
 func newHost(t *testing.T, dirs int, args ...string) *host {
-	root := t.TempDir()
-	h := &host{t: t, logPath: filepath.Join(t.TempDir(), "log")}
-	h.opts = harness.Options{S3: freeAddr(t), Admin: freeAddr(t), ReadyWithin: patience, Args: append(args, "--tablets=2", "--data-chains=3")}
-	for i := range dirs {
-		h.opts.Dirs = append(h.opts.Dirs, filepath.Join(root, fmt.Sprint("d", i+1)))
-	}
+	h := &host{t: t, log: harness.Log{Limit: math.MaxInt}}
+	h.opts = harness.Options{Dirs: harness.Dirs(t.TempDir(), dirs), Log: &h.log, ReadyWithin: patience, Args: append(args, "--tablets=2", "--data-chains=3")}
+	require.NoError(t, h.opts.SetDefaults())
 	t.Cleanup(func() {
 		h.kill()
-		if log := h.log(); t.Failed() {
+		if log := h.log.String(); t.Failed() {
 			t.Logf("log of %s:\n%s", h.bin.name, log[max(0, len(log)-8000):])
 		}
 	})
 	return h
 }
 
-func freeAddr(t *testing.T) string {
-	addr, err := harness.FreeAddr()
-	require.NoError(t, err)
-	return addr
-}
-
 // kill ends the running process, if any, with SIGKILL.
 func (h *host) kill() {
-	if h.Server != nil && !h.hasEnded() {
+	if h.Server != nil {
 		h.Kill()
-	}
-}
-
-func (h *host) hasEnded() bool {
-	select {
-	case <-h.Done():
-		return true
-	default:
-		return false
 	}
 }
 
@@ -78,12 +56,11 @@ func (h *host) launch(b binary, args ...string) {
 	h.t.Helper()
 	h.kill()
 	h.t.Logf("%s: start %s", time.Now().Format(time.TimeOnly), b.name)
-	log, err := os.Create(h.logPath)
-	require.NoError(h.t, err)
-	defer log.Close()
+	h.log.Reset()
 	o := h.opts
-	o.Binary, o.Log, o.Args = b.path, log, slices.Concat(o.Args, args)
+	o.Binary, o.Args = b.path, slices.Concat(o.Args, args)
 	o.OmitStateDir, h.bin = b.level == 0, b
+	var err error
 	h.Server, err = harness.Launch(o)
 	require.NoError(h.t, err)
 }
@@ -95,26 +72,9 @@ func (h *host) start(b binary, args ...string) {
 	require.NoError(h.t, h.WaitReady(h.t.Context()), "%s: %s", b.name, h.NotReady)
 }
 
-func (h *host) log() string {
-	b, _ := os.ReadFile(h.logPath) // missing before the first start
-	return string(b)
-}
-
 // try runs a command of the running binary, and returns its standard output. An error has all output.
 func (h *host) try(args ...string) (string, error) {
-	cmd := exec.CommandContext(h.t.Context(), h.bin.path, args...)
-	cmd.Env = append(os.Environ(), "CATENA_ADMIN="+h.Admin, "CATENA_ACCESS_KEY="+h.AccessKey, "CATENA_SECRET_KEY="+h.SecretKey)
-	return output(cmd)
-}
-
-func output(cmd *exec.Cmd) (string, error) {
-	var stderr strings.Builder
-	cmd.Stderr = &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		err = fmt.Errorf("%s: %w\n%s%s", cmd, err, out, &stderr)
-	}
-	return string(out), err
+	return harness.Output(h.Operator(h.t.Context(), args...))
 }
 
 // run is like try, but requires success.

@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 
 	"catena/chain"
@@ -42,10 +41,10 @@ func TestFailedReturn(t *testing.T) {
 			w.writeSizes(w.makeBucket("bucket"))
 
 			h.launch(b, shortGrace)
-			isReady := func() bool { code, _, _ := h.AdminGet(t.Context(), "/readyz"); return code == 200 }
-			h.await("the release to fail", func() bool { return h.hasEnded() || isReady() || strings.Contains(h.log(), "unknown field") })
+			isReady := func() bool { return h.CheckReady(t.Context()) == nil }
+			h.await("the release to fail", func() bool { return h.CheckAlive() != nil || isReady() || h.log.Matches("unknown field") })
 			require.False(t, isReady(), "the manual says that this return does not work")
-			require.Contains(t, h.log(), "unknown field", "the manual names this message")
+			require.Contains(t, h.log.String(), "unknown field", "the manual names this message")
 
 			h.start(today, shortGrace)
 			h.run("upgrade")
@@ -137,7 +136,7 @@ func requireRefusal(h *host, b binary, dirs ...string) {
 	before := filesOf(h.t, dirs)
 	h.launch(b)
 	require.ErrorIs(h.t, h.WaitReady(h.t.Context()), harness.ErrEnded, dirs)
-	require.Contains(h.t, h.log(), "written by a newer release")
+	require.Contains(h.t, h.log.String(), "written by a newer release")
 	require.Equal(h.t, before, filesOf(h.t, dirs))
 }
 

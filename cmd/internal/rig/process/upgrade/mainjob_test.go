@@ -14,6 +14,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/longtest"
+	"catena/cmd/internal/rig/process/harness"
 
 	"github.com/stretchr/testify/require"
 )
@@ -46,7 +47,7 @@ func TestMainJob(t *testing.T) {
 			readBack := func() {
 				back := t.TempDir()
 				h.client("aws", "s3", "sync", "--only-show-errors", "s3://tree", back)
-				_, err := output(exec.Command("diff", "-r", "--brief", tree, back))
+				_, err := harness.Output(exec.Command("diff", "-r", "--brief", tree, back))
 				require.NoError(t, err)
 				require.NoError(t, os.RemoveAll(back))
 				h.client("restic", "check", "--read-data")
@@ -75,7 +76,7 @@ func (h *host) fillMastersLog() {
 
 // makeTree returns a directory with many small files, and large ones that the aws CLI uploads in 1, 16, 17, 65 and 128 parts.
 func makeTree(t *testing.T) string {
-	goRoot, err := output(exec.Command("go", "env", "GOROOT"))
+	goRoot, err := harness.Output(exec.Command("go", "env", "GOROOT"))
 	require.NoError(t, err)
 	tree := t.TempDir()
 	require.NoError(t, os.CopyFS(filepath.Join(tree, "source"), os.DirFS(filepath.Join(strings.TrimSpace(goRoot), "src", "net"))))
@@ -101,7 +102,7 @@ func (h *host) client(name string, args ...string) {
 		"AWS_ACCESS_KEY_ID=" + h.AccessKey, "AWS_SECRET_ACCESS_KEY=" + h.SecretKey,
 		"RESTIC_REPOSITORY=s3:" + h.Endpoint() + "/restic", "RESTIC_PASSWORD=only for this test",
 	}
-	out, err := output(cmd)
+	out, err := harness.Output(cmd)
 	require.NoError(h.t, err)
 	h.t.Logf("%s %s\n%s", name, args, out)
 }

@@ -3,7 +3,6 @@
 package upgrade
 
 import (
-	"strings"
 	"testing"
 )
 
@@ -28,7 +27,7 @@ func TestMisreadObjects(t *testing.T) {
 	h.run("coding", "bucket", bucket, "2+1")
 	h.run("status", "--wait", patience.String(), "--ignore-damaged")
 	h.run("coding", "convert", bucket, "--to", "STANDARD_IA")
-	h.await("a conversion to fail", func() bool { return strings.Contains(h.log(), "conversion failed") })
+	h.await("a conversion to fail", func() bool { return h.log.Matches("conversion failed") })
 
 	h.start(today, shortGrace)
 	h.await("the conversions", h.hasConverted)
