@@ -15,8 +15,11 @@ import (
 
 	"catena/chain"
 	"catena/cmd/internal/admin"
+	"catena/cmd/internal/cli"
 	"catena/cmd/internal/config"
 	"catena/cmd/internal/keys"
+	"catena/cmd/internal/rig/fixture"
+	"catena/cmd/internal/server"
 	"catena/cmd/internal/tlsconf"
 )
 
@@ -80,7 +83,7 @@ func (f *fakeCluster) Force(_ context.Context, r admin.ForceRequest) error {
 // self-signed certificate in dir.
 func listen(t *testing.T, c admin.Cluster, k keys.Keys, dir string) string {
 	t.Helper()
-	api, err := admin.NewAPI(admin.APIConfig{Cluster: c, Credentials: newRootCredential(k), Now: time.Now, Log: quiet()})
+	api, err := admin.NewAPI(admin.APIConfig{Cluster: c, Credentials: server.NewRootCredential(k), Now: time.Now, Log: quiet()})
 	require.NoError(t, err)
 	cfg := admin.Config{
 		Addr: "127.0.0.1:0", Log: quiet(), Metrics: prometheus.NewRegistry(), API: api,
@@ -100,10 +103,6 @@ func listen(t *testing.T, c admin.Cluster, k keys.Keys, dir string) string {
 	return s.Addr().String()
 }
 
-func operatorKeys() keys.Keys {
-	return keys.Keys{Pair: keys.Pair{Access: "OPERATOR", Secret: "hush-hush-77"}}
-}
-
 // operatorEnv returns environment variables with the address and the operator's keys.
 func operatorEnv(addr string) []string {
 	return []string{"CATENA_ADMIN=" + addr, "CATENA_ACCESS_KEY=OPERATOR", "CATENA_SECRET_KEY=hush-hush-77"}
@@ -111,10 +110,10 @@ func operatorEnv(addr string) []string {
 
 func TestStatusCommand(t *testing.T) {
 	c := newFakeCluster()
-	addr := listen(t, c, operatorKeys(), "")
+	addr := listen(t, c, fixture.OperatorKeys(), "")
 	env := operatorEnv(addr)
 	code, out, errOut := command(t, env, "status")
-	require.Equal(t, exitOK, code, errOut)
+	require.Equal(t, cli.ExitOK, code, errOut)
 	for _, want := range []string{
 		"factor 3", "masters: 2 of 3 voters ready; do not remove a disk until all are ready", "leader", "(input/output error)",
 		"64.0MiB", "3.0GiB", "failed", "below factor 1", "unwritable 1, full 0",
@@ -126,19 +125,19 @@ func TestStatusCommand(t *testing.T) {
 	require.Contains(t, out, "former [01ab")
 	require.Contains(t, out, "/3 until epoch 0.3]")
 	code, out, _ = command(t, env, "status", "--json")
-	require.Equal(t, exitOK, code)
+	require.Equal(t, cli.ExitOK, code)
 	require.Contains(t, out, `"chains_below_factor": 1`)
 	require.Equal(t, 1, strings.Count(out, "\n}\n"), "one object, indented")
 
 	code, _, errOut = command(t, []string{"CATENA_ADMIN=" + addr, "CATENA_ACCESS_KEY=OPERATOR", "CATENA_SECRET_KEY=hush-hush-78"}, "status")
-	require.Equal(t, exitFailed, code)
+	require.Equal(t, cli.ExitFailed, code)
 	require.Contains(t, errOut, "does not accept the keys")
 	require.NotContains(t, errOut, "hush")
 	code, _, errOut = command(t, []string{"CATENA_ADMIN=" + addr}, "status")
-	require.Equal(t, exitUsage, code)
+	require.Equal(t, cli.ExitUsage, code)
 	require.Contains(t, errOut, "no keys: set CATENA_ACCESS_KEY and CATENA_SECRET_KEY, or name a data directory with --dir")
 	code, _, errOut = command(t, []string{"CATENA_ADMIN=" + addr, "AWS_ACCESS_KEY_ID=OPERATOR", "AWS_SECRET_ACCESS_KEY=hush-hush-77"}, "status")
-	require.Equal(t, exitOK, code, "the names that `catena keys` prints: %s", errOut)
+	require.Equal(t, cli.ExitOK, code, "the names that `catena keys` prints: %s", errOut)
 }
 
 // An older client prints the fields of a newer server.
@@ -149,13 +148,13 @@ func TestStatusJSONKeepsUnknownFields(t *testing.T) {
 	}))
 	defer srv.Close()
 	code, out, errOut := command(t, operatorEnv(strings.TrimPrefix(srv.URL, "http://")), "status", "--json")
-	require.Equal(t, exitOK, code, errOut)
+	require.Equal(t, cli.ExitOK, code, errOut)
 	require.Equal(t, "{\n  \"factor\": 3,\n  \"new_field\": [\n    1.50,\n    \"<\"\n  ]\n}\n", out)
 }
 
 func TestFactorCommand(t *testing.T) {
 	c := newFakeCluster()
-	env := operatorEnv(listen(t, c, operatorKeys(), ""))
+	env := operatorEnv(listen(t, c, fixture.OperatorKeys(), ""))
 	for _, tt := range []struct {
 		args    string
 		code    int
@@ -163,16 +162,16 @@ func TestFactorCommand(t *testing.T) {
 		errOut  string // in standard error
 		becomes int
 	}{
-		{"factor", exitOK, "3\n", "", 3},
-		{"factor two", exitUsage, "", `"two" is not a number of copies`, 3},
-		{"factor 0", exitUsage, "", `"0" is not a number of copies`, 3},
-		{"factor 2 3", exitUsage, "", "want one number", 3},
-		{"factor 4", exitFailed, "", "refused: too few stores", 3},
-		{"factor 3", exitOK, "The factor is already 3", "", 3},
-		{"factor 2 --dry-run", exitOK, "2 chains lose members, one at a time", "", 3},
-		{"factor 1", exitFailed, "a lost disk loses its data", "--i-accept-data-loss", 3},
-		{"factor 2 --wait 10s", exitOK, "all 2 chains have 2 members", "", 2},
-		{"factor 1 --i-accept-data-loss", exitOK, "changed", "", 1},
+		{"factor", cli.ExitOK, "3\n", "", 3},
+		{"factor two", cli.ExitUsage, "", `"two" is not a number of copies`, 3},
+		{"factor 0", cli.ExitUsage, "", `"0" is not a number of copies`, 3},
+		{"factor 2 3", cli.ExitUsage, "", "want one number", 3},
+		{"factor 4", cli.ExitFailed, "", "refused: too few stores", 3},
+		{"factor 3", cli.ExitOK, "The factor is already 3", "", 3},
+		{"factor 2 --dry-run", cli.ExitOK, "2 chains lose members, one at a time", "", 3},
+		{"factor 1", cli.ExitFailed, "a lost disk loses its data", "--i-accept-data-loss", 3},
+		{"factor 2 --wait 10s", cli.ExitOK, "all 2 chains have 2 members", "", 2},
+		{"factor 1 --i-accept-data-loss", cli.ExitOK, "changed", "", 1},
 	} {
 		code, out, errOut := command(t, env, strings.Fields(tt.args)...)
 		require.Equal(t, tt.code, code, "%s: %s", tt.args, errOut)
@@ -199,9 +198,9 @@ func (c *stallingCluster) Status(ctx context.Context) (admin.Status, error) {
 
 // Regression: if the wait ended during a request, the error blamed the admin listener.
 func TestFactorCommandReportsAnUnfinishedChange(t *testing.T) {
-	env := operatorEnv(listen(t, &stallingCluster{fakeCluster: newFakeCluster()}, operatorKeys(), ""))
+	env := operatorEnv(listen(t, &stallingCluster{fakeCluster: newFakeCluster()}, fixture.OperatorKeys(), ""))
 	code, _, errOut := command(t, env, "factor", "2", "--wait", "700ms")
-	require.Equal(t, exitFailed, code)
+	require.Equal(t, cli.ExitFailed, code)
 	require.Contains(t, errOut, "1 chains still have too few members")
 }
 
@@ -209,21 +208,21 @@ func TestFactorCommandReportsAnUnfinishedChange(t *testing.T) {
 func TestLowerFactorIsRefusedWhileADiskIsDamaged(t *testing.T) {
 	c := newFakeCluster()
 	c.st.Stores[0].Space.DamagedReads = 2
-	env := operatorEnv(listen(t, c, operatorKeys(), ""))
+	env := operatorEnv(listen(t, c, fixture.OperatorKeys(), ""))
 	for _, factor := range []string{"1", "2"} {
 		code, _, errOut := command(t, env, "factor", factor)
-		require.Equal(t, exitFailed, code)
+		require.Equal(t, cli.ExitFailed, code)
 		require.Contains(t, errOut, "store "+c.st.Stores[0].ID+" has returned damaged data")
 		require.Equal(t, 3, c.st.Factor)
 	}
 	code, _, errOut := command(t, env, "factor", "2", "--i-accept-data-loss")
-	require.Equal(t, exitOK, code, errOut)
+	require.Equal(t, cli.ExitOK, code, errOut)
 	require.Equal(t, 2, c.st.Factor)
 }
 
 func TestForceCommand(t *testing.T) {
 	c := newFakeCluster()
-	env := operatorEnv(listen(t, c, operatorKeys(), ""))
+	env := operatorEnv(listen(t, c, fixture.OperatorKeys(), ""))
 	for args, want := range map[string][]string{
 		"force":                            {"want a chain and a replica"},
 		"force x y":                        {`"x" is not a chain number`, "--reason is required", "confirm with --i-accept-data-loss"},
@@ -235,14 +234,14 @@ func TestForceCommand(t *testing.T) {
 		"force 7 01ab0000/3/3 --i-accept-data-loss --reason gone": {"chain 7 has no replica"},
 	} {
 		code, _, errOut := command(t, env, strings.Fields(args)...)
-		require.NotEqual(t, exitOK, code, args)
+		require.NotEqual(t, cli.ExitOK, code, args)
 		for _, w := range want {
 			require.Contains(t, errOut, w, args)
 		}
 	}
 	require.Empty(t, c.forced)
 	code, out, errOut := command(t, env, "force", "7", "01ab0000/3", "--i-accept-data-loss", "--without-newer", "--reason", "both disks burnt")
-	require.Equal(t, exitOK, code, errOut)
+	require.Equal(t, cli.ExitOK, code, errOut)
 	require.Len(t, c.forced, 1)
 	require.Equal(t, chain.Epoch{N: 4}, c.forced[0].Epoch, "the epoch from the status")
 	require.Equal(t, c.st.Trouble[0].Former[0], c.forced[0].Replica)
@@ -257,24 +256,24 @@ func TestAdminCommandsOverTLS(t *testing.T) {
 	k, _ := openAndClose(t, config.Config{Roles: chain.AllRoles, Dirs: []string{dir}})
 	env := []string{"CATENA_ADMIN=" + listen(t, newFakeCluster(), k.Keys, dir)}
 	code, out, errOut := command(t, env, "factor", "--tls-self-signed", "--dir", dir)
-	require.Equal(t, exitOK, code, errOut)
+	require.Equal(t, cli.ExitOK, code, errOut)
 	require.Equal(t, "3\n", out)
 	ca := filepath.Join(dir, tlsconf.SelfSignedCert)
 	code, _, errOut = command(t, env, "factor", "--tls-ca", ca, "--dir", dir)
-	require.Equal(t, exitOK, code, errOut)
+	require.Equal(t, cli.ExitOK, code, errOut)
 
 	stranger, err := tlsconf.SelfSigned{Dirs: []string{t.TempDir()}, Now: time.Now()}.LoadOrMake()
 	require.NoError(t, err)
 	for _, args := range [][]string{{"--tls-ca", stranger.CAFile}, {"--tls-cert", ca, "--tls-key", "/nowhere"}} {
 		code, _, errOut = command(t, env, append([]string{"factor", "--dir", dir}, args...)...)
-		require.Equal(t, exitFailed, code, args)
+		require.Equal(t, cli.ExitFailed, code, args)
 		require.Contains(t, errOut, "certificate", args)
 	}
 	env = append(env, "CATENA_ACCESS_KEY="+k.Keys.Access, "CATENA_SECRET_KEY="+k.Keys.Secret)
 	code, _, errOut = command(t, env, "factor", "--tls-self-signed")
-	require.Equal(t, exitUsage, code)
+	require.Equal(t, cli.ExitUsage, code)
 	require.Contains(t, errOut, "--tls-ca")
 	code, _, errOut = command(t, env, "factor", "--tls-ca", filepath.Join(dir, "keys"), "--dir", dir)
-	require.Equal(t, exitUsage, code)
+	require.Equal(t, cli.ExitUsage, code)
 	require.Contains(t, errOut, "no PEM certificate in")
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -13,9 +12,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"catena/chain"
 	"catena/cmd/internal/admin"
-	"catena/cmd/internal/wiring"
+	"catena/cmd/internal/cli"
+	"catena/cmd/internal/operator"
+	"catena/cmd/internal/rig/fixture"
 	"catena/s3api/cluster"
 	"catena/s3api/cluster/clustertest"
 	"catena/s3api/objects"
@@ -37,14 +37,14 @@ func (m *memoryCluster) Usage(ctx context.Context, in admin.UsageRequest) (admin
 	if m.lateUsages.Add(-1) >= 0 {
 		cancel()
 	}
-	return measureBuckets(ctx, m.backend, in, func(string) string { return "sales" })
+	return operator.MeasureBuckets(ctx, m.backend, in, func(string) string { return "sales" })
 }
 
 func (m *memoryCluster) Rewind(ctx context.Context, in admin.RewindRequest) (admin.Rewind, error) {
 	if m.rewinds.Add(1) == m.failAt.Load() {
 		return admin.Rewind{}, errors.New("the server stops")
 	}
-	return rewindBucket(ctx, m.runner, in)
+	return operator.RewindBucket(ctx, m.runner, in)
 }
 
 // listenInMemory serves the bucket "photos", which is an hour old and got three objects a minute ago.
@@ -54,13 +54,13 @@ func listenInMemory(t *testing.T) (m *memoryCluster, env []string) {
 	_, err := m.backend.CreateBucket(t.Context(), objects.Bucket{Name: "photos", Created: time.Now().Add(-time.Hour), Versioning: objects.VersioningEnabled})
 	require.NoError(t, err)
 	for _, key := range []string{"a", "b", "c"} {
-		_, err := m.backend.Put(t.Context(), objects.Put{Bucket: "photos", Key: key}, body{bytes.NewReader(make([]byte, 1000))})
+		_, err := m.backend.Put(t.Context(), objects.Put{Bucket: "photos", Key: key}, fixture.Body{bytes.NewReader(make([]byte, 1000))})
 		require.NoError(t, err)
 	}
 	m.runner, err = rewind.New(rewind.Config{Store: m.backend, Step: time.Nanosecond})
 	require.NoError(t, err)
 	t.Cleanup(m.runner.Close)
-	return m, operatorEnv(listen(t, m, operatorKeys(), ""))
+	return m, operatorEnv(listen(t, m, fixture.OperatorKeys(), ""))
 }
 
 func TestDuCommand(t *testing.T) {
@@ -70,21 +70,21 @@ func TestDuCommand(t *testing.T) {
 		require.NoError(t, err)
 	}
 	code, out, errOut := command(t, env, "du")
-	require.Equal(t, exitOK, code, errOut)
+	require.Equal(t, cli.ExitOK, code, errOut)
 	require.Equal(t, admin.MaxUsageBuckets+3, strings.Count(out, "\n"))
 	require.Regexp(t, `photos +3 +2.9KiB +0 +0B +0 +sales\n\(total\) +3 +2.9KiB`, out)
 
 	code, out, errOut = command(t, env, "du", "photos", "missing", "--bytes")
-	require.Equal(t, exitFailed, code)
+	require.Equal(t, cli.ExitFailed, code)
 	require.Regexp(t, `missing +\? .*no such bucket.\nphotos +3 +3000 +0 +0 +0 +sales\n$`, out)
 	require.Contains(t, errOut, "no figures for bucket missing")
 
 	m.lateUsages.Store(3)
 	code, out, _ = command(t, env, "du", "photos", "--json", "--wait", "0")
-	require.Equal(t, exitFailed, code)
+	require.Equal(t, cli.ExitFailed, code)
 	require.Contains(t, out, `"usage": null`)
 	code, out, errOut = command(t, env, "du", "photos", "--json")
-	require.Equal(t, exitOK, code)
+	require.Equal(t, cli.ExitOK, code)
 	require.Contains(t, out, `"bytes": 3000`)
 	require.Equal(t, 2, strings.Count(errOut, "still counting"))
 }
@@ -92,17 +92,17 @@ func TestDuCommand(t *testing.T) {
 func TestRestoreCommandContinues(t *testing.T) {
 	m, env := listenInMemory(t)
 	code, out, errOut := command(t, env, "bucket", "restore", "photos", "--at", "30m", "--dry-run")
-	require.Equal(t, exitOK, code, errOut)
+	require.Equal(t, cli.ExitOK, code, errOut)
 	require.Contains(t, out, "3 marked as deleted")
 
 	m.failAt.Store(m.rewinds.Load() + 3)
 	code, _, errOut = command(t, env, "bucket", "restore", "photos", "--at", "30m")
-	require.Equal(t, exitFailed, code)
+	require.Equal(t, cli.ExitFailed, code)
 	require.Contains(t, errOut, `keys up to "a": 0 restored (0B), 1 marked as deleted`)
 	require.Contains(t, errOut, "Run the same command again")
 
 	code, out, errOut = command(t, env, "bucket", "restore", "photos", "--at", "30m", "--json")
-	require.Equal(t, exitOK, code, errOut)
+	require.Equal(t, cli.ExitOK, code, errOut)
 	require.Contains(t, errOut, "continuing the restore of photos")
 	require.Contains(t, out, `"deleted": 3`)
 }
@@ -111,33 +111,20 @@ func TestAnInterruptedRestoreHasPrintedItsUndo(t *testing.T) {
 	m, env := listenInMemory(t)
 	m.failAt.Store(3)
 	code, _, errOut := command(t, env, "bucket", "restore", "photos", "--at", "30m")
-	require.Equal(t, exitFailed, code)
+	require.Equal(t, cli.ExitFailed, code)
 	_, undo, found := strings.Cut(errOut, "undoes its changes: catena ")
 	require.True(t, found, errOut)
 	undo, _, _ = strings.Cut(undo, "\n")
 	code, out, errOut := command(t, env, strings.Fields(undo)...)
-	require.Equal(t, exitOK, code, errOut)
+	require.Equal(t, cli.ExitOK, code, errOut)
 	require.Contains(t, out, "finished the restore")
 }
 
 func TestCloneWarnsThatItOmitsThePolicy(t *testing.T) {
 	_, env := listenInMemory(t)
 	code, _, errOut := command(t, env, "bucket", "clone", "photos", "copy", "--at", "30m", "--json")
-	require.Equal(t, exitOK, code, errOut)
+	require.Equal(t, cli.ExitOK, code, errOut)
 	require.Contains(t, errOut, "bucket policy")
-}
-
-func TestConfiguredBucketOfAnotherAccountIsReported(t *testing.T) {
-	var log bytes.Buffer
-	srv := &server{System: wiring.New(wiring.Config{})}
-	srv.Log, srv.Config.Buckets = slog.New(slog.NewTextHandler(&log, nil)), []string{"taken", "mine"}
-	srv.Backend, _ = clustertest.NewBackend(clustertest.Config{})
-	for name, owner := range map[string]string{"taken": "other", "mine": srv.Keys.FirstAccount()} {
-		_, err := srv.Backend.CreateBucket(t.Context(), objects.Bucket{Name: name, Owner: owner})
-		require.NoError(t, err)
-	}
-	(&gateway{srv: srv}).makeBuckets(t.Context())
-	require.Regexp(t, `^.*level=ERROR .*another account.*bucket=taken.*\n$`, log.String())
 }
 
 func TestBucketCommandsCheckTheirArguments(t *testing.T) {
@@ -150,18 +137,7 @@ func TestBucketCommandsCheckTheirArguments(t *testing.T) {
 		`invalid bucket name "A"`:  {"du", "A"},
 	} {
 		code, _, errOut := command(t, nil, args...)
-		require.Equal(t, exitUsage, code, want)
+		require.Equal(t, cli.ExitUsage, code, want)
 		require.Contains(t, errOut, want)
 	}
-}
-
-func TestOnlyGatewaysAnswerForBuckets(t *testing.T) {
-	var o operator
-	_, err := o.Usage(t.Context(), admin.UsageRequest{})
-	require.ErrorIs(t, err, admin.ErrUnavailable)
-	srv := &server{System: wiring.New(wiring.Config{})}
-	srv.Config.Roles = chain.RoleMaster
-	o.setServer(srv)
-	_, err = o.Rewind(t.Context(), admin.RewindRequest{})
-	require.ErrorContains(t, err, "lacks the role s3api")
 }

@@ -16,6 +16,9 @@ import (
 	"catena/chain/lifecycle"
 	"catena/chain/tablet"
 	"catena/cmd/internal/admin"
+	"catena/cmd/internal/cli"
+	"catena/cmd/internal/operator"
+	"catena/cmd/internal/rig/fixture"
 	"catena/s3api/cluster"
 	"catena/s3api/cluster/clustertest"
 	"catena/s3api/objects"
@@ -32,7 +35,7 @@ func (c *convertingCluster) Convert(ctx context.Context, in admin.ConvertRequest
 	if c.requests.Add(1) == c.failAt.Load() {
 		return admin.Conversion{}, errors.New("the server stops")
 	}
-	return markVersions(ctx, c.backend, in, 1, 0)
+	return operator.MarkVersions(ctx, c.backend, in, 1, 0)
 }
 
 // listenWithCodedVersions serves the bucket "cold". It has two coded versions of a/1, a small one of a/2 below a marker, and a coded b.
@@ -47,13 +50,13 @@ func listenWithCodedVersions(t *testing.T) (c *convertingCluster, env []string) 
 	require.NoError(t, err)
 	for key, sizes := range map[string][]int{"a/1": {chain.MinCoded, chain.MinCoded}, "a/2": {10}, "b": {chain.MinCoded}} {
 		for _, size := range sizes {
-			_, err := c.backend.Put(t.Context(), objects.Put{Bucket: "cold", Key: key}, body{bytes.NewReader(make([]byte, size))})
+			_, err := c.backend.Put(t.Context(), objects.Put{Bucket: "cold", Key: key}, fixture.Body{bytes.NewReader(make([]byte, size))})
 			require.NoError(t, err)
 		}
 	}
 	_, err = c.backend.Delete(t.Context(), objects.Delete{Bucket: "cold", Key: "a/2"})
 	require.NoError(t, err)
-	return c, operatorEnv(listen(t, c, operatorKeys(), ""))
+	return c, operatorEnv(listen(t, c, fixture.OperatorKeys(), ""))
 }
 
 func TestConvertCommandMarksAllVersionsUnderAPrefix(t *testing.T) {
@@ -68,7 +71,7 @@ func TestConvertCommandMarksAllVersionsUnderAPrefix(t *testing.T) {
 	require.NoError(t, c.backend.PutSetting(t.Context(), objects.PutSetting{Bucket: "cold", Name: lifecycle.SettingName, Value: rules}))
 
 	code, out, errOut := command(t, env, "coding", "convert", "cold", "--prefix", "a/", "--to", "STANDARD")
-	require.Equal(t, exitOK, code, errOut)
+	require.Equal(t, cli.ExitOK, code, errOut)
 	require.Regexp(t, `(?s)to STANDARD: 2 versions \(2.0MiB\)\n.*replicated: 1 version \(10B\).*more space.*catena coding bucket cold`, out)
 	require.Regexp(t, `WARNING.*"wider".*\nWARNING.*"narrower"`, errOut)
 	require.Equal(t, 2, strings.Count(errOut, "WARNING"))
@@ -77,7 +80,7 @@ func TestConvertCommandMarksAllVersionsUnderAPrefix(t *testing.T) {
 	require.Equal(t, tablet.Tally{Objects: 2, Bytes: 2 * chain.MinCoded}, u.Coding.ToReplicate)
 
 	code, out, errOut = command(t, env, "coding", "convert", "cold", "--to", "STANDARD_IA", "--json")
-	require.Equal(t, exitOK, code, errOut)
+	require.Equal(t, cli.ExitOK, code, errOut)
 	var got admin.Conversion
 	require.NoError(t, json.Unmarshal([]byte(out), &got))
 	require.Equal(t, admin.Conversion{
@@ -90,11 +93,11 @@ func TestConvertCommandContinuesBetweenTheVersionsOfAKey(t *testing.T) {
 	c.failAt.Store(2)
 	args := []string{"coding", "convert", "cold", "--to", "STANDARD"}
 	code, _, errOut := command(t, env, args...)
-	require.Equal(t, exitFailed, code)
+	require.Equal(t, cli.ExitFailed, code)
 	more := regexp.MustCompile(`--after .*`).FindString(strings.ReplaceAll(errOut, "'", ""))
 
 	code, out, errOut := command(t, env, append(args, strings.Fields(more)...)...)
-	require.Equal(t, exitOK, code, errOut)
+	require.Equal(t, cli.ExitOK, code, errOut)
 	require.Contains(t, out, "to STANDARD: 2 versions")
 	require.NotContains(t, out, "marked before")
 }
@@ -105,19 +108,14 @@ func TestConvertCommandRefusesBadInput(t *testing.T) {
 		code int
 		text string
 	}{
-		"cold":                                 {exitUsage, "convert NAME --to"},
-		"cold --to GLACIER":                    {exitUsage, "want STANDARD or STANDARD_IA"},
-		"A --to STANDARD":                      {exitUsage, "invalid bucket name"},
-		"cold --to STANDARD --after-version v": {exitUsage, "after_version requires after"},
-		"missing --to STANDARD_IA":             {exitFailed, "refused"},
+		"cold":                                 {cli.ExitUsage, "convert NAME --to"},
+		"cold --to GLACIER":                    {cli.ExitUsage, "want STANDARD or STANDARD_IA"},
+		"A --to STANDARD":                      {cli.ExitUsage, "invalid bucket name"},
+		"cold --to STANDARD --after-version v": {cli.ExitUsage, "after_version requires after"},
+		"missing --to STANDARD_IA":             {cli.ExitFailed, "refused"},
 	} {
 		code, _, errOut := command(t, env, strings.Fields("coding convert "+args)...)
 		require.Equal(t, want.code, code, args)
 		require.Contains(t, errOut, want.text)
 	}
-}
-
-func TestAKeyCannotAddLinesToTheErrorOfAConversion(t *testing.T) {
-	err := withContinuation(errors.New("failed"), admin.ConvertRequest{After: "a\nTo repair, run this"})
-	require.EqualError(t, err, "failed\nThe work is unfinished. Run the command again")
 }

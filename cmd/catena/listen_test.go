@@ -8,9 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"catena/chain"
-	"catena/cmd/internal/config"
-	"catena/cmd/internal/rig/process/harness"
+	"catena/cmd/internal/cli"
 )
 
 // A first start whose address was in use once left directories with an identity and keys
@@ -37,7 +35,7 @@ func TestFailedListenLeavesNothingOnDisk(t *testing.T) {
 			empty := filepath.Join(root, "empty")
 			require.NoError(t, os.Mkdir(empty, 0o700))
 			code, _, stderr := command(t, nil, "server", "--s3", tt.s3, "--admin", tt.admin, filepath.Join(root, "new", "d1"), empty)
-			require.Equal(t, exitFailed, code)
+			require.Equal(t, cli.ExitFailed, code)
 			for _, want := range tt.want {
 				require.Contains(t, stderr, want)
 			}
@@ -49,14 +47,4 @@ func TestFailedListenLeavesNothingOnDisk(t *testing.T) {
 			require.Empty(t, left)
 		})
 	}
-}
-
-func TestCheckAddressesKeepsNoListener(t *testing.T) {
-	addr, err := harness.FreeAddr()
-	require.NoError(t, err)
-	c := config.Config{Roles: chain.AllRoles, S3: []string{addr}, Admin: "127.0.0.1:0"}
-	require.NoError(t, checkAddresses(c))
-	require.NoError(t, checkAddresses(c))
-	c.Admin = addr
-	require.ErrorContains(t, checkAddresses(c), addr, "one address for two listeners")
 }

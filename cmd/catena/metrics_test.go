@@ -1,8 +1,6 @@
 package main
 
 import (
-	"context"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -10,16 +8,12 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"catena/cmd/internal/config"
-	"catena/cmd/internal/identity"
-	"catena/cmd/internal/lifecycle"
-	"catena/cmd/internal/rig/process/harness"
 )
 
 const metricsDocument = "../../docs/reference/metrics.md"
@@ -126,29 +120,8 @@ func exportedMetrics(t *testing.T) map[string]metric {
 func startFullServer(t *testing.T) *prometheus.Registry {
 	c := config.Default()
 	c.Dirs, c.StateDir, c.Tablets, c.DataChains = []string{t.TempDir()}, t.TempDir(), 1, 1
-	c.S3, c.Admin, c.TLSSelfSigned = []string{"127.0.0.1:0"}, "127.0.0.1:0", true
-	var err error
-	c.Listen, err = harness.FreeAddr()
-	require.NoError(t, err)
-	log, queue, err := newServerLogger(environment{stderr: io.Discard}, c)
-	require.NoError(t, err)
-	t.Cleanup(queue.close)
-	set, k, err := openDirs(log, c, identity.Overrides{}, nil)
-	require.NoError(t, err)
-	t.Cleanup(set.Close)
-	reg, group, ready := prometheus.NewRegistry(), lifecycle.NewGroup(log), newReadiness()
-	cfg := serverConfig{Config: c, Identity: set, Keys: k.Keys, Log: log, LogQueue: queue, Group: group, API: &operator{}, SetReady: ready.set}
-	require.NoError(t, addParts(cfg, reg, ready.ask))
-
-	signals, started, ended := make(chan os.Signal, 1), make(chan struct{}), make(chan error, 1)
-	go func() {
-		ended <- group.Run(context.Background(), lifecycle.Options{Signals: signals, DrainTimeout: time.Minute, Started: func() { close(started) }})
-	}()
-	select {
-	case <-started:
-	case err := <-ended:
-		t.Fatal("the server did not start:", err)
-	}
-	t.Cleanup(func() { signals <- os.Interrupt; require.NoError(t, <-ended) })
+	c.Listen, c.TLSSelfSigned = freeAddr(t), true
+	reg, stop := startServer(t, c)
+	t.Cleanup(stop)
 	return reg
 }

@@ -11,7 +11,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
+	"catena/cmd/internal/cli"
 	"catena/cmd/internal/config"
+	"catena/cmd/internal/rig/fixture"
 )
 
 func TestEveryCommandWithAResultHasJSON(t *testing.T) {
@@ -27,7 +29,7 @@ func TestEveryCommandWithAResultHasJSON(t *testing.T) {
 			walk(sub)
 		}
 	}
-	walk(newRoot(environment{}))
+	walk(newRoot(cli.Env{}))
 }
 
 func (c *plannedCluster) NewToken(time.Duration, chain.Roles) (string, error) { return "t0ken", nil }
@@ -44,11 +46,11 @@ func TestJSONIsTheOnlyOutput(t *testing.T) {
 		"force 7 01ab0000/3 --i-accept-data-loss --reason gone":         `"recorded": "gone`,
 		"bench compare testdata/figures-1.json testdata/figures-2.json": `"ratios": [`,
 	} {
-		env := operatorEnv(listen(t, &plannedCluster{fakeCluster: newFakeCluster()}, operatorKeys(), ""))
+		env := operatorEnv(listen(t, &plannedCluster{fakeCluster: newFakeCluster()}, fixture.OperatorKeys(), ""))
 		code, out, errOut := command(t, env, strings.Fields(args+" --json")...)
-		require.Equal(t, exitOK, code, "%s: %s", args, errOut)
+		require.Equal(t, cli.ExitOK, code, "%s: %s", args, errOut)
 		require.True(t, json.Valid([]byte(out)), "%s: %s", args, out)
 		require.Contains(t, out, want, args)
-		require.NotContains(t, out, operatorKeys().Secret, args)
+		require.NotContains(t, out, fixture.OperatorKeys().Secret, args)
 	}
 }

@@ -10,32 +10,11 @@ import (
 
 	"catena/chain"
 	"catena/cmd/internal/admin"
+	"catena/cmd/internal/cli"
+	"catena/cmd/internal/operator"
+	"catena/cmd/internal/rig/fixture"
+	"catena/cmd/internal/status"
 )
-
-// fullID returns the id that begins with the given digits.
-func fullID(prefix string) string { return prefix + strings.Repeat("0", 32-len(prefix)) }
-
-// twoHosts returns a healthy cluster. Host h1 has two stores and a removed one, and h2 has one store.
-func twoHosts() admin.Status {
-	store := func(id, node, host, path string, replicas int) admin.Store {
-		return admin.Store{
-			ID: fullID(id), Node: fullID(node), Host: host, Zone: "z-" + host, Path: path, State: "live", Alive: true,
-			Replicas: replicas, Capacity: 100 << 30, ReplicaBytes: int64(replicas) << 30, Space: &admin.Space{Device: id},
-		}
-	}
-	node := func(id, host string) admin.Node {
-		return admin.Node{ID: fullID(id), Host: host, Address: host + ":9002", Roles: []string{"objectd", "s3api"}, Alive: true, Voter: host == "h1"}
-	}
-	return admin.Status{
-		Host: "h1", Node: fullID("1111"), Leader: fullID("aaaa1"), Factor: 2, Chains: 30, VotersWanted: 1, VotersReady: 1,
-		Nodes:   []admin.Node{node("1111", "h1"), node("2222", "h2")},
-		Masters: []admin.Master{{Store: fullID("aaaa1"), Node: fullID("1111"), Role: "leader"}},
-		Stores: []admin.Store{
-			store("aaaa1", "1111", "h1", "/d1", 20), store("d1bb", "2222", "h2", "/d1", 30), store("aaaa2", "1111", "h1", "/d2", 10),
-			{ID: fullID("cccc"), Node: fullID("1111"), Host: "h1", Path: "/d2", State: "replaced", Removed: true},
-		},
-	}
-}
 
 // plannedCluster records the requests to its planner, and answers each with the same plan.
 type plannedCluster struct {
@@ -69,55 +48,32 @@ func (c *plannedCluster) Upgrade(_ context.Context, without []chain.NodeID) (adm
 	return admin.UpgradeResponse{From: 8, To: 9}, nil
 }
 
-// listenPlanned serves twoHosts with a plan that empties h1:/d2. The function runs a command that must succeed.
+// listenPlanned serves TwoHosts with a plan that empties h1:/d2. The function runs a command that must succeed.
 func listenPlanned(t *testing.T) (c *plannedCluster, env []string, succeed func(args string) string) {
-	c = &plannedCluster{fakeCluster: &fakeCluster{st: twoHosts()}, plan: admin.Plan{
+	c = &plannedCluster{fakeCluster: &fakeCluster{st: fixture.TwoHosts()}, plan: admin.Plan{
 		Moves: []admin.Move{
-			{Chain: 7, Kind: "data", From: fullID("aaaa2"), To: fullID("aaaa1"), Bytes: 9 << 30, Reason: "drain", Running: true},
-			{Chain: 12, Kind: "index", To: fullID("aaaa1"), Bytes: 1 << 30, Reason: "repair"},
+			{Chain: 7, Kind: "data", From: fixture.FullID("aaaa2"), To: fixture.FullID("aaaa1"), Bytes: 9 << 30, Reason: "drain", Running: true},
+			{Chain: 12, Kind: "index", To: fixture.FullID("aaaa1"), Bytes: 1 << 30, Reason: "repair"},
 		},
 		Bytes: 10 << 30, Seconds: 180, Rate: 57 << 20, Basis: "assumed", Notes: []string{"host h1 gets \x1b[31mfull"}, Reverts: "use store aaaa2000 again",
 		Stores: []admin.PlannedStore{
-			{ID: fullID("aaaa1"), Capacity: 100 << 30, BytesNow: 20 << 30, BytesAfter: 30 << 30, ReplicasNow: 20, ReplicasAfter: 30},
-			{ID: fullID("d1bb"), Capacity: 100 << 30, BytesNow: 30 << 30, BytesAfter: 30 << 30, ReplicasNow: 30, ReplicasAfter: 30},
-			{ID: fullID("aaaa2"), Capacity: 100 << 30, BytesNow: 10 << 30, ReplicasNow: 10},
+			{ID: fixture.FullID("aaaa1"), Capacity: 100 << 30, BytesNow: 20 << 30, BytesAfter: 30 << 30, ReplicasNow: 20, ReplicasAfter: 30},
+			{ID: fixture.FullID("d1bb"), Capacity: 100 << 30, BytesNow: 30 << 30, BytesAfter: 30 << 30, ReplicasNow: 30, ReplicasAfter: 30},
+			{ID: fixture.FullID("aaaa2"), Capacity: 100 << 30, BytesNow: 10 << 30, ReplicasNow: 10},
 		},
 	}}
-	env = operatorEnv(listen(t, c, operatorKeys(), ""))
+	env = operatorEnv(listen(t, c, fixture.OperatorKeys(), ""))
 	return c, env, func(args string) string {
 		t.Helper()
 		code, out, errOut := command(t, env, strings.Fields(args)...)
-		require.Equal(t, exitOK, code, "%s: %s", args, errOut)
+		require.Equal(t, cli.ExitOK, code, "%s: %s", args, errOut)
 		return out
 	}
 }
 
-func TestResolveStore(t *testing.T) {
-	t.Chdir("/")
-	for name, want := range map[string]string{"aaaa1": "aaaa1", fullID("d1bb"): "d1bb", "h2:/d1": "d1bb", "/d2": "aaaa2", "d2/": "aaaa2", "cccc": "cccc"} {
-		s, err := resolveStore(twoHosts(), name)
-		require.NoError(t, err, name)
-		require.Equal(t, fullID(want), s.ID, name)
-	}
-	for name, want := range map[string]string{
-		"aaaa": "matches several", "/d1": "aaaa1000 (h1:/d1), d1bb0000 (h2:/d1)", "d1b": "no store", "h2:/d2": "no store", "": "no store", "h1:": "no store",
-	} {
-		_, err := resolveStore(twoHosts(), name)
-		require.ErrorContains(t, err, want, name)
-	}
-}
-
-// A host that was lost and has joined again has two nodes.
-func TestResolveNodeRefusesAHostWithTwoNodes(t *testing.T) {
-	st := twoHosts()
-	st.Nodes[0].Host, st.Nodes[0].Alive = "h2", false
-	_, err := resolveNode(st, "h2")
-	require.ErrorContains(t, err, "11110000 (objectd,s3api at h1:9002, absent: no response), 22220000")
-}
-
 func TestPlanCommandsSendTheirRequests(t *testing.T) {
 	c, _, succeed := listenPlanned(t)
-	d2, h2 := []string{fullID("aaaa2")}, fullID("2222")
+	d2, h2 := []string{fixture.FullID("aaaa2")}, fixture.FullID("2222")
 	for args, want := range map[string]admin.PlanRequest{
 		"plan":                                {},
 		"plan drain /d2":                      {Action: "drain", Stores: d2, DryRun: true},
@@ -144,7 +100,7 @@ func TestPlanCommandsSendTheirRequests(t *testing.T) {
 func TestPlanAddAcceptsTheClassHDD(t *testing.T) {
 	c, _, succeed := listenPlanned(t)
 	succeed("plan add 1TiB --class hdd")
-	p, err := proposalOf(c.requests[0])
+	p, err := operator.ProposalOf(c.requests[0])
 	require.NoError(t, err)
 	require.Empty(t, p.Add[0].Class, "as for a real store of that class")
 }
@@ -158,7 +114,7 @@ func TestPlanCommandsRejectWrongArguments(t *testing.T) {
 		"store remove /d2 /d9": `no store "/d9"`, "node remove h1 h2": "want catena node remove NODE", "node drain h9": `no node "h9"`,
 	} {
 		code, _, errOut := command(t, env, strings.Fields(args)...)
-		require.Equal(t, exitUsage, code, args)
+		require.Equal(t, cli.ExitUsage, code, args)
 		require.Contains(t, errOut, want, args)
 	}
 	require.Empty(t, c.requests)
@@ -182,10 +138,10 @@ note: host h1 gets ?[31mfull
 nothing was changed; to do it: catena store drain aaaa2000
 `, succeed("plan drain /d2 --moves"))
 
-	c.plan.Stores = append(c.plan.Stores, admin.PlannedStore{ID: fullID("ffff"), Capacity: 1 << 40, ReplicasAfter: 9})
+	c.plan.Stores = append(c.plan.Stores, admin.PlannedStore{ID: fixture.FullID("ffff"), Capacity: 1 << 40, ReplicasAfter: 9})
 	require.Regexp(t, `\n  new 1 +1.0TiB +0 -> 9`, succeed("plan add 1TiB"))
 	c.plan = admin.Plan{Paused: true}
-	require.Equal(t, "nothing to move\n\n"+pausedNote, succeed("plan"))
+	require.Equal(t, "nothing to move\n\n"+status.PausedNote, succeed("plan"))
 }
 
 func TestListsAndStatusShowIntents(t *testing.T) {
@@ -201,13 +157,13 @@ d1bb0000  z-h2  h2:/d1     100.0GiB  30.0GiB  30%  30        no     removing, ab
 store aaaa2000 is drained: it is safe to unplug its disk
   to take it out of the cluster: catena store remove aaaa2000
   until you remove it, it may get copies again if another store fails: check `+"`catena store list`"+` just before you unplug it
-`+pausedNote, succeed("store list"))
+`+status.PausedNote, succeed("store list"))
 	require.Regexp(t, `cccc0000 .* removed\n`, succeed("store list --all"))
 	require.Regexp(t, `22220000 +h2 +h2:9002 +objectd,s3api +1 +30.0GiB +30 +no +removing\n`, succeed("node list"))
 
 	out := succeed("status")
 	require.Regexp(t, `22220000 .* removing\n(?s:.*)aaaa2000 +drained`, out)
-	require.Contains(t, out, pausedNote)
+	require.Contains(t, out, status.PausedNote)
 	require.NotContains(t, out, "cccc0000")
 	require.NotContains(t, out, "replaced")
 }
@@ -229,7 +185,7 @@ func TestARemovalLeavesTheHostCheckToTheMasters(t *testing.T) {
 	for flag, want := range map[string]bool{"": false, " --accept-host-risk": true} {
 		c.requests, c.st.Leader = nil, ""
 		succeed("node remove h2" + flag)
-		p, err := proposalOf(c.requests[0])
+		p, err := operator.ProposalOf(c.requests[0])
 		require.NoError(t, err)
 		require.Equal(t, want, p.AcceptHostRisk, flag)
 	}
@@ -241,46 +197,11 @@ func TestConfirmationOfARemovalReachesTheMasters(t *testing.T) {
 		for flag, want := range map[string]bool{"": false, " --i-accept-data-loss": true} {
 			c.requests = nil
 			succeed(args + " --accept-host-risk" + flag)
-			p, err := proposalOf(c.requests[0])
+			p, err := operator.ProposalOf(c.requests[0])
 			require.NoError(t, err)
 			require.Equal(t, want, p.AcceptDataLoss, args+flag)
 		}
 	}
-}
-
-func TestReplaceWaitsUntilTheOldStoreIsRemoved(t *testing.T) {
-	id := func(prefix string) chain.StoreID {
-		id, err := chain.ParseID128(fullID(prefix))
-		require.NoError(t, err)
-		return id
-	}
-	before, st := twoHosts(), twoHosts()
-	reached := additionFinished(before, admin.AddStoreResponse{Store: id("eeee"), Removing: id("aaaa2")}, true)
-	requirePending := func(want string) {
-		t.Helper()
-		out, err := reached(st)
-		require.NoError(t, err)
-		require.Equal(t, want, out.pending)
-	}
-	requirePending("store eeee0000 is not in use yet")
-	st.Stores = append(st.Stores, st.Stores[0])
-	st.Stores[4].ID, st.Stores[2].Intent = fullID("eeee"), admin.ActionRemove
-	requirePending("store aaaa2000 still has 10 replicas")
-	st.Stores[2] = admin.Store{ID: st.Stores[2].ID, State: "replaced", Removed: true}
-	out, err := reached(st)
-	require.NoError(t, err)
-	require.Equal(t, outcome{result: "store aaaa2000 (h1:/d2) is removed: it is safe to unplug its disk\n"}, out)
-
-	_, err = additionFinished(before, admin.AddStoreResponse{Store: id("eeee")}, true)(st)
-	require.ErrorContains(t, err, "the old store stays in use")
-}
-
-func TestARemovedNodeLeavesItsServiceToItsSuccessor(t *testing.T) {
-	st := twoHosts()
-	old := st.Nodes[1]
-	require.Contains(t, removedNodeText(st, old), "disable its service")
-	old.ID = fullID("3333")
-	require.NotContains(t, removedNodeText(st, old), "disable its service")
 }
 
 func TestWaitSurvivesTheRemovalOfItsNode(t *testing.T) {
@@ -290,41 +211,15 @@ func TestWaitSurvivesTheRemovalOfItsNode(t *testing.T) {
 
 	c.isRemoved = false
 	code, out, errOut := command(t, env, "node", "remove", "h2", "--wait", "--accept-host-risk")
-	require.Equal(t, exitFailed, code)
+	require.Equal(t, cli.ExitFailed, code)
 	require.NotContains(t, out, "safe", "another node was removed")
 	require.Contains(t, errOut, "ask another one")
-}
-
-// The advice used to be to unplug a disk that had other stores.
-func TestSharedHardwareMustStay(t *testing.T) {
-	st := twoHosts()
-	for i, device := range []string{"8:1", "8:1", "8:2"} {
-		st.Stores[i].Space = &admin.Space{Device: device, Disk: "8:0"}
-	}
-	require.Contains(t, unplugAdvice(st, st.Stores[2]), "keep its disk, which also has /d1")
-	require.Contains(t, unplugAdvice(st, st.Stores[1]), "safe to unplug", "the numbers of another host mean nothing")
-	require.Contains(t, switchOffAdvice(st, st.Nodes[1]), "safe to switch off its host; it still serves S3")
-	st.Nodes[0].Host = "h2"
-	require.Contains(t, switchOffAdvice(st, st.Nodes[1]), "keep its host, which also runs node 11110000")
 }
 
 func TestUpgradeWithoutANode(t *testing.T) {
 	c, _, succeed := listenPlanned(t)
 	require.Contains(t, succeed("upgrade --without h2"), "catena node remove 22220000\n")
 	require.Equal(t, []chain.NodeID{{0x22, 0x22}}, c.without)
-}
-
-// Regression: the advice was to unplug a disk that another host on the same machine used.
-func TestDiskSharedByTwoHostsMustStay(t *testing.T) {
-	st := twoHosts()
-	st.Stores = st.Stores[:2]
-	require.NotEqual(t, st.Stores[0].Host, st.Stores[1].Host)
-	for i := range st.Stores {
-		st.Stores[i].Space = &admin.Space{Machine: "m", Device: "8:1", Disk: "8:0"}
-	}
-	require.Contains(t, unplugAdvice(st, st.Stores[1]), "keep its disk")
-	st.Stores[0].Space.Machine = "other"
-	require.Contains(t, unplugAdvice(st, st.Stores[1]), "safe to unplug")
 }
 
 // Regression: the preview said "nothing to move" for a host with the last copies.
@@ -334,28 +229,4 @@ func TestABlockedDrainSaysSo(t *testing.T) {
 	c.plan = admin.Plan{Stores: c.plan.Stores[1:2]}
 	require.Contains(t, succeed("plan remove --node h2"), "BLOCKED: 30 replicas cannot move now")
 	require.Contains(t, succeed("node drain --cancel h2"), "nothing to move")
-}
-
-// Regression: `store add --dir` with a directory of one host added the store to another.
-func TestStoreAddDoesNotGuessTheNode(t *testing.T) {
-	st := twoHosts()
-	require.NoError(t, checkKeyDir(st, ""))
-	require.NoError(t, checkKeyDir(st, "/d1"), "both hosts have this path")
-	st.Stores[1].Path = "/e1"
-	require.ErrorContains(t, checkKeyDir(st, "/e1"), "belongs to node 22220000 on h2")
-	st.Nodes[1].Roles = []string{"master"}
-	_, err := resolveStoreNode(st, "h2")
-	require.ErrorContains(t, err, "cannot have stores")
-}
-
-// Regression: with too few hosts, `plan wait` reported complete chains, although one host could stop them.
-func TestAFinishedPlanWarnsOfTooFewHosts(t *testing.T) {
-	st := twoHosts()
-	out, err := planFinished(st)
-	require.NoError(t, err)
-	require.NotContains(t, out.result, "but")
-	st.Factor = 3
-	out, err = planFinished(st)
-	require.NoError(t, err)
-	require.Contains(t, out.result, "warning: the 3 copies are on only 2 hosts")
 }

@@ -10,6 +10,8 @@ import (
 
 	"catena/chain"
 	"catena/cmd/internal/admin"
+	"catena/cmd/internal/cli"
+	"catena/cmd/internal/rig/fixture"
 )
 
 // Quarantine returns two copies on the first store, unless they were dropped. If a chain is
@@ -42,8 +44,8 @@ func (f *fakeCluster) DropQuarantined(context.Context, admin.Selection, bool) er
 func TestDropWithoutProgressFails(t *testing.T) {
 	c := newFakeCluster()
 	c.slow = true
-	code, out, errOut := command(t, operatorEnv(listen(t, c, operatorKeys(), "")), "quarantine", "drop", "--all")
-	require.Equal(t, exitFailed, code, out)
+	code, out, errOut := command(t, operatorEnv(listen(t, c, fixture.OperatorKeys(), "")), "quarantine", "drop", "--all")
+	require.Equal(t, cli.ExitFailed, code, out)
 	require.Contains(t, errOut, "copies left: 2")
 }
 
@@ -54,25 +56,25 @@ func TestQuarantineCommand(t *testing.T) {
 		out, errOut string
 		dropped     bool
 	}{
-		{"list", exitOK, "01ab0000  7      00000000000000000000000000000000:0  1048576  2026-11-25T12:00:00Z  2026-11-26T12:00:00Z", "", false},
-		{"list", exitOK, "(chain lacks a member)", "", false},
-		{"list --limit 1", exitOK, "2 copies (3.0MiB in total); not listed: 1 (--limit)", "", false},
-		{"list --limit 0", exitUsage, "", "--limit is 0, want 1 to 10000", false},
-		{"list --json --store 01ab0000", exitOK, `"drop_after": "2026-11-26T12:00:00Z"`, "", false},
-		{"list --store /d2", exitOK, "no copy in quarantine matches the selection", "", false},
-		{"list --store /d2/", exitOK, "no copy in quarantine matches the selection", "", false},
-		{"list --store nowhere", exitUsage, "", `no store "nowhere"`, false},
-		{"drop", exitUsage, "", "give either --all, or a --store", false},
-		{"drop --all --store /d1", exitUsage, "", "give either --all, or a --store", false},
-		{"drop --all --dry-run", exitOK, "would drop 2 copies (3.0MiB in total), which frees at most that much", "", false},
-		{"drop --chain 7 --dry-run", exitOK, "chains that lack a member: 1", "", false},
-		{"drop --chain 7", exitFailed, "", "--i-accept-data-loss", false},
-		{"drop --chain 7 --i-accept-data-loss", exitOK, "dropped 2 copies", "", true},
-		{"drop --store /d1", exitOK, "dropped 2 copies", "", true},
-		{"undo", exitUsage, "", `unknown command "undo"`, false},
+		{"list", cli.ExitOK, "01ab0000  7      00000000000000000000000000000000:0  1048576  2026-11-25T12:00:00Z  2026-11-26T12:00:00Z", "", false},
+		{"list", cli.ExitOK, "(chain lacks a member)", "", false},
+		{"list --limit 1", cli.ExitOK, "2 copies (3.0MiB in total); not listed: 1 (--limit)", "", false},
+		{"list --limit 0", cli.ExitUsage, "", "--limit is 0, want 1 to 10000", false},
+		{"list --json --store 01ab0000", cli.ExitOK, `"drop_after": "2026-11-26T12:00:00Z"`, "", false},
+		{"list --store /d2", cli.ExitOK, "no copy in quarantine matches the selection", "", false},
+		{"list --store /d2/", cli.ExitOK, "no copy in quarantine matches the selection", "", false},
+		{"list --store nowhere", cli.ExitUsage, "", `no store "nowhere"`, false},
+		{"drop", cli.ExitUsage, "", "give either --all, or a --store", false},
+		{"drop --all --store /d1", cli.ExitUsage, "", "give either --all, or a --store", false},
+		{"drop --all --dry-run", cli.ExitOK, "would drop 2 copies (3.0MiB in total), which frees at most that much", "", false},
+		{"drop --chain 7 --dry-run", cli.ExitOK, "chains that lack a member: 1", "", false},
+		{"drop --chain 7", cli.ExitFailed, "", "--i-accept-data-loss", false},
+		{"drop --chain 7 --i-accept-data-loss", cli.ExitOK, "dropped 2 copies", "", true},
+		{"drop --store /d1", cli.ExitOK, "dropped 2 copies", "", true},
+		{"undo", cli.ExitUsage, "", `unknown command "undo"`, false},
 	} {
 		c := newFakeCluster()
-		env := operatorEnv(listen(t, c, operatorKeys(), ""))
+		env := operatorEnv(listen(t, c, fixture.OperatorKeys(), ""))
 		code, out, errOut := command(t, env, append([]string{"quarantine"}, strings.Fields(tt.args)...)...)
 		require.Equal(t, tt.code, code, "%s: %s", tt.args, errOut)
 		require.Contains(t, out, tt.out, tt.args)
@@ -88,7 +90,7 @@ func TestQuarantinedCopiesAreNotDamage(t *testing.T) {
 	sp := c.st.Stores[0].Space
 	sp.Quarantined, sp.QuarantinedBytes = 3, 5<<20
 	sp.QuarantinedUntil = time.Date(2026, 11, 26, 12, 0, 0, 0, time.UTC)
-	env := operatorEnv(listen(t, c, operatorKeys(), ""))
+	env := operatorEnv(listen(t, c, fixture.OperatorKeys(), ""))
 	_, out, _ := command(t, env, "status")
 	require.NotContains(t, out, "damaged")
 	require.Contains(t, out, "store 01ab0000 has 3 copies (5.0MiB in total) in quarantine: dropped by 2026-11-26T12:00:00Z")

@@ -16,6 +16,8 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
 
+	"catena/cmd/internal/cli"
+	"catena/cmd/internal/cli/serve"
 	"catena/cmd/internal/config"
 )
 
@@ -41,8 +43,8 @@ func TestReferenceOfSettings(t *testing.T) {
 }
 
 func TestReferenceOfCommands(t *testing.T) {
-	root, client := newRoot(environment{}), &cobra.Command{}
-	addAdminFlags(client, environment{})
+	root, client := newRoot(cli.Env{}), &cobra.Command{}
+	cli.AddAdminFlags(client, cli.Env{})
 	var index, commands string
 	for _, g := range append(root.Groups(), &cobra.Group{Title: "Other:"}) {
 		index += tableHead(strings.TrimSuffix(g.Title, ":"), "")
@@ -102,12 +104,12 @@ func describeCommand(c *cobra.Command, connection *pflag.FlagSet, heading string
 	var shared *pflag.FlagSet
 	switch {
 	case c.Flags().Lookup("tls-ca") != nil:
-		help, shared = strings.Replace(strings.Replace(help, adminHelp+" ", "\n\n", 1), adminHelp, "", 1), connection
+		help, shared = strings.Replace(strings.Replace(help, cli.AdminHelp+" ", "\n\n", 1), cli.AdminHelp, "", 1), connection
 		link = "It takes the [connection flags](#connection-flags).\n\n"
 	case c.Flags().Lookup("s3") != nil:
 		all := &cobra.Command{}
-		addSettings(all, environment{})
-		help, shared = strings.Replace(help, settingsHelp, "", 1), all.Flags()
+		cli.AddSettings(all, cli.Env{})
+		help, shared = strings.Replace(help, serve.SettingsHelp, "", 1), all.Flags()
 		link = "It takes all [settings](" + path.Base(settingsPage) + ").\n\n"
 	}
 	if c.HasExample() {

@@ -30,6 +30,9 @@ type Client struct {
 	Now            func() time.Time
 }
 
+// PollEvery is how often a client that waits asks for the status.
+const PollEvery = 500 * time.Millisecond
+
 // maxResponse bounds how much of a response is read.
 const maxResponse = 64 << 20
 

@@ -1,0 +1,46 @@
+package buildinfo
+
+import (
+	"cmp"
+	"fmt"
+	"runtime"
+	"runtime/debug"
+)
+
+// Build describes a binary.
+type Build struct {
+	Version string `json:"version"`
+	// Commit is empty if it is unknown. Modified is set if the source differed from it.
+	Commit   string `json:"commit"`
+	Modified bool   `json:"modified"`
+	Go       string `json:"go"`
+	Platform string `json:"platform"`
+}
+
+func Get() Build {
+	b := Build{Version: "unreleased", Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
+	if info, ok := debug.ReadBuildInfo(); ok {
+		if v := info.Main.Version; v != "" && v != "(devel)" {
+			b.Version = v
+		}
+		for _, s := range info.Settings {
+			switch {
+			case s.Key == "vcs.revision":
+				b.Commit = s.Value
+			case s.Key == "vcs.modified" && s.Value == "true":
+				b.Modified = true
+			}
+		}
+	}
+	return b
+}
+
+// Line returns the module version, the commit and the toolchain of this build.
+func Line() string {
+	b := Get()
+	commit := cmp.Or(b.Commit, "unknown commit")
+	if b.Modified {
+		commit += " (modified)"
+	}
+	return fmt.Sprintf("catena %s, %s, %s %s", b.Version, commit, b.Go, b.Platform)
+}

@@ -1,0 +1,2 @@
+// Package buildinfo describes the running binary.
+package buildinfo

@@ -1,0 +1,172 @@
+package cli
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"catena/cmd/internal/admin"
+	"catena/cmd/internal/config"
+	"catena/cmd/internal/keys"
+	"catena/cmd/internal/phrase"
+	"catena/cmd/internal/tlsconf"
+)
+
+// AdminFlags holds the flags of a command that talks to a running server's admin listener:
+// the address, the keys, and how to verify the certificate.
+type AdminFlags struct {
+	Env      Env
+	settings *Settings
+	Dir, ca  string
+	timeout  time.Duration
+	// cached is the client once it is built. It is reused because a command may remove the directory that holds its keys.
+	cached *admin.Client
+}
+
+// AdminHelp is the last paragraph in the help of each of these commands.
+const AdminHelp = "\n\n" +
+	"The command talks to the admin listener of a running server. It finds the address in the same flags, environment and\n" +
+	"file as the server, and signs its requests with the cluster's keys: CATENA_ACCESS_KEY and CATENA_SECRET_KEY (or\n" +
+	"..._FILE), the keys in the data directory given with --dir, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, which\n" +
+	"`catena keys` prints."
+
+func AddAdminFlags(c *cobra.Command, env Env) *AdminFlags {
+	f := &AdminFlags{Env: env}
+	f.settings = AddSettings(c, env, "admin", "tls-cert", "tls-key", "tls-self-signed", "access-key-file", "secret-key-file")
+	c.Flags().StringVar(&f.Dir, "dir", "", "data `directory` with the keys (and, with --tls-self-signed, the certificate)")
+	c.Flags().StringVar(&f.ca, "tls-ca", "", "PEM `file` with the certificates to trust; implies https")
+	c.Flags().DurationVar(&f.timeout, "timeout", 30*time.Second, "how long to wait for a response")
+	return f
+}
+
+// Client returns a client for the admin listener, with its keys and TLS configuration.
+func (f *AdminFlags) Client() (admin.Client, error) {
+	if f.cached == nil {
+		c, err := f.newClient()
+		if err != nil {
+			return c, err
+		}
+		f.cached = &c
+	}
+	return *f.cached, nil
+}
+
+func (f *AdminFlags) newClient() (admin.Client, error) {
+	l, err := f.settings.Load(nil)
+	if err != nil {
+		return admin.Client{}, Usage(err)
+	}
+	c := admin.Client{Addr: l.Admin, Access: l.AccessKey, Secret: l.SecretKey, Now: time.Now}
+	dirs := l.Dirs
+	if f.Dir != "" {
+		dirs = []string{f.Dir}
+	}
+	if c.Access == "" && len(dirs) == 0 {
+		c.Access, c.Secret = Lookup(f.Env.Environ, "AWS_ACCESS_KEY_ID"), Lookup(f.Env.Environ, "AWS_SECRET_ACCESS_KEY")
+	}
+	if c.Access == "" || f.Dir != "" {
+		if len(dirs) == 0 {
+			return admin.Client{}, Usage(errors.New("no keys: set CATENA_ACCESS_KEY and CATENA_SECRET_KEY, or name a data directory with --dir"))
+		}
+		k, err := keys.ReadNewest(dirs)
+		if err != nil {
+			return admin.Client{}, err
+		}
+		c.Access, c.Secret = k.Access, k.Secret
+	}
+	c.TLS, err = f.tls(l.Config, dirs)
+	return c, err
+}
+
+// tls returns the client's TLS configuration, or nil for plain HTTP. Unlike healthcheck, these
+// commands always verify the server's certificate, because operators rely on the response. They
+// accept --tls-ca, the self-signed CA in a data directory, or the system's CAs.
+func (f *AdminFlags) tls(c config.Config, dirs []string) (*tls.Config, error) {
+	switch {
+	case f.ca != "":
+		return trustOnly(f.ca)
+	case c.TLSSelfSigned:
+		for _, d := range dirs {
+			if file := filepath.Join(d, tlsconf.SelfSignedCert); exists(file) {
+				return trustOnly(file)
+			}
+		}
+		return nil, Usage(fmt.Errorf("cannot verify the server's self-signed certificate: give the CA file with --tls-ca, "+
+			"or a data directory that has %s with --dir", tlsconf.SelfSignedCert))
+	case c.TLSCert != "":
+		return &tls.Config{MinVersion: tls.VersionTLS12}, nil
+	}
+	return nil, nil
+}
+
+func exists(file string) bool {
+	_, err := os.Stat(file)
+	return err == nil
+}
+
+func trustOnly(file string) (*tls.Config, error) {
+	b, err := os.ReadFile(file)
+	if err != nil {
+		return nil, fmt.Errorf("tls-ca: %w", err)
+	}
+	pool := x509.NewCertPool()
+	if !pool.AppendCertsFromPEM(b) {
+		return nil, Usage(fmt.Errorf("tls-ca: no PEM certificate in %s", file))
+	}
+	return &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}, nil
+}
+
+// Call runs request with a client and the timeout. It labels the error, so that the user can tell
+// a refusal by the server from a failed request.
+func (f *AdminFlags) Call(ctx context.Context, request func(context.Context, admin.Client) error) error {
+	c, err := f.Client()
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, f.timeout)
+	defer cancel()
+	err = request(ctx, c)
+	var refusal *admin.Refusal
+	var bad *usageError
+	switch {
+	case err == nil || errors.As(err, &bad):
+		return err
+	case errors.As(err, &refusal):
+		return fmt.Errorf("refused: %w", err)
+	case errors.Is(err, syscall.ECONNREFUSED):
+		return fmt.Errorf("admin listener %s: %w; start that server, or name another with --admin", c.Addr, err)
+	}
+	return fmt.Errorf("admin listener %s: %w", c.Addr, err)
+}
+
+// While chains are unavailable, a request is retried for about as long as a failover can take.
+const (
+	failoverAttempts   = 10
+	failoverRetryDelay = 2 * time.Second
+)
+
+// CallThroughFailover is like call, but retries while chains are unavailable, so request must be safe to repeat.
+// It clears p before it reports a retry.
+func (f *AdminFlags) CallThroughFailover(ctx context.Context, p *Progress, request func(context.Context, admin.Client) error) error {
+	for try := 1; ; try++ {
+		err := f.Call(ctx, request)
+		if !errors.Is(err, admin.ErrUnavailable) || try == failoverAttempts {
+			return err
+		}
+		p.Clear()
+		fmt.Fprintf(f.Env.Stderr, "retrying: %s\n", phrase.Printable(err.Error(), ""))
+		select {
+		case <-ctx.Done():
+			return err
+		case <-time.After(failoverRetryDelay):
+		}
+	}
+}

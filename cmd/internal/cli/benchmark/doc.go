@@ -1,0 +1,2 @@
+// Package benchmark has `catena bench`.
+package benchmark

@@ -1,0 +1,129 @@
+package buckets
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"catena/cmd/internal/admin"
+	"catena/cmd/internal/cli"
+	"catena/cmd/internal/phrase"
+)
+
+func DuCommand(env cli.Env) *cobra.Command {
+	f := &duFlags{env: env}
+	c := &cobra.Command{
+		Use: "du [BUCKET...]", Short: "Show the objects, bytes, versions and owners of buckets",
+		Long: "Show exact figures for the named buckets, or for all. Sizes are those that clients see: one copy, whether or not objects\n" +
+			"share their bytes, and without unfinished uploads. `catena status` shows the space on the disks.\n\n" +
+			"The first request for a bucket counts it, which takes about as long as a listing. Later ones return at once. If a bucket\n" +
+			"has no figures, the command says why, and the exit code is 1. --json prints the response to POST /v1/buckets/usage, with\n" +
+			"all pages in one." + cli.AdminHelp,
+		RunE: f.run,
+	}
+	f.flags = cli.AddAdminFlags(c, env)
+	c.Flags().BoolVar(&f.asJSON, "json", false, "print JSON")
+	c.Flags().BoolVar(&f.inBytes, "bytes", false, "print sizes in bytes, without rounding")
+	c.Flags().DurationVar(&f.wait, "wait", 10*time.Minute, "how long to keep asking for buckets that are still being counted")
+	return c
+}
+
+type duFlags struct {
+	env             cli.Env
+	flags           *cli.AdminFlags
+	asJSON, inBytes bool
+	wait            time.Duration
+}
+
+func (f *duFlags) run(c *cobra.Command, names []string) error {
+	if err := admin.CheckBucketNames(names...); err != nil {
+		return cli.Usage(err)
+	}
+	end := time.Now().Add(f.wait)
+	all, err := f.fetch(c.Context(), slices.Compact(slices.Sorted(slices.Values(names))))
+	for err == nil && slices.ContainsFunc(all, func(b admin.BucketUsage) bool { return b.Pending }) && time.Now().Before(end) {
+		err = f.fetchPending(c.Context(), all)
+	}
+	if err != nil {
+		return err
+	}
+	if f.asJSON {
+		err = cli.PrintJSON(f.env.Stdout, admin.UsageResponse{Buckets: all})
+	} else {
+		err = f.print(all)
+	}
+	if i := slices.IndexFunc(all, func(b admin.BucketUsage) bool { return b.Usage == nil }); i >= 0 && err == nil {
+		return fmt.Errorf("du: no figures for bucket %s: %s", all[i].Name, all[i].Error)
+	}
+	return err
+}
+
+// fetch requests the usage of the named buckets, or of all buckets if there are no names.
+func (f *duFlags) fetch(ctx context.Context, names []string) ([]admin.BucketUsage, error) {
+	all := []admin.BucketUsage{}
+	for after := ""; ; {
+		n := min(len(names), admin.MaxUsageBuckets)
+		err := f.flags.Call(ctx, func(ctx context.Context, cl admin.Client) error {
+			page, err := cl.Usage(ctx, admin.UsageRequest{Buckets: names[:n], After: after})
+			all, after = append(all, page.Buckets...), page.Next
+			return err
+		})
+		if names = names[n:]; err != nil || len(names) == 0 && after == "" {
+			return all, err
+		}
+	}
+}
+
+// fetchPending requests the pending buckets again and updates them in all.
+func (f *duFlags) fetchPending(ctx context.Context, all []admin.BucketUsage) error {
+	var names []string
+	index := map[string]int{}
+	for i, b := range all {
+		if b.Pending {
+			names, index[b.Name] = append(names, b.Name), i
+		}
+	}
+	fmt.Fprintf(f.env.Stderr, "still counting %d of %d buckets\n", len(names), len(all))
+	updates, err := f.fetch(ctx, names)
+	for _, b := range updates {
+		all[index[b.Name]] = b
+	}
+	return err
+}
+
+// print prints a table. It omits the total if the usage of any bucket is unknown.
+func (f *duFlags) print(all []admin.BucketUsage) error {
+	size := phrase.FormatSize
+	if f.inBytes {
+		size = func(n int64) string { return fmt.Sprint(n) }
+	}
+	w := tabwriter.NewWriter(f.env.Stdout, 0, 0, 2, ' ', 0)
+	row := func(name, account string, u *admin.Usage) {
+		fmt.Fprintf(w, "%s\t%d\t%s\t%d\t%s\t%d\t%s\n", name, u.Objects, size(u.Bytes), u.Versions, size(u.VersionBytes), u.Markers, account)
+	}
+	fmt.Fprintln(w, "BUCKET\tOBJECTS\tSIZE\tNONCURRENT\tNONCURRENT SIZE\tDELETE MARKERS\tACCOUNT")
+	var sum admin.Usage
+	isExact := true
+	for _, b := range all {
+		u := b.Usage
+		if u == nil {
+			isExact = false
+			fmt.Fprintf(w, "%s\t?\t?\t?\t?\t?\t? (%s)\n", b.Name, phrase.Printable(b.Error, ""))
+			continue
+		}
+		row(b.Name, cmp.Or(b.Account, "?"), u)
+		sum = admin.Usage{
+			Objects: sum.Objects + u.Objects, Bytes: sum.Bytes + u.Bytes,
+			Versions: sum.Versions + u.Versions, VersionBytes: sum.VersionBytes + u.VersionBytes, Markers: sum.Markers + u.Markers,
+		}
+	}
+	if isExact && len(all) > 1 {
+		row("(total)", "-", &sum)
+	}
+	return w.Flush()
+}

@@ -1,0 +1,133 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"catena/cmd/internal/lifecycle"
+	"catena/cmd/internal/logging"
+	"catena/cmd/internal/phrase"
+)
+
+// Exit codes.
+const (
+	ExitOK     = 0
+	ExitFailed = 1
+	ExitUsage  = 2
+	exitForced = 3
+	exitDenied = 4
+)
+
+// Env is what a command sees of its process. Tests replace it.
+type Env struct {
+	Stdout, Stderr                     io.Writer
+	Environ                            []string
+	StdoutIsTerminal, StderrIsTerminal bool
+	// Probe is identity.Config.Probe. It is nil in tests, since their binary has no probe command.
+	Probe func(dir string) error
+	// args is the command line without the program; set by run.
+	args []string
+}
+
+// usageError is an error in the command line or in a setting.
+type usageError struct{ err error }
+
+func (e *usageError) Error() string { return e.err.Error() }
+
+func (e *usageError) Unwrap() error { return e.err }
+
+// Usage wraps err in a usageError. It returns nil if err is nil.
+func Usage(err error) error {
+	if err == nil {
+		return nil
+	}
+	return &usageError{err}
+}
+
+// Run executes a command line with the command tree that newRoot returns, and returns the exit code.
+func Run(ctx context.Context, newRoot func(Env) *cobra.Command, env Env, args []string) int {
+	env.args = args
+	root := newRoot(env)
+	root.SilenceUsage, root.SilenceErrors = true, true
+	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
+		return Usage(fmt.Errorf("%w; see %s --help", err, c.CommandPath()))
+	})
+	root.SetArgs(args)
+	root.SetOut(env.Stdout)
+	root.SetErr(env.Stderr)
+	err := root.ExecuteContext(ctx)
+	var bad *usageError
+	switch {
+	case err == nil:
+		return ExitOK
+	case errors.Is(err, lifecycle.ErrForced):
+		return exitForced
+	case errors.Is(err, ErrDenied):
+		return exitDenied
+	case errors.As(err, &bad):
+		printError(env.Stderr, err)
+		return ExitUsage
+	}
+	printError(env.Stderr, err)
+	return ExitFailed
+}
+
+// NoSubcommand rejects the argument of a command that has only subcommands. It is none of them.
+func NoSubcommand(c *cobra.Command, args []string) error {
+	if len(args) > 0 {
+		return Usage(fmt.Errorf("unknown command %q; see %s --help", args[0], c.CommandPath()))
+	}
+	return nil
+}
+
+// AnyNumber is the upper limit for WantArgs if there is none.
+const AnyNumber = math.MaxInt
+
+// WantArgs requires the number of arguments to be between least and most, inclusive.
+func WantArgs(least, most int) cobra.PositionalArgs {
+	return func(c *cobra.Command, args []string) error {
+		if len(args) < least || len(args) > most {
+			return WrongArgs(c)
+		}
+		return nil
+	}
+}
+
+// WrongArgs returns an error that shows the syntax of a subcommand.
+func WrongArgs(c *cobra.Command) error {
+	return Usage(fmt.Errorf("want %s %s; see %s --help", c.Parent().CommandPath(), c.Use, c.CommandPath()))
+}
+
+// NoArgs rejects any argument.
+func NoArgs(c *cobra.Command, args []string) error {
+	if len(args) > 0 {
+		return Usage(fmt.Errorf("%s takes no arguments, got %q; see %s --help", c.Name(), args[0], c.CommandPath()))
+	}
+	return nil
+}
+
+// printError prints the error of a command. It gives up after flushTime, so that the process ends even if
+// nobody reads standard error.
+func printError(w io.Writer, err error) {
+	q := logging.NewQueue(w, nil) // a single line is never dropped
+	fmt.Fprintf(q, "catena: %s\n", phrase.Printable(err.Error(), "\n\t"))
+	q.Close()
+}
+
+func Lookup(environ []string, name string) string {
+	for _, kv := range environ {
+		if v, ok := strings.CutPrefix(kv, name+"="); ok {
+			return v
+		}
+	}
+	return ""
+}
+
+// ErrDenied selects exitDenied. The command has already printed the reason.
+var ErrDenied = errors.New("the request would be denied")

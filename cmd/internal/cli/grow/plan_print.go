@@ -1,0 +1,203 @@
+package grow
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"catena/cmd/internal/admin"
+	"catena/cmd/internal/phrase"
+	"catena/cmd/internal/status"
+)
+
+// planView renders a plan as text.
+type planView struct {
+	plan   admin.Plan
+	change planChange
+	// status is the status before the change. It supplies the names of the stores.
+	status admin.Status
+	// waits is set if the command goes on to wait for the work.
+	listMoves, waits bool
+}
+
+// String returns paragraphs: what is done, the stores before and after, the moves, and what the operator can do next.
+func (v *planView) String() string {
+	head := v.summary() + "\n"
+	if v.change.request.DryRun {
+		head = "dry run of " + v.change.title + "\n" + head
+	} else if v.change.title != "" {
+		head = v.change.title + "\n" + head
+	}
+	parts := []string{head}
+	if v.changesStores() {
+		parts = append(parts, v.storeTable())
+	}
+	if v.listMoves && len(v.plan.Moves) > 0 {
+		parts = append(parts, v.moveTable())
+	}
+	if tail := v.notes() + v.nextSteps(); tail != "" {
+		parts = append(parts, tail)
+	}
+	if v.waits {
+		parts = append(parts, "") // sets off the progress and the result
+	}
+	return strings.Join(parts, "\n")
+}
+
+func (v *planView) changesStores() bool {
+	return len(v.plan.Moves) > 0 || len(v.change.request.Add) > 0 ||
+		slices.ContainsFunc(v.plan.Stores, func(s admin.PlannedStore) bool { return s.ReplicasNow != s.ReplicasAfter })
+}
+
+// summary returns a line with the number of moves, their size and their estimated duration.
+func (v *planView) summary() string {
+	p, text, blocked := &v.plan, "nothing to move", v.blockedReplicas()
+	switch {
+	case len(p.Moves) > 0:
+		text = phrase.CountOf(len(p.Moves), "move")
+		if n := len(slices.DeleteFunc(slices.Clone(p.Moves), func(m admin.Move) bool { return !m.Running })); n > 0 {
+			text += fmt.Sprintf(" (%d running)", n)
+		}
+		text += fmt.Sprintf(", %s to copy", phrase.FormatSize(p.Bytes))
+		if obstacle := status.WhyNoEstimate(v.status); obstacle != "" {
+			text += "; " + obstacle
+		} else if p.Basis != "" {
+			text += ": " + status.EstimateText(p.Seconds, &admin.Copies{Rate: p.Rate, Basis: p.Basis})
+		}
+	case slices.ContainsFunc(p.Stores, func(s admin.PlannedStore) bool { return s.ReplicasAfter < s.ReplicasNow }):
+		text = "nothing to copy; surplus replicas are removed"
+	case blocked > 0:
+		text = "nothing can move now"
+	case v.change.title == "" && status.IsDegraded(v.status):
+		text = "nothing moves now, although copies are missing; `catena status` says what the masters wait for"
+	case v.change.title == "" && v.status.Below > v.status.Confirming:
+		text += ", although chains are below the factor; `catena status` says what they wait for"
+	}
+	if p.NewChains > 0 {
+		text += "; " + phrase.CountOf(p.NewChains, "new data chain")
+	}
+	for _, split := range p.Splits {
+		text += "\n" + phrase.Printable(split, "")
+	}
+	if blocked > 0 {
+		text += fmt.Sprintf("\nBLOCKED: %s cannot move now; keep the hardware running", phrase.CountOf(blocked, "replica"))
+	}
+	for _, s := range v.change.neededStores {
+		format := "\nBLOCKED: store %.8s is down, and may have the only copy of %s; this change cannot repair that, so bring it back"
+		if s.Stale {
+			format = "\nBLOCKED: store %.8s is kept while %s cannot serve; `catena status` names the stores with newer copies"
+		}
+		text += fmt.Sprintf(format, s.ID, phrase.CountOf(s.OnlyChains(), "chain"))
+	}
+	return text
+}
+
+// blockedReplicas returns the number of replicas that stay on the stores that the change drains or removes.
+func (v *planView) blockedReplicas() (n int) {
+	for _, s := range v.plan.Stores {
+		if slices.Contains(v.change.drainingStores, s.ID) {
+			n += s.ReplicasAfter
+		}
+	}
+	return n
+}
+
+// storeTable lists what each store holds before and after. Proposed stores come last.
+func (v *planView) storeTable() string {
+	rows := [][]string{{"store", "directory", "capacity", "replicas", "data", "use", "state"}}
+	add := func(id, place, state string, s admin.PlannedStore) {
+		rows = append(rows, []string{
+			id, place, capacityText(s.Capacity), fromTo(fmt.Sprint(s.ReplicasNow), fmt.Sprint(s.ReplicasAfter)),
+			fromTo(phrase.FormatSize(s.BytesNow), phrase.FormatSize(s.BytesAfter)), fromTo(useText(s.BytesNow, s.Capacity), useText(s.BytesAfter, s.Capacity)), state,
+		})
+	}
+	rest := slices.Clone(v.plan.Stores)
+	for _, s := range byLocation(v.status, v.status.Stores) {
+		if i := slices.IndexFunc(rest, func(p admin.PlannedStore) bool { return p.ID == s.ID }); i >= 0 {
+			state := ""
+			if !s.Serves() {
+				state = status.HealthText(s)
+			}
+			add(s.ID[:8], status.Location(v.status, s), state, rest[i])
+			rest = slices.Delete(rest, i, i+1)
+		}
+	}
+	for _, s := range rest {
+		add(v.shortID(s.ID), "", "", s)
+	}
+	return phrase.FormatTable("  ", rows)
+}
+
+func (v *planView) moveTable() string {
+	rows := [][]string{{"chain", "kind", "from", "to", "size", "state", "reason"}}
+	for _, m := range v.plan.Moves {
+		state := "planned"
+		if m.Running {
+			state = "running"
+		}
+		rows = append(rows, []string{fmt.Sprint(m.Chain), m.Kind, cmp.Or(v.shortID(m.From), "-"), v.shortID(m.To), phrase.FormatSize(m.Bytes), state, m.Reason})
+	}
+	return phrase.FormatTable("  ", rows)
+}
+
+// shortID abbreviates the id of a store. A proposed store has only a placeholder id, so it is numbered instead.
+func (v *planView) shortID(id string) string {
+	n := 0
+	for _, p := range v.plan.Stores {
+		if len(v.change.request.Add) == 0 || slices.ContainsFunc(v.status.Stores, func(s admin.Store) bool { return s.ID == p.ID }) {
+			continue
+		}
+		if n++; p.ID == id {
+			return fmt.Sprint("new ", n)
+		}
+	}
+	return fmt.Sprintf("%.8s", id)
+}
+
+// fromTo formats a value as "before -> after", or as a single value if it is unchanged.
+func fromTo(before, after string) string {
+	if before == after {
+		return before
+	}
+	return before + " -> " + after
+}
+
+func (v *planView) notes() (text string) {
+	var gained int64
+	for _, s := range v.plan.Stores {
+		gained += max(s.BytesAfter-s.BytesNow, 0)
+	}
+	if len(v.plan.Moves) > 0 && v.plan.Bytes < gained-gained/10 {
+		text = "note: the stores already have some of the data that moves to them\n"
+	}
+	for _, note := range v.plan.Notes {
+		text += "note: " + phrase.Printable(note, "") + "\n"
+	}
+	if v.plan.Paused {
+		text += status.PausedNote
+	}
+	return text
+}
+
+// nextSteps names the commands that an operator may want now.
+func (v *planView) nextSteps() (text string) {
+	in := &v.change.request
+	if in.DryRun {
+		return "nothing was changed; to do it: " + v.change.command + "\n"
+	}
+	if v.waits {
+		return ""
+	}
+	switch {
+	case v.plan.Paused:
+	case (in.Action == admin.ActionDrain || in.Action == admin.ActionRemove) && !v.change.isLost:
+		text = "keep the hardware running until `catena plan wait` says that it may go; `catena plan stop` stops the moves\n"
+	case len(v.plan.Moves) > 0:
+		text = "`catena plan wait` follows the moves, and `catena plan stop` stops them\n"
+	}
+	if v.plan.Reverts != "" {
+		text += "to undo the last change, `catena plan revert` would " + v.plan.Reverts + "\n"
+	}
+	return text
+}

@@ -1,0 +1,133 @@
+package grow
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"catena/chain"
+	"catena/cmd/internal/admin"
+	"catena/cmd/internal/cli"
+	"catena/cmd/internal/rig/fixture"
+)
+
+func TestAddDoesNotPromiseToRefillTheOnlyCopies(t *testing.T) {
+	added := admin.AddStoreResponse{Replaced: chain.StoreID{1}}
+	before := admin.Status{Stores: []admin.Store{{ID: added.Replaced.String()}}}
+	require.Contains(t, describeAdded(before, added), "filled from the others")
+	before.Stores[0].OnlyCopy = 12
+	require.NotContains(t, describeAdded(before, added), "filled from the others")
+}
+
+func TestReplaceWaitsUntilTheOldStoreIsRemoved(t *testing.T) {
+	id := func(prefix string) chain.StoreID {
+		id, err := chain.ParseID128(fixture.FullID(prefix))
+		require.NoError(t, err)
+		return id
+	}
+	before, st := fixture.TwoHosts(), fixture.TwoHosts()
+	reached := additionFinished(before, admin.AddStoreResponse{Store: id("eeee"), Removing: id("aaaa2")}, true)
+	requirePending := func(want string) {
+		t.Helper()
+		out, err := reached(st)
+		require.NoError(t, err)
+		require.Equal(t, want, out.Pending)
+	}
+	requirePending("store eeee0000 is not in use yet")
+	st.Stores = append(st.Stores, st.Stores[0])
+	st.Stores[4].ID, st.Stores[2].Intent = fixture.FullID("eeee"), admin.ActionRemove
+	requirePending("store aaaa2000 still has 10 replicas")
+	st.Stores[2] = admin.Store{ID: st.Stores[2].ID, State: "replaced", Removed: true}
+	out, err := reached(st)
+	require.NoError(t, err)
+	require.Equal(t, cli.Outcome{Result: "store aaaa2000 (h1:/d2) is removed: it is safe to unplug its disk\n"}, out)
+
+	_, err = additionFinished(before, admin.AddStoreResponse{Store: id("eeee")}, true)(st)
+	require.ErrorContains(t, err, "the old store stays in use")
+}
+
+func TestARemovedNodeLeavesItsServiceToItsSuccessor(t *testing.T) {
+	st := fixture.TwoHosts()
+	old := st.Nodes[1]
+	require.Contains(t, removedNodeText(st, old), "disable its service")
+	old.ID = fixture.FullID("3333")
+	require.NotContains(t, removedNodeText(st, old), "disable its service")
+}
+
+// Regression: `store add --dir` with a directory of one host added the store to another.
+func TestStoreAddDoesNotGuessTheNode(t *testing.T) {
+	st := fixture.TwoHosts()
+	require.NoError(t, checkKeyDir(st, ""))
+	require.NoError(t, checkKeyDir(st, "/d1"), "both hosts have this path")
+	st.Stores[1].Path = "/e1"
+	require.ErrorContains(t, checkKeyDir(st, "/e1"), "belongs to node 22220000 on h2")
+	st.Nodes[1].Roles = []string{"master"}
+	_, err := resolveStoreNode(st, "h2")
+	require.ErrorContains(t, err, "cannot have stores")
+}
+
+// Regression: with too few hosts, `plan wait` reported complete chains, although one host could stop them.
+func TestAFinishedPlanWarnsOfTooFewHosts(t *testing.T) {
+	st := fixture.TwoHosts()
+	out, err := planFinished(st)
+	require.NoError(t, err)
+	require.NotContains(t, out.Result, "but")
+	st.Factor = 3
+	out, err = planFinished(st)
+	require.NoError(t, err)
+	require.Contains(t, out.Result, "warning: the 3 copies are on only 2 hosts")
+}
+
+// Regression: the removal of a lost host with the only copies began with "nothing to move".
+func TestPlanBeginsWithTheOnlyCopiesOfALostStore(t *testing.T) {
+	st := admin.Status{Stores: []admin.Store{{ID: "aaaa0000", State: "absent", OnlyCopy: 12}}}
+	v := planView{status: st, change: subject{stores: st.Stores}.change(st, admin.ActionCancel)}
+	require.NotContains(t, v.summary(), "BLOCKED")
+	v.change = subject{stores: st.Stores}.change(st, admin.ActionRemove)
+	require.Contains(t, v.summary(), "BLOCKED: store aaaa0000 is down, and may have the only copy of 12 chains")
+	st.Stores[0].Stale = true
+	v.change = subject{stores: st.Stores}.change(st, admin.ActionRemove)
+	require.NotContains(t, v.summary(), "bring it back", "a stale copy restarts no chain")
+	require.Contains(t, v.summary(), "BLOCKED: store aaaa0000 is kept while 12 chains cannot serve")
+}
+
+func TestAFinishedDrainNamesTheRemoval(t *testing.T) {
+	out, _ := planFinished(admin.Status{Leader: "01", Chains: 45, Stores: []admin.Store{{ID: fixture.FullID("04"), State: "live", Intent: admin.ActionDrain, Drained: true}}})
+	require.Contains(t, out.Result, "catena store remove 04000000")
+}
+
+func TestAPlanHasNoEstimateWhileObjectsAreDamaged(t *testing.T) {
+	st := admin.Status{DamagedObjects: make([]admin.DamagedObject, 1)}
+	plan := planView{status: st, plan: admin.Plan{Moves: make([]admin.Move, 1), Seconds: 1, Basis: "measured"}}
+	require.NotContains(t, plan.summary(), "a second")
+}
+
+func TestCancelReportsThatNothingWasDrained(t *testing.T) {
+	st := admin.Status{Stores: []admin.Store{{ID: "aaaaaaaa", Intent: admin.ActionDrain}, {ID: "bbbbbbbb"}}}
+	require.Contains(t, subject{stores: st.Stores[:1]}.change(st, admin.ActionCancel).title, "using store aaaaaaaa")
+	require.Contains(t, subject{stores: st.Stores[1:]}.change(st, admin.ActionCancel).title, "cancelling nothing")
+}
+
+// Regression: `plan wait` did not warn if no host had joined.
+func TestAFinishedPlanWarnsIfNoHostHasJoined(t *testing.T) {
+	out, err := planFinished(fixture.OnHosts("a", "a", "a"))
+	require.NoError(t, err)
+	require.Contains(t, out.Result, "warning: the 3 copies are on only 1 host")
+}
+
+// Regression: the wait ended after the first of 15 splits.
+func TestPlanWaitWaitsForSplits(t *testing.T) {
+	for _, tt := range []struct {
+		tablet admin.Tablet
+		waits  bool
+	}{
+		{admin.Tablet{Large: true, Pending: true}, true},
+		{admin.Tablet{Splitting: true, Pending: true}, true},
+		{admin.Tablet{Large: true}, false},
+		{admin.Tablet{Hot: true, Pending: true}, false},
+	} {
+		out, err := planFinished(admin.Status{Notable: []admin.Tablet{tt.tablet}})
+		require.NoError(t, err)
+		require.Equal(t, tt.waits, out.Pending != "", "%+v", tt.tablet)
+	}
+}

@@ -1,0 +1,2 @@
+// Package identities has the commands for accounts, users, groups, policies, keys and quotas.
+package identities

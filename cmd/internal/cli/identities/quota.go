@@ -1,0 +1,87 @@
+package identities
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"catena/cmd/internal/admin"
+	"catena/cmd/internal/cli"
+	"catena/cmd/internal/config"
+	"catena/cmd/internal/phrase"
+)
+
+func QuotaCommand(env cli.Env) *cobra.Command {
+	return parentCommand("quota", "Limit the space that a bucket or an account may take",
+		quotaChangeCommand(env, admin.SetQuota, &cobra.Command{
+			Use: "set SIZE (--bucket NAME | --account NAME)", Short: "Set the quota of a bucket, or of all buckets of an account", Args: cli.WantArgs(1, 1),
+			Long: "SIZE is like 500GiB, and counts one copy. All versions and unfinished uploads count, with 24 KiB more for each object and part.\n" +
+				"A new quota takes effect within 5 s. Writes above it get 403 QuotaExceeded. Nothing is deleted, and reads and deletes continue.\n" +
+				"Only the quota of an account limits a client that may create buckets.",
+		}),
+		quotaChangeCommand(env, admin.RemoveQuota, &cobra.Command{
+			Use: "remove (--bucket NAME | --account NAME)", Short: "Remove a quota", Args: cli.NoArgs,
+		}),
+		accessCommand(env, &cobra.Command{
+			Use: "list", Short: "List the quotas, and how much of each is used", Args: cli.NoArgs,
+			Long: "Unlike `catena du`, it counts unfinished multipart uploads. `aws s3api list-multipart-uploads` finds them.",
+		},
+			func(ctx context.Context, x *iamCall, _ []string) error {
+				return x.runQuotas(ctx, admin.QuotasRequest{Action: admin.ListQuotas})
+			}),
+	)
+}
+
+// quotaChangeCommand completes a command that sets or removes a quota.
+func quotaChangeCommand(env cli.Env, action string, c *cobra.Command) *cobra.Command {
+	bucket := c.Flags().String("bucket", "", "the `name` of the bucket")
+	c.Flags().String("account", "", "the `account`, by name or id")
+	return accessCommand(env, c, func(ctx context.Context, x *iamCall, args []string) error {
+		var limit config.Size
+		if action == admin.SetQuota {
+			// A forgotten unit would stop all writes.
+			if limit.Set(args[0]) != nil || !strings.HasSuffix(args[0], "B") {
+				return cli.Usage(fmt.Errorf("quota %.30q: want a size in KiB, MiB, GiB or TiB, like 20GiB, and at most 1 EiB", args[0]))
+			}
+		}
+		in := admin.QuotasRequest{Action: action, Account: x.account, Bucket: *bucket, Limit: int64(limit)}
+		if err := in.Validate(); err != nil {
+			return cli.Usage(err)
+		}
+		return x.runQuotas(ctx, in)
+	})
+}
+
+// runQuotas sends a request about quotas, and prints the response.
+func (x *iamCall) runQuotas(ctx context.Context, in admin.QuotasRequest) error {
+	var out admin.QuotasResponse
+	err := x.flags.Call(ctx, func(ctx context.Context, cl admin.Client) (err error) {
+		out, err = cl.Quotas(ctx, in)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if in.Action == admin.RemoveQuota {
+		return x.confirm(nil, "removed the quota of %s", cmp.Or(in.Bucket, in.Account))
+	}
+	return x.printList("quotas", out.Quotas, quotaRows(out.Quotas))
+}
+
+func quotaRows(all []admin.Quota) [][]string {
+	rows := [][]string{{"ACCOUNT", "BUCKET", "QUOTA", "USED"}}
+	for _, q := range all {
+		used := "? (" + q.Error + ")"
+		if q.Used != nil {
+			used = fmt.Sprintf("%s (%d %%)", phrase.FormatSize(*q.Used), int64(100*float64(*q.Used)/float64(q.Limit)))
+		}
+		if q.Uploads > 0 {
+			used += fmt.Sprintf(", including %s of unfinished uploads", phrase.FormatSize(q.Uploads))
+		}
+		rows = append(rows, []string{q.Account, cmp.Or(q.Bucket, "(all)"), phrase.FormatSize(q.Limit), used})
+	}
+	return rows
+}

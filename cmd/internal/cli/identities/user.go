@@ -1,0 +1,148 @@
+package identities
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/signal"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"catena/cmd/internal/cli"
+	"catena/cmd/internal/phrase"
+	"catena/cmd/internal/users"
+)
+
+const presetHelp = "A policy is a managed policy (see `catena policy list`), or a preset for the buckets given with --bucket:\n" +
+	"  readonly   list and read objects and their versions\n" +
+	"  writeonly  upload objects, which may replace existing ones\n" +
+	"  readwrite  both; also tag and delete objects, and create the bucket\n" +
+	"A preset applies only to buckets of the same account.\n" +
+	"No preset allows sharing, deleting a bucket or a version, or changing policies, lifecycle rules, versioning or locks."
+
+const bucketFlagHelp = "a `bucket` for the preset, or '*' for all; several allowed"
+
+func UserCommand(env cli.Env) *cobra.Command {
+	return parentCommand("user", "Manage users, who have their own keys and rights",
+		addIdentityCommand(env, users.User, &cobra.Command{
+			Short: "Add a user, and print a pair of keys", Example: "  catena user add backup --policy readwrite --bucket backups >backup-keys",
+		}),
+		listIdentitiesCommand(env, users.User),
+		showIdentityCommand(env, users.User, "Show the keys, groups and policies of a user"),
+		removeIdentityCommand(env, users.User, "Remove a user with all keys and inline policies; buckets and objects stay"),
+	)
+}
+
+func GroupCommand(env cli.Env) *cobra.Command {
+	return parentCommand("group", "Manage groups, whose policies apply to all members",
+		addIdentityCommand(env, users.Group, &cobra.Command{
+			Short: "Add a group", Example: "  catena group add analysts --policy readonly --bucket reports",
+		}),
+		listIdentitiesCommand(env, users.Group),
+		showIdentityCommand(env, users.Group, "Show the members and policies of a group"),
+		removeIdentityCommand(env, users.Group, "Remove a group with its inline policies; its users stay"),
+		iamCommand(env, &cobra.Command{Use: "add-user GROUP USER", Short: "Add a user to a group", Args: cli.WantArgs(2, 2)},
+			func(ctx context.Context, x *iamCall, args []string) error {
+				return x.confirm(x.users.AddMember(ctx, args[0], args[1]), "added user %s to group %s", args[1], args[0])
+			}),
+		iamCommand(env, &cobra.Command{Use: "remove-user GROUP USER", Short: "Remove a user from a group", Args: cli.WantArgs(2, 2)},
+			func(ctx context.Context, x *iamCall, args []string) error {
+				return x.confirm(x.users.RemoveMember(ctx, args[0], args[1]), "removed user %s from group %s", args[1], args[0])
+			}),
+	)
+}
+
+func addIdentityCommand(env cli.Env, kind users.Kind, c *cobra.Command) *cobra.Command {
+	var rights users.Rights
+	var groups []string
+	c.Use, c.Long, c.Args = "add NAME", presetHelp, cli.WantArgs(1, 1)
+	c.Flags().StringArrayVar(&rights.Policies, "policy", nil, "a `policy` to attach; several allowed")
+	c.Flags().StringArrayVar(&rights.Buckets, "bucket", nil, bucketFlagHelp)
+	if kind == users.User {
+		c.Flags().StringArrayVar(&groups, "group", nil, "a `group` to join; several allowed")
+	}
+	return iamCommand(env, c, func(ctx context.Context, x *iamCall, args []string) error {
+		if err := rights.Validate(); err != nil {
+			return cli.Usage(err)
+		}
+		// The first signal makes Add undo its work, and the second ends the process.
+		ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM, syscall.SIGPIPE)
+		defer stop()
+		context.AfterFunc(ctx, stop)
+		return x.users.Add(ctx, users.Identity{Kind: kind, Name: args[0]}, rights, groups, func(added users.AddResult) error {
+			note := fmt.Sprintf("added %s %s (%s)", kind, added.Name, added.ARN)
+			if len(rights.Policies)+len(groups) == 0 {
+				note += " without rights; see `catena policy attach`"
+			}
+			if kind == users.Group {
+				return x.Print(added, note+"\n")
+			}
+			return x.printPair(added, note, added.AccessKey, added.SecretKey)
+		})
+	})
+}
+
+func listIdentitiesCommand(env cli.Env, kind users.Kind) *cobra.Command {
+	noun := kind.String() + "s"
+	c := &cobra.Command{Use: "list", Short: "List the " + noun + " of an account", Args: cli.NoArgs}
+	return iamCommand(env, c, func(ctx context.Context, x *iamCall, _ []string) error {
+		all, err := x.users.List(ctx, kind)
+		if err != nil {
+			return err
+		}
+		return x.printList(noun, all, entryRows(all))
+	})
+}
+
+func showIdentityCommand(env cli.Env, kind users.Kind, short string) *cobra.Command {
+	c := &cobra.Command{Use: "show NAME", Short: short, Long: "With --json, the result includes the documents of inline policies.", Args: cli.WantArgs(1, 1)}
+	return iamCommand(env, c, func(ctx context.Context, x *iamCall, args []string) error {
+		d, err := x.users.Show(ctx, users.Identity{Kind: kind, Name: args[0]})
+		if err != nil {
+			return err
+		}
+		return x.Print(d, formatDetails(kind, d))
+	})
+}
+
+func formatDetails(kind users.Kind, d users.Details) string {
+	rows := [][]string{{kind.String(), d.Name}, {"arn", d.ARN}, {"created", d.Created.Format(time.RFC3339)}}
+	add := func(label string, values ...string) {
+		for _, v := range values {
+			rows = append(rows, []string{label, v})
+		}
+	}
+	for _, k := range d.Keys {
+		add("key", k.ID+" ("+k.Status+")")
+	}
+	add("group", d.Groups...)
+	add("member", d.Members...)
+	for _, p := range d.Inline {
+		if p.Buckets == nil {
+			add("policy", p.Name+" (inline)")
+		} else {
+			add("policy", policyText(p.Name, p.Buckets))
+		}
+	}
+	add("policy", d.Attached...)
+	return phrase.FormatTable("", rows)
+}
+
+// policyText names a policy, and the buckets if it is a preset.
+func policyText(name string, buckets []string) string {
+	if len(buckets) == 0 {
+		return name
+	}
+	return name + " for " + strings.Join(buckets, ", ")
+}
+
+func removeIdentityCommand(env cli.Env, kind users.Kind, short string) *cobra.Command {
+	c := &cobra.Command{Use: "remove NAME", Short: short, Long: "If the command is interrupted, run it again.", Args: cli.WantArgs(1, 1)}
+	return iamCommand(env, c, func(ctx context.Context, x *iamCall, args []string) error {
+		id := users.Identity{Kind: kind, Name: args[0]}
+		return x.confirm(x.users.Remove(ctx, id), "removed %s", id)
+	})
+}

@@ -1,0 +1,137 @@
+package operate
+
+import (
+	"cmp"
+	"context"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"catena/chain"
+	"catena/cmd/internal/admin"
+	"catena/cmd/internal/cli"
+	"catena/cmd/internal/status"
+)
+
+func CodingCommand(env cli.Env) *cobra.Command {
+	c := &cobra.Command{
+		Use: "coding", Short: "Show or enable erasure coding",
+		Long: "Show the settings of erasure coding, and the state of its groups. With the code 4+2, an object takes 1.5 times its size,\n" +
+			"and survives the loss of any two stores. Objects below 1 MiB stay replicated." + cli.AdminHelp,
+		Args: cli.NoSubcommand,
+	}
+	flags, out := cli.AddAdminFlags(c, env), cli.AddOutput(c, env)
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		return flags.Call(c.Context(), func(ctx context.Context, cl admin.Client) error { return showCoding(ctx, out, cl) })
+	}
+	c.AddCommand(codingEnableCommand(env), codingBucketCommand(env), codingConvertCommand(env))
+	return c
+}
+
+func showCoding(ctx context.Context, out *cli.Output, cl admin.Client) error {
+	st, err := cl.Status(ctx)
+	switch {
+	case err != nil:
+		return err
+	case st.Coding == nil && st.Leader == "":
+		return admin.ErrUnavailable
+	case st.Coding == nil:
+		return out.Print(nil, "erasure coding is off: all objects are replicated; see `catena coding enable --help`\n")
+	}
+	var b strings.Builder
+	status.PrintCoding(&b, st)
+	return out.Print(st.Coding, b.String())
+}
+
+func codingEnableCommand(env cli.Env) *cobra.Command {
+	c := &cobra.Command{
+		Use: "enable [K+M]", Short: "Enable a code with K data shards and M parity shards",
+		Long: "Describe the effects of a code, and make it the cluster's. Without K+M, keep the cluster's code, or use 4+2 if it has none.\n" +
+			"Objects of the class STANDARD_IA are then coded. With --default, so are those without a class.\n\n" +
+			"A code needs K+M stores, and a factor above M. Tablets get M+2 copies, and the masters get 2M+1 voters.\n" +
+			"A code cannot be disabled again, but --default=false makes replication the default." + cli.AdminHelp,
+		Args: cli.WantArgs(0, 1),
+	}
+	var in admin.CodingRequest
+	flags, out := cli.AddAdminFlags(c, env), cli.AddOutput(c, env)
+	isDefault := c.Flags().Bool("default", false, "code the objects that name no storage class; without this flag, the default class stays as it is")
+	c.Flags().BoolVar(&in.AcceptWeakerCode, "accept-weaker-code", false, "allow a code with fewer parity shards than the cluster's")
+	addCodingFlags(c, &in.DryRun, &in.AcceptHostRisk)
+	c.RunE = func(c *cobra.Command, args []string) (err error) {
+		if in.Code, err = optionalCode(args); err != nil {
+			return err
+		}
+		if c.Flags().Changed("default") {
+			in.IsDefault = isDefault
+		}
+		return flags.Call(c.Context(), func(ctx context.Context, cl admin.Client) error { return setCoding(ctx, out, cl, in) })
+	}
+	return c
+}
+
+func codingBucketCommand(env cli.Env) *cobra.Command {
+	c := &cobra.Command{
+		Use: "bucket NAME [K+M|cluster]", Short: "Show or change the code and the default class of a bucket",
+		Long: "Give a bucket its own code, which is enabled if necessary, or make it use the cluster's again. Without a code or --default,\n" +
+			"show its settings and its coded objects. The settings apply to new objects; existing ones keep their code until\n" +
+			"`catena coding convert`." + cli.AdminHelp,
+		Args: cli.WantArgs(1, 2),
+	}
+	var in admin.BucketCodingRequest
+	flags, out := cli.AddAdminFlags(c, env), cli.AddOutput(c, env)
+	c.Flags().StringVar(&in.Default, "default", "", "`class` of the objects that name none: coded, replicated, or cluster to follow the cluster's default")
+	addCodingFlags(c, &in.DryRun, &in.AcceptHostRisk)
+	c.RunE = func(c *cobra.Command, args []string) (err error) {
+		in.Bucket, in.UseClusterCode = args[0], len(args) > 1 && args[1] == "cluster"
+		if !in.UseClusterCode {
+			in.Code, err = optionalCode(args[1:])
+		}
+		if err := cmp.Or(err, cli.Usage(in.Validate())); err != nil {
+			return err
+		}
+		return flags.Call(c.Context(), func(ctx context.Context, cl admin.Client) error { return setBucketCoding(ctx, out, cl, in) })
+	}
+	return c
+}
+
+func setBucketCoding(ctx context.Context, out *cli.Output, cl admin.Client, in admin.BucketCodingRequest) error {
+	res, err := cl.BucketCoding(ctx, in)
+	if err != nil {
+		return err
+	}
+	text := strings.Join(res.Effects, "\n") + "\n"
+	if res.Objects != nil {
+		text += status.CodedObjectsText(res.Objects) + "\n"
+	}
+	if res.Changed {
+		text += "settings changed; existing objects keep their code\n"
+	}
+	return out.Print(res, text)
+}
+
+// addCodingFlags adds the flags of every command that may enable a code.
+func addCodingFlags(c *cobra.Command, dryRun, acceptHostRisk *bool) {
+	c.Flags().BoolVar(dryRun, "dry-run", false, "only print the effects")
+	cli.AddHostRiskFlag(c, acceptHostRisk)
+}
+
+// optionalCode parses the first argument, if there is one.
+func optionalCode(args []string) (chain.Code, error) {
+	if len(args) == 0 {
+		return chain.Code{}, nil
+	}
+	code, err := chain.ParseCode(args[0])
+	return code, cli.Usage(err)
+}
+
+func setCoding(ctx context.Context, out *cli.Output, cl admin.Client, in admin.CodingRequest) error {
+	res, err := cl.Coding(ctx, in)
+	if err != nil {
+		return err
+	}
+	text := strings.Join(res.Effects, "\n") + "\n"
+	if res.Changed {
+		text += "coding changed; `catena status` shows when all groups, copies and voters are in place\n"
+	}
+	return out.Print(res, text)
+}

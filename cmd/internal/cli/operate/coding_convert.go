@@ -1,0 +1,112 @@
+package operate
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"catena/cmd/internal/admin"
+	"catena/cmd/internal/cli"
+	"catena/cmd/internal/phrase"
+)
+
+func codingConvertCommand(env cli.Env) *cobra.Command {
+	c := &cobra.Command{
+		Use: "convert NAME --to STANDARD|STANDARD_IA", Short: "Convert the existing objects of a bucket to another storage class",
+		Long: "Mark all versions of at least 1 MiB for conversion, including noncurrent and locked ones. The stores then convert them in\n" +
+			"the background. Each version keeps its id, time and ETag. STANDARD_IA selects the bucket's current code.\n\n" +
+			"STANDARD takes more space: three copies are twice as large as the shards of 4+2. In both directions, the old chunks stay\n" +
+			"for the release grace. The command does not change the class of new objects; `catena coding bucket --default` does.\n\n" +
+			"If it is interrupted, run it again. It leaves alone the versions that it has marked." + cli.AdminHelp,
+		Args: cli.WantArgs(1, 1),
+	}
+	var in admin.ConvertRequest
+	flags, out := cli.AddAdminFlags(c, env), cli.AddOutput(c, env)
+	c.Flags().StringVar(&in.To, "to", "", "the storage `class`: STANDARD for copies, or STANDARD_IA for shards")
+	c.Flags().StringVar(&in.Prefix, "prefix", "", "only keys with this `prefix`")
+	c.Flags().StringVar(&in.After, "after", "", "continue after this `key`")
+	c.Flags().StringVar(&in.AfterVersion, "after-version", "", "with --after, continue after the version with this `id`")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if in.Bucket = args[0]; in.To == "" {
+			return cli.WrongArgs(c)
+		}
+		if err := in.Validate(); err != nil {
+			return cli.Usage(err)
+		}
+		sum, err := markAll(c.Context(), flags, in)
+		if err != nil {
+			return err
+		}
+		return out.Print(sum, conversionText(in, sum))
+	}
+	return c
+}
+
+// markAll repeats a request until no version is left, and adds up the responses.
+func markAll(ctx context.Context, flags *cli.AdminFlags, in admin.ConvertRequest) (sum admin.Conversion, err error) {
+	progress := cli.NewProgress(flags.Env)
+	defer progress.Clear()
+	for isFirst := true; ; isFirst = false {
+		var step admin.Conversion
+		err := flags.CallThroughFailover(ctx, progress, func(ctx context.Context, cl admin.Client) (err error) {
+			step, err = cl.Convert(ctx, in)
+			return err
+		})
+		if err != nil {
+			return sum, withContinuation(err, in)
+		}
+		if isFirst { // the operator can still stop the command
+			sum.OpposingRules = step.OpposingRules
+			fmt.Fprint(flags.Env.Stderr, opposingRulesText(step.OpposingRules))
+		}
+		sum.Marked.Add(step.Marked)
+		sum.Unchanged.Add(step.Unchanged)
+		sum.Small.Add(step.Small)
+		if in.After, in.AfterVersion = step.After, step.AfterVersion; in.After == "" {
+			return sum, nil
+		}
+		progress.Show(fmt.Sprintf("keys up to %.80q: %s marked", in.After, versionsText(sum.Marked)))
+	}
+}
+
+// withContinuation extends the error of a request with the flags that resume the work there. The first request needs none.
+// Any user can choose a key, so one with control characters is not printed.
+func withContinuation(err error, in admin.ConvertRequest) error {
+	if in.After == "" {
+		return err
+	}
+	if phrase.Printable(in.After, "") != in.After {
+		return fmt.Errorf("%w\nThe work is unfinished. Run the command again", err)
+	}
+	return fmt.Errorf("%w\nThe work is unfinished. To continue it, run the command again with --after %s --after-version %s",
+		err, phrase.ShellQuote(in.After), phrase.ShellQuote(in.AfterVersion))
+}
+
+func opposingRulesText(ids []string) (text string) {
+	for _, id := range ids {
+		text += fmt.Sprintf("WARNING: the lifecycle rule %q may code these versions again. Remove its transitions, and then repeat this command.\n", id)
+	}
+	return text
+}
+
+func versionsText(t admin.Tally) string {
+	return fmt.Sprintf("%s (%s)", phrase.CountText(t.Objects, "version", "versions"), phrase.FormatSize(t.Bytes))
+}
+
+func conversionText(in admin.ConvertRequest, sum admin.Conversion) string {
+	text := fmt.Sprintf("marked for conversion to %s: %s\n", in.To, versionsText(sum.Marked))
+	if sum.Unchanged.Objects > 0 {
+		text += fmt.Sprintf("already in that class, or marked before: %s\n", versionsText(sum.Unchanged))
+	}
+	if sum.Small.Objects > 0 {
+		text += fmt.Sprintf("below 1 MiB, and always replicated: %s\n", versionsText(sum.Small))
+	}
+	if sum.Marked.Objects > 0 && in.To == admin.ClassReplicated {
+		text += "Copies take more space than shards. Check the free space in `catena status`.\n"
+	}
+	if sum.Marked.Objects+sum.Unchanged.Objects > 0 {
+		text += fmt.Sprintf("Marked versions are converted in the background. `catena coding bucket %s` counts the versions that still wait.\n", in.Bucket)
+	}
+	return text
+}

@@ -1,0 +1,114 @@
+package operate
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"catena/cmd/internal/admin"
+	"catena/cmd/internal/cli"
+	"catena/cmd/internal/status"
+)
+
+func FactorCommand(env cli.Env) *cobra.Command {
+	f := &factorFlags{}
+	c := &cobra.Command{
+		Use: "factor [N]", Short: "Show or change the number of copies",
+		Long: "Without N, print the replication factor. With N, describe the effects and change it. The chains then gain or lose\n" +
+			"members one at a time, while reads and writes continue. N must be between 1 and the number of live stores, and at\n" +
+			"most 9. The factor is kept in the masters' log; a new cluster starts with min(3, number of directories).\n" +
+			"Coded objects keep their shards. With a code of M parity shards, N must be above M, and tablets keep at least M+2 copies." + cli.AdminHelp,
+		Args: func(c *cobra.Command, args []string) error {
+			if len(args) > 1 {
+				return cli.Usage(fmt.Errorf("factor: want one number; see %s --help", c.CommandPath()))
+			}
+			return nil
+		},
+		RunE: f.run,
+	}
+	f.flags, f.out = cli.AddAdminFlags(c, env), cli.AddOutput(c, env)
+	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "only print the effects")
+	c.Flags().BoolVar(&f.accept, "i-accept-data-loss", false, "required for a factor of 1, and for a lower one while a disk has returned damaged data")
+	c.Flags().DurationVar(&f.wait, "wait", 0, "wait up to this long until all chains have the new factor; the exit code is 1 if they do not")
+	return c
+}
+
+type factorFlags struct {
+	out            *cli.Output
+	flags          *cli.AdminFlags
+	dryRun, accept bool
+	wait           time.Duration
+}
+
+func (f *factorFlags) run(c *cobra.Command, args []string) error {
+	if len(args) == 0 {
+		return f.flags.Call(c.Context(), func(ctx context.Context, cl admin.Client) error {
+			st, err := cl.Status(ctx)
+			if err != nil {
+				return err
+			}
+			return f.out.Print(map[string]int{"factor": st.Factor}, fmt.Sprintln(st.Factor))
+		})
+	}
+	to, err := strconv.Atoi(args[0])
+	if err != nil || to < 1 {
+		return cli.Usage(fmt.Errorf("factor: %q is not a number of copies (1 or more)", args[0]))
+	}
+	err = f.flags.Call(c.Context(), func(ctx context.Context, cl admin.Client) error { return f.change(ctx, cl, to) })
+	if err != nil || f.dryRun || f.wait <= 0 {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(c.Context(), f.wait)
+	defer cancel()
+	_, err = f.flags.Await(ctx, f.out, hasFactor(to))
+	return err
+}
+
+// change prints the effects of the new factor, then sets it. The server refuses the change if
+// the factor is no longer the one that the effects were computed for.
+func (f *factorFlags) change(ctx context.Context, cl admin.Client, to int) error {
+	st, err := cl.Status(ctx)
+	if err != nil {
+		return err
+	}
+	in := admin.FactorRequest{From: st.Factor, To: to, DryRun: true, AcceptDataLoss: f.accept}
+	preview, err := cl.Factor(ctx, in)
+	if err != nil {
+		return err
+	}
+	if st.Coding != nil && preview.From != preview.To {
+		preview.Effects = append(preview.Effects, "This applies only to replicated objects. Coded ones keep their shards, and tablets keep the copies that the codes need.")
+	}
+	effects := fmt.Sprintf("factor %d to %d\n%s\n", preview.From, preview.To, strings.Join(preview.Effects, "\n"))
+	if f.dryRun || preview.From == preview.To {
+		return f.out.Print(preview, effects)
+	}
+	if err := f.out.Text(effects); err != nil {
+		return err
+	}
+	in.DryRun = false
+	done, err := cl.Factor(ctx, in)
+	if err != nil {
+		return err
+	}
+	return f.out.Print(done, "factor changed; `catena status` shows when the chains have it\n")
+}
+
+// hasFactor returns a goal that is reached once every chain has as many members as the factor.
+func hasFactor(to int) cli.Goal {
+	return func(st admin.Status) (cli.Outcome, error) {
+		switch {
+		case st.Factor != to:
+			return cli.Outcome{}, fmt.Errorf("the factor was changed again meanwhile, to %d", st.Factor)
+		case st.Below+st.Above > 0:
+			return cli.Outcome{Pending: fmt.Sprintf("%d chains still have too few members and %d too many", st.Below, st.Above)}, nil
+		case st.Coding != nil:
+			return cli.Outcome{Result: fmt.Sprintf("all %d data chains have %d members, and all tablets have %d\n", st.DataChains, to, status.TabletFactor(st))}, nil
+		}
+		return cli.Outcome{Result: fmt.Sprintf("all %d chains have %d members\n", st.Chains, to)}, nil
+	}
+}

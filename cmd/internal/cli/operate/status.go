@@ -1,0 +1,70 @@
+package operate
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"catena/cmd/internal/admin"
+	"catena/cmd/internal/cli"
+	"catena/cmd/internal/logging"
+	"catena/cmd/internal/status"
+)
+
+func StatusCommand(env cli.Env) *cobra.Command {
+	var flags *cli.AdminFlags
+	var asJSON, all, ignoreDamage bool
+	var wait time.Duration
+	c := &cobra.Command{
+		Use: "status", Short: "Show nodes, stores, masters and chains, and what to do about problems",
+		Long: "Show the masters, the nodes, the stores with their space, the chains with a problem, and the changes that the server plans.\n" +
+			"For each problem, it says what to do.\n\n" +
+			"--json prints the complete response to GET /v1/status. Fields keep their names and meanings; new ones may be added.\n" +
+			"You can remove a disk when factor is at least 2, voters_ready is 3 or 5, no two of them are on that disk,\n" +
+			"chains_below_factor is 0, and stores[].space.damaged_reads is 0 for all other disks.\n" +
+			"stores[].state is live, absent, failed or replaced. space.free_bytes counts each device once.\n" +
+			"docs/reference/admin-api.md in the source describes all fields. The exit code is 0 if the server responded, even if it reports problems, and 1 if not." + cli.AdminHelp,
+		Args: cli.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			if err := flags.AwaitHealth(c.Context(), wait, ignoreDamage); err != nil {
+				return err
+			}
+			return flags.Call(c.Context(), func(ctx context.Context, cl admin.Client) error {
+				if asJSON {
+					return printStatusJSON(ctx, env.Stdout, cl)
+				}
+				st, err := cl.Status(ctx)
+				if err != nil {
+					return err
+				}
+				return status.Print(env.Stdout, st, all)
+			})
+		},
+	}
+	flags = cli.AddAdminFlags(c, env)
+	c.Flags().BoolVar(&asJSON, "json", false, "print the complete status as JSON")
+	c.Flags().BoolVar(&all, "chains", false, "list every chain with a problem, with its replicas")
+	c.Flags().DurationVar(&wait, "wait", 0, "first wait up to this long until all nodes and stores work and have room, and all voters and copies are in place; the exit code is 1 if they do not")
+	c.Flags().BoolVar(&ignoreDamage, "ignore-damaged", false, "with --wait: do not wait for the repair of damaged objects and chunks")
+	return c
+}
+
+// printStatusJSON prints the server's response. It does not decode it into admin.Status, which
+// would drop the fields of a newer server.
+func printStatusJSON(ctx context.Context, w io.Writer, cl admin.Client) error {
+	raw, err := cl.StatusJSON(ctx)
+	if err != nil {
+		return err
+	}
+	var b bytes.Buffer
+	if err := json.Indent(&b, raw, "", "  "); err != nil {
+		return err
+	}
+	b.WriteByte('\n')
+	_, err = b.WriteTo(logging.JSONEscaper{W: w})
+	return err
+}

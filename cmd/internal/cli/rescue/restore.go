@@ -1,0 +1,262 @@
+package rescue
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"catena/chain"
+	"catena/cmd/internal/backup"
+	"catena/cmd/internal/cli"
+	"catena/cmd/internal/config"
+	"catena/cmd/internal/dirfile"
+	"catena/cmd/internal/identity"
+	"catena/cmd/internal/keys"
+	"catena/cmd/internal/phrase"
+	"catena/cmd/internal/server"
+	"catena/master"
+)
+
+const restoreHelp = "Use this when the logs of most masters are lost for good. It prepares the directories of ONE stopped node, and changes no store.\n" +
+	"DIR... is one of these:\n" +
+	"  all directories of a `catena server` or `catena master` of the cluster, or those that are left of them\n" +
+	"  an empty directory, which becomes a new `catena master`, or with --server a new `catena server`\n\n" +
+	"If the directories that are left missed the last start, add --older-state, both here and to the next start.\n\n" +
+	"If no directory has a readable file keys, the command restores that file with the master key, even if the masters work.\n" +
+	"The keys in the backup are encrypted. Without --passphrase-file, the command tries the root's secret key from DIR..., from the\n" +
+	"settings (CATENA_ACCESS_KEY and CATENA_SECRET_KEY), and from AWS_SECRET_ACCESS_KEY.\n\n" +
+	"Then start that node as usual, and leave the others running. It asks them what has changed since the backup, and waits for every\n" +
+	"store that may know more. `catena status` on that node names these stores; see `catena restore give-up` for lost ones.\n" +
+	"The masters then start with a higher recovery number, and all nodes ignore the earlier ones. Further voters are added as usual."
+
+// restoreRequest has the arguments of `catena restore`.
+type restoreRequest struct {
+	file      string
+	settings  config.Config
+	overrides identity.Overrides
+	// asServer is set if a new node takes all roles.
+	asServer bool
+	// hasStateDirFlag is set if the command line has --state-dir, which the start needs too.
+	hasStateDirFlag bool
+	// passphraseFile is optional.
+	passphraseFile string
+}
+
+func RestoreCommand(env cli.Env) *cobra.Command {
+	var r restoreRequest
+	var asJSON bool
+	c := &cobra.Command{
+		Use: "restore FILE DIR...", Short: "Bring lost masters or a lost master key back from a backup", Long: restoreHelp,
+		Args: func(c *cobra.Command, args []string) error {
+			if len(args) < 2 {
+				return cli.Usage(fmt.Errorf("restore: want a backup and the directories of a node; see %s --help", c.CommandPath()))
+			}
+			return nil
+		},
+	}
+	s := cli.AddSettings(c, env, "state-dir")
+	c.Flags().StringVar(&r.passphraseFile, "passphrase-file", "", "`file` with the passphrase of the backup")
+	c.Flags().BoolVar(&r.asServer, "server", false, "make empty directories a node for catena server, instead of catena master")
+	addRestoreOverrides(c, &r.overrides)
+	c.Flags().BoolVar(&asJSON, "json", false, "describe the result as JSON")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		l, err := s.Load(args[1:])
+		if err != nil {
+			return cli.Usage(err)
+		}
+		r.file, r.settings = args[0], l.Config
+		r.hasStateDirFlag = c.Flags().Changed("state-dir")
+		out, err := r.run(c.Context(), env)
+		if err != nil {
+			return err
+		}
+		if asJSON {
+			return json.NewEncoder(env.Stdout).Encode(out)
+		}
+		out.print(env.Stdout)
+		return nil
+	}
+	c.AddCommand(giveUpCommand(env))
+	return c
+}
+
+// restoreOverrides are the flags of AddOverrides that decide which directories are used.
+var restoreOverrides = []string{"new-store", "older-state", "replaced-store", "rebuild-identity"}
+
+func addRestoreOverrides(c *cobra.Command, o *identity.Overrides) {
+	var server cobra.Command
+	cli.AddOverrides(&server, o)
+	for _, name := range restoreOverrides {
+		flag := server.Flag(name)
+		flag.Usage = strings.TrimPrefix(flag.Usage, "for one start: ")
+		c.Flags().AddFlag(flag)
+	}
+}
+
+// explainOverrides extends an error of identity.Open, whose advice about flags is worded for a start of the server.
+func explainOverrides(err error) error {
+	advises := func(flag string) bool { return strings.Contains(err.Error(), "--"+flag) }
+	errs := []error{err}
+	for _, flag := range restoreOverrides {
+		if advises(flag) {
+			errs = append(errs, fmt.Errorf("to follow that advice, give --%s to `catena restore` first: it prints the command that starts the node", flag))
+		}
+	}
+	if advises("join") || advises("new-cluster") {
+		errs = append(errs, errors.New("--join and --new-cluster apply only to `catena server`, and do not restore masters: "+
+			"to restore without these directories, keep them as they are, and give `catena restore` an empty one"))
+	}
+	return errors.Join(errs...)
+}
+
+// restoreResult is the result of `catena restore`.
+type restoreResult struct {
+	backupSummary
+	Node chain.NodeID `json:"node"`
+	// Start is the command that starts the node, without the operator's own flags.
+	Start string `json:"start"`
+	// Keys is set if lost keys files were replaced.
+	Keys bool `json:"restored_keys"`
+	// Masters is set if the next start restores the masters.
+	Masters bool `json:"restores_masters"`
+}
+
+func (r restoreResult) print(w io.Writer) {
+	source := fmt.Sprintf("cluster %s from the backup of %s", r.Cluster, r.Created.Format(time.RFC3339))
+	if r.Keys {
+		fmt.Fprintf(w, "restored the master key and the root's pair of %s\nIf you have replaced that pair since, the old one works again.\n", source)
+	}
+	if r.Masters {
+		fmt.Fprintf(w, "prepared the restore of %s\nAfter the restore, use `catena node remove` for each old master that will not return.\n", source)
+		fmt.Fprintf(w, "Now start this node, and `catena status` shows what it waits for:\n  %s\n", r.Start)
+		return
+	}
+	fmt.Fprintf(w, "The masters were not restored. If most of them are lost too, run this command again. Otherwise start this node:\n  %s\n", r.Start)
+}
+
+func (r *restoreRequest) run(ctx context.Context, env cli.Env) (out restoreResult, err error) {
+	b, err := r.openBackup(env)
+	if err != nil {
+		return out, err
+	}
+	before, exists := identity.Peek(r.settings.Dirs)
+	cfg, err := r.identityConfig(b, before, exists)
+	if err != nil {
+		return out, err
+	}
+	leader, err := b.FindLeader(ctx, r.settings.Dirs)
+	if err != nil {
+		return out, err
+	}
+	lacksKeys := exists && keys.AreLost(server.KeysNode(before), dirfile.OS{}, r.settings.Dirs)
+	if leader != nil && !lacksKeys {
+		return out, fmt.Errorf("the masters of cluster %s work, with their leader on node %s, so nothing was changed: "+
+			"they replace lost voters by themselves, and `catena token create` admits new masters", b.State.Cluster, leader.Node)
+	}
+	cfg.Probe, cfg.Restoring = env.Probe, cfg.Restoring && leader == nil
+	set, err := identity.Open(cfg)
+	if err != nil {
+		return out, explainOverrides(err)
+	}
+	defer set.Close()
+	out = restoreResult{backupSummary: summarize(r.file, b), Node: set.Record().Node, Start: r.startCommand(b, set.Record())}
+	out.Keys, out.Masters = findLosses(set, before, leader != nil)
+	return out, out.install(b, set)
+}
+
+// findLosses reports what the directories need from a backup. before is their record from before they were opened.
+func findLosses(set *identity.Set, before identity.Record, hasLeader bool) (lostKeys, lostMasters bool) {
+	if !before.Formed {
+		return false, true
+	}
+	lostKeys = keys.AreLost(server.KeysNode(before), set.FS(), set.Dirs())
+	if before.Shared {
+		// The masters may lack a leader only because this node cannot start without its keys.
+		return lostKeys, !hasLeader && !lostKeys
+	}
+	return lostKeys, !hasLeader && !hasMasters(set, before)
+}
+
+// install writes the parts of a backup that r names.
+func (r restoreResult) install(b *backup.Backup, set *identity.Set) error {
+	if !r.Keys && !r.Masters {
+		err := errors.New("most masters in these directories still have their logs, and the keys are readable, so nothing was restored: start the server as usual")
+		return errors.Join(err, server.CheckMasterKey(set.Dirs(), b.Keys))
+	}
+	if r.Keys {
+		if err := server.RestoreKeys(set, b.Keys); err != nil {
+			return err
+		}
+	}
+	if r.Masters {
+		return b.Install(set)
+	}
+	return nil
+}
+
+// identityConfig returns the configuration for opening the directories, or an error if the backup does not match them. rec is
+// their record, if they have one.
+func (r *restoreRequest) identityConfig(b *backup.Backup, rec identity.Record, exists bool) (identity.Config, error) {
+	cfg := identity.Config{Dirs: r.settings.Dirs, StateDir: r.settings.StateDir, Roles: rec.NodeRoles(), Overrides: r.overrides, StoreOf: server.StoreOf}
+	switch {
+	case !exists && !b.HasNetwork:
+		return cfg, errors.New("the directories have no store, and the backup is of a server without other nodes. " +
+			"A backup has no objects: give the directories of that server")
+	case !exists && r.asServer:
+		cfg.Join, cfg.Roles = b.NewNode, chain.AllRoles
+	case !exists && len(cfg.Dirs) > 1:
+		return cfg, cli.Usage(errors.New("restore: the directories are empty, and a master has only one: give one, or add --server"))
+	case !exists:
+		cfg.Join, cfg.Roles = b.NewNode, chain.RoleMaster
+	case rec.Cluster != b.State.Cluster:
+		return cfg, fmt.Errorf("the directories belong to cluster %s, but the backup to cluster %s: nothing was changed", rec.Cluster, b.State.Cluster)
+	case !cfg.Roles.HasAny(chain.RoleMaster):
+		return cfg, fmt.Errorf("the directories belong to a node with only the role %s, which cannot run a master: restore to an empty directory", cfg.Roles)
+	default:
+		cfg.Restoring = true
+		cfg.CheckPlan = func(p identity.Plan, _ func(string) error) error { return server.CheckStoreData(p) }
+	}
+	return cfg, nil
+}
+
+// hasMasters reports whether a majority of the voters in a record can run.
+func hasMasters(set *identity.Set, rec identity.Record) bool {
+	cfg := master.Config{Cluster: rec.Cluster, Recorded: rec.Voters(), HasServed: true}
+	for _, u := range set.Plan().Use {
+		if d, err := server.MasterDir(u, server.NewFS()); err == nil && slices.Contains(cfg.Recorded, u.Store) {
+			cfg.Dirs = append(cfg.Dirs, d)
+		}
+	}
+	return master.Check(cfg) == nil
+}
+
+// startCommand returns the command that starts a node.
+func (r *restoreRequest) startCommand(b *backup.Backup, rec identity.Record) string {
+	words := []string{"catena", "server"}
+	if rec.NodeRoles() == chain.RoleMaster {
+		words[1] = "master"
+	}
+	if rec.Shared {
+		words = append(words, "--listen", "ADDRESS")
+	}
+	if b.HasNetwork && b.CA == nil {
+		words = append(words, "--insecure-dev")
+	}
+	if r.overrides.OlderState { // the host remembers the newer directories until a start has completed
+		words = append(words, "--older-state")
+	}
+	if r.hasStateDirFlag {
+		words = append(words, "--state-dir", phrase.ShellQuote(r.settings.StateDir))
+	}
+	for _, d := range r.settings.Dirs {
+		words = append(words, phrase.ShellQuote(d))
+	}
+	return strings.Join(words, " ")
+}

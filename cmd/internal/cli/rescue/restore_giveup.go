@@ -1,0 +1,99 @@
+package rescue
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"catena/chain"
+	"catena/cmd/internal/admin"
+	"catena/cmd/internal/cli"
+	"catena/cmd/internal/operator"
+)
+
+func giveUpCommand(env cli.Env) *cobra.Command {
+	var flags *cli.AdminFlags
+	var in admin.GiveUpRequest
+	var asJSON bool
+	c := &cobra.Command{
+		Use: "give-up NAME... --i-accept-data-loss", Short: "Let a restore go on without nodes or stores that are lost for good",
+		Long: "A restore waits for every store that may know of writes which no other store has. Use this if such a store cannot come back.\n" +
+			"If the other stores were in their chains until the masters were lost, they have every acknowledged write. If they were away\n" +
+			"then, the writes since are lost. The node must be off for good or stay off until the restore has ended. If it returns later, its\n" +
+			"replicas are replaced by copies of the others, so first copy its directories if they may have newer writes.\n\n" +
+			"NAME is a host, or at least the first 4 digits of a node or a store. Ask the node that restores the masters." + cli.AdminHelp,
+		Args: func(c *cobra.Command, args []string) error {
+			if len(args) == 0 {
+				return cli.Usage(fmt.Errorf("give-up: want a host, a node or a store; see %s --help", c.CommandPath()))
+			}
+			return nil
+		},
+		RunE: func(c *cobra.Command, args []string) error {
+			return flags.Call(c.Context(), func(ctx context.Context, cl admin.Client) error {
+				st, err := cl.Status(ctx)
+				if err != nil {
+					return err
+				}
+				if in.Stores, err = resolveAwaited(st.Restore, args); err != nil {
+					return err
+				}
+				out, err := cl.GiveUp(ctx, in)
+				if err != nil {
+					return err
+				}
+				if asJSON {
+					return json.NewEncoder(env.Stdout).Encode(out)
+				}
+				fmt.Fprintf(env.Stdout, "stores given up: %d; still awaited: %d\n", len(out.Stores), len(st.Restore.Awaited)-len(out.Stores))
+				return nil
+			})
+		},
+	}
+	flags = cli.AddAdminFlags(c, env)
+	c.Flags().BoolVar(&in.AcceptDataLoss, "i-accept-data-loss", false, "confirm that acknowledged writes may be lost")
+	c.Flags().BoolVar(&asJSON, "json", false, "print the stores that were given up as JSON")
+	return c
+}
+
+// resolveAwaited returns the awaited stores that names refer to. r may be nil.
+func resolveAwaited(r *admin.Restore, names []string) (stores []chain.StoreID, err error) {
+	if r == nil {
+		return nil, &admin.Refusal{Reason: operator.NoRestore}
+	}
+	for _, name := range names {
+		meanings := map[string]bool{}
+		for _, a := range r.Awaited {
+			meaning := awaitedMeaning(a, name)
+			if meaning == "" {
+				continue
+			}
+			meanings[meaning] = true
+			if id, err := chain.ParseID128(a.Store); err == nil && !slices.Contains(stores, id) {
+				stores = append(stores, id)
+			}
+		}
+		if len(meanings) == 0 {
+			return nil, cli.Usage(fmt.Errorf("the restore does not wait for %q; see `catena status`", name))
+		}
+		if len(meanings) > 1 {
+			return nil, cli.Usage(fmt.Errorf("%q matches several hosts, nodes or stores: give a complete id", name))
+		}
+	}
+	return stores, nil
+}
+
+// awaitedMeaning returns the host, node or store id that a name refers to, or "" if there is none.
+func awaitedMeaning(a admin.AwaitedStore, name string) string {
+	switch {
+	case name != "" && name == a.Host:
+		return a.Host
+	case cli.HasIDPrefix(a.Node, name):
+		return a.Node
+	case cli.HasIDPrefix(a.Store, name):
+		return a.Store
+	}
+	return ""
+}

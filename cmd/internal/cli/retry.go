@@ -1,0 +1,58 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"catena/cmd/internal/admin"
+	"catena/cmd/internal/phrase"
+	"catena/cmd/internal/status"
+)
+
+// This file implements --wait for `catena status` and `catena token create`. Unlike a waiter, it also waits for a
+// server that is not running yet.
+
+// Retry is like call, but repeats the request until it succeeds or the limit has passed. The server may still be
+// starting. With a limit of 0, it makes one attempt.
+func (f *AdminFlags) Retry(ctx context.Context, limit time.Duration, request func(context.Context, admin.Client) error) error {
+	end, progress := time.Now().Add(limit), NewProgress(f.Env)
+	defer progress.Clear()
+	for {
+		err := f.Call(ctx, request)
+		if _, isUsage := errors.AsType[*usageError](err); err == nil || isUsage || limit <= 0 || ctx.Err() != nil {
+			return err
+		}
+		if u, ok := errors.AsType[status.UnhealthyError](err); ok {
+			err = u // the request has succeeded
+		}
+		if time.Now().After(end) {
+			return fmt.Errorf("gave up after %s: %w", limit, err)
+		}
+		progress.Show("waiting: " + phrase.FirstLine(err))
+		time.Sleep(admin.PollEvery)
+	}
+}
+
+// AwaitHealth waits until CheckAwaited passes twice in a row with the same map. A single response may predate the masters'
+// detection of a restart. With a limit of 0, it returns nil immediately.
+func (f *AdminFlags) AwaitHealth(ctx context.Context, limit time.Duration, ignoreDamage bool) error {
+	if limit <= 0 {
+		return nil
+	}
+	var healthyAt uint64 // the map version of the previous response, if that was healthy
+	return f.Retry(ctx, limit, func(ctx context.Context, cl admin.Client) error {
+		previous := healthyAt
+		healthyAt = 0
+		st, err := cl.Status(ctx)
+		if err := cmp.Or(err, status.CheckAwaited(st, ignoreDamage)); err != nil {
+			return err
+		}
+		if healthyAt = st.MapVersion; healthyAt != previous {
+			return status.UnhealthyError("the chains are still changing")
+		}
+		return nil
+	})
+}

@@ -1,0 +1,40 @@
+package serve
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"catena/cmd/internal/cli"
+	"catena/cmd/internal/keys"
+)
+
+func KeysCommand(env cli.Env) *cobra.Command {
+	var out *cli.Output
+	c := &cobra.Command{
+		Use: "keys DIR...", Short: "Print the root's access key and secret key from a data directory",
+		Long: "Print the keys as two shell commands, for `eval $(catena keys DIR)`. Given several directories, print the newest keys.\n" +
+			"The server may be running.",
+		RunE: func(_ *cobra.Command, args []string) error {
+			if len(args) == 0 {
+				return cli.Usage(errors.New("keys: name a data directory; see catena keys --help"))
+			}
+			if slices.Contains(args, "") {
+				return cli.Usage(errors.New("keys: a directory argument is empty"))
+			}
+			k, err := keys.ReadNewest(args)
+			if err != nil {
+				return err
+			}
+			if out.AsJSON {
+				return cli.PrintJSON(env.Stdout, map[string]string{"access_key": k.Access, "secret_key": k.Secret})
+			}
+			fmt.Fprint(env.Stdout, cli.ExportKeys(k.Access, k.Secret))
+			return nil
+		},
+	}
+	out = cli.AddOutput(c, env)
+	return c
+}

@@ -1,0 +1,105 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/sys/unix"
+
+	"catena/cmd/internal/config"
+)
+
+// Settings are the flags of a command that uses package config.
+type Settings struct {
+	env   Env
+	flags *config.Flags
+	file  string
+	// Show, if set, prints the settings in effect, even if the command line has an unknown flag.
+	Show func(config.Loaded) error
+}
+
+// AddSettings adds flags to a command for the named settings, or for all if none is named.
+func AddSettings(c *cobra.Command, env Env, only ...string) *Settings {
+	s := &Settings{env: env}
+	flags, specs := config.NewFlags(only...)
+	s.flags = flags
+	for _, spec := range specs {
+		f := c.Flags().VarPF(spec.Value, spec.Name, "", spec.Usage)
+		if spec.Bool {
+			f.NoOptDefVal = "true"
+		}
+	}
+	c.Flags().StringVar(&s.file, "config", "", "YAML `file` with settings [$"+config.ConfigEnv+"]")
+	c.Flags().SortFlags = false
+	c.SetFlagErrorFunc(s.flagErrors)
+	return s
+}
+
+// flagErrors returns all problems of the command line, the environment and the file. first is
+// the error of pflag, which stops at the first problem.
+func (s *Settings) flagErrors(c *cobra.Command, first error) error {
+	known, problems := s.splitFlags(c)
+	if len(problems) == 0 {
+		problems = append(problems, first)
+	}
+	for i, p := range problems {
+		problems[i] = fmt.Errorf("%w; see %s --help", p, c.CommandPath())
+	}
+	s.flags.Reset()
+	if err := c.Flags().Parse(known); err == nil {
+		l, err := s.Load(c.Flags().Args())
+		problems = append(problems, err)
+		if s.Show != nil {
+			problems = append(problems, s.Show(l))
+		}
+	}
+	return Usage(errors.Join(problems...))
+}
+
+// splitFlags separates the flags that the command has from unknown ones, which it returns as
+// problems. What follows an unknown flag counts as an argument.
+//
+// pflag (1.0.10) cannot report all unknown flags. It stops at the first, and its error does not
+// tell where to continue. With ParseErrorsAllowlist.UnknownFlags it silently drops them all,
+// together with the argument after each, which is more often a directory than a value here.
+func (s *Settings) splitFlags(c *cobra.Command) (known []string, problems []error) {
+	args := s.env.args[slices.Index(s.env.args, c.Name())+1:]
+	for i := 0; i < len(args); i++ {
+		a := args[i]
+		name, isLong := strings.CutPrefix(a, "--")
+		name, _, hasValue := strings.Cut(name, "=")
+		switch f := c.Flags().Lookup(name); {
+		case a == "--":
+			return append(known, args[i:]...), problems
+		case !isLong && len(a) > 1 && a[0] == '-' && a != "-h":
+			problems = append(problems, fmt.Errorf("unknown flag: %s", name)) // without its value, which may be a token
+		case !isLong:
+			known = append(known, a)
+		case f == nil:
+			problems = append(problems, fmt.Errorf("unknown flag: --%s", name))
+		case f.NoOptDefVal != "" || hasValue:
+			known = append(known, a)
+		case i+1 == len(args):
+			problems = append(problems, fmt.Errorf("flag needs an argument: --%s", name))
+		default:
+			known = append(known, a, args[i+1])
+			i++
+		}
+	}
+	return known, problems
+}
+
+// Load merges flags, environment, file and defaults.
+func (s *Settings) Load(dirs []string) (config.Loaded, error) {
+	return config.Load(config.Input{Flags: s.flags, Dirs: dirs, File: s.file, Environ: s.env.Environ, UserID: os.Geteuid(), OwnsDir: ownsDir})
+}
+
+// ownsDir reports whether a directory belongs to the user of this process.
+func ownsDir(dir string) bool {
+	var st unix.Stat_t
+	return unix.Stat(dir, &st) == nil && int(st.Uid) == os.Geteuid()
+}

@@ -1,0 +1,46 @@
+package operator
+
+import (
+	"context"
+	"time"
+
+	"catena/chain"
+	"catena/cmd/internal/admin"
+	"catena/cmd/internal/backup"
+)
+
+// Backup implements admin.Cluster. It needs no leader, so the last voter can still save its state.
+func (o *Operator) Backup(context.Context) (_ []byte, err error) {
+	srv := o.server.Load()
+	if srv == nil {
+		return nil, admin.ErrUnavailable
+	}
+	if srv.Masters == nil || !srv.Masters.HasVoter() {
+		return nil, &admin.Refusal{Reason: "this node has no voter, so it lacks the masters' state: ask a node that `catena status` lists under masters"}
+	}
+	b := backup.Backup{Created: time.Now().UTC().Truncate(time.Second), State: srv.Masters.Backup(), Keys: srv.Keys, HasNetwork: srv.Network != nil}
+	if b.State == nil {
+		return nil, admin.ErrUnavailable
+	}
+	if b.HasNetwork {
+		if b.CA, err = srv.Network.CA(); err != nil {
+			return nil, &admin.Refusal{Reason: "this node has just become a voter, and lacks the CA key: try again in a moment, or ask another one"}
+		}
+	}
+	return b.Encode(srv.Keys.Secret)
+}
+
+// GiveUp implements admin.Cluster.
+func (o *Operator) GiveUp(stores []chain.StoreID) error {
+	srv := o.server.Load()
+	if srv == nil {
+		return admin.ErrUnavailable
+	}
+	job := srv.Restore()
+	if job == nil {
+		return &admin.Refusal{Reason: NoRestore}
+	}
+	return operatorError(job.GiveUp(stores))
+}
+
+const NoRestore = "this node is not restoring the masters: ask the one whose directories got `catena restore`"

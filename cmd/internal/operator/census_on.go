@@ -1,0 +1,54 @@
+//go:build census
+
+package operator
+
+import (
+	"net/http"
+	"slices"
+	"strconv"
+
+	"catena/chain"
+	inventory "catena/cmd/internal/rig/replicas"
+	"catena/objectd/store"
+)
+
+// WithCensus adds inventory.SnapshotPath to the admin API, for torture tests. It needs no credentials.
+func WithCensus(api http.Handler, o *Operator) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != inventory.SnapshotPath {
+			api.ServeHTTP(w, r)
+			return
+		}
+		srv := o.server.Load()
+		if srv == nil || srv.Node == nil {
+			http.Error(w, "no stores", http.StatusServiceUnavailable)
+			return
+		}
+		known, _ := strconv.ParseUint(r.URL.Query().Get("known"), 10, 64) // 0 asks for any map
+		body, err := srv.encodeSnapshot(r.URL.Query()["skip"], known)
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusInternalServerError)
+			return
+		}
+		_, _ = w.Write(body) // the client notices a short body
+	})
+}
+
+// encodeSnapshot lists the chunks of all stores but those in skip. It adds the map if that is newer than the known version.
+func (srv *Server) encodeSnapshot(skip []string, known uint64) ([]byte, error) {
+	var s inventory.Snapshot
+	err := srv.Node.UseStores(func(id chain.StoreID, st *store.Store) error {
+		if slices.Contains(skip, id.String()) {
+			return nil
+		}
+		return s.AddStore(id, st)
+	})
+	if err != nil {
+		return nil, err
+	}
+	// The map is read last, so that it names every joiner that has a chunk.
+	if m := srv.Map(); m != nil && m.Version > known {
+		s.Map = m
+	}
+	return s.Encode()
+}

@@ -1,0 +1,87 @@
+package operator
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+
+	"catena/chain"
+	"catena/cmd/internal/admin"
+	"catena/cmd/internal/config"
+	"catena/cmd/internal/identity"
+	"catena/cmd/internal/keys"
+	"catena/cmd/internal/network"
+	"catena/cmd/internal/status"
+	"catena/cmd/internal/wiring"
+	"catena/master"
+	"catena/master/state"
+	"catena/s3api/rewind"
+)
+
+// Operator implements admin.Cluster with the masters and stores of all nodes. The admin
+// listener starts before them, so it returns admin.ErrUnavailable until they have started.
+type Operator struct {
+	server atomic.Pointer[Server]
+	// rewinds is set only on a gateway, after server.
+	rewinds atomic.Pointer[rewind.Runner]
+	fscks   fsckJobs
+}
+
+// Server has the parts of a running server that an operator uses.
+type Server struct {
+	*wiring.System
+	Local    Local
+	Config   config.Config
+	Identity *identity.Set
+	Keys     keys.Keys
+	// Network is nil without --listen and --join.
+	Network *network.Node
+	// Access points to nil until the gateway has started.
+	Access *atomic.Pointer[Access]
+	// Context ends when the server stops.
+	Context context.Context
+}
+
+// Local is the access to the directories of this node.
+type Local interface {
+	// View returns what only this node knows about its stores and masters.
+	View(context.Context) *status.NodeView
+	AddStore(context.Context, admin.AddStoreRequest) AddReply
+	// MarkFeature records the feature level of a map in the directories.
+	MarkFeature(*chain.Map)
+}
+
+func (srv *Server) has(roles chain.Roles) bool { return srv.Config.Roles.HasAny(roles) }
+
+// SetServer makes the operator available, also to those of other nodes. Masters and stores must have started.
+func (o *Operator) SetServer(srv *Server) {
+	if srv.Network != nil {
+		srv.serveView()
+		srv.serveAdd()
+		srv.serveScrub()
+	}
+	o.server.Store(srv)
+}
+
+// SetRewinds makes the requests about buckets available. It follows SetServer.
+func (o *Operator) SetRewinds(r *rewind.Runner) { o.rewinds.Store(r) }
+
+// IsRemoved reports whether the server has started, and the masters have removed its node.
+func (o *Operator) IsRemoved() bool {
+	srv := o.server.Load()
+	return srv != nil && srv.isRemoved()
+}
+
+// operatorError converts errors of the masters to those of package admin.
+func operatorError(err error) error {
+	var refused *state.RefusedError
+	switch {
+	case errors.As(err, &refused):
+		return &admin.Refusal{Reason: refused.Reason}
+	case errors.Is(err, master.ErrNoMajority):
+		return &admin.Refusal{Reason: "the masters lack a majority, so nothing was changed: bring lost directories back; `catena status` says how"}
+	case errors.Is(err, master.ErrNoLeader):
+		return admin.ErrUnavailable
+	}
+	return err
+}

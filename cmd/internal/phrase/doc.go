@@ -1,0 +1,2 @@
+// Package phrase formats counts, sizes, lists and tables for messages to operators.
+package phrase

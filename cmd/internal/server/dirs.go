@@ -1,0 +1,138 @@
+package server
+
+import (
+	"cmp"
+	"log/slog"
+	"path/filepath"
+	"slices"
+
+	"catena/chain"
+	"catena/cmd/internal/backup"
+	"catena/cmd/internal/config"
+	"catena/cmd/internal/identity"
+	"catena/cmd/internal/keys"
+	"catena/cmd/internal/network"
+	"catena/cmd/internal/status"
+	"catena/cmd/internal/tlsconf"
+	"catena/master"
+)
+
+// GatewayFolder is the subdirectory of the state directory that a gateway has instead of data directories.
+const GatewayFolder = "gateway"
+
+// OpenDirs opens the data directories and creates or reads the keys. On a first start, it founds or joins a cluster, and
+// writes the secrets to every directory before it records the node as formed.
+func OpenDirs(log *slog.Logger, c config.Config, overrides identity.Overrides, probe func(dir string) error) (*identity.Set, keys.Decision, error) {
+	joiner := &network.Joiner{Settings: c, Log: log}
+	cfg := identityConfig(c, joiner)
+	cfg.Overrides, cfg.Probe = overrides, probe
+	set, err := identity.Open(cfg)
+	if err != nil {
+		return nil, keys.Decision{}, err
+	}
+	logPlan(log, set.Plan())
+	k, err := formNode(log, set, c, joiner, overrides)
+	if err != nil {
+		set.Close()
+		return nil, keys.Decision{}, err
+	}
+	for _, n := range k.Notes {
+		log.Warn(n)
+	}
+	recordFirstAccount(set, k.Keys)
+	warnOfOverrides(log, overrides)
+	if err := set.WriteHostRecords(); err != nil {
+		log.Warn("cannot write state directory: a start with no disk mounted would create a new cluster; set another one with --state-dir", "dir", c.StateDir, "err", err)
+	}
+	r := set.Record()
+	attrs := []any{"cluster", r.Cluster, "node", r.Node, "generation", r.Generation, "used", set.Dirs()}
+	if !r.Shared { // otherwise the recorded voters are not those of the masters
+		attrs = append(attrs, "voters", len(r.Voters()))
+	}
+	log.Info("directories opened", attrs...)
+	return set, k, nil
+}
+
+func identityConfig(c config.Config, joiner *network.Joiner) identity.Config {
+	cfg := identity.Config{
+		Dirs: c.Dirs, StateDir: c.StateDir, Roles: c.Roles, CheckPlan: checkPlan, StoreOf: StoreOf,
+		OtherFiles:    otherFiles(),
+		CheckFounding: func() error { return cmp.Or(network.CheckFounding(c), checkFirstCode(c)) },
+		Voters:        master.FirstVoters(len(c.Dirs), c.Coded),
+	}
+	if c.Roles == chain.RoleGateway { // it has no disks that the host would have to remember
+		cfg.Dirs, cfg.StateDir = []string{filepath.Join(c.StateDir, GatewayFolder)}, ""
+	}
+	if network.CanJoin(c) {
+		cfg.Join = joiner.Join
+	}
+	return cfg
+}
+
+// withAdded returns the configured directories plus those discovered at startup. The memory and file descriptor
+// budgets depend on their number.
+func withAdded(dirs []string, set *identity.Set) []string {
+	return slices.Concat(dirs, slices.DeleteFunc(set.Dirs(), set.IsGiven))
+}
+
+// formNode returns the keys, which are zero on a node that only has stores. It completes a first start.
+func formNode(log *slog.Logger, set *identity.Set, c config.Config, joiner *network.Joiner, o identity.Overrides) (k keys.Decision, err error) {
+	rec, fresh := set.Record(), set.Plan().Fresh
+	if err := network.CheckRecord(c, rec); err != nil {
+		return k, err
+	}
+	if fresh && rec.Joined {
+		if err := joiner.Store(set); err != nil {
+			return k, err
+		}
+	}
+	switch {
+	case !network.HasKeys(c.Roles):
+	case rec.Shared:
+		k, err = keys.LoadShared(KeysNode(rec), set.FS(), set.Dirs(), c.Pair())
+	default:
+		k, err = loadOwnKeys(log, set, c.Pair(), o.NewMasterKey)
+	}
+	if err != nil {
+		return k, err
+	}
+	return k, set.Form()
+}
+
+func logPlan(log *slog.Logger, p identity.Plan) {
+	for _, w := range p.Warnings {
+		log.Warn(w)
+	}
+	for _, n := range p.Notes {
+		if len(p.Lost)+len(p.Ignored) > 0 {
+			log.Warn(n)
+		} else {
+			log.Info(n)
+		}
+	}
+}
+
+func warnOfOverrides(log *slog.Logger, o identity.Overrides) {
+	if o.NewCluster || len(o.NewStores) > 0 {
+		log.Warn("--new-cluster and --new-store are for one start only: remove them now, or a later start may mistake an unmounted disk for a new one")
+	}
+	if o.OlderState {
+		log.Warn("after --older-state, " + status.RevocationWarning)
+	}
+	if o.NewMasterKey {
+		log.Warn("--new-master-key is for one start only: remove it now, or a later start may replace a master key that you could restore")
+	}
+	if len(o.Replace) > 0 || len(o.ReplacedStores) > 0 || len(o.RebuildIdentity) > 0 || o.OlderState {
+		log.Warn("--replace, --replaced-store, --rebuild-identity and --older-state are for one start only: remove them now")
+	}
+}
+
+// otherFiles returns the names of the small files beside a directory's identity.
+func otherFiles() []string {
+	return slices.Concat(ChecksummedFiles(), []string{keys.OldFileName}, tlsconf.FileNames())
+}
+
+// ChecksummedFiles returns the files that package dirfile writes, with a checksum. Each is named after its dirfile.Kind.
+func ChecksummedFiles() []string {
+	return slices.Concat([]string{keys.FileName}, network.FileNames(), backup.FileNames())
+}

@@ -1,0 +1,79 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+
+	"catena/chain"
+	"catena/cmd/internal/admin"
+	"catena/cmd/internal/identity"
+	"catena/cmd/internal/network"
+	"catena/cmd/internal/operator"
+	"catena/cmd/internal/phrase"
+)
+
+// AddStore adds a store to this node. It replaces the store named in the request only if that store is down.
+func (srv *server) AddStore(ctx context.Context, in admin.AddStoreRequest) operator.AddReply {
+	out := admin.AddStoreResponse{Host: network.HostName(srv.Config), Dir: filepath.Clean(in.Dir)}
+	err := in.Validate()
+	if err == nil {
+		out.Replaced, err = srv.storeToReplace(ctx, out.Dir, in.Replaces)
+	}
+	if err == nil {
+		out.Store, err = srv.addDir(ctx, identity.Addition{Path: out.Dir, Replaces: out.Replaced, Class: in.Class, IgnoreMounts: in.IgnoreMounts})
+	}
+	switch {
+	case errors.Is(err, identity.ErrMount):
+		return operator.AddReply{Refused: fmt.Sprintf("on host %s, %v; mount the disk, or use the directory as it is with --ignore-mounts", out.Host, err)}
+	case err != nil:
+		return operator.AddReply{Refused: fmt.Sprintf("on host %s, %v", out.Host, err)}
+	}
+	if others := srv.dirsOnDiskOf(out.Store, in.Replaces); len(others) > 0 {
+		out.Notes = append(out.Notes, fmt.Sprintf("It shares its disk with %s: if that disk fails, all of them fail. "+
+			"`catena status` says what depends on it.", phrase.ShortList(others)))
+	}
+	return operator.AddReply{AddStoreResponse: out}
+}
+
+// dirsOnDiskOf returns the other directories in use on the disk of a store, without that of the store leaving.
+func (srv *server) dirsOnDiskOf(id, leaving chain.StoreID) (paths []string) {
+	disk := srv.dirs.get(id).device.disk
+	for _, o := range storeDirs(srv.Identity.Plan()) {
+		if disk != "" && o.Store != id && o.Store != leaving && srv.Identity.IsLive(o.Store) && srv.dirs.get(o.Store).device.disk == disk {
+			paths = append(paths, o.Path)
+		}
+	}
+	return paths
+}
+
+// storeToReplace returns the store that a new store in dir replaces immediately, or zero. This is the named store or, as at
+// startup, the store that was in dir. A working store is drained instead.
+func (srv *server) storeToReplace(ctx context.Context, dir string, named chain.StoreID) (id chain.StoreID, err error) {
+	if !srv.has(chain.RoleStore) {
+		return id, fmt.Errorf("the node has only the roles %s, and so no stores: name another one with --node", srv.Config.Roles)
+	}
+	rec := srv.Identity.Record()
+	at, _ := rec.StoreAt(dir)
+	old, ok := rec.Find(cmp.Or(named, at.ID))
+	switch m := srv.Map(); {
+	case !named.IsZero() && (!ok || !old.InUse()):
+		return id, fmt.Errorf("store %.8s is not in use: it belongs to another node, or was replaced or removed", named)
+	case !ok:
+		return id, nil
+	case isRemoved(m, old.ID):
+		return id, fmt.Errorf("store %.8s was removed, and is being deleted: try `catena store add` in a moment", old.ID)
+	case !srv.isDown(old.ID) && !named.IsZero() && m != nil && m.Feature < chain.FeatureGrowth:
+		return id, fmt.Errorf("store %.8s works, and the cluster cannot drain stores yet: run `catena upgrade` first", old.ID)
+	case !srv.isDown(old.ID):
+		return id, nil
+	}
+	srv.releaseFailed(old.ID) // its directory may have been emptied just now
+	st, err := srv.checkReplaceable(ctx, old.ID)
+	if err == nil && !named.IsZero() { // `store add` is how an operator goes on without the only copies
+		err = checkOtherCopies(&st, old.ID, old.Path)
+	}
+	return old.ID, err
+}

@@ -1,0 +1,28 @@
+package server
+
+import (
+	"context"
+
+	"catena/chain"
+	"catena/cmd/internal/lifecycle"
+)
+
+// addFeatureMark adds the part that records the feature level and the parity of each map in all identity files. The stores do
+// not rely on it: see objectd.Config.MarkFeature.
+func (srv *server) addFeatureMark() {
+	var cancel func()
+	srv.Group.Add(lifecycle.Part{
+		Name:  "feature level",
+		Start: func(context.Context) error { cancel = srv.Subscribe(srv.MarkFeature); return nil },
+		Stop:  func(context.Context) error { cancel(); return nil },
+	})
+}
+
+func (srv *server) MarkFeature(m *chain.Map) {
+	if err := srv.Identity.MarkFeature(m.Feature); err != nil {
+		srv.Log.Warn("cannot record the feature level in most directories; retrying every minute", "err", err)
+	}
+	if err := srv.Identity.MarkParity(m.Coding.Parity()); err != nil {
+		srv.Log.Warn("cannot record the parity of the code in most directories; retrying every minute", "err", err)
+	}
+}

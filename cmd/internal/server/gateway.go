@@ -1,0 +1,185 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"time"
+
+	"catena/cmd/internal/keys"
+	"catena/cmd/internal/lifecycle"
+	"catena/s3api"
+	"catena/s3api/access"
+	"catena/s3api/audit"
+	"catena/s3api/edge"
+	"catena/s3api/objects"
+	"catena/s3api/sigv4"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"catena/cmd/internal/operator"
+)
+
+// gateway serves S3.
+type gateway struct {
+	srv           *server
+	http          *edge.Server
+	lns           []net.Listener
+	audit         *audit.Log
+	stopDirectory func()
+}
+
+func (srv *server) addGateway() {
+	g := &gateway{srv: srv}
+	srv.gatewayStarting.Store(true)
+	srv.Group.Add(lifecycle.Part{Name: "gateway", Start: g.start, Stop: g.stop})
+}
+
+func (g *gateway) start(ctx context.Context) error {
+	if err := g.srv.WaitMap(ctx); err != nil {
+		return err
+	}
+	if err := errors.Join(g.addBackendMetrics(), g.openAuditLog()); err != nil {
+		return err
+	}
+	directory, err := g.startDirectory()
+	if err != nil {
+		return err
+	}
+	api, err := s3api.New(s3api.Config{
+		Backend: g.srv.Backend, Region: g.srv.Config.Region, Logger: requestLog(g.srv.Log), Registerer: g.srv.Metrics, TokenKey: g.srv.Keys.ClusterSecret[:],
+		Capacity: g.srv.API.Capacity, Directory: directory, Grace: g.srv.Config.AccessGrace, Ownership: access.Ownership(g.srv.Config.ObjectOwnership),
+		ReleaseGrace: g.srv.Config.ReleaseGrace,
+	})
+	if err != nil {
+		return err
+	}
+	g.srv.Access.Store(&operator.Access{Directory: directory, Query: api.Query(), Authorizer: api.Authorizer(), Audit: g.audit})
+	if g.http, err = edge.New(api.Attach(g.edgeConfig())); err != nil {
+		return err
+	}
+	return g.listen(ctx)
+}
+
+func (g *gateway) listen(ctx context.Context) error {
+	for _, addr := range g.srv.Config.S3 {
+		ln, err := listenS3(addr)
+		if err != nil {
+			g.close()
+			return fmt.Errorf("S3 listener %s: %w", addr, err)
+		}
+		g.lns = append(g.lns, ln)
+	}
+	for _, ln := range g.lns {
+		g.serve(ln)
+	}
+	go func() {
+		g.makeBuckets(context.WithoutCancel(ctx))
+		g.srv.gatewayStarting.Store(false)
+	}()
+	return nil
+}
+
+// requestLog returns a logger that adds the id of the request to each line.
+func requestLog(log *slog.Logger) *slog.Logger { return slog.New(edge.LogHandler(log.Handler())) }
+
+func (g *gateway) addBackendMetrics() error {
+	gauge := func(name, help string, bytes func() int64) error {
+		return g.srv.Metrics.Register(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 { return float64(bytes()) }))
+	}
+	return errors.Join(
+		gauge("catena_s3_response_memory_bytes",
+			"Bytes read ahead for fast readers of large objects, at most --response-memory. At the limit, readers get smaller pieces.",
+			g.srv.Backend.ReadMemory),
+		gauge("catena_s3_body_memory_bytes",
+			"Bytes of request bodies buffered or reserved in memory, at most --body-memory. At the limit, further uploads stream in pieces of 256 KiB, and fail if a disk fails meanwhile.",
+			g.srv.Backend.HoldMemory),
+		gauge("catena_s3_inflight_upload_bytes",
+			"Bytes that PUTs and parts in progress have written or reserved, counting one copy. An upload that fails frees them.",
+			g.srv.Backend.InflightBytes),
+		g.srv.Metrics.Register(prometheus.NewCounterFunc(prometheus.CounterOpts{
+			Name: "catena_s3_missing_data_reads_total",
+			Help: "Reads that failed because no store in use has the data of the object. The log names the objects.",
+		}, func() float64 { return float64(g.srv.Backend.MissingReads()) })),
+	)
+}
+
+func (g *gateway) serve(ln net.Listener) {
+	serve := g.http.Serve
+	if g.srv.TLS != nil {
+		// The gateway speaks only HTTP/1.1. The admin listener uses the same configuration
+		// and also offers HTTP/2.
+		t := g.srv.TLS.Clone()
+		t.NextProtos = []string{"http/1.1"}
+		serve = func(ln net.Listener) error { return g.http.ServeTLS(ln, t) }
+	}
+	go func() {
+		if err := serve(ln); err != nil && !errors.Is(err, net.ErrClosed) {
+			g.srv.Group.Fail(fmt.Errorf("S3 listener %s: %w", ln.Addr(), err))
+		}
+	}()
+}
+
+// close closes the listeners after a failed start.
+func (g *gateway) close() {
+	g.stopDirectory()
+	for _, ln := range g.lns {
+		_ = ln.Close() // nothing was served on it
+	}
+}
+
+// stop waits for the requests in progress.
+func (g *gateway) stop(ctx context.Context) error {
+	defer g.stopDirectory()
+	return errors.Join(g.http.Shutdown(ctx), g.audit.Close(ctx))
+}
+
+func (g *gateway) edgeConfig() edge.Config {
+	c := g.srv.Config
+	return edge.Config{
+		Logger: g.srv.Log, Audit: g.audit, Region: c.Region,
+		Domains: c.Domains, TrustedProxies: c.TrustedProxies, RequireSignedPayload: c.RequireSignedPayload, RefuseSigV2: c.RefuseSigV2,
+		MaxConns: c.MaxConnections, MaxRequests: c.MaxRequests, BodyTimeout: c.BodyTimeout,
+	}
+}
+
+// makeBuckets creates the buckets of the setting "buckets". It only logs a name that another account has taken, because a tenant
+// must not be able to prevent the start.
+func (g *gateway) makeBuckets(ctx context.Context) {
+	for _, name := range g.srv.Config.Buckets {
+		b, err := g.ensureBucket(ctx, name)
+		switch {
+		case err != nil:
+			g.srv.Log.Error("cannot create bucket from settings", "bucket", name, "err", err)
+		case b.Owner != g.srv.Keys.FirstAccount():
+			g.srv.Log.Error("bucket from settings belongs to another account, which can receive its uploads; use another name",
+				"bucket", name, "account", g.srv.Access.Load().AccountName(b.Owner))
+		}
+	}
+}
+
+// ensureBucket returns a bucket, and creates it for the first account if it is missing.
+func (g *gateway) ensureBucket(ctx context.Context, name string) (objects.Bucket, error) {
+	if b, err := g.srv.Backend.Bucket(ctx, name); err == nil {
+		return b, nil // CreateBucket would wait if the system tablet accepts no writes
+	}
+	b, err := g.srv.Backend.CreateBucket(ctx, objects.Bucket{Name: name, Owner: g.srv.Keys.FirstAccount(), Created: time.Now()})
+	if objects.KindOf(err) == objects.KindBucketExists {
+		return g.srv.Backend.Bucket(ctx, name)
+	}
+	if err != nil {
+		return b, err
+	}
+	g.srv.Log.Info("bucket created", "bucket", name)
+	return b, g.srv.Access.Load().Authorizer.InitBucket(ctx, name, access.Settings{Ownership: access.Ownership(g.srv.Config.ObjectOwnership)})
+}
+
+// NewRootCredential returns a store with only the root pair of the first account.
+func NewRootCredential(k keys.Keys) sigv4.Static {
+	return sigv4.Static{k.Access: {SecretKey: k.Secret, Principal: sigv4.Principal{AccessKey: k.Access, ID: k.FirstAccount(), DisplayName: rootName}}}
+}
+
+// rootName is the display name of the first account.
+const rootName = "root"

@@ -1,0 +1,69 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"slices"
+	"time"
+
+	"catena/chain"
+	"catena/cmd/internal/admin"
+	"catena/cmd/internal/identity"
+	"catena/cmd/internal/lifecycle"
+	"catena/cmd/internal/operator"
+)
+
+// This file shuts down a node that the masters have removed.
+
+// errNodeRemoved is the shutdown cause of a removed node.
+var errNodeRemoved = errors.New("this node was removed")
+
+// addRemovalWatch adds the part that stops the server when a map lists its node as removed. That is final, so the stored
+// map counts too.
+func (srv *server) addRemovalWatch() {
+	var cancel func()
+	srv.Group.Add(lifecycle.Part{
+		Name: "node removal",
+		Start: func(context.Context) error {
+			cancel = srv.Subscribe(func(m *chain.Map) {
+				if slices.Contains(m.RemovedNodes, srv.network.Self.ID) {
+					srv.Shutdown(errNodeRemoved)
+				}
+			})
+			return nil
+		},
+		Stop: func(context.Context) error { cancel(); return nil },
+	})
+}
+
+// addRemovalNotice adds a part that delays the stop of the admin listener of a removed node. A command that waits for the removal
+// polls the status, and would otherwise only find the port closed.
+func addRemovalNotice(group *lifecycle.Group, api *operator.Operator) {
+	group.Add(lifecycle.Part{
+		Name:  "removal notice",
+		Start: func(context.Context) error { return nil },
+		Stop: func(ctx context.Context) error {
+			if api.IsRemoved() {
+				select {
+				case <-time.After(4 * admin.PollEvery):
+				case <-ctx.Done():
+				}
+			}
+			return nil
+		},
+	})
+}
+
+// deleteNode deletes the files of a removed node whose parts have stopped.
+func deleteNode(log *slog.Logger, set *identity.Set, signals <-chan os.Signal) error {
+	node, dirs := set.Record().Node.String(), set.Dirs()
+	log.Info("this node was removed from the cluster; deleting its data and secrets", "node", node, "dirs", dirs)
+	if err := untilSignal(signals, set.RemoveNode); err != nil {
+		return fmt.Errorf("this node was removed from the cluster, but some of its files are left; the next start deletes them: %w", err)
+	}
+	log.Info("data deleted; this node does not start again, so disable its service", "node", node)
+	return nil
+}

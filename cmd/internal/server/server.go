@@ -1,0 +1,337 @@
+package server
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
+
+	"catena/chain"
+	"catena/cmd/internal/admin"
+	"catena/cmd/internal/buildinfo"
+	"catena/cmd/internal/config"
+	"catena/cmd/internal/identity"
+	"catena/cmd/internal/keys"
+	"catena/cmd/internal/lifecycle"
+	"catena/cmd/internal/logging"
+	"catena/cmd/internal/network"
+	"catena/cmd/internal/operator"
+	"catena/cmd/internal/phrase"
+	"catena/cmd/internal/tlsconf"
+)
+
+// serverConfig has everything that addServer needs.
+type serverConfig struct {
+	Config config.Config
+	// Identity has the locked data directories and the record of all stores.
+	Identity *identity.Set
+	Keys     keys.Keys
+	// StoreFiles bounds the open files of each store; 0 means the store's default.
+	StoreFiles int
+	// TLS is for the S3 listeners; nil for plain HTTP.
+	TLS *tls.Config
+	// SelfSigned has the newest self-signed certificate, or nil without that setting.
+	SelfSigned *atomic.Pointer[tlsconf.Made]
+	Log        *slog.Logger
+	// LogQueue writes the lines of Log.
+	LogQueue *logging.Queue
+	Metrics  prometheus.Registerer
+	// Group starts and stops what addServer adds.
+	Group *lifecycle.Group
+	// API serves the admin API once the stores have started.
+	API *operator.Operator
+	// SetReady sets the function whose result /readyz reports.
+	SetReady func(func(context.Context) error)
+	// Shutdown stops the server like a signal, and records the reason.
+	Shutdown context.CancelCauseFunc
+}
+
+// Process is what a server gets from its process.
+type Process struct {
+	Log *slog.Logger
+	// LogQueue writes the lines of Log.
+	LogQueue *logging.Queue
+	Metrics  *prometheus.Registry
+	// Terminal is standard output if that is a terminal, and otherwise nil.
+	Terminal io.Writer
+	// Signals stops the server.
+	Signals <-chan os.Signal
+	// Probe is identity.Config.Probe.
+	Probe func(dir string) error
+}
+
+// Run runs a server until it stops.
+func Run(ctx context.Context, p Process, l config.Loaded, overrides identity.Overrides) error {
+	log, signals := p.Log, p.Signals
+	log.Info("starting catena", "version", buildinfo.Line(), "pid", os.Getpid())
+	for _, w := range l.Warnings {
+		log.Warn(w)
+	}
+	if err := checkAddresses(l.Config); err != nil {
+		return err
+	}
+	if _, err := divideFiles(l.Config, len(l.Dirs)); err != nil { // before any directory is created
+		return err
+	}
+	var set *identity.Set
+	var k keys.Decision
+	err := untilSignal(signals, func() (err error) { set, k, err = OpenDirs(log, l.Config, overrides, p.Probe); return err })
+	if errors.Is(err, errSignal) {
+		log.Info("stopped before the directories were open")
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	group, ready := lifecycle.NewGroup(log), newReadiness()
+	defer releaseDirs(set, group)
+	l.Dirs = withAdded(l.Dirs, set)
+	files, err := budgetFiles(log, l.Config)
+	if err != nil {
+		return err
+	}
+	l.MaxConnections = files.connections
+	ctx, shutdown := context.WithCancelCause(ctx)
+	defer shutdown(nil)
+	err = addParts(serverConfig{
+		Config: l.Config, StoreFiles: files.storeFiles, Identity: set, Keys: k.Keys, Log: log, LogQueue: p.LogQueue, Group: group,
+		API: &operator.Operator{}, SetReady: ready.set, Shutdown: shutdown,
+	}, p.Metrics, ready.ask)
+	if err != nil {
+		return err
+	}
+	err = group.Run(ctx, lifecycle.Options{
+		Signals: signals, DrainDelay: l.DrainDelay, DrainTimeout: l.DrainTimeout,
+		NotReady: ready.drain,
+		Started: func() {
+			if err := set.RecordStart(); err != nil {
+				log.Warn("cannot record this start: a later one may not notice that directories were restored from older copies", "err", err)
+			}
+			announce(p.Terminal, log, l.Config, set, k)
+		},
+	})
+	if errors.Is(context.Cause(ctx), errNodeRemoved) && !group.LeftRunning() {
+		return deleteNode(log, set, signals)
+	}
+	if err == nil {
+		log.Info("stopped")
+	}
+	return err
+}
+
+// releaseDirs unlocks the directories, unless parts may still use them. A store would take the lost lock for a failure of
+// its disk, and the masters would record that. The end of the process unlocks them then.
+func releaseDirs(set *identity.Set, group *lifecycle.Group) {
+	if !group.LeftRunning() {
+		set.Close()
+	}
+}
+
+// errSignal is returned by untilSignal after a signal.
+var errSignal = errors.New("stopped by a signal")
+
+// untilSignal calls f and returns its error. After a signal it does not wait for f, which may hang
+// on a disk, and returns errSignal. The process must then end.
+func untilSignal(signals <-chan os.Signal, f func() error) error {
+	done := make(chan error, 1)
+	go func() { done <- f() }()
+	select {
+	case err := <-done:
+		return err
+	case <-signals:
+		return errSignal
+	}
+}
+
+// addParts adds all parts of a server process to cfg.Group, and their metrics to reg. It sets cfg.TLS, cfg.SelfSigned and cfg.Metrics itself.
+func addParts(cfg serverConfig, reg *prometheus.Registry, ready func(context.Context) error) error {
+	reg.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	cfg.Metrics, cfg.SelfSigned = reg, &atomic.Pointer[tlsconf.Made]{}
+	cfg.LogQueue.Register(reg)
+	raiseMaxProcs(cfg.Config.Roles)
+	raiseTimerSlack()
+	addMemoryLimit(cfg.Group, cfg.Config)
+	addFileWatch(cfg.Group, cfg.Log, reg)
+	var err error
+	if cfg.TLS, err = addTLS(cfg); err != nil {
+		return err
+	}
+	api, err := newAdminAPI(cfg)
+	if err != nil {
+		return err
+	}
+	err = addAdmin(cfg.Group, admin.Config{Addr: cfg.Config.Admin, TLS: cfg.TLS, Log: cfg.Log, Metrics: reg, Ready: ready, API: operator.WithCensus(api, cfg.API)})
+	if err != nil {
+		return err
+	}
+	addRemovalNotice(cfg.Group, cfg.API)
+	addServer(cfg)
+	return nil
+}
+
+func newAdminAPI(cfg serverConfig) (http.Handler, error) {
+	if !network.HasKeys(cfg.Config.Roles) {
+		return admin.WithoutKeys(), nil
+	}
+	return admin.NewAPI(admin.APIConfig{
+		Cluster: cfg.API, Credentials: NewRootCredential(cfg.Keys), Now: time.Now, Log: cfg.Log, OnRejection: cfg.API.AuditRejection,
+	})
+}
+
+// addTLS returns the TLS configuration of the listeners, or nil for plain HTTP. A self-signed
+// certificate is kept in every data directory.
+func addTLS(cfg serverConfig) (*tls.Config, error) {
+	c, log, set := cfg.Config, cfg.Log, cfg.Identity
+	cert, key := c.TLSCert, c.TLSKey
+	var renew func() (tlsconf.Made, error)
+	if c.TLSSelfSigned {
+		s := tlsconf.SelfSigned{Dirs: set.Dirs(), Hosts: certHosts(c), Now: time.Now(), FS: set.FS()}
+		made, err := s.LoadOrMake()
+		if err != nil {
+			return nil, err
+		}
+		cert, key = made.CertFile, made.KeyFile
+		cfg.SelfSigned.Store(&made)
+		renew = func() (tlsconf.Made, error) {
+			s.Dirs, s.Now = set.Dirs(), time.Now()
+			made, err := s.Renew()
+			if err == nil {
+				cfg.SelfSigned.Store(&made)
+			}
+			return made, err
+		}
+		log.Info("using self-signed certificate", "file", cert, "created", made.NewCert, "ca_file", made.CAFile, "ca_created", made.NewCA)
+	}
+	if cert == "" {
+		return nil, nil
+	}
+	files, err := tlsconf.Load(tlsconf.Config{CertFile: cert, KeyFile: key, Log: log, Renew: renew})
+	if err != nil {
+		return nil, err
+	}
+	watchCertificate(cfg, files)
+	return files.TLS(), nil
+}
+
+// watchCertificate adds a part that reloads the certificate, and a metric for its expiry.
+func watchCertificate(cfg serverConfig, files *tlsconf.Files) {
+	cfg.Metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "catena_node_tls_certificate_expiry_timestamp_seconds", Help: "When the certificate in use expires, in seconds since 1970.",
+	}, func() float64 { return float64(files.Expiry().Unix()) }))
+	ctx, cancel := context.WithCancel(context.Background())
+	hup := make(chan os.Signal, 1)
+	cfg.Group.Add(lifecycle.Part{
+		Name: "certificate",
+		Start: func(context.Context) error {
+			signal.Notify(hup, syscall.SIGHUP)
+			go files.Watch(ctx, hup)
+			return nil
+		},
+		Stop: func(context.Context) error { signal.Stop(hup); cancel(); return nil },
+	})
+}
+
+// certHosts returns the names in a self-signed certificate: the host name, the listen
+// addresses, and the domains with their buckets.
+func certHosts(c config.Config) (hosts []string) {
+	if name, err := os.Hostname(); err == nil && name != "" {
+		hosts = append(hosts, name)
+	}
+	for _, addr := range append([]string{c.Admin}, c.S3...) {
+		host, _, err := net.SplitHostPort(addr)
+		ip := net.ParseIP(host)
+		if err == nil && host != "" && (ip == nil || !ip.IsUnspecified()) {
+			hosts = append(hosts, host)
+		}
+	}
+	for _, d := range c.Domains {
+		hosts = append(hosts, d, "*."+d)
+	}
+	return hosts
+}
+
+func addAdmin(group *lifecycle.Group, c admin.Config) error {
+	s, err := admin.New(c)
+	if err != nil {
+		return err
+	}
+	group.Add(lifecycle.Part{Name: "admin", Start: func(context.Context) error { return s.Start(group.Fail) }, Stop: s.Stop})
+	return nil
+}
+
+// readiness decides the response of /readyz from the start of the process to its end.
+type readiness struct {
+	check atomic.Pointer[func(context.Context) error]
+	// stopping is final: a part that finishes its start late must not make the server ready
+	// again.
+	stopping atomic.Bool
+}
+
+func newReadiness() *readiness {
+	r := &readiness{}
+	r.set(func(context.Context) error { return errors.New("starting") })
+	return r
+}
+
+func (r *readiness) set(f func(context.Context) error) { r.check.Store(&f) }
+
+func (r *readiness) drain() { r.stopping.Store(true) }
+
+func (r *readiness) ask(ctx context.Context) error {
+	if r.stopping.Load() {
+		return errors.New("stopping")
+	}
+	return (*r.check.Load())(ctx)
+}
+
+// announce logs that the server is up. It prints the secret key only if the key is new and
+// terminal is not nil.
+func announce(terminal io.Writer, log *slog.Logger, c config.Config, set *identity.Set, k keys.Decision) {
+	if !c.Roles.HasAny(chain.RoleGateway) {
+		log.Info("serving the cluster", "roles", c.Roles.String(), "admin", c.Admin)
+		return
+	}
+	keyFile := filepath.Join(set.Dirs()[0], keys.FileName)
+	log.Info("serving S3", "s3", c.S3, "admin", c.Admin, "access_key", k.Keys.Access, "keys", string(k.Source), "keys_file", keyFile)
+	if k.Source != keys.Created || terminal == nil {
+		return
+	}
+	scheme, extra := "http", ""
+	if c.TLSCert != "" || c.TLSSelfSigned {
+		scheme = "https"
+	}
+	if c.TLSSelfSigned {
+		extra = fmt.Sprintf("  export AWS_CA_BUNDLE=%s\n", phrase.ShellQuote(filepath.Join(set.Dirs()[0], tlsconf.SelfSignedCert)))
+	}
+	fmt.Fprintf(terminal, "\nCreated a new store. Its keys are in %s (`catena keys %s` prints them again). Try it:\n\n"+
+		"  export AWS_ACCESS_KEY_ID=%s\n  export AWS_SECRET_ACCESS_KEY=%s\n"+
+		"  export AWS_DEFAULT_REGION=us-east-1\n  export AWS_ENDPOINT_URL=%s://%s\n%s"+
+		"  aws s3 mb s3://first\n  echo hello | aws s3 cp - s3://first/hello.txt\n  aws s3 ls s3://first\n\n",
+		keyFile, phrase.ShellQuote(set.Dirs()[0]), k.Keys.Access, k.Keys.Secret, scheme, clientAddress(c.S3[0]), extra)
+}
+
+// clientAddress returns a listen address as a client on this machine can use it. An unspecified
+// address becomes 127.0.0.1 and not localhost: for a host name, SDKs put the bucket in it.
+func clientAddress(addr string) string {
+	host, port, err := net.SplitHostPort(addr)
+	if err != nil {
+		return addr
+	}
+	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
+		host = "127.0.0.1"
+	}
+	return net.JoinHostPort(host, port)
+}

@@ -1,0 +1,6 @@
+//go:build !linux
+
+package server
+
+// raiseTimerSlack does nothing, because only Linux has that setting.
+func raiseTimerSlack() {}
