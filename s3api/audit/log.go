@@ -10,6 +10,9 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+	"unicode"
+	"unicode/utf16"
+	"unicode/utf8"
 )
 
 const (
@@ -93,16 +96,37 @@ func (l *Log) Add(e *Entry) {
 	enc := json.NewEncoder(&line)
 	enc.SetEscapeHTML(false) // it would turn each > or & of a key into six bytes
 	err := enc.Encode(e)
+	text := escapeControls(line.Bytes())
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err != nil || !l.awaitRoom() {
 		l.lost.Add(1)
 		return
 	}
-	l.buf = append(l.buf, line.Bytes()...)
+	l.buf = append(l.buf, text...)
 	if l.flushed == nil {
 		l.beginBatch()
 	}
+}
+
+// escapeControls escapes the control and format characters that JSON permits in strings. In a terminal they could
+// move the cursor, or reorder or hide the text around them.
+func escapeControls(line []byte) []byte {
+	isControl := func(c rune) bool { return c > '~' && unicode.In(c, unicode.Cc, unicode.Cf) }
+	if !bytes.ContainsFunc(line, isControl) {
+		return line
+	}
+	var escaped []byte
+	for _, c := range string(line) {
+		if !isControl(c) {
+			escaped = utf8.AppendRune(escaped, c)
+			continue
+		}
+		for _, unit := range utf16.AppendRune(nil, c) {
+			escaped = fmt.Appendf(escaped, `\u%04x`, unit)
+		}
+	}
+	return escaped
 }
 
 // awaitRoom reports whether the buffer has room. The caller must hold l.mu, which awaitRoom releases while it waits.

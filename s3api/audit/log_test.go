@@ -2,6 +2,7 @@ package audit
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"io"
 	"log/slog"
@@ -99,4 +100,16 @@ func TestAHangBlocksNeitherStartNorStop(t *testing.T) {
 		require.ErrorContains(t, l.Close(t.Context()), "audit log: up to 3 entries lost")
 		require.Equal(t, hangTime, time.Since(start))
 	})
+}
+
+func TestControlCharactersAreEscaped(t *testing.T) {
+	const key = "ä\x1b\x7f\u0085\u009b\\\u200b\u2028\u202e\u2066\ufeff\U000e0041>"
+	var out bytes.Buffer
+	l := NewLog(&out, slog.New(slog.DiscardHandler))
+	l.Add(&Entry{Source: key})
+	require.NoError(t, l.Flush(t.Context()))
+	require.Contains(t, out.String(), `"ä\u001b\u007f\u0085\u009b\\\u200b\u2028\u202e\u2066\ufeff\udb40\udc41>"`)
+	var e Entry
+	require.NoError(t, json.Unmarshal(out.Bytes(), &e))
+	require.Equal(t, key, e.Source)
 }
