@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"io"
+	"strings"
 
 	"catena/s3api/access"
 	"catena/s3api/edge"
@@ -69,21 +70,22 @@ func readPolicy(r io.Reader) ([]byte, error) {
 
 // parseBucketPolicy returns a policy and the text to store. That keeps its white space unless it would be too large.
 func parseBucketPolicy(body []byte, bucket string) (text string, p *policy.Policy, err error) {
-	var compact bytes.Buffer
-	if len(body) > maxBucketPolicy && json.Compact(&compact, body) == nil {
-		body = compact.Bytes()
-	}
-	if len(body) > maxBucketPolicy {
+	if len(fitPolicy(strings.TrimPrefix(string(body), "\ufeff"))) > maxBucketPolicy {
 		return "", nil, errLargePolicy()
 	}
-	text = string(body)
-	if p, err = policy.Parse(text, policy.BucketPolicy); err == nil {
-		err = p.CheckBucket(bucket)
-	}
-	if err != nil {
+	if text, p, err = policy.Accept(string(body), policy.BucketPolicy, bucket); err != nil {
 		return "", nil, s3err.NewMessage(s3err.MalformedPolicy, err.Error())
 	}
-	return text, p, nil
+	return fitPolicy(text), p, nil
+}
+
+// fitPolicy removes the white space from a policy that is too large with it.
+func fitPolicy(text string) string {
+	var compact bytes.Buffer
+	if len(text) > maxBucketPolicy && json.Compact(&compact, []byte(text)) == nil {
+		return compact.String()
+	}
+	return text
 }
 
 func (a *API) deleteBucketPolicy(ctx context.Context, req *edge.Request) (*edge.Response, error) {

@@ -14,7 +14,7 @@ const bucketARNPrefix = "arn:aws:s3:::"
 func (p *Policy) CheckBucket(name string) error {
 	for i := range p.statements {
 		if err := p.statements[i].checkBucket(name); err != nil {
-			return fmt.Errorf("statement %d: %w", i+1, err)
+			return inStatement(i, err)
 		}
 	}
 	return nil
@@ -25,7 +25,10 @@ func (st *statement) checkBucket(name string) error {
 	for _, resource := range st.resources.patterns {
 		bucket, objects := resource.covers(name)
 		if !bucket && !objects {
-			return fmt.Errorf("invalid resource %.100q: must be %s or start with %[2]s/", resource.text, bucketARNPrefix+name)
+			return st.atResource(resource, fmt.Errorf("invalid resource %.100q: must be %s or start with %[2]s/", resource.text, bucketARNPrefix+name))
+		}
+		if err := checkResource(resource); err != nil && st.deny != st.resources.negated { // the statement would allow too much
+			return st.atResource(resource, err)
 		}
 		coversBucket, coversObjects = coversBucket || bucket, coversObjects || objects
 	}
@@ -38,6 +41,10 @@ func (st *statement) checkBucket(name string) error {
 		return errors.New("no action applies to any resource: object actions need BUCKET/KEY, bucket actions need BUCKET")
 	}
 	return st.checkKeys()
+}
+
+func (st *statement) atResource(resource pattern, err error) error {
+	return at(err, spelled("Resource", st.resources.negated), item(resource.text))
 }
 
 var listActions = qualify("s3:", "ListBucket ListBucketVersions ListBucketMultipartUploads")
@@ -56,12 +63,15 @@ func (st *statement) checkKeys() error {
 	for _, c := range st.conditions {
 		name, _, _ := strings.Cut(c.key, "/")
 		actions, isLimited := actionsWithKey[name]
-		if !isLimited || new(matcher).holds(&c) {
+		if c.holdsWithoutKeys() {
 			continue
 		}
+		if err := checkSessionKey(c.key); err != nil {
+			return c.at(err)
+		}
 		for _, action := range st.actions.patterns {
-			if !action.matchesAnyAction(actions) {
-				return fmt.Errorf("action %.100q never has the condition key %.100q, so it would not be denied", action.text, c.key)
+			if isLimited && !action.matchesAnyAction(actions) {
+				return c.at(fmt.Errorf("action %.100q never has the condition key %.100q, so it would not be denied", action.text, c.key))
 			}
 		}
 	}

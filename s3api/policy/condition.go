@@ -17,7 +17,16 @@ type condition struct {
 	key      string
 	patterns []pattern
 	scalars  []scalar
+	// operatorName is the operator as written. doubt is a mistake in a value that only a stored policy may have.
+	operatorName string
+	doubt        error
 }
+
+// at adds the condition's path in its statement to err.
+func (c *condition) at(err error) error { return at(err, "Condition", c.operatorName, c.key) }
+
+// holdsWithoutKeys reports whether the condition holds for a request that has no condition keys.
+func (c *condition) holdsWithoutKeys() bool { return new(matcher).holds(c) }
 
 // scalar is an address range, or a number that may stand for a date or a boolean.
 type scalar struct {
@@ -28,23 +37,24 @@ type scalar struct {
 func (p parser) conditions(statement object) ([]condition, error) {
 	block, ok := statement["Condition"].(object)
 	if !ok && statement.has("Condition") {
-		return nil, errors.New("element Condition must be a JSON object")
+		return nil, at(errors.New("element Condition must be a JSON object"), "Condition")
 	}
 	var conditions []condition
 	for _, name := range block.names() {
 		op, err := parseOperator(name)
 		if err != nil {
-			return nil, err
+			return nil, at(err, "Condition", name)
 		}
 		keys, _ := block[name].(object)
 		if len(keys) == 0 {
-			return nil, fmt.Errorf("condition %s must be a JSON object with at least one key", name)
+			return nil, at(fmt.Errorf("condition %s must be a JSON object with at least one key", name), "Condition", name)
 		}
 		for _, key := range keys.names() {
 			c, err := p.condition(op, key, asList(keys[key]))
 			if err != nil {
-				return nil, fmt.Errorf("condition %s: %w", name, err)
+				return nil, at(fmt.Errorf("condition %s: %w", name, err), "Condition", name, key)
 			}
+			c.operatorName = name
 			conditions = append(conditions, c)
 		}
 	}
@@ -65,7 +75,7 @@ func (p parser) condition(op operator, key string, values []any) (c condition, e
 			return c, fmt.Errorf("values of %.100q must be strings, numbers or booleans", key)
 		}
 		if err := p.addValue(&c, text); err != nil {
-			return c, fmt.Errorf("invalid value %.100q for %.100q: %w", text, key, err)
+			return c, at(fmt.Errorf("invalid value %.100q for %.100q: %w", text, key, err), item(text))
 		}
 	}
 	return c, nil
@@ -73,7 +83,7 @@ func (p parser) condition(op operator, key string, values []any) (c condition, e
 
 var scalarForms = map[family]string{
 	numericFamily: "a decimal number",
-	dateFamily:    "an ISO 8601 date or seconds since 1970",
+	dateFamily:    "an ISO 8601 date such as 2030-03-04T12:00:00Z, or seconds since 1970",
 	boolFamily:    "true or false",
 	nullFamily:    "true or false",
 	addressFamily: "an IP address or a CIDR range",
@@ -91,6 +101,9 @@ func (p parser) addValue(c *condition, text string) error {
 		if c.family == numericFamily && math.Abs(s.number) >= 1<<53 {
 			// A float64 would also equal its neighbours, such as the numeric id of another user.
 			return errors.New("too large to compare exactly: use a String operator")
+		}
+		if c.family == dateFamily && c.doubt == nil {
+			c.doubt = at(checkEpoch(text), item(text))
 		}
 		c.scalars = append(c.scalars, s)
 		return nil

@@ -4,6 +4,9 @@
 // [Parse] compiles a document into an immutable [Policy]. [Evaluate] decides a [Request] against
 // the [Set] of policies that apply to it, and names the deciding statement.
 //
+// Stored policies are parsed again whenever they are loaded, also by the previous release. So the
+// grammar of Parse never changes. New spellings and new refusals belong in [Accept].
+//
 // # Where Amazon's documentation is ambiguous
 //
 //   - An operator without ForAllValues or ForAnyValue holds if any value of the key matches. Its

@@ -40,6 +40,10 @@ func (e *evaluation) decide(r *Request, s *Set) Decision {
 	if e.denial.Effect == ExplicitDeny {
 		return e.denial
 	}
+	sessionAllows := len(s.Session) == 0 || session.reach != reachNone
+	if s.SessionLimitsAll && !sessionAllows {
+		return Decision{Reason: "no session policy allows it"}
+	}
 	if r.Principal.Root {
 		identity = permit(reachCaller, "the caller is the root of the account")
 	}
@@ -50,7 +54,7 @@ func (e *evaluation) decide(r *Request, s *Set) Decision {
 	} else if acl := s.ACL.reach(&r.Principal); acl > resource.reach {
 		resource = permit(acl, "an ACL allows it")
 	}
-	return combine(r, &identity, &resource, len(s.Session) == 0 || session.reach != reachNone)
+	return combine(r, &identity, &resource, sessionAllows)
 }
 
 // combine decides a request that no statement denies.

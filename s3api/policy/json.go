@@ -15,14 +15,22 @@ import (
 // maxDepth is the nesting of the grammar: policy, statements, statement, Condition, operator, values.
 const maxDepth = 6
 
+var errTooLarge = fmt.Errorf("policy is larger than %d bytes", maxSize)
+
 // object is a JSON object. Its values are object, []any, string, json.Number, bool or nil.
 type object map[string]any
 
 // decodeDocument decodes one JSON object. Unlike json.Unmarshal it refuses duplicate keys, which
 // let a policy mean one thing to its reviewer and another to the server.
 func decodeDocument(text string) (object, error) {
-	if !utf8.ValidString(text) {
-		return nil, errors.New("policy is not valid UTF-8")
+	switch {
+	case len(text) > maxSize:
+		return nil, errTooLarge
+	case strings.Contains(text, "\x00"):
+		return nil, errors.New("policy seems to be UTF-16: save it as UTF-8")
+	case !utf8.ValidString(text):
+		line := slices.IndexFunc(strings.Split(text, "\n"), func(s string) bool { return !utf8.ValidString(s) })
+		return nil, fmt.Errorf("line %d: policy is not valid UTF-8", line+1)
 	}
 	d := decoder{json.NewDecoder(strings.NewReader(text))}
 	d.UseNumber()
@@ -30,12 +38,15 @@ func decodeDocument(text string) (object, error) {
 	if errors.Is(err, io.EOF) {
 		err = io.ErrUnexpectedEOF
 	}
+	if _, ok := errors.AsType[*json.SyntaxError](err); ok {
+		return nil, syntaxError(text)
+	}
 	if err != nil {
-		return nil, fmt.Errorf("invalid JSON near byte %d: %w", d.InputOffset(), err)
+		return nil, fmt.Errorf("line %d: invalid JSON: %w", lineAt(text, d.InputOffset()), err)
 	}
 	doc, ok := v.(object)
 	if _, err := d.Token(); !ok || !errors.Is(err, io.EOF) {
-		return nil, errors.New("policy must be a single JSON object")
+		return nil, fmt.Errorf("line %d: policy must be a single JSON object", lineAt(text, d.InputOffset()))
 	}
 	return doc, nil
 }
@@ -76,7 +87,7 @@ func (d decoder) object(depth int) (object, error) {
 }
 
 func (d decoder) array(depth int) ([]any, error) {
-	var list []any
+	list := []any{}
 	for d.More() {
 		v, err := d.value(depth)
 		if err != nil {
@@ -99,7 +110,7 @@ func (o object) names() []string { return slices.Sorted(maps.Keys(o)) }
 func (o object) checkNames(known ...string) error {
 	for _, name := range o.names() {
 		if !slices.Contains(known, name) {
-			return fmt.Errorf("unknown element %.100q", name)
+			return at(fmt.Errorf("unknown element %.100q: expected one each of %s", name, strings.Join(known, ", ")), name)
 		}
 	}
 	return nil
@@ -108,7 +119,7 @@ func (o object) checkNames(known ...string) error {
 func (o object) optionalString(name string) (string, error) {
 	s, ok := o[name].(string)
 	if !ok && o.has(name) {
-		return "", fmt.Errorf("element %s must be a string", name)
+		return "", at(fmt.Errorf("element %s must be a string", name), name)
 	}
 	return s, nil
 }
@@ -118,13 +129,21 @@ func (o object) negatable(name string) (v any, negated bool, err error) {
 	v, negated = o["Not"+name]
 	switch {
 	case negated && o.has(name):
-		return nil, false, fmt.Errorf("elements %s and Not%[1]s exclude each other", name)
+		return nil, false, at(fmt.Errorf("elements %s and Not%[1]s exclude each other", name), "Not"+name)
 	case negated:
 		return v, true, nil
 	case !o.has(name):
-		return nil, false, fmt.Errorf("missing element %s", name)
+		return nil, false, at(fmt.Errorf("missing element %s, or it is empty", name), name)
 	}
 	return o[name], false, nil
+}
+
+// spelled returns the name under which negatable has found an element.
+func spelled(name string, negated bool) string {
+	if negated {
+		return "Not" + name
+	}
+	return name
 }
 
 // asList returns the elements of v. The language lets a list of one omit its brackets.

@@ -59,15 +59,20 @@ type parser struct {
 	variables bool
 }
 
-// Parse validates and compiles a policy. The text of an error is meant for the policy's author.
+// Parse validates and compiles a stored policy. Use Accept for a new one. The text of an error is meant for the policy's author.
 func Parse(text string, kind Kind) (*Policy, error) {
-	if len(text) > maxSize {
-		return nil, fmt.Errorf("policy is larger than %d bytes", maxSize)
-	}
 	doc, err := decodeDocument(text)
 	if err != nil {
 		return nil, err
 	}
+	p, err := compile(doc, kind)
+	if err != nil {
+		return nil, withLine(text, err)
+	}
+	return p, nil
+}
+
+func compile(doc object, kind Kind) (*Policy, error) {
 	if err := checkHeader(doc); err != nil {
 		return nil, err
 	}
@@ -84,7 +89,7 @@ func checkHeader(doc object) error {
 		return err
 	}
 	if v, ok := doc["Version"]; ok && v != currentVersion && v != legacyVersion {
-		return fmt.Errorf("element Version must be %q or %q", currentVersion, legacyVersion)
+		return at(fmt.Errorf("element Version must be %q or %q", currentVersion, legacyVersion), "Version")
 	}
 	if !doc.has("Statement") {
 		return errors.New("missing element Statement")
@@ -95,17 +100,17 @@ func checkHeader(doc object) error {
 
 func (p parser) statements(list []any) ([]statement, error) {
 	if len(list) == 0 {
-		return nil, errors.New("element Statement is empty")
+		return nil, at(errors.New("element Statement is empty: to allow nothing, delete the policy"), "Statement")
 	}
 	var statements []statement
 	sids := map[string]bool{}
 	for i, v := range list {
 		st, err := p.statement(v)
 		if err != nil {
-			return nil, fmt.Errorf("statement %d: %w", i+1, err)
+			return nil, inStatement(i, err)
 		}
 		if st.sid != "" && sids[st.sid] && p.kind != BucketPolicy {
-			return nil, fmt.Errorf("statement %d: duplicate Sid %.100q", i+1, st.sid)
+			return nil, inStatement(i, at(fmt.Errorf("duplicate Sid %.100q", st.sid), "Sid"))
 		}
 		sids[st.sid] = true
 		statements = append(statements, st)
@@ -129,10 +134,10 @@ func (p parser) statement(v any) (st statement, err error) {
 		return st, err
 	}
 	if st.deny = o["Effect"] == "Deny"; !st.deny && o["Effect"] != "Allow" {
-		return st, errors.New(`element Effect must be "Allow" or "Deny"`)
+		return st, at(errors.New(`element Effect must be "Allow" or "Deny"`), "Effect")
 	}
 	if st.principals, err = p.principals(o, st.deny); err != nil {
-		return st, err
+		return st, at(err, spelled("Principal", o.has("NotPrincipal")))
 	}
 	if st.actions, err = parseList(o, "Action", p.action); err != nil {
 		return st, err
@@ -151,12 +156,12 @@ func parseList(o object, name string, parse func(string) (pattern, error)) (patt
 	}
 	texts, err := asStrings(name, v)
 	if err != nil {
-		return patternList{}, err
+		return patternList{}, at(err, spelled(name, negated))
 	}
 	patterns := make([]pattern, len(texts))
 	for i, text := range texts {
 		if patterns[i], err = parse(text); err != nil {
-			return patternList{}, fmt.Errorf("invalid %s %.100q: %w", strings.ToLower(name), text, err)
+			return patternList{}, at(fmt.Errorf("invalid %s %.100q: %w", strings.ToLower(name), text, err), spelled(name, negated), item(text))
 		}
 	}
 	return patternList{patterns: patterns, negated: negated}, nil
@@ -183,7 +188,7 @@ func (p parser) resources(o object) (patternList, error) {
 		return parseList(o, "Resource", p.resource)
 	}
 	if o.has("Resource") || o.has("NotResource") {
-		return patternList{}, errors.New("a trust policy takes no Resource or NotResource")
+		return patternList{}, at(errors.New("a trust policy takes no Resource or NotResource"), spelled("Resource", o.has("NotResource")))
 	}
 	return patternList{negated: true}, nil // excludes nothing
 }
@@ -191,7 +196,7 @@ func (p parser) resources(o object) (patternList, error) {
 func (p parser) resource(text string) (pattern, error) {
 	complete := resourceOffset(text) > 0 || strings.HasSuffix(text, "*")
 	if text != "*" && (!strings.HasPrefix(text, "arn:") || !complete) {
-		return pattern{}, errors.New(`must be an ARN or "*"`)
+		return pattern{}, errors.New(`must be an ARN such as arn:aws:s3:::BUCKET/*, or "*"`)
 	}
 	return p.pattern(text, true)
 }

@@ -160,6 +160,10 @@ func FuzzPolicy(f *testing.F) {
 			return []string{value}
 		})
 		for _, kind := range []Kind{IdentityPolicy, BucketPolicy, TrustPolicy} {
+			if stored, _, err := Accept(text, kind, "data"); err == nil {
+				_, err = Parse(stored, kind)
+				require.NoError(t, err)
+			}
 			p, err := Parse(text, kind)
 			if err != nil {
 				continue

@@ -64,22 +64,24 @@ func (p parser) principals(o object, deny bool) (*principals, error) {
 	return ps, ps.addAll(v, deny)
 }
 
+var principalElements = []string{"AWS", "CanonicalUser", "Federated", "Service"}
+
 func (ps *principals) addAll(v any, deny bool) error {
 	types, _ := v.(object)
 	if len(types) == 0 {
 		return errors.New(`invalid principal: must be "*" or an object such as {"AWS": "123456789012"}`)
 	}
-	if err := types.checkNames("AWS", "CanonicalUser", "Federated", "Service"); err != nil {
+	if err := types.checkNames(principalElements...); err != nil {
 		return fmt.Errorf("invalid principal: %w", err)
 	}
 	for _, typ := range types.names() {
 		names, err := asStrings(typ, types[typ])
 		if err != nil {
-			return fmt.Errorf("invalid principal: %w", err)
+			return at(fmt.Errorf("invalid principal: %w", err), typ)
 		}
 		for _, name := range names {
 			if err := ps.add(typ, name, deny); err != nil {
-				return fmt.Errorf("invalid principal %.100q: %w", name, err)
+				return at(fmt.Errorf("invalid principal %.100q: %w", name, err), typ, item(name))
 			}
 		}
 	}

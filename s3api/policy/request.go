@@ -60,6 +60,8 @@ type Set struct {
 	Identity []Named
 	// Session limits the caller to what one of its policies allows. If empty, it limits nothing.
 	Session []Named
+	// SessionLimitsAll makes Session also limit what Resource grants to everyone.
+	SessionLimitsAll bool
 	// Resource is the bucket policy or the trust policy.
 	Resource Named
 	// ACL is what the resource's ACL grants for this action.

@@ -15,7 +15,7 @@ func (p *Policy) Size() int {
 		size += len(st.sid) + patternsSize(st.actions.patterns) + patternsSize(st.resources.patterns) + sliceSize(st.conditions)
 		size += len(st.actions.packed) + len(st.resources.packed)
 		for _, c := range st.conditions {
-			size += len(c.key) + patternsSize(c.patterns) + sliceSize(c.scalars)
+			size += len(c.key) + len(c.operatorName) + patternsSize(c.patterns) + sliceSize(c.scalars)
 		}
 		if ps := st.principals; ps != nil {
 			size += int(unsafe.Sizeof(*ps)) + stringsSize(ps.accounts) + stringsSize(ps.canonicals) + stringsSize(ps.arns) + stringsSize(ps.providers)

@@ -32,11 +32,41 @@ func (p *Policy) Warnings() (warnings []string) {
 		for _, action := range st.actions.patterns {
 			add(st.checkAction(action))
 		}
+		for _, resource := range st.resources.patterns {
+			add(checkResource(resource))
+		}
 		for _, c := range st.conditions {
 			add(CheckKey(c.key))
+			add(checkSessionKey(c.key))
 		}
 	}
 	return warnings
+}
+
+// checkResource returns an error for a resource that is unlikely to match what its author means.
+func checkResource(resource pattern) error {
+	prefix, _ := resource.fixedPrefix()
+	fields := strings.SplitN(resource.text, ":", 6)
+	isBucket := len(fields) == 6 && fields[2] == "s3" && !strings.HasPrefix(fields[5], "accesspoint/")
+	switch {
+	case strings.TrimSpace(resource.text) != resource.text:
+		return fmt.Errorf("resource %.100q ends in white space, so it matches only keys that do: remove it, or write ? in its place", resource.text)
+	case slices.ContainsFunc(resource.tokens, func(t token) bool { return strings.Contains(t.text, "${") }):
+		return fmt.Errorf(`resource %.100q has a variable, which needs "Version": %q`, resource.text, currentVersion)
+	case isBucket && !strings.HasPrefix(prefix, bucketARNPrefix) && !strings.HasPrefix(bucketARNPrefix, prefix):
+		return fmt.Errorf("resource %.100q matches no bucket: it must start with %s", resource.text, bucketARNPrefix)
+	}
+	return nil
+}
+
+// checkSessionKey returns an error for the key of a claim that S3 requests never have.
+func checkSessionKey(key string) error {
+	service, _, _ := strings.Cut(key, ":")
+	if service == "jwt" || service == "ldap" || strings.Contains(service, ".") && !isSessionClaim(key) {
+		return fmt.Errorf("S3 requests never have the condition key %.100q: a session has only PROVIDER: with one of %s, and its tags",
+			key, strings.Join(sessionClaims, ", "))
+	}
+	return nil
 }
 
 // checkAction returns an error for an S3 action that is unknown, or fits none of the statement's resources.
