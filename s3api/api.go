@@ -61,7 +61,7 @@ func New(cfg Config) (*API, error) {
 	if err != nil {
 		return nil, err
 	}
-	if a.query, err = query.New(query.Config{Directory: cfg.Directory, Now: cfg.Clock, Logger: cfg.Logger}); err != nil {
+	if a.query, err = query.New(query.Config{Directory: cfg.Directory, Now: cfg.Clock, Logger: cfg.Logger, IssuerAccess: cfg.IssuerAccess}); err != nil {
 		return nil, err
 	}
 	if a.quotas, err = newEnforcer(cfg); err != nil {

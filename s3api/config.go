@@ -10,6 +10,7 @@ import (
 
 	"catena/s3api/access"
 	"catena/s3api/iam"
+	"catena/s3api/iam/webid"
 	"catena/s3api/objects"
 )
 
@@ -17,6 +18,8 @@ import (
 type Config struct {
 	Backend   objects.Backend
 	Directory *iam.Directory
+	// IssuerAccess is optional. It has the credentials for one OpenID Connect issuer of the first account.
+	IssuerAccess webid.Access
 
 	Logger     *slog.Logger          // optional
 	Registerer prometheus.Registerer // optional

@@ -79,6 +79,8 @@ type Entity struct {
 	// Roles have a trust policy.
 	Trust             string `json:"trust,omitempty"`
 	MaxSessionSeconds int    `json:"max_session_seconds,omitempty"`
+	// TrustsClaims is set if Trust was written by a release that evaluates all claims of a token. Otherwise those can only deny.
+	TrustsClaims bool `json:"trusts_claims,omitempty"`
 
 	// Managed policies have versions, oldest first. Their numbers are not reused.
 	Versions       []Version `json:"versions,omitempty"`

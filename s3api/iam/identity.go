@@ -38,6 +38,9 @@ var anonymous = &Identity{keys: map[string][]string{
 	"aws:principaltype": {"Anonymous"}, "aws:principalaccount": {"anonymous"}, "aws:userid": {"anonymous"},
 }}
 
+// HasOwnRights reports whether the caller is a session with Session.OwnRights.
+func (id *Identity) HasOwnRights() bool { return id.Session != nil && id.Session.OwnRights }
+
 // Values implements policy.Context for the condition keys that describe the caller.
 func (id *Identity) Values(key string) []string {
 	key = strings.ToLower(key)

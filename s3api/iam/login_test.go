@@ -22,6 +22,18 @@ func (g *gateway) issue(parent Key) (Key, string) {
 	return key, token
 }
 
+// Earlier releases accept only format 1, and ignore unknown fields.
+func TestEarlierReleasesRefuseATokenWithOwnRights(t *testing.T) {
+	withGateways(t, func(t *testing.T, a, _ *gateway) {
+		user, parent := a.addUser("alice")
+		for hasOwnRights, format := range map[bool]int{false: 1, true: 2} {
+			key, token, err := a.Issue(a.identity(parent), Session{Subject: user.ID, OwnRights: hasOwnRights})
+			require.NoError(t, err)
+			require.Equal(t, format, a.openToken(key.ID, token).Format)
+		}
+	})
+}
+
 func TestRecordsHaveNoPlaintextSecret(t *testing.T) {
 	withGateways(t, func(t *testing.T, a, _ *gateway) {
 		_, userKey := a.addUser("alice")

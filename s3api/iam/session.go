@@ -30,6 +30,9 @@ type Session struct {
 	// Generation is that of the role, if the subject is one.
 	Generation string `json:"generation,omitempty"`
 
+	// OwnRights is set for an AssumeRole without a role. The subject is the user or account that called it.
+	OwnRights bool `json:"own,omitempty"`
+
 	Policy          json.RawMessage `json:"policy,omitempty"`
 	ManagedPolicies []string        `json:"managed,omitempty"` // ids
 
@@ -37,6 +40,17 @@ type Session struct {
 	TransitiveTags []string            `json:"transitive,omitempty"` // keys in Tags
 	SourceIdentity string              `json:"source,omitempty"`
 	Claims         map[string][]string `json:"claims,omitempty"` // condition keys of a web identity
+}
+
+// ownRightsFormat is the format of a token with OwnRights. A release that does not know that field would grant more than
+// the session policies, so it must refuse the token.
+const ownRightsFormat = 2
+
+func (s *Session) format() int {
+	if s.OwnRights {
+		return ownRightsFormat
+	}
+	return formatVersion
 }
 
 // origin identifies the long-term key that a chain of sessions began with. It is zero for a web identity.
@@ -82,7 +96,7 @@ func (d *Directory) Issue(caller *Identity, session Session) (Key, string, error
 		session.Requires = slices.Compact(session.Requires)
 	}
 	key, from := newKey("ASIA"), d.state.Load().snapshot.originOf(caller)
-	plaintext, err := json.Marshal(tokenContent{Format: formatVersion, Secret: key.Secret, Origin: from, Session: session})
+	plaintext, err := json.Marshal(tokenContent{Format: session.format(), Secret: key.Secret, Origin: from, Session: session})
 	if err != nil {
 		return Key{}, "", err
 	}
@@ -105,7 +119,7 @@ func (d *Directory) openToken(accessKey, token string) *tokenContent {
 	}
 	plaintext, err := d.tokenCipher(accessKey).Open(nil, nil, sealed, nil)
 	var content tokenContent
-	if err != nil || json.Unmarshal(plaintext, &content) != nil || content.Format != formatVersion {
+	if err != nil || json.Unmarshal(plaintext, &content) != nil || content.Format != content.format() {
 		return nil
 	}
 	return &content

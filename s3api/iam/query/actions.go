@@ -83,9 +83,9 @@ func (t table) addSTS() {
 	add := func(name string, access access, resolve, handle step, params string) {
 		t[name] = action{name: name, api: stsAPI, access: access, kind: iam.KindRole, params: strings.Fields(params), resolve: resolve, handle: handle}
 	}
-	const assume = "RoleArn RoleSessionName DurationSeconds? Policy? PolicyArns? "
+	const assume = "DurationSeconds? Policy? PolicyArns? "
 	add("GetCallerIdentity", byKeyAlone, noTarget, getCallerIdentity, "")
 	add("GetSessionToken", byKeyAlone, noTarget, getSessionToken, "DurationSeconds?")
-	add("AssumeRole", byPolicy, roleSession, assumeRole, assume+"ExternalId? Tags? TransitiveTagKeys? SourceIdentity?")
-	add("AssumeRoleWithWebIdentity", byWebToken, roleSession, assumeRole, assume+"WebIdentityToken")
+	add("AssumeRole", byPolicy, roleOrCaller, assumeRoleOrCaller, assume+"RoleArn? RoleSessionName? ExternalId? Tags? TransitiveTagKeys? SourceIdentity?")
+	add("AssumeRoleWithWebIdentity", byWebToken, roleSession, assumeRole, assume+"RoleArn RoleSessionName WebIdentityToken")
 }

@@ -3,6 +3,7 @@ package query
 import (
 	"cmp"
 	"maps"
+	"strings"
 
 	"catena/s3api/iam"
 	"catena/s3api/policy"
@@ -85,6 +86,12 @@ func (r *request) setTarget(found, named *iam.Entity) {
 
 // authorize decides whether the caller may perform the action on the target.
 func (r *request) authorize() error {
+	if r.caller.HasOwnRights() {
+		return r.refuse("credentials from AssumeRole without a role can only call S3")
+	}
+	if r.session.OwnRights {
+		return r.authorizeOwnRights()
+	}
 	if r.action.access == byKeyAlone {
 		r.result.Resource, r.result.Decision = "*", policy.Decision{Effect: policy.Allow, Reason: "the action needs no permission"}
 		return nil
@@ -112,8 +119,20 @@ func (r *request) require(action string) error {
 	}
 	r.setKey("aws:ResourceAccount", req.ResourceAccount)
 	decision := policy.Evaluate(&req, &set)
+	if decision.Effect == policy.Allow && r.claims != nil && !r.target.TrustsClaims {
+		// An upgrade must not activate a statement that never matched.
+		req.Context = withoutClaims{r}
+		if policy.Evaluate(&req, &set).Effect != policy.Allow {
+			decision = policy.Decision{Reason: "the trust policy is from a release that ignored this token's claims; set it again"}
+		}
+	}
+	return r.record(action, req.Resource, decision)
+}
+
+// record notes a decision for the audit log, and returns its error.
+func (r *request) record(action, resource string, decision policy.Decision) error {
 	if decision.Effect != policy.Allow || action == r.result.Action {
-		r.result.Resource, r.result.Decision = req.Resource, decision
+		r.result.Resource, r.result.Decision = resource, decision
 	}
 	if decision.Effect != policy.Allow {
 		// The message omits the resource and the reason. Both can reveal that the target exists.
@@ -177,6 +196,17 @@ func (r *request) setKey(key, value string) {
 
 // Values implements policy.Context.
 func (r *request) Values(key string) []string {
+	if values := r.claims[strings.ToLower(key)]; values != nil {
+		return values
+	}
+	return withoutClaims{r}.Values(key)
+}
+
+// withoutClaims is the policy.Context of a request without request.claims.
+type withoutClaims struct{ *request }
+
+// Values implements policy.Context.
+func (r withoutClaims) Values(key string) []string {
 	if values := r.keys.Values(key); values != nil {
 		return values
 	}

@@ -192,12 +192,16 @@ func updateTrustPolicy(r *request) error {
 }
 
 func (r *request) setTrust(param string) error {
-	r.target.Trust, r.target.Generation = r.params.Get(param), r.generation()
+	document, err := r.params.document(param, policy.TrustPolicy)
+	if err != nil {
+		return err
+	}
+	r.target.Trust, r.target.TrustsClaims, r.target.Generation = document, true, r.generation()
 	// ListRoles returns trust policies, so their white space needs a limit too.
 	if documentSize(r.target.Trust) > maxTrustSize || len(r.target.Trust) > 4*maxTrustSize {
 		return overQuota("ACLSizePerRole", maxTrustSize)
 	}
-	return checkDocument(r.target.Trust, policy.TrustPolicy)
+	return nil
 }
 
 func (r *request) setMaxSession() (err error) {

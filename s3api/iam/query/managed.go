@@ -30,8 +30,11 @@ func (r *request) describeVersion(v iam.Version) fragment {
 }
 
 func (r *request) addVersion(asDefault bool) error {
-	e, document := r.target, r.params.Get("PolicyDocument")
+	e := r.target
+	document, err := r.params.document("PolicyDocument", policy.IdentityPolicy)
 	switch {
+	case err != nil:
+		return err
 	case len(e.Versions) >= MaxPolicyVersions:
 		return overQuota("VersionsPerPolicy", MaxPolicyVersions)
 	case documentSize(document) > maxManagedSize:
@@ -42,7 +45,7 @@ func (r *request) addVersion(asDefault bool) error {
 	if asDefault {
 		e.DefaultVersion = e.LastVersion
 	}
-	return checkDocument(document, policy.IdentityPolicy)
+	return nil
 }
 
 func createPolicy(r *request) error {

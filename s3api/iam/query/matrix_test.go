@@ -45,7 +45,7 @@ func sampleParams(action, keyID string, name func() string) (params []string) {
 		samples["PolicyDocument"] = "=" + doc(trust("AWS", "*", "sts:*"))
 	}
 	for _, spec := range actions[action].params {
-		if param, optional := strings.CutSuffix(spec, "?"); !optional || param == "UserName" {
+		if param, optional := strings.CutSuffix(spec, "?"); !optional || param == "UserName" || param == "RoleArn" || param == "RoleSessionName" {
 			params = append(params, param+strings.Replace(samples[param], "%", name(), 1))
 		}
 	}
@@ -63,7 +63,7 @@ func refusedCallers(root client, action string) map[s3err.Code][]client {
 	root.ok("DeleteAccessKey", "UserName=revoked", revoked.keyParam())
 	time.Sleep(900 * time.Second)
 	callers := map[s3err.Code][]client{
-		s3err.AccessDenied:       {root.anonymous()},
+		s3err.AccessDenied:       {root.anonymous(), root.using(root.ok("AssumeRole"))},
 		s3err.InvalidAccessKeyId: {revoked, root.as(sigv4.Principal{AccessKey: "unknown"}), root.as(sigv4.Principal{})},
 		s3err.InvalidToken:       {orphaned},
 		s3err.ExpiredToken:       {expired},

@@ -48,7 +48,7 @@ var scalarRules = map[string]rule{
 	"UserName": shortName, "NewUserName": shortName, "RoleName": shortName,
 	"GroupName": longName, "NewGroupName": longName, "PolicyName": longName, "ServiceName": longName,
 	"Path": pathRule, "NewPath": pathRule,
-	"PolicyArn": arnRule, "RoleArn": arnRule, "OpenIDConnectProviderArn": arnRule,
+	"PolicyArn": arnRule, "RoleArn": newRule(0, 2048, asciiText), "OpenIDConnectProviderArn": arnRule,
 	"PolicyDocument": document, "AssumeRolePolicyDocument": document, "Policy": document,
 	"MaxItems": number, "MaxSessionDuration": number, "DurationSeconds": number,
 	"OnlyAttached": boolean, "SetAsDefault": boolean,
@@ -92,7 +92,10 @@ func (r rule) check(name, value string) error {
 	if n := utf8.RuneCountInString(value); n < r.min || n > r.max {
 		return invalid("%s must have %d to %d characters.", name, r.min, r.max)
 	}
-	if !utf8.ValidString(value) || !r.pattern.MatchString(value) {
+	if !utf8.ValidString(value) {
+		return invalid("%s must be encoded in UTF-8.", name)
+	}
+	if !r.pattern.MatchString(value) {
 		return invalid("%s must match the pattern %s.", name, r.pattern)
 	}
 	return nil

@@ -29,15 +29,21 @@ func documentSize(document string) (size int) {
 	return size
 }
 
-func checkDocument(document string, kind policy.Kind) error {
-	if _, err := policy.Parse(document, kind); err != nil {
-		return iam.Errorf(iam.MalformedPolicyDocument, "%v", err)
+// document returns the text to store for the policy in a parameter.
+func (p params) document(name string, kind policy.Kind) (string, error) {
+	text, _, err := policy.Accept(p.Get(name), kind, "")
+	if err != nil {
+		return "", iam.Errorf(iam.MalformedPolicyDocument, "%v", err)
 	}
-	return nil
+	return text, nil
 }
 
 func putInlinePolicy(r *request) error {
-	inline, name, document := r.target.Inline, r.params.Get("PolicyName"), r.params.Get("PolicyDocument")
+	document, err := r.params.document("PolicyDocument", policy.IdentityPolicy)
+	if err != nil {
+		return err
+	}
+	inline, name := r.target.Inline, r.params.Get("PolicyName")
 	delete(inline, findName(inline, name))
 	inline[name] = document
 	size := 0
@@ -46,9 +52,6 @@ func putInlinePolicy(r *request) error {
 	}
 	if size > maxInlineSize {
 		return overQuota(nouns[r.target.Kind]+"PolicySize", maxInlineSize)
-	}
-	if err := checkDocument(document, policy.IdentityPolicy); err != nil {
-		return err
 	}
 	return r.save()
 }

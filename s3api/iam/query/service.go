@@ -27,14 +27,16 @@ type Config struct {
 	// HTTPClient fetches keys from the first account's identity providers. Other accounts get a
 	// client that reaches only public addresses.
 	HTTPClient *http.Client
+	// IssuerAccess is how one of the first account's providers is reached instead.
+	IssuerAccess webid.Access
 }
 
-// Validate returns an error if a required field is missing.
+// Validate returns an error if a field is missing or invalid.
 func (c Config) Validate() error {
 	if c.Directory == nil {
 		return errors.New("query: no directory")
 	}
-	return nil
+	return c.IssuerAccess.Validate()
 }
 
 // Service executes calls. It is safe for concurrent use.
@@ -53,7 +55,9 @@ func New(cfg Config) (*Service, error) {
 		cfg.Now = time.Now
 	}
 	log := cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
-	return &Service{dir: cfg.Directory, now: cfg.Now, verifier: webid.NewVerifier(cfg.HTTPClient, cfg.Now, log)}, nil
+	verifier := webid.NewVerifier(cfg.HTTPClient, cfg.Now, log)
+	verifier.SetAccess(cfg.IssuerAccess)
+	return &Service{dir: cfg.Directory, now: cfg.Now, verifier: verifier}, nil
 }
 
 // Call is a request whose signature, if it has one, has been verified.
@@ -121,6 +125,8 @@ type attempt struct {
 	target  *iam.Entity
 	missing bool
 	keys    policy.Keys // the condition keys of the action
+	// claims has the keys, in lower case, of a web identity's claims that only the trust policy sees.
+	claims  map[string][]string
 	session iam.Session // the session that an STS action issues
 	issued  string      // the id of the key that the action creates
 	out     fragment

@@ -37,6 +37,9 @@ func getSessionToken(r *request) error {
 
 // roleSession resolves a role, and collects the attributes of the session that policies may test.
 func roleSession(r *request) error {
+	if !r.params.Has("RoleSessionName") {
+		return invalid("The parameter RoleSessionName is required.")
+	}
 	s := &r.session
 	s.Name, s.SourceIdentity, s.Tags = r.params.Get("RoleSessionName"), r.params.Get("SourceIdentity"), r.params.tags()
 	for _, key := range r.params.list("TransitiveTagKeys") {
@@ -118,12 +121,15 @@ func (r *request) setSessionPolicies() error {
 	if !r.params.Has("Policy") {
 		return nil
 	}
-	document := r.params.Get("Policy")
+	document, err := r.params.document("Policy", policy.IdentityPolicy)
+	if err != nil {
+		return err
+	}
 	if documentSize(document) > maxSessionPolicySize {
 		return iam.Errorf(iam.PackedPolicyTooLarge, "A session policy may have up to %d characters.", maxSessionPolicySize)
 	}
 	r.session.Policy = json.RawMessage(document)
-	return checkDocument(document, policy.IdentityPolicy)
+	return nil
 }
 
 // issue writes the credentials of r.session.

@@ -1,6 +1,7 @@
 package query
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -19,6 +20,9 @@ import (
 
 // amazonClaims is the prefix of the claims in which a provider passes attributes of the session.
 const amazonClaims = "https://aws.amazon.com/"
+
+// maxClaimName limits the work for nested claims, whose keys repeat the names of their parents.
+const maxClaimName = 256
 
 // errUnverified is the same for a missing account, a missing provider and a forged token.
 var errUnverified = iam.Errorf(iam.InvalidIdentityToken, "The web identity token is not a valid token of a provider in the role's account.")
@@ -54,6 +58,7 @@ func (r *request) acceptClaims(provider *iam.Entity, token *oidc.IDToken) error 
 	maps.Copy(r.params.Values, attributes.Values)
 	r.session.Requires, r.session.Claims = []string{provider.ID}, claims.conditionKeys(provider, audience)
 	maps.Copy(r.keys, r.session.Claims)
+	r.claims = claims.trustKeys(provider)
 	r.caller = &iam.Identity{Principal: policy.Principal{Federated: provider.ARN()}}
 	r.result.Principal = fmt.Sprintf("%s:%.255s", provider.ARN(), token.Subject)
 	r.out = text("SubjectFromWebIdentityToken", token.Subject) + text("Audience", audience) + text("Provider", provider.URL)
@@ -124,8 +129,7 @@ func (c claims) audience(clientIDs []string) string {
 	return ""
 }
 
-// conditionKeys returns the condition keys for a fixed set of claims. With arbitrary claims, a provider
-// named "aws" could forge global keys.
+// conditionKeys returns the condition keys that a session keeps. All claims would not fit in its token.
 func (c claims) conditionKeys(provider *iam.Entity, audience string) map[string][]string {
 	prefix := provider.Name + ":"
 	keys := map[string][]string{
@@ -138,6 +142,44 @@ func (c claims) conditionKeys(provider *iam.Entity, audience string) map[string]
 		keys[prefix+"email"] = c.values("email")
 	}
 	maps.DeleteFunc(keys, func(_ string, values []string) bool { return len(values) == 0 })
+	return keys
+}
+
+// trustKeys returns the condition keys for the claims that conditionKeys does not cover. A slash joins the names of nested claims.
+func (c claims) trustKeys(provider *iam.Entity) map[string][]string {
+	keys := map[string][]string{}
+	var add func(name string, value any)
+	add = func(name string, value any) {
+		if len(name) > maxClaimName {
+			return
+		}
+		switch value := value.(type) {
+		case nil:
+		case map[string]any:
+			for member, v := range value {
+				add(name+"/"+member, v)
+			}
+		case []any:
+			for _, v := range value {
+				add(name, v)
+			}
+		default:
+			if key, ok := policy.ClaimKey(provider.Name, name); ok {
+				keys[key] = append(keys[key], fmt.Sprint(value))
+			}
+		}
+	}
+	for name, raw := range c {
+		if lower := strings.ToLower(name); lower != name && c[lower] != nil {
+			continue // keys ignore case, and a custom claim must not add values to one of the provider's own
+		}
+		d := json.NewDecoder(bytes.NewReader(raw))
+		d.UseNumber() // ids exceed the precision of a float64
+		var value any
+		if d.Decode(&value) == nil {
+			add(name, value)
+		}
+	}
 	return keys
 }
 

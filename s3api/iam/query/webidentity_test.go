@@ -222,3 +222,48 @@ func TestCallsWorkInTurns(t *testing.T) {
 		require.Zero(t, held)
 	})
 }
+
+// claimRules returns statements that admit the subject "alice" or the repository 9007199254740993, unless a claim is "bad".
+func claimRules() string {
+	web := trust("Federated", arn("oidc-provider/id.example/Realm"), "sts:*")
+	statements := []string{
+		web + when("StringEquals", "id.example/Realm:sub", "alice"), web + when("StringEquals", "id.example/Realm:repository_id", "9007199254740993"),
+	}
+	for _, claim := range []string{"actor", "ref", "groups", "kubernetes.io/namespace", "email"} {
+		statements = append(statements, strings.Replace(web, "Allow", "Deny", 1)+when("StringEquals", "id.example/Realm:"+claim, "bad"))
+	}
+	return doc(statements...)
+}
+
+func TestATrustPolicySeesAllClaims(t *testing.T) {
+	withProvider(t, func(t *testing.T, root client, issuer *fakeIssuer) {
+		root.ok("UpdateAssumeRolePolicy", "RoleName=web", "PolicyDocument="+claimRules())
+		for _, claims := range []object{
+			{"actor": "bad"}, {"Ref": "bad"}, {"groups": []string{"good", "bad"}}, {"kubernetes.io": object{"namespace": "bad"}},
+			{"sub": "bob", "repository_id": 9007199254740992},
+			{"sub": "bob", "SUB": "alice"},
+			{"sub": "bob", "repository_id": "1", "Repository_ID": "9007199254740993"},
+		} {
+			root.loginFails(s3err.AccessDenied, issuer.token(claims))
+		}
+		root.login(issuer.token(object{"actor": "good", "email": "bad", "email_verified": false, "large": strings.Repeat("x", 8000)}))
+		root.login(issuer.token(object{"sub": "bob", "repository_id": 9007199254740993}))
+		root.fails(iam.MalformedPolicyDocument, "UpdateAssumeRolePolicy", "RoleName=web", "PolicyDocument="+strings.Replace(claimRules(), ":actor", ":actr", 1))
+	})
+}
+
+func TestClaimsOnlyRestrictATrustPolicyOfAnEarlierRelease(t *testing.T) {
+	withProvider(t, func(t *testing.T, root client, issuer *fakeIssuer) {
+		require.NoError(t, root.service.dir.Update(t.Context(), nil, func(tx *iam.Tx) error {
+			role := tx.ByARN(arn("role/web")).Clone()
+			role.Trust, role.TrustsClaims = claimRules(), false
+			return tx.Put(role)
+		}))
+		byRepository := issuer.token(object{"sub": "bob", "repository_id": "9007199254740993"})
+		root.login(issuer.token(nil))
+		root.loginFails(s3err.AccessDenied, issuer.token(object{"actor": "bad"}))
+		root.loginFails(s3err.AccessDenied, byRepository)
+		root.ok("UpdateAssumeRolePolicy", "RoleName=web", "PolicyDocument="+claimRules())
+		root.login(byRepository)
+	})
+}

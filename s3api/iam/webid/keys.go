@@ -112,11 +112,7 @@ func (v *Verifier) fetch(issuer Issuer, set *keySet, began time.Time, done chan<
 	defer close(done)
 	ctx, cancel := context.WithTimeout(context.Background(), fetchTimeout)
 	defer cancel()
-	client := v.publicClient
-	if issuer.Trusted {
-		client = v.trustedClient
-	}
-	keys, err := download(ctx, client, issuer.URL)
+	keys, err := v.download(ctx, issuer)
 	if err != nil {
 		v.log.Warn("cannot fetch keys of identity provider", "account", issuer.Account, "issuer", issuer.URL, "err", err)
 		return
@@ -126,23 +122,43 @@ func (v *Verifier) fetch(issuer Issuer, set *keySet, began time.Time, done chan<
 	set.keys, set.fetched = keys, began
 }
 
-// download reads the discovery document and the keys that it points to.
-func download(ctx context.Context, client *http.Client, issuer string) ([]jose.JSONWebKey, error) {
+// download reads an issuer's keys with the client that its account may use.
+func (v *Verifier) download(ctx context.Context, issuer Issuer) ([]jose.JSONWebKey, error) {
+	client := v.publicClient
+	switch {
+	case issuer.Trusted && issuer.URL == v.access.Issuer:
+		return v.access.download(ctx)
+	case issuer.Trusted:
+		client = v.trustedClient
+	}
+	location, err := discover(ctx, client, issuer.URL)
+	if err != nil {
+		return nil, err
+	}
+	return getKeys(ctx, client, location)
+}
+
+// discover returns the jwks_uri in an issuer's discovery document.
+func discover(ctx context.Context, client *http.Client, issuer string) (string, error) {
 	var discovery struct {
 		Issuer  string `json:"issuer"`
 		KeysURL string `json:"jwks_uri"`
 	}
 	if err := getJSON(ctx, client, strings.TrimSuffix(issuer, "/")+"/.well-known/openid-configuration", &discovery); err != nil {
-		return nil, err
+		return "", err
 	}
 	if discovery.Issuer != issuer {
-		return nil, fmt.Errorf("discovery document names issuer %.255q", discovery.Issuer)
+		return "", fmt.Errorf("discovery document names issuer %.255q", discovery.Issuer)
 	}
 	if isHTTPS(issuer) && !isHTTPS(discovery.KeysURL) || len(discovery.KeysURL) > maxURLLength {
-		return nil, fmt.Errorf("jwks_uri %.255q is too long or lacks TLS", discovery.KeysURL)
+		return "", fmt.Errorf("jwks_uri %.255q is too long or lacks TLS", discovery.KeysURL)
 	}
+	return discovery.KeysURL, nil
+}
+
+func getKeys(ctx context.Context, client *http.Client, location string) ([]jose.JSONWebKey, error) {
 	var document struct{ Keys []json.RawMessage }
-	if err := getJSON(ctx, client, discovery.KeysURL, &document); err != nil {
+	if err := getJSON(ctx, client, location, &document); err != nil {
 		return nil, err
 	}
 	var keys []jose.JSONWebKey

@@ -68,6 +68,7 @@ func Parse(raw string) (Token, error) {
 // Verifier verifies tokens and caches the keys of their issuers. It is safe for concurrent use.
 type Verifier struct {
 	trustedClient, publicClient *http.Client
+	access                      Access
 
 	now func() time.Time
 	log *slog.Logger

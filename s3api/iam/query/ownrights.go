@@ -1,0 +1,68 @@
+package query
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"catena/s3api/policy"
+)
+
+// As at MinIO, an AssumeRole that names no role of this store returns a session with the caller's own rights, limited by
+// its session policies. Amazon's SDKs insist on a RoleArn, so programs send a placeholder.
+
+// maxOwnSession is MinIO's limit. The session can do no more than its key, and ends with it.
+const maxOwnSession = 365 * 24 * hour
+
+// roleOrCaller is the resolver of AssumeRole. A mistyped ARN that has an account of this store is no placeholder.
+func roleOrCaller(r *request) error {
+	isAccount := func(id string) bool { return r.snapshot.ByID(id) != nil }
+	if slices.ContainsFunc(strings.Split(r.params.Get("RoleArn"), ":"), isAccount) {
+		return roleSession(r)
+	}
+	r.session.OwnRights, r.session.Name = true, r.params.Get("RoleSessionName")
+	r.target = r.caller.Entity.Clone()
+	return nil
+}
+
+func assumeRoleOrCaller(r *request) error {
+	if !r.session.OwnRights {
+		return assumeRole(r)
+	}
+	// Policies can grant rights by tags and by the source identity, and no trust policy vouches for them here.
+	for _, name := range []string{"Tags.Key", "TransitiveTagKeys", "SourceIdentity"} {
+		if r.params.Has(name) {
+			return invalid("Tags and SourceIdentity need a role of this store.")
+		}
+	}
+	seconds, err := r.params.number("DurationSeconds", hour, minSession, maxOwnSession)
+	if err != nil {
+		return err
+	}
+	if err := r.setSessionPolicies(); err != nil {
+		return err
+	}
+	r.out = element("AssumedRoleUser", text("Arn", r.caller.Principal.ARN), text("AssumedRoleId", r.caller.UserID))
+	return r.issue(r.target, seconds)
+}
+
+// authorizeOwnRights needs no Allow, because the session gains nothing. A Deny applies.
+func (r *request) authorizeOwnRights() error {
+	switch {
+	case r.caller.Session != nil:
+		return r.refuse("without a role of this store, the action needs a long-term key")
+	case r.params.Has("RoleArn") && !r.params.Has("Policy") && !r.params.Has("PolicyArns.arn"):
+		// The caller expects the rights of a role, and must not get all of its own because of a mistyped account.
+		return r.refuse("RoleArn is in no account of this store; correct it, or add a Policy to get your own rights limited by it")
+	}
+	r.setConditionKeys()
+	r.setKey("aws:ResourceAccount", r.account())
+	req := policy.Request{
+		Principal: r.caller.Principal, Action: r.result.Action, Resource: cmp.Or(r.params.Get("RoleArn"), "*"), ResourceAccount: r.account(), Context: r,
+	}
+	decision := policy.Evaluate(&req, &policy.Set{Identity: r.caller.Policies})
+	if decision.Effect != policy.ExplicitDeny {
+		decision = policy.Decision{Effect: policy.Allow, Reason: "the session has only the caller's own rights, and no policy denies it"}
+	}
+	return r.record(req.Action, req.Resource, decision)
+}
