@@ -50,14 +50,14 @@ func (a *API) putObjectACL(ctx context.Context, req *edge.Request) (*edge.Respon
 		return nil, err
 	}
 	b, err := a.authorizer.LoadBucket(ctx, req.Bucket)
-	if err == nil && b.IsRedundantACL(req.Principal.ID, acl) { // s3cmd sets the ACL of each copy
-		return setReadVersion(&edge.Response{}, req, &info), nil
-	}
-	if err == nil {
-		err = b.CheckACLChange(acl)
-	}
 	if err != nil {
 		return nil, backendError(req, err)
+	}
+	switch isRedundant, err := permitOf(req).CheckObjectACL(ctx, b, &info.Meta, acl); {
+	case err != nil:
+		return nil, backendError(req, err)
+	case isRedundant:
+		return setReadVersion(&edge.Response{}, req, &info), nil
 	}
 	return a.update(ctx, req, objects.Update{ACL: string(acl), IfOwner: info.Meta.Owner}, 200)
 }

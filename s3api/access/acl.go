@@ -21,6 +21,8 @@ const (
 	BucketOwnerFullControl ACL = "bucket-owner-full-control"
 )
 
+const publicRead ACL = "public-read"
+
 const grantsPrefix = "grants"
 
 // The permissions of a grant.
@@ -42,7 +44,7 @@ const (
 // canned maps each canned ACL to its group grants. It is read-only.
 var canned = map[ACL][]s3xml.Grant{
 	Private: nil, BucketOwnerRead: nil, BucketOwnerFullControl: nil, "aws-exec-read": nil,
-	"public-read":        {{Permission: read, URI: allUsers}},
+	publicRead:           {{Permission: read, URI: allUsers}},
 	"public-read-write":  {{Permission: read, URI: allUsers}, {Permission: write, URI: allUsers}},
 	"authenticated-read": {{Permission: read, URI: authenticatedUsers}},
 	"log-delivery-write": {{Permission: write, URI: logDelivery}, {Permission: readACL, URI: logDelivery}},
@@ -146,7 +148,7 @@ func NewACL(grants []s3xml.Grant) (ACL, error) {
 		case g.URI != "" && !isPublicGrant(g) && g.URI != logDelivery:
 			return "", s3err.InvalidArg("Group/URI", g.URI, "Invalid group uri")
 		case g.URI == "" && (len(g.ID) != 64 || strings.Trim(g.ID, "0123456789abcdef") != ""):
-			return "", s3err.InvalidArg("CanonicalUser/ID", g.ID, "Invalid id")
+			return "", s3err.InvalidArg("CanonicalUser/ID", g.ID, "Invalid id: a grantee is the canonical id of an account, which has 64 hex digits in lower case.")
 		}
 		fields = append(fields, g.Permission+"="+g.ID+g.URI)
 	}
@@ -157,7 +159,7 @@ func NewACL(grants []s3xml.Grant) (ACL, error) {
 func parseACLHeaders(h head.Fields) (ACL, error) {
 	var grants []s3xml.Grant
 	for _, f := range h {
-		if strings.HasPrefix(f.Name, "x-amz-grant-") {
+		if strings.HasPrefix(f.Name, "x-amz-grant-") && f.Value != "" {
 			more, err := parseGrantHeader(f)
 			if err != nil {
 				return "", err
@@ -165,12 +167,13 @@ func parseACLHeaders(h head.Fields) (ACL, error) {
 			grants = append(grants, more...)
 		}
 	}
-	name, isCanned := h.Lookup("x-amz-acl")
+	name := strings.ToLower(h.Get("x-amz-acl"))
+	isCanned := name != "" // clients send an empty header for an option that is not set
 	switch _, known := canned[ACL(name)]; {
 	case isCanned && grants != nil:
 		return "", s3err.NewMessage(s3err.InvalidRequest, "Specifying both Canned ACLs and Header Grants is not allowed")
 	case isCanned && !known:
-		return "", s3err.InvalidArg("x-amz-acl", name, "Unknown canned ACL.")
+		return "", s3err.InvalidArg("x-amz-acl", name, "Unknown canned ACL. Use one such as private or public-read, or omit the header.")
 	case grants != nil:
 		return NewACL(grants)
 	}
@@ -191,7 +194,7 @@ func parseGrantHeader(f head.Field) (grants []s3xml.Grant, err error) {
 			g.Email = value
 		}
 		if g.Permission == "" || g.ID+g.URI+g.Email == "" {
-			return nil, s3err.InvalidArg(f.Name, f.Value, "Argument format not recognized")
+			return nil, s3err.InvalidArg(f.Name, f.Value, `Argument format not recognized: expected id="CANONICAL-ID" or uri="GROUP".`)
 		}
 		grants = append(grants, g)
 	}

@@ -19,6 +19,8 @@ type action struct {
 	permission string
 	// onPolicy is set if the action reads or changes a bucket's policy.
 	onPolicy bool
+	// onUpload is set if permission counts only for the uploads of the caller's account.
+	onUpload bool
 	// isImplied is set if the action needs no Allow of its own. A Deny still applies.
 	isImplied bool
 }
@@ -32,6 +34,7 @@ var (
 	getTags          = action{name: "s3:GetObjectTagging", ofVersion: "s3:GetObjectVersionTagging", onObject: true}
 	getAttributes    = action{name: "s3:GetObjectAttributes", ofVersion: "s3:GetObjectVersionAttributes", onObject: true, isImplied: true}
 	putNewTags       = action{name: "s3:PutObjectTagging"}
+	putNewACL        = action{name: "s3:PutObjectAcl", permission: write}
 	bypassGovernance = action{name: "s3:BypassGovernanceRetention"}
 )
 
@@ -56,8 +59,8 @@ var actions = map[route.Operation]action{
 	route.UploadPart:              putObject,
 	route.UploadPartCopy:          putObject,
 	route.CompleteMultipartUpload: putObject,
-	route.AbortMultipartUpload:    {name: "s3:AbortMultipartUpload", permission: write},
-	route.ListParts:               {name: "s3:ListMultipartUploadParts", permission: write},
+	route.AbortMultipartUpload:    {name: "s3:AbortMultipartUpload", permission: write, onUpload: true},
+	route.ListParts:               {name: "s3:ListMultipartUploadParts", permission: write, onUpload: true},
 	route.DeleteObject:            deleteObject,
 	route.DeleteObjects:           deleteObject,
 
@@ -154,7 +157,7 @@ func extraActions(req *edge.Request, acl ACL) (extra []action) {
 	h, shares := req.Header, acl.GrantsToOthers()
 	switch op := req.Op; {
 	case createsObject(op):
-		addIf(shares, action{name: "s3:PutObjectAcl", permission: write})
+		addIf(shares, putNewACL)
 		addIf(h.Get("x-amz-tagging") != "", putNewTags)
 		addIf(h.Has("x-amz-object-lock-mode"), actions[route.PutObjectRetention])
 		addIf(h.Has("x-amz-object-lock-legal-hold"), actions[route.PutObjectLegalHold])

@@ -82,15 +82,21 @@ func (s *Settings) CheckACLChange(acl ACL) error {
 	case s.Blocks().BlockPublicACLs && acl.IsPublic():
 		return s3err.NewMessage(s3err.AccessDenied, "Public ACLs are blocked by the BlockPublicAcls setting of this bucket.")
 	case !s.ACLsEnabled():
-		return s3err.New(s3err.AccessControlListNotSupported)
+		return s3err.NewMessage(s3err.AccessControlListNotSupported, "The bucket does not allow ACLs. Omit the ACL, or enable them: "+enableACLs("BUCKET"))
 	}
 	return nil
+}
+
+// enableACLs returns the command that enables the ACLs of a bucket.
+func enableACLs(bucket string) string {
+	return "aws s3api put-bucket-ownership-controls --bucket " + bucket + " --ownership-controls 'Rules=[{ObjectOwnership=ObjectWriter}]'"
 }
 
 // CheckOwnership returns an error if ACLs are disabled although the bucket's ACL grants something to other accounts.
 func (s *Settings) CheckOwnership(owner string) error {
 	if !s.ACLsEnabled() && !s.ACL.grantsOnlyTo(owner) {
-		return s3err.New(s3err.InvalidBucketAclWithObjectOwnership)
+		return s3err.NewMessage(s3err.InvalidBucketAclWithObjectOwnership, "Bucket cannot have ACLs set with ObjectOwnership's BucketOwnerEnforced setting. "+
+			"Give it a private ACL and share it with a bucket policy, or choose the ownership ObjectWriter.")
 	}
 	return nil
 }

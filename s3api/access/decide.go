@@ -82,7 +82,7 @@ func (p *Permit) evaluate(ctx context.Context, c check) (policy.Decision, error)
 	switch isOwner := caller.Canonical == b.Owner; {
 	case c.action.onPolicy && !isOwner:
 		return policy.Decision{Reason: "only the owner's account can manage a bucket's policy"}, nil
-	case c.action.onPolicy && caller.Root:
+	case c.action.onPolicy && caller.Root && len(e.identity.SessionPolicies) == 0:
 		return policy.Decision{Effect: policy.Allow, Reason: "the owner's root can always manage a bucket's policy"}, nil
 	case b.policyErr != nil:
 		return policy.Decision{}, b.policyErr
@@ -90,8 +90,13 @@ func (p *Permit) evaluate(ctx context.Context, c check) (policy.Decision, error)
 		return policy.Decision{Effect: policy.ExplicitDeny, Reason: "the policies are too costly to evaluate for so many keys"}, nil
 	case p.req.Principal.Anonymous && needsSignature(p.req.Op):
 		return policy.Decision{Effect: policy.ExplicitDeny, Reason: "the operation needs a signature"}, nil
+	case p.req.Principal.Anonymous && c.action == actions[route.PutBucketAcl]: // only the grant WRITE_ACP allows it
+		e.set.ResourceOnlyDenies = true
 	case !isOwner:
 		e.set.ResourceOnlyDenies = b.hasPublicPolicy && b.Blocks().RestrictPublicBuckets
+	}
+	if c.action == putNewACL && (p.acl.grantsOnlyTo(b.Owner) || c.on.bucket.ignoresACL(p.acl)) {
+		e.action.isImplied = true // the ACL shares nothing
 	}
 	e.request = policy.Request{Principal: *caller, Action: c.action.name, Resource: c.on.arn(), ResourceAccount: b.account, Context: e, Steps: &p.steps}
 	e.request.SourceIP, e.set.Resource = p.req.RemoteIP, b.policy
@@ -120,7 +125,7 @@ func (e *evaluation) inStages() policy.Decision {
 	if d := e.run(); d.Effect != policy.Allow || len(id.SessionPolicies) == 0 {
 		return d
 	}
-	e.set.Session = id.SessionPolicies
+	e.set.Session, e.set.SessionLimitsAll = id.SessionPolicies, id.HasOwnRights()
 	return e.run()
 }
 
@@ -146,6 +151,19 @@ func (e *evaluation) addACL() {
 	if e.action.permission != "" {
 		e.set.ACL = grantFor(grants, e.request.Principal.Canonical, e.action.permission)
 	}
+	if e.action.onUpload && e.set.ACL != policy.NoGrant && !e.ownsUpload() {
+		e.set.ACL = policy.NoGrant
+	}
+}
+
+// ownsUpload reports whether the request's upload is missing, or belongs to the caller's account. An anonymous caller cannot begin one.
+func (e *evaluation) ownsUpload() bool {
+	caller := e.request.Principal.Canonical
+	if caller == "" {
+		return false
+	}
+	up := e.upload()
+	return up == noUpload || e.bucket.ObjectOwner(up.Owner) == caller
 }
 
 // object returns the metadata of an object, or nil if there is none.
@@ -171,20 +189,27 @@ func isMissingObject(err error) bool {
 	return kind == objects.KindNoSuchKey || kind == objects.KindNoSuchVersion || kind == objects.KindDeleteMarker
 }
 
-// upload returns the metadata with which the request's upload was created. It is empty if there is no such upload.
+// noUpload is read-only.
+var noUpload = new(objects.Meta)
+
+// upload returns the metadata with which the request's upload was created, or noUpload.
 func (e *evaluation) upload() *objects.Meta {
 	p := e.p
 	if p.upload == nil {
 		if e.err != nil {
-			return &objects.Meta{}
+			return noUpload
 		}
 		defer e.pauseTurn()()
 		up, err := p.a.cfg.Backend.Upload(objects.WithGuard(e.ctx, nil), p.req.Bucket, p.req.Key, p.req.UploadID)
-		if kind := objects.KindOf(err); err != nil && kind != objects.KindNoSuchUpload && kind != objects.KindNoSuchBucket {
+		switch kind := objects.KindOf(err); {
+		case err == nil:
+			p.upload = &up.Meta
+		case kind == objects.KindNoSuchUpload, kind == objects.KindNoSuchBucket:
+			p.upload = noUpload
+		default:
 			e.err = err
-			return &objects.Meta{}
+			return noUpload
 		}
-		p.upload = &up.Meta
 	}
 	return p.upload
 }

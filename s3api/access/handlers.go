@@ -93,15 +93,22 @@ func (p *Permit) Caller() *objects.Caller {
 	return &objects.Caller{Account: p.req.Principal.ID, Identity: p.identity.Entity.ID, IsRoot: p.identity.Principal.Root}
 }
 
-// IsFirstRoot reports whether the caller is the root of the first account, who runs the cluster.
+// IsFirstRoot reports whether the caller is the root of the first account, who runs the cluster. A session does not count.
 func (p *Permit) IsFirstRoot() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.a.cfg.Directory.IsFirstRoot(&p.identity.Principal)
+	return p.req.Principal.Token == "" && p.a.cfg.Directory.IsFirstRoot(&p.identity.Principal)
 }
 
-// ACL returns the ACL in the request's headers. It is empty if there is none.
-func (p *Permit) ACL() ACL { return p.acl }
+// ACL returns the ACL in the request's headers. It is empty if there is none, or if it must not be stored.
+func (p *Permit) ACL() ACL {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.dropsACL {
+		return ""
+	}
+	return p.acl
+}
 
 // Source returns the copy source that was authorized.
 func (p *Permit) Source() (bucket, key, version string) {

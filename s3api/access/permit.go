@@ -38,6 +38,8 @@ type Permit struct {
 	checks []check
 	// isAllowed is set while all checks have passed. It is clear after a denial or an error, and while a check waits for the body.
 	isAllowed bool
+	// dropsACL is set once acl has been accepted as redundant. It is then not stored, or it would take effect when ACLs are enabled.
+	dropsACL bool
 	// owner is the result of NewOwner, once the handler has asked for it.
 	owner string
 	// steps is the work of the evaluations since the last reauthorization, and earlierSteps that of the others.
@@ -210,6 +212,11 @@ func (p *Permit) checkBuckets(ctx context.Context) error {
 func (p *Permit) checkNewACL(ctx context.Context) error {
 	switch b := p.target.bucket; {
 	case b.id.IsZero():
+	case createsObject(p.req.Op) && b.ignoresACL(p.acl):
+		p.dropsACL = true
+		e := evaluation{check: check{on: &p.target}, p: p, ctx: ctx}
+		tags := e.newTags()
+		return cmp.Or(e.err, p.requirePublic(ctx, &objects.Meta{Tags: tags}))
 	case createsObject(p.req.Op):
 		return b.checkNewACL(p.req.Principal.ID, p.acl)
 	case p.req.Op == route.CompleteMultipartUpload && b.ACLsEnabled() && b.Blocks().BlockPublicACLs: // the block may be newer than the upload
