@@ -47,7 +47,7 @@ func (x *iamCall) readPolicy(file string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if p, err := policy.Parse(doc, policy.IdentityPolicy); err == nil {
+	if _, p, err := policy.Accept(doc, policy.IdentityPolicy, ""); err == nil {
 		for _, w := range p.Warnings() {
 			fmt.Fprintln(x.env.Stderr, "warning:", w)
 		}
