@@ -6,24 +6,20 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/cmd/internal/admin"
+	"catena/cmd/internal/identity"
 	"catena/master"
 )
 
 // Regression: while one store had returned damaged data, and the log of another was damaged, status said both to leave
 // the second disk as it is and to empty it. Its data cannot be used, so nothing is lost.
 func TestAdviceAboutTwoDamagedStoresAgrees(t *testing.T) {
-	next := func(c absence) string {
-		a := admin.Store{Path: "/d3"}
-		c.used, c.damagedElsewhere = true, true
-		describeAbsence(&a, master.Away{Broken: true}, c)
-		return a.Next
-	}
+	next := func(c ...fact) string { return absentAdvice.first(absent(used, broken, damagedElsewhere, facts(c...))) }
 	const keep = "keep its directory unless its disk is lost for good"
-	unusable := next(absence{damaged: true})
-	require.Contains(t, unusable, "move everything in /d3 to another disk, so that it is empty")
+	unusable := next(damaged)
+	require.Contains(t, unusable, "move everything in /d2 to another disk, so that it is empty")
 	require.NotContains(t, unusable, keep)
-	require.Contains(t, next(absence{damaged: true, rebuilt: true}), keep, "a restart brings its data back")
-	require.Contains(t, next(absence{}), keep)
+	require.Contains(t, next(damaged, rebuilt), keep, "a restart brings its data back")
+	require.Contains(t, next(), keep)
 
 	stores := []admin.Store{{ID: "0123456789", Path: "/d1", Alive: true, Space: &admin.Space{DamagedReads: 2}}, {ID: "abcdef0123", Path: "/d3", Next: unusable}}
 	st := master.Status{BelowFactor: 4, Stores: []master.StoreStatus{{Alive: true}, {Away: &master.Away{Broken: true}}}}
@@ -33,14 +29,9 @@ func TestAdviceAboutTwoDamagedStoresAgrees(t *testing.T) {
 // Regression: status advised to empty a directory that had the only intact copies of chunks, without a warning. Only its
 // identity file was damaged.
 func TestAdviceKeepsADamagedStoreWhileOthersHaveDamage(t *testing.T) {
-	next := func(c absence) string {
-		a := admin.Store{Path: "/d3"}
-		c.damaged, c.damagedElsewhere = true, true
-		describeAbsence(&a, master.Away{}, c)
-		return a.Next
-	}
-	require.Contains(t, next(absence{}), "so delete none of its files")
-	require.Contains(t, next(absence{noIdentity: true}), "start once with --rebuild-identity /d3; keep its directory")
+	next := func(c fact) string { return absentAdvice.first(absent(damagedElsewhere, c)) }
+	require.Contains(t, next(damaged), "so delete none of its files")
+	require.Contains(t, next(lostAs(identity.Damaged)), "start once with --rebuild-identity /d2; keep its directory")
 }
 
 func TestStatusDoesNotCallDeletedDataAnObjectWithoutACopy(t *testing.T) {

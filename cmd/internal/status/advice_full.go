@@ -3,7 +3,6 @@ package status
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"catena/chain"
@@ -25,6 +24,8 @@ const enoughRoom = store.DefaultSegmentSize + chain.MaxChunk
 
 // fullness holds the facts for the advice about a full store. Sizes are in bytes.
 type fullness struct {
+	// store is set by fullAdvice.
+	store *admin.Store
 	// others is the size of the files on its file system that are not Catena's. short is
 	// how much has to be freed before the store accepts new objects.
 	others, short int64
@@ -108,44 +109,65 @@ func fullAdvice(s *admin.Store, f fullness) string {
 	if hasRoomAgain(*s) {
 		return "it has room again: it accepts new objects, and is shown as full until it has had room for 10 seconds"
 	}
-	noReserve := lacksReserve(s.Space)
-	parts := []string{f.effect(s.Replicas, noReserve)}
-	if f.lacksInodes {
-		return parts[0]
+	if f.store = s; f.lacksInodes {
+		return fullEffects.first(&f)
 	}
-	if text := otherFilesAdvice(s.Space, f.others); text != "" {
-		parts = append(parts, text)
+	return joinAdvice(fullEffects.first(&f), fullRemedies.all(&f))
+}
+
+// fullEffects says what a full store refuses. If that is urgent, it also says what to do first. The first row that applies counts.
+var fullEffects = table[*fullness]{
+	{"it lacks inodes", func(f *fullness) bool { return f.lacksInodes },
+		refuses(", because its file system has too few free inodes, and deletes may stop soon: " +
+			"delete other files on its disk, or move them elsewhere; `df -i` counts inodes")},
+	{"it lacks its reserve, and has no chains", func(f *fullness) bool { return lacksReserve(f.store.Space) && f.store.Replicas == 0 },
+		refuses(", and its disk has almost no space left, so a master on it may stop: free some at once")},
+	{"it lacks its reserve", func(f *fullness) bool { return lacksReserve(f.store.Space) },
+		refuses(", and its disk has almost no space left, so deletes, the masters, and after a restart also reads may stop: free some at once")},
+	{"deletes may not work", func(f *fullness) bool { return f.store.Replicas == 0 || f.outage }, refuses("")},
+	{"deletes work", otherwise[*fullness], refuses(", reads and deletes still work")},
+}
+
+func refuses(more string) func(*fullness) string {
+	return func(f *fullness) string {
+		if f.store.Replicas == 0 {
+			return "it has no chains, and gets none until it has room" + more
+		}
+		return fmt.Sprintf("its %d chains refuse new objects with 507 (small ones may still fit)%s", f.store.Replicas, more)
 	}
-	if o := f.drainedWithRoom; o != nil {
-		parts = append(parts, fmt.Sprintf("store %.8s has room, but takes no replicas because it is drained or being removed: "+
-			"`catena store drain --cancel %.8[1]s` lets them move there, or `catena node drain --cancel NODE` if its whole node is drained; or add a larger disk", o.ID))
-	}
-	if f.inflight > enoughRoom {
-		parts = append(parts, fmt.Sprintf("uploads in progress take %s for each copy, and the server ends the largest while a disk is full: "+
-			"read the status again before you delete objects", phrase.FormatSize(f.inflight)))
-	}
-	if f.freeing {
-		parts = append(parts, "the space of deleted or overwritten objects is probably being freed right now, and writes wait for it: "+
-			"read the status again before you delete objects; if this repeats, a client overwrites objects faster than their space returns")
-	}
-	if s.Space != nil && s.Space.Quarantined > 0 {
+}
+
+// fullRemedies has all ways to make room.
+var fullRemedies = table[*fullness]{
+	{"other files take room", func(f *fullness) bool { return f.others > 0 }, func(f *fullness) string { return otherFilesAdvice(f.store.Space, f.others) }},
+	{"a drained store has room", func(f *fullness) bool { return f.drainedWithRoom != nil }, func(f *fullness) string {
+		return fmt.Sprintf("store %.8s has room, but takes no replicas because it is drained or being removed: "+
+			"`catena store drain --cancel %.8[1]s` lets them move there, or `catena node drain --cancel NODE` if its whole node is drained; or add a larger disk", f.drainedWithRoom.ID)
+	}},
+	{"uploads take room", func(f *fullness) bool { return f.inflight > enoughRoom }, func(f *fullness) string {
+		return fmt.Sprintf("uploads in progress take %s for each copy, and the server ends the largest while a disk is full: "+
+			"read the status again before you delete objects", phrase.FormatSize(f.inflight))
+	}},
+	{"space is being freed", func(f *fullness) bool { return f.freeing }, func(*fullness) string {
+		return "the space of deleted or overwritten objects is probably being freed right now, and writes wait for it: " +
+			"read the status again before you delete objects; if this repeats, a client overwrites objects faster than their space returns"
+	}},
+	{"the quarantine takes room", func(f *fullness) bool { return f.store.Space != nil && f.store.Space.Quarantined > 0 }, func(f *fullness) string {
 		how := "those of deleted objects are being removed, and the others when all chains have all their copies"
 		if f.complete && !f.lacksAPI {
-			how = fmt.Sprintf("`catena quarantine drop --store %s` frees it now", s.ID)
+			how = fmt.Sprintf("`catena quarantine drop --store %s` frees it now", f.store.ID)
 		}
-		parts = append(parts, fmt.Sprintf("quarantined copies take up to %s: %s", phrase.FormatSize(s.Space.QuarantinedBytes), how))
-	}
-	if f.hasNoObjects {
-		parts = append(parts, fmt.Sprintf("deleting objects frees nothing here: it needs up to %s more free space, or a larger disk; "+
-			"to receive replicas, it also needs their size plus at least %s", phrase.FormatSize(f.short+enoughRoom), phrase.FormatSize(state.MinFreeAfterCopy)))
-	} else if !noReserve {
-		parts = append(parts, f.deleteAdvice()...)
-		if f.allowsVersions {
-			parts = append(parts, versionsAdvice)
-		}
-	}
-	return strings.Join(parts, "; ")
+		return fmt.Sprintf("quarantined copies take up to %s: %s", phrase.FormatSize(f.store.Space.QuarantinedBytes), how)
+	}},
+	{"it has no objects", func(f *fullness) bool { return f.hasNoObjects }, func(f *fullness) string {
+		return fmt.Sprintf("deleting objects frees nothing here: it needs up to %s more free space, or a larger disk; "+
+			"to receive replicas, it also needs their size plus at least %s", phrase.FormatSize(f.short+enoughRoom), phrase.FormatSize(state.MinFreeAfterCopy))
+	}},
+	{"deletes make room", (*fullness).canDelete, func(f *fullness) string { return joinAdvice(f.deleteAdvice()...) }},
+	{"deletes may leave versions", func(f *fullness) bool { return f.canDelete() && f.allowsVersions }, func(*fullness) string { return versionsAdvice }},
 }
+
+func (f *fullness) canDelete() bool { return !f.hasNoObjects && !lacksReserve(f.store.Space) }
 
 const versionsAdvice = "in a bucket with versioning, a plain delete frees nothing and may get 507: " +
 	"find noncurrent versions with `catena du`, and delete them by their id or with a lifecycle rule, unless they are locked"
@@ -157,28 +179,6 @@ func otherFilesAdvice(sp *admin.Space, size int64) string {
 		return ""
 	}
 	return fmt.Sprintf("other files take %s of its disk: move them elsewhere, except for directories of Catena", phrase.FormatSize(size))
-}
-
-// effect returns what a full store with this number of chains refuses. If that is urgent, it also
-// returns what to do first.
-func (f *fullness) effect(chains int, noReserve bool) string {
-	refuses := fmt.Sprintf("its %d chains refuse new objects with 507 (small ones may still fit)", chains)
-	if chains == 0 {
-		refuses = "it has no chains, and gets none until it has room"
-	}
-	switch {
-	case f.lacksInodes:
-		return refuses + ", because its file system has too few free inodes, and deletes may stop soon: " +
-			"delete other files on its disk, or move them elsewhere; `df -i` counts inodes"
-	case noReserve && chains == 0:
-		return refuses + ", and its disk has almost no space left, so a master on it may stop: free some at once"
-	case noReserve:
-		return refuses + ", and its disk has almost no space left, so deletes, the masters, and after a restart also reads may stop: free some at once"
-	}
-	if chains == 0 || f.outage {
-		return refuses
-	}
-	return refuses + ", reads and deletes still work"
 }
 
 // deleteAdvice returns whether more objects have to be deleted, and when their space is free.

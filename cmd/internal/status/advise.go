@@ -6,9 +6,7 @@ import (
 
 	"catena/chain"
 	"catena/cmd/internal/admin"
-	"catena/cmd/internal/identity"
 	"catena/master"
-	"catena/master/state"
 )
 
 // adviser has the facts for the advice about the stores. stores is in the order of st.Stores.
@@ -19,53 +17,101 @@ type adviser struct {
 	stores []admin.Store
 }
 
-// advise sets what an operator should know about each store that is away, is full, is slow, hangs,
-// has the last copy of a chain, or has a dead master beside it.
+// subject is a store that may need advice, as the masters, the admin API and its node know it.
+type subject struct {
+	*adviser
+	plan  *replacements
+	i     int
+	store *master.StoreStatus
+	api   *admin.Store
+	view  StoreView
+	node  *NodeView
+}
+
+func (d *adviser) subject(plan *replacements, i int) *subject {
+	s := &subject{adviser: d, plan: plan, i: i, store: &d.st.Stores[i], api: &d.stores[i]}
+	s.view, s.node = d.views.store(s.store.ID)
+	return s
+}
+
+// storeAdvice has all conditions of a store that an operator should know about, the most urgent first.
+var storeAdvice = table[*subject]{
+	{"it was created empty, and chains are down", (*subject).isRefilledInOutage,
+		func(s *subject) string { return refilledAdvice(s.api.Path, OnlyChains(s.store)-s.store.DownCopies) }},
+	// This advice would forbid the step of the row above.
+	{"it has a last copy", func(s *subject) bool { return s.store.Alive && !s.isRefilledInOutage() },
+		func(s *subject) string { return lastCopyAdvice(s.store, s.st.Factor, s.views.HasDamagedObjects()) }},
+	{"its master is dead", func(s *subject) bool { return s.store.Alive }, func(s *subject) string { return masterAdvice(s.plan, s.i) }},
+	{"its directory is inaccessible", func(s *subject) bool { return s.api.Inaccessible }, func(s *subject) string { return accessAdvice(s.api.Path) }},
+	{"its disk hangs", func(s *subject) bool { return !s.api.Inaccessible && !s.api.HangingSince.IsZero() },
+		func(s *subject) string { return hangAdvice(s.node.Awaited) }},
+	{"its disk is slow", func(s *subject) bool { return !s.api.SlowSince.IsZero() }, func(s *subject) string { return slowAdvice(s.plan, s.i) }},
+	{"its disk is failing", func(s *subject) bool { return s.store.Alive && IsFailing(*s.api) }, func(s *subject) string { return failingAdvice(s.api) }},
+	{"it has damaged chunks", func(s *subject) bool { return s.store.Alive && s.api.Space != nil && s.api.Space.Damaged > 0 },
+		func(s *subject) string { return damageAdvice(s.plan, s.i, len(s.node.DamagedObjects) > 0) }},
+	{"it had damaged chunks", func(s *subject) bool {
+		sp := s.api.Space
+		return s.store.Alive && sp != nil && sp.Damaged == 0 && sp.DamagedReads > 0 && !(sp.Failing && s.api.Intent != "")
+	}, func(s *subject) string { return damagedReadsAdvice(s.plan, s.i) }},
+	{"it was replaced, and is needed", (*subject).isReplacedButNeeded, (*subject).replacedAdvice},
+	{"it is away", (*subject).isAway,
+		func(s *subject) string {
+			return joinAdvice(replaceObstacles(s.store.ID, s.node), absentAdvice.first(s.absence()))
+		}},
+	{"it is full", func(s *subject) bool {
+		return s.store.Full && s.store.Alive && s.store.State != chain.StoreReplaced && !s.isAway()
+	},
+		func(s *subject) string { return fullAdvice(s.api, s.fullnessOf(s.api, s.view)) }},
+}
+
+// advise sets the advice of each store.
 func (d *adviser) advise(plan *replacements) {
-	down := slices.ContainsFunc(d.st.Below, func(c master.ChainStatus) bool { return c.Down })
 	for i := range d.stores {
-		s, a := &d.st.Stores[i], &d.stores[i]
-		v, node := d.views.store(s.ID)
-		switch {
-		case s.State == chain.StoreReplaced:
-			d.adviseReplaced(s, a, v)
-		case s.Away != nil:
-			describeAbsence(a, *s.Away, d.absenceOf(i, plan))
-			a.Next = joinAdvice(replaceObstacles(s.ID, node), a.Next)
-		case s.Full && s.Alive:
-			a.Next = fullAdvice(a, d.fullnessOf(a, v))
+		s := d.subject(plan, i)
+		s.api.Next = storeAdvice.all(s)
+		if s.isAway() {
+			s.absence().describe(s.api)
 		}
-		if s.Alive {
-			addDiskAdvice(plan, i, node)
-			a.Next = joinAdvice(masterAdvice(plan, i), a.Next)
+		if s.isReplacedButNeeded() {
+			s.api.Reason = ""
 		}
-		if down && v.Refilled { // lastCopyAdvice would forbid this step
-			a.Next = joinAdvice(refilledAdvice(a.Path, OnlyChains(s)-s.DownCopies), a.Next)
-		} else if s.Alive {
-			a.Next = joinAdvice(lastCopyAdvice(s, d.st.Factor, d.views.HasDamagedObjects()), a.Next)
-		}
-		if len(d.st.Nodes) > 1 && (s.Away == nil || d.silentNode(s) == nil) {
-			a.Next = withHost(a.Next, a.Host, v.NeedsJoin)
+		if len(d.st.Nodes) > 1 && (s.store.Away == nil || d.silentNode(s.store) == nil) {
+			s.api.Next = withHost(s.api.Next, s.api.Host, s.view.NeedsJoin)
 		}
 	}
 }
 
-func (d *adviser) adviseReplaced(s *master.StoreStatus, a *admin.Store, v StoreView) {
-	restarts := slices.ContainsFunc(d.st.Stores, func(o master.StoreStatus) bool {
-		v, _ := d.views.store(o.ID)
+func (s *subject) isAway() bool { return s.store.Away != nil && s.store.State != chain.StoreReplaced }
+
+func (s *subject) isRefilledInOutage() bool {
+	return s.view.Refilled && slices.ContainsFunc(s.st.Below, func(c master.ChainStatus) bool { return c.Down })
+}
+
+// isReplacedButNeeded returns false if a restart brings back other stores, which may be enough.
+func (s *subject) isReplacedButNeeded() bool {
+	return s.store.State == chain.StoreReplaced && s.store.OnlyCopy > 0 && !slices.ContainsFunc(s.st.Stores, func(o master.StoreStatus) bool {
+		v, _ := s.views.store(o.ID)
 		return o.Away != nil && v.Failure.Rebuilt
 	})
-	if restarts || s.OnlyCopy == 0 { // a restart brings back other stores, which may be enough
-		return
-	}
+}
+
+func (s *subject) replacedAdvice() string {
 	hiddenAt := ""
-	if v.Hidden {
-		hiddenAt = a.Path
+	if s.view.Hidden {
+		hiddenAt = s.api.Path
 	}
-	othersAway := slices.ContainsFunc(d.st.Stores, func(o master.StoreStatus) bool {
+	othersAway := slices.ContainsFunc(s.st.Stores, func(o master.StoreStatus) bool {
 		return o.Away != nil && o.OnlyCopy > 0 && o.State != chain.StoreReplaced
 	})
-	a.Next, a.Reason = replacedAdvice(OnlyChains(s), s.NeededShards, othersAway, hiddenAt), ""
+	return replacedAdvice(OnlyChains(s.store), s.store.NeededShards, othersAway, hiddenAt)
+}
+
+func (s *subject) absence() *absence {
+	return &absence{
+		now: time.Now(), cluster: s.st, stores: s.stores, store: s.store, view: s.view, silentNode: s.silentNode(s.store),
+		stuck: stuckWithout(s.st, s.store), whyKeep: s.plan.whyKeep(s.i),
+		otherFiles: otherFilesAdvice(s.api.Space, fullnessOf(onHost(s.stores, s.api.Host), s.api.Space, 0, nil).others),
+	}
 }
 
 // fullnessOf returns the facts for the advice about a full store.
@@ -95,65 +141,6 @@ func (d *adviser) fullnessOf(a *admin.Store, v StoreView) fullness {
 // onHost returns the stores of a host. The numbers of devices mean nothing on another.
 func onHost(stores []admin.Store, host string) []admin.Store {
 	return slices.DeleteFunc(slices.Clone(stores), func(s admin.Store) bool { return s.Host != host })
-}
-
-// addDiskAdvice adds the advice about the disk of a live store that has returned damaged data, is slow, hangs, or is
-// inaccessible.
-func addDiskAdvice(plan *replacements, i int, node *NodeView) {
-	a := &plan.stores[i]
-	switch {
-	case a.Space == nil:
-	case a.Space.Damaged > 0:
-		a.Next = joinAdvice(damageAdvice(plan, i, len(node.DamagedObjects) > 0), a.Next)
-	case a.Space.DamagedReads > 0 && !(a.Space.Failing && a.Intent != ""):
-		a.Next = joinAdvice(damagedReadsAdvice(plan, i), a.Next)
-	}
-	if IsFailing(*a) {
-		a.Next = joinAdvice(failingAdvice(a), a.Next)
-	}
-	if !a.SlowSince.IsZero() {
-		a.Next = joinAdvice(slowAdvice(plan, i), a.Next)
-	}
-	if a.Inaccessible {
-		a.Next = joinAdvice(accessAdvice(a.Path), a.Next)
-	} else if !a.HangingSince.IsZero() {
-		a.Next = joinAdvice(hangAdvice(node.Awaited), a.Next)
-	}
-}
-
-// absenceOf returns the facts for the advice about a store that is away.
-func (d *adviser) absenceOf(i int, plan *replacements) absence {
-	st, s, a := d.st, &d.st.Stores[i], &d.stores[i]
-	v, _ := d.views.store(s.ID)
-	f, lost := v.Failure, v.Lost
-	c := absence{
-		now: time.Now(), complete: st.BelowFactor == 0, leaderless: st.Leader.IsZero(), tooFewStores: countUsable(d.stores) < storesNeeded(st), stuck: stuckWithout(st, s), onlyCopy: s.OnlyCopy, neededShards: s.NeededShards, givenUpWrites: s.GivenUp,
-		used: v.Used, full: s.Full, starved: f.Starved, hung: f.Hung, removed: f.Removed, truncated: f.Truncated, gone: f.Gone, rebuilt: f.Rebuilt, denied: f.Denied,
-		damaged:    f.Damaged || lost.State == identity.Damaged,
-		unmounted:  lost.State == identity.Unmounted,
-		readOnly:   lost.State == identity.NotUsable,
-		dead:       lost.State == identity.Dead,
-		found:      lost.Found,
-		hidden:     lost.Hidden,
-		olderCopy:  lost.OlderCopy,
-		noIdentity: lost.State == identity.Damaged && !lost.OlderCopy,
-		givenUp:    lost.Store.GivenUp,
-		whyKeep:    plan.whyKeep(i),
-		otherFiles: otherFilesAdvice(a.Space, fullnessOf(onHost(d.stores, a.Host), a.Space, 0, nil).others),
-
-		otherCluster: lost.State == identity.OtherCluster, otherFolder: f.OtherFolder, id: s.ID, unwatched: v.Unwatched,
-		stale: a.Stale, givenUpByRestore: s.Reason == state.ReasonGivenUp, drained: s.Intent == chain.IntentDrain && s.Replicas == 0,
-	}
-	c.hasCoding = st.Coding != nil
-	c.hasPositions = slices.ContainsFunc(st.Below, func(ch master.ChainStatus) bool { return ch.Config.Kind == chain.KindCoded && ch.HasMember(s.ID) })
-	c.damagedElsewhere = mostDamaged(d.stores) >= 0 || slices.ContainsFunc(d.stores, func(o admin.Store) bool { return o.Space != nil && o.Space.Damaged > 0 })
-	c.unused = len(st.Below) > 0 && !slices.ContainsFunc(st.Below, func(ch master.ChainStatus) bool { return ch.KnowsStore(s.ID) })
-	c.nodeHasOnlyCopy = slices.ContainsFunc(st.Stores, func(o master.StoreStatus) bool { return o.Node == s.Node && o.OnlyCopy > 0 })
-	c.foundLive = !c.found.IsZero() && slices.ContainsFunc(st.Stores, func(o master.StoreStatus) bool { return o.ID == c.found && o.Alive })
-	if c.silentNode = d.silentNode(s); c.silentNode != nil {
-		c.successor = successorOf(st, c.silentNode)
-	}
-	return c
 }
 
 // silentNode returns the node of a store if the masters or this node do not hear from it, and otherwise nil.

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -99,8 +98,7 @@ func TestStatusSaysWhatEachCodeSurvives(t *testing.T) {
 }
 
 func TestADrainedStoreHoldsNoPositions(t *testing.T) {
-	away := absence{drained: true, hasCoding: true, tooFewStores: true}
-	require.Equal(t, "it is drained, and holds no copies or positions", away.meaning(time.Time{}))
+	require.Equal(t, "it is drained, and holds no copies or positions", meanings.first(absent(drained, coding, tooFewStores)))
 }
 
 func TestTabletsOfACodedClusterHaveTheirOwnFactor(t *testing.T) {
@@ -110,9 +108,9 @@ func TestTabletsOfACodedClusterHaveTheirOwnFactor(t *testing.T) {
 }
 
 func TestAdviceAboutShardsOffersNoForce(t *testing.T) {
-	away := absence{onlyCopy: 8, neededShards: 8}
+	away := absent(onlyCopy(8), nodeDown, func(a *absence) { a.store.NeededShards = 8 })
 	for _, text := range []string{
-		away.replaceAdvice("/d1", false), away.unreachableAdvice(&master.NodeStatus{}), replacedAdvice(0, 8, false, ""),
+		reasonsToKeep.first(away), nodeReplacements.first(away), replacedAdvice(0, 8, false, ""),
 		lastCopyAdvice(&master.StoreStatus{OnlyCopy: 8, NeededShards: 8}, 3, false),
 	} {
 		require.NotEmpty(t, text)

@@ -124,9 +124,7 @@ func TestOnlyAStoreThatCanHelpIsAskedBack(t *testing.T) {
 	old.State = chain.StoreReplaced
 	st.Stores = []master.StoreStatus{successor, old}
 	require.Empty(t, stuckWithout(st, &successor))
-	var advised admin.Store
-	(&adviser{st: st, views: &ClusterView{}}).adviseReplaced(&old, &advised, StoreView{})
-	require.Contains(t, advised.Next, "but this one may have; to use it again")
+	require.Contains(t, StoresOf(st, &ClusterView{}, nil, nil)[1].Next, "but this one may have; to use it again")
 
 	st.Below[0].Down = false
 	require.Contains(t, stuckWithout(st, &successor), "accept no writes")
@@ -135,10 +133,9 @@ func TestOnlyAStoreThatCanHelpIsAskedBack(t *testing.T) {
 // Regression: after two folders were swapped, the advice was to restart without a change, or to empty the directory.
 func TestAdviceForTheFolderOfAnotherStore(t *testing.T) {
 	require.False(t, FailureOf(&store.Error{Kind: store.ErrIdentity, Err: store.ErrDamaged}).OtherFolder)
-	a := admin.Store{Path: "/d1"}
-	describeAbsence(&a, master.Away{Broken: true}, absence{otherFolder: FailureOf(&store.Error{Kind: store.ErrIdentity}).OtherFolder})
-	require.Contains(t, a.Next, "/d1/store belongs to another store, so keep it")
-	require.NotContains(t, a.Next, "empty directory")
+	advice := absentAdvice.first(absent(broken, func(a *absence) { a.view.Failure = FailureOf(&store.Error{Kind: store.ErrIdentity}) }))
+	require.Contains(t, advice, "/d2/store belongs to another store, so keep it")
+	require.NotContains(t, advice, "empty directory")
 }
 
 // Regression: the operator was told both to put the old folder back and not to touch the directory.
@@ -233,11 +230,8 @@ func TestAnUnknownDiskIsNotCalledSafeToUnplug(t *testing.T) {
 
 // Regression: without a leader, status counted down to a repair that could not begin.
 func TestNoRepairIsPromisedWithoutALeader(t *testing.T) {
-	for _, leaderless := range []bool{false, true} {
-		var s admin.Store
-		describeAbsence(&s, master.Away{WaitLeft: time.Minute}, absence{now: time.Now(), leaderless: leaderless})
-		require.Equal(t, leaderless, s.WaitedUntil.IsZero())
-	}
+	require.NotZero(t, absent(awaited).waitedUntil())
+	require.Zero(t, absent(awaited, leaderless).waitedUntil())
 }
 
 // Regression: `status --wait` succeeded with all disks full. The runbook then restarts the server, which does not start.

@@ -11,6 +11,7 @@ import (
 
 	"catena/chain"
 	"catena/cmd/internal/admin"
+	"catena/cmd/internal/identity"
 	"catena/cmd/internal/rig/fixture"
 	"catena/master"
 )
@@ -46,66 +47,66 @@ func TestAdviceForAbsentStores(t *testing.T) {
 	broken := master.Away{Broken: true, For: time.Hour}
 	for name, tt := range map[string]struct {
 		away master.Away
-		c    absence
+		c    fact
 		want string
 	}{
-		"waited for": {minute, absence{}, "its chains run with one copy fewer and wait for it until 2026-11-25T12:09:00Z" + afterWait + "; " + asItWas + replace},
-		"not mounted": {hour, absence{unmounted: true}, noLonger + "to bring it back, mount its disk and restart with /d2; " +
+		"waited for": {minute, facts(), "its chains run with one copy fewer and wait for it until 2026-11-25T12:09:00Z" + afterWait + "; " + asItWas + replace},
+		"not mounted": {hour, facts(lostAs(identity.Unmounted)), noLonger + "to bring it back, mount its disk and restart with /d2; " +
 			"if it is lost for good, mount an empty disk in its place, and create the empty directory /d2 if it is missing: " + filledAtOnce},
-		"failed at the start":                           {minute, absence{dead: true}, "its disk may still have all its data, so its chains wait until 2026-11-25T12:09:00Z for a restart that can use it" + afterWait + "; " + repair + replace},
-		"waited for, and no other could take its place": {minute, absence{tooFewStores: true}, isFull + asItWas + replace},
-		"read-only": {hour, absence{readOnly: true}, noLonger + "to bring it back, make /d2 writable and restart; if its files belong to another user, give them to the server's user with chown -R; " +
+		"failed at the start":                           {minute, facts(lostAs(identity.Dead)), "its disk may still have all its data, so its chains wait until 2026-11-25T12:09:00Z for a restart that can use it" + afterWait + "; " + repair + replace},
+		"waited for, and no other could take its place": {minute, facts(tooFewStores), isFull + asItWas + replace},
+		"read-only": {hour, facts(lostAs(identity.NotUsable)), noLonger + "to bring it back, make /d2 writable and restart; if its files belong to another user, give them to the server's user with chown -R; " +
 			"if it is read-only, the kernel may have found errors: check dmesg and the disk before you remount it read-write; " + replace},
-		"its old store is there, and needed": {hour, absence{found: chain.StoreID{0xab}, stuck: "20 chains take no writes"}, "20 chains take no writes; " +
+		"its old store is there, and needed": {hour, facts(otherStore, stuck("20 chains take no writes")), "20 chains take no writes; " +
 			"to bring it back, start with its own directory: /d2 has store ab000000; keep the contents of /d2 until catena_master_chains_below_factor is 0"},
-		"its old store is there, and nobody could take its place": {hour, absence{found: chain.StoreID{0xab}, tooFewStores: true}, isFull +
+		"its old store is there, and nobody could take its place": {hour, facts(otherStore, tooFewStores), isFull +
 			"to bring it back, start with its own directory: /d2 has store ab000000; keep the contents of /d2 until catena_master_chains_below_factor is 0; " +
 			"if its own directory is lost for good, " + command},
-		"its old disk is mounted over it": {hour, absence{found: chain.StoreID{0xab}, hidden: true, tooFewStores: true}, isFull +
+		"its old disk is mounted over it": {hour, facts(otherStore, hidden, tooFewStores), isFull +
 			"to bring it back, stop the server, unmount the disk at /d2, and restart; keep the contents of that disk until catena_master_chains_below_factor is 0; " +
 			"after that, you can empty it, copy the store to it, and mount it again"},
-		"a live store is mounted over it": {hour, absence{found: chain.StoreID{0xab}, foundLive: true, hidden: true, tooFewStores: true}, isFull +
+		"a live store is mounted over it": {hour, facts(otherStore, liveStore, hidden, tooFewStores), isFull +
 			"to bring it back, stop the server, unmount the disk at /d2, and restart; store ab000000 at /d2 is in use: do not empty it, " +
 			"and if you mount it elsewhere, start with that path too; " +
 			"if the absent store is lost for good, " + command},
-		"an empty disk is mounted over it": {hour, absence{hidden: true}, noLonger +
+		"an empty disk is mounted over it": {hour, facts(hidden), noLonger +
 			"to bring it back, stop the server, unmount the disk at /d2, and restart; " +
 			"if its data is lost for good, run `catena store replace 00000000 /d2 --ignore-mounts`: the mounted disk is filled from the other stores"},
-		"an empty disk is mounted over the only copy": {hour, absence{hidden: true, onlyCopy: 3}, "it may have the only copy of 3 chains, which are down without it; " +
+		"an empty disk is mounted over the only copy": {hour, facts(hidden, onlyCopy(3)), "it may have the only copy of 3 chains, which are down without it; " +
 			"to bring it back, stop the server, unmount the disk at /d2, and restart; " + never + "; if it is lost for good, the list of chains says whether `catena force` can start them from other replicas, or which data is lost"},
-		"its directory has another store, and it is not needed": {hour, absence{found: chain.StoreID{0xab}, complete: true}, notMissed +
+		"its directory has another store, and it is not needed": {hour, facts(otherStore, complete), notMissed +
 			"to bring it back, start with its own directory: /d2 has store ab000000; if it is lost for good, " + command},
-		"of another user": {broken, absence{used: true, denied: true}, noLonger +
+		"of another user": {broken, facts(used, denied), noLonger +
 			"to bring it back, give /d2 and all files in it to the server's user with chown -R, and restart"},
-		"no longer":                 {hour, absence{}, noLonger + asItWas + replace},
-		"not missed":                {hour, absence{complete: true}, notMissed + asItWas + replace},
-		"no room":                   {hour, absence{complete: true, used: true}, notMissed + "it rejoins them as soon as its log has room; if that takes minutes, restart the server"},
-		"no room because of others": {hour, absence{complete: true, used: true, otherFiles: "other files"}, notMissed + "other files; it rejoins them as soon as its log has room; if that takes minutes, restart the server"},
-		"ended for room":            {hour, absence{complete: true, used: true, starved: true}, notMissed + "to bring it back, free space on its disk and restart; the server does not check that disk again, so check its free space with `df`"},
-		"broken":                    {broken, absence{used: true}, noLonger + repair + replace},
-		"broken, nearly full":       {broken, absence{used: true, full: true}, noLonger + repair + replace},
-		"damaged": {broken, absence{used: true, damaged: true}, noLonger + "its data is damaged; the server repairs it once all its chains go on without it; if they cannot, see `catena store rebuild --help`; " +
+		"no longer":                 {hour, facts(), noLonger + asItWas + replace},
+		"not missed":                {hour, facts(complete), notMissed + asItWas + replace},
+		"no room":                   {hour, facts(complete, used), notMissed + "it rejoins them as soon as its log has room; if that takes minutes, restart the server"},
+		"no room because of others": {hour, facts(complete, used, otherFiles("other files")), notMissed + "other files; it rejoins them as soon as its log has room; if that takes minutes, restart the server"},
+		"ended for room":            {hour, facts(complete, used, starved), notMissed + "to bring it back, free space on its disk and restart; the server does not check that disk again, so check its free space with `df`"},
+		"broken":                    {broken, facts(used), noLonger + repair + replace},
+		"broken, nearly full":       {broken, facts(used, full), noLonger + repair + replace},
+		"damaged": {broken, facts(used, damaged), noLonger + "its data is damaged; the server repairs it once all its chains go on without it; if they cannot, see `catena store rebuild --help`; " +
 			"if the repair fails, " + "move everything in /d2 to another disk, so that it is empty: " + filledAtOnce},
-		"damaged index, full disk": {broken, absence{used: true, damaged: true, rebuilt: true, full: true}, noLonger + "its index is damaged; " +
+		"damaged index, full disk": {broken, facts(used, damaged, rebuilt, full), noLonger + "its index is damaged; " +
 			"to bring it back, free enough space on its disk for a second copy of the index, and restart the server: it rebuilds the index from the store's log"},
-		"the only copy": {broken, absence{onlyCopy: 3, whyKeep: "x"}, "it may have the only copy of 3 chains, which are down without it; " + repair + never +
+		"the only copy": {broken, facts(onlyCopy(3), whyKeep("x")), "it may have the only copy of 3 chains, which are down without it; " + repair + never +
 			"; if it is lost for good, " + seeChains},
 		// Status used to forbid the replacement that ends the outage.
-		"a forced start gave up writes": {hour, absence{complete: true, givenUpWrites: 2}, "it may have the only copies of writes that `catena force` gave up in 2 chains, " +
+		"a forced start gave up writes": {hour, facts(complete, givenUpWrites(2)), "it may have the only copies of writes that `catena force` gave up in 2 chains, " +
 			"and the server removes them when it is back: first copy its directory to another disk; " + notMissed + asItWas + replace},
-		"nobody writes": {broken, absence{stuck: "all is down"}, "all is down; " + repair + replace},
-		"nobody leads":  {broken, absence{leaderless: true, whyKeep: "wait"}, "its chains get no new copies: the masters have no leader until most of them are back; " + repair + never + " yet: wait"},
-		"hung": {broken, absence{used: true, hung: true}, noLonger +
+		"nobody writes": {broken, facts(stuck("all is down")), "all is down; " + repair + replace},
+		"nobody leads":  {broken, facts(leaderless, whyKeep("wait")), "its chains get no new copies: the masters have no leader until most of them are back; " + repair + never + " yet: wait"},
+		"hung": {broken, facts(used, hung), noLonger +
 			"to bring it back, restart the server with /d2 as it is when its disk responds again; " +
 			"the server no longer tests that, but `touch -a /d2 && sync /d2` returns once it does; if it does not, or the disk hangs again, repair or replace the disk; " + replace},
-		"others have damage": {hour, absence{damagedElsewhere: true}, noLonger + asItWas +
+		"others have damage": {hour, facts(damagedElsewhere), noLonger + asItWas +
 			"keep its directory unless its disk is lost for good: it may have the only intact copies of data that is damaged on other stores; " + replace},
-		"a master is lost": {broken, absence{whyKeep: "no majority"}, noLonger + repair + never + " yet: no majority"},
+		"a master is lost": {broken, facts(whyKeep("no majority")), noLonger + repair + never + " yet: no majority"},
 	} {
-		a := admin.Store{Path: "/d2"}
-		tt.c.now = now
-		describeAbsence(&a, tt.away, tt.c)
-		require.Equal(t, tt.want, a.Next, name)
+		var a admin.Store
+		c := absent(tt.c, func(c *absence) { c.now, c.store.Away = now, &tt.away })
+		c.describe(&a)
+		require.Equal(t, tt.want, absentAdvice.first(c), name)
 		require.Equal(t, tt.away.WaitLeft > 0, !a.WaitedUntil.IsZero(), name)
 		require.Equal(t, now.Add(-tt.away.For), a.AwaySince, name)
 	}

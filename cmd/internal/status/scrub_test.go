@@ -14,7 +14,7 @@ import (
 func TestStatusShowsAFailingDisk(t *testing.T) {
 	for intent, want := range map[string]string{"": "NOT being drained", admin.ActionDrain: "replicas move"} {
 		st := fixture.ScrubbedStatus(func(s *admin.Store) { s.Space, s.Intent = &admin.Space{Failing: true}, intent })
-		addDiskAdvice(&replacements{stores: st.Stores}, 0, &NodeView{})
+		st.Stores[0].Next = failingAdvice(&st.Stores[0])
 		var b strings.Builder
 		printAdvice(&b, st.Stores)
 		require.Contains(t, b.String(), "failing\n")

@@ -117,9 +117,16 @@ type StoreView struct {
 	Scrub *admin.Scrub
 }
 
-// failure classifies the error that has stopped a store. See absence for the meanings.
+// failure classifies the error that has stopped a store.
 type failure struct {
-	Starved, Hung, Removed, Truncated, Gone, Damaged, Rebuilt, Denied, OtherFolder bool
+	// Starved is set if its disk was full, Hung if that did not respond, and Denied if the server's user may not open its files.
+	Starved, Hung, Denied bool
+	// Removed or Truncated is set if that happened to one of its files, and Gone if its path no longer leads to its directory.
+	Removed, Truncated, Gone bool
+	// Damaged is set if its data could not be opened, and Rebuilt if the next start repairs that.
+	Damaged, Rebuilt bool
+	// OtherFolder is set if the folder "store" in its directory is that of another store.
+	OtherFolder bool
 }
 
 func FailureOf(err error) failure {
