@@ -13,7 +13,6 @@ import (
 	"catena/s3api/policy"
 	"catena/s3api/route"
 	"catena/s3api/s3xml"
-	"catena/s3api/sigv4"
 )
 
 // A condition key describes what the request will do, and not how the client has spelled it. So a header that the
@@ -121,7 +120,7 @@ func signatureValues(name string, req *edge.Request, now time.Time) []string {
 		return single(req.Header.Get(name))
 	case name == "x-amz-content-sha256":
 		return single("UNSIGNED-PAYLOAD")
-	case name == "authtype" && req.Auth == sigv4.AuthHeader:
+	case name == "authtype" && req.Auth.InHeader():
 		return single("REST-HEADER")
 	case name == "authtype" && req.Op == route.PostObject:
 		return single("POST")

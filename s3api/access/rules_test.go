@@ -28,7 +28,7 @@ func TestACopyNeedsTheRightToReadItsSource(t *testing.T) {
 	upload := user.want("200", "POST /bkt/public/b?uploads", "").element("UploadId")
 	for _, line := range []string{"PUT /bkt/public/b", "PUT /bkt/public/b?partNumber=1&uploadId=" + upload} {
 		user.want("200", line, "", "x-amz-copy-source", "bkt/public/a")
-		for _, source := range []string{"bkt/private/a", "/bkt/%70rivate%2Fa", "bkt/public/../private/a", "bkt/public/a?versionId=null", "bkt/public/a%3FversionId%3Dnull", "none/a"} {
+		for _, source := range []string{"bkt/private/a", "/bkt/%70rivate%2Fa", "bkt%2Fprivate%2Fa", "bkt/public/../private/a", "bkt/public/a?versionId=null", "bkt/public/a%3FversionId%3Dnull", "none/a"} {
 			user.want(denied, line, "", "x-amz-copy-source", source)
 		}
 	}

@@ -233,7 +233,6 @@ func TestBadStreams(t *testing.T) {
 		{"size 2^31", unsigned(), "80000000\r\n", "IncompleteBody"},
 		{"long line", unsigned(), strings.Repeat("0", 5000) + "\r\n", "IncompleteBody"},
 		{"long extension", unsigned(), "5;" + strings.Repeat("0", 5000) + "\r\n", "IncompleteBody"},
-		{"small chunk", unsigned(), hexSmall + hexBig + "0\r\n\r\n", "InvalidChunkSizeError"},
 		{"length -1", newPut(t, unsignedTrailer, 0, decoded(len(both)-1)), hexBig + hexSmall + "0\r\n\r\n", "IncompleteBody"},
 		{"length +1", newPut(t, unsignedTrailer, 0, decoded(len(both)+1)), hexBig + hexSmall + "0\r\n\r\n", "IncompleteBody"},
 		{"length 200", newPut(t, unsignedTrailer, 0, decoded(200)), hexBig + hexSmall + "0\r\n\r\n", "IncompleteBody"},

@@ -16,7 +16,6 @@ import (
 // Limits of aws-chunked framing.
 const (
 	maxChunkLine    = 4 << 10 // also the size of the read buffer
-	minChunk        = 8 << 10 // Amazon's minimum for all chunks except the last
 	maxTrailerLines = 8
 )
 
@@ -29,14 +28,12 @@ const (
 type chunkReader struct {
 	r         *bufio.Reader
 	left      int64 // unread bytes of the current chunk
-	size      int64 // of the current chunk
 	remaining int64 // payload bytes that are still allowed
 	chunks    *sigv4.ChunkVerifier
 	hash      hash.Hash // of the current chunk; nil if chunks are not signed
 	hashing   *hashing
 	signature string // of the current chunk
 	trailers  trailers
-	started   bool
 }
 
 // trailers describes the allowed trailer lines and has the received one.
@@ -62,7 +59,7 @@ func newChunkReader(wire io.Reader, s *Spec, h *hashing) *chunkReader {
 }
 
 func incomplete(why string) error {
-	return s3err.New(s3err.IncompleteBody).WithCause(errors.New("body: " + why))
+	return s3err.NewMessage(s3err.IncompleteBody, "The body is incomplete or malformed: "+why+".")
 }
 
 // Read reads payload bytes. It returns io.EOF when the trailer has been read and verified.
@@ -117,11 +114,10 @@ func (c *chunkReader) nextChunk() error {
 		}
 		c.signature = sig
 	}
-	if size > 0 && c.started && c.size < minChunk {
-		return s3err.New(s3err.InvalidChunkSizeError)
-	}
-	c.started, c.size, c.left = true, size, size
-	if size > 0 {
+	if c.left = size; size > 0 {
+		// The SDK for JavaScript sends a chunk for each piece of a stream, however short. Framing costs time too, so a chunk
+		// counts as at least the longest line.
+		c.hashing.begin(int(max(maxChunkLine-size, 0)))()
 		return nil
 	}
 	if err := c.verifyChunk(); err != nil {
@@ -223,7 +219,7 @@ func (c *chunkReader) endTrailer(canonical hash.Hash, signature string) error {
 }
 
 func malformedTrailer(why string) error {
-	return s3err.New(s3err.MalformedTrailerError).WithCause(errors.New("body: " + why))
+	return s3err.NewMessage(s3err.MalformedTrailerError, "The trailer of the body is malformed: "+why+".")
 }
 
 // line reads a line and reports whether it ended with CRLF rather than LF.

@@ -57,6 +57,22 @@ func TestHashingLimitIsNotHeldWhileReading(t *testing.T) {
 	}
 }
 
+// Chunks of any size are accepted. Their framing costs time, so they take more turns than their data would.
+func TestShortChunksTakeTurns(t *testing.T) {
+	data := bytes.Repeat([]byte("0123456789"), 200)
+	p := newPut(t, signedChunks, 0, decoded(len(data)))
+	spec, err := SpecOf(p.head, p.result, limits)
+	require.NoError(t, err)
+	r, turns := New(bytes.NewReader(frame(p.signer, slices.Collect(slices.Chunk(data, 1)), "", false)), spec), 0
+	r.LimitHashing(func() func() { turns++; return func() {} })
+	got, err := io.ReadAll(r)
+	require.NoError(t, err)
+	_, err = r.Finish()
+	require.NoError(t, err)
+	require.Equal(t, data, got)
+	require.GreaterOrEqual(t, turns, len(data)*maxChunkLine/bytesPerTurn)
+}
+
 type readerFunc func([]byte) (int, error)
 
 func (f readerFunc) Read(b []byte) (int, error) { return f(b) }

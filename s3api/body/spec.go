@@ -28,6 +28,9 @@ func SpecOf(h *head.Head, res *sigv4.Result, lim Limits) (Spec, error) {
 	if err := s.trailer(h.Fields); err != nil {
 		return Spec{}, err
 	}
+	if lim.ObjectChecksum { // the algorithm is not that of the body either
+		return s, nil
+	}
 	return s, s.announcedAlgorithm(h.Fields)
 }
 
@@ -55,7 +58,7 @@ func (s *Spec) lengths(h *head.Head) error {
 	case s.AWSChunked:
 		n, err := strconv.ParseUint(decodedText, 10, 63)
 		if err != nil {
-			return s3err.New(s3err.MissingContentLength)
+			return s3err.NewMessage(s3err.MissingContentLength, "An aws-chunked body needs the length of its data in x-amz-decoded-content-length.")
 		}
 		s.Length = int64(n)
 	case h.Chunked:

@@ -135,9 +135,9 @@ func (t Type) String() string {
 	return ""
 }
 
-// ParseType parses FULL_OBJECT or COMPOSITE.
+// ParseType parses FULL_OBJECT or COMPOSITE, ignoring case.
 func ParseType(s string) (Type, bool) {
-	switch s {
+	switch strings.ToUpper(s) {
 	case "FULL_OBJECT":
 		return FullObject, true
 	case "COMPOSITE":

@@ -187,3 +187,11 @@ func BenchmarkOfManyParts(b *testing.B) {
 		require.NoError(b, err)
 	}
 }
+
+func TestParseTypeIgnoresCase(t *testing.T) {
+	for text, want := range map[string]Type{"FULL_OBJECT": FullObject, "full_object": FullObject, "Composite": Composite, "full": Unset, "": Unset} {
+		got, ok := ParseType(text)
+		require.Equal(t, want, got, text)
+		require.Equal(t, want != Unset, ok, text)
+	}
+}

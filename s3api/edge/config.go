@@ -39,6 +39,9 @@ type Config struct {
 	Observer Observer         // optional
 	Now      func() time.Time // defaults to time.Now
 
+	// Health answers the health paths. Without it, there are none.
+	Health *Health
+
 	// CORS has the rules for requests with an Origin. Without it, no bucket has any.
 	CORS CORSSource
 	// CORSTurn limits how many requests compare themselves with costly rules at once. It is optional.
@@ -53,7 +56,7 @@ type Config struct {
 	Region string
 	// RequireSignedPayload refuses UNSIGNED-PAYLOAD over plain HTTP.
 	RequireSignedPayload bool
-	// RefuseSigV2 refuses presigned URLs and forms of Signature Version 2.
+	// RefuseSigV2 refuses Signature Version 2.
 	RefuseSigV2 bool
 	// ServerName is the Server header. Default "Catena".
 	ServerName string

@@ -28,7 +28,7 @@ func (ex *exchange) credential() credential {
 }
 
 func credentialOf(p *sigv4.Principal, kind sigv4.AuthKind) credential {
-	return credential{isKnown: true, isAnonymous: p.Anonymous, account: p.ID, origin: p.Origin, isDelegated: kind != sigv4.AuthHeader}
+	return credential{isKnown: true, isAnonymous: p.Anonymous, account: p.ID, origin: p.Origin, isDelegated: !kind.InHeader()}
 }
 
 // noteVerified makes the credential of the request visible to other goroutines.

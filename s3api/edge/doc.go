@@ -14,7 +14,7 @@
 //
 // A request is refused at the first check that fails. The order is: framing, route, signature,
 // operation not implemented, authorization, handler. A CORS preflight is answered after the route (cors.go). The
-// signature of a form is in its body (form.go).
+// signature of a form is in its body (form.go). A health probe is answered after the framing (health.go).
 //
 // Guarantees:
 //   - A Handler gets an immutable, authenticated *Request and returns (*Response, error). It cannot

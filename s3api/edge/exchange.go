@@ -35,6 +35,7 @@ type exchange struct {
 	claim sigv4.Claim // set for a form, and if verification has failed
 	// waitedEarly is set if the request has waited for its body or for keys before it was authenticated.
 	waitedEarly bool
+	probe       *healthCheck // set if the request asks for health
 	call        queryCall
 	route       *route.Request
 	host        string // the host name that the client signed; set when authenticated
@@ -84,7 +85,9 @@ func (s *Server) serve(ctx *fasthttp.RequestCtx) {
 	c.exchange = ex
 	c.pace.reset()
 	c.wire = newWire(c, c.head)
-	s.cfg.Observer.RequestStarted()
+	if ex.probe = ex.probeOf(); ex.probe == nil {
+		s.cfg.Observer.RequestStarted()
+	}
 	base := stage.WithWaiter(context.WithValue(s.ctx, exchangeKey{}, ex), ex)
 	ex.ctx, ex.cancel = context.WithCancelCause(space.With(stage.With(base, &ex.stages), &ex.space))
 	c.disconnect.begin(ex)
@@ -133,6 +136,9 @@ func (ex *exchange) run() (resp *Response, err error) {
 	}
 	if ex.c.requests == 1 && peerReset(ex.c.raw) { // as in a flood of new connections
 		return nil, disconnected()
+	}
+	if ex.probe != nil {
+		return ex.answerProbe()
 	}
 	if err := ex.arrive(); err != nil {
 		return nil, err
@@ -243,24 +249,18 @@ func (ex *exchange) publish(change func()) {
 }
 
 // addQueryHeaders adds the headers in a presigned query to the request's headers.
-func (ex *exchange) addQueryHeaders(fields head.Fields) error {
+func (ex *exchange) addQueryHeaders(fields head.Fields) {
 	if len(fields) == 0 {
-		return nil
-	}
-	if fields.Has("x-amz-copy-source") { // the route was determined without it
-		return s3err.NewMessage(s3err.NotImplemented, "The copy source must be a header.").With("Header", "x-amz-copy-source")
+		return
 	}
 	h := *ex.h
 	h.Fields = append(slices.Clone(h.Fields), fields...)
 	ex.publish(func() { ex.h = &h })
-	return nil
 }
 
 // createRequest makes the checks that need no handler, and creates the Request.
 func (ex *exchange) createRequest(res *sigv4.Result) (err error) {
-	if err := ex.addQueryHeaders(res.FromQuery); err != nil {
-		return err
-	}
+	ex.addQueryHeaders(res.FromQuery)
 	if err := ex.refuseRepeated(); err != nil {
 		return err
 	}
@@ -291,7 +291,7 @@ func (ex *exchange) openBody(res *sigv4.Result) error {
 	case op == route.PostObject:
 		return ex.openFile(res)
 	case op == route.PutObject || op == route.UploadPart:
-		if !ex.h.Chunked && ex.h.ContentLength < 0 {
+		if !ex.h.Chunked && ex.h.ContentLength < 0 && !res.SignsLength {
 			return s3err.New(s3err.MissingContentLength)
 		}
 		lim = body.Limits{MaxLength: ex.srv.cfg.MaxObjectSize}
@@ -299,10 +299,11 @@ func (ex *exchange) openBody(res *sigv4.Result) error {
 		ex.req.Body = body.New(ex.c.wire, body.Spec{})
 		return nil
 	case !takesBody(op):
-		if ex.h.HasBody() {
+		if ex.h.ContentLength > 0 {
 			return s3err.New(s3err.UnexpectedContent)
 		}
-		lim.ObjectChecksum = true
+		// A chunked body may turn out to be empty. Proxies that translate HTTP/2 send such bodies.
+		lim = body.Limits{TooLarge: s3err.UnexpectedContent, ObjectChecksum: true}
 	case op == route.CompleteMultipartUpload:
 		lim.ObjectChecksum = true
 	}
@@ -405,6 +406,9 @@ func (ex *exchange) end() {
 	}
 	ex.releaseSlot(nil)
 	ex.leaveParty()
+	if ex.probe != nil { // no S3 request; it would distort the error rate and fill the audit log
+		return
+	}
 	ev := Event{
 		RequestID: ex.id, Status: ex.status, Code: ex.code, Sent: ex.sent, Abort: ex.abort.reason, AbortCode: string(ex.abort.code),
 		FirstByte: ex.firstByte, Total: time.Since(ex.start), Stages: ex.stages,

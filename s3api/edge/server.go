@@ -34,6 +34,7 @@ type Server struct {
 	downloads   *budget // downloads that begin a frame
 	arrivals    *budget // requests that are being authenticated
 	corsReads   *Semaphore
+	probes      map[string]*healthCheck // by path
 	parties     parties
 	surplus     surplus
 	md5         body.Parallel
@@ -77,6 +78,7 @@ func New(cfg Config) (*Server, error) {
 		downloads:   newDownloadBudget(),
 		arrivals:    newArrivalBudget(),
 		corsReads:   NewSemaphore(maxCORSReads, maxCORSReads/2),
+		probes:      newProbes(cfg.Health),
 		parties:     parties{urls: map[string]*urlUsers{}},
 		overload:    &overloadLog{logger: cfg.Logger, observer: cfg.Observer},
 		began:       time.Now(),

@@ -21,8 +21,9 @@ type signer struct {
 // signer returns who has sent the request. It needs only the headers, because a request is authenticated after it has
 // got its slot. ok is false for presigned requests: others in their network must not wait for a flood with a leaked URL.
 func (ex *exchange) signer() (s signer, ok bool) {
-	credential, _, ok := strings.Cut(ex.h.Fields.Get("authorization"), "/")
-	return signer{ex.client(), credential}, ok
+	authorization := ex.h.Fields.Get("authorization")
+	end := strings.IndexAny(authorization, "/:") // Version 2 has a colon after the key
+	return signer{ex.client(), authorization[:max(end, 0)]}, end >= 0
 }
 
 // writeKind groups writes that probably wait for the same resources.

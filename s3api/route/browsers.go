@@ -12,7 +12,7 @@ func (r *Request) WithFormKey(key string) (*Request, error) {
 	object.Path = strings.TrimSuffix(r.Path, "/") + "/" + key
 	object.RawPath = (&url.URL{Path: object.Path}).EscapedPath()
 	if !cleanText(key) {
-		return nil, invalidURI(object.RawPath)
+		return nil, invalidURI(object.RawPath, "The key must be UTF-8 without NUL.")
 	}
 	if err := object.checkKey(); err != nil {
 		return nil, err

@@ -62,8 +62,8 @@ func reservedName(name string) bool {
 
 // ParseCopySource parses an x-amz-copy-source header: "BUCKET/KEY" or "/BUCKET/KEY",
 // percent-encoded, with an optional "?versionId=ID". The '?' is searched for before decoding, so
-// "%3FversionId%3Dx" is part of the key. '+' stands for itself. Errors are *s3err.Error
-// InvalidArgument.
+// "%3FversionId%3Dx" is part of the key. The slash is searched for afterwards, because the SDK for .NET
+// encodes it. '+' stands for itself. Errors are *s3err.Error InvalidArgument.
 func ParseCopySource(value string) (Source, error) {
 	bad := func(why string) (Source, error) {
 		return Source{}, s3err.InvalidArg("x-amz-copy-source", printable(value), why)
@@ -72,14 +72,13 @@ func ParseCopySource(value string) (Source, error) {
 	if i := strings.LastIndex(value, "?versionId="); i >= 0 {
 		raw, rawVersion, hasVersion = value[:i], value[i+len("?versionId="):], true
 	}
-	rawBucket, rawKey, found := strings.Cut(strings.TrimPrefix(raw, "/"), "/")
-	if !found || rawBucket == "" || rawKey == "" {
-		return bad("Copy Source must mention the source bucket and key: sourcebucket/sourcekey")
-	}
-	bucket, ok1 := unescape(rawBucket, false)
-	key, ok2 := unescape(rawKey, false)
-	if !ok1 || !ok2 || !cleanText(bucket) || !cleanText(key) {
+	path, ok := unescape(raw, false)
+	if !ok || !cleanText(path) {
 		return bad("Invalid copy source encoding.")
+	}
+	bucket, key, _ := strings.Cut(strings.TrimPrefix(path, "/"), "/")
+	if bucket == "" || key == "" {
+		return bad("Copy Source must mention the source bucket and key: sourcebucket/sourcekey")
 	}
 	if !bucketNameOK(bucket) {
 		return bad("Invalid copy source bucket name")

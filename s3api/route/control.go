@@ -20,7 +20,7 @@ func (op Operation) IsControl() bool {
 func (r *Request) parseControl() (err error) {
 	var ok bool
 	if r.Path, ok = unescape(r.RawPath, false); !ok || !cleanText(r.Path) {
-		return invalidURI(r.RawPath)
+		return invalidURI(r.RawPath, badEncoding)
 	}
 	arn, ok := strings.CutPrefix(r.Path, controlPrefix+"tags/")
 	if !ok {

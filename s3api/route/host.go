@@ -73,5 +73,6 @@ func (r *Request) hostHint() string {
 	if !ok {
 		return ""
 	}
-	return " If the host name " + printable(r.ForeignHost) + " starts with the name of a bucket, start the server with --domain " + printable(domain) + "."
+	return " If the host name " + printable(r.ForeignHost) + " starts with the name of a bucket, start the server with --domain " + printable(domain) +
+		". If it is the endpoint, start it with --domain " + printable(r.ForeignHost) + "."
 }

@@ -1,7 +1,6 @@
 package route
 
 import (
-	"slices"
 	"strconv"
 	"strings"
 
@@ -39,19 +38,19 @@ func (r *Request) parseParams() error {
 	return r.parseList()
 }
 
-// refuseRepeated refuses a repeated parameter if it has a meaning, because two readers could use
-// different values. Other parameters may be repeated.
+// refuseRepeated refuses a parameter with a meaning that has different values, because two readers could use
+// different ones.
 func (r *Request) refuseRepeated() error {
-	var seen []string // short, because only a few dozen names have a meaning
-	for i := range r.Query {
-		name := r.Query[i].Name
-		if !Meaningful(name) {
+	var seen Query // short, because only a few dozen names have a meaning
+	for _, p := range r.Query {
+		if !Meaningful(p.Name) {
 			continue
 		}
-		if slices.Contains(seen, name) {
-			return s3err.InvalidArg(name, printable(r.Query[i].Value), "The parameter "+name+" was given more than once.")
+		if value, ok := seen.Lookup(p.Name); !ok {
+			seen = append(seen, p)
+		} else if value != p.Value {
+			return s3err.InvalidArg(p.Name, printable(p.Value), "The parameter "+p.Name+" was given more than once.")
 		}
-		seen = append(seen, name)
 	}
 	return nil
 }
@@ -146,8 +145,8 @@ func (r *Request) parseList() error {
 		}
 		r.MaxKeys = min(n, limit)
 	}
-	if text, ok := r.Query.Lookup("encoding-type"); ok {
-		if text != "url" {
+	if text := r.Query.Get("encoding-type"); text != "" {
+		if !strings.EqualFold(text, "url") {
 			return s3err.InvalidArg("encoding-type", printable(text), "Invalid Encoding Method specified in Request")
 		}
 		r.EncodingURL = true

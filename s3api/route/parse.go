@@ -22,7 +22,7 @@ func Parse(in Input) (*Request, error) {
 	r := &Request{Method: in.Method}
 	r.RawPath, r.RawQuery, _ = strings.Cut(in.Target, "?")
 	if r.RawPath == "" || r.RawPath[0] != '/' || strings.IndexByte(in.Target, '#') >= 0 {
-		return nil, invalidURI(in.Target)
+		return nil, invalidURI(in.Target, "The path must start with '/', and '#' must be sent as %23.")
 	}
 	if in.Account && strings.HasPrefix(r.RawPath, controlPrefix) {
 		if err := r.parseControl(); err != nil {
@@ -59,20 +59,20 @@ func knownMethod(m string) bool {
 func (r *Request) parsePath(in Input) error {
 	var ok bool
 	if r.Path, ok = unescape(r.RawPath, false); !ok || !cleanText(r.Path) {
-		return invalidURI(r.RawPath)
+		return invalidURI(r.RawPath, badEncoding)
 	}
 	rest := r.RawPath[1:]
 	if r.Bucket, r.ForeignHost = bucketOfHost(in.Host, in.Domains); r.Bucket != "" {
 		r.Style = VirtualHostStyle
 	} else {
-		if rest == "" {
+		if rest == "" || rest == "/" { // some clients append a slash to an endpoint that has one
 			return nil
 		}
 		var rawBucket string
 		rawBucket, rest, _ = strings.Cut(rest, "/")
 		r.Bucket, _ = unescape(rawBucket, false)
 		if r.Bucket == "" { // a proxy that merges slashes would take "//b/k" for another bucket
-			return invalidURI(r.RawPath)
+			return invalidURI(r.RawPath, "The path starts with two slashes. Remove the slash at the end of the endpoint.")
 		}
 	}
 	if err := ValidBucketName(r.Bucket); err != nil {
@@ -88,7 +88,7 @@ func (r *Request) checkKey() error {
 			With("Size", strconv.Itoa(len(r.Key))).With("MaxSizeAllowed", strconv.Itoa(MaxKeyLength))
 	}
 	if escapesBucket(r.Key) {
-		return invalidURI(r.RawPath)
+		return invalidURI(r.RawPath, "The '..' segments of the key lead out of the bucket.")
 	}
 	return nil
 }
@@ -178,15 +178,18 @@ func parseQuery(raw string) (Query, error) {
 		p.Name, ok1 = unescape(p.RawName, true)
 		p.Value, ok2 = unescape(p.RawValue, true)
 		if !ok1 || !ok2 || !cleanText(p.Name) || !cleanText(p.Value) {
-			return nil, invalidURI("?" + pair)
+			return nil, invalidURI("?"+pair, badEncoding)
 		}
 		q = append(q, p)
 	}
 	return q, nil
 }
 
-func invalidURI(what string) error {
-	return s3err.New(s3err.InvalidURI).With("URI", printable(what))
+const badEncoding = "It must be percent-encoded UTF-8 without NUL, with '%' sent as %25."
+
+func invalidURI(what, why string) error {
+	err := s3err.New(s3err.InvalidURI)
+	return err.WithMessage(err.Message+" "+why).With("URI", printable(what))
 }
 
 // printable returns s in a form that is safe to repeat in an error: valid UTF-8 and not too long.

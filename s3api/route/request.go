@@ -1,5 +1,7 @@
 package route
 
+import "strings"
+
 // Style is how a request specifies its bucket.
 type Style uint8
 
@@ -110,6 +112,16 @@ func (q Query) Get(name string) string {
 func (q Query) Lookup(name string) (string, bool) {
 	for i := range q {
 		if q[i].Name == name {
+			return q[i].Value, true
+		}
+	}
+	return "", false
+}
+
+// LookupHeader is like Lookup for a header that a presigned URL has as a parameter, in any case. name is in lower case.
+func (q Query) LookupHeader(name string) (string, bool) {
+	for i := range q {
+		if strings.ToLower(q[i].Name) == name {
 			return q[i].Value, true
 		}
 	}

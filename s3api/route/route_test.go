@@ -33,7 +33,16 @@ func TestOperationOfEveryShape(t *testing.T) {
 	}{
 		{"GET", "/", ListBuckets},
 		{"GET", "/?x-id=ListBuckets", ListBuckets},
+		{"GET", "//", ListBuckets},
+		{"GET", "/?max-keys=1", ListBuckets},
+		{"GET", "/?delimiter=/&marker=&list-type=2&encoding-type=", ListBuckets},
 		{"GET", "/bkt", ListObjects},
+		{"GET", "/bkt?list-type=1&encoding-type=URL", ListObjects},
+		{"GET", "/bkt?list-type=&encoding-type=", ListObjects},
+		{"GET", "/bkt?list-type=2&prefix=a&list-type=2&prefix=a", ListObjectsV2},
+		{"POST", "/bkt/k?uploads&uploads=", CreateMultipartUpload},
+		{"PUT", "/bkt/k?x-amz-copy-source=bkt%2Fa", CopyObject},
+		{"PUT", "/bkt/k?partNumber=1&uploadId=u&X-Amz-Copy-Source=bkt%2Fa", UploadPartCopy},
 		{"GET", "/bkt/", ListObjects},
 		{"GET", "/bkt?list-type=2", ListObjectsV2},
 		{"GET", "/bkt/?versions", ListObjectVersions},
@@ -107,7 +116,7 @@ func TestRefusals(t *testing.T) {
 		{"GET", "/bkt/" + strings.Repeat("%C3%A4", 513), "KeyTooLongError"},
 		{"GET", "/bkt/k?versionId=", "InvalidArgument"},
 		{"GET", "/bkt/k?versionId=garbage", "InvalidArgument"},
-		{"GET", "/bkt/k?versionId=null&versionId=null", "InvalidArgument"},
+		{"GET", "/bkt/k?versionId=null&versionId=0123456789abcdef", "InvalidArgument"},
 		{"PUT", "/bkt/k?versionId=null", "InvalidArgument"},
 		{"GET", "/bkt/k?uploadId=a&uploadId=b", "InvalidArgument"},
 		{"GET", "/bkt/k?uploadId=", "InvalidArgument"},
@@ -123,13 +132,25 @@ func TestRefusals(t *testing.T) {
 		{"PUT", "/bkt/k?partNumber=abc&uploadId=u", "InvalidArgument"},
 		{"PUT", "/bkt/k?partNumber=1", "InvalidArgument"},
 		{"GET", "/bkt/k?uploads", "InvalidRequest"},
-		{"GET", "/?max-keys=5", "InvalidRequest"},
-		{"GET", "/?delimiter=/&marker=", "InvalidRequest"},
+		{"GET", "/bkt?prefix=a&prefix=a&prefix=b", "InvalidArgument"},
+		{"GET", "///", "InvalidURI"},
+		{"DELETE", "//", "MethodNotAllowed"},
 		{"GET", "/bkt/k?versions", "InvalidRequest"},
 		{"GET", "/?acl", "InvalidRequest"},
 	} {
 		_, err := parse(c.method, c.target)
 		require.Equal(t, c.want, code(err), "%s %s", c.method, c.target)
+	}
+}
+
+// A client that has put its bucket into an unknown host name must not take the list of buckets for an empty bucket.
+func TestListingThroughAForeignHost(t *testing.T) {
+	for query, want := range map[string]string{
+		"max-keys=1": "", "prefix=a": "", "list-type=2": "InvalidRequest", "delimiter=/&max-keys=1": "InvalidRequest",
+		"marker=": "InvalidRequest", "encoding-type=url": "InvalidRequest",
+	} {
+		_, err := Parse(Input{Method: "GET", Target: "/?" + query, Host: "bkt.example.com"})
+		require.Equal(t, want, code(err), query)
 	}
 }
 
@@ -229,19 +250,21 @@ func TestBucketNames(t *testing.T) {
 func TestCopySource(t *testing.T) {
 	id := strings.Repeat("f", 32)
 	for value, want := range map[string]Source{
-		"bkt/k":                    {Bucket: "bkt", Key: "k"},
-		"/bkt/a/b%20c+d":           {Bucket: "bkt", Key: "a/b c+d"},
-		"bkt/k%3FversionId%3Dx":    {Bucket: "bkt", Key: "k?versionId=x"},
-		"bkt/k?versionId=null":     {Bucket: "bkt", Key: "k", Version: Version{Kind: NullVersion}},
-		"bkt/k%3F?versionId=" + id: {Bucket: "bkt", Key: "k?", Version: Version{Kind: ByID, ID: id}},
-		"bkt/a?b":                  {Bucket: "bkt", Key: "a?b"},
+		"bkt/k":                        {Bucket: "bkt", Key: "k"},
+		"/bkt/a/b%20c+d":               {Bucket: "bkt", Key: "a/b c+d"},
+		"bkt/k%3FversionId%3Dx":        {Bucket: "bkt", Key: "k?versionId=x"},
+		"bkt/k?versionId=null":         {Bucket: "bkt", Key: "k", Version: Version{Kind: NullVersion}},
+		"bkt/k%3F?versionId=" + id:     {Bucket: "bkt", Key: "k?", Version: Version{Kind: ByID, ID: id}},
+		"bkt%2Fa%2Fb%252F":             {Bucket: "bkt", Key: "a/b%2F"},
+		"%2fbkt%2f%2fk?versionId=null": {Bucket: "bkt", Key: "/k", Version: Version{Kind: NullVersion}},
+		"bkt/a?b":                      {Bucket: "bkt", Key: "a?b"},
 	} {
 		got, err := ParseCopySource(value)
 		require.NoError(t, err, value)
 		require.Equal(t, want, got, value)
 	}
 	for _, bad := range []string{"", "b", "/", "bkt", "bkt/", "/bkt/", "../bkt/k", "bkt/../../x", "bkt/%zz", "bkt/%00",
-		"bkt/%ff", "BKT/k", "bkt/k?versionId=", "bkt/k?versionId=zz", "bkt/" + strings.Repeat("a", 1025)} {
+		"bkt/%ff", "bkt%2F", "bkt%252Fk", "/%2Fbkt/k", "bkt%2F..%2Fother%2Fk", "BKT/k", "bkt/k?versionId=", "bkt/k?versionId=zz", "bkt/" + strings.Repeat("a", 1025)} {
 		_, err := ParseCopySource(bad)
 		require.Equal(t, "InvalidArgument", code(err), bad)
 	}
@@ -265,7 +288,7 @@ func TestEveryOperationHasANameAndASupport(t *testing.T) {
 // FuzzParse checks the guarantees of Parse for any target: keys are decoded once, the bucket is
 // valid, the key stays in the bucket, and parsing is repeatable.
 func FuzzParse(f *testing.F) {
-	for _, s := range []string{"/", "/bkt/a/../k?acl&versionId=null", "/bkt/%2e%2e/x", "/bkt/a%2fb?max-keys=1&encoding-type=url", "/b%zz", "/bkt?uploads&delete"} {
+	for _, s := range []string{"/", "//", "/bkt/a/../k?acl&versionId=null", "/bkt/%2e%2e/x", "/bkt/a%2fb?max-keys=1&encoding-type=url", "/b%zz", "/bkt?uploads&delete"} {
 		f.Add("GET", s, "bkt.s3.local")
 	}
 	f.Fuzz(func(t *testing.T, method, target, host string) {
@@ -291,7 +314,7 @@ func FuzzParse(f *testing.F) {
 		if r.Style == PathStyle && r.Bucket != "" {
 			want = "/" + r.Bucket + want
 		}
-		if r.Path != want && r.Path+"/" != want {
+		if r.Path != want && r.Path+"/" != want && (r.Bucket != "" || r.Path != "//") {
 			t.Fatalf("path %q is not bucket and key %q", r.Path, want)
 		}
 	})

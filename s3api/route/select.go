@@ -89,14 +89,7 @@ func (r *Request) selectOperation(in Input) error {
 	case r.Bucket == "" && (r.Method == "POST" && in.URLEncoded || (r.Method == "GET" || r.Method == "POST") && r.Query.Has("Action")):
 		r.Op = QueryAPI
 	case r.Bucket == "":
-		if r.Method == "GET" {
-			r.Op = ListBuckets
-		}
-		for _, name := range []string{"list-type", "marker", "max-keys", "delimiter", "encoding-type"} {
-			if r.Query.Has(name) { // the client would take a list of buckets for an empty list of objects
-				err = r.notApplicable(name)
-			}
-		}
+		err = r.selectOnService()
 	case r.Key == "":
 		err = r.selectOnBucket(in)
 	default:
@@ -196,7 +189,7 @@ func (r *Request) selectBySubresource(name string, in Input) error {
 		switch {
 		case !r.Query.Has("partNumber"):
 			r.Op = None
-		case in.CopySource:
+		case r.hasCopySource(in):
 			r.Op = UploadPartCopy
 		}
 	case GetBucketAnalyticsConfiguration, GetBucketInventoryConfiguration,
@@ -206,6 +199,12 @@ func (r *Request) selectBySubresource(name string, in Input) error {
 		}
 	}
 	return nil
+}
+
+// hasCopySource reports whether the request names a source. The SDK for JavaScript moves the header into a presigned URL.
+func (r *Request) hasCopySource(in Input) bool {
+	_, inQuery := r.Query.LookupHeader("x-amz-copy-source")
+	return in.CopySource || inQuery
 }
 
 // listForm returns the operation that lists all configurations of a kind.
@@ -221,6 +220,20 @@ func (op Operation) listForm() Operation {
 		return ListBucketIntelligentTieringConfigurations
 	}
 	return op
+}
+
+// selectOnService ignores spare parameters, unless the client may have put a bucket into the host name. It would then take a list
+// of buckets for an empty list of objects. max-keys is no sign of that: WinSCP logs in with it.
+func (r *Request) selectOnService() error {
+	if r.Method == "GET" {
+		r.Op = ListBuckets
+	}
+	for _, name := range []string{"list-type", "marker", "delimiter", "encoding-type"} {
+		if r.ForeignHost != "" && r.Query.Has(name) {
+			return r.notApplicable(name)
+		}
+	}
+	return nil
 }
 
 func (r *Request) selectOnBucket(in Input) error {
@@ -242,11 +255,10 @@ func (r *Request) selectOnBucket(in Input) error {
 }
 
 func (r *Request) selectListing() error {
-	text, ok := r.Query.Lookup("list-type")
-	switch {
-	case !ok:
+	switch text := r.Query.Get("list-type"); text {
+	case "", "1":
 		r.Op = ListObjects
-	case text == "2":
+	case "2":
 		r.Op = ListObjectsV2
 	default:
 		return s3err.InvalidArg("list-type", printable(text), "Invalid List Type specified in Request")
@@ -266,7 +278,7 @@ func (r *Request) selectOnObject(in Input) error {
 		if r.Query.Has("partNumber") {
 			return s3err.InvalidArg("uploadId", "", "This operation does not accept a partNumber without an uploadId.")
 		}
-		if r.Op = PutObject; in.CopySource {
+		if r.Op = PutObject; r.hasCopySource(in) {
 			r.Op = CopyObject
 		}
 	}

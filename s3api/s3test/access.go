@@ -173,7 +173,9 @@ func testPresignedHeaders(t *testing.T, s *suite) {
 	require.Equal(t, 200, a.status, "%s", a.body)
 	require.Equal(t, "b c", s.get(t, b, "k").header.Get("x-amz-meta-a"))
 	require.Equal(t, "AccessControlListNotSupported", put("x-amz-acl=public-read").code)
-	require.Equal(t, "NotImplemented", put("x-amz-copy-source="+escape(b+"/k")).code)
+	a = s.do(t, s.presign(t, call{method: "PUT", bucket: b, key: "copy", query: "x-amz-copy-source=" + escape(b+"/k")}, 600))
+	require.Equal(t, 200, a.status, "%s", a.body)
+	require.Equal(t, "v", s.get(t, b, "copy").text())
 	require.Equal(t, "InvalidArgument", put("x-amz-meta-a=b&X-Amz-Meta-A=b").code)
 	require.Equal(t, "InvalidArgument", put("x-amz-meta-a=b%0Ax-amz-meta-c%3Ad").code)
 	// The SDK for JavaScript signs the checksum of an empty body into every URL. It must not be

@@ -19,15 +19,39 @@ const (
 	emptySHA256 = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
 )
 
-// form is how path and query are written in a canonical request. Amazon decodes and re-encodes
-// them, and SDKs sign the result. Requests of a client that signs exactly what it sends are
-// accepted too. Both forms identify the same decoded resource.
+// form is a guess at what the client wrote in its canonical request. All forms of a request have the same effect.
 type form uint8
 
 const (
+	// encodedForm has path and query decoded and encoded again, as at Amazon and in the SDKs.
 	encodedForm form = iota
+	// rawForm has them exactly as sent.
 	rawForm
+	// proxiedForm is encodedForm with the values of beforeProxy.
+	proxiedForm
 )
+
+// beforeProxy has the values that SDKs sign for headers that a proxy may replace or remove. They concern only the transfer.
+// It is read-only.
+var beforeProxy = map[string]string{
+	"accept-encoding":   "identity",
+	"connection":        "keep-alive",
+	"expect":            "100-continue",
+	"transfer-encoding": "chunked",
+}
+
+// valueIfAbsent returns the value of a signed header that means the same as its absence. Proxies and HTTP libraries omit
+// such headers.
+func valueIfAbsent(name string, fields head.Fields) (value string, ok bool) {
+	switch name {
+	case "content-length":
+		return "0", !fields.Has("transfer-encoding")
+	case "content-type", "transfer-encoding":
+		return "", true
+	}
+	value, ok = beforeProxy[name]
+	return value, ok
+}
 
 const upperHex = "0123456789ABCDEF"
 
@@ -71,7 +95,7 @@ func appendQuery(dst []byte, q route.Query, f form, presigned bool) []byte {
 			continue
 		}
 		p := pair{q[i].RawName, q[i].RawValue}
-		if f == encodedForm {
+		if f != rawForm {
 			p.name, p.value = encoded(q[i].Name), encoded(q[i].Value)
 		}
 		pairs = append(pairs, p)
@@ -115,21 +139,23 @@ func appendValue(dst []byte, v string) []byte {
 	return dst
 }
 
-// appendHeaders appends the canonical headers. It reports whether all signed headers exist. fields
+// appendHeaders appends the canonical headers, up to the first one that is missing, and returns the name of that one. fields
 // must be sorted.
-func appendHeaders(dst []byte, signed []string, fields head.Fields, host string) ([]byte, bool) {
+func appendHeaders(dst []byte, signed []string, fields head.Fields, host string, f form) (_ []byte, missing string) {
 	for _, name := range signed {
 		dst = append(append(dst, name...), ':')
-		if name == "host" {
-			dst = append(append(dst, host...), '\n')
-			continue
-		}
 		lines := fields.Named(name)
-		if len(lines) == 0 {
-			if name != "expect" {
-				return dst, false
+		switch {
+		case name == "host":
+			dst, lines = append(dst, host...), nil
+		case f == proxiedForm && beforeProxy[name] != "":
+			dst, lines = append(dst, beforeProxy[name]...), nil
+		case len(lines) == 0:
+			value, ok := valueIfAbsent(name, fields)
+			if !ok {
+				return dst, name
 			}
-			dst = append(dst, "100-continue"...) // nginx handles Expect itself and does not forward it
+			dst = append(dst, value...)
 		}
 		for i := range lines {
 			if i > 0 {
@@ -139,7 +165,7 @@ func appendHeaders(dst []byte, signed []string, fields head.Fields, host string)
 		}
 		dst = append(dst, '\n')
 	}
-	return dst, true
+	return dst, ""
 }
 
 // signedParts are the components of a signature as sent by the client.
@@ -150,17 +176,22 @@ type signedParts struct {
 	date        string // of the scope, YYYYMMDD
 	region      string
 	service     string
-	timestamp   string // YYYYMMDDTHHMMSSZ, as in the string to sign
-	headerList  string // the names in headers, separated by semicolons
-	headers     []string
+	timestamp   string   // YYYYMMDDTHHMMSSZ, as in the string to sign
+	headers     []string // sorted
 	signature   string
 	payloadHash string
 	presigned   bool
 }
 
-// appendCanonical appends the canonical request to dst. fields are the request's headers, sorted. ok is
-// false if a signed header is missing.
-func (p *signedParts) appendCanonical(dst []byte, r *Request, fields head.Fields, f form) (canonical []byte, ok bool) {
+// signs reports whether a header is in the list of signed ones.
+func (p *signedParts) signs(name string) bool {
+	_, ok := slices.BinarySearch(p.headers, name)
+	return ok
+}
+
+// appendCanonical appends the canonical request to dst. fields are the request's headers, sorted. missing
+// is the name of a signed header that they lack.
+func (p *signedParts) appendCanonical(dst []byte, r *Request, fields head.Fields, f form) (canonical []byte, missing string) {
 	dst = append(dst, r.Route.Method...)
 	dst = append(dst, '\n')
 	if f == rawForm {
@@ -171,13 +202,15 @@ func (p *signedParts) appendCanonical(dst []byte, r *Request, fields head.Fields
 	dst = append(dst, '\n')
 	dst = appendQuery(dst, r.Route.Query, f, p.presigned)
 	dst = append(dst, '\n')
-	if dst, ok = appendHeaders(dst, p.headers, fields, r.Host); !ok {
-		return dst, false
+	if dst, missing = appendHeaders(dst, p.headers, fields, r.Host, f); missing != "" {
+		return dst, missing
+	}
+	separator := byte('\n')
+	for _, name := range p.headers {
+		dst, separator = append(append(dst, separator), name...), ';'
 	}
 	dst = append(dst, '\n')
-	dst = append(dst, p.headerList...)
-	dst = append(dst, '\n')
-	return append(dst, p.payloadHash...), true
+	return append(dst, p.payloadHash...), ""
 }
 
 // appendStringToSign appends the string whose HMAC is the signature.

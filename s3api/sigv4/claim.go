@@ -16,10 +16,15 @@ type Claim struct{ AccessKey, Token string }
 func ClaimOf(h head.Fields, q route.Query) Claim {
 	_, credential, _ := strings.Cut(h.Get("authorization"), "Credential=")
 	key, _, _ := strings.Cut(cmp.Or(credential, q.Get("X-Amz-Credential")), "/")
-	return Claim{
-		AccessKey: cmp.Or(key, q.Get("AWSAccessKeyId")),
-		Token:     cmp.Or(q.Get("X-Amz-Security-Token"), q.Get("x-amz-security-token"), h.Get("x-amz-security-token")),
-	}
+	keyV2, _, _ := cutV2(h.Get("authorization"))
+	return Claim{AccessKey: cmp.Or(key, keyV2, q.Get("AWSAccessKeyId")), Token: tokenOf(h, q)}
+}
+
+// tokenOf returns the session token in a URL or else in the headers, or "".
+func tokenOf(h head.Fields, q route.Query) string {
+	const name = "x-amz-security-token"
+	token, _ := q.LookupHeader(name)
+	return cmp.Or(token, h.Get(name))
 }
 
 // ClaimOfForm returns the claim in the fields of a POST form.

@@ -1,6 +1,5 @@
 // Package sigv4 verifies AWS Signature Version 4: in the Authorization header, in a presigned
-// URL, and for the chunks of a streaming body. It also verifies URLs that were presigned with
-// Version 2.
+// URL, and for the chunks of a streaming body. It also verifies Version 2.
 //
 // Terms: the scope is date/region/service/aws4_request. The signing key is derived from a secret
 // and a scope. The seed is the signature of the head, with which the chain of chunk signatures
@@ -13,14 +12,16 @@
 //   - Signatures are compared as 32 decoded bytes in constant time.
 //   - The cost of a request is linear in the length of its head. The signature is computed only if
 //     the access key exists.
-//   - The host and all x-amz-* headers must be signed.
+//   - The signature covers the host and the value of every x-amz-* header that has an effect.
+//   - A signed header may be missing or changed only if the request keeps its meaning (valueIfAbsent, beforeProxy). If a
+//     presigned URL supplies its value, Result.FromQuery has it.
 //   - Any region is accepted. Service, terminal and date must be correct, and the clock must be
 //     accurate to 15 minutes.
-//   - Version 2 is accepted only in presigned URLs, because botocore (boto3, aws CLI version 1)
-//     uses it there by default for us-east-1. Config.RefuseSigV2 refuses them. Such a signature
-//     covers the method, the path as sent, Content-MD5, Content-Type, all x-amz-* headers and
-//     parameters, and all other parameters with a meaning except those of a listing (prefix,
-//     max-keys and so on). It does not cover the host.
+//   - Version 2 is accepted, because botocore (boto3, aws CLI version 1) presigns with it by default
+//     for us-east-1, and old programs know no other. Config.RefuseSigV2 refuses it. Such a signature
+//     covers the method, the path as sent, Content-MD5, Content-Type, all x-amz-* headers, the x-amz-*
+//     parameters of a presigned URL, and all other parameters with a meaning except those of a
+//     listing (prefix, max-keys and so on). It does not cover the host.
 //   - A request with more than one kind of signature is refused.
 //   - Secrets, signing keys and expected signatures never occur in errors or logs.
 //

@@ -1,6 +1,7 @@
 package sigv4
 
 import (
+	"slices"
 	"strings"
 
 	"catena/s3api/edge/head"
@@ -20,7 +21,7 @@ func headersInQuery(q route.Query, lines head.Fields, wanted func(lower string) 
 			continue
 		}
 		// A line break or a colon could make one header look like two.
-		if !isToken(name) || head.HasControl(q[i].Value) {
+		if !head.ValidName(name) || head.HasControl(q[i].Value) {
 			return nil, s3err.NewMessage(s3err.InvalidArgument, "A header in the query is malformed.").With("ArgumentName", "x-amz-*")
 		}
 		value, same := strings.Trim(q[i].Value, " \t"), lines.Named(name)
@@ -51,6 +52,25 @@ func countsAsHeader(lower string) bool {
 	return strings.HasPrefix(lower, "x-amz-") && !strings.HasPrefix(lower, "x-amz-checksum-")
 }
 
-func isToken(s string) bool {
-	return s != "" && strings.Trim(s, "abcdefghijklmnopqrstuvwxyz0123456789-_.") == ""
+// isHoisted reports whether a parameter of a presigned URL stands for a header. The SDK for JavaScript v2 also puts the values
+// of signed headers there, and its users do not send them again. fields are the header lines, sorted.
+func (p *signedParts) isHoisted(lower string, fields head.Fields) bool {
+	isAmz := strings.HasPrefix(lower, "x-amz-")
+	if isAmz && countsAsHeader(lower) {
+		return true
+	}
+	describesObject := isAmz || lower == "cache-control" || lower == "content-md5" || lower == "content-type"
+	return describesObject && p.signs(lower) && len(fields.Named(lower)) == 0
+}
+
+// withoutParameters removes the names of headers that only repeat a parameter of the query. fields must be sorted.
+func withoutParameters(names []string, fields head.Fields, q route.Query) []string {
+	values := map[string]string{}
+	for i := range q {
+		values[strings.ToLower(q[i].Name)] = q[i].Value
+	}
+	return slices.DeleteFunc(names, func(name string) bool {
+		value, ok := values[name]
+		return ok && name != "host" && value == fields.Named(name).Joined(name)
+	})
 }

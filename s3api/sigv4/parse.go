@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"catena/s3api/edge/head"
 	"catena/s3api/s3err"
 )
 
@@ -22,13 +23,10 @@ func malformed(presigned bool, message string) *s3err.Error {
 // parseAuthorization parses "AWS4-HMAC-SHA256 Credential=..., SignedHeaders=..., Signature=...".
 func parseAuthorization(value string) (*signedParts, error) {
 	scheme, rest, _ := strings.Cut(value, " ")
-	switch scheme {
-	case algorithm:
-	case "AWS":
-		return nil, refusedV2()
-	default:
+	if scheme != algorithm {
 		// The error does not contain the value, which may be a secret of another system.
-		return nil, s3err.NewMessage(s3err.InvalidArgument, "Unsupported Authorization Type").With("ArgumentName", "Authorization")
+		return nil, s3err.NewMessage(s3err.InvalidArgument, "Unsupported Authorization Type. Sign the request with "+algorithm+".").
+			With("ArgumentName", "Authorization")
 	}
 	names := [...]string{"Credential", "SignedHeaders", "Signature"}
 	var values [len(names)]string
@@ -73,35 +71,29 @@ func (p *signedParts) parseCredential(credential string) error {
 		return malformed(p.presigned, "the access key is malformed.")
 	case !validDate(p.date):
 		return malformed(p.presigned, "incorrect date format. This date in the credential must be in the format \"yyyyMMdd\".")
-	case p.region == "" || len(p.region) > 64:
-		return malformed(p.presigned, "the region is missing or too long.").With("Region", "us-east-1")
+	case len(p.region) > 64:
+		return malformed(p.presigned, "the region is too long.").With("Region", "us-east-1")
 	case end != terminal:
 		return malformed(p.presigned, "incorrect terminal. This endpoint uses \"aws4_request\".")
 	}
 	return nil
 }
 
-// parseSignedHeaders parses the list of signed headers. All signers send lower-case names in
-// order and without repetitions. Any other list could not match.
+// parseSignedHeaders parses the list of signed headers. The SDK for PHP has sent it unsorted and with capitals, although
+// it signs the canonical list.
 func (p *signedParts) parseSignedHeaders(s string) error {
 	if s == "" {
 		return malformed(p.presigned, "SignedHeaders is empty.")
 	}
-	p.headerList, p.headers = s, strings.Split(s, ";")
-	valid := p.headers[0] != "" && !strings.ContainsFunc(s, isInvalidHeaderListChar)
-	for i := 1; i < len(p.headers) && valid; i++ {
-		valid = p.headers[i-1] < p.headers[i]
+	p.headers = strings.Split(strings.ToLower(s), ";")
+	for i, name := range p.headers {
+		if p.headers[i] = strings.Trim(name, " "); !head.ValidName(p.headers[i]) {
+			return s3err.NewMessage(s3err.SignatureDoesNotMatch, "SignedHeaders must be names of headers, separated by semicolons.")
+		}
 	}
-	if !valid {
-		return s3err.NewMessage(s3err.SignatureDoesNotMatch,
-			"SignedHeaders must be lower-case names, sorted, each once.")
-	}
+	slices.Sort(p.headers)
+	p.headers = slices.Compact(p.headers)
 	return nil
-}
-
-// isInvalidHeaderListChar reports whether a list of signed headers cannot contain r. Header names are ASCII.
-func isInvalidHeaderListChar(r rune) bool {
-	return r <= ' ' || r == ':' || 'A' <= r && r <= 'Z' || r > '~'
 }
 
 // presignParameters returns the required parameters. Each must occur exactly once.

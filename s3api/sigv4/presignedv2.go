@@ -20,11 +20,12 @@ import (
 // REST Requests", section "Query string request authentication alternative", in the S3 user
 // guide. doc.go explains why they are accepted.
 
-// v2Query is the parsed query of a URL that was presigned with Version 2.
-type v2Query struct {
+// v2Parts are the components of a signature of Version 2, from a URL or from the Authorization header.
+type v2Parts struct {
 	accessKey string
 	signature string
-	expires   string // as sent and signed
+	// times are the values that the client may have signed in the line for Expires or Date.
+	times []string
 	// fields are all signed headers, from header lines and the query: content-md5, content-type
 	// and all x-amz-*. Since all of them are signed, none can be added or removed. They are sorted,
 	// and each name occurs once.
@@ -47,21 +48,32 @@ func hasV2(q route.Query) bool { return q.Has("AWSAccessKeyId") || q.Has("Signat
 
 // verifyPresignedV2 verifies a URL that was presigned with Version 2.
 func (v *Verifier) verifyPresignedV2(r *Request) (*Result, error) {
-	if r.Route.Op.IsControl() || r.Route.Op == route.QueryAPI { // Version 2 does not sign their parameters
-		return nil, refusedV2()
-	}
 	p, err := parseV2(r.Route.Query)
 	if err != nil {
 		return nil, err
 	}
-	if err := v.checkV2Expiry(p); err != nil {
+	if err := v.checkV2Expiry(p.times[0]); err != nil {
 		return nil, err
 	}
-	cred, err := v.credential(p.accessKey, tokenV2(r))
+	return v.verifyV2(r, p, AuthPresignedV2, tokenOf(r.Headers, r.Route.Query))
+}
+
+// verifyV2 looks up the access key and verifies the signature. token is the session token, or "".
+func (v *Verifier) verifyV2(r *Request, p *v2Parts, kind AuthKind, token string) (*Result, error) {
+	if len(p.accessKey) > 128 || head.HasControl(p.accessKey) {
+		return nil, s3err.New(s3err.InvalidAccessKeyId)
+	}
+	cred, err := v.credential(p.accessKey, token)
 	if err != nil {
 		return nil, err
 	}
-	if err := p.addFields(r); err != nil {
+	p.addHeaders(r.Headers)
+	if kind == AuthPresignedV2 {
+		if err := p.addQuery(r.Route.Query); err != nil {
+			return nil, err
+		}
+	}
+	if err := checkUnambiguous(r.Route.Query); err != nil {
 		return nil, err
 	}
 	payload := Payload{Kind: PayloadUnsigned}
@@ -71,32 +83,28 @@ func (v *Verifier) verifyPresignedV2(r *Request) (*Result, error) {
 		}
 	}
 	if payload.Kind.SignedChunks() {
-		return nil, s3err.NewMessage(s3err.InvalidRequest, "A presigned request cannot have a signed streaming payload.")
+		return nil, s3err.NewMessage(s3err.InvalidRequest, "A signed streaming payload needs Signature Version 4 in the Authorization header.")
 	}
-	header, resources := p.signedHeader(r.Route.Method), signedResources(r.Route)
+	resources := signedResources(r.Route)
 	signature, err := base64.StdEncoding.DecodeString(p.signature)
-	if !matchV2(signature, header, resources, cred.SecretKey) || err != nil {
+	matches := func(time string) bool {
+		return matchV2(signature, p.signedHeader(r.Route.Method, time), resources, cred.SecretKey)
+	}
+	if !slices.ContainsFunc(p.times, matches) || err != nil {
 		return nil, s3err.New(s3err.SignatureDoesNotMatch).
 			With("AWSAccessKeyId", p.accessKey).
-			With("StringToSign", shown(string(header)+string(resources[0]))).
-			With("SignatureProvided", shown(p.signature))
+			With("StringToSign", shown(string(p.signedHeader(r.Route.Method, p.times[0]))+string(resources[0]))).
+			With("SignatureProvided", p.signature[:min(len(p.signature), 128)])
 	}
-	return &Result{Principal: cred.Principal, Kind: AuthPresignedV2, Payload: payload, FromQuery: p.fromQuery, URLSignature: string(signature)}, nil
-}
-
-// tokenV2 returns the session token of a request, or "". addFields refuses a request that has two different ones.
-func tokenV2(r *Request) string {
-	const name = "x-amz-security-token"
-	for _, p := range r.Route.Query {
-		if strings.EqualFold(p.Name, name) {
-			return p.Value
-		}
+	res := &Result{Principal: cred.Principal, Kind: kind, Payload: payload, FromQuery: p.fromQuery}
+	if kind == AuthPresignedV2 {
+		res.URLSignature = string(signature)
 	}
-	return r.Headers.Get(name)
+	return res, nil
 }
 
 // parseV2 parses the parameters of the signature.
-func parseV2(q route.Query) (*v2Query, error) {
+func parseV2(q route.Query) (*v2Parts, error) {
 	for _, name := range [...]string{"AWSAccessKeyId", "Signature", "Expires"} {
 		switch n := q.Count(name); {
 		case n > 1:
@@ -105,26 +113,12 @@ func parseV2(q route.Query) (*v2Query, error) {
 			return nil, s3err.NewMessage(s3err.AccessDenied, "Query-string authentication requires the Signature, Expires and AWSAccessKeyId parameters")
 		}
 	}
-	p := &v2Query{accessKey: q.Get("AWSAccessKeyId"), signature: q.Get("Signature"), expires: q.Get("Expires")}
-	if len(p.accessKey) > 128 || head.HasControl(p.accessKey) {
-		return nil, s3err.New(s3err.InvalidAccessKeyId)
-	}
-	p.signature = p.signature[:min(len(p.signature), 128)] // an error repeats it
-	return p, nil
-}
-
-// addFields adds the signed headers and checks that the signed text has only one meaning.
-func (p *v2Query) addFields(r *Request) error {
-	p.addHeaders(r.Headers)
-	if err := p.addQuery(r.Route.Query); err != nil {
-		return err
-	}
-	return checkUnambiguous(r.Route.Query)
+	return &v2Parts{accessKey: q.Get("AWSAccessKeyId"), signature: q.Get("Signature"), times: []string{q.Get("Expires")}}, nil
 }
 
 // addHeaders adds the signed header lines. Repeated ones are joined by commas, without
 // surrounding white space.
-func (p *v2Query) addHeaders(lines head.Fields) {
+func (p *v2Parts) addHeaders(lines head.Fields) {
 	lines = lines.SortedInto(nil)
 	for len(lines) > 0 {
 		name := lines[0].Name
@@ -141,7 +135,7 @@ func signedByV2(name string) bool {
 }
 
 // addQuery adds the headers in the query. botocore puts everything that it signs there.
-func (p *v2Query) addQuery(q route.Query) error {
+func (p *v2Parts) addQuery(q route.Query) error {
 	for i := range q {
 		if isV4Parameter(strings.ToLower(q[i].Name)) {
 			return severalMechanisms()
@@ -209,8 +203,8 @@ func checkUnambiguous(q route.Query) error {
 	return nil
 }
 
-func (v *Verifier) checkV2Expiry(p *v2Query) error {
-	secs, err := strconv.ParseUint(p.expires, 10, 63)
+func (v *Verifier) checkV2Expiry(expires string) error {
+	secs, err := strconv.ParseUint(expires, 10, 63)
 	if err != nil {
 		return s3err.NewMessage(s3err.AccessDenied, "Invalid date (should be seconds since epoch)")
 	}
@@ -244,10 +238,10 @@ func matchV2(given, header []byte, resources [][]byte, secret string) bool {
 }
 
 // signedHeader returns the first part of the string to sign: the method, Content-MD5, Content-Type,
-// Expires and the x-amz-* headers, each on its own line.
-func (p *v2Query) signedHeader(method string) []byte {
+// the time and the x-amz-* headers, each on its own line.
+func (p *v2Parts) signedHeader(method, time string) []byte {
 	dst := make([]byte, 0, 512)
-	for _, line := range [...]string{method, p.fields.Get("content-md5"), p.fields.Get("content-type"), p.expires} {
+	for _, line := range [...]string{method, p.fields.Get("content-md5"), p.fields.Get("content-type"), time} {
 		dst = append(append(dst, line...), '\n')
 	}
 	p.fields.WithPrefix("x-amz-", func(name, value string) {

@@ -30,9 +30,7 @@ func v2Request(t *testing.T, method, target, host string, fields ...head.Field) 
 	return &Request{Route: r, Headers: fields, Host: host, ContentLength: -1}
 }
 
-// TestV2DocumentedExamples has the examples of "Signing and Authenticating REST Requests". The
-// presigned one is tested completely. For those with headers only the string to sign is tested,
-// with Expires instead of Date.
+// TestV2DocumentedExamples has the examples of "Signing and Authenticating REST Requests".
 func TestV2DocumentedExamples(t *testing.T) {
 	v := verifierAt(t, v2Expires)
 	res, err := v.Verify(v2Request(t, "GET", "/photos/puppy.jpg?AWSAccessKeyId=AKIAIOSFODNN7EXAMPLE&Signature=NpgCjnDzrM%2BWFzoENXmpNDUsSn8%3D&Expires=1175139620", "johnsmith.s3.amazonaws.com"))
@@ -55,13 +53,12 @@ func TestV2DocumentedExamples(t *testing.T) {
 			{Name: "x-amz-meta-filechecksum", Value: "0x02661779"}, {Name: "x-amz-meta-checksumalgorithm", Value: "crc32"}}},
 		{"unicode", "GET", "/dictionary/fran%C3%A7ais/pr%c3%a9f%c3%a8re", "s3.amazonaws.com", "Wed, 28 Mar 2007 01:49:49 +0000", "DNEZGsoieTZ92F3bUfSPQcbGmlM=", nil},
 	} {
-		p := &v2Query{expires: c.date}
-		r := v2Request(t, c.method, c.target, c.host, c.fields...)
-		p.addHeaders(r.Headers)
-		header, resources := p.signedHeader(c.method), signedResources(r.Route)
-		want, err := base64.StdEncoding.DecodeString(c.want)
+		now, err := time.Parse(time.RFC1123Z, c.date)
 		require.NoError(t, err)
-		require.True(t, matchV2(want, header, resources, exampleSecret), "%s:\n%s%s", c.name, header, resources[0])
+		fields := append(c.fields, lines("date", c.date, "authorization", "AWS "+exampleKey+":"+c.want)...)
+		res, err := verifierAt(t, now).Verify(v2Request(t, c.method, c.target, c.host, fields...))
+		require.NoError(t, err, c.name)
+		require.Equal(t, &Result{Principal: Principal{AccessKey: exampleKey, ID: "id-" + exampleKey}, Kind: AuthHeaderV2}, res)
 	}
 }
 
@@ -102,6 +99,12 @@ func TestV2Botocore(t *testing.T) {
 	}
 }
 
+func signV2(text string) string {
+	m := hmac.New(sha1.New, []byte(exampleSecret))
+	m.Write([]byte(text))
+	return base64.StdEncoding.EncodeToString(m.Sum(nil))
+}
+
 // v2URL signs a URL as documented. It does not use the verifier's code.
 func v2URL(t *testing.T, method, target, toSign string, query ...string) string {
 	t.Helper()
@@ -109,9 +112,7 @@ func v2URL(t *testing.T, method, target, toSign string, query ...string) string 
 	if strings.Contains(target, "?") {
 		sep = "&"
 	}
-	m := hmac.New(sha1.New, []byte(exampleSecret))
-	m.Write([]byte(method + "\n" + toSign))
-	sig := base64.StdEncoding.EncodeToString(m.Sum(nil))
+	sig := signV2(method + "\n" + toSign)
 	return target + sep + strings.Join(append(query, "AWSAccessKeyId="+exampleKey, "Expires=1175139620", "Signature="+url.QueryEscape(sig)), "&")
 }
 

@@ -116,7 +116,7 @@ func (s Signer) sign(method, target, host string, fields head.Fields, signed []s
 	canonical := []byte(method + "\n" + path + "\n")
 	canonical = appendQuery(canonical, q, rawForm, presigned)
 	canonical = append(canonical, '\n')
-	canonical, _ = appendHeaders(canonical, signed, fields.SortedInto(nil), host)
+	canonical, _ = appendHeaders(canonical, signed, fields.SortedInto(nil), host, rawForm)
 	canonical = append(canonical, "\n"+strings.Join(signed, ";")+"\n"+payload...)
 	sum := sha256.Sum256(canonical)
 	key := deriveKey(s.SecretKey, s.ScopeDate, s.Region, s.Service)

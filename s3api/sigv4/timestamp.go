@@ -1,6 +1,26 @@
 package sigv4
 
-import "time"
+import (
+	"strconv"
+	"time"
+
+	"catena/s3api/s3err"
+)
+
+func missingDate() error {
+	return s3err.NewMessage(s3err.AccessDenied, "AWS authentication requires a valid Date or x-amz-date header")
+}
+
+// checkSkew checks that the time of a request is close to ours.
+func (v *Verifier) checkSkew(t time.Time) error {
+	now := v.cfg.Now()
+	if now.Sub(t).Abs() <= v.cfg.MaxSkew {
+		return nil
+	}
+	return s3err.New(s3err.RequestTimeTooSkewed).With("RequestTime", t.Format(dateLayout)).
+		With("ServerTime", now.UTC().Format(time.RFC3339)).
+		With("MaxAllowedSkewMilliseconds", strconv.FormatInt(v.cfg.MaxSkew.Milliseconds(), 10))
+}
 
 // requestTime returns the time in x-amz-date or, if there is none, in Date. timestamp is that time in dateLayout.
 func requestTime(r *Request) (t time.Time, timestamp string, ok bool) {
@@ -8,13 +28,18 @@ func requestTime(r *Request) (t time.Time, timestamp string, ok bool) {
 		t, ok = parseTimestamp(v)
 		return t, v, ok
 	}
-	date := r.Headers.Get("date")
-	for _, layout := range []string{time.RFC1123, dateLayout, time.RFC1123Z, time.RFC850, time.ANSIC} {
-		if t, err := time.Parse(layout, date); err == nil {
-			return t.UTC(), t.UTC().Format(dateLayout), true
+	t, ok = parseDate(r.Headers.Get("date"))
+	return t, t.Format(dateLayout), ok
+}
+
+// parseDate parses a time in one of the formats of HTTP or in dateLayout. Java writes the day without a leading zero.
+func parseDate(s string) (time.Time, bool) {
+	for _, layout := range []string{"Mon, 2 Jan 2006 15:04:05 -0700", "Mon, 2 Jan 2006 15:04:05 MST", dateLayout, time.RFC850, time.ANSIC} {
+		if t, err := time.Parse(layout, s); err == nil {
+			return t.UTC(), true
 		}
 	}
-	return time.Time{}, "", false
+	return time.Time{}, false
 }
 
 // parseTimestamp parses a time in dateLayout, without fractions of a second. It converts the text to RFC 3339, which package time parses several times

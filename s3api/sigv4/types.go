@@ -67,7 +67,11 @@ const (
 	AuthPresignedV2
 	AuthForm
 	AuthFormV2
+	AuthHeaderV2
 )
+
+// InHeader reports whether the signature, of either version, is in the Authorization header.
+func (k AuthKind) InHeader() bool { return k == AuthHeader || k == AuthHeaderV2 }
 
 // String returns the name for logs and metrics.
 func (k AuthKind) String() string {
@@ -82,6 +86,8 @@ func (k AuthKind) String() string {
 		return "form"
 	case AuthFormV2:
 		return "form-v2"
+	case AuthHeaderV2:
+		return "header-v2"
 	}
 	return "anonymous"
 }
@@ -124,7 +130,7 @@ type Request struct {
 	// Host is the host name that the client signed: the Host header, or the original one as
 	// reported by a trusted proxy.
 	Host string
-	// ContentLength is used if the client signed content-length.
+	// ContentLength is the length of the body if it is positive.
 	ContentLength int64
 	// BodySHA256 is the hash of the body in hex. It is set for route.QueryAPI, whose clients send no x-amz-content-sha256.
 	BodySHA256 string
@@ -140,6 +146,8 @@ type Result struct {
 	SignedAt time.Time
 	// Signature is the signature of version 4 in a header or URL, in hex of either case. It is secret.
 	Signature string
+	// SignsLength reports whether the signature covers Content-Length. If the header is missing, the client signed 0.
+	SignsLength bool
 	// Chunks verifies the chunk signatures of a streaming body. It is nil unless
 	// Payload.Kind.SignedChunks() is true.
 	Chunks *ChunkVerifier
@@ -157,7 +165,7 @@ type Config struct {
 	Now   func() time.Time
 	// MaxSkew is the maximum difference between the client's clock and ours. Default 15 min.
 	MaxSkew time.Duration
-	// RefuseSigV2 refuses presigned URLs and forms of Signature Version 2 with 400 InvalidRequest.
+	// RefuseSigV2 refuses Signature Version 2 with 400 InvalidRequest.
 	RefuseSigV2 bool
 	// Service is the service that the scope of a signature must have. Default s3. For route.QueryAPI it is iam or sts.
 	Service string

@@ -6,7 +6,6 @@ import (
 	"crypto/hmac"
 	"encoding/hex"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -40,11 +39,17 @@ func (v *Verifier) Verify(r *Request) (*Result, error) {
 	header := r.Headers.Has("authorization")
 	presigned := q.Has("X-Amz-Signature") || q.Has("X-Amz-Algorithm")
 	presignedV2 := hasV2(q)
+	headerV2 := strings.HasPrefix(r.Headers.Get("authorization"), schemeV2)
+	isV2 := presignedV2 || headerV2
 	switch {
-	case presignedV2 && v.cfg.RefuseSigV2:
+	case isV2 && v.cfg.RefuseSigV2:
 		return nil, refusedV2()
 	case header && (presigned || presignedV2), presigned && presignedV2:
 		return nil, severalMechanisms()
+	case isV2 && (r.Route.Op.IsControl() || r.Route.Op == route.QueryAPI): // Version 2 does not sign their parameters
+		return nil, refusedV2()
+	case headerV2:
+		return v.verifyHeaderV2(r)
 	case header:
 		return v.verifyHeader(r)
 	case presigned:
@@ -106,21 +111,23 @@ func (v *Verifier) verifyHeader(r *Request) (*Result, error) {
 	}
 	t, timestamp, ok := requestTime(r)
 	if !ok {
-		return nil, s3err.NewMessage(s3err.AccessDenied, "AWS authentication requires a valid Date or x-amz-date header")
+		return nil, missingDate()
 	}
 	p.timestamp, p.signedAt = timestamp, t
 	if p.date != p.timestamp[:8] {
 		return nil, malformed(false, "Invalid credential date. This date is not the same as X-Amz-Date.")
 	}
-	now := v.cfg.Now()
-	if d := now.Sub(t); d > v.cfg.MaxSkew || d < -v.cfg.MaxSkew {
-		return nil, s3err.New(s3err.RequestTimeTooSkewed).With("RequestTime", p.timestamp).
-			With("ServerTime", now.UTC().Format(time.RFC3339)).
-			With("MaxAllowedSkewMilliseconds", strconv.FormatInt(v.cfg.MaxSkew.Milliseconds(), 10))
+	if err := v.checkSkew(t); err != nil {
+		return nil, err
 	}
 	p.payloadHash = cmp.Or(r.BodySHA256, r.Headers.Get("x-amz-content-sha256"))
 	if p.payloadHash == "" && !r.Headers.Has("x-amz-content-sha256") {
-		return nil, s3err.NewMessage(s3err.InvalidRequest, "Missing required header for this request: x-amz-content-sha256")
+		// Generic signers, such as that of curl 7, sign the hash without sending it. It is known only if there is no body.
+		if r.ContentLength > 0 || r.Headers.Has("transfer-encoding") || p.signs("x-amz-content-sha256") {
+			return nil, s3err.NewMessage(s3err.InvalidRequest, "Missing required header for this request: x-amz-content-sha256. "+
+				"It must be the SHA-256 of the body, or UNSIGNED-PAYLOAD.")
+		}
+		p.payloadHash = emptySHA256
 	}
 	payload, err := ParsePayload(p.payloadHash)
 	if err != nil {
@@ -149,6 +156,8 @@ func (v *Verifier) verifyPresigned(r *Request) (*Result, error) {
 		p.payloadHash = text
 	} else if text, ok := q.Lookup("X-Amz-Content-Sha256"); ok {
 		p.payloadHash = text
+	} else if text, ok := q.LookupHeader("x-amz-content-sha256"); ok && p.signs("x-amz-content-sha256") {
+		p.payloadHash = text // it becomes a header, which policies trust
 	}
 	payload, err := ParsePayload(p.payloadHash)
 	if err != nil {
@@ -157,18 +166,7 @@ func (v *Verifier) verifyPresigned(r *Request) (*Result, error) {
 	if payload.Kind.SignedChunks() {
 		return nil, s3err.NewMessage(s3err.InvalidRequest, "A presigned request cannot have a signed streaming payload.")
 	}
-	token := cmp.Or(q.Get("X-Amz-Security-Token"), r.Headers.Get("x-amz-security-token"))
-	res, err := v.verifySignature(r, p, payload, AuthPresigned, token)
-	if err != nil {
-		return nil, err
-	}
-	res.FromQuery, err = headersInQuery(q, r.Headers.SortedInto(nil), func(name string) bool {
-		return strings.HasPrefix(name, "x-amz-") && countsAsHeader(name)
-	})
-	if err != nil {
-		return nil, err
-	}
-	return res, nil
+	return v.verifySignature(r, p, payload, AuthPresigned, tokenOf(r.Headers, q))
 }
 
 // checkPresignedTime checks that a presigned URL is valid now. expiresText is X-Amz-Expires as sent.
@@ -213,15 +211,25 @@ func (v *Verifier) verifySignature(r *Request, p *signedParts, payload Payload, 
 	}
 	var buf [24]head.Field // enough for most requests; on the stack
 	fields := r.Headers.SortedInto(buf[:])
-	if missing := unsignedHeaders(fields, p.headers); len(missing) > 0 {
+	if names := p.unsignedHeaders(fields, r.Route.Query); len(names) > 0 {
 		return nil, s3err.NewMessage(s3err.AccessDenied, "There were headers present in the request which were not signed").
-			With("HeadersNotSigned", strings.Join(missing, ", "))
+			With("HeadersNotSigned", strings.Join(names, ", "))
+	}
+	var fromQuery head.Fields
+	if p.presigned {
+		if fromQuery, err = headersInQuery(r.Route.Query, fields, func(name string) bool { return p.isHoisted(name, fields) }); err != nil {
+			return nil, err
+		}
+		fields = append(fields, fromQuery...).SortedInto(nil)
 	}
 	key, err := v.match(r, fields, p, &cred)
 	if err != nil {
 		return nil, err
 	}
-	res := &Result{Principal: cred.Principal, Kind: kind, Payload: payload, Service: p.service, SignedAt: p.signedAt, Signature: p.signature}
+	res := &Result{
+		Principal: cred.Principal, Kind: kind, Payload: payload, Service: p.service, SignedAt: p.signedAt, Signature: p.signature,
+		SignsLength: p.signs("content-length"), FromQuery: fromQuery,
+	}
 	if kind == AuthPresigned {
 		res.URLSignature = strings.ToLower(p.signature)
 	}
@@ -231,22 +239,23 @@ func (v *Verifier) verifySignature(r *Request, p *signedParts, payload Payload, 
 	return res, nil
 }
 
-// match computes the signature for both forms of path and query, and returns the signing key if one
-// matches.
+// match computes the signature for each form of the request, and returns the signing key if one matches.
 func (v *Verifier) match(r *Request, fields head.Fields, p *signedParts, cred *Credential) (signingKey, error) {
 	key, cached := cred.Cache.get(p.scope)
 	if !cached {
 		key = deriveKey(cred.SecretKey, p.date, p.region, p.service)
 	}
 	var buf [1024]byte // enough for most requests; on the stack
-	canonical, complete := p.appendCanonical(buf[:0], r, fields, encodedForm)
-	matches := complete && p.matches(key, canonical)
-	if complete && !matches {
-		raw, _ := p.appendCanonical(nil, r, fields, rawForm)
-		matches = !bytes.Equal(raw, canonical) && p.matches(key, raw)
+	canonical, missing := p.appendCanonical(buf[:0], r, fields, encodedForm)
+	if missing != "" {
+		return signingKey{}, p.mismatch(canonical, "The signed header "+shown(missing)+" is missing. The client must send it, and a proxy must pass it on.")
 	}
-	if !matches {
-		return signingKey{}, p.mismatch(canonical)
+	matchesForm := func(f form) bool {
+		other, _ := p.appendCanonical(nil, r, fields, f)
+		return !bytes.Equal(other, canonical) && p.matches(key, other)
+	}
+	if !p.matches(key, canonical) && !matchesForm(rawForm) && !matchesForm(proxiedForm) {
+		return signingKey{}, p.mismatch(canonical, proxyHint(fields))
 	}
 	if !cached {
 		cred.Cache.put(p.scope, key) // only now, so that a stranger cannot evict the key
@@ -266,18 +275,34 @@ func (p *signedParts) matches(key signingKey, canonical []byte) bool {
 	return hmac.Equal(sum[:], given[:]) && err == nil
 }
 
-// unsignedHeaders returns the headers that must be signed but are not: host and all x-amz-*
-// headers. Both lists are sorted.
-func unsignedHeaders(fields head.Fields, signed []string) (missing []string) {
-	if _, ok := slices.BinarySearch(signed, "host"); !ok {
-		missing = append(missing, "host")
+// unsignedHeaders returns the headers that the signature must cover but does not: host and the x-amz-* headers. fields must be
+// sorted.
+func (p *signedParts) unsignedHeaders(fields head.Fields, q route.Query) (names []string) {
+	if !p.signs("host") {
+		names = append(names, "host")
 	}
 	fields.WithPrefix("x-amz-", func(name, _ string) {
-		if _, ok := slices.BinarySearch(signed, name); !ok {
-			missing = append(missing, name)
+		switch name {
+		case "x-amz-content-sha256", "x-amz-date": // their values are signed in other places
+		case "x-amz-cf-id", "x-amz-user-agent": // they have no effect; CloudFront adds the first
+		default:
+			if !p.signs(name) {
+				names = append(names, name)
+			}
 		}
 	})
-	return slices.Compact(missing)
+	if names = slices.Compact(names); p.presigned && len(names) > 0 {
+		return withoutParameters(names, fields, q)
+	}
+	return names
+}
+
+// proxyHint returns advice for a wrong signature if the request came through a proxy.
+func proxyHint(fields head.Fields) string {
+	if !slices.ContainsFunc([]string{"x-forwarded-for", "x-real-ip", "forwarded", "via"}, fields.Has) {
+		return ""
+	}
+	return "A proxy must pass on the path and the Host header, including its port, unchanged."
 }
 
 // maxShown limits how much of the canonical request an error repeats. Escaping can make it six times longer.
@@ -285,8 +310,9 @@ const maxShown = 4 << 10
 
 // mismatch returns an error with the string that was signed, as Amazon does. It contains only data
 // of the client.
-func (p *signedParts) mismatch(canonical []byte) error {
-	return s3err.New(s3err.SignatureDoesNotMatch).
+func (p *signedParts) mismatch(canonical []byte, hint string) error {
+	err := s3err.New(s3err.SignatureDoesNotMatch)
+	return err.WithMessage(strings.TrimSpace(err.Message+" "+hint)).
 		With("AWSAccessKeyId", p.accessKey).
 		With("StringToSign", string(p.appendStringToSign(nil, canonical))).
 		With("SignatureProvided", p.signature[:min(len(p.signature), 128)]).

@@ -89,7 +89,7 @@ func TestHeaderAuth(t *testing.T) {
 		{"skew ahead", good, now.Add(-15*time.Minute - time.Second), nil, "RequestTimeTooSkewed"},
 		{"scheme", good, now, set("authorization", "invalid_header"), "InvalidArgument"},
 		{"empty", good, now, set("authorization", ""), "InvalidArgument"},
-		{"v2", good, now, set("authorization", "AWS ak:sig"), "InvalidRequest"},
+		{"v2", good, now, set("authorization", "AWS ak:sig"), "InvalidAccessKeyId"},
 		{"AWS2", good, now, replaceAuth("AWS4-HMAC-SHA256", "AWS2-HMAC-SHA1"), "InvalidArgument"},
 		{"no credential", good, now, replaceAuth("Credential=", "Cred="), "AuthorizationHeaderMalformed"},
 		{"no signature", good, now, replaceAuth(", Signature=", ", SignedHeaders="), "AuthorizationHeaderMalformed"},
@@ -295,6 +295,7 @@ func FuzzVerify(f *testing.F) {
 	hf, _ := good.Header(Unsigned{Method: "GET", Target: "/bkt/k", Host: "h"}, emptySHA256)
 	f.Add(hf.Get("authorization"), "20130524T000000Z", "/bkt/k")
 	f.Add("AWS4-HMAC-SHA256 Credential=a/b/c/d/e,SignedHeaders=host,Signature=00", "", good.Presign(Unsigned{Method: "GET", Target: "/bkt/k", Host: "h"}, time.Hour))
+	f.Add("AWS "+exampleKey+":AAAA", "Fri, 24 May 2013 00:00:00 +0000", "/bkt/k?acl")
 	f.Add("", "", "/bkt/k?AWSAccessKeyId="+exampleKey+"&Expires=9999999999&Signature=AAAAAAAAAAAAAAAAAAAAAAAAAAA%3D&x-amz-acl=private&acl")
 	right := hf.Get("authorization")
 	f.Fuzz(func(t *testing.T, auth, date, target string) {

@@ -56,7 +56,7 @@ type Config struct {
 
 	// RequireSignedPayload refuses UNSIGNED-PAYLOAD over plain HTTP.
 	RequireSignedPayload bool
-	// RefuseSigV2 refuses presigned URLs of Signature Version 2.
+	// RefuseSigV2 refuses Signature Version 2.
 	RefuseSigV2 bool
 	// AccessKey and SecretKey replace the stored keys. Either both are set or none. After
 	// Load they also have the contents of AccessKeyFile and SecretKeyFile.
@@ -191,7 +191,7 @@ func settings() []setting {
 		{name: "tls-key", usage: "PEM `file` with the certificate's private key", value: func(c *Config) value { return (*text)(&c.TLSKey) }},
 		{name: "tls-self-signed", usage: "create a certificate and keep it in the data directories", value: func(c *Config) value { return (*boolean)(&c.TLSSelfSigned) }},
 		{name: "require-signed-payload", usage: "refuse UNSIGNED-PAYLOAD over plain HTTP", value: func(c *Config) value { return (*boolean)(&c.RequireSignedPayload) }},
-		{name: "refuse-sigv2", usage: "refuse presigned URLs and forms with Signature Version 2, the default of boto3 and aws CLI 1", value: func(c *Config) value { return (*boolean)(&c.RefuseSigV2) }},
+		{name: "refuse-sigv2", usage: "refuse Signature Version 2 in headers, URLs and forms; boto3 and aws CLI 1 presign with it by default", value: func(c *Config) value { return (*boolean)(&c.RefuseSigV2) }},
 		{name: "access-key", noFlag: true, usage: "access key; replaces the stored one", value: func(c *Config) value { return (*text)(&c.AccessKey) }},
 		{name: "secret-key", noFlag: true, secret: true, usage: "secret key; replaces the stored one", value: func(c *Config) value { return (*text)(&c.SecretKey) }},
 		{name: "access-key-file", usage: "`file` with the access key", value: func(c *Config) value { return (*text)(&c.AccessKeyFile) }},

@@ -10,7 +10,9 @@ import (
 // checkHost checks that there is exactly one valid Host header. It removes the authority from an
 // absolute-form target, which must match the header.
 func (h *Head) checkHost() error {
-	if n := h.Fields.Count("host"); n != 1 {
+	if n := h.Fields.Count("host"); n == 0 && h.HTTP10 { // as in the health checks of HAProxy
+		return nil
+	} else if n != 1 {
 		return bad("A request must have exactly one Host header.")
 	}
 	h.Host = h.Fields.Get("host")

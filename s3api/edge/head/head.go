@@ -10,7 +10,7 @@ type Head struct {
 	Method string
 	// Target is the request target as sent. For an absolute form it starts at the path.
 	Target string
-	// Host is the value of the Host header, with the port.
+	// Host is the value of the Host header, with the port. Only HTTP/1.0 may lack it.
 	Host string
 	// HTTP10 reports whether the version is HTTP/1.0.
 	HTTP10 bool

@@ -37,7 +37,8 @@ func (s *suite) authorizationHeader(t *testing.T) {
 	s.row(t, 51, "empty", set(""), is(400, "InvalidArgument"))
 	s.row(t, 51, "bearer", set("Bearer abc"), is(400, "InvalidArgument"))
 	s.row(t, 52, "AWS2-HMAC-SHA1", auth("AWS4-HMAC-SHA256", "AWS2-HMAC-SHA1"), is(400, "InvalidArgument"))
-	s.row(t, 52, "signature of version 2", set("AWS ak:sig"), is(400, "InvalidRequest"))
+	s.row(t, 52, "signature of version 2", set("AWS "+s.AccessKey+":sig"), is(403, "SignatureDoesNotMatch"))
+	s.row(t, 52, "version 2 without a signature", set("AWS "+s.AccessKey), is(400, "InvalidArgument"))
 	for _, name := range []string{"Credential", "SignedHeaders", "Signature"} {
 		s.row(t, 53, "no "+name, auth(name+"=", "Other="), malformed)
 	}

@@ -96,7 +96,8 @@ func (s *suite) streaming(t *testing.T) {
 	for _, v := range []string{"abc", "", "-1", "+5"} {
 		s.row(t, 88, "decoded length "+v, s.stream("never", unsignedTrailer, -1, fixed(""), head.Field{Name: "x-amz-decoded-content-length", Value: v}).bytes(), missing)
 	}
-	s.row(t, 89, "small chunk before another", plain(frames("small", big)+"0\r\n\r\n", 5+len(big)), is(400, "InvalidChunkSizeError"))
+	small := s.stream("small", unsignedTrailer, 5+len(big), fixed(frames("small", big)+"0\r\n\r\n"))
+	s.row(t, 89, "small chunk before another", small.bytes(), is(200))
 	s.row(t, 90, "chunk of 2 GiB", plain("80000000\r\nabc", 100), is(400))
 	s.row(t, 90, "chunk of 16 EiB", plain("ffffffffffffffff\r\nabc", 100), is(400))
 	s.row(t, 90, "line of 5 KiB", plain(strings.Repeat("0", 5<<10)+"\r\n", 100), is(400))
