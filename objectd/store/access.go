@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"catena/objectd/store/internal/storeerr"
 	"catena/objectd/vfs"
 )
 
@@ -12,6 +13,9 @@ import (
 // changed their permissions, open files usually still work. So the store continues with these, and calls that need
 // a path wait. The user of the store decides when to give it up.
 type access struct {
+	dir     string
+	logger  *slog.Logger
+	failure *storeerr.Failure
 	// waits is set when Open has succeeded. Before that, an error ends it.
 	waits atomic.Bool
 	// waiting is the number of calls that wait.
@@ -31,19 +35,19 @@ func (s *Store) Inaccessible() error {
 	return nil
 }
 
-// awaitAccess makes a call that uses a path. While the path is inaccessible, it repeats the call, until the store
+// await makes a call that uses a path. While the path is inaccessible, it repeats the call, until the store
 // fails.
-func (s *Store) awaitAccess(call func() error) error {
+func (a *access) await(call func() error) error {
 	err := call()
-	if !vfs.IsInaccessible(err) || !s.access.waits.Load() {
+	if !vfs.IsInaccessible(err) || !a.waits.Load() {
 		return err
 	}
-	s.access.waiting.Add(1)
-	defer s.access.waiting.Add(-1)
+	a.waiting.Add(1)
+	defer a.waiting.Add(-1)
 	for vfs.IsInaccessible(err) {
-		s.loseAccess(err)
+		a.lose(err)
 		select {
-		case <-s.failure.Done():
+		case <-a.failure.Done():
 			return err
 		case <-time.After(accessPause):
 		}
@@ -52,16 +56,16 @@ func (s *Store) awaitAccess(call func() error) error {
 	return err
 }
 
-func (s *Store) loseAccess(err error) {
-	if s.access.lost.Swap(&err) == nil {
-		s.cfg.Logger.Warn("directory is inaccessible, so writes that need a new file wait; they continue when the server has access again",
-			slog.String("dir", s.cfg.Dir), slog.Any("err", err))
+func (a *access) lose(err error) {
+	if a.lost.Swap(&err) == nil {
+		a.logger.Warn("directory is inaccessible, so writes that need a new file wait; they continue when the server has access again",
+			slog.String("dir", a.dir), slog.Any("err", err))
 	}
 }
 
-// regainAccess is called when the directory can be used. Other paths in it may still be inaccessible.
-func (s *Store) regainAccess() {
-	if s.access.waiting.Load() == 0 && s.access.lost.Swap(nil) != nil {
-		s.cfg.Logger.Info("directory is accessible again", slog.String("dir", s.cfg.Dir))
+// regain is called when the directory can be used. Other paths in it may still be inaccessible.
+func (a *access) regain() {
+	if a.waiting.Load() == 0 && a.lost.Swap(nil) != nil {
+		a.logger.Info("directory is accessible again", slog.String("dir", a.dir))
 	}
 }

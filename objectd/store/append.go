@@ -118,14 +118,12 @@ func (s *Store) admitCreate(r *Record, kind chain.Kind) error {
 	if kind != chain.KindIndex && kind != chain.KindData {
 		return &Error{Kind: ErrInvalid, Op: "create replica", Key: r.key, Detail: kind.String()}
 	}
-	s.replicasMu.Lock()
-	defer s.replicasMu.Unlock()
-	if s.replicas[r.key] != nil {
+	rep := newReplica(r.key, kind)
+	rep.creating = true
+	if !s.replicas.add(rep) {
 		return &Error{Kind: ErrInvalid, Op: "create replica", Key: r.key, Detail: "replica exists"}
 	}
-	r.rep = newReplica(r.key, kind)
-	r.rep.creating = true
-	s.replicas[r.key] = r.rep
+	r.rep = rep
 	return nil
 }
 
@@ -147,9 +145,7 @@ func (s *Store) withdraw(r *Record) {
 		r.rep.dropped = false
 	case *createRecord:
 		r.rep.dropped = true
-		s.replicasMu.Lock()
-		delete(s.replicas, r.key)
-		s.replicasMu.Unlock()
+		s.replicas.remove(r.key)
 	}
 }
 

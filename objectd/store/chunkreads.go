@@ -8,6 +8,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/data"
+	"catena/objectd/store/internal/format"
 	"catena/objectd/store/internal/segment"
 	"catena/objectd/vfs"
 )
@@ -21,7 +22,7 @@ func (s *Store) List(k Key, after chain.ChunkID, max int) (chunks []data.Chunk, 
 	}
 	defer s.pins.unpin(s.pins.pin())
 	var recs []*sealedChunk
-	err = s.eachChunk(k, after, func(_, v []byte) (bool, error) {
+	err = s.rows.eachChunk(k, after, func(_, v []byte) (bool, error) {
 		c, _, _, err := parseChunkRow(v)
 		if err != nil {
 			return false, err
@@ -74,7 +75,7 @@ func (s *Store) sealedChunk(op string, k Key, id chain.ChunkID) (*sealedChunk, e
 	if _, err := s.replica(op, k, chain.KindData); err != nil {
 		return nil, err
 	}
-	c, err := s.chunkAt(chunkRowKey(k, id))
+	c, err := s.rows.chunkAt(chunkRowKey(k, id))
 	if err != nil {
 		return nil, s.readError(op, k, err)
 	}
@@ -109,17 +110,10 @@ func (s *Store) readChunkWith(k Key, id chain.ChunkID, p []byte, off uint32, rea
 		return &Error{Kind: ErrInvalid, Op: "read chunk", Key: k, Chunk: id, Detail: "range is outside the chunk"}
 	}
 	err = s.readChunk(k, c, p, off, read)
-	if errors.Is(err, ErrDamaged) && s.isReplaced(k, c) {
+	if errors.Is(err, ErrDamaged) && s.rows.isReplaced(k, c) {
 		return s.readChunkWith(k, id, p, off, read)
 	}
 	return err
-}
-
-// isReplaced reports whether a chunk was removed or repaired since its row was read. A slow disk may
-// return an error long after that.
-func (s *Store) isReplaced(k Key, c *sealedChunk) bool {
-	now, err := s.chunkAt(chunkRowKey(k, c.header.ID))
-	return err == nil && (now == nil || now.extent != c.extent)
 }
 
 // HasChunk reports whether a replica has a sealed chunk. It reads none of its content.
@@ -133,7 +127,7 @@ func (s *Store) HasChunk(k Key, id chain.ChunkID) (bool, error) {
 
 // FindChunk returns a chunk of any replica of a chain on this store, or an intact copy in quarantine.
 func (s *Store) FindChunk(on chain.ChainID, id chain.ChunkID) (data.Chunk, bool) {
-	for _, r := range s.replicaList() {
+	for _, r := range s.replicas.list() {
 		if r.key.Chain == on && r.kind == chain.KindData {
 			if info, err := s.Chunk(r.key, id); err == nil {
 				return info.Chunk, true
@@ -148,11 +142,11 @@ func (s *Store) FindChunk(on chain.ChainID, id chain.ChunkID) (data.Chunk, bool)
 // quarantine. A copy has the same header, and the same checksums if they are known. ReadCopy returns
 // ErrGone if there is none. Most stores have none, so it calls alloc only once it has found a copy.
 func (s *Store) ReadCopy(on chain.ChainID, c data.Chunk, off uint32, size int, alloc func(size int) []byte) ([]byte, error) {
-	for _, r := range s.replicaList() {
+	for _, r := range s.replicas.list() {
 		if r.key.Chain != on || r.kind != chain.KindData {
 			continue
 		}
-		if _, damaged := s.damaged.get(r.key, c.Header.ID); damaged && size > sumBlock {
+		if _, damaged := s.damaged.Get(r.key, c.Header.ID); damaged && size > format.SumBlock {
 			continue // it may be damaged in this range; the caller then tries single blocks
 		}
 		info, err := s.Chunk(r.key, c.Header.ID)
@@ -183,7 +177,7 @@ func (s *Store) readChunk(k Key, c *sealedChunk, p []byte, off uint32, read read
 		return nil
 	}
 	begin, end := c.offset+off, c.offset+off+uint32(len(p))
-	from, to := begin/sumBlock*sumBlock, min((end+sumBlock-1)/sumBlock*sumBlock, c.extent.N)
+	from, to := begin/format.SumBlock*format.SumBlock, min((end+format.SumBlock-1)/format.SumBlock*format.SumBlock, c.extent.N)
 	if from == begin && to == end {
 		return s.readBlocks(k, c, p, from, read)
 	}
@@ -202,14 +196,16 @@ func (s *Store) readBlocks(k Key, c *sealedChunk, b []byte, from uint32, read re
 			return failed // the data itself may be intact
 		}
 		err = &Error{Kind: ErrDamaged, Op: "read chunk", Key: k, Chunk: c.header.ID, Detail: segment.Name(c.extent.Slot) + ": " + why, Err: err}
-		if s.isReplaced(k, c) || s.damaged.note(k, c.header.ID, why) {
+		if s.rows.isReplaced(k, c) || s.damaged.Note(k, c.header.ID, why) {
 			return err // an existing mark may be that of a newer copy
 		}
-		s.countDamagedChunk(k, c.header.ID)
+		if !s.damaged.WasCounted(k, c.header.ID) {
+			s.damagedReads.Add()
+		}
 		s.cfg.Logger.Error("chunk damaged", slog.String("object", c.header.Key),
 			slog.String("bucket_id", c.header.Bucket.String()), slog.Any("err", err))
-		if s.isReplaced(k, c) {
-			s.damaged.forget(k, c.header.ID)
+		if s.rows.isReplaced(k, c) {
+			s.damaged.Forget(k, c.header.ID)
 		}
 		return err
 	}

@@ -22,14 +22,14 @@ func TestTheIDOfAQueuedCloneIsInUse(t *testing.T) {
 	require.NoError(t, appendAll(s, CreateReplica(dt, chain.KindData)))
 	require.NoError(t, writeChunk(s, dt, 1, 70_000))
 	h := data.Header{ID: chunkID(3), Key: "clone", Size: 70_000}
-	s.replicas[dt].mu.Lock()
-	s.replicas[dt].cloning[h.ID] = true
-	s.replicas[dt].mu.Unlock()
+	s.replicas.get(dt).mu.Lock()
+	s.replicas.get(dt).cloning[h.ID] = true
+	s.replicas.get(dt).mu.Unlock()
 	require.ErrorIs(t, s.Clone(dt, h, chunkID(1), 0, nil), ErrInvalid)
 	require.ErrorIs(t, s.Reserve(dt, h), ErrInvalid)
-	delete(s.replicas[dt].cloning, h.ID)
+	delete(s.replicas.get(dt).cloning, h.ID)
 	require.NoError(t, cloneChunk(t, s, h, 1, 0))
-	require.Empty(t, s.replicas[dt].cloning)
+	require.Empty(t, s.replicas.get(dt).cloning)
 	require.NoError(t, s.Close())
 }
 
@@ -41,11 +41,11 @@ func TestClonesAndDamage(t *testing.T) {
 	require.NoError(t, writeChunk(s, dt, 1, 70_000))
 	h := data.Header{ID: chunkID(2), Key: "clone", Size: 70_000}
 	require.NoError(t, cloneChunk(t, s, h, 1, 0))
-	s.damaged.note(dt, chunkID(1), "bad block")
+	s.damaged.Note(dt, chunkID(1), "bad block")
 	late := data.Header{ID: chunkID(3), Key: "clone", Size: 70_000}
 	require.NoError(t, cloneChunk(t, s, late, 1, 0))
 	require.Len(t, s.Damaged(), 2)
-	s.damaged.note(dt, h.ID, "bad block")
+	s.damaged.Note(dt, h.ID, "bad block")
 
 	require.ErrorIs(t, s.Clone(dt, h, late.ID, 0, nil), ErrInvalid)
 	require.NoError(t, writeChunk(s, dt, 1, 70_000)) // a good copy

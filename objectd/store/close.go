@@ -17,16 +17,16 @@ func (s *Store) Close() error {
 	s.BeginClose()
 	s.log.Stop()
 	s.maintenance.stop()
-	s.direct.wait(s.failure)
+	s.chunks.Wait()
 	if s.Failed() == nil {
-		s.checkFiles(true)
+		s.fileChecks.check(true)
 		s.saveLogEnd()
 	}
 	var err error
 	if s.Failed() == nil && !s.log.Abandoned() {
 		s.maintenance.mu.Lock()
-		s.maintenance.saveDamagedReads()
-		s.maintenance.saveDamagedList()
+		s.damagedReads.Save()
+		s.damaged.Save()
 		err = s.maintenance.flush()
 		s.maintenance.mu.Unlock()
 	}

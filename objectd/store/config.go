@@ -20,8 +20,8 @@ import (
 const (
 	// DefaultSegmentSize has room for the header and exactly eight chunks of the largest size.
 	DefaultSegmentSize = 8*chain.MaxChunk + segment.HeaderBytes
-	MinSegmentSize     = 256 << 10
-	MaxSegmentSize     = 1 << 30
+	MinSegmentSize     = segment.MinSize
+	MaxSegmentSize     = segment.MaxSize
 )
 
 // MinOpenFiles is the minimum of Config.OpenFiles. Pebble may keep 64 tables open even if

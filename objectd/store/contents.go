@@ -36,24 +36,14 @@ func (t *tally) add(o tally) {
 
 // Contents returns the contents of all replicas. It never waits for the disk.
 func (s *Store) Contents() map[Key]Contents {
-	scanned := cmp.Or(s.sizes.Load(), &measured{})
+	scanned := cmp.Or(s.sizes.last.Load(), &measured{})
 	damaged := map[Key]int64{}
 	for _, c := range s.Damaged() {
 		damaged[c.Key]++
 	}
 	out := map[Key]Contents{}
-	for k, t := range s.tallies() {
+	for k, t := range s.replicas.tallies() {
 		out[k] = Contents{Chunks: t.chunks, Bytes: t.bytes, Damaged: damaged[k], Size: max(scanned.rest(k)+t.written, 0)}
-	}
-	return out
-}
-
-func (s *Store) tallies() map[Key]tally {
-	out := map[Key]tally{}
-	for _, r := range s.replicaList() {
-		r.tallyMu.Lock()
-		out[r.key] = r.tally
-		r.tallyMu.Unlock()
 	}
 	return out
 }

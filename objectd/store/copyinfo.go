@@ -25,7 +25,7 @@ func (s *Store) CheckChunk(k Key, id chain.ChunkID, verify bool) (info CopyInfo,
 	}
 	defer s.pins.unpin(s.pins.pin())
 	var c *sealedChunk
-	_, err = s.row(chunkRowKey(k, id), func(v []byte) (err error) { c, _, info.Origin, err = parseChunkRow(v); return err })
+	_, err = s.rows.row(chunkRowKey(k, id), func(v []byte) (err error) { c, _, info.Origin, err = parseChunkRow(v); return err })
 	switch {
 	case err != nil:
 		return info, s.readError(op, k, err)

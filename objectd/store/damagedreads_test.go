@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
+	"catena/objectd/store/internal/damage"
 	"catena/objectd/store/internal/segment"
 	"catena/objectd/vfs"
 )
@@ -40,7 +41,7 @@ func TestDamagedReadsAreCountedAfterTheRepairAndTheRestart(t *testing.T) {
 		require.EqualValues(t, 1, again.Stats().DamagedReads, name)
 		require.NoError(t, again.Close())
 	}
-	require.NoError(t, vfs.WriteFile(mem, "d", damagedReadsFile, []byte("\x00")))
+	require.NoError(t, vfs.WriteFile(mem, "d", damage.ReadsFile, []byte("\x00")))
 	s = open(t, mem)
 	require.EqualValues(t, 1, s.Stats().DamagedReads, "a damaged file is damage too")
 	require.NoError(t, s.Close())
@@ -51,10 +52,10 @@ func TestDamagedChunksAreFoundAgainAfterARestart(t *testing.T) {
 	mem := vfs.NewMem()
 	s := open(t, mem)
 	restart := func() {
-		require.Eventually(t, s.damagedList.reread.Load, time.Minute, time.Millisecond)
+		require.Eventually(t, s.damaged.IsReread, time.Minute, time.Millisecond)
 		require.NoError(t, s.Close())
 		s = open(t, mem)
-		require.Eventually(t, s.damagedList.reread.Load, time.Minute, time.Millisecond)
+		require.Eventually(t, s.damaged.IsReread, time.Minute, time.Millisecond)
 	}
 	require.NoError(t, appendAll(s, CreateReplica(dt, chain.KindData)))
 	require.NoError(t, writeChunk(s, dt, 1, 1000))
@@ -127,7 +128,7 @@ func TestAnUnchangedListOfDamagedChunksIsNotEncoded(t *testing.T) {
 		defer s.Close()
 		s.maintenance.mu.Lock()
 		defer s.maintenance.mu.Unlock()
-		require.Zero(t, testing.AllocsPerRun(100, s.maintenance.saveDamagedList))
+		require.Zero(t, testing.AllocsPerRun(100, s.damaged.Save))
 	})
 }
 
@@ -155,7 +156,7 @@ func TestLogNamesTheBucketOfADamagedChunk(t *testing.T) {
 	require.ErrorIs(t, err, ErrDamaged)
 	require.NoError(t, writeChunk(s, dt, 1, 1000))
 	require.NoError(t, s.Close())
-	require.EqualValues(t, 1, s.readBack.repairs.Load())
+	require.EqualValues(t, 1, s.readBack.Repairs())
 	require.Contains(t, out.String(), `msg="chunk repaired" object=key1`)
 	require.Contains(t, out.String(), `msg="chunk damaged" object=key1 bucket_id=`+chain.BucketID{9}.String())
 }

@@ -35,13 +35,6 @@ func (st *stager) passDamageMarks(parent, child Key, start []byte) error {
 	return errors.Join(err, it.Error(), it.Close())
 }
 
-// wasCopiedDamaged reports whether a row is marked. Its damage then says nothing about the place that it is in now, which
-// may be on a new disk.
-func (s *Store) wasCopiedDamaged(k Key, row []byte) bool {
-	marked, _ := s.hasRow(append(metaKey(k, metaDamaged), row...)) // after an error, the damage counts
-	return marked
-}
-
 // findDamagedRows returns the marked rows of a replica that are still damaged. It removes the marks of the
 // others, which were repaired, replaced or deleted. Open calls it, so no row changes meanwhile.
 func (s *Store) findDamagedRows(r *replica) (damaged [][]byte, err error) {
@@ -67,7 +60,7 @@ func (s *Store) findDamagedRows(r *replica) (damaged [][]byte, err error) {
 
 // isRowDamaged reports whether a row exists and has a payload that cannot be read.
 func (s *Store) isRowDamaged(r *replica, row []byte) bool {
-	_, err := s.row(r.rowKey(row), func(v []byte) error {
+	_, err := s.rows.row(r.rowKey(row), func(v []byte) error {
 		h, rest, err := parseRowHead(v)
 		if err == nil && h.tag != tagValue {
 			_, _, err = s.payload(r.key, row, h, rest)

@@ -13,7 +13,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/data"
-	"catena/objectd/store/internal/segment"
+	"catena/objectd/store/internal/openchunk"
 	"catena/objectd/vfs"
 )
 
@@ -45,7 +45,7 @@ func writeFrames(t *testing.T, s *Store, id chain.ChunkID, b []byte, next func()
 // slowFrames returns the frame sizes of a client that is too slow for batches.
 func slowFrames(size int) func() int {
 	return func() int {
-		time.Sleep(2 * maxBatchDelay)
+		time.Sleep(2 * openchunk.MaxBatchDelay)
 		return size
 	}
 }
@@ -137,7 +137,7 @@ func beginChunk(t *testing.T, s *Store, n, frames int) {
 // Regression: a store wrote each frame from the network separately, at six times the CPU time of a single process.
 func TestFramesThatArriveOneByOneShareAWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const size = 2*batchBytes + 300_000
+		const size = 2*openchunk.BatchBytes + 300_000
 		s, writes := openFastDirect(t)
 		h, began := headerOf(1, size), time.Now()
 		require.NoError(t, s.Reserve(dt, h))
@@ -146,19 +146,6 @@ func TestFramesThatArriveOneByOneShareAWrite(t *testing.T) {
 		require.EqualValues(t, 3, writes.Load())
 		require.Zero(t, time.Since(began), "the last frame waits for no others")
 		requireChunk(t, s, 1, size)
-		require.NoError(t, s.Close())
-	})
-}
-
-func TestAStalledChunkIsWrittenAfterTheBatchDelay(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s, writes := openFastDirect(t)
-		beginChunk(t, s, 1, 2)
-		require.Zero(t, writes.Load())
-		time.Sleep(maxBatchDelay)
-		synctest.Wait()
-		require.EqualValues(t, 1, writes.Load())
-		require.Empty(t, s.direct.queued)
 		require.NoError(t, s.Close())
 	})
 }
@@ -181,16 +168,16 @@ func TestStalledChunksDoNotBlockWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, _ := openFastDirect(t)
 		began := time.Now()
-		for n := range maxQueuedFrames {
+		for n := range openchunk.MaxQueuedFrames {
 			beginChunk(t, s, n, 2)
 		}
-		require.NoError(t, writeChunk(s, dt, maxQueuedFrames, 200_000))
-		for n := range maxQueuedFrames - 1 {
+		require.NoError(t, writeChunk(s, dt, openchunk.MaxQueuedFrames, 200_000))
+		for n := range openchunk.MaxQueuedFrames - 1 {
 			s.Release(dt, chunkID(n))
 		}
 		synctest.Wait()
 		require.EqualValues(t, 200_000, s.Stats().ReservedBytes)
-		beginChunk(t, s, maxQueuedFrames+1, 1)
+		beginChunk(t, s, openchunk.MaxQueuedFrames+1, 1)
 		require.NoError(t, s.Close())
 		require.Zero(t, time.Since(began))
 	})
@@ -200,15 +187,15 @@ func TestStalledChunksDoNotBlockWrites(t *testing.T) {
 func TestStalledChunksDoNotPreventBatches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, writes := openFastDirect(t)
-		for n := range maxQueuedFrames / 2 {
+		for n := range openchunk.MaxQueuedFrames / 2 {
 			beginChunk(t, s, n, 1)
 		}
 		const frames = 10
-		beginChunk(t, s, maxQueuedFrames, frames)
+		beginChunk(t, s, openchunk.MaxQueuedFrames, frames)
 		require.EqualValues(t, frames, writes.Load(), "each frame evicts a stalled chunk")
-		time.Sleep(maxBatchDelay)
+		time.Sleep(openchunk.MaxBatchDelay)
 		synctest.Wait()
-		require.EqualValues(t, maxQueuedFrames/2+1, writes.Load(), "one write for each chunk")
+		require.EqualValues(t, openchunk.MaxQueuedFrames/2+1, writes.Load(), "one write for each chunk")
 		require.NoError(t, s.Close())
 	})
 }
@@ -240,7 +227,7 @@ func TestASlowDiskLimitsTheQueuedFrames(t *testing.T) {
 		var begun atomic.Int32
 		go writeFrames(t, s, h.ID, chunkBytes(1, int(h.Size)), func() int { begun.Add(1); return vfs.BlockSize })
 		synctest.Wait()
-		require.EqualValues(t, maxQueuedFrames+1, begun.Load())
+		require.EqualValues(t, openchunk.MaxQueuedFrames+1, begun.Load())
 		close(disk.tokens)
 		synctest.Wait()
 		require.EqualValues(t, 200, begun.Load())
@@ -279,16 +266,14 @@ func TestAFailureEndsTheWaitForADirectWrite(t *testing.T) {
 
 func TestDirectAndBufferedWritesDoNotShareASegment(t *testing.T) {
 	s := openDirect(t, vfs.NewMem(), "d")
-	segmentOf := func(n, size int) *segment.File {
+	segmentOf := func(n, size int) uint32 {
 		require.NoError(t, s.Reserve(dt, headerOf(n, size)))
-		r, err := s.replica("test", dt, chain.KindData)
-		require.NoError(t, err)
-		return r.openChunk(chunkID(n)).seg
+		return s.replicas.get(dt).open[chunkID(n)].Extent.Slot
 	}
 	direct, buffered := segmentOf(1, 50_000), segmentOf(2, 5000)
-	require.NotSame(t, direct, buffered)
-	require.Same(t, direct, segmentOf(3, 50_000))
-	require.Same(t, buffered, segmentOf(4, 5000))
+	require.NotEqual(t, direct, buffered)
+	require.Equal(t, direct, segmentOf(3, 50_000))
+	require.Equal(t, buffered, segmentOf(4, 5000))
 	require.NoError(t, s.Close())
 }
 

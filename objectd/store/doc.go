@@ -47,6 +47,8 @@
 //
 //   - wal is the log, space allocates the space for chunks, and rows is the Pebble
 //     database. They do not import each other.
+//   - openchunk writes the content of chunks into their space.
+//   - damage, identity and logend own the small files beside the segments and the rows.
 //   - segment manages the files that wal and space share.
 //   - format has the checksums and blocks of all files, storeerr the errors.
 //

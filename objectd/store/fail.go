@@ -13,7 +13,7 @@ import (
 func (s *Store) failed(err *Error) {
 	s.cfg.Logger.Error("store failed and stops", slog.String("op", err.Op), slog.Any("err", err.Err))
 	s.metrics.failed.Set(1)
-	go s.wakeAll() // in a goroutine, since the caller may hold a replica's lock
+	go s.replicas.wakeAll() // in a goroutine, since the caller may hold a replica's lock
 	if s.cfg.OnFail != nil {
 		go s.cfg.OnFail(s.explain(err))
 	}
@@ -44,17 +44,11 @@ func (s *Store) DiskWait() time.Duration { return max(s.log.DiskWait(), s.reads.
 func (s *Store) ReadsEnded() (n int64, busy bool) { return s.reads.OldestEnded() }
 
 // DirectWritesEnded returns the progress of the writes that WriteFrame has only queued: see vfs.Calls.Ended.
-func (s *Store) DirectWritesEnded() (n int64, busy bool) { return s.direct.calls.Ended() }
+func (s *Store) DirectWritesEnded() (n int64, busy bool) { return s.chunks.Calls.Ended() }
 
 // SetSlow sets the metric that tells whether the disk is slow. Only the caller can judge that, because
 // it depends on the other disks.
-func (s *Store) SetSlow(slow bool) {
-	if slow {
-		s.metrics.slow.Set(1)
-	} else {
-		s.metrics.slow.Set(0)
-	}
-}
+func (s *Store) SetSlow(slow bool) { s.metrics.slow.Set(oneIf(slow)) }
 
 // Failed returns why the store failed, or nil.
 func (s *Store) Failed() error { return s.failure.Err() }

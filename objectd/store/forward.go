@@ -47,7 +47,7 @@ func (c *copying) isBehind(written int64) bool {
 // record that deletes the row could precede the copy in the log and be freed first, and a
 // rebuild would restore the deleted row.
 func (m *maintenance) forwardOldest(old []*segment.File, live map[uint64]liveness) {
-	mustRepair := m.s.countToRepair(old) > 0
+	mustRepair := m.s.logRepair.Count(old) > 0
 	if m.copying != nil || len(old) < m.s.cfg.forwardFrom && !mustRepair {
 		return
 	}
@@ -57,7 +57,7 @@ func (m *maintenance) forwardOldest(old []*segment.File, live map[uint64]livenes
 	if old[0].Inc <= m.copied && time.Since(m.copiedAt) < flushEvery {
 		return // pending entries change its last rows, and may stay pending for long
 	}
-	free, size, divisors := m.s.free.last.Load(), m.s.cfg.SegmentSize, m.s.compactionDivisors()
+	free, size, divisors := m.s.free.last.Load(), m.s.cfg.SegmentSize, m.compactionDivisors()
 	// More than one, because all rows are scanned for them. Other writes need the rest of the space meanwhile.
 	n := m.s.log.Reserve(min((len(old)+divisors.step-1)/divisors.step, int(free.left()/4/size)))
 	oldest, all := liveIn(old[:n], live), liveIn(old, live)
@@ -222,7 +222,7 @@ func (m *maintenance) takePostponed() bool {
 // collect returns copies of the next group of live records, and advances p.
 func (m *maintenance) collect(p *copying) ([]Record, error) {
 	c := collector{m: m, reread: p.reread, room: m.s.cfg.copyBytes, versions: map[*replica]uint64{}}
-	for _, r := range m.s.replicaList() {
+	for _, r := range m.s.replicas.list() {
 		c.versions[r] = r.version.Load()
 	}
 	next := p.next
@@ -264,15 +264,13 @@ type collector struct {
 // add copies the record of a row or chunk, which is in the segment with incarnation inc.
 func (c *collector) add(key, v []byte, inc uint64) error {
 	s := c.m.s
-	k, sub, rest, ok := s.parseOwnedKey(key)
+	k, sub, rest, ok := s.replicas.parseOwnedKey(key)
 	if !ok {
 		q, err := parseQuarantineRow(key, v)
 		c.recs = append(c.recs, Record{key: q.Key, content: &quarantineRecord{q.Header.ID, q.quarantined}, origin: q.No, finalize: s.checkQuarantineCopy})
 		return err
 	}
-	s.replicasMu.RLock()
-	rep := s.replicas[k]
-	s.replicasMu.RUnlock()
+	rep := s.replicas.get(k)
 	version, ok := c.versions[rep]
 	if !ok {
 		return nil // the replica was dropped
@@ -359,10 +357,10 @@ func (s *Store) omitReplacedRows(r *Record) {
 	page := r.content.(*pageRecord)
 	page.rows = slices.DeleteFunc(page.rows, func(p pageRow) bool {
 		key := r.rep.rowKey(p.key)
-		if owner, _, _, _ := s.parseOwnedKey(key); owner != r.key {
+		if owner, _, _, _ := s.replicas.parseOwnedKey(key); owner != r.key {
 			return true
 		}
-		same, err := s.sameRow(key, rowHead{inc: p.inc, rev: p.rev, origin: p.origin})
+		same, err := s.rows.sameRow(key, rowHead{inc: p.inc, rev: p.rev, origin: p.origin})
 		return err != nil || !same
 	})
 }
@@ -396,7 +394,7 @@ func (s *Store) pendingRows(rep *replica) (keys map[string]bool, ok bool) {
 // replaced meanwhile, it replaces the record by an empty one. A removal that is still pending comes
 // later in the log.
 func (s *Store) checkChunkCopy(r *Record) {
-	same, err := s.sameChunk(chunkRowKey(r.key, r.content.(*chunkRecord).chunk.header.ID), r.origin)
+	same, err := s.rows.sameChunk(chunkRowKey(r.key, r.content.(*chunkRecord).chunk.header.ID), r.origin)
 	if err != nil || !same {
 		r.content = &pageRecord{}
 	}

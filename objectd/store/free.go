@@ -16,6 +16,7 @@ import (
 // freeReading caches the free space, since every query costs system calls. On a disk that hangs, they
 // may never return. So only the callers of Free wait for a query. All others use the last result.
 type freeReading struct {
+	s *Store
 	// querying holds a token during a query.
 	querying chan struct{}
 	// queries measures the queries.
@@ -26,9 +27,9 @@ type freeReading struct {
 
 // init sets the result until the first query succeeds. Then the space is unknown, so it is enough for
 // the first write to find out.
-func (r *freeReading) init(segmentSize int64) {
-	r.querying = make(chan struct{}, 1)
-	r.last.Store(&freeSpace{bytes: segmentSize})
+func (r *freeReading) init(s *Store) {
+	r.s, r.querying = s, make(chan struct{}, 1)
+	r.last.Store(&freeSpace{bytes: s.cfg.SegmentSize})
 }
 
 // freeSpace is the free space at one time.
@@ -61,7 +62,7 @@ const readFreeEvery = 250 * time.Millisecond
 // Free may wait for the disk. If that hangs, only the caller whose query hangs is left behind when the
 // store fails. If the query shows that the directory is lost or read-only, the store fails. After any
 // other error, Free returns the last known value.
-func (s *Store) Free() int64 { return s.readFree(readFreeEvery) }
+func (s *Store) Free() int64 { return s.free.read(readFreeEvery) }
 
 // LastFree returns the result of the last call of Free. It never waits for the disk.
 func (s *Store) LastFree() int64 { return s.free.last.Load().bytes }
@@ -84,7 +85,7 @@ func (s *Store) largestChunk() int64 { return min(chain.MaxChunk, s.cfg.SegmentS
 // once could use up the reserve before the next query.
 func (s *Store) FreeNow() int64 {
 	if s.segs.Newest() != s.free.last.Load().newest {
-		return s.readFree(0)
+		return s.free.read(0)
 	}
 	return s.Free()
 }
@@ -96,40 +97,40 @@ func (s *Store) MayBeFull() bool {
 	return f.bytes <= 0 || s.segs.Newest() != f.newest
 }
 
-func (s *Store) readFree(maxAge time.Duration) int64 {
+func (r *freeReading) read(maxAge time.Duration) int64 {
 	select {
-	case s.free.querying <- struct{}{}:
-		defer func() { <-s.free.querying }()
-	case <-s.failure.Done():
-		return s.free.last.Load().bytes
+	case r.querying <- struct{}{}:
+		defer func() { <-r.querying }()
+	case <-r.s.failure.Done():
+		return r.last.Load().bytes
 	}
-	now := s.cfg.Now()
-	if now.Sub(s.free.last.Load().at) >= maxAge && s.Failed() == nil && s.segs != nil {
-		s.queryFree(now)
+	now := r.s.cfg.Now()
+	if now.Sub(r.last.Load().at) >= maxAge && r.s.Failed() == nil && r.s.segs != nil {
+		r.query(now)
 	}
-	return s.free.last.Load().bytes
+	return r.last.Load().bytes
 }
 
-// queryFree queries the free space. The caller holds the token of querying.
-func (s *Store) queryFree(now time.Time) {
-	defer s.free.queries.Begin()()
-	newest := s.segs.Newest()
-	u, err := s.dirUsage()
+// query queries the free space. The caller holds the token of querying.
+func (r *freeReading) query(now time.Time) {
+	defer r.queries.Begin()()
+	newest := r.s.segs.Newest()
+	u, err := r.s.dirUsage()
 	switch {
 	case err == nil && u.ReadOnly: // without writes, nothing else would notice
-		s.failure.Fail("check directory", &fs.PathError{Op: "write", Path: s.cfg.Dir, Err: syscall.EROFS})
+		r.s.failure.Fail("check directory", &fs.PathError{Op: "write", Path: r.s.cfg.Dir, Err: syscall.EROFS})
 	case err == nil:
-		s.regainAccess()
-		f := s.splitFree(u)
-		f.at, f.newest, f.nearlyFullAt = now, newest, s.free.last.Load().nearlyFullAt
+		r.s.access.regain()
+		f := r.split(u)
+		f.at, f.newest, f.nearlyFullAt = now, newest, r.last.Load().nearlyFullAt
 		if f.isNearlyFull() {
 			f.nearlyFullAt = now
 		}
-		s.free.last.Store(&f)
+		r.last.Store(&f)
 	case vfs.IsInaccessible(err):
-		s.loseAccess(err)
+		r.s.access.lose(err)
 	case vfs.IsGone(err):
-		s.failure.Fail("check directory", explainLostDir(err))
+		r.s.failure.Fail("check directory", explainLostDir(err))
 	}
 }
 
@@ -176,22 +177,22 @@ func Capacity(diskBytes int64) int64 {
 	return max(diskBytes-reserve-DefaultSegmentSize, 0)
 }
 
-// splitFree splits the free space, including free segments, into the part available to creates
+// split splits the free space, including free segments, into the part available to creates
 // and the reserved part. If the largest chunk does not fit, free is negative and shows how much
 // space is missing: the store is then full for all creates alike. Without inodes, no space is
 // available.
-func (s *Store) splitFree(u vfs.Usage) freeSpace {
-	reserve := s.cfg.reserve(u)
-	n, _ := s.segs.Count()
-	reserve = max(reserve, int64(n[segment.Record]/reservedPart)*s.cfg.SegmentSize)
-	if s.log.Room() < s.cfg.SegmentSize {
+func (r *freeReading) split(u vfs.Usage) freeSpace {
+	reserve := r.s.cfg.reserve(u)
+	n, _ := r.s.segs.Count()
+	reserve = max(reserve, int64(n[segment.Record]/reservedPart)*r.s.cfg.SegmentSize)
+	if r.s.log.Room() < r.s.cfg.SegmentSize {
 		// The next segment of the log is not prepared yet. One chunk can take a whole segment, and must leave
 		// that one and the one for maintenance.
-		reserve = max(reserve, 2*s.cfg.SegmentSize-s.largestChunk())
+		reserve = max(reserve, 2*r.s.cfg.SegmentSize-r.s.largestChunk())
 	}
-	left := int64(u.Available) + int64(n[segment.Free])*s.cfg.SegmentSize
-	free := left - reserve - s.cfg.SegmentSize - s.rowReserve.Load()
-	if largest := s.largestChunk(); free < largest {
+	left := int64(u.Available) + int64(n[segment.Free])*r.s.cfg.SegmentSize
+	free := left - reserve - r.s.cfg.SegmentSize - r.s.rowReserve.Load()
+	if largest := r.s.largestChunk(); free < largest {
 		free -= largest
 	}
 	lacksInodes := free > 0 && u.Inodes > 0 && u.FreeInodes < reservedInodes

@@ -153,7 +153,7 @@ func TestCompactionResumesWhenSpaceReturns(t *testing.T) {
 		time.Sleep(time.Minute)
 		require.False(t, s.IsCompacting())
 		mem.SetCapacity(size)
-		require.Negative(t, s.readFree(0))
+		require.Negative(t, s.free.read(0))
 		time.Sleep(time.Minute)
 		require.Positive(t, s.Free())
 	})

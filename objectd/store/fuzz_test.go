@@ -8,6 +8,7 @@ import (
 	"catena/chain"
 	"catena/chain/data"
 	"catena/chain/index"
+	"catena/objectd/store/internal/identity"
 	"catena/objectd/store/internal/space"
 	"catena/objectd/store/internal/wal"
 )
@@ -72,11 +73,11 @@ func FuzzRecord(f *testing.F) {
 
 // FuzzDisk decodes the other structures that are read from a disk.
 func FuzzDisk(f *testing.F) {
-	id := identity{store: testStore, segmentSize: MinSegmentSize}
-	f.Add(id.encode())
+	id := identity.Identity{Store: testStore, SegmentSize: MinSegmentSize}
+	f.Add(id.Encode())
 	f.Add(appendPlace(appendRowHead(nil, rowHead{tag: tagPlace, inc: 1, rev: 2, origin: 3}), wal.Place{Slot: 1, Off: 2, N: 3, CRC: 4}))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		_, _ = decodeIdentity(b)
+		_, _ = identity.Decode(b)
 		if rh, rest, err := parseRowHead(b); err == nil {
 			_, _ = parsePlace(rest, rh.inc)
 		}

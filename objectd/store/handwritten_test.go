@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/objectd/store/internal/format"
+	"catena/objectd/store/internal/identity"
 	"catena/objectd/store/internal/segment"
 	"catena/objectd/store/internal/wal"
 	"catena/objectd/vfs"
@@ -46,8 +47,8 @@ type batchlay struct {
 func lay(t *testing.T, fs vfs.FS, segs ...seglay) {
 	t.Helper()
 	require.NoError(t, fs.MkdirAll("d/seg"))
-	id := identity{store: testStore, segmentSize: MinSegmentSize}
-	require.NoError(t, vfs.WriteFile(fs, "d", identityFile, id.encode()))
+	id := identity.Identity{Store: testStore, SegmentSize: MinSegmentSize}
+	require.NoError(t, vfs.WriteFile(fs, "d", identity.FileName, id.Encode()))
 	for i, l := range segs {
 		f, err := fs.Create(vfs.Join("d/seg", segment.Name(uint32(i+1))))
 		require.NoError(t, err)

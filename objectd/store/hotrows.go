@@ -49,7 +49,7 @@ func changesBucket(c Committed) bool {
 }
 
 // snapshot returns a snapshot and the hotRows that match it. They are nil if a writer was active meanwhile.
-func (c *rowCache) snapshot(db *rows.DB) (*rows.Snapshot, *hotRows) {
+func (c *rowCache) snapshot(db *rowDB) (*rows.Snapshot, *hotRows) {
 	before := c.current.Load()
 	snap := db.Snapshot()
 	if c.current.Load() != before {

@@ -138,7 +138,7 @@ func TestTheScanSeesNoNewerRowsThanReaders(t *testing.T) {
 	commit(t, s, ix, entryOf(1, bodyRow("a"), make([]byte, 2000)))
 	readBucketRow(t, s)
 	require.NoError(t, s.rows.Delete(append(replicaKey(ix, subRows), 'a'), pebble.NoSync))
-	_, live, err := s.liveSegments()
+	_, live, err := s.maintenance.liveSegments()
 	require.NoError(t, err)
 	_, visible := readRows(t, s, ix)["a"]
 	require.Equal(t, visible, len(live) > 0)

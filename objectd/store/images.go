@@ -29,7 +29,7 @@ func (m *maintenance) writeImages(kept uint64) error {
 	// A scan may have seen the rows of an Apply that has yet to update the position in memory.
 	m.s.rows.AwaitCallbacks()
 	var recs []Record
-	for _, r := range m.s.replicaList() {
+	for _, r := range m.s.replicas.list() {
 		r.mu.Lock()
 		if !r.creating && (r.image < kept || r.imageSeq != r.applied.Seq) {
 			recs = append(recs, newImage(r))

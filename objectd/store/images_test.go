@@ -88,7 +88,7 @@ func TestRebuiltRowsAreNotRebuiltAgain(t *testing.T) {
 // the rows restored an empty replica.
 func TestALateImageDoesNotRestoreADroppedReplica(t *testing.T) {
 	mem, s := begin(t)
-	late := newImage(s.replicas[ix]) // maintenance writes it later
+	late := newImage(s.replicas.get(ix)) // maintenance writes it later
 	require.NoError(t, appendAll(s, DropReplica(ix, chain.KindIndex)))
 	dropped := s.segs.ByKind(segment.Record)[0].Inc
 	fill(t, s)
@@ -131,7 +131,7 @@ func TestNoImagePrecedesTheCreateRecord(t *testing.T) {
 // The old row was freed, so the rows that were rebuilt for that position lacked it.
 func TestImagesIncludeEveryVisibleApply(t *testing.T) {
 	_, s := begin(t)
-	rep, done := s.replicas[ix], make(chan error, 1)
+	rep, done := s.replicas.get(ix), make(chan error, 1)
 	s.maintenance.mu.Lock() // no round writes the image instead
 	b := s.rows.NewBatch()
 	require.NoError(t, s.rows.Commit(b, func() {

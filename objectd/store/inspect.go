@@ -10,6 +10,8 @@ import (
 	"slices"
 
 	"catena/chain/tablet"
+	"catena/objectd/store/internal/identity"
+	"catena/objectd/store/internal/logend"
 	"catena/objectd/store/internal/segment"
 	"catena/objectd/store/internal/wal"
 	"catena/objectd/vfs"
@@ -87,13 +89,13 @@ func (in *inspection) hasLoss() bool {
 
 // identify fills in cfg from the identity file, falling back to segment headers.
 func (in *inspection) identify(cfg *Config) error {
-	id, ok, err := readIdentity(vfs.Uncached{FS: cfg.FS}, cfg.Dir)
+	id, ok, err := identity.Read(vfs.Uncached{FS: cfg.FS}, cfg.Dir)
 	switch {
 	case ok:
-		in.Store, in.segmentSize = id.store, id.segmentSize
+		in.Store, in.segmentSize = id.Store, id.SegmentSize
 	case err == nil || errors.Is(err, ErrDamaged):
 		in.lacksIdentity = true
-		in.add("identity", identityFile, "missing or damaged")
+		in.add("identity", identity.FileName, "missing or damaged")
 		in.Store, in.segmentSize, err = segment.Identify(cfg.FS, vfs.Join(cfg.Dir, segDir))
 	}
 	if err != nil {
@@ -131,9 +133,9 @@ func (in *inspection) readHeaders(s *Store) error {
 
 // readMarkers reads the log.end, rows.damaged and salvage marker files.
 func (in *inspection) readMarkers(s *Store) error {
-	end, err := s.readLogEnd()
+	end, err := logend.Read(s.cfg.FS, s.cfg.Dir)
 	if errors.Is(err, ErrDamaged) {
-		in.add("log", logEndFile, "not a number")
+		in.add("log", logend.File, "not a number")
 	} else if err != nil {
 		return err
 	}
@@ -179,8 +181,8 @@ func (in *inspection) scanRows(s *Store) (err error) {
 	if err := s.loadReplicas(); err != nil {
 		return err
 	}
-	in.rowsEmpty = in.position == 1 && len(s.replicas) == 0
-	for _, r := range s.replicas {
+	in.rowsEmpty = in.position == 1 && len(s.replicas.byKey) == 0
+	for _, r := range s.replicas.byKey {
 		in.synced = max(in.synced, r.reflected)
 		in.hasShares = in.hasShares || r.share.Load() != nil
 	}
@@ -256,7 +258,7 @@ func (in *inspection) readLog(s *Store) (err error) {
 	if err != nil {
 		return err
 	}
-	if in.rowsUsable && len(s.replicas) == 0 && len(s.segs.ByKind(segment.Record)) == 0 && in.synced < in.position {
+	if in.rowsUsable && len(s.replicas.byKey) == 0 && len(s.segs.ByKind(segment.Record)) == 0 && in.synced < in.position {
 		in.survey.Gaps = nil // an empty store frees its whole log
 	}
 	for _, g := range in.survey.Gaps {

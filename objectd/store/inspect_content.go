@@ -10,6 +10,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/tablet"
+	"catena/objectd/store/internal/format"
 	"catena/objectd/vfs"
 )
 
@@ -161,9 +162,9 @@ func (s *Store) countBlocks(c *sealedChunk) (blockCounts, error) {
 
 func (c *sealedChunk) countBlocksIn(f io.ReaderAt) (counts blockCounts, err error) {
 	r := c.blocks()
-	buf := make([]byte, min(sumBlock, r.to-r.from))
-	for from := r.from; from < r.to; from += sumBlock {
-		b := buf[:min(sumBlock, r.to-from)]
+	buf := make([]byte, min(format.SumBlock, r.to-r.from))
+	for from := r.from; from < r.to; from += format.SumBlock {
+		b := buf[:min(format.SumBlock, r.to-from)]
 		switch n, err := f.ReadAt(b, c.extent.Off+int64(from)); {
 		case errors.Is(err, vfs.ErrIO):
 			counts.unreadable++

@@ -29,7 +29,7 @@ func TestInterruptedWritesFreeTheirSpace(t *testing.T) {
 	for i := range n {
 		s.Release(dt, chunkID(1000+i))
 	}
-	s.direct.running.Wait() // a chunk's writer releases its space
+	s.chunks.Wait() // a chunk's writer releases its space
 	require.Zero(t, s.Stats().ReservedBytes)
 	require.NoError(t, s.Maintain())
 	require.Less(t, s.Stats().Used, before.Used-(n-1)<<20, "the rows need some space")

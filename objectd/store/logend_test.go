@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"catena/objectd/store/internal/logend"
 	"catena/objectd/store/internal/segment"
 	"catena/objectd/vfs"
 )
@@ -77,11 +78,11 @@ func TestTheEndOfTheLogIsSavedOnAFullDisk(t *testing.T) {
 		isSaved := func(r Record) bool {
 			require.NoError(t, appendAll(s, r))
 			time.Sleep(2*saveLogEndEvery + time.Second)
-			end, err := s.readLogEnd()
+			end, err := logend.Read(s.cfg.FS, s.cfg.Dir)
 			require.NoError(t, err)
 			return end == s.completed.Load()
 		}
-		isMarker := func(op vfs.Op) bool { return strings.Contains(op.Name, endMarkerPrefix) }
+		isMarker := func(op vfs.Op) bool { return strings.Contains(op.Name, logend.MarkerPrefix) }
 		require.True(t, isSaved(created()))
 		disk.Fail(vfs.OpCreate|vfs.OpWrite, isMarker, 0, true, vfs.ErrNoSpace)
 		require.True(t, isSaved(mark(1)))

@@ -3,13 +3,13 @@ package store
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"slices"
 	"sync"
 	"time"
 
 	"catena/chain/transport/ticks"
+	"catena/objectd/store/internal/identity"
 	"catena/objectd/store/internal/segment"
 	"catena/objectd/vfs"
 )
@@ -25,8 +25,9 @@ const (
 	checkBatch      = 256
 )
 
-// fileChecks is the state of checkFiles.
+// fileChecks checks that the files of a store exist.
 type fileChecks struct {
+	s  *Store
 	mu sync.Mutex // held during a check
 	// slots are the segments that are left in this round.
 	slots []uint32
@@ -35,14 +36,14 @@ type fileChecks struct {
 	suspect bool
 }
 
-// watchFiles checks the files until the store fails or quit is closed. Nothing else waits for it, because a check can take
+// watch checks the files until the store fails or quit is closed. Nothing else waits for it, because a check can take
 // seconds on a slow disk.
-func (s *Store) watchFiles(quit <-chan struct{}) {
+func (c *fileChecks) watch(quit <-chan struct{}) {
 	for {
 		select {
 		case <-ticks.After(checkFilesEvery):
-			s.checkFiles(false)
-		case <-s.failure.Done():
+			c.check(false)
+		case <-c.s.failure.Done():
 			return
 		case <-quit:
 			return
@@ -50,51 +51,49 @@ func (s *Store) watchFiles(quit <-chan struct{}) {
 	}
 }
 
-// checkFiles fails the store if a segment was removed, replaced or truncated. It writes the identity again if that is lost.
+// check fails the store if a segment was removed, replaced or truncated. It writes the identity again if that is lost.
 // last is set if no other check follows.
-func (s *Store) checkFiles(last bool) {
-	c := &s.fileChecks
+func (c *fileChecks) check(last bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if s.lock.Intact() != nil { // queryFree handles that
+	if c.s.lock.Intact() != nil { // freeReading.query handles that
 		return
 	}
-	loss, noIdentity := s.findLoss(), s.identityMissing()
-	confirmed := (c.suspect || last) && s.lock.Intact() == nil
+	loss, noIdentity := c.findLoss(), c.s.identity.IsMissing()
+	confirmed := (c.suspect || last) && c.s.lock.Intact() == nil
 	c.suspect = loss != nil || noIdentity
 	if confirmed && noIdentity {
-		s.restoreIdentity()
+		c.restoreIdentity()
 	}
 	if confirmed && loss != nil {
-		s.failLostSegment(loss)
+		c.failLostSegment(loss)
 	}
 }
 
 // failLostSegment fails the store because it has lost a segment.
-func (s *Store) failLostSegment(loss *segment.LostError) {
+func (c *fileChecks) failLostSegment(loss *segment.LostError) {
 	var err error = loss
 	if loss.Kind == segment.Record { // without chunks, the store still opens
 		err = fmt.Errorf("%w: %w", ErrDamaged, loss)
 	}
-	s.failure.Fail("check files", err)
+	c.s.failure.Fail("check files", err)
 	// Others may be lost too, so the end of the log is recorded in either case.
-	s.saveLogEnd()
+	c.s.saveLogEnd()
 }
 
 // findLoss checks the active segment of the log, those written since the last check, and the next ones of the round. It stays
 // at the first one that is lost, so that the next check can confirm the loss.
-func (s *Store) findLoss() *segment.LostError {
-	c := &s.fileChecks
+func (c *fileChecks) findLoss() *segment.LostError {
 	if len(c.slots) == 0 {
-		c.slots = s.segs.Slots()
+		c.slots = c.s.segs.Slots()
 	}
-	written := s.segs.TakeWritten()
-	if slot, ok := s.log.ActiveSlot(); ok && !slices.Contains(written, slot) {
+	written := c.s.segs.TakeWritten()
+	if slot, ok := c.s.log.ActiveSlot(); ok && !slices.Contains(written, slot) {
 		written = append(written, slot)
 	}
 	c.slots = slices.Concat(written, c.slots)
 	for range min(len(c.slots), len(written)+checkBatch) {
-		if loss := s.segs.Check(c.slots[0]); loss != nil {
+		if loss := c.s.segs.Check(c.slots[0]); loss != nil {
 			return loss
 		}
 		c.slots = c.slots[1:]
@@ -102,19 +101,12 @@ func (s *Store) findLoss() *segment.LostError {
 	return nil
 }
 
-// identityMissing reports whether the identity was removed or truncated. It reads nothing: a read from the cache would hide
-// that other reads hang.
-func (s *Store) identityMissing() bool {
-	info, err := s.cfg.FS.Stat(vfs.Join(s.cfg.Dir, identityFile))
-	return errors.Is(err, fs.ErrNotExist) || err == nil && info.Size < int64(len(s.identity().encode()))
-}
-
-func (s *Store) restoreIdentity() {
-	if err := s.writeIdentity(); err != nil {
-		s.failure.Fail("restore "+identityFile, err)
+func (c *fileChecks) restoreIdentity() {
+	if err := c.s.identity.Write(); err != nil {
+		c.s.failure.Fail("restore "+identity.FileName, err)
 		return
 	}
-	s.cfg.Logger.Warn("restored missing file; check what changes its directory", slog.String("file", vfs.Join(s.cfg.Dir, identityFile)))
+	c.s.cfg.Logger.Warn("restored missing file; check what changes its directory", slog.String("file", vfs.Join(c.s.cfg.Dir, identity.FileName)))
 }
 
 // IsRemoved reports whether a store failed because a segment was removed or replaced. The process may still have the file open.

@@ -12,6 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
+	"catena/objectd/store/internal/identity"
+	"catena/objectd/store/internal/logend"
 	"catena/objectd/store/internal/segment"
 	"catena/objectd/vfs"
 )
@@ -21,7 +23,7 @@ func storeWithChunk(t *testing.T, mem *vfs.Mem) (s *Store, check func()) {
 	s = open(t, mem)
 	require.NoError(t, appendAll(s, CreateReplica(dt, chain.KindData)))
 	require.NoError(t, writeChunk(s, dt, 1, 1000))
-	return s, func() { s.checkFiles(false) }
+	return s, func() { s.fileChecks.check(false) }
 }
 
 func segmentPath(s *Store, kind segment.Kind) string {
@@ -107,8 +109,8 @@ func TestSegmentsThatAreWrittenAreCheckedEachTime(t *testing.T) {
 					require.NoError(t, writeChunk(s, dt, 2, 1000))
 				}
 				if !c.close {
-					s.checkFiles(false)
-					s.checkFiles(false)
+					s.fileChecks.check(false)
+					s.fileChecks.check(false)
 					assert.True(t, IsRemoved(s.Failed()), "before Close")
 				}
 				require.True(t, IsRemoved(s.Close()))
@@ -162,7 +164,7 @@ func TestWritesDoNotWaitForTheCheckOfTheFiles(t *testing.T) {
 	var slow atomic.Bool
 	waiting, release := make(chan struct{}), make(chan struct{})
 	s := open(t, &vfs.Hook{FS: vfs.NewMem(), Before: func(op vfs.Op) error {
-		if op.Kind == vfs.OpStat && filepath.Base(op.Name) == identityFile && slow.Swap(false) {
+		if op.Kind == vfs.OpStat && filepath.Base(op.Name) == identity.FileName && slow.Swap(false) {
 			close(waiting)
 			<-release
 		}
@@ -179,13 +181,13 @@ func TestWritesDoNotWaitForTheCheckOfTheFiles(t *testing.T) {
 func TestAStoreRestoresItsIdentity(t *testing.T) {
 	mem := vfs.NewMem()
 	s, check := storeWithChunk(t, mem)
-	require.NoError(t, vfs.WriteFile(mem, "d", identityFile, nil))
+	require.NoError(t, vfs.WriteFile(mem, "d", identity.FileName, nil))
 	check()
 	check()
 	_, ok, err := Identity(mem, "d")
 	require.NoError(t, err)
 	require.True(t, ok)
-	require.NoError(t, mem.Remove(vfs.Join("d", identityFile)))
+	require.NoError(t, mem.Remove(vfs.Join("d", identity.FileName)))
 	require.NoError(t, s.Close()) // before the next check
 	require.NoError(t, open(t, mem).Close())
 }
@@ -195,12 +197,12 @@ func TestAnOverlongFileIsDamage(t *testing.T) {
 	mem := vfs.NewMem()
 	s := open(t, mem)
 	require.NoError(t, s.Close())
-	for _, name := range []string{identityFile, logEndFile} {
+	for _, name := range []string{identity.FileName, logend.File} {
 		require.NoError(t, vfs.WriteFile(mem, "d", name, make([]byte, 1<<20)))
 	}
 	_, _, err := Identity(mem, "d")
 	require.ErrorIs(t, err, ErrDamaged)
-	_, err = s.readLogEndFile()
+	_, err = logend.Read(mem, "d")
 	require.ErrorIs(t, err, ErrDamaged)
 }
 

@@ -61,6 +61,13 @@ func (m *metrics) gaugeFunc(name, help string, value func() float64) prometheus.
 	return prometheus.NewGaugeFunc(prometheus.GaugeOpts(m.opts(name, help)), value)
 }
 
+func oneIf(b bool) float64 {
+	if b {
+		return 1
+	}
+	return 0
+}
+
 // addGauge adds a gauge whose value is computed when the metrics are collected.
 func (m *metrics) addGauge(name, help string, value func() float64) {
 	m.all = append(m.all, m.gaugeFunc(name, help, value))
@@ -76,18 +83,8 @@ func (m *metrics) addDiskGauges(s *Store) {
 	add("capacity_bytes", "Size of the store's file system, which may also hold other files.", func() float64 { return float64(s.free.last.Load().total) })
 	add("kept_bytes", "Free space that is reserved for deletes and compaction.", func() float64 { return float64(s.free.last.Load().kept) })
 	add("dead_bytes", "Space in the log that compaction can free, as of the last scan of the index. It does so only once the log has four full segments.", func() float64 { return float64(s.maintenance.dead.Load()) })
-	add("nearly_full", "1 if less than a tenth of the file system is available to new objects.", func() float64 {
-		if s.NearlyFull() {
-			return 1
-		}
-		return 0
-	})
-	m.addGauge("log_waits_for_space", "1 while the log has no disk space and the store acknowledges no writes, not even deletes. See catena_store_free_bytes for an earlier warning.", func() float64 {
-		if s.WaitingForSpace() {
-			return 1
-		}
-		return 0
-	})
+	add("nearly_full", "1 if less than a tenth of the file system is available to new objects.", func() float64 { return oneIf(s.NearlyFull()) })
+	m.addGauge("log_waits_for_space", "1 while the log has no disk space and the store acknowledges no writes, not even deletes. See catena_store_free_bytes for an earlier warning.", func() float64 { return oneIf(s.WaitingForSpace()) })
 }
 
 func (m *metrics) addChunkGauges(s *Store) {
@@ -99,19 +96,14 @@ func (m *metrics) addChunkGauges(s *Store) {
 	add("reserved_bytes", "Space reserved for chunks that are being written.", func(st space.Stats) float64 { return float64(st.Reserved) })
 	add("quarantined_chunks", "Quarantined copies. They are no longer used and are dropped after the grace period.", func(st space.Stats) float64 { return float64(st.Quarantined) })
 	add("quarantined_bytes", "Size of the quarantined copies.", func(st space.Stats) float64 { return float64(st.QuarantinedBytes) })
-	m.addGauge("damaged_chunks", "Chunks that a read found damaged and that are not repaired yet.", func() float64 { return float64(s.countDamaged()) })
-	m.addGauge("failing", "1 if the disk has damaged a copy that a repair had just written.", func() float64 {
-		if s.IsFailing() {
-			return 1
-		}
-		return 0
-	})
+	m.addGauge("damaged_chunks", "Chunks that a read found damaged and that are not repaired yet.", func() float64 { return float64(s.damaged.Count(s.cfg.IsNeeded)) })
+	m.addGauge("failing", "1 if the disk has damaged a copy that a repair had just written.", func() float64 { return oneIf(s.IsFailing()) })
 	m.all = append(m.all, prometheus.NewCounterFunc(
 		prometheus.CounterOpts(m.opts("damaged_reads_total", "Reads since the store was created that found data missing, unreadable or different from its checksum. More of the store's data may be damaged.")),
-		func() float64 { return float64(s.damagedReads.n.Load()) }))
+		func() float64 { return float64(s.damagedReads.Count()) }))
 	m.all = append(m.all, prometheus.NewCounterFunc(
 		prometheus.CounterOpts(m.opts("repairs_total", "Damaged chunks and small objects that were replaced with an intact copy.")),
-		func() float64 { return float64(s.readBack.repairs.Load()) }))
+		func() float64 { return float64(s.readBack.Repairs()) }))
 }
 
 func (m *metrics) addSegmentGauges(s *Store) {

@@ -13,10 +13,10 @@ type Middle struct {
 
 // Middle returns the result of the last scan for a replica. A drop or a split invalidates it.
 func (s *Store) Middle(k Key) Middle {
-	if !s.isMeasured() {
+	if !s.sizes.isMeasured() {
 		return Middle{Unscanned: true}
 	}
-	return s.sizes.Load().middles[k]
+	return s.sizes.last.Load().middles[k]
 }
 
 // maxSample is the size at which a rowSampler drops every other key.

@@ -298,8 +298,8 @@ func (r *mreplica) chunksMatch(s *Store, st mstate) string {
 			return err.Error()
 		}
 		var sums data.Sums
-		for rest := b; len(rest) > 0; rest = rest[min(len(rest), sumBlock):] {
-			sums = append(sums, format.Sum(0, rest[:min(len(rest), sumBlock)]))
+		for rest := b; len(rest) > 0; rest = rest[min(len(rest), format.SumBlock):] {
+			sums = append(sums, format.Sum(0, rest[:min(len(rest), format.SumBlock)]))
 		}
 		if !bytes.Equal(b, want) || !slices.Equal(sums, c.Sums) {
 			return fmt.Sprintf("chunk %s has wrong content or checksums", c.Header.ID)

@@ -117,8 +117,7 @@ func offline(cfg Config, work func(*Store) error) error {
 // prepareOpen repairs the identity and the segment files, and writes marker files about the other damage.
 func (s *Store) prepareOpen(in *inspection) error {
 	if in.lacksIdentity {
-		s.hasShares.Store(in.hasShares)
-		if err := s.writeIdentity(); err != nil {
+		if err := s.createIdentity(in.hasShares); err != nil {
 			return err
 		}
 		s.cfg.Logger.Warn("restored the store's identity from its segments", slog.String("dir", s.cfg.Dir))
@@ -127,14 +126,14 @@ func (s *Store) prepareOpen(in *inspection) error {
 		return err
 	}
 	for _, gap := range in.survey.Gaps {
-		if err := s.beginLogRepair(gap.Inc); err != nil {
+		if err := s.logRepair.Begin(gap.Inc, s.cfg.Now()); err != nil {
 			return err
 		}
 	}
 	if len(in.Findings) > 0 {
-		s.damagedReads.load(s.cfg.FS, s.cfg.Dir)
-		s.countDamagedRead()
-		s.maintenance.saveDamagedReads()
+		s.damagedReads.Load()
+		s.damagedReads.Add()
+		s.damagedReads.Save()
 	}
 	switch {
 	case !in.rowsUsable:
@@ -219,7 +218,7 @@ func (s *Store) compactDamagedLog() error {
 			}
 		}
 		s.maintenance.mu.Lock() // a background round may free these segments
-		left := s.countToRepair(s.segs.ByKind(segment.Record))
+		left := s.logRepair.Count(s.segs.ByKind(segment.Record))
 		s.maintenance.mu.Unlock()
 		if left == before {
 			break

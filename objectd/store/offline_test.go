@@ -9,7 +9,9 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/stretchr/testify/require"
 
+	"catena/objectd/store/internal/damage"
 	"catena/objectd/store/internal/format"
+	"catena/objectd/store/internal/logend"
 	"catena/objectd/store/internal/segment"
 	"catena/objectd/vfs"
 )
@@ -45,13 +47,13 @@ func requireLosslessRebuild(t *testing.T, mem *vfs.Mem, want map[string]string) 
 }
 
 func TestRowsAreNotRebuiltFromATruncatedLog(t *testing.T) {
-	for _, evidence := range []string{"old rows", logEndFile} {
+	for _, evidence := range []string{"old rows", logend.File} {
 		t.Run(evidence, func(t *testing.T) {
 			mem, s := beginWithoutCompaction(t)
 			overwriteRows(t, s, 1, 2)
 			name, old := readOldest(t, s, segment.Record)
 			overwriteRows(t, s, 3, 7)
-			if evidence == logEndFile {
+			if evidence == logend.File {
 				require.Error(t, s.Fail(pebble.ErrCorruption))
 			}
 			_ = s.Close() // it may have failed
@@ -195,7 +197,7 @@ func TestRebuildRestoresTheHeaderOfAChunkSegment(t *testing.T) {
 func TestSalvageKeepsChunksThatMayHaveIntactBlocks(t *testing.T) {
 	mem, s := beginWithoutCompaction(t)
 	require.NoError(t, writeChunk(s, dt, 1, 1000))
-	require.NoError(t, writeChunk(s, dt, 2, 2*sumBlock))
+	require.NoError(t, writeChunk(s, dt, 2, 2*format.SumBlock))
 	unreadable, partial := s.chunkExtent(t, dt, chunkID(1)), s.chunkExtent(t, dt, chunkID(2))
 	require.NoError(t, s.Close())
 	zeroBytes(t, mem, "d/"+segmentFile(partial.Slot), partial.Off, 100)
@@ -205,7 +207,7 @@ func TestSalvageKeepsChunksThatMayHaveIntactBlocks(t *testing.T) {
 	require.Len(t, report.Findings, 3, "the marker file and both chunks")
 	s = open(t, mem)
 	requireChunk(t, s, 1, 1000)
-	_, err = readChunk(s, dt, chunkID(2), sumBlock, sumBlock)
+	_, err = readChunk(s, dt, chunkID(2), format.SumBlock, format.SumBlock)
 	require.NoError(t, err)
 	require.NoError(t, s.Close())
 }
@@ -213,7 +215,7 @@ func TestSalvageKeepsChunksThatMayHaveIntactBlocks(t *testing.T) {
 func TestCorruptLogMarkerEndsAfterOneRepair(t *testing.T) {
 	mem, s := beginWithoutCompaction(t)
 	require.NoError(t, s.Close())
-	require.NoError(t, vfs.WriteFile(mem, "d", damagedLogFile, []byte("9012")))
+	require.NoError(t, vfs.WriteFile(mem, "d", damage.LogFile, []byte("9012")))
 	s = open(t, mem)
 	finishRepair(t, s)
 	require.NoError(t, s.Close())
@@ -221,8 +223,8 @@ func TestCorruptLogMarkerEndsAfterOneRepair(t *testing.T) {
 
 func TestSalvageDropsAChunkWhoseSpaceWasReused(t *testing.T) {
 	mem, s := beginWithoutCompaction(t)
-	require.NoError(t, writeChunk(s, dt, 1, 2*sumBlock))
-	old, err := s.chunkAt(chunkRowKey(dt, chunkID(1)))
+	require.NoError(t, writeChunk(s, dt, 1, 2*format.SumBlock))
+	old, err := s.rows.chunkAt(chunkRowKey(dt, chunkID(1)))
 	require.NoError(t, err)
 	reuser := &sealedChunk{header: headerOf(2, 100), extent: old.extent, sums: []uint32{format.Sum(0, make([]byte, 100))}}
 	reuser.extent.N = 100

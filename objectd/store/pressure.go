@@ -36,17 +36,17 @@ type compactionDivisors struct {
 
 // compactionDivisors returns long steps if there is room, because each one scans all rows. In a crowded store, the three
 // parts add up to about 5 % of the log, because they take space in addition to its dead records.
-func (s *Store) compactionDivisors() compactionDivisors {
-	if s.isCrowded() {
+func (m *maintenance) compactionDivisors() compactionDivisors {
+	if m.isCrowded() {
 		return compactionDivisors{scan: 64, step: 32, growth: 128}
 	}
 	return compactionDivisors{scan: 4, step: 4, growth: 2}
 }
 
 // isCrowded ignores the size of the file system: a small store among other files has little to free.
-func (s *Store) isCrowded() bool {
-	n, _ := s.segs.Count()
-	return int64(n[segment.Record])*s.cfg.SegmentSize+s.space.Stats().Bytes > 2*s.LastFree()
+func (m *maintenance) isCrowded() bool {
+	n, _ := m.s.segs.Count()
+	return int64(n[segment.Record])*m.s.cfg.SegmentSize+m.s.space.Stats().Bytes > 2*m.s.LastFree()
 }
 
 // updateSettling is called every flushEvery. It reports whether the store is settling.
@@ -69,7 +69,7 @@ func (m *maintenance) exceedsDeadLimit(n int, live liveness) bool {
 	if dead < max(cfg.SegmentSize, (copies+m.s.space.Stats().Bytes)/deadBytesDivisor) {
 		return false
 	}
-	return m.settling.Load() || m.s.isCrowded() && copies <= maxCrowdedCost*dead
+	return m.settling.Load() || m.isCrowded() && copies <= maxCrowdedCost*dead
 }
 
 // scanPauseElapsed reports whether the pause after the last scan has ended.

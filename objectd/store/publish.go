@@ -68,10 +68,10 @@ func (s *Store) settleSpace(r *Record) {
 		}
 		if q := r.quarantined(); q != nil {
 			s.space.Quarantine(int64(q.chunk.header.Size), time.UnixMilli(q.since))
-			s.damaged.forget(r.key, q.chunk.header.ID)
+			s.damaged.Forget(r.key, q.chunk.header.ID)
 		}
 		if c, ok := r.content.(*chunkRecord); ok && c.damaged != "" {
-			s.damaged.note(r.key, c.chunk.header.ID, c.damaged)
+			s.damaged.Note(r.key, c.chunk.header.ID, c.damaged)
 		}
 	}
 	if c, ok := r.content.(*dropQuarantineRecord); ok {
@@ -123,7 +123,7 @@ func (s *Store) settleReplica(r *Record) {
 	case *removeRecord:
 		rep.version.Add(1)
 		rep.unremove(c.ids...)
-		s.damaged.forget(r.key, c.ids...)
+		s.damaged.Forget(r.key, c.ids...)
 	case *quarantineRecord:
 		rep.version.Add(1)
 		rep.unremove(c.id)
@@ -142,9 +142,9 @@ func (s *Store) settleNarrow(rep *replica, c *narrowRecord) {
 	}
 	rep.version.Add(1)
 	if c.child != nil {
-		s.splits.Add(1)
+		s.sizes.splits.Add(1)
 	} else {
-		s.drops.Add(1)
+		s.sizes.drops.Add(1)
 	}
 }
 
@@ -154,15 +154,11 @@ func (s *Store) settleDrop(rep *replica) {
 	rep.pending, rep.retained = nil, nil
 	rep.setFirst()
 	for id, oc := range rep.open {
-		if s.space != nil {
-			oc.abandon(s.space)
-		}
+		oc.Abandon()
 		delete(rep.open, id)
 	}
 	rep.changed.Broadcast()
-	s.damaged.forgetReplica(rep.key)
-	s.replicasMu.Lock()
-	delete(s.replicas, rep.key)
-	s.replicasMu.Unlock()
-	s.drops.Add(1)
+	s.damaged.ForgetReplica(rep.key)
+	s.replicas.remove(rep.key)
+	s.sizes.drops.Add(1)
 }

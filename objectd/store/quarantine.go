@@ -77,7 +77,7 @@ func (s *Store) fillQuarantine(r *Record) {
 
 // withChunk adds the chunk to q, or returns nil if it does not exist.
 func (s *Store) withChunk(q *quarantinedCopy, k Key, id chain.ChunkID) *quarantinedCopy {
-	c, err := s.chunkAt(chunkRowKey(k, id))
+	c, err := s.rows.chunkAt(chunkRowKey(k, id))
 	if err != nil {
 		_ = s.failure.Fail("quarantine", err) // the next write returns the error
 	}
@@ -174,7 +174,7 @@ func (s *Store) findQuarantined(on chain.ChainID, id chain.ChunkID) (c data.Chun
 	if s.usable() != nil {
 		return c, nil, false
 	}
-	for _, q := range s.quarantinedCopies(on, id) {
+	for _, q := range s.rows.quarantinedCopies(on, id) {
 		if b, err := s.ReadQuarantined(q); err == nil {
 			return data.Chunk{Header: q.Header, Sums: Sums(b)}, b, true
 		}
@@ -185,7 +185,7 @@ func (s *Store) findQuarantined(on chain.ChainID, id chain.ChunkID) (c data.Chun
 // checkQuarantineCopy finalizes a quarantine record that is copied forward. If the copy has been
 // dropped meanwhile, it replaces the record by one without effect.
 func (s *Store) checkQuarantineCopy(r *Record) {
-	found, err := s.hasRow(quarantineKey(r.key, r.quarantined().chunk.header.ID, r.origin))
+	found, err := s.rows.hasRow(quarantineKey(r.key, r.quarantined().chunk.header.ID, r.origin))
 	if err != nil || !found {
 		r.content, r.origin = &dropQuarantineRecord{}, 0
 	}

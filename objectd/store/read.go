@@ -138,7 +138,7 @@ func (r *Reader) Payload(key []byte) (bytes []byte, ok bool, err error) {
 
 // FindPayload returns the payload of a row from any replica of a chain on this store that has it intact.
 func (s *Store) FindPayload(on chain.ChainID, row []byte) ([]byte, bool) {
-	for _, rep := range s.replicaList() {
+	for _, rep := range s.replicas.list() {
 		if rep.key.Chain != on || rep.kind != chain.KindIndex {
 			continue
 		}
@@ -161,7 +161,7 @@ func (s *Store) RepairPayload(k Key, row, payload []byte, done func(error)) {
 	var h rowHead
 	rep, err := s.replica("repair payload", k, chain.KindIndex)
 	if err == nil {
-		_, err = s.row(rep.rowKey(row), func(v []byte) (err error) { h, _, err = parseRowHead(v); return err })
+		_, err = s.rows.row(rep.rowKey(row), func(v []byte) (err error) { h, _, err = parseRowHead(v); return err })
 	}
 	if err != nil {
 		done(s.readError("repair payload", k, err))
@@ -201,8 +201,8 @@ func (s *Store) readPlace(k Key, row []byte, p wal.Place) (b []byte, flaw uint32
 		if failed := s.Failed(); failed != nil {
 			return nil, 0, failed // the data itself may be intact
 		}
-		if s.damagedReads.isNew(p) && !s.wasCopiedDamaged(k, row) {
-			s.countDamagedRead()
+		if s.damagedReads.IsNew(p) && !s.rows.wasCopiedDamaged(k, row) {
+			s.damagedReads.Add()
 		}
 		return b, p.Flaw(b), &Error{Kind: ErrDamaged, Op: "read payload", Key: k, Detail: describeRow(row) + ": " + segment.Name(p.Slot), Err: err}
 	}

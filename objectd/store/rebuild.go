@@ -291,18 +291,12 @@ func (rb *rebuilder) deleteTombstones() error {
 	if err := rb.b.commit(); err != nil {
 		return err
 	}
-	it, err := rb.s.rows.NewIter(&pebble.IterOptions{LowerBound: []byte{keyReplica}, UpperBound: []byte{keyReplica + 1}})
-	if err != nil {
-		return err
-	}
-	for ok := it.First(); ok && err == nil; ok = it.Next() {
-		_, sub, _, _ := parseReplicaKey(it.Key())
-		v := it.Value()
-		if sub == subRows && v[0] == byte(tagTombstone) {
-			err = rb.b.Delete(it.Key(), nil)
+	return eachRow(rb.s.rows, &pebble.IterOptions{LowerBound: []byte{keyReplica}, UpperBound: []byte{keyReplica + 1}}, func(key, v []byte) (bool, error) {
+		if _, sub, _, _ := parseReplicaKey(key); sub == subRows && v[0] == byte(tagTombstone) {
+			return true, rb.b.Delete(key, nil)
 		}
-	}
-	return errors.Join(err, it.Error(), it.Close())
+		return true, nil
+	})
 }
 
 // writeMetadata writes the metadata of the replicas and the replay position. The rows then reflect all

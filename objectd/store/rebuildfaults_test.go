@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"catena/objectd/store/internal/damage"
 	"catena/objectd/vfs"
 )
 
@@ -28,11 +29,11 @@ func TestRestoredHeaderSurvivesAFailedSync(t *testing.T) {
 	requireNoFindings(t, mem.CrashClone(0, 1))
 }
 
-// Regression: if Rebuild could not write or read damagedLogFile, it left the log damaged and reported success.
+// Regression: if Rebuild could not write or read damage.LogFile, it left the log damaged and reported success.
 func TestRebuildDoesNotForgetADamagedLog(t *testing.T) {
 	mem := storeWithDamagedLog(t, newModel())
 	disk := vfs.NewFault(mem)
-	isMarker := func(op vfs.Op) bool { return strings.Contains(op.Name, damagedLogFile) }
+	isMarker := func(op vfs.Op) bool { return strings.Contains(op.Name, damage.LogFile) }
 	disk.Fail(vfs.OpWrite, isMarker, 0, false, vfs.ErrIO)
 	require.ErrorIs(t, sweepRebuild(testConfig(disk)), vfs.ErrIO)
 	disk.Fail(vfs.OpRead, isMarker, 0, false, vfs.ErrIO)

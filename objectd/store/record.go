@@ -44,9 +44,6 @@ type pageRow struct {
 	inc uint64
 }
 
-// sumBlock is the size of the blocks of a chunk that have a checksum.
-const sumBlock = 64 << 10
-
 // sealedChunk is a complete description of a sealed chunk. So a clone does not need the record
 // of the original chunk. The checksums are plain CRC32C, because the protocol compares them
 // between replicas. The checksum of the record binds them to the id and the extent.

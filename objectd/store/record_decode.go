@@ -253,7 +253,7 @@ func decodeChunk(b []byte) (*sealedChunk, error) {
 		}
 		return err
 	})
-	if err == nil && (len(c.sums) != int(c.extent.N+sumBlock-1)/sumBlock || uint64(c.offset)+uint64(h.Size) > uint64(c.extent.N)) {
+	if err == nil && (len(c.sums) != int(c.extent.N+format.SumBlock-1)/format.SumBlock || uint64(c.offset)+uint64(h.Size) > uint64(c.extent.N)) {
 		err = format.ErrFields
 	}
 	return c, err

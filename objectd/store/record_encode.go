@@ -78,7 +78,7 @@ func (q *quarantinedCopy) size() int {
 	if q == nil {
 		return 0
 	}
-	return 256 + data.MaxKey + 4*chain.MaxChunk/sumBlock + len(q.why)
+	return 256 + data.MaxKey + 4*chain.MaxChunk/format.SumBlock + len(q.why)
 }
 
 func (c *createRecord) encode(e *codec.Encoder, _ uint64, _ int64) { e.Uint(10, uint64(c.of)) }

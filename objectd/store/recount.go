@@ -58,7 +58,7 @@ func (s *Store) beginRecount(ctx context.Context) (*recount, error) {
 	done := make(chan error, 1)
 	s.Append(func(err error) {
 		if !decided.Swap(true) && err == nil {
-			c = &recount{s.rows.Snapshot(), s.tallies(), s.space.RefSums()}
+			c = &recount{s.rows.Snapshot(), s.replicas.tallies(), s.space.RefSums()}
 		}
 		done <- err
 	})
@@ -105,12 +105,5 @@ func (c *recount) subtract(e space.Extent) {
 }
 
 func (c *recount) each(ctx context.Context, keys *pebble.IterOptions, fn func(key, v []byte) error) error {
-	it, err := c.snap.NewIter(keys)
-	if err != nil {
-		return err
-	}
-	for ok := it.First(); ok && err == nil; ok = it.Next() {
-		err = errors.Join(ctx.Err(), fn(it.Key(), it.Value()))
-	}
-	return errors.Join(err, it.Error(), it.Close())
+	return eachRow(c.snap, keys, func(key, v []byte) (bool, error) { return true, errors.Join(ctx.Err(), fn(key, v)) })
 }

@@ -21,7 +21,7 @@ func TestRecount(t *testing.T) {
 	}
 	require.NoError(t, appendAll(s, CreateReplica(dt, chain.KindData)))
 	require.NoError(t, writeChunk(s, dt, 1, 1000))
-	s.damaged.note(dt, chunkID(1), "bad block")
+	s.damaged.Note(dt, chunkID(1), "bad block")
 	require.NoError(t, writeChunk(s, dt, 1, 1000)) // quarantines the first copy
 	var writes sync.WaitGroup
 	done := func(err error) { assert.NoError(t, err); writes.Done() }
@@ -33,12 +33,12 @@ func TestRecount(t *testing.T) {
 	}
 	writes.Wait()
 
-	c, err := s.chunkAt(chunkRowKey(dt, chunkID(1)))
+	c, err := s.rows.chunkAt(chunkRowKey(dt, chunkID(1)))
 	require.NoError(t, err)
 	s.space.Ref(c.extent)
 	require.Empty(t, recount(), "a clone in progress")
 	s.space.SealClone(c.extent)
-	s.replicas[dt].settleTally(tally{bytes: 1})
+	s.replicas.get(dt).settleTally(tally{bytes: 1})
 	wrong := recount()
 	require.Len(t, wrong, 2)
 	require.Contains(t, wrong[0], "by +1 in total")

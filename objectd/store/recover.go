@@ -11,6 +11,9 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"catena/chain"
+	"catena/objectd/store/internal/damage"
+	"catena/objectd/store/internal/logend"
+	"catena/objectd/store/internal/openchunk"
 	"catena/objectd/store/internal/segment"
 	"catena/objectd/store/internal/space"
 	"catena/objectd/store/internal/wal"
@@ -24,7 +27,7 @@ func (s *Store) recover() error {
 	s.floor.Store(s.segs.Floor())
 	var err error
 	cfg := s.logConfig()
-	if cfg.Synced, err = s.readLogEnd(); err != nil {
+	if cfg.Synced, err = logend.Read(s.cfg.FS, s.cfg.Dir); err != nil {
 		return err
 	}
 	if s.log, err = wal.Open(cfg); err != nil {
@@ -36,7 +39,7 @@ func (s *Store) recover() error {
 	if err := s.loadReplicas(); err != nil {
 		return err
 	}
-	s.indexShares()
+	s.replicas.indexShares()
 	last, err := s.replay()
 	if err != nil {
 		return err
@@ -65,7 +68,7 @@ func (s *Store) recover() error {
 func (s *Store) logConfig() wal.Config {
 	m := s.metrics
 	return wal.Config{
-		Segments: s.segs, Publish: s.publish, RowReserve: s.rowReserve.Load, Wake: s.maintenance.kick, Abandoned: s.wakeAll, Skipped: s.reportSkipped,
+		Segments: s.segs, Publish: s.publish, RowReserve: s.rowReserve.Load, Wake: s.maintenance.kick, Abandoned: s.replicas.wakeAll, Skipped: s.reportSkipped,
 		Closing: s.closingSoon, Failure: s.failure, Logger: s.cfg.Logger, Now: s.cfg.Now,
 		Metrics: wal.Metrics{Records: m.records, Batches: m.batches, Bytes: m.logBytes, SyncSeconds: m.syncSeconds, CommitSeconds: m.commitSeconds},
 	}
@@ -79,7 +82,7 @@ func (s *Store) newReplayer() (*replayer, error) {
 	}
 	rp := &replayer{s: s, from: max(pos, 1), st: stager{s: s}}
 	s.completed.Store(rp.from - 1)
-	_, err = s.row([]byte{keyDropped}, func(v []byte) (err error) { rp.dropped, err = parseUvarint(v); return err })
+	_, err = s.rows.row([]byte{keyDropped}, func(v []byte) (err error) { rp.dropped, err = parseUvarint(v); return err })
 	return rp, err
 }
 
@@ -96,7 +99,7 @@ func (s *Store) replay() (last uint64, err error) {
 	if err := rp.flush(); err != nil {
 		return 0, err
 	}
-	if last == 0 && len(s.replicas) > 0 || last != 0 && last < pos-1 {
+	if last == 0 && len(s.replicas.byKey) > 0 || last != 0 && last < pos-1 {
 		return 0, &Error{Kind: ErrDamaged, Op: "open", Detail: fmt.Sprintf("log ends at record %d, but the rows reflect record %d", last, pos-1)}
 	}
 	return max(last, pos-1), nil
@@ -131,7 +134,7 @@ func (s *Store) openOrRebuild() error {
 		// a rebuild removes the old rows.
 		s.cfg.Logger.Warn("cannot open the rows; rebuilding them from the log", slog.Any("err", err))
 		if pebble.IsCorruptionError(err) {
-			s.countDamagedRead()
+			s.damagedReads.Add()
 		}
 		return s.rebuild(dir)
 	}
@@ -164,7 +167,7 @@ func (s *Store) openOrRebuild() error {
 // reads need the damaged part. It reports whether it has replaced them.
 func (s *Store) replaceDamaged(dir string) (replaced bool, err error) {
 	s.cfg.Logger.Warn("rows were damaged; rebuilding them from the log")
-	s.countDamagedRead()
+	s.damagedReads.Add()
 	err = s.rebuild(dir)
 	if err == nil {
 		return true, s.cfg.FS.RemoveAll(vfs.Join(s.cfg.Dir, damagedRowsFile))
@@ -193,7 +196,7 @@ func (s *Store) reportLogGap() {
 	s.segs.AvoidUsedSlots()
 	s.cfg.Logger.Error("segment files of the log are missing, so small objects may be damaged on this disk; if you still have the files, stop the server and put them back, but overwrite no file")
 	if !s.HadDamage() {
-		s.countDamagedRead()
+		s.damagedReads.Add()
 	}
 }
 
@@ -215,7 +218,7 @@ func (s *Store) loadReplicas() error {
 	if err := errors.Join(err, it.Error(), it.Close()); err != nil {
 		return err
 	}
-	for k, r := range s.replicas {
+	for k, r := range s.replicas.byKey {
 		if r.kind == 0 {
 			return &Error{Kind: ErrDamaged, Op: "open", Key: k, Detail: "the rows do not record its kind"}
 		}
@@ -223,19 +226,11 @@ func (s *Store) loadReplicas() error {
 	return nil
 }
 
-// addReplica adds a replica while the store opens. A compaction of the rows may already fail then, and failed reads
-// the list.
-func (s *Store) addReplica(r *replica) {
-	s.replicasMu.Lock()
-	defer s.replicasMu.Unlock()
-	s.replicas[r.key] = r
-}
-
 func (s *Store) loadMeta(k Key, what byte, v []byte) (err error) {
-	r := s.replicas[k]
+	r := s.replicas.get(k)
 	if r == nil {
 		r = newReplica(k, 0)
-		s.addReplica(r)
+		s.replicas.add(r)
 	}
 	switch what {
 	case metaKind:
@@ -256,24 +251,24 @@ func (s *Store) loadMeta(k Key, what byte, v []byte) (err error) {
 	return err
 }
 
-// countChunks creates s.space from the sealed and the quarantined chunks, and sets the tally of each replica.
+// countChunks creates s.space and s.chunks from the sealed and the quarantined chunks, and sets the tally of each replica.
 func (s *Store) countChunks() error {
 	sp := space.New(space.Config{Segments: s.segs, IsClear: s.pins.isClear, Wake: s.maintenance.kick, Failure: s.failure})
-	lost := map[uint32][]damagedKey{} // by slot
-	for _, r := range s.replicaList() {
+	lost := map[uint32][]damage.Chunk{} // by slot
+	for _, r := range s.replicas.list() {
 		if r.kind != chain.KindData {
 			continue
 		}
 		r.tally = tally{} // the replay has counted only some records
-		err := s.eachChunk(r.key, chain.ChunkID{}, func(_, v []byte) (bool, error) {
+		err := s.rows.eachChunk(r.key, chain.ChunkID{}, func(_, v []byte) (bool, error) {
 			c, _, _, err := parseChunkRow(v)
 			if err != nil {
 				return false, err
 			}
 			r.tally.count(c, 1)
 			if !sp.Adopt(c.extent) {
-				s.damaged.note(r.key, c.header.ID, "segment is missing or too short")
-				lost[c.extent.Slot] = append(lost[c.extent.Slot], damagedKey{r.key, c.header.ID})
+				s.damaged.Note(r.key, c.header.ID, "segment is missing or too short")
+				lost[c.extent.Slot] = append(lost[c.extent.Slot], damage.Chunk{Key: r.key, ID: c.header.ID})
 			}
 			return true, nil
 		})
@@ -292,17 +287,17 @@ func (s *Store) countChunks() error {
 	if err := sp.EndAdoption(s.completed.Load()); err != nil {
 		return err
 	}
-	s.space = sp
+	s.space, s.chunks = sp, openchunk.NewWriter(sp, s.failure, s.closingSoon)
 	return nil
 }
 
 // reportLostSegments logs the segments that lack chunks, and keeps their names free.
-func (s *Store) reportLostSegments(chunks map[uint32][]damagedKey) {
-	isNew := func(c damagedKey) bool { return !s.damagedList.wasCounted(c.key, c.id) }
+func (s *Store) reportLostSegments(chunks map[uint32][]damage.Chunk) {
+	isNew := func(c damage.Chunk) bool { return !s.damaged.WasCounted(c.Key, c.ID) }
 	for _, slot := range slices.Sorted(maps.Keys(chunks)) {
 		s.segs.Avoid(slot)
 		if slices.ContainsFunc(chunks[slot], isNew) {
-			s.countDamagedRead()
+			s.damagedReads.Add()
 		}
 		s.cfg.Logger.Error("segment is missing or too short; if you still have the file, stop the server and put it back",
 			slog.Int("chunks", len(chunks[slot])), slog.String("file", vfs.Join(s.cfg.Dir, segDir, segment.Name(slot))))
@@ -312,7 +307,7 @@ func (s *Store) reportLostSegments(chunks map[uint32][]damagedKey) {
 // collectRecovered prepares the result of Replicas.
 func (s *Store) collectRecovered() error {
 	s.trimRetained()
-	for _, r := range s.replicaList() {
+	for _, r := range s.replicas.list() {
 		damaged, err := s.findDamagedRows(r)
 		if err != nil {
 			return err
@@ -322,7 +317,7 @@ func (s *Store) collectRecovered() error {
 		for _, p := range r.pending {
 			f.Entries = append(f.Entries, p.entry)
 			if p.damaged {
-				s.countDamagedRead()
+				s.damagedReads.Add()
 				f.DamagedEntries = append(f.DamagedEntries, p.entry.Seq)
 				f.Err = &Error{Kind: ErrDamaged, Op: "replay", Key: r.key, Detail: fmt.Sprintf("bad checksum of the payload of entry %d", p.entry.Seq)}
 			}

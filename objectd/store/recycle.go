@@ -70,10 +70,10 @@ func (m *maintenance) kick() {
 }
 
 func (m *maintenance) start() {
-	m.running.Go(func() { m.s.rereadDamaged(m.quit) })
-	m.running.Go(func() { m.s.watchFiles(m.quit) })
-	m.running.Go(func() { m.s.readBackRepairs(m.quit) })
-	m.running.Go(func() { m.s.trackLogEnd(m.quit) })
+	m.running.Go(func() { m.s.damaged.Reread(m.quit, m.s.rereadChunk) })
+	m.running.Go(func() { m.s.fileChecks.watch(m.quit) })
+	m.running.Go(func() { m.s.readBack.Run(m.quit, m.s.failure, m.s.usable) })
+	m.running.Go(func() { m.trackLogEnd(m.quit) })
 	m.running.Go(m.run)
 	m.kick()
 }
@@ -126,7 +126,7 @@ func (m *maintenance) run() {
 		case <-flush.C:
 			unmeasured := !m.measureSplits()
 			due.images = true
-			due.flush = unmeasured && m.s.drops.Load() > 0 || m.s.space.CanReclaim()
+			due.flush = unmeasured && m.s.sizes.drops.Load() > 0 || m.s.space.CanReclaim()
 			mayScan := m.updateSettling() && m.scanPauseElapsed() || m.s.NearlyFull() && m.hasFewRows()
 			due.scan = unmeasured || mayScan && m.needsScan()
 		case <-scan.C:
@@ -146,7 +146,7 @@ func (m *maintenance) measure() {
 	if len(m.s.log.Ended(m.s.floor.Load())) >= m.scanAt && !m.s.NearlyFull() {
 		return // the first round scans, and has room for the flush that may precede that
 	}
-	_, _, _ = m.s.liveSegments() // after an error, a later round repeats it
+	_, _, _ = m.liveSegments() // after an error, a later round repeats it
 }
 
 // canShortenReplay reports whether a flush would spare the next start the records that this one replayed. They do not
@@ -201,8 +201,8 @@ func (m *maintenance) round(due duty) error {
 	if err := m.s.Failed(); err != nil {
 		return err
 	}
-	m.saveDamagedReads()
-	m.saveDamagedList()
+	m.s.damagedReads.Save()
+	m.s.damaged.Save()
 	low := m.s.Free() <= 0 && m.s.space.CanReclaim()
 	if due.flush || low || m.canShortenReplay() || m.s.log.Written()-m.flushedAt >= m.s.cfg.ReplayBytes {
 		if err := m.flush(); err != nil {
@@ -236,7 +236,7 @@ func (m *maintenance) compact(due duty) error {
 	if err := m.recycleLog(m.takePostponed() || due.scan || canRepair); err != nil {
 		return err
 	}
-	m.finishRepair()
+	m.s.logRepair.Finish(m.s.segs)
 	return m.copyForward()
 }
 
@@ -269,16 +269,16 @@ func (m *maintenance) flush() error {
 func (m *maintenance) recycleLog(now bool) error {
 	old := m.s.log.Ended(m.s.floor.Load())
 	// The scan is expensive: repeat it only when the log has grown.
-	if !now && (len(old) < m.scanAt+m.scanned/m.s.compactionDivisors().scan || m.copying != nil) {
+	if !now && (len(old) < m.scanAt+m.scanned/m.compactionDivisors().scan || m.copying != nil) {
 		return nil
 	}
 	start := time.Now()
-	gen, live, err := m.s.liveSegments()
+	gen, live, err := m.liveSegments()
 	m.scanPauseEnd = time.Now().Add(scanPauseFactor * time.Since(start))
 	if err != nil {
 		return m.s.readError("scan rows", Key{}, err)
 	}
-	inheritLost(old[:m.s.countToRepair(old)], live)
+	inheritLost(old[:m.s.logRepair.Count(old)], live)
 	n := slices.IndexFunc(old, func(g *segment.File) bool { return live[g.Inc].count > 0 })
 	if n < 0 {
 		n = len(old)
@@ -358,13 +358,13 @@ func liveIn(segments []*segment.File, live map[uint64]liveness) (sum liveness) {
 // liveSegments counts the live records in each record segment, by incarnation. Readers of
 // generation gen or older may use rows that the scan did not see. The scan also measures the
 // replicas and sets rowReserve.
-func (s *Store) liveSegments() (gen uint64, live map[uint64]liveness, err error) {
-	sizes := s.beginSizeScan()
-	snap := s.rows.Snapshot() // the one that readers get, so that no later reader sees older rows
-	gen = s.pins.retire()
+func (m *maintenance) liveSegments() (gen uint64, live map[uint64]liveness, err error) {
+	sizes := m.beginSizeScan()
+	snap := m.s.rows.Snapshot() // the one that readers get, so that no later reader sees older rows
+	gen = m.s.pins.retire()
 	live = map[uint64]liveness{}
 	var all liveness
-	err = s.eachPointer(snap, []byte{keyReplica}, func(key, v []byte, inc uint64, size int64) (bool, error) {
+	err = m.s.eachPointer(snap, []byte{keyReplica}, func(key, v []byte, inc uint64, size int64) (bool, error) {
 		l, record := live[inc], liveness{count: 1, bytes: size, rows: int64(len(key) + len(v))}
 		l.add(record)
 		all.add(record)
@@ -372,8 +372,8 @@ func (s *Store) liveSegments() (gen uint64, live map[uint64]liveness, err error)
 		return true, sizes.add(key, v, size)
 	})
 	if err = errors.Join(err, snap.Close()); err == nil {
-		s.sizes.Store(sizes.result())
-		s.rowReserve.Store(all.rowReserve(&s.cfg, int64(s.rows.Metrics().DiskSpaceUsage())))
+		m.s.sizes.last.Store(sizes.result())
+		m.s.rowReserve.Store(all.rowReserve(&m.s.cfg, int64(m.s.rows.Metrics().DiskSpaceUsage())))
 	}
 	return gen, live, err
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"log/slog"
 
+	"catena/objectd/store/internal/logend"
 	"catena/objectd/vfs"
 )
 
@@ -31,7 +32,7 @@ func (s *Store) rebuild(dir string) error {
 	if s.segs.LacksBeginning() { // the replicas would lack rows without knowing it
 		return &Error{Kind: ErrDamaged, Op: "rebuild rows", Detail: "the oldest segment files of the log are missing"}
 	}
-	end, err := s.readLogEnd()
+	end, err := logend.Read(s.cfg.FS, s.cfg.Dir)
 	if err != nil {
 		return err
 	}

@@ -32,7 +32,7 @@ func (rp *replayer) visit(from wal.Record) error {
 		}
 	}
 	if r.no != rp.last+1 { // the skipped records may have truncated the retained entries
-		for _, rep := range rp.s.replicas {
+		for _, rep := range rp.s.replicas.byKey {
 			rep.retained = nil
 		}
 	}
@@ -43,11 +43,11 @@ func (rp *replayer) visit(from wal.Record) error {
 // record applies a record, unless the rows already reflect it. Entries that the rows reflect are
 // retained for neighbors that rejoin.
 func (rp *replayer) record(r *Record) error {
-	r.rep = rp.s.replicas[r.key]
+	r.rep = rp.s.replicas.get(r.key)
 	kind, entry := r.content.kind(), r.entry()
 	if kind == recCreate && r.rep == nil && rp.mustCreate(r) {
 		r.rep = newReplica(r.key, r.content.chain())
-		rp.s.addReplica(r.rep)
+		rp.s.replicas.add(r.rep)
 	}
 	switch {
 	case kind == recDropQuarantine || kind == recQuarantine && r.origin != 0:

@@ -2,13 +2,13 @@ package store
 
 import (
 	"bytes"
-	"slices"
 	"sort"
 	"sync"
 	"sync/atomic"
 
 	"catena/chain"
 	"catena/chain/index"
+	"catena/objectd/store/internal/openchunk"
 	"catena/objectd/store/internal/storeerr"
 	"catena/objectd/store/internal/wal"
 )
@@ -53,7 +53,7 @@ type replica struct {
 
 	// open holds the reserved chunks by id, and cloning the ids of queued clones. removing counts the
 	// queued removals by id.
-	open     map[chain.ChunkID]*openChunk
+	open     map[chain.ChunkID]*openchunk.Chunk
 	cloning  map[chain.ChunkID]bool
 	removing map[chain.ChunkID]int
 
@@ -72,7 +72,7 @@ type pendingEntry struct {
 }
 
 func newReplica(k Key, kind chain.Kind) *replica {
-	r := &replica{key: k, kind: kind, open: map[chain.ChunkID]*openChunk{}, cloning: map[chain.ChunkID]bool{}, removing: map[chain.ChunkID]int{}}
+	r := &replica{key: k, kind: kind, open: map[chain.ChunkID]*openchunk.Chunk{}, cloning: map[chain.ChunkID]bool{}, removing: map[chain.ChunkID]int{}}
 	r.changed = sync.NewCond(&r.mu)
 	r.cache.reset()
 	return r
@@ -162,9 +162,7 @@ func (s *Store) replica(op string, k Key, kind chain.Kind) (*replica, error) {
 	if err := s.usable(); err != nil {
 		return nil, err
 	}
-	s.replicasMu.RLock()
-	r := s.replicas[k]
-	s.replicasMu.RUnlock()
+	r := s.replicas.get(k)
 	if r == nil || r.kind != kind {
 		return nil, &Error{Kind: ErrGone, Op: op, Key: k}
 	}
@@ -174,26 +172,4 @@ func (s *Store) replica(op string, k Key, kind chain.Kind) (*replica, error) {
 		return nil, &Error{Kind: ErrGone, Op: op, Key: k}
 	}
 	return r, nil
-}
-
-// wakeAll wakes the goroutines that wait for an entry, after the log has ended.
-func (s *Store) wakeAll() {
-	for _, r := range s.replicaList() {
-		r.mu.Lock()
-		r.changed.Broadcast()
-		r.mu.Unlock()
-	}
-}
-
-// replicaList returns the replicas sorted by key. Lock order: a replica's mu comes before
-// replicasMu, because settle locks replicasMu while it holds mu.
-func (s *Store) replicaList() []*replica {
-	s.replicasMu.RLock()
-	defer s.replicasMu.RUnlock()
-	out := make([]*replica, 0, len(s.replicas))
-	for _, r := range s.replicas {
-		out = append(out, r)
-	}
-	slices.SortFunc(out, func(a, b *replica) int { return a.key.Compare(b.key) })
-	return out
 }

@@ -30,7 +30,7 @@ func entrySize(e *index.Entry) int64 { return int64(len(e.Body)+len(e.Payload)) 
 // others.
 func (s *Store) trimRetained() int64 {
 	var all []pendingEntry
-	for _, r := range s.replicas {
+	for _, r := range s.replicas.byKey {
 		all = append(all, r.retained...)
 	}
 	slices.SortFunc(all, func(a, b pendingEntry) int { return cmp.Compare(b.no, a.no) })
@@ -44,7 +44,7 @@ func (s *Store) trimRetained() int64 {
 		}
 		left += n
 	}
-	for _, r := range s.replicas {
+	for _, r := range s.replicas.byKey {
 		i := 0
 		for i < len(r.retained) && r.retained[i].no < oldest {
 			i++

@@ -4,8 +4,6 @@ import (
 	"errors"
 
 	"github.com/cockroachdb/pebble/v2"
-
-	"catena/objectd/store/internal/rows"
 )
 
 // maxBatchBytes is the size at which a replay, rebuild or salvage commits its batch.
@@ -14,10 +12,10 @@ const maxBatchBytes = 4 << 20
 // rowBatch batches the row writes of a rebuild or salvage. It does not advance the replay position.
 type rowBatch struct {
 	*pebble.Batch
-	db *rows.DB
+	db *rowDB
 }
 
-func newRowBatch(db *rows.DB) *rowBatch { return &rowBatch{db.NewIndexedBatch(), db} }
+func newRowBatch(db *rowDB) *rowBatch { return &rowBatch{db.NewIndexedBatch(), db} }
 
 // commit applies the writes and starts a new batch.
 func (b *rowBatch) commit() error {

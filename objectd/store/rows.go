@@ -2,7 +2,6 @@ package store
 
 import (
 	"cmp"
-	"errors"
 	"iter"
 	"syscall"
 
@@ -21,7 +20,7 @@ const rowsDir = "rows"
 const rowsSpace = 1 << 20
 
 // openRows opens the database of the rows in dir. On a full disk, it first gives up a free segment.
-func (s *Store) openRows(dir string) (*rows.DB, error) {
+func (s *Store) openRows(dir string) (*rowDB, error) {
 	var cache *pebble.Cache
 	if s.cfg.Cache != nil {
 		cache = s.cfg.Cache.c
@@ -32,11 +31,15 @@ func (s *Store) openRows(dir string) (*rows.DB, error) {
 			return nil, err
 		}
 	}
-	return rows.Open(dir, rows.Config{
+	db, err := rows.Open(dir, rows.Config{
 		FS: s.cfg.FS, MemTableBytes: s.cfg.MemTableBytes, OpenFiles: s.cfg.OpenFiles / 2, Cache: cache,
 		ReserveBytes: s.cfg.reserve(u), ReadOnly: s.cfg.readOnly && dir != s.previewDir(),
 		Position: s.replayPosition, Flushed: s.maintenance.kick, MakeRoom: s.makeRoom, Closing: s.closingSoon, Failure: s.failure, Logger: s.cfg.Logger,
 	})
+	if err != nil {
+		return nil, err
+	}
+	return &rowDB{db}, nil
 }
 
 // makeRoom removes a free segment, so that the rows have space. If there is none while the store opens, it
@@ -194,121 +197,24 @@ func (s *Store) Applied(k Key) (index.Applied, error) {
 	return r.applied, nil
 }
 
-// row calls read with the value of a key, if the key exists. read must not retain the value.
-func (s *Store) row(key []byte, read func(v []byte) error) (found bool, err error) {
-	v, closer, err := s.rows.Get(key)
-	if errors.Is(err, pebble.ErrNotFound) {
-		return false, nil
-	}
-	if err != nil {
-		return false, err
-	}
-	err = errors.Join(read(v), closer.Close())
-	return err == nil, err
-}
-
-// hasRow reports whether a key exists.
-func (s *Store) hasRow(key []byte) (bool, error) {
-	return s.row(key, func([]byte) error { return nil })
-}
-
-// sameRow reports whether the row is still the one with rev and origin of h. A repair keeps both, so the row must
-// also be in the segment h.inc, unless that is 0.
-func (s *Store) sameRow(key []byte, h rowHead) (bool, error) {
-	var old rowHead
-	found, err := s.row(key, func(v []byte) (err error) { old, _, err = parseRowHead(v); return err })
-	return found && old.rev == h.rev && old.origin == h.origin && (h.inc == 0 || old.inc == h.inc), err
-}
-
-// sameChunk reports whether the chunk exists and its original record has this number.
-func (s *Store) sameChunk(key []byte, origin uint64) (bool, error) {
-	var now uint64
-	found, err := s.row(key, func(v []byte) (err error) { now, err = parseOrigin(v); return err })
-	return found && now == origin, err
-}
-
-// chunkAt returns the chunk with this key, or nil.
-func (s *Store) chunkAt(key []byte) (*sealedChunk, error) {
-	var c *sealedChunk
-	_, err := s.row(key, func(v []byte) (err error) { c, _, _, err = parseChunkRow(v); return err })
-	return c, err
-}
-
-// eachChunk calls fn for the chunks of a replica, starting at an id, until fn returns false. key
-// is the complete key.
-func (s *Store) eachChunk(k Key, from chain.ChunkID, fn func(key, v []byte) (bool, error)) error {
-	it, err := s.rows.NewIter(&pebble.IterOptions{
-		LowerBound: chunkRowKey(k, from),
-		UpperBound: replicaKey(k, subChunks+1),
-	})
-	if err != nil {
-		return err
-	}
-	for ok := it.First(); ok && err == nil; ok = it.Next() {
-		var more bool
-		if more, err = fn(it.Key(), it.Value()); !more {
-			break
-		}
-	}
-	return errors.Join(err, it.Error(), it.Close())
-}
-
 func (s *Store) eachQuarantineRow(keys *pebble.IterOptions, visit func(QuarantinedChunk) bool) error {
-	it, err := s.rows.NewIter(keys)
-	if err != nil {
-		return err
-	}
-	for more := it.First(); more && err == nil; more = more && it.Next() {
-		var q QuarantinedChunk
-		if q, err = parseQuarantineRow(it.Key(), it.Value()); err == nil {
-			if q.quarantined.since == 0 {
-				q.Since = s.opened
-			}
-			more = visit(q)
+	return eachRow(s.rows, keys, func(key, v []byte) (bool, error) {
+		q, err := parseQuarantineRow(key, v)
+		if err == nil && q.quarantined.since == 0 {
+			q.Since = s.opened
 		}
-	}
-	return errors.Join(err, it.Error(), it.Close())
-}
-
-// quarantinedCopies returns the readable rows of a chunk's copies in quarantine. The rows are ordered by incarnation
-// before id, so it seeks once or twice for each incarnation.
-func (s *Store) quarantinedCopies(on chain.ChainID, id chain.ChunkID) (copies []QuarantinedChunk) {
-	it, err := s.rows.NewIter(&pebble.IterOptions{UpperBound: firstQuarantineKey(on + 1)})
-	if err != nil {
-		return nil
-	}
-	defer it.Close()
-	for ok := it.SeekGE(quarantineKey(Key{Chain: on}, id, 0)); ok; {
-		q, err := parseQuarantineRow(it.Key(), it.Value())
-		switch order := q.Header.ID.Compare(id); {
-		case err != nil:
-			ok = it.Next()
-		case order == 0:
-			copies, ok = append(copies, q), it.Next()
-		case order < 0:
-			ok = it.SeekGE(quarantineKey(q.Key, id, 0))
-		default:
-			ok = it.SeekGE(quarantineKey(Key{Chain: on, Incarnation: q.Key.Incarnation + 1}, id, 0))
-		}
-	}
-	return copies
+		return err == nil && visit(q), err
+	})
 }
 
 // eachPointer calls fn for every row and chunk, including quarantined ones, starting at the key from, until fn
 // returns false. inc is the incarnation of the segment that holds its record, and size the approximate length of the
 // record. eachPointer returns an error if the store closes, because it may take long.
 func (s *Store) eachPointer(r pebble.Reader, from []byte, fn func(key, v []byte, inc uint64, size int64) (bool, error)) error {
-	it, err := r.NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: []byte{keyQuarantine + 1}})
-	if err != nil {
-		return err
-	}
-	more := true
-	for ok := it.First(); ok && more && err == nil; ok = it.Next() {
+	return eachRow(r, &pebble.IterOptions{LowerBound: from, UpperBound: []byte{keyQuarantine + 1}}, func(key, v []byte) (more bool, err error) {
 		if s.closing.Load() {
-			err = &Error{Kind: ErrClosed, Op: "scan rows"}
-			break
+			return false, &Error{Kind: ErrClosed, Op: "scan rows"}
 		}
-		key, v := it.Key(), it.Value()
 		size := int64(len(key) + len(v))
 		var inc uint64
 		switch _, sub, _, ok := parseReplicaKey(key); {
@@ -324,11 +230,11 @@ func (s *Store) eachPointer(r pebble.Reader, from []byte, fn func(key, v []byte,
 		case sub == subChunks:
 			inc, err = parseUvarint(v)
 		default:
-			continue
+			return true, nil
 		}
-		if err == nil {
-			more, err = fn(key, v, inc, size)
+		if err != nil {
+			return false, err
 		}
-	}
-	return errors.Join(err, it.Error(), it.Close())
+		return fn(key, v, inc, size)
+	})
 }

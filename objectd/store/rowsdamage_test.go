@@ -134,7 +134,7 @@ func damagedStore(t *testing.T, mem *vfs.Mem, damage func(vfs.File) error) (s *S
 	cfg.OnFail = func(err error) { fails <- err }
 	s, err := Open(cfg)
 	require.NoError(t, err)
-	require.Eventually(t, s.isMeasured, time.Minute, time.Millisecond, "a later scan would cache the intact table")
+	require.Eventually(t, s.sizes.isMeasured, time.Minute, time.Millisecond, "a later scan would cache the intact table")
 	require.NoError(t, appendAll(s, created()))
 	require.NoError(t, keepRows(t, s, 1, 50))
 	damageRows(t, mem, damage)

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"catena/chain"
+	"catena/objectd/store/internal/logend"
 	"catena/objectd/store/internal/wal"
 	"catena/objectd/vfs"
 )
@@ -170,7 +171,7 @@ func (v *salvager) mergeRecords() error {
 	if err := v.s.loadReplicas(); err != nil {
 		return err
 	}
-	v.s.indexShares()
+	v.s.replicas.indexShares()
 	if err := v.replayPrefix(); err != nil {
 		return err
 	}
@@ -225,7 +226,7 @@ func (v *salvager) restartLog() error {
 	if err != nil {
 		return err
 	}
-	if err := s.beginLogRepair(separator); err != nil {
+	if err := s.logRepair.Begin(separator, s.cfg.Now()); err != nil {
 		return err
 	}
 	s.log.Start()
@@ -233,7 +234,7 @@ func (v *salvager) restartLog() error {
 	if err := s.appendAndWait(emptyRecord()); err != nil { // a replay begins in the segment of the last reflected record
 		return err
 	}
-	for _, r := range s.replicaList() {
+	for _, r := range s.replicas.list() {
 		if err := s.appendAndWait(v.checkpoint(r)); err != nil {
 			return err
 		}
@@ -263,7 +264,7 @@ func cutSalvageMark(stored []byte) (state []byte, isSalvaged bool) {
 
 // finish removes the marker files, salvageFile last.
 func (v *salvager) finish() error {
-	for _, name := range []string{damagedRowsFile, logEndFile, salvageFile} {
+	for _, name := range []string{damagedRowsFile, logend.File, salvageFile} {
 		if err := v.s.removeMarker(name); err != nil {
 			return err
 		}

@@ -22,7 +22,7 @@ func (v *salvager) collectAfterGap() error {
 	if _, err := wal.Walk(v.s.segs, 0, decoding(v.collect)); err != nil {
 		return err
 	}
-	for _, r := range v.s.replicaList() { // only now, because a truncation after a gap may discard entries before it
+	for _, r := range v.s.replicas.list() { // only now, because a truncation after a gap may discard entries before it
 		if err := v.applyPending(r); err != nil {
 			return err
 		}
@@ -34,7 +34,7 @@ func (v *salvager) collect(r *Record) error {
 	if err := v.batch.commitIfFull(); err != nil {
 		return err
 	}
-	r.rep = v.s.replicas[r.key]
+	r.rep = v.s.replicas.get(r.key)
 	if r.content.chain() == chain.KindData {
 		return v.collectData(r)
 	}
@@ -43,10 +43,10 @@ func (v *salvager) collect(r *Record) error {
 
 // ensureReplica creates a replica if it does not exist.
 func (v *salvager) ensureReplica(k Key, kind chain.Kind) error {
-	if v.s.replicas[k] != nil {
+	if v.s.replicas.get(k) != nil {
 		return nil
 	}
-	v.s.addReplica(newReplica(k, kind))
+	v.s.replicas.add(newReplica(k, kind))
 	return v.batch.Set(metaKey(k, metaKind), []byte{byte(kind)}, nil)
 }
 
@@ -65,9 +65,9 @@ func (v *salvager) collectData(r *Record) error {
 	}
 	switch c := r.content.(type) {
 	case *stateRecord:
-		v.s.replicas[r.key].state = slices.Clone(c.state)
+		v.s.replicas.get(r.key).state = slices.Clone(c.state)
 	case *imageRecord:
-		v.s.replicas[r.key].state = slices.Clone(c.state)
+		v.s.replicas.get(r.key).state = slices.Clone(c.state)
 	}
 	return v.batch.writeChunks(r)
 }

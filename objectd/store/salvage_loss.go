@@ -73,7 +73,7 @@ func (in *inspection) newLossFinder(s *Store) *lossFinder {
 		return f
 	}
 	f.last = in.position - 1
-	for k, r := range s.replicas {
+	for k, r := range s.replicas.byKey {
 		f.replicas[k] = &lossEvidence{rev: r.applied.Rev, epoch: r.applied.Epoch, rowsRev: r.applied.Rev}
 	}
 	return f

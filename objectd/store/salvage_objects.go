@@ -86,7 +86,7 @@ func (v *salvager) isCertain(b lossBound, row []byte, h rowHead) bool {
 
 // eachIndexReplica calls fn with a snapshot of each index replica.
 func (v *salvager) eachIndexReplica(fn func(*replica, *Reader) error) error {
-	for _, r := range v.s.replicaList() {
+	for _, r := range v.s.replicas.list() {
 		if r.kind != chain.KindIndex {
 			continue
 		}

@@ -12,6 +12,7 @@ import (
 	"catena/chain/index"
 	"catena/chain/longtest"
 	"catena/chain/tablet"
+	"catena/objectd/store/internal/logend"
 	"catena/objectd/store/internal/segment"
 	"catena/objectd/vfs"
 )
@@ -144,7 +145,7 @@ func crashWithDamage(t *testing.T, rng *rand.Rand, mem *vfs.Mem, s *Store) *vfs.
 	end := s.completed.Load()
 	crashed, log := mem.CrashClone(0, 1), s.segs.ByKind(segment.Record)
 	s.maintenance.mu.Unlock()
-	require.NoError(t, vfs.WriteFile(crashed, "d", logEndFile, fmt.Append(nil, end)))
+	require.NoError(t, vfs.WriteFile(crashed, "d", logend.File, fmt.Append(nil, end)))
 	name := "d/" + segmentFile(log[rng.IntN(max(len(log)-1, 1))].Slot) // the last one may be newer than the image
 	switch rng.IntN(6) {
 	case 0:

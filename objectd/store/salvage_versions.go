@@ -34,7 +34,7 @@ func (v *salvager) moveDisplaced(r *replica, record uint64, rows tablet.Rows) er
 		changes = append(changes, tablet.Put{Key: row})
 	}
 	for _, p := range changes {
-		_, err := v.s.row(r.rowKey(p.Key), func(stored []byte) error {
+		_, err := v.s.rows.row(r.rowKey(p.Key), func(stored []byte) error {
 			old, value, err := parseRowHead(stored)
 			if row := v.displacedRow(rowChange{r.key, record, p.Key, p.Value}, old, value); row != nil && err == nil {
 				return v.batch.Set(r.rowKey(row), stored, nil)

@@ -118,23 +118,6 @@ func (o shareIndex) parseOwnedKey(key []byte) (k Key, sub byte, rest []byte, ok 
 	return k, sub, rest, ok
 }
 
-func (s *Store) parseOwnedKey(key []byte) (k Key, sub byte, rest []byte, ok bool) {
-	return s.shareIndex.Load().parseOwnedKey(key)
-}
-
-// indexShares must be called after a share has changed.
-func (s *Store) indexShares() { s.shareIndex.Store(new(newShareIndex(s.shares()))) }
-
-func (s *Store) shares() map[Key]*share {
-	shares := map[Key]*share{}
-	for _, r := range s.replicaList() {
-		if sh := r.share.Load(); sh != nil {
-			shares[r.key] = sh
-		}
-	}
-	return shares
-}
-
 // encode returns the fields of a share, or nil if sh is nil.
 func (sh *share) encode() []byte {
 	if sh == nil {

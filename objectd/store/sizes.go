@@ -3,6 +3,7 @@ package store
 import (
 	"bytes"
 	"maps"
+	"sync/atomic"
 
 	"catena/chain"
 	"catena/chain/codec"
@@ -11,6 +12,20 @@ import (
 	"catena/objectd/store/internal/format"
 	"catena/objectd/store/internal/space"
 )
+
+// sizeTracker holds the result of the last scan of the rows, and tracks whether it is outdated.
+type sizeTracker struct {
+	// last is nil before the first scan.
+	last atomic.Pointer[measured]
+	// drops counts the replicas that were dropped or have deleted a range, and splits those that have passed one to a child.
+	drops, splits atomic.Int64
+}
+
+// isMeasured reports whether the rows were scanned after the newest drop or split of a replica.
+func (t *sizeTracker) isMeasured() bool {
+	m := t.last.Load()
+	return m != nil && m.drops == t.drops.Load() && m.splits == t.splits.Load()
+}
 
 // replicaSizes is the space that the rows and the content of each replica take.
 type replicaSizes map[Key]int64
@@ -47,9 +62,9 @@ type sizeScan struct {
 	samples map[Key]*rowSampler
 }
 
-func (s *Store) beginSizeScan() *sizeScan {
-	start := scanStart{drops: s.drops.Load(), splits: s.splits.Load(), shares: s.shares(), tallies: s.tallies()}
-	return &sizeScan{s, measured{start, replicaSizes{}, map[Key]Middle{}}, newShareIndex(start.shares), map[Key]*rowSampler{}}
+func (m *maintenance) beginSizeScan() *sizeScan {
+	start := scanStart{drops: m.s.sizes.drops.Load(), splits: m.s.sizes.splits.Load(), shares: m.s.replicas.shares(), tallies: m.s.replicas.tallies()}
+	return &sizeScan{m.s, measured{start, replicaSizes{}, map[Key]Middle{}}, newShareIndex(start.shares), map[Key]*rowSampler{}}
 }
 
 func (m *sizeScan) result() *measured {
@@ -64,14 +79,14 @@ func (m *sizeScan) result() *measured {
 func (m *maintenance) measureSplits() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	last := m.s.sizes.Load()
-	if last == nil || last.drops != m.s.drops.Load() {
+	last := m.s.sizes.last.Load()
+	if last == nil || last.drops != m.s.sizes.drops.Load() {
 		return false
 	}
-	if last.splits == m.s.splits.Load() {
+	if last.splits == m.s.sizes.splits.Load() {
 		return true
 	}
-	scan := m.s.beginSizeScan()
+	scan := m.beginSizeScan()
 	scan.drops, scan.tallies, scan.sizes, scan.middles = last.drops, last.tallies, maps.Clone(last.sizes), maps.Clone(last.middles)
 	for k, sh := range scan.shares {
 		if old := last.shares[k]; old != nil && bytes.Equal(old.end, sh.end) {
@@ -81,7 +96,7 @@ func (m *maintenance) measureSplits() bool {
 			return false
 		}
 	}
-	m.s.sizes.Store(scan.result())
+	m.s.sizes.last.Store(scan.result())
 	return true
 }
 
@@ -112,12 +127,12 @@ func (m *sizeScan) rescan(k Key, sh *share) error {
 // A full disk may have no space for the flush that precedes the scan. The masters need the sizes to take chains off the
 // disk, so the result then is that of the last scan, with the dropped replicas.
 func (s *Store) ChainSizes() map[chain.ChainID]int64 {
-	m := s.sizes.Load()
-	if m == nil || !s.isMeasured() && s.LastFree() > 0 {
+	m := s.sizes.last.Load()
+	if m == nil || !s.sizes.isMeasured() && s.LastFree() > 0 {
 		return nil
 	}
 	out := m.sizes.byChain()
-	for k, t := range s.tallies() {
+	for k, t := range s.replicas.tallies() {
 		if size := m.rest(k) + t.written; size > out[k.Chain] {
 			out[k.Chain] = size
 		}
@@ -129,12 +144,6 @@ func (s *Store) ChainSizes() map[chain.ChainID]int64 {
 func RowSize(r *index.Row) int {
 	const head = 8 // a typical rowHead
 	return 2*(prefixLen+len(r.Key)+head+len(r.Value)) + len(r.Payload)
-}
-
-// isMeasured reports whether the rows were scanned after the newest drop or split of a replica.
-func (s *Store) isMeasured() bool {
-	m := s.sizes.Load()
-	return m != nil && m.drops == s.drops.Load() && m.splits == s.splits.Load()
 }
 
 // byChain returns the size of the largest replica of each chain.

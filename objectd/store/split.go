@@ -66,7 +66,7 @@ func (s *Store) prepareNarrow(rows []index.Row) error {
 	if s.FreeNow() < need && s.free.last.Load().left() < need {
 		return &Error{Kind: ErrFull, Op: "narrow replica"}
 	}
-	return s.markShares()
+	return s.identity.MarkShares()
 }
 
 // prepareChild creates a replica that has only c.Rows. An earlier attempt may have written some of them. It must not be undone
@@ -152,7 +152,7 @@ type narrowRecord struct {
 // narrow changes the shares in memory too, because a drop in the same batch must see them.
 func (st *stager) narrow(r *Record, c *narrowRecord) error {
 	b, old := st.batch(r), r.rep.shareOrAll()
-	defer st.s.indexShares()
+	defer st.s.replicas.indexShares()
 	r.rep.share.Store(c.share)
 	c.losesRows = !bytes.Equal(c.share.end, old.end)
 	if err := b.Set(metaKey(r.key, metaShare), c.share.encode(), nil); err != nil || !c.losesRows {
@@ -166,9 +166,7 @@ func (st *stager) narrow(r *Record, c *narrowRecord) error {
 
 // completeChild sets the share, position and state of a child. Nothing uses it before Split has returned.
 func (st *stager) completeChild(k Key, c *imageRecord) error {
-	st.s.replicasMu.RLock()
-	child := st.s.replicas[k]
-	st.s.replicasMu.RUnlock()
+	child := st.s.replicas.get(k)
 	if child == nil {
 		return &Error{Kind: ErrGone, Op: "split", Key: k}
 	}

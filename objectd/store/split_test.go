@@ -16,6 +16,7 @@ import (
 	"catena/chain/index"
 	"catena/chain/longtest"
 	"catena/chain/tablet"
+	"catena/objectd/store/internal/identity"
 	"catena/objectd/vfs"
 )
 
@@ -218,9 +219,9 @@ func TestSplitMovesNoRows(t *testing.T) {
 	require.InEpsilon(t, middle.Bytes*3/4, f.s.Middle(child.key).Bytes, 0.05)
 	require.ErrorIs(t, appendAll(f.s, BeginInstall(ix)), ErrInvalid)
 	require.ErrorIs(t, f.s.Split(ix, childAt(Key{Chain: 7, Incarnation: 1}, familyKeys/2, 1)), ErrInvalid)
-	id, _, err := readIdentity(mem, "d")
+	id, _, err := identity.Read(mem, "d")
 	require.NoError(t, err)
-	require.True(t, id.hasShares)
+	require.True(t, id.HasShares)
 }
 
 func TestSplitMeasuresOnlyParentAndChild(t *testing.T) {
@@ -231,19 +232,19 @@ func TestSplitMeasuresOnlyParentAndChild(t *testing.T) {
 	require.NoError(t, f.s.Maintain())
 	f.s.maintenance.mu.Lock()
 	f.s.maintenance.scanAt = 1000 // the growth of the log must not cause a scan
-	marked := *f.s.sizes.Load()
+	marked := *f.s.sizes.last.Load()
 	marked.sizes = maps.Clone(marked.sizes)
 	marked.sizes[sibling.key]++ // a scan of the sibling would undo this
-	f.s.sizes.Store(&marked)
+	f.s.sizes.last.Store(&marked)
 	f.s.maintenance.mu.Unlock()
 
 	f.split(root, familyKeys/4)
 	require.True(t, f.s.maintenance.measureSplits())
-	sizes, middles := f.s.ChainSizes(), f.s.sizes.Load().middles
+	sizes, middles := f.s.ChainSizes(), f.s.sizes.last.Load().middles
 	sizes[sibling.key.Chain]--
 	require.NoError(t, f.s.Maintain())
 	require.Equal(t, f.s.ChainSizes(), sizes)
-	require.Equal(t, f.s.sizes.Load().middles, middles)
+	require.Equal(t, f.s.sizes.last.Load().middles, middles)
 }
 
 // A pending entry of another replica makes the replay begin before the parent was created.

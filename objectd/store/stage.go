@@ -117,7 +117,7 @@ func (st *stager) page(r *Record, c *pageRecord) error {
 	for p := range r.placedRows(c) {
 		key := r.rep.rowKey(p.key)
 		if r.isReplayedCopy() {
-			same, err := st.s.sameRow(key, rowHead{rev: p.head.rev, origin: p.head.origin})
+			same, err := st.s.rows.sameRow(key, rowHead{rev: p.head.rev, origin: p.head.origin})
 			if err != nil {
 				return err
 			}
@@ -141,7 +141,7 @@ func (st *stager) chunk(r *Record, c *chunkRecord) error {
 	b := st.batch(r)
 	key := chunkRowKey(r.key, c.chunk.header.ID)
 	if r.isReplayedCopy() {
-		if same, err := st.s.sameChunk(key, r.origin); err != nil || !same {
+		if same, err := st.s.rows.sameChunk(key, r.origin); err != nil || !same {
 			return err
 		}
 	}
@@ -164,7 +164,7 @@ func (st *stager) remove(r *Record, c *removeRecord) error {
 		old, staged := st.chunks[string(key)]
 		if !staged {
 			var err error
-			if old, err = st.s.chunkAt(key); err != nil {
+			if old, err = st.s.rows.chunkAt(key); err != nil {
 				return err
 			}
 		}
@@ -192,7 +192,7 @@ func (st *stager) quarantine(r *Record, q *quarantinedCopy) error {
 	id := q.chunk.header.ID
 	row := quarantineKey(r.key, id, r.originNo())
 	if r.origin != 0 {
-		if found, err := st.s.hasRow(row); err != nil || !found {
+		if found, err := st.s.rows.hasRow(row); err != nil || !found {
 			return err
 		}
 		return st.begin().Set(row, encodeQuarantineRow(r, q), nil)
@@ -215,7 +215,7 @@ func (st *stager) dropQuarantined(r *Record, c *dropQuarantineRecord) error {
 		}
 		st.chunks[string(row)] = nil
 		var q QuarantinedChunk
-		found, err := st.s.row(row, func(v []byte) (err error) { q, err = parseQuarantineRow(row, v); return err })
+		found, err := st.s.rows.row(row, func(v []byte) (err error) { q, err = parseQuarantineRow(row, v); return err })
 		if found {
 			r.freed = append(r.freed, q.quarantined.chunk.extent)
 			c.bytes += int64(q.Header.Size)
@@ -243,7 +243,7 @@ func (st *stager) drop(r *Record, c *dropRecord) error {
 				st.chunks[key] = nil
 			}
 		}
-		err := st.s.eachChunk(r.key, chain.ChunkID{}, func(key []byte, v []byte) (bool, error) {
+		err := st.s.rows.eachChunk(r.key, chain.ChunkID{}, func(key []byte, v []byte) (bool, error) {
 			if seen[string(key)] {
 				return true, nil
 			}

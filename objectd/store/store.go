@@ -12,7 +12,9 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"catena/objectd/store/internal/rows"
+	"catena/objectd/store/internal/damage"
+	"catena/objectd/store/internal/identity"
+	"catena/objectd/store/internal/openchunk"
 	"catena/objectd/store/internal/segment"
 	"catena/objectd/store/internal/space"
 	"catena/objectd/store/internal/storeerr"
@@ -22,12 +24,13 @@ import (
 
 // Store is the open store of one disk. Use Open to create one.
 type Store struct {
-	cfg     Config
-	metrics *metrics
-	lock    vfs.Lock
-	failure *storeerr.Failure
-	access  access
-	closing atomic.Bool
+	cfg      Config
+	metrics  *metrics
+	lock     vfs.Lock
+	identity *identity.File
+	failure  *storeerr.Failure
+	access   access
+	closing  atomic.Bool
 	// closingSoon is closed by BeginClose. From then on nothing may wait for disk space.
 	closingSoon chan struct{}
 	beginClose  sync.Once
@@ -35,27 +38,25 @@ type Store struct {
 	segs *segment.Dir
 	log  *wal.Log
 	// rows is nil until Open opens the rows.
-	rows *rows.DB
+	rows *rowDB
 	// floor is a replay position that the rows have durably reached. It never decreases after
 	// Open.
 	floor       atomic.Uint64
-	space       *space.Space // nil while Open replays
-	direct      directWrites
+	space       *space.Space      // nil while Open replays
+	chunks      *openchunk.Writer // nil while Open replays
 	pins        pins
 	maintenance *maintenance
 	free        freeReading
 	fileChecks  fileChecks
-	logRepair   logRepair
 	computed    computedSums
-	damaged     damaged
-	damagedList damagedList
+	sizes       sizeTracker
+
+	damaged damage.Chunks
 	// damagedReads is not reset by repairs.
-	damagedReads damagedReads
-	readBack     readBack
-	// sizes is the result of the last scan of the rows, and nil before the first. drops counts the
-	// replicas that were dropped or have deleted a range, and splits those that have passed one to a child.
-	sizes         atomic.Pointer[measured]
-	drops, splits atomic.Int64
+	damagedReads damage.Reads
+	readBack     damage.ReadBack
+	logRepair    damage.LogRepair
+
 	// rowReserve is the disk space that is kept free so that compaction can rewrite rows. A scan sets it. New rows raise
 	// it at once, because a late rise would take the space that creates have left for deletes.
 	rowReserve atomic.Int64
@@ -66,15 +67,8 @@ type Store struct {
 	// notRebuilt is why Open could not rebuild damaged rows and uses them as they are. It is nil otherwise.
 	notRebuilt error
 
-	replicasMu sync.RWMutex
-	replicas   map[Key]*replica
-	found      []Recovered // released by Replicas
-
-	// shareIndex is set once Open has loaded the replicas.
-	shareIndex atomic.Pointer[shareIndex]
-	// hasShares is identity.hasShares. identityMu serializes the writes of the identity.
-	hasShares  atomic.Bool
-	identityMu sync.Mutex
+	replicas replicaTable
+	found    []Recovered // released by Replicas
 
 	// completed is the number of the newest record that is durable and visible. Invariant:
 	// the changes of every record up to it are in the rows, unless it is a pending entry.
@@ -111,15 +105,14 @@ func Open(cfg Config) (*Store, error) {
 func newStore(cfg Config) *Store {
 	cfg.setDefaults()
 	s := &Store{
-		cfg: cfg, opened: cfg.Now(), replicas: map[Key]*replica{}, pins: pins{count: map[uint64]int{}},
+		cfg: cfg, opened: cfg.Now(), replicas: replicaTable{byKey: map[Key]*replica{}}, pins: pins{count: map[uint64]int{}},
 		closingSoon: make(chan struct{}),
 	}
 	s.failure = storeerr.NewFailure(cfg.Dir, s.failed)
-	s.maintenance = newMaintenance(s)
+	s.access = access{dir: cfg.Dir, logger: cfg.Logger, failure: s.failure}
+	s.maintenance, s.fileChecks = newMaintenance(s), fileChecks{s: s}
 	s.metrics = newMetrics(cfg.Registerer, cfg.StoreID.String()[:8], s)
-	s.direct.init()
-	s.readBack.wake = make(chan struct{}, 1)
-	s.free.init(cfg.SegmentSize)
+	s.free.init(s)
 	return s
 }
 
@@ -178,9 +171,9 @@ func (s *Store) open() error {
 	if err := s.claim(); err != nil {
 		return err
 	}
-	s.damagedReads.load(f, dir)
-	s.damagedList.load(f, dir)
-	s.readBack.load(f, dir)
+	s.damagedReads.Load()
+	s.damaged.Load()
+	s.readBack.Load()
 	if err := f.MkdirAll(vfs.Join(dir, segDir)); err != nil {
 		return err
 	}
@@ -190,7 +183,7 @@ func (s *Store) open() error {
 	if err := s.openSegments(); err != nil {
 		return err
 	}
-	s.loadLogRepair()
+	s.logRepair.Load(s.segs.Newest(), s.opened)
 	return s.recover()
 }
 
@@ -205,7 +198,9 @@ func (s *Store) lockDir() error {
 		return err
 	}
 	s.lock = lock
-	s.cfg.FS = vfs.Patient{FS: vfs.Held{FS: vfs.Watched{FS: f, Reads: &s.reads}, Intact: lock.Intact}, Retry: s.awaitAccess}
+	s.cfg.FS = vfs.Patient{FS: vfs.Held{FS: vfs.Watched{FS: f, Reads: &s.reads}, Intact: lock.Intact}, Retry: s.access.await}
+	disk := damage.Disk{FS: s.cfg.FS, Dir: dir, Logger: s.cfg.Logger, Wake: s.maintenance.kick}
+	s.damaged.Disk, s.damagedReads.Disk, s.readBack.Disk, s.logRepair.Disk = disk, disk, disk, disk
 	return nil
 }
 
@@ -234,7 +229,7 @@ func (s *Store) Stats() Stats {
 	n, bytes := s.segs.Count()
 	st := Stats{
 		Failed: s.Failed(), RecordSegments: n[segment.Record], ChunkSegments: n[segment.Chunk], FreeSegments: n[segment.Free], Bytes: bytes,
-		LastRecord: s.completed.Load(), Replay: s.floor.Load(), Damaged: s.countDamaged(), DamagedReads: s.damagedReads.n.Load(),
+		LastRecord: s.completed.Load(), Replay: s.floor.Load(), Damaged: s.damaged.Count(s.cfg.IsNeeded), DamagedReads: s.damagedReads.Count(),
 	}
 	sp := s.space.Stats()
 	st.Chunks, st.Quarantined, st.ChunkBytes, st.ReservedBytes = sp.Chunks, sp.Quarantined, sp.Bytes, sp.Reserved

@@ -12,7 +12,7 @@ import (
 
 // Sums returns the checksums of a chunk with this content.
 func Sums(b []byte) (sums data.Sums) {
-	for block := range slices.Chunk(b, sumBlock) {
+	for block := range slices.Chunk(b, format.SumBlock) {
 		sums = append(sums, format.Sum(0, block))
 	}
 	return sums
@@ -22,8 +22,8 @@ func Sums(b []byte) (sums data.Sums) {
 // of the extent. For other clones ownSums computes them from the content.
 func (s *Store) ownSums(k Key, c *sealedChunk) (data.Sums, error) {
 	end := c.offset + c.header.Size
-	first, n := int(c.offset/sumBlock), int(c.header.Size+sumBlock-1)/sumBlock
-	if c.offset%sumBlock == 0 && (end == c.extent.N || end%sumBlock == 0) {
+	first, n := int(c.offset/format.SumBlock), int(c.header.Size+format.SumBlock-1)/format.SumBlock
+	if c.offset%format.SumBlock == 0 && (end == c.extent.N || end%format.SumBlock == 0) {
 		return slices.Clone(c.sums[first : first+n]), nil
 	}
 	part := extentPart{c.extent, c.offset, c.header.Size}

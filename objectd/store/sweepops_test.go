@@ -12,6 +12,7 @@ import (
 	"catena/chain"
 	"catena/chain/index"
 	"catena/chain/tablet"
+	"catena/objectd/store/internal/identity"
 	"catena/objectd/store/internal/segment"
 	"catena/objectd/vfs"
 )
@@ -78,7 +79,7 @@ func flipChunk(t *testing.T, mem *vfs.Mem, s *Store) {
 func loseHeaders(t *testing.T, mem *vfs.Mem, s *Store) {
 	name, _ := readOldest(t, s, segment.Chunk)
 	zeroBytes(t, mem, name, 0, segment.HeaderBytes)
-	zeroBytes(t, mem, "d/"+identityFile, 0, 4)
+	zeroBytes(t, mem, "d/"+identity.FileName, 0, 4)
 }
 
 // storeWithDeadLog returns a store whose log has a few live records, followed by segments of dead ones.

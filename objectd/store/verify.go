@@ -1,13 +1,13 @@
 package store
 
 import (
-	"bytes"
 	"encoding/binary"
 	"fmt"
 	"log/slog"
 	"slices"
 
 	"catena/objectd/store/internal/format"
+	"catena/objectd/store/internal/identity"
 	"catena/objectd/store/internal/segment"
 	"catena/objectd/vfs"
 )
@@ -107,18 +107,14 @@ func (s *Store) EstimatePassBytes() int64 {
 
 func (v *verifier) verifyIdentity() (more bool, err error) {
 	s := v.s
-	s.identityMu.Lock()
-	b, err := vfs.ReadFile(vfs.Uncached{FS: s.cfg.FS}, vfs.Join(s.cfg.Dir, identityFile), format.Block)
-	isIntact := err == nil && bytes.Equal(b, s.identity().encode())
-	s.identityMu.Unlock()
-	if isIntact {
+	if s.identity.IsIntact() {
 		return false, nil
 	}
-	if err := s.writeIdentity(); err != nil {
-		return false, s.ioError("restore "+identityFile, err)
+	if err := s.identity.Write(); err != nil {
+		return false, s.ioError("restore "+identity.FileName, err)
 	}
-	s.countDamagedRead()
-	s.cfg.Logger.Error("damaged file rewritten", slog.String("file", vfs.Join(s.cfg.Dir, identityFile)))
+	s.damagedReads.Add()
+	s.cfg.Logger.Error("damaged file rewritten", slog.String("file", vfs.Join(s.cfg.Dir, identity.FileName)))
 	return false, nil
 }
 
@@ -134,7 +130,7 @@ func (v *verifier) verifyHeaders() (more bool, err error) {
 	segs := v.s.segs
 	views := v.nextSegments(verifyReads, segment.Free, segment.Record, segment.Chunk)
 	for _, g := range views {
-		if loss := segs.Check(g.Slot); loss != nil { // the open file may be intact; checkFiles fails the store
+		if loss := segs.Check(g.Slot); loss != nil { // the open file may be intact; fileChecks fails the store
 			return false, loss
 		}
 		damage := segs.VerifyHeader(g)
@@ -153,7 +149,7 @@ func (v *verifier) verifyHeaders() (more bool, err error) {
 }
 
 func (v *verifier) verifyLog() (more bool, err error) {
-	if until := v.s.logRepair.until.Load(); v.Cursor.Next <= until { // compaction is replacing these segments
+	if until := v.s.logRepair.Until(); v.Cursor.Next <= until { // compaction is replacing these segments
 		v.Cursor.Next, v.Cursor.Offset = until+1, 0
 	}
 	views := v.nextSegments(1, segment.Record)
@@ -182,7 +178,7 @@ func (v *verifier) reportSegment(view *segment.File, damage error) bool {
 	if !v.s.segs.IsCurrent(view) || v.s.Failed() != nil {
 		return false
 	}
-	v.s.countDamagedRead()
+	v.s.damagedReads.Add()
 	v.s.cfg.Logger.Error("segment damaged", slog.Any("err", damage))
 	return true
 }

@@ -222,7 +222,7 @@ func TestTransientReadErrorIsNotDamage(t *testing.T) {
 		require.Equal(t, 1, fault.Hits())
 		require.False(t, s.IsFailing())
 
-		chunk, err := s.chunkAt(chunkRowKey(dt, chunkID(1)))
+		chunk, err := s.rows.chunkAt(chunkRowKey(dt, chunkID(1)))
 		require.NoError(t, err)
 		failOnce(segDir)
 		require.NoError(t, s.readBackChunk(dt, chunk))

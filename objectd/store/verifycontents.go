@@ -6,6 +6,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"catena/objectd/store/internal/format"
 	"catena/objectd/store/internal/space"
 	"catena/objectd/store/internal/wal"
 	"catena/objectd/vfs"
@@ -15,7 +16,7 @@ import (
 
 const (
 	// verifyPiece is the size of one read of a chunk, and so the most that a client's read waits behind.
-	verifyPiece = 16 * sumBlock
+	verifyPiece = 16 * format.SumBlock
 	// maxIntact bounds Cursor.intact. Beyond it, clones are read again.
 	maxIntact = 1 << 16
 )
@@ -37,7 +38,7 @@ type blockRange struct {
 
 func (c *sealedChunk) blocks() blockRange {
 	end := c.offset + c.header.Size
-	return blockRange{c.extent, c.offset / sumBlock * sumBlock, min((end+sumBlock-1)/sumBlock*sumBlock, c.extent.N)}
+	return blockRange{c.extent, c.offset / format.SumBlock * format.SumBlock, min((end+format.SumBlock-1)/format.SumBlock*format.SumBlock, c.extent.N)}
 }
 
 func (v *verifier) verifyContents() (more bool, err error) {
@@ -48,7 +49,7 @@ func (v *verifier) verifyContents() (more bool, err error) {
 	}
 	for more = it.SeekGE(v.Cursor.Key); more && err == nil && v.Bytes < verifyBytes && v.reads < verifyReads; more = it.NextPrefix() {
 		v.Bytes += int64(len(it.Key()) + len(it.Value()))
-		switch k, sub, row, _ := v.s.parseOwnedKey(it.Key()); sub {
+		switch k, sub, row, _ := v.s.replicas.parseOwnedKey(it.Key()); sub {
 		case subChunks:
 			err = v.verifyChunk(k, it.Value())
 		case subRows:
@@ -123,7 +124,7 @@ func (s *Store) readPayloadFromDisk(k Key, row []byte, p wal.Place) (cached []by
 	if err != nil {
 		return nil, err
 	}
-	s.countDamagedRead()
+	s.damagedReads.Add()
 	return cached, &Error{Kind: ErrDamaged, Op: "verify payload", Key: k, Detail: describeRow(row)}
 }
 

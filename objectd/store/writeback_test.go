@@ -11,6 +11,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/longtest"
+	"catena/objectd/store/internal/identity"
 	"catena/objectd/store/internal/segment"
 	"catena/objectd/vfs"
 )
@@ -75,7 +76,7 @@ func writeUnsealed(t *testing.T, s *Store, n, size int) (seal func(done func(err
 	require.NoError(t, err)
 	r, err := s.replica("test", dt, chain.KindData)
 	require.NoError(t, err)
-	return func(done func(error)) { s.Seal(dt, h, sums, done) }, segment.Name(r.openChunk(h.ID).extent.Slot)
+	return func(done func(error)) { s.Seal(dt, h, sums, done) }, segment.Name(r.open[h.ID].Extent.Slot)
 }
 
 // A sync of the log fails, and the server restarts without a reboot. The lost entry is still in
@@ -133,7 +134,7 @@ func restartAfterFailedSync(t *testing.T, segments, i int) bool {
 	cfg := testConfig(lossy(mem, func(op vfs.Op) bool {
 		mu.Lock()
 		defer mu.Unlock()
-		if strings.HasPrefix(filepath.Base(op.Name), identityFile) {
+		if strings.HasPrefix(filepath.Base(op.Name), identity.FileName) {
 			return false // the store does not exist yet
 		}
 		if seen++; seen == i+1 {

@@ -37,6 +37,11 @@ var storeLayers = map[string][]string{
 	"wal":      {"segment", "format", "storeerr"},
 	"space":    {"segment", "format", "storeerr"},
 	"rows":     {"format", "storeerr"},
+
+	"openchunk": {"wal", "space", "segment", "format", "storeerr"},
+	"damage":    {"wal", "segment", "storeerr"},
+	"identity":  {"segment", "format", "storeerr"},
+	"logend":    {"storeerr"},
 }
 
 // topLevel lists the files and folders that the module's root may have.

@@ -46,3 +46,6 @@ func Fields(b []byte, fn func(codec.Field) error) error {
 	}
 	return err
 }
+
+// SumBlock is the size of the blocks of a chunk that have a checksum.
+const SumBlock = 64 << 10

@@ -14,6 +14,12 @@ import (
 	"catena/objectd/vfs"
 )
 
+// The limits of the size of a segment.
+const (
+	MinSize = 256 << 10
+	MaxSize = 1 << 30
+)
+
 // HeaderBytes is the length of a segment's header: two copies, since a torn write may damage one.
 const HeaderBytes = 2 * format.Block
 

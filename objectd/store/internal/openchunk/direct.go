@@ -1,12 +1,12 @@
-package store
+package openchunk
 
 import (
 	"slices"
 	"sync"
 	"time"
 
-	"catena/chain"
 	"catena/objectd/store/internal/format"
+	"catena/objectd/store/internal/space"
 	"catena/objectd/store/internal/storeerr"
 	"catena/objectd/vfs"
 )
@@ -16,90 +16,88 @@ import (
 //
 // A direct write waits for the disk, so each chunk has a goroutine for it. Most of a write's CPU time does not depend on its
 // length, and frames from the network arrive one by one. So the goroutine collects a batch of them first. Frames that arrive
-// during a write join the next one, so a slow disk gets even larger writes. A slow client holds memory only for maxBatchDelay.
+// during a write join the next one, so a slow disk gets even larger writes. A slow client holds memory only for MaxBatchDelay.
 
 const (
-	// minFreeSegments is the free space that direct writes need. They use a separate segment, which a nearly full disk
-	// cannot spare.
-	minFreeSegments = 8
-	// maxQueuedFrames limits the frames of a store that wait for direct writes, to 16 MiB.
-	maxQueuedFrames = 64
-	// batchBytes is the number of a chunk's queued bytes that triggers a write.
-	batchBytes = 2 << 20
-	// maxBatchDelay is the longest time that a writer waits for more frames.
-	maxBatchDelay = 250 * time.Millisecond
+	// MaxQueuedFrames limits the frames of a store that wait for direct writes, to 16 MiB.
+	MaxQueuedFrames = 64
+	// BatchBytes is the number of a chunk's queued bytes that triggers a write.
+	BatchBytes = 2 << 20
+	// MaxBatchDelay is the longest time that a writer waits for more frames.
+	MaxBatchDelay = 250 * time.Millisecond
 	// MaxDirectWrites is the number of concurrent direct writes of a store. Each needs a file descriptor.
 	MaxDirectWrites = 4
 )
 
-// useDirect reports whether to write a chunk of this size directly.
-func (s *Store) useDirect(size uint32) bool {
-	return size >= s.cfg.minDirect && s.LastFree() >= minFreeSegments*s.cfg.SegmentSize
-}
-
-// directWrites limits the direct writes of a store.
-type directWrites struct {
+// Writer opens the chunks of a store, and limits their direct writes.
+type Writer struct {
+	space   *space.Space
+	failure *storeerr.Failure
+	closing <-chan struct{}
 	// queued holds a token for each frame that is not written yet, and inFlight one for each write.
 	queued, inFlight chan struct{}
 	// evictions is unbuffered. The writers that wait for more frames receive from it. The runtime wakes the oldest first.
 	// That order affects only the sizes of batches.
 	evictions chan struct{}
 	running   sync.WaitGroup
-	// calls measures the writes.
-	calls vfs.Calls
+	// Calls measures the direct writes.
+	Calls vfs.Calls
 }
 
-func (d *directWrites) init() {
-	d.queued, d.inFlight = make(chan struct{}, maxQueuedFrames), make(chan struct{}, MaxDirectWrites)
-	d.evictions = make(chan struct{})
+// NewWriter returns a writer for the chunks in sp. Once closing is closed, it does not wait for more frames.
+func NewWriter(sp *space.Space, failure *storeerr.Failure, closing <-chan struct{}) *Writer {
+	return &Writer{
+		space: sp, failure: failure, closing: closing,
+		queued: make(chan struct{}, MaxQueuedFrames), inFlight: make(chan struct{}, MaxDirectWrites), evictions: make(chan struct{}),
+	}
 }
 
 // limitBatches ends one batch if the queue is more than half full: the oldest, or else that of the given chunk. It is called for
 // each new frame. So stalled clients can neither fill the queue, nor keep others from forming batches.
-func (d *directWrites) limitBatches(c *directChunk) {
-	if len(d.queued) <= maxQueuedFrames/2 {
+func (w *Writer) limitBatches(c *directChunk) {
+	if len(w.queued) <= MaxQueuedFrames/2 {
 		return
 	}
 	select {
-	case d.evictions <- struct{}{}:
+	case w.evictions <- struct{}{}:
 	default:
 		c.requestFlush()
 	}
 }
 
 // acquireFrame waits until one more frame may be queued. It waits only for the disk, never for a client.
-func (d *directWrites) acquireFrame(failure *storeerr.Failure) error {
+func (w *Writer) acquireFrame() error {
 	select {
-	case d.queued <- struct{}{}:
+	case w.queued <- struct{}{}:
 		return nil
-	case <-failure.Done():
-		return failure.Err()
+	case <-w.failure.Done():
+		return w.failure.Err()
 	}
 }
 
-func (d *directWrites) releaseFrames(frames int) {
+func (w *Writer) releaseFrames(frames int) {
 	for range frames {
-		<-d.queued
+		<-w.queued
 	}
 }
 
-// wait waits until all writes have ended, or the store has failed: its disk may hang.
-func (d *directWrites) wait(failure *storeerr.Failure) {
+// Wait waits until all writes have ended, or the store has failed: its disk may hang.
+func (w *Writer) Wait() {
 	ended := make(chan struct{})
 	go func() {
-		d.running.Wait()
+		w.running.Wait()
 		close(ended)
 	}()
 	select {
 	case <-ended:
-	case <-failure.Done():
+	case <-w.failure.Done():
 	}
 }
 
-// directChunk is the part of an openChunk for direct writes.
+// directChunk is the part of a Chunk for direct writes.
 type directChunk struct {
 	// frames holds the queued frames, and frameBytes is their total size. writing is set while the chunk has a writer.
-	// openChunk.mu guards all three.
+	// Chunk.mu guards all three.
 	frames     []queuedFrame
 	frameBytes int
 	writing    bool
@@ -114,11 +112,7 @@ type directChunk struct {
 	rest    []byte
 }
 
-func newDirectChunk() *directChunk {
-	return &directChunk{flush: make(chan struct{}, 1), done: make(chan struct{})}
-}
-
-// requestFlush ends the current batch. The caller holds openChunk.mu.
+// requestFlush ends the current batch. The caller holds Chunk.mu.
 func (d *directChunk) requestFlush() {
 	select {
 	case d.flush <- struct{}{}:
@@ -126,80 +120,67 @@ func (d *directChunk) requestFlush() {
 	}
 }
 
-// RequestFlush makes the store write the queued frames of a chunk without waiting for more. It does not wait for the write.
-func (s *Store) RequestFlush(k Key, id chain.ChunkID) {
-	r, err := s.replica("request flush", k, chain.KindData)
-	if err != nil {
-		return // the next WriteFrame or Seal reports it
+// Flush starts to write the queued frames without waiting for more.
+func (o *Chunk) Flush() {
+	if o.direct == nil {
+		return
 	}
-	if oc := r.openChunk(id); oc != nil && oc.direct != nil {
-		oc.mu.Lock()
-		defer oc.mu.Unlock()
-		if len(oc.direct.frames) > 0 {
-			oc.direct.requestFlush()
-		}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if len(o.direct.frames) > 0 {
+		o.direct.requestFlush()
 	}
 }
 
-// queuedFrame holds arguments of WriteFrame.
+// queuedFrame holds arguments of Write.
 type queuedFrame struct {
 	bytes   []byte
 	release func()
 }
 
-// queueDirect queues a frame, and starts a goroutine to write it if there is none.
-func (s *Store) queueDirect(k Key, oc *openChunk, offset uint32, bytes []byte, release func()) error {
-	if err := s.direct.acquireFrame(s.failure); err != nil {
-		return err
-	}
-	oc.mu.Lock()
-	defer oc.mu.Unlock()
-	if err := oc.checkFrame(k, offset, len(bytes)); err != nil {
-		s.direct.releaseFrames(1)
-		return err
-	}
-	oc.add(bytes)
-	d := oc.direct
+// queueDirect queues a frame, and starts a goroutine to write it if there is none. The caller holds mu, and a token of queued.
+func (o *Chunk) queueDirect(bytes []byte, release func()) {
+	o.add(bytes)
+	d := o.direct
 	d.frames = append(d.frames, queuedFrame{bytes, release})
 	d.frameBytes += len(bytes)
-	if d.frameBytes >= batchBytes || oc.accepted == oc.header.Size {
+	if d.frameBytes >= BatchBytes || o.accepted == o.header.Size {
 		d.requestFlush()
 	} else {
-		s.direct.limitBatches(d)
+		o.w.limitBatches(d)
 	}
 	if !d.writing {
 		d.writing = true
-		s.direct.running.Go(func() { s.writeLoop(oc) })
+		o.w.running.Go(o.writeLoop)
 	}
-	return nil
 }
 
 // writeLoop writes the frames of a chunk until none is queued.
-func (s *Store) writeLoop(oc *openChunk) {
-	for more := true; more; more = s.continueWriting(oc) {
+func (o *Chunk) writeLoop() {
+	for more := true; more; more = o.continueWriting() {
 		select {
-		case <-oc.direct.flush:
-		case <-s.direct.evictions:
-		case <-time.After(maxBatchDelay):
-		case <-s.closingSoon:
+		case <-o.direct.flush:
+		case <-o.w.evictions:
+		case <-time.After(MaxBatchDelay):
+		case <-o.w.closing:
 		}
-		s.direct.inFlight <- struct{}{}
-		frames, gone := oc.takeQueued()
-		if !gone && s.Failed() == nil {
-			s.writeQueued(oc, frames)
+		o.w.inFlight <- struct{}{}
+		frames, gone := o.takeQueued()
+		if !gone && o.w.failure.Err() == nil {
+			o.writeQueued(frames)
 		}
-		<-s.direct.inFlight
-		s.direct.releaseFrames(len(frames))
+		<-o.w.inFlight
+		o.w.releaseFrames(len(frames))
 	}
 }
 
 // writeQueued writes frames and releases their bytes.
-func (s *Store) writeQueued(oc *openChunk, frames []queuedFrame) {
-	end := s.direct.calls.Begin()
-	err := oc.writeDirect(frames)
+func (o *Chunk) writeQueued(frames []queuedFrame) {
+	end := o.w.Calls.Begin()
+	err := o.writeDirect(frames)
 	end()
 	if err != nil {
-		s.failure.Fail("write chunk", err)
+		o.w.failure.Fail("write chunk", err)
 		return
 	}
 	for _, f := range frames {
@@ -208,7 +189,7 @@ func (s *Store) writeQueued(oc *openChunk, frames []queuedFrame) {
 }
 
 // takeQueued returns the queued frames, and whether the chunk was released.
-func (o *openChunk) takeQueued() (frames []queuedFrame, gone bool) {
+func (o *Chunk) takeQueued() (frames []queuedFrame, gone bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	d := o.direct
@@ -222,21 +203,21 @@ func (o *openChunk) takeQueued() (frames []queuedFrame, gone bool) {
 
 // continueWriting reports whether frames are queued. If not, it clears writing, and frees the extent of a released
 // chunk. Until then, a late write could damage the next chunk there.
-func (s *Store) continueWriting(oc *openChunk) bool {
-	oc.mu.Lock()
-	defer oc.mu.Unlock()
-	if len(oc.direct.frames) > 0 {
+func (o *Chunk) continueWriting() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if len(o.direct.frames) > 0 {
 		return true
 	}
-	oc.direct.writing = false
-	if oc.gone {
-		s.space.Release(oc.extent)
+	o.direct.writing = false
+	if o.gone {
+		o.w.space.Release(o.Extent)
 	}
 	return false
 }
 
 // writeDirect writes the whole blocks of the next frames. It fills the last block of the chunk with zeros.
-func (o *openChunk) writeDirect(frames []queuedFrame) error {
+func (o *Chunk) writeDirect(frames []queuedFrame) error {
 	d, size := o.direct, int64(o.header.Size)
 	bufs, end := [][]byte{d.rest}, d.written+int64(len(d.rest))
 	for _, f := range frames {
@@ -251,7 +232,7 @@ func (o *openChunk) writeDirect(frames []queuedFrame) error {
 	if end == d.written {
 		return nil
 	}
-	if err := o.seg.WriteDirect(bufs, o.extent.Off+d.written); err != nil {
+	if err := o.seg.WriteDirect(bufs, o.Extent.Off+d.written); err != nil {
 		return err
 	}
 	d.written = end
