@@ -50,7 +50,7 @@ func (s *Server) votersReady() (n int, known bool) {
 	if led == nil {
 		return 0, false
 	}
-	recorded, committed := s.recorded.Load(), s.committedBefore.Load()
+	recorded, committed := s.recorder.recorded.Load(), s.committedBefore.Load()
 	isRecorded := func(id chain.StoreID) bool {
 		return !s.recordsVoters() || recorded != nil && slices.Contains(*recorded, id)
 	}
@@ -62,7 +62,7 @@ func (s *Server) votersReady() (n int, known bool) {
 		}
 		at := s.seatOf(sv)
 		isCurrent := !at.node.IsZero() && s.hasReached(at, committed)
-		if v := s.runningVoter(sv.ID); v != nil {
+		if v := s.local.running(sv.ID); v != nil {
 			isCurrent = v.raft.LastIndex() >= committed
 		}
 		if sv.Suffrage == raft.Voter && isCurrent && isRecorded(at.store) {

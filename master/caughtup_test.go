@@ -96,7 +96,7 @@ func TestAnAlertFiresWhenEveryVoterIsDead(t *testing.T) {
 // Before a state is known, no metric may look healthy.
 func TestMetricsBeforeThereIsAState(t *testing.T) {
 	cfg := Config{Recorded: []chain.StoreID{storeID(1), storeID(2), storeID(3)}}
-	s := &Server{cfg: cfg, pub: &publisher{}}
+	s := &Server{cfg: cfg, pub: &publisher{}, local: newLocalVoters(&cfg)}
 	require.EqualValues(t, 3, s.votersMissing())
 	require.Positive(t, s.belowFactor())
 }

@@ -78,36 +78,29 @@ func (s *Server) codingStatus(st *state.State) *CodingStatus {
 	}
 	return &CodingStatus{
 		Settings: st.Coding, TabletFactor: st.FactorOf(chain.KindIndex), Voters: st.VotersForCoding(),
-		Groups: st.GroupStatus(s.obs.confirm()), Crowded: st.CrowdedDomains(),
+		Groups: st.GroupStatus(s.obs.Confirm()), Crowded: st.CrowdedDomains(),
 	}
 }
 
 // logUnreadableGroups logs when the number of unreadable groups changes from or to zero. It waits for the end of the
 // start grace, because stores count as down until a new leader has heard from them.
-func (s *Server) logUnreadableGroups(st *state.State) {
-	if st.Coding.IsZero() || !s.obs.isPastGrace() {
+func (dr *driver) logUnreadableGroups(st *state.State) {
+	if st.Coding.IsZero() || !dr.s.obs.IsPastGrace() {
 		return
 	}
-	groups, unreadable := st.GroupStatus(s.obs.confirm()), 0
+	groups, unreadable := st.GroupStatus(dr.s.obs.Confirm()), 0
 	for _, g := range groups {
 		if g.Margin() < 0 {
 			unreadable++
 		}
 	}
 	switch {
-	case unreadable > 0 && !s.hasUnreadableGroups:
-		s.cfg.Logger.Error("coded objects cannot be read until stores return", "unreadable_groups", unreadable, "groups", len(groups))
-	case unreadable == 0 && s.hasUnreadableGroups:
-		s.cfg.Logger.Info("all coding groups can be read again", "groups", len(groups))
+	case unreadable > 0 && !dr.hasUnreadableGroups:
+		dr.s.cfg.Logger.Error("coded objects cannot be read until stores return", "unreadable_groups", unreadable, "groups", len(groups))
+	case unreadable == 0 && dr.hasUnreadableGroups:
+		dr.s.cfg.Logger.Info("all coding groups can be read again", "groups", len(groups))
 	}
-	s.hasUnreadableGroups = unreadable > 0
-}
-
-// isPastGrace is graceIsOver for a caller that does not hold mu.
-func (o *observer) isPastGrace() bool {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.graceIsOver(o.cfg.Now())
+	dr.hasUnreadableGroups = unreadable > 0
 }
 
 // groupGauges collects the gauges that count groups, under the same condition as a clusterGauge. A scrape computes the status only once.
@@ -142,7 +135,7 @@ func (g groupGauges) Collect(c chan<- prometheus.Metric) {
 	}
 	counts := map[*prometheus.Desc]int{g.all: 0, g.degraded: 0, g.unreadable: 0, g.crowded: 0}
 	if st := g.s.newest(); st != nil {
-		for _, group := range st.GroupStatus(g.s.obs.confirm()) {
+		for _, group := range st.GroupStatus(g.s.obs.Confirm()) {
 			counts[g.all]++
 			if !group.IsComplete() {
 				counts[g.degraded]++

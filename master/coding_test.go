@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
+	"catena/master/internal/observer"
 	"catena/master/state"
 )
 
@@ -17,9 +18,10 @@ func TestLogSaysWhenGroupsBecomeUnreadable(t *testing.T) {
 	cfg := Config{Now: func() chain.Instant { return now }}
 	cfg = cfg.withDefaults()
 	cfg.Logger = slog.New(slog.NewTextHandler(&log, nil))
-	s := &Server{cfg: cfg, obs: newObserver(cfg, func() {})}
-	s.obs.setLeader(true)
-	s.obs.firstAlive = now
+	s := &Server{cfg: cfg, obs: observer.New(observer.Config{StartGrace: cfg.Timing.StartGrace, Now: cfg.Now, Wake: func() {}})}
+	dr := &driver{s: s}
+	s.obs.SetLeader(true)
+	s.StoreAlive(storeID(1), StoreInfo{})
 	st := &state.State{Coding: chain.Coding{Code: code, Codes: []chain.Code{code}}}
 	for i := range uint8(3) {
 		members := []chain.ReplicaID{{Store: chain.StoreID{i + 1}, Incarnation: 1}}
@@ -28,10 +30,13 @@ func TestLogSaysWhenGroupsBecomeUnreadable(t *testing.T) {
 	}
 	logWith := func(alive byte) string {
 		for i := range byte(3) {
-			s.obs.stores[chain.StoreID{i + 1}] = &observedStore{health: state.Health{Alive: i < alive}}
+			s.StoreAlive(chain.StoreID{i + 1}, StoreInfo{})
+			if i >= alive {
+				s.StoreMissing(chain.StoreID{i + 1}, "absent")
+			}
 		}
 		log.Reset()
-		s.logUnreadableGroups(st)
+		dr.logUnreadableGroups(st)
 		return log.String()
 	}
 

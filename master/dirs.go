@@ -10,16 +10,16 @@ import (
 // This file adds directories to a running server, and removes them.
 
 // dirs returns the directories of this process. The caller must not change the slice.
-func (s *Server) dirs() []Dir {
-	if p := s.changedDirs.Load(); p != nil {
+func (l *localVoters) dirs() []Dir {
+	if p := l.changedDirs.Load(); p != nil {
 		return *p
 	}
-	return s.cfg.Dirs
+	return l.cfg.Dirs
 }
 
 // findDir returns the directory of a store, and false if this process lacks it.
-func (s *Server) findDir(id chain.StoreID) (Dir, bool) {
-	for _, d := range s.dirs() {
+func (l *localVoters) findDir(id chain.StoreID) (Dir, bool) {
+	for _, d := range l.dirs() {
 		if d.Store == id {
 			return d, true
 		}
@@ -27,35 +27,39 @@ func (s *Server) findDir(id chain.StoreID) (Dir, bool) {
 	return Dir{}, false
 }
 
-func (s *Server) hasDir(id chain.StoreID) bool {
-	_, ok := s.findDir(id)
+func (l *localVoters) hasDir(id chain.StoreID) bool {
+	_, ok := l.findDir(id)
 	return ok
 }
 
 // AddDir adds the directory of a new store, before that is opened. The directory can hold a voter once the store was offered.
 func (s *Server) AddDir(d Dir, n state.NewStore) {
-	s.obs.mu.Lock()
-	s.obs.cfg.Stores = append(slices.Clip(s.obs.cfg.Stores), n)
-	s.obs.mu.Unlock()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.changedDirs.Store(new(append(slices.Clip(s.dirs()), d)))
+	s.obs.AddStore(n)
+	s.local.addDir(d)
+}
+
+func (l *localVoters) addDir(d Dir) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.changedDirs.Store(new(append(slices.Clip(l.dirs()), d)))
 }
 
 // RemoveDir removes the directory of a store that was replaced or removed, and stops its voter. It does not wait for the disk.
-func (s *Server) RemoveDir(id chain.StoreID) {
-	s.mu.Lock()
-	v := s.voters[id]
-	delete(s.voters, id)
-	delete(s.unusable, id)
-	s.changedDirs.Store(new(slices.DeleteFunc(slices.Clone(s.dirs()), func(d Dir) bool { return d.Store == id })))
-	s.mu.Unlock()
+func (s *Server) RemoveDir(id chain.StoreID) { s.local.removeDir(id) }
+
+func (l *localVoters) removeDir(id chain.StoreID) {
+	l.mu.Lock()
+	v := l.voters[id]
+	delete(l.voters, id)
+	delete(l.unusable, id)
+	l.changedDirs.Store(new(slices.DeleteFunc(slices.Clone(l.dirs()), func(d Dir) bool { return d.Store == id })))
+	l.mu.Unlock()
 	if v != nil {
 		v.stop()
 	}
-	s.wakeGuard()
-	s.wake()
+	l.wakeGuard()
+	l.wake()
 }
 
 // RunsVoter reports whether a voter runs in the directory of a store.
-func (s *Server) RunsVoter(id chain.StoreID) bool { return s.runningVoter(serverID(id)) != nil }
+func (s *Server) RunsVoter(id chain.StoreID) bool { return s.local.running(serverID(id)) != nil }

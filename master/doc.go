@@ -9,6 +9,13 @@
 // dead and is not used again. A spare is a directory without a voter. The driver
 // acts on the leader.
 //
+// Server joins these parts, each of which owns its state:
+//   - localVoters opens, runs and stops the voters of this process.
+//   - guard ends voters that hang or have died, and starts elections.
+//   - nodes tracks the other nodes, and package observer the stores and replicas.
+//   - driver commits the changes of chains, nodes and voters.
+//   - publisher passes maps to subscribers, and recorder the list of voters to Config.OnVoters.
+//
 // Guarantees:
 //   - Configurations change only through committed log entries.
 //   - Losing one of three directories loses no data. If all voters are local, it

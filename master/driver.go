@@ -16,100 +16,121 @@ import (
 	"github.com/hashicorp/raft"
 )
 
+// driver plans and commits the changes of chains, nodes and voters. Only its goroutine has a reference to it.
+type driver struct {
+	s *Server
+	// preparedTerm is the term of Server.prepared.
+	preparedTerm uint64
+	// idle limits the search for moves while the state does not change.
+	idle idleTracker
+	// newcomer tracks the progress of the server without a vote. stalledNodes has the nodes whose new voter made
+	// none, the most recent one last.
+	newcomer     newcomer
+	unheard      unheardTracker
+	stalledNodes []chain.NodeID
+	gathering    gathering
+	// hasUnreadableGroups is what logUnreadableGroups last found in this term.
+	hasUnreadableGroups bool
+	// committedNow is the commit index at the last run.
+	committedNow uint64
+}
+
 // discardTicks is the interval at which former members are discarded. That is never urgent, and each commit sends a map to all nodes.
 const discardTicks = 4
 
-// drive plans and applies changes while a voter of this process is the leader. That voter may die at any step, and
+// run plans and applies changes while a voter of this process is the leader. That voter may die at any step, and
 // newest may then return nil.
-func (s *Server) drive() {
-	tick := ticks.Next(s.cfg.Timing.Tick)
+func (dr *driver) run() {
+	tick := ticks.Next(dr.s.cfg.Timing.Tick)
 	for count := 0; ; {
 		isTick := false
 		select {
-		case <-s.stopping:
+		case <-dr.s.stopping:
 			return
 		case <-tick:
-			tick, isTick = ticks.Next(s.cfg.Timing.Tick), true
+			tick, isTick = ticks.Next(dr.s.cfg.Timing.Tick), true
 			count++
-			s.idle.ticks++
-		case <-s.wakeup:
+			dr.idle.ticks++
+		case <-dr.s.wakeup:
 		}
-		v := s.leader()
-		if !s.prepare(v) {
-			s.pruneAsFollower()
+		v := dr.s.leader()
+		if !dr.prepare(v) {
+			if st := dr.s.newest(); st != nil && dr.s.cfg.Network != nil {
+				dr.s.obs.PruneAsFollower(st)
+			}
 			continue
 		}
-		s.recordNodes(v) // nodes send heartbeats only to the recorded voters
-		if s.yieldIfUnheard(v, isTick) {
+		dr.recordNodes(v) // nodes send heartbeats only to the recorded voters
+		if dr.yieldIfUnheard(v, isTick) {
 			continue
 		}
-		s.reconcile(v, isTick)
-		s.markStarted(v)
+		dr.reconcile(v, isTick)
+		dr.markStarted(v)
 		if isTick {
-			s.watchNewcomer(v.servers())
-			s.logUnreadableGroups(v.fsm.state())
+			dr.watchNewcomer(v.servers())
+			dr.logUnreadableGroups(v.fsm.state())
 		}
-		s.maintainVoters(v)
+		dr.maintainVoters(v)
 		if isTick && count%discardTicks == 0 {
-			s.discardFormer(v)
+			dr.discardFormer(v)
 		}
 		if isTick && count%failingTicks == 0 {
-			s.drainFailing(v)
+			dr.drainFailing(v)
 		}
-		s.removeDrained(v)
+		dr.removeDrained(v)
 	}
 }
 
 // prepare makes sure that a new leader has applied everything committed before its term,
 // and that the cluster state exists.
-func (s *Server) prepare(v *voter) bool {
+func (dr *driver) prepare(v *voter) bool {
 	if v == nil {
-		if s.prepared.Swap(nil) != nil {
-			s.wanted.Store(nil)
-			s.obs.setLeader(false)
+		if dr.s.prepared.Swap(nil) != nil {
+			dr.s.wanted.Store(nil)
+			dr.s.obs.SetLeader(false)
 		}
 		return false
 	}
-	if s.prepared.Load() == v && s.preparedTerm == v.raft.CurrentTerm() {
+	if dr.s.prepared.Load() == v && dr.preparedTerm == v.raft.CurrentTerm() {
 		return true
 	}
-	s.prepared.Store(nil)
-	s.leaving.Store(nil) // the barrier may need its vote, and commits the configuration
-	s.newcomer, s.unheard = newcomer{}, unheardTracker{handOvers: s.unheard.handOvers}
-	s.preparedTerm, s.hasUnreadableGroups = v.raft.CurrentTerm(), false
-	if err := s.barrier(context.Background(), v); err != nil {
-		s.cfg.Logger.Debug("leader is not ready", "store", shortID(v.store), "err", err)
+	dr.s.prepared.Store(nil)
+	dr.s.leaving.Store(nil) // the barrier may need its vote, and commits the configuration
+	dr.newcomer, dr.unheard = newcomer{}, unheardTracker{handOvers: dr.unheard.handOvers}
+	dr.preparedTerm, dr.hasUnreadableGroups = v.raft.CurrentTerm(), false
+	if err := dr.s.barrier(context.Background(), v); err != nil {
+		dr.s.cfg.Logger.Debug("leader is not ready", "store", shortID(v.store), "err", err)
 		return false
 	}
-	if err := s.initCluster(v); err != nil {
-		s.failIfPermanent(err)
+	if err := dr.initCluster(v); err != nil {
+		dr.failIfPermanent(err)
 		return false
 	}
-	if err := s.enableNodes(v); err != nil {
-		s.cfg.Logger.Debug("leader is not ready", "store", shortID(v.store), "err", err)
+	if err := dr.enableNodes(v); err != nil {
+		dr.s.cfg.Logger.Debug("leader is not ready", "store", shortID(v.store), "err", err)
 		return false
 	}
-	s.prepared.Store(v)
-	s.obs.setLeader(true)
-	s.obs.endCutOff()
-	s.cfg.Logger.Info("master elected", "store", v.store.String(), "version", v.fsm.version())
-	s.pub.enable()
-	s.readyOnce.Do(func() { close(s.ready) })
+	dr.s.prepared.Store(v)
+	dr.s.obs.SetLeader(true)
+	dr.s.obs.EndCutOff()
+	dr.s.cfg.Logger.Info("master elected", "store", v.store.String(), "version", v.fsm.version())
+	dr.s.pub.enable()
+	dr.s.readyOnce.Do(func() { close(dr.s.ready) })
 	return true
 }
 
 // failIfPermanent fails the server on errors that only an operator can resolve: the log
 // belongs to another cluster, or the cluster cannot be created as configured.
-func (s *Server) failIfPermanent(err error) {
+func (dr *driver) failIfPermanent(err error) {
 	var refused *state.RefusedError
 	if !errors.As(err, &refused) && !errors.Is(err, errForeign) {
-		s.cfg.Logger.Debug("leader is not ready", "err", err)
+		dr.s.cfg.Logger.Debug("leader is not ready", "err", err)
 		return
 	}
-	s.fatalOnce.Do(func() {
-		s.cfg.Logger.Error("master cannot serve", "err", err)
-		s.fatalErr.Store(&err)
-		close(s.fatal)
+	dr.s.fatalOnce.Do(func() {
+		dr.s.cfg.Logger.Error("master cannot serve", "err", err)
+		dr.s.fatalErr.Store(&err)
+		close(dr.s.fatal)
 	})
 }
 
@@ -117,22 +138,22 @@ func (s *Server) failIfPermanent(err error) {
 var errForeign = errors.New("master: log belongs to another cluster")
 
 // initCluster creates the cluster state, or checks the cluster id of the existing one.
-func (s *Server) initCluster(v *voter) error {
+func (dr *driver) initCluster(v *voter) error {
 	st := v.fsm.state()
 	if st.Cluster.IsZero() {
-		sum := sha256.Sum256([]byte("init " + s.cfg.Cluster.String()))
+		sum := sha256.Sum256([]byte("init " + dr.s.cfg.Cluster.String()))
 		cmd := state.Command{Init: &state.Init{
-			Cluster: s.cfg.Cluster, Stores: s.cfg.Stores, Tablets: s.cfg.Tablets, DataChains: s.cfg.DataChains, Factor: s.cfg.Factor,
-			Feature: chain.NewestFeature, Code: s.cfg.Code,
+			Cluster: dr.s.cfg.Cluster, Stores: dr.s.cfg.Stores, Tablets: dr.s.cfg.Tablets, DataChains: dr.s.cfg.DataChains, Factor: dr.s.cfg.Factor,
+			Feature: chain.NewestFeature, Code: dr.s.cfg.Code,
 		}}
 		copy(cmd.Op[:], sum[:])
-		if err := s.applyAll(context.Background(), v, []state.Command{cmd})[0]; err != nil {
+		if err := dr.s.applyAll(context.Background(), v, []state.Command{cmd})[0]; err != nil {
 			return err
 		}
 		st = v.fsm.state()
 	}
-	if st.Cluster != s.cfg.Cluster {
-		return fmt.Errorf("%w: %s, want %s", errForeign, st.Cluster, s.cfg.Cluster)
+	if st.Cluster != dr.s.cfg.Cluster {
+		return fmt.Errorf("%w: %s, want %s", errForeign, st.Cluster, dr.s.cfg.Cluster)
 	}
 	return nil
 }
@@ -160,11 +181,11 @@ func (t *idleTracker) shouldPlanMoves(version uint64) bool {
 
 // reconcile plans and applies changes until there is nothing left to do. Moves advance only at ticks, so that their steps
 // share log entries. Each entry costs the voters a sync and all nodes a new map, which delays clients.
-func (s *Server) reconcile(v *voter, isTick bool) {
+func (dr *driver) reconcile(v *voter, isTick bool) {
 	for range maxRounds {
 		st := v.fsm.state()
-		obs := s.obs.observed(st)
-		obs.Limits.Rebalance = obs.Limits.Rebalance && isTick && s.idle.shouldPlanMoves(st.Version)
+		obs := dr.s.obs.Observed(st)
+		obs.Limits.Rebalance = obs.Limits.Rebalance && isTick && dr.idle.shouldPlanMoves(st.Version)
 		cmds := state.Next(st, obs)
 		if !isTick {
 			cmds = slices.DeleteFunc(cmds, st.AdvancesMove)
@@ -172,46 +193,46 @@ func (s *Server) reconcile(v *voter, isTick bool) {
 		if len(cmds) == 0 {
 			return
 		}
-		if s.noteChanges(cmds, s.applyAll(context.Background(), v, cmds)) == 0 {
+		if dr.noteChanges(cmds, dr.s.applyAll(context.Background(), v, cmds)) == 0 {
 			return
 		}
 	}
 }
 
 // markStarted commits which chains have started. If that fails, the next tick tries again.
-func (s *Server) markStarted(v *voter) {
-	cmds := state.Started(v.fsm.state(), s.obs.confirm())
-	if err := errors.Join(s.applyAll(context.Background(), v, cmds)...); err != nil {
-		s.cfg.Logger.Debug("chains not marked as started", "err", err)
+func (dr *driver) markStarted(v *voter) {
+	cmds := state.Started(v.fsm.state(), dr.s.obs.Confirm())
+	if err := errors.Join(dr.s.applyAll(context.Background(), v, cmds)...); err != nil {
+		dr.s.cfg.Logger.Debug("chains not marked as started", "err", err)
 	}
 }
 
 // noteChanges logs and counts the results of commands, and returns how many were applied.
 // A refusal is harmless: the state has changed since the plan, and the next round plans
 // again. If an outcome is unknown, the next round sees it in the state.
-func (s *Server) noteChanges(cmds []state.Command, errs []error) int {
+func (dr *driver) noteChanges(cmds []state.Command, errs []error) int {
 	unknown, last := 0, error(nil)
 	var applied []state.Command
 	for i, err := range errs {
 		if err == nil {
 			applied = append(applied, cmds[i])
-			s.met.change(cmds[i])
-			s.obs.noteEviction(cmds[i])
+			dr.s.met.change(cmds[i])
+			dr.s.obs.NoteEviction(cmds[i])
 			continue
 		}
-		s.met.refused.Inc()
+		dr.s.met.refused.Inc()
 		var refused *state.RefusedError
 		if errors.As(err, &refused) {
-			s.cfg.Logger.Debug("change refused", "change", cmds[i].String(), "err", err)
+			dr.s.cfg.Logger.Debug("change refused", "change", cmds[i].String(), "err", err)
 			continue
 		}
 		unknown, last = unknown+1, err
 	}
 	for _, change := range describeChanges(applied) {
-		s.cfg.Logger.Info("applied configuration change", "change", change)
+		dr.s.cfg.Logger.Info("applied configuration change", "change", change)
 	}
 	if unknown > 0 {
-		s.cfg.Logger.Warn("changes not confirmed; planning again", "changes", unknown, "err", last)
+		dr.s.cfg.Logger.Warn("changes not confirmed; planning again", "changes", unknown, "err", last)
 	}
 	return len(applied)
 }

@@ -12,24 +12,24 @@ import (
 
 // elect asks the voter with the longest log to become a candidate, unless there is a leader
 // or an equally good candidate.
-func (s *Server) elect() {
-	live := s.liveVoters()
+func (g *guard) elect() {
+	live := g.s.local.live()
 	if slices.ContainsFunc(live, func(v *voter) bool { return v.raft.State() == raft.Leader }) {
 		return // even one without a majority: then no candidate can get one
 	}
 	best := candidate(live)
-	if best == nil || !s.isLocal(best) || best.raft.State() != raft.Follower || !s.electing.CompareAndSwap(false, true) {
+	if best == nil || !g.s.isLocal(best) || best.raft.State() != raft.Follower || !g.electing.CompareAndSwap(false, true) {
 		return
 	}
-	s.tasks.Go(func() {
-		defer s.electing.Store(false)
-		s.startElection(best)
+	g.s.tasks.Go(func() {
+		defer g.electing.Store(false)
+		g.startElection(best)
 	})
 }
 
-func (s *Server) startElection(v *voter) {
-	if err := s.hub.StartElection(serverAddr(v.store)); err != nil {
-		s.cfg.Logger.Debug("failed to start an election", "voter", shortID(v.store), "err", err)
+func (g *guard) startElection(v *voter) {
+	if err := g.s.local.hub.StartElection(serverAddr(v.store)); err != nil {
+		g.s.cfg.Logger.Debug("failed to start an election", "voter", shortID(v.store), "err", err)
 	}
 }
 
@@ -62,23 +62,23 @@ const (
 // endLostElection makes the candidates step down if none of them can win, so that elect can
 // start over. That happens when the other voters have voted for themselves or for a
 // candidate that died. Raft would wait for Timing.Election.
-func (s *Server) endLostElection() {
-	live := s.liveVoters()
+func (g *guard) endLostElection() {
+	live := g.s.local.live()
 	if slices.ContainsFunc(live, func(v *voter) bool { return v.raft.State() == raft.Leader }) {
-		s.lostElections = 0
+		g.lostElections = 0
 	}
-	if s.election.observe(electionProgress(live)) < lostAfter<<min(s.lostElections, maxDoublings) {
+	if g.election.observe(electionProgress(live)) < lostAfter<<min(g.lostElections, maxDoublings) {
 		return
 	}
 	best := candidate(live)
-	if best == nil || !s.isLocal(best) || !s.hasQuorum(best) || !s.electing.CompareAndSwap(false, true) {
+	if best == nil || !g.s.isLocal(best) || !g.s.hasQuorum(best) || !g.electing.CompareAndSwap(false, true) {
 		return
 	}
-	s.election = stallCounter{}
-	s.lostElections++
-	s.tasks.Go(func() {
-		defer s.electing.Store(false)
-		s.stepDown(live)
+	g.election = stallCounter{}
+	g.lostElections++
+	g.s.tasks.Go(func() {
+		defer g.electing.Store(false)
+		g.stepDown(live)
 	})
 }
 
@@ -102,18 +102,18 @@ func electionProgress(live []*voter) (progress int) {
 }
 
 // stepDown makes all candidates followers in the same new term.
-func (s *Server) stepDown(live []*voter) {
+func (g *guard) stepDown(live []*voter) {
 	term := uint64(0)
 	for _, v := range live {
 		term = max(term, v.raft.CurrentTerm()+1)
 	}
-	s.cfg.Logger.Info("no candidate won the election; starting another one", "term", term)
+	g.s.cfg.Logger.Info("no candidate won the election; starting another one", "term", term)
 	for _, v := range live {
 		if v.raft.State() != raft.Candidate {
 			continue
 		}
-		if err := s.hub.StepDown(serverAddr(v.store), term); err != nil {
-			s.cfg.Logger.Debug("failed to make a candidate step down", "voter", shortID(v.store), "err", err)
+		if err := g.s.local.hub.StepDown(serverAddr(v.store), term); err != nil {
+			g.s.cfg.Logger.Debug("failed to make a candidate step down", "voter", shortID(v.store), "err", err)
 		}
 	}
 }

@@ -60,14 +60,14 @@ func TestASplitVoteIsFollowedByAnotherElection(t *testing.T) {
 		defer w.stop()
 		slowDown(100*time.Millisecond, w.disks...)
 		leader := w.ballot().leader
-		w.srv.electing.Store(true) // keeps the guard from starting an election
+		w.srv.guard.electing.Store(true) // keeps the guard from starting an election
 		w.fail(leader)
-		for _, v := range w.srv.liveVoters() {
-			go func() { _ = w.srv.hub.StartElection(serverAddr(v.store)) }()
+		for _, v := range w.srv.local.live() {
+			go func() { _ = w.srv.local.hub.StartElection(serverAddr(v.store)) }()
 		}
 		time.Sleep(time.Second)
 		require.Nil(t, w.srv.leader(), "each has voted for itself")
-		w.srv.electing.Store(false)
+		w.srv.guard.electing.Store(false)
 		w.elected()
 	})
 }
@@ -130,9 +130,9 @@ func TestALoneVoterStartsNoElections(t *testing.T) {
 			w.fail(id)
 		}
 		time.Sleep(10 * time.Second)
-		term := w.srv.liveVoters()[0].raft.CurrentTerm()
+		term := w.srv.local.live()[0].raft.CurrentTerm()
 		time.Sleep(30 * time.Second)
-		require.Equal(t, term, w.srv.liveVoters()[0].raft.CurrentTerm())
+		require.Equal(t, term, w.srv.local.live()[0].raft.CurrentTerm())
 	})
 }
 
@@ -142,14 +142,14 @@ func TestALeaderMayDieBeforeItsFirstMap(t *testing.T) {
 	withNetwork(t, func(t *testing.T, w *world) {
 		v := w.srv.leader()
 		servers := v.servers()
-		for _, live := range w.srv.liveVoters() {
+		for _, live := range w.srv.local.live() {
 			live.log.Kill(errDisk)
 		}
 		synctest.Wait()
-		require.Empty(t, w.srv.liveVoters())
+		require.Empty(t, w.srv.local.live())
 		w.srv.pub.last.Store(nil)
-		require.NotPanics(t, func() { w.srv.recordNodes(v) })
-		require.NotPanics(t, func() { w.srv.markStarted(v) })
-		require.NotPanics(t, func() { w.srv.mostSharing(v, servers) })
+		require.NotPanics(t, func() { (&driver{s: w.srv}).recordNodes(v) })
+		require.NotPanics(t, func() { (&driver{s: w.srv}).markStarted(v) })
+		require.NotPanics(t, func() { (&driver{s: w.srv}).mostSharing(v, servers) })
 	})
 }

@@ -37,7 +37,7 @@ func TestAVoterThatWasAwayForAStartComesBack(t *testing.T) {
 		w.waitFor("full", 30*time.Second, w.full)
 		w.waitFor("it follows", 5*time.Second, func() bool {
 			s := w.srv.newest()
-			return w.srv.voters[away.id].fsm.version() == s.Version
+			return w.srv.local.voters[away.id].fsm.version() == s.Version
 		})
 		c, _ := w.srv.Map().Config(1)
 		require.Equal(t, chain.ReplicaID{Store: away.id, Incarnation: 1}, c.Tail(), "its rows are intact")
@@ -90,7 +90,7 @@ func TestANewVoterIsFilledFromASnapshot(t *testing.T) {
 		w.waitFor("the new one votes", 30*time.Second, func() bool { return slices.Contains(w.voted(), d.id) })
 		// Meanwhile the state keeps changing, because chains get their replicas back.
 		w.waitFor("it has what the others have", 30*time.Second, func() bool {
-			return w.full() && w.srv.newest().Version == w.srv.voters[d.id].fsm.version()
+			return w.full() && w.srv.newest().Version == w.srv.local.voters[d.id].fsm.version()
 		})
 	})
 }
@@ -415,7 +415,7 @@ func TestVotersRestoreTheirFiles(t *testing.T) {
 	}
 	checks := func(*world) { time.Sleep(5 * time.Second) }
 	extend := func(w *world) {
-		for _, v := range w.srv.liveVoters() {
+		for _, v := range w.srv.local.live() {
 			require.NoError(t, v.log.Set([]byte("large"), make([]byte, 200<<10)))
 		}
 	}
@@ -455,7 +455,7 @@ func TestVotersRestoreTheirFiles(t *testing.T) {
 // snapshotWholeLogs makes each voter depend on a snapshot.
 func (w *world) snapshotWholeLogs() {
 	time.Sleep(time.Second) // followers apply later
-	for _, v := range w.srv.liveVoters() {
+	for _, v := range w.srv.local.live() {
 		conf := v.raft.ReloadableConfig()
 		conf.TrailingLogs = 1
 		require.NoError(w.t, v.raft.ReloadConfig(conf))
@@ -533,9 +533,9 @@ func TestAStoreThatFailedBeforeItsFirstReportStaysFailed(t *testing.T) {
 		defer w.stop()
 		w.srv.StoreFailed(storeID(1), errDisk)
 		w.srv.StoreAlive(storeID(1), StoreInfo{Incarnation: 1}) // sent before the failure
-		require.True(t, w.srv.obs.down(storeID(1)))
+		require.True(t, w.srv.obs.Down(storeID(1)))
 		w.srv.StoreAlive(storeID(1), StoreInfo{Incarnation: 2})
-		require.False(t, w.srv.obs.down(storeID(1)))
+		require.False(t, w.srv.obs.Down(storeID(1)))
 	})
 }
 

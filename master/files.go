@@ -28,7 +28,7 @@ type fileChecks struct{ failed, missed int }
 
 // watchFiles makes sure that the next start finds the files of a voter. Otherwise the voter must not count for a
 // majority, so watchFiles kills it.
-func (s *Server) watchFiles(v *voter) {
+func (l *localVoters) watchFiles(v *voter) {
 	var checks fileChecks
 	for {
 		select {
@@ -36,7 +36,7 @@ func (s *Server) watchFiles(v *voter) {
 			return
 		case <-ticks.After(checkFilesEvery):
 		}
-		if err := s.checkFiles(v, &checks); err != nil {
+		if err := l.checkFiles(v, &checks); err != nil {
 			v.log.Kill(err)
 			return
 		}
@@ -45,7 +45,7 @@ func (s *Server) watchFiles(v *voter) {
 
 // checkFiles restores files that were removed or truncated, and marks the end of the log. It returns an error if the voter must die.
 // Errors of the disk may be temporary, so they count only if they last. While the files are inaccessible, guard decides.
-func (s *Server) checkFiles(v *voter, checks *fileChecks) error {
+func (l *localVoters) checkFiles(v *voter, checks *fileChecks) error {
 	missing, err := v.log.FilesMissing()
 	if err == nil && !missing {
 		err = v.log.MarkEnd()
@@ -67,17 +67,17 @@ func (s *Server) checkFiles(v *voter, checks *fileChecks) error {
 	default:
 		if checks.missed++; checks.missed >= restoreAfter {
 			*checks = fileChecks{}
-			return s.restoreFiles(v)
+			return l.restoreFiles(v)
 		}
 	}
 	return nil
 }
 
-func (s *Server) restoreFiles(v *voter) error {
+func (l *localVoters) restoreFiles(v *voter) error {
 	if err := v.log.Restore(); err != nil {
 		return fmt.Errorf("%w, and cannot be written again: %v", errFilesGone, err)
 	}
-	s.cfg.Logger.Warn("restored missing files of a master; check what changes its directory", "store", v.store.String())
+	l.cfg.Logger.Warn("restored missing files of a master; check what changes its directory", "store", v.store.String())
 	return nil
 }
 
@@ -86,20 +86,20 @@ const lastCheckWait = 2 * time.Second
 
 // checkFilesAtClose restores files that were lost since the last checks. After Close, their contents are gone. It also
 // marks the end of each log.
-func (s *Server) checkFilesAtClose() {
-	live := s.liveVoters()
+func (l *localVoters) checkFilesAtClose() {
+	live := l.live()
 	done := make(chan struct{}, len(live))
 	for _, v := range live {
 		go func() {
 			missing, err := v.log.FilesMissing()
 			if missing {
-				err = s.restoreFiles(v)
+				err = l.restoreFiles(v)
 			}
 			if err == nil {
 				err = v.log.MarkEnd()
 			}
 			if err != nil {
-				s.cfg.Logger.Error("voter files are unusable", "store", v.store.String(), "err", err)
+				l.cfg.Logger.Error("voter files are unusable", "store", v.store.String(), "err", err)
 			}
 			done <- struct{}{}
 		}()
@@ -117,9 +117,7 @@ func (s *Server) checkFilesAtClose() {
 // VerifyFiles reads the files of the voter in a directory from the disk, if there is one. It returns the names of those that
 // it has written again. The error wraps raftlog.ErrDamaged while the voter waits for a reset.
 func (s *Server) VerifyFiles(id chain.StoreID) (repaired []string, err error) {
-	s.mu.Lock()
-	v, unusable := s.voters[id], s.unusable[id]
-	s.mu.Unlock()
+	v, unusable := s.local.get(id)
 	if v == nil {
 		return nil, unusable
 	}

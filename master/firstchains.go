@@ -10,7 +10,7 @@ import (
 // that start together join moments apart. Chains placed on the first two would share hosts, and most replicas would have to move.
 const gatherTime = 2 * time.Second
 
-// gathering is the number of stores in a cluster without chains, and the time of its last change. Only the driver uses it.
+// gathering is the number of stores in a cluster without chains, and the time of its last change.
 type gathering struct {
 	stores int
 	since  time.Time

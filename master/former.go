@@ -16,7 +16,7 @@ func (s *Server) FullyReplicated(id chain.ChainID) bool {
 		return false
 	}
 	c := st.Chain(id)
-	return c != nil && st.FullyReplicated(c, s.obs.confirm())
+	return c != nil && st.FullyReplicated(c, s.obs.Confirm())
 }
 
 // Leftover counts the replicas on one store that left their chains and still have
@@ -57,13 +57,13 @@ func (s *Server) Leftovers() map[chain.StoreID]Leftover {
 
 // discardFormer commits the discarding of former members that their chains no longer
 // need. Their stores then remove the files.
-func (s *Server) discardFormer(v *voter) {
+func (dr *driver) discardFormer(v *voter) {
 	st := v.fsm.state()
 	if !st.HasFormer() {
 		return
 	}
-	obs, by := s.obs.observed(st), s.obs.confirm()
-	cmds := state.Unneeded(st, obs, by, s.cfg.Wall().UnixMilli(), s.cfg.FormerGrace.Milliseconds())
+	obs, by := dr.s.obs.Observed(st), dr.s.obs.Confirm()
+	cmds := state.Unneeded(st, obs, by, dr.s.cfg.Wall().UnixMilli(), dr.s.cfg.FormerGrace.Milliseconds())
 	cmds = append(cmds, state.MakeRoom(st, obs, by)...)
-	s.noteChanges(cmds, s.applyAll(context.Background(), v, cmds))
+	dr.noteChanges(cmds, dr.s.applyAll(context.Background(), v, cmds))
 }

@@ -1,6 +1,9 @@
 package master
 
 import (
+	"slices"
+	"sync/atomic"
+
 	"github.com/hashicorp/raft"
 
 	"catena/chain/transport/ticks"
@@ -10,51 +13,60 @@ import (
 // while there is no leader. If all voters run in this process, it detects these
 // failures without Raft's timeouts. These can then be so long that a leader with a
 // slow disk stays the leader. It also notices nodes that are silent.
-func (s *Server) guard() {
-	tick := ticks.Next(s.cfg.Timing.Tick)
+type guard struct {
+	s      *Server
+	wakeup chan struct{}
+	// electing is set while a voter is asked to start or end an election.
+	electing atomic.Bool
+	// successions passes a follower's plan to run. voterDied is the channel of VoterDied.
+	successions chan succession
+	voterDied   chan struct{}
+	// election tracks the progress of the current election. lostElections counts the
+	// elections without a winner since the last leader. Only run uses them.
+	election      stallCounter
+	lostElections int
+}
+
+func (g *guard) wake() { signal(g.wakeup) }
+
+func (g *guard) run() {
+	tick := ticks.Next(g.s.cfg.Timing.Tick)
 	for {
 		select {
-		case <-s.stopping:
+		case <-g.s.stopping:
 			return
 		case <-tick:
-			tick = ticks.Next(s.cfg.Timing.Tick)
-			s.countSilence()
-			s.killStalled()
-			s.endLostElection()
-		case p := <-s.successions:
-			s.campaign(p)
-		case <-s.guardWake:
+			tick = ticks.Next(g.s.cfg.Timing.Tick)
+			g.s.nodes.countSilence()
+			g.killStalled()
+			g.endLostElection()
+		case p := <-g.successions:
+			g.campaign(p)
+		case <-g.wakeup:
 		}
-		s.retireDead()
-		s.elect()
+		g.retireDead()
+		g.elect()
 	}
 }
 
 // retireDead shuts down dead voters.
-func (s *Server) retireDead() {
-	s.mu.Lock()
-	var dead []*voter
-	for _, v := range s.voters {
-		if v.isDead() && !v.ended.Load() {
-			dead = append(dead, v)
-		}
-	}
-	s.mu.Unlock()
+func (g *guard) retireDead() {
+	dead := slices.DeleteFunc(g.s.local.all(), func(v *voter) bool { return !v.isDead() || v.ended.Load() })
 	for _, v := range dead {
 		led := v.raft != nil && v.raft.State() == raft.Leader
-		s.cfg.Logger.Error("voter died", "store", v.store.String(), "led", led, "err", v.log.Dead())
-		s.met.deaths.Inc()
+		g.s.cfg.Logger.Error("voter died", "store", v.store.String(), "led", led, "err", v.log.Dead())
+		g.s.met.deaths.Inc()
 		v.stop()
 	}
 	if len(dead) > 0 {
-		s.wake()
-		signal(s.voterDied)
+		g.s.wake()
+		signal(g.voterDied)
 	}
 }
 
 // leader returns the voter that is the leader and has a quorum, or nil.
 func (s *Server) leader() *voter {
-	for _, v := range s.liveVoters() {
+	for _, v := range s.local.live() {
 		if v.raft.State() == raft.Leader && s.hasQuorum(v) {
 			return v
 		}
@@ -78,9 +90,9 @@ func (s *Server) ledVoter() *voter {
 	if v := s.leader(); v != nil {
 		return v
 	}
-	for _, v := range s.liveVoters() {
+	for _, v := range s.local.live() {
 		if _, id := v.raft.LeaderWithID(); id != "" && !s.isLocal(v) {
-			if store, _ := storeOf(id); !s.hasDir(store) {
+			if store, _ := storeOf(id); !s.local.hasDir(store) {
 				return v
 			}
 		}
@@ -104,7 +116,7 @@ func (s *Server) isMajority(v *voter, counts func(*voter) bool) bool {
 			continue
 		}
 		at := s.seatOf(sv)
-		if o := s.runningVoter(sv.ID); o != nil && counts(o) || !at.node.IsZero() && s.runs(at) {
+		if o := s.local.running(sv.ID); o != nil && counts(o) || !at.node.IsZero() && s.runs(at) {
 			n++
 		}
 	}

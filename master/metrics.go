@@ -56,7 +56,7 @@ func (g clusterGauge) Collect(c chan<- prometheus.Metric) {
 // observesCluster reports whether this process knows the health of all stores. That takes a live voter, unless there is no
 // other node.
 func (s *Server) observesCluster() bool {
-	if s.cfg.Network == nil || len(s.liveVoters()) > 0 {
+	if s.cfg.Network == nil || len(s.local.live()) > 0 {
 		return true
 	}
 	st := s.newest()
@@ -84,11 +84,11 @@ func (m *metrics) addChainGauges(s *Server) {
 	gauge("catena_master_chains_unwritable", "Chains in which fewer than min_ack members can serve and reach each other, or any is down while there is no leader. They accept no writes; tablets among them serve no reads either.", func() float64 {
 		led := s.ledVoter() != nil
 		return s.count(func(st *state.State) int {
-			return len(st.Unwritable(s.obs.confirm(), led, state.Partitioned(st, s.obs.observed(st))))
+			return len(st.Unwritable(s.obs.Confirm(), led, state.Partitioned(st, s.obs.Observed(st))))
 		})
 	})
 	gauge("catena_master_chains_full", "Chains that refuse new objects because a member's store is full. See catena_store_free_bytes.", func() float64 {
-		return s.count(func(st *state.State) int { return len(st.Refusing(s.obs.full)) })
+		return s.count(func(st *state.State) int { return len(st.Refusing(s.obs.Full)) })
 	})
 	gauge("catena_master_chains_sharing_host", "Chains with two members on one host although there are enough hosts. They stop if that host does.", func() float64 {
 		return s.count((*state.State).SharingHost)
@@ -131,7 +131,7 @@ func (m *metrics) addMemberGauges(s *Server) {
 		}
 		return 1
 	})
-	gauge("catena_master_voters", "Live voters in this process.", func() float64 { return float64(len(s.liveVoters())) })
+	gauge("catena_master_voters", "Live voters in this process.", func() float64 { return float64(len(s.local.live())) })
 	gauge("catena_master_voters_missing",
 		"Voters that are missing or not ready. One is wanted in each directory, up to three, or five if a code needs them. A voter is ready when it has a vote, "+
 			"has all committed entries, and is recorded for the next start. Without a leader no voter is ready.", s.votersMissing)
@@ -222,5 +222,5 @@ func (s *Server) belowFactor() float64 {
 	if st == nil || s.Map() == nil {
 		return 1 // not NaN, which no alert would match, and not 0, which would look healthy
 	}
-	return float64(len(st.BelowFactor(s.obs.confirm())))
+	return float64(len(st.BelowFactor(s.obs.Confirm())))
 }

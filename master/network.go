@@ -29,29 +29,29 @@ type Network struct {
 }
 
 // self returns the id of this node; zero without a network.
-func (s *Server) self() chain.NodeID {
-	if s.cfg.Network == nil {
+func (c *Config) self() chain.NodeID {
+	if c.Network == nil {
 		return chain.NodeID{}
 	}
-	return s.cfg.Network.Self.ID
+	return c.Network.Self.ID
 }
 
 // listen offers the services of the masters to other nodes.
 func (s *Server) listen(e *transport.Endpoint) {
 	e.Handle(raftService, chain.RoleMaster, func(ctx context.Context, _ transport.Peer, m transport.Message) (transport.Message, error) {
-		b, err := s.hub.Serve(ctx, m.Head)
+		b, err := s.local.hub.Serve(ctx, m.Head)
 		return transport.Message{Head: b}, err
 	})
 	transport.HandleJSON(e, HeartbeatService, chain.AllRoles, MaxHeartbeat, s.serveHeartbeat)
 	transport.HandleJSON(e, OrderService, chain.AllRoles, maxOrder, s.serveOrder)
-	transport.HandleJSON(e, StopService, chain.AllRoles, maxStopNotice, s.serveStop)
-	e.OnRefused(s.noteEndedProcess)
+	transport.HandleJSON(e, StopService, chain.AllRoles, maxStopNotice, s.nodes.serveStop)
+	e.OnRefused(s.guard.noteEndedProcess)
 }
 
 // forwardRaft implements raftlog.Hub.Forward. A leader does not send a voter its own removal. If only that voter got the
 // entry, it would refuse its vote to all others, whose logs are shorter. Raft would not let it become a candidate either.
 func (s *Server) forwardRaft(ctx context.Context, target raft.ServerAddress, request []byte) ([]byte, error) {
-	node := s.remoteNode(target)
+	node := s.cfg.remoteNode(target)
 	if sv := s.leaving.Load(); node.IsZero() || sv != nil && sv.Address == target && s.leader() != nil {
 		return nil, fmt.Errorf("%w: %s", raftlog.ErrCut, target)
 	}
@@ -62,9 +62,9 @@ func (s *Server) forwardRaft(ctx context.Context, target raft.ServerAddress, req
 }
 
 // remoteNode returns the node of a voter's address; zero if the voter belongs to this process.
-func (s *Server) remoteNode(addr raft.ServerAddress) chain.NodeID {
+func (c *Config) remoteNode(addr raft.ServerAddress) chain.NodeID {
 	node, err := chain.ParseID128(raftlog.NodeOf(addr))
-	if err != nil || node == s.self() || s.cfg.Network == nil {
+	if err != nil || node == c.self() || c.Network == nil {
 		return chain.NodeID{}
 	}
 	return node
@@ -87,8 +87,8 @@ func (s *Server) serveHeartbeat(_ context.Context, from transport.Peer, h Heartb
 	if !from.Roles.HasAny(chain.RoleMaster) {
 		h.Dirs = nil
 	}
-	ack := Ack{Resend: s.recordHeartbeat(&h)}
-	s.noteDeadVoters(from.Node)
+	ack := Ack{Resend: s.nodes.recordHeartbeat(&h)}
+	s.guard.noteDeadVoters(from.Node)
 	for _, r := range h.Reports {
 		if maySend(st, from, &r) {
 			s.Report(r)
@@ -148,7 +148,7 @@ func (s *Server) recordStore(r *StoreReport) {
 		r.Alive.Incarnation = max(r.Alive.Incarnation, s.nextIncarnation(r.ID))
 		s.StoreAlive(r.ID, *r.Alive)
 	case r.Broken:
-		s.lose(r.ID, true, r.Lost)
+		s.obs.Lose(r.ID, true, firstLine(r.Lost))
 	case r.Lost != "":
 		s.StoreMissing(r.ID, r.Lost)
 	}

@@ -212,13 +212,13 @@ func TestAStoreGetsANetworkLater(t *testing.T) {
 		}
 		time.Sleep(2 * time.Second)
 		m := w.srv.Map()
-		require.True(t, m.Node(w.srv.self()).Voter)
+		require.True(t, m.Node(w.srv.cfg.self()).Voter)
 		servers := w.srv.leader().servers()
 		require.Equal(t, 3, voters(servers))
 		for _, sv := range servers {
 			id, _ := storeOf(sv.ID)
-			require.Equal(t, id.String()+"@"+w.srv.self().String(), string(sv.Address))
-			require.Equal(t, w.srv.self(), m.NodeOf(id))
+			require.Equal(t, id.String()+"@"+w.srv.cfg.self().String(), string(sv.Address))
+			require.Equal(t, w.srv.cfg.self(), m.NodeOf(id))
 		}
 	})
 }
@@ -239,7 +239,7 @@ func TestVotersFollowTheLeaderOnAnotherNode(t *testing.T) {
 
 		first, second := []chain.StoreID{storeID(1)}, []chain.StoreID{storeID(2)}
 		require.Equal(t, []string{"follower", RoleDead}, follow(LeaderAck{Term: 5, Wanted: first, Members: second}), "a member without files has lost its votes")
-		require.NoError(t, w.srv.hub.StepDown(serverAddr(storeID(1)), 6))
+		require.NoError(t, w.srv.local.hub.StepDown(serverAddr(storeID(1)), 6))
 		require.Equal(t, []string{"follower", RoleDead}, follow(LeaderAck{Term: 5}), "a deposed leader must not stop a voter")
 		require.Equal(t, []string{RoleSpare, RoleDead}, follow(LeaderAck{Term: 6}))
 		require.Equal(t, []string{RoleDead, RoleDead}, follow(LeaderAck{Term: 6, Members: first}), "a member without a log has lost its votes")
@@ -254,7 +254,7 @@ func TestANodeWithADeadVoterExportsNoGaugesOfOtherNodes(t *testing.T) {
 				w.peer(7, chain.RoleStore).beat()
 			}
 			synctest.Wait()
-			for _, v := range w.srv.liveVoters() {
+			for _, v := range w.srv.local.live() {
 				v.log.Kill(errDisk)
 			}
 			time.Sleep(time.Second)

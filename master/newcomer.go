@@ -19,41 +19,40 @@ type newcomer struct {
 }
 
 // watchNewcomer counts the ticks during which the newcomer's applied index has not changed. It is called at each tick.
-func (s *Server) watchNewcomer(servers []raft.Server) {
-	i := slices.IndexFunc(servers, func(sv raft.Server) bool { return sv.Suffrage != raft.Voter && !s.seatOf(sv).node.IsZero() })
+func (dr *driver) watchNewcomer(servers []raft.Server) {
+	i := slices.IndexFunc(servers, func(sv raft.Server) bool { return sv.Suffrage != raft.Voter && !dr.s.seatOf(sv).node.IsZero() })
 	if i < 0 {
-		s.newcomer = newcomer{}
+		dr.newcomer = newcomer{}
 		return
 	}
-	if s.newcomer.id != servers[i].ID {
-		s.newcomer = newcomer{id: servers[i].ID}
+	if dr.newcomer.id != servers[i].ID {
+		dr.newcomer = newcomer{id: servers[i].ID}
 	}
-	at := s.seatOf(servers[i])
-	o, _ := s.nodes.get(at.node)
+	at := dr.s.seatOf(servers[i])
+	o, _ := dr.s.nodes.get(at.node)
 	if d := findDir(o.dirs, at.store); d != nil {
-		s.newcomer.applied.observe(int(d.Applied) + 1) // the counter ignores 0
+		dr.newcomer.applied.observe(int(d.Applied) + 1) // the counter ignores 0
 	}
 }
 
 // removeStalled removes a newcomer that has made no progress for Limits.Patience. It reports whether it has tried.
-func (s *Server) removeStalled(leader *voter, servers []raft.Server) bool {
-	i := slices.IndexFunc(servers, func(sv raft.Server) bool { return sv.ID == s.newcomer.id && sv.Suffrage != raft.Voter })
-	stalledFor := time.Duration(s.newcomer.applied.ticks) * s.cfg.Timing.Tick
-	if i < 0 || stalledFor < time.Duration(s.cfg.Limits.Patience) || !s.canRemove(servers, i) {
+func (dr *driver) removeStalled(leader *voter, servers []raft.Server) bool {
+	i := slices.IndexFunc(servers, func(sv raft.Server) bool { return sv.ID == dr.newcomer.id && sv.Suffrage != raft.Voter })
+	stalledFor := time.Duration(dr.newcomer.applied.ticks) * dr.s.cfg.Timing.Tick
+	if i < 0 || stalledFor < time.Duration(dr.s.cfg.Limits.Patience) || !dr.canRemove(servers, i) {
 		return false
 	}
-	node := s.seatOf(servers[i]).node
-	s.forgetStall(node)
-	s.stalledNodes = append(s.stalledNodes, node)
-	s.newcomer = newcomer{}
-	s.cfg.Logger.Warn("new voter makes no progress; check that the leader can dial its node's advertised address",
+	node := dr.s.seatOf(servers[i]).node
+	dr.forgetStall(node)
+	dr.stalledNodes = append(dr.stalledNodes, node)
+	dr.newcomer = newcomer{}
+	dr.s.cfg.Logger.Warn("new voter makes no progress; check that the leader can dial its node's advertised address",
 		"store", string(servers[i].ID), "node", node.String())
-	err := s.removeServer(leader, servers[i])
-	s.logChange(err, "removed a new voter that made no progress", "failed to remove a stalled voter; will retry", servers[i].ID)
+	dr.removeServer(leader, servers[i], "removed a new voter that made no progress", "failed to remove a stalled voter; will retry")
 	return true
 }
 
 // forgetStall restores the rank of a node's spares.
-func (s *Server) forgetStall(node chain.NodeID) {
-	s.stalledNodes = slices.DeleteFunc(s.stalledNodes, func(n chain.NodeID) bool { return n == node })
+func (dr *driver) forgetStall(node chain.NodeID) {
+	dr.stalledNodes = slices.DeleteFunc(dr.stalledNodes, func(n chain.NodeID) bool { return n == node })
 }

@@ -36,6 +36,7 @@ func (o *observedNode) isAlive() bool { return o.lost == "" && !o.record.ID.IsZe
 
 // nodes tracks the health of the other nodes.
 type nodes struct {
+	s *Server
 	// mu is also held while the observer learns of a node's heartbeat or loss, so that both agree on the order.
 	mu   sync.Mutex
 	byID map[chain.NodeID]*observedNode
@@ -75,189 +76,161 @@ func (n *nodes) getOrAdd(id chain.NodeID) *observedNode {
 }
 
 // recordHeartbeat records a heartbeat. It reports whether the node was lost or unknown before.
-func (s *Server) recordHeartbeat(h *Heartbeat) (wasLost bool) {
-	s.nodes.mu.Lock()
-	defer s.nodes.mu.Unlock()
-	o := s.nodes.getOrAdd(h.Node.ID)
+func (n *nodes) recordHeartbeat(h *Heartbeat) (wasLost bool) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	o := n.getOrAdd(h.Node.ID)
 	if h.Start == o.start && (h.Seq < o.seq || o.lost == stoppedReason) {
 		return false
 	}
 	if h.Start != o.start {
-		s.endProcess(h.Node.ID)
+		n.endProcess(h.Node.ID)
 	}
 	o.start, o.seq = h.Start, h.Seq
 	wasLost = !o.isAlive()
-	if o.lost != "" && s.prepared.Load() != nil {
-		s.cfg.Logger.Info("node is back", "node", h.Node.ID.String(), "host", h.Node.Host)
+	if o.lost != "" && n.s.prepared.Load() != nil {
+		n.s.cfg.Logger.Info("node is back", "node", h.Node.ID.String(), "host", h.Node.Host)
 	}
 	if wasLost || o.record != h.Node {
-		s.wake()
+		n.s.wake()
 	}
 	o.record, o.dirs, o.missed, o.lost = h.Node, h.Dirs, 0, ""
 	for i := range h.Stores {
 		o.stores[h.Stores[i].ID] = true
-		s.recordStore(&h.Stores[i])
+		n.s.recordStore(&h.Stores[i])
 	}
 	return wasLost
 }
 
-// endProcess records that a node has a new process. The caller holds nodes.mu.
-func (s *Server) endProcess(id chain.NodeID) {
-	if s.nodes.getOrAdd(id).isAlive() {
-		s.loseNodeLocked(id, "its process has restarted")
+// endProcess records that a node has a new process. The caller holds mu.
+func (n *nodes) endProcess(id chain.NodeID) {
+	if n.getOrAdd(id).isAlive() {
+		n.loseLocked(id, "its process has restarted")
 	}
-	if st := s.newest(); st != nil {
-		s.obs.forgetProcess(st, id)
+	if st := n.s.newest(); st != nil {
+		n.s.obs.ForgetProcess(st, id)
 	}
 }
 
-// forgetProcess drops what the replicas of a node have reported about their last start. A replica that was missing may be
-// back, and a joiner may have begun empty. The new process repeats what still holds.
-func (o *observer) forgetProcess(st *state.State, node chain.NodeID) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	maps.DeleteFunc(o.reports, func(k reportKey, _ chain.Report) bool {
-		store, c := st.Store(k.from.Store), st.Chain(k.chain)
-		isOwn := store != nil && store.Node == node && k.from == k.of
-		// A former member does not repeat that it is lost, and `catena force` must not recommend it.
-		return isOwn && (k.kind == chain.ReportJoining || k.kind == chain.ReportDiverged && c != nil && c.Config.Member(k.of))
-	})
-}
-
-// loseNode records that a node and its stores are absent, until its next heartbeat. A false alarm costs a short
+// lose records that a node and its stores are absent, until its next heartbeat. A false alarm costs a short
 // resync, never a wrong answer.
-func (s *Server) loseNode(id chain.NodeID, reason string) {
-	s.nodes.mu.Lock()
-	defer s.nodes.mu.Unlock()
-	s.loseNodeLocked(id, reason)
+func (n *nodes) lose(id chain.NodeID, reason string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.loseLocked(id, reason)
 }
 
-func (s *Server) loseNodeLocked(id chain.NodeID, reason string) {
-	o := s.nodes.getOrAdd(id)
+func (n *nodes) loseLocked(id chain.NodeID, reason string) {
+	o := n.getOrAdd(id)
 	if o.lost != "" {
 		return
 	}
 	o.lost = reason
 	stores, host, isRemoved := maps.Clone(o.stores), o.record.Host, false
-	if st := s.newest(); st != nil {
+	if st := n.s.newest(); st != nil {
 		isRemoved = slices.Contains(st.RemovedNodes, id)
 		for _, r := range st.Stores {
 			if r.Node == id && r.State != chain.StoreReplaced {
 				stores[r.ID] = true
 			}
 		}
-		if n := st.Node(id); n != nil {
-			host = n.Host
+		if node := st.Node(id); node != nil {
+			host = node.Host
 		}
 	}
 	isPlanned := reason == stoppedReason
 	switch {
-	case s.prepared.Load() == nil:
+	case n.s.prepared.Load() == nil:
 	case isPlanned || isRemoved:
-		s.cfg.Logger.Info("node stops", "node", id.String(), "host", host)
+		n.s.cfg.Logger.Info("node stops", "node", id.String(), "host", host)
 	default:
-		s.cfg.Logger.Warn("node lost", "node", id.String(), "host", host, "reason", reason)
+		n.s.cfg.Logger.Warn("node lost", "node", id.String(), "host", host, "reason", reason)
 	}
-	s.loseTogether(slices.Collect(maps.Keys(stores)), "its node is absent: "+reason, !s.nodes.mayBeCutOff && !isPlanned)
+	n.s.obs.LoseTogether(slices.Collect(maps.Keys(stores)), "its node is absent: "+reason, !n.mayBeCutOff && !isPlanned)
 }
 
 // Suspect records a hint that a node has failed. The node then has only half of Timing.SilentAfter for its next
 // heartbeat. A node whose heartbeats arrive is not affected.
-func (s *Server) Suspect(id chain.NodeID) {
-	s.nodes.mu.Lock()
-	defer s.nodes.mu.Unlock()
-	if o := s.nodes.byID[id]; o != nil && s.silence(o) >= s.cfg.Timing.SilentAfter/2 {
-		s.loseNodeLocked(id, "it is silent, and other nodes cannot reach it")
+func (s *Server) Suspect(id chain.NodeID) { s.nodes.suspect(id) }
+
+func (n *nodes) suspect(id chain.NodeID) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if o := n.byID[id]; o != nil && n.silence(o) >= n.s.cfg.Timing.SilentAfter/2 {
+		n.loseLocked(id, "it is silent, and other nodes cannot reach it")
 	}
 }
 
-func (s *Server) silence(o *observedNode) time.Duration {
-	return time.Duration(o.missed) * s.cfg.Timing.Tick
+func (n *nodes) silence(o *observedNode) time.Duration {
+	return time.Duration(o.missed) * n.s.cfg.Timing.Tick
 }
 
 // countSilence marks the nodes whose heartbeats have stopped as lost. It is called at each tick. Nodes send
 // heartbeats only to voters, so a server without one forgets all nodes.
-func (s *Server) countSilence() {
-	st, isLed := s.newest(), s.ledVoter() != nil
-	s.nodes.mu.Lock()
-	defer s.nodes.mu.Unlock()
-	s.nodes.mayBeCutOff = !isLed
+func (n *nodes) countSilence() {
+	st, isLed := n.s.newest(), n.s.ledVoter() != nil
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.mayBeCutOff = !isLed
 	if isLed {
-		s.obs.endCutOff()
+		n.s.obs.EndCutOff()
 	}
-	if st == nil || len(s.liveVoters()) == 0 {
-		clear(s.nodes.byID)
+	if st == nil || len(n.s.local.live()) == 0 {
+		clear(n.byID)
 		return
 	}
-	for _, n := range st.Nodes {
-		if n.ID != s.self() {
-			s.nodes.getOrAdd(n.ID) // a node that has never sent a heartbeat is silent too
+	for _, node := range st.Nodes {
+		if node.ID != n.s.cfg.self() {
+			n.getOrAdd(node.ID) // a node that has never sent a heartbeat is silent too
 		}
 	}
 	for _, id := range st.RemovedNodes {
-		delete(s.nodes.byID, id)
+		delete(n.byID, id)
 	}
-	for id, o := range s.nodes.byID {
+	for id, o := range n.byID {
 		if o.lost != "" && !isLed {
 			continue // only time with a leader counts towards the replacement of its voter
 		}
-		if o.missed++; s.silence(o) > s.cfg.Timing.SilentAfter {
-			s.loseNodeLocked(id, "it is silent")
+		if o.missed++; n.silence(o) > n.s.cfg.Timing.SilentAfter {
+			n.loseLocked(id, "it is silent")
 		}
 	}
-}
-
-// pruneAsFollower drops the reports about replicas that are gone. The leader prunes whenever it plans. A follower's
-// state may lag, so it drops only reports of earlier epochs.
-func (s *Server) pruneAsFollower() {
-	st := s.newest()
-	if st == nil || s.cfg.Network == nil {
-		return
-	}
-	s.obs.mu.Lock()
-	defer s.obs.mu.Unlock()
-	isGone := func(k reportKey, e chain.Epoch) bool {
-		c := st.Chain(k.chain)
-		return c != nil && e.Less(c.Config.Epoch) && !(c.Knows(k.of) && c.Knows(k.from))
-	}
-	maps.DeleteFunc(s.obs.reports, func(k reportKey, r chain.Report) bool { return isGone(k, r.Epoch) })
-	maps.DeleteFunc(s.obs.complaints, func(k reportKey, c state.Complaint) bool { return isGone(k, c.Epoch) })
 }
 
 // enableNodes raises the feature level of a cluster that has just got a network. No other node can have joined yet,
 // so all voters run this release.
-func (s *Server) enableNodes(v *voter) error {
-	if s.cfg.Network == nil || v.fsm.state().Feature >= chain.FeatureNodes {
+func (dr *driver) enableNodes(v *voter) error {
+	if dr.s.cfg.Network == nil || v.fsm.state().Feature >= chain.FeatureNodes {
 		return nil
 	}
 	cmd := state.Command{Op: newOp(), Feature: &state.SetFeature{Level: chain.FeatureNodes}}
-	return s.applyAll(context.Background(), v, []state.Command{cmd})[0]
+	return dr.s.applyAll(context.Background(), v, []state.Command{cmd})[0]
 }
 
 // recordNodes commits the records of nodes that have joined or changed. In a cluster that began without stores, it
 // creates the chains once enough have joined.
-func (s *Server) recordNodes(v *voter) {
-	if s.cfg.Network == nil {
+func (dr *driver) recordNodes(v *voter) {
+	if dr.s.cfg.Network == nil {
 		return
 	}
 	st := v.fsm.state()
 	var cmds []state.Command
-	for _, n := range s.nodeRecords(st, v.servers()) {
+	for _, n := range dr.nodeRecords(st, v.servers()) {
 		if old := st.Node(n.ID); old == nil || *old != n {
 			cmds = append(cmds, state.Command{Op: newOp(), Node: &n})
 		}
 	}
-	if s.gathering.isComplete(st) {
-		cmds = append(cmds, state.Command{Op: newOp(), Chains: &state.CreateChains{Tablets: s.cfg.Tablets, DataChains: s.cfg.DataChains}})
+	if dr.gathering.isComplete(st) {
+		cmds = append(cmds, state.Command{Op: newOp(), Chains: &state.CreateChains{Tablets: dr.s.cfg.Tablets, DataChains: dr.s.cfg.DataChains}})
 	}
-	s.noteChanges(cmds, s.applyAll(context.Background(), v, cmds))
+	dr.noteChanges(cmds, dr.s.applyAll(context.Background(), v, cmds))
 }
 
 // nodeRecords returns the records that the log should have.
-func (s *Server) nodeRecords(st *state.State, servers []raft.Server) []chain.Node {
+func (dr *driver) nodeRecords(st *state.State, servers []raft.Server) []chain.Node {
 	records := slices.Clone(st.Nodes)
-	newer := []chain.Node{s.cfg.Network.Self}
-	for _, o := range s.nodes.alive() {
+	newer := []chain.Node{dr.s.cfg.Network.Self}
+	for _, o := range dr.s.nodes.alive() {
 		newer = append(newer, o.record)
 	}
 	for _, n := range newer {
@@ -268,11 +241,11 @@ func (s *Server) nodeRecords(st *state.State, servers []raft.Server) []chain.Nod
 			records = append(records, n)
 		}
 	}
-	wanted := s.wanted.Load()
+	wanted := dr.s.wanted.Load()
 	for i := range records {
 		n := &records[i]
 		n.Voter = wanted != nil && wanted.node == n.ID || slices.ContainsFunc(servers, func(sv raft.Server) bool {
-			return cmp.Or(s.remoteNode(sv.Address), s.self()) == n.ID
+			return cmp.Or(dr.s.cfg.remoteNode(sv.Address), dr.s.cfg.self()) == n.ID
 		})
 	}
 	return records
@@ -289,7 +262,7 @@ type NodeStatus struct {
 func (s *Server) nodeStatus(st *state.State) (out []NodeStatus) {
 	for _, n := range st.Nodes {
 		reason := ""
-		if o, _ := s.nodes.get(n.ID); n.ID != s.self() && !o.isAlive() {
+		if o, _ := s.nodes.get(n.ID); n.ID != s.cfg.self() && !o.isAlive() {
 			reason = cmp.Or(o.lost, "not heard since the masters started")
 		}
 		out = append(out, NodeStatus{Node: n, Alive: reason == "", Seen: reason})

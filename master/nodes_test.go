@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"catena/chain"
+	"catena/master/internal/observer"
 	"catena/master/state"
 
 	"github.com/stretchr/testify/require"
@@ -18,10 +19,11 @@ func TestTheLossOfARemovedNodeIsNoWarning(t *testing.T) {
 		var log bytes.Buffer
 		cfg := Config{Logger: slog.New(slog.NewTextHandler(&log, nil))}
 		cfg = cfg.withDefaults()
-		s := &Server{cfg: cfg, pub: &publisher{}, obs: newObserver(cfg, func() {}), nodes: nodes{byID: map[chain.NodeID]*observedNode{}}}
+		s := &Server{cfg: cfg, pub: &publisher{}, obs: observer.New(observer.Config{Now: cfg.Now, Wake: func() {}}), local: newLocalVoters(&cfg)}
+		s.nodes = nodes{s: s, byID: map[chain.NodeID]*observedNode{}}
 		s.pub.last.Store(&state.State{RemovedNodes: []chain.NodeID{removed}})
 		s.prepared.Store(&voter{}) // only a leader logs
-		s.loseNode(id, "it is silent")
+		s.nodes.lose(id, "it is silent")
 		require.Contains(t, log.String(), want)
 	}
 }

@@ -129,7 +129,7 @@ func (s *Server) checkRisks(ctx context.Context, leader *voter, p *state.Proposa
 		return err
 	}
 	st := leader.fsm.state()
-	return p.CheckRisks(st, s.obs.observed(st), cmds)
+	return p.CheckRisks(st, s.obs.Observed(st), cmds)
 }
 
 // plannerInput returns the newest state and the current observations.
@@ -138,20 +138,15 @@ func (s *Server) plannerInput() (*state.State, state.Observed, error) {
 	if st == nil || st.Cluster.IsZero() {
 		return nil, state.Observed{}, ErrNoLeader
 	}
-	return st, s.obs.observed(st), nil
+	return st, s.obs.Observed(st), nil
 }
 
 // checkMajority returns ErrNoMajority if no voter could be elected now.
 func (s *Server) checkMajority() error {
-	if slices.ContainsFunc(s.liveVoters(), s.hasQuorum) {
+	if slices.ContainsFunc(s.local.live(), s.hasQuorum) {
 		return nil
 	}
 	return ErrNoMajority
-}
-
-// confirm returns what the stores and replicas have confirmed.
-func (o *observer) confirm() state.Confirm {
-	return state.Confirm{Installed: o.epoch, Down: o.down, Stopped: o.hasStopped}
 }
 
 // PreviewFactor returns what a change of the replication factor would do, and an error

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"catena/chain"
-	"catena/master/raftlog"
 )
 
 // QuorumError is returned by Start and Check if fewer than a majority of the recorded voters can run.
@@ -27,15 +26,15 @@ func (e *QuorumError) Error() string {
 }
 
 // checkQuorum returns a QuorumError unless a majority of the recorded voters is open.
-func (s *Server) checkQuorum() error {
+func (l *localVoters) checkQuorum() error {
 	running := 0
-	for _, id := range s.cfg.Recorded {
-		if s.voters[id] != nil {
+	for _, id := range l.cfg.Recorded {
+		if l.voters[id] != nil {
 			running++
 		}
 	}
-	if 2*running <= len(s.cfg.Recorded) {
-		return &QuorumError{Running: running, Recorded: len(s.cfg.Recorded), Unusable: s.unusable}
+	if 2*running <= len(l.cfg.Recorded) {
+		return &QuorumError{Running: running, Recorded: len(l.cfg.Recorded), Unusable: l.unusable}
 	}
 	return nil
 }
@@ -46,12 +45,12 @@ func Check(cfg Config) error {
 	if err := cfg.Validate(); err != nil {
 		return err
 	}
-	s := &Server{cfg: cfg.withDefaults(), voters: map[chain.StoreID]*voter{}, unusable: map[chain.StoreID]error{}, hub: &raftlog.Hub{}}
-	_, err := s.openVoters()
+	l := newLocalVoters(new(cfg.withDefaults()))
+	_, err := l.open()
 	if err == nil {
-		err = s.checkQuorum()
+		err = l.checkQuorum()
 	}
-	for _, v := range s.voters {
+	for _, v := range l.voters {
 		<-v.stop()
 	}
 	return err

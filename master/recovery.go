@@ -17,25 +17,27 @@ import (
 
 // This file keeps the logs of different recovery numbers separate, and starts a new log after a restore.
 //
-// Invariant: all running voters belong to Server.recovery. Files from an earlier recovery number are erased before their
+// Invariant: all running voters belong to localVoters.recovery. Files from an earlier recovery number are erased before their
 // directory gets a voter again. The votes in them no longer matter, because this process never talks to those masters again.
 
 // Recovery returns the highest recovery number that this server has accepted.
-func (s *Server) Recovery() uint32 { return s.recovery.Load() }
+func (s *Server) Recovery() uint32 { return s.local.recovery.Load() }
 
 // Fence stops the voters of lower recovery numbers for good. Their directories become spares.
-func (s *Server) Fence(recovery uint32) {
-	s.mu.Lock()
-	if recovery <= s.recovery.Load() {
-		s.mu.Unlock()
+func (s *Server) Fence(recovery uint32) { s.local.fence(recovery) }
+
+func (l *localVoters) fence(recovery uint32) {
+	l.mu.Lock()
+	if recovery <= l.recovery.Load() {
+		l.mu.Unlock()
 		return
 	}
-	s.recovery.Store(recovery)
-	clear(s.unusable)
-	old := slices.Collect(maps.Values(s.voters))
-	s.mu.Unlock()
+	l.recovery.Store(recovery)
+	clear(l.unusable)
+	old := slices.Collect(maps.Values(l.voters))
+	l.mu.Unlock()
 	for _, v := range old {
-		s.release(v)
+		l.release(v)
 	}
 }
 
@@ -48,43 +50,43 @@ func (s *Server) admitTerm(term uint64) error {
 }
 
 // dropOutdated closes the voters whose files are from before a restore. It is called at the start, before any voter runs.
-func (s *Server) dropOutdated() {
-	recovery := s.cfg.Recovery
-	s.filesOf = map[chain.StoreID]uint32{}
-	for id, v := range s.voters {
-		s.filesOf[id] = chain.RecoveryOf(v.log.Term())
-		recovery = max(recovery, s.filesOf[id])
+func (l *localVoters) dropOutdated() {
+	recovery := l.cfg.Recovery
+	l.filesOf = map[chain.StoreID]uint32{}
+	for id, v := range l.voters {
+		l.filesOf[id] = chain.RecoveryOf(v.log.Term())
+		recovery = max(recovery, l.filesOf[id])
 	}
-	s.recovery.Store(recovery)
-	for id, v := range s.voters {
-		if s.filesOf[id] < recovery {
-			s.cfg.Logger.Info("not starting a voter from before the masters were restored", "store", id.String())
-			delete(s.voters, id)
+	l.recovery.Store(recovery)
+	for id, v := range l.voters {
+		if l.filesOf[id] < recovery {
+			l.cfg.Logger.Info("not starting a voter from before the masters were restored", "store", id.String())
+			delete(l.voters, id)
 			<-v.stop()
 		}
 	}
 }
 
 // eraseOutdated erases the files of a directory if they belong to a lower recovery number. No voter may use them.
-func (s *Server) eraseOutdated(d Dir, recovery uint32) error {
-	s.mu.Lock()
-	isOutdated := s.filesOf[d.Store] < recovery
-	s.mu.Unlock()
+func (l *localVoters) eraseOutdated(d Dir, recovery uint32) error {
+	l.mu.Lock()
+	isOutdated := l.filesOf[d.Store] < recovery
+	l.mu.Unlock()
 	if !isOutdated {
 		return nil
 	}
 	if err := raftlog.Erase(d.FS); err != nil {
 		return fmt.Errorf("master: voter %s: %w", d.Store, err)
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.filesOf[d.Store] = recovery
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.filesOf[d.Store] = recovery
 	return nil
 }
 
 // Works reports whether a voter of this process leads, or its voters can elect a leader by themselves.
 func (s *Server) Works() bool {
-	return s.leader() != nil || slices.ContainsFunc(s.liveVoters(), func(v *voter) bool { return s.isLocal(v) && s.hasQuorum(v) })
+	return s.leader() != nil || slices.ContainsFunc(s.local.live(), func(v *voter) bool { return s.isLocal(v) && s.hasQuorum(v) })
 }
 
 // Backup returns the newest state that this process knows, or nil if there is none. It needs no leader, because any committed
@@ -109,27 +111,27 @@ func (s *Server) Seed(ctx context.Context, st *state.State) error {
 	if err != nil {
 		return err
 	}
-	dirs := slices.DeleteFunc(slices.Clone(s.dirs()), func(d Dir) bool { return !slices.Contains(s.cfg.Recorded, d.Store) })
+	dirs := slices.DeleteFunc(slices.Clone(s.local.dirs()), func(d Dir) bool { return !slices.Contains(s.cfg.Recorded, d.Store) })
 	if len(dirs) == 0 {
 		return errors.New("master: seed: no recorded voter is present")
 	}
 	recovery := chain.RecoveryOf(st.Version)
-	if err := s.claim(ctx, dirs, recovery); err != nil {
+	if err := s.local.claim(ctx, dirs, recovery); err != nil {
 		return fmt.Errorf("master: seed: %w", err)
 	}
 	var servers []raft.Server
 	for _, d := range dirs {
-		servers = append(servers, raft.Server{Suffrage: raft.Voter, ID: serverID(d.Store), Address: s.address(seat{store: d.Store})})
+		servers = append(servers, raft.Server{Suffrage: raft.Voter, ID: serverID(d.Store), Address: s.cfg.address(seat{store: d.Store})})
 	}
 	var errs []error
 	for _, d := range dirs {
-		v, err := s.seedVoter(d, recovery, func(log *raftlog.Store) error { return log.Seed(st.Version, servers, snapshot) })
-		s.adoptSpare(d.Store, recovery, v, err)
+		v, err := s.local.seedVoter(d, recovery, func(log *raftlog.Store) error { return log.Seed(st.Version, servers, snapshot) })
+		s.local.adoptSpare(d.Store, recovery, v, err)
 		if err != nil {
 			errs = append(errs, err)
 		}
 	}
-	s.wakeGuard()
+	s.guard.wake()
 	if 2*len(errs) >= len(dirs) {
 		return errors.Join(errs...)
 	}
@@ -137,42 +139,42 @@ func (s *Server) Seed(ctx context.Context, st *state.State) error {
 }
 
 // claim waits until the fenced voters have closed their files, and marks the directories as starting.
-func (s *Server) claim(ctx context.Context, dirs []Dir, recovery uint32) error {
+func (l *localVoters) claim(ctx context.Context, dirs []Dir, recovery uint32) error {
 	const pause = 10 * time.Millisecond
-	for ; ctx.Err() == nil; s.pause(pause) {
-		if s.Recovery() != recovery {
+	for ; ctx.Err() == nil; sleep(pause, l.stopping) {
+		if l.recovery.Load() != recovery {
 			return errOvertaken
 		}
-		if s.tryClaim(dirs) {
+		if l.tryClaim(dirs) {
 			return nil
 		}
 	}
 	return ctx.Err()
 }
 
-func (s *Server) tryClaim(dirs []Dir) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if slices.ContainsFunc(dirs, func(d Dir) bool { return s.starting[d.Store] || s.voters[d.Store] != nil }) {
+func (l *localVoters) tryClaim(dirs []Dir) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if slices.ContainsFunc(dirs, func(d Dir) bool { return l.starting[d.Store] || l.voters[d.Store] != nil }) {
 		return false
 	}
 	for _, d := range dirs {
-		s.starting[d.Store] = true
+		l.starting[d.Store] = true
 	}
 	return true
 }
 
 // seedVoter replaces the files of a directory with those that fill writes, and runs its voter.
-func (s *Server) seedVoter(d Dir, recovery uint32, fill func(*raftlog.Store) error) (*voter, error) {
-	if err := s.eraseOutdated(d, recovery); err != nil {
+func (l *localVoters) seedVoter(d Dir, recovery uint32, fill func(*raftlog.Store) error) (*voter, error) {
+	if err := l.eraseOutdated(d, recovery); err != nil {
 		return nil, err
 	}
-	v, err := s.openVoter(d)
+	v, err := l.openVoter(d)
 	if err != nil {
 		return nil, err
 	}
 	if err = fill(v.log); err == nil {
-		err = s.run(v)
+		err = l.run(v)
 	}
 	if err != nil {
 		v.stop()
@@ -189,7 +191,7 @@ func (s *Server) Unheard() (out []chain.NodeID) {
 		return nil
 	}
 	for _, n := range m.Nodes {
-		if o, _ := s.nodes.get(n.ID); n.ID != s.self() && !o.isAlive() {
+		if o, _ := s.nodes.get(n.ID); n.ID != s.cfg.self() && !o.isAlive() {
 			out = append(out, n.ID)
 		}
 	}

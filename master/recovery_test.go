@@ -26,12 +26,12 @@ func TestANewVoterRefusesTheLeaderFromBeforeARestore(t *testing.T) {
 
 		w.srv.Follow(&LeaderAck{Term: term, Wanted: []chain.StoreID{id}})
 		synctest.Wait()
-		require.Zero(t, w.srv.runningVoter(serverID(id)).raft.LastIndex(), "the old log is erased")
+		require.Zero(t, w.srv.local.running(serverID(id)).raft.LastIndex(), "the old log is erased")
 		call := func(term uint64) error {
 			header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}
 			b, err := json.Marshal(map[string]any{"to": serverAddr(id), "append": raft.AppendEntriesRequest{RPCHeader: header, Term: term}})
 			require.NoError(t, err)
-			_, err = w.srv.hub.Serve(t.Context(), b)
+			_, err = w.srv.local.hub.Serve(t.Context(), b)
 			return err
 		}
 		require.ErrorContains(t, call(9), "recovery number 0, want 1")
@@ -41,6 +41,6 @@ func TestANewVoterRefusesTheLeaderFromBeforeARestore(t *testing.T) {
 		w.stop()
 		w.launch()
 		require.EqualValues(t, 1, w.srv.Recovery())
-		require.False(t, slices.ContainsFunc(w.srv.liveVoters(), func(v *voter) bool { return v.store != id }))
+		require.False(t, slices.ContainsFunc(w.srv.local.live(), func(v *voter) bool { return v.store != id }))
 	})
 }

@@ -24,16 +24,16 @@ type seat struct {
 
 func (s *Server) seatOf(sv raft.Server) seat {
 	id, _ := storeOf(sv.ID)
-	return seat{store: id, node: s.remoteNode(sv.Address)}
+	return seat{store: id, node: s.cfg.remoteNode(sv.Address)}
 }
 
 // address returns the address of a seat in Raft's configuration.
-func (s *Server) address(at seat) raft.ServerAddress {
+func (c *Config) address(at seat) raft.ServerAddress {
 	switch {
-	case s.cfg.Network == nil:
+	case c.Network == nil:
 		return serverAddr(at.store)
 	case at.node.IsZero():
-		return raftlog.Address(at.store.String(), s.self().String())
+		return raftlog.Address(at.store.String(), c.self().String())
 	}
 	return raftlog.Address(at.store.String(), at.node.String())
 }
@@ -46,7 +46,7 @@ const maxLag = 32
 // count while its disk hangs. A candidate has reached no index, because the leader's entries do not arrive there.
 func (s *Server) hasReached(at seat, index uint64) bool {
 	if at.node.IsZero() {
-		v := s.runningVoter(serverID(at.store))
+		v := s.local.running(serverID(at.store))
 		return v != nil && v.raft.AppliedIndex() >= index
 	}
 	o, _ := s.nodes.get(at.node)
@@ -62,14 +62,14 @@ func (s *Server) runs(at seat) bool { return s.hasReached(at, 0) }
 
 // isLost reports whether a server will not run again soon. An absent node gets as much time as an absent store,
 // unless its server has no vote yet.
-func (s *Server) isLost(sv raft.Server) bool {
-	at := s.seatOf(sv)
+func (dr *driver) isLost(sv raft.Server) bool {
+	at := dr.s.seatOf(sv)
 	if at.node.IsZero() {
-		return !s.runs(at)
+		return !dr.s.runs(at)
 	}
-	o, _ := s.nodes.get(at.node)
+	o, _ := dr.s.nodes.get(at.node)
 	if o.lost != "" {
-		return sv.Suffrage != raft.Voter || s.silence(&o) >= time.Duration(s.cfg.Limits.ReplaceAfter)
+		return sv.Suffrage != raft.Voter || dr.s.nodes.silence(&o) >= time.Duration(dr.s.cfg.Limits.ReplaceAfter)
 	}
 	d := findDir(o.dirs, at.store)
 	return !o.record.ID.IsZero() && (d == nil || d.Role == RoleDead)
@@ -86,7 +86,7 @@ func (d *DirReport) runs() bool { return d.Role != RoleDead && d.Role != RoleSpa
 
 // isLocal reports whether all servers in v's configuration belong to this process.
 func (s *Server) isLocal(v *voter) bool {
-	return !slices.ContainsFunc(v.servers(), func(sv raft.Server) bool { return !s.remoteNode(sv.Address).IsZero() })
+	return !slices.ContainsFunc(v.servers(), func(sv raft.Server) bool { return !s.cfg.remoteNode(sv.Address).IsZero() })
 }
 
 // updateAddress adds this node to the address of a local server. The servers of a cluster that began without a
@@ -94,36 +94,32 @@ func (s *Server) isLocal(v *voter) bool {
 //
 // The race detector can report this change in hashicorp/raft 1.8.0, whose updateLastAppended reads a peer's ID without
 // peerLock. The result is the same either way, because the ID is overwritten with an equal string.
-func (s *Server) updateAddress(leader *voter, servers []raft.Server) bool {
+func (dr *driver) updateAddress(leader *voter, servers []raft.Server) bool {
 	for _, sv := range servers {
-		at := s.seatOf(sv)
-		if s.cfg.Network == nil || raftlog.NodeOf(sv.Address) != "" || !s.hasDir(at.store) {
+		at := dr.s.seatOf(sv)
+		if dr.s.cfg.Network == nil || raftlog.NodeOf(sv.Address) != "" || !dr.s.local.hasDir(at.store) {
 			continue
 		}
 		// For a member, AddNonvoter changes only the address.
-		err := s.wait(context.Background(), leader, func() future {
-			return leader.raft.AddNonvoter(sv.ID, s.address(at), 0, s.cfg.Timing.Apply)
+		err := dr.s.wait(context.Background(), leader, func() future {
+			return leader.raft.AddNonvoter(sv.ID, dr.s.cfg.address(at), 0, dr.s.cfg.Timing.Apply)
 		})
-		s.logChange(err, "recorded the node of a voter", "failed to record the node of a voter; will retry", sv.ID)
+		dr.logChange(err, "recorded the node of a voter", "failed to record the node of a voter; will retry", sv.ID)
 		return true
 	}
 	return false
 }
 
 // HasVoter reports whether this process has a voter, even a dead one.
-func (s *Server) HasVoter() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return len(s.voters) > 0
-}
+func (s *Server) HasVoter() bool { return len(s.local.all()) > 0 }
 
 // Dirs describes the directories of this process for a Heartbeat.
 func (s *Server) Dirs() (out []DirReport) {
 	leader := s.leader()
-	for _, d := range s.dirs() {
-		r := DirReport{VoterStatus: s.voterStatus(d.Store, leader)}
-		r.Node = s.self()
-		if v := s.runningVoter(serverID(d.Store)); v != nil {
+	for _, d := range s.local.dirs() {
+		r := DirReport{VoterStatus: s.local.status(d.Store, leader)}
+		r.Node = s.cfg.self()
+		if v := s.local.running(serverID(d.Store)); v != nil {
 			r.Applied, r.Hangs = v.raft.AppliedIndex(), v.hangs.Load()
 		}
 		out = append(out, r)
@@ -135,18 +131,18 @@ func (s *Server) Dirs() (out []DirReport) {
 // older term, whose configuration may lack a current member.
 func (s *Server) Follow(ack *LeaderAck) {
 	s.Fence(chain.RecoveryOf(ack.Term))
-	if s.admitTerm(ack.Term) != nil || slices.ContainsFunc(s.liveVoters(), func(v *voter) bool { return v.raft.CurrentTerm() > ack.Term }) {
+	if s.admitTerm(ack.Term) != nil || slices.ContainsFunc(s.local.live(), func(v *voter) bool { return v.raft.CurrentTerm() > ack.Term }) {
 		return
 	}
 	if ack.Reset != nil {
-		s.startReset(ack.Reset)
+		s.local.startReset(ack.Reset)
 	}
-	for _, d := range s.dirs() {
+	for _, d := range s.local.dirs() {
 		isMember := slices.Contains(ack.Members, d.Store)
 		if isMember || slices.Contains(ack.Wanted, d.Store) {
-			s.ensureRunning(d, isMember)
-		} else if v := s.runningVoter(serverID(d.Store)); v != nil {
-			s.release(v)
+			s.local.ensureRunning(d, isMember)
+		} else if v := s.local.running(serverID(d.Store)); v != nil {
+			s.local.release(v)
 		}
 	}
 }

@@ -48,7 +48,7 @@ func TestEachDamagedVoterIsRefilled(t *testing.T) {
 				require.NoError(t, harm(w.disks[i].mem))
 				start()
 				require.Equal(t, 3, w.srv.Status().VotersReady)
-				require.NotZero(t, w.srv.runningVoter(serverID(storeID(i+1))).log.Floor(), "it has kept its membership")
+				require.NotZero(t, w.srv.local.running(serverID(storeID(i+1))).log.Floor(), "it has kept its membership")
 				require.EqualValues(t, 2, w.srv.Status().Factor)
 			}
 		})
@@ -108,7 +108,7 @@ func TestResetIsRetriedAfterAFullDisk(t *testing.T) {
 		w.srv.Follow(&LeaderAck{Term: 5, Members: []chain.StoreID{storeID(1)}})
 		reset := func() DirReport {
 			synctest.Wait()
-			w.srv.startReset(&ResetPermit{Store: storeID(1), Request: w.srv.Dirs()[0].ResetRequest, Floor: raftlog.Floor{Term: 5, Index: 9}})
+			w.srv.local.startReset(&ResetPermit{Store: storeID(1), Request: w.srv.Dirs()[0].ResetRequest, Floor: raftlog.Floor{Term: 5, Index: 9}})
 			synctest.Wait()
 			return w.srv.Dirs()[0]
 		}

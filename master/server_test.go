@@ -191,11 +191,10 @@ func TestAnInterruptedBootstrapIsFinished(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		cfg := w.config()
-		s := &Server{cfg: cfg.withDefaults(), voters: map[chain.StoreID]*voter{}, unusable: map[chain.StoreID]error{}, guardWake: make(chan struct{}, 1)}
-		s.hub = &raftlog.Hub{}
-		v, err := s.openVoter(cfg.Dirs[1])
+		l := newLocalVoters(new(cfg.withDefaults()))
+		v, err := l.openVoter(cfg.Dirs[1])
 		require.NoError(t, err)
-		require.NoError(t, s.bootstrap(v, cfg.Recorded))
+		require.NoError(t, l.bootstrap(v, cfg.Recorded))
 		require.NoError(t, v.log.Close())
 		w.start()
 		defer w.stop()

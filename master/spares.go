@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"catena/chain"
-	"catena/master/raftlog"
 	"catena/master/state"
 
 	"github.com/hashicorp/raft"
@@ -21,7 +20,7 @@ type sharing int
 // spare is a directory that can take a new voter.
 type spare struct {
 	seat
-	// stalled is the position of its node in Server.stalledNodes, or -1.
+	// stalled is the position of its node in driver.stalledNodes, or -1.
 	stalled int
 	shares  sharing
 	// replaces is set if its store replaces a lost one.
@@ -37,22 +36,22 @@ func (s spare) compare(o spare) int {
 }
 
 // spares returns the directories that can take a new voter, the best one first.
-func (s *Server) spares(servers []raft.Server) (found []spare) {
-	st := s.newest()
+func (dr *driver) spares(servers []raft.Server) (found []spare) {
+	st := dr.s.newest()
 	if st == nil {
 		return nil
 	}
-	for _, at := range s.usableSeats(st) {
-		node, rec := cmp.Or(at.node, s.self()), st.Store(at.store)
+	for _, at := range dr.usableSeats(st) {
+		node, rec := cmp.Or(at.node, dr.s.cfg.self()), st.Store(at.store)
 		order := slices.IndexFunc(st.Nodes, func(n chain.Node) bool { return n.ID == node })
-		hasStore := rec != nil && rec.State == chain.StoreLive && !s.obs.down(at.store)
+		hasStore := rec != nil && rec.State == chain.StoreLive && !dr.s.obs.Down(at.store)
 		needsNoStore := order >= 0 && !st.Nodes[order].Roles.HasAny(chain.RoleStore)
 		isMember := slices.ContainsFunc(servers, func(sv raft.Server) bool { return sv.ID == serverID(at.store) })
-		if isMember || s.isDrained(st, at) || !hasStore && !needsNoStore || order < 0 && !at.node.IsZero() {
+		if isMember || dr.isDrained(st, at) || !hasStore && !needsNoStore || order < 0 && !at.node.IsZero() {
 			continue
 		}
 		found = append(found, spare{
-			seat: at, stalled: slices.Index(s.stalledNodes, at.node), shares: s.sharingOf(st, at, servers),
+			seat: at, stalled: slices.Index(dr.stalledNodes, at.node), shares: dr.sharingOf(st, at, servers),
 			replaces: rec != nil && !rec.Replaces.IsZero(), order: order,
 		})
 	}
@@ -62,17 +61,17 @@ func (s *Server) spares(servers []raft.Server) (found []spare) {
 
 // canReplace reports whether a spare should take the place of the i-th server, which is lost. As long as that one may return, no
 // spare may give a disk the majority. The loss of that disk would be final, although the returning voter could have made up for it.
-func (s *Server) canReplace(servers []raft.Server, i int) bool {
-	spares, st := s.spares(servers), s.newest()
+func (dr *driver) canReplace(servers []raft.Server, i int) bool {
+	spares, st := dr.spares(servers), dr.s.newest()
 	if len(spares) == 0 {
 		return false
 	}
-	disks := s.disksOf(st, servers)
-	if hasMajority(disks) || !s.mayReturn(st, s.seatOf(servers[i])) {
+	disks := dr.s.disksOf(st, servers)
+	if hasMajority(disks) || !dr.mayReturn(st, dr.s.seatOf(servers[i])) {
 		return true
 	}
 	return slices.ContainsFunc(spares, func(sp spare) bool {
-		disks[i] = s.domainOf(st, sp.seat)
+		disks[i] = dr.s.domainOf(st, sp.seat)
 		return !hasMajority(disks)
 	})
 }
@@ -97,20 +96,20 @@ func hasMajority(disks [][4]string) bool {
 }
 
 // mayReturn reports whether the directory of a lost voter is only absent: it had no I/O error, and no operator has given it up.
-func (s *Server) mayReturn(st *state.State, at seat) bool {
+func (dr *driver) mayReturn(st *state.State, at seat) bool {
 	rec := st.Store(at.store)
 	isReplaced := slices.ContainsFunc(st.Stores, func(o *state.Store) bool { return o.Replaces == at.store })
-	return rec != nil && !rec.Broken && !rec.Removed && !isReplaced && !s.isDrained(st, at)
+	return rec != nil && !rec.Broken && !rec.Removed && !isReplaced && !dr.isDrained(st, at)
 }
 
 // usableSeats returns the directories of all live nodes in which a voter can run.
-func (s *Server) usableSeats(st *state.State) (seats []seat) {
-	for _, d := range s.dirs() {
-		if !s.isUnusable(d.Store) {
+func (dr *driver) usableSeats(st *state.State) (seats []seat) {
+	for _, d := range dr.s.local.dirs() {
+		if !dr.s.local.isUnusable(d.Store) {
 			seats = append(seats, seat{store: d.Store})
 		}
 	}
-	for _, n := range s.nodes.alive() {
+	for _, n := range dr.s.nodes.alive() {
 		if node := st.Node(n.record.ID); node == nil || !st.MayVote(node) {
 			continue
 		}
@@ -123,128 +122,28 @@ func (s *Server) usableSeats(st *state.State) (seats []seat) {
 	return seats
 }
 
-// isUnusable reports whether the directory of a store cannot hold a voter until the next start or reset.
-func (s *Server) isUnusable(id chain.StoreID) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	v := s.voters[id]
-	return s.unusable[id] != nil || v != nil && v.isDead()
-}
-
-// ensureRunning starts the server of a directory unless it has one. It does so in the background, because the disk may
-// hang. A member with a vote must have its files.
-func (s *Server) ensureRunning(d Dir, isMember bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if !s.starting[d.Store] && s.voters[d.Store] == nil && s.unusable[d.Store] == nil {
-		s.starting[d.Store] = true
-		recovery := s.Recovery()
-		go func() {
-			v, err := s.openSpare(d, recovery, isMember)
-			s.adoptSpare(d.Store, recovery, v, err)
-		}()
-	}
-}
-
-// openSpare opens and runs the server of a directory. It keeps the files of an earlier membership, because they hold the
-// votes that the server has cast.
-func (s *Server) openSpare(d Dir, recovery uint32, isMember bool) (*voter, error) {
-	if err := s.eraseOutdated(d, recovery); err != nil {
-		return nil, err
-	}
-	exists, err := raftlog.Exists(d.FS)
-	if err != nil {
-		return nil, err
-	}
-	if isMember && !exists {
-		return nil, errLostVotes(d.Store)
-	}
-	v, err := s.openVoter(d)
-	if err != nil {
-		return nil, err
-	}
-	if isMember {
-		err = v.checkNotBlank()
-	}
-	if err == nil {
-		err = s.run(v)
-	}
-	if err != nil {
-		v.stop()
-		return nil, err
-	}
-	return v, nil
-}
-
-// adoptSpare records the result of openSpare.
-func (s *Server) adoptSpare(id chain.StoreID, recovery uint32, v *voter, err error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	defer s.wake()
-	delete(s.starting, id)
-	if !s.hasDir(id) || recovery < s.Recovery() { // it was removed or fenced meanwhile
-		if v != nil {
-			s.closeVoter(v)
-		}
-		return
-	}
-	if err != nil {
-		s.cfg.Logger.Error("failed to create a voter", "store", id.String(), "err", err)
-		s.unusable[id] = err
-		return
-	}
-	s.voters[id] = v
-	if s.isStopping() { // Close may have stopped the others already
-		v.stop()
-	}
-}
-
-// release stops a voter that is no longer a member. Its files are kept, so that it can be added again, but not before
-// they are closed.
-func (s *Server) release(v *voter) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.voters[v.store] != v {
-		return
-	}
-	s.cfg.Logger.Info("stopping a voter that is no longer a member", "store", v.store.String())
-	delete(s.voters, v.store)
-	s.closeVoter(v)
-}
-
-// closeVoter stops a voter in the background. Its directory counts as starting until then. The caller holds mu.
-func (s *Server) closeVoter(v *voter) {
-	s.starting[v.store] = true
-	go func() {
-		<-v.stop()
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		delete(s.starting, v.store)
-	}()
-}
-
 // domainOf returns the failure domain of a seat. The directory of a node without stores counts as a disk of its own.
 func (s *Server) domainOf(st *state.State, at seat) [4]string {
 	if rec := st.Store(at.store); rec != nil {
 		return rec.Domain
 	}
 	domain := [4]string{3: at.store.String()}
-	if n := st.Node(cmp.Or(at.node, s.self())); n != nil {
+	if n := st.Node(cmp.Or(at.node, s.cfg.self())); n != nil {
 		domain[2] = n.Host
 	}
 	return domain
 }
 
 // sharingOf returns what a seat shares with the other servers that stay.
-func (s *Server) sharingOf(st *state.State, at seat, servers []raft.Server) (shares sharing) {
-	own := s.domainOf(st, at)
+func (dr *driver) sharingOf(st *state.State, at seat, servers []raft.Server) (shares sharing) {
+	own := dr.s.domainOf(st, at)
 	for _, sv := range servers {
-		switch other := s.seatOf(sv); {
-		case other.store == at.store || s.isDrained(st, other):
+		switch other := dr.s.seatOf(sv); {
+		case other.store == at.store || dr.isDrained(st, other):
 		case st.Coding.IsZero():
-			shares = max(shares, sharing(state.SharedLevels(&own, new(s.domainOf(st, other)))))
+			shares = max(shares, sharing(state.SharedLevels(&own, new(dr.s.domainOf(st, other)))))
 		default:
-			shares += sharing(state.Crowding(&own, new(s.domainOf(st, other))))
+			shares += sharing(state.Crowding(&own, new(dr.s.domainOf(st, other))))
 		}
 	}
 	return shares
@@ -252,43 +151,42 @@ func (s *Server) sharingOf(st *state.State, at seat, servers []raft.Server) (sha
 
 // spreadVoters adds a server if it would share less with the others than a follower does. Once it has a vote,
 // removeSurplus removes that follower. In this order, the masters survive the loss of any other disk during the move.
-func (s *Server) spreadVoters(leader *voter, servers []raft.Server) bool {
-	i, shares := s.mostSharing(leader, servers)
+func (dr *driver) spreadVoters(leader *voter, servers []raft.Server) bool {
+	i, shares := dr.mostSharing(leader, servers)
 	if shares == 0 {
 		return false
 	}
 	st, others := leader.fsm.state(), slices.Delete(slices.Clone(servers), i, i+1)
-	spares := slices.DeleteFunc(s.spares(servers), func(sp spare) bool { return s.sharingOf(st, sp.seat, others) >= shares })
-	if ready, _ := s.votersReady(); ready < s.maxVoters() || len(spares) == 0 {
+	spares := slices.DeleteFunc(dr.spares(servers), func(sp spare) bool { return dr.sharingOf(st, sp.seat, others) >= shares })
+	if ready, _ := dr.s.votersReady(); ready < dr.s.maxVoters() || len(spares) == 0 {
 		return false
 	}
-	s.addSpare(leader, spares[0].seat)
+	dr.addSpare(leader, spares[0].seat)
 	return true
 }
 
 // removeSurplus removes a follower if there are too many servers. One that does not run goes first.
-func (s *Server) removeSurplus(leader *voter, servers []raft.Server) bool {
-	if len(servers) <= s.maxVoters() {
+func (dr *driver) removeSurplus(leader *voter, servers []raft.Server) bool {
+	if len(servers) <= dr.s.maxVoters() {
 		return false
 	}
-	i := slices.IndexFunc(servers, func(sv raft.Server) bool { return !s.runs(s.seatOf(sv)) })
+	i := slices.IndexFunc(servers, func(sv raft.Server) bool { return !dr.s.runs(dr.s.seatOf(sv)) })
 	if i < 0 {
-		i, _ = s.mostSharing(leader, servers)
+		i, _ = dr.mostSharing(leader, servers)
 	}
-	if !s.canRemove(servers, i) {
+	if !dr.canRemove(servers, i) {
 		return true
 	}
-	err := s.removeServer(leader, servers[i])
-	s.logChange(err, "removed a voter that was replaced by one on another disk or host", "failed to remove a surplus voter; will retry", servers[i].ID)
+	dr.removeServer(leader, servers[i], "removed a voter that was replaced by one on another disk or host", "failed to remove a surplus voter; will retry")
 	return true
 }
 
 // mostSharing returns the index of the follower that shares the most with another server; -1 if there is no follower.
-func (s *Server) mostSharing(leader *voter, servers []raft.Server) (index int, most sharing) {
+func (dr *driver) mostSharing(leader *voter, servers []raft.Server) (index int, most sharing) {
 	st := leader.fsm.state()
 	index = -1
 	for i, sv := range servers {
-		if shares := s.sharingOf(st, s.seatOf(sv), servers); sv.ID != serverID(leader.store) && (index < 0 || shares > most) {
+		if shares := dr.sharingOf(st, dr.s.seatOf(sv), servers); sv.ID != serverID(leader.store) && (index < 0 || shares > most) {
 			index, most = i, shares
 		}
 	}

@@ -31,9 +31,9 @@ const inaccessible = -1
 
 // killStalled kills the voters whose disk hangs, if the others can go on without them. While calls are waiting
 // for a file descriptor, a call that does not return is not the disk's fault.
-func (s *Server) killStalled() {
-	filesShort := s.cfg.FilesShort != nil && s.cfg.FilesShort()
-	live, probe := s.liveVoters(), false
+func (g *guard) killStalled() {
+	filesShort := g.s.cfg.FilesShort != nil && g.s.cfg.FilesShort()
+	live, probe := g.s.local.live(), false
 	for _, v := range live {
 		_, oldest := v.log.Calls()
 		if v.accessError() != nil {
@@ -43,15 +43,15 @@ func (s *Server) killStalled() {
 			oldest = 0
 		}
 		ticks := v.oldestCall.observe(oldest)
-		v.hangs.Store(ticks >= s.hangTicks())
-		probe = probe || ticks > 0 && ticks%s.hangTicks() == 0
+		v.hangs.Store(ticks >= g.hangTicks())
+		probe = probe || ticks > 0 && ticks%g.hangTicks() == 0
 	}
 	for _, v := range live {
 		if probe {
 			v.probe()
 		}
-		if s.isGivenUp(v) {
-			busy := (time.Duration(v.oldestCall.ticks) * s.cfg.Timing.Tick).Round(time.Second)
+		if g.isGivenUp(v) {
+			busy := (time.Duration(v.oldestCall.ticks) * g.s.cfg.Timing.Tick).Round(time.Second)
 			err := fmt.Errorf("disk has not answered a call for %s", busy)
 			if denied := v.accessError(); denied != nil {
 				err = fmt.Errorf("its directory has been inaccessible for %s: %w", busy, denied)
@@ -63,28 +63,28 @@ func (s *Server) killStalled() {
 
 // hangTicks returns the number of ticks after which a disk hangs. It leaves time to probe the others before
 // Timing.StallAfter.
-func (s *Server) hangTicks() int { return max(1, int(s.cfg.Timing.StallAfter/3/s.cfg.Timing.Tick)) }
+func (g *guard) hangTicks() int { return max(1, int(g.s.cfg.Timing.StallAfter/3/g.s.cfg.Timing.Tick)) }
 
 // isGivenUp reports whether to go on without a voter. It is called at each tick. Only the ticks count during
 // which the others had a majority without it: after a common pause, the disks do not all respond at the same
 // moment.
-func (s *Server) isGivenUp(v *voter) bool {
-	if !s.canSpare(v) {
+func (g *guard) isGivenUp(v *voter) bool {
+	if !g.canSpare(v) {
 		v.hungAlone = 0
 		return false
 	}
 	v.hungAlone = min(v.hungAlone+1, v.oldestCall.ticks)
-	return time.Duration(v.hungAlone)*s.cfg.Timing.Tick >= s.cfg.Timing.StallAfter
+	return time.Duration(v.hungAlone)*g.s.cfg.Timing.Tick >= g.s.cfg.Timing.StallAfter
 }
 
 // canSpare reports whether the voters whose disks work have a majority without v.
-func (s *Server) canSpare(v *voter) bool {
-	return s.isMajority(v, func(o *voter) bool { return o != v && !o.hangs.Load() })
+func (g *guard) canSpare(v *voter) bool {
+	return g.s.isMajority(v, func(o *voter) bool { return o != v && !o.hangs.Load() })
 }
 
 // CanCommitWithout reports whether the masters can change chains while the disks of these stores hang.
 func (s *Server) CanCommitWithout(stores map[chain.StoreID]bool) bool {
-	live := s.liveVoters()
+	live := s.local.live()
 	return len(live) > 0 && s.isMajority(live[0], func(v *voter) bool { return !stores[v.store] })
 }
 

@@ -173,11 +173,11 @@ func (s *Server) Status() Status {
 	out.Tablets, out.DataChains = len(st.Tablets), st.CountChains(chain.KindData)
 	out.Coding = s.codingStatus(st)
 	partitioned := state.Partitioned(st, obs)
-	out.Chains, out.Unwritable = len(st.Chains), len(st.Unwritable(s.obs.confirm(), led, partitioned))
-	out.Refusing, out.SharingHost, out.StorageHosts = len(st.Refusing(s.obs.full)), st.SharingHost(), st.StorageHosts()
-	for _, c := range st.BelowFactor(s.obs.confirm()) {
+	out.Chains, out.Unwritable = len(st.Chains), len(st.Unwritable(s.obs.Confirm(), led, partitioned))
+	out.Refusing, out.SharingHost, out.StorageHosts = len(st.Refusing(s.obs.Full)), st.SharingHost(), st.StorageHosts()
+	for _, c := range st.BelowFactor(s.obs.Confirm()) {
 		below := s.chainStatus(st, c, plan, led, partitioned[c.Config.Chain])
-		if below.Confirming = st.IsConfirming(c, &obs, s.obs.confirm()); below.Confirming {
+		if below.Confirming = st.IsConfirming(c, &obs, s.obs.Confirm()); below.Confirming {
 			out.Confirming++
 		}
 		out.Below = append(out.Below, below)
@@ -202,7 +202,7 @@ func (s *Server) votersStatus() (out Status) {
 	for _, d := range s.Dirs() {
 		out.Voters = append(out.Voters, d.VoterStatus)
 	}
-	if live := s.liveVoters(); len(live) > 0 {
+	if live := s.local.live(); len(live) > 0 {
 		out.Voters = append(out.Voters, s.remoteVoterStatus(cmp.Or(s.ledVoter(), live[0]))...)
 	}
 	out.VotersWanted = s.votersWanted()
@@ -211,7 +211,7 @@ func (s *Server) votersStatus() (out Status) {
 }
 
 func (s *Server) storeStatus(st *state.State, obs state.Observed) (out []StoreStatus) {
-	replicas, by := map[chain.StoreID]int{}, s.obs.confirm()
+	replicas, by := map[chain.StoreID]int{}, s.obs.Confirm()
 	for _, c := range st.Chains {
 		for _, r := range slices.Concat(c.Config.Serving, c.Config.Syncing) {
 			replicas[r.Store]++
@@ -244,9 +244,7 @@ func (s *Server) storeStatus(st *state.State, obs state.Observed) (out []StoreSt
 // reportedStores returns the stores that were reported on. It is used until the first leader has read
 // the log, which has all stores.
 func (s *Server) reportedStores() (out []StoreStatus) {
-	s.obs.mu.Lock()
-	obs := s.obs.reported()
-	s.obs.mu.Unlock()
+	obs := s.obs.Reported()
 	for id, h := range obs.Stores {
 		r := state.Store{Store: chain.Store{ID: id, State: chain.StoreLive}, Broken: h.Broken}
 		out = append(out, StoreStatus{Store: r, Alive: h.Alive && !h.Broken, Full: h.Full, Seen: h.Reason, Away: s.away(&r, obs)})
@@ -262,7 +260,7 @@ func (s *Server) away(r *state.Store, obs state.Observed) *Away {
 	if !known || h.Alive && !h.Broken || r.State == chain.StoreReplaced {
 		return nil
 	}
-	out := &Away{Broken: r.Broken || h.Broken, For: time.Duration(obs.Now - h.Since), OrLonger: !s.obs.answered(r.ID)}
+	out := &Away{Broken: r.Broken || h.Broken, For: time.Duration(obs.Now - h.Since), OrLonger: !s.obs.Answered(r.ID)}
 	if !out.Broken && r.Stays() { // a drain ends the wait
 		out.WaitLeft = max(0, time.Duration(obs.Limits.ReplaceAfter)-out.For)
 	}
@@ -270,7 +268,7 @@ func (s *Server) away(r *state.Store, obs state.Observed) *Away {
 }
 
 func (s *Server) chainStatus(st *state.State, c *state.Chain, plan state.Explanation, led, partitioned bool) ChainStatus {
-	by := s.obs.confirm()
+	by := s.obs.Confirm()
 	out := ChainStatus{
 		Chain: *c, Unwritable: st.IsUnwritable(c, by, led, partitioned), Down: st.IsUnreadable(c, by),
 		Partitioned: partitioned, Next: plan.Waits[c.Config.Chain],
@@ -289,10 +287,10 @@ func (s *Server) chainStatus(st *state.State, c *state.Chain, plan state.Explana
 	return out
 }
 
-func (s *Server) voterStatus(id chain.StoreID, leader *voter) VoterStatus {
-	s.mu.Lock()
-	v, bad, request := s.voters[id], s.unusable[id], s.resetRequest(id)
-	s.mu.Unlock()
+func (l *localVoters) status(id chain.StoreID, leader *voter) VoterStatus {
+	l.mu.Lock()
+	v, bad, request := l.voters[id], l.unusable[id], l.resetRequest(id)
+	l.mu.Unlock()
 	switch {
 	case bad != nil:
 		return VoterStatus{

@@ -9,6 +9,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/longtest"
+	"catena/master/internal/observer"
 	"catena/master/state"
 	"catena/objectd/vfs"
 
@@ -158,7 +159,7 @@ func TestChainsWithALostMemberAreUnwritableWithoutALeader(t *testing.T) {
 		w.start()
 		defer w.stop()
 		w.waitFor("full", time.Second, w.full)
-		w.srv.voters[storeID(1)].log.Kill(errDisk)
+		w.srv.local.voters[storeID(1)].log.Kill(errDisk)
 		synctest.Wait()
 		require.Zero(t, w.srv.Status().Unwritable, "all members are up")
 		w.fail(storeID(2))
@@ -269,7 +270,7 @@ func TestAVoterWithAFullDiskExplainsWhatToDo(t *testing.T) {
 		w.start()
 		defer w.stop()
 		w.waitFor("full", time.Second, w.full)
-		w.srv.voters[storeID(3)].log.Kill(vfs.ErrNoSpace) // as a write does when the space ahead is used
+		w.srv.local.voters[storeID(3)].log.Kill(vfs.ErrNoSpace) // as a write does when the space ahead is used
 		time.Sleep(time.Second)
 		v := w.srv.Status().Voters[2]
 		require.Equal(t, "dead", v.Role)
@@ -377,7 +378,7 @@ func TestStatusNamesTheFounderForAStoreWithoutANode(t *testing.T) {
 		Nodes:  []chain.Node{{ID: founder}, {ID: chain.NodeID{2}}},
 		Stores: []*state.Store{{Store: chain.Store{ID: chain.StoreID{3}, State: chain.StoreFailed}}},
 	}
-	s := &Server{obs: &observer{}}
+	s := &Server{obs: &observer.Observer{}}
 	require.Equal(t, founder, s.storeStatus(st, state.Observed{})[0].Node)
 	require.Zero(t, st.Stores[0].Node, "the state is immutable")
 }

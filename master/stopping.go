@@ -35,14 +35,14 @@ type StopAck struct {
 // stoppedReason is the reason for the absence of a node that has announced its stop.
 const stoppedReason = "it was stopped"
 
-func (s *Server) serveStop(_ context.Context, from transport.Peer, n StopNotice) (StopAck, error) {
-	s.nodes.mu.Lock()
-	defer s.nodes.mu.Unlock()
-	if o := s.nodes.byID[from.Node]; o == nil || o.start != n.Start {
+func (n *nodes) serveStop(_ context.Context, from transport.Peer, notice StopNotice) (StopAck, error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if o := n.byID[from.Node]; o == nil || o.start != notice.Start {
 		return StopAck{}, nil // a late notice must not affect the next process
 	}
-	s.loseNodeLocked(from.Node, stoppedReason)
-	return StopAck{Leads: s.leader() != nil}, nil
+	n.loseLocked(from.Node, stoppedReason)
+	return StopAck{Leads: n.s.leader() != nil}, nil
 }
 
 // NoteOwnStop records that the stores of this process are about to stop. The caller must not report them as alive afterwards.
@@ -50,12 +50,12 @@ func (s *Server) NoteOwnStop() {
 	var own []chain.StoreID
 	if st := s.newest(); st != nil {
 		for _, r := range st.Stores {
-			if r.Node == s.self() && r.State == chain.StoreLive {
+			if r.Node == s.cfg.self() && r.State == chain.StoreLive {
 				own = append(own, r.ID)
 			}
 		}
 	}
-	s.loseTogether(own, "its node is absent: "+stoppedReason, false)
+	s.obs.LoseTogether(own, "its node is absent: "+stoppedReason, false)
 }
 
 // Resign passes the leadership to a voter on another node, and waits until this process follows it. It does nothing unless this

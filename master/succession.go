@@ -23,44 +23,44 @@ type succession struct {
 }
 
 // noteEndedProcess records that a node refuses connections.
-func (s *Server) noteEndedProcess(id chain.NodeID) {
-	s.loseNode(id, "its process has ended")
-	s.planSuccession(func(at seat) bool { return at.node == id })
+func (g *guard) noteEndedProcess(id chain.NodeID) {
+	g.s.nodes.lose(id, "its process has ended")
+	g.planSuccession(func(at seat) bool { return at.node == id })
 }
 
 // noteDeadVoters acts on the dead voters in a node's newest heartbeat.
-func (s *Server) noteDeadVoters(id chain.NodeID) {
-	o, _ := s.nodes.get(id)
+func (g *guard) noteDeadVoters(id chain.NodeID) {
+	o, _ := g.s.nodes.get(id)
 	for _, d := range o.dirs {
 		if d.Role == RoleDead {
-			s.planSuccession(func(at seat) bool { return at == seat{store: d.Store, node: id} })
+			g.planSuccession(func(at seat) bool { return at == seat{store: d.Store, node: id} })
 		}
 	}
 }
 
 // VoterDied returns a channel that is signaled when a local voter dies. Other nodes should then get a heartbeat at once.
-func (s *Server) VoterDied() <-chan struct{} { return s.voterDied }
+func (s *Server) VoterDied() <-chan struct{} { return s.guard.voterDied }
 
 // planSuccession passes a succession to the guard if isDown returns true for the leader of a local voter.
-func (s *Server) planSuccession(isDown func(seat) bool) {
-	led := s.ledVoter()
+func (g *guard) planSuccession(isDown func(seat) bool) {
+	led := g.s.ledVoter()
 	if led == nil {
 		return
 	}
 	_, leader := led.raft.LeaderWithID()
 	servers := led.servers()
-	isDownLeader := func(sv raft.Server) bool { return sv.ID == leader && isDown(s.seatOf(sv)) }
+	isDownLeader := func(sv raft.Server) bool { return sv.ID == leader && isDown(g.s.seatOf(sv)) }
 	// A voter that is cut off from the majority cannot win. Its higher term would depose the leader when it returns.
-	if !slices.ContainsFunc(servers, isDownLeader) || !s.isMajority(led, func(*voter) bool { return true }) {
+	if !slices.ContainsFunc(servers, isDownLeader) || !g.s.isMajority(led, func(*voter) bool { return true }) {
 		return
 	}
 	running := slices.DeleteFunc(slices.Clone(servers), func(sv raft.Server) bool {
-		return sv.Suffrage != raft.Voter || !s.runs(s.seatOf(sv))
+		return sv.Suffrage != raft.Voter || !g.s.runs(g.s.seatOf(sv))
 	})
 	for rank, sv := range running {
-		if v := s.runningVoter(sv.ID); v != nil {
+		if v := g.s.local.running(sv.ID); v != nil {
 			select {
-			case s.successions <- succession{follower: v, leader: leader, contact: v.raft.LastContact(), rank: rank}:
+			case g.successions <- succession{follower: v, leader: leader, contact: v.raft.LastContact(), rank: rank}:
 			default:
 			}
 			return
@@ -69,22 +69,22 @@ func (s *Server) planSuccession(isDown func(seat) bool) {
 }
 
 // campaign makes the follower a candidate when its turn comes, unless an earlier one has received its vote.
-func (s *Server) campaign(p succession) {
-	if !s.electing.CompareAndSwap(false, true) {
+func (g *guard) campaign(p succession) {
+	if !g.electing.CompareAndSwap(false, true) {
 		return
 	}
-	s.tasks.Go(func() {
-		defer s.electing.Store(false)
+	g.s.tasks.Go(func() {
+		defer g.electing.Store(false)
 		select {
-		case <-time.After(time.Duration(p.rank) * s.cfg.Timing.Tick):
-		case <-s.stopping:
+		case <-time.After(time.Duration(p.rank) * g.s.cfg.Timing.Tick):
+		case <-g.s.stopping:
 			return
 		}
 		if !p.shouldCampaign() {
 			return
 		}
-		s.cfg.Logger.Info("the leading master is down; starting an election", "voter", shortID(p.follower.store))
-		s.startElection(p.follower)
+		g.s.cfg.Logger.Info("the leading master is down; starting an election", "voter", shortID(p.follower.store))
+		g.startElection(p.follower)
 	})
 }
 

@@ -53,3 +53,10 @@ func cleanText(s string, limit int) string {
 		return r
 	}, strings.ToValidUTF8(s[:min(len(s), limit)], "?"))
 }
+
+// firstLine returns the first line of an error, which says what failed. A plan has one line per change, and
+// reasons are part of it.
+func firstLine(text string) string {
+	line, _, _ := strings.Cut(text, "\n")
+	return line
+}

@@ -20,14 +20,14 @@ type unheardTracker struct {
 
 // unheardVoters returns the voters whose nodes have missed several heartbeats, if the others are no majority. It notices them well
 // before the first counts as lost. A node that has announced its stop is silent on purpose, and may still vote for a moment.
-func (s *Server) unheardVoters(servers []raft.Server) []raft.Server {
+func (dr *driver) unheardVoters(servers []raft.Server) []raft.Server {
 	unheard := slices.DeleteFunc(slices.Clone(servers), func(sv raft.Server) bool {
-		o, _ := s.nodes.get(s.seatOf(sv).node)
-		limit := s.cfg.Timing.SilentAfter / 4
+		o, _ := dr.s.nodes.get(dr.s.seatOf(sv).node)
+		limit := dr.s.cfg.Timing.SilentAfter / 4
 		if o.lost == stoppedReason {
-			limit = 2 * s.cfg.Timing.SilentAfter
+			limit = 2 * dr.s.cfg.Timing.SilentAfter
 		}
-		return sv.Suffrage != raft.Voter || s.silence(&o) < limit
+		return sv.Suffrage != raft.Voter || dr.s.nodes.silence(&o) < limit
 	})
 	if 2*len(unheard) < voters(servers) {
 		return nil
@@ -36,8 +36,8 @@ func (s *Server) unheardVoters(servers []raft.Server) []raft.Server {
 }
 
 // yieldIfUnheard reports whether the leader must not act on what it observes. If that lasts, it passes the leadership on.
-func (s *Server) yieldIfUnheard(leader *voter, isTick bool) bool {
-	unheard, t := s.unheardVoters(leader.servers()), &s.unheard
+func (dr *driver) yieldIfUnheard(leader *voter, isTick bool) bool {
+	unheard, t := dr.unheardVoters(leader.servers()), &dr.unheard
 	if len(unheard) == 0 {
 		t.ticks = 0
 		if isTick && t.graceTicks > 0 {
@@ -45,7 +45,7 @@ func (s *Server) yieldIfUnheard(leader *voter, isTick bool) bool {
 		}
 		return t.graceTicks > 0
 	}
-	maxTicks := int(s.cfg.Timing.SilentAfter / s.cfg.Timing.Tick)
+	maxTicks := int(dr.s.cfg.Timing.SilentAfter / dr.s.cfg.Timing.Tick)
 	if isTick {
 		t.ticks, t.graceTicks = t.ticks+1, min(t.graceTicks+1, maxTicks)
 	}
@@ -54,7 +54,7 @@ func (s *Server) yieldIfUnheard(leader *voter, isTick bool) bool {
 	}
 	to := unheard[t.handOvers%len(unheard)] // one of them may really be down
 	t.ticks, t.handOvers = 0, t.handOvers+1
-	err := s.wait(context.Background(), leader, func() future { return leader.raft.LeadershipTransferToServer(to.ID, to.Address) })
-	s.cfg.Logger.Warn("giving up the leadership: most voters cannot connect to this node; check its firewall and --advertise", "to", string(to.ID), "err", err)
+	err := dr.s.wait(context.Background(), leader, func() future { return leader.raft.LeadershipTransferToServer(to.ID, to.Address) })
+	dr.s.cfg.Logger.Warn("giving up the leadership: most voters cannot connect to this node; check its firewall and --advertise", "to", string(to.ID), "err", err)
 	return true
 }

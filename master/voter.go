@@ -86,7 +86,7 @@ func (v *voter) lastEntry() (term, index uint64) {
 }
 
 // openVoter opens the voter's files without running the voter.
-func (s *Server) openVoter(d Dir) (*voter, error) {
+func (l *localVoters) openVoter(d Dir) (*voter, error) {
 	v := &voter{store: d.Store, dead: make(chan struct{}), stopped: make(chan struct{})}
 	log, err := raftlog.Open(raftlog.Config{
 		FS: d.FS, Voter: d.Store.String(),
@@ -95,24 +95,24 @@ func (s *Server) openVoter(d Dir) (*voter, error) {
 		OnDead: func(error) {
 			v.trans.Cut()
 			close(v.dead)
-			s.wakeGuard()
+			l.wakeGuard()
 		},
 	})
 	if err != nil {
 		return nil, fmt.Errorf("master: voter %s: %w", d.Store, err)
 	}
-	v.log, v.trans = log, s.hub.Attach(serverAddr(d.Store), log.Floor())
-	v.fsm = newFSM(v, s.onApply)
+	v.log, v.trans = log, l.hub.Attach(serverAddr(d.Store), log.Floor())
+	v.fsm = newFSM(v, l.onApply)
 	return v, nil
 }
 
 // raftConfig returns the Raft library's configuration of a voter.
-func (s *Server) raftConfig(v *voter) *raft.Config {
+func (l *localVoters) raftConfig(v *voter) *raft.Config {
 	c := raft.DefaultConfig()
 	c.LocalID = serverID(v.store)
-	c.HeartbeatTimeout = s.cfg.Timing.Election
-	c.ElectionTimeout = s.cfg.Timing.Election
-	c.LeaderLeaseTimeout = s.cfg.Timing.Election
+	c.HeartbeatTimeout = l.cfg.Timing.Election
+	c.ElectionTimeout = l.cfg.Timing.Election
+	c.LeaderLeaseTimeout = l.cfg.Timing.Election
 	// CommitTimeout is how soon followers apply committed entries. The leader does not wait for it.
 	c.CommitTimeout = 200 * time.Millisecond
 	// A start applies all entries since the last snapshot. By default, the library first checks the threshold after minutes.
@@ -121,7 +121,7 @@ func (s *Server) raftConfig(v *voter) *raft.Config {
 	c.TrailingLogs = 128
 	c.NoLegacyTelemetry = true
 	c.ShutdownOnRemove = false // only shutDown knows when the library may stop
-	c.Logger = raftlog.NewLogger(s.cfg.Logger.With("voter", shortID(v.store)), s.cfg.Now)
+	c.Logger = raftlog.NewLogger(l.cfg.Logger.With("voter", shortID(v.store)), l.cfg.Now)
 	return c
 }
 
@@ -164,12 +164,12 @@ func errLostRecords(id chain.StoreID) error {
 }
 
 // bootstrap writes the initial Raft configuration, unless the log has one.
-func (s *Server) bootstrap(v *voter, voters []chain.StoreID) error {
+func (l *localVoters) bootstrap(v *voter, voters []chain.StoreID) error {
 	var c raft.Configuration
 	for _, id := range voters {
-		c.Servers = append(c.Servers, raft.Server{Suffrage: raft.Voter, ID: serverID(id), Address: s.address(seat{store: id})})
+		c.Servers = append(c.Servers, raft.Server{Suffrage: raft.Voter, ID: serverID(id), Address: l.cfg.address(seat{store: id})})
 	}
-	err := raft.BootstrapCluster(s.raftConfig(v), v.log, v.log, v.log.Snapshots(), v.trans, c)
+	err := raft.BootstrapCluster(l.raftConfig(v), v.log, v.log, v.log.Snapshots(), v.trans, c)
 	if err != nil && !errors.Is(err, raft.ErrCantBootstrap) {
 		return fmt.Errorf("master: voter %s: %w", v.store, err)
 	}
@@ -180,8 +180,8 @@ func (s *Server) bootstrap(v *voter, voters []chain.StoreID) error {
 }
 
 // run starts the Raft library on the voter.
-func (s *Server) run(v *voter) error {
-	conf := s.raftConfig(v)
+func (l *localVoters) run(v *voter) error {
+	conf := l.raftConfig(v)
 	notify := make(chan bool, 8)
 	conf.NotifyCh = notify
 	r, err := raft.NewRaft(conf, v.fsm, v.log, v.log, v.log.Snapshots(), v.trans)
@@ -189,15 +189,15 @@ func (s *Server) run(v *voter) error {
 		return fmt.Errorf("master: voter %s: %w", v.store, err)
 	}
 	v.raft = r
-	if s.cfg.Network != nil { // timeouts are then shorter than a slow disk's calls
+	if l.cfg.Network != nil { // timeouts are then shorter than a slow disk's calls
 		v.trans.SetFollows(func(term uint64) bool { return r.State() == raft.Follower && r.CurrentTerm() == term })
 	}
-	go s.watchFiles(v)
+	go l.watchFiles(v)
 	go func() {
 		for {
 			select {
 			case <-notify: // must be drained, or the library blocks
-				s.wake()
+				l.wake()
 			case <-v.stopped:
 				return
 			}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 	"strings"
-	"time"
 
 	"catena/chain"
 
@@ -15,27 +14,28 @@ import (
 // Raft's configuration at a time. The voter of a lost directory is removed only when
 // another directory can replace it. The new voter is added without a vote, and gets one
 // when it has caught up. Voters are on different hosts, or else disks, if there are enough.
-func (s *Server) maintainVoters(v *voter) {
+func (dr *driver) maintainVoters(v *voter) {
 	servers := v.servers()
-	s.openMembers(servers)
+	dr.openMembers(servers)
 	switch {
-	case s.updateAddress(v, servers):
-	case s.resetDamaged(v, servers):
-	case s.removeLost(v, servers):
-	case s.removeStalled(v, servers):
-	case s.promoteVoter(v, servers):
-	case s.addVoter(v, servers):
-	case s.moveDrainedVoter(v, servers):
-	case s.removeSurplus(v, servers):
-	case s.spreadVoters(v, servers):
+	case dr.updateAddress(v, servers):
+	case dr.resetDamaged(v, servers):
+	case dr.removeLost(v, servers):
+	case dr.removeStalled(v, servers):
+	case dr.promoteVoter(v, servers):
+	case dr.addVoter(v, servers):
+	case dr.moveDrainedVoter(v, servers):
+	case dr.removeSurplus(v, servers):
+	case dr.spreadVoters(v, servers):
 	default:
-		s.wanted.Store(nil)
-		s.stopRemoved(servers)
+		dr.s.wanted.Store(nil)
+		dr.stopRemoved(servers)
 	}
-	if s.recordsVoters() {
-		s.announceVoters(v.servers())
+	if dr.s.recordsVoters() {
+		dr.announceVoters(v.servers())
 	}
-	s.committedBefore.Store(s.committedNow.Swap(v.raft.CommitIndex()))
+	dr.s.committedBefore.Store(dr.committedNow)
+	dr.committedNow = v.raft.CommitIndex()
 }
 
 func storeOf(id raft.ServerID) (chain.StoreID, bool) {
@@ -43,59 +43,46 @@ func storeOf(id raft.ServerID) (chain.StoreID, bool) {
 	return s, err == nil
 }
 
-// runningVoter returns the voter of a server, or nil if it does not run in this process.
-func (s *Server) runningVoter(id raft.ServerID) *voter {
-	store, _ := storeOf(id)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	v := s.voters[store]
-	if v == nil || v.raft == nil || v.isDead() || v.ended.Load() {
-		return nil
-	}
-	return v
-}
-
 // removeLost removes a server that can no longer run.
-func (s *Server) removeLost(v *voter, servers []raft.Server) bool {
-	lost := slices.IndexFunc(servers, s.isLost)
+func (dr *driver) removeLost(v *voter, servers []raft.Server) bool {
+	lost := slices.IndexFunc(servers, dr.isLost)
 	if lost < 0 {
 		return false
 	}
-	if len(servers) <= s.maxVoters() && servers[lost].Suffrage == raft.Voter && !s.canReplace(servers, lost) {
+	if len(servers) <= dr.s.maxVoters() && servers[lost].Suffrage == raft.Voter && !dr.canReplace(servers, lost) {
 		return false
 	}
-	if !s.canRemove(servers, lost) {
+	if !dr.canRemove(servers, lost) {
 		return false
 	}
-	err := s.removeServer(v, servers[lost])
-	s.logChange(err, "removed the voter of a lost directory", "failed to remove a lost voter; will retry", servers[lost].ID)
+	dr.removeServer(v, servers[lost], "removed the voter of a lost directory", "failed to remove a lost voter; will retry")
 	return true
 }
 
 // canRemove reports whether the running voters are a majority without the i-th server. The change itself needs that.
-func (s *Server) canRemove(servers []raft.Server, i int) bool {
+func (dr *driver) canRemove(servers []raft.Server, i int) bool {
 	left := slices.Delete(slices.Clone(servers), i, i+1)
 	wanted := voters(left)
-	return 2*voters(slices.DeleteFunc(left, func(sv raft.Server) bool { return !s.runs(s.seatOf(sv)) })) > wanted
+	return 2*voters(slices.DeleteFunc(left, func(sv raft.Server) bool { return !dr.s.runs(dr.s.seatOf(sv)) })) > wanted
 }
 
-// removeServer removes a server from the configuration, and waits for the result.
-func (s *Server) removeServer(leader *voter, sv raft.Server) error {
-	s.leaving.Store(&sv)
-	err := s.wait(context.Background(), leader, func() future { return leader.raft.RemoveServer(sv.ID, 0, s.cfg.Timing.Apply) })
+// removeServer removes a server from the configuration, and logs the result as logChange does.
+func (dr *driver) removeServer(leader *voter, sv raft.Server, done, failed string) {
+	dr.s.leaving.Store(&sv)
+	err := dr.s.wait(context.Background(), leader, func() future { return leader.raft.RemoveServer(sv.ID, 0, dr.s.cfg.Timing.Apply) })
 	if err == nil {
-		s.leaving.Store(nil)
+		dr.s.leaving.Store(nil)
 	}
-	return err
+	dr.logChange(err, done, failed, sv.ID)
 }
 
 // logChange logs the result of a change of the voters with one of two constant messages.
-func (s *Server) logChange(err error, done, failed string, id raft.ServerID) {
+func (dr *driver) logChange(err error, done, failed string, id raft.ServerID) {
 	if err != nil {
-		s.cfg.Logger.Warn(failed, "store", string(id), "err", err)
+		dr.s.cfg.Logger.Warn(failed, "store", string(id), "err", err)
 		return
 	}
-	s.cfg.Logger.Info(done, "store", string(id))
+	dr.s.cfg.Logger.Info(done, "store", string(id))
 }
 
 // voters returns the number of servers that have a vote.
@@ -110,66 +97,66 @@ func voters(servers []raft.Server) (n int) {
 
 // promoteVoter grants a vote to a server that has caught up. It returns false
 // if all running servers have a vote.
-func (s *Server) promoteVoter(v *voter, servers []raft.Server) bool {
+func (dr *driver) promoteVoter(v *voter, servers []raft.Server) bool {
 	for _, sv := range servers {
-		if sv.Suffrage == raft.Voter || s.isLost(sv) {
+		if sv.Suffrage == raft.Voter || dr.isLost(sv) {
 			continue
 		}
-		if !s.hasReached(s.seatOf(sv), v.raft.AppliedIndex()) {
+		if !dr.s.hasReached(dr.s.seatOf(sv), v.raft.AppliedIndex()) {
 			return true // one change at a time
 		}
-		s.promoting.Store(&sv.ID)
-		err := s.wait(context.Background(), v, func() future {
-			return v.raft.AddVoter(sv.ID, sv.Address, 0, s.cfg.Timing.Apply)
+		dr.s.promoting.Store(&sv.ID)
+		err := dr.s.wait(context.Background(), v, func() future {
+			return v.raft.AddVoter(sv.ID, sv.Address, 0, dr.s.cfg.Timing.Apply)
 		})
-		s.promoting.Store(nil)
-		s.forgetStall(s.seatOf(sv).node)
-		s.logChange(err, "voter caught up and was given a vote", "failed to give a new voter its vote; will retry", sv.ID)
+		dr.s.promoting.Store(nil)
+		dr.forgetStall(dr.s.seatOf(sv).node)
+		dr.logChange(err, "voter caught up and was given a vote", "failed to give a new voter its vote; will retry", sv.ID)
 		return true
 	}
 	return false
 }
 
 // addVoter starts a server in a spare directory if there are too few.
-func (s *Server) addVoter(v *voter, servers []raft.Server) bool {
-	if len(servers) >= s.maxVoters() {
+func (dr *driver) addVoter(v *voter, servers []raft.Server) bool {
+	if len(servers) >= dr.s.maxVoters() {
 		return false
 	}
-	spares := s.spares(servers)
+	spares := dr.spares(servers)
 	if len(spares) == 0 {
 		return false
 	}
-	s.addSpare(v, spares[0].seat)
+	dr.addSpare(v, spares[0].seat)
 	return true
 }
 
 // addSpare adds the server of a directory without a vote. If it does not run yet, a later call adds it.
-func (s *Server) addSpare(v *voter, at seat) {
+func (dr *driver) addSpare(v *voter, at seat) {
 	if at.node.IsZero() {
-		if d, ok := s.findDir(at.store); ok {
-			s.ensureRunning(d, false)
+		if d, ok := dr.s.local.findDir(at.store); ok {
+			dr.s.local.ensureRunning(d, false)
 		}
-	} else if old := s.wanted.Swap(&at); old == nil || *old != at {
-		s.wake() // the node's record must name the voter before it is added
+	} else if old := dr.s.wanted.Swap(&at); old == nil || *old != at {
+		dr.s.wake() // the node's record must name the voter before it is added
 		return
 	}
-	if !s.runs(at) {
+	if !dr.s.runs(at) {
 		return
 	}
-	err := s.wait(context.Background(), v, func() future {
-		return v.raft.AddNonvoter(serverID(at.store), s.address(at), 0, s.cfg.Timing.Apply)
+	err := dr.s.wait(context.Background(), v, func() future {
+		return v.raft.AddNonvoter(serverID(at.store), dr.s.cfg.address(at), 0, dr.s.cfg.Timing.Apply)
 	})
-	s.logChange(err, "added a voter; it gets a vote when it has caught up", "failed to add a voter; will retry", serverID(at.store))
+	dr.logChange(err, "added a voter; it gets a vote when it has caught up", "failed to add a voter; will retry", serverID(at.store))
 }
 
 // stopRemoved stops the servers that are no longer members. Such a server was removed while
 // its directory was away.
-func (s *Server) stopRemoved(servers []raft.Server) {
-	st := s.newest()
-	for _, v := range s.liveVoters() {
-		mayBeAdded := len(servers) < s.maxVoters() && !s.isDrained(st, seat{store: v.store})
+func (dr *driver) stopRemoved(servers []raft.Server) {
+	st := dr.s.newest()
+	for _, v := range dr.s.local.live() {
+		mayBeAdded := len(servers) < dr.s.maxVoters() && !dr.isDrained(st, seat{store: v.store})
 		if !mayBeAdded && !slices.ContainsFunc(servers, func(sv raft.Server) bool { return sv.ID == serverID(v.store) }) {
-			s.release(v)
+			dr.s.local.release(v)
 		}
 	}
 }
@@ -181,9 +168,9 @@ func (s *Server) recordsVoters() bool {
 	return st == nil || len(st.Nodes) <= 1
 }
 
-// announceVoters sends the list of voters to recordVoters if it has changed. While a voter moves, there is one more than
+// announceVoters sends the list of voters to the recorder. While a voter moves, there is one more than
 // maxVoters. That list is not recorded: any majority of it contains a majority of the list before.
-func (s *Server) announceVoters(servers []raft.Server) {
+func (dr *driver) announceVoters(servers []raft.Server) {
 	var ids []chain.StoreID
 	for _, sv := range servers {
 		if id, ok := storeOf(sv.ID); ok && sv.Suffrage == raft.Voter {
@@ -191,58 +178,7 @@ func (s *Server) announceVoters(servers []raft.Server) {
 		}
 	}
 	slices.SortFunc(ids, func(a, b chain.StoreID) int { return strings.Compare(a.String(), b.String()) })
-	if len(ids) > s.maxVoters() || slices.Equal(ids, s.announced) && (s.recorded.Load() != nil || !s.recordFailed.Swap(false)) {
-		return
-	}
-	s.announced = ids
-	select {
-	case <-s.toRecord: // replace a list that has not been read
-	default:
-	}
-	s.toRecord <- slices.Clone(ids)
-}
-
-// recordRetry is the time between two attempts to record the voters.
-const recordRetry = time.Second
-
-// recordVoters calls OnVoters outside the driver, because it writes to disks that may hang.
-func (s *Server) recordVoters() {
-	defer close(s.recorderDone)
-	var failure error
-	for {
-		select {
-		case <-s.stopping:
-			return
-		case ids := <-s.toRecord:
-			s.recorded.Store(nil)
-			if failure = s.tryRecord(ids, failure); failure != nil {
-				s.pause(recordRetry)
-				s.recordFailed.Store(true)
-				continue
-			}
-			s.recorded.Store(&ids)
-		}
-	}
-}
-
-// tryRecord calls OnVoters. It logs an error only if the previous attempt did not fail: the text changes with each.
-func (s *Server) tryRecord(ids []chain.StoreID, previous error) error {
-	if s.cfg.OnVoters == nil {
-		return nil
-	}
-	err := s.cfg.OnVoters(ids)
-	if err != nil && previous == nil {
-		s.cfg.Logger.Error("failed to record the list of voters; will retry", "err", err)
-	}
-	return err
-}
-
-// pause waits for d, or until the server is closed.
-func (s *Server) pause(d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-s.stopping:
+	if len(ids) <= dr.s.maxVoters() {
+		dr.s.recorder.announce(ids)
 	}
 }

@@ -1,4 +1,4 @@
-package master
+package observer
 
 import (
 	"fmt"
@@ -107,7 +107,7 @@ func TestAHostThatReturnsIsNotEvictedForItsAbsence(t *testing.T) {
 	forBothKinds(t, "abc", func(t *testing.T, b *testbed) {
 		for _, node := range []int{1, 3} {
 			b.Crash(node)
-			b.srv.StoreMissing(chain.StoreID{byte(node)}, "connection refused")
+			b.obs.Missing(chain.StoreID{byte(node)}, "connection refused")
 		}
 		b.pass(10)
 		for _, node := range []int{1, 3} {
@@ -122,7 +122,7 @@ func TestAHostThatReturnsIsNotEvictedForItsAbsence(t *testing.T) {
 // Node 3 cannot join behind node 2. It tries ever more rarely, and after ReplaceAfter node 4 takes its place.
 func TestAnUnreachableJoinerIsRetriedRarelyAndThenReplaced(t *testing.T) {
 	forBothKinds(t, "abcd", func(t *testing.T, b *testbed) {
-		b.srv.obs.cfg.Limits.ReplaceAfter = 100 * chain.Second
+		b.obs.cfg.Limits.ReplaceAfter = 100 * chain.Second
 		b.cut(2, 3)
 		b.pass(100)
 		require.Equal(t, []int{1, 2}, b.serving())
@@ -146,7 +146,7 @@ func (b *testbed) passUntil(done func() bool) {
 // startCopy replaces node 3 with node 4, and returns while node 4 copies from node 2.
 func (b *testbed) startCopy() {
 	b.t.Helper()
-	b.srv.obs.cfg.Limits.ReplaceAfter = 5 * chain.Second
+	b.obs.cfg.Limits.ReplaceAfter = 5 * chain.Second
 	for writes := 0; b.config().Kind == chain.KindIndex && writes < 1100; { // until the log is trimmed
 		writes += b.pass(5)
 	}

@@ -1,12 +1,8 @@
-package master
+package observer
 
 import (
-	"errors"
-	"fmt"
-	"io/fs"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -14,38 +10,13 @@ import (
 	"catena/master/state"
 )
 
-// StoreInfo is what a store reports while it is alive.
-type StoreInfo struct {
-	// Incarnation is the store's incarnation. A store that failed must return with a
-	// higher one.
-	Incarnation uint64
-	// Full reports whether the store has reached its soft limit. It then gets no new replicas.
-	// Free is the space that is left until then.
-	Full bool
-	Free int64
-	// Used is the approximate size of the store's data on disk.
-	Used int64
-	// HadDamage reports whether a read has ever found damaged data on the store.
-	HadDamage bool
-	// Failing reports whether the disk has damaged a copy that a repair had just written.
-	Failing bool `json:",omitempty"`
-	// Replicas lists the running replicas with the newest epoch that each has persisted.
-	// A replica that is not in the list counts as unconfirmed. nil leaves the last list.
-	Replicas []ReplicaInfo
-	// Sizes has the space that the replica of each chain takes, also if it has left the chain. It is
-	// nil while the space of removed replicas is not free yet, and until it was measured.
-	Sizes map[chain.ChainID]int64
-}
-
-// ReplicaInfo describes a running replica that knows what it lacks.
-type ReplicaInfo struct {
+// Replica is a master.ReplicaInfo.
+type Replica struct {
 	Chain       chain.ChainID
 	Incarnation uint64
 	Epoch       chain.Epoch
-	// LacksChunks is set if the replica does without chunks that no member could read, or if its chain may have missing ones.
 	LacksChunks bool
-	// Tablet is nil for a data chain, and until the replica has measured its tablet.
-	Tablet *chain.TabletStats `json:",omitempty"`
+	Tablet      *chain.TabletStats
 }
 
 type replicaKey struct {
@@ -70,17 +41,27 @@ type observedStore struct {
 	lostCutOff bool
 }
 
-// observer collects health reports. They survive a change of leader, but not a restart of
+// Config configures an Observer.
+type Config struct {
+	// Stores are the stores of this process.
+	Stores     []state.NewStore
+	Limits     *state.Limits
+	StartGrace time.Duration
+	Now        func() chain.Instant
+	// Wake is called when the planner should run at once. It must neither block nor use the observer.
+	Wake func()
+}
+
+// Observer collects health reports. They survive a change of leader, but not a restart of
 // the process.
-type observer struct {
-	cfg  Config
-	wake func()
+type Observer struct {
+	cfg Config
 
 	mu     sync.Mutex
 	stores map[chain.StoreID]*observedStore
 	// reports has the newest report of each kind, by chain, replica and sender.
 	reports   map[reportKey]chain.Report
-	installed map[replicaKey]ReplicaInfo
+	installed map[replicaKey]Replica
 	offers    []state.Offer
 	// complaints has the reports that hold only while they are repeated. They are not in reports.
 	complaints map[reportKey]state.Complaint
@@ -108,16 +89,24 @@ type reportKey struct {
 	from  chain.ReplicaID
 }
 
-func newObserver(cfg Config, wake func()) *observer {
-	return &observer{
-		cfg: cfg, wake: wake, stores: map[chain.StoreID]*observedStore{},
-		reports: map[reportKey]chain.Report{}, installed: map[replicaKey]ReplicaInfo{},
+// New returns an observer that knows nothing yet.
+func New(cfg Config) *Observer {
+	return &Observer{
+		cfg: cfg, stores: map[chain.StoreID]*observedStore{},
+		reports: map[reportKey]chain.Report{}, installed: map[replicaKey]Replica{},
 		inUse: map[chain.StoreID]bool{}, complaints: map[reportKey]state.Complaint{},
 	}
 }
 
+// AddStore adds a store to Config.Stores.
+func (o *Observer) AddStore(n state.NewStore) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.cfg.Stores = append(slices.Clip(o.cfg.Stores), n)
+}
+
 // store returns the record of a store, and creates it if necessary. The caller holds mu.
-func (o *observer) store(id chain.StoreID) *observedStore {
+func (o *Observer) store(id chain.StoreID) *observedStore {
 	s := o.stores[id]
 	if s == nil {
 		s = &observedStore{}
@@ -131,7 +120,7 @@ func (o *observer) store(id chain.StoreID) *observedStore {
 }
 
 // setAlive records whether a store is alive. The caller holds mu.
-func (o *observer) setAlive(s *observedStore, alive bool) {
+func (o *Observer) setAlive(s *observedStore, alive bool) {
 	if s.health.Alive == alive && s.health.Since != 0 {
 		return
 	}
@@ -141,26 +130,18 @@ func (o *observer) setAlive(s *observedStore, alive bool) {
 }
 
 // Report records a replica's report.
-func (s *Server) Report(r chain.Report) {
-	s.met.report(r.Kind).Inc()
-	if s.obs.report(r) {
-		s.wake()
-	}
-}
-
-// report records a report, and reports whether the planner should run at once.
-func (o *observer) report(r chain.Report) (changed bool) {
+func (o *Observer) Report(r chain.Report) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	k := reportKey{r.Kind, r.Chain, r.Replica, r.From}
 	if isComplaint(r.Kind) {
 		o.complain(k, r)
-		return false
+		return
 	}
 	old, known := o.reports[k]
-	changed = !known || old.Epoch.Less(r.Epoch) || old.Epoch == r.Epoch && old.Boot != r.Boot
-	if changed {
+	if !known || old.Epoch.Less(r.Epoch) || old.Epoch == r.Epoch && old.Boot != r.Boot {
 		o.reports[k] = r
+		o.cfg.Wake()
 	}
 	// A replica either has damaged rows or not.
 	switch r.Kind {
@@ -169,44 +150,39 @@ func (o *observer) report(r chain.Report) (changed bool) {
 	case chain.ReportRepaired:
 		delete(o.reports, reportKey{chain.ReportDamaged, r.Chain, r.Replica, r.From})
 	}
-	return changed
 }
 
-// StoreAlive reports that a store is alive. Call it when the store has been opened, and when
-// its replicas change or persist an epoch.
-func (s *Server) StoreAlive(id chain.StoreID, info StoreInfo) {
-	info.Full = info.Full || info.Free < 0 // a store reports Full a second after it was opened
-	o := s.obs
+// Alive records that a store works. It takes the incarnation, the space and the damage from h. Nil sizes or replicas leave
+// the last ones.
+func (o *Observer) Alive(id chain.StoreID, h state.Health, sizes map[chain.ChainID]int64, replicas []Replica) {
 	o.mu.Lock()
+	defer o.mu.Unlock()
 	st := o.store(id)
-	if st.health.Broken && info.Incarnation <= st.health.Incarnation {
-		o.mu.Unlock()
+	if st.health.Broken && h.Incarnation <= st.health.Incarnation {
 		return // a store that failed must return with a new incarnation
 	}
-	changed := !st.health.Alive || st.health.Full != info.Full
+	if !st.health.Alive || st.health.Full != h.Full {
+		o.cfg.Wake()
+	}
 	o.setAlive(st, true)
 	st.answered = true
 	if o.firstAlive == 0 {
 		o.firstAlive = max(o.cfg.Now(), 1)
 	}
 	st.health.Broken, st.health.Reason = false, ""
-	st.health.Full, st.health.Free, st.health.Used, st.health.Measuring = info.Full, info.Free, info.Used, info.Sizes == nil
-	if info.Sizes != nil {
-		st.sizes = info.Sizes
+	st.health.Full, st.health.Free, st.health.Used, st.health.Measuring = h.Full, h.Free, h.Used, sizes == nil
+	if sizes != nil {
+		st.sizes = sizes
 	}
-	st.health.HadDamage, st.health.Failing = info.HadDamage, info.Failing
-	st.health.Incarnation = max(info.Incarnation, 1)
-	if info.Replicas != nil {
-		o.install(id, info.Replicas)
-	}
-	o.mu.Unlock()
-	if changed {
-		s.wake()
+	st.health.HadDamage, st.health.Failing = h.HadDamage, h.Failing
+	st.health.Incarnation = max(h.Incarnation, 1)
+	if replicas != nil {
+		o.install(id, replicas)
 	}
 }
 
 // install replaces the recorded epochs of a store's replicas. The caller holds mu.
-func (o *observer) install(id chain.StoreID, replicas []ReplicaInfo) {
+func (o *Observer) install(id chain.StoreID, replicas []Replica) {
 	for k := range o.installed {
 		if k.replica.Store == id {
 			delete(o.installed, k)
@@ -217,69 +193,40 @@ func (o *observer) install(id chain.StoreID, replicas []ReplicaInfo) {
 	}
 }
 
-// StoreDamaged reports that a store is down until its damaged data is repaired. The
-// disk works, so the voter in the same directory stays: its log has its own checksums, and a start may
-// need its vote.
-func (s *Server) StoreDamaged(id chain.StoreID, err error) { s.lose(id, true, err.Error()) }
-
-// StoreFailed reports that a store had an I/O error and cannot be used again in this
-// process. It also kills the voter in the same directory, if the others have a majority without it, or if the directory
-// is gone: the next start will not find the voter.
-func (s *Server) StoreFailed(id chain.StoreID, err error) {
-	reason := "I/O error"
-	if err != nil {
-		reason = firstLine(err.Error())
-	}
-	s.lose(id, true, reason)
-	s.mu.Lock()
-	v := s.voters[id]
-	s.mu.Unlock()
-	if v != nil && (errors.Is(err, fs.ErrNotExist) || s.isMajority(v, func(o *voter) bool { return o != v })) {
-		v.log.Kill(fmt.Errorf("its store failed: %s", reason))
-	}
+// Missing records that a store is absent, but still in use.
+func (o *Observer) Missing(id chain.StoreID, reason string) {
+	o.mu.Lock()
+	o.inUse[id] = true
+	o.mu.Unlock()
+	o.Lose(id, false, reason)
 }
 
-// firstLine returns the first line of an error, which says what failed. A plan has one line per change, and
-// reasons are part of it.
-func firstLine(text string) string {
-	line, _, _ := strings.Cut(text, "\n")
-	return line
-}
-
-// StoreMissing reports that a store's directory is missing or cannot be used in this run.
-// The store may return with its data.
-func (s *Server) StoreMissing(id chain.StoreID, reason string) {
-	s.obs.mu.Lock()
-	s.obs.inUse[id] = true
-	s.obs.mu.Unlock()
-	s.lose(id, false, reason)
-}
-
-func (s *Server) lose(id chain.StoreID, broken bool, reason string) {
-	s.obs.mu.Lock()
-	changed := s.obs.lose(id, broken, true, firstLine(reason))
-	s.obs.mu.Unlock()
+// Lose records that a store is down. A broken one must return with a higher incarnation.
+func (o *Observer) Lose(id chain.StoreID, broken bool, reason string) {
+	o.mu.Lock()
+	changed := o.lose(id, broken, true, reason)
+	o.mu.Unlock()
 	if changed {
-		s.wake()
+		o.cfg.Wake()
 	}
 }
 
-// loseTogether records the absence of several stores in one step. The planner must not fill one in place of another.
+// LoseTogether records the absence of several stores in one step. The planner must not fill one in place of another.
 // Unless isFlap is set, the loss is planned or this process may be the one that is cut off. It then does not delay their next joiners.
-func (s *Server) loseTogether(ids []chain.StoreID, reason string, isFlap bool) {
-	s.obs.mu.Lock()
+func (o *Observer) LoseTogether(ids []chain.StoreID, reason string, isFlap bool) {
+	o.mu.Lock()
 	for _, id := range ids {
-		if s.obs.lose(id, false, isFlap, reason) {
-			s.obs.store(id).lostCutOff = !isFlap
+		if o.lose(id, false, isFlap, reason) {
+			o.store(id).lostCutOff = !isFlap
 		}
 	}
-	s.obs.mu.Unlock()
-	s.wake()
+	o.mu.Unlock()
+	o.cfg.Wake()
 }
 
-// endCutOff restarts the absence of the stores that were lost while this process knew no leader. They may have been up all
+// EndCutOff restarts the absence of the stores that were lost while this process knew no leader. They may have been up all
 // the time, and must get as long to report as after any other loss.
-func (o *observer) endCutOff() {
+func (o *Observer) EndCutOff() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for _, s := range o.stores {
@@ -291,7 +238,7 @@ func (o *observer) endCutOff() {
 }
 
 // lose records the loss of a store, and reports whether that is a change. The caller holds mu.
-func (o *observer) lose(id chain.StoreID, broken, isFlap bool, reason string) (changed bool) {
+func (o *Observer) lose(id chain.StoreID, broken, isFlap bool, reason string) (changed bool) {
 	st := o.store(id)
 	changed = st.health.Alive || st.health.Since == 0 || broken && !st.health.Broken
 	if st.health.Alive && isFlap {
@@ -306,22 +253,19 @@ func (o *observer) lose(id chain.StoreID, broken, isFlap bool, reason string) (c
 	return changed
 }
 
-// Offer reports a store of this process. A new one joins the cluster. It takes the place of the
-// store replaces, or is added as another one if replaces is zero. A known one gets the failure
-// domain in n, because its directory or host may have changed since the last start.
-func (s *Server) Offer(n state.NewStore, replaces chain.StoreID) {
-	o := s.obs
+// Offer records a store that is in use, until the state has it in this place.
+func (o *Observer) Offer(n state.NewStore, replaces chain.StoreID) {
 	o.mu.Lock()
 	o.offers = slices.DeleteFunc(o.offers, func(f state.Offer) bool { return f.Store.ID == n.ID })
 	o.offers = append(o.offers, state.Offer{Store: n, Replaces: replaces})
 	o.inUse[n.ID] = true
 	delete(o.inUse, replaces)
 	o.mu.Unlock()
-	s.wake()
+	o.cfg.Wake()
 }
 
-// setLeader records that a leader has started, or that there is none.
-func (o *observer) setLeader(yes bool) {
+// SetLeader records that a leader has started, or that there is none.
+func (o *Observer) SetLeader(yes bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.ledSince = 0
@@ -330,8 +274,8 @@ func (o *observer) setLeader(yes bool) {
 	}
 }
 
-// observed returns the planner's input. It also drops outdated reports.
-func (o *observer) observed(st *state.State) state.Observed {
+// Observed returns the planner's input. It also drops outdated reports.
+func (o *Observer) Observed(st *state.State) state.Observed {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	obs := o.reported()
@@ -358,8 +302,14 @@ func (o *observer) observed(st *state.State) state.Observed {
 	return obs
 }
 
-// reported returns the health of the stores that were reported on. The caller holds mu.
-func (o *observer) reported() state.Observed {
+// Reported returns the health of the stores that were reported on.
+func (o *Observer) Reported() state.Observed {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.reported()
+}
+
+func (o *Observer) reported() state.Observed {
 	now := o.cfg.Now()
 	obs := state.Observed{Now: now, Stores: map[chain.StoreID]state.Health{}, Limits: *o.cfg.Limits}
 	for id, s := range o.stores {
@@ -371,13 +321,13 @@ func (o *observer) reported() state.Observed {
 // graceIsOver reports whether stores that nobody has reported on count as absent. Until the
 // first store is alive, all of them may still be opening. On busy disks that takes longer
 // than the election of a leader. The caller holds mu.
-func (o *observer) graceIsOver(now chain.Instant) bool {
+func (o *Observer) graceIsOver(now chain.Instant) bool {
 	return o.ledSince != 0 && o.firstAlive != 0 &&
-		int64(now-max(o.ledSince, o.firstAlive)) > int64(o.cfg.Timing.StartGrace)
+		int64(now-max(o.ledSince, o.firstAlive)) > int64(o.cfg.StartGrace)
 }
 
 // prune drops reports that no longer matter. The caller holds mu.
-func (o *observer) prune(st *state.State) {
+func (o *Observer) prune(st *state.State) {
 	for k, r := range o.reports {
 		c := st.Chain(k.chain)
 		// A replica that has reported itself as lost stays lost after it has left. `catena force` must not recommend it.
@@ -401,35 +351,73 @@ func (o *observer) prune(st *state.State) {
 	})
 }
 
+// ForgetProcess drops what the replicas of a node have reported about their last start. A replica that was missing may be
+// back, and a joiner may have begun empty. The new process repeats what still holds.
+func (o *Observer) ForgetProcess(st *state.State, node chain.NodeID) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	maps.DeleteFunc(o.reports, func(k reportKey, _ chain.Report) bool {
+		store, c := st.Store(k.from.Store), st.Chain(k.chain)
+		isOwn := store != nil && store.Node == node && k.from == k.of
+		// A former member does not repeat that it is lost, and `catena force` must not recommend it.
+		return isOwn && (k.kind == chain.ReportJoining || k.kind == chain.ReportDiverged && c != nil && c.Config.Member(k.of))
+	})
+}
+
+// PruneAsFollower drops the reports about replicas that are gone. The leader prunes whenever it plans. A follower's
+// state may lag, so it drops only reports of earlier epochs.
+func (o *Observer) PruneAsFollower(st *state.State) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	isGone := func(k reportKey, e chain.Epoch) bool {
+		c := st.Chain(k.chain)
+		return c != nil && e.Less(c.Config.Epoch) && !(c.Knows(k.of) && c.Knows(k.from))
+	}
+	maps.DeleteFunc(o.reports, func(k reportKey, r chain.Report) bool { return isGone(k, r.Epoch) })
+	maps.DeleteFunc(o.complaints, func(k reportKey, c state.Complaint) bool { return isGone(k, c.Epoch) })
+}
+
+// IsPastGrace is graceIsOver for a caller that does not hold mu.
+func (o *Observer) IsPastGrace() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.graceIsOver(o.cfg.Now())
+}
+
+// Confirm returns what the stores and replicas have confirmed.
+func (o *Observer) Confirm() state.Confirm {
+	return state.Confirm{Installed: o.epoch, Down: o.Down, Stopped: o.hasStopped}
+}
+
 // isForeign reports whether a store belongs to a node other than the given one. s may be nil.
 func isForeign(s *state.Store, node chain.NodeID) bool {
 	return s != nil && !s.Node.IsZero() && !node.IsZero() && s.Node != node
 }
 
 // isLost reports whether a store is known to be down. The caller holds mu.
-func (o *observer) isLost(id chain.StoreID) bool {
+func (o *Observer) isLost(id chain.StoreID) bool {
 	s := o.stores[id]
 	return s != nil && !s.health.Alive
 }
 
-// answered reports whether a store has ever been alive in this process.
-func (o *observer) answered(id chain.StoreID) bool {
+// Answered reports whether a store has ever been alive in this process.
+func (o *Observer) Answered(id chain.StoreID) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	s := o.stores[id]
 	return s != nil && s.answered
 }
 
-// down reports whether a store cannot serve now.
-func (o *observer) down(id chain.StoreID) bool {
+// Down reports whether a store cannot serve now.
+func (o *Observer) Down(id chain.StoreID) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	s := o.stores[id]
 	return s == nil || !s.health.Alive || s.health.Broken
 }
 
-// full reports whether a store works but has no room for new objects.
-func (o *observer) full(id chain.StoreID) bool {
+// Full reports whether a store works but has no room for new objects.
+func (o *Observer) Full(id chain.StoreID) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	s := o.stores[id]
@@ -437,7 +425,7 @@ func (o *observer) full(id chain.StoreID) bool {
 }
 
 // hasStopped reports whether a replica has reported that it cannot continue.
-func (o *observer) hasStopped(c chain.ChainID, r chain.ReplicaID) bool {
+func (o *Observer) hasStopped(c chain.ChainID, r chain.ReplicaID) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	_, stopped := o.reports[reportKey{chain.ReportDiverged, c, r, r}]
@@ -446,7 +434,7 @@ func (o *observer) hasStopped(c chain.ChainID, r chain.ReplicaID) bool {
 
 // epoch returns the newest epoch that a replica is known to have persisted. It returns zero if the replica
 // lacks chunks.
-func (o *observer) epoch(c chain.ChainID, r chain.ReplicaID) chain.Epoch {
+func (o *Observer) epoch(c chain.ChainID, r chain.ReplicaID) chain.Epoch {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if i := o.installed[replicaKey{c, r}]; !i.LacksChunks {

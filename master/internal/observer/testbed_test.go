@@ -1,4 +1,4 @@
-package master
+package observer
 
 import (
 	"fmt"
@@ -18,7 +18,7 @@ import (
 type testbed struct {
 	*chaintest.Testbed
 	t     *testing.T
-	srv   *Server
+	obs   *Observer
 	st    *state.State
 	index uint64
 	// size is the size that the stores report for the chain.
@@ -40,12 +40,9 @@ func newTestbed(t *testing.T, kind chain.Kind, hosts string) *testbed {
 	}
 	first := chaintest.NewChain(kind, 3, 2, members[:3]...)
 	b.st.Chains = []*state.Chain{{Config: first.Clone(), Next: 2}}
-	cfg := Config{Timing: Timing{SilentAfter: 2 * time.Second}, Now: func() chain.Instant { return chain.Instant(b.Now()) }}
-	cfg = cfg.withDefaults()
-	b.srv = &Server{cfg: cfg, obs: newObserver(cfg, func() {}), met: &metrics{}, wakeup: make(chan struct{}, 1)}
-	b.srv.met.addCounters()
+	b.obs = New(Config{Limits: new(state.DefaultLimits()), StartGrace: 10 * time.Second, Now: func() chain.Instant { return chain.Instant(b.Now()) }, Wake: func() {}})
 	b.Testbed = chaintest.NewTestbed(1, first, len(hosts), b)
-	b.srv.obs.setLeader(true)
+	b.obs.SetLeader(true)
 	require.NotZero(t, b.pass(3))
 	return b
 }
@@ -60,26 +57,26 @@ func forBothKinds(t *testing.T, hosts string, test func(*testing.T, *testbed)) {
 // Heartbeat implements chaintest.Planner.
 func (b *testbed) Heartbeat(id chain.StoreID) {
 	b.heard[id] = time.Duration(b.Now())
-	b.srv.StoreAlive(id, StoreInfo{Incarnation: 1, Free: 1 << 50, Sizes: map[chain.ChainID]int64{1: b.size}})
+	b.obs.Alive(id, state.Health{Incarnation: 1, Free: 1 << 50}, map[chain.ChainID]int64{1: b.size}, nil)
 }
 
 // Report implements chaintest.Planner.
 func (b *testbed) Report(r chain.Report) {
 	if r.Kind != b.loses {
-		b.srv.Report(r)
+		b.obs.Report(r)
 	}
 }
 
 // Plan implements chaintest.Planner.
 func (b *testbed) Plan() (configs []chain.Config) {
 	for id, at := range b.heard {
-		if time.Duration(b.Now())-at > b.srv.cfg.Timing.SilentAfter {
-			b.srv.loseTogether([]chain.StoreID{id}, "silent", true)
+		if time.Duration(b.Now())-at > 2*time.Second {
+			b.obs.LoseTogether([]chain.StoreID{id}, "silent", true)
 		}
 	}
-	for _, cmd := range state.Next(b.st, b.srv.obs.observed(b.st)) {
+	for _, cmd := range state.Next(b.st, b.obs.Observed(b.st)) {
 		b.apply(cmd)
-		b.srv.noteChanges([]state.Command{cmd}, []error{nil})
+		b.obs.NoteEviction(cmd)
 		if cmd.Change != nil {
 			b.t.Logf("%s: %s", b.Now(), cmd)
 			configs = append(configs, b.config())
@@ -104,7 +101,7 @@ func (b *testbed) pass(seconds int64) int {
 
 func (b *testbed) config() chain.Config { return b.st.Chain(1).Config.Clone() }
 
-func (b *testbed) waitReason() string { return state.Explain(b.st, b.srv.obs.observed(b.st)).Waits[1] }
+func (b *testbed) waitReason() string { return state.Explain(b.st, b.obs.Observed(b.st)).Waits[1] }
 
 // serving returns the nodes of the serving members, in order.
 func (b *testbed) serving() (nodes []int) {

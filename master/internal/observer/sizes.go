@@ -1,4 +1,4 @@
-package master
+package observer
 
 import (
 	"catena/chain"
@@ -6,7 +6,7 @@ import (
 )
 
 // chainSizes returns state.Observed.Sizes and LackChunks. The caller holds mu.
-func (o *observer) chainSizes(st *state.State) (sizes map[chain.ChainID]int64, lackChunks map[chain.ChainID]bool) {
+func (o *Observer) chainSizes(st *state.State) (sizes map[chain.ChainID]int64, lackChunks map[chain.ChainID]bool) {
 	sizes, lackChunks = map[chain.ChainID]int64{}, map[chain.ChainID]bool{}
 	for _, c := range st.Chains {
 		id := c.Config.Chain
@@ -24,7 +24,7 @@ func (o *observer) chainSizes(st *state.State) (sizes map[chain.ChainID]int64, l
 
 // chainSize returns the size of the largest member, because a new one is measured later. It is known if
 // the stores of all members have reported on the newest epoch. The caller holds mu.
-func (o *observer) chainSize(cfg *chain.Config) (size int64, known bool) {
+func (o *Observer) chainSize(cfg *chain.Config) (size int64, known bool) {
 	for _, r := range cfg.Serving {
 		s := o.stores[r.Store]
 		if s == nil || s.sizes == nil || o.installed[replicaKey{cfg.Chain, r}].Epoch != cfg.Epoch {
@@ -36,7 +36,7 @@ func (o *observer) chainSize(cfg *chain.Config) (size int64, known bool) {
 }
 
 // estimates returns state.Observed.Estimates. The caller holds mu.
-func (o *observer) estimates(st *state.State) map[chain.ChainID]int64 {
+func (o *Observer) estimates(st *state.State) map[chain.ChainID]int64 {
 	out := map[chain.ChainID]int64{}
 	for _, s := range o.stores {
 		for id, size := range s.sizes {
@@ -58,7 +58,7 @@ func (o *observer) estimates(st *state.State) map[chain.ChainID]int64 {
 }
 
 // leaving returns state.Health.Leaving. The caller holds mu.
-func (o *observer) leaving(st *state.State, id chain.StoreID) (bytes int64) {
+func (o *Observer) leaving(st *state.State, id chain.StoreID) (bytes int64) {
 	s := o.stores[id]
 	if s == nil {
 		return 0

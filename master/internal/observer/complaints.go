@@ -1,4 +1,4 @@
-package master
+package observer
 
 import (
 	"slices"
@@ -16,7 +16,7 @@ func isComplaint(kind chain.ReportKind) bool {
 }
 
 // complain records a complaint. The driver finds it at its next tick. The caller holds mu.
-func (o *observer) complain(k reportKey, r chain.Report) {
+func (o *Observer) complain(k reportKey, r chain.Report) {
 	now := o.cfg.Now()
 	c, known := o.complaints[k]
 	if known && r.Epoch.Less(c.Epoch) {
@@ -29,8 +29,8 @@ func (o *observer) complain(k reportKey, r chain.Report) {
 	o.complaints[k] = c
 }
 
-// noteEviction remembers an applied command if it has evicted a replica.
-func (o *observer) noteEviction(cmd state.Command) {
+// NoteEviction remembers an applied command if it has evicted a replica.
+func (o *Observer) NoteEviction(cmd state.Command) {
 	if c := cmd.Change; c != nil && c.Evicts {
 		o.mu.Lock()
 		defer o.mu.Unlock()
@@ -39,7 +39,7 @@ func (o *observer) noteEviction(cmd state.Command) {
 }
 
 // addDisputes sets obs.Complaints and obs.Evictions, and drops those that are too old. The caller holds mu.
-func (o *observer) addDisputes(obs *state.Observed) {
+func (o *Observer) addDisputes(obs *state.Observed) {
 	for k, c := range o.complaints {
 		if int64(obs.Now-c.Last) > complaintLasts {
 			delete(o.complaints, k)

@@ -1,4 +1,4 @@
-package master
+package observer
 
 import (
 	"testing"
@@ -67,7 +67,7 @@ func TestAChainWaitsOnlyForStoresThatMayReturn(t *testing.T) {
 			b.Crash(1)
 			b.Crash(2)
 			for _, node := range tt.broken {
-				b.srv.StoreFailed(chain.StoreID{node}, nil)
+				b.obs.Lose(chain.StoreID{node}, true, "I/O error")
 			}
 			b.pass(5)
 			require.Equal(t, tt.waits, !b.wentBelowMinAck())

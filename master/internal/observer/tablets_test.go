@@ -1,4 +1,4 @@
-package master
+package observer
 
 import (
 	"testing"
@@ -16,9 +16,9 @@ func TestATabletStaysBusyUntilItsLoadHalves(t *testing.T) {
 		Tablets: []chain.Tablet{{Chain: 1}},
 		Chains:  []*state.Chain{{Config: chain.Config{Chain: 1, Serving: []chain.ReplicaID{member}}}},
 	}
-	var o observer
+	var o Observer
 	isBusyAfter := func(stats *chain.TabletStats) bool {
-		o.installed = map[replicaKey]ReplicaInfo{{1, member}: {Tablet: stats}}
+		o.installed = map[replicaKey]Replica{{1, member}: {Tablet: stats}}
 		return o.tabletLoads(st)[1].IsBusy()
 	}
 	require.False(t, isBusyAfter(&chain.TabletStats{Writes: 99}))

@@ -1,4 +1,4 @@
-package master
+package observer
 
 import (
 	"testing"
@@ -24,7 +24,7 @@ func TestWeightsStayWhileChainsAreCopied(t *testing.T) {
 	require.Equal(t, sizes{1: 90, 2: 90}, after(0, 90))
 	require.Equal(t, sizes{1: 100, 2: 100}, after(time.Second, 100))
 
-	data.Config.Syncing = []chain.ReplicaID{{Store: storeID(1)}}
+	data.Config.Syncing = []chain.ReplicaID{{Store: chain.StoreID{1}}}
 	require.Equal(t, sizes{1: 110, 2: 100}, after(time.Second, 110), "tablets split, so their sizes are never held")
 	require.Equal(t, sizes{1: 125, 2: 100}, after(time.Hour, 125))
 	require.Equal(t, sizes{1: 126, 2: 126}, after(time.Second, 126), "the weights were outdated")

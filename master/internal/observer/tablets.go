@@ -1,4 +1,4 @@
-package master
+package observer
 
 import (
 	"cmp"
@@ -9,7 +9,7 @@ import (
 
 // tabletLoads returns state.Observed.Tablets. A tablet keeps its last load while it is measured again, so that it does not look
 // idle after a move. The caller holds mu.
-func (o *observer) tabletLoads(st *state.State) map[chain.ChainID]state.TabletLoad {
+func (o *Observer) tabletLoads(st *state.State) map[chain.ChainID]state.TabletLoad {
 	loads := make(map[chain.ChainID]state.TabletLoad, len(st.Tablets))
 	for _, t := range st.Tablets {
 		cfg := &st.Chain(t.Chain).Config
@@ -36,7 +36,7 @@ func (o *observer) tabletLoads(st *state.State) map[chain.ChainID]state.TabletLo
 const splitPatience = 10 * chain.Second
 
 // overdueSplits returns state.Observed.OverdueSplits. The caller holds mu, and has pruned the reports.
-func (o *observer) overdueSplits(now chain.Instant) map[chain.ChainID]bool {
+func (o *Observer) overdueSplits(now chain.Instant) map[chain.ChainID]bool {
 	overdue, since := map[chain.ChainID]bool{}, map[chain.ChainID]chain.Instant{}
 	for _, r := range o.reports {
 		if r.Kind == chain.ReportSplit {

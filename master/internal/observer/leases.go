@@ -1,4 +1,4 @@
-package master
+package observer
 
 import (
 	"catena/chain"
@@ -14,7 +14,7 @@ type seenEpoch struct {
 
 // oldLeases returns state.Observed.OldLeases for the chains that are moving. A wrong result only causes a pause: the
 // replicas themselves wait for leases. The caller holds mu.
-func (o *observer) oldLeases(st *state.State, now chain.Instant) map[chain.ChainID]bool {
+func (o *Observer) oldLeases(st *state.State, now chain.Instant) map[chain.ChainID]bool {
 	lease := index.Config{}.WithDefaults().Lease
 	old, epochs := map[chain.ChainID]bool{}, map[chain.ChainID]seenEpoch{}
 	for _, c := range st.Chains {

@@ -1,4 +1,4 @@
-package master
+package observer
 
 import (
 	"testing"
@@ -13,13 +13,13 @@ import (
 func TestSizesWaitForReportsOnTheNewestEpoch(t *testing.T) {
 	cfg := chain.Config{Chain: 7, Epoch: chain.Epoch{N: 2}}
 	for i := 1; i <= 3; i++ {
-		cfg.Serving = append(cfg.Serving, chain.ReplicaID{Store: storeID(i), Incarnation: 1})
+		cfg.Serving = append(cfg.Serving, chain.ReplicaID{Store: chain.StoreID{byte(i)}, Incarnation: 1})
 	}
 	st := &state.State{Chains: []*state.Chain{{Config: cfg}}}
-	s := &Server{obs: newObserver(Config{Now: func() chain.Instant { return 1 }}, func() {}), wakeup: make(chan struct{}, 1)}
+	o := New(Config{Now: func() chain.Instant { return 1 }, Wake: func() {}})
 	report := func(i int, epoch uint64, sizes map[chain.ChainID]int64) map[chain.ChainID]int64 {
-		s.StoreAlive(storeID(i), StoreInfo{Replicas: []ReplicaInfo{{Chain: 7, Incarnation: 1, Epoch: chain.Epoch{N: epoch}}}, Sizes: sizes})
-		out, _ := s.obs.chainSizes(st)
+		o.Alive(chain.StoreID{byte(i)}, state.Health{}, sizes, []Replica{{Chain: 7, Incarnation: 1, Epoch: chain.Epoch{N: epoch}}})
+		out, _ := o.chainSizes(st)
 		return out
 	}
 	require.Empty(t, report(3, 2, nil))
@@ -28,23 +28,23 @@ func TestSizesWaitForReportsOnTheNewestEpoch(t *testing.T) {
 	require.Empty(t, report(3, 1, map[chain.ChainID]int64{7: 0}), "an older epoch")
 	require.Equal(t, map[chain.ChainID]int64{7: 500}, report(3, 2, map[chain.ChainID]int64{7: 0}), "the new member was not measured")
 	require.Equal(t, map[chain.ChainID]int64{7: 500}, report(2, 2, nil), "a store that has just removed another replica")
-	require.True(t, s.obs.stores[storeID(2)].health.Measuring)
+	require.True(t, o.stores[chain.StoreID{2}].health.Measuring)
 
-	s.StoreAlive(storeID(2), StoreInfo{Replicas: []ReplicaInfo{{Chain: 7, Incarnation: 1, Epoch: cfg.Epoch, LacksChunks: true}}, Sizes: map[chain.ChainID]int64{7: 500}})
-	sizes, lackChunks := s.obs.chainSizes(st)
+	o.Alive(chain.StoreID{2}, state.Health{}, map[chain.ChainID]int64{7: 500}, []Replica{{Chain: 7, Incarnation: 1, Epoch: cfg.Epoch, LacksChunks: true}})
+	sizes, lackChunks := o.chainSizes(st)
 	require.Equal(t, map[chain.ChainID]int64{7: 500}, sizes)
 	require.Equal(t, map[chain.ChainID]bool{7: true}, lackChunks)
-	require.Zero(t, s.obs.epoch(7, cfg.Serving[1]), "the chain is not fully replicated")
+	require.Zero(t, o.epoch(7, cfg.Serving[1]), "the chain is not fully replicated")
 }
 
 // Regression: a tablet kept its size from before a split for as long as a former member kept its copy.
 func TestAFormerMemberDoesNotSetTheSizeOfATablet(t *testing.T) {
 	st := &state.State{
 		Tablets: []chain.Tablet{{Chain: 1}},
-		Chains:  []*state.Chain{{Config: chain.Config{Chain: 1, Serving: []chain.ReplicaID{{Store: storeID(1)}}}}},
+		Chains:  []*state.Chain{{Config: chain.Config{Chain: 1, Serving: []chain.ReplicaID{{Store: chain.StoreID{1}}}}}},
 	}
-	o := &observer{stores: map[chain.StoreID]*observedStore{storeID(2): {sizes: map[chain.ChainID]int64{1: 100}}}}
+	o := &Observer{stores: map[chain.StoreID]*observedStore{chain.StoreID{2}: {sizes: map[chain.ChainID]int64{1: 100}}}}
 	require.EqualValues(t, 100, o.estimates(st)[1], "no member has reported")
-	o.stores[storeID(1)] = &observedStore{sizes: map[chain.ChainID]int64{1: 50}}
+	o.stores[chain.StoreID{1}] = &observedStore{sizes: map[chain.ChainID]int64{1: 50}}
 	require.EqualValues(t, 50, o.estimates(st)[1])
 }
