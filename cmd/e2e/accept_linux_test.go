@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"catena/chain/longtest"
+	"catena/cmd/internal/rig/load"
 	"catena/cmd/internal/rig/process/harness"
-	"catena/cmd/internal/rig/workload"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/stretchr/testify/require"
@@ -57,7 +57,7 @@ func TestWritesWaitForDescriptors(t *testing.T) {
 	go func() {
 		var err error
 		for i := 0; i < objects && err == nil; i++ {
-			b := workload.Version{Seed: uint64(i), Size: segmentFiller}.Bytes()
+			b := load.Content{Seed: uint64(i), Size: segmentFiller}.Bytes()
 			_, err = c.PutObject(t.Context(), "files", fmt.Sprint(i), bytes.NewReader(b), segmentFiller, minio.PutObjectOptions{})
 		}
 		written <- err

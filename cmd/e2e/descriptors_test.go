@@ -13,8 +13,8 @@ import (
 
 	"catena/chain/longtest"
 	"catena/cmd/internal/identity"
+	"catena/cmd/internal/rig/load"
 	"catena/cmd/internal/rig/process/harness"
-	"catena/cmd/internal/rig/workload"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/stretchr/testify/require"
@@ -82,7 +82,7 @@ func putAndRead(t *testing.T, srv *harness.Server, n, size int) {
 	c := clientOf(t, srv)
 	require.NoError(t, c.MakeBucket(ctx, "files", minio.MakeBucketOptions{}))
 	require.NoError(t, each(n, func(i int) error {
-		b := workload.Version{Seed: uint64(i), Size: int64(size)}.Bytes()
+		b := load.Content{Seed: uint64(i), Size: int64(size)}.Bytes()
 		_, err := c.PutObject(ctx, "files", fmt.Sprint(i), bytes.NewReader(b), int64(len(b)), minio.PutObjectOptions{DisableMultipart: true})
 		return err
 	}))
@@ -100,7 +100,7 @@ func readBack(ctx context.Context, t *testing.T, srv *harness.Server, n, size in
 		}
 		defer o.Close()
 		got, err := io.ReadAll(o)
-		if err == nil && !bytes.Equal(got, workload.Version{Seed: uint64(i), Size: int64(size)}.Bytes()) {
+		if err == nil && !bytes.Equal(got, load.Content{Seed: uint64(i), Size: int64(size)}.Bytes()) {
 			err = fmt.Errorf("object %d has wrong bytes", i)
 		}
 		return err

@@ -15,8 +15,8 @@ import (
 
 	"catena/chain/longtest"
 	"catena/cmd/internal/admin"
+	"catena/cmd/internal/rig/load"
 	"catena/cmd/internal/rig/process/harness"
-	"catena/cmd/internal/rig/workload"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
@@ -53,29 +53,23 @@ func TestChangeFactorUnderLoad(t *testing.T) {
 	srv, err := harness.Start(t.Context(), opts)
 	require.NoError(t, err, "%s", log)
 	defer func() { srv.Kill() }()
-	load, err := workload.New(workload.Config{
-		Endpoint: s3, AccessKey: srv.AccessKey, SecretKey: srv.SecretKey, Bucket: "factor", Writers: 8, KeysPerWriter: 30, MaxSize: 6 << 20, Seed: 3,
-		Idle:      func(ctx context.Context) error { return srv.WaitIdle(ctx) },
-		Transport: &http.Transport{MaxIdleConnsPerHost: 32, DisableCompression: true},
-	})
-	require.NoError(t, err)
-	require.NoError(t, load.MakeBucket(t.Context()))
+	l, sdk := newWriters(t, srv, func(ctx context.Context) error { return srv.WaitIdle(ctx) })
 
 	during := func(factor int) {
-		before := load.Unacked()
+		before := l.Verdict().Failed
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan struct{})
-		go func() { load.Run(ctx); close(done) }()
+		go func() { l.Run(ctx, sdk); close(done) }()
 		time.Sleep(300 * time.Millisecond) // let the writers begin
 		out, err := operate(t, srv, "factor", fmt.Sprint(factor), "--wait", "2m")
-		refused := load.Unacked() - before
+		refused := l.Verdict().Failed - before
 		cancel()
 		<-done
 		require.NoError(t, err, "%s\n%s", out, log)
 		require.Contains(t, out, fmt.Sprintf("all 45 chains have %d members", factor))
-		require.NoError(t, load.Verify(t.Context()))
+		require.NoError(t, l.Check(t.Context(), sdk))
 		require.Zero(t, refused, "operations were refused during the change\n%s", log)
-		t.Logf("factor %d: %d operations acknowledged so far", factor, load.Acked())
+		t.Logf("factor %d: %d operations acknowledged so far", factor, l.Verdict().Acked)
 		// The masters may now move replicas for balance, which changes chains for a moment.
 		var st admin.Status
 		require.Eventually(t, func() bool {
@@ -98,7 +92,7 @@ func TestChangeFactorUnderLoad(t *testing.T) {
 	srv, err = harness.Start(t.Context(), opts)
 	require.NoError(t, err, "%s", log)
 	require.Equal(t, 2, status(t, srv).Factor, "the factor is stored, and not computed from the number of directories")
-	require.NoError(t, load.Verify(t.Context()))
+	require.NoError(t, l.Check(t.Context(), sdk))
 	during(3)
 
 	// Now any directory may be lost again.
@@ -106,7 +100,7 @@ func TestChangeFactorUnderLoad(t *testing.T) {
 	require.NoError(t, os.RemoveAll(opts.Dirs[0]))
 	srv, err = harness.Start(t.Context(), opts)
 	require.NoError(t, err, "%s", log)
-	require.NoError(t, load.Verify(t.Context()))
+	require.NoError(t, l.Check(t.Context(), sdk))
 	require.NoError(t, srv.Stop(40*time.Second))
 }
 
@@ -207,4 +201,13 @@ func TestStatusOverTLS(t *testing.T) {
 	require.Equal(t, 45, st.Chains)
 	require.NotNil(t, st.Stores[0].Space)
 	require.Eventually(t, func() bool { return status(t, srv).VotersReady == 3 }, time.Minute, 100*time.Millisecond)
+}
+
+// newWriters returns a load of eight writers on a new bucket, and its client.
+func newWriters(t *testing.T, srv *harness.Server, idle func(context.Context) error) (*load.Load, *load.SDK) {
+	transport := &http.Transport{MaxIdleConnsPerHost: 32, DisableCompression: true}
+	sdk, err := load.NewSDK(load.Gateway{Address: srv.S3, AccessKey: srv.AccessKey, SecretKey: srv.SecretKey, Transport: transport}, false)
+	require.NoError(t, err)
+	require.NoError(t, sdk.MakeBucket(t.Context(), "writers"))
+	return load.New(load.Config{Buckets: []string{"writers"}, Seed: 3, Clients: load.Writers(8, 30, 6<<20, 0), Prompt: true, Idle: idle}), sdk
 }

@@ -8,7 +8,6 @@ import (
 	"catena/chain/longtest"
 	"catena/cmd/internal/rig/process/harness"
 	"catena/cmd/internal/rig/process/loopfs"
-	"catena/cmd/internal/rig/workload"
 
 	"github.com/stretchr/testify/require"
 )
@@ -78,17 +77,12 @@ func TestPauseOfAllDisksEndsByItself(t *testing.T) {
 	srv, err := harness.Start(t.Context(), harness.Options{Binary: bin, Log: log, Dirs: mounts(disks)})
 	require.NoError(t, err, "%s", log)
 	defer srv.Kill()
-	load, err := workload.New(workload.Config{
-		Endpoint: srv.S3, AccessKey: srv.AccessKey, SecretKey: srv.SecretKey, Bucket: "pause",
-		Writers: 8, KeysPerWriter: 30, MaxSize: 6 << 20, Idle: srv.WaitIdle,
-	})
-	require.NoError(t, err)
-	require.NoError(t, load.MakeBucket(t.Context()))
+	l, sdk := newWriters(t, srv, srv.WaitIdle)
 	ctx, stop := context.WithCancel(t.Context())
 	stopped := make(chan struct{})
 	go func() {
 		defer close(stopped)
-		load.Run(ctx)
+		l.Run(ctx, sdk)
 	}()
 	defer func() { stop(); <-stopped }()
 
@@ -121,7 +115,7 @@ func TestPauseOfAllDisksEndsByItself(t *testing.T) {
 	time.Sleep(3 * time.Second)
 	stop()
 	<-stopped
-	require.NoError(t, load.Verify(t.Context()), "%s", log)
+	require.NoError(t, l.Check(t.Context(), sdk), "%s", log)
 	st := status(t, srv)
 	require.Equal(t, 3, st.VotersReady, "%s", log)
 	require.Zero(t, st.Below, "%s", log)

@@ -12,8 +12,8 @@ import (
 
 	"catena/chain/longtest"
 	"catena/cmd/internal/admin"
+	"catena/cmd/internal/rig/load"
 	"catena/cmd/internal/rig/process/harness"
-	"catena/cmd/internal/rig/workload"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/stretchr/testify/require"
@@ -84,13 +84,13 @@ func TestDirectoryIsRemovedWhileRunning(t *testing.T) {
 type goneObjects struct {
 	t    *testing.T
 	c    *minio.Client
-	kept []workload.Version
+	kept []load.Content
 	n    int
 }
 
 func (o *goneObjects) put() error {
 	o.n++
-	v := workload.Version{Seed: uint64(o.n), Size: []int64{1000, 300_000}[o.n%2]}
+	v := load.Content{Seed: uint64(o.n), Size: []int64{1000, 300_000}[o.n%2]}
 	b := v.Bytes()
 	_, err := o.c.PutObject(o.t.Context(), "bucket", fmt.Sprint(o.n), bytes.NewReader(b), int64(len(b)), minio.PutObjectOptions{DisableMultipart: true})
 	if err == nil {

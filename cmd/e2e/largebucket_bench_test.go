@@ -24,8 +24,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/cmd/internal/admin"
+	"catena/cmd/internal/rig/load"
 	"catena/cmd/internal/rig/process/harness"
-	"catena/cmd/internal/rig/traffic"
 )
 
 var (
@@ -44,7 +44,7 @@ type growingBucket struct {
 	bucketShape
 	srv    *harness.Server
 	s3     *minio.Core
-	writer traffic.Gateway
+	writer load.Gateway
 	// acked has, for each key, 0 before its PUT, -1 during it, and afterwards the value of acks.
 	acked []atomic.Int64
 	acks  atomic.Int64
@@ -72,7 +72,7 @@ func newGrowingBucket(b *testing.B, name string, shape bucketShape, keys int) *g
 		Creds: credentials.NewStaticV4(srv.AccessKey, srv.SecretKey, ""), Region: "us-east-1", MaxRetries: 1, Transport: transport,
 	})
 	require.NoError(b, err)
-	g.writer = traffic.Gateway{Address: srv.S3, AccessKey: srv.AccessKey, SecretKey: srv.SecretKey, Transport: transport}
+	g.writer = load.Gateway{Address: srv.S3, AccessKey: srv.AccessKey, SecretKey: srv.SecretKey, Transport: transport}
 	return g
 }
 

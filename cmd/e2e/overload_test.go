@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"catena/chain/longtest"
+	"catena/cmd/internal/rig/load"
 	"catena/cmd/internal/rig/process/harness"
-	"catena/cmd/internal/rig/workload"
 	"catena/s3api/sigv4"
 
 	"github.com/minio/minio-go/v7"
@@ -33,7 +33,7 @@ type neighbour struct {
 }
 
 func newNeighbour(t *testing.T, srv *harness.Server) *neighbour {
-	n := &neighbour{data: workload.Version{Seed: 1, Size: 16 * mib}.Bytes()}
+	n := &neighbour{data: load.Content{Seed: 1, Size: 16 * mib}.Bytes()}
 	for i := range n.clients {
 		var err error
 		n.clients[i], err = minio.New(srv.S3, &minio.Options{

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"catena/chain/longtest"
-	"catena/cmd/internal/rig/workload"
+	"catena/cmd/internal/rig/load"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/stretchr/testify/require"
@@ -18,7 +18,7 @@ import (
 func TestOverwritingOneObjectFillsNoDisk(t *testing.T) {
 	longtest.Skip(t)
 	_, c, log := serveOnDisk(t, 1<<30)
-	body := workload.Version{Seed: 1, Size: 24 * mib}.Bytes()
+	body := load.Content{Seed: 1, Size: 24 * mib}.Bytes()
 	put := func(key string) error {
 		_, err := c.PutObject(t.Context(), "bucket", key, bytes.NewReader(body), int64(len(body)), minio.PutObjectOptions{DisableMultipart: true})
 		return err
@@ -53,7 +53,7 @@ func TestOverwritingOneObjectFillsNoDisk(t *testing.T) {
 func TestReadersOfReplacedObjectsFillNoDisk(t *testing.T) {
 	longtest.Skip(t)
 	_, c, log := serveOnDisk(t, 1<<30)
-	body := workload.Version{Seed: 1, Size: 24 * mib}.Bytes()
+	body := load.Content{Seed: 1, Size: 24 * mib}.Bytes()
 	for i := range 20 {
 		_, err := c.PutObject(t.Context(), "bucket", "key", bytes.NewReader(body), int64(len(body)), minio.PutObjectOptions{DisableMultipart: true})
 		require.NoError(t, err, "PUT %d\n%s", i, log)

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"catena/chain/longtest"
+	"catena/cmd/internal/rig/load"
 	"catena/cmd/internal/rig/process/harness"
-	"catena/cmd/internal/rig/workload"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
@@ -60,12 +60,12 @@ func fill(ctx context.Context, t *testing.T, client *minio.Client, seed uint64) 
 	t.Helper()
 	type object struct {
 		key string
-		v   workload.Version
+		v   load.Content
 	}
 	var objects []object
 	for _, kind := range []struct{ n, size int }{{200, 4 << 10}, {500, 60_000}, {40, 1 << 20}, {20, 5 << 20}, {8, 18 << 20}} {
 		for i := range kind.n {
-			objects = append(objects, object{fmt.Sprintf("%d/%d", kind.size, i), workload.Version{Seed: seed<<32 | uint64(kind.size+i), Size: int64(kind.size)}})
+			objects = append(objects, object{fmt.Sprintf("%d/%d", kind.size, i), load.Content{Seed: seed<<32 | uint64(kind.size+i), Size: int64(kind.size)}})
 			total += int64(kind.size)
 		}
 	}

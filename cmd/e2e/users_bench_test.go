@@ -21,8 +21,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
+	"catena/cmd/internal/rig/load"
 	"catena/cmd/internal/rig/process/harness"
-	"catena/cmd/internal/rig/traffic"
 	"catena/s3api/sigv4"
 )
 
@@ -41,7 +41,7 @@ const teamsBucketPolicy = `{"Version":"2012-10-17","Statement":[
 // teamServer has an object of 4 KiB for each team. Caller i reads that of team i % benchTeams.
 type teamServer struct {
 	*harness.Server
-	callers []traffic.Gateway
+	callers []load.Gateway
 }
 
 // startTeamServer returns a server whose callers all use the root's keys.
@@ -49,8 +49,8 @@ func startTeamServer(b *testing.B, o harness.Options) teamServer {
 	srv, err := harness.Start(b.Context(), o)
 	require.NoError(b, err)
 	b.Cleanup(srv.Kill)
-	root := traffic.Gateway{Address: srv.S3, AccessKey: srv.AccessKey, SecretKey: srv.SecretKey, Transport: &http.Transport{MaxIdleConnsPerHost: benchClients}}
-	return teamServer{srv, slices.Repeat([]traffic.Gateway{root}, benchUsers)}
+	root := load.Gateway{Address: srv.S3, AccessKey: srv.AccessKey, SecretKey: srv.SecretKey, Transport: &http.Transport{MaxIdleConnsPerHost: benchClients}}
+	return teamServer{srv, slices.Repeat([]load.Gateway{root}, benchUsers)}
 }
 
 // awaitIdle waits until the server uses less than a twentieth of a core.

@@ -20,7 +20,6 @@ var sentinel = regexp.MustCompile(`^([a-z]\w*\.)?[eE]rr[A-Z]\w*$`)
 var proven = map[string]string{
 	"cmd/internal/keys/newest.go f.Err":                           "keys.ErrNoKeys means that every directory has one",
 	"cmd/internal/rig/process/torture/siege_verdict.go p.failure": "it is set with the first failed operation",
-	"cmd/internal/rig/workload/patience.go first":                 "the loop begins only with an error",
 	"objectd/gc/worker.go j.err":                                  "only a job with an error is handed over",
 	"objectd/node.go last":                                        "a node has a disk, and none opened",
 }

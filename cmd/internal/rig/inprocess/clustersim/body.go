@@ -4,11 +4,10 @@ import (
 	"bytes"
 	"context"
 	"crypto/md5"
-	"encoding/binary"
-	"encoding/hex"
 	"fmt"
 	"io"
 
+	"catena/cmd/internal/rig/load"
 	"catena/s3api/objects"
 )
 
@@ -27,32 +26,9 @@ func newBody(b []byte) *body {
 // Finish implements objects.Body.
 func (b *body) Finish() (objects.Digests, error) { return b.digests, nil }
 
-// stride is the length of the blocks of a content.
-const stride = 64
-
-// Content returns size bytes for a value. Every 64-byte block has the value, its position and
-// pseudorandom bytes, so that any part of two contents differs.
+// Content returns size bytes, which differ in every part from those of another value.
 func Content(value uint64, size int) []byte {
-	b := make([]byte, (size+stride-1)/stride*stride)
-	for at := 0; at < len(b); at += stride {
-		p := b[at : at+stride]
-		binary.BigEndian.PutUint64(p, value)
-		binary.BigEndian.PutUint64(p[8:], uint64(at))
-		x := value*0x9e3779b97f4a7c15 + uint64(at)
-		for i := 16; i < stride; i += 8 {
-			x ^= x << 13
-			x ^= x >> 7
-			x ^= x << 17
-			binary.BigEndian.PutUint64(p[i:], x)
-		}
-	}
-	return b[:size]
-}
-
-// ETag returns the ETag of a content.
-func ETag(content []byte) string {
-	sum := md5.Sum(content)
-	return hex.EncodeToString(sum[:])
+	return load.Content{Seed: value, Size: int64(size)}.Bytes()
 }
 
 // Put writes an object.
@@ -84,16 +60,21 @@ func (p *Process) getVersion(ctx context.Context, bucket, key, id string) (objec
 	return info, b, err
 }
 
-// List returns all objects with a prefix.
-func (p *Process) List(ctx context.Context, bucket, prefix string) (all []objects.Listed, err error) {
-	for after := ""; ; {
-		page, err := p.Backend.List(ctx, objects.List{Bucket: bucket, Prefix: prefix, After: after, Max: 1000})
+// list returns the objects of all pages.
+func (p *Process) list(ctx context.Context, ask objects.List) (all []objects.Listed, err error) {
+	for {
+		page, err := p.Backend.List(ctx, ask)
 		if err != nil {
 			return nil, err
 		}
 		all = append(all, page.Objects...)
-		if after = page.Next; after == "" {
+		if ask.After = page.Next; page.Next == "" {
 			return all, nil
 		}
 	}
+}
+
+// List returns all objects with a prefix.
+func (p *Process) List(ctx context.Context, bucket, prefix string) ([]objects.Listed, error) {
+	return p.list(ctx, objects.List{Bucket: bucket, Prefix: prefix, Max: 1000})
 }

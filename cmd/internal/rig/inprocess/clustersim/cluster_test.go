@@ -67,7 +67,7 @@ func build(t *testing.T, cfg Config) *Cluster {
 }
 
 // settle waits until all chains have all members, and checks all data.
-func settle(t *testing.T, c *Cluster, l *Ledger, w *Workload) {
+func settle(t *testing.T, c *Cluster, l, w *Load) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 	defer cancel()
@@ -76,7 +76,7 @@ func settle(t *testing.T, c *Cluster, l *Ledger, w *Workload) {
 	require.NoError(t, p.WaitServing(ctx))
 	require.NoError(t, p.WaitReplicated(ctx))
 	require.NoError(t, p.Same(ctx, l.Bucket(), w.Bucket()))
-	require.NoError(t, l.Verify(ctx, p))
+	require.NoError(t, l.Check(ctx, p))
 }
 
 func TestSteadyStateAndRestart(t *testing.T) {
@@ -87,7 +87,7 @@ func TestSteadyStateAndRestart(t *testing.T) {
 		began := time.Now()
 		require.NoError(t, c.Start(ctx))
 		require.Less(t, time.Since(began), time.Second, "a first start serves at once")
-		l, w := NewLedger(), NewWorkload(WorkloadConfig{})
+		l, w := newLedger(), NewRegisters(RegistersConfig{})
 		require.NoError(t, l.Prepare(ctx, c.Process()))
 		require.NoError(t, w.Prepare(ctx, c.Process()))
 		for range 3 {
@@ -100,14 +100,14 @@ func TestSteadyStateAndRestart(t *testing.T) {
 			began := time.Now()
 			require.NoError(t, c.Start(ctx))
 			require.Less(t, time.Since(began), 3*time.Second, "a restart serves in seconds")
-			require.NoError(t, l.Verify(ctx, c.Process()))
+			require.NoError(t, l.Check(ctx, c.Process()))
 		}
 		settle(t, c, l, w)
 		require.NoError(t, w.Check(ctx, c.Process()))
-		n := w.Counts()
-		t.Logf("%d objects, %+v", l.Len(), n)
-		require.Zero(t, n.Unknown+n.Refused, "nothing went wrong")
-		require.Greater(t, n.Writes, 100)
+		n := w.Verdict()
+		logLoad(t, l, w)
+		require.Zero(t, n.Failed, "nothing went wrong")
+		require.Greater(t, n.Acked, 100)
 		chunks, err := c.Process().Items(chain.KindData)
 		require.NoError(t, err)
 		require.Greater(t, chunks, 20, "large objects are in chunks")
@@ -125,13 +125,13 @@ func TestPowerCuts(t *testing.T) {
 			bubble(t, func(t *testing.T) {
 				ctx := testContext(t)
 				c := build(t, Config{})
-				l, w := NewLedger(), NewWorkload(WorkloadConfig{Seed: rng.Uint64()})
+				l, w := NewLedger(3, 30*time.Millisecond, ledgerSizes...), NewRegisters(RegistersConfig{Seed: rng.Uint64()})
 				require.NoError(t, c.Start(ctx))
 				require.NoError(t, l.Prepare(ctx, c.Process()))
 				require.NoError(t, w.Prepare(ctx, c.Process()))
 				for round := range rounds(t, 8) {
 					p := c.Process()
-					go l.Run(ctx, p, 3, 30*time.Millisecond)
+					go l.Run(ctx, p)
 					time.Sleep(time.Duration(rng.IntN(100)) * time.Millisecond)
 					require.NoError(t, c.PowerCutAfter(1+rng.IntN(1000), percent, rng.Uint64()))
 					w.Run(ctx, p)
@@ -140,11 +140,11 @@ func TestPowerCuts(t *testing.T) {
 					began := time.Now()
 					require.NoError(t, c.Start(ctx), "round %d", round)
 					require.Less(t, time.Since(began), 3*time.Second, "round %d: a restart serves in seconds", round)
-					require.NoError(t, l.Verify(ctx, c.Process()), "round %d", round)
+					require.NoError(t, l.Check(ctx, c.Process()), "round %d", round)
 				}
 				settle(t, c, l, w)
 				require.NoError(t, w.Check(ctx, c.Process()))
-				t.Logf("%d objects, %+v", l.Len(), w.Counts())
+				logLoad(t, l, w)
 				require.NoError(t, c.Stop())
 			})
 		})

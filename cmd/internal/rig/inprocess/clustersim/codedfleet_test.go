@@ -9,6 +9,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/longtest"
+	"catena/cmd/internal/rig/load"
 	"catena/master"
 )
 
@@ -65,7 +66,7 @@ func TestSilentShardsAreDecodedFromTheOthers(t *testing.T) {
 		began := time.Now()
 		got, err := x.p().Client.Read(x.ctx, e, make([]byte, e.Length), 0)
 		require.NoError(x, err)
-		require.Equal(x, ETag(x.contents["first0"][:e.Length]), ETag(got))
+		require.Equal(x, load.ETag(x.contents["first0"][:e.Length]), load.ETag(got))
 		require.Less(x, time.Since(began), 2500*time.Millisecond, "each of the host's two stores is late once")
 		f.Net.Heal()
 	})

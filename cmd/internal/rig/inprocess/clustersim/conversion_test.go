@@ -18,6 +18,7 @@ import (
 	"catena/chain"
 	"catena/chain/longtest"
 	"catena/chain/tablet"
+	"catena/cmd/internal/rig/load"
 	"catena/objectd"
 	"catena/s3api/objects"
 )
@@ -57,7 +58,7 @@ func startConversionTest(t *testing.T, keys int) *conversionTest {
 		b := newBody(content)
 		sum := md5.Sum(b.digests.MD5[:])
 		x.contents, x.bytes = append(x.contents, b), append(x.bytes, content)
-		x.byETag[ETag(content)], x.byETag[tablet.MultipartETag(sum[:], 1)] = i, i
+		x.byETag[load.ETag(content)], x.byETag[tablet.MultipartETag(sum[:], 1)] = i, i
 	}
 	x.possible = slices.Repeat([][]int{{absent}}, keys)
 	require.NoError(t, x.c.Start(x.ctx))

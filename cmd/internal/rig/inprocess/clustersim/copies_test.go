@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain/longtest"
+	"catena/cmd/internal/rig/load"
 	"catena/s3api/objects"
 )
 
@@ -21,7 +22,7 @@ func TestOverlappingCopiesTakeNoMoreSpaceOnANewDisk(t *testing.T) {
 		c := build(t, Config{ChunkSize: size, SegmentSize: 2 * size})
 		require.NoError(t, c.Start(ctx))
 		p := c.Process()
-		require.NoError(t, NewLedger().Prepare(ctx, p))
+		require.NoError(t, newLedger().Prepare(ctx, p))
 		content := Content(1, size)
 		_, err := p.Put(ctx, "ledger", "source", content, objects.Condition{})
 		require.NoError(t, err)
@@ -43,7 +44,7 @@ func TestOverlappingCopiesTakeNoMoreSpaceOnANewDisk(t *testing.T) {
 		for i := range copies {
 			_, got, err := p.Get(ctx, "ledger", fmt.Sprint(i))
 			require.NoError(t, err)
-			require.Equal(t, ETag(content[i:i+size-copies]), ETag(got), "copy %d", i)
+			require.Equal(t, load.ETag(content[i:i+size-copies]), load.ETag(got), "copy %d", i)
 		}
 		require.NoError(t, c.Stop())
 	})

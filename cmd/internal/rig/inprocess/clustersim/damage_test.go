@@ -23,7 +23,7 @@ import (
 // of copies. A second call restores them.
 func flipByte(t *testing.T, d *Disk, content []byte) (places int) {
 	t.Helper()
-	const at = 3 * stride // the beginning of a unique block
+	const at = 192 // any 16 bytes of a content are unique
 	seg := d.Name + "/store/seg"
 	names, err := d.mem.List(seg)
 	require.NoError(t, err)
@@ -74,7 +74,7 @@ func damageTest(t *testing.T, size int, run func(t *testing.T, ctx context.Conte
 		ctx := testContext(t)
 		c := build(t, Config{QuarantineGrace: grace})
 		require.NoError(t, c.Start(ctx))
-		l := NewLedger()
+		l := newLedger()
 		require.NoError(t, l.Prepare(ctx, c.Process()))
 		content := Content(4711, size)
 		_, err := c.Process().Put(ctx, l.Bucket(), "k", content, objects.Condition{})
@@ -207,7 +207,7 @@ func TestChunkIsRepairedFromAFormerMember(t *testing.T) {
 			if p.Node.Failure(members[1].Store) != nil {
 				return nil
 			}
-			l.Write(ctx, p) // disks fail when they are used
+			l.write(ctx, p) // disks fail when they are used
 			return errNotYet
 		}))
 		require.NoError(t, waitUntil(ctx, "it has left its chain", func() error {

@@ -11,18 +11,35 @@ import (
 
 	"catena/chain"
 	"catena/chain/longtest"
+	"catena/cmd/internal/rig/load"
 	"catena/objectd/vfs"
 	"catena/s3api/objects"
 
 	"github.com/stretchr/testify/require"
 )
 
+var (
+	ledgerSizes = []int64{0, 1, 700, 16 << 10, 70_000, 300 << 10}
+	// midLedger divides the keys of a ledger in halves.
+	midLedger = load.AddedKey(1 << 63)
+)
+
+func newLedger() *Load { return NewLedger(3, 50*time.Millisecond, ledgerSizes...) }
+
+// write performs one operation, and reports whether it was acknowledged.
+func (l *Load) write(ctx context.Context, p *Process) bool { return l.Step(ctx, loadStore{p}) == nil }
+
+func logLoad(t *testing.T, l, w *Load) {
+	v := w.Verdict()
+	t.Logf("%d objects; %d writes, %d reads and %d failures on registers", l.Verdict().Acked, v.Acked, v.Reads, v.Failed)
+}
+
 // startLoad runs clients against the process until stop is called.
-func startLoad(p *Process, l *Ledger, w *Workload) (stop func()) {
+func startLoad(p *Process, l, w *Load) (stop func()) {
 	ctx, cancel := context.WithCancel(p.Context())
 	done := make(chan struct{}, 2)
 	go func() { w.Run(ctx, p); done <- struct{}{} }()
-	go func() { l.Run(ctx, p, 3, 50*time.Millisecond); done <- struct{}{} }()
+	go func() { l.Run(ctx, p); done <- struct{}{} }()
 	return sync.OnceFunc(func() {
 		cancel()
 		<-done
@@ -31,9 +48,9 @@ func startLoad(p *Process, l *Ledger, w *Workload) (stop func()) {
 }
 
 // startCluster starts a cluster and creates the clients' buckets.
-func startCluster(t *testing.T, c *Cluster, s uint64) (*Ledger, *Workload) {
+func startCluster(t *testing.T, c *Cluster, s uint64) (l, w *Load) {
 	ctx := testContext(t)
-	l, w := NewLedger(), NewWorkload(WorkloadConfig{Seed: s})
+	l, w = newLedger(), NewRegisters(RegistersConfig{Seed: s})
 	require.NoError(t, c.Start(ctx))
 	require.NoError(t, l.Prepare(ctx, c.Process()))
 	require.NoError(t, w.Prepare(ctx, c.Process()))
@@ -41,12 +58,12 @@ func startCluster(t *testing.T, c *Cluster, s uint64) (*Ledger, *Workload) {
 }
 
 // finish checks all data and histories, and stops the cluster.
-func finish(t *testing.T, c *Cluster, l *Ledger, w *Workload) {
+func finish(t *testing.T, c *Cluster, l, w *Load) {
 	t.Helper()
 	ctx := testContext(t)
 	settle(t, c, l, w)
 	require.NoError(t, w.Check(ctx, c.Process()))
-	t.Logf("%d objects, %+v", l.Len(), w.Counts())
+	logLoad(t, l, w)
 	require.NoError(t, c.Stop())
 	synctest.Wait()
 	require.NoError(t, c.Close())
@@ -88,7 +105,7 @@ func TestDiskFailsWhileRunning(t *testing.T) {
 					time.Sleep(time.Second)
 					stop()
 					require.NotZero(t, p.Masters.Status().BelowFactor, "the status shows the lost disk")
-					require.NoError(t, l.Verify(ctx, p))
+					require.NoError(t, l.Check(ctx, p))
 					require.NoError(t, c.Stop())
 					_, err := c.Replace(victim)
 					require.NoError(t, err)
@@ -128,7 +145,7 @@ func TestEveryKindOfCallFails(t *testing.T) {
 				require.NoError(t, p.WaitWriting(ctx))
 				time.Sleep(time.Second)
 				stop()
-				require.NoError(t, l.Verify(ctx, p))
+				require.NoError(t, l.Check(ctx, p))
 				require.NoError(t, c.Stop())
 				// The disk returns with its data, but the failed store is refilled.
 				require.NoError(t, c.Start(ctx))
@@ -169,13 +186,13 @@ func TestBelowMinAck(t *testing.T) {
 					finish(t, c, l, w)
 					return
 				}
-				acked := l.Len()
+				acked := l.Verdict().Acked
 				for range 3 {
 					opCtx, cancel := context.WithTimeout(ctx, 4*time.Second)
-					require.False(t, l.Write(opCtx, p), "a write is acknowledged by one disk of three")
+					require.False(t, l.write(opCtx, p), "a write is acknowledged by one disk of three")
 					cancel()
 				}
-				require.Equal(t, acked, l.Len())
+				require.Equal(t, acked, l.Verdict().Acked)
 				// Reads are either right or fail.
 				readCtx, cancel := context.WithTimeout(ctx, 10*time.Second)
 				defer cancel()
@@ -265,7 +282,7 @@ func TestDiskIsAwayAndReturns(t *testing.T) {
 			require.NoError(t, c.Process().WaitWriting(ctx))
 			time.Sleep(time.Duration(rng.IntN(2000)) * time.Millisecond)
 			stop()
-			require.NoError(t, l.Verify(ctx, c.Process()))
+			require.NoError(t, l.Check(ctx, c.Process()))
 			require.NoError(t, c.Stop())
 			require.NoError(t, c.PutBack(away))
 			require.NoError(t, c.Start(ctx))

@@ -12,8 +12,7 @@
 // A Fleet connects several such machines by a network in memory, which can be partitioned.
 // RunTrial runs a fleet under random faults. CAMPAIGN.md describes that campaign and its seeded bugs.
 //
-// A Workload runs clients against a few keys and records their operations. Check uses porcupine to
-// decide whether these were linearizable. A trial also runs the load of package versions.
+// A Load runs the clients of package load against a process. A trial also runs those of package versions.
 //
 // The package uses no sockets or files, and takes the time only from package time. So it can run
 // inside a testing/synctest bubble. Tests in which a disk fails use objectd/bubbletest for this. In

@@ -83,7 +83,7 @@ func TestALostHostIsRemovedAtOnce(t *testing.T) {
 		f.form(4)
 		f.voterHosts(3)
 		last := f.Machines[3].Process()
-		require.True(f.t, f.l.Write(f.within(time.Minute), last))
+		require.True(f.t, f.l.write(f.within(time.Minute), last))
 		require.NoError(f.t, f.Machines[1].Kill())
 		time.Sleep(10 * time.Second)
 		f.removeNode(last, f.Machines[1])
@@ -178,7 +178,7 @@ func TestAClusterMovesToItsSecondHost(t *testing.T) {
 		first := f.add(chain.AllRoles, 3)
 		f.prepare(first.Process())
 		second := f.add(chain.AllRoles, 3).Process()
-		require.True(f.t, f.l.Write(f.within(time.Minute), second))
+		require.True(f.t, f.l.write(f.within(time.Minute), second))
 		f.settle()
 		f.shrinkBy(second, first)
 		require.NoError(f.t, first.Kill())
@@ -215,7 +215,7 @@ func TestASingleProcessGivesUpTheStoreOfItsLeader(t *testing.T) {
 	inFleet(t, Config{}, func(f *fleetTest) {
 		p := f.add(chain.AllRoles, 4).Process()
 		f.prepare(p)
-		require.True(f.t, f.l.Write(f.within(time.Minute), p))
+		require.True(f.t, f.l.write(f.within(time.Minute), p))
 		leader := f.settle().Leader
 		_, err := p.Operator.Propose(f.within(time.Minute), state.Proposal{Intent: &state.SetIntent{Stores: []chain.StoreID{leader}, Intent: chain.IntentRemove}}, false)
 		require.NoError(f.t, err)
@@ -242,7 +242,7 @@ func TestAddedDataChainsGetChunks(t *testing.T) {
 		require.Equal(f.t, 2*before, f.settle().DataChains)
 		require.Empty(f.t, p.Map().Pending)
 		for range 40 {
-			require.True(f.t, f.l.Write(f.within(time.Minute), p))
+			require.True(f.t, f.l.write(f.within(time.Minute), p))
 		}
 		extents, err := p.extentsOf(f.within(time.Minute), f.l.Bucket())
 		require.NoError(f.t, err)

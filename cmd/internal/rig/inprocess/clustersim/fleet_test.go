@@ -20,17 +20,16 @@ import (
 // fleetTest is a fleet with clients.
 type fleetTest struct {
 	*Fleet
-	t *testing.T
-	l *Ledger
-	w *Workload
+	t    *testing.T
+	l, w *Load
 }
 
 // inFleet runs f in a bubble with an empty fleet, and stops the fleet afterwards.
 func inFleet(t *testing.T, cfg Config, f func(*fleetTest)) {
 	bubble(t, func(t *testing.T) {
 		cfg.Tablets, cfg.DataChains, cfg.Logger = 2, 3, logger()
-		ft := &fleetTest{Fleet: NewFleet(cfg), t: t, l: NewLedger(0, 700, 70_000, 200<<10)}
-		ft.w = NewWorkload(WorkloadConfig{Seed: seed(t), Groups: 2, Clients: 1, Pause: 250 * time.Millisecond})
+		ft := &fleetTest{Fleet: NewFleet(cfg), t: t, l: NewLedger(1, 250*time.Millisecond, 0, 700, 70_000, 200<<10)}
+		ft.w = NewRegisters(RegistersConfig{Seed: seed(t), Groups: 2, Clients: 1, Pause: 250 * time.Millisecond})
 		defer func() { require.NoError(t, ft.Close()) }()
 		f(ft)
 	})
@@ -81,7 +80,7 @@ func (f *fleetTest) load(on ...*Process) (stop func()) {
 	done := make(chan struct{}, 2*len(on))
 	for _, p := range on {
 		go func() { f.w.Run(ctx, p); done <- struct{}{} }()
-		go func() { f.l.Run(ctx, p, 1, 250*time.Millisecond); done <- struct{}{} }()
+		go func() { f.l.Run(ctx, p); done <- struct{}{} }()
 	}
 	return func() {
 		cancel()
@@ -96,7 +95,7 @@ func (f *fleetTest) check(p *Process) {
 	f.t.Helper()
 	f.settle()
 	ctx := f.within(time.Hour)
-	require.NoError(f.t, f.l.Verify(ctx, p))
+	require.NoError(f.t, f.l.Check(ctx, p))
 	require.NoError(f.t, f.w.Check(ctx, p))
 	require.NoError(f.t, p.Same(ctx, f.l.Bucket(), f.w.Bucket()))
 }
@@ -144,7 +143,7 @@ func TestHostsJoinUnderLoad(t *testing.T) {
 		}
 		require.NoError(f.t, first.Kill())
 		last := f.Machines[3].Process()
-		require.NoError(f.t, f.l.Verify(f.within(time.Minute), last))
+		require.NoError(f.t, f.l.Check(f.within(time.Minute), last))
 		require.NoError(f.t, first.Boot())
 		f.check(last)
 	})
@@ -267,8 +266,8 @@ func TestChainsServeWhileAllMastersAreDown(t *testing.T) {
 		stop := f.load(gateway.Process())
 		time.Sleep(15 * time.Second)
 		stop()
-		require.NotZero(f.t, f.w.Counts().Writes)
-		require.Zero(f.t, f.w.Counts().Refused+f.w.Counts().Unknown)
+		require.NotZero(f.t, f.w.Verdict().Acked)
+		require.Zero(f.t, f.w.Verdict().Failed)
 		_, err := gateway.Process().Operator.Status(f.within(time.Minute))
 		require.ErrorIs(f.t, err, master.ErrNoLeader)
 
@@ -287,7 +286,7 @@ func TestHostsReturnWithOtherAddresses(t *testing.T) {
 	longtest.Skip(t)
 	inFleet(t, Config{}, func(f *fleetTest) {
 		f.form(4)
-		require.True(f.t, f.l.Write(f.within(time.Minute), f.Machines[0].Process()))
+		require.True(f.t, f.l.write(f.within(time.Minute), f.Machines[0].Process()))
 		for _, c := range f.Machines {
 			require.NoError(f.t, c.Kill())
 		}
@@ -321,7 +320,7 @@ func TestDiskOfTheLeaderFails(t *testing.T) {
 			require.NotContains(f.t, f.voterHostsWithout(victim), victim.Node().Host)
 			stop()
 			f.timeToServe(victim.Process())
-			require.NoError(f.t, f.l.Verify(f.within(time.Minute), victim.Process()))
+			require.NoError(f.t, f.l.Check(f.within(time.Minute), victim.Process()))
 		})
 	}
 }

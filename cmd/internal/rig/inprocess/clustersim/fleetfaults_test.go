@@ -166,7 +166,7 @@ func TestOutdatedMapCreatesNoEmptyMember(t *testing.T) {
 		gateway := f.add(chain.RoleGateway, 1).Process()
 		f.prepare(gateway)
 		for range 20 {
-			require.True(f.t, f.l.Write(context.Background(), gateway))
+			require.True(f.t, f.l.write(context.Background(), gateway))
 		}
 		require.NoError(f.t, victim.Kill())
 		time.Sleep(3 * time.Second)
@@ -298,7 +298,7 @@ func TestAStoreWhoseFolderIsPutBackIsUsedAgain(t *testing.T) {
 		require.NoError(f.t, masters.Operator.SetFactor(f.within(time.Minute), 1))
 		gateway := f.add(chain.RoleGateway, 1).Process()
 		f.prepare(gateway)
-		require.True(f.t, f.l.Write(f.within(time.Minute), gateway))
+		require.True(f.t, f.l.write(f.within(time.Minute), gateway))
 		f.settle() // the members of a chain may begin empty until the masters record that it has started
 		require.Len(f.t, masters.Map().Started, len(masters.Map().Chains))
 

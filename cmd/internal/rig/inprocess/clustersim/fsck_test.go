@@ -33,7 +33,7 @@ func TestFsckIsSilentUnderLoadWithSplits(t *testing.T) {
 		p := f.Machines[0].Process()
 		tablets := len(p.Map().Tablets)
 		defer f.load(p)()
-		for i, at := range [][2]string{{f.l.Bucket(), ledgerKey(2)}, {f.w.Bucket(), f.w.group(1).Prefix}} {
+		for i, at := range [][2]string{{f.l.Bucket(), midLedger}, {f.w.Bucket(), f.w.RegisterKey(1, 0)}} {
 			time.Sleep(2 * time.Second)
 			require.NoError(f.t, p.BeginSplit(f.within(time.Minute), at[0], at[1]))
 			for end := time.Now().Add(2 * time.Second); time.Now().Before(end); sleepAligned(p.Context(), 250*time.Millisecond) {

@@ -23,7 +23,7 @@ func TestDamagedObjectDoesNotStopGrowth(t *testing.T) {
 		ctx := testContext(t)
 		c := build(t, Config{Disks: 1, Factor: 1, DataChains: 1, QuarantineGrace: grace})
 		require.NoError(t, c.Start(ctx))
-		l := NewLedger()
+		l := newLedger()
 		require.NoError(t, l.Prepare(ctx, c.Process()))
 		bad, good := Content(4711, 100<<10), Content(4712, 100<<10)
 		for key, content := range map[string][]byte{"bad": bad, "k": good} {
@@ -140,7 +140,7 @@ func TestRowIsRepairedFromAFormerMember(t *testing.T) {
 		require.Equal(t, 1, flipByte(t, c.Disk(at.Serving[0].Store), rows[0]))
 		former.FailAfter(0)
 		require.NoError(t, waitUntil(ctx, "a third store is a member", func() error {
-			l.Write(ctx, p) // disks fail when they are used
+			l.write(ctx, p) // disks fail when they are used
 			if cfg := p.Node.Map().Chains[at.Chain]; len(cfg.Serving) < 2 || cfg.Member(at.Serving[1]) {
 				return errNotYet
 			}
@@ -158,10 +158,10 @@ func TestRowIsRepairedFromAFormerMember(t *testing.T) {
 
 // startWithRows starts a cluster with small objects, whose contents it returns, and so many others that a
 // joiner of their tablet needs a snapshot.
-func startWithRows(t *testing.T, ctx context.Context, c *Cluster, keys ...string) (l *Ledger, contents [][]byte) {
+func startWithRows(t *testing.T, ctx context.Context, c *Cluster, keys ...string) (l *Load, contents [][]byte) {
 	t.Helper()
 	require.NoError(t, c.Start(ctx))
-	l = NewLedger()
+	l = newLedger()
 	require.NoError(t, l.Prepare(ctx, c.Process()))
 	for i, key := range keys {
 		contents = append(contents, Content(uint64(4711+i), 9000))

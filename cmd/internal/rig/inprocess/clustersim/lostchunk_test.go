@@ -86,7 +86,7 @@ func TestOldIncarnationBringsBackALostChunk(t *testing.T) {
 			if p.Node.Failure(away.ID) != nil {
 				return nil
 			}
-			l.Write(ctx, p) // disks fail when they are used
+			l.write(ctx, p) // disks fail when they are used
 			return errNotYet
 		}))
 		waitReplaced(t, ctx, c, on, members[1])

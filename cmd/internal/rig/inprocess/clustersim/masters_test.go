@@ -31,10 +31,10 @@ func TestChainsServeWithoutALeader(t *testing.T) {
 		require.Error(t, p.Masters.SetFactor(short, 2))
 		require.True(t, p.Masters.Status().Leader.IsZero())
 		for range 60 {
-			require.True(t, l.Write(ctx, p))
+			require.True(t, l.write(ctx, p))
 			time.Sleep(time.Second)
 		}
-		require.NoError(t, l.Verify(ctx, p))
+		require.NoError(t, l.Check(ctx, p))
 		require.True(t, p.Masters.Status().Leader.IsZero())
 		require.NoError(t, c.Stop())
 		require.NoError(t, c.Start(ctx))
@@ -51,7 +51,7 @@ func TestRequestsFailSoonWithoutAMajority(t *testing.T) {
 		c := build(t, Config{CommandTimeout: 30 * time.Second, WriteTimeout: 30 * time.Second})
 		l, w := startCluster(t, c, seed(t))
 		p := c.Process()
-		require.True(t, l.Write(ctx, p))
+		require.True(t, l.write(ctx, p))
 		for _, d := range c.Disks()[1:] {
 			d.FailAfter(0)
 		}
@@ -61,7 +61,7 @@ func TestRequestsFailSoonWithoutAMajority(t *testing.T) {
 				_, err := p.List(ctx, l.Bucket(), "")
 				require.Equal(t, i > 0, objects.KindOf(err) == objects.KindUnavailable, "the disks fail with the first write")
 			} else {
-				require.False(t, l.Write(ctx, p))
+				require.False(t, l.write(ctx, p))
 			}
 			if i > 7 { // the list was the first call that failed to read
 				require.Less(t, time.Since(began), 4*time.Second, "one attempt")
@@ -104,7 +104,7 @@ func TestPauseOfMostDisksEndsByItself(t *testing.T) {
 				f()
 			}
 			time.Sleep(10 * time.Second)
-			require.True(t, l.Write(ctx, p))
+			require.True(t, l.write(ctx, p))
 			require.NoError(t, p.WaitReplicated(ctx))
 			require.Equal(t, 3, p.Masters.Status().VotersReady)
 			for _, d := range c.Disks() {

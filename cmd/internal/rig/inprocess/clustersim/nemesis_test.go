@@ -29,7 +29,7 @@ func TestNemesis(t *testing.T) {
 				n := &Nemesis{
 					C: c, Rng: rng, Log: t.Logf,
 					Load:  func(p *Process) func() { return startLoad(p, l, w) },
-					Check: func(ctx context.Context, p *Process) error { return l.Verify(ctx, p) },
+					Check: func(ctx context.Context, p *Process) error { return l.Check(ctx, p) },
 					OnReplicated: func(ctx context.Context, p *Process) error {
 						return p.Same(ctx, l.Bucket(), w.Bucket())
 					},

@@ -190,7 +190,7 @@ func TestAReturningDiskMakesRoomToJoin(t *testing.T) {
 		ctx := testContext(t)
 		c := build(t, Config{DataChains: 1, Tablets: 1})
 		require.NoError(t, c.Start(ctx))
-		require.NoError(t, NewLedger().Prepare(ctx, c.Process()))
+		require.NoError(t, newLedger().Prepare(ctx, c.Process()))
 		putMany(t, ctx, c.Process(), "old", 100)
 		away := c.Disks()[2]
 		require.NoError(t, c.Stop())
@@ -317,7 +317,7 @@ func TestLowerFactorFreesSpace(t *testing.T) {
 			return nil
 		}))
 		require.InDelta(t, before*2/3, chunkBytes(p), float64(before)/10)
-		require.NoError(t, l.Verify(ctx, p))
+		require.NoError(t, l.Check(ctx, p))
 		setFactor(t, ctx, p, 3)
 		finish(t, c, l, w)
 	})

@@ -108,7 +108,7 @@ func TestMastersAreRestoredTwiceFromAStaleBackup(t *testing.T) {
 		f.settle()
 		stop()
 		for recovery := uint32(1); recovery <= 2; recovery++ {
-			before, counts := gateway.Map(), f.w.Counts()
+			before, counts := gateway.Map(), f.w.Verdict()
 			stop := f.load(gateway)
 			f.killAll(masters...)
 			masters = []*Cluster{f.addRestored(backup)}
@@ -119,9 +119,9 @@ func TestMastersAreRestoredTwiceFromAStaleBackup(t *testing.T) {
 				require.Equal(f.t, before.Chains[id].Serving, c.Serving)
 				require.Equal(f.t, before.Chains[id].Epoch, c.Prev, "one new epoch")
 			}
-			now := f.w.Counts()
-			require.Greater(f.t, now.Writes, counts.Writes)
-			require.Equal(f.t, counts.Refused+counts.Unknown, now.Refused+now.Unknown, "the chains keep serving")
+			now := f.w.Verdict()
+			require.Greater(f.t, now.Acked, counts.Acked)
+			require.Equal(f.t, counts.Failed, now.Failed, "the chains keep serving")
 		}
 		// Its map names only masters that are gone.
 		require.NoError(f.t, stores[0].Boot())
@@ -164,7 +164,7 @@ func TestRestoreWaitsForStoresThatMayKnowMore(t *testing.T) {
 		f.requireRecovery(1)
 		require.NoError(f.t, gateway.c.Boot())
 		f.timeToServe(gateway.c.Process())
-		require.NoError(f.t, f.l.Verify(f.within(time.Hour), gateway.c.Process()))
+		require.NoError(f.t, f.l.Check(f.within(time.Hour), gateway.c.Process()))
 		for _, c := range append(masters[:2], stores[2]) {
 			require.NoError(f.t, c.Boot())
 		}

@@ -58,7 +58,7 @@ func testOlderImage(t *testing.T, victim int, s uint64) {
 		require.NoError(t, c.RollBack(d, image))
 		require.NoError(t, c.Start(ctx))
 		p := c.Process()
-		require.NoError(t, l.Verify(ctx, p), "immediately")
+		require.NoError(t, l.Check(ctx, p), "immediately")
 		stop = startLoad(p, l, w)
 		time.Sleep(time.Duration(rng.IntN(1000)) * time.Millisecond)
 		stop()

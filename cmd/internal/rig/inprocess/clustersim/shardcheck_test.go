@@ -36,7 +36,7 @@ func withShardsAndGrace(t *testing.T, grace time.Duration, run func(*shardTest))
 		defer cancel()
 		s := &shardTest{Cluster: build(t, cfg), t: t, ctx: ctx, content: Content(4711, chain.MinCoded)}
 		require.NoError(t, s.Start(s.ctx))
-		require.NoError(t, NewLedger().Prepare(s.ctx, s.Process()))
+		require.NoError(t, newLedger().Prepare(s.ctx, s.Process()))
 		require.NoError(t, s.Process().WaitWriting(s.ctx))
 		s.putObject()
 		run(s)

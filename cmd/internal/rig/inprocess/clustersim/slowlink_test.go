@@ -17,7 +17,7 @@ import (
 func inFleetOf(t *testing.T, cfg Config, f func(*fleetTest)) {
 	bubble(t, func(t *testing.T) {
 		cfg.Logger = logger()
-		ft := &fleetTest{Fleet: NewFleet(cfg), t: t, l: NewLedger(700), w: NewWorkload(WorkloadConfig{Seed: 1, Groups: 2, Clients: 1})}
+		ft := &fleetTest{Fleet: NewFleet(cfg), t: t, l: NewLedger(1, 250*time.Millisecond, 700), w: NewRegisters(RegistersConfig{Seed: 1, Groups: 2, Clients: 1})}
 		defer func() { require.NoError(t, ft.Close()) }()
 		f(ft)
 	})

@@ -41,7 +41,7 @@ func TestDiskWithoutSpaceForItsLog(t *testing.T) {
 				t.Logf("serves after %s", time.Since(began))
 				require.Less(t, time.Since(began), time.Minute)
 				p := c.Process()
-				require.NoError(t, l.Verify(ctx, p))
+				require.NoError(t, l.Check(ctx, p))
 				require.NoError(t, p.WaitWriting(ctx))
 				// Existing segments still have space for entries that a full store accepts. Without
 				// space for rows, none of them can be reused.
@@ -52,7 +52,7 @@ func TestDiskWithoutSpaceForItsLog(t *testing.T) {
 				d.Fill(-1)
 				time.Sleep(time.Second)
 				stop()
-				require.NoError(t, l.Verify(ctx, p))
+				require.NoError(t, l.Check(ctx, p))
 				require.Zero(t, d.Hits(), "no call has failed")
 				for back := time.Now(); p.Masters.Status().BelowFactor > 0; time.Sleep(time.Second) {
 					if time.Since(back) > 5*time.Minute {
@@ -104,7 +104,7 @@ func TestFreeSpaceIsNoticedWithoutLoad(t *testing.T) {
 			time.Sleep(2 * time.Second)
 			refused := 0
 			for range 40 {
-				if !l.Write(ctx, p) {
+				if !l.write(ctx, p) {
 					refused++
 				}
 			}
@@ -112,7 +112,7 @@ func TestFreeSpaceIsNoticedWithoutLoad(t *testing.T) {
 			d.Fill(-1)
 			time.Sleep(3 * time.Second)
 			for range 40 {
-				require.True(t, l.Write(ctx, p), "disk %s has space again", d.Name)
+				require.True(t, l.write(ctx, p), "disk %s has space again", d.Name)
 			}
 		}
 		finish(t, c, l, w)
@@ -155,7 +155,7 @@ func TestFullDiskIsAwayAndReturns(t *testing.T) {
 		ctx := testContext(t)
 		c := build(t, Config{})
 		require.NoError(t, c.Start(ctx))
-		require.NoError(t, NewLedger().Prepare(ctx, c.Process()))
+		require.NoError(t, newLedger().Prepare(ctx, c.Process()))
 		putMany(t, ctx, c.Process(), "old", 100)
 		old := listAllChunks(t, c.Process())
 		d := c.Disks()[1]

@@ -9,6 +9,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/tablet"
+	"catena/cmd/internal/rig/load"
 	"catena/cmd/internal/rig/versions"
 	"catena/master/state"
 )
@@ -52,9 +53,9 @@ const splitDuration = 500 * time.Millisecond
 // beginSplit splits a tablet among the keys in use, and waits for a part of the split. A fault may prevent it.
 func (t *trial) beginSplit() {
 	at := pick(t.rng, [][2]string{
-		{t.workload.Bucket(), t.workload.group(0).Prefix},
-		{t.workload.Bucket(), t.workload.group(1).Prefix + "k1"},
-		{t.ledger.Bucket(), ledgerKey(uint64(t.ledger.Len() / 2))},
+		{t.registers.Bucket(), t.registers.RegisterKey(0, 0)},
+		{t.registers.Bucket(), t.registers.RegisterKey(1, 1)},
+		{t.ledger.Bucket(), load.AddedKey(t.rng.Uint64())},
 		{pick(t.rng, versions.Buckets()), fmt.Sprintf("k%06d", t.rng.IntN(8))},
 	})
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)

@@ -32,12 +32,12 @@ func TestALargeBucketSpreadsOverAllStores(t *testing.T) {
 		limits := state.DefaultLimits()
 		limits.SplitBytes = 512 << 10
 		ctx, c := testContext(t), build(t, Config{Disks: 6, Tablets: 1, DataChains: 2, Limits: &limits})
-		l := NewLedger(8 << 10)
+		l := newLedger()
 		require.NoError(t, c.Start(ctx))
 		p := c.Process()
 		require.NoError(t, l.Prepare(ctx, p))
 		for i := range 600 {
-			_, err := p.Put(ctx, l.Bucket(), ledgerKey(uint64(i)), Content(1, 8<<10), objects.Condition{})
+			_, err := p.Put(ctx, l.Bucket(), numberedKey(i), Content(1, 8<<10), objects.Condition{})
 			require.NoError(t, err)
 			time.Sleep(200 * time.Millisecond)
 			listed, err := p.List(ctx, l.Bucket(), "")
@@ -72,7 +72,7 @@ func TestAHotTabletSplitsOnlyIfThatDividesItsLoad(t *testing.T) {
 			l, _ := startCluster(t, c, 1)
 			p := c.Process()
 			for i := range 500 {
-				_, err := p.Put(ctx, l.Bucket(), ledgerKey(uint64(tt.key(i))), Content(1, 16), objects.Condition{})
+				_, err := p.Put(ctx, l.Bucket(), numberedKey(tt.key(i)), Content(1, 16), objects.Condition{})
 				require.NoError(t, err)
 				time.Sleep(50 * time.Millisecond)
 			}
@@ -121,7 +121,7 @@ func TestMastersAreRestoredFromABackupBeforeASplit(t *testing.T) {
 			l, w := startCluster(t, c, rng.Uint64())
 			backup, stop := backupOf(t, c), startLoad(c.Process(), l, w)
 			time.Sleep(200 * time.Millisecond)
-			require.NoError(t, c.Process().BeginSplit(ctx, l.Bucket(), ledgerKey(5)))
+			require.NoError(t, c.Process().BeginSplit(ctx, l.Bucket(), midLedger))
 			time.Sleep(after)
 			known := len(c.Process().Map().Tablets)
 			require.NoError(t, c.PowerCut(rng.IntN(101), rng.Uint64()))
@@ -145,7 +145,7 @@ func TestASplitOutlivesItsMembers(t *testing.T) {
 			masters, stores, gateway := f.formWithSeparateMasters()
 			tablets, stop := len(gateway.Map().Tablets), f.load(gateway)
 			time.Sleep(500 * time.Millisecond)
-			require.NoError(f.t, gateway.BeginSplit(f.within(time.Minute), f.l.Bucket(), ledgerKey(5)))
+			require.NoError(f.t, gateway.BeginSplit(f.within(time.Minute), f.l.Bucket(), midLedger))
 			time.Sleep(after)
 			f.killAll(masters...)
 			time.Sleep(500 * time.Millisecond)
@@ -170,3 +170,5 @@ func buildWithLowSplitRate(t *testing.T) *Cluster {
 	limits.SplitRate = 10
 	return build(t, Config{Disks: 4, Tablets: 1, DataChains: 1, Limits: &limits})
 }
+
+func numberedKey(n int) string { return fmt.Sprintf("object%08d", n) }

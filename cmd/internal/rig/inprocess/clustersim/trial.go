@@ -51,9 +51,8 @@ type trial struct {
 	stores, masters []*Cluster
 	gateway         *Cluster
 
-	ledger   *Ledger
-	workload *Workload
-	versions *versions.Load
+	ledger, registers *Load
+	versions          *versions.Load
 	// load ends when the clients must stop.
 	load    context.Context
 	clients sync.WaitGroup
@@ -90,19 +89,19 @@ func newTrial(cfg TrialConfig) *trial {
 	rng := rand.New(rand.NewPCG(cfg.Seed, 0))
 	limits := state.DefaultLimits()
 	limits.Hold = 100 * chain.Millisecond // it doubles with each loss of a store, and a trial has many
-	t := &trial{cfg: cfg, rng: rng, ledger: NewLedger(0, 1500, 5000, 20_000)}
+	t := &trial{cfg: cfg, rng: rng, ledger: NewLedger(1, burstEvery, 0, 1500, 5000, 20_000)}
 	t.Fleet = NewFleet(Config{
 		Tablets: 2, DataChains: 2, ChunkSize: 8 << 10, Inline: 2 << 10, SegmentSize: 1 << 20,
 		ReleaseGrace: 2 * maxClockOffset, LifecycleDay: trialDay, Limits: &limits, Logger: cfg.Logger,
 	})
 	t.Net.SetDelay(time.Duration(1+rng.IntN(4)) * time.Millisecond)
-	t.workload = NewWorkload(WorkloadConfig{
-		Seed: cfg.Seed, Groups: 2, Clients: 1, Pause: burstEvery, Sizes: []int{16, 1500, 1900, 5000, 12_000},
-		// A short timeout ends a request within a failover, and a long one lets it retry afterwards.
-		OpTimeout: pick(rng, []time.Duration{700 * time.Millisecond, 2 * time.Second, 5 * time.Second}),
+	// A short timeout ends a request within a failover, and a long one lets it retry afterwards.
+	timeout := pick(rng, []time.Duration{700 * time.Millisecond, 2 * time.Second, 5 * time.Second})
+	t.registers = NewRegisters(RegistersConfig{
+		Seed: cfg.Seed, Groups: 2, Clients: 1, Pause: burstEvery, Timeout: timeout, Sizes: []int64{16, 1500, 1900, 5000, 12_000},
 	})
 	t.versions = versions.New(versions.Config{
-		Seed: cfg.Seed, Sizes: []int{16, 100, 1500, 5000}, Pause: burstEvery, Timeout: t.workload.cfg.OpTimeout, Day: trialDay,
+		Seed: cfg.Seed, Sizes: []int{16, 100, 1500, 5000}, Pause: burstEvery, Timeout: timeout, Day: trialDay,
 	})
 	return t
 }
@@ -140,7 +139,7 @@ func (t *trial) form() error {
 	if err := t.waitReplicated(); err != nil {
 		return err
 	}
-	return errors.Join(t.ledger.Prepare(ctx, p), t.workload.Prepare(ctx, p), t.versions.Prepare(ctx, versionStore{p}))
+	return errors.Join(t.ledger.Prepare(ctx, p), t.registers.Prepare(ctx, p), t.versions.Prepare(ctx, versionStore{p}))
 }
 
 // episode injects faults under load, repairs everything, and waits for the cluster to recover.
@@ -216,9 +215,9 @@ func (t *trial) startClients() (stop func()) {
 
 func (t *trial) addClients(p *Process) {
 	if ctx := t.load; p.Backend != nil {
-		t.clients.Go(func() { t.workload.Run(ctx, p) })
+		t.clients.Go(func() { t.registers.Run(ctx, p) })
 		t.clients.Go(func() { p.runVersions(ctx, t.versions) })
-		t.clients.Go(func() { t.ledger.Run(ctx, p, 1, burstEvery) })
+		t.clients.Go(func() { t.ledger.Run(ctx, p) })
 	}
 }
 
@@ -246,7 +245,7 @@ func (t *trial) probe(ctx context.Context, p *Process) error {
 	if err := p.probeTablets(ctx); err != nil {
 		return err
 	}
-	_, err := p.Put(ctx, t.workload.Bucket(), "probe", Content(1, 5000), objects.Condition{})
+	_, err := p.Put(ctx, t.registers.Bucket(), "probe", Content(1, 5000), objects.Condition{})
 	return err
 }
 
@@ -277,18 +276,19 @@ func (t *trial) check(recovery error) error {
 			readers = append(readers, versionStore{p})
 		}
 	}
-	err := errors.Join(t.workload.Check(ctx, p), t.versions.Check(ctx, readers...), recovery)
-	t.cfg.Log("%d tablets, %d objects, %+v; %s", len(p.Map().Tablets), t.ledger.Len(), t.workload.Counts(), t.versions.Counts())
+	err := errors.Join(t.registers.Check(ctx, p), t.versions.Check(ctx, readers...), recovery)
+	added, v := t.ledger.Verdict().Acked, t.registers.Verdict()
+	t.cfg.Log("%d tablets, %d objects, %d writes, %d reads, %d failed; %s", len(p.Map().Tablets), added, v.Acked, v.Reads, v.Failed, t.versions.Counts())
 	if err != nil {
 		return err
 	}
-	if t.ledger.Len() == 0 || t.workload.Counts().Reads == 0 {
+	if added == 0 || v.Reads == 0 {
 		return errors.New("clustersim: the clients have achieved nothing")
 	}
-	if err := t.ledger.Verify(ctx, p); err != nil {
+	if err := t.ledger.Check(ctx, p); err != nil {
 		return err
 	}
-	return p.Same(ctx, append(versions.Buckets(), t.ledger.Bucket(), t.workload.Bucket())...)
+	return p.Same(ctx, append(versions.Buckets(), t.ledger.Bucket(), t.registers.Bucket())...)
 }
 
 func pick[T any](rng *rand.Rand, from []T) T { return from[rng.IntN(len(from))] }

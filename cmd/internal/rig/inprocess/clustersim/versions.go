@@ -12,22 +12,6 @@ import (
 // versionStore implements versions.Store with the Backend of a process.
 type versionStore struct{ p *Process }
 
-// result returns the error that a client of the process would get. It gets no response from a process that has ended.
-func (s versionStore) result(err error) error {
-	if !s.p.Alive() {
-		return &objects.Error{Kind: objects.KindUnknown, Cause: errStopped}
-	}
-	return err
-}
-
-// readResult is like result, for a request that changes nothing. Such a request may end with the error of its context.
-func (s versionStore) readResult(ctx context.Context, err error) error {
-	if err != nil && ctx.Err() != nil {
-		err = &objects.Error{Kind: objects.KindUnavailable, Cause: err}
-	}
-	return s.result(err)
-}
-
 func (s versionStore) CreateBucket(ctx context.Context, bucket string, withLock bool) error {
 	_, err := s.p.Backend.CreateBucket(ctx, objects.Bucket{
 		Name: bucket, Owner: "clustersim", Created: time.Now(), Versioning: objects.VersioningEnabled, Lock: objects.BucketLock{Enabled: withLock},
@@ -35,57 +19,56 @@ func (s versionStore) CreateBucket(ctx context.Context, bucket string, withLock 
 	if objects.KindOf(err) == objects.KindBucketExists {
 		err = nil
 	}
-	return s.result(err)
+	return s.p.result(err)
 }
 
 func (s versionStore) DeleteBucket(ctx context.Context, bucket string) error {
-	return s.result(s.p.Backend.DeleteBucket(ctx, bucket))
+	return s.p.result(s.p.Backend.DeleteBucket(ctx, bucket))
 }
 
 func (s versionStore) SetVersioning(ctx context.Context, bucket string, v objects.Versioning) error {
-	return s.result(s.p.Backend.SetVersioning(ctx, bucket, v))
+	return s.p.result(s.p.Backend.SetVersioning(ctx, bucket, v))
 }
 
 func (s versionStore) ExpireNoncurrent(ctx context.Context, bucket string) error {
 	rules := &lifecycle.Config{Rules: []lifecycle.Rule{{ID: "noncurrent", Enabled: true, NoncurrentDays: 1}}}
-	return s.result(s.p.Backend.PutSetting(ctx, objects.PutSetting{Bucket: bucket, Name: lifecycle.SettingName, Value: lifecycle.Encode(rules)}))
+	return s.p.result(s.p.Backend.PutSetting(ctx, objects.PutSetting{Bucket: bucket, Name: lifecycle.SettingName, Value: lifecycle.Encode(rules)}))
 }
 
 func (s versionStore) Usage(ctx context.Context, bucket string) (objects.Usage, error) {
 	u, err := s.p.Backend.Usage(ctx, bucket)
-	return u, s.readResult(ctx, err)
+	return u, s.p.readResult(ctx, err)
 }
 
 func (s versionStore) Put(ctx context.Context, bucket, key string, body []byte, l objects.Lock) (string, error) {
 	info, err := s.p.Backend.Put(ctx, objects.Put{Bucket: bucket, Key: key, Meta: objects.Meta{Lock: l}}, newBody(body))
-	return info.VersionID, s.result(err)
+	return info.VersionID, s.p.result(err)
 }
 
 func (s versionStore) Delete(ctx context.Context, d objects.Delete) (string, error) {
 	deleted, err := s.p.Backend.Delete(ctx, d)
-	return deleted.VersionID, s.result(err)
+	return deleted.VersionID, s.p.result(err)
 }
 
 func (s versionStore) Update(ctx context.Context, u objects.Update) error {
 	_, err := s.p.Backend.Update(ctx, u)
-	return s.result(err)
+	return s.p.result(err)
 }
 
 func (s versionStore) Get(ctx context.Context, bucket, key, id string) (versions.Object, error) {
 	info, body, err := s.p.getVersion(ctx, bucket, key, id)
-	return versions.Object{ID: info.VersionID, Body: body, Lock: info.Meta.Lock}, s.readResult(ctx, err)
+	return versions.Object{ID: info.VersionID, Body: body, Lock: info.Meta.Lock}, s.p.readResult(ctx, err)
 }
 
 func (s versionStore) ListVersions(ctx context.Context, l objects.ListVersions) (objects.VersionPage, error) {
 	page, err := s.p.Backend.ListVersions(ctx, l)
-	return page, s.readResult(ctx, err)
+	return page, s.p.readResult(ctx, err)
 }
 
 // runVersions runs a client of the load against the process, until ctx or the process ends.
 func (p *Process) runVersions(ctx context.Context, l *versions.Load) {
-	ctx, cancel := context.WithCancel(ctx)
+	ctx, cancel := p.bound(ctx)
 	defer cancel()
-	defer context.AfterFunc(p.Context(), cancel)()
 	l.Run(ctx, versionStore{p})
 }
 

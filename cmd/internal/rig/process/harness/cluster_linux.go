@@ -13,7 +13,7 @@ import (
 
 	"catena/chain"
 	"catena/cmd/internal/admin"
-	"catena/cmd/internal/rig/traffic"
+	"catena/cmd/internal/rig/load"
 )
 
 // ClusterConfig configures a Cluster. All fields but Args, DiskSize and DirectIO are required.
@@ -194,7 +194,7 @@ func (c *Cluster) WithCommand(command string) []*Node {
 }
 
 // Gateways returns a client for each node that serves S3.
-func (c *Cluster) Gateways() (all []traffic.Gateway) {
+func (c *Cluster) Gateways() (all []load.Gateway) {
 	for _, n := range c.Select((*Node).HasGateway) {
 		all = append(all, n.Gateway())
 	}

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"catena/cmd/internal/admin"
-	"catena/cmd/internal/rig/traffic"
+	"catena/cmd/internal/rig/load"
 )
 
 // The subcommands that a node can run.
@@ -69,8 +69,8 @@ func (n *Node) listeners() *Options {
 }
 
 // Gateway returns a client for the node's S3 listener.
-func (n *Node) Gateway() traffic.Gateway {
-	return traffic.Gateway{
+func (n *Node) Gateway() load.Gateway {
+	return load.Gateway{
 		Address: n.address(s3Port), Admin: n.address(adminPort), AccessKey: accessKey, SecretKey: secretKey, Transport: n.c.transport,
 	}
 }

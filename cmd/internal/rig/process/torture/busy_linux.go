@@ -27,7 +27,7 @@ func runBusy(ctx context.Context, cfg Config, _ int) (Result, error) {
 			return err
 		}
 		l := t.newLoad(normalPause, true)
-		if err := under(ctx, l, t.cluster.Gateways(), func() error { return burn(ctx, cfg.Length) }); err != nil {
+		if err := t.under(ctx, l, t.cluster.Gateways(), func() error { return burn(ctx, cfg.Length) }); err != nil {
 			return err
 		}
 		after, err := t.cluster.Map()

@@ -10,7 +10,7 @@ import (
 	"catena/chain"
 	"catena/cmd/internal/admin"
 	"catena/cmd/internal/repair"
-	"catena/cmd/internal/rig/workload"
+	"catena/cmd/internal/rig/load"
 )
 
 // This file follows a change to its end, and judges its speed.
@@ -124,7 +124,7 @@ func (c *change) reportCourse(course course, u *users) {
 }
 
 // report is like reportCourse, and also judges the p99 and the estimates. The change includes the failover after a loss.
-func (c *change) report(course course, baseline []workload.Operation, u *users) {
+func (c *change) report(course course, baseline []load.Operation, u *users) {
 	c.reportCourse(course, u)
 	before, during := p99(baseline), p99(u.between(c.began, course.ended))
 	slowdown := float64(during) / float64(before)

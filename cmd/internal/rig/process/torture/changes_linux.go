@@ -7,9 +7,8 @@ import (
 	"time"
 
 	"catena/cmd/internal/admin"
+	"catena/cmd/internal/rig/load"
 	"catena/cmd/internal/rig/process/harness"
-	"catena/cmd/internal/rig/traffic"
-	"catena/cmd/internal/rig/workload"
 )
 
 // changeScenario is a change of a cluster with data.
@@ -114,7 +113,7 @@ func underLoad(begin func(*change, context.Context) (goal, error)) func(*change,
 			return err
 		}
 		c.hadLoad = true
-		err = c.withUsers(ctx, []traffic.Gateway{c.gateway.Gateway()}, steadyBody, func(u *users) error {
+		err = c.withUsers(ctx, []load.Gateway{c.gateway.Gateway()}, steadyBody, func(u *users) error {
 			if c.isTimed {
 				return c.measure(ctx, u, begin)
 			}
@@ -153,7 +152,7 @@ func (c *change) watch(ctx context.Context, u *users, begin func(*change, contex
 
 // measure compares the users' latency before and during a change.
 func (c *change) measure(ctx context.Context, u *users, begin func(*change, context.Context) (goal, error)) error {
-	var before []workload.Operation
+	var before []load.Operation
 	var course course
 	var cpuAtChange cpuTimes
 	cpuAtStart := readCPUTimes()
@@ -179,7 +178,7 @@ func (c *change) reportSteal(before, during float64) {
 	c.logf("  CPU steal time: %.1f %% before the change, %.1f %% during it", before, during)
 }
 
-func (c *change) reportStalls(stalls []stall, before, during []workload.Operation) {
+func (c *change) reportStalls(stalls []stall, before, during []load.Operation) {
 	slowdown := float64(p99(outsideStalls(during, stalls))) / float64(max(p99(outsideStalls(before, stalls)), 1))
 	c.figures["disk_stalls"], c.figures["p99_ratio_outside_stalls"] = len(stalls), slowdown
 	for _, s := range stalls {
@@ -189,7 +188,7 @@ func (c *change) reportStalls(stalls []stall, before, during []workload.Operatio
 }
 
 // baseline returns the users' operations in a period without a change. It asks for the status as often as follow does, because that takes processor time too.
-func (c *change) baseline(ctx context.Context, u *users) ([]workload.Operation, error) {
+func (c *change) baseline(ctx context.Context, u *users) ([]load.Operation, error) {
 	harness.Sleep(ctx, restPeriod)
 	began := time.Now()
 	for time.Since(began) < baselinePeriod {

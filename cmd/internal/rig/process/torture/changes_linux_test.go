@@ -12,9 +12,9 @@ import (
 
 	"catena/chain"
 	"catena/cmd/internal/admin"
+	"catena/cmd/internal/rig/load"
 	"catena/cmd/internal/rig/process/harness"
 	"catena/cmd/internal/rig/replicas"
-	"catena/cmd/internal/rig/workload"
 )
 
 func TestSelectScenarios(t *testing.T) {
@@ -94,18 +94,18 @@ func TestEstimatesAreJudgedAgainstTheRealEnd(t *testing.T) {
 
 func TestAnErrorThatReachesAUserFailsTheRun(t *testing.T) {
 	u := &users{}
-	u.observe(workload.Operation{Name: "get"})
+	u.observe(load.Operation{Name: "get"})
 	require.NoError(t, u.failure())
-	u.observe(workload.Operation{Name: "put", Err: errors.New("503")})
+	u.observe(load.Operation{Name: "put", Err: errors.New("503")})
 	require.ErrorContains(t, u.failure(), "the first is a put")
 }
 
 func TestOnlyOperationsInAStallAreRemoved(t *testing.T) {
-	op := func(start int64) workload.Operation {
-		return workload.Operation{Start: time.Unix(start, 0), Took: 2 * time.Second}
+	op := func(start int64) load.Operation {
+		return load.Operation{Start: time.Unix(start, 0), Took: 2 * time.Second}
 	}
-	got := outsideStalls([]workload.Operation{op(7), op(9), op(11), op(13)}, []stall{{time.Unix(10, 0), time.Unix(12, 0)}})
-	require.Equal(t, []workload.Operation{op(7), op(13)}, got)
+	got := outsideStalls([]load.Operation{op(7), op(9), op(11), op(13)}, []stall{{time.Unix(10, 0), time.Unix(12, 0)}})
+	require.Equal(t, []load.Operation{op(7), op(13)}, got)
 }
 
 func TestStealTime(t *testing.T) {

@@ -9,9 +9,9 @@ import (
 
 	"catena/chain"
 	"catena/cmd/internal/admin"
+	"catena/cmd/internal/rig/load"
 	"catena/cmd/internal/rig/process/harness"
 	"catena/cmd/internal/rig/replicas"
-	"catena/cmd/internal/rig/traffic"
 )
 
 // This file checks the status against the contents of stopped stores.
@@ -100,7 +100,7 @@ func (c *change) auditRepair(ctx context.Context) error {
 func (c *change) auditRepairUnderLoad(ctx context.Context) error {
 	c.logf("%s (%s):", c.name, c.victim.Name)
 	c.hadLoad = true
-	return c.withUsers(ctx, []traffic.Gateway{c.gateway.Gateway()}, steadyBody, func(u *users) error {
+	return c.withUsers(ctx, []load.Gateway{c.gateway.Gateway()}, steadyBody, func(u *users) error {
 		harness.Sleep(ctx, restPeriod)
 		if _, err := c.failDisk(ctx); err != nil {
 			return err

@@ -78,7 +78,7 @@ func (t *trial) round(ctx context.Context, s schedule) error {
 	if n := s.wrongClocks(); n > 0 {
 		t.versions.AllowClockError(n, slices.Max(clockJumps))
 	}
-	if err := under(ctx, l, t.cluster.Gateways(), func() error { return perform(ctx, t.cluster, s) }); err != nil {
+	if err := t.under(ctx, l, t.cluster.Gateways(), func() error { return perform(ctx, t.cluster, s) }); err != nil {
 		return err
 	}
 	v, ended := l.Verdict(), time.Now()

@@ -12,7 +12,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/tablet"
-	"catena/cmd/internal/rig/traffic"
+	"catena/cmd/internal/rig/load"
 )
 
 func TestPairs(t *testing.T) {
@@ -42,9 +42,9 @@ func TestSchedules(t *testing.T) {
 }
 
 func TestALoadWithTooLittleOrAFailureDoesNotPass(t *testing.T) {
-	require.NoError(t, checkNoFailure(traffic.Verdict{Acked: 90, Reads: 90, Lists: 1}, pairLength))
-	require.Error(t, checkNoFailure(traffic.Verdict{Acked: 90, Reads: 90, Lists: 1, Failed: 1}, pairLength))
-	for _, v := range []traffic.Verdict{{Acked: 89, Reads: 90, Lists: 1}, {Acked: 90, Reads: 89, Lists: 1}, {Acked: 90, Reads: 90}} {
+	require.NoError(t, checkNoFailure(load.Verdict{Acked: 90, Reads: 90, Lists: 1}, pairLength))
+	require.Error(t, checkNoFailure(load.Verdict{Acked: 90, Reads: 90, Lists: 1, Failed: 1}, pairLength))
+	for _, v := range []load.Verdict{{Acked: 89, Reads: 90, Lists: 1}, {Acked: 90, Reads: 89, Lists: 1}, {Acked: 90, Reads: 90}} {
 		require.Error(t, checkEnough(v, pairLength))
 	}
 }

@@ -8,20 +8,20 @@ import (
 
 	"catena/chain"
 	"catena/cmd/internal/admin"
-	"catena/cmd/internal/rig/workload"
+	"catena/cmd/internal/rig/load"
 )
 
-// codedPercent is the workload's LargePercent in runs with a code.
+// codedPercent is the share of large bodies in runs with a code.
 const codedPercent = 20
 
 // errNotCoded is returned by a run with Config.Code that has tested only replicated objects.
 var errNotCoded = errors.New("torture: no object was coded")
 
 // codedSet has the objects that were found coded. They stay so, because no load changes a storage class.
-type codedSet map[workload.Object]bool
+type codedSet map[load.Object]bool
 
 // update asks how the objects are stored that are not in the set yet. It returns those that are still replicated.
-func (s codedSet) update(ctx context.Context, client admin.Client, objects []workload.Object) (replicated []workload.Object, err error) {
+func (s codedSet) update(ctx context.Context, client admin.Client, objects []load.Object) (replicated []load.Object, err error) {
 	for _, o := range objects {
 		if s[o] {
 			continue

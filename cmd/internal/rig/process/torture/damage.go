@@ -10,8 +10,8 @@ import (
 	"slices"
 	"time"
 
+	"catena/cmd/internal/rig/load"
 	"catena/cmd/internal/rig/process/harness"
-	"catena/cmd/internal/rig/workload"
 )
 
 const (
@@ -29,7 +29,7 @@ var bodySizes = []int64{600, 3000, 20_000, 60_000, 70_000, 200_000, 600_000}
 // damageRun is a run of Damage.
 type damageRun struct {
 	*run
-	objects []workload.Version
+	objects []load.Content
 	writer  *lightWriter
 	// earlier has the image of each store from its last turn. The masters' log rarely changes within a round.
 	earlier map[int]image
@@ -75,7 +75,7 @@ func Damage(ctx context.Context, cfg Config, n int) (Result, error) {
 
 func newDamageRun(cfg Config) (r *damageRun, err error) {
 	r = &damageRun{
-		objects: make([]workload.Version, damageObjects), earlier: map[int]image{},
+		objects: make([]load.Content, damageObjects), earlier: map[int]image{},
 		found: coverage{}, superseded: map[string]int{}, totals: map[string]int{},
 	}
 	r.log.Limit = math.MaxInt
@@ -260,7 +260,7 @@ func damagePath(object int) string { return fmt.Sprintf("%s/%03d", damageBucket,
 func (r *damageRun) overwrite(ctx context.Context, n int) error {
 	r.recent = r.rng.Perm(damageObjects)[:n]
 	for _, i := range r.recent {
-		r.objects[i] = workload.Version{Seed: uint64(r.res.Acked)<<32 | bodyMark, Size: bodySizes[r.rng.IntN(len(bodySizes))]}
+		r.objects[i] = load.Content{Seed: uint64(r.res.Acked)<<32 | bodyMark, Size: bodySizes[r.rng.IntN(len(bodySizes))]}
 		if err := r.gateway().Put(ctx, damagePath(i), r.objects[i].Bytes()); err != nil {
 			return fmt.Errorf("torture: put %s: %w", damagePath(i), err)
 		}
@@ -277,7 +277,7 @@ func (r *damageRun) read(ctx context.Context, n int) error {
 		for attempt := 1; ; attempt++ {
 			got, err := r.gateway().Get(ctx, damagePath(i))
 			if !bytes.HasPrefix(want, got) || err == nil && len(got) != len(want) {
-				return fmt.Errorf("%w: %s is missing or has wrong bytes", workload.ErrContradiction, damagePath(i))
+				return fmt.Errorf("%w: %s is missing or has wrong bytes", load.ErrContradiction, damagePath(i))
 			}
 			if err == nil {
 				break

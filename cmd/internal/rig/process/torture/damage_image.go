@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"catena/cmd/internal/rig/workload"
+	"catena/cmd/internal/rig/load"
 )
 
 // This file finds the live bytes of a data directory without the store's code, so that a bug there cannot hide damage.
@@ -133,7 +133,7 @@ func (img image) predecessor(r region) []byte {
 }
 
 // copies returns the intact copies of each object's body.
-func (img image) copies(objects []workload.Version) [][]region {
+func (img image) copies(objects []load.Content) [][]region {
 	found := make([][]region, len(objects))
 	mark := binary.LittleEndian.AppendUint32(nil, bodyMark)
 	for _, name := range img.matching(segmentGlob) {
@@ -141,7 +141,7 @@ func (img image) copies(objects []workload.Version) [][]region {
 		for _, rest, ok := bytes.Cut(b, mark); ok; _, rest, ok = bytes.Cut(rest, mark) {
 			at := len(b) - len(rest) - len(mark)
 			seed := binary.LittleEndian.Uint64(padded(b, at, at+8))
-			i := slices.IndexFunc(objects, func(v workload.Version) bool { return v.Seed == seed })
+			i := slices.IndexFunc(objects, func(v load.Content) bool { return v.Seed == seed })
 			if i < 0 {
 				continue
 			}
@@ -158,7 +158,7 @@ func (img image) copies(objects []workload.Version) [][]region {
 }
 
 // live returns the regions that are certainly live, by kind. A body with several copies is left out, because some are garbage.
-func (img image) live(objects []workload.Version) map[regionKind][]region {
+func (img image) live(objects []load.Content) map[regionKind][]region {
 	live := map[regionKind][]region{}
 	add := func(r region) {
 		if r.from < r.to && !slices.Contains(live[r.kind], r) {

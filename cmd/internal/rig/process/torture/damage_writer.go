@@ -8,8 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"catena/cmd/internal/rig/traffic"
-	"catena/cmd/internal/rig/workload"
+	"catena/cmd/internal/rig/load"
 )
 
 const (
@@ -22,7 +21,7 @@ const (
 
 // lightWriter puts and deletes objects during damage, restarts and repairs. Its requests may fail, but acknowledged ones must last.
 type lightWriter struct {
-	gateway traffic.Gateway
+	gateway load.Gateway
 	stop    func()
 
 	// mu is held during each step and each check.
@@ -35,7 +34,7 @@ type lightWriter struct {
 	next int
 }
 
-func startLightWriter(ctx context.Context, g traffic.Gateway) *lightWriter {
+func startLightWriter(ctx context.Context, g load.Gateway) *lightWriter {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	w := &lightWriter{gateway: g, exists: map[int]bool{}, stop: func() { cancel(); running.Wait() }}
@@ -53,7 +52,7 @@ func lightPath(n int) string { return fmt.Sprintf("%s/light/%d", damageBucket, n
 // lightBody returns bodies for rows, the log and chunks in turn.
 func lightBody(n int) []byte {
 	sizes := []int64{100, 3000, 100, 3000, 70_000}
-	return workload.Version{Seed: uint64(n), Size: sizes[n%len(sizes)]}.Bytes()
+	return load.Content{Seed: uint64(n), Size: sizes[n%len(sizes)]}.Bytes()
 }
 
 func (w *lightWriter) step(ctx context.Context) {
@@ -92,9 +91,9 @@ func (w *lightWriter) check(ctx context.Context) error {
 		case err != nil:
 			return fmt.Errorf("torture: get %s: %w", lightPath(n), err)
 		case exists && !bytes.Equal(got, lightBody(n)):
-			return fmt.Errorf("%w: %s is missing or has wrong bytes", workload.ErrContradiction, lightPath(n))
+			return fmt.Errorf("%w: %s is missing or has wrong bytes", load.ErrContradiction, lightPath(n))
 		case !exists && len(got) > 0:
-			return fmt.Errorf("%w: %s was deleted, and is back", workload.ErrContradiction, lightPath(n))
+			return fmt.Errorf("%w: %s was deleted, and is back", load.ErrContradiction, lightPath(n))
 		case !exists:
 			delete(w.exists, n)
 		}

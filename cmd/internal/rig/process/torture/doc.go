@@ -1,5 +1,5 @@
 // Package torture tests a catena process under load with kills, power cuts and lost directories.
-// The writers of package workload record what was acknowledged. After each round, the package
+// The writers of package load record what was acknowledged. After each round, the package
 // checks that no acknowledged write is lost and no partial write is visible.
 //
 // A siege runs the attacks of package siege and measures how they affect normal clients.

@@ -11,9 +11,8 @@ import (
 
 	"catena/chain"
 	"catena/chain/tablet"
+	"catena/cmd/internal/rig/load"
 	"catena/cmd/internal/rig/process/harness"
-	"catena/cmd/internal/rig/traffic"
-	"catena/cmd/internal/rig/workload"
 )
 
 // eventsPerCluster limits the faults of one cluster, like roundsPerCluster. A store returns as the tail
@@ -62,7 +61,7 @@ func (f *failover) useCluster(ctx context.Context, more func() bool) (err error)
 		}
 	}
 	l := f.newLoad(lightPause, false)
-	err = under(ctx, l, c.Gateways(), func() error {
+	err = f.under(ctx, l, c.Gateways(), func() error {
 		// The first event happens even if time ran out during the start. Its probes write the chunks that the comparison needs.
 		for i := 0; i == 0 || i < eventsPerCluster && more(); i++ {
 			if err := f.event(ctx); err != nil {
@@ -202,7 +201,7 @@ func (f *failover) strike(ctx context.Context, t target) (undo func() error, err
 
 // probe is a client that waits for each response, and repeats a failed request at once.
 type probe struct {
-	gateway traffic.Gateway
+	gateway load.Gateway
 	value   []byte
 }
 
@@ -229,7 +228,7 @@ func (p probe) get(ctx context.Context, bucket string) error {
 		return err
 	})
 	if err == nil && !bytes.Equal(got, p.value) {
-		err = fmt.Errorf("%w: %s has %.20q instead of %.20q", workload.ErrContradiction, bucket, got, p.value)
+		err = fmt.Errorf("%w: %s has %.20q instead of %.20q", load.ErrContradiction, bucket, got, p.value)
 	}
 	return err
 }

@@ -37,7 +37,7 @@ func runGrow(ctx context.Context, cfg Config, rounds int) (Result, error) {
 				return err
 			}
 			l := t.newLoad(lightPause, true)
-			err := under(ctx, l, t.cluster.Gateways(), func() (err error) {
+			err := t.under(ctx, l, t.cluster.Gateways(), func() (err error) {
 				f, err = t.growAndShrink(ctx, name)
 				return err
 			})

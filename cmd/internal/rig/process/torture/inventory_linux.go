@@ -13,8 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"catena/chain/tablet"
-	"catena/cmd/internal/rig/traffic"
-	"catena/cmd/internal/rig/workload"
+	"catena/cmd/internal/rig/load"
 )
 
 const (
@@ -25,14 +24,14 @@ const (
 // item is an object with the content that it must have.
 type item struct {
 	path string
-	workload.Version
+	load.Content
 }
 
 func (o item) isInline() bool { return o.Size <= tablet.MaxInline }
 
 // inventory writes objects of mixed sizes, and knows their exact total. It is safe for concurrent use.
 type inventory struct {
-	gateway traffic.Gateway
+	gateway load.Gateway
 	// live is the size of all objects. written is the size of all acknowledged PUTs.
 	live, written  atomic.Int64
 	acked, refused atomic.Int64
@@ -55,7 +54,7 @@ func (v *inventory) newItem() item {
 		least, most = 100, 4<<10
 	}
 	seed := v.rng.Uint64() | 1
-	return item{fmt.Sprintf("%s/%016x", inventoryBucket, seed), workload.Version{Seed: seed, Size: least + v.rng.Int64N(most-least+1)}}
+	return item{fmt.Sprintf("%s/%016x", inventoryBucket, seed), load.Content{Seed: seed, Size: least + v.rng.Int64N(most-least+1)}}
 }
 
 // take removes a random object from idle, which must not be empty.
@@ -95,7 +94,7 @@ func (v *inventory) put(ctx context.Context, o item, oldSize int64) error {
 
 func (v *inventory) overwriteOne(ctx context.Context) error {
 	old := v.take()
-	return v.put(ctx, item{old.path, v.newItem().Version}, old.Size)
+	return v.put(ctx, item{old.path, v.newItem().Content}, old.Size)
 }
 
 func (v *inventory) deleteOne(ctx context.Context) error {
@@ -116,7 +115,7 @@ func (v *inventory) check(ctx context.Context, o item) (received time.Time, err 
 		return received, fmt.Errorf("torture: get %s: %w", o.path, err)
 	}
 	if !bytes.Equal(got, o.Bytes()) {
-		return received, fmt.Errorf("%w: %s has %d bytes that are not %s", workload.ErrContradiction, o.path, len(got), o.Version)
+		return received, fmt.Errorf("%w: %s has %d bytes that are not %s", load.ErrContradiction, o.path, len(got), o.Content)
 	}
 	return received, nil
 }
@@ -147,11 +146,11 @@ func (v *inventory) fill(ctx context.Context) error {
 			return false, nil
 		}
 		// The server may close the connection while the client still sends a refused body.
-		if !traffic.HadNoEffect(err) && o.isInline() {
+		if !load.HadNoEffect(err) && o.isInline() {
 			return false, err
 		}
 		v.record(item{path: o.path})
-		return traffic.IsFull(err) && o.isInline(), nil
+		return load.IsFull(err) && o.isInline(), nil
 	})
 }
 

@@ -60,8 +60,8 @@ func (o *outage) serveWithoutMasters(ctx context.Context) error {
 	l, gateways := o.newLoad(normalPause, true), o.cluster.Gateways()
 	restarted := o.cluster.WithCommand(harness.RoleS3API)[1]
 	half := func() error { harness.Sleep(ctx, o.Length/2); return nil }
-	err := under(ctx, l, gateways[:1], func() error {
-		err := under(ctx, l, gateways[1:], func() error {
+	err := o.under(ctx, l, gateways[:1], func() error {
+		err := o.under(ctx, l, gateways[1:], func() error {
 			harness.Sleep(ctx, 2*time.Second)
 			if err := each(o.masters, (*harness.Node).Stop); err != nil {
 				return err
@@ -74,7 +74,7 @@ func (o *outage) serveWithoutMasters(ctx context.Context) error {
 		if err := o.restart(ctx, restarted); err != nil {
 			return err
 		}
-		return under(ctx, l, gateways[1:], half)
+		return o.under(ctx, l, gateways[1:], half)
 	})
 	if err != nil {
 		return err
@@ -103,7 +103,7 @@ func (o *outage) loseStore(ctx context.Context) error {
 	c, l := o.cluster, o.newLoad(normalPause, false)
 	victim := anyOf(o.rng, c.WithCommand(harness.RoleObjectd))
 	o.rng.Shuffle(len(o.masters), func(i, j int) { o.masters[i], o.masters[j] = o.masters[j], o.masters[i] })
-	err := under(ctx, l, c.Gateways(), func() error {
+	err := o.under(ctx, l, c.Gateways(), func() error {
 		harness.Sleep(ctx, time.Second)
 		if err := victim.Kill(); err != nil {
 			return err
@@ -147,7 +147,7 @@ func (o *outage) moveAll(ctx context.Context) error {
 	o.note("readdress_s", "the cluster has formed with new addresses", begin)
 	const length = 5 * time.Second
 	l := o.newLoad(normalPause, true)
-	if err := under(ctx, l, c.Gateways(), func() error { harness.Sleep(ctx, length); return nil }); err != nil {
+	if err := o.under(ctx, l, c.Gateways(), func() error { harness.Sleep(ctx, length); return nil }); err != nil {
 		return err
 	}
 	if err := checkNoFailure(l.Verdict(), length); err != nil {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/HdrHistogram/hdrhistogram-go"
 
-	"catena/cmd/internal/rig/workload"
+	"catena/cmd/internal/rig/load"
 )
 
 // clientInterval is the average time between the starts of two operations of a client. With it,
@@ -46,7 +46,7 @@ type phase struct {
 
 func newPhase(name string) *phase {
 	p := &phase{name: name, latency: map[string]*hdrhistogram.Histogram{}}
-	for _, op := range workload.Operations {
+	for _, op := range load.Operations {
 		p.latency[op] = hdrhistogram.New(1, (2 * clientTimeout).Microseconds(), 3)
 	}
 	return p
@@ -55,7 +55,7 @@ func newPhase(name string) *phase {
 // observe records an operation, corrected for coordinated omission: a client that waits 10 s for a
 // response sends nothing else meanwhile, so the wait would be a single sample among thousands.
 // Therefore it counts once for each operation that the client would have started in that time.
-func (p *phase) observe(op workload.Operation) {
+func (p *phase) observe(op load.Operation) {
 	took := min(max(op.Took, time.Microsecond), 2*clientTimeout)
 	_ = p.latency[op.Name].RecordCorrectedValue(took.Microseconds(), clientInterval.Microseconds()) // within range
 	if op.Err != nil {
@@ -66,7 +66,7 @@ func (p *phase) observe(op workload.Operation) {
 
 // noteFailure keeps the first failure, or the first wrong response if there is one.
 func (p *phase) noteFailure(err error) {
-	if p.failure == nil || errors.Is(err, workload.ErrContradiction) && !errors.Is(p.failure, workload.ErrContradiction) {
+	if p.failure == nil || errors.Is(err, load.ErrContradiction) && !errors.Is(p.failure, load.ErrContradiction) {
 		p.failure = err
 	}
 }
@@ -102,7 +102,7 @@ func (p *phase) percentile(op string, q float64) float64 {
 func (p *phase) line(quiet *phase) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s for %s: ", p.name, p.duration.Round(time.Second))
-	for _, op := range workload.Operations {
+	for _, op := range load.Operations {
 		fmt.Fprintf(&b, "%s %s (%s), ", op, p.latencies(op), quiet.latencies(op))
 	}
 	fmt.Fprintf(&b, "%d failed, %d MiB, clients %.0f%% and attackers %.0f%% of a core", p.failed, p.memory>>20, p.share(p.clients), p.share(p.attackers))

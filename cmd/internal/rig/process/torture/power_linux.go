@@ -113,11 +113,11 @@ func (r *run) loseRunning(ctx context.Context, d *disks, i int, lose func() erro
 	if err := r.verify(ctx, "losing it while running"); err != nil {
 		return err
 	}
-	before := r.load.Acked()
+	before := r.load.Verdict().Acked
 	if err := r.work(ctx, 500*time.Millisecond, time.Second, func() error { return nil }); err != nil {
 		return err
 	}
-	if r.load.Acked() == before {
+	if r.load.Verdict().Acked == before {
 		return fmt.Errorf("torture: no write was acknowledged after the loss")
 	}
 	if err := r.srv.Stop(40 * time.Second); err != nil {

@@ -37,7 +37,7 @@ func runRolling(ctx context.Context, cfg Config, rounds int) (Result, error) {
 			}
 			// The clients of this load never retry, so they can check that no read is stale while leases change hands.
 			l, gateways := t.newLoad(lightPause, true), t.cluster.Gateways()
-			err := under(ctx, l, gateways, func() error {
+			err := t.under(ctx, l, gateways, func() error {
 				return t.withUsers(ctx, gateways, largeBody, func(u *users) (err error) {
 					f, err = t.restartAll(ctx, name, u)
 					return err

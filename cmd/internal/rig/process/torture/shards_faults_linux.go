@@ -13,9 +13,8 @@ import (
 
 	"catena/chain"
 	"catena/cmd/internal/admin"
+	"catena/cmd/internal/rig/load"
 	"catena/cmd/internal/rig/process/harness"
-	"catena/cmd/internal/rig/traffic"
-	"catena/cmd/internal/rig/workload"
 )
 
 // This file loses the disks of a coded cluster, replaces them, and interrupts the repair.
@@ -57,8 +56,8 @@ func (l *shardLoss) underLoad(ctx context.Context, f func(*users) error) error {
 	if err != nil {
 		return err
 	}
-	for _, load := range stopped.loads {
-		if err := l.awaitCoded(ctx, load.Objects(chain.MinCoded)); err != nil {
+	for _, user := range stopped.loads {
+		if err := l.awaitCoded(ctx, user.Objects(chain.MinCoded)); err != nil {
 			return err
 		}
 	}
@@ -121,7 +120,7 @@ func (l *shardLoss) replaceHost(ctx context.Context, old *harness.Node, disks in
 const minDegradedBytes = 48 << 20
 
 // workDegraded reads and writes while disks are missing. It returns the objects that it has added to the stock.
-func (l *shardLoss) workDegraded(ctx context.Context, u *users) (added []workload.Object, err error) {
+func (l *shardLoss) workDegraded(ctx context.Context, u *users) (added []load.Object, err error) {
 	err = l.observeDuring(ctx, func() error {
 		if added, err = l.addStock(ctx, max(l.Data/4, minDegradedBytes)); err != nil {
 			return err
@@ -139,7 +138,7 @@ func (l *shardLoss) workDegraded(ctx context.Context, u *users) (added []workloa
 }
 
 // checkWaiting checks that objects are replicated, and that the status counts them as waiting for conversion.
-func (l *shardLoss) checkWaiting(ctx context.Context, objects []workload.Object) error {
+func (l *shardLoss) checkWaiting(ctx context.Context, objects []load.Object) error {
 	replicated, err := l.coded.update(ctx, l.gateway.Admin(), objects)
 	if err != nil {
 		return err
@@ -220,7 +219,7 @@ func (l *shardLoss) readDuringOutage(ctx context.Context) error {
 	if err := reads.Wait(); err != nil {
 		return err
 	}
-	i := slices.IndexFunc(refusals, traffic.HadNoEffect)
+	i := slices.IndexFunc(refusals, load.HadNoEffect)
 	if i < 0 {
 		return fmt.Errorf("torture: no read got an error response; the first: %v", refusals[0])
 	}
@@ -232,10 +231,10 @@ func (l *shardLoss) readDuringOutage(ctx context.Context) error {
 func checkRefused(o item, got []byte, readErr error) error {
 	switch {
 	case !bytes.HasPrefix(o.Bytes(), got):
-		return fmt.Errorf("%w: %s has %d bytes that are not %s", workload.ErrContradiction, o.path, len(got), o.Version)
+		return fmt.Errorf("%w: %s has %d bytes that are not %s", load.ErrContradiction, o.path, len(got), o.Content)
 	case readErr == nil:
-		return fmt.Errorf("%w: %s lacks three shards, but a read returns %d bytes without an error", workload.ErrContradiction, o.path, len(got))
-	case !traffic.HadNoEffect(readErr) && !errors.Is(readErr, io.ErrUnexpectedEOF):
+		return fmt.Errorf("%w: %s lacks three shards, but a read returns %d bytes without an error", load.ErrContradiction, o.path, len(got))
+	case !load.HadNoEffect(readErr) && !errors.Is(readErr, io.ErrUnexpectedEOF):
 		return fmt.Errorf("torture: get %s: want 503, or a response that breaks off: %w", o.path, readErr)
 	}
 	return nil

@@ -9,8 +9,8 @@ import (
 
 	"catena/chain"
 	"catena/cmd/internal/admin"
+	"catena/cmd/internal/rig/load"
 	"catena/cmd/internal/rig/process/harness"
-	"catena/cmd/internal/rig/workload"
 )
 
 // This file prepares the scenarios of -mode shards. Each has a new cluster with the default code on six disks, so every
@@ -156,10 +156,10 @@ func (l *shardLoss) fillStock(ctx context.Context) error {
 }
 
 // addStock writes objects of 1 to 3 MiB until they have the given total size. One in sixteen has two chunks instead.
-func (l *shardLoss) addStock(ctx context.Context, total int64) (added []workload.Object, err error) {
+func (l *shardLoss) addStock(ctx context.Context, total int64) (added []load.Object, err error) {
 	for total > 0 {
 		n := len(l.stock.idle)
-		v := workload.Version{Seed: l.rng.Uint64() | 1, Size: chain.MinCoded + l.rng.Int64N(2<<20)}
+		v := load.Content{Seed: l.rng.Uint64() | 1, Size: chain.MinCoded + l.rng.Int64N(2<<20)}
 		if n%16 == 1 {
 			v.Size += chain.MaxChunk
 		}
@@ -173,13 +173,13 @@ func (l *shardLoss) addStock(ctx context.Context, total int64) (added []workload
 	return added, nil
 }
 
-func (o item) object() workload.Object {
+func (o item) object() load.Object {
 	bucket, key, _ := strings.Cut(o.path, "/")
-	return workload.Object{Bucket: bucket, Key: key, Version: o.Version}
+	return load.Object{Bucket: bucket, Key: key, Content: o.Content}
 }
 
 // awaitCoded waits until the objects are coded.
-func (l *shardLoss) awaitCoded(ctx context.Context, objects []workload.Object) error {
+func (l *shardLoss) awaitCoded(ctx context.Context, objects []load.Object) error {
 	return l.cluster.Poll(ctx, "all large objects are coded", changeWithin, func(ctx context.Context) error {
 		replicated, err := l.coded.update(ctx, l.gateway.Admin(), objects)
 		if err == nil && len(replicated) > 0 {

@@ -10,7 +10,7 @@ import (
 
 	"catena/chain"
 	"catena/cmd/internal/admin"
-	"catena/cmd/internal/rig/workload"
+	"catena/cmd/internal/rig/load"
 )
 
 func TestACodedStatusMayNotClaimTooMuchHealth(t *testing.T) {
@@ -43,10 +43,10 @@ func TestACodedStatusMayNotClaimTooMuchHealth(t *testing.T) {
 }
 
 func TestAReadDuringAnOutageMustFailClearly(t *testing.T) {
-	o := item{"bucket/key", workload.Version{Seed: 1, Size: 100}}
+	o := item{"bucket/key", load.Content{Seed: 1, Size: 100}}
 	require.NoError(t, checkRefused(o, o.Bytes()[:50], io.ErrUnexpectedEOF))
-	require.ErrorIs(t, checkRefused(o, make([]byte, 50), io.ErrUnexpectedEOF), workload.ErrContradiction)
-	require.ErrorIs(t, checkRefused(o, nil, nil), workload.ErrContradiction, "the object is said to be absent")
+	require.ErrorIs(t, checkRefused(o, make([]byte, 50), io.ErrUnexpectedEOF), load.ErrContradiction)
+	require.ErrorIs(t, checkRefused(o, nil, nil), load.ErrContradiction, "the object is said to be absent")
 	require.Error(t, checkRefused(o, nil, context.DeadlineExceeded))
 }
 

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"catena/cmd/internal/admin"
+	"catena/cmd/internal/rig/load"
 	"catena/cmd/internal/rig/process/harness"
-	"catena/cmd/internal/rig/workload"
 )
 
 // This file follows the repair of a coded cluster. It either interrupts the repair, or measures it.
@@ -46,7 +46,7 @@ func (p *killPlan) isDue(progress float64) bool {
 const aimEvery = 30 * time.Millisecond
 
 // repairWithKills replaces the lost disks, and kills processes until all shards are rebuilt and the given objects are converted.
-func (l *shardLoss) repairWithKills(ctx context.Context, replicated []workload.Object) error {
+func (l *shardLoss) repairWithKills(ctx context.Context, replicated []load.Object) error {
 	if err := l.replace(ctx, l.lost...); err != nil {
 		return err
 	}

@@ -12,9 +12,9 @@ import (
 	"syscall"
 	"time"
 
+	"catena/cmd/internal/rig/load"
 	"catena/cmd/internal/rig/process/harness"
 	"catena/cmd/internal/rig/process/siege"
-	"catena/cmd/internal/rig/workload"
 )
 
 // recoveryTime bounds how long the server may take to recover from an attack.
@@ -91,11 +91,8 @@ func newSiege(cfg Config) (*siegeRun, error) {
 	}
 	s := &siegeRun{run: r, quiet: newPhase("quiet")}
 	r.options.Log = io.MultiWriter(&s.log, r.options.Log)
-	return s, r.newLoad(workload.Config{
-		MaxSize:   2 << 20,
-		Transport: &reconnecting{next: newTransport()},
-		Client:    &workload.Client{Interval: clientInterval, Timeout: clientTimeout, Observe: s.observe},
-	})
+	users := load.Users(load.Writers(r.Writers, r.Keys, 2<<20, 0), clientInterval, clientTimeout)
+	return s, r.newLoad(users, &reconnecting{next: newTransport()}, s.observe)
 }
 
 // reconnecting closes the connection after every 20th request, since real clients reconnect from
@@ -113,7 +110,7 @@ func (r *reconnecting) RoundTrip(req *http.Request) (*http.Response, error) {
 	return r.next.RoundTrip(req)
 }
 
-func (s *siegeRun) observe(op workload.Operation) {
+func (s *siegeRun) observe(op load.Operation) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.current.observe(op)
@@ -159,7 +156,7 @@ func (s *siegeRun) phase(ctx context.Context, name string, length time.Duration,
 	if attack != nil {
 		wg.Go(func() { report, p.incomplete = attack(ctx) })
 	}
-	wg.Go(func() { s.load.Run(ctx) })
+	wg.Go(func() { s.load.Run(ctx, s.sdk) })
 	done := make(chan struct{})
 	go func() { wg.Wait(); close(done) }()
 	s.watch(p, done, cancel)
@@ -260,7 +257,7 @@ func (s *siegeRun) figures() map[string]any {
 	s.logf("%s", judged.line(s.quiet))
 	p99 := func(p *phase) map[string]string {
 		out := map[string]string{}
-		for _, op := range workload.Operations {
+		for _, op := range load.Operations {
 			out[op] = fmt.Sprintf("%s (%s)", millis(p.percentile(op, 99)), millis(s.quiet.percentile(op, 99)))
 		}
 		return out

@@ -11,16 +11,16 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"catena/cmd/internal/rig/load"
 	"catena/cmd/internal/rig/process/siege"
-	"catena/cmd/internal/rig/workload"
 )
 
 // phaseOf is a phase in which every operation took as long, n times each.
 func phaseOf(name string, took time.Duration, n int) *phase {
 	p := newPhase(name)
-	for _, op := range workload.Operations {
+	for _, op := range load.Operations {
 		for range n {
-			p.observe(workload.Operation{Name: op, Took: took})
+			p.observe(load.Operation{Name: op, Took: took})
 		}
 	}
 	p.memory, p.duration = 1, time.Minute
@@ -30,7 +30,7 @@ func phaseOf(name string, took time.Duration, n int) *phase {
 func TestSiegeVerdict(t *testing.T) {
 	const ms = time.Millisecond
 	isLatency := regexp.MustCompile(`p9\d|median|samples`)
-	observe := func(p *phase, n int, op workload.Operation) {
+	observe := func(p *phase, n int, op load.Operation) {
 		for range n {
 			p.observe(op)
 		}
@@ -41,39 +41,39 @@ func TestSiegeVerdict(t *testing.T) {
 		want  string // part of the verdict or of a missed goal; empty for neither
 	}{
 		"passes":              {func(_, _, _ *phase) {}, ""},
-		"one slow in hundred": {func(_, one, _ *phase) { observe(one, 5, workload.Operation{Name: "get", Took: 70 * ms}) }, ""},
+		"one slow in hundred": {func(_, one, _ *phase) { observe(one, 5, load.Operation{Name: "get", Took: 70 * ms}) }, ""},
 		"p99 over the whole siege": {func(_, one, other *phase) {
-			observe(one, 20, workload.Operation{Name: "get", Took: 31 * ms})
-			observe(other, 20, workload.Operation{Name: "get", Took: 31 * ms})
+			observe(one, 20, load.Operation{Name: "get", Took: 31 * ms})
+			observe(other, 20, load.Operation{Name: "get", Took: 31 * ms})
 		}, "all attacks: get: p99"},
 		"p95 of one attack": {func(_, one, other *phase) {
-			observe(one, 60, workload.Operation{Name: "list", Took: 31 * ms})
-			observe(other, 10_000, workload.Operation{Name: "list", Took: 9 * ms})
+			observe(one, 60, load.Operation{Name: "list", Took: 31 * ms})
+			observe(other, 10_000, load.Operation{Name: "list", Took: 9 * ms})
 		}, "one: list: p95"},
 		"all clients wait for one answer": {func(_, one, _ *phase) {
-			observe(one, 8, workload.Operation{Name: "put", Took: 9 * time.Second})
+			observe(one, 8, load.Operation{Name: "put", Took: 9 * time.Second})
 		}, "one: put: p95"},
 		"slow beside many attacks": {func(_, one, _ *phase) {
 			one.saturated = true
-			observe(one, 60, workload.Operation{Name: "list", Took: 900 * ms})
+			observe(one, 60, load.Operation{Name: "list", Took: 900 * ms})
 		}, ""},
 		"standstill beside many attacks": {func(_, one, _ *phase) {
 			one.saturated = true
-			observe(one, 600, workload.Operation{Name: "list", Took: 1100 * ms})
+			observe(one, 600, load.Operation{Name: "list", Took: 1100 * ms})
 		}, "one: list: the median"},
 		"a failed operation": {func(_, _, other *phase) {
-			observe(other, 1, workload.Operation{Name: "put", Took: ms, Err: errors.New("refused")})
+			observe(other, 1, load.Operation{Name: "put", Took: ms, Err: errors.New("refused")})
 		}, "other: 1 operations failed for good, the first: put after 1ms: refused"},
 		"a failed operation without attack": {func(quiet, _, _ *phase) {
-			observe(quiet, 1, workload.Operation{Name: "put", Took: ms, Err: errors.New("refused")})
+			observe(quiet, 1, load.Operation{Name: "put", Took: ms, Err: errors.New("refused")})
 		}, "quiet: 1 operations failed"},
 		"a wrong answer after a refusal": {func(_, one, _ *phase) {
-			observe(one, 1, workload.Operation{Name: "put", Err: errors.New("refused")})
-			observe(one, 1, workload.Operation{Name: "get", Err: fmt.Errorf("%w: LOST k", workload.ErrContradiction)})
+			observe(one, 1, load.Operation{Name: "put", Err: errors.New("refused")})
+			observe(one, 1, load.Operation{Name: "get", Err: fmt.Errorf("%w: LOST k", load.ErrContradiction)})
 		}, "LOST k"},
 		"memory":               {func(_, one, _ *phase) { one.memory = siegeMemory + 1 }, "one: the server took"},
 		"memory not measured":  {func(_, one, _ *phase) { one.memory = 0 }, "one: the server's memory was not measured"},
-		"lost, or down":        {func(_, one, _ *phase) { one.recoveryErr = workload.ErrContradiction }, "one: afterwards: workload: contradicts"},
+		"lost, or down":        {func(_, one, _ *phase) { one.recoveryErr = load.ErrContradiction }, "one: afterwards: load: contradicts"},
 		"an incomplete attack": {func(_, one, _ *phase) { one.incomplete = errors.New("3 of 4") }, "one: tested nothing: 3 of 4"},
 		"a lost leader":        {func(_, one, _ *phase) { one.leadersLost = 1 }, "one: the masters lost their leader"},
 		"too few samples": {func(quiet, _, _ *phase) {

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"catena/cmd/internal/rig/workload"
+	"catena/cmd/internal/rig/load"
 )
 
 const (
@@ -62,7 +62,7 @@ func missedLatencyGoals(quiet *phase, attacks []*phase) (misses []string) {
 		all.merge(a)
 		misses = append(misses, slowdowns(a, quiet, 95)...)
 	}
-	for _, op := range workload.Operations {
+	for _, op := range load.Operations {
 		if n := min(quiet.samples(op), all.samples(op)); n < siegeSamples && all.duration > 0 {
 			misses = append(misses, fmt.Sprintf("%s: %d samples are too few for a p99: the siege was too short", op, n))
 		}
@@ -96,7 +96,7 @@ func violations(p *phase) (errs []error) {
 
 // standstills describes each operation whose median exceeds siegeMedian.
 func standstills(p *phase) (misses []string) {
-	for _, op := range workload.Operations {
+	for _, op := range load.Operations {
 		if is := p.percentile(op, 50); is > siegeMedian {
 			misses = append(misses, fmt.Sprintf("%s: %s: the median is %s ms, the goal %d", p.name, op, millis(is), siegeMedian))
 		}
@@ -107,7 +107,7 @@ func standstills(p *phase) (misses []string) {
 // slowdowns describes each operation whose percentile exceeds the goal for the p99. It
 // ignores operations with too few samples.
 func slowdowns(p, quiet *phase, percentile float64) (misses []string) {
-	for _, op := range workload.Operations {
+	for _, op := range load.Operations {
 		if min(quiet.samples(op), p.samples(op)) < siegeSamples {
 			continue
 		}

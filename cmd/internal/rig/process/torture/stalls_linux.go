@@ -9,8 +9,8 @@ import (
 	"syscall"
 	"time"
 
+	"catena/cmd/internal/rig/load"
 	"catena/cmd/internal/rig/process/harness"
-	"catena/cmd/internal/rig/workload"
 )
 
 // All disks of a cluster are files on one real disk. If that stalls, all writes wait, and two stalls can decide the p99 of a
@@ -61,8 +61,8 @@ func probeDisk(ctx context.Context, file *os.File) (stalls []stall, err error) {
 }
 
 // outsideStalls removes the operations that overlap a stall.
-func outsideStalls(ops []workload.Operation, stalls []stall) []workload.Operation {
-	return slices.DeleteFunc(ops, func(op workload.Operation) bool {
+func outsideStalls(ops []load.Operation, stalls []stall) []load.Operation {
+	return slices.DeleteFunc(ops, func(op load.Operation) bool {
 		return slices.ContainsFunc(stalls, func(s stall) bool { return op.Start.Before(s.to) && op.Start.Add(op.Took).After(s.from) })
 	})
 }

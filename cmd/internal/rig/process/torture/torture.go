@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/cmd/internal/rig/load"
 	"catena/cmd/internal/rig/process/harness"
 	"catena/cmd/internal/rig/versions"
-	"catena/cmd/internal/rig/workload"
 )
 
 // Config configures a run.
@@ -128,7 +128,8 @@ type run struct {
 	// options are used for every start of the server.
 	options harness.Options
 	srv     *harness.Server
-	load    *workload.Load
+	load    *load.Load
+	sdk     *load.SDK
 	res     Result
 	// versions is nil in a siege. Its clients use transport.
 	versions  *versions.Load
@@ -148,13 +149,13 @@ func newRun(cfg Config, dirs []string) (*run, error) {
 	if cfg.Splits {
 		r.options.Args = append(r.options.Args, "--split-size", "16KiB")
 	}
-	load, moreSizes := workload.Config{MaxSize: 12 << 20, Transport: newTransport()}, []int(nil)
+	largePercent, moreSizes := 0, []int(nil)
 	if !cfg.Code.IsZero() {
 		r.options.Args = append(r.options.Args, "--coded", cfg.Code.String())
-		r.coded, load.LargePercent, moreSizes = codedSet{}, codedPercent, []int{chain.MinCoded}
+		r.coded, largePercent, moreSizes = codedSet{}, codedPercent, []int{chain.MinCoded}
 	}
 	r.versions, r.transport = newVersions(cfg.Seed, 40*time.Millisecond, moreSizes...), newTransport()
-	return r, r.newLoad(load)
+	return r, r.newLoad(load.Writers(r.Writers, r.Keys, 12<<20, largePercent), newTransport(), nil)
 }
 
 // newRunWithoutLoad returns a run without a load.
@@ -167,13 +168,17 @@ func newRunWithoutLoad(cfg Config, dirs []string) (*run, error) {
 	return r, r.options.SetDefaults()
 }
 
-// newLoad creates the load of the run. c has the settings in which loads differ.
-func (r *run) newLoad(c workload.Config) (err error) {
-	c.Endpoint, c.AccessKey, c.SecretKey, c.Bucket = r.options.S3, r.options.AccessKey, r.options.SecretKey, "torture"
-	c.Writers, c.KeysPerWriter, c.Seed = r.Writers, r.Keys, r.Seed
-	c.Idle = func(ctx context.Context) error { return r.srv.WaitIdle(ctx) }
-	c.Healthy = r.checkHealthy
-	r.load, err = workload.New(c)
+const runBucket = "torture"
+
+// newLoad creates the load of the run. Clients that are observed are users, whose SDK retries.
+func (r *run) newLoad(clients []load.Client, transport http.RoundTripper, observe func(load.Operation)) (err error) {
+	r.load = load.New(load.Config{
+		Buckets: []string{runBucket}, Seed: r.Seed, Clients: clients, Observe: observe,
+		Prompt: true, Idle: func(ctx context.Context) error { return r.srv.WaitIdle(ctx) }, Healthy: r.checkHealthy,
+	})
+	g := r.gateway()
+	g.Transport = transport
+	r.sdk, err = load.NewSDK(g, observe != nil)
 	return err
 }
 
@@ -190,7 +195,7 @@ func (r *run) begin(ctx context.Context) error {
 	if err := r.start(ctx); err != nil {
 		return err
 	}
-	err := r.load.MakeBucket(ctx)
+	err := r.sdk.MakeBucket(ctx, runBucket)
 	if err == nil && r.versions != nil {
 		err = prepareVersions(ctx, r.versions, r.gateway())
 	}
@@ -214,7 +219,7 @@ func (r *run) work(ctx context.Context, shortest, longest time.Duration, then fu
 	wctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var clients sync.WaitGroup
-	clients.Go(func() { r.load.Run(wctx) })
+	clients.Go(func() { r.load.Run(wctx, r.sdk) })
 	for range 3 {
 		clients.Go(func() { r.versions.Run(wctx, r.gateway().Versions()) })
 	}
@@ -231,10 +236,11 @@ func (r *run) work(ctx context.Context, shortest, longest time.Duration, then fu
 func (r *run) verify(ctx context.Context, what string) error {
 	vctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()
-	if err := r.load.Verify(vctx); err != nil {
+	if err := r.load.Check(vctx, r.sdk); err != nil {
 		return fmt.Errorf("torture: after %s: %w", what, err)
 	}
-	r.res.Acked, r.res.Unacked, r.res.Keys = r.load.Acked(), r.load.Unacked(), r.load.Keys()
+	v := r.load.Verdict()
+	r.res.Acked, r.res.Unacked, r.res.Keys = v.Acked, v.Failed, r.load.Keys()
 	return r.countCoded(vctx)
 }
 

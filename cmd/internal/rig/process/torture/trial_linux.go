@@ -9,13 +9,13 @@ import (
 	"math/rand/v2"
 	"path/filepath"
 	"slices"
+	"sync"
 	"time"
 
+	"catena/cmd/internal/rig/load"
 	"catena/cmd/internal/rig/process/harness"
 	"catena/cmd/internal/rig/replicas"
-	"catena/cmd/internal/rig/traffic"
 	"catena/cmd/internal/rig/versions"
-	"catena/cmd/internal/rig/workload"
 )
 
 // fiveHosts is the usual cluster. Three of the four servers have a voter, and every node is a gateway.
@@ -38,18 +38,18 @@ type trial struct {
 	directIO    bool
 	firstBinary string
 	beginsAlone bool
-	// largePercent is that of the users' workload.Config.
+	// largePercent is the share of the users' bodies that are large.
 	largePercent int
 	// cluster is the current one, and loads has all loads that ran on it.
 	cluster *harness.Cluster
-	loads   []*traffic.Load
+	loads   []*load.Load
 	// versions runs beside all loads of a cluster that grow has prepared. The measurements of failover have none.
 	versions *versions.Load
 	// drained is a node of the current cluster that must have no replicas, or nil.
 	drained *harness.Node
 
 	rounds, clusters, compared int
-	verdict                    traffic.Verdict
+	verdict                    load.Verdict
 	versionCounts              versions.Counts
 }
 
@@ -134,22 +134,21 @@ func (t *trial) finish(ctx context.Context) error {
 	}
 	items, err := t.cluster.Compare(ctx, versioned...)
 	if errors.Is(err, replicas.ErrDiffer) {
-		return fmt.Errorf("%w: %w", workload.ErrContradiction, err)
+		return fmt.Errorf("%w: %w", load.ErrContradiction, err)
 	}
 	t.compared += items
 	return err
 }
 
 // newLoad returns a load with new keys. If patient is set, its clients wait as long as a gateway may.
-func (t *trial) newLoad(pause time.Duration, patient bool) *traffic.Load {
-	cfg := traffic.Config{
-		Buckets: t.cluster.Buckets, Prefix: fmt.Sprint("load", len(t.loads)), Seed: t.rng.Uint64(),
-		Pause: pause, Timeout: 2 * time.Second, ReadTimeout: 300 * time.Millisecond, Versions: t.versions,
-	}
+func (t *trial) newLoad(pause time.Duration, patient bool) *load.Load {
+	timeout, readTimeout := 2*time.Second, 300*time.Millisecond
 	if patient {
-		cfg.Timeout, cfg.ReadTimeout = 40*time.Second, 40*time.Second
+		timeout, readTimeout = 40*time.Second, 40*time.Second
 	}
-	l := traffic.New(cfg)
+	l := load.New(load.Config{
+		Buckets: t.cluster.Buckets, Prefix: fmt.Sprintf("load%d/", len(t.loads)), Seed: t.rng.Uint64(), Clients: load.Rivals(pause, timeout, readTimeout),
+	})
 	t.loads = append(t.loads, l)
 	return l
 }
@@ -157,31 +156,32 @@ func (t *trial) newLoad(pause time.Duration, patient bool) *traffic.Load {
 // The pauses of a client under normal and light load. Normal load is a few hundred requests a second.
 const normalPause, lightPause = 30 * time.Millisecond, 150 * time.Millisecond
 
-// under runs the load on the gateways while it calls f.
-func under(ctx context.Context, l *traffic.Load, gateways []traffic.Gateway, f func() error) error {
+// under runs the load and that on versions on the gateways while it calls f.
+func (t *trial) under(ctx context.Context, l *load.Load, gateways []load.Gateway, f func() error) error {
 	lctx, cancel := context.WithCancel(ctx)
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		l.Run(lctx, gateways...)
-	}()
+	var clients sync.WaitGroup
+	clients.Go(func() { l.Run(lctx, load.Stores(gateways)...) })
+	for _, g := range gateways {
+		if v := t.versions; v != nil {
+			clients.Go(func() { v.Run(lctx, g.Versions()) })
+		}
+	}
 	err := f()
 	cancel()
-	<-done
+	clients.Wait()
 	return errors.Join(l.Verdict().Err(), err, ctx.Err())
 }
 
 // check waits until the cluster has healed, reads the load's objects back and checks its histories.
-func (t *trial) check(ctx context.Context, l *traffic.Load) error {
+func (t *trial) check(ctx context.Context, l *load.Load) error {
 	if err := t.cluster.WaitHealed(ctx); err != nil {
 		return err
 	}
-	l.Check(ctx, t.cluster.Gateways()...)
-	return errors.Join(l.Verdict().Err(), ctx.Err())
+	return l.Check(ctx, load.Stores(t.cluster.Gateways())...)
 }
 
 // waitWritable waits until each bucket has accepted a write through each gateway.
-func (t *trial) waitWritable(ctx context.Context, gateways []traffic.Gateway) error {
+func (t *trial) waitWritable(ctx context.Context, gateways []load.Gateway) error {
 	for _, g := range gateways {
 		for _, bucket := range t.cluster.Buckets {
 			if err := (probe{g, []byte("healed")}).put(ctx, bucket); err != nil {
@@ -196,7 +196,7 @@ func (t *trial) waitWritable(ctx context.Context, gateways []traffic.Gateway) er
 // cluster without faults reaches more than twenty times as many.
 const minRate = 3
 
-func checkEnough(v traffic.Verdict, length time.Duration) error {
+func checkEnough(v load.Verdict, length time.Duration) error {
 	if want := int(minRate * length.Seconds()); v.Acked < want || v.Reads < want || v.Lists == 0 {
 		return fmt.Errorf("torture: too little was tested: %d writes, %d reads and %d listings in %s; last failure: %v",
 			v.Acked, v.Reads, v.Lists, length, v.LastFailure)
@@ -205,7 +205,7 @@ func checkEnough(v traffic.Verdict, length time.Duration) error {
 }
 
 // checkNoFailure is for loads during which no request may fail.
-func checkNoFailure(v traffic.Verdict, length time.Duration) error {
+func checkNoFailure(v load.Verdict, length time.Duration) error {
 	if v.Failed > 0 {
 		return fmt.Errorf("torture: %d requests failed; the last: %v", v.Failed, v.LastFailure)
 	}

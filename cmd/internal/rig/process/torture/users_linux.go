@@ -13,8 +13,7 @@ import (
 
 	"github.com/HdrHistogram/hdrhistogram-go"
 
-	"catena/cmd/internal/rig/traffic"
-	"catena/cmd/internal/rig/workload"
+	"catena/cmd/internal/rig/load"
 )
 
 // userCount is the number of users, each with its own bucket. Together they send about 50 requests a second. Twice as many can
@@ -24,19 +23,25 @@ const userCount = 4
 // users are clients with a real SDK and its default retries. They reach the gateways as through one host name with several addresses.
 type users struct {
 	largePercent int
-	loads        []*workload.Load
+	loads        []user
 	transports   []*http.Transport
 	// retries counts the attempts that got no response, or an error of the server.
 	retries atomic.Int64
-	// stop stops the workloads and waits for the requests in flight.
+	// stop stops the loads and waits for the requests in flight.
 	stop func()
 
 	mu  sync.Mutex
-	ops []workload.Operation
+	ops []load.Operation
+}
+
+// user is a load with its own client.
+type user struct {
+	*load.Load
+	sdk *load.SDK
 }
 
 // withUsers calls f while users send requests to the gateways. No error may reach them. Afterwards it reads their objects back.
-func (t *trial) withUsers(ctx context.Context, gateways []traffic.Gateway, maxSize int64, f func(*users) error) error {
+func (t *trial) withUsers(ctx context.Context, gateways []load.Gateway, maxSize int64, f func(*users) error) error {
 	u := &users{largePercent: t.largePercent}
 	defer u.close()
 	for i := range userCount {
@@ -52,7 +57,7 @@ func (t *trial) withUsers(ctx context.Context, gateways []traffic.Gateway, maxSi
 		return err
 	}
 	for _, l := range u.loads {
-		t.verdict.Acked += l.Acked()
+		t.verdict.Acked += l.Verdict().Acked
 	}
 	return u.verify(ctx)
 }
@@ -60,7 +65,7 @@ func (t *trial) withUsers(ctx context.Context, gateways []traffic.Gateway, maxSi
 // verify reads all objects back. The users must have stopped.
 func (u *users) verify(ctx context.Context) error {
 	for _, l := range u.loads {
-		if err := l.Verify(ctx); err != nil {
+		if err := l.Check(ctx, l.sdk); err != nil {
 			return err
 		}
 	}
@@ -90,7 +95,7 @@ func (u *users) excuse(from, to time.Time) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	for i, op := range u.ops {
-		if !op.Start.Add(op.Took).Before(from) && !op.Start.After(to) && !errors.Is(op.Err, workload.ErrContradiction) {
+		if !op.Start.Add(op.Took).Before(from) && !op.Start.After(to) && !errors.Is(op.Err, load.ErrContradiction) {
 			u.ops[i].Err = nil
 		}
 	}
@@ -100,7 +105,7 @@ func (u *users) start(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
 	for _, l := range u.loads {
-		wg.Go(func() { l.Run(ctx) })
+		wg.Go(func() { l.Run(ctx, l.sdk) })
 	}
 	u.stop = func() {
 		cancel()
@@ -108,7 +113,7 @@ func (u *users) start(ctx context.Context) {
 	}
 }
 
-func (u *users) add(ctx context.Context, gateways []traffic.Gateway, maxSize int64, seed uint64) error {
+func (u *users) add(ctx context.Context, gateways []load.Gateway, maxSize int64, seed uint64) error {
 	tr := newTransport()
 	tr.DialContext = func(ctx context.Context, network, _ string) (conn net.Conn, err error) {
 		for _, g := range gateways {
@@ -118,18 +123,18 @@ func (u *users) add(ctx context.Context, gateways []traffic.Gateway, maxSize int
 		}
 		return conn, err
 	}
-	g := gateways[0]
-	l, err := workload.New(workload.Config{
-		Endpoint: g.Address, AccessKey: g.AccessKey, SecretKey: g.SecretKey, Transport: retryCounter{tr, &u.retries},
-		Bucket: fmt.Sprint("user", len(u.loads)), Writers: 1, KeysPerWriter: 40, MaxSize: maxSize, LargePercent: u.largePercent, Seed: seed,
-		Client: &workload.Client{Interval: clientInterval, Timeout: clientTimeout, Observe: u.observe},
-		Idle:   func(context.Context) error { return nil }, // every request has had its response
-	})
+	g, bucket := gateways[0], fmt.Sprint("user", len(u.loads))
+	g.Transport = retryCounter{tr, &u.retries}
+	sdk, err := load.NewSDK(g, true)
 	if err != nil {
 		return err
 	}
-	u.loads, u.transports = append(u.loads, l), append(u.transports, tr)
-	return l.MakeBucket(ctx)
+	l := load.New(load.Config{
+		Buckets: []string{bucket}, Seed: seed, Clients: load.Users(load.Writers(1, 40, maxSize, u.largePercent), clientInterval, clientTimeout),
+		Observe: u.observe, Prompt: true, Idle: func(context.Context) error { return nil }, // every request has had its response
+	})
+	u.loads, u.transports = append(u.loads, user{l, sdk}), append(u.transports, tr)
+	return sdk.MakeBucket(ctx, bucket)
 }
 
 func (u *users) close() {
@@ -152,24 +157,24 @@ func (c retryCounter) RoundTrip(req *http.Request) (*http.Response, error) {
 	return resp, err
 }
 
-func (u *users) observe(op workload.Operation) {
+func (u *users) observe(op load.Operation) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.ops = append(u.ops, op)
 }
 
 // between returns the finished operations that were in progress at some moment of a period.
-func (u *users) between(from, to time.Time) []workload.Operation {
+func (u *users) between(from, to time.Time) []load.Operation {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	return slices.DeleteFunc(slices.Clone(u.ops), func(op workload.Operation) bool { return op.Start.After(to) || op.Start.Add(op.Took).Before(from) })
+	return slices.DeleteFunc(slices.Clone(u.ops), func(op load.Operation) bool { return op.Start.After(to) || op.Start.Add(op.Took).Before(from) })
 }
 
-func (u *users) all() []workload.Operation { return u.between(time.Time{}, time.Now()) }
+func (u *users) all() []load.Operation { return u.between(time.Time{}, time.Now()) }
 
 // failure returns an error if a user has seen one.
 func (u *users) failure() error {
-	failed := slices.DeleteFunc(u.all(), func(op workload.Operation) bool { return op.Err == nil })
+	failed := slices.DeleteFunc(u.all(), func(op load.Operation) bool { return op.Err == nil })
 	if len(failed) == 0 {
 		return nil
 	}
@@ -179,7 +184,7 @@ func (u *users) failure() error {
 }
 
 // slowest returns the duration of the slowest operation, including its retries.
-func slowest(ops []workload.Operation) (longest time.Duration) {
+func slowest(ops []load.Operation) (longest time.Duration) {
 	for _, op := range ops {
 		longest = max(longest, op.Took)
 	}
@@ -187,7 +192,7 @@ func slowest(ops []workload.Operation) (longest time.Duration) {
 }
 
 // p99 is corrected for coordinated omission, like phase.observe.
-func p99(ops []workload.Operation) time.Duration {
+func p99(ops []load.Operation) time.Duration {
 	h := hdrhistogram.New(1, (2 * clientTimeout).Microseconds(), 3)
 	for _, op := range ops {
 		_ = h.RecordCorrectedValue(min(op.Took, 2*clientTimeout).Microseconds(), clientInterval.Microseconds()) // within range

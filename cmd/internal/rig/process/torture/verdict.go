@@ -10,12 +10,12 @@ import (
 	"time"
 
 	"catena/cmd/internal/admin"
-	"catena/cmd/internal/rig/workload"
+	"catena/cmd/internal/rig/load"
 )
 
 // mutantExitCode returns the exit code for a build in which a rule is disabled. The run succeeds if
 // it has detected lost, wrong or invented data, or a healthy server that does not respond for
-// acknowledged data (see workload.ErrUnanswered). Other errors say nothing about the rule, such as a
+// acknowledged data (see load.ErrUnanswered). Other errors say nothing about the rule, such as a
 // failed start, a full disk, the end of the run, or a chain that is not filled in time.
 func mutantExitCode(mode, bug string, err error, out, errOut io.Writer) int {
 	if !caught(err) {
@@ -28,7 +28,7 @@ func mutantExitCode(mode, bug string, err error, out, errOut io.Writer) int {
 }
 
 func caught(err error) bool {
-	return errors.Is(err, workload.ErrContradiction) || errors.Is(err, workload.ErrUnanswered)
+	return errors.Is(err, load.ErrContradiction) || errors.Is(err, load.ErrUnanswered)
 }
 
 // checkTested returns an error if a run without errors has not tested anything.

@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/cmd/internal/admin"
+	"catena/cmd/internal/rig/load"
 	"catena/cmd/internal/rig/process/harness"
-	"catena/cmd/internal/rig/workload"
 )
 
 // Only contradictions and unanswered requests detect a disabled rule.
@@ -23,9 +23,9 @@ func TestWhatCatchesABuild(t *testing.T) {
 		err    error
 		caught bool
 	}{
-		"lost":                       {wrap(fmt.Errorf("%w: LOST k", workload.ErrContradiction)), true},
-		"not answered":               {wrap(fmt.Errorf("%w: list", workload.ErrUnanswered)), true},
-		"lost beside an end":         {wrap(errors.Join(context.Canceled, workload.ErrContradiction)), true},
+		"lost":                       {wrap(fmt.Errorf("%w: LOST k", load.ErrContradiction)), true},
+		"not answered":               {wrap(fmt.Errorf("%w: list", load.ErrUnanswered)), true},
+		"lost beside an end":         {wrap(errors.Join(context.Canceled, load.ErrContradiction)), true},
 		"passed":                     {nil, false},
 		"nothing tested":             {Result{Rounds: 3}.checkTested(), false},
 		"end of the run":             {wrap(context.Canceled), false},

@@ -6,9 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"catena/cmd/internal/rig/traffic"
+	"catena/cmd/internal/rig/load"
 	"catena/cmd/internal/rig/versions"
-	"catena/cmd/internal/rig/workload"
 )
 
 // lifecycleDay is the length of a day in the lifecycle rules of the servers.
@@ -22,7 +21,7 @@ func newVersions(seed uint64, pause time.Duration, moreSizes ...int) *versions.L
 }
 
 // prepareVersions creates the buckets of the load. It retries, because a new cluster may still be moving replicas.
-func prepareVersions(ctx context.Context, l *versions.Load, g traffic.Gateway) error {
+func prepareVersions(ctx context.Context, l *versions.Load, g load.Gateway) error {
 	for began := time.Now(); ; time.Sleep(200 * time.Millisecond) {
 		if err := l.Prepare(ctx, g.Versions()); err == nil || ctx.Err() != nil || time.Since(began) > 30*time.Second {
 			return err
@@ -31,21 +30,21 @@ func prepareVersions(ctx context.Context, l *versions.Load, g traffic.Gateway) e
 }
 
 // checkVersions reads the versions back and checks their histories. The servers must be healthy.
-func checkVersions(ctx context.Context, l *versions.Load, gateways ...traffic.Gateway) error {
+func checkVersions(ctx context.Context, l *versions.Load, gateways ...load.Gateway) error {
 	var stores []versions.Store
 	for _, g := range gateways {
 		stores = append(stores, g.Versions())
 	}
 	err := l.Check(ctx, stores...)
 	if errors.Is(err, versions.ErrViolation) {
-		return fmt.Errorf("%w: %w", workload.ErrContradiction, err)
+		return fmt.Errorf("%w: %w", load.ErrContradiction, err)
 	}
 	return err
 }
 
-func (r *run) gateway() traffic.Gateway {
+func (r *run) gateway() load.Gateway {
 	o := &r.options
-	return traffic.Gateway{Address: o.S3, Admin: o.Admin, AccessKey: o.AccessKey, SecretKey: o.SecretKey, Transport: r.transport}
+	return load.Gateway{Address: o.S3, Admin: o.Admin, AccessKey: o.AccessKey, SecretKey: o.SecretKey, Transport: r.transport}
 }
 
 // finish checks the versions after the last round, unless the run has already failed with err. A loss in any round

@@ -11,8 +11,8 @@ import (
 
 	"catena/chain"
 	"catena/chain/longtest"
+	"catena/cmd/internal/rig/load"
 	"catena/cmd/internal/rig/process/harness"
-	"catena/cmd/internal/rig/traffic"
 
 	"github.com/stretchr/testify/require"
 )
@@ -79,23 +79,20 @@ func foundCluster(t *testing.T, b binary) (hosts []*host) {
 // startTraffic runs clients on all hosts. The returned function stops them, checks their history, and reads their objects back.
 func startTraffic(hosts []*host) (check func()) {
 	h := hosts[0]
-	var gateways []traffic.Gateway
+	var gateways []load.Store
 	for _, h := range hosts {
-		gateways = append(gateways, traffic.Gateway{Address: h.S3, AccessKey: h.AccessKey, SecretKey: h.SecretKey, Transport: httpClient.Transport})
+		gateways = append(gateways, load.Gateway{Address: h.S3, AccessKey: h.AccessKey, SecretKey: h.SecretKey, Transport: httpClient.Transport})
 	}
 	h.do("PUT", "/"+trafficBucket, nil)
-	load := traffic.New(traffic.Config{Buckets: []string{trafficBucket}, Seed: 1, Pause: 100 * time.Millisecond, Timeout: time.Minute, ReadTimeout: time.Minute})
+	l := load.New(load.Config{Buckets: []string{trafficBucket}, Seed: 1, Clients: load.Rivals(100*time.Millisecond, time.Minute, time.Minute)})
 	ctx, cancel := context.WithCancel(h.t.Context())
 	var running sync.WaitGroup
-	running.Go(func() { load.Run(ctx, gateways...) })
+	running.Go(func() { l.Run(ctx, gateways...) })
 	h.t.Cleanup(running.Wait)
 	return func() {
 		cancel()
 		running.Wait()
-		load.Check(h.t.Context(), gateways...)
-		verdict := load.Verdict()
-		h.t.Log(verdict)
-		require.NoError(h.t, verdict.Err())
-		require.Positive(h.t, verdict.ReadBack)
+		require.NoError(h.t, l.Check(h.t.Context(), gateways...))
+		require.Positive(h.t, l.Verdict().ReadBack)
 	}
 }

@@ -1,4 +1,4 @@
-package traffic
+package load
 
 import (
 	"cmp"
@@ -6,7 +6,6 @@ import (
 	"crypto/md5"
 	"encoding/base64"
 	"encoding/xml"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -34,49 +33,18 @@ var (
 	versioningNames = []string{"", "Enabled", "Suspended"}
 )
 
-// resultKinds has the error codes that are results.
-var resultKinds = map[string]objects.Kind{
-	"NoSuchKey": objects.KindNoSuchKey, "NoSuchVersion": objects.KindNoSuchVersion, "MethodNotAllowed": objects.KindDeleteMarker,
-	"BucketNotEmpty": objects.KindBucketNotEmpty, "BucketAlreadyOwnedByYou": objects.KindBucketExists,
-}
-
 // versionStore implements versions.Store with S3 requests.
 type versionStore struct{ g Gateway }
 
 // Versions returns the gateway as a store for package versions.
 func (g Gateway) Versions() versions.Store { return versionStore{g} }
 
-func kindOf(err error) objects.Kind {
-	e, isStatus := errors.AsType[*statusError](err)
-	switch {
-	case HadNoEffect(err):
-		return objects.KindUnavailable
-	case !isStatus || !isRejection(err) || e.Code == "": // the connection may have ended before the code
-		return objects.KindUnknown
-	case e.Code == "AccessDenied" && strings.Contains(e.Message, "object lock"):
-		return objects.KindLocked
-	case e.Code == "InvalidArgument" && strings.Contains(e.Message, "in the future"): // the request or the gateway's clock is late
-		return objects.KindUnavailable
-	case e.Code == "OperationAborted":
-		return objects.KindConflict
-	}
-	return cmp.Or(resultKinds[e.Code], objects.KindInternal)
-}
-
-func (s versionStore) send(ctx context.Context, method, target string, h http.Header, body []byte) (http.Header, []byte, error) {
-	h, got, err := s.g.exchange(ctx, method, target, h, body)
-	if err != nil {
-		return nil, nil, &objects.Error{Kind: kindOf(err), Op: method, Key: target, Detail: stamp(s.g), Cause: err}
-	}
-	return h, got, nil
-}
-
 // putXML sends a document, with the digest that these operations require.
 func (s versionStore) putXML(ctx context.Context, target string, h http.Header, format string, args ...any) error {
 	doc := fmt.Appendf(nil, format, args...)
 	sum := md5.Sum(doc)
 	h.Set("Content-Md5", base64.StdEncoding.EncodeToString(sum[:]))
-	_, _, err := s.send(ctx, http.MethodPut, target, h, doc)
+	_, _, err := s.g.do(ctx, http.MethodPut, target, h, doc)
 	return err
 }
 
@@ -99,14 +67,14 @@ func versionOf(h http.Header) string { return cmp.Or(h.Get(versionHeader), objec
 
 func (s versionStore) CreateBucket(ctx context.Context, bucket string, withLock bool) error {
 	h := http.Header{"X-Amz-Bucket-Object-Lock-Enabled": {strconv.FormatBool(withLock)}}
-	if _, _, err := s.send(ctx, http.MethodPut, "/"+bucket, h, nil); err != nil && objects.KindOf(err) != objects.KindBucketExists {
+	if _, _, err := s.g.do(ctx, http.MethodPut, "/"+bucket, h, nil); err != nil && objects.KindOf(err) != objects.KindBucketExists {
 		return err
 	}
 	return s.SetVersioning(ctx, bucket, objects.VersioningEnabled)
 }
 
 func (s versionStore) DeleteBucket(ctx context.Context, bucket string) error {
-	_, _, err := s.send(ctx, http.MethodDelete, "/"+bucket, nil, nil)
+	_, _, err := s.g.do(ctx, http.MethodDelete, "/"+bucket, nil, nil)
 	return err
 }
 
@@ -140,12 +108,12 @@ func (s versionStore) Put(ctx context.Context, bucket, key string, body []byte, 
 	}
 	sum := md5.Sum(body)
 	h.Set("Content-Md5", base64.StdEncoding.EncodeToString(sum[:]))
-	h, _, err := s.send(ctx, http.MethodPut, versionTarget(bucket, key, ""), h, body)
+	h, _, err := s.g.do(ctx, http.MethodPut, versionTarget(bucket, key, ""), h, body)
 	return versionOf(h), err
 }
 
 func (s versionStore) Delete(ctx context.Context, d objects.Delete) (string, error) {
-	h, _, err := s.send(ctx, http.MethodDelete, versionTarget(d.Bucket, d.Key, d.Version), bypassHeader(d.Bypass), nil)
+	h, _, err := s.g.do(ctx, http.MethodDelete, versionTarget(d.Bucket, d.Key, d.Version), bypassHeader(d.Bypass), nil)
 	return versionOf(h), err
 }
 
@@ -162,7 +130,7 @@ func (s versionStore) Update(ctx context.Context, u objects.Update) error {
 }
 
 func (s versionStore) Get(ctx context.Context, bucket, key, id string) (versions.Object, error) {
-	h, body, err := s.send(ctx, http.MethodGet, versionTarget(bucket, key, id), nil, nil)
+	h, body, err := s.g.do(ctx, http.MethodGet, versionTarget(bucket, key, id), nil, nil)
 	if err != nil {
 		return versions.Object{}, err
 	}
@@ -180,7 +148,7 @@ func (s versionStore) ListVersions(ctx context.Context, l objects.ListVersions) 
 		query.Set("key-marker", l.AfterKey)
 		query.Set("version-id-marker", l.AfterVersion)
 	}
-	_, body, err := s.send(ctx, http.MethodGet, "/"+l.Bucket+"?"+query.Encode(), nil, nil)
+	_, body, err := s.g.do(ctx, http.MethodGet, "/"+l.Bucket+"?"+query.Encode(), nil, nil)
 	if err != nil {
 		return objects.VersionPage{}, err
 	}

@@ -1,12 +1,16 @@
-package traffic
+package load
 
 import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
-	"catena/cmd/internal/rig/workload"
+	"catena/s3api/objects"
 )
+
+// ErrContradiction is wrapped by an error if the store has lost, changed or invented data.
+var ErrContradiction = errors.New("load: contradicts what was acknowledged")
 
 // Verdict has the figures and findings of a load.
 type Verdict struct {
@@ -18,19 +22,19 @@ type Verdict struct {
 	Failed int
 	// LastFailure is the error of the last of them.
 	LastFailure error
-	// Groups is the number of checked histories, and ReadBack that of the objects read after the faults.
+	// Groups is the number of checked histories, and ReadBack that of the reads of Check.
 	Groups, ReadBack int
 
-	// Lost counts acknowledged objects that are missing or unreadable after the faults.
+	// Lost counts acknowledged objects that Check has not found, and requests whose bucket or source was gone.
 	Lost int
-	// Stale counts histories that are not linearizable, and reads and listings that lack an
-	// acknowledged object or have a refused one.
+	// Stale counts histories that are not linearizable, and reads and listings with an old, refused or missing
+	// content.
 	Stale int
 	// WrongBytes counts responses with contents that were never written to their key.
 	WrongBytes int
 	// Undecided counts the histories on which the checker reached no verdict.
 	Undecided int
-	// Rejected counts valid requests that got a status of the 400 class.
+	// Rejected counts valid requests with an error that no fault explains, such as a status of the 400 class.
 	Rejected int
 
 	findings []error
@@ -52,14 +56,14 @@ func (v Verdict) String() string {
 	return fmt.Sprintf("%d lost, %d stale, %d wrong bytes, %d unknown verdicts, %d rejected", v.Lost, v.Stale, v.WrongBytes, v.Undecided, v.Rejected)
 }
 
-// Err returns nil if there are no findings. The error wraps workload.ErrContradiction if data was
+// Err returns nil if there are no findings. The error wraps ErrContradiction if data was
 // lost, stale or wrong.
 func (v Verdict) Err() error {
 	switch {
 	case v.Lost+v.Stale+v.WrongBytes > 0:
-		return fmt.Errorf("%w: %s\n%v", workload.ErrContradiction, v, errors.Join(v.findings...))
+		return fmt.Errorf("%w: %s: %v", ErrContradiction, v, errors.Join(v.findings...))
 	case v.Undecided+v.Rejected > 0:
-		return fmt.Errorf("traffic: %s\n%v", v, errors.Join(v.findings...))
+		return fmt.Errorf("load: %s: %v", v, errors.Join(v.findings...))
 	}
 	return nil
 }
@@ -79,26 +83,35 @@ func (l *Load) count(field *int) {
 }
 
 // report records a finding and increments its field of l.verdict.
-func (l *Load) report(field *int, format string, args ...any) {
+func (l *Load) report(field *int, finding error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	*field++
 	if len(l.verdict.findings) < maxFindings {
-		l.verdict.findings = append(l.verdict.findings, fmt.Errorf(format, args...))
+		l.verdict.findings = append(l.verdict.findings, finding)
 	}
 }
 
-// fail records a request without a result.
-func (l *Load) fail(g Gateway, what string, err error) {
-	described := fmt.Errorf("%s at %s: %w", what, stamp(g), err)
-	switch {
-	case hasCode(err, "NoSuchBucket"):
-		l.report(&l.verdict.Stale, "%w", described)
-	case isRejection(err):
-		l.report(&l.verdict.Rejected, "%w", described)
+func stamp() string { return time.Now().UTC().Format("15:04:05.000") }
+
+// contradict reports a wrong response, and returns an ErrContradiction.
+func (c *client) contradict(field *int, format string, args ...any) error {
+	text := fmt.Sprintf("%s (%s, %s)", fmt.Sprintf(format, args...), c.store, stamp())
+	c.report(field, errors.New(text))
+	return fmt.Errorf("%w: %s", ErrContradiction, text)
+}
+
+// fail records a request without a result, and returns its error. That is a finding unless a fault explains it.
+func (c *client) fail(what string, err error) error {
+	switch k := objects.KindOf(err); {
+	case k == objects.KindNoSuchBucket, k == objects.KindNoSuchKey: // no client deletes a bucket, or the source of its copy
+		err = c.contradict(&c.verdict.Lost, "LOST what %s needs: %v", what, err)
+	case !isTemporary(err):
+		c.report(&c.verdict.Rejected, fmt.Errorf("%s at %s: %w", what, c.store, err))
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.verdict.Failed++
-	l.verdict.LastFailure = described
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.verdict.Failed++
+	c.verdict.LastFailure = err
+	return err
 }
