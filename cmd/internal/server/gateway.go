@@ -142,6 +142,17 @@ func (g *gateway) edgeConfig() edge.Config {
 		Logger: g.srv.Log, Audit: g.audit, Region: c.Region,
 		Domains: c.Domains, TrustedProxies: c.TrustedProxies, RequireSignedPayload: c.RequireSignedPayload, RefuseSigV2: c.RefuseSigV2,
 		MaxConns: c.MaxConnections, MaxRequests: c.MaxRequests, BodyTimeout: c.BodyTimeout,
+		Health: &edge.Health{Ready: g.srv.Readiness.ask, Read: g.availability(false), Write: g.availability(true)},
+	}
+}
+
+// availability returns a check of the cluster. It includes readiness, because a load balancer may ask nothing else.
+func (g *gateway) availability(forWrites bool) func(context.Context) error {
+	return func(ctx context.Context) error {
+		if err := g.srv.Readiness.ask(ctx); err != nil {
+			return err
+		}
+		return g.srv.Available(ctx, forWrites)
 	}
 }
 

@@ -314,9 +314,9 @@ func (srv *server) startStores(context.Context) error {
 		System: srv.System, Local: srv, Config: srv.Config, Identity: srv.Identity, Keys: srv.Keys, Network: srv.network,
 		Access: &srv.Access, Context: srv.watchers.ctx,
 	})
-	// This must come last: the admin listener already serves, and SetReady publishes the
+	// This must come last: the admin listener already serves, and this publishes the
 	// fields above to it.
-	srv.SetReady(srv.ready)
+	srv.Readiness.set(srv.ready)
 	return nil
 }
 

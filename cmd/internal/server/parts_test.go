@@ -40,7 +40,7 @@ func newServer(t *testing.T, n int, out io.Writer) (*server, *readiness) {
 	log, ready := slog.New(slog.NewTextHandler(out, nil)), newReadiness()
 	return &server{fs: vfs.NewOS(), serverConfig: serverConfig{
 		API: &operator.Operator{}, Config: config.Default(), Identity: set, Log: log,
-		Metrics: prometheus.NewRegistry(), Group: lifecycle.NewGroup(log), SetReady: ready.set,
+		Metrics: prometheus.NewRegistry(), Group: lifecycle.NewGroup(log), Readiness: ready,
 	}}, ready
 }
 

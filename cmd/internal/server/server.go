@@ -53,8 +53,8 @@ type serverConfig struct {
 	Group *lifecycle.Group
 	// API serves the admin API once the stores have started.
 	API *operator.Operator
-	// SetReady sets the function whose result /readyz reports.
-	SetReady func(func(context.Context) error)
+	// Readiness answers /readyz and the health paths of the gateway.
+	Readiness *readiness
 	// Shutdown stops the server like a signal, and records the reason.
 	Shutdown context.CancelCauseFunc
 }
@@ -108,8 +108,8 @@ func Run(ctx context.Context, p Process, l config.Loaded, overrides identity.Ove
 	defer shutdown(nil)
 	err = addParts(serverConfig{
 		Config: l.Config, StoreFiles: files.storeFiles, Identity: set, Keys: k.Keys, Log: log, LogQueue: p.LogQueue, Group: group,
-		API: &operator.Operator{}, SetReady: ready.set, Shutdown: shutdown,
-	}, p.Metrics, ready.ask)
+		API: &operator.Operator{}, Readiness: ready, Shutdown: shutdown,
+	}, p.Metrics)
 	if err != nil {
 		return err
 	}
@@ -157,7 +157,7 @@ func untilSignal(signals <-chan os.Signal, f func() error) error {
 }
 
 // addParts adds all parts of a server process to cfg.Group, and their metrics to reg. It sets cfg.TLS, cfg.SelfSigned and cfg.Metrics itself.
-func addParts(cfg serverConfig, reg *prometheus.Registry, ready func(context.Context) error) error {
+func addParts(cfg serverConfig, reg *prometheus.Registry) error {
 	reg.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	cfg.Metrics, cfg.SelfSigned = reg, &atomic.Pointer[tlsconf.Made]{}
 	cfg.LogQueue.Register(reg)
@@ -173,7 +173,7 @@ func addParts(cfg serverConfig, reg *prometheus.Registry, ready func(context.Con
 	if err != nil {
 		return err
 	}
-	err = addAdmin(cfg.Group, admin.Config{Addr: cfg.Config.Admin, TLS: cfg.TLS, Log: cfg.Log, Metrics: reg, Ready: ready, API: operator.WithCensus(api, cfg.API)})
+	err = addAdmin(cfg.Group, admin.Config{Addr: cfg.Config.Admin, TLS: cfg.TLS, Log: cfg.Log, Metrics: reg, Ready: cfg.Readiness.ask, API: operator.WithCensus(api, cfg.API)})
 	if err != nil {
 		return err
 	}

@@ -147,7 +147,7 @@ func startOn(t *testing.T, log *slog.Logger, cfg identity.Config, fs vfs.FS) (sr
 	require.NoError(t, set.Form())
 	srv = &server{fs: fs, serverConfig: serverConfig{
 		API: &operator.Operator{}, Config: config.Default(), Identity: set, Log: log,
-		Metrics: prometheus.NewRegistry(), Group: lifecycle.NewGroup(log), SetReady: newReadiness().set,
+		Metrics: prometheus.NewRegistry(), Group: lifecycle.NewGroup(log), Readiness: newReadiness(),
 	}}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
