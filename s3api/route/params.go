@@ -145,7 +145,7 @@ func (r *Request) parseList() error {
 		}
 		r.MaxKeys = min(n, limit)
 	}
-	if text := r.Query.Get("encoding-type"); text != "" {
+	if text := r.Query.Get("encoding-type"); text != "" && r.Op != ListBuckets {
 		if !strings.EqualFold(text, "url") {
 			return s3err.InvalidArg("encoding-type", printable(text), "Invalid Encoding Method specified in Request")
 		}

@@ -35,7 +35,7 @@ func TestOperationOfEveryShape(t *testing.T) {
 		{"GET", "/?x-id=ListBuckets", ListBuckets},
 		{"GET", "//", ListBuckets},
 		{"GET", "/?max-keys=1", ListBuckets},
-		{"GET", "/?delimiter=/&marker=&list-type=2&encoding-type=", ListBuckets},
+		{"GET", "/?delimiter=/&marker=&list-type=2&encoding-type=any", ListBuckets},
 		{"GET", "/bkt", ListObjects},
 		{"GET", "/bkt?list-type=1&encoding-type=URL", ListObjects},
 		{"GET", "/bkt?list-type=&encoding-type=", ListObjects},
