@@ -6,21 +6,22 @@ package chain
 // The masters raise the level by themselves up to FeatureServed when they need it, and to FeatureNodes when a single process gets
 // a network. Only `catena upgrade` raises it further.
 const (
-	FeatureDiscard     = 1  // the commands about former members, and the fields that they set
-	FeatureRotate      = 2  // a damaged tail moves to the head of its chain
-	FeatureDamage      = 3  // the masters record members with damaged rows
-	FeatureServed      = 4  // the masters record who has served a chain, and discard former members to make room
-	FeatureStarted     = 5  // the masters record that all members of a new chain have run
-	FeatureNodes       = 6  // records of nodes, and a cluster without chains
-	_                  = 7  // allows nothing
-	FeatureVersions    = 8  // versions, object lock, bucket settings and usage rows
-	FeatureGrowth      = 9  // drains, removals, recorded moves, classes of stores, and more data chains
-	FeatureSplit       = 10 // tablets split (SPLIT.md), and entries without an opID
-	FeatureAccounts    = 11 // accounts, users, policies and ACLs, which older gateways would not enforce
-	FeatureDisableKeys = 12 // the generation of an account's keys, which older gateways would ignore and drop
-	FeatureQuotas      = 13 // quotas, which older gateways would ignore and drop
-	FeatureCoding      = 14 // coding groups and coded extents
+	FeatureDiscard      = 1  // the commands about former members, and the fields that they set
+	FeatureRotate       = 2  // a damaged tail moves to the head of its chain
+	FeatureDamage       = 3  // the masters record members with damaged rows
+	FeatureServed       = 4  // the masters record who has served a chain, and discard former members to make room
+	FeatureStarted      = 5  // the masters record that all members of a new chain have run
+	FeatureNodes        = 6  // records of nodes, and a cluster without chains
+	_                   = 7  // allows nothing
+	FeatureVersions     = 8  // versions, object lock, bucket settings and usage rows
+	FeatureGrowth       = 9  // drains, removals, recorded moves, classes of stores, and more data chains
+	FeatureSplit        = 10 // tablets split (SPLIT.md), and entries without an opID
+	FeatureAccounts     = 11 // accounts, users, policies and ACLs, which older gateways would not enforce
+	FeatureDisableKeys  = 12 // the generation of an account's keys, which older gateways would ignore and drop
+	FeatureQuotas       = 13 // quotas, which older gateways would ignore and drop
+	FeatureCoding       = 14 // coding groups and coded extents
+	FeatureKeepVersions = 15 // lifecycle rules that keep noncurrent versions without an age, or more than 100
 
 	// NewestFeature is the highest level that this release supports.
-	NewestFeature = FeatureCoding
+	NewestFeature = FeatureKeepVersions
 )

@@ -125,9 +125,6 @@ func (a *API) putOwnership(ctx context.Context, req *edge.Request) (*edge.Respon
 	if err != nil {
 		return nil, err
 	}
-	if !access.Ownership(doc).IsValid() {
-		return nil, s3err.New(s3err.MalformedXML)
-	}
 	return a.editAccess(ctx, req, 200, func(s *access.Settings) error {
 		s.Ownership = access.Ownership(doc)
 		return s.CheckOwnership(permitOf(req).Bucket().Owner)

@@ -33,8 +33,9 @@ func attributesOf(req *edge.Request) (attributes, error) {
 			at.class = true
 		case "ObjectSize":
 			at.size = true
+		case "": // RFC 9110 5.6.1.2
 		default:
-			return at, s3err.InvalidArg(name, list, "Invalid attribute name specified.")
+			return at, s3err.InvalidArg(name, list, "Invalid attribute name specified. Use ETag, Checksum, ObjectParts, StorageClass or ObjectSize.")
 		}
 	}
 	return at, nil

@@ -50,7 +50,7 @@ func (a *API) putCORS(ctx context.Context, req *edge.Request) (*edge.Response, e
 	}
 	value := s3xml.CORS(rules).AppendXML(nil)
 	if len(value) > s3xml.MaxCORS { // escaping has made it too long for parseCORS
-		return nil, s3err.New(s3err.MaxMessageLengthExceeded)
+		return nil, s3err.NewMessage(s3err.MaxMessageLengthExceeded, "A CORS configuration can have at most 64 KiB, with all special characters escaped.")
 	}
 	return a.setCORS(ctx, req, value, 200)
 }

@@ -3,6 +3,7 @@ package s3api
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"catena/s3api/access"
 	"catena/s3api/edge"
@@ -144,32 +145,25 @@ func (a *API) newBucket(ctx context.Context, req *edge.Request) (b objects.Bucke
 }
 
 // locationConstraint returns the region to store for a new bucket. It accepts any region, because clients send
-// the one that they sign for. The store's own region and us-east-1 are the same as none.
+// the one that they sign for. The store's own region and us-east-1, which old clients call US, are the same as none.
 func (a *API) locationConstraint(region string) (string, error) {
 	switch {
-	case region == "" || region == a.cfg.Region || region == defaultRegion:
+	case region == "" || region == a.cfg.Region || region == defaultRegion || region == "US":
 		return "", nil
 	case !validRegion(region):
-		return "", s3err.New(s3err.InvalidLocationConstraint).With("LocationConstraint", region)
+		return "", s3err.NewMessage(s3err.InvalidLocationConstraint,
+			"A LocationConstraint has up to 63 letters, digits and characters of - _ . : and neither starts nor ends with a hyphen.").With("LocationConstraint", region)
 	}
 	return region, nil
 }
 
 // validRegion reports whether s can be the name of a region, at Amazon (eu-central-1, or the old
-// EU) or in another store (garage, auto).
+// EU) or in another store (garage, RegionOne, default:cold).
 func validRegion(s string) bool {
-	if s == "EU" {
-		return true
+	isInvalid := func(r rune) bool {
+		return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && !strings.ContainsRune("-_.:", r)
 	}
-	if s == "" || len(s) > 63 || s[0] == '-' || s[len(s)-1] == '-' {
-		return false
-	}
-	for i := 0; i < len(s); i++ {
-		if c := s[i]; (c < 'a' || c > 'z') && (c < '0' || c > '9') && c != '-' {
-			return false
-		}
-	}
-	return true
+	return s != "" && len(s) <= 63 && s == strings.Trim(s, "-") && !strings.ContainsFunc(s, isInvalid)
 }
 
 func (a *API) headBucket(ctx context.Context, req *edge.Request) (*edge.Response, error) {

@@ -25,8 +25,8 @@ func setChecksum(r *edge.Response, v checksum.Value, typ string) {
 
 // namedAlgorithm parses x-amz-checksum-algorithm.
 func namedAlgorithm(req *edge.Request) (checksum.Algorithm, error) {
-	name, ok := req.Header.Lookup("x-amz-checksum-algorithm")
-	if !ok {
+	name := req.Header.Get("x-amz-checksum-algorithm")
+	if name == "" {
 		return checksum.None, nil
 	}
 	a, ok := checksum.ParseAlgorithm(name)
@@ -39,13 +39,13 @@ func namedAlgorithm(req *edge.Request) (checksum.Algorithm, error) {
 
 // namedType parses x-amz-checksum-type.
 func namedType(req *edge.Request) (checksum.Type, error) {
-	name, ok := req.Header.Lookup("x-amz-checksum-type")
-	if !ok {
+	name := req.Header.Get("x-amz-checksum-type")
+	if name == "" {
 		return checksum.Unset, nil
 	}
 	t, ok := checksum.ParseType(name)
 	if !ok {
-		return t, s3err.NewMessage(s3err.InvalidRequest, "Value for x-amz-checksum-type header is invalid.")
+		return t, s3err.NewMessage(s3err.InvalidRequest, "Value for x-amz-checksum-type header is invalid. It must be COMPOSITE or FULL_OBJECT.")
 	}
 	return t, nil
 }

@@ -57,7 +57,7 @@ func (a *API) parseCompletion(ctx context.Context, req *edge.Request) (objects.C
 	if c.If, err = writeCondition(req); err != nil {
 		return c, err
 	}
-	if v, ok := req.Header.Lookup("x-amz-mp-object-size"); ok {
+	if v := req.Header.Get("x-amz-mp-object-size"); v != "" {
 		n, ok := digits(v)
 		if !ok {
 			return c, s3err.NewMessage(s3err.InvalidRequest, "Value for x-amz-mp-object-size header is invalid.")
@@ -66,7 +66,7 @@ func (a *API) parseCompletion(ctx context.Context, req *edge.Request) (objects.C
 	}
 	parts, err := decodeBody(ctx, a, req, s3xml.DecodeCompleteMultipartUpload)
 	if isEmptyDocument(err) {
-		return c, s3err.New(s3err.MalformedXML)
+		return c, s3err.NewMessage(s3err.MalformedXML, "The body is empty. It must be a CompleteMultipartUpload element with at least one Part.")
 	}
 	if err != nil {
 		return c, err
@@ -153,8 +153,8 @@ func checkPartChecksums(up objects.Upload, parts []objects.CompletePart) error {
 // not to the body of the request.
 func objectChecksum(req *edge.Request, algorithm checksum.Algorithm, typ checksum.Type, parts int) (checksum.Value, error) {
 	for _, a := range checksum.All() {
-		text, ok := req.Header.Lookup(a.Header())
-		if !ok {
+		text := req.Header.Get(a.Header())
+		if text == "" {
 			continue
 		}
 		if a != algorithm {

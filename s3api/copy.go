@@ -20,7 +20,7 @@ func (a *API) copyObject(ctx context.Context, req *edge.Request) (*edge.Response
 	c.SourceBucket, c.SourceKey, c.SourceVersion = permitOf(req).Source()
 	c.Turn = a.copyTurn(req)
 	// As at Amazon, any storage class counts as a change, even the one that the object has.
-	changes := c.ReplaceMeta || c.Meta.Headers.WebsiteRedirect != "" || req.Header.Has("x-amz-storage-class")
+	changes := c.ReplaceMeta || c.Meta.Headers.WebsiteRedirect != "" || req.Header.Get(classHeader) != ""
 	if !changes && c.SourceVersion == "" && c.SourceBucket == req.Bucket && c.SourceKey == req.Key {
 		return nil, s3err.NewMessage(s3err.InvalidRequest, "This copy request is illegal because it is trying to copy an object to itself "+
 			"without changing the object's metadata, storage class, website redirect location or encryption attributes.")
@@ -48,20 +48,17 @@ func (a *API) copyTagsAndLock(req *edge.Request, c *objects.Copy) (err error) {
 // copyOf parses a copy request except for its source, tags and lock.
 func copyOf(req *edge.Request) (c objects.Copy, err error) {
 	c = objects.Copy{Bucket: req.Bucket, Key: req.Key, Owner: permitOf(req).NewOwner(), MaxSize: maxCopySource}
-	switch v, ok := req.Header.Lookup("x-amz-metadata-directive"); {
-	case !ok || v == "COPY":
-	case v == "REPLACE":
-		c.ReplaceMeta = true
-	default:
-		return c, s3err.InvalidArg("x-amz-metadata-directive", v, "Unknown metadata directive.")
+	const directive = "x-amz-metadata-directive"
+	if err := checkValue(directive, req.Header.Get(directive), []string{"COPY", "REPLACE"}, nil); err != nil {
+		return c, err
 	}
-	if c.ReplaceMeta {
+	if c.ReplaceMeta = req.Header.Get(directive) == "REPLACE"; c.ReplaceMeta {
 		if c.Meta, err = headerMeta(req); err != nil {
 			return c, err
 		}
 	}
 	c.Meta.ACL, c.ReplaceRedirect = string(permitOf(req).ACL()), true // these and the class are never copied
-	c.Meta.StorageClass = req.Header.Get("x-amz-storage-class")
+	c.Meta.StorageClass = storageClassOf(req)
 	if c.Meta.Headers.WebsiteRedirect, err = redirectOf(req); err != nil {
 		return c, err
 	}

@@ -113,7 +113,7 @@ func checkNames(doc *s3xml.Delete) error {
 		total += len(o.Key) + len(o.VersionID)
 	}
 	if total > maxNames {
-		return s3err.NewMessage(s3err.MalformedXML, "The keys and version ids are too long.")
+		return s3err.NewMessage(s3err.MalformedXML, "The Key and VersionId elements have more than "+itoa(maxNames)+" bytes in total.")
 	}
 	return nil
 }

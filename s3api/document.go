@@ -71,7 +71,7 @@ func decodeBody[T any](ctx context.Context, a *API, req *edge.Request, decode fu
 
 // decodeDigested is decodeBody for operations that require a digest of their body.
 func decodeDigested[T any](ctx context.Context, a *API, req *edge.Request, decode func(io.Reader) (T, error)) (doc T, err error) {
-	if !req.Body.HasDigest() {
+	if !req.Body.IsVerified() {
 		return doc, s3err.NewMessage(s3err.InvalidRequest, "Missing required header for this request: Content-MD5 OR x-amz-checksum-*")
 	}
 	return decodeBody(ctx, a, req, decode)

@@ -75,7 +75,7 @@ func errorOf(req *edge.Request, e *objects.Error) *s3err.Error {
 	case objects.KindDamaged:
 		return s3err.New(s3err.ObjectDamaged).With("Key", key)
 	case objects.KindNoCode:
-		return s3err.NewMessage(s3err.InvalidStorageClass, "STANDARD_IA needs erasure coding, which this cluster has not enabled. "+
+		return s3err.NewMessage(s3err.InvalidStorageClass, "A transition to STANDARD_IA needs erasure coding, which this cluster has not enabled. "+
 			"Its operator can enable it with `catena coding enable`.").With("StorageClassRequested", "STANDARD_IA")
 	case objects.KindFull:
 		return s3err.New(s3err.InsufficientStorage)

@@ -21,7 +21,7 @@ func checkHeaders(req *edge.Request) (err error) {
 
 func checkHeader(name, value string) error {
 	switch name {
-	case "x-amz-storage-class":
+	case classHeader:
 		return checkStorageClass(value)
 	case "x-amz-confirm-remove-self-bucket-access":
 		return checkValue(name, strings.ToLower(value), []string{"false"}, []string{"true"})
@@ -48,30 +48,42 @@ func checkHeader(name, value string) error {
 }
 
 func unimplementedHeader(name string) error {
-	return s3err.New(s3err.NotImplemented).With("Header", name)
+	return s3err.NewMessage(s3err.NotImplemented, "The header "+name+" asks for something that is not implemented. Send the request without it.").
+		With("Header", name)
 }
 
-// checkValue accepts the values in defaults, which ask for what this store does anyway. It returns
+// checkValue accepts an empty value and those in defaults, which ask for what this store does anyway. It returns
 // 501 for the values in unimplemented, which Amazon supports, and 400 for all others.
 func checkValue(name, value string, defaults, unimplemented []string) error {
 	switch {
-	case slices.Contains(defaults, value):
+	case value == "" || slices.Contains(defaults, value):
 		return nil
 	case slices.Contains(unimplemented, value):
 		return unimplementedHeader(name)
 	}
-	return s3err.InvalidArg(name, value, "Invalid Argument")
+	return s3err.InvalidArg(name, value, "The value of "+name+" must be "+strings.Join(defaults, " or ")+".")
 }
 
+const classHeader = "x-amz-storage-class"
+
+// checkStorageClass accepts the classes whose objects can be read at once. Clients of an archive class would call RestoreObject.
 func checkStorageClass(value string) error {
+	const remedy = " Use STANDARD or STANDARD_IA, or send no class."
 	switch value {
-	case "STANDARD", "STANDARD_IA":
+	case "", "STANDARD", "STANDARD_IA", "REDUCED_REDUNDANCY", "ONEZONE_IA", "INTELLIGENT_TIERING", "GLACIER_IR":
 		return nil
-	case "REDUCED_REDUNDANCY", "ONEZONE_IA", "INTELLIGENT_TIERING", "GLACIER", "DEEP_ARCHIVE",
-		"OUTPOSTS", "GLACIER_IR", "SNOW", "EXPRESS_ONEZONE", "FSX_OPENZFS", "FSX_ONTAP":
-		return unimplementedHeader("x-amz-storage-class")
+	case "GLACIER", "DEEP_ARCHIVE", "OUTPOSTS", "SNOW", "EXPRESS_ONEZONE", "FSX_OPENZFS", "FSX_ONTAP":
+		return s3err.NewMessage(s3err.NotImplemented, "The storage class "+value+" is not implemented."+remedy).With("Header", classHeader)
 	}
-	return s3err.New(s3err.InvalidStorageClass).With("StorageClassRequested", value)
+	return s3err.NewMessage(s3err.InvalidStorageClass, "The storage class you specified is not valid."+remedy).With("StorageClassRequested", value)
+}
+
+// storageClassOf returns the class for a new object. Classes that only Amazon has become "", the bucket's default.
+func storageClassOf(req *edge.Request) string {
+	if class := req.Header.Get(classHeader); class == "STANDARD" || class == "STANDARD_IA" {
+		return class
+	}
+	return ""
 }
 
 func checkEncryption(value string) error {

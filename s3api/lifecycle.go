@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"errors"
 	"net/http"
 	"net/url"
 	"time"
@@ -30,7 +29,7 @@ func (a *API) putLifecycle(ctx context.Context, req *edge.Request) (*edge.Respon
 	}
 	value := lifecycle.Encode(config)
 	if len(value) > objects.MaxSetting {
-		return nil, s3err.New(s3err.MaxMessageLengthExceeded)
+		return nil, s3err.NewMessage(s3err.MaxMessageLengthExceeded, "The rules take more than "+itoa(objects.MaxSetting)+" bytes when they are stored.")
 	}
 	if err := a.setLifecycle(ctx, req, value, config.Rules); err != nil {
 		return nil, err
@@ -42,7 +41,7 @@ func (a *API) putLifecycle(ctx context.Context, req *edge.Request) (*edge.Respon
 func (a *API) parseLifecycle(ctx context.Context, req *edge.Request) (*lifecycle.Config, error) {
 	minimum := cmp.Or(req.Header.Get(transitionMinimumHeader), defaultTransitionMinimum)
 	if minimum != defaultTransitionMinimum && minimum != "varies_by_storage_class" {
-		return nil, s3err.InvalidArg(transitionMinimumHeader, minimum, "Invalid TransitionDefaultMinimumObjectSize.")
+		return nil, s3err.InvalidArg(transitionMinimumHeader, minimum, "TransitionDefaultMinimumObjectSize must be "+defaultTransitionMinimum+" or varies_by_storage_class.")
 	}
 	config, err := decodeBody(ctx, a, req, s3xml.DecodeLifecycle)
 	if err != nil {
@@ -54,12 +53,8 @@ func (a *API) parseLifecycle(ctx context.Context, req *edge.Request) (*lifecycle
 			r.ID = rand.Text()
 		}
 	}
-	var invalid *lifecycle.Error
-	if errors.As(config.Validate(), &invalid) {
-		code := map[lifecycle.ErrorKind]s3err.Code{
-			lifecycle.Malformed: s3err.MalformedXML, lifecycle.BadValue: s3err.InvalidArgument, lifecycle.BadCombination: s3err.InvalidRequest,
-		}[invalid.Kind]
-		return nil, s3err.NewMessage(code, "Invalid "+invalid.Error()+".")
+	if err := config.Validate(); err != nil { // the decoder has checked all but the IDs
+		return nil, s3err.NewMessage(s3err.InvalidArgument, "Invalid "+err.Error()+".")
 	}
 	return config, nil
 }
@@ -73,7 +68,8 @@ func (a *API) deleteLifecycle(ctx context.Context, req *edge.Request) (*edge.Res
 
 // setLifecycle stores value, which encodes rules, and updates the cache.
 func (a *API) setLifecycle(ctx context.Context, req *edge.Request, value []byte, rules []lifecycle.Rule) error {
-	put := objects.PutSetting{Bucket: req.Bucket, Name: lifecycle.SettingName, Value: value, NeedsCode: lifecycle.HasTransitions(rules)}
+	put := objects.PutSetting{Bucket: req.Bucket, Name: lifecycle.SettingName, Value: value,
+		NeedsCode: lifecycle.HasTransitions(rules), NeedsFeature: lifecycle.Feature(rules)}
 	if err := a.backend.PutSetting(ctx, put); err != nil {
 		a.rules.forget(req.Bucket) // the outcome may be unknown
 		return backendError(req, err)

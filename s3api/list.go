@@ -146,5 +146,5 @@ func boolParam(req *edge.Request, name string) (bool, error) {
 	case strings.ToLower(v) == "true":
 		return true, nil
 	}
-	return false, s3err.InvalidArg(name, v, "The value must be true or false.")
+	return false, s3err.InvalidArg(name, v, "The value of "+name+" must be true or false.")
 }

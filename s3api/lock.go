@@ -19,15 +19,15 @@ const (
 	bypassHeader      = "x-amz-bypass-governance-retention"
 )
 
-// boolHeader parses a boolean header. A missing header means false.
+// boolHeader parses a boolean header. A missing or empty header means false.
 func boolHeader(req *edge.Request, name string) (bool, error) {
-	switch v, ok := req.Header.Lookup(name); {
-	case !ok || strings.EqualFold(v, "false"):
+	switch v := req.Header.Get(name); {
+	case v == "" || strings.EqualFold(v, "false"):
 		return false, nil
 	case strings.EqualFold(v, "true"):
 		return true, nil
 	default:
-		return false, s3err.InvalidArg(name, v, "The value must be true or false.")
+		return false, s3err.InvalidArg(name, v, "The value of "+name+" must be true or false.")
 	}
 }
 
@@ -48,7 +48,7 @@ func parseLockHeaders(req *edge.Request, now func() time.Time) (l objects.Lock, 
 	}
 	until, err := time.Parse(time.RFC3339Nano, date)
 	if err != nil {
-		return l, s3err.InvalidArg(retainUntilHeader, date, "The retain until date must be provided in ISO 8601 format")
+		return l, s3err.InvalidArg(retainUntilHeader, date, "The retain until date must be provided in ISO 8601 format, such as 2030-01-31T00:00:00Z.")
 	}
 	l.Retention, err = newRetention(s3xml.Retention{Mode: mode, Until: until}, now())
 	return l, err
@@ -82,7 +82,7 @@ func setLock(r *edge.Response, l objects.Lock) {
 
 // checkLockedBody requires a digest for the body of a locked object, because a version corrupted in transit could not be deleted.
 func checkLockedBody(req *edge.Request, l objects.Lock) error {
-	if l == (objects.Lock{}) || req.Body.HasDigest() {
+	if l.Retention.Mode == objects.NoRetention && l.Hold != objects.HoldOn || req.Body.IsVerified() {
 		return nil
 	}
 	return s3err.NewMessage(s3err.InvalidRequest, "Content-MD5 OR x-amz-checksum- HTTP header is required for requests with Object Lock parameters")

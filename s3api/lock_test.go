@@ -19,8 +19,8 @@ func TestHeaderLock(t *testing.T) {
 
 	const future = "2031-01-01T00:00:00Z"
 	for _, headers := range [][]string{
-		{legalHoldHeader, "on"}, {legalHoldHeader, ""}, {lockModeHeader, "GOVERNANCE"}, {retainUntilHeader, future},
-		{lockModeHeader, "governance", retainUntilHeader, future},
+		{legalHoldHeader, "yes"}, {legalHoldHeader, ""}, {lockModeHeader, "GOVERNANCE"}, {retainUntilHeader, future},
+		{lockModeHeader, "strict", retainUntilHeader, future},
 		{lockModeHeader, "", retainUntilHeader, future},
 		{lockModeHeader, "GOVERNANCE", retainUntilHeader, "2031-01-01"},
 		{lockModeHeader, "GOVERNANCE", retainUntilHeader, "2030-01-01T00:00:00Z"},

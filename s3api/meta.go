@@ -36,7 +36,7 @@ func (a *API) metaOf(req *edge.Request) (objects.Meta, error) {
 // headerMeta is like metaOf, but leaves out owner, ACL, tags and lock.
 func headerMeta(req *edge.Request) (objects.Meta, error) {
 	m := objects.Meta{
-		StorageClass: req.Header.Get("x-amz-storage-class"),
+		StorageClass: storageClassOf(req),
 		Headers: objects.Headers{
 			ContentType:        req.Header.Joined("content-type"),
 			ContentEncoding:    body.StripAWSChunked(req.Header.Joined("content-encoding")),
@@ -138,7 +138,7 @@ func setMeta(r *edge.Response, m objects.Meta) {
 		r.Set(metaPrefix+name, m.User[name])
 	}
 	if m.StorageClass != "" && m.StorageClass != "STANDARD" {
-		r.Set("x-amz-storage-class", m.StorageClass)
+		r.Set(classHeader, m.StorageClass)
 	}
 	if len(m.Tags) > 0 {
 		r.SetInt("x-amz-tagging-count", int64(len(m.Tags)))

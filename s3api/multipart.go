@@ -1,7 +1,9 @@
 package s3api
 
 import (
+	"cmp"
 	"context"
+	"strings"
 
 	"catena/s3api/checksum"
 	"catena/s3api/edge"
@@ -150,7 +152,9 @@ func intParam(v, name string) (int, error) {
 func (a *API) listUploads(ctx context.Context, req *edge.Request) (*edge.Response, error) {
 	r := objects.ListUploads{Bucket: req.Bucket, Prefix: req.Query.Get("prefix"), Delimiter: req.Query.Get("delimiter"),
 		AfterKey: req.Query.Get("key-marker"), Max: req.MaxKeys}
-	if r.AfterKey != "" { // upload-id-marker is ignored without key-marker
+	// upload-id-marker is ignored without key-marker. After a common prefix it would repeat that prefix, and some clients keep
+	// the id of an earlier page.
+	if r.AfterKey != "" && !isCommonPrefix(r.AfterKey, r.Prefix, r.Delimiter) {
 		r.AfterUpload = req.Query.Get("upload-id-marker")
 	}
 	var page objects.UploadPage
@@ -165,8 +169,11 @@ func (a *API) listUploads(ctx context.Context, req *edge.Request) (*edge.Respons
 	}
 	doc := &s3xml.ListMultipartUploads{
 		Bucket: req.Bucket, Prefix: r.Prefix, Delimiter: r.Delimiter, KeyMarker: r.AfterKey,
-		UploadIDMarker: req.Query.Get("upload-id-marker"), NextKeyMarker: page.NextKey, NextUploadIDMarker: page.NextUpload,
+		UploadIDMarker: req.Query.Get("upload-id-marker"), NextKeyMarker: page.NextKey,
 		MaxUploads: req.MaxKeys, EncodingURL: req.EncodingURL, IsTruncated: page.Truncated, CommonPrefixes: page.Prefixes,
+	}
+	if page.Truncated {
+		doc.NextUploadIDMarker = cmp.Or(page.NextUpload, noUploadMarker)
 	}
 	for _, u := range page.Uploads {
 		owner := a.ownerElement(req, u.Meta.Owner)
@@ -175,6 +182,17 @@ func (a *API) listUploads(ctx context.Context, req *edge.Request) (*edge.Respons
 			ChecksumAlgorithm: u.Algorithm, ChecksumType: u.ChecksumType})
 	}
 	return a.listingXML(ctx, req, doc, uploadsSize(req, page))
+}
+
+// noUploadMarker is the NextUploadIdMarker of a page that ends with a common prefix. Clients fail or stop early without one.
+// No upload has this id.
+const noUploadMarker = "00000000000000000000000000000000"
+
+// isCommonPrefix reports whether a listing with a prefix and a delimiter would return s as a common prefix.
+func isCommonPrefix(s, prefix, delimiter string) bool {
+	rest, hasPrefix := strings.CutPrefix(s, prefix)
+	_, after, hasDelimiter := strings.Cut(rest, delimiter)
+	return hasPrefix && delimiter != "" && hasDelimiter && after == ""
 }
 
 // uploadsSize returns about how many bytes of XML a page of uploads takes. Each entry names its owner twice.

@@ -242,10 +242,10 @@ func TestRetryToken(t *testing.T) {
 }
 
 func TestRegions(t *testing.T) {
-	for _, good := range []string{"eu-central-1", "EU", "garage", "auto", "us-gov-west-1"} {
+	for _, good := range []string{"eu-central-1", "EU", "garage", "auto", "us-gov-west-1", "RegionOne", "my_dc:cold"} {
 		require.True(t, validRegion(good), good)
 	}
-	for _, bad := range []string{"", "US East", "eu_1", "-a", "a-", strings.Repeat("a", 64), "ü"} {
+	for _, bad := range []string{"", "US East", "eu/1", "a\r\nb", "-a", "a-", strings.Repeat("a", 64), "ü"} {
 		require.False(t, validRegion(bad), bad)
 	}
 }

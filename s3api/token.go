@@ -64,7 +64,7 @@ func (a *API) openToken(req *edge.Request, kind byte, param, bucket string) (str
 	}
 	place, err := a.readToken(kind, bucket, token)
 	if err != nil {
-		return "", s3err.InvalidArg(param, token, "The continuation token provided is incorrect")
+		return "", s3err.InvalidArg(param, token, "The continuation token provided is incorrect. Send one from the previous page, or none for the first page.")
 	}
 	return place, nil
 }

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"catena/chain"
+
 	"github.com/stretchr/testify/require"
 )
 
@@ -33,6 +35,9 @@ func TestDue(t *testing.T) {
 		"marker keeps current": {Rule{ExpiredMarkers: ptr(true)}, Version{Target: Current, Since: noon}, 0},
 		"noncurrent":           {Rule{Days: 9, NoncurrentDays: 1, NewerNoncurrent: 2}, Version{Target: Noncurrent, Since: noon, Newer: 2}, 102 * day},
 		"too few newer":        {Rule{NoncurrentDays: 1, NewerNoncurrent: 2}, Version{Target: Noncurrent, Since: noon, Newer: 1}, 0},
+		"without an age":       {Rule{NewerNoncurrent: 2}, Version{Target: Noncurrent, Since: noon, Newer: 2}, 101 * day},
+		"kept without an age":  {Rule{NewerNoncurrent: 2}, Version{Target: Noncurrent, Since: noon, Newer: 1}, 0},
+		"count keeps current":  {Rule{NewerNoncurrent: 2}, Version{Target: Current, Since: noon, Newer: 2}, 0},
 		"upload":               {Rule{Days: 9, AbortDays: 2}, Version{Target: Upload, Since: noon}, 103 * day},
 		"other prefix":         {Rule{Date: day, Filter: Filter{Prefix: ptr("a/")}}, Version{Target: Current, Key: "a"}, 0},
 		"all tags":             {Rule{Date: day, And: &Filter{Tags: tagged}}, Version{Target: Current, Tags: tagged}, day},
@@ -82,12 +87,12 @@ func TestValidate(t *testing.T) {
 	}
 	for kind, rules := range map[ErrorKind][]Rule{
 		Malformed: {
-			{Days: 1, Date: day}, {Days: 1, ExpiredMarkers: ptr(true)}, {Days: 1, NewerNoncurrent: 1}, {Days: 1, Legacy: true, And: &Filter{}},
+			{Days: 1, Date: day}, {Days: 1, ExpiredMarkers: ptr(true)}, {Days: 1, Legacy: true, And: &Filter{}},
 			{Days: 1, Filter: Filter{Prefix: ptr("a")}, And: &Filter{Prefix: ptr("b")}},
 		},
 		BadValue: {
 			{ID: "first", Days: 1}, {ID: strings.Repeat("a", 256), Days: 1}, {Days: -1}, {AbortDays: 1 << 31}, {Date: day + 1},
-			{NoncurrentDays: 1, NewerNoncurrent: 101}, {Days: 1, And: &Filter{SmallerThan: ptr[int64](0)}},
+			{NoncurrentDays: 1, NewerNoncurrent: -1}, {Days: 1, And: &Filter{SmallerThan: ptr[int64](0)}},
 			{Days: 1, Filter: Filter{Tags: []Tag{{}}}}, {Days: 1, Filter: Filter{Prefix: ptr(strings.Repeat("a", 1025))}},
 			{Days: 2, Transition: &Transition{Days: 2}}, {Date: day, Transition: &Transition{Date: day}},
 			{NoncurrentDays: 2, NoncurrentTransition: &Transition{Days: 2}},
@@ -114,6 +119,22 @@ func TestValidate(t *testing.T) {
 		{ID: "dates", Date: 2 * day, Transition: &Transition{Date: day}},
 		{ID: "mixed", Date: day, Transition: &Transition{Days: 9}},
 	}}).Validate())
+}
+
+func TestFeature(t *testing.T) {
+	for want, rules := range map[uint32][]Rule{
+		0: {{Days: 1, Legacy: true}, {NoncurrentDays: 1, NewerNoncurrent: 100}, {NoncurrentTransition: &Transition{NewerNoncurrent: 100}}},
+		chain.FeatureKeepVersions: {
+			{NewerNoncurrent: 1}, {Days: 1, NewerNoncurrent: 1}, {NoncurrentDays: 1, NewerNoncurrent: 101}, {NoncurrentTransition: &Transition{NewerNoncurrent: 101}},
+		},
+	} {
+		for _, r := range rules {
+			r.ID = "second"
+			c, err := Decode(Encode(&Config{Rules: []Rule{{ID: "first", Days: 1}, r}}))
+			require.NoError(t, err)
+			require.Equal(t, want, Feature(c.Rules), "%+v", r)
+		}
+	}
 }
 
 // full has every field of the format.

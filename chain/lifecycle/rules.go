@@ -3,6 +3,8 @@ package lifecycle
 import (
 	"slices"
 	"strings"
+
+	"catena/chain"
 )
 
 // SettingName is the name of the bucket setting that contains an encoded Config.
@@ -23,7 +25,7 @@ type Rule struct {
 	// Filter selects what the rule applies to. And is the element of that name within the filter. Both must match.
 	Filter Filter
 	And    *Filter
-	// Legacy means that the rule has a prefix of its own instead of a filter. The prefix is in Filter.
+	// Legacy means that the rule has a prefix of its own instead of a filter, or neither. The prefix is in Filter.
 	Legacy bool
 
 	// Days and Date expire the current version, at an age or at a midnight UTC. Days also removes a delete marker of that age
@@ -32,7 +34,7 @@ type Rule struct {
 	// ExpiredMarkers removes such a marker at any age, if it is true.
 	ExpiredMarkers *bool
 	// NoncurrentDays removes a version that has been noncurrent for so long, if at least NewerNoncurrent noncurrent versions
-	// are newer.
+	// are newer. With only NewerNoncurrent, the age is 0 days.
 	NoncurrentDays, NewerNoncurrent int64
 	// AbortDays aborts an upload at that age.
 	AbortDays int64
@@ -49,6 +51,19 @@ type Transition struct {
 // HasTransitions reports whether any rule has a transition.
 func HasTransitions(rules []Rule) bool {
 	return slices.ContainsFunc(rules, func(r Rule) bool { return r.Transition != nil || r.NoncurrentTransition != nil })
+}
+
+// Feature returns the feature level that the rules need besides that of all settings, or 0. Releases without that level refuse to
+// decode the rules.
+func Feature(rules []Rule) uint32 {
+	const earlierLimit = 100
+	for _, r := range rules {
+		if r.NewerNoncurrent > 0 && r.NoncurrentDays == 0 || r.NewerNoncurrent > earlierLimit ||
+			r.NoncurrentTransition != nil && r.NoncurrentTransition.NewerNoncurrent > earlierLimit {
+			return chain.FeatureKeepVersions
+		}
+	}
+	return 0
 }
 
 // TransitionsUnder returns the IDs of the enabled rules whose transitions may apply to keys with a prefix.
@@ -129,7 +144,7 @@ func (r *Rule) targets() (t Target) {
 	if r.Days > 0 || r.Date > 0 {
 		t |= Current
 	}
-	if r.NoncurrentDays > 0 {
+	if r.NoncurrentDays > 0 || r.NewerNoncurrent > 0 {
 		t |= Noncurrent
 	}
 	if r.removesMarkers() || r.Days > 0 && !r.hasTags() {

@@ -8,11 +8,11 @@ import (
 	"unicode/utf8"
 )
 
-// Limits of a configuration, as at Amazon.
+// Limits of a configuration. All but MaxNewerNoncurrent are those of Amazon.
 const (
 	MaxRules = 1000
 	// MaxNewerNoncurrent is the maximum of Rule.NewerNoncurrent.
-	MaxNewerNoncurrent = 100
+	MaxNewerNoncurrent = math.MaxInt32
 	// MaxTags is the maximum number of tags in a filter. No version has more.
 	MaxTags = 10
 
@@ -113,12 +113,11 @@ func (r *Rule) checkActions() *Error {
 	case r.Date < 0 || r.Date != RealDay.Start(r.Date):
 		return invalid(BadValue, "Date must be at midnight UTC")
 	case r.NewerNoncurrent < 0 || r.NewerNoncurrent > MaxNewerNoncurrent:
-		return invalid(BadValue, "NewerNoncurrentVersions must be between 1 and 100")
+		return invalid(BadValue, "NewerNoncurrentVersions must be a positive 32-bit integer")
 	case r.Days > 0 && r.Date > 0, r.removesMarkers() && (r.Days > 0 || r.Date > 0):
 		return invalid(Malformed, "Expiration can have only one of Days, Date and ExpiredObjectDeleteMarker")
-	case r.NewerNoncurrent > 0 && r.NoncurrentDays == 0:
-		return invalid(Malformed, "NewerNoncurrentVersions needs NoncurrentDays")
-	case max(r.Days, r.Date, r.NoncurrentDays, r.AbortDays) == 0 && r.ExpiredMarkers == nil && r.Transition == nil && r.NoncurrentTransition == nil:
+	case max(r.Days, r.Date, r.NoncurrentDays, r.NewerNoncurrent, r.AbortDays) == 0 && r.ExpiredMarkers == nil &&
+		r.Transition == nil && r.NoncurrentTransition == nil:
 		return invalid(BadCombination, "a rule needs at least one action")
 	}
 	return nil
@@ -133,9 +132,9 @@ func (t *Transition) check(of Target) *Error {
 	case t.Date < 0 || t.Date != RealDay.Start(t.Date):
 		return invalid(BadValue, "Date must be at midnight UTC")
 	case t.NewerNoncurrent < 0 || t.NewerNoncurrent > MaxNewerNoncurrent:
-		return invalid(BadValue, "NewerNoncurrentVersions must be between 1 and 100")
+		return invalid(BadValue, "NewerNoncurrentVersions must be a positive 32-bit integer")
 	case t.Date > 0 && (t.Days > 0 || of == Noncurrent), t.NewerNoncurrent > 0 && of == Current:
-		return invalid(Malformed, "a transition has elements that exclude each other")
+		return invalid(Malformed, "Transition takes Days or a Date, and NoncurrentVersionTransition takes NoncurrentDays and NewerNoncurrentVersions")
 	}
 	return nil
 }

@@ -136,6 +136,7 @@ func TestConditionKeys(t *testing.T) {
 		{"s3:ExistingObjectTag/a", "c", "GET /bkt/k", ""},
 		{"s3:object-lock-mode", "GOVERNANCE", "PUT /bkt/k?retention", retention("GOVERNANCE")},
 		{"s3:object-lock-legal-hold", "ON", "PUT /bkt/k", "x", "x-amz-object-lock-legal-hold", "ON"},
+		{"s3:object-lock-legal-hold", "ON", "PUT /bkt/k", "x", "x-amz-object-lock-legal-hold", "on"},
 		{"s3:LocationConstraint", "eu", "PUT /new", "<CreateBucketConfiguration><LocationConstraint>eu</LocationConstraint></CreateBucketConfiguration>"},
 	} {
 		w.root.setRights("user", allow("*", "*"), deny("*", "*", when("StringEquals", c[0], c[1])))

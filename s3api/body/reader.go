@@ -70,10 +70,14 @@ func (r *Reader) Announced() checksum.Algorithm {
 	return r.spec.TrailerChecksum
 }
 
-// HasDigest reports whether the client sends a Content-MD5 or a checksum of the body. Some
-// operations require one.
+// HasDigest reports whether the client sends a Content-MD5 or a checksum of the body.
 func (r *Reader) HasDigest() bool {
 	return r.spec.MD5 != nil || r.Announced() != checksum.None
+}
+
+// IsVerified reports whether Finish detects a damaged body: by a digest, by x-amz-content-sha256, or by the signatures of chunks.
+func (r *Reader) IsVerified() bool {
+	return r.HasDigest() || r.spec.Payload.Kind == sigv4.PayloadHash || r.spec.Payload.Kind.SignedChunks()
 }
 
 // WantChecksum requests a checksum of this algorithm in Digests if the client sends none. Call it

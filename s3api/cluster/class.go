@@ -12,13 +12,10 @@ import (
 
 // A bucket's settings for erasure coding are part of its record. So they are cached with it, and a write needs no query for them.
 
-// chooseCode sets the code for the chunks of a new object. class is empty for the bucket's default.
-func (r *request) chooseCode(ref bucketRef, class string) error {
+// chooseCode sets the code for the chunks of a new object. class is empty for the bucket's default. Without erasure coding, all
+// classes are replicated.
+func (r *request) chooseCode(ref bucketRef, class string) {
 	r.class, r.code = class, ref.coding.CodeFor(class, r.c.cfg.Coding())
-	if class == tablet.ClassCoded && r.code.IsZero() {
-		return r.errNoCode()
-	}
-	return nil
 }
 
 // classify records the chosen code in the metadata of the request's command.
@@ -26,7 +23,8 @@ func (r *request) classify(m *tablet.Meta) { m.Code, r.classified = r.code, m }
 
 // reclassify updates that code after the cached record has proved stale. If the chunks have a different code, they are converted later.
 func (r *request) reclassify(ref bucketRef) {
-	if r.classified != nil && r.chooseCode(ref, r.class) == nil {
+	if r.classified != nil {
+		r.chooseCode(ref, r.class)
 		r.classified.Code = r.code
 	}
 }

@@ -119,14 +119,7 @@ func TestClassFollowsRequestThenBucketThenCluster(t *testing.T) {
 func TestCodesMustBeEnabled(t *testing.T) {
 	f := newFixture(t)
 	f.put("k", large)
-	meta := objects.Meta{StorageClass: ia}
-	_, err := f.Put(ctx, objects.Put{Bucket: "b", Key: "k", Meta: meta}, newBody(nil))
-	f.kind(objects.KindNoCode, err)
-	_, err = f.CreateUpload(ctx, objects.CreateUpload{Bucket: "b", Key: "k", Meta: meta})
-	f.kind(objects.KindNoCode, err)
-	_, err = f.Copy(ctx, objects.Copy{SourceBucket: "b", SourceKey: "k", Bucket: "b", Key: "k", Meta: meta})
-	f.kind(objects.KindNoCode, err)
-	_, err = f.SetStorageClass(ctx, "b", "k", "", ia)
+	_, err := f.SetStorageClass(ctx, "b", "k", "", ia)
 	f.kind(objects.KindNoCode, err)
 	_, err = f.MarkVersions(ctx, objects.ListVersions{Bucket: "b", Prefix: "none", Max: 1}, ia)
 	f.kind(objects.KindNoCode, err)
@@ -298,4 +291,6 @@ func TestClassesOverHTTP(t *testing.T) {
 	s3test.RunWithoutCoding(t, s3test.Serve(t, s3test.Options{Backend: plain}))
 	coding, _ := clustertest.NewBackend(clustertest.Config{}, withCoding(false), func(c *cluster.Config) { c.ChunkSize = 0 })
 	s3test.RunWithCoding(t, s3test.Serve(t, s3test.Options{Backend: coding}))
+	coding, _ = clustertest.NewBackend(clustertest.Config{}, withCoding(true), func(c *cluster.Config) { c.ChunkSize = 0 })
+	s3test.RunWithCodingByDefault(t, s3test.Serve(t, s3test.Options{Backend: coding}))
 }

@@ -40,6 +40,8 @@ type Config struct {
 	VersionsAllowed func() bool
 	// AccountsAllowed is the same for accounts, users and policies.
 	AccountsAllowed func() bool
+	// Feature returns the cluster's feature level. It must not block. The default returns chain.NewestFeature.
+	Feature func() uint32
 	// InUse tracks what requests may still use, so that the removal of chunks can wait for them.
 	InUse *InUse
 	// HoldEvery is the interval at which a long read holds its content at the tablet's tail. If it is 0, reads send no holds.
@@ -99,6 +101,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.NearlyFull == nil {
 		c.NearlyFull = func() bool { return false }
+	}
+	if c.Feature == nil {
+		c.Feature = func() uint32 { return chain.NewestFeature }
 	}
 	if c.AccountsAllowed == nil {
 		c.AccountsAllowed = func() bool { return true }

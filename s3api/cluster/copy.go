@@ -145,9 +145,7 @@ func (r *request) copyFrom(ctx context.Context, src *source, q objects.Copy) (ob
 	if err := quota.FromContext(ctx).Check(ctx, quota.Write{Size: src.row.Object.Size}); err != nil {
 		return objects.Info{}, err
 	}
-	if err := r.chooseCode(ref, q.Meta.StorageClass); err != nil {
-		return objects.Info{}, err
-	}
+	r.chooseCode(ref, q.Meta.StorageClass)
 	act, parts, err := r.copyRow(ctx, src, q)
 	if err != nil {
 		return objects.Info{}, err

@@ -52,9 +52,7 @@ func (c *Cluster) CreateUpload(ctx context.Context, u objects.CreateUpload) (obj
 	if ref, err = r.checkLock(ctx, ref, u.Meta.Lock); err != nil {
 		return objects.Upload{}, err
 	}
-	if err := r.chooseCode(ref, u.Meta.StorageClass); err != nil {
-		return objects.Upload{}, err
-	}
+	r.chooseCode(ref, u.Meta.StorageClass)
 	if u.Algorithm > checksum.SHA256 {
 		// A release of an earlier level can read objects with such a checksum, but cannot continue their uploads.
 		if err := r.requireUpgrade(); err != nil {

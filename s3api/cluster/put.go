@@ -25,9 +25,7 @@ func (c *Cluster) Put(ctx context.Context, p objects.Put, body objects.Body) (ob
 	if ref, err = r.precheck(ctx, ref, p.If, p.Token, body.Size()); err != nil {
 		return objects.Info{}, err
 	}
-	if err := r.chooseCode(ref, p.Meta.StorageClass); err != nil {
-		return objects.Info{}, err
-	}
+	r.chooseCode(ref, p.Meta.StorageClass)
 	b, digests, err := r.receive(ctx, ref.id, body)
 	if err != nil {
 		return objects.Info{}, err

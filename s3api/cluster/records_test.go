@@ -3,15 +3,21 @@ package cluster_test
 import (
 	"context"
 	"fmt"
+	"strings"
 	"testing"
 	"testing/synctest"
 
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/lifecycle"
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
 	"catena/chain/tablet"
 	"catena/s3api/cluster"
+	"catena/s3api/cluster/clustertest"
 	"catena/s3api/objects"
+	"catena/s3api/s3test"
 )
 
 func TestRecordsChangeTogetherAndAreScannedInPages(t *testing.T) {
@@ -112,4 +118,19 @@ func TestRevocationsDoNotWaitForRoom(t *testing.T) {
 		require.NoError(t, f.CommitRecordsInReserve(ctx, objects.Record{Name: "seq"}, records))
 		require.NoError(t, f.PutSetting(ctx, objects.PutSetting{Bucket: "b", Name: objects.AccessSetting, Value: make([]byte, 40<<10)}))
 	})
+}
+
+func TestNewLifecycleRulesWaitForTheUpgrade(t *testing.T) {
+	backend, _ := clustertest.NewBackend(clustertest.Config{}, func(c *cluster.Config) {
+		c.Feature = func() uint32 { return chain.FeatureKeepVersions - 1 }
+	})
+	target := s3test.Serve(t, s3test.Options{Backend: backend})
+	client, err := minio.New(strings.TrimPrefix(target.Endpoint, "http://"), &minio.Options{Creds: credentials.NewStaticV4(target.AccessKey, target.SecretKey, "")})
+	require.NoError(t, err)
+	require.NoError(t, client.MakeBucket(ctx, "bucket", minio.MakeBucketOptions{}))
+	keep := func(e lifecycle.NoncurrentVersionExpiration) error {
+		return client.SetBucketLifecycle(ctx, "bucket", &lifecycle.Configuration{Rules: []lifecycle.Rule{{Status: "Enabled", NoncurrentVersionExpiration: e}}})
+	}
+	require.NoError(t, keep(lifecycle.NoncurrentVersionExpiration{NoncurrentDays: 1, NewerNoncurrentVersions: 100}))
+	require.ErrorContains(t, keep(lifecycle.NoncurrentVersionExpiration{NewerNoncurrentVersions: 3}), "catena upgrade")
 }

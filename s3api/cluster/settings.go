@@ -131,6 +131,9 @@ func (c *Cluster) PutSetting(ctx context.Context, p objects.PutSetting) error {
 			return err
 		}
 	}
+	if c.cfg.Feature() < p.NeedsFeature {
+		return r.fail(objects.KindNeedsUpgrade, "", nil)
+	}
 	if p.NeedsCode && c.cfg.Coding().IsZero() {
 		return r.errNoCode()
 	}

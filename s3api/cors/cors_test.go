@@ -50,6 +50,23 @@ func TestGHSAx5xvOnlyListedOriginsGetCredentials(t *testing.T) {
 	}
 }
 
+func TestOriginsMatchAsBrowsersWriteThem(t *testing.T) {
+	for _, c := range []struct{ pattern, origin, allowed string }{
+		{"https://app.test/", "https://app.test", "https://app.test"},
+		{"HTTPS://App.Test:443/", "https://app.test", "https://app.test"},
+		{"http://*.test:80", "http://app.test", "http://app.test"},
+		{"*/", "https://app.test", "*"},
+		{"https://app.test/", "https://app.test.evil.test", ""},
+		{"https://app.test:80", "https://app.test", ""},
+		{"https://*:443", "https://app.test:8443", ""},
+		{"*:443", "https://app.test", ""},
+	} {
+		h := head.Fields(Rules{{Origins: []string{c.pattern}, Methods: []string{"GET"}}}.Match(Request{Origin: c.origin, Method: "GET"}))
+		require.Equal(t, c.allowed, h.Get("Access-Control-Allow-Origin"), c)
+		require.Equal(t, c.allowed == c.origin, h.Has("Access-Control-Allow-Credentials"), c)
+	}
+}
+
 func TestInvalidPreflights(t *testing.T) {
 	for _, c := range [][3]string{
 		{"", "GET", ""}, {"a b", "GET", ""}, {"a,b", "GET", ""}, {"a\rb", "GET", ""}, {"a", "", ""}, {"a", "get", ""},
@@ -62,8 +79,8 @@ func TestInvalidPreflights(t *testing.T) {
 
 func TestValidate(t *testing.T) {
 	valid := Rule{Origins: []string{"*"}, Methods: []string{"GET"}}
-	require.NoError(t, slices.Repeat(Rules{valid}, maxRules).Validate())
-	require.Error(t, slices.Repeat(Rules{valid}, maxRules+1).Validate())
+	require.NoError(t, slices.Repeat(Rules{valid}, MaxRules).Validate())
+	require.Error(t, slices.Repeat(Rules{valid}, MaxRules+1).Validate())
 	require.Error(t, Rules{}.Validate())
 	for want, change := range map[string]func(*Rule){
 		"must have an AllowedOrigin":  func(r *Rule) { r.Origins = nil },

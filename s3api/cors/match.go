@@ -48,14 +48,29 @@ func ParseRequest(method string, h head.Fields) (Request, error) {
 
 // Match returns the response headers that allow a request, or nil if no rule does or they would exceed maxResponse.
 func (rs Rules) Match(req Request) []head.Field {
+	origin := canonicalOrigin(req.Origin)
 	for i := range rs {
 		r := &rs[i]
-		at := slices.IndexFunc(r.Origins, func(pattern string) bool { return matches(pattern, req.Origin) })
+		at := slices.IndexFunc(r.Origins, func(pattern string) bool {
+			return matches(pattern, req.Origin) || matches(canonicalOrigin(pattern), origin)
+		})
 		if at >= 0 && slices.Contains(r.Methods, req.Method) && r.allowsHeaders(req.Headers) {
-			return r.response(req, r.Origins[at] == "*")
+			return r.response(req, canonicalOrigin(r.Origins[at]) == "*")
 		}
 	}
 	return nil
+}
+
+// canonicalOrigin returns an origin or a pattern as browsers write it: in lower case, without a final slash, and without the
+// default port. A port stays after a wildcard, which would otherwise match all ports.
+func canonicalOrigin(s string) string {
+	s = strings.TrimSuffix(strings.ToLower(s), "/")
+	for _, d := range [...]struct{ scheme, port string }{{"https://", ":443"}, {"http://", ":80"}} {
+		if rest, ok := strings.CutSuffix(s, d.port); ok && strings.HasPrefix(s, d.scheme) && !strings.HasSuffix(rest, "*") {
+			return rest
+		}
+	}
+	return s
 }
 
 // Cost returns the most comparisons that Match makes for a request.

@@ -9,9 +9,11 @@ import (
 	"catena/s3api/s3err"
 )
 
-// Limits of a configuration.
+// MaxRules is the maximum number of rules in a configuration.
+const MaxRules = 100
+
+// Limits of a rule.
 const (
-	maxRules = 100
 	maxID    = 255
 	maxValue = 1024 // an origin or the name of a header
 	// maxResponse limits the values of the headers for one response, and maxExpose those in Rule.Expose. A proxy may take a
@@ -35,7 +37,7 @@ type Rule struct {
 
 // Validate returns an *s3err.Error for the first mistake. Valid rules contain nothing that could split a header.
 func (rs Rules) Validate() error {
-	if len(rs) == 0 || len(rs) > maxRules {
+	if len(rs) == 0 || len(rs) > MaxRules {
 		return s3err.NewMessage(s3err.MalformedXML, "A CORS configuration must have 1 to 100 rules.")
 	}
 	for i := range rs {
@@ -55,7 +57,8 @@ func (r *Rule) validate() error {
 	}
 	for _, m := range r.Methods {
 		if !isMethod(m) {
-			return s3err.NewMessage(s3err.InvalidRequest, "Found unsupported HTTP method in CORS config. Unsupported method is "+m)
+			return s3err.NewMessage(s3err.InvalidRequest, "Found unsupported HTTP method in CORS config. Unsupported method is "+m+
+				". Use GET, HEAD, PUT, POST or DELETE.")
 		}
 	}
 	if err := checkValues("AllowedOrigin", r.Origins, isOrigin, 1); err != nil {

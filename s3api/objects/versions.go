@@ -2,6 +2,7 @@ package objects
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"catena/chain/tablet"
@@ -54,12 +55,14 @@ func (m LockMode) String() string { return modeNames[m] }
 // String returns the name of the state in the S3 API, or "" for HoldUnset.
 func (h LegalHold) String() string { return holdNames[h] }
 
-// ParseLockMode returns the mode with the given name, or NoRetention.
-func ParseLockMode(name string) LockMode { return LockMode(max(slices.Index(modeNames[:], name), 0)) }
+// ParseLockMode returns the mode with the given name in any case, or NoRetention.
+func ParseLockMode(name string) LockMode {
+	return LockMode(max(slices.Index(modeNames[:], strings.ToUpper(name)), 0))
+}
 
-// ParseLegalHold returns the state with the given name, or HoldUnset.
+// ParseLegalHold returns the state with the given name in any case, or HoldUnset.
 func ParseLegalHold(name string) LegalHold {
-	return LegalHold(max(slices.Index(holdNames[:], name), 0))
+	return LegalHold(max(slices.Index(holdNames[:], strings.ToUpper(name)), 0))
 }
 
 // Retention protects a version until a time, which is stored in milliseconds. The zero value means none.
@@ -160,7 +163,9 @@ const MaxSetting = tablet.MaxSetting
 // PutSetting requests a change of a setting. An empty Value removes it.
 type PutSetting struct {
 	// NeedsCode makes the write fail with KindNoCode unless erasure coding is enabled.
-	NeedsCode    bool
+	NeedsCode bool
+	// NeedsFeature makes the write fail with KindNeedsUpgrade below that feature level.
+	NeedsFeature uint32
 	Bucket, Name string
 	Value        []byte
 	// If Compare is set and the setting's Rev is not IfRev, the request fails with KindConflict.

@@ -1,6 +1,7 @@
 package s3test
 
 import (
+	"cmp"
 	"strings"
 	"testing"
 
@@ -22,14 +23,45 @@ const (
 func RunWithoutCoding(t *testing.T, target Target) {
 	s := newSuite(t, target)
 	b := s.bucket(t)
-	for _, c := range []call{{method: "PUT", bucket: b, key: "k", header: h(classHeader, codedClass)}, lifecycleCall(b, transitionRules)} {
-		require.Contains(t, s.fails(t, c, 400, "InvalidStorageClass").text(), "catena coding enable")
+	require.Contains(t, s.fails(t, lifecycleCall(b, transitionRules), 400, "InvalidStorageClass").text(), "catena coding enable")
+	s.requireClass(t, "", append(foreignClasses(), codedClass)...)
+}
+
+// RunWithCodingByDefault tests the storage classes of an endpoint whose default class is STANDARD_IA.
+func RunWithCodingByDefault(t *testing.T, target Target) {
+	s := newSuite(t, target)
+	s.requireClass(t, codedClass, foreignClasses()...)
+	s.requireClass(t, "", "STANDARD")
+}
+
+// foreignClasses returns the classes that select the default.
+func foreignClasses() []string {
+	return pairs("REDUCED_REDUNDANCY", "ONEZONE_IA", "INTELLIGENT_TIERING", "GLACIER_IR")
+}
+
+// requireClass writes objects in every way with each of the classes. They must report the class want, which is empty for STANDARD.
+func (s *suite) requireClass(t *testing.T, want string, classes ...string) {
+	b, large := s.bucket(t), strings.Repeat("x", 1<<20)
+	for _, class := range classes {
+		s.put(t, b, "put", large, classHeader, class)
+		s.ok(t, copyCall(b, "copy", b+"/put", classHeader, class))
+		s.ok(t, formCall(b, s.signForm(b, h("key", "form", classHeader, class)), large))
+		id := s.initiate(t, b, "parts", classHeader, class)
+		element := "<StorageClass>" + cmp.Or(want, "STANDARD") + "<"
+		require.Contains(t, s.ok(t, call{method: "GET", bucket: b, query: "uploads"}).text(), element, class)
+		s.complete(t, b, "parts", id, s.part(t, b, "parts", id, 1, []byte(large)).etag())
+		keys := pairs("put", "copy", "form", "parts")
+		for _, key := range keys {
+			require.Equal(t, want, s.head(t, b, key).header.Get(classHeader), "%s with %s", key, class)
+		}
+		require.Equal(t, len(keys), strings.Count(s.ok(t, call{method: "GET", bucket: b}).text(), element), class)
 	}
 }
 
 // RunWithCoding tests the storage classes of an endpoint with erasure coding. Its default class must be STANDARD.
 func RunWithCoding(t *testing.T, target Target) {
 	s := newSuite(t, target)
+	s.requireClass(t, "", foreignClasses()[0])
 	b, large := s.bucket(t), strings.Repeat("x", 1<<20)
 	s.put(t, b, "put", large, classHeader, codedClass)
 	s.put(t, b, "small", large[1:], classHeader, codedClass)

@@ -23,6 +23,8 @@ func itoa[T int | int64](n T) string { return strconv.FormatInt(int64(n), 10) }
 
 func escape(s string) string { return strings.ReplaceAll(url.QueryEscape(s), "+", "%20") }
 
+const payloadHeader, unsignedPayload = "X-Amz-Content-Sha256", "UNSIGNED-PAYLOAD"
+
 // call is a request to send.
 type call struct {
 	method, bucket, key string
@@ -60,7 +62,7 @@ func (s *suite) request(t testing.TB, c call) *http.Request {
 	var body io.Reader = bytes.NewReader(c.body)
 	hash := hex.EncodeToString(sum256(c.body))
 	if c.reader != nil {
-		body, hash = c.reader, "UNSIGNED-PAYLOAD"
+		body, hash = c.reader, unsignedPayload
 	}
 	req, err := http.NewRequest(c.method, u.String(), body)
 	require.NoError(t, err)
@@ -68,7 +70,7 @@ func (s *suite) request(t testing.TB, c call) *http.Request {
 		req.ContentLength = c.size
 	}
 	if !c.anonymous {
-		req.Header.Set("X-Amz-Content-Sha256", hash)
+		req.Header.Set(payloadHeader, hash)
 	}
 	for k, v := range c.header {
 		req.Header[http.CanonicalHeaderKey(k)] = strings.Split(v, "\n")

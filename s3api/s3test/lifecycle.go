@@ -24,7 +24,9 @@ func testLifecycleRules(t *testing.T, s *suite) {
 		`<Rule><ID>c</ID><Filter><And><Prefix> a&amp;</Prefix><Tag><Key>k</Key><Value></Value></Tag><Tag><Key>l</Key><Value>v</Value></Tag>` +
 		`<ObjectSizeGreaterThan>0</ObjectSizeGreaterThan><ObjectSizeLessThan>9</ObjectSizeLessThan></And></Filter><Status>Enabled</Status>` +
 		`<Expiration><Days>3</Days></Expiration><NoncurrentVersionExpiration><NoncurrentDays>2</NoncurrentDays>` +
-		`<NewerNoncurrentVersions>5</NewerNoncurrentVersions></NoncurrentVersionExpiration></Rule>`
+		`<NewerNoncurrentVersions>5</NewerNoncurrentVersions></NoncurrentVersionExpiration></Rule>` +
+		`<Rule><ID>no filter, no age</ID><Status>Enabled</Status>` +
+		`<NoncurrentVersionExpiration><NewerNoncurrentVersions>300</NewerNoncurrentVersions></NoncurrentVersionExpiration></Rule>`
 	put := lifecycleCall(b, rules)
 	put.header = h(minimum, "varies_by_storage_class")
 	s.ok(t, put)
@@ -58,12 +60,11 @@ func invalidRules() map[string]string {
 	const all, days = "<Filter/><Status>Enabled</Status>", "<Expiration><Days>1</Days></Expiration>"
 	const abort = "<AbortIncompleteMultipartUpload><DaysAfterInitiation>1</DaysAfterInitiation></AbortIncompleteMultipartUpload>"
 	return map[string]string{
-		"<Status>Enabled</Status>" + days:                                                        "MalformedXML",
-		"<Prefix/>" + all + days:                                                                 "MalformedXML",
-		"<Filter/><Status>enabled</Status>" + days:                                               "MalformedXML",
-		"<Filter><Suffix>a</Suffix></Filter><Status>Enabled</Status>" + days:                     "MalformedXML",
-		"<Filter><Tag/></Filter><Status>Enabled</Status>" + days:                                 "MalformedXML",
-		all + days + days:                                                                        "MalformedXML",
+		"<Prefix>a</Prefix><Filter><And/></Filter><Status>Enabled</Status>" + days: "MalformedXML",
+		"<Filter/><Status>enabled</Status>" + days:                                 "MalformedXML",
+		"<Filter><Suffix>a</Suffix></Filter><Status>Enabled</Status>" + days:       "MalformedXML",
+		"<Filter><Tag/></Filter><Status>Enabled</Status>" + days:                   "MalformedXML",
+		all + days + days: "MalformedXML",
 		all + "<Expiration><Days>x</Days></Expiration>":                                          "MalformedXML",
 		all + "<NoncurrentVersionExpiration/>":                                                   "MalformedXML",
 		all + "<Expiration><Days>0</Days></Expiration>":                                          "InvalidArgument",

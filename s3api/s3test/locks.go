@@ -142,8 +142,8 @@ func testGovernance(t *testing.T, s *suite) {
 	}
 	lock := pairs(modeHeader, "GOVERNANCE", untilHeader, middle)
 	// A body with a lock needs a digest.
-	s.fails(t, objectCall("PUT", b, "k", lock...), 400, "InvalidRequest")
-	s.fails(t, partCall(b, "k", s.initiate(t, b, "k", lock...), 1, []byte("v")), 400, "InvalidRequest")
+	s.fails(t, objectCall("PUT", b, "k", append(lock, payloadHeader, unsignedPayload)...), 400, "InvalidRequest")
+	s.fails(t, partCall(b, "k", s.initiate(t, b, "k", lock...), 1, []byte("v"), payloadHeader, unsignedPayload), 400, "InvalidRequest")
 	v := s.putLocked(t, b, "k", lock...)
 	s.isProtected(t, b, "k", v)
 	s.isProtected(t, b, "k", v, bypassHeader, "false")

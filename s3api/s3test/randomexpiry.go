@@ -95,5 +95,9 @@ func (w *walk) ruleAction(r *lifecycle.Rule) string {
 	if r.NoncurrentDays, r.NewerNoncurrent = days, w.rng.Int64N(3); r.NewerNoncurrent > 0 {
 		newer = fmt.Sprintf("<NewerNoncurrentVersions>%d</NewerNoncurrentVersions>", r.NewerNoncurrent)
 	}
+	if n := r.NewerNoncurrent; n > 0 && n == days {
+		r.NoncurrentDays = 0
+		return "<NoncurrentVersionExpiration>" + newer + "</NoncurrentVersionExpiration>"
+	}
 	return fmt.Sprintf("<NoncurrentVersionExpiration><NoncurrentDays>%d</NoncurrentDays>%s</NoncurrentVersionExpiration>", days, newer)
 }

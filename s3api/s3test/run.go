@@ -64,6 +64,7 @@ func areas() []area {
 		{"LifecycleRules", testLifecycleRules}, {"ExpirationHeader", testExpirationHeader},
 		{"CORSRules", testCORSRules}, {"Preflight", testPreflight}, {"CORSHeaders", testCORSHeaders},
 		{"Forms", testForms}, {"FormResponses", testFormResponses}, {"RefusedForms", testRefusedForms},
+		{"EmptyHeaders", testEmptyHeaders}, {"LockVariants", testLockVariants}, {"UploadMarkers", testUploadMarkers},
 		{"MinioClient", testMinioClient}, {"Random", testRandom},
 	}
 }

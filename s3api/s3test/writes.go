@@ -212,10 +212,10 @@ func testMultiDeleteLimit(t *testing.T, s *suite, b string) {
 func testMultiDeleteInvalidBodies(t *testing.T, s *suite, b string) {
 	s.put(t, b, "stays", "v")
 	good := deleteBody(t, false, deleteKey{Key: "stays"})
-	s.fails(t, call{method: "POST", bucket: b, query: "delete", body: good}, 400, "InvalidRequest")
+	s.fails(t, call{method: "POST", bucket: b, query: "delete", body: good, header: h(payloadHeader, unsignedPayload)}, 400, "InvalidRequest")
 	s.fails(t, call{method: "POST", bucket: b, query: "delete", body: good, header: h("Content-MD5", md5Base64([]byte("x")))}, 400, "BadDigest")
 	for _, bad := range []string{"<Delete></Delete>", "<Delete><Object></Object></Delete>", "no xml", string(good) + "<Delete/>", "<!DOCTYPE x>" + string(good),
-		`<Delete a="b"><Object><Key>stays</Key></Object></Delete>`, "<Other><Object><Key>stays</Key></Object></Other>", "<Delete><Object><Key>stays</Key><Key>two</Key></Object></Delete>"} {
+		`<Delete a="b"><Object><Key>stays</Key></Object></Delete>`, "<Delete><Object><Key>stays</Key><Version>1</Version></Object></Delete>", "<Delete><Object><Key>stays</Key><Key>two</Key></Object></Delete>"} {
 		a := s.send(t, s.deleteCall(b, []byte(bad)))
 		require.Equal(t, 400, a.status, "%s: %s", bad, a.body)
 		require.Equal(t, "MalformedXML", a.code, bad)

@@ -1,6 +1,8 @@
 package s3xml
 
 import (
+	"cmp"
+	"errors"
 	"io"
 
 	"catena/s3api/s3err"
@@ -25,51 +27,30 @@ type AccessControlPolicy struct {
 // DecodeAccessControlPolicy decodes the body of PutBucketAcl and PutObjectAcl. Errors are those of DecodeDelete, with
 // MalformedACLError instead of MalformedXML.
 func DecodeAccessControlPolicy(r io.Reader) (x AccessControlPolicy, err error) {
-	err = document(r, "AccessControlPolicy", func(s *scanner) error {
-		return s.children(func(name string) error {
-			switch name {
-			case "Owner":
-				f, err := s.textChildren("ID", "DisplayName")
-				x.Owner.ID = f.trimmed("ID")
-				return err
-			case "AccessControlList":
-				return s.children(func(name string) error { return x.decodeGrant(s, name) })
-			}
-			return malformed("unknown element " + name)
-		})
-	})
+	err = document(r, "AccessControlPolicy", group(
+		optional("Owner", group(optional("ID", trimmed(&x.Owner.ID)), optional("DisplayName", ignored()))),
+		optional("AccessControlList", group(list("Grant", 0, MaxGrants, &x.Grants, grant))),
+	))
 	if s3err.Is(err, s3err.MalformedXML) {
-		err = s3err.New(s3err.MalformedACLError).WithCause(err)
+		err = s3err.NewMessage(s3err.MalformedACLError, s3err.From(err).Message)
 	}
 	return x, err
 }
 
-func (x *AccessControlPolicy) decodeGrant(s *scanner, name string) error {
-	if name != "Grant" || len(x.Grants) == MaxGrants {
-		return malformed("unknown element or too many grants")
-	}
-	f, grantee := textElements{}, textElements(nil)
-	err := s.children(func(name string) (err error) {
-		switch {
-		case name == "Permission":
-			return f.read(s, name)
-		case name == "Grantee" && grantee == nil:
-			grantee, err = s.textChildren("ID", "DisplayName", "URI", "EmailAddress")
-			return err
-		}
-		return malformed("unknown or repeated element " + name)
-	})
-	if err != nil {
-		return err
-	}
-	g := Grant{ID: grantee.trimmed("ID"), URI: grantee.trimmed("URI"), Email: grantee.trimmed("EmailAddress")}
-	delete(grantee, "DisplayName")
-	if len(grantee) != 1 {
-		return malformed("grant without exactly one grantee")
-	}
-	g.Permission, err = f.oneOf("Permission", "READ", "WRITE", "READ_ACP", "WRITE_ACP", "FULL_CONTROL")
-	x.Grants = append(x.Grants, g)
-	return err
+// grant allows empty names of the grantee, and the Type that MinIO returns, because some clients send all fields of their struct.
+func grant(g *Grant) reader {
+	return group(
+		required("Grantee", group(
+			optional("ID", trimmed(&g.ID)), optional("URI", trimmed(&g.URI)), optional("EmailAddress", trimmed(&g.Email)),
+			optional("DisplayName", ignored()), optional("Type", ignored()),
+		).then(func() error {
+			if name := cmp.Or(g.ID, g.URI, g.Email); name == "" || name != g.ID+g.URI+g.Email {
+				return errors.New("want exactly one of ID, URI and EmailAddress")
+			}
+			return nil
+		})),
+		required("Permission", oneOf(&g.Permission, "READ", "WRITE", "READ_ACP", "WRITE_ACP", "FULL_CONTROL")),
+	)
 }
 
 // AppendXML appends the AccessControlPolicy document.
@@ -116,13 +97,11 @@ func (x *PublicAccessBlock) elements() ([]string, []*bool) {
 func DecodePublicAccessBlock(r io.Reader) (*PublicAccessBlock, error) {
 	x := &PublicAccessBlock{}
 	names, fields := x.elements()
-	f, err := decodeFlatDocument(r, publicAccessBlockRoot, names...)
+	var children []child
 	for i, name := range names {
-		if _, ok := f[name]; ok && err == nil {
-			*fields[i], err = parseBool(f.trimmed(name))
-		}
+		children = append(children, optional(name, boolean(fields[i])))
 	}
-	return x, err
+	return x, document(r, publicAccessBlockRoot, group(children...))
 }
 
 // AppendXML appends the PublicAccessBlockConfiguration document.
@@ -138,16 +117,10 @@ func (x *PublicAccessBlock) AppendXML(dst []byte) []byte {
 // OwnershipControls is the ObjectOwnership in the only rule of an OwnershipControls document.
 type OwnershipControls string
 
-// DecodeOwnershipControls decodes the body of PutBucketOwnershipControls. It does not check the value. Errors are those of
-// DecodeDelete.
+// DecodeOwnershipControls decodes the body of PutBucketOwnershipControls. Errors are those of DecodeDelete.
 func DecodeOwnershipControls(r io.Reader) (x OwnershipControls, err error) {
-	err = document(r, "OwnershipControls", func(s *scanner) error {
-		return s.onlyChild("Rule", func() error {
-			f, err := s.textChildren("ObjectOwnership")
-			x = OwnershipControls(f.trimmed("ObjectOwnership"))
-			return err
-		})
-	})
+	ownership := oneOf((*string)(&x), "BucketOwnerEnforced", "BucketOwnerPreferred", "ObjectWriter")
+	err = document(r, "OwnershipControls", group(required("Rule", group(required("ObjectOwnership", ownership)))))
 	return x, err
 }
 

@@ -1,9 +1,9 @@
 package s3xml
 
 import (
+	"errors"
 	"io"
-	"strconv"
-	"strings"
+	"slices"
 
 	"catena/s3api/cors"
 	"catena/s3api/s3err"
@@ -19,52 +19,34 @@ type CORS cors.Rules
 // and MaxMessageLengthExceeded.
 func DecodeCORS(r io.Reader) (rules cors.Rules, err error) {
 	limited := &io.LimitedReader{R: r, N: MaxCORS + 1}
-	err = document(limited, "CORSConfiguration", func(s *scanner) error {
-		return s.children(func(name string) error {
-			if name != "CORSRule" {
-				return malformed("unknown element " + name)
-			}
-			rule, err := decodeCORSRule(s)
-			rules = append(rules, rule)
-			return err
-		})
-	})
+	err = document(limited, "CORSConfiguration", group(list("CORSRule", 1, cors.MaxRules, (*[]cors.Rule)(&rules), corsRule)))
 	if limited.N == 0 {
-		return nil, s3err.New(s3err.MaxMessageLengthExceeded)
+		return nil, s3err.NewMessage(s3err.MaxMessageLengthExceeded, "A CORS configuration can have at most 64 KiB.")
 	}
 	if err != nil {
 		return nil, err
 	}
-	return rules, rules.Validate()
+	return rules, nil
 }
 
-func decodeCORSRule(s *scanner) (r cors.Rule, err error) {
-	f := textElements{}
-	lists := map[string]*[]string{"AllowedOrigin": &r.Origins, "AllowedMethod": &r.Methods, "AllowedHeader": &r.Headers, "ExposeHeader": &r.Expose}
-	err = s.children(func(name string) error {
-		if name == "ID" || name == "MaxAgeSeconds" {
-			return f.read(s, name)
-		}
-		list := lists[name]
-		if list == nil {
-			return malformed("unknown element " + name)
-		}
-		text, err := s.text()
-		*list = append(*list, strings.TrimSpace(text))
-		return err
+func corsRule(r *cors.Rule) reader {
+	return group(
+		optional("ID", verbatim(&r.ID)),
+		list("AllowedOrigin", 1, unlimited, &r.Origins, trimmed), list("AllowedMethod", 1, unlimited, &r.Methods, trimmed),
+		list("AllowedHeader", 0, unlimited, &r.Headers, trimmed), list("ExposeHeader", 0, unlimited, &r.Expose, trimmed),
+		optional("MaxAgeSeconds", allocated(&r.MaxAge, func(n *int64) reader {
+			return integer(n, 32).then(func() error {
+				if *n < 0 {
+					return errors.New("the number must not be negative")
+				}
+				return nil
+			})
+		})),
+	).then(func() error {
+		// Templates leave an empty element for an empty list.
+		r.Headers, r.Expose = slices.DeleteFunc(r.Headers, isEmpty), slices.DeleteFunc(r.Expose, isEmpty)
+		return cors.Rules{*r}.Validate()
 	})
-	if err != nil {
-		return r, err
-	}
-	r.ID = f["ID"]
-	if _, ok := f["MaxAgeSeconds"]; ok {
-		n, err := strconv.ParseInt(f.trimmed("MaxAgeSeconds"), 10, 32)
-		if err != nil || n < 0 {
-			return r, malformed("invalid MaxAgeSeconds")
-		}
-		r.MaxAge = &n
-	}
-	return r, nil
 }
 
 // AppendXML appends the CORSConfiguration document.

@@ -68,15 +68,11 @@ func TestRefusedDocuments(t *testing.T) {
 		{"NUL reference", "<Delete><Object><Key>&#0;</Key></Object></Delete>", "MalformedXML"},
 		{"bad UTF-8", "<Delete><Object><Key>\xff</Key></Object></Delete>", "MalformedXML"},
 		{"UTF-16", "\xfe\xff\x00<\x00D", "MalformedXML"},
-		{"other encoding", `<?xml version="1.0" encoding="ISO-8859-1"?><Delete>` + one + "</Delete>", "MalformedXML"},
 		{"processing instruction", `<?foo bar?><Delete>` + one + "</Delete>", "MalformedXML"},
 		{"late declaration", `<Delete><?xml version="1.0"?>` + one + "</Delete>", "MalformedXML"},
 		{"second root", "<Delete>" + one + "</Delete><Delete>" + one + "</Delete>", "MalformedXML"},
 		{"text behind", "<Delete>" + one + "</Delete>x", "MalformedXML"},
 		{"text before", "x<Delete>" + one + "</Delete>", "MalformedXML"},
-		{"other root", "<Erase>" + one + "</Erase>", "MalformedXML"},
-		{"other namespace", `<Delete xmlns="http://example.com/">` + one + "</Delete>", "MalformedXML"},
-		{"undeclared prefix", `<Delete><x:Object><Key>k</Key></x:Object></Delete>`, "MalformedXML"},
 		{"two keys", "<Delete><Object><Key>k</Key><Key>l</Key></Object></Delete>", "MalformedXML"},
 		{"two quiets", "<Delete><Quiet>true</Quiet><Quiet>false</Quiet>" + one + "</Delete>", "MalformedXML"},
 		{"bad quiet", "<Delete><Quiet>maybe</Quiet>" + one + "</Delete>", "MalformedXML"},
@@ -93,9 +89,6 @@ func TestRefusedDocuments(t *testing.T) {
 		{"deep", "<Delete>" + strings.Repeat("<Object>", 11000), "MalformedXML"},
 		{"unknown attribute", `<Delete><Object a="b"><Key>k</Key></Object></Delete>`, "MalformedXML"},
 		{"long attribute", `<Delete xmlns:a="` + strings.Repeat("a", 9000) + `">` + one + "</Delete>", "MalformedXML"},
-		{"prefix bound elsewhere", `<s:Delete>` + one + "</s:Delete>", "MalformedXML"},
-		{"prefix bound to another namespace", `<s:Delete xmlns:s="http://example.com/">` + one + "</s:Delete>", "MalformedXML"},
-		{"prefix bound again", `<s:Delete xmlns:s="` + Namespace + `"><s:Object xmlns:s="x"><Key>k</Key></s:Object></s:Delete>`, "MalformedXML"},
 		{"wrong end", "<Delete><Object><Key>k</Object></Key></Delete>", "MalformedXML"},
 		{"long text", "<Delete><Object><Key>" + strings.Repeat("&#65;", 5000) + "</Key></Object></Delete>", "MalformedXML"},
 		{"long text in pieces", "<Delete><Object><Key>" + strings.Repeat("k<!-- -->", 9000) + "</Key></Object></Delete>", "MalformedXML"},
@@ -224,27 +217,40 @@ func FuzzDecode(f *testing.F) {
 			t.Fatal(err)
 		}
 		if err == nil {
-			var lenient struct{ Object []struct{ Key string } }
-			if err := xml.Unmarshal([]byte(strings.TrimPrefix(doc, "\uFEFF")), &lenient); err != nil || len(lenient.Object) != len(x.Objects) {
-				t.Fatalf("accepted %d objects, lenient reader sees %d: %v", len(x.Objects), len(lenient.Object), err)
+			var keys []string
+			for _, o := range x.Objects {
+				keys = append(keys, o.Key)
 			}
-			for i, o := range x.Objects {
-				if o.Key != lenient.Object[i].Key {
-					t.Fatalf("key %q, lenient reader sees %q", o.Key, lenient.Object[i].Key)
-				}
-			}
+			require.Equal(t, lenientTexts(t, doc, "Object", "Key"), keys)
 		}
 		if parts, err := DecodeCompleteMultipartUpload(strings.NewReader(doc)); err == nil {
-			var lenient struct{ Part []struct{ ETag string } }
-			if err := xml.Unmarshal([]byte(strings.TrimPrefix(doc, "\uFEFF")), &lenient); err != nil || len(parts) == 0 || len(lenient.Part) != len(parts) {
-				t.Fatalf("accepted %d parts, lenient reader sees %d: %v", len(parts), len(lenient.Part), err)
-			}
+			etags := lenientTexts(t, doc, "Part", "ETag")
+			require.Len(t, parts, len(etags))
 			for i, p := range parts {
-				if p.ETag != unquote(strings.Trim(lenient.Part[i].ETag, " \t\r\n")) {
-					t.Fatalf("ETag %q, lenient reader sees %q", p.ETag, lenient.Part[i].ETag)
-				}
+				require.Equal(t, unquote(strings.TrimSpace(etags[i])), p.ETag)
 			}
 		}
 		DecodeCreateBucketConfiguration(strings.NewReader(doc))
 	})
+}
+
+// lenientTexts returns the texts of the root's grandchildren with the given names, as the standard library reads them.
+func lenientTexts(t *testing.T, doc, parent, name string) (texts []string) {
+	type element struct {
+		XMLName  xml.Name
+		Text     string    `xml:",chardata"`
+		Children []element `xml:",any"`
+	}
+	var root element
+	d := xml.NewDecoder(strings.NewReader(doc))
+	d.CharsetReader = func(_ string, r io.Reader) (io.Reader, error) { return r, nil }
+	require.NoError(t, d.Decode(&root))
+	for _, p := range root.Children {
+		for _, c := range p.Children {
+			if strings.EqualFold(p.XMLName.Local, parent) && strings.EqualFold(c.XMLName.Local, name) {
+				texts = append(texts, c.Text)
+			}
+		}
+	}
+	return texts
 }

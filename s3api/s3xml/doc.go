@@ -11,11 +11,11 @@
 // silently skip others. Clients that list such keys must use encoding-type=url, as the aws CLI and boto3
 // do by default. Everywhere else, such a character becomes U+FFFD.
 //
-// The decoders (Decode...) return MalformedXML for everything that does not match the document
-// exactly. Examples are a DOCTYPE, processing instructions except the declaration, encodings
-// other than UTF-8, another root or namespace, a second root, unknown or repeated elements, text
-// between elements, too deep nesting, and attributes other than namespace declarations and
-// xsi:type. The namespace may be missing in the input.
+// The decoders (Decode...) describe their documents with the readers of schema.go. They ignore
+// namespaces, the case of names, and mostly the name of the root. They return MalformedXML for a DOCTYPE,
+// processing instructions, bytes that are not UTF-8, a second root, unknown or repeated elements, text
+// between elements, and attributes without a prefix. Every refusal names the line, the path of the
+// element and the reason.
 //
 // Input is read as a stream, and the size of each token is limited (bounded.go). So a decoder
 // needs little more memory than its result, whatever the client sends. It stops reading at the

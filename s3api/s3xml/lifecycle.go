@@ -1,217 +1,139 @@
 package s3xml
 
 import (
+	"cmp"
+	"errors"
 	"io"
 	"strconv"
-	"strings"
 	"time"
 
 	"catena/chain/lifecycle"
 	"catena/s3api/s3err"
 )
 
-// DecodeLifecycle decodes the body of PutBucketLifecycleConfiguration. The caller must give each rule an ID and validate the
-// result. Errors are those of DecodeDelete, InvalidArgument for a number or date out of range, and NotImplemented for a transition
-// to another class than STANDARD_IA.
+// DecodeLifecycle decodes the body of PutBucketLifecycleConfiguration and validates each rule. The caller must give each rule a
+// unique ID. Errors are those of DecodeDelete, InvalidArgument for a value out of range, InvalidRequest for elements that make no
+// sense together, and NotImplemented for a transition to another class than STANDARD_IA.
+//
+// Rules delete data. So an unknown element or an empty condition is an error, although MinIO ignores them.
 func DecodeLifecycle(r io.Reader) (*lifecycle.Config, error) {
 	c := &lifecycle.Config{}
-	err := document(r, "LifecycleConfiguration", func(s *scanner) error {
-		return s.children(func(name string) error {
-			if name != "Rule" {
-				return malformed("unknown element " + name)
-			}
-			if len(c.Rules) == lifecycle.MaxRules {
-				return malformed("more than 1000 rules")
-			}
-			c.Rules = append(c.Rules, lifecycle.Rule{})
-			return decodeRule(s, &c.Rules[len(c.Rules)-1])
-		})
-	})
-	if err != nil {
+	if err := document(r, "LifecycleConfiguration", group(list("Rule", 1, lifecycle.MaxRules, &c.Rules, lifecycleRule))); err != nil {
 		return nil, err
 	}
 	return c, nil
 }
 
-// elementReaders maps each allowed child of an element to a function that consumes it.
-type elementReaders map[string]func() error
-
-// readAll reads the children of the current element, and returns their names. Only tags and transitions may be repeated.
-func (e elementReaders) readAll(s *scanner) (seen map[string]bool, err error) {
-	seen = map[string]bool{}
-	return seen, s.children(func(name string) error {
-		if e[name] == nil || seen[name] && name != "Tag" && !strings.HasSuffix(name, "Transition") {
-			return malformed("unknown or repeated element " + name)
-		}
-		seen[name] = true
-		return e[name]()
+func lifecycleRule(r *lifecycle.Rule) reader {
+	var status string
+	var prefix *string
+	var filter *lifecycle.Filter
+	return group(
+		optional("ID", verbatim(&r.ID)),
+		required("Status", oneOf(&status, "Enabled", "Disabled")),
+		optional("Prefix", allocated(&prefix, verbatim)),
+		optional("Filter", allocated(&filter, func(f *lifecycle.Filter) reader {
+			and := allocated(&r.And, func(f *lifecycle.Filter) reader { return group(conditions(f)...) })
+			return group(append(conditions(f), optional("And", and))...)
+		})),
+		optional("Expiration", group(
+			optional("Days", days("Days", &r.Days)), optional("Date", midnight(&r.Date)),
+			optional("ExpiredObjectDeleteMarker", allocated(&r.ExpiredMarkers, boolean)), optional("ExpiredObjectAllVersions", turnedOff()),
+		)),
+		optional("NoncurrentVersionExpiration", group(
+			optional("NoncurrentDays", days("NoncurrentDays", &r.NoncurrentDays)), optional("NewerNoncurrentVersions", integer(&r.NewerNoncurrent, 32)),
+		).then(func() error {
+			if r.NoncurrentDays == 0 && r.NewerNoncurrent == 0 {
+				return errors.New("want NoncurrentDays, or NewerNoncurrentVersions of at least 1")
+			}
+			return nil
+		})),
+		optional("AbortIncompleteMultipartUpload", group(required("DaysAfterInitiation", days("DaysAfterInitiation", &r.AbortDays)))),
+		transition("Transition", "Days", &r.Transition), transition("NoncurrentVersionTransition", "NoncurrentDays", &r.NoncurrentTransition),
+	).then(func() error {
+		r.Enabled = status == "Enabled"
+		return cmp.Or(setFilter(r, prefix, filter), validateRule(*r))
 	})
 }
 
-// reader returns a function that reads the children of an element, and requires those with the given names.
-func (e elementReaders) reader(s *scanner, required ...string) func() error {
-	return func() error {
-		seen, err := e.readAll(s)
-		for _, name := range required {
-			if err == nil && !seen[name] {
-				err = malformed("missing element " + name)
-			}
-		}
-		return err
-	}
-}
-
-func decodeRule(s *scanner, r *lifecycle.Rule) error {
-	filter := filterReaders(s, &r.Filter)
-	filter["And"] = func() error {
-		r.And = &lifecycle.Filter{}
-		return filterReaders(s, r.And).reader(s)()
-	}
-	var status string
-	seen, err := elementReaders{
-		"ID": s.textInto(&r.ID), "Status": s.textInto(&status), "Prefix": filter["Prefix"], "Filter": filter.reader(s),
-		"Expiration": elementReaders{
-			"Days": s.countInto("Days", &r.Days), "Date": s.dateInto(&r.Date), "ExpiredObjectDeleteMarker": s.boolInto(&r.ExpiredMarkers),
-		}.reader(s),
-		"NoncurrentVersionExpiration": elementReaders{
-			"NoncurrentDays":          s.countInto("NoncurrentDays", &r.NoncurrentDays),
-			"NewerNoncurrentVersions": s.countInto("NewerNoncurrentVersions", &r.NewerNoncurrent),
-		}.reader(s, "NoncurrentDays"),
-		"AbortIncompleteMultipartUpload": elementReaders{
-			"DaysAfterInitiation": s.countInto("DaysAfterInitiation", &r.AbortDays),
-		}.reader(s, "DaysAfterInitiation"),
-		"Transition":                  s.transitionInto("Days", &r.Transition),
-		"NoncurrentVersionTransition": s.transitionInto("NoncurrentDays", &r.NoncurrentTransition),
-	}.readAll(s)
-	r.Enabled, r.Legacy = status == "Enabled", seen["Prefix"]
+// setFilter sets the filter from the elements Prefix and Filter, which are nil if absent. A rule with neither applies to all keys.
+// Some SDKs send both, and leave one empty.
+func setFilter(r *lifecycle.Rule, prefix *string, f *lifecycle.Filter) error {
 	switch {
-	case err != nil:
-		return err
-	case status != "Enabled" && status != "Disabled":
-		return malformed("Status is neither Enabled nor Disabled")
-	case seen["Prefix"] == seen["Filter"]:
-		return malformed("a rule needs either a Prefix or a Filter")
+	case f != nil && (prefix == nil || *prefix == ""):
+		r.Filter = *f
+	case f != nil && (r.And != nil || f.Tags != nil || f.LargerThan != nil || f.SmallerThan != nil || f.Prefix != nil && *f.Prefix != ""):
+		return errors.New("a rule cannot have both a Prefix and a Filter; move the Prefix into the Filter")
+	default:
+		r.Legacy, r.Filter.Prefix = true, prefix
 	}
 	return nil
 }
 
-func filterReaders(s *scanner, f *lifecycle.Filter) elementReaders {
-	return elementReaders{
-		"Prefix": func() error {
-			f.Prefix = new(string)
-			return s.textInto(f.Prefix)()
-		},
-		"Tag": func() error {
-			if len(f.Tags) > lifecycle.MaxTags { // allow one extra tag, so that validation reports the limit
-				return malformed("too many tags")
-			}
-			f.Tags = append(f.Tags, lifecycle.Tag{})
-			t := &f.Tags[len(f.Tags)-1]
-			return elementReaders{"Key": s.textInto(&t.Key), "Value": s.textInto(&t.Value)}.reader(s, "Key")()
-		},
-		"ObjectSizeGreaterThan": s.sizeInto(&f.LargerThan),
-		"ObjectSizeLessThan":    s.sizeInto(&f.SmallerThan),
+func validateRule(r lifecycle.Rule) error {
+	r.ID = cmp.Or(r.ID, "unnamed")
+	invalid, ok := errors.AsType[*lifecycle.Error]((&lifecycle.Config{Rules: []lifecycle.Rule{r}}).Validate())
+	if !ok {
+		return nil
+	}
+	code := map[lifecycle.ErrorKind]s3err.Code{
+		lifecycle.Malformed: s3err.MalformedXML, lifecycle.BadValue: s3err.InvalidArgument, lifecycle.BadCombination: s3err.InvalidRequest,
+	}[invalid.Kind]
+	return s3err.NewMessage(code, invalid.Detail)
+}
+
+func conditions(f *lifecycle.Filter) []child {
+	return []child{
+		optional("Prefix", allocated(&f.Prefix, verbatim)),
+		list("Tag", 0, lifecycle.MaxTags, &f.Tags, func(t *lifecycle.Tag) reader { return tag(&t.Key, &t.Value) }),
+		optional("ObjectSizeGreaterThan", allocated(&f.LargerThan, integer64)),
+		optional("ObjectSizeLessThan", allocated(&f.SmallerThan, integer64)),
 	}
 }
 
 // transitionClass is the only class to which a rule can move versions.
 const transitionClass = "STANDARD_IA"
 
-// transitionInto returns a function that reads a transition whose age is in the element daysName. Validation refuses the elements
-// of the other kind of transition. The age defaults to 0 days, because minio-go omits a zero.
-func (s *scanner) transitionInto(daysName string, dst **lifecycle.Transition) func() error {
-	return func() error {
-		t := &lifecycle.Transition{}
-		var class string
-		seen, err := elementReaders{
-			"StorageClass": s.textInto(&class), "Date": s.dateInto(&t.Date),
-			"NewerNoncurrentVersions": s.countInto("NewerNoncurrentVersions", &t.NewerNoncurrent),
-			daysName:                  s.numberInto(daysName, &t.Days),
-		}.readAll(s)
-		switch {
-		case err != nil:
-			return err
-		case seen["StorageClass"] && class != transitionClass:
-			return s3err.NewMessage(s3err.NotImplemented, "Lifecycle transitions are implemented only to the storage class "+transitionClass+".")
-		case !seen["StorageClass"] || seen[daysName] && seen["Date"]:
-			return malformed("a transition needs a StorageClass, and cannot have both " + daysName + " and a Date")
-		case *dst != nil:
+// transition describes a transition whose age is in the element daysName. Validation refuses the elements of the other kind of
+// transition. The age defaults to 0 days, because minio-go omits a zero.
+func transition(name, daysName string, dst **lifecycle.Transition) child {
+	var t lifecycle.Transition
+	return child{name: name, max: unlimited, read: group(
+		required("StorageClass", value(func(class string) error {
+			if class != transitionClass {
+				return s3err.NewMessage(s3err.NotImplemented, "Lifecycle transitions are implemented only to the storage class "+transitionClass+".")
+			}
+			return nil
+		})),
+		optional(daysName, integer(&t.Days, 32)), optional("Date", midnight(&t.Date)),
+		optional("NewerNoncurrentVersions", integer(&t.NewerNoncurrent, 32)),
+	).then(func() error {
+		if *dst != nil {
 			return s3err.NewMessage(s3err.InvalidRequest, "The transitions of a rule must have different storage classes.")
 		}
-		*dst = t
+		*dst = &t
 		return nil
-	}
+	})}
 }
 
-func (s *scanner) textInto(dst *string) func() error {
-	return func() (err error) {
-		*dst, err = s.text()
-		return err
-	}
-}
-
-// textParser returns a function that passes the text of an element to parse, without surrounding white space.
-func (s *scanner) textParser(parse func(text string) error) func() error {
-	return func() error {
-		text, err := s.text()
-		if err != nil {
-			return err
-		}
-		return parse(strings.TrimSpace(text))
-	}
-}
-
-// numberInto returns a function that reads a number of 32 bits.
-func (s *scanner) numberInto(name string, dst *int64) func() error {
-	return s.textParser(func(text string) (err error) {
-		if *dst, err = strconv.ParseInt(text, 10, 32); err != nil {
-			return malformed(name + " is not a number")
-		}
-		return nil
-	})
-}
-
-// countInto is like numberInto for a positive number.
-func (s *scanner) countInto(name string, dst *int64) func() error {
-	return func() error {
-		err := s.numberInto(name, dst)()
-		if err == nil && *dst <= 0 {
+// days reads a positive number.
+func days(name string, dst *int64) reader {
+	return integer(dst, 32).then(func() error {
+		if *dst <= 0 {
 			return s3err.InvalidArg(name, strconv.FormatInt(*dst, 10), "'"+name+"' must be a positive integer")
 		}
-		return err
-	}
-}
-
-func (s *scanner) sizeInto(dst **int64) func() error {
-	return s.textParser(func(text string) error {
-		n, err := strconv.ParseInt(text, 10, 64)
-		if err != nil {
-			return malformed("a size is not a number")
-		}
-		*dst = &n
 		return nil
 	})
 }
 
-func (s *scanner) boolInto(dst **bool) func() error {
-	return s.textParser(func(text string) error {
-		b, err := parseBool(text)
-		*dst = &b
-		return err
-	})
-}
-
-// dateInto returns a function that reads a date, which must be midnight UTC and after 1970-01-01.
-func (s *scanner) dateInto(dst *int64) func() error {
-	return s.textParser(func(text string) error {
-		t, ok := parseTime(text)
-		if !ok {
-			return malformed("Date is not a time")
-		}
-		if *dst = t.UnixMilli(); *dst <= 0 || !t.Equal(t.Truncate(24*time.Hour)) {
+// midnight reads a date after 1970-01-01. It must be midnight UTC, so the time and the zone may be missing.
+func midnight(dst *int64) reader {
+	return value(func(text string) error {
+		t, err := parseTime(text, time.DateOnly, "2006-01-02T15:04:05")
+		if *dst = t.UnixMilli(); err == nil && (*dst <= 0 || !t.Equal(t.Truncate(24*time.Hour))) {
 			return s3err.InvalidArg("Date", text, "'Date' must be at midnight GMT, after 1970-01-01")
 		}
-		return nil
+		return err
 	})
 }
 
@@ -285,9 +207,9 @@ func (d *doc) ruleActions(r *lifecycle.Rule) {
 	}
 	d.transition("Transition", "Days", r.Transition)
 	d.transition("NoncurrentVersionTransition", "NoncurrentDays", r.NoncurrentTransition)
-	if r.NoncurrentDays > 0 {
+	if r.NoncurrentDays > 0 || r.NewerNoncurrent > 0 {
 		d.open("NoncurrentVersionExpiration")
-		d.num("NoncurrentDays", r.NoncurrentDays)
+		d.numIfPositive("NoncurrentDays", r.NoncurrentDays)
 		d.numIfPositive("NewerNoncurrentVersions", r.NewerNoncurrent)
 		d.close("NoncurrentVersionExpiration")
 	}

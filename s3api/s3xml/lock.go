@@ -1,6 +1,7 @@
 package s3xml
 
 import (
+	"errors"
 	"io"
 	"strconv"
 	"time"
@@ -29,91 +30,84 @@ type LegalHold struct {
 
 // DecodeVersioningConfiguration decodes the body of PutBucketVersioning. Errors are those of DecodeDelete.
 func DecodeVersioningConfiguration(r io.Reader) (x VersioningConfiguration, err error) {
-	f, err := decodeFlatDocument(r, "VersioningConfiguration", "Status", "MfaDelete")
-	if err != nil {
-		return x, err
-	}
-	if x.Status, err = f.oneOf("Status", "", "Enabled", "Suspended"); err != nil {
-		return x, err
-	}
-	mfa, err := f.oneOf("MfaDelete", "", "Enabled", "Disabled")
+	var mfa string
+	err = document(r, "VersioningConfiguration", group(
+		optional("Status", oneOf(&x.Status, "", "Enabled", "Suspended")),
+		optional("MfaDelete", oneOf(&mfa, "", "Enabled", "Disabled")),
+		optional("ExcludeFolders", turnedOff()),
+	))
 	x.MFADelete = mfa == "Enabled"
 	return x, err
+}
+
+// turnedOff reads the switch for an extension of MinIO, which must be false.
+func turnedOff() reader {
+	var isOn bool
+	return boolean(&isOn).then(func() error {
+		if isOn {
+			return errors.New("this extension of MinIO is not implemented; remove the element")
+		}
+		return nil
+	})
 }
 
 // DecodeObjectLockConfiguration decodes the body of PutObjectLockConfiguration. Errors are those of DecodeDelete, and
 // InvalidRetentionPeriod.
 func DecodeObjectLockConfiguration(r io.Reader) (x ObjectLockConfiguration, err error) {
-	f := textElements{}
-	err = document(r, "ObjectLockConfiguration", func(s *scanner) error {
-		return s.children(func(name string) error {
-			switch {
-			case name == "ObjectLockEnabled":
-				return f.read(s, name)
-			case name == "Rule" && x.Mode == "":
-				return s.onlyChild("DefaultRetention", func() error { return x.decodeDefault(s) })
-			}
-			return malformed("unknown or repeated element " + name)
-		})
+	retention := group(
+		required("Mode", oneOf(&x.Mode, "GOVERNANCE", "COMPLIANCE")),
+		optional("Days", period(&x.Days, tablet.MaxRetentionDays)), optional("Years", period(&x.Years, tablet.MaxRetentionYears)),
+	).then(func() error {
+		if (x.Days == 0) == (x.Years == 0) {
+			return errors.New("want exactly one of Days and Years")
+		}
+		return nil
 	})
-	if err == nil {
-		_, err = f.oneOf("ObjectLockEnabled", "Enabled")
-	}
+	err = document(r, "ObjectLockConfiguration", group(
+		required("ObjectLockEnabled", oneOf(new(string), "Enabled")), optional("Rule", group(required("DefaultRetention", retention))),
+	))
 	return x, err
 }
 
-func (x *ObjectLockConfiguration) decodeDefault(s *scanner) error {
-	f, err := s.textChildren("Mode", "Days", "Years")
-	if err != nil {
-		return err
-	}
-	if x.Mode, err = f.oneOf("Mode", "GOVERNANCE", "COMPLIANCE"); err != nil {
-		return err
-	}
-	switch days, years := f.trimmed("Days"), f.trimmed("Years"); {
-	case (days == "") == (years == ""):
-		err = malformed("default retention needs either Days or Years")
-	case days != "":
-		x.Days, err = parsePeriod(days, tablet.MaxRetentionDays)
-	default:
-		x.Years, err = parsePeriod(years, tablet.MaxRetentionYears)
-	}
-	return err
-}
-
-func parsePeriod(text string, limit int) (int, error) {
-	n, err := strconv.Atoi(text)
-	switch {
-	case err != nil:
-		return 0, malformed("retention period is not a number")
-	case n < 1 || n > limit:
-		return 0, s3err.New(s3err.InvalidRetentionPeriod)
-	}
-	return n, nil
+// period reads a number from 1 to limit, or an empty text.
+func period(dst *int, limit int) reader {
+	return value(func(text string) (err error) {
+		if text == "" {
+			return nil
+		}
+		if *dst, err = strconv.Atoi(text); err != nil {
+			return unwanted("an integer", text)
+		}
+		if *dst < 1 || *dst > limit {
+			return s3err.New(s3err.InvalidRetentionPeriod)
+		}
+		return nil
+	})
 }
 
 // DecodeRetention decodes the body of PutObjectRetention. Errors are those of DecodeDelete.
 func DecodeRetention(r io.Reader) (x Retention, err error) {
-	f, err := decodeFlatDocument(r, "Retention", "Mode", "RetainUntilDate")
-	if err != nil || len(f) == 0 {
-		return x, err
-	}
-	if x.Mode, err = f.oneOf("Mode", "GOVERNANCE", "COMPLIANCE"); err != nil {
-		return x, err
-	}
-	var ok bool
-	if x.Until, ok = parseTime(f.trimmed("RetainUntilDate")); !ok {
-		return x, malformed("RetainUntilDate is not a time")
-	}
-	return x, nil
+	var hasDate bool
+	err = document(r, "Retention", group(
+		optional("Mode", oneOf(&x.Mode, "", "GOVERNANCE", "COMPLIANCE")),
+		optional("RetainUntilDate", value(func(text string) (err error) {
+			if hasDate = text != ""; hasDate {
+				x.Until, err = parseTime(text)
+			}
+			return err
+		})),
+	).then(func() error {
+		if hasDate != (x.Mode != "") {
+			return errors.New("want both Mode and RetainUntilDate, or neither to remove the retention")
+		}
+		return nil
+	}))
+	return x, err
 }
 
 // DecodeLegalHold decodes the body of PutObjectLegalHold. Errors are those of DecodeDelete.
 func DecodeLegalHold(r io.Reader) (x LegalHold, err error) {
-	f, err := decodeFlatDocument(r, "LegalHold", "Status")
-	if err == nil {
-		x.Status, err = f.oneOf("Status", "ON", "OFF")
-	}
+	err = document(r, "LegalHold", group(required("Status", oneOf(&x.Status, "ON", "OFF"))))
 	return x, err
 }
 

@@ -65,7 +65,7 @@ func TestRetentionAndLegalHold(t *testing.T) {
 	requireRoundTrips(t, DecodeRetention, Retention{Mode: "COMPLIANCE", Until: time.Date(2140, 1, 2, 3, 4, 5, 6e6, time.UTC)})
 	const mode, until = "<Mode>GOVERNANCE</Mode>", "<RetainUntilDate>2030-01-01T00:00:00+02:00</RetainUntilDate>"
 	requireCodes(t, DecodeRetention, "Retention", map[string]string{
-		"": "", mode + until: "", mode: "MalformedXML", until: "MalformedXML", "<Mode/>": "MalformedXML",
+		"": "", mode + until: "", mode: "MalformedXML", until: "MalformedXML", "<Mode/>" + until: "MalformedXML",
 		mode + "<RetainUntilDate>2030</RetainUntilDate>": "MalformedXML",
 	})
 	requireRoundTrips(t, DecodeLegalHold, LegalHold{"ON"}, LegalHold{"OFF"})

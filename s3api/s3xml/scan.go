@@ -4,43 +4,66 @@ import (
 	"bytes"
 	"encoding/xml"
 	"errors"
+	"fmt"
 	"io"
-	"slices"
 	"strings"
 
 	"catena/s3api/s3err"
 )
 
-// scanner reads a document element by element. Decoders specify exactly which elements are allowed.
+// scanner reads the tokens of a document, and knows where it is.
 type scanner struct {
 	d       *boundedDecoder
 	started bool // something other than the declaration was read
+	// path has the open elements, starting with the root.
+	path []position
+	// elements counts the start tags.
+	elements int
 }
 
-func malformed(why string) error {
-	return s3err.New(s3err.MalformedXML).WithCause(errors.New("s3xml: " + why))
+// position identifies an open element.
+type position struct {
+	name string
+	line int
+	// number counts the elements of a list, starting at 1. SDKs send a document in one line.
+	number int
 }
 
-// asError converts an error of the decoder. S3 errors of the underlying body are returned
-// unchanged.
-func asError(err error) error {
-	var e *s3err.Error
-	if errors.As(err, &e) {
-		return e
+// refuse returns the response to a defect of the current element, or nil if err is nil. An *s3err.Error keeps its code and
+// fields. Any other error becomes MalformedXML.
+func (s *scanner) refuse(err error) error {
+	if err == nil {
+		return nil
 	}
-	return s3err.New(s3err.MalformedXML).WithCause(err)
+	return s.refuseAt(s.path[len(s.path)-1].line, err)
 }
 
-// next returns the next start, end or text. encoding/xml checks UTF-8, characters, entities (only
-// the five of XML), matching tags, and that the declared encoding is UTF-8.
+// refuseToken is like refuse for a defect of the last token.
+func (s *scanner) refuseToken(format string, args ...any) error {
+	line, _ := s.d.xml.InputPos()
+	return s.refuseAt(line, fmt.Errorf(format, args...))
+}
+
+func (s *scanner) refuseAt(line int, err error) error {
+	e := s3err.NewMessage(s3err.MalformedXML, err.Error())
+	errors.As(err, &e)
+	where, separator := fmt.Sprintf("Line %d of the XML", line), ", in "
+	for _, p := range s.path {
+		where, separator = fmt.Sprintf("%s%s%.64s", where, separator, p.name), "/"
+		if p.number > 0 {
+			where += fmt.Sprintf("[%d]", p.number)
+		}
+	}
+	return e.WithMessage(where + ": " + strings.TrimSuffix(e.Message, ".") + ".")
+}
+
+// next returns the next start, end or text. encoding/xml checks UTF-8, characters, entities (only the five of XML) and matching
+// tags. It returns io.EOF only outside the root element.
 func (s *scanner) next() (xml.Token, error) {
 	for {
 		tok, err := s.d.token()
-		if err == io.EOF {
-			return nil, err
-		}
 		if err != nil {
-			return nil, asError(err)
+			return nil, s.tokenError(err)
 		}
 		switch t := tok.(type) {
 		case xml.Comment:
@@ -48,116 +71,61 @@ func (s *scanner) next() (xml.Token, error) {
 			continue
 		case xml.ProcInst:
 			if s.started || t.Target != "xml" {
-				return nil, malformed("processing instruction")
+				return nil, s.refuseToken("processing instructions are not allowed, and the declaration must come first")
 			}
 			s.started = true
 			continue
 		case xml.Directive:
-			return nil, malformed("document type")
+			return nil, s.refuseToken("a DOCTYPE is not allowed")
 		case xml.StartElement:
-			if !slices.ContainsFunc(t.Attr, isUnknownAttr) {
-				return t, nil
+			s.elements++
+			for _, a := range t.Attr {
+				// Attributes with a prefix, such as xsi:type, carry no data. Ignoring others could turn a filter into none.
+				if a.Name.Space == "" && a.Name.Local != "xmlns" {
+					return nil, s.refuseToken("unknown attribute %.64s of %.64s", a.Name.Local, t.Name.Local)
+				}
 			}
-			return nil, malformed("unknown attribute")
 		}
 		return tok, nil
 	}
 }
 
-// isUnknownAttr reports whether an attribute is not allowed. Namespace declarations are allowed,
-// and attributes of other namespaces, such as xsi:type or xml:space. S3 has no others.
-func isUnknownAttr(a xml.Attr) bool { return a.Name.Space == "" && a.Name.Local != "xmlns" }
-
-func blank(b []byte) bool { return strings.Trim(string(b), " \t\r\n") == "" }
-
-// document calls read for the root element, which must be named root, and checks that nothing
-// follows it.
-func document(r io.Reader, root string, read func(s *scanner) error) error {
-	s := &scanner{d: newBoundedDecoder(r)}
-	if err := s.openRoot(root); err != nil {
+// tokenError converts an error of the decoder. S3 errors of the underlying body are returned unchanged.
+func (s *scanner) tokenError(err error) error {
+	if _, ok := errors.AsType[*s3err.Error](err); ok || err == io.EOF {
 		return err
 	}
-	if err := read(s); err != nil {
-		return err
+	if syntax, ok := errors.AsType[*xml.SyntaxError](err); ok {
+		return s.refuseToken("%.200s", syntax.Msg)
 	}
-	return s.atEnd()
+	return s.refuseToken("%.200s", err)
 }
 
-// openRoot reads up to the start of the root element.
-func (s *scanner) openRoot(root string) error {
+// nextTag returns the next start or end tag. Only white space may precede it.
+func (s *scanner) nextTag() (xml.Token, error) {
 	for {
 		tok, err := s.next()
-		if err == io.EOF {
-			if !s.started {
-				return s3err.New(s3err.MissingRequestBodyError)
-			}
-			return malformed("no root element")
+		text, ok := tok.(xml.CharData)
+		if !ok {
+			return tok, err
 		}
-		if err != nil {
-			return err
+		if !s.started {
+			text = bytes.TrimPrefix(text, []byte("\uFEFF")) // a byte order mark
 		}
-		if text, ok := tok.(xml.CharData); ok {
-			if !s.started {
-				text = bytes.TrimPrefix(text, []byte("\uFEFF")) // a byte order mark
-			}
-			if !blank(text) {
-				return malformed("text outside of the root element")
-			}
-			continue
-		}
-		start, ok := tok.(xml.StartElement)
-		if !ok || !inNamespace(start.Name) || start.Name.Local != root {
-			return malformed("root element is not " + root)
-		}
-		s.started = true
-		return nil
-	}
-}
-
-// atEnd checks that only white space and comments follow the root element.
-func (s *scanner) atEnd() error {
-	for {
-		tok, err := s.next()
-		if err == io.EOF {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-		if text, ok := tok.(xml.CharData); !ok || !blank(text) {
-			return malformed("unexpected content after the root element")
+		if text = bytes.TrimLeft(text, " \t\r\n"); len(text) > 0 {
+			line, _ := s.d.xml.InputPos()
+			return nil, s.refuseAt(line-bytes.Count(text, []byte("\n")), fmt.Errorf("want an element, got the text %.20q", text))
 		}
 	}
 }
 
-func inNamespace(n xml.Name) bool {
-	return n.Space == "" || n.Space == Namespace || n.Space == controlNamespace
+// enter adds the element whose start tag was just read to the path.
+func (s *scanner) enter(name string, number int) {
+	line, _ := s.d.xml.InputPos()
+	s.path = append(s.path, position{name, line, number})
 }
 
-// children calls fn for each child of the current element. fn must read the child to its end.
-func (s *scanner) children(fn func(name string) error) error {
-	for {
-		tok, err := s.next()
-		if err != nil {
-			return asError(err)
-		}
-		switch t := tok.(type) {
-		case xml.EndElement:
-			return nil
-		case xml.CharData:
-			if !blank(t) {
-				return malformed("text between elements")
-			}
-		case xml.StartElement:
-			if !inNamespace(t.Name) {
-				return malformed("unknown namespace")
-			}
-			if err := fn(t.Name.Local); err != nil {
-				return err
-			}
-		}
-	}
-}
+func (s *scanner) leave() { s.path = s.path[:len(s.path)-1] }
 
 // text returns the text of the current element, which must have no children.
 func (s *scanner) text() (string, error) {
@@ -165,51 +133,52 @@ func (s *scanner) text() (string, error) {
 	for {
 		tok, err := s.next()
 		if err != nil {
-			return "", asError(err)
+			return "", err
 		}
 		switch t := tok.(type) {
 		case xml.EndElement:
 			return b.String(), nil
 		case xml.CharData: // comments and CDATA can split a text
 			if b.Write(t); b.Len() > maxToken {
-				return "", malformed("text is too long")
+				return "", s.refuse(errLongToken)
 			}
 		case xml.StartElement:
-			return "", malformed("element inside text")
+			return "", s.refuseToken("want text, got the element %.64s", t.Name.Local)
 		}
 	}
 }
 
-// skip skips the current element and its children, up to a nesting depth.
-func (s *scanner) skip(depth int) error {
-	for open := 1; open > 0; {
-		tok, err := s.next()
-		if err != nil {
-			return asError(err)
-		}
-		switch tok.(type) {
-		case xml.EndElement:
-			open--
-		case xml.StartElement:
-			if open++; open > depth {
-				return malformed("nesting is too deep")
-			}
-		}
+// document calls read for the root element, and checks that nothing follows it.
+//
+// SDKs have sent many names for the root, such as CompletedMultipartUpload and CreateBucketConstraint, because Amazon ignores it.
+// So the children identify a document. An empty one can remove a setting, and its name must end with root.
+func document(r io.Reader, root string, read reader) error {
+	s := &scanner{d: newBoundedDecoder(r)}
+	tok, err := s.nextTag()
+	start, ok := tok.(xml.StartElement)
+	switch {
+	case err == io.EOF && !s.started:
+		return s3err.New(s3err.MissingRequestBodyError)
+	case err != nil && err != io.EOF:
+		return err
+	case !ok:
+		return s.refuseToken("the element %s is missing", root)
 	}
-	return nil
-}
-
-// textElements holds the texts of elements that may occur only once.
-type textElements map[string]string
-
-func (e textElements) read(s *scanner, name string) error {
-	if _, repeated := e[name]; repeated {
-		return malformed("repeated " + name)
+	s.started = true
+	s.enter(start.Name.Local, 0)
+	if err := read(s); err != nil {
+		return err
 	}
-	text, err := s.text()
-	e[name] = text
-	return err
+	if s.elements == 1 && !strings.HasSuffix(start.Name.Local, root) {
+		return s.refuse(errors.New("want the root element " + root))
+	}
+	s.leave()
+	switch _, err := s.nextTag(); err {
+	case io.EOF:
+		return nil
+	case nil:
+		return s.refuseToken("a second root element follows %s", root)
+	default:
+		return err
+	}
 }
-
-// trimmed returns the text of an element without surrounding white space.
-func (e textElements) trimmed(name string) string { return strings.Trim(e[name], " \t\r\n") }

@@ -25,42 +25,31 @@ type ResourceTags []Tag
 
 // DecodeTagging decodes the body of PutObjectTagging and PutBucketTagging. Errors are those of DecodeDelete, and InvalidTag for
 // more than MaxTags tags.
-func DecodeTagging(r io.Reader) ([]Tag, error) { return decodeTagDocument(r, "Tagging", "TagSet") }
+func DecodeTagging(r io.Reader) (tags []Tag, err error) {
+	err = document(r, "Tagging", group(optional("TagSet", tagList(&tags)))) // minio-py omits an empty set
+	return tags, err
+}
 
 // DecodeTagResource decodes the body of TagResource. Errors are those of DecodeTagging.
-func DecodeTagResource(r io.Reader) ([]Tag, error) {
-	return decodeTagDocument(r, "TagResourceRequest", "Tags")
+func DecodeTagResource(r io.Reader) (tags []Tag, err error) {
+	err = document(r, "TagResourceRequest", group(required("Tags", tagList(&tags))))
+	return tags, err
 }
 
-// decodeTagDocument decodes a document whose root has one child, a list of tags.
-func decodeTagDocument(r io.Reader, root, list string) (tags []Tag, err error) {
-	err = document(r, root, func(s *scanner) error {
-		return s.onlyChild(list, func() (err error) {
-			tags, err = decodeTags(s)
-			return err
+func tagList(dst *[]Tag) reader {
+	return group(list("Tag", 0, unlimited, dst, func(t *Tag) reader {
+		return tag(&t.Key, &t.Value).then(func() error {
+			if len(*dst) > MaxTags {
+				return s3err.NewMessage(s3err.InvalidTag, "There are more than 50 tags.")
+			}
+			return nil
 		})
-	})
-	return tags, err
+	}))
 }
 
-// decodeTags decodes the Tag elements in the current element. On success, the result is not nil.
-func decodeTags(s *scanner) ([]Tag, error) {
-	tags := []Tag{}
-	err := s.children(func(name string) error {
-		if name != "Tag" {
-			return malformed("unknown element " + name)
-		}
-		if len(tags) == MaxTags {
-			return s3err.NewMessage(s3err.InvalidTag, "There are more than 50 tags.")
-		}
-		f, err := s.textChildren("Key", "Value")
-		if err == nil && len(f) < 2 {
-			return malformed("tag without key or value")
-		}
-		tags = append(tags, Tag{f["Key"], f["Value"]})
-		return err
-	})
-	return tags, err
+// tag reads a Tag element. Some SDKs omit an empty value.
+func tag(key, value *string) reader {
+	return group(required("Key", verbatim(key)), optional("Value", verbatim(value)))
 }
 
 // AppendXML appends the Tagging document.

@@ -21,7 +21,7 @@ func TestTagging(t *testing.T) {
 	set := func(tags string) string { return "<TagSet>" + tags + "</TagSet>" }
 	requireCodes(t, DecodeTagging, "Tagging", map[string]string{
 		set(""): "", set(strings.Repeat(tag, MaxTags)): "", set(strings.Repeat(tag, MaxTags+1)): "InvalidTag",
-		"": "MalformedXML", tag: "MalformedXML", set("") + set(""): "MalformedXML", set("<Tag><Key>k</Key></Tag>"): "MalformedXML",
+		tag: "MalformedXML", set("") + set(""): "MalformedXML", set("<Tag><Value>v</Value></Tag>"): "MalformedXML",
 		set("<Tag><Key>" + strings.Repeat("k", maxToken+1) + "</Key><Value/></Tag>"): "MalformedXML",
 	})
 }

@@ -188,7 +188,7 @@ type DeleteResult struct {
 // CreateBucketConfiguration is the request body of CreateBucket.
 type CreateBucketConfiguration struct {
 	LocationConstraint string
-	// HasDirectory reports whether there was a Location or Bucket element. Directory buckets are not implemented.
+	// HasDirectory reports whether a Location or Bucket element describes a directory bucket. Those are not implemented.
 	HasDirectory bool
 	Tags         []Tag
 }

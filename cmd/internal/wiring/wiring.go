@@ -210,17 +210,19 @@ func (s *System) FullyReplicated(id chain.ChainID) bool {
 	return s.Masters != nil && s.Masters.FullyReplicated(id)
 }
 
-// VersionsAllowed reports whether the newest map has the feature level chain.FeatureVersions. It does not block.
-func (s *System) VersionsAllowed() bool {
-	m := s.Map()
-	return m != nil && m.Feature >= chain.FeatureVersions
+// feature returns the feature level in the newest map, or 0 if there is none. It does not block.
+func (s *System) feature() uint32 {
+	if m := s.Map(); m != nil {
+		return m.Feature
+	}
+	return 0
 }
 
+// VersionsAllowed reports whether the newest map has the feature level chain.FeatureVersions. It does not block.
+func (s *System) VersionsAllowed() bool { return s.feature() >= chain.FeatureVersions }
+
 // AccountsAllowed is like VersionsAllowed for chain.FeatureAccounts.
-func (s *System) AccountsAllowed() bool {
-	m := s.Map()
-	return m != nil && m.Feature >= chain.FeatureAccounts
-}
+func (s *System) AccountsAllowed() bool { return s.feature() >= chain.FeatureAccounts }
 
 // Coding returns the settings for erasure coding in the newest map. It does not block.
 func (s *System) Coding() chain.Coding {
@@ -232,7 +234,7 @@ func (s *System) Coding() chain.Coding {
 
 func (s *System) newBackend(c cluster.Config, inUse *cluster.InUse) (*cluster.Cluster, error) {
 	c.Index, c.Chunks, c.Coder, c.InUse = s.Client, chunks{s.Client}, s.Client, inUse
-	c.VersionsAllowed, c.AccountsAllowed, c.Coding = s.VersionsAllowed, s.AccountsAllowed, s.Coding
+	c.VersionsAllowed, c.AccountsAllowed, c.Feature, c.Coding = s.VersionsAllowed, s.AccountsAllowed, s.feature, s.Coding
 	if s.cfg.Network != nil { // otherwise the removal worker reads inUse
 		c.HoldEvery = s.cfg.Removal.HoldFor() / 2
 	}

@@ -75,16 +75,19 @@ func (m *Model) isDue(r lifecycle.Rule, versions []*object, i int, kept int64) b
 	case !selects(r, &o.info):
 		return false
 	case i > 0: // a version is noncurrent since its successor was written
-		return m.hasAge(versions[i-1].info.Modified, r.NoncurrentDays) && kept >= r.NewerNoncurrent
+		return max(r.NoncurrentDays, r.NewerNoncurrent) > 0 && m.isOlder(versions[i-1].info.Modified, r.NoncurrentDays) && kept >= r.NewerNoncurrent
 	case !o.isMarker:
 		return m.hasAge(o.info.Modified, r.Days) || r.Date > 0 && m.now().UnixMilli() >= r.Date
 	}
 	return len(versions) == 1 && (r.ExpiredMarkers != nil && *r.ExpiredMarkers || m.hasAge(o.info.Modified, r.Days))
 }
 
-// hasAge reports whether the last midnight UTC was more than so many days after since. 0 days means never.
-func (m *Model) hasAge(since time.Time, days int64) bool {
-	return days > 0 && m.now().Truncate(24*time.Hour).After(since.AddDate(0, 0, int(days)))
+// hasAge is like isOlder, but 0 days means never.
+func (m *Model) hasAge(since time.Time, days int64) bool { return days > 0 && m.isOlder(since, days) }
+
+// isOlder reports whether the last midnight UTC was more than so many days after since.
+func (m *Model) isOlder(since time.Time, days int64) bool {
+	return m.now().Truncate(24 * time.Hour).After(since.AddDate(0, 0, int(days)))
 }
 
 // selects reports whether the filter of a rule matches a version.

@@ -28,6 +28,7 @@ var features = []struct {
 	{chain.FeatureAccounts, (*writer).writeUsers},
 	{chain.FeatureQuotas, (*writer).writeQuotas},
 	{chain.FeatureCoding, (*writer).writeCoded},
+	{chain.FeatureKeepVersions, (*writer).writeKeptVersions},
 }
 
 // writeFeatures uses all features of the cluster's level.
@@ -78,6 +79,11 @@ func (w *writer) writeVersions() {
 	w.set("/"+bucket+"?lifecycle", `<LifecycleConfiguration><Rule><ID>old</ID><Status>Enabled</Status><Filter><Prefix>obj</Prefix></Filter>
 		<Expiration><Days>30</Days></Expiration><NoncurrentVersionExpiration><NoncurrentDays>7</NoncurrentDays></NoncurrentVersionExpiration>
 		<AbortIncompleteMultipartUpload><DaysAfterInitiation>3</DaysAfterInitiation></AbortIncompleteMultipartUpload></Rule></LifecycleConfiguration>`, "<Days>30<")
+}
+
+func (w *writer) writeKeptVersions() {
+	w.set("/"+w.makeBucket("kept")+"?lifecycle", `<LifecycleConfiguration><Rule><ID>kept</ID><Status>Enabled</Status><NoncurrentVersionExpiration>
+		<NewerNoncurrentVersions>300</NewerNoncurrentVersions></NoncurrentVersionExpiration></Rule></LifecycleConfiguration>`, ">300<")
 }
 
 func (w *writer) writeLocks() {
