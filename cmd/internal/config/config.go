@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/cmd/internal/input"
 	"catena/master/state"
 	"catena/s3api/access"
 	bucketsettings "catena/s3api/settings"
@@ -95,7 +96,7 @@ type Config struct {
 	// Coded, if set, makes coded storage the default of a new cluster.
 	Coded chain.Code
 	// SplitSize is the least size at which a tablet splits, and SplitRate the least number of requests per second. 0 means never.
-	SplitSize Size
+	SplitSize input.Size
 	SplitRate int
 
 	// AuditLog is the path of the audit log, "-" for standard output, or empty for none.
@@ -112,12 +113,12 @@ type Config struct {
 	// count as that half.
 	MaxRequests int
 	// BodyMemory bounds the bytes of request bodies in memory.
-	BodyMemory Size
+	BodyMemory input.Size
 	// ResponseMemory bounds the bytes that are read ahead for fast readers of large
 	// objects. Other readers take 64 KiB each.
-	ResponseMemory Size
+	ResponseMemory input.Size
 	// IndexCache is the size of the block cache of one store's index. If it is 0, the size depends on the machine's memory.
-	IndexCache Size
+	IndexCache input.Size
 }
 
 // Default returns the default settings.
@@ -136,7 +137,7 @@ func Default() Config {
 		LogLevel:       "info",
 		Tablets:        12,
 		DataChains:     32,
-		SplitSize:      Size(limits.SplitBytes),
+		SplitSize:      input.Size(limits.SplitBytes),
 		SplitRate:      int(limits.SplitRate),
 		BodyTimeout:    60 * time.Second,
 		MaxConnections: 5000,
@@ -161,6 +162,10 @@ type setting struct {
 	secret bool
 	// noFlag is set if the setting has no flag.
 	noFlag bool
+	// form is what the text of a string or list means.
+	form form
+	// choices, if set, are the only values, in any letter case.
+	choices []string
 	// value returns the setting's field in a Config.
 	value func(*Config) value
 }
@@ -168,47 +173,47 @@ type setting struct {
 // settings returns all settings, in the order of the help and of Print.
 func settings() []setting {
 	return []setting{
-		{name: "dirs", noFlag: true, usage: "data directories, one store each (the arguments of `catena server`; separated by commas in the environment)", value: func(c *Config) value { return (*list)(&c.Dirs) }},
-		{name: stateDirName, usage: "`directory` where this host records its disks, to recognize one that is not mounted; below ~/.local/state for users other than root and its owner", value: func(c *Config) value { return (*text)(&c.StateDir) }},
-		{name: "s3", usage: "`address` of the S3 listener; several allowed", value: func(c *Config) value { return (*list)(&c.S3) }},
-		{name: "admin", usage: "`address` of the admin listener: health, metrics, commands, and profiling if it is a loopback address", value: func(c *Config) value { return (*text)(&c.Admin) }},
-		{name: "listen", usage: "`address` for the other nodes of the cluster, port 9002 by default; with --join, the default is all addresses", value: func(c *Config) value { return (*text)(&c.Listen) }},
-		{name: "advertise", usage: "`address` at which the other nodes reach this one; by default that of --listen, or of the interface that leads to them", value: func(c *Config) value { return (*text)(&c.Advertise) }},
+		{name: "dirs", form: formPath, noFlag: true, usage: "data directories, one store each (the arguments of `catena server`; separated by commas in the environment)", value: func(c *Config) value { return (*list)(&c.Dirs) }},
+		{name: stateDirName, form: formPath, usage: "`directory` where this host records its disks, to recognize one that is not mounted; below ~/.local/state for users other than root and its owner", value: func(c *Config) value { return (*text)(&c.StateDir) }},
+		{name: "s3", form: formListener, usage: "`address` of the S3 listener; separate several with commas", value: func(c *Config) value { return (*list)(&c.S3) }},
+		{name: "admin", form: formListener, usage: "`address` of the admin listener: health, metrics, commands, and profiling if it is a loopback address", value: func(c *Config) value { return (*text)(&c.Admin) }},
+		{name: "listen", form: formAddress, usage: "`address` for the other nodes of the cluster, port 9002 by default; with --join, the default is all addresses", value: func(c *Config) value { return (*text)(&c.Listen) }},
+		{name: "advertise", form: formAddress, usage: "`address` at which the other nodes reach this one; by default that of --listen, or of the interface that leads to them", value: func(c *Config) value { return (*text)(&c.Advertise) }},
 		{name: "host", usage: "`name` of this machine, by default its host name; nodes with the same name are expected to fail together", value: func(c *Config) value { return (*text)(&c.Host) }},
 		{name: "zone", usage: "`name` of this machine's zone or data center; copies are spread over zones first", value: func(c *Config) value { return (*text)(&c.Zone) }},
 		{name: "rack", usage: "`name` of this machine's rack within its zone; copies are spread over racks before hosts", value: func(c *Config) value { return (*text)(&c.Rack) }},
-		{name: "class", usage: "`DIR=ssd` or DIR=hdd, if the kernel is wrong about the disk of a data directory; the index prefers ssd; several allowed", value: func(c *Config) value { return (*list)(&c.Classes) }},
-		{name: "join", usage: "join the cluster of `TOKEN@HOST[:PORT]`; a node that has joined needs no token, and asks HOST for the others; several allowed", value: func(c *Config) value { return (*list)(&c.Join) }},
+		{name: "class", form: formClass, usage: "`DIR=ssd` or DIR=hdd, if the kernel is wrong about the disk of a data directory; the index prefers ssd; separate several with commas", value: func(c *Config) value { return (*list)(&c.Classes) }},
+		{name: "join", usage: "join the cluster of `TOKEN@HOST[:PORT]`; a node that has joined needs no token, and asks HOST for the others; separate several with commas", value: func(c *Config) value { return (*list)(&c.Join) }},
 		{name: "join-token", noFlag: true, secret: true, usage: "token for --join HOST", value: func(c *Config) value { return (*text)(&c.JoinToken) }},
-		{name: "join-token-file", usage: "`file` with the token for --join HOST; other users of the machine can read a token in the command line", value: func(c *Config) value { return (*text)(&c.JoinTokenFile) }},
+		{name: "join-token-file", form: formPath, usage: "`file` with the token for --join HOST; other users of the machine can read a token in the command line", value: func(c *Config) value { return (*text)(&c.JoinTokenFile) }},
 		{name: "masters", usage: "number of hosts that run a voter of the masters, 3 or 5; the largest number of any node applies", value: func(c *Config) value { return (*integer)(&c.Masters) }},
 		{name: "insecure-dev", usage: "for development: no TLS between nodes and no token; only on loopback addresses", value: func(c *Config) value { return (*boolean)(&c.InsecureDev) }},
 		{name: "confirm-reads", usage: "confirm each read with the other members of its chain instead of trusting a lease; for virtual machines that may be paused", value: func(c *Config) value { return (*boolean)(&c.ConfirmReads) }},
-		{name: "domain", usage: "`host` name of the endpoint, for virtual-hosted buckets (BUCKET.HOST), besides localhost; several allowed", value: func(c *Config) value { return (*list)(&c.Domains) }},
+		{name: "domain", form: formAddress, usage: "`host` name of the endpoint, for virtual-hosted buckets (BUCKET.HOST), besides localhost; separate several with commas", value: func(c *Config) value { return (*list)(&c.Domains) }},
 		{name: "region", usage: "`name` of the region to report; signatures for any region are accepted", value: func(c *Config) value { return (*text)(&c.Region) }},
-		{name: "trusted-proxies", usage: "`CIDR` of proxies whose X-Forwarded-* headers are trusted; several allowed", value: func(c *Config) value { return (*prefixes)(&c.TrustedProxies) }},
-		{name: "tls-cert", usage: "PEM `file` with the certificate chain for both listeners; reloaded when it changes", value: func(c *Config) value { return (*text)(&c.TLSCert) }},
-		{name: "tls-key", usage: "PEM `file` with the certificate's private key", value: func(c *Config) value { return (*text)(&c.TLSKey) }},
+		{name: "trusted-proxies", usage: "`CIDR` of proxies whose X-Forwarded-* headers are trusted; separate several with commas", value: func(c *Config) value { return (*prefixes)(&c.TrustedProxies) }},
+		{name: "tls-cert", form: formPath, usage: "PEM `file` with the certificate chain for both listeners; reloaded when it changes", value: func(c *Config) value { return (*text)(&c.TLSCert) }},
+		{name: "tls-key", form: formPath, usage: "PEM `file` with the certificate's private key", value: func(c *Config) value { return (*text)(&c.TLSKey) }},
 		{name: "tls-self-signed", usage: "create a certificate and keep it in the data directories", value: func(c *Config) value { return (*boolean)(&c.TLSSelfSigned) }},
 		{name: "require-signed-payload", usage: "refuse UNSIGNED-PAYLOAD over plain HTTP", value: func(c *Config) value { return (*boolean)(&c.RequireSignedPayload) }},
 		{name: "refuse-sigv2", usage: "refuse Signature Version 2 in headers, URLs and forms; boto3 and aws CLI 1 presign with it by default", value: func(c *Config) value { return (*boolean)(&c.RefuseSigV2) }},
 		{name: "access-key", noFlag: true, usage: "access key; replaces the stored one", value: func(c *Config) value { return (*text)(&c.AccessKey) }},
 		{name: "secret-key", noFlag: true, secret: true, usage: "secret key; replaces the stored one", value: func(c *Config) value { return (*text)(&c.SecretKey) }},
-		{name: "access-key-file", usage: "`file` with the access key", value: func(c *Config) value { return (*text)(&c.AccessKeyFile) }},
-		{name: "secret-key-file", usage: "`file` with the secret key", value: func(c *Config) value { return (*text)(&c.SecretKeyFile) }},
-		{name: "audit-log", usage: "`file` to which a line of JSON is appended for each request, or - for standard output; rename it to rotate it", value: func(c *Config) value { return (*text)(&c.AuditLog) }},
+		{name: "access-key-file", form: formPath, usage: "`file` with the access key", value: func(c *Config) value { return (*text)(&c.AccessKeyFile) }},
+		{name: "secret-key-file", form: formPath, usage: "`file` with the secret key", value: func(c *Config) value { return (*text)(&c.SecretKeyFile) }},
+		{name: "audit-log", form: formPath, usage: "`file` to which a line of JSON is appended for each request, or - for standard output; rename it to rotate it", value: func(c *Config) value { return (*text)(&c.AuditLog) }},
 		{name: "access-grace", usage: "`time` to keep using keys and policies while the system tablet is unreachable; requests then get 503", value: func(c *Config) value { return (*duration)(&c.AccessGrace) }},
-		{name: "object-ownership", usage: "`default` for new buckets: BucketOwnerEnforced, or BucketOwnerPreferred or ObjectWriter for clients that need ACLs", value: func(c *Config) value { return (*text)(&c.ObjectOwnership) }},
-		{name: "buckets", usage: "`bucket` to create at start; several allowed", value: func(c *Config) value { return (*list)(&c.Buckets) }},
+		{name: "object-ownership", choices: []string{string(access.BucketOwnerEnforced), string(access.BucketOwnerPreferred), string(access.ObjectWriter)}, usage: "`default` for new buckets: BucketOwnerEnforced, or BucketOwnerPreferred or ObjectWriter for clients that need ACLs", value: func(c *Config) value { return (*text)(&c.ObjectOwnership) }},
+		{name: "buckets", usage: "`bucket` to create at start; separate several with commas", value: func(c *Config) value { return (*list)(&c.Buckets) }},
 		{name: "drain-delay", usage: "at SIGTERM, `time` to keep accepting requests after /readyz starts to fail", value: func(c *Config) value { return (*duration)(&c.DrainDelay) }},
 		{name: "drain-timeout", usage: "at SIGTERM, maximum `time` to wait for requests in flight", value: func(c *Config) value { return (*duration)(&c.DrainTimeout) }},
 		{name: "release-grace", usage: "`time` to keep the data of deleted objects for readers in progress; longer reads extend it unless a disk is nearly full; without --listen, such a disk keeps only what is being read, for a minute at most", value: func(c *Config) value { return (*duration)(&c.ReleaseGrace) }},
 		{name: "quarantine-grace", usage: "`time` to keep copies that are no longer used, once their chain has all its members; a full store removes them at once", value: func(c *Config) value { return (*duration)(&c.QuarantineGrace) }},
 		{name: "scrub-interval", usage: "`time` in which each store reads and verifies all its data once; with 0, only \"catena scrub\" does that", value: func(c *Config) value { return (*duration)(&c.ScrubInterval) }},
 		{name: "debug-lifecycle-day", usage: "for test suites only: `time` that counts as a day in lifecycle rules; a shorter one DELETES OBJECTS EARLY", value: func(c *Config) value { return (*duration)(&c.DebugLifecycleDay) }},
-		{name: "log-format", usage: "auto (text on a terminal, otherwise json), text or json", value: func(c *Config) value { return (*text)(&c.LogFormat) }},
-		{name: "log-level", usage: "debug, info, warn or error", value: func(c *Config) value { return (*text)(&c.LogLevel) }},
-		{name: "split-size", usage: "minimum `bytes` at which a tablet splits, or 0 for never; set it on all masters", value: func(c *Config) value { return &c.SplitSize }},
+		{name: "log-format", choices: []string{"auto", "text", "json"}, usage: "auto (text on a terminal, otherwise json), text or json", value: func(c *Config) value { return (*text)(&c.LogFormat) }},
+		{name: "log-level", choices: []string{"debug", "info", "warn", "error"}, usage: "debug, info, warn or error", value: func(c *Config) value { return (*text)(&c.LogLevel) }},
+		{name: "split-size", usage: "minimum `bytes` at which a tablet splits, or 0 for never; set it on all masters", value: func(c *Config) value { return (*size)(&c.SplitSize) }},
 		{name: "split-rate", usage: "minimum requests per second at which a tablet splits, or 0 for never; set it on all masters", value: func(c *Config) value { return (*integer)(&c.SplitRate) }},
 		{name: "tablets", usage: "number of index tablets in a new cluster", value: func(c *Config) value { return (*integer)(&c.Tablets) }},
 		{name: "data-chains", usage: "number of data chains in a new cluster", value: func(c *Config) value { return (*integer)(&c.DataChains) }},
@@ -216,8 +221,8 @@ func settings() []setting {
 		{name: "body-timeout", usage: "maximum `time` that the body of an S3 request may stall", value: func(c *Config) value { return (*duration)(&c.BodyTimeout) }},
 		{name: "max-connections", usage: "maximum number of S3 connections", value: func(c *Config) value { return (*integer)(&c.MaxConnections) }},
 		{name: "max-requests", usage: "maximum number of concurrent S3 requests, at most half of max-connections", value: func(c *Config) value { return (*integer)(&c.MaxRequests) }},
-		{name: "body-memory", usage: "maximum `bytes` of request bodies in memory; further uploads stream in pieces of 256 KiB", value: func(c *Config) value { return &c.BodyMemory }},
-		{name: "response-memory", usage: "maximum `bytes` to read ahead for fast readers of large objects; further readers get pieces of 64 KiB", value: func(c *Config) value { return &c.ResponseMemory }},
-		{name: "index-cache", usage: "`bytes` of index cache per store, besides 32 MiB of write buffers; by default the stores share an eighth of the memory, but at least 32MiB each", value: func(c *Config) value { return &c.IndexCache }},
+		{name: "body-memory", usage: "maximum `bytes` of request bodies in memory; further uploads stream in pieces of 256 KiB", value: func(c *Config) value { return (*size)(&c.BodyMemory) }},
+		{name: "response-memory", usage: "maximum `bytes` to read ahead for fast readers of large objects; further readers get pieces of 64 KiB", value: func(c *Config) value { return (*size)(&c.ResponseMemory) }},
+		{name: "index-cache", usage: "`bytes` of index cache per store, besides 32 MiB of write buffers; by default the stores share an eighth of the memory, but at least 32MiB each", value: func(c *Config) value { return (*size)(&c.IndexCache) }},
 	}
 }

@@ -41,7 +41,7 @@ func parse(t *testing.T, args ...string) *Flags {
 }
 
 func TestDefaultsAreValid(t *testing.T) {
-	require.NoError(t, Default().Validate())
+	require.Empty(t, Default().problems())
 	require.ErrorContains(t, Default().CheckServer(), "no data directory")
 	l, err := Load(Input{})
 	require.NoError(t, err)
@@ -128,7 +128,7 @@ func TestFileProblems(t *testing.T) {
 		"s3: ['a,b']":                    "s3: each item must be one value",
 		"- a":                            "f:1: want lines of the form key: value",
 		"tablets: 1\n---\ntablets: 2":    "more than one document",
-		"a: [":                           "config file f: ",
+		"a: [":                           "config file f:1: ",
 		"tablets: &x 3\ndata-chains: *x": "must be one value",
 	} {
 		_, err := Load(Input{File: "f", ReadFile: files(map[string]string{"f": text})})
@@ -180,11 +180,11 @@ func TestKeyFiles(t *testing.T) {
 
 func TestEveryProblemAtOnce(t *testing.T) {
 	_, err := Load(Input{Environ: []string{"CATENA_S3=nowhere,127.0.0.1:99999,127.0.0.1:9001", "CATENA_TLS_CERT=x", "CATENA_TLS_SELF_SIGNED=1", "CATENA_ACCESS_KEY=a", "CATENA_SECRET_KEY=short",
-		"CATENA_DOMAIN=UPPER.com,10.0.0.1", "CATENA_BUCKETS=ab,ok-bucket,ok-bucket", "CATENA_LOG_FORMAT=xml", "CATENA_LOG_LEVEL=loud", "CATENA_TABLETS=0", "CATENA_DATA_CHAINS=many",
+		"CATENA_DOMAIN=a.com:80,10.0.0.1", "CATENA_BUCKETS=ab,ok-bucket,ok-bucket", "CATENA_LOG_FORMAT=xml", "CATENA_LOG_LEVEL=loud", "CATENA_TABLETS=0", "CATENA_DATA_CHAINS=many",
 		"CATENA_DRAIN_DELAY=-1s", "CATENA_DRAIN_TIMEOUT=0s", "CATENA_BODY_MEMORY=1KiB", "CATENA_INDEX_CACHE=1", "CATENA_MAX_CONNECTIONS=-1", "CATENA_MAX_REQUESTS=0", "CATENA_TRUSTED_PROXIES=here",
 		"CATENA_REGION=EU", "CATENA_BODY_TIMEOUT=0s"}})
 	for _, want := range []string{`"nowhere": want host:port`, `"127.0.0.1:99999": the port`, "127.0.0.1:9001 is already used by s3", "tls-cert and tls-key belong together", "are mutually exclusive",
-		"access key has 1 characters", "secret key has 5 characters", `"UPPER.com" is not a lower-case host name`, `"10.0.0.1" is not a lower-case host name`, `"ab" is not a bucket name`, `"ok-bucket" is given twice`,
+		"access key has 1 characters", "secret key has 5 characters", `"a.com:80" is not a host name`, `"10.0.0.1" is not a host name`, `"ab" is not a bucket name`, `"ok-bucket" is given twice`,
 		`log-format: "xml"`, `log-level: "loud"`, "tablets: 0", `CATENA_DATA_CHAINS: "many" is not valid`, "drain-delay: -1s", "drain-timeout: 0s", "body-memory: 1KiB", "index-cache: 1 ",
 		"max-connections: -1", "max-requests: 0", `CATENA_TRUSTED_PROXIES: "here" is not valid`,
 		`region: "EU"`, "body-timeout: 0s"} {
@@ -209,22 +209,8 @@ func TestAddresses(t *testing.T) {
 	for _, ok := range []string{"127.0.0.1:9000", "[::]:9000", ":9000", "localhost:0", "[fe80::1%eth0]:80", "0.0.0.0:65535"} {
 		require.NoError(t, checkAddress(ok), ok)
 	}
-	for _, bad := range []string{"", "9000", "::1:9000", "127.0.0.1", "127.0.0.1:", "127.0.0.1:http", "127.0.0.1:+1", "127.0.0.1:65536", "a b:1", "http://x:1", "256.0.0.-1:1"} {
+	for _, bad := range []string{"", "9000", "::1:9000", "127.0.0.1", "127.0.0.1:", "127.0.0.1:http", "127.0.0.1:+1", "127.0.0.1:65536", "a b:1", "256.0.0.-1:1"} {
 		require.Error(t, checkAddress(bad), bad)
-	}
-}
-
-func TestSizes(t *testing.T) {
-	for text, want := range map[string]Size{"0": 0, "12": 12, "12B": 12, "1KiB": 1024, "64 MiB": 64 << 20, "3GiB": 3 << 30, "2TiB": 2 << 40} {
-		var s Size
-		require.NoError(t, s.Set(text), text)
-		require.Equal(t, want, s)
-		var again Size
-		require.NoError(t, again.Set(s.String()))
-		require.Equal(t, s, again)
-	}
-	for _, bad := range []string{"", "-1", "1MB", "x", "9999999TiB", "1.5GiB"} {
-		require.Error(t, new(Size).Set(bad), bad)
 	}
 }
 

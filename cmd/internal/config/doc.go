@@ -10,6 +10,6 @@
 // Parsing of the file is strict. Unknown keys, duplicate keys, and mappings or lists in place
 // of a single value are errors with a line number.
 //
-// Load and Validate report all problems at once. Errors and the output of Print never contain
-// secrets.
+// Package input parses the values. Load reports all problems at once.
+// Errors and the output of Print never contain secrets.
 package config

@@ -1,11 +1,14 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
 	"slices"
 	"strings"
+
+	"catena/cmd/internal/input"
 )
 
 // EnvPrefix is the prefix of Catena's environment variables.
@@ -89,13 +92,15 @@ type Input struct {
 	// File is the value of --config. If it is empty, CATENA_CONFIG is used.
 	File string
 	// Environ is os.Environ().
-	Environ []string
+	Environ input.Env
 	// UserID is os.Geteuid().
 	UserID int
 	// OwnsDir reports whether a directory belongs to that user. Optional.
 	OwnsDir func(string) bool
-	// ReadFile reads the config file and key files. The default is os.ReadFile.
+	// ReadFile reads the config file and key files. The default is input.ReadFile.
 	ReadFile func(string) ([]byte, error)
+	// Probe returns an error if the disk of a directory hangs. Optional.
+	Probe func(dir string) error
 }
 
 // Loaded is the result of Load.
@@ -105,107 +110,119 @@ type Loaded struct {
 	Sources map[string]string
 	// Warnings are messages about probable mistakes.
 	Warnings []string
+	// WantsTLS is set if the address of a listener was written with https://.
+	WantsTLS bool
+}
+
+// loader is the state of Load.
+type loader struct {
+	Loaded
+	in Input
+	// places has the file that gave a setting its value, with the line if it has several.
+	places map[string]string
+}
+
+// given is what one source has for a setting.
+type given struct {
+	// texts are the items of a list, or the occurrences of a flag.
+	texts []string
+	// source is for Loaded.Sources, and where for errors.
+	source, where string
+	// isList is set if the texts are separate items, even if they have commas.
+	isList bool
+	inFile bool
 }
 
 // Load merges the sources and validates the result. The error joins all problems. Even then,
 // the returned Loaded can be printed.
 func Load(in Input) (Loaded, error) {
 	if in.ReadFile == nil {
-		in.ReadFile = os.ReadFile
+		in.ReadFile = input.ReadFile
 	}
-	l := Loaded{Config: Default(), Sources: map[string]string{}}
 	env, warnings := environment(in.Environ)
-	l.Warnings = warnings
-	file := in.File
-	if file == "" {
-		file = env[ConfigEnv]
-	}
-	entries, errs := readFile(file, in.ReadFile)
+	l := loader{Loaded: Loaded{Config: Default(), Sources: map[string]string{}, Warnings: warnings}, in: in, places: map[string]string{}}
+	entries, errs := l.readFile(cmp.Or(in.File, env[ConfigEnv]))
 	for _, s := range settings() {
-		if err := l.resolve(s, in, env, entries); err != nil {
-			errs = append(errs, err)
+		l.Sources[s.name] = "default"
+		if g, ok := l.find(s, env, entries); ok {
+			l.Sources[s.name] = g.source
+			errs = append(errs, l.set(s, g))
+		} else if s.name == stateDirName {
+			l.StateDir, l.Sources[s.name] = findStateDir(in)
 		}
 	}
-	errs = append(errs, l.splitToken()...)
-	errs = append(errs, l.readKeyFiles(in.ReadFile)...)
-	errs = append(errs, l.Validate())
-	return l, errors.Join(errs...)
+	for _, err := range slices.Concat(l.splitToken(), l.readKeyFiles(), l.problems()) {
+		errs = append(errs, l.locate(err))
+	}
+	if input.HasVariable(l.SecretKey) && l.Sources["secret-key"] != entries["secret-key"].source {
+		l.warn("secret-key looks like a placeholder, but is used as it is: only the config file expands variables")
+	}
+	return l.Loaded, errors.Join(errs...)
 }
 
-// resolve sets one setting from the first source that has it.
-func (l *Loaded) resolve(s setting, in Input, env map[string]string, entries map[string]entry) error {
+func (l *loader) warn(message string) { l.Warnings = append(l.Warnings, message) }
+
+// locate adds the place in a file to a problem, which begins with the name of its setting.
+func (l *loader) locate(problem error) error {
+	name, _, _ := strings.Cut(strings.TrimPrefix(problem.Error(), "both "), " ")
+	if place := l.places[strings.TrimSuffix(name, ":")]; place != "" {
+		return fmt.Errorf("%s: %w", place, problem)
+	}
+	return problem
+}
+
+// find returns the first source that has a setting.
+func (l *loader) find(s setting, env map[string]string, entries map[string]given) (given, bool) {
+	if s.name == "dirs" && len(l.in.Dirs) > 0 {
+		return given{texts: l.in.Dirs, source: "arguments", where: "directory", isList: true}, true
+	}
+	if l.in.Flags != nil {
+		if f := l.in.Flags.given[s.name]; f != nil && len(f.texts) > 0 {
+			return given{texts: f.texts, source: "flag --" + s.name, where: "flag --" + s.name}, true
+		}
+	}
+	if name := EnvName(s.name); env[name] != "" {
+		return given{texts: []string{env[name]}, source: "environment " + name, where: "environment variable " + name}, true
+	}
+	g, ok := entries[s.name]
+	l.places[s.name] = g.source
+	return g, ok
+}
+
+// set sets a list from all texts, and another setting from the last one. It checks every text.
+func (l *loader) set(s setting, g given) error {
 	v := s.value(&l.Config)
-	set := func(text, source, where string) error {
-		l.Sources[s.name] = source
-		return setText(s, v, text, where)
-	}
-	if s.name == "dirs" && len(in.Dirs) > 0 {
-		// Set would split a path at its commas.
-		l.Dirs, l.Sources[s.name] = slices.Clone(in.Dirs), "arguments"
-		return nil
-	}
-	if in.Flags != nil {
-		if f := in.Flags.given[s.name]; f != nil && len(f.texts) > 0 {
-			return l.fromFlag(s, v, f)
-		}
-	}
-	if text, ok := env[EnvName(s.name)]; ok {
-		name := EnvName(s.name)
-		return set(text, "environment "+name, "environment variable "+name)
-	}
-	if e, ok := entries[s.name]; ok {
-		return l.fromFile(s, v, e, set)
-	}
-	l.Sources[s.name] = "default"
-	if s.name == stateDirName {
-		l.StateDir, l.Sources[s.name] = findStateDir(in)
-	}
-	return nil
-}
-
-// setText sets a value. Its error contains the text, unless the setting is secret.
-func setText(s setting, v value, text, where string) error {
-	err := v.Set(text)
-	if err == nil {
-		return nil
-	}
-	shown := fmt.Sprintf("%q", text)
-	if s.secret {
-		shown = "(secret)"
-	}
-	return fmt.Errorf("%s: %s is not valid: %w", where, shown, err)
-}
-
-// fromFlag sets a setting from the last occurrence of its flag, or a list from all of them.
-// It validates every occurrence.
-func (l *Loaded) fromFlag(s setting, v value, f *flagValue) error {
-	source := "flag --" + s.name
-	l.Sources[s.name] = source
+	_, isMulti := v.(multiValue)
+	var all []string
 	var errs []error
-	for _, text := range f.texts {
-		errs = append(errs, setText(s, v, text, source))
+	for _, text := range g.texts {
+		shown := fmt.Sprintf("%q", text)
+		if s.secret || s.name == "join" {
+			shown = "(secret)"
+		}
+		items, err := l.items(s, g, text)
+		if err == nil {
+			err = v.Set(strings.Join(items, ","))
+		}
+		if err != nil {
+			errs = append(errs, fmt.Errorf("%s: %s is not valid: %w", g.where, shown, err))
+			continue
+		}
+		if odd := input.OddCharacter(strings.Join(items, "")); odd != "" {
+			l.warn(g.where + " has " + odd)
+		}
+		all = append(all, items...)
 	}
-	if _, ok := v.(multiValue); ok && errors.Join(errs...) == nil {
-		errs = append(errs, setText(s, v, strings.Join(f.texts, ","), source))
+	if items, ok := v.(*list); ok {
+		*items = all // Set would split a directory at its commas
+	} else if isMulti {
+		errs = append(errs, v.Set(strings.Join(all, ",")))
 	}
 	return errors.Join(errs...)
 }
 
-// fromFile sets a setting from its entry in the file.
-func (l *Loaded) fromFile(s setting, v value, e entry, set func(text, source, where string) error) error {
-	where := fmt.Sprintf("%s:%d: %s", e.file, e.line, s.name)
-	if _, ok := v.(multiValue); !ok && e.isList {
-		return fmt.Errorf("%s: want one value, not a list", where)
-	}
-	if s.name == "dirs" && e.isList {
-		l.Dirs, l.Sources[s.name] = e.texts, fmt.Sprintf("%s:%d", e.file, e.line)
-		return nil
-	}
-	return set(strings.Join(e.texts, ","), fmt.Sprintf("%s:%d", e.file, e.line), where)
-}
-
 // readKeyFiles reads the secrets from AccessKeyFile, SecretKeyFile and JoinTokenFile.
-func (l *Loaded) readKeyFiles(read func(string) ([]byte, error)) (errs []error) {
+func (l *loader) readKeyFiles() (errs []error) {
 	for _, k := range []struct {
 		name, file string
 		value      *string
@@ -217,7 +234,7 @@ func (l *Loaded) readKeyFiles(read func(string) ([]byte, error)) (errs []error) 
 			errs = append(errs, fmt.Errorf("both %s and %s-file are set: use one", k.name, k.name))
 			continue
 		}
-		b, err := read(k.file)
+		b, err := l.in.ReadFile(k.file)
 		if failed, ok := errors.AsType[*os.PathError](err); ok && k.value == &l.JoinToken {
 			err, l.JoinTokenFile = failed.Err, "" // the path may be a misplaced token
 		}
@@ -225,8 +242,7 @@ func (l *Loaded) readKeyFiles(read func(string) ([]byte, error)) (errs []error) 
 			errs = append(errs, fmt.Errorf("%s-file: %w", k.name, err))
 			continue
 		}
-		// Editors and `echo` add a newline, which is not part of the key.
-		*k.value = strings.TrimRight(string(b), "\r\n")
+		*k.value, l.places[k.name] = strings.TrimSpace(input.Decode(b)), k.file
 		l.Sources[k.name] = "file " + k.file
 		if *k.value == "" {
 			errs = append(errs, fmt.Errorf("%s-file: %s is empty", k.name, k.file))

@@ -6,6 +6,8 @@ import (
 	"net"
 	"net/netip"
 	"strings"
+
+	"catena/cmd/internal/input"
 )
 
 // ClusterPort is the port of a cluster address that names none.
@@ -39,9 +41,6 @@ func WithPort(addr, port string) string {
 	if _, _, err := net.SplitHostPort(addr); err == nil {
 		return addr
 	}
-	if strings.HasPrefix(addr, "[") && strings.HasSuffix(addr, "]") {
-		addr = addr[1 : len(addr)-1]
-	}
 	return net.JoinHostPort(addr, port)
 }
 
@@ -56,7 +55,8 @@ func (l *Loaded) splitToken() (errs []error) {
 			}
 			l.JoinToken, l.Sources["join-token"], item = item[:at], l.Sources["join"], item[at+1:]
 		}
-		if err := checkPeerAddress(WithPort(item, ClusterPort)); err != nil {
+		item = tidyAddress(item)
+		if err := checkPeerAddress(item); err != nil {
 			errs = append(errs, fmt.Errorf("join: item %d is not TOKEN@HOST[:PORT] or HOST[:PORT]: %w", i+1, err))
 			continue
 		}
@@ -68,11 +68,11 @@ func (l *Loaded) splitToken() (errs []error) {
 
 // checkPeerAddress checks an address that others connect to.
 func checkPeerAddress(addr string) error {
-	if err := checkAddress(addr); err != nil {
+	a, err := input.ParseAddress(addr)
+	if err != nil {
 		return err
 	}
-	host, port, _ := net.SplitHostPort(addr)
-	if IsWildcard(host) || port == "0" {
+	if IsWildcard(a.Host) || a.Port == "0" {
 		return errors.New("other hosts cannot connect to a wildcard address or to port 0")
 	}
 	return nil
@@ -93,7 +93,7 @@ func IsLoopback(addr string) bool {
 
 func (c Config) checkNetwork() (errs []error) {
 	if c.Advertise != "" {
-		if err := checkPeerAddress(WithPort(c.Advertise, ClusterPort)); err != nil {
+		if err := checkPeerAddress(c.Advertise); err != nil {
 			errs = append(errs, fmt.Errorf("advertise: address %q: %w", c.Advertise, err))
 		}
 	}

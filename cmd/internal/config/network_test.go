@@ -55,7 +55,7 @@ func TestOnlyADaemonNeedsAllNetworkSettings(t *testing.T) {
 }
 
 func TestTokenIsNeverShown(t *testing.T) {
-	const token = "Top_Secret"
+	token := "catena1" + strings.Repeat("s", 72)
 	read := files(map[string]string{"token": token + "\n", "f.yaml": "join: [" + token + "@h1]"})
 	for i, in := range []Input{
 		{Flags: parse(t, "--join="+token+"@h1")},

@@ -3,33 +3,24 @@ package config
 import (
 	"errors"
 	"fmt"
-	"net"
 	"net/netip"
+	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"catena/chain"
+	"catena/cmd/internal/input"
 	"catena/cmd/internal/keys"
-	"catena/s3api/access"
+	"catena/s3api/route"
 )
 
-// Validate returns all problems of the settings, joined.
-func (c Config) Validate() error {
-	var errs []error
-	errs = append(errs, c.checkDirs()...)
-	errs = append(errs, c.checkAddresses()...)
-	errs = append(errs, c.checkNetwork()...)
-	errs = append(errs, c.checkPlacement()...)
-	errs = append(errs, c.checkTLS()...)
-	errs = append(errs, c.checkKeys()...)
-	errs = append(errs, c.checkNames()...)
-	errs = append(errs, c.checkNumbers()...)
-	return errors.Join(errs...)
+// problems returns all problems of the settings. Each begins with the name of a setting.
+func (c Config) problems() []error {
+	return slices.Concat(c.checkDirs(), c.checkAddresses(), c.checkNetwork(), c.checkPlacement(), c.checkTLS(), c.checkKeys(), c.checkNames(), c.checkNumbers())
 }
 
-// CheckServer checks what only a daemon needs. It does not call Validate.
+// CheckServer checks what only a daemon needs.
 func (c Config) CheckServer() error {
 	roles, command := c.Roles, c.Roles.String()
 	if roles == chain.AllRoles {
@@ -57,7 +48,7 @@ func (c Config) CheckServer() error {
 func (c Config) checkDirs() (errs []error) {
 	for i, d := range c.Dirs {
 		if strings.TrimSpace(d) == "" {
-			errs = append(errs, fmt.Errorf("directory %d of %d is empty; write . for the current directory", i+1, len(c.Dirs)))
+			errs = append(errs, fmt.Errorf("dirs: directory %d of %d is empty; write . for the current directory", i+1, len(c.Dirs)))
 		}
 	}
 	if strings.TrimSpace(c.StateDir) == "" {
@@ -85,45 +76,33 @@ func (c Config) checkAddresses() (errs []error) {
 		check("s3", a)
 	}
 	check("admin", c.Admin)
-	if c.HasNetwork() {
+	if _, err := input.ParseAddress(c.Listen); c.Listen != "" && err != nil {
+		check("listen", c.Listen) // as it was written
+	} else if c.HasNetwork() {
 		check("listen", c.ListenAddress())
 	}
 	return errs
 }
 
 func checkAddress(addr string) error {
-	host, port, err := net.SplitHostPort(addr)
-	if err != nil {
+	a, err := input.ParseAddress(addr)
+	if err == nil && a.Port == "" {
 		return errors.New("want host:port, like 127.0.0.1:9000 or [::]:9000")
 	}
-	if n, err := strconv.ParseUint(port, 10, 16); err != nil || strconv.FormatUint(n, 10) != port {
-		return errors.New("the port must be a number from 0 to 65535")
-	}
-	if _, err := netip.ParseAddr(host); err == nil || host == "" || isHostName(host) {
-		return nil
-	}
-	return errors.New("the host is neither an IP address nor a host name")
+	return err
 }
 
-// isHostName reports whether s is a lower-case DNS name.
-func isHostName(s string) bool {
-	if len(s) > 253 {
-		return false
+// halfOfPair returns the problem that only one of two settings is given. It begins with that one.
+func halfOfPair(first, second string, hasFirst bool) error {
+	if !hasFirst {
+		first, second = second, first
 	}
-	for label := range strings.SplitSeq(s, ".") {
-		if label == "" || len(label) > 63 || label[0] == '-' || label[len(label)-1] == '-' {
-			return false
-		}
-		if strings.Trim(label, "abcdefghijklmnopqrstuvwxyz0123456789-") != "" {
-			return false
-		}
-	}
-	return true
+	return fmt.Errorf("%s and %s belong together: give both or neither", first, second)
 }
 
 func (c Config) checkTLS() (errs []error) {
 	if (c.TLSCert == "") != (c.TLSKey == "") {
-		errs = append(errs, errors.New("tls-cert and tls-key belong together: give both or neither"))
+		errs = append(errs, halfOfPair("tls-cert", "tls-key", c.TLSCert != ""))
 	}
 	if c.TLSSelfSigned && c.TLSCert != "" {
 		errs = append(errs, errors.New("tls-self-signed and tls-cert are mutually exclusive"))
@@ -134,44 +113,44 @@ func (c Config) checkTLS() (errs []error) {
 func (c Config) checkKeys() (errs []error) {
 	hasAccess, hasSecret := c.AccessKey != "" || c.AccessKeyFile != "", c.SecretKey != "" || c.SecretKeyFile != ""
 	if hasAccess != hasSecret {
-		errs = append(errs, errors.New("access-key and secret-key belong together: give both or neither"))
+		errs = append(errs, halfOfPair("access-key", "secret-key", hasAccess))
 	}
-	if c.AccessKey != "" {
-		errs = append(errs, keys.ValidateAccess(c.AccessKey))
+	if err := keys.ValidateAccess(c.AccessKey); c.AccessKey != "" && err != nil {
+		errs = append(errs, fmt.Errorf("access-key: %w", err))
 	}
-	if c.SecretKey != "" {
-		errs = append(errs, keys.ValidateSecret(c.SecretKey))
+	if err := keys.ValidateSecret(c.SecretKey); c.SecretKey != "" && err != nil {
+		errs = append(errs, fmt.Errorf("secret-key: %w", err))
 	}
 	return errs
 }
 
+var regionName = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
+
 func (c Config) checkNames() (errs []error) {
 	for i, d := range c.Domains {
 		_, ipErr := netip.ParseAddr(d)
-		switch {
-		case ipErr == nil || !isHostName(d):
-			errs = append(errs, fmt.Errorf("domain: %q is not a lower-case host name", d))
+		switch a, err := input.ParseAddress(d); {
+		case ipErr == nil || err != nil || a.Port != "" || strings.HasSuffix(d, "."):
+			errs = append(errs, fmt.Errorf("domain: %q is not a host name like s3.example.com, without a port", d))
 		case slices.Contains(c.Domains[:i], d):
 			errs = append(errs, fmt.Errorf("domain: %q is given twice", d))
 		}
 	}
-	if len(c.Region) > 63 || !isHostName(c.Region) || strings.Contains(c.Region, ".") {
+	if !regionName.MatchString(c.Region) {
 		errs = append(errs, fmt.Errorf("region: %q is not a region name (lower-case letters, digits and '-')", c.Region))
 	}
 	for i, b := range c.Buckets {
-		_, ipErr := netip.ParseAddr(b)
 		switch {
-		case len(b) < 3 || len(b) > 63 || ipErr == nil || !isHostName(b):
+		case route.ValidBucketName(b) != nil:
 			errs = append(errs, fmt.Errorf("buckets: %q is not a bucket name (3 to 63 lower-case letters, digits, '-' and '.')", b))
 		case slices.Contains(c.Buckets[:i], b):
 			errs = append(errs, fmt.Errorf("buckets: %q is given twice", b))
 		}
 	}
-	if !slices.Contains([]string{"auto", "text", "json"}, c.LogFormat) {
-		errs = append(errs, fmt.Errorf("log-format: %q is not auto, text or json", c.LogFormat))
-	}
-	if !slices.Contains([]string{"debug", "info", "warn", "error"}, c.LogLevel) {
-		errs = append(errs, fmt.Errorf("log-level: %q is not debug, info, warn or error", c.LogLevel))
+	for _, s := range settings() {
+		if v, last := s.value(&c).String(), len(s.choices)-1; last > 0 && !slices.Contains(s.choices, v) {
+			errs = append(errs, fmt.Errorf("%s: %q is not %s or %s", s.name, v, strings.Join(s.choices[:last], ", "), s.choices[last]))
+		}
 	}
 	return errs
 }
@@ -210,9 +189,6 @@ func (c Config) checkNumbers() (errs []error) {
 	}
 	if c.AccessGrace < 5*time.Second {
 		errs = append(errs, fmt.Errorf("access-grace: %s is below 5s", c.AccessGrace))
-	}
-	if !access.Ownership(c.ObjectOwnership).IsValid() {
-		errs = append(errs, fmt.Errorf("object-ownership: %q is not BucketOwnerEnforced, BucketOwnerPreferred or ObjectWriter", c.ObjectOwnership))
 	}
 	if c.BodyTimeout <= 0 {
 		errs = append(errs, fmt.Errorf("body-timeout: %s is not above 0", c.BodyTimeout))

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/cmd/internal/input"
 )
 
 // value is a field of a Config with the methods of pflag.Value. Set replaces the old value. Its
@@ -29,6 +30,7 @@ type (
 	boolean  bool
 	integer  int
 	duration time.Duration
+	size     input.Size
 	list     []string
 	prefixes []netip.Prefix
 	code     chain.Code
@@ -39,9 +41,9 @@ func (v *text) String() string     { return string(*v) }
 func (v *text) Type() string       { return "string" }
 
 func (v *boolean) Set(s string) error {
-	b, err := strconv.ParseBool(s)
+	b, err := input.ParseBool(s)
 	if err != nil {
-		return fmt.Errorf("want true or false")
+		return err
 	}
 	*v = boolean(b)
 	return nil
@@ -50,9 +52,9 @@ func (v *boolean) String() string { return strconv.FormatBool(bool(*v)) }
 func (v *boolean) Type() string   { return "bool" }
 
 func (v *integer) Set(s string) error {
-	n, err := strconv.ParseInt(s, 10, 32)
+	n, err := strconv.ParseInt(strings.TrimSpace(s), 10, 32)
 	if err != nil {
-		return fmt.Errorf("want a whole number")
+		return fmt.Errorf("want a whole number, in digits only")
 	}
 	*v = integer(n)
 	return nil
@@ -61,9 +63,9 @@ func (v *integer) String() string { return strconv.Itoa(int(*v)) }
 func (v *integer) Type() string   { return "int" }
 
 func (v *duration) Set(s string) error {
-	d, err := time.ParseDuration(s)
+	d, err := input.ParseDuration(s)
 	if err != nil {
-		return fmt.Errorf("want a time with its unit, like 25s or 1m30s")
+		return err
 	}
 	*v = duration(d)
 	return nil
@@ -72,7 +74,7 @@ func (v *duration) String() string { return time.Duration(*v).String() }
 func (v *duration) Type() string   { return "duration" }
 
 func (v *code) Set(s string) error {
-	if (*chain.Code)(v).UnmarshalText([]byte(s)) != nil {
+	if (*chain.Code)(v).UnmarshalText([]byte(strings.ReplaceAll(s, " ", ""))) != nil {
 		return fmt.Errorf("want %d to %d data shards and 1 to %d parity shards, like %s", chain.MinDataShards, chain.MaxDataShards, chain.MaxParityShards, chain.DefaultCode)
 	}
 	return nil
@@ -116,48 +118,16 @@ func (v *prefixes) Items() (out []string) {
 	return out
 }
 
-// Size is a number of bytes. Its text may have the unit KiB, MiB, GiB or TiB.
-type Size int64
-
-// units returns the units of a Size, largest first.
-func units() []struct {
-	suffix string
-	n      int64
-} {
-	return []struct {
-		suffix string
-		n      int64
-	}{{"TiB", 1 << 40}, {"GiB", 1 << 30}, {"MiB", 1 << 20}, {"KiB", 1 << 10}}
-}
-
-// Set implements pflag.Value.
-func (v *Size) Set(s string) error {
-	number, unit := strings.TrimSuffix(s, "B"), int64(1)
-	for _, u := range units() {
-		if n, ok := strings.CutSuffix(s, u.suffix); ok {
-			number, unit = n, u.n
-		}
+func (v *size) Set(s string) error {
+	n, err := input.ParseSize(s)
+	if err != nil {
+		return err
 	}
-	n, err := strconv.ParseInt(strings.TrimSpace(number), 10, 64)
-	if err != nil || n < 0 || n > (1<<62)/unit {
-		return fmt.Errorf("want a size, like 268435456 or 256MiB")
-	}
-	*v = Size(n * unit)
+	*v = size(n)
 	return nil
 }
-
-// String returns the size in the largest unit in which it is a whole number.
-func (v Size) String() string {
-	for _, u := range units() {
-		if int64(v) >= u.n && int64(v)%u.n == 0 {
-			return strconv.FormatInt(int64(v)/u.n, 10) + u.suffix
-		}
-	}
-	return strconv.FormatInt(int64(v), 10)
-}
-
-// Type implements pflag.Value.
-func (v *Size) Type() string { return "size" }
+func (v *size) String() string { return input.Size(*v).String() }
+func (v *size) Type() string   { return "size" }
 
 // split splits s at commas and drops blank items.
 func split(s string) (out []string) {

@@ -1,104 +1,132 @@
 package config
 
 import (
+	"errors"
 	"fmt"
 	"io"
+	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/goccy/go-yaml"
 	"github.com/goccy/go-yaml/ast"
 	"github.com/goccy/go-yaml/parser"
+
+	"catena/cmd/internal/input"
 )
 
 // maxFile is the maximum size of the config file.
 const maxFile = 1 << 20
 
-// entry is one key of the file.
-type entry struct {
-	file   string
-	line   int
-	texts  []string
-	isList bool
-}
-
 // readFile returns the entries of the file and all its problems. It walks the syntax tree
 // instead of decoding into a struct, so that each problem has a line number and settings remains
 // the only list of names.
-func readFile(path string, read func(string) ([]byte, error)) (map[string]entry, []error) {
+func (l *loader) readFile(path string) (map[string]given, []error) {
 	if path == "" {
 		return nil, nil
 	}
-	data, err := read(path)
+	path, err := l.in.Environ.Path(path, l.warn)
+	if err != nil {
+		return nil, []error{fmt.Errorf("config file: %w", err)}
+	}
+	data, err := l.in.ReadFile(path)
 	if err != nil {
 		return nil, []error{fmt.Errorf("config file: %w", err)}
 	}
 	if len(data) > maxFile {
 		return nil, []error{fmt.Errorf("config file %s: file has %d bytes, maximum is %d", path, len(data), maxFile)}
 	}
-	doc, err := parser.ParseBytes(data, 0)
+	f := file{path: path, text: input.Decode(data), entries: map[string]given{}}
+	doc, err := parser.ParseBytes([]byte(f.text), 0)
+	if syntax, ok := errors.AsType[yaml.Error](err); ok && syntax.GetToken() != nil {
+		// The message has no source lines, which may contain a secret.
+		return nil, []error{f.errorAt(syntax.GetToken().Position.Line, "%s", syntax.GetMessage())}
+	}
 	if err != nil {
-		// Omit the source lines, since they may contain a secret.
 		return nil, []error{fmt.Errorf("config file %s: %s", path, yaml.FormatError(err, false, false))}
 	}
-	return walk(path, doc)
+	return f.entries, f.walk(doc)
 }
 
-func walk(path string, doc *ast.File) (map[string]entry, []error) {
-	entries := map[string]entry{}
-	var errs []error
+// file is a config file that is being parsed.
+type file struct {
+	path, text string
+	entries    map[string]given
+}
+
+// needsQuotes matches a line whose value YAML takes for syntax, such as [::]:9000, [d{1...4}], ~ or -.
+var needsQuotes = regexp.MustCompile(`^\s*(?:[\w-]+:|-)\s+(?:\[.*(?:::|[{~])|[*&!@%~:` + "`" + `]|-$)`)
+
+// errorAt returns an error about a line. It adds the likely cause, if the line shows one.
+func (f file) errorAt(line int, format string, args ...any) error {
+	message, lines := fmt.Sprintf(format, args...), strings.Split(f.text, "\n")
+	line = min(max(line, 1), len(lines))
+	switch text := lines[line-1]; {
+	case input.OddCharacter(text) != "":
+		message += "; the line has " + input.OddCharacter(text)
+	case strings.HasPrefix(strings.TrimLeft(text, " "), "\t"):
+		message += "; indent with spaces, not tabs"
+	case needsQuotes.MatchString(text):
+		message += `; this value needs quotes, as in "[::]:9000" or ["d{1...4}"]`
+	}
+	return fmt.Errorf("config file %s:%d: %s", f.path, line, message)
+}
+
+func (f file) walk(doc *ast.File) (errs []error) {
 	bodies := 0
 	for _, d := range doc.Docs {
 		if d.Body == nil {
 			continue
 		}
 		if bodies++; bodies > 1 {
-			return nil, append(errs, fmt.Errorf("config file %s:%d: more than one document", path, lineOf(d.Body)))
+			return append(errs, f.errorAt(lineOf(d.Body), "more than one document"))
 		}
 		m, ok := d.Body.(*ast.MappingNode)
 		if !ok {
 			if d.Body.Type() == ast.NullType || d.Body.Type() == ast.CommentType {
 				continue
 			}
-			return nil, append(errs, fmt.Errorf("config file %s:%d: want lines of the form key: value", path, lineOf(d.Body)))
+			return append(errs, f.errorAt(lineOf(d.Body), "want lines of the form key: value"))
 		}
 		for _, kv := range m.Values {
-			if err := parseEntry(path, kv, entries); err != nil {
-				errs = append(errs, err)
-			}
+			errs = append(errs, f.addEntry(kv))
 		}
 	}
-	return entries, errs
+	return errs
 }
 
-// parseEntry adds the entry for one key.
-func parseEntry(path string, kv *ast.MappingValueNode, entries map[string]entry) error {
+// addEntry adds the entry for one key.
+func (f file) addEntry(kv *ast.MappingValueNode) error {
 	name, line := kv.Key.GetToken().Value, lineOf(kv.Key)
-	where := fmt.Sprintf("config file %s:%d", path, line)
-	if !isSetting(name) {
-		return fmt.Errorf("%s: unknown key %q%s", where, name, suggest(name))
+	s, ok := findSetting(name)
+	if !ok {
+		return f.errorAt(line, "unknown key %q%s", name, suggest(name))
 	}
-	e := entry{file: path, line: line}
+	source := fmt.Sprintf("%s:%d", f.path, line)
+	g := given{source: source, where: source + ": " + name, inFile: true}
 	switch v := kv.Value.(type) {
 	case *ast.SequenceNode:
-		e.isList = true
+		if !s.isList() {
+			return f.errorAt(line, "%s: want one value, not a list", name)
+		}
+		g.isList = true
 		for _, item := range v.Values {
 			text, ok := scalar(item)
-			// fromFile joins the items with commas, except those of dirs.
 			if !ok || strings.Contains(text, ",") && name != "dirs" {
-				return fmt.Errorf("config file %s:%d: %s: each item must be one value", path, lineOf(item), name)
+				return f.errorAt(lineOf(item), "%s: each item must be one value", name)
 			}
-			e.texts = append(e.texts, text)
+			g.texts = append(g.texts, text)
 		}
 	case *ast.NullNode:
-		return fmt.Errorf("%s: %s has no value: remove the line to use the default", where, name)
+		return f.errorAt(line, "%s has no value: remove the line to use the default", name)
 	default:
 		text, ok := scalar(v)
 		if !ok {
-			return fmt.Errorf("%s: %s must be one value or a list of values", where, name)
+			return f.errorAt(line, "%s must be one value or a list of values", name)
 		}
-		e.texts = []string{text}
+		g.texts = []string{text}
 	}
-	entries[name] = e
+	f.entries[name] = g
 	return nil
 }
 
@@ -117,13 +145,13 @@ func scalar(n ast.Node) (string, bool) {
 
 func lineOf(n ast.Node) int { return n.GetToken().Position.Line }
 
-func isSetting(name string) bool {
+func findSetting(name string) (setting, bool) {
 	for _, s := range settings() {
 		if s.name == name {
-			return true
+			return s, true
 		}
 	}
-	return false
+	return setting{}, false
 }
 
 // suggest returns a hint if a setting differs from name only in case, separators or a plural s.
@@ -204,13 +232,14 @@ func printed(s setting, v value, source string) string {
 
 // quote returns a YAML scalar that is parsed as s.
 func quote(s string) string {
+	s = input.Escape(s)
 	for _, r := range s {
 		plain := r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r == '/' || r == '.' || r == '-' || r == '_' || r >= '0' && r <= '9'
 		if !plain {
 			return fmt.Sprintf("%q", s)
 		}
 	}
-	if strings.Trim(s, "0123456789.-_eE") == "" || s[0] == '-' || s == "true" || s == "false" || s == "null" {
+	if strings.Trim(s, "0123456789.-_eE") == "" || s[0] == '-' || slices.Contains([]string{"true", "false", "null", ".inf", ".nan"}, strings.ToLower(s)) {
 		return fmt.Sprintf("%q", s)
 	}
 	return s
