@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"catena/cmd/internal/buildinfo"
 	"catena/cmd/internal/cli"
 	"catena/cmd/internal/cli/benchmark"
 	"catena/cmd/internal/cli/buckets"
@@ -31,7 +32,7 @@ func main() {
 
 func newRoot(env cli.Env) *cobra.Command {
 	root := &cobra.Command{
-		Use: "catena", Short: "An S3-compatible object store", DisableFlagsInUseLine: true,
+		Use: "catena", Short: "An S3-compatible object store", DisableFlagsInUseLine: true, Version: buildinfo.Line(),
 		Long: "Catena is an S3-compatible object store. It keeps several copies of every object, each on its own disk.",
 		Example: "  catena server d1 d2 d3      # serve S3 on 127.0.0.1:9000, with a copy of every object in each directory\n" +
 			"  eval \"$(catena keys d1)\"    # set the keys for aws and other clients\n" +
@@ -39,6 +40,7 @@ func newRoot(env cli.Env) *cobra.Command {
 		Args: cli.NoSubcommand,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
+	root.SetVersionTemplate("{{.Version}}\n")
 	addGroup(root, "Run a server:", serve.ServerCommand(env), serve.ConfigCommand(env), serve.KeysCommand(env), serve.HealthcheckCommand(env))
 	addGroup(root, "Run a single role in a cluster:", serve.MasterCommand(env), serve.ObjectdCommand(env), serve.S3APICommand(env))
 	addGroup(root, "Operate a running server:", operate.StatusCommand(env), operate.TokenCommand(env), operate.FactorCommand(env), operate.CodingCommand(env), operate.UpgradeCommand(env), operate.QuarantineCommand(env), operate.ForceCommand(env))

@@ -207,8 +207,8 @@ func checkAccountQuota(t *testing.T, c console) {
 func checkQuotaMistakes(_ *testing.T, c console) {
 	c.fails(2, "quota set 1GiB", "either a bucket or an account")
 	c.fails(2, "quota set 1GiB --bucket other --account root", "either a bucket or an account")
-	c.fails(2, "quota set 500 --bucket other", "want a size in KiB")
-	c.fails(2, "quota set 1G --bucket other", "want a size")
+	c.fails(2, "quota set 500 --bucket other", "want a size with its unit")
+	c.fails(2, "quota set 1,5G --bucket other", "want a size")
 	c.fails(2, "quota set 0B --bucket other", "remove the quota")
 	c.fails(1, "quota set 1GiB --bucket missing", "no bucket missing")
 	c.fails(1, "quota set 1GiB --account nobody", "no account")

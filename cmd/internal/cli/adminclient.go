@@ -15,6 +15,7 @@ import (
 
 	"catena/cmd/internal/admin"
 	"catena/cmd/internal/config"
+	"catena/cmd/internal/input"
 	"catena/cmd/internal/keys"
 	"catena/cmd/internal/phrase"
 	"catena/cmd/internal/tlsconf"
@@ -60,17 +61,20 @@ func (f *AdminFlags) Client() (admin.Client, error) {
 }
 
 func (f *AdminFlags) newClient() (admin.Client, error) {
-	l, err := f.settings.Load(nil)
+	var dirs []string
+	if f.Dir != "" {
+		dirs = []string{f.Dir}
+	}
+	l, err := f.settings.Load(dirs)
 	if err != nil {
 		return admin.Client{}, Usage(err)
 	}
 	c := admin.Client{Addr: l.Admin, Access: l.AccessKey, Secret: l.SecretKey, Now: time.Now}
-	dirs := l.Dirs
-	if f.Dir != "" {
-		dirs = []string{f.Dir}
+	if f.Dir == "" {
+		dirs = l.Dirs
 	}
 	if c.Access == "" && len(dirs) == 0 {
-		c.Access, c.Secret = Lookup(f.Env.Environ, "AWS_ACCESS_KEY_ID"), Lookup(f.Env.Environ, "AWS_SECRET_ACCESS_KEY")
+		c.Access, c.Secret = f.Env.Environ.Get("AWS_ACCESS_KEY_ID"), f.Env.Environ.Get("AWS_SECRET_ACCESS_KEY")
 	}
 	if c.Access == "" || f.Dir != "" {
 		if len(dirs) == 0 {
@@ -101,7 +105,7 @@ func (f *AdminFlags) tls(c config.Config, dirs []string) (*tls.Config, error) {
 		}
 		return nil, Usage(fmt.Errorf("cannot verify the server's self-signed certificate: give the CA file with --tls-ca, "+
 			"or a data directory that has %s with --dir", tlsconf.SelfSignedCert))
-	case c.TLSCert != "":
+	case c.TLSCert != "" || c.WantsTLS:
 		return &tls.Config{MinVersion: tls.VersionTLS12}, nil
 	}
 	return nil, nil
@@ -113,12 +117,12 @@ func exists(file string) bool {
 }
 
 func trustOnly(file string) (*tls.Config, error) {
-	b, err := os.ReadFile(file)
+	text, err := input.ReadText(file)
 	if err != nil {
 		return nil, fmt.Errorf("tls-ca: %w", err)
 	}
 	pool := x509.NewCertPool()
-	if !pool.AppendCertsFromPEM(b) {
+	if !pool.AppendCertsFromPEM([]byte(text)) {
 		return nil, Usage(fmt.Errorf("tls-ca: no PEM certificate in %s", file))
 	}
 	return &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}, nil

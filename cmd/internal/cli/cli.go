@@ -6,10 +6,11 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
+	"catena/cmd/internal/input"
 	"catena/cmd/internal/lifecycle"
 	"catena/cmd/internal/logging"
 	"catena/cmd/internal/phrase"
@@ -27,12 +28,54 @@ const (
 // Env is what a command sees of its process. Tests replace it.
 type Env struct {
 	Stdout, Stderr                     io.Writer
-	Environ                            []string
+	Environ                            input.Env
 	StdoutIsTerminal, StderrIsTerminal bool
 	// Probe is identity.Config.Probe. It is nil in tests, since their binary has no probe command.
 	Probe func(dir string) error
 	// args is the command line without the program; set by run.
 	args []string
+}
+
+// Warn prints a warning.
+func (env Env) Warn(message string) {
+	fmt.Fprintln(env.Stderr, "warning:", phrase.Printable(message, ""))
+}
+
+// Path expands an argument that is one path.
+func (env Env) Path(arg string) (string, error) {
+	path, err := env.Environ.Path(arg, env.Warn)
+	return path, pathError(arg, err)
+}
+
+// Paths expands arguments that are paths.
+func (env Env) Paths(args []string) (all []string, err error) {
+	for _, arg := range args {
+		paths, err := env.Environ.Paths(arg, env.Warn)
+		if err != nil {
+			return nil, pathError(arg, err)
+		}
+		all = append(all, paths...)
+	}
+	return all, nil
+}
+
+func pathError(arg string, err error) error {
+	if err != nil {
+		return Usage(fmt.Errorf("%q is not valid: %w", arg, err))
+	}
+	return nil
+}
+
+// adaptFlags makes the flags of all commands accept the same spellings as the settings.
+func adaptFlags(c *cobra.Command, env Env) {
+	c.Flags().VisitAll(func(f *pflag.Flag) {
+		if _, ok := f.Annotations[parsedByLoad]; !ok {
+			env.Environ.Adapt(f, env.Warn)
+		}
+	})
+	for _, sub := range c.Commands() {
+		adaptFlags(sub, env)
+	}
 }
 
 // usageError is an error in the command line or in a setting.
@@ -54,6 +97,7 @@ func Usage(err error) error {
 func Run(ctx context.Context, newRoot func(Env) *cobra.Command, env Env, args []string) int {
 	env.args = args
 	root := newRoot(env)
+	adaptFlags(root, env)
 	root.SilenceUsage, root.SilenceErrors = true, true
 	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
 		return Usage(fmt.Errorf("%w; see %s --help", err, c.CommandPath()))
@@ -118,15 +162,6 @@ func printError(w io.Writer, err error) {
 	q := logging.NewQueue(w, nil) // a single line is never dropped
 	fmt.Fprintf(q, "catena: %s\n", phrase.Printable(err.Error(), "\n\t"))
 	q.Close()
-}
-
-func Lookup(environ []string, name string) string {
-	for _, kv := range environ {
-		if v, ok := strings.CutPrefix(kv, name+"="); ok {
-			return v
-		}
-	}
-	return ""
 }
 
 // ErrDenied selects exitDenied. The command has already printed the reason.

@@ -33,7 +33,7 @@ type Progress struct {
 }
 
 func NewProgress(env Env) *Progress {
-	return &Progress{w: env.Stderr, isTerminal: env.StderrIsTerminal && Lookup(env.Environ, "TERM") != "dumb"}
+	return &Progress{w: env.Stderr, isTerminal: env.StderrIsTerminal && env.Environ.Get("TERM") != "dumb"}
 }
 
 // Show shows the state of work whose size is unknown.

@@ -13,27 +13,35 @@ import (
 	"catena/cmd/internal/config"
 )
 
+// parsedByLoad is the annotation of flags whose texts config.Load parses.
+const parsedByLoad = "setting"
+
 // Settings are the flags of a command that uses package config.
 type Settings struct {
-	env   Env
-	flags *config.Flags
-	file  string
+	env     Env
+	command *cobra.Command
+	flags   *config.Flags
+	file    string
 	// Show, if set, prints the settings in effect, even if the command line has an unknown flag.
 	Show func(config.Loaded) error
+	// WithoutSecret is as in config.Input.
+	WithoutSecret bool
 }
 
 // AddSettings adds flags to a command for the named settings, or for all if none is named.
 func AddSettings(c *cobra.Command, env Env, only ...string) *Settings {
-	s := &Settings{env: env}
+	s := &Settings{env: env, command: c}
 	flags, specs := config.NewFlags(only...)
 	s.flags = flags
 	for _, spec := range specs {
 		f := c.Flags().VarPF(spec.Value, spec.Name, "", spec.Usage)
+		f.Annotations = map[string][]string{parsedByLoad: nil}
 		if spec.Bool {
 			f.NoOptDefVal = "true"
 		}
 	}
 	c.Flags().StringVar(&s.file, "config", "", "YAML `file` with settings [$"+config.ConfigEnv+"]")
+	c.Flag("config").Annotations = map[string][]string{parsedByLoad: nil}
 	c.Flags().SortFlags = false
 	c.SetFlagErrorFunc(s.flagErrors)
 	return s
@@ -95,7 +103,15 @@ func (s *Settings) splitFlags(c *cobra.Command) (known []string, problems []erro
 
 // Load merges flags, environment, file and defaults.
 func (s *Settings) Load(dirs []string) (config.Loaded, error) {
-	return config.Load(config.Input{Flags: s.flags, Dirs: dirs, File: s.file, Environ: s.env.Environ, UserID: os.Geteuid(), OwnsDir: ownsDir})
+	l, err := config.Load(config.Input{
+		Flags: s.flags, Dirs: dirs, File: s.file, Environ: s.env.Environ, UserID: os.Geteuid(), OwnsDir: ownsDir, Probe: s.env.Probe, WithoutSecret: s.WithoutSecret,
+	})
+	warnings, errs := config.CheckStrayWords(s.env.args, dirs, func(name string) bool {
+		f := s.command.Flag(name)
+		return f != nil && f.NoOptDefVal != ""
+	})
+	l.Warnings = append(l.Warnings, warnings...)
+	return l, errors.Join(append(errs, err)...)
 }
 
 // ownsDir reports whether a directory belongs to the user of this process.

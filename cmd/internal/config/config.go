@@ -54,6 +54,8 @@ type Config struct {
 	TLSCert, TLSKey string
 	// TLSSelfSigned creates a certificate and keeps it in the data directories.
 	TLSSelfSigned bool
+	// WantsTLS is set if S3 or Admin was written with https://. It is not a setting.
+	WantsTLS bool
 
 	// RequireSignedPayload refuses UNSIGNED-PAYLOAD over plain HTTP.
 	RequireSignedPayload bool

@@ -100,6 +100,9 @@ func tidyAddress(text string) string {
 // expand replaces the variables in a value of the file. Earlier releases did not, so a placeholder may be the secret key that
 // all clients use. That one stays.
 func (l *loader) expand(s setting, g given, text string) (string, error) {
+	if s.name == "secret-key" && l.in.WithoutSecret {
+		return text, nil
+	}
 	if s.name == "secret-key" && input.HasVariable(text) && text == l.storedSecret() {
 		l.warn(g.where + " is not expanded, because this very text is the stored secret key. If it is a placeholder, others can guess it: " +
 			"see docs/upgrading.md#settings")

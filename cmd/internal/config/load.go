@@ -101,6 +101,8 @@ type Input struct {
 	ReadFile func(string) ([]byte, error)
 	// Probe returns an error if the disk of a directory hangs. Optional.
 	Probe func(dir string) error
+	// WithoutSecret leaves a secret key of the file as it is written, for a command that signs nothing and must not wait for a disk.
+	WithoutSecret bool
 }
 
 // Loaded is the result of Load.
@@ -110,8 +112,6 @@ type Loaded struct {
 	Sources map[string]string
 	// Warnings are messages about probable mistakes.
 	Warnings []string
-	// WantsTLS is set if the address of a listener was written with https://.
-	WantsTLS bool
 }
 
 // loader is the state of Load.

@@ -31,6 +31,8 @@ func (c Config) CheckServer() error {
 		return errors.New("`catena s3api` takes no data directory: it keeps its credentials in --state-dir")
 	case roles != chain.RoleGateway && len(c.Dirs) == 0:
 		return fmt.Errorf("no data directory: run `catena %s DIR`", command)
+	case c.WantsTLS && c.TLSCert == "" && !c.TLSSelfSigned:
+		return errors.New("an address with https:// needs --tls-cert or --tls-self-signed; behind a proxy that has the certificate, write host:port")
 	case c.JoinToken != "" && len(c.Join) == 0:
 		return errors.New("join-token: name a host of the cluster with --join")
 	case !c.HasNetwork() && (c.Advertise != "" || c.InsecureDev):

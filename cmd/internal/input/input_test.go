@@ -19,6 +19,7 @@ import (
 	"pgregory.net/rapid"
 
 	"catena/bench"
+	"catena/cmd/internal/phrase"
 )
 
 // check requires that a parser returns the given values, and refuses the other texts.
@@ -141,7 +142,7 @@ func TestReadsWhatCatenaPrints(t *testing.T) {
 		n := rapid.Int64Range(0, 1<<22).Draw(t, "number") << rapid.IntRange(0, 40).Draw(t, "shift")
 		readsBack(t, ParseSize, Size(n).String(), Size(n))
 		readsBack(t, ParseSize, bench.FormatSize(n), Size(n))
-		rounded, err := ParseSize(FormatSize(n))
+		rounded, err := ParseSize(phrase.FormatSize(n))
 		require.NoError(t, err)
 		require.InDelta(t, n, int64(rounded), float64(n)/20)
 

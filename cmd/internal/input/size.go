@@ -2,11 +2,9 @@ package input
 
 import (
 	"errors"
-	"fmt"
 	"strconv"
 	"strings"
 
-	"github.com/docker/go-units"
 	"github.com/dustin/go-humanize"
 )
 
@@ -44,12 +42,4 @@ func (s Size) String() string {
 		}
 	}
 	return strconv.FormatInt(n, 10) + unit
-}
-
-// FormatSize formats a number of bytes with one decimal.
-func FormatSize(n int64) string {
-	if n < 1024 {
-		return fmt.Sprintf("%dB", n)
-	}
-	return units.CustomSize("%.1f%s", float64(n), 1024, []string{"B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"})
 }

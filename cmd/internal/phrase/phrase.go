@@ -6,6 +6,8 @@ import (
 	"strings"
 	"text/tabwriter"
 	"unicode"
+
+	"github.com/docker/go-units"
 )
 
 // FormatTable formats rows as aligned columns. The first row is the header. Columns that are empty below the header are omitted.
@@ -41,11 +43,7 @@ func FormatSize(n int64) string {
 	if n < 1024 {
 		return fmt.Sprintf("%dB", n)
 	}
-	v, unit := float64(n)/1024, 0
-	for ; v >= 1024; unit++ {
-		v /= 1024
-	}
-	return fmt.Sprintf("%.1f%ciB", v, "KMGTPE"[unit])
+	return units.CustomSize("%.1f%s", float64(n), 1024, []string{"B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"})
 }
 
 // CountText returns a number with its noun.

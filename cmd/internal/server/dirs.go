@@ -17,9 +17,6 @@ import (
 	"catena/master"
 )
 
-// GatewayFolder is the subdirectory of the state directory that a gateway has instead of data directories.
-const GatewayFolder = "gateway"
-
 // OpenDirs opens the data directories and creates or reads the keys. On a first start, it founds or joins a cluster, and
 // writes the secrets to every directory before it records the node as formed.
 func OpenDirs(log *slog.Logger, c config.Config, overrides identity.Overrides, probe func(dir string) error) (*identity.Set, keys.Decision, error) {
@@ -61,7 +58,7 @@ func identityConfig(c config.Config, joiner *network.Joiner) identity.Config {
 		Voters:        master.FirstVoters(len(c.Dirs), c.Coded),
 	}
 	if c.Roles == chain.RoleGateway { // it has no disks that the host would have to remember
-		cfg.Dirs, cfg.StateDir = []string{filepath.Join(c.StateDir, GatewayFolder)}, ""
+		cfg.Dirs, cfg.StateDir = []string{filepath.Join(c.StateDir, config.GatewayFolder)}, ""
 	}
 	if network.CanJoin(c) {
 		cfg.Join = joiner.Join

@@ -80,7 +80,7 @@ func Run(ctx context.Context, p Process, l config.Loaded, overrides identity.Ove
 	for _, w := range l.Warnings {
 		log.Warn(w)
 	}
-	if err := checkAddresses(l.Config); err != nil {
+	if err := errors.Join(checkAddresses(l.Config), checkFiles(l.Config)); err != nil {
 		return err
 	}
 	if _, err := divideFiles(l.Config, len(l.Dirs)); err != nil { // before any directory is created

@@ -7,7 +7,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"net/url"
 	"os"
 	"os/signal"
 	"slices"
@@ -19,7 +18,7 @@ import (
 
 	"catena/bench"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/config"
+	"catena/cmd/internal/input"
 )
 
 // benchFlags holds the flags of `catena bench`.
@@ -120,8 +119,8 @@ func (b *benchFlags) run(ctx context.Context, env cli.Env) error {
 func (b *benchFlags) prepare(env cli.Env) ([]bench.Target, error) {
 	var errs []error
 	size := func(name, text string) int64 {
-		var s config.Size
-		if err := s.Set(text); err != nil {
+		s, err := input.ParseSize(text)
+		if err != nil {
 			errs = append(errs, fmt.Errorf("--%s: %q is not valid: %w", name, text, err))
 		}
 		return int64(s)
@@ -156,7 +155,7 @@ func (b *benchFlags) prepare(env cli.Env) ([]bench.Target, error) {
 // rename sets the names of the targets to those of --name.
 func (b *benchFlags) rename(targets []bench.Target) error {
 	for address, name := range b.names {
-		i := slices.IndexFunc(targets, func(t bench.Target) bool { return t.Endpoint == address })
+		i := slices.IndexFunc(targets, func(t bench.Target) bool { return strings.EqualFold(t.Endpoint, address) })
 		if i < 0 || name == "" {
 			return fmt.Errorf("--name %s=%s: want the host:port of an endpoint and a name", address, name)
 		}
@@ -168,27 +167,27 @@ func (b *benchFlags) rename(targets []bench.Target) error {
 // target returns the endpoint at an address. Keys that no flag gives come from the environment
 // variables with the first prefix that has them.
 func (b *benchFlags) target(env cli.Env, address, access, secretFile string, prefixes []string) (bench.Target, error) {
-	t := bench.Target{Endpoint: address, TLS: b.tls, Insecure: b.insecure}
-	if strings.Contains(address, "://") {
-		u, err := url.Parse(address)
-		if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" || u.Path != "" && u.Path != "/" || u.User != nil {
-			return t, fmt.Errorf("endpoint %q is not of the form http://host:port or https://host:port", address)
-		}
-		t.Endpoint, t.TLS = u.Host, u.Scheme == "https"
+	a, err := input.ParseAddress(address)
+	if err != nil {
+		return bench.Target{}, fmt.Errorf("endpoint %q: %w", address, err)
+	}
+	t := bench.Target{Endpoint: a.String(), TLS: a.Scheme == "https" || a.Scheme == "" && b.tls, Insecure: b.insecure}
+	if a.Port == "" && strings.Contains(a.Host, ":") {
+		t.Endpoint = "[" + a.Host + "]"
 	}
 	t.Name = t.Endpoint
 	t.AccessKey, t.SecretKey = access, ""
 	if secretFile != "" {
-		b, err := os.ReadFile(secretFile)
+		text, err := input.ReadText(secretFile)
 		if err != nil {
 			return t, err
 		}
-		t.SecretKey = strings.TrimRight(string(b), "\r\n")
+		t.SecretKey = strings.TrimSpace(text)
 	}
 	for _, p := range prefixes {
-		a, s := cli.Lookup(env.Environ, p+"ACCESS_KEY"), cli.Lookup(env.Environ, p+"SECRET_KEY")
+		a, s := env.Environ.Get(p+"ACCESS_KEY"), env.Environ.Get(p+"SECRET_KEY")
 		if p == "AWS_" {
-			a, s = cli.Lookup(env.Environ, "AWS_ACCESS_KEY_ID"), cli.Lookup(env.Environ, "AWS_SECRET_ACCESS_KEY")
+			a, s = env.Environ.Get("AWS_ACCESS_KEY_ID"), env.Environ.Get("AWS_SECRET_ACCESS_KEY")
 		}
 		if t.AccessKey == "" {
 			t.AccessKey = a

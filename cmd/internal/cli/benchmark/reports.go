@@ -3,12 +3,13 @@ package benchmark
 import (
 	"errors"
 	"fmt"
-	"os"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"catena/bench"
 	"catena/cmd/internal/cli"
+	"catena/cmd/internal/input"
 )
 
 func benchCompareCommand(env cli.Env) *cobra.Command {
@@ -22,7 +23,7 @@ func benchCompareCommand(env cli.Env) *cobra.Command {
 			return nil
 		},
 		RunE: func(_ *cobra.Command, args []string) error {
-			reports, err := readReports(args)
+			reports, err := readReports(env, args)
 			if err != nil {
 				return err
 			}
@@ -65,7 +66,7 @@ func benchPlotCommand(env cli.Env) *cobra.Command {
 			return nil
 		},
 		RunE: func(_ *cobra.Command, args []string) error {
-			reports, err := readReports(args)
+			reports, err := readReports(env, args)
 			if err != nil {
 				return err
 			}
@@ -81,15 +82,19 @@ func benchPlotCommand(env cli.Env) *cobra.Command {
 	return c
 }
 
-func readReports(paths []string) ([]bench.Report, error) {
+func readReports(env cli.Env, args []string) ([]bench.Report, error) {
+	paths, err := env.Paths(args)
+	if err != nil {
+		return nil, err
+	}
 	var reports []bench.Report
 	for _, path := range paths {
-		f, err := os.Open(path)
+		text, err := input.ReadText(path)
 		if err != nil {
 			return nil, err
 		}
-		rep, err := bench.Read(f)
-		if err = errors.Join(err, f.Close()); err != nil {
+		rep, err := bench.Read(strings.NewReader(text))
+		if err != nil {
 			return nil, fmt.Errorf("%s: %w", path, err)
 		}
 		reports = append(reports, rep)

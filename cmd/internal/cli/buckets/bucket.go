@@ -3,12 +3,14 @@ package buckets
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"catena/cmd/internal/admin"
 	"catena/cmd/internal/cli"
+	"catena/cmd/internal/input"
 	"catena/cmd/internal/phrase"
 	"catena/s3api/rewind"
 )
@@ -57,7 +59,8 @@ func rewindCommand(env cli.Env, buckets int, c *cobra.Command) *cobra.Command {
 		if err := admin.CheckBucketNames(args...); err != nil {
 			return cli.Usage(err)
 		}
-		if _, err := rewind.ParseTime(f.in.At, time.Now()); err != nil {
+		var err error
+		if f.in.At, err = timeForServer(f.in.At); err != nil {
 			return cli.Usage(err)
 		}
 		if err := f.in.Validate(); err != nil {
@@ -74,6 +77,22 @@ func rewindCommand(env cli.Env, buckets int, c *cobra.Command) *cobra.Command {
 		c.Flags().BoolVar(&f.in.Restart, "restart", false, "abandon an unfinished restore of the bucket, and begin this one")
 	}
 	return c
+}
+
+// timeForServer returns TIME in the strict form of the admin API. A duration stays one, because the server's clock counts. A text
+// that has this form stays as it is, because the server recognizes an unfinished job by it.
+func timeForServer(text string) (string, error) {
+	if _, err := rewind.ParseTime(text, time.Now()); err == nil {
+		return text, nil
+	}
+	if ago, err := input.ParseDuration(strings.TrimSuffix(text, " ago")); err == nil && ago >= 0 {
+		return ago.String(), nil
+	}
+	at, err := input.ParseTime(text)
+	if err != nil {
+		return "", fmt.Errorf("invalid time %.50q: %w, or a duration ago, such as 90m or 7d", text, err)
+	}
+	return at.Format(time.RFC3339Nano), nil
 }
 
 type rewindFlags struct {

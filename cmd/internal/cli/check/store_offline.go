@@ -37,14 +37,18 @@ func StoreCheckCommand(env cli.Env) *cobra.Command {
 	}
 	out := cli.AddOutput(c, env)
 	c.RunE = func(_ *cobra.Command, args []string) error {
-		report, err := withStoppedStore(args[0], checkDirectory)
+		dir, err := env.Path(args[0])
+		if err != nil {
+			return err
+		}
+		report, err := withStoppedStore(dir, checkDirectory)
 		if err != nil {
 			return err
 		}
 		if err := out.Print(report, findingsText(report, "the store")); err != nil || len(report.Findings) == 0 {
 			return err
 		}
-		return errors.Join(missingFilesAdvice(args[0], report), checkAdvice(report))
+		return errors.Join(missingFilesAdvice(dir, report), checkAdvice(report))
 	}
 	return c
 }
@@ -82,7 +86,11 @@ func StoreRebuildCommand(env cli.Env) *cobra.Command {
 		if !ok {
 			return cli.Usage(fmt.Errorf("--uncertain %q: want list, omit or keep", *uncertain))
 		}
-		report, err := withStoppedStore(args[0], func(cfg store.Config) (store.Report, error) {
+		dir, err := env.Path(args[0])
+		if err != nil {
+			return err
+		}
+		report, err := withStoppedStore(dir, func(cfg store.Config) (store.Report, error) {
 			if err := checkOwner(cfg.Dir, os.Geteuid()); err != nil {
 				return store.Report{}, err
 			}

@@ -14,7 +14,7 @@ import (
 	"catena/chain"
 	"catena/cmd/internal/admin"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/config"
+	"catena/cmd/internal/input"
 	"catena/cmd/internal/phrase"
 	"catena/cmd/internal/status"
 )
@@ -161,10 +161,11 @@ func planAddCommand(env cli.Env) *cobra.Command {
 	c.Flags().StringVar(&place.Rack, "rack", "", "the `rack` of a new host")
 	c.Flags().StringVar(&place.Class, "class", "", "the `class` of the disks: ssd or hdd (the default)")
 	c.RunE = func(c *cobra.Command, args []string) error {
-		sizes := make([]config.Size, len(args))
+		sizes := make([]input.Size, len(args))
 		for i, arg := range args {
-			if sizes[i].Set(arg) != nil || sizes[i] < 1<<20 {
-				return cli.Usage(fmt.Errorf("plan: %q is not the size of a disk, such as 500GiB or 4TiB", arg))
+			var err error
+			if sizes[i], err = input.ParseSize(arg); err != nil || sizes[i] < 1<<20 {
+				return cli.Usage(fmt.Errorf("plan: %q is not the size of a disk, such as 500GiB or 1.5TB", arg))
 			}
 		}
 		if !admin.IsClass(place.Class) {
@@ -178,7 +179,7 @@ func planAddCommand(env cli.Env) *cobra.Command {
 }
 
 // addition returns the change that adds disks at place. Disks on a known host inherit its zone and rack.
-func addition(st admin.Status, place admin.ProposedStore, sizes []config.Size) planChange {
+func addition(st admin.Status, place admin.ProposedStore, sizes []input.Size) planChange {
 	if len(st.Nodes) == 0 {
 		place.Host = cmp.Or(place.Host, st.Host)
 	}

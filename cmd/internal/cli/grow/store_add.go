@@ -132,7 +132,7 @@ func (o *addOptions) run(ctx context.Context, dir string, resolve func(admin.Sta
 		if err != nil {
 			return err
 		}
-		if o.in.Dir, err = absoluteDir(dir, host == before.Host && config.IsLoopback(cl.Addr)); err != nil {
+		if o.in.Dir, err = absoluteDir(o.flags.Env, dir, host == before.Host && config.IsLoopback(cl.Addr)); err != nil {
 			return cli.Usage(err)
 		}
 		if err := o.in.Validate(); err != nil {
@@ -178,14 +178,17 @@ func additionFinished(before admin.Status, added admin.AddStoreResponse, replace
 }
 
 // absoluteDir returns the absolute path of a directory. isLocal is set if it is on this machine.
-func absoluteDir(dir string, isLocal bool) (string, error) {
+func absoluteDir(env cli.Env, dir string, isLocal bool) (string, error) {
+	path, err := env.Path(dir)
 	switch {
+	case err != nil:
+		return "", err
 	case dir == "":
 		return "", errors.New("DIR is empty")
-	case !isLocal && !filepath.IsAbs(dir):
+	case !isLocal && (!filepath.IsAbs(dir) || path != dir):
 		return "", fmt.Errorf("directory %s may be on another host: give its absolute path there", dir)
 	}
-	return filepath.Abs(dir)
+	return filepath.Abs(path)
 }
 
 func describeAdded(before admin.Status, r admin.AddStoreResponse) string {

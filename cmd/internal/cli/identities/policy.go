@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"catena/cmd/internal/cli"
+	"catena/cmd/internal/input"
 	"catena/cmd/internal/phrase"
 	"catena/cmd/internal/users"
 	"catena/s3api/policy"
@@ -43,13 +44,25 @@ func PolicyCommand(env cli.Env) *cobra.Command {
 
 // readPolicy reads a document, and warns about likely mistakes in it. The server reports a malformed one.
 func (x *iamCall) readPolicy(file string) (string, error) {
-	doc, err := cli.ReadText(file, maxPolicyFile)
+	file, err := x.env.Path(file)
 	if err != nil {
 		return "", err
 	}
+	doc, err := input.ReadText(file)
+	if err != nil {
+		return "", err
+	}
+	if len(doc) > maxPolicyFile {
+		return "", fmt.Errorf("%s has more than %d bytes", file, maxPolicyFile)
+	}
+	for i, line := range strings.Split(doc, "\n") {
+		if odd := input.OddCharacter(line); odd != "" {
+			x.env.Warn(fmt.Sprintf("%s:%d has %s", file, i+1, odd))
+		}
+	}
 	if _, p, err := policy.Accept(doc, policy.IdentityPolicy, ""); err == nil {
 		for _, w := range p.Warnings() {
-			fmt.Fprintln(x.env.Stderr, "warning:", w)
+			x.env.Warn(w)
 		}
 	}
 	return doc, nil

@@ -4,13 +4,12 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"catena/cmd/internal/admin"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/config"
+	"catena/cmd/internal/input"
 	"catena/cmd/internal/phrase"
 )
 
@@ -18,7 +17,7 @@ func QuotaCommand(env cli.Env) *cobra.Command {
 	return parentCommand("quota", "Limit the space that a bucket or an account may take",
 		quotaChangeCommand(env, admin.SetQuota, &cobra.Command{
 			Use: "set SIZE (--bucket NAME | --account NAME)", Short: "Set the quota of a bucket, or of all buckets of an account", Args: cli.WantArgs(1, 1),
-			Long: "SIZE is like 500GiB, and counts one copy. All versions and unfinished uploads count, with 24 KiB more for each object and part.\n" +
+			Long: "SIZE is like 500GiB or 1.5TB, and counts one copy. All versions and unfinished uploads count, with 24 KiB more for each object and part.\n" +
 				"A new quota takes effect within 5 s. Writes above it get 403 QuotaExceeded. Nothing is deleted, and reads and deletes continue.\n" +
 				"Only the quota of an account limits a client that may create buckets.",
 		}),
@@ -40,11 +39,12 @@ func quotaChangeCommand(env cli.Env, action string, c *cobra.Command) *cobra.Com
 	bucket := c.Flags().String("bucket", "", "the `name` of the bucket")
 	c.Flags().String("account", "", "the `account`, by name or id")
 	return accessCommand(env, c, func(ctx context.Context, x *iamCall, args []string) error {
-		var limit config.Size
+		var limit input.Size
 		if action == admin.SetQuota {
 			// A forgotten unit would stop all writes.
-			if limit.Set(args[0]) != nil || !strings.HasSuffix(args[0], "B") {
-				return cli.Usage(fmt.Errorf("quota %.30q: want a size in KiB, MiB, GiB or TiB, like 20GiB, and at most 1 EiB", args[0]))
+			var err error
+			if limit, err = input.ParseSize(args[0]); err != nil || !input.HasUnit(args[0]) {
+				return cli.Usage(fmt.Errorf("quota %.30q: want a size with its unit, like 20GiB or 1.5TB, and at most 1 EiB", args[0]))
 			}
 		}
 		in := admin.QuotasRequest{Action: action, Account: x.account, Bucket: *bucket, Limit: int64(limit)}

@@ -32,22 +32,30 @@ func BackupCommand(env cli.Env) *cobra.Command {
 	}
 	flags, out := cli.AddAdminFlags(c, env), cli.AddOutput(c, env)
 	file := c.Flags().String("passphrase-file", "", "`file` with the passphrase that encrypts the keys (default: the root's secret key)")
-	c.RunE = func(c *cobra.Command, args []string) (err error) {
+	c.RunE = func(c *cobra.Command, args []string) error {
+		path, err := env.Path(args[0])
+		if err != nil {
+			return err
+		}
 		var passphrase string
 		if c.Flags().Changed("passphrase-file") {
-			if passphrase, err = readPassphrase(*file); err != nil {
+			forms, err := readPassphrase(*file)
+			if err != nil {
 				return err
+			}
+			if passphrase = forms[0]; len(forms) > 1 {
+				env.Warn("the passphrase includes invisible bytes of " + *file + ", such as a byte order mark or trailing spaces: a restore needs this very file, not only its words")
 			}
 		}
 		b, err := fetchBackup(c.Context(), flags)
 		if err != nil {
 			return err
 		}
-		saved := savedBackup{summarize(args[0], b), "the passphrase in " + *file}
+		saved := savedBackup{summarize(path, b), "the passphrase in " + *file}
 		if passphrase == "" {
 			passphrase, saved.Needs = b.Keys.Secret, "the current secret key of access key "+b.Keys.Access
 		}
-		if err := saveBackup(args[0], b, passphrase); err != nil {
+		if err := saveBackup(path, b, passphrase); err != nil {
 			return err
 		}
 		return out.Print(saved, saved.text())

@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"unicode"
 
 	"catena/cmd/internal/backup"
 	"catena/cmd/internal/cli"
 	"catena/cmd/internal/dirfile"
+	"catena/cmd/internal/input"
 	"catena/cmd/internal/keys"
 )
 
@@ -16,25 +18,28 @@ import (
 
 const maxPassphraseFile = 1024
 
-// readPassphrase returns the content of a file without trailing newlines.
-func readPassphrase(path string) (string, error) {
-	text, err := cli.ReadText(path, maxPassphraseFile)
-	if err != nil {
-		return "", cli.Usage(fmt.Errorf("passphrase-file: %w", err))
+// readPassphrase returns the bytes of a file without trailing newlines, which is what every release encrypts with. If the words
+// that an editor shows differ from those, it returns them too.
+func readPassphrase(path string) ([]string, error) {
+	file, err := input.ReadFile(path)
+	exact := strings.TrimRight(string(file), "\r\n")
+	switch {
+	case err != nil:
+		return nil, cli.Usage(fmt.Errorf("passphrase-file: %w", err))
+	case len(file) > maxPassphraseFile:
+		return nil, cli.Usage(fmt.Errorf("passphrase-file: %s has more than %d bytes", path, maxPassphraseFile))
+	case len(exact) < keys.MinSecret:
+		return nil, cli.Usage(fmt.Errorf("passphrase-file: the passphrase in %s has %d bytes, want at least %d", path, len(exact), keys.MinSecret))
 	}
-	if text = strings.TrimRight(text, "\r\n"); len(text) < keys.MinSecret {
-		return "", cli.Usage(fmt.Errorf("passphrase-file: the passphrase in %s has %d bytes, want at least %d", path, len(text), keys.MinSecret))
-	}
-	return text, nil
+	return slices.Compact([]string{exact, strings.TrimRightFunc(input.Decode(file), unicode.IsSpace)}), nil
 }
 
 // passphrases returns the one from --passphrase-file, or else the secret keys of the settings, environment and directories.
 func (r *restoreRequest) passphrases(env cli.Env) ([]string, error) {
 	if r.passphraseFile != "" {
-		p, err := readPassphrase(r.passphraseFile)
-		return []string{p}, err
+		return readPassphrase(r.passphraseFile)
 	}
-	all := []string{r.settings.SecretKey, cli.Lookup(env.Environ, "AWS_SECRET_ACCESS_KEY")}
+	all := []string{r.settings.SecretKey, env.Environ.Get("AWS_SECRET_ACCESS_KEY")}
 	for _, found := range keys.Read(dirfile.OS{}, r.settings.Dirs) {
 		all = append(all, found.Keys.Secret)
 	}

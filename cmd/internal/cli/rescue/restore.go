@@ -71,7 +71,13 @@ func RestoreCommand(env cli.Env) *cobra.Command {
 		if err != nil {
 			return cli.Usage(err)
 		}
-		r.file, r.settings = args[0], l.Config
+		for _, w := range l.Warnings {
+			env.Warn(w)
+		}
+		if r.file, err = env.Path(args[0]); err != nil {
+			return err
+		}
+		r.settings = l.Config
 		r.hasStateDirFlag = c.Flags().Changed("state-dir")
 		out, err := r.run(c.Context(), env)
 		if err != nil {

@@ -77,8 +77,22 @@ func TestRestoreFindsThePassphrase(t *testing.T) {
 		require.NoError(t, os.WriteFile(r.passphraseFile, []byte(text), 0o600))
 		require.ErrorContains(t, open(), want)
 	}
-	require.NoError(t, os.WriteFile(r.passphraseFile, []byte(b.Keys.Secret+"\r\n"), 0o600))
+	require.NoError(t, os.WriteFile(r.passphraseFile, []byte("\ufeff"+b.Keys.Secret+" \r\n"), 0o600))
 	require.NoError(t, open())
+}
+
+func TestPassphraseIsFirstTriedByteForByte(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "passphrase")
+	for file, want := range map[string][]string{
+		" two words\r\n":                     {" two words"},
+		"\ufefftwo words \r\n":               {"\ufefftwo words ", "two words"},
+		"\xff\xfew\x00o\x00r\x00d\x00\n\x00": {"\xff\xfew\x00o\x00r\x00d\x00\n\x00", "word"},
+	} {
+		require.NoError(t, os.WriteFile(path, []byte(file), 0o600))
+		got, err := (&restoreRequest{passphraseFile: path}).passphrases(cli.Env{})
+		require.NoError(t, err)
+		require.Equal(t, want, got)
+	}
 }
 
 func TestGiveUpResolvesNames(t *testing.T) {

@@ -1,7 +1,6 @@
 package serve
 
 import (
-	"fmt"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
@@ -29,7 +28,7 @@ func ConfigCommand(env cli.Env) *cobra.Command {
 	out := cli.AddOutput(c, env)
 	s.Show = func(l config.Loaded) error {
 		for _, w := range l.Warnings {
-			fmt.Fprintln(env.Stderr, "warning:", w)
+			env.Warn(w)
 		}
 		for i, d := range l.Dirs { // the file may be used from elsewhere
 			if abs, err := filepath.Abs(d); err == nil && d != "" {

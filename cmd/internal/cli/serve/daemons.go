@@ -11,6 +11,7 @@ import (
 
 	"catena/chain"
 	"catena/cmd/internal/cli"
+	"catena/cmd/internal/config"
 	"catena/cmd/internal/identity"
 	"catena/cmd/internal/logging"
 	"catena/cmd/internal/server"
@@ -56,7 +57,7 @@ func S3APICommand(env cli.Env) *cobra.Command {
 	return daemonCommand(env, chain.RoleGateway, &cobra.Command{
 		Use: "s3api", Short: "Run only a gateway, which serves S3",
 		Long: "Serve S3 from the stores of other nodes. The first start needs --join TOKEN@HOST. A gateway has no data. It keeps its\n" +
-			"credentials, the keys and the newest map in the folder " + server.GatewayFolder + " of --state-dir, so each gateway needs its own.",
+			"credentials, the keys and the newest map in the folder " + config.GatewayFolder + " of --state-dir, so each gateway needs its own.",
 	})
 }
 

@@ -46,6 +46,7 @@ func HealthcheckCommand(env cli.Env) *cobra.Command {
 		},
 	}
 	s, out = addHealthcheckSettings(c, env), cli.AddOutput(c, env)
+	s.WithoutSecret = true
 	c.Flags().DurationVar(&timeout, "timeout", 5*time.Second, "how long to wait for the response")
 	return c
 }

@@ -24,7 +24,11 @@ func KeysCommand(env cli.Env) *cobra.Command {
 			if slices.Contains(args, "") {
 				return cli.Usage(errors.New("keys: a directory argument is empty"))
 			}
-			k, err := keys.ReadNewest(args)
+			dirs, err := env.Paths(args)
+			if err != nil {
+				return err
+			}
+			k, err := keys.ReadNewest(dirs)
 			if err != nil {
 				return err
 			}
