@@ -21,8 +21,8 @@ func TestBenchMistakes(t *testing.T) {
 		want string
 	}{
 		{nil, "bench", "no keys: set AWS_ACCESS_KEY_ID"},
-		{env, "bench --endpoint ftp://x", "not of the form"},
-		{env, "bench --endpoint http://u:p@x", "not of the form"},
+		{env, "bench --endpoint ftp://x", "want host:port"},
+		{env, "bench --endpoint http://u:p@x", "want host:port"},
 		{env, "bench --size big --part-size x", `--part-size: "x" is not valid`},
 		{env, "bench --ops fly --concurrency 0", "concurrency 0"},
 		{env, "bench --against-pid 3", "--against-pid without --against"},

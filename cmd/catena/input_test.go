@@ -119,7 +119,7 @@ func TestHTTPSAddressAndCAFile(t *testing.T) {
 	s := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte(`{"token":"t0ken"}`)) }))
 	defer s.Close()
 	_, _, stderr := command(t, operatorEnv(s.URL), "token", "create")
-	require.Contains(t, stderr, "failed to verify certificate", "https:// never means plain HTTP")
+	require.Contains(t, stderr, "unknown authority", "https:// never means plain HTTP")
 
 	ca := filepath.Join(t.TempDir(), "ca.pem")
 	writeFile(t, ca, "\ufeff"+string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw})))

@@ -109,7 +109,7 @@ func TestPlanCommandsRejectWrongArguments(t *testing.T) {
 	c, env, _ := listenPlanned(t)
 	for args, want := range map[string]string{
 		"plan drain": "want catena plan drain (STORE... | --node NODE)", "plan drain /d2 --node h2": "want catena plan drain",
-		"plan add 4TB": "such as 500GiB or 4TiB", "plan add 4": "not the size of a disk", "plan add 1TiB --class tape": "unknown class",
+		"plan add 4,5TB": "such as 500GiB or 1.5TB", "plan add 4": "not the size of a disk", "plan add 1TiB --class tape": "unknown class",
 		"plan factor 0": "not a number of copies", "plan go": "unknown command", "store remove": "want catena store remove STORE...",
 		"store remove /d2 /d9": `no store "/d9"`, "node remove h1 h2": "want catena node remove NODE", "node drain h9": `no node "h9"`,
 	} {

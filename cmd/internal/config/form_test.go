@@ -82,7 +82,8 @@ func TestProblemsNameTheirLineAndCause(t *testing.T) {
 		require.ErrorContains(t, err, want, line)
 		require.ErrorContains(t, err, "f:2: ", line)
 	}
-	_, err := loadFile("secret-key: ab${hush}cdefgh")
+	_, err := loadFile("access-key: admin\nsecret-key: a${hush}")
+	require.Len(t, unwrap(err), 1, "one mistake is one problem")
 	require.ErrorContains(t, err, "not set")
 	require.NotContains(t, err.Error(), "hush")
 

@@ -120,6 +120,8 @@ type loader struct {
 	in Input
 	// places has the file that gave a setting its value, with the line if it has several.
 	places map[string]string
+	// invalid has the settings whose text was refused. Their further problems would only repeat that.
+	invalid []string
 }
 
 // given is what one source has for a setting.
@@ -162,10 +164,13 @@ func Load(in Input) (Loaded, error) {
 
 func (l *loader) warn(message string) { l.Warnings = append(l.Warnings, message) }
 
-// locate adds the place in a file to a problem, which begins with the name of its setting.
+// locate adds the place in a file to a problem, which begins with the name of its setting. It returns nil for a repetition.
 func (l *loader) locate(problem error) error {
 	name, _, _ := strings.Cut(strings.TrimPrefix(problem.Error(), "both "), " ")
-	if place := l.places[strings.TrimSuffix(name, ":")]; place != "" {
+	if name = strings.TrimSuffix(name, ":"); slices.Contains(l.invalid, name) {
+		return nil
+	}
+	if place := l.places[name]; place != "" {
 		return fmt.Errorf("%s: %w", place, problem)
 	}
 	return problem
@@ -192,7 +197,6 @@ func (l *loader) find(s setting, env map[string]string, entries map[string]given
 // set sets a list from all texts, and another setting from the last one. It checks every text.
 func (l *loader) set(s setting, g given) error {
 	v := s.value(&l.Config)
-	_, isMulti := v.(multiValue)
 	var all []string
 	var errs []error
 	for _, text := range g.texts {
@@ -206,16 +210,17 @@ func (l *loader) set(s setting, g given) error {
 		}
 		if err != nil {
 			errs = append(errs, fmt.Errorf("%s: %s is not valid: %w", g.where, shown, err))
-			continue
-		}
-		if odd := input.OddCharacter(strings.Join(items, "")); odd != "" {
+			l.invalid = append(l.invalid, s.name)
+			// Strings keep the text, so that Print shows it and no other check takes the setting for missing.
+			items, _ = []string{text}, v.Set(text)
+		} else if odd := input.OddCharacter(strings.Join(items, "")); odd != "" {
 			l.warn(g.where + " has " + odd)
 		}
 		all = append(all, items...)
 	}
 	if items, ok := v.(*list); ok {
 		*items = all // Set would split a directory at its commas
-	} else if isMulti {
+	} else if s.isList() && errs == nil {
 		errs = append(errs, v.Set(strings.Join(all, ",")))
 	}
 	return errors.Join(errs...)

@@ -58,7 +58,9 @@ func (l *Loaded) splitToken() (errs []error) {
 		item = tidyAddress(item)
 		if err := checkPeerAddress(item); err != nil {
 			errs = append(errs, fmt.Errorf("join: item %d is not TOKEN@HOST[:PORT] or HOST[:PORT]: %w", i+1, err))
-			continue
+			if strings.Trim(item, "0123456789") != "" { // a port is no secret
+				continue
+			}
 		}
 		seeds = append(seeds, item)
 	}

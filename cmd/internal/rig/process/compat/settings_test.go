@@ -39,7 +39,7 @@ func TestSettings(t *testing.T) {
 				now := today.settings(t, dir, env)
 				for name, value := range old.settings(t, dir, env) {
 					if fact := fmt.Sprintf("%s of %s with the value %s", source, name, sample); value != defaults[name] {
-						was[fact], is[fact] = value, now[name]
+						was[fact], is[fact] = strings.ToLower(value), strings.ToLower(now[name]) // a host name may change its case
 					}
 				}
 			}
