@@ -105,6 +105,8 @@ type Config struct {
 	AuditLog string
 	// AccessGrace is how long a gateway uses keys and policies that it cannot revalidate.
 	AccessGrace time.Duration
+	// OIDCIssuer is the identity provider to which the other three apply: see webid.Access. OIDCTokenFile and OIDCCA are paths.
+	OIDCIssuer, OIDCKeysURL, OIDCTokenFile, OIDCCA string
 	// ObjectOwnership is the default object ownership of new buckets.
 	ObjectOwnership string
 	// BodyTimeout is how long the body of an S3 request may stall.
@@ -205,6 +207,10 @@ func settings() []setting {
 		{name: "secret-key-file", form: formPath, usage: "`file` with the secret key", value: func(c *Config) value { return (*text)(&c.SecretKeyFile) }},
 		{name: "audit-log", form: formPath, usage: "`file` to which a line of JSON is appended for each request, or - for standard output; rename it to rotate it", value: func(c *Config) value { return (*text)(&c.AuditLog) }},
 		{name: "access-grace", usage: "`time` to keep using keys and policies while the system tablet is unreachable; requests then get 503", value: func(c *Config) value { return (*duration)(&c.AccessGrace) }},
+		{name: "oidc-issuer", usage: "`URL` of the one OpenID Connect provider of the first account that needs a token or a private CA, such as Kubernetes", value: func(c *Config) value { return (*text)(&c.OIDCIssuer) }},
+		{name: "oidc-token-file", form: formPath, usage: "`file` with a bearer token for fetching the keys of --oidc-issuer; read for each fetch", value: func(c *Config) value { return (*text)(&c.OIDCTokenFile) }},
+		{name: "oidc-ca", form: formPath, usage: "PEM `file` with the CA of --oidc-issuer", value: func(c *Config) value { return (*text)(&c.OIDCCA) }},
+		{name: "oidc-keys-url", usage: "`URL` of the keys of --oidc-issuer, in place of its discovery document; this host then gets the token", value: func(c *Config) value { return (*text)(&c.OIDCKeysURL) }},
 		{name: "object-ownership", choices: []string{string(access.BucketOwnerEnforced), string(access.BucketOwnerPreferred), string(access.ObjectWriter)}, usage: "`default` for new buckets: BucketOwnerEnforced, or BucketOwnerPreferred or ObjectWriter for clients that need ACLs", value: func(c *Config) value { return (*text)(&c.ObjectOwnership) }},
 		{name: "buckets", usage: "`bucket` to create at start; separate several with commas", value: func(c *Config) value { return (*list)(&c.Buckets) }},
 		{name: "drain-delay", usage: "at SIGTERM, `time` to keep accepting requests after /readyz starts to fail", value: func(c *Config) value { return (*duration)(&c.DrainDelay) }},

@@ -85,6 +85,7 @@ func TestEverySettingFromEverySource(t *testing.T) {
 		"buckets": "aaa", "drain-delay": "3s", "drain-timeout": "4s", "release-grace": "5s", "debug-lifecycle-day": "9s", "quarantine-grace": "7s", "log-format": "json", "log-level": "debug", "tablets": "7", "data-chains": "8", "coded": "4+2", "max-connections": "9",
 		"audit-log": "/audit", "scrub-interval": "2m0s", "access-grace": "9s", "object-ownership": "ObjectWriter",
 		"max-requests": "10", "body-memory": "64MiB", "response-memory": "16MiB", "index-cache": "2MiB", "split-size": "3MiB", "split-rate": "11", "dirs": "/d",
+		"oidc-issuer": "https://id.example", "oidc-keys-url": "https://api.example/keys", "oidc-token-file": "/token", "oidc-ca": "/ca",
 		"region": "eu-west-1", "refuse-sigv2": "true", "body-timeout": "6s", "state-dir": "/s",
 		"listen": "h1", "advertise": "h2", "host": "h3", "zone": "z", "rack": "r", "class": "/d=ssd", "join": "h4", "join-token": "t", "join-token-file": "a.txt", "masters": "5", "insecure-dev": "true", "confirm-reads": "true"}
 	for _, s := range settings() {
@@ -120,6 +121,8 @@ func TestFileProblems(t *testing.T) {
 		"admin: 127.0.0.1:1\nfoo: 1":     `f:2: unknown key "foo"`,
 		"drain_delay: 3s":                `did you mean "drain-delay"?`,
 		"tablets: 3\ntablets: 4":         "already defined",
+		"oidc-token-file: t":             "need the URL of their issuer",
+		"oidc-issuer: http://id.example": "must begin with https://",
 		"tablets: [3]":                   "f:1: tablets: want one value, not a list",
 		"tablets: three":                 `f:1: tablets: "three" is not valid: want a whole number`,
 		"tablets:":                       "f:1: tablets has no value",

@@ -12,12 +12,13 @@ import (
 	"catena/chain"
 	"catena/cmd/internal/input"
 	"catena/cmd/internal/keys"
+	"catena/s3api/iam/webid"
 	"catena/s3api/route"
 )
 
 // problems returns all problems of the settings. Each begins with the name of a setting.
 func (c Config) problems() []error {
-	return slices.Concat(c.checkDirs(), c.checkAddresses(), c.checkNetwork(), c.checkPlacement(), c.checkTLS(), c.checkKeys(), c.checkNames(), c.checkNumbers())
+	return slices.Concat(c.checkDirs(), c.checkAddresses(), c.checkNetwork(), c.checkPlacement(), c.checkTLS(), c.checkKeys(), c.checkIssuer(), c.checkNames(), c.checkNumbers())
 }
 
 // CheckServer checks what only a daemon needs.
@@ -124,6 +125,16 @@ func (c Config) checkKeys() (errs []error) {
 		errs = append(errs, fmt.Errorf("secret-key: %w", err))
 	}
 	return errs
+}
+
+func (c Config) checkIssuer() []error {
+	if c.OIDCIssuer == "" && c.OIDCKeysURL+c.OIDCTokenFile+c.OIDCCA != "" {
+		return []error{errors.New("oidc-issuer: oidc-token-file, oidc-ca and oidc-keys-url need the URL of their issuer")}
+	}
+	if err := (webid.Access{Issuer: c.OIDCIssuer, KeysURL: c.OIDCKeysURL}).Validate(); err != nil {
+		return []error{fmt.Errorf("oidc-issuer: %w", err)}
+	}
+	return nil
 }
 
 var regionName = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)

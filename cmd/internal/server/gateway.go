@@ -44,6 +44,10 @@ func (g *gateway) start(ctx context.Context) error {
 	if err := errors.Join(g.addBackendMetrics(), g.openAuditLog()); err != nil {
 		return err
 	}
+	issuer, err := issuerAccess(g.srv.Config)
+	if err != nil {
+		return err
+	}
 	directory, err := g.startDirectory()
 	if err != nil {
 		return err
@@ -51,7 +55,7 @@ func (g *gateway) start(ctx context.Context) error {
 	api, err := s3api.New(s3api.Config{
 		Backend: g.srv.Backend, Region: g.srv.Config.Region, Logger: requestLog(g.srv.Log), Registerer: g.srv.Metrics, TokenKey: g.srv.Keys.ClusterSecret[:],
 		Capacity: g.srv.API.Capacity, Directory: directory, Grace: g.srv.Config.AccessGrace, Ownership: access.Ownership(g.srv.Config.ObjectOwnership),
-		ReleaseGrace: g.srv.Config.ReleaseGrace,
+		ReleaseGrace: g.srv.Config.ReleaseGrace, IssuerAccess: issuer,
 	})
 	if err != nil {
 		return err

@@ -86,6 +86,9 @@ func Run(ctx context.Context, p Process, l config.Loaded, overrides identity.Ove
 	if _, err := divideFiles(l.Config, len(l.Dirs)); err != nil { // before any directory is created
 		return err
 	}
+	if _, err := issuerAccess(l.Config); err != nil && l.Roles.HasAny(chain.RoleGateway) {
+		return err
+	}
 	var set *identity.Set
 	var k keys.Decision
 	err := untilSignal(signals, func() (err error) { set, k, err = OpenDirs(log, l.Config, overrides, p.Probe); return err })

@@ -1,0 +1,44 @@
+package server
+
+import (
+	"crypto/x509"
+	"fmt"
+	"strings"
+
+	"catena/cmd/internal/config"
+	"catena/cmd/internal/input"
+	"catena/s3api/iam/webid"
+)
+
+// issuerAccess returns the settings of --oidc-issuer. It reads both files, so that a mistake shows at the start.
+func issuerAccess(c config.Config) (webid.Access, error) {
+	a := webid.Access{Issuer: c.OIDCIssuer, KeysURL: c.OIDCKeysURL}
+	if c.OIDCTokenFile != "" {
+		a.Token = func() (string, error) { return readBearerToken(c.OIDCTokenFile) }
+		if _, err := a.Token(); err != nil {
+			return a, fmt.Errorf("oidc-token-file: %w", err)
+		}
+	}
+	if c.OIDCCA != "" {
+		pem, err := input.ReadText(c.OIDCCA)
+		if err != nil {
+			return a, fmt.Errorf("oidc-ca: %w", err)
+		}
+		if a.RootCAs = x509.NewCertPool(); !a.RootCAs.AppendCertsFromPEM([]byte(pem)) {
+			return a, fmt.Errorf("oidc-ca: %s has no PEM certificate", c.OIDCCA)
+		}
+	}
+	return a, nil
+}
+
+func readBearerToken(path string) (string, error) {
+	text, err := input.ReadText(path)
+	if err != nil {
+		return "", err
+	}
+	words := strings.Fields(text)
+	if len(words) != 1 {
+		return "", fmt.Errorf("%s must have the token and nothing else", path)
+	}
+	return words[0], nil
+}
