@@ -84,20 +84,19 @@ func lineAt(text string, offset int64) int { return 1 + strings.Count(text[:offs
 // syntaxError describes the first syntax error in text. It names the mistakes that editors and
 // word processors cause.
 func syntaxError(text string) error {
-	err := json.Unmarshal([]byte(text), new(json.RawMessage))
-	syntax, ok := errors.AsType[*json.SyntaxError](err)
+	syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal([]byte(text), new(json.RawMessage)))
 	if !ok || syntax.Offset == 0 {
 		return errors.New("invalid JSON")
 	}
-	offset := syntax.Offset - 1
+	offset, cause := syntax.Offset-1, syntax.Error()
 	before := strings.TrimRight(text[:offset], " \t\r\n")
 	switch c, _ := utf8.DecodeRuneInString(text[offset:]); {
 	case (c == '}' || c == ']') && strings.HasSuffix(before, ","):
-		offset, err = int64(len(before)), fmt.Errorf("remove the comma before %q", c)
+		offset, cause = int64(len(before)), fmt.Sprintf("remove the comma before %q", c)
 	case c == '/' || c == '#':
-		err = errors.New("a policy cannot have comments")
+		cause = "a policy cannot have comments"
 	case c >= utf8.RuneSelf:
-		err = fmt.Errorf("unexpected character %#U: use plain spaces and straight quotes", c)
+		cause = fmt.Sprintf("unexpected character %#U: use plain spaces and straight quotes", c)
 	}
-	return fmt.Errorf("line %d: invalid JSON: %w", lineAt(text, offset), err)
+	return fmt.Errorf("line %d: invalid JSON: %s", lineAt(text, offset), cause)
 }
