@@ -28,6 +28,9 @@ func operate(t *testing.T, srv *harness.Server, args ...string) (out string, err
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
 	defer cancel()
+	if srv.TLS {
+		args = append(args, "--tls-self-signed", "--dir", srv.Dirs[0])
+	}
 	b, err := srv.Operator(ctx, args...).CombinedOutput()
 	return string(b), err
 }

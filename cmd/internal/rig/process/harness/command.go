@@ -39,9 +39,6 @@ func (o *Options) environ(more ...string) []string {
 
 // Operator returns a command of the server's binary that addresses the server, such as `catena status`.
 func (o *Options) Operator(ctx context.Context, args ...string) *exec.Cmd {
-	if o.TLS {
-		args = slices.Concat(args, []string{"--tls-self-signed", "--dir", o.Dirs[0]})
-	}
 	return o.operator(ctx, append([]string{o.Binary}, args...))
 }
 
