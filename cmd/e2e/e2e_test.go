@@ -140,14 +140,16 @@ func eachFront(t *testing.T, run func(t *testing.T, f front)) {
 	}
 }
 
-// env returns an environment with the keys for all clients, and without the user's configuration.
+// env returns an environment with the keys for all clients. It inherits only PATH, since the user's other variables
+// could send a client to another server.
 func (f front) env(t *testing.T) []string {
-	return append(os.Environ(),
-		"HOME="+t.TempDir(),
-		"PATH="+filepath.Join(clients, "bin")+":"+os.Getenv("PATH"),
-		"AWS_ACCESS_KEY_ID="+f.srv.AccessKey, "AWS_SECRET_ACCESS_KEY="+f.srv.SecretKey,
+	return []string{
+		"HOME=" + t.TempDir(), "TMPDIR=" + os.TempDir(), "LANG=C.UTF-8",
+		"PATH=" + filepath.Join(clients, "bin") + ":" + os.Getenv("PATH"),
+		"AWS_ACCESS_KEY_ID=" + f.srv.AccessKey, "AWS_SECRET_ACCESS_KEY=" + f.srv.SecretKey,
 		"AWS_DEFAULT_REGION=us-east-1", "AWS_EC2_METADATA_DISABLED=true", "AWS_MAX_ATTEMPTS=1",
-		"PYTHONWARNINGS=ignore")
+		"PYTHONWARNINGS=ignore",
+	}
 }
 
 // command runs a client and returns its output. If the client fails, the test fails.

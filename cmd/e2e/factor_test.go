@@ -191,7 +191,8 @@ func TestForceDeadCluster(t *testing.T) {
 
 func clientOf(t *testing.T, srv *harness.Server) *minio.Client {
 	t.Helper()
-	c, err := minio.New(srv.S3, &minio.Options{Creds: credentials.NewStaticV4(srv.AccessKey, srv.SecretKey, ""), Region: "us-east-1"})
+	endpoint, accessKey, secretKey := srv.S3, srv.AccessKey, srv.SecretKey
+	c, err := minio.New(endpoint, &minio.Options{Creds: credentials.NewStaticV4(accessKey, secretKey, ""), Region: "us-east-1"})
 	require.NoError(t, err)
 	return c
 }

@@ -24,12 +24,49 @@ if [ ! -e "$stamp" ]; then
   touch "$stamp"
 fi
 
-# Writes bin/python-NAME. Through a symbolic link, Python would not find its environment.
-# Usage: interpreter NAME
-interpreter() {
-  rm -f "$dir/bin/python-$1"
-  printf '#!/usr/bin/env bash\nexec %q "$@"\n' "$dir/venv-$1/bin/python" >"$dir/bin/python-$1"
-  chmod +x "$dir/bin/python-$1"
+# Writes bin/NAME, which runs a command. Through a symbolic link, Python would not find its environment.
+# Usage: wrapper NAME COMMAND...
+wrapper() {
+  rm -f "$dir/bin/$1"
+  printf '#!/usr/bin/env bash\nexec %s"$@"\n' "$(printf '%q ' "${@:2}")" >"$dir/bin/$1"
+  chmod +x "$dir/bin/$1"
+}
+
+# Installs bin/python-NAME, a Python with packages from PyPI.
+# Usage: pypi NAME PACKAGE...
+pypi() {
+  [ -x "$dir/bin/python-$1" ] && return
+  python3 -m venv "$dir/venv-$1"
+  "$dir/venv-$1/bin/pip" install -q --disable-pip-version-check "${@:2}"
+  wrapper "python-$1" "$dir/venv-$1/bin/python"
+}
+
+# Installs bin/node-PACKAGE, a Node.js with a package from npm.
+# Usage: node_with PACKAGE VERSION
+node_with() {
+  [ -x "$dir/bin/node-$1" ] && return
+  npm install --prefix "$dir/npm-$1" --loglevel error --ignore-scripts --no-audit --no-fund --no-update-notifier "$1@$2"
+  wrapper "node-$1" env "NODE_PATH=$dir/npm-$1/node_modules" "$(command -v node)"
+}
+
+# Installs bin/hadoop-fs, which is `hadoop fs` with S3A and without the rest of the distribution.
+# Usage: hadoop VERSION
+hadoop() {
+  [ -x "$dir/bin/hadoop-fs" ] && return
+  mkdir -p "$dir/hadoop"
+  cat >"$dir/hadoop/pom.xml" <<EOF
+<project>
+  <modelVersion>4.0.0</modelVersion>
+  <groupId>scratch</groupId><artifactId>scratch</artifactId><version>0</version>
+  <dependencies>
+    <dependency><groupId>org.apache.hadoop</groupId><artifactId>hadoop-common</artifactId><version>$1</version></dependency>
+    <dependency><groupId>org.apache.hadoop</groupId><artifactId>hadoop-aws</artifactId><version>$1</version></dependency>
+  </dependencies>
+</project>
+EOF
+  mvn -B -q -f "$dir/hadoop" org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy-dependencies -DoutputDirectory=lib
+  echo '<configuration/>' >"$dir/hadoop/core-site.xml" # must exist, even with -conf
+  wrapper hadoop-fs "$(command -v java)" -XX:TieredStopAtLevel=1 -cp "$dir/hadoop:$dir/hadoop/lib/*" org.apache.hadoop.fs.FsShell
 }
 
 # `go install` refuses modules with replace directives. Build them as a
@@ -58,24 +95,11 @@ conda() {
   ln -sf "$(find "$dir/conda-$1" -name "$1*" -type f -perm -u+x | head -1)" "$dir/bin/$1"
 }
 
-interpreter boto3
-build restic github.com/restic/restic v0.18.1 github.com/restic/restic/cmd/restic
-[ "${2:-}" = gate ] || conda tofu opentofu 1.11.5
-if [ "${2:-}" = all ]; then
-  conda terraform-provider-aws terraform-provider-aws 6.46.0
-  build kopia github.com/kopia/kopia v0.21.1 github.com/kopia/kopia
-  if [ ! -x "$dir/bin/python-iceberg" ]; then
-    python3 -m venv "$dir/venv-iceberg"
-    "$dir/venv-iceberg/bin/pip" install -q --disable-pip-version-check \
-      'pyiceberg[pyarrow,sql-sqlite]==0.12.0' pyarrow==27.0.0 sqlalchemy==2.1.10 boto3==1.44.5
-    interpreter iceberg
-  fi
-fi
-
 # These come from the distribution. buildah and docker-compose check what deploy/ offers;
 # neither needs a daemon. Without iptables and ip, the torture of a cluster is skipped.
 programs=(strace curl jq openssl)
-[ "${2:-}" = gate ] || programs+=(nginx:nginx-light iptables ip:iproute2 systemd-analyze:systemd buildah docker-compose chromium)
+[ "${2:-}" = gate ] || programs+=(nginx:nginx-light iptables ip:iproute2 systemd-analyze:systemd buildah docker-compose chromium
+  npm mvn:maven pgbackrest pg_ctlcluster:postgresql)
 missing=()
 for program in "${programs[@]}"; do
   command -v "${program%:*}" >/dev/null || missing+=("${program#*:}")
@@ -88,5 +112,22 @@ if [ ${#missing[@]} -gt 0 ]; then
   [ -e /usr/sbin/policy-rc.d ] || mv /usr/sbin/policy-rc.d.catena /usr/sbin/policy-rc.d
   apt-get install -y -qq --no-install-recommends "${missing[@]}"
 fi
-[ "${2:-}" = gate ] || [ -x "$dir/bin/chromium" ] || ln -sf "$(command -v chromium)" "$dir/bin/chromium"
+
+wrapper python-boto3 "$dir/venv-boto3/bin/python"
+build restic github.com/restic/restic v0.18.1 github.com/restic/restic/cmd/restic
+if [ "${2:-}" != gate ]; then
+  for name in chromium nginx; do
+    [ -x "$dir/bin/$name" ] || ln -sf "$(command -v "$name")" "$dir/bin/$name"
+  done
+  conda tofu opentofu 1.11.5
+  conda caddy caddy 2.11.2
+  pypi libcloud apache-libcloud==3.9.1
+  node_with aws-sdk 2.1693.0
+  hadoop 3.4.2
+fi
+if [ "${2:-}" = all ]; then
+  conda terraform-provider-aws terraform-provider-aws 6.46.0
+  build kopia github.com/kopia/kopia v0.21.1 github.com/kopia/kopia
+  pypi iceberg 'pyiceberg[pyarrow,sql-sqlite]==0.12.0' pyarrow==27.0.0 sqlalchemy==2.1.10 boto3==1.44.5
+fi
 echo "clients in $dir/bin"
