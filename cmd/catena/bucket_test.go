@@ -54,7 +54,7 @@ func listenInMemory(t *testing.T) (m *memoryCluster, env []string) {
 	_, err := m.backend.CreateBucket(t.Context(), objects.Bucket{Name: "photos", Created: time.Now().Add(-time.Hour), Versioning: objects.VersioningEnabled})
 	require.NoError(t, err)
 	for _, key := range []string{"a", "b", "c"} {
-		_, err := m.backend.Put(t.Context(), objects.Put{Bucket: "photos", Key: key}, fixture.Body{bytes.NewReader(make([]byte, 1000))})
+		_, err := m.backend.Put(t.Context(), objects.Put{Bucket: "photos", Key: key}, fixture.Body{Reader: bytes.NewReader(make([]byte, 1000))})
 		require.NoError(t, err)
 	}
 	m.runner, err = rewind.New(rewind.Config{Store: m.backend, Step: time.Nanosecond})

@@ -50,7 +50,7 @@ func listenWithCodedVersions(t *testing.T) (c *convertingCluster, env []string) 
 	require.NoError(t, err)
 	for key, sizes := range map[string][]int{"a/1": {chain.MinCoded, chain.MinCoded}, "a/2": {10}, "b": {chain.MinCoded}} {
 		for _, size := range sizes {
-			_, err := c.backend.Put(t.Context(), objects.Put{Bucket: "cold", Key: key}, fixture.Body{bytes.NewReader(make([]byte, size))})
+			_, err := c.backend.Put(t.Context(), objects.Put{Bucket: "cold", Key: key}, fixture.Body{Reader: bytes.NewReader(make([]byte, size))})
 			require.NoError(t, err)
 		}
 	}

@@ -87,7 +87,7 @@ func TestStatusCountsReadsOfMissingData(t *testing.T) {
 	_, err := backend.CreateBucket(t.Context(), objects.Bucket{Name: "b", Owner: "me"})
 	require.NoError(t, err)
 	const size = 100_000
-	_, err = backend.Put(t.Context(), objects.Put{Bucket: "b", Key: "k"}, fixture.Body{bytes.NewReader(make([]byte, size))})
+	_, err = backend.Put(t.Context(), objects.Put{Bucket: "b", Key: "k"}, fixture.Body{Reader: bytes.NewReader(make([]byte, size))})
 	require.NoError(t, err)
 	for _, id := range mem.ChunkIDs() {
 		mem.RemoveChunk(id)
