@@ -111,7 +111,7 @@ func (r *readBack) insist(ctx context.Context, request func(*client, context.Con
 		actx, cancel := context.WithTimeout(ctx, patience/2)
 		err := request(c, actx)
 		cancel()
-		if !isTemporary(err) {
+		if err == nil || !isTemporary(err) {
 			return nil
 		}
 		if r.cfg.Prompt {
