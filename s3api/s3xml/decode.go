@@ -59,6 +59,9 @@ func DecodeCompleteMultipartUpload(r io.Reader) (parts []CompletedPart, err erro
 	return parts, nil
 }
 
+// maxOtherElements limits the work for a part. It leaves room for an empty element for each checksum algorithm.
+const maxOtherElements = 32
+
 func completedPart(p *CompletedPart) reader {
 	return group(
 		required("PartNumber", value(func(text string) (err error) {
@@ -74,7 +77,7 @@ func completedPart(p *CompletedPart) reader {
 			p.ETag = unquote(text)
 			return notEmpty(p.ETag)
 		})),
-		child{max: unlimited, read: func(s *scanner) error {
+		child{max: maxOtherElements, read: func(s *scanner) error {
 			return value(func(text string) error { return p.setOther(s.path[len(s.path)-1].name, text) })(s)
 		}},
 	)

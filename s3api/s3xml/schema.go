@@ -1,6 +1,7 @@
 package s3xml
 
 import (
+	"cmp"
 	"encoding/xml"
 	"fmt"
 	"math"
@@ -82,7 +83,7 @@ func (s *scanner) readChild(name string, children []child, counts []int) error {
 	}
 	c, number := children[i], 0
 	if counts[i]++; counts[i] > c.max {
-		return s.refuseToken("too many elements %s; the limit is %d", c.name, c.max)
+		return s.refuseToken("too many elements %.64s; the limit is %d", cmp.Or(c.name, name), c.max)
 	}
 	if c.max > 1 && c.name != "" {
 		number = counts[i]

@@ -225,3 +225,13 @@ func FuzzRefusals(f *testing.F) {
 		}
 	})
 }
+
+func TestIgnoredElementsHaveALimit(t *testing.T) {
+	decode := func(spare int) error {
+		part := el("Part", el("PartNumber", "1"), el("ETag", "e"), strings.Repeat("<Size/>", spare))
+		_, err := DecodeCompleteMultipartUpload(strings.NewReader(el("CompleteMultipartUpload", part)))
+		return err
+	}
+	require.NoError(t, decode(32))
+	require.ErrorContains(t, decode(33), "too many elements Size; the limit is 32")
+}
