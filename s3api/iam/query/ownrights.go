@@ -57,12 +57,13 @@ func (r *request) authorizeOwnRights() error {
 	}
 	r.setConditionKeys()
 	r.setKey("aws:ResourceAccount", r.account())
-	req := policy.Request{
-		Principal: r.caller.Principal, Action: r.result.Action, Resource: cmp.Or(r.params.Get("RoleArn"), "*"), ResourceAccount: r.account(), Context: r,
+	req := policy.Request{Principal: r.caller.Principal, Action: r.result.Action, ResourceAccount: r.account(), Context: r}
+	named := cmp.Or(r.params.Get("RoleArn"), "*")
+	// The caller chooses the placeholder, so a Deny of all roles must match whatever it is.
+	for _, req.Resource = range []string{named, "arn:aws:iam::" + r.account() + ":role/*"} {
+		if d := policy.Evaluate(&req, &policy.Set{Identity: r.caller.Policies}); d.Effect == policy.ExplicitDeny {
+			return r.record(req.Action, req.Resource, d)
+		}
 	}
-	decision := policy.Evaluate(&req, &policy.Set{Identity: r.caller.Policies})
-	if decision.Effect != policy.ExplicitDeny {
-		decision = policy.Decision{Effect: policy.Allow, Reason: "the session has only the caller's own rights, and no policy denies it"}
-	}
-	return r.record(req.Action, req.Resource, decision)
+	return r.record(req.Action, named, policy.Decision{Effect: policy.Allow, Reason: "the session has only the caller's own rights, and no policy denies it"})
 }
