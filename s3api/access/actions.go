@@ -174,6 +174,12 @@ func extraActions(req *edge.Request, acl ACL) (extra []action) {
 	return extra
 }
 
+// namesIgnoredClass reports whether a new object gets the default class although the request names one.
+func namesIgnoredClass(req *edge.Request) bool {
+	class := req.Header.Get("x-amz-storage-class")
+	return createsObject(req.Op) && class != "" && class != "STANDARD" && class != "STANDARD_IA"
+}
+
 // comparesObject reports whether the outcome of a write reveals the ETag, size or time of the existing object.
 func comparesObject(req *edge.Request) bool {
 	for _, name := range [...]string{"if-match", "if-none-match", "x-amz-if-match-size", "x-amz-if-match-last-modified-time"} {

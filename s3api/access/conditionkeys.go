@@ -80,7 +80,8 @@ func parameterValues(name string, req *edge.Request) []string {
 	op := req.Op
 	isListing := op == route.ListObjects || op == route.ListObjectsV2 || op == route.ListObjectVersions || op == route.ListMultipartUploads
 	completes := op == route.PutObject || op == route.PostObject || op == route.CopyObject || op == route.CompleteMultipartUpload
-	header, hasHeader := req.Header.Lookup(name)
+	header := req.Header.Get(name)
+	hasHeader := header != "" // handlers treat an empty header as absent
 	switch name {
 	case "prefix", "delimiter":
 		return optional(req.Query.Get(name), isListing && req.Query.Has(name))
@@ -91,7 +92,7 @@ func parameterValues(name string, req *edge.Request) []string {
 	case "if-none-match": // an ETag instead of * would not prevent an overwrite
 		return optional(header, completes && header == "*")
 	case "if-match":
-		return optional(header, header != "" && (completes || op == route.DeleteObject))
+		return optional(header, hasHeader && (completes || op == route.DeleteObject))
 	case "x-amz-metadata-directive":
 		return optional(header, hasHeader && op == route.CopyObject)
 	case "x-amz-object-ownership":

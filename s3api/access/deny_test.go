@@ -48,6 +48,47 @@ func TestADenyOfAGrantCoversEachSpelling(t *testing.T) {
 	}
 }
 
+func TestAnEmptyHeaderEscapesNoDeny(t *testing.T) {
+	w := newBucketWithACLs(t)
+	for _, name := range []string{"x-amz-storage-class", "x-amz-metadata-directive", "x-amz-website-redirect-location", "x-amz-acl", "x-amz-grant-read"} {
+		w.root.want("204", "PUT /bkt?policy", document(deny("PutObject", "bkt/*", everybody, when("Null", "s3:"+name, "true"))))
+		w.root.want(denied, "PUT /bkt/copy", "", "x-amz-copy-source", "bkt/key", name, "")
+	}
+}
+
+func TestAnIgnoredStorageClassEscapesNoDeny(t *testing.T) {
+	const header = "x-amz-storage-class"
+	w := newBucketWithACLs(t)
+	for _, class := range []string{"REDUCED_REDUNDANCY", "ONEZONE_IA", "INTELLIGENT_TIERING", "GLACIER_IR"} {
+		for condition, want := range map[string]string{
+			when("StringEquals", "s3:"+header, class):              denied,
+			when("StringEqualsIfExists", "s3:"+header, "STANDARD"): denied,
+			when("StringNotEquals", "s3:"+header, class):           denied, // at once, and not at the first part
+			when("StringEquals", "s3:"+header, "STANDARD_IA"):      "200",
+		} {
+			w.root.want("204", "PUT /bkt?policy", document(deny("PutObject", "bkt/*", everybody, condition)))
+			w.root.want(want, "PUT /bkt/new", "x", header, class)
+			w.root.want(want, "PUT /bkt/new", "", header, class, "x-amz-copy-source", "bkt/key")
+			w.root.want(want, "POST /bkt/new?uploads", "", header, class)
+		}
+	}
+}
+
+func TestNoPlaceholderEscapesADenyOfAllRoles(t *testing.T) {
+	w := newWorld(t)
+	user := w.root.user("user")
+	for resource, want := range map[string]string{
+		"*": denied, "arn:*": denied, "arn:aws:iam::*:role/*": denied, "arn:aws:iam::" + firstAccount + ":role/*": denied,
+		"arn:aws:iam::*:role/admin*": "200",
+	} {
+		w.root.setRights("user", `{"Effect":"Deny","Action":"sts:AssumeRole","Resource":"`+resource+`"}`)
+		for _, role := range []string{"", "&RoleArn=x", "&RoleArn=arn:aws:iam::000000000000:role/x"} {
+			call := "Action=AssumeRole&Policy=" + url.QueryEscape(document(allow("*", "*"))) + role
+			user.want(want, "POST /", call, "content-type", "application/x-www-form-urlencoded")
+		}
+	}
+}
+
 func TestADenyThatWouldProtectNothingIsRefused(t *testing.T) {
 	w := newBucketWithACLs(t)
 	w.root.user("ann")

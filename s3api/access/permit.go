@@ -130,6 +130,9 @@ func (p *Permit) addChecks() (err error) {
 		p.checks = append(p.checks, check{action: getTags.forVersion(p.source.version), on: p.source, onlyIfTagged: true})
 	}
 	p.require(&p.target, main)
+	if namesIgnoredClass(p.req) { // it must not escape a Deny of the default class
+		p.checks = append(p.checks, check{action: main, on: &p.target, keys: policy.Keys{"s3:x-amz-storage-class": {}}})
+	}
 	p.require(&p.target, extraActions(p.req, p.acl)...)
 	return nil
 }
