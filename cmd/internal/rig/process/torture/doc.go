@@ -4,7 +4,7 @@
 //
 // A siege runs the attacks of package siege and measures how they affect normal clients.
 //
-// ClusterModes run several processes with package harness, under the load of package traffic.
+// ClusterModes run several processes with package harness, under the clients of load.Rivals.
 //
 // All runs also have the load of package versions, except sieges and the modes failover, changes and shards.
 package torture
