@@ -3,6 +3,7 @@ package config
 import (
 	"errors"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -97,16 +98,27 @@ func tidyAddress(text string) string {
 	return text
 }
 
+// foreignPlaceholder matches a text that is one variable in the syntax of a shell, Kubernetes, Windows or a template.
+// NAME must be in upper case, because people choose secrets like $ecret.
+var foreignPlaceholder = regexp.MustCompile(`^(?:\$[A-Z_][A-Z0-9_]*|\$\(\w+\)|%[A-Z_][A-Z0-9_]*%|\$?\{\{.*\}\})$`)
+
+func isPlaceholder(secret string) bool {
+	return input.HasVariable(secret) || foreignPlaceholder.MatchString(secret)
+}
+
 // expand replaces the variables in a value of the file. Earlier releases did not, so a placeholder may be the secret key that
 // all clients use. That one stays.
 func (l *loader) expand(s setting, g given, text string) (string, error) {
 	if s.name == "secret-key" && l.in.WithoutSecret {
 		return text, nil
 	}
-	if s.name == "secret-key" && input.HasVariable(text) && text == l.storedSecret() {
+	if s.name == "secret-key" && isPlaceholder(text) && text == l.storedSecret() {
 		l.warn(g.where + " is not expanded, because this very text is the stored secret key. If it is a placeholder, others can guess it: " +
 			"see docs/upgrading.md#settings")
 		return text, nil
+	}
+	if s.name == "secret-key" && foreignPlaceholder.MatchString(text) {
+		return "", errors.New("it looks like a placeholder, which others can guess; write ${NAME} for a variable, or use secret-key-file for this very text")
 	}
 	expanded, err := l.in.Environ.Expand(text)
 	if err != nil && s.secret && (!strings.HasPrefix(text, "${") || strings.Index(text, "}") != len(text)-1) {

@@ -133,6 +133,32 @@ func TestStoredSecretStaysLiteral(t *testing.T) {
 	require.Equal(t, "hush-hush-77", l.SecretKey)
 }
 
+func TestNoPlaceholderSilentlyBecomesTheSecret(t *testing.T) {
+	load := func(secret string, environ ...string) (Loaded, error) {
+		return loadFile("access-key: admin\nsecret-key: '"+secret+"'\n", environ...)
+	}
+	for _, placeholder := range []string{"$S3_SECRET", "$(S3_SECRET)", "%S3_SECRET%", "{{s3_secret}}", "${{secrets.S3}}"} {
+		dir := t.TempDir()
+		_, err := load(placeholder, "CATENA_DIRS="+dir, "S3_SECRET=hush-hush-77")
+		require.ErrorContains(t, err, "write ${NAME}", placeholder)
+		require.NotContains(t, err.Error(), placeholder)
+
+		require.NoError(t, keys.Write(dirfile.OS{}, dir, keys.Keys{Pair: keys.Pair{Access: "admin", Secret: placeholder}, Counter: 1}))
+		for _, variable := range []string{"CATENA_DIRS=" + dir, "CATENA_SECRET_KEY=" + placeholder} {
+			l, err := load(placeholder, variable)
+			require.NoError(t, err, variable)
+			require.Equal(t, placeholder, l.SecretKey)
+			require.Len(t, l.Warnings, 1, variable)
+		}
+	}
+	for _, secret := range []string{"$ecretPassw0rd", "pa$$WORD$1", "%aB3dE5gH%", "{aB3dE5gH}"} {
+		l, err := load(secret)
+		require.NoError(t, err)
+		require.Equal(t, secret, l.SecretKey)
+		require.Empty(t, l.Warnings, secret)
+	}
+}
+
 func TestEveryPrintedConfigIsReadBack(t *testing.T) {
 	word := rapid.OneOf(rapid.StringOfN(rapid.RuneFrom([]rune(`$${}A~:#'"\[é.-_0e*`)), 1, 8, -1), rapid.SampledFrom([]string{"${A}", "$${A}", "Null", "TRUE", ".inf", "0x1f", "1e3"}))
 	rapid.Check(t, func(t *rapid.T) {

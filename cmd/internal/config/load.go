@@ -156,7 +156,7 @@ func Load(in Input) (Loaded, error) {
 	for _, err := range slices.Concat(l.splitToken(), l.readKeyFiles(), l.problems()) {
 		errs = append(errs, l.locate(err))
 	}
-	if input.HasVariable(l.SecretKey) && l.Sources["secret-key"] != entries["secret-key"].source {
+	if isPlaceholder(l.SecretKey) && l.Sources["secret-key"] != entries["secret-key"].source {
 		l.warn("secret-key looks like a placeholder, but is used as it is: only the config file expands variables")
 	}
 	return l.Loaded, errors.Join(errs...)

@@ -124,8 +124,14 @@ func TestPaths(t *testing.T) {
 		"~": "/home/u", "~/d": "/home/u/d", "~" + me.Username + "/d": me.HomeDir + "/d", "$HOME/state": "/home/u/state", "/x/$A/y${A}": "/x/a/ya", "${UNSET:-/x/y}/z": "/x/y/z",
 		"data{1...4}": "data1 data2 data3 data4", "d{9..10}": "d9 d10", "d{09...10}": "d09 d10", "/sd{a...b}/{1...2}": "/sda/1 /sda/2 /sdb/1 /sdb/2", "${DISKS}": "/d1 /d2",
 		"": "", "-": "-", "1": "1", "f": "f", "./false": "./false", "./~": "./~", "a~/b$A/c$/{x}": "a~/b$A/c$/{x}",
-	}, "$UNSET/d", "~no-such-user/d", "d{4...1}", "d{1...x}", "d{A...z}", "d{1...2000}", "{1...99}{1...99}", "false", "Off", "none")
+	}, "$UNSET/d", "~no-such-user/d", "d{4...1}", "d{1...x}", "d{A...z}", "d{1...2000}", "{1...99}{1...99}", "false", "Off", "none",
+		"http://minio{1...4}/data", "${UNSET:-https://h/d}", "disk*/d", "~/d*", "d{1,2}/x", "d{1", "stdout")
 	require.Empty(t, warnings)
+
+	for name, text := range map[string]string{"http:": "http://h/lost", "disk*": "disk*/lost", "d{1,2}": "d{1,2}/lost", "d{1": "d{1", "stdout": "stdout"} {
+		require.NoError(t, os.Mkdir(name, 0o700))
+		readsBack(t, paths, text, text)
+	}
 
 	for name, text := range map[string]string{"~": "~/lost", "data{1...4}": "data{1...4}", "$HOME": "$HOME/state", "x/${UNSET}": "x/${UNSET}/d", "false": "false"} {
 		require.NoError(t, os.MkdirAll(name, 0o700))

@@ -23,12 +23,36 @@ var (
 	pathRange    = regexp.MustCompile(`\{(\w+)\.{2,3}(\w+)\}`)
 )
 
+// notPaths are texts that other programs understand, and that would silently become the name of a new file or directory.
+// Each pattern matches up to the end of the first such name.
+var notPaths = []struct {
+	pattern *regexp.Regexp
+	want    string
+}{
+	{regexp.MustCompile(`^(?i:https?|s3|file|nfs|smb)://`), "a path on this machine, not a URL; other hosts join with --join"},
+	{regexp.MustCompile(`(?s)^.*?(?:\*|\{[^{}/]*(?:,|$))[^/]*`), "a path without * or {a,b}; list the paths, or write a range like {1...4}"},
+	{regexp.MustCompile(`^(?i:stdout|stderr)$`), "a path, like /dev/stdout"},
+}
+
 // Paths returns the paths that a text stands for. It replaces ~ and ~USER at the start, $NAME at the start of a name, the
-// variables of Expand, and ranges such as {1...4}, {01...16} and {a...d}. It refuses a word such as false, which is meant as a value.
+// variables of Expand, and ranges such as {1...4}, {01...16} and {a...d}. It refuses a word such as false, which is meant as a value,
+// and notPaths that do not exist.
 //
 // Earlier releases took all of that literally, and may have put a store there. So if the first such name exists, the whole text
 // is literal, and Paths calls warn. An empty directory counts, since it may be the mount point of a missing disk.
 func (e Env) Paths(text string, warn func(string)) ([]string, error) {
+	paths, err := e.paths(text, warn)
+	for _, path := range paths {
+		for _, not := range notPaths {
+			if name := not.pattern.FindString(path); name != "" && !Exists(name) {
+				return nil, errors.New("want " + not.want)
+			}
+		}
+	}
+	return paths, err
+}
+
+func (e Env) paths(text string, warn func(string)) ([]string, error) {
 	name := shorthand.FindString(text)
 	_, err := ParseBool(text)
 	isWord := err == nil && len(text) > 1 || strings.EqualFold(text, "none")
