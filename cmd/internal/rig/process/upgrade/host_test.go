@@ -5,14 +5,16 @@ package upgrade
 import (
 	"encoding/json"
 	"math"
+	"regexp"
 	"slices"
+	"strconv"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"catena/cmd/internal/admin"
 	"catena/cmd/internal/rig/process/harness"
-
-	"github.com/stretchr/testify/require"
 )
 
 // patience bounds each wait. Only a broken server reaches it.
@@ -29,6 +31,8 @@ type host struct {
 	opts harness.Options
 	// log has the output of the last process.
 	log harness.Log
+	// restoredBefore is restoredShards when the last process started.
+	restoredBefore int
 }
 
 func newHost(t *testing.T, dirs int, args ...string) *host {
@@ -56,6 +60,7 @@ func (h *host) launch(b binary, args ...string) {
 	h.t.Helper()
 	h.kill()
 	h.t.Logf("%s: start %s", time.Now().Format(time.TimeOnly), b.name)
+	h.restoredBefore = h.restoredShards()
 	h.log.Reset()
 	o := h.opts
 	o.Binary, o.Args = b.path, slices.Concat(o.Args, args)
@@ -63,6 +68,16 @@ func (h *host) launch(b binary, args ...string) {
 	var err error
 	h.Server, err = harness.Launch(o)
 	require.NoError(h.t, err)
+}
+
+// restoredShards returns the number of shards that all processes have restored.
+func (h *host) restoredShards() int {
+	n := h.restoredBefore
+	for _, m := range regexp.MustCompile(`"restored shards".*"shards":(\d+)`).FindAllStringSubmatch(h.log.String(), -1) {
+		shards, _ := strconv.Atoi(m[1]) // only digits
+		n += shards
+	}
+	return n
 }
 
 // start is like launch, but waits until the server is ready.

@@ -195,7 +195,8 @@ func (h *host) audit(l *ledger) {
 	// Inline bodies are not in chunks, and shards are padded. Together they are smaller than any omitted part.
 	report := h.fsck()
 	assert.InDelta(h.t, l.size(), report.ChunkBytes, minPart*0.9, "bytes in chunks")
-	assert.Zero(h.t, report.Unreferenced, "chunks without a row")
+	// A comparison that races with a removal restores a shard that nothing needs (chain/CODING.md).
+	assert.LessOrEqual(h.t, int(report.Unreferenced), h.restoredShards(), "chunks without a row")
 	h.scrub()
 	if h.t.Failed() {
 		h.t.FailNow()
