@@ -28,7 +28,8 @@ func checkReadWriteCannotShare(t *testing.T, c console) {
 	}
 	const full = "x-amz-grant-full-control"
 	c.run("policy simulate s3:PutObjectAcl one/shared --user sharer --context s3:" + full + "=" + own)
-	require.Equal(t, "AccessDenied", put(map[string]string{"x-amz-acl": "public-read"}))
+	require.Equal(t, "AccessDenied", put(map[string]string{"x-amz-acl": "public-read-write"}))
+	require.Equal(t, "AccessControlListNotSupported", put(map[string]string{"x-amz-acl": "public-read"}), "no policy makes the object public")
 	require.Equal(t, "AccessDenied", put(map[string]string{full: own + "," + other}))
 	for _, permission := range []string{"read", "write", "read-acp", "write-acp"} {
 		require.Equal(t, "AccessDenied", put(map[string]string{full: own, "x-amz-grant-" + permission: other}), permission)
