@@ -43,6 +43,12 @@ const maxClockOffset = 25 * time.Second
 func (t *trial) repair() {
 	t.cfg.Log("%s: repair", time.Now().Format("04:05.000"))
 	t.Net.Heal()
+	if t.moved != nil && t.hasLostDisk {
+		// The two may be the only voters left. Without a leader, only Serf would tell each where the other is.
+		for i, c := range t.moved {
+			c.Move(c.Node().Address, t.moved[1-i].Node().Address)
+		}
+	}
 	for _, c := range t.Machines {
 		c.SetClock(0)
 		if c == t.failing {
@@ -225,11 +231,11 @@ func (t *trial) killMasters() bool {
 
 // moveHosts swaps the addresses of two machines, or gives them new ones. A fleet has no Serf, so the others stay.
 func (t *trial) moveHosts() bool {
-	if t.hasMoved {
+	if t.moved != nil {
 		return false
 	}
-	t.hasMoved = true
 	all := t.shuffled(t.Machines)
+	t.moved = all[:2]
 	a, b := all[0].Node().Address, all[1].Node().Address
 	if t.rng.IntN(2) == 0 {
 		a, b = a+"'", b+"'"

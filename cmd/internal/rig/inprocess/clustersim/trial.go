@@ -59,8 +59,8 @@ type trial struct {
 
 	// hasLostDisk is set once a disk was lost in this episode. A second one could hold the last copy of a write.
 	hasLostDisk bool
-	// hasMoved is set once addresses have changed in this episode.
-	hasMoved bool
+	// moved has the two machines whose addresses have changed in this episode, if any.
+	moved []*Cluster
 	// wrongClocks is the number of clocks that were set in this episode.
 	wrongClocks int
 	// failing is the machine whose disk fails in this episode, or nil.
@@ -146,7 +146,7 @@ func (t *trial) form() error {
 func (t *trial) episode() error {
 	stop := t.startClients()
 	defer stop()
-	t.hasLostDisk, t.hasMoved, t.wrongClocks, t.failing = false, false, 0, nil
+	t.hasLostDisk, t.moved, t.wrongClocks, t.failing = false, nil, 0, nil
 	var names []string
 	var err error
 	if !t.cfg.NoFaults {
