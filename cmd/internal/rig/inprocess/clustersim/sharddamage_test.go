@@ -348,7 +348,7 @@ func garbleRow(n *objectd.Node, position *chain.Config, id chain.ChunkID) error 
 	field := reflect.ValueOf(n).Elem().FieldByName("diskSet").Addr()
 	disks := reflect.NewAt(field.Type().Elem(), field.UnsafePointer()).MethodByName("Load").Call(nil)[0].Elem()
 	v := disks.MapIndex(reflect.ValueOf(position.Head().Store))
-	for _, name := range []string{"st", "rows", "DB"} {
+	for _, name := range []string{"st", "rows", "DB", "DB"} {
 		v = v.Elem().FieldByName(name)
 	}
 	return (*pebble.DB)(v.UnsafePointer()).Set(key, []byte{1, 1, 0xff}, pebble.NoSync)
