@@ -39,7 +39,7 @@ with_clients() {
 detect_races() {
   need gcc
   CGO_ENABLED=1 GOMAXPROCS=1 go test -p "$(getconf _NPROCESSORS_ONLN)" -race -short \
-    ./chain/transport/... ./objectd/... ./master ./master/{client,member,raftlog} \
+    ./chain/transport/... ./objectd/... ./master ./master/{client,internal/observer,member,raftlog} \
     ./s3api/{edge,body,cluster,iam}/... ./s3api/{rewind,usage,quota,access,audit,settings,conversion} "$@"
 }
 
