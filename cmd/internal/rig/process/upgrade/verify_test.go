@@ -12,11 +12,12 @@ import (
 	"slices"
 	"strings"
 
-	"catena/cmd/internal/admin"
-
 	"github.com/minio/minio-go/v7"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"catena/chain"
+	"catena/cmd/internal/admin"
 )
 
 // verify checks that the running binary serves everything in the ledger.
@@ -194,7 +195,8 @@ func (h *host) audit(l *ledger) {
 
 	// Inline bodies are not in chunks, and shards are padded. Together they are smaller than any omitted part.
 	report := h.fsck()
-	assert.InDelta(h.t, l.size(), report.ChunkBytes, minPart*0.9, "bytes in chunks")
+	assert.GreaterOrEqual(h.t, report.ChunkBytes, int64(l.size())-minPart*9/10, "bytes in chunks")
+	assert.LessOrEqual(h.t, report.ChunkBytes, int64(l.size())+minPart*9/10+report.Unreferenced*chain.MaxChunk, "bytes in chunks")
 	// A comparison that races with a removal restores a shard that nothing needs (chain/CODING.md).
 	assert.LessOrEqual(h.t, int(report.Unreferenced), h.restoredShards(), "chunks without a row")
 	h.scrub()
