@@ -26,6 +26,8 @@ type subject struct {
 	api   *admin.Store
 	view  StoreView
 	node  *NodeView
+	// away is the result of absence, which examines all stores.
+	away *absence
 }
 
 func (d *adviser) subject(plan *replacements, i int) *subject {
@@ -107,11 +109,14 @@ func (s *subject) replacedAdvice() string {
 }
 
 func (s *subject) absence() *absence {
-	return &absence{
-		now: time.Now(), cluster: s.st, stores: s.stores, store: s.store, view: s.view, silentNode: s.silentNode(s.store),
-		stuck: stuckWithout(s.st, s.store), whyKeep: s.plan.whyKeep(s.i),
-		otherFiles: otherFilesAdvice(s.api.Space, fullnessOf(onHost(s.stores, s.api.Host), s.api.Space, 0, nil).others),
+	if s.away == nil {
+		s.away = &absence{
+			now: time.Now(), cluster: s.st, stores: s.stores, store: s.store, view: s.view, silentNode: s.silentNode(s.store),
+			stuck: stuckWithout(s.st, s.store), whyKeep: s.plan.whyKeep(s.i),
+			otherFiles: otherFilesAdvice(s.api.Space, fullnessOf(onHost(s.stores, s.api.Host), s.api.Space, 0, nil).others),
+		}
 	}
+	return s.away
 }
 
 // fullnessOf returns the facts for the advice about a full store.
