@@ -52,7 +52,7 @@ var returnWarnings = table[*absence]{
 		text("it may have the only copies of writes that `catena restore give-up` gave up" + copyFirst)},
 }
 
-// meanings says what the absence means for the store's chains.
+// meanings describes what the absence means for the store's chains.
 var meanings = table[*absence]{
 	{"its copies are stale", func(a *absence) bool { return isStale(a.cluster, a.store) },
 		text("its copies of $onlyCopies chains that are down are stale, and cannot restart them; keep it in case the newer copies are lost")},
@@ -78,7 +78,7 @@ var meanings = table[*absence]{
 	{"chains are repaired", otherwise[*absence], text("any of its replicas that are still missing are rebuilt on other stores where possible")},
 }
 
-// returns says how to bring the store back with its data.
+// returns describes how to bring the store back with its data.
 var returns = table[*absence]{
 	{"a mounted disk hides it", func(a *absence) bool { return a.view.Lost.Hidden },
 		text("to bring it back, stop the server, unmount the disk at $path, and restart")},
@@ -133,7 +133,7 @@ const (
 	intactCopies = "may have the only intact copies of data that is damaged on other stores"
 )
 
-// reasonsToKeep says whether the directory can be replaced. It offers a replacement only if the masters keep a majority and
+// reasonsToKeep describes whether the directory can be replaced. It offers a replacement only if the masters keep a majority and
 // other stores have everything. Then it is safe also during an outage, and may be the only way to end that.
 var reasonsToKeep = table[*absence]{
 	{"its folder is that of another store", func(a *absence) bool { return a.view.Failure.OtherFolder }, text(neverEmpty)},
@@ -162,7 +162,7 @@ var reasonsToKeep = table[*absence]{
 	{"nothing needs it", otherwise[*absence], waysToReplace.first},
 }
 
-// waysToReplace says how to replace a store that no chain needs.
+// waysToReplace describes how to replace a store that no chain needs.
 var waysToReplace = table[*absence]{
 	{"its directory is taken", func(a *absence) bool { return a.hasOtherStore() || a.view.Lost.State == identity.OtherCluster },
 		text("if it is lost for good, $replace")},
@@ -190,7 +190,7 @@ var nodeReturns = table[*absence]{
 	{"others have damage", (*absence).hasDamageElsewhere, text("keep its disks: they " + intactCopies)},
 }
 
-// nodeReplacements says whether and how to go on without that node. Its return comes first, unless it has a successor.
+// nodeReplacements describes whether and how to go on without that node. Its return comes first, unless it has a successor.
 var nodeReplacements = table[*absence]{
 	{"it has only copies", (*absence).hasOnlyCopy, inOrder(nodeReturns.all, text(neverEmpty+"; if it is lost for good, $loss"))},
 	{"its node has only copies", func(a *absence) bool {

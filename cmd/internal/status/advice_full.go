@@ -115,7 +115,7 @@ func fullAdvice(s *admin.Store, f fullness) string {
 	return joinAdvice(fullEffects.first(&f), fullRemedies.all(&f))
 }
 
-// fullEffects says what a full store refuses. If that is urgent, it also says what to do first. The first row that applies counts.
+// fullEffects describes what a full store refuses. If that is urgent, it adds what to do first. The first row that applies counts.
 var fullEffects = table[*fullness]{
 	{"it lacks inodes", func(f *fullness) bool { return f.lacksInodes },
 		refuses(", because its file system has too few free inodes, and deletes may stop soon: " +
