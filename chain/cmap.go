@@ -74,8 +74,9 @@ type Map struct {
 	// is current. It also has the masters' recovery number: see RecoveryOf.
 	Version uint64 `json:"version"`
 	// Feature is the active feature level. Nothing that needs a higher one may be sent or written.
-	Feature uint32 `json:"feature"`
-	Coding  Coding `json:"coding,omitzero"`
+	Feature uint32         `json:"feature"`
+	Coding  Coding         `json:"coding,omitzero"`
+	Repair  RepairSettings `json:"repair,omitzero"`
 	// Nodes is empty until the cluster has a network.
 	Nodes  []Node             `json:"nodes,omitempty"`
 	Stores []Store            `json:"stores"`

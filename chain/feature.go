@@ -21,7 +21,8 @@ const (
 	FeatureQuotas       = 13 // quotas, which older gateways would ignore and drop
 	FeatureCoding       = 14 // coding groups and coded extents
 	FeatureKeepVersions = 15 // lifecycle rules that keep noncurrent versions without an age, or more than 100
+	FeatureRepair       = 16 // settings of repair, maintenance of hosts, and the rules for members that return
 
 	// NewestFeature is the highest level that this release supports.
-	NewestFeature = FeatureKeepVersions
+	NewestFeature = FeatureRepair
 )

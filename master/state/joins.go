@@ -175,7 +175,7 @@ func (p *planner) isAwaited(c *Chain, r chain.ReplicaID) bool {
 	if !p.obs.down(p.st, r.Store) {
 		return p.obs.up(p.st, r.Store) && !p.obs.isStable(p.st, r.Store) && h.Flaps <= maxAwaitedFlaps || p.awaitsEvicted(c, r)
 	}
-	return !known || int64(p.obs.Now-h.Since) < p.obs.Limits.ReplaceAfter
+	return p.obs.WaitLeft(r.Store) > 0
 }
 
 // choose returns the best candidate. It prefers, in this order: a store that is not full; one that is not drained; a

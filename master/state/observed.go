@@ -49,6 +49,8 @@ type Health struct {
 	// Since is when Alive last changed. Flaps counts the recent losses.
 	Since chain.Instant
 	Flaps int
+	// MaintenanceLeft is how much longer an operator holds off the replacement of the store, in nanoseconds.
+	MaintenanceLeft int64
 	// Full reports whether the store has reached its soft limit. It then gets no new replicas,
 	// but can rejoin chains with the rows that it has.
 	Full bool
@@ -118,6 +120,15 @@ func (o *Observed) down(st *State, id chain.StoreID) bool {
 	}
 	h, known := o.Stores[id]
 	return known && (!h.Alive || h.Broken)
+}
+
+// WaitLeft returns how much longer an absent store is awaited before its replicas are created elsewhere, in nanoseconds.
+func (o *Observed) WaitLeft(id chain.StoreID) int64 {
+	h, known := o.Stores[id]
+	if !known {
+		return max(o.Limits.ReplaceAfter, 1)
+	}
+	return max(o.Limits.ReplaceAfter-int64(o.Now-h.Since), h.MaintenanceLeft, 0)
 }
 
 // IsReplaced reports whether a store was replaced and is not in use again. The log has a store as replaced until it is

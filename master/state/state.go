@@ -49,6 +49,9 @@ type State struct {
 
 	// Coding needs chain.FeatureCoding. Its list is immutable.
 	Coding chain.Coding `json:"coding,omitzero"`
+
+	// Repair needs chain.FeatureRepair.
+	Repair chain.RepairSettings `json:"repair,omitzero"`
 }
 
 // Store is a store and the master's own data about it.
@@ -191,7 +194,7 @@ func (st *State) Map() *chain.Map {
 		Cluster: st.Cluster, Version: st.Version, Feature: st.Feature, Nodes: slices.Clone(st.Nodes),
 		RemovedNodes: slices.Clone(st.RemovedNodes), Chains: make(map[chain.ChainID]chain.Config, len(st.Chains)),
 	}
-	m.Coding = st.Coding
+	m.Coding, m.Repair = st.Coding, st.Repair
 	m.Coding.Codes = slices.Clone(st.Coding.Codes)
 	for _, s := range st.Stores {
 		m.Stores = append(m.Stores, s.Store)
