@@ -70,7 +70,7 @@ func (st *State) derive(old *Chain, c *ChangeChain) (*Chain, error) {
 	case ChangeForce:
 		err = n.force(c)
 	case ChangeRebuild:
-		err = n.rebuild(st, c.Replicas[0])
+		err = n.rebuild(st, c)
 	default:
 		err = errors.New("is not known")
 	}
@@ -298,7 +298,8 @@ func (n *Chain) finish(st *State) {
 	}
 	n.Unfilled = slices.DeleteFunc(n.Unfilled, func(r chain.ReplicaID) bool {
 		f, was := n.former(r.Store)
-		return !cfg.IsSyncing(r) && !(was && f.Replica == r)
+		isDecoding := n.IsRebuilding() && r == cfg.Head()
+		return !cfg.IsSyncing(r) && !isDecoding && !(was && f.Replica == r)
 	})
 	if len(cfg.Serving)+len(cfg.Syncing) <= int(cfg.Factor) || !n.HasMember(n.Leaver.Store) {
 		n.Leaver = Leaver{} // the move has ended, or has become a repair

@@ -93,7 +93,7 @@ type planner struct {
 }
 
 func newPlanner(st *State, obs Observed) *planner {
-	obs = obs.withFinalSizes(st)
+	st, obs = st.indexed(), obs.withFinalSizes(st)
 	p := &planner{
 		st: st, obs: obs, changed: map[chain.ChainID]bool{}, failing: map[chain.StoreID]bool{},
 		targets: map[chain.StoreID]int{}, sources: map[chain.StoreID]int{},

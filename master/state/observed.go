@@ -33,6 +33,9 @@ type Observed struct {
 	// Weights replaces Estimates as the measure of balance. It has the same chains, but keeps the sizes of data chains
 	// steady while they are copied. If it is nil, Estimates is used.
 	Weights map[chain.ChainID]int64
+	// Held has the space that each chain takes on each store, also for joiners and former members. A store is missing until it was
+	// measured. The inner maps are shared and immutable.
+	Held map[chain.StoreID]map[chain.ChainID]int64
 	// OldLeases has the index chains in which a lease of an earlier epoch may not have expired.
 	OldLeases map[chain.ChainID]bool
 	// OverdueSplits has the chains in which a member has reported its child for a long time.
@@ -81,7 +84,7 @@ type Offer struct {
 // Limits are the planner's limits. Durations are in nanoseconds.
 type Limits struct {
 	// JoinsPerTarget is the number of joiners that can be filled on one store at a time,
-	// JoinsPerSource the number that one store can fill.
+	// JoinsPerSource the number that one store can fill. Less urgent joiners do not count: see slots.go.
 	JoinsPerTarget, JoinsPerSource int
 	// ReplaceAfter is how long to wait for an absent store before its replicas are created
 	// elsewhere. The planner does not wait for a broken one.
@@ -93,7 +96,7 @@ type Limits struct {
 	// DisputeAfter is how long a complaint must be repeated before a replica is evicted.
 	DisputeAfter int64
 	// Hold is how long a store must be back after a loss before it gets joiners. It doubles with
-	// each further loss, up to 64 times Hold.
+	// each further loss, up to 64 times Hold. After a single loss, the store rejoins its own chains at once.
 	Hold int64
 	// Rebalance allows moves.
 	Rebalance bool
@@ -234,6 +237,7 @@ func (c *Chain) Down(by Confirm) bool {
 // BelowFactor returns the chains that are not fully replicated, except those in which only a move is unfinished, and
 // those that have the single copy they need.
 func (st *State) BelowFactor(by Confirm) (below []*Chain) {
+	st = st.indexed()
 	for _, c := range st.Chains {
 		if !st.hasAllCopies(c, by) && !st.hasItsOnlyCopy(c, by) {
 			below = append(below, c)

@@ -17,7 +17,8 @@ import (
 // writers that still use the old member. So its list has every chunk that was acknowledged without the new one.
 
 // rebuild replaces the members of a position with an empty one. The old ones keep their shards as former members.
-func (n *Chain) rebuild(st *State, r chain.ReplicaID) error {
+func (n *Chain) rebuild(st *State, c *ChangeChain) error {
+	r := c.Replicas[0]
 	switch s := st.Store(r.Store); {
 	case !n.isCoded():
 		return errors.New("is not a position of a coding group")

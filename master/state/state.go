@@ -52,6 +52,9 @@ type State struct {
 
 	// Repair needs chain.FeatureRepair.
 	Repair chain.RepairSettings `json:"repair,omitzero"`
+
+	// storeIndexes is nil unless the state is a result of indexed. It is immutable, and lacks the stores that were added since.
+	storeIndexes map[chain.StoreID]int
 }
 
 // Store is a store and the master's own data about it.
@@ -83,7 +86,8 @@ type Chain struct {
 	// Suspect has the members, and the replicas of the recoverable set, whose store had an I/O
 	// error after they were placed there.
 	Suspect []chain.ReplicaID `json:"suspect,omitempty"`
-	// Unfilled has the joiners and former members that started empty and never were in sync.
+	// Unfilled has the joiners and former members that started empty and never were in sync. With chain.FeatureRepair, it also
+	// has the members that a rebuild has created, until they are complete.
 	Unfilled []chain.ReplicaID `json:"unfilled,omitempty"`
 	// Damaged has the members with damaged rows that could not be replaced at once.
 	Damaged []chain.ReplicaID `json:"damaged,omitempty"`
@@ -167,7 +171,20 @@ func (st *State) Store(id chain.StoreID) *Store {
 }
 
 func (st *State) storeIndex(id chain.StoreID) int {
+	if i, ok := st.storeIndexes[id]; ok {
+		return i
+	}
 	return slices.IndexFunc(st.Stores, func(s *Store) bool { return s.ID == id })
+}
+
+// indexed returns a shallow copy that finds stores in constant time, for a pass over all chains.
+func (st *State) indexed() *State {
+	c := *st
+	c.storeIndexes = make(map[chain.StoreID]int, len(st.Stores))
+	for i, s := range st.Stores {
+		c.storeIndexes[s.ID] = i
+	}
+	return &c
 }
 
 // Chain returns a chain, or nil if it is unknown.
@@ -273,7 +290,8 @@ func (c *Chain) former(id chain.StoreID) (Former, bool) {
 
 // HasMember reports whether a store has a serving member or a joiner of the chain.
 func (c *Chain) HasMember(id chain.StoreID) bool {
-	return slices.ContainsFunc(slices.Concat(c.Config.Serving, c.Config.Syncing), func(r chain.ReplicaID) bool { return r.Store == id })
+	isOn := func(r chain.ReplicaID) bool { return r.Store == id }
+	return slices.ContainsFunc(c.Config.Serving, isOn) || slices.ContainsFunc(c.Config.Syncing, isOn)
 }
 
 // hasRows reports whether a store has usable rows of the chain.
