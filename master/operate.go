@@ -1,6 +1,7 @@
 package master
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -30,6 +31,8 @@ func (s *Server) Execute(ctx context.Context, o Order) (out Outcome, err error) 
 		out.Forecast, err = s.applyProposal(ctx, *o.Apply)
 	case o.Coding != nil:
 		out.Coding, err = s.setCoding(ctx, *o.Coding)
+	case o.Repair != nil:
+		out.Repair, err = s.setRepair(ctx, o.Repair)
 	default:
 		out.Status = new(s.Status())
 	}
@@ -180,6 +183,43 @@ func (s *Server) SetFactor(ctx context.Context, factor uint8) error {
 	err := s.do(ctx, state.Command{Factor: &state.SetFactor{Expect: st.Factor, Factor: factor}})
 	s.wake()
 	return err
+}
+
+// setRepair changes the settings of repair, and returns those that apply afterwards.
+func (s *Server) setRepair(ctx context.Context, c *state.SetRepair) (*chain.RepairSettings, error) {
+	if err := c.Validate(); err != nil {
+		return nil, &state.RefusedError{Reason: err.Error()}
+	}
+	if err := s.checkFeature(chain.FeatureRepair); err != nil {
+		return nil, err
+	}
+	if err := s.do(ctx, state.Command{Repair: c}); err != nil {
+		return nil, err
+	}
+	s.wake()
+	st := s.newest()
+	if st == nil {
+		return nil, ErrNoLeader
+	}
+	return new(s.repairSettings(st)), nil
+}
+
+// repairSettings returns the settings of repair with the defaults filled in.
+func (s *Server) repairSettings(st *state.State) chain.RepairSettings {
+	r := st.Repair
+	r.Share, r.ReplaceAfterMs = uint8(r.EffectiveShare()), s.cfg.Limits.With(r).ReplaceAfter/chain.Millisecond
+	return r
+}
+
+// checkFeature returns an error unless a command of a feature level can be committed. The log's own refusal would come
+// too late, because a voter of an older release stops at an unknown command.
+func (s *Server) checkFeature(level uint32) error {
+	if st := s.newest(); st == nil || st.Cluster.IsZero() {
+		return cmp.Or(s.checkMajority(), ErrNoLeader)
+	} else if st.Feature < level {
+		return &state.RefusedError{Reason: state.ErrNeedsUpgrade.Error()}
+	}
+	return s.checkMajority()
 }
 
 // Force is an operator's order to restart a chain from a replica that may lack

@@ -69,10 +69,16 @@ func (dr *driver) isLost(sv raft.Server) bool {
 	}
 	o, _ := dr.s.nodes.get(at.node)
 	if o.lost != "" {
-		return sv.Suffrage != raft.Voter || dr.s.nodes.silence(&o) >= time.Duration(dr.s.cfg.Limits.ReplaceAfter)
+		return sv.Suffrage != raft.Voter || !dr.awaitsNode(&o)
 	}
 	d := findDir(o.dirs, at.store)
 	return !o.record.ID.IsZero() && (d == nil || d.Role == RoleDead)
+}
+
+// awaitsNode reports whether an absent node still keeps its voters.
+func (dr *driver) awaitsNode(o *observedNode) bool {
+	st := dr.s.newest()
+	return st == nil || dr.s.nodes.silence(o) < time.Duration(dr.s.cfg.Limits.With(st.Repair).ReplaceAfter)
 }
 
 func findDir(dirs []DirReport, id chain.StoreID) *DirReport {

@@ -32,6 +32,8 @@ type Status struct {
 	Version uint64
 	// Factor is the replication factor.
 	Factor uint8
+	// Repair has the settings of repair with the defaults filled in. It is zero while they are unknown.
+	Repair chain.RepairSettings `json:",omitzero"`
 	// Coding is nil unless a code is enabled.
 	Coding *CodingStatus `json:",omitempty"`
 	Stores []StoreStatus
@@ -171,7 +173,7 @@ func (s *Server) Status() Status {
 	out.Notes, out.Balanced, out.Notable = plan.Notes, plan.Balanced, plan.Tablets
 	out.Feature, out.Nodes, out.Stores, out.Leftovers = st.Feature, s.nodeStatus(st), s.storeStatus(st, obs), s.Leftovers()
 	out.Tablets, out.DataChains = len(st.Tablets), st.CountChains(chain.KindData)
-	out.Coding = s.codingStatus(st)
+	out.Coding, out.Repair = s.codingStatus(st), s.repairSettings(st)
 	partitioned := state.Partitioned(st, obs)
 	out.Chains, out.Unwritable = len(st.Chains), len(st.Unwritable(s.obs.Confirm(), led, partitioned))
 	out.Refusing, out.SharingHost, out.StorageHosts = len(st.Refusing(s.obs.Full)), st.SharingHost(), st.StorageHosts()
@@ -262,7 +264,7 @@ func (s *Server) away(r *state.Store, obs state.Observed) *Away {
 	}
 	out := &Away{Broken: r.Broken || h.Broken, For: time.Duration(obs.Now - h.Since), OrLonger: !s.obs.Answered(r.ID)}
 	if !out.Broken && r.Stays() { // a drain ends the wait
-		out.WaitLeft = max(0, time.Duration(obs.Limits.ReplaceAfter)-out.For)
+		out.WaitLeft = time.Duration(obs.WaitLeft(r.ID))
 	}
 	return out
 }

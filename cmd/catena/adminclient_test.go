@@ -28,6 +28,7 @@ type fakeCluster struct {
 	admin.Membership
 	admin.Coder
 	admin.Planner
+	admin.Repairer
 	admin.Disks
 	admin.Backups
 	admin.Buckets

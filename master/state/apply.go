@@ -93,7 +93,7 @@ func (st *State) execute(cmd Command) error {
 	return st.executeGrowth(cmd)
 }
 
-// executeGrowth executes the commands that need chain.FeatureGrowth.
+// executeGrowth executes the commands that need chain.FeatureGrowth or a higher level.
 func (st *State) executeGrowth(cmd Command) error {
 	switch {
 	case st.Feature < chain.FeatureGrowth:
@@ -115,6 +115,11 @@ func (st *State) executeGrowth(cmd Command) error {
 		return st.addGroups(cmd.AddGroups)
 	case cmd.HandBack != nil:
 		return st.askHandBack(cmd.HandBack)
+	case st.Feature < chain.FeatureRepair:
+		return ErrNeedsUpgrade
+	case cmd.Repair != nil:
+		cmd.Repair.applyTo(&st.Repair)
+		return nil
 	}
 	return errors.New("empty command")
 }

@@ -69,6 +69,9 @@ type Command struct {
 	// These need chain.FeatureCoding.
 	Coding    *SetCoding `json:"set_coding,omitempty"`
 	AddGroups *AddGroups `json:"add_groups,omitempty"`
+
+	// These need chain.FeatureRepair.
+	Repair *SetRepair `json:"set_repair,omitempty"`
 }
 
 // NewStore describes a store that is added to the cluster.
@@ -282,7 +285,7 @@ func (c *Command) validate() error {
 		c.Init != nil, c.AddStore != nil, c.SetStore != nil, c.Replace != nil, c.Change != nil, c.Factor != nil, c.Feature != nil,
 		c.Unneeded != nil, c.Discard != nil, c.Domain != nil, c.Started != nil, c.Node != nil, c.Chains != nil,
 		c.Intent != nil, c.Pause != nil, c.RemoveStore != nil, c.RemoveNode != nil, c.AddChains != nil, c.HandBack != nil,
-		c.BeginSplit != nil, c.FinishSplit != nil, c.Coding != nil, c.AddGroups != nil,
+		c.BeginSplit != nil, c.FinishSplit != nil, c.Coding != nil, c.AddGroups != nil, c.Repair != nil,
 	} {
 		if set {
 			n++

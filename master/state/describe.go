@@ -56,6 +56,8 @@ func (c Command) String() string {
 		return because(fmt.Sprintf("chain %d: split its tablet", c.BeginSplit.Chain), c.BeginSplit.Reason)
 	case c.FinishSplit != nil:
 		return fmt.Sprintf("chain %d: pass the upper keys of its tablet to the new chain %d", c.FinishSplit.Chain, c.FinishSplit.Child.Chain)
+	case c.Repair != nil:
+		return "change the settings of repair"
 	case c.HandBack != nil:
 		return fmt.Sprintf("chain %d in epoch %s: ask the tail to hand back its lease", c.HandBack.Chain, c.HandBack.Expect)
 	}

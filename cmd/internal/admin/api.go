@@ -41,6 +41,7 @@ type Cluster interface {
 	Membership
 	Coder
 	Planner
+	Repairer
 	Disks
 	Backups
 	Buckets

@@ -29,6 +29,7 @@ type fakeCluster struct {
 	Buckets
 	Coder
 	Planner
+	Repairer
 	Backups
 	Access
 	factor int

@@ -37,6 +37,7 @@ func (a *API) endpoints() []endpoint {
 		{PathBucketCoding, []string{"POST"}, a.bucketCoding, one()},
 		{PathConvert, []string{"POST"}, a.convert, make(chan struct{}, 4)},
 		{PathPlan, []string{"POST"}, a.plan, one()},
+		{PathRepair, []string{"POST"}, a.repair, one()},
 		{PathForce, []string{"POST"}, a.force, one()},
 		{PathQuarantine, []string{"POST"}, a.quarantine, one()},
 		{PathDrop, []string{"POST"}, a.drop, one()},

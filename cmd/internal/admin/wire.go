@@ -41,6 +41,8 @@ type Status struct {
 	MapVersion     uint64 `json:"map_version"`
 	// Factor is the number of members that each chain should have.
 	Factor int `json:"factor"`
+	// Repair is zero while the settings are unknown.
+	Repair RepairSettings `json:"repair,omitzero"`
 	// Coding is nil unless a code is enabled.
 	Coding *Coding `json:"coding,omitempty"`
 	// IgnoredSettings has a line for each node whose --coded differs from the cluster.
@@ -108,23 +110,6 @@ type Status struct {
 	Paused bool `json:"paused,omitempty"`
 	// Forced has all forced starts.
 	Forced []Forced `json:"forced"`
-}
-
-// Copies describes the copies that are running or planned.
-type Copies struct {
-	// Repairs counts the copies that add a missing replica, and Moves those that replace one. Stopped counts
-	// the moves that wait for an operator to resume them. No other field includes those.
-	Repairs   int   `json:"repairs"`
-	Moves     int   `json:"moves"`
-	Stopped   int   `json:"stopped"`
-	BytesLeft int64 `json:"bytes_left"`
-	// Rate is the expected average in bytes per second. Basis is measured, measuring, earlier, assumed or stalled.
-	Rate  int64  `json:"bytes_per_second"`
-	Basis string `json:"basis"`
-	// Yields is set while copies are slowed down for clients.
-	Yields bool `json:"yields"`
-	// RepairSeconds is the estimated time for the repairs alone.
-	RepairSeconds int64 `json:"repair_seconds_left,omitempty"`
 }
 
 // Master is the master in a data directory.

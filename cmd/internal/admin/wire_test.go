@@ -46,6 +46,7 @@ func wireTypes() map[string]reflect.Type {
 		"ConvertRequest": reflect.TypeFor[ConvertRequest](), "Conversion": reflect.TypeFor[Conversion](),
 		"CodedObjects": reflect.TypeFor[CodedObjects](), "Tally": reflect.TypeFor[Tally](),
 		"Coding": reflect.TypeFor[Coding](), "CodingRequest": reflect.TypeFor[CodingRequest](), "CodingChange": reflect.TypeFor[CodingChange](),
+		"RepairSettings": reflect.TypeFor[RepairSettings](), "RepairRequest": reflect.TypeFor[RepairRequest](),
 		"Piece": reflect.TypeFor[Piece](), "PieceCopy": reflect.TypeFor[PieceCopy](), "MalformedRow": reflect.TypeFor[MalformedRow](),
 	}
 }

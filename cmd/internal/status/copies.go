@@ -323,6 +323,9 @@ func printCopies(b *strings.Builder, st admin.Status) {
 	if obstacle == "" && c.Repairs > 0 && c.Moves > 0 && c.RepairSeconds > 0 && repair.Basis(c.Basis) != repair.Measuring {
 		fmt.Fprintf(b, "  the repairs come first, and take about %s\n", phrase.AboutTime(c.RepairSeconds))
 	}
+	if st.Repair.Cap > 0 && c.Repairs+c.Moves > 0 {
+		fmt.Fprintf(b, "  a cap limits each disk to %s/s; `catena repair set --cap none` lifts it\n", phrase.FormatSize(st.Repair.Cap))
+	}
 	if c.Stopped > 0 {
 		fmt.Fprintf(b, "copies: %s stopped; `catena plan resume` continues\n", phrase.CountText(int64(c.Stopped), "move is", "moves are"))
 	}

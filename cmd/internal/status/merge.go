@@ -20,6 +20,7 @@ func Merge(st *master.Status, views *ClusterView, m *chain.Map, voters []chain.S
 		Unwritable: st.Unwritable, Full: st.Refusing, SharingHost: st.SharingHost, StorageHosts: st.StorageHosts,
 		Masters: mastersOf(st, views), Trouble: []admin.Chain{}, Plan: planLines(st.Plan), PlanNotes: st.Notes, Forced: []admin.Forced{},
 		Node: OptionalID(views.Self), Nodes: nodesOf(st, views), Feature: st.Feature, Leader: OptionalID(st.Leader),
+		Repair: RepairSettingsOf(st.Repair),
 	}
 	local, total := views.Nodes[views.Self], views.total()
 	out.Stores, out.Ignored = StoresOf(st, views, m, voters), local.Ignored
@@ -46,6 +47,11 @@ func Merge(st *master.Status, views *ClusterView, m *chain.Map, voters []chain.S
 		out.Forced = append(out.Forced, admin.Forced{Chain: f.Chain, Epoch: f.Epoch, Replica: admin.Replica(f.Replica), Reason: f.Reason})
 	}
 	return out
+}
+
+// RepairSettingsOf returns the settings of repair for the API.
+func RepairSettingsOf(s chain.RepairSettings) admin.RepairSettings {
+	return admin.RepairSettings{Share: int(s.Share), Cap: s.Cap, ReplaceAfter: s.ReplaceAfterMs / 1000}
 }
 
 // mastersOf returns the voters, and the stores that could become one.

@@ -279,6 +279,7 @@ func (o *Observer) Observed(st *state.State) state.Observed {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	obs := o.reported()
+	obs.Limits = obs.Limits.With(st.Repair)
 	if o.graceIsOver(obs.Now) {
 		for _, s := range st.Stores {
 			if _, known := obs.Stores[s.ID]; !known {
