@@ -33,6 +33,8 @@ func (s *Server) Execute(ctx context.Context, o Order) (out Outcome, err error) 
 		out.Coding, err = s.setCoding(ctx, *o.Coding)
 	case o.Repair != nil:
 		out.Repair, err = s.setRepair(ctx, o.Repair)
+	case o.Maintain != nil:
+		out.Maintenance, err = s.maintain(ctx, *o.Maintain)
 	default:
 		out.Status = new(s.Status())
 	}
@@ -81,12 +83,11 @@ func (s *Server) applyProposal(ctx context.Context, p state.Proposal) (*state.Fo
 	if p.Factor != 0 || len(p.Add) > 0 {
 		return nil, &state.RefusedError{Reason: "another factor and new stores can only be previewed here; use `catena factor` or `catena store add`"}
 	}
-	select {
-	case s.proposing <- struct{}{}:
-		defer func() { <-s.proposing }()
-	case <-ctx.Done():
-		return nil, fmt.Errorf("%w: an earlier change has not committed: %w", ErrNoLeader, ctx.Err())
+	unlock, err := s.lockProposals(ctx)
+	if err != nil {
+		return nil, err
 	}
+	defer unlock()
 	if err := s.checkMajority(); err != nil {
 		return nil, err
 	}
@@ -102,6 +103,16 @@ func (s *Server) applyProposal(ctx context.Context, p state.Proposal) (*state.Fo
 	}
 	s.wake()
 	return s.preview(state.Proposal{})
+}
+
+// lockProposals serializes the changes that are checked for risks. Two may be safe alone, but not together.
+func (s *Server) lockProposals(ctx context.Context) (unlock func(), err error) {
+	select {
+	case s.proposing <- struct{}{}:
+		return func() { <-s.proposing }, nil
+	case <-ctx.Done():
+		return nil, fmt.Errorf("%w: an earlier change has not committed: %w", ErrNoLeader, ctx.Err())
+	}
 }
 
 // commandsFor returns the commands of a proposal.

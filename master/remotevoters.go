@@ -69,16 +69,16 @@ func (dr *driver) isLost(sv raft.Server) bool {
 	}
 	o, _ := dr.s.nodes.get(at.node)
 	if o.lost != "" {
-		return sv.Suffrage != raft.Voter || !dr.awaitsNode(&o)
+		return sv.Suffrage != raft.Voter || !dr.awaitsNode(at.node, dr.s.nodes.silence(&o))
 	}
 	d := findDir(o.dirs, at.store)
 	return !o.record.ID.IsZero() && (d == nil || d.Role == RoleDead)
 }
 
 // awaitsNode reports whether an absent node still keeps its voters.
-func (dr *driver) awaitsNode(o *observedNode) bool {
+func (dr *driver) awaitsNode(id chain.NodeID, silence time.Duration) bool {
 	st := dr.s.newest()
-	return st == nil || dr.s.nodes.silence(o) < time.Duration(dr.s.cfg.Limits.With(st.Repair).ReplaceAfter)
+	return st == nil || int64(silence) < dr.s.cfg.Limits.With(st.Repair).ReplaceAfter || dr.s.maintenanceLeft(st)[id] > 0
 }
 
 func findDir(dirs []DirReport, id chain.StoreID) *DirReport {

@@ -88,7 +88,7 @@ func Start(cfg Config) (*Server, error) {
 	if cfg.Network != nil {
 		s.local.hub = &raftlog.Hub{Timeout: s.cfg.Timing.StallAfter, Forward: s.forwardRaft, Admit: s.admitTerm}
 	}
-	s.obs = observer.New(observer.Config{Stores: s.cfg.Stores, Limits: s.cfg.Limits, StartGrace: s.cfg.Timing.StartGrace, Now: s.cfg.Now, Wake: s.wake})
+	s.obs = observer.New(observer.Config{Stores: s.cfg.Stores, Limits: s.cfg.Limits, StartGrace: s.cfg.Timing.StartGrace, Now: s.cfg.Now, Wall: s.cfg.Wall, Wake: s.wake})
 	met, err := newMetrics(s)
 	if err != nil {
 		return nil, err

@@ -32,6 +32,9 @@ type Status struct {
 	Version uint64
 	// Factor is the replication factor.
 	Factor uint8
+	// FactorGrowth is state.State.FactorGrowth, and Maintenance is state.State.MaintenanceLeft.
+	FactorGrowth string                 `json:",omitempty"`
+	Maintenance  map[chain.NodeID]int64 `json:",omitempty"`
 	// Repair has the settings of repair with the defaults filled in. It is zero while they are unknown.
 	Repair chain.RepairSettings `json:",omitzero"`
 	// Coding is nil unless a code is enabled.
@@ -174,6 +177,7 @@ func (s *Server) Status() Status {
 	out.Feature, out.Nodes, out.Stores, out.Leftovers = st.Feature, s.nodeStatus(st), s.storeStatus(st, obs), s.Leftovers()
 	out.Tablets, out.DataChains = len(st.Tablets), st.CountChains(chain.KindData)
 	out.Coding, out.Repair = s.codingStatus(st), s.repairSettings(st)
+	out.FactorGrowth, out.Maintenance = st.FactorGrowth(&obs), s.maintenanceLeft(st)
 	partitioned := state.Partitioned(st, obs)
 	out.Chains, out.Unwritable = len(st.Chains), len(st.Unwritable(s.obs.Confirm(), led, partitioned))
 	out.Refusing, out.SharingHost, out.StorageHosts = len(st.Refusing(s.obs.Full)), st.SharingHost(), st.StorageHosts()

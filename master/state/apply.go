@@ -117,6 +117,9 @@ func (st *State) executeGrowth(cmd Command) error {
 		return st.askHandBack(cmd.HandBack)
 	case st.Feature < chain.FeatureRepair:
 		return ErrNeedsUpgrade
+	case cmd.Maintain != nil:
+		st.maintain(*cmd.Maintain)
+		return nil
 	case cmd.Repair != nil:
 		cmd.Repair.applyTo(&st.Repair)
 		return nil
@@ -252,7 +255,12 @@ func (st *State) replace(c *ReplaceStore) error {
 const MaxFactor = 9
 
 func (st *State) setFactor(c *SetFactor) error {
-	if c.Expect != st.Factor {
+	if c.Automatic && !st.FactorGrows {
+		return errors.New("the factor no longer grows by itself")
+	}
+	// The factor may just have grown to the one that an operator asks for.
+	isReached := st.Feature >= chain.FeatureRepair && c.Factor == st.Factor
+	if c.Expect != st.Factor && !isReached {
 		return fmt.Errorf("the factor is %d, not %d", st.Factor, c.Expect)
 	}
 	if c.Factor < 1 || c.Factor > MaxFactor {
@@ -264,7 +272,7 @@ func (st *State) setFactor(c *SetFactor) error {
 	if c.Factor != st.Factor {
 		st.remember(&Undo{Factor: st.Factor})
 	}
-	st.Factor = c.Factor
+	st.Factor, st.FactorGrows = c.Factor, false
 	return nil
 }
 

@@ -71,7 +71,8 @@ type Command struct {
 	AddGroups *AddGroups `json:"add_groups,omitempty"`
 
 	// These need chain.FeatureRepair.
-	Repair *SetRepair `json:"set_repair,omitempty"`
+	Repair   *SetRepair   `json:"set_repair,omitempty"`
+	Maintain *Maintenance `json:"maintain,omitempty"`
 }
 
 // NewStore describes a store that is added to the cluster.
@@ -93,7 +94,7 @@ type Init struct {
 	// Tablets is the number of tablets without the system tablet.
 	Tablets    int `json:"tablets"`
 	DataChains int `json:"data_chains"`
-	// Factor is the replication factor. 0 means min(3, number of stores).
+	// Factor is the replication factor. 0 means min(3, number of stores), and from chain.FeatureRepair on lets it grow to 3.
 	Factor uint8 `json:"factor"`
 	// Feature is the initial feature level.
 	Feature uint32 `json:"feature"`
@@ -139,6 +140,8 @@ type ReplaceStore struct {
 type SetFactor struct {
 	Expect uint8 `json:"expect"`
 	Factor uint8 `json:"factor"`
+	// Automatic is set if no operator has asked for the change. It needs State.FactorGrows.
+	Automatic bool `json:"automatic,omitempty"`
 }
 
 // SetFeature raises the feature level. It cannot be lowered.
@@ -285,7 +288,7 @@ func (c *Command) validate() error {
 		c.Init != nil, c.AddStore != nil, c.SetStore != nil, c.Replace != nil, c.Change != nil, c.Factor != nil, c.Feature != nil,
 		c.Unneeded != nil, c.Discard != nil, c.Domain != nil, c.Started != nil, c.Node != nil, c.Chains != nil,
 		c.Intent != nil, c.Pause != nil, c.RemoveStore != nil, c.RemoveNode != nil, c.AddChains != nil, c.HandBack != nil,
-		c.BeginSplit != nil, c.FinishSplit != nil, c.Coding != nil, c.AddGroups != nil, c.Repair != nil,
+		c.BeginSplit != nil, c.FinishSplit != nil, c.Coding != nil, c.AddGroups != nil, c.Repair != nil, c.Maintain != nil,
 	} {
 		if set {
 			n++

@@ -21,7 +21,8 @@ func (c Command) String() string {
 	case c.Change != nil:
 		return c.Change.String()
 	case c.Factor != nil:
-		return fmt.Sprintf("change the factor from %d to %d", c.Factor.Expect, c.Factor.Factor)
+		why := map[bool]string{true: "three hosts have room, and no operator has chosen a factor"}[c.Factor.Automatic]
+		return because(fmt.Sprintf("change the factor from %d to %d", c.Factor.Expect, c.Factor.Factor), why)
 	case c.Feature != nil:
 		return fmt.Sprintf("raise the feature level to %d", c.Feature.Level)
 	case c.Started != nil:
@@ -56,6 +57,8 @@ func (c Command) String() string {
 		return because(fmt.Sprintf("chain %d: split its tablet", c.BeginSplit.Chain), c.BeginSplit.Reason)
 	case c.FinishSplit != nil:
 		return fmt.Sprintf("chain %d: pass the upper keys of its tablet to the new chain %d", c.FinishSplit.Chain, c.FinishSplit.Child.Chain)
+	case c.Maintain != nil:
+		return fmt.Sprintf("hold off the replacement of host %s for %d s", c.Maintain.Host, c.Maintain.ForMs/1000)
 	case c.Repair != nil:
 		return "change the settings of repair"
 	case c.HandBack != nil:

@@ -1,6 +1,11 @@
 package state
 
-import "fmt"
+import (
+	"cmp"
+	"fmt"
+
+	"catena/chain"
+)
 
 // FactorChange describes the effect of another replication factor.
 type FactorChange struct {
@@ -11,12 +16,14 @@ type FactorChange struct {
 	Grow, Shrink int
 	// Live is the number of stores that can hold a member now.
 	Live int
+	// EndsGrowth is set if the factor would otherwise grow by itself. Even an equal factor is then a change.
+	EndsGrowth bool `json:",omitempty"`
 }
 
 // PreviewFactor returns the effect of changing the factor, and an error if the change must be
 // refused, because a chain cannot have more members than there are live stores.
 func PreviewFactor(st *State, obs Observed, to uint8) (FactorChange, error) {
-	f := FactorChange{From: st.Factor, To: to, MinAck: minAck(max(to, 1))}
+	f := FactorChange{From: st.Factor, To: to, MinAck: minAck(max(to, 1)), EndsGrowth: st.FactorGrows}
 	for _, s := range st.Stores {
 		if obs.up(st, s.ID) {
 			f.Live++
@@ -38,4 +45,75 @@ func PreviewFactor(st *State, obs Observed, to uint8) (FactorChange, error) {
 		return f, fmt.Errorf("a factor of %d needs %d stores that live, and there are %d: first add directories, or replace lost ones with empty ones", to, to, f.Live)
 	}
 	return f, checkFactor(to, st.Coding.Parity())
+}
+
+// growFactor gives the default factor to a cluster that began with too few stores for it. There is no step at two hosts:
+// a chain with two copies stops if either host does, and the masters do not survive the loss of the first host anyway.
+func (p *planner) growFactor() {
+	if p.st.FactorGrows && p.st.whyFactorWaits(&p.obs) == "" {
+		p.emit(Command{Factor: &SetFactor{Expect: p.st.Factor, Factor: defaultFactor, Automatic: true}})
+	}
+}
+
+// FactorGrowth describes when the factor grows by itself. It returns "" if it does not.
+func (st *State) FactorGrowth(obs *Observed) string {
+	if !st.FactorGrows {
+		return ""
+	}
+	return fmt.Sprintf("the factor rises to %d by itself %s", defaultFactor, cmp.Or(st.whyFactorWaits(obs), "now"))
+}
+
+// whyFactorWaits returns the condition that growFactor waits for, as the end of a sentence, or "".
+func (st *State) whyFactorWaits(obs *Observed) string {
+	isUsable := func(s *Store) bool {
+		return s.Stays() && obs.isStable(st, s.ID) && obs.Stores[s.ID].MaintenanceLeft == 0
+	}
+	if n := st.countHosts(isUsable); n < defaultFactor {
+		return fmt.Sprintf("once %d hosts have stores that work, and are neither drained nor in maintenance (now %d)", defaultFactor, n)
+	}
+	if st.Paused {
+		return "after `catena plan resume`"
+	}
+	var size int64
+	held := map[chain.StoreID]int64{}
+	for _, c := range st.Chains {
+		n, isMeasured := obs.Sizes[c.Config.Chain]
+		if !isMeasured {
+			return "once the members of all chains have reported their sizes"
+		}
+		if c.isCoded() {
+			continue
+		}
+		n = max(n, 1) // even an empty chain needs a store with room
+		size += n
+		for _, r := range c.Config.Serving {
+			held[r.Store] += n
+		}
+	}
+	lacking := defaultFactor * size
+	for _, space := range st.spaceByHost(obs, held, isUsable) {
+		lacking -= min(space, size) // a host gets at most one copy
+	}
+	if lacking > 0 {
+		return fmt.Sprintf("once each copy of the %d MiB of data fits on different hosts, with an eighth of each disk and at least %d MiB left free; add or free space",
+			(size+1<<20-1)>>20, minSpare>>20)
+	}
+	return ""
+}
+
+// spaceByHost returns how many bytes of replicas the usable stores of each host can hold, including those in held.
+func (st *State) spaceByHost(obs *Observed, held map[chain.StoreID]int64, isUsable func(*Store) bool) map[hostPath]int64 {
+	space, counted := map[hostPath]int64{}, map[[4]string]bool{}
+	for _, s := range st.Stores {
+		if !isUsable(s) {
+			continue
+		}
+		host, h := st.hostOf(s.ID), obs.Stores[s.ID]
+		space[host] += held[s.ID]
+		if !counted[s.Domain] && !h.Full { // the stores of a disk share its free space
+			counted[s.Domain] = true
+			space[host] += max(0, h.Free-max((h.Free+h.Used)/8, minSpare))
+		}
+	}
+	return space
 }

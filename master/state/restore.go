@@ -30,6 +30,7 @@ func (f *Findings) Adopt(recovery uint32, self chain.Node) (*State, error) {
 		Factor: f.factor(), Tablets: f.tablets(), Forced: f.backup.Forced, RemovedNodes: f.newest.RemovedNodes, Paused: f.backup.Paused,
 		Repair: f.newest.Repair,
 	}
+	st.FactorGrows = f.backup.FactorGrows && st.Factor == f.backup.Factor
 	if st.Coding = f.coding(); !st.Coding.IsZero() {
 		st.Feature = max(st.Feature, chain.FeatureCoding)
 	}

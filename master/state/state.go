@@ -50,8 +50,13 @@ type State struct {
 	// Coding needs chain.FeatureCoding. Its list is immutable.
 	Coding chain.Coding `json:"coding,omitzero"`
 
-	// Repair needs chain.FeatureRepair.
+	// These need chain.FeatureRepair.
+
 	Repair chain.RepairSettings `json:"repair,omitzero"`
+	// FactorGrows is set while the factor is below the default only because the cluster began with too few stores: see factor.go.
+	FactorGrows bool `json:"factor_grows,omitempty"`
+	// Maintenance has at most one period for each host, which may have expired. The list is immutable.
+	Maintenance []Maintenance `json:"maintenance,omitempty"`
 
 	// storeIndexes is nil unless the state is a result of indexed. It is immutable, and lacks the stores that were added since.
 	storeIndexes map[chain.StoreID]int

@@ -48,6 +48,8 @@ type Config struct {
 	Limits     *state.Limits
 	StartGrace time.Duration
 	Now        func() chain.Instant
+	// Wall is the clock of state.Maintenance.
+	Wall func() time.Time
 	// Wake is called when the planner should run at once. It must neither block nor use the observer.
 	Wake func()
 }
@@ -300,7 +302,22 @@ func (o *Observer) Observed(st *state.State) state.Observed {
 		h.Leaving = o.leaving(st, id)
 		obs.Stores[id] = h
 	}
+	o.addMaintenance(st, &obs)
 	return obs
+}
+
+// addMaintenance sets Health.MaintenanceLeft. A store that nothing is known about is awaited anyway.
+func (o *Observer) addMaintenance(st *state.State, obs *state.Observed) {
+	if len(st.Maintenance) == 0 {
+		return
+	}
+	left := st.MaintenanceLeft(o.cfg.Wall().UnixMilli())
+	for _, s := range st.Stores {
+		if h, known := obs.Stores[s.ID]; known {
+			h.MaintenanceLeft = left[st.OwnerOf(s)]
+			obs.Stores[s.ID] = h
+		}
+	}
 }
 
 // Reported returns the health of the stores that were reported on.
