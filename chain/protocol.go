@@ -35,7 +35,7 @@ type Envelope struct {
 	Chain ChainID
 	From  ReplicaID
 	To    ReplicaID
-	// Busy is set if the sender's node is currently serving clients. Only drivers use it, to pace copies.
+	// Busy is set by older releases while they serve clients. Nothing reads it.
 	Busy bool
 	// Msg is a message type of chain/index or chain/data. Replicas in one process share it, so it
 	// is immutable once sent.

@@ -9,6 +9,7 @@ import (
 	"catena/chain"
 	"catena/chain/index"
 	"catena/objectd/internal/mailbox"
+	"catena/objectd/internal/sched"
 	"catena/objectd/store"
 )
 
@@ -25,9 +26,9 @@ type replica interface {
 }
 
 // handler is the part of an actor that depends on the kind of chain: the state machine
-// and its pending requests. All methods but those of copier run in the actor's goroutine.
+// and its pending requests. All methods but those of sched.Copier run in the actor's goroutine.
 type handler interface {
-	copier
+	sched.Copier
 	kind() chain.Kind
 	// serve handles a request or an event.
 	serve(item any)
@@ -159,6 +160,8 @@ func (a *actor) sendDamage(err error) {
 	a.node.cfg.Master.Report(r)
 }
 
+func (a *actor) send(env chain.Envelope) { a.node.cfg.Switch.send(env, a.self.kind()) }
+
 // config returns a copy of the newest configuration.
 func (a *actor) config() chain.Config {
 	if c := a.conf.Load(); c != nil {
@@ -247,6 +250,6 @@ func (a *actor) end(why error) {
 	a.ended.Store(true)
 	a.disk.reportDue.Store(true)
 	a.node.cfg.Switch.detach(a.addr)
-	a.disk.pacer.endAll(a.self)
+	a.disk.sched.EndAll(a.self)
 	a.self.failPending(why)
 }

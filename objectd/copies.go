@@ -1,7 +1,6 @@
 package objectd
 
 import (
-	"math"
 	"slices"
 	"sync/atomic"
 
@@ -16,28 +15,24 @@ const (
 	// steadyChecks is how many checks a rate needs to be reliable. The first seconds are slow: chains change their epochs, and
 	// snapshots go first.
 	steadyChecks = 6
-	// rateChecks is the number of checks in the average. The rate changes by a large factor when client load starts or stops.
+	// rateChecks is the number of checks in the average. It is low, so that the rate follows the load and the settings.
 	rateChecks = 20
 	// maxIdleChecks is how many checks in a row may find no new bytes. After that, copying has ended or
 	// is blocked, and the old rate no longer applies.
 	maxIdleChecks = 30
-	// minPaceShare is the share of the pace below which only the measured rate counts.
-	minPaceShare = 1.0 / 3
-	// maxDeviation is how far a reliable rate may be from the mean of its checks.
-	maxDeviation = 0.2
 )
 
-// CopyRate is how many bytes per second the joiners of a disk copy together. Decoded bytes are weighted by DecodeCost.
+// CopyRate is how many bytes per second the joiners of a disk copy together.
 type CopyRate struct {
-	// Bytes is 0 if the disk has not copied for long enough under a similar load since the start.
+	// Bytes is 0 if the disk has not copied for long enough since the start.
 	Bytes int64
 	// Current is set if Bytes is the rate of the copies in progress. Otherwise it is that of earlier ones.
 	Current bool
-	// Tentative is set if there were fewer than steadyChecks checks, or their mean is far from Bytes.
+	// Tentative is set if there were fewer than steadyChecks checks.
 	Tentative bool `json:",omitempty"`
 	// Stalled is set if the disk has joiners, but they have copied nothing for maxIdleChecks.
 	Stalled bool
-	// Yields is set if copies currently yield to clients.
+	// Yields is set if copies onto or from the disk currently wait for clients.
 	Yields bool
 }
 
@@ -53,9 +48,9 @@ type copies struct {
 // checkCopies updates the rate, once a second. all has the replicas of the disk.
 func (d *disk) checkCopies(all []replica) {
 	c := &d.copies
-	c.meter.setPace(d.pacer.currentPace())
 	isFilling := func(r replica) bool { return isJoining(r) || r.base().isRebuilding() }
-	rate := c.meter.add(c.bytes.Load(), slices.ContainsFunc(all, isFilling), d.pacer.isYielding())
+	rate := c.meter.add(c.bytes.Load(), slices.ContainsFunc(all, isFilling))
+	rate.Yields = d.sched.Yields()
 	c.rate.Store(&rate)
 }
 
@@ -65,64 +60,37 @@ type rateMeter struct {
 	total int64
 	// recent has the bytes of the last checks. It lacks the first and the last second of each burst, which are partial.
 	recent []int64
-	// last is the last known rate, indexed by whether the copies yielded.
-	last map[bool]CopyRate
+	// last is the last known rate.
+	last CopyRate
 	// idle counts the checks in a row without new bytes, and stalled those of them with joiners.
 	idle, stalled int
-	// wasCopying and yielded are the state at the last check.
-	wasCopying, yielded bool
-	// pace and isPaced are the last results of pacer.currentPace.
-	pace    float64
-	isPaced bool
-}
-
-// setPace restarts the average if the pace has changed. The earlier checks no longer predict the rate.
-func (m *rateMeter) setPace(pace float64, isPaced bool) {
-	if pace != m.pace {
-		m.recent = nil
-	}
-	m.pace, m.isPaced = pace, isPaced
+	// wasCopying is the state at the last check.
+	wasCopying bool
 }
 
 // add records a check and returns the rate.
-func (m *rateMeter) add(total int64, hasJoiners, yields bool) CopyRate {
+func (m *rateMeter) add(total int64, hasJoiners bool) CopyRate {
 	bytes := total - m.total
 	m.total = total
 	m.countIdle(bytes, hasJoiners)
 	switch {
-	case m.idle >= maxIdleChecks || yields != m.yielded:
+	case m.idle >= maxIdleChecks:
 		m.recent = nil
 	case m.wasCopying && hasJoiners:
 		m.recent = append(m.recent[max(len(m.recent)+1-rateChecks, 0):], bytes)
 	}
 	m.wasCopying = hasJoiners && (bytes > 0 || m.wasCopying && m.idle < maxIdleChecks)
-	m.yielded = yields
-	var sum int64
+	sum, checks := int64(0), int64(len(m.recent))
 	for _, b := range m.recent {
 		sum += b
 	}
-	isCurrent := len(m.recent) >= minCopyChecks && sum >= int64(len(m.recent))
+	isCurrent := checks >= minCopyChecks && sum >= checks
 	if isCurrent {
-		m.last = map[bool]CopyRate{yields: m.average(sum), !yields: m.last[!yields]}
+		m.last = CopyRate{Bytes: sum / checks, Tentative: checks < steadyChecks}
 	}
-	rate := m.last[yields]
-	rate.Current, rate.Stalled, rate.Yields = isCurrent, m.stalled >= maxIdleChecks, yields
+	rate := m.last
+	rate.Current, rate.Stalled = isCurrent, m.stalled >= maxIdleChecks
 	return rate
-}
-
-// average returns the rate for the sum of the recent checks.
-//
-// One stall can halve the sum of a few seconds, so the pace predicts the rate of paced copies better. Until there are rateChecks
-// checks, the missing ones are assumed to equal the pace, unless the copies clearly cannot keep up with it.
-func (m *rateMeter) average(sum int64) CopyRate {
-	checks, pace := int64(len(m.recent)), int64(m.pace)
-	measured := sum / checks
-	if !m.yielded || !m.isPaced || float64(measured) < minPaceShare*m.pace {
-		return CopyRate{Bytes: measured, Tentative: checks < steadyChecks}
-	}
-	expected := (sum + (rateChecks-checks)*pace) / rateChecks
-	isFar := math.Abs(float64(expected-measured)) > maxDeviation*float64(expected)
-	return CopyRate{Bytes: expected, Tentative: checks < steadyChecks || isFar}
 }
 
 func (m *rateMeter) countIdle(bytes int64, hasJoiners bool) {
@@ -168,7 +136,7 @@ type Contents struct {
 	Replica chain.ReplicaID
 	// Chunks counts its sealed chunks, and Bytes is their total length. A clone counts in full.
 	Chunks, Bytes int64
-	// Size is the approximate size of the replica on disk. It includes the parts of unfinished chunks that were copied or decoded.
+	// Size is the approximate size of the replica on disk. It includes the parts of unfinished chunks that were copied.
 	Size int64
 	// Uncertain is set if the counts may not reflect what the replica is missing. A member may then have missing or damaged chunks,
 	// and a joiner may have chunks that its chain has removed.
@@ -187,7 +155,7 @@ func (n *Node) contentsOf(d *disk) (out []Contents) {
 		c := Contents{Chain: a.addr.chain, Replica: a.addr.replica, Chunks: has.Chunks, Bytes: has.Bytes, Size: has.Size}
 		if dr, isData := r.(*dataReplica); isData {
 			c.Uncertain = has.Damaged > 0 || dr.isUncertain(has.Chunks)
-			c.Size += d.pacer.received(dr) + dr.decoded.Load()
+			c.Size += d.sched.Received(dr)
 		} else if isJoining(r) {
 			c.Size = max(c.Size, a.copied.Load()) // the last scan may be older than its pages
 		}

@@ -17,11 +17,11 @@ import (
 
 func TestCopyRate(t *testing.T) {
 	var m rateMeter
-	total, hasJoiners, yields := int64(0), false, false
+	total, hasJoiners := int64(0), false
 	add := func(checks int, bytes int64) (r CopyRate) {
 		for range checks {
 			total += bytes
-			r = m.add(total, hasJoiners, yields)
+			r = m.add(total, hasJoiners)
 		}
 		return r
 	}
@@ -32,14 +32,10 @@ func TestCopyRate(t *testing.T) {
 	add(rateChecks, 1000)
 	require.EqualValues(t, 900, add(2, 0).Bytes, "a short pause counts")
 
-	yields = true
-	require.Equal(t, CopyRate{Yields: true}, add(1, 500), "the rate without clients no longer applies")
-	require.Equal(t, CopyRate{Bytes: 100, Current: true, Yields: true}, add(steadyChecks, 100))
+	require.Equal(t, CopyRate{Bytes: 100, Current: true}, add(rateChecks, 100), "the rate follows the load")
 	hasJoiners = false
-	require.Equal(t, CopyRate{Bytes: 100, Current: true, Yields: true}, add(5, 0), "the next joiners may follow soon")
-	require.Equal(t, CopyRate{Bytes: 100, Yields: true}, add(maxIdleChecks, 0))
-	yields = false
-	require.Equal(t, CopyRate{Bytes: 900}, add(1, 0))
+	require.Equal(t, CopyRate{Bytes: 100, Current: true}, add(5, 0), "the next joiners may follow soon")
+	require.Equal(t, CopyRate{Bytes: 100}, add(maxIdleChecks, 0))
 
 	hasJoiners = true
 	require.False(t, add(maxIdleChecks-1, 0).Stalled)
@@ -85,8 +81,8 @@ func TestCopiedBytesOfJoinersAreCounted(t *testing.T) {
 				}
 				synctest.Wait()
 				before := size()
-				joiner.disk.pacer.ask(joiner, 99, 1000)
-				joiner.disk.pacer.ask(joiner, 99, 400)
+				joiner.disk.sched.Ask(joiner, 99, 1000)
+				joiner.disk.sched.Receive(joiner, 99, 600)
 				require.Equal(t, before+600, size(), "an unfinished chunk counts")
 				return
 			}
@@ -95,9 +91,8 @@ func TestCopiedBytesOfJoinersAreCounted(t *testing.T) {
 	})
 }
 
-// Regression: the store collected the frames of a paced copy, and wrote them in bursts of 1 MiB. The source read them through the
-// page cache, which read ahead by megabytes.
-func TestPacedCopyReachesTheDiskFrameByFrame(t *testing.T) {
+// A copy costs one seek at its source, and bypasses the page cache there.
+func TestCopyReachesTheDisksInOnePiece(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		const frames = 4
 		h := newHost(t, 3)
@@ -108,7 +103,7 @@ func TestPacedCopyReachesTheDiskFrameByFrame(t *testing.T) {
 				switch {
 				case op.Direct && i == 2:
 					writes.Add(1)
-				case op.Direct && op.Kind == vfs.OpRead && op.N == chain.MaxFrame:
+				case op.Direct && op.Kind == vfs.OpRead && op.N >= chain.MaxFrame:
 					reads.Add(1)
 				}
 				return nil
@@ -124,10 +119,9 @@ func TestPacedCopyReachesTheDiskFrameByFrame(t *testing.T) {
 		c.Factor, c.Syncing = 3, []chain.ReplicaID{{Store: disk1(2), Incarnation: 2}}
 		m.Chains[dataChain] = c
 		joiner := n.disks()[disk1(2)]
-		joiner.pacer.yield()
 		n.SetMap(m)
-		waitFor(t, time.Minute, func() bool { joiner.pacer.yield(); return joiner.st.Stats().Chunks == 1 })
-		require.EqualValues(t, frames, writes.Load())
-		require.EqualValues(t, frames, reads.Load())
+		waitFor(t, time.Minute, func() bool { return joiner.st.Stats().Chunks == 1 })
+		require.EqualValues(t, 1, writes.Load())
+		require.EqualValues(t, 1, reads.Load())
 	})
 }

@@ -36,11 +36,7 @@ func (r *dataReplica) do(effect data.Effect) {
 		r.writeFrame(e)
 		end()
 	case data.PersistSeal:
-		seal := st.SealCold
-		if cfg := r.config(); cfg.Reader(e.Header.ID) == r.addr.replica {
-			seal = st.Seal
-		}
-		seal(r.key, e.Header, e.Sums, r.durable(e.Token))
+		r.seal(e)
 	case data.Release:
 		st.Release(r.key, e.Chunk)
 	case data.MakeClone:
@@ -63,9 +59,9 @@ func (r *dataReplica) do(effect data.Effect) {
 		}
 		r.send(e.Env)
 	case data.AskTurn:
-		r.disk.pacer.ask(r, e.ID, int(e.Bytes))
+		r.disk.sched.Ask(r, e.ID, int(e.Bytes))
 	case data.EndTurn:
-		r.disk.pacer.end(r, e.ID)
+		r.disk.sched.End(r, e.ID)
 	case data.Reply:
 		if ch, ok := r.waiting[e.ID]; ok {
 			delete(r.waiting, e.ID)
@@ -84,6 +80,17 @@ func (r *dataReplica) durable(token uint64) func(error) {
 	return r.notify(func() any { return data.Durable{Token: token} })
 }
 
+func (r *dataReplica) seal(e data.PersistSeal) {
+	id, seal, done := e.Header.ID, r.disk.st.SealCold, r.durable(e.Token)
+	if cfg := r.config(); cfg.Reader(id) == r.addr.replica {
+		seal = r.disk.st.Seal
+	}
+	if _, isRebuilt := r.rebuilt.Load(id); !isRebuilt && !r.core.IsCopying(id) {
+		done = r.countWrite(int(e.Header.Size), done)
+	}
+	seal(r.key, e.Header, e.Sums, done)
+}
+
 func (r *dataReplica) writeFrame(e data.WriteFrame) {
 	sums, err := r.disk.st.WriteFrame(r.key, e.Chunk, e.Offset, e.Bytes, r.frames.NoteWrite(e))
 	if err != nil {
@@ -92,11 +99,7 @@ func (r *dataReplica) writeFrame(e data.WriteFrame) {
 	}
 	if r.core.IsCopying(e.Chunk) {
 		r.countCopied(len(e.Bytes))
-		if r.disk.pacer.isYielding() && r.urgency() != urgencyBlocked { // a batch would undo the short turns
-			r.disk.st.RequestFlush(r.key, e.Chunk)
-		}
-	} else if rebuilt := r.rebuilt.Load(); rebuilt == nil || *rebuilt != e.Chunk {
-		r.node.load.requests.Add(1)
+		r.disk.sched.Receive(r, r.core.TurnOf(e.Chunk), len(e.Bytes))
 	}
 	if sums != nil {
 		r.local = append(r.local, data.Computed{Chunk: e.Chunk, Sums: sums})
@@ -138,6 +141,9 @@ func (r *dataReplica) read(e data.ReadChunk) {
 		r.handleReadError(e.Chunk, err)
 	case !e.NoBytes:
 		from, until := e.Span(info.Header.Size)
+		if e.Paced {
+			defer r.awaitRead(int(until - from))()
+		}
 		b, offset = make([]byte, until-from), from
 		err = r.readChunk(r.readerForCopy(info.Header), e.Chunk, b, offset)
 	}
@@ -151,8 +157,8 @@ func (r *dataReplica) read(e data.ReadChunk) {
 	r.box.Post(data.ChunkRead{ID: e.ID, Chunk: info.Chunk, Offset: offset, Bytes: b, Err: r.asRefusal(err)})
 }
 
-// readerForCopy bypasses the page cache, which would read ahead far more than a turn, and evict what clients read. Small chunks
-// use the cache, because they would otherwise need a seek each.
+// readerForCopy bypasses the page cache, which would evict what clients read. Small chunks use the cache, because
+// they would otherwise need a seek each.
 func (r *dataReplica) readerForCopy(h data.Header) chunkReader {
 	if h.Size < chain.MaxFrame {
 		return r.disk.st.ReadChunk

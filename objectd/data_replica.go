@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -29,10 +30,8 @@ type dataReplica struct {
 	// hasExtra is data.Replica.MayHaveExtraChunks. wasComplete is set once the replica has had all chunks, or has
 	// been a joiner, since the node started.
 	hasExtra, wasComplete atomic.Bool
-	// rebuilt is the shard that the audit is writing, or nil. Its frames are no client load.
-	rebuilt atomic.Pointer[chain.ChunkID]
-	// decoded is the number of bytes of the current shard that the audit has decoded.
-	decoded atomic.Int64
+	// rebuilt has the ids of the shards that the audit is writing. They are no work of clients.
+	rebuilt sync.Map
 
 	// Only the actor's goroutine uses the fields below.
 	waiting map[uint64]chan<- error
@@ -111,9 +110,6 @@ func (r *dataReplica) serve(item any) {
 		it <- r.core.Status()
 	case data.Tick:
 		r.ticking.Store(false)
-		r.step(it)
-	case data.Deliver:
-		r.heedSource(&it.Env)
 		r.step(it)
 	case data.Durable:
 		r.markDurable(it.Token)
@@ -279,7 +275,7 @@ func (n *Node) ReadChunk(ctx context.Context, c chain.ChainID, id chain.ReplicaI
 		return err
 	}
 	defer r.disk.leave()
-	n.load.requests.Add(1)
+	defer r.disk.sched.Leave(r.beginRead(len(p)))
 	err := r.readChunk(r.disk.st.ReadChunk, chunk, p, off)
 	switch {
 	case err == nil:

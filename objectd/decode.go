@@ -1,7 +1,6 @@
 package objectd
 
 import (
-	"context"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -11,6 +10,7 @@ import (
 	"catena/chain/data"
 	"catena/chain/wire"
 	"catena/objectd/erasure"
+	"catena/objectd/internal/sched"
 )
 
 // This file restores a shard from the other positions of its coding group.
@@ -29,8 +29,7 @@ func (f *copyFinder) readSibling(position chain.ChainID, q wire.CopyRequest, eve
 		}
 	}
 	if isRemote && m.IsLive(at) {
-		c, err := callPeer(f.background, f.nodeView, peerTimeout, func(ctx context.Context, p Peers) (Copy, error) { return p.ReadCopy(ctx, at, position, q) })
-		if err == nil && isWhole(c) {
+		if c, err := f.readRemote(at, position, q); err == nil && isWhole(c) {
 			return c, true
 		}
 	}
@@ -53,9 +52,9 @@ func availableOf(m *chain.Map, positions []chain.ChainID) []chain.ChainID {
 }
 
 // readStripe returns the same range of K other shards of a chunk, indexed by their numbers. It reads more only after a failure.
-func (f *copyFinder) readStripe(c *chain.Config, h data.Header, off, length uint32) (shards [][]byte, ok bool) {
+func (f *copyFinder) readStripe(c *chain.Config, h data.Header, off, length uint32, u sched.Urgency) (shards [][]byte, ok bool) {
 	shards = make([][]byte, c.Shard.Code.Width())
-	q, lacking := wire.CopyRequest{Chunk: h.ID, Offset: off, Length: length}, int(c.Shard.Code.K)
+	q, lacking := wire.CopyRequest{Chunk: h.ID, Offset: off, Length: length, Urgency: uint8(u)}, int(c.Shard.Code.K)
 	for _, everywhere := range []bool{false, true} {
 		left := slices.DeleteFunc(f.siblingsInOrder(c), func(id chain.ChainID) bool { return shards[id-c.Group()] != nil })
 		for lacking > 0 && len(left) > 0 {
@@ -82,8 +81,8 @@ func (f *copyFinder) readStripe(c *chain.Config, h data.Header, off, length uint
 
 // decodeRange restores a range of a position's shard into p. If that fails, it tries each block alone, because the other shards
 // may be damaged in different places. As a last resort, it reads the block from any copy of the shard itself.
-func (f *copyFinder) decodeRange(c *chain.Config, h data.Header, p []byte, off uint32) error {
-	if shards, ok := f.readStripe(c, h, off, uint32(len(p))); ok {
+func (f *copyFinder) decodeRange(c *chain.Config, h data.Header, p []byte, off uint32, u sched.Urgency) error {
+	if shards, ok := f.readStripe(c, h, off, uint32(len(p)), u); ok {
 		return erasure.Decode(c.Shard.Code, shards, int(c.Shard.Number), p)
 	}
 	if len(p) <= data.BlockSize {
@@ -95,7 +94,7 @@ func (f *copyFinder) decodeRange(c *chain.Config, h data.Header, p []byte, off u
 		return nil
 	}
 	for block := range slices.Chunk(p, data.BlockSize) {
-		if err := f.decodeRange(c, h, block, off); err != nil {
+		if err := f.decodeRange(c, h, block, off, u); err != nil {
 			return err
 		}
 		off += uint32(len(block))

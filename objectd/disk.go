@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"catena/chain"
+	"catena/objectd/internal/sched"
 	"catena/objectd/scrub"
 	"catena/objectd/store"
 	"catena/objectd/vfs"
@@ -72,8 +73,8 @@ type disk struct {
 	speed slowness
 	// suspects has the chunks and payloads whose copy on this disk was found damaged.
 	suspects suspectSet
-	// pacer decides when the joiners on the disk copy, and copies measures how fast they are.
-	pacer  pacer
+	// sched decides when copies use the disk, and copies measures how fast it receives them.
+	sched  sched.Disk
 	copies copies
 	// scrubber is nil until it has loaded its state.
 	scrubber atomic.Pointer[scrub.Scrubber]

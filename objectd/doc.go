@@ -22,7 +22,7 @@
 // Coding groups: the audit of a position restores missing shards (rebuild.go) by decoding them from the other
 // positions (decode.go). A repair decodes only the damaged blocks (shardrepair.go).
 //
-// Joiners: each disk hands out turns to copy, and slows them down while clients use the cluster (pacer.go,
+// Joiners: each disk hands out turns to copy, and so divides its time between them and the clients (turns.go,
 // DESIGN.md). copies.go reports what the replicas hold, and how fast they are filled.
 //
 // Cluster: audits, removals and repairs reach other nodes through Peers (peers.go). They ask

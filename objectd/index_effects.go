@@ -58,8 +58,7 @@ func (r *indexReplica) do(effect index.Effect) {
 	switch e := effect.(type) {
 	case index.PersistEntry:
 		r.waiting.assignToken(e.Token)
-		r.countEntry(e.Entry)
-		st.Append(r.durable(e.Token), store.Entry(r.key, e.Entry))
+		st.Append(r.countEntry(e.Entry, r.durable(e.Token)), store.Entry(r.key, e.Entry))
 	case index.PersistState:
 		r.pending[e.Token] = e.State.Config.Epoch
 		r.updateConfig(e.State.Config) // it may come from a neighbour, while no map arrives
@@ -91,6 +90,7 @@ func (r *indexReplica) do(effect index.Effect) {
 			}
 		}
 		id := e.ID
+		r.disk.sched.Receive(r, snapshotID, 0)
 		r.pace.hasMore = e.Page.Next != nil
 		st.InstallPage(r.key, e.Page, r.notify(func() any { return index.PageInstalled{ID: id} }))
 	case index.EndInstall:
@@ -155,6 +155,7 @@ func (r *indexReplica) publish(s index.Serve) {
 func (r *indexReplica) readPage(e index.ReadPage) {
 	var page index.Page
 	if r.retryRead(func() (err error) {
+		defer r.awaitRead(pageBytes)()
 		page, err = r.disk.st.ReadPage(r.key, e.From, pageRows, pageBytes)
 		return err
 	}) {

@@ -155,9 +155,6 @@ func (r *indexReplica) serve(item any) {
 		r.markDurable(it.Token)
 		r.waiting.markDurable(it.Token)
 		r.step(it)
-	case index.Deliver:
-		r.heedSource(&it.Env)
-		r.step(it)
 	case index.PageInstalled:
 		r.pageInstalled(it)
 	case pageTurn:

@@ -4,12 +4,13 @@ import (
 	"sync/atomic"
 
 	"catena/chain/index"
+	"catena/objectd/internal/sched"
 )
 
 // A joiner of an index chain requests the next page of a snapshot once the previous page is installed. To pace it, the driver
 // withholds PageInstalled from the state machine until the next turn. The source chooses the size of a page.
 
-// snapshotID identifies a snapshot to the pacer. A replica has only one snapshot, and no chunk has this id.
+// snapshotID identifies a snapshot to the scheduler. A replica has only one snapshot, and no chunk has this id.
 const snapshotID = 0
 
 // snapshotPace is the state of a paced snapshot. Only the actor's goroutine uses it, except for isLate.
@@ -50,33 +51,34 @@ func (s *snapshotPace) noteEntry(e *index.Entry) {
 }
 
 // countEntry counts a new entry in the log. A joiner's entries may be old, so they do not count as client load.
-func (r *indexReplica) countEntry(e *index.Entry) {
+func (r *indexReplica) countEntry(e *index.Entry, done func(error)) func(error) {
 	if isJoining(r) {
 		r.pace.noteEntry(e)
-	} else {
-		r.node.load.requests.Add(1)
+		return done
 	}
+	return r.countWrite(len(e.Body)+len(e.Payload), done)
 }
 
-func (r *indexReplica) urgency() urgency {
+// Rank implements sched.Copier.
+func (r *indexReplica) Rank() (u sched.Urgency, isTablet bool) {
 	if r.pace.isLate.Load() {
-		return urgencyBlocked
+		return sched.Blocked, true
 	}
-	c := r.config()
-	return urgencyOf(&c)
+	return r.actor.Rank()
 }
 
-func (r *indexReplica) beginTurn(uint64, int) { r.box.Post(pageTurn{}) }
+// BeginTurn implements sched.Copier.
+func (r *indexReplica) BeginTurn(uint64, int) { r.box.Post(pageTurn{}) }
 
 // pageInstalled ends the turn of a page, and waits for the next one.
 func (r *indexReplica) pageInstalled(ev index.PageInstalled) {
 	if !r.pace.hasMore {
-		r.disk.pacer.end(r, snapshotID)
+		r.disk.sched.End(r, snapshotID)
 		r.step(ev)
 		return
 	}
 	r.pace.installed = &ev
-	r.disk.pacer.ask(r, snapshotID, pageBytes)
+	r.disk.sched.Ask(r, snapshotID, pageBytes)
 }
 
 // requestNextPage uses a turn. The machine ignores the event if the snapshot has started over.

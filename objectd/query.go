@@ -51,7 +51,9 @@ func (n *Node) Query(ctx context.Context, c chain.ChainID, id chain.ReplicaID, q
 	if !ok {
 		return tablet.Result{}, n.noReplica(c)
 	}
-	n.load.countQuery(q)
+	if isFromClient(q) {
+		defer r.disk.sched.Leave(r.beginRead(0))
+	}
 	mine := *q // because the caller may change its query after an early return
 	return await(ctx, &r.actor, func() (tablet.Result, error) { return r.query(mine) })
 }

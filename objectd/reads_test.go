@@ -75,7 +75,7 @@ func TestDiskWithALongQueueOfReadsDoesNotFail(t *testing.T) {
 func TestScrubNoticesTheReadsOfClients(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		withReads(t, func() {}, func(n *Node, read func()) {
-			target := scrubTarget{node: n}
+			target := scrubTarget{node: n, disk: n.disks()[disk1(0)]}
 			synctest.Wait()
 			for range minBusyRequests {
 				require.False(t, target.IsBusy())

@@ -4,15 +4,18 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
-	"math"
 	"slices"
+	"sync"
 	"time"
 
 	"catena/chain"
 	"catena/chain/coded"
 	"catena/chain/data"
 	"catena/chain/wire"
+	"catena/objectd/internal/sched"
 	"catena/objectd/store"
+
+	"golang.org/x/sync/errgroup"
 )
 
 // The audit of a position compares its list with those of its siblings, and decodes the shards that it lacks. For an empty member,
@@ -21,16 +24,27 @@ import (
 // maxShared limits the size of shardPass.shared.
 const maxShared = 1 << 14
 
+// maxDecoding is the number of shards that a pass restores at a time, so that reads and writes overlap, and shards share their syncs.
+const maxDecoding = 16
+
 // shardPass is the state of one comparison of a position with its siblings.
 type shardPass struct {
 	*auditPass
 	member *dataReplica
-	// shared maps content that several chunks share to a restored shard with that content.
-	shared map[string]chain.ChunkID
-	turns  rebuildTurns
+
+	// mu guards the fields below, and the survey and results of auditPass.
+	mu sync.Mutex
+	// shared has the contents that several chunks share.
+	shared map[string]*sharedShard
 	// decoded and unrestored count successful and unsuccessful restores. Unlike auditPass.failed, unrestored includes shards that
 	// no object is known to need.
 	decoded, unrestored int
+}
+
+// sharedShard is a restored shard that others can clone. Its lock is held while it is decoded.
+type sharedShard struct {
+	sync.Mutex
+	id chain.ChunkID
 }
 
 // checkShards restores the shards that the head of a position lacks, and returns their number. It does nothing for other chains,
@@ -43,8 +57,7 @@ func (p *auditPass) checkShards() (int, error) {
 	if member == nil {
 		return 0, errMemberDown
 	}
-	s := &shardPass{auditPass: p, member: member, shared: map[string]chain.ChunkID{}}
-	s.turns = rebuildTurns{member: member, granted: make(chan int, 1)}
+	s := &shardPass{auditPass: p, member: member, shared: map[string]*sharedShard{}}
 	comparison, err := coded.Compare(p.Map(), p.chain, p.members)
 	for err == nil && !comparison.Done() {
 		err = s.checkPage(comparison)
@@ -73,15 +86,22 @@ func (s *shardPass) checkPage(comparison *coded.Comparison) error {
 		ids[i] = page[i].Header.ID
 	}
 	states, err := s.member.copyStates(s.background, ids)
+	if err != nil {
+		return err
+	}
+	restores, failed := errgroup.WithContext(context.Background())
+	restores.SetLimit(maxDecoding)
 	for i, state := range states {
-		if state == wire.CopyAbsent && err == nil && comparison.Needs(page[i], s.mayBeReferenced) {
-			err = s.restoreAbsent(page[i].Header, page[i].Holders)
+		if state == wire.CopyAbsent && failed.Err() == nil && comparison.Needs(page[i], s.mayBeReferenced) {
+			restores.Go(func() error { return s.restoreAbsent(page[i].Header, page[i].Holders) })
 		}
 	}
-	return err
+	return restores.Wait()
 }
 
 func (s *shardPass) mayBeReferenced(h data.Header) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	referenced, ok := s.survey.isReferenced(h)
 	return referenced || !ok
 }
@@ -93,6 +113,8 @@ func (s *shardPass) restoreAbsent(h data.Header, holders []chain.ChainID) error 
 	}
 	s.lacksChunks.Store(true)
 	err := s.restoreShard(h)
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	switch {
 	case err == nil:
 		s.decoded++
@@ -154,17 +176,31 @@ func (s *shardPass) restoreShard(h data.Header) error {
 		found, _ := s.finder.readSibling(id, wire.CopyRequest{Chunk: h.ID, NoBytes: true}, false)
 		return found.Chunk
 	})
-	if old, ok := s.shared[content]; ok {
-		err := s.ask(func(id uint64) data.Event { return data.Clone{ID: id, Epoch: s.epoch(), Header: h, Old: old} })
-		if err == nil {
+	old := s.sharedShard(content)
+	old.Lock()
+	defer old.Unlock()
+	if from := old.id; from != (chain.ChunkID{}) {
+		if s.ask(func(id uint64) data.Event { return data.Clone{ID: id, Epoch: s.epoch(), Header: h, Old: from} }) == nil {
 			return nil
 		}
 	}
 	err := s.decode(h)
-	if err == nil && content != "" && len(s.shared) < maxShared {
-		s.shared[content] = h.ID
+	if err == nil {
+		old.id = h.ID
 	}
 	return err
+}
+
+func (s *shardPass) sharedShard(content string) *sharedShard {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	shard := s.shared[content]
+	if shard == nil {
+		if shard = new(sharedShard); content != "" && len(s.shared) < maxShared {
+			s.shared[content] = shard
+		}
+	}
+	return shard
 }
 
 // siblingsPendingLast returns all siblings, not only those that the pass lists: it may have begun before K of them were fenced.
@@ -193,29 +229,39 @@ func sharedContent(code chain.Code, h data.Header, positions []chain.ChainID, de
 	return string(digest.Sum(nil))
 }
 
-// decode decodes a shard at the rate that the disk's pacer allows, and writes it. The last turn ends when the shard is durable.
+// decode decodes a shard in turns, and writes it. The last turn ends when the shard is durable.
 func (s *shardPass) decode(h data.Header) error {
-	defer s.turns.end()
-	defer s.member.decoded.Store(0)
-	b := make([]byte, h.Size)
-	for done := 0; done < len(b); {
-		size, err := s.turns.await(len(b) - done)
-		if err == nil {
-			err = s.finder.decodeRange(s.config, h, b[done:done+size], uint32(done))
+	d, w := s.member.disk, sched.NewWaiter(s.urgency)
+	defer d.sched.EndAll(w)
+	var b []byte
+	for done := 0; done < int(h.Size); done = len(b) {
+		d.sched.Ask(w, 0, int(h.Size)-done)
+		select {
+		case size := <-w.Turns:
+			b = append(b, make([]byte, size)...)
+		case <-d.failedCh:
+			return errMemberDown
+		case <-s.stop:
+			return errMemberDown
 		}
-		if err != nil {
+		if err := s.finder.decodeRange(s.config, h, b[done:], uint32(done), s.urgency()); err != nil {
 			return err
 		}
-		done += size
-		s.member.decoded.Store(int64(done))
-		s.member.countCopied(int(DecodeCost(int64(size))))
+		d.sched.Receive(w, 0, len(b)-done)
+		s.member.countCopied(len(b) - done)
 	}
 	return s.write(h, b)
 }
 
+// urgency ranks the rebuild. A group with only K complete positions cannot lose another one.
+func (s *shardPass) urgency() sched.Urgency {
+	spare := len(availableOf(s.Map(), s.config.Siblings())) - int(s.config.Shard.Code.K)
+	return sched.LastCopy + sched.Urgency(max(spare, 0))
+}
+
 func (s *shardPass) write(h data.Header, b []byte) error {
-	s.member.rebuilt.Store(&h.ID)
-	defer s.member.rebuilt.Store(nil)
+	s.member.rebuilt.Store(h.ID, true)
+	defer s.member.rebuilt.Delete(h.ID)
 	if err := s.ask(func(id uint64) data.Event { return data.Open{ID: id, Epoch: s.epoch(), Header: h} }); err != nil {
 		return err
 	}
@@ -235,47 +281,6 @@ func (s *shardPass) epoch() chain.Epoch { return s.member.config().Epoch }
 
 func (s *shardPass) ask(newEvent func(id uint64) data.Event) error {
 	return s.replicas.request(context.WithoutCancel(s.background), s.chain, s.member.addr.replica, newEvent)
-}
-
-// rebuildTurns takes the turns of a pass, which decodes one shard at a time.
-type rebuildTurns struct {
-	member *dataReplica
-	// granted receives the size of a turn that has begun.
-	granted chan int
-}
-
-// urgency implements copier. A group with only K complete positions cannot lose another one.
-func (t *rebuildTurns) urgency() urgency {
-	if c := t.member.config(); len(availableOf(t.member.node.Map(), c.Siblings())) <= int(c.Shard.Code.K) {
-		return urgencyLastCopy
-	}
-	return urgencyRepair
-}
-
-// beginTurn implements copier.
-func (t *rebuildTurns) beginTurn(_ uint64, bytes int) { t.granted <- bytes }
-
-// rebuildID identifies the shard in progress to the pacer. No chunk of a joiner has this id.
-const rebuildID = math.MaxUint64
-
-// await ends the previous turn, and returns the size of the next one.
-func (t *rebuildTurns) await(left int) (int, error) {
-	t.member.disk.pacer.ask(t, rebuildID, left)
-	select {
-	case size := <-t.granted:
-		return size, nil
-	case <-t.member.disk.failedCh:
-	case <-t.member.node.stop:
-	}
-	return 0, errMemberDown
-}
-
-func (t *rebuildTurns) end() {
-	t.member.disk.pacer.end(t, rebuildID)
-	select {
-	case <-t.granted: // await has given up
-	default:
-	}
 }
 
 // isRebuilding reports whether a replica is the member of a pending position.

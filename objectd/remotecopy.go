@@ -3,10 +3,12 @@ package objectd
 import (
 	"context"
 	"slices"
+	"time"
 
 	"catena/chain"
 	"catena/chain/data"
 	"catena/chain/wire"
+	"catena/objectd/internal/sched"
 	"catena/objectd/store"
 )
 
@@ -35,6 +37,9 @@ func (f *copyFinder) readLocal(on chain.ChainID, q wire.CopyRequest) (Copy, erro
 	case q.Length > 0:
 		found, ok = f.findCopy(on, q.Chunk, true)
 		if ok = ok && uint64(q.Offset)+uint64(q.Length) <= uint64(found.Chunk.Header.Size); ok && !q.NoBytes {
+			if cfg := f.chainConfig(on); q.Urgency > 0 && f.IsLocal(cfg.Tail().Store) {
+				defer f.disks()[cfg.Tail().Store].sched.Read(f.stop, sched.Urgency(q.Urgency), int(q.Length))()
+			}
 			found.Bytes = make([]byte, q.Length)
 			ok = f.readCopy(on, found.Chunk, found.Bytes, q.Offset)
 		}
@@ -50,6 +55,17 @@ func (f *copyFinder) readLocal(on chain.ChainID, q wire.CopyRequest) (Copy, erro
 	return found, nil
 }
 
+// rebuildTimeout is peerTimeout for the read of a rebuild, which waits for its turns at the disk and on the link.
+const rebuildTimeout = 30 * time.Second
+
+func (f *copyFinder) readRemote(at chain.StoreID, on chain.ChainID, q wire.CopyRequest) (Copy, error) {
+	timeout := peerTimeout
+	if q.Urgency > 0 {
+		timeout = rebuildTimeout
+	}
+	return callPeer(f.background, f.nodeView, timeout, func(ctx context.Context, p Peers) (Copy, error) { return p.ReadCopy(ctx, at, on, q) })
+}
+
 // fetch returns the first copy from another node that accept allows. It asks who has one before it asks for bytes, so a
 // node that is down delays it only briefly.
 func (f *copyFinder) fetch(on chain.ChainID, q wire.CopyRequest, accept func(Copy) bool) (found Copy, ok bool) {
@@ -58,7 +74,7 @@ func (f *copyFinder) fetch(on chain.ChainID, q wire.CopyRequest, accept func(Cop
 	broadcast(f.nodeView, func(ctx context.Context, p Peers, at chain.StoreID) (Copy, error) {
 		return p.ReadCopy(ctx, at, on, locate)
 	}, func(at chain.StoreID, _ Copy) bool {
-		c, err := callPeer(f.background, f.nodeView, peerTimeout, func(ctx context.Context, p Peers) (Copy, error) { return p.ReadCopy(ctx, at, on, q) })
+		c, err := f.readRemote(at, on, q)
 		if ok = err == nil && accept(c); ok {
 			found = c
 		}

@@ -73,7 +73,7 @@ type scrubTarget struct {
 	disk *disk
 }
 
-func (t scrubTarget) IsBusy() bool { return t.node.load.isBusy() }
+func (t scrubTarget) IsBusy() bool { return t.node.load.isBusy() || t.disk.sched.IsCopying() }
 
 func (t scrubTarget) Faults() scrub.Faults {
 	return scrub.Faults{Failures: t.disk.incarnation - 1, DamagedReads: t.DamagedReads()}

@@ -7,6 +7,7 @@ import (
 	"catena/chain/data"
 	"catena/chain/wire"
 	"catena/objectd/erasure"
+	"catena/objectd/internal/sched"
 	"catena/objectd/store"
 )
 
@@ -18,7 +19,7 @@ import (
 // a chain that is not a position.
 func (f *copyFinder) decodeBlock(on chain.ChainID, c data.Chunk, p []byte, off uint32) bool {
 	cfg := f.chainConfig(on)
-	if cfg.Kind != chain.KindCoded || f.decodeRange(&cfg, c.Header, p, off) != nil {
+	if cfg.Kind != chain.KindCoded || f.decodeRange(&cfg, c.Header, p, off, sched.Blocked) != nil {
 		return false
 	}
 	i := int(off / data.BlockSize)

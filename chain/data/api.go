@@ -279,6 +279,8 @@ type (
 		Chunk         chain.ChunkID
 		From, Until   uint32
 		NoBytes, Lost bool
+		// Paced is MsgFetch.Paced.
+		Paced bool
 	}
 	// AskTurn requests a turn for a copy that still needs Bytes bytes; Turn is the response. It also ends the previous turn with this
 	// ID. It is emitted only if Config.Paced is set.

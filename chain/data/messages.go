@@ -150,6 +150,8 @@ type (
 		Chunk       chain.ChunkID
 		From, Until uint32
 		NoBytes     bool
+		// Paced is set if the copy takes turns. No client waits for it, so the source may let it wait too.
+		Paced bool
 	}
 	// MsgPiece is the response to MsgFetch, in pieces of at most chain.MaxFrame. If the chunk
 	// cannot be read, Kind is RefusedGone or RefusedFailed. Lost is set if the sender has no source for an

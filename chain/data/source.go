@@ -133,7 +133,7 @@ func (r *Replica) readFor(l *link, m MsgFetch) {
 		}
 	}
 	r.reqs++
-	read := ReadChunk{ID: r.reqs, Chunk: m.Chunk, From: m.From, Until: m.Until, NoBytes: m.NoBytes, Lost: r.doesWithout(m.Chunk)}
+	read := ReadChunk{ID: r.reqs, Chunk: m.Chunk, From: m.From, Until: m.Until, NoBytes: m.NoBytes, Lost: r.doesWithout(m.Chunk), Paced: m.Paced}
 	r.source.reads[r.reqs] = reading{to: l, req: m.Req, read: read}
 	r.emit(read)
 }

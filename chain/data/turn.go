@@ -1,5 +1,7 @@
 package data
 
+import "catena/chain"
+
 // This file lets the driver pace the copies of a joiner's scan. Such a copy requests bytes only in a turn, and the driver
 // decides when the turn begins and how many bytes it covers. Other copies never wait, because clients may wait for them.
 //
@@ -19,6 +21,14 @@ func (r *Replica) fetch(c *chunkCopy) {
 
 func (r *Replica) askTurn(c *chunkCopy) {
 	r.emit(AskTurn{ID: c.turn, Bytes: c.want.Header.Size - c.got})
+}
+
+// TurnOf returns the ID with which the copy of a chunk asks for turns, or 0.
+func (r *Replica) TurnOf(id chain.ChunkID) uint64 {
+	if c := r.copies[id]; c != nil {
+		return c.turn
+	}
+	return 0
 }
 
 // awaitsTurn reports whether a copy has received all the bytes it requested and needs more.

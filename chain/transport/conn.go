@@ -50,6 +50,7 @@ type conn struct {
 	err         error     // set by drop; nothing is queued afterwards
 	queue       list.List // of *outgoing
 	queuedBytes int
+	background  backgroundQueue
 	urgent      []frame       // pings, cancellations and refusals; they overtake the queue
 	room        chan struct{} // closed when the queue has room again; nil if nobody waits
 
@@ -218,5 +219,7 @@ func (c *conn) drop(err error) {
 			c.e.metrics.drop(c.lane, dropUnreachable)
 		}
 	}
+	c.background = backgroundQueue{}
+	c.signalRoom()
 	close(c.done)
 }

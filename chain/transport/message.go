@@ -52,6 +52,8 @@ type Message struct {
 	// OnWritten is optional. The connection's writer calls it once it no longer uses Head and Payload, so
 	// they may be reused. It is not called for a message that is dropped. It must not block.
 	OnWritten func()
+	// Background is optional, and is not sent. The request of a call ignores it.
+	Background Background
 }
 
 func (m *Message) validate() error {

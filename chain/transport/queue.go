@@ -19,17 +19,19 @@ type outgoing struct {
 	call *pendingCall // set if the frame is a call
 }
 
+func (o *outgoing) isBackground() bool { return o.call == nil && o.Background.Share > 0 }
+
 // offer queues a frame if there is room, and reports whether there was.
 func (c *conn) offer(f frame) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	switch {
+	switch o := (&outgoing{frame: f}); {
 	case c.err != nil:
 		c.e.metrics.drop(c.lane, dropUnreachable)
-	case c.isFull():
+	case c.isFull(o):
 		c.e.metrics.drop(c.lane, dropFull)
 	default:
-		c.enqueue(&outgoing{frame: f})
+		c.enqueue(o)
 		return true
 	}
 	return false
@@ -45,7 +47,7 @@ func (c *conn) put(ctx context.Context, o *outgoing) error {
 			return ctx.Err()
 		case c.err != nil:
 			return c.err
-		case !c.isFull():
+		case !c.isFull(o):
 			c.enqueue(o)
 			return nil
 		case c.room == nil:
@@ -82,18 +84,37 @@ func (c *conn) next() (frame, bool) {
 		c.urgent = c.urgent[1:]
 		return f, true
 	}
-	if c.queue.Len() == 0 {
+	first, size := c.queue.Front(), 0
+	if first != nil {
+		size = first.Value.(*outgoing).size()
+	}
+	switch {
+	case c.background.goesBefore(size):
+		c.signalRoom()
+		return c.background.pop(), true
+	case first == nil:
 		return frame{}, false
 	}
-	return c.dequeue(c.queue.Front()).frame, true
+	return c.dequeue(first).frame, true
 }
 
 // The callers of the remaining methods hold c.mu.
 
 // isFull ignores the size of the next frame, so that small frames cannot starve a large one.
-func (c *conn) isFull() bool { return c.queuedBytes >= c.e.cfg.QueueBytes }
+func (c *conn) isFull(o *outgoing) bool {
+	if o.isBackground() {
+		return c.background.bytes >= backgroundRoom*c.e.cfg.QueueBytes
+	}
+	return c.queuedBytes >= c.e.cfg.QueueBytes
+}
 
 func (c *conn) enqueue(o *outgoing) {
+	c.proven.Store(true)
+	c.wakeWriter()
+	if o.isBackground() {
+		c.background.push(o.frame)
+		return
+	}
 	element := c.queue.PushBack(o)
 	c.queuedBytes += o.size() + queueOverhead
 	if o.call != nil {
@@ -101,8 +122,6 @@ func (c *conn) enqueue(o *outgoing) {
 		o.id, o.call.id, o.call.queued = c.lastID, c.lastID, element
 		c.calls[o.id] = o.call
 	}
-	c.proven.Store(true)
-	c.wakeWriter()
 }
 
 func (c *conn) dequeue(element *list.Element) *outgoing {
@@ -111,11 +130,17 @@ func (c *conn) dequeue(element *list.Element) *outgoing {
 	if o.call != nil {
 		o.call.queued = nil
 	}
-	if c.room != nil && !c.isFull() {
+	if !c.isFull(o) {
+		c.signalRoom()
+	}
+	return o
+}
+
+func (c *conn) signalRoom() {
+	if c.room != nil {
 		close(c.room)
 		c.room = nil
 	}
-	return o
 }
 
 func (c *conn) wakeWriter() {

@@ -140,6 +140,7 @@ func msgFetch(v *codec.Visitor, m *data.MsgFetch) {
 	codec.Uint(v, 3, &m.From)
 	v.Bool(4, &m.NoBytes)
 	codec.Uint(v, 5, &m.Until)
+	v.Bool(6, &m.Paced)
 }
 
 func msgPiece(v *codec.Visitor, m *data.MsgPiece) {

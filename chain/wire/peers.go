@@ -82,6 +82,8 @@ type CopyRequest struct {
 	// Offset and Length select a range of a chunk, unless Length is 0. The rest of the copy may be damaged. Below
 	// chain.FeatureCoding, the range is at most one block.
 	Offset, Length uint32
+	// Urgency is set by a rebuild, whose reads take turns. It is the number of further failures that would lose the group.
+	Urgency uint8
 }
 
 // CheckDisks asks the node of a store which of its disks work. The reply has Disks.
@@ -140,6 +142,7 @@ func copyRequest(v *codec.Visitor, q *CopyRequest) {
 	v.Bool(3, &q.NoBytes)
 	codec.Uint(v, 4, &q.Offset)
 	codec.Uint(v, 5, &q.Length)
+	codec.Uint(v, 6, &q.Urgency)
 }
 
 func diskState(v *codec.Visitor, d *DiskState) {

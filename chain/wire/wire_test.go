@@ -232,20 +232,34 @@ func TestUnknownFieldsAreIgnored(t *testing.T) {
 	}
 }
 
+// The file has a sample of each message as it is now, and keeps those of earlier releases.
 func TestGolden(t *testing.T) {
 	const path = "testdata/messages.golden"
 	all := samples(0)
-	var got []string
-	for _, name := range slices.Sorted(maps.Keys(all)) {
-		head, payload := encodeAny(t, all[name])
-		got = append(got, strings.TrimSpace(fmt.Sprintln(name, hex.EncodeToString(head), hex.EncodeToString(payload))))
+	format := func(name string, x any) string {
+		head, payload := encodeAny(t, x)
+		return strings.TrimSpace(fmt.Sprintln(name, hex.EncodeToString(head), hex.EncodeToString(payload)))
 	}
-	if *update {
-		require.NoError(t, os.WriteFile(path, []byte(strings.Join(got, "\n")+"\n"), 0o644))
-	}
-	want, err := os.ReadFile(path)
+	file, err := os.ReadFile(path)
 	require.NoError(t, err)
-	require.Equal(t, strings.Split(strings.TrimSpace(string(want)), "\n"), got, "the format has changed: see FORMAT.md")
+	lines := strings.Split(strings.TrimSpace(string(file)), "\n")
+	for _, line := range lines {
+		fields := strings.Split(line+" ", " ")
+		head, err := hex.DecodeString(fields[1])
+		require.NoError(t, err)
+		payload, err := hex.DecodeString(fields[2])
+		require.NoError(t, err)
+		x, err := decodeLike(all[fields[0]], head, payload)
+		require.NoError(t, err, fields[0])
+		require.Equal(t, line, format(fields[0], x), "a field has changed its meaning")
+	}
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		if line := format(name, all[name]); !slices.Contains(lines, line) {
+			require.True(t, *update, "the format of %s has changed: see FORMAT.md", name)
+			file = append(file, line+"\n"...)
+			require.NoError(t, os.WriteFile(path, file, 0o644))
+		}
+	}
 }
 
 // FuzzDecode checks that no input causes a panic, and that what was decoded can be sent on.

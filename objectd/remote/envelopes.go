@@ -6,11 +6,13 @@ import (
 	"catena/chain"
 	"catena/chain/transport"
 	"catena/chain/wire"
+	"catena/objectd/internal/sched"
 )
 
 // sendEnvelope sends an envelope to the node of its receiver. It may drop it: the machines resend.
 func (r *Router) sendEnvelope(env chain.Envelope) {
-	node, known := r.routes.Load().nodes[env.To.Store]
+	rt := r.routes.Load()
+	node, known := rt.nodes[env.To.Store]
 	if !known || node == r.self {
 		return
 	}
@@ -19,13 +21,17 @@ func (r *Router) sendEnvelope(env chain.Envelope) {
 		r.warn(node, err)
 		return
 	}
-	lane := transport.LaneIndex
-	if wire.IsBulk(env) {
-		lane = transport.LaneData
-	}
 	// A payload is part of a chunk, and every replica verifies a chunk's checksums before it seals it.
 	// A resent frame may still be queued when its writer reuses the bytes. The receiver ignores that duplicate.
 	msg := transport.Message{Head: head, Payload: payload, Checked: true}
+	lane := transport.LaneIndex
+	if wire.IsBulk(env) {
+		lane = transport.LaneData
+		// All bulk messages to a joiner are one flow, because a link takes a message that was overtaken for lost.
+		if c, _ := rt.config(env.Chain); c.IsSyncing(env.To) {
+			msg.Background = rt.background(env.Chain, sched.UrgencyOf(&c))
+		}
+	}
 	r.cfg.Endpoint.Send(transport.Request{To: node, Lane: lane, Service: serviceEnvelope, Message: msg})
 }
 

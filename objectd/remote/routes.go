@@ -4,6 +4,8 @@ import (
 	"errors"
 
 	"catena/chain"
+	"catena/chain/transport"
+	"catena/objectd/internal/sched"
 )
 
 // routes is what a router knows about the cluster. It is immutable.
@@ -22,6 +24,17 @@ func (rt *routes) config(id chain.ChainID) (chain.Config, bool) {
 	}
 	return rt.cmap.Config(id)
 }
+
+// background returns how a copy for a chain shares a link with clients.
+func (rt *routes) background(id chain.ChainID, u sched.Urgency) transport.Background {
+	if rt.cmap == nil {
+		return transport.Background{}
+	}
+	return transport.Background{Flow: uint64(id), Share: min(u.Share(rt.cmap.Repair), maxLinkShare)}
+}
+
+// maxLinkShare leaves a part of each link to other chains, whose members would otherwise report each other as unreachable.
+const maxLinkShare = 0.8
 
 // Map returns the newest map, or nil before the first one. Where a replica has refused a call with a
 // newer configuration, the map has that one. It may also have newer tablets.

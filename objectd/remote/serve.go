@@ -9,6 +9,7 @@ import (
 	"catena/chain"
 	"catena/chain/transport"
 	"catena/chain/wire"
+	"catena/objectd/internal/sched"
 
 	"golang.org/x/sync/semaphore"
 )
@@ -41,6 +42,9 @@ func (r *Router) handle(ctx context.Context, from transport.Peer, in transport.M
 	if _, ok := req.Call.(wire.ReadChunk); ok && len(reply.Bytes) > 0 {
 		buffer := reply.Bytes
 		out.OnWritten = func() { transport.PutBuffer(buffer) }
+	}
+	if q, ok := req.Call.(wire.CopyRequest); ok && q.Urgency > 0 {
+		out.Background = r.routes.Load().background(req.Chain, sched.Urgency(q.Urgency))
 	}
 	return out, nil
 }

@@ -23,6 +23,8 @@ type Cluster struct {
 	isChainDown map[chain.ChainID]bool
 	contents    map[replicaKey]objectd.Contents
 	rates       map[chain.StoreID]objectd.CopyRate
+	// cap is chain.RepairSettings.Cap.
+	cap int64
 }
 
 type replicaKey struct {
@@ -41,6 +43,7 @@ func New(st *master.Status, m *chain.Map, reports []objectd.CopyReport) *Cluster
 	}
 	if m != nil {
 		maps.Copy(c.chains, m.Chains)
+		c.cap = m.Repair.Cap
 	}
 	for i := range st.Below {
 		c.isChainDown[st.Below[i].Config.Chain] = st.Below[i].Down

@@ -18,7 +18,7 @@ const (
 	Measured Basis = "measured"
 	// Measuring means that copies have not yet settled on a rate, and no store has a better one.
 	Measuring Basis = "measuring"
-	// Earlier means that no copy has run for long enough. The rates are those of the last ones under a similar load.
+	// Earlier means that no copy has run for long enough. The rates are those of the last ones.
 	Earlier Basis = "earlier"
 	// Assumed means that no store has measured a rate since its start.
 	Assumed Basis = "assumed"
@@ -26,11 +26,8 @@ const (
 	Stalled Basis = "stalled"
 )
 
-// The assumed rates of one store, in bytes per second. They suit a hard disk or a gigabit link.
-const (
-	assumedRate         = 80 << 20
-	assumedYieldingRate = objectd.InitialPace
-)
+// assumedRate is the rate of one store, in bytes per second. It suits a hard disk or a gigabit link.
+const assumedRate = 80 << 20
 
 // Estimate is how long some moves take. It is zero if there are none.
 type Estimate struct {
@@ -69,22 +66,18 @@ func (c *Cluster) Estimate(moves []state.Move) Estimate {
 
 // concurrent returns the estimate for moves that do not wait for each other.
 //
-// The stores that receive copies limit the speed. While they yield to clients, each has its own pace, and the last one
+// The stores that receive copies limit the speed. Under a cap, or while they yield to clients, each has its own rate, and the last one
 // determines the time. Otherwise they may also share a limit, such as a link or a source, and the others speed up when one is
 // done. That is unknown, so the estimate is the geometric mean of both cases.
 func (c *Cluster) concurrent(moves []state.Move) (e Estimate) {
 	if len(moves) == 0 {
 		return e
 	}
-	// left and total weight decoded bytes by objectd.DecodeCost, as the rates do.
-	left, waits, total := map[chain.StoreID]int64{}, map[chain.StoreID]int64{}, int64(0)
+	left, waits := map[chain.StoreID]int64{}, map[chain.StoreID]int64{}
 	for _, m := range moves {
 		bytes := c.bytesLeft(m)
-		if e.Bytes += bytes; isRebuild(m) {
-			bytes = objectd.DecodeCost(bytes)
-		}
 		waits[m.To] = max(waits[m.To], m.WaitSeconds)
-		left[m.To], total = left[m.To]+bytes, total+bytes
+		left[m.To], e.Bytes = left[m.To]+bytes, e.Bytes+bytes
 	}
 	usual := c.usualRate(left)
 	e.Basis, e.Yields = usual.basis, usual.yields
@@ -95,14 +88,17 @@ func (c *Cluster) concurrent(moves []state.Move) (e Estimate) {
 			return Estimate{Bytes: e.Bytes, Basis: Stalled}
 		}
 		rate := usual.expectedRate(r)
+		if c.cap > 0 && !r.Current {
+			rate = min(rate, float64(c.cap))
+		}
 		longest, together = max(longest, float64(bytes)/rate), together+rate
 		if waits[id] > 0 {
 			afterWait = max(afterWait, float64(waits[id])+float64(bytes)/rate)
 		}
 	}
 	seconds := longest
-	if !e.Yields {
-		seconds = math.Sqrt(longest * float64(total) / together)
+	if !e.Yields && c.cap == 0 {
+		seconds = math.Sqrt(longest * float64(e.Bytes) / together)
 	}
 	// Rounding up allows for the changes of members after the last copy, which take about half a second.
 	e.Seconds = max(int64(math.Ceil(max(seconds, afterWait))), 1)
@@ -182,9 +178,6 @@ func (c *Cluster) usualRate(targets map[chain.StoreID]int64) storeRate {
 		if len(rates[basis]) > 0 {
 			return storeRate{mean(rates[basis]), basis, yields}
 		}
-	}
-	if yields {
-		return storeRate{assumedYieldingRate, Assumed, yields}
 	}
 	return storeRate{assumedRate, Assumed, yields}
 }

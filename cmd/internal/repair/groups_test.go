@@ -50,9 +50,9 @@ func TestARebuildHasTheSizeOfItsSiblings(t *testing.T) {
 	require.EqualValues(t, 300, c.Estimate([]state.Move{{Chain: 1, Kind: chain.KindCoded, To: chain.StoreID{1}}}).Bytes)
 }
 
-func TestARebuildTakesLongerThanACopy(t *testing.T) {
+func TestARebuildIsEstimatedAtItsObservedRate(t *testing.T) {
 	c, to := codedCluster(nil, []chain.ChainID{1}, 4, 10, 10, 10, 10, 10), chain.StoreID{1}
 	c.rates[to] = objectd.CopyRate{Bytes: 30, Current: true, Yields: true}
-	want := Estimate{Bytes: 600, Seconds: 40, Rate: 15, Basis: Measured, Yields: true}
+	want := Estimate{Bytes: 600, Seconds: 20, Rate: 30, Basis: Measured, Yields: true}
 	require.Equal(t, want, c.Estimate([]state.Move{{Chain: 1, Kind: chain.KindCoded, To: to}}))
 }
