@@ -108,6 +108,9 @@ func (s *shardPass) mayBeReferenced(h data.Header) bool {
 
 // restoreAbsent restores a shard, and counts the result. It returns an error only if the pass cannot continue.
 func (s *shardPass) restoreAbsent(h data.Header, holders []chain.ChainID) error {
+	if c := s.member.config(); c.Position(s.member.addr.replica) < 0 {
+		return errMemberDown
+	}
 	if s.isRemovedFrom(holders, h) { // the page may be minutes old, and a failed attempt would waste a turn
 		return nil
 	}
