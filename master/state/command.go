@@ -197,7 +197,8 @@ const (
 	// ChangeForce restarts a chain with a replica that may lack acknowledged writes. An
 	// operator has ordered it, and it is recorded permanently.
 	ChangeForce ChangeKind = "force"
-	// ChangeRebuild restarts a position of a coding group with an empty member. It also starts a new epoch at the other positions.
+	// ChangeRebuild restarts a position of a coding group with an empty member or, from chain.FeatureRepair on, a former one.
+	// It also starts a new epoch at the other positions.
 	ChangeRebuild ChangeKind = "rebuild"
 )
 

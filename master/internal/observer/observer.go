@@ -302,6 +302,12 @@ func (o *Observer) Observed(st *state.State) state.Observed {
 		h.Leaving = o.leaving(st, id)
 		obs.Stores[id] = h
 	}
+	obs.Held = make(map[chain.StoreID]map[chain.ChainID]int64, len(o.stores))
+	for id, s := range o.stores {
+		if s.sizes != nil {
+			obs.Held[id] = s.sizes // never changed in place
+		}
+	}
 	o.addMaintenance(st, &obs)
 	return obs
 }

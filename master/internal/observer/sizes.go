@@ -63,8 +63,8 @@ func (o *Observer) leaving(st *state.State, id chain.StoreID) (bytes int64) {
 	if s == nil {
 		return 0
 	}
-	for _, c := range st.Chains {
-		if size := s.sizes[c.Config.Chain]; size > 0 && !c.HasMember(id) {
+	for of, size := range s.sizes {
+		if c := st.Chain(of); c != nil && size > 0 && !c.HasMember(id) {
 			bytes += size
 		}
 	}
