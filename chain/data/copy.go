@@ -30,8 +30,9 @@ type chunkCopy struct {
 	// failures counts the responses without bytes because the source's copy is damaged. Unless this is a
 	// repair, it counts only those of sources that cannot repair their copy.
 	failures int
-	// gone counts the responses that report a backlog chunk as missing.
-	gone int
+	// refusals counts all responses without bytes. refusedAt is the time of the first.
+	refusals  int
+	refusedAt chain.Instant
 	// repair is set if this replica's own copy is damaged. The neighbours' copies may be damaged
 	// too, so they are tried in turn. useOther selects the one that is not copySource.
 	repair, useOther bool
@@ -58,6 +59,7 @@ const (
 	copyFetching
 	copyComputing
 	copySealing
+	copyRecordingLoss
 )
 
 // addCopy schedules a copy, or returns the one already scheduled.
@@ -151,7 +153,7 @@ func (r *Replica) ask(c *chunkCopy, state copyState) {
 // sendFetch sends or repeats a copy's request. A repeat keeps its number, so that a slow response stays valid.
 func (r *Replica) sendFetch(c *chunkCopy) {
 	c.askedAt = r.now
-	m := MsgFetch{Req: c.req, Chunk: c.want.Header.ID, From: c.got, NoBytes: c.state == copyAsking}
+	m := MsgFetch{Req: c.req, Chunk: c.want.Header.ID, From: c.got, NoBytes: c.state == copyAsking, Paced: c.turn != 0}
 	if c.until < c.want.Header.Size {
 		m.Until = c.until
 	}
@@ -185,20 +187,6 @@ func (r *Replica) copyReserved(c *chunkCopy, ev Reserved) {
 	}
 }
 
-// doWithout ends a copy after the sources have found no intact copy several times. Otherwise one damaged
-// chunk would keep a chain from getting new members, which may hold all others.
-func (r *Replica) doWithout(c *chunkCopy) {
-	r.addLost(c.want.Header)
-	r.release(c)
-	r.endCopy(c, false)
-}
-
-// mayDoWithout reports whether doWithout is allowed. A repair never ends, and what the source received
-// during the feed is not lost.
-func (c *chunkCopy) mayDoWithout() bool {
-	return c.failures >= maxFailures && !c.repair && !c.backlog && len(c.clones) == 0
-}
-
 // isAsking reports whether the copy waits for its source.
 func (c *chunkCopy) isAsking() bool { return c.state == copyAsking || c.state == copyFetching }
 
@@ -208,21 +196,19 @@ func (r *Replica) handlePiece(l *link, m MsgPiece) {
 	if c == nil || !c.isAsking() || m.Req != c.req || l != r.sourceOf(c) {
 		return
 	}
-	if m.Kind == chain.RefusedFailed && (m.Lost || c.repair) {
-		c.failures++
+	if m.Kind != 0 {
+		r.countRefusal(c, &m)
 	}
 	switch {
 	case m.Kind == chain.RefusedGone && !c.backlog:
-		// The source is a Serving replica of this epoch, so this can be trusted.
+		// The source is a Serving replica of this epoch, so this can be trusted. For a backlog chunk, the
+		// response may predate the chunk, and a removal would stop the copy.
 		r.endLoss(c.want.Header.ID)
 		r.release(c)
 		r.failClones(c, chain.RefusedGone, "the old chunk does not exist")
 		r.endCopy(c, false)
 		return
-	case m.Kind == chain.RefusedGone:
-		r.backlogChunkGone(c)
-		return
-	case m.Lost && c.mayDoWithout():
+	case m.Kind != 0 && r.mayDoWithout(c, m.Lost):
 		r.doWithout(c)
 		return
 	case m.Kind != 0 && r.endsSearch(c):
@@ -288,21 +274,23 @@ func (r *Replica) copySynced(w wait) {
 	case c == nil || c.token != w.token:
 	case c.state == copySealing:
 		r.endCopy(c, true)
+	case c.state == copyRecordingLoss:
+		r.endCopy(c, false)
 	case c.state == copyCloning:
 		c.cloned = true
 		r.reserveCopy(c)
 	}
 }
 
-// endCopy notifies everything that waits for the copy. have is false if the chunk no longer exists.
+// endCopy notifies everything that waits for the copy. have is false if the chunk no longer exists, or is lost.
 func (r *Replica) endCopy(c *chunkCopy, have bool) {
 	r.forgetCopy(c)
+	if c.backlog && (have || c.state == copyRecordingLoss) {
+		r.send(r.up, nil, MsgBacklogDone{Copied: []chain.ChunkID{c.want.Header.ID}})
+	}
 	if have {
 		r.endLoss(c.want.Header.ID)
 		r.shares.add(&c.want)
-		if c.backlog {
-			r.send(r.up, nil, MsgBacklogDone{Copied: []chain.ChunkID{c.want.Header.ID}})
-		}
 		for _, o := range c.clones {
 			if r.ops[o.n] == o {
 				r.makeClone(o)

@@ -12,7 +12,7 @@ import (
 // Invariant, from MsgFeed on: a chunk that is sealed here and that the joiner has not confirmed is
 // in the backlog, or belongs to an unanswered operation in ops whose seal is not durable here yet.
 // The same holds for removals. A joiner that has scanned the list and has no backlog therefore has
-// every chunk of this replica, and none that was removed from it.
+// every chunk of this replica or a record of its loss, and none that was removed from it.
 type feed struct {
 	id     FeedID
 	joiner chain.ReplicaID
@@ -145,6 +145,24 @@ func (r *Replica) addToBacklog(c Chunk, n uint64) {
 		r.send(r.down, nil, MsgBacklog{Copy: []Chunk{c}})
 	}
 	r.limitBacklog()
+}
+
+// hasInBacklog reports whether the joiner has yet to confirm a chunk that is durable here.
+func (r *Replica) hasInBacklog(id chain.ChunkID) bool {
+	if r.feed == nil {
+		return false
+	}
+	d, ok := r.feed.backlog[id]
+	return ok && !d.removed
+}
+
+// restoreBacklogChunk handles a chunk that the store lacks, although it was in the backlog before the read. Unless it was
+// removed since, the store has lost it. The predecessor may have it, and then the joiner gets it too.
+func (r *Replica) restoreBacklogChunk(id chain.ChunkID) {
+	if r.hasInBacklog(id) {
+		r.addLost(r.feed.backlog[id].chunk.Header)
+		r.onRepair([]chain.ChunkID{id})
+	}
 }
 
 // addRemovalToBacklog records a removal until the joiner has confirmed it.

@@ -173,16 +173,6 @@ func (r *Replica) handleBacklog(m MsgBacklog) {
 	r.startCopies()
 }
 
-// backlogChunkGone handles a response that the source lacks a backlog chunk. One such response may predate the chunk, and a
-// removal would stop the copy. Repeated responses mean that the source has lost the chunk and would wait forever for its
-// confirmation. The joiner must not confirm a chunk that it lacks, so it requests a new feed, which has a new backlog.
-func (r *Replica) backlogChunkGone(c *chunkCopy) {
-	if c.gone++; c.gone == maxFailures {
-		r.send(r.up, nil, MsgJoin{})
-	}
-	r.retryCopy(c)
-}
-
 // backlogRemovalSynced confirms removals from the backlog that are durable.
 func (r *Replica) backlogRemovalSynced(w wait) {
 	if w.epoch == r.newest().Epoch && r.isJoiner() && r.join.feeding {

@@ -23,7 +23,44 @@ const (
 	// maxMarked limits the losses that MarkLost adds, because the state is persisted as one record. One loss is enough
 	// to keep the chain from counting as complete.
 	maxMarked = 1024
+	// refusalTimeouts is how long a source may refuse a chunk, in multiples of Config.FinishWithin. An operation that waited
+	// for the chunk has failed by then, so it cannot be acknowledged without this replica's copy.
+	refusalTimeouts = 6
 )
+
+// countRefusal records a response without bytes.
+func (r *Replica) countRefusal(c *chunkCopy, m *MsgPiece) {
+	if c.refusals++; c.refusals == 1 {
+		c.refusedAt = r.now
+	}
+	if m.Kind == chain.RefusedFailed && (m.Lost || c.repair) {
+		c.failures++
+	}
+}
+
+// mayDoWithout reports whether a copy that was refused again may end. It ends early if the source knows the chunk as
+// lost, unless an operation may wait for it. A repair holds up no join, and continues.
+func (r *Replica) mayDoWithout(c *chunkCopy, isLostAtSource bool) bool {
+	if c.repair || len(c.clones) > 0 || c.refusals < maxFailures {
+		return false
+	}
+	isOverdue := r.now >= c.refusedAt.Add(refusalTimeouts*r.cfg.FinishWithin)
+	return isOverdue || isLostAtSource && c.failures >= maxFailures && !c.backlog
+}
+
+// doWithout gives up a copy, because one chunk must not keep a chain from getting new members, which may hold all others.
+// A source forgets a backlog chunk once it is confirmed, so that copy ends only when the loss is durable.
+func (r *Replica) doWithout(c *chunkCopy) {
+	r.addLost(c.want.Header)
+	r.release(c)
+	if !c.backlog {
+		r.endCopy(c, false)
+		return
+	}
+	r.persistState(waitOther)
+	c.state, c.token = copyRecordingLoss, r.token
+	r.await(wait{kind: waitCopy, ids: []chain.ChunkID{c.want.Header.ID}})
+}
 
 // addLost records that this replica does without a chunk.
 func (r *Replica) addLost(h Header) {

@@ -27,6 +27,8 @@ type reading struct {
 	to   *link // nil if this replica asked itself
 	req  uint64
 	read ReadChunk
+	// wasInBacklog is set if the chunk was in the backlog before the read began.
+	wasInBacklog bool
 }
 
 func (s *source) forget() {
@@ -134,7 +136,7 @@ func (r *Replica) readFor(l *link, m MsgFetch) {
 	}
 	r.reqs++
 	read := ReadChunk{ID: r.reqs, Chunk: m.Chunk, From: m.From, Until: m.Until, NoBytes: m.NoBytes, Lost: r.doesWithout(m.Chunk), Paced: m.Paced}
-	r.source.reads[r.reqs] = reading{to: l, req: m.Req, read: read}
+	r.source.reads[r.reqs] = reading{to: l, req: m.Req, read: read, wasInBacklog: r.hasInBacklog(m.Chunk)}
 	r.emit(read)
 }
 
@@ -153,8 +155,11 @@ func (r *Replica) onChunkRead(ev ChunkRead) {
 	}
 	from, until := q.read.Span(info.Header.Size)
 	if ev.Err != nil || ev.Offset > from || int(ev.Offset)+len(ev.Bytes) < int(until) {
-		kind := chain.RefusedFailed
-		if ev.Err != nil && refusalKind(ev.Err) == chain.RefusedGone && !r.mayLack(id) {
+		kind, isGone := chain.RefusedFailed, ev.Err != nil && refusalKind(ev.Err) == chain.RefusedGone
+		if isGone && q.wasInBacklog && q.to != nil {
+			r.restoreBacklogChunk(id)
+		}
+		if isGone && !r.mayLack(id) {
 			kind = chain.RefusedGone
 		}
 		r.sendPiece(q.to, MsgPiece{Req: q.req, Info: info, Kind: kind, Lost: kind == chain.RefusedFailed && r.isLost(id)})

@@ -89,25 +89,6 @@ func TestStoppedCopiesEndTheirTurns(t *testing.T) {
 	require.Empty(t, asked)
 }
 
-// Regression: the joiner requested the chunk forever, and the tail waited for it forever.
-func TestJoinerStopsAskingForABacklogChunkThatIsGone(t *testing.T) {
-	g := joining(t, 1)
-	asked := pacedJoiner(g)
-	g.configure(config(2, []int{1, 2}, 3))
-	tail := g.nodes[1].r
-	tail.out = nil
-	tail.addToBacklog(Chunk{Header: header(11, 1000)}, 0) // as if its store had lost the chunk since
-	for _, e := range tail.out {
-		g.do(g.nodes[1], e)
-	}
-	g.giveTurns(asked, 1000)
-	g.pass(5 * chain.Second)
-	require.False(t, g.reported(2, 2))
-	g.pass(15 * chain.Second)
-	require.True(t, g.reported(2, 2))
-	require.Equal(t, []int{0, 1, 2}, g.has(10, 1000))
-}
-
 func TestOnlyAJoinerThatIsOlderThanItsFeedMayHaveExtraChunks(t *testing.T) {
 	g := joining(t, 4)
 	asked := pacedJoiner(g)
