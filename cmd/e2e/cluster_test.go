@@ -140,10 +140,7 @@ func TestClusterOfThreeHosts(t *testing.T) {
 	b := newNode(t, root, "server", "b").start("--join", join)
 	c := newNode(t, root, "server", "c").start("--join", strings.Replace(join, a.listen, b.listen, 1))
 	objects.readThrough(c)
-	c.await(func(st admin.Status) bool { return len(st.Stores) == 3 })
-	out, err := operate(t, c.Server, "factor", "3")
-	require.NoError(t, err, out)
-	st := b.await(isHealthy)
+	st := b.await(isHealthy) // the factor rises by itself
 	t.Log(b.statusText())
 	for i, n := range []*clusterNode{a, b, c} {
 		s := st.Stores[slices.IndexFunc(st.Stores, func(s admin.Store) bool { return s.Host == n.host })]
@@ -157,7 +154,7 @@ func TestClusterOfThreeHosts(t *testing.T) {
 	expiry, err := c.Metric(t.Context(), "catena_node_certificate_expiry_timestamp_seconds")
 	require.NoError(t, err)
 	require.Greater(t, expiry, float64(time.Now().Unix()))
-	out, err = operate(t, c.Server, "upgrade")
+	out, err := operate(t, c.Server, "upgrade")
 	require.NoError(t, err, out)
 	require.Contains(t, out, "already")
 

@@ -232,10 +232,13 @@ func (a *API) factor(ctx context.Context, access string, body []byte) (any, erro
 	if err != nil {
 		return nil, err
 	}
-	if c.From != in.From {
+	if hasGrown := in.From < c.From && c.From == c.To; c.From != in.From && !hasGrown { // the factor can rise by itself
 		return nil, &Refusal{fmt.Sprintf("the factor is now %d, not %d: check the effects again", c.From, in.From)}
 	}
 	c.Effects = effects(c)
+	if c.EndsGrowth && c.To < 3 {
+		c.Effects = append(c.Effects, "With this choice, the factor no longer rises to 3 by itself when the cluster has three hosts.")
+	}
 	var refused error
 	if !in.AcceptDataLoss {
 		refused = a.checkLowerFactor(ctx, c)
@@ -243,7 +246,7 @@ func (a *API) factor(ctx context.Context, access string, body []byte) (any, erro
 	if r := (*Refusal)(nil); in.DryRun && errors.As(refused, &r) {
 		c.Effects = append(c.Effects, "the change needs a confirmation: "+r.Reason)
 	}
-	if in.DryRun || c.From == c.To {
+	if in.DryRun || c.From == c.To && !c.EndsGrowth {
 		return c, nil
 	}
 	if refused != nil {
@@ -253,7 +256,7 @@ func (a *API) factor(ctx context.Context, access string, body []byte) (any, erro
 	if err := a.cfg.Cluster.SetFactor(ctx, in.To); err != nil {
 		return nil, err
 	}
-	c.Changed = true
+	c.Changed = c.From != c.To
 	return c, nil
 }
 

@@ -40,6 +40,8 @@ type Node struct {
 	// Intent and Drained are as in Store, for the node with all its stores.
 	Intent  string `json:"intent,omitempty"`
 	Drained bool   `json:"drained,omitempty"`
+	// MaintenanceUntil is zero unless its host is in maintenance.
+	MaintenanceUntil time.Time `json:"maintenance_until,omitzero"`
 	// Alive is set if the masters get its heartbeats. Reason is why they do not.
 	Alive  bool   `json:"alive"`
 	Reason string `json:"reason,omitempty"`

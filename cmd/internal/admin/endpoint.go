@@ -38,6 +38,7 @@ func (a *API) endpoints() []endpoint {
 		{PathConvert, []string{"POST"}, a.convert, make(chan struct{}, 4)},
 		{PathPlan, []string{"POST"}, a.plan, one()},
 		{PathRepair, []string{"POST"}, a.repair, one()},
+		{PathMaintain, []string{"POST"}, a.maintain, one()},
 		{PathForce, []string{"POST"}, a.force, one()},
 		{PathQuarantine, []string{"POST"}, a.quarantine, one()},
 		{PathDrop, []string{"POST"}, a.drop, one()},

@@ -14,6 +14,8 @@ const PathRepair = "/v1/repair"
 type Repairer interface {
 	// SetRepair returns the settings after the change.
 	SetRepair(context.Context, RepairRequest) (RepairSettings, error)
+	// Maintain returns no error for a stop that is not safe.
+	Maintain(context.Context, MaintenanceRequest) (Maintenance, error)
 }
 
 // Copies describes the copies that are running or planned.

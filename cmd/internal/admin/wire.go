@@ -41,6 +41,8 @@ type Status struct {
 	MapVersion     uint64 `json:"map_version"`
 	// Factor is the number of members that each chain should have.
 	Factor int `json:"factor"`
+	// FactorGrowth describes when the factor grows by itself. It is empty if it does not.
+	FactorGrowth string `json:"factor_growth,omitempty"`
 	// Repair is zero while the settings are unknown.
 	Repair RepairSettings `json:"repair,omitzero"`
 	// Coding is nil unless a code is enabled.
@@ -449,6 +451,8 @@ type FactorChange struct {
 	Shrink int `json:"chains_to_shrink"`
 	// Effects describes what will happen.
 	Effects []string `json:"effects"`
+	// EndsGrowth is set if the factor would otherwise grow by itself.
+	EndsGrowth bool `json:"ends_growth,omitempty"`
 	// Changed is false for a dry run, and if the factor is already To.
 	Changed bool `json:"changed"`
 }

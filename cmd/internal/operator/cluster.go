@@ -75,7 +75,7 @@ func (o *Operator) PreviewFactor(ctx context.Context, to int) (admin.FactorChang
 	if err != nil {
 		return admin.FactorChange{}, operatorError(err)
 	}
-	return admin.FactorChange{From: int(c.From), To: int(c.To), MinAck: int(c.MinAck), Grow: c.Grow, Shrink: c.Shrink}, nil
+	return admin.FactorChange{From: int(c.From), To: int(c.To), MinAck: int(c.MinAck), Grow: c.Grow, Shrink: c.Shrink, EndsGrowth: c.EndsGrowth}, nil
 }
 
 // SetFactor implements admin.Cluster.

@@ -17,6 +17,11 @@ var absentAdvice = table[*absence]{
 	{"its node is alive, but does not respond to this one", func(a *absence) bool { return a.silentNode != nil && a.silentNode.Alive },
 		inOrder(returnWarnings.all, meanings.first,
 			text("its node at $address does not respond to this one; `catena status` on host $host, or its log, says how to bring the store back"))},
+	{"its host is in maintenance, and the cluster works without it", func(a *absence) bool {
+		return a.silentNode != nil && a.cluster.Maintenance[a.silentNode.ID] > 0 && !a.waitedUntil().IsZero() &&
+			a.stuck == "" && !a.hasOnlyCopy() && a.successor() == nil
+	}, inOrder(returnWarnings.all,
+		text("host $host is in maintenance, so it is awaited until $until; when the work is done, start catena there with its directories as they are"))},
 	{"its node is down", func(a *absence) bool { return a.silentNode != nil },
 		inOrder(returnWarnings.all, meanings.first, nodeReplacements.first)},
 	{"it is drained, and neither chains nor masters need it", func(a *absence) bool {

@@ -360,7 +360,7 @@ func EstimateText(seconds int64, c *admin.Copies) string {
 		text += fmt.Sprintf(" at %s/s", phrase.FormatSize(c.Rate))
 	}
 	if c.Yields {
-		text += ", slowed down for clients"
+		text += ", sharing the disks with clients"
 	}
 	return text
 }

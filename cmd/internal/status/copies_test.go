@@ -53,7 +53,7 @@ func TestSummarySaysWhatIsDegradedAndWhenThatEnds(t *testing.T) {
 			Chains: 45, Factor: 3, Uncounted: 2,
 		},
 		head + "  store ab000000 (/d1) has failed\n" +
-			"copies: 9 repairs and 2 moves, 14.0GiB left: about 12 minutes at 20.0MiB/s, slowed down for clients\n" +
+			"copies: 9 repairs and 2 moves, 14.0GiB left: about 12 minutes at 20.0MiB/s, sharing the disks with clients\n" +
 			"  the repairs come first, and take about 45 seconds\n": degraded(func(st *admin.Status) {
 			st.CopySeconds = 700
 			st.Copies = &admin.Copies{Repairs: 9, Moves: 2, BytesLeft: 14 << 30, Rate: 20 << 20, Basis: "measured", Yields: true, RepairSeconds: 45}

@@ -33,7 +33,7 @@ func printNodes(b *strings.Builder, st admin.Status) {
 	}
 	_ = t.Flush() // into memory
 	for _, n := range st.Nodes {
-		if n.Error != "" {
+		if n.Error != "" && (n.Alive || !isInMaintenance(n)) {
 			fmt.Fprintf(b, "  cannot reach node %.8s on host %s: %s\n", n.ID, n.Host, n.Error)
 		}
 		if n.MasterDiskFull {
@@ -49,7 +49,13 @@ func printNodes(b *strings.Builder, st admin.Status) {
 	}
 }
 
-func NodeState(n admin.Node) string { return withIntent(nodeHealth(n), n.Intent, n.Drained) }
+func NodeState(n admin.Node) string {
+	state := withIntent(nodeHealth(n), n.Intent, n.Drained)
+	if isInMaintenance(n) {
+		return "in maintenance, " + state
+	}
+	return state
+}
 
 func nodeHealth(n admin.Node) string {
 	switch {
@@ -77,7 +83,9 @@ func printClusterMasters(b *strings.Builder, st admin.Status) {
 	case st.VotersReady < st.VotersWanted:
 		fmt.Fprintf(b, "masters: %d of %d voters ready; do not stop a node with a working voter until all are ready\n", st.VotersReady, st.VotersWanted)
 		b.WriteString(drainedVoterAdvice(st))
-		if slices.ContainsFunc(st.Nodes, func(n admin.Node) bool { return !n.Alive && slices.Contains(n.Roles, chain.RoleMaster.String()) }) {
+		if slices.ContainsFunc(st.Nodes, func(n admin.Node) bool {
+			return !n.Alive && !isInMaintenance(n) && slices.Contains(n.Roles, chain.RoleMaster.String())
+		}) {
 			b.WriteString("  start the absent nodes with the role master; if they are lost for good, join new ones, and run `catena node remove` for each old one\n")
 		}
 	case st.VotersReady > st.VotersWanted:

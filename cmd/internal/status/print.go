@@ -23,9 +23,7 @@ func Print(w io.Writer, st admin.Status, all bool) error {
 
 func printSections(b *strings.Builder, st admin.Status, all bool) {
 	fmt.Fprintf(b, "%s\ncluster %s, %s\n", st.Software, st.Cluster, mapText(st))
-	if n := liveStores(st); st.Factor == 1 && n > 1 {
-		fmt.Fprintf(b, "EACH OBJECT HAS ONLY ONE COPY: the loss of a disk loses its objects. `catena factor %d` creates more copies\n", min(n, 3))
-	}
+	printFactor(b, st)
 	if st.Restore != nil { // the nodes, stores and chains are those of the backup, and may no longer exist
 		printRestore(b, st.Restore)
 		b.WriteString("data, nodes and stores: unknown until the restore has ended\n")
@@ -37,6 +35,7 @@ func printSections(b *strings.Builder, st admin.Status, all bool) {
 	}
 	printBrokenLinks(b, st)
 	printSummary(b, st, time.Now())
+	printMaintenance(b, st)
 	for _, line := range st.IgnoredSettings {
 		fmt.Fprintf(b, "settings: %s\n", line)
 	}
@@ -60,6 +59,20 @@ func printSections(b *strings.Builder, st admin.Status, all bool) {
 		b.WriteString(PausedNote)
 	}
 	printForced(b, st.Forced, all)
+}
+
+// printFactor warns of a single copy, and says when the factor grows. A server without a network is not waiting for hosts.
+func printFactor(b *strings.Builder, st admin.Status) {
+	if n := liveStores(st); st.Factor == 1 && n > 1 {
+		b.WriteString("EACH OBJECT HAS ONLY ONE COPY: the loss of a disk loses its objects.")
+		if st.FactorGrowth == "" || st.StorageHosts < 3 { // otherwise the command would ignore what the growth waits for
+			fmt.Fprintf(b, " `catena factor %d` creates more copies", min(n, 3))
+		}
+		b.WriteByte('\n')
+	}
+	if st.FactorGrowth != "" && len(st.Nodes) > 0 {
+		fmt.Fprintf(b, "%s; any `catena factor N` cancels that\n", st.FactorGrowth)
+	}
 }
 
 // liveStores returns how many stores work.

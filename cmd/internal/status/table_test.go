@@ -110,6 +110,9 @@ func TestRowsAboutAnAbsentStore(t *testing.T) {
 	checkRows(t, absentAdvice, true, base, examples{
 		"the others went on from an older state":              {func(a *absence) { a.view.Lost.Store.GivenUp = true }, "move everything in /d2"},
 		"its node is alive, but does not respond to this one": {facts(nodeDown, func(a *absence) { a.silentNode.Alive = true }), "or its log"},
+		"its host is in maintenance, and the cluster works without it": {
+			facts(nodeDown, awaited, func(a *absence) { a.cluster.Maintenance = map[chain.NodeID]int64{{}: 1} }), "when the work is done",
+		},
 		"its node is down": {nodeDown, "start catena on host"},
 		"it is drained, and neither chains nor masters need it": {facts(drained, complete), "catena store remove 00000000"},
 		"its node responds": {nil, "start with /d2 as it was"},

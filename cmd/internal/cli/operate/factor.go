@@ -21,6 +21,7 @@ func FactorCommand(env cli.Env) *cobra.Command {
 		Long: "Without N, print the replication factor. With N, describe the effects and change it. The chains then gain or lose\n" +
 			"members one at a time, while reads and writes continue. N must be between 1 and the number of live stores, and at\n" +
 			"most 9. The factor is kept in the masters' log; a new cluster starts with min(3, number of directories).\n" +
+			"A lower factor rises to 3 by itself once three hosts have room, unless you have set N, even to the same number.\n" +
 			"Coded objects keep their shards. With a code of M parity shards, N must be above M, and tablets keep at least M+2 copies." + cli.AdminHelp,
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) > 1 {
@@ -84,7 +85,7 @@ func (f *factorFlags) change(ctx context.Context, cl admin.Client, to int) error
 		preview.Effects = append(preview.Effects, "This applies only to replicated objects. Coded ones keep their shards, and tablets keep the copies that the codes need.")
 	}
 	effects := fmt.Sprintf("factor %d to %d\n%s\n", preview.From, preview.To, strings.Join(preview.Effects, "\n"))
-	if f.dryRun || preview.From == preview.To {
+	if f.dryRun || preview.From == preview.To && !preview.EndsGrowth {
 		return f.out.Print(preview, effects)
 	}
 	if err := f.out.Text(effects); err != nil {
@@ -94,6 +95,9 @@ func (f *factorFlags) change(ctx context.Context, cl admin.Client, to int) error
 	done, err := cl.Factor(ctx, in)
 	if err != nil {
 		return err
+	}
+	if !done.Changed {
+		return f.out.Print(done, fmt.Sprintf("the factor stays %d\n", to))
 	}
 	return f.out.Print(done, "factor changed; `catena status` shows when the chains have it\n")
 }

@@ -29,8 +29,8 @@ func ServerCommand(env cli.Env) *cobra.Command {
 		Use: "server DIR...", Short: "Serve S3 from data directories, with a store in each",
 		Long: "Serve S3. Objects are replicated across the data directories, each of which should be on its own disk.\n" +
 			"The first start creates those that do not exist. Later starts leave out missing ones, and fill empty ones from the others.\n" +
-			"With three or more directories at the first start, losing any one of them loses nothing. To get as many copies in a\n" +
-			"cluster that started with fewer, use `catena factor`.\n\n" +
+			"With three or more directories at the first start, losing any one of them loses nothing. A cluster that started with\n" +
+			"fewer gets three copies once it has three hosts, or with `catena factor`.\n\n" +
 			"With --coded 4+2 and six or more directories, large objects take 1.5 times their size, and survive the loss of any two.\n\n" +
 			"To use several hosts, start the first one with --listen, run `catena token create` there, and start the others with\n" +
 			"--join TOKEN@HOST.",
