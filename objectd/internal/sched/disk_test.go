@@ -1,0 +1,190 @@
+package sched
+
+import (
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"catena/chain"
+
+	"github.com/stretchr/testify/require"
+)
+
+// hardDisk serves one operation at a time, in their order. All its times are simulated.
+type hardDisk struct {
+	Disk
+	arm      chan struct{}
+	settings atomic.Pointer[chain.RepairSettings]
+	stop     chan struct{}
+	running  sync.WaitGroup
+}
+
+func duration(bytes int) time.Duration {
+	return 8*time.Millisecond + time.Duration(bytes)*time.Second/150e6
+}
+
+func onHardDisk(t *testing.T, name string, s chain.RepairSettings, f func(*testing.T, *hardDisk)) {
+	t.Run(name, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			d := &hardDisk{arm: make(chan struct{}, 1), stop: make(chan struct{})}
+			d.settings.Store(&s)
+			d.repeat(1, func() int {
+				d.Tick(*d.settings.Load())
+				time.Sleep(50 * time.Millisecond)
+				return 0
+			})
+			defer d.running.Wait()
+			defer close(d.stop)
+			f(t, d)
+		})
+	})
+}
+
+// use returns the time that the operation has taken from the disk.
+func (d *hardDisk) use(bytes int) int {
+	d.arm <- struct{}{}
+	time.Sleep(duration(bytes))
+	<-d.arm
+	return int(duration(bytes))
+}
+
+// repeat runs n loops, and sums their results.
+func (d *hardDisk) repeat(n int, step func() int) *atomic.Int64 {
+	sum := new(atomic.Int64)
+	for range n {
+		d.running.Go(func() {
+			for {
+				select {
+				case <-d.stop:
+					return
+				default:
+					sum.Add(int64(step()))
+				}
+			}
+		})
+	}
+	return sum
+}
+
+func (d *hardDisk) clientsOf(n, size int, pause time.Duration) *atomic.Int64 {
+	return d.repeat(n, func() int {
+		time.Sleep(pause)
+		d.Enter(SeekCost + size)
+		defer d.Leave(SeekCost + size)
+		return d.use(size)
+	})
+}
+
+// write takes one turn, and returns its size.
+func (d *hardDisk) write(u Urgency) (size int) {
+	w := NewWaiter(func() Urgency { return u })
+	d.Ask(w, 0, chain.MaxChunk)
+	defer d.End(w, 0)
+	select {
+	case size = <-w.Turns:
+		d.Receive(w, 0, size)
+		d.use(size)
+	case <-d.stop:
+	}
+	return size
+}
+
+func (d *hardDisk) writes(u Urgency) *atomic.Int64 {
+	return d.repeat(16, func() int { return int(duration(d.write(u))) })
+}
+
+func (d *hardDisk) reads(u Urgency) *atomic.Int64 {
+	return d.repeat(8, func() int {
+		defer d.Read(d.stop, u, MaxTurn)()
+		return d.use(MaxTurn)
+	})
+}
+
+// part returns by how much a sum grows in each nanosecond.
+func part(sum *atomic.Int64) float64 {
+	time.Sleep(2 * time.Second)
+	before := sum.Load()
+	time.Sleep(20 * time.Second)
+	return float64(sum.Load()-before) / float64(20*time.Second)
+}
+
+const repair = LastCopy + 1
+
+func TestCopiesGetTheirShareOrWhatClientsLeave(t *testing.T) {
+	for name, c := range map[string]struct {
+		share         uint8
+		urgency       Urgency
+		clients, size int
+		pause         time.Duration
+		want          float64
+	}{
+		"idle":          {10, Move, 0, 0, 0, 1},
+		"light load":    {40, repair, 1, 100, 100 * time.Millisecond, 0.92},
+		"one client":    {40, repair, 1, 100, 200 * time.Microsecond, 0.4},
+		"many clients":  {40, repair, 16, 100, 0, 0.4},
+		"long queue":    {40, repair, 48, 100, 0, 0.4},
+		"large objects": {40, repair, 8, 4 << 20, 0, 0.4},
+		"low share":     {10, repair, 8, 100, 0, 0.1},
+		"high share":    {75, repair, 8, 100, 0, 0.75},
+		"last copy":     {40, LastCopy, 8, 100, 0, 0.7},
+		"move":          {40, Move, 8, 100, 0, 0.2},
+	} {
+		for side, start := range map[string]func(*hardDisk, Urgency) *atomic.Int64{"target": (*hardDisk).writes, "source": (*hardDisk).reads} {
+			onHardDisk(t, name+"/"+side, chain.RepairSettings{Share: c.share}, func(t *testing.T, d *hardDisk) {
+				clients, copies := d.clientsOf(c.clients, c.size, c.pause), start(d, c.urgency)
+				got := part(copies)
+				require.InDelta(t, c.want, got, 0.07)
+				require.Greater(t, got+part(clients), 0.95, "the disk was idle")
+			})
+		}
+	}
+}
+
+func TestCapChangesWhileCopiesRun(t *testing.T) {
+	onHardDisk(t, "repair", chain.RepairSettings{}, func(t *testing.T, d *hardDisk) {
+		bytes := d.repeat(16, func() int { return d.write(LastCopy) })
+		for _, limit := range []int64{50 << 20, 1 << 20, 100 << 20} {
+			d.settings.Store(&chain.RepairSettings{Cap: limit})
+			time.Sleep(5 * time.Second)
+			require.InEpsilon(t, limit, part(bytes)*1e9, 0.06)
+			require.False(t, d.Yields())
+		}
+	})
+	onHardDisk(t, "blocked chain", chain.RepairSettings{Cap: 1 << 20, Share: 1}, func(t *testing.T, d *hardDisk) {
+		d.clientsOf(1, 100, 0)
+		require.Greater(t, part(d.writes(Blocked)), 0.9)
+	})
+}
+
+func TestFewestCopiesGoFirst(t *testing.T) {
+	onHardDisk(t, "target", chain.RepairSettings{}, func(t *testing.T, d *hardDisk) {
+		for _, u := range []Urgency{Move, repair + 1, repair, LastCopy, Blocked} {
+			require.Greater(t, part(d.writes(u)), 0.99, "urgency %d", u)
+		}
+	})
+	onHardDisk(t, "source", chain.RepairSettings{}, func(t *testing.T, d *hardDisk) {
+		moves := d.reads(Move)
+		require.Greater(t, part(d.reads(LastCopy)), 0.9)
+		require.Positive(t, part(moves), "their target would take the source for silent")
+	})
+}
+
+func TestSilentSourceStopsOnlyItsOwnCopies(t *testing.T) {
+	onHardDisk(t, "target", chain.RepairSettings{}, func(t *testing.T, d *hardDisk) {
+		silent := &Waiter{func() Urgency { return LastCopy }, make(chan int, 100)}
+		for id := range uint64(100) {
+			d.Ask(silent, id, MaxTurn)
+		}
+		time.Sleep(patience)
+		require.Greater(t, part(d.writes(Move)), 0.99)
+		require.Len(t, silent.Turns, minWindow/MaxTurn)
+	})
+}
+
+func TestUrgencyOf(t *testing.T) {
+	for members, want := range []Urgency{Blocked, LastCopy, 2, 3, Move, Move} {
+		require.Equal(t, want, UrgencyOf(&chain.Config{Factor: 4, MinAck: 1, Serving: make([]chain.ReplicaID, members)}))
+	}
+}
