@@ -48,11 +48,11 @@ type Config struct {
 
 	// PageSize is the number of chunks in one page of a joiner's scan. Default 128.
 	PageSize int
-	// Copies is the number of chunks that a joiner copies concurrently. Default 4.
+	// Copies is the number of large chunks that a joiner copies concurrently. It copies more if they are small. Default 4.
 	Copies int
 	// Paced makes the copies of a joiner's scan wait for turns: see AskTurn.
 	Paced bool
-	// MaxReads limits the chunks that a replica reads concurrently for its neighbours. Default 8.
+	// MaxReads limits the chunks that a replica reads concurrently for its neighbours. Default 40.
 	MaxReads int
 	// MaxBacklog limits the changes that a source keeps for a joiner until it confirms them. Beyond
 	// it, the joiner's scan starts over. Default 65536.
@@ -74,7 +74,7 @@ func (c *Config) setDefaults() {
 	c.TickEvery = cmp.Or(c.TickEvery, 50*chain.Millisecond)
 	c.PageSize = cmp.Or(c.PageSize, 128)
 	c.Copies = cmp.Or(c.Copies, 4)
-	c.MaxReads = cmp.Or(c.MaxReads, 8)
+	c.MaxReads = cmp.Or(c.MaxReads, 40)
 	c.MaxBacklog = cmp.Or(c.MaxBacklog, 1<<16)
 }
 

@@ -103,11 +103,11 @@ func (r *Replica) startCopies() {
 	busy, contents := 0, map[ContentID]bool{}
 	for _, c := range r.copyOrder {
 		if c.state != copyWaiting {
-			busy++
+			busy += c.weight()
 			contents[c.want.Content] = true
 		}
 	}
-	most := r.cfg.Copies
+	most := r.cfg.Copies * smallCopies
 	if r.join.lowSpace && r.isJoiner() {
 		most = 1
 	}
@@ -119,7 +119,7 @@ func (r *Replica) startCopies() {
 		if !r.mayStart(c) || content != (ContentID{}) && contents[content] {
 			continue
 		}
-		busy++
+		busy += c.weight()
 		contents[content] = true
 		if c.hasSums && !r.canClone(c) {
 			r.reserveCopy(c)
@@ -127,6 +127,17 @@ func (r *Replica) startCopies() {
 			r.ask(c, copyAsking)
 		}
 	}
+}
+
+// smallCopies is how many copies of small chunks count as one of Config.Copies. Together they share a sync.
+const smallCopies = 8
+
+// weight returns a number from 1 to smallCopies, which is that of a chunk of 4 MiB. Only a scan copies many chunks.
+func (c *chunkCopy) weight() int {
+	if !c.page {
+		return smallCopies
+	}
+	return min(1+int(c.want.Header.Size/(4<<20/smallCopies)), smallCopies)
 }
 
 // mayStart reports whether a copy waits for nothing but its turn.
