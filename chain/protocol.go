@@ -78,6 +78,8 @@ const (
 	ReportHandedBack ReportKind = 10
 	// ReportSplit means that Replica, which sends it, has created its replica of the tablet Child on its disk.
 	ReportSplit ReportKind = 11
+	// ReportLogEnd describes the log of Replica, which sends it while its tablet has two members and a joiner.
+	ReportLogEnd ReportKind = 12
 )
 
 // Report is a message from a replica to the master. A lost report is harmless: replicas repeat it
@@ -93,6 +95,8 @@ type Report struct {
 	Boot uint64
 	// BehindMs is how far the sender's clock is behind the tablet's time, in a ReportClockSkew about itself.
 	BehindMs int64
+	// Log is set only in ReportLogEnd.
+	Log LogEnd `json:",omitzero"`
 	// Child is set only in ReportSplit.
 	Child *Tablet `json:",omitempty"`
 	// Salvaged is set in a ReportDiverged if the replica is consistent, but may lack acknowledged writes. An operator can force

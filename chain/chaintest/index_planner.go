@@ -29,6 +29,10 @@ func (c *indexChain) onReport(p *indexProc, rep chain.Report) {
 	if rep.Kind == chain.ReportJoining {
 		return // an empty disk always is a new incarnation here
 	}
+	if rep.Kind == chain.ReportLogEnd {
+		c.checkLogEnd(rep)
+		return
+	}
 	hold := int64(0)
 	switch {
 	case rep.Kind == chain.ReportInSync:

@@ -169,3 +169,12 @@ func (c *indexChain) hasOtherComplete(r chain.ReplicaID) bool {
 		return s != r && !c.procs[s].wiped && !c.isRecovering(s) && !c.planner.discarded[s]
 	})
 }
+
+// checkLogEnd fails if the real master could leave the chain to a member that lacks a committed entry. The other member's
+// log ends no earlier than the last of these.
+func (c *indexChain) checkLogEnd(rep chain.Report) {
+	n := uint64(len(c.checks.committed))
+	if rep.Epoch == c.master.Config.Epoch && rep.Log.Seq < n && rep.Log.Covers(chain.LogEnd{Seq: n}) {
+		c.w.Fail("%s could remain alone with %d of %d committed entries", rep.From, rep.Log.Seq, n)
+	}
+}

@@ -24,7 +24,7 @@ func TestIndexRollbackSeeds(t *testing.T) {
 }
 
 // indexRollbackMutants are the rules for restored disks.
-var indexRollbackMutants = []string{"OlderLeaves", "LeaseAfterCaughtUp", "BootByClock"}
+var indexRollbackMutants = []string{"OlderLeaves", "LeaseAfterCaughtUp", "BootByClock", "LeaseOfThisStart"}
 
 func TestIndexRollbackMutantsAreCaught(t *testing.T) {
 	for _, name := range indexRollbackMutants {

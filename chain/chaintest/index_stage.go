@@ -144,7 +144,7 @@ func (a *scenarioNode) effect(effect index.Effect) {
 		}
 		a.serve = e
 	case index.Report:
-		if e.Report.Kind != chain.ReportJoining {
+		if e.Report.Kind != chain.ReportJoining && e.Report.Kind != chain.ReportLogEnd {
 			s.say("%s reports %s %s", a.name, s.name(e.Report.Replica), reportNames[e.Report.Kind])
 		}
 	case index.Stop:

@@ -70,6 +70,8 @@ func ruleOf(owner, field string) fieldRule {
 			return ignored
 		case "token", "readID": // only number later events
 			return ignored
+		case "heldLease": // only for reports
+			return ignored
 		case "configToken":
 			return token
 		case "waitUntil":

@@ -166,7 +166,7 @@ func (r *Replica) onLeaseGrant(from chain.ReplicaID, m *LeaseGrant) {
 		return
 	}
 	if !r.lease.heldOnce {
-		r.lease.heldOnce = true
+		r.lease.heldOnce, r.heldLease = true, true
 		// Until now, this log may have lacked entries that the disk has lost.
 		r.barrier = max(r.barrier, r.log.last().Seq)
 		r.path.target = max(r.path.target, r.log.last().Seq)

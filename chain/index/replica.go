@@ -59,6 +59,8 @@ type Replica struct {
 
 	// grants are the leases granted in any epoch, and the ones forgotten in a restart.
 	grants []grant
+	// heldLease is set once a lease was held in this start, in any epoch.
+	heldLease bool
 	// waitUntil is when phaseWaiting ends.
 	waitUntil chain.Instant
 

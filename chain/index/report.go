@@ -55,6 +55,7 @@ func (r *Replica) report() {
 		r.emitReport(chain.ReportInSync, r.join.to, "")
 	}
 	r.reportClocks()
+	r.reportLogEnd()
 	if l := r.down; l != nil { // a successor always renews its lease or hands it back
 		r.reportSilence(l.to, l.heard)
 	}
@@ -80,6 +81,19 @@ func (r *Replica) reportJoining() {
 	if r.isJoiner() {
 		r.emitReport(chain.ReportJoining, r.cfg.Self, "")
 	}
+}
+
+// reportLogEnd lets the master choose which of two members fills the joiner, in case they cannot reach each other.
+func (r *Replica) reportLogEnd() {
+	c := &r.state.Config
+	if !r.reports.due || !r.isServing() || len(c.Serving) != 2 || len(c.Syncing) == 0 {
+		return
+	}
+	last := r.log.last()
+	r.emit(Report{Report: chain.Report{
+		Kind: chain.ReportLogEnd, Chain: c.Chain, Epoch: c.Epoch, From: r.cfg.Self, Replica: r.cfg.Self,
+		Log: chain.LogEnd{Epoch: last.Epoch, Seq: last.Seq, HeldLease: r.heldLease},
+	}})
 }
 
 // joinerBoot returns chain.Report.Boot for a kind of report.

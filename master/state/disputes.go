@@ -22,13 +22,19 @@ type Eviction struct {
 	Chain chain.ChainID
 	Store chain.StoreID
 	At    chain.Instant
+	// RotatedIn is the epoch that ended, if the member only left its place as the tail. That causes no ban.
+	RotatedIn chain.Epoch
 }
+
+func (e *Eviction) isRotation() bool { return !e.RotatedIn.IsZero() }
 
 // dispute is a fault of the link between two neighbours. succ is the successor or joiner of pred.
 type dispute struct {
 	pred, succ chain.ReplicaID
 	// stalls is set if the fault has held up the chain for Limits.DisputeAfter.
 	stalls bool
+	// lasted is how long the two have complained about silence.
+	lasted int64
 }
 
 // disputes returns the disputes of a chain that complaints of one kind show, at most one for each link. Within a host,
@@ -60,7 +66,8 @@ func (p *planner) judge(c *Chain, kind chain.ReportKind, d *dispute) bool {
 	}
 	fromPred, predLasted := p.complaint(c, kind, d.pred, d.succ)
 	fromSucc, succLasted := p.complaint(c, kind, d.succ, d.pred)
-	d.stalls = max(predLasted, succLasted) >= p.obs.Limits.DisputeAfter
+	d.lasted = max(predLasted, succLasted)
+	d.stalls = d.lasted >= p.obs.Limits.DisputeAfter
 	return fromPred || fromSucc
 }
 
@@ -89,11 +96,14 @@ func (p *planner) complaint(c *Chain, kind chain.ReportKind, from, about chain.R
 
 // evictUnreachable ends a stall between neighbours that cannot reach each other.
 func (p *planner) evictUnreachable(c *Chain) *ChangeChain {
+	if ch := p.bypassPartition(c); ch != nil {
+		return ch
+	}
 	return p.evict(c, chain.ReportUnreachable, "it and %s cannot reach each other")
 }
 
 // Partitioned returns the chains in which two members cannot reach each other, although neither may be evicted. They accept
-// no writes until the network heals.
+// no writes until the network heals, or a third store has taken the place of one.
 func Partitioned(st *State, obs Observed) map[chain.ChainID]bool {
 	if len(obs.Complaints) == 0 {
 		return nil
@@ -209,7 +219,7 @@ func (p *planner) opponents(kind chain.ReportKind) map[hostPath][]hostPath {
 func (p *planner) isBanned(c *Chain, id chain.StoreID) bool {
 	n, last := 0, chain.Instant(0)
 	for _, e := range p.obs.Evictions {
-		if e.Chain == c.Config.Chain && p.st.hostOf(e.Store) == p.st.hostOf(id) {
+		if e.Chain == c.Config.Chain && !e.isRotation() && p.st.hostOf(e.Store) == p.st.hostOf(id) {
 			n, last = n+1, max(last, e.At)
 		}
 	}
@@ -219,6 +229,6 @@ func (p *planner) isBanned(c *Chain, id chain.StoreID) bool {
 // awaitsEvicted reports whether a chain waits for an evicted replica to join again. It does so as for an
 // absent store, for ReplaceAfter from the first eviction.
 func (p *planner) awaitsEvicted(c *Chain, r chain.ReplicaID) bool {
-	i := slices.IndexFunc(p.obs.Evictions, func(e Eviction) bool { return e.Chain == c.Config.Chain && e.Store == r.Store })
+	i := slices.IndexFunc(p.obs.Evictions, func(e Eviction) bool { return e.Chain == c.Config.Chain && e.Store == r.Store && !e.isRotation() })
 	return i >= 0 && !slices.Contains(c.Unfilled, r) && int64(p.obs.Now-p.obs.Evictions[i].At) < p.obs.Limits.ReplaceAfter
 }

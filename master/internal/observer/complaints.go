@@ -10,9 +10,9 @@ import (
 // complaintLasts is how long a complaint holds without being repeated. Replicas repeat it at least once a second.
 const complaintLasts = 2500 * chain.Millisecond
 
-// isComplaint reports whether reports of a kind describe a fault that may pass within an epoch.
+// isComplaint reports whether reports of a kind describe a state that may change within an epoch.
 func isComplaint(kind chain.ReportKind) bool {
-	return kind == chain.ReportUnreachable || kind == chain.ReportClockSkew
+	return kind == chain.ReportUnreachable || kind == chain.ReportClockSkew || kind == chain.ReportLogEnd
 }
 
 // complain records a complaint. The driver finds it at its next tick. The caller holds mu.
@@ -34,7 +34,11 @@ func (o *Observer) NoteEviction(cmd state.Command) {
 	if c := cmd.Change; c != nil && c.Evicts {
 		o.mu.Lock()
 		defer o.mu.Unlock()
-		o.evictions = append(o.evictions, state.Eviction{Chain: c.Chain, Store: c.Replicas[0].Store, At: o.cfg.Now()})
+		e := state.Eviction{Chain: c.Chain, Store: c.Replicas[0].Store, At: o.cfg.Now()}
+		if c.Kind == state.ChangeRotate {
+			e.RotatedIn = c.Expect
+		}
+		o.evictions = append(o.evictions, e)
 	}
 }
 

@@ -318,34 +318,3 @@ func TestAStoreWhoseFolderIsPutBackIsUsedAgain(t *testing.T) {
 		f.check(gateway)
 	})
 }
-
-// Regression: chains whose last two members could not reach each other counted as writable. Evicting one of them
-// is no remedy, because the other may lack acknowledged writes.
-func TestTheLastTwoMembersWaitForTheNetwork(t *testing.T) {
-	longtest.Skip(t)
-	inFleet(t, Config{}, func(f *fleetTest) {
-		masters := f.add(chain.RoleMaster, 1).Process()
-		stores := []*Cluster{f.add(chain.RoleStore, 1), f.add(chain.RoleStore, 1), f.add(chain.RoleStore, 1)}
-		gateway := f.add(chain.RoleGateway, 1).Process()
-		f.prepare(gateway)
-		f.settle()
-		require.NoError(f.t, stores[2].Kill())
-		time.Sleep(15 * time.Second)
-		f.Cut(stores[:1], stores[1:2])
-		f.Cut(stores[1:2], stores[:1])
-		time.Sleep(15 * time.Second)
-		require.NoError(f.t, stores[2].Boot())
-		time.Sleep(2 * time.Minute)
-
-		st := masters.Masters.Status()
-		require.GreaterOrEqual(f.t, st.Unwritable, st.Tablets)
-		require.Len(f.t, st.Below, st.Chains)
-		for _, c := range st.Below {
-			require.GreaterOrEqual(f.t, len(c.Config.Serving), 2, "chain %d", c.Config.Chain)
-			require.True(f.t, c.Config.Kind != chain.KindIndex || c.Unwritable && c.Partitioned, "chain %d", c.Config.Chain)
-		}
-		f.Net.Heal()
-		time.Sleep(6 * time.Minute) // the joiners that were dropped are banned for up to 320 s
-		f.check(gateway)
-	})
-}
