@@ -38,21 +38,27 @@ func (n *Node) Stop() error {
 	return nil
 }
 
-// CutPower discards all that the only store has not synced, and kills the daemon. The disk is then mounted
+// CutPower discards all that the stores have not synced, and kills the daemon. The disks are then mounted
 // again.
 func (n *Node) CutPower(ctx context.Context) error {
 	if _, err := n.running(); err != nil {
 		return fmt.Errorf("harness: power cut: %w", err)
 	}
 	n.c.Logf("cut the power of %s", n.Name)
-	p, d := n.swap(nil), n.Disks[0]
-	// A host without power cannot report the errors of its disk to the masters.
-	err := errors.Join(syscall.Kill(p.Pid(), syscall.SIGSTOP), d.cutPower())
+	p := n.swap(nil)
+	// A host without power cannot report the errors of its disks to the masters.
+	err := syscall.Kill(p.Pid(), syscall.SIGSTOP)
+	for _, d := range n.Disks {
+		err = errors.Join(err, d.cutPower())
+	}
 	p.Kill()
 	if err != nil {
 		return err
 	}
-	return d.remount(ctx)
+	for _, d := range n.Disks {
+		err = errors.Join(err, d.remount(ctx))
+	}
+	return err
 }
 
 // Pause suspends the daemon with SIGSTOP for the given time.

@@ -16,27 +16,24 @@ type changeScenario struct {
 	name string
 	// disks is the number of disks of each host.
 	disks int
-	// isTimed is set if it judges the speed, and otherwise it judges each status. Listing the stores for that raised the p99
-	// before a change by half, which would lower the ratio.
-	isTimed bool
+	// judgesStatus is set if each status is compared with the stores. Listing them would disturb a measurement.
+	judgesStatus bool
+	// canCode is set if it supports Config.Code.
+	canCode bool
 	run     func(*change, context.Context) error
 }
 
 // changeScenarios has the changes. Only "rebuild" and "counts" have no load.
 var changeScenarios = []changeScenario{
-	{"add-host", 1, true, underLoad((*change).addHost)},
-	{"drain-host", 1, true, underLoad((*change).drainHost)},
-	{"replace-host", 1, true, underLoad((*change).replaceHost)},
-	{"replace-disk", 2, true, underLoad((*change).replaceDisk)},
-	{"empty-directory", 2, true, underLoad((*change).swapDisk)},
-	{"rebuild", 1, true, (*change).measureRebuild},
-	{"add-host-status", 1, false, underLoad((*change).addHost)},
-	{"drain-host-status", 1, false, underLoad((*change).drainHost)},
-	{"replace-host-status", 1, false, underLoad((*change).replaceHost)},
-	{"replace-disk-status", 2, false, underLoad((*change).replaceDisk)},
-	{"empty-directory-status", 2, false, underLoad((*change).swapDisk)},
-	{"counts-under-load", 2, false, (*change).auditRepairUnderLoad},
-	{"counts", 1, false, (*change).auditRepair},
+	{name: "add-host", disks: 1, judgesStatus: true, canCode: true, run: underLoad((*change).addHost)},
+	{name: "drain-host", disks: 1, judgesStatus: true, canCode: true, run: underLoad((*change).drainHost)},
+	{name: "replace-host", disks: 1, judgesStatus: true, run: underLoad((*change).replaceHost)},
+	{name: "replace-disk", disks: 2, judgesStatus: true, run: underLoad((*change).replaceDisk)},
+	{name: "empty-directory", disks: 2, judgesStatus: true, run: underLoad((*change).swapDisk)},
+	{name: "reboot", disks: 1, canCode: true, run: (*change).measureReboot},
+	{name: "rebuild", disks: 1, run: (*change).measureRebuild},
+	{name: "counts-under-load", disks: 2, judgesStatus: true, run: (*change).auditRepairUnderLoad},
+	{name: "counts", disks: 1, judgesStatus: true, run: (*change).auditRepair},
 }
 
 // change is a run of a changeScenario.
@@ -63,11 +60,13 @@ func runChanges(ctx context.Context, cfg Config, rounds int) (Result, error) {
 	// Cached copies of the disks would take gigabytes. A virtual machine can stall its disk while it returns such memory to its host.
 	t.directIO = true
 	var names []string
-	for _, s := range changeScenarios {
+	all := slices.DeleteFunc(slices.Clone(changeScenarios), func(s changeScenario) bool { return !s.canCode && !cfg.Code.IsZero() })
+	for _, s := range all {
 		names = append(names, s.name)
 	}
 	return t.runScenarios(ctx, rounds, names, func(name string) (figures, error) {
-		c := &change{trial: t, changeScenario: changeScenarios[slices.Index(names, name)], figures: figures{}}
+		c := &change{trial: t, changeScenario: all[slices.Index(names, name)], figures: figures{}}
+		c.judgesStatus = c.judgesStatus && cfg.Code.IsZero() // a census cannot tell which shards are missing
 		return c.figures, t.withCluster(ctx, slices.Concat(hosts(4, harness.RoleServer, c.disks), hosts(1, harness.RoleS3API, 0)), func() error {
 			if err := c.prepare(ctx); err != nil {
 				return err
@@ -75,7 +74,7 @@ func runChanges(ctx context.Context, cfg Config, rounds int) (Result, error) {
 			if err := c.run(c, ctx); err != nil {
 				return err
 			}
-			if !c.isTimed {
+			if c.judgesStatus {
 				c.reportStatuses()
 			}
 			return t.check(ctx, t.loads[0])
@@ -84,7 +83,7 @@ func runChanges(ctx context.Context, cfg Config, rounds int) (Result, error) {
 }
 
 func (c *change) prepare(ctx context.Context) error {
-	for _, step := range []func(context.Context) error{c.cluster.Grow, c.cluster.MakeBuckets, c.waitSpread, c.fill, c.cluster.WaitSettled} {
+	for _, step := range []func(context.Context) error{c.joinAll, c.cluster.MakeBuckets, c.waitSpread, c.fill, c.cluster.WaitSettled} {
 		if err := step(ctx); err != nil {
 			return err
 		}
@@ -96,8 +95,18 @@ func (c *change) prepare(ctx context.Context) error {
 // goal reports whether a status shows the result of a change. The replicas may still move.
 type goal func(*admin.Status) bool
 
-// baselinePeriod is how long the users' latency is measured before a change.
-const baselinePeriod = time.Minute
+// withLightLoad calls f while users send requests to the gateway. Their bodies are small, unless some must be coded.
+func (c *change) withLightLoad(ctx context.Context, f func(*users) error) error {
+	maxSize := int64(steadyBody)
+	if !c.Code.IsZero() {
+		maxSize = largeBody
+	}
+	c.hadLoad = true
+	return c.withUsers(ctx, []load.Gateway{c.gateway.Gateway()}, maxSize, func(u *users) error {
+		harness.Sleep(ctx, restPeriod)
+		return f(u)
+	})
+}
 
 // steadyBody is the size of the largest bodies of the users during a change.
 const steadyBody = 512 << 10
@@ -112,12 +121,17 @@ func underLoad(begin func(*change, context.Context) (goal, error)) func(*change,
 		if err != nil {
 			return err
 		}
-		c.hadLoad = true
-		err = c.withUsers(ctx, []load.Gateway{c.gateway.Gateway()}, steadyBody, func(u *users) error {
-			if c.isTimed {
-				return c.measure(ctx, u, begin)
+		err = c.withLightLoad(ctx, func(u *users) error {
+			c.began = time.Now()
+			reached, err := begin(c, ctx)
+			if err != nil {
+				return err
 			}
-			return c.watch(ctx, u, begin)
+			course, err := c.follow(ctx, reached)
+			if err == nil {
+				c.reportCourse(course, u)
+			}
+			return err
 		})
 		if err != nil {
 			return err
@@ -128,75 +142,6 @@ func underLoad(begin func(*change, context.Context) (goal, error)) func(*change,
 		_, err = c.audit(ctx, true)
 		return err
 	}
-}
-
-// perform begins a change, and follows it to its end.
-func (c *change) perform(ctx context.Context, begin func(*change, context.Context) (goal, error)) (course, error) {
-	c.began = time.Now()
-	reached, err := begin(c, ctx)
-	if err != nil {
-		return course{}, err
-	}
-	return c.follow(ctx, reached)
-}
-
-// watch performs a change without judging its speed.
-func (c *change) watch(ctx context.Context, u *users, begin func(*change, context.Context) (goal, error)) error {
-	harness.Sleep(ctx, restPeriod)
-	course, err := c.perform(ctx, begin)
-	if err == nil {
-		c.reportCourse(course, u)
-	}
-	return err
-}
-
-// measure compares the users' latency before and during a change.
-func (c *change) measure(ctx context.Context, u *users, begin func(*change, context.Context) (goal, error)) error {
-	var before []load.Operation
-	var course course
-	var cpuAtChange cpuTimes
-	cpuAtStart := readCPUTimes()
-	stalls, err := recordStalls(ctx, c.Work, func() (err error) {
-		if before, err = c.baseline(ctx, u); err != nil {
-			return err
-		}
-		cpuAtChange = readCPUTimes()
-		course, err = c.perform(ctx, begin)
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	c.report(course, before, u)
-	c.reportStalls(stalls, before, u.between(c.began, course.ended))
-	c.reportSteal(cpuAtChange.stealPercentSince(cpuAtStart), readCPUTimes().stealPercentSince(cpuAtChange))
-	return nil
-}
-
-func (c *change) reportSteal(before, during float64) {
-	c.figures["steal_before_percent"], c.figures["steal_during_percent"] = before, during
-	c.logf("  CPU steal time: %.1f %% before the change, %.1f %% during it", before, during)
-}
-
-func (c *change) reportStalls(stalls []stall, before, during []load.Operation) {
-	slowdown := float64(p99(outsideStalls(during, stalls))) / float64(max(p99(outsideStalls(before, stalls)), 1))
-	c.figures["disk_stalls"], c.figures["p99_ratio_outside_stalls"] = len(stalls), slowdown
-	for _, s := range stalls {
-		c.logf("  stall of %s at %+.1f s", s.to.Sub(s.from).Round(time.Millisecond), s.from.Sub(c.began).Seconds())
-	}
-	c.logf("  the machine's disk stalled %d times; outside these stalls, the ratio of the p99 is %.2f", len(stalls), slowdown)
-}
-
-// baseline returns the users' operations in a period without a change. It asks for the status as often as follow does, because that takes processor time too.
-func (c *change) baseline(ctx context.Context, u *users) ([]load.Operation, error) {
-	harness.Sleep(ctx, restPeriod)
-	began := time.Now()
-	for time.Since(began) < baselinePeriod {
-		if _, _, err := c.observe(ctx); err != nil {
-			return nil, err
-		}
-	}
-	return u.between(began, time.Now()), nil
 }
 
 // replicasOn returns the number of replicas that a status shows on some disks.

@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -33,13 +32,13 @@ func TestAMissedGoalOfSpeedIsPrintedAndFailsNothing(t *testing.T) {
 	tr := newTrial(Config{Scenarios: []string{"a", "b"}})
 	res, err := tr.runScenarios(t.Context(), 2, tr.Scenarios, func(name string) (figures, error) {
 		c := &change{figures: figures{}}
-		c.figures.judge("p99", name == "b")
+		c.figures.judge("reboot", name == "b")
 		return c.figures, nil
 	})
 	require.NoError(t, err)
 	var out strings.Builder
 	require.NoError(t, res.printFigures(&out))
-	require.Contains(t, out.String(), `"scenarios":{"a":{"missed_goals":["p99"]},"b":{}}`)
+	require.Contains(t, out.String(), `"scenarios":{"a":{"missed_goals":["reboot"]},"b":{}}`)
 	require.Equal(t, 2, res.Rounds)
 }
 
@@ -82,35 +81,10 @@ func TestADirectoryWithASegmentIsNotEmpty(t *testing.T) {
 	require.Error(t, checkEmpty(dir))
 }
 
-func TestEstimatesAreJudgedAgainstTheRealEnd(t *testing.T) {
-	at := func(s int64) time.Time { return time.Unix(s, 0) }
-	c := course{ended: at(100), estimates: []estimate{
-		{at: at(0)}, {at: at(50), left: 75 * time.Second}, {at: at(80), left: 15 * time.Second}, {at: at(98), left: time.Minute},
-	}}
-	errs, missing := c.estimateErrors()
-	require.Equal(t, []float64{0.25, 0.5, 1}, errs)
-	require.Equal(t, 1, missing)
-}
-
 func TestAnErrorThatReachesAUserFailsTheRun(t *testing.T) {
 	u := &users{}
 	u.observe(load.Operation{Name: "get"})
 	require.NoError(t, u.failure())
 	u.observe(load.Operation{Name: "put", Err: errors.New("503")})
 	require.ErrorContains(t, u.failure(), "the first is a put")
-}
-
-func TestOnlyOperationsInAStallAreRemoved(t *testing.T) {
-	op := func(start int64) load.Operation {
-		return load.Operation{Start: time.Unix(start, 0), Took: 2 * time.Second}
-	}
-	got := outsideStalls([]load.Operation{op(7), op(9), op(11), op(13)}, []stall{{time.Unix(10, 0), time.Unix(12, 0)}})
-	require.Equal(t, []load.Operation{op(7), op(13)}, got)
-}
-
-func TestStealTime(t *testing.T) {
-	earlier := parseCPUTimes("cpu  100 0 50 800 20 0 10 20 7 0\ncpu0 1 2 3 4 5 6 7 8 9 0\n")
-	later := parseCPUTimes("cpu  150 0 70 900 25 0 15 40 9 0\n")
-	require.InDelta(t, 10, later.stealPercentSince(earlier), 1e-9)
-	require.Zero(t, parseCPUTimes("").stealPercentSince(cpuTimes{}))
 }

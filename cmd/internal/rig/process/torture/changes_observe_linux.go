@@ -39,10 +39,10 @@ type observer struct {
 	widest int64
 }
 
-// observe pauses, and then returns a status that has a leader. Unless the change is timed, it judges that status, and all
+// observe pauses, and then returns a status that has a leader. With judgesStatus, it judges that status, and all
 // without a leader that precede it.
 func (c *change) observe(ctx context.Context) (st admin.Status, m *chain.Map, err error) {
-	if c.isTimed {
+	if !c.judgesStatus {
 		harness.Sleep(ctx, observeEvery)
 		err = c.cluster.Poll(ctx, "a node reports the status", probePatience, func(ctx context.Context) (err error) {
 			st, m, err = c.cluster.Observe(ctx)

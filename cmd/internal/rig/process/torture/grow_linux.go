@@ -87,7 +87,7 @@ func (t *trial) growAndShrink(ctx context.Context, name string) (f figures, err 
 	return f, err
 }
 
-// waitSpread waits until every host has replicas, no chain has two on one host, and no replica moves.
+// waitSpread waits until every host has replicas, each chain is on as many hosts as possible, and no replica moves.
 func (t *trial) waitSpread(ctx context.Context) error {
 	err := t.cluster.Poll(ctx, "the copies are on distinct hosts", changeWithin, func(context.Context) error {
 		m, err := t.cluster.Map()
@@ -108,7 +108,7 @@ func checkSpread(m *chain.Map, nodes []*harness.Node) error {
 	for id, cfg := range m.Chains {
 		holds := func(n *harness.Node) bool { return n.Holds(cfg.Serving...) }
 		others := slices.DeleteFunc(slices.Clone(nodes), holds)
-		if holders := len(nodes) - len(others); holders != len(cfg.Serving) || holders != int(cfg.Factor) {
+		if holders := len(nodes) - len(others); len(cfg.Serving) != int(cfg.Factor) || holders != min(len(cfg.Serving), len(nodes)) {
 			return fmt.Errorf("chain %d has %d members on %d hosts in use: %v", id, len(cfg.Serving), holders, cfg.Serving)
 		}
 		idle = slices.DeleteFunc(idle, holds)

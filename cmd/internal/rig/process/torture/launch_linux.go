@@ -17,15 +17,15 @@ import (
 // ClusterModes returns the modes that run several processes in network namespaces.
 func ClusterModes() []Mode {
 	modes := []Mode{
-		{Name: "cluster", Rounds: roundsPerPair * len(allPairs()), Run: runPairs},
-		{Name: "cluster-random", Rounds: 60, Run: runRandom},
-		{Name: "cluster-short", Rounds: len(shortPairs), Run: runShort},
+		{Name: "cluster", Rounds: roundsPerPair * len(allPairs()), CanCode: true, Run: runPairs},
+		{Name: "cluster-random", Rounds: 60, CanCode: true, Run: runRandom},
+		{Name: "cluster-short", Rounds: len(shortPairs), CanCode: true, Run: runShort},
 		{Name: "failover", Rounds: wantedEvents * len(scenarios), Run: runFailover},
 		{Name: "busy", Rounds: 1, Run: runBusy},
 		{Name: "masters-down", Rounds: 1, Run: runMastersDown},
-		{Name: "rolling", Rounds: len(rollingClusters), Run: runRolling},
+		{Name: "rolling", Rounds: len(rollingClusters), CanCode: true, Run: runRolling},
 		{Name: "grow", Rounds: len(growVictims), Run: runGrow},
-		{Name: "changes", Rounds: len(changeScenarios), Run: runChanges},
+		{Name: "changes", Rounds: len(changeScenarios), CanCode: true, Run: runChanges},
 		{Name: "shards", Rounds: len(shardScenarios()), Run: runShards},
 	}
 	for i := range modes {

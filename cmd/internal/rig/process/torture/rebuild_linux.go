@@ -11,7 +11,6 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -19,6 +18,9 @@ import (
 	"catena/cmd/internal/admin"
 	"catena/cmd/internal/rig/process/harness"
 )
+
+// minRebuildRatio is the goal for a rebuild's speed, relative to that of a plain copy.
+const minRebuildRatio = 0.5
 
 // measureRebuild compares the rebuild of a lost store without load with a plain copy of as many bytes between the remaining disks.
 func (c *change) measureRebuild(ctx context.Context) error {
@@ -60,20 +62,7 @@ func (c *change) measureRebuild(ctx context.Context) error {
 	c.figures["bytes"], c.figures["rebuild_ms"], c.figures["plain_copy_ms"] = bytes, took.Milliseconds(), plain.Milliseconds()
 	c.logf("%s (%s): %.0f MiB in %.1f s, %.0f MiB/s; a plain copy has %.0f MiB/s: %.2f times; goal at least %.1f: %s",
 		c.name, c.victim.Name, mib, took.Seconds(), mib/took.Seconds(), mib/plain.Seconds(), ratio, minRebuildRatio, c.figures.judge("rebuild", ratio >= minRebuildRatio))
-	c.dropFirstGuesses(&course)
-	c.reportEstimates(course)
 	return c.waitSpread(ctx)
-}
-
-// guessPeriod is how long the status may need to measure the rate of a rebuild.
-const guessPeriod = 10 * time.Second
-
-// dropFirstGuesses removes the estimates that precede the first measurement. Copies without a pace have no predictable rate.
-func (c *change) dropFirstGuesses(course *course) {
-	all := len(course.estimates)
-	course.estimates = slices.DeleteFunc(course.estimates, func(e estimate) bool { return e.isGuess && e.at.Sub(c.began) < guessPeriod })
-	c.figures["guesses_not_judged"] = all - len(course.estimates)
-	c.logf("  %d early estimates were labelled as guesses, and are not judged", all-len(course.estimates))
 }
 
 // copyBuffer is the size of the reads and writes of a plain copy.

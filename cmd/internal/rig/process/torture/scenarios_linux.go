@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"catena/chain"
 )
 
 // figures has what a scenario has measured.
@@ -55,12 +57,18 @@ func (t *trial) runScenarios(ctx context.Context, rounds int, all []string, run 
 	return t.result(map[string]any{"scenarios": completed, "data_bytes": t.Data}), err
 }
 
-// fill stores Config.Data bytes. They are read back at the end of the cluster.
-func (t *trial) fill(ctx context.Context) error {
+// fill stores Config.Data bytes.
+func (t *trial) fill(ctx context.Context) error { return t.store(ctx, t.Data) }
+
+// store writes large objects, which are read back at the end of the cluster. With a code, it waits until they are coded.
+func (t *trial) store(ctx context.Context, bytes int64) error {
 	l := t.newLoad(normalPause, true)
-	l.Fill(ctx, t.cluster.Gateways()[0], t.Data)
+	l.Fill(ctx, t.cluster.Gateways()[0], bytes)
 	if v := l.Verdict(); v.Failed > 0 {
 		return fmt.Errorf("torture: %d requests failed while the cluster was filled; the last: %v", v.Failed, v.LastFailure)
 	}
-	return ctx.Err()
+	if t.Code.IsZero() {
+		return ctx.Err()
+	}
+	return t.awaitCoded(ctx, l.Objects(chain.MinCoded))
 }

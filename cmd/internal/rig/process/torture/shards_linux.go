@@ -56,9 +56,8 @@ type shardLoss struct {
 	// disks has the disks of the new cluster, host by host. gateway is a node that is never lost.
 	disks   []hostDisk
 	gateway *harness.Node
-	// stock has objects that nothing overwrites. coded has the objects that were found coded.
+	// stock has objects that nothing overwrites.
 	stock *inventory
-	coded codedSet
 	// truth is what each status is compared with. statuses counts these comparisons.
 	truth    shardTruth
 	statuses int
@@ -83,14 +82,11 @@ func runShards(ctx context.Context, cfg Config, rounds int) (Result, error) {
 	for _, s := range all {
 		names = append(names, s.name)
 	}
-	coded := 0
 	res, err := t.runScenarios(ctx, rounds, names, func(name string) (figures, error) {
-		l := &shardLoss{trial: t, shardScenario: all[slices.Index(names, name)], figures: figures{}, coded: codedSet{}}
-		err := l.perform(ctx)
-		coded += len(l.coded)
-		return l.figures, err
+		l := &shardLoss{trial: t, shardScenario: all[slices.Index(names, name)], figures: figures{}}
+		return l.figures, l.perform(ctx)
 	})
-	res.Coded, res.Summary = coded, fmt.Sprintf("%d objects read back", res.Keys)
+	res.Summary = fmt.Sprintf("%d objects read back", res.Keys)
 	return res, err
 }
 
@@ -99,9 +95,6 @@ func (l *shardLoss) perform(ctx context.Context) error {
 	began := time.Now()
 	if l.args, l.beginsAlone = nil, l.hosts == 1; l.beginsAlone {
 		l.args = []string{"--coded", shardCode.String()}
-	}
-	if len(l.lost) == 0 { // this scenario judges estimates, which cannot foresee that shards are removed before they are rebuilt
-		l.args = append(l.args, "--release-grace", "1h")
 	}
 	return l.withCluster(ctx, hosts(l.hosts, harness.RoleServer, shardCode.Width()/l.hosts), func() error {
 		l.logf("%s:", l.name)
@@ -178,17 +171,6 @@ func (o item) object() load.Object {
 	return load.Object{Bucket: bucket, Key: key, Content: o.Content}
 }
 
-// awaitCoded waits until the objects are coded.
-func (l *shardLoss) awaitCoded(ctx context.Context, objects []load.Object) error {
-	return l.cluster.Poll(ctx, "all large objects are coded", changeWithin, func(ctx context.Context) error {
-		replicated, err := l.coded.update(ctx, l.gateway.Admin(), objects)
-		if err == nil && len(replicated) > 0 {
-			err = fmt.Errorf("%d are not, such as %s/%s", len(replicated), replicated[0].Bucket, replicated[0].Key)
-		}
-		return err
-	})
-}
-
 // readStock reads and compares the stock. It retries no request.
 func (l *shardLoss) readStock(ctx context.Context) error {
 	l.verdict.ReadBack += len(l.stock.idle)
@@ -207,8 +189,5 @@ func (l *shardLoss) checkRestored(ctx context.Context) error {
 	if err := l.readStock(ctx); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, changeWithin)
-	defer cancel()
-	_, err = l.gateway.Run(ctx, "fsck")
-	return err
+	return runFsck(ctx, l.gateway)
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"io"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -63,14 +62,4 @@ func TestACodedRunNeedsCodedObjects(t *testing.T) {
 	require.Equal(t, 0, run())
 	modes[0].CanCode = false
 	require.Equal(t, 2, run())
-}
-
-// Regression: the estimate for all copies was compared with the end of the repair, although moves for balance follow it.
-func TestARepairIsJudgedByItsOwnEstimate(t *testing.T) {
-	var r storeRepair
-	r.note(&admin.Status{
-		Stores: []admin.Store{{Replaces: "a", Space: &admin.Space{}}}, Coding: &admin.Coding{Degraded: 1},
-		CopySeconds: 30, Copies: &admin.Copies{RepairSeconds: 6},
-	}, "a")
-	require.Equal(t, 6*time.Second, r.estimates[0].left)
 }

@@ -108,23 +108,10 @@ func (l *shardLoss) measureRepairs(ctx context.Context) error {
 	if err := l.measureIdleRepair(ctx); err != nil {
 		return err
 	}
-	return l.underLoad(ctx, func(u *users) error {
+	return l.underLoad(ctx, func(*users) error {
 		harness.Sleep(ctx, restPeriod)
-		rested := time.Now()
-		if err := l.observeDuring(ctx, func() error { harness.Sleep(ctx, baselinePeriod); return nil }); err != nil {
-			return err
-		}
-		before := p99(u.between(rested, time.Now()))
-		r, err := l.repairOne(ctx, 1, "under_load")
-		if err != nil {
-			return err
-		}
-		during := p99(u.between(r.began, r.ended))
-		l.figures["p99_before_us"], l.figures["p99_during_us"] = before.Microseconds(), during.Microseconds()
-		slowdown := float64(during) / float64(before)
-		l.logf("  p99 %s before, %s during the repair: %.2f times; goal at most %d: %s",
-			before.Round(100*time.Microsecond), during.Round(100*time.Microsecond), slowdown, maxSlowdown, l.figures.judge("p99", slowdown <= maxSlowdown))
-		return nil
+		_, err := l.repairOne(ctx, 1, "under_load")
+		return err
 	})
 }
 
@@ -147,8 +134,7 @@ func (l *shardLoss) measureIdleRepair(ctx context.Context) error {
 
 // storeRepair describes the repair of one store, from the moment at which its replacement is in use.
 type storeRepair struct {
-	course
-	began time.Time
+	began, ended time.Time
 	// read is what the process has read meanwhile, and restored the size of the new store's chunks.
 	read, restored int64
 }
@@ -185,33 +171,11 @@ func (r *storeRepair) note(st *admin.Status, lost string) bool {
 	if r.ended, r.restored = time.Now(), st.Stores[i].Space.ChunkBytes; r.began.IsZero() {
 		r.began = r.ended
 	}
-	e := estimate{at: r.ended}
-	if st.Copies != nil { // CopySeconds includes the moves that fill the new store after the repair
-		e.left = time.Duration(st.Copies.RepairSeconds) * time.Second
-	}
-	r.estimates = append(r.estimates, e)
 	return st.Coding.Degraded == 0
 }
 
 func (l *shardLoss) reportRepair(r *storeRepair, name string) {
 	took := r.ended.Sub(r.began)
-	f := figures{"restored_bytes": r.restored, "duration_ms": took.Milliseconds()}
-	l.figures[name] = f
+	l.figures[name] = figures{"restored_bytes": r.restored, "duration_ms": took.Milliseconds()}
 	l.logf("  %s: %d MiB restored in %s", name, r.restored>>20, took.Round(100*time.Millisecond))
-	if i := slices.IndexFunc(r.estimates, func(e estimate) bool { return e.left > 0 }); i >= 0 {
-		e := r.estimates[i]
-		l.logf("  the first estimate was %s, when %s were left", e.left, r.ended.Sub(e.at).Round(100*time.Millisecond))
-	}
-	errs, missing := r.estimateErrors()
-	if len(errs) == 0 {
-		l.logf("  the repair was too short to judge estimates: raise -data")
-		return
-	}
-	median, worst := errs[len(errs)/2], errs[len(errs)-1]
-	f["estimate_error_median"], f["estimate_error_worst"], f["estimates_missing"] = median, worst, missing
-	l.logf("  error of %d estimates: median %.0f %%, worst %.0f %%; %d statuses had none; goal for the worst: %s",
-		len(errs), 100*median, 100*worst, missing, l.figures.judge("estimate", worst <= maxEstimateError))
-	for _, e := range r.estimates {
-		l.cluster.Logf("estimate %s, real %s", e.left, r.ended.Sub(e.at).Round(100*time.Millisecond))
-	}
 }

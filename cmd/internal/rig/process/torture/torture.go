@@ -31,7 +31,7 @@ type Config struct {
 	Keys    int
 	// Splits makes small tablets split, and aims each fault at a split or a move.
 	Splits bool
-	// Code, if set, is the default for the objects of a single process. The load then has more large ones.
+	// Code, if set, is the default for large objects. The load then has more large ones.
 	Code chain.Code
 	// Scrub keeps scrubs running during power cuts, and checks all copies at the end.
 	Scrub bool

@@ -47,6 +47,9 @@ type trial struct {
 	versions *versions.Load
 	// drained is a node of the current cluster that must have no replicas, or nil.
 	drained *harness.Node
+	// coded has the objects of the current cluster that were found coded. codedCount counts those of earlier ones.
+	coded      codedSet
+	codedCount int
 
 	rounds, clusters, compared int
 	verdict                    load.Verdict
@@ -54,7 +57,11 @@ type trial struct {
 }
 
 func newTrial(cfg Config) *trial {
-	return &trial{Config: cfg, rng: rand.New(rand.NewPCG(cfg.Seed, 11)), args: []string{"--debug-lifecycle-day", lifecycleDay.String()}}
+	t := &trial{Config: cfg, rng: rand.New(rand.NewPCG(cfg.Seed, 11)), args: []string{"--debug-lifecycle-day", lifecycleDay.String()}}
+	if !cfg.Code.IsZero() {
+		t.largePercent = codedPercent
+	}
+	return t
 }
 
 func (t *trial) logf(format string, args ...any) {
@@ -66,15 +73,16 @@ func (t *trial) logf(format string, args ...any) {
 // more and compares the replicas.
 func (t *trial) withCluster(ctx context.Context, nodes []harness.Spec, use func() error) (err error) {
 	t.clusters++
-	t.loads, t.versions, t.drained = nil, nil, nil
+	t.loads, t.versions, t.drained, t.coded = nil, nil, nil, codedSet{}
 	t.cluster, err = harness.NewCluster(ctx, harness.ClusterConfig{
-		Binary: t.Binary, Work: t.Work, Logs: filepath.Join(t.Work, "logs", fmt.Sprint("cluster", t.clusters)), Nodes: nodes,
+		Binary: t.Binary, Work: t.Work, Logs: filepath.Join(t.Work, "logs", fmt.Sprint("cluster", t.clusters)), Nodes: withDisksFor(t.Code, nodes),
 		Args: t.args, DiskSize: t.diskSize, DirectIO: t.directIO,
 	})
 	if err != nil {
 		return err
 	}
 	defer func() {
+		t.codedCount += len(t.coded)
 		for _, l := range t.loads {
 			t.verdict.Add(l.Verdict())
 		}
@@ -99,12 +107,15 @@ func (t *trial) withCluster(ctx context.Context, nodes []harness.Spec, use func(
 	return t.finish(ctx)
 }
 
-// grow joins all nodes and creates the buckets.
+// grow joins all nodes and creates the buckets. With a code, it also stores coded objects.
 func (t *trial) grow(ctx context.Context) error {
-	if err := t.cluster.Grow(ctx); err != nil {
+	if err := t.joinAll(ctx); err != nil {
 		return err
 	}
-	return t.makeBuckets(ctx)
+	if err := t.makeBuckets(ctx); err != nil || t.Code.IsZero() {
+		return err
+	}
+	return t.store(ctx, codedStock)
 }
 
 func (t *trial) makeBuckets(ctx context.Context) error {
@@ -129,6 +140,9 @@ func (t *trial) finish(ctx context.Context) error {
 		}
 		versioned = versions.Buckets()
 	}
+	if err := t.checkShards(ctx); err != nil {
+		return err
+	}
 	if t.cluster.Nodes[0].Alone {
 		return nil // it stores no map, which the comparison needs
 	}
@@ -146,9 +160,11 @@ func (t *trial) newLoad(pause time.Duration, patient bool) *load.Load {
 	if patient {
 		timeout, readTimeout = 40*time.Second, 40*time.Second
 	}
-	l := load.New(load.Config{
-		Buckets: t.cluster.Buckets, Prefix: fmt.Sprintf("load%d/", len(t.loads)), Seed: t.rng.Uint64(), Clients: load.Rivals(pause, timeout, readTimeout),
-	})
+	clients := load.Rivals(pause, timeout, readTimeout)
+	if !t.Code.IsZero() {
+		clients = append(clients, codedWriter(4*timeout))
+	}
+	l := load.New(load.Config{Buckets: t.cluster.Buckets, Prefix: fmt.Sprintf("load%d/", len(t.loads)), Seed: t.rng.Uint64(), Clients: clients})
 	t.loads = append(t.loads, l)
 	return l
 }
@@ -221,7 +237,7 @@ func (t *trial) result(more map[string]any) Result {
 	}
 	maps.Copy(figures, more)
 	return Result{
-		Rounds: t.rounds, Acked: v.Acked, Unacked: v.Failed, Keys: v.ReadBack, Figures: figures, Versions: t.versionCounts,
+		Rounds: t.rounds, Acked: v.Acked, Unacked: v.Failed, Keys: v.ReadBack, Figures: figures, Versions: t.versionCounts, Coded: t.codedCount,
 		Summary: fmt.Sprintf("%d with several chunks, %d reads, %d listings, %d histories, %d rows and chunks compared; %s",
 			v.MultiChunk, v.Reads, v.Lists, v.Groups, t.compared, v),
 	}

@@ -11,8 +11,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/HdrHistogram/hdrhistogram-go"
-
 	"catena/cmd/internal/rig/load"
 )
 
@@ -189,15 +187,6 @@ func slowest(ops []load.Operation) (longest time.Duration) {
 		longest = max(longest, op.Took)
 	}
 	return longest.Round(time.Millisecond)
-}
-
-// p99 is corrected for coordinated omission, like phase.observe.
-func p99(ops []load.Operation) time.Duration {
-	h := hdrhistogram.New(1, (2 * clientTimeout).Microseconds(), 3)
-	for _, op := range ops {
-		_ = h.RecordCorrectedValue(min(op.Took, 2*clientTimeout).Microseconds(), clientInterval.Microseconds()) // within range
-	}
-	return time.Duration(h.ValueAtQuantile(99)) * time.Microsecond
 }
 
 // figures returns what the users have noticed, and describes it.

@@ -1,0 +1,71 @@
+package torture
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"catena/chain"
+	"catena/cmd/internal/admin"
+	"catena/cmd/internal/rig/process/harness"
+)
+
+// The goal is that a host that was down for rebootPeriod is whole again within wholeWithin of its start.
+const rebootPeriod, wholeWithin = 8 * time.Second, 10 * time.Second
+
+// measureReboot kills a host under a light load, and measures the stages of its return.
+func (c *change) measureReboot(ctx context.Context) error {
+	return c.withLightLoad(ctx, func(*users) error {
+		if err := c.victim.Kill(); err != nil {
+			return err
+		}
+		harness.Sleep(ctx, rebootPeriod)
+		if st, _, err := c.observe(ctx); err != nil {
+			return err
+		} else if st.Below == 0 {
+			return fmt.Errorf("%w: no chain misses %s", harness.ErrNotFired, c.victim.Name)
+		}
+		c.began = time.Now()
+		if err := c.victim.Start(); err != nil {
+			return err
+		}
+		if err := c.followReturn(ctx); err != nil {
+			return err
+		}
+		took := time.Since(c.began)
+		c.logf("%s (%s): whole %.1f s after its start; goal at most %s: %s",
+			c.name, c.victim.Name, took.Seconds(), wholeWithin, c.figures.judge("reboot", took <= wholeWithin))
+		return nil
+	})
+}
+
+// followReturn records when the victim reaches each stage, until no chain is below its factor.
+func (c *change) followReturn(ctx context.Context) error {
+	note := func(stage string, isReached bool) {
+		if key := stage + "_after_s"; isReached && c.figures[key] == nil {
+			c.figures[key] = time.Since(c.began).Round(100 * time.Millisecond).Seconds()
+			c.logf("  %v s: %s", c.figures[key], stage)
+		}
+	}
+	for time.Since(c.began) < changeWithin {
+		st, m, err := c.observe(ctx)
+		if err != nil {
+			return err
+		}
+		lacking := map[chain.Kind]bool{}
+		for _, cfg := range m.Chains {
+			lacking[cfg.Kind] = lacking[cfg.Kind] || len(cfg.Settled) < int(cfg.Factor)
+		}
+		isAlive := !slices.ContainsFunc(st.Stores, func(s admin.Store) bool { return !s.Alive })
+		note("stores_alive", isAlive)
+		note("first_joiner", hasJoiner(m))
+		note("tablets_complete", !lacking[chain.KindIndex])
+		note("data_chains_complete", !lacking[chain.KindData])
+		if isAlive && st.Below == 0 {
+			note("whole", true)
+			return nil
+		}
+	}
+	return fmt.Errorf("torture: %s is not whole after %s", c.victim.Name, changeWithin)
+}
