@@ -1,0 +1,2 @@
+// Package maptest generates the maps of large clusters for tests.
+package maptest
