@@ -17,7 +17,7 @@ import (
 )
 
 // maxBody bounds the size of a body after decompression.
-const maxBody = 64 << 20
+const maxBody = 512 << 20
 
 func fileKind() dirfile.Kind { return dirfile.Kind{Name: "backup", Version: 2} }
 
@@ -58,6 +58,9 @@ func (b *Backup) Encode(passphrase string) ([]byte, error) {
 	body, errSeal := seal(public, secret, passphrase)
 	if err := errors.Join(errState, errPublic, errKeys, errSecret, errSeal); err != nil {
 		return nil, fmt.Errorf("encode backup: %w", err)
+	}
+	if len(body) > maxBody {
+		return nil, fmt.Errorf("encode backup: %d bytes, maximum is %d", len(body), maxBody)
 	}
 	return dirfile.Encode(fileKind(), compress(body))
 }

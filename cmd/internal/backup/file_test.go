@@ -11,6 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
+	"catena/chain/longtest"
+	"catena/chain/mapcodec/maptest"
 	"catena/cmd/internal/dirfile"
 	"catena/cmd/internal/keys"
 	"catena/cmd/internal/pki"
@@ -95,4 +97,22 @@ func TestAlteredFilesAreRefused(t *testing.T) {
 		}
 		require.ErrorIs(t, err, tt.want, tt.from)
 	}
+}
+
+func TestTheLargestStateFitsInABackup(t *testing.T) {
+	longtest.Skip(t)
+	longtest.SkipRace(t)
+	b := example()
+	m := maptest.New(b.State.Cluster, maptest.Stores)
+	b.State.Tablets = m.Tablets
+	for _, s := range m.Stores {
+		b.State.Stores = append(b.State.Stores, &state.Store{Store: s})
+	}
+	for id := range chain.ChainID(maptest.Chains) {
+		b.State.Chains = append(b.State.Chains, &state.Chain{Config: m.Chains[id+1], Next: 10})
+	}
+	data, err := b.Encode(passphrase)
+	require.NoError(t, err)
+	require.Less(t, len(data), dirfile.MaxSize/3, "former members need the rest")
+	requireExample(t, data, passphrase)
 }

@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// MaxSize is the maximum size of a file, including its header.
-const MaxSize = 1 << 20
+// MaxSize is the maximum size of a file, including its header. Only maps and backups exceed 1 MiB.
+const MaxSize = 40 << 20
 
 // maxHeader is the maximum length of the header line.
 const maxHeader = 128

@@ -8,8 +8,9 @@
 // A joiner gets the newest map and the secrets that its roles need. A node that only has stores
 // does not get the root keys.
 //
-// Every directory has these files, in the format of package dirfile, version 1 and mode 0600:
+// Every directory has these files, in the format of package dirfile, with mode 0600:
 //
-//   - map: the newest map, as JSON compressed with gzip. The copy with the highest version is used.
+//   - map: the newest map, in the format of package mapcodec (version 2). Below chain.FeatureRepair, it is JSON
+//     compressed with gzip (version 1). The copy with the highest version is used.
 //   - gossip: the 32 bytes of the gossip key. Nodes with the root keys derive it, and lack the file.
 package network

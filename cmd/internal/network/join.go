@@ -32,9 +32,16 @@ type welcome struct {
 	GossipKey []byte `json:"gossip_key,omitempty"`
 }
 
+// maxWelcomeV1 is the number of chains up to which any release can read a welcome. The masters can then tell a joiner that it is too old.
+const maxWelcomeV1 = 512
+
 func encodeWelcome(m *chain.Map, k keys.Keys, roles chain.Roles) (_ []byte, err error) {
 	var w welcome
-	if w.Map, err = encodeMap(m); err != nil {
+	encode := encodeMap
+	if len(m.Chains) <= maxWelcomeV1 {
+		encode = encodeMapV1
+	}
+	if w.Map, err = encode(m); err != nil {
 		return nil, err
 	}
 	if !HasKeys(roles) {

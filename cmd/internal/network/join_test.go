@@ -2,11 +2,14 @@ package network
 
 import (
 	"encoding/json"
+	"reflect"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
+	"catena/chain/longtest"
+	"catena/chain/mapcodec/maptest"
 	"catena/cmd/internal/config"
 	"catena/cmd/internal/dirfile"
 	"catena/cmd/internal/keys"
@@ -48,4 +51,17 @@ func TestBadWelcomeIsRefused(t *testing.T) {
 		j := Joiner{Settings: config.Config{Roles: chain.RoleStore}, joined: pki.Joined{Cluster: chain.ClusterID{1}, Welcome: body}}
 		require.ErrorContains(t, j.readWelcome(), want)
 	}
+}
+
+func TestAJoinerStoresTheLargestMap(t *testing.T) {
+	longtest.Skip(t)
+	m, dir := maptest.New(chain.ClusterID{1}, maptest.Stores), t.TempDir()
+	body, err := encodeWelcome(m, keys.Keys{}, chain.RoleStore)
+	require.NoError(t, err)
+	j := Joiner{Settings: config.Config{Roles: chain.RoleStore}, joined: pki.Joined{Cluster: m.Cluster, Welcome: body}}
+	require.NoError(t, j.readWelcome())
+	require.NoError(t, j.storeWelcome(dirfile.OS{}, dir))
+	got, err := ReadMap(dirfile.OS{}, dir, m.Cluster)
+	require.NoError(t, err)
+	require.True(t, reflect.DeepEqual(m, got), "the maps differ")
 }

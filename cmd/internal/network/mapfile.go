@@ -13,6 +13,7 @@ import (
 	"sync"
 
 	"catena/chain"
+	"catena/chain/mapcodec"
 	"catena/cmd/internal/dirfile"
 )
 
@@ -20,24 +21,44 @@ const (
 	mapFile = "map"
 	// maxMapJSON bounds the size of a map after decompression.
 	maxMapJSON = 64 << 20
+	// maxMapV1 is the largest body that older releases read.
+	maxMapV1 = 1<<20 - 64
 )
 
-func mapKind() dirfile.Kind { return dirfile.Kind{Name: "map", Version: 1} }
+func mapKind() dirfile.Kind { return dirfile.Kind{Name: "map", Version: 2} }
 
-// encodeMap compresses the map, because the JSON of thousands of chains exceeds dirfile.MaxSize.
+// encodeMap returns the body of a map file.
 func encodeMap(m *chain.Map) ([]byte, error) {
+	if m.Feature >= chain.FeatureRepair {
+		return mapcodec.Encode(nil, m), nil
+	}
+	return encodeMapV1(m)
+}
+
+func isMapV1(body []byte) bool { return len(body) == 0 || body[0] != mapcodec.Format }
+
+func encodeMapV1(m *chain.Map) ([]byte, error) {
 	var b bytes.Buffer
 	z, _ := gzip.NewWriterLevel(&b, gzip.BestSpeed) // the level is valid
 	err := errors.Join(json.NewEncoder(z).Encode(m), z.Close())
 	return b.Bytes(), err
 }
 
-// decodeMap returns an error that wraps dirfile.ErrDamaged unless body is a map of the cluster.
-func decodeMap(body []byte, cluster chain.ClusterID) (*chain.Map, error) {
-	m := new(chain.Map)
+func decodeMapV1(body []byte) (*chain.Map, error) {
 	z, err := gzip.NewReader(bytes.NewReader(body))
-	if err == nil {
-		err = json.NewDecoder(io.LimitReader(z, maxMapJSON)).Decode(m)
+	if err != nil {
+		return nil, err
+	}
+	m := new(chain.Map)
+	return m, json.NewDecoder(io.LimitReader(z, maxMapJSON)).Decode(m)
+}
+
+// decodeMap returns an error that wraps dirfile.ErrDamaged unless body is a map of the cluster.
+func decodeMap(body []byte, cluster chain.ClusterID) (m *chain.Map, err error) {
+	if isMapV1(body) {
+		m, err = decodeMapV1(body)
+	} else {
+		m, err = mapcodec.Decode(nil, body)
 	}
 	if err == nil && m.Cluster != cluster {
 		err = fmt.Errorf("it is the map of cluster %s", m.Cluster)
@@ -74,7 +95,13 @@ func readMapFile(fsys dirfile.FS, dir string, cluster chain.ClusterID) (*chain.M
 }
 
 func writeMapFile(fsys dirfile.FS, dir string, body []byte) error {
-	return dirfile.Write(fsys, dir, mapFile, mapKind(), body, 0o600)
+	kind := mapKind()
+	if isMapV1(body) {
+		if kind.Version = 1; len(body) > maxMapV1 {
+			return fmt.Errorf("a map of %d bytes needs `catena upgrade`", len(body))
+		}
+	}
+	return dirfile.Write(fsys, dir, mapFile, kind, body, 0o600)
 }
 
 // mapFiles keeps the newest map in every directory. A disk that hangs delays no other.

@@ -106,3 +106,17 @@ func TestLargestMapFitsInAFile(t *testing.T) {
 	}
 	require.NoError(t, newMapFiles(dirfile.OS{}, []string{t.TempDir()}, quiet()).save(m))
 }
+
+func TestTheMapFileKeepsItsVersionUntilTheUpgrade(t *testing.T) {
+	for level, want := range map[uint32]int{chain.FeatureRepair - 1: 1, chain.FeatureRepair: 2} {
+		m, dir := mapOf(1), t.TempDir()
+		m.Feature = level
+		require.NoError(t, WriteMap(dirfile.OS{}, dir, m))
+		version, body, err := dirfile.Read(dirfile.OS{}, dir, mapFile, mapKind())
+		require.NoError(t, err)
+		require.Equal(t, want, version)
+		got, err := decodeMap(body, m.Cluster)
+		require.NoError(t, err)
+		require.Equal(t, level, got.Feature)
+	}
+}
