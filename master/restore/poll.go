@@ -2,18 +2,20 @@ package restore
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"sync"
 	"time"
 
 	"catena/chain"
+	"catena/chain/mapcodec"
 	"catena/chain/transport"
 	"catena/master/state"
 )
 
-// callTimeout limits the wait for one node.
-const callTimeout = 3 * time.Second
+// callTimeout limits the wait for one node. All nodes may send a large map at once. The transport detects a dead one sooner.
+const callTimeout = 30 * time.Second
 
 // Poll asks all nodes that it can find. It is not safe for concurrent use.
 type Poll struct {
@@ -29,6 +31,8 @@ type Poll struct {
 	learned map[chain.NodeID]string
 	// errs has the errors of the nodes that did not answer the last time.
 	errs map[chain.NodeID]error
+	// known is the newest map of the answers so far, or nil. Most nodes have the same one, and need not send it.
+	known *chain.Map
 }
 
 // Ask returns what the nodes know. It changes nothing.
@@ -43,6 +47,7 @@ func (p *Poll) ask(ctx context.Context, r request) (*state.Findings, error) {
 			return nil, err
 		}
 		surveys = append(surveys, s)
+		p.remember(surveys)
 	}
 	f := state.Collect(p.Backup, surveys)
 	if p.Endpoint == nil {
@@ -105,13 +110,49 @@ func (p *Poll) askNew(ctx context.Context, ids []chain.NodeID, asked map[chain.N
 		})
 	}
 	calls.Wait()
+	p.remember(surveys)
 	return surveys
+}
+
+func (p *Poll) remember(surveys []state.Survey) {
+	for _, s := range surveys {
+		if s.Map != nil && (p.known == nil || s.Map.Version > p.known.Version) {
+			p.known = s.Map
+		}
+	}
+}
+
+// call returns the survey of another node.
+func (p *Poll) call(ctx context.Context, id chain.NodeID, r request) (state.Survey, error) {
+	if r.Format = mapcodec.Format; p.known != nil {
+		r.Known = p.known.Version
+	}
+	head, err := json.Marshal(r)
+	if err != nil {
+		return state.Survey{}, err
+	}
+	m, err := p.Endpoint.Call(ctx, transport.Request{To: id, Lane: transport.LaneData, Service: surveyService, Message: transport.Message{Head: head}})
+	if err != nil {
+		return state.Survey{}, err
+	}
+	var in reply
+	switch err = json.Unmarshal(m.Head, &in); {
+	case err != nil || in.MapVersion == 0:
+	case in.MapVersion == r.Known:
+		in.Map = p.known
+	default:
+		in.Map, err = mapcodec.Decode(nil, in.EncodedMap)
+	}
+	if err != nil {
+		return state.Survey{}, fmt.Errorf("survey of node %s: %w", id, err)
+	}
+	return in.Survey, nil
 }
 
 func (p *Poll) askNode(ctx context.Context, id chain.NodeID, r request) (state.Survey, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	s, err := transport.CallJSON[state.Survey](ctx, p.Endpoint, id, chain.AllRoles, surveyService, r)
+	s, err := p.call(ctx, id, r)
 	if err != nil {
 		return s, err
 	}

@@ -5,12 +5,13 @@ import (
 	"fmt"
 
 	"catena/chain"
+	"catena/chain/mapcodec"
 	"catena/chain/transport"
 	"catena/master/state"
 )
 
 const (
-	// surveyService takes a request and returns a state.Survey.
+	// surveyService takes a request and returns a reply.
 	surveyService = "master.survey"
 	// maxRequest limits an encoded request, in bytes.
 	maxRequest = 1 << 10
@@ -19,6 +20,28 @@ const (
 type request struct {
 	// Fence, unless it is 0, is a recovery number that the node must accept before it answers.
 	Fence uint32 `json:"fence,omitempty"`
+	// Format is the newest mapcodec.Format that the caller reads, and Known the version of a map that it has. Older releases
+	// neither set nor read them.
+	Format int    `json:"format,omitempty"`
+	Known  uint64 `json:"known,omitempty"`
+}
+
+// reply is a survey whose map may be encoded separately, because its JSON need not fit in a message.
+type reply struct {
+	state.Survey
+	// MapVersion is set instead of Survey.Map. EncodedMap is empty if the caller knows that version.
+	MapVersion uint64 `json:"map_version,omitempty"`
+	EncodedMap []byte `json:"encoded_map,omitempty"`
+}
+
+func newReply(s state.Survey, r request) reply {
+	out := reply{Survey: s}
+	if s.Map != nil && r.Format >= mapcodec.Format {
+		if out.Map, out.MapVersion = nil, s.Map.Version; out.MapVersion != r.Known {
+			out.EncodedMap = mapcodec.Encode(nil, s.Map)
+		}
+	}
+	return out
 }
 
 // WitnessConfig configures a Witness. All fields are required.
@@ -43,8 +66,9 @@ func NewWitness(cfg WitnessConfig) *Witness { return &Witness{cfg: cfg, turn: ma
 
 // Listen answers the requests of nodes with the master role.
 func (w *Witness) Listen(e *transport.Endpoint) {
-	transport.HandleJSON(e, surveyService, chain.RoleMaster, maxRequest, func(ctx context.Context, _ transport.Peer, r request) (state.Survey, error) {
-		return w.answer(ctx, r)
+	transport.HandleJSON(e, surveyService, chain.RoleMaster, maxRequest, func(ctx context.Context, _ transport.Peer, r request) (reply, error) {
+		s, err := w.answer(ctx, r)
+		return newReply(s, r), err
 	})
 }
 
