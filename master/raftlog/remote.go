@@ -44,15 +44,14 @@ type request struct {
 	PreVote  *raft.RequestPreVoteRequest  `json:"pre_vote,omitempty"`
 	Timeout  *raft.TimeoutNowRequest      `json:"timeout,omitempty"`
 	Snapshot *raft.InstallSnapshotRequest `json:"snapshot,omitempty"`
-	// Data is the content of the snapshot.
+	Piece    *piece                       `json:"piece,omitempty"`
+	// Data is the content of the snapshot, or of its piece.
 	Data []byte `json:"data,omitempty"`
 }
 
 // set stores the arguments of a call, and returns an empty response of the matching type.
 func (r *request) set(args any) (response any) {
 	switch a := args.(type) {
-	case *raft.AppendEntriesRequest:
-		r.Append, response = a, &raft.AppendEntriesResponse{}
 	case *raft.RequestVoteRequest:
 		r.Vote, response = a, &raft.RequestVoteResponse{}
 	case *raft.RequestPreVoteRequest:
@@ -104,6 +103,11 @@ func (r *request) term() (term uint64, ok bool) {
 
 // forward sends a request to a voter of another process.
 func (t *Transport) forward(target raft.ServerAddress, args any, data io.Reader, timeout time.Duration) (_ any, err error) {
+	ctx, cancel := context.WithTimeout(t.ctx, timeout)
+	defer cancel()
+	if batch, ok := args.(*raft.AppendEntriesRequest); ok {
+		return t.forwardEntries(ctx, target, *batch)
+	}
 	req := request{To: target}
 	response := req.set(args)
 	if data != nil {
@@ -111,19 +115,25 @@ func (t *Transport) forward(target raft.ServerAddress, args any, data io.Reader,
 			return nil, fmt.Errorf("raftlog: read snapshot: %w", err)
 		}
 	}
+	if len(req.Data) > maxPiece {
+		return response, t.forwardPieces(ctx, req, response)
+	}
+	return response, t.exchange(ctx, req, response)
+}
+
+// exchange sends one request, and decodes its response.
+func (t *Transport) exchange(ctx context.Context, req request, response any) error {
 	b, err := json.Marshal(req)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	ctx, cancel := context.WithTimeout(t.ctx, timeout)
-	defer cancel()
-	if b, err = t.hub.Forward(ctx, target, b); err != nil {
-		return nil, err
+	if b, err = t.hub.Forward(ctx, req.To, b); err != nil {
+		return err
 	}
 	if err := json.Unmarshal(b, response); err != nil {
-		return nil, fmt.Errorf("raftlog: response of %s: %w", target, err)
+		return fmt.Errorf("raftlog: response of %s: %w", req.To, err)
 	}
-	return response, nil
+	return nil
 }
 
 // Serve answers a request that another hub has passed to its Forward.
@@ -131,6 +141,9 @@ func (h *Hub) Serve(ctx context.Context, b []byte) ([]byte, error) {
 	var req request
 	if err := json.Unmarshal(b, &req); err != nil {
 		return nil, fmt.Errorf("raftlog: request: %w", err)
+	}
+	if req.Piece != nil {
+		req = request{To: req.To, Snapshot: req.Piece.Of, Piece: req.Piece, Data: req.Data}
 	}
 	args, err := req.args()
 	if err != nil {
@@ -144,6 +157,14 @@ func (h *Hub) Serve(ctx context.Context, b []byte) ([]byte, error) {
 	t := h.find(req.To)
 	if t == nil {
 		return nil, fmt.Errorf("%w: %s", ErrCut, req.To)
+	}
+	if req.Piece != nil {
+		if req.Data, err = t.incoming.add(req.Piece, req.Data); err != nil {
+			return nil, err
+		}
+		if req.Data == nil {
+			return json.Marshal(raft.InstallSnapshotResponse{})
+		}
 	}
 	response, err := t.deliver(ctx.Done(), args, bytes.NewReader(req.Data), snapshotTimeouts*h.timeout())
 	if err != nil {

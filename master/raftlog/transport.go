@@ -109,6 +109,7 @@ type Transport struct {
 	addr     raft.ServerAddress
 	floor    Floor
 	consumer chan raft.RPC
+	incoming assembly
 	// ctx ends when the transport is cut.
 	ctx    context.Context
 	cancel context.CancelFunc
