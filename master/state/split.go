@@ -142,8 +142,11 @@ const (
 	largePerStore = 16
 	// maxTabletsPerStore is the average number of replicas of tablets on a store at which splits stop. Tablets never merge.
 	maxTabletsPerStore = 128
-	// maxSplitTablets bounds the tablets that splits create, so that a map fits in one message.
+	// maxSplitTablets bounds the tablets that splits create, so that a list of them fits in one message.
 	maxSplitTablets = 2048
+	// Empty tablets do not count towards these limits, but still use CPU time and a place in that list. With them, a cluster may
+	// have emptyFactor times its limit, and at most maxWithEmpty.
+	emptyFactor, maxWithEmpty = 8, 2 * maxSplitTablets
 )
 
 // splitLimits are the thresholds for splits in a cluster of its present size.
@@ -152,13 +155,28 @@ type splitLimits struct {
 	bytes, rate int64
 	// tablets is the number at which splits stop.
 	tablets int
-	// sizeOnly is set once the cluster has half that number. Load comes and goes, and must not use up the tablets that data needs.
+	// sizeOnly is set once only half of TabletLimit is left. Load comes and goes, and must not use up the tablets that data needs.
 	sizeOnly bool
 }
 
-// TabletLimit returns the number of tablets at which splits stop.
+// TabletLimit returns the number of tablets at which splits stop if none is empty.
 func (st *State) TabletLimit() int {
 	return min(max(len(st.stayingStores()), 1)*maxTabletsPerStore/max(int(st.Factor), 1), maxSplitTablets)
+}
+
+// TabletLimitWith returns the number of tablets at which splits stop, given Observed.Tablets. Each empty tablet raises it by one,
+// because those of a deleted bucket stay empty forever.
+func (st *State) TabletLimitWith(loads map[chain.ChainID]TabletLoad) int {
+	limit, empty := st.TabletLimit(), 0
+	if st.Feature < chain.FeatureRepair { // the map must fit in a message as JSON
+		return limit
+	}
+	for _, t := range st.Tablets {
+		if l := loads[t.Chain]; l.Generation == t.Generation && !l.Unscanned && l.Bytes == 0 {
+			empty++
+		}
+	}
+	return min(limit+empty, emptyFactor*limit, maxWithEmpty)
 }
 
 // Splitting returns the chains whose children are not published yet.
@@ -172,8 +190,8 @@ func (p *planner) splitLimits() splitLimits {
 		bytes, requests = bytes+p.obs.Estimates[t.Chain], requests+p.obs.Tablets[t.Chain].Requests()
 	}
 	stores, factor := int64(max(len(p.st.stayingStores()), 1)), int64(p.st.Factor)
-	out := splitLimits{tablets: p.st.TabletLimit()}
-	out.sizeOnly = len(p.st.Tablets) >= out.tablets/2
+	out := splitLimits{tablets: p.st.TabletLimitWith(p.obs.Tablets)}
+	out.sizeOnly = len(p.st.Tablets) >= out.tablets-(p.st.TabletLimit()+1)/2
 	if least := p.obs.Limits.SplitBytes; least > 0 {
 		out.bytes = max(least, bytes*factor/stores/largePerStore)
 	}
@@ -230,7 +248,7 @@ func (p *planner) whyNoSplits(limits splitLimits) string {
 	case p.st.Paused:
 		return "an operator has stopped moves and splits"
 	case len(p.st.Tablets) >= limits.tablets:
-		return fmt.Sprintf("the cluster has reached its limit of %d tablets; more stores raise it, up to %d", limits.tablets, maxSplitTablets)
+		return fmt.Sprintf("the cluster has reached its limit of %d tablets; more stores raise it, up to %d that are not empty", limits.tablets, maxSplitTablets)
 	}
 	return ""
 }

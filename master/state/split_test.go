@@ -241,3 +241,28 @@ func TestATabletStaysLargeUntilItIsMeasuredAgain(t *testing.T) {
 		require.True(t, notable[0].Large && notable[0].Pending)
 	}
 }
+
+func TestEmptyTabletsDoNotUseUpTheLimit(t *testing.T) {
+	s := balanced(t, 3)
+	limit := s.st.TabletLimit()
+	splits := func(others chain.TabletStats) bool {
+		stats := map[int]chain.TabletStats{}
+		for i := range s.st.Tablets {
+			stats[i] = others
+		}
+		p := planner{st: s.st, obs: s.withLoads(stats)}
+		limits := p.splitLimits()
+		return p.whyNoSplits(limits) == "" && !limits.sizeOnly
+	}
+	splitUpTo(t, s.st, 2*limit, 4)
+	require.True(t, splits(chain.TabletStats{}))
+	require.False(t, splits(chain.TabletStats{Bytes: 1}))
+	require.False(t, splits(chain.TabletStats{Unscanned: true}))
+	require.Equal(t, limit, s.st.TabletLimitWith(nil))
+	s.st.Feature = chain.FeatureCoding
+	require.False(t, splits(chain.TabletStats{}))
+
+	s = balanced(t, 3)
+	splitUpTo(t, s.st, emptyFactor*limit, 4)
+	require.False(t, splits(chain.TabletStats{}), "empty tablets are not free")
+}
