@@ -112,6 +112,9 @@ type Config struct {
 	Logger *slog.Logger
 	// Registerer is optional.
 	Registerer prometheus.Registerer
+
+	// findMoves is state.FindMoves, unless a test delays it.
+	findMoves func(*state.State, state.Observed) state.Moves
 }
 
 // Validate returns all errors in the configuration, joined.
@@ -166,6 +169,9 @@ func (c Config) withDefaults() Config {
 	if c.Now == nil {
 		start := time.Now()
 		c.Now = func() chain.Instant { return chain.Instant(time.Since(start)) }
+	}
+	if c.findMoves == nil {
+		c.findMoves = state.FindMoves
 	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)

@@ -21,8 +21,7 @@ type driver struct {
 	s *Server
 	// preparedTerm is the term of Server.prepared.
 	preparedTerm uint64
-	// idle limits the search for moves while the state does not change.
-	idle idleTracker
+	search       moveSearch
 	// newcomer tracks the progress of the server without a vote. stalledNodes has the nodes whose new voter made
 	// none, the most recent one last.
 	newcomer     newcomer
@@ -43,14 +42,18 @@ const discardTicks = 4
 func (dr *driver) run() {
 	tick := ticks.Next(dr.s.cfg.Timing.Tick)
 	for count := 0; ; {
-		isTick := false
+		isTick, moves := false, state.Moves{}
 		select {
 		case <-dr.s.stopping:
 			return
 		case <-tick:
 			tick, isTick = ticks.Next(dr.s.cfg.Timing.Tick), true
 			count++
-			dr.idle.ticks++
+			dr.search.idle.ticks++
+		case moves = <-dr.search.result:
+			if dr.search.result = nil; moves.IsEmpty() {
+				continue
+			}
 		case <-dr.s.wakeup:
 		}
 		v := dr.s.leader()
@@ -64,7 +67,12 @@ func (dr *driver) run() {
 		if dr.yieldIfUnheard(v, isTick) {
 			continue
 		}
-		dr.reconcile(v, isTick)
+		st, obs := dr.reconcile(v, isTick)
+		if !moves.IsEmpty() {
+			dr.commitMoves(v, moves)
+		} else if st != nil {
+			dr.beginSearch(st, obs)
+		}
 		dr.markStarted(v)
 		if isTick {
 			dr.watchNewcomer(v.servers())
@@ -75,7 +83,7 @@ func (dr *driver) run() {
 			dr.discardFormer(v)
 		}
 		if isTick && count%failingTicks == 0 {
-			dr.drainFailing(v)
+			dr.s.tasks.Go(func() { (&driver{s: dr.s}).drainFailing(v) }) // its forecast searches for moves
 		}
 		dr.removeDrained(v)
 	}
@@ -161,42 +169,30 @@ func (dr *driver) initCluster(v *voter) error {
 // maxRounds bounds the rounds of one reconciliation. The next tick continues.
 const maxRounds = 16
 
-// idleTracker counts the ticks for which the state has had the same version.
-type idleTracker struct {
-	version uint64
-	ticks   int
-}
-
-// idlePlanTicks is the interval at which the driver looks for moves while the state does not change. That search is most of the
-// planner's work, and only slow changes of the stores' sizes can then cause a move.
-const idlePlanTicks = 8
-
-// shouldPlanMoves reports whether the driver looks for moves in a state with this version.
-func (t *idleTracker) shouldPlanMoves(version uint64) bool {
-	if t.version != version {
-		*t = idleTracker{version: version}
-	}
-	return t.ticks < idlePlanTicks || t.ticks%idlePlanTicks == 0
-}
-
 // reconcile plans and applies changes until there is nothing left to do. Moves advance only at ticks, so that their steps
 // share log entries. Each entry costs the voters a sync and all nodes a new map, which delays clients.
-func (dr *driver) reconcile(v *voter, isTick bool) {
+// If the planner has nothing left, reconcile returns its last input. Otherwise the state is nil.
+func (dr *driver) reconcile(v *voter, isTick bool) (*state.State, state.Observed) {
 	for range maxRounds {
 		st := v.fsm.state()
 		obs := dr.s.obs.Observed(st)
-		obs.Limits.Rebalance = obs.Limits.Rebalance && isTick && dr.idle.shouldPlanMoves(st.Version)
-		cmds := state.Next(st, obs)
+		if isTick && dr.search.idle.shouldPlanMoves(st.Version) {
+			dr.search.isDue = true
+		}
+		urgent := obs
+		urgent.Limits.Rebalance = false
+		cmds := state.Next(st, urgent)
+		if len(cmds) == 0 {
+			return st, obs
+		}
 		if !isTick {
 			cmds = slices.DeleteFunc(cmds, st.AdvancesMove)
 		}
-		if len(cmds) == 0 {
-			return
-		}
 		if dr.noteChanges(cmds, dr.s.applyAll(context.Background(), v, cmds)) == 0 {
-			return
+			break
 		}
 	}
+	return nil, state.Observed{}
 }
 
 // markStarted commits which chains have started. If that fails, the next tick tries again.

@@ -83,6 +83,8 @@ type world struct {
 	timing   Timing
 	log      *slog.Logger
 	network  *Network
+	// findMoves is Config.findMoves.
+	findMoves func(*state.State, state.Observed) state.Moves
 
 	mu     sync.Mutex
 	maps   []*chain.Map
@@ -146,6 +148,7 @@ func (w *world) config() Config {
 	w.reg = prometheus.NewRegistry()
 	cfg := Config{
 		Cluster: w.cluster, Recorded: w.voted(), Limits: &w.limits, Timing: w.timing, Registerer: w.reg, Logger: w.log, Network: w.network,
+		findMoves: w.findMoves,
 		FilesShort: func() bool {
 			time.Sleep(time.Duration(w.pause.Swap(0)))
 			return w.filesShort.Load()
