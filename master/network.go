@@ -43,10 +43,13 @@ func (s *Server) listen(e *transport.Endpoint) {
 		return transport.Message{Head: b}, err
 	})
 	transport.HandleJSON(e, HeartbeatService, chain.AllRoles, MaxHeartbeat, s.serveHeartbeat)
-	transport.HandleJSON(e, OrderService, chain.AllRoles, maxOrder, s.serveOrder)
+	transport.HandleJSON(e, OrderService, chain.AllRoles, maxOrder, s.serveOrderRequest)
 	transport.HandleJSON(e, StopService, chain.AllRoles, maxStopNotice, s.nodes.serveStop)
 	e.OnRefused(s.guard.noteEndedProcess)
 }
+
+// maxControlRequest is the size above which a Raft request would delay the heartbeats behind it. Batches of ordinary entries are smaller.
+const maxControlRequest = 1 << 20
 
 // forwardRaft implements raftlog.Hub.Forward. A leader does not send a voter its own removal. If only that voter got the
 // entry, it would refuse its vote to all others, whose logs are shorter. Raft would not let it become a candidate either.
@@ -55,8 +58,12 @@ func (s *Server) forwardRaft(ctx context.Context, target raft.ServerAddress, req
 	if sv := s.leaving.Load(); node.IsZero() || sv != nil && sv.Address == target && s.leader() != nil {
 		return nil, fmt.Errorf("%w: %s", raftlog.ErrCut, target)
 	}
+	lane := transport.LaneControl
+	if len(request) > maxControlRequest {
+		lane = transport.LaneData
+	}
 	reply, err := s.cfg.Network.Endpoint.Call(ctx, transport.Request{
-		To: node, Lane: transport.LaneControl, Service: raftService, Message: transport.Message{Head: request},
+		To: node, Lane: lane, Service: raftService, Message: transport.Message{Head: request},
 	})
 	return reply.Head, err
 }

@@ -67,8 +67,12 @@ type Client struct {
 	saved mapCell
 	// savesDone is closed when saveMaps has returned.
 	savesDone chan struct{}
-	// encoder converts the maps that this node sends, and decoder those that it receives.
-	encoder, decoder mapCodec
+	// journal encodes the maps that this node sends.
+	journal journal
+	// Every voter sends each change. decoding lets this node decode only the first, and the semaphore fetchingWhole lets it
+	// fetch a whole map only once.
+	decoding      sync.Mutex
+	fetchingWhole chan struct{}
 	// start and seq are the Start and the last Seq of the heartbeats.
 	start uint64
 	seq   atomic.Uint64
@@ -105,6 +109,7 @@ func Start(cfg Config) (*Client, error) {
 		cfg.Save = func(*chain.Map) error { return nil }
 	}
 	c := &Client{cfg: cfg, start: rand.Uint64(), links: map[chain.NodeID]*link{}, watchers: map[chain.NodeID]uint64{}, savesDone: make(chan struct{})}
+	c.fetchingWhole = make(chan struct{}, 1)
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	if cfg.Map != nil {
 		c.saved.offer(cfg.Map)

@@ -133,13 +133,16 @@ func TestNewsIsSentUntilAMasterHasIt(t *testing.T) {
 
 func TestTheNewsOfALargeNodeFits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const disks, chains, reports = 60, 50, 1500
+		const disks, chains, reports = 60, 400, 1500
 		net, f := transporttest.NewNetwork(), &fakeMaster{}
 		c := start(t, net, 1, 1, nil)
 		for d := range byte(disks) {
 			info := master.StoreInfo{Sizes: map[chain.ChainID]int64{}}
 			for id := range chain.ChainID(chains) {
 				info.Replicas, info.Sizes[id] = append(info.Replicas, master.ReplicaInfo{Chain: id}), 1<<40
+			}
+			for i := range 20 {
+				info.Replicas[i].Tablet = &chain.TabletStats{SizeKey: make([]byte, chain.MaxKey), LoadKey: make([]byte, chain.MaxKey)}
 			}
 			c.StoreAlive(chain.StoreID{d}, info)
 		}
@@ -149,4 +152,18 @@ func TestTheNewsOfALargeNodeFits(t *testing.T) {
 		transport.HandleJSON(listen(t, net, 0), master.HeartbeatService, chain.AllRoles, master.MaxHeartbeat, f.serve)
 		require.Equal(t, [2]int{disks, reports}, f.next(false))
 	})
+}
+
+func TestBusyStoresDelayNoOtherReportForLong(t *testing.T) {
+	c, l := &Client{}, &link{}
+	for turn := range byte(3) {
+		for d := range byte(3) {
+			c.StoreAlive(chain.StoreID{d}, master.StoreInfo{Replicas: make([]master.ReplicaInfo, 5000)})
+		}
+		c.StoreLost(chain.StoreID{3}, true, "I/O error")
+		h, versions := c.nextHeartbeat(l)
+		c.finishHeartbeat(l, &h, versions, true)
+		require.Len(t, h.Stores, 2)
+		require.Equal(t, []chain.StoreID{{turn}, {3}}, []chain.StoreID{h.Stores[0].ID, h.Stores[1].ID})
+	}
 }

@@ -18,6 +18,8 @@ const (
 	minPause = 10 * time.Millisecond
 	// maxReports keeps a heartbeat below master.MaxHeartbeat after a long outage. The others follow in the next ones.
 	maxReports = 512
+	// maxStoreBytes does the same for the reports of stores, by the measure of reportSize.
+	maxStoreBytes = master.MaxHeartbeat / 2
 	// leaderTTL is how long the reply of a leader is trusted.
 	leaderTTL = 2 * time.Second
 )
@@ -36,6 +38,8 @@ type link struct {
 	wake chan struct{}
 	// acked has the versions of the stores' reports that the node has acknowledged.
 	acked map[chain.StoreID]uint64
+	// firstStore is the index of the store that did not fit in the last heartbeat, or 0. The next one begins there.
+	firstStore int
 	// reports has the replicas' reports that it has not acknowledged, oldest first. There is at most one of each kind
 	// for a replica and a sender, which bounds their number while the node is down.
 	reports []chain.Report
@@ -124,7 +128,7 @@ func (c *Client) sendHeartbeat(ctx context.Context, l *link) error {
 	return err
 }
 
-// nextHeartbeat returns what a link has to send, and the versions of all stores' reports.
+// nextHeartbeat returns what a link has to send, and the versions of the stores' reports that the receiver then has.
 func (c *Client) nextHeartbeat(l *link) (master.Heartbeat, map[chain.StoreID]uint64) {
 	h := master.Heartbeat{Node: c.cfg.Self, Start: c.start, Seq: c.seq.Add(1)}
 	versions := map[chain.StoreID]uint64{}
@@ -133,14 +137,38 @@ func (c *Client) nextHeartbeat(l *link) (master.Heartbeat, map[chain.StoreID]uin
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, s := range c.stores {
-		versions[s.ID] = s.version
-		if l.acked[s.ID] != s.version {
-			h.Stores = append(h.Stores, s.StoreReport)
+	first, size, isFull := l.firstStore, 0, false
+	l.firstStore = 0
+	for n := range c.stores {
+		i := (first + n) % len(c.stores)
+		s := c.stores[i]
+		if versions[s.ID] = l.acked[s.ID]; l.acked[s.ID] == s.version {
+			continue
+		}
+		if add := reportSize(s.Alive); size == 0 || add == 0 || size+add <= maxStoreBytes {
+			h.Stores, versions[s.ID], size = append(h.Stores, s.StoreReport), s.version, size+add
+		} else if !isFull {
+			l.firstStore, isFull = i, true
+			l.signal()
 		}
 	}
 	h.Reports = slices.Clone(l.reports[:min(len(l.reports), maxReports)])
 	return h, versions
+}
+
+// reportSize returns an upper estimate of what a store's replicas take of master.MaxHeartbeat, where each value counts as 32 bytes or more.
+// It is 0 for a lost store, so that a loss never waits.
+func reportSize(info *master.StoreInfo) int {
+	if info == nil {
+		return 0
+	}
+	size := 256*len(info.Replicas) + 32*len(info.Sizes)
+	for _, r := range info.Replicas {
+		if t := r.Tablet; t != nil {
+			size += 320 + (len(t.SizeKey)+len(t.LoadKey))*4/3
+		}
+	}
+	return size
 }
 
 // finishHeartbeat records what the receiver knows now. If upToDate is false, the receiver may have restarted or

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -12,21 +11,7 @@ import (
 	"time"
 
 	"catena/chain"
-	"catena/chain/transport"
 )
-
-// MapService takes a mapRequest. It returns a newer map, or nil.
-const MapService = "map"
-
-// maxMapRequest limits an encoded mapRequest, in bytes.
-const maxMapRequest = 1 << 10
-
-type mapRequest struct {
-	// After is the version that the caller has.
-	After uint64 `json:"after"`
-	// Wait asks the receiver to wait up to watchTimeout for a newer one.
-	Wait bool `json:"wait,omitempty"`
-}
 
 const (
 	// watchTimeout is how long a request may wait for a newer map.
@@ -140,58 +125,6 @@ func (c *Client) use(m *chain.Map) {
 	c.updateLinks(m)
 }
 
-func (c *Client) serveMap(ctx context.Context, from transport.Peer, r mapRequest) (json.RawMessage, error) {
-	wait, cancel := context.WithTimeout(ctx, watchTimeout)
-	defer cancel()
-	if r.Wait {
-		c.noteWatcher(from.Node, r.After)
-	} else {
-		cancel() // the reply is a newer map or nil, without waiting
-	}
-	m := c.received.after(wait, r.After)
-	if c.withholds(ctx, m, from) {
-		return nil, ErrRemovalWithheld
-	}
-	return c.encoder.encode(m)
-}
-
-// fetchMap asks a node for a newer map. A map can make stores delete their replicas, so the node must have the master
-// role in its certificate.
-func (c *Client) fetchMap(ctx context.Context, from chain.NodeID, wait bool) error {
-	timeout := callTimeout
-	if wait {
-		timeout += watchTimeout
-	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	reply, err := transport.CallJSON[json.RawMessage](ctx, c.cfg.Endpoint, from, chain.RoleMaster, MapService, mapRequest{After: c.received.version(), Wait: wait})
-	if err != nil {
-		c.noteRefusal(err)
-		return err
-	}
-	m, err := c.decodeMap(reply)
-	if err != nil {
-		c.cfg.Logger.Error("ignoring an invalid cluster map", "node", from.String(), "err", err)
-		return err
-	}
-	if m != nil {
-		c.received.offer(m)
-	}
-	return nil
-}
-
-// decodeMap decodes and checks a reply of MapService. It returns nil if the sender has no newer map.
-func (c *Client) decodeMap(reply []byte) (*chain.Map, error) {
-	m, err := c.decoder.decode(reply)
-	if err != nil || m == nil {
-		return nil, err
-	}
-	if err := checkMap(m, c.cfg.Cluster); err != nil {
-		return nil, err
-	}
-	return m, nil
-}
-
 // watchMap follows the map of a node until the context ends.
 func (c *Client) watchMap(ctx context.Context, from chain.NodeID) {
 	for ctx.Err() == nil {
@@ -225,7 +158,9 @@ func checkMap(m *chain.Map, cluster chain.ClusterID) error {
 		errs = append(errs, fmt.Errorf("it belongs to cluster %s, not %s", m.Cluster, cluster))
 	}
 	for _, cfg := range m.Chains {
-		errs = append(errs, cfg.Validate())
+		if err := cfg.Validate(); err != nil {
+			errs = append(errs, err)
+		}
 	}
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("map %d: %w", m.Version, err)

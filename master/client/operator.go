@@ -114,7 +114,7 @@ func (o Operator) execute(ctx context.Context, order master.Order) (master.Outco
 }
 
 func (o Operator) send(ctx context.Context, to chain.NodeID, order master.Order) (master.Outcome, error) {
-	out, err := transport.CallJSON[master.Outcome](ctx, o.Client.cfg.Endpoint, to, chain.RoleMaster, master.OrderService, order)
+	out, err := master.SendOrder(ctx, o.Client.cfg.Endpoint, to, order)
 	switch {
 	case err != nil:
 		return out, fmt.Errorf("%w: %w", master.ErrNoLeader, err)

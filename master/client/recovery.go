@@ -67,6 +67,8 @@ func (c *Client) announce() {
 	}
 }
 
-func (c *Client) serveAnnounce(ctx context.Context, from transport.Peer, _ struct{}) (struct{}, error) {
+func (c *Client) serveAnnounce(_ context.Context, from transport.Peer, _ struct{}) (struct{}, error) {
+	ctx, cancel := context.WithTimeout(c.ctx, wholeTimeout) // a whole map may take longer than the caller waits
+	defer cancel()
 	return struct{}{}, c.AskForMap(ctx, from.Node)
 }

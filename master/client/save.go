@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"maps"
 	"reflect"
 	"slices"
 	"time"
@@ -62,12 +63,18 @@ func (c *Client) useOnceSaved(m *chain.Map) {
 // node, so that the others can fetch the newest map from it after a power cut, even without a quorum.
 func (c *Client) isRoutine(m *chain.Map) bool {
 	saved := c.saved.newest.Load()
-	if saved == nil || c.leads() || len(saved.Chains) != len(m.Chains) || !reflect.DeepEqual(withoutRoutineFields(*saved), withoutRoutineFields(*m)) {
+	if saved == nil || c.leads() || len(saved.Chains) != len(m.Chains) || !reflect.DeepEqual(withoutRoutineFields(*saved), withoutRoutineFields(*m)) ||
+		!maps.Equal(saved.Started, m.Started) {
 		return false
 	}
-	local := func(replicas []chain.ReplicaID) []chain.ReplicaID {
-		return slices.DeleteFunc(slices.Clone(replicas), func(r chain.ReplicaID) bool { return m.NodeOf(r.Store) != c.cfg.Self.ID })
+	isLocal := map[chain.StoreID]bool{}
+	for _, s := range m.Stores {
+		isLocal[s.ID] = s.Node == c.cfg.Self.ID
 	}
+	local := func(replicas []chain.ReplicaID) []chain.ReplicaID {
+		return slices.DeleteFunc(slices.Clone(replicas), func(r chain.ReplicaID) bool { return !isLocal[r.Store] })
+	}
+	differLocally := func(a, b []chain.ReplicaID) bool { return !slices.Equal(a, b) && !slices.Equal(local(a), local(b)) }
 	for id, old := range saved.Chains {
 		now := m.Chains[id]
 		// A remaining member refuses misrouted requests with its newer configuration.
@@ -75,7 +82,7 @@ func (c *Client) isRoutine(m *chain.Map) bool {
 			return false
 		}
 		// A node must know which of its replicas serve. For a deleted one, only the map can redirect requests.
-		if !slices.Equal(local(old.Serving), local(now.Serving)) || !slices.Equal(local(saved.Discarded[id]), local(m.Discarded[id])) {
+		if differLocally(old.Serving, now.Serving) || differLocally(saved.Discarded[id], m.Discarded[id]) {
 			return false
 		}
 	}
@@ -86,6 +93,7 @@ func (c *Client) isRoutine(m *chain.Map) bool {
 func withoutRoutineFields(m chain.Map) chain.Map {
 	m.Version = chain.FirstOfRecovery(chain.RecoveryOf(m.Version))
 	m.Chains, m.Discarded, m.HandBack = nil, nil, nil
+	m.Started = nil // not routine, but too large for reflection
 	return m
 }
 

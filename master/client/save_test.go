@@ -49,6 +49,7 @@ func TestAMapIsSavedBeforeItIsUsedUnlessTheDiskHangs(t *testing.T) {
 		"failed store":   func(m *chain.Map) { m.Stores[0].State = chain.StoreFailed },
 		"feature level":  func(m *chain.Map) { m.Feature++ },
 		"new chain":      func(m *chain.Map) { m.Chains[2] = chain.Config{} },
+		"started":        func(m *chain.Map) { m.Started = map[chain.ChainID]bool{1: true} },
 		"restore":        func(m *chain.Map) { m.Version = chain.FirstOfRecovery(1) },
 		"replica leaves": func(m *chain.Map) { *m = *chainMap(m.Version, 0, 2) },
 		"replica is discarded": func(m *chain.Map) {

@@ -32,6 +32,8 @@ type observedStore struct {
 	health state.Health
 	// sizes is the last StoreInfo.Sizes that was not nil.
 	sizes map[chain.ChainID]int64
+	// replicas has its keys in Observer.installed.
+	replicas []replicaKey
 	// answered is set by the first StoreAlive in this process. Without it, the store was
 	// already away when the process started.
 	answered bool
@@ -185,13 +187,14 @@ func (o *Observer) Alive(id chain.StoreID, h state.Health, sizes map[chain.Chain
 
 // install replaces the recorded epochs of a store's replicas. The caller holds mu.
 func (o *Observer) install(id chain.StoreID, replicas []Replica) {
-	for k := range o.installed {
-		if k.replica.Store == id {
-			delete(o.installed, k)
-		}
+	s := o.store(id)
+	for _, k := range s.replicas {
+		delete(o.installed, k)
 	}
+	s.replicas = s.replicas[:0]
 	for _, r := range replicas {
-		o.installed[replicaKey{r.Chain, chain.ReplicaID{Store: id, Incarnation: r.Incarnation}}] = r
+		k := replicaKey{r.Chain, chain.ReplicaID{Store: id, Incarnation: r.Incarnation}}
+		o.installed[k], s.replicas = r, append(s.replicas, k)
 	}
 }
 

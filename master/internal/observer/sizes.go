@@ -5,39 +5,31 @@ import (
 	"catena/master/state"
 )
 
-// chainSizes returns state.Observed.Sizes and LackChunks. The caller holds mu.
+// chainSizes returns state.Observed.Sizes and LackChunks. A size is that of the largest member, because a new one is measured
+// later. It is known if the stores of all members have reported on the newest epoch. The caller holds mu.
 func (o *Observer) chainSizes(st *state.State) (sizes map[chain.ChainID]int64, lackChunks map[chain.ChainID]bool) {
-	sizes, lackChunks = map[chain.ChainID]int64{}, map[chain.ChainID]bool{}
+	sizes, lackChunks = make(map[chain.ChainID]int64, len(st.Chains)), map[chain.ChainID]bool{}
 	for _, c := range st.Chains {
-		id := c.Config.Chain
-		if size, known := o.chainSize(&c.Config); known {
-			sizes[id] = size
-		}
+		id, size, known := c.Config.Chain, int64(0), true
 		for _, r := range c.Config.Serving {
-			if o.installed[replicaKey{id, r}].LacksChunks {
+			s, installed := o.stores[r.Store], o.installed[replicaKey{id, r}]
+			if installed.LacksChunks {
 				lackChunks[id] = true
 			}
+			if known = known && s != nil && s.sizes != nil && installed.Epoch == c.Config.Epoch; known {
+				size = max(size, s.sizes[id])
+			}
+		}
+		if known {
+			sizes[id] = size
 		}
 	}
 	return sizes, lackChunks
 }
 
-// chainSize returns the size of the largest member, because a new one is measured later. It is known if
-// the stores of all members have reported on the newest epoch. The caller holds mu.
-func (o *Observer) chainSize(cfg *chain.Config) (size int64, known bool) {
-	for _, r := range cfg.Serving {
-		s := o.stores[r.Store]
-		if s == nil || s.sizes == nil || o.installed[replicaKey{cfg.Chain, r}].Epoch != cfg.Epoch {
-			return 0, false
-		}
-		size = max(size, s.sizes[cfg.Chain])
-	}
-	return size, true
-}
-
 // estimates returns state.Observed.Estimates. The caller holds mu.
 func (o *Observer) estimates(st *state.State) map[chain.ChainID]int64 {
-	out := map[chain.ChainID]int64{}
+	out := make(map[chain.ChainID]int64, len(st.Chains))
 	for _, s := range o.stores {
 		for id, size := range s.sizes {
 			out[id] = max(out[id], size)

@@ -28,7 +28,7 @@ func (w *weights) update(st *state.State, sizes map[chain.ChainID]int64, now cha
 		}
 	}
 	if w.held == nil || now >= w.until || w.hasDrifted(sizes) {
-		w.held = map[chain.ChainID]int64{}
+		w.held = make(map[chain.ChainID]int64, len(sizes))
 	}
 	for _, c := range st.Chains {
 		id := c.Config.Chain
