@@ -111,6 +111,8 @@ type cluster struct {
 	t     *testing.T
 	net   *transporttest.Network
 	nodes map[string]*node // by address
+	// padding is the number of bytes that are added to each welcome.
+	padding int
 }
 
 type node struct {
@@ -144,7 +146,7 @@ func (c *cluster) startAs(self transport.Peer, creds *Credentials) *node {
 	n.Keeper, err = NewKeeper(Config{
 		Endpoint: e, Cluster: testCluster(), Credentials: creds, Insecure: creds == nil, Map: n.current.Load, Rotate: n.hup,
 		Welcome: func(_ context.Context, roles chain.Roles) ([]byte, error) {
-			return []byte("secrets of " + roles.String()), nil
+			return append([]byte("secrets of "+roles.String()), make([]byte, c.padding)...), nil
 		},
 	})
 	require.NoError(c.t, err)

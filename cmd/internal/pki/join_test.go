@@ -14,6 +14,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
+	"catena/chain/longtest"
+	"catena/chain/mapcodec"
+	"catena/chain/mapcodec/maptest"
 	"catena/chain/transport"
 )
 
@@ -233,5 +236,20 @@ func TestJoinAdvisesOnlyIfNoNodeReplies(t *testing.T) {
 		require.Contains(t, logOf(founder, JoinConfig{Insecure: true}), "--insecure-dev")
 		withoutMap := c.start(issued(t, founder.creds, 2, chain.RoleStore, time.Now()))
 		require.NotContains(t, logOf(withoutMap, JoinConfig{Token: token}), "advice")
+	})
+}
+
+func TestTheLargestWelcomeIsForwarded(t *testing.T) {
+	longtest.Skip(t)
+	require.Less(t, len(mapcodec.Encode(nil, maptest.New(testCluster(), maptest.Stores)))*4/3, maxWelcome)
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		c.padding = maxWelcome - len("secrets of s3api")
+		founder := c.start(found(t))
+		store := c.start(issued(t, founder.creds, 1, chain.RoleStore, time.Now()))
+		c.publish(1, founder)
+		joined, err := c.join(store, JoinConfig{Token: newToken(t, founder.creds, chain.AllRoles), Roles: chain.RoleGateway})
+		require.NoError(t, err)
+		require.Equal(t, maxWelcome, len(joined.Welcome))
 	})
 }

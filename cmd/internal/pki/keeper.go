@@ -150,7 +150,8 @@ type handler func(context.Context, transport.Peer, []byte) ([]byte, error)
 func (k *Keeper) handle(service string, from chain.Roles, f handler) {
 	k.cfg.Endpoint.Handle(service, from, func(ctx context.Context, peer transport.Peer, m transport.Message) (transport.Message, error) {
 		reply, err := f(ctx, peer, m.Payload)
-		return transport.Message{Payload: reply}, err
+		n := min(len(reply), transport.MaxPayload) // a large welcome continues in the head
+		return transport.Message{Payload: reply[:n], Head: reply[n:]}, err
 	})
 }
 
@@ -165,7 +166,7 @@ func (k *Keeper) call(ctx context.Context, to chain.NodeID, service string, requ
 	reply, err := k.cfg.Endpoint.Call(ctx, transport.Request{
 		To: to, Lane: lane, Service: service, Message: transport.Message{Payload: request}, ReplyFrom: chain.RoleMaster,
 	})
-	return reply.Payload, err
+	return append(reply.Payload, reply.Head...), err
 }
 
 // askIssuers calls the nodes that may have the CA key until accept succeeds for a reply. It asks

@@ -20,8 +20,8 @@ const joinProtocol = "catena-join/1"
 
 const (
 	maxRequest = 8 << 10
-	// maxWelcome is the maximum size of a welcome. It allows for the base64 of any map that fits in a message.
-	maxWelcome = 22 << 20
+	// maxWelcome is the maximum size of a welcome. A forwarded reply with it fits in a message.
+	maxWelcome = 13 << 20
 	// maxReply allows for two rounds of base64.
 	maxReply = 2 * maxWelcome
 	// exchangeSize is the size of an X25519 public key.
