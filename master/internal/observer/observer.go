@@ -19,21 +19,17 @@ type Replica struct {
 	Tablet      *chain.TabletStats
 }
 
-type replicaKey struct {
-	chain   chain.ChainID
-	replica chain.ReplicaID
-}
-
 // flapWindow is how long the loss of a store counts as a flap.
 const flapWindow = 10 * time.Minute
 
 // observedStore is what was observed of one store.
 type observedStore struct {
+	id     chain.StoreID
 	health state.Health
 	// sizes is the last StoreInfo.Sizes that was not nil.
 	sizes map[chain.ChainID]int64
-	// replicas has its keys in Observer.installed.
-	replicas []replicaKey
+	// replicas has its entries in Observer.installed.
+	replicas []Replica
 	// answered is set by the first StoreAlive in this process. Without it, the store was
 	// already away when the process started.
 	answered bool
@@ -65,7 +61,8 @@ type Observer struct {
 	stores map[chain.StoreID]*observedStore
 	// reports has the newest report of each kind, by chain, replica and sender.
 	reports   map[reportKey]chain.Report
-	installed map[replicaKey]Replica
+	installed perChain[Replica]
+	measured  perChain[int64]
 	offers    []state.Offer
 	// complaints has the reports that hold only while they are repeated. They are not in reports.
 	complaints map[reportKey]state.Complaint
@@ -97,7 +94,7 @@ type reportKey struct {
 func New(cfg Config) *Observer {
 	return &Observer{
 		cfg: cfg, stores: map[chain.StoreID]*observedStore{},
-		reports: map[reportKey]chain.Report{}, installed: map[replicaKey]Replica{},
+		reports: map[reportKey]chain.Report{}, installed: perChain[Replica]{}, measured: perChain[int64]{},
 		inUse: map[chain.StoreID]bool{}, complaints: map[reportKey]state.Complaint{},
 	}
 }
@@ -113,7 +110,7 @@ func (o *Observer) AddStore(n state.NewStore) {
 func (o *Observer) store(id chain.StoreID) *observedStore {
 	s := o.stores[id]
 	if s == nil {
-		s = &observedStore{}
+		s = &observedStore{id: id}
 		// The store may fail before its first StoreAlive arrives.
 		if i := slices.IndexFunc(o.cfg.Stores, func(n state.NewStore) bool { return n.ID == id }); i >= 0 {
 			s.health.Incarnation = o.cfg.Stores[i].Incarnation
@@ -176,7 +173,7 @@ func (o *Observer) Alive(id chain.StoreID, h state.Health, sizes map[chain.Chain
 	st.health.Broken, st.health.Reason = false, ""
 	st.health.Full, st.health.Free, st.health.Used, st.health.Measuring = h.Full, h.Free, h.Used, sizes == nil
 	if sizes != nil {
-		st.sizes = sizes
+		o.setSizes(st, sizes)
 	}
 	st.health.HadDamage, st.health.Failing = h.HadDamage, h.Failing
 	st.health.Incarnation = max(h.Incarnation, 1)
@@ -188,13 +185,12 @@ func (o *Observer) Alive(id chain.StoreID, h state.Health, sizes map[chain.Chain
 // install replaces the recorded epochs of a store's replicas. The caller holds mu.
 func (o *Observer) install(id chain.StoreID, replicas []Replica) {
 	s := o.store(id)
-	for _, k := range s.replicas {
-		delete(o.installed, k)
+	for _, r := range s.replicas {
+		o.installed.remove(r.Chain, s)
 	}
-	s.replicas = s.replicas[:0]
+	s.replicas = replicas
 	for _, r := range replicas {
-		k := replicaKey{r.Chain, chain.ReplicaID{Store: id, Incarnation: r.Incarnation}}
-		o.installed[k], s.replicas = r, append(s.replicas, k)
+		o.installed.add(r.Chain, s, r)
 	}
 }
 
@@ -297,14 +293,10 @@ func (o *Observer) Observed(st *state.State) state.Observed {
 		obs.Reports = append(obs.Reports, r)
 	}
 	o.addDisputes(&obs)
-	obs.Offers, obs.InUse, obs.Estimates = slices.Clone(o.offers), maps.Clone(o.inUse), o.estimates(st)
+	obs.Offers, obs.InUse = slices.Clone(o.offers), maps.Clone(o.inUse)
+	o.addSizes(st, &obs)
 	obs.Weights = o.weights.update(st, obs.Estimates, obs.Now)
-	obs.Sizes, obs.LackChunks = o.chainSizes(st)
 	obs.OldLeases, obs.Tablets, obs.OverdueSplits = o.oldLeases(st, obs.Now), o.tabletLoads(st), o.overdueSplits(obs.Now)
-	for id, h := range obs.Stores {
-		h.Leaving = o.leaving(st, id)
-		obs.Stores[id] = h
-	}
 	obs.Held = make(map[chain.StoreID]map[chain.ChainID]int64, len(o.stores))
 	for id, s := range o.stores {
 		if s.sizes != nil {
@@ -464,7 +456,7 @@ func (o *Observer) hasStopped(c chain.ChainID, r chain.ReplicaID) bool {
 func (o *Observer) epoch(c chain.ChainID, r chain.ReplicaID) chain.Epoch {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if i := o.installed[replicaKey{c, r}]; !i.LacksChunks {
+	if i := findReplica(o.installed[c], r).value; !i.LacksChunks {
 		return i.Epoch
 	}
 	return chain.Epoch{}

@@ -1,64 +1,88 @@
 package observer
 
 import (
+	"slices"
+
 	"catena/chain"
 	"catena/master/state"
 )
 
-// chainSizes returns state.Observed.Sizes and LackChunks. A size is that of the largest member, because a new one is measured
-// later. It is known if the stores of all members have reported on the newest epoch. The caller holds mu.
-func (o *Observer) chainSizes(st *state.State) (sizes map[chain.ChainID]int64, lackChunks map[chain.ChainID]bool) {
-	sizes, lackChunks = make(map[chain.ChainID]int64, len(st.Chains)), map[chain.ChainID]bool{}
+// perChain indexes what the stores have reported by chain, because each step of the planner reads all of it in that order.
+type perChain[V any] map[chain.ChainID][]fromStore[V]
+
+type fromStore[V any] struct {
+	store *observedStore
+	value V
+}
+
+func (p perChain[V]) add(id chain.ChainID, s *observedStore, v V) {
+	p[id] = append(p[id], fromStore[V]{s, v})
+}
+
+func (p perChain[V]) remove(id chain.ChainID, s *observedStore) {
+	if rest := slices.DeleteFunc(p[id], func(f fromStore[V]) bool { return f.store == s }); len(rest) > 0 {
+		p[id] = rest
+	} else {
+		delete(p, id)
+	}
+}
+
+// findReplica returns the report about a replica; zero if there is none.
+func findReplica(reports []fromStore[Replica], r chain.ReplicaID) fromStore[Replica] {
+	for _, f := range reports {
+		if f.store.id == r.Store && f.value.Incarnation == r.Incarnation {
+			return f
+		}
+	}
+	return fromStore[Replica]{}
+}
+
+// setSizes replaces the recorded sizes of a store's replicas. The caller holds mu.
+func (o *Observer) setSizes(s *observedStore, sizes map[chain.ChainID]int64) {
+	for id := range s.sizes {
+		o.measured.remove(id, s)
+	}
+	s.sizes = sizes
+	for id, size := range sizes {
+		o.measured.add(id, s, size)
+	}
+}
+
+// addSizes sets Sizes, Estimates, LackChunks and Health.Leaving. The caller holds mu.
+func (o *Observer) addSizes(st *state.State, obs *state.Observed) {
+	obs.Sizes, obs.Estimates = make(map[chain.ChainID]int64, len(st.Chains)), make(map[chain.ChainID]int64, len(st.Chains))
+	obs.LackChunks = map[chain.ChainID]bool{}
 	for _, c := range st.Chains {
-		id, size, known := c.Config.Chain, int64(0), true
+		id := c.Config.Chain
+		// A size is that of the largest member, because a new one is measured later.
+		var size, estimate int64
+		measured := o.measured[id]
+		for _, m := range measured {
+			isThere := func(r chain.ReplicaID) bool { return r.Store == m.store.id }
+			if estimate = max(estimate, m.value); slices.ContainsFunc(c.Config.Serving, isThere) {
+				size = max(size, m.value)
+			} else if m.value > 0 && !slices.ContainsFunc(c.Config.Syncing, isThere) {
+				h := obs.Stores[m.store.id]
+				h.Leaving += m.value
+				obs.Stores[m.store.id] = h
+			}
+		}
+		if size > 0 && !c.Config.Kind.HasChunks() { // a former member may have missed a split, and still have the rows of both halves
+			estimate = size
+		}
+		if len(measured) > 0 {
+			obs.Estimates[id] = estimate
+		}
+		installed, isCurrent := o.installed[id], true
 		for _, r := range c.Config.Serving {
-			s, installed := o.stores[r.Store], o.installed[replicaKey{id, r}]
-			if installed.LacksChunks {
-				lackChunks[id] = true
+			f := findReplica(installed, r)
+			if f.value.LacksChunks {
+				obs.LackChunks[id] = true
 			}
-			if known = known && s != nil && s.sizes != nil && installed.Epoch == c.Config.Epoch; known {
-				size = max(size, s.sizes[id])
-			}
+			isCurrent = isCurrent && f.store != nil && f.store.sizes != nil && f.value.Epoch == c.Config.Epoch
 		}
-		if known {
-			sizes[id] = size
+		if isCurrent {
+			obs.Sizes[id] = size
 		}
 	}
-	return sizes, lackChunks
-}
-
-// estimates returns state.Observed.Estimates. The caller holds mu.
-func (o *Observer) estimates(st *state.State) map[chain.ChainID]int64 {
-	out := make(map[chain.ChainID]int64, len(st.Chains))
-	for _, s := range o.stores {
-		for id, size := range s.sizes {
-			out[id] = max(out[id], size)
-		}
-	}
-	for _, t := range st.Tablets { // a former member may have missed a split, and still have the rows of both halves
-		var size int64
-		for _, r := range st.Chain(t.Chain).Config.Serving {
-			if s := o.stores[r.Store]; s != nil {
-				size = max(size, s.sizes[t.Chain])
-			}
-		}
-		if size > 0 {
-			out[t.Chain] = size
-		}
-	}
-	return out
-}
-
-// leaving returns state.Health.Leaving. The caller holds mu.
-func (o *Observer) leaving(st *state.State, id chain.StoreID) (bytes int64) {
-	s := o.stores[id]
-	if s == nil {
-		return 0
-	}
-	for of, size := range s.sizes {
-		if c := st.Chain(of); c != nil && size > 0 && !c.HasMember(id) {
-			bytes += size
-		}
-	}
-	return bytes
 }

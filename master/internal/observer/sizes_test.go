@@ -16,11 +16,10 @@ func TestSizesWaitForReportsOnTheNewestEpoch(t *testing.T) {
 		cfg.Serving = append(cfg.Serving, chain.ReplicaID{Store: chain.StoreID{byte(i)}, Incarnation: 1})
 	}
 	st := &state.State{Chains: []*state.Chain{{Config: cfg}}}
-	o := New(Config{Now: func() chain.Instant { return 1 }, Wake: func() {}})
+	o := New(Config{Limits: &state.Limits{}, Now: func() chain.Instant { return 1 }, Wake: func() {}})
 	report := func(i int, epoch uint64, sizes map[chain.ChainID]int64) map[chain.ChainID]int64 {
 		o.Alive(chain.StoreID{byte(i)}, state.Health{}, sizes, []Replica{{Chain: 7, Incarnation: 1, Epoch: chain.Epoch{N: epoch}}})
-		out, _ := o.chainSizes(st)
-		return out
+		return o.Observed(st).Sizes
 	}
 	require.Empty(t, report(3, 2, nil))
 	require.Empty(t, report(1, 2, map[chain.ChainID]int64{7: 400}))
@@ -31,9 +30,9 @@ func TestSizesWaitForReportsOnTheNewestEpoch(t *testing.T) {
 	require.True(t, o.stores[chain.StoreID{2}].health.Measuring)
 
 	o.Alive(chain.StoreID{2}, state.Health{}, map[chain.ChainID]int64{7: 500}, []Replica{{Chain: 7, Incarnation: 1, Epoch: cfg.Epoch, LacksChunks: true}})
-	sizes, lackChunks := o.chainSizes(st)
-	require.Equal(t, map[chain.ChainID]int64{7: 500}, sizes)
-	require.Equal(t, map[chain.ChainID]bool{7: true}, lackChunks)
+	obs := o.Observed(st)
+	require.Equal(t, map[chain.ChainID]int64{7: 500}, obs.Sizes)
+	require.Equal(t, map[chain.ChainID]bool{7: true}, obs.LackChunks)
 	require.Zero(t, o.epoch(7, cfg.Serving[1]), "the chain is not fully replicated")
 }
 
@@ -43,8 +42,13 @@ func TestAFormerMemberDoesNotSetTheSizeOfATablet(t *testing.T) {
 		Tablets: []chain.Tablet{{Chain: 1}},
 		Chains:  []*state.Chain{{Config: chain.Config{Chain: 1, Serving: []chain.ReplicaID{{Store: chain.StoreID{1}}}}}},
 	}
-	o := &Observer{stores: map[chain.StoreID]*observedStore{chain.StoreID{2}: {sizes: map[chain.ChainID]int64{1: 100}}}}
-	require.EqualValues(t, 100, o.estimates(st)[1], "no member has reported")
-	o.stores[chain.StoreID{1}] = &observedStore{sizes: map[chain.ChainID]int64{1: 50}}
-	require.EqualValues(t, 50, o.estimates(st)[1])
+	o := New(Config{Limits: &state.Limits{}, Now: func() chain.Instant { return 1 }, Wake: func() {}})
+	report := func(store byte, sizes map[chain.ChainID]int64) [2]int64 {
+		o.Alive(chain.StoreID{store}, state.Health{}, sizes, nil)
+		obs := o.Observed(st)
+		return [2]int64{obs.Estimates[1], obs.Stores[chain.StoreID{store}].Leaving}
+	}
+	require.Equal(t, [2]int64{100, 100}, report(2, map[chain.ChainID]int64{1: 100}), "no member has reported")
+	require.Equal(t, [2]int64{50, 0}, report(1, map[chain.ChainID]int64{1: 50}))
+	require.Equal(t, [2]int64{50, 0}, report(2, map[chain.ChainID]int64{}))
 }

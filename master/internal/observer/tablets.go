@@ -24,7 +24,7 @@ func (o *Observer) tabletLoads(st *state.State) map[chain.ChainID]state.TabletLo
 			return s != nil && s.Epoch == cfg.Epoch && s.Generation == t.Generation
 		}
 		last := o.loads[t.Chain]
-		head, tail := o.installed[replicaKey{t.Chain, cfg.Head()}].Tablet, o.installed[replicaKey{t.Chain, cfg.Tail()}].Tablet
+		head, tail := findReplica(o.installed[t.Chain], cfg.Head()).value.Tablet, findReplica(o.installed[t.Chain], cfg.Tail()).value.Tablet
 		if !isCurrent(head) || !isCurrent(tail) {
 			loads[t.Chain] = state.TabletLoad{TabletStats: last.TabletStats, WasBusy: last.IsBusy()}
 			continue

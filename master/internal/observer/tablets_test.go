@@ -18,7 +18,7 @@ func TestATabletStaysBusyUntilItsLoadHalves(t *testing.T) {
 	}
 	var o Observer
 	isBusyAfter := func(stats *chain.TabletStats) bool {
-		o.installed = map[replicaKey]Replica{{1, member}: {Tablet: stats}}
+		o.installed = perChain[Replica]{1: {{&observedStore{id: member.Store}, Replica{Incarnation: member.Incarnation, Tablet: stats}}}}
 		return o.tabletLoads(st)[1].IsBusy()
 	}
 	require.False(t, isBusyAfter(&chain.TabletStats{Writes: 99}))
