@@ -166,7 +166,7 @@ func (dr *driver) initCluster(v *voter) error {
 	return nil
 }
 
-// maxRounds bounds the rounds of one reconciliation. The next tick continues.
+// maxRounds bounds the rounds of one reconciliation. The driver continues after its other work.
 const maxRounds = 16
 
 // reconcile plans and applies changes until there is nothing left to do. Moves advance only at ticks, so that their steps
@@ -189,9 +189,10 @@ func (dr *driver) reconcile(v *voter, isTick bool) (*state.State, state.Observed
 			cmds = slices.DeleteFunc(cmds, st.AdvancesMove)
 		}
 		if dr.noteChanges(cmds, dr.s.applyAll(context.Background(), v, cmds)) == 0 {
-			break
+			return nil, state.Observed{}
 		}
 	}
+	dr.s.wake()
 	return nil, state.Observed{}
 }
 

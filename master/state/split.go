@@ -172,7 +172,7 @@ func (st *State) TabletLimitWith(loads map[chain.ChainID]TabletLoad) int {
 		return limit
 	}
 	for _, t := range st.Tablets {
-		if l := loads[t.Chain]; l.Generation == t.Generation && !l.Unscanned && l.Bytes == 0 {
+		if l := loads[t.Chain]; l.Generation == t.Generation && !l.Unscanned && l.Bytes == 0 && !l.IsBusy() {
 			empty++
 		}
 	}
