@@ -21,8 +21,11 @@ type Load struct {
 
 // NewLedger returns a load that writes each object once. Each writer pauses after each object. sizes are those of the objects.
 func NewLedger(writers int, pause time.Duration, sizes ...int64) *Load {
+	return newLedgerIn("ledger", writers, pause, sizes...)
+}
+
+func newLedgerIn(bucket string, writers int, pause time.Duration, sizes ...int64) *Load {
 	c := load.Client{Mix: load.Mix{load.Add: 1}, Size: inTurn(sizes), Pause: aligned(pause), Timeout: time.Hour}
-	const bucket = "ledger"
 	return &Load{load.New(load.Config{Buckets: []string{bucket}, Clients: slices.Repeat([]load.Client{c}, writers), Prompt: true}), bucket}
 }
 

@@ -53,6 +53,8 @@ type trial struct {
 
 	ledger, registers *Load
 	versions          *versions.Load
+	// stock has the objects that make repairs slow, or is nil.
+	stock *Load
 	// load ends when the clients must stop.
 	load    context.Context
 	clients sync.WaitGroup
@@ -90,10 +92,14 @@ func newTrial(cfg TrialConfig) *trial {
 	limits := state.DefaultLimits()
 	limits.Hold = 100 * chain.Millisecond // it doubles with each loss of a store, and a trial has many
 	t := &trial{cfg: cfg, rng: rng, ledger: NewLedger(1, burstEvery, 0, 1500, 5000, 20_000)}
-	t.Fleet = NewFleet(Config{
+	fleet := Config{
 		Tablets: 2, DataChains: 2, ChunkSize: 8 << 10, Inline: 2 << 10, SegmentSize: 1 << 20,
 		ReleaseGrace: 2 * maxClockOffset, LifecycleDay: trialDay, Limits: &limits, Logger: cfg.Logger,
-	})
+	}
+	if t.repairs() {
+		fleet.ChunkSize, fleet.Inline = 512<<10, stockInline
+	}
+	t.Fleet = NewFleet(fleet)
 	t.Net.SetDelay(time.Duration(1+rng.IntN(4)) * time.Millisecond)
 	// A short timeout ends a request within a failover, and a long one lets it retry afterwards.
 	timeout := pick(rng, []time.Duration{700 * time.Millisecond, 2 * time.Second, 5 * time.Second})
@@ -118,6 +124,9 @@ func (t *trial) form() error {
 	ctx, cancel := context.WithTimeout(context.Background(), replicateWithin)
 	defer cancel()
 	layout := layouts[t.cfg.Seed%uint64(len(layouts))]
+	if t.repairs() {
+		layout = layouts[1] // it has a spare host
+	}
 	t.cfg.Log("machines: %v", layout)
 	for _, roles := range layout {
 		c, err := t.Add(ctx, roles, 1)
@@ -138,6 +147,11 @@ func (t *trial) form() error {
 	}
 	if err := t.waitReplicated(); err != nil {
 		return err
+	}
+	if t.repairs() {
+		if err := t.prepareRepairs(ctx, p); err != nil {
+			return err
+		}
 	}
 	return errors.Join(t.ledger.Prepare(ctx, p), t.registers.Prepare(ctx, p), t.versions.Prepare(ctx, versionStore{p}))
 }
@@ -175,6 +189,12 @@ func (t *trial) episode() error {
 func (t *trial) inject() (names []string, err error) {
 	for i := range 1 + t.rng.IntN(3) {
 		f := pick(t.rng, fleetFaults)
+		if t.repairs() && i == 0 {
+			f = pick(t.rng, repairFaults)
+			t.changePace(trialCap)
+		} else if t.repairs() {
+			t.changePace(t.rng.Int64N(3) * trialCap)
+		}
 		names = append(names, f.name)
 		t.sleep(2 * time.Second)
 		if t.splits() && t.rng.IntN(3) > 0 {
@@ -285,10 +305,17 @@ func (t *trial) check(recovery error) error {
 	if added == 0 || v.Reads == 0 {
 		return errors.New("clustersim: the clients have achieved nothing")
 	}
-	if err := t.ledger.Check(ctx, p); err != nil {
-		return err
+	buckets := append(versions.Buckets(), t.registers.Bucket())
+	for _, l := range []*Load{t.ledger, t.stock} {
+		if l == nil {
+			continue
+		}
+		if err := l.Check(ctx, p); err != nil {
+			return err
+		}
+		buckets = append(buckets, l.Bucket())
 	}
-	return p.Same(ctx, append(versions.Buckets(), t.ledger.Bucket(), t.registers.Bucket())...)
+	return p.Same(ctx, buckets...)
 }
 
 func pick[T any](rng *rand.Rand, from []T) T { return from[rng.IntN(len(from))] }
