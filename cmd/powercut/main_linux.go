@@ -8,7 +8,7 @@ import (
 
 func main() {
 	os.Exit(torture.Main(os.Args[1:], os.Stdout, os.Stderr, []torture.Mode{
-		{Name: "cut", Rounds: 30, CanCode: true, Run: torture.CutAll},
+		{Name: "cut", Rounds: 30, CanCode: true, CanRepair: true, Run: torture.CutAll},
 		{Name: "cut-one", Rounds: 30, CanCode: true, Run: torture.CutOne},
 		{Name: "running", Rounds: 2, Run: torture.LoseRunning},
 		{Name: "fill", Rounds: 20, Run: torture.Fill},

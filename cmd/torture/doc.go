@@ -5,6 +5,7 @@
 //
 //	go run ./cmd/torture -mode kill -rounds 200
 //	go run ./cmd/torture -mode kill -coded 4+2 -rounds 200
+//	go run ./cmd/torture -mode kill -repairs -rounds 40
 //	go run ./cmd/torture -mode stopped
 //	go run ./cmd/torture -mode damage
 //	go run ./cmd/torture -mode siege -minutes 10
@@ -18,6 +19,7 @@
 //
 //	go run ./cmd/torture -mode cluster -limit 20m
 //	go run ./cmd/torture -mode cluster -pairs leader-flapping+kill -rounds 1
+//	go run ./cmd/torture -mode cluster-short -coded 4+2
 //	go run ./cmd/torture -mode failover
 //	go run ./cmd/torture -mode rolling -old-binary /path/to/catena
 //	go run ./cmd/torture -mode changes -scenarios add-host,rebuild -data 4096

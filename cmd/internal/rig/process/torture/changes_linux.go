@@ -16,7 +16,7 @@ type changeScenario struct {
 	name string
 	// disks is the number of disks of each host.
 	disks int
-	// judgesStatus is set if each status is compared with the stores. Listing them would disturb a measurement.
+	// judgesStatus is set if each status is compared with the stores. That would disturb a measurement, and expects no store to return.
 	judgesStatus bool
 	// canCode is set if it supports Config.Code.
 	canCode bool
@@ -30,6 +30,7 @@ var changeScenarios = []changeScenario{
 	{name: "replace-host", disks: 1, judgesStatus: true, run: underLoad((*change).replaceHost)},
 	{name: "replace-disk", disks: 2, judgesStatus: true, run: underLoad((*change).replaceDisk)},
 	{name: "empty-directory", disks: 2, judgesStatus: true, run: underLoad((*change).swapDisk)},
+	{name: "late-return", disks: 1, canCode: true, run: underLoad((*change).returnLate)},
 	{name: "reboot", disks: 1, canCode: true, run: (*change).measureReboot},
 	{name: "rebuild", disks: 1, run: (*change).measureRebuild},
 	{name: "counts-under-load", disks: 2, judgesStatus: true, run: (*change).auditRepairUnderLoad},

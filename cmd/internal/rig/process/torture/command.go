@@ -23,9 +23,9 @@ type Mode struct {
 	Name string
 	// Rounds is the default number of rounds.
 	Rounds int
-	// CanCode is set if the mode supports Config.Code.
-	CanCode bool
-	Run     func(ctx context.Context, cfg Config, rounds int) (Result, error)
+	// CanCode is set if the mode supports Config.Code, and CanRepair if it supports Config.Repairs.
+	CanCode, CanRepair bool
+	Run                func(ctx context.Context, cfg Config, rounds int) (Result, error)
 	// Launch is set if Run needs a process of its own. Main calls it first, with the command line. If it
 	// reports that it has done the run, Main returns its exit code.
 	Launch func(ctx context.Context, cfg Config, args []string, errOut io.Writer) (code int, done bool)
@@ -50,6 +50,7 @@ func (o *options) flagSet(modes []Mode) *flag.FlagSet {
 	fs.StringVar(&o.cfg.Work, "work", "", "directory for the data, on a real disk (default: a new temporary one)")
 	fs.Uint64Var(&o.cfg.Seed, "seed", uint64(time.Now().UnixNano()), "seed of the writers and the faults")
 	fs.BoolVar(&o.cfg.Splits, "splits", false, "aim the kills or power cuts of a single process at splits and moves of tablets")
+	fs.BoolVar(&o.cfg.Repairs, "repairs", false, "with -mode kill or cut: aim the faults at the refill of a store, and change its share and cap")
 	fs.TextVar(&o.cfg.Code, "coded", chain.Code{}, "with -mode kill, cut, cut-one, cluster*, rolling or changes: code large objects with `K+M`, such as 4+2")
 	fs.BoolVar(&o.cfg.Scrub, "scrub", false, "with -mode cut or cut-one: keep scrubs running, which must find nothing, and end with fsck")
 	fs.StringVar(&o.log, "log", "", "file for the server's output")
@@ -73,6 +74,8 @@ func (o *options) validate(m Mode) error {
 	switch {
 	case !o.cfg.Code.IsZero() && !m.CanCode:
 		return fmt.Errorf("torture: -mode %s does not take -coded", m.Name)
+	case o.cfg.Repairs && !m.CanRepair:
+		return fmt.Errorf("torture: -mode %s does not take -repairs", m.Name)
 	case o.rounds < 0:
 		return fmt.Errorf("torture: -rounds %d is negative", o.rounds)
 	case o.data < 1:
@@ -175,6 +178,9 @@ func buildAndRun(ctx context.Context, m Mode, cfg Config, rounds int, limit time
 	}
 	if err == nil && cfg.Splits && min(res.Splits, res.Moves) == 0 {
 		err = errNoSplit
+	}
+	if err == nil && cfg.Repairs && min(res.TabletCopies, res.ChunkCopies) == 0 {
+		err = errNoRepair
 	}
 	if err == nil && !cfg.Code.IsZero() && res.Coded == 0 {
 		err = errNotCoded

@@ -2,6 +2,7 @@ package torture
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -68,4 +69,44 @@ func (c *change) followReturn(ctx context.Context) error {
 		}
 	}
 	return fmt.Errorf("torture: %s is not whole after %s", c.victim.Name, changeWithin)
+}
+
+// returnLate keeps a host down in maintenance, ends that, and starts the host once its replacement has begun.
+func (c *change) returnLate(ctx context.Context) (goal, error) {
+	const replaceAfter = 10 * time.Second
+	run := func(args ...string) func() error {
+		return func() error { _, err := c.gateway.Run(ctx, args...); return err }
+	}
+	isCopying := func(ctx context.Context) (bool, error) {
+		plan, err := c.gateway.Admin().Plan(ctx, admin.PlanRequest{})
+		return slices.ContainsFunc(plan.Moves, func(m admin.Move) bool { return m.Running }), err
+	}
+	stayDown := func() error {
+		harness.Sleep(ctx, 2*replaceAfter)
+		copying, err := isCopying(ctx)
+		if copying {
+			return fmt.Errorf("torture: %s is being replaced during its maintenance", c.victim.Name)
+		}
+		return err
+	}
+	awaitReplacement := func() error {
+		return c.cluster.Poll(ctx, "the replacement has begun", probePatience, func(ctx context.Context) error {
+			if copying, err := isCopying(ctx); copying || err != nil {
+				return err
+			}
+			return errors.New("no copy runs")
+		})
+	}
+	for _, step := range []func() error{
+		run("repair", "set", "--cap", "1MiB", "--replace-after", replaceAfter.String()),
+		run("node", "maintain", c.victim.Name, "--for", "1h"), c.victim.Kill, stayDown,
+		run("node", "maintain", c.victim.Name, "--end"), awaitReplacement, c.victim.Start,
+		func() error { harness.Sleep(ctx, wholeWithin); return nil },
+		run("repair", "set", "--share", "80", "--cap", "none", "--replace-after", "default"),
+	} {
+		if err := step(); err != nil {
+			return nil, err
+		}
+	}
+	return func(st *admin.Status) bool { return replicasOn(st, onHost(c.victim)) > 0 }, nil
 }

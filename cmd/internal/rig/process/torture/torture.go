@@ -31,6 +31,8 @@ type Config struct {
 	Keys    int
 	// Splits makes small tablets split, and aims each fault at a split or a move.
 	Splits bool
+	// Repairs aims each kill or power cut at the refill of a store, whose share and cap change.
+	Repairs bool
 	// Code, if set, is the default for large objects. The load then has more large ones.
 	Code chain.Code
 	// Scrub keeps scrubs running during power cuts, and checks all copies at the end.
@@ -76,6 +78,8 @@ type Result struct {
 	Rounds, Acked, Unacked, Keys int
 	// Splits and Moves are the numbers of faults that were aimed at a split, and at a move of a tablet.
 	Splits, Moves int
+	// TabletCopies and ChunkCopies are the numbers of faults during such copies, with Config.Repairs.
+	TabletCopies, ChunkCopies int
 	// Coded is the number of objects that were found coded after a fault.
 	Coded int
 	// Leaders is the number of lost directories that had the leading master. In a siege, it is the number of
@@ -97,6 +101,9 @@ func (r Result) summary() string {
 	}
 	if r.Splits > 0 {
 		s += fmt.Sprintf(", %d faults in splits and %d in moves", r.Splits, r.Moves)
+	}
+	if r.TabletCopies > 0 {
+		s += fmt.Sprintf(", %d faults in copies of tablets and %d in copies of chunks", r.TabletCopies, r.ChunkCopies)
 	}
 	if r.Coded > 0 {
 		s += fmt.Sprintf(", %d coded objects", r.Coded)
@@ -207,14 +214,22 @@ func (r *run) begin(ctx context.Context) error {
 
 // work runs the writers for a random time and calls then while they are working.
 func (r *run) work(ctx context.Context, shortest, longest time.Duration, then func() error) error {
+	if r.Repairs {
+		if err := r.continueRepair(ctx); err != nil {
+			return err
+		}
+	}
 	if !r.Code.IsZero() {
 		longest *= 2 // large bodies take longer
 		// Every fourth fault may hit groups that still recover from the previous one.
-		if r.res.Rounds%4 != 3 {
+		if r.res.Rounds%4 != 3 && (!r.Repairs || r.res.Rounds == 0) {
 			if err := r.awaitGroups(ctx); err != nil {
 				return err
 			}
 		}
+	}
+	if r.beginsRepair() {
+		longest = 2 * shortest // the tablets are small, and are copied first
 	}
 	wctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -226,6 +241,9 @@ func (r *run) work(ctx context.Context, shortest, longest time.Duration, then fu
 	harness.Sleep(ctx, shortest+time.Duration(r.rng.Int64N(int64(longest-shortest))))
 	if r.Splits {
 		r.awaitSplitOrMove(ctx)
+	}
+	if r.Repairs {
+		r.awaitCopy(ctx)
 	}
 	err := then()
 	cancel()

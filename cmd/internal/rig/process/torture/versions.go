@@ -53,6 +53,9 @@ func (r *run) finish(ctx context.Context, err error) (Result, error) {
 	if err = errors.Join(err, ctx.Err()); err == nil && r.res.Rounds > 0 {
 		err = checkVersions(ctx, r.versions, r.gateway())
 	}
+	if err == nil && r.Repairs {
+		err = r.endRepair(ctx)
+	}
 	r.res.Versions = r.versions.Counts()
 	return r.res, err
 }

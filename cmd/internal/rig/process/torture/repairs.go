@@ -1,0 +1,77 @@
+package torture
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"catena/chain"
+	"catena/cmd/internal/admin"
+)
+
+// This file implements Config.Repairs.
+
+// roundsPerRepair is the number of faults that hit the refill of one store.
+const roundsPerRepair = 4
+
+// errNoRepair is returned by a run with Config.Repairs that has missed its aim.
+var errNoRepair = errors.New("torture: the faults did not hit both the copy of a tablet and that of chunks")
+
+// beginsRepair reports whether this round empties a store. The first round only writes.
+func (r *run) beginsRepair() bool { return r.Repairs && r.res.Rounds%roundsPerRepair == 1 }
+
+// continueRepair changes the share and the cap. In the first round of a repair, it also empties the next store.
+func (r *run) continueRepair(ctx context.Context) error {
+	begins := r.beginsRepair()
+	if begins {
+		if err := r.endRepair(ctx); err != nil {
+			return err
+		}
+	}
+	err := r.command(ctx, "repair", "set", "--share", fmt.Sprint(1+r.rng.IntN(100)), "--cap", fmt.Sprint(1+r.rng.IntN(2), "MiB"))
+	if err != nil || !begins {
+		return err
+	}
+	r.srv.Kill()
+	if err := os.RemoveAll(filepath.Join(r.dirs[r.res.Rounds/roundsPerRepair%len(r.dirs)], "store")); err != nil {
+		return err
+	}
+	return r.start(ctx)
+}
+
+// endRepair lifts the cap, and checks all copies once they are complete.
+func (r *run) endRepair(ctx context.Context) error {
+	if err := r.command(ctx, "repair", "set", "--cap", "none"); err != nil {
+		return err
+	}
+	if err := r.waitReplicated(ctx); err != nil {
+		return err
+	}
+	return r.command(ctx, "fsck", "--full-speed")
+}
+
+// awaitCopy waits for the planned copies to begin, and counts the kinds that run.
+func (r *run) awaitCopy(ctx context.Context) {
+	for began := time.Now(); time.Since(began) < preferFor; time.Sleep(20 * time.Millisecond) {
+		plan, err := r.srv.AdminClient().Plan(ctx, admin.PlanRequest{})
+		if err != nil || len(plan.Moves) == 0 {
+			return
+		}
+		isTablet := func(m admin.Move) bool { return m.Running && m.Kind == chain.KindIndex.String() }
+		hitsTablet := slices.ContainsFunc(plan.Moves, isTablet)
+		hitsChunks := slices.ContainsFunc(plan.Moves, func(m admin.Move) bool { return m.Running && !isTablet(m) })
+		if hitsTablet {
+			r.res.TabletCopies++
+		}
+		if hitsChunks {
+			r.res.ChunkCopies++
+		}
+		if hitsTablet || hitsChunks {
+			return
+		}
+	}
+}
