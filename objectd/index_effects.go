@@ -12,10 +12,14 @@ import (
 // storeError reports a failure of background store work to the actor.
 type storeError struct{ err error }
 
-// Limits of a snapshot page.
 const (
-	pageRows  = 512
-	pageBytes = 1 << 20
+	// pageRows and pageBytes limit a snapshot page, which should amortize a seek and a sync.
+	pageRows  = 8192
+	pageBytes = 4 << 20
+	// backlogBytes limits a read of missed entries. They share a connection with the writes of clients.
+	backlogBytes = 1 << 20
+	// joinBytes limits the entries that stay in memory for a joiner. It gets older ones from the disk.
+	joinBytes = 16 << 20
 )
 
 // carryOut executes the machine's effects in order. It stops if the replica ends.
@@ -62,11 +66,13 @@ func (r *indexReplica) do(effect index.Effect) {
 	case index.PersistState:
 		r.pending[e.Token] = e.State.Config.Epoch
 		r.updateConfig(e.State.Config) // it may come from a neighbour, while no map arrives
+		c := &e.State.Config
+		st.KeepBacklog(r.key, c.Position(r.addr.replica) >= 0 && (len(c.Serving) < int(c.Factor) || len(c.Syncing) > 0))
 		st.Append(r.durable(e.Token), store.State(r.key, chain.KindIndex, index.MarshalState(e.State)))
 	case index.PersistTruncate:
 		st.Append(r.durable(e.Token), store.Truncate(r.key, e.Seq, e.Rev))
 	case index.BeginInstall:
-		r.pace.noteAttempt()
+		r.node.cfg.Logger.Info("snapshot of a tablet begins", "chain", r.addr.chain, "replica", r.addr.replica.String())
 		st.Append(r.durable(e.Token), store.BeginInstall(r.key))
 	case index.Send:
 		r.send(e.Env)
@@ -80,19 +86,10 @@ func (r *indexReplica) do(effect index.Effect) {
 		r.publish(e)
 	case index.ReadPage:
 		r.runInBackground(func() { r.readPage(e) })
+	case index.ReadEntries:
+		r.runInBackground(func() { r.readEntries(e) })
 	case index.InstallPage:
-		for i := range e.Page.Rows {
-			row := &e.Page.Rows[i]
-			r.countCopied(store.RowSize(row))
-			if row.Damage != nil {
-				r.newDamage.Store(true) // this replica gets the same damage
-				r.sendDamage(row.Damage)
-			}
-		}
-		id := e.ID
-		r.disk.sched.Receive(r, snapshotID, 0)
-		r.pace.hasMore = e.Page.Next != nil
-		st.InstallPage(r.key, e.Page, r.notify(func() any { return index.PageInstalled{ID: id} }))
+		r.installPage(e)
 	case index.EndInstall:
 		r.disk.begin()
 		r.endInstall(e.Applied)
@@ -151,12 +148,12 @@ func (r *indexReplica) publish(s index.Serve) {
 }
 
 // readPage reads a snapshot page for a joiner. It runs in the background, because reading
-// a megabyte from a slow disk takes time.
+// megabytes from a slow disk takes time.
 func (r *indexReplica) readPage(e index.ReadPage) {
 	var page index.Page
 	if r.retryRead(func() (err error) {
 		defer r.awaitRead(pageBytes)()
-		page, err = r.disk.st.ReadPage(r.key, e.From, pageRows, pageBytes)
+		page, err = r.disk.st.ReadPageBefore(r.key, e.From, e.OmitFrom, pageRows, pageBytes)
 		return err
 	}) {
 		r.replaceDamaged(&page)
@@ -164,7 +161,32 @@ func (r *indexReplica) readPage(e index.ReadPage) {
 	}
 }
 
-// endInstall sets the position of the rows after all pages are installed.
+// readEntries reads entries that a joiner has missed. It runs in the background.
+func (r *indexReplica) readEntries(e index.ReadEntries) {
+	defer r.awaitRead(backlogBytes)()
+	entries, err := r.disk.st.ReadEntries(r.key, e.From, e.To, backlogBytes)
+	if err != nil && !r.ended.Load() {
+		r.node.cfg.Logger.Warn("backlog lacks entries that a joiner has missed; it copies the whole tablet instead",
+			"chain", r.addr.chain, "store", r.disk.id.String(), "entry", e.From, "err", err)
+	}
+	r.box.Post(index.EntriesRead{ID: e.ID, Entries: entries})
+}
+
+func (r *indexReplica) installPage(e index.InstallPage) {
+	p := piece{page: e.ID}
+	for i := range e.Page.Rows {
+		row := &e.Page.Rows[i]
+		p.bytes += store.RowSize(row)
+		if row.Damage != nil {
+			r.newDamage.Store(true) // this replica gets the same damage
+			r.sendDamage(row.Damage)
+		}
+	}
+	r.countCopied(p.bytes)
+	r.disk.st.InstallPage(r.key, e.Page, r.beginPiece(p))
+}
+
+// endInstall sets the position of the rows of a snapshot.
 func (r *indexReplica) endInstall(applied index.Applied) {
 	if err := r.disk.st.EndInstall(r.key, applied); err != nil {
 		r.fail(err)

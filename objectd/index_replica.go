@@ -44,7 +44,7 @@ type indexReplica struct {
 	checked, checking bool
 	nextRow           []byte
 
-	pace    snapshotPace
+	turns   joinTurns
 	verdict fsck.LastVerdict
 
 	// Only the actor's goroutine uses waiting.
@@ -112,7 +112,7 @@ func (r *indexReplica) load() (err error) {
 	}
 	core, effects, err := index.New(index.Config{
 		Self: r.addr.replica, Chain: r.addr.chain, Machine: reloader{r.machine, r}, Recovered: r.found,
-		TickEvery: int64(r.node.cfg.TickEvery), StartedMs: r.node.cfg.Clock.Now().WallMs,
+		TickEvery: int64(r.node.cfg.TickEvery), StartedMs: r.node.cfg.Clock.Now().WallMs, ReadsEntries: true, JoinBytes: joinBytes,
 	})
 	if err != nil {
 		return err
@@ -146,7 +146,11 @@ func (r *indexReplica) serve(item any) {
 		r.propose(it)
 	case index.Tick:
 		r.ticking.Store(false)
+		if isJoining(r) {
+			r.step(index.Feature{Level: r.node.Map().Feature})
+		}
 		r.step(it)
+		r.endUnusedTurns()
 		r.handBackIfAsked()
 		r.advanceSplit()
 		r.expireOps()
@@ -155,10 +159,13 @@ func (r *indexReplica) serve(item any) {
 		r.markDurable(it.Token)
 		r.waiting.markDurable(it.Token)
 		r.step(it)
-	case index.PageInstalled:
-		r.pageInstalled(it)
-	case pageTurn:
-		r.requestNextPage()
+	case index.Deliver:
+		r.turns.noteMissed(&it.Env)
+		r.step(it)
+	case piece:
+		r.askTurn(it)
+	case turnBegun:
+		r.useTurn(it)
 	case index.Event:
 		r.step(it)
 	}

@@ -2,6 +2,7 @@ package chaintest
 
 import (
 	"fmt"
+	"maps"
 
 	"catena/chain"
 	"catena/chain/index"
@@ -86,6 +87,11 @@ func (c *indexChain) check(p *indexProc) {
 	}
 	if !st.Installing && st.Applied != p.applied {
 		c.w.Fail("replica %s: applied %+v, but its rows are at %+v", p.id, st.Applied, p.applied)
+	}
+	if p.hasNewPages && p.durable.state != nil && !st.Installing && st.Applied.Seq == st.Last.Seq && st.Applied.Seq >= p.durable.state.SnapshotMax {
+		if p.hasNewPages = false; !maps.Equal(p.rows, p.rebuiltRows()) {
+			c.w.Fail("replica %s would have other rows after a rebuild from its log", p.id)
+		}
 	}
 	c.checkRecoverable()
 }

@@ -80,6 +80,24 @@ func (p *indexProc) onSync(from, to int) {
 	}
 }
 
+// rebuiltRows returns the rows according to the last record of each. A store frees its oldest records first, so a rebuild may
+// find no others.
+func (p *indexProc) rebuiltRows() rows {
+	rebuilt, d := rows{}, &p.durable
+	for _, r := range p.disk.Records() {
+		switch {
+		case r.kind == recBegin:
+			clear(rebuilt)
+		case r.kind == recPage || r.kind == recChild:
+			rebuilt.add(r.page)
+		case r.kind == recEntry && slices.Contains(d.entries, r.entry):
+			p.machine.apply(rebuilt, r.entry)
+		}
+	}
+	rebuilt.trim(p.split.end)
+	return rebuilt
+}
+
 // recovered replays the disk. The rows are those of a flush somewhere between the last known one
 // and the position applied at the crash.
 func (p *indexProc) recovered() index.Recovered {
@@ -94,10 +112,7 @@ func (p *indexProc) recovered() index.Recovered {
 	}
 	state := *d.state
 	rec.State = &state
-	at := d.base.Seq
-	if !state.Installing {
-		at = max(at, min(uint64(c.w.Between(int64(p.flushed), int64(max(p.flushed, atCrash)))), d.last()))
-	}
+	at := max(d.base.Seq, min(uint64(c.w.Between(int64(p.flushed), int64(max(p.flushed, atCrash)))), d.last()))
 	for i := range p.disk.Records() {
 		switch r := &p.disk.Records()[i]; r.kind {
 		case recBegin:
@@ -110,7 +125,7 @@ func (p *indexProc) recovered() index.Recovered {
 	for p.applied.Seq < at {
 		p.applyEntry(d.entries[p.applied.Seq-d.base.Seq])
 	}
-	if state.Installing {
+	if state.Installing && at == d.base.Seq {
 		p.applied = index.Applied{}
 	}
 	p.rows.trim(p.split.end)

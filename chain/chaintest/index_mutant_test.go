@@ -49,11 +49,16 @@ var indexMutants = []struct {
 	{"OrderAfterHello", focusCrash},
 	{"ApplyCommitted", focusNone},
 	{"SnapshotWithLog", focusNone},
-	{"SnapshotAtStart", focusNone},
+	{"OmitOnlyNewRows", focusNone},
+	{"PositionAtStart", focusNone},
+	{"BacklogMatches", focusNone},
 	{"CopyAll", focusNone},
 	{"JoinerBehindSource", focusReport},
 	{"HandBackFinal", focusDrain},
 }
+
+// snapshotMutants are the rules that matter only if a row changes while its page is in flight.
+var snapshotMutants = []string{"SnapshotAtStart", "PageAfterLog", "PageBeforeDelete"}
 
 // firstViolation runs the seeds of a focus (all seeds for focusNone) until one violates an
 // invariant.
@@ -82,6 +87,16 @@ func TestIndexMutantsAreCaught(t *testing.T) {
 			t.Parallel()
 			if removed(t, m.rule) {
 				requireViolation(t, m.focus, IndexOptions{})
+			}
+		})
+	}
+}
+
+func TestSnapshotMutantsAreCaught(t *testing.T) {
+	for _, name := range snapshotMutants {
+		t.Run(name, func(t *testing.T) {
+			if removed(t, name) {
+				requireViolation(t, focusNone, busyJoins)
 			}
 		})
 	}

@@ -40,6 +40,8 @@ type indexProc struct {
 	calls   map[uint64]*try
 	nextID  uint64
 	stopped bool
+	// hasNewPages is set until the rows of a snapshot have been compared with their records.
+	hasNewPages bool
 
 	// durable is the log that is certainly on disk.
 	durable  durableLog
@@ -88,6 +90,7 @@ func (p *indexProc) start() {
 	p.stopped = false
 	c.trace(p, "start", 0)
 	p.carryOut(effects)
+	p.carryOut(r.Step(p.n.clock.Now(), index.Feature{Level: c.opt.Feature}))
 	p.tickLater()
 }
 
@@ -111,6 +114,9 @@ func (p *indexProc) tickLater() {
 	p.c.w.After(p.c.opt.Index.TickEvery*8/10, func() {
 		p.whenAwake(gen, func() {
 			p.step(index.Tick{}, "tick")
+			if p.r != nil && p.c.opt.Index.ReadsEntries {
+				p.carryOut(p.r.Step(p.n.clock.Now(), index.PauseBacklog{Paused: p.c.w.Chance(0.2)}))
+			}
 			if p.c.splits != nil {
 				p.advanceSplit()
 			}
@@ -172,6 +178,9 @@ func (p *indexProc) do(effect index.Effect) {
 		p.installPage(e)
 	case index.EndInstall:
 		p.applied = e.Applied
+		if e.Applied != p.durable.base {
+			c.w.Fail("replica %s records position %d for its rows, but a crash can set them back to %d", p.id, e.Applied.Seq, p.durable.base.Seq)
+		}
 	case index.Send:
 		c.checkSend(p, e.Env.Msg.(index.Message))
 		c.net.Send(e.Env)
@@ -184,6 +193,8 @@ func (p *indexProc) do(effect index.Effect) {
 		c.checkServe(p, e)
 	case index.ReadPage:
 		p.readPage(e)
+	case index.ReadEntries:
+		p.readEntries(e)
 	case index.Report:
 		c.onReport(p, e.Report)
 	case index.Stop:
@@ -201,6 +212,7 @@ func (p *indexProc) append(rec diskRecord, token uint64) {
 
 func (p *indexProc) installPage(e index.InstallPage) {
 	p.rows.add(e.Page)
+	p.hasNewPages = true
 	gen := p.gen
 	p.disk.Append(diskRecord{kind: recPage, page: e.Page}, func() {
 		p.whenAwake(gen, func() { p.step(index.PageInstalled{ID: e.ID}, "page installed") })
@@ -214,9 +226,39 @@ func (p *indexProc) readPage(e index.ReadPage) {
 	c.w.After(c.w.Between(0, 3*chain.Millisecond), func() {
 		p.whenAwake(gen, func() {
 			page := p.visibleRows().page(from, c.opt.PageRows)
+			if c.w.Chance(0.5) {
+				page = p.omitNewRows(page, e.OmitFrom)
+			}
 			c.w.After(c.w.Between(0, 3*chain.Millisecond), func() {
 				p.whenAwake(gen, func() { p.step(index.PageRead{ID: e.ID, Page: page}, "page read") })
 			})
+		})
+	})
+}
+
+// omitNewRows removes the rows that ReadPage.OmitFrom allows to omit.
+func (p *indexProc) omitNewRows(page index.Page, from uint64) index.Page {
+	written := rows{}
+	for _, e := range p.durable.entries {
+		if from != 0 && e.Rev >= from && e.Seq <= p.applied.Seq {
+			p.machine.apply(written, e)
+		}
+	}
+	page.Rows = slices.DeleteFunc(page.Rows, func(r index.Row) bool { _, ok := written[string(r.Key)]; return ok })
+	return page
+}
+
+// readEntries reads a few entries after a delay, unless the disk has freed them by then.
+func (p *indexProc) readEntries(e index.ReadEntries) {
+	c, gen := p.c, p.gen
+	c.w.After(c.w.Between(0, 3*chain.Millisecond), func() {
+		p.whenAwake(gen, func() {
+			read := index.EntriesRead{ID: e.ID}
+			if d := &p.durable; e.From > d.base.Seq && e.To <= d.last() && d.last()-e.From < c.opt.Backlog {
+				to := min(e.To, e.From+uint64(c.opt.PageRows))
+				read.Entries = slices.Clone(d.entries[e.From-d.base.Seq-1 : to-d.base.Seq])
+			}
+			p.step(read, "entries read")
 		})
 	})
 }

@@ -25,6 +25,8 @@ type IndexOptions struct {
 	Splits bool
 	// NoFaults disables all faults and moves.
 	NoFaults bool
+	// busyJoins aims a run at writes during snapshots.
+	busyJoins bool
 }
 
 // Result is the result of a run. Err is nil if every invariant held.
@@ -50,6 +52,8 @@ type indexShape struct {
 	Nodes, Factor, MinAck int
 	Keys, Clients, Tries  int
 	PageRows              int
+	Backlog               uint64 // number of entries that a disk keeps readable
+	Feature               uint32
 	Index                 index.Config
 	Disk                  DiskOptions
 	Net                   NetOptions
@@ -136,6 +140,9 @@ func newIndexChain(seed uint64, o IndexOptions) *indexChain {
 	if o.Splits {
 		shape.setSplits()
 	}
+	if o.busyJoins {
+		shape.setBusyJoins()
+	}
 	c := newShapedChain(w, shape)
 	c.quiet, c.net.Quiet = o.NoFaults, o.NoFaults
 	c.focus, c.rollbacks = focusOf(seed), o.Rollback
@@ -196,6 +203,8 @@ func drawIndexShape(w *World) indexShape {
 		JoinEntries: int(window + pick(0, 5, 300)), JoinBytes: bytes + pick(0, 1<<20),
 		Lease: lease, TickEvery: lease / pick(8, 16), RepeatEvery: 300 * ms, UnreachableAfter: 500 * ms,
 	}
+	s.Backlog, s.Feature = uint64(pick(0, 10, 1000)), chain.FeatureRepair-uint32(pick(0, 0, 1))
+	s.Index.ReadsEntries = s.Backlog > 0
 	s.Disk = DiskOptions{MinSync: ms / 5, MaxSync: pick(1, 5, 20) * ms, Slow: float64(pick(0, 5)) / 100, SlowBy: 500 * ms}
 	s.Net = NetOptions{MinDelay: ms / 10, MaxDelay: pick(1, 5, 30) * ms}
 	if w.Chance(0.7) {
@@ -219,6 +228,12 @@ func (s *indexShape) setChaos() {
 	s.Timeout, s.Think = 4*lease, lease/2
 	s.PlanEvery, s.FaultEvery = lease, 2*lease
 	s.FaultTime = 40 * lease
+}
+
+// setBusyJoins moves members all the time, under writes to so many keys that a wrong row stays wrong.
+func (s *indexShape) setBusyJoins() {
+	s.Keys, s.Clients, s.Think, s.Move, s.PageRows = 40, 4, 10*chain.Millisecond, 1, 30
+	s.FaultTime, s.FaultEvery = s.FaultTime/2, 4*s.FaultEvery
 }
 
 // begin starts the chain, the planner, the clients and the faults.

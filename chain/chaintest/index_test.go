@@ -48,6 +48,13 @@ func forSeeds(n uint64, fn func(seed uint64) bool) {
 func TestIndexSeeds(t *testing.T) { runSeeds(t, IndexOptions{}, AttackSplit) }
 func TestSplitSeeds(t *testing.T) { runSeeds(t, IndexOptions{Splits: true}, faultKinds) }
 
+var busyJoins = IndexOptions{busyJoins: true, Ops: 300}
+
+func TestBusyJoinSeeds(t *testing.T) {
+	longtest.Skip(t)
+	runSeeds(t, busyJoins, 0)
+}
+
 // runSeeds runs the seeds of the flags. All kinds of faults below the given one must occur.
 func runSeeds(t *testing.T, o IndexOptions, kinds Fault) {
 	if *seedFlag != 0 {

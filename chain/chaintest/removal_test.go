@@ -76,7 +76,7 @@ func TestEveryRuleHasAMutant(t *testing.T) {
 	for _, m := range indexMutants {
 		tested[m.rule] = true
 	}
-	for _, name := range slices.Concat(indexRollbackMutants, dataMutants, splitMutants) {
+	for _, name := range slices.Concat(indexRollbackMutants, snapshotMutants, dataMutants, splitMutants) {
 		tested[name] = true
 	}
 	names, err := rules.Names()

@@ -147,7 +147,7 @@ type indexTestbed struct{ *indexChain }
 
 func (b *Testbed) startIndex(seed uint64, net NetOptions, disk DiskOptions) {
 	shape := indexShape{
-		Nodes: b.nodes, Keys: 3, Clients: 3, Tries: 2, PageRows: 64, Disk: disk, Net: net,
+		Nodes: b.nodes, Keys: 3, Clients: 3, Tries: 2, PageRows: 64, Feature: chain.FeatureRepair, Disk: disk, Net: net,
 		Timeout: 300 * chain.Millisecond, Think: 100 * chain.Millisecond, Drift: 0.01,
 	}
 	shape.Index = shape.Index.WithDefaults()

@@ -75,8 +75,8 @@ type Machine interface {
 	// Truncate discards pending entries above seq. It is called when a joiner's log is cut.
 	Truncate(seq uint64)
 	// Reload is called after the applied rows were replaced by a snapshot. Every page is installed
-	// and readable, and EndInstall is among the effects of this step. The machine discards all its
-	// state, including pending entries; Append is then called again for each of them.
+	// and readable. The machine discards all its state, including pending entries; Append is then
+	// called again for each of them.
 	Reload(applied Applied)
 }
 
@@ -175,8 +175,18 @@ type (
 		ID   uint64
 		Page Page
 	}
-	// PageInstalled is the response to InstallPage: the page's records are on disk.
+	// PageInstalled is the response to InstallPage: the records of this page and of earlier ones are on disk.
 	PageInstalled struct{ ID uint64 }
+	// EntriesRead is the response to ReadEntries. It is empty if the disk no longer has the first entry.
+	EntriesRead struct {
+		ID      uint64
+		Entries []*Entry
+	}
+	// PauseBacklog sets whether a joiner asks its source to read no more entries from the disk.
+	PauseBacklog struct{ Paused bool }
+	// Feature reports the activated feature level. From chain.FeatureRepair on, a joiner applies
+	// entries during its snapshot. Older releases cannot recover such a replica.
+	Feature struct{ Level uint32 }
 	// Drain asks the tail to hand back its lease before it is removed. It has no effect on other
 	// replicas. Hand-back is final for the epoch, so send Drain only before a removal.
 	Drain struct{}
@@ -193,6 +203,9 @@ func (Barrier) isEvent()       {}
 func (Durable) isEvent()       {}
 func (PageRead) isEvent()      {}
 func (PageInstalled) isEvent() {}
+func (EntriesRead) isEvent()   {}
+func (PauseBacklog) isEvent()  {}
+func (Feature) isEvent()       {}
 func (Drain) isEvent()         {}
 func (Free) isEvent()          {}
 func (Tick) isEvent()          {}
@@ -248,17 +261,22 @@ type (
 	ReadPage struct {
 		ID   uint64
 		From []byte
+		// OmitFrom, unless it is 0, lets the driver omit the rows that entries with this revision or a
+		// higher one have written. The joiner receives these entries.
+		OmitFrom uint64
 	}
+	// ReadEntries requests applied entries from the disk. The driver may stop before To.
+	ReadEntries struct{ ID, From, To uint64 }
 	// BeginInstall invalidates all rows and entries of this incarnation, by a truncation record
 	// with revision 0. It precedes the first page of a snapshot.
 	BeginInstall struct{ Token uint64 }
-	// InstallPage writes the rows of a page as records; PageInstalled confirms it.
+	// InstallPage writes the rows of a page as records, in order with the other writes; PageInstalled confirms it.
 	InstallPage struct {
 		ID   uint64
 		Page Page
 	}
-	// EndInstall sets the position of the rows after every page was installed. The State record
-	// that follows contains it too, as SnapshotAt.
+	// EndInstall sets the position of the rows to State.SnapshotAt. It precedes the first Apply of a
+	// snapshot, or follows the last page if there was none.
 	EndInstall struct{ Applied Applied }
 	// Report sends a report to the master.
 	Report struct{ Report chain.Report }
@@ -276,6 +294,7 @@ func (Apply) isEffect()           {}
 func (Reply) isEffect()           {}
 func (Serve) isEffect()           {}
 func (ReadPage) isEffect()        {}
+func (ReadEntries) isEffect()     {}
 func (BeginInstall) isEffect()    {}
 func (InstallPage) isEffect()     {}
 func (EndInstall) isEffect()      {}

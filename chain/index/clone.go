@@ -18,12 +18,19 @@ func (r *Replica) Clone(m Machine) *Replica {
 	n.log.recs = slices.Clone(r.log.recs)
 	n.writes = slices.Clone(r.writes)
 	n.grants = slices.Clone(r.grants)
-	n.down, n.join = cloneOf(r.down), cloneOf(r.join)
+	n.down, n.join = r.down.clone(), r.join.clone()
 	n.mismatch = cloneOf(r.mismatch)
 	n.proposed = slices.Clone(r.proposed)
 	n.waiters = slices.Clone(r.waiters)
 	n.reports.sent = maps.Clone(r.reports.sent)
 	return &n
+}
+
+func (l *downLink) clone() *downLink {
+	if l = cloneOf(l); l != nil {
+		l.backlog.read.recs, l.backlog.marks = slices.Clone(l.backlog.read.recs), slices.Clone(l.backlog.marks)
+	}
+	return l
 }
 
 func cloneOf[T any](p *T) *T {

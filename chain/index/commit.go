@@ -36,15 +36,18 @@ func (r *Replica) tailCommit() {
 // this follows from the durable prefix; a joiner has to wait.
 func (r *Replica) commitTo(n uint64) {
 	n = min(n, r.durable)
-	if n <= r.applied.Seq || r.state.Installing {
+	if n <= r.applied.Seq || r.state.Installing && r.feature < chain.FeatureRepair {
 		return
 	}
+	r.positionRows()
 	for r.applied.Seq < n {
 		rec := r.log.at(r.applied.Seq + 1)
 		r.applied = rec.applied()
 		r.emit(Apply{Entry: rec.e, After: r.applied})
 	}
-	r.machine.Commit(n)
+	if !r.state.Installing {
+		r.machine.Commit(n)
+	}
 	r.answerProposals()
 	r.releaseWaiters()
 	r.trim()
@@ -84,7 +87,7 @@ func (r *Replica) sendAck() {
 	}
 	if r.isJoiner() {
 		a.WallMs = r.now.WallMs
-		a.HasBase = r.up.resumed
+		a.HasBase, a.Installing, a.Paused = r.up.resumed, r.state.Installing, r.paused
 		a.Complete = r.isComplete() && r.install.truncated == 0
 	}
 	r.send(r.up.from, a)

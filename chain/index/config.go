@@ -31,11 +31,13 @@ type Config struct {
 	// entries count, but only applied ones are dropped, oldest first. Defaults 1024 and 1 MiB.
 	RetainEntries int
 	RetainBytes   int64
-	// JoinEntries and JoinBytes limit the log kept for a joiner that is catching up, and the log
-	// that a joiner keeps while its snapshot is incomplete. A joiner that needs more restarts its
-	// snapshot. Defaults 65536 and 64 MiB.
+	// JoinEntries and JoinBytes limit the log kept in memory for a joiner that is catching up, and
+	// the log of a joiner that cannot apply it yet. Defaults 65536 and 64 MiB.
 	JoinEntries int
 	JoinBytes   int64
+	// ReadsEntries is set if the driver carries out ReadEntries. Otherwise a joiner that needs more
+	// than the log in memory takes a new snapshot.
+	ReadsEntries bool
 
 	// Lease is the lease duration L. The granter waits for all of it, the holder uses nine tenths.
 	// Default 1 s.

@@ -86,7 +86,7 @@ func ruleOf(owner, field string) fieldRule {
 			return token
 		}
 	case "install":
-		if field == "page" || field == "ended" {
+		if field == "page" || field == "earlier" || field == "ended" {
 			return token
 		}
 	case "pages":

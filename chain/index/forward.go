@@ -32,6 +32,7 @@ type linkState uint8
 const (
 	linkHello     linkState = iota // a hello was sent; no welcome yet
 	linkFetching                   // the successor has entries that this replica lost
+	linkSearching                  // the joiner's log is compared with entries on the disk
 	linkResuming                   // the joiner was told where the logs match
 	linkOffering                   // the joiner was offered a snapshot
 	linkStuck                      // the receiver cannot continue and was reported
@@ -72,7 +73,8 @@ type downLink struct {
 	// resent is set if entries were resent for a gap since the last tick or progress.
 	resent bool
 	// pages is the source's state for sending a snapshot.
-	pages pages
+	pages   pages
+	backlog backlog
 	// heard is when the receiver was last heard from or, for a joiner, when awaitingAcks was set.
 	heard        chain.Instant
 	awaitingAcks bool
@@ -100,6 +102,9 @@ func (r *Replica) onAppend(from chain.ReplicaID, m *Append) {
 	if r.isJoiner() && !r.up.resumed {
 		return
 	}
+	if r.isJoiner() {
+		r.sourceCommitted = max(r.sourceCommitted, m.Committed)
+	}
 	for _, e := range m.Entries {
 		if !r.accept(e) {
 			break
@@ -111,9 +116,6 @@ func (r *Replica) onAppend(from chain.ReplicaID, m *Append) {
 	r.up.durable = max(r.up.durable, m.Durable)
 	if !r.isHead() {
 		r.probe = max(r.probe, m.Probe)
-	}
-	if r.isJoiner() {
-		r.sourceCommitted = max(r.sourceCommitted, m.Committed)
 	}
 	if r.log.last().Seq < m.Sent {
 		r.reportGap()
@@ -137,7 +139,7 @@ func (r *Replica) accept(e *Entry) bool {
 		return false
 	case r.tooFarAhead(e):
 		return false
-	case r.joinLogFull():
+	case r.waitsForPages(e):
 		return false
 	}
 	return r.appendEntry(e)
@@ -173,7 +175,10 @@ func (r *Replica) pump(l *downLink) {
 		window = 0 // the one batch is on its way
 	}
 	for last := r.sendable(l); l.next <= last && l.next-l.received <= window; {
-		batch := r.log.batch(l.next, min(last, l.received+window), r.cfg.BatchBytes)
+		batch := r.nextBatch(l, min(last, l.received+window))
+		if batch == nil {
+			break
+		}
 		l.next += uint64(len(batch))
 		r.sendAppend(l, batch, false)
 		if l.stalled {
@@ -191,18 +196,20 @@ func (r *Replica) pump(l *downLink) {
 // truncates its log. Two Serving logs would then differ permanently.
 func (r *Replica) sendable(l *downLink) uint64 {
 	if l.joiner {
-		return r.durable
+		return min(r.durable, r.joinerLimit(l))
 	}
 	return r.log.last().Seq
 }
 
 // skipTrimmed handles a receiver whose next entry is no longer in memory. A successor already has
-// it, since it is committed; only its ack was lost. A joiner that is really that far behind gets a
-// new stream and, on it, a snapshot.
+// it, since it is committed; only its ack was lost. A joiner gets it from the disk, or else
+// gets a new stream and, on it, a snapshot.
 func (r *Replica) skipTrimmed(l *downLink) bool {
 	if l.joiner {
-		r.openStream(l)
-		return false
+		if !r.cfg.ReadsEntries {
+			r.openStream(l)
+		}
+		return r.cfg.ReadsEntries
 	}
 	l.received = max(l.received, r.log.base.Seq)
 	l.next = r.log.base.Seq + 1
@@ -268,7 +275,7 @@ func (r *Replica) tickLink(l *downLink) {
 // awaitingAcks reports whether the receiver still has to acknowledge something.
 func (r *Replica) awaitingAcks(l *downLink) bool {
 	switch {
-	case l.state == linkStuck:
+	case l.state == linkStuck || l.state == linkSearching:
 		return false
 	case l.state != linkStreaming:
 		return true

@@ -8,16 +8,19 @@ import (
 )
 
 // This file is the joiner's side of joining. The joiner either truncates its log to match its
-// source's, or installs a fuzzy snapshot page by page while new entries accumulate in its log.
+// source's, or installs a fuzzy snapshot page by page while it applies new entries.
 
 // install is the state of a snapshot installation. It survives changes of epoch and source. What
 // must survive a restart is in the state record.
 type install struct {
 	// cleared is set once this start has invalidated the rows of earlier attempts.
 	cleared bool
-	// page is the ID of the InstallPage in progress; 0 if none. Its rows end before next.
-	page uint64
-	next []byte
+	// page is the ID of the latest InstallPage in progress, and earlier that of the one before; 0 if none.
+	page, earlier uint64
+	// hasLast is set once the last page has arrived.
+	hasLast bool
+	// overtaken is set from a page that was older than the log until one that is not.
+	overtaken bool
 	// round is PageRequest.Round. Replies to polls of the other round are older than the latest request.
 	round bool
 	// ended is the token of the record that marks the snapshot as complete; 0 once that record is
@@ -59,9 +62,14 @@ func (r *Replica) isComplete() bool {
 	return r.durable >= r.state.SnapshotMax
 }
 
-// joinLogFull limits the log that a joiner holds in memory while it cannot apply entries.
-func (r *Replica) joinLogFull() bool {
-	return r.state.Installing && (len(r.log.recs) >= r.cfg.JoinEntries || r.log.bytes >= r.cfg.JoinBytes)
+// waitsForPages reports whether a snapshot keeps this joiner from taking an entry now. The source could not read a page as new
+// as an entry that it has not committed. Below chain.FeatureRepair, the entries also stay in memory.
+func (r *Replica) waitsForPages(e *Entry) bool {
+	if !r.state.Installing {
+		return false
+	}
+	isFull := r.applied.Seq < r.durable && (len(r.log.recs) >= r.cfg.JoinEntries || r.log.bytes >= r.cfg.JoinBytes)
+	return isFull || r.install.overtaken || e.Seq > r.sourceCommitted
 }
 
 // onResume truncates the log to match the source's. Only joiners truncate, and only entries that
@@ -135,15 +143,19 @@ func (r *Replica) beginInstall() {
 	r.emit(BeginInstall{Token: r.newWrite(writeOther, 0)})
 }
 
-// requestPage requests the next page. At most one request is in progress.
-func (r *Replica) requestPage() { r.sendPageRequest(false) }
+// requestPage requests the next page, so that it is read and sent while the previous one is written. If two are being written,
+// it only polls, which confirms them to the source.
+func (r *Replica) requestPage() {
+	r.install.round = !r.install.round
+	r.sendPageRequest(r.install.earlier != 0)
+}
 
 func (r *Replica) sendPageRequest(poll bool) {
-	if !r.state.Installing || r.install.page != 0 || r.up.ch.Accept == 0 || r.hasBase() && !r.up.resumed {
+	if !r.state.Installing || r.install.hasLast || r.up.ch.Accept == 0 || r.hasBase() && !r.up.resumed {
 		return
 	}
 	r.send(r.up.from, &PageRequest{
-		Channel: r.up.ch, From: r.state.SnapshotFrom, First: !r.hasBase(), AtLeast: r.state.SnapshotAt.Seq,
+		Channel: r.up.ch, From: r.state.SnapshotFrom, First: !r.hasBase(), AtLeast: r.log.last().Seq,
 		Poll: poll, Round: r.install.round,
 	})
 }
@@ -155,22 +167,30 @@ func (r *Replica) tickInstall() {
 	}
 }
 
-// onPageReply writes a page. The first page sets the position where the log continues, which is on
-// disk before any entry above it.
+// onPageReply accepts the next page, unless it is older than the log. Such a page would undo entries that are applied. And its
+// rows would follow the deletes of these rows on the disk, and return in a rebuild once the deletes are freed.
 func (r *Replica) onPageReply(from chain.ReplicaID, m *PageReply) {
-	if !r.isJoiner() || !r.checkStream(from, m.Channel) || !r.state.Installing || r.install.page != 0 {
+	if !r.isJoiner() || !r.checkStream(from, m.Channel) || !r.state.Installing || r.install.earlier != 0 || r.install.hasLast {
 		return
 	}
 	if m.First == r.hasBase() || !bytes.Equal(m.From, r.state.SnapshotFrom) {
 		return
 	}
-	if m.Poll && m.Round == r.install.round {
-		r.install.round = !m.Round
-		r.requestPage()
-	}
-	if m.Poll || m.At.Seq < r.state.SnapshotAt.Seq {
+	switch {
+	case m.Poll && m.Round != r.install.round:
 		return
+	case m.Poll: // the page is lost
+	case m.At.Seq < r.log.last().Seq:
+		r.install.overtaken = true
+	default:
+		r.installPage(m)
 	}
+	r.requestPage()
+}
+
+// installPage writes a page. The first one sets the position where the log continues, which is on
+// disk before any entry above it.
+func (r *Replica) installPage(m *PageReply) {
 	r.state.SnapshotMax = max(r.state.SnapshotMax, m.Upper)
 	if m.First {
 		r.state.SnapshotAt = m.At
@@ -182,32 +202,45 @@ func (r *Replica) onPageReply(from chain.ReplicaID, m *PageReply) {
 	}
 	r.persistState()
 	r.token++
-	r.install.page, r.install.next = r.token, m.Page.Next
-	r.emit(InstallPage{ID: r.install.page, Page: m.Page})
+	in := &r.install
+	in.earlier, in.page, in.hasLast, in.overtaken = in.page, r.token, m.Page.Next == nil, false
+	r.emit(InstallPage{ID: in.page, Page: m.Page})
+	if !in.hasLast {
+		r.state.SnapshotFrom = m.Page.Next // every state record from now on follows the page
+	}
 }
 
-// onPageInstalled requests the next page or completes the snapshot.
+// onPageInstalled requests a page that had to wait, or completes the snapshot.
 func (r *Replica) onPageInstalled(id uint64) {
-	if id != r.install.page || !r.state.Installing {
+	in := &r.install
+	if id != in.page && id != in.earlier || !r.state.Installing {
 		return
 	}
-	r.install.page = 0
-	if r.install.next != nil {
-		r.state.SnapshotFrom = r.install.next
-		r.persistState()
-		if r.phase == phaseActive {
-			r.requestPage()
-		}
-		return
+	hasWaited := in.earlier != 0
+	in.earlier = 0
+	if id == in.page {
+		in.page = 0
 	}
-	r.endInstall()
+	switch {
+	case in.hasLast && in.page == 0:
+		r.endInstall()
+	case hasWaited && r.phase == phaseActive:
+		r.requestPage()
+	}
 }
 
-// endInstall sets the position of the rows to the snapshot's start. Entries that later pages
-// already reflect are applied again. That is harmless because entries are physical. The rows are
-// consistent once SnapshotMax has been applied.
+// positionRows sets the position of the rows to the snapshot's start, unless entries have moved it. A later position must not be
+// recorded: a crash may keep that record, and lose the rows of the entries before it.
+func (r *Replica) positionRows() {
+	if r.state.Installing && r.applied == r.state.SnapshotAt {
+		r.emit(EndInstall{Applied: r.applied})
+	}
+}
+
+// endInstall completes the snapshot. Entries that pages already reflect are applied again. That is
+// harmless because entries are physical. The rows are consistent once SnapshotMax has been applied.
 func (r *Replica) endInstall() {
-	r.emit(EndInstall{Applied: r.applied})
+	r.positionRows()
 	r.state.Installing, r.state.SnapshotFrom = false, nil
 	r.install = install{ended: r.persistState()}
 	r.machine.Reload(r.applied)

@@ -1,7 +1,7 @@
 package index
 
 import (
-	"slices"
+	"bytes"
 
 	"catena/chain"
 )
@@ -21,6 +21,27 @@ type pages struct {
 	// it is kept. It is valid only if pinned is set.
 	pin    uint64
 	pinned bool
+	// omitFrom is ReadPage.OmitFrom. Without it, writes ahead of a slow snapshot could keep it from ending.
+	omitFrom uint64
+	// installing is the joiner's latest report. unconfirmed is the request for a page that it may not have yet; nil if none.
+	installing  bool
+	unconfirmed *PageRequest
+}
+
+// unsyncedWindows limits the entries in a joiner's memory that wait for its disk, as a multiple of Window.
+const unsyncedWindows = 4
+
+// joinerLimit returns the last position that a joiner can take now. It rejects a page that is older than its log, so entries
+// wait for the page in flight, and for their commit.
+func (r *Replica) joinerLimit(l *downLink) uint64 {
+	limit := l.durable + unsyncedWindows*uint64(r.cfg.Window)
+	switch {
+	case !l.pages.installing:
+		return limit
+	case l.pages.unconfirmed != nil:
+		return min(limit, l.pages.at.Seq)
+	}
+	return min(limit, r.applied.Seq)
 }
 
 // trimLimit returns the last position that the joiner no longer needs.
@@ -41,18 +62,25 @@ func (r *Replica) welcomeJoiner(l *downLink, m *Welcome) {
 		r.leaveOutdated(l, m.Marks[0])
 		return
 	}
-	if m.Holding != HoldsPartialNoBase && !r.beforeBase(m) {
-		for _, have := range slices.Backward(m.Marks) {
-			if own, ok := r.log.mark(have.Seq); ok && own == have {
-				l.state, l.at = linkResuming, own
-				l.received = own.Seq
-				l.next = own.Seq + 1
-				r.send(l.to, &Resume{Channel: l.ch, At: own})
-				return
-			}
-		}
+	if m.Holding == HoldsPartialNoBase || r.lagsSnapshot(m) {
+		r.offerSnapshot(l, m.Holding)
+		return
 	}
-	if m.Holding != HoldsRows {
+	l.backlog = backlog{marks: m.Marks, holding: m.Holding}
+	r.search(l)
+}
+
+// resume continues a joiner's log after a position that both logs have.
+func (r *Replica) resume(l *downLink, at Mark) {
+	l.state, l.at, l.backlog = linkResuming, at, backlog{}
+	l.received, l.next = at.Seq, at.Seq+1
+	r.send(l.to, &Resume{Channel: l.ch, At: at})
+}
+
+// offerSnapshot handles a joiner whose log cannot be continued.
+func (r *Replica) offerSnapshot(l *downLink, holding Holding) {
+	l.backlog = backlog{}
+	if holding != HoldsRows {
 		l.state = linkOffering
 		r.send(l.to, &Offer{Channel: l.ch})
 		return
@@ -64,10 +92,10 @@ func (r *Replica) welcomeJoiner(l *downLink, m *Welcome) {
 	r.report()
 }
 
-// beforeBase reports whether the joiner's partial snapshot started at an entry that this tail has
+// lagsSnapshot reports whether the joiner's partial snapshot has an entry that this tail has
 // not applied and, below MinAck, cannot apply. None of this tail's pages would be new enough.
-func (r *Replica) beforeBase(m *Welcome) bool {
-	return m.Holding == HoldsPartial && m.Marks[0].Seq > r.applied.Seq && !r.state.Config.Writable()
+func (r *Replica) lagsSnapshot(m *Welcome) bool {
+	return m.Holding == HoldsPartial && m.Marks[len(m.Marks)-1].Seq > r.applied.Seq && !r.state.Config.Writable()
 }
 
 // onJoinerAck updates the joiner's stream. It ignores acks from before the joiner truncated its log
@@ -76,7 +104,7 @@ func (r *Replica) onJoinerAck(l *downLink, m *Ack) {
 	if !m.HasBase {
 		return
 	}
-	l.complete = m.Complete
+	l.complete, l.pages.installing, l.backlog.paused = m.Complete, m.Installing, m.Paused
 	l.durable = max(l.durable, m.Durable)
 	switch l.state {
 	case linkResuming, linkOffering:
@@ -86,8 +114,7 @@ func (r *Replica) onJoinerAck(l *downLink, m *Ack) {
 	}
 }
 
-// onPageRequest reads one page at a time. A page must not be older than the snapshot's start
-// position, because the entries in between would be missing.
+// onPageRequest reads one page at a time. A page must not be older than the joiner's log.
 func (r *Replica) onPageRequest(from chain.ReplicaID, m *PageRequest) {
 	l := r.join
 	if l == nil || from != l.to || m.Channel != l.ch || l.state == linkHello {
@@ -98,15 +125,22 @@ func (r *Replica) onPageRequest(from chain.ReplicaID, m *PageRequest) {
 		return
 	}
 	if m.Poll {
+		if u := l.pages.unconfirmed; u != nil && !bytes.Equal(u.From, m.From) {
+			l.pages.unconfirmed = nil
+		}
 		r.send(l.to, &PageReply{Channel: l.ch, From: m.From, First: m.First, Poll: true, Round: m.Round})
 		return
 	}
 	if m.First && !l.pages.pinned {
 		l.pages.pin, l.pages.pinned = r.applied.Seq, true
 	}
+	if !m.First && l.pages.omitFrom == 0 {
+		l.pages.omitFrom = r.applied.Rev + 1
+	}
 	r.readID++
+	l.pages.unconfirmed = m
 	l.pages.reading, l.pages.id, l.pages.at = m, r.readID, r.applied
-	r.emit(ReadPage{ID: r.readID, From: m.From})
+	r.emit(ReadPage{ID: r.readID, From: m.From, OmitFrom: l.pages.omitFrom})
 }
 
 func (r *Replica) onPageRead(ev *PageRead) {
@@ -160,7 +194,8 @@ func (r *Replica) advanceJoin() {
 		return
 	}
 	if r.state.CommitPath.IsZero() && l.complete {
-		if r.log.last().Seq-min(l.durable, r.log.last().Seq) <= uint64(r.cfg.Window/2) {
+		// Clients must not wait for the backlog, whose reads are paced.
+		if l.received >= r.log.base.Seq && r.log.last().Seq-min(l.durable, r.log.last().Seq) <= uint64(r.cfg.Window/2) {
 			r.state.CommitPath = l.to
 			r.path.token = r.persistState()
 		}

@@ -34,6 +34,9 @@ func (e *Entry) DigestAfter() uint64 { return digestOf(e.Digest, e) }
 // PositionAfter returns the position of the rows after the entry was applied.
 func (e *Entry) PositionAfter() Applied { return (&record{e, e.DigestAfter()}).applied() }
 
+// markBefore returns the mark of the log that the entry follows.
+func (e *Entry) markBefore() Mark { return Mark{Epoch: e.PrevEpoch, Seq: e.PrevSeq, Digest: e.Digest} }
+
 // record is an entry with the digest of the log up to and including it.
 type record struct {
 	e      *Entry
@@ -155,8 +158,7 @@ func recoverLog(base Mark, older, entries []*Entry) (log, error) {
 	var l log
 	l.base = base
 	if len(older) > 0 {
-		first := older[0]
-		l.base = Mark{Epoch: first.PrevEpoch, Seq: first.PrevSeq, Digest: first.Digest}
+		l.base = older[0].markBefore()
 	}
 	for _, e := range slices.Concat(older, entries) {
 		if !l.follows(e) {

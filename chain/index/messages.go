@@ -97,6 +97,10 @@ type (
 		HasBase, Complete bool
 		// WallMs is a joiner's wall clock; 0 from other replicas.
 		WallMs int64
+		// Installing reports that a joiner waits for pages, which entries should not overtake.
+		Installing bool
+		// Paused is that of a joiner's latest PauseBacklog.
+		Paused bool
 	}
 	// Reset reports that the receiver does not know the stream, and asks the sender for a new
 	// Hello. If Stream is zero, it refers to every stream that the receiver accepted in a start
@@ -129,7 +133,7 @@ type (
 		// AtLeast is the position that the source must have applied.
 		AtLeast uint64
 		// Poll requests a reply without a page. That reply travels behind the page, so it shows that a missing
-		// page is lost. Round alternates each time the joiner then requests the page again.
+		// page is lost. Round alternates each time the joiner requests a page.
 		Poll, Round bool
 	}
 	// PageReply carries the page. At is a position that the source had applied before it read the

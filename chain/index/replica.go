@@ -44,7 +44,7 @@ type Replica struct {
 
 	log log
 	// applied is the position of the rows. Invariant: entries are applied only once they are known
-	// to be committed and are on this disk, and never while a snapshot is partly installed.
+	// to be committed and are on this disk.
 	applied Applied
 	// sourceCommitted is the position up to which a joiner's source has committed.
 	sourceCommitted uint64
@@ -68,7 +68,9 @@ type Replica struct {
 
 	install  install
 	free     int64      // of the store, as last reported by the driver
-	readID   uint64     // of the latest ReadPage; responses to earlier ones are ignored
+	feature  uint32     // as last reported by the driver
+	paused   bool       // as last set by PauseBacklog
+	readID   uint64     // of the latest ReadPage or ReadEntries; responses to earlier ones are ignored
 	streams  uint32     // number of streams and accepts numbered in this start
 	probes   uint32     // number of probes numbered in this start
 	proposed []proposal // in order of seq
@@ -150,14 +152,14 @@ func (r *Replica) recover(rec Recovered) error {
 	}
 	r.state = *rec.State
 	r.applied = rec.Applied
+	if r.state.Installing && !r.hasBase() {
+		r.applied, rec.Entries = Applied{}, nil // of an earlier attempt, to be invalidated next
+	}
 	if r.state.Installing || r.applied.Seq < r.state.SnapshotAt.Seq {
-		// The rows belong to a snapshot, so their position is where it began, whatever the store
-		// recorded before.
-		r.applied = r.state.SnapshotAt
 		rec.Retained = nil
 	}
-	if r.state.Installing && !r.hasBase() {
-		rec.Entries = nil // of an earlier attempt, to be invalidated next
+	if r.applied.Seq < r.state.SnapshotAt.Seq { // the store has no position before EndInstall
+		r.applied = r.state.SnapshotAt
 	}
 	var err error
 	if r.log, err = recoverLog(markOf(r.applied), rec.Retained, rec.Entries); err != nil {
@@ -208,6 +210,12 @@ func (r *Replica) Step(now chain.Now, ev Event) []Effect {
 		r.onPageRead(&ev)
 	case PageInstalled:
 		r.onPageInstalled(ev.ID)
+	case EntriesRead:
+		r.onEntriesRead(&ev)
+	case PauseBacklog:
+		r.ackDue, r.paused = r.ackDue || r.paused != ev.Paused, ev.Paused
+	case Feature:
+		r.feature = ev.Level
 	case Drain:
 		r.drain()
 	case Free:

@@ -60,6 +60,8 @@ func indexAck(v *codec.Visitor, m *index.Ack) {
 	v.Bool(8, &m.HasBase)
 	v.Bool(9, &m.Complete)
 	codec.Int(v, 10, &m.WallMs)
+	v.Bool(11, &m.Installing)
+	v.Bool(12, &m.Paused)
 }
 
 func reset(v *codec.Visitor, m *index.Reset) { codec.Nested(v, 1, &m.Channel, channel) }

@@ -34,8 +34,8 @@ func (s *Store) pageRecords(k Key, page []index.Row) (recs []Record) {
 	return recs
 }
 
-// EndInstall sets the position of the rows after the last page. It returns when that is
-// durable.
+// EndInstall sets the position of the rows to the start of their snapshot, before any entry is applied. Further pages
+// may follow, but none may be older than an entry before it. EndInstall returns when the position is durable.
 func (s *Store) EndInstall(k Key, applied index.Applied) error {
 	return s.appendAndWait(Record{key: k, content: &endInstallRecord{applied}})
 }

@@ -11,7 +11,7 @@ import (
 // metrics holds the metrics of a store. All have the label store.
 type metrics struct {
 	records, batches, logBytes, chunkBytes prometheus.Counter
-	readers                                prometheus.Counter
+	readers, backlogMisses                 prometheus.Counter
 	syncSeconds, commitSeconds             prometheus.Histogram
 	failed, slow                           prometheus.Gauge
 
@@ -29,6 +29,7 @@ func newMetrics(reg prometheus.Registerer, store string, s *Store) *metrics {
 	m.logBytes = m.counter("log_bytes_total", "Bytes written to record segments, including padding.")
 	m.chunkBytes = m.counter("chunk_bytes_total", "Chunk bytes written.")
 	m.readers = m.counter("index_reads_total", "Reads of the index, each of one or more rows. Tails read for queries, and heads for writes.")
+	m.backlogMisses = m.counter("backlog_misses_total", "Reads of entries that a joiner of a tablet lacks, and that this store no longer has: its backlog was full, or it has restarted. The joiner then copies the whole tablet.")
 	m.syncSeconds = m.histogram("sync_seconds", "Duration of log syncs.")
 	m.commitSeconds = m.histogram("commit_seconds", "Time to write and sync a group of records.")
 	m.failed = prometheus.NewGauge(prometheus.GaugeOpts(m.opts("failed", "1 if the store has failed, or if the server was started without it.")))

@@ -101,13 +101,18 @@ func (s *Store) settleReplica(r *Record) {
 		rep.cut(c.seq)
 		if c.beginsInstall() {
 			rep.version.Add(1)
-			rep.pending, rep.applied, rep.retained = nil, index.Applied{}, nil
+			rep.pending, rep.applied, rep.retained, rep.backlog = nil, index.Applied{}, nil, backlog{}
 			rep.setFirst()
 		}
 		rep.changed.Broadcast()
+	case *pageRecord:
+		if !r.isCopy() {
+			rep.version.Add(1) // it may replace rows that entries have written during the snapshot
+		}
 	case *endInstallRecord:
 		rep.applied = c.applied
 		rep.pop(c.applied.Seq)
+		rep.backlog.runs = nil
 		rep.cache.reset()
 	case *chunkRecord:
 		if c.replaced != nil {

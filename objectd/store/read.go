@@ -313,35 +313,3 @@ func (r *Reader) Close() error {
 	r.s.pins.unpin(r.gen)
 	return err
 }
-
-// ReadPage returns a page of a snapshot: committed rows of an index replica with their
-// payloads, starting at key from. A nil from means the first row. A page has at most maxRows
-// rows and about maxBytes bytes, but at least one row if there is any. Damaged payloads are marked in the
-// page. Other damage is an error, because rows could be missing.
-func (s *Store) ReadPage(k Key, from []byte, maxRows, maxBytes int) (index.Page, error) {
-	r, err := s.Reader(k)
-	if err != nil {
-		return index.Page{}, err
-	}
-	var page index.Page
-	size := 0
-	err = r.scan(from, nil, func(key []byte, h rowHead, v []byte) (bool, error) {
-		if len(page.Rows) >= maxRows || size >= maxBytes && len(page.Rows) > 0 {
-			page.Next = slices.Clone(key)
-			return false, nil
-		}
-		row := index.Row{Key: slices.Clone(key)}
-		if h.tag == tagValue {
-			row.Value = slices.Clone(v)
-		} else {
-			row.Payload, row.Flaw, row.Damage = s.payload(k, key, h, append([]byte{}, v...))
-			if row.Payload == nil {
-				return false, row.Damage
-			}
-		}
-		size += len(row.Key) + len(row.Value) + len(row.Payload)
-		page.Rows = append(page.Rows, row)
-		return true, nil
-	})
-	return page, errors.Join(err, r.Close())
-}

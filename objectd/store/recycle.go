@@ -260,6 +260,7 @@ func (m *maintenance) flush() error {
 //   - The rows durably reflect all their records, so no replay needs them.
 //   - No row, chunk or older reader refers to them.
 //   - A newer segment has an image of every replica, which a rebuild needs.
+//   - No backlog keeps them.
 //
 // Segments are freed oldest first. So every delete or truncation record outlives the records
 // that it discards. If the log is mostly dead, the live records of the oldest segments are
@@ -279,11 +280,13 @@ func (m *maintenance) recycleLog(now bool) error {
 		return m.s.readError("scan rows", Key{}, err)
 	}
 	inheritLost(old[:m.s.logRepair.Count(old)], live)
+	ended := old
+	old = m.s.withoutBacklogs(old)
 	n := slices.IndexFunc(old, func(g *segment.File) bool { return live[g.Inc].count > 0 })
 	if n < 0 {
 		n = len(old)
 	}
-	m.scanAt, m.scanned = len(old)-n+1, len(old)-n
+	m.scanAt, m.scanned = len(ended)-n+1, len(ended)-n
 	if n > 0 {
 		if !m.s.pins.isClear(gen) {
 			m.scanAt = 0 // an older reader is open: retry in the next round
@@ -293,7 +296,7 @@ func (m *maintenance) recycleLog(now bool) error {
 			return err
 		}
 	}
-	m.dead.Store(reclaimable(len(old)-n, &m.s.cfg, liveIn(old[n:], live)))
+	m.dead.Store(reclaimable(len(ended)-n, &m.s.cfg, liveIn(ended[n:], live)))
 	m.forwardOldest(old[n:], live)
 	return nil
 }

@@ -40,6 +40,7 @@ type replica struct {
 	// consecutive. Their records are never freed, and a replay starts before them.
 	pending []pendingEntry
 	applied index.Applied
+	backlog backlog
 	state   []byte
 	// creating is set until the create record is settled.
 	creating bool
@@ -95,10 +96,11 @@ func (r *replica) cut(seq uint64) {
 	r.setFirst()
 }
 
-// pop removes the pending entries up to seq. The caller holds mu.
+// pop moves the pending entries up to seq to the backlog. The caller holds mu.
 func (r *replica) pop(seq uint64) {
 	n := 0
 	for n < len(r.pending) && r.pending[n].entry.Seq <= seq {
+		r.backlog.add(r.pending[n])
 		r.pending[n] = pendingEntry{}
 		n++
 	}

@@ -7,6 +7,7 @@ import (
 	"go/parser"
 	"go/token"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -89,10 +90,12 @@ func (s *source) addVersion(name, text string) error {
 	return nil
 }
 
+var packageClause = regexp.MustCompile(`(?m)^package \w+`)
+
 // withVersions returns a file whose functions run the version of the active patch.
 func (s *source) withVersions() string {
 	var text strings.Builder
-	text.WriteString(strings.Replace(s.between[0], "\nimport ", "\nimport \"catena/chain/chaintest/mutant\"\nimport ", 1))
+	text.WriteString(packageClause.ReplaceAllString(s.between[0], `$0; import "catena/chain/chaintest/mutant"`))
 	for i, body := range s.bodies {
 		if s.versions[i] != "" {
 			body = "{\n" + s.versions[i] + body + "\n}"

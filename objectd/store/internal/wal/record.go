@@ -19,6 +19,8 @@ func MaxRecord(segmentSize int64) int64 {
 // incarnation and the offset.
 type Place struct {
 	Slot uint32
+	// Head is the length of the record before Off. It is 0 for a part, and is not stored.
+	Head uint32
 	Inc  uint64
 	Off  int64
 	N    uint32
@@ -68,7 +70,7 @@ func AppendRecord(b []byte, r Encoder, no, inc uint64, off int64) (record []byte
 	at := off + int64(len(b))
 	b = r.AppendPayload(b)
 	pay := b[start+recordHeader+fields:]
-	payload = Place{Inc: inc, Off: at, N: uint32(len(pay)), CRC: format.Sum(format.Seed(inc, uint64(at)), pay)}
+	payload = Place{Head: uint32(recordHeader + fields), Inc: inc, Off: at, N: uint32(len(pay)), CRC: format.Sum(format.Seed(inc, uint64(at)), pay)}
 	h := b[start:]
 	binary.LittleEndian.PutUint32(h, uint32(fields))
 	binary.LittleEndian.PutUint32(h[4:], payload.N)
@@ -92,7 +94,7 @@ func ReadRecord(b []byte, no, inc uint64, off int64) (r Record, n int) {
 	if binary.LittleEndian.Uint32(b[12:]) != format.Sum(format.Sum(format.Seed(inc, no), b[:12]), r.Fields) {
 		return r, 0
 	}
-	r.At = Place{Inc: inc, Off: off + recordHeader + fields, N: uint32(pay), CRC: binary.LittleEndian.Uint32(b[8:])}
+	r.At = Place{Head: uint32(recordHeader + fields), Inc: inc, Off: off + recordHeader + fields, N: uint32(pay), CRC: binary.LittleEndian.Uint32(b[8:])}
 	r.Damaged = r.At.Flaw(r.Payload) != 0
 	return r, int(total)
 }

@@ -1,0 +1,136 @@
+package objectd
+
+import (
+	"bytes"
+	"fmt"
+	"log/slog"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"catena/chain"
+	"catena/chain/index"
+	"catena/chain/longtest"
+	"catena/chain/tablet"
+
+	"github.com/stretchr/testify/require"
+)
+
+// tabletJoin is a tablet whose member on the third disk leaves and joins.
+type tabletJoin struct {
+	*host
+	epoch   uint64
+	objects int
+	time    int64
+	logged  bytes.Buffer
+}
+
+const joinObjectBytes, joinCap = 64 << 10, 1 << 20
+
+func newTabletJoin(t *testing.T, members ...chain.ReplicaID) *tabletJoin {
+	j := &tabletJoin{host: newHost(t, 3)}
+	j.segmentSize, j.log = 4<<20, slog.New(slog.NewTextHandler(&j.logged, nil))
+	j.start()
+	j.configure(members)
+	require.NoError(t, setBucket(t, j.node, 1, tablet.Unversioned))
+	return j
+}
+
+func (j *tabletJoin) configure(serving []chain.ReplicaID, syncing ...chain.ReplicaID) {
+	j.epoch++
+	m := chainsOn(j.epoch, j.epoch, serving...)
+	c := m.Chains[indexChain]
+	c.Factor, c.Syncing = 3, syncing
+	m.Chains = map[chain.ChainID]chain.Config{indexChain: c}
+	m.Feature, m.Repair.Cap = chain.FeatureRepair, joinCap
+	j.node.SetMap(m)
+	j.time = order(j.t, j.node, on(0), byte(100+j.epoch)).Time
+}
+
+// write writes objects with ascending keys, which lie ahead of any snapshot.
+func (j *tabletJoin) write(bytes int) {
+	for range bytes / joinObjectBytes {
+		j.objects++
+		layout := tablet.Layout{Kind: tablet.LayoutInline, Blob: chain.BlobID{3, byte(j.objects), byte(j.objects >> 8)}}
+		a, err := j.node.Propose(j.t.Context(), indexChain, on(0), &tablet.Command{
+			Op: chain.OpID(layout.Blob), Tablet: 1, Generation: 1, Bucket: chain.BucketID{1}, BucketGen: 1,
+			Key: fmt.Sprintf("k%05d", j.objects), ObservedTime: j.time,
+			Action: &tablet.PutObject{Object: tablet.Object{Size: joinObjectBytes, Layout: layout}, Bytes: make([]byte, joinObjectBytes)},
+		})
+		require.NoError(j.t, err)
+		require.Equal(j.t, tablet.StatusOK, a.Status, a.Detail)
+		j.time = a.Time
+	}
+}
+
+func (j *tabletJoin) replica(disk int) *indexReplica {
+	return j.node.replicas.lookup(address{indexChain, on(disk)}).(*indexReplica)
+}
+
+func (j *tabletJoin) rows(disk int) (rows []index.Row) {
+	require.NoError(j.t, j.replica(disk).eachPage(nil, func(p *index.Page) bool { rows = append(rows, p.Rows...); return true }))
+	return rows
+}
+
+func (j *tabletJoin) isReported(kind chain.ReportKind) bool {
+	j.master.mu.Lock()
+	defer j.master.mu.Unlock()
+	return slices.ContainsFunc(j.master.reports, func(r chain.Report) bool { return r.Kind == kind && r.Replica == on(2) })
+}
+
+// joinUnderWrites joins the third disk while clients write faster than the cap. It must copy about the given bytes, at the cap.
+func (j *tabletJoin) joinUnderWrites(lacks, rate int) {
+	j.configure([]chain.ReplicaID{on(0), on(1)}, on(2))
+	began, atCap := time.Now(), time.Duration(lacks/joinCap)*time.Second
+	waitFor(j.t, atCap+3*time.Second, func() bool {
+		before := time.Now()
+		j.write(rate / 10)
+		require.Zero(j.t, time.Since(before), "clients wait for the joiner")
+		return j.isReported(chain.ReportInSync)
+	})
+	require.Greater(j.t, time.Since(began), atCap/2)
+	require.InEpsilon(j.t, lacks, j.replica(2).copied.Load(), 0.1)
+	synctest.Wait()
+	require.Equal(j.t, j.rows(1), j.rows(2))
+}
+
+// countLogged stops the node, and returns how often it has logged a message.
+func (j *tabletJoin) countLogged(message string) int {
+	j.stop()
+	return bytes.Count(j.logged.Bytes(), []byte(message))
+}
+
+func TestSnapshotEndsUnderWritesAboveItsCap(t *testing.T) {
+	longtest.Skip(t)
+	synctest.Test(t, func(t *testing.T) {
+		j := newTabletJoin(t, on(0), on(1))
+		j.write(20 << 20)
+		j.joinUnderWrites(20<<20, 3*joinCap)
+		require.Equal(t, 1, j.countLogged("snapshot of a tablet begins"))
+	})
+}
+
+func TestReturningMemberCopiesOnlyWhatItMissed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		j := newTabletJoin(t, on(0), on(1), on(2))
+		j.write(2 << 20)
+		j.configure([]chain.ReplicaID{on(0), on(1)})
+		j.write(12 << 20)
+		j.joinUnderWrites(12<<20, 3*joinCap/2)
+		require.Zero(t, j.countLogged("snapshot of a tablet begins"))
+	})
+}
+
+func TestMissingBacklogIsReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		j := newTabletJoin(t, on(0), on(1), on(2))
+		j.configure([]chain.ReplicaID{on(0), on(1)})
+		j.write(2 << 20)
+		j.stop()
+		j.start()
+		j.configure([]chain.ReplicaID{on(0), on(1)}, on(2))
+		waitFor(t, time.Second, func() bool { return j.isReported(chain.ReportTooFarBehind) })
+		require.Equal(t, 1, j.countLogged("backlog lacks entries"))
+	})
+}
