@@ -10,7 +10,9 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/tablet"
 	"catena/cmd/internal/admin"
+	"catena/cmd/internal/rig/load"
 )
 
 // This file implements Config.Repairs.
@@ -21,12 +23,27 @@ const roundsPerRepair = 4
 // errNoRepair is returned by a run with Config.Repairs that has missed its aim.
 var errNoRepair = errors.New("torture: the faults did not hit both the copy of a tablet and that of chunks")
 
-// beginsRepair reports whether this round empties a store. The first round only writes.
-func (r *run) beginsRepair() bool { return r.Repairs && r.res.Rounds%roundsPerRepair == 1 }
+// fillTablets stores inline objects, so that a tablet's copy under the cap outlasts a round. Only fsck checks them.
+func (r *run) fillTablets(ctx context.Context) error {
+	const buckets, objects = 3, 50
+	body := make([]byte, tablet.MaxInline)
+	for b := range buckets {
+		bucket := fmt.Sprint("rows", b)
+		if err := r.sdk.MakeBucket(ctx, bucket); err != nil {
+			return err
+		}
+		for i := range objects {
+			if _, err := r.gateway().Write(ctx, load.Write{Path: fmt.Sprint(bucket, "/", i), Body: body}); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
 
 // continueRepair changes the share and the cap. In the first round of a repair, it also empties the next store.
 func (r *run) continueRepair(ctx context.Context) error {
-	begins := r.beginsRepair()
+	begins := r.res.Rounds%roundsPerRepair == 1 // the first round only writes
 	if begins {
 		if err := r.endRepair(ctx); err != nil {
 			return err

@@ -206,6 +206,9 @@ func (r *run) begin(ctx context.Context) error {
 	if err == nil && r.versions != nil {
 		err = prepareVersions(ctx, r.versions, r.gateway())
 	}
+	if err == nil && r.Repairs {
+		err = r.fillTablets(ctx)
+	}
 	if err != nil {
 		r.srv.Kill()
 	}
@@ -227,9 +230,6 @@ func (r *run) work(ctx context.Context, shortest, longest time.Duration, then fu
 				return err
 			}
 		}
-	}
-	if r.beginsRepair() {
-		longest = 2 * shortest // the tablets are small, and are copied first
 	}
 	wctx, cancel := context.WithCancel(ctx)
 	defer cancel()
