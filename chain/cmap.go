@@ -136,7 +136,8 @@ func (m *Map) WithConfig(c Config) *Map {
 	next := *m
 	next.Chains = maps.Clone(m.Chains)
 	next.Chains[c.Chain] = c
-	if c.Shard.Generation != old.Shard.Generation && !old.Member(c.Head()) {
+	hasStayed := c.Epoch == old.Epoch.Next() && old.Member(c.Head()) // with epochs in between, it may have left and returned
+	if c.Shard.Generation != old.Shard.Generation && !hasStayed {
 		next.Pending = map[ChainID]bool{c.Chain: true}
 		maps.Insert(next.Pending, maps.All(m.Pending))
 	}

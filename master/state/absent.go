@@ -19,7 +19,7 @@ func (p *planner) patienceLeft(c *Chain, down []chain.ReplicaID) int64 {
 	cfg := &c.Config
 	lacking := int(cfg.MinAck) - (len(cfg.Serving) - len(down))
 	var since chain.Instant
-	returning := 0
+	returning, awaited := 0, int64(0)
 	for _, r := range cfg.Serving {
 		// Members that are up count too: no copy could start while they were away as well.
 		h, known := p.obs.Stores[r.Store]
@@ -28,13 +28,14 @@ func (p *planner) patienceLeft(c *Chain, down []chain.ReplicaID) int64 {
 		}
 		since = max(since, h.Since)
 		if slices.Contains(down, r) && p.mayReturn(c, r, down) {
-			returning++
+			returning, awaited = returning+1, max(awaited, p.obs.WaitLeft(r.Store))
 		}
 	}
 	if lacking <= 0 || returning < lacking {
 		return 0
 	}
-	return max(0, p.obs.Limits.patience(p.obs.Estimates[cfg.Chain])-int64(p.obs.Now-since))
+	waited := int64(p.obs.Now - since)
+	return max(0, p.obs.Limits.patience(p.obs.Estimates[cfg.Chain], max(p.obs.Limits.ReplaceAfter, waited+awaited))-waited)
 }
 
 // mayReturn reports whether a member that is down may return without an operator. It cannot after an
@@ -51,7 +52,21 @@ func (p *planner) mayReturn(c *Chain, r chain.ReplicaID, down []chain.ReplicaID)
 }
 
 // patience returns how long a chain of this size waits for absent members before it goes below min_ack.
-func (l *Limits) patience(size int64) int64 {
-	seconds := min(size/max(l.CopyRate, 1), l.ReplaceAfter/chain.Second)
-	return min(l.Patience+seconds*chain.Second, l.ReplaceAfter)
+func (l *Limits) patience(size, most int64) int64 {
+	seconds := min(size/max(l.CopyRate, 1), most/chain.Second)
+	return min(l.Patience+seconds*chain.Second, most)
+}
+
+// waitsForMaintenance explains a chain whose missing member is in maintenance.
+const waitsForMaintenance = "it waits for a host in maintenance"
+
+// isInMaintenance reports whether a replica is absent, and an operator holds off its replacement.
+func (p *planner) isInMaintenance(c *Chain, r chain.ReplicaID) bool {
+	return p.obs.Stores[r.Store].MaintenanceLeft > 0 && p.obs.down(p.st, r.Store) && p.isAwaited(c, r)
+}
+
+// awaitsMaintenance reports whether a chain can commit, and waits for all its missing members, the last of which is in maintenance.
+func (p *planner) awaitsMaintenance(c *Chain) bool {
+	missing := p.wanted(c) - len(c.Config.Serving)
+	return c.Config.Writable() && missing > 0 && p.countAwaited(c, nil, missing) == missing && p.isInMaintenance(c, c.Former[len(c.Former)-1].Replica)
 }

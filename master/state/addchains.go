@@ -13,8 +13,21 @@ import (
 // Invariant: an added chain gets no chunks while it is pending. So its members may begin empty in any epoch. Otherwise
 // members that never saw the first configuration would count as lost.
 
-// maxAddedChains bounds the data chains that growth creates, so that a snapshot of the state fits in one message.
-const maxAddedChains = 4096
+const (
+	// maxAddedChains bounds the data chains that growth creates, and the positions of each code. It is enough for 3,000 stores.
+	maxAddedChains = 24000
+	// oldMaxAddedChains applies below chain.FeatureRepair, where a snapshot of the state must fit in one message.
+	oldMaxAddedChains = 4096
+	// maxNewReplicas bounds the replicas that one command adds. A failover waits while they are placed.
+	maxNewReplicas = 384
+	// maxSharedChains is load.maxShared for data chains. If one of two stores is lost, the other may be the source of all that they shared.
+	maxSharedChains = 4
+)
+
+// roomForChains returns how many chains with this many members the next command may add.
+func (st *State) roomForChains(members int) int {
+	return min(maxNewReplicas/members, maxDataChains-len(st.Chains))
+}
 
 // AddChains adds data chains to a running cluster.
 type AddChains struct {
@@ -77,21 +90,28 @@ func (p *planner) addChains() {
 	if p.st.Feature < chain.FeatureGrowth || len(p.st.Chains) == 0 || p.st.Paused {
 		return
 	}
-	stores := slices.DeleteFunc(slices.Clone(p.st.Stores), func(s *Store) bool { return !s.Stays() || !p.obs.canJoin(p.st, s.ID) })
-	lacking := min(p.obs.Limits.DataChains*len(stores)/4, maxAddedChains) - p.st.CountChains(chain.KindData)
-	stores = slices.DeleteFunc(stores, func(s *Store) bool { return !p.room.hasSpare(s.ID) })
+	usable, most := p.usableStores(), maxAddedChains
+	if p.st.Feature < chain.FeatureRepair {
+		most = oldMaxAddedChains
+	}
+	lacking := min(min(p.obs.Limits.DataChains*len(usable)/4, most)-p.st.CountChains(chain.KindData), p.st.roomForChains(int(p.st.Factor)))
+	stores := recordsOf(slices.DeleteFunc(usable, func(s *storeView) bool { return !s.room.hasSpare() }))
 	if lacking <= 0 || len(stores) < int(p.st.Factor) {
 		return
 	}
-	for _, c := range p.st.Chains {
-		if c.Config.Kind == chain.KindData {
-			p.load().heads[c.Config.Head().Store]++
-			p.load().tails[c.Config.Tail().Store]++
+	l := newLoad(p.st.Stores)
+	l.maxShared = maxSharedChains
+	for i := range p.chains {
+		if c := &p.chains[i]; c.Config.Kind == chain.KindData {
+			members := l.viewsOf(recordsOf(c.serving()))
+			countChain(members)
+			members[0].roles.heads++
+			members[len(members)-1].roles.tails++
 		}
 	}
 	add := AddChains{After: p.st.lastChain()}
 	for range lacking {
-		add.Members = append(add.Members, p.load().place(stores, int(p.st.Factor)))
+		add.Members = append(add.Members, l.place(stores, int(p.st.Factor)))
 	}
 	p.emit(Command{AddChains: &add})
 }

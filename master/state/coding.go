@@ -13,10 +13,16 @@ import (
 const (
 	// positionsPerStore is how many positions of each code a store has on average. They are the units of balance and of repair.
 	positionsPerStore = 8
-	// maxGroups bounds the groups of one code, and maxCodes the codes, so that a snapshot of the state fits in one message.
-	maxGroups = 256
-	maxCodes  = 4
+	maxCodes          = 4
 )
+
+// maxGroups returns the limit on the groups of a code. Below chain.FeatureRepair, a snapshot of the state must fit in one message.
+func (st *State) maxGroups(code chain.Code) int {
+	if st.Feature < chain.FeatureRepair {
+		return 256
+	}
+	return maxAddedChains / code.Width()
+}
 
 // SetCoding enables a code. It needs chain.FeatureCoding.
 type SetCoding struct {
@@ -103,7 +109,7 @@ func (st *State) addGroups(c *AddGroups) error {
 		return fmt.Errorf("the code %s is not enabled", c.Code)
 	case c.After != st.lastChain():
 		return fmt.Errorf("the last chain is %d, not %d", st.lastChain(), c.After)
-	case len(c.Members) == 0 || len(st.Groups(c.Code))+len(c.Members) > maxGroups:
+	case len(c.Members) == 0 || len(st.Groups(c.Code))+len(c.Members) > st.maxGroups(c.Code):
 		return fmt.Errorf("%d more groups", len(c.Members))
 	}
 	next := st.Clone()
@@ -131,8 +137,11 @@ func (st *State) Groups(code chain.Code) []*Chain {
 }
 
 // CountChains returns the number of chains of a kind.
-func (st *State) CountChains(kind chain.Kind) int {
-	return len(st.chainsWhere(func(c *Chain) bool { return c.Config.Kind == kind }))
+func (st *State) CountChains(kind chain.Kind) (n int) {
+	for _, c := range st.Chains {
+		n += oneIf(c.Config.Kind == kind)
+	}
+	return n
 }
 
 func (c *Chain) isCoded() bool { return c.Config.Kind == chain.KindCoded }
@@ -148,15 +157,6 @@ func (st *State) Siblings(c *Chain) (out []*Chain) {
 // hasSiblingOn reports whether a store has a member of another position of a chain's group.
 func (st *State) hasSiblingOn(c *Chain, id chain.StoreID) bool {
 	return slices.ContainsFunc(st.Siblings(c), func(s *Chain) bool { return s.HasMember(id) })
-}
-
-// siblingStores returns the store of each other position of a chain's group. For a move, that is the target.
-func (st *State) siblingStores(c *Chain) (out []*Store) {
-	for _, s := range st.Siblings(c) {
-		members := slices.Concat(s.Config.Serving, s.Config.Syncing)
-		out = append(out, st.Store(members[len(members)-1].Store))
-	}
-	return out
 }
 
 // checkGroup returns an error unless a position fits its siblings: one code, one generation, and no store with two of them.
@@ -179,44 +179,81 @@ func (p *planner) addGroups() {
 	if p.st.Coding.IsZero() || len(p.st.Chains) == 0 || p.st.Paused {
 		return
 	}
-	usable := slices.DeleteFunc(slices.Clone(p.st.Stores), func(s *Store) bool { return !s.Stays() || !p.obs.canJoin(p.st, s.ID) })
+	usable := p.usableStores()
 	for _, code := range p.st.Coding.Codes {
-		add := AddGroups{After: p.st.lastChain(), Code: code}
-		lacking := groupsFor(code, len(usable)) - len(p.st.Groups(code))
+		lacking := min(p.st.groupsFor(code, len(usable))-len(p.st.Groups(code)), p.st.roomForChains(1)/code.Width())
 		if lacking <= 0 {
 			continue
 		}
-		if spreadLimitOn(usable, code) != p.limitOf(code) {
+		if spreadLimitOn(recordsOf(usable), code) != p.limitOf(code) {
 			p.blockedCode = code
 			continue
 		}
-		for i := range lacking {
-			add.Members = append(add.Members, p.placeGroup(usable, code, i))
-		}
-		p.emit(Command{AddGroups: &add})
+		p.emit(Command{AddGroups: &AddGroups{After: p.st.lastChain(), Code: code, Members: p.placeGroups(usable, code, lacking)}})
 		return
 	}
 }
 
 // groupsFor returns the number of groups that a code should have on this many stores.
-func groupsFor(code chain.Code, stores int) int {
+func (st *State) groupsFor(code chain.Code, stores int) int {
 	if stores < code.Width() {
 		return 0
 	}
-	return min(positionsPerStore*stores/code.Width(), maxGroups)
+	return min(positionsPerStore*stores/code.Width(), st.maxGroups(code))
 }
 
-// placeGroup chooses the stores of a new group. Only data shards serve reads, so it rotates the order by turn places.
-func (p *planner) placeGroup(stores []*Store, code chain.Code, turn int) (ids []chain.StoreID) {
-	var members []*Store
-	width, limit := code.Width(), p.limitOf(code)
-	for range width {
-		cands := slices.DeleteFunc(slices.Clone(stores), func(s *Store) bool { return slices.Contains(members, s) })
-		cost := func(s *Store) []int { return []int{limit.crowding(s, members), p.load().replicas[s.ID]} }
-		s := slices.MinFunc(cands, func(a, b *Store) int { return slices.Compare(cost(a), cost(b)) })
-		p.load().replicas[s.ID]++
-		members, ids = append(members, s), append(ids, s.ID)
+// placeGroups chooses the stores of n new groups. Only data shards serve reads, so it rotates their order.
+func (p *planner) placeGroups(stores []*storeView, code chain.Code, n int) (out [][]chain.StoreID) {
+	groupsOn := make([][][]*storeView, len(p.stores))
+	count := func(members []*storeView) {
+		for _, s := range members {
+			groupsOn[s.index] = append(groupsOn[s.index], members)
+		}
 	}
-	slices.SortFunc(ids, func(a, b chain.StoreID) int { return p.st.storeIndex(a) - p.st.storeIndex(b) })
-	return slices.Concat(ids[turn%width:], ids[:turn%width])
+	for _, first := range p.st.Groups(code) {
+		c := p.view(first)
+		count(c.appendOthers([]*storeView{c.newest()}, nil))
+	}
+	for turn := range n {
+		members, ids := p.placeGroup(stores, code, groupsOn), make([]chain.StoreID, code.Width())
+		count(members)
+		for i := range ids {
+			ids[i] = members[(i+turn)%len(ids)].ID
+		}
+		out = append(out, ids)
+	}
+	return out
+}
+
+// placeGroup chooses the stores of a new group, given the groups on each. It prefers the best spread over failure domains, the fewest
+// positions, the fewest shared groups, and the emptiest host.
+// A store that shares many groups with a lost one would have to be read for all their rebuilds.
+func (p *planner) placeGroup(stores []*storeView, code chain.Code, groupsOn [][][]*storeView) (members []*storeView) {
+	limit, shared := p.limitOf(code), make([]int, len(p.stores))
+	onHost, disks := make([]int, len(p.load.domains)+1), make([]int, len(p.load.domains)+1)
+	for _, s := range stores {
+		onHost[s.path[hostLevel]] += len(groupsOn[s.index])
+		disks[s.path[hostLevel]]++
+	}
+	for range code.Width() {
+		var best cheapest[*storeView]
+		for _, s := range stores {
+			if host := s.path[hostLevel]; !slices.Contains(members, s) {
+				best.offer(s, limit.crowding(s, members), len(groupsOn[s.index]), shared[s.index], onHost[host]<<10/disks[host], shuffled(s.index, len(groupsOn[s.index])))
+			}
+		}
+		members = append(members, best.value)
+		for _, s := range slices.Concat(groupsOn[best.value.index]...) {
+			shared[s.index]++
+		}
+	}
+	slices.SortFunc(members, func(a, b *storeView) int { return a.index - b.index })
+	return members
+}
+
+// shuffled returns the place of a store in an order that differs from round to round. With a fixed order, the same
+// stores would be left over for the last group of each round.
+func shuffled(store, round int) int {
+	x := uint32(store<<8+round) * 0x9e3779b1
+	return int((x ^ x>>15) * 0x85ebca6b >> 1)
 }

@@ -27,20 +27,20 @@ func (l spreadLimit) top() int { return diskLevel - l.levels }
 // spreadLimitOn returns the strictest limit that a group can meet on the given stores.
 func spreadLimitOn(stores []*Store, code chain.Code) spreadLimit {
 	for level := range diskLevel {
-		if placesAt(level, stores, func(*Store) int { return int(code.M) }) >= code.Width() {
+		if placesAt(level, stores, int(code.M)) >= code.Width() {
 			return spreadLimit{levels: diskLevel - level, maxPositions: int(code.M)}
 		}
 	}
 	return spreadLimit{}
 }
 
-// placesAt returns how many positions fit on the stores. room returns the number that a store's domain at this level may take.
-func placesAt(level int, stores []*Store, room func(*Store) int) (places int) {
+// placesAt returns how many positions fit on the stores. Each domain of the level takes at most room.
+func placesAt(level int, stores []*Store, room int) (places int) {
 	counts := map[[4]string]int{}
 	for _, s := range stores {
 		d := domainOf(s, level)
 		counts[d]++
-		places += oneIf(counts[d] <= room(s))
+		places += oneIf(counts[d] <= room)
 	}
 	return places
 }
@@ -62,56 +62,67 @@ func (p *planner) limitOf(code chain.Code) spreadLimit {
 
 // crowdedLevel returns the highest level at which a position on a store would break the limit. A position may stay in a domain
 // that has too many, because that makes nothing worse.
-func (p *planner) crowdedLevel(c *Chain, s *Store) (level int, isCrowded bool) {
-	limit := p.limitOf(c.Config.Shard.Code)
-	for level = limit.top(); level < diskLevel; level++ {
-		if p.siblingsInDomain(c, s, level) >= limit.maxPositions && !p.anyInDomain(c.Config.Serving, s, level) {
+func (c *chainView) crowdedLevel(s *storeView) (level int, isCrowded bool) {
+	for level = c.limit.top(); level < diskLevel; level++ {
+		if c.siblingsInDomain(s, level) >= c.limit.maxPositions && !anyInDomain(c.serving(), s, level) {
 			return level, true
 		}
 	}
 	return 0, false
 }
 
-// anyInDomain reports whether one of the replicas is in a store's domain at a level.
-func (p *planner) anyInDomain(replicas []chain.ReplicaID, s *Store, level int) bool {
-	return slices.ContainsFunc(replicas, func(r chain.ReplicaID) bool { return SharedLevels(&p.st.Store(r.Store).Domain, &s.Domain) > level })
+// anyInDomain reports whether one of the stores is in the domain of s at a level.
+func anyInDomain(stores []*storeView, s *storeView, level int) bool {
+	return slices.ContainsFunc(stores, func(o *storeView) bool { return o.path[level] == s.path[level] })
 }
 
 // siblingsInDomain counts the siblings of a position in a store's domain at a level. A moving sibling counts at both ends, because its
 // move may be cancelled.
-func (p *planner) siblingsInDomain(c *Chain, s *Store, level int) (n int) {
-	for _, o := range p.st.Siblings(c) {
-		n += oneIf(p.anyInDomain(o.Config.Serving, s, level) || p.anyInDomain(o.Config.Syncing, s, level))
+func (c *chainView) siblingsInDomain(s *storeView, level int) (n int) {
+	for o := range c.siblings {
+		n += oneIf(anyInDomain(o.stores, s, level))
 	}
 	return n
 }
 
 // countPlaces returns how many more positions of c's group fit on c's targets within the limit. Two disks are only one place
 // if their host has room for one more position.
-func (p *planner) countPlaces(c *Chain, targets []*Store) int {
-	limit, least := p.limitOf(c.Config.Shard.Code), len(targets)
-	for level := limit.top(); level < diskLevel; level++ {
-		room := func(s *Store) int { return max(limit.maxPositions-p.siblingsInDomain(c, s, level), 1) }
-		least = min(least, placesAt(level, targets, room))
+func (p *planner) countPlaces(c *chainView, targets []*storeView) int {
+	least := len(targets)
+	for level := c.limit.top(); level < diskLevel; level++ {
+		places, counts := 0, make([]int, len(p.load.domains)+1)
+		for _, s := range targets {
+			counts[s.path[level]]++
+			places += oneIf(counts[s.path[level]] <= max(c.limit.maxPositions-c.siblingsInDomain(s, level), 1))
+		}
+		least = min(least, places)
 	}
 	return least
 }
 
 // fitsGroup reports whether the siblings of a position allow it on a store. It is true for a chain of another kind.
-func (p *planner) fitsGroup(c *Chain, s *Store) bool {
-	_, isCrowded := p.crowdedLevel(c, s)
-	return !isCrowded && !p.st.hasSiblingOn(c, s.ID)
+func (c *chainView) fitsGroup(s *storeView) bool {
+	_, isCrowded := c.crowdedLevel(s)
+	return !isCrowded && !c.hasSiblingOn(s)
+}
+
+// hasSiblingOn is State.hasSiblingOn for views.
+func (c *chainView) hasSiblingOn(s *storeView) (found bool) {
+	for o := range c.siblings {
+		found = found || slices.Contains(o.stores, s)
+	}
+	return found
 }
 
 // whyCrowded describes what a position waits for if the limit rules out all the given stores. Otherwise it returns "".
-func (p *planner) whyCrowded(c *Chain, stores []*Store) string {
-	if len(stores) == 0 || slices.ContainsFunc(stores, func(s *Store) bool { return p.fitsGroup(c, s) }) {
+func (c *chainView) whyCrowded(stores []*storeView) string {
+	if len(stores) == 0 || slices.ContainsFunc(stores, c.fitsGroup) {
 		return ""
 	}
-	level, _ := p.crowdedLevel(c, stores[0])
+	level, _ := c.crowdedLevel(stores[0])
 	return fmt.Sprintf("it waits for a store with room in %[1]s %[2]q, because any other %[1]s would hold more than %[3]d positions of its group. "+
 		"Bring back or replace what is lost there, add a store there, or add a %[1]s",
-		domainLevels[level], p.st.Store(c.Config.Head().Store).Domain[level], c.Config.Shard.Code.M)
+		domainLevels[level], c.stores[0].Domain[level], c.Config.Shard.Code.M)
 }
 
 // whyLimitLifted describes the limit that a change lifts. It returns "" if there is none.
@@ -130,16 +141,18 @@ const crowdingBase = chain.MaxDataShards + chain.MaxParityShards + 1
 
 // crowding measures how many of the others share a failure domain with a store: first the zone, then the rack, the host and
 // the disk. Unlike conflict, it distinguishes two positions on a host from three. Exceeding the limit costs more than all of these.
-func (l spreadLimit) crowding(s *Store, others []*Store) (cost int) {
+func (l spreadLimit) crowding(s *storeView, others []*storeView) (cost int) {
 	var inside [4]int
 	for _, o := range others {
-		cost += Crowding(&s.Domain, &o.Domain)
-		for level := range SharedLevels(&s.Domain, &o.Domain) {
+		for level := range s.sharedLevels(o) {
 			inside[level]++
 		}
 	}
 	for _, n := range inside[l.top():diskLevel] {
-		cost += oneIf(n >= l.maxPositions) * crowdingBase * crowdingBase * crowdingBase * crowdingBase
+		cost += oneIf(n >= l.maxPositions)
+	}
+	for _, n := range inside {
+		cost = cost*crowdingBase + n
 	}
 	return cost
 }
@@ -154,9 +167,9 @@ func Crowding(a, b *[4]string) (cost int) {
 }
 
 // placementCost returns the cost of placing a member of a chain on a store, beside the other members or the other positions.
-func (p *planner) placementCost(c *Chain, s *Store, others []*Store) int {
+func (c *chainView) placementCost(s *storeView, others []*storeView) int {
 	if c.isCoded() {
-		return p.limitOf(c.Config.Shard.Code).crowding(s, others)
+		return c.limit.crowding(s, others)
 	}
 	return conflict(s, others)
 }

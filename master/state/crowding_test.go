@@ -1,6 +1,7 @@
 package state
 
 import (
+	"slices"
 	"testing"
 
 	"catena/chain"
@@ -178,6 +179,6 @@ func TestTheDrainOfAnUnreadableGroupDoesNotWaitForReservations(t *testing.T) {
 	require.NoError(t, s.propose(intent(chain.IntentDrain, 1)))
 	p := newPlanner(s.st, s.observed(nil))
 	c := s.st.chainsWhere(func(c *Chain) bool { return c.isCoded() && c.HasMember(sid(1)) })[0]
-	require.True(t, p.isReservedForSibling(c, s.st.Store(sid(7))))
+	require.True(t, slices.Contains(p.reservedForSiblings(p.view(c)), p.store(sid(7))))
 	require.NotContains(t, p.whyNotMoved(c), "reserved")
 }

@@ -202,6 +202,7 @@ func Removals(st *State, by Confirm, hasVoter func(chain.StoreID) bool) []Comman
 	if st.Paused {
 		return nil
 	}
+	st = st.indexed()
 	p := planner{st: st}
 	for _, s := range st.Stores {
 		mayNeed := func(c *Chain) bool {

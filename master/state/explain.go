@@ -29,8 +29,8 @@ type Explanation struct {
 func Explain(st *State, obs Observed) Explanation {
 	p := plan(st, obs)
 	out := Explanation{Commands: p.cmds, Balanced: p.balanced, Tablets: p.notableTablets(), Waits: map[chain.ChainID]string{}}
-	for _, c := range st.Chains {
-		if why := p.waitReason(c); why != "" && !p.changed[c.Config.Chain] {
+	for _, c := range p.unsteady {
+		if why := p.waitReason(c.Chain); why != "" && !p.changed[c.Config.Chain] {
 			out.Waits[c.Config.Chain] = why
 		}
 	}
@@ -49,9 +49,9 @@ func Explain(st *State, obs Observed) Explanation {
 	if st.Feature < chain.FeatureGrowth && len(st.LiveStores()) > int(st.Factor) {
 		out.Notes = append(out.Notes, "no replicas move for balance until `catena upgrade` has raised the feature level")
 	}
-	out.Notes = append(out.Notes, st.spreadNotes()...)
-	for _, s := range st.Stores {
-		if p.noRoom[s.ID] && len(p.cmds) == 0 {
+	out.Notes = append(out.Notes, p.st.spreadNotes()...)
+	for _, s := range p.stores {
+		if s.lacksRoom && len(p.cmds) == 0 {
 			out.Notes = append(out.Notes, fmt.Sprintf("store %s gets no more replicas, so that some of its space stays free for writes", s.ID.String()[:8]))
 		}
 	}
@@ -84,10 +84,10 @@ func (p *planner) sourceLacksRoom(c *Chain) bool {
 func (p *planner) waitReason(c *Chain) string {
 	cfg := &c.Config
 	down := slices.DeleteFunc(slices.Clone(cfg.Serving), func(r chain.ReplicaID) bool { return p.works(c, r) })
-	stalled := p.whyStalled(c)
+	stalled, coded := p.whyStalled(c), p.waitReasonCoded(c)
 	switch {
-	case p.waitReasonCoded(c) != "":
-		return p.waitReasonCoded(c)
+	case coded != "":
+		return coded
 	case len(down) == len(cfg.Serving):
 		return p.waitReasonDead(c)
 	case p.patienceLeft(c, down) > 0 && p.candidate(c, down) != nil:
@@ -205,52 +205,55 @@ func (p *planner) noCandidate(c *Chain) string {
 	if s := p.candidate(c, nil); s != nil {
 		return fmt.Sprintf("waiting for other chains to be filled: at most %d at a time to one store and %d from one store", p.obs.Limits.JoinsPerTarget, p.obs.Limits.JoinsPerSource)
 	}
-	var full, held, small, ready []string
-	roomAdvice := "deleting objects cannot make enough room there: add a larger disk, or move other files off that one"
-	for _, s := range p.st.Stores {
-		member := slices.ContainsFunc(c.Config.Serving, func(r chain.ReplicaID) bool { return r.Store == s.ID })
-		switch h := p.obs.Stores[s.ID]; {
-		case member || !p.obs.up(p.st, s.ID):
+	if p.awaitsMaintenance(c) {
+		return waitsForMaintenance
+	}
+	var full, held, small, ready []*storeView
+	v := p.view(c)
+	for _, s := range p.stores {
+		switch {
+		case slices.Contains(v.serving(), s) || !s.isUp:
 		case p.isBanned(c, s.ID):
 			return "store " + s.ID.String()[:8] + " must wait before it joins: its host cannot reach a member, or their clocks differ. Check the network and the clocks"
-		case h.Full:
-			full = append(full, s.ID.String()[:8])
-		case !p.room.mayHold(&p.obs, c, s):
-			small = append(small, s.ID.String()[:8])
-			if p.roomWithoutObjects(s) > MinFreeAfterCopy {
-				roomAdvice = "add a disk, or delete objects"
-			}
-		case p.obs.isStable(p.st, s.ID):
-			ready = append(ready, s.ID.String()[:8])
+		case s.health.Full:
+			full = append(full, s)
+		case !p.mayHold(v, s):
+			small = append(small, s)
+		case s.isReadyFor(v):
+			ready = append(ready, s)
 		default:
-			held = append(held, p.obs.holdNote(p.st, s.ID))
+			held = append(held, s)
 		}
 	}
 	isAway := func(f Former) bool { return !p.obs.up(p.st, f.Replica.Store) && p.isAwaited(c, f.Replica) }
 	switch {
 	case len(held) > 0 && !slices.ContainsFunc(c.Former, isAway):
-		return held[0]
+		return p.obs.holdNote(p.st, held[0].ID)
 	case len(held)+len(ready) > 0 && len(c.Config.Serving) >= int(c.Config.MinAck) && p.countAwaited(c, nil, p.wanted(c)-len(c.Config.Serving)) > 0:
 		return fmt.Sprintf("the store of a former member is absent without an I/O error; after an absence of %d s, its copy is created elsewhere", p.obs.Limits.ReplaceAfter/chain.Second)
 	case len(held) > 0:
-		return held[0]
+		return p.obs.holdNote(p.st, held[0].ID)
 	case len(ready) > 0:
-		return "the chain has no vacancy for another copy; store " + strings.Join(ready, ", ") + " can take one as soon as it has"
+		return "the chain has no vacancy for another copy; store " + storeList(ready) + " can take one as soon as it has"
 	case len(small) > 0:
+		roomAdvice := "deleting objects cannot make enough room there: add a larger disk, or move other files off that one"
+		if slices.ContainsFunc(small, func(s *storeView) bool { return p.roomWithoutObjects(s) > MinFreeAfterCopy }) {
+			roomAdvice = "add a disk, or delete objects"
+		}
 		return fmt.Sprintf("its copy of %d MiB would nearly fill store %s, which keeps up to a sixteenth of its space free for writes, and at least %d MiB; %s",
-			(p.obs.Estimates[c.Config.Chain]+1<<20-1)>>20, strings.Join(small, ", "), MinFreeAfterCopy>>20, roomAdvice)
+			(p.obs.Estimates[c.Config.Chain]+1<<20-1)>>20, storeList(small), MinFreeAfterCopy>>20, roomAdvice)
 	case len(full) > 0:
-		return "store " + strings.Join(full, ", ") + " is full and accepts no copies"
+		return "store " + storeList(full) + " is full and accepts no copies"
 	}
 	return "every live store already has a copy: bring back a lost store or add a new one, unless the server is repairing one"
 }
 
 // roomWithoutObjects returns the free space of a store if all replicas on its disk were empty.
-func (p *planner) roomWithoutObjects(s *Store) int64 {
-	free := p.room.free[s.ID]
-	for _, o := range p.st.Stores {
-		if o.Domain == s.Domain {
-			free += p.room.total[o.ID] - p.room.free[o.ID]
+func (p *planner) roomWithoutObjects(s *storeView) int64 {
+	free := s.room.free
+	for _, o := range p.stores {
+		if o.path == s.path {
+			free += o.room.total - o.room.free
 		}
 	}
 	return free
@@ -261,9 +264,9 @@ func (o *Observed) holdNote(st *State, id chain.StoreID) string {
 	return fmt.Sprintf("store %s is back, but was lost recently: it gets copies once it has stayed up for %d s more", shortID(id), o.holdLeft(st, id))
 }
 
-// filledReplicas returns the known replicas that have served, or were filled completely.
+// filledReplicas returns the known replicas that have served, or were filled completely. Any shard of a position may be needed, so all its replicas count.
 func (c *Chain) filledReplicas() []chain.ReplicaID {
-	return slices.DeleteFunc(c.knownReplicas(), func(r chain.ReplicaID) bool { return slices.Contains(c.Unfilled, r) })
+	return slices.DeleteFunc(c.knownReplicas(), func(r chain.ReplicaID) bool { return slices.Contains(c.Unfilled, r) && !c.isCoded() })
 }
 
 // Knows reports whether a replica may have some of the chain's data.
@@ -294,6 +297,19 @@ func replicaList(rs []chain.ReplicaID) string {
 	names := make([]string, len(rs))
 	for i, r := range rs {
 		names[i] = r.String()
+	}
+	return strings.Join(names, ", ")
+}
+
+// storeList names the first few of some stores.
+func storeList(stores []*storeView) string {
+	const most = 8
+	var names []string
+	for _, s := range stores[:min(len(stores), most)] {
+		names = append(names, shortID(s.ID))
+	}
+	if len(stores) > most {
+		names = append(names, fmt.Sprintf("and %d more", len(stores)-most))
 	}
 	return strings.Join(names, ", ")
 }

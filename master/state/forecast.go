@@ -63,6 +63,7 @@ const maxSimulationRounds = 2000
 
 // Predict runs the planner on a copy of the state until it has nothing left to do.
 func Predict(st *State, obs Observed) Forecast {
+	st = st.indexed()
 	r := newSimulation(st, obs)
 	finished := r.run()
 	f := r.out
@@ -101,7 +102,9 @@ func (f *Forecast) addHolds(st *State, obs *Observed) {
 		for i := 0; i < len(f.Moves) && left > 0; i++ {
 			m := &f.Moves[i]
 			c := st.Chain(m.Chain)
-			if !m.Running && (m.To == s.ID || !m.From.IsZero() && c != nil && c.HasMember(s.ID)) {
+			h := obs.Stores[s.ID]
+			isExempt := m.From.IsZero() && c != nil && c.isExemptFromHold(s.ID, &h)
+			if !m.Running && !isExempt && (m.To == s.ID || !m.From.IsZero() && c != nil && c.HasMember(s.ID)) {
 				m.WaitSeconds, isAwaited = max(m.WaitSeconds, left), true
 			}
 		}
@@ -121,7 +124,7 @@ type simulation struct {
 }
 
 func newSimulation(st *State, obs Observed) *simulation {
-	r := &simulation{st: st.Clone(), obs: obs}
+	r := &simulation{st: st.Clone().indexed(), obs: obs}
 	r.st.Paused = false
 	r.faults = slices.DeleteFunc(slices.Clone(obs.Reports), func(k chain.Report) bool {
 		return k.Kind != chain.ReportDiverged && k.Kind != chain.ReportDamaged
@@ -178,7 +181,7 @@ func (r *simulation) step() (changed bool) {
 		case ch.Kind == ChangeDrop:
 			r.out.Moves = slices.DeleteFunc(r.out.Moves, func(m Move) bool { return m.Chain == ch.Chain && m.To == ch.Replicas[0].Store })
 		case ch.Kind == ChangePromote:
-			r.addBytes(ch.Replicas[0].Store, r.obs.Estimates[ch.Chain])
+			r.addBytes(ch.Replicas[0].Store, r.obs.Estimates[ch.Chain]-r.obs.Held[ch.Replicas[0].Store][ch.Chain])
 		case ch.Kind == ChangeRemove && ch.Choice:
 			r.addBytes(ch.Replicas[0].Store, -r.obs.Estimates[ch.Chain])
 		}
@@ -192,6 +195,9 @@ func (r *simulation) report() {
 	for _, c := range r.st.Chains {
 		cfg, tail := &c.Config, c.Config.Tail()
 		r.obs.Sizes[cfg.Chain] = r.obs.Estimates[cfg.Chain]
+		if c.Child == nil && !c.HandBack && len(cfg.Settled) == len(cfg.Serving)+len(cfg.Syncing) {
+			continue
+		}
 		send := func(kind chain.ReportKind, about chain.ReplicaID) {
 			r.obs.Reports = append(r.obs.Reports, chain.Report{Kind: kind, Chain: cfg.Chain, Epoch: cfg.Epoch, From: tail, Replica: about})
 		}
@@ -253,15 +259,23 @@ func (r *simulation) recordRebuild(c *Chain, reason string) {
 	for _, id := range cfg.Siblings() { // all positions have the same size
 		m.Bytes = max(m.Bytes, r.obs.Estimates[id])
 	}
+	left := max(0, m.Bytes-r.obs.Held[m.To][m.Chain])
+	if c.wasFilled(cfg.Head()) {
+		m.Bytes = left
+	}
 	r.out.Moves = append(r.out.Moves, m)
-	r.addBytes(m.To, m.Bytes)
+	r.addBytes(m.To, left)
 	_ = r.st.markStarted(&MarkStarted{Chains: []chain.ChainID{cfg.Chain}}) // the chain exists
 }
 
 // addBytes adds bytes to a store, and takes them from the free space of all stores on its disk.
 func (r *simulation) addBytes(id chain.StoreID, bytes int64) {
+	disk := &r.st.Store(id).Domain
 	for _, s := range r.st.Stores {
-		if h, known := r.obs.Stores[s.ID]; known && s.Domain == r.st.Store(id).Domain {
+		if s.Domain[diskLevel] != disk[diskLevel] || s.Domain != *disk { // the first test is the cheaper one
+			continue
+		}
+		if h, known := r.obs.Stores[s.ID]; known {
 			h.Free -= bytes
 			h.Used += bytes * int64(oneIf(s.ID == id))
 			h.Full = h.Full && (bytes >= 0 || h.Free <= 0)
@@ -280,12 +294,11 @@ func (r *simulation) compareStores(before *State, obs *Observed) (out []StoreFor
 	}
 	final := r.obs
 	final.Weights = nil // both columns show the current sizes
-	after := newUsage(r.st, &final)
-	for _, s := range r.st.Stores {
-		if !obs.IsReplaced(s) {
+	for _, s := range newPlanner(r.st, final).stores {
+		if !obs.IsReplaced(s.Store) {
 			out = append(out, StoreForecast{
-				ID: s.ID, Capacity: after.capacity[s.ID], BytesNow: bytes[s.ID], BytesAfter: after.bytes(s.ID),
-				ReplicasNow: replicas[s.ID], ReplicasAfter: after.replicas(s.ID),
+				ID: s.ID, Capacity: s.usage.capacity, BytesNow: bytes[s.ID], BytesAfter: sumOfKinds(s.usage.bytes),
+				ReplicasNow: replicas[s.ID], ReplicasAfter: int(sumOfKinds(s.usage.replicas)),
 			})
 		}
 	}
@@ -302,7 +315,9 @@ func (r *simulation) notes(before *State) (notes []string) {
 		notes = append(notes, fmt.Sprintf("%d chains cannot get all their copies yet; chain %d: %s", len(short), short[0].Config.Chain, p.waitReason(short[0])))
 	}
 	for _, s := range r.st.Stores {
-		notes = append(notes, p.drainNotes(s, before.GivenUpOn(s.ID))...)
+		if s.Intent != "" {
+			notes = append(notes, p.drainNotes(s, before.GivenUpOn(s.ID))...)
+		}
 	}
 	if n := len(r.st.chainsWhere(r.st.sharesHost)); n > len(before.chainsWhere(before.sharesHost)) && len(r.st.Nodes) > 1 {
 		notes = append(notes, fmt.Sprintf("%d chains will have two copies on one host, and may stop when it does; another host prevents that", n))
@@ -321,7 +336,7 @@ func (r *simulation) notes(before *State) (notes []string) {
 
 // drainNotes describes what blocks the drain or the removal of a store, and what it may lose. See GivenUpOn for givenUp.
 func (p *planner) drainNotes(s *Store, givenUp int) (notes []string) {
-	if left := p.st.chainsWhere(func(c *Chain) bool { return s.Intent != "" && c.needs(s.ID) }); len(left) > 0 {
+	if left := p.st.chainsWhere(func(c *Chain) bool { return c.needs(s.ID) }); len(left) > 0 {
 		notes = append(notes, fmt.Sprintf("store %s keeps %d replicas for now; chain %d: %s", shortID(s.ID), len(left), left[0].Config.Chain, p.whyNotMoved(left[0])))
 	}
 	if givenUp > 0 && s.Intent == chain.IntentRemove {
@@ -345,11 +360,12 @@ func (p *planner) whyNotMoved(c *Chain) string {
 		return why
 	}
 	var others int
-	var roomy []*Store
-	for _, s := range p.st.Stores {
-		if s.Intent == "" && !c.HasMember(s.ID) && !p.st.hasSiblingOn(c, s.ID) && p.obs.up(p.st, s.ID) {
+	var roomy []*storeView
+	v := p.view(c)
+	for _, s := range p.stores {
+		if s.Intent == "" && !c.HasMember(s.ID) && !v.hasSiblingOn(s) && s.isUp {
 			others++
-			if !p.obs.Stores[s.ID].Full && p.room.fits(c.Config.Chain, s.ID) {
+			if !s.health.Full && s.fits(v) {
 				roomy = append(roomy, s)
 			}
 		}
@@ -357,10 +373,10 @@ func (p *planner) whyNotMoved(c *Chain) string {
 	switch {
 	case others == 0:
 		return "every other working store already has a copy, or is drained too; bring back a lost store, add one, or cancel the drain"
-	case slices.ContainsFunc(roomy, func(s *Store) bool { return p.mustYieldToSibling(c, s) }):
+	case slices.ContainsFunc(roomy, func(s *storeView) bool { return p.mustYieldToSibling(v, s) }):
 		return "the stores that could take it are reserved for a lost position of its group; bring back the lost store, or add one"
 	case len(roomy) == 0:
 		return "no other store has room for it, since an eighth of its space and at least 256 MiB must stay free; add a larger store, or delete objects"
 	}
-	return cmp.Or(p.whyCrowded(c, roomy), "another store has room, but cannot take it now; if that lasts, add a store, or cancel the drain")
+	return cmp.Or(v.whyCrowded(roomy), "another store has room, but cannot take it now; if that lasts, add a store, or cancel the drain")
 }

@@ -100,8 +100,11 @@ func (st *State) HasFormer() bool {
 // store may need its rows when it returns. If there are former members and the feature level is too low, the only
 // command raises it. nowMs is the wall clock.
 func Unneeded(st *State, obs Observed, by Confirm, nowMs, keepMs int64) []Command {
+	if !st.HasFormer() {
+		return nil
+	}
 	p := newPlanner(st, obs)
-	if st.HasFormer() && !p.raiseFeature(chain.FeatureServed) {
+	if st = p.st; !p.raiseFeature(chain.FeatureServed) {
 		return p.cmds
 	}
 	for _, c := range st.Chains {
@@ -125,7 +128,7 @@ func Unneeded(st *State, obs Observed, by Confirm, nowMs, keepMs int64) []Comman
 // discardsEarly reports whether a former member gets no grace period: it was moved, or its store is drained or has no room
 // for other replicas. After a forced start, it may have the only copies of writes.
 func (p *planner) discardsEarly(c *Chain, f Former) bool {
-	return (f.Moved || p.st.isDraining(f.Replica.Store) || !p.room.hasSpare(f.Replica.Store)) && !p.st.wasForced(c)
+	return (f.Moved || p.st.isDraining(f.Replica.Store) || !p.store(f.Replica.Store).room.hasSpare()) && !p.st.wasForced(c)
 }
 
 // discarded returns the replicas that the log has discarded.

@@ -50,11 +50,11 @@ func PreviewCoding(st *State, obs Observed, c SetCoding) (CodingChange, error) {
 	if st.Coding.Has(c.Code) {
 		return out, nil
 	}
-	stores := st.stayingStores()
-	out.NewGroups = groupsFor(c.Code, len(stores))
 	p, groups := newPlanner(after, obs), []placedGroup{}
-	for i := range out.NewGroups {
-		groups = append(groups, placedGroup{c.Code, p.placeGroup(stores, c.Code, i)})
+	stores := p.storesWhere((*storeView).Stays)
+	out.NewGroups = st.groupsFor(c.Code, len(stores))
+	for _, members := range p.placeGroups(stores, c.Code, out.NewGroups) {
+		groups = append(groups, placedGroup{c.Code, members})
 	}
 	out.Crowded = st.crowdedBy(groups)
 	return out, nil
@@ -99,7 +99,7 @@ func (st *State) CrowdedDomains() []CrowdedDomain {
 		}
 		groups = append(groups, g)
 	}
-	return st.crowdedBy(groups)
+	return st.indexed().crowdedBy(groups)
 }
 
 // crowdedBy is CrowdedDomains for some groups. It ignores a level above the disks with only one name, because a cluster cannot

@@ -7,22 +7,25 @@ import (
 	"catena/chain"
 )
 
+// maxPlaced bounds the repairs that one run begins, because a failover waits while their stores are chosen. The next run continues.
+const maxPlaced = 128
+
 // planJoins adds joiners to the chains that lack members. Chains with the fewest members come
 // first, and tablets before data chains. Among equals, those that have had fewer joiners (Chain.Next) come
 // first, so that failing copies do not starve other chains.
 func (p *planner) planJoins() {
-	var need []*Chain
-	for _, c := range p.st.Chains {
+	var need []*chainView
+	for _, c := range p.unsteady {
 		cfg := &c.Config
-		if !p.changed[cfg.Chain] && len(cfg.Syncing) == 0 && len(cfg.Serving) < p.wanted(c) && p.sourceReady(c) && !p.isForcedAndSilent(c) {
+		if !p.changed[cfg.Chain] && len(cfg.Syncing) == 0 && len(cfg.Serving) < p.wanted(c.Chain) && p.sourceReady(c.Chain) && !p.isForcedAndSilent(c.Chain) {
 			need = append(need, c)
 		}
 	}
-	slices.SortStableFunc(need, func(a, b *Chain) int {
-		return cmp.Or(cmp.Compare(len(a.Config.Serving), len(b.Config.Serving)), cmp.Compare(a.Config.Kind, b.Config.Kind), cmp.Compare(a.Next, b.Next))
+	slices.SortStableFunc(need, func(a, b *chainView) int {
+		return cmp.Or(cmp.Compare(repairRank(a.Chain), repairRank(b.Chain)), cmp.Compare(a.Next, b.Next))
 	})
 	for _, c := range need {
-		if p.hasChanged(c) {
+		if p.placed >= maxPlaced || p.hasChanged(c) {
 			continue
 		}
 		why := ""
@@ -38,28 +41,21 @@ func (p *planner) sourceReady(c *Chain) bool {
 	return len(c.Config.Serving) > 0 && p.works(c, c.Config.Tail())
 }
 
-// joinTo plans a joiner if the limits allow it. All chains of a full store may have one at once,
-// because removals free its space only in those.
-func (p *planner) joinTo(c *Chain, why string) {
-	s := p.candidate(c, nil)
-	if s == nil {
-		return
+// joinTo plans a joiner if the limits allow it.
+func (p *planner) joinTo(c *chainView, why string) {
+	r := repairRank(c.Chain)
+	isBusy := p.isBusySource(c.tail(), r)
+	if isBusy && !slices.ContainsFunc(c.Former, func(f Former) bool { return p.obs.up(p.st, f.Replica.Store) }) {
+		return // only a store that returns could do without a slot
 	}
-	busy := p.sources[c.Config.Tail().Store] >= p.obs.Limits.JoinsPerSource || p.targets[s.ID] >= p.obs.Limits.JoinsPerTarget
-	if !busy || p.obs.Stores[s.ID].Full {
+	s := p.candidate(c.Chain, nil)
+	if s != nil && (!isBusy && !p.isBusyTarget(s, r) || !p.needsSlot(c, c.joiner(s.ID), r)) {
 		p.planJoin(c, s, Leaver{}, why)
 	}
 }
 
-func (p *planner) countJoiner(c *Chain, id chain.StoreID) {
-	if !p.obs.Stores[id].Full {
-		p.targets[id]++
-		p.sources[c.Config.Tail().Store]++
-	}
-}
-
 // planJoin plans a joiner. leaver is zero unless it begins a move.
-func (p *planner) planJoin(c *Chain, s *Store, leaver Leaver, why string) {
+func (p *planner) planJoin(c *chainView, s *storeView, leaver Leaver, why string) {
 	r := c.joiner(s.ID)
 	_, was := c.former(s.ID)
 	switch {
@@ -68,66 +64,74 @@ func (p *planner) planJoin(c *Chain, s *Store, leaver Leaver, why string) {
 		why = "is back with its rows"
 	case was:
 		why = "is back and must be filled from scratch"
-	case !s.Replaces.IsZero():
+	case p.isReplacement(c, s):
 		why = "replaces store " + s.Replaces.String()
 	default:
 		why = "the chain lacks a member"
 	}
-	p.countJoiner(c, s.ID)
-	var others []chain.StoreID
-	for _, m := range c.Config.Serving {
-		others = append(others, m.Store)
-	}
-	p.load().add(s.ID, others)
-	p.usage.add(c, s.ID, 1)
-	p.room.joining[s.ID] += p.obs.Estimates[c.Config.Chain]
-	p.change(c, ChangeChain{Kind: ChangeJoin, Replicas: []chain.ReplicaID{r}, Leaver: leaver, Reason: why})
+	p.countJoiner(c, r, len(c.Config.Serving) >= p.wanted(c.Chain))
+	p.placed++
+	p.countRoles()
+	s.countBeside(c.serving())
+	s.usage.add(&c.weight, 1)
+	p.reserve(c, r)
+	p.change(c.Chain, ChangeChain{Kind: ChangeJoin, Replicas: []chain.ReplicaID{r}, Leaver: leaver, Reason: why})
 }
 
 // candidate returns the store that should join a chain after the members in gone have been
 // removed. It returns nil if there is none, or if the chain should keep waiting for a store that
 // may return.
-func (p *planner) candidate(c *Chain, gone []chain.ReplicaID) *Store {
-	cfg := &c.Config
-	var members, cands []*Store
-	for _, r := range slices.Concat(cfg.Serving, cfg.Syncing) {
-		if s := p.st.Store(r.Store); s != nil && !slices.Contains(gone, r) {
+func (p *planner) candidate(c *Chain, gone []chain.ReplicaID) *storeView {
+	cfg, v := &c.Config, p.view(c)
+	var members, diverged []*storeView
+	for i, r := range slices.Concat(cfg.Serving, cfg.Syncing) {
+		if s := v.stores[i]; !slices.Contains(gone, r) {
 			members = append(members, s)
-		}
-	}
-	for _, s := range p.st.Stores {
-		if !c.HasMember(s.ID) && (p.obs.canJoin(p.st, s.ID) || p.obs.canRejoin(p.st, c, s.ID)) {
-			cands = append(cands, s)
-		}
-	}
-	// A store whose member diverged can join with a new incarnation.
-	for _, r := range gone {
-		if s := p.st.Store(r.Store); s != nil && p.isDiverged(c, r) && p.obs.canJoin(p.st, r.Store) {
-			cands = append(cands, s)
+		} else if p.isDiverged(c, r) && s.canJoin() { // it can join with a new incarnation
+			diverged = append(diverged, s)
 		}
 	}
 	// A chain that cannot commit does not wait for absent stores. While it waits, only a store with
 	// usable rows may join, because it lacks only what has changed.
-	if missing := p.wanted(c) - len(members); len(members) >= int(cfg.MinAck) && missing <= p.countAwaited(c, gone, missing) {
-		cands = slices.DeleteFunc(cands, func(s *Store) bool { return !c.hasRows(s.ID) || p.takesPlaceOfHost(c, s, members) })
+	missing := p.wanted(c) - len(members)
+	isWaiting, leavesRoom := len(members) >= int(cfg.MinAck) && missing <= p.countAwaited(c, gone, missing), p.leavesRoom(c, members)
+	cands := p.filledStores(c)
+	if !isWaiting {
+		cands = slices.Clone(p.stores)
 	}
-	if p.leavesRoom(c, members) {
-		cands = slices.DeleteFunc(cands, func(s *Store) bool { return !c.hasRows(s.ID) && !p.room.mayHold(&p.obs, c, s) })
-	}
-	cands = slices.DeleteFunc(cands, func(s *Store) bool { return !p.fitsGroup(c, s) })
+	cands = slices.DeleteFunc(cands, func(s *storeView) bool { return slices.Contains(v.stores, s) || !s.isReadyFor(v) })
+	cands = slices.DeleteFunc(append(cands, diverged...), func(s *storeView) bool {
+		if c.hasRows(s.ID) { // even a full store must rejoin: removals free its space only in chains that it belongs to
+			return isWaiting && p.takesPlaceOfHost(c, s, members) || !v.fitsGroup(s)
+		}
+		return isWaiting || s.health.Full || leavesRoom && !p.mayHold(v, s) || !v.fitsGroup(s)
+	})
 	// A chain that cannot commit tries a banned store rather than none.
-	allowed := slices.DeleteFunc(slices.Clone(cands), func(s *Store) bool { return p.isBanned(c, s.ID) })
-	if len(allowed) > 0 || len(members) >= int(cfg.MinAck) {
-		cands = allowed
+	isAllowed := func(s *storeView) bool { return !p.isBanned(c, s.ID) }
+	if len(members) >= int(cfg.MinAck) || slices.ContainsFunc(cands, isAllowed) {
+		cands = slices.DeleteFunc(cands, func(s *storeView) bool { return !isAllowed(s) })
 	}
-	return p.choose(c, cands, slices.Concat(members, p.st.siblingStores(c)))
+	if c.isCoded() {
+		members = v.appendOthers(members, nil)
+	}
+	return p.choose(v, cands, members)
+}
+
+// filledStores returns the stores that have had a complete replica of a chain, and may still have it.
+func (p *planner) filledStores(c *Chain) (out []*storeView) {
+	for _, r := range c.filledReplicas() {
+		if s := p.store(r.Store); s != nil {
+			out = append(out, s)
+		}
+	}
+	return out
 }
 
 // takesPlaceOfHost reports whether a store would be the second member on its host while the chain awaits a host without
 // one. The chain would then look complete, and would not survive the loss of that host even after the other one is back.
-func (p *planner) takesPlaceOfHost(c *Chain, s *Store, members []*Store) bool {
+func (p *planner) takesPlaceOfHost(c *Chain, s *storeView, members []*storeView) bool {
 	hasMember := func(id chain.StoreID) bool {
-		return slices.ContainsFunc(members, func(m *Store) bool { return p.st.hostOf(m.ID) == p.st.hostOf(id) })
+		return slices.ContainsFunc(members, func(m *storeView) bool { return p.st.hostOf(m.ID) == p.st.hostOf(id) })
 	}
 	return hasMember(s.ID) && slices.ContainsFunc(c.Former, func(f Former) bool { return !hasMember(f.Replica.Store) && p.isAwaited(c, f.Replica) })
 }
@@ -135,7 +139,7 @@ func (p *planner) takesPlaceOfHost(c *Chain, s *Store, members []*Store) bool {
 // leavesRoom reports whether a chain with these members leaves the last space of the stores to writes. It
 // does while it can commit and another disk can still be lost. If a disk failed and the others were filled
 // completely with its replicas, all chains would refuse new objects.
-func (p *planner) leavesRoom(c *Chain, members []*Store) bool {
+func (p *planner) leavesRoom(c *Chain, members []*storeView) bool {
 	return len(members) >= max(int(c.Config.MinAck), 2)
 }
 
@@ -179,24 +183,34 @@ func (p *planner) isAwaited(c *Chain, r chain.ReplicaID) bool {
 }
 
 // choose returns the best candidate. It prefers, in this order: a store that is not full; one that is not drained; a
-// different failure domain, as high up as possible; a former member with its rows; the replacement
-// of a lost store; the class that the chain prefers; a store below the limit of joiners; few new partners beyond the
-// scatter width; a low level of usage; few shared chains.
-func (p *planner) choose(c *Chain, cands, members []*Store) *Store {
-	var best *Store
-	var cost []int
+// different failure domain, as high up as possible; a former member with its rows, and the fewest bytes left to copy; a store that
+// does not become nearly full; the class that the chain prefers; a small backlog, so that a lost disk is restored onto many; the replacement
+// of a lost store; a store with a free slot; few new partners beyond the scatter width; a low level of usage; few shared chains.
+func (p *planner) choose(c *chainView, cands, members []*storeView) *storeView {
+	var best cheapest[*storeView]
 	for _, s := range cands {
-		shared, beyond := p.load().shared(s.ID, members)
 		f, was := c.former(s.ID)
-		cs := []int{
-			oneIf(p.obs.Stores[s.ID].Full), oneIf(!s.Stays()), p.placementCost(c, s, members), oneIf(!was || f.Void), oneIf(s.Replaces.IsZero()),
-			wrongClass(c, s), oneIf(p.targets[s.ID] >= p.obs.Limits.JoinsPerTarget), beyond, p.usage.level(c, s.ID, 1), shared,
-		}
-		if best == nil || slices.Compare(cs, cost) < 0 {
-			best, cost = s, cs
+		left := p.leftToCopy(c, c.joiner(s.ID))
+		cost := append(make([]int, 0, 16),
+			oneIf(s.health.Full), oneIf(!s.Stays()), c.placementCost(s, members), oneIf(!was || f.Void), int(left>>10),
+			oneIf(s.room.left()-left <= s.room.spare()/2 && s.health.Free != 0), wrongClass(c, s), int(s.copies.backlog/backlogUnit),
+			oneIf(!p.isReplacement(c, s)), oneIf(p.isBusyTarget(s, repairRank(c.Chain))),
+		)
+		if !best.beats(cost...) {
+			shared, beyond := p.overlap(c, s, members)
+			best.offer(s, append(cost, beyond, s.usage.level(&c.weight, 1), shared)...)
 		}
 	}
-	return best
+	return best.value
+}
+
+// overlap is storeView.shared for a new member of a chain. The scatter width does not apply to positions.
+func (p *planner) overlap(c *chainView, s *storeView, others []*storeView) (chains, beyond int) {
+	if c.isCoded() {
+		return 0, 0
+	}
+	p.countRoles()
+	return s.shared(others)
 }
 
 // oneIf returns 1 if the condition is true, and 0 otherwise.
@@ -208,6 +222,6 @@ func oneIf(cond bool) int {
 }
 
 // wrongClass returns 1 if a chain would prefer a store of another class, and otherwise 0.
-func wrongClass(c *Chain, s *Store) int {
+func wrongClass(c *chainView, s *storeView) int {
 	return oneIf(c.Config.Kind == chain.KindIndex && s.Class != chain.ClassSSD)
 }

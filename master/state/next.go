@@ -22,7 +22,9 @@ func plan(st *State, obs Observed) *planner {
 	}
 	p.planStoreStates()
 	p.planOffers()
-	for _, c := range st.Chains {
+	p.growFactor()
+	for _, v := range p.unsteady {
+		c := v.Chain
 		switch ch := p.repair(c); {
 		case ch == nil:
 		case p.needsHandBack(c, ch):
@@ -53,14 +55,18 @@ func plan(st *State, obs Observed) *planner {
 type planner struct {
 	st  *State
 	obs Observed
-	// cachedLoad is the result of load; nil until then.
-	cachedLoad *load
-	// usage is how full the stores are when the moves in progress have ended.
-	usage   usage
-	traffic traffic
-	// targets and sources count the joiners by store, including planned ones. They do not count
-	// those on full stores, which copy nothing but wait for room.
-	targets, sources map[chain.StoreID]int
+	// stores and chains are in the order of the state. unsteady has the chains for which isSteady is false.
+	stores   []*storeView
+	chains   []chainView
+	unsteady []*chainView
+	load     *load
+	// placed counts the joiners and rebuilds among the commands.
+	placed int
+	// hasRoles is set by countRoles.
+	hasRoles bool
+	traffic  traffic
+	// reported has the chains with a report or a complaint.
+	reported map[chain.ChainID]bool
 	// Reports by the replica that they are about.
 	inSync, joining, settled, behind, handedBack, split reports
 	// diverged has the replicas' reports about themselves, accused those about other replicas.
@@ -76,9 +82,8 @@ type planner struct {
 	changed map[chain.ChainID]bool
 	// failing has the stores that one of the commands marks as failed.
 	failing map[chain.StoreID]bool
-	room    room
-	// noRoom has the stores that would get a replica if they had room for it.
-	noRoom map[chain.StoreID]bool
+	// reserved caches the results of reservedForSiblings.
+	reserved map[*chainView][]*storeView
 	// balanced is Explanation.Balanced.
 	balanced bool
 	// movesWaitFor is a chain that is being repaired, or nil. No replicas move until the repair ends.
@@ -93,35 +98,27 @@ type planner struct {
 }
 
 func newPlanner(st *State, obs Observed) *planner {
-	st, obs = st.indexed(), obs.withFinalSizes(st)
+	st = st.indexed()
 	p := &planner{
 		st: st, obs: obs, changed: map[chain.ChainID]bool{}, failing: map[chain.StoreID]bool{},
-		targets: map[chain.StoreID]int{}, sources: map[chain.StoreID]int{},
-		room: newRoom(st.Chains, &obs), usage: newUsage(st, &obs), noRoom: map[chain.StoreID]bool{},
 		inSync: reports{}, settled: reports{}, behind: reports{}, diverged: reports{}, accused: reports{}, damaged: reports{}, repaired: reports{},
-		split: reports{}, traffic: newTraffic(st, &obs),
+		split: reports{}, reported: map[chain.ChainID]bool{}, traffic: newTraffic(st, &obs),
 		joining: reports{}, handedBack: reports{}, complaints: map[chain.ChainID][]Complaint{}, opponentsOf: map[chain.ReportKind]map[hostPath][]hostPath{},
 	}
 	for _, k := range obs.Complaints {
 		p.complaints[k.Chain] = append(p.complaints[k.Chain], k)
+		p.reported[k.Chain] = true
 	}
 	for _, r := range obs.Reports {
 		p.addReport(r)
+		p.reported[r.Chain] = true
 	}
-	for _, c := range st.Chains {
-		for _, r := range c.Config.Syncing {
-			p.countJoiner(c, r.Store)
-		}
-	}
+	p.viewStores()
+	p.viewChains()
+	p.measureRoom()
+	p.measureUsage()
+	p.countCopies()
 	return p
-}
-
-// load returns the load of the stores, including planned joiners. It is counted on first use, because most runs place nothing.
-func (p *planner) load() *load {
-	if p.cachedLoad == nil {
-		p.cachedLoad = newLoad(p.st.Chains)
-	}
-	return p.cachedLoad
 }
 
 // reports holds the newest report about each replica.
@@ -262,7 +259,7 @@ func (p *planner) repair(c *Chain) *ChangeChain {
 	if ch != nil || !p.hasWorkingMember(c) {
 		return ch
 	}
-	return firstChange(c, p.markIntact, p.replaceDamaged, p.markDamaged, p.resize, p.removeHandedBack, p.shrink)
+	return firstChange(c, p.yieldToReturner, p.markIntact, p.replaceDamaged, p.markDamaged, p.resize, p.removeHandedBack, p.shrink)
 }
 
 // firstChange returns the change of the first rule that has one.
@@ -435,7 +432,7 @@ func (p *planner) shouldMoveJoiner(c *Chain, r chain.ReplicaID) bool {
 		return false
 	}
 	s := p.candidate(c, []chain.ReplicaID{r})
-	return s != nil && !p.obs.Stores[s.ID].Full && p.targets[s.ID] < p.obs.Limits.JoinsPerTarget
+	return s != nil && !s.health.Full && !p.isBusyTarget(s, repairRank(c))
 }
 
 // promote makes a joiner a member if the tail has reported it in sync in the current epoch. In an

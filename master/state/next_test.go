@@ -219,7 +219,7 @@ func TestAChainDoesNotWaitForAStoreWhosePlaceIsTaken(t *testing.T) {
 // A store that came back was no longer awaited, but could not join before its hold was over. Its replicas were
 // copied elsewhere in those seconds.
 func TestAStoreThatIsBackIsAwaitedDuringItsHold(t *testing.T) {
-	for flaps, awaited := range map[int]bool{1: true, maxAwaitedFlaps + 1: false} {
+	for flaps, awaited := range map[int]bool{2: true, maxAwaitedFlaps: true, maxAwaitedFlaps + 1: false} {
 		s := scene(t, 4, 3)
 		s.set(1, Health{Reason: "silent"})
 		s.round(nil, 100)

@@ -151,13 +151,6 @@ func (o *Observed) canJoin(st *State, id chain.StoreID) bool {
 	return !o.Stores[id].Full && o.isStable(st, id)
 }
 
-// canRejoin reports whether a store can get a joiner of a chain that it has left. A full store
-// can, because its replica lacks only what has changed. It also must: removals free its space only
-// in chains that it belongs to.
-func (o *Observed) canRejoin(st *State, c *Chain, id chain.StoreID) bool {
-	return c.hasRows(id) && o.isStable(st, id)
-}
-
 // isStable reports whether a store is up and was not lost recently.
 func (o *Observed) isStable(st *State, id chain.StoreID) bool {
 	return o.up(st, id) && o.holdLeft(st, id) == 0

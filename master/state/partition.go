@@ -31,7 +31,7 @@ func (p *planner) bypassPartition(c *Chain) *ChangeChain {
 	switch {
 	case !reachesTail && all[1].stalls, lasted >= limits.Patience && !p.mayRemainAlone(c, tail, head):
 		return p.tryHead(c)
-	case reachesTail && lasted >= max(limits.Patience, limits.patience(p.obs.Estimates[cfg.Chain])):
+	case reachesTail && lasted >= max(limits.Patience, limits.patience(p.obs.Estimates[cfg.Chain], limits.ReplaceAfter)):
 		// The head can return only as an empty replica, so the chain has waited as for an absent member.
 		reason := fmt.Sprintf("it and %s cannot reach each other, and %s takes its place", tail, joiner)
 		return &ChangeChain{Kind: ChangeRemove, Replicas: []chain.ReplicaID{head}, Evicts: true, Reason: reason}
@@ -41,15 +41,13 @@ func (p *planner) bypassPartition(c *Chain) *ChangeChain {
 
 // joinThirdStore adds a joiner, also to a chain that has all its members or awaits an absent one.
 func (p *planner) joinThirdStore(c *Chain) *ChangeChain {
-	cfg := &c.Config
-	candidates := slices.DeleteFunc(slices.Clone(p.st.Stores), func(s *Store) bool {
-		return c.HasMember(s.ID) || !p.obs.canJoin(p.st, s.ID) || p.isBanned(c, s.ID)
-	})
-	s := p.choose(c, candidates, []*Store{p.st.Store(cfg.Head().Store), p.st.Store(cfg.Tail().Store)})
-	if s == nil || p.targets[s.ID] >= p.obs.Limits.JoinsPerTarget {
+	v := p.view(c)
+	candidates := p.storesWhere(func(s *storeView) bool { return !c.HasMember(s.ID) && s.canJoin() && !p.isBanned(c, s.ID) })
+	s := p.choose(v, candidates, v.serving())
+	if s == nil || p.isBusyTarget(s, repairRank(c)) {
 		return nil
 	}
-	p.countJoiner(c, s.ID)
+	p.countJoiner(v, c.joiner(s.ID), false)
 	return &ChangeChain{Kind: ChangeJoin, Replicas: []chain.ReplicaID{c.joiner(s.ID)}, Reason: "the last two members cannot reach each other"}
 }
 

@@ -11,76 +11,95 @@ import (
 // chain.
 const scatter = 12
 
-// load counts the replicas and roles of each store, for placement.
-type load struct {
-	replicas map[chain.StoreID]int
-	heads    map[chain.StoreID]int
-	tails    map[chain.StoreID]int
-	// pairs has the number of chains that two stores share.
-	pairs map[[2]chain.StoreID]int
-	width map[chain.StoreID]int
+// roles counts the replicas of a store, for placement.
+type roles struct {
+	replicas, heads, tails int
+	// partners has the number of chains that the store shares with each other one.
+	partners map[*storeView]int
 }
 
-func newLoad(chains []*Chain) *load {
-	l := &load{replicas: map[chain.StoreID]int{}, pairs: map[[2]chain.StoreID]int{}, width: map[chain.StoreID]int{}}
-	l.resetRoles()
-	for _, c := range chains {
-		var ids []chain.StoreID
-		for _, r := range slices.Concat(c.Config.Serving, c.Config.Syncing) {
-			ids = append(ids, r.Store)
+// load has the views of stores, and places new chains on them. The log uses it too, so its choices must never change.
+type load struct {
+	byID map[chain.StoreID]*storeView
+	// domains has the numbers of storeView.path.
+	domains map[domainKey]int32
+	// maxShared is the number of chains that two stores should share at most. The log uses 0, which is no limit.
+	maxShared int
+}
+
+type domainKey struct {
+	parent int32
+	name   string
+}
+
+// newLoad returns a load without chains. It has capacity for the given stores.
+func newLoad(stores []*Store) *load {
+	return &load{byID: make(map[chain.StoreID]*storeView, len(stores)), domains: make(map[domainKey]int32, len(stores))}
+}
+
+// viewsOf returns the views of stores, and creates those that are new.
+func (l *load) viewsOf(stores []*Store) []*storeView {
+	out := make([]*storeView, len(stores))
+	for i, s := range stores {
+		if out[i] = l.byID[s.ID]; out[i] == nil {
+			out[i] = &storeView{Store: s, index: len(l.byID), path: l.pathOf(s)}
+			l.byID[s.ID] = out[i]
 		}
-		l.count(ids)
 	}
-	return l
+	return out
+}
+
+func (l *load) pathOf(s *Store) (path [4]int32) {
+	var k domainKey
+	for level, name := range s.Domain {
+		if k.name = name; l.domains[k] == 0 {
+			l.domains[k] = int32(len(l.domains) + 1)
+		}
+		k.parent = l.domains[k]
+		path[level] = k.parent
+	}
+	return path
 }
 
 func (l *load) resetRoles() {
-	l.heads, l.tails = map[chain.StoreID]int{}, map[chain.StoreID]int{}
+	for _, s := range l.byID {
+		s.roles.heads, s.roles.tails = 0, 0
+	}
 }
 
-// count adds a chain on the given stores.
-func (l *load) count(ids []chain.StoreID) {
-	for i, a := range ids {
-		l.replicas[a]++
-		for _, b := range ids[:i] {
-			l.pair(a, b)
+// countRoles counts the replicas and partners of all stores, unless it has done so. Most runs place nothing, and do not need them.
+func (p *planner) countRoles() {
+	if !p.hasRoles {
+		p.hasRoles = true
+		for i := range p.chains {
+			countChain(p.chains[i].stores)
 		}
 	}
 }
 
-// add adds a store to a chain on the others.
-func (l *load) add(id chain.StoreID, others []chain.StoreID) {
-	l.replicas[id]++
+func countChain(stores []*storeView) {
+	for i, s := range stores {
+		s.countBeside(stores[:i])
+	}
+}
+
+// countBeside adds a store to a chain on the others.
+func (s *storeView) countBeside(others []*storeView) {
+	s.roles.replicas++
 	for _, o := range others {
-		l.pair(id, o)
+		n := s.roles.partners[o] + 1
+		put(&s.roles.partners, o, n)
+		put(&o.roles.partners, s, n)
 	}
-}
-
-func pairKey(a, b chain.StoreID) [2]chain.StoreID {
-	if slices.Compare(a[:], b[:]) > 0 {
-		a, b = b, a
-	}
-	return [2]chain.StoreID{a, b}
-}
-
-func (l *load) pair(a, b chain.StoreID) {
-	k := pairKey(a, b)
-	if l.pairs[k] == 0 {
-		l.width[a]++
-		l.width[b]++
-	}
-	l.pairs[k]++
 }
 
 // shared returns how many chains a store shares with the others, and how many of them would be new
 // partners beyond the scatter width.
-func (l *load) shared(id chain.StoreID, others []*Store) (chains, beyond int) {
+func (s *storeView) shared(others []*storeView) (chains, beyond int) {
 	for _, o := range others {
-		n := l.pairs[pairKey(id, o.ID)]
+		n := o.roles.partners[s]
 		chains += n
-		if n == 0 && (l.width[id] >= scatter || l.width[o.ID] >= scatter) {
-			beyond++
-		}
+		beyond += oneIf(n == 0 && max(len(s.roles.partners), len(o.roles.partners)) >= scatter)
 	}
 	return chains, beyond
 }
@@ -88,44 +107,43 @@ func (l *load) shared(id chain.StoreID, others []*Store) (chains, beyond int) {
 // place chooses the members of a new chain. The head is the store with the fewest heads. The other
 // members are those that fit best beside it. The one with the fewest tails becomes the tail.
 func (l *load) place(stores []*Store, n int) []chain.StoreID {
-	members := []*Store{l.best(stores, nil, l.heads)}
+	views := l.viewsOf(stores)
+	var members []*storeView
 	for len(members) < n {
-		members = append(members, l.best(stores, members, nil))
+		members = append(members, l.best(views, members))
 	}
 	tail := n - 1
 	for i := n - 2; i > 0; i-- {
-		if l.tails[members[i].ID] < l.tails[members[tail].ID] {
+		if members[i].roles.tails < members[tail].roles.tails {
 			tail = i
 		}
 	}
 	members[tail], members[n-1] = members[n-1], members[tail]
-	l.heads[members[0].ID]++
-	l.tails[members[n-1].ID]++
+	members[0].roles.heads++
+	members[n-1].roles.tails++
 	ids := make([]chain.StoreID, n)
 	for i, m := range members {
 		ids[i] = m.ID
 	}
-	l.count(ids)
+	countChain(members)
 	return ids
 }
 
 // best returns the store that fits best beside the others. It prefers a different failure domain,
-// as high up as possible, then the fewest new partners beyond the scatter width, the fewest of
-// the role, the fewest replicas, the fewest shared chains, and the oldest store.
-func (l *load) best(stores, others []*Store, role map[chain.StoreID]int) *Store {
-	var best *Store
-	var cost []int
+// as high up as possible, then no partner at maxShared, the fewest new partners beyond the scatter width, the fewest heads
+// if there are no others, the fewest replicas, the fewest shared chains, and the oldest store.
+func (l *load) best(stores, others []*storeView) *storeView {
+	var best cheapest[*storeView]
 	for _, s := range stores {
-		if slices.ContainsFunc(others, func(o *Store) bool { return o.ID == s.ID }) {
+		level, heads := conflict(s, others), s.roles.heads*oneIf(len(others) == 0)
+		if slices.Contains(others, s) || best.beats(level, 0, 0, heads, s.roles.replicas) {
 			continue
 		}
-		shared, beyond := l.shared(s.ID, others)
-		c := []int{conflict(s, others), beyond, role[s.ID], l.replicas[s.ID], shared}
-		if best == nil || slices.Compare(c, cost) < 0 {
-			best, cost = s, c
-		}
+		shared, beyond := s.shared(others)
+		isTied := l.maxShared > 0 && shared > 0 && slices.ContainsFunc(others, func(o *storeView) bool { return o.roles.partners[s] >= l.maxShared })
+		best.offer(s, level, oneIf(isTied), beyond, heads, s.roles.replicas, shared)
 	}
-	return best
+	return best.value
 }
 
 // hostPath is a failure domain without its disk. It identifies a host.
@@ -142,10 +160,10 @@ func (st *State) hostOf(id chain.StoreID) hostPath {
 // conflict returns the highest level of failure domain in which a store differs from all others:
 // 0 zone, 1 rack, 2 host, 3 disk, 4 none. A domain is identified by its whole path: racks "1" in
 // two zones are different racks.
-func conflict(s *Store, others []*Store) int {
+func conflict(s *storeView, others []*storeView) int {
 	worst := 0
 	for _, o := range others {
-		worst = max(worst, SharedLevels(&s.Domain, &o.Domain))
+		worst = max(worst, s.sharedLevels(o))
 	}
 	return worst
 }

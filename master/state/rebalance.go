@@ -12,49 +12,88 @@ import (
 
 // move is a replacement of one member of a chain.
 type move struct {
-	from, to *Store
-	// others are the members that stay.
-	others []*Store
+	from, to *storeView
+	// others are the members that stay. The next search overwrites them.
+	others []*storeView
 	// spreadGain is positive if the move puts the chain into more failure domains, and negative for the opposite.
 	spreadGain int
+	reason     string
 }
 
 // classGain is positive if the chain prefers the class of the target, and negative for the opposite.
-func (m move) classGain(c *Chain) int { return wrongClass(c, m.from) - wrongClass(c, m.to) }
+func (m *move) classGain(c *chainView) int { return wrongClass(c, m.from) - wrongClass(c, m.to) }
 
-// A moveRule returns why the source of a move should give up its replica, or "" if it should not.
-type moveRule func(*Chain, move) string
+// A moveRule is a reason for moves.
+type moveRule struct {
+	// shortlist returns the targets to consider for a move that has none yet.
+	shortlist func(*targets, *chainView, *move) []*storeView
+	// why returns why the source of a move should give up its replica, or "" if it should not.
+	why func(*chainView, *move) string
+}
 
-// rebalance plans moves. It runs when there is nothing else to do. Large chains move first, to keep the number of moves low. A
-// rule applies only when no move from a more urgent rule is queued.
+// moveRules returns the rules in the order of their urgency. The optional ones wait for a chain that awaits its old files.
+func (p *planner) moveRules() (needed, optional []moveRule) {
+	return []moveRule{{(*targets).forDrain, p.whyDrain}, {(*targets).forRoom, p.whyMakeRoom}},
+		[]moveRule{{(*targets).forPlace, p.whyPlace}, {p.forRelief, p.whyRelieve}, {(*targets).forBalance, p.whyBalance}}
+}
+
+// rebalance plans moves. It runs when there is nothing else to do. A rule
+// applies only when no move from a more urgent rule is queued.
 func (p *planner) rebalance() {
-	if i := slices.IndexFunc(p.st.Chains, p.isBeingRepaired); i >= 0 {
-		p.movesWaitFor = p.st.Chains[i]
+	if p.movesWaitFor = p.firstUnsteady(p.isBeingRepaired); p.movesWaitFor != nil || p.st.Paused {
 		return
 	}
-	if p.st.Paused {
+	chains := p.movableChains()
+	needed, optional := p.moveRules()
+	if queued := p.planRules(chains, needed...); queued {
 		return
 	}
-	chains := slices.DeleteFunc(slices.Clone(p.st.Chains), func(c *Chain) bool { return !p.canMove(c) })
-	slices.SortStableFunc(chains, func(a, b *Chain) int {
-		return cmp.Compare(p.room.sizes[b.Config.Chain], p.room.sizes[a.Config.Chain])
-	})
-	if queued := p.planRules(chains, p.whyDrain, p.whyMakeRoom); queued {
+	if p.balanceWaitsFor = p.firstUnsteady(p.awaitsOldFiles); p.balanceWaitsFor != nil {
 		return
 	}
-	if i := slices.IndexFunc(p.st.Chains, p.awaitsOldFiles); i >= 0 {
-		p.balanceWaitsFor = p.st.Chains[i]
+	if p.movesWaitFor = p.firstUnsteady(p.hasMuchToDecode); p.movesWaitFor != nil {
 		return
 	}
-	if queued := p.planRules(chains, p.whyPlace, p.whyRelieve, p.whyBalance); queued {
+	if queued := p.planRules(chains, optional...); queued {
 		return
 	}
 	p.planRotation(chains)
-	p.balanced = len(p.cmds) == 0 && !slices.ContainsFunc(p.st.Chains, p.blocksBalance)
+	p.balanced = len(p.cmds) == 0 && !slices.ContainsFunc(p.chains, p.blocksBalance)
+}
+
+// firstUnsteady returns the first chain that is not steady and matches, or nil.
+func (p *planner) firstUnsteady(match func(*Chain) bool) *Chain {
+	for _, c := range p.unsteady {
+		if match(c.Chain) {
+			return c.Chain
+		}
+	}
+	return nil
+}
+
+// movableChains returns the chains that can move. Those with a former member that can resume come first, because a store that returns after
+// its repair has ended should get its own chains back. Then large chains come first, to keep the number of moves low.
+func (p *planner) movableChains() []*chainView {
+	var resumable, others []*chainView
+	for i := range p.chains {
+		switch c := &p.chains[i]; {
+		case !c.canMove():
+		case slices.ContainsFunc(c.Former, func(f Former) bool { return !f.Moved && p.canResume(c, f.Replica) }):
+			resumable = append(resumable, c)
+		default:
+			others = append(others, c)
+		}
+	}
+	bySize := func(a, b *chainView) int {
+		return cmp.Or(cmp.Compare(b.size, a.size), cmp.Compare(a.Config.Chain, b.Config.Chain))
+	}
+	slices.SortFunc(resumable, bySize)
+	slices.SortFunc(others, bySize)
+	return append(resumable, others...)
 }
 
 // planRules plans the moves of one rule after the other. It stops at a rule with queued moves, and reports whether there was one.
-func (p *planner) planRules(chains []*Chain, rules ...moveRule) (queued bool) {
+func (p *planner) planRules(chains []*chainView, rules ...moveRule) (queued bool) {
 	for _, rule := range rules {
 		if p.planMoves(chains, rule) {
 			return true
@@ -72,8 +111,8 @@ func (p *planner) awaitsOldFiles(c *Chain) bool {
 
 // blocksBalance reports whether a chain may still need a move that cannot be planned yet. A rebuild does not count, because
 // one chunk with too few shards keeps it from ending.
-func (p *planner) blocksBalance(c *Chain) bool {
-	return !p.canMove(c) && !p.keepsSurplus(c) && !c.IsRebuilding() || p.isMeasuring(c)
+func (p *planner) blocksBalance(c chainView) bool {
+	return !c.canMove() && !p.keepsSurplus(c.Chain) && !c.IsRebuilding() || c.isMeasuring()
 }
 
 // isBeingRepaired reports whether a chain is gaining or losing a member for a reason other than a move. Moves wait for such a
@@ -89,6 +128,13 @@ func (p *planner) isBeingRepaired(c *Chain) bool {
 	return p.isBeingFilled(c)
 }
 
+// hasMuchToDecode reports whether a rebuild can proceed, and will keep its disks busy for minutes. Optional moves wait for it. They do not
+// wait for its end, which one chunk with too few shards prevents.
+func (p *planner) hasMuchToDecode(c *Chain) bool {
+	v := p.view(c)
+	return c.IsRebuilding() && p.leftToDecode(v) > backlogUnit && v.stores[0].canJoin() && p.completeSiblings(c) >= int(c.Config.Shard.Code.K)
+}
+
 // keepsSurplus reports whether a chain keeps its surplus members because it lacks chunks. This state may be permanent.
 func (p *planner) keepsSurplus(c *Chain) bool {
 	return len(c.Config.Serving) > int(c.Config.Factor) && p.obs.LackChunks[c.Config.Chain]
@@ -96,97 +142,101 @@ func (p *planner) keepsSurplus(c *Chain) bool {
 
 // canMove reports whether a chain has exactly Factor members, all settled, and neither a joiner nor a split. Their stores must be
 // stable and must have reported on the chain's newest epoch. The positions of a group move one at a time.
-func (p *planner) canMove(c *Chain) bool {
-	cfg := &c.Config
-	_, known := p.obs.Sizes[cfg.Chain]
-	unstable := slices.ContainsFunc(cfg.Serving, func(r chain.ReplicaID) bool { return !p.obs.isStable(p.st, r.Store) })
-	if slices.ContainsFunc(p.st.Siblings(c), func(s *Chain) bool { return !s.Leaver.Store.IsZero() }) || c.isCoded() && c.Pending {
-		return false
+func (c *chainView) canMove() bool {
+	for o := range c.siblings {
+		if c.Pending || !o.Leaver.Store.IsZero() {
+			return false
+		}
 	}
-	return known && !unstable && c.Child == nil && len(cfg.Serving) == int(cfg.Factor) && len(cfg.Syncing) == 0 && len(cfg.Settled) == len(cfg.Serving)
+	factor, unstable := int(c.Config.Factor), slices.ContainsFunc(c.stores, func(s *storeView) bool { return !s.isStable })
+	return c.isMeasured && !unstable && c.Child == nil && len(c.stores) == factor && len(c.Config.Settled) == factor
 }
 
+func (p *planner) canMove(c *Chain) bool { return p.view(c).canMove() }
+
 // planMoves plans the moves of one rule. It reports whether some have to wait for the limits on joiners, or for the end of a hold.
-func (p *planner) planMoves(chains []*Chain, rule moveRule) (queued bool) {
-	targets := slices.DeleteFunc(slices.Clone(p.st.Stores), func(s *Store) bool { return !s.Stays() || !p.obs.canJoin(p.st, s.ID) })
-	held := slices.DeleteFunc(slices.Clone(p.st.Stores), func(s *Store) bool { return !s.Stays() || p.obs.holdLeft(p.st, s.ID) == 0 })
+func (p *planner) planMoves(chains []*chainView, rule moveRule) (queued bool) {
+	ready := p.newTargets(p.usableStores())
+	held := p.newTargets(p.storesWhere(func(s *storeView) bool { return s.Stays() && s.isUp && !s.isStable }))
 	for _, c := range chains {
-		if p.hasChanged(c) {
+		isBusy := p.isBusySource(c.tail(), moveRank)
+		if queued && isBusy {
 			continue
 		}
-		switch m, why := p.bestMove(c, targets, rule); {
-		case why == "":
-		case p.awaitsBetterTarget(c, m, held, rule):
-			queued = true
-		case p.targets[m.to.ID] >= p.obs.Limits.JoinsPerTarget || p.sources[c.Config.Tail().Store] >= p.obs.Limits.JoinsPerSource:
+		switch m := p.bestMove(c, ready, rule, queued); {
+		case m.reason == "":
+		case isBusy || p.isBusyTarget(m.to, moveRank) || p.awaitsBetterTarget(c, m, held, rule):
 			queued = true
 		default:
-			p.planMove(c, m, why)
+			p.planMove(c, m)
 		}
 	}
 	return queued
 }
 
 // awaitsBetterTarget reports whether a move would put a chain into fewer failure domains, although a store that is only held would not.
-func (p *planner) awaitsBetterTarget(c *Chain, m move, held []*Store, rule moveRule) bool {
+func (p *planner) awaitsBetterTarget(c *chainView, m move, held *targets, rule moveRule) bool {
 	if m.spreadGain >= 0 {
 		return false
 	}
-	later, why := p.bestMove(c, held, rule)
-	return why != "" && later.spreadGain > m.spreadGain
+	later := p.bestMove(c, held, rule, false)
+	return later.reason != "" && later.spreadGain > m.spreadGain
 }
 
-// bestMove returns the best move that a rule requests for a chain, and the reason. The reason is empty if there is
-// no such move. It prefers the best spread over failure domains, the right class, the emptiest target, the fullest
-// source, and the fewest new partners.
-func (p *planner) bestMove(c *Chain, targets []*Store, rule moveRule) (best move, reason string) {
-	var cost []int
-	for _, r := range slices.Backward(c.Config.Serving) {
-		m := move{from: p.st.Store(r.Store), others: p.membersWithout(c, r.Store)}
-		if !p.mayLeave(c, r.Store) {
+// bestMove returns the best move that a rule requests for a chain. Its reason is empty if there is
+// no such move. It prefers the best spread over failure domains, the right class, a target that still has the chain's rows, the emptiest
+// target, the fullest source, and the fewest new partners. With skipBusy, it ignores a member whose targets are all busy.
+func (p *planner) bestMove(c *chainView, t *targets, rule moveRule, skipBusy bool) move {
+	var best cheapest[move]
+	m := &t.scratch
+	hasSlot := func(s *storeView) bool { return !skipBusy || !p.isBusyTarget(s, moveRank) }
+	for i, from := range slices.Backward(c.serving()) {
+		m.from, m.others = from, c.appendOthers(m.others[:0], from)
+		shortlist := rule.shortlist(t, c, m)
+		if !slices.ContainsFunc(shortlist, hasSlot) || p.hasChanged(c) || !p.mayLeave(c.Chain, from.ID) {
 			continue
 		}
-		fromCost := p.placementCost(c, m.from, m.others)
-		for _, m.to = range targets {
-			m.spreadGain = fromCost - p.placementCost(c, m.to, m.others)
-			why := rule(c, m)
-			if why == "" || !p.canTake(c, m.to) {
+		fromCost, fromLevel := c.placementCost(from, m.others), from.usage.level(&c.weight, 0)
+		for _, m.to = range shortlist {
+			m.spreadGain = fromCost - c.placementCost(m.to, m.others)
+			f, was := c.former(m.to.ID)
+			cost := append(make([]int, 0, 8), -m.spreadGain, -m.classGain(c), oneIf(!was || f.Void || f.Moved), m.to.usage.level(&c.weight, 1), -fromLevel)
+			if best.beats(cost...) {
 				continue
 			}
-			_, beyond := p.load().shared(m.to.ID, m.others)
-			cs := []int{-m.spreadGain, -m.classGain(c), p.usage.level(c, m.to.ID, 1), -p.usage.level(c, m.from.ID, 0), beyond}
-			if cost == nil || slices.Compare(cs, cost) < 0 {
-				best, reason, cost = m, why, cs
+			if m.reason = rule.why(c, m); m.reason != "" && p.canTake(c, m.to) {
+				_, beyond := p.overlap(c, m.to, m.others)
+				best.offer(*m, append(cost, beyond, -i, m.to.index)...)
 			}
 		}
 	}
-	return best, reason
+	return best.value
 }
 
-// canTake reports whether a store can be the target of a move. It records in noRoom the stores that are rejected
+// canTake reports whether a store can be the target of a move. It marks the stores that are rejected
 // only for lack of space.
-func (p *planner) canTake(c *Chain, s *Store) bool {
-	if c.HasMember(s.ID) || !p.fitsGroup(c, s) || p.mustYieldToSibling(c, s) || p.isBanned(c, s.ID) {
+func (p *planner) canTake(c *chainView, s *storeView) bool {
+	if slices.Contains(c.stores, s) || !c.fitsGroup(s) || p.mustYieldToSibling(c, s) || p.isBanned(c.Chain, s.ID) {
 		return false
 	}
-	fits := p.room.fits(c.Config.Chain, s.ID)
-	p.noRoom[s.ID] = p.noRoom[s.ID] || !fits
+	fits := s.fits(c)
+	s.lacksRoom = s.lacksRoom || !fits
 	return fits
 }
 
-func (p *planner) planMove(c *Chain, m move, why string) {
+func (p *planner) planMove(c *chainView, m move) {
 	var leaver Leaver
 	if p.st.Feature >= chain.FeatureGrowth { // below it, shrink finds the leaver by the same measures
 		leaver = Leaver{Store: m.from.ID, Drains: !m.from.Stays()}
 	}
-	p.planJoin(c, m.to, leaver, fmt.Sprintf("store %s %s", shortID(m.from.ID), why))
-	p.usage.add(c, m.from.ID, -1)
-	p.traffic.noteMove(m, p.obs.replicaRate(c))
-	p.room.leaving[m.from.ID] += p.room.sizes[c.Config.Chain]
+	p.planJoin(c, m.to, leaver, fmt.Sprintf("store %s %s", shortID(m.from.ID), m.reason))
+	m.from.usage.add(&c.weight, -1)
+	p.traffic.noteMove(m, p.obs.replicaRate(c.Chain))
+	m.from.room.leaving += c.size
 }
 
 // whyDrain is the only rule that may put a chain into fewer failure domains.
-func (p *planner) whyDrain(_ *Chain, m move) string {
+func (p *planner) whyDrain(_ *chainView, m *move) string {
 	if m.from.Stays() {
 		return ""
 	}
@@ -194,15 +244,15 @@ func (p *planner) whyDrain(_ *Chain, m move) string {
 }
 
 // whyMakeRoom moves replicas off a store that is nearly full.
-func (p *planner) whyMakeRoom(_ *Chain, m move) string {
-	if p.room.shortage(m.from.ID) == 0 || p.obs.Stores[m.from.ID].Measuring || m.spreadGain < 0 {
+func (p *planner) whyMakeRoom(_ *chainView, m *move) string {
+	if m.from.room.shortage() == 0 || m.from.health.Measuring || m.spreadGain < 0 {
 		return ""
 	}
 	return "is nearly full"
 }
 
 // whyPlace spreads a chain over more failure domains, or moves it to its preferred class.
-func (p *planner) whyPlace(c *Chain, m move) string {
+func (p *planner) whyPlace(c *chainView, m *move) string {
 	switch gain := m.spreadGain; {
 	case gain > 0:
 		return "shares a failure domain with another member"
@@ -213,8 +263,8 @@ func (p *planner) whyPlace(c *Chain, m move) string {
 }
 
 // whyBalance moves replicas from fuller stores to emptier ones.
-func (p *planner) whyBalance(c *Chain, m move) string {
-	if p.st.Feature < chain.FeatureGrowth || m.classGain(c) < 0 || !p.usage.improvesBalance(c, m.from.ID, m.to.ID) {
+func (p *planner) whyBalance(c *chainView, m *move) string {
+	if p.st.Feature < chain.FeatureGrowth || m.classGain(c) < 0 || !improvesBalance(&c.weight, &m.from.usage, &m.to.usage) {
 		return ""
 	}
 	if m.spreadGain < 0 || !p.allowsOptionalMove(c, m) || p.worsensTraffic(c, m) {
@@ -225,14 +275,23 @@ func (p *planner) whyBalance(c *Chain, m move) string {
 
 // allowsOptionalMove reports whether a move for class or balance is allowed. A store that has had damage receives no such move.
 // A sole copy stays on its host. Otherwise the cluster would depend on every host that joins before the factor is raised.
-func (p *planner) allowsOptionalMove(c *Chain, m move) bool {
+func (p *planner) allowsOptionalMove(c *chainView, m *move) bool {
 	switch {
-	case p.obs.Stores[m.to.ID].HadDamage:
+	case m.to.health.HadDamage:
 		return false
 	case c.isCoded(): // a group that lacks a position may need the target for its rebuild
-		return p.completeSiblings(c) == c.Config.Shard.Code.Width()-1
+		return p.hasCompleteSiblings(c)
 	}
-	return c.Config.Factor > 1 || hostPath(m.from.Domain[:3]) == hostPath(m.to.Domain[:3])
+	return c.Config.Factor > 1 || m.from.path[hostLevel] == m.to.path[hostLevel]
+}
+
+func (p *planner) hasCompleteSiblings(c *chainView) bool {
+	for o := range c.siblings {
+		if o.Pending || !o.isSteady && !p.hasWorkingMember(o.Chain) {
+			return false
+		}
+	}
+	return true
 }
 
 // AdvancesMove reports whether a planned command promotes or settles the new member of a move. That is not urgent, because the

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 
 	"catena/chain"
@@ -16,9 +15,10 @@ import (
 // Invariant: a rebuild starts a new generation and a new epoch at all positions, in one command. A sibling in that epoch refuses
 // writers that still use the old member. So its list has every chunk that was acknowledged without the new one.
 
-// rebuild replaces the members of a position with an empty one. The old ones keep their shards as former members.
+// rebuild replaces the members of a position with an empty one or, with chain.FeatureRepair, with a former one. That one is pending too,
+// because the position may have taken writes without it. The old ones keep their shards as former members.
 func (n *Chain) rebuild(st *State, c *ChangeChain) error {
-	r := c.Replicas[0]
+	r, mayReturn := c.Replicas[0], st.Feature >= chain.FeatureRepair
 	switch s := st.Store(r.Store); {
 	case !n.isCoded():
 		return errors.New("is not a position of a coding group")
@@ -26,14 +26,20 @@ func (n *Chain) rebuild(st *State, c *ChangeChain) error {
 		return fmt.Errorf("store %s is not live", r.Store)
 	case st.hasSiblingOn(n, r.Store):
 		return fmt.Errorf("store %s has another position of the group", r.Store)
-	case r.Incarnation != n.Next:
+	case r.Incarnation != n.Next && (!mayReturn || r != n.joiner(r.Store)):
 		return fmt.Errorf("%s would have to be incarnation %d", r, n.Next)
 	}
+	old := n.Config.Serving
 	n.startFrom(r)
-	for i := range n.Former {
-		n.Former[i].Void = true // the position takes writes without it
+	for i, f := range n.Former {
+		n.Former[i].Void = f.Void || !mayReturn || c.Void && slices.Contains(old, f.Replica)
 	}
-	n.Next++
+	if r.Incarnation == n.Next {
+		n.Next++
+		if mayReturn {
+			n.Unfilled = append(n.Unfilled, r)
+		}
+	}
 	n.Config.Shard.Generation++
 	n.Started, n.Pending = false, true
 	return nil
@@ -55,50 +61,60 @@ func (c *Chain) IsRebuilding() bool {
 	return c.isCoded() && c.Pending && c.Next > afterFirstMember
 }
 
-// withFinalSizes returns the observations with the size that each rebuilding position will have: that of its largest sibling.
-// Its store then looks as full as it will be, so moves need not wait for a rebuild, which may never end.
-func (o Observed) withFinalSizes(st *State) Observed {
-	if !slices.ContainsFunc(st.Chains, (*Chain).IsRebuilding) {
-		return o
-	}
-	rebuilding := st.chainsWhere((*Chain).IsRebuilding)
-	raise := func(sizes map[chain.ChainID]int64) map[chain.ChainID]int64 {
-		out := maps.Clone(sizes)
-		for _, c := range rebuilding {
-			for _, id := range c.Config.Siblings() {
-				if sizes[id] > out[c.Config.Chain] {
-					out[c.Config.Chain] = sizes[id]
-				}
-			}
+// planRebuilds plans at most one rebuild for each group, because it changes the epochs of all positions. The groups with the
+// fewest complete positions to spare choose their stores first.
+func (p *planner) planRebuilds() {
+	var bySpare [chain.MaxParityShards][]*chainView
+	for _, c := range p.unsteady {
+		if c.isCoded() {
+			spare := max(p.completeSiblings(c.Chain)-int(c.Config.Shard.Code.K), 0)
+			bySpare[spare] = append(bySpare[spare], c)
 		}
-		return out
 	}
-	o.Estimates, o.Weights = raise(o.Estimates), raise(o.Weights)
-	return o
+	for _, c := range slices.Concat(bySpare[:]...) {
+		if p.placed >= maxPlaced || p.hasChanged(c) {
+			continue
+		}
+		if s, why := p.nextRebuild(c); s != nil {
+			p.planRebuild(c, s, why)
+		}
+	}
 }
 
-// planRebuilds plans at most one rebuild for each group, because it changes the epochs of all positions.
-func (p *planner) planRebuilds() {
-	for _, c := range p.st.Chains {
-		if !c.isCoded() || p.hasChanged(c) {
-			continue
-		}
-		why := p.whyRebuild(c)
-		if why == "" {
-			continue
-		}
-		if s := p.rebuildTarget(c); s != nil {
-			p.usage.add(c, s.ID, 1)
-			p.room.joining[s.ID] += p.obs.Estimates[c.Config.Chain]
-			p.change(c, ChangeChain{Kind: ChangeRebuild, Replicas: []chain.ReplicaID{{Store: s.ID, Incarnation: c.Next}}, Reason: why})
+// nextRebuild returns the store on which a position should restart now, and the reason. The store is nil if there is none.
+func (p *planner) nextRebuild(c *chainView) (*storeView, string) {
+	if c.IsRebuilding() && p.st.Feature >= chain.FeatureRepair {
+		if s := p.returner(c, c.Config.Head()); s != nil {
+			return s, "its old store is back, and has less left to decode"
 		}
 	}
+	if why := p.whyRebuild(c.Chain); why != "" {
+		return p.rebuildTarget(c), why
+	}
+	return nil, ""
+}
+
+func (p *planner) planRebuild(c *chainView, s *storeView, why string) {
+	r, mayReturn := c.joiner(s.ID), p.st.Feature >= chain.FeatureRepair
+	if !mayReturn || p.isVoid(c.Chain, r) {
+		r.Incarnation = c.Next
+	}
+	isBad := func(m chain.ReplicaID) bool { return p.isDiverged(c.Chain, m) || p.isDamaged(c.Chain, m) }
+	s.usage.add(&c.weight, 1)
+	s.copies.backlog += p.leftToCopy(c, r)
+	p.reserve(c, r)
+	p.placed++
+	p.change(c.Chain, ChangeChain{Kind: ChangeRebuild, Replicas: []chain.ReplicaID{r}, Void: mayReturn && slices.ContainsFunc(c.Config.Serving, isBad), Reason: why})
 }
 
 // hasChanged reports whether there is already a command for a chain or for one of its siblings. Each command for a position is
 // planned as if the others stayed where they are.
-func (p *planner) hasChanged(c *Chain) bool {
-	return p.changed[c.Config.Chain] || slices.ContainsFunc(c.Config.Siblings(), func(id chain.ChainID) bool { return p.changed[id] })
+func (p *planner) hasChanged(c *chainView) bool {
+	found := p.changed[c.Config.Chain]
+	for o := range c.siblings {
+		found = found || p.changed[o.Config.Chain]
+	}
+	return found
 }
 
 // whyRebuild returns why a position needs an empty member now, or "" if it does not. While its member may still have the
@@ -152,39 +168,48 @@ func (p *planner) completeSiblings(c *Chain) (n int) {
 }
 
 // rebuildTarget returns the store for the empty member of a position, or nil if none can take it.
-func (p *planner) rebuildTarget(c *Chain) *Store {
+func (p *planner) rebuildTarget(c *chainView) *storeView {
 	cands := p.rebuildTargets(c)
-	if spare := slices.DeleteFunc(slices.Clone(cands), func(s *Store) bool { return p.isReservedForSibling(c, s) }); len(spare) > 0 {
+	if spare := slices.DeleteFunc(slices.Clone(cands), func(s *storeView) bool { return slices.Contains(p.reservedForSiblings(c), s) }); len(spare) > 0 {
 		cands = spare
 	}
-	return p.choose(c, cands, p.st.siblingStores(c))
+	return p.choose(c, cands, c.appendOthers(nil, nil))
 }
 
 // rebuildTargets returns the stores that can take the empty member of a position.
-func (p *planner) rebuildTargets(c *Chain) []*Store {
-	return slices.DeleteFunc(p.rebuildCandidates(c), func(s *Store) bool { return !p.fitsGroup(c, s) })
+func (p *planner) rebuildTargets(c *chainView) []*storeView {
+	return p.storesWhere(func(s *storeView) bool { return p.mayRebuildOn(c, s) && c.fitsGroup(s) })
+}
+
+func (p *planner) mayRebuildOn(c *chainView, s *storeView) bool {
+	return s.isReadyFor(c) && !s.health.Full && p.mayHold(c, s)
 }
 
 // rebuildCandidates is like rebuildTargets, but ignores failure domains.
-func (p *planner) rebuildCandidates(c *Chain) []*Store {
-	return slices.DeleteFunc(slices.Clone(p.st.Stores), func(s *Store) bool {
-		return !p.obs.canJoin(p.st, s.ID) || p.failing[s.ID] || p.st.hasSiblingOn(c, s.ID) || !p.room.mayHold(&p.obs, c, s)
-	})
+func (p *planner) rebuildCandidates(c *chainView) []*storeView {
+	return p.storesWhere(func(s *storeView) bool { return p.mayRebuildOn(c, s) && !c.hasSiblingOn(s) })
 }
 
-// isReservedForSibling reports whether a store is one of the last targets of a lost sibling. The limit on failure domains may keep
-// that sibling from the store that a move frees.
-func (p *planner) isReservedForSibling(c *Chain, s *Store) bool {
-	lost := slices.DeleteFunc(p.st.Siblings(c), p.hasWorkingMember)
-	return slices.ContainsFunc(lost, func(o *Chain) bool {
-		targets := p.rebuildTargets(o)
-		return slices.Contains(targets, s) && p.countPlaces(o, targets) <= len(lost)
-	})
+// reservedForSiblings returns the last targets of the lost siblings of a position. The limit on failure domains may keep
+// such a sibling from the store that a move frees.
+func (p *planner) reservedForSiblings(c *chainView) []*storeView {
+	out, known := p.reserved[c]
+	if known {
+		return out
+	}
+	lost := slices.DeleteFunc(slices.Collect(c.siblings), func(o *chainView) bool { return p.hasWorkingMember(o.Chain) })
+	for _, o := range lost {
+		if targets := p.rebuildTargets(o); p.countPlaces(o, targets) <= len(lost) {
+			out = append(out, targets...)
+		}
+	}
+	put(&p.reserved, c, out)
+	return out
 }
 
 // mustYieldToSibling reports whether a position may not move to a store, because the rebuild of a sibling needs it.
-func (p *planner) mustYieldToSibling(c *Chain, s *Store) bool {
-	return p.isReservedForSibling(c, s) && !p.outranksRebuilds(c)
+func (p *planner) mustYieldToSibling(c *chainView, s *storeView) bool {
+	return c.isCoded() && slices.Contains(p.reservedForSiblings(c), s) && !p.outranksRebuilds(c.Chain)
 }
 
 // outranksRebuilds reports whether a position may take a store that is reserved for a sibling. That holds during a drain while
@@ -198,7 +223,7 @@ func (p *planner) waitReasonCoded(c *Chain) string {
 	if !c.isCoded() {
 		return ""
 	}
-	r, k := c.Config.Head(), int(c.Config.Shard.Code.K)
+	v, r, k := p.view(c), c.Config.Head(), int(c.Config.Shard.Code.K)
 	works, unsound, complete := p.hasWorkingMember(c), p.whyUnsound(c, r), p.completeSiblings(c)
 	switch {
 	case works && !c.IsRebuilding() && unsound == "":
@@ -210,12 +235,14 @@ func (p *planner) waitReasonCoded(c *Chain) string {
 		return fmt.Sprintf("its store has had an I/O error, but serves; it is rebuilt once %d other positions of its group are complete", k)
 	case complete < k:
 		return fmt.Sprintf("only %d other positions of its group are complete, and %d are needed to read its objects. Bring back a lost store", complete, k)
-	case works && unsound != "" && p.rebuildTarget(c) == nil:
-		return unsound + "; " + cmp.Or(p.whyCrowded(c, p.rebuildCandidates(c)), "no other store can take its shards: make room, or add a store")
+	case works && unsound != "" && p.rebuildTarget(v) == nil:
+		return unsound + "; " + cmp.Or(v.whyCrowded(p.rebuildCandidates(v)), "no other store can take its shards: make room, or add a store")
 	case works && c.IsRebuilding():
 		return fmt.Sprintf("%s is decoding its shards from the other positions", r)
-	case p.rebuildTarget(c) == nil:
-		return cmp.Or(p.whyCrowded(c, p.rebuildCandidates(c)),
+	case p.isInMaintenance(c, r):
+		return waitsForMaintenance
+	case p.rebuildTarget(v) == nil:
+		return cmp.Or(v.whyCrowded(p.rebuildCandidates(v)),
 			"its shards need a store with room and without another position of its group: bring back or replace the lost store, or add one")
 	}
 	return fmt.Sprintf("its store is absent without an I/O error; after %d s its shards are decoded elsewhere", p.obs.Limits.ReplaceAfter/chain.Second)

@@ -239,8 +239,8 @@ func TestARebuildReservesTheSizeOfItsSiblings(t *testing.T) {
 	s.rebuildInPlace(0)
 	s.sizes = map[chain.ChainID]int64{s.positions()[0].Config.Chain: gib, s.positions()[1].Config.Chain: 3 * gib}
 	p, store := newPlanner(s.st, s.observed(nil)), sid(s.storeOf(0))
-	require.EqualValues(t, 3*gib, p.usage.bytes(store))
-	require.EqualValues(t, 2*gib, p.room.free[store]-p.room.left(store))
+	require.EqualValues(t, 3*gib, sumOfKinds(p.store(store).usage.bytes))
+	require.EqualValues(t, 2*gib, p.store(store).room.free-p.store(store).room.left())
 }
 
 func TestADrainDoesNotWaitForARebuild(t *testing.T) {
@@ -368,5 +368,6 @@ func TestALostRebuildStartsAgainOnItsStore(t *testing.T) {
 	health := obs.Stores[id]
 	health.Free = 200 * gib
 	obs.Stores[id] = health
-	require.NotNil(t, newPlanner(s.st, obs).rebuildTarget(s.positions()[0]))
+	p := newPlanner(s.st, obs)
+	require.NotNil(t, p.rebuildTarget(p.view(s.positions()[0])))
 }

@@ -6,52 +6,66 @@ import (
 	"catena/chain"
 )
 
-// room is the space of the stores. It is for moves that no chain needs, and for missing members of chains
+// room is the space of a store. It is for moves that no chain needs, and for missing members of chains
 // that can do without them for a while (mayHold).
 //
 // Invariant: such a move leaves the spare space of its target free, and only a store with less than half
 // of its spare space loses replicas. So no move causes another one.
 type room struct {
-	sizes map[chain.ChainID]int64 // Observed.Sizes
 	// free is the measured free space. joining is the space of joiners, including planned ones, which may
 	// have taken some of it already. leaving is the space of replicas that have left their chains, or will
 	// be replaced by joiners. It becomes free later. total is the sum of free, leaving and the other
 	// replicas.
-	free, joining, leaving, total map[chain.StoreID]int64
+	free, joining, leaving, total int64
 	// decoding is the space that rebuilding positions have yet to take.
-	decoding map[chain.StoreID]int64
+	decoding int64
+	// diskJoining sums joining over the stores on the same disk, and allJoining over all stores.
+	diskJoining, allJoining *int64
 }
 
-func newRoom(chains []*Chain, obs *Observed) room {
-	r := room{
-		sizes: obs.Sizes, decoding: map[chain.StoreID]int64{},
-		free: map[chain.StoreID]int64{}, joining: map[chain.StoreID]int64{}, leaving: map[chain.StoreID]int64{}, total: map[chain.StoreID]int64{},
+func (p *planner) measureRoom() {
+	disks, all := make([]int64, len(p.load.domains)+1), new(int64)
+	for _, s := range p.stores {
+		h := &s.health
+		s.room = room{free: h.Free, leaving: h.Leaving, total: h.Free + h.Leaving, diskJoining: &disks[s.path[diskLevel]], allJoining: all}
 	}
-	for id, h := range obs.Stores {
-		r.free[id], r.leaving[id], r.total[id] = h.Free, h.Leaving, h.Free+h.Leaving
-	}
-	for _, c := range chains {
-		for _, m := range slices.Concat(c.Config.Serving, c.Config.Syncing) {
-			r.total[m.Store] += obs.Sizes[c.Config.Chain]
+	for i := range p.chains {
+		c := &p.chains[i]
+		for _, s := range c.stores {
+			s.room.total += c.size
+			if s.ID == c.Leaver.Store {
+				s.room.leaving += c.estimate
+			}
 		}
-		for _, m := range c.Config.Syncing {
-			r.joining[m.Store] += obs.Estimates[c.Config.Chain]
+		for _, r := range c.Config.Syncing {
+			p.reserve(c, r)
 		}
 		if c.IsRebuilding() {
-			r.decoding[c.Config.Head().Store] += leftToDecode(obs, c)
+			c.stores[0].room.decoding += p.leftToDecode(c)
 		}
-		if from := c.Leaver.Store; !from.IsZero() {
-			r.leaving[from] += obs.Estimates[c.Config.Chain]
-		}
-		if _, reported := obs.Sizes[c.Config.Chain]; !reported && len(c.Promoted) > 0 {
-			r.joining[c.Promoted[len(c.Promoted)-1].Replica.Store] += obs.Estimates[c.Config.Chain] // free may be from before its copy
+		if !c.isMeasured && len(c.Promoted) > 0 {
+			p.reserve(c, c.Promoted[len(c.Promoted)-1].Replica) // free may be from before its copy
 		}
 	}
-	return r
 }
 
-func leftToDecode(obs *Observed, c *Chain) int64 {
-	return max(0, obs.Estimates[c.Config.Chain]-obs.Sizes[c.Config.Chain])
+// spaceFor returns the space that a replica needs beyond what its store has measured, or more.
+func (p *planner) spaceFor(c *chainView, r chain.ReplicaID) int64 {
+	if c.wasFilled(r) && (p.obs.Held[r.Store] != nil || c.Config.Position(r) < 0) {
+		return p.leftToCopy(c, r)
+	}
+	return c.estimate // what the store holds may belong to an older incarnation
+}
+
+func (p *planner) reserve(c *chainView, joiner chain.ReplicaID) {
+	r, bytes := &p.store(joiner.Store).room, p.spaceFor(c, joiner)
+	r.joining += bytes
+	*r.diskJoining += bytes
+	*r.allJoining += bytes
+}
+
+func (p *planner) leftToDecode(c *chainView) int64 {
+	return min(max(0, c.estimate-c.size), p.spaceFor(c, c.Config.Head()))
 }
 
 // minSpare is some segments of the log and of chunks, which stores take as a whole.
@@ -61,56 +75,72 @@ const minSpare = 256 << 20
 const MinFreeAfterCopy = minSpare / 2
 
 // spare returns the space that stays free on a store for writes.
-func (r *room) spare(id chain.StoreID) int64 { return max(r.total[id]/8, minSpare) }
+func (r *room) spare() int64 { return max(r.total/8, minSpare) }
 
 // left returns the space that is free on a store after its joiners and positions are filled, or less.
-func (r *room) left(id chain.StoreID) int64 { return r.free[id] - r.joining[id] - r.decoding[id] }
+func (r *room) left() int64 { return r.free - r.joining - r.decoding }
 
-// leftIfShared is like left, but subtracts the joiners of all stores, because they may share a disk.
-func (r *room) leftIfShared(id chain.StoreID) int64 {
-	free := r.free[id] - r.decoding[id]
-	for _, n := range r.joining {
-		free -= n
+// leftIfShared is like left, but subtracts the joiners of all stores. Stores can share their space without the planner's knowledge,
+// as containers or as datasets of one pool do.
+func (r *room) leftIfShared() int64 { return r.free - *r.allJoining - r.decoding }
+
+// maxHiddenJoining is how much of the joiners of other disks counts against the room for a move. It protects small disks, which
+// fill within minutes. Without a limit, a few large moves would stop all others.
+const maxHiddenJoining = 16 << 30
+
+// fits reports whether a store has room for a chain that moves. If the store has given up a copy of that chain before, it may share its
+// space. All joiners count then, so that it is not filled and emptied without end.
+func (s *storeView) fits(c *chainView) bool {
+	r, left := &s.room, s.room.leftIfShared()
+	if f, _ := c.former(s.ID); !f.Void {
+		left = max(left, r.free-*r.diskJoining-r.decoding-maxHiddenJoining)
 	}
-	return free
+	return left-c.size > r.spare()
 }
 
-// fits reports whether a store has room for a chain that moves.
-func (r *room) fits(c chain.ChainID, id chain.StoreID) bool {
-	return r.leftIfShared(id)-r.sizes[c] > r.spare(id)
-}
-
-// mayHold reports whether a store would not be nearly full with a replica that its chain lacks. The
-// replacement of a store may be filled further, because the others are as full. obs has the size, which may
-// be outdated. If the last copy on this store was given up, joiners may have filled a shared disk.
-func (r *room) mayHold(obs *Observed, c *Chain, s *Store) bool {
-	h, keep, left := obs.Stores[s.ID], r.spare(s.ID)/2, r.left(s.ID)
-	if !s.Replaces.IsZero() {
+// mayHold reports whether a store would not be nearly full with a replica that its chain lacks. A store that returns, and the
+// replacement of one, may be filled further, because the others are as full. If the last copy on this store was given up, joiners
+// may have filled a shared disk.
+func (p *planner) mayHold(c *chainView, s *storeView) bool {
+	keep, left, joiner := s.room.spare()/2, s.room.left(), c.joiner(s.ID)
+	if c.wasFilled(joiner) || p.isReplacement(c, s) {
 		keep = MinFreeAfterCopy
 	}
-	if f, was := c.former(s.ID); was && f.Void && slices.Contains(c.Unfilled, f.Replica) {
-		left = r.leftIfShared(s.ID)
+	if f, _ := c.former(s.ID); f.Void && !c.isCoded() && slices.Contains(c.Unfilled, f.Replica) {
+		left = s.room.leftIfShared()
 	}
 	if c.IsRebuilding() && c.HasMember(s.ID) { // the new member takes over the reservation of the old one
-		left += leftToDecode(obs, c)
+		left += p.leftToDecode(c)
 	}
-	unknown := h.Free == 0 && !h.Full
-	return unknown || left-obs.Estimates[c.Config.Chain] > keep
+	unknown := s.health.Free == 0 && !s.health.Full
+	return unknown || left-p.spaceFor(c, joiner) > keep
+}
+
+// isReplacement reports whether a store has replaced another one, and the chain lacks a member that was on a replaced store. These need
+// not be the same, because disks that were replaced together may get each other's chains.
+func (p *planner) isReplacement(c *chainView, s *storeView) bool {
+	if s.Replaces.IsZero() {
+		return false
+	}
+	isReplaced := func(s *storeView) bool { return s != nil && s.State == chain.StoreReplaced }
+	missing := int(c.Config.Factor) - len(c.Config.Serving) + oneIf(c.IsRebuilding())
+	for _, f := range slices.Backward(c.Former) {
+		if missing > 0 && (f.Replica.Store == s.ID || isReplaced(p.store(f.Replica.Store))) {
+			return true
+		}
+		missing -= oneIf(c.wasFilled(f.Replica))
+	}
+	return slices.ContainsFunc(c.stores, isReplaced)
 }
 
 // hasSpare reports whether a store can get replicas.
-func (r *room) hasSpare(id chain.StoreID) bool { return r.left(id) > r.spare(id) }
+func (r *room) hasSpare() bool { return r.left() > r.spare() }
 
 // isLow reports whether a store is nearly full.
-func (r *room) isLow(id chain.StoreID) bool { return r.free[id] <= r.spare(id)/2 }
+func (r *room) isLow() bool { return r.free <= r.spare()/2 }
 
 // shortage returns 1 for a store that should lose replicas, and 0 for others: it is not nearly full, or will
 // have room when the replicas that have left their chains are removed. Joiners are not subtracted, because
 // they may have taken their space already. Otherwise a small store would look short while it is filled, and
 // shrink would remove each new copy instead of the old one.
-func (r *room) shortage(id chain.StoreID) int {
-	if r.isLow(id) && r.free[id]+r.leaving[id] <= r.spare(id) {
-		return 1
-	}
-	return 0
-}
+func (r *room) shortage() int { return oneIf(r.isLow() && r.free+r.leaving <= r.spare()) }

@@ -217,6 +217,7 @@ func requireMovesEnd(t *testing.T, r *rapid.T, disks []int) {
 	s.t, s.st, s.sizes, s.capacity, s.disk = r, fresh(t, 3, 2, 6), map[chain.ChainID]int64{}, map[chain.StoreID]int64{}, map[chain.StoreID]int{}
 	s.st.Feature = rapid.SampledFrom([]uint32{chain.FeatureServed, chain.FeatureGrowth, chain.FeatureGrowth}).Draw(r, "feature")
 	s.offer = []Offer{{Store: newStores(1, 4)[0]}, {Store: newStores(1, 5)[0]}}
+	s.checksShortcuts = true
 	capacities := map[int]int64{}
 	for disk := 1; disk <= 5; disk++ {
 		capacities[disk] = rapid.Int64Range(100*mib, 3000*mib).Draw(r, "capacity")
@@ -261,13 +262,13 @@ func TestTheSpaceOfLeavingReplicasIsNotFreeYet(t *testing.T) {
 	h := obs.Stores[sid(4)]
 	h.Free, h.Leaving = 300*mib, 3<<30
 	obs.Stores[sid(4)] = h
-	r := newRoom(s.st.Chains, &obs)
-	require.False(t, r.fits(2, sid(4)))
-	require.Zero(t, r.shortage(sid(4)), "no other replica has to leave")
+	p := newPlanner(s.st, obs)
+	require.False(t, p.store(sid(4)).fits(p.view(s.st.Chain(2))))
+	require.Zero(t, p.store(sid(4)).room.shortage(), "no other replica has to leave")
 	h.Free = 1 << 30
 	obs.Stores[sid(4)] = h
-	r = newRoom(s.st.Chains, &obs)
-	require.True(t, r.fits(2, sid(4)))
+	p = newPlanner(s.st, obs)
+	require.True(t, p.store(sid(4)).fits(p.view(s.st.Chain(2))))
 }
 
 // When one of four disks failed, the others were filled with its replicas until all chains refused new
@@ -316,10 +317,10 @@ func TestUnneededCopiesMakeRoom(t *testing.T) {
 		return n
 	}
 	require.Zero(t, discards(), "it has room")
-	for r := newRoom(nil, new(Observed)); ; s.capacity[sid(1)] -= mib {
+	for ; ; s.capacity[sid(1)] -= mib {
 		obs := s.observed(nil)
-		if r = newRoom(s.st.Chains, &obs); !r.hasSpare(sid(1)) {
-			require.False(t, r.isLow(sid(1)))
+		if r := newPlanner(s.st, obs).store(sid(1)).room; !r.hasSpare() {
+			require.False(t, r.isLow())
 			break
 		}
 	}

@@ -9,11 +9,11 @@ import (
 
 // shrink removes a surplus member.
 func (p *planner) shrink(c *Chain) *ChangeChain {
-	cfg := &c.Config
+	cfg, v := &c.Config, p.view(c)
 	if len(cfg.Serving) <= int(cfg.Factor) || len(cfg.Settled) < len(cfg.Serving) || len(cfg.Serving)-1 < int(cfg.MinAck) || len(cfg.Syncing) > 0 {
 		return nil
 	}
-	if _, known := p.obs.Sizes[cfg.Chain]; !known || c.HandBack || c.Leaver.Store.IsZero() && p.isMeasuring(c) {
+	if !v.isMeasured || c.HandBack || c.Leaver.Store.IsZero() && v.isMeasuring() {
 		return nil
 	}
 	if len(p.damagedMembers(c)) > 0 && p.hasIntact(c) {
@@ -22,14 +22,14 @@ func (p *planner) shrink(c *Chain) *ChangeChain {
 	if p.obs.hasMemberDown(p.st, c) {
 		return nil // the surplus member could be the last one that works
 	}
-	out := p.surplus(c)
+	out := v.surplus()
 	if !p.mayLeave(c, out.Store) || p.awaitsOldLease(c, out) {
 		return nil
 	}
 	why := "its move is complete"
 	if out.Store != c.Leaver.Store {
 		why = fmt.Sprintf("more than %d members", cfg.Factor)
-		p.usage.add(c, out.Store, -1)
+		p.store(out.Store).usage.add(&v.weight, -1)
 	}
 	return &ChangeChain{Kind: ChangeRemove, Replicas: []chain.ReplicaID{out}, Choice: true, Reason: why}
 }
@@ -45,32 +45,15 @@ func (p *planner) awaitsOldLease(c *Chain, r chain.ReplicaID) bool {
 // leaves the best spread over failure domains; the leaver of a move; one on a nearly full store, because the chain refuses new
 // objects while a member is full; one on a store that had damage; one of the wrong class; the one on the fullest store; the one
 // closest to the tail. The tail itself comes last, because it is the newest member.
-func (p *planner) surplus(c *Chain) (out chain.ReplicaID) {
-	var cost []int
-	for i, r := range c.Config.Serving {
-		s := p.st.Store(r.Store)
-		cs := []int{
-			oneIf(s.Stays()), -p.placementCost(c, s, p.membersWithout(c, s.ID)), oneIf(s.ID != c.Leaver.Store), -p.room.shortage(s.ID),
-			oneIf(!p.obs.Stores[s.ID].HadDamage), -wrongClass(c, s), -p.usage.level(c, s.ID, 0), oneIf(r == c.Config.Tail()), -i,
-		}
-		if cost == nil || slices.Compare(cs, cost) < 0 {
-			out, cost = r, cs
-		}
+func (c *chainView) surplus() chain.ReplicaID {
+	var best cheapest[chain.ReplicaID]
+	for i, s := range c.serving() {
+		best.offer(c.Config.Serving[i],
+			oneIf(s.Stays()), -c.placementCost(s, c.appendOthers(nil, s)), oneIf(s.ID != c.Leaver.Store), -s.room.shortage(),
+			oneIf(!s.health.HadDamage), -wrongClass(c, s), -s.usage.level(&c.weight, 0), oneIf(s == c.tail()), -i,
+		)
 	}
-	return out
-}
-
-// membersWithout returns the stores of a chain's serving members, except for one. For a position, it returns those of the siblings.
-func (p *planner) membersWithout(c *Chain, id chain.StoreID) (out []*Store) {
-	if c.isCoded() {
-		return p.st.siblingStores(c)
-	}
-	for _, r := range c.Config.Serving {
-		if r.Store != id {
-			out = append(out, p.st.Store(r.Store))
-		}
-	}
-	return out
+	return best.value
 }
 
 func (o *Observed) hasMemberDown(st *State, c *Chain) bool {
@@ -78,8 +61,8 @@ func (o *Observed) hasMemberDown(st *State, c *Chain) bool {
 }
 
 // isMeasuring reports whether the store of a member is about to report more free space.
-func (p *planner) isMeasuring(c *Chain) bool {
-	return slices.ContainsFunc(c.Config.Serving, func(r chain.ReplicaID) bool { return p.obs.Stores[r.Store].Measuring })
+func (c *chainView) isMeasuring() bool {
+	return slices.ContainsFunc(c.serving(), func(s *storeView) bool { return s.health.Measuring })
 }
 
 // mayLeave reports whether the surplus member on a store may leave its chain. While members lack chunks, it could have the

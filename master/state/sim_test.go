@@ -52,6 +52,10 @@ type sim struct {
 	dataChains int
 	// compared has the members of pending positions that have decoded their shards.
 	compared map[holding]bool
+	// measured is Observed.Held.
+	measured map[chain.StoreID]map[chain.ChainID]int64
+	// checksShortcuts makes each round call checkShortcuts.
+	checksShortcuts bool
 }
 
 type holding struct {
@@ -105,6 +109,10 @@ func (s *sim) apply(cmd Command) {
 		require.False(s.t, s.discarded[k], "%s was discarded, and joins again\n%s", r, dump(before))
 		// A joiner that returns is truncated to where its log meets that of its source.
 		s.has[k] = max(0, s.has[k]-s.lose(s.has[k]))
+	}
+	if c := cmd.Change; c != nil && c.Kind == ChangeRebuild {
+		require.False(s.t, s.discarded[holding{c.Chain, c.Replicas[0]}], "%s: it was discarded\n%s", cmd, dump(before))
+		delete(s.compared, holding{c.Chain, c.Replicas[0]})
 	}
 	if id := cmd.RemoveStore; id != nil { // its node deletes it
 		maps.DeleteFunc(s.has, func(h holding, _ int) bool { return h.replica.Store == *id })
@@ -263,7 +271,7 @@ func (s *sim) repairs() (out []chain.Report) {
 
 func (s *sim) observed(reports []chain.Report) Observed {
 	o := Observed{Now: s.now, Stores: map[chain.StoreID]Health{}, Reports: reports, Offers: s.offer, Sizes: map[chain.ChainID]int64{}, LackChunks: s.lackChunks, InUse: map[chain.StoreID]bool{}, Limits: DefaultLimits()}
-	o.Complaints, o.Limits.DataChains = s.complaints, s.dataChains
+	o.Complaints, o.Limits.DataChains, o.Held = s.complaints, s.dataChains, s.measured
 	for _, f := range s.offer {
 		o.InUse[f.Store.ID] = true
 	}
@@ -318,6 +326,9 @@ func (s *sim) space(id chain.StoreID) (free, leaving int64) {
 func (s *sim) round(reports []chain.Report, most int) int {
 	cmds := Next(s.st, s.observed(reports))
 	require.Equal(s.t, Describe(cmds), Describe(Next(s.st, s.observed(reports))), "the plan is a function of what it is given")
+	if s.checksShortcuts {
+		s.checkShortcuts(reports)
+	}
 	for i, c := range cmds {
 		if i >= most {
 			break
@@ -400,6 +411,13 @@ func TestPlannerKeepsEveryInvariantAndConverges(t *testing.T) {
 		if stores >= 3 && stores <= 4 && factor >= 2 && rapid.Bool().Draw(t, "coded") { // more stores get many groups, and take too long
 			s.enable(chain.Code{K: 2, M: 1})
 		}
+		if rapid.Bool().Draw(t, "upgraded") {
+			s.st.Feature = chain.FeatureRepair
+		}
+		for _, c := range s.st.Chains {
+			put(&s.sizes, c.Config.Chain, gib)
+		}
+		s.checksShortcuts = true
 		s.lose = func(most int) int { return rapid.IntRange(0, most).Draw(t, "cut") }
 		pick := func() chain.StoreID {
 			return rapid.SampledFrom(s.st.Stores).Draw(t, "store").ID
@@ -421,6 +439,27 @@ func TestPlannerKeepsEveryInvariantAndConverges(t *testing.T) {
 				if h := s.obs[id]; !s.up(id) && !s.gone[id] {
 					s.obs[id] = Health{Alive: true, Since: s.now, Flaps: h.Flaps, Incarnation: h.Incarnation + 1}
 				}
+			},
+			"back late": func(t *rapid.T) {
+				id := pick()
+				if !s.up(id) {
+					t.Skip("away")
+				}
+				for _, isAlive := range []bool{false, true} {
+					s.obs[id] = Health{Alive: isAlive, Since: s.now, Flaps: 1, Incarnation: s.obs[id].Incarnation}
+					s.now = s.now.Add(700 * chain.Second)
+					for i := 0; s.round(nil, 1<<20) > 0; i++ {
+						require.Less(t, i, 30, "replicas take turns while no copy ends")
+					}
+					s.work()
+				}
+			},
+			"measure": func(t *rapid.T) {
+				held, bytes := map[chain.ChainID]int64{}, rapid.Int64Range(0, 4).Draw(t, "quarters")*gib/4
+				for _, c := range s.st.Chains {
+					held[c.Config.Chain] = bytes
+				}
+				put(&s.measured, pick(), held)
 			},
 			"full": func(t *rapid.T) {
 				id := pick()
@@ -530,8 +569,9 @@ func TestPlannerKeepsEveryInvariantAndConverges(t *testing.T) {
 		for _, c := range s.st.Chains {
 			cfg := &c.Config
 			if c.isCoded() && s.gone[cfg.Head().Store] && s.hasKSiblings(c) {
+				p := newPlanner(s.st, s.observed(nil))
 				isFree := func(x *Store) bool {
-					return s.up(x.ID) && x.State == chain.StoreLive && (&planner{st: s.st}).fitsGroup(c, x)
+					return s.up(x.ID) && x.State == chain.StoreLive && p.view(c).fitsGroup(p.store(x.ID))
 				}
 				require.False(t, slices.ContainsFunc(s.st.Stores, isFree), "position %d is not rebuilt\n%s", cfg.Chain, dump(s.st))
 			}

@@ -52,6 +52,9 @@ func (st *State) markStarted(c *MarkStarted) error {
 		if e, ok := c.Epochs[id]; ok && e != next.Config.Epoch {
 			continue
 		}
+		if next.IsRebuilding() {
+			next.Unfilled = slices.DeleteFunc(next.Unfilled, func(r chain.ReplicaID) bool { return r == next.Config.Head() })
+		}
 		next.Started, next.Pending = true, false
 		st.Chains[st.chainIndex(id)] = next
 	}

@@ -3,6 +3,7 @@ package state
 import (
 	"fmt"
 	"maps"
+	"sync"
 	"testing"
 
 	"catena/chain"
@@ -22,6 +23,8 @@ type fleet struct {
 	t   testing.TB
 	st  *State
 	obs Observed
+	// copied counts the bytes that have arrived in the model.
+	copied int64
 }
 
 func diskID(n int) chain.StoreID { return chain.StoreID{0: byte(n >> 8), 1: byte(n), 15: 1} }
@@ -30,8 +33,22 @@ func fleetStore(n int) NewStore {
 	return NewStore{ID: diskID(n), Domain: [4]string{2: fmt.Sprint("h", n/disksPerHost), 3: fmt.Sprint("d", n)}, Incarnation: 1}
 }
 
+// builtFleets caches the results of buildFleet by their names.
+var builtFleets sync.Map
+
 // newFleet returns a cluster that is 70 % full, with the chains that the planner creates. With a code, all large objects are coded.
 func newFleet(t testing.TB, disks int, code chain.Code) *fleet {
+	built, ok := builtFleets.Load(fleetName(disks, code))
+	if !ok {
+		built = buildFleet(t, disks, code)
+		builtFleets.Store(fleetName(disks, code), built)
+	}
+	f := built.(*fleet).clone()
+	f.t = t
+	return f
+}
+
+func buildFleet(t testing.TB, disks int, code chain.Code) *fleet {
 	f := &fleet{t: t, st: &State{}, obs: Observed{
 		Now: 1e15, Limits: DefaultLimits(), Stores: map[chain.StoreID]Health{},
 		Estimates: map[chain.ChainID]int64{}, Held: map[chain.StoreID]map[chain.ChainID]int64{},
@@ -55,6 +72,7 @@ func newFleet(t testing.TB, disks int, code chain.Code) *fleet {
 		}
 	}
 	f.obs.Sizes = maps.Clone(f.obs.Estimates)
+	f.runWhile(func(c *Chain) bool { return len(c.Config.Syncing) > 0 })
 	return f
 }
 
@@ -83,4 +101,14 @@ func (f *fleet) write(id chain.StoreID, c chain.ChainID, bytes int64) {
 	h.Free, h.Used = h.Free-bytes, h.Used+bytes
 	f.obs.Stores[id] = h
 	f.obs.Held[id][c] += bytes
+}
+
+func (f *fleet) clone() *fleet {
+	c := &fleet{t: f.t, st: f.st.Clone(), obs: f.obs}
+	c.obs.Stores, c.obs.Held = maps.Clone(f.obs.Stores), maps.Clone(f.obs.Held)
+	c.obs.Sizes, c.obs.Estimates = maps.Clone(f.obs.Sizes), maps.Clone(f.obs.Estimates)
+	for id, held := range f.obs.Held {
+		c.obs.Held[id] = maps.Clone(held)
+	}
+	return c
 }

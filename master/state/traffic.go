@@ -43,11 +43,12 @@ type traffic struct {
 
 func newTraffic(st *State, obs *Observed) traffic {
 	t := traffic{replicas: map[chain.StoreID]int64{}, ends: map[chain.StoreID]int64{}, isSteady: true}
-	for _, c := range st.Chains {
-		cfg, load := &c.Config, obs.Tablets[c.Config.Chain]
-		if !load.IsBusy() || obs.hasMemberDown(st, c) { // its last load may never be replaced
+	for id, load := range obs.Tablets {
+		c := st.Chain(id)
+		if !load.IsBusy() || c == nil || obs.hasMemberDown(st, c) { // its last load may never be replaced
 			continue
 		}
+		cfg := &c.Config
 		t.isSteady = t.isSteady && load.Current && c.Leaver.Store.IsZero()
 		t.ends[cfg.Head().Store] += load.Writes
 		t.ends[cfg.Tail().Store] += load.Reads
@@ -76,29 +77,32 @@ func (t *traffic) noteMove(m move, rate int64) {
 }
 
 // gap returns by how much the source of a move is busier than its target.
-func (t *traffic) gap(m move) int64 { return t.replicas[m.from.ID] - t.replicas[m.to.ID] }
+func (t *traffic) gap(from, to *storeView) int64 { return t.replicas[from.ID] - t.replicas[to.ID] }
+
+// relieves reports whether two stores differ enough for a replica of a busy tablet to move.
+func (p *planner) relieves(c *chainView, from, to *storeView) bool {
+	rate := p.obs.replicaRate(c.Chain)
+	return rate > 0 && p.traffic.isSteady && p.traffic.gap(from, to) >= max(int64(hysteresis*float64(rate)), p.traffic.replicas[from.ID]/4)
+}
 
 // whyRelieve is the rule for moving a replica of a busy tablet to a store with fewer requests.
-func (p *planner) whyRelieve(c *Chain, m move) string {
-	rate := p.obs.replicaRate(c)
-	if rate == 0 || !p.traffic.isSteady || p.traffic.gap(m) < max(int64(hysteresis*float64(rate)), p.traffic.replicas[m.from.ID]/4) {
-		return ""
-	}
-	if m.classGain(c) < 0 || m.spreadGain < 0 || !p.allowsOptionalMove(c, m) {
+func (p *planner) whyRelieve(c *chainView, m *move) string {
+	if !p.relieves(c, m.from, m.to) || m.classGain(c) < 0 || m.spreadGain < 0 || !p.allowsOptionalMove(c, m) {
 		return ""
 	}
 	return "is busier than others"
 }
 
 // worsensTraffic reports whether a move would spread the requests less evenly.
-func (p *planner) worsensTraffic(c *Chain, m move) bool {
-	rate := p.obs.replicaRate(c)
-	return rate > 0 && p.traffic.gap(m) < rate
+func (p *planner) worsensTraffic(c *chainView, m *move) bool {
+	rate := p.obs.replicaRate(c.Chain)
+	return rate > 0 && p.traffic.gap(m.from, m.to) < rate
 }
 
 // planRotation makes the tail of at most one busy tablet its head.
-func (p *planner) planRotation(chains []*Chain) {
-	for _, c := range chains {
+func (p *planner) planRotation(chains []*chainView) {
+	for _, v := range chains {
+		c := v.Chain
 		if p.traffic.isSteady && p.obs.replicaRate(c) > 0 && !p.changed[c.Config.Chain] && p.st.hasSoundMembers(c) && p.gainsByRotation(c) {
 			p.change(c, ChangeChain{Kind: ChangeRotate, Replicas: []chain.ReplicaID{c.Config.Tail()}, Choice: true, Reason: "it spreads busy heads and tails"})
 			return

@@ -3,32 +3,39 @@ package state
 import (
 	"cmp"
 	"math"
-	"slices"
 
 	"catena/chain"
 )
 
-// usage measures how full the stores are, relative to their capacities. Small tablets, large tablets and data chains are measured
+// usage measures how full a store is when the moves in progress have ended, relative to its capacity.
+// Small tablets, large tablets and data chains are measured
 // separately. Otherwise many small tablets would move to make up for one large chain, and one store would serve them all.
 //
 // Invariant: a move for balance lowers the sum of weight²/capacity of its kind, and data chains do not affect the sum of the index
 // chains. So these moves end unless the chains grow.
 type usage struct {
-	sizes map[chain.ChainID]int64
-	// capacity is the store's share of its disk.
-	capacity           map[chain.StoreID]int64
-	small, large, data kindUsage
-	// largeFrom is the size of the smallest large tablet.
-	largeFrom int64
+	// capacity is the store's share of its disk; 0 unless it is up.
+	capacity int64
+	// bytes and replicas count members and joiners, but not the leavers of moves.
+	bytes, replicas [weightKinds]int64
 }
 
-// kindUsage is the usage by the chains of one kind.
-type kindUsage struct {
-	// base is added to the size of each chain to allow for growth. Empty chains are therefore spread by count.
-	base int64
-	// bytes and replicas count members and joiners, but not the leavers of moves.
-	bytes, replicas map[chain.StoreID]int64
+// The kinds of chains that are balanced separately.
+const (
+	smallTablets = iota
+	largeTablets
+	dataChains
+	weightKinds
+)
+
+// weight is what a replica of a chain adds to the usage of its store.
+type weight struct {
+	kind int
+	// base is the same for all chains of a kind, and allows for growth. Empty chains are therefore spread by count.
+	size, base int64
 }
+
+func (w *weight) total() float64 { return float64(w.size + w.base) }
 
 const (
 	// minIndexBase is large, because even a small tablet receives all the requests for its buckets.
@@ -36,89 +43,72 @@ const (
 	minDataBase  = 1 << 20
 )
 
-func newUsage(st *State, obs *Observed) usage {
-	sizes := obs.Weights
-	if sizes == nil {
-		sizes = obs.Estimates
+func (p *planner) measureUsage() {
+	var dataBytes, dataCount int64
+	for i := range p.chains {
+		c := &p.chains[i]
+		if c.weight.size = c.estimate; p.obs.Weights != nil {
+			c.weight.size = finalSize(p.obs.Weights, c)
+		}
+		if c.Config.Kind.HasChunks() {
+			dataBytes, dataCount = dataBytes+c.weight.size, dataCount+1
+		}
 	}
-	u := usage{
-		sizes: sizes, capacity: capacities(st, obs),
-		small: newKindUsage(minIndexBase), large: newKindUsage(0), largeFrom: cmp.Or(obs.Limits.SplitBytes/4, minIndexBase),
-		data: newKindUsage(max(meanDataSize(st, sizes)/8, minDataBase)),
-	}
-	for _, c := range st.Chains {
-		for _, r := range slices.Concat(c.Config.Serving, c.Config.Syncing) {
-			if r.Store != c.Leaver.Store {
-				u.add(c, r.Store, 1)
+	dataBase, largeFrom := max(dataBytes/max(dataCount, 1)/8, minDataBase), cmp.Or(p.obs.Limits.SplitBytes/4, minIndexBase)
+	for i := range p.chains {
+		c, w := &p.chains[i], &p.chains[i].weight
+		switch {
+		case c.Config.Kind != chain.KindIndex:
+			w.kind, w.base = dataChains, dataBase
+		case w.size >= largeFrom:
+			w.kind = largeTablets
+		default:
+			w.kind, w.base = smallTablets, minIndexBase
+		}
+		for _, s := range c.stores {
+			if s.ID != c.Leaver.Store {
+				s.usage.add(w, 1)
 			}
 		}
 	}
-	return u
+	p.measureCapacities()
 }
 
-func newKindUsage(base int64) kindUsage {
-	return kindUsage{base: base, bytes: map[chain.StoreID]int64{}, replicas: map[chain.StoreID]int64{}}
-}
-
-func meanDataSize(st *State, sizes map[chain.ChainID]int64) int64 {
-	var sum, n int64
-	for _, c := range st.Chains {
-		if c.Config.Kind.HasChunks() {
-			sum, n = sum+sizes[c.Config.Chain], n+1
-		}
-	}
-	return sum / max(n, 1)
-}
-
-// capacities returns the space that each store that is up can fill. Stores on one disk report the same free space, and get equal shares.
-func capacities(st *State, obs *Observed) map[chain.StoreID]int64 {
+// measureCapacities sets the space that each store that is up can fill. Stores on one disk report the same free space, and get equal shares.
+func (p *planner) measureCapacities() {
 	type disk struct{ free, used, stores int64 }
-	disks := map[[4]string]disk{}
-	up := slices.DeleteFunc(slices.Clone(st.Stores), func(s *Store) bool { return !obs.up(st, s.ID) })
+	disks, up := make([]disk, len(p.load.domains)+1), p.storesWhere(func(s *storeView) bool { return s.isUp })
 	for _, s := range up {
-		h, d := obs.Stores[s.ID], disks[s.Domain]
-		disks[s.Domain] = disk{max(d.free, h.Free), d.used + h.Used, d.stores + int64(oneIf(s.Stays()))}
+		d := &disks[s.path[diskLevel]]
+		*d = disk{max(d.free, s.health.Free), d.used + s.health.Used, d.stores + int64(oneIf(s.Stays()))}
 	}
-	out := map[chain.StoreID]int64{}
 	for _, s := range up {
-		d := disks[s.Domain]
-		out[s.ID] = (d.free + d.used) / max(d.stores, 1)
+		d := disks[s.path[diskLevel]]
+		s.usage.capacity = (d.free + d.used) / max(d.stores, 1)
 	}
-	return out
-}
-
-func (u *usage) kindOf(c *Chain) *kindUsage {
-	switch {
-	case c.Config.Kind != chain.KindIndex:
-		return &u.data
-	case u.sizes[c.Config.Chain] >= u.largeFrom:
-		return &u.large
-	}
-	return &u.small
 }
 
 // add adds n replicas of a chain to a store; n is 1 or -1.
-func (u *usage) add(c *Chain, id chain.StoreID, n int64) {
-	k := u.kindOf(c)
-	k.bytes[id] += n * u.sizes[c.Config.Chain]
-	k.replicas[id] += n
+func (u *usage) add(w *weight, n int64) {
+	u.bytes[w.kind] += n * w.size
+	u.replicas[w.kind] += n
 }
 
-// fraction returns the weight of a store's chains of c's kind, plus extra bytes, relative to its capacity for them.
-func (u *usage) fraction(c *Chain, id chain.StoreID, extra float64) float64 {
-	k, capacity := u.kindOf(c), u.capacity[id]
-	if k == &u.data {
-		capacity -= u.small.bytes[id] + u.large.bytes[id]
+// fraction returns the weight of a store's chains of w's kind, plus extra bytes, relative to its capacity for them.
+func (u *usage) fraction(w *weight, extra float64) float64 {
+	return (float64(u.bytes[w.kind]+u.replicas[w.kind]*w.base) + extra) / u.capacityFor(w)
+}
+
+func (u *usage) capacityFor(w *weight) float64 {
+	capacity := u.capacity
+	if w.kind == dataChains {
+		capacity -= u.bytes[smallTablets] + u.bytes[largeTablets]
 	}
-	return (float64(k.bytes[id]+k.replicas[id]*k.base) + extra) / float64(max(capacity, minDataBase))
+	return float64(max(capacity, minDataBase))
 }
-
-func (u *usage) weight(c *Chain) float64 { return float64(u.sizes[c.Config.Chain] + u.kindOf(c).base) }
 
 // level returns how full a store would be with n more replicas of a chain, scaled to an integer for use in a cost.
-func (u *usage) level(c *Chain, id chain.StoreID, n float64) int {
-	return int(u.fraction(c, id, n*u.weight(c)) * (1 << 32))
-}
+func (u *usage) level(w *weight, n float64) int { return int(u.fraction(w, n*w.total()) * (1 << 32)) }
 
 // hysteresis is the smallest difference between two stores that causes a move, in multiples of the chain's weight. It keeps
 // growth and measurement errors from moving the replica back.
@@ -126,9 +116,16 @@ const hysteresis = 1.5
 
 // improvesBalance reports whether a move evens out the usage of two stores. They must differ by more than toleratedGap, and by
 // the hysteresis, half of which applies to each store.
-func (u *usage) improvesBalance(c *Chain, from, to chain.StoreID) bool {
-	margin, tolerance := hysteresis/2*u.weight(c), u.toleratedGap(u.kindOf(c), from, to)
-	return u.fraction(c, from, -margin) >= u.fraction(c, to, margin) && u.fraction(c, from, -tolerance) > u.fraction(c, to, 0)
+func improvesBalance(w *weight, from, to *usage) bool {
+	margin := hysteresis / 2 * w.total()
+	return from.fraction(w, -margin) >= to.fraction(w, margin) && from.fraction(w, -toleratedGap(w.kind, from, to)) > to.fraction(w, 0)
+}
+
+// fullestTarget returns a fraction above which improvesBalance accepts no target of at most this capacity.
+func (u *usage) fullestTarget(w *weight, capacity float64) float64 {
+	const rounding = 1e-12
+	margin := hysteresis / 2 * w.total()
+	return min(u.fraction(w, -margin)-margin/capacity+rounding, u.fraction(w, -toleratedGap(w.kind, u, &usage{})))
 }
 
 // toleratedGap returns the largest difference in bytes that causes no move: a tenth of the source's bytes or four standard
@@ -136,30 +133,23 @@ func (u *usage) improvesBalance(c *Chain, from, to chain.StoreID) bool {
 //
 // Chance does not explain the gap to a target with few data chains, such as a new store. The result is then capped at half
 // of the source's bytes, as it is for small tablets. Large tablets tolerate only the tenth.
-func (u *usage) toleratedGap(k *kindUsage, from, to chain.StoreID) float64 {
+func toleratedGap(kind int, from, to *usage) float64 {
 	const deviations = 4
-	bytes := float64(k.bytes[from])
+	bytes := float64(from.bytes[kind])
 	byChance := deviations * math.Sqrt(max(bytes, 0)*chain.MaxChunk)
 	switch {
-	case k == &u.large: // rows are too small to deviate by chance
+	case kind == largeTablets: // rows are too small to deviate by chance
 		byChance = 0
-	case k == &u.small || u.chainsPerByte(to) < u.chainsPerByte(from)*3/4:
+	case kind == smallTablets || to.chainsPerByte() < from.chainsPerByte()*3/4:
 		byChance = min(byChance, bytes/2)
 	}
 	return max(bytes/10, byChance)
 }
 
 // chainsPerByte returns the number of a store's data chains, relative to its capacity.
-func (u *usage) chainsPerByte(id chain.StoreID) float64 {
-	return float64(u.data.replicas[id]) / float64(max(u.capacity[id], minDataBase))
+func (u *usage) chainsPerByte() float64 {
+	return float64(u.replicas[dataChains]) / float64(max(u.capacity, minDataBase))
 }
 
-// bytes returns the size of the replicas that a store keeps.
-func (u *usage) bytes(id chain.StoreID) int64 {
-	return u.small.bytes[id] + u.large.bytes[id] + u.data.bytes[id]
-}
-
-// replicas returns the number of replicas that a store keeps.
-func (u *usage) replicas(id chain.StoreID) int {
-	return int(u.small.replicas[id] + u.large.replicas[id] + u.data.replicas[id])
-}
+// sumOfKinds returns the total of usage.bytes or usage.replicas.
+func sumOfKinds(n [weightKinds]int64) int64 { return n[smallTablets] + n[largeTablets] + n[dataChains] }

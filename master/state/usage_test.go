@@ -111,7 +111,10 @@ func TestStoresOnOneDiskShareItsCapacity(t *testing.T) {
 	obs := s.observed(nil)
 	s.round(nil, 100)
 	obs.Stores[sid(5)], obs.Stores[sid(6)] = Health{Alive: true, Free: 60, Used: 30}, Health{Alive: true, Free: 60, Used: 10}
-	got := capacities(s.st, &obs)
+	got := map[chain.StoreID]int64{}
+	for _, x := range newPlanner(s.st, obs).stores {
+		got[x.ID] = x.usage.capacity
+	}
 	require.Equal(t, []int64{100 * gib, 50, 50}, []int64{got[sid(4)], got[sid(5)], got[sid(6)]})
 }
 

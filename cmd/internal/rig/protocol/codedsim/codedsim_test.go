@@ -77,11 +77,13 @@ var mutants = map[string]struct {
 	"AwaitAcknowledged":    {11, "2+1-c1-r1"},
 	"PendingUntilComplete": {1, "2+1-c1-r1"},
 	"CompleteInEpoch":      {21, "2+1-c1-r2"},
+	"ReturnIsPending":      {1, "2+1-c1-r2"},
 	"OldMembersKeep":       {1, ""},
 	"OnePositionPerStore":  {1, ""},
 	"WitnessIsComplete":    {1, "2+1-c1-r1"},
 	"WitnessOfGeneration":  {49, "2+1-c1-r1"},
 	"WitnessFromRefusal":   {26, "2+1-c1-r1"},
+	"WitnessHasStayed":     {0, "2+1-c1-r2"},
 	"RebuildFromK":         {0, "2+1-c1-r2"},
 }
 

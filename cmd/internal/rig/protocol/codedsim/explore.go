@@ -13,6 +13,7 @@ import (
 // The explorer visits, breadth first, every state that a group can reach within a scope. These actions are possible:
 //
 //   - The masters rebuild a position whose store seems absent, if their planner agrees. Its old member keeps running.
+//   - The masters return a position to a former member, which counts as a rebuild.
 //   - The masters plan to mark a position as started, or commit that plan.
 //   - A member persists any newer configuration.
 //   - A writer begins with any map and any newer configurations from refusals. It opens or seals one shard.

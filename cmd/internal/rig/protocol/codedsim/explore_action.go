@@ -47,6 +47,7 @@ type verb uint8
 
 const (
 	verbRebuild verb = iota
+	verbReturn
 	verbPlanMark
 	verbCommitMark
 	verbLearn
@@ -86,8 +87,9 @@ func (x *explorer) try(w *world, a address, op diskOp) (ok bool) {
 func (x *explorer) successors(w world, visit visitor) {
 	l := x.logs[w.log]
 	for i, c := range l.st.Chains {
-		if len(l.members) < x.Code.Width()+x.Rebuilds && (i == 0 || l.st.Chains[i-1].Config.Head().Incarnation > 1) {
-			x.rebuild(w, i, visit)
+		if int(c.Config.Shard.Generation) < x.Rebuilds && (i == 0 || len(l.st.Chains[i-1].Former) > 0) {
+			x.rebuild(w, verbRebuild, i, visit)
+			x.rebuild(w, verbReturn, i, visit)
 		}
 		if c.Pending {
 			x.planMark(w, i, visit)
@@ -111,17 +113,19 @@ func (x *explorer) successors(w world, visit visitor) {
 	}
 }
 
-func (x *explorer) rebuild(w world, position int, visit visitor) {
-	next := x.afterRebuild(w.log, position)
+func (x *explorer) rebuild(w world, v verb, position int, visit visitor) {
+	next := x.afterRebuild(v, w.log, position)
 	if next == w.log {
 		return
 	}
-	members := x.logs[next].members
-	w.log, w.disks[len(members)-1], w.passes[position] = next, x.emptyDisk(members[len(members)-1]), pass{}
+	if members := x.logs[next].members; len(members) > len(x.logs[w.log].members) {
+		w.disks[len(members)-1] = x.emptyDisk(members[len(members)-1])
+	}
+	w.log, w.passes[position] = next, pass{}
 	for i, p := range w.passes {
 		w.passes[i] = pass{audited: p.audited}
 	}
-	visit(w, action{verb: verbRebuild, on: position})
+	visit(w, action{verb: v, on: position})
 }
 
 func (x *explorer) planMark(w world, position int, visit visitor) {
@@ -233,6 +237,8 @@ func (x *explorer) describe(after *world, a action) string {
 	switch a.verb {
 	case verbRebuild:
 		return fmt.Sprintf("the masters rebuild position %d", a.on)
+	case verbReturn:
+		return fmt.Sprintf("the masters return position %d to a former member", a.on)
 	case verbPlanMark:
 		return fmt.Sprintf("the masters plan to mark position %d as started", a.on)
 	case verbCommitMark:

@@ -140,15 +140,20 @@ func (c *catalog) once(op logOp, run func(*masterLog) uint16) uint16 {
 	return result
 }
 
-// afterRebuild returns the log after the store of a position has been absent for long. It is unchanged if the planner waits.
-func (c *catalog) afterRebuild(log uint16, position int) uint16 {
-	return c.once(logOp{verb: verbRebuild, log: log, position: position}, func(l *masterLog) uint16 {
+// afterRebuild returns the log after the store of a position has been absent for long. With verbRebuild, the stores of its former
+// members are absent too. With verbReturn, one of these members takes over. The log is unchanged if the planner does not do that.
+func (c *catalog) afterRebuild(v verb, log uint16, position int) uint16 {
+	return c.once(logOp{verb: v, log: log, position: position}, func(l *masterLog) uint16 {
+		own := l.st.Chains[position]
 		obs := state.Observed{Now: chain.Instant(3600 * chain.Second), Stores: map[chain.StoreID]state.Health{}, Limits: state.DefaultLimits()}
+		obs.Estimates = map[chain.ChainID]int64{own.Config.Chain: 1}
 		for _, s := range l.st.Stores {
-			obs.Stores[s.ID] = state.Health{Alive: !l.st.Chains[position].HasMember(s.ID)}
+			isUsed := slices.ContainsFunc(l.st.Siblings(own), func(o *state.Chain) bool { return o.HasMember(s.ID) })
+			isKnown := slices.ContainsFunc(l.st.Chains, func(o *state.Chain) bool { return o.KnowsStore(s.ID) })
+			obs.Stores[s.ID] = state.Health{Alive: isUsed || v == verbRebuild && !isKnown || v == verbReturn && own.KnowsStore(s.ID) && !own.HasMember(s.ID)}
 		}
 		for _, cmd := range state.Next(l.st, obs) {
-			if st := l.st.Clone(); cmd.Change != nil && cmd.Change.Kind == state.ChangeRebuild && apply(st, cmd) == nil {
+			if st, ch := l.st.Clone(), cmd.Change; ch != nil && ch.Kind == state.ChangeRebuild && ch.Chain == own.Config.Chain && apply(st, cmd) == nil {
 				return c.addLog(st, l)
 			}
 		}

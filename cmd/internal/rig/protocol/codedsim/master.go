@@ -57,6 +57,15 @@ func positionsOf(m *chain.Map) []chain.Config {
 	return all
 }
 
+// estimates returns a size for each position. No store reports what it holds, so an old member that returns always takes its position back.
+func estimates(st *state.State) map[chain.ChainID]int64 {
+	sizes := map[chain.ChainID]int64{}
+	for _, c := range st.Chains {
+		sizes[c.Config.Chain] = 1
+	}
+	return sizes
+}
+
 // heartbeat is a store's report on its members.
 type heartbeat struct {
 	number  uint64
@@ -112,7 +121,7 @@ func (m *master) installedOn(a address) installed {
 func (m *master) observe() state.Observed {
 	now := m.sim.w.Now()
 	obs := state.Observed{
-		Now: chain.Instant(now), Reports: m.reports, Offers: m.offers, Limits: state.DefaultLimits(),
+		Now: chain.Instant(now), Reports: m.reports, Offers: m.offers, Limits: state.DefaultLimits(), Estimates: estimates(m.st),
 		Stores: map[chain.StoreID]state.Health{}, Sizes: map[chain.ChainID]int64{}, LackChunks: map[chain.ChainID]bool{},
 	}
 	obs.Limits.ReplaceAfter, obs.Limits.Patience = replaceAfter, replaceAfter
@@ -180,6 +189,8 @@ func (m *master) commit(cmds ...state.Command) {
 		switch c := cmd.Change; {
 		case cmd.Discard != nil:
 			s.checkDiscard(cmd.Discard.Chain)
+		case c != nil && c.Kind == state.ChangeRebuild && c.Replicas[0].Incarnation < m.st.Chain(c.Chain).Next-1:
+			s.counts.Returns++
 		case c != nil && c.Kind == state.ChangeRebuild:
 			s.counts.Rebuilds++
 		case c != nil && c.Kind == state.ChangePromote:

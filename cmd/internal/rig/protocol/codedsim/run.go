@@ -29,7 +29,7 @@ type Options struct {
 
 // Counts shows what a run has exercised. Gone counts the reads that have proved a removal, and Restored the decoded shards.
 type Counts struct {
-	Written, Cloned, Removed, Read, Gone, Restored, Rebuilds, Moves, Crashes, Losses int
+	Written, Cloned, Removed, Read, Gone, Restored, Rebuilds, Returns, Moves, Crashes, Losses int
 }
 
 // Result is the result of a run.

@@ -1,0 +1,132 @@
+package state
+
+import (
+	"slices"
+	"testing"
+
+	"catena/chain"
+
+	"github.com/stretchr/testify/require"
+)
+
+// replacedChain returns a fleet with a chain of this kind whose head was away for too long, and is back. other is being filled in its place.
+func replacedChain(t *testing.T, kind chain.Kind, level uint32) (f *fleet, id chain.ChainID, old, other chain.ReplicaID) {
+	f = newFleet(t, 48, layouts[oneIf(kind == chain.KindCoded)])
+	f.st.Feature, f.obs.Limits.Rebalance = level, false
+	c := f.st.chainsWhere(func(c *Chain) bool { return c.Config.Kind == kind })[0]
+	id, old = c.Config.Chain, c.Config.Head()
+	f.setAlive(false, old.Store)
+	f.obs.Now = f.obs.Now.Add(f.obs.Limits.ReplaceAfter)
+	f.settle()
+	f.setAlive(true, old.Store)
+	other = f.newest(id)
+	require.False(t, c.Config.Member(other))
+	return f, id, old, other
+}
+
+func (f *fleet) newest(id chain.ChainID) chain.ReplicaID {
+	cfg := &f.st.Chain(id).Config
+	return slices.Concat(cfg.Syncing, []chain.ReplicaID{cfg.Tail()})[0]
+}
+
+func TestTheReplicaWithLessLeftToCopyWins(t *testing.T) {
+	for _, kind := range []chain.Kind{chain.KindIndex, chain.KindData, chain.KindCoded} {
+		for _, x := range []struct {
+			oldHas, otherHas int64 // in percent
+			returns          bool
+		}{{99, 10, true}, {99, 80, kind != chain.KindIndex}, {50, 60, false}} {
+			f, id, old, other := replacedChain(t, kind, chain.FeatureRepair)
+			size := f.obs.Estimates[id]
+			f.obs.Held[old.Store][id], f.obs.Held[other.Store][id] = size/100*x.oldHas, size/100*x.otherHas
+			f.settle()
+			require.Equal(t, x.returns, f.newest(id) == old, "%s %+v", kind, x)
+			f.obs.Held[other.Store][id] = size - 1
+			f.settle()
+			require.Equal(t, x.returns, f.newest(id) == old, "a late measurement changes nothing: %s %+v", kind, x)
+		}
+	}
+}
+
+func TestAnUnfitStoreDoesNotTakeItsPlaceBack(t *testing.T) {
+	for name, spoil := range map[string]func(*fleet, chain.StoreID, *Health){
+		"full":     func(_ *fleet, _ chain.StoreID, h *Health) { h.Full, h.Free = true, 0 },
+		"flapping": func(_ *fleet, _ chain.StoreID, h *Health) { h.Flaps = 2 },
+		"drained": func(f *fleet, id chain.StoreID, _ *Health) {
+			f.execute(Command{Intent: &SetIntent{Stores: []chain.StoreID{id}, Intent: chain.IntentDrain}})
+		},
+		"I/O error": func(f *fleet, id chain.StoreID, _ *Health) {
+			f.execute(Command{SetStore: &SetStoreState{ID: id, Expect: chain.StoreFailed, State: chain.StoreFailed, Broken: true}})
+		},
+	} {
+		for _, kind := range []chain.Kind{chain.KindData, chain.KindCoded} {
+			f, id, old, other := replacedChain(t, kind, chain.FeatureRepair)
+			h := f.obs.Stores[old.Store]
+			spoil(f, old.Store, &h)
+			f.obs.Stores[old.Store] = h
+			f.settle()
+			require.Equal(t, other, f.newest(id), "%s: %s", kind, name)
+		}
+	}
+}
+
+func TestAnEvictedMemberDoesNotInterruptTheJoiner(t *testing.T) {
+	f, id, old, other := replacedChain(t, chain.KindData, chain.FeatureRepair)
+	for _, f.obs.Evictions = range [][]Eviction{{{Chain: id, Store: old.Store, At: f.obs.Now}}, nil} {
+		f.obs.Now = f.obs.Now.Add(f.obs.Limits.ReplaceAfter * 3 / 2)
+		f.settle()
+		require.Equal(t, other, f.newest(id))
+	}
+}
+
+func TestAnUnfinishedCopyDoesNotEndTheNextWait(t *testing.T) {
+	f, id, old, _ := replacedChain(t, chain.KindData, chain.FeatureRepair)
+	f.repair()
+	f.setAlive(false, old.Store)
+	f.settle()
+	require.Empty(t, f.st.Chain(id).Config.Syncing)
+}
+
+func TestAPositionDoesNotReturnToLostOrDamagedShards(t *testing.T) {
+	for _, kind := range []chain.ReportKind{chain.ReportDiverged, chain.ReportDamaged} {
+		f := newFleet(t, 48, chain.DefaultCode)
+		id := f.st.Groups(chain.DefaultCode)[0].Config.Chain
+		old := f.newest(id)
+		f.obs.Reports = []chain.Report{{Kind: kind, Chain: id, Epoch: f.st.Chain(id).Config.Epoch, From: old, Replica: old}}
+		for range 3 {
+			f.execute(Next(f.st, f.obs)...)
+		}
+		f.settle() // without the report, as after a restart of the masters
+		require.NotEqual(t, old, f.newest(id))
+	}
+}
+
+func TestOlderLevelsKeepTheirRulesForGroups(t *testing.T) {
+	f, id, old, other := replacedChain(t, chain.KindCoded, chain.FeatureRepair-1)
+	f.settle()
+	c := f.st.Chain(id)
+	require.Equal(t, other, c.Config.Head())
+	require.Empty(t, c.Unfilled)
+	require.Error(t, f.st.change(&ChangeChain{Chain: id, Expect: c.Config.Epoch, Kind: ChangeRebuild, Replicas: []chain.ReplicaID{old}}))
+	require.Equal(t, 256, f.st.groupsFor(chain.DefaultCode, 600))
+}
+
+// checkShortcuts verifies that the planner misses nothing by skipping steady chains, and the stores that are not on a shortlist.
+func (s *sim) checkShortcuts(reports []chain.Report) {
+	p := newPlanner(s.st, s.observed(reports))
+	for i := range p.chains {
+		if c := p.chains[i].Chain; p.chains[i].isSteady {
+			require.Nil(s.t, p.repair(c))
+			require.Empty(s.t, p.waitReason(c))
+		}
+	}
+	needed, optional := p.moveRules()
+	t := p.newTargets(p.usableStores())
+	for _, rule := range append(needed, optional...) {
+		all := moveRule{func(t *targets, _ *chainView, _ *move) []*storeView { return t.all }, rule.why}
+		for _, c := range p.movableChains() {
+			if want, got := p.bestMove(c, t, all, false), p.bestMove(c, t, rule, false); want.from != got.from || want.to != got.to {
+				require.Fail(s.t, "a shortlist lacks the best target", "chain %d: %s\n%s", c.Config.Chain, want.reason, dump(s.st))
+			}
+		}
+	}
+}

@@ -1,0 +1,91 @@
+package state
+
+import (
+	"math"
+
+	"catena/chain"
+)
+
+// A store fills, and is the source of, a limited number of joiners at a time. The limits count only joiners that are at least as urgent as the
+// new one. So an urgent copy never waits for a slot of a long move, and no work is thrown away: the store divides its time between them.
+
+// rank orders copies. The lowest is the most urgent.
+type rank int
+
+const moveRank rank = math.MaxInt
+
+// repairRank returns the rank of a chain that lacks a member: the fewest members first, and tablets before data chains.
+func repairRank(c *Chain) rank {
+	return rank(2*len(c.Config.Serving) + oneIf(c.Config.Kind != chain.KindIndex))
+}
+
+// copies are the copies in which a store takes part, including planned ones.
+type copies struct {
+	// in has the joiners that take a slot on the store, and out those that it fills.
+	in, out []rank
+	// backlog is the number of bytes that the store has yet to read and write. It includes the reads for repairs that have not begun.
+	backlog int64
+}
+
+const (
+	// backlogUnit is about two minutes of a hard disk. Smaller differences between backlogs do not affect placement.
+	backlogUnit = 16 << 30
+	// maxCatchUp is the most that a returning member may lack to join without a slot. A turn would take longer than its copy.
+	maxCatchUp = 64 << 20
+)
+
+// countUpTo returns how many of the copies are at least as urgent as r.
+func countUpTo(all []rank, r rank) (n int) {
+	for _, o := range all {
+		n += oneIf(o <= r)
+	}
+	return n
+}
+
+func (p *planner) isBusyTarget(s *storeView, r rank) bool {
+	return countUpTo(s.copies.in, r) >= p.obs.Limits.JoinsPerTarget
+}
+
+func (p *planner) isBusySource(s *storeView, r rank) bool {
+	return countUpTo(s.copies.out, r) >= p.obs.Limits.JoinsPerSource
+}
+
+// needsSlot reports whether the limits apply to a joiner. All chains of a full store may have one at once, because removals
+// free its space only in those.
+func (p *planner) needsSlot(c *chainView, joiner chain.ReplicaID, r rank) bool {
+	catchesUp := r != moveRank && c.wasFilled(joiner) && p.leftToCopy(c, joiner) <= maxCatchUp
+	return !catchesUp && !p.store(joiner.Store).health.Full
+}
+
+// countCopies counts the copies in progress, and the reads of those that are due.
+func (p *planner) countCopies() {
+	for _, c := range p.unsteady {
+		switch cfg := &c.Config; {
+		case c.needsDecoding():
+			left := c.estimate
+			if c.IsRebuilding() {
+				left = p.leftToDecode(c)
+			}
+			for i := range c.group {
+				c.group[i].stores[0].copies.backlog += left
+			}
+		case len(cfg.Syncing) > 0:
+			p.countJoiner(c, cfg.Syncing[0], len(cfg.Serving) >= p.wanted(c.Chain) && len(p.complaints[cfg.Chain]) == 0)
+			c.tail().copies.backlog += p.leftToCopy(c, cfg.Syncing[0])
+		case len(cfg.Serving) < int(cfg.Factor):
+			c.tail().copies.backlog += c.estimate
+		}
+	}
+}
+
+// countJoiner takes a joiner's slots, and adds it to the backlog of its store.
+func (p *planner) countJoiner(c *chainView, joiner chain.ReplicaID, isMove bool) {
+	to, from, r := &p.store(joiner.Store).copies, &c.tail().copies, repairRank(c.Chain)
+	if isMove {
+		r = moveRank
+	}
+	if p.needsSlot(c, joiner, r) {
+		to.in, from.out = append(to.in, r), append(from.out, r)
+	}
+	to.backlog += p.leftToCopy(c, joiner)
+}
