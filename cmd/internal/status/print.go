@@ -65,7 +65,7 @@ func printSections(b *strings.Builder, st admin.Status, all bool) {
 func printFactor(b *strings.Builder, st admin.Status) {
 	if n := liveStores(st); st.Factor == 1 && n > 1 {
 		b.WriteString("EACH OBJECT HAS ONLY ONE COPY: the loss of a disk loses its objects.")
-		if st.FactorGrowth == "" || st.StorageHosts < 3 { // otherwise the command would ignore what the growth waits for
+		if st.FactorGrowth == "" || st.StorageHosts < 2 { // otherwise the command would cancel the growth, or ignore a lack of space
 			fmt.Fprintf(b, " `catena factor %d` creates more copies", min(n, 3))
 		}
 		b.WriteByte('\n')
