@@ -22,7 +22,7 @@ func nodeMaintainCommand(env cli.Env) *cobra.Command {
 			"maintenance count as stopped. If so, the masters replace neither its copies nor its voters for the given time, and you\n" +
 			"can stop it. If not, the command changes nothing, says why, and exits with 4.\n\n" +
 			"The maintenance outlasts restarts of the host. Run the command again to change its length. Copies that are lost on\n" +
-			"other hosts are replaced as usual, and a chain that accepts no writes does not wait for the maintenance.\n\n" +
+			"other hosts are replaced as usual, and a chain that accepts no writes waits only as long as a copy would take.\n\n" +
 			"HOST is a host from `catena node list`, or the id of one of its nodes." + cli.AdminHelp,
 		Example: "  catena node maintain h2 --for 2h && ssh h2 reboot\n  catena node maintain h2 --end",
 	}
