@@ -112,7 +112,7 @@ type Shard struct {
 	Code Code `json:"code"`
 	// Number is the index of the shard that this position stores. The first K are data shards.
 	Number uint8 `json:"number"`
-	// Generation is the same at all positions. It grows whenever one of them restarts empty.
+	// Generation is the same at all positions. It grows whenever one of them is rebuilt.
 	Generation uint64 `json:"generation"`
 }
 
