@@ -159,7 +159,7 @@ func TestASlowSubscriberDelaysNoOther(t *testing.T) {
 	})
 }
 
-func TestAnAbsentStoreGetsNoJoinersAtOnce(t *testing.T) {
+func TestAFlappingStoreGetsNoJoinersAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		w.start()
@@ -182,10 +182,17 @@ func TestAnAbsentStoreGetsNoJoinersAtOnce(t *testing.T) {
 		require.NotContains(t, w.members(1), storeID(3))
 		require.Equal(t, chain.StoreFailed, w.srv.newest().Store(storeID(3)).State)
 		require.False(t, w.srv.newest().Store(storeID(3)).Broken)
-		// After a loss a store must be back for a while before it gets joiners.
-		for i := range 12 {
+		for range 3 {
 			beat(1, 2, 3)
-			if i == 3 {
+			time.Sleep(time.Second)
+		}
+		require.Contains(t, w.members(1), storeID(3), "one loss is a reboot")
+		w.srv.StoreMissing(storeID(3), "silent")
+		time.Sleep(time.Second)
+		// After another loss a store must be back for a while before it gets joiners.
+		for i := range 15 {
+			beat(1, 2, 3)
+			if i == 8 {
 				require.Len(t, w.members(1), 2)
 			}
 			time.Sleep(time.Second)
