@@ -3,7 +3,6 @@ package clustersim
 import (
 	"bytes"
 	"log/slog"
-	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -95,8 +94,8 @@ func TestAnUndialableLeaderGivesWay(t *testing.T) {
 	})
 }
 
-// Regression: after the restart of another host, the leader behind a firewall remained leader. It may stay in chains that have only one
-// other member. These wait for the network, and the status must say so.
+// Regression: after the restart of another host, the leader behind a firewall remained leader. Chains that were left with it and one
+// other member stalled until the network healed.
 func TestAnUndialableLeaderGivesWayAfterARestart(t *testing.T) {
 	longtest.Skip(t)
 	longtest.SkipRace(t)
@@ -115,12 +114,8 @@ func TestAnUndialableLeaderGivesWayAfterARestart(t *testing.T) {
 				st, err := p.Operator.Status(f.within(time.Second))
 				require.NoError(f.t, err)
 				require.Len(f.t, st.Below, st.Chains, "no chain can have all three hosts")
-				for _, c := range st.Below {
-					hasOld := slices.ContainsFunc(c.Config.Serving, func(r chain.ReplicaID) bool { return f.MachineOf(r.Store) == leader })
-					if c.Config.Kind == chain.KindIndex {
-						require.Equal(f.t, hasOld, c.Partitioned, "chain %d: %s", c.Config.Chain, c.Next)
-					}
-				}
+				require.Zero(f.t, st.Unwritable)
+				require.Less(f.t, f.timeToServe(p), failoverWithin)
 				f.Net.Heal()
 				f.check(p)
 			})
