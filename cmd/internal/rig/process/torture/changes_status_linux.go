@@ -67,6 +67,9 @@ func checkStoreCounts(st *admin.Status, n replicas.Census) error {
 // auditRepair audits the status while a host is lost, during the repair, and as soon as the status claims full redundancy.
 func (c *change) auditRepair(ctx context.Context) error {
 	c.logf("%s (%s):", c.name, c.victim.Name)
+	if err := c.capRepairs(ctx, c.Data/64); err != nil {
+		return err
+	}
 	if err := c.loseHost(ctx); err != nil {
 		return err
 	}
@@ -99,6 +102,9 @@ func (c *change) auditRepair(ctx context.Context) error {
 // The users pause only for the audits, so the joiners have received new chunks beside the old ones.
 func (c *change) auditRepairUnderLoad(ctx context.Context) error {
 	c.logf("%s (%s):", c.name, c.victim.Name)
+	if err := c.capRepairs(ctx, c.Data/64); err != nil {
+		return err
+	}
 	c.hadLoad = true
 	return c.withUsers(ctx, []load.Gateway{c.gateway.Gateway()}, steadyBody, func(u *users) error {
 		harness.Sleep(ctx, restPeriod)

@@ -72,3 +72,9 @@ func (t *trial) store(ctx context.Context, bytes int64) error {
 	}
 	return t.awaitCoded(ctx, l.Objects(chain.MinCoded))
 }
+
+// capRepairs makes repairs slow enough to be observed or interrupted on any machine.
+func (t *trial) capRepairs(ctx context.Context, bytesPerSecond int64) error {
+	_, err := t.firstGateway().Run(ctx, "repair", "set", "--cap", fmt.Sprint(max(bytesPerSecond>>20, 1), "MiB"))
+	return err
+}

@@ -47,6 +47,9 @@ const aimEvery = 30 * time.Millisecond
 
 // repairWithKills replaces the lost disks, and kills processes until all shards are rebuilt and the given objects are converted.
 func (l *shardLoss) repairWithKills(ctx context.Context, replicated []load.Object) error {
+	if err := l.capRepairs(ctx, l.Data/8); err != nil {
+		return err
+	}
 	if err := l.replace(ctx, l.lost...); err != nil {
 		return err
 	}
