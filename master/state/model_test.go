@@ -317,6 +317,31 @@ func TestMaintenanceHoldsOffAllCopies(t *testing.T) {
 	}
 }
 
+func TestMaintenanceExtendsThePatienceOfLargeChains(t *testing.T) {
+	f := newFleet(t, 48, chain.Code{})
+	for kind, waits := range map[chain.Kind]bool{chain.KindData: true, chain.KindIndex: false} {
+		f := f.clone()
+		c := f.st.chainsWhere(func(c *Chain) bool { return c.Config.Kind == kind })[0]
+		for _, r := range c.Config.Serving[1:] {
+			f.obs.Stores[r.Store] = Health{Since: f.obs.Now, MaintenanceLeft: chain.Second}
+		}
+		f.copyFor(time.Hour)
+		f.settle()
+		require.Equal(t, waits, len(f.st.Chain(c.Config.Chain).Config.Serving) == 3, kind)
+	}
+}
+
+func TestTheWeakestGroupIsRebuiltFirst(t *testing.T) {
+	f := newFleet(t, 120, chain.DefaultCode)
+	groups := f.st.allGroups()
+	for _, c := range groups[len(groups)-1][:2] {
+		f.breakDisk(f.st.storeIndex(c.Config.Head().Store))
+	}
+	p := plan(f.st, f.obs)
+	first := p.cmds[slices.IndexFunc(p.cmds, func(c Command) bool { return c.Change != nil && c.Change.Kind == ChangeRebuild })]
+	require.Equal(t, 4, p.completeSiblings(f.st.Chain(first.Change.Chain)))
+}
+
 func TestUrgentCopiesDoNotWaitForSlots(t *testing.T) {
 	for name, occupy := range map[string]func(*fleet){"moves": (*fleet).drainHost, "repairs": func(f *fleet) { f.breakDisk(0) }} {
 		f := newFleet(t, 120, chain.Code{})

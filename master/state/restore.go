@@ -213,11 +213,27 @@ func (f *Findings) isComplete(c *chain.Config) bool {
 	switch {
 	case slices.ContainsFunc(c.Siblings(), isNewer):
 		return false
-	case f.newest.Started[c.Chain] && (inMap.Shard.Generation == c.Shard.Generation || inMap.Member(c.Head())):
+	case f.newest.Started[c.Chain] && inMap.Shard.Generation == c.Shard.Generation:
+		return true
+	case f.mayHaveReturned(c):
+		return false
+	case f.newest.Started[c.Chain] && inMap.Member(c.Head()):
 		return true
 	}
 	wasNeverRebuilt := c.Shard.Generation == 0 || c.Head().Incarnation == 1
 	return wasNeverRebuilt && f.hasRun(c.Chain)
+}
+
+// mayHaveReturned reports whether there are signs that the member of a position has left it, and has taken it back. A later
+// member keeps its replica until the position is complete again.
+func (f *Findings) mayHaveReturned(c *chain.Config) bool {
+	for _, s := range f.answered {
+		r := chain.ReplicaID{Store: s.Store.ID, Incarnation: s.Replicas[c.Chain]}
+		if c.Shard.Generation > 0 && r.Incarnation > c.Head().Incarnation && !c.Member(r) {
+			return true
+		}
+	}
+	return f.newest.Pending[c.Chain] && f.newest.Chains[c.Chain].Shard.Generation > 0
 }
 
 // adoptFormer returns the record of a replica that is not a member. The reason it left is unknown, so its rows are void unless it

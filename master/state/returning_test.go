@@ -110,6 +110,30 @@ func TestOlderLevelsKeepTheirRulesForGroups(t *testing.T) {
 	require.Equal(t, 256, f.st.groupsFor(chain.DefaultCode, 600))
 }
 
+// The member is the one in the backup, but has yet to decode what it missed.
+func TestRestoredMastersDoNotCompleteAReturn(t *testing.T) {
+	for _, hasMap := range []bool{false, true} {
+		s := withGroups(t, code21, 4)
+		s.st.Feature = chain.FeatureRepair
+		backup, old := s.st.Clone(), s.positions()[0]
+		spare := s.st.Stores[slices.IndexFunc(s.st.Stores, func(x *Store) bool { return !old.HasMember(x.ID) && !s.st.hasSiblingOn(old, x.ID) })]
+		for _, r := range []chain.ReplicaID{{Store: spare.ID, Incarnation: old.Next}, old.Config.Head()} {
+			s.decode()
+			s.work()
+			ch := ChangeChain{Chain: old.Config.Chain, Expect: s.cfg(old.Config.Chain).Epoch, Kind: ChangeRebuild, Replicas: []chain.ReplicaID{r}}
+			require.NoError(t, s.try(Command{Change: &ch}))
+		}
+		survey := s.survey()
+		survey.Stores[s.st.storeIndex(spare.ID)].Replicas[old.Config.Chain] = old.Next // a former member
+		if hasMap {
+			survey = s.survey(int(spare.ID[0]))
+			survey.Map = s.st.Map()
+		}
+		s.restore(backup, survey)
+		require.Equal(t, []int{0}, s.pending())
+	}
+}
+
 // checkShortcuts verifies that the planner misses nothing by skipping steady chains, and the stores that are not on a shortlist.
 func (s *sim) checkShortcuts(reports []chain.Report) {
 	p := newPlanner(s.st, s.observed(reports))
