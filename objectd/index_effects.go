@@ -2,6 +2,7 @@ package objectd
 
 import (
 	"fmt"
+	"slices"
 
 	"catena/chain"
 	"catena/chain/index"
@@ -18,8 +19,6 @@ const (
 	pageBytes = 4 << 20
 	// backlogBytes limits a read of missed entries. They share a connection with the writes of clients.
 	backlogBytes = 1 << 20
-	// joinBytes limits the entries that stay in memory for a joiner. It gets older ones from the disk.
-	joinBytes = 16 << 20
 )
 
 // carryOut executes the machine's effects in order. It stops if the replica ends.
@@ -173,6 +172,10 @@ func (r *indexReplica) readEntries(e index.ReadEntries) {
 }
 
 func (r *indexReplica) installPage(e index.InstallPage) {
+	if err := omitOvertaken(&e); err != nil {
+		r.fail(err)
+		return
+	}
 	p := piece{page: e.ID}
 	for i := range e.Page.Rows {
 		row := &e.Page.Rows[i]
@@ -184,6 +187,25 @@ func (r *indexReplica) installPage(e index.InstallPage) {
 	}
 	r.countCopied(p.bytes)
 	r.disk.st.InstallPage(r.key, e.Page, r.beginPiece(p))
+}
+
+// omitOvertaken removes the rows that newer entries change. It copies the others, because the source may share them.
+func omitOvertaken(e *index.InstallPage) error {
+	changed := map[string]bool{}
+	for _, entry := range e.Newer {
+		rows, err := tablet.DecodeRows(entry.Body)
+		if err != nil {
+			return err
+		}
+		for _, put := range rows.Puts {
+			changed[string(put.Key)] = true
+		}
+		for _, key := range rows.Deletes {
+			changed[string(key)] = true
+		}
+	}
+	e.Page.Rows = slices.DeleteFunc(slices.Clone(e.Page.Rows), func(row index.Row) bool { return changed[string(row.Key)] })
+	return nil
 }
 
 // endInstall sets the position of the rows of a snapshot.

@@ -112,7 +112,7 @@ func (r *indexReplica) load() (err error) {
 	}
 	core, effects, err := index.New(index.Config{
 		Self: r.addr.replica, Chain: r.addr.chain, Machine: reloader{r.machine, r}, Recovered: r.found,
-		TickEvery: int64(r.node.cfg.TickEvery), StartedMs: r.node.cfg.Clock.Now().WallMs, ReadsEntries: true, JoinBytes: joinBytes,
+		TickEvery: int64(r.node.cfg.TickEvery), StartedMs: r.node.cfg.Clock.Now().WallMs, ReadsEntries: true,
 	})
 	if err != nil {
 		return err

@@ -14,16 +14,17 @@ import (
 	"catena/chain/longtest"
 	"catena/chain/tablet"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
 // tabletJoin is a tablet whose member on the third disk leaves and joins.
 type tabletJoin struct {
 	*host
-	epoch   uint64
-	objects int
-	time    int64
-	logged  bytes.Buffer
+	epoch        uint64
+	objects, ops int
+	time         int64
+	logged       bytes.Buffer
 }
 
 const joinObjectBytes, joinCap = 64 << 10, 1 << 20
@@ -52,16 +53,24 @@ func (j *tabletJoin) configure(serving []chain.ReplicaID, syncing ...chain.Repli
 func (j *tabletJoin) write(bytes int) {
 	for range bytes / joinObjectBytes {
 		j.objects++
-		layout := tablet.Layout{Kind: tablet.LayoutInline, Blob: chain.BlobID{3, byte(j.objects), byte(j.objects >> 8)}}
-		a, err := j.node.Propose(j.t.Context(), indexChain, on(0), &tablet.Command{
-			Op: chain.OpID(layout.Blob), Tablet: 1, Generation: 1, Bucket: chain.BucketID{1}, BucketGen: 1,
-			Key: fmt.Sprintf("k%05d", j.objects), ObservedTime: j.time,
-			Action: &tablet.PutObject{Object: tablet.Object{Size: joinObjectBytes, Layout: layout}, Bytes: make([]byte, joinObjectBytes)},
-		})
-		require.NoError(j.t, err)
-		require.Equal(j.t, tablet.StatusOK, a.Status, a.Detail)
-		j.time = a.Time
+		j.put(j.objects)
 	}
+}
+
+func (j *tabletJoin) put(key int) {
+	layout := tablet.Layout{Kind: tablet.LayoutInline, Blob: chain.BlobID{3, byte(j.ops), byte(j.ops >> 8)}}
+	j.propose(key, &tablet.PutObject{Object: tablet.Object{Size: joinObjectBytes, Layout: layout}, Bytes: make([]byte, joinObjectBytes)})
+}
+
+func (j *tabletJoin) propose(key int, action tablet.Action) {
+	j.ops++
+	a, err := j.node.Propose(j.t.Context(), indexChain, on(0), &tablet.Command{
+		Op: chain.OpID{3, byte(j.ops), byte(j.ops >> 8)}, Tablet: 1, Generation: 1, Bucket: chain.BucketID{1}, BucketGen: 1,
+		Key: fmt.Sprintf("k%05d", key), ObservedTime: j.time, Action: action,
+	})
+	require.NoError(j.t, err)
+	require.Equal(j.t, tablet.StatusOK, a.Status, a.Detail)
+	j.time = a.Time
 }
 
 func (j *tabletJoin) replica(disk int) *indexReplica {
@@ -106,6 +115,11 @@ func TestSnapshotEndsUnderWritesAboveItsCap(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		j := newTabletJoin(t, on(0), on(1))
 		j.write(20 << 20)
+		time.AfterFunc(10*time.Second, func() {
+			applied, err := j.replica(2).disk.st.Applied(j.replica(2).key)
+			assert.NoError(t, err)
+			assert.Greater(t, applied.Seq, uint64(40<<20/joinObjectBytes), "new entries wait for the last page")
+		})
 		j.joinUnderWrites(20<<20, 3*joinCap)
 		require.Equal(t, 1, j.countLogged("snapshot of a tablet begins"))
 	})
@@ -119,6 +133,27 @@ func TestReturningMemberCopiesOnlyWhatItMissed(t *testing.T) {
 		j.write(12 << 20)
 		j.joinUnderWrites(12<<20, 3*joinCap/2)
 		require.Zero(t, j.countLogged("snapshot of a tablet begins"))
+	})
+}
+
+func TestPageOmitsRowsThatEntriesHaveOvertaken(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		j := newTabletJoin(t, on(0), on(1))
+		j.write(3 * joinObjectBytes)
+		r, old := j.replica(1), j.rows(1)
+		at, err := r.disk.st.Applied(r.key)
+		require.NoError(t, err)
+		j.put(1)
+		j.propose(2, &tablet.DeleteObject{})
+		e := index.InstallPage{Page: index.Page{Rows: old}}
+		e.Newer, err = r.disk.st.ReadEntries(r.key, at.Seq+1, at.Seq+2, backlogBytes)
+		require.NoError(t, err)
+		require.NoError(t, omitOvertaken(&e))
+
+		unchanged := slices.DeleteFunc(j.rows(1), func(row index.Row) bool {
+			return !slices.ContainsFunc(old, func(o index.Row) bool { return assert.ObjectsAreEqual(o, row) })
+		})
+		require.Equal(t, unchanged, e.Page.Rows)
 	})
 }
 

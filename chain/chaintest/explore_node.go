@@ -183,6 +183,7 @@ func (s *nodeStep) effect(effect index.Effect) {
 		n.rows, n.applied = rows{}, index.Applied{}
 		write(diskRecord{kind: recBegin}, e.Token)
 	case index.InstallPage:
+		e.Page = n.omitOvertaken(e)
 		n.rows.add(e.Page)
 		write(diskRecord{kind: recPage, page: e.Page}, e.ID)
 	case index.EndInstall:

@@ -183,6 +183,9 @@ func (p *indexProc) do(effect index.Effect) {
 		}
 	case index.Send:
 		c.checkSend(p, e.Env.Msg.(index.Message))
+		if ack, ok := e.Env.Msg.(*index.Ack); ok && c.opt.Feature < chain.FeatureRepair && !c.opt.Index.ReadsEntries {
+			ack.Installing = false // a source of an older release ignores it
+		}
 		c.net.Send(e.Env)
 	case index.Apply:
 		p.apply(e)
@@ -211,12 +214,27 @@ func (p *indexProc) append(rec diskRecord, token uint64) {
 }
 
 func (p *indexProc) installPage(e index.InstallPage) {
+	e.Page = p.omitOvertaken(e)
 	p.rows.add(e.Page)
 	p.hasNewPages = true
 	gen := p.gen
 	p.disk.Append(diskRecord{kind: recPage, page: e.Page}, func() {
 		p.whenAwake(gen, func() { p.step(index.PageInstalled{ID: e.ID}, "page installed") })
 	})
+}
+
+// omitOvertaken returns the page without the rows that newer entries change.
+func (p *indexProc) omitOvertaken(e index.InstallPage) index.Page {
+	const untouched = "untouched"
+	probe := rows{}
+	for _, r := range e.Page.Rows {
+		probe[string(r.Key)] = untouched
+	}
+	for _, entry := range e.Newer {
+		p.machine.apply(probe, entry)
+	}
+	e.Page.Rows = slices.DeleteFunc(slices.Clone(e.Page.Rows), func(r index.Row) bool { return probe[string(r.Key)] != untouched })
+	return e.Page
 }
 
 // readPage reads the page after a delay, so that entries are applied in between.
@@ -229,7 +247,7 @@ func (p *indexProc) readPage(e index.ReadPage) {
 			if c.w.Chance(0.5) {
 				page = p.omitNewRows(page, e.OmitFrom)
 			}
-			c.w.After(c.w.Between(0, 3*chain.Millisecond), func() {
+			c.w.After(c.w.Between(0, 3*chain.Millisecond+c.opt.SlowPages), func() {
 				p.whenAwake(gen, func() { p.step(index.PageRead{ID: e.ID, Page: page}, "page read") })
 			})
 		})

@@ -52,6 +52,7 @@ type indexShape struct {
 	Nodes, Factor, MinAck int
 	Keys, Clients, Tries  int
 	PageRows              int
+	SlowPages             int64  // longest additional delay of a page
 	Backlog               uint64 // number of entries that a disk keeps readable
 	Feature               uint32
 	Index                 index.Config
@@ -234,6 +235,7 @@ func (s *indexShape) setChaos() {
 func (s *indexShape) setBusyJoins() {
 	s.Keys, s.Clients, s.Think, s.Move, s.PageRows = 40, 4, 10*chain.Millisecond, 1, 30
 	s.FaultTime, s.FaultEvery = s.FaultTime/2, 4*s.FaultEvery
+	s.SlowPages, s.Index.RetainEntries = 100*chain.Millisecond, min(s.Index.RetainEntries, 4)
 }
 
 // begin starts the chain, the planner, the clients and the faults.

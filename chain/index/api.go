@@ -274,6 +274,9 @@ type (
 	InstallPage struct {
 		ID   uint64
 		Page Page
+		// Newer are committed entries that have overtaken the page. The driver must omit the rows that they put or delete. These
+		// would undo applied entries. They would also follow their deletes on the disk, and return in a rebuild once those are freed.
+		Newer []*Entry
 	}
 	// EndInstall sets the position of the rows to State.SnapshotAt. It precedes the first Apply of a
 	// snapshot, or follows the last page if there was none.

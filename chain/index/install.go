@@ -3,6 +3,7 @@ package index
 import (
 	"bytes"
 	"fmt"
+	"math"
 
 	"catena/chain"
 )
@@ -19,8 +20,6 @@ type install struct {
 	page, earlier uint64
 	// hasLast is set once the last page has arrived.
 	hasLast bool
-	// overtaken is set from a page that was older than the log until one that is not.
-	overtaken bool
 	// round is PageRequest.Round. Replies to polls of the other round are older than the latest request.
 	round bool
 	// ended is the token of the record that marks the snapshot as complete; 0 once that record is
@@ -62,14 +61,14 @@ func (r *Replica) isComplete() bool {
 	return r.durable >= r.state.SnapshotMax
 }
 
-// waitsForPages reports whether a snapshot keeps this joiner from taking an entry now. The source could not read a page as new
-// as an entry that it has not committed. Below chain.FeatureRepair, the entries also stay in memory.
+// waitsForPages reports whether a snapshot keeps this joiner from taking an entry now. Entries replace rows of later pages, so
+// they must be committed. Below chain.FeatureRepair, the entries also stay in memory.
 func (r *Replica) waitsForPages(e *Entry) bool {
 	if !r.state.Installing {
 		return false
 	}
 	isFull := r.applied.Seq < r.durable && (len(r.log.recs) >= r.cfg.JoinEntries || r.log.bytes >= r.cfg.JoinBytes)
-	return isFull || r.install.overtaken || e.Seq > r.sourceCommitted
+	return isFull || e.Seq > r.sourceCommitted
 }
 
 // onResume truncates the log to match the source's. Only joiners truncate, and only entries that
@@ -167,8 +166,7 @@ func (r *Replica) tickInstall() {
 	}
 }
 
-// onPageReply accepts the next page, unless it is older than the log. Such a page would undo entries that are applied. And its
-// rows would follow the deletes of these rows on the disk, and return in a rebuild once the deletes are freed.
+// onPageReply accepts the next page, if the entries that have overtaken it are still in memory.
 func (r *Replica) onPageReply(from chain.ReplicaID, m *PageReply) {
 	if !r.isJoiner() || !r.checkStream(from, m.Channel) || !r.state.Installing || r.install.earlier != 0 || r.install.hasLast {
 		return
@@ -180,9 +178,7 @@ func (r *Replica) onPageReply(from chain.ReplicaID, m *PageReply) {
 	case m.Poll && m.Round != r.install.round:
 		return
 	case m.Poll: // the page is lost
-	case m.At.Seq < r.log.last().Seq:
-		r.install.overtaken = true
-	default:
+	case m.At.Seq >= r.log.base.Seq:
 		r.installPage(m)
 	}
 	r.requestPage()
@@ -203,8 +199,9 @@ func (r *Replica) installPage(m *PageReply) {
 	r.persistState()
 	r.token++
 	in := &r.install
-	in.earlier, in.page, in.hasLast, in.overtaken = in.page, r.token, m.Page.Next == nil, false
-	r.emit(InstallPage{ID: in.page, Page: m.Page})
+	in.earlier, in.page, in.hasLast = in.page, r.token, m.Page.Next == nil
+	newer := r.log.batch(m.At.Seq+1, r.log.last().Seq, math.MaxInt)
+	r.emit(InstallPage{ID: in.page, Page: m.Page, Newer: newer})
 	if !in.hasLast {
 		r.state.SnapshotFrom = m.Page.Next // every state record from now on follows the page
 	}

@@ -31,7 +31,7 @@ type pages struct {
 // unsyncedWindows limits the entries in a joiner's memory that wait for its disk, as a multiple of Window.
 const unsyncedWindows = 4
 
-// joinerLimit returns the last position that a joiner can take now. It rejects a page that is older than its log, so entries
+// joinerLimit returns the last position that a joiner can take now. It rejects a page that too many entries overtake, so they
 // wait for the page in flight, and for their commit.
 func (r *Replica) joinerLimit(l *downLink) uint64 {
 	limit := l.durable + unsyncedWindows*uint64(r.cfg.Window)

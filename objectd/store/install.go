@@ -35,7 +35,7 @@ func (s *Store) pageRecords(k Key, page []index.Row) (recs []Record) {
 }
 
 // EndInstall sets the position of the rows to the start of their snapshot, before any entry is applied. Further pages
-// may follow, but none may be older than an entry before it. EndInstall returns when the position is durable.
+// may follow, but no row in them may be older than an earlier entry. EndInstall returns when the position is durable.
 func (s *Store) EndInstall(k Key, applied index.Applied) error {
 	return s.appendAndWait(Record{key: k, content: &endInstallRecord{applied}})
 }
