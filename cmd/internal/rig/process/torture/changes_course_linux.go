@@ -23,6 +23,9 @@ const quietPeriod = 5 * time.Second
 // follow observes the cluster until it has reached the goal and full redundancy, and no replica moves.
 func (c *change) follow(ctx context.Context, reached goal) (course, error) {
 	out := course{redundant: c.began, ended: time.Now()}
+	if len(c.lost) > 0 {
+		out.redundant = out.ended // the repair may end before the first status
+	}
 	for time.Since(c.began) < changeWithin {
 		st, m, err := c.observe(ctx)
 		if err != nil {
