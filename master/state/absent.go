@@ -65,8 +65,9 @@ func (p *planner) isInMaintenance(c *Chain, r chain.ReplicaID) bool {
 	return p.obs.Stores[r.Store].MaintenanceLeft > 0 && p.obs.down(p.st, r.Store) && p.isAwaited(c, r)
 }
 
-// awaitsMaintenance reports whether a chain can commit, and waits for all its missing members, the last of which is in maintenance.
+// awaitsMaintenance reports whether a chain can commit, and waits for all its missing members, one of which is in maintenance.
 func (p *planner) awaitsMaintenance(c *Chain) bool {
 	missing := p.wanted(c) - len(c.Config.Serving)
-	return c.Config.Writable() && missing > 0 && p.countAwaited(c, nil, missing) == missing && p.isInMaintenance(c, c.Former[len(c.Former)-1].Replica)
+	return c.Config.Writable() && missing > 0 && p.countAwaited(c, nil, missing) == missing &&
+		slices.ContainsFunc(c.Former, func(f Former) bool { return p.isInMaintenance(c, f.Replica) })
 }

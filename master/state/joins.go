@@ -151,7 +151,17 @@ func (p *planner) countAwaited(c *Chain, gone []chain.ReplicaID, missing int) (n
 		return 0
 	}
 	var left []chain.ReplicaID // in the order in which they left
+	var newest chain.Epoch
 	for _, f := range c.Former {
+		var served chain.Epoch
+		if i := slices.IndexFunc(c.Served, func(s Served) bool { return s.Replica == f.Replica }); i >= 0 {
+			served = c.Served[i].Epoch
+		}
+		if wasJoiner := served.Less(newest); !wasJoiner {
+			newest = served
+		} else if !f.Discarded && !p.isAwaited(c, f.Replica) { // Served forgets discarded replicas
+			continue // it has taken nobody's place
+		}
 		left = append(left, f.Replica)
 	}
 	left = append(left, gone...)

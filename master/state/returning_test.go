@@ -86,6 +86,28 @@ func TestAnUnfinishedCopyDoesNotEndTheNextWait(t *testing.T) {
 	require.Empty(t, f.st.Chain(id).Config.Syncing)
 }
 
+func TestADroppedJoinerDoesNotEndTheWaitForAMember(t *testing.T) {
+	for _, hasServed := range []bool{false, true} {
+		f, id, old, other := replacedChain(t, chain.KindIndex, chain.FeatureRepair)
+		change := func(kind ChangeKind, r chain.ReplicaID) {
+			f.execute(Command{Change: &ChangeChain{Chain: id, Expect: f.st.Chain(id).Config.Epoch, Kind: kind, Replicas: []chain.ReplicaID{r}, Void: kind == ChangeDrop}})
+		}
+		former := other
+		if hasServed {
+			f.obs.Held[other.Store][id], former = tabletBytes, old
+		}
+		f.repair()
+		absent := f.st.Chain(id).Config.Head()
+		f.setAlive(false, absent.Store)
+		change(ChangeRemove, absent)
+		change(ChangeJoin, former)
+		change(ChangeDrop, former)
+		f.settle()
+		require.Len(t, f.st.Chain(id).Config.Serving, 2)
+		require.Empty(t, f.st.Chain(id).Config.Syncing)
+	}
+}
+
 func TestAPositionDoesNotReturnToLostOrDamagedShards(t *testing.T) {
 	for _, kind := range []chain.ReportKind{chain.ReportDiverged, chain.ReportDamaged} {
 		f := newFleet(t, 48, chain.DefaultCode)
