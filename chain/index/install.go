@@ -145,7 +145,7 @@ func (r *Replica) beginInstall() {
 // requestPage requests the next page, so that it is read and sent while the previous one is written. If two are being written,
 // it only polls, which confirms them to the source.
 func (r *Replica) requestPage() {
-	r.install.round = !r.install.round
+	r.install.round = r.state.Installing && !r.install.round
 	r.sendPageRequest(r.install.earlier != 0)
 }
 
