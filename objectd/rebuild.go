@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"catena/chain"
@@ -33,7 +32,7 @@ type shardPass struct {
 	member *dataReplica
 
 	// mu guards the fields below, and the survey and results of auditPass.
-	mu sync.Mutex
+	mu slowLock
 	// shared has the contents that several chunks share.
 	shared map[string]*sharedShard
 	// decoded and unrestored count successful and unsuccessful restores. Unlike auditPass.failed, unrestored includes shards that
@@ -41,9 +40,15 @@ type shardPass struct {
 	decoded, unrestored int
 }
 
+// slowLock is a lock that may be held during pauses and calls. A goroutine that waits for a sync.Mutex would stop a simulated clock.
+type slowLock chan struct{}
+
+func (l slowLock) Lock()   { l <- struct{}{} }
+func (l slowLock) Unlock() { <-l }
+
 // sharedShard is a restored shard that others can clone. Its lock is held while it is decoded.
 type sharedShard struct {
-	sync.Mutex
+	slowLock
 	id chain.ChunkID
 }
 
@@ -57,7 +62,7 @@ func (p *auditPass) checkShards() (int, error) {
 	if member == nil {
 		return 0, errMemberDown
 	}
-	s := &shardPass{auditPass: p, member: member, shared: map[string]*sharedShard{}}
+	s := &shardPass{auditPass: p, member: member, mu: make(slowLock, 1), shared: map[string]*sharedShard{}}
 	comparison, err := coded.Compare(p.Map(), p.chain, p.members)
 	for err == nil && !comparison.Done() {
 		err = s.checkPage(comparison)
@@ -108,7 +113,7 @@ func (s *shardPass) mayBeReferenced(h data.Header) bool {
 
 // restoreAbsent restores a shard, and counts the result. It returns an error only if the pass cannot continue.
 func (s *shardPass) restoreAbsent(h data.Header, holders []chain.ChainID) error {
-	if c := s.member.config(); c.Position(s.member.addr.replica) < 0 {
+	if s.hasLeft() {
 		return errMemberDown
 	}
 	if s.isRemovedFrom(holders, h) { // the page may be minutes old, and a failed attempt would waste a turn
@@ -121,12 +126,18 @@ func (s *shardPass) restoreAbsent(h data.Header, holders []chain.ChainID) error 
 	switch {
 	case err == nil:
 		s.decoded++
-	case s.background.Err() != nil || s.replicas.runningMember(s.chain, s.member.addr.replica) == nil:
+	case s.background.Err() != nil || s.replicas.runningMember(s.chain, s.member.addr.replica) == nil || s.hasLeft():
 		return errMemberDown
 	case !s.hasSettled(h, holders):
 		s.recordUnrestored(h, err)
 	}
 	return nil
+}
+
+// hasLeft reports whether another member has taken the position.
+func (s *shardPass) hasLeft() bool {
+	c := s.member.config()
+	return c.Position(s.member.addr.replica) < 0
 }
 
 // recordUnrestored makes the pass incomplete. It logs a failure only if an object is known to need the shard.
@@ -199,7 +210,7 @@ func (s *shardPass) sharedShard(content string) *sharedShard {
 	defer s.mu.Unlock()
 	shard := s.shared[content]
 	if shard == nil {
-		if shard = new(sharedShard); content != "" && len(s.shared) < maxShared {
+		if shard = (&sharedShard{slowLock: make(slowLock, 1)}); content != "" && len(s.shared) < maxShared {
 			s.shared[content] = shard
 		}
 	}
