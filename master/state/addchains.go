@@ -99,6 +99,13 @@ func (p *planner) addChains() {
 	if lacking <= 0 || len(stores) < int(p.st.Factor) {
 		return
 	}
+	hosts := map[hostPath]bool{}
+	for _, s := range stores {
+		hosts[p.st.hostOf(s.ID)] = true
+	}
+	if len(hosts) < min(int(p.st.Factor), p.st.StorageHosts()) {
+		return // the copies would share a host, and no move could separate them
+	}
 	l := newLoad(p.st.Stores)
 	l.maxShared = maxSharedChains
 	for i := range p.chains {

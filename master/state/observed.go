@@ -36,6 +36,8 @@ type Observed struct {
 	// Held has the space that each chain takes on each store, also for joiners and former members. A store is missing until it was
 	// measured. The inner maps are shared and immutable.
 	Held map[chain.StoreID]map[chain.ChainID]int64
+	// JoinerGrewAt has the time at which Held last grew for each chain's joiner. A chain is missing if that has not happened.
+	JoinerGrewAt map[chain.ChainID]chain.Instant
 	// OldLeases has the index chains in which a lease of an earlier epoch may not have expired.
 	OldLeases map[chain.ChainID]bool
 	// OverdueSplits has the chains in which a member has reported its child for a long time.

@@ -31,23 +31,45 @@ func (p *planner) bypassPartition(c *Chain) *ChangeChain {
 	switch {
 	case !reachesTail && all[1].stalls, lasted >= limits.Patience && !p.mayRemainAlone(c, tail, head):
 		return p.tryHead(c)
-	case reachesTail && lasted >= max(limits.Patience, limits.patience(p.obs.Estimates[cfg.Chain], limits.ReplaceAfter)):
-		// The head can return only as an empty replica, so the chain has waited as for an absent member.
+	case reachesTail && p.mayGiveUpHead(p.view(c), lasted):
 		reason := fmt.Sprintf("it and %s cannot reach each other, and %s takes its place", tail, joiner)
 		return &ChangeChain{Kind: ChangeRemove, Replicas: []chain.ReplicaID{head}, Evicts: true, Reason: reason}
 	}
 	return nil
 }
 
+// mayGiveUpHead reports whether the chain should depend on its joiner. The head can return only as an empty replica, so
+// the chain then refuses writes until the copy ends, even if the network heals.
+func (p *planner) mayGiveUpHead(c *chainView, lasted int64) bool {
+	limits, target := &p.obs.Limits, &c.newest().health
+	wait, left := max(limits.Patience, limits.patience(c.estimate, limits.ReplaceAfter)), p.leftToCopy(c, c.Config.Syncing[0])
+	if lasted < wait || target.Full || target.Free != 0 && target.Free < left {
+		return false
+	}
+	// A copy may depend on the eviction: a restarted tail of a data chain is no source until it reaches the head, or is alone.
+	return left <= limits.Patience/chain.Second*limits.CopyRate || !p.hasCopiedWithin(c, wait)
+}
+
+// hasCopiedWithin reports whether a chain's joiner has grown recently. For a data chain, all joiners on its store count, because it may await its turn.
+func (p *planner) hasCopiedWithin(c *chainView, period int64) bool {
+	return slices.ContainsFunc(p.unsteady, func(o *chainView) bool {
+		at, grew := p.obs.JoinerGrewAt[o.Config.Chain]
+		return grew && int64(p.obs.Now-at) < period && (o == c || c.Config.Kind.HasChunks() && o.newest() == c.newest())
+	})
+}
+
 // joinThirdStore adds a joiner, also to a chain that has all its members or awaits an absent one.
 func (p *planner) joinThirdStore(c *Chain) *ChangeChain {
 	v := p.view(c)
-	candidates := p.storesWhere(func(s *storeView) bool { return !c.HasMember(s.ID) && s.canJoin() && !p.isBanned(c, s.ID) })
+	candidates := p.storesWhere(func(s *storeView) bool {
+		return !c.HasMember(s.ID) && s.canJoin() && p.mayHold(v, s) && !p.isBanned(c, s.ID)
+	})
 	s := p.choose(v, candidates, v.serving())
 	if s == nil || p.isBusyTarget(s, repairRank(c)) {
 		return nil
 	}
 	p.countJoiner(v, c.joiner(s.ID), false)
+	p.reserve(v, c.joiner(s.ID))
 	return &ChangeChain{Kind: ChangeJoin, Replicas: []chain.ReplicaID{c.joiner(s.ID)}, Reason: "the last two members cannot reach each other"}
 }
 

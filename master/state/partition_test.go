@@ -1,7 +1,6 @@
 package state
 
 import (
-	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -32,10 +31,7 @@ func TestStepsForTwoMembersThatCannotReachEachOther(t *testing.T) {
 		"tail has not settled": {seconds: 30, headLog: level, tailLog: level, tailUnsettled: true, want: ChangeRemove, who: tail},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := scene(t, 3, 3)
-			for i, store := range s.st.Stores {
-				store.Domain[2] = fmt.Sprint(i)
-			}
+			s := sceneOnHosts(t, "abc", 3)
 			cfg := s.cfg(1)
 			cfg.Prev, cfg.Epoch = cfg.Epoch, cfg.Epoch.Next()
 			cfg.Serving, cfg.Syncing = []chain.ReplicaID{head, tail}, []chain.ReplicaID{joiner}
@@ -67,6 +63,79 @@ func TestStepsForTwoMembersThatCannotReachEachOther(t *testing.T) {
 			}
 			require.Equal(t, tc.want, got.Kind, got.Reason)
 			require.Equal(t, tc.who, got.Replicas[0])
+		})
+	}
+}
+
+// sceneOnHosts returns a scene with a store for each letter, which names its host.
+func sceneOnHosts(t *testing.T, hosts string, factor uint8) *sim {
+	s := scene(t, len(hosts), factor)
+	for i, store := range s.st.Stores {
+		store.Domain[2] = hosts[i : i+1]
+	}
+	return s
+}
+
+// cutPairs returns two data chains of 1,000 GiB on stores 1 and 2, which have not reached each other for an hour.
+func cutPairs(t *testing.T, hosts string, joiners ...chain.ReplicaID) (*State, Observed, []*Chain) {
+	s := sceneOnHosts(t, hosts, 2)
+	s.now = s.now.Add(3600 * chain.Second)
+	obs, chains := s.observed(nil), s.st.chainsWhere(func(c *Chain) bool { return c.Config.Kind == chain.KindData })[:2]
+	for _, c := range chains {
+		cfg := &c.Config
+		cfg.Serving, cfg.Syncing = []chain.ReplicaID{rep(1, 1), rep(2, 1)}, joiners
+		cfg.Settled, c.Unfilled, obs.Estimates[cfg.Chain] = cfg.Serving, joiners, 1000*gib
+		r := chain.Report{Kind: chain.ReportUnreachable, Chain: cfg.Chain, Epoch: cfg.Epoch, From: cfg.Head(), Replica: cfg.Tail()}
+		obs.Complaints = append(obs.Complaints, Complaint{Report: r, Last: s.now})
+	}
+	return s.st, obs, chains
+}
+
+func TestACutOffHeadStaysUntilTheJoinerCanReplaceIt(t *testing.T) {
+	for name, tc := range map[string]struct {
+		// idle and otherIdle are the seconds since the joiner, and another one on its store, have grown.
+		left, free, idle, otherIdle int64
+		leaves                      bool
+	}{
+		"copying":          {left: 900 * gib, free: 5000 * gib, idle: 599, otherIdle: 600},
+		"awaits its turn":  {left: 900 * gib, free: 5000 * gib, idle: 600},
+		"nearly done":      {left: gib / 4, free: 5000 * gib, leaves: true},
+		"stalled":          {left: 900 * gib, free: 5000 * gib, idle: 600, otherIdle: 600, leaves: true},
+		"stalled, no room": {left: 900 * gib, free: 800 * gib, idle: 600, otherIdle: 600},
+		"full":             {left: gib / 4},
+	} {
+		t.Run(name, func(t *testing.T) {
+			st, obs, chains := cutPairs(t, "abc", rep(3, 1))
+			id, other := chains[0].Config.Chain, chains[1].Config.Chain
+			obs.Stores[sid(3)] = Health{Alive: true, Free: tc.free, Full: tc.free == 0}
+			obs.Held = map[chain.StoreID]map[chain.ChainID]int64{sid(3): {id: 1000*gib - tc.left}}
+			obs.JoinerGrewAt = map[chain.ChainID]chain.Instant{id: obs.Now.Add(-tc.idle * chain.Second), other: obs.Now.Add(-tc.otherIdle * chain.Second)}
+			ch := newPlanner(st, obs).bypassPartition(chains[0])
+			require.Equal(t, tc.leaves, ch != nil && ch.Kind == ChangeRemove)
+		})
+	}
+}
+
+func TestTheThirdStoreHasRoomAndPrefersAThirdHost(t *testing.T) {
+	for name, tc := range map[string]struct {
+		freeBesideTail, freeElsewhere int64
+		want                          []chain.StoreID
+	}{
+		"room on both":       {9000, 3000, []chain.StoreID{sid(4), sid(4)}},
+		"room for one chain": {9000, 1500, []chain.StoreID{sid(4), sid(3)}},
+		"no room":            {900, 900, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			st, obs, chains := cutPairs(t, "abbc")
+			obs.Stores[sid(3)], obs.Stores[sid(4)] = Health{Alive: true, Free: tc.freeBesideTail * gib}, Health{Alive: true, Free: tc.freeElsewhere * gib}
+			p := newPlanner(st, obs)
+			var got []chain.StoreID
+			for _, c := range chains {
+				if ch := p.bypassPartition(c); ch != nil {
+					got = append(got, ch.Replicas[0].Store)
+				}
+			}
+			require.Equal(t, tc.want, got)
 		})
 	}
 }

@@ -242,3 +242,18 @@ func TestANewStoreGetsSomeOfTheFirstChunks(t *testing.T) {
 	s.run()
 	require.GreaterOrEqual(t, s.bytesOn(4), s.bytesOn(1)/2)
 }
+
+// Regression: a full cluster that gained one host got chains with all copies on that host.
+func TestAddedChainsNeedRoomOnEnoughHosts(t *testing.T) {
+	// Each letter is the host of a store. The first three stores are full.
+	for hosts, want := range map[string]bool{"abcddd": false, "abcdde": false, "abcdef": true, "aaabbb": false, "aaaabb": true, "aaaaaa": true} {
+		s := sceneOnHosts(t, hosts, 3)
+		s.st.Feature, s.dataChains = chain.NewestFeature, 32
+		for id := 1; id <= 3; id++ {
+			s.set(id, Health{Alive: true, Full: true})
+		}
+		p := newPlanner(s.st, s.observed(nil))
+		p.addChains()
+		require.Equal(t, want, len(p.cmds) > 0, hosts)
+	}
+}

@@ -28,6 +28,8 @@ type observedStore struct {
 	health state.Health
 	// sizes is the last StoreInfo.Sizes that was not nil.
 	sizes map[chain.ChainID]int64
+	// grewAt has the time at which each of the sizes last grew.
+	grewAt map[chain.ChainID]chain.Instant
 	// replicas has its entries in Observer.installed.
 	replicas []Replica
 	// answered is set by the first StoreAlive in this process. Without it, the store was

@@ -41,17 +41,27 @@ func findReplica(reports []fromStore[Replica], r chain.ReplicaID) fromStore[Repl
 func (o *Observer) setSizes(s *observedStore, sizes map[chain.ChainID]int64) {
 	for id := range s.sizes {
 		o.measured.remove(id, s)
+		if _, stays := sizes[id]; !stays {
+			delete(s.grewAt, id)
+		}
 	}
-	s.sizes = sizes
+	if s.grewAt == nil {
+		s.grewAt = map[chain.ChainID]chain.Instant{}
+	}
+	now := o.cfg.Now()
 	for id, size := range sizes {
 		o.measured.add(id, s, size)
+		if size > s.sizes[id] {
+			s.grewAt[id] = now
+		}
 	}
+	s.sizes = sizes
 }
 
-// addSizes sets Sizes, Estimates, LackChunks and Health.Leaving. The caller holds mu.
+// addSizes sets Sizes, Estimates, JoinerGrewAt, LackChunks and Health.Leaving. The caller holds mu.
 func (o *Observer) addSizes(st *state.State, obs *state.Observed) {
 	obs.Sizes, obs.Estimates = make(map[chain.ChainID]int64, len(st.Chains)), make(map[chain.ChainID]int64, len(st.Chains))
-	obs.LackChunks = map[chain.ChainID]bool{}
+	obs.LackChunks, obs.JoinerGrewAt = map[chain.ChainID]bool{}, map[chain.ChainID]chain.Instant{}
 	for _, c := range st.Chains {
 		id := c.Config.Chain
 		// A size is that of the largest member, because a new one is measured later.
@@ -61,7 +71,9 @@ func (o *Observer) addSizes(st *state.State, obs *state.Observed) {
 			isThere := func(r chain.ReplicaID) bool { return r.Store == m.store.id }
 			if estimate = max(estimate, m.value); slices.ContainsFunc(c.Config.Serving, isThere) {
 				size = max(size, m.value)
-			} else if m.value > 0 && !slices.ContainsFunc(c.Config.Syncing, isThere) {
+			} else if m.value > 0 && slices.ContainsFunc(c.Config.Syncing, isThere) {
+				obs.JoinerGrewAt[id] = m.store.grewAt[id]
+			} else if m.value > 0 {
 				h := obs.Stores[m.store.id]
 				h.Leaving += m.value
 				obs.Stores[m.store.id] = h

@@ -52,3 +52,21 @@ func TestAFormerMemberDoesNotSetTheSizeOfATablet(t *testing.T) {
 	require.Equal(t, [2]int64{50, 0}, report(1, map[chain.ChainID]int64{1: 50}))
 	require.Equal(t, [2]int64{50, 0}, report(2, map[chain.ChainID]int64{}))
 }
+
+func TestOnlyTheGrowthOfAJoinerCountsAsProgress(t *testing.T) {
+	member, joiner := chain.StoreID{1}, chain.StoreID{2}
+	cfg := chain.Config{Chain: 7, Serving: []chain.ReplicaID{{Store: member}}, Syncing: []chain.ReplicaID{{Store: joiner}}}
+	st := &state.State{Chains: []*state.Chain{{Config: cfg}}}
+	var now chain.Instant
+	o := New(Config{Limits: &state.Limits{}, Now: func() chain.Instant { return now }, Wake: func() {}})
+	report := func(store chain.StoreID, size int64) chain.Instant {
+		now++
+		o.Alive(store, state.Health{}, map[chain.ChainID]int64{7: size}, nil)
+		return o.Observed(st).JoinerGrewAt[7]
+	}
+	require.Zero(t, report(joiner, 0))
+	require.EqualValues(t, 2, report(joiner, 10))
+	require.EqualValues(t, 2, report(joiner, 10))
+	require.EqualValues(t, 2, report(member, 99))
+	require.EqualValues(t, 5, report(joiner, 20))
+}
