@@ -69,8 +69,9 @@ func (s *Store) KeepBacklog(k Key, keep bool) {
 	defer r.mu.Unlock()
 	if keep {
 		r.backlog.keepFrom = cmp.Or(r.backlog.keepFrom, r.applied.Seq+1)
-	} else {
+	} else if r.backlog.keepFrom != 0 {
 		r.backlog.keepFrom = 0
+		s.maintenance.released.Add(1)
 	}
 }
 

@@ -50,7 +50,11 @@ func TestBacklogHasExactlyTheAppliedEntries(t *testing.T) {
 
 func TestCompactionSparesABacklogWhileThereIsRoom(t *testing.T) {
 	for name, end := range map[string]func(*Store, *vfs.Mem){
-		"released":   func(s *Store, _ *vfs.Mem) { s.KeepBacklog(ix, false) },
+		"released": func(s *Store, _ *vfs.Mem) { s.KeepBacklog(ix, false) },
+		"released when quiet": func(s *Store, _ *vfs.Mem) {
+			time.Sleep(4 * scanEvery)
+			s.KeepBacklog(ix, false)
+		},
 		"less space": func(_ *Store, fs *vfs.Mem) { fs.SetCapacity(4 * fs.Used()) },
 	} {
 		t.Run(name, func(t *testing.T) {

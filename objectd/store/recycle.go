@@ -42,6 +42,8 @@ type maintenance struct {
 	// seen is the number of changes at the last periodic scan, and seenAt its time. Only run uses them.
 	seen   uint64
 	seenAt time.Time
+	// released counts the backlogs that compaction no longer has to spare.
+	released atomic.Uint64
 	// settling is the last result of updateSettling, and grown the growth of the log until then. Only run uses grown.
 	settling atomic.Bool
 	grown    int64
@@ -158,11 +160,11 @@ func (m *maintenance) canShortenReplay() bool {
 
 func (m *maintenance) hasFewRows() bool { return m.s.rows.Metrics().DiskSpaceUsage() < m.s.cfg.fewRows }
 
-// needsScan reports whether a periodic scan may free more than the last one: records were written or entries applied
-// since. There are few of these while the log waits for space. But the last scan may have come before a flush of the
+// needsScan reports whether a periodic scan may free more than the last one: records were written, entries applied or backlogs
+// released since. There are few of these while the log waits for space. But the last scan may have come before a flush of the
 // rows, or too early to read a payload again, so it is then repeated after rereadAfter.
 func (m *maintenance) needsScan() bool {
-	changes := m.s.completed.Load() + m.s.applied.Load()
+	changes := m.s.completed.Load() + m.s.applied.Load() + m.released.Load()
 	if changes == m.seen && !(m.s.WaitingForSpace() && time.Since(m.seenAt) >= rereadAfter) {
 		return false
 	}
