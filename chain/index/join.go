@@ -62,6 +62,9 @@ func (r *Replica) welcomeJoiner(l *downLink, m *Welcome) {
 		r.leaveOutdated(l, m.Marks[0])
 		return
 	}
+	if r.lagsSnapshot(m) {
+		r.learnCommit(m.Marks)
+	}
 	if m.Holding == HoldsPartialNoBase || r.lagsSnapshot(m) {
 		r.offerSnapshot(l, m.Holding)
 		return
@@ -96,6 +99,14 @@ func (r *Replica) offerSnapshot(l *downLink, holding Holding) {
 // not applied and, below MinAck, cannot apply. None of this tail's pages would be new enough.
 func (r *Replica) lagsSnapshot(m *Welcome) bool {
 	return m.Holding == HoldsPartial && m.Marks[len(m.Marks)-1].Seq > r.applied.Seq && !r.state.Config.Writable()
+}
+
+// learnCommit applies what a joiner has applied: an earlier tail committed it, and its ack was lost. The joiner's later entries
+// may be uncommitted, and a list of maxMarks may begin among them.
+func (r *Replica) learnCommit(marks []Mark) {
+	if own, ok := r.log.mark(marks[0].Seq); ok && own == marks[0] && len(marks) < maxMarks {
+		r.commitTo(own.Seq)
+	}
 }
 
 // onJoinerAck updates the joiner's stream. It ignores acks from before the joiner truncated its log
