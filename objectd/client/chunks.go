@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -100,10 +99,11 @@ func (c *Client) pick(tried, full []chain.ChainID) (chain.Config, error) {
 	if m == nil {
 		return chain.Config{}, errNoMap()
 	}
-	var working, untried, writable []chain.Config
+	var untried, writable []chain.Config
 	noSpace := false
-	for _, cfg := range m.Chains {
-		if cfg.Kind != chain.KindData || !cfg.Writable() || m.Pending[cfg.Chain] {
+	for id := range c.targets(m, chain.Code{}) {
+		cfg := m.Chains[id]
+		if !cfg.Writable() || m.Pending[cfg.Chain] {
 			continue
 		}
 		if slices.Contains(full, cfg.Chain) {
@@ -116,12 +116,12 @@ func (c *Client) pick(tried, full []chain.ChainID) (chain.Config, error) {
 		}
 		untried = append(untried, cfg)
 		if time.Since(c.outages.find(service{cfg.Chain, true}).last) >= avoidFor {
-			working = append(working, cfg)
+			return cfg, nil
 		}
 	}
-	for _, best := range [][]chain.Config{working, untried, writable} {
+	for _, best := range [][]chain.Config{untried, writable} {
 		if len(best) > 0 {
-			return best[rand.IntN(len(best))], nil
+			return best[0], nil
 		}
 	}
 	if noSpace {

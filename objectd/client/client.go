@@ -80,6 +80,8 @@ type Client struct {
 	splitWaits splitWaits
 	probes     probes
 	unreadable atomic.Pointer[unreadableGroups]
+	// writeTargets is the cache of targets.
+	writeTargets atomic.Pointer[writeTargets]
 	// readers runs the reads from replicas.
 	readers *workers.Pool
 }

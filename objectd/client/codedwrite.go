@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -34,14 +33,8 @@ func (c *Client) pickGroup(code chain.Code) ([]chain.Config, bool) {
 	if m == nil {
 		return nil, false
 	}
-	var groups []chain.ChainID
-	for id, cfg := range m.Chains {
-		if cfg.Shard.Code == code && cfg.Shard.Number == 0 {
-			groups = append(groups, id)
-		}
-	}
-	for _, i := range rand.Perm(len(groups)) {
-		if positions, ok := c.positions(m, groups[i]); ok {
+	for group := range c.targets(m, code) {
+		if positions, ok := c.positions(m, group); ok {
 			return positions, true
 		}
 	}

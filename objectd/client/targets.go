@@ -1,0 +1,40 @@
+package client
+
+import (
+	"iter"
+	"math/rand/v2"
+
+	"catena/chain"
+)
+
+// writeTargets has the groups of a map by their code, and its data chains under the zero code.
+type writeTargets struct {
+	cmap *chain.Map
+	ids  map[chain.Code][]chain.ChainID
+}
+
+// targets returns the groups of a code, or the data chains, in random order. A large cluster has thousands, and the first usually
+// takes the chunk. So that one costs constant time, and may come again.
+func (c *Client) targets(m *chain.Map, code chain.Code) iter.Seq[chain.ChainID] {
+	t := c.writeTargets.Load()
+	if t == nil || t.cmap != m {
+		t = &writeTargets{m, map[chain.Code][]chain.ChainID{}}
+		for id, cfg := range m.Chains {
+			if cfg.Kind.HasChunks() && cfg.Shard.Number == 0 {
+				t.ids[cfg.Shard.Code] = append(t.ids[cfg.Shard.Code], id)
+			}
+		}
+		c.writeTargets.Store(t)
+	}
+	ids := t.ids[code]
+	return func(yield func(chain.ChainID) bool) {
+		if len(ids) == 0 || !yield(ids[rand.IntN(len(ids))]) {
+			return
+		}
+		for _, i := range rand.Perm(len(ids)) {
+			if !yield(ids[i]) {
+				return
+			}
+		}
+	}
+}
