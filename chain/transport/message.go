@@ -12,9 +12,9 @@ type Lane uint8
 
 // The lanes.
 const (
-	LaneControl Lane = iota // Raft, heartbeats and maps
+	LaneControl Lane = iota // Raft, heartbeats and changes of the map
 	LaneIndex               // index chains, commands and queries
-	LaneData                // chunk bytes and snapshot pages
+	LaneData                // chunk bytes, snapshot pages, and large maps and Raft requests
 
 	laneCount = iota
 )
@@ -52,7 +52,7 @@ type Message struct {
 	// OnWritten is optional. The connection's writer calls it once it no longer uses Head and Payload, so
 	// they may be reused. It is not called for a message that is dropped. It must not block.
 	OnWritten func()
-	// Background is optional, and is not sent. The request of a call ignores it.
+	// Background is optional, and is not sent. With it, the message keeps its order only within its flow. The request of a call ignores it.
 	Background Background
 }
 

@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -91,32 +92,25 @@ func (f *fleetTest) chunksBelow() (chunks, bytes int64) {
 // estimates against that.
 func (f *fleetTest) followRepair(each func(repair.Below, repair.Estimate)) time.Duration {
 	began := time.Now()
-	estimates, hasYielded := map[time.Duration]repair.Estimate{}, false
+	estimates := map[time.Duration]repair.Estimate{}
 	for below, e := f.progress(); below != (repair.Below{}); below, e = f.progress() {
 		require.Less(f.t, time.Since(began), 10*time.Minute)
 		estimates[time.Since(began)] = e
-		hasYielded = hasYielded || e.Yields
 		each(below, e)
 		time.Sleep(time.Second)
 	}
 	took := time.Since(began)
 	var errs []float64
-	unsteady := 0
 	for at, e := range estimates {
 		if left := (took - at).Seconds(); at >= 5*time.Second {
 			require.Contains(f.t, []repair.Basis{repair.Measured, repair.Measuring, repair.Earlier}, e.Basis, "after %s", at)
-			if e.Basis != repair.Measured && at >= 9*time.Second {
-				require.True(f.t, hasYielded, "%s after %s, although an idle repair has no pace", e.Basis, at)
-				unsteady++
-			}
+			require.True(f.t, e.Basis == repair.Measured || at < 9*time.Second, "%s after %s", e.Basis, at)
 			errs = append(errs, (math.Abs(float64(e.Seconds)-left)-2)/left) // both times are rounded to seconds
 		}
 	}
-	require.LessOrEqual(f.t, unsteady, 6, "one change of the pace may restart the measurement: %+v", estimates)
 	if len(errs) == 0 { // two sources can end an idle repair within five seconds
 		return took
 	}
-	// A repair that yields copies about one frame a second, so its rate varies.
 	slices.Sort(errs)
 	require.LessOrEqual(f.t, errs[len(errs)/2], 0.2, "median error: %+v", estimates)
 	require.LessOrEqual(f.t, errs[len(errs)-1], 0.75, "worst error: %+v", estimates)
@@ -142,66 +136,39 @@ func TestIdleRepairIsFastAndCountedExactly(t *testing.T) {
 	})
 }
 
-// reader reads small objects in a loop, through a gateway and on the first two hosts.
-type reader struct {
-	stop func()
-	mu   sync.Mutex
-	// times has the durations of the reads through the gateway.
-	times []time.Duration
-}
-
-func (f *fleetTest) startReader(gateway *Process) *reader {
-	const keys = 4
-	for i := range keys {
-		_, err := gateway.Put(f.within(time.Minute), f.w.Bucket(), fmt.Sprint("hot", i), Content(2, chain.MaxFrame*3/2), objects.Condition{})
-		require.NoError(f.t, err)
-	}
-	ctx, cancel := context.WithCancel(context.Background())
-	var running sync.WaitGroup
-	r := &reader{stop: func() { cancel(); running.Wait() }}
-	f.t.Cleanup(r.stop)
-	for _, p := range append(f.Processes()[:2], gateway) { // the reads on the hosts use no link
-		running.Go(func() {
-			for i := 0; ctx.Err() == nil; i++ {
-				began := time.Now()
-				_, _, _ = p.Get(ctx, f.w.Bucket(), fmt.Sprint("hot", i%keys)) // a failure takes long
-				if p == gateway {
-					r.mu.Lock()
-					r.times = append(r.times, time.Since(began))
-					r.mu.Unlock()
+// Regression: five requests a second slowed a repair to a small fixed rate.
+func TestLightLoadDoesNotSlowARepair(t *testing.T) {
+	longtest.SkipRace(t)
+	const stored = 60
+	replaceHost(t, stored, func(*fleetTest) {}, func(f *fleetTest) {
+		ctx, cancel := context.WithCancel(context.Background())
+		var client sync.WaitGroup
+		var written atomic.Int64
+		defer client.Wait()
+		defer cancel()
+		p := f.Processes()[0]
+		client.Go(func() {
+			for ; ctx.Err() == nil; time.Sleep(100 * time.Millisecond) {
+				if _, err := p.Put(ctx, f.w.Bucket(), "tiny", Content(2, 100), objects.Condition{}); err == nil {
+					written.Add(1)
 				}
-				time.Sleep(150 * time.Millisecond)
 			}
 		})
-	}
-	return r
+		took := f.followRepair(func(repair.Below, repair.Estimate) {})
+		require.Less(t, took, stored*pacedObject/linkRate*time.Second*3/2)
+		require.Greater(t, float64(written.Load()), 2*took.Seconds())
+	})
 }
 
-// p90 returns the 90th percentile of the reads since its last call. They are too few for a higher one.
-func (r *reader) p90() time.Duration {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	times := slices.Sorted(slices.Values(r.times))
-	r.times = nil
-	return times[len(times)*9/10]
-}
-
-// The clients only read, so the new host learns of them from its sources. The links are too slow for the first pace, so the estimates
-// of the first ten seconds are too low. The repair must last long enough that they do not decide the median.
-func TestRepairYieldsToClients(t *testing.T) {
+func TestRepairFollowsItsCap(t *testing.T) {
 	longtest.Skip(t)
-	var r *reader
-	var usual time.Duration
-	replaceHost(t, 26, func(f *fleetTest) {
-		r = f.startReader(f.add(chain.RoleGateway, 0).Process())
-		time.Sleep(3 * time.Second)
-		usual = r.p90()
+	longtest.SkipRace(t)
+	const stored, limit = 60, 1 << 20
+	replaceHost(t, stored, func(f *fleetTest) {
+		_, err := f.Processes()[0].Operator.SetRepair(f.within(time.Minute), state.SetRepair{Cap: new(int64(limit))})
+		require.NoError(t, err)
 	}, func(f *fleetTest) {
-		r.p90()
-		yields := false
-		f.followRepair(func(_ repair.Below, e repair.Estimate) { yields = yields || e.Yields })
-		require.True(t, yields)
-		r.stop()
-		require.LessOrEqual(t, r.p90(), usual*7/4, "a read waits for at most one frame")
+		took := f.followRepair(func(repair.Below, repair.Estimate) {})
+		require.InEpsilon(t, stored*pacedObject/limit, took.Seconds(), 0.15)
 	})
 }
