@@ -30,7 +30,7 @@ type CopyRate struct {
 	Current bool
 	// Tentative is set if there were fewer than steadyChecks checks.
 	Tentative bool `json:",omitempty"`
-	// Stalled is set if the disk has joiners, but they have copied nothing for maxIdleChecks.
+	// Stalled is set if the disk has joiners, but they have copied or compared nothing for maxIdleChecks.
 	Stalled bool
 	// Yields is set if copies onto or from the disk currently wait for clients.
 	Yields bool
@@ -40,6 +40,8 @@ type CopyRate struct {
 type copies struct {
 	// bytes counts what they have copied since the start.
 	bytes atomic.Int64
+	// progressed is set if they have compared or cloned chunks since the last check.
+	progressed atomic.Bool
 	// Only the disk's ticker uses meter. rate is its result for other goroutines.
 	meter rateMeter
 	rate  atomic.Pointer[CopyRate]
@@ -48,7 +50,9 @@ type copies struct {
 // checkCopies updates the rate, once a second. all has the replicas of the disk.
 func (d *disk) checkCopies(all []replica) {
 	c := &d.copies
-	isFilling := func(r replica) bool { return isJoining(r) || r.base().isRebuilding() }
+	if c.progressed.Swap(false) {
+		c.meter.stalled = 0
+	}
 	rate := c.meter.add(c.bytes.Load(), slices.ContainsFunc(all, isFilling))
 	rate.Yields = d.sched.Yields()
 	c.rate.Store(&rate)
@@ -100,6 +104,15 @@ func (m *rateMeter) countIdle(bytes int64, hasJoiners bool) {
 	}
 	if bytes > 0 || !hasJoiners {
 		m.stalled = 0
+	}
+}
+
+func isFilling(r replica) bool { return isJoining(r) || r.base().isRebuilding() }
+
+// noteProgress records a step without bytes. A member that returns may compare millions of chunks, and lack none.
+func (r *dataReplica) noteProgress() {
+	if isFilling(r) {
+		r.disk.copies.progressed.Store(true)
 	}
 }
 

@@ -43,6 +43,19 @@ func TestCopyRate(t *testing.T) {
 	require.Equal(t, CopyRate{Bytes: 50, Current: true}, add(1+steadyChecks, 50))
 }
 
+func TestAJoinerThatOnlyComparesHasNotStalled(t *testing.T) {
+	d := &disk{}
+	r := &dataReplica{actor: actor{disk: d}}
+	r.updateConfig(chain.Config{Syncing: []chain.ReplicaID{r.addr.replica}})
+	for range maxIdleChecks {
+		d.checkCopies([]replica{r})
+	}
+	require.True(t, d.copies.rate.Load().Stalled)
+	r.noteProgress()
+	d.checkCopies([]replica{r})
+	require.False(t, d.copies.rate.Load().Stalled)
+}
+
 // Only what a joiner copies from others counts, in index and data chains.
 func TestCopiedBytesOfJoinersAreCounted(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {

@@ -50,6 +50,7 @@ func (r *dataReplica) do(effect data.Effect) {
 	case data.Quarantine:
 		st.Quarantine(r.key, e.Chunks, "joining: chunk is missing or different on the source", r.durable(e.Token))
 	case data.List:
+		r.noteProgress()
 		r.runInBackground(func() { r.list(e) })
 	case data.ReadChunk:
 		r.runInBackground(func() { r.read(e) })

@@ -12,6 +12,8 @@ import (
 	"catena/chain/transport/workers"
 	"catena/objectd/store"
 	"catena/objectd/vfs"
+
+	"golang.org/x/sync/semaphore"
 )
 
 // Node runs the replicas on its disks. All methods are safe for concurrent use.
@@ -60,7 +62,7 @@ func Start(cfg Config) (*Node, error) {
 	view := &n.nodeView
 	n.replicas = replicaSet{nodeView: view, running: map[address]replica{}, lost: map[address]error{}}
 	n.members = memberClient{nodeView: view, replicas: &n.replicas, local: n}
-	n.finder = copyFinder{nodeView: view}
+	n.finder = copyFinder{nodeView: view, stripes: semaphore.NewWeighted(maxStripeBytes)}
 	n.audits = auditSet{nodeView: view, replicas: &n.replicas, members: &n.members, finder: &n.finder}
 	n.hangs = hangWatch{nodeView: view, stalls: map[*disk]*stalls{}, logs: map[*disk]*hangLog{}}
 	if err := n.openDisks(); err != nil {

@@ -26,6 +26,9 @@ const maxShared = 1 << 14
 // maxDecoding is the number of shards that a pass restores at a time, so that reads and writes overlap, and shards share their syncs.
 const maxDecoding = 16
 
+// maxStripeBytes limits what all rebuilds of a node read at a time. With a window for each disk, reads over a slow link would time out.
+const maxStripeBytes = 128 << 20
+
 // shardPass is the state of one comparison of a position with its siblings.
 type shardPass struct {
 	*auditPass
@@ -65,7 +68,9 @@ func (p *auditPass) checkShards() (int, error) {
 	s := &shardPass{auditPass: p, member: member, mu: make(slowLock, 1), shared: map[string]*sharedShard{}}
 	comparison, err := coded.Compare(p.Map(), p.chain, p.members)
 	for err == nil && !comparison.Done() {
-		err = s.checkPage(comparison)
+		if err = s.checkPage(comparison); err == nil && !comparison.Done() && s.unrestored == 0 {
+			member.noteProgress()
+		}
 	}
 	return s.decoded, err
 }
@@ -126,6 +131,7 @@ func (s *shardPass) restoreAbsent(h data.Header, holders []chain.ChainID) error 
 	switch {
 	case err == nil:
 		s.decoded++
+		s.member.noteProgress()
 	case s.background.Err() != nil || s.replicas.runningMember(s.chain, s.member.addr.replica) == nil || s.hasLeft():
 		return errMemberDown
 	case !s.hasSettled(h, holders):
@@ -250,19 +256,26 @@ func (s *shardPass) decode(h data.Header) error {
 	var b []byte
 	for done := 0; done < int(h.Size); done = len(b) {
 		d.sched.Ask(w, 0, int(h.Size)-done)
+		var size int
 		select {
-		case size := <-w.Turns:
-			b = append(b, make([]byte, size)...)
+		case size = <-w.Turns:
 		case <-d.failedCh:
 			return errMemberDown
 		case <-s.stop:
 			return errMemberDown
 		}
-		if err := s.finder.decodeRange(s.config, h, b[done:], uint32(done), s.urgency()); err != nil {
+		stripe := int64(size) * int64(s.config.Shard.Code.K)
+		if err := s.finder.stripes.Acquire(s.background, stripe); err != nil {
 			return err
 		}
-		d.sched.Receive(w, 0, len(b)-done)
-		s.member.countCopied(len(b) - done)
+		b = append(b, make([]byte, size)...)
+		err := s.finder.decodeRange(s.config, h, b[done:], uint32(done), s.urgency())
+		s.finder.stripes.Release(stripe)
+		if err != nil {
+			return err
+		}
+		d.sched.Receive(w, 0, size)
+		s.member.countCopied(size)
 	}
 	return s.write(h, b)
 }

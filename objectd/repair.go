@@ -7,6 +7,8 @@ import (
 	"catena/chain/data"
 	"catena/chain/transport"
 	"catena/objectd/store"
+
+	"golang.org/x/sync/semaphore"
 )
 
 // repair asks the replicas of a disk to copy damaged chunks again from a neighbor. It runs
@@ -66,6 +68,8 @@ func (r *dataReplica) readBlocks(c data.Chunk, p []byte, off uint32) bool {
 type copyFinder struct {
 	*nodeView
 	restoring restoring
+	// stripes counts the bytes that rebuilds are reading.
+	stripes *semaphore.Weighted
 }
 
 // readCopy reads part of a chunk from any copy on the node's disks, also one in quarantine. Members repair

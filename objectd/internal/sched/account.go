@@ -9,7 +9,7 @@ const (
 	maxRepayment = 2 * time.Second
 	// idleFactor is how much faster credit grows while no client uses the disk. If a debt ended at once, the gap between two
 	// requests of one client would admit a whole window, and that client would get one request in for each window.
-	idleFactor = 4
+	idleFactor = 2
 )
 
 // account divides a disk's time. Copies earn their share of it, and pay for the time that they take from clients.

@@ -240,19 +240,22 @@ func (d *Disk) grant(turns []*turn, limit int64) {
 }
 
 // next returns the turn to begin next, or nil, and the cost of the turns in the window. A copier with a stalled turn leaves the
-// window to the others, so that a silent source stops only its own copies.
+// window to the others, so that a silent source stops only its own copies. Nor does a less urgent turn count while it waits for its source.
 func (d *Disk) next(turns []*turn) (first *turn, inWindow int64) {
 	var stalled []Copier
 	for _, t := range turns {
 		if d.isStalled(t) {
 			stalled = append(stalled, t.of)
-		} else if t.hasBegun {
-			inWindow += t.cost()
 		}
 	}
 	for _, t := range turns {
 		if !t.hasBegun && (first == nil || t.precedes(first)) && !slices.Contains(stalled, t.of) {
 			first = t
+		}
+	}
+	for _, t := range turns {
+		if first != nil && t.hasBegun && !d.isStalled(t) && (t.usesDisk || t.urgency <= first.urgency) {
+			inWindow += t.cost()
 		}
 	}
 	return first, inWindow

@@ -183,7 +183,19 @@ func TestSilentSourceStopsOnlyItsOwnCopies(t *testing.T) {
 	})
 }
 
+func TestMovesThatWaitForTheirSourceDelayNoRepair(t *testing.T) {
+	onHardDisk(t, "target", chain.RepairSettings{}, func(t *testing.T, d *hardDisk) {
+		for range 10 {
+			d.Ask(NewWaiter(func() Urgency { return Move }), 0, MaxTurn)
+		}
+		began := time.Now()
+		d.write(repair)
+		require.Equal(t, duration(MaxTurn), time.Since(began))
+	})
+}
+
 func TestUrgencyOf(t *testing.T) {
+	require.Equal(t, repair, UrgencyOf(&chain.Config{Kind: chain.KindIndex, Factor: 4, MinAck: 2, Serving: make([]chain.ReplicaID, 3)}))
 	for members, want := range []Urgency{Blocked, LastCopy, 2, 3, Move, Move} {
 		require.Equal(t, want, UrgencyOf(&chain.Config{Factor: 4, MinAck: 1, Serving: make([]chain.ReplicaID, members)}))
 	}

@@ -25,6 +25,8 @@ func UrgencyOf(c *chain.Config) Urgency {
 		return Blocked
 	case len(c.Serving) >= int(c.Factor):
 		return Move
+	case c.Kind == chain.KindIndex: // tablets may have more copies than the data, but must not wait for hours behind it
+		return min(Urgency(len(c.Serving)), LastCopy+1)
 	}
 	return Urgency(len(c.Serving))
 }
