@@ -25,6 +25,7 @@ type replicaSet struct {
 // holds mapMu.
 func (s *replicaSet) launch(r replica) {
 	a := r.base()
+	s.tickScheduler(a.disk) // a joiner may ask for turns before the disk's first tick
 	if !a.ended.Load() {
 		s.cfg.Switch.attach(a.addr, a.box)
 	}

@@ -36,9 +36,7 @@ func (n *Node) ticker(d *disk) {
 // While the disk may be full, every round sends the free space. Otherwise small objects could use up the
 // reserve for deletes within a second, before the replicas refuse them.
 func (n *Node) round(d *disk, everySecond bool) {
-	if m := n.Map(); m != nil {
-		d.sched.Tick(m.Repair)
-	}
+	n.tickScheduler(d)
 	all := n.replicas.on(d)
 	sendFree := everySecond || d.st.MayBeFull()
 	var free int64

@@ -30,6 +30,12 @@ func (l *clientLoad) check() {
 
 func (l *clientLoad) isBusy() bool { return l.wasBusy.Load() || l.requests.Load() >= minBusyRequests }
 
+func (v *nodeView) tickScheduler(d *disk) {
+	if m := v.Map(); m != nil {
+		d.sched.Tick(m.Repair)
+	}
+}
+
 // isFromClient reports whether only clients send queries of this kind, and none of the cluster's own workers.
 func isFromClient(q *tablet.Query) bool {
 	switch q.Ask.(type) {

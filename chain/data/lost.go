@@ -48,7 +48,7 @@ func (r *Replica) mayDoWithout(c *chunkCopy, isLostAtSource bool) bool {
 	return isOverdue || isLostAtSource && c.failures >= maxFailures && !c.backlog
 }
 
-// doWithout gives up a copy, because one chunk must not keep a chain from getting new members, which may hold all others.
+// doWithout abandons a copy, because one chunk must not keep a chain from getting new members, which may hold all others.
 // A source forgets a backlog chunk once it is confirmed, so that copy ends only when the loss is durable.
 func (r *Replica) doWithout(c *chunkCopy) {
 	r.addLost(c.want.Header)

@@ -47,7 +47,7 @@ func PreviewFactor(st *State, obs Observed, to uint8) (FactorChange, error) {
 	return f, checkFactor(to, st.Coding.Parity())
 }
 
-// growFactor gives the default factor to a cluster that began with too few stores for it. There is no step at two hosts:
+// growFactor sets the default factor in a cluster that began with too few stores for it. There is no step at two hosts:
 // a chain with two copies stops if either host does, and the masters do not survive the loss of the first host anyway.
 func (p *planner) growFactor() {
 	if p.st.FactorGrows && p.st.whyFactorWaits(&p.obs) == "" {
