@@ -18,7 +18,7 @@ func TestRemovalOfGivenUpWritesNeedsConfirmation(t *testing.T) {
 		w.start()
 		defer w.stop()
 		synctest.Wait() // nothing else reads the state now
-		st := w.srv.newest()
+		st := w.srv.leader().fsm.state()
 		c := st.Chains[0]
 		id := st.Stores[slices.IndexFunc(st.Stores, func(s *state.Store) bool { return !c.HasMember(s.ID) })].ID
 		c.Former = []state.Former{{Replica: chain.ReplicaID{Store: id, Incarnation: 1}, Void: true}}
