@@ -135,7 +135,8 @@ func TestCopiesGetTheirShareOrWhatClientsLeave(t *testing.T) {
 			onHardDisk(t, name+"/"+side, chain.RepairSettings{Share: c.share}, func(t *testing.T, d *hardDisk) {
 				clients, copies := d.clientsOf(c.clients, c.size, c.pause), start(d, c.urgency)
 				got := part(copies)
-				require.InDelta(t, c.want, got, 0.07)
+				require.Greater(t, got, c.want-0.07)
+				require.Less(t, got, c.want+0.11) // it depends on the order in which both sides have entered the queue
 				require.Greater(t, got+part(clients), 0.95, "the disk was idle")
 			})
 		}
