@@ -23,6 +23,17 @@ need() {
   fi
 }
 
+# Installs packages of conda-forge outside the repository, and puts their programs on the PATH.
+# Usage: need_conda PACKAGE...
+need_conda() {
+  local package dir
+  for package; do
+    dir=${XDG_CACHE_HOME:-$HOME/.cache}/catena-conda/$package
+    [ -d "$dir/bin" ] || micromamba create -q -y -p "$dir" -c conda-forge "$package"
+    PATH=$PATH:$dir/bin
+  done
+}
+
 # Installs a set of real clients, and runs tests with them. CATENA_CI_CACHE is their directory, outside the repository.
 # Usage: with_clients SET COMMAND...
 with_clients() {

@@ -22,7 +22,9 @@ const (
 	FeatureCoding       = 14 // coding groups and coded extents
 	FeatureKeepVersions = 15 // lifecycle rules that keep noncurrent versions without an age, or more than 100
 	FeatureRepair       = 16 // settings of repair, maintenance of hosts, and the rules for members that return
+	FeatureKeys         = 17 // access keys with a chosen id, an expiry or a policy, which older gateways would not enforce
+	FeatureCatalog      = 18 // a store lists its segments in one place, and removes chunks in batches
 
 	// NewestFeature is the highest level that this release supports.
-	NewestFeature = FeatureRepair
+	NewestFeature = FeatureCatalog
 )
