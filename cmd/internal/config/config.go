@@ -23,6 +23,8 @@ type Config struct {
 	S3 []string
 	// Admin is the address of the admin listener (health, metrics, profiling).
 	Admin string
+	// ConsoleAddress is the address of a listener that serves only the console, or empty for none.
+	ConsoleAddress string
 	// Domains are host names below which a bucket is a host name, BUCKET.DOMAIN.
 	Domains []string
 	// Region is the region that the store reports to clients.
@@ -181,6 +183,7 @@ func settings() []setting {
 		{name: stateDirName, form: formPath, usage: "`directory` where this host records its disks, to recognize one that is not mounted; below ~/.local/state for users other than root and its owner", value: func(c *Config) value { return (*text)(&c.StateDir) }},
 		{name: "s3", form: formListener, usage: "`address` of the S3 listener; separate several with commas", value: func(c *Config) value { return (*list)(&c.S3) }},
 		{name: "admin", form: formListener, usage: "`address` of the admin listener: health, metrics, commands, and profiling if it is a loopback address", value: func(c *Config) value { return (*text)(&c.Admin) }},
+		{name: "console-address", form: formListener, usage: "`address` of a listener that serves only the web console; if it takes port 9001, the admin listener's default becomes 127.0.0.1:9003", value: func(c *Config) value { return (*text)(&c.ConsoleAddress) }},
 		{name: "listen", form: formAddress, usage: "`address` for the other nodes of the cluster, port 9002 by default; with --join, the default is all addresses", value: func(c *Config) value { return (*text)(&c.Listen) }},
 		{name: "advertise", form: formAddress, usage: "`address` at which the other nodes reach this one; by default that of --listen, or of the interface that leads to them", value: func(c *Config) value { return (*text)(&c.Advertise) }},
 		{name: "host", usage: "`name` of this machine, by default its host name; nodes with the same name are expected to fail together", value: func(c *Config) value { return (*text)(&c.Host) }},

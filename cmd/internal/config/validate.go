@@ -79,6 +79,9 @@ func (c Config) checkAddresses() (errs []error) {
 		check("s3", a)
 	}
 	check("admin", c.Admin)
+	if c.ConsoleAddress != "" {
+		check("console-address", c.ConsoleAddress)
+	}
 	if _, err := input.ParseAddress(c.Listen); c.Listen != "" && err != nil {
 		check("listen", c.Listen) // as it was written
 	} else if c.HasNetwork() {

@@ -253,7 +253,7 @@ func certHosts(c config.Config) (hosts []string) {
 	if name, err := os.Hostname(); err == nil && name != "" {
 		hosts = append(hosts, name)
 	}
-	for _, addr := range append([]string{c.Admin}, c.S3...) {
+	for _, addr := range append([]string{c.Admin, c.ConsoleAddress}, c.S3...) {
 		host, _, err := net.SplitHostPort(addr)
 		ip := net.ParseIP(host)
 		if err == nil && host != "" && (ip == nil || !ip.IsUnspecified()) {
