@@ -109,6 +109,8 @@ type Config struct {
 	AccessGrace time.Duration
 	// OIDCIssuer is the identity provider to which the other three apply: see webid.Access. OIDCTokenFile and OIDCCA are paths.
 	OIDCIssuer, OIDCKeysURL, OIDCTokenFile, OIDCCA string
+	// ConsoleOIDC enables single sign-on at the console.
+	ConsoleOIDC ConsoleOIDC
 	// ObjectOwnership is the default object ownership of new buckets.
 	ObjectOwnership string
 	// BodyTimeout is how long the body of an S3 request may stall.
@@ -214,6 +216,12 @@ func settings() []setting {
 		{name: "oidc-token-file", form: formPath, usage: "`file` with a bearer token for fetching the keys of --oidc-issuer; read for each fetch", value: func(c *Config) value { return (*text)(&c.OIDCTokenFile) }},
 		{name: "oidc-ca", form: formPath, usage: "PEM `file` with the CA of --oidc-issuer", value: func(c *Config) value { return (*text)(&c.OIDCCA) }},
 		{name: "oidc-keys-url", usage: "`URL` of the keys of --oidc-issuer, in place of its discovery document; this host then gets the token", value: func(c *Config) value { return (*text)(&c.OIDCKeysURL) }},
+		{name: "console-oidc-issuer", usage: "`URL` of the OpenID Connect provider for single sign-on at the console", value: func(c *Config) value { return (*text)(&c.ConsoleOIDC.Issuer) }},
+		{name: "console-oidc-client-id", usage: "`id` of the console's client at that provider", value: func(c *Config) value { return (*text)(&c.ConsoleOIDC.ClientID) }},
+		{name: "console-oidc-client-secret", noFlag: true, secret: true, usage: "secret of the console's client; a public client has none", value: func(c *Config) value { return (*text)(&c.ConsoleOIDC.ClientSecret) }},
+		{name: "console-oidc-client-secret-file", form: formPath, usage: "`file` with the secret of the console's client", value: func(c *Config) value { return (*text)(&c.ConsoleOIDC.ClientSecretFile) }},
+		{name: "console-oidc-scopes", usage: "`scope` to request besides openid, profile and email, such as groups; separate several with commas", value: func(c *Config) value { return (*list)(&c.ConsoleOIDC.Scopes) }},
+		{name: "console-oidc-name", usage: "`name` of the provider on the sign-in page", value: func(c *Config) value { return (*text)(&c.ConsoleOIDC.Name) }},
 		{name: "object-ownership", choices: []string{string(access.BucketOwnerEnforced), string(access.BucketOwnerPreferred), string(access.ObjectWriter)}, usage: "`default` for new buckets: BucketOwnerEnforced, or BucketOwnerPreferred or ObjectWriter for clients that need ACLs", value: func(c *Config) value { return (*text)(&c.ObjectOwnership) }},
 		{name: "buckets", usage: "`bucket` to create at start; separate several with commas", value: func(c *Config) value { return (*list)(&c.Buckets) }},
 		{name: "drain-delay", usage: "at SIGTERM, `time` to keep accepting requests after /readyz starts to fail", value: func(c *Config) value { return (*duration)(&c.DrainDelay) }},
