@@ -25,6 +25,12 @@ type Config struct {
 	Admin string
 	// ConsoleAddress is the address of a listener that serves only the console, or empty for none.
 	ConsoleAddress string
+	// Console is false if no listener serves the console.
+	Console bool
+	// ConsoleURL and S3URL are the addresses that browsers and clients use, without a final slash. Both may be empty.
+	ConsoleURL, S3URL string
+	// CORSOrigins are the origins whose pages may use the buckets that have no CORS rules.
+	CORSOrigins []string
 	// Domains are host names below which a bucket is a host name, BUCKET.DOMAIN.
 	Domains []string
 	// Region is the region that the store reports to clients.
@@ -69,8 +75,12 @@ type Config struct {
 	SecretKey string
 	// AccessKeyFile and SecretKeyFile name files with the keys.
 	AccessKeyFile, SecretKeyFile string
-	// Buckets are created at start if they do not exist.
+	// Buckets are created at start if they do not exist. Each is NAME or NAME:LEVEL: see anonymous.Level.
 	Buckets []string
+	// Provision is the path of a file with buckets, users, keys and policies to create at start.
+	Provision string
+	// MinIOVariables is auto, on or off.
+	MinIOVariables string
 
 	// DrainDelay is how long a stopping server still accepts requests after /readyz starts
 	// to fail.
@@ -137,6 +147,8 @@ func Default() Config {
 		StateDir:       "/var/lib/catena",
 		S3:             []string{"127.0.0.1:9000"},
 		Admin:          "127.0.0.1:9001",
+		Console:        true,
+		MinIOVariables: "auto",
 		Masters:        3,
 		DrainTimeout:   25 * time.Second,
 		ReleaseGrace:   15 * time.Minute,
@@ -185,7 +197,10 @@ func settings() []setting {
 		{name: stateDirName, form: formPath, usage: "`directory` where this host records its disks, to recognize one that is not mounted; below ~/.local/state for users other than root and its owner", value: func(c *Config) value { return (*text)(&c.StateDir) }},
 		{name: "s3", form: formListener, usage: "`address` of the S3 listener; separate several with commas", value: func(c *Config) value { return (*list)(&c.S3) }},
 		{name: "admin", form: formListener, usage: "`address` of the admin listener: health, metrics, commands, and profiling if it is a loopback address", value: func(c *Config) value { return (*text)(&c.Admin) }},
-		{name: "console-address", form: formListener, usage: "`address` of a listener that serves only the web console; if it takes port 9001, the admin listener's default becomes 127.0.0.1:9003", value: func(c *Config) value { return (*text)(&c.ConsoleAddress) }},
+		{name: "console-address", form: formListener, usage: "`address` of a listener that serves only the web console; if it takes port 9001, the admin listener's default becomes " + MovedAdmin, value: func(c *Config) value { return (*text)(&c.ConsoleAddress) }},
+		{name: "console", usage: "serve the web console; --console=false turns it off on all listeners", value: func(c *Config) value { return (*boolean)(&c.Console) }},
+		{name: "console-url", form: formURL, usage: "`URL` at which browsers reach the console through a proxy; it may have a path", value: func(c *Config) value { return (*text)(&c.ConsoleURL) }},
+		{name: "s3-url", form: formURL, usage: "`URL` at which clients reach S3, for the console's share links and examples", value: func(c *Config) value { return (*text)(&c.S3URL) }},
 		{name: "listen", form: formAddress, usage: "`address` for the other nodes of the cluster, port 9002 by default; with --join, the default is all addresses", value: func(c *Config) value { return (*text)(&c.Listen) }},
 		{name: "advertise", form: formAddress, usage: "`address` at which the other nodes reach this one; by default that of --listen, or of the interface that leads to them", value: func(c *Config) value { return (*text)(&c.Advertise) }},
 		{name: "host", usage: "`name` of this machine, by default its host name; nodes with the same name are expected to fail together", value: func(c *Config) value { return (*text)(&c.Host) }},
@@ -201,6 +216,7 @@ func settings() []setting {
 		{name: "domain", form: formAddress, usage: "`host` name of the endpoint, for virtual-hosted buckets (BUCKET.HOST), besides localhost; separate several with commas", value: func(c *Config) value { return (*list)(&c.Domains) }},
 		{name: "region", usage: "`name` of the region to report; signatures for any region are accepted", value: func(c *Config) value { return (*text)(&c.Region) }},
 		{name: "trusted-proxies", usage: "`CIDR` of proxies whose X-Forwarded-* headers are trusted; separate several with commas", value: func(c *Config) value { return (*prefixes)(&c.TrustedProxies) }},
+		{name: "cors-origins", usage: "`origin` of web pages that may use buckets without CORS rules, like https://*.example.com, or * for all; separate several with commas", value: func(c *Config) value { return (*list)(&c.CORSOrigins) }},
 		{name: "tls-cert", form: formPath, usage: "PEM `file` with the certificate chain for both listeners; reloaded when it changes", value: func(c *Config) value { return (*text)(&c.TLSCert) }},
 		{name: "tls-key", form: formPath, usage: "PEM `file` with the certificate's private key", value: func(c *Config) value { return (*text)(&c.TLSKey) }},
 		{name: "tls-self-signed", usage: "create a certificate and keep it in the data directories", value: func(c *Config) value { return (*boolean)(&c.TLSSelfSigned) }},
@@ -223,7 +239,9 @@ func settings() []setting {
 		{name: "console-oidc-scopes", usage: "`scope` to request besides openid, profile and email, such as groups; separate several with commas", value: func(c *Config) value { return (*list)(&c.ConsoleOIDC.Scopes) }},
 		{name: "console-oidc-name", usage: "`name` of the provider on the sign-in page", value: func(c *Config) value { return (*text)(&c.ConsoleOIDC.Name) }},
 		{name: "object-ownership", choices: []string{string(access.BucketOwnerEnforced), string(access.BucketOwnerPreferred), string(access.ObjectWriter)}, usage: "`default` for new buckets: BucketOwnerEnforced, or BucketOwnerPreferred or ObjectWriter for clients that need ACLs", value: func(c *Config) value { return (*text)(&c.ObjectOwnership) }},
-		{name: "buckets", usage: "`bucket` to create at start; separate several with commas", value: func(c *Config) value { return (*list)(&c.Buckets) }},
+		{name: "buckets", usage: "`bucket` to create at start, or NAME:LEVEL to also set its public access to none, read, download, upload or public; separate several with commas", value: func(c *Config) value { return (*list)(&c.Buckets) }},
+		{name: "provision", form: formPath, usage: "YAML `file` with buckets, users, keys and policies to create at start", value: func(c *Config) value { return (*text)(&c.Provision) }},
+		{name: "minio-variables", choices: []string{"auto", "on", "off"}, usage: "whether \"catena server\" reads MINIO_ variables: on, off, or auto (unless a release that ignored them created the cluster)", value: func(c *Config) value { return (*text)(&c.MinIOVariables) }},
 		{name: "drain-delay", usage: "at SIGTERM, `time` to keep accepting requests after /readyz starts to fail", value: func(c *Config) value { return (*duration)(&c.DrainDelay) }},
 		{name: "drain-timeout", usage: "at SIGTERM, maximum `time` to wait for requests in flight", value: func(c *Config) value { return (*duration)(&c.DrainTimeout) }},
 		{name: "release-grace", usage: "`time` to keep the data of deleted objects for readers in progress; longer reads extend it unless a disk is nearly full; without --listen, such a disk keeps only what is being read, for a minute at most", value: func(c *Config) value { return (*duration)(&c.ReleaseGrace) }},

@@ -86,6 +86,9 @@ func TestEverySettingFromEverySource(t *testing.T) {
 		"audit-log": "/audit", "scrub-interval": "2m0s", "access-grace": "9s", "object-ownership": "ObjectWriter",
 		"max-requests": "10", "body-memory": "64MiB", "response-memory": "16MiB", "index-cache": "2MiB", "split-size": "3MiB", "split-rate": "11", "dirs": "/d",
 		"oidc-issuer": "https://id.example", "oidc-keys-url": "https://api.example/keys", "oidc-token-file": "/token", "oidc-ca": "/ca",
+		"console-address": "127.0.0.1:79", "console": "false", "console-url": "https://a.example/c", "s3-url": "https://s3.example", "cors-origins": "https://a.example",
+		"console-oidc-issuer": "https://id.example", "console-oidc-client-id": "c", "console-oidc-client-secret": "s", "console-oidc-client-secret-file": "s.txt",
+		"console-oidc-scopes": "groups", "console-oidc-name": "n", "minio-variables": "off", "provision": "/p.yaml",
 		"region": "eu-west-1", "refuse-sigv2": "true", "body-timeout": "6s", "state-dir": "/s",
 		"listen": "h1", "advertise": "h2", "host": "h3", "zone": "z", "rack": "r", "class": "/d=ssd", "join": "h4", "join-token": "t", "join-token-file": "a.txt", "masters": "5", "insecure-dev": "true", "confirm-reads": "true"}
 	for _, s := range settings() {

@@ -25,6 +25,7 @@ const (
 	formAddress
 	// formListener is the address of an HTTP listener.
 	formListener
+	formURL
 )
 
 func (s setting) isList() bool {
@@ -82,6 +83,8 @@ func (l *loader) tidy(s setting, word string, warn func(string)) ([]string, erro
 		fallthrough
 	case formAddress:
 		return []string{tidyAddress(word)}, nil
+	case formURL:
+		return []string{strings.TrimRight(strings.TrimSpace(word), "/")}, nil
 	}
 	word = strings.TrimSpace(word)
 	if i := slices.IndexFunc(s.choices, func(c string) bool { return strings.EqualFold(c, word) }); i >= 0 {

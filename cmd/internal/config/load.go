@@ -153,6 +153,7 @@ func Load(in Input) (Loaded, error) {
 			l.StateDir, l.Sources[s.name] = findStateDir(in)
 		}
 	}
+	l.placeListeners()
 	for _, err := range slices.Concat(l.splitToken(), l.readKeyFiles(), l.problems()) {
 		errs = append(errs, l.locate(err))
 	}
@@ -226,12 +227,15 @@ func (l *loader) set(s setting, g given) error {
 	return errors.Join(errs...)
 }
 
-// readKeyFiles reads the secrets from AccessKeyFile, SecretKeyFile and JoinTokenFile.
+// readKeyFiles reads the secrets that are given as files.
 func (l *loader) readKeyFiles() (errs []error) {
 	for _, k := range []struct {
 		name, file string
 		value      *string
-	}{{"access-key", l.AccessKeyFile, &l.AccessKey}, {"secret-key", l.SecretKeyFile, &l.SecretKey}, {"join-token", l.JoinTokenFile, &l.JoinToken}} {
+	}{
+		{"access-key", l.AccessKeyFile, &l.AccessKey}, {"secret-key", l.SecretKeyFile, &l.SecretKey}, {"join-token", l.JoinTokenFile, &l.JoinToken},
+		{"console-oidc-client-secret", l.ConsoleOIDC.ClientSecretFile, &l.ConsoleOIDC.ClientSecret},
+	} {
 		if k.file == "" {
 			continue
 		}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/cmd/internal/anonymous"
 	"catena/cmd/internal/input"
 	"catena/cmd/internal/keys"
 	"catena/s3api/iam/webid"
@@ -18,7 +19,8 @@ import (
 
 // problems returns all problems of the settings. Each begins with the name of a setting.
 func (c Config) problems() []error {
-	return slices.Concat(c.checkDirs(), c.checkAddresses(), c.checkNetwork(), c.checkPlacement(), c.checkTLS(), c.checkKeys(), c.checkIssuer(), c.checkNames(), c.checkNumbers())
+	return slices.Concat(c.checkDirs(), c.checkAddresses(), c.checkURLs(), c.checkNetwork(), c.checkPlacement(), c.checkTLS(), c.checkKeys(), c.checkIssuer(), c.ConsoleOIDC.check(),
+		c.checkNames(), c.checkBuckets(), c.checkNumbers())
 }
 
 // CheckServer checks what only a daemon needs.
@@ -155,18 +157,27 @@ func (c Config) checkNames() (errs []error) {
 	if !regionName.MatchString(c.Region) {
 		errs = append(errs, fmt.Errorf("region: %q is not a region name (lower-case letters, digits and '-')", c.Region))
 	}
-	for i, b := range c.Buckets {
-		switch {
-		case route.ValidBucketName(b) != nil:
-			errs = append(errs, fmt.Errorf("buckets: %q is not a bucket name (3 to 63 lower-case letters, digits, '-' and '.')", b))
-		case slices.Contains(c.Buckets[:i], b):
-			errs = append(errs, fmt.Errorf("buckets: %q is given twice", b))
-		}
-	}
 	for _, s := range settings() {
 		if v, last := s.value(&c).String(), len(s.choices)-1; last > 0 && !slices.Contains(s.choices, v) {
 			errs = append(errs, fmt.Errorf("%s: %q is not %s or %s", s.name, v, strings.Join(s.choices[:last], ", "), s.choices[last]))
 		}
+	}
+	return errs
+}
+
+func (c Config) checkBuckets() (errs []error) {
+	var names []string
+	for _, item := range c.Buckets {
+		name, level, hasLevel := strings.Cut(item, ":")
+		switch _, err := anonymous.Parse(level); {
+		case route.ValidBucketName(name) != nil:
+			errs = append(errs, fmt.Errorf("buckets: %q is not a bucket name (3 to 63 lower-case letters, digits, '-' and '.')", name))
+		case slices.Contains(names, name):
+			errs = append(errs, fmt.Errorf("buckets: %q is given twice", name))
+		case hasLevel && err != nil:
+			errs = append(errs, fmt.Errorf("buckets: %s: %w", name, err))
+		}
+		names = append(names, name)
 	}
 	return errs
 }

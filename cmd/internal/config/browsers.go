@@ -1,0 +1,50 @@
+package config
+
+import (
+	"fmt"
+	"net"
+	"net/url"
+	"regexp"
+	"strings"
+)
+
+// MovedAdmin is the address of the admin listener if the console takes its default one. It is fixed, so that commands and
+// Prometheus can find it.
+const MovedAdmin = "127.0.0.1:9061"
+
+// placeListeners drops the listener of a console that is off, and moves the admin listener out of the way of one that is on.
+func (l *loader) placeListeners() {
+	if !l.Console {
+		l.ConsoleAddress = ""
+	}
+	adminHost, adminPort, _ := net.SplitHostPort(l.Admin)
+	host, port, _ := net.SplitHostPort(l.ConsoleAddress)
+	if !l.IsSet("admin") && port == adminPort && (IsWildcard(host) || host == adminHost || host == "localhost") {
+		l.Admin = MovedAdmin
+	}
+}
+
+// IsSet reports whether the value of a setting was given, as opposed to being a default.
+func (l Loaded) IsSet(name string) bool { return l.Sources[name] != "default" }
+
+// originPattern matches SCHEME://HOST[:PORT], or the end of one after a wildcard.
+var originPattern = regexp.MustCompile(`^(?:\*|[A-Za-z*][\w+.*-]*://[\w*\[])[\w.*:\]-]*/?$`)
+
+func (c Config) checkURLs() (errs []error) {
+	check := func(name, text, example string, mayHavePath bool) {
+		u, err := url.Parse(text)
+		isValid := err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Hostname() != "" && u.User == nil &&
+			!strings.ContainsAny(text, "?# ") && (mayHavePath || u.Path == "")
+		if text != "" && !isValid {
+			errs = append(errs, fmt.Errorf("%s: want a URL like %s", name, example)) // the text may have a password
+		}
+	}
+	check("console-url", c.ConsoleURL, "https://example.com/console", true)
+	check("s3-url", c.S3URL, "https://s3.example.com, without a path", false)
+	for _, origin := range c.CORSOrigins {
+		if !originPattern.MatchString(origin) || strings.Count(origin, "*") > 1 {
+			errs = append(errs, fmt.Errorf("cors-origins: %q is not an origin like https://app.example.com, without a path and with at most one *", origin))
+		}
+	}
+	return errs
+}
