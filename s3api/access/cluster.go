@@ -1,0 +1,48 @@
+package access
+
+import (
+	"catena/s3api/edge"
+	"catena/s3api/iam"
+	"catena/s3api/policy"
+)
+
+// ClusterAction is an action on the whole cluster. Its resource is "*".
+type ClusterAction string
+
+const (
+	// ViewCluster shows the status, the plans, the graphs, and where the copies of objects are.
+	ViewCluster ClusterAction = "catena:ViewCluster"
+	// ManageCluster drains, replaces, maintains and scrubs.
+	ManageCluster ClusterAction = "catena:ManageCluster"
+	// TraceRequests shows the requests of all accounts, and why they are denied.
+	TraceRequests ClusterAction = "catena:TraceRequests"
+)
+
+// DecideCluster decides an action on the cluster. Only the first account can grant one, with an Allow that names the service
+// "catena". Conditions see RemoteIP, TLS and Header of req; its other fields may be zero.
+func (a *Authorizer) DecideCluster(id *iam.Identity, action ClusterAction, req *edge.Request) policy.Decision {
+	switch {
+	case id.Entity == nil || !a.cfg.Directory.IsFirstRoot(&policy.Principal{Account: id.Principal.Account, Root: true}):
+		return policy.Decision{Reason: "only the first account has access to the cluster"}
+	case id.Session != nil && id.Entity.Kind != iam.KindRole:
+		return policy.Decision{Reason: "temporary credentials have access to the cluster only through a role"}
+	}
+	return policy.EvaluateExplicit(&policy.Request{
+		Principal: id.Principal, Action: string(action), Resource: "*", ResourceAccount: id.Principal.Account,
+		Context: callerKeys{requestKeys{a, req, a.cfg.Now()}, id},
+	}, id.Policies, id.SessionPolicies)
+}
+
+// callerKeys has the condition keys of a request without a resource.
+type callerKeys struct {
+	request  requestKeys
+	identity *iam.Identity
+}
+
+// Values implements policy.Context.
+func (k callerKeys) Values(key string) []string {
+	if values := k.request.Values(key); values != nil {
+		return values
+	}
+	return k.identity.Values(key)
+}
