@@ -33,14 +33,16 @@ type Caller struct {
 	AccessKey string
 	// Addr is host:port.
 	Addr string
+	// ARN is empty for the first root.
+	ARN string
 }
 
-// addrKey is the context key of Caller.Addr.
-type addrKey struct{}
+// callerKey is the context key of the Caller.
+type callerKey struct{}
 
-func callerOf(ctx context.Context, access string) Caller {
-	addr, _ := ctx.Value(addrKey{}).(string)
-	return Caller{AccessKey: access, Addr: addr}
+func callerOf(ctx context.Context) Caller {
+	by, _ := ctx.Value(callerKey{}).(Caller)
+	return by
 }
 
 // Values of AccountsRequest.Action.
@@ -137,7 +139,7 @@ func (c Client) Simulate(ctx context.Context, in SimulateRequest) (out Decision,
 	return out, err
 }
 
-func (a *API) accounts(ctx context.Context, access string, body []byte) (any, error) {
+func (a *API) accounts(ctx context.Context, _ string, body []byte) (any, error) {
 	var in AccountsRequest
 	if err := decodeStrict(body, &in); err != nil {
 		return nil, err
@@ -151,10 +153,10 @@ func (a *API) accounts(ctx context.Context, access string, body []byte) (any, er
 	default:
 		return nil, fail(http.StatusBadRequest, "bad_request", "unknown action %.20q: want list, show, add, remove, find-key, disable-keys or disable-owner-keys", in.Action)
 	}
-	return a.cfg.Cluster.Accounts(ctx, callerOf(ctx, access), in)
+	return a.cfg.Cluster.Accounts(ctx, callerOf(ctx), in)
 }
 
-func (a *API) iam(ctx context.Context, access string, body []byte) (any, error) {
+func (a *API) iam(ctx context.Context, _ string, body []byte) (any, error) {
 	var in IAMRequest
 	if err := decodeStrict(body, &in); err != nil {
 		return nil, err
@@ -162,7 +164,7 @@ func (a *API) iam(ctx context.Context, access string, body []byte) (any, error) 
 	if in.Action == "" {
 		return nil, fail(http.StatusBadRequest, "bad_request", "action is required")
 	}
-	return a.cfg.Cluster.IAM(ctx, callerOf(ctx, access), in)
+	return a.cfg.Cluster.IAM(ctx, callerOf(ctx), in)
 }
 
 // Validate returns an error if the request is malformed.

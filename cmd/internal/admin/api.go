@@ -161,11 +161,16 @@ func (a *API) serve(ctx context.Context, r *http.Request) (any, error) {
 		a.reportRejection(r, a.problemOf(err))
 		return nil, err
 	}
-	e, err := a.find(r)
+	return a.dispatch(ctx, Caller{AccessKey: access, Addr: r.RemoteAddr}, r.Method, r.URL.Path, body)
+}
+
+// dispatch handles an authorized request.
+func (a *API) dispatch(ctx context.Context, by Caller, method, path string, body []byte) (any, error) {
+	e, err := a.find(method, path)
 	if err != nil {
 		return nil, err
 	}
-	return e.run(context.WithValue(ctx, addrKey{}, r.RemoteAddr), access, body)
+	return e.run(context.WithValue(ctx, callerKey{}, by), by.AccessKey, body)
 }
 
 // readBody reads a body with the given SHA-256.

@@ -28,6 +28,8 @@ type Client struct {
 	TLS            *tls.Config
 	Access, Secret string
 	Now            func() time.Time
+	// direct replaces the network in a client from API.Direct.
+	direct func(ctx context.Context, method, path string, body []byte) ([]byte, error)
 }
 
 // PollEvery is how often a client that waits asks for the status.
@@ -69,6 +71,13 @@ func (c Client) call(ctx context.Context, method, path string, in, out any) erro
 		if body, err = json.Marshal(in); err != nil {
 			return err
 		}
+	}
+	if c.direct != nil {
+		response, err := c.direct(ctx, method, path, body)
+		if err != nil {
+			return err
+		}
+		return json.Unmarshal(response, out)
 	}
 	scheme := "http"
 	if c.TLS != nil {

@@ -59,17 +59,17 @@ func (a *API) endpoints() []endpoint {
 	}
 }
 
-func (a *API) find(r *http.Request) (*endpoint, error) {
-	i := slices.IndexFunc(a.paths, func(e endpoint) bool { return e.path == r.URL.Path })
+func (a *API) find(method, path string) (*endpoint, error) {
+	i := slices.IndexFunc(a.paths, func(e endpoint) bool { return e.path == path })
 	if i < 0 {
 		var known []string
 		for _, e := range a.paths {
 			known = append(known, e.path)
 		}
-		return nil, fail(http.StatusNotFound, "not_found", "unknown path %.100q; the API has %s", r.URL.Path, strings.Join(known, ", "))
+		return nil, fail(http.StatusNotFound, "not_found", "unknown path %.100q; the API has %s", path, strings.Join(known, ", "))
 	}
-	if !slices.Contains(a.paths[i].methods, r.Method) {
-		return nil, fail(http.StatusMethodNotAllowed, "method_not_allowed", "%s does not support %.20s", r.URL.Path, r.Method)
+	if !slices.Contains(a.paths[i].methods, method) {
+		return nil, fail(http.StatusMethodNotAllowed, "method_not_allowed", "%s does not support %.20s", path, method)
 	}
 	return &a.paths[i], nil
 }

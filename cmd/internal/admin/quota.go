@@ -68,7 +68,7 @@ func (c Client) Quotas(ctx context.Context, in QuotasRequest) (out QuotasRespons
 	return out, err
 }
 
-func (a *API) quotas(ctx context.Context, access string, body []byte) (any, error) {
+func (a *API) quotas(ctx context.Context, _ string, body []byte) (any, error) {
 	var in QuotasRequest
 	if err := decodeStrict(body, &in); err != nil {
 		return nil, err
@@ -76,5 +76,5 @@ func (a *API) quotas(ctx context.Context, access string, body []byte) (any, erro
 	if err := in.Validate(); err != nil {
 		return nil, err
 	}
-	return a.cfg.Cluster.Quotas(ctx, callerOf(ctx, access), in)
+	return a.cfg.Cluster.Quotas(ctx, callerOf(ctx), in)
 }

@@ -24,7 +24,7 @@ func (a *API) reportRejection(r *http.Request, p *problem) {
 		return // the first step of every change
 	}
 	rejection := Rejection{Claim: sigv4.ClaimOf(fieldsOf(r), nil), Addr: r.RemoteAddr, Status: p.status, Code: p.Code}
-	if e, err := a.find(r); err == nil {
+	if e, err := a.find(r.Method, r.URL.Path); err == nil {
 		rejection.Path = e.path
 	}
 	a.rejections.add(a.cfg.Log, rejection, a.cfg.Now())

@@ -218,11 +218,11 @@ func (o *Operator) AuditRejection(r admin.Rejection) {
 	a.Audit.Add(e)
 }
 
-// newEntry begins a line of the audit log. The principal is the first root, even if it acts in another account.
+// newEntry begins a line of the audit log. The principal is the caller, even if it acts in another account.
 func (a accessAdmin) newEntry(by admin.Caller, operation string) *audit.Entry {
 	host, _, _ := net.SplitHostPort(by.Addr)
 	return &audit.Entry{
-		Time: time.Now().UTC(), RequestID: rand.Text(), Remote: host, Principal: iam.RootARN(a.firstAccount().ID),
+		Time: time.Now().UTC(), RequestID: rand.Text(), Remote: host, Principal: cmp.Or(by.ARN, iam.RootARN(a.firstAccount().ID)),
 		Credential: audit.Credential{AccessKey: by.AccessKey},
 		Operation:  operation, Verdict: audit.Verdict{Decision: audit.NoDecision}, Status: http.StatusOK,
 	}
