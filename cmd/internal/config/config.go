@@ -51,6 +51,10 @@ type Config struct {
 	Join []string
 	// JoinToken admits this node to the cluster. After Load, it also has the token of Join, or the content of JoinTokenFile.
 	JoinToken, JoinTokenFile string
+	// Peers has the addresses of the nodes that form a cluster together, with optional ports.
+	Peers []string
+	// JoinSecret is the secret that they share. After Load, it also has the content of JoinSecretFile.
+	JoinSecret, JoinSecretFile string
 	// Masters is the number of hosts that run a voter.
 	Masters int
 	// InsecureDev makes nodes talk without TLS and join without a token. It is limited to loopback addresses.
@@ -201,7 +205,7 @@ func settings() []setting {
 		{name: "console", usage: "serve the web console; --console=false turns it off on all listeners", value: func(c *Config) value { return (*boolean)(&c.Console) }},
 		{name: "console-url", form: formURL, usage: "`URL` at which browsers reach the console through a proxy; it may have a path", value: func(c *Config) value { return (*text)(&c.ConsoleURL) }},
 		{name: "s3-url", form: formURL, usage: "`URL` at which clients reach S3, for the console's share links and examples", value: func(c *Config) value { return (*text)(&c.S3URL) }},
-		{name: "listen", form: formAddress, usage: "`address` for the other nodes of the cluster, port 9002 by default; with --join, the default is all addresses", value: func(c *Config) value { return (*text)(&c.Listen) }},
+		{name: "listen", form: formAddress, usage: "`address` for the other nodes of the cluster, port 9002 by default; with --join or --peers, the default is all addresses", value: func(c *Config) value { return (*text)(&c.Listen) }},
 		{name: "advertise", form: formAddress, usage: "`address` at which the other nodes reach this one; by default that of --listen, or of the interface that leads to them", value: func(c *Config) value { return (*text)(&c.Advertise) }},
 		{name: "host", usage: "`name` of this machine, by default its host name; nodes with the same name are expected to fail together", value: func(c *Config) value { return (*text)(&c.Host) }},
 		{name: "zone", usage: "`name` of this machine's zone or data center; copies are spread over zones first", value: func(c *Config) value { return (*text)(&c.Zone) }},
@@ -210,6 +214,9 @@ func settings() []setting {
 		{name: "join", usage: "join the cluster of `TOKEN@HOST[:PORT]`; a node that has joined needs no token, and asks HOST for the others; separate several with commas", value: func(c *Config) value { return (*list)(&c.Join) }},
 		{name: "join-token", noFlag: true, secret: true, usage: "token for --join HOST", value: func(c *Config) value { return (*text)(&c.JoinToken) }},
 		{name: "join-token-file", form: formPath, usage: "`file` with the token for --join HOST; other users of the machine can read a token in the command line", value: func(c *Config) value { return (*text)(&c.JoinTokenFile) }},
+		{name: "peers", form: formAddress, usage: "`HOST[:PORT]` of each host, separated by commas; a new node joins their cluster, or forms one with them if all are empty", value: func(c *Config) value { return (*list)(&c.Peers) }},
+		{name: "join-secret", noFlag: true, secret: true, usage: "secret that all --peers share, at least 32 random characters", value: func(c *Config) value { return (*text)(&c.JoinSecret) }},
+		{name: "join-secret-file", form: formPath, usage: "`file` with the secret that all --peers share", value: func(c *Config) value { return (*text)(&c.JoinSecretFile) }},
 		{name: "masters", usage: "number of hosts that run a voter of the masters, 3 or 5; the largest number of any node applies", value: func(c *Config) value { return (*integer)(&c.Masters) }},
 		{name: "insecure-dev", usage: "for development: no TLS between nodes and no token; only on loopback addresses", value: func(c *Config) value { return (*boolean)(&c.InsecureDev) }},
 		{name: "confirm-reads", usage: "confirm each read with the other members of its chain instead of trusting a lease; for virtual machines that may be paused", value: func(c *Config) value { return (*boolean)(&c.ConfirmReads) }},

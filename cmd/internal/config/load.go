@@ -234,6 +234,7 @@ func (l *loader) readKeyFiles() (errs []error) {
 		value      *string
 	}{
 		{"access-key", l.AccessKeyFile, &l.AccessKey}, {"secret-key", l.SecretKeyFile, &l.SecretKey}, {"join-token", l.JoinTokenFile, &l.JoinToken},
+		{"join-secret", l.JoinSecretFile, &l.JoinSecret},
 		{"console-oidc-client-secret", l.ConsoleOIDC.ClientSecretFile, &l.ConsoleOIDC.ClientSecret},
 	} {
 		if k.file == "" {
@@ -246,6 +247,8 @@ func (l *loader) readKeyFiles() (errs []error) {
 		b, err := l.in.ReadFile(k.file)
 		if failed, ok := errors.AsType[*os.PathError](err); ok && k.value == &l.JoinToken {
 			err, l.JoinTokenFile = failed.Err, "" // the path may be a misplaced token
+		} else if ok && k.value == &l.JoinSecret {
+			err, l.JoinSecretFile = failed.Err, ""
 		}
 		if err != nil {
 			errs = append(errs, fmt.Errorf("%s-file: %w", k.name, err))

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"catena/cmd/internal/input"
@@ -14,7 +15,7 @@ import (
 const ClusterPort = "9002"
 
 // HasNetwork reports whether the process talks to other nodes.
-func (c Config) HasNetwork() bool { return c.Listen != "" || len(c.Join) > 0 }
+func (c Config) HasNetwork() bool { return c.Listen != "" || len(c.Join)+len(c.Peers) > 0 }
 
 // ListenAddress returns the address of the cluster listener, host:port.
 func (c Config) ListenAddress() string {
@@ -27,10 +28,10 @@ func (c Config) ListenAddress() string {
 	return net.JoinHostPort("", ClusterPort)
 }
 
-// Seeds returns the addresses of Join, host:port.
+// Seeds returns the addresses of Join or Peers, host:port.
 func (c Config) Seeds() []string {
-	out := make([]string, len(c.Join))
-	for i, addr := range c.Join {
+	out := slices.Concat(c.Join, c.Peers)
+	for i, addr := range out {
 		out[i] = WithPort(addr, ClusterPort)
 	}
 	return out
@@ -102,7 +103,30 @@ func (c Config) checkNetwork() (errs []error) {
 	if c.Masters != 3 && c.Masters != 5 {
 		errs = append(errs, fmt.Errorf("masters: %d is not 3 or 5", c.Masters))
 	}
-	return append(errs, c.checkInsecure()...)
+	return slices.Concat(errs, c.checkInsecure(), c.checkPeers())
+}
+
+// minJoinSecret is the minimum length of the join secret. Whoever answers at a peer's address can test guesses offline.
+const minJoinSecret = 32
+
+func (c Config) checkPeers() (errs []error) {
+	seen := map[string]bool{}
+	for i, peer := range c.Peers {
+		addr := WithPort(peer, ClusterPort)
+		if err := checkPeerAddress(peer); err != nil {
+			errs = append(errs, fmt.Errorf("peers: item %d is not HOST[:PORT]: %w", i+1, err))
+		} else if seen[addr] {
+			errs = append(errs, fmt.Errorf("peers: %s is given twice", addr))
+		}
+		seen[addr] = true
+	}
+	if len(c.Peers) > 0 && (len(c.Join) > 0 || c.InsecureDev) {
+		errs = append(errs, errors.New("peers: cannot be combined with join or insecure-dev"))
+	}
+	if n := len(c.JoinSecret); n > 0 && n < minJoinSecret {
+		errs = append(errs, fmt.Errorf("join-secret: has %d characters, but needs at least %d random ones: create it with `openssl rand -hex 32`", n, minJoinSecret))
+	}
+	return errs
 }
 
 func (c Config) checkInsecure() (errs []error) {

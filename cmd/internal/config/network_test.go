@@ -33,6 +33,11 @@ func TestNetworkProblems(t *testing.T) {
 		"--masters=4":                                 "not 3 or 5",
 		"--join=a@h1 --join=b@h2":                     "different ones",
 		"--join=@h1":                                  "token is empty",
+		"--peers=h1,H1:9002":                          "given twice",
+		"--peers=h1,0.0.0.0":                          "item 2 is not HOST[:PORT]",
+		"--peers=h{1...4}":                            "item 1 is not HOST[:PORT]",
+		"--peers=h1,h2 --join=h1":                     "cannot be combined",
+		"--peers=[::1] --insecure-dev=true":           "cannot be combined",
 		"--join=h1:0":                                 "port 0",
 		"--insecure-dev=true --listen=:9002":          "not a loopback address",
 		"--insecure-dev=true --join=10.0.0.1":         "not a loopback address",
@@ -47,7 +52,10 @@ func TestNetworkProblems(t *testing.T) {
 
 // Regression: a token in the environment broke `catena healthcheck`, which has no --join.
 func TestOnlyADaemonNeedsAllNetworkSettings(t *testing.T) {
-	for variable, want := range map[string]string{"CATENA_JOIN_TOKEN=t": "name a host", "CATENA_ADVERTISE=h1": "need --listen or --join"} {
+	for variable, want := range map[string]string{
+		"CATENA_JOIN_TOKEN=t": "name a host", "CATENA_ADVERTISE=h1": "need --listen or --join",
+		"CATENA_PEERS=h1,h2": "the same secret", "CATENA_JOIN_SECRET=" + strings.Repeat("s", 32): "list the hosts",
+	} {
 		l, err := Load(Input{Dirs: []string{"d"}, Environ: []string{variable}})
 		require.NoError(t, err)
 		require.ErrorContains(t, l.CheckServer(), want)
@@ -88,4 +96,17 @@ func TestATokenInPlaceOfItsFileIsNotShown(t *testing.T) {
 	var out strings.Builder
 	require.NoError(t, l.Print(&out))
 	require.NotContains(t, err.Error()+out.String(), "Top_Secret")
+}
+
+func TestJoinSecretIsNeverShown(t *testing.T) {
+	for want, in := range map[string]Input{
+		"at least 32":  {Environ: []string{"CATENA_JOIN_SECRET=Top_Secret"}},
+		"no such file": {Flags: parse(t, "--join-secret-file=Top_Secret")},
+	} {
+		l, err := Load(in)
+		require.ErrorContains(t, err, want)
+		var out strings.Builder
+		require.NoError(t, l.Print(&out))
+		require.NotContains(t, err.Error()+out.String(), "Top_Secret")
+	}
 }
