@@ -95,7 +95,7 @@ func TestUserCommands(t *testing.T) {
 	srv := newConsole(t, "--buckets", "one,two").srv
 	for name, check := range map[string]func(*testing.T, console){
 		"readwrite": checkReadWrite, "presets": checkPresets, "mistakes": checkUserMistakes, "groups": checkGroupsAndPolicies,
-		"keys": checkKeyCommands, "accounts": checkAccountCommands,
+		"keys": checkKeyCommands, "key options": checkKeyOptions, "accounts": checkAccountCommands,
 		"taken name": checkPresetsExcludeOtherAccounts, "sharing": checkReadWriteCannotShare,
 		"key alone": checkKeyAloneSuffices, "root keys": checkRootKeys, "all keys": checkDisablingAllKeys,
 		"warnings": checkPolicyWarnings, "simulation": checkSimulationMistakes, "inline": checkInlinePolicies,
@@ -195,7 +195,6 @@ func checkGroupsAndPolicies(t *testing.T, c console) {
 
 func checkKeyCommands(t *testing.T, c console) {
 	first, second := c.pair("user add bob --policy readwrite --bucket one"), c.pair("key add bob")
-	c.fails(1, "key add bob", "LimitExceeded")
 	c.run("key disable bob " + first.access)
 	require.Regexp(t, first.access+" +Inactive", c.run("key list bob"))
 	require.Equal(t, "InvalidAccessKeyId", c.write(first, "one"))
@@ -205,6 +204,28 @@ func checkKeyCommands(t *testing.T, c console) {
 	require.NotContains(t, c.run("user show bob --json"), first.access)
 	c.run("user remove bob")
 	require.Equal(t, "InvalidAccessKeyId", c.write(second, "one"))
+}
+
+func checkKeyOptions(t *testing.T, c console) {
+	c.run("user add carl --policy readwrite --bucket one")
+	c.run("key add carl")
+	secret := filepath.Join(t.TempDir(), "secret")
+	require.NoError(t, os.WriteFile(secret, []byte("chosen_secret\r\n"), 0o600))
+	uploads := c.policyFile(`{"Effect": "Allow", "Action": ["s3:PutObject", "s3:GetBucketLocation"], "Resource": "*"}`)
+	p := c.pair("key add carl --id third --name camera --expires 90d --secret-file " + secret + " --policy-file " + uploads)
+	require.Equal(t, printedPair{"third", "chosen_secret"}, p)
+	require.Empty(t, c.write(p, "one"))
+	require.Equal(t, "AccessDenied", c.read(p, "one"))
+	require.Regexp(t, `third +Active .*"camera", limited by a policy, expires`, c.run("key list carl"))
+	c.fails(1, "key add carl --id third", "already exists")
+	c.fails(2, "key add carl --policy-file /dev/null", "is empty")
+	c.fails(2, "key add carl --expires soon", "90d")
+	c.run("user disable carl")
+	require.Equal(t, "InvalidAccessKeyId", c.write(p, "one"))
+	c.run("user enable carl")
+	require.Empty(t, c.write(p, "one"))
+	c.run("key update third --expires 2020-01-01T00:00:00Z")
+	require.Equal(t, "InvalidAccessKeyId", c.write(p, "one"))
 }
 
 func checkAccountCommands(t *testing.T, c console) {

@@ -40,4 +40,8 @@ func TestTheCallerIsAnIdentityAndNotAKey(t *testing.T) {
 	require.Equal(t, root.Account, asUser.Account)
 	require.NotContains(t, []string{"", root.Identity, user.key}, asUser.Identity)
 	require.Zero(t, seenAs(w.anonymous))
+
+	// Regression: the summary of a large identity caused a panic.
+	w.root.setRights("user", largeStatement(0))
+	require.Equal(t, asUser, seenAs(user))
 }

@@ -82,7 +82,7 @@ func (p *Permit) evaluate(ctx context.Context, c check) (policy.Decision, error)
 	switch isOwner := caller.Canonical == b.Owner; {
 	case c.action.onPolicy && !isOwner:
 		return policy.Decision{Reason: "only the owner's account can manage a bucket's policy"}, nil
-	case c.action.onPolicy && caller.Root && len(e.identity.SessionPolicies) == 0:
+	case c.action.onPolicy && e.identity.IsUnrestrictedRoot():
 		return policy.Decision{Effect: policy.Allow, Reason: "the owner's root can always manage a bucket's policy"}, nil
 	case b.policyErr != nil:
 		return policy.Decision{}, b.policyErr
@@ -122,10 +122,10 @@ func (e *evaluation) inStages() policy.Decision {
 		e.request.Principal.Root = false
 	}
 	e.set.Identity = id.Policies
-	if d := e.run(); d.Effect != policy.Allow || len(id.SessionPolicies) == 0 {
+	if d := e.run(); d.Effect != policy.Allow || !id.IsRestricted() {
 		return d
 	}
-	e.set.Session, e.set.SessionLimitsAll = id.SessionPolicies, id.HasOwnRights()
+	e.set.Session, e.set.SessionLimitsAll, e.set.Key = id.SessionPolicies, id.HasOwnRights(), id.KeyPolicies
 	return e.run()
 }
 

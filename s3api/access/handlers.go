@@ -90,14 +90,14 @@ func (p *Permit) Caller() *objects.Caller {
 	if p.req.Principal.Anonymous {
 		return &objects.Caller{}
 	}
-	return &objects.Caller{Account: p.req.Principal.ID, Identity: p.identity.Entity.ID, IsRoot: p.identity.Principal.Root}
+	return &objects.Caller{Account: p.req.Principal.ID, Identity: p.identity.EntityID(), IsRoot: p.identity.Principal.Root}
 }
 
-// IsFirstRoot reports whether the caller is the root of the first account, who runs the cluster. A session does not count.
+// IsFirstRoot reports whether the caller is the root of the first account, who runs the cluster. Sessions and limited keys do not count.
 func (p *Permit) IsFirstRoot() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.req.Principal.Token == "" && p.a.cfg.Directory.IsFirstRoot(&p.identity.Principal)
+	return p.req.Principal.Token == "" && p.identity.IsUnrestrictedRoot() && p.a.cfg.Directory.IsFirstRoot(&p.identity.Principal)
 }
 
 // ACL returns the ACL in the request's headers. It is empty if there is none, or if it must not be stored.

@@ -35,6 +35,8 @@ type Config struct {
 	MasterKey [32]byte
 	// Root is the configured key pair of the first account's root. It works without any record.
 	Root sigv4.Credential
+	// KeyOptionsAllowed reports whether all gateways enforce KeyOptions and Entity.Disabled. The default is false.
+	KeyOptionsAllowed func() bool
 	// Grace is how long a snapshot stays in use if refreshes fail. The default is settings.DefaultGrace.
 	Grace time.Duration
 	// ReloadInterval is the minimum time between two reads for unknown keys. The default is 50 ms.
@@ -119,7 +121,7 @@ func New(cfg Config) (*Directory, error) {
 	d.lifetime, d.stop = context.WithCancel(context.Background())
 	s := newSnapshot(d)
 	d.root = &login{credential: cfg.Root}
-	s.initIdentity(&d.root.identity, d.first, d.first, nil)
+	s.initIdentity(&d.root.identity, d.first, d.first, nil, KeyLimits{})
 	d.root.credential.Cache = &d.root.signingKey
 	d.root.identity.origin = newOrigin(cfg.Root.Principal.AccessKey, cfg.Root.SecretKey, 0)
 	d.root.credential.Principal.Origin = d.root.identity.originName()

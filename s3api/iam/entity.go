@@ -65,6 +65,9 @@ type Entity struct {
 	Keys      []AccessKey `json:"keys,omitempty"`      // of a user or an account's root
 	Groups    []string    `json:"groups,omitempty"`    // ids of a user's groups
 
+	// Disabled suspends all keys of a user, or all policies of a group.
+	Disabled bool `json:"disabled,omitempty"`
+
 	// Generation changes when all keys of an account are disabled. A role has that of its account when its trust policy was set.
 	Generation string `json:"generation,omitempty"`
 
@@ -102,6 +105,8 @@ type Entity struct {
 	original *Entity
 	// lostKeys has the ids of the keys that cannot be decrypted. The other keys work.
 	lostKeys []string
+	// keyPolicies has the policies of those keys that have any, by id.
+	keyPolicies map[string][]policy.Named
 }
 
 // Version is a version of a managed policy.
@@ -216,6 +221,7 @@ func decodeEntity(r objects.Record) *Entity {
 	e.Kind, e.Account, e.ID, e.size = Kind(kind), account, id, len(r.Value)
 	if err == nil {
 		e.parsePolicies()
+		e.parseKeyPolicies()
 	}
 	return e
 }

@@ -15,6 +15,7 @@ type Identity struct {
 	Policies  []policy.Named
 	// SessionPolicies restrict a session. If there are any, one of them must also allow a request.
 	SessionPolicies []policy.Named
+	KeyLimits
 
 	// Entity is the account, user or role. It is nil for an anonymous caller.
 	Entity *Entity
@@ -22,7 +23,7 @@ type Identity struct {
 	UserID string
 	// Session is nil for a long-term key.
 	Session *Session
-	// IsSummary is set if only Principal is valid: see Retainable.
+	// IsSummary is set if only Principal and UserID are valid: see Retainable.
 	IsSummary bool
 
 	summary *Identity
@@ -34,9 +35,44 @@ type Identity struct {
 	fewPolicies [3]policy.Named
 }
 
+// KeyLimits are the limits of the long-term key behind a caller.
+type KeyLimits struct {
+	// KeyPolicies must each allow a request, even that of a root.
+	KeyPolicies []policy.Named
+	// KeyExpires is zero if the key does not expire.
+	KeyExpires time.Time
+}
+
+// LimitExpiry returns the earlier of t and KeyExpires. The zero time means never.
+func (l KeyLimits) LimitExpiry(t time.Time) time.Time {
+	if t.IsZero() || !l.KeyExpires.IsZero() && l.KeyExpires.Before(t) {
+		return l.KeyExpires
+	}
+	return t
+}
+
+// PolicySet returns all policies of the caller.
+func (id *Identity) PolicySet() policy.Set {
+	return policy.Set{Identity: id.Policies, Session: id.SessionPolicies, SessionLimitsAll: id.HasOwnRights(), Key: id.KeyPolicies}
+}
+
+// IsRestricted reports whether the caller's key or session has policies.
+func (id *Identity) IsRestricted() bool { return len(id.SessionPolicies)+len(id.KeyPolicies) > 0 }
+
+// IsUnrestrictedRoot reports whether the caller has all rights of a root. It returns false for a summary.
+func (id *Identity) IsUnrestrictedRoot() bool {
+	return id.Principal.Root && !id.IsSummary && !id.IsRestricted()
+}
+
 var anonymous = &Identity{keys: map[string][]string{
 	"aws:principaltype": {"Anonymous"}, "aws:principalaccount": {"anonymous"}, "aws:userid": {"anonymous"},
 }}
+
+// EntityID returns the id of Entity, also for a summary.
+func (id *Identity) EntityID() string {
+	entity, _, _ := strings.Cut(id.UserID, ":")
+	return entity
+}
 
 // HasOwnRights reports whether the caller is a session with Session.OwnRights.
 func (id *Identity) HasOwnRights() bool { return id.Session != nil && id.Session.OwnRights }
@@ -84,7 +120,7 @@ func (s *Snapshot) IdentityOf(arn string) (*Identity, error) {
 		session = &Session{Name: "simulation", Issued: s.dir.cfg.Now()}
 	}
 	id := new(Identity)
-	s.initIdentity(id, account, e, session)
+	s.initIdentity(id, account, e, session, KeyLimits{})
 	return id, nil
 }
 
@@ -100,10 +136,10 @@ func (s *Snapshot) accountOf(e *Entity) *Entity {
 }
 
 // initIdentity sets id to the identity of an account, user or role. A role needs a session.
-func (s *Snapshot) initIdentity(id *Identity, account, e *Entity, session *Session) {
+func (s *Snapshot) initIdentity(id *Identity, account, e *Entity, session *Session, limits KeyLimits) {
 	*id = Identity{
 		Principal: policy.Principal{Account: account.ID, Canonical: account.Canonical, ARN: e.ARN(), Root: e.Kind == KindAccount},
-		Entity:    e, UserID: e.ID, Session: session,
+		Entity:    e, UserID: e.ID, Session: session, KeyLimits: limits,
 	}
 	id.Policies = slices.Clip(append(id.fewPolicies[:0], s.policiesOf(e.ID)...))
 	if e.Kind == KindRole {
@@ -116,7 +152,7 @@ func (s *Snapshot) initIdentity(id *Identity, account, e *Entity, session *Sessi
 		id.setSessionKeys(session)
 	}
 	if id.isLarge() {
-		id.summary = &Identity{Principal: id.Principal, IsSummary: true}
+		id.summary = &Identity{Principal: id.Principal, UserID: id.UserID, IsSummary: true}
 	}
 }
 
@@ -125,7 +161,10 @@ const MaxRetained = 32 << 10
 
 func (id *Identity) isLarge() bool {
 	size := id.Entity.size + id.Entity.trust.Size()
-	for _, p := range slices.Concat(id.Policies, id.SessionPolicies) {
+	if id.Entity.keyPolicies != nil {
+		size += id.Entity.parsedSize // the entity retains the policies of its other keys
+	}
+	for _, p := range slices.Concat(id.Policies, id.SessionPolicies, id.KeyPolicies) {
 		if size <= MaxRetained {
 			size += p.Policy.Size()
 		}
@@ -171,6 +210,12 @@ func (s *Snapshot) policiesOf(id string) []policy.Named {
 	e := s.ByID(id)
 	if e == nil {
 		return denyAll(id)
+	}
+	switch {
+	case e.Disabled && e.Kind == KindGroup:
+		return nil
+	case e.Disabled: // only a simulation gets this far
+		return []policy.Named{{Name: "disabled user " + e.Name, Policy: denyEverything}}
 	}
 	policies := slices.Clip(e.policies)
 	for _, id := range slices.Concat(e.Attached, e.Groups) {

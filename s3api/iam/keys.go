@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// MaxKeys is how many access keys a user or root may have.
+// MaxKeys is how many access keys a user or root may have without Config.KeyOptionsAllowed.
 const MaxKeys = 2
 
 // Key is an access key with its secret in plaintext.
@@ -23,10 +23,11 @@ type AccessKey struct {
 	Created time.Time `json:"created"`
 	// Active is omitted if false, so that no size quota can prevent a deactivation.
 	Active bool `json:"active,omitempty"`
-	// Epoch counts deactivations. Sessions of an earlier epoch stay invalid if the key is activated again.
+	// Epoch grows with each deactivation and new secret. Sessions of an earlier epoch stay invalid if the key is activated again.
 	Epoch int `json:"epoch"`
 	// Generation is that of the account when the key was created or last activated.
 	Generation string `json:"generation,omitempty"`
+	KeyOptions
 }
 
 // newKey returns an id of 20 characters and a secret of 40. The secret needs no quoting in a shell or URL.
@@ -55,14 +56,7 @@ func (e *Entity) KeyIndex(accessKey string) int {
 
 // CreateKey adds an active access key to a user or account, and returns it. It does not modify owner.
 func (tx *Tx) CreateKey(owner *Entity, now time.Time) (Key, error) {
-	if len(tx.AccessKeys(owner)) >= MaxKeys {
-		return Key{}, Errorf(LimitExceeded, "Cannot exceed quota for AccessKeysPerUser: %d.", MaxKeys)
-	}
-	key := newKey("AKIA")
-	sealed := tx.dir.secretCipher(owner, key.ID).Seal(nil, nil, []byte(key.Secret), nil)
-	owner = owner.Clone()
-	owner.Keys = append(owner.Keys, AccessKey{ID: key.ID, Sealed: sealed, Created: now.UTC(), Active: true, Generation: tx.Generation(owner.Account)})
-	return key, tx.Put(owner)
+	return tx.CreateKeyWith(owner, Key{}, KeyOptions{}, now)
 }
 
 func (d *Directory) secretCipher(owner *Entity, accessKey string) cipher.AEAD {

@@ -69,6 +69,9 @@ func (s *Snapshot) Identify(p sigv4.Principal) (*Identity, error) {
 	if err != nil {
 		return nil, err
 	}
+	if p.Serial != 0 && p.Serial != l.credential.Principal.Serial {
+		return nil, s3err.New(s3err.InvalidAccessKeyId)
+	}
 	return &l.identity, nil
 }
 
@@ -90,6 +93,9 @@ func (s *Snapshot) login(accessKey, token string) (l *login, err error) {
 	if session := l.identity.Session; session != nil && !s.dir.cfg.Now().Before(session.Expires) {
 		return nil, s3err.New(s3err.ExpiredToken)
 	}
+	if expires := l.identity.KeyExpires; !expires.IsZero() && !s.dir.cfg.Now().Before(expires) {
+		return nil, s3err.New(s3err.InvalidAccessKeyId)
+	}
 	return l, nil
 }
 
@@ -100,7 +106,7 @@ func (s *Snapshot) resolveKey(accessKey string) (*login, error) {
 		return nil, s3err.New(s3err.InvalidAccessKeyId)
 	}
 	key := owner.Keys[owner.KeyIndex(accessKey)]
-	if !key.IsActive(account.Generation) {
+	if owner.Disabled || !key.IsActive(account.Generation) {
 		return nil, s3err.New(s3err.InvalidAccessKeyId)
 	}
 	secret, err := s.dir.secretCipher(owner, key.ID).Open(nil, nil, key.Sealed, nil)
@@ -108,9 +114,10 @@ func (s *Snapshot) resolveKey(accessKey string) (*login, error) {
 		return nil, storeError(fmt.Errorf("decrypt secret of %s with the master key: %w", key.ID, err))
 	}
 	l := new(login)
-	s.initIdentity(&l.identity, account, owner, nil)
+	s.initIdentity(&l.identity, account, owner, nil, KeyLimits{owner.keyPolicies[key.ID], key.Expires})
 	l.identity.origin = newOrigin(key.ID, string(secret), key.Epoch)
 	l.setCredential(account, Key{ID: key.ID, Secret: string(secret)}, "")
+	l.credential.Principal.Serial = key.Epoch + 1
 	return l, nil
 }
 

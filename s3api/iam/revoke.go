@@ -53,6 +53,22 @@ func (tx *Tx) DisableKeys(account, user string) (*Entity, error) {
 	return owner, tx.Put(owner)
 }
 
+// SetDisabled disables or enables a user or group. A user's sessions end permanently. It ignores quotas, which a thief could exhaust.
+func (tx *Tx) SetDisabled(e *Entity, disabled bool) error {
+	if e.Disabled == disabled || e.placeholder { // a damaged entity grants nothing
+		return nil
+	}
+	if err := tx.CheckKeyOptions(); err != nil {
+		return err
+	}
+	e = e.Clone()
+	e.Disabled = disabled
+	for i := range e.Keys {
+		e.Keys[i].Epoch++
+	}
+	return tx.putUnchecked(e)
+}
+
 // DisableAccountKeys disables all stored keys and all roles of an account. It changes only the account's generation, because the
 // users may not fit into one transaction. It ignores quotas, which a thief could exhaust.
 func (tx *Tx) DisableAccountKeys(account string) error {

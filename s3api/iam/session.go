@@ -130,10 +130,14 @@ func (s *Snapshot) resolveSession(accessKey, token string) (*login, error) {
 	if content == nil || s.isRevoked(content) {
 		return nil, s3err.New(s3err.InvalidToken)
 	}
+	limits, ok := s.limitsOf(content.Origin)
+	if !ok {
+		return nil, s3err.New(s3err.InvalidToken)
+	}
 	subject := s.ByID(content.Subject)
 	account := s.accountOf(subject)
 	l := new(login)
-	s.initIdentity(&l.identity, account, subject, &content.Session)
+	s.initIdentity(&l.identity, account, subject, &content.Session, limits)
 	l.identity.origin = content.Origin
 	l.setCredential(account, Key{ID: accessKey, Secret: content.Secret}, token)
 	return l, nil
@@ -144,12 +148,18 @@ func (s *Snapshot) isRevoked(content *tokenContent) bool {
 	if missing(content.Subject) || slices.ContainsFunc(content.Requires, missing) {
 		return true
 	}
-	if e := s.ByID(content.Subject); e.Kind == KindRole && content.Generation != s.Generation(e.Account) {
-		return true
+	e := s.ByID(content.Subject)
+	return e.Kind == KindRole && content.Generation != s.Generation(e.Account)
+}
+
+// limitsOf returns the current limits of the key behind a session, or false if that key has been revoked.
+func (s *Snapshot) limitsOf(o origin) (KeyLimits, bool) {
+	if o.Key == "" {
+		return KeyLimits{}, true
 	}
-	if content.Origin.Key == "" {
-		return false
+	l, err := s.login(o.Key, "")
+	if err != nil || s.originOf(&l.identity) != o {
+		return KeyLimits{}, false
 	}
-	l, err := s.login(content.Origin.Key, "")
-	return err != nil || s.originOf(&l.identity) != content.Origin
+	return l.identity.KeyLimits, true
 }

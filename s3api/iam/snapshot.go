@@ -28,7 +28,7 @@ type Snapshot struct {
 // indexEntry holds an entity or a counter. The keys are:
 //
 //	id/ID                          the entity with this id
-//	key/ACCESSKEY                  the owner of this key
+//	key/ACCESSKEY\x00ID            the owner of this key
 //	name/KIND/ACCOUNT/NAME         the entity with this name in lower case
 //	ref/ID/ACCOUNT/KIND/NAME       a member of the group, or a holder of the policy, with this id
 //	duplicate/NAMEKEY\x00ID        an entity that has lost this name key to a newer one
@@ -103,13 +103,27 @@ func (s *Snapshot) ByARN(arn string) *Entity {
 	return nil
 }
 
-// ByKey returns the user or account that owns an access key, or nil.
+// ByKey returns the user or account that owns an access key, or nil. A salvage can leave a chosen id with several owners.
+// It then works for none of them.
 func (s *Snapshot) ByKey(accessKey string) *Entity {
-	if s.IsConfiguredKey(accessKey) {
-		return s.ByID(s.dir.first.ID)
+	if owner, n := s.keyOwners(accessKey); n == 1 {
+		return owner
 	}
-	return s.get("key/" + accessKey).entity
+	return nil
 }
+
+// keyOwners returns one of the owners of an access key, and their number.
+func (s *Snapshot) keyOwners(accessKey string) (owner *Entity, n int) {
+	if s.IsConfiguredKey(accessKey) {
+		return s.ByID(s.dir.first.ID), 1
+	}
+	for _, owner = range s.scan(keyPrefix(accessKey), "") {
+		n++
+	}
+	return owner, n
+}
+
+func keyPrefix(accessKey string) string { return "key/" + accessKey + "\x00" }
 
 // List returns an account's entities of one kind, sorted by name and ignoring case. Each comes
 // with a marker. The list begins after the given marker, which may be empty.
@@ -189,7 +203,7 @@ func (s *Snapshot) reindex(e *Entity, sign int) {
 		keys = append(keys, duplicatePrefix(e.original)+e.ID)
 	}
 	for _, k := range e.Keys {
-		keys = append(keys, "key/"+k.ID)
+		keys = append(keys, keyPrefix(k.ID)+e.ID)
 	}
 	for _, id := range slices.Concat(e.Groups, e.Attached) {
 		keys = append(keys, refPrefix(id, e.Account)+string(e.Kind)+"/"+name)

@@ -37,8 +37,17 @@ func (e *evaluation) decide(r *Request, s *Set) Decision {
 	identity := e.scan(s.Identity, false, "an identity policy allows it", "an identity policy denies it")
 	session := e.scan(s.Session, false, "a session policy allows it", "a session policy denies it")
 	resource := e.scan([]Named{s.Resource}, s.ResourceOnlyDenies, "the resource policy allows it", "the resource policy denies it")
+	keyAllows := true
+	for i := range s.Key {
+		if e.scan(s.Key[i:i+1], false, "", "a policy of the key denies it").reach == reachNone {
+			keyAllows = false
+		}
+	}
 	if e.denial.Effect == ExplicitDeny {
 		return e.denial
+	}
+	if !keyAllows {
+		return Decision{Reason: "a policy of the key does not allow it"}
 	}
 	sessionAllows := len(s.Session) == 0 || session.reach != reachNone
 	if s.SessionLimitsAll && !sessionAllows {

@@ -62,6 +62,8 @@ type Set struct {
 	Session []Named
 	// SessionLimitsAll makes Session also limit what Resource grants to everyone.
 	SessionLimitsAll bool
+	// Key holds the policies of the access key. Each must allow the request, whatever grants it.
+	Key []Named
 	// Resource is the bucket policy or the trust policy.
 	Resource Named
 	// ACL is what the resource's ACL grants for this action.

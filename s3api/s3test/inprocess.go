@@ -28,7 +28,10 @@ const (
 // NewDirectory returns a directory whose first root has the credentials of Serve. It runs until the test ends. now can be nil.
 func NewDirectory(t testing.TB, records objects.Records, now func() time.Time) *iam.Directory {
 	root := sigv4.Credential{SecretKey: SecretKey, Principal: sigv4.Principal{AccessKey: AccessKey, ID: OwnerID, DisplayName: DisplayName}}
-	d, err := iam.New(iam.Config{Records: records, MasterKey: [32]byte{1}, Root: root, Now: now, ReloadInterval: time.Nanosecond})
+	d, err := iam.New(iam.Config{
+		Records: records, MasterKey: [32]byte{1}, Root: root, Now: now, ReloadInterval: time.Nanosecond,
+		KeyOptionsAllowed: func() bool { return true },
+	})
 	require.NoError(t, err)
 	go d.Run(t.Context())
 	return d

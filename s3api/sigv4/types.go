@@ -20,6 +20,8 @@ type Principal struct {
 	// Origin is the same for a long-term key and all sessions obtained with it. Limits for fairness count
 	// by it, because anybody can get more sessions.
 	Origin string
+	// Serial tells apart the keys that have had this AccessKey, so a request never gets the rights of a later one. It may be zero.
+	Serial int
 	// ID is the canonical id of the account, and DisplayName its name. Both occur in the Owner
 	// element in XML.
 	ID          string

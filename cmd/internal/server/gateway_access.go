@@ -9,6 +9,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"catena/chain"
 	"catena/s3api/audit"
 	"catena/s3api/iam"
 )
@@ -19,6 +20,7 @@ func (g *gateway) startDirectory() (*iam.Directory, error) {
 	d, err := iam.New(iam.Config{
 		Records: g.srv.Backend, MasterKey: k.ClusterSecret, Root: NewRootCredential(k)[k.Access],
 		Grace: g.srv.Config.AccessGrace, Logger: g.srv.Log, Registerer: g.srv.Metrics,
+		KeyOptionsAllowed: func() bool { return g.srv.Map().Feature >= chain.FeatureKeys },
 	})
 	if err != nil {
 		return nil, err

@@ -23,10 +23,12 @@ type params = map[string]string
 type result struct {
 	IsTruncated bool
 	Marker      string
+	Changed     bool
 
 	User, Group, Role entity
 	Users             []entity `xml:"Users>member"`
 	Groups            []entity `xml:"Groups>member"`
+	Roles             []entity `xml:"Roles>member"`
 	Policy            entity
 	Policies          []entity `xml:"Policies>member"`
 	AttachedPolicies  []entity `xml:"AttachedPolicies>member"`
@@ -48,21 +50,24 @@ type entity struct {
 	UserID         string `xml:"UserId"`
 	Arn, PolicyArn string
 	CreateDate     time.Time
+	Disabled       bool
 	DefaultVersion string `xml:"DefaultVersionId"`
+	Trust          string `xml:"AssumeRolePolicyDocument"`
 }
 
 func (e entity) name() string { return e.UserName + e.GroupName + e.RoleName + e.PolicyName }
 
 func (e entity) entry() Entry {
-	return Entry{Name: e.name(), ID: e.UserID, ARN: e.Arn, Created: e.CreateDate}
+	return Entry{Name: e.name(), ID: e.UserID, ARN: e.Arn, Created: e.CreateDate, Disabled: e.Disabled}
 }
 
 // Entry identifies a user, group, role or managed policy.
 type Entry struct {
-	Name    string    `json:"name"`
-	ID      string    `json:"id,omitempty"` // of a user; a rename does not change it
-	ARN     string    `json:"arn"`
-	Created time.Time `json:"created"`
+	Name     string    `json:"name"`
+	ID       string    `json:"id,omitempty"` // of a user; a rename does not change it
+	ARN      string    `json:"arn"`
+	Created  time.Time `json:"created"`
+	Disabled bool      `json:"disabled,omitempty"`
 }
 
 // convert maps a function over a slice. It never returns nil, so an empty result is encoded as [] in JSON.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -104,10 +105,19 @@ func (c Client) RemoveMember(ctx context.Context, group, user string) error {
 	return c.change(ctx, "RemoveUserFromGroup", params{"GroupName": group, "UserName": user})
 }
 
-// List returns all users or all groups.
+// SetDisabled suspends or restores all keys of a user, or all policies of a group.
+func (c Client) SetDisabled(ctx context.Context, id Identity, disabled bool) error {
+	status := "Active"
+	if disabled {
+		status = "Inactive"
+	}
+	return c.change(ctx, id.Kind.action("Set{Kind}Status"), id.params("Status", status))
+}
+
+// List returns all identities of a kind.
 func (c Client) List(ctx context.Context, kind Kind) ([]Entry, error) {
 	r, err := c.call(ctx, kind.action("List{Kind}s"), params{})
-	return convert(append(r.Users, r.Groups...), entity.entry), err
+	return convert(slices.Concat(r.Users, r.Groups, r.Roles), entity.entry), err
 }
 
 // Find returns the entry of an identity.
@@ -131,7 +141,7 @@ type Details struct {
 func (c Client) Show(ctx context.Context, id Identity) (Details, error) {
 	s := sequence{client: c}
 	r := s.call(ctx, id.Kind.action("Get{Kind}"), id.params())
-	d := Details{Entry: cmp.Or(r.User, r.Group).entry(), Inline: []InlinePolicy{}}
+	d := Details{Entry: cmp.Or(r.User, r.Group, r.Role).entry(), Inline: []InlinePolicy{}}
 	if id.Kind == User {
 		d.Keys = append([]Key{}, s.call(ctx, "ListAccessKeys", id.params()).Keys...)
 		d.Groups = convert(s.call(ctx, "ListGroupsForUser", id.params()).Groups, entity.name)
@@ -164,7 +174,7 @@ func (c Client) Remove(ctx context.Context, id Identity) error {
 		for _, g := range s.call(ctx, "ListGroupsForUser", id.params()).Groups {
 			s.call(ctx, "RemoveUserFromGroup", id.params("GroupName", g.GroupName))
 		}
-	} else {
+	} else if id.Kind == Group {
 		for _, u := range s.call(ctx, "GetGroup", id.params()).Users {
 			s.call(ctx, "RemoveUserFromGroup", id.params("UserName", u.UserName))
 		}

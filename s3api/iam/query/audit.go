@@ -6,7 +6,7 @@ import "catena/s3api/audit"
 // because a client may send a secret in its place: findKey adds it.
 var auditedParams = []string{
 	"UserName", "NewUserName", "NewGroupName", "NewPath", "Status", "PolicyName", "PolicyArn", "VersionId", "SetAsDefault",
-	"ClientID", "MaxSessionDuration", "RoleSessionName", "SourceIdentity", "DurationSeconds",
+	"ClientID", "MaxSessionDuration", "RoleSessionName", "SourceIdentity", "DurationSeconds", "Expiration", "KeyName", "DryRun",
 }
 
 // audited returns the parameters for the audit log.

@@ -107,7 +107,7 @@ func (r *request) authorize() error {
 // require evaluates an action on the target. Handlers call it for additional permissions.
 func (r *request) require(action string) error {
 	req := policy.Request{Principal: r.caller.Principal, Action: action, Resource: "*", ResourceAccount: r.account(), Context: r}
-	set := policy.Set{Identity: r.caller.Policies, Session: r.caller.SessionPolicies}
+	set := r.caller.PolicySet()
 	if r.target != nil {
 		req.Resource = r.target.ARN()
 		if r.target.Account != iam.BuiltinAccount {
@@ -157,7 +157,7 @@ func (r *request) requireUnrestricted() error {
 
 // requireRootForPlaceholder guards the removal of e or of a reference to it. A Deny that names e does not match the ARN of its placeholder.
 func (r *request) requireRootForPlaceholder(e *iam.Entity) error {
-	if e.IsPlaceholder() && !r.caller.Principal.Root {
+	if e.IsPlaceholder() && !r.caller.IsUnrestrictedRoot() {
 		return r.refuse("only the root can remove a lost or damaged " + string(e.Kind) + ", or a reference to it")
 	}
 	return nil

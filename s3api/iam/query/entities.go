@@ -24,6 +24,9 @@ func (r *request) describe(e *iam.Entity) fragment {
 	case iam.KindPolicy:
 		out += r.describePolicy(e)
 	}
+	if e.Disabled {
+		out += text("Disabled", true)
+	}
 	return nameAndID(e) + text("Path", e.Path) + out + optionalText("Description", e.Description)
 }
 
@@ -81,6 +84,10 @@ func renameEntity(r *request) error {
 	return r.saveWithNewName()
 }
 
+func setStatus(r *request) error {
+	return r.tx.SetDisabled(r.target, r.params.Get("Status") == "Inactive")
+}
+
 func deleteEntity(r *request) error {
 	if err := r.requireRootForPlaceholder(r.target); err != nil {
 		return err
@@ -110,7 +117,7 @@ func getAccountSummary(r *request) error {
 	}
 	r.out = element("SummaryMap",
 		usage("Users", iam.KindUser), usage("Groups", iam.KindGroup), usage("Roles", iam.KindRole), usage("Policies", iam.KindPolicy),
-		entry("AccessKeysPerUserQuota", iam.MaxKeys), entry("GroupsPerUserQuota", maxGroupsPerUser),
+		entry("AccessKeysPerUserQuota", r.snapshot.KeyQuota()), entry("GroupsPerUserQuota", maxGroupsPerUser),
 		entry("PolicySizeQuota", maxManagedSize), entry("VersionsPerPolicyQuota", MaxPolicyVersions))
 	return nil
 }

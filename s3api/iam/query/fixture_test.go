@@ -57,6 +57,8 @@ type client struct {
 	issuer  *fakeIssuer
 	service *Service
 	call    Call
+	// beforeUpgrade makes startService refuse the options of keys.
+	beforeUpgrade bool
 }
 
 // withRoot runs a test with fake time and a client for the first root.
@@ -72,7 +74,8 @@ func withRoot(t *testing.T, f func(t *testing.T, root client)) {
 // startService replaces the service of the root's client by one that has loaded all records.
 func (c *client) startService() {
 	root := sigv4.Credential{SecretKey: "root-secret", Principal: c.call.Principal}
-	dir, err := iam.New(iam.Config{Records: c.store, MasterKey: [32]byte{1}, Root: root})
+	isOld := c.beforeUpgrade
+	dir, err := iam.New(iam.Config{Records: c.store, MasterKey: [32]byte{1}, Root: root, KeyOptionsAllowed: func() bool { return !isOld }})
 	require.NoError(c.t, err)
 	go dir.Run(c.t.Context())
 	synctest.Wait()
@@ -177,7 +180,7 @@ func (c client) may(action string) bool {
 		return false
 	}
 	r := policy.Request{Principal: id.Principal, Action: action, Resource: "arn:aws:s3:::b/k", ResourceAccount: firstAccount, Context: id}
-	return policy.Evaluate(&r, &policy.Set{Identity: id.Policies, Session: id.SessionPolicies}).Effect == policy.Allow
+	return policy.Evaluate(&r, new(id.PolicySet())).Effect == policy.Allow
 }
 
 // stored returns the records of the first account's entities.

@@ -55,6 +55,8 @@ func TestRightsFollowGroupsAndPolicyVersions(t *testing.T) {
 
 func TestRootKeys(t *testing.T) {
 	withRoot(t, func(t *testing.T, root client) {
+		root.beforeUpgrade = true
+		root.startService()
 		second := root.using(root.ok("CreateAccessKey"))
 		require.Len(t, root.ok("ListAccessKeys").all("AccessKeyId"), 2)
 		root.fails(iam.LimitExceeded, "CreateAccessKey")
@@ -188,7 +190,7 @@ func TestQuotas(t *testing.T) {
 			}
 			root.fails(iam.LimitExceeded, action, nth(limit)...)
 		}
-		check(2, "CreateAccessKey", "UserName=u")
+		check(200, "CreateAccessKey", "UserName=u")
 		check(maxGroupsPerUser, "AddUserToGroup", "UserName=u GroupName=%")
 		check(maxAttached, "AttachUserPolicy", "UserName=u PolicyArn="+arn("policy/%"))
 		check(maxTags, "TagUser", "UserName=u Tags.member.1.Key=%")

@@ -8,7 +8,11 @@ type iamAction struct {
 	params          string
 }
 
-const paged = " Marker? MaxItems?"
+const (
+	paged = " Marker? MaxItems?"
+	// Amazon has none of the keyOptions.
+	keyOptions = " SecretAccessKey? Expiration? KeyPolicy? KeyName? Description?"
+)
 
 var accountActions = []iamAction{
 	{"GetAccountSummary", reads, noTarget, getAccountSummary, ""},
@@ -18,9 +22,10 @@ var userActions = []iamAction{
 	{"CreateUser", writes, newTarget, createEntity, "UserName Path? Tags?"},
 	{"GetUser", reads, resolveName, getEntity, "UserName?"},
 	{"UpdateUser", writes, resolveName, renameEntity, "UserName NewUserName? NewPath?"},
+	{"SetUserStatus", writes, resolveName, setStatus, "UserName Status"},
 	{"ListGroupsForUser", reads, resolveName, listGroupsForUser, "UserName" + paged},
-	{"CreateAccessKey", writes, resolveName, createAccessKey, "UserName?"},
-	{"UpdateAccessKey", writes, resolveKeyOwner, updateAccessKey, "UserName? AccessKeyId Status"},
+	{"CreateAccessKey", writes, resolveName, createAccessKey, "UserName? AccessKeyId?" + keyOptions},
+	{"UpdateAccessKey", writes, resolveKeyOwner, updateAccessKey, "UserName? AccessKeyId Status? DryRun?" + keyOptions},
 	{"DeleteAccessKey", writes, resolveKeyOwner, deleteAccessKey, "UserName? AccessKeyId"},
 	{"ListAccessKeys", reads, resolveName, listAccessKeys, "UserName?" + paged},
 	{"ListUsers", reads, noTarget, listEntities, "PathPrefix?" + paged},
@@ -50,6 +55,7 @@ var groupActions = []iamAction{
 	{"CreateGroup", writes, newTarget, createEntity, "GroupName Path?"},
 	{"GetGroup", reads, resolveName, getGroup, "GroupName" + paged},
 	{"UpdateGroup", writes, resolveName, renameEntity, "GroupName NewGroupName? NewPath?"},
+	{"SetGroupStatus", writes, resolveName, setStatus, "GroupName Status"},
 	{"AddUserToGroup", writes, resolveName, addUserToGroup, "GroupName UserName"},
 	{"RemoveUserFromGroup", writes, resolveGroupToLeave, removeUserFromGroup, "GroupName UserName"},
 	{"ListGroups", reads, noTarget, listEntities, "PathPrefix?" + paged},

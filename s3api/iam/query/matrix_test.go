@@ -45,7 +45,7 @@ func sampleParams(action, keyID string, name func() string) (params []string) {
 		samples["PolicyDocument"] = "=" + doc(trust("AWS", "*", "sts:*"))
 	}
 	for _, spec := range actions[action].params {
-		if param, optional := strings.CutSuffix(spec, "?"); !optional || param == "UserName" || param == "RoleArn" || param == "RoleSessionName" {
+		if param, optional := strings.CutSuffix(spec, "?"); !optional || slices.Contains([]string{"UserName", "RoleArn", "RoleSessionName", "Status"}, param) {
 			params = append(params, param+strings.Replace(samples[param], "%", name(), 1))
 		}
 	}
@@ -71,6 +71,7 @@ func refusedCallers(root client, action string) map[s3err.Code][]client {
 	if action != "sts:GetCallerIdentity" && action != "sts:GetSessionToken" {
 		callers[s3err.AccessDenied] = append(callers[s3err.AccessDenied],
 			root.addUser("powerless"),
+			root.addKey("KeyPolicy="+doc(allow("s3:*", "*"))),
 			root.addUser("denied", allow("*", "*"), deny(action)),
 			root.addUser("elsewhere", allow("*", arn("user/somebody"))),
 			root.assume("victim", "Policy="+doc(allow("s3:*", "*"))))

@@ -61,7 +61,7 @@ func (r *request) authorizeOwnRights() error {
 	named := cmp.Or(r.params.Get("RoleArn"), "*")
 	// The caller chooses the placeholder, so a Deny of all roles must match whatever it is.
 	for _, req.Resource = range []string{named, "arn:aws:iam::" + r.account() + ":role/*"} {
-		if d := policy.Evaluate(&req, &policy.Set{Identity: r.caller.Policies}); d.Effect == policy.ExplicitDeny {
+		if d := policy.Evaluate(&req, new(r.caller.PolicySet())); d.Effect == policy.ExplicitDeny {
 			return r.record(req.Action, req.Resource, d)
 		}
 	}

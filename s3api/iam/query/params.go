@@ -27,6 +27,7 @@ const (
 	nameText  = `[\w+=,.@-]*`
 	tagText   = `[\p{L}\p{Z}\p{N}_.:/=+\-@]*`
 	asciiText = `[!-~]*`
+	lineText  = `\P{Cc}*`
 	freeText  = `[\t\n\r\P{Cc}]*`
 )
 
@@ -40,7 +41,9 @@ var (
 	boolean   = newRule(4, 5, `true|false`)
 	tagKey    = newRule(1, 128, tagText)
 	tagValue  = newRule(0, 256, tagText)
-	clientID  = newRule(1, 255, freeText)
+	// chosenKeyID has no character that separates the parts of a signature.
+	chosenKeyID = newRule(3, 128, `[\w+.@-]*`)
+	clientID    = newRule(1, 255, freeText)
 )
 
 // scalarRules maps each non-list parameter to its rule.
@@ -51,19 +54,23 @@ var scalarRules = map[string]rule{
 	"PolicyArn": arnRule, "RoleArn": newRule(0, 2048, asciiText), "OpenIDConnectProviderArn": arnRule,
 	"PolicyDocument": document, "AssumeRolePolicyDocument": document, "Policy": document,
 	"MaxItems": number, "MaxSessionDuration": number, "DurationSeconds": number,
-	"OnlyAttached": boolean, "SetAsDefault": boolean,
+	"OnlyAttached": boolean, "SetAsDefault": boolean, "DryRun": boolean,
 
 	"AccessKeyId":       newRule(1, 128, asciiText),
 	"AssignmentStatus":  newRule(1, 32, `Assigned|Unassigned|Any`),
 	"ClientID":          clientID,
 	"Description":       newRule(0, 1000, freeText),
 	"EntityFilter":      newRule(1, 32, `User|Group|Role|LocalManagedPolicy|AWSManagedPolicy`),
+	"Expiration":        newRule(0, 40, asciiText),
 	"ExternalId":        newRule(2, 1224, `[\w+=,.@:/-]*`),
+	"KeyName":           newRule(0, 128, lineText),
+	"KeyPolicy":         newRule(0, document.max, freeText),
 	"Marker":            newRule(1, 320, freeText),
 	"PathPrefix":        newRule(1, 512, `/[!-~]*`),
 	"PolicyUsageFilter": newRule(1, 32, `PermissionsPolicy`),
 	"RoleSessionName":   newRule(2, 64, nameText),
 	"Scope":             newRule(1, 32, `All|AWS|Local`),
+	"SecretAccessKey":   newRule(8, 128, lineText),
 	"SourceIdentity":    newRule(2, 64, nameText),
 	"Status":            newRule(1, 32, `Active|Inactive`),
 	"Url":               newRule(1, 255, asciiText),

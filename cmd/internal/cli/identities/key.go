@@ -20,9 +20,8 @@ func KeyCommand(env cli.Env) *cobra.Command {
 	const delay = "Gateways that reach the system tablet notice the change within 5 seconds."
 	const sessions = "This also stops the sessions and presigned URLs that were made with it.\n" + delay
 	return parentCommand("key", "Manage the access keys of users and roots",
-		ownerCommand(env, &cobra.Command{
-			Use: "add USER", Short: "Add an access key, and print the pair", Long: "A user can have two, so that clients can switch without an outage.",
-		}, addKey),
+		addKeyCommand(env),
+		updateKeyCommand(env),
 		ownerCommand(env, &cobra.Command{Use: "list USER", Short: "List the access keys of a user"}, listKeys),
 		changeKeyCommand(env, &cobra.Command{Use: "disable [USER] KEY", Short: "Disable an access key", Long: sessions},
 			users.Client.DisableKey, "disabled"),
@@ -52,7 +51,7 @@ func ownerCommand(env cli.Env, c *cobra.Command, run func(ctx context.Context, x
 	})
 }
 
-func addKey(ctx context.Context, x *iamCall, owner string) error {
+func addKey(ctx context.Context, x *iamCall, owner string, spec users.KeySpec) error {
 	if owner == users.Root && x.account == "" {
 		return cli.Usage(errors.New("--root needs --account; a key of the first root (--account root) stays valid when you replace the cluster's keys"))
 	}
@@ -60,7 +59,7 @@ func addKey(ctx context.Context, x *iamCall, owner string) error {
 	if err != nil {
 		return err
 	}
-	k, err := x.users.AddKey(ctx, owner)
+	k, err := x.users.CreateKey(ctx, owner, spec)
 	if err != nil {
 		return err
 	}
@@ -96,20 +95,25 @@ func listKeys(ctx context.Context, x *iamCall, owner string) error {
 	if err != nil {
 		return err
 	}
-	rows := [][]string{{"KEY", "STATUS", "CREATED"}}
+	rows := [][]string{{"KEY", "STATUS", "CREATED", "NOTES"}}
 	for i, k := range all {
 		created := k.Created.Format(time.RFC3339)
 		// The admin API accepts only the configured key. It has no record, so IAM reports a placeholder for its date.
 		if k.ID == client.Access {
 			all[i].Created, created = time.Time{}, "(configured)"
 		}
-		rows = append(rows, []string{k.ID, k.Status, created})
+		rows = append(rows, []string{k.ID, k.Status, created, strings.Join(keyNotes(k), ", ")})
 	}
 	return x.printList("keys", all, rows)
 }
 
 // changeKeyCommand completes a command that changes one key.
 func changeKeyCommand(env cli.Env, c *cobra.Command, change func(c users.Client, ctx context.Context, id string) error, done string) *cobra.Command {
+	return oneKeyCommand(env, c, func(ctx context.Context, x *iamCall, id string) error { return change(x.users, ctx, id) }, done)
+}
+
+// oneKeyCommand completes a command that finds a key, and calls change in its account.
+func oneKeyCommand(env cli.Env, c *cobra.Command, change func(ctx context.Context, x *iamCall, id string) error, done string) *cobra.Command {
 	c.Args = cli.WantArgs(1, 2)
 	c.Long += "\nThe command finds the key in any account. If you give USER or --account, the key must belong to them."
 	c.Flags().String("account", "", "the `account` that must have the key, by name or id")
@@ -127,6 +131,6 @@ func changeKeyCommand(env cli.Env, c *cobra.Command, change func(c users.Client,
 			return fmt.Errorf("key %s belongs to %s, not to %s; omit the name to change it anyway", key, a.KeyOwner, args[0])
 		}
 		x.account = cmp.Or(x.account, a.ID)
-		return x.confirm(change(x.users, ctx, key), "%s key %s of %s in account %s", done, key, a.KeyOwner, a.Name)
+		return x.confirm(change(ctx, x, key), "%s key %s of %s in account %s", done, key, a.KeyOwner, a.Name)
 	})
 }

@@ -32,6 +32,8 @@ func UserCommand(env cli.Env) *cobra.Command {
 		}),
 		listIdentitiesCommand(env, users.User),
 		showIdentityCommand(env, users.User, "Show the keys, groups and policies of a user"),
+		statusCommand(env, users.User, "disable", "Suspend all keys of a user, and end their sessions"),
+		statusCommand(env, users.User, "enable", "Let the active keys of a disabled user work again"),
 		removeIdentityCommand(env, users.User, "Remove a user with all keys and inline policies; buckets and objects stay"),
 	)
 }
@@ -43,6 +45,8 @@ func GroupCommand(env cli.Env) *cobra.Command {
 		}),
 		listIdentitiesCommand(env, users.Group),
 		showIdentityCommand(env, users.Group, "Show the members and policies of a group"),
+		statusCommand(env, users.Group, "disable", "Suspend all policies of a group, also those that deny"),
+		statusCommand(env, users.Group, "enable", "Apply the policies of a disabled group again"),
 		removeIdentityCommand(env, users.Group, "Remove a group with its inline policies; its users stay"),
 		iamCommand(env, &cobra.Command{Use: "add-user GROUP USER", Short: "Add a user to a group", Args: cli.WantArgs(2, 2)},
 			func(ctx context.Context, x *iamCall, args []string) error {
@@ -115,8 +119,11 @@ func formatDetails(kind users.Kind, d users.Details) string {
 			rows = append(rows, []string{label, v})
 		}
 	}
+	if d.Disabled {
+		add("status", "disabled")
+	}
 	for _, k := range d.Keys {
-		add("key", k.ID+" ("+k.Status+")")
+		add("key", k.ID+" ("+strings.Join(append([]string{k.Status}, keyNotes(k)...), ", ")+")")
 	}
 	add("group", d.Groups...)
 	add("member", d.Members...)
@@ -137,6 +144,14 @@ func policyText(name string, buckets []string) string {
 		return name
 	}
 	return name + " for " + strings.Join(buckets, ", ")
+}
+
+func statusCommand(env cli.Env, kind users.Kind, verb, short string) *cobra.Command {
+	c := &cobra.Command{Use: verb + " NAME", Short: short, Args: cli.WantArgs(1, 1)}
+	return iamCommand(env, c, func(ctx context.Context, x *iamCall, args []string) error {
+		id := users.Identity{Kind: kind, Name: args[0]}
+		return x.confirm(x.users.SetDisabled(ctx, id, verb == "disable"), "%sd %s", verb, id)
+	})
 }
 
 func removeIdentityCommand(env cli.Env, kind users.Kind, short string) *cobra.Command {
