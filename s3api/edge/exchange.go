@@ -81,7 +81,7 @@ func (s *Server) serve(ctx *fasthttp.RequestCtx) {
 		panic("edge: connection did not come from our listener")
 	}
 	ex := &exchange{srv: s, c: c, h: c.head, id: s.ids.next(), start: time.Now()}
-	ex.peer = peer{ip: addrOf(c.remote), tls: c.isTLS} // all that is known if the head was refused
+	ex.peer = c.peer() // all that is known if the head was refused
 	c.exchange = ex
 	c.pace.reset()
 	c.wire = newWire(c, c.head)
@@ -131,7 +131,7 @@ func (ex *exchange) run() (resp *Response, err error) {
 	if ex.c.headErr != nil {
 		return nil, ex.c.headErr
 	}
-	if ex.peer, err = ex.srv.peerOf(ex.c, ex.h); err != nil {
+	if ex.peer, err = ex.srv.peerOf(ex.c.peer(), ex.h); err != nil {
 		return nil, err
 	}
 	if ex.c.requests == 1 && peerReset(ex.c.raw) { // as in a flood of new connections

@@ -67,7 +67,7 @@ func (ex *exchange) probeOf() *healthCheck {
 	if c == nil || strings.HasPrefix(path, minioPrefix) && (ex.h.Fields.Has("authorization") || !isMinioQuery(query)) {
 		return nil
 	}
-	p, _ := ex.srv.peerOf(ex.c, ex.h) // run reports the error
+	p, _ := ex.srv.peerOf(ex.c.peer(), ex.h) // run reports the error
 	for _, host := range []string{ex.h.Host, p.forwardedHost} {
 		if route.BucketOf(route.Input{Host: host, Domains: ex.srv.cfg.Domains}) != "" { // the path is a key
 			return nil

@@ -25,10 +25,9 @@ func (ex *exchange) hosts() []string {
 	return []string{ex.peer.forwardedHost, ex.h.Host}
 }
 
-// peerOf returns the client of a request. It uses X-Forwarded-* only if the connection comes from
+// peerOf returns the client of a request that came from p. It uses X-Forwarded-* only if p is
 // a trusted proxy. A malformed address is an error: the proxy's own could match an Allow, and none would escape a Deny.
-func (s *Server) peerOf(c *conn, h *head.Head) (peer, error) {
-	p := peer{ip: addrOf(c.remote), tls: c.isTLS}
+func (s *Server) peerOf(p peer, h *head.Head) (peer, error) {
 	if !s.trusted(p.ip) {
 		return p, nil
 	}

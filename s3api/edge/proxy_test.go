@@ -44,7 +44,7 @@ func TestPeerOfProxies(t *testing.T) {
 	} {
 		remote := net.TCPAddrFromAddrPort(netip.MustParseAddrPort(c.remote))
 		h := &head.Head{Host: "h", Fields: c.fields}
-		p, err := s.peerOf(&conn{remote: remote}, h)
+		p, err := s.peerOf(peer{ip: addrOf(remote)}, h)
 		require.NoError(t, err)
 		require.Equal(t, c.ip, p.ip.String())
 		require.Equal(t, c.tls, p.tls)

@@ -65,10 +65,15 @@ type Permit interface {
 
 // TLSVersion returns the version of TLS that the connection to this server uses, or 0.
 func (r *Request) TLSVersion() uint16 {
-	if r.ex == nil || !r.ex.c.isTLS {
-		return 0
+	if r.ex != nil {
+		switch c := r.ex.c.raw.(type) {
+		case *tls.Conn:
+			return c.ConnectionState().Version
+		case *localConn:
+			return c.from.tlsVersion
+		}
 	}
-	return r.ex.c.raw.(*tls.Conn).ConnectionState().Version
+	return 0
 }
 
 // beginQueue marks the request as waiting for other requests, until endQueue is called. Meanwhile

@@ -31,6 +31,8 @@ type Config struct {
 	Ready func(context.Context) error
 	// API serves the paths below /v1/. Without it, there are none.
 	API http.Handler
+	// Console serves all other paths. It is optional.
+	Console http.Handler
 }
 
 // Validate returns all problems, joined.
@@ -53,6 +55,10 @@ func (c Config) Validate() error {
 
 // Server is the admin server. It can be started and stopped once.
 type Server struct {
+	name      string
+	maxConns  int
+	isConsole bool
+
 	cfg    Config
 	srv    *http.Server
 	ln     net.Listener
@@ -64,20 +70,25 @@ func New(cfg Config) (*Server, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	return &Server{cfg: cfg, served: make(chan struct{})}, nil
+	return &Server{cfg: cfg, name: "admin", maxConns: MaxConnections, served: make(chan struct{})}, nil
 }
 
 // Start listens and serves in the background. If serving fails later, it calls fail.
 func (s *Server) Start(fail func(error)) error {
 	ln, err := net.Listen("tcp", s.cfg.Addr)
 	if err != nil {
-		return fmt.Errorf("admin: %w", err)
+		return fmt.Errorf("%s: %w", s.name, err)
 	}
-	s.ln = &listener{Listener: ln, max: MaxConnections, log: s.cfg.Log, evicted: promauto.With(s.cfg.Metrics).NewCounter(prometheus.CounterOpts{
+	s.ln = &listener{Listener: ln, max: s.maxConns, log: s.cfg.Log, evicted: promauto.With(s.cfg.Metrics).NewCounter(prometheus.CounterOpts{
 		Name: "catena_node_admin_connections_evicted_total", Help: "Admin connections that were closed to make room for new ones.",
 	})}
-	loopback := isLoopback(ln.Addr())
-	s.srv = newHTTPServer(s.cfg, loopback)
+	if s.isConsole {
+		s.srv = newConsoleServer(s.cfg)
+	} else {
+		loopback := isLoopback(ln.Addr())
+		s.srv = newHTTPServer(s.cfg, loopback)
+		s.cfg.Log.Info("admin listener started", "address", ln.Addr().String(), "tls", s.cfg.TLS != nil, "profiling", loopback)
+	}
 	go func() {
 		defer close(s.served)
 		var err error
@@ -87,10 +98,9 @@ func (s *Server) Start(fail func(error)) error {
 			err = s.srv.Serve(s.ln)
 		}
 		if !errors.Is(err, http.ErrServerClosed) {
-			fail(fmt.Errorf("admin: %w", err))
+			fail(fmt.Errorf("%s: %w", s.name, err))
 		}
 	}()
-	s.cfg.Log.Info("admin listener started", "address", ln.Addr().String(), "tls", s.cfg.TLS != nil, "profiling", loopback)
 	return nil
 }
 
@@ -130,16 +140,20 @@ func isLoopback(a net.Addr) bool {
 // Handler returns a handler for all paths of the server. loopback reports whether the listener has a
 // loopback address: it then serves profiles, and only requests for this machine.
 func Handler(cfg Config, loopback bool) http.Handler {
+	const maxRequest = 1 << 20
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { respond(w, http.StatusOK, "ok") })
 	mux.Handle("GET /readyz", protected(readyHandler(cfg.Ready)))
 	mux.Handle("GET /metrics", protected(metricsHandler(cfg.Metrics)))
 	if cfg.API != nil {
-		mux.Handle("/v1/", cfg.API)
+		mux.Handle("/v1/", http.MaxBytesHandler(cfg.API, maxRequest))
 	}
-	h := http.MaxBytesHandler(mux, 1<<20)
+	if cfg.Console != nil {
+		mux.Handle("/", cfg.Console) // it takes uploads, and has its own limits
+	}
+	var h http.Handler = mux
 	if loopback {
-		mux.Handle("/debug/pprof/", profiles())
+		mux.Handle("/debug/pprof/", http.MaxBytesHandler(profiles(), maxRequest))
 		h = onlyLocalHost(h, cfg.Addr)
 	}
 	return h

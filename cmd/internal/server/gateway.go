@@ -64,6 +64,9 @@ func (g *gateway) start(ctx context.Context) error {
 	if g.http, err = edge.New(api.Attach(g.edgeConfig())); err != nil {
 		return err
 	}
+	if err := g.startConsole(); err != nil {
+		return err
+	}
 	return g.listen(ctx)
 }
 

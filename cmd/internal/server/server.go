@@ -53,6 +53,8 @@ type serverConfig struct {
 	Group *lifecycle.Group
 	// API serves the admin API once the stores have started.
 	API *operator.Operator
+	// Console is nil if the process serves none.
+	Console *consoleHandler
 	// Readiness answers /readyz and the health paths of the gateway.
 	Readiness *readiness
 	// Shutdown stops the server like a signal, and records the reason.
@@ -159,7 +161,7 @@ func untilSignal(signals <-chan os.Signal, f func() error) error {
 	}
 }
 
-// addParts adds all parts of a server process to cfg.Group, and their metrics to reg. It sets cfg.TLS, cfg.SelfSigned and cfg.Metrics itself.
+// addParts adds all parts of a server process to cfg.Group, and their metrics to reg. It sets cfg.TLS, cfg.SelfSigned, cfg.Console and cfg.Metrics itself.
 func addParts(cfg serverConfig, reg *prometheus.Registry) error {
 	reg.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	cfg.Metrics, cfg.SelfSigned = reg, &atomic.Pointer[tlsconf.Made]{}
@@ -176,7 +178,10 @@ func addParts(cfg serverConfig, reg *prometheus.Registry) error {
 	if err != nil {
 		return err
 	}
-	err = addAdmin(cfg.Group, admin.Config{Addr: cfg.Config.Admin, TLS: cfg.TLS, Log: cfg.Log, Metrics: reg, Ready: cfg.Readiness.ask, API: operator.WithCensus(api, cfg.API)})
+	console := addConsole(&cfg, api)
+	err = addAdmin(cfg.Group, admin.Config{
+		Addr: cfg.Config.Admin, TLS: cfg.TLS, Log: cfg.Log, Metrics: reg, Ready: cfg.Readiness.ask, API: operator.WithCensus(api, cfg.API), Console: console,
+	})
 	if err != nil {
 		return err
 	}
@@ -308,7 +313,7 @@ func announce(terminal io.Writer, log *slog.Logger, c config.Config, set *identi
 		return
 	}
 	keyFile := filepath.Join(set.Dirs()[0], keys.FileName)
-	log.Info("serving S3", "s3", c.S3, "admin", c.Admin, "access_key", k.Keys.Access, "keys", string(k.Source), "keys_file", keyFile)
+	log.Info("serving S3", "s3", c.S3, "console", consoleURL(c), "admin", c.Admin, "access_key", k.Keys.Access, "keys", string(k.Source), "keys_file", keyFile)
 	if k.Source != keys.Created || terminal == nil {
 		return
 	}
@@ -324,6 +329,9 @@ func announce(terminal io.Writer, log *slog.Logger, c config.Config, set *identi
 		"  export AWS_DEFAULT_REGION=us-east-1\n  export AWS_ENDPOINT_URL=%s://%s\n%s"+
 		"  aws s3 mb s3://first\n  echo hello | aws s3 cp - s3://first/hello.txt\n  aws s3 ls s3://first\n\n",
 		keyFile, phrase.ShellQuote(set.Dirs()[0]), k.Keys.Access, k.Keys.Secret, scheme, clientAddress(c.S3[0]), extra)
+	if c.Console {
+		fmt.Fprintf(terminal, "Or sign in with these keys at %s\n\n", consoleURL(c))
+	}
 }
 
 // clientAddress returns a listen address as a client on this machine can use it. An unspecified

@@ -1,0 +1,101 @@
+package web
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"net/http"
+	"time"
+
+	"catena/s3api/iam"
+	"catena/s3api/s3err"
+	"catena/s3api/sigv4"
+)
+
+// sessionLifetime is the longest that a sign-in lasts.
+const sessionLifetime = 12 * time.Hour
+
+var errSignedOut = Errorf(http.StatusUnauthorized, "You are signed out. Sign in again.")
+
+// User is who has signed in.
+type User struct {
+	Name      string
+	Identity  *iam.Identity
+	Principal sigv4.Principal
+	// IsFirstRoot is not set for a session of the first root.
+	IsFirstRoot bool
+	// IsOperator is set if the user may use the routes for Operators.
+	IsOperator bool
+
+	credentials Credentials
+}
+
+// session is the content of the session cookie. It grants nothing itself: each request looks up the key again.
+type session struct {
+	AccessKey string `json:"key"`
+	Token     string `json:"token,omitempty"`
+	Stamp     string `json:"stamp"`
+}
+
+// stamp changes when the key is disabled or gets another secret. So enabling a key does not revive its sign-ins.
+func (u *User) stamp() string {
+	epoch, owner := 0, u.Identity.Entity
+	if i := owner.KeyIndex(u.Principal.AccessKey); i >= 0 {
+		epoch = owner.Keys[i].Epoch
+	}
+	return fmt.Sprintf("%.12x", sha256.Sum256(fmt.Appendf(nil, "%s %d %s", owner.ID, epoch, u.credentials.SecretKey)))
+}
+
+// findUser returns the owner of a credential, or errSignedOut if the credential is not valid.
+func (c *Console) findUser(ctx context.Context, accessKey, token string) (*User, error) {
+	dir := c.cfg.Directory
+	cred, err := dir.Lookup(accessKey, token)
+	if err != nil { // another gateway may just have created the key
+		dir.Reload(ctx)
+		cred, err = dir.Lookup(accessKey, token)
+	}
+	var id *iam.Identity
+	if err == nil {
+		id, err = dir.Identify(ctx, cred.Principal)
+	}
+	if err != nil {
+		if s3err.From(err).Status < http.StatusInternalServerError {
+			err = errSignedOut
+		}
+		return nil, err
+	}
+	u := &User{
+		Name: id.Entity.Name, Identity: id, Principal: cred.Principal, credentials: Credentials{accessKey, cred.SecretKey, token},
+		IsFirstRoot: token == "" && len(id.SessionPolicies) == 0 && dir.IsFirstRoot(&id.Principal),
+	}
+	if id.Session != nil && id.Session.Name != "" {
+		u.Name = id.Session.Name
+	}
+	return u, nil
+}
+
+// identify sets r.User, and returns an error if the route is not for that user.
+func (r *Request) identify() (err error) {
+	if r.User, err = r.signedInUser(); err == nil {
+		r.User.IsOperator = isOperator(r)
+	}
+	switch {
+	case r.route.Audience == Anybody:
+		return nil
+	case err == nil && r.route.Audience == Operators && !r.User.IsOperator:
+		return Errorf(http.StatusForbidden, "This page is for those who operate the cluster.")
+	}
+	return err
+}
+
+func (r *Request) signedInUser() (*User, error) {
+	var s session
+	if !r.readSealed(sessionCookie, &s) {
+		return nil, errSignedOut
+	}
+	u, err := r.console.findUser(r.Context(), s.AccessKey, s.Token)
+	if err == nil && u.stamp() != s.Stamp {
+		return nil, errSignedOut
+	}
+	return u, err
+}

@@ -1,0 +1,80 @@
+package web
+
+import (
+	"context"
+	"crypto/subtle"
+	"errors"
+	"net/http"
+	"strings"
+	"time"
+)
+
+// auditTimeout is short, because the first root must be able to sign in while the cluster is down.
+const auditTimeout = 2 * time.Second
+
+var errWrongKey = Errorf(http.StatusForbidden, "The access key or the secret key is wrong, or the key is disabled.")
+
+func showSignIn(r *Request) error {
+	next := r.FormValue("next")
+	if r.User != nil && r.refusal == nil {
+		return r.Redirect(r.console.pageOrHome(next))
+	}
+	r.User = nil
+	var others []Link
+	for _, area := range r.console.areas {
+		if area.SignIn != nil {
+			others = append(others, area.SignIn(r)...)
+		}
+	}
+	return r.Render("sign-in", map[string]any{"Next": next, "Others": others})
+}
+
+func signInWithKey(r *Request) error {
+	c := Credentials{AccessKey: strings.TrimSpace(r.PostFormValue("access-key")), SecretKey: r.PostFormValue("secret-key")}
+	refund, ok := r.console.attempts.take(r.Client.Addr, c.AccessKey)
+	if !ok {
+		r.W.Header().Set("Retry-After", "60")
+		return Errorf(http.StatusTooManyRequests, "Too many sign-ins have failed. Try again in a minute.")
+	}
+	r.auditSignIn(c)
+	err := r.SignIn(c, r.FormValue("next"))
+	if !errors.Is(err, errWrongKey) {
+		refund()
+	}
+	return err
+}
+
+// auditSignIn makes a call with the credentials, so that the gateway records the attempt like any other use of a key.
+func (r *Request) auditSignIn(c Credentials) {
+	ctx, cancel := context.WithTimeout(r.Context(), auditTimeout)
+	defer cancel()
+	claimed := *r
+	claimed.User = &User{credentials: c}
+	_, _ = claimed.Query(ctx, "sts", "GetCallerIdentity", nil) // SignIn decides
+}
+
+// SignIn checks credentials, sets the cookie, and redirects to next if that is a page of the console.
+func (r *Request) SignIn(c Credentials, next string) error {
+	u, err := r.console.findUser(r.Context(), c.AccessKey, c.Token)
+	if errors.Is(err, errSignedOut) || err == nil && subtle.ConstantTimeCompare([]byte(c.SecretKey), []byte(u.credentials.SecretKey)) != 1 {
+		return errWrongKey
+	}
+	if err != nil {
+		return err
+	}
+	r.SetSealed(sessionCookie, session{c.AccessKey, c.Token, u.stamp()}, sessionLifetime)
+	return r.Redirect(r.console.pageOrHome(next))
+}
+
+func (c *Console) pageOrHome(address string) string {
+	page, _, _ := strings.Cut(address, "?")
+	if audience, ok := c.audiences["GET /"+page]; !ok || audience == Anybody {
+		return homePage
+	}
+	return address
+}
+
+func signOut(r *Request) error {
+	r.setCookie(sessionCookie, "", 0)
+	return r.Redirect("sign-in")
+}

@@ -1,0 +1,74 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"sync/atomic"
+
+	"catena/chain"
+	"catena/cmd/internal/admin"
+	"catena/cmd/internal/config"
+	"catena/cmd/internal/console/web"
+	"catena/cmd/internal/lifecycle"
+)
+
+// consoleAreas returns the parts of the console, in the order of its navigation.
+func (g *gateway) consoleAreas() []web.Area {
+	return []web.Area{}
+}
+
+// consoleHandler serves the console once the gateway has started. Its listeners start earlier.
+type consoleHandler struct {
+	admin   *admin.API
+	started atomic.Pointer[web.Console]
+}
+
+// ServeHTTP implements http.Handler.
+func (h *consoleHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if c := h.started.Load(); c != nil {
+		c.ServeHTTP(w, r)
+		return
+	}
+	w.Header().Set("Refresh", "2")
+	http.Error(w, "Catena is starting. If this takes long, `catena status` says what it waits for.", http.StatusServiceUnavailable)
+}
+
+// addConsole sets cfg.Console, and adds the console's own listener if there is one. It returns the handler for the admin
+// listener, or nil without a console.
+func addConsole(cfg *serverConfig, api http.Handler) http.Handler {
+	if !cfg.Config.Console || !cfg.Config.Roles.HasAny(chain.RoleGateway) {
+		return nil
+	}
+	cfg.Console = &consoleHandler{admin: api.(*admin.API)} // a gateway has the keys
+	if addr := cfg.Config.ConsoleAddress; addr != "" {
+		s := admin.NewConsole(admin.Config{Addr: addr, TLS: cfg.TLS, Log: cfg.Log, Console: cfg.Console})
+		cfg.Group.Add(lifecycle.Part{Name: "console", Start: func(context.Context) error { return s.Start(cfg.Group.Fail) }, Stop: s.Stop})
+	}
+	return cfg.Console
+}
+
+func (g *gateway) startConsole() error {
+	if g.srv.Console == nil {
+		return nil
+	}
+	c, access := g.srv.Config, g.srv.Access.Load()
+	console, err := web.New(web.Config{
+		Gateway: g.http, Directory: access.Directory, Authorizer: access.Authorizer, MasterKey: g.srv.Keys.ClusterSecret,
+		Region: c.Region, S3Address: c.S3[0], ConsoleURL: c.ConsoleURL, S3URL: c.S3URL, Log: g.srv.Log,
+	}, g.consoleAreas()...)
+	g.srv.Console.started.Store(console)
+	return err
+}
+
+// consoleURL returns the address of the console for a browser on this machine, or "off".
+func consoleURL(c config.Config) string {
+	scheme := "http://"
+	switch {
+	case !c.Console:
+		return "off"
+	case c.TLSCert != "" || c.TLSSelfSigned:
+		scheme = "https://"
+	}
+	return cmp.Or(c.ConsoleURL, scheme+clientAddress(cmp.Or(c.ConsoleAddress, c.Admin))) + "/"
+}
