@@ -15,7 +15,7 @@ var assetTypes = map[string]string{".css": "text/css; charset=utf-8", ".js": "te
 type assets struct {
 	// version is a digest of all files. It is part of their addresses, so browsers can keep them.
 	version string
-	files   map[string][]byte // by area/file
+	files   map[string][]byte // by area/static/file, as in the source tree, so that relative imports work in both
 }
 
 func readAssets(areas []Area) assets {
@@ -26,14 +26,16 @@ func readAssets(areas []Area) assets {
 		}
 		for _, name := range must(fs.Glob(area.Files, "static/*")) {
 			content := must(fs.ReadFile(area.Files, name))
-			all[area.Name+"/"+path.Base(name)] = content
+			all[area.Name+"/"+name] = content
 			digest.Write(content)
 		}
 	}
 	return assets{fmt.Sprintf("%.6x", digest.Sum(nil)), all}
 }
 
+// url returns the address of area/file.
 func (a assets) url(name string) (string, error) {
+	name = path.Join(path.Dir(name), "static", path.Base(name))
 	if a.files[name] == nil {
 		return "", fmt.Errorf("no static file %s", name)
 	}

@@ -39,11 +39,7 @@ type session struct {
 
 // stamp changes when the key is disabled or gets another secret. So enabling a key does not revive its sign-ins.
 func (u *User) stamp() string {
-	epoch, owner := 0, u.Identity.Entity
-	if i := owner.KeyIndex(u.Principal.AccessKey); i >= 0 {
-		epoch = owner.Keys[i].Epoch
-	}
-	return fmt.Sprintf("%.12x", sha256.Sum256(fmt.Appendf(nil, "%s %d %s", owner.ID, epoch, u.credentials.SecretKey)))
+	return fmt.Sprintf("%.12x", sha256.Sum256(fmt.Appendf(nil, "%s %d %s", u.Identity.Entity.ID, u.Principal.Serial, u.credentials.SecretKey)))
 }
 
 // findUser returns the owner of a credential, or errSignedOut if the credential is not valid.
@@ -66,7 +62,7 @@ func (c *Console) findUser(ctx context.Context, accessKey, token string) (*User,
 	}
 	u := &User{
 		Name: id.Entity.Name, Identity: id, Principal: cred.Principal, credentials: Credentials{accessKey, cred.SecretKey, token},
-		IsFirstRoot: token == "" && len(id.SessionPolicies) == 0 && dir.IsFirstRoot(&id.Principal),
+		IsFirstRoot: token == "" && !id.IsRestricted() && dir.IsFirstRoot(&id.Principal),
 	}
 	if id.Session != nil && id.Session.Name != "" {
 		u.Name = id.Session.Name
