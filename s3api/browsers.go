@@ -15,15 +15,12 @@ import (
 	"catena/s3api/stage"
 )
 
-// corsSetting is the name of a bucket setting. Its value is the response to GetBucketCors.
-const corsSetting = "cors"
-
 // corsCache implements edge.CORSSource.
 type corsCache struct{ *settings.Cache[cors.Rules] }
 
 func newCORSCache(cfg Config, turn stage.Turn) corsCache {
 	return corsCache{settings.NewCache(settings.Config[cors.Rules]{
-		Backend: cfg.Backend, Name: corsSetting, Parse: parseCORS, Grace: cfg.Grace, Now: cfg.Clock, Turn: turn,
+		Backend: cfg.Backend, Name: cors.SettingName, Parse: parseCORS, Grace: cfg.Grace, Now: cfg.Clock, Turn: turn,
 	})}
 }
 
@@ -61,14 +58,14 @@ func (a *API) deleteCORS(ctx context.Context, req *edge.Request) (*edge.Response
 
 func (a *API) setCORS(ctx context.Context, req *edge.Request, value []byte, status int) (*edge.Response, error) {
 	defer a.cors.Forget(req.Bucket)
-	if err := a.backend.PutSetting(ctx, objects.PutSetting{Bucket: req.Bucket, Name: corsSetting, Value: value}); err != nil {
+	if err := a.backend.PutSetting(ctx, objects.PutSetting{Bucket: req.Bucket, Name: cors.SettingName, Value: value}); err != nil {
 		return nil, backendError(req, err)
 	}
 	return edge.NoContent(status), nil
 }
 
 func (a *API) getCORS(ctx context.Context, req *edge.Request) (*edge.Response, error) {
-	s, err := a.backend.Setting(ctx, req.Bucket, corsSetting)
+	s, err := a.backend.Setting(ctx, req.Bucket, cors.SettingName)
 	if err != nil {
 		return nil, backendError(req, err)
 	}
