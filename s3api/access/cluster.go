@@ -21,6 +21,11 @@ const (
 // DecideCluster decides an action on the cluster. Only the first account can grant one, with an Allow that names the service
 // "catena". Conditions see RemoteIP, TLS and Header of req; its other fields may be zero.
 func (a *Authorizer) DecideCluster(id *iam.Identity, action ClusterAction, req *edge.Request) policy.Decision {
+	return a.DecideClusterWith(id, action, a.RequestKeys(req))
+}
+
+// DecideClusterWith is like DecideCluster, but takes the condition keys of the request.
+func (a *Authorizer) DecideClusterWith(id *iam.Identity, action ClusterAction, keys policy.Context) policy.Decision {
 	switch {
 	case id.Entity == nil || !a.cfg.Directory.IsFirstRoot(&policy.Principal{Account: id.Principal.Account, Root: true}):
 		return policy.Decision{Reason: "only the first account has access to the cluster"}
@@ -29,13 +34,13 @@ func (a *Authorizer) DecideCluster(id *iam.Identity, action ClusterAction, req *
 	}
 	return policy.EvaluateExplicit(&policy.Request{
 		Principal: id.Principal, Action: string(action), Resource: "*", ResourceAccount: id.Principal.Account,
-		Context: callerKeys{requestKeys{a, req, a.cfg.Now()}, id},
-	}, id.Policies, id.SessionPolicies)
+		Context: callerKeys{keys, id},
+	}, id.PolicySet())
 }
 
 // callerKeys has the condition keys of a request without a resource.
 type callerKeys struct {
-	request  requestKeys
+	request  policy.Context
 	identity *iam.Identity
 }
 

@@ -56,6 +56,7 @@ func TestOnlyTheFirstAccountGrantsClusterActions(t *testing.T) {
 	w := newWorld(t)
 	tenant, _ := w.account("tenant")
 	require.True(t, w.root.mayManageCluster())
+	require.False(t, w.credentials(w.root.iam("CreateAccessKey", "KeyPolicy", document(allowAnywhere(`"Action":"*"`)))).mayManageCluster())
 	require.False(t, w.anonymous.mayManageCluster())
 	require.False(t, tenant.mayManageCluster())
 	require.False(t, tenant.user("operator", clusterGrant).mayManageCluster())

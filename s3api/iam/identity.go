@@ -41,6 +41,9 @@ type KeyLimits struct {
 	KeyPolicies []policy.Named
 	// KeyExpires is zero if the key does not expire.
 	KeyExpires time.Time
+
+	owner     string   // id of the key's owner
+	documents []string // of KeyPolicies
 }
 
 // LimitExpiry returns the earlier of t and KeyExpires. The zero time means never.

@@ -76,14 +76,10 @@ func (s *Snapshot) CheckKeyOptions() error {
 
 // Inherit returns the options of a key that the caller creates for owner. The key gets the policies of the caller's key. If both have
 // the same owner, it also expires no later. Keys of others outlive the administrator's.
-func (s *Snapshot) Inherit(caller *Identity, owner *Entity, o KeyOptions) KeyOptions {
-	parent := s.ByKey(caller.origin.Key)
-	if parent == nil || s.IsConfiguredKey(caller.origin.Key) {
-		return o
-	}
-	o.Inherited = parent.Keys[parent.KeyIndex(caller.origin.Key)].documents()
-	if parent.ID == owner.ID {
-		o.Expires = caller.LimitExpiry(o.Expires)
+func (l KeyLimits) Inherit(owner *Entity, o KeyOptions) KeyOptions {
+	o.Inherited = l.documents
+	if l.owner == owner.ID {
+		o.Expires = l.LimitExpiry(o.Expires)
 	}
 	return o
 }

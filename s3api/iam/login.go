@@ -114,7 +114,7 @@ func (s *Snapshot) resolveKey(accessKey string) (*login, error) {
 		return nil, storeError(fmt.Errorf("decrypt secret of %s with the master key: %w", key.ID, err))
 	}
 	l := new(login)
-	s.initIdentity(&l.identity, account, owner, nil, KeyLimits{owner.keyPolicies[key.ID], key.Expires})
+	s.initIdentity(&l.identity, account, owner, nil, KeyLimits{owner.keyPolicies[key.ID], key.Expires, owner.ID, key.documents()})
 	l.identity.origin = newOrigin(key.ID, string(secret), key.Epoch)
 	l.setCredential(account, Key{ID: key.ID, Secret: string(secret)}, "")
 	l.credential.Principal.Serial = key.Epoch + 1

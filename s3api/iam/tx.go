@@ -62,6 +62,9 @@ func (tx *Tx) Delete(e *Entity) error {
 }
 
 func (tx *Tx) write(name string, value []byte) {
+	if last := len(tx.changes) - 1; last >= 0 && tx.changes[last].Name == name {
+		tx.changes = tx.changes[:last] // the log entry would otherwise have a copy of the entity for each step
+	}
 	tx.changes = append(tx.changes, change{Name: name, Value: value})
 	tx.apply(objects.Record{Name: name, Value: value})
 }

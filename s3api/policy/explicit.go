@@ -7,9 +7,10 @@ import (
 
 // EvaluateExplicit is like Evaluate, but an Allow counts only through an Action that names the service of the request.
 // So "*" and NotAction allow nothing, and policies that predate a service never grant it. Deny statements apply as usual.
-func EvaluateExplicit(r *Request, identity, session []Named) Decision {
+func EvaluateExplicit(r *Request, s Set) Decision {
 	service, _, _ := strings.Cut(r.Action, ":")
-	return Evaluate(r, &Set{Identity: explicitFor(service, identity), Session: explicitFor(service, session)})
+	s.Identity, s.Session, s.Key = explicitFor(service, s.Identity), explicitFor(service, s.Session), explicitFor(service, s.Key)
+	return Evaluate(r, &s)
 }
 
 // explicitFor returns copies of the policies whose Allow statements have only the actions that name a service.

@@ -140,6 +140,9 @@ const (
 	endOfOperations
 )
 
+// Extension is any request of another API that shares the port: see Input.Extension. Operations omits it.
+const Extension Operation = 255
+
 // Operations returns all operations.
 func Operations() []Operation {
 	all := make([]Operation, 0, endOfOperations)
@@ -153,6 +156,7 @@ func Operations() []Operation {
 func (op Operation) Support() Support {
 	const firstNotSet, firstUnimplemented = GetBucketEncryption, PutBucketEncryption
 	switch {
+	case op == Extension:
 	case op == None || op >= firstUnimplemented:
 		return Unimplemented
 	case op >= firstNotSet:
@@ -163,6 +167,9 @@ func (op Operation) Support() Support {
 
 // String returns Amazon's name of the operation, or "None" for the zero value.
 func (op Operation) String() string {
+	if op == Extension {
+		return "Extension"
+	}
 	if op >= endOfOperations {
 		return "Operation(?)"
 	}

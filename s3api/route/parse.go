@@ -37,6 +37,10 @@ func Parse(in Input) (*Request, error) {
 	if r.Query, err = parseQuery(r.RawQuery); err != nil {
 		return nil, err
 	}
+	if in.Extension && r.Style == PathStyle {
+		r.Op, r.Bucket, r.Key = Extension, "", ""
+		return r, nil
+	}
 	if err := r.selectOperation(in); err != nil {
 		return nil, err
 	}

@@ -27,6 +27,8 @@ type Input struct {
 	URLEncoded bool
 	// Account reports whether there is an x-amz-account-id header, as in requests of the S3 Control API.
 	Account bool
+	// Extension reports whether another API claims the request. That has no effect if the host names a bucket.
+	Extension bool
 }
 
 // Request is a parsed target. It is immutable.

@@ -46,7 +46,7 @@ func (v *Verifier) Verify(r *Request) (*Result, error) {
 		return nil, refusedV2()
 	case header && (presigned || presignedV2), presigned && presignedV2:
 		return nil, severalMechanisms()
-	case isV2 && (r.Route.Op.IsControl() || r.Route.Op == route.QueryAPI): // Version 2 does not sign their parameters
+	case isV2 && (r.Route.Op.IsControl() || r.Route.Op == route.QueryAPI || r.Route.Op == route.Extension): // Version 2 does not sign their parameters
 		return nil, refusedV2()
 	case headerV2:
 		return v.verifyHeaderV2(r)

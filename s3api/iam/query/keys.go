@@ -10,6 +10,8 @@ import (
 	"catena/s3api/policy"
 )
 
+const maxKeyPolicySize = 16 << 10
+
 // generation returns the generation of the target's account.
 func (r *request) generation() string { return r.snapshot.Generation(r.target.Account) }
 
@@ -70,8 +72,8 @@ func (p params) keyPolicy() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if documentSize(document) > maxInlineSize {
-		return "", overQuota("KeyPolicySize", maxInlineSize)
+	if documentSize(document) > maxKeyPolicySize {
+		return "", overQuota("KeyPolicySize", maxKeyPolicySize)
 	}
 	var b bytes.Buffer
 	err = json.Compact(&b, []byte(document))
@@ -93,7 +95,7 @@ func createAccessKey(r *request) error {
 	if !options.Expires.IsZero() && !options.Expires.After(r.now()) {
 		return invalid("Expiration is in the past.")
 	}
-	key, err = r.tx.CreateKeyWith(r.target, key, r.snapshot.Inherit(r.caller, r.target, options), r.now())
+	key, err = r.tx.CreateKeyWith(r.target, key, r.caller.Inherit(r.target, options), r.now())
 	if err != nil {
 		return err
 	}
@@ -169,7 +171,7 @@ func (r *request) editKey(key *iam.AccessKey) error {
 
 // authorizeReissue guards the changes of a key that are as good as a new key without limits.
 func (r *request) authorizeReissue() error {
-	if inherited := r.snapshot.Inherit(r.caller, r.target, iam.KeyOptions{}); r.caller.IsRestricted() || !inherited.Expires.IsZero() {
+	if inherited := r.caller.Inherit(r.target, iam.KeyOptions{}); r.caller.IsRestricted() || !inherited.Expires.IsZero() {
 		return r.refuse("credentials with a policy or an expiry cannot change the secret, policy or expiry of this key")
 	}
 	return r.require("iam:CreateAccessKey")

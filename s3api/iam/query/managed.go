@@ -12,7 +12,8 @@ import (
 // MaxPolicyVersions is the number of versions that a managed policy can have.
 const MaxPolicyVersions = 5
 
-const maxManagedSize = 6144
+// maxManagedSize exceeds Amazon's 6,144, because policies that were written for other stores can be larger.
+const maxManagedSize = 64 << 10
 
 func versionID(number int) string { return fmt.Sprintf("v%d", number) }
 
