@@ -91,9 +91,9 @@ func checkValues(element string, values []string, valid func(string) bool, wildc
 	return nil
 }
 
-func isMethod(m string) bool {
-	return slices.Contains([]string{"GET", "HEAD", "PUT", "POST", "DELETE"}, m)
-}
+func methods() []string { return []string{"GET", "HEAD", "PUT", "POST", "DELETE"} }
+
+func isMethod(m string) bool { return slices.Contains(methods(), m) }
 
 // isOrigin reports whether s is one word of printable ASCII, as the origins that browsers send are.
 func isOrigin(s string) bool {

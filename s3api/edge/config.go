@@ -44,6 +44,8 @@ type Config struct {
 
 	// CORS has the rules for requests with an Origin. Without it, no bucket has any.
 	CORS CORSSource
+	// CORSOrigins may send any request that is not for a bucket with rules: see cors.AllowOrigins.
+	CORSOrigins []string
 	// CORSTurn limits how many requests compare themselves with costly rules at once. It is optional.
 	CORSTurn stage.Turn
 

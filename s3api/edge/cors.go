@@ -73,6 +73,9 @@ func (ex *exchange) corsHeaders() []head.Field {
 // matchCORS returns the headers that the rules of the request's bucket give it, or nil.
 func (ex *exchange) matchCORS(req cors.Request) (headers []head.Field, err error) {
 	rules, err := ex.corsRules()
+	if len(rules) == 0 {
+		rules = cors.AllowOrigins(ex.srv.cfg.CORSOrigins)
+	}
 	switch {
 	case err != nil:
 		return nil, err

@@ -53,6 +53,32 @@ func TestCORSReadsCannotTieUpTheServer(t *testing.T) {
 	}
 }
 
+// noRules has buckets without rules.
+type noRules struct{ stuckRules }
+
+func (*noRules) Get(context.Context, string) (cors.Rules, error) { return nil, nil }
+
+func TestOriginsForBucketsWithoutRules(t *testing.T) {
+	for _, tt := range []struct {
+		source       CORSSource
+		origin, path string
+		want         int
+	}{
+		{&noRules{}, "*", "/plain/k", 200},
+		{&noRules{}, "https://*.test", "/", 200},
+		{&noRules{}, "https://other.test", "/plain/k", 403},
+		{&noRules{}, "*", "/cached/k", 403},   // its own rules allow only GET
+		{&stuckRules{}, "*", "/stuck/k", 503}, // it may have rules
+	} {
+		inBubble(t, Config{Handler: only(&Response{}, nil), CORS: tt.source, CORSOrigins: []string{tt.origin}}, func(t *testing.T, p *pipes, _ *Server) {
+			resp, _ := p.dial(t).do(t, "OPTIONS", "OPTIONS "+tt.path+" HTTP/1.1\r\nHost: "+host+"\r\nOrigin: https://app.test\r\n"+
+				"Access-Control-Request-Method: PUT\r\nAccess-Control-Request-Headers: authorization\r\n\r\n")
+			require.Equal(t, tt.want, resp.StatusCode, tt)
+			require.Equal(t, tt.want == 200, strings.Contains(resp.Header.Get("Access-Control-Expose-Headers"), "ETag"), tt)
+		})
+	}
+}
+
 func TestUnavailableCORSRules(t *testing.T) {
 	cacheable := only((&Response{}).Set("Cache-Control", "max-age=60"), nil)
 	inBubble(t, Config{Handler: cacheable, CORS: &stuckRules{}}, func(t *testing.T, p *pipes, _ *Server) {

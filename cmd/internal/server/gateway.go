@@ -146,7 +146,7 @@ func (g *gateway) stop(ctx context.Context) error {
 func (g *gateway) edgeConfig() edge.Config {
 	c := g.srv.Config
 	return edge.Config{
-		Logger: g.srv.Log, Audit: g.audit, Region: c.Region,
+		Logger: g.srv.Log, Audit: g.audit, Region: c.Region, CORSOrigins: c.CORSOrigins,
 		Domains: c.Domains, TrustedProxies: c.TrustedProxies, RequireSignedPayload: c.RequireSignedPayload, RefuseSigV2: c.RefuseSigV2,
 		MaxConns: c.MaxConnections, MaxRequests: c.MaxRequests, BodyTimeout: c.BodyTimeout,
 		Health: &edge.Health{Ready: g.srv.Readiness.ask, Read: g.availability(false), Write: g.availability(true)},
