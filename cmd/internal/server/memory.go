@@ -3,6 +3,7 @@ package server
 import (
 	"cmp"
 	"context"
+	"log/slog"
 	"math"
 	"os"
 	"runtime"
@@ -13,6 +14,7 @@ import (
 	"github.com/KimMachineGun/automemlimit/memlimit"
 
 	"catena/cmd/internal/config"
+	"catena/cmd/internal/input"
 	"catena/cmd/internal/lifecycle"
 	"catena/objectd/store"
 	"catena/s3api/cluster"
@@ -46,16 +48,60 @@ func extraCache(c config.Config, available int64) int64 {
 	return max(0, min(available/8-int64(len(c.Dirs))*minIndexCache, (available-memoryTarget(c))/2))
 }
 
-// availableMemory returns the least of the machine's memory, the cgroup's limit and GOMEMLIMIT, or 0 if it is unknown.
-func availableMemory() int64 {
-	available, _ := memlimit.FromSystem()
+// machineMemory returns the lesser of the machine's memory and the cgroup's limit, or 0 if it is unknown.
+func machineMemory() int64 {
+	total, _ := memlimit.FromSystem()
 	if limit, err := memlimit.FromCgroup(); err == nil {
-		available = min(available, limit)
+		total = min(total, limit)
 	}
+	return int64(total)
+}
+
+// availableMemory is like machineMemory, but also obeys GOMEMLIMIT.
+func availableMemory() int64 {
 	if limit := os.Getenv("GOMEMLIMIT"); limit != "" && limit != "off" {
-		return min(int64(available), debug.SetMemoryLimit(-1))
+		return min(machineMemory(), debug.SetMemoryLimit(-1))
 	}
-	return int64(available)
+	return machineMemory()
+}
+
+// memoryCeiling returns how much of machineMemory the heap may take. The rest is for the program's code, sockets and the page cache,
+// and for what is allocated during a collection.
+func memoryCeiling(total int64) int64 {
+	if total == 0 {
+		return math.MaxInt64 / 2
+	}
+	return max(total-total/8-48<<20, total/2)
+}
+
+// minBudgets is about what a server needs with the smallest budgets, besides the write buffers of its stores.
+const minBudgets = 128 << 20
+
+// fitBudgets returns the settings for a machine or container with this much memory. If memoryTarget does not fit, all budgets that
+// are not set shrink by the same factor.
+func fitBudgets(log *slog.Logger, l config.Loaded, total int64) config.Config {
+	c, writeBuffers := l.Config, store.CacheBytes(len(l.Dirs), 0)
+	have, want := memoryCeiling(total)-writeBuffers, memoryTarget(c)-writeBuffers
+	if have >= want {
+		return c
+	}
+	shrink := func(name string, value, least, unit int64) int64 {
+		if l.IsSet(name) {
+			return value
+		}
+		return max(value/unit*have/want, least) * unit
+	}
+	c.BodyMemory = input.Size(shrink("body-memory", int64(c.BodyMemory), 32, 1<<20))
+	c.ResponseMemory = input.Size(shrink("response-memory", int64(c.ResponseMemory), 8, 1<<20))
+	c.IndexCache = input.Size(shrink("index-cache", cmp.Or(int64(c.IndexCache), minIndexCache), 4, 1<<20))
+	c.MaxRequests = int(shrink("max-requests", int64(c.MaxRequests), 128, 1))
+	c.MaxConnections = int(shrink("max-connections", int64(c.MaxConnections), int64(min(c.MaxConnections, 2*c.MaxRequests)), 1))
+	log.Info("budgets reduced to fit the memory limit", "limit", input.Size(total).String(), "body_memory", c.BodyMemory.String(),
+		"response_memory", c.ResponseMemory.String(), "index_cache", c.IndexCache.String(), "max_requests", c.MaxRequests, "max_connections", c.MaxConnections)
+	if have < minBudgets {
+		log.Warn("memory limit too low: the kernel may kill the server under load; allow 256 MiB, and 64 MiB for each further directory", "directories", len(c.Dirs))
+	}
+	return c
 }
 
 // Between two collections, the heap grows by the sum of three parts, as far as the memory limit allows:
@@ -80,15 +126,16 @@ func addMemoryLimit(group *lifecycle.Group, c config.Config) {
 	if os.Getenv("GOGC") == "" {
 		paceCollector(0)
 	}
-	target := memoryTarget(c) + ballastBytes
+	offset := int64(ballastBytes) // what the runtime counts, less what is resident
 	if cacheUsesMalloc {
-		target -= cacheMemory(c)
+		offset -= cacheMemory(c)
 	}
-	debug.SetMemoryLimit(target)
+	target, ceiling := memoryTarget(c)+offset, max(memoryCeiling(machineMemory())+offset, 2*ballastBytes)
+	debug.SetMemoryLimit(limitFor(0, target, ceiling))
 	ctx, cancel := context.WithCancel(context.Background())
 	group.Add(lifecycle.Part{
 		Name:  "memory limit",
-		Start: func(context.Context) error { go followHeap(ctx, target); return nil },
+		Start: func(context.Context) error { go followHeap(ctx, target, ceiling); return nil },
 		Stop:  func(context.Context) error { cancel(); return nil },
 	})
 }
@@ -115,7 +162,7 @@ func readBytes(metric string) int64 {
 }
 
 // followHeap keeps the limit up to date, and the ballast alive.
-func followHeap(ctx context.Context, target int64) {
+func followHeap(ctx context.Context, target, ceiling int64) {
 	ballast := make([]byte, ballastBytes)
 	defer runtime.KeepAlive(ballast)
 	t := time.NewTicker(5 * time.Second)
@@ -126,11 +173,13 @@ func followHeap(ctx context.Context, target int64) {
 			return
 		case <-t.C:
 		}
-		debug.SetMemoryLimit(limitFor(readBytes("/gc/heap/live:bytes"), target))
+		debug.SetMemoryLimit(limitFor(readBytes("/gc/heap/live:bytes"), target, ceiling))
 	}
 }
 
 // limitFor raises the limit while most of the target is in use. The stores' metadata of many millions
 // of chunks can exceed the target, and the collector would then run all the time. There is always a
-// limit, because clients can use much memory too.
-func limitFor(live, target int64) int64 { return max(target, live+live/3) }
+// limit, because clients can use much memory too. It exceeds the ceiling only if the live data leaves no room below it.
+func limitFor(live, target, ceiling int64) int64 {
+	return min(max(target, live+live/3), max(ceiling, live+live/16))
+}

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"log/slog"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -16,8 +17,32 @@ func TestDefaultsNeedLessThanAGibibyte(t *testing.T) {
 
 // A large store has more live data than the budgets. The collector must not run all the time then.
 func TestLargeHeapRemovesTheMemoryLimit(t *testing.T) {
-	require.EqualValues(t, 800, limitFor(600, 800))
-	require.EqualValues(t, 1200, limitFor(900, 800), "clients can use much memory too, so there is always a limit")
+	require.EqualValues(t, 800, limitFor(600, 800, 9000))
+	require.EqualValues(t, 1200, limitFor(900, 800, 9000), "clients can use much memory too, so there is always a limit")
+}
+
+func TestMemoryLimitStaysBelowThatOfTheContainer(t *testing.T) {
+	require.EqualValues(t, 200, limitFor(0, 800, 200))
+	require.EqualValues(t, 200, limitFor(180, 800, 200))
+	require.EqualValues(t, 340, limitFor(320, 800, 200), "a machine may have swap")
+}
+
+func TestBudgetsFollowTheMemoryLimit(t *testing.T) {
+	log := slog.New(slog.DiscardHandler)
+	l, err := config.Load(config.Input{Dirs: []string{"/a"}})
+	require.NoError(t, err)
+	for _, total := range []int64{0, 1 << 30, 1 << 40} {
+		require.Equal(t, l.Config, fitBudgets(log, l, total))
+	}
+	for total := int64(256 << 20); total < 1<<30; total += 50e6 {
+		require.Less(t, memoryTarget(fitBudgets(log, l, total))-otherMemory, memoryCeiling(total)*5/6, total)
+	}
+	require.EqualValues(t, 32<<20, fitBudgets(log, l, 1<<20).BodyMemory, "the least valid value")
+
+	l, err = config.Load(config.Input{Dirs: []string{"/a"}, Environ: []string{"CATENA_BODY_MEMORY=256MiB", "CATENA_MAX_REQUESTS=2000"}})
+	require.NoError(t, err)
+	c := fitBudgets(log, l, 256<<20)
+	require.Equal(t, []int{256 << 20, 2000, 4000}, []int{int(c.BodyMemory), c.MaxRequests, c.MaxConnections}, "what is set stays in effect")
 }
 
 func TestIndexCacheFollowsTheMachine(t *testing.T) {

@@ -104,6 +104,7 @@ func Run(ctx context.Context, p Process, l config.Loaded, overrides identity.Ove
 	group, ready := lifecycle.NewGroup(log), newReadiness()
 	defer releaseDirs(set, group)
 	l.Dirs = withAdded(l.Dirs, set)
+	l.Config = fitBudgets(log, l, machineMemory())
 	files, err := budgetFiles(log, l.Config)
 	if err != nil {
 		return err
