@@ -1,6 +1,7 @@
 package identity
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -61,6 +62,8 @@ type DirState struct {
 	Added bool
 	// Detail completes a message. It is the error, the first foreign file, or the pid.
 	Detail string
+	// Advice, if set, is what to do about a Foreign directory.
+	Advice string
 	// Denied is set if State is NotUsable because of permissions.
 	Denied bool
 	// File is the identity file if State is Identified. If the directory cannot be written,
@@ -98,7 +101,7 @@ func (d *DirState) setHost(h HostRecord, last hostGeneration) {
 func (d DirState) refusal() string {
 	switch d.State {
 	case Foreign:
-		return fmt.Sprintf("directory %s is not empty (it has %s) but has no Catena identity: use an empty directory, or the right one", d.Path, d.Detail)
+		return fmt.Sprintf("directory %s is not empty (it has %s) but has no Catena identity: %s", d.Path, d.Detail, cmp.Or(d.Advice, "use an empty directory, or the right one"))
 	case NotDirectory:
 		return fmt.Sprintf("%s is not a directory", d.Path)
 	case Newer:

@@ -24,6 +24,10 @@ func inspect(fsys dirfile.FS, path string) (DirState, *lock, error) {
 		}
 		return d, nil, nil
 	}
+	if hasMinIOData(path) { // first, so that no message advises to change its owner, or takes a bucket for a part of a store
+		d.State, d.Detail, d.Advice = Foreign, minioFolder, minioAdvice
+		return d, nil, nil
+	}
 	if err := unix.Access(path, unix.R_OK|unix.W_OK|unix.X_OK); err != nil {
 		// Linux makes a failing disk read-only. Keep the store's id if it can still be
 		// read, to know which store is absent.
@@ -151,9 +155,12 @@ func (d DirState) readEntries() DirState {
 		case isStoreFile(e.Name()):
 			d.State, d.Detail = Damaged, "it is missing, although the directory has "+e.Name()
 			return d
-		case d.State == Empty && !isIgnorable(e):
+		case d.State == Empty && !isIgnorable(e) && !isUnusedVolume(d.Path, e):
 			d.State, d.Detail = Foreign, e.Name()
 		}
+	}
+	if d.State == Foreign {
+		d.Advice = foreignAdvice(d.Path, entries)
 	}
 	return d
 }
