@@ -17,6 +17,7 @@ import (
 	"catena/cmd/internal/cli/operate"
 	"catena/cmd/internal/cli/rescue"
 	"catena/cmd/internal/cli/serve"
+	"catena/cmd/internal/minio"
 	"catena/cmd/internal/server"
 )
 
@@ -27,7 +28,7 @@ func main() {
 		StdoutIsTerminal: term.IsTerminal(int(os.Stdout.Fd())), StderrIsTerminal: term.IsTerminal(int(os.Stderr.Fd())),
 		Probe: new(server.Prober).ProbeDisk,
 	}
-	os.Exit(cli.Run(context.Background(), newRoot, env, os.Args[1:]))
+	os.Exit(cli.Run(context.Background(), newRoot, env, minio.TrimProgram(os.Args[1:])))
 }
 
 func newRoot(env cli.Env) *cobra.Command {

@@ -2,8 +2,6 @@ package admin
 
 import (
 	"context"
-	"crypto/tls"
-	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -13,15 +11,8 @@ import (
 )
 
 // Check requests /readyz from the admin listener at addr. It returns nil if the server is ready.
-//
-// It finds out whether the server uses TLS, and does not verify the certificate. The server is on this
-// machine, the request has no secrets, and the certificate seldom includes the loopback address.
 func Check(ctx context.Context, addr string) error {
-	res, err := getReady(ctx, "https", addr)
-	var plain tls.RecordHeaderError
-	if errors.As(err, &plain) {
-		res, err = getReady(ctx, "http", addr)
-	}
+	res, err := getUnverified(ctx, addr, "/readyz")
 	if err != nil {
 		return err
 	}
@@ -31,14 +22,6 @@ func Check(ctx context.Context, addr string) error {
 		return fmt.Errorf("%s: %s", res.Status, strings.TrimSpace(string(body)))
 	}
 	return nil
-}
-
-func getReady(ctx context.Context, scheme, addr string) (*http.Response, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, scheme+"://"+dialable(addr)+"/readyz", nil)
-	if err != nil {
-		return nil, err
-	}
-	return send(req, &tls.Config{InsecureSkipVerify: true})
 }
 
 // dialable replaces the host of a wildcard listen address, so that it can be dialed.

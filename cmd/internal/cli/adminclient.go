@@ -17,6 +17,7 @@ import (
 	"catena/cmd/internal/config"
 	"catena/cmd/internal/input"
 	"catena/cmd/internal/keys"
+	"catena/cmd/internal/minio"
 	"catena/cmd/internal/phrase"
 	"catena/cmd/internal/tlsconf"
 )
@@ -69,12 +70,19 @@ func (f *AdminFlags) newClient() (admin.Client, error) {
 	if err != nil {
 		return admin.Client{}, Usage(err)
 	}
-	c := admin.Client{Addr: l.Admin, Access: l.AccessKey, Secret: l.SecretKey, Now: time.Now}
+	c := admin.Client{Access: l.AccessKey, Secret: l.SecretKey, Now: time.Now}
 	if f.Dir == "" {
 		dirs = l.Dirs
 	}
 	if c.Access == "" && len(dirs) == 0 {
 		c.Access, c.Secret = f.Env.Environ.Get("AWS_ACCESS_KEY_ID"), f.Env.Environ.Get("AWS_SECRET_ACCESS_KEY")
+	}
+	if c.Access == "" && len(dirs) == 0 && l.MinIOVariables != "off" {
+		root, err := minio.RootKeys(f.Env.Environ)
+		if err != nil {
+			return admin.Client{}, Usage(err)
+		}
+		c.Access, c.Secret = root.Access, root.Secret
 	}
 	if c.Access == "" || f.Dir != "" {
 		if len(dirs) == 0 {
@@ -86,8 +94,20 @@ func (f *AdminFlags) newClient() (admin.Client, error) {
 		}
 		c.Access, c.Secret = k.Access, k.Secret
 	}
+	ctx, cancel := context.WithTimeout(context.Background(), f.timeout)
+	defer cancel()
+	c.Addr = AdminAddress(ctx, l)
 	c.TLS, err = f.tls(l.Config, dirs)
 	return c, err
+}
+
+// AdminAddress returns the address of the admin listener. A command does not see the flags of the server, so it finds out by asking
+// whether the console has taken the default address.
+func AdminAddress(ctx context.Context, l config.Loaded) string {
+	if l.IsSet("admin") {
+		return l.Admin
+	}
+	return admin.Locate(ctx, l.Admin, config.MovedAdmin)
 }
 
 // tls returns the client's TLS configuration, or nil for plain HTTP. Unlike healthcheck, these

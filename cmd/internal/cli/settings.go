@@ -24,8 +24,9 @@ type Settings struct {
 	file    string
 	// Show, if set, prints the settings in effect, even if the command line has an unknown flag.
 	Show func(config.Loaded) error
-	// WithoutSecret is as in config.Input.
+	// WithoutSecret and Adapter are as in config.Input.
 	WithoutSecret bool
+	Adapter       config.Adapter
 }
 
 // AddSettings adds flags to a command for the named settings, or for all if none is named.
@@ -104,7 +105,8 @@ func (s *Settings) splitFlags(c *cobra.Command) (known []string, problems []erro
 // Load merges flags, environment, file and defaults.
 func (s *Settings) Load(dirs []string) (config.Loaded, error) {
 	l, err := config.Load(config.Input{
-		Flags: s.flags, Dirs: dirs, File: s.file, Environ: s.env.Environ, UserID: os.Geteuid(), OwnsDir: ownsDir, Probe: s.env.Probe, WithoutSecret: s.WithoutSecret,
+		Flags: s.flags, Dirs: dirs, File: s.file, Environ: s.env.Environ, UserID: os.Geteuid(), OwnsDir: ownsDir, Probe: s.env.Probe,
+		WithoutSecret: s.WithoutSecret, Adapter: s.Adapter,
 	})
 	warnings, errs := config.CheckStrayWords(s.env.args, dirs, func(name string) bool {
 		f := s.command.Flag(name)

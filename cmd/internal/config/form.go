@@ -115,7 +115,7 @@ func (l *loader) expand(s setting, g given, text string) (string, error) {
 	if s.name == "secret-key" && l.in.WithoutSecret {
 		return text, nil
 	}
-	if s.name == "secret-key" && isPlaceholder(text) && text == l.storedSecret() {
+	if s.name == "secret-key" && isPlaceholder(text) && text == l.storedKeys().Secret {
 		l.warn(g.where + " is not expanded, because this very text is the stored secret key. If it is a placeholder, others can guess it: " +
 			"see docs/upgrading.md#settings")
 		return text, nil
@@ -130,8 +130,8 @@ func (l *loader) expand(s setting, g given, text string) (string, error) {
 	return expanded, err
 }
 
-// storedSecret returns the newest secret key of this node, or "". It needs the settings dirs and state-dir, which come first.
-func (l *loader) storedSecret() string {
+// storedKeys returns the newest keys of this node, or zero. It needs the settings dirs and state-dir, which come first.
+func (l *loader) storedKeys() keys.Keys {
 	dirs := slices.Clone(l.Dirs)
 	if len(dirs) == 0 {
 		dirs = []string{filepath.Join(l.StateDir, GatewayFolder)}
@@ -147,5 +147,5 @@ func (l *loader) storedSecret() string {
 	probes.Wait()
 	dirs = slices.DeleteFunc(dirs, func(dir string) bool { return dir == "" })
 	d, _ := keys.Resolve(keys.Node{}, keys.Read(dirfile.OS{}, dirs), keys.Pair{}, false, nil) // empty after an error
-	return d.Keys.Secret
+	return d.Keys
 }

@@ -103,6 +103,8 @@ type Input struct {
 	Probe func(dir string) error
 	// WithoutSecret leaves a secret key of the file as it is written, for a command that signs nothing and must not wait for a disk.
 	WithoutSecret bool
+	// Adapter is optional.
+	Adapter Adapter
 }
 
 // Loaded is the result of Load.
@@ -153,6 +155,7 @@ func Load(in Input) (Loaded, error) {
 			l.StateDir, l.Sources[s.name] = findStateDir(in)
 		}
 	}
+	errs = append(errs, l.adapt()...)
 	l.placeListeners()
 	for _, err := range slices.Concat(l.splitToken(), l.readKeyFiles(), l.problems()) {
 		errs = append(errs, l.locate(err))

@@ -17,5 +17,5 @@
 // The file has the format of package dirfile, kind "keys", version 1. Its JSON body has counter,
 // access_key, secret_key and node_secret: 32 random bytes in hex, from which other secrets of the
 // cluster are derived. After the loss of that master key, first_account has the canonical id of the first account.
-// Unknown fields are preserved, so that a later release can add some.
+// edition is a number, and is missing in older clusters. Unknown fields are preserved, so that a later release can add some.
 package keys

@@ -25,6 +25,9 @@ const (
 	MinSecret, MaxSecret = 8, 128
 )
 
+// edition is Keys.Edition in a new cluster. From 1 on, a server reads MinIO's variables.
+const edition = 1
+
 func fileKind() dirfile.Kind { return dirfile.Kind{Name: "keys", Version: 1} }
 
 // Pair is an access key with its secret key.
@@ -84,6 +87,8 @@ type Keys struct {
 	// ClusterSecret is the master key, which is the same on all nodes. Other secrets are derived from it,
 	// for example the key of continuation tokens.
 	ClusterSecret [32]byte
+	// Edition is that of the release that created ClusterSecret. A cluster keeps its defaults where a later edition changes them.
+	Edition int
 	// firstAccount is set if ClusterSecret has replaced a lost one.
 	firstAccount string
 	// more has the unknown fields of a later release, which a rewrite preserves.
@@ -128,11 +133,12 @@ type fields struct {
 	Secret        string `json:"secret_key"`
 	ClusterSecret string `json:"node_secret"`
 	FirstAccount  string `json:"first_account,omitempty"`
+	Edition       int    `json:"edition,omitempty"`
 }
 
 // Marshal returns the body of a keys file. It contains the secrets.
 func (k Keys) Marshal() ([]byte, error) {
-	known, err := json.Marshal(fields{k.Counter, k.Access, k.Secret, hex.EncodeToString(k.ClusterSecret[:]), k.firstAccount})
+	known, err := json.Marshal(fields{k.Counter, k.Access, k.Secret, hex.EncodeToString(k.ClusterSecret[:]), k.firstAccount, k.Edition})
 	if err != nil {
 		return nil, err
 	}
@@ -154,7 +160,7 @@ func Unmarshal(body []byte) (Keys, error) {
 	if json.Unmarshal(body, &f) != nil || json.Unmarshal(body, &more) != nil {
 		return Keys{}, fmt.Errorf("%w: invalid JSON", dirfile.ErrDamaged)
 	}
-	k := Keys{Pair: Pair{f.Access, f.Secret}, Counter: f.Counter, firstAccount: f.FirstAccount, more: more}
+	k := Keys{Pair: Pair{f.Access, f.Secret}, Counter: f.Counter, Edition: f.Edition, firstAccount: f.FirstAccount, more: more}
 	secret, err := hex.DecodeString(f.ClusterSecret)
 	if err != nil || len(secret) != len(k.ClusterSecret) {
 		return Keys{}, fmt.Errorf("%w: malformed cluster secret", dirfile.ErrDamaged)
@@ -166,7 +172,7 @@ func Unmarshal(body []byte) (Keys, error) {
 	if err := k.Validate(); err != nil {
 		return Keys{}, fmt.Errorf("%w: %v", dirfile.ErrDamaged, err)
 	}
-	for _, name := range []string{"counter", "access_key", "secret_key", "node_secret", "first_account"} {
+	for _, name := range []string{"counter", "access_key", "secret_key", "node_secret", "first_account", "edition"} {
 		delete(k.more, name)
 	}
 	return k, nil

@@ -190,6 +190,18 @@ func TestUnknownFieldsAreKept(t *testing.T) {
 	require.Contains(t, string(out), `"counter":2`)
 }
 
+func TestStoredEdition(t *testing.T) {
+	for want, field := range []string{"", `"edition":1,`} {
+		body := `{"access_key":"ABC","counter":1,` + field + `"node_secret":"` + strings.Repeat("ab", 32) + `","secret_key":"12345678"}` + "\n"
+		k, err := Unmarshal([]byte(body))
+		require.NoError(t, err)
+		require.Equal(t, want, k.Edition)
+		out, err := k.Marshal()
+		require.NoError(t, err)
+		require.Equal(t, body, string(out))
+	}
+}
+
 func TestDamagedBodies(t *testing.T) {
 	node := strings.Repeat("ab", 32)
 	for _, body := range []string{

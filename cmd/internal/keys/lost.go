@@ -23,7 +23,7 @@ func AreLost(n Node, fsys dirfile.FS, dirs []string) bool {
 
 // NewReplacement returns keys with a new master key for an existing node. given may be zero.
 func NewReplacement(n Node, given Pair) Keys {
-	return Keys{Pair: cmp.Or(given, NewPair()), Counter: n.Counter(), ClusterSecret: newClusterSecret(), firstAccount: n.FirstAccount}
+	return Keys{Pair: cmp.Or(given, NewPair()), Counter: n.Counter(), ClusterSecret: newClusterSecret(), Edition: edition, firstAccount: n.FirstAccount}
 }
 
 // Replace writes keys to all DIRs, and keeps their previous files. One DIR is enough, because Load copies the keys to the others.

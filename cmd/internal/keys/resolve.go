@@ -127,7 +127,7 @@ func Read(fsys dirfile.FS, dirs []string) []Found {
 // write must succeed. Otherwise, one DIR with the keys is enough.
 func Load(n Node, fsys dirfile.FS, dirs []string, given Pair, fresh bool) (Decision, error) {
 	d, err := Resolve(n, n.read(fsys, dirs), given, fresh, func() Keys {
-		return Keys{Pair: NewPair(), ClusterSecret: newClusterSecret()}
+		return Keys{Pair: NewPair(), ClusterSecret: newClusterSecret(), Edition: edition}
 	})
 	if err != nil {
 		return Decision{}, err

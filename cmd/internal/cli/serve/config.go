@@ -7,6 +7,7 @@ import (
 
 	"catena/cmd/internal/cli"
 	"catena/cmd/internal/config"
+	"catena/cmd/internal/minio"
 )
 
 func ConfigCommand(env cli.Env) *cobra.Command {
@@ -26,6 +27,7 @@ func ConfigCommand(env cli.Env) *cobra.Command {
 	}
 	s = cli.AddSettings(c, env)
 	out := cli.AddOutput(c, env)
+	s.Adapter = minio.AddFlags(c.Flags()).Adapter(env.Environ)
 	s.Show = func(l config.Loaded) error {
 		for _, w := range l.Warnings {
 			env.Warn(w)

@@ -14,6 +14,7 @@ import (
 	"catena/cmd/internal/config"
 	"catena/cmd/internal/identity"
 	"catena/cmd/internal/logging"
+	"catena/cmd/internal/minio"
 	"catena/cmd/internal/server"
 )
 
@@ -67,6 +68,9 @@ func daemonCommand(env cli.Env, roles chain.Roles, c *cobra.Command) *cobra.Comm
 	var overrides identity.Overrides
 	if roles != chain.RoleGateway {
 		cli.AddOverrides(c, &overrides)
+	}
+	if roles == chain.AllRoles {
+		s.Adapter = minio.AddFlags(c.Flags()).Adapter(env.Environ)
 	}
 	c.Long += SettingsHelp
 	c.RunE = func(c *cobra.Command, args []string) error {

@@ -1,0 +1,145 @@
+package minio
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"unicode"
+
+	"catena/cmd/internal/config"
+	"catena/cmd/internal/input"
+	"catena/cmd/internal/keys"
+)
+
+// equivalents has the variables that stand for one setting. The first that is set applies.
+var equivalents = []struct {
+	variable, setting string
+	// split returns the items of a list that has other separators than commas. It is optional.
+	split func(string) []string
+}{
+	{"MINIO_VOLUMES", "dirs", strings.Fields},
+	{"MINIO_ADDRESS", "s3", nil},
+	{"MINIO_CONSOLE_ADDRESS", "console-address", nil},
+	{"MINIO_BROWSER", "console", nil},
+	{"MINIO_BROWSER_REDIRECT_URL", "console-url", nil},
+	{"MINIO_SERVER_URL", "s3-url", nil},
+	{"MINIO_DOMAIN", "domain", nil},
+	{"MINIO_SITE_REGION", "region", nil},
+	{"MINIO_REGION", "region", nil},
+	{"MINIO_REGION_NAME", "region", nil},
+	{"MINIO_API_CORS_ALLOW_ORIGIN", "cors-origins", nil},
+	{"MINIO_DEFAULT_BUCKETS", "buckets", func(s string) []string {
+		return strings.FieldsFunc(s, func(r rune) bool { return r == ';' || unicode.IsSpace(r) })
+	}},
+}
+
+// imageS3 is CATENA_S3 in Catena's image. It is a default and not the operator's choice, so MINIO_ADDRESS replaces it.
+const imageS3 = "[::]:9000"
+
+// translation is the state of one call of the adapter.
+type translation struct {
+	own     config.Loaded
+	environ input.Env
+	// unused has the variables that were neither applied nor reported yet.
+	unused   variables
+	values   []config.Adapted
+	warnings []string
+	errs     []error
+}
+
+// Adapter returns the adapter for an environment and these flags, which it reads when it is called.
+func (f *Flags) Adapter(environ input.Env) config.Adapter {
+	return func(own config.Loaded, storedKeys func() keys.Keys) ([]config.Adapted, []string, error) {
+		t := translation{own: own, environ: environ, unused: newVariables(environ)}
+		t.applyFlags(f)
+		switch {
+		case len(t.unused) == 0, own.MinIOVariables == "off":
+		case own.MinIOVariables == "auto" && len(own.Dirs) > 0 && isOlder(storedKeys()):
+			t.warn("ignoring %s, like the release that created this cluster; set CATENA_MINIO_VARIABLES to on or off", strings.Join(t.unused.names(), ", "))
+		default:
+			t.errs = append(t.errs, t.unused.readEnvFile())
+			t.applyEquivalents()
+			if t.applyKeys() {
+				t.applyDefaults(f)
+			}
+			t.reportUnused()
+		}
+		return t.values, t.warnings, errors.Join(t.errs...)
+	}
+}
+
+// isOlder reports whether a release without this package created the cluster.
+func isOlder(stored keys.Keys) bool { return !stored.IsZero() && stored.Edition == 0 }
+
+func (t *translation) set(setting, source string, texts ...string) {
+	t.values = append(t.values, config.Adapted{Setting: setting, Texts: texts, Source: source})
+}
+
+func (t *translation) warn(format string, args ...any) {
+	t.warnings = append(t.warnings, fmt.Sprintf(format, args...))
+}
+
+// sourceOf returns what has given a setting its value so far, or "".
+func (t *translation) sourceOf(setting string) string {
+	for _, v := range t.values {
+		if v.Setting == setting {
+			return v.Source
+		}
+	}
+	source := t.own.Sources[setting]
+	if !t.own.IsSet(setting) || source == "environment CATENA_S3" && t.environ.Get("CATENA_S3") == imageS3 {
+		return ""
+	}
+	return source
+}
+
+func (t *translation) applyEquivalents() {
+	for _, e := range equivalents {
+		value := t.unused.take(e.variable)
+		texts := []string{value}
+		if e.split != nil {
+			texts = e.split(value)
+		}
+		switch source := t.sourceOf(e.setting); {
+		case value == "":
+		case source != "":
+			t.warn("%s has no effect: the setting %s comes from %s", e.variable, e.setting, source)
+		default:
+			t.set(e.setting, "environment "+e.variable, texts...)
+		}
+	}
+}
+
+// applyKeys sets the root's keys, and reports whether it did. A pair never has one key from each program.
+func (t *translation) applyKeys() bool {
+	if cmp.Or(t.own.AccessKey, t.own.AccessKeyFile, t.own.SecretKey, t.own.SecretKeyFile) != "" {
+		return false
+	}
+	pair, from, err := t.unused.takeKeys()
+	if pair.IsZero() {
+		t.errs = append(t.errs, err)
+		return false
+	}
+	t.set("access-key", "environment "+from[0], pair.Access)
+	t.set("secret-key", "environment "+from[1], pair.Secret)
+	return true
+}
+
+// applyDefaults gives a server that has MinIO's keys the defaults on which MinIO's clients rely. It opens no port to the network,
+// because the keys may only be left over in a shell.
+func (t *translation) applyDefaults(f *Flags) {
+	const source = "MinIO's default"
+	if t.sourceOf("cors-origins") == "" {
+		t.set("cors-origins", source, "*")
+	}
+	certs := filepath.Join(t.environ.Get("HOME"), ".minio", "certs")
+	if _, err := os.Stat(filepath.Join(certs, certFile)); err == nil && f.certsDir == "" && !t.hasTLS() {
+		t.useCertificate(certs, source)
+	}
+	if !t.own.IsSet("s3") && t.sourceOf("s3") == "" {
+		t.warn("only this machine can reach S3: to serve all addresses as MinIO does, add --address :9000")
+	}
+}
