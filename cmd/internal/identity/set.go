@@ -41,6 +41,9 @@ type Config struct {
 	// Join asks a cluster to admit a new node. If it is set, Open never founds a cluster: it calls Join if the DIRs have
 	// no formed identity, when they are locked and known to be writable.
 	Join func() (Membership, error)
+	// Meet is an alternative to Join that may also return zero. Open then founds a cluster. veto is why the DIRs must not be
+	// part of a new cluster, or nil.
+	Meet func(veto error) (Membership, error)
 	// Voters is the number of voters in a new cluster. Less than MaxVoters means MaxVoters.
 	Voters int
 	// CheckFounding returns an error if the node may not found a cluster. Open calls it before it writes. Optional.

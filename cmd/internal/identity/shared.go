@@ -183,6 +183,8 @@ func checkRoles(record Record, o Options) []string {
 // foundOrJoin checks that a new node may found a cluster, or gives its record the ids from the cluster that it joins.
 func (t *start) foundOrJoin(p *Plan) error {
 	switch {
+	case p.Fresh && p.Record.Joined && t.cfg.Meet != nil:
+		return t.meet(p)
 	case p.Fresh && p.Record.Joined:
 		m, err := t.cfg.Join()
 		p.Record.Cluster, p.Record.Node = m.Cluster, m.Node

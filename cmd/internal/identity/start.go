@@ -90,10 +90,7 @@ func (t *start) look(path string) (DirState, error) {
 func (t *start) run() (*Set, error) {
 	seen := t.seen()
 	for {
-		plan, err := Decide(t.found, Options{
-			NewID: t.cfg.NewID, SegmentSize: t.cfg.SegmentSize, Seen: seen, Roles: t.cfg.Roles, Joins: t.cfg.Join != nil, Overrides: t.cfg.Overrides,
-			OnlyCopies: t.onlyCopies, Voters: t.cfg.Voters,
-		})
+		plan, err := Decide(t.found, t.options(seen, t.joins()))
 		if err != nil {
 			return nil, err
 		}
@@ -115,6 +112,13 @@ func (t *start) run() (*Set, error) {
 		for path, why := range died {
 			t.markDead(path, why)
 		}
+	}
+}
+
+func (t *start) options(seen map[chain.ClusterID]hostGeneration, joins bool) Options {
+	return Options{
+		NewID: t.cfg.NewID, SegmentSize: t.cfg.SegmentSize, Seen: seen, Roles: t.cfg.Roles, Joins: joins, Overrides: t.cfg.Overrides,
+		OnlyCopies: t.onlyCopies, Voters: t.cfg.Voters,
 	}
 }
 

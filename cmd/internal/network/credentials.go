@@ -66,7 +66,7 @@ func (cfg Config) useToken(ctx context.Context, creds *pki.Credentials) error {
 		return nil
 	}
 	const advice = "run `catena token create` on a host of the cluster, and start with --join TOKEN@HOST"
-	if !CanJoin(c) {
+	if !CanJoin(c) && c.JoinSecret == "" {
 		return fmt.Errorf("the certificate of this node expired at %s: %s", creds.Expiry().UTC(), advice)
 	}
 	if _, err := join(ctx, c, creds, cfg.Log); err != nil {

@@ -1,7 +1,7 @@
 // Package network is the part of a daemon that connects it to the other nodes of its cluster: the
 // join, the credentials, the listener, gossip, and the stored map.
 //
-// A new node calls [Joiner.Join] from identity.Open, and [Joiner.Store] before it forms its record.
+// A new node calls [Joiner.Join] or [Joiner.Meet] from identity.Open, and [Joiner.Store] before it forms its record.
 // From then on, [Open] needs only the node's directories, so the node starts while all others are
 // down.
 //

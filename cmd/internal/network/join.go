@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
+	"strings"
 	"time"
 
 	"catena/chain"
@@ -81,6 +83,26 @@ func (j *Joiner) Join() (identity.Membership, error) {
 	if j.joined, err = join(context.Background(), j.Settings, nil, j.Log); err != nil {
 		return identity.Membership{}, err
 	}
+	return j.membership()
+}
+
+// Meet waits until this node has joined the cluster of its peers, or may found one. See identity.Config.Meet and pki.MeetConfig.
+func (j *Joiner) Meet(veto error, waiting func(reason error)) (_ identity.Membership, err error) {
+	c := j.Settings
+	cfg := pki.MeetConfig{Peers: c.Seeds(), Secret: pki.NewSecret(c.JoinSecret), Roles: c.Roles, Waiting: waiting}
+	if veto != nil {
+		cfg.Veto = strings.ReplaceAll(veto.Error(), "\n", "; ")
+	}
+	if cfg.Listener, err = net.Listen("tcp", c.ListenAddress()); err != nil {
+		return identity.Membership{}, fmt.Errorf("cluster listener: %w", err)
+	}
+	if j.joined, err = pki.Meet(context.Background(), cfg); err != nil || j.joined.Cluster.IsZero() {
+		return identity.Membership{}, err
+	}
+	return j.membership()
+}
+
+func (j *Joiner) membership() (identity.Membership, error) {
 	if err := j.readWelcome(); err != nil {
 		return identity.Membership{}, fmt.Errorf("join cluster %s: %w", j.joined.Cluster, err)
 	}
@@ -90,7 +112,9 @@ func (j *Joiner) Join() (identity.Membership, error) {
 // join asks the seeds in turn until one admits or refuses the node. previous is nil for a new node.
 func join(ctx context.Context, c config.Config, previous *pki.Credentials, log *slog.Logger) (pki.Joined, error) {
 	cfg := pki.JoinConfig{Roles: c.Roles, Insecure: c.InsecureDev, Previous: previous, Logger: log}
-	if !c.InsecureDev {
+	if previous != nil && c.JoinSecret != "" {
+		cfg.Token = pki.NewSecret(c.JoinSecret).TokenFor(previous)
+	} else if !c.InsecureDev {
 		var err error
 		if cfg.Token, err = pki.ParseToken(c.JoinToken); err != nil {
 			return pki.Joined{}, err

@@ -161,7 +161,7 @@ func (n *Node) Run(sys *wiring.System, rotate <-chan os.Signal) (stop func() err
 	keeper, err := pki.NewKeeper(pki.Config{
 		Endpoint: n.Endpoint, Cluster: n.cfg.Identity.Record().Cluster, Credentials: n.creds, Insecure: n.creds == nil, Map: sys.Map, Logger: n.cfg.Log,
 		Welcome: func(_ context.Context, roles chain.Roles) ([]byte, error) { return n.welcome(sys.Map(), roles) },
-		Rotate:  rotate,
+		Rotate:  rotate, Secret: pki.NewSecret(n.cfg.Settings.JoinSecret),
 	})
 	if err != nil {
 		return nil, err
@@ -206,7 +206,7 @@ func (n *Node) greet(ctx context.Context, seed string) {
 			return
 		}
 		if first {
-			n.cfg.Log.Warn("cannot reach the node named by --join; trying again in the background", "address", seed, "err", err)
+			n.cfg.Log.Warn("cannot reach the node named by --join or --peers; trying again in the background", "address", seed, "err", err)
 		}
 		select {
 		case <-ctx.Done():

@@ -45,7 +45,7 @@ func (k *Keeper) serveJoin(conn net.Conn) {
 	}
 }
 
-// answerOrForward answers a join request, or forwards it if this node cannot issue certificates.
+// answerOrForward answers a join request, or forwards it if this node lacks the CA key or the joiner's secret.
 func (k *Keeper) answerOrForward(ctx context.Context, request []byte) ([]byte, error) {
 	select {
 	case k.joins <- struct{}{}:
@@ -54,7 +54,7 @@ func (k *Keeper) answerOrForward(ctx context.Context, request []byte) ([]byte, e
 		return nil, errors.New("too many nodes are joining")
 	}
 	reply, err := k.answerJoin(ctx, transport.Peer{}, request)
-	if errors.Is(err, ErrNoCAKey) {
+	if errors.Is(err, ErrNoCAKey) || errors.Is(err, errOtherSecret) {
 		err = k.askIssuers(ctx, serviceJoin, request, func(b []byte) error { reply = b; return nil })
 	}
 	return reply, err
@@ -92,7 +92,7 @@ func (k *Keeper) admit(ctx context.Context, request []byte) ([]byte, error) {
 	if ca.key == nil {
 		return nil, ErrNoCAKey
 	}
-	secret, err := ca.authenticate(r, a)
+	secret, err := ca.authenticate(r, a, k.cfg.Secret)
 	if err != nil {
 		return nil, err
 	}
@@ -115,14 +115,20 @@ func (k *Keeper) admit(ctx context.Context, request []byte) ([]byte, error) {
 }
 
 // authenticate checks the joiner's token and key, and returns the token's secret.
-func (a authority) authenticate(r joinRequest, app application) ([]byte, error) {
+func (a authority) authenticate(r joinRequest, app application, shared Secret) ([]byte, error) {
 	if len(app.Claims) != claimsSize || len(app.Key) != ed25519.PublicKeySize {
 		return nil, fmt.Errorf("%w: request lacks a token or a key", ErrRefused)
 	}
 	c := claims(app.Claims)
-	secret := a.tokenSecret(c)
+	secret, mismatch := a.tokenSecret(c), ErrTokenForeign
+	if c.isFromSecret() {
+		if shared == nil {
+			return nil, errOtherSecret
+		}
+		secret, mismatch = shared.token(fingerprintOf(a.cert)).secret(), errOtherSecret
+	}
 	if !hmac.Equal(r.TokenProof, r.tokenProof(secret)) {
-		return nil, ErrTokenForeign
+		return nil, mismatch
 	}
 	if !ed25519.Verify(app.Key, r.keyProofText(), r.KeyProof) {
 		return nil, fmt.Errorf("%w: no proof of its key", ErrRefused)

@@ -27,6 +27,21 @@
 // X25519 exchange. So a node that forwards a request cannot use the token. It cannot read the answer
 // either, even if it learns the token later.
 //
+// # Peers and the join secret
+//
+// A new node with a [Secret] and a list of peers asks all of them for their state, in rounds
+// ([Meet]). If a peer is a member of a cluster, its answer has the CA's fingerprint. The node derives
+// a token from that and the secret, and joins as above. Any voter with the secret admits it.
+//
+// Otherwise the node votes, if every peer has answered that it is empty, has the same list, and has
+// no veto. The vote names the process at each address. The first master in the sorted list founds the
+// cluster after a round in which all peers, itself included, gave the vote that the round implies.
+//
+// So two nodes never both found. A node changes its vote only between its rounds, and a founder
+// never again. Of two founders, the one whose last round began later would have read the other's
+// final vote, which names another founder. A peer that is silent, or a member, casts no vote.
+// Votes need no disk, because a restarted node is another process, which no earlier vote names.
+//
 // # The CA key
 //
 // The CA key follows the voters. A node that is a voter in its map fetches the key from another

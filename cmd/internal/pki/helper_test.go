@@ -113,6 +113,8 @@ type cluster struct {
 	nodes map[string]*node // by address
 	// padding is the number of bytes that are added to each welcome.
 	padding int
+	// secret is the join secret of the nodes that start from now on.
+	secret Secret
 }
 
 type node struct {
@@ -144,7 +146,7 @@ func (c *cluster) startAs(self transport.Peer, creds *Credentials) *node {
 	e, err := transport.New(cfg)
 	require.NoError(c.t, err)
 	n.Keeper, err = NewKeeper(Config{
-		Endpoint: e, Cluster: testCluster(), Credentials: creds, Insecure: creds == nil, Map: n.current.Load, Rotate: n.hup,
+		Endpoint: e, Cluster: testCluster(), Credentials: creds, Insecure: creds == nil, Map: n.current.Load, Rotate: n.hup, Secret: c.secret,
 		Welcome: func(_ context.Context, roles chain.Roles) ([]byte, error) {
 			return append([]byte("secrets of "+roles.String()), make([]byte, c.padding)...), nil
 		},

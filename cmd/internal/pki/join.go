@@ -178,15 +178,23 @@ func (j *joiner) connect(ctx context.Context) (net.Conn, error) {
 	if j.plain != nil {
 		return j.plain.DialStream(ctx, j.Address, joinProtocol)
 	}
-	raw, err := j.dial(ctx)
+	return dialTLS(ctx, j.Dial, j.Address, joinProtocol, j.verifyServer)
+}
+
+// dialFunc opens a connection. nil stands for TCP.
+type dialFunc = func(ctx context.Context, address string) (net.Conn, error)
+
+// dialTLS opens a stream without a client certificate. If verify is nil, the protocol must authenticate the server.
+func dialTLS(ctx context.Context, dial dialFunc, address, protocol string, verify func(tls.ConnectionState) error) (*tls.Conn, error) {
+	raw, err := dialRaw(ctx, dial, address)
 	if err != nil {
 		return nil, err
 	}
 	conn := tls.Client(raw, &tls.Config{
 		MinVersion:         tls.VersionTLS13,
-		NextProtos:         []string{joinProtocol},
+		NextProtos:         []string{protocol},
 		InsecureSkipVerify: true, // the default check needs a host name; VerifyConnection replaces it
-		VerifyConnection:   j.verifyServer,
+		VerifyConnection:   verify,
 	})
 	if err := conn.HandshakeContext(ctx); err != nil {
 		raw.Close()
@@ -195,13 +203,13 @@ func (j *joiner) connect(ctx context.Context) (net.Conn, error) {
 	return conn, nil
 }
 
-func (j *joiner) dial(ctx context.Context) (net.Conn, error) {
+func dialRaw(ctx context.Context, dial dialFunc, address string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	if j.Dial != nil {
-		return j.Dial(ctx, j.Address)
+	if dial != nil {
+		return dial(ctx, address)
 	}
-	return new(net.Dialer).DialContext(ctx, "tcp", j.Address)
+	return new(net.Dialer).DialContext(ctx, "tcp", address)
 }
 
 // verifyServer accepts only a node whose certificate is from the CA that the token names.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"os"
 	"slices"
 	"sync"
@@ -50,6 +51,8 @@ type Config struct {
 	// Welcome returns what a new node with these roles needs to start, at most 4 MiB. It is called
 	// only on nodes with RoleMaster. After an error, the joiner retries.
 	Welcome func(context.Context, chain.Roles) ([]byte, error)
+	// Secret admits the nodes that have it too. Optional.
+	Secret Secret
 	// Each signal on Rotate makes the Keeper replace the node's key and certificate. Optional.
 	Rotate <-chan os.Signal
 	// Logger defaults to none.
@@ -101,6 +104,8 @@ func NewKeeper(cfg Config) (*Keeper, error) {
 		k.handle(serviceRotate, chain.AllRoles, k.answerRotate)
 		k.handle(serviceKey, chain.RoleMaster, k.answerKey)
 		k.handle(serviceHasKey, chain.RoleMaster, k.answerHasKey)
+		member := peerState{CA: chain.ID128(fingerprintOf(cfg.Credentials.current.Load().ca.cert))}
+		cfg.Endpoint.HandleStream(peersProtocol, func(conn net.Conn) { cfg.Secret.answer(conn, member) })
 	}
 	k.handle(serviceJoin, chain.AllRoles, k.answerJoin)
 	cfg.Endpoint.HandleStream(joinProtocol, k.serveJoin)

@@ -56,6 +56,9 @@ func (c claims) expiry() time.Time {
 	return time.Unix(int64(binary.BigEndian.Uint64(c[fingerprintSize:])), 0)
 }
 
+// isFromSecret reports whether the token is derived from the join secret instead of the CA key. Such a token does not expire.
+func (c claims) isFromSecret() bool { return c.expiry().Unix() == 0 }
+
 // Token is a parsed join token. Formatting or logging it does not reveal its secret.
 type Token struct {
 	claims claims
@@ -111,7 +114,7 @@ func (a authority) tokenSecret(c claims) []byte {
 
 // check returns an error unless the claims admit a node with these roles now.
 func (c claims) check(roles chain.Roles, now time.Time) error {
-	if now.Unix() > c.expiry().Unix() {
+	if !c.isFromSecret() && now.Unix() > c.expiry().Unix() {
 		return fmt.Errorf("%w: it was valid until %s, and the issuer's clock shows %s", ErrTokenExpired, formatTime(c.expiry()), formatTime(now))
 	}
 	if roles&^c.roles() != 0 {

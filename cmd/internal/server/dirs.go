@@ -63,6 +63,9 @@ func identityConfig(c config.Config, joiner *network.Joiner) identity.Config {
 	if network.CanJoin(c) {
 		cfg.Join = joiner.Join
 	}
+	if len(c.Peers) > 0 {
+		cfg.Meet = func(veto error) (identity.Membership, error) { return meetPeers(joiner, veto) }
+	}
 	return cfg
 }
 

@@ -46,8 +46,11 @@ func (srv *server) addMembership() {
 	})
 }
 
-// checkRecorded returns an error until the masters have recorded this node. A node without other nodes always passes.
+// checkRecorded returns an error until the masters have recorded this node. A node that expects no other nodes always passes.
 func (srv *server) checkRecorded() error {
+	if srv.network != nil && srv.awaitsPeer(srv.Map()) {
+		return errAlone
+	}
 	if srv.network == nil || !srv.network.Shared {
 		return nil
 	}

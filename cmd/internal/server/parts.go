@@ -66,6 +66,9 @@ func addServer(cfg serverConfig) {
 		Stop:  func(context.Context) error { srv.StopRemoval(); return nil },
 	})
 	srv.addDirWatchers()
+	if len(cfg.Config.Peers) > 0 {
+		srv.addPeerWait()
+	}
 	if srv.has(chain.RoleGateway) {
 		srv.addBucketAdmin()
 		srv.addGateway()
@@ -80,7 +83,7 @@ type server struct {
 	serverConfig
 	*wiring.System
 	fs vfs.FS
-	// network is nil without --listen and --join.
+	// network is nil without --listen, --join and --peers.
 	network *network.Node
 	dirs    dataDirs
 	// addingDir serializes addDir.

@@ -1,0 +1,115 @@
+package server
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"catena/chain"
+	"catena/cmd/internal/admin"
+	"catena/cmd/internal/config"
+	"catena/cmd/internal/identity"
+	"catena/cmd/internal/lifecycle"
+	"catena/cmd/internal/network"
+	"catena/cmd/internal/pki"
+	"catena/cmd/internal/tlsconf"
+)
+
+// This file has the two waits of a server with --peers: for a cluster, and for the cluster's second node.
+
+// waitLogInterval is the time between two log lines of a node that waits for its peers.
+const waitLogInterval = 10 * time.Second
+
+// meetPeers implements identity.Config.Meet. The wait has no limit, so a temporary admin listener answers probes meanwhile.
+func meetPeers(joiner *network.Joiner, veto error) (identity.Membership, error) {
+	c, log, ready := joiner.Settings, joiner.Log, newReadiness()
+	secure, err := temporaryTLS(c, log)
+	if err != nil {
+		return identity.Membership{}, err
+	}
+	api := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		http.Error(w, fmt.Sprint(ready.ask(r.Context())), http.StatusServiceUnavailable)
+	})
+	probes, err := admin.New(admin.Config{Addr: c.Admin, TLS: secure, Log: log, Metrics: prometheus.NewRegistry(), Ready: ready.ask, API: api})
+	if err != nil {
+		return identity.Membership{}, err
+	}
+	if err := probes.Start(func(err error) { log.Error("admin listener failed", "err", err) }); err != nil {
+		return identity.Membership{}, err
+	}
+	defer func() {
+		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+		defer cancel()
+		_ = probes.Stop(ctx) // it frees the port even after an error
+	}()
+	var logged time.Time
+	return joiner.Meet(veto, func(reason error) {
+		ready.set(func(context.Context) error { return fmt.Errorf("waiting for peers: %w", reason) })
+		if time.Since(logged) >= waitLogInterval {
+			logged = time.Now()
+			log.Warn("waiting for peers", "listen", c.ListenAddress(), "err", reason)
+		}
+	})
+}
+
+// temporaryTLS returns the TLS configuration of the temporary admin listener, or nil for plain HTTP.
+func temporaryTLS(c config.Config, log *slog.Logger) (*tls.Config, error) {
+	switch {
+	case c.TLSCert != "":
+		files, err := tlsconf.Load(tlsconf.Config{CertFile: c.TLSCert, KeyFile: c.TLSKey, Log: log})
+		if err != nil {
+			return nil, err
+		}
+		return files.TLS(), nil
+	case c.TLSSelfSigned: // the directories must stay empty
+		creds, err := pki.Temporary()
+		if err != nil {
+			return nil, err
+		}
+		return creds.ServerTLS(), nil
+	}
+	return nil, nil
+}
+
+var errAlone = errors.New("waiting for peers: none has joined this node's cluster yet; they need empty directories and the same join secret")
+
+// awaitsPeer reports whether no second node has ever joined a server with --peers. If that server lost its disks, the
+// peers would form another cluster, so it must not accept data.
+func (srv *server) awaitsPeer(m *chain.Map) bool {
+	return len(srv.Config.Peers) > 0 && m != nil && len(m.Nodes)+len(m.RemovedNodes) < 2
+}
+
+// addPeerWait adds the part that delays the gateway while awaitsPeer.
+func (srv *server) addPeerWait() {
+	srv.Group.Add(lifecycle.Part{Name: "peers", Start: srv.waitForPeer, Stop: func(context.Context) error { return nil }})
+}
+
+func (srv *server) waitForPeer(ctx context.Context) error {
+	if err := srv.WaitMap(ctx); err != nil {
+		return err
+	}
+	joined := make(chan struct{})
+	notify := sync.OnceFunc(func() { close(joined) })
+	defer srv.Subscribe(func(m *chain.Map) {
+		if !srv.awaitsPeer(m) {
+			notify()
+		}
+	})()
+	for {
+		select {
+		case <-joined:
+			return nil
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(waitLogInterval):
+			srv.Log.Warn("not serving S3 yet", "err", errAlone)
+		}
+	}
+}
