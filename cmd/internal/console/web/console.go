@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/url"
+	"runtime/debug"
 	"strings"
 	"sync"
 	"time"
@@ -16,7 +17,7 @@ import (
 	"catena/s3api/iam"
 )
 
-//go:embed templates static
+//go:embed all:templates static
 var files embed.FS
 
 const (
@@ -106,6 +107,7 @@ var securityHeaders = map[string]string{
 
 // ServeHTTP implements http.Handler. A proxy may remove the path of Config.ConsoleURL, or keep it.
 func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	defer c.logPanic()
 	for name, value := range securityHeaders {
 		w.Header().Set(name, value)
 	}
@@ -117,6 +119,16 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.StripPrefix(c.prefix, c.mux).ServeHTTP(w, r)
 	default:
 		c.mux.ServeHTTP(w, r)
+	}
+}
+
+// logPanic is needed because the listeners log their errors only for debugging.
+func (c *Console) logPanic() {
+	if v := recover(); v != nil {
+		if v != http.ErrAbortHandler {
+			c.cfg.Log.Error("panic in the console", "panic", v, "stack", string(debug.Stack()))
+		}
+		panic(http.ErrAbortHandler)
 	}
 }
 
