@@ -45,6 +45,7 @@ type Cluster interface {
 	Disks
 	Backups
 	Buckets
+	BucketSetup
 	Access
 }
 

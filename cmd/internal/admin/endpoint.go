@@ -49,6 +49,8 @@ func (a *API) endpoints() []endpoint {
 		{PathBackup, []string{"POST"}, a.backup, one()},
 		{PathGiveUp, []string{"POST"}, a.giveUp, one()},
 		{PathUsage, []string{"POST"}, a.usage, make(chan struct{}, 4)},
+		{PathApplyBucket, []string{"POST"}, a.applyBucket, make(chan struct{}, 4)},
+		{PathListBuckets, []string{"POST"}, a.listBuckets, make(chan struct{}, 4)},
 		{PathObject, []string{"POST"}, a.object, make(chan struct{}, 4)},
 		{PathRewind, []string{"POST"}, a.rewind, make(chan struct{}, 4)},
 		{PathFsck, []string{"POST"}, a.fsck, make(chan struct{}, 4)},

@@ -87,11 +87,11 @@ func (a *API) checkReplay(r *http.Request, signature string) error {
 // seenFor returns where a request is remembered, or nil if it changes nothing.
 func (a *API) seenFor(r *http.Request) *seenChanges {
 	switch path := r.URL.Path; {
-	case r.Method == http.MethodGet, path == PathUsage, path == PathSimulate:
+	case r.Method == http.MethodGet, path == PathUsage, path == PathListBuckets, path == PathSimulate:
 		return nil
 	case path == PathRewind, path == PathConvert, path == PathFsck: // a check changes nothing, but it loads all disks
 		return &a.seenJobs
-	case path == PathIAM, path == PathAccounts, path == PathQuotas:
+	case path == PathIAM, path == PathAccounts, path == PathQuotas, path == PathApplyBucket:
 		return &a.seenIAM
 	case path == PathObject:
 		return &a.seenObjects

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
+	"catena/cmd/internal/provision/bucketspec"
 )
 
 // wireTypes returns the types of the API by their names in docs/reference/admin-api.md.
@@ -37,6 +38,9 @@ func wireTypes() map[string]reflect.Type {
 		"AccountsRequest": reflect.TypeFor[AccountsRequest](), "AccountsResponse": reflect.TypeFor[AccountsResponse](),
 		"Account": reflect.TypeFor[Account](), "IAMRequest": reflect.TypeFor[IAMRequest](), "IAMResponse": reflect.TypeFor[IAMResponse](),
 		"QuotasRequest": reflect.TypeFor[QuotasRequest](), "QuotasResponse": reflect.TypeFor[QuotasResponse](), "Quota": reflect.TypeFor[Quota](),
+		"ApplyBucketRequest": reflect.TypeFor[ApplyBucketRequest](), "AppliedBucket": reflect.TypeFor[bucketspec.Result](),
+		"LifecycleRule": reflect.TypeFor[bucketspec.LifecycleRule](), "CORSRule": reflect.TypeFor[bucketspec.CORSRule](),
+		"ListBucketsRequest": reflect.TypeFor[ListBucketsRequest](), "BucketList": reflect.TypeFor[BucketList](), "ListedBucket": reflect.TypeFor[ListedBucket](),
 		"SimulateRequest": reflect.TypeFor[SimulateRequest](), "Decision": reflect.TypeFor[Decision](),
 		"UsageRequest": reflect.TypeFor[UsageRequest](), "UsageResponse": reflect.TypeFor[UsageResponse](),
 		"BucketUsage": reflect.TypeFor[BucketUsage](), "Usage": reflect.TypeFor[Usage](),
