@@ -124,7 +124,7 @@ func (o *OS) Usage(name string) (Usage, error) {
 	if err := syscall.Statfs(name, &st); err != nil {
 		return Usage{}, &os.PathError{Op: "statfs", Path: name, Err: err}
 	}
-	bs := uint64(st.Bsize)
+	bs := blockUnit(&st)
 	return Usage{
 		Total: st.Blocks * bs, Available: uint64(st.Bavail) * bs, Inodes: st.Files, FreeInodes: st.Ffree,
 		ReadOnly: st.Flags&readOnlyFlag != 0,

@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"cmp"
 	"errors"
 	"os"
 	"syscall"
@@ -24,6 +25,9 @@ func retry(op, name string, call func() error) error {
 func isUnsupported(err error) bool {
 	return errors.Is(err, syscall.EOPNOTSUPP) || errors.Is(err, syscall.ENOSYS)
 }
+
+// blockUnit returns the unit of the block counts. Bsize is only the preferred size of a transfer, which is 1 MiB on virtiofs.
+func blockUnit(st *syscall.Statfs_t) uint64 { return uint64(cmp.Or(st.Frsize, st.Bsize)) }
 
 func (f *osFile) SyncData() error {
 	return retry("fdatasync", f.f.Name(), func() error { return unix.Fdatasync(int(f.f.Fd())) })

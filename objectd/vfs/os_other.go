@@ -2,6 +2,11 @@
 
 package vfs
 
+import "syscall"
+
+// blockUnit returns the unit of the block counts.
+func blockUnit(st *syscall.Statfs_t) uint64 { return uint64(st.Bsize) }
+
 // SyncData implements File. There is no safe call that is cheaper than Sync.
 func (f *osFile) SyncData() error { return f.f.Sync() }
 

@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -20,4 +21,10 @@ func TestUsageReportsAReadOnlyFileSystem(t *testing.T) {
 	u, err = NewOS().Usage(dir)
 	require.NoError(t, err)
 	require.True(t, u.ReadOnly)
+}
+
+// Regression: on virtiofs, a disk seemed 256 times as large as it was.
+func TestBlocksAreCountedInFragments(t *testing.T) {
+	require.EqualValues(t, 4096, blockUnit(&syscall.Statfs_t{Bsize: 1 << 20, Frsize: 4096}))
+	require.EqualValues(t, 1024, blockUnit(&syscall.Statfs_t{Bsize: 1024}))
 }
