@@ -103,13 +103,6 @@ func (s *Store) WriteFrame(k Key, id chain.ChunkID, offset uint32, bytes []byte,
 	return sums, err
 }
 
-// RequestFlush makes the store write the queued frames of a chunk without waiting for more. It does not wait for the write.
-func (s *Store) RequestFlush(k Key, id chain.ChunkID) {
-	if _, oc, err := s.openChunk("request flush", k, id); err == nil { // the next WriteFrame or Seal reports an error
-		oc.Flush()
-	}
-}
-
 // Seal makes a completely written chunk durable. It calls done as Append does. The chunk can
 // then be read and listed.
 func (s *Store) Seal(k Key, h data.Header, sums data.Sums, done func(error)) {

@@ -1,5 +1,7 @@
 package store
 
+import "catena/chain"
+
 // Starving is a former name.
 //
 // Deprecated: use WaitingForSpace.
@@ -14,4 +16,13 @@ func (s *Store) Quarantined() (all []QuarantinedChunk, err error) {
 		return true
 	})
 	return all, err
+}
+
+// RequestFlush makes the store write the queued frames of a chunk without waiting for more. It does not wait for the write.
+//
+// Deprecated: the store writes queued frames after a short delay, and at Seal.
+func (s *Store) RequestFlush(k Key, id chain.ChunkID) {
+	if _, oc, err := s.openChunk("request flush", k, id); err == nil { // the next WriteFrame or Seal reports an error
+		oc.Flush()
+	}
 }

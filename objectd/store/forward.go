@@ -48,7 +48,7 @@ func (c *copying) isBehind(written int64) bool {
 // rebuild would restore the deleted row.
 func (m *maintenance) forwardOldest(old []*segment.File, live map[uint64]liveness) {
 	mustRepair := m.s.logRepair.Count(old) > 0
-	if m.copying != nil || len(old) < m.s.cfg.forwardFrom && !mustRepair {
+	if m.copying != nil || len(old) == 0 || len(old) < m.s.cfg.forwardFrom && !mustRepair && !m.s.log.IsFrugal() {
 		return
 	}
 	if old[0].Inc <= m.unread && time.Since(m.unreadAt) < rereadAfter {
@@ -63,7 +63,7 @@ func (m *maintenance) forwardOldest(old []*segment.File, live map[uint64]livenes
 	oldest, all := liveIn(old[:n], live), liveIn(old, live)
 	dead := int64(len(old))*size - all.bytes
 	isDue := worthCopying(len(old), &m.s.cfg, all, free, m.s.rowReserve.Load()) || m.exceedsDeadLimit(len(old), all)
-	if mustRepair || isDue && m.pass.mayCopy(old, dead, m.s.log.Grown(), size) {
+	if mustRepair || m.shouldShrink(all) || isDue && m.pass.mayCopy(old, dead, m.s.log.Grown(), size) {
 		m.copying = &copying{until: old[n-1].Inc, next: []byte{keyReplica}, reread: m.unread, left: oldest,
 			live: oldest.bytes, writtenAt: m.s.log.Written(), mayGrow: int64(len(old)) * size / divisors.growth}
 	}

@@ -78,3 +78,18 @@ func (m *maintenance) scanPauseElapsed() bool {
 	defer m.mu.Unlock()
 	return !time.Now().Before(m.scanPauseEnd)
 }
+
+// shouldShrink reports whether the store is frugal, and these live records fit in a small part of a segment.
+func (m *maintenance) shouldShrink(live liveness) bool {
+	return m.s.log.IsFrugal() && sizeOfCopies(&m.s.cfg, live) <= m.s.cfg.SegmentSize/4
+}
+
+// leaveDeadSegment ends the active segment of a frugal store if its log is almost all dead and the next segment is prepared.
+// Compaction then frees it, so a store whose objects were deleted shrinks to one segment.
+func (m *maintenance) leaveDeadSegment(live map[uint64]liveness) error {
+	s := m.s
+	if !s.log.IsFrugal() || s.log.Room() < s.cfg.SegmentSize || !m.shouldShrink(liveIn(s.segs.ByKind(segment.Record), live)) {
+		return nil
+	}
+	return m.rotatePast(s.segs.Newest())
+}

@@ -134,8 +134,8 @@ func (m *maintenance) run() {
 		case <-scan.C:
 			due.scan = (m.hasFewRows() || m.scanPauseElapsed() || m.s.Free() <= 0) && m.needsScan()
 		}
-		// A log that waits for space does not grow, so nothing else would flush the rows.
-		due.flush = due.flush || due.scan && m.s.WaitingForSpace()
+		// A log that waits for space does not grow, so nothing else would flush the rows. A frugal store cannot wait for growth.
+		due.flush = due.flush || due.scan && (m.s.WaitingForSpace() || m.s.log.IsFrugal())
 		_ = m.round(due) // after an error the store has failed, or the disk is full
 	}
 }
@@ -165,6 +165,9 @@ func (m *maintenance) hasFewRows() bool { return m.s.rows.Metrics().DiskSpaceUsa
 // rows, or too early to read a payload again, so it is then repeated after rereadAfter.
 func (m *maintenance) needsScan() bool {
 	changes := m.s.completed.Load() + m.s.applied.Load() + m.released.Load()
+	if m.s.log.IsFrugal() {
+		changes += m.s.segs.Newest() // a prepared segment lets leaveDeadSegment act
+	}
 	if changes == m.seen && !(m.s.WaitingForSpace() && time.Since(m.seenAt) >= rereadAfter) {
 		return false
 	}
@@ -300,7 +303,7 @@ func (m *maintenance) recycleLog(now bool) error {
 	}
 	m.dead.Store(reclaimable(len(ended)-n, &m.s.cfg, liveIn(ended[n:], live)))
 	m.forwardOldest(old[n:], live)
-	return nil
+	return m.leaveDeadSegment(live)
 }
 
 // freeOldest frees segments that a scan found dead. It flushes the rows first, so that no row

@@ -63,13 +63,18 @@ func (m *maintenance) prepareRepair(retry bool) (bool, error) {
 	if !s.IsRepairingLog() || m.copying != nil || !s.logRepair.TakeNew() && !retry {
 		return false, nil
 	}
-	if !s.WaitingForSpace() && s.log.RotatePast(s.logRepair.Until()) {
-		if err := s.putCopies([]Record{emptyRecord()}); err != nil {
-			return false, err
+	err := m.rotatePast(s.logRepair.Until())
+	return s.logRepair.Count(s.log.Ended(s.floor.Load())) > 0, err
+}
+
+// rotatePast ends the active segment if it has at most this incarnation, and flushes the rows.
+func (m *maintenance) rotatePast(inc uint64) error {
+	if !m.s.WaitingForSpace() && m.s.log.RotatePast(inc) {
+		if err := m.s.putCopies([]Record{emptyRecord()}); err != nil {
+			return err
 		}
 	}
-	err := m.flush()
-	return s.logRepair.Count(s.log.Ended(s.floor.Load())) > 0, err
+	return m.flush()
 }
 
 // emptyRecord returns a record without effect.

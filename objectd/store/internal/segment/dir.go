@@ -91,7 +91,7 @@ func (d *Dir) Take(kind Kind, keep int) (*File, error) {
 	g := d.takeFree(keep)
 	if g == nil {
 		var err error
-		if g, err = d.create(); err != nil {
+		if g, err = d.create(kind == Record && d.isAlmostEmpty(0)); err != nil {
 			return nil, err
 		}
 	}
@@ -109,15 +109,18 @@ func (d *Dir) HasSpace(n int, extra int64) bool {
 	return err != nil || u.Total == 0 || int64(count[Free])*d.cfg.Size+int64(u.Available) >= int64(n)*d.cfg.Size+extra
 }
 
-// DiskHolds reports whether the disk is known to be at least as large as n segments.
-func (d *Dir) DiskHolds(n int) bool {
+// DiskHolds returns the size of the disk in segments, or 0 if it is unknown.
+func (d *Dir) DiskHolds() int64 {
 	u, err := d.fs.Usage(d.cfg.Path)
-	return err == nil && int64(u.Total) >= int64(n)*d.cfg.Size
+	if err != nil {
+		return 0
+	}
+	return int64(u.Total) / d.cfg.Size
 }
 
 // AddFree creates a free segment, as a reserve. If the disk is full, the error is storeerr.Full.
 func (d *Dir) AddFree() error {
-	g, err := d.create()
+	g, err := d.create(false /* thin */)
 	if err != nil {
 		return err
 	}
@@ -155,7 +158,7 @@ func (d *Dir) Avoid(slot uint32) {
 }
 
 // create creates and preallocates a segment file.
-func (d *Dir) create() (*File, error) {
+func (d *Dir) create(thin bool) (*File, error) {
 	d.mu.Lock()
 	slot := d.lastAvoided + 1
 	for d.bySlot[slot] != nil || d.avoided[slot] {
@@ -163,6 +166,7 @@ func (d *Dir) create() (*File, error) {
 	}
 	g := &File{Slot: slot}
 	g.length.Store(d.cfg.Size)
+	g.thin.Store(thin)
 	d.bySlot[slot] = g
 	d.mu.Unlock()
 	err := d.createFile(g)
@@ -192,7 +196,7 @@ func (d *Dir) createFile(g *File) error {
 	if err != nil {
 		return err
 	}
-	if err := f.Preallocate(d.cfg.Size); err != nil {
+	if err := d.allocate(f, d.Writable(g)); err != nil {
 		return errors.Join(err, f.Close())
 	}
 	if err := f.Sync(); err != nil {
@@ -257,11 +261,7 @@ func (d *Dir) refill(g *File, keep int) (bool, error) {
 	if n >= keep || g.Length() != d.cfg.Size {
 		return false, nil
 	}
-	err := g.File.Preallocate(d.cfg.Size)
-	if vfs.IsNoSpace(err) {
-		return false, nil
-	}
-	return err == nil, err
+	return d.fill(g)
 }
 
 // Get returns a segment, or nil if it has been freed or reused since incarnation inc.

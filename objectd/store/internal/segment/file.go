@@ -33,6 +33,8 @@ type File struct {
 	// removing is set if the file is about to be removed.
 	removing bool
 	length   atomic.Int64
+	// thin is set while only the beginning of the file is allocated.
+	thin atomic.Bool
 	// written is set after each write and sync, and cleared by Dir.TakeWritten.
 	written atomic.Bool
 }

@@ -77,8 +77,9 @@ func damage(g *logSegment, off int64, why string) error {
 // returns the highest syncedTo, and whether any header has afterMark set.
 func findSynced(g *logSegment, off int64) (synced uint64, afterMark bool, err error) {
 	const step = 1 << 20
+	buf := make([]byte, min(step, g.Length())) // each start reads the unused rest of a segment
 	for ; off < g.Length(); off += step {
-		b, err := g.readSkippingErrors(off, step)
+		b, err := g.readInto(buf, off)
 		if err != nil {
 			return 0, false, err
 		}

@@ -11,9 +11,11 @@ func Open(cfg Config) (*Log, error) {
 	l := &Log{cfg: cfg, bulk: newQueue(), ready: newQueue()}
 	l.supply.freed, l.supply.urgent = make(chan struct{}, 1), make(chan Item)
 	l.supply.spare = lastSegment
-	if cfg.Segments.DiskHolds(largeDisk) {
+	holds := cfg.Segments.DiskHolds()
+	if holds >= largeDisk {
 		l.supply.spare = ballast
 	}
+	l.supply.onSmallDisk = holds > 0 && holds < smallDisk
 	l.supply.reserved.Store(int64(l.supply.spare))
 	for _, f := range cfg.Segments.ByKind(segment.Record) {
 		l.segs = append(l.segs, newLogSegment(f))

@@ -32,9 +32,16 @@ func (l *Log) roll() error {
 	return nil
 }
 
-// batchLimit returns the offset at which a segment's batches must end, to leave space for
-// the end mark.
-func (l *Log) batchLimit() int64 { return l.cfg.Segments.SegmentSize() - markReserve }
+// batchFits reports whether the active segment has space for the batch and the end mark. It grows a thin segment if it can.
+func (l *Log) batchFits() (bool, error) {
+	g, segs := l.tail.seg, l.cfg.Segments
+	end := g.end + format.Align(int64(len(l.tail.buf))) + markReserve
+	if end <= segs.Writable(g.File) {
+		return true, nil
+	}
+	err := segs.Grow(g.File, end)
+	return end <= segs.Writable(g.File), err
+}
 
 // mark writes the end mark of a segment, which contains its index, and syncs it.
 func (l *Log) mark(g *logSegment, synced uint64) error {

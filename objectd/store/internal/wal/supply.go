@@ -21,6 +21,8 @@ type supply struct {
 	// their present number.
 	spare    int
 	reserved atomic.Int64
+	// onSmallDisk is set if the disk holds fewer than smallDisk segments.
+	onSmallDisk bool
 	// active is the segment that is being written. prepared is the next one, with its
 	// header written. Both change only under mu. Maintenance, which must not touch these
 	// segments, reads them without mu.
@@ -50,6 +52,9 @@ const (
 	// rows take the space of one segment when they need some, and the log begins another one after a restart.
 	ballast   = 3
 	largeDisk = 512
+	// A store of fewer than smallStore segments, on a disk of fewer than smallDisk, is frugal: see IsFrugal.
+	smallStore = 8
+	smallDisk  = 32
 )
 
 // Reserve reserves up to n free segments, or the disk space for them, for maintenance. It returns their number, which
@@ -256,15 +261,28 @@ func (l *Log) SpaceFreed() {
 // has too few free segments, Prepare also creates one for maintenance. A full disk is no error.
 func (l *Log) Prepare() error {
 	err := l.prepareNext()
-	if n, _ := l.cfg.Segments.Count(); err == nil && l.isInUse() && n[segment.Free] < l.supply.spare {
-		if err = l.cfg.Segments.AddFree(); err != nil {
-			err = l.createError(err)
-		}
+	if err == nil {
+		err = l.adjustFree()
 	}
 	if errors.Is(err, storeerr.Full) {
 		return nil
 	}
 	return err
+}
+
+// adjustFree creates a free segment if one is missing, or removes one from a frugal store.
+func (l *Log) adjustFree() error {
+	switch n, _ := l.cfg.Segments.Count(); {
+	case l.isInUse() && n[segment.Free] < l.supply.spare:
+		if err := l.cfg.Segments.AddFree(); err != nil {
+			return l.createError(err)
+		}
+	case l.IsFrugal() && l.supply.active.Load() != nil: // after a restart, the log may need the file
+		if _, err := l.cfg.Segments.RemoveFree(); err != nil {
+			return l.cfg.Failure.Fail("remove free segment", err)
+		}
+	}
+	return nil
 }
 
 // createError fails the store unless the disk was too full to create the file. If a header
@@ -282,6 +300,11 @@ func (l *Log) needsNext() bool {
 }
 
 func (l *Log) prepareNext() error {
+	if g := l.supply.active.Load(); g != nil {
+		if err := l.cfg.Segments.Grow(g.File, l.supply.end.Load()); err != nil {
+			return err
+		}
+	}
 	if !l.needsNext() {
 		return nil
 	}
@@ -303,15 +326,24 @@ func (l *Log) prepareNext() error {
 
 // isInUse reports whether the store is in use, so that it needs free segments. The files of a small one that is only
 // tried take little space.
-func (l *Log) isInUse() bool {
-	const many = 8
-	n, _ := l.cfg.Segments.Count()
-	return l.supply.rolled.Load() || n[segment.Record]+n[segment.Chunk] >= many
+func (l *Log) isInUse() bool { return !l.isSmall() || l.supply.rolled.Load() && !l.supply.onSmallDisk }
+
+// isSmall goes by the length of the files, because each restart leaves a short one.
+func (l *Log) isSmall() bool {
+	n, bytes := l.cfg.Segments.Count()
+	return bytes < int64(smallStore+n[segment.Free])*l.cfg.Segments.SegmentSize()
 }
+
+// IsFrugal reports whether the store must return every segment that it can spare. Other stores cannot use its free or dead
+// segments, and a few of those fill a small disk.
+func (l *Log) IsFrugal() bool { return l.supply.onSmallDisk && l.isSmall() }
 
 // KeepFree returns the number of free segment files to keep.
 func (l *Log) KeepFree() int {
-	if l.isInUse() {
+	switch {
+	case l.IsFrugal():
+		return 0
+	case l.isInUse():
 		return max(2, l.supply.spare)
 	}
 	return 1

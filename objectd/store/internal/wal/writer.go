@@ -41,7 +41,7 @@ type Log struct {
 	// abandoned is set if the store closed while the log waited for space. After that
 	// nothing is written or published, so that no record exists without its predecessors.
 	abandoned atomic.Bool
-	// leaving is a damaged segment that gets no more records.
+	// leaving is a segment that gets no more records.
 	leaving atomic.Pointer[logSegment]
 	// running waits for the goroutines of both queues.
 	running sync.WaitGroup
@@ -281,7 +281,11 @@ func (l *Log) add(r Encoder) error {
 		}
 		start := len(t.buf)
 		t.buf, payload = AppendRecord(t.buf, r, t.next, t.seg.Inc, t.seg.end)
-		if t.seg.end+format.Align(int64(len(t.buf))) <= l.batchLimit() {
+		fits, err := l.batchFits()
+		if err != nil {
+			return err
+		}
+		if fits {
 			break
 		}
 		t.buf = t.buf[:start]
