@@ -16,6 +16,13 @@ import (
 
 // printSummary prints the state of the data in a few lines. Later sections of the status print the details and the advice.
 func printSummary(b *strings.Builder, st admin.Status, now time.Time) {
+	printDataState(b, st, now)
+	if KnowsChains(st) {
+		printCopies(b, withoutPositions(st))
+	}
+}
+
+func printDataState(b *strings.Builder, st admin.Status, now time.Time) {
 	printDamagedObjects(b, st.DamagedObjects)
 	printMalformedRows(b, st.MalformedRows)
 	if !KnowsChains(st) {
@@ -46,7 +53,6 @@ func printSummary(b *strings.Builder, st admin.Status, now time.Time) {
 	default:
 		fmt.Fprintf(b, "space: FULL: %d of %d chains refuse new objects, so uploads can fail, although small ones may fit; see the advice about the full stores\n", st.Full, chains.Chains)
 	}
-	printCopies(b, chains)
 }
 
 // printReplicated prints the state of the tablets and the data chains.

@@ -22,11 +22,10 @@ func nodeWithLeader(st admin.Status) *admin.Node {
 }
 
 // printCutOff prints the status of a node that cannot reach the leader, although the other node can.
-func printCutOff(b *strings.Builder, st admin.Status, other *admin.Node) {
+func printCutOff(b *strings.Builder, other *admin.Node) {
 	fmt.Fprintf(b, "network: CUT OFF: this node has no contact with the leader of the masters, but node %s has\n", NodeName(*other))
 	b.WriteString("  the cluster may work, but requests through this node can fail, and it cannot tell the state of the data\n" +
 		"  if this lasts for more than a few seconds, send clients elsewhere, run `catena status` on that node, and check the network and the firewalls\n")
-	printNodes(b, st)
 }
 
 // printBrokenLinks names the nodes that run, but cannot connect to each other.

@@ -32,6 +32,13 @@ func printNodes(b *strings.Builder, st admin.Status) {
 		fmt.Fprintf(t, "  %.8s\t%s\t%s\t%s\t%s\t%s\n", n.ID, n.Host, n.Address, strings.Join(n.Roles, ","), phrase.YesNo(n.Voter), NodeState(n))
 	}
 	_ = t.Flush() // into memory
+	printNodeProblems(b, st)
+	if !slices.ContainsFunc(st.Nodes, func(n admin.Node) bool { return n.Feature <= st.Feature }) {
+		b.WriteString("  all nodes support a higher feature level: `catena upgrade` raises it\n")
+	}
+}
+
+func printNodeProblems(b *strings.Builder, st admin.Status) {
 	for _, n := range st.Nodes {
 		if n.Error != "" && (n.Alive || !isInMaintenance(n)) {
 			fmt.Fprintf(b, "  cannot reach node %.8s on host %s: %s\n", n.ID, n.Host, n.Error)
@@ -43,9 +50,6 @@ func printNodes(b *strings.Builder, st admin.Status) {
 			fmt.Fprintf(b, "  on host %s:\n", n.Host)
 			printDirs(b, n.Ignored, n.StateDirError)
 		}
-	}
-	if !slices.ContainsFunc(st.Nodes, func(n admin.Node) bool { return n.Feature <= st.Feature }) {
-		b.WriteString("  all nodes support a higher feature level: `catena upgrade` raises it\n")
 	}
 }
 

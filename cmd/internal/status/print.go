@@ -30,21 +30,16 @@ func printSections(b *strings.Builder, st admin.Status, all bool) {
 		return
 	}
 	if other := nodeWithLeader(st); other != nil {
-		printCutOff(b, st, other)
+		printCutOff(b, other)
+		printNodes(b, st)
 		return
 	}
 	printBrokenLinks(b, st)
 	printSummary(b, st, time.Now())
 	printMaintenance(b, st)
-	for _, line := range st.IgnoredSettings {
-		fmt.Fprintf(b, "settings: %s\n", line)
-	}
+	printIgnoredSettings(b, st)
 	chains := withoutPositions(st)
-	if HasSeveralNodes(st) {
-		printClusterMasters(b, st)
-	} else {
-		printMasters(b, chains)
-	}
+	printMasterSection(b, st)
 	printNodes(b, st)
 	printStores(b, st)
 	printScrub(b, st.Stores)
@@ -59,6 +54,20 @@ func printSections(b *strings.Builder, st admin.Status, all bool) {
 		b.WriteString(PausedNote)
 	}
 	printForced(b, st.Forced, all)
+}
+
+func printIgnoredSettings(b *strings.Builder, st admin.Status) {
+	for _, line := range st.IgnoredSettings {
+		fmt.Fprintf(b, "settings: %s\n", line)
+	}
+}
+
+func printMasterSection(b *strings.Builder, st admin.Status) {
+	if HasSeveralNodes(st) {
+		printClusterMasters(b, st)
+	} else {
+		printMasters(b, withoutPositions(st))
+	}
 }
 
 // printFactor warns of a single copy, and says when the factor grows. A server without a network is not waiting for hosts.
@@ -104,9 +113,14 @@ func printChains(b *strings.Builder, st admin.Status) {
 		fmt.Fprintf(b, "  below factor includes %s with all members, which are confirming a change\n", phrase.CountOf(st.Confirming, "chain"))
 	}
 	printTablets(b, st.Notable)
+	printSpread(b, st)
+}
+
+// printSpread warns of chains with several copies on one host.
+func printSpread(b *strings.Builder, st admin.Status) {
 	if st.SharingHost > 0 {
 		fmt.Fprintf(b, "  %s, and can stop if it fails: stop no host that has copies; the copies move once enough hosts work, are not drained, and have room\n"+
-			"  a store has room while an eighth of its space, and at least 256 MiB, stays free\n", sharingText(st))
+			"    a store has room while an eighth of its space, and at least 256 MiB, stays free\n", sharingText(st))
 	}
 	if hasTooFewHosts(st) {
 		fmt.Fprintf(b, "  %d copies need %d hosts with stores, but the cluster has %d: chains can stop if one host does; add hosts, cancel a drain, or check their --host\n", st.Factor, st.Factor, storageHosts(st))

@@ -21,7 +21,16 @@ func printScrub(b *strings.Builder, stores []admin.Store) {
 	if !slices.ContainsFunc(stores, func(s admin.Store) bool { return s.Scrub != nil }) {
 		return
 	}
-	fmt.Fprintf(b, "  scrub: %s; %s\n", verifiedText(stores), scheduleText(stores))
+	fmt.Fprintf(b, "  scrub: %s\n", ScrubText(stores))
+	printScrubProblems(b, stores)
+}
+
+// ScrubText describes the last and the next pass of stores that are in use.
+func ScrubText(stores []admin.Store) string {
+	return verifiedText(stores) + "; " + scheduleText(stores)
+}
+
+func printScrubProblems(b *strings.Builder, stores []admin.Store) {
 	for _, s := range stores {
 		for _, problem := range ScrubProblems(s.Scrub) {
 			fmt.Fprintf(b, "    store %.8s: %s\n", s.ID, problem)

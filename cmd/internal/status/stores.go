@@ -178,27 +178,17 @@ func printSharedDevice(b *strings.Builder, st admin.Status, stores []admin.Store
 	return canStartWith(st, masters)
 }
 
-// printAdvice prints the advice for each store that has one. Stores with the same advice,
-// like those on one full disk, share a paragraph.
 func printAdvice(b *strings.Builder, stores []admin.Store) {
-	var order []string
-	of := map[string][]string{}
-	for _, s := range stores {
-		if s.Next == "" {
-			continue
+	for _, f := range Advice(stores) {
+		var ids []string
+		for _, s := range f.Stores {
+			ids = append(ids, s.ID[:8])
 		}
-		text := adviceText(s)
-		if of[text] == nil {
-			order = append(order, text)
-		}
-		of[text] = append(of[text], s.ID[:8])
-	}
-	for _, text := range order {
-		fmt.Fprintf(b, "  store %s: %s", strings.Join(of[text], ", "), text)
+		fmt.Fprintf(b, "  store %s: %s\n    %s\n", strings.Join(ids, ", "), f.Title, strings.Join(f.Lines, "\n    "))
 	}
 }
 
-func adviceText(s admin.Store) string {
+func adviceLines(s admin.Store) []string {
 	text := StateText(s)
 	if !s.AwaySince.IsZero() {
 		text += " since " + s.AwaySince.Format(time.RFC3339) // the format of times in Next
@@ -210,8 +200,7 @@ func adviceText(s admin.Store) string {
 	if s.Reason != "" {
 		parts = append(parts, s.Reason)
 	}
-	parts = append(parts, strings.Split(s.Next, "; ")...)
-	return strings.Join(parts, "\n    ") + "\n"
+	return append(parts, strings.Split(s.Next, "; ")...)
 }
 
 // StateText returns the health of a store and its intent.

@@ -131,15 +131,6 @@ func (s subject) change(st admin.Status, action string) planChange {
 		c.request.Node = s.node.ID
 		noun, names, args = "node", []string{status.NodeName(*s.node)}, fmt.Sprintf(" %.8s", s.node.ID)
 	}
-	for _, store := range st.Stores {
-		switch {
-		case !s.has(store) || action == admin.ActionCancel:
-		case store.Serves():
-			c.drainingStores = append(c.drainingStores, store.ID)
-		case store.State != "replaced" && store.OnlyChains() > 0:
-			c.neededStores = append(c.neededStores, store)
-		}
-	}
 	name := noun + " " + strings.Join(names, ", ")
 	switch action {
 	case admin.ActionCancel:

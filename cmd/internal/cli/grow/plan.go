@@ -49,10 +49,6 @@ type planChange struct {
 	goal cli.Goal
 	// isLost is set if the change concerns only hardware that does not work.
 	isLost bool
-	// drainingStores has the ids of the working stores that the change drains or removes.
-	drainingStores []string
-	// neededStores has those that are down, and that a chain without a working copy keeps.
-	neededStores []admin.Store
 }
 
 // planFlags holds the flags of a command that prints a plan.

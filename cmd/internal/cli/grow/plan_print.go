@@ -23,7 +23,7 @@ type planView struct {
 
 // String returns paragraphs: what is done, the stores before and after, the moves, and what the operator can do next.
 func (v *planView) String() string {
-	head := v.summary() + "\n"
+	head := v.forecast().Summary() + "\n"
 	if v.change.request.DryRun {
 		head = "dry run of " + v.change.title + "\n" + head
 	} else if v.change.title != "" {
@@ -36,7 +36,7 @@ func (v *planView) String() string {
 	if v.listMoves && len(v.plan.Moves) > 0 {
 		parts = append(parts, v.moveTable())
 	}
-	if tail := v.notes() + v.nextSteps(); tail != "" {
+	if tail := v.forecast().Notes() + v.nextSteps(); tail != "" {
 		parts = append(parts, tail)
 	}
 	if v.waits {
@@ -45,62 +45,13 @@ func (v *planView) String() string {
 	return strings.Join(parts, "\n")
 }
 
+func (v *planView) forecast() status.Forecast {
+	return status.Forecast{Status: v.status, Request: v.change.request, Plan: v.plan}
+}
+
 func (v *planView) changesStores() bool {
 	return len(v.plan.Moves) > 0 || len(v.change.request.Add) > 0 ||
 		slices.ContainsFunc(v.plan.Stores, func(s admin.PlannedStore) bool { return s.ReplicasNow != s.ReplicasAfter })
-}
-
-// summary returns a line with the number of moves, their size and their estimated duration.
-func (v *planView) summary() string {
-	p, text, blocked := &v.plan, "nothing to move", v.blockedReplicas()
-	switch {
-	case len(p.Moves) > 0:
-		text = phrase.CountOf(len(p.Moves), "move")
-		if n := len(slices.DeleteFunc(slices.Clone(p.Moves), func(m admin.Move) bool { return !m.Running })); n > 0 {
-			text += fmt.Sprintf(" (%d running)", n)
-		}
-		text += fmt.Sprintf(", %s to copy", phrase.FormatSize(p.Bytes))
-		if obstacle := status.WhyNoEstimate(v.status); obstacle != "" {
-			text += "; " + obstacle
-		} else if p.Basis != "" {
-			text += ": " + status.EstimateText(p.Seconds, &admin.Copies{Rate: p.Rate, Basis: p.Basis})
-		}
-	case slices.ContainsFunc(p.Stores, func(s admin.PlannedStore) bool { return s.ReplicasAfter < s.ReplicasNow }):
-		text = "nothing to copy; surplus replicas are removed"
-	case blocked > 0:
-		text = "nothing can move now"
-	case v.change.title == "" && status.IsDegraded(v.status):
-		text = "nothing moves now, although copies are missing; `catena status` says what the masters wait for"
-	case v.change.title == "" && v.status.Below > v.status.Confirming:
-		text += ", although chains are below the factor; `catena status` says what they wait for"
-	}
-	if p.NewChains > 0 {
-		text += "; " + phrase.CountOf(p.NewChains, "new data chain")
-	}
-	for _, split := range p.Splits {
-		text += "\n" + phrase.Printable(split, "")
-	}
-	if blocked > 0 {
-		text += fmt.Sprintf("\nBLOCKED: %s cannot move now; keep the hardware running", phrase.CountOf(blocked, "replica"))
-	}
-	for _, s := range v.change.neededStores {
-		format := "\nBLOCKED: store %.8s is down, and may have the only copy of %s; this change cannot repair that, so bring it back"
-		if s.Stale {
-			format = "\nBLOCKED: store %.8s is kept while %s cannot serve; `catena status` names the stores with newer copies"
-		}
-		text += fmt.Sprintf(format, s.ID, phrase.CountOf(s.OnlyChains(), "chain"))
-	}
-	return text
-}
-
-// blockedReplicas returns the number of replicas that stay on the stores that the change drains or removes.
-func (v *planView) blockedReplicas() (n int) {
-	for _, s := range v.plan.Stores {
-		if slices.Contains(v.change.drainingStores, s.ID) {
-			n += s.ReplicasAfter
-		}
-	}
-	return n
 }
 
 // storeTable lists what each store holds before and after. Proposed stores come last.
@@ -161,23 +112,6 @@ func fromTo(before, after string) string {
 		return before
 	}
 	return before + " -> " + after
-}
-
-func (v *planView) notes() (text string) {
-	var gained int64
-	for _, s := range v.plan.Stores {
-		gained += max(s.BytesAfter-s.BytesNow, 0)
-	}
-	if len(v.plan.Moves) > 0 && v.plan.Bytes < gained-gained/10 {
-		text = "note: the stores already have some of the data that moves to them\n"
-	}
-	for _, note := range v.plan.Notes {
-		text += "note: " + phrase.Printable(note, "") + "\n"
-	}
-	if v.plan.Paused {
-		text += status.PausedNote
-	}
-	return text
 }
 
 // nextSteps names the commands that an operator may want now.

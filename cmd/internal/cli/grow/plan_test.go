@@ -9,14 +9,15 @@ import (
 	"catena/cmd/internal/admin"
 	"catena/cmd/internal/cli"
 	"catena/cmd/internal/rig/fixture"
+	"catena/cmd/internal/status"
 )
 
 func TestAddDoesNotPromiseToRefillTheOnlyCopies(t *testing.T) {
 	added := admin.AddStoreResponse{Replaced: chain.StoreID{1}}
 	before := admin.Status{Stores: []admin.Store{{ID: added.Replaced.String()}}}
-	require.Contains(t, describeAdded(before, added), "filled from the others")
+	require.Contains(t, status.AddedText(before, added), "filled from the others")
 	before.Stores[0].OnlyCopy = 12
-	require.NotContains(t, describeAdded(before, added), "filled from the others")
+	require.NotContains(t, status.AddedText(before, added), "filled from the others")
 }
 
 func TestReplaceWaitsUntilTheOldStoreIsRemoved(t *testing.T) {
@@ -82,13 +83,13 @@ func TestAFinishedPlanWarnsOfTooFewHosts(t *testing.T) {
 func TestPlanBeginsWithTheOnlyCopiesOfALostStore(t *testing.T) {
 	st := admin.Status{Stores: []admin.Store{{ID: "aaaa0000", State: "absent", OnlyCopy: 12}}}
 	v := planView{status: st, change: subject{stores: st.Stores}.change(st, admin.ActionCancel)}
-	require.NotContains(t, v.summary(), "BLOCKED")
+	require.NotContains(t, v.forecast().Summary(), "BLOCKED")
 	v.change = subject{stores: st.Stores}.change(st, admin.ActionRemove)
-	require.Contains(t, v.summary(), "BLOCKED: store aaaa0000 is down, and may have the only copy of 12 chains")
+	require.Contains(t, v.forecast().Summary(), "BLOCKED: store aaaa0000 is down, and may have the only copy of 12 chains")
 	st.Stores[0].Stale = true
 	v.change = subject{stores: st.Stores}.change(st, admin.ActionRemove)
-	require.NotContains(t, v.summary(), "bring it back", "a stale copy restarts no chain")
-	require.Contains(t, v.summary(), "BLOCKED: store aaaa0000 is kept while 12 chains cannot serve")
+	require.NotContains(t, v.forecast().Summary(), "bring it back", "a stale copy restarts no chain")
+	require.Contains(t, v.forecast().Summary(), "BLOCKED: store aaaa0000 is kept while 12 chains cannot serve")
 }
 
 func TestAFinishedDrainNamesTheRemoval(t *testing.T) {
@@ -99,7 +100,7 @@ func TestAFinishedDrainNamesTheRemoval(t *testing.T) {
 func TestAPlanHasNoEstimateWhileObjectsAreDamaged(t *testing.T) {
 	st := admin.Status{DamagedObjects: make([]admin.DamagedObject, 1)}
 	plan := planView{status: st, plan: admin.Plan{Moves: make([]admin.Move, 1), Seconds: 1, Basis: "measured"}}
-	require.NotContains(t, plan.summary(), "a second")
+	require.NotContains(t, plan.forecast().Summary(), "a second")
 }
 
 func TestCancelReportsThatNothingWasDrained(t *testing.T) {

@@ -144,7 +144,7 @@ func (o *addOptions) run(ctx context.Context, dir string, resolve func(admin.Sta
 	if err != nil {
 		return err
 	}
-	text := describeAdded(before, added)
+	text := status.AddedText(before, added)
 	if !o.wait {
 		return o.out.Print(added, text+"`catena plan wait` shows the progress.\n")
 	}
@@ -189,21 +189,4 @@ func absoluteDir(env cli.Env, dir string, isLocal bool) (string, error) {
 		return "", fmt.Errorf("directory %s may be on another host: give its absolute path there", dir)
 	}
 	return filepath.Abs(path)
-}
-
-func describeAdded(before admin.Status, r admin.AddStoreResponse) string {
-	text := fmt.Sprintf("Added %s on host %s as store %.8s.\n", r.Dir, r.Host, r.Store)
-	switch {
-	case slices.ContainsFunc(before.Stores, func(s admin.Store) bool { return s.ID == r.Replaced.String() && s.OnlyCopy > 0 }):
-		text += fmt.Sprintf("It replaces store %.8s, which may have the only copy of some chains. These stay down.\n"+
-			"Keep the old disk: `catena status` says how to use it again.\n", r.Replaced)
-	case !r.Replaced.IsZero():
-		text += fmt.Sprintf("It replaces store %.8s, and is filled from the others. Keep the old disk until no chain is below its factor.\n", r.Replaced)
-	case !r.Removing.IsZero():
-		text += fmt.Sprintf("Store %.8s will be drained, removed and deleted. Leave its disk in place until then.\n", r.Removing)
-	}
-	for _, note := range r.Notes {
-		text += note + "\n"
-	}
-	return text
 }

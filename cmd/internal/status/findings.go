@@ -1,0 +1,142 @@
+package status
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"catena/cmd/internal/admin"
+	"catena/cmd/internal/phrase"
+)
+
+// This file returns the text of `catena status` as paragraphs, so that the console gives the same advice in the same words.
+
+// Finding is a paragraph of the status.
+type Finding struct {
+	Level Level
+	Title string
+	Lines []string
+	// Stores is set for advice about stores. Title is then their state.
+	Stores []admin.Store
+}
+
+// section prints a part of the status.
+type section func(*strings.Builder, admin.Status)
+
+// findings splits the text of a section. A line that is indented further than the first one continues a paragraph.
+func (write section) findings(st admin.Status, level Level) (out []Finding) {
+	var b strings.Builder
+	write(&b, st)
+	indent := func(s string) int { return len(s) - len(strings.TrimLeft(s, " ")) }
+	text := phrase.Printable(b.String(), "\n")
+	for line := range strings.Lines(text) {
+		if indent(line) <= indent(text) {
+			out = append(out, Finding{Level: level, Title: strings.TrimSpace(line)})
+		} else {
+			last := &out[len(out)-1]
+			last.Lines = append(last.Lines, strings.TrimSpace(line))
+		}
+	}
+	return out
+}
+
+// KnowsCluster reports whether the nodes, stores and chains of a status are current.
+func KnowsCluster(st admin.Status) bool { return st.Restore == nil && nodeWithLeader(st) == nil }
+
+// Summary returns the paragraphs that explain the Verdict.
+func Summary(st admin.Status) []Finding {
+	return section(func(b *strings.Builder, st admin.Status) {
+		switch other := nodeWithLeader(st); {
+		case st.Restore != nil:
+			printRestore(b, st.Restore)
+		case other != nil:
+			printCutOff(b, other)
+		default:
+			printFactor(b, st)
+			printDataState(b, st, time.Now())
+		}
+	}).findings(st, Notice)
+}
+
+// Work returns the paragraphs about repairs and moves.
+func Work(st admin.Status) []Finding {
+	return section(printCopies).findings(withoutPositions(st), Notice)
+}
+
+// ChainProblems returns what the incomplete chains and coding groups wait for.
+func ChainProblems(st admin.Status) []Finding {
+	return section(func(b *strings.Builder, st admin.Status) {
+		printTrouble(b, withoutPositions(st).Trouble, false)
+		printTrouble(b, troubledPositions(st), false)
+	}).findings(st, Notice)
+}
+
+// problemSections print nothing for a cluster that needs no attention.
+var problemSections = []struct {
+	level Level
+	write section
+}{
+	{Danger, printAccessProblems},
+	{Warning, printNodeProblems},
+	{Warning, printKeptStores},
+	{Warning, printSpread},
+	{Warning, printSharedDevices},
+	{Warning, func(b *strings.Builder, st admin.Status) { printScrubProblems(b, StoresInUse(st.Stores)) }},
+	{Warning, func(b *strings.Builder, st admin.Status) { printDirs(b, st.Ignored, st.StateDirError) }},
+	{Warning, func(b *strings.Builder, st admin.Status) { b.WriteString(missingDataAdvice(st)) }},
+	{Warning, func(b *strings.Builder, st admin.Status) {
+		if e := st.Expiry; e != nil && (e.Error != "" || e.ShortDaySeconds > 0) {
+			printExpiry(b, e)
+		}
+	}},
+	{Warning, func(b *strings.Builder, st admin.Status) {
+		for _, s := range st.Stores {
+			printSoftLimit(b, s)
+		}
+	}},
+	{Notice, printMaintenance},
+	{Notice, printIgnoredSettings},
+	{Notice, func(b *strings.Builder, st admin.Status) { printForced(b, st.Forced, false) }},
+}
+
+// Problems returns the problems with their remedies, the most urgent first.
+func Problems(st admin.Status) []Finding {
+	if !KnowsCluster(st) {
+		return nil
+	}
+	masters := Warning
+	if st.Leader == "" {
+		masters = Danger
+	}
+	out := slices.Concat(section(printBrokenLinks).findings(st, Danger), section(printMasterProblems).findings(st, masters), Advice(st.Stores))
+	for _, s := range problemSections {
+		out = append(out, s.write.findings(st, s.level)...)
+	}
+	slices.SortStableFunc(out, func(a, b Finding) int { return cmp.Compare(b.Level, a.Level) })
+	return out
+}
+
+func printMasterProblems(b *strings.Builder, st admin.Status) {
+	if st.Leader == "" || st.VotersReady < st.VotersWanted || st.VotersWanted == 2 {
+		printMasterSection(b, st)
+	}
+}
+
+// Advice returns the advice for each store that has one. Stores with the same advice, like those on one full disk, share a finding.
+func Advice(stores []admin.Store) (out []Finding) {
+	index := map[string]int{}
+	for _, s := range stores {
+		if s.Next == "" {
+			continue
+		}
+		lines := adviceLines(s)
+		key := strings.Join(lines, "\n")
+		if _, ok := index[key]; !ok {
+			index[key], out = len(out), append(out, Finding{Level: max(StoreLevel(s), Notice), Title: lines[0], Lines: lines[1:]})
+		}
+		f := &out[index[key]]
+		f.Stores = append(f.Stores, s)
+	}
+	return out
+}
