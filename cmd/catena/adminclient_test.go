@@ -33,6 +33,7 @@ type fakeCluster struct {
 	admin.Backups
 	admin.Buckets
 	admin.Access
+	admin.Tracer
 	st     admin.Status
 	forced []admin.ForceRequest
 	// dropped is set once the copies in quarantine were dropped.

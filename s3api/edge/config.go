@@ -37,6 +37,7 @@ type Config struct {
 
 	Logger   *slog.Logger     // optional
 	Observer Observer         // optional
+	Tracer   Tracer           // optional
 	Now      func() time.Time // defaults to time.Now
 
 	// Health answers the health paths. Without it, there are none.

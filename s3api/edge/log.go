@@ -63,9 +63,19 @@ func (ex *exchange) log(ev Event) {
 	l.LogAttrs(ex.ctx, level, "request", attrs...)
 }
 
-// audit adds the request to the audit log.
+// Tracer receives requests for a live view. Its methods must be safe for concurrent use.
+type Tracer interface {
+	// IsTracing reports whether Trace should be called.
+	IsTracing() bool
+	// Trace must not block or change the entry.
+	Trace(*audit.Entry, Event)
+}
+
+// audit passes the request to the audit log and the tracer.
 func (ex *exchange) audit(ev Event) {
-	if ex.srv.cfg.Audit == nil {
+	tracer := ex.srv.cfg.Tracer
+	isTraced := tracer != nil && tracer.IsTracing()
+	if ex.srv.cfg.Audit == nil && !isTraced {
 		return
 	}
 	e := &audit.Entry{
@@ -84,6 +94,9 @@ func (ex *exchange) audit(ev Event) {
 	}
 	if ex.req != nil && ex.req.Permit != nil {
 		ex.req.Permit.Describe(e)
+	}
+	if isTraced {
+		tracer.Trace(e, ev)
 	}
 	ex.srv.cfg.Audit.Add(e)
 }

@@ -47,6 +47,7 @@ type Cluster interface {
 	Buckets
 	BucketSetup
 	Access
+	Tracer
 }
 
 // ErrUnavailable is returned if the masters have no leader. A retry may succeed.
@@ -79,7 +80,7 @@ type API struct {
 	seen  seenChanges
 	paths []endpoint
 	// These are separate, so that the many requests of long jobs and scripts cannot use up the room for other changes.
-	seenJobs, seenIAM, seenObjects seenChanges
+	seenJobs, seenIAM, seenObjects, seenTraces seenChanges
 	// process is the value of processHeader.
 	process    string
 	rejections rejectionLog
@@ -96,7 +97,7 @@ func NewAPI(cfg APIConfig) (*API, error) {
 	}
 	a := &API{
 		cfg: cfg, sigs: sigs, seen: newSeenChanges(maxSeen), seenJobs: newSeenChanges(maxSeen),
-		seenIAM: newSeenChanges(maxSeenBulk), seenObjects: newSeenChanges(maxSeenBulk),
+		seenIAM: newSeenChanges(maxSeenBulk), seenObjects: newSeenChanges(maxSeenBulk), seenTraces: newSeenChanges(maxSeenBulk),
 	}
 	a.paths, a.process = a.endpoints(), rand.Text()
 	return a, nil

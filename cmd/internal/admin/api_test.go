@@ -32,6 +32,7 @@ type fakeCluster struct {
 	Repairer
 	Backups
 	Access
+	Tracer
 	factor int
 	forced []ForceRequest
 	err    error

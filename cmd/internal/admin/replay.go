@@ -26,7 +26,7 @@ const seenWindow = 31 * time.Minute
 // maxSeen bounds the number of remembered changes. Only clients with the keys can reach it.
 const maxSeen = 4096
 
-// maxSeenBulk is that bound for calls to IAM, and for checks of objects. A script that adds 10,000 users makes about 40,000.
+// maxSeenBulk is that bound for calls to IAM, checks of objects, and traces. A script that adds 10,000 users makes about 40,000.
 const maxSeenBulk = 1 << 17
 
 // seenChanges remembers the signed changes within seenWindow, so that an attacker cannot replay
@@ -95,6 +95,8 @@ func (a *API) seenFor(r *http.Request) *seenChanges {
 		return &a.seenIAM
 	case path == PathObject:
 		return &a.seenObjects
+	case path == PathTrace: // a replay would take requests from the watcher
+		return &a.seenTraces
 	}
 	return &a.seen
 }

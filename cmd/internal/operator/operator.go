@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"catena/chain"
+	"catena/cmd/internal/activity"
 	"catena/cmd/internal/admin"
 	"catena/cmd/internal/config"
 	"catena/cmd/internal/identity"
@@ -40,6 +41,9 @@ type Server struct {
 	Access *atomic.Pointer[Access]
 	// Context ends when the server stops.
 	Context context.Context
+
+	tracer  *activity.Tracer
+	history *activity.History
 }
 
 // Local is the access to the directories of this node.
@@ -55,7 +59,9 @@ func (srv *Server) has(roles chain.Roles) bool { return srv.Config.Roles.HasAny(
 
 // SetServer makes the operator available, also to those of other nodes. Masters and stores must have started.
 func (o *Operator) SetServer(srv *Server) {
+	srv.tracer, srv.history = activity.NewTracer(network.HostName(srv.Config)), activity.NewHistory()
 	if srv.Network != nil {
+		srv.serveActivity()
 		srv.serveView()
 		srv.serveAdd()
 		srv.serveScrub()

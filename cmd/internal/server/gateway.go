@@ -61,7 +61,7 @@ func (g *gateway) start(ctx context.Context) error {
 		return err
 	}
 	g.srv.Access.Store(&operator.Access{Directory: directory, Query: api.Query(), Authorizer: api.Authorizer(), Audit: g.audit})
-	if g.http, err = edge.New(api.Attach(g.edgeConfig())); err != nil {
+	if g.http, err = edge.New(g.srv.API.Observe(api.Attach(g.edgeConfig()))); err != nil {
 		return err
 	}
 	if err := g.startConsole(); err != nil {

@@ -1,0 +1,63 @@
+package activity
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Filter selects requests. An empty field matches all.
+type Filter struct {
+	// Bucket also matches the source of a copy.
+	Bucket string `json:"bucket,omitempty"`
+	// User is the name of a user, role or session, an ARN, an access key, "root", "anonymous" or "unknown".
+	User string `json:"user,omitempty"`
+	// Status is a code such as 404, a class such as 5xx, or "errors".
+	Status string `json:"status,omitempty"`
+}
+
+// maxFilter limits the texts of a Filter, in bytes.
+const maxFilter = 1024
+
+var statusPattern = regexp.MustCompile(`^(|errors|[1-5](xx|\d\d))$`)
+
+// Validate returns an error if the filter is malformed.
+func (f Filter) Validate() error {
+	switch {
+	case !statusPattern.MatchString(f.Status):
+		return fmt.Errorf("status %.20q: want a code such as 404, a class such as 5xx, or errors", f.Status)
+	case strings.ContainsAny(f.Bucket, "/*: "):
+		return fmt.Errorf("bucket %.70q: want only the name of a bucket", f.Bucket)
+	case len(f.Bucket)+len(f.User) > maxFilter:
+		return errors.New("the name of the bucket or user is too long")
+	}
+	return nil
+}
+
+func (f Filter) matches(r *Request) bool {
+	return f.matchesStatus(r) && f.matchesUser(r) && (f.Bucket == "" || f.Bucket == bucketOf(r.Resource) || f.Bucket == bucketOf(r.Source))
+}
+
+func (f Filter) matchesStatus(r *Request) bool {
+	if f.Status == "errors" {
+		return r.Status >= 400 || r.Error != "" || r.Aborted != "" || r.DeniedKeys > 0
+	}
+	return strings.HasPrefix(strconv.Itoa(r.Status), strings.TrimRight(f.Status, "x"))
+}
+
+func (f Filter) matchesUser(r *Request) bool {
+	if f.User == "" {
+		return true
+	}
+	role, session, _ := strings.Cut(r.User(), "/")
+	return slices.ContainsFunc([]string{r.User(), role, session, r.Principal, r.AccessKey, r.OriginKey},
+		func(name string) bool { return strings.EqualFold(name, f.User) })
+}
+
+func bucketOf(arn string) string {
+	bucket, _, _ := strings.Cut(strings.TrimPrefix(arn, s3Prefix), "/")
+	return bucket
+}
