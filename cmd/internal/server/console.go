@@ -9,13 +9,16 @@ import (
 	"catena/chain"
 	"catena/cmd/internal/admin"
 	"catena/cmd/internal/config"
+	"catena/cmd/internal/console/cluster"
 	"catena/cmd/internal/console/web"
 	"catena/cmd/internal/lifecycle"
 )
 
 // consoleAreas returns the parts of the console, in the order of its navigation.
 func (g *gateway) consoleAreas() []web.Area {
-	return []web.Area{}
+	return []web.Area{
+		cluster.Pages{API: g.srv.Console.admin, History: g.srv.API.History, Audit: g.audit}.Area(),
+	}
 }
 
 // consoleHandler serves the console once the gateway has started. Its listeners start earlier.

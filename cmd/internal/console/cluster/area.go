@@ -1,0 +1,132 @@
+package cluster
+
+import (
+	"context"
+	"crypto/rand"
+	"embed"
+	"net"
+	"net/http"
+	"time"
+
+	"catena/cmd/internal/activity"
+	"catena/cmd/internal/admin"
+	"catena/cmd/internal/console/web"
+	"catena/s3api/access"
+	"catena/s3api/audit"
+	"catena/s3api/policy"
+)
+
+//go:embed all:templates static
+var files embed.FS
+
+// Pages has what the pages need. Only Audit is optional.
+type Pages struct {
+	API     *admin.API
+	History func(context.Context, activity.Range) (activity.Series, admin.Coverage)
+	Audit   *audit.Log
+}
+
+// Area returns the pages as a part of the console.
+func (p Pages) Area() web.Area {
+	view := func(page string, show handler) web.Route {
+		return web.Route{Pattern: "GET /" + page, Nav: "cluster", Audience: web.Operators, Handle: p.withStatus(show)}
+	}
+	change := func(page string, apply, form handler) web.Route {
+		return web.Route{Pattern: "POST /" + page, Nav: "cluster", Audience: web.Operators, Handle: p.asChange(apply), Form: p.withStatus(form)}
+	}
+	return web.Area{
+		Name: "cluster", Files: files, Funcs: formats,
+		Nav: []web.Link{
+			{Group: "Cluster", Label: "Health", Page: "cluster", Icon: "server"},
+			{Group: "Cluster", Label: "Graphs", Page: "graphs", Icon: "chart"},
+			{Group: "Cluster", Label: "Live requests", Page: "trace", Icon: "activity", Show: func(r *web.Request) bool { return r.May(access.TraceRequests) }},
+		},
+		Routes: []web.Route{
+			view("cluster", showHealth), view("report", showReport), view("host", showHost), view("disk", showDisk),
+			view("plan", showPlan), change("plan", applyPlan, showPlan),
+			view("replace", showReplace), change("replace", replace, showReplace),
+			view("maintain", showMaintain), change("maintain", maintain, showMaintain),
+			view("scrub", showScrub), change("scrub", scrub, showScrub),
+			view("copies", showCopies), change("copies", verifyCopies, showCopies),
+			{Pattern: "GET /graphs", Nav: "graphs", Audience: web.Operators, Handle: p.showGraphs},
+			{Pattern: "GET /trace", Nav: "trace", Handle: showTrace},
+			{Pattern: "POST /trace", Nav: "trace", Handle: p.pollTrace},
+		},
+	}
+}
+
+// request is an authorized request, with the current status.
+type request struct {
+	*web.Request
+	admin  admin.Client
+	status admin.Status
+}
+
+type handler func(request) error
+
+// fields is the data of a page.
+type fields map[string]any
+
+func (r request) render(page string, data fields) error {
+	data["Status"], data["MayManage"] = r.status, r.May(access.ManageCluster)
+	return r.Render(page, data)
+}
+
+func (p Pages) client(r *web.Request) admin.Client {
+	return p.API.Direct(admin.Caller{
+		AccessKey: r.User.Principal.AccessKey, ARN: r.User.Identity.Principal.ARN, Addr: net.JoinHostPort(r.Client.Addr.String(), "0"),
+	})
+}
+
+func (p Pages) withStatus(handle handler) func(*web.Request) error {
+	return func(r *web.Request) error {
+		client := p.client(r)
+		st, err := client.Status(r.Context())
+		if err != nil {
+			return err
+		}
+		return handle(request{r, client, st})
+	}
+}
+
+// asChange requires the grant for changes, and records each attempt.
+func (p Pages) asChange(apply handler) func(*web.Request) error {
+	return func(r *web.Request) error {
+		err := authorize(r, access.ManageCluster)
+		if err == nil {
+			err = p.withStatus(apply)(r)
+		}
+		p.audit(r, access.ManageCluster, err)
+		return err
+	}
+}
+
+func authorize(r *web.Request, action access.ClusterAction) error {
+	if d := r.Decide(action); d.Effect != policy.Allow {
+		return web.Errorf(http.StatusForbidden, "You need the permission %s, but %s.", action, d.Reason)
+	}
+	return nil
+}
+
+// auditedFields are the fields of all forms.
+var auditedFields = []string{"action", "store", "node", "host", "dir", "hours", "accept-host-risk", "accept-outage", "bucket", "key", "user", "status"}
+
+func (p Pages) audit(r *web.Request, action access.ClusterAction, err error) {
+	e := &audit.Entry{
+		Time: time.Now().UTC(), RequestID: rand.Text(), Remote: r.Client.Addr.String(), Operation: "Console", Status: http.StatusOK,
+		Principal: r.User.Identity.Principal.ARN, Credential: audit.Credential{AccessKey: r.User.Principal.AccessKey},
+		Verdict: audit.NewVerdict(string(action), r.URL.Path, r.Decide(action)), Params: map[string]string{},
+	}
+	for _, name := range auditedFields {
+		if value := r.FormValue(name); value != "" {
+			e.Params[name] = value[:min(len(value), 1024)]
+		}
+	}
+	switch {
+	case web.IsDenied(err):
+		e.Status, e.Error = http.StatusForbidden, "AccessDenied"
+	case err != nil:
+		e.Status, e.Error = http.StatusConflict, "failed"
+	}
+	p.Audit.Add(e)
+}

@@ -1,0 +1,97 @@
+package cluster
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"strconv"
+
+	"catena/cmd/internal/admin"
+	"catena/cmd/internal/console/web"
+	"catena/cmd/internal/status"
+)
+
+// drawing is a chain or a coding group with some pieces of an object.
+type drawing struct {
+	// Piece is the first of Count pieces, which have Bytes in all.
+	admin.Piece
+	Count   int
+	Bytes   int64
+	Members []member
+}
+
+// member is a place in a chain or group. Store is empty if it is vacant.
+type member struct {
+	admin.PieceCopy
+	Role, Path string
+	Level      status.Level
+}
+
+var copyLevels = map[string]status.Level{admin.CopyUnknown: status.Warning, admin.CopyMissing: status.Danger, admin.CopyDamaged: status.Danger}
+
+func membersOf(st admin.Status, p admin.Piece) (out []member) {
+	for i, c := range p.Copies {
+		d, _ := findDisk(st, c.Store) // a store that is newer than the status has no path
+		out = append(out, member{c, roleOf(p, i), d.Name, copyLevels[c.State]})
+	}
+	for len(out) < max(p.Factor, 1) {
+		out = append(out, member{PieceCopy: admin.PieceCopy{State: admin.CopyMissing}, Role: "Vacant", Level: status.Danger})
+	}
+	return out
+}
+
+func roleOf(p admin.Piece, i int) string {
+	switch shard := p.Copies[i].Shard; {
+	case shard != nil && *shard < int(p.Code.K):
+		return fmt.Sprint("Data ", *shard)
+	case shard != nil:
+		return fmt.Sprint("Parity ", *shard)
+	case len(p.Copies) == 1:
+		return "Head and tail"
+	case i == 0:
+		return "Head"
+	case i == len(p.Copies)-1:
+		return "Tail"
+	}
+	return "Middle"
+}
+
+// drawingsOf draws the pieces of a chain once, unless their copies differ in state. It also returns the worst level.
+func drawingsOf(st admin.Status, pieces []admin.Piece) (out []*drawing, worst status.Level) {
+	known := map[string]*drawing{}
+	for _, p := range pieces {
+		members, key := membersOf(st, p), fmt.Sprint(p.Kind, p.Chain)
+		for _, m := range members {
+			key, worst = key+fmt.Sprint(m.Store, m.State, m.Verified.IsZero()), max(worst, m.Level)
+		}
+		if known[key] == nil {
+			known[key] = &drawing{Piece: p, Members: members}
+			out = append(out, known[key])
+		}
+		known[key].Count++
+		known[key].Bytes += p.Size
+	}
+	return out, worst
+}
+
+func showCopies(r request) error { return renderCopies(r, false) }
+
+func verifyCopies(r request) error { return renderCopies(r, true) }
+
+func renderCopies(r request, verify bool) (err error) {
+	in := admin.ObjectRequest{Bucket: r.FormValue("bucket"), Key: r.FormValue("key"), VersionID: r.FormValue("version"), Verify: verify}
+	if in.Offset, err = strconv.ParseInt(cmp.Or(r.FormValue("offset"), "0"), 10, 64); err != nil {
+		return web.Errorf(http.StatusBadRequest, "The offset must be a number of bytes.")
+	}
+	data := fields{"Request": in}
+	if in.Bucket == "" && in.Key == "" {
+		return r.render("copies", data)
+	}
+	object, err := r.admin.Object(r.Context(), in)
+	if err != nil && verify {
+		return err
+	}
+	data["Object"], data["Error"] = object, err
+	data["Drawings"], data["Level"] = drawingsOf(r.status, object.Pieces)
+	return r.render("copies", data)
+}

@@ -1,0 +1,141 @@
+package cluster
+
+import (
+	"cmp"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+
+	"catena/cmd/internal/admin"
+	"catena/cmd/internal/console/web"
+	"catena/cmd/internal/status"
+)
+
+// disk is a store as the pages draw it.
+type disk struct {
+	admin.Store
+	Name, Condition string
+	Level           status.Level
+	// Fill is the used part of the space that the store can have, in percent.
+	Fill int
+}
+
+func diskOf(st admin.Status, s admin.Store) disk {
+	s.Host = cmp.Or(s.Host, st.Host)
+	d := disk{Store: s, Name: cmp.Or(s.Path, "store "+s.ID[:8]), Condition: status.StateText(s), Level: status.StoreLevel(s)}
+	if sp := s.Space; sp != nil {
+		d.Fill = percent(sp.Used, sp.Used+sp.Free)
+		if sp.NearlyFull && d.Condition == "live" {
+			d.Condition = "nearly full"
+		}
+	}
+	return d
+}
+
+// Tenths returns the fill for the smallest drawing.
+func (d disk) Tenths() int { return (d.Fill + 5) / 10 }
+
+// findDisk returns the disk of the store with an id.
+func findDisk(st admin.Status, id string) (disk, error) {
+	if i := slices.IndexFunc(st.Stores, func(s admin.Store) bool { return s.ID == id }); i >= 0 {
+		return diskOf(st, st.Stores[i]), nil
+	}
+	return disk{}, web.Errorf(http.StatusNotFound, "The cluster has no store %.40q.", id)
+}
+
+// host has no nodes if the server has no network.
+type host struct {
+	Name, Place string
+	Nodes       []admin.Node
+	Disks       []disk
+	// Level and Condition are those of its worst part.
+	Level     status.Level
+	Condition string
+}
+
+// Space returns the total of the disks.
+func (h *host) Space() admin.TotalSpace {
+	var stores []admin.Store
+	for _, d := range h.Disks {
+		stores = append(stores, d.Store)
+	}
+	return admin.Total(stores)
+}
+
+func (h *host) note(level status.Level, condition string) {
+	if level > h.Level {
+		h.Level = level
+		h.Condition, _, _ = strings.Cut(condition, ":")
+	}
+}
+
+// hostsOf returns all hosts, the worst first. It omits the replaced stores that no chain needs.
+func hostsOf(st admin.Status) []*host {
+	hosts := map[string]*host{}
+	named := func(name string) *host {
+		if hosts[name] == nil {
+			hosts[name] = &host{Name: name}
+		}
+		return hosts[name]
+	}
+	for _, n := range st.Nodes {
+		h := named(n.Host)
+		h.Nodes = append(h.Nodes, n)
+		h.note(status.NodeLevel(n), status.NodeState(n))
+	}
+	for _, s := range st.Stores {
+		if s.State == "replaced" && s.OnlyCopy == 0 {
+			continue
+		}
+		d := diskOf(st, s)
+		h := named(d.Host)
+		h.Disks, h.Place = append(h.Disks, d), strings.Trim(s.Zone+" · "+s.Rack, " ·")
+		h.note(d.Level, "disk "+d.Condition)
+	}
+	for _, h := range hosts {
+		slices.SortStableFunc(h.Disks, func(a, b disk) int { return compareNames(a.Name, b.Name) })
+	}
+	return slices.SortedFunc(maps.Values(hosts), func(a, b *host) int {
+		return cmp.Or(cmp.Compare(b.Level, a.Level), compareNames(a.Place, b.Place), compareNames(a.Name, b.Name))
+	})
+}
+
+// compareNames puts d2 before d10.
+func compareNames(a, b string) int {
+	const digits = "0123456789"
+	return cmp.Or(cmp.Compare(strings.TrimRight(a, digits), strings.TrimRight(b, digits)), cmp.Compare(len(a), len(b)), cmp.Compare(a, b))
+}
+
+func showHost(r request) error {
+	for _, h := range hostsOf(r.status) {
+		if h.Name != r.FormValue("host") {
+			continue
+		}
+		advice := map[string]string{}
+		for _, n := range h.Nodes {
+			if n.Drained {
+				advice[n.ID] = "is drained: " + status.SwitchOffAdvice(r.status, n)
+			} else if n.Intent != "" {
+				advice[n.ID] = status.NodeNeededFor(r.status, n)
+			}
+		}
+		return r.render("host", fields{"Host": h, "Advice": advice})
+	}
+	return web.Errorf(http.StatusNotFound, "The cluster has no host %.100q.", r.FormValue("host"))
+}
+
+func showDisk(r request) error {
+	d, err := findDisk(r.status, r.FormValue("store"))
+	if err != nil {
+		return err
+	}
+	stores := []admin.Store{d.Store}
+	data := fields{"Disk": d, "Problems": status.Advice(stores), "HasVoter": status.HasVoter(r.status, d.Store), "Scrub": scrubOf(stores)}
+	if d.Drained && !d.Removed {
+		data["Drain"] = "this store " + status.DrainedText(r.status, d.Store)
+	} else if why := status.StoreNeededFor(r.status, d.Store); d.Intent != "" && why != "" {
+		data["Drain"] = "keep this disk in place: it " + why
+	}
+	return r.render("disk", data)
+}

@@ -1,0 +1,44 @@
+package cluster
+
+import (
+	"crypto/rand"
+	"slices"
+	"strings"
+
+	"catena/cmd/internal/activity"
+	"catena/cmd/internal/console/web"
+	"catena/s3api/access"
+)
+
+// traceRows is the number of requests that the page shows.
+const traceRows = 200
+
+func filterOf(r *web.Request) activity.Filter {
+	field := func(name string) string { return strings.TrimSpace(r.FormValue(name)) }
+	return activity.Filter{Bucket: field("bucket"), User: field("user"), Status: field("status")}
+}
+
+func showTrace(r *web.Request) error {
+	if err := authorize(r, access.TraceRequests); err != nil {
+		return err
+	}
+	return r.Render("trace", fields{"Filter": filterOf(r), "Error": filterOf(r).Validate(), "ID": rand.Text(), "Rows": traceRows})
+}
+
+// pollTrace responds with the requests since the page's last poll, the newest first.
+func (p Pages) pollTrace(r *web.Request) error {
+	if err := authorize(r, access.TraceRequests); err != nil {
+		return err
+	}
+	got, err := p.client(r).Trace(r.Context(), activity.Poll{ID: r.FormValue("id"), Filter: filterOf(r), Limit: traceRows})
+	if err != nil {
+		return err
+	}
+	if got.Began {
+		p.audit(r, access.TraceRequests, nil)
+	}
+	surplus := max(len(got.Requests)-traceRows, 0)
+	got.Requests, got.Skipped = got.Requests[surplus:], got.Skipped+surplus
+	slices.Reverse(got.Requests)
+	return r.RenderPart("trace", "batch", got)
+}
