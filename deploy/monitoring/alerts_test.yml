@@ -1,0 +1,182 @@
+rule_files: [alerts.yml]
+evaluation_interval: 1m
+tests:
+  - name: every alert fires for the bad cluster, and none for the good one
+    interval: 1m
+    input_series:
+      - {series: 'up{job="catena-good"}', values: 1+0x130}
+      - {series: 'up{job="catena-bad"}', values: 1+0x130}
+      - {series: 'up{job="catena-bad", instance="h2"}', values: 0+0x130}
+      - {series: 'catena_s3_requests_total{job="catena-good", code="InternalError"}', values: 0+0x126 1+0x4}
+      - {series: 'catena_s3_requests_total{job="catena-bad", code="InternalError"}', values: 0+1x130}
+      - {series: 'catena_s3_aborted_responses_total{job="catena-good", reason="server"}', values: 1+0x130}
+      - {series: 'catena_s3_aborted_responses_total{job="catena-bad", reason="server"}', values: _x125 1+0x5}
+      - {series: 'catena_master_chains_unwritable{job="catena-good"}', values: 0+0x130}
+      - {series: 'catena_master_chains_unwritable{job="catena-bad"}', values: 1+0x130}
+      - {series: 'catena_node_disks_awaited{job="catena-good"}', values: 0+0x130}
+      - {series: 'catena_node_disks_awaited{job="catena-bad"}', values: 1+0x130}
+      - {series: 'catena_master_tablets_splitting{job="catena-good"}', values: 1+0x130}
+      - {series: 'catena_master_tablets_splitting{job="catena-bad"}', values: 1+0x130}
+      - {series: 'catena_master_tablets{job="catena-good"}', values: 10+1x130}
+      - {series: 'catena_master_tablets{job="catena-bad"}', values: 950+0x130}
+      - {series: 'catena_s3_identities_age_seconds{job="catena-good"}', values: 2+0x130}
+      - {series: 'catena_s3_identities_age_seconds{job="catena-bad"}', values: 31+0x130}
+      - {series: 'catena_s3_overload_total{job="catena-good"}', values: 0+30x130}
+      - {series: 'catena_s3_overload_total{job="catena-bad"}', values: 0+90x130}
+      - {series: 'catena_store_failed{job="catena-good"}', values: 0+0x130}
+      - {series: 'catena_store_failed{job="catena-bad"}', values: 1+0x130}
+      - {series: 'catena_master_factor{job="catena-good"}', values: 3+0x130}
+      - {series: 'catena_master_factor{job="catena-bad"}', values: 1+0x130}
+      - {series: 'catena_store_backlog_misses_total{job="catena-good"}', values: 5+0x130}
+      - {series: 'catena_store_backlog_misses_total{job="catena-bad"}', values: 5+1x130}
+      - {series: 'catena_master_chains_below_factor{job="catena-good"}', values: 0+0x130}
+      - {series: 'catena_master_chains_below_factor{job="catena-bad"}', values: 1+0x130}
+      - {series: 'catena_master_voters_missing{job="catena-good"}', values: 0+0x130}
+      - {series: 'catena_master_voters_missing{job="catena-bad"}', values: 1+0x130}
+      - {series: 'catena_master_voters_sharing_disk{job="catena-good"}', values: 0+0x130}
+      - {series: 'catena_master_voters_sharing_disk{job="catena-bad"}', values: 1+0x130}
+      - {series: 'catena_master_groups_degraded{job="catena-good"}', values: 0+0x130}
+      - {series: 'catena_master_groups_degraded{job="catena-bad"}', values: 1+0x130}
+      - {series: 'catena_master_groups_unreadable{job="catena-good"}', values: 0+0x130}
+      - {series: 'catena_master_groups_unreadable{job="catena-bad"}', values: 1+0x130}
+      - {series: 'catena_master_groups_crowded{job="catena-good"}', values: 0+0x130}
+      - {series: 'catena_master_groups_crowded{job="catena-bad"}', values: 1+0x130}
+      - {series: 'catena_store_slow{job="catena-good"}', values: 0+0x130}
+      - {series: 'catena_store_slow{job="catena-bad"}', values: 1+0x130}
+      - {series: 'catena_store_failing{job="catena-good"}', values: 0+0x130}
+      - {series: 'catena_store_failing{job="catena-bad"}', values: 1+0x130}
+      - {series: 'catena_store_damaged_reads_total{job="catena-good"}', values: 5+0x130}
+      - {series: 'catena_store_damaged_reads_total{job="catena-bad"}', values: 5+1x130}
+      - {series: 'catena_store_damaged_chunks{job="catena-good"}', values: 0+0x130}
+      - {series: 'catena_store_damaged_chunks{job="catena-bad"}', values: 1+0x130}
+      - {series: 'catena_s3_missing_data_reads_total{job="catena-good"}', values: 5+0x130}
+      - {series: 'catena_s3_missing_data_reads_total{job="catena-bad"}', values: 5+1x130}
+      - {series: 'catena_store_scrub_problems{job="catena-good"}', values: 0+0x130}
+      - {series: 'catena_store_scrub_problems{job="catena-bad"}', values: 1+0x130}
+      - {series: 'catena_node_malformed_rows{job="catena-good"}', values: 0+0x130}
+      - {series: 'catena_node_malformed_rows{job="catena-bad"}', values: 1+0x130}
+      - {series: 'catena_s3_identities_damaged{job="catena-good"}', values: 0+0x130}
+      - {series: 'catena_s3_identities_damaged{job="catena-bad"}', values: 1+0x130}
+      - {series: 'catena_store_free_bytes{job="catena-good"}', values: 11+0x130}
+      - {series: 'catena_store_free_bytes{job="catena-bad"}', values: 9+0x130}
+      - {series: 'catena_store_capacity_bytes{job="catena-good"}', values: 100+0x130}
+      - {series: 'catena_store_capacity_bytes{job="catena-bad"}', values: 100+0x130}
+      - {series: 'catena_master_chains_full{job="catena-good"}', values: 0+0x130}
+      - {series: 'catena_master_chains_full{job="catena-bad"}', values: 1+0x130}
+      - {series: 'catena_node_master_disk_full{job="catena-good"}', values: 0+0x130}
+      - {series: 'catena_node_master_disk_full{job="catena-bad"}', values: 1+0x130}
+      - {series: 'catena_s3_requests_total{job="catena-good", code="QuotaExceeded"}', values: 1+0x130}
+      - {series: 'catena_s3_requests_total{job="catena-bad", code="QuotaExceeded"}', values: 0+1x130}
+      - {series: 'catena_store_expiry_backlog_age_seconds{job="catena-good"}', values: 80000+0x130}
+      - {series: 'catena_store_expiry_backlog_age_seconds{job="catena-bad"}', values: 90000+0x130}
+      - {series: 'catena_store_expiry_failures_total{job="catena-good"}', values: 5+0x130}
+      - {series: 'catena_store_expiry_failures_total{job="catena-bad"}', values: 5+1x130}
+      - {series: 'catena_master_tablets_limit{job="catena-good"}', values: 1000+0x130}
+      - {series: 'catena_master_tablets_limit{job="catena-bad"}', values: 1000+0x130}
+      - {series: 'catena_node_tls_certificate_expiry_timestamp_seconds{job="catena-good"}', values: 700000+0x130}
+      - {series: 'catena_node_tls_certificate_expiry_timestamp_seconds{job="catena-bad"}', values: 600000+0x130}
+      - {series: 'catena_s3_audit_failing{job="catena-good"}', values: 0+0x130}
+      - {series: 'catena_s3_audit_failing{job="catena-bad"}', values: 0+0x130}
+      - {series: 'catena_s3_audit_lost_entries_total{job="catena-good"}', values: 5+0x130}
+      - {series: 'catena_s3_audit_lost_entries_total{job="catena-bad"}', values: 5+1x130}
+      - {series: 'catena_s3_provision_incomplete{job="catena-good"}', values: 0+0x130}
+      - {series: 'catena_s3_provision_incomplete{job="catena-bad"}', values: 1+0x130}
+      - {series: 'catena_node_file_descriptor_waits_total{job="catena-good"}', values: 5+0x130}
+      - {series: 'catena_node_file_descriptor_waits_total{job="catena-bad"}', values: 5+1x130}
+      - {series: 'catena_node_log_lines_dropped_total{job="catena-good"}', values: 5+0x130}
+      - {series: 'catena_node_log_lines_dropped_total{job="catena-bad"}', values: 5+1x130}
+      - {series: 'catena_master_leader{job="catena-good"}', values: 1+0x130}
+      - {series: 'catena_master_leader{job="catena-bad"}', values: 0+0x130}
+      - {series: 'catena_master_nodes_absent{job="catena-good"}', values: 0+0x130}
+      - {series: 'catena_master_nodes_absent{job="catena-bad"}', values: 1+0x130}
+      - {series: 'catena_master_chains_sharing_host{job="catena-good"}', values: 0+0x130}
+      - {series: 'catena_master_chains_sharing_host{job="catena-bad"}', values: 1+0x130}
+      - {series: 'catena_master_storage_hosts{job="catena-good"}', values: 3+0x130}
+      - {series: 'catena_master_storage_hosts{job="catena-bad"}', values: 0+0x130}
+      - {series: 'catena_node_transport_failures_total{job="catena-good", reason="dial"}', values: 0+0x126 1+0x4}
+      - {series: 'catena_node_transport_failures_total{job="catena-bad", reason="dial"}', values: 0+1x130}
+      - {series: 'catena_node_transport_dropped_total{job="catena-good", reason="queue_full"}', values: 5+0x130}
+      - {series: 'catena_node_transport_dropped_total{job="catena-bad", reason="queue_full"}', values: 5+1x130}
+      - {series: 'catena_node_certificate_expiry_timestamp_seconds{job="catena-good"}', values: 2700000+0x130}
+      - {series: 'catena_node_certificate_expiry_timestamp_seconds{job="catena-bad"}', values: 2500000+0x130}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 130m
+        exp_samples:
+          - {labels: '{alertname="CatenaDown", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaRequestsFail", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaDownloadsAborted", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaChainsUnwritable", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaDisksHang", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaSplitStalled", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaIdentitiesStale", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaOverloaded", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaDiskFailed", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaSingleCopy", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaBacklogMissed", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaBelowFactor", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaVotersMissing", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaVotersShareDisk", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaGroupsDegraded", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaGroupsUnreadable", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaGroupsCrowded", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaDiskSlow", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaDiskDamagesData", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaDamagedReads", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaDamageNotRepaired", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaDataMissing", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaScrubProblems", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaMalformedRows", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaIdentitiesDamaged", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaDiskNearlyFull", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaChainsFull", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaMasterDiskFull", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaQuotaExceeded", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaExpiryLate", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaExpiryFails", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaTabletsNearLimit", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaTLSCertificateExpires", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaAuditLogFails", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaProvisioningIncomplete", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaFileDescriptorsLow", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaLogLinesDropped", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaNoLeader", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaNodesAbsent", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaChainsShareHost", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaTooFewHosts", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaPeerUnreachable", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaLinkSlow", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaNodeCertificateExpires", job="catena-bad"}', value: 1}
+
+  - name: a single server with three disks is quiet, also during a short repair
+    interval: 1m
+    input_series:
+      - {series: 'up{job="catena-good"}', values: 1+0x30}
+      - {series: 'catena_master_leader{job="catena-good"}', values: 1+0x30}
+      - {series: 'catena_master_factor{job="catena-good"}', values: 3+0x30}
+      - {series: 'catena_master_storage_hosts{job="catena-good"}', values: 1+0x30}
+      - {series: 'catena_master_chains_below_factor{job="catena-good"}', values: 0+0x19 8+0x10}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples: []
+
+  - name: an alert names its disk, and a missing job is noticed
+    interval: 1m
+    input_series:
+      - {series: 'catena_store_failed{instance="h1:9001", store="01ab0000"}', values: 0 1 1}
+    alert_rule_test:
+      - alertname: CatenaDiskFailed
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: "h1:9001", store: 01ab0000}
+            exp_annotations:
+              summary: Store 01ab0000 on h1:9001 has failed.
+              runbook_url: docs/runbook.md#copies-or-masters-are-missing
+      - alertname: CatenaDown
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations:
+              summary: Prometheus cannot scrape any node.
+              runbook_url: docs/runbook.md#requests-fail
