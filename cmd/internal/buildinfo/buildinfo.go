@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"runtime"
 	"runtime/debug"
+	"strings"
 )
 
 // Build describes a binary.
@@ -17,9 +18,16 @@ type Build struct {
 	Platform string `json:"platform"`
 }
 
+// deploy/package sets these with the linker. Other builds use what the go command records.
+var version, commit string
+
+// Get describes the running binary.
 func Get() Build {
 	b := Build{Version: "unreleased", Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
-	if info, ok := debug.ReadBuildInfo(); ok {
+	if version != "" {
+		b.Version = version
+		b.Commit, b.Modified = strings.CutSuffix(commit, "+dirty")
+	} else if info, ok := debug.ReadBuildInfo(); ok {
 		if v := info.Main.Version; v != "" && v != "(devel)" {
 			b.Version = v
 		}
@@ -38,9 +46,9 @@ func Get() Build {
 // Line returns the module version, the commit and the toolchain of this build.
 func Line() string {
 	b := Get()
-	commit := cmp.Or(b.Commit, "unknown commit")
+	source := cmp.Or(b.Commit, "unknown commit")
 	if b.Modified {
-		commit += " (modified)"
+		source += " (modified)"
 	}
-	return fmt.Sprintf("catena %s, %s, %s %s", b.Version, commit, b.Go, b.Platform)
+	return fmt.Sprintf("catena %s, %s, %s %s", b.Version, source, b.Go, b.Platform)
 }

@@ -45,7 +45,7 @@ var storeLayers = map[string][]string{
 }
 
 // topLevel lists the files and folders that the module's root may have.
-var topLevel = []string{".ci", "CONTRIBUTING.md", "LICENSE", "README.md", "bench", "chain", "cmd", "deploy", "docs", "go.mod", "go.sum", "master", "objectd", "s3api"}
+var topLevel = []string{".ci", "CONTRIBUTING.md", "LICENSE", "README.md", "bench", "chain", "cmd", "deploy", "dist", "docs", "go.mod", "go.sum", "master", "objectd", "s3api"}
 
 // imports returns the imports of each package folder, without those of its tests.
 func imports(t *testing.T) map[string][]string {

@@ -59,7 +59,7 @@ func brokenLinks(t *testing.T, tree fs.FS) (problems []string) {
 		if d.IsDir() {
 			// A server may run in the tree. Its files are large, and may vanish.
 			identity, err := fs.Stat(tree, path.Join(file, "identity"))
-			if err == nil && !identity.IsDir() || d.Name() == ".git" || d.Name() == "testdata" {
+			if err == nil && !identity.IsDir() || d.Name() == ".git" || d.Name() == "testdata" || file == "dist" {
 				return fs.SkipDir
 			}
 			return nil

@@ -1,0 +1,15 @@
+# The settings of catena.service. `man catena-server` explains them all.
+
+# One directory keeps one copy. For three copies, name three disks before the first start:
+#   dirs: [/data/disk1, /data/disk2, /data/disk3]
+# They must belong to the user catena. Give each these options in /etc/fstab:
+#   nofail,x-systemd.before=catena.service
+dirs: [/var/lib/catena/data]
+
+# Without these, only programs on this machine can connect.
+# s3: ":9000"
+# tls-cert: /etc/catena/s3.crt
+# tls-key: /etc/catena/s3.key
+
+# Buckets, users and keys to create at each start. See `man catena-apply`.
+# provision: /etc/catena/provision.yaml
