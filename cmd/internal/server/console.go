@@ -17,13 +17,12 @@ import (
 // consoleAreas returns the parts of the console, in the order of its navigation.
 func (g *gateway) consoleAreas() []web.Area {
 	return []web.Area{
-		cluster.Pages{API: g.srv.Console.admin, History: g.srv.API.History, Audit: g.audit}.Area(),
+		cluster.Pages{API: g.srv.Admin, History: g.srv.API.History, Audit: g.audit}.Area(),
 	}
 }
 
 // consoleHandler serves the console once the gateway has started. Its listeners start earlier.
 type consoleHandler struct {
-	admin   *admin.API
 	started atomic.Pointer[web.Console]
 }
 
@@ -39,11 +38,11 @@ func (h *consoleHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // addConsole sets cfg.Console, and adds the console's own listener if there is one. It returns the handler for the admin
 // listener, or nil without a console.
-func addConsole(cfg *serverConfig, api http.Handler) http.Handler {
+func addConsole(cfg *serverConfig) http.Handler {
 	if !cfg.Config.Console || !cfg.Config.Roles.HasAny(chain.RoleGateway) {
 		return nil
 	}
-	cfg.Console = &consoleHandler{admin: api.(*admin.API)} // a gateway has the keys
+	cfg.Console = &consoleHandler{}
 	if addr := cfg.Config.ConsoleAddress; addr != "" {
 		s := admin.NewConsole(admin.Config{Addr: addr, TLS: cfg.TLS, Log: cfg.Log, Console: cfg.Console})
 		cfg.Group.Add(lifecycle.Part{Name: "console", Start: func(context.Context) error { return s.Start(cfg.Group.Fail) }, Stop: s.Stop})

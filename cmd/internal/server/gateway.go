@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"time"
 
 	"catena/cmd/internal/keys"
 	"catena/cmd/internal/lifecycle"
@@ -14,7 +13,6 @@ import (
 	"catena/s3api/access"
 	"catena/s3api/audit"
 	"catena/s3api/edge"
-	"catena/s3api/objects"
 	"catena/s3api/sigv4"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -24,11 +22,12 @@ import (
 
 // gateway serves S3.
 type gateway struct {
-	srv           *server
-	http          *edge.Server
-	lns           []net.Listener
-	audit         *audit.Log
-	stopDirectory func()
+	srv   *server
+	http  *edge.Server
+	lns   []net.Listener
+	audit *audit.Log
+
+	stopDirectory, stopProvisioning func()
 }
 
 func (srv *server) addGateway() {
@@ -67,10 +66,10 @@ func (g *gateway) start(ctx context.Context) error {
 	if err := g.startConsole(); err != nil {
 		return err
 	}
-	return g.listen(ctx)
+	return g.listen()
 }
 
-func (g *gateway) listen(ctx context.Context) error {
+func (g *gateway) listen() error {
 	for _, addr := range g.srv.Config.S3 {
 		ln, err := listenS3(addr)
 		if err != nil {
@@ -79,13 +78,10 @@ func (g *gateway) listen(ctx context.Context) error {
 		}
 		g.lns = append(g.lns, ln)
 	}
+	g.stopProvisioning = g.startProvisioning()
 	for _, ln := range g.lns {
 		g.serve(ln)
 	}
-	go func() {
-		g.makeBuckets(context.WithoutCancel(ctx))
-		g.srv.gatewayStarting.Store(false)
-	}()
 	return nil
 }
 
@@ -140,6 +136,7 @@ func (g *gateway) close() {
 // stop waits for the requests in progress.
 func (g *gateway) stop(ctx context.Context) error {
 	defer g.stopDirectory()
+	g.stopProvisioning()
 	return errors.Join(g.http.Shutdown(ctx), g.audit.Close(ctx))
 }
 
@@ -161,37 +158,6 @@ func (g *gateway) availability(forWrites bool) func(context.Context) error {
 		}
 		return g.srv.Available(ctx, forWrites)
 	}
-}
-
-// makeBuckets creates the buckets of the setting "buckets". It only logs a name that another account has taken, because a tenant
-// must not be able to prevent the start.
-func (g *gateway) makeBuckets(ctx context.Context) {
-	for _, name := range g.srv.Config.Buckets {
-		b, err := g.ensureBucket(ctx, name)
-		switch {
-		case err != nil:
-			g.srv.Log.Error("cannot create bucket from settings", "bucket", name, "err", err)
-		case b.Owner != g.srv.Keys.FirstAccount():
-			g.srv.Log.Error("bucket from settings belongs to another account, which can receive its uploads; use another name",
-				"bucket", name, "account", g.srv.Access.Load().AccountName(b.Owner))
-		}
-	}
-}
-
-// ensureBucket returns a bucket, and creates it for the first account if it is missing.
-func (g *gateway) ensureBucket(ctx context.Context, name string) (objects.Bucket, error) {
-	if b, err := g.srv.Backend.Bucket(ctx, name); err == nil {
-		return b, nil // CreateBucket would wait if the system tablet accepts no writes
-	}
-	b, err := g.srv.Backend.CreateBucket(ctx, objects.Bucket{Name: name, Owner: g.srv.Keys.FirstAccount(), Created: time.Now()})
-	if objects.KindOf(err) == objects.KindBucketExists {
-		return g.srv.Backend.Bucket(ctx, name)
-	}
-	if err != nil {
-		return b, err
-	}
-	g.srv.Log.Info("bucket created", "bucket", name)
-	return b, g.srv.Access.Load().Authorizer.InitBucket(ctx, name, access.Settings{Ownership: access.Ownership(g.srv.Config.ObjectOwnership)})
 }
 
 // NewRootCredential returns a store with only the root pair of the first account.

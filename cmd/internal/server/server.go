@@ -30,6 +30,7 @@ import (
 	"catena/cmd/internal/network"
 	"catena/cmd/internal/operator"
 	"catena/cmd/internal/phrase"
+	"catena/cmd/internal/provision"
 	"catena/cmd/internal/tlsconf"
 )
 
@@ -55,6 +56,10 @@ type serverConfig struct {
 	API *operator.Operator
 	// Console is nil if the process serves none.
 	Console *consoleHandler
+	// Admin has the handlers of the admin API, or is nil on a node without the keys.
+	Admin *admin.API
+	// Provision is what the gateway creates at its start.
+	Provision provision.File
 	// Readiness answers /readyz and the health paths of the gateway.
 	Readiness *readiness
 	// Shutdown stops the server like a signal, and records the reason.
@@ -82,7 +87,8 @@ func Run(ctx context.Context, p Process, l config.Loaded, overrides identity.Ove
 	for _, w := range l.Warnings {
 		log.Warn(w)
 	}
-	if err := errors.Join(checkAddresses(l.Config), checkFiles(l.Config)); err != nil {
+	declared, err := readProvision(l.Config)
+	if err := errors.Join(checkAddresses(l.Config), checkFiles(l.Config), err); err != nil {
 		return err
 	}
 	if _, err := divideFiles(l.Config, len(l.Dirs)); err != nil { // before any directory is created
@@ -93,7 +99,7 @@ func Run(ctx context.Context, p Process, l config.Loaded, overrides identity.Ove
 	}
 	var set *identity.Set
 	var k keys.Decision
-	err := untilSignal(signals, func() (err error) { set, k, err = OpenDirs(log, l.Config, overrides, p.Probe); return err })
+	err = untilSignal(signals, func() (err error) { set, k, err = OpenDirs(log, l.Config, overrides, p.Probe); return err })
 	if errors.Is(err, errSignal) {
 		log.Info("stopped before the directories were open")
 		return nil
@@ -114,7 +120,7 @@ func Run(ctx context.Context, p Process, l config.Loaded, overrides identity.Ove
 	defer shutdown(nil)
 	err = addParts(serverConfig{
 		Config: l.Config, StoreFiles: files.storeFiles, Identity: set, Keys: k.Keys, Log: log, LogQueue: p.LogQueue, Group: group,
-		API: &operator.Operator{}, Readiness: ready, Shutdown: shutdown,
+		API: &operator.Operator{}, Provision: declared, Readiness: ready, Shutdown: shutdown,
 	}, p.Metrics)
 	if err != nil {
 		return err
@@ -167,6 +173,7 @@ func addParts(cfg serverConfig, reg *prometheus.Registry) error {
 	reg.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	cfg.Metrics, cfg.SelfSigned = reg, &atomic.Pointer[tlsconf.Made]{}
 	cfg.LogQueue.Register(reg)
+	reg.MustRegister(cfg.API.BelowFactorCollector())
 	raiseMaxProcs(cfg.Config.Roles)
 	raiseTimerSlack()
 	addMemoryLimit(cfg.Group, cfg.Config)
@@ -179,7 +186,8 @@ func addParts(cfg serverConfig, reg *prometheus.Registry) error {
 	if err != nil {
 		return err
 	}
-	console := addConsole(&cfg, api)
+	cfg.Admin, _ = api.(*admin.API)
+	console := addConsole(&cfg)
 	err = addAdmin(cfg.Group, admin.Config{
 		Addr: cfg.Config.Admin, TLS: cfg.TLS, Log: cfg.Log, Metrics: reg, Ready: cfg.Readiness.ask, API: operator.WithCensus(api, cfg.API), Console: console,
 	})

@@ -1,0 +1,108 @@
+package buckets
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"catena/cmd/internal/admin"
+	"catena/cmd/internal/anonymous"
+	"catena/cmd/internal/cli"
+	"catena/cmd/internal/phrase"
+	"catena/cmd/internal/provision"
+	"catena/cmd/internal/provision/bucketspec"
+)
+
+func createCommand(env cli.Env) *cobra.Command {
+	c := &cobra.Command{
+		Use: "create NAME", Short: "Create a bucket", Args: cli.WantArgs(1, 1),
+		Long: "Create a bucket. If it exists, the command fails and leaves it as it is. `catena apply` can be repeated, and has more settings.",
+	}
+	public := c.Flags().Bool("public", false, "let anybody download objects, but not list them")
+	versioned := c.Flags().Bool("versioned", false, "keep replaced and deleted objects")
+	quota := c.Flags().String("quota", "", "the most space that the bucket may take, a `size` like 50GiB")
+	return changeCommand(env, c, func(ctx context.Context, a provision.Applier, args []string) (err error) {
+		b := bucketspec.Spec{Name: args[0], Versioned: versioned}
+		if *public {
+			b.Public = anonymous.Read
+		}
+		if c.Flags().Changed("quota") {
+			if b.Quota, err = bucketspec.ParseQuota(*quota); err != nil {
+				return cli.Usage(fmt.Errorf("--quota: %w", err))
+			}
+		}
+		return applyBucket(ctx, a, b, false)
+	})
+}
+
+func publishCommand(env cli.Env) *cobra.Command {
+	c := &cobra.Command{
+		Use: "publish NAME", Short: "Let anybody download the objects of a bucket", Args: cli.WantArgs(1, 1),
+		Long: "Open a bucket to clients without a key. The other statements of its policy stay.\n\n" +
+			"The level read allows downloads, but no listing. The others are those of `mc anonymous`: download also allows listing,\n" +
+			"upload allows uploading and deleting, and public allows all of that.",
+	}
+	name := c.Flags().String("level", string(anonymous.Read), "the `level`: read, download, upload or public")
+	return changeCommand(env, c, func(ctx context.Context, a provision.Applier, args []string) error {
+		level, err := anonymous.Parse(*name)
+		if err != nil {
+			return cli.Usage(err)
+		}
+		return applyBucket(ctx, a, bucketspec.Spec{Name: args[0], Public: level}, true)
+	})
+}
+
+func unpublishCommand(env cli.Env) *cobra.Command {
+	return changeCommand(env, &cobra.Command{
+		Use: "unpublish NAME", Short: "Make a published bucket private again", Args: cli.WantArgs(1, 1),
+		Long: "Undo `catena bucket publish`. The command warns if other statements of the policy, or the bucket's ACL, still give public access.\n" +
+			"It does not look at the ACLs of objects.",
+	}, func(ctx context.Context, a provision.Applier, args []string) error {
+		return applyBucket(ctx, a, bucketspec.Spec{Name: args[0], Public: anonymous.None}, true)
+	})
+}
+
+func applyBucket(ctx context.Context, a provision.Applier, b bucketspec.Spec, exists bool) error {
+	if err := b.Validate(); err != nil {
+		return cli.Usage(err)
+	}
+	return a.Bucket(ctx, b, &exists)
+}
+
+func listCommand(env cli.Env) *cobra.Command {
+	c := &cobra.Command{
+		Use: "list", Short: "List the buckets of all accounts", Args: cli.NoArgs,
+		Long: "List all buckets. PUBLIC has the level of `catena bucket publish`, or custom for other public access. `catena du` shows sizes." + cli.AdminHelp,
+	}
+	flags, out := cli.AddAdminFlags(c, env), cli.AddOutput(c, env)
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		all := admin.BucketList{Buckets: []admin.ListedBucket{}}
+		for {
+			err := flags.Call(c.Context(), func(ctx context.Context, cl admin.Client) error {
+				page, err := cl.ListBuckets(ctx, admin.ListBucketsRequest{After: all.Next})
+				all.Buckets, all.Next = append(all.Buckets, page.Buckets...), page.Next
+				return err
+			})
+			if err != nil {
+				return err
+			}
+			if all.Next == "" {
+				return out.Print(all, bucketTable(all.Buckets))
+			}
+		}
+	}
+	return c
+}
+
+func bucketTable(all []admin.ListedBucket) string {
+	if len(all) == 0 {
+		return "no buckets\n"
+	}
+	rows := [][]string{{"BUCKET", "ACCOUNT", "CREATED", "VERSIONED", "PUBLIC"}}
+	for _, b := range all {
+		rows = append(rows, []string{b.Name, b.Account, b.Created.Format(time.RFC3339), map[bool]string{true: "yes", false: "no"}[b.Versioned], string(b.Public)})
+	}
+	return phrase.FormatTable("", rows)
+}

@@ -1,0 +1,86 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"sync/atomic"
+	"time"
+
+	"catena/chain"
+	"catena/cmd/internal/admin"
+	"catena/cmd/internal/config"
+	"catena/cmd/internal/provision"
+)
+
+const (
+	// provisionHold is how long the first connections wait for provisioning, because many clients do not ask for readiness.
+	provisionHold = 2 * time.Second
+	// provisionPatience is how long an unavailable cluster keeps the gateway from being ready, and the longest pause between attempts.
+	provisionPatience = 20 * time.Second
+)
+
+// readProvision returns what the settings "provision" and "buckets" declare.
+func readProvision(c config.Config) (f provision.File, err error) {
+	if c.Provision != "" && c.Roles.HasAny(chain.RoleGateway) {
+		if f, err = provision.Read(c.Provision, os.Environ()); err != nil {
+			return f, fmt.Errorf("provision: %w", err)
+		}
+	}
+	err = f.AddBuckets(c.Buckets)
+	return f, err
+}
+
+// startProvisioning applies the declarations in the background, and waits for that up to provisionHold.
+func (g *gateway) startProvisioning() (stop func()) {
+	log, client := g.srv.Log, g.srv.Admin.Direct(admin.Caller{})
+	applier := provision.Applier{
+		Call: func(ctx context.Context, request func(context.Context, admin.Client) error) error {
+			return request(ctx, client)
+		},
+		Changed: func(c provision.Change) { log.Info("provisioned", "kind", c.Kind, "name", c.Name, "action", c.Action) },
+		Warn:    func(message string) { log.Warn("provisioning needs attention", "reason", message) },
+	}
+	var isApplied atomic.Bool
+	g.srv.Metrics.MustRegister(flagGauge("catena_s3_provision_incomplete",
+		"1 until this gateway has applied all of the settings provision and buckets. The log has the reason.", func() bool { return !isApplied.Load() }))
+	ctx, cancel := context.WithCancel(context.Background())
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		apply := func() error { return applier.Apply(ctx, g.srv.Provision) }
+		isApplied.Store(keepApplying(ctx, log, apply, func() { g.srv.gatewayStarting.Store(false) }))
+	}()
+	select {
+	case <-done:
+	case <-time.After(provisionHold):
+	}
+	return func() { cancel(); <-done }
+}
+
+// keepApplying calls apply until the cluster has answered for every entry, and reports whether it has accepted them all.
+// A refusal is only logged, because a tenant who takes a name must not be able to prevent the start.
+func keepApplying(ctx context.Context, log *slog.Logger, apply func() error, ready func()) bool {
+	defer ready()
+	begin := time.Now()
+	for pause := 100 * time.Millisecond; ; pause = min(2*pause, provisionPatience) {
+		err := apply()
+		switch {
+		case err == nil || ctx.Err() != nil:
+			return err == nil
+		case !errors.Is(err, provision.ErrStopped):
+			log.Error("provisioning is incomplete", "err", err)
+			return false
+		case time.Since(begin) >= provisionPatience:
+			ready()
+		}
+		log.Warn("provisioning will be retried", "err", err)
+		select {
+		case <-ctx.Done():
+			return false
+		case <-time.After(pause):
+		}
+	}
+}
