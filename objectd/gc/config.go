@@ -71,7 +71,7 @@ type Config struct {
 	Every time.Duration
 	// OrphansEvery is the interval between orphan scans. The default is 6 h.
 	OrphansEvery time.Duration
-	// Parallel is the number of release rows that are handled concurrently. The default is 8.
+	// Parallel is the number of concurrent commands or removals for each tablet. The default of 96 leaves half of its window to clients.
 	Parallel int
 	// Now defaults to time.Now. Random is the source of operation ids and defaults to crypto/rand.
 	Now    func() time.Time
@@ -85,7 +85,7 @@ func (c Config) withDefaults() Config {
 	c.Grace = cmp.Or(c.Grace, 15*time.Minute)
 	c.Every = cmp.Or(c.Every, time.Minute)
 	c.OrphansEvery = cmp.Or(c.OrphansEvery, 6*time.Hour)
-	c.Parallel = cmp.Or(c.Parallel, 8)
+	c.Parallel = cmp.Or(c.Parallel, 96)
 	if c.NearlyFullChains == nil {
 		c.NearlyFullChains = func() map[chain.ChainID]bool { return nil }
 	}

@@ -30,32 +30,46 @@ func (w *Worker) RemoveEarlierOrphans(ctx context.Context) (removed int, err err
 	return w.scan(ctx, func(h *data.Header) bool { return h.Stamp < w.cfg.InUse.OldestStamp() }, w.askEarlier)
 }
 
-// isEarlierScanDue reports whether to run RemoveEarlierOrphans now. It runs on a nearly full disk, until it has succeeded once.
-func (w *Worker) isEarlierScanDue() bool {
-	return !w.scannedEarlier && w.nearlyFull() && w.cfg.Lister != nil && len(w.cfg.DataChains()) > 0 && !w.cfg.Now().Before(w.nextEarlierScan)
-}
-
-// scanEarlier runs RemoveEarlierOrphans if it is due. The backoff starts short, because chains may not serve yet.
-func (w *Worker) scanEarlier(ctx context.Context) {
-	if !w.isEarlierScanDue() {
-		return
-	}
-	w.scannedEarlier = w.runScan(ctx, w.RemoveEarlierOrphans)
-	w.earlierBackoff = min(max(2*w.earlierBackoff, fullCheckEvery), w.cfg.Every)
-	w.nextEarlierScan = w.cfg.Now().Add(w.earlierBackoff)
-}
-
-// interruptScan does the work that must not wait for the end of a long scan.
-func (w *Worker) interruptScan(ctx context.Context) {
-	select {
-	case <-w.room.requested:
-		defer close(w.room.begin())
-		w.runPass(ctx, w.passForRoom)
-	default:
-		if w.nearlyFull() {
-			w.runPass(ctx, w.Pass)
+func (w *Worker) scanPeriodically(ctx context.Context) {
+	for ticks := time.Tick(w.cfg.OrphansEvery); ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticks:
+			w.runScan(ctx, w.RemoveOrphans)
 		}
 	}
+}
+
+// earlierScan schedules RemoveEarlierOrphans. Only the goroutine of Run changes it.
+type earlierScan struct {
+	// hasBegun is set while a scan runs, and after one has succeeded.
+	hasBegun bool
+	// ended receives whether a scan has succeeded.
+	ended chan bool
+	// next is the earliest time of the next attempt, and backoff the last pause before one.
+	next    time.Time
+	backoff time.Duration
+}
+
+// isEarlierScanDue reports whether to run RemoveEarlierOrphans now. It runs on a nearly full disk, until it has succeeded once.
+func (w *Worker) isEarlierScanDue() bool {
+	return !w.earlier.hasBegun && w.nearlyFull() && w.cfg.Lister != nil && len(w.cfg.DataChains()) > 0 && !w.cfg.Now().Before(w.earlier.next)
+}
+
+// scanEarlier starts RemoveEarlierOrphans if it is due.
+func (w *Worker) scanEarlier(ctx context.Context) {
+	if w.isEarlierScanDue() {
+		w.earlier.hasBegun = true
+		w.scans.Go(func() { w.earlier.ended <- w.runScan(ctx, w.RemoveEarlierOrphans) })
+	}
+}
+
+// endEarlierScan records the result of a scan. The backoff starts short, because chains may not serve yet.
+func (w *Worker) endEarlierScan(succeeded bool) {
+	s := &w.earlier
+	s.hasBegun, s.backoff = succeeded, min(max(2*s.backoff, fullCheckEvery), w.cfg.Every)
+	s.next = w.cfg.Now().Add(s.backoff)
 }
 
 // runScan runs a scan, logs its error and reports whether it succeeded.
@@ -97,7 +111,6 @@ func (w *Worker) scanChain(ctx context.Context, c chain.ChainID, candidate func(
 	var after chain.ChunkID
 	var errs []error
 	for more := true; more && ctx.Err() == nil; {
-		w.interruptScan(ctx)
 		var page []data.Header
 		if page, more, err = w.cfg.Lister.ListChunks(ctx, c, after, listPage); err != nil {
 			return removed, errors.Join(append(errs, err)...)

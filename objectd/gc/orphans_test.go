@@ -149,6 +149,24 @@ func TestRefusedWritesDoNotWaitForALongScan(t *testing.T) {
 	})
 }
 
+func TestAScanThatHangsHoldsUpNoRelease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newChains(t)
+		c.put(1, "a", 3)
+		c.delete("a")
+		ctx, cancel := context.WithTimeout(ctx, 20*time.Minute)
+		defer cancel()
+		c.worker(func(cfg *Config) {
+			cfg.Now, cfg.OrphansEvery = time.Now, time.Second
+			cfg.Lister = listerFunc(func(ctx context.Context, _ chain.ChainID, _ chain.ChunkID, _ int) ([]data.Header, bool, error) {
+				<-ctx.Done()
+				return nil, false, ctx.Err()
+			})
+		}).Run(ctx)
+		require.Zero(t, c.count())
+	})
+}
+
 // blobAt creates a chunk on chain 1.
 func (c *chains) blobAt(id chain.ChunkID, key string) {
 	c.chunks[id] = data.Header{ID: id, Bucket: bucket, Key: key, Stamp: c.find(chain.OwnerKey(bucket, key)).Applied.Time, Size: 1}

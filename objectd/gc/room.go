@@ -101,7 +101,7 @@ func (w *Worker) MakeRoom(ctx context.Context) bool {
 func (w *Worker) makeRoom(ctx context.Context) {
 	passDone := w.room.begin()
 	w.runPass(ctx, w.passForRoom)
-	if w.nextEarlierScan.IsZero() && w.isEarlierScanDue() { // the disk may have filled during the pass
+	if w.earlier.next.IsZero() && w.isEarlierScanDue() { // the disk may have filled during the pass
 		w.room.extendRetries(w.cfg.Now(), firstScanWait)
 	}
 	close(passDone)
@@ -116,9 +116,9 @@ func (w *Worker) makeRoom(ctx context.Context) {
 func (w *Worker) passForRoom(ctx context.Context) (s Stats, err error) {
 	p := &pass{w: w, early: w.cfg.InUse != nil, countsKept: true}
 	s, err = p.run(ctx, min(w.cfg.Grace, FullGrace))
-	helps := p.kept >= chain.MaxChunk // less seldom makes room
+	helps := p.kept.Load() >= chain.MaxChunk // less seldom makes room
 	w.room.keptForReads.Store(helps)
-	if !helps || p.kept <= maxKeptForReads && w.IsFreeing() {
+	if !helps || p.kept.Load() <= maxKeptForReads && w.IsFreeing() {
 		return s, err
 	}
 	p.countsKept = false
@@ -129,7 +129,7 @@ func (w *Worker) passForRoom(ctx context.Context) (s Stats, err error) {
 func (p *pass) countKept(ctx context.Context, item *tablet.ReleaseItem) error {
 	size, err := p.w.sizeOf(ctx, item)
 	for _, n := range size.all {
-		p.kept += n
+		p.kept.Add(n)
 	}
 	return err
 }

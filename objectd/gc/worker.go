@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math"
 	"slices"
 	"sync"
@@ -21,13 +22,11 @@ import (
 type Worker struct {
 	cfg Config
 	m   *metrics
-	// scannedEarlier reports whether the orphans of earlier processes have been removed.
-	scannedEarlier bool
-	// nextEarlierScan is the earliest time of the next attempt, and earlierBackoff the last pause before one.
-	nextEarlierScan time.Time
-	earlierBackoff  time.Duration
-	room            room
-	sizes           atomic.Pointer[sizeCache]
+	// scans has the goroutines of the orphan scans, which can take hours.
+	scans   sync.WaitGroup
+	earlier earlierScan
+	room    room
+	sizes   atomic.Pointer[sizeCache]
 }
 
 // New returns a Worker. Use Run to start it.
@@ -37,15 +36,17 @@ func New(cfg Config) (*Worker, error) {
 	}
 	cfg = cfg.withDefaults()
 	w := &Worker{cfg: cfg, m: newMetrics(cfg.Registry), room: room{requested: make(chan struct{}, 1), passDone: make(chan struct{})}}
+	w.earlier.ended = make(chan bool, 1)
 	w.forgetSizes()
 	return w, nil
 }
 
 // Run works until ctx ends. It logs errors and retries the work in the next pass.
 func (w *Worker) Run(ctx context.Context) {
-	passes, orphans, fullChecks := time.NewTicker(w.cfg.Every), time.NewTicker(w.cfg.OrphansEvery), time.NewTicker(fullCheckEvery)
+	w.scans.Go(func() { w.scanPeriodically(ctx) })
+	defer w.scans.Wait()
+	passes, fullChecks := time.NewTicker(w.cfg.Every), time.NewTicker(fullCheckEvery)
 	defer passes.Stop()
-	defer orphans.Stop()
 	defer fullChecks.Stop()
 	for {
 		select {
@@ -60,8 +61,8 @@ func (w *Worker) Run(ctx context.Context) {
 			}
 		case <-w.room.requested:
 			w.makeRoom(ctx)
-		case <-orphans.C:
-			w.runScan(ctx, w.RemoveOrphans)
+		case ok := <-w.earlier.ended:
+			w.endEarlierScan(ok)
 		}
 	}
 }
@@ -103,18 +104,17 @@ func (w *Worker) Pass(ctx context.Context) (Stats, error) {
 
 // run handles the release rows that are older than grace, and newer ones if p is early.
 func (p *pass) run(ctx context.Context, grace time.Duration) (Stats, error) {
-	var errs []error
 	w, now := p.w, p.w.cfg.Now()
 	p.before = now.Add(-grace).UnixMilli()
 	p.fullChains = sync.OnceValue(w.cfg.NearlyFullChains)
-	for _, t := range w.cfg.Tablets() {
-		errs = append(errs, p.handleTablet(ctx, t))
-	}
+	tablets := w.cfg.Tablets()
+	errs := make([]error, len(tablets))
+	parallel(len(tablets), parallelTablets, func(i int) { errs[i] = p.handleTablet(ctx, tablets[i]) })
 	w.m.oldest.Set(0)
 	if p.oldest != 0 {
 		w.m.oldest.Set(now.Sub(time.UnixMilli(p.oldest)).Seconds())
 	}
-	return Stats{Releases: p.releases, Chunks: p.chunks}, errors.Join(errs...)
+	return Stats{Releases: int(p.releases.Load()), Chunks: int(p.chunks.Load())}, errors.Join(errs...)
 }
 
 // pass is the state of a pass.
@@ -122,18 +122,25 @@ type pass struct {
 	w                *Worker
 	before           int64 // release rows up to this time are due
 	early            bool  // also handle newer ones if nobody reads their chunks
-	releases, chunks int
-	oldest           int64 // time of the oldest row that failed
+	releases, chunks atomic.Int64
+	// mu guards oldest, the time of the oldest row that failed.
+	mu     sync.Mutex
+	oldest int64
 	// kept is the size of the chunks that stay because they may be read, if countsKept is set. It counts only releases that a
 	// shorter grace would remove: reads keep the others for as long as they last.
-	kept       int64
+	kept       atomic.Int64
 	countsKept bool
 	// fullChains caches Config.NearlyFullChains.
 	fullChains func() map[chain.ChainID]bool
 }
 
-// pageSize is the number of release rows that are handled together, with one removal per chain.
-const pageSize = 128
+// Each removal and each command waits for a sync. Only those that are in flight together can share one.
+const (
+	// pageSize is the number of release rows that are handled together, with one removal per chain.
+	pageSize = 384
+	// parallelTablets is the number of tablets that are handled at once.
+	parallelTablets = 8
+)
 
 // handleTablet handles the release rows of a tablet.
 func (p *pass) handleTablet(ctx context.Context, t chain.Tablet) error {
@@ -212,9 +219,9 @@ func (p *pass) handlePage(ctx context.Context, items []tablet.ReleaseItem, time 
 	}
 	var errs []error
 	for len(jobs) > 0 && ctx.Err() == nil {
-		p.w.parallel(len(jobs), func(i int) { jobs[i].err = p.w.ask(ctx, jobs[i]) })
+		parallel(len(jobs), p.w.cfg.Parallel, func(i int) { jobs[i].err = p.w.ask(ctx, jobs[i]) })
 		p.remove(ctx, jobs)
-		p.w.parallel(len(jobs), func(i int) {
+		parallel(len(jobs), p.w.cfg.Parallel, func(i int) {
 			if j := jobs[i]; j.err == nil && j.work != nil {
 				j.err = p.w.finish(ctx, j)
 			}
@@ -225,7 +232,7 @@ func (p *pass) handlePage(ctx context.Context, items []tablet.ReleaseItem, time 
 			case j.err != nil:
 				errs = append(errs, p.recordFailure(j))
 			case j.work != nil && j.work.Last:
-				p.releases++
+				p.releases.Add(1)
 				p.w.m.releases.Inc()
 			case j.work != nil:
 				left = append(left, j) // the upload has more parts than one entry can delete
@@ -238,25 +245,26 @@ func (p *pass) handlePage(ctx context.Context, items []tablet.ReleaseItem, time 
 
 func (p *pass) recordFailure(j *job) error {
 	p.w.m.failures.Inc()
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	if p.oldest == 0 || j.item.Release.Time < p.oldest {
 		p.oldest = j.item.Release.Time
 	}
 	return fmt.Errorf("gc: release of %s/%q: %w", j.item.Bucket, j.item.Key, j.err)
 }
 
-// parallel calls fn for 0 to n-1, up to cfg.Parallel at the same time, and waits.
-func (w *Worker) parallel(n int, fn func(i int)) {
-	slots := make(chan struct{}, w.cfg.Parallel)
-	for i := range n {
-		slots <- struct{}{}
-		go func() {
-			defer func() { <-slots }()
-			fn(i)
-		}()
+// parallel calls fn for 0 to n-1, up to limit at the same time, and waits.
+func parallel(n, limit int, fn func(i int)) {
+	var next atomic.Int64
+	var workers sync.WaitGroup
+	for range min(n, limit) {
+		workers.Go(func() {
+			for i := int(next.Add(1)); i <= n; i = int(next.Add(1)) {
+				fn(i - 1)
+			}
+		})
 	}
-	for range cap(slots) {
-		slots <- struct{}{}
-	}
+	workers.Wait()
 }
 
 // ask queries the remaining work of a release row. j.work is nil if the row no longer exists.
@@ -276,7 +284,7 @@ func (w *Worker) ask(ctx context.Context, j *job) error {
 	return nil
 }
 
-// remove removes the chunks of all jobs, chain by chain. If a removal fails, all jobs with
+// remove removes the chunks of all jobs. If a removal fails, all jobs with
 // chunks on that chain fail.
 func (p *pass) remove(ctx context.Context, jobs []*job) {
 	byChain := map[chain.ChainID][]chain.ChunkID{}
@@ -288,24 +296,28 @@ func (p *pass) remove(ctx context.Context, jobs []*job) {
 			byChain[e.Chain] = append(byChain[e.Chain], e.Chunk)
 		}
 	}
+	chains, errs := slices.Collect(maps.Keys(byChain)), make([]error, len(byChain))
+	parallel(len(chains), p.w.cfg.Parallel, func(i int) { errs[i] = p.removeFrom(ctx, chains[i], byChain[chains[i]]) })
 	failed := map[chain.ChainID]error{}
-	for c, ids := range byChain {
-		for len(ids) > 0 && failed[c] == nil {
-			n := min(len(ids), maxRemove)
-			if err := p.w.cfg.Chunks.Remove(ctx, c, ids[:n]); err != nil {
-				failed[c] = fmt.Errorf("chain %d: %w", c, err)
-				break
-			}
-			p.chunks += n
-			p.w.m.chunks.Add(float64(n))
-			ids = ids[n:]
-		}
+	for i, c := range chains {
+		failed[c] = errs[i]
 	}
 	for _, j := range jobs {
 		if j.err == nil && j.work != nil {
 			p.noteRemoval(j, failed)
 		}
 	}
+}
+
+func (p *pass) removeFrom(ctx context.Context, c chain.ChainID, ids []chain.ChunkID) error {
+	for batch := range slices.Chunk(ids, maxRemove) {
+		if err := p.w.cfg.Chunks.Remove(ctx, c, batch); err != nil {
+			return fmt.Errorf("chain %d: %w", c, err)
+		}
+		p.chunks.Add(int64(len(batch)))
+		p.w.m.chunks.Add(float64(len(batch)))
+	}
+	return nil
 }
 
 // abandonShardsAfter is how long a release row that is due waits for an absent position. A group can lack one for days, and each

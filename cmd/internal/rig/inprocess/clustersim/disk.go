@@ -4,6 +4,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"catena/chain"
 	"catena/objectd/store"
@@ -24,7 +25,9 @@ type Disk struct {
 	fault       *vfs.Fault
 	image       *vfs.Mem // image after a power cut
 	frozen      atomic.Pointer[chan struct{}]
-	out         bool // pulled out
+	// syncTime is the nanoseconds that each sync of a log takes.
+	syncTime atomic.Int64
+	out      bool // pulled out
 }
 
 // plug uses m as the disk's memory, connected to the power and a fault injector.
@@ -44,9 +47,13 @@ func (d *Disk) Freeze() (thaw func()) {
 func (d *Disk) waitForThaw(op vfs.Op) error {
 	hangs := op.Kind == vfs.OpSyncData && strings.Contains(op.Name, "/seg/") ||
 		op.Kind&vfs.OpSyncs != 0 && (strings.Contains(op.Name, "/raft/") || strings.Contains(op.Name, store.ProbeFile))
-	if c := d.frozen.Load(); c != nil && hangs {
+	if !hangs {
+		return nil
+	}
+	if c := d.frozen.Load(); c != nil {
 		<-*c
 	}
+	time.Sleep(time.Duration(d.syncTime.Load()))
 	return nil
 }
 
