@@ -101,6 +101,8 @@ func (r *dataReplica) writeFrame(e data.WriteFrame) {
 	if r.core.IsCopying(e.Chunk) {
 		r.countCopied(len(e.Bytes))
 		r.disk.sched.Receive(r, r.core.TurnOf(e.Chunk), len(e.Bytes))
+	} else if _, isRebuilt := r.rebuilt.Load(e.Chunk); !isRebuilt && sums == nil {
+		r.node.load.requests.Add(1) // the seal counts the last frame, but a slow upload seals too seldom
 	}
 	if sums != nil {
 		r.local = append(r.local, data.Computed{Chunk: e.Chunk, Sums: sums})

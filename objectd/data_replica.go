@@ -11,6 +11,7 @@ import (
 	"catena/chain"
 	"catena/chain/data"
 	"catena/chain/transport"
+	"catena/objectd/internal/flow"
 	"catena/objectd/internal/frames"
 	"catena/objectd/store"
 )
@@ -40,6 +41,9 @@ type dataReplica struct {
 	// before the next item is handled.
 	local  []data.Event
 	frames frames.Recycler
+	// gate holds the events of frames that wait for the links. Its times count from createdAt.
+	gate      flow.Gate[any]
+	createdAt time.Time
 }
 
 // chunkRequest is a request to the machine. newEvent returns its event.
@@ -52,7 +56,7 @@ type chunkRequest struct {
 type statusRequest chan data.Status
 
 func newDataReplica(n *Node, d *disk, rec store.Recovered) (*dataReplica, error) {
-	r := &dataReplica{actor: newActor(n, d, rec.Key), waiting: map[uint64]chan<- error{}}
+	r := &dataReplica{actor: newActor(n, d, rec.Key), waiting: map[uint64]chan<- error{}, gate: newFrameGate(), createdAt: time.Now()}
 	r.self = r
 	r.frames.Recycle = transport.PutBuffer
 	r.mayLackChunks.Store(true)
@@ -97,14 +101,23 @@ func (r *dataReplica) configure(c chain.Config) {
 func (r *dataReplica) kind() chain.Kind { return chain.KindData }
 
 func (r *dataReplica) serve(item any) {
+	r.dispatch(item)
+	r.admitFrames()
+}
+
+func (r *dataReplica) dispatch(item any) {
 	switch it := item.(type) {
 	case chunkRequest:
 		r.nextID++
 		r.waiting[r.nextID] = it.reply
-		r.serve(it.newEvent(r.nextID))
+		if event := it.newEvent(r.nextID); r.needsLinks(event) {
+			r.gate.Push(r.elapsed(), event)
+		} else {
+			r.dispatch(event)
+		}
 	case frames.Owned:
 		r.frames.Current = it.Bytes
-		r.serve(it.Event)
+		r.dispatch(it.Event)
 		r.frames.Current = nil
 	case statusRequest:
 		it <- r.core.Status()
@@ -167,6 +180,7 @@ func (r *dataReplica) step(ev data.Event) {
 func (r *dataReplica) failPending(why error) {
 	r.local = nil
 	r.frames.Forget()
+	r.gate.Clear()
 	for id, ch := range r.waiting {
 		ch <- why
 		delete(r.waiting, id)

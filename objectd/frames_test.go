@@ -38,7 +38,10 @@ func newFrameChain(t *testing.T, isLocal bool) *frameChain {
 	}
 	for i, n := range c.nodes {
 		n.SetMap(chainsOn(1, 1, on(0), on(1)))
-		n.replicas.lookup(address{dataChain, on(i)}).(*dataReplica).frames.Recycle = func(b []byte) {
+		synctest.Wait()
+		r := n.replicas.lookup(address{dataChain, on(i)}).(*dataReplica)
+		r.gate.Least = chain.MaxChunk // so that frames can overtake a lost one
+		r.frames.Recycle = func(b []byte) {
 			clear(b)
 			c.recycled[i].Add(1)
 		}

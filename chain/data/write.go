@@ -93,6 +93,14 @@ func (r *Replica) hasRoom(o *op) bool {
 	return o.inflight < r.cfg.ChunkInflight && r.down.outstanding() < r.cfg.ReplicaInflight
 }
 
+// Outstanding returns the number of bytes that this replica has forwarded, and that have not reached the end of the commit path.
+func (r *Replica) Outstanding() int {
+	if !r.ackNeedsNext() {
+		return 0
+	}
+	return r.down.outstanding()
+}
+
 // wakeFrames answers the parked frames for which there is room now, oldest first.
 func (r *Replica) wakeFrames() {
 	if len(r.parked) == 0 {

@@ -49,6 +49,8 @@ type Message struct {
 	Payload []byte
 	// Checked is set if the payload has an end-to-end checksum. The frame's checksum then omits it, as it does with TLS.
 	Checked bool
+	// Windowed is set if the sender limits such payloads by a window, and keeps them anyway. They then take no room in the queue.
+	Windowed bool
 	// OnWritten is optional. The connection's writer calls it once it no longer uses Head and Payload, so
 	// they may be reused. It is not called for a message that is dropped. It must not block.
 	OnWritten func()

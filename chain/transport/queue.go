@@ -21,6 +21,14 @@ type outgoing struct {
 
 func (o *outgoing) isBackground() bool { return o.call == nil && o.Background.Share > 0 }
 
+// room returns how much of Config.QueueBytes the frame takes.
+func (o *outgoing) room() int {
+	if o.Windowed {
+		return o.size() - len(o.Payload) + queueOverhead
+	}
+	return o.size() + queueOverhead
+}
+
 // offer queues a frame if there is room, and reports whether there was.
 func (c *conn) offer(f frame) bool {
 	c.mu.Lock()
@@ -116,7 +124,7 @@ func (c *conn) enqueue(o *outgoing) {
 		return
 	}
 	element := c.queue.PushBack(o)
-	c.queuedBytes += o.size() + queueOverhead
+	c.queuedBytes += o.room()
 	if o.call != nil {
 		c.lastID++
 		o.id, o.call.id, o.call.queued = c.lastID, c.lastID, element
@@ -126,7 +134,7 @@ func (c *conn) enqueue(o *outgoing) {
 
 func (c *conn) dequeue(element *list.Element) *outgoing {
 	o := c.queue.Remove(element).(*outgoing)
-	c.queuedBytes -= o.size() + queueOverhead
+	c.queuedBytes -= o.room()
 	if o.call != nil {
 		o.call.queued = nil
 	}

@@ -164,6 +164,9 @@ func (r *simulation) run() bool {
 func (r *simulation) step() (changed bool) {
 	r.report()
 	for _, cmd := range Next(r.st, r.obs) {
+		if ch := cmd.Change; ch != nil && ch.Reason == spreadsHeads {
+			continue // it follows all moves, copies nothing, and would take many rounds
+		}
 		if r.st.execute(cmd) != nil {
 			continue // a rejected command changes nothing, as in the real log; the next round plans again
 		}

@@ -58,7 +58,10 @@ func (p *planner) rebalance() {
 		return
 	}
 	p.planRotation(chains)
-	p.balanced = len(p.cmds) == 0 && !slices.ContainsFunc(p.chains, p.blocksBalance)
+	if len(p.cmds) == 0 && !slices.ContainsFunc(p.chains, p.blocksBalance) {
+		p.spreadHeads(chains)
+		p.balanced = len(p.cmds) == 0
+	}
 }
 
 // firstUnsteady returns the first chain that is not steady and matches, or nil.

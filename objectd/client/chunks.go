@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -77,7 +78,7 @@ func (c *Client) Create(ctx context.Context, h data.Header, avoid []chain.ChainI
 // open makes one attempt to open a chunk. If the outcome is unknown, open aborts the chunk,
 // because the head may still reserve space for it.
 func (c *Client) open(ctx context.Context, cfg chain.Config, h data.Header) (*Writer, error) {
-	ctx, cancel := context.WithTimeout(ctx, c.tryFor)
+	ctx, cancel := context.WithTimeout(ctx, c.patience())
 	defer cancel()
 	if on := (service{cfg.Chain, true}); c.outages.find(on) != (outage{}) {
 		c.outages.failed(on, time.Now()) // others avoid the chain until it has served this chunk
@@ -99,7 +100,7 @@ func (c *Client) pick(tried, full []chain.ChainID) (chain.Config, error) {
 	if m == nil {
 		return chain.Config{}, errNoMap()
 	}
-	var untried, writable []chain.Config
+	var untried, writable chain.ChainID
 	noSpace := false
 	for id := range c.targets(m, chain.Code{}) {
 		cfg := m.Chains[id]
@@ -110,19 +111,17 @@ func (c *Client) pick(tried, full []chain.ChainID) (chain.Config, error) {
 			noSpace = true
 			continue
 		}
-		writable = append(writable, cfg)
+		writable = cmp.Or(writable, id)
 		if slices.Contains(tried, cfg.Chain) {
 			continue
 		}
-		untried = append(untried, cfg)
+		untried = cmp.Or(untried, id)
 		if time.Since(c.outages.find(service{cfg.Chain, true}).last) >= avoidFor {
 			return cfg, nil
 		}
 	}
-	for _, best := range [][]chain.Config{untried, writable} {
-		if len(best) > 0 {
-			return best[0], nil
-		}
+	if best := cmp.Or(untried, writable); best != 0 {
+		return m.Chains[best], nil
 	}
 	if noSpace {
 		return chain.Config{}, &chain.Refusal{Kind: chain.RefusedFull, Detail: "all writable data chains are full"}

@@ -82,6 +82,10 @@ type Client struct {
 	unreadable atomic.Pointer[unreadableGroups]
 	// writeTargets is the cache of targets.
 	writeTargets atomic.Pointer[writeTargets]
+	locality     locality
+	codedFlow    *codedFlow
+	// usualWrite is the moving average of the nanoseconds that successful changes of data chains take.
+	usualWrite atomic.Int64
 	// readers runs the reads from replicas.
 	readers *workers.Pool
 }
@@ -98,6 +102,7 @@ func New(cfg Config) (*Client, error) {
 	if c.retryFor == 0 {
 		c.retryFor = 15 * time.Second
 	}
+	c.locality.surplus, c.codedFlow = map[chain.StoreID]int{}, newCodedFlow()
 	c.background, c.end = context.WithCancel(context.Background())
 	c.readers = workers.New(c.background.Done())
 	return c, nil

@@ -93,15 +93,25 @@ func (o *outages) find(s service) outage {
 	return outage{}
 }
 
+// patience returns the time after which an attempt to change a data chain counts as hung. It is longer while all attempts are
+// slow, because another chain would be no faster.
+func (c *Client) patience() time.Duration {
+	return min(max(6*time.Duration(c.usualWrite.Load()), c.tryFor), 4*c.tryFor)
+}
+
 // try makes an attempt to change a data chain, and records whether it fails. An attempt that hangs counts as failed
 // before it ends, so that others avoid the chain. Success is not recorded: a head accepts frames although the disks of
 // the other replicas hang.
 func (c *Client) try(ctx context.Context, on chain.ChainID, attempt func() error) error {
 	began := time.Now()
 	fail := func() { c.outages.failed(service{on, true}, began) }
-	hangs := time.AfterFunc(c.tryFor, fail)
+	hangs := time.AfterFunc(c.patience(), fail)
 	err := attempt()
 	hangs.Stop()
+	if err == nil {
+		usual := c.usualWrite.Load()
+		c.usualWrite.Store(usual + (int64(time.Since(began))-usual)/8) // a lost update does no harm
+	}
 	if err != nil && !isFinal(err) && !isDamage(err) && !chain.IsRefusal(err, chain.RefusedBusy) && !errors.Is(ctx.Err(), context.Canceled) {
 		fail()
 	}

@@ -11,6 +11,8 @@ import (
 type writeTargets struct {
 	cmap *chain.Map
 	ids  map[chain.Code][]chain.ChainID
+	// local has the data chains whose heads are in this process.
+	local []chain.ChainID
 }
 
 // targets returns the groups of a code, or the data chains, in random order. A large cluster has thousands, and the first usually
@@ -18,17 +20,20 @@ type writeTargets struct {
 func (c *Client) targets(m *chain.Map, code chain.Code) iter.Seq[chain.ChainID] {
 	t := c.writeTargets.Load()
 	if t == nil || t.cmap != m {
-		t = &writeTargets{m, map[chain.Code][]chain.ChainID{}}
+		t = &writeTargets{cmap: m, ids: map[chain.Code][]chain.ChainID{}}
 		for id, cfg := range m.Chains {
 			if cfg.Kind.HasChunks() && cfg.Shard.Number == 0 {
 				t.ids[cfg.Shard.Code] = append(t.ids[cfg.Shard.Code], id)
+			}
+			if cfg.Kind == chain.KindData && c.node.IsLocal(cfg.Head().Store) {
+				t.local = append(t.local, id)
 			}
 		}
 		c.writeTargets.Store(t)
 	}
 	ids := t.ids[code]
 	return func(yield func(chain.ChainID) bool) {
-		if len(ids) == 0 || !yield(ids[rand.IntN(len(ids))]) {
+		if len(ids) == 0 || !yield(c.preferLocal(t, ids[rand.IntN(len(ids))])) {
 			return
 		}
 		for _, i := range rand.Perm(len(ids)) {
@@ -37,4 +42,11 @@ func (c *Client) targets(m *chain.Map, code chain.Code) iter.Seq[chain.ChainID] 
 			}
 		}
 	}
+}
+
+func (c *Client) preferLocal(t *writeTargets, drawn chain.ChainID) chain.ChainID {
+	if cfg := t.cmap.Chains[drawn]; cfg.Kind != chain.KindData || len(t.local) == 0 || c.node.IsLocal(cfg.Head().Store) {
+		return drawn
+	}
+	return c.locality.exchange(t.cmap, drawn, t.local)
 }

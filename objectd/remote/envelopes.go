@@ -6,6 +6,7 @@ import (
 	"catena/chain"
 	"catena/chain/transport"
 	"catena/chain/wire"
+	"catena/objectd/internal/frames"
 	"catena/objectd/internal/sched"
 )
 
@@ -23,7 +24,7 @@ func (r *Router) sendEnvelope(env chain.Envelope) {
 	}
 	// A payload is part of a chunk, and every replica verifies a chunk's checksums before it seals it.
 	// A resent frame may still be queued when its writer reuses the bytes. The receiver ignores that duplicate.
-	msg := transport.Message{Head: head, Payload: payload, Checked: true}
+	msg := transport.Message{Head: head, Payload: payload, Checked: true, Windowed: frames.Of(&env) != nil}
 	lane := transport.LaneIndex
 	if wire.IsBulk(env) {
 		lane = transport.LaneData

@@ -138,13 +138,8 @@ func (w *writer) seal(k *chunk, end int64) {
 	w.wg.Add(1)
 	go func() {
 		defer w.wg.Done()
-		ctx, cancel := context.WithTimeout(stage.Detach(w.ctx), w.r.c.cfg.WriteTimeout)
-		defer cancel()
-		isCoded := k.isCoded && w.tryCoded(ctx, k)
-		for wait := time.Duration(0); !isCoded && !w.trySeal(ctx, k); wait = retryPause {
-			if !k.held || w.r.mustCode || stage.SleepInSlot(ctx, wait) != nil || !w.rewrite(ctx, k) {
-				break
-			}
+		if ctx := stage.Detach(w.ctx); !k.isCoded || !w.tryCoded(ctx, k) {
+			w.sealCopies(ctx, k)
 		}
 		if k.memory != nil {
 			w.release(end)
@@ -156,10 +151,24 @@ func (w *writer) seal(k *chunk, end int64) {
 	}()
 }
 
+// sealCopies seals a chunk on a data chain, and writes it again if that fails. Config.WriteTimeout limits only when an attempt may
+// begin, because one can take minutes behind a slow link.
+func (w *writer) sealCopies(ctx context.Context, k *chunk) {
+	retries, cancel := context.WithTimeout(ctx, w.r.c.cfg.WriteTimeout)
+	defer cancel()
+	for wait := time.Duration(0); !w.trySeal(ctx, k); wait = retryPause {
+		if !k.held || w.r.mustCode || stage.SleepInSlot(retries, wait) != nil || !w.rewrite(retries, k) {
+			return
+		}
+	}
+}
+
 func (w *writer) trySeal(ctx context.Context, k *chunk) bool {
 	if k.w == nil {
 		return false
 	}
+	ctx, cancel := context.WithTimeout(ctx, w.r.c.cfg.WriteTimeout)
+	defer cancel()
 	extent, err := k.w.Seal(ctx)
 	if err != nil {
 		k.orphans = append(k.orphans, tablet.Extent{Chain: k.w.Chain(), Chunk: k.id, Length: uint32(k.size)})
@@ -171,7 +180,7 @@ func (w *writer) trySeal(ctx context.Context, k *chunk) bool {
 	return true
 }
 
-// rewrite writes a failed chunk again under a new id. It returns false if no chunk can be opened.
+// rewrite writes a failed chunk again under a new id. It returns false if no chunk can be opened before ctx ends.
 // If a write fails, trySeal fails too.
 func (w *writer) rewrite(ctx context.Context, k *chunk) bool {
 	if now, logged := time.Now().Unix(), &w.r.c.rewriteLogged; logged.Swap(now) != now {
@@ -181,7 +190,7 @@ func (w *writer) rewrite(ctx context.Context, k *chunk) bool {
 		return false
 	}
 	for _, p := range k.frames {
-		if err := k.w.Write(ctx, p); err != nil {
+		if err := k.w.Write(stage.Detach(w.ctx), p); err != nil {
 			k.fail(err)
 			break
 		}

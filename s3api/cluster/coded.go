@@ -20,7 +20,7 @@ type Coder interface {
 	// CanCode reports whether some group of a code can take a chunk now.
 	CanCode(chain.Code) bool
 	// WriteCoded makes one attempt to store p, and returns when all its shards are durable. It sets h.Size. admit is
-	// Config.AdmitFrame. After an error, h.ID must not be used again, and p must not be changed.
+	// Config.AdmitFrame. After an error, h.ID must not be used again, and p must not be changed. It limits each of its waits for a store.
 	WriteCoded(ctx context.Context, code chain.Code, h data.Header, p []byte, admit func(context.Context) func()) (tablet.Extent, error)
 	// CanClone reports whether an extent can be cloned now.
 	CanClone(tablet.Extent) bool
@@ -76,8 +76,8 @@ func (w *writer) startCoded(k *chunk, size int) error {
 // tryCoded writes the shards of a chunk, and reports whether it has succeeded.
 func (w *writer) tryCoded(ctx context.Context, k *chunk) bool {
 	c := w.r.c
-	ctx, cancel := context.WithTimeout(ctx, c.cfg.WriteTimeout/2) // the rest is for a data chain
-	defer cancel()
+	defer c.cfg.AdmitCoded(ctx, k.size)()
+	began := time.Now()
 	for range codedAttempts {
 		extent, err := c.cfg.Coder.WriteCoded(ctx, w.r.code, w.headers.next(k.size), k.memory[:k.size], c.cfg.AdmitFrame)
 		if err == nil {
@@ -88,7 +88,7 @@ func (w *writer) tryCoded(ctx context.Context, k *chunk) bool {
 			k.extent, k.done = extent, true
 			return true
 		}
-		if k.err = err; ctx.Err() != nil {
+		if k.err = err; ctx.Err() != nil || time.Since(began) >= c.cfg.WriteTimeout/2 {
 			break
 		}
 	}

@@ -35,6 +35,8 @@ type Config struct {
 	// AdmitFrame waits until an upload may send a frame, or until ctx ends. The upload calls release when the chain has
 	// accepted the frame. The default does not wait.
 	AdmitFrame func(ctx context.Context) (release func())
+	// AdmitCoded is like AdmitFrame for a whole coded chunk.
+	AdmitCoded func(ctx context.Context, size int) (release func())
 	// VersionsAllowed reports whether the cluster's feature level allows versions, object lock, settings and usage rows. It must
 	// not block. The default returns true.
 	VersionsAllowed func() bool
@@ -62,8 +64,8 @@ type Config struct {
 	// the size of a chunk if the body's size is unknown. If there is no room, a chunk is streamed
 	// one frame at a time, and the request fails if the chunk fails.
 	HoldBudget int64
-	// WriteTimeout is the timeout for writing a chunk, including retries on other chains; default
-	// 30 s.
+	// WriteTimeout is the timeout for opening a chunk and for sealing it, and how long a failed one is retried on other
+	// chains; default 30 s.
 	WriteTimeout time.Duration
 	// CommandTimeout is the timeout for a command or query, including retries; default 30 s.
 	CommandTimeout time.Duration
@@ -113,6 +115,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.AdmitFrame == nil {
 		c.AdmitFrame = func(context.Context) func() { return func() {} }
+	}
+	if c.AdmitCoded == nil {
+		c.AdmitCoded = func(context.Context, int) func() { return func() {} }
 	}
 	if c.InUse == nil {
 		c.InUse = &InUse{}

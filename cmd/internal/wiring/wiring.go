@@ -235,8 +235,9 @@ func (s *System) Coding() chain.Coding {
 func (s *System) newBackend(c cluster.Config, inUse *cluster.InUse) (*cluster.Cluster, error) {
 	c.Index, c.Chunks, c.Coder, c.InUse = s.Client, chunks{s.Client}, s.Client, inUse
 	c.VersionsAllowed, c.AccountsAllowed, c.Feature, c.Coding = s.VersionsAllowed, s.AccountsAllowed, s.feature, s.Coding
-	if s.cfg.Network != nil { // otherwise the removal worker reads inUse
-		c.HoldEvery = s.cfg.Removal.HoldFor() / 2
+	if s.cfg.Network != nil {
+		c.HoldEvery = s.cfg.Removal.HoldFor() / 2 // a single process has inUse instead
+		c.AdmitCoded = s.Client.AdmitCoded
 	}
 	if s.Node != nil {
 		c.StoresOf, c.NearlyFull = s.Node.StoresOf, s.Node.NearlyFull

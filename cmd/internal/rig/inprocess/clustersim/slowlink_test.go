@@ -8,6 +8,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/longtest"
+	"catena/master"
 	"catena/s3api/objects"
 
 	"github.com/stretchr/testify/require"
@@ -32,9 +33,11 @@ func slowConfig() Config {
 }
 
 // putAll writes n objects concurrently, through all processes.
-func (f *fleetTest) putAll(n, size int) {
+func (f *fleetTest) putAll(n, size int) { f.putThrough(f.Processes(), n, size) }
+
+func (f *fleetTest) putThrough(processes []*Process, n, size int) {
 	f.t.Helper()
-	ctx, content, processes := f.within(2*time.Minute), Content(1, size), f.Processes()
+	ctx, content := f.within(5*time.Minute), Content(1, size)
 	errs := make([]error, n)
 	var wg sync.WaitGroup
 	for i := range n {
@@ -72,6 +75,61 @@ func TestSaturatedLinksCauseNoResendsOrEpochs(t *testing.T) {
 				sent := f.sentAt(c.rate, func() { f.putAll(c.objects, c.size) })
 				require.Equal(f.t, before, f.Machines[0].Process().Map().Chains)
 				require.Less(f.t, sent, 3*c.objects*c.size*11/10, "an object crosses at most three links")
+			})
+		})
+	}
+}
+
+// formOfTwoDisks grows a cluster from one host to three, as an operator would.
+func (f *fleetTest) formOfTwoDisks() {
+	for range 3 {
+		f.add(chain.AllRoles, 2)
+	}
+	p := f.Machines[2].Process()
+	require.NoError(f.t, p.Operator.SetFactor(f.within(time.Minute), 3))
+	f.prepare(p)
+}
+
+func TestEachGatewaySendsAByteOverTwoLinks(t *testing.T) {
+	longtest.Skip(t)
+	longtest.SkipRace(t)
+	cfg := slowConfig()
+	cfg.DataChains = 32
+	inFleetOf(t, cfg, func(f *fleetTest) {
+		const objects, size = 60, 512 << 10
+		f.formOfTwoDisks()
+		for _, p := range f.Processes() {
+			sent := f.sentAt(1<<30, func() { f.putThrough([]*Process{p}, objects, size) })
+			require.Less(f.t, float64(sent)/(objects*size), 2.3)
+		}
+	})
+}
+
+func TestAHundredUploadsShareASlowLink(t *testing.T) {
+	longtest.Skip(t)
+	longtest.SkipRace(t)
+	const objects, size, rate = 100, 5 << 20, 100e6 / 8
+	for name, c := range map[string]struct {
+		gateways int
+		isCoded  bool
+	}{"one gateway": {1, false}, "three gateways": {3, false}, "coded": {1, true}} {
+		t.Run(name, func(t *testing.T) {
+			cfg := slowConfig()
+			cfg.DataChains = 32
+			inFleetOf(t, cfg, func(f *fleetTest) {
+				f.formOfTwoDisks()
+				p := f.Processes()[0]
+				if c.isCoded {
+					_, err := p.Operator.SetCoding(f.within(time.Minute), master.CodingOrder{IsDefault: new(true)})
+					require.NoError(f.t, err)
+					f.settle()
+				}
+				before, began := p.Map().Chains, time.Now()
+				sent := f.sentAt(rate, func() { f.putThrough(f.Processes()[:c.gateways], objects, size) })
+				f.t.Logf("%.2f bytes sent for each, in %s", float64(sent)/(objects*size), time.Since(began))
+				require.Equal(f.t, before, p.Map().Chains)
+				require.Less(f.t, sent, objects*size*5/2, "nothing is sent twice")
+				require.Less(f.t, time.Since(began).Seconds(), 1.6*objects*size/rate, "the link stays busy")
 			})
 		})
 	}

@@ -1,0 +1,71 @@
+package client
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"catena/chain"
+	"catena/objectd/internal/flow"
+)
+
+// Shards pass no head that could hold them back, so the gateway limits the coded chunks in flight.
+
+// codedFlow admits coded chunks.
+type codedFlow struct {
+	began time.Time
+
+	mu       sync.Mutex
+	gate     flow.Gate[*codedTurn]
+	inFlight int
+}
+
+// codedTurn is a chunk that waits or is in flight. codedFlow.mu guards it.
+type codedTurn struct {
+	// size is 0 once the turn has ended.
+	size       int
+	isAdmitted bool
+	admitted   chan struct{}
+}
+
+func newCodedFlow() *codedFlow {
+	// Each turn ends by itself, so the gate needs no limit of its own.
+	return &codedFlow{began: time.Now(), gate: flow.Gate[*codedTurn]{Least: 2 * chain.MaxChunk, MaxWait: time.Hour}}
+}
+
+// AdmitCoded waits until the links have room for a coded chunk, or until ctx ends. The caller must call end after WriteCoded.
+func (c *Client) AdmitCoded(ctx context.Context, size int) (end func()) {
+	f, turn := c.codedFlow, &codedTurn{size: size, admitted: make(chan struct{})}
+	f.update(func(now time.Duration) { f.gate.Push(now, turn) })
+	select {
+	case <-turn.admitted:
+	case <-ctx.Done():
+	}
+	release := func() {
+		f.update(func(time.Duration) {
+			if turn.isAdmitted {
+				f.inFlight -= turn.size
+			}
+			turn.size = 0
+		})
+	}
+	hangs := time.AfterFunc(c.patience(), release) // a disk that hangs must not hold up the other groups
+	return func() { hangs.Stop(); release() }
+}
+
+// update calls change under the lock, and then admits the chunks for which there is room.
+func (f *codedFlow) update(change func(now time.Duration)) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	now := time.Since(f.began)
+	change(now)
+	for {
+		f.gate.SetInFlight(now, f.inFlight)
+		turn, ok := f.gate.Pop(now)
+		if !ok {
+			return
+		}
+		f.inFlight, turn.isAdmitted = f.inFlight+turn.size, true
+		close(turn.admitted)
+	}
+}
