@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2034
-# What coded, costs, distance and split share. A side is a named server or cluster. All sides are stopped and deleted when the script ends.
+# What the scripts of this folder share. A side is a named server or cluster. All sides are stopped and deleted when the script ends.
 
 root=$(dirname -- "${BASH_SOURCE[0]}")/..
 port=${CATENA_LOCAL_PORT:-19500}
@@ -71,7 +71,7 @@ start_base_and_cluster() {
 await_start() {
   local side=$1 deadline=$((SECONDS + 60))
   until "${@:2}" >/dev/null 2>&1; do
-    if ! kill -0 "${pids[$side]}" 2>/dev/null || [ "$SECONDS" -ge "$deadline" ]; then
+    if ! kill -0 "${pids[$side]##*,}" 2>/dev/null || [ "$SECONDS" -ge "$deadline" ]; then
       echo "The $side process did not start. The end of its log:" >&2
       tail -n 8 "$work/$side.log" >&2
       exit 1
@@ -80,13 +80,16 @@ await_start() {
   done
 }
 
-# start_minio SIDE PORT DIRECTORIES starts the binary $MINIO with two parity shards, which takes one port.
+# minio runs the binary $MINIO with two parity shards. Without MINIO_CI_CD, it refuses directories on the root file system.
+minio=(env MINIO_CI_CD=1 MINIO_STORAGE_CLASS_STANDARD=EC:2 MINIO_ROOT_USER=catena-bench MINIO_ROOT_PASSWORD=catena-bench-secret
+  MINIO_BROWSER=off MINIO_UPDATE=off "${MINIO:-}")
+peer_keys="export AWS_ACCESS_KEY_ID=catena-bench AWS_SECRET_ACCESS_KEY=catena-bench-secret"
+
+# start_minio SIDE PORT DIRECTORIES starts a single MinIO, which takes one port.
 start_minio() {
-  local side=$1 user=catena-bench password=catena-bench-secret
-  s3[$side]=127.0.0.1:$2 keys[$side]="export AWS_ACCESS_KEY_ID=$user AWS_SECRET_ACCESS_KEY=$password"
-  # Without MINIO_CI_CD, it refuses directories on the root file system.
-  MINIO_CI_CD=1 MINIO_STORAGE_CLASS_STANDARD=EC:2 MINIO_ROOT_USER=$user MINIO_ROOT_PASSWORD=$password MINIO_BROWSER=off MINIO_UPDATE=off \
-    "$MINIO" server "$work/$side/d{1...$3}" --certs-dir "$work/$side/certs" --address "${s3[$side]}" >"$work/$side.log" 2>&1 &
+  local side=$1
+  s3[$side]=127.0.0.1:$2 keys[$side]=$peer_keys
+  "${minio[@]}" server "$work/$side/d{1...$3}" --certs-dir "$work/$side/certs" --address "${s3[$side]}" >"$work/$side.log" 2>&1 &
   pids[$side]=$!
   await_start "$side" curl -fs --noproxy '*' "http://${s3[$side]}/minio/health/cluster"
 }
