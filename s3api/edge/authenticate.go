@@ -100,6 +100,7 @@ func (ex *exchange) routeInput(host string) route.Input {
 	return route.Input{
 		Method: ex.h.Method, Target: ex.h.Target, Host: host, Domains: ex.srv.cfg.Domains,
 		CopySource: ex.h.Fields.Has("x-amz-copy-source"),
+		Extension:  ex.srv.cfg.IsExtension != nil && ex.srv.cfg.IsExtension(ex.h),
 		Account:    ex.h.Fields.Has("x-amz-account-id"),
 		Form:       strings.HasPrefix(contentType, "multipart/form-data"),
 		URLEncoded: strings.HasPrefix(contentType, "application/x-www-form-urlencoded"),

@@ -28,6 +28,8 @@ type Config struct {
 	// ReloadKeys is called once before a request is refused because its key is unknown or Credentials is unavailable. It reports
 	// whether Credentials is now up to date. It is optional.
 	ReloadKeys func(ctx context.Context) bool
+	// IsExtension reports whether a request has the operation route.Extension. It is optional.
+	IsExtension func(*head.Head) bool
 	// IsQueryRead reports whether an action of route.QueryAPI only reads. Such calls wait for memory like listings. The
 	// others do not, so a flood of reads cannot delay a revocation. It is optional.
 	IsQueryRead func(action string) bool

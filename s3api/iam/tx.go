@@ -69,6 +69,18 @@ func (tx *Tx) write(name string, value []byte) {
 	tx.apply(objects.Record{Name: name, Value: value})
 }
 
+// checkSize returns an error if the changes do not fit into one commit. A single one always does.
+func (tx *Tx) checkSize() error {
+	size := 0
+	for _, c := range tx.changes {
+		size += len(c.Value)
+	}
+	if n := len(tx.changes); n > 900 || n > 1 && size > 400<<10 {
+		return Errorf(LimitExceeded, "The request changes too much at once. Divide it.")
+	}
+	return nil
+}
+
 // records returns the last change of each record.
 func (tx *Tx) records() []objects.Record {
 	last := map[string]int{}

@@ -69,6 +69,9 @@ func (u *update) run(ctx context.Context, f func(*Tx) error) error {
 		if err := f(tx); err != nil || len(tx.changes) == 0 {
 			return err
 		}
+		if err := tx.checkSize(); err != nil {
+			return err
+		}
 		if err := tx.saveReplacedGeneration(); err != nil {
 			return err
 		}

@@ -1,0 +1,50 @@
+package dialect
+
+import (
+	"encoding/json"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// conditions has values by operator and key.
+type conditions map[string]map[string]json.RawMessage
+
+// commonKeys have the same values in both stores. Others, such as aws:groups and those of jwt:, are absent here or spelled differently.
+var commonKeys = strings.Fields(`aws:currenttime aws:epochtime aws:referer aws:securetransport aws:sourceip aws:useragent aws:username
+	s3:authtype s3:delimiter s3:existingobjecttag s3:locationconstraint s3:max-keys s3:object-lock-legal-hold s3:object-lock-mode
+	s3:object-lock-remaining-retention-days s3:object-lock-retain-until-date s3:prefix s3:requestobjecttag s3:requestobjecttagkeys
+	s3:signatureage s3:signatureversion s3:x-amz-content-sha256 s3:x-amz-metadata-directive s3:x-amz-server-side-encryption
+	s3:x-amz-server-side-encryption-aws-kms-key-id s3:x-amz-server-side-encryption-customer-algorithm s3:x-amz-storage-class`)
+
+var (
+	variable = regexp.MustCompile(`\$\{(\w+:[^}]*)\}`)
+	// holdsWithoutKey matches the operators that an absent key can satisfy.
+	holdsWithoutKey = regexp.MustCompile(`Not|Null|IfExists|ForAllValues`)
+)
+
+// checkKeys refuses a condition key or variable outside commonKeys, unless its failure to match can only allow less.
+func (s statement) checkKeys() error {
+	var keys []string
+	texts := slices.Clone(s.NotResource)
+	if s.denies() {
+		texts = slices.Clone(s.Resource)
+	}
+	for operator, block := range s.Condition {
+		for key, values := range block {
+			if s.denies() || holdsWithoutKey.MatchString(operator) || strings.EqualFold(key, ActionKey) {
+				keys, texts = append(keys, key), append(texts, string(values))
+			}
+		}
+	}
+	for _, match := range variable.FindAllStringSubmatch(strings.Join(texts, " "), -1) {
+		keys = append(keys, match[1])
+	}
+	for _, key := range slices.Sorted(slices.Values(keys)) {
+		if name, _, _ := strings.Cut(strings.ToLower(key), "/"); !slices.Contains(commonKeys, name) {
+			return fmt.Errorf("the key %.100q has other values here than at MinIO, or none, so the policy could allow more", key)
+		}
+	}
+	return nil
+}
