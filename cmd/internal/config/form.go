@@ -3,7 +3,6 @@ package config
 import (
 	"errors"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -101,12 +100,8 @@ func tidyAddress(text string) string {
 	return text
 }
 
-// foreignPlaceholder matches a text that is one variable in the syntax of a shell, Kubernetes, Windows or a template.
-// NAME must be in upper case, because people choose secrets like $ecret.
-var foreignPlaceholder = regexp.MustCompile(`^(?:\$[A-Z_][A-Z0-9_]*|\$\(\w+\)|%[A-Z_][A-Z0-9_]*%|\$?\{\{.*\}\})$`)
-
 func isPlaceholder(secret string) bool {
-	return input.HasVariable(secret) || foreignPlaceholder.MatchString(secret)
+	return input.HasVariable(secret) || input.IsForeignPlaceholder(secret)
 }
 
 // expand replaces the variables in a value of the file. Earlier releases did not, so a placeholder may be the secret key that
@@ -120,7 +115,7 @@ func (l *loader) expand(s setting, g given, text string) (string, error) {
 			"see docs/upgrading.md#settings")
 		return text, nil
 	}
-	if s.name == "secret-key" && foreignPlaceholder.MatchString(text) {
+	if s.name == "secret-key" && input.IsForeignPlaceholder(text) {
 		return "", errors.New("it looks like a placeholder, which others can guess; write ${NAME} for a variable, or use secret-key-file for this very text")
 	}
 	expanded, err := l.in.Environ.Expand(text)
