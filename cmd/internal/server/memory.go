@@ -106,15 +106,14 @@ func fitBudgets(log *slog.Logger, l config.Loaded, total int64) config.Config {
 
 // Between two collections, the heap grows by the sum of three parts, as far as the memory limit allows:
 //   - 50 % of its live data. A large heap consists mostly of bodies, which cost the collector little.
-//   - 32 MiB, because a small heap would be collected dozens of times a second. The ballast provides that: the collector
-//     counts it as live data, but it is never written, so it takes no memory.
+//   - 32 MiB, because a small heap would be collected dozens of times a second.
 //   - Eight times the data with pointers, up to 256 MiB. Each collection scans that data, such as all users and policies.
 //     Without this part, each request would cost more as it grows.
 const (
-	gcPercent    = 50
-	ballastBytes = 64 << 20
-	scanFactor   = 8
-	maxScanRoom  = 256 << 20
+	gcPercent   = 50
+	fixedRoom   = 32 << 20
+	scanFactor  = 8
+	maxScanRoom = 256 << 20
 )
 
 // addMemoryLimit sets the pace of the garbage collector, and makes it run more often near the target. With GOMEMLIMIT,
@@ -126,11 +125,10 @@ func addMemoryLimit(group *lifecycle.Group, c config.Config) {
 	if os.Getenv("GOGC") == "" {
 		paceCollector(0)
 	}
-	offset := int64(ballastBytes) // what the runtime counts, less what is resident
+	target, ceiling := memoryTarget(c), memoryCeiling(machineMemory())
 	if cacheUsesMalloc {
-		offset -= cacheMemory(c)
+		target, ceiling = target-cacheMemory(c), max(ceiling-cacheMemory(c), ceiling/4)
 	}
-	target, ceiling := memoryTarget(c)+offset, max(memoryCeiling(machineMemory())+offset, 2*ballastBytes)
 	debug.SetMemoryLimit(limitFor(0, target, ceiling))
 	ctx, cancel := context.WithCancel(context.Background())
 	group.Add(lifecycle.Part{
@@ -142,13 +140,15 @@ func addMemoryLimit(group *lifecycle.Group, c config.Config) {
 
 // percentFor returns the growth of the heap between two collections, in percent of its live data.
 func percentFor(live, scannable int64) int {
-	return gcPercent + int(100*min(scanFactor*scannable, maxScanRoom)/max(live, ballastBytes))
+	const minHeap = 4 << 20 // the runtime applies the percentage to at least this
+	return gcPercent + int(100*(fixedRoom+min(scanFactor*scannable, maxScanRoom))/max(live, minHeap))
 }
 
 // paceCollector sets the collector's percentage now and after each collection. At any later time, the runtime would count garbage
 // as scannable too.
 func paceCollector(previous int) {
-	percent := percentFor(readBytes("/gc/heap/live:bytes"), readBytes("/gc/scan/heap:bytes"))
+	live := readBytes("/gc/heap/live:bytes") + readBytes("/gc/scan/stack:bytes") // the percentage applies to stacks too
+	percent := percentFor(live, readBytes("/gc/scan/heap:bytes"))
 	if percent != previous {
 		debug.SetGCPercent(percent)
 	}
@@ -161,10 +161,8 @@ func readBytes(metric string) int64 {
 	return int64(samples[0].Value.Uint64())
 }
 
-// followHeap keeps the limit up to date, and the ballast alive.
+// followHeap keeps the limit up to date.
 func followHeap(ctx context.Context, target, ceiling int64) {
-	ballast := make([]byte, ballastBytes)
-	defer runtime.KeepAlive(ballast)
 	t := time.NewTicker(5 * time.Second)
 	defer t.Stop()
 	for {

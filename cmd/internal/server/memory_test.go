@@ -57,8 +57,9 @@ func TestIndexCacheFollowsTheMachine(t *testing.T) {
 }
 
 func TestHeapGrowsWithTheCostOfACollection(t *testing.T) {
-	require.Equal(t, 50, percentFor(0, 0))
-	require.Equal(t, 50, percentFor(1<<30, 1<<20), "bodies have no pointers")
-	require.Equal(t, 210, percentFor(100<<20, 20<<20))
-	require.Equal(t, 75, percentFor(1<<30, 1<<30), "the extra room is limited")
+	require.Equal(t, 850, percentFor(0, 0))
+	require.Equal(t, 250, percentFor(16<<20, 0), "a small heap gets 32 MiB more")
+	require.Equal(t, 53, percentFor(1<<30, 1<<20), "bodies have no pointers")
+	require.Equal(t, 242, percentFor(100<<20, 20<<20))
+	require.Equal(t, 78, percentFor(1<<30, 1<<30), "the extra room is limited")
 }
