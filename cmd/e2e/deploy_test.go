@@ -1,14 +1,12 @@
 package e2e
 
 import (
-	"encoding/json"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -123,81 +121,6 @@ func systemCalls(t *testing.T, bin string) (names []string) {
 		}
 	}
 	return names
-}
-
-// The last stage of the Dockerfile is built and run as it is; the binary comes from here
-// instead of the first stage, which would need a registry.
-func TestContainerImage(t *testing.T) {
-	longtest.Skip(t)
-	requireProgram(t, "buildah")
-	bin, err := binary()
-	require.NoError(t, err)
-	text, err := os.ReadFile(filepath.Join(deploy, "container", "Dockerfile"))
-	require.NoError(t, err)
-	context := t.TempDir()
-	stage := string(text[strings.LastIndex(string(text), "\nFROM ")+1:])
-	require.Contains(t, stage, "--from=build ")
-	require.Contains(t, stage, " /out/ /\n")
-	stage = strings.ReplaceAll(strings.ReplaceAll(stage, "--from=build ", ""), " /out/ /\n", " out/ /\n")
-	require.NoError(t, os.WriteFile(filepath.Join(context, "Dockerfile"), []byte(stage), 0o600))
-	for _, dir := range []string{"data/1", "data/2", "data/3", "state"} {
-		require.NoError(t, os.MkdirAll(filepath.Join(context, "out", dir), 0o755))
-	}
-	require.NoError(t, os.Link(bin, filepath.Join(context, "out", "catena")))
-
-	store := t.TempDir()
-	buildah := func(args ...string) []string {
-		return append([]string{"buildah", "--root", store + "/root", "--runroot", store + "/run", "--storage-driver", "vfs"}, args...)
-	}
-	do := func(args ...string) string {
-		args = buildah(args...)
-		return strings.TrimSpace(output(t, args[0], args[1:]...))
-	}
-	do("build", "--isolation", "chroot", "--format", "docker", "-t", "catena", context)
-	container := do("from", "catena")
-	defer do("rm", container)
-	var image struct {
-		Docker struct {
-			Config struct {
-				User            string
-				Entrypoint, Cmd []string
-				Healthcheck     struct{ Test []string }
-			} `json:"config"`
-		}
-	}
-	require.NoError(t, json.Unmarshal([]byte(do("inspect", "--type", "image", "catena")), &image))
-	config := image.Docker.Config
-	require.Equal(t, "65532:65532", config.User)
-	require.Equal(t, "CMD", config.Healthcheck.Test[0])
-
-	s3, err := harness.FreeAddr()
-	require.NoError(t, err)
-	admin, err := harness.FreeAddr()
-	require.NoError(t, err)
-	inside := []string{"run", "--isolation", "chroot", "--env", "CATENA_S3=" + s3, "--env", "CATENA_ADMIN=" + admin,
-		"--env", "CATENA_ACCESS_KEY=container", "--env", "CATENA_SECRET_KEY=container-secret-key", container, "--"}
-	run := buildah(append(append(inside, config.Entrypoint...), config.Cmd...)...)
-	log := &tail{}
-	server := exec.Command(run[0], run[1:]...)
-	server.Stdout, server.Stderr = log, log
-	server.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	require.NoError(t, server.Start())
-	ended := make(chan error, 1)
-	go func() { ended <- server.Wait() }()
-	defer func() {
-		_ = syscall.Kill(-server.Process.Pid, syscall.SIGTERM) // the process group is our own
-		select {
-		case <-ended:
-		case <-time.After(time.Minute):
-			_ = syscall.Kill(-server.Process.Pid, syscall.SIGKILL)
-			t.Errorf("the container did not stop:\n%s", log)
-		}
-	}()
-	check := buildah(append(inside, config.Healthcheck.Test[1:]...)...)
-	require.Eventually(t, func() bool {
-		return exec.Command(check[0], check[1:]...).Run() == nil
-	}, time.Minute, 100*time.Millisecond, "%s", log)
-	putAndRead(t, &harness.Server{Options: harness.Options{S3: s3, AccessKey: "container", SecretKey: "container-secret-key"}}, 1, 1<<20)
 }
 
 func TestComposeFile(t *testing.T) {

@@ -99,7 +99,7 @@ conda() {
 # neither needs a daemon. Without iptables and ip, the torture of a cluster is skipped.
 programs=(strace curl jq openssl)
 [ "${2:-}" = gate ] || programs+=(nginx:nginx-light iptables ip:iproute2 systemd-analyze:systemd buildah docker-compose chromium
-  npm mvn:maven pgbackrest pg_ctlcluster:postgresql)
+  busybox:busybox-static npm mvn:maven pgbackrest pg_ctlcluster:postgresql)
 missing=()
 for program in "${programs[@]}"; do
   command -v "${program%:*}" >/dev/null || missing+=("${program#*:}")

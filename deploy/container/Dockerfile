@@ -1,4 +1,4 @@
-# A small image with nothing but the binary. From the root of the repository:
+# A small image with the binary, CA certificates, and the programs that health checks use. From the root of the repository:
 #
 #	docker build -f deploy/container/Dockerfile -t catena .
 FROM golang:1.26 AS build
@@ -6,12 +6,16 @@ WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
-RUN CGO_ENABLED=0 go build -trimpath -ldflags="-s -w" -o /out/catena ./cmd/catena \
- && mkdir -p /out/data/1 /out/data/2 /out/data/3 /out/state /out/join
+RUN CGO_ENABLED=0 go build -trimpath -ldflags="-s -w" -o /out/catena ./cmd/catena
 
-FROM scratch
-# New volumes take the owner of the directories that they cover. /join is for the token in deploy/compose.
-COPY --from=build --chown=65532:65532 /out/ /
+FROM alpine:3.22
+RUN apk add --no-cache bash ca-certificates curl
+# New volumes take the owner and the mode of the directories that they cover, so `server /data` works under any uid.
+# Older compose files keep a token in /join.
+RUN mkdir -p /data/1 /data/2 /data/3 /state /join && chown -R 65532:65532 /data /state /join && chmod 777 /data /state \
+ && ln -s /catena /usr/bin/catena && ln -s /catena /usr/bin/minio
+COPY deploy/container/mc /usr/bin/mc
+COPY --from=build /out/catena /catena
 USER 65532:65532
 ENV CATENA_S3=[::]:9000 CATENA_STATE_DIR=/state
 EXPOSE 9000
