@@ -33,8 +33,8 @@ func ServerCommand(env cli.Env) *cobra.Command {
 			"With three or more directories at the first start, losing any one of them loses nothing. A cluster that started with\n" +
 			"fewer gets three copies once it has three hosts, or with `catena factor`.\n\n" +
 			"With --coded 4+2 and six or more directories, large objects take 1.5 times their size, and survive the loss of any two.\n\n" +
-			"To use several hosts, start the first one with --listen, run `catena token create` there, and start the others with\n" +
-			"--join TOKEN@HOST.",
+			"To use several hosts, run the same command on each, with --peers h1,h2,h3 and --join-secret-file FILE. Or start the first\n" +
+			"one with --listen, run `catena token create` there, and start the others with --join TOKEN@HOST.",
 	})
 }
 
