@@ -9,6 +9,7 @@ import (
 
 	"catena/cmd/internal/keys"
 	"catena/cmd/internal/lifecycle"
+	"catena/cmd/internal/mc"
 	"catena/s3api"
 	"catena/s3api/access"
 	"catena/s3api/audit"
@@ -60,7 +61,8 @@ func (g *gateway) start(ctx context.Context) error {
 		return err
 	}
 	g.srv.Access.Store(&operator.Access{Directory: directory, Query: api.Query(), Authorizer: api.Authorizer(), Audit: g.audit})
-	if g.http, err = edge.New(g.srv.API.Observe(api.Attach(g.edgeConfig()))); err != nil {
+	front := mc.Attach(mc.Config{Directory: directory, Query: api.Query(), Authorizer: api.Authorizer(), Cluster: g.srv.API}, api.Attach(g.edgeConfig()))
+	if g.http, err = edge.New(g.srv.API.Observe(front)); err != nil {
 		return err
 	}
 	if err := g.startConsole(); err != nil {
