@@ -9,6 +9,7 @@ import (
 	"catena/chain"
 	"catena/cmd/internal/admin"
 	"catena/cmd/internal/config"
+	"catena/cmd/internal/console/buckets"
 	"catena/cmd/internal/console/cluster"
 	"catena/cmd/internal/console/web"
 	"catena/cmd/internal/lifecycle"
@@ -17,6 +18,7 @@ import (
 // consoleAreas returns the parts of the console, in the order of its navigation.
 func (g *gateway) consoleAreas() []web.Area {
 	return []web.Area{
+		buckets.Area(g.srv.Admin, g.srv.API.Usage), g.accessArea(), g.ssoArea(),
 		cluster.Pages{API: g.srv.Admin, History: g.srv.API.History, Audit: g.audit}.Area(),
 	}
 }

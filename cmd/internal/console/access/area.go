@@ -1,0 +1,107 @@
+package access
+
+import (
+	"context"
+	"embed"
+	"html/template"
+	"net/http"
+	"path"
+	"strings"
+	"time"
+
+	"catena/cmd/internal/admin"
+	"catena/cmd/internal/config"
+	"catena/cmd/internal/console/web"
+	"catena/cmd/internal/users"
+)
+
+//go:embed all:templates static
+var files embed.FS
+
+// Config configures the area.
+type Config struct {
+	API *admin.API
+	// SSO is the console's client for single sign-on, which admits people to roles of the account with the id SSOAccount.
+	SSO        config.ConsoleOIDC
+	SSOAccount string
+	// RootKey is the access key in the servers' settings.
+	RootKey string
+}
+
+// Area returns the pages about access.
+func Area(cfg Config) web.Area {
+	routes := []web.Route{
+		{Pattern: "GET /policies", Nav: "policies", Handle: listPolicies},
+		{Pattern: "POST /policy-delete", Nav: "policies", Handle: deletePolicy, Form: editor(managedDocument).show},
+		{Pattern: "POST /policy-check", Handle: checkPolicy},
+		{Pattern: "GET /keys", Nav: "keys", Handle: cfg.ownKeys},
+		{Pattern: "GET /why", Nav: "why", Handle: cfg.why},
+	}
+	routes = append(routes, keyRoutes("key", "keys", cfg.ownKeys)...)
+	routes = append(routes, editor(managedDocument).routes("policy", "policies")...)
+	routes = append(routes, editor(bucketDocument).routes("bucket-policy", "buckets")...)
+	routes = append(routes, editor(trustDocument).routes("role-trust", "roles")...)
+	for _, kind := range []users.Kind{users.User, users.Group, users.Role} {
+		routes = append(routes, identities{cfg, kind}.routes()...)
+	}
+	list := func(label, icon string) web.Link {
+		return web.Link{Group: "Access", Label: label, Page: strings.ToLower(label), Icon: icon, Show: func(r *web.Request) bool { return r.AllowsIAM("iam:List" + label) }}
+	}
+	return web.Area{
+		Name: "access", Files: files, Routes: routes,
+		Funcs: template.FuncMap{
+			"base": path.Base, "words": strings.Fields, "indent": indent, "isBuiltin": isBuiltin,
+			"isPast": func(t time.Time) bool { return !t.IsZero() && t.Before(time.Now()) },
+		},
+		Nav: []web.Link{
+			list("Users", "user"), list("Groups", "users"), list("Roles", "shield"), list("Policies", "file"),
+			{Group: "Access", Label: "My keys", Page: "keys", Icon: "key"},
+			{Group: "Access", Label: "Check access", Page: "why", Icon: "help"},
+		},
+	}
+}
+
+func invalid(format string, args ...any) error {
+	return web.Errorf(http.StatusBadRequest, format, args...)
+}
+
+func field(r *web.Request, name string) string { return strings.TrimSpace(r.FormValue(name)) }
+
+// partialView returns a client for which a denied List action has an empty result, and the set of those actions.
+// A page can then show the parts that the user may see, and say which it hides.
+func partialView(r *web.Request) (users.Client, map[string]bool) {
+	c, denied := r.IAM(), map[string]bool{}
+	send := c.Send
+	c.Send = func(ctx context.Context, action string, params map[string]string) (string, error) {
+		body, err := send(ctx, action, params)
+		if web.IsDenied(err) && strings.HasPrefix(action, "List") {
+			denied[action] = true
+			return "<Response/>", nil
+		}
+		return body, err
+	}
+	return c, denied
+}
+
+// maxRows limits a list. An account can have 20,000 users, and a search finds the others.
+const maxRows = 200
+
+type entryList struct {
+	Entries []users.Entry
+	Search  string
+	// Matches counts the entries that the search finds, including those that are not shown.
+	Matches int
+}
+
+func search(r *web.Request, all []users.Entry) entryList {
+	l := entryList{Search: field(r, "search")}
+	for _, e := range all {
+		if !strings.Contains(strings.ToLower(e.Name), strings.ToLower(l.Search)) {
+			continue
+		}
+		if l.Matches++; l.Matches <= maxRows {
+			l.Entries = append(l.Entries, e)
+		}
+	}
+	return l
+}

@@ -1,0 +1,91 @@
+package access
+
+import (
+	"encoding/json"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"catena/cmd/internal/console/web"
+	"catena/s3api/policy"
+)
+
+// finding is a mistake in a policy, or a likely one.
+type finding struct {
+	// Line starts at 1. It is 0 if the finding is about the whole policy.
+	Line    int    `json:"line"`
+	Message string `json:"message"`
+	IsError bool   `json:"isError"`
+}
+
+// maxWarnings limits the work for a policy that repeats a mistake thousands of times.
+const maxWarnings = 20
+
+var (
+	errorLine        = regexp.MustCompile(`(?s)^line (\d+): (.*)`)
+	warningStatement = regexp.MustCompile(`^statement (\d+): [^"]*("[^"]*")?`)
+)
+
+func checkPolicy(r *web.Request) error {
+	kind, err := strconv.ParseUint(r.FormValue("kind"), 10, 8)
+	if err != nil || policy.Kind(kind) > policy.TrustPolicy {
+		return invalid("Unknown kind of policy.")
+	}
+	return r.JSON(check(submittedPolicy(r), policy.Kind(kind), r.FormValue("bucket")))
+}
+
+// check returns the first error in a policy, or else its warnings.
+func check(text string, kind policy.Kind, bucket string) []finding {
+	findings := []finding{}
+	switch _, p, err := policy.Accept(text, kind, bucket); {
+	case err != nil:
+		f := finding{Message: err.Error(), IsError: true}
+		if m := errorLine.FindStringSubmatch(f.Message); m != nil {
+			f.Line, _ = strconv.Atoi(m[1])
+			f.Message = m[2]
+		}
+		findings = append(findings, f)
+	case kind == policy.BucketPolicy && p.IsPublic():
+		findings = append(findings, finding{Message: "this policy is public: it gives access to people without a key"})
+	case kind == policy.IdentityPolicy:
+		warnings := p.Warnings()
+		for _, w := range warnings[:min(len(warnings), maxWarnings)] {
+			findings = append(findings, finding{Line: warningLine(text, w), Message: w})
+		}
+	}
+	return findings
+}
+
+// warningLine returns the line of the text that a warning quotes, or else the first line of its statement.
+func warningLine(text, warning string) int {
+	m := warningStatement.FindStringSubmatch(warning)
+	if m == nil {
+		return 0
+	}
+	n, _ := strconv.Atoi(m[1])
+	source, line := statementAt(text, n)
+	if before, _, found := strings.Cut(strings.ToLower(source), strings.ToLower(m[2])); found {
+		line += strings.Count(before, "\n")
+	}
+	return line
+}
+
+// statementAt returns the source and the first line of statement n, counting from 1. Both are zero if there is none.
+func statementAt(text string, n int) (source string, line int) {
+	var doc struct{ Statement json.RawMessage }
+	if json.Unmarshal([]byte(text), &doc) != nil {
+		return "", 0
+	}
+	var list []json.RawMessage
+	if json.Unmarshal(doc.Statement, &list) != nil {
+		list = []json.RawMessage{doc.Statement}
+	}
+	offset := 0
+	for i, raw := range list {
+		if offset += strings.Index(text[offset:], string(raw)); i+1 == n {
+			return string(raw), 1 + strings.Count(text[:offset], "\n")
+		}
+		offset += len(raw)
+	}
+	return "", 0
+}

@@ -1,0 +1,140 @@
+package access
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"catena/cmd/internal/admin"
+	"catena/cmd/internal/console/web"
+	"catena/cmd/internal/phrase"
+	"catena/cmd/internal/users"
+	"catena/s3api/iam"
+	"catena/s3api/policy"
+)
+
+func isBuiltin(arn string) bool {
+	return strings.HasPrefix(arn, "arn:aws:iam::"+iam.BuiltinAccount+":")
+}
+
+func listPolicies(r *web.Request) error {
+	all, err := r.IAM().Policies(r.Context())
+	if err != nil {
+		return err
+	}
+	slices.SortFunc(all, func(a, b users.Entry) int { return cmp.Compare(a.ARN, b.ARN) }) // the account's own come first
+	return r.Render("policies", search(r, all))
+}
+
+type managed struct {
+	users.Policy
+	HidesUsers bool
+}
+
+func managedDocument(r *web.Request) (document, error) { return loadManaged(r, r.FormValue("arn")) }
+
+func loadManaged(r *web.Request, arn string) (document, error) {
+	d := document{URL: web.URL("policy", "arn", arn), Back: "policies", Parent: "Policies"}
+	if arn == "" {
+		d.Title, d.About, d.NeedsName, d.Examples = "New policy", "It has no effect until you grant it to a user, group or role.", true, identityExamples()
+		d.save = func(text string) error {
+			e, err := r.IAM().AddPolicy(r.Context(), field(r, "new-name"), text)
+			return saved(r, web.URL("policy", "arn", e.ARN), err)
+		}
+		return d, nil
+	}
+	c, denied := partialView(r)
+	p, err := c.ShowPolicy(r.Context(), arn)
+	d.Title, d.About, d.Stored, d.IsReadOnly = p.Name, p.ARN, string(p.Document), isBuiltin(p.ARN)
+	d.Managed = &managed{p, denied["ListEntitiesForPolicy"]}
+	d.save = func(text string) error { return saved(r, d.URL, r.IAM().UpdatePolicy(r.Context(), p.ARN, text)) }
+	return d, err
+}
+
+func saved(r *web.Request, next string, err error) error {
+	if err != nil {
+		return err
+	}
+	return r.Done(next, "Saved the policy.")
+}
+
+func deletePolicy(r *web.Request) error {
+	p, err := r.IAM().ShowPolicy(r.Context(), r.FormValue("arn"))
+	switch {
+	case err != nil:
+		return err
+	case len(p.AttachedTo) > 0:
+		return invalid("This policy is in use. First remove it from %s.", phrase.ShortList(p.AttachedTo))
+	case !r.Confirmed():
+		return r.Confirm(web.Confirmation{
+			Title: "Delete policy " + p.Name + "?", Text: "No user, group or role has it.", Lost: []string{"Its text and all its earlier versions"},
+			Action: "Delete policy", Back: web.URL("policy", "arn", p.ARN),
+		})
+	}
+	if err := r.IAM().RemovePolicy(r.Context(), p.ARN); err != nil {
+		return err
+	}
+	return r.Done("policies", "Deleted policy "+p.Name+".")
+}
+
+func (k identities) inlineDocument(r *web.Request) (document, error) {
+	return loadInline(r, k.named(r), r.FormValue("policy"))
+}
+
+func loadInline(r *web.Request, id users.Identity, name string) (document, error) {
+	d := document{
+		Title: name, About: "This policy belongs to " + id.String() + " alone.", Back: urlOf(id), Parent: id.Name,
+		URL: web.URL(id.Kind.String()+"-policy", "name", id.Name, "policy", name),
+	}
+	put := func(text string) error { return saved(r, d.Back, r.IAM().PutInlinePolicy(r.Context(), id, name, text)) }
+	if name != "" {
+		p, err := r.IAM().InlinePolicy(r.Context(), id, name)
+		d.Stored, d.save = string(p.Document), put
+		return d, err
+	}
+	d.Title, d.NeedsName, d.Examples, name = "New inline policy", true, identityExamples(), field(r, "new-name")
+	d.save = func(text string) error {
+		if _, err := r.IAM().InlinePolicy(r.Context(), id, name); web.Code(err) != "NoSuchEntity" {
+			return cmp.Or(err, invalid("The %s already has a policy named %s.", id, name))
+		}
+		return put(text)
+	}
+	return d, nil
+}
+
+func trustDocument(r *web.Request) (document, error) {
+	id := users.Identity{Kind: users.Role, Name: field(r, "name")}
+	text, err := r.IAM().Trust(r.Context(), id.Name)
+	return document{
+		Title: "Trust policy", About: "It decides who may assume " + id.String() + ". Sessions that have begun continue.", Kind: policy.TrustPolicy,
+		URL: web.URL("role-trust", "name", id.Name), Back: urlOf(id), Parent: id.Name, Stored: string(text),
+		save: func(text string) error { return saved(r, urlOf(id), r.IAM().SetTrust(r.Context(), id.Name, text)) },
+	}, err
+}
+
+func bucketDocument(r *web.Request) (document, error) {
+	return loadBucketPolicy(r, r.FormValue("bucket"))
+}
+
+func loadBucketPolicy(r *web.Request, bucket string) (d document, err error) {
+	if err := admin.CheckBucketNames(bucket); err != nil {
+		return d, err
+	}
+	d = document{
+		Title: "Bucket policy", About: "It applies to every request for " + bucket + ". Save an empty text to delete it.", Kind: policy.BucketPolicy, Bucket: bucket,
+		URL: web.URL("bucket-policy", "bucket", bucket), Back: web.URL("bucket", "bucket", bucket), Parent: bucket,
+		IsReadOnly: !r.Allows("s3:PutBucketPolicy", bucket) && !r.Allows("s3:DeleteBucketPolicy", bucket),
+	}
+	if d.Stored, err = r.S3().GetBucketPolicy(r.Context(), bucket); d.Stored == "" {
+		d.Examples = bucketExamples(bucket)
+	}
+	d.save = func(text string) error {
+		if text == "" && !r.Confirmed() {
+			return r.Confirm(web.Confirmation{
+				Title: "Delete the policy of " + bucket + "?", Lost: []string{"Its text", "All that it allows, and all that it denies"}, Action: "Delete policy", Back: d.URL,
+			})
+		}
+		return saved(r, d.Back, r.S3().SetBucketPolicy(r.Context(), bucket, text))
+	}
+	return d, err
+}

@@ -1,0 +1,60 @@
+package buckets
+
+import (
+	"context"
+	"embed"
+	"html/template"
+	"strings"
+
+	"catena/cmd/internal/admin"
+	"catena/cmd/internal/console/web"
+)
+
+//go:embed all:templates static
+var files embed.FS
+
+// UsageFunc is admin.Buckets.Usage. The pages show only figures that the user could add up from a listing.
+type UsageFunc func(context.Context, admin.UsageRequest) (admin.UsageResponse, error)
+
+type area struct {
+	api   *admin.API
+	usage UsageFunc
+}
+
+// Area returns the pages about buckets.
+func Area(api *admin.API, usage UsageFunc) web.Area {
+	a := area{api, usage}
+	settings := a.inBucket(a.settings)
+	routes := []web.Route{
+		{Pattern: "GET /buckets", Handle: a.list},
+		{Pattern: "POST /bucket-create", Handle: create, Form: a.list},
+		{Pattern: "POST /bucket-open", Handle: open, Form: a.list},
+		{Pattern: "GET /bucket", Handle: settings},
+		{Pattern: "GET /lifecycle", Handle: a.inBucket(lifecycleForm)},
+		{Pattern: "POST /lifecycle", Handle: a.inBucket(saveLifecycle), Form: a.inBucket(lifecycleForm)},
+		{Pattern: "GET /cors", Handle: a.inBucket(corsForm)},
+		{Pattern: "POST /cors", Handle: a.inBucket(saveCORS), Form: a.inBucket(corsForm)},
+		{Pattern: "GET /restore", Handle: a.inBucket(restoreForm)},
+		{Pattern: "POST /restore", Handle: a.inBucket(restore), Form: a.inBucket(restoreForm)},
+	}
+	for page, change := range map[string]func(bucket) error{
+		"bucket-public": setPublic, "bucket-block": setBlock, "bucket-versioning": setVersioning, "bucket-lock": setLock,
+		"bucket-quota": setQuota, "bucket-class": setClass, "bucket-delete": remove, "lifecycle-delete": deleteLifecycle, "cors-delete": deleteCORS,
+	} {
+		routes = append(routes, web.Route{Pattern: "POST /" + page, Handle: a.inBucket(change), Form: settings})
+	}
+	for i := range routes {
+		routes[i].Nav = "buckets"
+	}
+	return web.Area{
+		Name: "buckets", Files: files,
+		Routes: append(routes, web.Route{Pattern: "GET /connect", Nav: "connect", Handle: connect}),
+		Funcs: template.FuncMap{
+			"join": strings.Join, "ruleID": ruleID, "ruleScope": ruleScope, "ruleEffects": ruleEffects, "isDenied": web.IsDenied,
+		},
+		Nav: []web.Link{
+			{Group: "Storage", Label: "Buckets", Page: "buckets", Icon: "bucket"},
+			{Group: "Storage", Label: "Connect", Page: "connect", Icon: "link"},
+		},
+	}
+}

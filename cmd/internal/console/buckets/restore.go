@@ -1,0 +1,93 @@
+package buckets
+
+import (
+	"net/http"
+	"strings"
+	"time"
+
+	"catena/cmd/internal/admin"
+	"catena/cmd/internal/console/web"
+	"catena/s3api/s3xml"
+)
+
+// previewTime bounds a preview. The page says so if it has not seen all keys by then.
+const previewTime = 15 * time.Second
+
+type restorePage struct {
+	admin.RewindRequest
+	Versioning setting[s3xml.VersioningConfiguration]
+	Result     *admin.Rewind
+	Err        error
+}
+
+// HasConflict reports whether an unfinished restore is in the way.
+func (p restorePage) HasConflict() bool {
+	return strings.Contains(web.Message(p.Err), "unfinished restore")
+}
+
+// Exact formats a time for a request.
+func (restorePage) Exact(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }
+
+func rewindRequest(b bucket) admin.RewindRequest {
+	return admin.RewindRequest{
+		Bucket: b.Name, At: strings.TrimSuffix(strings.TrimSpace(b.FormValue("at")), " ago"), Prefix: b.FormValue("prefix"),
+		Into: strings.TrimSpace(b.FormValue("into")), Restart: b.FormValue("restart") != "",
+	}
+}
+
+// restorer returns the admin API for the first root. No grant is enough, because a restore writes objects without asking any policy.
+func (b bucket) restorer() (admin.Client, error) {
+	if !b.User.IsFirstRoot {
+		return admin.Client{}, web.Errorf(http.StatusForbidden, "Only the first root can restore a whole bucket.")
+	}
+	return b.manager()
+}
+
+func restoreForm(b bucket) error {
+	p := restorePage{RewindRequest: rewindRequest(b), Versioning: b.versioning()}
+	if err := p.Versioning.Err; err != nil && !web.IsDenied(err) {
+		return err
+	}
+	if p.At != "" {
+		p.Result, p.Err = preview(b, p.RewindRequest)
+	}
+	return b.Render("restore", p)
+}
+
+func preview(b bucket, in admin.RewindRequest) (*admin.Rewind, error) {
+	api, err := b.restorer()
+	if err != nil {
+		return nil, err
+	}
+	var sum admin.Rewind
+	in.DryRun = true
+	for start := time.Now(); !sum.Done && time.Since(start) < previewTime; in.At, in.After = sum.At.Format(time.RFC3339Nano), sum.After {
+		page, err := api.Rewind(b.Context(), in)
+		if err != nil {
+			return nil, err
+		}
+		sum.AddPage(page)
+	}
+	return &sum, nil
+}
+
+// restore does a few seconds of work. The page that it renders sends the request again until the job is done.
+func restore(b bucket) error {
+	api, err := b.restorer()
+	if err != nil {
+		return err
+	}
+	in := rewindRequest(b)
+	if in.Job = b.FormValue("job"); in.Job == "" {
+		begun, err := api.Rewind(b.Context(), in)
+		if err != nil {
+			return err
+		}
+		in.Job = begun.Job
+	}
+	out, err := api.Rewind(b.Context(), in)
+	if err != nil {
+		return web.Errorf(http.StatusServiceUnavailable, "The work has stopped. If it is unfinished, start it again below to continue. %s", web.Message(err))
+	}
+	return b.Render("restoring", restorePage{RewindRequest: in, Result: &out})
+}

@@ -1,0 +1,95 @@
+package buckets
+
+import (
+	"fmt"
+
+	"catena/chain/lifecycle"
+	"catena/cmd/internal/admin"
+	"catena/cmd/internal/console/web"
+	"catena/cmd/internal/phrase"
+	"catena/s3api/cors"
+	"catena/s3api/s3xml"
+)
+
+const enabled = "Enabled"
+
+type settingsPage struct {
+	bucket
+	Size       admin.BucketUsage
+	Public     publicAccess
+	Versioning setting[s3xml.VersioningConfiguration]
+	Lock       setting[s3xml.ObjectLockConfiguration]
+	Lifecycle  setting[[]lifecycle.Rule]
+	CORS       setting[cors.Rules]
+	// Space is nil unless the user manages the cluster.
+	Space *space
+}
+
+func (a area) settings(b bucket) error {
+	p := settingsPage{bucket: b, Versioning: b.versioning()}
+	if err := p.Versioning.Err; err != nil && !web.IsDenied(err) {
+		return err
+	}
+	p.Public, p.Lock, p.Lifecycle, p.CORS = b.publicAccess(), b.lock(), b.lifecycle(), b.cors()
+	p.Size, p.Space = a.sizes(b.Context(), b)[b.Name], b.space()
+	return b.Render("bucket", p)
+}
+
+func (b bucket) versioning() setting[s3xml.VersioningConfiguration] {
+	return read(b, "GetBucketVersioning", "versioning", s3xml.DecodeVersioningConfiguration)
+}
+
+func setVersioning(b bucket) error {
+	config, message := &s3xml.VersioningConfiguration{Status: b.FormValue("status")}, "The bucket now keeps versions."
+	if config.Status != enabled {
+		if message = "Suspended versioning."; !b.Confirmed() {
+			return b.Confirm(web.Confirmation{
+				Title: "Suspend versioning of " + b.Name + "?", Text: "The versions that were written with versioning stay.",
+				Lost:   []string{"Other objects, as soon as they are overwritten or deleted", "The ability to restore the bucket to a moment after this one"},
+				Action: "Suspend versioning", Back: b.settingsURL(),
+			})
+		}
+	}
+	if err := b.write("versioning", nil, config.AppendXML(nil)); err != nil {
+		return err
+	}
+	return b.done(message)
+}
+
+func (b bucket) lock() setting[s3xml.ObjectLockConfiguration] {
+	return read(b, "GetBucketObjectLockConfiguration", "object-lock", s3xml.DecodeObjectLockConfiguration)
+}
+
+func setLock(b bucket) error {
+	config := s3xml.ObjectLockConfiguration{Mode: b.FormValue("mode")}
+	ask := web.Confirmation{
+		Title: "Lock versions in " + b.Name + "?", Text: "New versions are protected only if a client asks for it. Existing versions keep their retention.",
+		Action: "Apply object lock", Back: b.settingsURL(),
+	}
+	if !b.lock().IsSet {
+		ask.Lost = []string{"The ability to turn object lock off, or to suspend versioning"}
+	}
+	if config.Mode != "" {
+		n, err := b.number("period", "Retention period", 1)
+		if err != nil {
+			return err
+		} else if n == nil {
+			return invalid("A default retention needs a period.")
+		}
+		period := days(*n)
+		if config.Days = int(*n); b.FormValue("unit") == "years" {
+			config.Days, config.Years, period = 0, int(*n), phrase.CountOf(int(*n), "year")
+		}
+		ask.Text = fmt.Sprintf("Each new version is protected for %s. Existing versions keep their retention.", period)
+		if config.Mode == "COMPLIANCE" {
+			ask.Phrase, ask.Lost = b.Name, append(ask.Lost, "Any way to remove a new version for "+period+", even for the root, and even if the disks are full")
+		}
+	}
+	if ask.Safe = len(ask.Lost) == 0; !b.Confirmed() {
+		return b.Confirm(ask)
+	}
+	if err := b.write("object-lock", nil, config.AppendXML(nil)); err != nil {
+		return err
+	}
+	return b.done("Saved the object lock.")
+}

@@ -1,0 +1,90 @@
+package buckets
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+
+	"catena/cmd/internal/admin"
+	"catena/cmd/internal/console/web"
+	"catena/cmd/internal/input"
+	"catena/s3api/access"
+)
+
+// space has the settings of a bucket that belong to the operator rather than to its owner.
+type space struct {
+	Quota setting[admin.Quota]
+	// Limit is the exact quota, so that saving the form does not round it.
+	Limit string
+	Used  int64
+	Class setting[admin.BucketCoding]
+}
+
+// manager returns the admin API if the user manages the cluster.
+func (b bucket) manager() (admin.Client, error) {
+	if !b.Request.May(access.ManageCluster) {
+		return admin.Client{}, web.Errorf(http.StatusForbidden, "This needs the permission %s.", access.ManageCluster)
+	}
+	return b.api.Direct(b.Caller()), nil
+}
+
+func (b bucket) space() *space {
+	api, err := b.manager()
+	if err != nil {
+		return nil
+	}
+	s := &space{Quota: b.quota(api)}
+	if s.Quota.IsSet {
+		s.Limit, s.Used = input.Size(s.Quota.Value.Limit).String(), orZero(s.Quota.Value.Used)
+		if !input.HasUnit(s.Limit) {
+			s.Limit += "B"
+		}
+	}
+	s.Class.Value, s.Class.Err = api.BucketCoding(b.Context(), admin.BucketCodingRequest{Bucket: b.Name, DryRun: true})
+	return s
+}
+
+func (b bucket) quota(api admin.Client) (s setting[admin.Quota]) {
+	all, err := api.Quotas(b.Context(), admin.QuotasRequest{Action: admin.ListQuotas})
+	// A former owner of the name may still have a quota. That one has an error instead of a figure.
+	for _, q := range slices.DeleteFunc(all.Quotas, func(q admin.Quota) bool { return q.Bucket != b.Name }) {
+		if s.Value.Used == nil {
+			s.Value, s.IsSet = q, true
+		}
+	}
+	s.Err = err
+	return s
+}
+
+func setQuota(b bucket) error {
+	api, err := b.manager()
+	if err != nil {
+		return err
+	}
+	in, message := admin.QuotasRequest{Action: admin.RemoveQuota, Bucket: b.Name}, "The bucket has no quota."
+	if text := strings.TrimSpace(b.FormValue("limit")); text != "" {
+		limit, err := input.ParseSize(text)
+		if err != nil || !input.HasUnit(text) {
+			return invalid("%.30q is not a size with a unit, such as 500MiB or 1.5TB.", text)
+		}
+		in.Action, in.Limit, message = admin.SetQuota, int64(limit), "Saved the quota. It applies within 5 seconds."
+	} else if old := b.quota(api); old.Err == nil && !old.IsSet {
+		return b.done(message)
+	}
+	if _, err := api.Quotas(b.Context(), in); err != nil {
+		return err
+	}
+	return b.done(message)
+}
+
+func setClass(b bucket) error {
+	api, err := b.manager()
+	if err != nil {
+		return err
+	}
+	out, err := api.BucketCoding(b.Context(), admin.BucketCodingRequest{Bucket: b.Name, Default: b.FormValue("class")})
+	if err != nil {
+		return err
+	}
+	return b.done(strings.Join(out.Effects, " "))
+}

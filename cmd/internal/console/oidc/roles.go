@@ -1,0 +1,80 @@
+package oidc
+
+import (
+	"encoding/xml"
+	"net/url"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+
+	"catena/cmd/internal/console/web"
+	"catena/s3api/iam"
+	"catena/s3api/iam/query"
+	"catena/s3api/s3err"
+)
+
+const assumeAction = "AssumeRoleWithWebIdentity"
+
+var notInSessionName = regexp.MustCompile(`[^\w+=,.@-]`)
+
+// sessionName returns the name that the console and the audit log show. People can often change it at their provider.
+func (t idToken) sessionName() string {
+	for _, claim := range []string{"preferred_username", "email", "sub"} {
+		text, _ := t.claims[claim].(string)
+		if name := notInSessionName.ReplaceAllString(text, "_"); len(strings.Trim(name, "_")) >= 2 {
+			return name[:min(len(name), 64)]
+		}
+	}
+	return "console"
+}
+
+func (t idToken) params(role *iam.Entity) map[string]string {
+	return map[string]string{
+		"RoleArn": role.ARN(), "RoleSessionName": t.sessionName(), "WebIdentityToken": t.raw, "DurationSeconds": strconv.Itoa(role.MaxSessionSeconds),
+	}
+}
+
+// admittingRoles returns the roles that a token can assume. It asks STS directly and discards the credentials, which are stored
+// nowhere. Through the gateway, each sign-in would fill the audit log with denials that nobody has caused.
+func (a *area) admittingRoles(r *web.Request, t idToken) (roles []*iam.Entity, err error) {
+	snapshot, err := a.Directory.Latest(r.Context())
+	if err != nil {
+		return nil, err
+	}
+	for _, role := range snapshot.List(iam.KindRole, a.Account, "") {
+		if !strings.Contains(role.Trust, ":oidc-provider") {
+			continue
+		}
+		params := url.Values{"Action": {assumeAction}}
+		for name, value := range t.params(role) {
+			params.Set(name, value)
+		}
+		switch _, err := a.STS.Do(r.Context(), query.Call{Params: params, Context: r.Conditions()}); {
+		case err == nil:
+			roles = append(roles, role)
+		case !s3err.Is(err, s3err.AccessDenied):
+			return nil, err
+		}
+	}
+	return roles, nil
+}
+
+type credentials struct {
+	AccessKey string    `xml:"AccessKeyId"`
+	SecretKey string    `xml:"SecretAccessKey"`
+	Token     string    `xml:"SessionToken"`
+	Expires   time.Time `xml:"Expiration"`
+}
+
+// assume obtains a session through the gateway, for as long as the role allows.
+func assume(r *web.Request, t idToken, role *iam.Entity) (credentials, error) {
+	var response struct {
+		Credentials credentials `xml:"AssumeRoleWithWebIdentityResult>Credentials"`
+	}
+	body, err := r.Query(r.Context(), "sts", assumeAction, t.params(role))
+	if err == nil {
+		err = xml.Unmarshal([]byte(body), &response)
+	}
+	return response.Credentials, err
+}

@@ -1,0 +1,24 @@
+package server
+
+import (
+	"catena/cmd/internal/console/access"
+	"catena/cmd/internal/console/oidc"
+	"catena/cmd/internal/console/web"
+	"catena/s3api/iam"
+)
+
+func (g *gateway) accessArea() web.Area {
+	k := g.srv.Keys
+	return access.Area(access.Config{API: g.srv.Admin, SSO: g.srv.Config.ConsoleOIDC, SSOAccount: iam.AccountID(k.FirstAccount()), RootKey: k.Access})
+}
+
+func (g *gateway) ssoArea() web.Area {
+	parts := g.srv.Access.Load()
+	cfg := oidc.Config{
+		Client: g.srv.Config.ConsoleOIDC, Account: iam.AccountID(g.srv.Keys.FirstAccount()), Directory: parts.Directory, STS: parts.Query, Log: g.srv.Log,
+	}
+	if issuer, err := issuerAccess(g.srv.Config); err == nil && issuer.Issuer == cfg.Client.Issuer { // an error has stopped the start already
+		cfg.RootCAs = issuer.RootCAs
+	}
+	return oidc.Area(cfg)
+}
