@@ -24,6 +24,7 @@ func (s *Store) Close() error {
 	}
 	var err error
 	if s.Failed() == nil && !s.log.Abandoned() {
+		s.saveCatalog()
 		s.maintenance.mu.Lock()
 		s.damagedReads.Save()
 		s.damaged.Save()

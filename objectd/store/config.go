@@ -92,6 +92,9 @@ type Config struct {
 	// openSegments is the number of segment files that stay open. Tests lower it. Default:
 	// half of OpenFiles.
 	openSegments int
+	// catalogFrom is the number of segments from which on the store keeps a catalog. Tests lower it. Default: 256, whose
+	// headers a hard disk reads in about two seconds.
+	catalogFrom int
 	// minDirect is the size of the smallest chunk whose writes bypass the page cache. Tests lower it. Default:
 	// chain.LargeChunk.
 	minDirect uint32
@@ -125,6 +128,7 @@ func (c *Config) setDefaults() {
 	c.copyBytes = cmp.Or(c.copyBytes, min(256<<10, c.SegmentSize/4))
 	c.fewRows = cmp.Or(c.fewRows, 32<<20)
 	c.openSegments = cmp.Or(c.openSegments, c.OpenFiles/2)
+	c.catalogFrom = cmp.Or(c.catalogFrom, 256)
 	c.minDirect = cmp.Or(c.minDirect, chain.LargeChunk)
 	if c.OnDamage == nil {
 		c.OnDamage = func(Key, error) {}

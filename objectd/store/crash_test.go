@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"catena/chain"
 	"catena/chain/longtest"
 	"catena/objectd/vfs"
 )
@@ -32,7 +33,7 @@ func TestCrashSequences(t *testing.T) {
 }
 
 func crashSequence(t *testing.T, seed uint64) {
-	r := &run{t: t, rng: rand.New(rand.NewPCG(seed, 1)), m: newModel(), openSegments: []int{0, 1, 3}[seed%3]}
+	r := &run{t: t, rng: rand.New(rand.NewPCG(seed, 1)), m: newModel(), openSegments: []int{0, 1, 3}[seed%3], upgradeAt: []int{0, 0, 0, 1, 3}[seed%5]}
 	mem := vfs.NewMem()
 	for round := range 3 {
 		mem = r.round(mem, []int{0, 25, 50, 100}[seed%4], round)
@@ -42,9 +43,10 @@ func crashSequence(t *testing.T, seed uint64) {
 			require.NoError(t, mem.SyncDir("d"))
 		}
 	}
-	s := open(t, mem)
+	s, err := Open(catalogConfig(t, mem))
+	require.NoError(t, err)
 	r.m.verify(t, s)
-	_, err := verifyPass(s)
+	_, err = verifyPass(s)
 	require.NoError(t, err)
 	require.Zero(t, s.DamagedReads(), "the last scrub has found damage")
 	require.NoError(t, s.Close())
@@ -77,10 +79,13 @@ func (r *run) round(mem *vfs.Mem, percent, round int) *vfs.Mem {
 		}
 		return nil
 	}}
-	cfg := testConfig(hook)
+	cfg := catalogConfig(t, hook)
 	cfg.openSegments, cfg.minDirect = r.openSegments, 45_000
 	s, err := Open(cfg)
 	require.NoError(t, err)
+	if round >= r.upgradeAt {
+		s.SetFeature(chain.FeatureCatalog)
+	}
 	r.s = s
 	mu.Lock()
 	opened, verifying = true, true

@@ -27,6 +27,8 @@ type run struct {
 	next int
 	// openSegments is the value for the store's Config.
 	openSegments int
+	// upgradeAt is the first round in which the store may have a catalog.
+	upgradeAt int
 }
 
 func (r *run) pick(kind chain.Kind) *mreplica {
@@ -297,7 +299,7 @@ func (r *run) step() {
 		r.create(chain.KindData)
 		return
 	}
-	switch x := r.rng.IntN(110); {
+	switch x := r.rng.IntN(125); {
 	case x < 35:
 		r.entry(idx)
 	case x < 52:
@@ -337,6 +339,8 @@ func (r *run) step() {
 		r.scrub()
 	case x < 107:
 		r.repairSegment()
+	case x < 122:
+		r.s.saveCatalog()
 	default:
 		r.wg.Wait()
 	}

@@ -69,8 +69,7 @@ func (s *Store) LastFree() int64 { return s.free.last.Load().bytes }
 
 // SegmentsInUse returns the size of the segments in use, without their holes, which count as free space. It never waits for the disk.
 func (s *Store) SegmentsInUse() int64 {
-	n, _ := s.segs.Count()
-	return int64(n[segment.Record])*s.cfg.SegmentSize + s.space.Occupied()
+	return s.segs.Allocated(segment.Record) + s.space.Occupied()
 }
 
 // HasSpareSegment reports whether the store had room to take a segment at the last call of Free, and would then still

@@ -389,12 +389,13 @@ func TestNewRowsRaiseTheirReserveAtOnce(t *testing.T) {
 func TestChunksLeaveRoomForTheNextSegmentOfTheLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const size = 3 * chain.MaxChunk // so that the last segment for chunks can exceed the free space
-		mem := newDisk(4*size - 4<<20)
+		mem := newDisk(1 << 30)
 		cfg := testConfig(mem)
 		cfg.SegmentSize, cfg.ReserveBytes = size, size // as on a small disk
 		s, err := Open(cfg)
 		require.NoError(t, err)
 		defer s.Close()
+		mem.SetCapacity(4*size - 4<<20) // only now, because a frugal store would move on to its next segment
 		defer mem.SetCapacity(1 << 30)
 		require.NoError(t, appendAll(s, created(), CreateReplica(dt, chain.KindData)))
 		for n := 0; err == nil; n++ {

@@ -178,7 +178,7 @@ func TestHolesAreNotInUse(t *testing.T) {
 		}
 		synctest.Wait() // maintenance may take another segment between the two measurements
 		before := s.SegmentsInUse()
-		require.Equal(t, s.segs.Allocated(), before)
+		require.Equal(t, s.segs.Allocated(segment.Record, segment.Chunk), before)
 		require.NoError(t, appendAll(s, Remove(dt, everyOther)))
 		time.Sleep(time.Minute)
 		require.InDelta(t, 20*size, before-s.SegmentsInUse(), 5*size, "the short ends of segments are freed too")

@@ -8,7 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"catena/chain/transport/ticks"
 	"catena/objectd/store/internal/identity"
 	"catena/objectd/store/internal/segment"
 	"catena/objectd/vfs"
@@ -31,6 +30,8 @@ type fileChecks struct {
 	mu sync.Mutex // held during a check
 	// slots are the segments that are left in this round.
 	slots []uint32
+	// due are those of the current check. After a loss, the next check begins with them.
+	due []uint32
 	// suspect is set if the last check missed a file. Only the next one acts on that: if the whole directory is being
 	// removed, the store fails for that reason first.
 	suspect bool
@@ -39,15 +40,8 @@ type fileChecks struct {
 // watch checks the files until the store fails or quit is closed. Nothing else waits for it, because a check can take
 // seconds on a slow disk.
 func (c *fileChecks) watch(quit <-chan struct{}) {
-	for {
-		select {
-		case <-ticks.After(checkFilesEvery):
-			c.check(false)
-		case <-c.s.failure.Done():
-			return
-		case <-quit:
-			return
-		}
+	for c.s.pause(checkFilesEvery, quit) {
+		c.check(false)
 	}
 }
 
@@ -76,7 +70,7 @@ func (c *fileChecks) failLostSegment(loss *segment.LostError) {
 	if loss.Kind == segment.Record { // without chunks, the store still opens
 		err = fmt.Errorf("%w: %w", ErrDamaged, loss)
 	}
-	c.s.failure.Fail("check files", err)
+	c.s.failure.Fail("check files", errors.Join(err, c.s.segs.DistrustCatalog()))
 	// Others may be lost too, so the end of the log is recorded in either case.
 	c.s.saveLogEnd()
 }
@@ -91,12 +85,12 @@ func (c *fileChecks) findLoss() *segment.LostError {
 	if slot, ok := c.s.log.ActiveSlot(); ok && !slices.Contains(written, slot) {
 		written = append(written, slot)
 	}
-	c.slots = slices.Concat(written, c.slots)
-	for range min(len(c.slots), len(written)+checkBatch) {
-		if loss := c.s.segs.Check(c.slots[0]); loss != nil {
+	n := min(len(c.slots), checkBatch)
+	c.due, c.slots = slices.Concat(c.due, written, c.slots[:n]), c.slots[n:]
+	for ; len(c.due) > 0; c.due = c.due[1:] {
+		if loss := c.s.segs.Check(c.due[0]); loss != nil {
 			return loss
 		}
-		c.slots = c.slots[1:]
 	}
 	return nil
 }

@@ -116,6 +116,9 @@ func offline(cfg Config, work func(*Store) error) error {
 
 // prepareOpen repairs the identity and the segment files, and writes marker files about the other damage.
 func (s *Store) prepareOpen(in *inspection) error {
+	if err := s.removeCatalog(); err != nil {
+		return err
+	}
 	if in.lacksIdentity {
 		if err := s.createIdentity(in.hasShares); err != nil {
 			return err

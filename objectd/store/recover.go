@@ -254,23 +254,26 @@ func (s *Store) loadMeta(k Key, what byte, v []byte) (err error) {
 // countChunks creates s.space and s.chunks from the sealed and the quarantined chunks, and sets the tally of each replica.
 func (s *Store) countChunks() error {
 	sp := space.New(space.Config{Segments: s.segs, IsClear: s.pins.isClear, Wake: s.maintenance.kick, Failure: s.failure})
+	adoption := sp.BeginAdoption()
 	lost := map[uint32][]damage.Chunk{} // by slot
 	for _, r := range s.replicas.list() {
 		if r.kind != chain.KindData {
 			continue
 		}
 		r.tally = tally{} // the replay has counted only some records
-		err := s.rows.eachChunk(r.key, chain.ChunkID{}, func(_, v []byte) (bool, error) {
-			c, _, _, err := parseChunkRow(v)
-			if err != nil {
+		err := s.rows.eachChunk(r.key, chain.ChunkID{}, func(key, v []byte) (bool, error) {
+			var c sealedChunk
+			if err := c.parseSizes(v); err != nil {
 				return false, err
 			}
-			r.tally.count(c, 1)
-			if !sp.Adopt(c.extent) {
-				s.damaged.Note(r.key, c.header.ID, "segment is missing or too short")
-				lost[c.extent.Slot] = append(lost[c.extent.Slot], damage.Chunk{Key: r.key, ID: c.header.ID})
+			r.tally.count(&c, 1)
+			if adoption.Adopt(c.extent) {
+				return true, nil
 			}
-			return true, nil
+			id, err := parseChunkKey(key[prefixLen:])
+			s.damaged.Note(r.key, id, "segment is missing or too short")
+			lost[c.extent.Slot] = append(lost[c.extent.Slot], damage.Chunk{Key: r.key, ID: id})
+			return true, errors.Join(err, s.segs.Confirm(c.extent.Slot))
 		})
 		if err != nil {
 			return err
@@ -278,13 +281,13 @@ func (s *Store) countChunks() error {
 	}
 	s.reportLostSegments(lost)
 	if err := s.eachQuarantineRow(allQuarantineKeys(), func(q QuarantinedChunk) bool {
-		sp.Adopt(q.quarantined.chunk.extent)
+		adoption.Adopt(q.quarantined.chunk.extent)
 		sp.Quarantine(int64(q.Header.Size), q.Since)
 		return true
 	}); err != nil {
 		return err
 	}
-	if err := sp.EndAdoption(s.completed.Load()); err != nil {
+	if err := adoption.End(s.completed.Load()); err != nil {
 		return err
 	}
 	s.space, s.chunks = sp, openchunk.NewWriter(sp, s.failure, s.closingSoon)

@@ -76,6 +76,8 @@ func (m *maintenance) start() {
 	m.running.Go(func() { m.s.fileChecks.watch(m.quit) })
 	m.running.Go(func() { m.s.readBack.Run(m.quit, m.s.failure, m.s.usable) })
 	m.running.Go(func() { m.trackLogEnd(m.quit) })
+	m.running.Go(func() { m.s.keepCatalog(m.quit) })
+	m.running.Go(func() { m.s.verifyUnreadHeaders(m.quit) })
 	m.running.Go(m.run)
 	m.kick()
 }
@@ -145,7 +147,7 @@ func (m *maintenance) run() {
 func (m *maintenance) measure() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if len(m.s.log.Ended(m.s.floor.Load())) >= m.scanAt && !m.s.NearlyFull() {
+	if m.s.log.HasEnded(m.scanAt, m.s.floor.Load()) && !m.s.NearlyFull() {
 		return // the first round scans, and has room for the flush that may precede that
 	}
 	_, _, _ = m.liveSegments() // after an error, a later round repeats it
@@ -273,11 +275,11 @@ func (m *maintenance) flush() error {
 //
 // now forces a scan of the rows.
 func (m *maintenance) recycleLog(now bool) error {
-	old := m.s.log.Ended(m.s.floor.Load())
 	// The scan is expensive: repeat it only when the log has grown.
-	if !now && (len(old) < m.scanAt+m.scanned/m.compactionDivisors().scan || m.copying != nil) {
+	if !now && (m.copying != nil || !m.s.log.HasEnded(m.scanAt+m.scanned/m.compactionDivisors().scan, m.s.floor.Load())) {
 		return nil
 	}
+	old := m.s.log.Ended(m.s.floor.Load())
 	start := time.Now()
 	gen, live, err := m.liveSegments()
 	m.scanPauseEnd = time.Now().Add(scanPauseFactor * time.Since(start))

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"log/slog"
 	"slices"
 	"time"
@@ -83,7 +84,7 @@ func emptyRecord() Record { return Record{content: &dropQuarantineRecord{}} }
 // inheritLost counts the live records of lost segments for the next one in old, so that they are copied before that is freed.
 func inheritLost(old []*segment.File, live map[uint64]liveness) {
 	for inc, lost := range live {
-		if i := slices.IndexFunc(old, func(g *segment.File) bool { return g.Inc >= inc }); i >= 0 && old[i].Inc != inc {
+		if i, found := slices.BinarySearchFunc(old, inc, func(g *segment.File, inc uint64) int { return cmp.Compare(g.Inc, inc) }); !found && i < len(old) {
 			sum := live[old[i].Inc]
 			sum.add(lost)
 			live[old[i].Inc] = sum

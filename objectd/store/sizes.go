@@ -10,7 +10,6 @@ import (
 	"catena/chain/index"
 	"catena/chain/tablet"
 	"catena/objectd/store/internal/format"
-	"catena/objectd/store/internal/space"
 )
 
 // sizeTracker holds the result of the last scan of the rows, and tracks whether it is outdated.
@@ -163,11 +162,11 @@ func (m *sizeScan) add(key, v []byte, record int64) error {
 	}
 	size := record + int64(len(key)+len(v)) // the record, and the row itself
 	if sub == subChunks {
-		e, err := parseChunkExtent(v)
-		if err != nil {
+		var c sealedChunk
+		if err := c.parseSizes(v); err != nil {
 			return err
 		}
-		size += int64(e.N) / int64(max(m.s.space.Refs(e), 1)) // clones share the content
+		size += int64(c.extent.N) / int64(m.s.space.Refs(c.extent)) // clones share the content
 	} else if tablet.IsDivided(row) {
 		if m.samples[k] == nil {
 			m.samples[k] = &rowSampler{}
@@ -178,14 +177,17 @@ func (m *sizeScan) add(key, v []byte, record int64) error {
 	return nil
 }
 
-// parseChunkExtent returns the extent in a chunk row. It is cheaper than parseChunkRow, because a scan
+// parseSizes sets only the extent, the size and the clone flag from a chunk row. It is cheaper than parseChunkRow, because a scan
 // reads every chunk row of a store.
-func parseChunkExtent(v []byte) (e space.Extent, err error) {
+func (c *sealedChunk) parseSizes(v []byte) (err error) {
 	if v, err = skipRecord(v); err != nil {
-		return e, err
+		return err
 	}
-	err = format.Fields(v, func(f codec.Field) error {
+	e := &c.extent
+	return format.Fields(v, func(f codec.Field) error {
 		switch f.Num {
+		case 14:
+			c.header.Size = uint32(f.Value)
 		case 15:
 			e.Slot = uint32(f.Value)
 		case 16:
@@ -194,8 +196,9 @@ func parseChunkExtent(v []byte) (e space.Extent, err error) {
 			e.Off = int64(f.Value)
 		case 18:
 			e.N = uint32(f.Value)
+		case 21:
+			c.clone = true
 		}
 		return nil
 	})
-	return e, err
 }

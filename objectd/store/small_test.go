@@ -93,6 +93,22 @@ func TestEmptiedStoresShareASmallDisk(t *testing.T) {
 	}
 }
 
+// Regression: two stores took their next segments, and the third could no longer delete.
+func TestAFrugalStoreUsesTheRestOfItsSegment(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mem := vfs.NewMem()
+		mem.SetCapacity(5 * MinSegmentSize / 2)
+		s := open(t, mem)
+		defer s.Close()
+		require.NoError(t, appendAll(s, created()))
+		for i := 0; s.log.Room() > MinSegmentSize/8; i++ {
+			s.Append(nil, mark(i))
+			synctest.Wait()
+			require.False(t, s.WaitingForSpace())
+		}
+	})
+}
+
 // fillAndEmpty writes to all stores until one is full, and deletes what it wrote. It returns the last sequence number.
 func fillAndEmpty(t *testing.T, stores []*Store, seq uint64, chunkEvery int) uint64 {
 	var rows tablet.Rows

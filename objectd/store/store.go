@@ -35,6 +35,9 @@ type Store struct {
 	closingSoon chan struct{}
 	beginClose  sync.Once
 
+	// feature is the level from SetFeature.
+	feature atomic.Uint32
+
 	segs *segment.Dir
 	log  *wal.Log
 	// rows is nil until Open opens the rows.
@@ -86,6 +89,12 @@ func Open(cfg Config) (*Store, error) {
 	}
 	s := newStore(cfg)
 	err := s.open()
+	if s.mayBlameCatalog(err) {
+		err = s.releaseWithoutCatalog(err)
+		if s = newStore(cfg); err == nil {
+			err = s.open()
+		}
+	}
 	if err == nil {
 		s.Free() // the metrics return the last result
 		err = s.metrics.register()
@@ -180,11 +189,17 @@ func (s *Store) open() error {
 	if err := f.SyncDir(dir); err != nil {
 		return err
 	}
-	if err := s.openSegments(); err != nil {
+	if err := s.loadSegments(s.identity.HasCatalog()); err != nil {
 		return err
 	}
+	if s.segs.ReliesOnCatalog() && s.segs.HasGap() {
+		return &Error{Kind: ErrDamaged, Op: "open", Detail: "the log has a gap"}
+	}
 	s.logRepair.Load(s.segs.Newest(), s.opened)
-	return s.recover()
+	if err := s.recover(); err != nil {
+		return err
+	}
+	return s.segs.Start()
 }
 
 // lockDir locks the directory. The store's file system then refuses changes once the path leads elsewhere.
@@ -204,10 +219,13 @@ func (s *Store) lockDir() error {
 	return nil
 }
 
-func (s *Store) openSegments() (err error) {
+// openSegments reads every header, for an inspection or a repair.
+func (s *Store) openSegments() error { return s.loadSegments(false /* useCatalog */) }
+
+func (s *Store) loadSegments(useCatalog bool) (err error) {
 	s.segs, err = segment.Open(segment.Config{
 		FS: s.cfg.FS, Path: vfs.Join(s.cfg.Dir, segDir), Store: s.cfg.StoreID, Size: s.cfg.SegmentSize, MaxOpen: s.cfg.openSegments,
-		Floor: s.floor.Load, Failure: s.failure, ReadOnly: s.cfg.readOnly,
+		Floor: s.floor.Load, Failure: s.failure, ReadOnly: s.cfg.readOnly, UseCatalog: useCatalog,
 	})
 	return err
 }
@@ -238,7 +256,7 @@ func (s *Store) Stats() Stats {
 		st.RowBytes = int64(s.rows.Metrics().DiskSpaceUsage())
 	}
 	st.FreeSegmentBytes = int64(st.FreeSegments) * s.cfg.SegmentSize
-	st.Used = s.segs.Allocated() + st.RowBytes
+	st.Used = s.segs.Allocated(segment.Record, segment.Chunk) + st.RowBytes
 	f := s.free.last.Load()
 	st.Free, st.Kept, st.Total, st.LacksInodes = f.bytes, f.kept, f.total, f.lacksInodes
 	st.Dead, st.NearlyFull = s.maintenance.dead.Load(), f.isNearlyFull()

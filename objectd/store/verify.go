@@ -126,9 +126,11 @@ func (v *verifier) nextSegments(limit int, kinds ...segment.Kind) []*segment.Fil
 	return v.s.segs.Views(v.Cursor.Next, v.Cursor.Last, limit, kinds...)
 }
 
-func (v *verifier) verifyHeaders() (more bool, err error) {
+func (v *verifier) verifyHeaders() (more bool, err error) { return v.verifyNextHeaders(verifyReads) }
+
+func (v *verifier) verifyNextHeaders(limit int) (more bool, err error) {
 	segs := v.s.segs
-	views := v.nextSegments(verifyReads, segment.Free, segment.Record, segment.Chunk)
+	views := v.nextSegments(limit, segment.Free, segment.Record, segment.Chunk)
 	for _, g := range views {
 		if loss := segs.Check(g.Slot); loss != nil { // the open file may be intact; fileChecks fails the store
 			return false, loss
@@ -145,7 +147,7 @@ func (v *verifier) verifyHeaders() (more bool, err error) {
 		v.Cursor.Next = g.Inc + 1
 		v.Bytes += segment.HeaderBytes
 	}
-	return len(views) == verifyReads, nil
+	return len(views) == limit, nil
 }
 
 func (v *verifier) verifyLog() (more bool, err error) {

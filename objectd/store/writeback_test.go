@@ -56,6 +56,7 @@ func TestChunkIsNotAcknowledgedAfterThePoolsSyncFailed(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, appendAll(s, CreateReplica(dt, chain.KindData)))
 	require.NoError(t, writeChunk(s, dt, 0, size))
+	require.NoError(t, s.Maintain()) // so that no later round opens the log
 	seal, first := writeUnsealed(t, s, 1, size)
 	_, second := writeUnsealed(t, s, 2, size)
 	var answer, known error

@@ -76,14 +76,16 @@ func (o *OS) Rename(oldName, newName string) error { return os.Rename(oldName, n
 
 // List implements FS.
 func (o *OS) List(dir string) ([]string, error) {
-	ents, err := os.ReadDir(dir)
+	f, err := os.OpenFile(dir, os.O_RDONLY|syscall.O_DIRECTORY, 0)
 	if err != nil {
 		return nil, err
 	}
-	names := make([]string, len(ents))
-	for i, e := range ents {
-		names[i] = e.Name()
+	defer f.Close()
+	names, err := f.Readdirnames(0) // ReadDir would stat each entry on file systems that do not report types
+	if err != nil {
+		return nil, err
 	}
+	slices.Sort(names)
 	return names, nil
 }
 

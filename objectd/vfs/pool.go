@@ -46,6 +46,21 @@ func (p *Pool) Create(name string) (File, error) { return p.add(name, p.FS.Creat
 // OpenRW implements FS.
 func (p *Pool) OpenRW(name string) (File, error) { return p.add(name, p.FS.OpenRW) }
 
+// Source is a file that a Pool opens on demand.
+type Source interface {
+	Path() string
+	// Open opens the file for reading and writing. Its error counts as a failure to reopen the file.
+	Open(FS) (File, error)
+}
+
+type pathSource string
+
+func (s pathSource) Path() string            { return string(s) }
+func (s pathSource) Open(f FS) (File, error) { return f.OpenRW(string(s)) }
+
+// OpenLazily returns a file of the pool without any I/O. Its first use opens it.
+func (p *Pool) OpenLazily(src Source) File { return &pooledFile{pool: p, src: src} }
+
 func (p *Pool) add(name string, open func(string) (File, error)) (File, error) {
 	p.makeRoom()
 	f, err := open(name)
@@ -55,7 +70,7 @@ func (p *Pool) add(name string, open func(string) (File, error)) (File, error) {
 	if err != nil {
 		return nil, err
 	}
-	pf := &pooledFile{pool: p, name: name, syncing: make(chan struct{}, 1)}
+	pf := &pooledFile{pool: p, src: pathSource(name)}
 	pf.setOpen(f)
 	return pf, nil
 }
@@ -82,7 +97,7 @@ func (p *Pool) shrink() {
 			f := pf.forget()
 			p.mu.Unlock()
 			if err := f.Close(); err != nil {
-				p.broken(fmt.Errorf("close %s: %w", pf.name, err))
+				p.broken(fmt.Errorf("close %s: %w", pf.src.Path(), err))
 			}
 			continue
 		}

@@ -11,19 +11,23 @@ import (
 // use. Pool.mu guards the fields.
 type pooledFile struct {
 	pool *Pool
-	name string
+	src  Source
 	// reopening is held while the file is reopened, so that only one caller does that.
 	reopening sync.Mutex
-	// syncing serializes syncs. Linux reports a failed write-back to only one sync of an open
-	// file, so a concurrent one would succeed.
-	syncing chan struct{}
+	// ended is set by Close. The last user then closes f.
+	ended bool
+	// openFile is nil while the file is closed, as most files of a large pool are. It does not change while the file has users.
+	*openFile
+}
 
-	// f and place are nil while the file is closed.
+// openFile is the state of a pooledFile while it is open.
+type openFile struct {
 	f     File
 	place *list.Element
 	users int
-	// ended is set by Close. The last user then closes f.
-	ended bool
+	// syncing serializes syncs. Linux reports a failed write-back to only one sync of an open
+	// file, so a concurrent one would succeed.
+	syncing chan struct{}
 	// writes is incremented at the start and at the end of each change. synced is the value
 	// of writes when the last successful sync started. If they are equal, that sync covers
 	// all changes.
@@ -34,13 +38,15 @@ type pooledFile struct {
 }
 
 // setOpen adds the open file to the pool. The caller holds mu.
-func (pf *pooledFile) setOpen(f File) { pf.f, pf.place = f, pf.pool.open.PushBack(pf) }
+func (pf *pooledFile) setOpen(f File) {
+	pf.openFile = &openFile{f: f, place: pf.pool.open.PushBack(pf), syncing: make(chan struct{}, 1)}
+}
 
 // forget removes the open file from the pool. The caller holds mu, and then closes the file.
 func (pf *pooledFile) forget() File {
 	f := pf.f
 	pf.pool.open.Remove(pf.place)
-	pf.f, pf.place = nil, nil
+	pf.openFile = nil
 	return f
 }
 
@@ -57,7 +63,7 @@ func (pf *pooledFile) acquire(changes bool) (File, error) {
 	}
 	p := pf.pool
 	p.makeRoom()
-	f, err := p.FS.OpenRW(pf.name)
+	f, err := pf.src.Open(p.FS)
 	p.mu.Lock()
 	p.opening--
 	if err == nil {
@@ -78,12 +84,13 @@ func (pf *pooledFile) use(changes bool) (File, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if pf.ended {
-		return nil, &fs.PathError{Op: "use", Path: pf.name, Err: fs.ErrClosed}
+		return nil, &fs.PathError{Op: "use", Path: pf.src.Path(), Err: fs.ErrClosed}
 	}
-	if pf.f != nil {
-		p.open.MoveToBack(pf.place)
-		pf.count(changes)
+	if pf.openFile == nil {
+		return nil, nil
 	}
+	p.open.MoveToBack(pf.place)
+	pf.count(changes)
 	return pf.f, nil
 }
 
@@ -103,7 +110,7 @@ func (pf *pooledFile) release(changed bool) {
 		pf.writes++
 	}
 	var last File
-	if pf.ended && pf.users == 0 && pf.f != nil {
+	if pf.ended && pf.users == 0 {
 		last = pf.forget()
 	}
 	over := p.open.Len()+p.opening > p.max
@@ -131,7 +138,7 @@ func (pf *pooledFile) sync(f File, call func(File) error) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if err != nil {
-		pf.failed = fmt.Errorf("sync %s: %w", pf.name, err)
+		pf.failed = fmt.Errorf("sync %s: %w", pf.src.Path(), err)
 		return pf.failed
 	}
 	pf.synced = max(pf.synced, covered)
@@ -143,7 +150,7 @@ func (pf *pooledFile) Close() error {
 	p := pf.pool
 	p.mu.Lock()
 	pf.ended = true
-	if pf.f == nil || pf.users > 0 {
+	if pf.openFile == nil || pf.users > 0 {
 		p.mu.Unlock()
 		return nil
 	}

@@ -76,7 +76,7 @@ func (r *LogRepair) Count(old []*segment.File) (n int) {
 func (r *LogRepair) Finish(segs *segment.Dir) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.Until() == 0 || r.Count(segs.ByKind(segment.Record)) > 0 {
+	if r.Until() == 0 || r.Count(segs.Oldest(segment.Record, 1)) > 0 {
 		return
 	}
 	r.until.Store(0)

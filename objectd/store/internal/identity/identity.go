@@ -30,18 +30,28 @@ type Identity struct {
 	Refilled bool
 	// HasShares is set before a replica first gets a share.
 	HasShares bool
+	// HasCatalog is set before the catalog of the segments is first written.
+	HasCatalog bool
 }
 
 // flagShares is the incompatible flag for HasShares. An older release would drop the rows of a child with its parent.
 const flagShares = 1
 
+// flagCatalog is the incompatible flag for HasCatalog. An older release would change segments without revoking their entries.
+const flagCatalog = 2
+
 // Encode returns the bytes of the file.
 func (id *Identity) Encode() []byte {
 	var e codec.Encoder
 	e.Uint(1, format.Version)
+	var incompatible uint64
 	if id.HasShares {
-		e.Uint(3, flagShares)
+		incompatible |= flagShares
 	}
+	if id.HasCatalog {
+		incompatible |= flagCatalog
+	}
+	e.Uint(3, incompatible)
 	e.Bytes(4, id.Store[:])
 	e.Uint(5, uint64(id.SegmentSize))
 	e.Bool(6, id.Refilled)
@@ -79,8 +89,8 @@ func Decode(b []byte) (*Identity, error) {
 		damaged.Err = err
 		return nil, damaged
 	}
-	id.HasShares = incompatible&flagShares != 0
-	if version != format.Version || incompatible&^flagShares != 0 {
+	id.HasShares, id.HasCatalog = incompatible&flagShares != 0, incompatible&flagCatalog != 0
+	if version != format.Version || incompatible&^(flagShares|flagCatalog) != 0 {
 		return nil, &storeerr.Error{Kind: storeerr.TooNew, Op: "read identity"}
 	}
 	if s := id.SegmentSize; s < segment.MinSize || s > segment.MaxSize || s%format.Block != 0 {
@@ -125,14 +135,21 @@ func (f *File) Write() error {
 }
 
 // MarkShares makes older releases refuse the store.
-func (f *File) MarkShares() error {
+func (f *File) MarkShares() error { return f.update(func(id *Identity) { id.HasShares = true }) }
+
+// MarkCatalog makes releases without a catalog refuse the store.
+func (f *File) MarkCatalog() error { return f.update(func(id *Identity) { id.HasCatalog = true }) }
+
+// HasCatalog reports whether MarkCatalog has succeeded, now or before the start.
+func (f *File) HasCatalog() bool { return f.id.Load().HasCatalog }
+
+func (f *File) update(change func(*Identity)) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	id := *f.id.Load()
-	if id.HasShares {
+	if change(&id); id == *f.id.Load() {
 		return nil
 	}
-	id.HasShares = true
 	err := vfs.WriteFile(f.fs, f.dir, FileName, id.Encode())
 	if err == nil {
 		f.id.Store(&id)

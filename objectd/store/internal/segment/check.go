@@ -30,7 +30,7 @@ func (d *Dir) Check(slot uint32) *LostError {
 	if g == nil {
 		return nil
 	}
-	info, err := d.fs.Stat(d.path(slot))
+	info, err := d.stat(g)
 	open := g.ID()
 	removed := errors.Is(err, fs.ErrNotExist) || err == nil && open != 0 && open != info.ID
 	truncated := !removed && err == nil && info.Size < g.Length()
@@ -47,27 +47,29 @@ func (d *Dir) Check(slot uint32) *LostError {
 func (d *Dir) stable(slot uint32) (*File, Kind) {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
-	if g := d.bySlot[slot]; g != nil && g.Kind != 0 && !g.taken && !g.removing {
+	if g := d.bySlot[slot]; g != nil && g.isStable() {
 		return g, g.Kind
 	}
 	return nil, 0
 }
 
-// Slots returns the slots of all segments, in no order.
+// Slots returns the slots of all segments, sorted. Files with adjacent names tend to have adjacent inodes.
 func (d *Dir) Slots() []uint32 {
 	d.mu.RLock()
-	defer d.mu.RUnlock()
-	return slices.Collect(maps.Keys(d.bySlot))
+	slots := slices.AppendSeq(make([]uint32, 0, len(d.bySlot)), maps.Keys(d.bySlot))
+	d.mu.RUnlock()
+	slices.Sort(slots)
+	return slots
 }
 
 // TakeWritten returns the slots of the segments that were written since its last call, in no order.
 func (d *Dir) TakeWritten() (slots []uint32) {
-	d.mu.RLock()
-	defer d.mu.RUnlock()
-	for slot, g := range d.bySlot {
-		if g.written.Swap(false) {
-			slots = append(slots, slot)
-		}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, g := range d.written {
+		g.written.Store(false)
+		slots = append(slots, g.Slot)
 	}
+	d.written = nil
 	return slots
 }

@@ -1,11 +1,11 @@
 package segment
 
 import (
-	"cmp"
 	"errors"
 	"io/fs"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"catena/chain"
 	"catena/objectd/store/internal/storeerr"
@@ -29,31 +29,42 @@ type Config struct {
 	Failure *storeerr.Failure
 	// ReadOnly makes Open change nothing, and continue after damage: see Flaws. It is optional.
 	ReadOnly bool
+	// UseCatalog makes Open rely on the catalog, if there is one. It is optional. Without it, the caller must
+	// call RemoveCatalog before any segment changes, or else before the next use of the catalog.
+	UseCatalog bool
 }
 
 // Dir manages the segment files of a store.
 type Dir struct {
-	cfg   Config
-	fs    vfs.FS
-	flaws Flaws
+	cfg     Config
+	fs      *vfs.Pool
+	flaws   Flaws
+	catalog catalog
+	// reliesOnCatalog is set if Open has left headers unread. started is set by Start.
+	reliesOnCatalog bool
+	started         atomic.Bool
 
 	// mu is never held during I/O, because the disk may hang, and others call Count.
 	mu sync.RWMutex
-	// bySlot holds all segments. Invariant: a segment's kind and incarnation change only after
-	// the new header is durable, and only while nobody reads the segment.
-	bySlot map[uint32]*File
-	// avoided holds the slots that new files must not use, besides all slots up to lastAvoided.
-	avoided     map[uint32]bool
-	lastAvoided uint32
+	table
+	// written holds the segments for TakeWritten.
+	written []*File
+	// outdated holds the pages of the catalog whose segments have changed.
+	outdated map[uint32]bool
 	// incarnation is the highest incarnation ever seen. Each use of a segment gets a higher
 	// one.
 	incarnation uint64
 }
 
-// Open opens all segment files and reads their headers.
+// Open finds the segment files, and reads the headers that the catalog does not have.
 func Open(cfg Config) (*Dir, error) {
-	files := vfs.NewPool(cfg.FS, cfg.MaxOpen, func(err error) { cfg.Failure.Fail("open and close segments", err) })
-	d := &Dir{cfg: cfg, fs: files, bySlot: map[uint32]*File{}, avoided: map[uint32]bool{}}
+	d := &Dir{cfg: cfg, table: table{avoided: map[uint32]bool{}}, outdated: map[uint32]bool{}}
+	d.catalog.token = make(chan struct{}, 1)
+	d.fs = vfs.NewPool(cfg.FS, cfg.MaxOpen, func(err error) {
+		if d.started.Load() || !errors.Is(err, errMismatch) {
+			cfg.Failure.Fail("open and close segments", err)
+		}
+	})
 	if err := d.load(); err != nil {
 		return nil, errors.Join(err, d.Close())
 	}
@@ -66,23 +77,24 @@ func (d *Dir) writeHeader(g *File, kind Kind) error {
 	g.headerMu.Lock()
 	defer g.headerMu.Unlock()
 	var follows uint64
-	if kind == Record {
-		if log := d.ByKind(Record); len(log) > 0 {
-			follows = log[len(log)-1].Inc
-		}
-	}
 	d.mu.Lock()
+	if log := d.byKind[Record]; kind == Record && len(log) > 0 {
+		follows = log[len(log)-1].Inc
+	}
 	d.incarnation++
 	h := Header{Kind: kind, Size: d.cfg.Size, Store: d.cfg.Store, Slot: g.Slot, Incarnation: d.incarnation, Floor: d.cfg.Floor(), Follows: follows}
 	d.mu.Unlock()
-	if err := d.putHeader(g.File, h.Encode()); err != nil {
-		return err
-	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	g.Kind, g.Inc, g.floor, g.follows, g.taken = kind, h.Incarnation, h.Floor, follows, false
-	g.begins = false
-	return nil
+	return d.replaceHeader(g, h, func() {
+		d.unlink(g)
+		g.Kind, g.Inc, g.floor, g.follows = kind, h.Incarnation, h.Floor, follows
+		g.taken, g.begins, g.first = false, false, 0
+		d.link(g)
+	})
+}
+
+// replaceHeader writes a header durably, and then calls update with mu held. The caller holds g.headerMu.
+func (d *Dir) replaceHeader(g *File, h Header, update func()) error {
+	return d.change(g, func() error { return d.putHeader(g.File, h.Encode()) }, update)
 }
 
 // Take returns a segment for a new use. It reuses a free file if more than keep are free, or creates one. If the
@@ -127,27 +139,16 @@ func (d *Dir) AddFree() error {
 	return d.writeHeader(g, Free)
 }
 
-// takeFree reserves and returns a free segment if more than keep are free, or nil. It chooses the lowest slot, so
-// that the same operations always use the same files.
+// takeFree reserves and returns the oldest free segment if more than keep are free, or nil.
 func (d *Dir) takeFree(keep int) *File {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	var best *File
-	n := 0
-	for _, g := range d.bySlot {
-		if g.Kind != Free || g.taken || g.removing || g.Length() != d.cfg.Size {
-			continue
-		}
-		n++
-		if best == nil || g.Slot < best.Slot {
-			best = g
-		}
-	}
-	if n <= keep {
+	free := d.reusable(d.cfg.Size, keep+1)
+	if len(free) <= keep {
 		return nil
 	}
-	best.taken = true
-	return best
+	free[0].taken = true
+	return free[0]
 }
 
 // Avoid keeps new files from using the name of a missing one, so that an operator can put it back.
@@ -160,14 +161,11 @@ func (d *Dir) Avoid(slot uint32) {
 // create creates and preallocates a segment file.
 func (d *Dir) create(thin bool) (*File, error) {
 	d.mu.Lock()
-	slot := d.lastAvoided + 1
-	for d.bySlot[slot] != nil || d.avoided[slot] {
-		slot++
-	}
-	g := &File{Slot: slot}
-	g.length.Store(d.cfg.Size)
+	g := &File{dir: d, Slot: d.takeSlot()}
+	g.length.Store(uint32(d.cfg.Size))
 	g.thin.Store(thin)
-	d.bySlot[slot] = g
+	g.allocated = uint32(d.Writable(g))
+	d.link(g)
 	d.mu.Unlock()
 	err := d.createFile(g)
 	if err == nil {
@@ -175,17 +173,20 @@ func (d *Dir) create(thin bool) (*File, error) {
 	}
 	if vfs.IsNoSpace(err) {
 		err = &storeerr.Error{Kind: storeerr.Full, Op: "create segment", Err: err}
-		if rerr := d.fs.RemoveAll(d.path(slot)); rerr != nil {
+		if rerr := d.fs.RemoveAll(d.path(g.Slot)); rerr != nil {
 			err = rerr
 		}
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	delete(d.bySlot, slot) // only now, because another create may then use the name
+	d.vacate(g) // only now, because another create may then use the name
 	return nil, err
 }
 
 func (d *Dir) createFile(g *File) error {
+	if err := d.revoke(g.Slot); err != nil { // the entry of an earlier file
+		return err
+	}
 	name := d.path(g.Slot)
 	f, err := d.fs.Create(name)
 	if errors.Is(err, fs.ErrExist) {
@@ -211,7 +212,7 @@ func (d *Dir) createFile(g *File) error {
 	return nil
 }
 
-// Free ends the use of a segment, durably. It keeps the file for reuse unless keep others are
+// Free ends the use of a segment. It keeps the file for reuse unless keep others are
 // free already, the file was truncated, or the disk is too full to fill its holes.
 func (d *Dir) Free(g *File, keep int) error {
 	stays, err := d.refill(g, keep)
@@ -220,7 +221,15 @@ func (d *Dir) Free(g *File, keep int) error {
 	}
 	d.mu.Lock()
 	g.removing = !stays
+	// If a crash brings back the file of a chunk segment, it has no chunks and is freed again. So its removal needs no sync.
+	needsHeader := stays || g.Kind != Chunk
+	if !needsHeader {
+		d.incarnation++ // for Newest
+	}
 	d.mu.Unlock()
+	if !needsHeader {
+		return d.remove(g)
+	}
 	if err := d.writeHeader(g, Free); err != nil || stays {
 		return err
 	}
@@ -231,10 +240,13 @@ func (d *Dir) Free(g *File, keep int) error {
 func (d *Dir) remove(g *File) error {
 	g.headerMu.Lock()
 	defer g.headerMu.Unlock()
+	if err := g.confirm(); err != nil { // the file may be another one, with live data
+		return err
+	}
 	err := errors.Join(g.File.Close(), d.fs.Remove(d.path(g.Slot)))
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	delete(d.bySlot, g.Slot) // only now, because create may then use the name again
+	d.vacate(g) // only now, because create may then use the name again
 	return err
 }
 
@@ -251,12 +263,7 @@ func (d *Dir) RemoveFree() (removed bool, err error) {
 // next and must not run out of disk space while it writes there.
 func (d *Dir) refill(g *File, keep int) (bool, error) {
 	d.mu.RLock()
-	n := 0
-	for _, o := range d.bySlot {
-		if o.Kind == Free && !o.taken && !o.removing {
-			n++
-		}
-	}
+	n := len(d.reusable(d.cfg.Size, keep))
 	d.mu.RUnlock()
 	if n >= keep || g.Length() != d.cfg.Size {
 		return false, nil
@@ -278,14 +285,7 @@ func (d *Dir) Get(slot uint32, inc uint64) *File {
 func (d *Dir) ByKind(kind Kind) []*File {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
-	var out []*File
-	for _, g := range d.bySlot {
-		if g.Kind == kind {
-			out = append(out, g)
-		}
-	}
-	slices.SortFunc(out, func(a, b *File) int { return cmp.Compare(a.Inc, b.Inc) })
-	return out
+	return slices.Clone(d.byKind[kind])
 }
 
 // Close closes all files.
@@ -306,15 +306,20 @@ func (d *Dir) Close() error {
 }
 
 // Count returns the number of segments of each kind and the total length of all files.
-func (d *Dir) Count() (n map[Kind]int, bytes int64) {
+func (d *Dir) Count() (n [Chunk + 1]int, bytes int64) {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
-	n = map[Kind]int{}
-	for _, g := range d.bySlot {
-		n[g.Kind]++
-		bytes += g.Length()
+	for kind, files := range d.byKind {
+		n[kind] = len(files)
 	}
-	return n, bytes
+	return n, d.bytes
+}
+
+// Oldest returns the first n segments of ByKind, or fewer.
+func (d *Dir) Oldest(kind Kind, n int) []*File {
+	d.mu.RLock()
+	defer d.mu.RUnlock()
+	return slices.Clone(d.byKind[kind][:min(n, len(d.byKind[kind]))])
 }
 
 // Newest returns the incarnation of the newest segment. It changes when a segment is taken or freed.
@@ -324,29 +329,39 @@ func (d *Dir) Newest() uint64 {
 	return d.incarnation
 }
 
-// Allocated returns the disk space of the segments in use, without their holes. It excludes
-// free segments, which Store.Free counts as free space. It opens no files.
-func (d *Dir) Allocated() (bytes int64) {
-	var slots []uint32
+// Allocated returns the sum of File.Allocated over the segments of some kinds. It does no I/O.
+func (d *Dir) Allocated(kinds ...Kind) (bytes int64) {
 	d.mu.RLock()
-	for slot, g := range d.bySlot {
-		if g.Kind != Free {
-			slots = append(slots, slot)
-		}
-	}
-	d.mu.RUnlock()
-	for _, slot := range slots { // without the lock, because the disk may hang
-		if info, err := d.fs.Stat(d.path(slot)); err == nil {
-			bytes += info.Allocated
-		}
+	defer d.mu.RUnlock()
+	for _, kind := range kinds {
+		bytes += d.allocated[kind]
 	}
 	return bytes
 }
 
-// AllocatedBytes returns the disk space of a segment. It is less than its length if it has holes.
-func (d *Dir) AllocatedBytes(f *File) (int64, error) {
-	info, err := d.fs.Stat(d.path(f.Slot))
+// AllocatedBytes measures the disk space of a segment. It is less than its length if it has holes.
+func (d *Dir) AllocatedBytes(g *File) (int64, error) {
+	info, err := d.stat(g)
 	return info.Allocated, err
+}
+
+// stat describes the file of a segment, and updates its disk space.
+func (d *Dir) stat(g *File) (vfs.Info, error) {
+	info, err := d.fs.Stat(d.path(g.Slot))
+	if err == nil {
+		d.setAllocated(g, info.Allocated)
+	}
+	return info, err
+}
+
+func (d *Dir) setAllocated(g *File, bytes int64) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if n := uint32(bytes); n != g.allocated && d.bySlot[g.Slot] == g {
+		d.allocated[g.Kind] += int64(n) - int64(g.allocated)
+		g.allocated = n
+		d.outdated[pageOf(g.Slot)] = true
+	}
 }
 
 // SegmentSize returns the size of the segments.

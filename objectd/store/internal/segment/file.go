@@ -15,6 +15,7 @@ import (
 // not its header.
 type File struct {
 	vfs.File
+	dir  *Dir // nil if the file is not part of a Dir, such as a view
 	Slot uint32
 	// Kind and Inc are the kind and the incarnation of the current use. Only Dir changes them:
 	// when the new header is durable, and while nobody uses the segment.
@@ -23,6 +24,8 @@ type File struct {
 
 	// headerMu is held while the header is written, and while the file is removed.
 	headerMu sync.Mutex
+	// first is the result of First.
+	first uint64
 	// floor, follows and begins are copied from the header.
 	floor   uint64
 	follows uint64
@@ -30,42 +33,96 @@ type File struct {
 	// taken is set if a free segment is reserved for a new use. Its kind changes only when
 	// the new header is durable, so that it is not mistaken for an older one of that kind.
 	taken bool
-	// removing is set if the file is about to be removed.
-	removing bool
-	length   atomic.Int64
+	// removing is set if the file is about to be removed, and changing during Dir.change.
+	removing, changing bool
+	// allocated is the result of Allocated.
+	allocated uint32
+	length    atomic.Uint32
 	// thin is set while only the beginning of the file is allocated.
 	thin atomic.Bool
+	// unconfirmed is set while the header is known only from the catalog.
+	unconfirmed atomic.Bool
 	// written is set after each write and sync, and cleared by Dir.TakeWritten.
 	written atomic.Bool
 }
 
+// isStable reports whether the segment is not being created, reused or removed. The caller holds Dir.mu.
+func (f *File) isStable() bool { return f.Kind != 0 && !f.taken && !f.removing }
+
+func (f *File) noteWrite() {
+	if f.dir != nil && !f.written.Swap(true) {
+		f.dir.mu.Lock()
+		defer f.dir.mu.Unlock()
+		f.dir.written = append(f.dir.written, f)
+	}
+}
+
+// PunchHole implements vfs.File.
+func (f *File) PunchHole(off, n int64) error {
+	err := f.File.PunchHole(off, n)
+	if err == nil {
+		_, _ = f.dir.stat(f) // Check repeats it
+	}
+	return err
+}
+
+// Allocated returns the disk space of the file when it was last measured. After a crash, the file may have newer holes.
+func (f *File) Allocated() int64 {
+	f.dir.mu.RLock()
+	defer f.dir.mu.RUnlock()
+	return int64(f.allocated)
+}
+
+// SetFirst records the number of the first record of a record segment, which must be durable. The catalog lists it from then on.
+func (f *File) SetFirst(no uint64) {
+	f.dir.mu.Lock()
+	defer f.dir.mu.Unlock()
+	if f.first != no {
+		f.first, f.dir.outdated[pageOf(f.Slot)] = no, true
+	}
+}
+
+// First returns the number from SetFirst or from the catalog, or 0.
+func (f *File) First() uint64 {
+	f.dir.mu.RLock()
+	defer f.dir.mu.RUnlock()
+	return f.first
+}
+
 // WriteAt implements vfs.File.
 func (f *File) WriteAt(b []byte, off int64) (int, error) {
-	defer f.written.Store(true)
+	defer f.noteWrite()
 	return f.File.WriteAt(b, off)
 }
 
 // WriteDirect implements vfs.File.
 func (f *File) WriteDirect(bufs [][]byte, off int64) error {
-	defer f.written.Store(true)
+	defer f.noteWrite()
 	return f.File.WriteDirect(bufs, off)
 }
 
 // SyncData implements vfs.File. It counts as a write, because a chunk may be sealed long after its content was written.
 func (f *File) SyncData() error {
-	defer f.written.Store(true)
+	defer f.noteWrite()
 	return f.File.SyncData()
 }
 
 // Length returns the length of the file. It is less than the segment size after Truncate.
-func (f *File) Length() int64 { return f.length.Load() }
+func (f *File) Length() int64 { return int64(f.length.Load()) }
 
 // Truncate shortens the file, durably. The file is then removed at the end of its use.
 func (f *File) Truncate(length int64) error {
-	if err := f.File.Truncate(length); err != nil {
+	f.headerMu.Lock()
+	defer f.headerMu.Unlock()
+	err := f.dir.change(f, func() error { return f.File.Truncate(length) }, func() {
+		f.dir.unlink(f)
+		f.length.Store(uint32(length))
+		f.allocated = uint32(length)
+		f.dir.link(f)
+	})
+	if err != nil {
 		return err
 	}
-	f.length.Store(length)
 	return f.Sync()
 }
 

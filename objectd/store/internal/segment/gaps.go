@@ -7,13 +7,13 @@ import "slices"
 
 // LacksBeginning reports whether the oldest record segments were lost.
 func (d *Dir) LacksBeginning() bool {
-	log := d.ByKind(Record)
+	log := d.Oldest(Record, 1)
 	return len(log) > 0 && d.isAfterGap(log, 0)
 }
 
 // HasBeginning reports whether the header of the oldest record segment proves that the log begins there.
 func (d *Dir) HasBeginning() bool {
-	log := d.ByKind(Record)
+	log := d.Oldest(Record, 1)
 	d.mu.RLock()
 	defer d.mu.RUnlock()
 	return len(log) > 0 && log[0].begins
@@ -56,7 +56,7 @@ func (d *Dir) AvoidUsedSlots() {
 // one is freed. oldestLive is the oldest incarnation to which a row refers. A gap stays visible until all older segments
 // are freed and no row refers to the lost one.
 func (d *Dir) AdvanceBeginning(oldestLive uint64) error {
-	log := d.ByKind(Record)
+	log := d.Oldest(Record, 2)
 	if len(log) < 2 || oldestLive < log[0].Inc || d.isAfterGap(log, 1) {
 		return nil
 	}
@@ -64,11 +64,5 @@ func (d *Dir) AdvanceBeginning(oldestLive uint64) error {
 	g.headerMu.Lock()
 	defer g.headerMu.Unlock()
 	h := Header{Kind: Record, Size: d.cfg.Size, Store: d.cfg.Store, Slot: g.Slot, Incarnation: g.Inc, Floor: g.floor, Begins: true}
-	if err := d.putHeader(g.File, h.Encode()); err != nil {
-		return err
-	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	g.follows, g.begins = 0, true
-	return nil
+	return d.replaceHeader(g, h, func() { g.follows, g.begins = 0, true })
 }

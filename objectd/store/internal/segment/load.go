@@ -2,40 +2,66 @@ package segment
 
 import (
 	"errors"
+	"slices"
 
 	"catena/objectd/store/internal/storeerr"
 	"catena/objectd/vfs"
 )
 
-// load opens all segment files and reads their headers. If a file is all zeros, a crash
-// interrupted its creation, and load removes it. Any other unreadable header is
-// damage.
+// load finds the segment files, and reads the headers that the catalog does not have. If a file is all zeros, a crash
+// interrupted its creation, and load removes it. Any other unreadable header is damage.
 func (d *Dir) load() error {
 	names, err := d.fs.List(d.cfg.Path)
 	if err != nil {
 		return err
 	}
+	entries, err := d.openCatalog()
+	if err != nil {
+		return err
+	}
+	defer entries.close()
+	files := make([]*File, 0, len(names))
 	for _, name := range names {
 		slot, ok := parseName(name)
 		if !ok {
 			continue
 		}
-		g, blank, err := d.loadOne(slot)
+		g, err := d.loadOne(slot, entries.get(slot))
 		switch {
 		case d.cfg.ReadOnly && errors.Is(err, storeerr.Damaged):
 			d.flaws.Unreadable = append(d.flaws.Unreadable, slot)
 		case err != nil:
 			return err
-		case !blank:
-			d.bySlot[slot] = g
+		case g != nil:
+			files = append(files, g)
 		case !d.cfg.ReadOnly:
 			if err := d.fs.Remove(d.path(slot)); err != nil {
 				return err
 			}
 		}
 	}
-	if d.cfg.ReadOnly {
-		return d.excludeObsolete()
+	slices.SortFunc(files, compareUses) // so that link only appends
+	d.bySlot = make(map[uint32]*File, len(files))
+	for _, g := range files {
+		d.link(g)
+		d.incarnation = g.Inc
+	}
+	if err := d.openUnlisted(files[max(len(files)-d.cfg.MaxOpen, 0):]); err != nil || !d.cfg.ReadOnly {
+		return err
+	}
+	return d.excludeObsolete()
+}
+
+// openUnlisted opens the segments whose headers were just read. Check notices if an open file is replaced, and an operator
+// can recover one that was removed.
+func (d *Dir) openUnlisted(files []*File) error {
+	for _, g := range files {
+		if g.unconfirmed.Load() {
+			continue
+		}
+		if _, err := g.Size(); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -51,7 +77,7 @@ func (d *Dir) excludeObsolete() (err error) {
 	}
 	for _, g := range log[:first] {
 		d.flaws.Obsolete = append(d.flaws.Obsolete, g.Slot)
-		delete(d.bySlot, g.Slot)
+		d.unlink(g)
 		err = errors.Join(err, g.Close())
 	}
 	return err
@@ -59,17 +85,34 @@ func (d *Dir) excludeObsolete() (err error) {
 
 func (d *Dir) path(slot uint32) string { return vfs.Join(d.cfg.Path, Name(slot)) }
 
-func (d *Dir) loadOne(slot uint32) (g *File, blank bool, err error) {
+// loadOne returns the segment in a slot, or nil if its file is blank. e is its entry in the catalog, or zero.
+func (d *Dir) loadOne(slot uint32, e entry) (g *File, err error) {
+	isListed, length := e.kind != 0, d.cfg.Size
+	if isListed {
+		d.reliesOnCatalog = true
+	} else {
+		if e, length, err = d.readEntry(slot); err != nil || e.kind == 0 {
+			return nil, err
+		}
+		d.outdated[pageOf(slot)] = true
+	}
+	g = &File{dir: d, Slot: slot, Kind: e.kind, Inc: e.inc, floor: e.floor, follows: e.follows, begins: e.begins, first: e.first, allocated: e.allocated}
+	g.File = d.fs.OpenLazily((*source)(g))
+	g.length.Store(uint32(length))
+	g.unconfirmed.Store(isListed)
+	return g, nil
+}
+
+// readEntry describes a segment from its file. The entry is zero if the file is blank.
+func (d *Dir) readEntry(slot uint32) (e entry, length int64, err error) {
 	f, err := d.fs.OpenRW(d.path(slot))
 	if err != nil {
-		return nil, false, err
+		return e, 0, err
 	}
-	h, size, blank, err := d.readHeader(f, slot)
-	if err != nil || blank {
-		return nil, blank, errors.Join(err, f.Close())
+	h, length, blank, err := d.readHeader(f, slot)
+	if err = errors.Join(err, f.Close()); err != nil || blank {
+		return e, 0, err
 	}
-	d.incarnation = max(d.incarnation, h.Incarnation)
-	g = &File{File: f, Slot: slot, Kind: h.Kind, Inc: h.Incarnation, floor: h.Floor, follows: h.Follows, begins: h.Begins}
-	g.length.Store(size)
-	return g, false, nil
+	info, err := d.fs.Stat(d.path(slot))
+	return entry{kind: h.Kind, inc: h.Incarnation, floor: h.Floor, follows: h.Follows, begins: h.Begins, allocated: uint32(info.Allocated)}, length, err
 }

@@ -22,7 +22,7 @@ func (d *Dir) RewriteHeader(slot uint32, inc uint64) (Kind, error) {
 		return 0, nil
 	}
 	h := Header{Kind: g.Kind, Size: d.cfg.Size, Store: d.cfg.Store, Slot: slot, Incarnation: inc, Floor: g.floor, Follows: g.follows, Begins: g.begins}
-	return h.Kind, d.putHeader(g.File, h.Encode())
+	return h.Kind, d.replaceHeader(g, h, func() {})
 }
 
 // RestoreHeader durably writes a header to a file in path that has no valid one. It leaves the second copy to Open,

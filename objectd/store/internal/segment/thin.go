@@ -58,6 +58,7 @@ func (d *Dir) fill(g *File) (bool, error) {
 	}
 	if err == nil {
 		g.thin.Store(false)
+		d.setAllocated(g, d.cfg.Size)
 	}
 	return err == nil, err
 }

@@ -1,7 +1,6 @@
 package segment
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -16,16 +15,17 @@ func (d *Dir) Views(first, last uint64, limit int, kinds ...Kind) []*File {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
 	var found []*File
-	for _, g := range d.bySlot {
-		if first <= g.Inc && g.Inc <= last && slices.Contains(kinds, g.Kind) {
-			found = append(found, g)
-		}
+	for _, kind := range kinds {
+		files := d.byKind[kind]
+		i, _ := slices.BinarySearchFunc(files, &File{Inc: first}, compareUses)
+		found = append(found, files[i:i+min(limit, len(files)-i)]...)
 	}
-	slices.SortFunc(found, func(a, b *File) int { return cmp.Compare(a.Inc, b.Inc) })
+	found = slices.DeleteFunc(found, func(g *File) bool { return g.Inc > last })
+	slices.SortFunc(found, compareUses)
 	found = found[:min(len(found), limit)]
 	for i, g := range found {
 		found[i] = &File{File: vfs.Direct{File: g.File}, Slot: g.Slot, Kind: g.Kind, Inc: g.Inc, follows: g.follows}
-		found[i].length.Store(g.Length())
+		found[i].length.Store(g.length.Load())
 	}
 	return found
 }

@@ -10,77 +10,117 @@ import (
 	"catena/objectd/vfs"
 )
 
-// Adopt counts a sealed chunk that Open found. It returns false if the chunk's segment is missing, or ends
-// before the chunk does.
-func (s *Space) Adopt(e Extent) bool {
-	s.stats.Chunks++
-	c := s.segs[e.Slot]
-	if c == nil || c.Inc != e.Inc {
-		return false
-	}
-	id := extentID{e.Slot, e.Off}
-	if s.refs[id]++; s.refs[id] == 1 {
-		c.live++
-		c.next = max(c.next, e.Off+format.Align(int64(e.N)))
-		c.adopted = append(c.adopted, e)
-		s.stats.Bytes += int64(e.N)
-	}
-	return e.Off+int64(e.N) <= c.Length()
+// Adoption collects the chunks that Open finds, and then adds the existing segments to a Space.
+type Adoption struct {
+	s *Space
+	// segs holds the chunk segments, and index their positions by slot.
+	segs  []adoptedSegment
+	index map[uint32]int32
 }
 
-// EndAdoption handles the space that no adopted chunk uses. completed is the number of the newest record.
-func (s *Space) EndAdoption(completed uint64) error {
-	for _, c := range s.segs {
-		allocated, err := s.cfg.Segments.AllocatedBytes(c.File)
-		if err != nil {
-			return err
+// adoptedSegment repeats what Adopt needs of the file, because chunks arrive in random order and each pointer is a cache miss.
+type adoptedSegment struct {
+	file   *segment.File
+	inc    uint64
+	length int64
+	spans  []span
+}
+
+// span is an extent within its segment.
+type span struct{ off, n uint32 }
+
+// BeginAdoption returns an Adoption without chunks.
+func (s *Space) BeginAdoption() *Adoption {
+	files := s.cfg.Segments.ByKind(segment.Chunk)
+	a := &Adoption{s: s, segs: make([]adoptedSegment, len(files)), index: make(map[uint32]int32, len(files))}
+	for i, f := range files {
+		a.segs[i], a.index[f.Slot] = adoptedSegment{file: f, inc: f.Inc, length: f.Length()}, int32(i)
+	}
+	return a
+}
+
+// Adopt counts a sealed chunk. It returns false if the chunk's segment is missing, or ends before the chunk does.
+func (a *Adoption) Adopt(e Extent) bool {
+	a.s.stats.Chunks++
+	i, ok := a.index[e.Slot]
+	if !ok || a.segs[i].inc != e.Inc {
+		return false
+	}
+	g := &a.segs[i]
+	if g.spans == nil {
+		const fewest = 8 // in a full segment of the default size
+		g.spans = make([]span, 0, fewest)
+	}
+	g.spans = append(g.spans, span{uint32(e.Off), e.N})
+	return e.Off+int64(e.N) <= g.length
+}
+
+// End handles the space that no adopted chunk uses. completed is the number of the newest record.
+func (a *Adoption) End(completed uint64) error {
+	s := a.s
+	s.segs = make(map[uint32]*chunkSegment, len(a.segs))
+	for _, g := range a.segs {
+		c := &chunkSegment{File: g.file, next: segment.HeaderBytes, mayHaveHoles: true}
+		gaps, used := s.countSpans(c, g.spans)
+		// The last process may have ended before it sealed the chunks in the gaps, or before it punched their holes.
+		// Segments that take no more space than their chunks are skipped, so that a start does not punch all old holes again.
+		allocated := c.Allocated()
+		hasExcess := allocated > used+metadataBytes
+		if hasExcess {
+			for _, gap := range gaps {
+				c.live++
+				s.freeing = append(s.freeing, freedExtent{Extent: gap, no: completed})
+			}
 		}
-		s.freeGaps(c, allocated, completed)
-		if allocated < c.Length() {
-			if err := s.skipHoles(c); err != nil {
+		if allocated < g.length {
+			if err := s.skipHoles(c, hasExcess); err != nil {
 				return err
 			}
 		}
-		c.adopted = nil
-		s.addToRoomList(c)
+		s.add(c)
+		if s.hasRoom(c) {
+			s.buffered = append(s.buffered, c)
+		}
 	}
+	slices.SortFunc(s.buffered, fullestFirst)
 	return nil
 }
 
 // metadataBytes is the space that a file system may add to a segment for its own records.
 const metadataBytes = 64 << 10
 
-// freeGaps lets Reclaim free the space between the adopted chunks. The last process may have ended before it
-// sealed the chunks there, or before it punched their holes. Segments that take no more space than their chunks
-// are skipped, so that a start does not punch all old holes again.
-func (s *Space) freeGaps(c *chunkSegment, allocated int64, completed uint64) {
-	slices.SortFunc(c.adopted, func(a, b Extent) int { return cmp.Compare(a.Off, b.Off) })
-	var gaps []freedExtent
-	end, used := int64(segment.HeaderBytes), int64(segment.HeaderBytes)
-	for _, e := range c.adopted {
-		if e.Off > end {
-			gaps = append(gaps, freedExtent{Extent: Extent{Slot: c.Slot, Inc: c.Inc, Off: end, N: uint32(e.Off - end)}, no: completed})
+// countSpans counts the chunks of a segment. It returns the gaps between them, and the space that they and the header need.
+func (s *Space) countSpans(c *chunkSegment, spans []span) (gaps []Extent, used int64) {
+	slices.SortFunc(spans, func(a, b span) int { return cmp.Compare(a.off, b.off) })
+	used = segment.HeaderBytes
+	for i, sp := range spans {
+		off, n := int64(sp.off), int64(sp.n)
+		if i > 0 && sp.off == spans[i-1].off {
+			s.shared[c.extent(off, off+n).id()]++
+			continue
 		}
-		end = e.Off + format.Align(int64(e.N))
-		used += end - e.Off
+		if off > c.next {
+			gaps = append(gaps, c.extent(c.next, off))
+		}
+		c.live++
+		c.countSealed(off, 1)
+		c.next = max(c.next, off+format.Align(n))
+		s.stats.Bytes += n
+		used += format.Align(n)
 	}
-	if allocated > used+metadataBytes {
-		c.live += len(gaps)
-		s.freeing = append(s.freeing, gaps...)
-	}
+	return gaps, used
 }
 
 // skipHoles makes sure that no chunk is written to a hole, for which a full disk may have no space. Removed chunks
-// leave holes, also after the last chunk that is left. So a segment with holes gets no more chunks, and its unused
+// leave holes, also after the last chunk that is left. So a segment with holes gets no more chunks. If hasExcess is set, its unused
 // end is returned to the file system.
-func (s *Space) skipHoles(c *chunkSegment) error {
+func (s *Space) skipHoles(c *chunkSegment, hasExcess bool) error {
 	size := s.cfg.Segments.SegmentSize()
-	if c.next == size {
-		return nil
-	}
-	err := c.PunchHole(c.next, size-c.next)
-	if err != nil && !errors.Is(err, vfs.ErrUnsupported) && !vfs.IsNoSpace(err) {
-		return err
+	if hasExcess && c.next < size {
+		err := c.PunchHole(c.next, size-c.next)
+		if err != nil && !errors.Is(err, vfs.ErrUnsupported) && !vfs.IsNoSpace(err) {
+			return err
+		}
 	}
 	c.next = size
 	return nil

@@ -23,10 +23,13 @@ func (s *Space) Reclaim(position, completed uint64, keep int) (freed bool, err e
 			continue
 		}
 		err := g.PunchHole(e.Off, format.Align(int64(e.N)))
+		if errors.Is(err, vfs.ErrUnsupported) {
+			break // without opening the other files
+		}
 		switch {
 		case vfs.IsNoSpace(err): // a hole can itself need a block of metadata
 			s.unpunched = append(s.unpunched, e)
-		case err != nil && !errors.Is(err, vfs.ErrUnsupported):
+		case err != nil:
 			return false, s.cfg.Failure.Fail("punch hole", err)
 		}
 	}
@@ -51,8 +54,7 @@ func (s *Space) takeFreeable(position uint64) []Extent {
 			keep = append(keep, f)
 			continue
 		}
-		c := s.segs[f.Slot]
-		c.live--
+		s.addLive(s.segs[f.Slot], -1)
 		out = append(out, f.Extent)
 	}
 	clear(s.freeing[len(keep):])
@@ -68,9 +70,8 @@ func (s *Space) takeShortEnds(holes []Extent) (ends []Extent) {
 	for _, e := range holes {
 		c := s.segs[e.Slot]
 		if room := size - c.next; room > 0 && room < (size-segment.HeaderBytes)/8 && c.reservations == 0 && c.Length() == size {
-			ends = append(ends, Extent{Slot: c.Slot, Inc: c.Inc, Off: c.next, N: uint32(room)})
-			s.removeFromRoomList(c)
-			c.next = size
+			ends = append(ends, c.extent(c.next, size))
+			s.setNext(c, size)
 		}
 	}
 	return ends
@@ -83,15 +84,12 @@ func (s *Space) takeEmpty(position, completed uint64) []*segment.File {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var out []*segment.File
-	for slot, c := range s.segs {
-		if c.live > 0 {
-			c.emptySince = 0
-			continue
-		}
-		c.emptySince = cmp.Or(c.emptySince, completed+1)
-		if c.emptySince <= position {
+	for slot, since := range s.empty {
+		if s.empty[slot] = cmp.Or(since, completed+1); s.empty[slot] <= position {
+			c := s.segs[slot]
+			s.setNext(c, s.cfg.Segments.SegmentSize())
 			delete(s.segs, slot)
-			s.removeFromRoomList(c)
+			delete(s.empty, slot)
 			out = append(out, c.File)
 		}
 	}
@@ -102,13 +100,5 @@ func (s *Space) takeEmpty(position, completed uint64) []*segment.File {
 func (s *Space) CanReclaim() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.freeing) > 0 {
-		return true
-	}
-	for _, c := range s.segs {
-		if c.live == 0 {
-			return true
-		}
-	}
-	return false
+	return len(s.freeing) > 0 || len(s.empty) > 0
 }

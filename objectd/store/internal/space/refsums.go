@@ -10,9 +10,13 @@ type RefSum struct {
 
 // With returns the sum with n more references to the extent at an offset. n may be negative.
 func (r RefSum) With(off int64, n int) RefSum {
+	return RefSum{Inc: r.Inc, Count: r.Count + n, Hash: r.Hash + uint64(n)*hashOffset(off)}
+}
+
+func hashOffset(off int64) uint64 {
 	const mix = 0x9e3779b97f4a7c15
 	h := uint64(off) * mix
-	return RefSum{Inc: r.Inc, Count: r.Count + n, Hash: r.Hash + uint64(n)*(h^h>>29)*mix}
+	return (h ^ h>>29) * mix
 }
 
 // RefSums returns the sum of each segment by slot. Clones that are not sealed yet do not count.
@@ -21,11 +25,16 @@ func (s *Space) RefSums() map[uint32]RefSum {
 	defer s.mu.Unlock()
 	sums := make(map[uint32]RefSum, len(s.segs))
 	for slot, c := range s.segs {
-		sums[slot] = RefSum{Inc: c.Inc}
+		sums[slot] = RefSum{Inc: c.Inc, Count: int(c.sealed), Hash: c.hash}
 	}
-	for id, n := range s.refs {
-		if sum, ok := sums[id.slot]; ok {
-			sums[id.slot] = sum.With(id.off, n-s.cloning[id])
+	for id, n := range s.shared {
+		if sum, ok := sums[id.slot]; ok && sum.Inc == id.inc {
+			sums[id.slot] = sum.With(id.off, n)
+		}
+	}
+	for id, n := range s.cloning {
+		if sum, ok := sums[id.slot]; ok && sum.Inc == id.inc {
+			sums[id.slot] = sum.With(id.off, -n)
 		}
 	}
 	return sums

@@ -29,7 +29,7 @@ func (s *Space) Reserve(n uint32, direct bool) (*segment.File, Extent, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	c := &chunkSegment{File: f, next: segment.HeaderBytes}
-	s.segs[f.Slot] = c
+	s.add(c)
 	return f, s.reserveIn(c, n, direct), nil
 }
 
@@ -37,29 +37,54 @@ func (s *Space) Reserve(n uint32, direct bool) (*segment.File, Extent, error) {
 func (s *Space) reserve(n uint32, direct bool) (f *segment.File, e Extent, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	lastOffset := s.cfg.Segments.SegmentSize() - format.Align(int64(n))
-	if !direct {
-		if fit := s.buffered.upTo(lastOffset); len(fit) > 0 {
-			c := fit[0]
-			return c.File, s.reserveIn(c, n, false), true
+	for c := s.findRoom(n, direct); c != nil; c = s.findRoom(n, direct) {
+		if !c.mayHaveHoles {
+			return c.File, s.reserveIn(c, n, direct), true
 		}
+		s.closeIfSparse(c)
+	}
+	return nil, Extent{}, false
+}
+
+// findRoom returns the segment for an extent, or nil. The caller holds mu.
+func (s *Space) findRoom(n uint32, direct bool) *chunkSegment {
+	lastOffset := s.cfg.Segments.SegmentSize() - format.Align(int64(n))
+	if fit := s.buffered.upTo(lastOffset); !direct && len(fit) > 0 {
+		return fit[0]
 	}
 	for _, c := range s.direct.upTo(lastOffset) {
 		if direct || c.reservations == 0 {
-			return c.File, s.reserveIn(c, n, direct), true
+			return c
 		}
 	}
-	return nil, Extent{}, false
+	return nil
+}
+
+// closeIfSparse does what skipHoles does, for holes that were too new for the catalog. The caller holds mu, which
+// is released while the file is measured.
+func (s *Space) closeIfSparse(c *chunkSegment) {
+	c.mayHaveHoles = false
+	s.mu.Unlock()
+	allocated, err := s.cfg.Segments.AllocatedBytes(c.File)
+	s.mu.Lock()
+	if size := s.cfg.Segments.SegmentSize(); c.next < size && (err != nil || allocated < size) {
+		s.freeing = append(s.freeing, freedExtent{Extent: c.extent(c.next, size)})
+		s.addLive(c, 1)
+		s.setNext(c, size)
+	}
+}
+
+func (c *chunkSegment) extent(from, to int64) Extent {
+	return Extent{Slot: c.Slot, Inc: c.Inc, Off: from, N: uint32(to - from)}
 }
 
 // reserveIn allocates the next extent of a segment. The caller holds mu.
 func (s *Space) reserveIn(c *chunkSegment, n uint32, direct bool) Extent {
 	e := Extent{Slot: c.Slot, Inc: c.Inc, Off: c.next, N: n}
 	s.removeFromRoomList(c)
-	c.next += format.Align(int64(n))
 	c.direct = direct
-	s.addToRoomList(c)
-	c.live++
+	s.setNext(c, c.next+format.Align(int64(n)))
+	s.addLive(c, 1)
 	c.reservations++
 	s.stats.Reserved += int64(n)
 	return e
@@ -85,9 +110,17 @@ func (s *Space) listOf(c *chunkSegment) *roomList {
 	return &s.buffered
 }
 
-// addToRoomList adds a segment to its list if it has room. The caller holds mu.
-func (s *Space) addToRoomList(c *chunkSegment) {
-	if size := s.cfg.Segments.SegmentSize(); c.next < size && c.Length() == size {
+func (s *Space) hasRoom(c *chunkSegment) bool {
+	size := s.cfg.Segments.SegmentSize()
+	return c.next < size && c.Length() == size
+}
+
+// setNext moves the offset of a segment's next extent. The caller holds mu.
+func (s *Space) setNext(c *chunkSegment, next int64) {
+	s.removeFromRoomList(c)
+	s.room += c.next - next
+	c.next = next
+	if s.hasRoom(c) {
 		l := s.listOf(c)
 		i, _ := slices.BinarySearchFunc(*l, c, fullestFirst)
 		*l = slices.Insert(*l, i, c)

@@ -36,9 +36,15 @@ type Space struct {
 	// mu is never held during I/O, because the disk may hang, and others ask for Stats.
 	mu    sync.Mutex
 	segs  map[uint32]*chunkSegment
-	refs  map[extentID]int
 	stats Stats
-	// cloning is the part of refs that belongs to clones between Ref and SealClone.
+	// shared counts the references to an extent beyond the first. Most have none, so a chunk takes no memory.
+	shared map[extentID]int
+	// empty has the slots of the segments without live extents. The value is the number of the next record when Reclaim first
+	// saw that, or 0.
+	empty map[uint32]uint64
+	// room is the sum of the space after next in all segments.
+	room int64
+	// cloning is the part of shared that belongs to clones between Ref and SealClone.
 	cloning map[extentID]int
 	// buffered and direct hold the segments with room, by how their chunks are written.
 	buffered, direct roomList
@@ -67,8 +73,11 @@ type Stats struct {
 
 type extentID struct {
 	slot uint32
+	inc  uint64
 	off  int64
 }
+
+func (e Extent) id() extentID { return extentID{e.Slot, e.Inc, e.Off} }
 
 type freedExtent struct {
 	Extent
@@ -82,25 +91,42 @@ type chunkSegment struct {
 	next int64
 	// direct is set if the chunks are written with WriteDirect.
 	direct bool
+	// mayHaveHoles is set from the start until the file is measured.
+	mayHaveHoles bool
 	// reservations counts the extents that are neither sealed nor released.
-	reservations int
+	reservations int32
 	// live counts reservations, sealed extents and extents in freeing.
-	live int
-	// emptySince is the number of the next record when the segment was first seen without live
-	// extents, or 0.
-	emptySince uint64
-	// adopted holds the extents that Adopt found, until EndAdoption.
-	adopted []Extent
+	live int32
+	// sealed counts the extents with references, and hash is the sum of their hashOffset.
+	sealed int32
+	hash   uint64
 }
 
-// New returns the space in the existing chunk segments. The caller must Adopt all chunks, and then
-// call EndAdoption, before any other call.
+// countSealed adds an extent if sign is 1, and removes it if sign is -1.
+func (c *chunkSegment) countSealed(off int64, sign int32) {
+	c.sealed += sign
+	c.hash += uint64(sign) * hashOffset(off)
+}
+
+// New returns a space without segments. If chunk segments exist, the caller must complete an Adoption before any other call.
 func New(cfg Config) *Space {
-	s := &Space{cfg: cfg, segs: map[uint32]*chunkSegment{}, refs: map[extentID]int{}, cloning: map[extentID]int{}}
-	for _, f := range cfg.Segments.ByKind(segment.Chunk) {
-		s.segs[f.Slot] = &chunkSegment{File: f, next: segment.HeaderBytes}
+	return &Space{cfg: cfg, segs: map[uint32]*chunkSegment{}, shared: map[extentID]int{}, cloning: map[extentID]int{}, empty: map[uint32]uint64{}}
+}
+
+// add adds a segment, but not to a roomList. The caller holds mu.
+func (s *Space) add(c *chunkSegment) {
+	s.segs[c.Slot] = c
+	s.room += s.cfg.Segments.SegmentSize() - c.next
+	s.addLive(c, 0)
+}
+
+// addLive changes the number of live extents. The caller holds mu.
+func (s *Space) addLive(c *chunkSegment, n int32) {
+	if c.live += n; c.live > 0 {
+		delete(s.empty, c.Slot)
+	} else {
+		s.empty[c.Slot] = 0
 	}
-	return s
 }
 
 // Stats returns the current counts.
@@ -114,10 +140,7 @@ func (s *Space) Stats() Stats {
 func (s *Space) Occupied() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	sum := s.stats.Bytes + s.stats.Reserved
-	for _, c := range s.segs {
-		sum += segment.HeaderBytes + s.cfg.Segments.SegmentSize() - c.next
-	}
+	sum := s.stats.Bytes + s.stats.Reserved + int64(len(s.segs))*segment.HeaderBytes + s.room
 	for _, f := range s.freeing {
 		sum += int64(f.N)
 	}
@@ -134,10 +157,8 @@ func (s *Space) Release(e Extent) {
 	c := s.segs[e.Slot]
 	c.reservations--
 	if c.next == e.Off+format.Align(int64(e.N)) {
-		s.removeFromRoomList(c)
-		c.next = e.Off
-		s.addToRoomList(c)
-		c.live--
+		s.setNext(c, e.Off)
+		s.addLive(c, -1)
 	} else {
 		s.freeing = append(s.freeing, freedExtent{Extent: e})
 	}
@@ -151,7 +172,7 @@ func (s *Space) Release(e Extent) {
 func (s *Space) Seal(e Extent) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.refs[extentID{e.Slot, e.Off}]++
+	s.segs[e.Slot].countSealed(e.Off, 1)
 	s.stats.Chunks++
 	s.stats.Bytes += int64(e.N)
 	s.stats.Reserved -= int64(e.N)
@@ -162,8 +183,8 @@ func (s *Space) Seal(e Extent) {
 func (s *Space) Ref(e Extent) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.refs[extentID{e.Slot, e.Off}]++
-	s.cloning[extentID{e.Slot, e.Off}]++
+	s.shared[e.id()]++
+	s.cloning[e.id()]++
 	s.stats.Chunks++
 }
 
@@ -171,17 +192,17 @@ func (s *Space) Ref(e Extent) {
 func (s *Space) SealClone(e Extent) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	id := extentID{e.Slot, e.Off}
+	id := e.id()
 	if s.cloning[id]--; s.cloning[id] <= 0 {
 		delete(s.cloning, id)
 	}
 }
 
-// Refs returns the number of chunks that refer to an extent.
+// Refs returns the number of chunks that refer to a sealed extent.
 func (s *Space) Refs(e Extent) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.refs[extentID{e.Slot, e.Off}]
+	return 1 + s.shared[e.id()]
 }
 
 // Unref removes a reference to an extent. no is the number of the record that removes the chunk,
@@ -190,13 +211,16 @@ func (s *Space) Refs(e Extent) int {
 func (s *Space) Unref(e Extent, no, gen uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	id := extentID{e.Slot, e.Off}
+	id := e.id()
 	s.stats.Chunks--
-	if s.refs[id]--; s.refs[id] > 0 {
+	if s.shared[id] > 0 {
+		if s.shared[id]--; s.shared[id] == 0 {
+			delete(s.shared, id)
+		}
 		return
 	}
-	delete(s.refs, id)
 	if c := s.segs[e.Slot]; c != nil && c.Inc == e.Inc {
+		c.countSealed(e.Off, -1)
 		s.stats.Bytes -= int64(e.N)
 		s.freeing = append(s.freeing, freedExtent{Extent: e, no: no, gen: gen})
 	}

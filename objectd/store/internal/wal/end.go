@@ -21,12 +21,17 @@ func (l *Log) Finish(last uint64) error {
 		return nil
 	}
 	i := slices.Index(l.segs, l.end)
+	for _, g := range l.segs[:i] {
+		if g.afterMark {
+			g.SetFirst(g.first)
+		}
+	}
 	for _, g := range l.segs[i:] {
 		if g.first == 0 && l.cfg.Segments.FollowsGap(g.File) { // freeing it would hide the loss
 			return damage(g, 0, "the previous segment is missing")
 		}
 	}
-	for _, g := range slices.Backward(slices.Clone(l.segs[i+1:])) { // so that a crash leaves no gap
+	for _, g := range slices.Backward(l.segs[i+1:]) { // so that a crash leaves no gap
 		if err := l.free(g, 2); err != nil {
 			return err
 		}

@@ -31,24 +31,34 @@ func Open(cfg Config) (*Log, error) {
 func (l *Log) numberSegments() error {
 	prev := 0
 	for i, g := range l.segs {
-		b, err := g.readSkippingErrors(segment.HeaderBytes, format.Block)
-		if err != nil {
+		if err := g.readFirst(); err != nil {
 			return err
 		}
-		h, ok, err := ReadBatchHeader(b, g.Inc, segment.HeaderBytes)
-		if err != nil {
-			return err
-		}
-		if !ok || h.Mark || h.Count == 0 {
-			g.marked = ok && h.Mark
+		if g.first == 0 {
 			continue
 		}
-		g.first, g.afterMark = h.First, h.AfterMark
 		for ; prev < i; prev++ { // also those without a valid first batch, so that they can be freed
-			l.segs[prev].last = h.First - 1
+			l.segs[prev].last = g.first - 1
 		}
 	}
 	return nil
+}
+
+// readFirst examines the first batch of a segment, unless the catalog describes it.
+func (g *logSegment) readFirst() error {
+	if g.first = g.First(); g.first != 0 {
+		g.afterMark = true // others are not listed
+		return nil
+	}
+	b, err := g.readSkippingErrors(segment.HeaderBytes, format.Block)
+	if err != nil {
+		return err
+	}
+	h, ok, err := ReadBatchHeader(b, g.Inc, segment.HeaderBytes)
+	if g.marked = ok && h.Mark; ok && !h.Mark && h.Count > 0 {
+		g.first, g.afterMark = h.First, h.AfterMark
+	}
+	return err
 }
 
 // First returns the number of the oldest record in the log, or 1 if the log is empty.

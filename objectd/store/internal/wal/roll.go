@@ -18,6 +18,7 @@ func (l *Log) roll() error {
 		if err := l.mark(t.seg, t.synced); err != nil {
 			return err
 		}
+		t.seg.SetFirst(t.seg.first)
 		t.seg = nil // nothing may follow the mark, not even a second one
 		l.supply.rolled.Store(true)
 	}

@@ -11,6 +11,8 @@ import (
 // Open, Replay and Finish, or the writer for the active segment.
 type logSegment struct {
 	*segment.File
+	// inc is a copy of Inc that stays when the segment is freed.
+	inc uint64
 
 	mu sync.Mutex // guards first and last, which the recycler reads
 	// first and last are the record numbers in the segment. first is 0 if it is empty.
@@ -33,7 +35,7 @@ type indexEntry struct {
 }
 
 func newLogSegment(f *segment.File) *logSegment {
-	return &logSegment{File: f, end: segment.HeaderBytes}
+	return &logSegment{File: f, inc: f.Inc, end: segment.HeaderBytes}
 }
 
 func (g *logSegment) records() (first, last uint64) {
@@ -42,11 +44,16 @@ func (g *logSegment) records() (first, last uint64) {
 	return g.first, g.last
 }
 
-// list returns the segments of the log, oldest first.
+func (g *logSegment) endsBefore(no uint64) bool {
+	_, last := g.records()
+	return last != 0 && last < no
+}
+
+// list returns the segments of the log, oldest first. The caller must not change the slice.
 func (l *Log) list() []*logSegment {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return slices.Clone(l.segs)
+	return slices.Clip(l.segs)
 }
 
 // noteBatch updates the record numbers and the index of a segment after a batch.

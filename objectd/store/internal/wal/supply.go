@@ -136,6 +136,11 @@ func (l *Log) ensureRoom(size int64) error {
 		return nil
 	}
 	if err := l.checkSpace(); err != nil {
+		// Other stores may have just taken the space that this one counted on. Without a free file, it needs the rest
+		// of its segment for deletes.
+		if l.IsFrugal() && l.Room() >= 2*(size+markReserve) {
+			return nil
+		}
 		return err
 	}
 	l.supply.mu.Lock()
@@ -363,12 +368,18 @@ func (l *Log) Ended(before uint64) []*segment.File {
 	var out []*segment.File
 	active := l.supply.active.Load()
 	for _, g := range l.list() {
-		if _, last := g.records(); g == active || last == 0 || last >= before {
+		if g == active || !g.endsBefore(before) {
 			break
 		}
 		out = append(out, g.File)
 	}
 	return out
+}
+
+// HasEnded reports whether Ended would return at least n segments. If not, it rarely looks at more than one.
+func (l *Log) HasEnded(n int, before uint64) bool {
+	segs := l.list()
+	return n == 0 || n <= len(segs) && segs[n-1] != l.supply.active.Load() && segs[n-1].endsBefore(before) && len(l.Ended(before)) >= n
 }
 
 // FreeOldest frees the oldest segment, durably. It must be one that Ended returned. oldestLive is the oldest incarnation
@@ -396,6 +407,10 @@ func (l *Log) free(g *logSegment, keep int) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.segs = slices.DeleteFunc(l.segs, func(o *logSegment) bool { return o == g })
+	if i := slices.Index(l.segs, g); i == 0 {
+		l.segs = l.segs[1:]
+	} else {
+		l.segs = slices.Concat(l.segs[:i], l.segs[i+1:])
+	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -11,7 +12,7 @@ import (
 // Verify checks about limit bytes of batches in a view of a segment, starting at the batch at off. It returns the offset of the
 // next batch, and whether that remains to be checked. durable is the number of a synced record. Verify expects no later one.
 func (l *Log) Verify(view *segment.File, off, limit int64, durable uint64) (next int64, more bool, err error) {
-	last := l.lastExpected(view.Slot, durable)
+	last := l.lastExpected(view.Inc, durable)
 	if last == 0 {
 		return off, false, nil
 	}
@@ -32,19 +33,19 @@ func (l *Log) Verify(view *segment.File, off, limit int64, durable uint64) (next
 	return sc.off, true, nil
 }
 
-// lastExpected returns the last record that the segment in a slot must have on disk, or 0 if there is none. It returns
+// lastExpected returns the last record that the segment with an incarnation must have on disk, or 0 if there is none. It returns
 // math.MaxUint64 if a later segment has records, because this one must then be complete up to its end mark.
-func (l *Log) lastExpected(slot uint32, durable uint64) uint64 {
-	hasLater := false
-	for _, g := range slices.Backward(l.list()) {
-		switch first, last := g.records(); {
-		case g.Slot != slot:
-			hasLater = hasLater || first != 0
-		case hasLater:
-			return math.MaxUint64
-		case first <= durable:
-			return min(last, durable)
-		}
+func (l *Log) lastExpected(inc, durable uint64) uint64 {
+	segs := l.list()
+	i, found := slices.BinarySearchFunc(segs, inc, func(g *logSegment, inc uint64) int { return cmp.Compare(g.inc, inc) })
+	if !found {
+		return 0
+	}
+	if slices.ContainsFunc(segs[i+1:], func(g *logSegment) bool { first, _ := g.records(); return first != 0 }) {
+		return math.MaxUint64
+	}
+	if first, last := segs[i].records(); first <= durable {
+		return min(last, durable)
 	}
 	return 0
 }

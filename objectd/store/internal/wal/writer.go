@@ -47,7 +47,7 @@ type Log struct {
 	running sync.WaitGroup
 
 	mu sync.Mutex // guards segs, from Start on
-	// segs holds the segments of the log, oldest first.
+	// segs holds the segments of the log, oldest first. Its elements are never overwritten, so list needs no copy.
 	segs []*logSegment
 	// end is the segment in which Replay found the end of the log.
 	end *logSegment
@@ -324,6 +324,9 @@ func (l *Log) writeBatch() error {
 	g.noteBatch(h, g.end, l.cfg.Segments.SegmentSize())
 	g.end += size
 	l.supply.end.Store(g.end)
+	if half := l.cfg.Segments.SegmentSize() / 2; g.end-size < half && half <= g.end {
+		l.cfg.Wake() // Prepare finds a full disk while deletes still have room
+	}
 	t.dirty, t.first = true, t.next
 	t.buf = t.buf[:BatchHeaderSize]
 	l.cfg.Metrics.Bytes.Add(float64(size))

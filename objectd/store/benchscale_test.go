@@ -1,0 +1,173 @@
+package store
+
+import (
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"runtime"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"catena/chain"
+	"catena/chain/data"
+	"catena/objectd/store/internal/format"
+	"catena/objectd/store/internal/segment"
+	"catena/objectd/store/internal/space"
+	"catena/objectd/vfs"
+)
+
+var scaleDir = flag.String("store.scale-dir", "", "directory in which the scale benchmarks keep their stores (3 GB) for the next run")
+
+const chunksPerSegment = DefaultSegmentSize / chain.MaxChunk
+
+// atScale runs a benchmark on stores of 1.3 and 13 TB. Their segments are sparse, but their chunks have real rows.
+func atScale(b *testing.B, run func(b *testing.B, cfg Config, segments int)) {
+	for _, segments := range []int{20_000, 200_000} {
+		b.Run(fmt.Sprint("segments=", segments), func(b *testing.B) {
+			dir := vfs.Join(cmp.Or(*scaleDir, b.TempDir()), fmt.Sprint(segments))
+			cfg := Config{FS: vfs.NewOS(), Dir: dir, StoreID: testStore, DecodeRows: decodeRows}
+			if _, err := os.Stat(dir); err != nil {
+				generateStore(b, cfg, segments)
+			}
+			cfg.Cache = NewCache(CacheBytes(1, 32<<20)) // the least that a server uses by default
+			defer cfg.Cache.Close()
+			run(b, cfg, segments)
+		})
+	}
+}
+
+func generateStore(b *testing.B, cfg Config, segments int) {
+	const first = 100 // above the slots and incarnations of the log
+	s, err := Open(cfg)
+	require.NoError(b, err)
+	require.NoError(b, appendAll(s, CreateReplica(dt, chain.KindData)))
+	rng, batch, record := rand.New(rand.NewPCG(1, 1)), s.rows.NewBatch(), Record{no: 1}
+	record.at.Inc = 1
+	c := sealedChunk{header: headerOf(0, chain.MaxChunk), sums: make(data.Sums, chain.MaxChunk/format.SumBlock)}
+	for i, at := range rng.Perm(segments * chunksPerSegment) {
+		binary.BigEndian.PutUint64(c.header.ID.Blob[:], uint64(i))
+		slot, off := first+at/chunksPerSegment, segment.HeaderBytes+at%chunksPerSegment*chain.MaxChunk
+		c.extent = space.Extent{Slot: uint32(slot), Inc: uint64(slot), Off: int64(off), N: chain.MaxChunk}
+		for j := range c.sums {
+			c.sums[j] = rng.Uint32()
+		}
+		require.NoError(b, batch.Set(chunkRowKey(dt, c.header.ID), encodeChunkRow(&record, &c), nil))
+		if (i+1)%1000 == 0 {
+			require.NoError(b, s.rows.Commit(batch, nil))
+			batch.Reset()
+		}
+	}
+	require.NoError(b, errors.Join(batch.Close(), s.Close()))
+	for slot := uint32(first); slot < uint32(first+segments); slot++ {
+		h := segment.Header{Kind: segment.Chunk, Size: DefaultSegmentSize, Store: testStore, Slot: slot, Incarnation: uint64(slot)}
+		path, block := vfs.Join(cfg.Dir, segmentFile(slot)), h.Encode()
+		require.NoError(b, errors.Join(os.WriteFile(path, append(block, block...), 0o600), os.Truncate(path, h.Size)))
+	}
+	s, err = Open(cfg)
+	require.NoError(b, err)
+	s.SetFeature(chain.FeatureCatalog)
+	require.NoError(b, s.Close())
+}
+
+// fileCalls counts the calls to a file system, and those among them that concern segments.
+type fileCalls struct{ all, segments atomic.Int64 }
+
+func (c *fileCalls) on(fs vfs.FS) vfs.FS {
+	return &vfs.Hook{FS: fs, Before: func(op vfs.Op) error {
+		c.all.Add(1)
+		if strings.HasSuffix(op.Name, ".seg") {
+			c.segments.Add(1)
+		}
+		return nil
+	}}
+}
+
+func cpuSeconds(b *testing.B) float64 {
+	var u syscall.Rusage
+	require.NoError(b, syscall.Getrusage(syscall.RUSAGE_SELF, &u))
+	return time.Duration(u.Utime.Nano() + u.Stime.Nano()).Seconds()
+}
+
+func liveMiB() float64 {
+	runtime.GC()
+	runtime.GC() // for sync.Pool
+	var m runtime.MemStats
+	runtime.ReadMemStats(&m)
+	return float64(m.HeapAlloc) / (1 << 20)
+}
+
+// crashAfterWrite ends a store like a killed process, with a segment that is too new for the catalog.
+func crashAfterWrite(b *testing.B, cfg Config) {
+	files := vfs.NewRevocable(cfg.FS)
+	cfg.FS = files
+	s, err := Open(cfg)
+	require.NoError(b, err)
+	require.NoError(b, writeChunk(s, dt, s.Stats().Chunks, chain.LargeChunk))
+	require.Error(b, s.Fail(errors.New("killed")))
+	files.Revoke()
+	require.Error(b, s.Close())
+}
+
+// BenchmarkScaleStart measures Open. Run it with -benchtime 1x.
+func BenchmarkScaleStart(b *testing.B) {
+	atScale(b, func(b *testing.B, cfg Config, segments int) {
+		for _, after := range []string{"close", "crash"} {
+			b.Run("after="+after, func(b *testing.B) {
+				b.StopTimer()
+				for range b.N {
+					if after == "crash" {
+						crashAfterWrite(b, cfg)
+					}
+					var calls fileCalls
+					counted := cfg
+					counted.FS = calls.on(cfg.FS)
+					b.StartTimer()
+					cpu := cpuSeconds(b)
+					s, err := Open(counted)
+					b.StopTimer()
+					require.NoError(b, err)
+					b.ReportMetric(cpuSeconds(b)-cpu, "cpu-s")
+					b.ReportMetric(float64(calls.all.Load()), "file-calls")
+					b.ReportMetric(float64(calls.segments.Load()), "segment-calls")
+					require.GreaterOrEqual(b, s.Stats().ChunkSegments, segments)
+					require.NoError(b, s.Close())
+				}
+			})
+		}
+	})
+}
+
+// BenchmarkScaleIdle measures a store that gets only the calls of a heartbeat and a status, each second. Run it with -benchtime 1x.
+func BenchmarkScaleIdle(b *testing.B) {
+	atScale(b, func(b *testing.B, cfg Config, segments int) {
+		var calls fileCalls
+		cfg.FS = calls.on(cfg.FS)
+		heap := liveMiB()
+		s, err := Open(cfg)
+		require.NoError(b, err)
+		require.NoError(b, s.Maintain())
+		heap = liveMiB() - heap
+		b.ResetTimer()
+		cpu, before := cpuSeconds(b), calls.all.Load()
+		for range 20 * b.N {
+			time.Sleep(time.Second)
+			require.Positive(b, s.SegmentsInUse())
+			require.GreaterOrEqual(b, s.Stats().ChunkSegments, segments)
+		}
+		b.StopTimer()
+		b.ReportMetric(100*(cpuSeconds(b)-cpu)/b.Elapsed().Seconds(), "cpu-%")
+		b.ReportMetric(float64(calls.all.Load()-before)/b.Elapsed().Seconds(), "file-calls/s")
+		b.ReportMetric(heap, "heap-MiB")
+		b.ReportMetric(float64(s.rows.Metrics().BlockCache.Size)/(1<<20), "cache-MiB")
+		require.NoError(b, s.Close())
+	})
+}

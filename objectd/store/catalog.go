@@ -1,0 +1,86 @@
+package store
+
+import (
+	"errors"
+	"log/slog"
+	"time"
+
+	"catena/chain"
+	"catena/chain/transport/ticks"
+	"catena/objectd/store/internal/segment"
+	"catena/objectd/vfs"
+)
+
+const (
+	// saveCatalogEvery limits the headers that a start reads after a crash to those that were written in this time.
+	saveCatalogEvery = 10 * time.Second
+	// headersPerSecond is the pace at which a store verifies the headers that its start has not read. Each costs a seek.
+	headersPerSecond = 4
+)
+
+// SetFeature tells the store the active feature level of its cluster. It never waits for the disk.
+func (s *Store) SetFeature(level uint32) { s.feature.Store(level) }
+
+// keepCatalog saves the catalog from time to time, until the store fails or quit is closed.
+func (s *Store) keepCatalog(quit <-chan struct{}) {
+	for s.pause(saveCatalogEvery, quit) {
+		s.saveCatalog()
+	}
+}
+
+// pause waits for about d. It returns false if the store fails or quit is closed first.
+func (s *Store) pause(d time.Duration, quit <-chan struct{}) bool {
+	select {
+	case <-ticks.After(d):
+		return true
+	case <-s.failure.Done():
+	case <-quit:
+	}
+	return false
+}
+
+// saveCatalog updates the catalog of the segments. A store gets one once it is large and no older release may open it.
+// Errors fail the store, unless the disk is full. Calls must not overlap.
+func (s *Store) saveCatalog() {
+	if !s.identity.HasCatalog() {
+		n, _ := s.segs.Count()
+		if s.feature.Load() < chain.FeatureCatalog || n[segment.Free]+n[segment.Record]+n[segment.Chunk] < s.cfg.catalogFrom {
+			return
+		}
+		err := s.removeCatalog() // nothing has kept it up to date
+		if err == nil {
+			err = s.identity.MarkCatalog()
+		}
+		if err != nil {
+			_ = s.ioError("create catalog", err)
+			return
+		}
+	}
+	_ = s.segs.SaveCatalog()
+}
+
+func (s *Store) removeCatalog() error {
+	return segment.RemoveCatalog(s.cfg.FS, vfs.Join(s.cfg.Dir, segDir))
+}
+
+// mayBlameCatalog reports whether a wrong catalog may have caused an error of open. Only the headers can prove damage.
+func (s *Store) mayBlameCatalog(err error) bool {
+	return errors.Is(err, ErrDamaged) && s.Failed() == nil && s.segs != nil && s.segs.ReliesOnCatalog()
+}
+
+// releaseWithoutCatalog ends an attempt to open the store, so that the next one reads every header.
+func (s *Store) releaseWithoutCatalog(cause error) error {
+	s.cfg.Logger.Warn("segments may differ from their catalog; reading all headers", slog.Any("err", cause))
+	s.closing.Store(true)
+	return errors.Join(s.segs.DistrustCatalog(), s.release())
+}
+
+// verifyUnreadHeaders slowly makes up for the checks that the catalog has spared the start.
+func (s *Store) verifyUnreadHeaders(quit <-chan struct{}) {
+	v := verifier{s: s}
+	for more := s.segs.ReliesOnCatalog(); more && s.pause(time.Second, quit); {
+		var err error
+		more, err = v.verifyNextHeaders(headersPerSecond)
+		more = more || err != nil // the store fails if the cause lasts
+	}
+}
