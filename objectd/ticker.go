@@ -109,6 +109,7 @@ func (n *Node) info(d *disk, all []replica) DiskInfo {
 	if n.cmap.Load() == nil {
 		return out
 	}
+	d.st.SetFeature(n.cmap.Load().Feature)
 	out.Replicas = []ReplicaInfo{}
 	for _, r := range all {
 		if info, ok := n.replicaInfo(r.base()); ok {
