@@ -35,6 +35,8 @@ const (
 	lookupTimeout = time.Second
 	// greetEvery is the time between two attempts to reach a seed.
 	greetEvery = time.Second
+	// quietGreetings is the number of failed attempts without a warning. Peers that start together need that time to join.
+	quietGreetings = 10
 )
 
 // Config configures Open. All fields but Keys are required.
@@ -198,14 +200,14 @@ func (n *Node) welcome(m *chain.Map, roles chain.Roles) ([]byte, error) {
 	return encodeWelcome(m, n.cfg.Keys, roles)
 }
 
-// greet exchanges addresses with a seed. It tries until the seed responds, and logs only the first failure.
+// greet exchanges addresses with a seed. It tries until the seed responds, and logs only one failure.
 func (n *Node) greet(ctx context.Context, seed string) {
-	for first := true; seed != n.Self.Address; first = false {
+	for attempt := 0; seed != n.Self.Address; attempt++ {
 		_, err := n.Endpoint.Greet(ctx, seed)
 		if err == nil || ctx.Err() != nil {
 			return
 		}
-		if first {
+		if attempt == quietGreetings {
 			n.cfg.Log.Warn("cannot reach the node named by --join or --peers; trying again in the background", "address", seed, "err", err)
 		}
 		select {
