@@ -1,0 +1,72 @@
+package chart
+
+import (
+	"os"
+	"os/exec"
+	"testing"
+
+	"github.com/goccy/go-yaml"
+	"github.com/stretchr/testify/require"
+
+	"catena/cmd/internal/config"
+	"catena/cmd/internal/rig/process/harness"
+)
+
+const (
+	chartDir   = "../../../../../deploy/helm"
+	anyImage   = "--set=image.repository=catena,image.tag=test"
+	fullValues = "--values=testdata/full.yaml"
+)
+
+// needPrograms skips a test without the programs, or fails it in a step of .ci that installs them.
+func needPrograms(t *testing.T, names ...string) {
+	t.Helper()
+	for _, name := range names {
+		if _, err := exec.LookPath(name); err != nil {
+			require.Empty(t, os.Getenv("CATENA_E2E_REQUIRED"), "%v", err)
+			t.Skip(err)
+		}
+	}
+}
+
+func helm(t *testing.T, args ...string) string {
+	t.Helper()
+	out, err := harness.RunIn(t.Context(), ".", "helm", args...)
+	require.NoError(t, err)
+	return out
+}
+
+func TestTheServerAcceptsTheRenderedSettings(t *testing.T) {
+	needPrograms(t, "helm")
+	for _, values := range []string{"--set=mode=standalone", fullValues, "--set=console.enabled=false,tls.existingSecret=tls,persistence.enabled=false"} {
+		helm(t, "lint", "--strict", chartDir, anyImage, values)
+		var secret struct {
+			Files map[string]string `yaml:"stringData"`
+		}
+		out := helm(t, "template", "s", chartDir, "--namespace=ns", anyImage, values, "--show-only=templates/config.yaml")
+		require.NoError(t, yaml.Unmarshal([]byte(out), &secret))
+		l, err := config.Load(config.Input{File: "settings.yaml", ReadFile: func(name string) ([]byte, error) { return []byte(secret.Files[name]), nil }})
+		require.NoError(t, err, values)
+		require.Empty(t, l.Warnings, values)
+		require.Contains(t, l.Domains, "s-catena.ns.svc", values)
+		require.Equal(t, l.Console, l.ConsoleAddress != "", values)
+	}
+}
+
+func TestBadValuesAreRefused(t *testing.T) {
+	needPrograms(t, "helm")
+	for values, want := range map[string]string{
+		"image.repository=":           "push the image to your registry",
+		"mode=distributed":            "standalone",
+		"replicas=4":                  "replicas",
+		"cluster.replicas=2":          "replicas",
+		"auth.accessKey=a":            "belong together",
+		"ingress.enabled=true":        "needs a host",
+		"settings.admin=:1":           "the chart sets this itself",
+		"settings.secret-key-file=/k": "the chart sets this itself",
+	} {
+		_, err := harness.RunIn(t.Context(), ".", "helm", "template", chartDir, anyImage, "--set="+values)
+		require.Error(t, err, values)
+		require.Regexp(t, "(?s)Error: .*"+want, err.Error())
+	}
+}

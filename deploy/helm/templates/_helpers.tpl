@@ -1,0 +1,72 @@
+{{/* The name leaves room for the revision hash, which Kubernetes appends in a label of 63 characters. */}}
+{{- define "catena.name" -}}
+{{- $name := ternary .Release.Name (printf "%s-%s" .Release.Name .Chart.Name) (contains .Chart.Name .Release.Name) -}}
+{{- .Values.fullnameOverride | default $name | trunc 52 | trimSuffix "-" -}}
+{{- end }}
+
+{{- define "catena.selector" -}}
+app.kubernetes.io/name: {{ .Chart.Name }}
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end }}
+
+{{/* The namespace and labels of an object. More labels may follow. */}}
+{{- define "catena.metadata" -}}
+namespace: {{ .Release.Namespace | quote }}
+labels:
+  {{- include "catena.selector" . | nindent 2 }}
+  app.kubernetes.io/managed-by: {{ .Release.Service }}
+  helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version | replace "+" "_" }}
+{{- end }}
+
+{{- define "catena.scheme" -}}
+{{ if .Values.tls.existingSecret }}https{{ else }}http{{ end }}
+{{- end }}
+
+{{- define "catena.podDomain" -}}
+{{ include "catena.name" . }}-pods.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{- end }}
+
+{{- define "catena.peers" -}}
+{{- range $i := until (int .Values.cluster.replicas) -}}
+{{ if $i }},{{ end }}{{ include "catena.name" $ }}-{{ $i }}.{{ include "catena.podDomain" $ }}
+{{- end -}}
+{{- end }}
+
+{{- define "catena.authSecret" -}}
+{{ .Values.auth.existingSecret | default (printf "%s-auth" (include "catena.name" .)) }}
+{{- end }}
+
+{{- define "catena.joinSecret" -}}
+{{ .Values.cluster.existingSecret | default (printf "%s-join" (include "catena.name" .)) }}
+{{- end }}
+
+{{/* The server's settings file. Commands in the pod read it too. */}}
+{{- define "catena.settings" -}}
+{{- $s := deepCopy (.Values.settings | default dict) -}}
+{{- range splitList " " "dirs state-dir s3 admin listen advertise host peers join console console-address provision tls-cert tls-key tls-self-signed access-key secret-key join-secret" -}}
+  {{- if or (hasKey $s .) (hasKey $s (print . "-file")) -}}
+    {{- fail (printf "settings.%s: the chart sets this itself; see its values.yaml" .) -}}
+  {{- end -}}
+{{- end -}}
+{{- $s = merge $s (dict "state-dir" "/state" "s3" ":9000" "admin" ":9003" "provision" "/etc/catena/provision.yaml") -}}
+{{- $_ := set $s "console" .Values.console.enabled -}}
+{{- if .Values.console.enabled -}}
+  {{- $_ := set $s "console-address" ":9001" -}}
+  {{- if and .Values.console.ingress.enabled .Values.console.ingress.tlsSecret -}}
+    {{- $s = merge $s (dict "console-url" (print "https://" .Values.console.ingress.host)) -}}
+  {{- end -}}
+{{- end -}}
+{{- if .Values.tls.existingSecret -}}
+  {{- $s = merge $s (dict "tls-cert" "/tls/tls.crt" "tls-key" "/tls/tls.key") -}}
+{{- end -}}
+
+{{- /* Without the dotted names of the endpoint, a bucket with the name of the service would hide it. */ -}}
+{{- $short := printf "%s.%s" (include "catena.name" .) .Release.Namespace -}}
+{{- $domains := list $short (print $short ".svc") (print $short ".svc." .Values.clusterDomain) -}}
+{{- if .Values.ingress.enabled -}}
+  {{- $domains = append $domains .Values.ingress.host -}}
+  {{- $s = merge $s (dict "s3-url" (printf "http%s://%s" (ternary "" "s" (empty .Values.ingress.tlsSecret)) .Values.ingress.host)) -}}
+{{- end -}}
+{{- $_ := set $s "domain" ($s.domain | join "," | nospace | splitList "," | concat $domains | compact | uniq) -}}
+{{- toYaml $s -}}
+{{- end }}

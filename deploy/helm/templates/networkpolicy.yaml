@@ -1,0 +1,21 @@
+{{- if .Values.networkPolicy.enabled }}
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ include "catena.name" . }}
+  {{- include "catena.metadata" . | nindent 2 }}
+spec:
+  podSelector:
+    matchLabels: {{- include "catena.selector" . | nindent 6 }}
+  policyTypes: [Ingress]
+  ingress:
+    - ports: [{port: 9000}, {port: 9001}]
+    - ports: [{port: 9002}, {port: 9002, protocol: UDP}]
+      from:
+        - podSelector:
+            matchLabels: {{- include "catena.selector" . | nindent 14 }}
+    {{- with .Values.networkPolicy.adminFrom }}
+    - ports: [{port: 9003}]
+      from: {{- toYaml . | nindent 8 }}
+    {{- end }}
+{{- end }}

@@ -1,0 +1,138 @@
+# docs/kubernetes.md explains how to install and operate this chart.
+
+# standalone runs one pod. cluster runs cluster.replicas pods, and keeps three copies of each object.
+mode: standalone
+
+# Build the image from deploy/container/Dockerfile, and push it to your registry. Repository and tag are required.
+image:
+  repository: ""
+  tag: ""
+  pullPolicy: IfNotPresent
+imagePullSecrets: []
+
+# The name of the service and of the other objects. The default is RELEASE-catena.
+fullnameOverride: ""
+clusterDomain: cluster.local
+
+# The root's keys. If none are given, the first installation creates them. A cluster cannot change them.
+auth:
+  accessKey: ""
+  secretKey: ""
+  # A secret with the keys, and the names of its two entries.
+  existingSecret: ""
+  accessKeyName: access-key
+  secretKeyName: secret-key
+
+cluster:
+  # At least 3. Remove a node with `catena node remove` before you lower this number.
+  replicas: 3
+  # A secret with the join secret, and the name of its entry. Without one, the first installation creates it.
+  existingSecret: ""
+  joinSecretName: join-secret
+  # hard gives each pod its own machine. With soft, the loss of one machine can lose all copies.
+  antiAffinity: hard
+  # Lets evictions take one pod at a time.
+  disruptionBudget: true
+  # The time that a restarted pod has to catch up before a rolling update stops the next one.
+  minReadySeconds: 30
+
+# The volumes of each pod. Kubernetes does not let an upgrade change these values.
+persistence:
+  # Without persistence, a pod's data is deleted with the pod.
+  enabled: true
+  # Each volume is one store. A standalone server keeps a copy on each, up to three.
+  volumes: 1
+  size: 20Gi
+  # The default is the default class. "-" means no class.
+  storageClass: ""
+
+# Buckets, users, keys and policies, in the format of the provisioning file. For example:
+#   buckets: [{name: backups, versioned: true}]
+#   users:
+#     - name: backup
+#       readwrite: [backups]
+#       keys: [{access-key: backup, secret-key: "${BACKUP_SECRET}"}]   # from extraEnv or extraEnvFrom
+provision: {}
+
+# Other settings of the server, such as region or trusted-proxies. The chart sets addresses, directories and keys.
+settings:
+  # A stopping pod gets requests until all proxies have learned of it.
+  drain-delay: 5s
+
+# A secret of type kubernetes.io/tls. With it, S3, console and admin listener use HTTPS.
+tls:
+  existingSecret: ""
+
+service:
+  type: ClusterIP
+  port: 9000
+  consolePort: 9001
+  annotations: {}
+
+# The ingress for S3.
+ingress:
+  enabled: false
+  host: ""
+  className: ""
+  tlsSecret: ""
+  annotations: {}
+
+console:
+  enabled: true
+  ingress:
+    enabled: false
+    host: ""
+    className: ""
+    tlsSecret: ""
+    annotations: {}
+
+# Needs the Prometheus operator.
+serviceMonitor:
+  enabled: false
+  labels: {}
+  interval: 30s
+  # The alert rules and the dashboard expect this job label.
+  job: catena
+  # With tls.existingSecret, Prometheus needs the CA and the serverName.
+  tlsConfig: {}
+
+# Closes the cluster port to other pods, and the admin port to all but adminFrom, a list of NetworkPolicyPeers.
+networkPolicy:
+  enabled: false
+  adminFrom: []
+
+# The server sizes its buffers and caches by the memory limit.
+resources:
+  requests: {cpu: 100m, memory: 512Mi}
+  limits: {memory: 2Gi}
+
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 65532
+  runAsGroup: 65532
+  fsGroup: 65532
+  # Otherwise each start walks through all files, and makes the keys readable for the group.
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: {drop: [ALL]}
+
+serviceAccountName: ""
+# The server needs a token only for the setting oidc-token-file.
+automountServiceAccountToken: false
+# Longer than drain-delay and drain-timeout together.
+terminationGracePeriodSeconds: 60
+updateStrategy: {}
+podLabels: {}
+podAnnotations: {}
+priorityClassName: ""
+nodeSelector: {}
+tolerations: []
+affinity: {}
+topologySpreadConstraints: []
+extraEnv: []
+extraEnvFrom: []
+extraVolumes: []
+extraVolumeMounts: []
