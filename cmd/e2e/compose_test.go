@@ -21,7 +21,7 @@ type composeService struct {
 	Command     []string
 	Environment map[string]string
 	Volumes     []string
-	NetworkMode string `yaml:"network_mode"`
+	Hostname    string
 
 	// These replace the ports of the container.
 	s3, admin, cluster string
@@ -29,10 +29,7 @@ type composeService struct {
 
 // localCommand returns the command of a service. Its volumes become directories below root, and the names of hosts become loopback addresses.
 func localCommand(t *testing.T, root string, services map[string]*composeService, name string) *exec.Cmd {
-	s, network := services[name], services[name]
-	if other, ok := strings.CutPrefix(s.NetworkMode, "service:"); ok {
-		network = services[other]
-	}
+	s := services[name]
 	var pairs []string
 	for _, v := range s.Volumes {
 		parts := strings.Split(v, ":")
@@ -44,31 +41,32 @@ func localCommand(t *testing.T, root string, services map[string]*composeService
 	require.NoError(t, err)
 	cmd, flag := exec.CommandContext(t.Context(), bin), ""
 	for _, arg := range s.Command {
-		switch flag {
-		case "--listen":
-			arg = s.cluster
-		case "--advertise", "--join":
-			arg = services[arg].cluster
+		if flag == "--peers" {
+			peers := strings.Split(arg, ",")
+			for i, peer := range peers {
+				peers[i] = services[peer].cluster
+			}
+			arg = strings.Join(peers, ",")
 		}
 		cmd.Args, flag = append(cmd.Args, paths.Replace(arg)), arg
 	}
 	cmd.Env = []string{
-		"CATENA_S3=" + network.s3, "CATENA_ADMIN=" + network.admin, "CATENA_LISTEN=" + s.cluster, paths.Replace("CATENA_STATE_DIR=/state"),
-		"CATENA_TABLETS=2", "CATENA_DATA_CHAINS=3",
+		"CATENA_S3=" + s.s3, "CATENA_ADMIN=" + s.admin, "CATENA_LISTEN=" + s.cluster, paths.Replace("CATENA_STATE_DIR=/state"),
+		"CATENA_HOST=" + s.Hostname, "CATENA_TABLETS=2", "CATENA_DATA_CHAINS=3",
 	}
 	for k, v := range s.Environment {
-		cmd.Env = append(cmd.Env, k+"="+paths.Replace(v))
+		cmd.Env = append(cmd.Env, k+"="+paths.Replace(os.Expand(v, func(string) string { return joinSecret })))
 	}
 	return cmd
 }
 
-// The commands of the compose file form a cluster when they start in its order.
+// The commands of the compose file form a cluster.
 func TestComposeCommandsFormACluster(t *testing.T) {
 	longtest.Skip(t)
 	text, err := os.ReadFile(clusterCompose)
 	require.NoError(t, err)
 	var file struct{ Services map[string]*composeService }
-	require.NoError(t, yaml.UnmarshalWithOptions(text, &file, yaml.AllowDuplicateMapKey())) // a service overrides merged keys
+	require.NoError(t, yaml.Unmarshal(text, &file))
 	for _, s := range file.Services {
 		for _, addr := range []*string{&s.s3, &s.admin, &s.cluster} {
 			*addr, err = harness.FreeAddr()
@@ -76,18 +74,12 @@ func TestComposeCommandsFormACluster(t *testing.T) {
 		}
 	}
 	root, log := t.TempDir(), &tail{}
-	start := func(name string) *exec.Cmd {
+	for name := range file.Services {
 		cmd := localCommand(t, root, file.Services, name)
 		cmd.Stdout, cmd.Stderr = log, log
 		require.NoError(t, cmd.Start())
 		t.Cleanup(func() { _ = cmd.Wait() }) // the end of the test's context kills it
-		return cmd
 	}
-	token := start("token") // Docker does not wait until h1 listens
-	start("h1")
-	require.NoError(t, token.Wait(), "%s", log)
-	start("h2")
-	start("h3")
 
 	// The nodes join one after the other, and the cluster is healthy in between.
 	for _, name := range []string{"h2", "h3", "h1"} {

@@ -76,8 +76,10 @@ func TestSystemdTemplate(t *testing.T) {
 	_, want, _ := strings.Cut(read("catena.service"), "LimitNOFILE=")
 	require.Contains(t, want, "SystemCallFilter=")
 	require.True(t, strings.HasSuffix(template, want), "the units differ from LimitNOFILE on")
+	secret := filepath.Join(t.TempDir(), "join-secret")
+	require.NoError(t, os.WriteFile(secret, []byte(joinSecret), 0o600))
 	for _, role := range []string{"server", "master", "objectd", "s3api"} {
-		output(t, bin, "config", "--config", filepath.Join(deploy, "systemd", "roles", role+".yaml"))
+		output(t, bin, "config", "--join-secret-file", secret, "--config", filepath.Join(deploy, "systemd", "roles", role+".yaml"))
 	}
 
 	requireProgram(t, "systemd-analyze")
@@ -130,5 +132,6 @@ func TestComposeFile(t *testing.T) {
 	for _, dir := range []string{"/data/1", "/data/2", "/data/3", "/state"} {
 		require.Contains(t, out, fmt.Sprintf(":%s:rw", dir))
 	}
-	require.Contains(t, output(t, "docker-compose", "-f", clusterCompose, "config"), "join:/join:rw")
+	t.Setenv("CATENA_JOIN_SECRET", joinSecret)
+	require.Contains(t, output(t, "docker-compose", "-f", clusterCompose, "config"), "CATENA_JOIN_SECRET: "+joinSecret)
 }

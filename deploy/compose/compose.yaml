@@ -1,5 +1,6 @@
 # A cluster of three hosts, each a container with three volumes. In this folder:
 #
+#   (umask 077; echo "CATENA_JOIN_SECRET=$(openssl rand -hex 32)" >.env)
 #   docker compose up -d
 #   docker compose exec h1 /catena status --wait 5m
 #   eval "$(docker compose exec -T h1 /catena keys /data/1)"
@@ -12,8 +13,10 @@ x-container: &container
   build:
     context: ../..
     dockerfile: deploy/container/Dockerfile
+  command: [server, --peers, "h1,h2,h3"]
   environment:
     CATENA_DIRS: /data/1,/data/2,/data/3
+    CATENA_JOIN_SECRET: ${CATENA_JOIN_SECRET:?create it as the top of compose.yaml shows}
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
@@ -23,43 +26,27 @@ x-container: &container
   # Longer than --drain-timeout.
   stop_grace_period: 60s
 
-# Hosts advertise their names, because a container may get another address when it starts.
+# A container may get another address when it starts. The hosts then find each other by the names in --peers.
 services:
   h1:
     <<: *container
-    command: [server, --host, h1, --advertise, h1, --listen, ":9002"]
+    hostname: h1
     ports: ["127.0.0.1:9000:9000"]
     volumes: ["h1-disk1:/data/1", "h1-disk2:/data/2", "h1-disk3:/data/3", "h1-state:/state"]
 
-  # Gets a token for the other hosts from the admin listener of h1, and ends. It must not wait until
-  # h1 is healthy: after a restart, that needs the other hosts.
-  token:
-    <<: *container
-    command: [token, create, --ttl, 10m, --wait, 2m, --out, /join/token]
-    restart: "no"
-    healthcheck: {disable: true}
-    network_mode: service:h1
-    depends_on: [h1]
-    volumes: ["h1-disk1:/data/1:ro", "h1-disk2:/data/2:ro", "h1-disk3:/data/3:ro", "join:/join"]
-
   h2:
     <<: *container
-    command: [server, --host, h2, --advertise, h2, --join, h1, --join-token-file, /join/token]
-    depends_on:
-      token: {condition: service_completed_successfully}
+    hostname: h2
     ports: ["127.0.0.1:9010:9000"]
-    volumes: ["h2-disk1:/data/1", "h2-disk2:/data/2", "h2-disk3:/data/3", "h2-state:/state", "join:/join:ro"]
+    volumes: ["h2-disk1:/data/1", "h2-disk2:/data/2", "h2-disk3:/data/3", "h2-state:/state"]
 
   h3:
     <<: *container
-    command: [server, --host, h3, --advertise, h3, --join, h1, --join-token-file, /join/token]
-    depends_on:
-      token: {condition: service_completed_successfully}
+    hostname: h3
     ports: ["127.0.0.1:9020:9000"]
-    volumes: ["h3-disk1:/data/1", "h3-disk2:/data/2", "h3-disk3:/data/3", "h3-state:/state", "join:/join:ro"]
+    volumes: ["h3-disk1:/data/1", "h3-disk2:/data/2", "h3-disk3:/data/3", "h3-state:/state"]
 
 volumes:
-  join:
   h1-disk1:
   h1-disk2:
   h1-disk3:

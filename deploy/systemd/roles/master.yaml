@@ -2,5 +2,6 @@
 dirs: [/var/lib/catena-master/data]
 listen: ":9002"
 admin: 127.0.0.1:9001
-# Every master but the first needs a token from `catena token create --roles master`:
-# join: TOKEN@h1
+# Every host gets this file and the same secret, from `openssl rand -hex 32`. Start them in any order.
+peers: [h1, h2, h3]
+join-secret-file: /etc/catena/join-secret

@@ -4,5 +4,6 @@ listen: ":9002"
 s3: ":9000"
 tls-cert: /etc/catena/s3.crt
 tls-key: /etc/catena/s3.key
-# Every host but the first needs a token from `catena token create`:
-# join: TOKEN@h1
+# Every host gets this file and the same secret, from `openssl rand -hex 32`. Start them in any order.
+peers: [h1, h2, h3]
+join-secret-file: /etc/catena/join-secret
