@@ -53,6 +53,6 @@ type Route struct {
 	Handle   func(*Request) error
 	// Form renders the page that has the form, if Handle fails. That page shows the error and what was typed.
 	Form func(*Request) error
-	// Stream lets a request last while it makes progress, and leaves its body to Handle.
+	// Stream lets a request last while it makes progress, and leaves the body of a PUT to Handle.
 	Stream bool
 }

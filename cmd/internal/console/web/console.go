@@ -179,7 +179,7 @@ func (r *Request) admit() (err error) {
 		admin.Protect(r.Request)
 		limit, r.Body = maxForm, pacedBody{r.Body, http.NewResponseController(r.W)}
 	}
-	if r.route.Stream {
+	if r.route.Stream && r.Method == http.MethodPut {
 		r.PostForm = url.Values{} // keeps ParseForm from reading the body
 	} else {
 		r.Body = http.MaxBytesReader(r.W, r.Body, limit)

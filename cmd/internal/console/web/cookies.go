@@ -61,6 +61,16 @@ func (c cookies) open(name, text string, v any) bool {
 	return err == nil && json.Unmarshal(plaintext, &sealed) == nil && time.Now().Before(sealed.Expires) && json.Unmarshal(sealed.Value, v) == nil
 }
 
+// Seal returns a text from which only Unseal can recover v, on any gateway, until it expires. The purpose must not be the name of a cookie.
+func (r *Request) Seal(purpose string, v any, expires time.Time) string {
+	return r.console.cookies.seal(purpose, v, expires)
+}
+
+// Unseal sets v, and reports whether text is a valid result of Seal for the purpose.
+func (r *Request) Unseal(purpose, text string, v any) bool {
+	return r.console.cookies.open(purpose, text, v)
+}
+
 // SetSealed stores a value in the browser, which can neither read nor change it.
 func (r *Request) SetSealed(name string, v any, ttl time.Duration) {
 	r.setCookie(name, r.console.cookies.seal(name, v, time.Now().Add(ttl)), ttl)

@@ -57,6 +57,9 @@ func problemOf(err error) problem {
 // Code returns the code of an error of S3, IAM or STS, or "".
 func Code(err error) string { return problemOf(err).Code }
 
+// Status returns the HTTP status of an error.
+func Status(err error) int { return problemOf(err).Status }
+
 // IsDenied reports whether err means that the user lacks a permission.
 func IsDenied(err error) bool { return problemOf(err).Status == http.StatusForbidden }
 

@@ -12,6 +12,7 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -106,6 +107,23 @@ func (r *Request) sign(req *http.Request, service string, body []byte) {
 	for _, f := range fields {
 		req.Header.Set(f.Name, f.Value)
 	}
+}
+
+// Presign returns the address of a GET at S3URL, and when it expires. That is earlier than wanted if the user's credentials expire first.
+func (r *Request) Presign(target string, wanted time.Time) (address string, expires time.Time) {
+	ends := []time.Time{wanted, r.User.Identity.KeyExpires}
+	if session := r.User.Identity.Session; session != nil {
+		separator := "?"
+		if strings.Contains(target, "?") {
+			separator = "&"
+		}
+		ends, target = append(ends, session.Expires), target+separator+"X-Amz-Security-Token="+url.QueryEscape(r.credentials().Token)
+	}
+	expires = slices.MinFunc(slices.DeleteFunc(ends, time.Time.IsZero), time.Time.Compare)
+	scheme, host, _ := strings.Cut(strings.ToLower(r.S3URL()), "://")
+	host = strings.TrimSuffix(host, map[string]string{"http": ":80", "https": ":443"}[scheme]) // as a browser sends it
+	unsigned := sigv4.Unsigned{Method: http.MethodGet, Target: target, Host: host}
+	return scheme + "://" + host + r.signer("s3").Presign(unsigned, time.Until(expires).Round(time.Second)), expires
 }
 
 // Forward sends a request to the gateway, whatever host it names. A status of 400 or more is an error.

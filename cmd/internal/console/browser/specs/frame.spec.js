@@ -31,3 +31,31 @@ test("a phone has the navigation in a menu", async (t) => {
   await page.getByRole("button", { name: "Sign out" }).click();
   await page.waitForURL("**/sign-in");
 });
+
+test("the first pages are under 200 KB, and come from the console alone", async (t) => {
+  await server.s3("PUT", "frame-full");
+  await Promise.all(Array.from({ length: 101 }, (_, i) => server.s3("PUT", `frame-full/quarterly-report-${i}.pdf`)));
+  for (const address of ["sign-in", "buckets", "objects?bucket=frame-full"]) {
+    const page = await open(t, address, { on: { url: server.adminURL }, as: address === "sign-in" ? null : root });
+    const loads = await page.evaluate(() => performance.getEntries().filter((e) => e instanceof PerformanceResourceTiming).map((e) => e.toJSON()));
+    const bytes = loads.reduce((sum, e) => sum + e.decodedBodySize, 0);
+    t.diagnostic(`${address}: ${bytes} bytes`);
+    assert.ok(bytes > 0 && bytes < 200_000);
+    assert.deepEqual(loads.filter((e) => !e.name.startsWith(server.adminURL)), []);
+  }
+});
+
+test("a page on the S3 port can neither change nor read anything as the user", async (t) => {
+  await server.s3("PUT", "frame-site");
+  await server.s3("PUT", "frame-site/private.svg", `<svg xmlns="http://www.w3.org/2000/svg" width="9" height="9"/>`);
+  const html = `<img src="${server.url}content?bucket=frame-site&key=private.svg&inline=1">
+    <form method="post" action="${server.url}folder-add?bucket=frame-site"><button name="name" value="x">Go</button></form>`;
+  await server.s3("PUT", "frame-site/page.html", html, { "Content-Type": "text/html" });
+  const page = await open(t, "object?bucket=frame-site&key=page.html");
+  await page.getByRole("button", { name: "Share" }).click();
+  await page.getByRole("button", { name: "Create link" }).click();
+  await page.goto(await page.getByLabel("Link to the S3 endpoint").inputValue());
+  assert.equal(await page.evaluate(() => document.images[0].naturalWidth), 0);
+  await page.getByRole("button").click();
+  await page.getByText("came from another site").waitFor();
+});

@@ -53,7 +53,7 @@ document.addEventListener("change", ({ target }) => {
 // A double click must not create two keys. The form recovers, because the user can stop the request or come back.
 addEventListener("submit", (event) => {
   const form = /** @type {HTMLFormElement} */ (event.target);
-  if (event.defaultPrevented || form.getAttribute("method") !== "post") return;
+  if (event.defaultPrevented || form.getAttribute("method") !== "post" || event.submitter?.hasAttribute("data-download")) return;
   if (form.ariaBusy) return event.preventDefault();
   form.ariaBusy = "true";
   setTimeout(() => (form.ariaBusy = null), 5000);

@@ -1,0 +1,123 @@
+import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
+import { mkdirSync, readFileSync, truncateSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { test } from "node:test";
+import { startProxy } from "../proxy.js";
+import { browser, check, eventually, open, root, server, startServer } from "../rig.js";
+
+const MiB = 1 << 20;
+
+/** Writes a local file, and returns its path. @param {string} name @param {string | Buffer} content */
+function localFile(name, content) {
+  const path = join(server.dir, "files", name);
+  mkdirSync(dirname(path), { recursive: true });
+  writeFileSync(path, content);
+  return path;
+}
+
+/** Drops files as the system does, which alone can drop a folder. @param {import("../rig.js").Page} page @param {string[]} files */
+async function drop(page, ...files) {
+  const session = await page.context().newCDPSession(page);
+  for (const type of /** @type {const} */ (["dragEnter", "dragOver", "drop"])) {
+    await session.send("Input.dispatchDragEvent", { type, x: 600, y: 400, data: { items: [], files, dragOperationsMask: 1 } });
+  }
+}
+
+/** @param {string} path */
+const stored = async (path) => (await server.s3("GET", path)).text();
+
+for (const who of ["root", "user"]) {
+  const bucket = `uploads-${who}`;
+  await server.s3("PUT", bucket);
+  const as = who === "root" ? root : await server.addUser(bucket, "--policy", "readwrite", "--bucket", bucket);
+
+  test(`${who} drops a folder, and is asked before a file is replaced`, async (t) => {
+    const page = await open(t, `objects?bucket=${bucket}&prefix=in/`, { as });
+    localFile("trip/day 1/<b>50%+.txt", "nested");
+    const trip = dirname(localFile("trip/nothing.txt", ""));
+    mkdirSync(join(trip, "empty"), { recursive: true });
+    await drop(page, trip, localFile("note.txt", "old"));
+    await page.getByText("Uploaded 4 files").waitFor();
+    await page.getByRole("link", { name: "trip", exact: true }).waitFor();
+    assert.equal(await stored(`${bucket}/in/trip/day%201/%3Cb%3E50%25%2B.txt`), "nested");
+    assert.equal(await stored(`${bucket}/in/trip/empty/`), "");
+
+    const [chooser] = await Promise.all([page.waitForEvent("filechooser"), page.getByRole("button", { name: "Upload files" }).press("Enter")]);
+    await chooser.setFiles(localFile("note.txt", "new"));
+    await page.getByText("An object has this name").waitFor();
+    assert.equal(await stored(`${bucket}/in/note.txt`), "old");
+    await page.getByRole("button", { name: "Replace", exact: true }).click();
+    await page.getByText("Uploaded 5 files").waitFor();
+    assert.equal(await stored(`${bucket}/in/note.txt`), "new");
+  });
+
+  test(`${who} retries and cancels uploads in parts, under the path of a proxy`, async (t) => {
+    const proxy = await startProxy(t, server);
+    const page = await open(t, `objects?bucket=${bucket}`, { as, on: proxy });
+    const content = randomBytes(9 * MiB);
+    proxy.fault = (query) => query.get("part") === "2" && (query.get("key") === "film.mp4" ? 413 : "hang");
+    await drop(page, localFile("film.mp4", content), localFile("backup.tar", content));
+    await page.getByText("A proxy refuses").waitFor();
+    if (as === root) await check(page, "uploads");
+
+    /** @type {string[]} */
+    const repeated = [];
+    proxy.fault = (query) => query.get("key") === "film.mp4" && query.has("part") && repeated.push(...query.getAll("part")) === 1 && 503;
+    assert.match(await stored(`${bucket}?uploads`), /backup\.tar/);
+    await page.getByRole("listitem").filter({ hasText: "backup.tar" }).getByRole("button", { name: "Cancel" }).click();
+    await page.getByRole("button", { name: "Retry", exact: true }).click();
+    await page.getByText("Uploaded 1 of 2 files").waitFor();
+    assert.deepEqual(repeated, ["2", "2"]);
+    await eventually("no part is left", async () => !(await stored(`${bucket}?uploads`)).includes("<Upload>"));
+    const [download] = await Promise.all([page.waitForEvent("download"), page.getByRole("link", { name: "Download film.mp4" }).click()]);
+    assert.ok(content.equals(readFileSync(await download.path())));
+  });
+}
+
+test("a user who may only write uploads to that bucket, and is told why not to another", async (t) => {
+  const as = await server.addUser("uploads-writer", "--policy", "writeonly", "--bucket", "uploads-user");
+  const page = await open(t, "objects?bucket=uploads-user", { as });
+  const file = localFile("scan.tif", randomBytes(6 * MiB));
+  await drop(page, file);
+  await page.getByText("Uploaded 1 file").waitFor();
+  await page.goto("objects?bucket=uploads-root");
+  await drop(page, file);
+  await page.getByRole("listitem").getByText(/denied/i).waitFor();
+  await check(page, "folder-denied");
+});
+
+test("an upload of 2 GiB needs constant memory", { skip: !process.env.LONG_TESTS }, async (t) => {
+  const own = await startServer();
+  t.after(own.stop);
+  await own.s3("PUT", "large");
+  const page = await open(t, "objects?bucket=large", { on: own });
+  const { processInfo } = await (await browser.newBrowserCDPSession()).send("SystemInfo.getProcessInfo");
+  /** @param {(number | undefined)[]} pids */
+  const memory = (pids) => pids.flatMap(residentKiB).reduce((sum, n) => sum + n, 0) >> 10;
+  const peaks = [];
+  for (const size of [256, 2048]) {
+    const file = localFile(`zeros-${size}`, "");
+    truncateSync(file, size * MiB);
+    const peak = { size, server: 0, browser: 0 };
+    const sampler = setInterval(() => {
+      peak.server = Math.max(peak.server, memory([own.pid]));
+      peak.browser = Math.max(peak.browser, memory(processInfo.map((p) => p.id)));
+    }, 100).unref();
+    await drop(page, file);
+    await page.getByRole("link", { name: `Download zeros-${size}` }).waitFor({ timeout: 900_000 });
+    clearInterval(sampler);
+    peaks.push(peak);
+  }
+  t.diagnostic(`MiB: ${JSON.stringify(peaks)}`);
+  assert.ok(peaks[1].server < peaks[0].server + 128 && peaks[1].browser < peaks[0].browser + 128);
+});
+
+/** @param {number | undefined} pid */
+function residentKiB(pid) {
+  try {
+    return [...readFileSync(`/proc/${pid}/status`, "utf8").matchAll(/Rss(?:Anon|Shmem):\s*(\d+)/g)].map((m) => Number(m[1]));
+  } catch {
+    return []; // the browser ends processes that it no longer needs
+  }
+}

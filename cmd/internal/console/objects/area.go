@@ -1,0 +1,46 @@
+package objects
+
+import (
+	"embed"
+	"html/template"
+	"net/url"
+
+	"catena/cmd/internal/console/web"
+)
+
+//go:embed all:templates static
+var files embed.FS
+
+// Area returns the pages for folders and objects.
+func Area() web.Area {
+	folder, object := onFolder(showFolder), onObject(showObject)
+	routes := []web.Route{
+		{Pattern: "GET /objects", Handle: folder},
+		{Pattern: "POST /folder-add", Handle: onFolder(addFolder), Form: folder},
+		{Pattern: "POST /objects-delete", Handle: onSelection(deleteSelection), Form: folder},
+		{Pattern: "POST /objects-purge", Handle: onSelection(purgeSelection), Form: folder},
+		{Pattern: "POST /objects-undelete", Handle: onSelection(undeleteSelection), Form: folder},
+		{Pattern: "GET /zip", Handle: onFolder(zipFolder), Stream: true},
+		{Pattern: "POST /zip", Handle: onSelection(sendZip), Form: folder, Stream: true},
+
+		{Pattern: "GET /object", Handle: object},
+		{Pattern: "GET /content", Handle: onObject(sendContent), Stream: true},
+		{Pattern: "POST /object-tags", Handle: onObject(saveTags), Form: object},
+		{Pattern: "POST /object-metadata", Handle: onObject(saveMetadata), Form: object},
+		{Pattern: "POST /object-retention", Handle: onObject(saveRetention), Form: object},
+		{Pattern: "POST /object-hold", Handle: onObject(saveHold), Form: object},
+		{Pattern: "POST /version-restore", Handle: onObject(restoreVersion), Form: object},
+		{Pattern: "POST /version-delete", Handle: onObject(deleteVersion), Form: object},
+		{Pattern: "POST /share", Handle: onObject(share), Form: object},
+		{Pattern: "GET /shared", Handle: sendShared, Audience: web.Anybody, Stream: true},
+
+		{Pattern: "PUT /upload", Handle: onObject(upload), Stream: true},
+		{Pattern: "POST /upload-begin", Handle: onObject(beginUpload)},
+		{Pattern: "POST /upload-complete", Handle: onObject(completeUpload)},
+		{Pattern: "POST /upload-abort", Handle: onObject(abortUpload)},
+	}
+	for i := range routes {
+		routes[i].Nav = "buckets"
+	}
+	return web.Area{Name: "objects", Files: files, Routes: routes, Funcs: template.FuncMap{"selectable": url.QueryEscape}}
+}

@@ -1,0 +1,192 @@
+package objects
+
+import (
+	"cmp"
+	"encoding/xml"
+	"io"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/minio/minio-go/v7/pkg/s3utils"
+
+	"catena/cmd/internal/console/web"
+)
+
+// This file has the calls for which minio-go does not fit: it lists no single pages, and refuses some valid keys and tags.
+
+// maxBatch is the most keys that S3 lists or deletes in one request.
+const maxBatch = 1000
+
+// call makes a request, and decodes the response into out unless that is nil.
+func call(r *web.Request, method, target string, header http.Header, body []byte, out any) error {
+	res, err := r.Send(r.Context(), "s3", method, target, header, body)
+	if err != nil {
+		return err
+	}
+	defer res.Body.Close()
+	if out == nil {
+		_, err = io.Copy(io.Discard, res.Body)
+		return err
+	}
+	return xml.NewDecoder(res.Body).Decode(out)
+}
+
+func (o object) get(r *web.Request, header http.Header) (*http.Response, error) {
+	return r.Send(r.Context(), "s3", http.MethodGet, o.target(""), header, nil)
+}
+
+// head describes a version.
+type head struct {
+	http.Header
+	Size     int64
+	Modified time.Time
+}
+
+// ETag returns the ETag without its quotes.
+func (h *head) ETag() string { return strings.Trim(h.Get("ETag"), `"`) }
+
+func (o object) head(r *web.Request) (*head, error) {
+	res, err := r.Send(r.Context(), "s3", http.MethodHead, o.target(""), nil, nil)
+	if err != nil {
+		return nil, err
+	}
+	defer res.Body.Close()
+	modified, err := http.ParseTime(res.Header.Get("Last-Modified"))
+	return &head{res.Header, res.ContentLength, modified}, err
+}
+
+func (o object) delete(r *web.Request) error {
+	return call(r, http.MethodDelete, o.target(""), nil, nil, nil)
+}
+
+// copyToCurrent makes a copy of the version the current one, in the same storage class.
+func (o object) copyToCurrent(r *web.Request, header http.Header) error {
+	h, err := o.head(r)
+	if err != nil {
+		return err
+	}
+	header.Set("X-Amz-Copy-Source", o.target(""))
+	if class := h.Get("X-Amz-Storage-Class"); class != "" {
+		header.Set("X-Amz-Storage-Class", class)
+	}
+	var late struct{ Code, Message string } // a slow copy can fail after its status was sent
+	if err := call(r, http.MethodPut, o.Current().target(""), header, nil, &late); err != nil || late.Code == "" {
+		return err
+	}
+	return web.Errorf(http.StatusServiceUnavailable, "%s", late.Message)
+}
+
+// entry is an object, a version, a delete marker or a folder in a listing.
+type entry struct {
+	object
+	Size                         int64
+	Modified                     time.Time
+	IsLatest, IsMarker, IsFolder bool
+}
+
+// listing asks for one page of entries.
+type listing struct {
+	bucket, prefix        string
+	byFolder, hasVersions bool
+	limit                 int
+	// from is a continuation token, or the key before the first one if hasVersions is set.
+	from, fromVersion string
+}
+
+func (l listing) target() string {
+	q := url.Values{"prefix": {l.prefix}, "encoding-type": {"url"}, "max-keys": {strconv.Itoa(l.limit)}}
+	setIfGiven := func(name, value string) {
+		if value != "" {
+			q.Set(name, value)
+		}
+	}
+	if l.byFolder {
+		q.Set("delimiter", "/")
+	}
+	if l.hasVersions {
+		q.Set("versions", "")
+		setIfGiven("key-marker", l.from)
+		setIfGiven("version-id-marker", l.fromVersion)
+	} else {
+		q.Set("list-type", "2")
+		setIfGiven("continuation-token", l.from)
+	}
+	return "/" + l.bucket + "?" + s3utils.QueryEncode(q)
+}
+
+// encodedKey is a key in a listing with encoding-type=url.
+type encodedKey string
+
+func (k *encodedKey) UnmarshalText(text []byte) error {
+	s, err := url.QueryUnescape(string(text))
+	*k = encodedKey(s)
+	return err
+}
+
+// page returns the folders and then the other entries of a page. next is nil after the last one.
+func (l listing) page(r *web.Request) (entries []entry, next *listing, err error) {
+	var doc struct {
+		IsTruncated           bool
+		NextContinuationToken string
+		NextKeyMarker         encodedKey
+		NextVersion           string       `xml:"NextVersionIdMarker"`
+		Folders               []encodedKey `xml:"CommonPrefixes>Prefix"`
+		// Versions and delete markers alternate, and their order matters.
+		Others []struct {
+			XMLName      xml.Name
+			Key          encodedKey
+			Version      string `xml:"VersionId"`
+			IsLatest     bool
+			Size         int64
+			LastModified time.Time
+		} `xml:",any"`
+	}
+	if err := call(r, http.MethodGet, l.target(), nil, nil, &doc); err != nil {
+		return nil, nil, err
+	}
+	for _, prefix := range doc.Folders {
+		entries = append(entries, entry{object: object{Bucket: l.bucket, Key: string(prefix)}, IsFolder: true, IsLatest: true})
+	}
+	for _, e := range doc.Others {
+		if e.Key != "" {
+			entries = append(entries, entry{
+				object: object{l.bucket, string(e.Key), e.Version}, Size: e.Size, Modified: e.LastModified,
+				IsLatest: e.IsLatest || !l.hasVersions, IsMarker: e.XMLName.Local == "DeleteMarker",
+			})
+		}
+	}
+	if !doc.IsTruncated {
+		return entries, nil, nil
+	}
+	l.from, l.fromVersion = cmp.Or(doc.NextContinuationToken, string(doc.NextKeyMarker)), doc.NextVersion
+	return entries, &l, nil
+}
+
+// versions returns a page of the versions of one key, newest first. next is the value of after for the next page, or empty.
+func (o object) versions(r *web.Request, after string) (versions []entry, next string, err error) {
+	l := listing{bucket: o.Bucket, prefix: o.Key, hasVersions: true, limit: pageSize}
+	if after != "" {
+		l.from, l.fromVersion = o.Key, after
+	}
+	versions, more, err := l.page(r)
+	if more != nil && more.from == o.Key {
+		next = more.fromVersion
+	}
+	return slices.DeleteFunc(versions, func(e entry) bool { return e.Key != o.Key }), next, err
+}
+
+// versioning returns "Enabled", "Suspended", "" if the bucket has never had versions, or versioningUnknown.
+func versioning(r *web.Request, bucket string) string {
+	if r.Allows("s3:GetBucketVersioning", bucket) {
+		if c, err := r.S3().GetBucketVersioning(r.Context(), bucket); err == nil {
+			return c.Status
+		}
+	}
+	return versioningUnknown
+}
+
+const versioningUnknown = "unknown"

@@ -1,0 +1,124 @@
+package objects
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/minio/minio-go/v7"
+
+	"catena/cmd/internal/console/web"
+)
+
+type objectPage struct {
+	object
+	// Head is nil if the object is deleted, or cannot be read.
+	Head *head
+	// Kind is a result of kindOf. Text is set if there is none, and the object is a text.
+	Kind, Text string
+	Versions   []entry
+	// Older is where the next page of versions begins.
+	Older string
+	Tags  []pair
+	Lock  *lock
+	// Each part of the page needs another permission, and fails alone.
+	ReadErr, VersionsErr, TagsErr error
+
+	r *web.Request
+}
+
+func showObject(r *web.Request, o object) error {
+	p := objectPage{object: o, r: r}
+	if versioning(r, o.Bucket) != "" {
+		if p.Versions, p.Older, p.VersionsErr = o.versions(r, r.FormValue("after")); web.IsDenied(p.VersionsErr) {
+			p.VersionsErr = nil
+		}
+	}
+	p.Head, p.ReadErr = o.head(r)
+	switch status := web.Status(p.ReadErr); {
+	case p.ReadErr == nil:
+		p.readDetails()
+	case status == http.StatusForbidden:
+	case status != http.StatusNotFound && status != http.StatusMethodNotAllowed: // the latter is for a delete marker
+		return p.ReadErr
+	case len(p.Versions) == 0:
+		return web.Errorf(http.StatusNotFound, "There is no object %s in %s.", web.Visible(o.Key), o.Bucket)
+	default:
+		p.ReadErr = nil
+	}
+	return r.Render("object", p)
+}
+
+func (p *objectPage) readDetails() {
+	if p.Head.Size > 0 {
+		if p.Kind = kindOf(inlineType(p.Key, p.Head.Get("Content-Type"))); p.Kind == "" {
+			p.Text, p.ReadErr = readText(p.r, p.object)
+		}
+	}
+	if p.AllowsForVersion("s3:GetObjectTagging") {
+		p.Tags, p.TagsErr = readTags(p.r, p.object)
+	}
+	p.Lock = readLock(p.r, p.object, p.Head)
+}
+
+// Allows reports whether to offer an action.
+func (p objectPage) Allows(action string) bool { return p.allows(p.r, action) }
+
+// AllowsForVersion is like Allows for an action that has another name if the request names a version.
+func (p objectPage) AllowsForVersion(action string) bool {
+	if p.Version != "" {
+		action = strings.Replace(action, "Object", "ObjectVersion", 1)
+	}
+	return p.Allows(action)
+}
+
+// IsTextCut reports whether Text is only the beginning.
+func (p objectPage) IsTextCut() bool { return p.Head.Size > maxText }
+
+// Rows returns the rows of the form that posts to a page: what was typed if it was refused, or else the stored ones.
+func (p objectPage) Rows(page string, stored []pair) []pair {
+	if p.r.URL.Path == "/"+page {
+		stored = postedPairs(p.r)
+	}
+	return append(slices.Clip(stored), pair{})
+}
+
+func restoreVersion(r *web.Request, o object) error {
+	back := o.Current().URL("object")
+	if !r.Confirmed() && versioning(r, o.Bucket) != minio.Enabled {
+		return r.Confirm(web.Confirmation{
+			Title: "Restore this version of " + o.Name() + "?", Text: "While versioning is suspended, you will lose:",
+			Lost: []string{"the version that was written without versioning, if there is one"}, Action: "Restore", Back: back,
+		})
+	}
+	if err := o.copyToCurrent(r, http.Header{}); err != nil {
+		return err
+	}
+	return r.Done(back, "A copy of that version is now the current one.")
+}
+
+func deleteVersion(r *web.Request, o object) error {
+	if o.Version == "" {
+		return web.Errorf(http.StatusBadRequest, "The address names no version.")
+	}
+	back := o.Current().URL("object")
+	if !r.Confirmed() {
+		lost := "version " + o.Version
+		if h, err := o.head(r); err == nil {
+			lost = "the version of " + h.Modified.Format(web.TimeLayout) + " (" + web.Size(h.Size) + ")"
+		} else if web.Status(err) == http.StatusMethodNotAllowed {
+			lost = "a delete marker, which has no data"
+		}
+		return r.Confirm(web.Confirmation{
+			Title: "Delete a version of " + o.Name() + "?", Lost: []string{lost}, Action: "Delete version", Back: back,
+			Text: "If it is the current version, the one before it takes its place. This cannot be undone. You will lose:",
+		})
+	}
+	if err := o.delete(r); err != nil {
+		return err
+	}
+	if left, _, err := o.versions(r, ""); err != nil || len(left) == 0 {
+		back = o.Folder().URL("objects")
+	}
+	return r.Done(back, "Deleted the version.")
+}

@@ -1,0 +1,72 @@
+package web
+
+import (
+	"net/http/httptest"
+	"net/netip"
+	"strconv"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"catena/s3api/iam"
+)
+
+func TestASealedValueHasOneNameClusterAndLifetime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var got string
+		text := cookies{}.seal("a", "value", time.Now().Add(time.Hour))
+		require.True(t, cookies{}.open("a", text, &got))
+		require.Equal(t, "value", got)
+		require.False(t, cookies{}.open("b", text, &got))
+		require.False(t, cookies{[32]byte{1}}.open("a", text, &got))
+		time.Sleep(time.Hour)
+		require.False(t, cookies{}.open("a", text, &got))
+	})
+}
+
+func FuzzOpen(f *testing.F) {
+	valid := cookies{}.seal("a", "value", time.Now().Add(time.Hour))
+	for _, text := range []string{"", ".", valid, valid[1:], valid[:40]} {
+		f.Add(text)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		var got string
+		opened := cookies{}.open("a", text, &got)
+		require.Equal(t, opened, got == "value")
+	})
+}
+
+func TestTheLongestSessionFitsInCookies(t *testing.T) {
+	w := httptest.NewRecorder()
+	r := &Request{Request: httptest.NewRequest("GET", "/", nil), W: w, console: &Console{}}
+	want := session{strings.Repeat("k", 128), strings.Repeat("t", iam.MaxTokenLength), strings.Repeat("s", 24)}
+	r.SetSealed(sessionCookie, want, time.Hour)
+	for _, c := range w.Result().Cookies() {
+		require.Less(t, len(c.String()), 4096)
+		r.AddCookie(c)
+	}
+	var got session
+	require.True(t, r.readSealed(sessionCookie, &got))
+	require.Equal(t, want, got)
+}
+
+func TestAttemptsAreLimitedByNetwork(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var a attempts
+		for range 2 {
+			allowed := 0
+			for i := range 4 * maxTotalAttempts {
+				if refund, ok := a.take(netip.MustParseAddr("2001:db8::"+strconv.Itoa(i)), strconv.Itoa(i)); ok && i%2 == 0 {
+					refund()
+				} else if ok {
+					allowed++
+				}
+			}
+			require.Equal(t, maxTotalAttempts, allowed)
+			time.Sleep(attemptWindow)
+		}
+	})
+}
