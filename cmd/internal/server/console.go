@@ -11,6 +11,7 @@ import (
 	"catena/cmd/internal/config"
 	"catena/cmd/internal/console/buckets"
 	"catena/cmd/internal/console/cluster"
+	"catena/cmd/internal/console/objects"
 	"catena/cmd/internal/console/web"
 	"catena/cmd/internal/lifecycle"
 )
@@ -19,6 +20,7 @@ import (
 func (g *gateway) consoleAreas() []web.Area {
 	return []web.Area{
 		buckets.Area(g.srv.Admin, g.srv.API.Usage), g.accessArea(), g.ssoArea(),
+		objects.Area(),
 		cluster.Pages{API: g.srv.Admin, History: g.srv.API.History, Audit: g.audit}.Area(),
 	}
 }
